@@ -21,11 +21,13 @@
 // an existing federation with [Join]. From then on, [Open] starts the member. Package frostfedtest does all this for
 // tests.
 //
-// # Bitcoin
+// # Optional parts
 //
-// A federation that is founded with [Terms] holds funds of its own, and each member needs a [Config.Chain].
-// [Member.Wallet] gives out addresses, pays lists of payees, and keeps a ledger. The terms can also make members lock
-// bonds, and make the federation pay the miners of a pool. The guide is docs/library/money.md.
+// This package only signs: hashes, messages and PSBTs. It needs no Bitcoin node, and listens only for other members.
+// Two packages build on it, and a program links them only if it imports them:
+//
+//   - [github.com/frostfed/frostfed/funds] makes the federation hold bitcoin of its own.
+//   - [github.com/frostfed/frostfed/server] gives a member an RPC API, for the frostfed command and other programs.
 //
 // # Approvals
 //
@@ -33,7 +35,7 @@
 // [Member.Remove], [Member.Rotate] and [Member.Retire] are this member's approval: each votes for the open proposal
 // with that content, or opens one, and blocks until the members have decided. So t programs must make the same call,
 // in any order. A call returns at once if the change has been decided already. Operators can also answer the
-// proposals of other members through [Member.Client].
+// proposals of other members through package server.
 //
 // # Errors
 //

@@ -1,15 +1,11 @@
 package frostfed
 
 import (
-	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/store"
-	"github.com/frostfed/frostfed/internal/setup"
-	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/signer"
-	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/p2p"
 )
 
@@ -21,9 +17,8 @@ var (
 	ErrFederated       = datadir.ErrFederated       // the member already belongs to another federation
 	ErrDatabaseLost    = datadir.ErrDatabaseLost    // the database is gone, and Rejoin has not been called
 	ErrStaleInvitation = datadir.ErrStaleInvitation // the member already knows a later committee
-	ErrModules         = member.ErrModules          // Config.Modules lacks a module that the federation runs
-	ErrNoChain         = funds.ErrNoChain           // the federation holds bitcoin, and Config.Chain is nil
-	ErrBirthday        = setup.ErrBirthday          // Terms.Birthday is not a deep block of this member's node
+	ErrFunds           = member.ErrFunds            // Config.Funds must be added or removed
+	ErrModules         = member.ErrModules          // the federation needs another version of this library
 	ErrPassphrase      = keystore.ErrPassphrase     // the passphrase does not open the seed
 	ErrLocked          = store.ErrLocked            // another process uses the data folder
 	ErrHost            = p2p.ErrHost                // Config.Host cannot be used, for example because of its identity
@@ -41,31 +36,12 @@ var (
 	ErrIdempotency   = signer.ErrIdempotency   // the idempotency key belongs to a different request
 )
 
-// Errors of the methods of [Wallet]. An order can also fail with an error of package bitcoin, such as bitcoin.ErrDust,
-// or with an error of package approval for the limit that it exceeds.
-var (
-	ErrNoBitcoin     = funds.ErrNoBitcoin       // the federation was founded without Terms
-	ErrPayoutIDUsed  = treasury.ErrPayoutIDUsed // the payout ID belongs to another or a cancelled payout
-	ErrUnknownPayout = funds.ErrUnknownPayout   // the members have accepted no payout with that ID
-	ErrAddressQuota  = treasury.ErrQuota        // this member has reached a limit on reserved addresses
-)
-
-// Errors about bonds and the pool.
-var (
-	ErrNoBonds       = funds.ErrNoBonds       // the federation was founded without Terms.Bonds
-	ErrNoPool        = funds.ErrNoPool        // the federation was founded without Terms.Pool
-	ErrRefundAddress = bonds.ErrRefundAddress // a card was made without a valid Config.RefundAddress
-	ErrNoDepositDue  = funds.ErrNoDepositDue  // the member has paid, or needs no bond
-	ErrNothingToExit = setup.ErrNothingToExit // no deposit, bond or refund of the member is unspent
-	ErrTooEarly      = setup.ErrTooEarly      // the output's time lock has not expired
-)
-
 // Reasons why a member has stopped; see [Member.Err].
 var (
 	ErrClosed = member.ErrClosed // Close was called
 	ErrDisk   = member.ErrDisk   // a write has failed; repair the disk and open the member again
 	ErrCloned = member.ErrCloned // more than f members see a second process with this member's identity
-	ErrHalted = member.ErrHalted // a module has panicked, is not deterministic, or is missing from this program
+	ErrHalted = member.ErrHalted // the member cannot follow the log, because of a bug or an old version
 )
 
 // An UnknownOutcomeError reports that a call has stopped waiting for a request that may still take effect, or may have

@@ -16,9 +16,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 
 	"github.com/frostfed/frostfed"
-	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // The examples are also the code in docs/library/README.md. The variables at the start of an example stand for what the
@@ -59,10 +57,10 @@ func ExampleInit() {
 	cfg := frostfed.Config{
 		Dir:        "/var/lib/myapp/frostfed",
 		Passphrase: passphrase,
-		Peering:    frostfed.Peering{Announce: []string{"/dns4/alice.example.org/tcp/9470"}},
 		Validator:  validate,
 		Logger:     slog.Default(),
 	}
+	cfg.Announce = []string{"/dns4/alice.example.org/tcp/9470"}
 	card, err := frostfed.Init(cfg, "alice")
 	if err != nil {
 		log.Fatal(err)
@@ -227,32 +225,4 @@ func ExampleIdentity() {
 		log.Fatal(err)
 	}
 	fmt.Println(m.Addrs()) // those of your host
-}
-
-func ExampleMember_Propose() {
-	var ctx context.Context
-	var cfg frostfed.Config
-	var registry module.Module
-	var policy module.Reactor
-	var newRegistry func() module.Module
-
-	cfg.Modules = []module.Instance{{Module: registry, Reactor: policy, Blank: newRegistry}} // also for Found and Join
-	m, err := frostfed.Open(ctx, cfg)
-	if err != nil {
-		log.Fatal(err)
-	}
-	if err := m.Propose(ctx, "registry", []byte("alice=alice.example")); err != nil {
-		log.Fatal(err)
-	}
-}
-
-func ExampleMember_Client_addModule() {
-	var ctx context.Context
-	var m *frostfed.Member
-
-	add := &pb.Proposal_UpgradeModule_{UpgradeModule: &pb.Proposal_UpgradeModule{Module: "registry", Version: 1}}
-	_, err := m.Client().Approve(ctx, &pb.ApproveRequest{Proposal: &pb.Proposal{Change: add}, Wait: true})
-	if err != nil {
-		log.Fatal(err)
-	}
 }

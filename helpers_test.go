@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/p2p"
 )
 
 // patience limits the calls that must succeed.
@@ -58,7 +59,7 @@ func newConfig(t *testing.T) frostfed.Config {
 		Dir:        filepath.Join(t.TempDir(), "member"),
 		Passphrase: []byte("only for tests"),
 		WorkFactor: 10,
-		Peering:    frostfed.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}},
+		Peering:    p2p.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}},
 		Validator:  func(context.Context, frostfed.Request) error { return nil },
 	}
 }
@@ -68,7 +69,6 @@ func initMembers(t *testing.T, names ...string) (configs []frostfed.Config, card
 	t.Helper()
 	for _, name := range names {
 		cfg := newConfig(t)
-		cfg.RefundAddress = addressOf(name)
 		card, err := frostfed.Init(cfg, name)
 		must(t, "Init "+name, err)
 		configs, cards = append(configs, cfg), append(cards, card)
@@ -160,13 +160,13 @@ func hasRole(role frostfed.Role) func(frostfed.Status) bool {
 }
 
 // awaitProposals waits until a member sees so many open proposals whose description contains a text.
-func awaitProposals(t *testing.T, m *frostfed.Member, text string, count int) []*pb.Proposal {
+func awaitProposals(t *testing.T, c *frostfedtest.Cluster, name, text string, count int) []*pb.Proposal {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	events := m.Events(ctx)
+	events := c.Member(name).Events(ctx)
 	list := func() ([]*pb.Proposal, error) {
-		open, err := m.Client().ListProposals(ctx, &pb.ListProposalsRequest{Filter: "state = STATE_OPEN"})
+		open, err := c.Server(name).Client().ListProposals(ctx, &pb.ListProposalsRequest{Filter: "state = STATE_OPEN"})
 		isOther := func(p *pb.Proposal) bool { return !strings.Contains(p.Description, text) }
 		return slices.DeleteFunc(open.GetProposals(), isOther), err
 	}
@@ -184,13 +184,13 @@ func awaitProposals(t *testing.T, m *frostfed.Member, text string, count int) []
 	return proposals
 }
 
-func vote(t *testing.T, m *frostfed.Member, p *pb.Proposal, vote pb.Vote) {
+func vote(t *testing.T, c *frostfedtest.Cluster, name string, p *pb.Proposal, vote pb.Vote) {
 	t.Helper()
 	var err error
 	if vote == pb.Vote_VOTE_YES {
-		_, err = m.Client().Approve(patient(t), &pb.ApproveRequest{Name: p.Name})
+		_, err = c.Server(name).Client().Approve(patient(t), &pb.ApproveRequest{Name: p.Name})
 	} else {
-		_, err = m.Client().RejectProposal(patient(t), &pb.RejectProposalRequest{Name: p.Name})
+		_, err = c.Server(name).Client().RejectProposal(patient(t), &pb.RejectProposalRequest{Name: p.Name})
 	}
 	must(t, "voting", err)
 }

@@ -71,10 +71,6 @@ func (k *Key) PublicKey() []byte {
 	return bytes.Clone(k.key.Public)
 }
 
-// GroupKey returns the key as a module names it in a signing task. It is the compressed point of 33 bytes for a Bitcoin
-// key, and equals [Key.PublicKey] otherwise.
-func (k *Key) GroupKey() []byte { return bytes.Clone(k.key.Public) }
-
 // Address returns the Taproot address at the path /0/index, as in BIP 86. The index must be below 2^31.
 func (k *Key) Address(index uint32) (string, error) {
 	root, err := k.root()

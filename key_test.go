@@ -16,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/btcsuite/btcd/btcec/v2"
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/txscript/v2"
@@ -109,7 +108,7 @@ func TestKeys(t *testing.T) {
 		must(t, "parse the address", err)
 		signAndVerify(t, key, script[2:], "child", frostfed.WithPath(0, 5), frostfed.WithTaproot(nil))
 
-		internal, err := btcec.ParsePubKey(key.GroupKey())
+		internal, err := schnorr.ParsePubKey(key.PublicKey())
 		must(t, "parse the group key", err)
 		script, err = txscript.PayToTaprootScript(txscript.ComputeTaprootOutputKey(internal, hash("tree")))
 		must(t, "make the script", err)
@@ -291,4 +290,36 @@ func TestKeysAndResultsSurviveARestartOfAllMembers(t *testing.T) {
 	c.Start("member2")
 	c.Start("member3")
 	signAndVerify(t, key, public, "with three of four")
+}
+
+// TestRacingOrdersAreEachSignedOnce follows the guide's recipe at two members at once. No order is stranded, and both
+// members get a signature on the same message.
+func TestRacingOrdersAreEachSignedOnce(t *testing.T) {
+	level.Need(t, level.CI)
+	const orders = 80
+	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithValidator(func(_ context.Context, r frostfed.Request) error {
+		if !bytes.Equal(r.Message, hash(r.Reference+r.Proposer)) {
+			return errors.New("the message does not belong to the reference")
+		}
+		return nil
+	}))
+	public, names, ctx := c.Key("orders", frostfed.WithOnce()).PublicKey(), c.Names(), patient(t)
+	keys := []*frostfed.Key{keyAt(t, c.Member(names[0]), "orders"), keyAt(t, c.Member(names[1]), "orders")}
+	var signed [orders][2][]byte
+	must(t, "sign", errors.Join(together(2*orders, func(i int) error {
+		key, reference := keys[i%2], fmt.Sprint("order ", i/2)
+		message, order := hash(reference+names[i%2]), frostfed.WithReference(reference)
+		signature, err := key.Sign(ctx, message, order)
+		if lost, ok := errors.AsType[*frostfed.SupersededError](err); ok {
+			message = lost.Winner.Message
+			signature, err = key.Sign(ctx, message, order)
+		}
+		signed[i/2][i%2] = message
+		return errors.Join(err, verify(public, message, signature))
+	})...))
+	for order, messages := range signed {
+		if !bytes.Equal(messages[0], messages[1]) {
+			t.Errorf("order %d is signed as %x and as %x", order, messages[0], messages[1])
+		}
+	}
 }

@@ -2,31 +2,22 @@ package frostfed
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 
-	"github.com/prometheus/client_golang/prometheus"
-
-	"github.com/frostfed/frostfed/api/client"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/internal/base/opaque"
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/internal/server"
-	"github.com/frostfed/frostfed/internal/server/access"
-	"github.com/frostfed/frostfed/internal/server/metrics"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // A Member is a running member of a federation. It is safe for concurrent use.
 type Member struct {
-	inner   *member.Member
-	funds   *funds.Funds
-	api     *server.Server
-	access  *access.Server
-	metrics *metrics.Monitor // nil without APIConfig.Metrics
+	inner     *member.Member
+	memberBox // holds inner, for the packages funds and server
 }
+
+type memberBox = opaque.Box[*member.Member]
 
 // Open starts the member in cfg.Dir, which [Found] or [Join] has prepared. It returns once the member listens, without
 // waiting for other members. ctx limits only the start: the member runs until [Member.Close].
@@ -34,46 +25,22 @@ func Open(ctx context.Context, cfg Config) (*Member, error) {
 	if err := cfg.resolvePaths(); err != nil {
 		return nil, err
 	}
-	if err := cfg.access().Check(); err != nil {
-		return nil, hint.Inline(err)
-	}
-	memberConfig := cfg.member()
-	var registry *prometheus.Registry
-	if cfg.API.Metrics != "" {
-		registry = prometheus.NewRegistry()
-		memberConfig.Metrics = registry
-	}
-	inner, money, err := funds.Open(ctx, memberConfig)
+	inner, err := member.Open(ctx, cfg.member())
 	if err != nil {
 		return nil, hint.Inline(err)
 	}
-	m := &Member{inner: inner, funds: money}
-	if err := m.serve(cfg, registry); err != nil {
-		return nil, errors.Join(hint.Inline(err), m.Close())
-	}
-	return m, nil
+	return &Member{inner, opaque.Wrap(inner)}, nil
 }
 
-// Close stops the member and releases its data folder. Calls that are waiting return [ErrClosed]. Close does not wait
-// for validators. It may be called more than once.
-func (m *Member) Close() error {
-	err := m.access.Close() // first, so that the socket is gone before another process can take the folder
-	if m.metrics != nil {
-		m.metrics.Close()
-	}
-	return errors.Join(err, m.inner.Close())
-}
-
-// Client returns the member's RPC client, which works inside this process and needs no socket. It offers the operations
-// that Member has no methods for: the proposals of other members, votes, lists, health and limits. docs/library/api.md
-// states its rules, and package api/client explains its errors.
-func (m *Member) Client() client.Client { return m.api.Client() }
+// Close stops the member and its server, if it has one, and releases its data folder. Calls that are waiting return
+// [ErrClosed]. Close does not wait for validators. It may be called more than once.
+func (m *Member) Close() error { return m.inner.Close() }
 
 // Done is closed when the member has stopped, by Close or by itself. The caller must still call Close.
 func (m *Member) Done() <-chan struct{} { return m.inner.Done() }
 
 // Err returns nil while the member runs. Afterwards it wraps [ErrClosed], [ErrDisk], [ErrCloned] or [ErrHalted],
-// or it reports a panic or a blocked [Member.View].
+// or it reports a panic.
 func (m *Member) Err() error { return m.inner.Err() }
 
 // Addrs returns the multiaddrs at which the member listens, for use as Config.Seeds.
@@ -142,15 +109,6 @@ func (m *Member) Retire(ctx context.Context, key *Key) error {
 	return m.inner.Retire(ctx, key.Name())
 }
 
-// RetireTreasury votes to retire the treasury key of the past committee with the given number, and waits for the
-// decision. Former members who have kept their shares of that key can then neither pause nor delay the federation's
-// payments. Its addresses are no longer offered, but payments to them are still booked and moved to the current key.
-//
-// The error wraps [ErrUnknownKey] unless the number is at least 1 and below [Status.Committee].
-func (m *Member) RetireTreasury(ctx context.Context, committee uint32) error {
-	return m.inner.RetireTreasury(ctx, committee)
-}
-
 // Invite returns an invitation for a new member; see [Join].
 func (m *Member) Invite(ctx context.Context) (Invitation, error) {
 	invitation, err := m.inner.Invite(ctx)
@@ -161,8 +119,8 @@ func (m *Member) Invite(ctx context.Context) (Invitation, error) {
 }
 
 // Admit votes to admit the node that the card describes, and waits for the decision. The node is then an applicant. It
-// becomes a member as soon as it and all remaining members have been online at the same time. In a federation with
-// bonds, it must also pay to its [Member.DepositAddress], and its bond needs 6 confirmations.
+// becomes a member as soon as it and all remaining members have been online at the same time. Package funds can
+// also require a bond.
 func (m *Member) Admit(ctx context.Context, card Card) error {
 	return m.admit(ctx, card, "")
 }
@@ -189,8 +147,8 @@ func (m *Member) admit(ctx context.Context, card Card, replaces string) error {
 //
 // A removal can lower the threshold, and a member under attack looks dead, so prefer [Member.Replace]. The removal
 // fails if it would leave fewer members than at the time of the call.
-func (m *Member) Remove(ctx context.Context, name string, opts ...RemoveOption) error {
-	return m.inner.Remove(ctx, name, slices.Contains(opts, WithFine()))
+func (m *Member) Remove(ctx context.Context, name string) error {
+	return m.inner.Remove(ctx, name, false)
 }
 
 // Leave announces that this member is leaving, which needs no approval and cannot be undone. It returns when the
@@ -214,3 +172,13 @@ func (m *Member) Rotate(ctx context.Context, committee uint32) error {
 // no other copy is running. The member may cast a vote that conflicts with an earlier vote of which it has no record,
 // so it counts as one of the f faulty members.
 func (m *Member) Vouch(ctx context.Context) error { return m.inner.Vouch(ctx) }
+
+// Pause stops this member from signing with any key, also for requests that it has approved. The other members can
+// still sign if enough of them are not paused.
+//
+// Pause needs no other member. It returns when the pause is on disk, where it lasts until [Member.Resume]. All members
+// can read the reason, which has up to 200 bytes of printable text.
+func (m *Member) Pause(ctx context.Context, reason string) error { return m.inner.Pause(ctx, reason) }
+
+// Resume ends this member's pause. The member then signs the requests that are still open.
+func (m *Member) Resume(ctx context.Context) error { return m.inner.Resume(ctx) }

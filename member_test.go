@@ -80,10 +80,10 @@ func TestThreeOfFiveSignWithTwoMembersDead(t *testing.T) {
 	}
 
 	c.Replace("member5")
-	status, err := c.Member("member4").Client().GetStatus(patient(t), &pb.GetStatusRequest{})
+	status, err := c.Server("member4").Client().GetStatus(patient(t), &pb.GetStatusRequest{})
 	must(t, "GetStatus", err)
 	remove := &pb.Proposal_RemoveMember_{RemoveMember: &pb.Proposal_RemoveMember{Member: status.Self.Name}}
-	p, err := c.Member("member1").Client().CreateProposal(patient(t), &pb.CreateProposalRequest{
+	p, err := c.Server("member1").Client().CreateProposal(patient(t), &pb.CreateProposalRequest{
 		Proposal: &pb.Proposal{Change: remove}, PreviewOnly: true,
 	})
 	must(t, "preview", err)
@@ -132,7 +132,7 @@ func TestApprovals(t *testing.T) {
 		for _, m := range members {
 			await(t, m, "the rotation ends", func(s frostfed.Status) bool { return s.Committee > before })
 		}
-		awaitProposals(t, members[0], "", 0)
+		awaitProposals(t, c, "member1", "", 0)
 		must(t, "a late Rotate", members[0].Rotate(patient(t), before))
 		if s, err := members[0].Status(t.Context()); s.Committee != before+1 || s.Changing {
 			t.Errorf("committee = %d, changing = %t, error %v; want %d at rest", s.Committee, s.Changing, err, before+1)
@@ -146,7 +146,7 @@ func TestApprovals(t *testing.T) {
 			_, err := members[0].Key(ctx, "slow")
 			result <- err
 		}()
-		p := awaitProposals(t, members[0], "slow", 1)[0]
+		p := awaitProposals(t, c, "member1", "slow", 1)[0]
 		if p.Author.DisplayName != "member1" || len(p.YesVoters) != 1 || p.YesVoters[0].Name != p.Author.Name {
 			t.Errorf("proposal = %+v, want member1's request for the key slow, with its vote", p)
 		}
@@ -154,20 +154,20 @@ func TestApprovals(t *testing.T) {
 		if id := wantUnknown(t, "Key", <-result, context.Canceled); "proposals/"+id != p.Name {
 			t.Errorf("the error names request %q, want %s", id, p.Name)
 		}
-		awaitProposals(t, members[1], "slow", 1)
-		vote(t, members[1], p, pb.Vote_VOTE_YES)
+		awaitProposals(t, c, "member2", "slow", 1)
+		vote(t, c, "member2", p, pb.Vote_VOTE_YES)
 		keyAt(t, members[2], "slow") // the third approval
 	})
 
 	t.Run("two votes against refuse a call", func(t *testing.T) {
 		result := make(chan error)
 		go func() { result <- members[0].Remove(patient(t), "member4") }()
-		for _, m := range members[2:] {
-			awaitProposals(t, m, "member4", 1)
+		for _, name := range c.Names()[2:] {
+			awaitProposals(t, c, name, "member4", 1)
 		}
-		p := awaitProposals(t, members[0], "member4", 1)[0]
-		for _, m := range members[2:] {
-			vote(t, m, p, pb.Vote_VOTE_NO)
+		p := awaitProposals(t, c, "member1", "member4", 1)[0]
+		for _, name := range c.Names()[2:] {
+			vote(t, c, name, p, pb.Vote_VOTE_NO)
 		}
 		wantError(t, "Remove", <-result, frostfed.ErrRefused)
 	})
@@ -181,36 +181,13 @@ func TestApprovals(t *testing.T) {
 			"Admit of a damaged card":       m.Admit(ctx, cards[1][:50]),
 			"Admit of a name that is taken": m.Admit(ctx, cards[0]),
 			"Rotate of a future committee":  m.Rotate(ctx, 99),
-			"Propose to an unknown module":  m.Propose(ctx, "nothing", nil),
-			"Propose of nonsense":           m.Propose(ctx, "keys", []byte{0xff}),
-			"Submit of nonsense":            m.Submit(ctx, "membership", []byte{0xff}),
 		} {
 			if err == nil || errors.As(err, new(*frostfed.UnknownOutcomeError)) {
 				t.Errorf("%s: error = %v, want a definite error", what, err)
 			}
 		}
-		awaitProposals(t, m, "", 0)
+		awaitProposals(t, c, "member1", "", 0)
 	})
-}
-
-// TestPastTreasuryKeyCanBeRetired checks rule K8 through the library.
-func TestPastTreasuryKeyCanBeRetired(t *testing.T) {
-	level.Need(t, level.CI)
-	t.Parallel()
-	c := frostfedtest.NewCluster(t, 2)
-	first, second := c.Member("member1"), c.Member("member2")
-	wantError(t, "RetireTreasury of the current committee", first.RetireTreasury(patient(t), 1), frostfed.ErrUnknownKey)
-
-	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Rotate(ctx, 1) })
-	await(t, first, "the rotation ends", func(s frostfed.Status) bool { return s.Committee == 2 })
-	result := make(chan error, 1)
-	go func() { result <- first.RetireTreasury(patient(t), 1) }()
-	if p := awaitProposals(t, second, "retire", 1)[0]; !strings.Contains(p.Description, `retire the key "treasury/1"`) {
-		t.Errorf("proposal = %+v, want the request to retire treasury/1", p)
-	}
-	must(t, "the second approval", second.RetireTreasury(patient(t), 1))
-	must(t, "the first approval", <-result)
-	must(t, "RetireTreasury of a retired key", first.RetireTreasury(patient(t), 1))
 }
 
 func TestNewcomerReportsThatItWaitsForItsAdmission(t *testing.T) {

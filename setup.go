@@ -9,11 +9,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
-	"github.com/frostfed/frostfed/internal/setup"
+	"github.com/frostfed/frostfed/internal/member/setup"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -44,7 +44,11 @@ func (v Invitation) Fingerprint() (string, error) {
 func Init(cfg Config, name string) (Card, error) {
 	n := cfg.member()
 	workFactor := cmp.Or(cfg.WorkFactor, keystore.WorkDefault)
-	card, err := n.Dir.Init(name, cfg.RefundAddress, n.Network, cfg.Passphrase, workFactor)
+	var refund string
+	if n.Funds != nil {
+		refund = n.Funds.RefundAddress()
+	}
+	card, err := n.Dir.Init(name, refund, n.Network, cfg.Passphrase, workFactor)
 	if err != nil {
 		return "", hint.Inline(err)
 	}
@@ -88,15 +92,14 @@ func Found(ctx context.Context, cfg Config, how Founding) error {
 // A Founding is a way for founders to agree on their federation. Programs that can exchange cards securely all use
 // [ByCards]. Among people, one founder uses [NewCode] and the others use [ByCode].
 type Founding interface {
-	found(ctx context.Context, cfg funds.Config) error
+	found(ctx context.Context, cfg member.Config) error
 }
 
 // ByCards founds a federation without talking to the other founders. All founders must give the same values.
 type ByCards struct {
 	Name    string // a label of 1 to 64 printable ASCII characters
-	Network string // "mainnet", "testnet4", "signet" or "regtest"; without Bitcoin, "" is mainnet
+	Network string // "mainnet", "testnet4", "signet" or "regtest"; without Config.Funds, "" is mainnet
 	Cards   []Card // of all 2 to 128 founders, including this member, in any order
-	Bitcoin *Terms // nil for a federation that holds no bitcoin
 }
 
 // ByCharter founds the federation of a charter that another founder has made with [ByCards]. The charter must include
@@ -110,7 +113,6 @@ type NewCode struct {
 	Name     string // as in ByCards
 	Network  string // as in ByCards
 	Founders int    // how many, including this member; at most 32
-	Bitcoin  *Terms // as in ByCards
 
 	// Show receives the code. Pass it to the other founders, and to nobody else.
 	Show func(code string)
@@ -137,11 +139,11 @@ type Confirm func(ctx context.Context, s Summary) (same bool, err error)
 type Summary struct {
 	Name, Network string
 	Founders      []string // their names
-	Bitcoin       *Terms   // nil if the federation will hold no bitcoin
+	Charter       []byte   // the text of charter.toml, with all that the founders agree on
 	Check         string   // eight digits, such as "1234 5678"
 }
 
-func (b ByCards) found(ctx context.Context, cfg funds.Config) error {
+func (b ByCards) found(ctx context.Context, cfg member.Config) error {
 	cards := make([]*membership.Card, len(b.Cards))
 	for i, text := range b.Cards {
 		var err error
@@ -149,11 +151,10 @@ func (b ByCards) found(ctx context.Context, cfg funds.Config) error {
 			return fmt.Errorf("card %d: %w", i+1, err)
 		}
 	}
-	founding := setup.Founding{Name: b.Name, Network: b.Network, Terms: (*funds.Terms)(b.Bitcoin)}
-	return setup.Found(ctx, cfg, founding, cards)
+	return setup.Found(ctx, cfg, b.Name, b.Network, cards)
 }
 
-func (b ByCharter) found(ctx context.Context, cfg funds.Config) error {
+func (b ByCharter) found(ctx context.Context, cfg member.Config) error {
 	charter, err := membership.ParseCharter(b.Text)
 	if err != nil {
 		return err
@@ -161,16 +162,15 @@ func (b ByCharter) found(ctx context.Context, cfg funds.Config) error {
 	return setup.Adopt(ctx, cfg, charter)
 }
 
-func (n NewCode) found(ctx context.Context, cfg funds.Config) error {
+func (n NewCode) found(ctx context.Context, cfg member.Config) error {
 	if n.Show == nil || n.Confirm == nil {
 		return errors.New("NewCode needs Show and Confirm")
 	}
-	founding := setup.Founding{Name: n.Name, Network: n.Network, Terms: (*funds.Terms)(n.Bitcoin)}
 	founder := setup.Founder{Config: cfg, Confirm: n.Confirm.ask, Arrived: n.Arrived}
-	return founder.Start(ctx, founding, n.Founders, n.Show)
+	return founder.Start(ctx, n.Name, n.Network, n.Founders, n.Show)
 }
 
-func (b ByCode) found(ctx context.Context, cfg funds.Config) error {
+func (b ByCode) found(ctx context.Context, cfg member.Config) error {
 	if b.Confirm == nil {
 		return errors.New("ByCode needs Confirm")
 	}
@@ -178,11 +178,11 @@ func (b ByCode) found(ctx context.Context, cfg funds.Config) error {
 }
 
 func (c Confirm) ask(ctx context.Context, charter *membership.Charter, check string) (bool, error) {
-	terms, err := funds.TermsOf(charter.Modules)
+	text, err := charter.Text()
 	if err != nil {
 		return false, err
 	}
-	s := Summary{Name: charter.Name, Network: charter.Network, Bitcoin: (*Terms)(terms), Check: check}
+	s := Summary{Name: charter.Name, Network: charter.Network, Charter: text, Check: check}
 	for _, card := range charter.Founders {
 		s.Founders = append(s.Founders, card.Name)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -234,5 +235,18 @@ func TestSetupErrorsIncludeTheirHint(t *testing.T) {
 	_, err := frostfed.Init(frostfed.Config{Dir: t.TempDir() + "/fed", Passphrase: []byte("short")}, "alice")
 	if want := "use at least 8"; err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("Init with a short passphrase: %v, want an error with %q", err, want)
+	}
+}
+
+func TestRelativePathsSurviveChdir(t *testing.T) {
+	t.Chdir(t.TempDir())
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+		cfg.Dir, cfg.RecoveryCopy = name, name+".json"
+	}))
+	t.Chdir(t.TempDir())
+	c.Key("orders")
+	c.Stop("member1") // waits for the files
+	if files, err := os.ReadDir("."); err != nil || len(files) > 0 {
+		t.Errorf("files in the new working directory = %v, %v; want none", files, err)
 	}
 }

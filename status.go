@@ -5,10 +5,8 @@ import (
 	"iter"
 	"time"
 
-	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/libp2p/go-libp2p/core/peer"
 
-	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -31,11 +29,6 @@ type Status struct {
 
 	// Changing is true while the keys are being reshared to the next committee. Signing continues meanwhile.
 	Changing bool
-
-	// Height and Block identify the newest Bitcoin block that the federation has processed. They are zero without
-	// [Terms].
-	Height bitcoin.Height
-	Block  chainhash.Hash
 
 	// Waits lists everything that the member is waiting for.
 	Waits []Wait
@@ -108,8 +101,6 @@ func newStatus(s member.Status) Status {
 		Members:    protocols.Map(s.Members, newPeer),
 		Applicants: protocols.Map(s.Applicants, newPeer),
 		Changing:   s.Target != nil,
-		Height:     s.Height,
-		Block:      s.Block,
 		Waits:      protocols.Map(s.Waits, newWait),
 	}
 }
@@ -120,9 +111,9 @@ func newWait(w member.Wait) Wait { return Wait{Reason: w.Reason, Until: w.Until,
 type Event struct {
 	Time time.Time
 
-	// Value is an event of one of Config.Modules, or of the packages replica, membership and modules/*. It can also
-	// be an *evidence.Evidence that proves cheating, which is also saved in the folder "evidence" of Config.Dir. These
-	// types are not part of the stable API. Do not modify the value.
+	// Value describes what has happened, for logs and diagnostics. It can be an *evidence.Evidence that proves
+	// cheating, which is also saved in the folder "evidence" of Config.Dir. The other types are not part of the stable
+	// API. Do not modify the value.
 	Value any
 
 	// Lost is the number of events that were dropped directly before this event, because the reader had fallen 1,024

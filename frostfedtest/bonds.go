@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/modules/bonds"
 )
 
@@ -26,7 +27,7 @@ func (c *Cluster) deposit(name string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
-	deposit, err := c.Member(name).DepositAddress(ctx)
+	deposit, err := funds.BondsOf(c.Member(name)).DepositAddress(ctx)
 	c.check("ask for the deposit address of "+name, err)
 	c.deposits[name] = c.Send(deposit.Address, deposit.Amount)
 }
@@ -65,7 +66,7 @@ func (c *Cluster) confirmTransition() {
 	if !c.hasBonds() {
 		return
 	}
-	isTransition := func(row frostfed.LedgerEntry) bool { return row.Kind == bonds.KindTransition }
+	isTransition := func(row funds.LedgerEntry) bool { return row.Kind == bonds.KindTransition }
 	for seen := len(c.History(c.oldest())); !slices.ContainsFunc(c.History(c.oldest())[seen:], isTransition); {
 		c.AwaitBroadcast()
 		c.Mine(1)
@@ -79,7 +80,7 @@ func (c *Cluster) confirmReturns() {
 	if !c.hasBonds() {
 		return
 	}
-	returns, err := c.oldest().Wallet().Unconfirmed(c.t.Context())
+	returns, err := funds.WalletOf(c.oldest()).Unconfirmed(c.t.Context())
 	if c.check("list the unconfirmed payments", err); len(returns) > 0 {
 		c.AwaitBroadcast()
 		c.Mine(1)

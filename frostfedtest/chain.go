@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 )
 
@@ -45,7 +46,7 @@ const (
 	// maxUnconfirmed is the length of a chain of unconfirmed payments that every node accepts.
 	maxUnconfirmed = 20
 
-	// chainPoll is frostfed.Config.ChainPoll for a chain that does not announce its blocks.
+	// chainPoll is funds.Config.ChainPoll for a chain that does not announce its blocks.
 	chainPoll = 100 * time.Millisecond
 
 	// faucetRate is the fee rate of the faucet's transactions: 10 sat/vB.
@@ -157,7 +158,7 @@ func (c *Cluster) Fund(amount bitcoin.Sat) wire.OutPoint {
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
 	c.funded++
-	address, err := c.oldest().Wallet().Address(ctx, fmt.Sprint("funding ", c.funded))
+	address, err := funds.WalletOf(c.oldest()).Address(ctx, fmt.Sprint("funding ", c.funded))
 	c.check("reserve an address", err)
 	output := c.Send(address, amount)
 	c.Mine(safeDepth)
@@ -180,8 +181,7 @@ func (c *Cluster) Sync() {
 	tip, err := c.miner().Tip(c.t.Context())
 	c.check("ask for the tip", err)
 	c.Each(func(ctx context.Context, m *frostfed.Member) error {
-		_, err := m.Await(ctx, func(s frostfed.Status) bool { return s.Block == tip.Hash })
-		return err
+		return funds.WalletOf(m).AwaitBlock(ctx, func(_ bitcoin.Height, b chainhash.Hash) bool { return b == tip.Hash })
 	})
 }
 
@@ -197,7 +197,7 @@ func (c *Cluster) AwaitBroadcast() []*wire.MsgTx {
 		return err != nil || spent.Spender == nil || *spent.Spender != tx.TxHash()
 	}
 	for {
-		txs, err := member.Wallet().Unconfirmed(c.t.Context())
+		txs, err := funds.WalletOf(member).Unconfirmed(c.t.Context())
 		c.check("list the unconfirmed payments", err)
 		if txs = withoutChildren(txs); len(txs) > 0 && !slices.ContainsFunc(txs, isMissing) {
 			return txs
@@ -223,16 +223,16 @@ func withoutChildren(txs []*wire.MsgTx) []*wire.MsgTx {
 }
 
 // Pay has all members approve an order, and mines until the payout is confirmed. The treasury must have enough funds.
-func (c *Cluster) Pay(order frostfed.Order) frostfed.Payout {
+func (c *Cluster) Pay(order funds.Order) funds.Payout {
 	c.t.Helper()
 	c.Each(func(ctx context.Context, m *frostfed.Member) error {
-		_, err := m.Wallet().Pay(ctx, order)
+		_, err := funds.WalletOf(m).Pay(ctx, order)
 		return err
 	})
 	for {
-		payout, err := c.oldest().Wallet().Payout(c.t.Context(), order.PayoutID)
+		payout, err := funds.WalletOf(c.oldest()).Payout(c.t.Context(), order.PayoutID)
 		c.check("read the payout", err)
-		if payout.State != frostfed.PayoutQueued && payout.State != frostfed.PayoutPaying {
+		if payout.State != funds.PayoutQueued && payout.State != funds.PayoutPaying {
 			return payout
 		}
 		c.AwaitBroadcast()
@@ -241,10 +241,10 @@ func (c *Cluster) Pay(order frostfed.Order) frostfed.Payout {
 }
 
 // History returns the whole ledger of a member.
-func (c *Cluster) History(m *frostfed.Member) (rows []frostfed.LedgerEntry) {
+func (c *Cluster) History(m *frostfed.Member) (rows []funds.LedgerEntry) {
 	c.t.Helper()
 	for {
-		page, err := m.Wallet().History(c.t.Context(), uint64(len(rows)))
+		page, err := funds.WalletOf(m).History(c.t.Context(), uint64(len(rows)))
 		c.check("read the ledger", err)
 		if len(page) == 0 {
 			return rows

@@ -10,7 +10,7 @@
 //
 //	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithBitcoin())
 //	c.Fund(1_000_000)
-//	payout := c.Pay(frostfed.Order{PayoutID: "week 47", Payees: payees})
+//	payout := c.Pay(funds.Order{PayoutID: "week 47", Payees: payees})
 //
 // The members are called "member1", "member2" and so on. The methods of a [Cluster] end the test if they fail, so they
 // must be called from the test's own goroutine. [Run] gives a cluster to a program that is not a test.
@@ -23,7 +23,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,7 +30,10 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/server"
 )
 
 // timeout limits each step of a cluster. It is long enough for a loaded machine with the race detector.
@@ -49,8 +51,7 @@ type Cluster struct {
 	created int                         // how many members have been created
 	names   []string                    // the current members, oldest first
 	running map[string]*frostfed.Member // by name
-
-	badSnapshot atomic.Pointer[error] // the first that any member has reported
+	servers map[string]*server.Server   // of the running members
 }
 
 // NewCluster founds a federation of n members, and returns once they are ready.
@@ -62,7 +63,7 @@ func NewCluster(t testing.TB, n int, options ...Option) *Cluster {
 func newCluster(t owner, dir string, n int, options []Option) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t, running: make(map[string]*frostfed.Member), deposits: make(map[string]wire.OutPoint)}
-	c.dir = dir
+	c.dir, c.servers = dir, make(map[string]*server.Server)
 	for _, option := range options {
 		option(&c.settings)
 	}
@@ -70,7 +71,7 @@ func newCluster(t owner, dir string, n int, options []Option) *Cluster {
 		c.startChain() // first, so that the chain is closed after the members
 	}
 	t.Cleanup(c.close)
-	founding := frostfed.ByCards{Name: "test", Network: "regtest", Bitcoin: c.terms}
+	founding := frostfed.ByCards{Name: "test", Network: "regtest"}
 	for range n {
 		name, card := c.create()
 		c.names = append(c.names, name)
@@ -103,26 +104,35 @@ func (c *Cluster) Config(name string) frostfed.Config {
 		Passphrase: []byte("only for tests"),
 		WorkFactor: keystore.WorkFast,
 		Validator:  func(context.Context, frostfed.Request) error { return nil },
-		Peering:    frostfed.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}},
+		Peering:    p2p.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}},
 
-		Settings: frostfed.Settings{RecoveryCopy: filepath.Join(c.dir, name+"-recovery.json")},
+		RecoveryCopy: filepath.Join(c.dir, name+"-recovery.json"),
 	}
 	for _, m := range c.Members() {
 		cfg.Seeds = append(cfg.Seeds, m.Addrs()...)
 	}
-	if c.chain != nil {
-		cfg.Chain = c.chain.Backend(name)
-		if _, announces := cfg.Chain.(chain.Notifier); !announces {
-			cfg.ChainPoll = chainPoll
-		}
+	if c.terms != nil {
+		cfg.Funds = funds.New(c.FundsConfig(name))
+	}
+	for _, change := range c.configure {
+		change(name, &cfg)
+	}
+	return cfg
+}
+
+// FundsConfig returns the configuration of a member's funds. The cluster must hold bitcoin.
+func (c *Cluster) FundsConfig(name string) funds.Config {
+	cfg := funds.Config{Chain: c.chain.Backend(name), Terms: *c.terms}
+	if _, announces := cfg.Chain.(chain.Notifier); !announces {
+		cfg.ChainPoll = chainPoll
 	}
 	if c.hasBonds() {
 		cfg.RefundAddress = refundAddress(name)
 	}
 	if c.pool != nil {
-		cfg.Pool = frostfed.PoolConfig{Shares: c.pool.shares, PublishDelay: time.Millisecond}
+		cfg.Pool = funds.PoolConfig{Shares: c.pool.shares, PublishDelay: time.Millisecond}
 	}
-	for _, change := range c.configure {
+	for _, change := range c.configureFunds {
 		change(name, &cfg)
 	}
 	return cfg
@@ -149,6 +159,13 @@ func (c *Cluster) Member(name string) *frostfed.Member {
 		c.t.Fatalf("frostfedtest: %s is not running", name)
 	}
 	return c.running[name]
+}
+
+// Server returns the server of the named member, which must be running. It has no listeners without [WithServer].
+func (c *Cluster) Server(name string) *server.Server {
+	c.t.Helper()
+	c.Member(name)
+	return c.servers[name]
 }
 
 // Each calls f concurrently for all of [Cluster.Members], and waits for the calls to return. Use it to make all members
@@ -246,16 +263,23 @@ func (c *Cluster) Stop(name string) {
 	c.t.Helper()
 	c.check("stop "+name, c.Member(name).Close())
 	delete(c.running, name)
+	delete(c.servers, name)
 }
 
 // Start opens a member that is stopped, on a new port. It does not wait until the member has caught up.
 func (c *Cluster) Start(name string) *frostfed.Member {
 	c.t.Helper()
 	cfg := c.Config(name)
-	c.watchSnapshots(&cfg)
+	var listeners server.Config
+	for _, change := range c.configureServer {
+		change(name, &listeners)
+	}
+	cfg.Metrics = cfg.Metrics || listeners.Metrics != ""
 	m, err := frostfed.Open(c.t.Context(), cfg)
 	c.check("start "+name, err)
 	c.running[name] = m
+	c.servers[name], err = server.Start(m, listeners)
+	c.check("start the server of "+name, err)
 	return m
 }
 
@@ -325,8 +349,5 @@ func (c *Cluster) close() {
 		if err := m.Close(); err != nil {
 			c.t.Errorf("frostfedtest: stop %s: %v", name, err)
 		}
-	}
-	if err := c.badSnapshot.Load(); err != nil {
-		c.t.Errorf("frostfedtest: %v", *err)
 	}
 }

@@ -4,12 +4,14 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/server"
 )
 
-// margin is frostfed.Terms.Margin. Each member derives that many addresses for each key, which takes time.
+// margin is funds.Terms.Margin. Each member derives that many addresses for each key, which takes time.
 const margin = 64
 
 // An Option changes how a cluster is founded, or how its members are configured.
@@ -17,7 +19,9 @@ type Option func(*settings)
 
 // settings holds what the options have chosen.
 type settings struct {
-	configure []func(name string, cfg *frostfed.Config)
+	configure       []func(name string, cfg *frostfed.Config)
+	configureFunds  []func(name string, cfg *funds.Config)
+	configureServer []func(name string, cfg *server.Config)
 
 	// given holds the names of WithNames, and dir the folder of WithDir. started is the function of WithStart, or nil.
 	given   []string
@@ -25,7 +29,7 @@ type settings struct {
 	started func(*Cluster) error
 
 	// terms is nil unless the federation holds bitcoin. chain is nil for the embedded chain, until that is open.
-	terms *frostfed.Terms
+	terms *funds.Terms
 	chain Chain
 
 	// pool is nil unless the federation runs a pool.
@@ -33,9 +37,22 @@ type settings struct {
 }
 
 // WithConfig changes the configuration of the member with a name. The function is called each time that the cluster
-// needs the configuration, so it can make fresh modules for each start.
+// needs the configuration.
 func WithConfig(change func(name string, cfg *frostfed.Config)) Option {
 	return func(s *settings) { s.configure = append(s.configure, change) }
+}
+
+// WithFunds is [WithConfig] for a member's funds, such as its limits. It implies [WithBitcoin].
+func WithFunds(change func(name string, cfg *funds.Config)) Option {
+	return func(s *settings) {
+		WithBitcoin()(s)
+		s.configureFunds = append(s.configureFunds, change)
+	}
+}
+
+// WithServer is [WithConfig] for the listeners of a member's server.
+func WithServer(change func(name string, cfg *server.Config)) Option {
+	return func(s *settings) { s.configureServer = append(s.configureServer, change) }
 }
 
 // WithNames names the members in the order of their creation, founders first. Further members get the usual names.
@@ -58,7 +75,7 @@ func WithValidator(validator frostfed.Validator) Option {
 func WithBitcoin() Option {
 	return func(s *settings) {
 		if s.terms == nil {
-			s.terms = &frostfed.Terms{Margin: margin}
+			s.terms = &funds.Terms{Margin: margin}
 		}
 	}
 }

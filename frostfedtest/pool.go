@@ -9,6 +9,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/pool"
 )
 
@@ -35,7 +36,7 @@ func (c *Cluster) MineReward(weights map[string]uint64) chainhash.Hash {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
-	address, err := c.oldest().PoolAddress(ctx)
+	address, err := funds.PoolOf(c.oldest()).Address(ctx)
 	c.check("ask for the pool's address", err)
 	script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
 	c.check("parse the pool's address", err)

@@ -47,10 +47,11 @@ func (brokenNode) BlockHashAt(context.Context, int32) (chainhash.Hash, error) {
 func TestOnlyTheTrueAndCompleteHistoryVerifies(t *testing.T) {
 	ctx := t.Context()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
-	member := c.Member(c.Replace("member1"))
+	name := c.Replace("member1")
+	member, client := c.Member(name), c.Server(name).Client()
 	written := &verify.Files{Charter: must(membership.ParseInvitation(string(must(member.Invite(ctx))))).Charter}
-	for _, listed := range must(member.Client().ListTransitions(ctx, &pb.ListTransitionsRequest{})).Transitions {
-		transition := must(member.Client().GetTransition(ctx, &pb.GetTransitionRequest{Name: listed.Name}))
+	for _, listed := range must(client.ListTransitions(ctx, &pb.ListTransitionsRequest{})).Transitions {
+		transition := must(client.GetTransition(ctx, &pb.GetTransitionRequest{Name: listed.Name}))
 		written.Proofs = append(written.Proofs, must(bond.DecodeProof(transition.Proof)))
 	}
 	dir, id := t.TempDir(), written.Charter.ID()

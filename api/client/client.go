@@ -1,5 +1,5 @@
 // Package client calls a member's API from another process. Inside the member's own process, use
-// frostfed.Member.Client. docs/library/api.md states the rules.
+// server.Server.Client. docs/library/api.md states the rules.
 package client
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 )
 
-// SocketName is the name of the socket in a member's data folder. It exists while a member runs with Config.ServeAPI.
+// SocketName is the name of the socket in a member's data folder. It exists with server.Config.Socket.
 const SocketName = "api.sock"
 
 // A Client calls a member's MemberService and FundsService.

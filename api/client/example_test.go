@@ -5,17 +5,17 @@ import (
 	"fmt"
 	"log"
 
-	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/server"
 )
 
 // A program reads a member's status through the socket in the member's data folder. A test cluster takes the place of
 // the daemon here.
 func ExampleNew() {
 	ctx := context.Background()
-	serveAPI := frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.ServeAPI = true })
+	serveAPI := frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true })
 	err := frostfedtest.Run(ctx, 2, func(c *frostfedtest.Cluster) error {
 		member := client.New(c.Config("member1").Dir)
 		status, err := member.GetStatus(ctx, &pb.GetStatusRequest{})

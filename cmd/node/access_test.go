@@ -14,25 +14,29 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/api/client"
-	"github.com/frostfed/frostfed/api/page"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/server"
+	"github.com/frostfed/frostfed/server/page"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 func TestTokensAndSessions(t *testing.T) {
 	stop := make(chan struct{})
-	c := newCluster(t, 2, frostfedtest.WithBitcoin(), frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
-		cfg.API.Listen, cfg.API.Stop = "0.0.0.0:0", func() { close(stop) }
-		cfg.API.PageFiles = page.Handler()
-		cfg.API.Reload = func(context.Context) (_, _ []string, _ error) { return []string{"a"}, []string{"b"}, nil }
+	serve := frostfedtest.WithServer(func(_ string, cfg *server.Config) {
+		cfg.Listen, cfg.Stop = "0.0.0.0:0", func() { close(stop) }
+		cfg.PageFiles = page.Handler()
+		cfg.Reload = func(context.Context) (_, _ []string, _ error) { return []string{"a"}, []string{"b"}, nil }
+	})
+	refuse := frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 		if name == "member1" {
 			cfg.Validator = func(context.Context, frostfed.Request) error { return errors.New("not in the books") }
 		}
-	}))
-	m, dir := c.Member("member1"), c.Config("member1").Dir
-	url, _ := m.URLs()
+	})
+	c := newCluster(t, 2, frostfedtest.WithBitcoin(), serve, refuse)
+	dir := c.Config("member1").Dir
+	url, _ := c.Server("member1").URLs()
 	cert := filepath.Join(dir, "api.crt")
 	newToken := func(name, right string) (file string, _ *client.Remote) {
 		secret := execute(t, dir, "", "admin", "token", "new", name, "--right", right).want(t, cli.ExitOK).stdout

@@ -21,6 +21,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/hub"
@@ -112,7 +113,7 @@ func TestFirstBackupOpensTheSharesOfLaterCommitteesAndOfRetiredKeys(t *testing.T
 	s := newSafe(t, cfg)
 	rotateShares(t, c, 1)
 	c.Key("late") // which also waits until treasury/2 is usable
-	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.RetireTreasury(ctx, 1) })
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return funds.WalletOf(m).RetireKey(ctx, 1) })
 	rotateShares(t, c, 2)
 
 	own, err := recoveryfile.Read(cfg.Dir)
@@ -250,7 +251,7 @@ func TestDoctorFailsWhileTheRecoveryCopyIsStaleOrUnset(t *testing.T) {
 
 	t.Log("doctor notices an old copy without the daemon")
 	c.Stop("member1")
-	file.Member.RecoveryCopy = place
+	file.RecoveryCopy = place
 	if err := errors.Join(os.WriteFile(place, old, 0o600), os.Remove(config.Path(one)), file.Write(one)); err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
@@ -34,7 +35,7 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 	dir := c.Config("member1").Dir
 	file := config.Default("regtest")
 	file.Listen, file.Chain.URL = []string{"/ip4/127.0.0.1/tcp/0"}, chaintest.Serve(t, c.Regtest())
-	file.Member.RecoveryCopy = c.Config("member1").RecoveryCopy
+	file.RecoveryCopy = c.Config("member1").RecoveryCopy
 	check(file.Write(dir))
 	doctor := func(args ...string) outcome {
 		t.Helper()
@@ -67,9 +68,9 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 	}
 
 	t.Log("a payout that waits is reported with its reason")
-	payees := []frostfed.Payee{{Address: "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", Amount: 50_000}}
+	payees := []funds.Payee{{Address: "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", Amount: 50_000}}
 	c.Each(func(ctx context.Context, m *frostfed.Member) error {
-		_, err := m.Wallet().Pay(ctx, frostfed.Order{PayoutID: "unfunded", Payees: payees})
+		_, err := funds.WalletOf(m).Pay(ctx, funds.Order{PayoutID: "unfunded", Payees: payees})
 		return err
 	})
 	await(cli.ExitOK, "15s", "^warning +health: the treasury does not cover", `for payout "unfunded", until`,

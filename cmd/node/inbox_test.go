@@ -32,7 +32,7 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	stream, err := c.Members()[1].Client().StreamSigningRequests(t.Context(), new(pb.StreamSigningRequestsRequest))
+	stream, err := c.Server("member2").Client().StreamSigningRequests(t.Context(), new(pb.StreamSigningRequestsRequest))
 	check(err)
 	open := func(command string) (id string) {
 		t.Helper()
@@ -92,7 +92,7 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	id = open("sign message --key bridge --hash " + strings.Repeat("ab", 32))
 	bob.run("proposal show "+id, cli.ExitOK, "WARNING: This is a raw hash")
 	bob.run("proposal reject "+id[:12], cli.ExitOK)
-	_, err = c.Members()[0].Client().WaitSigningRequest(t.Context(),
+	_, err = c.Server("member1").Client().WaitSigningRequest(t.Context(),
 		&pb.WaitSigningRequestRequest{Name: stream.Msg().Name})
 	check(err)
 	alice.run("sign show "+id, cli.ExitOK, "^state +refused", "^member2 +refuse +the operator has refused",

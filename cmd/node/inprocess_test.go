@@ -13,15 +13,15 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/server"
 )
 
 // newCluster starts a federation in this process whose members serve their sockets. Commands run against it much
 // faster than against daemons.
 func newCluster(t *testing.T, n int, options ...frostfedtest.Option) *frostfedtest.Cluster {
 	t.Helper()
-	serve := frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.ServeAPI = true })
+	serve := frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true })
 	return frostfedtest.NewCluster(t, n, append(options, serve)...)
 }
 

@@ -7,7 +7,9 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -28,6 +30,9 @@ func (term terminal) invite(c *frostfedtest.Cluster, name string) (*frostfed.Mem
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { m.Close() })
+	if _, err := server.Start(m, server.Config{Socket: true}); err != nil {
+		t.Fatal(err)
+	}
 	return m, string(card)
 }
 
@@ -126,8 +131,8 @@ func TestCommandAndLibraryVoteForTheSameFine(t *testing.T) {
 	c.Stop("member3")
 	alice.until("status", "--replace member3")
 	alice.run("member remove member3 --fine --weaken --yes", cli.ExitOK, "fine +5% of the bond", "all funds are lost",
-		"the bond of member3 returns to "+c.Config("member3").RefundAddress)
-	if err := c.Member("member2").Remove(t.Context(), "member3", frostfed.WithFine()); err != nil {
+		"the bond of member3 returns to "+c.FundsConfig("member3").RefundAddress)
+	if err := funds.BondsOf(c.Member("member2")).RemoveWithFine(t.Context(), "member3"); err != nil {
 		t.Fatal(err)
 	}
 	c.AwaitDeparture("member3")
@@ -142,9 +147,9 @@ func TestDepositAddressIsShownOnlyAfterTheAdmission(t *testing.T) {
 	erin, card := all[0].invite(c, "erin")
 	show := func() outcome { return execute(t, c.Config("erin").Dir, "", "member", "bonds") }
 	show().want(t, cli.ExitNotReady, "pay nothing yet")
-	all[0].run("member admit --yes "+card, cli.ExitOK, c.Config("erin").RefundAddress)
+	all[0].run("member admit --yes "+card, cli.ExitOK, c.FundsConfig("erin").RefundAddress)
 	all[1].run("member admit --yes "+card, cli.ExitOK, "its operator pays the deposit")
-	deposit, err := erin.DepositAddress(t.Context())
+	deposit, err := funds.BondsOf(erin).DepositAddress(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

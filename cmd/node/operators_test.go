@@ -151,7 +151,7 @@ func TestWaitSucceedsIfAnotherProposalMakesTheChange(t *testing.T) {
 		ExpireTime: timestamppb.New(time.Now().Add(time.Hour)),
 	}
 	for _, name := range c.Names()[1:] {
-		if _, err := c.Member(name).Client().Approve(t.Context(), &pb.ApproveRequest{Proposal: duplicate}); err != nil {
+		if _, err := c.Server(name).Client().Approve(t.Context(), &pb.ApproveRequest{Proposal: duplicate}); err != nil {
 			t.Error(err)
 		}
 	}

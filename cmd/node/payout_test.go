@@ -12,10 +12,10 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -133,7 +133,7 @@ func (m fullMempool) Submit(ctx context.Context, tx *wire.MsgTx) error {
 
 func TestARefusedTransactionFailsTheWaitAndABumpEndsWithTheNewTxid(t *testing.T) {
 	refused := new(sync.Map)
-	c := newCluster(t, 2, frostfedtest.WithBitcoin(), frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
+	c := newCluster(t, 2, frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {
 		cfg.Chain, cfg.ChainPoll = fullMempool{cfg.Chain, refused}, 50*time.Millisecond
 	}))
 	c.Fund(1_000_000)
@@ -167,13 +167,12 @@ func TestARefusedTransactionFailsTheWaitAndABumpEndsWithTheNewTxid(t *testing.T)
 
 func TestAFailedPayoutIsNeverPaidUnlessTheExitCodeSaysUnknown(t *testing.T) {
 	level.Need(t, level.CI)
-	c := newCluster(t, 4, frostfedtest.WithBitcoin(), frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+	c := newCluster(t, 4, frostfedtest.WithFunds(func(name string, cfg *funds.Config) {
 		switch name {
 		case "member1":
 			cfg.Limits.Payee = 50_000
 		case "member2":
-			cfg.ValidateSpends = true
-			cfg.Validator = func(context.Context, frostfed.Request) error { return errors.New("no such order") }
+			cfg.Validator = func(context.Context, funds.Spend) error { return errors.New("no such order") }
 		}
 	}))
 	c.Fund(1_000_000)

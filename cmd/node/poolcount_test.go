@@ -13,11 +13,11 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/funds/poolnode"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/test/testutil/kit"
@@ -38,7 +38,7 @@ func TestRecordingOfCkpoolLeadsToAConfirmedPayday(t *testing.T) {
 	source, err := poolnode.HTTP("http://" + listen + "/weights/{block}")
 	check(err)
 	c := newCluster(t, 2, frostfedtest.WithPool(hub.DefaultParams()),
-		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.ServeAPI, cfg.Pool.Shares = true, source }))
+		frostfedtest.WithFunds(func(_ string, cfg *funds.Config) { cfg.Pool.Shares = source }))
 	edit := strings.NewReplacer(
 		"00000076b661c4f7b4f3749410f5dd1a8854a17a27b860fa4dea46aacff0693e", c.MineReward(nil).String())
 	tip, err := c.Regtest().Tip(t.Context())

@@ -26,6 +26,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -43,7 +44,7 @@ type signerRig struct {
 func newSignerRig(t *testing.T) *signerRig {
 	r := &signerRig{t: t}
 	address := kit.FreeAddress(t)
-	r.Cluster = newCluster(t, 2, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+	r.Cluster = newCluster(t, 2, frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
 		cfg.Validator = func(_ context.Context, request frostfed.Request) error {
 			for _, out := range request.PSBT.UnsignedTx.TxOut {
 				if err, ok := r.verdicts.Load(string(out.PkScript)); ok {
@@ -52,8 +53,9 @@ func newSignerRig(t *testing.T) *signerRig {
 			}
 			return nil
 		}
+	}), frostfedtest.WithServer(func(name string, cfg *server.Config) {
 		if name == "member1" {
-			cfg.API.Listen = address
+			cfg.Listen = address
 		}
 	}))
 	r.Key("shop")
@@ -104,7 +106,7 @@ func (r *signerRig) wantSigned(o outcome, txid string) {
 
 // compose returns a PSBT that pays script from an invented UTXO of the key, with its transaction.
 func (r *signerRig) compose(script []byte) (string, *wire.MsgTx) {
-	key, err := r.Member("member1").Client().GetKey(r.t.Context(), &pb.GetKeyRequest{Name: "keys/shop"})
+	key, err := r.Server("member1").Client().GetKey(r.t.Context(), &pb.GetKeyRequest{Name: "keys/shop"})
 	r.check(err)
 	internal, err := schnorr.ParsePubKey(key.PublicKey)
 	r.check(err)
@@ -143,7 +145,7 @@ func TestExternalSignerSignsOrSaysHowToRetry(t *testing.T) {
 	done := make(chan outcome, 1)
 	go func() { done <- r.sign(packet, "50s") }()
 	kit.Eventually(t, "the request is open", func(ctx context.Context) error {
-		list, err := r.Member("member2").Client().ListSigningRequests(ctx, &pb.ListSigningRequestsRequest{})
+		list, err := r.Server("member2").Client().ListSigningRequests(ctx, &pb.ListSigningRequestsRequest{})
 		if err == nil && len(list.SigningRequests) == 0 {
 			err = errors.New("there is no request")
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -32,7 +33,7 @@ func TestCommandsRefuseAWithdrawnFolderUntouched(t *testing.T) {
 		"run", "join --restored OLD/invitation.txt", "relay", "status", "open --print", "doctor",
 		"backup create OLD/new.backup", "backup restore BACKUP",
 		"admin card", "admin charter", "admin config", "admin passphrase", "doctor --preflight",
-		"member exit --to bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", "verify evidence ../../testdata/evidence.pem",
+		"member exit --to bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", "verify evidence testdata/evidence.pem",
 	} {
 		wantWithdrawn(t, old, old, command)
 	}
@@ -55,7 +56,7 @@ func TestLibraryRefusesAWithdrawnFolderUntouched(t *testing.T) {
 		"Join":     frostfed.Join(cfg, invitation),
 		"Open":     errOf(frostfed.Open(t.Context(), cfg)),
 		"Rejoin":   frostfed.Rejoin(cfg, invitation),
-		"Exit":     errOf(frostfed.Exit(t.Context(), cfg, frostfed.ExitOrder{})),
+		"Exit":     errOf(funds.Exit(t.Context(), cfg, funds.ExitOrder{})),
 	} {
 		if !errors.Is(err, membership.ErrWithdrawnVersion) {
 			t.Errorf("%s = %v, want %v", call, err, membership.ErrWithdrawnVersion)

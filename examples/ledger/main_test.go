@@ -6,18 +6,19 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 func TestBooksCountEachEntryOnceAcrossRestarts(t *testing.T) {
-	serve := frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.ServeAPI = true })
+	serve := frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true })
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin(), serve)
 	dir, file := c.Config("member1").Dir, filepath.Join(t.TempDir(), "books.json")
 	catchUp := func() {
 		t.Helper()
-		balance, err := c.Member("member1").Wallet().Balance(t.Context())
+		balance, err := funds.WalletOf(c.Member("member1")).Balance(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -36,8 +37,8 @@ func TestBooksCountEachEntryOnceAcrossRestarts(t *testing.T) {
 	c.Fund(1_000_000)
 	catchUp()
 
-	payee := frostfed.Payee{Address: "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", Amount: 250_000}
-	c.Pay(frostfed.Order{PayoutID: "while the program is down", Payees: []frostfed.Payee{payee}})
+	payee := funds.Payee{Address: "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", Amount: 250_000}
+	c.Pay(funds.Order{PayoutID: "while the program is down", Payees: []funds.Payee{payee}})
 	c.Restart("member1")
 	c.Sync()
 	catchUp()

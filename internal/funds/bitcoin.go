@@ -1,6 +1,7 @@
 package funds
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -9,58 +10,55 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/funds/chainnode"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // ErrNoChain means that the federation holds bitcoin, and that the member has no Bitcoin node.
-var ErrNoChain = hint.New(wiring.ErrNoNode.Error(), "set Config.Chain")
+var ErrNoChain = hint.New(wiring.ErrNoNode.Error(), "set Chain in funds.Config")
 
-// connect completes the loop's configuration for a federation that holds bitcoin, and does nothing for any other
-// federation. The calls to the Bitcoin node end with ctx.
-func (c Config) connect(ctx context.Context, charter *membership.Charter, f *Funds) error {
+// Extend implements [member.Funds].
+func (c Config) Extend(ctx context.Context, base member.Config, charter *membership.Charter) (member.Extension, error) {
 	terms, err := TermsOf(charter.Modules)
 	if terms == nil {
-		return err
+		return nil, cmp.Or(err, ErrNoFunds)
 	}
 	if c.Chain == nil {
-		return ErrNoChain
+		return nil, ErrNoChain
 	}
 	network, err := bitcoin.ParseNetwork(charter.Network)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if c.Settings.ChainPoll < 0 || c.Settings.FeeMax != 0 && (c.Settings.FeeMax < bitcoin.LowestFeeRate || c.Settings.FeeMax > bitcoin.MaxFeeRate) {
-		return fmt.Errorf("the poll interval %v or the highest fee rate %v is out of range",
-			c.Settings.ChainPoll, c.Settings.FeeMax)
+	if c.ChainPoll < 0 || c.FeeMax != 0 && (c.FeeMax < bitcoin.LowestFeeRate || c.FeeMax > bitcoin.MaxFeeRate) {
+		return nil, fmt.Errorf("the poll interval %v or the highest fee rate %v is out of range",
+			c.ChainPoll, c.FeeMax)
 	}
-	limits, err := c.Settings.Limits.parse(network)
+	limits, err := c.Limits.parse(network)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	node := chainnode.New(ctx, c.Chain, network)
 	newTips, unsubscribe := node.Subscribe()
 	context.AfterFunc(ctx, unsubscribe)
-	f.newTips = newTips
+	f := &Funds{cfg: c, dir: base.Dir, log: base.Log, newTips: newTips, labels: newAddressIndex(), claimsAreStale: true}
 	f.wiring = &wiring.BitcoinConfig{
-		Node:         &loggedNode{Node: node, lifetime: ctx, log: c.Log},
-		FeeMax:       c.Settings.FeeMax,
-		Poll:         milliseconds(c.Settings.ChainPoll),
+		Node:         &loggedNode{Node: node, lifetime: ctx, log: base.Log},
+		FeeMax:       c.FeeMax,
+		Poll:         milliseconds(c.ChainPoll),
 		Limits:       limits,
 		HasValidator: c.SpendValidator != nil,
-		Modules: func(below *wiring.Bitcoin) []module.Instance {
-			create := func(f WalletModule) module.Instance { return f.New(charter, node, below) }
-			return protocols.Map(c.WalletModules, create)
-		},
 	}
 	if terms.Pool != nil {
-		if f.wiring.Pool, err = c.Settings.Pool.config(ctx, c.Dir, c.Log); err != nil {
-			return err
+		if f.wiring.Pool, err = c.Pool.config(ctx, base.Dir, base.Log); err != nil {
+			return nil, err
 		}
 	}
-	f.ledgerFile, err = c.Dir.OpenLedger()
-	return err
+	if f.ledgerFile, err = base.Dir.OpenLedger(); err != nil {
+		return nil, err
+	}
+	return hooks{f}, nil
 }
 
 // milliseconds rounds up, because zero selects a default.

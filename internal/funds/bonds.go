@@ -1,6 +1,7 @@
 package funds
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,9 +33,17 @@ func (f *Funds) hasBonds() bool { return f.b != nil && f.b.Bonds != nil }
 // queryBonds is queryMoney for a function that needs the module bonds.
 func queryBonds[T any](ctx context.Context, f *Funds, call func(turn, *bonds.Module) (T, error)) (T, error) {
 	if !f.hasBonds() {
-		return *new(T), ErrNoBonds
+		return *new(T), cmp.Or(f.Err(), ErrNoBonds)
 	}
 	return queryMoney(ctx, f, func(t turn) (T, error) { return call(t, t.Bitcoin.Bonds) })
+}
+
+// RemoveWithFine approves the removal of a member with the fine for silence, and waits for the decision.
+func (bs Bonds) RemoveWithFine(ctx context.Context, name string) error {
+	if !bs.f.hasBonds() {
+		return cmp.Or(bs.f.Err(), ErrNoBonds)
+	}
+	return bs.f.loop.Remove(ctx, name, true)
 }
 
 // ErrNoDepositDue means that a node must not pay a deposit.
@@ -44,7 +53,7 @@ var ErrNoDepositDue = errors.New("this node owes no deposit")
 // that address, which is after the founding or the node's admission. The error can wrap [ErrNoDepositDue].
 func (bs Bonds) DepositAddress(ctx context.Context) (string, bitcoin.Sat, error) {
 	if !bs.f.hasBonds() {
-		return "", 0, ErrNoBonds
+		return "", 0, cmp.Or(bs.f.Err(), ErrNoBonds)
 	}
 	var address string
 	var amount bitcoin.Sat

@@ -47,13 +47,9 @@ type nodeConfig struct {
 	*Funds
 }
 
-// inFederation runs a test with four founders that are ready, and a fifth node that has not started.
-func inFederation(t *testing.T, test func(t *testing.T, f *federation)) {
-	inFederationWith(t, nil, nil, test)
-}
-
-// inFederationWith is inFederation with further modules in the charter, and a function for federation.configure.
-func inFederationWith(
+// inFederation runs a test with four founders that are ready, and a fifth node that has not started. It takes further
+// modules for the charter, and a function for federation.configure.
+func inFederation(
 	t *testing.T, modules []membership.ModuleSpec, configure func(*nodeConfig), test func(t *testing.T, f *federation),
 ) {
 	t.Parallel()

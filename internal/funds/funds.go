@@ -9,7 +9,6 @@
 package funds
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -20,7 +19,6 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/datadir"
-	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -43,31 +41,12 @@ type Funds struct {
 	claimsAreStale bool
 }
 
-// Open starts a member with its funds.
-func Open(ctx context.Context, cfg Config) (*member.Member, *Funds, error) {
-	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
-	f := &Funds{cfg: cfg, journal: ledger.NewJournal(nil), labels: newAddressIndex(), claimsAreStale: true}
-	f.dir, f.log = cfg.Dir, cfg.Log
-	base, err := cfg.base()
-	if err != nil {
-		return nil, nil, err
+// Of returns the funds of a member. If its federation only signs, all operations fail.
+func Of(m *member.Member) *Funds {
+	if h, ok := m.Extension().(hooks); ok {
+		return h.Funds
 	}
-	base.Extend = func(lifetime context.Context, charter *membership.Charter) (member.Extension, error) {
-		if err := cfg.connect(lifetime, charter, f); err != nil || f.wiring == nil {
-			return nil, err
-		}
-		return hooks{f}, nil
-	}
-	inner, err := member.Open(ctx, base)
-	switch {
-	case err != nil:
-		return nil, nil, err
-	case f.b == nil:
-		f.loop = inner
-	default:
-		go f.followTips()
-	}
-	return inner, f, nil
+	return &Funds{loop: m}
 }
 
 // A turn is one run of a call on the loop, with the modules for money.
@@ -92,6 +71,8 @@ func (h hooks) Attach(inner *member.Member) core.Extension {
 	h.b = wiring.New(h.wiring)
 	return h.b
 }
+
+func (h hooks) Start() { go h.followTips() }
 
 func (h hooks) Close() error { return h.ledgerFile.Close() }
 

@@ -18,7 +18,7 @@ import (
 // A Ledger reads the federation's record of all movements of money.
 type Ledger struct{ f *Funds }
 
-// Ledger returns the ledger. In a federation without bitcoin, its methods return ErrNoBitcoin.
+// Ledger returns the ledger. In a federation without bitcoin, its methods return ErrNoFunds.
 func (f *Funds) Ledger() Ledger { return Ledger{f} }
 
 // A LedgerQuery selects a page of the ledger.

@@ -9,14 +9,22 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// ErrNoBitcoin means that the charter does not list the modules for money.
-var ErrNoBitcoin = errors.New("this federation only signs")
+// ErrNoFunds means that the charter does not list the modules for money.
+var ErrNoFunds = errors.New("this federation only signs")
+
+// Err returns [ErrNoFunds] if the federation only signs, and otherwise nil.
+func (f *Funds) Err() error {
+	if f.b == nil {
+		return ErrNoFunds
+	}
+	return nil
+}
 
 // checkMoney returns an error unless t.Bitcoin may be shown to the caller.
 func (t turn) checkMoney() error {
 	switch {
 	case t.Bitcoin == nil:
-		return ErrNoBitcoin
+		return ErrNoFunds
 	case !t.IsTrusted():
 		return member.ErrUnverified
 	}
@@ -41,7 +49,7 @@ func queryMoney[T any](ctx context.Context, f *Funds, call func(t turn) (T, erro
 // readyForMoney waits until this member can send commands, but fails at once in a federation without bitcoin.
 func (f *Funds) readyForMoney(ctx context.Context) error {
 	if f.b == nil { // the field never changes, so any goroutine may read it
-		return ErrNoBitcoin
+		return ErrNoFunds
 	}
 	return f.loop.AwaitSeat(ctx)
 }

@@ -52,7 +52,7 @@ func inBank(t *testing.T, modules []membership.ModuleSpec, configure func(*nodeC
 	b.node = b.market.NewNode()
 	_, genesis := b.market.Tip()
 	modules = append(wiring.BitcoinModules(chain.Params{BirthdayHash: genesis, Margin: 20}), modules...)
-	inFederationWith(t, modules, func(cfg *nodeConfig) {
+	inFederation(t, modules, func(cfg *nodeConfig) {
 		newTips := make(chan struct{}, 1)
 		b.newTips, cfg.newTips = append(b.newTips, newTips), newTips
 		cfg.wiring = &wiring.BitcoinConfig{Node: b, Poll: protocols.Never}
@@ -226,21 +226,6 @@ func (b *bank) wantBalancedLedger(n *testNode) []LedgerRow {
 }
 
 func withDailyLimit(cfg *nodeConfig) { cfg.wiring.Limits.Daily = 150_000 }
-
-func TestMoneyNeedsItsModules(t *testing.T) {
-	inFederation(t, func(t *testing.T, f *federation) {
-		n, ctx := f.nodes[0], f.context()
-		_, addressErr := n.Wallet().NewAddress(ctx, "", "")
-		_, balanceErr := n.Wallet().Balance(ctx)
-		_, bondsErr := n.Bonds().Status(ctx)
-		_, poolErr := n.Pool().Address(ctx)
-		got := []error{addressErr, balanceErr, bondsErr, poolErr}
-		want := []error{ErrNoBitcoin, ErrNoBitcoin, ErrNoBonds, ErrNoPool}
-		if !slices.EqualFunc(got, want, errors.Is) {
-			t.Errorf("errors = %v, want %v", got, want)
-		}
-	})
-}
 
 func TestSimultaneousCallsOfPaySplitNoDailyLimit(t *testing.T) {
 	inBank(t, nil, func(cfg *nodeConfig) {

@@ -19,7 +19,7 @@ import (
 // Payouts has the operations on the treasury's payouts.
 type Payouts struct{ f *Funds }
 
-// Payouts returns the payouts. In a federation without bitcoin, their methods return ErrNoBitcoin.
+// Payouts returns the payouts. In a federation without bitcoin, their methods return ErrNoFunds.
 func (f *Funds) Payouts() Payouts { return Payouts{f} }
 
 // ErrUnknownPayout means that the members have accepted no payout with the given ID.

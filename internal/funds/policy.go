@@ -10,7 +10,7 @@ import (
 // A Policy has the operations that decide which spends this member votes for and signs.
 type Policy struct{ f *Funds }
 
-// Policy returns the policy. In a federation without bitcoin, its methods return ErrNoBitcoin.
+// Policy returns the policy. In a federation without bitcoin, its methods return ErrNoFunds.
 func (f *Funds) Policy() Policy { return Policy{f} }
 
 // LimitUsage holds this member's limits, and what counts against its daily limit at present.

@@ -1,6 +1,7 @@
 package funds
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -38,7 +39,7 @@ func (f *Funds) hasPool() bool { return f.b != nil && f.b.Hub != nil }
 // queryPool is queryMoney for a function that needs the module hub.
 func queryPool[T any](ctx context.Context, f *Funds, call func(turn, *hub.Module) (T, error)) (T, error) {
 	if !f.hasPool() {
-		return *new(T), ErrNoPool
+		return *new(T), cmp.Or(f.Err(), ErrNoPool)
 	}
 	return queryMoney(ctx, f, func(t turn) (T, error) { return call(t, t.Bitcoin.Hub) })
 }
@@ -47,7 +48,7 @@ func queryPool[T any](ctx context.Context, f *Funds, call func(turn, *hub.Module
 // first address, and until a newcomer has verified the federation's history.
 func (pl Pool) Address(ctx context.Context) (string, error) {
 	if !pl.f.hasPool() {
-		return "", ErrNoPool
+		return "", cmp.Or(pl.f.Err(), ErrNoPool)
 	}
 	var address string
 	err := pl.f.await(ctx, func(t turn) (ok bool, _ error) {
@@ -141,7 +142,7 @@ func (pl Pool) Account(ctx context.Context, id pool.AccountID) (hub.Balance, err
 // An undecided vote stands until [Pool.WithdrawCorrection] is called or this process ends.
 func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Table) error {
 	if !pl.f.hasPool() {
-		return ErrNoPool
+		return cmp.Or(pl.f.Err(), ErrNoPool)
 	}
 	if err := pl.f.loop.Ready(ctx); err != nil {
 		return err

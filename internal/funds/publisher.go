@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -39,8 +40,11 @@ func (p PoolConfig) config(ctx context.Context, dir datadir.Dir, log *slog.Logge
 	if p.MaxAccounts < 0 || p.PublishDelay < 0 {
 		return wiring.PoolConfig{}, errors.New("the pool's MaxAccounts and PublishDelay must not be negative")
 	}
-	folder := cmp.Or(p.Folder, dir.PublicPath())
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+	folder, err := filepath.Abs(cmp.Or(p.Folder, dir.PublicPath())) // the working directory may change later
+	if err == nil {
+		err = os.MkdirAll(folder, 0o755)
+	}
+	if err != nil {
 		return wiring.PoolConfig{}, fmt.Errorf("make the pool's public folder: %w", err)
 	}
 	cfg := wiring.PoolConfig{

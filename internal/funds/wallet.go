@@ -19,7 +19,7 @@ import (
 // A Wallet has the operations on the federation's addresses, UTXOs and payments.
 type Wallet struct{ f *Funds }
 
-// Wallet returns the wallet. In a federation without bitcoin, its methods return ErrNoBitcoin.
+// Wallet returns the wallet. In a federation without bitcoin, its methods return ErrNoFunds.
 func (f *Funds) Wallet() Wallet { return Wallet{f} }
 
 // NewAddress reserves a receiving address, and returns it once the reservation is committed. It first waits until
@@ -207,4 +207,31 @@ func (w Wallet) ChainStatus(ctx context.Context) (ChainStatus, error) {
 		s.Node, s.NodeErr = b.ChainReactor.NodeStatus()
 		return s, nil
 	})
+}
+
+// AwaitBlock waits until the state's newest block meets a condition, which runs in the caller's goroutine.
+func (w Wallet) AwaitBlock(ctx context.Context, condition func(bitcoin.Height, chainhash.Hash) bool) error {
+	if w.f.b == nil {
+		return ErrNoFunds
+	}
+	var height bitcoin.Height
+	var block chainhash.Hash
+	for {
+		last := block
+		err := w.f.await(ctx, func(t turn) (bool, error) {
+			height, block = t.Bitcoin.Chain.Tip()
+			return t.IsTrusted() && block != last, nil
+		})
+		if err != nil || condition(height, block) {
+			return err
+		}
+	}
+}
+
+// RetireKey approves the retirement of the treasury key of a past committee, and waits for the decision.
+func (w Wallet) RetireKey(ctx context.Context, committee uint32) error {
+	if w.f.b == nil {
+		return ErrNoFunds
+	}
+	return w.f.loop.RetireTreasury(ctx, committee)
 }

@@ -4,12 +4,9 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // Config describes a member: its settings, and what the program around it provides. frostfed.Config documents the
@@ -19,17 +16,30 @@ type Config struct {
 
 	Dir          datadir.Dir
 	Passphrase   []byte
-	Log          *slog.Logger          // nil: no log
-	Metrics      prometheus.Registerer // for the metrics of package p2p; nil: none
+	Log          *slog.Logger // nil: no log
+	Metrics      bool         // whether to collect the metrics of package p2p
 	Validator    Validator
-	Modules      []module.Instance
 	RecoveryCopy string
+	Funds        Funds // nil if the federation only signs
+}
 
-	// Extend is nil in a program that only signs. It returns nil if the charter lists none of the modules that
-	// ExtensionModules names. lifetime ends when the member is closed.
-	Extend           func(lifetime context.Context, charter *membership.Charter) (Extension, error)
-	ExtensionModules []string
+// Funds is the configuration of a member that holds bitcoin. Package funds has the only implementation.
+type Funds interface {
+	// RefundAddress returns the address for a new card, or "".
+	RefundAddress() string
 
-	// WatchLoop is true if the extension runs code of the application on the loop.
-	WatchLoop bool
+	// Modules lists the modules for money of a new federation, as its charter names them.
+	Modules(ctx context.Context, network string) ([]membership.ModuleSpec, error)
+
+	// HasModule reports whether a name belongs to a module for money.
+	HasModule(name string) bool
+
+	// CheckBirthday returns an error unless this member's Bitcoin node has the block that another founder has chosen.
+	CheckBirthday(context.Context, membership.Plan) error
+
+	// CheckCards returns an error if the federation has bonds, and a card has no valid refund address.
+	CheckCards(membership.Plan, ...*membership.Card) error
+
+	// Extend returns the extension for one run of a member. lifetime ends when the member is closed.
+	Extend(lifetime context.Context, cfg Config, charter *membership.Charter) (Extension, error)
 }

@@ -57,3 +57,8 @@ var (
 	// have forged the state, including every address in it.
 	ErrUnverified = fmt.Errorf("%w, and has not verified the federation's history yet", ErrNotMember)
 )
+
+// A LaterError is the reason for which a validator asks to see a request or a spend again.
+type LaterError string
+
+func (e LaterError) Error() string { return string(e) }

@@ -10,10 +10,13 @@ import (
 )
 
 // An Extension is the part of a member that holds bitcoin. Package funds has the only one. The loop calls all methods
-// but Attach and Close.
+// but Attach, Start and Close.
 type Extension interface {
 	// Attach is called first, before the core exists.
 	Attach(*Member) core.Extension
+
+	// Start is called once the loop runs.
+	Start()
 	Close() error
 
 	// Save runs before the records of a batch are written, and so before its messages leave. An error stops the member.
@@ -62,6 +65,7 @@ type Facts struct {
 type noExtension struct{}
 
 func (noExtension) Attach(*Member) core.Extension       { return nil }
+func (noExtension) Start()                              {}
 func (noExtension) Close() error                        { return nil }
 func (noExtension) Save([]module.Event) error           { return nil }
 func (noExtension) Handle(Turn, module.Event) bool      { return false }

@@ -5,41 +5,36 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// ErrModules means that this program's modules do not fit the federation.
-var ErrModules = errors.New("wrong modules")
+var (
+	// ErrModules means that this program's modules do not fit the federation.
+	ErrModules = errors.New("wrong modules")
 
-// ApplicationSpecs lists the application's modules in their newest versions.
-func (c Config) ApplicationSpecs() (specs []membership.ModuleSpec, _ error) {
-	for i, instance := range c.Modules {
-		if err := core.CheckInstance(instance); err != nil {
-			return nil, fmt.Errorf("%w: instance %d: %w", ErrModules, i+1, err)
-		}
-		spec := membership.ModuleSpec{Name: instance.Module.Name(), Version: 1}
-		if versioned, ok := instance.Module.(module.Versioned); ok {
-			_, spec.Version = versioned.Versions()
-		}
-		specs = append(specs, spec)
-	}
-	return specs, nil
-}
+	// ErrFunds means that Config.Funds is set although the federation only signs, or the reverse.
+	ErrFunds = errors.New("the configuration does not fit the federation")
+)
 
-// CheckModules returns an error if this program lacks one of a federation's modules.
+// CheckModules returns an error unless the configuration can run a federation with these modules.
 func (c Config) CheckModules(needed []membership.ModuleSpec) error {
-	own, err := c.ApplicationSpecs()
-	if err != nil {
-		return err
+	builtin := core.BuiltinModules()
+	money := slices.DeleteFunc(slices.Clone(needed), func(spec membership.ModuleSpec) bool {
+		return slices.ContainsFunc(builtin, func(s membership.ModuleSpec) bool { return s.Name == spec.Name })
+	})
+	switch {
+	case len(money) > 0 && c.Funds == nil:
+		return hint.Add(fmt.Errorf("%w, which holds bitcoin", ErrFunds),
+			"set Config.Funds to funds.New(funds.Config{Chain: node})")
+	case len(money) == 0 && c.Funds != nil:
+		return hint.Add(fmt.Errorf("%w, which only signs", ErrFunds), "remove Config.Funds")
 	}
-	own = append(own, core.BuiltinModules()...)
-	for _, spec := range needed {
-		isOwn := slices.ContainsFunc(own, func(s membership.ModuleSpec) bool { return s.Name == spec.Name })
-		if !isOwn && !slices.Contains(c.ExtensionModules, spec.Name) {
+	for _, spec := range money {
+		if !c.Funds.HasModule(spec.Name) {
 			return fmt.Errorf("%w: the federation runs module %q, which this program lacks", ErrModules, spec.Name)
 		}
 	}

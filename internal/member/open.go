@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/logging"
@@ -31,7 +32,10 @@ type resources struct {
 	Card     *membership.Card
 	Host     *p2p.Host
 	Recovery *recoveryfile.Writer
+	Log      *slog.Logger
+	Metrics  *prometheus.Registry // nil without Config.Metrics
 
+	server    serverSlot
 	db        *store.Store
 	names     *nameBook
 	extension Extension // may be nil
@@ -55,7 +59,7 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &resources{Dir: cfg.Dir, names: new(nameBook)}
+	r := &resources{Dir: cfg.Dir, Log: cfg.Log, names: new(nameBook)}
 	if r.Charter, err = cfg.Dir.Charter(); err != nil {
 		return nil, err
 	}
@@ -110,6 +114,9 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 	h := history{m}
 	r.Host.HandleQuestions(p2p.HistoryProtocol, h.answer)
 	m.wg.Go(h.follow)
+	if r.extension != nil {
+		r.extension.Start()
+	}
 	return m, nil
 }
 
@@ -144,8 +151,8 @@ func (r *resources) newMember(
 		IsDiskFull:    cfg.Dir.IsNearlyFull,
 		IsOverShare:   cfg.Dir.IsOverShare,
 	}
-	if cfg.Extend != nil {
-		if r.extension, err = cfg.Extend(lifetime, r.Charter); err != nil {
+	if cfg.Funds != nil {
+		if r.extension, err = cfg.Funds.Extend(lifetime, cfg, r.Charter); err != nil {
 			return nil, err
 		}
 		loop.Extension = r.extension
@@ -161,7 +168,10 @@ func (r *resources) newHost(
 		return nil, err
 	}
 	pc.Federation = r.Charter.ID()
-	pc.Registerer = cfg.Metrics
+	if cfg.Metrics {
+		r.Metrics = prometheus.NewRegistry()
+		pc.Registerer = r.Metrics
+	}
 	pc.Capacity = maxLinks
 	pc.AddrRecords, pc.AddrBook = peering.AddrRecords{Identity: pc.Identity}, peering.AddrBook{DB: r.db}
 	r.names.set(peers)
@@ -194,12 +204,16 @@ func isUnusable(addr string) bool {
 	return err != nil
 }
 
-// Close stops the loop, then the network, and then releases the database. It does not wait for the validator. Later
-// calls return the same result.
+// Extension returns the part of the member that holds bitcoin, or nil.
+func (r *resources) Extension() Extension { return r.extension }
+
+// Close stops the server, the loop and the network, and then releases the database. It does not wait for the validator.
+// Later calls return the same result.
 func (m *Member) Close() error {
+	err := m.server.close() // first, so that the socket is gone before another process can take the folder
 	m.disconnect()
 	m.stopLoop()
-	return m.releaseOnce()
+	return errors.Join(err, m.releaseOnce())
 }
 
 func (r *resources) release() (err error) {

@@ -37,7 +37,7 @@ func (b *bank) testBonds(t *testing.T) {
 	}
 	refuseInvalid(t, b.one.GetExitData, &pb.GetExitDataRequest{BondKey: []byte{1}})
 
-	cfg := b.Config("member1")
+	cfg, refund := b.Config("member1"), b.FundsConfig("member1").RefundAddress
 	cfg.Dir = filepath.Join(t.TempDir(), "erin")
 	card, err := frostfed.Init(cfg, "erin")
 	must(t, "Init", err)
@@ -51,8 +51,8 @@ func (b *bank) testBonds(t *testing.T) {
 	short, right := b.Send(erin.DepositAddress, bondAmount), b.Send(erin.DepositAddress, 1_050_000)
 	b.Mine(1)
 	returns := call(t, b.one.GetBondStatus, new(pb.GetBondStatusRequest)).Returns
-	if len(returns) != 1 || returns[0].Outpoint != short.String() || returns[0].Address != cfg.RefundAddress {
-		t.Errorf("returns = %v, want the short deposit %v to %s", returns, short, cfg.RefundAddress)
+	if len(returns) != 1 || returns[0].Outpoint != short.String() || returns[0].Address != refund {
+		t.Errorf("returns = %v, want the short deposit %v to %s", returns, short, refund)
 	}
 	deposited := &pb.ListBondsRequest{Filter: "stage = STAGE_DEPOSITED"}
 	until(t, b.one.ListBonds, deposited, func(r *pb.ListBondsResponse) bool {

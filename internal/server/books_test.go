@@ -12,11 +12,11 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -45,9 +45,9 @@ func TestBooks(t *testing.T) {
 	t.Parallel()
 	s := new(shop)
 	s.Cluster = frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin(),
-		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
+		frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {
 			cfg.Chain, cfg.ChainPoll = refusingNode{cfg.Chain, &s.isRefusing}, 20*time.Millisecond
-			cfg.Limits = frostfed.Limits{Payee: 3_000_000, Daily: 100_000_000}
+			cfg.Limits = funds.Limits{Payee: 3_000_000, Daily: 100_000_000}
 		}))
 	s.one, s.two, s.sums = s.client("member1"), s.client("member2"), make(map[string]int64)
 	s.Fund(2_000_000)
@@ -260,7 +260,8 @@ func (s *shop) testReorganisations(t *testing.T) {
 func (s *shop) testRestart(t *testing.T) {
 	reserved := call(t, s.one.CreateReceivingAddress, invoice("first"))
 	paid := call(t, s.one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/cheap"})
-	s.one = s.Restart("member1").Client()
+	s.Restart("member1")
+	s.one = s.client("member1")
 	s.catchUp(t, "member1")
 	wantEqual(t, "the repeated reservation", call(t, s.one.CreateReceivingAddress, invoice("first")), reserved)
 	wantEqual(t, "the repeated payout", call(t, s.one.Approve, payout("cheap", pay("ann", 50_000))), decided)

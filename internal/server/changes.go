@@ -36,7 +36,7 @@ func (r roster) encodeChange(p *pb.Proposal) (moduleName string, body []byte, er
 		return membership.Name, body, err
 	case *pb.Proposal_RemoveMember_:
 		if change.RemoveMember.GetFine() && !r.network.Valid() {
-			return "", nil, funds.ErrNoBitcoin
+			return "", nil, funds.ErrNoFunds
 		}
 		body, err = encodeRemoval(change.RemoveMember)
 		return membership.Name, body, err
@@ -69,7 +69,7 @@ func (r roster) encodeChange(p *pb.Proposal) (moduleName string, body []byte, er
 		return "", nil, invalid("the proposal has no change")
 	}
 	if !r.network.Valid() {
-		return "", nil, funds.ErrNoBitcoin
+		return "", nil, funds.ErrNoFunds
 	}
 	return r.encodeMoneyChange(p)
 }

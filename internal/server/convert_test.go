@@ -184,6 +184,15 @@ func wantValues[E interface {
 	}
 }
 
+func TestFailedProposalShowsItsFailureInPrintableForm(t *testing.T) {
+	p := archive.Proposal{Outcome: replica.Approved, Failure: "bad \xff\x1b"}
+	got := roster{}.proposal(member.Proposal{Proposal: p}, "")
+	makePrintable(got.ProtoReflect())
+	if got.State != pb.Proposal_STATE_FAILED || got.Failure != "bad \ufffd\ufffd" {
+		t.Errorf("proposal = {%v}, want STATE_FAILED with the module's error", got)
+	}
+}
+
 func TestErrorsDoNotEchoLongInput(t *testing.T) {
 	err := toStatus(t.Context(), invalid("%s", strings.Repeat("\x1b", 1<<20)))
 	if text := err.Error(); len(text) > 4*maxErrorText || strings.Contains(text, "\x1b") {

@@ -79,7 +79,7 @@ var classes = []class{
 		funds.ErrNoBonds, funds.ErrNoPool,
 	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_NOT_IN_CHARTER, "found a federation with funds", []error{
-		funds.ErrNoBitcoin,
+		funds.ErrNoFunds,
 	}},
 	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_PAYOUT_ID_USED, "get the payout before you use a new ID", []error{
 		treasury.ErrPayoutIDUsed, treasury.ErrDuplicate,

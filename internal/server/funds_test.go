@@ -13,7 +13,7 @@ import (
 
 func TestEveryCallForMoneySaysThatTheFederationOnlySigns(t *testing.T) {
 	t.Parallel()
-	c := frostfedtest.NewCluster(t, 2).Member("member1").Client()
+	c := frostfedtest.NewCluster(t, 2).Server("member1").Client()
 	errs := make(map[string]error)
 
 	methods := pb.File_frostfed_v1_service_proto.Services().ByName("FundsService").Methods()

@@ -19,10 +19,10 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/server"
 )
 
-// A federation is a cluster of four members that run the module notes and serve their sockets.
+// A federation is a cluster of four members that serve their sockets.
 type federation struct{ *frostfedtest.Cluster }
 
 func newFederation(t *testing.T) federation {
@@ -32,14 +32,12 @@ func newFederation(t *testing.T) federation {
 	t.Cleanup(func() { must(t, "remove the data folders", os.RemoveAll(root)) })
 
 	return federation{frostfedtest.NewCluster(t, 4, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
-		cfg.Dir, cfg.ServeAPI, cfg.Validator = filepath.Join(root, name), true, validate
-		blank := func() module.Module { return notes{} }
-		cfg.Modules = []module.Instance{{Module: notes{}, Reactor: notes{}, Blank: blank}}
-	}))}
+		cfg.Dir, cfg.Validator = filepath.Join(root, name), validate
+	}), frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true }))}
 }
 
 func (f federation) client(name string) client.Client {
-	return f.Member(name).Client()
+	return f.Server(name).Client()
 }
 
 // validate refuses the context "refuse", puts off the context "later", and approves all else.
@@ -53,40 +51,17 @@ func validate(_ context.Context, r frostfed.Request) error {
 	return nil
 }
 
-// notes is a module without state, and its reactor. The beginning of a request says what they do with it.
-type notes struct{}
-
-func (notes) Name() string                                         { return "notes" }
-func (notes) EndEntry(module.Env)                                  {}
-func (notes) Snapshot() []byte                                     { return nil }
-func (notes) Restore([]byte) error                                 { return nil }
-func (notes) Apply(module.Env, module.MemberID, []byte) error      { return nil }
-func (notes) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
-func (notes) Describe(request []byte) string                       { return string(request) }
-
-func (notes) Check(_ module.View, p module.Motion) error { return failIf(p, "invalid") }
-func (notes) Decide(_ module.Env, p module.Motion) error { return failIf(p, "failing") }
-
-func (notes) Review(_ module.Local, p module.Motion) error {
-	if strings.HasPrefix(string(p.Body), "manual") {
-		return module.ErrUndecided
-	}
-	return nil
+// keyRequest returns the request to propose a key.
+func keyRequest(name, requestID string) *pb.CreateProposalRequest {
+	return &pb.CreateProposalRequest{RequestId: requestID, Proposal: newKey(name, pb.Suite_SUITE_ED25519)}
 }
 
-func failIf(p module.Motion, prefix string) error {
-	if strings.HasPrefix(string(p.Body), prefix) {
-		return errors.New("the note is " + prefix)
-	}
-	return nil
-}
-
-// note returns the request to propose a note.
-func note(text, requestID string) *pb.CreateProposalRequest {
-	request := &pb.Proposal_ModuleProposal{Module: "notes", Body: []byte(text)}
-	return &pb.CreateProposalRequest{
-		RequestId: requestID, Proposal: &pb.Proposal{Change: &pb.Proposal_ModuleProposal_{ModuleProposal: request}},
-	}
+// openAndWithdraw has member1 create a proposal and end it, which changes nothing but the list of proposals.
+func (f federation) openAndWithdraw(t *testing.T, request *pb.CreateProposalRequest) *pb.Proposal {
+	t.Helper()
+	p := call(t, f.client("member1").CreateProposal, request)
+	call(t, f.client("member1").WithdrawProposal, &pb.WithdrawProposalRequest{Name: p.Name})
+	return f.awaitState(t, p, pb.Proposal_STATE_WITHDRAWN)
 }
 
 // patient returns a context that ends only if the test hangs.

@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-const tagQuery = "frostfed/v1/api/page token"
+const tagQuery = "frostfed/v1/server/page token"
 
 const (
 	defaultPageSize = 50

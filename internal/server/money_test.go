@@ -16,6 +16,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/hub"
@@ -43,7 +44,7 @@ func TestMoney(t *testing.T) {
 	terms := hub.DefaultParams()
 	terms.PaydayEvery = 10
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(bonds.DefaultParams(bondAmount)),
-		frostfedtest.WithPool(terms), frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
+		frostfedtest.WithPool(terms), frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {
 			cfg.Pool.Shares = func(context.Context, chainhash.Hash) (pool.Shares, error) {
 				return pool.Shares{Weights: map[string]uint64{address("ann"): 3, address("ben") + ".rig1": 1}}, nil
 			}
@@ -155,7 +156,8 @@ func atBoth[Q, R any](
 	b.catchUp(t, "member1")
 	b.catchUp(t, "member2")
 	b.Each(func(ctx context.Context, m *frostfed.Member) error {
-		_, err := method(m.Client(), ctx, request)
+		name := b.Names()[slices.Index(b.Members(), m)]
+		_, err := method(b.client(name), ctx, request)
 		return err
 	})
 }

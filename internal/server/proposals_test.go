@@ -20,16 +20,13 @@ func testVotes(t *testing.T, f federation) {
 	c, other := f.client("member1"), f.client("member4")
 	next := stream(t, c, "type = TYPE_PROPOSAL_ENDED")
 
-	p := call(t, c.CreateProposal, note("manual \xff\x1b", ""))
+	p := call(t, c.CreateProposal, keyRequest("voted", ""))
 	again := &pb.CreateProposalRequest{Proposal: &pb.Proposal{Change: p.Change}, Reuse: true}
 	wantEqual(t, "CreateProposal with reuse", call(t, c.CreateProposal, again), p)
 	p = call(t, c.Approve, &pb.ApproveRequest{Proposal: again.Proposal})
 	if p.State != pb.Proposal_STATE_OPEN || displayNames(p.YesVoters) != "member1" || p.RequestId == "" ||
 		p.Wait.Reason != pb.Wait_REASON_VOTES || displayNames(p.Wait.Members) != "member2 member3 member4" {
 		t.Errorf("Approve = {%v}, want a request ID, the author's yes and a wait for the other members", p)
-	}
-	if want := "manual \ufffd\ufffd"; p.Description != want {
-		t.Errorf("description = %q, want %q", p.Description, want)
 	}
 	brief := &pb.WaitProposalRequest{Name: p.Name, Timeout: durationpb.New(time.Millisecond)}
 	wantEqual(t, "WaitProposal whose time is up", call(t, c.WaitProposal, brief), p)
@@ -58,7 +55,7 @@ func testVotes(t *testing.T, f federation) {
 	refuseInvalid(t, c.Approve, &pb.ApproveRequest{Name: p.Name, Proposal: again.Proposal})
 	refuseNotFound(t, c.RejectProposal, &pb.RejectProposalRequest{Name: "proposals/9999"})
 
-	request := note("manual", "")
+	request := keyRequest("manual", "")
 	withdraw.Name = call(t, c.CreateProposal, request).Name
 	for range 2 {
 		if p := call(t, c.WithdrawProposal, withdraw); p.State != pb.Proposal_STATE_WITHDRAWN || len(p.YesVoters) > 0 {
@@ -66,15 +63,10 @@ func testVotes(t *testing.T, f federation) {
 		}
 	}
 	refusePrecondition(t, c.Approve, &pb.ApproveRequest{Name: withdraw.Name}, pb.ErrorInfo_REASON_ENDED)
-
-	p = f.awaitState(t, call(t, c.CreateProposal, note("failing", "")), pb.Proposal_STATE_FAILED)
-	if p.Failure != "the note is failing" {
-		t.Errorf("failure = %q, want the module's error", p.Failure)
-	}
 }
 
 func testDeadline(t *testing.T, f federation) {
-	request := note("manual", "")
+	request := keyRequest("manual", "")
 	for lifetime := 200 * time.Millisecond; ; lifetime *= 2 {
 		request.Proposal.ExpireTime = timestamppb.New(time.Now().Add(lifetime))
 		p, err := f.client("member1").CreateProposal(patient(t), request)
@@ -96,30 +88,25 @@ func testRefusedProposals(t *testing.T, f federation) {
 	propose := func(p *pb.Proposal) *pb.CreateProposalRequest {
 		return &pb.CreateProposalRequest{Proposal: p, RequestId: "refused"}
 	}
-	change := note("fine", "").Proposal.Change
+	change := keyRequest("fine", "").Proposal.Change
 	for _, p := range []*pb.Proposal{
 		nil,
 		{Change: change, ExpireTime: timestamppb.New(time.Now().Add(-time.Hour))},
 		{Change: change, ExpireTime: timestamppb.New(time.Now().Add(8 * 24 * time.Hour))},
 		{Change: &pb.Proposal_AdmitMember_{AdmitMember: &pb.Proposal_AdmitMember{Card: "no card"}}},
-		{Change: &pb.Proposal_ModuleProposal_{ModuleProposal: &pb.Proposal_ModuleProposal{Module: "keys"}}},
 		newKey("Capital", pb.Suite_SUITE_BITCOIN),
 		newKey("nosuite", pb.Suite_SUITE_UNSPECIFIED),
 	} {
 		refuseInvalid(t, c.CreateProposal, propose(p))
 	}
-	refuseInvalid(t, c.CreateProposal, note("fine", strings.Repeat("x", 129)))
+	refuseInvalid(t, c.CreateProposal, keyRequest("fine", strings.Repeat("x", 129)))
 	refuseNotFound(t, c.CreateProposal, propose(retireKey("keys/none")))
-	upgrade := &pb.Proposal_UpgradeModule_{UpgradeModule: &pb.Proposal_UpgradeModule{Module: "notes", Version: 2}}
-	for _, request := range []*pb.CreateProposalRequest{
-		note("invalid", "refused"), propose(&pb.Proposal{Change: upgrade}),
-	} {
-		refuse(t, c.CreateProposal, request, connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED)
-	}
+	upgrade := &pb.Proposal_UpgradeModule_{UpgradeModule: &pb.Proposal_UpgradeModule{Module: "keys", Version: 2}}
+	refusePrecondition(t, c.CreateProposal, propose(&pb.Proposal{Change: upgrade}), pb.ErrorInfo_REASON_REJECTED)
 
 	f.catchUp(t, "member1")
 	wantEqual(t, "the proposals after the errors", call(t, c.ListProposals, &pb.ListProposalsRequest{}), before)
-	f.awaitState(t, call(t, c.CreateProposal, note("the ID is still free", "refused")), pb.Proposal_STATE_APPROVED)
+	f.openAndWithdraw(t, keyRequest("id-is-free", "refused"))
 }
 
 func testConcurrentCreation(t *testing.T, f federation) {
@@ -128,7 +115,7 @@ func testConcurrentCreation(t *testing.T, f federation) {
 	var wg sync.WaitGroup
 	for i := range names {
 		wg.Go(func() {
-			p, err := c.CreateProposal(ctx, note("concurrent", "concurrent"))
+			p, err := c.CreateProposal(ctx, keyRequest("concurrent", "concurrent"))
 			if names[i] = p.GetName(); err != nil {
 				t.Errorf("CreateProposal: %v", err)
 			}
@@ -138,15 +125,15 @@ func testConcurrentCreation(t *testing.T, f federation) {
 	if distinct := slices.Compact(slices.Clone(names)); len(distinct) != 1 {
 		t.Errorf("the calls have returned %v, want one proposal", names)
 	}
-	f.awaitState(t, &pb.Proposal{Name: names[0]}, pb.Proposal_STATE_APPROVED)
+	call(t, c.WithdrawProposal, &pb.WithdrawProposalRequest{Name: names[0]})
 }
 
 func testProposalPages(t *testing.T, f federation) {
 	c := f.client("member1")
-	const filter = `state = STATE_APPROVED AND module = "notes"`
+	const filter = `state = STATE_WITHDRAWN AND module = "keys"`
 	var want, got []string
 	for _, p := range call(t, c.ListProposals, &pb.ListProposalsRequest{}).Proposals {
-		if p.State == pb.Proposal_STATE_APPROVED {
+		if p.State == pb.Proposal_STATE_WITHDRAWN {
 			want = append(want, p.Name)
 		}
 	}
@@ -156,7 +143,7 @@ func testProposalPages(t *testing.T, f federation) {
 	refuseInvalid(t, c.ListProposals, &pb.ListProposalsRequest{PageToken: page.NextPageToken})
 	refuseInvalid(t, c.ListProposals, &pb.ListProposalsRequest{PageSize: -1})
 	refuseInvalid(t, c.ListProposals, &pb.ListProposalsRequest{Filter: "state = APPROVED"})
-	added := f.awaitState(t, call(t, c.CreateProposal, note("between two pages", "")), pb.Proposal_STATE_APPROVED)
+	added := f.openAndWithdraw(t, keyRequest("between-pages", ""))
 	for {
 		if len(page.Proposals) == 0 || len(page.Proposals) > 2 {
 			t.Errorf("a page has %d proposals, want 1 or 2", len(page.Proposals))

@@ -15,7 +15,6 @@ import (
 
 	"github.com/frostfed/frostfed/api/client"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
-	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -38,14 +37,14 @@ type service struct{ member *member.Member }
 func (s *service) self() module.MemberID { return s.member.Card.NodeID() }
 
 // New returns the API of a running member. f is not used if the federation only signs. outer runs around every call.
-func New(m *member.Member, f *funds.Funds, outer connect.Interceptor) *Server {
+func New(m *member.Member, outer connect.Interceptor) *Server {
 	mux := http.NewServeMux()
 	options := connect.WithHandlerOptions(
 		connect.WithInterceptors(outer, connect.UnaryInterceptorFunc(intercept)),
 		connect.WithHandlerOptions(Encoding()...),
 	)
 	mux.Handle(frostfedv1connect.NewMemberServiceHandler(&service{m}, options))
-	mux.Handle(newFundsHandler(m, f, options))
+	mux.Handle(newFundsHandler(m, options))
 	reflector := grpcreflect.NewStaticReflector(
 		frostfedv1connect.MemberServiceName, frostfedv1connect.FundsServiceName, frostfedv1connect.AdminServiceName)
 	mux.Handle(grpcreflect.NewHandlerV1(reflector))

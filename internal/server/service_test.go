@@ -34,12 +34,12 @@ func TestService(t *testing.T) {
 	}{
 		{"status shows the federation", testStatus},
 		{"the socket is private and serves JSON, gRPC and reflection", testSocket},
+		{"keys are made, show addresses and are retired", testKeys},
 		{"votes decide a proposal", testVotes},
 		{"the log enforces a deadline", testDeadline},
 		{"a refused proposal changes nothing", testRefusedProposals},
 		{"concurrent calls with one request ID open one proposal", testConcurrentCreation},
 		{"pages hold each proposal once", testProposalPages},
-		{"keys are made, show addresses and are retired", testKeys},
 		{"each kind of payload is signed", testPayloads},
 		{"a signing request shows its verdicts and waits", testSigningStates},
 		{"evidence is verified", testEvidence},
@@ -62,9 +62,9 @@ func testStatus(t *testing.T, f federation) {
 		s.Log.AppliedCount == 0 || s.Log.LastCommandTime == nil {
 		t.Errorf("GetStatus = {%v}, want member1, ready in a committee of four", s)
 	}
-	isNotes := func(v *pb.ModuleVersion) bool { return v.Module == "notes" && v.Current == 1 }
-	if !slices.ContainsFunc(s.Modules, isNotes) {
-		t.Errorf("modules = %v, want version 1 of notes", s.Modules)
+	isKeys := func(v *pb.ModuleVersion) bool { return v.Module == "keys" && v.Current == 1 }
+	if !slices.ContainsFunc(s.Modules, isKeys) {
+		t.Errorf("modules = %v, want version 1 of keys", s.Modules)
 	}
 	if want := int(pb.Usage_BOUND_OPEN_SIGNING_BYTES); len(s.Usage) != want || s.Usage[0].Used != 4 {
 		t.Errorf("usage = %v, want %d bounds and 4 members", s.Usage, want)
@@ -132,7 +132,7 @@ func testSocket(t *testing.T, f federation) {
 
 func testRestart(t *testing.T, f federation) {
 	c := f.client("member1")
-	proposal := f.awaitState(t, call(t, c.CreateProposal, note("kept", "restart")), pb.Proposal_STATE_APPROVED)
+	proposal := f.openAndWithdraw(t, keyRequest("kept", "restart"))
 	signing := hashRequest("")
 	signing.RequestId = "restart"
 	signed := f.sign(t, signing, pb.SigningRequest_STATE_SIGNED)
@@ -146,13 +146,14 @@ func testRestart(t *testing.T, f federation) {
 	if reason := client.ErrorInfo(events.Err()).GetReason(); reason != pb.ErrorInfo_REASON_STOPPED {
 		t.Errorf("the stream of a stopped member ends with %v, want REASON_STOPPED", events.Err())
 	}
-	c = f.Start("member1").Client()
+	f.Start("member1")
+	c = f.client("member1")
 
-	wantEqual(t, "the repeated CreateProposal", call(t, c.CreateProposal, note("kept", "restart")), proposal)
+	wantEqual(t, "the repeated CreateProposal", call(t, c.CreateProposal, keyRequest("kept", "restart")), proposal)
 	wantEqual(t, "the repeated CreateSigningRequest", call(t, c.CreateSigningRequest, signing), signed)
 	signing.SigningRequest.Context = []byte("other")
 	const reused = pb.ErrorInfo_REASON_REQUEST_ID_REUSED
-	refuse(t, c.CreateProposal, note("other", "restart"), connect.CodeAlreadyExists, reused)
+	refuse(t, c.CreateProposal, keyRequest("other", "restart"), connect.CodeAlreadyExists, reused)
 	refuse(t, c.CreateSigningRequest, signing, connect.CodeAlreadyExists, reused)
 	f.catchUp(t, "member1")
 	wantEqual(t, "the proposals", call(t, c.ListProposals, &pb.ListProposalsRequest{PageSize: 500}), before)
@@ -173,7 +174,7 @@ func testOutage(t *testing.T, f federation) {
 	var info *pb.ErrorInfo
 	for limit := 100 * time.Millisecond; info.GetReason() != pb.ErrorInfo_REASON_OUTCOME_UNKNOWN; limit *= 2 {
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
-		_, err = c.CreateProposal(ctx, note("once", "outage"))
+		_, err = c.CreateProposal(ctx, keyRequest("once", "outage"))
 		cancel()
 		if info = client.ErrorInfo(err); err == nil || limit > time.Minute {
 			t.Fatalf("CreateProposal without a quorum = %v, want an unknown outcome", err)
@@ -199,11 +200,12 @@ func testOutage(t *testing.T, f federation) {
 	f.Start("member3")
 	f.Start("member4")
 	f.catchUp(t, "member2")
-	c = f.Start("member1").Client()
-	f.awaitState(t, call(t, c.CreateProposal, note("once", "outage")), pb.Proposal_STATE_APPROVED)
+	f.Start("member1")
+	c = f.client("member1")
+	f.openAndWithdraw(t, keyRequest("once", "outage"))
 	f.catchUp(t, "member1")
 	all := call(t, c.ListProposals, &pb.ListProposalsRequest{PageSize: 500}).Proposals
-	isOnce := func(p *pb.Proposal) bool { return string(p.GetModuleProposal().GetBody()) == "once" }
+	isOnce := func(p *pb.Proposal) bool { return p.GetCreateKey().GetKeyId() == "once" }
 	if n := protocols.Count(all, isOnce); n != 1 {
 		t.Errorf("the repeated call has left %d proposals, want 1", n)
 	}
@@ -216,14 +218,15 @@ func testMembership(t *testing.T, f federation) {
 	card, err := frostfed.Init(cfg, "newcomer")
 	must(t, "Init", err)
 	must(t, "Join", frostfed.Join(cfg, frostfed.Invitation(call(t, c.GetInvitation, &pb.GetInvitationRequest{}).Text)))
-	newcomer := f.Start("newcomer").Client()
+	f.Start("newcomer")
+	newcomer := f.client("newcomer")
 
 	health := call(t, newcomer.CheckHealth, &pb.CheckHealthRequest{})
 	s := health.Status
 	if health.Healthy || s.Role != pb.Role_ROLE_OUTSIDER || s.Waits[0].Reason != pb.Wait_REASON_ADMISSION {
 		t.Errorf("CheckHealth before the admission = {%v}, want an outsider that waits for it", health)
 	}
-	refuse(t, newcomer.CreateProposal, note("x", ""), connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_NOT_MEMBER)
+	refusePrecondition(t, newcomer.CreateProposal, keyRequest("x", ""), pb.ErrorInfo_REASON_NOT_MEMBER)
 
 	admit := &pb.Proposal_AdmitMember{Card: string(card)}
 	f.decide(t, &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})
@@ -242,7 +245,8 @@ func testMembership(t *testing.T, f federation) {
 		t.Errorf("GetMember after Leave = {%v}, want ROLE_DEPARTED with CAUSE_LEFT", m)
 	}
 
-	c = f.Restart("member1").Client()
+	f.Restart("member1")
+	c = f.client("member1")
 	history := until(t, c.ListCommittees, new(pb.ListCommitteesRequest), func(r *pb.ListCommitteesResponse) bool {
 		return len(r.Committees) == 4
 	}).Committees

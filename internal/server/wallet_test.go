@@ -11,10 +11,10 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/funds"
 )
 
 func (b *bank) testAddresses(t *testing.T) {
@@ -79,9 +79,6 @@ func (b *bank) testBadOrders(t *testing.T) {
 		refuseInvalid(t, b.one.CreateProposal, &pb.CreateProposalRequest{Proposal: payout("bad", order).Proposal})
 	}
 	refuseInvalid(t, b.one.Approve, payout("", pay("ann", 10_000)))
-	raw := note("", "")
-	raw.Proposal.GetModuleProposal().Module = "treasury"
-	refuseInvalid(t, b.one.CreateProposal, raw)
 	refuseInvalid(t, b.one.CreateProposal,
 		&pb.CreateProposalRequest{Proposal: &pb.Proposal{Change: &pb.Proposal_Sweep_{Sweep: new(pb.Proposal_Sweep)}}})
 	refuseNotFound(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/bad"})
@@ -134,9 +131,9 @@ func (b *bank) testPayout(t *testing.T) {
 }
 
 func (b *bank) testLimits(t *testing.T) {
-	setLimits := func(limits frostfed.Limits) error { return b.Member("member2").SetLimits(patient(t), limits) }
-	must(t, "SetLimits", setLimits(frostfed.Limits{Payee: 50_000, Allowed: []string{address("ann")}}))
-	for _, bad := range []frostfed.Limits{{Daily: -1}, {Allowed: []string{"ann"}}} {
+	setLimits := func(l funds.Limits) error { return funds.WalletOf(b.Member("member2")).SetLimits(patient(t), l) }
+	must(t, "SetLimits", setLimits(funds.Limits{Payee: 50_000, Allowed: []string{address("ann")}}))
+	for _, bad := range []funds.Limits{{Daily: -1}, {Allowed: []string{"ann"}}} {
 		if setLimits(bad) == nil {
 			t.Errorf("SetLimits(%+v) = nil, want an error", bad)
 		}
@@ -154,7 +151,7 @@ func (b *bank) testLimits(t *testing.T) {
 	refusePrecondition(t, b.one.Approve, payout("large", large), pb.ErrorInfo_REASON_NOT_APPROVED)
 
 	// The daily limit lets a spend wait. The treasury cannot pay this one, so it stays in the queue.
-	must(t, "SetLimits", setLimits(frostfed.Limits{Daily: 1e8}))
+	must(t, "SetLimits", setLimits(funds.Limits{Daily: 1e8}))
 	p := call(t, b.two.Approve, payoutProposal("huge", pay("ann", 1e8)))
 	p = call(t, b.two.Approve, &pb.ApproveRequest{Name: p.Name})
 	if len(p.YesVoters) > 0 || p.OwnWait.GetReason() != pb.Wait_REASON_DAILY_LIMIT {
@@ -167,7 +164,7 @@ func (b *bank) testLimits(t *testing.T) {
 	}
 	atBoth(t, b, client.Client.Approve, cancellation("payouts/huge"))
 	b.awaitPayout(t, "huge", pb.Payout_STATE_CANCELLED)
-	must(t, "SetLimits", setLimits(frostfed.Limits{}))
+	must(t, "SetLimits", setLimits(funds.Limits{}))
 
 	first := call(t, b.one.ListPayouts, &pb.ListPayoutsRequest{PageSize: 1})
 	second := call(t, b.one.ListPayouts, &pb.ListPayoutsRequest{PageToken: first.NextPageToken})

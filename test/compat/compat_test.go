@@ -22,9 +22,11 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/recovery"
 )
@@ -63,7 +65,7 @@ func TestDataFoldersOfEveryReleaseKeepSigningAndPaying(t *testing.T) {
 		var wg sync.WaitGroup
 		for _, m := range members {
 			wg.Go(func() {
-				if _, err := m.Wallet().Pay(ctx, order("later", laterPayee)); err != nil {
+				if _, err := funds.WalletOf(m).Pay(ctx, order("later", laterPayee)); err != nil {
 					t.Errorf("approve a new payout: %v", err)
 				}
 			})
@@ -143,10 +145,10 @@ func start(t *testing.T, dir string, names []string, node *regtest.Chain) (membe
 	var seeds []string
 	for _, name := range names {
 		m, err := frostfed.Open(t.Context(), frostfed.Config{
-			Dir: filepath.Join(dir, name), Passphrase: []byte(passphrase), Chain: node,
-			Peering:   frostfed.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Seeds: seeds},
+			Dir: filepath.Join(dir, name), Passphrase: []byte(passphrase),
+			Peering:   p2p.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Seeds: seeds},
 			Validator: func(context.Context, frostfed.Request) error { return nil },
-			Settings:  frostfed.Settings{Pool: frostfed.PoolConfig{Shares: shares}},
+			Funds:     funds.New(funds.Config{Chain: node, Pool: funds.PoolConfig{Shares: shares}}),
 		})
 		must(t, "open "+name, err)
 		t.Cleanup(func() { must(t, "close "+name, m.Close()) })
@@ -169,10 +171,10 @@ func confirm(
 ) (blocks []chainhash.Hash) {
 	t.Helper()
 	for {
-		payout, err := m.Wallet().Payout(t.Context(), payoutID)
-		txs, listErr := m.Wallet().Unconfirmed(t.Context())
+		payout, err := funds.WalletOf(m).Payout(t.Context(), payoutID)
+		txs, listErr := funds.WalletOf(m).Unconfirmed(t.Context())
 		must(t, "read the payout", errors.Join(err, listErr))
-		if payout.State != frostfed.PayoutQueued && payout.State != frostfed.PayoutPaying {
+		if payout.State != funds.PayoutQueued && payout.State != funds.PayoutPaying {
 			return blocks
 		}
 		for _, tx := range txs {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/release"
 )
 
@@ -61,7 +62,7 @@ func eachRelease(t *testing.T, test func(t *testing.T, dir string, want facts)) 
 // ledger returns a member's ledger, which fits on one page.
 func ledger(ctx context.Context, t *testing.T, m *frostfed.Member) (rows []row) {
 	t.Helper()
-	entries, err := m.Wallet().History(ctx, 0)
+	entries, err := funds.WalletOf(m).History(ctx, 0)
 	must(t, "read the ledger", err)
 	for _, e := range entries {
 		rows = append(rows, row{e.TxID.String(), int64(e.In), int64(e.Out), int64(e.Fee)})
@@ -85,9 +86,9 @@ func wireForms(t *testing.T) map[string]string {
 	return forms
 }
 
-func order(payoutID, payee string) frostfed.Order {
-	payees := []frostfed.Payee{{Address: payee, Amount: bitcoin.Sat(payeeAmount)}}
-	return frostfed.Order{PayoutID: payoutID, Payees: payees}
+func order(payoutID, payee string) funds.Order {
+	payees := []funds.Payee{{Address: payee, Amount: bitcoin.Sat(payeeAmount)}}
+	return funds.Order{PayoutID: payoutID, Payees: payees}
 }
 
 func withTimeout(t *testing.T) context.Context {

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/release"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
@@ -84,7 +85,7 @@ func runFederation(t *testing.T, dir string) facts {
 	c.MineReward(map[string]uint64{firstPayee: 1})
 	c.Mine(6)
 	c.Each(func(ctx context.Context, m *frostfed.Member) error {
-		_, err := m.Wallet().Pay(ctx, order(openPayoutID, openPayee))
+		_, err := funds.WalletOf(m).Pay(ctx, order(openPayoutID, openPayee))
 		return err
 	})
 	c.AwaitBroadcast()

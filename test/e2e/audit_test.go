@@ -12,6 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/modules/treasury"
 )
 
@@ -164,7 +165,7 @@ func (w *world) audit(accounts map[string][]wire.OutPoint) {
 		if fees != wantFees {
 			w.t.Errorf("%s's ledger has %d sat of fees, and the blocks have %d", status.Name, fees, wantFees)
 		}
-		b, err := m.Wallet().Balance(w.t.Context())
+		b, err := funds.WalletOf(m).Balance(w.t.Context())
 		w.check("read the balance", err)
 		if b.Spendable+b.Immature+b.Reserved != want[treasury.Name] {
 			w.t.Errorf("%s's balance is %+v, and the UTXO set has %d sat", status.Name, b, want[treasury.Name])

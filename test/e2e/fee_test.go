@@ -8,16 +8,16 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-func orderFor(payoutID, address string, amount bitcoin.Sat) frostfed.Order {
-	return frostfed.Order{PayoutID: payoutID, Payees: []frostfed.Payee{{Address: address, Amount: amount}}}
+func orderFor(payoutID, address string, amount bitcoin.Sat) funds.Order {
+	return funds.Order{PayoutID: payoutID, Payees: []funds.Payee{{Address: address, Amount: amount}}}
 }
 
 // wantRate checks that a transaction pays between two fee rates in sat/vB.
@@ -69,7 +69,7 @@ func TestFeeSpikeIsFollowedByEvictedPayoutAndItsSuccessor(t *testing.T) {
 // bump nothing and report it. When the mempool has room again they send the payout again, and pay no more for it.
 func TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheSpikeEnds(t *testing.T) {
 	const feeMax = 10
-	w := newWorld(newMarket(t), 4, frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
+	w := newWorld(newMarket(t), 4, frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {
 		cfg.FeeMax = bitcoin.PerVByte(feeMax)
 	}))
 	w.Fund(10_000_000)
@@ -109,7 +109,7 @@ func TestFeeBumpsOutbidPayeesPin(t *testing.T) {
 	const amount = 1_000_000
 	alice := w.outsider("alice")
 	order := orderFor("payout", alice, amount)
-	order.Payees = append(order.Payees, frostfed.Payee{Address: addressOf(freeScript), Amount: amount})
+	order.Payees = append(order.Payees, funds.Payee{Address: addressOf(freeScript), Amount: amount})
 	w.order(order)
 	first := w.awaitPayments(1)[0]
 	index := slices.IndexFunc(first.TxOut, func(out *wire.TxOut) bool { return bytes.Equal(out.PkScript, freeScript) })
@@ -157,7 +157,7 @@ func TestFeeForConsolidationLetsSmallUTXOsPayLargeAmountAndTheRest(t *testing.T)
 	if len(w.rows(treasury.KindSweep)) == 0 {
 		t.Errorf("%d sat were paid from UTXOs of %d sat without a sweep", large, small)
 	}
-	w.order(frostfed.Order{PayoutID: "all", Rest: bob})
+	w.order(funds.Order{PayoutID: "all", Rest: bob})
 	w.confirm("all", 2+count/100)
 
 	w.wantReceived(alice, large)
@@ -180,7 +180,7 @@ func TestFederationOnBtcdPays(t *testing.T) {
 	if tx := w.confirm("first", 1)[0]; tx.Version != 2 {
 		t.Errorf("the payout has version %d, want 2", tx.Version)
 	}
-	w.order(frostfed.Order{PayoutID: "all", Rest: bob})
+	w.order(funds.Order{PayoutID: "all", Rest: bob})
 	w.confirm("all", 1)
 
 	w.wantReceived(alice, 1_000_000)

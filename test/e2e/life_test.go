@@ -9,11 +9,11 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"github.com/frostfed/frostfed"
 	v2 "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/treasury"
@@ -171,7 +171,8 @@ func (l *life) federation() *bond.Federation {
 func (l *life) history() []bond.Verified {
 	l.t.Helper()
 	ctx, members := l.t.Context(), l.Members()
-	client := members[len(members)-1].Client()
+	newest := must(members[len(members)-1].Status(ctx))
+	client := l.Server(newest.Name).Client()
 	status, err := client.GetBondStatus(ctx, &v2.GetBondStatusRequest{})
 	l.check("count the transitions", err)
 	var proofs []*bond.Proof
@@ -202,7 +203,7 @@ func (l *life) auditBonds() []wire.OutPoint {
 		l.Mine(bond.Confirmations - depth)
 	}
 	for _, name := range l.everybody {
-		l.outside[string(must(bitcoin.ParseAddress(bitcoin.Regtest, l.Config(name).RefundAddress)))] = true
+		l.outside[string(must(bitcoin.ParseAddress(bitcoin.Regtest, l.FundsConfig(name).RefundAddress)))] = true
 	}
 	history := l.history()
 	last := history[len(history)-1]
@@ -254,7 +255,7 @@ func (l *life) end() {
 	syncErr := k.Sync(ctx)
 	mirror.Close()
 
-	if exits := l.exit(remaining[0]); !errors.Is(exits[0].Err, frostfed.ErrTooEarly) {
+	if exits := l.exit(remaining[0]); !errors.Is(exits[0].Err, funds.ErrTooEarly) {
 		l.t.Errorf("an exit before the delay returns %v, want ErrTooEarly", exits[0].Err)
 	}
 	l.Mine(1 + int(max(poolParams.Terms.WillDelay, l.terms.Delay)))
@@ -271,7 +272,8 @@ func (l *life) end() {
 
 	for _, name := range l.everybody {
 		if !slices.Contains(remaining, name) {
-			if got := l.received(l.Config(name).RefundAddress); got >= l.terms.Amount || got < l.terms.Amount-1000 {
+			got := l.received(l.FundsConfig(name).RefundAddress)
+			if got >= l.terms.Amount || got < l.terms.Amount-1000 {
 				l.t.Errorf("the wallet of %s has %d sat, want its bond less a small fee", name, got)
 			}
 			continue
@@ -308,10 +310,10 @@ func (l *life) newestState(known wire.OutPoint) wire.OutPoint {
 const exitRate = 2
 
 // exit makes a stopped member withdraw its funds, which must be in a single output.
-func (l *life) exit(name string) []frostfed.ExitTx {
+func (l *life) exit(name string) []funds.ExitTx {
 	l.t.Helper()
-	order := frostfed.ExitOrder{To: l.outsider(name), FeeRate: bitcoin.PerVByte(exitRate)}
-	exits, err := frostfed.Exit(l.t.Context(), l.Config(name), order)
+	order := funds.ExitOrder{To: l.outsider(name), FeeRate: bitcoin.PerVByte(exitRate)}
+	exits, err := funds.Exit(l.t.Context(), l.Config(name), order)
 	if err != nil || len(exits) != 1 {
 		l.t.Fatalf("the exit of %s has %d transactions (error: %v), want 1", name, len(exits), err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/internal/cheat"
 	"github.com/frostfed/frostfed/internal/member/datadir"
@@ -21,9 +22,9 @@ import (
 )
 
 // History returns a member's ledger without the rows that reorganisations have reversed exactly.
-func (w *world) History(m *frostfed.Member) (rows []frostfed.LedgerEntry) {
+func (w *world) History(m *frostfed.Member) (rows []funds.LedgerEntry) {
 	for _, row := range w.Cluster.History(m) {
-		isReversed := func(r frostfed.LedgerEntry) bool {
+		isReversed := func(r funds.LedgerEntry) bool {
 			return row.Reversal && r.TxID == row.TxID && r.In == -row.In && r.Out == -row.Out && r.Fee == -row.Fee
 		}
 		if i := slices.IndexFunc(rows, isReversed); i >= 0 {
@@ -138,5 +139,6 @@ func TestCheatingMemberIsFined(t *testing.T) {
 	w.Mine(1)
 	l.auditAll()
 	refunds := w.rows(bonds.KindRefund)
-	w.wantReceived(cfg.RefundAddress, 800_000-bitcoin.Sat(w.fee(w.mined(refunds[len(refunds)-1].TxID))))
+	fee := bitcoin.Sat(w.fee(w.mined(refunds[len(refunds)-1].TxID)))
+	w.wantReceived(w.FundsConfig(name).RefundAddress, 800_000-fee)
 }

@@ -154,10 +154,10 @@ func upgradePrograms(t *testing.T, dir string) (older, newer string) {
 	return older, newer
 }
 
-// overlayV2 returns the path of a file for go build -overlay, with which package core runs version 2 of the treasury.
+// overlayV2 returns the path of a file for go build -overlay, with which a member runs version 2 of the treasury.
 func overlayV2(t *testing.T) string {
 	t.Helper()
-	const core = "../../internal/member/core/"
+	const wiring = "../../internal/funds/wiring/"
 	read := func(path string) string {
 		content, err := os.ReadFile(path)
 		if err != nil {
@@ -173,16 +173,19 @@ func overlayV2(t *testing.T) string {
 		}
 		return path
 	}
-	files := map[string]string{core + "treasuryv2.go": write("treasuryv2.go", read("testdata/treasuryv2.go"))}
-	for _, patch := range []struct{ file, from, to string }{
-		{"bitcoin.go", "Module: b.Treasury,", "Module: &treasuryV2{Module: b.Treasury},"},
-		{"versions.go", "new(treasury.Module)", "&treasuryV2{Module: new(treasury.Module)}"},
+	source := read(wiring + "wiring.go")
+	for _, patch := range []struct{ from, to string }{
+		{"Module: b.Treasury,", "Module: &treasuryV2{Module: b.Treasury},"},
+		{"new(treasury.Module)", "&treasuryV2{Module: new(treasury.Module)}"},
 	} {
-		source := read(core + patch.file)
 		if n := strings.Count(source, patch.from); n != 1 {
-			t.Fatalf("%s contains %q %d times, want once", patch.file, patch.from, n)
+			t.Fatalf("wiring.go contains %q %d times, want once", patch.from, n)
 		}
-		files[core+patch.file] = write(patch.file, strings.Replace(source, patch.from, patch.to, 1))
+		source = strings.Replace(source, patch.from, patch.to, 1)
+	}
+	files := map[string]string{
+		wiring + "wiring.go":     write("wiring.go", source),
+		wiring + "treasuryv2.go": write("treasuryv2.go", read("testdata/treasuryv2.go")),
 	}
 	overlay, err := json.Marshal(map[string]any{"Replace": files})
 	if err != nil {

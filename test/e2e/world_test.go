@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/modules/wallet"
 )
@@ -81,7 +82,7 @@ func (w *world) outsider(name string) string {
 	return addressOf(script)
 }
 
-func (w *world) wallet() frostfed.Wallet { return w.Members()[0].Wallet() }
+func (w *world) wallet() funds.Wallet { return funds.WalletOf(w.Members()[0]) }
 
 func (w *world) check(action string, err error) {
 	w.t.Helper()
@@ -95,7 +96,14 @@ func (w *world) waits() string {
 	var text strings.Builder
 	for _, m := range w.Members() {
 		status, err := m.Status(w.t.Context())
-		fmt.Fprintf(&text, "\n%s is at block %d (error: %v)", status.Name, status.Height, err)
+		var height bitcoin.Height
+		if err == nil {
+			err = funds.WalletOf(m).AwaitBlock(w.t.Context(), func(h bitcoin.Height, _ chainhash.Hash) bool {
+				height = h
+				return true
+			})
+		}
+		fmt.Fprintf(&text, "\n%s is at block %d (error: %v)", status.Name, height, err)
 		for _, wait := range status.Waits {
 			fmt.Fprintf(&text, "\n\t%s %v, until %s", wait.Reason, wait.Members, wait.Until)
 		}
@@ -116,10 +124,10 @@ func (w *world) await(what string, condition func() error) {
 }
 
 // order has all running members approve a payout.
-func (w *world) order(order frostfed.Order) {
+func (w *world) order(order funds.Order) {
 	w.t.Helper()
 	w.Each(func(ctx context.Context, m *frostfed.Member) error {
-		_, err := m.Wallet().Pay(ctx, order)
+		_, err := funds.WalletOf(m).Pay(ctx, order)
 		return err
 	})
 }
@@ -194,12 +202,12 @@ func (w *world) mineUntil(what string, most int, condition func() bool) {
 // confirm mines until a payout is confirmed, which must take at most a number of blocks. It returns the transactions.
 func (w *world) confirm(payoutID string, most int) (txs []*wire.MsgTx) {
 	w.t.Helper()
-	var payout frostfed.Payout
+	var payout funds.Payout
 	w.mineUntil(fmt.Sprintf("payout %q is confirmed", payoutID), most, func() bool {
 		var err error
 		payout, err = w.wallet().Payout(w.t.Context(), payoutID)
 		w.check("read the payout", err)
-		return payout.State == frostfed.PayoutConfirmed
+		return payout.State == funds.PayoutConfirmed
 	})
 	for _, txid := range payout.TxIDs {
 		txs = append(txs, w.mined(txid))
@@ -208,9 +216,9 @@ func (w *world) confirm(payoutID string, most int) (txs []*wire.MsgTx) {
 }
 
 // rows returns the rows of one kind in the oldest running member's ledger.
-func (w *world) rows(kind string) []frostfed.LedgerEntry {
+func (w *world) rows(kind string) []funds.LedgerEntry {
 	w.t.Helper()
-	return slices.DeleteFunc(w.History(w.Members()[0]), func(row frostfed.LedgerEntry) bool { return row.Kind != kind })
+	return slices.DeleteFunc(w.History(w.Members()[0]), func(row funds.LedgerEntry) bool { return row.Kind != kind })
 }
 
 // confirmNext mines until the ledger has a further row of a kind, and returns that row's transaction.

@@ -24,8 +24,8 @@ const (
 	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond pool recovery "
 	member      = pureCore + "bitcoin/chain pool/... p2p/... internal/member/... "
 	funds       = member + "internal/funds/... "
-	server      = funds + "internal/setup api/... internal/server/... "
-	everything  = server + ". bitcoin/... frostfedtest internal/cheat internal/rescue verify "
+	server      = funds + "api/... internal/server/... "
+	everything  = server + ". funds server/... bitcoin/... frostfedtest internal/cheat internal/rescue verify "
 )
 
 // layers is the one table of allowed imports. The longest folder that matches a package applies.
@@ -66,17 +66,17 @@ var layers = map[string]layer{
 		"modules/approval modules/blobmap modules/chain modules/keys modules/wallet bitcoin pool"},
 	"modules/signer": {pure: true, imports: application + "modules/blobmap modules/keys bitcoin"},
 
-	"p2p":      {imports: "p2p/... protocols"},
-	"api":      {imports: "api/..."},
-	"api/page": {imports: "internal/server/web"},
+	"p2p": {imports: "p2p/... protocols"},
+	"api": {imports: "api/..."},
 	"verify": {imports: "bitcoin bitcoin/bond bitcoin/chain crypto/rfc9591 modules/bonds " +
 		"protocols protocols/evidence protocols/membership"},
 
-	// In the shell, imports go one way: command, library, server, member.
+	// In the shell, imports go one way: command, server, funds, root, member.
 	"cmd":                     {imports: everything + "cmd/..."},
-	".":                       {imports: server},
+	"server":                  {imports: server + "."},
+	"funds":                   {imports: funds + "."},
+	".":                       {imports: signing + "p2p internal/member/..."},
 	"internal/server":         {imports: server},
-	"internal/setup":          {imports: funds},
 	"internal/funds":          {imports: funds},
 	"internal/funds/wiring":   {pure: true, imports: pureCore + "internal/member/core"},
 	"internal/member":         {imports: signing + "bitcoin/bond p2p/... internal/member/..."},
@@ -85,8 +85,8 @@ var layers = map[string]layer{
 	"internal/cheat":          {imports: pureCore + "p2p"},
 	"internal/base/codec":     {pure: true},
 
-	"frostfedtest": {imports: ". bitcoin/... modules/... pool protocols/module internal/member/datadir/keystore"},
-	"examples":     {imports: ". api/... bitcoin pool frostfedtest protocols/module"},
+	"frostfedtest": {imports: ". funds server bitcoin/... modules/... p2p pool internal/member/datadir/keystore"},
+	"examples":     {imports: ". api/... bitcoin funds p2p pool server frostfedtest"},
 	"test":         {imports: everything + "test/..."},
 
 	"examples/blocks": {imports: machine + "p2p protocols/acked protocols/echo protocols/frost/..."},
@@ -130,15 +130,26 @@ func TestRescueSharesNoCodeWithTheCore(t *testing.T) {
 	}
 }
 
-// A program that only opens a member and signs must not carry the pages and their JavaScript.
+// A program that only signs must carry no module for money, no client of a Bitcoin node and no server. The test lists
+// what is allowed, so that a new package is not linked by accident.
+func TestRootLinksOnlyWhatSigningNeeds(t *testing.T) {
+	allowed := layer{imports: signing + ". bitcoin/bond modules/blobmap p2p/... internal/member/..."}
+	for dir, chain := range reach(t, ".") {
+		if !allowed.mayImport(dir) {
+			t.Errorf("a program that only signs links too much: %s", chain)
+		}
+	}
+}
+
+// A program must not carry the pages and their JavaScript unless it asks for them.
 func TestLibraryLinksNoWebPage(t *testing.T) {
 	const pages = "internal/server/web"
-	for dir, chain := range reach(t, ".", "frostfedtest", "api/client") {
+	for dir, chain := range reach(t, ".", "funds", "server", "frostfedtest", "api/client") {
 		if isBelow(dir, []string{pages, "third_party"}) {
 			t.Errorf("the library links a web page: %s", chain)
 		}
 	}
-	if reach(t, "api/page")[pages] == "" {
+	if reach(t, "server/page")[pages] == "" {
 		t.Errorf("the pages are no longer in %s, so this test is broken", pages)
 	}
 }

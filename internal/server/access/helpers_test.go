@@ -122,7 +122,7 @@ func newFixture(t *testing.T, cfg Config) (*fixture, Handlers) {
 // start returns a server with all listeners. The changes apply to its configuration.
 func start(t *testing.T, changes ...func(*Config)) *fixture {
 	t.Helper()
-	cfg := Config{Dir: shortDir(t), Socket: true, Settings: Settings{Listen: "127.0.0.1:0"}}
+	cfg := Config{Dir: shortDir(t), Settings: Settings{Socket: true, Listen: "127.0.0.1:0"}}
 	for _, change := range changes {
 		change(&cfg)
 	}

@@ -43,8 +43,7 @@ const (
 type Config struct {
 	Settings
 
-	Dir    string
-	Socket bool // whether to serve the operator's socket
+	Dir string
 
 	Stopped    error                 // the error of calls that Close ends
 	Log        *slog.Logger          // nil: no log

@@ -17,7 +17,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
@@ -26,6 +25,7 @@ import (
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/test/testutil/docblock"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -33,14 +33,14 @@ import (
 
 var update = flag.Bool("update", false, "write the table in docs/run/reference.md")
 
-var withMetrics = frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+var withMetrics = frostfedtest.WithServer(func(name string, cfg *server.Config) {
 	if name == "member1" {
-		cfg.API.Metrics = "127.0.0.1:0"
+		cfg.Metrics = "127.0.0.1:0"
 	}
 })
 
-func get(m *frostfed.Member, path string) (status int, body string, err error) {
-	_, url := m.URLs()
+func get(s *server.Server, path string) (status int, body string, err error) {
+	_, url := s.URLs()
 	response, err := http.Get(url + path)
 	if err != nil {
 		return 0, "", err
@@ -50,10 +50,10 @@ func get(m *frostfed.Member, path string) (status int, body string, err error) {
 }
 
 // await waits until a path answers with a status and with all texts.
-func await(t *testing.T, m *frostfed.Member, path string, want int, texts ...string) {
+func await(t *testing.T, s *server.Server, path string, want int, texts ...string) {
 	t.Helper()
 	kit.Eventually(t, path+" has the answer", func(context.Context) error {
-		status, body, err := get(m, path)
+		status, body, err := get(s, path)
 		for _, text := range texts {
 			if err == nil && (status != want || !strings.Contains(body, text)) {
 				return fmt.Errorf("got %d %.300s, want %d with %q", status, body, want, text)
@@ -66,8 +66,9 @@ func await(t *testing.T, m *frostfed.Member, path string, want int, texts ...str
 func TestMetricsShowTheFederation(t *testing.T) {
 	c := frostfedtest.NewCluster(t, 2, withMetrics, frostfedtest.WithPool(hub.DefaultParams()))
 	c.Fund(123_456)
-	m := c.Restart("member1") // so that the first sample is fresh
-	status, err := m.Client().GetStatus(t.Context(), new(pb.GetStatusRequest))
+	c.Restart("member1") // so that the first sample is fresh
+	s := c.Server("member1")
+	status, err := s.Client().GetStatus(t.Context(), new(pb.GetStatusRequest))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,11 +86,11 @@ func TestMetricsShowTheFederation(t *testing.T) {
 			want = append(want, `frostfed_waits{reason="`+strings.ToLower(strings.TrimPrefix(reason, "REASON_"))+`"}`)
 		}
 	}
-	await(t, m, "/metrics", http.StatusOK, want...)
-	await(t, m, "/readyz", http.StatusOK, "[]")
+	await(t, s, "/metrics", http.StatusOK, want...)
+	await(t, s, "/readyz", http.StatusOK, "[]")
 
 	applied := func() int64 {
-		status, err := m.Client().GetStatus(t.Context(), new(pb.GetStatusRequest))
+		status, err := s.Client().GetStatus(t.Context(), new(pb.GetStatusRequest))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -98,7 +99,7 @@ func TestMetricsShowTheFederation(t *testing.T) {
 	const scrapes = 100
 	before := applied()
 	for range scrapes {
-		if _, _, err := get(m, "/readyz"); err != nil {
+		if _, _, err := get(s, "/readyz"); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -107,29 +108,30 @@ func TestMetricsShowTheFederation(t *testing.T) {
 	}
 
 	// Without a quorum the federation falls behind the chain. A pause must not hide that.
-	if _, err := m.Client().Pause(t.Context(), new(pb.PauseRequest)); err != nil {
+	if _, err := s.Client().Pause(t.Context(), new(pb.PauseRequest)); err != nil {
 		t.Fatal(err)
 	}
 	c.Stop("member2")
 	if _, err := c.Regtest().Mine(3, []byte{txscript.OP_TRUE}); err != nil {
 		t.Fatal(err)
 	}
-	m = c.Restart("member1")
-	await(t, m, "/readyz", http.StatusServiceUnavailable, `"check":"log"`, "has not reached the tip")
-	await(t, m, "/metrics", http.StatusOK, `frostfed_unready{check="log"} 1`, `frostfed_member_up{member="member2"} 0`)
-	await(t, m, "/metrics", http.StatusOK, `level="problem",text="too few members are online: the operator of member2`)
-	await(t, m, "/livez", http.StatusOK, "ok")
+	c.Restart("member1")
+	s = c.Server("member1")
+	await(t, s, "/readyz", http.StatusServiceUnavailable, `"check":"log"`, "has not reached the tip")
+	await(t, s, "/metrics", http.StatusOK, `frostfed_unready{check="log"} 1`, `frostfed_member_up{member="member2"} 0`)
+	await(t, s, "/metrics", http.StatusOK, `level="problem",text="too few members are online: the operator of member2`)
+	await(t, s, "/livez", http.StatusOK, "ok")
 }
 
 func TestMetricsShowTheBonds(t *testing.T) {
 	level.Need(t, level.CI)
 	c := frostfedtest.NewCluster(t, 4, withMetrics, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
-	await(t, c.Member("member1"), "/metrics", http.StatusOK,
+	await(t, c.Server("member1"), "/metrics", http.StatusOK,
 		"frostfed_bonds_reserve_sat ", "frostfed_bonds_renewal_overdue_blocks 0\n")
 }
 
 func TestMemberWithoutBitcoinIsReady(t *testing.T) {
-	await(t, frostfedtest.NewCluster(t, 2, withMetrics).Member("member1"), "/readyz", http.StatusOK, "[]")
+	await(t, frostfedtest.NewCluster(t, 2, withMetrics).Server("member1"), "/readyz", http.StatusOK, "[]")
 }
 
 // description matches a prometheus.Desc, which has no accessors.

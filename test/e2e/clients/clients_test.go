@@ -15,6 +15,8 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -69,12 +71,9 @@ func TestThePageWorksAsWritten(t *testing.T) {
 
 var signedAndRefused = regexp.MustCompile(`(?ms)^[0-9a-f]{128}$.*^exit code 4$`)
 
-// approveOnlySpends is dave's validator. It leaves the decision about each request to sign to alice's program.
-func approveOnlySpends(_ context.Context, r frostfed.Request) error {
-	if r.Kind != frostfed.KindSpend {
-		return errors.New("dave signs no messages")
-	}
-	return nil
+// refuseToSign is dave's validator. It leaves the decision about each request to sign to alice's program.
+func refuseToSign(context.Context, frostfed.Request) error {
+	return errors.New("dave signs no messages")
 }
 
 func newReader(t *testing.T) *reader {
@@ -88,13 +87,22 @@ func newReader(t *testing.T) *reader {
 	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithBitcoin(), frostfedtest.WithDir(root),
 		frostfedtest.WithNames("alice", "bob", "carol", "dave"),
 		frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
-			cfg.ServeAPI, cfg.ValidateSpends = true, true // validators take the place of the operators
 			switch name {
 			case "dave":
-				cfg.Validator = approveOnlySpends
+				cfg.Validator = refuseToSign
 			case "alice":
-				cfg.Validator, cfg.ValidateSpends = nil, false
-				cfg.API.Listen = "0.0.0.0:" + port // on a loopback address it would have no TLS
+				cfg.Validator = nil
+			}
+		}),
+		frostfedtest.WithFunds(func(name string, cfg *funds.Config) {
+			if name != "alice" { // validators take the place of the other operators
+				cfg.Validator = func(context.Context, funds.Spend) error { return nil }
+			}
+		}),
+		frostfedtest.WithServer(func(name string, cfg *server.Config) {
+			cfg.Socket = true
+			if name == "alice" {
+				cfg.Listen = "0.0.0.0:" + port // on a loopback address it would have no TLS
 			}
 		}))
 	for range 4 {
@@ -171,12 +179,12 @@ func (r *reader) run(t *testing.T, script string) string {
 func (r *reader) wantPaid(t *testing.T, payoutID, output string) {
 	t.Helper()
 	member := r.cluster.Member("alice")
-	isMined := func(p frostfed.Payout) bool {
-		return p.State == frostfed.PayoutConfirmed || p.State == frostfed.PayoutPaid
+	isMined := func(p funds.Payout) bool {
+		return p.State == funds.PayoutConfirmed || p.State == funds.PayoutPaid
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), kit.Patience)
 	defer cancel()
-	payout, err := member.Wallet().Await(ctx, payoutID, isMined)
+	payout, err := funds.WalletOf(member).Await(ctx, payoutID, isMined)
 	if err != nil || len(payout.TxIDs) != 1 || !strings.Contains(output, payout.TxIDs[0].String()) {
 		t.Fatalf("payout %q = %+v (error %v), want one transaction that the client names:\n%s",
 			payoutID, payout, err, output)

@@ -25,7 +25,7 @@ func TestPageShowsDepositsAndReturns(t *testing.T) {
 	shown := browser.Eval[string](p.Browser, `document.querySelector('.bonds .mono').textContent`)
 	p.cluster.Send(shown, terms.Amount)
 	p.cluster.Mine(1)
-	p.AwaitText("Deposit missing", "sat short", cfg.RefundAddress, "enough confirmations")
+	p.AwaitText("Deposit missing", "sat short", p.cluster.FundsConfig("erin").RefundAddress, "enough confirmations")
 	p.CheckLayout("bonds")
 
 	p.cluster.Send(shown, terms.Deposit())

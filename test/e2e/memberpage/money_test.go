@@ -9,13 +9,14 @@ import (
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/server/ledgercsv"
 	"github.com/frostfed/frostfed/test/e2e/browser"
 )
 
 // TestOperatorReceivesAndPays follows one treasury through its steps. Each step builds on the step before it.
 func TestOperatorReceivesAndPays(t *testing.T) {
-	limit := frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+	limit := frostfedtest.WithFunds(func(name string, cfg *funds.Config) {
 		if name == "alice" {
 			cfg.Limits.Spend = 500_000_000
 		}
@@ -72,7 +73,7 @@ func lostAnswerReservesOneAddress(p page) {
 	p.CheckLayout("address")
 	p.confirm("Close")
 
-	api := p.cluster.Member("alice").Client()
+	api := p.cluster.Server("alice").Client()
 	reserved, err := api.ListReceivingAddresses(p.t.Context(), &pb.ListReceivingAddressesRequest{})
 	p.check("list the addresses", err)
 	if n := len(reserved.ReceivingAddresses); n != 1 {
@@ -243,7 +244,7 @@ func pauseAndResume(p page) {
 
 func downloadIsTheFileOfTheCommand(p page) {
 	request := &pb.ListLedgerEntriesRequest{HideReversed: true}
-	ledger, err := p.cluster.Member("alice").Client().ListLedgerEntries(p.t.Context(), request)
+	ledger, err := p.cluster.Server("alice").Client().ListLedgerEntries(p.t.Context(), request)
 	p.check("list the ledger", err)
 	p.run(`const real = URL.createObjectURL;
 		URL.createObjectURL = blob => real(window.saved = blob);

@@ -15,12 +15,12 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/server/web"
+	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/test/e2e/browser"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -38,10 +38,10 @@ func newPage(t *testing.T, options ...frostfedtest.Option) page {
 	t.Helper()
 	level.Need(t, level.CI)
 	address := kit.FreeAddress(t)
-	serve := frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
-		cfg.ServeAPI, cfg.API.PageFiles = true, web.Member()
+	serve := frostfedtest.WithServer(func(name string, cfg *server.Config) {
+		cfg.Socket, cfg.PageFiles = true, web.Member()
 		if name == "alice" {
-			cfg.API.Page = address
+			cfg.Page = address
 		}
 	})
 	names := frostfedtest.WithNames("alice", "bob", "carol", "dave")
@@ -78,7 +78,7 @@ func (p page) check(action string, err error) {
 func (p page) propose(member string, proposal *pb.Proposal) string {
 	p.t.Helper()
 	request := &pb.ApproveRequest{Proposal: proposal}
-	created, err := p.cluster.Member(member).Client().Approve(p.t.Context(), request)
+	created, err := p.cluster.Server(member).Client().Approve(p.t.Context(), request)
 	p.check("propose at "+member, err)
 	return created.Name
 }
@@ -89,7 +89,7 @@ func (p page) approve(proposal string, members ...string) {
 	for _, member := range members {
 		kit.Eventually(p.t, member+" approves "+proposal, func(ctx context.Context) error {
 			request := &pb.ApproveRequest{Name: proposal}
-			_, err := p.cluster.Member(member).Client().Approve(ctx, request)
+			_, err := p.cluster.Server(member).Client().Approve(ctx, request)
 			return err
 		})
 	}
@@ -98,7 +98,7 @@ func (p page) approve(proposal string, members ...string) {
 func (p page) openProposals() []*pb.Proposal {
 	p.t.Helper()
 	request := &pb.ListProposalsRequest{Filter: "state = STATE_OPEN"}
-	list, err := p.cluster.Member("alice").Client().ListProposals(p.t.Context(), request)
+	list, err := p.cluster.Server("alice").Client().ListProposals(p.t.Context(), request)
 	p.check("list the proposals", err)
 	return list.Proposals
 }

@@ -25,7 +25,7 @@ func TestOperatorAnswersRequestsToSign(t *testing.T) {
 	defer cancel()
 	p.cluster.Key("bridge")
 	p.check("pause", p.cluster.Member("dave").Pause(ctx, "audit"))
-	bob := p.cluster.Member("bob").Client()
+	bob := p.cluster.Server("bob").Client()
 	open := func(r *pb.SigningRequest) string {
 		r.Key, r.Context = "keys/bridge", []byte("<b>order 12</b>\u202e")
 		created, err := bob.CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{SigningRequest: r})

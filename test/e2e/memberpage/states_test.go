@@ -34,7 +34,7 @@ func TestPageIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
 	p.AwaitText("Healthy.", "4 of 4 online", "orders", "Recovery file", "regtest")
 	p.WantNoText("Balance", "Ledger", "Payouts", "treasury/") // this federation holds no bitcoin
 	p.CheckLayout("without-bitcoin")
-	api := p.cluster.Member("alice").Client()
+	api := p.cluster.Server("alice").Client()
 	payload := &pb.SigningRequest_Bip340_{Bip340: &pb.SigningRequest_Bip340{Message: make([]byte, 32)}}
 	r := &pb.SigningRequest{Key: "keys/orders", Payload: payload}
 	r, err := api.CreateSigningRequest(t.Context(), &pb.CreateSigningRequestRequest{SigningRequest: r})
@@ -143,7 +143,7 @@ func TestOperatorRemovesALeaverAfterANoticeAndAPreview(t *testing.T) {
 	p.logIn("alice", pb.Right_RIGHT_APPROVE)
 	p.AwaitText("A notice waits for you.", "dave has asked to leave", "--replace dave", "member remove dave")
 
-	status, err := p.cluster.Member("alice").Client().GetStatus(t.Context(), new(pb.GetStatusRequest))
+	status, err := p.cluster.Server("alice").Client().GetStatus(t.Context(), new(pb.GetStatusRequest))
 	p.check("status", err)
 	p.cluster.Stop("dave")
 	remove := &pb.Proposal_RemoveMember{Member: status.Notices[0].Member.Name, RemainingCount: 3}

@@ -1,4 +1,4 @@
-package core
+package wiring
 
 import (
 	"bytes"
@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// This file is a version 2 of the treasury, which the upgrade test adds to package core with go build -overlay. It is
+// This file is a version 2 of the treasury, which the upgrade test adds to package wiring with go build -overlay. It is
 // also the worked example of docs/change/releasing.md. A real version 2 would make the same changes inside its module's
 // package.
 

@@ -18,12 +18,13 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
+	"github.com/frostfed/frostfed/internal/member/setup"
 	"github.com/frostfed/frostfed/internal/member/store"
-	"github.com/frostfed/frostfed/internal/setup"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
@@ -169,8 +170,8 @@ var knownErrors = []struct {
 	{frostfed.ErrDatabaseLost, ExitConfig, "see docs/run/recover.md for 'frostfed join --restored' and the rescue"},
 	{frostfed.ErrPassphrase, ExitError, "check the passphrase; the seed cannot be used without it"},
 	{frostfed.ErrLocked, ExitError, "if that process is this member's daemon, 'frostfed admin stop' ends it"},
-	{frostfed.ErrRefundAddress, ExitError, refundAddressHint},
-	{frostfed.ErrBirthday, ExitError, "check that the Bitcoin nodes of all founders have synced to the same chain"},
+	{funds.ErrRefundAddress, ExitError, refundAddressHint},
+	{funds.ErrBirthday, ExitError, "check that the Bitcoin nodes of all founders have synced to the same chain"},
 	{frostfed.ErrModules, ExitConfig, "run the same program and version as the other members"},
 	{backup.ErrPassphrase, ExitError, "give the passphrase that the member had when the backup was made"},
 	{backup.ErrInvalid, ExitError, "use another copy of the backup"},

@@ -4,7 +4,7 @@
 // the charter. Table [File.Settings] gives the key, the default and the description of each setting. Reading and
 // writing the file, the reference page, the environment variables and reloading all follow from that table.
 //
-// A new setting is a field of [p2p.Peering], [funds.Settings] or [access.Settings], whichever package uses it, and a
+// A new setting is a field of [p2p.Peering], [funds.Config] or [server.Config], whichever package uses it, and a
 // row in the table.
 package config
 
@@ -12,9 +12,9 @@ import (
 	"log/slog"
 	"path/filepath"
 
-	"github.com/frostfed/frostfed/internal/funds"
-	"github.com/frostfed/frostfed/internal/server/access"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/server"
 )
 
 // Name is the name of the file in a data folder.
@@ -28,12 +28,13 @@ type File struct {
 	// The daemon passes these groups to the library whole. It fills in only the fields that the file spells in another
 	// type, such as amounts with a unit.
 	p2p.Peering
-	Member funds.Settings
-	API    access.Settings
+	Funds funds.Config
+	API   server.Config
 
 	Network       string  // empty for a member that only signs
 	PublicNetwork Consent // hides the field of Peering, which cannot say that the operator has yet to be asked
 	LogLevel      string
+	RecoveryCopy  string
 
 	Chain  Chain
 	Policy Policy

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/funds/poolnode"
 )
 

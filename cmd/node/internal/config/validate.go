@@ -26,12 +26,12 @@ func (f File) Validate() error {
 		f.checkWebSocket(),
 		f.checkListeners(),
 		oneOf("log_level", f.LogLevel, isLevel, "debug, info, warn or error"),
-		checkAPI(f.API),
-		f.Pool.check(f.Member.Pool),
+		checkAPI(access.Settings(f.API)),
+		f.Pool.check(f.Funds.Pool),
 		f.checkPaths(),
 	}
 	if network, err := bitcoin.ParseNetwork(f.Network); isNetwork && err == nil {
-		problems = append(problems, f.Chain.Validate(), f.Policy.check(network, f.Member.Limits.Allowed))
+		problems = append(problems, f.Chain.Validate(), f.Policy.check(network, f.Funds.Limits.Allowed))
 	} else if f.Network == "" {
 		problems = append(problems, f.checkNoFunds(), f.Policy.check(network, nil))
 	}
@@ -96,7 +96,7 @@ func (f File) checkPeering() error {
 // checkPaths refuses paths that begin with a tilde. No other kind of value begins with that character.
 func (f File) checkPaths() error {
 	var problems []error
-	if path := f.Member.RecoveryCopy; path != "" && !filepath.IsAbs(path) && !strings.HasPrefix(path, "~") {
+	if path := f.RecoveryCopy; path != "" && !filepath.IsAbs(path) && !strings.HasPrefix(path, "~") {
 		problems = append(problems, hint.Add(fmt.Errorf("recovery_copy: %q is not an absolute path", path),
 			"name a file outside the data folder, such as /mnt/nas/recovery.json"))
 	}

@@ -3,36 +3,44 @@
 package daemon
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/frostfed/frostfed"
-	"github.com/frostfed/frostfed/api/page"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
-// Config returns the library's form of a valid file. It opens nothing, so the caller adds the passphrase, the logger,
-// and the result of [OpenChain] if it needs them. [Run] also adds the validator and the pool node.
+// Config returns the library's form of a valid file. It opens nothing, so the caller adds the passphrase and the logger
+// if it needs them, and Funds if the federation holds bitcoin.
 func Config(dir string, f config.File) frostfed.Config {
-	cfg := frostfed.Config{
-		Dir: dir, Peering: f.Peering, Settings: f.Member, API: f.API,
-		ServeAPI: true, ValidateSpends: f.Policy.ExternalSpends,
-	}
-	cfg.API.PageFiles = page.Handler()
-
-	// The file spells these settings for people.
+	cfg := frostfed.Config{Dir: dir, Peering: f.Peering, RecoveryCopy: f.RecoveryCopy, Metrics: f.API.Metrics != ""}
 	cfg.PublicNetwork = f.PublicNetwork == config.Yes
+	return cfg
+}
+
+// fundsConfig returns the library's form of the settings about money, without the Bitcoin node and the validator. It
+// contacts nobody.
+func fundsConfig(dir string, f config.File) (cfg funds.Config, err error) {
+	cfg = f.Funds
 	cfg.ChainPoll = time.Duration(f.Chain.PollSeconds) * time.Second
 	cfg.FeeMax = bitcoin.PerVByte(f.Policy.FeeMax)
 	cfg.Limits = limits(f)
 	cfg.Pool.Folder = inDir(dir, cfg.Pool.Folder)
-	return cfg
+	if f.Network == bitcoin.Regtest.String() {
+		cfg.Pool.PublishDelay = regtestPublishDelay
+	}
+	if cfg.Pool.Shares, err = f.Pool.Node(); err != nil {
+		return cfg, fmt.Errorf("%w: %w", config.ErrInvalid, err)
+	}
+	return cfg, nil
 }
 
-func limits(f config.File) frostfed.Limits {
+func limits(f config.File) funds.Limits {
 	sat := func(a config.Amount) bitcoin.Sat {
 		value, err := a.Sat()
 		if err != nil {
@@ -40,7 +48,7 @@ func limits(f config.File) frostfed.Limits {
 		}
 		return value
 	}
-	l, p := f.Member.Limits, f.Policy
+	l, p := f.Funds.Limits, f.Policy
 	l.Payee, l.Spend, l.Daily, l.Fee = sat(p.PayeeLimit), sat(p.SpendLimit), sat(p.DailyLimit), sat(p.FeeLimit)
 	return l
 }

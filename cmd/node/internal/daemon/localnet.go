@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/peering"
@@ -46,8 +47,7 @@ func (l Localnet) Found(ctx context.Context, node chain.Backend) error {
 	}
 	defer func() { _ = os.RemoveAll(draft) }() // after a success it is gone already
 
-	terms := &frostfed.Terms{Birthday: birthday}
-	founding := frostfed.ByCards{Name: l.Name, Network: l.File.Network, Bitcoin: terms}
+	founding := frostfed.ByCards{Name: l.Name, Network: l.File.Network}
 	var members []frostfed.Config
 	for i, name := range slices.Concat(l.Names, l.Newcomers) {
 		cfg, card, err := l.initMember(filepath.Join(draft, name), name)
@@ -55,7 +55,7 @@ func (l Localnet) Found(ctx context.Context, node chain.Backend) error {
 			return fmt.Errorf("make the member %s: %w", name, err)
 		}
 		if i < len(l.Names) {
-			cfg.Chain = node
+			cfg.Funds = funds.New(funds.Config{Chain: node, Terms: funds.Terms{Birthday: birthday}})
 			members, founding.Cards = append(members, cfg), append(founding.Cards, card)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/internal/server/httpd"
@@ -33,15 +34,6 @@ func inDir(dir, path string) string {
 	return filepath.Join(dir, path)
 }
 
-// poolConfig returns the library's form of the section [pool]. It contacts nobody.
-func poolConfig(dir string, f config.File) (cfg frostfed.PoolConfig, err error) {
-	cfg = Config(dir, f).Pool
-	if cfg.Shares, err = f.Pool.Node(); err != nil {
-		return cfg, fmt.Errorf("%w: %w", config.ErrInvalid, err)
-	}
-	return cfg, nil
-}
-
 // publishPool serves pool.public and keeps pool.address_file, until stop is called.
 func publishPool(ctx context.Context, m *frostfed.Member, o Options, log *slog.Logger) (stop func(), _ error) {
 	p := o.File.Pool
@@ -56,7 +48,7 @@ func publishPool(ctx context.Context, m *frostfed.Member, o Options, log *slog.L
 	var running sync.WaitGroup
 	if listener != nil {
 		log.Info("serving the pool's files and the page for miners", "url", "http://"+listener.Addr().String())
-		site := poolsite.Handler(keeper.Folder(inDir(o.Dir, o.File.Member.Pool.Folder)))
+		site := poolsite.Handler(keeper.Folder(inDir(o.Dir, o.File.Funds.Pool.Folder)))
 		running.Go(func() {
 			if err := (httpd.Server{Name: "pool.public", Handler: site, Log: log}).Serve(ctx, listener); err != nil {
 				log.Error("the pool's files are no longer served", "err", err)
@@ -73,14 +65,14 @@ func publishPool(ctx context.Context, m *frostfed.Member, o Options, log *slog.L
 func keepAddressFile(ctx context.Context, m *frostfed.Member, path, network string, log *slog.Logger) {
 	var problem string
 	for again := true; again; again = repeat.Pause(ctx, addressPoll) {
-		address, err := m.PoolAddress(ctx)
+		address, err := funds.PoolOf(m).Address(ctx)
 		if err == nil {
 			err = writeAddressFile(path, network, address)
 		}
 		switch {
 		case err == nil || ctx.Err() != nil:
 			problem = ""
-		case errors.Is(err, frostfed.ErrNoPool):
+		case errors.Is(err, funds.ErrNoPool), errors.Is(err, funds.ErrNoFunds):
 			log.Warn("pool.address_file is set, but this federation has no pool")
 			return
 		case err.Error() != problem:

@@ -13,10 +13,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/pool"
@@ -37,21 +37,22 @@ func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 	poolNode := httptest.NewServer(http.FileServer(http.Dir(weights)))
 	defer poolNode.Close()
 	f := config.Default("regtest")
-	f.Pool.Source, f.Pool.URL, f.Member.Pool.Folder = config.SourceHTTP, poolNode.URL+"/{block}", "files"
+	f.Pool.Source, f.Pool.URL, f.Funds.Pool.Folder = config.SourceHTTP, poolNode.URL+"/{block}", "files"
 	f.Pool.AddressFile, f.Pool.Public = "address.json", kit.FreeAddress(t)
 	must(f.Validate())
-	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithPool(hub.DefaultParams()),
-		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
-			var err error
-			cfg.Pool, err = poolConfig(cfg.Dir, f)
+	root := t.TempDir()
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithPool(hub.DefaultParams()), frostfedtest.WithDir(root),
+		frostfedtest.WithFunds(func(name string, cfg *funds.Config) {
+			fromFile, err := fundsConfig(filepath.Join(root, name), f)
 			must(err)
+			cfg.Pool = fromFile.Pool
 		}))
 	m, dir := c.Member("member1"), c.Config("member1").Dir
 	stop, err := publishPool(t.Context(), m, Options{Dir: dir, File: f}, slog.New(slog.DiscardHandler))
 	must(err)
 	defer stop()
 
-	address, err := m.PoolAddress(t.Context())
+	address, err := funds.PoolOf(m).Address(t.Context())
 	must(err)
 	script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
 	must(err)
@@ -93,7 +94,7 @@ func TestUnusableSettingsOfThePoolAreNamed(t *testing.T) {
 		change(&f.Pool)
 		err := f.Validate()
 		if err == nil {
-			_, err = poolConfig(t.TempDir(), f)
+			_, err = fundsConfig(t.TempDir(), f)
 		}
 		if err == nil || !strings.Contains(err.Error(), want) || hint.Of(hint.Split(err)[0]) == "" {
 			t.Errorf("error = %v, want %q and a hint", err, want)

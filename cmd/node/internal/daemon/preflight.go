@@ -49,7 +49,7 @@ func Preflight(dir string, override func(*config.File)) (Report, error) {
 		return r, hint.Join(problems...)
 	}
 
-	_, poolErr := poolConfig(dir, f)
+	_, poolErr := fundsConfig(dir, f)
 	problems = append(problems, poolErr)
 	problems = append(problems, f.CheckPorts(r.Running), checkListeners(dir, f), CheckCredentials(dir, f))
 	for _, path := range Programs(f) {
@@ -112,7 +112,7 @@ func checkListeners(dir string, f config.File) error {
 		return nil // config.Load has reported it
 	}
 	f.API.Metrics = "" // config.Load has checked it
-	return access.Config{Settings: f.API, Dir: dir, Socket: true}.Check()
+	return access.Config{Settings: access.Settings(f.API), Dir: dir}.Check()
 }
 
 // checkPeeringFiles reads the proxy's password and the certificate for WebSocket.
@@ -180,10 +180,10 @@ func missingPrograms(f config.File) (warnings []error) {
 
 // missingCopyFolder only warns, because the folder may be on a disk that is mounted later.
 func missingCopyFolder(f config.File) []error {
-	if f.Member.RecoveryCopy == "" {
+	if f.RecoveryCopy == "" {
 		return nil
 	}
-	if _, err := os.Stat(filepath.Dir(f.Member.RecoveryCopy)); err != nil {
+	if _, err := os.Stat(filepath.Dir(f.RecoveryCopy)); err != nil {
 		return []error{hint.Add(fmt.Errorf("recovery_copy: %w", err),
 			"create or mount the folder; until then the recovery file has no current copy")}
 	}

@@ -13,9 +13,12 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/hooks"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/process"
 	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/server"
+	"github.com/frostfed/frostfed/server/page"
 )
 
 // Env is what a daemon gets from its process.
@@ -43,9 +46,7 @@ type daemon struct {
 	Env
 	dir      string
 	override func(*config.File)
-
-	opened chan struct{} // closed once member is set
-	member *frostfed.Member
+	member   *frostfed.Member
 
 	mu   sync.Mutex // serialises reloads
 	file config.File
@@ -54,29 +55,26 @@ type daemon struct {
 // Run runs a member until ctx ends, the call Stop arrives, or the member stops by itself, which is an error.
 func Run(ctx context.Context, env Env, o Options) (err error) {
 	defer clear(o.Passphrase)
-	d := &daemon{Env: env, dir: o.Dir, override: o.Override, file: o.File, opened: make(chan struct{})}
+	d := &daemon{Env: env, dir: o.Dir, override: o.Override, file: o.File}
 	d.Level.Set(o.File.Level())
 
 	cfg := Config(o.Dir, o.File)
 	cfg.Passphrase, cfg.Logger = o.Passphrase, d.Log
-	cfg.API.Reload, cfg.API.Stop = d.reload, func() { d.Stop(nil) }
-	if cfg.Pool, err = poolConfig(o.Dir, o.File); err != nil {
+	charter, err := datadir.Dir(o.Dir).Charter()
+	if err != nil {
 		return err
 	}
-	if o.File.Network == bitcoin.Regtest.String() {
-		cfg.Pool.PublishDelay = regtestPublishDelay
+	money, err := fundsConfig(o.Dir, o.File)
+	if err != nil {
+		return err
 	}
 	backend, closeChain, err := OpenChain(o.File)
 	if err != nil {
 		return err
 	}
 	defer func() { err = hint.Join(err, closeChain()) }()
-	cfg.Chain, cfg.Validator = backend, o.Validator
+	money.Chain, cfg.Validator = backend, o.Validator
 	if p := o.File.Policy; len(p.External) > 0 {
-		charter, err := datadir.Dir(o.Dir).Charter()
-		if err != nil {
-			return err
-		}
 		network, _ := bitcoin.ParseNetwork(charter.Network) // a charter names a known network
 		program := hooks.New(hooks.Config{
 			Command: p.External, Timeout: time.Duration(p.ExternalTimeout) * time.Second,
@@ -84,14 +82,24 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 		})
 		defer program.Close()
 		cfg.Validator = program.Validate
+		if p.ExternalSpends {
+			money.Validator = program.ValidateSpend
+		}
+	}
+	if HoldsBitcoin(charter) {
+		cfg.Funds = funds.New(money)
 	}
 
 	if d.member, err = frostfed.Open(ctx, cfg); err != nil {
 		return err
 	}
 	clear(o.Passphrase)
+	api := o.File.API
+	api.Socket, api.PageFiles, api.Reload, api.Stop = true, page.Handler(), d.reload, func() { d.Stop(nil) }
+	if _, err := server.Start(d.member, api); err != nil {
+		return hint.Join(err, d.member.Close())
+	}
 	clearHalt(o.Dir)
-	close(d.opened)
 	stopPool, err := publishPool(ctx, d.member, o, d.Log)
 	if err == nil {
 		err = d.supervise(ctx)
@@ -136,11 +144,6 @@ func (e Env) announceStop() {
 // reload reads the file again. It returns the changed keys that are now in force, and the keys that need a restart.
 // A file with any problem changes nothing.
 func (d *daemon) reload(ctx context.Context) (applied, restart []string, err error) {
-	select {
-	case <-d.opened:
-	case <-ctx.Done():
-		return nil, nil, ctx.Err()
-	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	next, err := config.Load(d.dir, d.override)
@@ -154,7 +157,8 @@ func (d *daemon) reload(ctx context.Context) (applied, restart []string, err err
 	}
 	file := d.file
 	applied, restart = file.Reload(next)
-	if err := d.member.SetLimits(ctx, limits(file)); err != nil && !errors.Is(err, frostfed.ErrNoBitcoin) {
+	err = funds.WalletOf(d.member).SetLimits(ctx, limits(file))
+	if err != nil && !errors.Is(err, funds.ErrNoFunds) {
 		return nil, nil, err
 	}
 	d.file = file

@@ -121,7 +121,7 @@ func (l *line) checkRoutes() error {
 				return fmt.Errorf("%s has a connection to %v, which is not its neighbour", name, id)
 			}
 		}
-		listed, err := l.Member(name).Client().ListMembers(l.ctx, &pb.ListMembersRequest{})
+		listed, err := l.Server(name).Client().ListMembers(l.ctx, &pb.ListMembersRequest{})
 		if err != nil {
 			return err
 		}

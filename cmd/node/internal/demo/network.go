@@ -115,7 +115,7 @@ func (l *layers) useRelay() error {
 
 // view returns what one member knows about another member.
 func (l *layers) view(observer, name string) (*pb.Member, error) {
-	listed, err := l.Member(observer).Client().ListMembers(l.ctx, &pb.ListMembersRequest{})
+	listed, err := l.Server(observer).Client().ListMembers(l.ctx, &pb.ListMembersRequest{})
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/keeper"
@@ -75,7 +76,7 @@ func (p *miningPool) found() error {
 	if err != nil {
 		return err
 	}
-	address, err := p.Member("alice").PoolAddress(p.ctx)
+	address, err := funds.PoolOf(p.Member("alice")).Address(p.ctx)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/cheat"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -65,7 +66,7 @@ func (t *tour) found() error {
 	if err != nil {
 		return err
 	}
-	if t.address, err = t.Member("alice").Wallet().Address(t.ctx, "first address"); err != nil {
+	if t.address, err = funds.WalletOf(t.Member("alice")).Address(t.ctx, "first address"); err != nil {
 		return err
 	}
 	t.fact("Taproot, %s: %s", committee(status), t.address)
@@ -114,7 +115,7 @@ func (t *tour) fund() error {
 	}
 	t.Send(t.address, oneBTC)
 	t.Mine(safeDepth)
-	balance, err := t.Member("bob").Wallet().Balance(t.ctx)
+	balance, err := funds.WalletOf(t.Member("bob")).Balance(t.ctx)
 	if err != nil || balance.Spendable != oneBTC {
 		return errors.Join(err, fmt.Errorf("the wallet can spend %s, want %s", btc(balance.Spendable), btc(oneBTC)))
 	}
@@ -132,7 +133,7 @@ func (t *tour) lockOf(name string) (*wire.MsgTx, *wire.OutPoint, error) {
 	if tx == nil {
 		return nil, nil, fmt.Errorf("no block spends the deposit of %s", name)
 	}
-	all, err := t.Member("alice").Client().ListTransitions(t.ctx, &pb.ListTransitionsRequest{})
+	all, err := t.Server("alice").Client().ListTransitions(t.ctx, &pb.ListTransitionsRequest{})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -148,8 +149,8 @@ func (t *tour) lockOf(name string) (*wire.MsgTx, *wire.OutPoint, error) {
 }
 
 // payroll returns the order that the honest operators expect.
-func payroll() frostfed.Order {
-	return frostfed.Order{PayoutID: "week 1", Payees: []frostfed.Payee{
+func payroll() funds.Order {
+	return funds.Order{PayoutID: "week 1", Payees: []funds.Payee{
 		{Address: addressOf("ann"), Amount: 300 * milliBTC},
 		{Address: addressOf("ben"), Amount: 200 * milliBTC},
 		{Address: addressOf("cleo"), Amount: 100 * milliBTC},
@@ -160,7 +161,7 @@ func (t *tour) refuse() error {
 	t.step("mallory proposes the payroll, with one address replaced by her own")
 	tampered := payroll()
 	tampered.Payees[0].Address = addressOf("mallory")
-	ctx, wallet, outcome := t.ctx, t.Member("mallory").Wallet(), make(chan error, 1)
+	ctx, wallet, outcome := t.ctx, funds.WalletOf(t.Member("mallory")), make(chan error, 1)
 	go func() {
 		_, err := wallet.Pay(ctx, tampered)
 		outcome <- err
@@ -179,8 +180,8 @@ func (t *tour) refuse() error {
 
 // rejectConflict does what an operator does with 'frostfed payout add --dry-run' and 'frostfed proposal reject'.
 // It waits for a proposal that has the payout ID of an order but other payees, and votes against it.
-func (t *tour) rejectConflict(name string, order frostfed.Order) error {
-	client := t.Member(name).Client()
+func (t *tour) rejectConflict(name string, order funds.Order) error {
+	client := t.Server(name).Client()
 	check := &pb.CheckPayoutRequest{PayoutId: order.PayoutID, Order: new(pb.Order)}
 	for _, payee := range order.Payees {
 		row := &pb.Payee{Address: payee.Address, AmountSat: int64(payee.Amount)}
@@ -213,13 +214,13 @@ func (t *tour) pay() error {
 
 // payOrder has the members approve an order, and mines it. It checks that the payees have their amounts, that mallory
 // has nothing, and that the transaction looks like that of a single owner.
-func (t *tour) payOrder(order frostfed.Order) (*wire.MsgTx, error) {
+func (t *tour) payOrder(order funds.Order) (*wire.MsgTx, error) {
 	payout := t.Pay(order)
 	chain, err := t.readBlocks()
 	if err != nil {
 		return nil, err
 	}
-	for _, payee := range append(slices.Clone(order.Payees), frostfed.Payee{Address: addressOf("mallory")}) {
+	for _, payee := range append(slices.Clone(order.Payees), funds.Payee{Address: addressOf("mallory")}) {
 		if got := chain.received[payee.Address]; got != payee.Amount {
 			return nil, fmt.Errorf("the blocks pay %s to %s, want %s", btc(got), payee.Address, btc(payee.Amount))
 		}
@@ -260,7 +261,7 @@ func (t *tour) expel() error {
 	if err != nil {
 		return err
 	}
-	listed, err := t.Member("alice").Client().ListBonds(t.ctx, &pb.ListBondsRequest{})
+	listed, err := t.Server("alice").Client().ListBonds(t.ctx, &pb.ListBondsRequest{})
 	if err != nil {
 		return err
 	}
@@ -287,7 +288,7 @@ func (t *tour) receiveAgain() error {
 	const amount = 2 * oneBTC
 	output := t.Send(t.address, amount)
 	t.Mine(safeDepth)
-	order := frostfed.Order{PayoutID: "week 2", Payees: []frostfed.Payee{{Address: addressOf("dan"), Amount: amount}}}
+	order := funds.Order{PayoutID: "week 2", Payees: []funds.Payee{{Address: addressOf("dan"), Amount: amount}}}
 	if _, err := t.payOrder(order); err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ func (e *exam) checkRecoveryCopy(ctx context.Context) Check {
 	if e.status != nil {
 		path = e.status.Recovery.GetCopyPath()
 	} else if e.config != nil {
-		path = e.config.Member.RecoveryCopy
+		path = e.config.RecoveryCopy
 	}
 	err := recoveryfile.CheckCopy(e.Dir, path)
 	switch {

@@ -2,17 +2,18 @@ package hooks
 
 import (
 	"encoding/hex"
-	"encoding/json"
+	"strconv"
 	"time"
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/funds"
 )
 
 // version is the version of the request's format. Later versions add fields, and never change one.
 const version = 1
 
-// A request is the JSON that the program reads. It mirrors [frostfed.Request]. Bytes are hexadecimal.
+// A request is the JSON that the program reads. It mirrors [frostfed.Request] or [funds.Spend]. Bytes are hexadecimal.
 type request struct {
 	Version  int    `json:"version"`
 	Request  string `json:"request"`
@@ -62,8 +63,7 @@ type output struct {
 	AmountSat bitcoin.Sat `json:"amountSat"`
 }
 
-// encode returns a request as one line of JSON.
-func encode(r frostfed.Request, network bitcoin.Network) ([]byte, error) {
+func newRequest(r frostfed.Request, network bitcoin.Network) (request, error) {
 	out := request{
 		Version: version, Request: r.ID, Kind: string(r.Kind), Network: network.String(), Proposer: r.Proposer,
 		Context: hex.EncodeToString(r.Context), Key: r.Key, Deadline: r.Deadline.UTC(), Reference: r.Reference,
@@ -72,7 +72,7 @@ func encode(r frostfed.Request, network bitcoin.Network) ([]byte, error) {
 	if r.PSBT != nil {
 		var err error
 		if out.PSBT, err = r.PSBT.B64Encode(); err != nil {
-			return nil, err
+			return out, err
 		}
 		out.FeeSat = bitcoin.CommittedFee(r.PSBT, r.Slots)
 		tx := r.PSBT.UnsignedTx
@@ -87,12 +87,17 @@ func encode(r frostfed.Request, network bitcoin.Network) ([]byte, error) {
 			out.Outputs = append(out.Outputs, output{address, bitcoin.Sat(o.Value)})
 		}
 	}
-	if s := r.Spend; s != nil {
-		out.Spend, out.Reference, out.Rest, out.FeeSat = s.Kind, s.Reference, s.Rest, s.Fee
-		for _, payee := range s.Payees {
-			out.Outputs = append(out.Outputs, output{payee.Address, payee.Amount})
-		}
+	return out, nil
+}
+
+func newSpendRequest(s funds.Spend, network bitcoin.Network) request {
+	out := request{
+		Version: version, Request: strconv.FormatUint(s.Proposal, 10), Kind: "spend", Network: network.String(),
+		Proposer: s.Proposer, Context: hex.EncodeToString(s.Context), Reference: s.Reference,
+		Spend: s.Kind, Rest: s.Rest, FeeSat: s.Fee,
 	}
-	line, err := json.Marshal(out)
-	return append(line, '\n'), err
+	for _, payee := range s.Payees {
+		out.Outputs = append(out.Outputs, output{payee.Address, payee.Amount})
+	}
+	return out
 }

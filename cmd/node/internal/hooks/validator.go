@@ -7,6 +7,7 @@ package hooks
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/logging"
 	"github.com/frostfed/frostfed/internal/base/process"
 	"github.com/frostfed/frostfed/internal/member"
@@ -39,7 +41,7 @@ type Program struct {
 	lifetime context.Context // its end kills all processes
 	end      context.CancelFunc
 
-	// running counts the calls of Validate. mu orders the start of a call and Close.
+	// running counts the calls of ask. mu orders the start of a call and Close.
 	mu      sync.Mutex
 	running sync.WaitGroup
 }
@@ -60,7 +62,7 @@ func (p *Program) Close() {
 	p.running.Wait()
 }
 
-// begin counts a call of Validate, unless the Program is closed.
+// begin counts a call of ask, unless the Program is closed.
 func (p *Program) begin() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -73,10 +75,19 @@ func (p *Program) begin() bool {
 
 // Validate is a [frostfed.Validator].
 func (p *Program) Validate(ctx context.Context, r frostfed.Request) error {
-	line, err := encode(r, p.cfg.Network)
+	req, err := newRequest(r, p.cfg.Network)
 	if err != nil {
 		return fmt.Errorf("the request cannot be shown to the validator: %w", err)
 	}
+	return p.ask(ctx, req)
+}
+
+// ValidateSpend is a [funds.Validator].
+func (p *Program) ValidateSpend(ctx context.Context, s funds.Spend) error {
+	return p.ask(ctx, newSpendRequest(s, p.cfg.Network))
+}
+
+func (p *Program) ask(ctx context.Context, r request) error {
 	if !p.begin() {
 		return frostfed.Later("the member is stopping")
 	}
@@ -91,7 +102,7 @@ func (p *Program) Validate(ctx context.Context, r frostfed.Request) error {
 	limited, cancel := context.WithTimeout(ctx, p.cfg.Timeout)
 	defer cancel()
 	defer context.AfterFunc(p.lifetime, cancel)()
-	a, err := p.run(limited, line)
+	a, err := p.run(limited, r)
 	if err == nil {
 		return a.verdict()
 	}
@@ -99,15 +110,19 @@ func (p *Program) Validate(ctx context.Context, r frostfed.Request) error {
 		err = fmt.Errorf("it has not answered within %v", p.cfg.Timeout)
 	}
 	if ctx.Err() == nil && p.lifetime.Err() == nil {
-		p.cfg.Log.Warn("the validator has failed, and will be asked again", "request", r.ID, "err", err)
+		p.cfg.Log.Warn("the validator has failed, and will be asked again", "request", r.Request, "err", err)
 	}
 	return frostfed.Later(member.FailedReason) // the cause may name local files, and the proposer sees this text
 }
 
-func (p *Program) run(ctx context.Context, request []byte) (answer, error) {
+func (p *Program) run(ctx context.Context, r request) (answer, error) {
+	line, err := json.Marshal(r)
+	if err != nil {
+		return answer{}, err
+	}
 	var stdout boundedBuffer
 	cmd := process.Command(ctx, p.cfg.Command[0], p.cfg.Command[1:]...)
-	cmd.Stdin, cmd.Stdout = bytes.NewReader(request), &stdout
+	cmd.Stdin, cmd.Stdout = bytes.NewReader(append(line, '\n')), &stdout
 	if err := cmd.Run(); err != nil && !errors.As(err, new(*exec.ExitError)) {
 		return answer{}, err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/test/testutil/docblock"
 )
 
@@ -88,15 +89,15 @@ func TestProgramThatHangsOrIsMissingIsAskedAgain(t *testing.T) {
 func TestPayoutIsPaidWhenProgramsApproveIt(t *testing.T) {
 	seen := filepath.Join(t.TempDir(), "seen")
 	p := shell(t, "/bin/cat >>'"+seen+"'", time.Minute)
-	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin(), frostfedtest.WithValidator(p.Validate),
-		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.ValidateSpends = true }))
+	c := frostfedtest.NewCluster(t, 2,
+		frostfedtest.WithFunds(func(_ string, cfg *funds.Config) { cfg.Validator = p.ValidateSpend }))
 	c.Fund(1_000_000)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 
 	// Only one member orders the payout, so the other member's vote can only come from the program.
-	order := frostfed.Order{PayoutID: "week-1", Payees: []frostfed.Payee{{Address: payee, Amount: 50_000}}}
-	if _, err := c.Members()[0].Wallet().Pay(ctx, order); err != nil {
+	order := funds.Order{PayoutID: "week-1", Payees: []funds.Payee{{Address: payee, Amount: 50_000}}}
+	if _, err := funds.WalletOf(c.Members()[0]).Pay(ctx, order); err != nil {
 		t.Fatal(err)
 	}
 	c.AwaitBroadcast()
@@ -104,6 +105,15 @@ func TestPayoutIsPaidWhenProgramsApproveIt(t *testing.T) {
 	if got, err := os.ReadFile(seen); err != nil || !strings.Contains(string(got), want) {
 		t.Errorf("the program has read %s, %v; want %s in it", got, err, want)
 	}
+}
+
+// encode returns a request as the program reads it.
+func encode(r frostfed.Request) ([]byte, error) {
+	req, err := newRequest(r, bitcoin.Regtest)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(req)
 }
 
 func TestGuideShowsTheRequestForAPSBT(t *testing.T) {
@@ -121,7 +131,7 @@ func TestGuideShowsTheRequestForAPSBT(t *testing.T) {
 		ID: "9c1f", Proposer: "bob", Key: "bridge", Kind: frostfed.KindPSBT, PSBT: packet, Context: []byte("hi"),
 		Slots:    []bitcoin.Slot{{Spent: wire.TxOut{Value: 1000}, Path: []uint32{0, 7}}},
 		Deadline: time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC),
-	}, bitcoin.Regtest)
+	})
 	if err != nil || !json.Valid(line) {
 		t.Fatalf("encode = %s, %v; want JSON", line, err)
 	}
@@ -139,7 +149,7 @@ func TestFeeIsShownOnlyIfAllSignaturesCommitToIt(t *testing.T) {
 	packet.Inputs[0].WitnessUtxo = &wire.TxOut{Value: 1000}
 	for hashType, want := range map[txscript.SigHashType]bool{0: true, 1: true, 2: false, 3: false, 0x81: false} {
 		slots := []bitcoin.Slot{{}, {SighashType: hashType}}
-		line, err := encode(frostfed.Request{PSBT: packet, Slots: slots}, bitcoin.Regtest)
+		line, err := encode(frostfed.Request{PSBT: packet, Slots: slots})
 		if err != nil || strings.Contains(string(line), "feeSat") != want {
 			t.Errorf("sighash type %#x: encode = %s, %v; want a fee: %v", hashType, line, err, want)
 		}

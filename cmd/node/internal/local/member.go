@@ -80,7 +80,7 @@ func MemberCmd(a *cli.App) *cobra.Command {
 		// The setting needs an absolute path, which in config.toml would break when the user moves the folder.
 		override := func(file *config.File) {
 			a.ApplyEnv(file)
-			file.Member.RecoveryCopy = cmp.Or(file.Member.RecoveryCopy, dir+".recovery")
+			file.RecoveryCopy = cmp.Or(file.RecoveryCopy, dir+".recovery")
 		}
 		override(&file)
 		return daemon.Run(ctx, env, daemon.Options{

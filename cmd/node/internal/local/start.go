@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/funds"
 )
 
 const (
@@ -96,7 +97,8 @@ func (f *federation) invite(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return frostfed.Join(frostfed.Config{Dir: f.folder.path(newcomer)}, frostfed.Invitation(invitation.Text))
+	cfg := frostfed.Config{Dir: f.folder.path(newcomer), Funds: funds.New(funds.Config{})}
+	return frostfed.Join(cfg, frostfed.Invitation(invitation.Text))
 }
 
 // fund mines block 1. It pays the wallet in ten outputs, so that a payout need not wait for the change of another.

@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
-	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 )
 
@@ -56,7 +56,7 @@ is ready, sent, locked, rejected or dust.`,
 			}
 			exits, err := signExits(cmd.Context(), a, f)
 			switch {
-			case errors.Is(err, frostfed.ErrNothingToExit):
+			case errors.Is(err, funds.ErrNothingToExit):
 				return cli.Hinted(err, "look for a refund in your wallet; if the members have changed since this "+
 					"member last ran, give the file exit.claims from 'frostfed member bonds --export' as --claims")
 			case errors.Is(err, bitcoin.ErrFeeRate):
@@ -83,7 +83,7 @@ type withoutBroadcast struct{ chain.Backend }
 
 func (withoutBroadcast) Submit(context.Context, *wire.MsgTx) error { return nil }
 
-func signExits(ctx context.Context, a *cli.App, f exitFlags) ([]frostfed.ExitTx, error) {
+func signExits(ctx context.Context, a *cli.App, f exitFlags) ([]funds.ExitTx, error) {
 	dir, err := a.Dir()
 	if err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func signExits(ctx context.Context, a *cli.App, f exitFlags) ([]frostfed.ExitTx,
 		return nil, cli.Hinted(err, "name the member's data folder with --dir")
 	}
 	if !daemon.HoldsBitcoin(charter) {
-		return nil, cli.Hinted(funds.ErrNoBitcoin, "there is no bond to take; to leave, run 'frostfed member leave'")
+		return nil, cli.Hinted(funds.ErrNoFunds, "there is no bond to take; to leave, run 'frostfed member leave'")
 	}
 	order, err := exitOrder(a, f, charter.Network)
 	if err != nil {
@@ -112,11 +112,12 @@ func signExits(ctx context.Context, a *cli.App, f exitFlags) ([]frostfed.ExitTx,
 		return nil, err
 	}
 	defer clear(phrase)
-	return frostfed.Exit(ctx, frostfed.Config{Dir: dir, Passphrase: phrase, Chain: backend}, order)
+	cfg := frostfed.Config{Dir: dir, Passphrase: phrase, Funds: funds.New(funds.Config{Chain: backend})}
+	return funds.Exit(ctx, cfg, order)
 }
 
-func exitOrder(a *cli.App, f exitFlags, networkName string) (frostfed.ExitOrder, error) {
-	order := frostfed.ExitOrder{To: f.to, FeeRate: bitcoin.SatPerKWU(f.feeRate * float64(bitcoin.PerVByte(1)))}
+func exitOrder(a *cli.App, f exitFlags, networkName string) (funds.ExitOrder, error) {
+	order := funds.ExitOrder{To: f.to, FeeRate: bitcoin.SatPerKWU(f.feeRate * float64(bitcoin.PerVByte(1)))}
 	network, err := bitcoin.ParseNetwork(networkName)
 	if err != nil {
 		return order, err
@@ -147,12 +148,12 @@ type exitResult struct {
 	Tx        string `json:"tx"` // signed, in hexadecimal
 }
 
-func newExitResult(exit frostfed.ExitTx, isSent bool) exitResult {
+func newExitResult(exit funds.ExitTx, isSent bool) exitResult {
 	r := exitResult{ValidFrom: uint32(exit.ValidFrom), State: "ready"}
 	switch {
 	case exit.Tx == nil:
 		r.State = "dust"
-	case errors.Is(exit.Err, frostfed.ErrTooEarly):
+	case errors.Is(exit.Err, funds.ErrTooEarly):
 		r.State = "locked"
 	case exit.Err != nil:
 		r.State = "rejected"
@@ -173,7 +174,7 @@ func newExitResult(exit frostfed.ExitTx, isSent bool) exitResult {
 
 // showExits prints the result of an exit. With send, it returns an error unless all outputs that can pay their fees
 // were sent.
-func showExits(a *cli.App, exits []frostfed.ExitTx, send bool) error {
+func showExits(a *cli.App, exits []funds.ExitTx, send bool) error {
 	var results []exitResult
 	states := make(map[string]int)
 	for _, exit := range exits {

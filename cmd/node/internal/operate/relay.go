@@ -10,13 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/process"
 	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/server"
 )
 
 // relayFlags are the settings of a relay, which has no config.toml.
@@ -86,7 +86,7 @@ func runRelay(ctx context.Context, a *cli.App, env daemon.Env, f relayFlags) err
 	file.API.Metrics, file.LogLevel = cmp.Or(f.metrics, file.API.Metrics), cmp.Or(f.logLevel, file.LogLevel)
 	file.Announce, file.QUIC, file.NoRelay = f.announce, f.quic, f.noRelay
 	file.Certificate = f.certificate
-	file.API, file.Chain = frostfed.APIConfig{Metrics: file.API.Metrics}, config.Default("regtest").Chain
+	file.API, file.Chain = server.Config{Metrics: file.API.Metrics}, config.Default("regtest").Chain
 	o := daemon.RelayOptions{Dir: filepath.Join(dir, "relay"), File: file}
 	problems := []error{err, file.Validate(), file.CheckPorts(false)}
 	for _, path := range f.charters {

@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
-	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/protocols"
@@ -56,29 +56,35 @@ type poolTermsView struct {
 }
 
 func viewCharter(c *membership.Charter) (charterView, error) {
-	terms, err := funds.TermsOf(c.Modules)
-	view := viewSummary(frostfed.Summary{
-		Name: c.Name, Network: c.Network, Bitcoin: (*frostfed.Terms)(terms),
+	text, err := c.Text()
+	if err != nil {
+		return charterView{}, err
+	}
+	view, err := viewSummary(frostfed.Summary{
+		Name: c.Name, Network: c.Network, Charter: text,
 		Founders: protocols.Map(c.Founders, func(card *membership.Card) string { return card.Name }),
 	})
 	view.Federation = c.ID().String()
 	return view, err
 }
 
-func viewSummary(s frostfed.Summary) charterView {
+func viewSummary(s frostfed.Summary) (charterView, error) {
 	threshold := protocols.Threshold(len(s.Founders))
 	view := charterView{Name: s.Name, Network: s.Network, Founders: s.Founders, Threshold: threshold}
-	if s.Bitcoin == nil {
-		return view
+	terms, err := funds.ParseTerms(s.Charter)
+	if errors.Is(err, funds.ErrNoFunds) {
+		return view, nil
+	} else if err != nil {
+		return view, err
 	}
-	view.Birthday = &s.Bitcoin.Birthday
-	if b := s.Bitcoin.Bonds; b != nil {
+	view.Birthday = &terms.Birthday
+	if b := terms.Bonds; b != nil {
 		view.Bonds = &bondTermsView{
 			int64(b.Amount), int64(b.EntryFee), b.Delay, b.DepositDelay, b.Renewal, b.LeaveTimeout,
 			[3]uint16{b.Fines.Silence, b.Fines.Fault, b.Fines.Equivocation},
 		}
 	}
-	if p := s.Bitcoin.Pool; p != nil {
+	if p := terms.Pool; p != nil {
 		view.Pool = &poolTermsView{
 			p.PaydayEvery, p.RenewAfter, p.Terms.WillDelay, p.Terms.RungDelay, p.Terms.IdleAfter, p.Cut.BasisPoints, "",
 			int64(p.MinCredit),
@@ -89,7 +95,7 @@ func viewSummary(s frostfed.Summary) charterView {
 			}
 		}
 	}
-	return view
+	return view, nil
 }
 
 // rows describes the charter, with the threshold of a committee of n members.

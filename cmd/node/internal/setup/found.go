@@ -19,10 +19,10 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir"
-	"github.com/frostfed/frostfed/internal/setup"
+	"github.com/frostfed/frostfed/internal/member/setup"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -184,28 +184,30 @@ func runFounding(cmd *cobra.Command, a *cli.App, flags foundFlags) (err error) {
 			return err
 		}
 		defer func() { _ = closeChain() }() // the founding has its result by then
-		f.cfg.Chain = backend
 		if flags.name != "" && !cmd.Flags().Changed("birthday") {
 			if terms.Birthday, err = daemon.Birthday(ctx, backend); err != nil {
 				return cli.NotReady(err, bitcoinNodeHint+". To only sign, remove network and [chain] from that file")
 			}
 		}
+		f.cfg.Funds = funds.New(funds.Config{Chain: backend, Terms: *terms})
 	}
 
 	switch {
 	case flags.charter != "":
 		err = f.byCharter(ctx)
 	case len(flags.cards) > 0:
-		err = f.byCards(ctx, terms)
+		err = f.byCards(ctx)
 	default:
-		err = f.byCode(ctx, terms)
+		err = f.byCode(ctx)
 	}
 	switch {
 	case err == nil:
 		return f.showFounded()
 	case errors.As(err, new(*chain.NotReadyError)), errors.Is(err, chain.ErrUnavailable):
 		return cli.NotReady(err, bitcoinNodeHint)
-	case errors.Is(err, funds.ErrNoChain):
+	case errors.Is(err, frostfed.ErrFunds) && terms != nil:
+		return daemon.CheckNetwork(file, file.Network, false)
+	case errors.Is(err, frostfed.ErrFunds):
 		return cli.Hinted(errors.New("the federation holds bitcoin, but this member was made to only sign"),
 			"set network and [chain] in config.toml, and start again")
 	case errors.Is(err, p2p.ErrNoDHT) && !f.cfg.PublicNetwork:
@@ -225,7 +227,7 @@ func (f *foundRun) choosePublicNetwork(ctx context.Context, isBehindNAT bool) er
 	return err
 }
 
-func (f *foundRun) byCards(ctx context.Context, terms *frostfed.Terms) error {
+func (f *foundRun) byCards(ctx context.Context) error {
 	own, err := renewCard(ctx, f.App, f.cfg.Dir, f.file, f.flags.phrase)
 	if err != nil {
 		return err
@@ -246,7 +248,7 @@ func (f *foundRun) byCards(ctx context.Context, terms *frostfed.Terms) error {
 	if err := f.choosePublicNetwork(ctx, isBehindNAT); err != nil {
 		return err
 	}
-	how := frostfed.ByCards{Name: f.flags.name, Network: f.flags.network, Cards: cards, Bitcoin: terms}
+	how := frostfed.ByCards{Name: f.flags.name, Network: f.flags.network, Cards: cards}
 	return frostfed.Found(ctx, f.cfg, how)
 }
 
@@ -274,7 +276,7 @@ func (f *foundRun) byCharter(ctx context.Context) error {
 	return frostfed.Found(ctx, f.cfg, frostfed.ByCharter{Text: text})
 }
 
-func (f *foundRun) byCode(ctx context.Context, terms *frostfed.Terms) (err error) {
+func (f *foundRun) byCode(ctx context.Context) (err error) {
 	peering := config.File{Peering: f.file.Peering}
 	if err := peering.CheckPorts(false); err != nil {
 		return err
@@ -296,7 +298,7 @@ func (f *foundRun) byCode(ctx context.Context, terms *frostfed.Terms) (err error
 			return err
 		}
 		return frostfed.Found(ctx, f.cfg, frostfed.NewCode{
-			Name: f.flags.name, Network: f.flags.network, Founders: f.flags.members, Bitcoin: terms,
+			Name: f.flags.name, Network: f.flags.network, Founders: f.flags.members,
 			Show: f.showCode, Confirm: f.confirm, Arrived: arrived,
 		})
 	}
@@ -329,10 +331,11 @@ func (f *foundRun) showCode(code string) {
 }
 
 func (f *foundRun) confirm(ctx context.Context, s frostfed.Summary) (bool, error) {
-	if err := daemon.CheckNetwork(f.file, s.Network, s.Bitcoin != nil); err != nil {
+	view, err := viewSummary(s)
+	if err := hint.Join(err, daemon.CheckNetwork(f.file, s.Network, f.cfg.Funds != nil)); err != nil {
 		return false, err
 	}
-	return f.compare(ctx, viewSummary(s), s.Check, "the check "+s.Check)
+	return f.compare(ctx, view, s.Check, "the check "+s.Check)
 }
 
 // compare shows what is about to be founded, and asks whether all founders see the same.

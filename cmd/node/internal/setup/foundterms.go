@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/hub"
 )
@@ -79,7 +79,7 @@ func changedFlags(cmd *cobra.Command, names ...[]string) []string {
 }
 
 // terms returns the terms that the flags describe, or nil without a network.
-func (t *termFlags) terms(cmd *cobra.Command, network string) (terms *frostfed.Terms, err error) {
+func (t *termFlags) terms(cmd *cobra.Command, network string) (terms *funds.Terms, err error) {
 	hasBonds := cmd.Flags().Changed("bonds")
 	if given := changedFlags(cmd, bitcoinFlagNames); network == "" && len(given) > 0 {
 		err := fmt.Errorf("--%s needs a federation that holds bitcoin", given[0])
@@ -94,7 +94,7 @@ func (t *termFlags) terms(cmd *cobra.Command, network string) (terms *frostfed.T
 	if network == "" {
 		return nil, nil
 	}
-	terms = &frostfed.Terms{Birthday: bitcoin.Height(t.birthday)}
+	terms = &funds.Terms{Birthday: bitcoin.Height(t.birthday)}
 	if hasBonds {
 		terms.Bonds, err = t.bondParams()
 	}

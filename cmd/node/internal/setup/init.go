@@ -15,11 +15,12 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/redact"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/peering"
-	"github.com/frostfed/frostfed/internal/setup"
+	"github.com/frostfed/frostfed/internal/member/setup"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -111,7 +112,7 @@ func initMember(cmd *cobra.Command, a *cli.App, f initFlags) error {
 	}
 
 	cfg := daemon.Config(dir, file)
-	cfg.WorkFactor, cfg.RefundAddress = f.workFactor, f.refund
+	cfg.WorkFactor, cfg.Funds = f.workFactor, funds.New(funds.Config{RefundAddress: f.refund})
 	if cfg.Passphrase, err = a.Passphrase(cmd.Context(), f.phrase, true); err != nil {
 		return err
 	}

@@ -13,8 +13,9 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/setup"
+	"github.com/frostfed/frostfed/internal/member/setup"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -83,7 +84,11 @@ JSON: members, committeeFingerprint; without --restored also charter, card, fing
 						"make a member with another name: frostfed init --dir NEW --name OTHER")
 				}
 			}
-			if err := frostfed.Join(daemon.Config(dir, file), frostfed.Invitation(invitation.String())); err != nil {
+			cfg := daemon.Config(dir, file)
+			if daemon.HoldsBitcoin(invitation.Charter) {
+				cfg.Funds = funds.New(funds.Config{})
+			}
+			if err := frostfed.Join(cfg, frostfed.Invitation(invitation.String())); err != nil {
 				return err
 			}
 

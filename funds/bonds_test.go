@@ -1,0 +1,148 @@
+package funds_test
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+const bondAmount = 1_000_000
+
+// shortBonds returns terms under which an owner can exit after 40 blocks.
+func shortBonds() bonds.Params {
+	terms := bonds.DefaultParams(bondAmount)
+	terms.Delay, terms.DepositDelay, terms.Renewal = 40, 40, 30
+	return terms
+}
+
+// mineAlone mines without waiting for any member.
+func mineAlone(t *testing.T, c *frostfedtest.Cluster, blocks int) {
+	t.Helper()
+	_, err := c.Regtest().Mine(blocks, []byte{0x51})
+	must(t, "Mine", err)
+}
+
+// wantExit calls Exit, mines a block, and checks that one output has paid an amount less a small fee.
+func wantExit(t *testing.T, c *frostfedtest.Cluster, cfg frostfed.Config, amount bitcoin.Sat) {
+	t.Helper()
+	exits, err := funds.Exit(patient(t), cfg, funds.ExitOrder{To: addressOf("owner")})
+	if err != nil || len(exits) != 1 || exits[0].Err != nil {
+		t.Fatalf("Exit = %+v, %v; want one transaction that the node has accepted", exits, err)
+	}
+	mineAlone(t, c, 1)
+	got := paidBy(t, c, addressOf("owner"), exits[0].Tx.TxHash())
+	if got >= amount || got < amount-1000 {
+		t.Errorf("the exit has paid %v, want %v less its fee", got, amount)
+	}
+}
+
+func TestMemberWithdrawsItsBondWhenTheFederationIsGone(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
+	c.Stop("member1")
+	c.Stop("member2")
+	cfg := c.Config("member1")
+	must(t, "delete the database", os.RemoveAll(filepath.Join(cfg.Dir, "state")))
+
+	order := funds.ExitOrder{To: addressOf("owner")}
+	exits, err := funds.Exit(patient(t), cfg, order)
+	if err != nil || len(exits) != 1 || !errors.Is(exits[0].Err, funds.ErrTooEarly) {
+		t.Fatalf("Exit before the delay = %+v, %v; want one transaction that is too early", exits, err)
+	}
+	tip, err := c.Regtest().Tip(t.Context())
+	must(t, "Tip", err)
+	mineAlone(t, c, int(exits[0].ValidFrom)-int(tip.Height)-2)
+	if c.Regtest().Test(t.Context(), exits[0].Tx) == nil {
+		t.Errorf("the node accepts the exit for block %d, want it valid only from the next", exits[0].ValidFrom-1)
+	}
+	mineAlone(t, c, 1)
+	wantExit(t, c, cfg, bondAmount)
+	_, err = funds.Exit(patient(t), cfg, order)
+	wantError(t, "a second Exit", err, funds.ErrNothingToExit)
+}
+
+// wantReturned checks that the ledger has one return to an owner, which has paid an address an amount less a small fee.
+func wantReturned(t *testing.T, c *frostfedtest.Cluster, owner, address string, amount bitcoin.Sat) {
+	t.Helper()
+	var got bitcoin.Sat
+	for _, row := range c.History(c.Members()[0]) {
+		if row.Kind == bonds.KindRefund && row.Reference == owner {
+			got += paidBy(t, c, address, row.TxID)
+		}
+	}
+	if got >= amount || got < amount-10_000 {
+		t.Errorf("%s has got back %v, want %v less fees", owner, got, amount)
+	}
+}
+
+// TestBondsReturnAfterAReplacementAndAClosing checks rules B13 and B14.
+func TestBondsReturnAfterAReplacementAndAClosing(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
+	_, err := funds.BondsOf(c.Member(c.Replace("member1"))).DepositAddress(patient(t))
+	wantError(t, "DepositAddress with a bond", err, funds.ErrNoDepositDue)
+	wantReturned(t, c, "member1", c.FundsConfig("member1").RefundAddress, bondAmount)
+
+	c.Each(func(ctx context.Context, m *frostfed.Member) error {
+		return funds.BondsOf(m).CloseFederation(ctx, addressOf("heir"))
+	})
+	for range 2 { // the last transition, and the returns
+		c.AwaitBroadcast()
+		c.Mine(6)
+	}
+	for _, name := range c.Names() {
+		wantReturned(t, c, name, c.FundsConfig(name).RefundAddress, bondAmount)
+	}
+	wantReturned(t, c, "fee reserve", addressOf("heir"), 3*shortBonds().EntryFee)
+}
+
+// TestExitFindsABondThatWasRenewedWithoutItsOwner checks rule B10.
+func TestExitFindsABondThatWasRenewedWithoutItsOwner(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 3, frostfedtest.WithBonds(shortBonds()))
+	c.Stop("member3")
+	for range 2 {
+		c.Mine(int(shortBonds().Renewal))
+		c.AwaitBroadcast()
+		c.Mine(1)
+	}
+	c.Stop("member1")
+	c.Stop("member2")
+	mineAlone(t, c, int(shortBonds().Delay))
+	wantExit(t, c, c.Config("member3"), bondAmount)
+}
+
+// TestApplicantWithdrawsADepositThatItHasNeverSeen checks rules B10 and B13.
+func TestApplicantWithdrawsADepositThatItHasNeverSeen(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
+	invitation, err := c.Member("member1").Invite(patient(t))
+	must(t, "Invite", err)
+	careless, _ := newMember(t, "dave", "")
+	wantError(t, "Join without a refund address", frostfed.Join(careless, invitation), funds.ErrRefundAddress)
+
+	cfg := c.Config("erin")
+	card, err := frostfed.Init(cfg, "erin")
+	must(t, "Init", err)
+	must(t, "Join", frostfed.Join(cfg, invitation))
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Admit(ctx, card) })
+	erin := c.Start("erin")
+	deposit, err := funds.BondsOf(erin).DepositAddress(patient(t))
+	must(t, "DepositAddress", err)
+	c.Stop("erin")
+	c.Stop("member2")
+	c.Send(deposit.Address, deposit.Amount)
+	mineAlone(t, c, int(shortBonds().DepositDelay))
+	wantExit(t, c, cfg, deposit.Amount)
+}

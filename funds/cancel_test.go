@@ -1,0 +1,44 @@
+package funds_test
+
+import (
+	"sync"
+	"testing"
+
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// TestCancelSaysWhetherItWorked checks rule W16 for a payout, while all members are paused.
+func TestCancelSaysWhetherItWorked(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin())
+	c.Fund(1_000_000)
+	var calls sync.WaitGroup
+	for _, m := range c.Members() {
+		calls.Go(func() {
+			if _, err := funds.WalletOf(m).Pay(patient(t), order("mistake", 50_000)); err != nil {
+				t.Errorf("Pay: %v", err)
+			}
+			if err := m.Pause(patient(t), "wrong list"); err != nil {
+				t.Errorf("Pause: %v", err)
+			}
+			if got, err := funds.WalletOf(m).Cancel(patient(t), "payouts/mistake"); got != funds.CancellationPending {
+				t.Errorf("Cancel = %q, %v, want it pending", got, err)
+			}
+		})
+	}
+	calls.Wait()
+	w := funds.WalletOf(c.Member("member1"))
+	for _, target := range []string{"mistake", "payouts/other", "payments/1", "payments/2"} {
+		if _, err := w.Cancel(patient(t), target); err == nil {
+			t.Errorf("Cancel(%q) succeeds, want an error", target)
+		}
+	}
+	c.AwaitBroadcast()
+	c.Mine(1)
+	if got, err := w.Cancel(patient(t), "payouts/mistake"); got != funds.CancellationSucceeded {
+		t.Errorf("after a block, Cancel = %q, %v, want success", got, err)
+	}
+}

@@ -1,0 +1,109 @@
+package funds
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/base/opaque"
+	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// Config describes the part of a member that holds bitcoin.
+type Config struct {
+	// Chain is this member's own Bitcoin node, such as a backend of package bitcoin/chain/rpc. [frostfed.Found],
+	// [frostfed.Open] and [Exit] require it. The member never closes it.
+	Chain chain.Backend
+
+	// Terms is read only by the founders that write the charter, with [frostfed.ByCards] or [frostfed.NewCode]. All
+	// other calls use the terms in the charter; see [ParseTerms].
+	Terms Terms
+
+	// RefundAddress is an address of the operator's own wallet, which [frostfed.Init] writes on the card. A federation
+	// with bonds requires it, and returns the member's bond there, even if the member's seed is lost.
+	RefundAddress string
+
+	// Validator decides which spends this member approves. Without it, the member approves the payouts for which
+	// [Wallet.Pay] is called, and all sweeps and paydays. Limits apply in both cases.
+	Validator Validator
+
+	// ChainPoll is the interval at which the member polls its Bitcoin node for the chain tip. Zero means 5 seconds. A
+	// backend that is a chain.Notifier is also polled as soon as it announces a block.
+	ChainPoll time.Duration
+
+	// FeeMax is the highest fee rate that this member allows. The federation's cap is the highest rate that at least t
+	// members allow, and that cap applies to all members. Zero means 500 sat/vB; use bitcoin.PerVByte to convert.
+	FeeMax bitcoin.SatPerKWU
+
+	// Limits bound the spends that this member approves.
+	Limits Limits
+
+	// Pool is used if the federation runs a mining pool.
+	Pool PoolConfig
+}
+
+// New returns the value for [frostfed.Config.Funds]. It starts nothing, and the value can be used for any number of
+// calls, which report the mistakes in cfg.
+func New(cfg Config) frostfed.Funds {
+	return opaque.Wrap[member.Funds](funds.Config{
+		Chain:          cfg.Chain,
+		Terms:          funds.Terms(cfg.Terms),
+		Refund:         cfg.RefundAddress,
+		SpendValidator: cfg.Validator.adapt(),
+		Limits:         funds.Limits(cfg.Limits),
+		ChainPoll:      cfg.ChainPoll,
+		FeeMax:         cfg.FeeMax,
+		Pool:           funds.PoolConfig(cfg.Pool),
+	})
+}
+
+// Terms are the rules about money that the founders agree on. They are part of the charter and never change.
+type Terms struct {
+	// Birthday is the height of the block after which the members start scanning the chain. That block must have at
+	// least 100 confirmations. The newest such block gives the fastest start.
+	Birthday bitcoin.Height
+
+	// Margin is the gap limit: the number of unused addresses that the members watch. Each of n members can reserve
+	// Margin/n addresses between two blocks. Zero means 1,000.
+	Margin uint32
+
+	// Bonds makes each member lock bitcoin, or is nil. Begin with bonds.DefaultParams.
+	Bonds *bonds.Params
+
+	// Pool makes the federation hold a mining pool's rewards and pay its miners, or is nil. Begin with
+	// hub.DefaultParams.
+	Pool *hub.Params
+}
+
+// ParseTerms returns the terms in the text of a charter: [frostfed.Summary.Charter], or charter.toml in a data folder.
+// The error is [ErrNoFunds] if that federation only signs.
+func ParseTerms(charter []byte) (Terms, error) {
+	parsed, err := membership.ParseCharter(charter)
+	if err != nil {
+		return Terms{}, err
+	}
+	terms, err := funds.TermsOf(parsed.Modules)
+	if terms == nil {
+		return Terms{}, cmp.Or(err, ErrNoFunds)
+	}
+	return Terms(*terms), nil
+}
+
+// Limits are this member's spending limits. They apply even if its validator or a call of Wallet.Pay approves a
+// spend, and cover payouts, sweeps and paydays. An amount of 0 means no limit. Members may have different
+// limits.
+type Limits struct {
+	Payee bitcoin.Sat // for one address in one spend
+	Spend bitcoin.Sat // for one spend
+	Daily bitcoin.Sat // for all spends within 144 blocks, including their fees
+	Fee   bitcoin.Sat // for the fee of a sweep
+
+	// Allowed lists the only addresses that payouts may pay. If it is empty, all addresses are allowed.
+	Allowed []string
+}

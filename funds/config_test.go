@@ -1,0 +1,199 @@
+package funds_test
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/chaincfg/v2"
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// newChain returns a chain of 100 blocks, so that block 1 is the newest birthday. Each miner has its own chain.
+func newChain(t *testing.T, miner byte) *regtest.Chain {
+	c, err := regtest.Open("")
+	must(t, "open a chain", err)
+	t.Cleanup(func() { must(t, "close the chain", c.Close()) })
+	_, err = c.Mine(100, []byte{1, miner})
+	must(t, "Mine", err)
+	return c
+}
+
+// A signetChain claims the first block of signet.
+type signetChain struct{ *regtest.Chain }
+
+func (c signetChain) BlockHashAt(ctx context.Context, height int32) (chainhash.Hash, error) {
+	if height == 0 {
+		return *chaincfg.SigNetParams.GenesisHash, nil
+	}
+	return c.Chain.BlockHashAt(ctx, height)
+}
+
+func TestFederationWithBitcoinNeedsAChainAndSoundTerms(t *testing.T) {
+	t.Parallel()
+	cfg, alice := newMember(t, "alice", addressOf("alice"))
+	_, careless := newMember(t, "bob", "")
+	node := newChain(t, 0)
+	found := func(node chain.Backend, network string, terms funds.Terms) error {
+		how := frostfed.ByCards{Name: "test", Network: network, Cards: []frostfed.Card{alice, careless}}
+		return frostfed.Found(t.Context(), withFunds(cfg, funds.Config{Chain: node, Terms: terms}), how)
+	}
+	wantError(t, "Found without a chain", found(nil, "regtest", funds.Terms{Birthday: 1}), funds.ErrNoChain)
+	wantError(t, "Found at depth 99", found(node, "regtest", funds.Terms{Birthday: 2}), funds.ErrBirthday)
+	wantError(t, "Found without a birthday", found(signetChain{node}, "signet", funds.Terms{}), funds.ErrBirthday)
+	tiny := funds.Terms{Bonds: new(bonds.DefaultParams(1))}
+	wantError(t, "Found with tiny bonds", found(node, "regtest", tiny), bond.ErrTerms)
+	bonded := funds.Terms{Bonds: new(shortBonds())}
+	wantError(t, "Found without a refund address", found(node, "regtest", bonded), funds.ErrRefundAddress)
+	if err := found(node, "signet", funds.Terms{}); err == nil || !strings.Contains(err.Error(), "network signet") {
+		t.Errorf("Found on signet with a regtest node returned %v, want an error about the network", err)
+	}
+
+	must(t, "Found", found(node, "regtest", funds.Terms{Birthday: 1}))
+	_, err := frostfed.Open(t.Context(), cfg)
+	wantError(t, "Open without a chain", err, funds.ErrNoChain)
+	limits := funds.Limits{Allowed: []string{"no address"}}
+	_, err = frostfed.Open(t.Context(), withFunds(cfg, funds.Config{Chain: node, Limits: limits}))
+	wantError(t, "Open with a bad allowed payee", err, bitcoin.ErrAddress)
+
+	_, err = frostfed.Open(t.Context(), withFunds(cfg, funds.Config{Chain: panickingChain{node}}))
+	if err == nil || !strings.Contains(err.Error(), "a bug") {
+		t.Errorf("Open with a backend that panics = %v, want an error that reports the panic", err)
+	}
+	m, err := frostfed.Open(t.Context(), withFunds(cfg, funds.Config{Chain: node}))
+	must(t, "Open after the failures", err)
+	must(t, "Close", m.Close())
+}
+
+type panickingChain struct{ *regtest.Chain }
+
+func (panickingChain) Subscribe() (<-chan struct{}, func()) { panic("a bug") }
+
+// foundByCode lets guest take part in a founding by host. It returns the guest's summary and error.
+func foundByCode(t *testing.T, host, guest frostfed.Config) (seen frostfed.Summary, err error) {
+	ctx, cancel := context.WithCancel(patient(t))
+	defer cancel()
+	codes, hosted := make(chan string, 1), make(chan error)
+	go func() {
+		err := frostfed.Found(ctx, host, frostfed.NewCode{
+			Name: "test", Network: "regtest", Founders: 2, Show: func(code string) { codes <- code },
+			Confirm: func(context.Context, frostfed.Summary) (bool, error) { return true, nil },
+		})
+		close(codes)
+		hosted <- err
+	}()
+	confirm := func(_ context.Context, s frostfed.Summary) (bool, error) { seen = s; return true, nil }
+	if err = frostfed.Found(ctx, guest, frostfed.ByCode{Code: <-codes, Confirm: confirm}); err != nil {
+		cancel()
+	}
+	return seen, cmp.Or(err, <-hosted)
+}
+
+func TestFoundersWithACodeSeeTheTermsAndCheckTheBirthday(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	alice, _ := newMember(t, "alice", addressOf("alice"))
+	bob, _ := newMember(t, "bob", addressOf("bob"))
+	terms := funds.Terms{Birthday: 1, Margin: 50, Bonds: new(shortBonds()), Pool: new(hub.DefaultParams())}
+	node := newChain(t, 0)
+	alice = withFunds(alice, funds.Config{Chain: node, Terms: terms})
+	_, err := foundByCode(t, alice, withFunds(bob, funds.Config{Chain: newChain(t, 1)}))
+	wantError(t, "Found on another chain", err, funds.ErrBirthday)
+
+	summary, err := foundByCode(t, alice, withFunds(bob, funds.Config{Chain: node}))
+	must(t, "Found", err)
+	seen, err := funds.ParseTerms(summary.Charter)
+	must(t, "ParseTerms", err)
+	if !bytes.Equal(seen.Pool.Encode(), terms.Pool.Encode()) || *seen.Bonds != *terms.Bonds || seen.Margin != 50 {
+		t.Errorf("terms in the summary = %+v, want %+v", seen, terms)
+	}
+}
+
+// filesIn returns the content of all files below a folder, by path.
+func filesIn(t *testing.T, dir string) map[string]string {
+	files := make(map[string]string)
+	must(t, "read the folder", filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		content, err := os.ReadFile(path)
+		files[path] = string(content)
+		return err
+	}))
+	return files
+}
+
+func TestFundsThatDoNotFitTheFederationAreRefusedAndChangeNothing(t *testing.T) {
+	t.Parallel()
+	for advice, test := range map[string]struct {
+		options []frostfedtest.Option
+		wrong   frostfed.Funds
+	}{
+		"set Config.Funds":    {options: []frostfedtest.Option{frostfedtest.WithBitcoin()}},
+		"remove Config.Funds": {wrong: funds.New(funds.Config{Chain: newChain(t, 0)})},
+	} {
+		c := frostfedtest.NewCluster(t, 2, test.options...)
+		invitation, err := c.Member("member1").Invite(patient(t))
+		must(t, "Invite", err)
+		c.Stop("member1")
+		old := c.Config("member1")
+		charter, err := os.ReadFile(filepath.Join(old.Dir, "charter.toml"))
+		must(t, "read the charter", err)
+		host, _ := newMember(t, "host", "")
+		fresh, _ := newMember(t, "fresh", "")
+		host.Funds, old.Funds, fresh.Funds = old.Funds, test.wrong, test.wrong
+		oldFiles, freshFiles := filesIn(t, old.Dir), filesIn(t, fresh.Dir)
+
+		errs := make(map[string]error)
+		_, errs["Open"] = frostfed.Open(t.Context(), old)
+		_, errs["Exit"] = funds.Exit(t.Context(), old, funds.ExitOrder{To: addressOf("owner")})
+		_, errs["Found by code"] = foundByCode(t, host, fresh)
+		errs["Found by charter"] = frostfed.Found(t.Context(), fresh, frostfed.ByCharter{Text: charter})
+		errs["Join"] = frostfed.Join(fresh, invitation)
+		for call, err := range errs {
+			if !errors.Is(err, frostfed.ErrFunds) || !strings.Contains(err.Error(), advice) {
+				t.Errorf("%s = %v, want ErrFunds with the advice %q", call, err, advice)
+			}
+		}
+		if !maps.Equal(filesIn(t, old.Dir), oldFiles) || !maps.Equal(filesIn(t, fresh.Dir), freshFiles) {
+			t.Errorf("the calls that advise %q have changed a data folder", advice)
+		}
+	}
+}
+
+func TestEveryCallForMoneySaysThatTheFederationOnlySigns(t *testing.T) {
+	t.Parallel()
+	m := frostfedtest.NewCluster(t, 2).Member("member1")
+	for _, part := range []any{funds.WalletOf(m), funds.BondsOf(m), funds.PoolOf(m)} {
+		for method, call := range reflect.ValueOf(part).Methods() {
+			args := protocols.Map(slices.Collect(call.Type().Ins()), reflect.Zero)
+			args[0] = reflect.ValueOf(patient(t))
+			results := call.Call(args)
+			err, _ := results[len(results)-1].Interface().(error)
+			if !errors.Is(err, funds.ErrNoFunds) || !strings.Contains(err.Error(), "this federation only signs") {
+				t.Errorf("%T.%s = %v, want ErrNoFunds", part, method.Name, err)
+			}
+		}
+	}
+}

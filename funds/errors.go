@@ -1,0 +1,34 @@
+package funds
+
+import (
+	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/treasury"
+)
+
+// ErrNoFunds is the error of every method of this package at a member whose federation only signs.
+var ErrNoFunds = funds.ErrNoFunds
+
+// Errors of [frostfed.Found] and [frostfed.Open]. Test for them with errors.Is.
+var (
+	ErrNoChain  = funds.ErrNoChain  // Config.Chain is nil
+	ErrBirthday = funds.ErrBirthday // Terms.Birthday is not a deep block of this member's node
+)
+
+// Errors of the methods of [Wallet]. An order can also fail with an error of package bitcoin, such as bitcoin.ErrDust,
+// or with an error of package approval for the limit that it exceeds.
+var (
+	ErrPayoutIDUsed  = treasury.ErrPayoutIDUsed // the payout ID belongs to another or a cancelled payout
+	ErrUnknownPayout = funds.ErrUnknownPayout   // the members have accepted no payout with that ID
+	ErrAddressQuota  = treasury.ErrQuota        // this member has reached a limit on reserved addresses
+)
+
+// Errors about bonds and the pool.
+var (
+	ErrNoBonds       = funds.ErrNoBonds       // the federation was founded without Terms.Bonds
+	ErrNoPool        = funds.ErrNoPool        // the federation was founded without Terms.Pool
+	ErrRefundAddress = bonds.ErrRefundAddress // a card was made without a valid Config.RefundAddress
+	ErrNoDepositDue  = funds.ErrNoDepositDue  // the member has paid, or needs no bond
+	ErrNothingToExit = funds.ErrNothingToExit // no deposit, bond or refund of the member is unspent
+	ErrTooEarly      = funds.ErrTooEarly      // the output's time lock has not expired
+)

@@ -1,0 +1,181 @@
+package funds_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"slices"
+	"time"
+
+	"github.com/btcsuite/btcd/chaincfg/v2"
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/pool"
+)
+
+// These examples are also the code in docs/library/money.md, which leaves out the variables at their start.
+
+func ExampleWallet() {
+	ctx := context.Background()
+	err := frostfedtest.Run(ctx, 4, func(c *frostfedtest.Cluster) error {
+		wallet := funds.WalletOf(c.Member("member1"))
+		address, err := wallet.Address(ctx, "invoice 7")
+		if err != nil {
+			return err
+		}
+		c.Send(address, 1_000_000)
+		c.Mine(6)
+
+		order := funds.Order{PayoutID: "week 47", Payees: []funds.Payee{
+			{Address: "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", Amount: 300_000},
+		}}
+		c.Each(func(ctx context.Context, m *frostfed.Member) error {
+			_, err := funds.WalletOf(m).Pay(ctx, order) // each member's approval
+			return err
+		})
+		c.AwaitBroadcast()
+		c.Mine(1)
+
+		rows, err := wallet.History(ctx, 0)
+		for _, row := range rows {
+			fmt.Printf("%s %q: in %v, out %v\n", row.Kind, row.Label+row.Reference, row.In, row.Out)
+		}
+		return err
+	}, frostfedtest.WithBitcoin())
+	if err != nil {
+		log.Fatal(err)
+	}
+	// Output:
+	// deposit "invoice 7": in 1000000 sat, out 0 sat
+	// payout "week 47": in 0 sat, out 300000 sat
+}
+
+func ExampleTerms() {
+	var ctx context.Context
+	var cfg frostfed.Config
+	var cards []frostfed.Card
+
+	node, err := rpc.New(rpc.Config{
+		URL:        "http://127.0.0.1:38332",
+		Params:     &chaincfg.SigNetParams,
+		CookieFile: "/var/lib/bitcoind/signet/.cookie",
+		MaxTipAge:  2 * time.Hour,
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	cfg.Funds = funds.New(funds.Config{ // also for Open
+		Chain:  node,
+		Terms:  funds.Terms{Birthday: 280_000},
+		Limits: funds.Limits{Spend: 5_000_000, Daily: 20_000_000},
+		FeeMax: bitcoin.PerVByte(200),
+	})
+	err = frostfed.Found(ctx, cfg, frostfed.ByCards{Name: "our treasury", Network: "signet", Cards: cards})
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func ExampleWallet_Pay() {
+	var ctx context.Context
+	var m *frostfed.Member
+	var payees []funds.Payee
+
+	_, err := funds.WalletOf(m).Pay(ctx, funds.Order{PayoutID: "week 47", Payees: payees})
+	if errors.As(err, new(*frostfed.UnknownOutcomeError)) {
+		log.Fatal("the order may still be accepted; repeat the call with the same payout ID")
+	} else if err != nil {
+		log.Fatal(err) // such as ErrRefused or ErrPayoutIDUsed
+	}
+	payout, err := funds.WalletOf(m).Await(ctx, "week 47", func(p funds.Payout) bool {
+		log.Print(p.State, p.Waits)
+		return p.State != funds.PayoutQueued && p.State != funds.PayoutPaying
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(payout.State, payout.TxIDs)
+}
+
+func ExampleValidator() {
+	var cfg funds.Config
+	var payroll map[string][]funds.Payee
+
+	cfg.Validator = func(_ context.Context, s funds.Spend) error {
+		switch {
+		case s.Kind == "sweep":
+			return nil // nothing leaves but the fee
+		case s.Kind != "payout" || s.Rest != "":
+			return errors.New("only fixed amounts are paid")
+		}
+		due, found := payroll[s.Reference] // in this member's own database
+		if !found {
+			return frostfed.Later("the payroll has not arrived here yet")
+		}
+		isWrong := func(p funds.Payee) bool { return !slices.Contains(due, p) }
+		if len(s.Payees) != len(due) || slices.ContainsFunc(s.Payees, isWrong) {
+			return errors.New("the payees are not those of the payroll")
+		}
+		return nil
+	}
+}
+
+func ExampleBonds_DepositAddress() {
+	var ctx context.Context
+	var newcomer, member *frostfed.Member
+	var card frostfed.Card
+	var pay func(funds.Payee)
+
+	// Each of t members:
+	if err := member.Admit(ctx, card); err != nil {
+		log.Fatal(err)
+	}
+
+	// The newcomer, after Join and Open:
+	deposit, err := funds.BondsOf(newcomer).DepositAddress(ctx)
+	if err != nil {
+		log.Fatal(err)
+	}
+	pay(deposit) // from any wallet
+}
+
+func ExampleExit() {
+	var ctx context.Context
+	var cfg frostfed.Config
+	var ownAddress string
+
+	exits, err := funds.Exit(ctx, cfg, funds.ExitOrder{To: ownAddress})
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, exit := range exits {
+		if exit.Err != nil {
+			log.Print(exit.Err) // such as ErrTooEarly, with the first block that can hold the exit
+		} else {
+			fmt.Println("sent", exit.Tx.TxID())
+		}
+	}
+}
+
+func ExamplePoolConfig() {
+	var cfg funds.Config
+	var weightsOf func(context.Context, chainhash.Hash) (map[string]uint64, error)
+
+	cfg.Terms.Pool = new(hub.DefaultParams())             // for Found
+	cfg.Terms.Bonds = new(bonds.DefaultParams(5_000_000)) // a pool can have bonds too
+	cfg.Pool = funds.PoolConfig{
+		Folder: "/var/www/pool",
+		Shares: func(ctx context.Context, block chainhash.Hash) (pool.Shares, error) {
+			weights, err := weightsOf(ctx, block) // from this member's own pool node
+			return pool.Shares{Weights: weights}, err
+		},
+	}
+}

@@ -1,0 +1,63 @@
+package funds_test
+
+import (
+	"context"
+	"encoding/hex"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/base/repeat"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/pool/keeper"
+)
+
+// awaitReport runs a miner's check against the public folder of member1, until the report meets a condition.
+func awaitReport(ctx context.Context, t *testing.T, c *frostfedtest.Cluster, miner string, ok func(*pool.Report) bool) {
+	t.Helper()
+	status, err := c.Member("member1").Status(ctx)
+	must(t, "Status", err)
+	id, err := hex.DecodeString(status.Federation)
+	must(t, "decode the federation's ID", err)
+	folder := keeper.Folder(filepath.Join(c.Config("member1").Dir, "public"))
+	for {
+		report, err := pool.Check(folder, pool.Query{Federation: pool.Hash(id), Miner: miner})
+		if err == nil && report.Err() == nil && ok(report) {
+			return
+		}
+		if !repeat.Pause(ctx, 50*time.Millisecond) {
+			t.Fatalf("the miner's check = %+v, %v; want another report", report, err)
+		}
+	}
+}
+
+func TestMinersAreCreditedInPublicAndPaid(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithPool(hub.DefaultParams()))
+	const reward bitcoin.Sat = 50 * 100_000_000
+	c.MineReward(map[string]uint64{addressOf("ann"): 3, addressOf("ben") + ".rig1": 1})
+	awaitReport(patient(t), t, c, addressOf("ben"), func(r *pool.Report) bool {
+		return r.Provisional == reward/4 && r.Uncovered == 0
+	})
+
+	c.Mine(150)
+	c.AwaitBroadcast() // the fan-out
+	c.Mine(1)
+	page := c.AwaitBroadcast()[0]
+	c.Mine(1)
+	for miner, want := range map[string]bitcoin.Sat{"ann": reward / 4 * 3, "ben": reward / 4} {
+		if got := paidBy(t, c, addressOf(miner), page.TxHash()); got >= want || got < want-1000 {
+			t.Errorf("%s got %v, want %v less a share of the fee", miner, got, want)
+		}
+	}
+	var left bitcoin.Sat
+	for _, row := range c.History(c.Member("member2")) {
+		left += row.In - row.Out - row.Fee
+	}
+	if left != 0 {
+		t.Errorf("the ledger has %v left, want nothing", left)
+	}
+}

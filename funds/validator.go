@@ -1,0 +1,75 @@
+package funds
+
+import (
+	"context"
+	"errors"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/modules/approval"
+)
+
+// A Validator is your own check of a spend of the federation's funds. It returns nil to approve, [frostfed.Later] to be
+// asked again, or any other error to refuse. The error's text stays at this member. It is called in the same way as a
+// [frostfed.Validator], which never sees a spend.
+type Validator func(ctx context.Context, s Spend) error
+
+// A Spend describes a proposed payment from the federation's wallet. It is within this member's [Limits].
+type Spend struct {
+	Proposal uint64 // the number of its proposal, the same at all members
+	Proposer string // name of the member that asks; empty for a sweep or a payday
+
+	// Kind is "payout" for [Wallet.Pay]. The federation itself proposes a "sweep", which moves UTXOs to its newest
+	// key, and a "payday", which pays a pool's miners. Refusing sweeps leaves UTXOs at keys that former members know.
+	Kind string
+
+	// Reference names the spend in the ledger. For a payout, it is the payout ID.
+	Reference string
+
+	// Payees lists all outputs except change.
+	Payees []Payee
+
+	// Rest is the address that receives the wallet's remaining balance, or empty. It is not among the payees.
+	Rest string
+
+	// Fee is an estimate for a sweep. It is 0 for a payout, whose fee follows the market, and for a payday, whose fee
+	// is deducted from the payees' amounts.
+	Fee bitcoin.Sat
+
+	// Context holds the bytes that the proposer gave as [Order.Context].
+	Context []byte
+}
+
+// adapt returns the validator in the terms of the module that applies the policy.
+func (validate Validator) adapt() funds.SpendValidator {
+	if validate == nil {
+		return nil
+	}
+	return func(ctx context.Context, v approval.Validate, proposer string, network bitcoin.Network) approval.Verdict {
+		err := validate(ctx, newSpend(v, proposer, network))
+		switch {
+		case err == nil:
+			return approval.Verdict{Vote: approval.Approve}
+		case errors.As(err, new(member.LaterError)):
+			return approval.Verdict{Vote: approval.Later, Reason: err.Error()}
+		}
+		return approval.Verdict{Vote: approval.Refuse, Reason: err.Error()}
+	}
+}
+
+func newSpend(v approval.Validate, proposer string, network bitcoin.Network) Spend {
+	address := func(script []byte) string {
+		text, _ := bitcoin.EncodeAddress(network, script) // it is empty for a script without an address
+		return text
+	}
+	s := v.Spend
+	spend := Spend{
+		Proposal: uint64(v.Proposal), Proposer: proposer,
+		Kind: s.Kind, Reference: s.Reference, Rest: address(s.Rest), Fee: s.Fee, Context: s.Context,
+	}
+	for _, payee := range s.Payees {
+		spend.Payees = append(spend.Payees, Payee{address(payee.Script), payee.Amount})
+	}
+	return spend
+}

@@ -1,0 +1,303 @@
+package funds_test
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// addressOf returns the P2WPKH address of somebody outside the federation.
+func addressOf(name string) string {
+	hash := sha256.Sum256([]byte(name))
+	address, _ := bitcoin.EncodeAddress(bitcoin.Regtest, append([]byte{0, 20}, hash[:20]...))
+	return address
+}
+
+func order(payoutID string, amount bitcoin.Sat) funds.Order {
+	return funds.Order{PayoutID: payoutID, Payees: []funds.Payee{{Address: addressOf("payee"), Amount: amount}}}
+}
+
+// paidBy returns what transactions have paid to an address, according to the chain.
+func paidBy(t *testing.T, c *frostfedtest.Cluster, address string, txids ...chainhash.Hash) (paid bitcoin.Sat) {
+	t.Helper()
+	for _, txid := range txids {
+		for index := range uint32(8) {
+			out, err := c.Regtest().Output(t.Context(), wire.OutPoint{Hash: txid, Index: index})
+			if text, _ := bitcoin.EncodeAddress(bitcoin.Regtest, out.PkScript); err == nil && text == address {
+				paid += bitcoin.Sat(out.Value)
+			}
+		}
+	}
+	return paid
+}
+
+// wantBalance checks that the ledger and the balance of each running member agree with an amount.
+func wantBalance(t *testing.T, c *frostfedtest.Cluster, when string, want bitcoin.Sat) {
+	t.Helper()
+	for i, m := range c.Members() {
+		var sum bitcoin.Sat
+		for _, row := range c.History(m) {
+			if row.Account == "treasury" {
+				sum += row.In - row.Out - row.Fee
+			}
+		}
+		b, err := funds.WalletOf(m).Balance(t.Context())
+		must(t, "Balance", err)
+		if sum != want || b.Spendable+b.Immature+b.Reserved != want {
+			t.Fatalf("%s, member %d has a ledger of %v and the balance %+v, want %v", when, i+1, sum, b, want)
+		}
+	}
+}
+
+func hasWait(reason string) func([]frostfed.Wait) bool {
+	return func(waits []frostfed.Wait) bool {
+		return slices.ContainsFunc(waits, func(w frostfed.Wait) bool { return w.Reason == reason })
+	}
+}
+
+func TestPayoutIsPaidOnceAndBooked(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithBitcoin())
+	w := funds.WalletOf(c.Member("member1"))
+	address, err := w.Address(patient(t), "invoice 7")
+	must(t, "Address", err)
+	c.Send(address, 1_000_000)
+	c.Mine(6)
+	wantBalance(t, c, "after the deposit", 1_000_000)
+	_, err = funds.BondsOf(c.Member("member1")).DepositAddress(patient(t))
+	wantError(t, "DepositAddress without bonds", err, funds.ErrNoBonds)
+	_, err = funds.PoolOf(c.Member("member1")).Address(patient(t))
+	wantError(t, "Address without a pool", err, funds.ErrNoPool)
+
+	payout := c.Pay(order("week 47", 300_000))
+	got := paidBy(t, c, addressOf("payee"), payout.TxIDs...)
+	if payout.State != funds.PayoutConfirmed || got != 300_000 {
+		t.Fatalf("payout = %+v, and it has paid %v; want 300000 sat, confirmed", payout, got)
+	}
+
+	w = funds.WalletOf(c.Restart("member1"))
+	if again, err := w.Address(patient(t), "invoice 7"); err != nil || again != address {
+		t.Errorf("Address with the same label after a restart = %q, %v; want %q", again, err, address)
+	}
+	again, err := w.Pay(patient(t), order("week 47", 300_000))
+	if err != nil || !slices.Equal(again.TxIDs, payout.TxIDs) {
+		t.Errorf("the same order again = %+v, %v; want the first payout %+v", again, err, payout)
+	}
+	_, err = w.Pay(patient(t), order("week 47", 300_001))
+	wantError(t, "another order with the same payout ID", err, funds.ErrPayoutIDUsed)
+
+	rows := c.History(c.Member("member1"))
+	if len(rows) != 2 {
+		t.Fatalf("ledger = %+v, want a deposit and a payout", rows)
+	}
+	if r := rows[0]; r.Kind != "deposit" || r.In != 1_000_000 || r.Address != address || r.Label != "invoice 7" {
+		t.Errorf("first row = %+v, want the deposit to %s with its label", r, address)
+	}
+	if r := rows[1]; r.Kind != "payout" || r.Out != 300_000 || r.Fee <= 0 || r.Reference != "week 47" ||
+		r.TxID != payout.TxIDs[0] || len(r.Approvers) < 3 || !slices.Contains(c.Names(), r.Approvers[0]) {
+		t.Errorf("second row = %+v, want the payout with its fee and the names of its approvers", r)
+	}
+	wantBalance(t, c, "after the payout", 700_000-rows[1].Fee)
+}
+
+func TestValidatorForSignerKeysNeverApprovesAPayout(t *testing.T) {
+	t.Parallel()
+	approveAll := func(_ context.Context, r frostfed.Request) error {
+		t.Errorf("the validator was asked about %+v", r)
+		return nil
+	}
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin(), frostfedtest.WithValidator(approveAll))
+	c.Fund(1_000_000)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	result := make(chan error)
+	go func() {
+		_, err := funds.WalletOf(c.Members()[0]).Pay(ctx, order("theft", 900_000))
+		result <- err
+	}()
+	for name, reason := range map[string]string{"member1": "votes", "member2": approval.WaitOperator} {
+		_, err := c.Member(name).Await(patient(t), func(s frostfed.Status) bool { return hasWait(reason)(s.Waits) })
+		must(t, "wait for "+reason, err)
+	}
+	cancel()
+	if err := <-result; !errors.As(err, new(*frostfed.UnknownOutcomeError)) || !errors.Is(err, context.Canceled) {
+		t.Errorf("Pay by one member = %v, want an unknown outcome", err)
+	}
+	_, err := funds.WalletOf(c.Member("member2")).Payout(t.Context(), "theft")
+	wantError(t, "Payout", err, funds.ErrUnknownPayout)
+}
+
+func TestValidatorsDecidePayoutsWithinTheLimits(t *testing.T) {
+	t.Parallel()
+	var mu sync.Mutex
+	seen := make(map[string]funds.Spend)
+	c := frostfedtest.NewCluster(t, 2,
+		frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {
+			cfg.Limits.Spend = 200_000
+			cfg.Validator = func(_ context.Context, r funds.Spend) error {
+				mu.Lock()
+				defer mu.Unlock()
+				_, isKnown := seen[r.Reference]
+				switch seen[r.Reference] = r; {
+				case string(r.Context) != "order 1":
+					return errors.New("no such order")
+				case !isKnown:
+					return frostfed.Later("not seen yet")
+				}
+				return nil
+			}
+		}))
+	w := funds.WalletOf(c.Member("member2"))
+
+	_, err := w.Pay(patient(t), order("large", 200_001))
+	wantError(t, "Pay above the limit", err, approval.ErrSpendLimit)
+	_, err = w.Pay(patient(t), order("forged", 100_000))
+	wantError(t, "Pay without an order", err, frostfed.ErrRefused)
+
+	good := order("good", 100_000)
+	good.Context = []byte("order 1")
+	payout, err := w.Pay(patient(t), good)
+	if err != nil || payout.State != funds.PayoutQueued || !hasWait("funds")(payout.Waits) {
+		t.Fatalf("Pay by one member = %+v, %v; want a payout that waits for funds", payout, err)
+	}
+	c.Fund(500_000)
+	c.AwaitBroadcast()
+	c.Mine(1)
+	isConfirmed := func(p funds.Payout) bool { return p.State == funds.PayoutConfirmed }
+	payout, err = w.Await(patient(t), "good", isConfirmed)
+	must(t, "Await", err)
+	if got := paidBy(t, c, addressOf("payee"), payout.TxIDs...); got != 100_000 {
+		t.Errorf("the payee got %v, want 100000 sat", got)
+	}
+
+	mu.Lock()
+	defer mu.Unlock()
+	if _, ok := seen["large"]; ok {
+		t.Error("the validator was asked about a payout above the limit")
+	}
+	r := seen["good"]
+	if r.Proposer != "member2" || r.Kind != "payout" || !slices.Equal(r.Payees, good.Payees) {
+		t.Errorf("the validator saw %+v, want the payout of member2", r)
+	}
+}
+
+func TestLedgerRebuildsTheBalanceUnderReorganisations(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin())
+	// replace puts empty blocks in the place of the newest blocks. Their transactions return to the mempool.
+	replace := func(depth int32) {
+		t.Helper()
+		tip, err := c.Regtest().Tip(t.Context())
+		must(t, "Tip", err)
+		first, err := c.Regtest().BlockHashAt(t.Context(), tip.Height-depth+1)
+		must(t, "BlockHashAt", err)
+		must(t, "Invalidate", c.Regtest().Invalidate(first))
+		for range depth + 1 {
+			_, err := c.Regtest().MineTxs([]byte{0x51})
+			must(t, "MineTxs", err)
+		}
+		c.Sync()
+	}
+	c.Fund(1_000_000)
+	c.Fund(500_000)
+	replace(6)
+	wantBalance(t, c, "without the second deposit", 1_000_000)
+	c.Mine(6)
+	wantBalance(t, c, "with the second deposit again", 1_500_000)
+
+	c.Pay(order("rent", 400_000))
+	replace(1)
+	wantBalance(t, c, "without the payout", 1_500_000)
+	c.Restart("member1") // it applies all entries again
+	c.Mine(1)
+	rows := c.History(c.Member("member1"))
+	wantBalance(t, c, "with the payout again", 1_100_000-rows[len(rows)-1].Fee)
+
+	var got []string
+	for _, r := range rows {
+		got = append(got, fmt.Sprint(r.Kind, " ", int64(r.In-r.Out)))
+	}
+	want := []string{
+		"deposit 1000000", "deposit 500000", "deposit -500000", "deposit 500000",
+		"payout -400000", "payout 400000", "payout -400000",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("ledger = %q, want %q", got, want)
+	}
+}
+
+func TestFirstAddressIsSweptAfterAChangeOfMembers(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin())
+	first, err := funds.WalletOf(c.Member("member1")).Address(patient(t), "first")
+	must(t, "Address", err)
+	newcomer := c.Member(c.Add())
+	c.Send(first, 1_000_000)
+	c.Mine(6)
+	c.AwaitBroadcast()
+	c.Mine(1)
+	rows := c.History(newcomer)
+	if len(rows) != 2 || rows[0].Label != "first" || rows[1].Kind != "sweep" || rows[1].Out != 0 {
+		t.Fatalf("the newcomer's ledger = %+v, want the deposit and a sweep", rows)
+	}
+	wantBalance(t, c, "after the sweep", 1_000_000-rows[1].Fee)
+}
+
+// TestPastTreasuryKeyCanBeRetired checks rule K8 through the library.
+func TestPastTreasuryKeyCanBeRetired(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin())
+	w := funds.WalletOf(c.Member("member1"))
+	wantError(t, "RetireKey of the current committee", w.RetireKey(patient(t), 1), frostfed.ErrUnknownKey)
+
+	c.Each(func(ctx context.Context, m *frostfed.Member) error {
+		if err := m.Rotate(ctx, 1); err != nil {
+			return err
+		}
+		_, err := m.Await(ctx, func(s frostfed.Status) bool { return s.Committee == 2 })
+		return errors.Join(err, funds.WalletOf(m).RetireKey(ctx, 1))
+	})
+	key, err := c.Server("member1").Client().GetKey(patient(t), &pb.GetKeyRequest{Name: "keys/treasury/1"})
+	if err != nil || key.State != pb.Key_STATE_RETIRED {
+		t.Errorf("the first treasury key = %v, %v; want it retired", key, err)
+	}
+	must(t, "RetireKey of a retired key", w.RetireKey(patient(t), 1))
+}
+
+func TestPayNamesTheBadPayee(t *testing.T) {
+	t.Parallel()
+	const address = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
+	w := funds.WalletOf(frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin()).Member("member1"))
+	for _, test := range []struct {
+		second bitcoin.Sat
+		want   error
+		text   string
+	}{
+		{100, bitcoin.ErrDust, "payee 2, " + address},
+		{2000, bitcoin.ErrDuplicatePayee, "payees 1 and 2"},
+	} {
+		payees := []funds.Payee{{Address: address, Amount: 1000}, {Address: address, Amount: test.second}}
+		_, err := w.Pay(t.Context(), funds.Order{PayoutID: "week 47", Payees: payees})
+		if !errors.Is(err, test.want) || !strings.Contains(err.Error(), test.text) {
+			t.Errorf("Pay returned %v, want %q with %q", err, test.want, test.text)
+		}
+	}
+}

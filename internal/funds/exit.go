@@ -1,0 +1,223 @@
+package funds
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/funds/chainnode"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/chain"
+)
+
+// An ExitOrder says where a member's bond goes. The public package documents the fields.
+type ExitOrder struct {
+	To      string
+	FeeRate bitcoin.SatPerKWU
+	Claims  []bond.UTXO
+}
+
+// An ExitTx spends one deposit, bond or refund. The public package documents the fields.
+type ExitTx struct {
+	Tx        *wire.MsgTx
+	ValidFrom bitcoin.Height
+	Err       error
+}
+
+// Errors of Exit.
+var (
+	ErrNothingToExit = errors.New("the Bitcoin node shows no unspent deposit, bond or refund of this member")
+	ErrTooEarly      = errors.New("the output's time lock has not expired")
+)
+
+// Exit signs a transaction for each unspent deposit, bond and refund of the member, and broadcasts the transactions
+// that are already valid. It needs neither the database nor another member, and is safe to call while the member is
+// running.
+func Exit(ctx context.Context, c member.Config, order ExitOrder) ([]ExitTx, error) {
+	charter, err := c.Dir.Charter()
+	if err != nil {
+		return nil, err
+	}
+	if err := c.CheckModules(charter.Modules); err != nil {
+		return nil, err
+	}
+	funds, ok := c.Funds.(Config)
+	if !ok {
+		return nil, ErrNoFunds
+	}
+	federation, err := bonds.FederationOf(charter)
+	if err != nil {
+		return nil, err
+	}
+	to, err := bitcoin.ParseDefinedAddress(federation.Network, order.To)
+	if err != nil {
+		return nil, err
+	}
+	if funds.Chain == nil {
+		return nil, ErrNoChain
+	}
+	keys, err := c.Dir.Keys(c.Passphrase)
+	if err != nil {
+		return nil, err
+	}
+	params, err := ParamsOf(charter.Modules, chain.Name, chain.DecodeParams)
+	if err != nil {
+		return nil, err
+	}
+	owner := keys.Bond.Public()
+	s := &claimSearch{
+		node:       chainnode.New(ctx, funds.Chain, federation.Network),
+		federation: federation,
+		owner:      [32]byte(owner[1:]),
+		birthday:   params.Birthday,
+	}
+	if err := s.run(c.Dir, order); err != nil {
+		return nil, err
+	}
+	if order.FeeRate == 0 {
+		if order.FeeRate = s.status.FeeRate; order.FeeRate == 0 {
+			return nil, fmt.Errorf("%w: the Bitcoin node has no estimate, so give a fee rate", bitcoin.ErrFeeRate)
+		}
+	}
+
+	var exits []ExitTx
+	for _, claim := range s.found { // all are signed first, so that an error sends nothing
+		exit, err := bond.NewExit(claim.UTXO, to, order.FeeRate)
+		var tx *wire.MsgTx
+		if err == nil {
+			var aux [32]byte
+			rand.Read(aux[:])
+			tx, err = exit.Sign(&keys.Bond, aux)
+		}
+		if err != nil && !errors.Is(err, bond.ErrExit) { // dust from a third party must not stop the other exits
+			return nil, err
+		}
+		exits = append(exits, ExitTx{Tx: tx, ValidFrom: claim.height + bitcoin.Height(claim.Lock.Delay), Err: err})
+	}
+	for i := range exits {
+		switch exit := &exits[i]; {
+		case exit.Err != nil:
+		case exit.ValidFrom > s.status.Height+1:
+			exit.Err = fmt.Errorf("%w: block %d is the first that can spend it", ErrTooEarly, exit.ValidFrom)
+		default:
+			exit.Err = s.node.Submit(exit.Tx)
+		}
+	}
+	return exits, nil
+}
+
+// A claimSearch finds the unspent outputs that a member can spend alone.
+type claimSearch struct {
+	node       chain.Node
+	federation *bond.Federation
+	owner      [32]byte
+	birthday   bitcoin.Height // where the search begins if the folder has no claims, as after a restore
+
+	status chain.NodeStatus
+	found  []unspentClaim
+}
+
+type unspentClaim struct {
+	bond.UTXO
+	height bitcoin.Height
+}
+
+// run fills s.found, or returns an error.
+func (s *claimSearch) run(dir datadir.Dir, order ExitOrder) (err error) {
+	if s.status, err = s.node.Status(); err != nil {
+		return fmt.Errorf("ask the Bitcoin node: %w", err)
+	} else if !s.status.Synced {
+		return fmt.Errorf("the Bitcoin node is still syncing, at block %d", s.status.Height)
+	}
+	lastSeen, claims, err := dir.Claims()
+	if err != nil {
+		return err
+	}
+	for _, claim := range slices.Concat(claims, order.Claims) {
+		if err := s.try(claim.OutPoint, claim.Lock); err != nil {
+			return err
+		}
+	}
+
+	// Only a bond or a deposit of the full amount ends the search, so dust from a third party cannot hide the bond.
+	isFull := func(c unspentClaim) bool { return c.Value >= s.federation.Terms.Amount }
+	if !slices.ContainsFunc(s.found, isFull) {
+		if err := s.scan(dir, max(s.birthday, lastSeen-min(lastSeen, chain.FinalDepth))); err != nil {
+			return err
+		}
+	}
+	if len(s.found) == 0 {
+		return ErrNothingToExit
+	}
+	return nil
+}
+
+// try adds an output if it is unspent, and has a lock with this member as its owner.
+func (s *claimSearch) try(at wire.OutPoint, lock bond.Lock) error {
+	utxo, isUnspent, err := s.node.Unspent(at)
+	if err != nil {
+		return fmt.Errorf("look up %v: %w", at, err)
+	}
+	if !isUnspent || slices.ContainsFunc(s.found, func(c unspentClaim) bool { return c.OutPoint == at }) {
+		return nil
+	}
+	output, err := lock.Output()
+	if err == nil && lock.Owner == s.owner && bytes.Equal(output.Script, utxo.Script) {
+		s.found = append(s.found, unspentClaim{bond.UTXO{OutPoint: at, Value: utxo.Value, Lock: lock}, utxo.Height})
+	}
+	return nil
+}
+
+// scan reads the blocks from a height on, for outputs that the member has not recorded: its deposit, and its bond
+// after later renewals. Their scripts follow from the recovery file.
+func (s *claimSearch) scan(dir datadir.Dir, from bitcoin.Height) error {
+	file, err := dir.Recovery()
+	if file == nil && err == nil && len(s.found) == 0 {
+		return hint.Add(errors.New("cannot search for the bond: the data folder has no recovery.json"),
+			"copy that file into the folder, from your backup or from any member")
+	} else if file == nil {
+		return err
+	}
+	isForeign := func(lock bond.Lock) bool { return lock.Owner != s.owner }
+	outputs, err := bond.Derive(slices.DeleteFunc(file.BondLocks(s.owner), isForeign))
+	if err != nil {
+		return err
+	}
+	locks := make(map[string]bond.Lock)
+	for _, output := range outputs {
+		locks[string(output.Script)] = output.Lock
+	}
+	for height := from; height <= s.status.Height; height++ {
+		var block *wire.MsgBlock
+		hash, err := s.node.BlockHash(height)
+		if err == nil {
+			block, err = s.node.Block(hash)
+		}
+		if err != nil {
+			return hint.Add(fmt.Errorf("search block %d for the bond: %w", height, err),
+				"with a pruned node, use 'frostfed rescue bond exit', which needs no old blocks")
+		}
+		for _, tx := range block.Transactions {
+			for i, out := range tx.TxOut {
+				lock, ok := locks[string(out.PkScript)]
+				if !ok {
+					continue
+				}
+				if err := s.try(wire.OutPoint{Hash: tx.TxHash(), Index: uint32(i)}, lock); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,110 @@
+package funds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	backend "github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/funds/chainnode"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
+	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// ErrBirthday means that the birthday is not a final block of this member's Bitcoin node.
+var ErrBirthday = errors.New("invalid birthday")
+
+// RefundAddress implements [member.Funds].
+func (c Config) RefundAddress() string { return c.Refund }
+
+// Modules implements [member.Funds]. It asks the node for the birthday's hash.
+func (c Config) Modules(ctx context.Context, network string) ([]membership.ModuleSpec, error) {
+	terms := c.Terms
+	params, err := chainParams(ctx, c.Chain, network, terms)
+	if err != nil {
+		return nil, err
+	}
+	specs := wiring.BitcoinModules(params)
+	if terms.Bonds != nil {
+		specs = append(specs, membership.ModuleSpec{Name: bonds.Name, Version: 1, Params: terms.Bonds.Encode()})
+	}
+	if terms.Pool != nil {
+		if err := terms.Pool.Validate(); err != nil { // first, because an overlong script has no encoding
+			return nil, err
+		}
+		specs = append(specs, membership.ModuleSpec{Name: hub.Name, Version: 1, Params: terms.Pool.Encode()})
+	}
+	_, err = TermsOf(specs) // so that no charter is written that Open would refuse
+	return specs, err
+}
+
+// chainParams returns the settings of module chain, with the birthday that this member's node has at that height. The
+// state can never disconnect its birthday, so the block must be final.
+func chainParams(ctx context.Context, b backend.Backend, networkName string, terms Terms) (chain.Params, error) {
+	params := chain.Params{Birthday: terms.Birthday, Margin: terms.Margin}
+	if b == nil {
+		return params, ErrNoChain
+	}
+	network, err := bitcoin.ParseNetwork(networkName)
+	if err != nil {
+		return params, err
+	}
+	// The network comes first, because the later checks would blame the node's chain or the birthday.
+	if genesis, err := b.BlockHashAt(ctx, 0); err != nil {
+		return params, fmt.Errorf("ask the Bitcoin node: %w", err)
+	} else if genesis != *network.Params().GenesisHash {
+		return params, fmt.Errorf("the Bitcoin node is not on the network %v", network)
+	}
+	node := chainnode.New(ctx, b, network)
+	status, err := node.Status()
+	if err != nil {
+		return params, fmt.Errorf("ask the Bitcoin node: %w", err)
+	}
+	newest := status.Height - min(status.Height, chain.FinalDepth-1)
+	switch {
+	case !status.Synced:
+		return params, fmt.Errorf("the Bitcoin node is still syncing, at block %d", status.Height)
+	case terms.Birthday > newest:
+		return params, fmt.Errorf("%w: block %d needs %d confirmations; the newest such block is %d",
+			ErrBirthday, terms.Birthday, chain.FinalDepth, newest)
+	case terms.Birthday == 0 && network != bitcoin.Regtest:
+		return params, fmt.Errorf("%w: the members would read the whole chain; choose block %d", ErrBirthday, newest)
+	}
+	if params.BirthdayHash, err = node.BlockHash(terms.Birthday); err != nil {
+		return params, fmt.Errorf("ask the Bitcoin node for block %d: %w", terms.Birthday, err)
+	}
+	return params, nil
+}
+
+// CheckBirthday implements [member.Funds].
+func (c Config) CheckBirthday(ctx context.Context, plan membership.Plan) error {
+	chosen, err := ParamsOf(plan.Modules, chain.Name, chain.DecodeParams)
+	if chosen == nil {
+		return err
+	}
+	own, err := chainParams(ctx, c.Chain, plan.Network, Terms{Birthday: chosen.Birthday})
+	if err == nil && own.BirthdayHash != chosen.BirthdayHash {
+		err = fmt.Errorf("%w: this member's node has another block at height %d", ErrBirthday, chosen.Birthday)
+	}
+	return err
+}
+
+// CheckCards implements [member.Funds].
+func (Config) CheckCards(plan membership.Plan, cards ...*membership.Card) error {
+	if terms, err := ParamsOf(plan.Modules, bonds.Name, bonds.DecodeParams); terms == nil {
+		return err
+	}
+	network, err := bitcoin.ParseNetwork(plan.Network)
+	if err != nil {
+		return err
+	}
+	var problems []error
+	for _, card := range cards {
+		problems = append(problems, bonds.CheckCard(network, card))
+	}
+	return errors.Join(problems...)
+}

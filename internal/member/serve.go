@@ -1,0 +1,42 @@
+package member
+
+import (
+	"errors"
+	"sync"
+)
+
+// A serverSlot ties a member's server to the member's life. The server keeps files in the data folder, so there is at
+// most one, and it must stop while the member still has the folder's lock.
+type serverSlot struct {
+	mu       sync.Mutex
+	stop     func() error // nil until a server has started
+	isClosed bool
+}
+
+// Serve calls start unless the member is closed or has a server. If start succeeds, Close calls stop.
+func (r *resources) Serve(start, stop func() error) error {
+	s := &r.server
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.isClosed:
+		return ErrClosed
+	case s.stop != nil:
+		return errors.New("the member has a server already")
+	}
+	if err := start(); err != nil {
+		return err
+	}
+	s.stop = sync.OnceValue(stop)
+	return nil
+}
+
+func (s *serverSlot) close() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.isClosed = true
+	if s.stop == nil {
+		return nil
+	}
+	return s.stop()
+}

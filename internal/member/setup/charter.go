@@ -1,0 +1,83 @@
+// Package setup does what comes before the life of a running member: it founds or joins a federation.
+package setup
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// newPlan returns the plan of a new federation, with its modules in their newest versions. A federation without funds
+// needs the network only to spell its keys' addresses, so it has a default.
+func newPlan(ctx context.Context, c member.Config, name, network string, founders int) (membership.Plan, error) {
+	plan := membership.Plan{Name: name, Network: network, Founders: founders, Modules: core.BuiltinModules()}
+	if c.Funds == nil {
+		plan.Network = cmp.Or(network, bitcoin.Mainnet.String())
+		return plan, nil
+	}
+	money, err := c.Funds.Modules(ctx, network)
+	plan.Modules = append(plan.Modules, money...)
+	return plan, err
+}
+
+// Found makes the member a founder of the federation of these cards. All founders must give the same values.
+func Found(ctx context.Context, c member.Config, name, network string, cards []*membership.Card) error {
+	plan, err := newPlan(ctx, c, name, network, len(cards))
+	if err != nil {
+		return err
+	}
+	charter, err := membership.NewCharter(plan.Name, plan.Network, cards, plan.Modules)
+	if err != nil {
+		return err
+	}
+	return Adopt(ctx, c, charter)
+}
+
+// Adopt makes the member a founder of a charter.
+func Adopt(ctx context.Context, c member.Config, charter *membership.Charter) error {
+	if err := checkPlan(ctx, c, charter.Plan(), charter.Founders...); err != nil {
+		return err
+	}
+	if err := checkAddresses(c, charter.Founders); err != nil {
+		return err
+	}
+	return c.Dir.Found(charter)
+}
+
+// Join makes the member a node of the invitation's federation. Repeating the call does nothing.
+func Join(c member.Config, invitation *membership.Invitation) error {
+	if err := c.CheckModules(invitation.Charter.Modules); err != nil {
+		return err
+	}
+	card, err := c.Dir.Card()
+	if err != nil {
+		return err
+	}
+	if c.Funds != nil {
+		if err := c.Funds.CheckCards(invitation.Charter.Plan(), card); err != nil {
+			return err
+		}
+	}
+	if old, _ := c.Dir.Invitation(); old != nil && old.String() == invitation.String() {
+		return nil
+	}
+	if err := c.Dir.CheckFresh(invitation, c.RecoveryCopy); err != nil {
+		return err
+	}
+	return c.Dir.Join(invitation)
+}
+
+// checkPlan returns an error unless this member can found the federation with the owners of these cards.
+func checkPlan(ctx context.Context, c member.Config, plan membership.Plan, cards ...*membership.Card) error {
+	if err := c.CheckModules(plan.Modules); err != nil || c.Funds == nil {
+		return err
+	}
+	if err := c.Funds.CheckBirthday(ctx, plan); err != nil {
+		return err
+	}
+	return c.Funds.CheckCards(plan, cards...)
+}

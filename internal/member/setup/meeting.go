@@ -1,0 +1,374 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/peer"
+	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/base/errno"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/repeat"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/peering"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/membership/founding"
+)
+
+const (
+	pollInterval = 300 * time.Millisecond // between two questions to the meeting
+	maxSilence   = 30 * time.Second       // without an answer, until a founder gives up
+	maxSearch    = time.Minute            // for the meeting of a code
+	finalTimeout = 2 * time.Second        // for the last question and its answer
+)
+
+// ErrNoMeeting means that the founder that started the founding cannot be reached.
+var ErrNoMeeting = errors.New("cannot reach the founder that started the founding")
+
+// A Founder founds a federation together with other founders that know the same code. It carries the messages of
+// package founding over a libp2p host that lives only as long as the founding.
+type Founder struct {
+	member.Config
+
+	// Confirm shows the operator the charter and the check, and returns whether all founders see the same.
+	Confirm func(ctx context.Context, charter *membership.Charter, check string) (bool, error)
+
+	// Arrived, unless it is nil, is called when the number of founders in the meeting has changed.
+	Arrived func(present, founders int)
+}
+
+// An asker sends one question to the meeting and returns the answer.
+type asker func(ctx context.Context, question []byte) ([]byte, error)
+
+// Start hosts a meeting of the given number of founders, and calls show with the code that the others need. It returns
+// once all founders have stored the charter, or at most 30 seconds after this founder has stored it.
+func (f Founder) Start(ctx context.Context, name, network string, founders int, show func(code string)) error {
+	keys, card, err := f.prepare()
+	if err != nil {
+		return err
+	}
+	// The meeting has an identity of its own, so that the public part of the code is new and random each time.
+	public, identity, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return err
+	}
+	hostID, self := protocols.IDOf(public), protocols.IDOf(keys.Identity.Public().(ed25519.PublicKey))
+	code := meetingCode{Code: founding.Code{Host: hostID.Fingerprint()}}
+	rand.Read(code.Password[:])
+	secret := code.Secret()
+	plan, err := newPlan(ctx, f.Config, name, network, founders)
+	if err != nil {
+		return err
+	}
+	if err := checkPlan(ctx, f.Config, plan, card); err != nil { // before the others get the code
+		return err
+	}
+	meeting, err := founding.NewMeeting(hostID, self, plan, secret)
+	if err != nil {
+		return err
+	}
+
+	host, err := f.listen(ctx, identity, true)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = host.Close() }() // the founding has its result by then
+	answer := serveMeeting(host, meeting)
+	if code.scheme, code.address, err = f.addressOf(host); err != nil {
+		return err
+	}
+	if code.address == "" {
+		if err := awaitDHT(ctx, host); err != nil {
+			return err
+		}
+	}
+	show(code.String())
+
+	founder := founding.NewFounder(self, hostID, secret, random)
+	ask := func(ctx context.Context, question []byte) ([]byte, error) { return answer(ctx, self, question), nil }
+	if err := f.takePart(ctx, founder, card, ask); err != nil {
+		repeat.Pause(context.WithoutCancel(ctx), 3*pollInterval) // the other founders must learn why it has ended
+		return err
+	}
+	// The federation is founded. The meeting stays open for founders that do not know this yet.
+	remaining, cancel := context.WithTimeout(ctx, maxSilence)
+	defer cancel()
+	for founder.Stage() < founding.Adopted && repeat.Pause(remaining, pollInterval) {
+		if founder.Handle(answer(ctx, self, founder.Question())) != nil {
+			break
+		}
+	}
+	return nil
+}
+
+// serveMeeting lets peers ask the meeting, and returns the function that answers them.
+func serveMeeting(host *p2p.Host, meeting *founding.Meeting) p2p.Answer {
+	var mu sync.Mutex
+	start := time.Now()
+	answer := func(_ context.Context, from protocols.NodeID, question []byte) []byte {
+		mu.Lock()
+		defer mu.Unlock()
+		reply := meeting.Answer(protocols.Time(time.Since(start).Milliseconds()), from, question)
+		if reply != nil {
+			host.Admit(from) // it knows the code
+		}
+		return reply
+	}
+	host.HandleQuestions(p2p.FoundProtocol, answer)
+	return answer
+}
+
+// awaitDHT waits until a host can use the DHT, and otherwise returns the reason for which it cannot.
+func awaitDHT(ctx context.Context, host *p2p.Host) error {
+	wait, cancel := context.WithTimeout(ctx, maxSilence)
+	defer cancel()
+	err := host.AwaitDHT(wait)
+	return cmp.Or(ctx.Err(), err)
+}
+
+// addressOf returns the address at which the other founders can reach a meeting, or "" if they must use the DHT. In
+// the public network they always do, because even a public address may be behind a firewall.
+func (f Founder) addressOf(host *p2p.Host) (scheme, address string, _ error) {
+	if f.Network.Proxy.IsSet() || f.Network.PublicNetwork {
+		return "", "", nil
+	}
+	listening, err := peering.ParseAddrs(host.Addrs())
+	if err != nil {
+		return "", "", err
+	}
+	for i, a := range listening {
+		listening[i], _ = peer.SplitAddr(a)
+	}
+	if listening, err = peering.MachineAddrs(listening); err != nil {
+		return "", "", err
+	}
+	announced, err := peering.ParseAddrs(f.meetingNetwork(true).Announce)
+	scheme, address = meetingAddress(append(announced, listening...), len(f.Network.Seeds) > 0)
+	return scheme, address, err
+}
+
+// Enter finds the meeting of a code, and takes part until this founder has stored the charter.
+func (f Founder) Enter(ctx context.Context, text string) error {
+	code, err := parseMeetingCode(text)
+	if err != nil {
+		return err
+	}
+	if code.address == "" && len(f.Network.Seeds) == 0 && !f.Network.PublicNetwork {
+		return fmt.Errorf("%w: %w", ErrNoMeeting, ErrNoWay)
+	}
+	keys, card, err := f.prepare()
+	if err != nil {
+		return err
+	}
+	if code.address != "" {
+		// The operator has given the address, so it may be private, and no lookup through third parties is needed.
+		f.Network.LAN, f.Network.PublicNetwork = true, false
+	}
+	host, err := f.listen(ctx, keys.Identity, false)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = host.Close() }() // the founding has its result by then
+
+	if code.address == "" {
+		if err := awaitDHT(ctx, host); err != nil {
+			return fmt.Errorf("%w: %w", ErrNoMeeting, err)
+		}
+	}
+
+	// When unknown peers open too many connections, the meeting closes the connections that have not proved knowledge
+	// of the code, so a single attempt may fail.
+	secret := code.Secret()
+	search, cancel := context.WithTimeout(ctx, maxSearch)
+	defer cancel()
+	for {
+		founder, ask, err := dialMeeting(search, host, code, secret)
+		switch {
+		case err == nil:
+			return f.takePart(ctx, founder, card, ask)
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case errors.Is(err, founding.ErrEnded):
+			return err
+		case code.address != "" && isWrongAddress(err), !repeat.Pause(search, pollInterval):
+			return fmt.Errorf("%w: %s", ErrNoMeeting, err.Error()) // a dial's timeout must not look like the caller's
+		}
+	}
+}
+
+// dialMeeting connects to the meeting and sends the first request. It sends the request only to the peer that matches
+// the fingerprint in the code, so no other peer gets a message against which it could test guesses of the password.
+func dialMeeting(
+	ctx context.Context, host *p2p.Host, code meetingCode, secret founding.Secret,
+) (*founding.Founder, asker, error) {
+	id, addrs, err := locate(ctx, host, code)
+	if err != nil {
+		return nil, nil, err
+	}
+	founder := founding.NewFounder(host.ID(), id, secret, random)
+	ask := func(ctx context.Context, question []byte) ([]byte, error) {
+		return host.Ask(ctx, id, addrs, p2p.FoundProtocol, question)
+	}
+	answer, err := ask(ctx, founder.Question())
+	if errors.Is(err, p2p.ErrNoAnswer) {
+		return nil, nil, founding.ErrAnswer
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return founder, ask, founder.Handle(answer)
+}
+
+func locate(ctx context.Context, host *p2p.Host, code meetingCode) (protocols.NodeID, []ma.Multiaddr, error) {
+	if code.address == "" {
+		return host.Locate(ctx, code.Host)
+	}
+	addr, err := code.multiaddr()
+	if err != nil {
+		return "", nil, err
+	}
+	id, err := host.LocateAt(ctx, code.Host, addr)
+	return id, []ma.Multiaddr{addr}, err
+}
+
+// isWrongAddress reports whether an error shows that the meeting is not at the address that was dialed.
+func isWrongAddress(err error) bool {
+	return errors.Is(err, p2p.ErrFingerprint) || errors.Is(err, p2p.ErrAddress) || errno.IsNobodyListening(err)
+}
+
+// takePart polls the meeting until this founder has stored the charter, and then reports the outcome to the meeting.
+func (f Founder) takePart(ctx context.Context, founder *founding.Founder, card *membership.Card, ask asker) error {
+	err := f.poll(ctx, founder, card, ask)
+	if err == nil || founder.Leave() {
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalTimeout)
+		defer cancel()
+		for range 3 {
+			if _, err := ask(last, founder.Question()); err == nil {
+				break
+			}
+		}
+	}
+	if founder.Step() == founding.Declined {
+		return fmt.Errorf("%w: %w", founding.ErrEnded, founding.ErrDeclined)
+	}
+	return err
+}
+
+func (f Founder) poll(ctx context.Context, founder *founding.Founder, card *membership.Card, ask asker) error {
+	var present int
+	for lastAnswer := time.Now(); founder.Step() < founding.Adopted; {
+		step := founder.Step()
+		answer, err := ask(ctx, founder.Question())
+		if err == nil {
+			err = founder.Handle(answer)
+		}
+		switch {
+		case errors.Is(err, founding.ErrEnded):
+			return err
+		case err == nil:
+			if err := f.takeStep(ctx, founder, card); err != nil {
+				return err
+			}
+			lastAnswer = time.Now()
+			isGathering := founder.Step() == founding.Entered && founder.Stage() == founding.Looking
+			if count, _ := founder.Waiting(); isGathering && count > 0 && count != present && f.Arrived != nil {
+				present = count
+				f.Arrived(present, founder.Plan().Founders)
+			}
+		case time.Since(lastAnswer) > maxSilence:
+			return fmt.Errorf("%w: %s", ErrNoMeeting, err.Error())
+		}
+		if founder.Step() == step && !repeat.Pause(ctx, pollInterval) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// takeStep does what is due after an answer, if that needs the operator or the disk.
+func (f Founder) takeStep(ctx context.Context, founder *founding.Founder, card *membership.Card) error {
+	switch charter, check := founder.Charter(); {
+	case founder.Step() == founding.Looking:
+		if err := checkPlan(ctx, f.Config, founder.Plan(), card); err != nil {
+			return err
+		}
+		founder.Enter(card)
+	case charter == nil:
+	case founder.Step() == founding.Revealed:
+		if err := checkAddresses(f.Config, charter.Founders); err != nil {
+			return err
+		}
+		same, err := f.Confirm(ctx, charter, check)
+		switch {
+		case err != nil:
+			return err
+		case same:
+			founder.Agree()
+		default:
+			founder.Decline()
+		}
+	case founder.Step() == founding.Agreed && founder.Stage() >= founding.Agreed:
+		if err := f.Dir.Found(charter); err != nil {
+			return err
+		}
+		founder.Adopt()
+	}
+	return nil
+}
+
+// meetingNetwork returns the network of the host that lives during the founding. That host cannot be the
+// application's, because it needs a lobby, and the starter's host also needs an identity of its own.
+func (f Founder) meetingNetwork(isStarter bool) peering.Network {
+	n := f.Network
+	if n.Host != nil {
+		n.Host, n.Announce = nil, nil
+		if n.Listen == nil && isStarter {
+			n.Listen = []string{"/ip4/0.0.0.0/tcp/0"}
+		} else if n.Listen == nil {
+			n.Listen = []string{}
+		}
+	}
+	return n
+}
+
+func (f Founder) listen(ctx context.Context, identity []byte, isStarter bool) (*p2p.Host, error) {
+	cfg, err := f.meetingNetwork(isStarter).HostConfig(identity)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Lobby, cfg.Findable, cfg.NoRelay = true, isStarter, true
+	cfg.Capacity = founding.MaxFounders
+	return p2p.New(ctx, cfg)
+}
+
+// prepare returns this founder's keys and card. It fails if the member already belongs to a federation.
+func (f Founder) prepare() (*memberkey.Keys, *membership.Card, error) {
+	if _, err := f.Dir.HasCharter(nil); err != nil {
+		return nil, nil, err
+	}
+	card, err := f.Dir.Card()
+	if err != nil {
+		return nil, nil, err
+	}
+	if f.Network.Proxy.IsSet() && len(card.Addrs) > 0 {
+		return nil, nil, hint.Add(fmt.Errorf("%w: this member's card has addresses", p2p.ErrProxy),
+			"make the member again, with the proxy set from the start")
+	}
+	keys, err := f.Dir.Keys(f.Passphrase)
+	return keys, card, err
+}
+
+func random() (out [32]byte) {
+	rand.Read(out[:])
+	return out
+}

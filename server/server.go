@@ -1,0 +1,127 @@
+// Package server gives a running member its RPC API. The frostfed command, the member's page and programs in any
+// language then operate the member: they read its health, answer proposals and requests, and use its funds.
+//
+//	s, err := server.Start(m, server.Config{Socket: true})
+//	proposals, err := s.Client().ListProposals(ctx, &pb.ListProposalsRequest{})
+//
+// docs/library/api.md states the rules of the API, and explains tokens and rights.
+package server
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/api/client"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/opaque"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/server"
+	"github.com/frostfed/frostfed/internal/server/access"
+	"github.com/frostfed/frostfed/internal/server/metrics"
+)
+
+// Config describes the listeners of a server. The zero value opens none, which is enough for [Server.Client]. Relative
+// paths are relative to the member's data folder.
+type Config struct {
+	// Socket opens the operator's socket, which is the Unix socket "api.sock" in the data folder. It has mode 0600, and
+	// any process that can open it has all rights of the member. Go programs connect with package api/client.
+	Socket bool
+
+	// Listen is a TCP address for callers with a token, such as "127.0.0.1:9472". It uses TLS, unless it is a loopback
+	// address and CertFile is empty. Tokens are created over the operator's socket.
+	Listen string
+
+	// Page is the TCP address of the member's page, with TLS as for Listen. Empty means a free port of 127.0.0.1.
+	// Nothing listens there until the first session is created over the operator's socket.
+	Page string
+
+	// PageFiles serves the files of that page; use Handler of package server/page. If it is nil, there is no page.
+	PageFiles http.Handler
+
+	// Hosts holds the DNS names by which callers reach Listen and Page. IP addresses and "localhost" always work.
+	Hosts []string
+
+	// CertFile and KeyFile hold the TLS certificate in PEM, and are read again every ten seconds. Without them the
+	// member creates the self-signed certificate "api.crt" in the data folder if it needs TLS.
+	CertFile, KeyFile string
+
+	// Metrics is a TCP address for /metrics, /livez and /readyz, without TLS or tokens. If it is set, the member
+	// regularly tests whether the log makes progress; see docs/run/monitoring.md. The metrics of the network also
+	// need [frostfed.Config.Metrics].
+	Metrics string
+
+	// Reload implements the call Reload. It returns the names of the changed settings that are now in force, and of
+	// those that need a restart. If it is nil, the call fails.
+	Reload func(ctx context.Context) (applied, needsRestart []string, err error)
+
+	// Stop implements the call Stop. It runs in a goroutine of its own, and may call Member.Close. If it is nil, the
+	// call fails.
+	Stop func()
+}
+
+// A Server serves the API of one member. It is safe for concurrent use.
+type Server struct {
+	api     *server.Server
+	access  *access.Server
+	metrics *metrics.Monitor // nil without Config.Metrics
+}
+
+// Start opens the listeners, which serve until [frostfed.Member.Close]. A member has at most one server. After an error
+// the member keeps running without one.
+func Start(m *frostfed.Member, cfg Config) (*Server, error) {
+	s, inner := new(Server), opaque.Unwrap(m)
+	if err := inner.Serve(func() error { return s.start(inner, cfg) }, s.stop); err != nil {
+		return nil, hint.Inline(err)
+	}
+	return s, nil
+}
+
+func (s *Server) start(m *member.Member, cfg Config) error {
+	listeners := access.Config{
+		Settings: access.Settings(cfg), Dir: string(m.Dir), Stopped: member.ErrClosed, Log: m.Log,
+	}
+	if err := listeners.Check(); err != nil {
+		return err
+	}
+	registry := prometheus.NewRegistry()
+	if cfg.Metrics != "" {
+		listeners.Registerer = registry
+	}
+	if m.Metrics != nil {
+		if err := registry.Register(m.Metrics); err != nil {
+			return err
+		}
+	}
+	s.access = access.New(listeners)
+	s.api = server.New(m, s.access.Interceptor())
+	handlers := access.Handlers{API: s.api.Handler(), Member: s.Client(), Options: server.Encoding()}
+	if cfg.Metrics != "" {
+		s.metrics = metrics.Start(s.Client(), registry)
+		handlers.Metrics = s.metrics.Handler()
+	}
+	if err := s.access.Start(handlers); err != nil {
+		return errors.Join(err, s.stop())
+	}
+	return nil
+}
+
+func (s *Server) stop() error {
+	err := s.access.Close()
+	if s.metrics != nil {
+		s.metrics.Close()
+	}
+	return err
+}
+
+// Client returns a client with all rights, which works inside this process and needs no listener. It offers what the
+// packages frostfed and funds have no methods for: the proposals of other members, votes, lists and health. Package
+// api/client explains its errors.
+func (s *Server) Client() client.Client { return s.api.Client() }
+
+// URLs returns where this machine reaches Config.Listen and Config.Metrics, which is useful with port 0. A URL is empty
+// if its listener is off.
+func (s *Server) URLs() (api, metrics string) { return s.access.URLs() }

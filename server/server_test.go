@@ -1,0 +1,62 @@
+package server_test
+
+import (
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/server"
+)
+
+func TestMemberHasOneServerWhichStopsWithIt(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2)
+	c.Stop("member1")
+	cfg := c.Config("member1")
+	cfg.Metrics = true
+	m, err := frostfed.Open(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer m.Close()
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	wantSocket := func(when string, want bool) {
+		t.Helper()
+		if _, err := client.New(cfg.Dir).GetStatus(t.Context(), new(pb.GetStatusRequest)); (err == nil) != want {
+			t.Errorf("%s, a call over the socket returned %v", when, err)
+		}
+	}
+
+	if _, err := server.Start(m, server.Config{Socket: true, Metrics: taken.Addr().String()}); err == nil {
+		t.Fatal("Start succeeded on a port that is taken")
+	}
+	wantSocket("after a failed start", false)
+	if _, err := server.Start(m, server.Config{Socket: true, Metrics: "127.0.0.1:0"}); err != nil {
+		t.Fatalf("Start after a failed start: %v", err)
+	}
+	if _, err := server.Start(m, server.Config{}); err == nil || !strings.Contains(err.Error(), "server already") {
+		t.Errorf("a second Start = %v, want a refusal", err)
+	}
+	wantSocket("after a second start", true)
+
+	if err := m.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Lstat(filepath.Join(cfg.Dir, client.SocketName)); err == nil {
+		t.Error("the socket has outlived the member")
+	}
+	if _, err := server.Start(m, server.Config{}); !errors.Is(err, frostfed.ErrClosed) {
+		t.Errorf("Start after Close = %v, want ErrClosed", err)
+	}
+}
