@@ -26,16 +26,10 @@ const (
 	Pool                  // /5/0, a mining pool's rewards and change
 )
 
-// Application is the first of the eight branches, /8 to /15, that are reserved for modules that applications define.
-const Application Branch = 8
-
 // Branches is the number of branches of a key.
-const Branches = 16
+const Branches = Pool + 1
 
-const (
-	ownBranches = Pool + 1 // the number of branches that this project uses
-	hardened    = 1 << 31  // first hardened index of BIP 32
-)
+const hardened = 1 << 31 // first hardened index of BIP 32
 
 // Path is an unhardened derivation path of two steps.
 type Path struct {
@@ -64,7 +58,7 @@ func (p Path) check() error {
 type Key struct {
 	network  Network
 	root     node
-	branches [ownBranches]step // precomputed, which halves the cost of Derive
+	branches [Branches]step // precomputed, which halves the cost of Derive
 }
 
 // A step is a child key, together with the tweak that derives it from its parent.
@@ -149,10 +143,7 @@ func (k Key) Derive(p Path) (Derived, error) {
 	if err := p.check(); err != nil {
 		return Derived{}, err
 	}
-	branch, err := k.branch(p.Branch)
-	if err != nil {
-		return Derived{}, err
-	}
+	branch := k.branches[p.Branch]
 	leaf, err := branch.child(p.Index)
 	if err != nil {
 		return Derived{}, err
@@ -173,13 +164,6 @@ func (k Key) Derive(p Path) (Derived, error) {
 		return Derived{}, err
 	}
 	return d, nil
-}
-
-func (k Key) branch(b Branch) (step, error) {
-	if b < ownBranches {
-		return k.branches[b], nil
-	}
-	return k.root.child(uint32(b))
 }
 
 // child implements CKDpub of BIP 32. It returns the child (I_L*G + K, I_R) and the tweak I_L.

@@ -29,7 +29,7 @@ func TestDeriveAgreesWithAnotherImplementation(t *testing.T) {
 			t.Fatal(err)
 		}
 		path := Path{
-			Branch(rapid.Uint32Range(0, Branches-1).Draw(t, "branch")),
+			Branch(rapid.Uint32Range(0, uint32(Branches-1)).Draw(t, "branch")),
 			rapid.Uint32Range(0, hardened-1).Draw(t, "index"),
 		}
 		d, err := key.Derive(path)

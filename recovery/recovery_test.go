@@ -135,7 +135,7 @@ func TestDamagedMixedAndForgedFilesAreRefusedWithTheReason(t *testing.T) {
 		{"chain code", forged(func(j *fileJSON) { flipLast(j.Keys[0].ChainCode) }), derived},
 		{"descriptor", forged(func(j *fileJSON) { j.Keys[0].Branches = foreign.Keys[0].Branches }), derived},
 		{"bond", forged(func(j *fileJSON) { flipLast(j.Bonds.States[0].Outputs[1].Script) }), derived},
-		{"branch", forged(func(j *fileJSON) { j.Keys[0].Branches[0].Number = 16 }), "no branch 16"},
+		{"branch", forged(func(j *fileJSON) { j.Keys[0].Branches[0].Number = 6 }), "no branch 6"},
 		{"name", forged(func(j *fileJSON) { j.Members[0].Name = "\x1b[2J" }), "not printable"},
 	} {
 		if _, err := Parse(c.text); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), c.reason) {

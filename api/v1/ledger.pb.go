@@ -28,8 +28,6 @@ type LedgerEntry_Kind int32
 const (
 	// Not used.
 	LedgerEntry_KIND_UNSPECIFIED LedgerEntry_Kind = 0
-	// A kind of one of the application's own modules; see module_kind.
-	LedgerEntry_KIND_MODULE LedgerEntry_Kind = 1
 	// An output that pays the federation and is not change.
 	LedgerEntry_KIND_DEPOSIT LedgerEntry_Kind = 3
 	// An output of a coinbase.
@@ -66,7 +64,6 @@ const (
 var (
 	LedgerEntry_Kind_name = map[int32]string{
 		0:  "KIND_UNSPECIFIED",
-		1:  "KIND_MODULE",
 		3:  "KIND_DEPOSIT",
 		4:  "KIND_MINING_REWARD",
 		5:  "KIND_PAYOUT",
@@ -84,7 +81,6 @@ var (
 	}
 	LedgerEntry_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":     0,
-		"KIND_MODULE":          1,
 		"KIND_DEPOSIT":         3,
 		"KIND_MINING_REWARD":   4,
 		"KIND_PAYOUT":          5,
@@ -136,12 +132,10 @@ type LedgerEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Counts the entries from 1, without gaps. An entry has the same number at all members.
 	Number int64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
-	// "treasury", "bonds", "hub", or a module of the application.
+	// "treasury", "bonds" or "hub".
 	Account string `protobuf:"bytes,2,opt,name=account,proto3" json:"account,omitempty"`
 	// The kind of this movement.
 	Kind LedgerEntry_Kind `protobuf:"varint,3,opt,name=kind,proto3,enum=frostfed.v1.LedgerEntry_Kind" json:"kind,omitempty"`
-	// With KIND_MODULE: the module's own name for the kind.
-	ModuleKind string `protobuf:"bytes,4,opt,name=module_kind,json=moduleKind,proto3" json:"module_kind,omitempty"`
 	// The amount received. All three amounts are negated in a reversal, and are never negative otherwise.
 	InSat int64 `protobuf:"varint,5,opt,name=in_sat,json=inSat,proto3" json:"in_sat,omitempty"`
 	// The amount paid out.
@@ -229,13 +223,6 @@ func (x *LedgerEntry) GetKind() LedgerEntry_Kind {
 		return x.Kind
 	}
 	return LedgerEntry_KIND_UNSPECIFIED
-}
-
-func (x *LedgerEntry) GetModuleKind() string {
-	if x != nil {
-		return x.ModuleKind
-	}
-	return ""
 }
 
 func (x *LedgerEntry) GetInSat() int64 {
@@ -585,13 +572,11 @@ var File_frostfed_v1_ledger_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/ledger.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa1\a\n" +
+	"\x18frostfed/v1/ledger.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xef\x06\n" +
 	"\vLedgerEntry\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x03R\x06number\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x121\n" +
-	"\x04kind\x18\x03 \x01(\x0e2\x1d.frostfed.v1.LedgerEntry.KindR\x04kind\x12\x1f\n" +
-	"\vmodule_kind\x18\x04 \x01(\tR\n" +
-	"moduleKind\x12\x15\n" +
+	"\x04kind\x18\x03 \x01(\x0e2\x1d.frostfed.v1.LedgerEntry.KindR\x04kind\x12\x15\n" +
 	"\x06in_sat\x18\x05 \x01(\x03R\x05inSat\x12\x17\n" +
 	"\aout_sat\x18\x06 \x01(\x03R\x06outSat\x12\x17\n" +
 	"\afee_sat\x18\a \x01(\x03R\x06feeSat\x12\x12\n" +
@@ -609,10 +594,9 @@ const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\breversal\x18\x11 \x01(\bR\breversal\x12\x1a\n" +
 	"\breverses\x18\x12 \x01(\x03R\breverses\x12\x1f\n" +
 	"\vreversed_by\x18\x13 \x01(\x03R\n" +
-	"reversedBy\"\xc8\x02\n" +
+	"reversedBy\"\xb7\x02\n" +
 	"\x04Kind\x12\x14\n" +
-	"\x10KIND_UNSPECIFIED\x10\x00\x12\x0f\n" +
-	"\vKIND_MODULE\x10\x01\x12\x10\n" +
+	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_DEPOSIT\x10\x03\x12\x16\n" +
 	"\x12KIND_MINING_REWARD\x10\x04\x12\x0f\n" +
 	"\vKIND_PAYOUT\x10\x05\x12\x0e\n" +

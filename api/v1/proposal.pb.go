@@ -163,8 +163,8 @@ type Proposal struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Whether and how the proposal has ended.
 	State Proposal_State `protobuf:"varint,2,opt,name=state,proto3,enum=frostfed.v1.Proposal_State" json:"state,omitempty"`
-	// The module that decides: "membership", "keys", "replica" for an upgrade, "chain", "wallet", "treasury", "hub", or a
-	// module of the application.
+	// The module that decides: "membership", "keys", "replica" for an upgrade, "chain", "wallet", "treasury", "bonds" or
+	// "hub".
 	Module string `protobuf:"bytes,3,opt,name=module,proto3" json:"module,omitempty"`
 	// A human-readable line of text, if the module could describe the proposal when this member first saw it.
 	Description string `protobuf:"bytes,4,opt,name=description,proto3" json:"description,omitempty"`
@@ -190,8 +190,7 @@ type Proposal struct {
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	// For an open proposal: why this member has not voted. It is unset if the member has voted, or is about to.
 	OwnWait *Wait `protobuf:"bytes,14,opt,name=own_wait,json=ownWait,proto3" json:"own_wait,omitempty"`
-	// Whether the proposal is open, and this member will not vote for it unless its operator calls Approve. It is
-	// also true while a module of the application postpones its own vote on a proposal that is not a spend. The filter
+	// Whether the proposal is open, and this member will not vote for it unless its operator calls Approve. The filter
 	// "awaits_operator = true" lists the operator's inbox.
 	AwaitsOperator bool `protobuf:"varint,15,opt,name=awaits_operator,json=awaitsOperator,proto3" json:"awaits_operator,omitempty"`
 	// This member's vote in the log, or VOTE_UNSPECIFIED if it has not voted.
@@ -215,7 +214,6 @@ type Proposal struct {
 	//	*Proposal_CreateKey_
 	//	*Proposal_RetireKey_
 	//	*Proposal_UpgradeModule_
-	//	*Proposal_ModuleProposal_
 	//	*Proposal_CreatePayout_
 	//	*Proposal_Cancel_
 	//	*Proposal_ResumeSpending_
@@ -472,15 +470,6 @@ func (x *Proposal) GetUpgradeModule() *Proposal_UpgradeModule {
 	return nil
 }
 
-func (x *Proposal) GetModuleProposal() *Proposal_ModuleProposal {
-	if x != nil {
-		if x, ok := x.Change.(*Proposal_ModuleProposal_); ok {
-			return x.ModuleProposal
-		}
-	}
-	return nil
-}
-
 func (x *Proposal) GetCreatePayout() *Proposal_CreatePayout {
 	if x != nil {
 		if x, ok := x.Change.(*Proposal_CreatePayout_); ok {
@@ -606,11 +595,6 @@ type Proposal_UpgradeModule_ struct {
 	UpgradeModule *Proposal_UpgradeModule `protobuf:"bytes,25,opt,name=upgrade_module,json=upgradeModule,proto3,oneof"`
 }
 
-type Proposal_ModuleProposal_ struct {
-	// Ask a module of the application.
-	ModuleProposal *Proposal_ModuleProposal `protobuf:"bytes,26,opt,name=module_proposal,json=moduleProposal,proto3,oneof"`
-}
-
 type Proposal_CreatePayout_ struct {
 	// Pay a list of payees.
 	CreatePayout *Proposal_CreatePayout `protobuf:"bytes,27,opt,name=create_payout,json=createPayout,proto3,oneof"`
@@ -672,8 +656,6 @@ func (*Proposal_RetireKey_) isProposal_Change() {}
 
 func (*Proposal_UpgradeModule_) isProposal_Change() {}
 
-func (*Proposal_ModuleProposal_) isProposal_Change() {}
-
 func (*Proposal_CreatePayout_) isProposal_Change() {}
 
 func (*Proposal_Cancel_) isProposal_Change() {}
@@ -695,8 +677,7 @@ func (*Proposal_BumpFee_) isProposal_Change() {}
 // The request of Approve. It has either a proposal or a name.
 type ApproveRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The change to approve. A new proposal to one of the application's modules gets this member's yes vote at once. If
-	// the member's spending limits must apply to it, call CreateProposal first.
+	// The change to approve.
 	Proposal *Proposal `protobuf:"bytes,1,opt,name=proposal,proto3" json:"proposal,omitempty"`
 	// "proposals/{number}" of the proposal to approve.
 	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
@@ -1534,7 +1515,7 @@ func (x *Proposal_RetireKey) GetKey() string {
 	return ""
 }
 
-// Adds a module, or raises its version by one. The proposal lets the upgrade proceed when only t members, and not
+// Raises the version of a module by one. The proposal lets the upgrade proceed when only t members, and not
 // all, can run that version.
 type Proposal_UpgradeModule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1590,61 +1571,6 @@ func (x *Proposal_UpgradeModule) GetVersion() int64 {
 	return 0
 }
 
-// A proposal to one of the application's own modules.
-type Proposal_ModuleProposal struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Required: the module's name.
-	Module string `protobuf:"bytes,1,opt,name=module,proto3" json:"module,omitempty"`
-	// The proposal in the module's own encoding.
-	Body          []byte `protobuf:"bytes,2,opt,name=body,proto3" json:"body,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Proposal_ModuleProposal) Reset() {
-	*x = Proposal_ModuleProposal{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[17]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Proposal_ModuleProposal) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Proposal_ModuleProposal) ProtoMessage() {}
-
-func (x *Proposal_ModuleProposal) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[17]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Proposal_ModuleProposal.ProtoReflect.Descriptor instead.
-func (*Proposal_ModuleProposal) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 8}
-}
-
-func (x *Proposal_ModuleProposal) GetModule() string {
-	if x != nil {
-		return x.Module
-	}
-	return ""
-}
-
-func (x *Proposal_ModuleProposal) GetBody() []byte {
-	if x != nil {
-		return x.Body
-	}
-	return nil
-}
-
 // Pays an order. This counts as a spend, so each member's spending limits and validator apply.
 type Proposal_CreatePayout struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1659,7 +1585,7 @@ type Proposal_CreatePayout struct {
 
 func (x *Proposal_CreatePayout) Reset() {
 	*x = Proposal_CreatePayout{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[18]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1671,7 +1597,7 @@ func (x *Proposal_CreatePayout) String() string {
 func (*Proposal_CreatePayout) ProtoMessage() {}
 
 func (x *Proposal_CreatePayout) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[18]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1684,7 +1610,7 @@ func (x *Proposal_CreatePayout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_CreatePayout.ProtoReflect.Descriptor instead.
 func (*Proposal_CreatePayout) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 9}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 8}
 }
 
 func (x *Proposal_CreatePayout) GetPayoutId() string {
@@ -1713,7 +1639,7 @@ type Proposal_Cancel struct {
 
 func (x *Proposal_Cancel) Reset() {
 	*x = Proposal_Cancel{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[19]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1725,7 +1651,7 @@ func (x *Proposal_Cancel) String() string {
 func (*Proposal_Cancel) ProtoMessage() {}
 
 func (x *Proposal_Cancel) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[19]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1738,7 +1664,7 @@ func (x *Proposal_Cancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_Cancel.ProtoReflect.Descriptor instead.
 func (*Proposal_Cancel) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 10}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 9}
 }
 
 func (x *Proposal_Cancel) GetTarget() string {
@@ -1759,7 +1685,7 @@ type Proposal_ResumeSpending struct {
 
 func (x *Proposal_ResumeSpending) Reset() {
 	*x = Proposal_ResumeSpending{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[20]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1771,7 +1697,7 @@ func (x *Proposal_ResumeSpending) String() string {
 func (*Proposal_ResumeSpending) ProtoMessage() {}
 
 func (x *Proposal_ResumeSpending) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[20]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1784,7 +1710,7 @@ func (x *Proposal_ResumeSpending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_ResumeSpending.ProtoReflect.Descriptor instead.
 func (*Proposal_ResumeSpending) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 11}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 10}
 }
 
 func (x *Proposal_ResumeSpending) GetTxid() string {
@@ -1806,7 +1732,7 @@ type Proposal_AbandonPayment struct {
 
 func (x *Proposal_AbandonPayment) Reset() {
 	*x = Proposal_AbandonPayment{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[21]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1818,7 +1744,7 @@ func (x *Proposal_AbandonPayment) String() string {
 func (*Proposal_AbandonPayment) ProtoMessage() {}
 
 func (x *Proposal_AbandonPayment) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[21]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1831,7 +1757,7 @@ func (x *Proposal_AbandonPayment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_AbandonPayment.ProtoReflect.Descriptor instead.
 func (*Proposal_AbandonPayment) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 12}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 11}
 }
 
 func (x *Proposal_AbandonPayment) GetPayment() string {
@@ -1856,7 +1782,7 @@ type Proposal_BumpFee struct {
 
 func (x *Proposal_BumpFee) Reset() {
 	*x = Proposal_BumpFee{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[22]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1868,7 +1794,7 @@ func (x *Proposal_BumpFee) String() string {
 func (*Proposal_BumpFee) ProtoMessage() {}
 
 func (x *Proposal_BumpFee) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[22]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1881,7 +1807,7 @@ func (x *Proposal_BumpFee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_BumpFee.ProtoReflect.Descriptor instead.
 func (*Proposal_BumpFee) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 13}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 12}
 }
 
 func (x *Proposal_BumpFee) GetPayment() string {
@@ -1910,7 +1836,7 @@ type Proposal_ImportOutputs struct {
 
 func (x *Proposal_ImportOutputs) Reset() {
 	*x = Proposal_ImportOutputs{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1922,7 +1848,7 @@ func (x *Proposal_ImportOutputs) String() string {
 func (*Proposal_ImportOutputs) ProtoMessage() {}
 
 func (x *Proposal_ImportOutputs) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1935,7 +1861,7 @@ func (x *Proposal_ImportOutputs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_ImportOutputs.ProtoReflect.Descriptor instead.
 func (*Proposal_ImportOutputs) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 14}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 13}
 }
 
 func (x *Proposal_ImportOutputs) GetOutputs() []*Proposal_ImportOutputs_Output {
@@ -1959,7 +1885,7 @@ type Proposal_Sweep struct {
 
 func (x *Proposal_Sweep) Reset() {
 	*x = Proposal_Sweep{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[24]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1971,7 +1897,7 @@ func (x *Proposal_Sweep) String() string {
 func (*Proposal_Sweep) ProtoMessage() {}
 
 func (x *Proposal_Sweep) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[24]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1984,7 +1910,7 @@ func (x *Proposal_Sweep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_Sweep.ProtoReflect.Descriptor instead.
 func (*Proposal_Sweep) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 15}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 14}
 }
 
 func (x *Proposal_Sweep) GetOutpoints() []string {
@@ -2016,7 +1942,7 @@ type Proposal_Payday struct {
 
 func (x *Proposal_Payday) Reset() {
 	*x = Proposal_Payday{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[25]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2028,7 +1954,7 @@ func (x *Proposal_Payday) String() string {
 func (*Proposal_Payday) ProtoMessage() {}
 
 func (x *Proposal_Payday) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[25]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2041,7 +1967,7 @@ func (x *Proposal_Payday) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_Payday.ProtoReflect.Descriptor instead.
 func (*Proposal_Payday) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 16}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 15}
 }
 
 func (x *Proposal_Payday) GetHeight() int32 {
@@ -2082,7 +2008,7 @@ type Proposal_ImportOutputs_Output struct {
 
 func (x *Proposal_ImportOutputs_Output) Reset() {
 	*x = Proposal_ImportOutputs_Output{}
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[26]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2094,7 +2020,7 @@ func (x *Proposal_ImportOutputs_Output) String() string {
 func (*Proposal_ImportOutputs_Output) ProtoMessage() {}
 
 func (x *Proposal_ImportOutputs_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_proposal_proto_msgTypes[26]
+	mi := &file_frostfed_v1_proposal_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2107,7 +2033,7 @@ func (x *Proposal_ImportOutputs_Output) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proposal_ImportOutputs_Output.ProtoReflect.Descriptor instead.
 func (*Proposal_ImportOutputs_Output) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 14, 0}
+	return file_frostfed_v1_proposal_proto_rawDescGZIP(), []int{0, 13, 0}
 }
 
 func (x *Proposal_ImportOutputs_Output) GetOutpoint() string {
@@ -2142,7 +2068,7 @@ var File_frostfed_v1_proposal_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\n" +
-	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc6\x1b\n" +
+	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb7\x1a\n" +
 	"\bProposal\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Proposal.StateR\x05state\x12\x16\n" +
@@ -2178,8 +2104,7 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"create_key\x18\x17 \x01(\v2\x1f.frostfed.v1.Proposal.CreateKeyH\x00R\tcreateKey\x12@\n" +
 	"\n" +
 	"retire_key\x18\x18 \x01(\v2\x1f.frostfed.v1.Proposal.RetireKeyH\x00R\tretireKey\x12L\n" +
-	"\x0eupgrade_module\x18\x19 \x01(\v2#.frostfed.v1.Proposal.UpgradeModuleH\x00R\rupgradeModule\x12O\n" +
-	"\x0fmodule_proposal\x18\x1a \x01(\v2$.frostfed.v1.Proposal.ModuleProposalH\x00R\x0emoduleProposal\x12I\n" +
+	"\x0eupgrade_module\x18\x19 \x01(\v2#.frostfed.v1.Proposal.UpgradeModuleH\x00R\rupgradeModule\x12I\n" +
 	"\rcreate_payout\x18\x1b \x01(\v2\".frostfed.v1.Proposal.CreatePayoutH\x00R\fcreatePayout\x126\n" +
 	"\x06cancel\x18\x1c \x01(\v2\x1c.frostfed.v1.Proposal.CancelH\x00R\x06cancel\x12O\n" +
 	"\x0fresume_spending\x18\x1d \x01(\v2$.frostfed.v1.Proposal.ResumeSpendingH\x00R\x0eresumeSpending\x12O\n" +
@@ -2210,10 +2135,7 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x1aA\n" +
 	"\rUpgradeModule\x12\x16\n" +
 	"\x06module\x18\x01 \x01(\tR\x06module\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x03R\aversion\x1a<\n" +
-	"\x0eModuleProposal\x12\x16\n" +
-	"\x06module\x18\x01 \x01(\tR\x06module\x12\x12\n" +
-	"\x04body\x18\x02 \x01(\fR\x04body\x1aU\n" +
+	"\aversion\x18\x02 \x01(\x03R\aversion\x1aU\n" +
 	"\fCreatePayout\x12\x1b\n" +
 	"\tpayout_id\x18\x01 \x01(\tR\bpayoutId\x12(\n" +
 	"\x05order\x18\x02 \x01(\v2\x12.frostfed.v1.OrderR\x05order\x1a \n" +
@@ -2300,7 +2222,7 @@ func file_frostfed_v1_proposal_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_proposal_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_frostfed_v1_proposal_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
+var file_frostfed_v1_proposal_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_frostfed_v1_proposal_proto_goTypes = []any{
 	(Vote)(0),                             // 0: frostfed.v1.Vote
 	(Proposal_State)(0),                   // 1: frostfed.v1.Proposal.State
@@ -2321,39 +2243,38 @@ var file_frostfed_v1_proposal_proto_goTypes = []any{
 	(*Proposal_CreateKey)(nil),            // 16: frostfed.v1.Proposal.CreateKey
 	(*Proposal_RetireKey)(nil),            // 17: frostfed.v1.Proposal.RetireKey
 	(*Proposal_UpgradeModule)(nil),        // 18: frostfed.v1.Proposal.UpgradeModule
-	(*Proposal_ModuleProposal)(nil),       // 19: frostfed.v1.Proposal.ModuleProposal
-	(*Proposal_CreatePayout)(nil),         // 20: frostfed.v1.Proposal.CreatePayout
-	(*Proposal_Cancel)(nil),               // 21: frostfed.v1.Proposal.Cancel
-	(*Proposal_ResumeSpending)(nil),       // 22: frostfed.v1.Proposal.ResumeSpending
-	(*Proposal_AbandonPayment)(nil),       // 23: frostfed.v1.Proposal.AbandonPayment
-	(*Proposal_BumpFee)(nil),              // 24: frostfed.v1.Proposal.BumpFee
-	(*Proposal_ImportOutputs)(nil),        // 25: frostfed.v1.Proposal.ImportOutputs
-	(*Proposal_Sweep)(nil),                // 26: frostfed.v1.Proposal.Sweep
-	(*Proposal_Payday)(nil),               // 27: frostfed.v1.Proposal.Payday
-	(*Proposal_ImportOutputs_Output)(nil), // 28: frostfed.v1.Proposal.ImportOutputs.Output
-	(*MemberRef)(nil),                     // 29: frostfed.v1.MemberRef
-	(*Wait)(nil),                          // 30: frostfed.v1.Wait
-	(*timestamppb.Timestamp)(nil),         // 31: google.protobuf.Timestamp
-	(*OrderConflict)(nil),                 // 32: frostfed.v1.OrderConflict
-	(*Preview)(nil),                       // 33: frostfed.v1.Preview
-	(*AddressQuota)(nil),                  // 34: frostfed.v1.AddressQuota
-	(*durationpb.Duration)(nil),           // 35: google.protobuf.Duration
-	(Suite)(0),                            // 36: frostfed.v1.Suite
-	(*Order)(nil),                         // 37: frostfed.v1.Order
+	(*Proposal_CreatePayout)(nil),         // 19: frostfed.v1.Proposal.CreatePayout
+	(*Proposal_Cancel)(nil),               // 20: frostfed.v1.Proposal.Cancel
+	(*Proposal_ResumeSpending)(nil),       // 21: frostfed.v1.Proposal.ResumeSpending
+	(*Proposal_AbandonPayment)(nil),       // 22: frostfed.v1.Proposal.AbandonPayment
+	(*Proposal_BumpFee)(nil),              // 23: frostfed.v1.Proposal.BumpFee
+	(*Proposal_ImportOutputs)(nil),        // 24: frostfed.v1.Proposal.ImportOutputs
+	(*Proposal_Sweep)(nil),                // 25: frostfed.v1.Proposal.Sweep
+	(*Proposal_Payday)(nil),               // 26: frostfed.v1.Proposal.Payday
+	(*Proposal_ImportOutputs_Output)(nil), // 27: frostfed.v1.Proposal.ImportOutputs.Output
+	(*MemberRef)(nil),                     // 28: frostfed.v1.MemberRef
+	(*Wait)(nil),                          // 29: frostfed.v1.Wait
+	(*timestamppb.Timestamp)(nil),         // 30: google.protobuf.Timestamp
+	(*OrderConflict)(nil),                 // 31: frostfed.v1.OrderConflict
+	(*Preview)(nil),                       // 32: frostfed.v1.Preview
+	(*AddressQuota)(nil),                  // 33: frostfed.v1.AddressQuota
+	(*durationpb.Duration)(nil),           // 34: google.protobuf.Duration
+	(Suite)(0),                            // 35: frostfed.v1.Suite
+	(*Order)(nil),                         // 36: frostfed.v1.Order
 }
 var file_frostfed_v1_proposal_proto_depIdxs = []int32{
 	1,  // 0: frostfed.v1.Proposal.state:type_name -> frostfed.v1.Proposal.State
-	29, // 1: frostfed.v1.Proposal.author:type_name -> frostfed.v1.MemberRef
-	29, // 2: frostfed.v1.Proposal.yes_voters:type_name -> frostfed.v1.MemberRef
-	29, // 3: frostfed.v1.Proposal.no_voters:type_name -> frostfed.v1.MemberRef
-	30, // 4: frostfed.v1.Proposal.wait:type_name -> frostfed.v1.Wait
-	31, // 5: frostfed.v1.Proposal.create_time:type_name -> google.protobuf.Timestamp
-	31, // 6: frostfed.v1.Proposal.expire_time:type_name -> google.protobuf.Timestamp
-	31, // 7: frostfed.v1.Proposal.end_time:type_name -> google.protobuf.Timestamp
-	30, // 8: frostfed.v1.Proposal.own_wait:type_name -> frostfed.v1.Wait
+	28, // 1: frostfed.v1.Proposal.author:type_name -> frostfed.v1.MemberRef
+	28, // 2: frostfed.v1.Proposal.yes_voters:type_name -> frostfed.v1.MemberRef
+	28, // 3: frostfed.v1.Proposal.no_voters:type_name -> frostfed.v1.MemberRef
+	29, // 4: frostfed.v1.Proposal.wait:type_name -> frostfed.v1.Wait
+	30, // 5: frostfed.v1.Proposal.create_time:type_name -> google.protobuf.Timestamp
+	30, // 6: frostfed.v1.Proposal.expire_time:type_name -> google.protobuf.Timestamp
+	30, // 7: frostfed.v1.Proposal.end_time:type_name -> google.protobuf.Timestamp
+	29, // 8: frostfed.v1.Proposal.own_wait:type_name -> frostfed.v1.Wait
 	0,  // 9: frostfed.v1.Proposal.own_vote:type_name -> frostfed.v1.Vote
-	32, // 10: frostfed.v1.Proposal.conflicts:type_name -> frostfed.v1.OrderConflict
-	33, // 11: frostfed.v1.Proposal.preview:type_name -> frostfed.v1.Preview
+	31, // 10: frostfed.v1.Proposal.conflicts:type_name -> frostfed.v1.OrderConflict
+	32, // 11: frostfed.v1.Proposal.preview:type_name -> frostfed.v1.Preview
 	11, // 12: frostfed.v1.Proposal.admit_member:type_name -> frostfed.v1.Proposal.AdmitMember
 	12, // 13: frostfed.v1.Proposal.remove_member:type_name -> frostfed.v1.Proposal.RemoveMember
 	14, // 14: frostfed.v1.Proposal.close_federation:type_name -> frostfed.v1.Proposal.CloseFederation
@@ -2362,28 +2283,27 @@ var file_frostfed_v1_proposal_proto_depIdxs = []int32{
 	16, // 17: frostfed.v1.Proposal.create_key:type_name -> frostfed.v1.Proposal.CreateKey
 	17, // 18: frostfed.v1.Proposal.retire_key:type_name -> frostfed.v1.Proposal.RetireKey
 	18, // 19: frostfed.v1.Proposal.upgrade_module:type_name -> frostfed.v1.Proposal.UpgradeModule
-	19, // 20: frostfed.v1.Proposal.module_proposal:type_name -> frostfed.v1.Proposal.ModuleProposal
-	20, // 21: frostfed.v1.Proposal.create_payout:type_name -> frostfed.v1.Proposal.CreatePayout
-	21, // 22: frostfed.v1.Proposal.cancel:type_name -> frostfed.v1.Proposal.Cancel
-	22, // 23: frostfed.v1.Proposal.resume_spending:type_name -> frostfed.v1.Proposal.ResumeSpending
-	23, // 24: frostfed.v1.Proposal.abandon_payment:type_name -> frostfed.v1.Proposal.AbandonPayment
-	25, // 25: frostfed.v1.Proposal.import_outputs:type_name -> frostfed.v1.Proposal.ImportOutputs
-	34, // 26: frostfed.v1.Proposal.raise_address_quota:type_name -> frostfed.v1.AddressQuota
-	26, // 27: frostfed.v1.Proposal.sweep:type_name -> frostfed.v1.Proposal.Sweep
-	27, // 28: frostfed.v1.Proposal.payday:type_name -> frostfed.v1.Proposal.Payday
-	24, // 29: frostfed.v1.Proposal.bump_fee:type_name -> frostfed.v1.Proposal.BumpFee
-	2,  // 30: frostfed.v1.ApproveRequest.proposal:type_name -> frostfed.v1.Proposal
-	2,  // 31: frostfed.v1.CreateProposalRequest.proposal:type_name -> frostfed.v1.Proposal
-	2,  // 32: frostfed.v1.ListProposalsResponse.proposals:type_name -> frostfed.v1.Proposal
-	35, // 33: frostfed.v1.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
-	36, // 34: frostfed.v1.Proposal.CreateKey.suite:type_name -> frostfed.v1.Suite
-	37, // 35: frostfed.v1.Proposal.CreatePayout.order:type_name -> frostfed.v1.Order
-	28, // 36: frostfed.v1.Proposal.ImportOutputs.outputs:type_name -> frostfed.v1.Proposal.ImportOutputs.Output
-	37, // [37:37] is the sub-list for method output_type
-	37, // [37:37] is the sub-list for method input_type
-	37, // [37:37] is the sub-list for extension type_name
-	37, // [37:37] is the sub-list for extension extendee
-	0,  // [0:37] is the sub-list for field type_name
+	19, // 20: frostfed.v1.Proposal.create_payout:type_name -> frostfed.v1.Proposal.CreatePayout
+	20, // 21: frostfed.v1.Proposal.cancel:type_name -> frostfed.v1.Proposal.Cancel
+	21, // 22: frostfed.v1.Proposal.resume_spending:type_name -> frostfed.v1.Proposal.ResumeSpending
+	22, // 23: frostfed.v1.Proposal.abandon_payment:type_name -> frostfed.v1.Proposal.AbandonPayment
+	24, // 24: frostfed.v1.Proposal.import_outputs:type_name -> frostfed.v1.Proposal.ImportOutputs
+	33, // 25: frostfed.v1.Proposal.raise_address_quota:type_name -> frostfed.v1.AddressQuota
+	25, // 26: frostfed.v1.Proposal.sweep:type_name -> frostfed.v1.Proposal.Sweep
+	26, // 27: frostfed.v1.Proposal.payday:type_name -> frostfed.v1.Proposal.Payday
+	23, // 28: frostfed.v1.Proposal.bump_fee:type_name -> frostfed.v1.Proposal.BumpFee
+	2,  // 29: frostfed.v1.ApproveRequest.proposal:type_name -> frostfed.v1.Proposal
+	2,  // 30: frostfed.v1.CreateProposalRequest.proposal:type_name -> frostfed.v1.Proposal
+	2,  // 31: frostfed.v1.ListProposalsResponse.proposals:type_name -> frostfed.v1.Proposal
+	34, // 32: frostfed.v1.WaitProposalRequest.timeout:type_name -> google.protobuf.Duration
+	35, // 33: frostfed.v1.Proposal.CreateKey.suite:type_name -> frostfed.v1.Suite
+	36, // 34: frostfed.v1.Proposal.CreatePayout.order:type_name -> frostfed.v1.Order
+	27, // 35: frostfed.v1.Proposal.ImportOutputs.outputs:type_name -> frostfed.v1.Proposal.ImportOutputs.Output
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_proposal_proto_init() }
@@ -2405,7 +2325,6 @@ func file_frostfed_v1_proposal_proto_init() {
 		(*Proposal_CreateKey_)(nil),
 		(*Proposal_RetireKey_)(nil),
 		(*Proposal_UpgradeModule_)(nil),
-		(*Proposal_ModuleProposal_)(nil),
 		(*Proposal_CreatePayout_)(nil),
 		(*Proposal_Cancel_)(nil),
 		(*Proposal_ResumeSpending_)(nil),
@@ -2422,7 +2341,7 @@ func file_frostfed_v1_proposal_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_proposal_proto_rawDesc), len(file_frostfed_v1_proposal_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   27,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -977,7 +977,7 @@ type ModuleVersion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The module's name.
 	Module string `protobuf:"bytes,1,opt,name=module,proto3" json:"module,omitempty"`
-	// The version that the federation runs, or 0 if it does not run the module.
+	// The version that the federation runs.
 	Current int64 `protobuf:"varint,2,opt,name=current,proto3" json:"current,omitempty"`
 	// The oldest version that this program can run.
 	Oldest int64 `protobuf:"varint,3,opt,name=oldest,proto3" json:"oldest,omitempty"`

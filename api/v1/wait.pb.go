@@ -27,8 +27,6 @@ type Wait_Reason int32
 const (
 	// Not used.
 	Wait_REASON_UNSPECIFIED Wait_Reason = 0
-	// A wait of one of the application's own modules; see module_reason.
-	Wait_REASON_MODULE Wait_Reason = 1
 	// The members have not admitted this node, or have not sent it the log.
 	Wait_REASON_ADMISSION Wait_Reason = 2
 	// This node has stopped applying log entries, and needs a fixed version of the program.
@@ -211,7 +209,6 @@ const (
 var (
 	Wait_Reason_name = map[int32]string{
 		0:   "REASON_UNSPECIFIED",
-		1:   "REASON_MODULE",
 		2:   "REASON_ADMISSION",
 		3:   "REASON_STOPPED",
 		4:   "REASON_SNAPSHOT",
@@ -302,7 +299,6 @@ var (
 	}
 	Wait_Reason_value = map[string]int32{
 		"REASON_UNSPECIFIED":          0,
-		"REASON_MODULE":               1,
 		"REASON_ADMISSION":            2,
 		"REASON_STOPPED":              3,
 		"REASON_SNAPSHOT":             4,
@@ -428,9 +424,7 @@ type Wait struct {
 	// The event that will end the wait, as human-readable text.
 	EndingEvent string `protobuf:"bytes,2,opt,name=ending_event,json=endingEvent,proto3" json:"ending_event,omitempty"`
 	// The nodes that must act, if the wait depends on particular nodes.
-	Members []*MemberRef `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`
-	// With REASON_MODULE: the module's own name for the reason.
-	ModuleReason  string `protobuf:"bytes,4,opt,name=module_reason,json=moduleReason,proto3" json:"module_reason,omitempty"`
+	Members       []*MemberRef `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -486,26 +480,17 @@ func (x *Wait) GetMembers() []*MemberRef {
 	return nil
 }
 
-func (x *Wait) GetModuleReason() string {
-	if x != nil {
-		return x.ModuleReason
-	}
-	return ""
-}
-
 var File_frostfed_v1_wait_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xb2\x12\n" +
+	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xfa\x11\n" +
 	"\x04Wait\x120\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x18.frostfed.v1.Wait.ReasonR\x06reason\x12!\n" +
 	"\fending_event\x18\x02 \x01(\tR\vendingEvent\x120\n" +
-	"\amembers\x18\x03 \x03(\v2\x16.frostfed.v1.MemberRefR\amembers\x12#\n" +
-	"\rmodule_reason\x18\x04 \x01(\tR\fmoduleReason\"\xfd\x10\n" +
+	"\amembers\x18\x03 \x03(\v2\x16.frostfed.v1.MemberRefR\amembers\"\xea\x10\n" +
 	"\x06Reason\x12\x16\n" +
-	"\x12REASON_UNSPECIFIED\x10\x00\x12\x11\n" +
-	"\rREASON_MODULE\x10\x01\x12\x14\n" +
+	"\x12REASON_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10REASON_ADMISSION\x10\x02\x12\x12\n" +
 	"\x0eREASON_STOPPED\x10\x03\x12\x13\n" +
 	"\x0fREASON_SNAPSHOT\x10\x04\x12\x12\n" +

@@ -239,8 +239,8 @@ func TestOperatorsExportPrivateDescriptorsAsTheLastResort(t *testing.T) {
 		Timestamp int64
 	}
 	w.must(json.NewDecoder(file).Decode(&requests))
-	if info.Mode().Perm() != 0o600 || len(requests) != 16 {
-		t.Fatalf("the file has mode %v and %d descriptors, want 0600 and 16", info.Mode(), len(requests))
+	if info.Mode().Perm() != 0o600 || len(requests) != 6 {
+		t.Fatalf("the file has mode %v and %d descriptors, want 0600 and 6", info.Mode(), len(requests))
 	}
 	if r := requests[bitcoin.Pool]; !regexp.MustCompile(`^tr\(tprv\w+/5/\*\)#`).MatchString(r.Desc) ||
 		r.Timestamp != 1769817600 {

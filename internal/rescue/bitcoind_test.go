@@ -44,7 +44,7 @@ func fundedNode(t *testing.T, many uint32) (node, bitcoin.Sat) {
 	n.Mine(t, 100)
 	payees := make(map[string]string)
 	for key := range federation().Keys {
-		for branch := range bitcoin.Branch(branchCount) {
+		for branch := range bitcoin.Branches {
 			payees[addressAt(key, branch, 0)] = "0.01"
 		}
 	}

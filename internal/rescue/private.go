@@ -41,7 +41,7 @@ func (p *PrivateKey) Xprv(chainCode [32]byte) string {
 func (p *PrivateKey) Descriptors(margin uint32) []Descriptor {
 	xprv := p.Xprv(p.Key.ChainCode)
 	var descriptors []Descriptor
-	for branch := range bitcoin.Branch(branchCount) {
+	for branch := range bitcoin.Branches {
 		// WithChecksum fails only for characters that this text cannot have.
 		text, _ := bitcoin.WithChecksum(fmt.Sprintf("tr(%s/%d/*)", xprv, branch))
 		last := min(p.Key.rangeOf(branch, margin), maxRange) - 1
@@ -53,7 +53,7 @@ func (p *PrivateKey) Descriptors(margin uint32) []Descriptor {
 // BeyondImport returns an error for each branch of which [PrivateKey.Descriptors] leaves out addresses.
 func (k *Key) BeyondImport(margin uint32) []error {
 	var left []error
-	for branch := range bitcoin.Branch(branchCount) {
+	for branch := range bitcoin.Branches {
 		if count := k.rangeOf(branch, margin); count > maxRange {
 			left = append(left, fmt.Errorf("addresses %d to %d on branch %d of %s: Bitcoin Core imports at most %d "+
 				"addresses of a branch at once", maxRange, count-1, branch, k.Name, maxRange))

@@ -20,7 +20,6 @@ import (
 const DefaultMargin = 2000
 
 const (
-	branchCount  = 16
 	addressLimit = 1 << 31   // hardened derivation begins here
 	maxRange     = 1_000_000 // addresses in one range that Bitcoin Core accepts
 )
@@ -36,7 +35,7 @@ type Descriptor struct {
 func (f *Federation) Descriptors(margin uint32) []Descriptor {
 	var descriptors []Descriptor
 	for _, key := range f.Keys {
-		for branch := range bitcoin.Branch(branchCount) {
+		for branch := range bitcoin.Branches {
 			count := key.rangeOf(branch, margin)
 			for first := uint32(0); first < count; first += maxRange {
 				last := min(first+maxRange, count) - 1

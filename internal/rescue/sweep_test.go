@@ -17,7 +17,7 @@ func TestBackupsAloneSweepEveryBranchOfEveryKey(t *testing.T) {
 	var utxos []UTXO
 	prevouts := make(map[wire.OutPoint]*wire.TxOut)
 	for key := range federation().Keys {
-		for branch := range bitcoin.Branch(branchCount) {
+		for branch := range bitcoin.Branches {
 			u := utxoAt(key, branch, uint32(key), 1_000_000+bitcoin.Sat(branch))
 			utxos, prevouts[u.OutPoint] = append(utxos, u), wire.NewTxOut(int64(u.Amount), u.Script)
 		}
@@ -60,7 +60,7 @@ func TestBackupsAloneSweepEveryBranchOfEveryKey(t *testing.T) {
 func TestDescriptorsCoverThePoolAndAllOtherBranches(t *testing.T) {
 	descriptors := federation().Descriptors(1_500_000)
 	for _, key := range federation().Keys {
-		for branch := range bitcoin.Branch(branchCount) {
+		for branch := range bitcoin.Branches {
 			next := uint32(0)
 			for _, d := range descriptors {
 				if d.Text == key.root.BranchDescriptor(branch) && d.Range[0] == next && d.Range[1]-next < maxRange {

@@ -2,17 +2,13 @@ package server
 
 import (
 	"math"
-	"slices"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/funds"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
-	"github.com/frostfed/frostfed/modules/pause"
-	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
@@ -20,12 +16,6 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
-
-// builtinModules are the modules whose proposals have messages of their own, or that take no proposals.
-var builtinModules = []string{
-	replica.Name, membership.Name, keys.Name, pause.Name, signer.Name,
-	chain.Name, wallet.Name, approval.Name, treasury.Name, bonds.Name, hub.Name,
-}
 
 // encodeChange returns the proposal for the change in a proposal. It does not look at the state, so a repeated call has
 // the same content even after the change has taken effect.
@@ -59,11 +49,6 @@ func (r roster) encodeChange(p *pb.Proposal) (moduleName string, body []byte, er
 			return "", nil, invalid("%d is not a version", version)
 		}
 		return replica.Name, replica.UpgradeProposal(replica.ModuleVersion{Name: name, Version: uint32(version)}), nil
-	case *pb.Proposal_ModuleProposal_:
-		if name := change.ModuleProposal.GetModule(); name == "" || slices.Contains(builtinModules, name) {
-			return "", nil, invalid("module_proposal must name a module of the application")
-		}
-		return change.ModuleProposal.GetModule(), change.ModuleProposal.GetBody(), nil
 	}
 	if p.GetChange() == nil {
 		return "", nil, invalid("the proposal has no change")
@@ -133,9 +118,6 @@ func (r roster) setChange(p *pb.Proposal, moduleName string, body []byte) {
 		}
 	case chain.Name, wallet.Name, treasury.Name, hub.Name:
 		r.setMoneyChange(p, moduleName, body)
-	default:
-		parsed := &pb.Proposal_ModuleProposal{Module: moduleName, Body: body}
-		p.Change = &pb.Proposal_ModuleProposal_{ModuleProposal: parsed}
 	}
 }
 

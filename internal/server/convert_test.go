@@ -33,7 +33,6 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/peers"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -79,10 +78,10 @@ func ofType(name string) func(*ast.ValueSpec) bool {
 
 func TestEveryWaitReasonHasAnEnumValue(t *testing.T) {
 	isReason := func(spec *ast.ValueSpec) bool { return strings.HasPrefix(spec.Names[0].Name, "Wait") }
-	used := map[pb.Wait_Reason]bool{pb.Wait_REASON_UNSPECIFIED: true, pb.Wait_REASON_MODULE: true}
+	used := map[pb.Wait_Reason]bool{pb.Wait_REASON_UNSPECIFIED: true}
 	for _, reason := range constants(t, isReason, "protocols", "modules", "internal/funds", "internal/member") {
 		value := diagnosis.WaitReason(reason)
-		if value == pb.Wait_REASON_MODULE {
+		if value == pb.Wait_REASON_UNSPECIFIED {
 			t.Errorf("the wait reason %q has no value REASON_%s in wait.proto", reason, strings.ToUpper(reason))
 		}
 		used[value] = true
@@ -92,10 +91,14 @@ func TestEveryWaitReasonHasAnEnumValue(t *testing.T) {
 			t.Errorf("no package has a wait reason for %s", name)
 		}
 	}
+}
 
-	w := roster{}.wait(module.Wait{Reason: "oracle_late"})
-	if w.Reason != pb.Wait_REASON_MODULE || w.ModuleReason != "oracle_late" {
-		t.Errorf("the wait of an application's module = {%v}, want REASON_MODULE with its own name", w)
+func TestFailedProposalShowsTheModulesErrorAsPrintableText(t *testing.T) {
+	stored := archive.Proposal{Outcome: replica.Approved, Failure: "bad \xff\x1b"}
+	p := roster{}.proposal(member.Proposal{Proposal: stored}, "")
+	makePrintable(p.ProtoReflect())
+	if want := "bad \ufffd\ufffd"; p.State != pb.Proposal_STATE_FAILED || p.Failure != want {
+		t.Errorf("proposal = {%v}, want STATE_FAILED with the failure %q", p, want)
 	}
 }
 
@@ -209,7 +212,6 @@ func TestChangesSurviveTheirEncoding(t *testing.T) {
 		`{"createKey": {"keyId": "a", "suite": "SUITE_P256"}}`,
 		`{"retireKey": {"key": "keys/a/b"}}`,
 		`{"upgradeModule": {"module": "keys", "version": 2}}`,
-		`{"moduleProposal": {"module": "notes", "body": "aGk="}}`,
 		`{"admitMember": {"card": "` + newCard(t).String() + `", "replaces": ` + member + `}}`,
 	} {
 		want, got := new(pb.Proposal), new(pb.Proposal)
@@ -244,7 +246,7 @@ func FuzzProposal(f *testing.F) {
 	f.Add(wallet.AbandonProposal(0), int64(1))
 	r := roster{network: bitcoin.Regtest}
 	f.Fuzz(func(t *testing.T, body []byte, deadline int64) {
-		for _, name := range append(builtinModules, "notes") {
+		for _, name := range strings.Fields("replica membership keys chain wallet treasury bonds hub unknown") {
 			p := archive.Proposal{
 				Module: name, Body: body, HasBody: true, Description: string(body), Deadline: deadline,
 			}

@@ -129,7 +129,7 @@ var classes = []class{
 	}},
 }
 
-// rejected is the class of all other errors. They come from modules, which may be the application's own.
+// rejected is the class of all other errors. They come from modules.
 var rejected = class{
 	code: connect.CodeFailedPrecondition, reason: pb.ErrorInfo_REASON_REJECTED,
 	hint: "the same call fails until the federation's state changes",

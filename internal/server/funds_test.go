@@ -30,7 +30,6 @@ func TestEveryCallForMoneySaysThatTheFederationOnlySigns(t *testing.T) {
 	}
 	withoutMoney := []string{
 		"admit_member", "remove_member", "rotate_shares", "create_key", "retire_key", "upgrade_module",
-		"module_proposal",
 	}
 	changes := new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change").Fields()
 	for i := range changes.Len() {

@@ -45,9 +45,7 @@ func narrowLedgerQuery(q *funds.LedgerQuery, f filter) (err error) {
 	q.Address, q.Label = f.text("address"), f.text("label")
 	q.IsReversal = f.is("reversal", protoreflect.ValueOfBool(true))
 	if c, ok := f["kind"]; ok {
-		if kind := pb.LedgerEntry_Kind(c.value.Enum()); kind != pb.LedgerEntry_KIND_MODULE {
-			q.Kind = strings.ToLower(strings.TrimPrefix(kind.String(), "KIND_"))
-		}
+		q.Kind = strings.ToLower(strings.TrimPrefix(pb.LedgerEntry_Kind(c.value.Enum()).String(), "KIND_"))
 	}
 	if txid := f.text("txid"); txid != "" {
 		q.TxID, err = parseTxID(txid)
@@ -113,9 +111,6 @@ func ledgerEntry(row funds.LedgerRow) *pb.LedgerEntry {
 		Reversal:   row.IsReversal,
 		Reverses:   int64(row.Reverses),
 		ReversedBy: int64(row.ReversedBy),
-	}
-	if e.Kind <= pb.LedgerEntry_KIND_MODULE {
-		e.Kind, e.ModuleKind = pb.LedgerEntry_KIND_MODULE, row.Kind
 	}
 	for i, id := range row.Approvers {
 		e.Approvers = append(e.Approvers, archivedRef(archive.Node{ID: id, Name: row.Names[i]}))

@@ -202,7 +202,7 @@ func (b *bank) wantBalanced(t *testing.T) {
 	newest := call(t, b.one.ListLedgerEntries, &pb.ListLedgerEntriesRequest{NewestFirst: true, PageSize: 1})
 	for b.last < newest.LedgerEntries[0].Number && b.ledger.Receive() {
 		for _, e := range b.ledger.Msg().LedgerEntries {
-			if b.last++; e.Number != b.last || e.Kind == pb.LedgerEntry_KIND_MODULE {
+			if b.last++; e.Number != b.last || e.Kind == pb.LedgerEntry_KIND_UNSPECIFIED {
 				t.Fatalf("the stream has {%v}, want entry %d with a built-in kind", e, b.last)
 			}
 			b.sums[e.Account] += e.InSat - e.OutSat - e.FeeSat

@@ -103,6 +103,8 @@ func testRefusedProposals(t *testing.T, f federation) {
 	refuseNotFound(t, c.CreateProposal, propose(retireKey("keys/none")))
 	upgrade := &pb.Proposal_UpgradeModule_{UpgradeModule: &pb.Proposal_UpgradeModule{Module: "keys", Version: 2}}
 	refusePrecondition(t, c.CreateProposal, propose(&pb.Proposal{Change: upgrade}), pb.ErrorInfo_REASON_REJECTED)
+	upgrade.UpgradeModule = &pb.Proposal_UpgradeModule{Module: "hub", Version: 1}
+	refuseNotFound(t, c.CreateProposal, propose(&pb.Proposal{Change: upgrade}))
 
 	f.catchUp(t, "member1")
 	wantEqual(t, "the proposals after the errors", call(t, c.ListProposals, &pb.ListProposalsRequest{}), before)

@@ -23,13 +23,9 @@ func (r roster) wait(w module.Wait) *pb.Wait {
 	if w.Reason == "" {
 		return nil
 	}
-	wait := &pb.Wait{
+	return &pb.Wait{
 		Reason: diagnosis.WaitReason(w.Reason), EndingEvent: w.Until, Members: protocols.Map(w.Members, r.ref),
 	}
-	if wait.Reason == pb.Wait_REASON_MODULE {
-		wait.ModuleReason = w.Reason
-	}
-	return wait
 }
 
 func (r roster) diagnosis(d diagnosis.Diagnosis) *pb.Diagnosis {

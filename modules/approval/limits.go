@@ -88,7 +88,7 @@ func (l Limits) checkPayees(network bitcoin.Network, s Spend) error {
 		_, found := slices.BinarySearchFunc(l.Allowed, script, bytes.Compare)
 		return found || len(l.Allowed) == 0 || s.Kind == KindPayday
 	}
-	paid := make(map[string]bitcoin.Sat) // an application's module may pay a script in several outputs
+	paid := make(map[string]bitcoin.Sat) // the limit is for a script, however many outputs pay it
 	for _, payee := range s.Payees {
 		if !isAllowed(payee.Script) {
 			return fmt.Errorf("%s is %w", describeScript(network, payee.Script), ErrNotAllowed)

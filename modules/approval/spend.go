@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// The kinds of spends that the project's own modules ask for. An application's module may name further kinds.
+// The kinds of spends.
 const (
 	KindPayout = "payout" // a list of payees that a member has proposed
 	KindSweep  = "sweep"  // a transfer to the current key, which a module proposes by a fixed rule

@@ -11,7 +11,7 @@
 //	Load              Map.Load
 //	Store             Map.Store
 //
-// This package is experimental, like package module.
+// This package is a building block of package frostfed, and its API may change.
 package blobmap
 
 import (
@@ -48,7 +48,7 @@ func New[V any](encode func(V) []byte, decode func([]byte) (V, error)) *Map[V] {
 	return &Map[V]{encode: encode, decode: decode}
 }
 
-// WithForm is [New] for frostfed's own modules, in which one function both encodes and decodes a value.
+// WithForm is [New] with one function that both encodes and decodes a value.
 func WithForm[V any](form func(*V, *codec.Codec)) *Map[V] {
 	encode := func(v V) []byte { return codec.Write(func(c *codec.Codec) { form(&v, c) }) }
 	return New(encode, func(raw []byte) (v V, err error) {

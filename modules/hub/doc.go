@@ -17,8 +17,7 @@
 // time-locked transactions that pay the owners of a UTXO. A renewal moves a UTXO before that time lock ends, which
 // invalidates its will.
 //
-// Package pool has all arithmetic and the file formats, and the wallet signs, sends and bumps the transactions. The hub
-// uses nothing that a third party's module could not use, except its exemptions from a pause (G17).
+// Package pool has all arithmetic and the file formats, and the wallet signs, sends and bumps the transactions.
 //
 // The rules P1 to P21 are in docs/spec/hub.md.
 //

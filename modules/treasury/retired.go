@@ -31,7 +31,7 @@ func (m *Module) retiredScripts() map[string]bool {
 			m.retired.scripts[address.script] = true
 		}
 		key, _ := m.chain.Key(public) // every treasury key has a root
-		for branch := range bitcoin.Pool + 1 {
+		for branch := range bitcoin.Branches {
 			if first, err := key.Derive(bitcoin.Path{Branch: branch}); err == nil {
 				m.retired.scripts[string(first.Script)] = true
 			}

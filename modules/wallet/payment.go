@@ -51,7 +51,6 @@ type Terms struct {
 
 	// Exempt marks a payment that follows a fixed rule and protects the funds, such as the renewal of a time lock.
 	// Members sign it even during a pause or after an unknown spend, and it is not part of [Module.Outflow].
-	// A pause does stop it if its owner is a module of an application (G17).
 	Exempt bool
 }
 

@@ -1,13 +1,13 @@
-// Package module defines the interfaces between the replicated log and the applications that run on it.
+// Package module defines the interfaces between the replicated log and the modules that run on it.
 //
-// An application has two halves. Its [Module] is a deterministic state machine, and every member holds an identical
+// A module has two halves. Its [Module] is a deterministic state machine, and every member holds an identical
 // copy. Its [Reactor] is private to one member: it compares the module's state with the outside world, such as a
 // Bitcoin node or a database, and reports what the member wants to change.
 //
 // A module's state changes in two ways. A statement takes effect on the authority of the one member that signed it.
 // A [Motion] takes effect when a threshold of members have voted for it; it is then called a decision.
 //
-// An application needs only the methods of Module and Reactor. All other interfaces are optional:
+// A module needs only the methods of Module and Reactor. All other interfaces are optional:
 //
 //   - A module may be a [Switcher], a [Host], a [BlobOwner], a [BlobCache] or [Versioned]. Package membership is
 //     the [Governor].
@@ -16,5 +16,5 @@
 // The driver is the code that calls these methods, in practice internal/member/core. It calls all of them from one
 // goroutine, and they must not block. Labels such as R4 refer to the numbered rules in docs/spec.
 //
-// This package is experimental, and its interfaces may change.
+// This package is a building block of package frostfed, and its API may change.
 package module

@@ -201,14 +201,6 @@ type Versioned interface {
 type Instance struct {
 	Module  Module
 	Reactor Reactor
-
-	// Blank returns another copy of the module, in its initial state and connected to nothing. The member restores each
-	// snapshot into such a copy before it relies on that snapshot (R9). An application's module must have it.
-	Blank func() Module
-
-	// BadSnapshot is for tests, and package frostfedtest sets it. Unless it is nil, the snapshot is checked after every
-	// entry, and BadSnapshot gets the errors.
-	BadSnapshot func(error)
 }
 
 // A MemberID is the libp2p peer ID of a member in binary form. It contains the member's Ed25519 identity key.

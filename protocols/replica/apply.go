@@ -42,15 +42,7 @@ func (r *Replica) applyEntries(now protocols.Time, out *Effects) {
 		for _, d := range decisions {
 			r.history.blobs.pin(r.history.recent, d.finding)
 		}
-		err := r.applyEntry(now, entry, out)
-		if r.downloader.outdated = asOutdated(err); r.downloader.outdated != nil {
-			// This node stops voting, because it cannot validate later entries. The failed entry may contain its
-			// operator's calls, so those calls end with an unknown result instead of being sent again.
-			r.changeCommittee()
-			r.operator.abandon(ErrResultUnknown, out)
-			return
-		}
-		if err != nil {
+		if err := r.applyEntry(now, entry, out); err != nil {
 			r.stop(err, out)
 			return
 		}
@@ -68,7 +60,6 @@ func (r *Replica) applyEntry(now protocols.Time, entry *Entry, out *Effects) err
 		r.state.slot = slot // Status and Halted name the entry that could not be applied.
 		return err
 	}
-	r.testSnapshots()
 	out.Out = append(out.Out, x.events...)
 	r.server.announced = 0 // The entry may have admitted a former member again.
 	r.isUpgraded = x.upgraded
@@ -95,7 +86,7 @@ func (r *Replica) applyEntry(now protocols.Time, entry *Entry, out *Effects) err
 // release may be unable to replay the entries before the upgrade.
 func (r *Replica) checkpoint(out *Effects) {
 	slot := r.state.slot
-	if slot > r.history.newest() && (r.isUpgraded || slot%max(1, r.cfg.KeepEntries/4) == 0) && r.mayCheckpoint(out) {
+	if slot > r.history.newest() && (r.isUpgraded || slot%max(1, r.cfg.KeepEntries/4) == 0) {
 		r.history.addCheckpoint(slot, r.date(), r.state.snapshot(), out)
 		r.history.prune(r.date(), r.cfg, out)
 	}

@@ -27,12 +27,11 @@ type Config struct {
 	// successor has certified it; see [Replica.IsTrusted]. The zero value stands for the founders.
 	Recent module.Committee
 
-	// Charter lists the modules that are in force when the log begins, lower modules first. It must be the same at
-	// every node. The built-in module [Name] comes first, and has version 1 unless it is listed.
+	// Charter lists the modules with their first versions, lower modules first. It must be the same at every node. The
+	// built-in module [Name] comes first, and has version 1 unless it is listed.
 	Charter []ModuleVersion
 
-	// Modules holds all modules that this release can run, in their initial state and in any order. A module that is
-	// not in the charter has version 0, and neither it nor its reactor is called until operators add it (U2).
+	// Modules holds exactly the modules of the charter, in their initial state and in any order.
 	Modules []module.Instance
 
 	// Sign signs with this node's identity key, and Verify checks any node's signature.

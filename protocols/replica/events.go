@@ -98,7 +98,7 @@ type Released struct{}
 type Diverged struct{ Slot uint64 }
 
 // Halted is the event for an entry that this member cannot apply. Err wraps ErrPanic if a module has panicked, and is a
-// [*VersionError] if this release lacks a module or a version. The replica stops as for [Diverged], but keeps serving
+// [*VersionError] if this release lacks a version. The replica stops as for [Diverged], but keeps serving
 // entries and blobs. A corrected release resumes at the same slot (U3).
 type Halted struct {
 	Slot uint64

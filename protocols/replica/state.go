@@ -13,7 +13,7 @@ import (
 type state struct {
 	verify protocols.Verify
 
-	// installed holds every module that this release can run, by name. Only those that are in force are ever called.
+	// installed holds the modules by name.
 	installed map[string]module.Module
 
 	// versions is the built-in module, which lists the modules in force. It is one of installed.
@@ -66,7 +66,7 @@ func (l *logState) decisions(commands []Command) []decision {
 }
 
 // newState returns the state of an empty log, which the caller must seal or restore. The modules must be in their
-// initial state. It returns an error if their names are not valid and distinct, or if two are governors.
+// initial state. It returns an error if their names are not distinct or not in the charter, or if two are governors.
 func newState(founders module.Committee, charter []ModuleVersion, modules []module.Module,
 	verify protocols.Verify) (*state, error) {
 	versions, err := newVersionTable(charter)
@@ -79,8 +79,8 @@ func newState(founders module.Committee, charter []ModuleVersion, modules []modu
 	s := &state{verify: verify, versions: versions, installed: map[string]module.Module{Name: versions}}
 	governors := 0
 	for _, m := range modules {
-		if !isName(m.Name()) || s.installed[m.Name()] != nil {
-			return nil, fmt.Errorf("invalid or duplicate module name %q", m.Name())
+		if versions.of(m.Name()) == 0 || s.installed[m.Name()] != nil {
+			return nil, fmt.Errorf("module %q is given twice, or the charter does not list it", m.Name())
 		}
 		s.installed[m.Name()] = m
 		if _, ok := m.(module.Governor); ok {

@@ -3,7 +3,6 @@ package replica
 import (
 	"bytes"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/frostfed/frostfed/protocols"
@@ -49,7 +48,7 @@ type Status struct {
 	// Stopped is ErrDiverged or the error of [Halted] if this node applies no more entries, and otherwise nil.
 	Stopped error
 
-	// Versions lists the modules of this release: those in force in their order, and then the others by name.
+	// Versions lists the modules, lower modules first.
 	Versions []VersionStatus
 
 	// Waits lists what the log is waiting for, and then what the reactors that are a [module.Waiter] report.
@@ -58,7 +57,7 @@ type Status struct {
 
 // A VersionStatus compares the version of a module that is in force with the versions that this release runs.
 type VersionStatus struct {
-	ModuleVersion  // Version is 0 if the module is not in force
+	ModuleVersion  // what is in force
 	Oldest, Newest uint32
 }
 
@@ -84,7 +83,7 @@ func (r *Replica) Status(now protocols.Time) Status {
 		return status
 	}
 
-	status.Waits = append(r.catchUpWaits(), r.badSnapshots.waits()...)
+	status.Waits = r.catchUpWaits()
 	if status.NotVoting != nil {
 		until := "this member votes again: " + status.NotVoting.Error()
 		status.Waits = append(status.Waits, module.Wait{Reason: WaitVoting, Until: until})
@@ -189,15 +188,9 @@ func (r *Replica) logWaits(now protocols.Time) []module.Wait {
 }
 
 func (s *state) versionStatus() []VersionStatus {
-	names := protocols.Map(s.versions.inForce, func(v ModuleVersion) string { return v.Name })
-	for _, name := range slices.Sorted(maps.Keys(s.installed)) {
-		if s.versions.of(name) == 0 {
-			names = append(names, name)
-		}
-	}
-	return protocols.Map(names, func(name string) VersionStatus {
-		r := rangeOf(s.installed[name])
-		return VersionStatus{ModuleVersion{name, s.versions.of(name)}, r.oldest, r.newest}
+	return protocols.Map(s.versions.inForce, func(v ModuleVersion) VersionStatus {
+		r := rangeOf(s.installed[v.Name])
+		return VersionStatus{v, r.oldest, r.newest}
 	})
 }
 

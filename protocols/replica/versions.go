@@ -16,7 +16,7 @@ const Name = "replica"
 // maxModules bounds the modules that a federation runs and that a member announces, including the built-in module.
 const maxModules = 64
 
-// A ModuleVersion names one version of a module. Versions start at 1, and version 0 means that the module is absent.
+// A ModuleVersion names one version of a module. Versions start at 1.
 type ModuleVersion struct {
 	Name    string
 	Version uint32
@@ -29,8 +29,8 @@ func (v *ModuleVersion) form(c *codec.Codec) {
 
 func isName(name string) bool { return name != "" && len(name) <= maxNameSize }
 
-// UpgradeProposal returns the proposal to module [Name] that adds a module or raises its version by one (U2). For a
-// name that no module can have, it returns a proposal that is refused as malformed.
+// UpgradeProposal returns the proposal to module [Name] that raises a module's version by one (U2). For a name that no
+// module can have, it returns a proposal that is refused as malformed.
 func UpgradeProposal(v ModuleVersion) []byte {
 	if !isName(v.Name) {
 		return nil
@@ -95,8 +95,8 @@ func (a *announcement) form(c *codec.Codec) {
 // the motion passes Check once all members have announced support for that version. As a proposal, it passes once t
 // members have.
 type versionTable struct {
-	// inForce lists the modules with a positive version: the built-in module, those of the charter, and then those that
-	// were added. It is part of the image rather than of Snapshot, because it says which modules the image has.
+	// inForce lists the built-in module, and then those of the charter. It is part of the image rather than of
+	// Snapshot, because a node must check the versions before it restores any module.
 	inForce []ModuleVersion
 
 	// announced holds the last announcement of each member of the committee that has made one.
@@ -188,12 +188,10 @@ func (t *versionTable) parse(committee module.Committee, p module.Motion) (Modul
 		needed = len(committee.Members)
 	}
 	switch {
-	case current == 0 && p.Kind == module.Finding:
-		return v, ErrUnknownModule // Only operators add a module.
-	case v.Version == 0 || current > 0 && v.Version != current+1 || indexOf(t.decided, v.Name) >= 0:
+	case current == 0:
+		return v, ErrUnknownModule
+	case v.Version != current+1 || indexOf(t.decided, v.Name) >= 0:
 		return v, ErrNotNewer
-	case current == 0 && len(t.inForce)+len(t.decided) >= maxModules:
-		return v, ErrTooLarge
 	case len(committee.Members)-len(t.lacking(committee, v)) < needed:
 		return v, ErrNotAnnounced
 	}
@@ -242,7 +240,7 @@ func (r *versionReactor) available() []ModuleVersion {
 	var versions []ModuleVersion
 	for _, own := range r.own {
 		next := ModuleVersion{Name: own.name, Version: r.table.of(own.name) + 1}
-		if next.Version > 1 && own.includes(next) {
+		if own.includes(next) {
 			versions = append(versions, next)
 		}
 	}

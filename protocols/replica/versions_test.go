@@ -10,18 +10,14 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A release is the range of the vault's versions that a node can run. The zero value lacks the module.
+// A release is the range of the vault's versions that a node can run.
 type release struct{ oldest, newest uint32 }
 
 // newReleaseCluster returns four running founders whose nodes run the releases in the map, by index.
-func newReleaseCluster(tb testing.TB, charter []ModuleVersion, releases map[int]release) *cluster {
+func newReleaseCluster(tb testing.TB, releases map[int]release) *cluster {
 	c := newCluster(tb, 4, 1)
-	c.configure = func(i int, cfg *Config) {
-		cfg.Charter = charter
+	c.configure = func(i int, _ *Config) {
 		c.members[i].vault.oldest, c.members[i].vault.newest = releases[i].oldest, releases[i].newest
-		if releases[i] == (release{}) {
-			cfg.Modules = cfg.Modules[:3]
-		}
 	}
 	c.startAll()
 	return c
@@ -33,7 +29,7 @@ func (c *cluster) vaultVersion(i int) uint32 { return c.Nodes[i].M.Local(c.Now, 
 // members run it, and the next release can take over from there.
 func TestUpgradeFollowsLastAnnouncement(t *testing.T) {
 	releases := map[int]release{0: {1, 1}, 1: {1, 1}, 2: {1, 1}, 3: {1, 1}}
-	c := newReleaseCluster(t, testCharter, releases)
+	c := newReleaseCluster(t, releases)
 	for version := uint32(2); version <= 3; version++ {
 		for i := range 4 {
 			if got := c.vaultVersion(0); got != version-1 {
@@ -73,122 +69,53 @@ func TestUpgradeFollowsLastAnnouncement(t *testing.T) {
 	}
 }
 
-// TestNodeSkipsAnOutdatedVersionOfAnAddedModule checks rule U3: a node that replays the log does not stop at the entry
-// that added a module at a version which its release has dropped. It continues from a snapshot.
-func TestNodeSkipsAnOutdatedVersionOfAnAddedModule(t *testing.T) {
-	releases := map[int]release{0: {1, 2}, 1: {1, 2}, 2: {1, 2}, 3: {1, 2}, 4: {2, 3}}
-	c := newReleaseCluster(t, testCharter[:3], releases)
-	c.waitIdle()
-	c.vote(c.open(0, Name, UpgradeProposal(ModuleVersion{vaultName, 1})), true, 0, 1, 2)
-	c.waitIdle()
-	c.state(0, vaultPut, "under version 2")
-	c.waitIdle()
-
-	newcomer := c.addApplicant(0)
-	c.waitCaughtUp()
-	if halted := eventsOf[Halted](c.members[newcomer].events); len(halted) > 0 || c.vaultVersion(newcomer) != 2 {
-		t.Errorf("the new node has version %d and the Halted events %v, want version 2 and no such event",
-			c.vaultVersion(newcomer), halted)
-	}
-}
-
-// TestMemberWithAnOutdatedVersionDoesNotRepeatItsCommand checks rules R6 and U3: a member whose vote is in the entry
-// that it cannot apply reports that the result is unknown, and rejoins from a snapshot.
-func TestMemberWithAnOutdatedVersionDoesNotRepeatItsCommand(t *testing.T) {
-	const newer = 3
-	c := newReleaseCluster(t, testCharter[:3], map[int]release{0: {1, 2}, 1: {1, 2}, 2: {1, 2}, newer: {2, 3}})
-	c.waitIdle()
-	id := c.open(0, Name, UpgradeProposal(ModuleVersion{vaultName, 1}))
-	c.vote(id, true, 0, 1)
-	c.waitIdle()
-	c.vote(id, true, newer)
-	c.Run(minute)
-	results := eventsOf[Confirmed](c.members[newer].events)
-	if len(results) != 1 || !errors.Is(results[0].Err, ErrResultUnknown) {
-		t.Errorf("Confirmed events = %v, want one with %v", results, ErrResultUnknown)
-	}
-	c.state(0, vaultPut, "under version 2")
-	c.waitCaughtUp()
-	if got := c.vaultVersion(newer); got != 2 {
-		t.Errorf("version at the member = %d, want 2", got)
-	}
-}
-
-// TestMemberWithoutVersionStops checks rules U2 and U3: operators can upgrade or add a module once t members run it.
+// TestMemberWithoutVersionStops checks rules U2 and U3: operators can upgrade a module once t members run it.
 // The remaining member stops, says why, and resumes with the new release.
 func TestMemberWithoutVersionStops(t *testing.T) {
 	const behind = 3
-	tests := []struct {
-		name     string
-		charter  []ModuleVersion
-		old, new release
-	}{
-		{"new version", testCharter, release{1, 1}, release{1, 2}},
-		{"new module", testCharter[:3], release{}, release{1, 1}},
+	older, newer := release{1, 1}, release{1, 2}
+	releases := map[int]release{0: newer, 1: newer, 2: older, behind: older}
+	c := newReleaseCluster(t, releases)
+	c.faulty[behind] = true
+	v := ModuleVersion{vaultName, newer.newest}
+	r := c.Nodes[0].M
+	if _, err := r.Open(c.Now, Name, UpgradeProposal(v), OpenOptions{}); !errors.Is(err, ErrNotAnnounced) {
+		t.Fatalf("Open(upgrade) with two new releases = %v, want %v", err, ErrNotAnnounced)
 	}
-	for _, tt := range tests {
-		t.Run(tt.name, func(t *testing.T) {
-			releases := map[int]release{0: tt.new, 1: tt.new, 2: tt.old, behind: tt.old}
-			c := newReleaseCluster(t, tt.charter, releases)
-			c.faulty[behind] = true
-			v := ModuleVersion{vaultName, tt.new.newest}
-			r := c.Nodes[0].M
-			if _, err := r.Open(c.Now, Name, UpgradeProposal(v), OpenOptions{}); !errors.Is(err, ErrNotAnnounced) {
-				t.Fatalf("Open(upgrade) with two new releases = %v, want %v", err, ErrNotAnnounced)
-			}
-			releases[2] = tt.new
-			c.start(2)
-			c.waitIdle()
-			id := c.open(0, Name, UpgradeProposal(v))
-			if got, want := r.Describe(r.Proposals()[0]), "run version"; !strings.HasPrefix(got, want) {
-				t.Errorf("Describe() = %q, want it to begin with %q", got, want)
-			}
-			c.vote(id, true, 0, 1, 2)
-			c.waitEnded(id, Approved)
-			c.state(0, vaultPut, "under the new version")
-			c.Run(minute)
-
-			var lacks *VersionError
-			halted := eventsOf[Halted](c.members[behind].events)
-			if len(halted) != 1 || !errors.As(halted[0].Err, &lacks) || lacks.ModuleVersion != v {
-				t.Fatalf("Halted events = %v, want one for %v", halted, v)
-			}
-			if got := c.wantWait(behind, WaitStopped).Until; !strings.Contains(got, lacks.Error()) {
-				t.Errorf("wait = %q, want it to contain %q", got, lacks)
-			}
-			if _, err := c.Nodes[behind].M.Submit(c.Now, payoutName, nil); !errors.As(err, &lacks) {
-				t.Errorf("Submit() at the stopped member = %v, want its VersionError", err)
-			}
-
-			releases[behind] = tt.new
-			c.faulty[behind] = false
-			c.start(behind)
-			c.waitCaughtUp()
-			c.waitIdle()
-
-			// The stored snapshot now has the new version, so the old release must not start from it.
-			releases[behind] = tt.old
-			if _, _, err := New(c.config(behind), c.Nodes[behind].Disk.Shuffled(c.Rand)); !errors.As(err, &lacks) {
-				t.Errorf("New() with the old release = %v, want a VersionError", err)
-			}
-		})
-	}
-}
-
-// TestAbsentModuleIsNeverCalled checks rules U1 and U2: a module outside the charter has version 0, also when all
-// members have installed it.
-func TestAbsentModuleIsNeverCalled(t *testing.T) {
-	c := newReleaseCluster(t, testCharter[:3], map[int]release{0: {1, 1}, 1: {1, 1}, 2: {1, 1}, 3: {1, 1}})
-	c.members[0].keeper.desired = func() (statements, findings [][]byte) {
-		t.Error("the reactor of an absent module was consulted")
-		return nil, nil
-	}
-	c.faulty[3] = true
-	c.inject(3, c.forge(3, nil, vaultOp(vaultPut, "")), indexes(0, 4)...)
+	releases[2] = newer
+	c.start(2)
 	c.waitIdle()
-	want := []Skipped{{idOf(3), 1, ErrUnknownModule}}
-	if got := eventsOf[Skipped](c.members[0].events); !slices.Equal(got, want) || c.vaultVersion(0) != 0 {
-		t.Errorf("Skipped = %v at version %d, want %v at version 0", got, c.vaultVersion(0), want)
+	id := c.open(0, Name, UpgradeProposal(v))
+	if got, want := r.Describe(r.Proposals()[0]), "run version"; !strings.HasPrefix(got, want) {
+		t.Errorf("Describe() = %q, want it to begin with %q", got, want)
+	}
+	c.vote(id, true, 0, 1, 2)
+	c.waitEnded(id, Approved)
+	c.state(0, vaultPut, "under the new version")
+	c.Run(minute)
+
+	var lacks *VersionError
+	halted := eventsOf[Halted](c.members[behind].events)
+	if len(halted) != 1 || !errors.As(halted[0].Err, &lacks) || lacks.ModuleVersion != v {
+		t.Fatalf("Halted events = %v, want one for %v", halted, v)
+	}
+	if got := c.wantWait(behind, WaitStopped).Until; !strings.Contains(got, lacks.Error()) {
+		t.Errorf("wait = %q, want it to contain %q", got, lacks)
+	}
+	if _, err := c.Nodes[behind].M.Submit(c.Now, payoutName, nil); !errors.As(err, &lacks) {
+		t.Errorf("Submit() at the stopped member = %v, want its VersionError", err)
+	}
+
+	releases[behind] = newer
+	c.faulty[behind] = false
+	c.start(behind)
+	c.waitCaughtUp()
+	c.waitIdle()
+
+	// The stored snapshot now has the new version, so the old release must not start from it.
+	releases[behind] = older
+	if _, _, err := New(c.config(behind), c.Nodes[behind].Disk.Shuffled(c.Rand)); !errors.As(err, &lacks) {
+		t.Errorf("New() with the old release = %v, want a VersionError", err)
 	}
 }
 
@@ -207,12 +134,12 @@ func TestUpgradeNeedsAnnouncements(t *testing.T) {
 		{"proposal of fewer", 2, module.Proposal, ModuleVersion{vaultName, 2}, ErrNotAnnounced},
 		{"version in force", 4, module.Proposal, ModuleVersion{vaultName, 1}, ErrNotNewer},
 		{"skipped version", 4, module.Proposal, ModuleVersion{vaultName, 3}, ErrNotNewer},
-		{"new module by proposal", 3, module.Proposal, ModuleVersion{"bonds", 5}, nil},
-		{"new module by finding", 4, module.Finding, ModuleVersion{"bonds", 5}, ErrUnknownModule},
+		{"new module by proposal", 3, module.Proposal, ModuleVersion{"bonds", 1}, ErrUnknownModule},
+		{"new module by finding", 4, module.Finding, ModuleVersion{"bonds", 1}, ErrUnknownModule},
 	}
 	for _, tt := range tests {
 		s := newTestState(t)
-		a := announcement{{vaultName, 1, 3}, {"bonds", 4, 5}}
+		a := announcement{{vaultName, 1, 3}, {"bonds", 1, 1}}
 		for i := range tt.announcers {
 			apply(t, s, opsByAuthor{i: {statementOp(Name, codec.Write(a.form))}})
 		}
@@ -228,12 +155,15 @@ func TestUpgradeNeedsAnnouncements(t *testing.T) {
 func TestNewRefusesBadConfiguration(t *testing.T) {
 	tests := map[string]func(cfg *Config){
 		"module of the charter is lacking": func(cfg *Config) { cfg.Modules = cfg.Modules[1:] },
-		"version of the charter is newer":  func(cfg *Config) { cfg.Charter = []ModuleVersion{{Name, 2}} },
-		"version 0":                        func(cfg *Config) { cfg.Charter = []ModuleVersion{{vaultName, 0}} },
-		"module is listed twice":           func(cfg *Config) { cfg.Charter = slices.Repeat(cfg.Charter, 2) },
-		"module is installed twice":        func(cfg *Config) { cfg.Modules = append(cfg.Modules, cfg.Modules[1]) },
-		"no reactor":                       func(cfg *Config) { cfg.Modules[0].Reactor = nil },
-		"no clock":                         func(cfg *Config) { cfg.Date = nil },
+		"version of the charter is newer": func(cfg *Config) {
+			cfg.Charter = append(cfg.Charter, ModuleVersion{Name, 2})
+		},
+		"module is not in the charter": func(cfg *Config) { cfg.Charter = cfg.Charter[:3] },
+		"version 0":                    func(cfg *Config) { cfg.Charter = []ModuleVersion{{vaultName, 0}} },
+		"module is listed twice":       func(cfg *Config) { cfg.Charter = slices.Repeat(cfg.Charter, 2) },
+		"module is installed twice":    func(cfg *Config) { cfg.Modules = append(cfg.Modules, cfg.Modules[1]) },
+		"no reactor":                   func(cfg *Config) { cfg.Modules[0].Reactor = nil },
+		"no clock":                     func(cfg *Config) { cfg.Date = nil },
 	}
 	for name, change := range tests {
 		cfg := newCluster(t, 4, 1).config(0)
@@ -248,7 +178,7 @@ func TestNewRefusesBadConfiguration(t *testing.T) {
 // than f members have announced it.
 func TestFaultyMemberCannotFakeAnUpgrade(t *testing.T) {
 	releases := map[int]release{0: {1, 1}, 1: {1, 1}, 2: {1, 1}, 3: {1, 2}}
-	c := newReleaseCluster(t, testCharter, releases)
+	c := newReleaseCluster(t, releases)
 	c.waitIdle()
 	if got := c.reasons(0); slices.Contains(got, WaitUpgrade) {
 		t.Errorf("waits after one announcement = %q, want no upgrade among them", got)

@@ -27,7 +27,7 @@ var (
 	errPolicy   = errors.New("this policy refuses the notice")
 )
 
-// A board is an application's module that uses all that the log offers. Its proposals are notices, which the members'
+// A board is a module for tests that uses all that the log offers. Its proposals are notices, which the members'
 // policies review. Its findings are the items of World.news, which reach each node at another time, as blocks do.
 type board struct {
 	// release is the newest version that this process can run. It is not part of the state.

@@ -54,9 +54,6 @@ type BitcoinConfig struct {
 
 	// Pool is used only if the charter lists the module hub.
 	Pool PoolConfig
-
-	// Modules returns the application's modules that build on the wallet, in their initial state. It may be nil.
-	Modules func(*Bitcoin) []module.Instance
 }
 
 // PoolConfig holds one member's own settings for a mining pool. They are described in hub.ReactorConfig.
@@ -70,8 +67,6 @@ type PoolConfig struct {
 // Bitcoin holds the modules for money with this member's reactors. The fields never change.
 type Bitcoin struct {
 	cfg *BitcoinConfig
-
-	Keys *keys.Module // the same as Core.Keys, for the modules of the application
 
 	Chain        *chain.Module
 	ChainReactor *chain.Reactor
@@ -93,8 +88,8 @@ type Bitcoin struct {
 	HubReactor *hub.Reactor
 }
 
-// BitcoinModules returns the modules that the charter of a federation with bitcoin lists after [BuiltinModules]. Bonds,
-// the hub and the application's modules may follow, in that order.
+// BitcoinModules returns the modules that the charter of a federation with bitcoin lists after [BuiltinModules]. Bonds
+// and the hub may follow, in that order.
 func BitcoinModules(params chain.Params) []membership.ModuleSpec {
 	return []membership.ModuleSpec{
 		{Name: chain.Name, Version: 1, Params: params.Encode()},
@@ -131,7 +126,6 @@ func (b *Bitcoin) Modules(c core.Base) ([]module.Instance, error) {
 		return nil, err
 	}
 
-	b.Keys = c.Keys
 	b.Chain = chain.New(c.Keys, network, params)
 	b.ChainReactor = chain.NewReactor(b.Chain, chain.ReactorConfig{Node: cfg.Node, FeeMax: cfg.FeeMax, Poll: cfg.Poll})
 	b.Wallet = wallet.New(b.Chain)
@@ -158,14 +152,6 @@ func (b *Bitcoin) Modules(c core.Base) ([]module.Instance, error) {
 			return nil, err
 		}
 		instances = append(instances, added...)
-	}
-	if cfg.Modules != nil {
-		for _, instance := range cfg.Modules(b) {
-			if err := core.CheckInstance(instance); err != nil {
-				return nil, fmt.Errorf("a wallet module: %w", err)
-			}
-			instances = append(instances, instance)
-		}
 	}
 	return instances, nil
 }
@@ -244,9 +230,8 @@ func (b *Bitcoin) IsExempt(signer module.Signer, task module.SigningTask) bool {
 	case b.HubReactor: // last wills, statements and key certificates (P14)
 		return true
 	case b.WalletReactor:
-		p, _ := b.WalletReactor.PaymentOf(task.ID)
-		isOwn := slices.Contains([]string{treasury.Name, bonds.Name, hub.Name}, p.Owner)
-		return isOwn && (p.Exempt || p.Newest().Cancels)
+		p, ok := b.WalletReactor.PaymentOf(task.ID)
+		return ok && (p.Exempt || p.Newest().Cancels)
 	}
 	return false
 }
@@ -274,8 +259,7 @@ func (b *Bitcoin) AddToRecovery(f *recovery.File) {
 	}
 }
 
-// CompareVersions returns, for each version in force, the versions of that module which this program can run. It knows
-// only the project's own modules, and not those of an application.
+// CompareVersions returns, for each version in force, the versions of that module which this program can run.
 func CompareVersions(inForce []replica.ModuleVersion) ([]replica.VersionStatus, error) {
 	return replica.CompareVersions(inForce, []module.Module{
 		new(membership.Module), new(keys.Module), new(signer.Module), new(chain.Module), new(wallet.Module),

@@ -1,7 +1,6 @@
 package core
 
 import (
-	"errors"
 	"io"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
@@ -25,7 +24,7 @@ type Config struct {
 	// Extension is nil in a federation that only signs.
 	Extension Extension
 
-	// Modules holds the application's own modules, in their initial state.
+	// Modules holds further modules, in their initial state. Only tests and the simulator have any.
 	Modules []module.Instance
 
 	// HasValidator reports whether the application has a validator for requests to sign; see signer.Config.
@@ -73,7 +72,7 @@ type Tuning struct {
 	Verify protocols.Verify
 }
 
-// BuiltinModules returns the modules that the charter of a new federation lists before the application's own.
+// BuiltinModules returns the modules that every charter lists first.
 func BuiltinModules() []membership.ModuleSpec {
 	return []membership.ModuleSpec{
 		{Name: membership.Name, Version: 1},
@@ -81,12 +80,4 @@ func BuiltinModules() []membership.ModuleSpec {
 		{Name: pause.Name, Version: 1},
 		{Name: signer.Name, Version: 1},
 	}
-}
-
-// CheckInstance returns an error if an application's module lacks one of its parts.
-func CheckInstance(m module.Instance) error {
-	if m.Module == nil || m.Reactor == nil || m.Blank == nil {
-		return errors.New("an instance needs its fields Module, Reactor and Blank")
-	}
-	return nil
 }

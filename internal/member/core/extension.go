@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/recovery"
 )
 
-// An Extension adds modules with privileges that an application's modules lack. Package wiring has the only one.
+// An Extension adds the modules for money. Package wiring has the only one.
 type Extension interface {
 	// Modules is called once, before all other methods.
 	Modules(Base) ([]module.Instance, error)

@@ -2,27 +2,20 @@ package core_test
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/modules/keys"
-	"github.com/frostfed/frostfed/modules/pause"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// TestKeyThatSignsOnceObeysPausesAndServesNoModule checks rules G14 and G17, with a payload that enters the log in
-// several parts.
-func TestKeyThatSignsOnceObeysPausesAndServesNoModule(t *testing.T) {
-	stamps := []*stamp{{Module: pause.New()}, {Module: pause.New()}}
-	f := newFederation(t, 2, func(i int) module.Instance {
-		return module.Instance{Module: stamps[i], Reactor: stamps[i]}
-	})
+// TestKeyThatSignsOnceObeysPauses checks rules G14 and G17, with a payload that enters the log in several parts.
+func TestKeyThatSignsOnceObeysPauses(t *testing.T) {
+	f := newFederation(t, 2)
 	f.Run(30_000)
 	f.approve(keys.Name, keys.NewKeyProposal("k", keys.Bitcoin, keys.Options{Once: true}))
 	m := f.Nodes[0].M
 	key, _ := m.Keys.Key("k")
-	stamps[0].key, stamps[1].key = key.Public, key.Public
 
 	f.setPaused(1, true)
 	f.callSigner(0, func(r *signer.Reactor, local module.Local) (module.Effects, error) {
@@ -40,8 +33,5 @@ func TestKeyThatSignsOnceObeysPausesAndServesNoModule(t *testing.T) {
 	waits := fmt.Sprint(m.Waits(f.Now))
 	if len(f.results) != 1 || f.results[0] == nil {
 		t.Errorf("after the pause the request has %x, want a signature; waits: %s", f.results, waits)
-	}
-	if stamps[0].signatures != nil || !strings.Contains(waits, `"stamp" cannot use`) {
-		t.Errorf("the module has the signatures %x, want none and a reason; waits: %s", stamps[0].signatures, waits)
 	}
 }

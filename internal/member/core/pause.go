@@ -5,7 +5,7 @@ import (
 )
 
 // isHeld reports whether this member's pause forbids a signing task (G17). Every task passes this check before it
-// reaches the key shares. Only the extension adds exemptions, so no module can claim one.
+// reaches the key shares.
 func (c *Core) isHeld(r *reactor, task module.SigningTask) bool {
 	if _, isPaused := c.Pauses.Of(c.self); !isPaused {
 		return false

@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A stamp is a module of an application that signs one hash, and knows nothing of pauses.
+// A stamp is a module that signs one hash, and knows nothing of pauses.
 type stamp struct {
 	module.Module // any state will do
 	key           []byte

@@ -30,8 +30,7 @@ type reactor struct {
 	// shelfPrefix begins the keys of the module's shelved records, which are stored as they are.
 	shelfPrefix string
 
-	// running is true from the first Tick at which the module is in force (U1). The reactor gets no input
-	// before that.
+	// running is true from the first Tick at which the state is trusted (R11). The reactor gets no input before that.
 	running bool
 
 	// missed holds the peers whose messages deliver has dropped because the reactor was not running yet.
@@ -76,7 +75,7 @@ func (c *Core) Call(
 	switch {
 	case c.stopped:
 		return out, ErrStopped
-	case i < 0 || c.reactors[i].local(now).Version() == 0:
+	case i < 0:
 		return out, fmt.Errorf("%w: %q", replica.ErrUnknownModule, name)
 	}
 	fx, err := call(c.reactors[i].local(now))
@@ -85,8 +84,7 @@ func (c *Core) Call(
 	return out, err
 }
 
-// deliver hands a message to the service that its header names. The sender may run a module that this node does not
-// run yet, so an unknown name is not a fault.
+// deliver hands a message to the service that its header names. It ignores an unknown name.
 func (c *Core) deliver(now protocols.Time, from module.MemberID, message []byte, out *Effects) {
 	for _, r := range c.reactors {
 		if body, ok := bytes.CutPrefix(message, r.header); ok {
@@ -104,14 +102,14 @@ func (c *Core) handle(now protocols.Time, r *reactor, input module.Input, out *E
 	}
 }
 
-// advanceReactors starts the reactors whose modules have come into force, and lets all services do what is due. It does
+// advanceReactors starts the reactors once the state is trusted, and lets all services do what is due. It does
 // nothing while the replica has entries to apply, because a service would act on a state that is already outdated.
 func (c *Core) advanceReactors(now protocols.Time, out *Effects) {
 	if c.stopped || !c.IsTrusted() {
 		return
 	}
 	for _, r := range c.reactors {
-		if !r.running && r.local(now).Version() > 0 {
+		if !r.running {
 			r.running = true
 			for _, id := range slices.Sorted(maps.Keys(r.missed)) {
 				c.fromPeers(now, c.Peers.Reset(now, id), out) // A service sends again only after PeerUp.

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -32,7 +31,6 @@ type sessions struct {
 	machine   *sign.Machine
 	share     func(public []byte) (sign.Key, bool)
 	isHeld    func(*reactor, module.SigningTask) bool
-	mayUse    func(r *reactor, public []byte) bool
 
 	keyIDs  map[string][32]byte   // by public key: the keys that were added to machine
 	tasks   map[module.Hash]*task // the signing tasks that reactors listed at the last update
@@ -98,10 +96,6 @@ func (s *sessions) cancelUnlisted(now protocols.Time) (fx signEffects) {
 
 // start hands a signing task to the machine if this member has its share of the key.
 func (s *sessions) start(now protocols.Time, t *task, wanted module.SigningTask) signEffects {
-	if !s.mayUse(t.owner, wanted.Key) {
-		t.started, t.failure = true, fmt.Sprintf("the module %q cannot use a key that signs once", t.owner.name)
-		return signEffects{}
-	}
 	if _, added := s.keyIDs[string(wanted.Key)]; !added {
 		key, ok := s.share(wanted.Key)
 		if !ok {
@@ -222,7 +216,7 @@ func (c *Core) openSessions(now protocols.Time, committee module.Committee, out 
 		panic("core: the log has installed an invalid committee: " + err.Error())
 	}
 	c.sessions = &sessions{
-		committee: committee, machine: machine, share: c.keysReactor.Share, isHeld: c.isHeld, mayUse: c.mayUse,
+		committee: committee, machine: machine, share: c.keysReactor.Share, isHeld: c.isHeld,
 		keyIDs: make(map[string][32]byte), tasks: make(map[module.Hash]*task), resent: make(map[module.MemberID]bool),
 	}
 	for _, id := range committee.Members {
@@ -232,13 +226,6 @@ func (c *Core) openSessions(now protocols.Time, committee module.Committee, out 
 			c.fromSessions(now, machine.PeerDown(now, id), out)
 		}
 	}
-}
-
-// mayUse reports whether a reactor may sign with a key. Apart from its proof (K6), a key that signs once is only for
-// the signer, which looks at the bindings (G14).
-func (c *Core) mayUse(r *reactor, public []byte) bool {
-	signsOnce := func(key keys.Key) bool { return key.Once && bytes.Equal(key.Public, public) }
-	return r.signer == c.Signer || r.signer == c.keysReactor || !slices.ContainsFunc(c.Keys.Keys(), signsOnce)
 }
 
 // fromSessions routes the effects of the signing sessions.

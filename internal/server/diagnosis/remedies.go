@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"cmp"
 	"strings"
 
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -28,9 +27,9 @@ func (r remedy) kind() string {
 	return strings.ToLower(strings.TrimPrefix(r.reasons[0].String(), "REASON_"))
 }
 
-// WaitReason returns the enum value that is named after a reason. A test checks that each built-in reason has one.
+// WaitReason returns the enum value that is named after a reason. A test checks that each reason has one.
 func WaitReason(reason string) pb.Wait_Reason {
-	return cmp.Or(pb.Wait_Reason(pb.Wait_Reason_value["REASON_"+strings.ToUpper(reason)]), pb.Wait_REASON_MODULE)
+	return pb.Wait_Reason(pb.Wait_Reason_value["REASON_"+strings.ToUpper(reason)])
 }
 
 const (
@@ -157,6 +156,4 @@ var remedies = []remedy{
 		"the operators must finish 'Close a federation' in docs/run/members.md", pb.Wait_REASON_CLOSING),
 	when(levelOK, "this member is handing over",
 		"you must keep the daemon running", pb.Wait_REASON_RELEASE),
-	when(levelOK, "a module of the application is waiting",
-		"if this lasts, you must run 'frostfed doctor'", pb.Wait_REASON_MODULE),
 }

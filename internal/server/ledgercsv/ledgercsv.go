@@ -32,7 +32,7 @@ func Write(w io.Writer, entries []*pb.LedgerEntry) error {
 			approvers = append(approvers, m.DisplayName)
 		}
 		_ = out.Write([]string{
-			strconv.FormatInt(e.Number, 10), blockTime, strconv.Itoa(int(e.Height)), text(e.Account), text(Kind(e)),
+			strconv.FormatInt(e.Number, 10), blockTime, strconv.Itoa(int(e.Height)), text(e.Account), Kind(e),
 			btc(e.InSat), btc(e.OutSat), btc(e.FeeSat), text(e.Reference), text(e.Label), e.Address,
 			e.Txid, text(strings.Join(approvers, " ")), strconv.FormatBool(e.Reversal),
 		})
@@ -43,9 +43,6 @@ func Write(w io.Writer, entries []*pb.LedgerEntry) error {
 
 // Kind returns the kind of an entry as one word, such as "mining_reward".
 func Kind(e *pb.LedgerEntry) string {
-	if e.Kind == pb.LedgerEntry_KIND_MODULE {
-		return e.ModuleKind
-	}
 	return strings.ToLower(strings.TrimPrefix(e.Kind.String(), "KIND_"))
 }
 

@@ -40,13 +40,13 @@ func TestNoMemberCanPutAFormulaIntoTheLedger(t *testing.T) {
 		`a,"=1`: `a,"'=1`, "\t=1": "\ufffd=1", "a\r\n=1": "a\ufffd\ufffd=1", "＝1": "'＝1", "week-47": "week-47",
 	} {
 		rows, err := csv.NewReader(strings.NewReader(write(t, &pb.LedgerEntry{
-			Kind: pb.LedgerEntry_KIND_MODULE, ModuleKind: text, Account: text, Reference: text, Label: text,
+			Account: text, Reference: text, Label: text,
 			Approvers: []*pb.MemberRef{{DisplayName: text}},
 		}))).ReadAll()
 		if err != nil || len(rows) != 2 {
 			t.Fatalf("the text %q gives the rows %q and the error %v, want two rows", text, rows, err)
 		}
-		for _, column := range []int{3, 4, 8, 9, 12} {
+		for _, column := range []int{3, 8, 9, 12} {
 			if got := rows[1][column]; got != want {
 				t.Errorf("%s is %q for the text %q, want %q", rows[0][column], got, text, want)
 			}

@@ -261,7 +261,7 @@ func downloadIsTheFileOfTheCommand(p page) {
 	}
 	compare()
 	for _, label := range []string{"=1+1", ` "@x"; -2,+3`, `\.`, "＝a\u00a0\u202e\n🙂"} {
-		entry := &pb.LedgerEntry{Kind: pb.LedgerEntry_KIND_MODULE, ModuleKind: label, Label: label, InSat: -5}
+		entry := &pb.LedgerEntry{Kind: pb.LedgerEntry_KIND_DEPOSIT, Label: label, InSat: -5}
 		ledger.LedgerEntries = append(ledger.LedgerEntries, entry)
 	}
 	p.overlay("ListLedgerEntries", ledger)

@@ -177,7 +177,6 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 		`createKey: {keyId: "ssh", suite: "SUITE_ED25519"}`,
 		`retireKey: {key: "keys/ssh"}`,
 		`upgradeModule: {module: "wallet", version: 99}`,
-		`moduleProposal: {module: "bridge", body: "AAEC"}, description: "mint 5"`,
 		`cancel: {target: "payouts/week 3"}`,
 		`resumeSpending: {txid: "` + txid + `"}`,
 		`abandonPayment: {payment: "payments/4"}`,
@@ -203,7 +202,7 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 		Name: hostile.Name, DisplayName: hostile.DisplayName, Role: pb.Role_ROLE_LEAVING,
 		Causes: []pb.Member_Cause{pb.Member_CAUSE_CHEATED}, Reachability: pb.Member_REACHABILITY_SILENT,
 	}}})
-	p.AwaitText("18 proposals wait for you.", "Pay “"+markup+"”", "all the rest of the treasury", "lacks this version",
+	p.AwaitText("17 proposals wait for you.", "Pay “"+markup+"”", "all the rest of the treasury", "lacks this version",
 		"Not verified")
 	p.WantNoText("The page cannot show this proposal", "undefined", "NaN")
 	p.CheckLayout("kinds")
@@ -212,7 +211,7 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 		Hold:          pb.WalletStatus_HOLD_UNKNOWN_SPEND,
 		UnknownSpends: []*pb.WalletStatus_UnknownSpend{{Txid: txid, Height: 101}},
 	})
-	p.overlay("ListProposals", &pb.ListProposalsResponse{Proposals: all[9:10]})
+	p.overlay("ListProposals", &pb.ListProposalsResponse{Proposals: all[8:9]})
 	p.overlay("GetStatus", &pb.Status{Diagnoses: []*pb.Diagnosis{
 		{Level: pb.Diagnosis_LEVEL_PROBLEM, Cause: "a theft by " + markup, Action: "run 'frostfed " + markup + "'"},
 		{Level: pb.Diagnosis_LEVEL_WARNING, Cause: "the Bitcoin node is not ready", Action: markup},

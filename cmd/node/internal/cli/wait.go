@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -40,7 +39,7 @@ func WaitText(w *pb.Wait) string {
 	if len(w.Members) > 0 && !strings.HasSuffix(event, ": "+strings.Join(DisplayNames(w.Members), ", ")) {
 		event += " (" + RefNames(w.Members) + ")"
 	}
-	return cmp.Or(w.ModuleReason, EnumText(w.Reason, "REASON_")) + ": " + event
+	return EnumText(w.Reason, "REASON_") + ": " + event
 }
 
 // Until describes the end of a wait, as in "until a block comes" or "for payment 1, until a block takes it".

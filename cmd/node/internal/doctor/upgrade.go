@@ -87,9 +87,7 @@ func (u Upgrade) checkDatabase(status *pb.Status) ([]replica.ModuleVersion, []Ch
 	if status != nil {
 		inForce = nil
 		for _, m := range status.Modules {
-			if m.Current > 0 {
-				inForce = append(inForce, replica.ModuleVersion{Name: m.Module, Version: uint32(m.Current)})
-			}
+			inForce = append(inForce, replica.ModuleVersion{Name: m.Module, Version: uint32(m.Current)})
 		}
 	}
 	switch {

@@ -297,11 +297,9 @@ func recoveryLine(r *pb.Recovery) string {
 func versionsLine(s *pb.Status) string {
 	var modules []string
 	for _, m := range s.Modules {
-		switch {
-		case m.Current == 0:
-		case m.Newest > m.Current:
+		if m.Newest > m.Current {
 			modules = append(modules, fmt.Sprintf("%s %d (ready for %d)", m.Module, m.Current, m.Newest))
-		default:
+		} else {
 			modules = append(modules, fmt.Sprintf("%s %d", m.Module, m.Current))
 		}
 	}

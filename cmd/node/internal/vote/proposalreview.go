@@ -81,8 +81,6 @@ func (r *Review) examine(ctx context.Context, c cli.MemberClient) error {
 		for _, o := range change.ImportOutputs.Outputs {
 			r.add("output", fmt.Sprintf("%s at /%d/%d of the key %x", o.Outpoint, o.Branch, o.Index, o.TreasuryKey))
 		}
-	case *pb.Proposal_ModuleProposal_:
-		r.add("body", fmt.Sprintf("%x", change.ModuleProposal.Body))
 	}
 	return nil
 }

@@ -114,10 +114,6 @@ const CHANGES = {
         : html`<span class="bad">lacks this version</span>`]),
     };
   },
-  moduleProposal: (c, p) => ({
-    title: html`A proposal to the module ${quoted(c.module)}`,
-    body: facts(p.description && ['Description', foreign(p.description)], ['Body', bytes(c.body ?? '')]),
-  }),
   cancel: c => {
     if (c.target.startsWith('payments/')) {
       return {

@@ -18,7 +18,7 @@ function btc(sat) {
   return `${sat < 0 ? '-' : ''}${digits.slice(0, -8)}.${digits.slice(-8)}`;
 }
 
-const kind = e => e.kind === 'KIND_MODULE' ? e.moduleKind : e.kind.replace('KIND_', '').toLowerCase();
+const kind = e => e.kind.replace('KIND_', '').toLowerCase();
 
 const cells = e => [
   e.number, e.blockTime?.replace(/\.\d+/, '') ?? '', String(e.height), text(e.account), text(kind(e)),

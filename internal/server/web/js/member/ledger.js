@@ -9,7 +9,7 @@ import { ACCOUNTS } from './wallet.js';
 import { ledgerCSV } from './csv.js';
 
 function row(e) {
-  const kind = e.moduleKind || enumText(e.kind), name = e.reference || e.label;
+  const kind = enumText(e.kind), name = e.reference || e.label;
   const cell = (column, amount, tone = '') => Number(amount)
     ? html`<td data-column=${column} class=${e.reversal ? '' : tone}>${btc(amount, false)}</td>`
     : html`<td data-column=${column} class="empty"></td>`;
