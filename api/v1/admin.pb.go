@@ -239,115 +239,6 @@ func (x *Token) GetExpireTime() *timestamppb.Timestamp {
 	return nil
 }
 
-// One call in the audit log.
-type AuditEntry struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// It rises by one with each entry. A gap means that old entries were dropped.
-	Number int64 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
-	// When the call began.
-	CallTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=call_time,json=callTime,proto3" json:"call_time,omitempty"`
-	// The name of a token or a session, or "operator socket".
-	Caller string `protobuf:"bytes,3,opt,name=caller,proto3" json:"caller,omitempty"`
-	// The name of the call, such as "Approve".
-	Method string `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`
-	// The fields of the request and the response that identify what the call was about, each as "field=value".
-	Subjects []string `protobuf:"bytes,5,rep,name=subjects,proto3" json:"subjects,omitempty"`
-	// "ok", or the status code of the error. It is empty while the call runs, and if the process died meanwhile.
-	Result string `protobuf:"bytes,6,opt,name=result,proto3" json:"result,omitempty"`
-	// The IP address of the connection, or empty for a socket.
-	PeerAddress string `protobuf:"bytes,7,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
-	// The client's address according to a peer that may be a reverse proxy. The peer can forge it.
-	ForwardedFor  string `protobuf:"bytes,8,opt,name=forwarded_for,json=forwardedFor,proto3" json:"forwarded_for,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *AuditEntry) Reset() {
-	*x = AuditEntry{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[1]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *AuditEntry) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*AuditEntry) ProtoMessage() {}
-
-func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[1]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
-func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *AuditEntry) GetNumber() int64 {
-	if x != nil {
-		return x.Number
-	}
-	return 0
-}
-
-func (x *AuditEntry) GetCallTime() *timestamppb.Timestamp {
-	if x != nil {
-		return x.CallTime
-	}
-	return nil
-}
-
-func (x *AuditEntry) GetCaller() string {
-	if x != nil {
-		return x.Caller
-	}
-	return ""
-}
-
-func (x *AuditEntry) GetMethod() string {
-	if x != nil {
-		return x.Method
-	}
-	return ""
-}
-
-func (x *AuditEntry) GetSubjects() []string {
-	if x != nil {
-		return x.Subjects
-	}
-	return nil
-}
-
-func (x *AuditEntry) GetResult() string {
-	if x != nil {
-		return x.Result
-	}
-	return ""
-}
-
-func (x *AuditEntry) GetPeerAddress() string {
-	if x != nil {
-		return x.PeerAddress
-	}
-	return ""
-}
-
-func (x *AuditEntry) GetForwardedFor() string {
-	if x != nil {
-		return x.ForwardedFor
-	}
-	return ""
-}
-
 // The request of CreateToken.
 type CreateTokenRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -365,7 +256,7 @@ type CreateTokenRequest struct {
 
 func (x *CreateTokenRequest) Reset() {
 	*x = CreateTokenRequest{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[2]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -377,7 +268,7 @@ func (x *CreateTokenRequest) String() string {
 func (*CreateTokenRequest) ProtoMessage() {}
 
 func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[2]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -390,7 +281,7 @@ func (x *CreateTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenRequest.ProtoReflect.Descriptor instead.
 func (*CreateTokenRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{2}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *CreateTokenRequest) GetName() string {
@@ -434,7 +325,7 @@ type CreateTokenResponse struct {
 
 func (x *CreateTokenResponse) Reset() {
 	*x = CreateTokenResponse{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[3]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -446,7 +337,7 @@ func (x *CreateTokenResponse) String() string {
 func (*CreateTokenResponse) ProtoMessage() {}
 
 func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[3]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -459,7 +350,7 @@ func (x *CreateTokenResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTokenResponse.ProtoReflect.Descriptor instead.
 func (*CreateTokenResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *CreateTokenResponse) GetToken() *Token {
@@ -485,7 +376,7 @@ type ListTokensRequest struct {
 
 func (x *ListTokensRequest) Reset() {
 	*x = ListTokensRequest{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[4]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -497,7 +388,7 @@ func (x *ListTokensRequest) String() string {
 func (*ListTokensRequest) ProtoMessage() {}
 
 func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[4]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -510,7 +401,7 @@ func (x *ListTokensRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensRequest.ProtoReflect.Descriptor instead.
 func (*ListTokensRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{3}
 }
 
 // The response of ListTokens.
@@ -524,7 +415,7 @@ type ListTokensResponse struct {
 
 func (x *ListTokensResponse) Reset() {
 	*x = ListTokensResponse{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[5]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -536,7 +427,7 @@ func (x *ListTokensResponse) String() string {
 func (*ListTokensResponse) ProtoMessage() {}
 
 func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[5]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -549,7 +440,7 @@ func (x *ListTokensResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTokensResponse.ProtoReflect.Descriptor instead.
 func (*ListTokensResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListTokensResponse) GetTokens() []*Token {
@@ -570,7 +461,7 @@ type RevokeTokenRequest struct {
 
 func (x *RevokeTokenRequest) Reset() {
 	*x = RevokeTokenRequest{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[6]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -582,7 +473,7 @@ func (x *RevokeTokenRequest) String() string {
 func (*RevokeTokenRequest) ProtoMessage() {}
 
 func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[6]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -595,7 +486,7 @@ func (x *RevokeTokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeTokenRequest.ProtoReflect.Descriptor instead.
 func (*RevokeTokenRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RevokeTokenRequest) GetName() string {
@@ -616,7 +507,7 @@ type CreateSessionRequest struct {
 
 func (x *CreateSessionRequest) Reset() {
 	*x = CreateSessionRequest{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[7]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -628,7 +519,7 @@ func (x *CreateSessionRequest) String() string {
 func (*CreateSessionRequest) ProtoMessage() {}
 
 func (x *CreateSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[7]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -641,7 +532,7 @@ func (x *CreateSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSessionRequest.ProtoReflect.Descriptor instead.
 func (*CreateSessionRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CreateSessionRequest) GetRight() Right {
@@ -666,7 +557,7 @@ type CreateSessionResponse struct {
 
 func (x *CreateSessionResponse) Reset() {
 	*x = CreateSessionResponse{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[8]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -678,7 +569,7 @@ func (x *CreateSessionResponse) String() string {
 func (*CreateSessionResponse) ProtoMessage() {}
 
 func (x *CreateSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[8]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -691,7 +582,7 @@ func (x *CreateSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSessionResponse.ProtoReflect.Descriptor instead.
 func (*CreateSessionResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CreateSessionResponse) GetName() string {
@@ -726,7 +617,7 @@ type TradeSessionRequest struct {
 
 func (x *TradeSessionRequest) Reset() {
 	*x = TradeSessionRequest{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[9]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -738,7 +629,7 @@ func (x *TradeSessionRequest) String() string {
 func (*TradeSessionRequest) ProtoMessage() {}
 
 func (x *TradeSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[9]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -751,7 +642,7 @@ func (x *TradeSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TradeSessionRequest.ProtoReflect.Descriptor instead.
 func (*TradeSessionRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TradeSessionRequest) GetSecret() string {
@@ -775,7 +666,7 @@ type TradeSessionResponse struct {
 
 func (x *TradeSessionResponse) Reset() {
 	*x = TradeSessionResponse{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[10]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -787,7 +678,7 @@ func (x *TradeSessionResponse) String() string {
 func (*TradeSessionResponse) ProtoMessage() {}
 
 func (x *TradeSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[10]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -800,7 +691,7 @@ func (x *TradeSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TradeSessionResponse.ProtoReflect.Descriptor instead.
 func (*TradeSessionResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TradeSessionResponse) GetToken() string {
@@ -817,125 +708,6 @@ func (x *TradeSessionResponse) GetSession() *Token {
 	return nil
 }
 
-// The request of ListAuditEntries.
-type ListAuditEntriesRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The largest number of entries to return. The default is 50, and values above 500 are treated as 500.
-	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// The next_page_token of the previous page.
-	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// If set, only the entries of this caller are listed.
-	Caller        string `protobuf:"bytes,3,opt,name=caller,proto3" json:"caller,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListAuditEntriesRequest) Reset() {
-	*x = ListAuditEntriesRequest{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[11]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListAuditEntriesRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListAuditEntriesRequest) ProtoMessage() {}
-
-func (x *ListAuditEntriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[11]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListAuditEntriesRequest.ProtoReflect.Descriptor instead.
-func (*ListAuditEntriesRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{11}
-}
-
-func (x *ListAuditEntriesRequest) GetPageSize() int32 {
-	if x != nil {
-		return x.PageSize
-	}
-	return 0
-}
-
-func (x *ListAuditEntriesRequest) GetPageToken() string {
-	if x != nil {
-		return x.PageToken
-	}
-	return ""
-}
-
-func (x *ListAuditEntriesRequest) GetCaller() string {
-	if x != nil {
-		return x.Caller
-	}
-	return ""
-}
-
-// The response of ListAuditEntries.
-type ListAuditEntriesResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The entries.
-	Entries []*AuditEntry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
-	// Empty on the last page.
-	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListAuditEntriesResponse) Reset() {
-	*x = ListAuditEntriesResponse{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[12]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListAuditEntriesResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListAuditEntriesResponse) ProtoMessage() {}
-
-func (x *ListAuditEntriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[12]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListAuditEntriesResponse.ProtoReflect.Descriptor instead.
-func (*ListAuditEntriesResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{12}
-}
-
-func (x *ListAuditEntriesResponse) GetEntries() []*AuditEntry {
-	if x != nil {
-		return x.Entries
-	}
-	return nil
-}
-
-func (x *ListAuditEntriesResponse) GetNextPageToken() string {
-	if x != nil {
-		return x.NextPageToken
-	}
-	return ""
-}
-
 // The request of Reload.
 type ReloadRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -945,7 +717,7 @@ type ReloadRequest struct {
 
 func (x *ReloadRequest) Reset() {
 	*x = ReloadRequest{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[13]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -957,7 +729,7 @@ func (x *ReloadRequest) String() string {
 func (*ReloadRequest) ProtoMessage() {}
 
 func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[13]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -970,7 +742,7 @@ func (x *ReloadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadRequest.ProtoReflect.Descriptor instead.
 func (*ReloadRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 // The response of Reload.
@@ -986,7 +758,7 @@ type ReloadResponse struct {
 
 func (x *ReloadResponse) Reset() {
 	*x = ReloadResponse{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[14]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -998,7 +770,7 @@ func (x *ReloadResponse) String() string {
 func (*ReloadResponse) ProtoMessage() {}
 
 func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[14]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1011,7 +783,7 @@ func (x *ReloadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadResponse.ProtoReflect.Descriptor instead.
 func (*ReloadResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReloadResponse) GetApplied() []string {
@@ -1037,7 +809,7 @@ type StopRequest struct {
 
 func (x *StopRequest) Reset() {
 	*x = StopRequest{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[15]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1049,7 +821,7 @@ func (x *StopRequest) String() string {
 func (*StopRequest) ProtoMessage() {}
 
 func (x *StopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[15]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1062,7 +834,7 @@ func (x *StopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopRequest.ProtoReflect.Descriptor instead.
 func (*StopRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 // The response of Stop.
@@ -1074,7 +846,7 @@ type StopResponse struct {
 
 func (x *StopResponse) Reset() {
 	*x = StopResponse{}
-	mi := &file_frostfed_v1_admin_proto_msgTypes[16]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1086,7 +858,7 @@ func (x *StopResponse) String() string {
 func (*StopResponse) ProtoMessage() {}
 
 func (x *StopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_admin_proto_msgTypes[16]
+	mi := &file_frostfed_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1099,7 +871,7 @@ func (x *StopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopResponse.ProtoReflect.Descriptor instead.
 func (*StopResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_frostfed_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 var File_frostfed_v1_admin_proto protoreflect.FileDescriptor
@@ -1121,17 +893,7 @@ const file_frostfed_v1_admin_proto_rawDesc = "" +
 	"\vSTATE_VALID\x10\x01\x12\x11\n" +
 	"\rSTATE_PENDING\x10\x02\x12\x11\n" +
 	"\rSTATE_EXPIRED\x10\x03\x12\x11\n" +
-	"\rSTATE_REVOKED\x10\x04\"\x89\x02\n" +
-	"\n" +
-	"AuditEntry\x12\x16\n" +
-	"\x06number\x18\x01 \x01(\x03R\x06number\x127\n" +
-	"\tcall_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\bcallTime\x12\x16\n" +
-	"\x06caller\x18\x03 \x01(\tR\x06caller\x12\x16\n" +
-	"\x06method\x18\x04 \x01(\tR\x06method\x12\x1a\n" +
-	"\bsubjects\x18\x05 \x03(\tR\bsubjects\x12\x16\n" +
-	"\x06result\x18\x06 \x01(\tR\x06result\x12!\n" +
-	"\fpeer_address\x18\a \x01(\tR\vpeerAddress\x12#\n" +
-	"\rforwarded_for\x18\b \x01(\tR\fforwardedFor\"\xa2\x01\n" +
+	"\rSTATE_REVOKED\x10\x04\"\xa2\x01\n" +
 	"\x12CreateTokenRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12(\n" +
 	"\x05right\x18\x02 \x01(\x0e2\x12.frostfed.v1.RightR\x05right\x12!\n" +
@@ -1155,15 +917,7 @@ const file_frostfed_v1_admin_proto_rawDesc = "" +
 	"\x06secret\x18\x01 \x01(\tR\x06secret\"Z\n" +
 	"\x14TradeSessionResponse\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12,\n" +
-	"\asession\x18\x02 \x01(\v2\x12.frostfed.v1.TokenR\asession\"m\n" +
-	"\x17ListAuditEntriesRequest\x12\x1b\n" +
-	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
-	"\n" +
-	"page_token\x18\x02 \x01(\tR\tpageToken\x12\x16\n" +
-	"\x06caller\x18\x03 \x01(\tR\x06caller\"u\n" +
-	"\x18ListAuditEntriesResponse\x121\n" +
-	"\aentries\x18\x01 \x03(\v2\x17.frostfed.v1.AuditEntryR\aentries\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x0f\n" +
+	"\asession\x18\x02 \x01(\v2\x12.frostfed.v1.TokenR\asession\"\x0f\n" +
 	"\rReloadRequest\"O\n" +
 	"\x0eReloadResponse\x12\x18\n" +
 	"\aapplied\x18\x01 \x03(\tR\aapplied\x12#\n" +
@@ -1176,15 +930,14 @@ const file_frostfed_v1_admin_proto_rawDesc = "" +
 	"RIGHT_READ\x10\x01\x12\x11\n" +
 	"\rRIGHT_PROPOSE\x10\x02\x12\x11\n" +
 	"\rRIGHT_APPROVE\x10\x03\x12\x0f\n" +
-	"\vRIGHT_ADMIN\x10\x042\x9a\x05\n" +
+	"\vRIGHT_ADMIN\x10\x042\xb4\x04\n" +
 	"\fAdminService\x12P\n" +
 	"\vCreateToken\x12\x1f.frostfed.v1.CreateTokenRequest\x1a .frostfed.v1.CreateTokenResponse\x12R\n" +
 	"\n" +
 	"ListTokens\x12\x1e.frostfed.v1.ListTokensRequest\x1a\x1f.frostfed.v1.ListTokensResponse\"\x03\x90\x02\x01\x12G\n" +
 	"\vRevokeToken\x12\x1f.frostfed.v1.RevokeTokenRequest\x1a\x12.frostfed.v1.Token\"\x03\x90\x02\x02\x12V\n" +
 	"\rCreateSession\x12!.frostfed.v1.CreateSessionRequest\x1a\".frostfed.v1.CreateSessionResponse\x12S\n" +
-	"\fTradeSession\x12 .frostfed.v1.TradeSessionRequest\x1a!.frostfed.v1.TradeSessionResponse\x12d\n" +
-	"\x10ListAuditEntries\x12$.frostfed.v1.ListAuditEntriesRequest\x1a%.frostfed.v1.ListAuditEntriesResponse\"\x03\x90\x02\x01\x12F\n" +
+	"\fTradeSession\x12 .frostfed.v1.TradeSessionRequest\x1a!.frostfed.v1.TradeSessionResponse\x12F\n" +
 	"\x06Reload\x12\x1a.frostfed.v1.ReloadRequest\x1a\x1b.frostfed.v1.ReloadResponse\"\x03\x90\x02\x02\x12@\n" +
 	"\x04Stop\x12\x18.frostfed.v1.StopRequest\x1a\x19.frostfed.v1.StopResponse\"\x03\x90\x02\x02B0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
 
@@ -1201,64 +954,57 @@ func file_frostfed_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_frostfed_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_frostfed_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_frostfed_v1_admin_proto_goTypes = []any{
-	(Right)(0),                       // 0: frostfed.v1.Right
-	(Token_State)(0),                 // 1: frostfed.v1.Token.State
-	(*Token)(nil),                    // 2: frostfed.v1.Token
-	(*AuditEntry)(nil),               // 3: frostfed.v1.AuditEntry
-	(*CreateTokenRequest)(nil),       // 4: frostfed.v1.CreateTokenRequest
-	(*CreateTokenResponse)(nil),      // 5: frostfed.v1.CreateTokenResponse
-	(*ListTokensRequest)(nil),        // 6: frostfed.v1.ListTokensRequest
-	(*ListTokensResponse)(nil),       // 7: frostfed.v1.ListTokensResponse
-	(*RevokeTokenRequest)(nil),       // 8: frostfed.v1.RevokeTokenRequest
-	(*CreateSessionRequest)(nil),     // 9: frostfed.v1.CreateSessionRequest
-	(*CreateSessionResponse)(nil),    // 10: frostfed.v1.CreateSessionResponse
-	(*TradeSessionRequest)(nil),      // 11: frostfed.v1.TradeSessionRequest
-	(*TradeSessionResponse)(nil),     // 12: frostfed.v1.TradeSessionResponse
-	(*ListAuditEntriesRequest)(nil),  // 13: frostfed.v1.ListAuditEntriesRequest
-	(*ListAuditEntriesResponse)(nil), // 14: frostfed.v1.ListAuditEntriesResponse
-	(*ReloadRequest)(nil),            // 15: frostfed.v1.ReloadRequest
-	(*ReloadResponse)(nil),           // 16: frostfed.v1.ReloadResponse
-	(*StopRequest)(nil),              // 17: frostfed.v1.StopRequest
-	(*StopResponse)(nil),             // 18: frostfed.v1.StopResponse
-	(*timestamppb.Timestamp)(nil),    // 19: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),      // 20: google.protobuf.Duration
+	(Right)(0),                    // 0: frostfed.v1.Right
+	(Token_State)(0),              // 1: frostfed.v1.Token.State
+	(*Token)(nil),                 // 2: frostfed.v1.Token
+	(*CreateTokenRequest)(nil),    // 3: frostfed.v1.CreateTokenRequest
+	(*CreateTokenResponse)(nil),   // 4: frostfed.v1.CreateTokenResponse
+	(*ListTokensRequest)(nil),     // 5: frostfed.v1.ListTokensRequest
+	(*ListTokensResponse)(nil),    // 6: frostfed.v1.ListTokensResponse
+	(*RevokeTokenRequest)(nil),    // 7: frostfed.v1.RevokeTokenRequest
+	(*CreateSessionRequest)(nil),  // 8: frostfed.v1.CreateSessionRequest
+	(*CreateSessionResponse)(nil), // 9: frostfed.v1.CreateSessionResponse
+	(*TradeSessionRequest)(nil),   // 10: frostfed.v1.TradeSessionRequest
+	(*TradeSessionResponse)(nil),  // 11: frostfed.v1.TradeSessionResponse
+	(*ReloadRequest)(nil),         // 12: frostfed.v1.ReloadRequest
+	(*ReloadResponse)(nil),        // 13: frostfed.v1.ReloadResponse
+	(*StopRequest)(nil),           // 14: frostfed.v1.StopRequest
+	(*StopResponse)(nil),          // 15: frostfed.v1.StopResponse
+	(*timestamppb.Timestamp)(nil), // 16: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 17: google.protobuf.Duration
 }
 var file_frostfed_v1_admin_proto_depIdxs = []int32{
 	0,  // 0: frostfed.v1.Token.right:type_name -> frostfed.v1.Right
 	1,  // 1: frostfed.v1.Token.state:type_name -> frostfed.v1.Token.State
-	19, // 2: frostfed.v1.Token.create_time:type_name -> google.protobuf.Timestamp
-	19, // 3: frostfed.v1.Token.expire_time:type_name -> google.protobuf.Timestamp
-	19, // 4: frostfed.v1.AuditEntry.call_time:type_name -> google.protobuf.Timestamp
-	0,  // 5: frostfed.v1.CreateTokenRequest.right:type_name -> frostfed.v1.Right
-	20, // 6: frostfed.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
-	2,  // 7: frostfed.v1.CreateTokenResponse.token:type_name -> frostfed.v1.Token
-	2,  // 8: frostfed.v1.ListTokensResponse.tokens:type_name -> frostfed.v1.Token
-	0,  // 9: frostfed.v1.CreateSessionRequest.right:type_name -> frostfed.v1.Right
-	2,  // 10: frostfed.v1.TradeSessionResponse.session:type_name -> frostfed.v1.Token
-	3,  // 11: frostfed.v1.ListAuditEntriesResponse.entries:type_name -> frostfed.v1.AuditEntry
-	4,  // 12: frostfed.v1.AdminService.CreateToken:input_type -> frostfed.v1.CreateTokenRequest
-	6,  // 13: frostfed.v1.AdminService.ListTokens:input_type -> frostfed.v1.ListTokensRequest
-	8,  // 14: frostfed.v1.AdminService.RevokeToken:input_type -> frostfed.v1.RevokeTokenRequest
-	9,  // 15: frostfed.v1.AdminService.CreateSession:input_type -> frostfed.v1.CreateSessionRequest
-	11, // 16: frostfed.v1.AdminService.TradeSession:input_type -> frostfed.v1.TradeSessionRequest
-	13, // 17: frostfed.v1.AdminService.ListAuditEntries:input_type -> frostfed.v1.ListAuditEntriesRequest
-	15, // 18: frostfed.v1.AdminService.Reload:input_type -> frostfed.v1.ReloadRequest
-	17, // 19: frostfed.v1.AdminService.Stop:input_type -> frostfed.v1.StopRequest
-	5,  // 20: frostfed.v1.AdminService.CreateToken:output_type -> frostfed.v1.CreateTokenResponse
-	7,  // 21: frostfed.v1.AdminService.ListTokens:output_type -> frostfed.v1.ListTokensResponse
-	2,  // 22: frostfed.v1.AdminService.RevokeToken:output_type -> frostfed.v1.Token
-	10, // 23: frostfed.v1.AdminService.CreateSession:output_type -> frostfed.v1.CreateSessionResponse
-	12, // 24: frostfed.v1.AdminService.TradeSession:output_type -> frostfed.v1.TradeSessionResponse
-	14, // 25: frostfed.v1.AdminService.ListAuditEntries:output_type -> frostfed.v1.ListAuditEntriesResponse
-	16, // 26: frostfed.v1.AdminService.Reload:output_type -> frostfed.v1.ReloadResponse
-	18, // 27: frostfed.v1.AdminService.Stop:output_type -> frostfed.v1.StopResponse
-	20, // [20:28] is the sub-list for method output_type
-	12, // [12:20] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	16, // 2: frostfed.v1.Token.create_time:type_name -> google.protobuf.Timestamp
+	16, // 3: frostfed.v1.Token.expire_time:type_name -> google.protobuf.Timestamp
+	0,  // 4: frostfed.v1.CreateTokenRequest.right:type_name -> frostfed.v1.Right
+	17, // 5: frostfed.v1.CreateTokenRequest.ttl:type_name -> google.protobuf.Duration
+	2,  // 6: frostfed.v1.CreateTokenResponse.token:type_name -> frostfed.v1.Token
+	2,  // 7: frostfed.v1.ListTokensResponse.tokens:type_name -> frostfed.v1.Token
+	0,  // 8: frostfed.v1.CreateSessionRequest.right:type_name -> frostfed.v1.Right
+	2,  // 9: frostfed.v1.TradeSessionResponse.session:type_name -> frostfed.v1.Token
+	3,  // 10: frostfed.v1.AdminService.CreateToken:input_type -> frostfed.v1.CreateTokenRequest
+	5,  // 11: frostfed.v1.AdminService.ListTokens:input_type -> frostfed.v1.ListTokensRequest
+	7,  // 12: frostfed.v1.AdminService.RevokeToken:input_type -> frostfed.v1.RevokeTokenRequest
+	8,  // 13: frostfed.v1.AdminService.CreateSession:input_type -> frostfed.v1.CreateSessionRequest
+	10, // 14: frostfed.v1.AdminService.TradeSession:input_type -> frostfed.v1.TradeSessionRequest
+	12, // 15: frostfed.v1.AdminService.Reload:input_type -> frostfed.v1.ReloadRequest
+	14, // 16: frostfed.v1.AdminService.Stop:input_type -> frostfed.v1.StopRequest
+	4,  // 17: frostfed.v1.AdminService.CreateToken:output_type -> frostfed.v1.CreateTokenResponse
+	6,  // 18: frostfed.v1.AdminService.ListTokens:output_type -> frostfed.v1.ListTokensResponse
+	2,  // 19: frostfed.v1.AdminService.RevokeToken:output_type -> frostfed.v1.Token
+	9,  // 20: frostfed.v1.AdminService.CreateSession:output_type -> frostfed.v1.CreateSessionResponse
+	11, // 21: frostfed.v1.AdminService.TradeSession:output_type -> frostfed.v1.TradeSessionResponse
+	13, // 22: frostfed.v1.AdminService.Reload:output_type -> frostfed.v1.ReloadResponse
+	15, // 23: frostfed.v1.AdminService.Stop:output_type -> frostfed.v1.StopResponse
+	17, // [17:24] is the sub-list for method output_type
+	10, // [10:17] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_admin_proto_init() }
@@ -1272,7 +1018,7 @@ func file_frostfed_v1_admin_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_admin_proto_rawDesc), len(file_frostfed_v1_admin_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   17,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -52,9 +52,10 @@ func TestTokensAndSessions(t *testing.T) {
 		_, shop := newToken("shop", "propose")
 		_, other := newToken("shop2", "propose")
 		checkProposeRight(t, c, shop, other)
-		execute(t, dir, "", "admin", "audit", "--caller", "shop").want(t, cli.ExitOK,
-			`shop +127.0.0.1 +CreateProposal +ok +change=create_payout name=proposals/\d+ payout_id=week-1`,
-			`shop .* Approve +permission_denied`)
+		const want = "caller=shop peer=127.0.0.1 method=CreateProposal change=create_payout payout_id=week-1"
+		if log, err := os.ReadFile(filepath.Join(dir, "audit.log")); !strings.Contains(string(log), want) {
+			t.Errorf("the audit log = %s, %v; want %q", log, err, want)
+		}
 	})
 
 	t.Run("the hints lead to a remote call", func(t *testing.T) {
@@ -78,8 +79,7 @@ func TestTokensAndSessions(t *testing.T) {
 		for line, pattern := range map[string]string{
 			"admin token new a":                           "give --right read",
 			"admin token new a --right read --expires 0d": "--expires 30d",
-			"admin audit --limit 0":                       "at least 1",
-			"admin audit --api http://192.0.2.1:9472":     "use https://",
+			"admin reload --api http://192.0.2.1:9472":    "use https://",
 			"open --print --url http://example.org":       "not an https address",
 		} {
 			execute(t, dir, "", strings.Fields(line)...).want(t, cli.ExitUsage, pattern)
@@ -93,7 +93,6 @@ func TestTokensAndSessions(t *testing.T) {
 		checkBrowse(t, dir)
 	})
 
-	execute(t, dir, "", "admin", "audit", "--limit", "1").want(t, cli.ExitOK, "CreateSession", "raise --limit")
 	execute(t, dir, "", "admin", "reload").want(t, cli.ExitOK, `^applied +a$`, `^needs a restart +b$`)
 	stopped := make(chan outcome)
 	go func() { stopped <- execute(t, dir, "", "admin", "stop") }()

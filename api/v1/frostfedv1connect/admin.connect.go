@@ -47,9 +47,6 @@ const (
 	// AdminServiceTradeSessionProcedure is the fully-qualified name of the AdminService's TradeSession
 	// RPC.
 	AdminServiceTradeSessionProcedure = "/frostfed.v1.AdminService/TradeSession"
-	// AdminServiceListAuditEntriesProcedure is the fully-qualified name of the AdminService's
-	// ListAuditEntries RPC.
-	AdminServiceListAuditEntriesProcedure = "/frostfed.v1.AdminService/ListAuditEntries"
 	// AdminServiceReloadProcedure is the fully-qualified name of the AdminService's Reload RPC.
 	AdminServiceReloadProcedure = "/frostfed.v1.AdminService/Reload"
 	// AdminServiceStopProcedure is the fully-qualified name of the AdminService's Stop RPC.
@@ -73,8 +70,6 @@ type AdminServiceClient interface {
 	CreateSession(context.Context, *v1.CreateSessionRequest) (*v1.CreateSessionResponse, error)
 	// Exchanges the secret of CreateSession for a token. A secret works once, within a minute. The call needs no token.
 	TradeSession(context.Context, *v1.TradeSessionRequest) (*v1.TradeSessionResponse, error)
-	// Lists the calls that could change something and needed more than RIGHT_READ, newest first.
-	ListAuditEntries(context.Context, *v1.ListAuditEntriesRequest) (*v1.ListAuditEntriesResponse, error)
 	// Makes the program reload its configuration. If the call fails, the old configuration stays in effect.
 	Reload(context.Context, *v1.ReloadRequest) (*v1.ReloadResponse, error)
 	// Asks the program to stop the member, and returns without waiting for that.
@@ -124,13 +119,6 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 			connect.WithSchema(adminServiceMethods.ByName("TradeSession")),
 			connect.WithClientOptions(opts...),
 		),
-		listAuditEntries: connect.NewClient[v1.ListAuditEntriesRequest, v1.ListAuditEntriesResponse](
-			httpClient,
-			baseURL+AdminServiceListAuditEntriesProcedure,
-			connect.WithSchema(adminServiceMethods.ByName("ListAuditEntries")),
-			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-			connect.WithClientOptions(opts...),
-		),
 		reload: connect.NewClient[v1.ReloadRequest, v1.ReloadResponse](
 			httpClient,
 			baseURL+AdminServiceReloadProcedure,
@@ -150,14 +138,13 @@ func NewAdminServiceClient(httpClient connect.HTTPClient, baseURL string, opts .
 
 // adminServiceClient implements AdminServiceClient.
 type adminServiceClient struct {
-	createToken      *connect.Client[v1.CreateTokenRequest, v1.CreateTokenResponse]
-	listTokens       *connect.Client[v1.ListTokensRequest, v1.ListTokensResponse]
-	revokeToken      *connect.Client[v1.RevokeTokenRequest, v1.Token]
-	createSession    *connect.Client[v1.CreateSessionRequest, v1.CreateSessionResponse]
-	tradeSession     *connect.Client[v1.TradeSessionRequest, v1.TradeSessionResponse]
-	listAuditEntries *connect.Client[v1.ListAuditEntriesRequest, v1.ListAuditEntriesResponse]
-	reload           *connect.Client[v1.ReloadRequest, v1.ReloadResponse]
-	stop             *connect.Client[v1.StopRequest, v1.StopResponse]
+	createToken   *connect.Client[v1.CreateTokenRequest, v1.CreateTokenResponse]
+	listTokens    *connect.Client[v1.ListTokensRequest, v1.ListTokensResponse]
+	revokeToken   *connect.Client[v1.RevokeTokenRequest, v1.Token]
+	createSession *connect.Client[v1.CreateSessionRequest, v1.CreateSessionResponse]
+	tradeSession  *connect.Client[v1.TradeSessionRequest, v1.TradeSessionResponse]
+	reload        *connect.Client[v1.ReloadRequest, v1.ReloadResponse]
+	stop          *connect.Client[v1.StopRequest, v1.StopResponse]
 }
 
 // CreateToken calls frostfed.v1.AdminService.CreateToken.
@@ -205,15 +192,6 @@ func (c *adminServiceClient) TradeSession(ctx context.Context, req *v1.TradeSess
 	return nil, err
 }
 
-// ListAuditEntries calls frostfed.v1.AdminService.ListAuditEntries.
-func (c *adminServiceClient) ListAuditEntries(ctx context.Context, req *v1.ListAuditEntriesRequest) (*v1.ListAuditEntriesResponse, error) {
-	response, err := c.listAuditEntries.CallUnary(ctx, connect.NewRequest(req))
-	if response != nil {
-		return response.Msg, err
-	}
-	return nil, err
-}
-
 // Reload calls frostfed.v1.AdminService.Reload.
 func (c *adminServiceClient) Reload(ctx context.Context, req *v1.ReloadRequest) (*v1.ReloadResponse, error) {
 	response, err := c.reload.CallUnary(ctx, connect.NewRequest(req))
@@ -249,8 +227,6 @@ type AdminServiceHandler interface {
 	CreateSession(context.Context, *v1.CreateSessionRequest) (*v1.CreateSessionResponse, error)
 	// Exchanges the secret of CreateSession for a token. A secret works once, within a minute. The call needs no token.
 	TradeSession(context.Context, *v1.TradeSessionRequest) (*v1.TradeSessionResponse, error)
-	// Lists the calls that could change something and needed more than RIGHT_READ, newest first.
-	ListAuditEntries(context.Context, *v1.ListAuditEntriesRequest) (*v1.ListAuditEntriesResponse, error)
 	// Makes the program reload its configuration. If the call fails, the old configuration stays in effect.
 	Reload(context.Context, *v1.ReloadRequest) (*v1.ReloadResponse, error)
 	// Asks the program to stop the member, and returns without waiting for that.
@@ -296,13 +272,6 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 		connect.WithSchema(adminServiceMethods.ByName("TradeSession")),
 		connect.WithHandlerOptions(opts...),
 	)
-	adminServiceListAuditEntriesHandler := connect.NewUnaryHandlerSimple(
-		AdminServiceListAuditEntriesProcedure,
-		svc.ListAuditEntries,
-		connect.WithSchema(adminServiceMethods.ByName("ListAuditEntries")),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
-		connect.WithHandlerOptions(opts...),
-	)
 	adminServiceReloadHandler := connect.NewUnaryHandlerSimple(
 		AdminServiceReloadProcedure,
 		svc.Reload,
@@ -329,8 +298,6 @@ func NewAdminServiceHandler(svc AdminServiceHandler, opts ...connect.HandlerOpti
 			adminServiceCreateSessionHandler.ServeHTTP(w, r)
 		case AdminServiceTradeSessionProcedure:
 			adminServiceTradeSessionHandler.ServeHTTP(w, r)
-		case AdminServiceListAuditEntriesProcedure:
-			adminServiceListAuditEntriesHandler.ServeHTTP(w, r)
 		case AdminServiceReloadProcedure:
 			adminServiceReloadHandler.ServeHTTP(w, r)
 		case AdminServiceStopProcedure:
@@ -362,10 +329,6 @@ func (UnimplementedAdminServiceHandler) CreateSession(context.Context, *v1.Creat
 
 func (UnimplementedAdminServiceHandler) TradeSession(context.Context, *v1.TradeSessionRequest) (*v1.TradeSessionResponse, error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.AdminService.TradeSession is not implemented"))
-}
-
-func (UnimplementedAdminServiceHandler) ListAuditEntries(context.Context, *v1.ListAuditEntriesRequest) (*v1.ListAuditEntriesResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.AdminService.ListAuditEntries is not implemented"))
 }
 
 func (UnimplementedAdminServiceHandler) Reload(context.Context, *v1.ReloadRequest) (*v1.ReloadResponse, error) {

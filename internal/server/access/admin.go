@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -15,11 +14,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/logging"
 )
 
-const (
-	maxSigningKeys  = 16
-	defaultPageSize = 50
-	maxPageSize     = 500
-)
+const maxSigningKeys = 16
 
 var (
 	tokenName = regexp.MustCompile(`^[A-Za-z0-9._-]{1,32}$`)
@@ -89,30 +84,10 @@ func (s adminService) TradeSession(ctx context.Context, r *pb.TradeSessionReques
 	// This call needs no token. The audit log records it only if the one-time secret was valid, so that
 	// unauthenticated callers cannot fill the log.
 	c := caller{&grant{Name: session.Name}, ctx.Value(callerKey{}).(caller).request}
-	s.audit.finish(newEntry(c, rpc.AdminServiceTradeSessionProcedure), nil, nil)
+	e := newEntry(c, rpc.AdminServiceTradeSessionProcedure, nil)
+	_ = s.audit.begin(e) // the error is logged, and the operator needs the session to pause from the page
+	s.audit.finish(e, nil, nil)
 	return &pb.TradeSessionResponse{Token: token, Session: session}, nil
-}
-
-func (s adminService) ListAuditEntries(
-	_ context.Context, r *pb.ListAuditEntriesRequest,
-) (*pb.ListAuditEntriesResponse, error) {
-	if r.PageSize < 0 {
-		return nil, invalid("page_size is negative")
-	}
-	size, below := min(int(cmp.Or(r.PageSize, defaultPageSize)), maxPageSize), int64(fromNewest)
-	if r.PageToken != "" {
-		number, err := strconv.ParseUint(r.PageToken, 10, 63)
-		if err != nil {
-			return nil, invalid("page_token does not come from this call")
-		}
-		below = int64(number)
-	}
-	entries, err := s.audit.store.list(r.Caller, below, size+1)
-	response := &pb.ListAuditEntriesResponse{Entries: entries[:min(size, len(entries))]}
-	if len(entries) > size {
-		response.NextPageToken = strconv.FormatInt(entries[size-1].Number, 10)
-	}
-	return response, err
 }
 
 func (s adminService) Reload(ctx context.Context, _ *pb.ReloadRequest) (*pb.ReloadResponse, error) {

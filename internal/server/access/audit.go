@@ -7,13 +7,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
-	pb "github.com/frostfed/frostfed/api/v1"
 	rpc "github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/server/httpd"
 )
@@ -35,72 +34,80 @@ var resultFields = []protoreflect.Name{"address", "name"}
 // maxSubject bounds a recorded value in bytes, which the caller may have chosen.
 const maxSubject = 128
 
-// An auditor records the calls that need more than the right read, in the audit log and in the member's log.
+// An auditor records the calls that can change something: in the audit log before they run, and with their results in
+// the member's log.
 type auditor struct {
-	store *auditStore
-	log   *slog.Logger
+	file *auditFile
+	log  *slog.Logger
 }
 
-// isAudited is false for methods that change nothing. Paging through the audit log must not add to it.
-func isAudited(procedure string) bool {
-	return needOf(procedure) > read && procedure != rpc.AdminServiceListAuditEntriesProcedure &&
-		procedure != rpc.AdminServiceListTokensProcedure && procedure != rpc.FundsServiceCheckPayoutProcedure
+// An entry describes one call. All its texts are printable.
+type entry struct {
+	caller, method string
+	peer           string   // an IP address, or "socket"
+	subjects       []string // each as "field=value"
 }
 
-// begin writes the entry of a call to the disk before the call runs, so that no crash leaves an effect without an
-// entry. It returns nil for a call that is not audited.
-func (a auditor) begin(c caller, procedure string, request any) (*pb.AuditEntry, error) {
-	if r, ok := request.(interface{ GetPreviewOnly() bool }); ok && r.GetPreviewOnly() || !isAudited(procedure) {
-		return nil, nil
+// isAudited is false for calls that change nothing.
+func isAudited(procedure string, request any) bool {
+	if r, ok := request.(interface{ GetPreviewOnly() bool }); ok && r.GetPreviewOnly() {
+		return false
 	}
-	entry := newEntry(c, procedure)
+	return needOf(procedure) > read && procedure != rpc.AdminServiceListTokensProcedure &&
+		procedure != rpc.FundsServiceCheckPayoutProcedure
+}
+
+// newEntry describes a call. request is nil if it is not known.
+func newEntry(c caller, procedure string, request any) entry {
+	e := entry{caller: clip(c.Name, maxSubject), method: clip(path.Base(procedure), maxSubject), peer: "socket"}
 	if m, ok := request.(proto.Message); ok {
-		entry.Subjects = subjectsOf(m.ProtoReflect())
+		e.subjects = subjectsOf(m.ProtoReflect())
+		slices.Sort(e.subjects)
 	}
-	return entry, a.store.put(entry)
+	if peer, err := netip.ParseAddrPort(c.request.RemoteAddr); err == nil {
+		e.peer = peer.Addr().String()
+		if forwarded := httpd.ClientAddr(c.request); forwarded != peer.Addr() {
+			e.subjects = append(e.subjects, pair("forwarded_for", forwarded.String()))
+		}
+	}
+	return e
 }
 
-// finish adds the result to an entry of begin. response is nil after an error.
-func (a auditor) finish(entry *pb.AuditEntry, response any, err error) {
-	if entry == nil {
-		return
+// begin appends a call that is about to run to the audit log.
+func (a auditor) begin(e entry) error {
+	fields := []string{
+		time.Now().UTC().Format(time.RFC3339), pair("caller", e.caller), pair("peer", e.peer), pair("method", e.method),
 	}
-	entry.Result = "ok"
+	if err := a.file.append(strings.Join(append(fields, e.subjects...), " ")); err != nil {
+		a.log.Error("the audit log cannot be written, so tokens can only read and stop things", "err", err)
+		return errAudit
+	}
+	return nil
+}
+
+// finish writes the result of a call to the member's log. response may be nil.
+func (a auditor) finish(e entry, response connect.AnyResponse, err error) {
+	result := "ok"
 	if err != nil {
-		entry.Result = connect.CodeOf(err).String()
-	}
-	if m, ok := response.(proto.Message); ok {
-		for field, value := range m.ProtoReflect().Range {
+		result = connect.CodeOf(err).String()
+	} else if response != nil {
+		for field, value := range response.Any().(proto.Message).ProtoReflect().Range {
 			if s := subject(field, value); slices.Contains(resultFields, field.Name()) &&
-				!slices.Contains(entry.Subjects, s) {
-				entry.Subjects = append(entry.Subjects, s)
+				!slices.Contains(e.subjects, s) {
+				e.subjects = append(e.subjects, s)
 			}
 		}
 	}
-	slices.Sort(entry.Subjects)
-	a.log.Info("API call", "caller", entry.Caller, "method", entry.Method,
-		"subjects", strings.Join(entry.Subjects, " "), "result", entry.Result, "peer", entry.PeerAddress)
-	if err := a.store.put(entry); err != nil {
-		a.log.Error("the audit log has failed, so only the operator's socket can make changes", "err", err)
-	}
+	a.log.Info("API call", "caller", e.caller, "method", e.method,
+		"subjects", strings.Join(e.subjects, " "), "result", result, "peer", e.peer)
 }
 
-// record writes the entry of a call that has ended and whose request is not known.
+// record writes a stream, or a call that lacks its right, only to the member's log. Neither changes anything, and a
+// token that can only read must not push lines out of the audit log.
 func (a auditor) record(c caller, procedure string, err error) {
 	if needOf(procedure) > read {
-		a.finish(newEntry(c, procedure), nil, err)
+		a.finish(newEntry(c, procedure, nil), nil, err)
 	}
-}
-
-func newEntry(c caller, procedure string) *pb.AuditEntry {
-	entry := &pb.AuditEntry{CallTime: timestamppb.Now(), Caller: c.Name, Method: clip(path.Base(procedure), maxSubject)}
-	if peer, err := netip.ParseAddrPort(c.request.RemoteAddr); err == nil { // a Unix socket has no address
-		entry.PeerAddress = peer.Addr().String()
-		if forwarded := httpd.ClientAddr(c.request); forwarded != peer.Addr() {
-			entry.ForwardedFor = clip(forwarded.String(), maxSubject)
-		}
-	}
-	return entry
 }
 
 // subjectsOf returns the subjects that are set in a message. The case of a oneof becomes "change=create_key".
@@ -131,8 +138,13 @@ func subject(field protoreflect.FieldDescriptor, value protoreflect.Value) strin
 	if enum := field.Enum(); enum != nil && enum.Values().ByNumber(value.Enum()) != nil {
 		text = string(enum.Values().ByNumber(value.Enum()).Name())
 	}
-	if text = clip(text, maxSubject); strings.ContainsAny(text, ` "`) { // a value must not pass for further subjects
-		text = strconv.Quote(text)
+	return pair(string(field.Name()), text)
+}
+
+// pair returns "name=value". A caller may have chosen the value, so it must not pass for further pairs or lines.
+func pair(name, value string) string {
+	if value = clip(value, maxSubject); strings.ContainsAny(value, ` "=`) {
+		value = strconv.Quote(value)
 	}
-	return string(field.Name()) + "=" + text
+	return name + "=" + value
 }

@@ -1,90 +1,105 @@
 package access
 
 import (
-	"fmt"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"google.golang.org/protobuf/types/descriptorpb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	rpc "github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 )
 
-func line(e *pb.AuditEntry) string {
-	return fmt.Sprintf("%s: %s %s: %s", e.Caller, e.Method, strings.Join(e.Subjects, " "), e.Result)
+// auditLog returns the lines of the audit log without their times.
+func (f *fixture) auditLog() string {
+	text, err := os.ReadFile(f.cfg.path(AuditFile))
+	wantOK(f.t, "reading the audit log", err)
+	return regexp.MustCompile(`(?m)^\S+Z `).ReplaceAllString(string(text), "")
 }
 
 func TestAuditLogRecordsTheTokenOfEachCall(t *testing.T) {
 	f := start(t)
-	var during []*pb.AuditEntry
-	f.fake.onVote = func() { during, _ = f.audit.store.list("voter", fromNewest, 1) }
-	voter, reader := f.token("voter", approve), f.remote(f.token("reader", read))
-	f.post(f.apiURL+rpc.MemberServiceApproveProcedure, `{"name": "proposals/7 a=b\n"}`,
-		"Authorization", "Bearer "+voter, "X-Forwarded-For", "192.0.2.1")
-	wantOK(t, "reading", status(t, reader))
-	wantRefusal(t, "leaving", errorOf(reader.Leave(t.Context(), new(pb.LeaveRequest))), rightMissing, "admin")
-	wantRefusal(t, "no token", errorOf(f.remote("").Leave(t.Context(), new(pb.LeaveRequest))), badToken, "")
-
+	voter, reader := f.token("voter", approve), f.token("reader", read)
 	f = f.restart()
-	if len(during) != 1 || during[0].Result != "" {
-		t.Errorf("while the vote ran the log had %v, want its entry without a result", during)
+	during := make(chan string, 1)
+	f.fake.onVote = func() { during <- f.auditLog() }
+	wantRefusal(t, "leaving", errorOf(f.remote(reader).Leave(t.Context(), new(pb.LeaveRequest))), rightMissing, "admin")
+	wantRefusal(t, "no token", errorOf(f.remote("").Leave(t.Context(), new(pb.LeaveRequest))), badToken, "")
+	f.post(f.apiURL+rpc.MemberServiceApproveProcedure, `{"name": "proposals/7\" a=b\n\u001b\u2028"}`,
+		"Authorization", "Bearer "+voter, "X-Forwarded-For", "192.0.2.1")
+	close(during)
+
+	const want = `caller="operator socket" peer=socket method=CreateToken name=voter right=RIGHT_APPROVE
+caller="operator socket" peer=socket method=CreateToken name=reader right=RIGHT_READ
+caller=voter peer=127.0.0.1 method=Approve name="proposals/7\" a=b???" forwarded_for=192.0.2.1
+`
+	if got := <-during; got != want {
+		t.Errorf("while the vote runs, the audit log is\n%s\nwant\n%s", got, want)
 	}
-	var entries []*pb.AuditEntry
-	for request := (&pb.ListAuditEntriesRequest{PageSize: 3}); ; {
-		page, err := f.operator.ListAuditEntries(t.Context(), request)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if entries, request.PageToken = append(entries, page.Entries...), page.NextPageToken; request.PageToken == "" {
-			break
-		}
-	}
-	var got []string
-	for _, e := range entries {
-		got = append(got, line(e))
-	}
-	want := []string{
-		"reader: Leave : permission_denied",
-		`voter: Approve name="proposals/7 a=b?": ok`,
-		"operator socket: CreateToken name=reader right=RIGHT_READ: ok",
-		"operator socket: CreateToken name=voter right=RIGHT_APPROVE: ok",
-	}
-	if !slices.Equal(got, want) {
-		t.Fatalf("the audit log after a restart is\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
-	}
-	if e := entries[1]; e.PeerAddress != "127.0.0.1" || e.ForwardedFor != "192.0.2.1" {
-		t.Errorf("the vote came from %q for %q, want both the peer and its claim", e.PeerAddress, e.ForwardedFor)
+	results := regexp.MustCompile(`(?s)reader method=Leave .*=permission_denied.*voter method=Approve .*result=ok`)
+	if !results.MatchString(f.log.String()) {
+		t.Errorf("the member's log is\n%s\nwant %s", f.log, results)
 	}
 }
 
-func TestWithoutAnAuditLogOnlyTheOperatorMakesChanges(t *testing.T) {
-	f := start(t)
-	voter := f.remote(f.token("voter", approve))
-	wantOK(t, "closing the database", f.audit.store.db.Close())
-	vote := new(pb.ApproveRequest)
-	err := errorOf(voter.Approve(t.Context(), vote))
-	wantRefusal(t, "a token's vote", err, pb.ErrorInfo_REASON_INTERNAL, "audit log")
-	wantOK(t, "the operator's vote", errorOf(f.operator.Approve(t.Context(), vote)))
+func TestWithoutAnAuditLogOnlyBrakesAndTheOperatorMakeChanges(t *testing.T) {
+	type call struct{ procedure, body string }
+	const vote, answer = rpc.MemberServiceApproveProcedure, rpc.MemberServiceAnswerSigningRequestProcedure
+	works := map[call]bool{
+		{answer, `{"answer": "ANSWER_REFUSE"}`}:                       true,
+		{answer, `{"answer": "ANSWER_APPROVE"}`}:                      false,
+		{vote, `{"name": "proposals/9"}`}:                             true,
+		{vote, `{"name": "proposals/1", "proposal": {"cancel": {}}}`}: false,
+	}
+	exempt := strings.Fields("Pause Stop Reload RevokeToken RejectProposal WithdrawProposal CancelSigningRequest " +
+		"CheckHealth TradeSession")
+	for procedure, m := range methods() {
+		if needOf(procedure) != issue { // no token has that right
+			level := m.Options().(*descriptorpb.MethodOptions).GetIdempotencyLevel()
+			works[call{procedure, `{}`}] = level == descriptorpb.MethodOptions_NO_SIDE_EFFECTS ||
+				slices.Contains(exempt, string(m.Name()))
+		}
+	}
+	changes := new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change").Fields()
+	for i := range changes.Len() {
+		name := string(changes.Get(i).Name())
+		for _, procedure := range []string{vote, rpc.MemberServiceCreateProposalProcedure} {
+			works[call{procedure, `{"proposal": {"` + name + `": {}}}`}] = name == "cancel" || name == "retire_key"
+		}
+	}
+
+	f := start(t, func(c *Config) { wantOK(t, "blocking the file", os.Mkdir(c.path(AuditFile), 0o700)) })
+	token := f.token("root", admin)
+	for c, want := range works {
+		_, body := f.post(f.apiURL+c.procedure, c.body, "Authorization", "Bearer "+token)
+		if strings.Contains(body, errAudit.text) == want {
+			t.Errorf("%v: %s; want let through = %v", c, body, want)
+		}
+	}
+	wantOK(t, "the operator's vote", errorOf(f.operator.Approve(t.Context(), new(pb.ApproveRequest))))
+	trade := &pb.TradeSessionRequest{Secret: f.session(approve).Secret}
+	wantOK(t, "opening the page", errorOf(f.remote("").TradeSession(t.Context(), trade)))
+	wantOK(t, "the repair", os.Remove(f.cfg.path(AuditFile)))
+	wantOK(t, "a vote after the repair", errorOf(f.remote(token).Approve(t.Context(), new(pb.ApproveRequest))))
 }
 
-func TestFloodErasesOnlyTheFloodersEntries(t *testing.T) {
-	s, err := openAuditStore(filepath.Join(t.TempDir(), AuditFile))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.db.Close()
-	s.limit, s.db.NoSync = 10, true
-	for _, caller := range slices.Concat([]string{"quiet", "quiet"}, slices.Repeat([]string{"flood"}, 50)) {
-		wantOK(t, "put", s.put(&pb.AuditEntry{Caller: caller}))
-	}
-	wantOK(t, "the result of a dropped entry", s.put(&pb.AuditEntry{Number: 3, Caller: "flood"}))
-	entries, err := s.list("", fromNewest, 100)
-	var got []int64
-	for _, e := range entries {
-		got = append(got, e.Number)
-	}
-	if want := []int64{52, 51, 50, 49, 48, 47, 46, 45, 2, 1}; !slices.Equal(got, want) || err != nil {
-		t.Errorf("the log has the entries %v, %v; want %v", got, err, want)
+func TestAuditLogIsBoundedAndSurvivesATornLine(t *testing.T) {
+	a := &auditFile{path: filepath.Join(t.TempDir(), AuditFile), limit: 6}
+	wantOK(t, "tearing", os.WriteFile(a.path, []byte("to"), 0o600))
+	for _, step := range []struct{ line, old, current string }{
+		{"one", "", "to\none\n"},
+		{"two", "to\none\n", "two\n"},
+		{"three", "to\none\n", "two\nthree\n"},
+		{"four", "two\nthree\n", "four\n"},
+	} {
+		wantOK(t, step.line, a.append(step.line))
+		old, _ := os.ReadFile(a.path + ".1")
+		if current, _ := os.ReadFile(a.path); string(old) != step.old || string(current) != step.current {
+			t.Errorf("the files hold %q and %q, want %+q", old, current, step)
+		}
 	}
 }

@@ -28,24 +28,47 @@ func (g guard) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		if check, ok := request.Any().(*pb.CheckHealthRequest); ok && c.Right < admin {
 			return g.checkHealth(ctx, check)
 		}
-		refused := toStatus(g.restrict(ctx, c, request.Any()))
-		entry, err := g.audit.begin(c, request.Spec().Procedure, request.Any())
-		// The operator must be able to pause and to stop even if the audit log is broken.
-		if err != nil && c.grant != operatorGrant {
-			return nil, toStatus(err)
+		err = g.restrict(ctx, c, request.Any())
+		if procedure := request.Spec().Procedure; isAudited(procedure, request.Any()) {
+			e := newEntry(c, procedure, request.Any())
+			defer func() { g.audit.finish(e, response, err) }()
+			if err == nil {
+				err = g.audit.begin(e)
+			}
+			if errors.Is(err, errAudit) && (c.grant == operatorGrant || g.isBrake(ctx, request.Any())) {
+				err = nil
+			}
 		}
-		if err = refused; err == nil {
+		if err == nil {
 			response, err = next(ctx, request)
 		}
 		if err != nil {
-			err = explainEnd(ctx, toStatus(err))
-			g.audit.finish(entry, nil, err)
-			return nil, err
+			return nil, explainEnd(ctx, toStatus(err))
 		}
-		g.audit.finish(entry, response.Any(), nil)
 		c.conceal(response.Any())
 		return response, nil
 	}
+}
+
+// isBrake reports whether a request serves to stop something. No damaged file may disable such a call.
+func (g guard) isBrake(ctx context.Context, request any) bool {
+	var p *pb.Proposal
+	switch r := request.(type) {
+	case *pb.PauseRequest, *pb.StopRequest, *pb.RevokeTokenRequest, *pb.RejectProposalRequest,
+		*pb.WithdrawProposalRequest, *pb.CancelSigningRequestRequest:
+		return true
+	case *pb.ReloadRequest: // applies the spending limits, which the caller cannot choose
+		return true
+	case *pb.AnswerSigningRequestRequest:
+		return r.Answer == pb.Verdict_ANSWER_REFUSE
+	case *pb.CreateProposalRequest:
+		p = r.Proposal
+	case *pb.ApproveRequest:
+		if p = r.Proposal; r.Name != "" {
+			p, _ = g.member.GetProposal(ctx, &pb.GetProposalRequest{Name: r.Name}) // an unknown proposal is no brake
+		}
+	}
+	return p.GetCancel() != nil || p.GetRetireKey() != nil
 }
 
 func (g guard) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {

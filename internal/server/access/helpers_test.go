@@ -49,6 +49,14 @@ func (m *fakeMember) Approve(_ context.Context, r *pb.ApproveRequest) (*pb.Propo
 	return &pb.Proposal{Name: r.Name}, nil
 }
 
+// GetProposal knows one proposal, which is a cancellation.
+func (m *fakeMember) GetProposal(ctx context.Context, r *pb.GetProposalRequest) (*pb.Proposal, error) {
+	if r.Name != "proposals/9" {
+		return m.UnimplementedMemberServiceHandler.GetProposal(ctx, r)
+	}
+	return &pb.Proposal{Change: &pb.Proposal_Cancel_{Cancel: new(pb.Proposal_Cancel)}}, nil
+}
+
 func (*fakeMember) StreamEvents(
 	ctx context.Context, _ *pb.StreamEventsRequest, s *connect.ServerStream[pb.Event],
 ) error {

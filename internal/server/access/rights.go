@@ -85,14 +85,13 @@ var needs = map[string]pb.Right{
 	rpc.MemberServiceAnswerSigningRequestProcedure:  approve,
 	rpc.MemberServiceStreamSigningRequestsProcedure: approve,
 
-	rpc.AdminServiceListAuditEntriesProcedure: admin,
-	rpc.AdminServiceListTokensProcedure:       admin,
-	rpc.AdminServiceReloadProcedure:           admin,
-	rpc.AdminServiceRevokeTokenProcedure:      admin,
-	rpc.AdminServiceStopProcedure:             admin,
-	rpc.MemberServiceLeaveProcedure:           admin,
-	rpc.MemberServiceVouchProcedure:           admin,
-	rpc.MemberServiceResumeProcedure:          admin, // a pause is also the answer to a stolen token
+	rpc.AdminServiceListTokensProcedure:  admin,
+	rpc.AdminServiceReloadProcedure:      admin,
+	rpc.AdminServiceRevokeTokenProcedure: admin,
+	rpc.AdminServiceStopProcedure:        admin,
+	rpc.MemberServiceLeaveProcedure:      admin,
+	rpc.MemberServiceVouchProcedure:      admin,
+	rpc.MemberServiceResumeProcedure:     admin, // a pause is also the answer to a stolen token
 
 	rpc.AdminServiceCreateSessionProcedure: issue,
 	rpc.AdminServiceCreateTokenProcedure:   issue,

@@ -34,7 +34,7 @@ import (
 // The files in the data folder.
 const (
 	TokenFile = "tokens.json"
-	AuditFile = "audit.db"
+	AuditFile = "audit.log"
 	CertFile  = "api.crt" // the self-signed certificate
 	KeyFile   = "api.key"
 )
@@ -154,15 +154,12 @@ func (s *Server) Start(h Handlers) error {
 	}, s.cfg.path(client.SocketName))
 }
 
-// open reads the tokens, opens the audit log and assembles the services.
+// open reads the tokens and assembles the services.
 func (s *Server) open(h Handlers) (err error) {
 	if s.tokens, err = openTokens(s.cfg.path(TokenFile)); err != nil {
 		return err
 	}
-	s.audit.log = s.cfg.Log
-	if s.audit.store, err = openAuditStore(s.cfg.path(AuditFile)); err != nil {
-		return err
-	}
+	s.audit = auditor{&auditFile{path: s.cfg.path(AuditFile), limit: maxAuditBytes}, s.cfg.Log}
 	mux := http.NewServeMux()
 	mux.Handle("/", h.API)
 	mux.Handle(rpc.NewAdminServiceHandler(adminService{s},
@@ -178,10 +175,7 @@ func (s *Server) URLs() (api, metrics string) { return s.apiURL, s.metricsURL }
 func (s *Server) Close() error {
 	s.cancel()
 	s.wg.Wait()
-	if s.audit.store == nil {
-		return nil
-	}
-	return s.audit.store.db.Close()
+	return nil
 }
 
 // budgeted returns a server of the API whose callers are not trusted.

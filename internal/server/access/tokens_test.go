@@ -118,9 +118,8 @@ func TestSecretOfASessionWorksOnceAndCreatesNoCredentials(t *testing.T) {
 	wantOK(t, "RevokeToken", errorOf(f.operator.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Name: opened.Name})))
 	wantRefusal(t, "the session's stream", end(), badToken, "revoked")
 
-	entries, err := f.audit.store.list("", fromNewest, maxPageSize)
 	for _, secret := range []string{opened.Secret, traded.Token} {
-		if all := fmt.Sprint(entries, err) + f.log.String(); strings.Contains(all, secret) {
+		if all := f.auditLog() + f.log.String(); strings.Contains(all, secret) {
 			t.Errorf("the logs hold the secret %s:\n%s", secret, all)
 		}
 	}

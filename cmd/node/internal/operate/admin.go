@@ -21,6 +21,5 @@ func AdminCmd(a *cli.App) *cobra.Command {
 		setup.CharterCmd(a),
 		setup.CardCmd(a),
 		tokenCmd(a),
-		auditCmd(a),
 	)
 }
