@@ -155,7 +155,7 @@ func (Proposal_State) EnumDescriptor() ([]byte, []int) {
 // A change that the members vote on in the log. It takes effect when t members have voted yes, if the module still
 // accepts it.
 //
-// A call reads only expire_time and the change, and ignores all other fields. The change is unset in a response if
+// A call reads only the change, refuses expire_time, and ignores the rest. The change is unset in a response if
 // it is malformed, if the state is STATE_UNKNOWN, or if the proposal has ended and the change is larger than 4 KiB.
 type Proposal struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -182,9 +182,8 @@ type Proposal struct {
 	RequestId string `protobuf:"bytes,10,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// When this member first saw the proposal.
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
-	// The deadline. After it, each member automatically votes no, even if it had voted yes. The proposal can still be
-	// approved until those no votes are committed to the log. The default and the maximum are seven days from now.
-	// Changes that are given different deadlines, or one and none, are different proposals.
+	// Seven days after create_time. Then this member automatically votes no, even if it had voted yes. The proposal can
+	// still be approved until enough no votes are committed to the log.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	// When this member saw the proposal end.
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`

@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
@@ -146,12 +144,14 @@ func TestWaitSucceedsIfAnotherProposalMakesTheChange(t *testing.T) {
 	go func() { waited <- alice.exec("", "key new shop --wait --timeout 1m") }()
 	alice.until("proposal list", "shop")
 	key := &pb.Proposal_CreateKey{KeyId: "shop", Suite: pb.Suite_SUITE_BITCOIN}
-	duplicate := &pb.Proposal{
-		Change:     &pb.Proposal_CreateKey_{CreateKey: key},
-		ExpireTime: timestamppb.New(time.Now().Add(time.Hour)),
+	create := &pb.CreateProposalRequest{Proposal: &pb.Proposal{Change: &pb.Proposal_CreateKey_{CreateKey: key}}}
+	duplicate, err := c.Server(c.Names()[1]).Client().CreateProposal(t.Context(), create)
+	if err != nil {
+		t.Fatal(err)
 	}
+	vote := &pb.ApproveRequest{Name: duplicate.Name}
 	for _, name := range c.Names()[1:] {
-		if _, err := c.Server(name).Client().Approve(t.Context(), &pb.ApproveRequest{Proposal: duplicate}); err != nil {
+		if _, err := c.Server(name).Client().Approve(t.Context(), vote); err != nil {
 			t.Error(err)
 		}
 	}

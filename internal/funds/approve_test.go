@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/modules/approval"
@@ -68,7 +67,8 @@ func TestApprovalsOutlastAWithdrawalAndARestart(t *testing.T) {
 func TestApprovalByNumberSucceedsIfADuplicateIsPaid(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		ctx, faulty, bait := b.context(), b.nodes[0], b.rent()
-		bait.Deadline = time.Now().Add(time.Hour).UnixMilli()
+		_, err := faulty.OpenOnce(ctx, member.Opening{RequestID: "original", Change: bait})
+		b.must(err)
 		p, err := faulty.OpenOnce(ctx, member.Opening{RequestID: "bait", Change: bait})
 		b.must(err)
 		b.settle()
@@ -88,9 +88,9 @@ func TestApprovalByNumberSucceedsIfADuplicateIsPaid(t *testing.T) {
 }
 
 func TestRepeatedApprovalReportsNoFailureWhileItsVoteCounts(t *testing.T) {
-	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+	shortLived := func(cfg *nodeConfig) { cfg.Core.Tuning.ProposalLifetime = 30_000 }
+	inBank(t, nil, shortLived, func(t *testing.T, b *bank) {
 		n, rent := b.nodes[0], b.rent()
-		rent.Deadline = time.Now().Add(30 * time.Second).UnixMilli()
 		b.approveAt(b.nodes[:2], rent)
 		repeat := func(reason error) {
 			_, err := n.Approve(b.context(), member.Approval{Change: rent})

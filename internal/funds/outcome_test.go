@@ -11,7 +11,6 @@ import (
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/treasury"
-	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/market"
 )
 
@@ -45,40 +44,6 @@ func TestRefusedPayIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 		b.each(b.founders, func(ctx context.Context, n *testNode) error {
 			return n.Policy().SetLimits(ctx, Limits{})
 		})
-		b.wantNothingPaid()
-	})
-}
-
-func TestMembersEnforceADeadlineWhileTheAuthorIsOff(t *testing.T) {
-	inBank(t, nil, nil, func(t *testing.T, b *bank) {
-		b.fund(1_000_000)
-		proposal, err := treasury.PayoutProposal(b.list("rent", 100_000), nil)
-		b.must(err)
-		author, result := b.nodes[3], make(chan error, 1)
-		ctx, deadline := b.context(), time.Now().Add(time.Minute).UnixMilli()
-		change := member.Change{Module: treasury.Name, Body: proposal, Deadline: deadline}
-		pay := member.Approval{Change: change, Wait: true}
-		go func() {
-			_, err := author.Approve(ctx, pay)
-			result <- err
-		}()
-		b.settle()
-		id := b.openProposals()[0].ID
-		b.must(b.nodes[0].approveNumber(b.context(), id)) // one more vote would pay
-
-		author.stopLoop()
-		if err := <-result; !errors.As(err, new(*member.UnknownOutcomeError)) {
-			t.Fatalf("Pay at a member that stops = %v, want an unknown outcome, because the proposal lives on", err)
-		}
-		b.pass()
-		if err := b.nodes[1].approveNumber(b.context(), id); err == nil {
-			t.Error("an approval after the deadline has succeeded, want an error")
-		}
-		b.start(3)
-		b.pass()
-		if _, err := author.Approve(b.context(), pay); !errors.Is(err, replica.ErrExpired) {
-			t.Errorf("the repeated call = %v, want %v", err, replica.ErrExpired)
-		}
 		b.wantNothingPaid()
 	})
 }

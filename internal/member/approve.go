@@ -19,12 +19,11 @@ const promptVote = 3 * time.Second
 
 // A Change is the content of a proposal. Approvals of equal changes add up.
 type Change struct {
-	Module   string
-	Body     []byte
-	Deadline int64 // see replica.OpenOptions
+	Module string
+	Body   []byte
 }
 
-// hasContent reports whether p proposes c, possibly with another deadline.
+// hasContent reports whether p proposes c.
 func (c Change) hasContent(p replica.Proposal) bool {
 	return p.Module == c.Module && bytes.Equal(p.Body, c.Body)
 }
@@ -198,7 +197,7 @@ func (a *approving) sendByNumber(t Turn) (done bool, err error) {
 }
 
 func (a *approving) sendChange(t Turn) (err error) {
-	options := replica.OpenOptions{Deadline: a.Deadline, Support: a.support(t.ext.IsSpend(a.Change))}
+	options := replica.OpenOptions{Support: a.support(t.ext.IsSpend(a.Change))}
 	if options.Support == replica.Back {
 		// If the module refuses the change too, its reason is the better one.
 		if err := t.ext.CheckLimits(a.Change); err != nil && t.Replica.Check(a.Module, a.Body) == nil {

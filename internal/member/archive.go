@@ -18,7 +18,7 @@ var ErrUnknownProposal = errors.New("unknown proposal")
 // An Opening is a call that opens a proposal at most once, however often it is repeated.
 type Opening struct {
 	RequestID string // of 1 to archive.MaxRequestID bytes
-	Change           // a repeated call cannot alter its deadline
+	Change
 
 	// ReuseOpen lets an open proposal with the same change stand for the proposal that the call would open.
 	ReuseOpen bool
@@ -63,10 +63,10 @@ func (m *Member) advanceOpening(t Turn, o Opening, awaited replica.Ticket) (arch
 		}
 		return receipt, nil
 	}
-	if id := t.Replica.Find(o.Module, o.Body, o.Deadline); id != 0 && o.ReuseOpen {
+	if id := t.Replica.Find(o.Module, o.Body); id != 0 && o.ReuseOpen {
 		return archive.Receipt{Proposal: id}, nil
 	}
-	options := replica.OpenOptions{Deadline: o.Deadline, Key: receipt.Key()}
+	options := replica.OpenOptions{Key: receipt.Key()}
 	ticket, err := t.open(o.Module, o.Body, options)
 	if ticket == 0 {
 		return receipt, t.withClocks(err)

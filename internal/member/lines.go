@@ -88,7 +88,7 @@ func (t Turn) startAct(l *line, start func() (replica.Ticket, error)) (replica.T
 // open is [turn.startAct] for [replica.Replica.Open].
 func (t Turn) open(moduleName string, body []byte, options replica.OpenOptions) (replica.Ticket, error) {
 	open := func() (replica.Ticket, error) { return t.Replica.Open(t.Now, moduleName, body, options) }
-	joins := options.Support != 0 && t.Replica.Find(moduleName, body, options.Deadline) != 0
+	joins := options.Support != 0 && t.Replica.Find(moduleName, body) != 0
 	if joins || len(body) > replica.MaxOpenBytes { // It needs no quota, or will be refused.
 		return t.startAct(&t.lines.acts, open)
 	}

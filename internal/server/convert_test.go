@@ -245,10 +245,10 @@ func FuzzProposal(f *testing.F) {
 	f.Add(membership.RemoveProposal("\xff", 2), int64(1))
 	f.Add(wallet.AbandonProposal(0), int64(1))
 	r := roster{network: bitcoin.Regtest}
-	f.Fuzz(func(t *testing.T, body []byte, deadline int64) {
+	f.Fuzz(func(t *testing.T, body []byte, date int64) {
 		for _, name := range strings.Fields("replica membership keys chain wallet treasury bonds hub unknown") {
 			p := archive.Proposal{
-				Module: name, Body: body, HasBody: true, Description: string(body), Deadline: deadline,
+				Module: name, Body: body, HasBody: true, Description: string(body), Created: date,
 			}
 			item := r.proposal(member.Proposal{Proposal: p}, "")
 			response := &pb.ListProposalsResponse{Proposals: []*pb.Proposal{item}}

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/member"
@@ -19,14 +17,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-const (
-	// proposalLifetime is the default and the longest time until a proposal's deadline. A later deadline would be a
-	// false promise, because members vote no on any proposal after a week (R4).
-	proposalLifetime = 7 * 24 * time.Hour
-
-	// clockTolerance is how far the caller's clock may be ahead when it asks for the longest lifetime.
-	clockTolerance = time.Minute
-)
+// proposalLifetime is the time after which members vote no on a proposal (R4).
+const proposalLifetime = 7 * 24 * time.Hour
 
 func (s *service) Approve(ctx context.Context, request *pb.ApproveRequest) (*pb.Proposal, error) {
 	a := member.Approval{Override: request.GetOverridePolicy(), Wait: request.GetWait()}
@@ -59,9 +51,10 @@ func decidedBefore() *pb.Proposal { return &pb.Proposal{State: pb.Proposal_STATE
 
 // change converts the fields of p that a caller sets.
 func (r roster) change(p *pb.Proposal) (c member.Change, err error) {
-	if c.Module, c.Body, err = r.encodeChange(p); err == nil {
-		c.Deadline, err = proposalDeadline(p.GetExpireTime())
+	if p.GetExpireTime() != nil { // the caller would rely on it
+		return c, invalid("leave expire_time unset, because every proposal expires after seven days")
 	}
+	c.Module, c.Body, err = r.encodeChange(p)
 	return c, err
 }
 
@@ -86,26 +79,11 @@ func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposal
 	if o.ReuseOpen && errors.Is(err, module.ErrDecided) {
 		return decidedBefore(), nil
 	}
-	if errors.Is(err, replica.ErrExpired) {
-		return nil, invalid("expire_time: %v", err)
-	}
 	if err != nil {
 		return nil, explainOutcome(err, proposalCollection, o.RequestID)
 	}
 	out, err := s.proposal(ctx, p.ID)
 	return out, explainOutcome(afterChange(err, p.ID), proposalCollection, o.RequestID)
-}
-
-// proposalDeadline converts an expire_time, or returns 0 if it is unset. It may have passed if a call is repeated.
-func proposalDeadline(given *timestamppb.Timestamp) (int64, error) {
-	latest := time.Now().Add(proposalLifetime)
-	switch {
-	case given == nil:
-		return 0, nil
-	case given.CheckValid() != nil || given.AsTime().After(latest.Add(clockTolerance)):
-		return 0, invalid("expire_time must be within the next seven days")
-	}
-	return max(1, given.AsTime().UnixMilli()), nil
 }
 
 func (s *service) GetProposal(ctx context.Context, request *pb.GetProposalRequest) (*pb.Proposal, error) {
@@ -237,7 +215,7 @@ func (r roster) proposal(p member.Proposal, self module.MemberID) *pb.Proposal {
 		Failure:        p.Failure,
 		RequestId:      p.RequestID,
 		CreateTime:     timestamp(p.Created),
-		ExpireTime:     timestamp(cmp.Or(p.Deadline, p.Created+proposalLifetime.Milliseconds())),
+		ExpireTime:     timestamp(p.Created + proposalLifetime.Milliseconds()),
 		EndTime:        timestamp(p.Ended),
 		Wait:           r.wait(p.Wait),
 		OwnWait:        r.wait(p.OwnWait),

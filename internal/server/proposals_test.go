@@ -11,7 +11,6 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -65,23 +64,6 @@ func testVotes(t *testing.T, f federation) {
 	refusePrecondition(t, c.Approve, &pb.ApproveRequest{Name: withdraw.Name}, pb.ErrorInfo_REASON_ENDED)
 }
 
-func testDeadline(t *testing.T, f federation) {
-	request := keyRequest("manual", "")
-	for lifetime := 200 * time.Millisecond; ; lifetime *= 2 {
-		request.Proposal.ExpireTime = timestamppb.New(time.Now().Add(lifetime))
-		p, err := f.client("member1").CreateProposal(patient(t), request)
-		if client.ErrorInfo(err).GetReason() == pb.ErrorInfo_REASON_INVALID_ARGUMENT && lifetime < time.Minute {
-			continue // on a slow machine the deadline can pass before the call begins
-		}
-		must(t, "CreateProposal", err)
-		p = f.awaitState(t, p, pb.Proposal_STATE_REFUSED)
-		if p.EndTime.AsTime().Before(p.ExpireTime.AsTime()) {
-			t.Errorf("the proposal = {%v}, want it to end after its deadline", p)
-		}
-		return
-	}
-}
-
 func testRefusedProposals(t *testing.T, f federation) {
 	c := f.client("member1")
 	before := call(t, c.ListProposals, &pb.ListProposalsRequest{})
@@ -91,8 +73,7 @@ func testRefusedProposals(t *testing.T, f federation) {
 	change := keyRequest("fine", "").Proposal.Change
 	for _, p := range []*pb.Proposal{
 		nil,
-		{Change: change, ExpireTime: timestamppb.New(time.Now().Add(-time.Hour))},
-		{Change: change, ExpireTime: timestamppb.New(time.Now().Add(8 * 24 * time.Hour))},
+		{Change: change, ExpireTime: timestamppb.New(time.Now().Add(time.Hour))},
 		{Change: &pb.Proposal_AdmitMember_{AdmitMember: &pb.Proposal_AdmitMember{Card: "no card"}}},
 		newKey("Capital", pb.Suite_SUITE_BITCOIN),
 		newKey("nosuite", pb.Suite_SUITE_UNSPECIFIED),

@@ -36,7 +36,6 @@ func TestService(t *testing.T) {
 		{"the socket is private and serves JSON, gRPC and reflection", testSocket},
 		{"keys are made, show addresses and are retired", testKeys},
 		{"votes decide a proposal", testVotes},
-		{"the log enforces a deadline", testDeadline},
 		{"a refused proposal changes nothing", testRefusedProposals},
 		{"concurrent calls with one request ID open one proposal", testConcurrentCreation},
 		{"pages hold each proposal once", testProposalPages},

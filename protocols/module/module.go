@@ -66,7 +66,7 @@ type Motion struct {
 	// finding, and for a proposal that a module has opened with [Env.Draft].
 	Author MemberID
 
-	// Deadline is the date in Unix milliseconds at which the author lets a proposal expire, or 0 if it has set none. It
+	// Deadline is the date in Unix milliseconds at which an automatic proposal expires, or 0 if it has none. It
 	// is set only for [Reactor.Review].
 	Deadline int64
 

@@ -64,7 +64,7 @@ func (o *opener) update(now protocols.Time, s *state, self module.MemberID, d de
 			deadline = min(deadline, o.reopenAt[p.Key])
 		case s.proposals.fits(self, len(p.Body)) && s.check(p.module, motion) == nil:
 			o.reopenAt[p.Key] = now + reopenDelay
-			queue(openOps(p.module, p.Body, OpenOptions{Key: key, Deadline: p.Deadline})...)
+			queue(openOps(p.module, p.Body, OpenOptions{Key: key, deadline: p.Deadline})...)
 		}
 	}
 	return deadline

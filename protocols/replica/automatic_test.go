@@ -83,11 +83,18 @@ func TestAutomaticProposalsFollowTheReactors(t *testing.T) {
 	c.Run(2*reopenDelay - 1)
 	want("after refusals", 0, 3)
 
+	rent.Key, rent.Deadline = module.Hash{3}, r.date()+int64(2*second)
+	set(module.ErrUndecided, rent)
+	c.Run(2*second - 1)
+	want("before the deadline", 1, 4)
+	c.Run(2 * second)
+	want("after the deadline", 0, 4)
+
 	rent.Key, rent.Deadline = module.Hash{2}, r.date()+int64(hour)
 	set(nil, rent)
 	c.waitPaid("rent")
 	c.waitIdle()
-	want("after the decision", 0, 4)
+	want("after the decision", 0, 5)
 	if got := reactors[1].reviewed.Deadline; got != rent.Deadline {
 		t.Errorf("a review sees the deadline %d, want %d", got, rent.Deadline)
 	}

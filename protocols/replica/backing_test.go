@@ -46,7 +46,7 @@ func TestApprovalsOfOneChangeAddUp(t *testing.T) {
 		{"withdrawal between", []opsByAuthor{{3: propose}, {0: approve, 1: approve, 3: withdraw}, {2: approve}}, 1, 0},
 		{"withdrawal of one's own approval", []opsByAuthor{{3: approve}, {3: withdraw}, all}, 2, 0},
 		{"withdrawal after a rejection", []opsByAuthor{{3: propose}, {0: approve}, {0: no, 3: withdraw}, all}, 2, 0},
-		{"bait with a deadline", []opsByAuthor{{3: open(OpenOptions{Deadline: 1})}, all}, 2, 1},
+		{"bait with a deadline", []opsByAuthor{{3: open(OpenOptions{deadline: 1})}, all}, 1, 0},
 		{"aged copy", []opsByAuthor{{3: propose}, {3: open(OpenOptions{Key: "k"})}, {3: withdraw}, all}, 3, 1},
 	}
 	for _, tt := range tests {

@@ -172,11 +172,11 @@ type opening struct {
 func (o *opening) form(c *codec.Codec) {
 	codec.Bytes(c, 1, &o.module)
 	codec.Bytes(c, 1, &o.Key)
-	codec.Int(c, 8, &o.Deadline)
+	codec.Int(c, 8, &o.deadline)
 	codec.Int(c, 1, &o.Support)
 	codec.Int(c, 1, &o.parts)
 	c.Rest(&o.tail)
-	c.Check(len(o.Key) <= MaxKeySize && o.Deadline >= 0 && o.Support <= BackAndVote && len(o.tail) <= chunkSize)
+	c.Check(len(o.Key) <= MaxKeySize && o.deadline >= 0 && o.Support <= BackAndVote && len(o.tail) <= chunkSize)
 }
 
 // A part is the body of OpPart.

@@ -189,13 +189,16 @@ func (x *execution) open(author module.MemberID, o opening) (module.ProposalID, 
 	if o.Support != 0 && x.state.isAutomatic(o.module) {
 		return 0, ErrAutomatic
 	}
+	if o.deadline != 0 && !x.state.isAutomatic(o.module) {
+		return 0, ErrMalformed // or a faulty author could cut short the approvals of others
+	}
 	body.extend(o.tail)
-	equal := proposals.findEqual(o.module, body, o.Deadline)
+	equal := proposals.findEqual(o.module, body)
 	if equal != nil && o.Support != 0 {
 		equal.support(author, o.Support)
 		return equal.id, nil
 	}
-	r := &proposal{module: o.module, author: author, key: o.Key, deadline: o.Deadline, body: body, isCopy: equal != nil}
+	r := &proposal{module: o.module, author: author, key: o.Key, deadline: o.deadline, body: body, isCopy: equal != nil}
 	if rival, err := proposals.admits(r); err != nil {
 		return rival, err
 	}

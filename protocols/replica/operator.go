@@ -36,18 +36,17 @@ const (
 
 // OpenOptions are the optional parts of a proposal.
 type OpenOptions struct {
-	// Deadline is a time in Unix milliseconds, or 0. Once a member's confirmed date has passed it, that member
-	// votes no, even if it had voted yes. The proposal can still be approved until these votes are in the log.
-	Deadline int64
-
-	// Support is the operator's approval, or 0. An approval goes to the open proposal with the same content and
-	// deadline, whoever its author is, and opens a proposal only if there is none. The log makes that choice, so
+	// Support is the operator's approval, or 0. An approval goes to the open proposal with the same content,
+	// whoever its author is, and opens a proposal only if there is none. The log makes that choice, so
 	// approvals that overlap in time meet in one proposal.
 	Support Support
 
 	// Key is an idempotency key of at most MaxKeySize arbitrary bytes, or empty. The proposal carries it, so a caller
 	// that has lost its ticket can recognize the proposal. One author's open proposals have distinct keys.
 	Key string
+
+	// deadline is a time in Unix milliseconds, or 0. Only an automatic proposal can have one (R13).
+	deadline int64
 }
 
 // Open puts a proposal of at most MaxOpenBytes to the vote. It returns ErrNotMember, ErrTooLarge, ErrExpired, ErrBusy,
@@ -59,14 +58,11 @@ func (r *Replica) Open(now protocols.Time, name string, proposal []byte, options
 	if len(proposal) > MaxOpenBytes || len(options.Key) > MaxKeySize {
 		return 0, ErrTooLarge
 	}
-	if options.Deadline < 0 || options.Deadline > 0 && options.Deadline <= max(r.cfg.Date(), r.cfg.ConfirmedDate()) {
-		return 0, ErrExpired
-	}
 	if err := r.Check(name, proposal); err != nil {
 		return 0, err
 	}
 	if options.Support != 0 {
-		p := r.state.proposals.findEqual(name, newChunked(proposal), options.Deadline)
+		p := r.state.proposals.findEqual(name, newChunked(proposal))
 		if p != nil && r.reviewer.isLate(p) {
 			return 0, ErrExpired
 		}
@@ -102,8 +98,8 @@ func (r *Replica) HasQuota(size int) bool {
 }
 
 // Find returns the open proposal to which [Replica.Open] would add the operator's support, or 0.
-func (r *Replica) Find(name string, proposal []byte, deadline int64) module.ProposalID {
-	if p := r.state.proposals.findEqual(name, newChunked(proposal), deadline); p != nil && r.isTrusted {
+func (r *Replica) Find(name string, proposal []byte) module.ProposalID {
+	if p := r.state.proposals.findEqual(name, newChunked(proposal)); p != nil && r.isTrusted {
 		return p.id
 	}
 	return 0

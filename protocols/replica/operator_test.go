@@ -64,7 +64,6 @@ func TestOperatorCallsRefuseWhatCannotSucceed(t *testing.T) {
 		{"panic in Check", open(vaultName, []byte(panicProposal), OpenOptions{}), ErrPanic},
 		{"large proposal", open(vaultName, make([]byte, MaxOpenBytes+1), OpenOptions{}), ErrTooLarge},
 		{"long key", open(vaultName, nil, OpenOptions{Key: strings.Repeat("k", MaxKeySize+1)}), ErrTooLarge},
-		{"past deadline", open(vaultName, nil, OpenOptions{Deadline: startDate}), ErrExpired},
 		{"large statement", errOf(r.Submit(c.Now, vaultName, make([]byte, MaxStatementSize+1))), ErrTooLarge},
 		{"long name", errOf(r.Submit(c.Now, strings.Repeat("n", 300), nil)), ErrUnknownModule},
 		{"vote on an unknown proposal", errOf(r.Vote(c.Now, others+1, true)), ErrNotOpen},

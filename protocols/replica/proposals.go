@@ -20,12 +20,11 @@ const MaxKeySize = 32
 
 // A Proposal is a change that the members vote on, with the votes that the log has applied.
 type Proposal struct {
-	ID       module.ProposalID
-	Module   string
-	Author   module.MemberID // empty for a draft
-	Body     []byte          // shared with the state; must not be modified
-	Key      string          // see OpenOptions
-	Deadline int64           // see OpenOptions
+	ID     module.ProposalID
+	Module string
+	Author module.MemberID // empty for a draft
+	Body   []byte          // shared with the state; must not be modified
+	Key    string          // see OpenOptions
 
 	Yes, No []module.MemberID // in the order of the committee
 	Backers []module.MemberID // see Back; in the order of their approvals
@@ -103,7 +102,7 @@ func (r *proposal) cloneBackers() []module.MemberID {
 
 func (r *proposal) export(committee module.Committee) Proposal {
 	return Proposal{
-		ID: r.id, Module: r.module, Author: r.author, Body: slices.Clip(r.body.data), Key: r.key, Deadline: r.deadline,
+		ID: r.id, Module: r.module, Author: r.author, Body: slices.Clip(r.body.data), Key: r.key,
 		Yes: r.voters(committee, OpYes), No: r.voters(committee, OpNo), Backers: r.cloneBackers(),
 	}
 }
@@ -180,13 +179,13 @@ func (t *proposalTable) find(id module.ProposalID) *proposal {
 	return t.open[i]
 }
 
-// findEqual returns the open proposal that gathers the approvals of the given content and deadline, or nil.
+// findEqual returns the open proposal that gathers the approvals of the given content, or nil.
 //
-// A faulty member must not be able to steer approvals into one proposal after another that is about to expire. So the
-// deadline counts, and a copy, which may have aged in reserve, never takes the place of its original.
-func (t *proposalTable) findEqual(name string, body chunked, deadline int64) *proposal {
+// A faulty member must not be able to steer approvals into one proposal after another that is about to expire. So a
+// copy, which may have aged in reserve, never takes the place of its original.
+func (t *proposalTable) findEqual(name string, body chunked) *proposal {
 	for _, r := range t.open {
-		if r.module == name && r.deadline == deadline && slices.Equal(r.body.hashes, body.hashes) &&
+		if r.module == name && slices.Equal(r.body.hashes, body.hashes) &&
 			!r.isWithdrawn && !r.isDraft() && !r.isCopy {
 			return r
 		}

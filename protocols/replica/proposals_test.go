@@ -131,10 +131,10 @@ func TestDraftIsVotedOnLikeAnyProposal(t *testing.T) {
 func TestEventsDescribeProposal(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
-	options := OpenOptions{Deadline: startDate + int64(hour), Support: BackAndVote, Key: "order 17"}
+	options := OpenOptions{Support: BackAndVote, Key: "order 17"}
 	id := c.confirmed(1, c.must(c.Nodes[1].M.Open(c.Now, vaultName, []byte("body"), options))).Proposal
 	want := Proposal{
-		ID: 1, Module: vaultName, Author: idOf(1), Body: []byte("body"), Key: options.Key, Deadline: options.Deadline,
+		ID: 1, Module: vaultName, Author: idOf(1), Body: []byte("body"), Key: options.Key,
 		Yes: []module.MemberID{idOf(1)},
 	}
 	want.Backers = want.Yes
@@ -175,11 +175,17 @@ func TestEventsDescribeProposal(t *testing.T) {
 // operators cannot approve it.
 func TestDeadlineTurnsVotesIntoNo(t *testing.T) {
 	c := newCluster(t, 4, 1)
+	c.configure = func(_ int, cfg *Config) { cfg.ProposalLifetime = minute }
 	c.startAll()
-	options := OpenOptions{Deadline: startDate + int64(c.Now+minute), Support: BackAndVote}
+	options := OpenOptions{Support: BackAndVote}
 	id := c.confirmed(0, c.must(c.Nodes[0].M.Open(c.Now, vaultName, nil, options))).Proposal
 	c.vote(id, true, 1)
-	c.Run(protocols.Time(options.Deadline-startDate) - c.Now - 1)
+	c.Run(second)
+	for _, n := range c.Nodes { // so that the proposal expires at all members at once
+		n.M.reviewer.seen[id] = startDate + int64(c.Now)
+		n.M.Refresh(c.Now)
+	}
+	c.Run(minute - 1)
 	if got := c.Nodes[0].M.Proposals(); len(got) != 1 || len(got[0].Yes) != 2 {
 		t.Fatalf("proposals just before the deadline = %+v, want one with two approvals", got)
 	}

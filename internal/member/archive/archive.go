@@ -226,7 +226,7 @@ func (a *Archive) open(date int64, r replica.Proposal) *Proposal {
 	}
 	p := &Proposal{
 		ID: r.ID, Module: r.Module, Author: a.node(r.Author), Description: shorten(a.cfg.Log.Describe(r)),
-		Created: date, Deadline: r.Deadline,
+		Created: date,
 	}
 	if receipt := a.receipts[r.Key]; receipt != nil && r.Author == a.cfg.Self && receipt.Proposal == 0 {
 		p.RequestID, receipt.Proposal = receipt.RequestID, r.ID

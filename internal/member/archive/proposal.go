@@ -56,7 +56,7 @@ type Proposal struct {
 	Objection string
 
 	// The dates are in Unix milliseconds, or 0. Created and Ended are when this member saw the event.
-	Created, Deadline, Ended int64
+	Created, Ended int64
 
 	// keptFrom is the confirmed date from which Retention counts. end sets it, or sweep if there was none yet.
 	keptFrom int64
@@ -187,7 +187,7 @@ func (p *Proposal) form(c *codec.Codec) {
 	codec.Bytes(c, 1, &p.Outcome)
 	codec.Bytes(c, 2, &p.Failure)
 	codec.Bytes(c, 2, &p.Objection)
-	codec.Int(c, 8, &p.Created, &p.Deadline, &p.Ended, &p.keptFrom)
+	codec.Int(c, 8, &p.Created, &p.Ended, &p.keptFrom)
 }
 
 func byEnd(p, q *Proposal) int { return cmp.Or(cmp.Compare(p.Ended, q.Ended), cmp.Compare(p.ID, q.ID)) }
