@@ -85,7 +85,7 @@ func WithSuite(suite Suite) KeyOption {
 // 4 of 5, or 5 of 7. Making or retiring the key, and changing the members, still take two thirds.
 func WithMajority() KeyOption { return KeyOption{func(s *member.KeySpec) { s.Majority = true }} }
 
-// WithOnce makes a key sign at most one payload for each reference; see [WithReference].
+// WithOnce makes a key sign at most one payload for each reference; see [WithReference]. It excludes [WithMajority].
 func WithOnce() KeyOption { return KeyOption{func(s *member.KeySpec) { s.Once = true }} }
 
 // Keys returns the keys that can sign, oldest first.

@@ -1403,7 +1403,7 @@ type Proposal_CreateKey struct {
 	Suite Suite `protobuf:"varint,2,opt,name=suite,proto3,enum=frostfed.v1.Suite" json:"suite,omitempty"`
 	// As in Key.
 	Majority bool `protobuf:"varint,3,opt,name=majority,proto3" json:"majority,omitempty"`
-	// As in Key.
+	// As in Key. It excludes majority.
 	Once          bool `protobuf:"varint,4,opt,name=once,proto3" json:"once,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

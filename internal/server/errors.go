@@ -68,7 +68,7 @@ var classes = []class{
 	}},
 	{connect.CodeInvalidArgument, pb.ErrorInfo_REASON_INVALID_ARGUMENT, "correct the request", []error{
 		errInvalid, signer.ErrInvalid, keys.ErrName, keys.ErrSuite, replica.ErrTooLarge, replica.ErrMalformed,
-		treasury.ErrMalformed, treasury.ErrWatch, treasury.ErrPayee, pause.ErrReason, pool.ErrTable,
+		treasury.ErrMalformed, treasury.ErrWatch, treasury.ErrPayee, pause.ErrReason, pool.ErrTable, keys.ErrOptions,
 	}},
 	{connect.CodeNotFound, pb.ErrorInfo_REASON_NOT_FOUND, "list the resources to see what this member has", []error{
 		errNotFound, member.ErrUnknownProposal, signer.ErrUnknownRequest, signer.ErrUnknownKey, keys.ErrUnknown,

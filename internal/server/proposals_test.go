@@ -77,6 +77,9 @@ func testRefusedProposals(t *testing.T, f federation) {
 		{Change: &pb.Proposal_AdmitMember_{AdmitMember: &pb.Proposal_AdmitMember{Card: "no card"}}},
 		newKey("Capital", pb.Suite_SUITE_BITCOIN),
 		newKey("nosuite", pb.Suite_SUITE_UNSPECIFIED),
+		{Change: &pb.Proposal_CreateKey_{CreateKey: &pb.Proposal_CreateKey{
+			KeyId: "both", Suite: pb.Suite_SUITE_BITCOIN, Majority: true, Once: true,
+		}}},
 	} {
 		refuseInvalid(t, c.CreateProposal, propose(p))
 	}

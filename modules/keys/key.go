@@ -42,7 +42,7 @@ type Options struct {
 	// Majority lowers the key's threshold from two thirds of the committee to more than half.
 	Majority bool
 
-	// Once makes the key sign at most one payload for each reference.
+	// Once makes the key sign at most one payload for each reference. It excludes Majority.
 	Once bool
 }
 
@@ -166,8 +166,6 @@ func (o *Order) form(c *codec.Codec) {
 func (o Order) Describe() string {
 	text := fmt.Sprintf("the %s signer key %q", suiteName(o.Suite), o.Name)
 	switch {
-	case o.Majority && o.Once:
-		text += ", with which a majority signs, once for each reference"
 	case o.Majority:
 		text += ", with which a majority signs"
 	case o.Once:

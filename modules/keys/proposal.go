@@ -25,6 +25,7 @@ var (
 	ErrMalformed = errors.New("keys: malformed statement or motion")
 	ErrName      = errors.New("keys: invalid name")
 	ErrSuite     = errors.New("keys: unknown suite")
+	ErrOptions   = errors.New("keys: a key that signs once needs two thirds, so choose either majority or once")
 	ErrExists    = errors.New("keys: a key with this name exists or is being made")
 	ErrRetired   = errors.New("keys: the key with this name was retired, and a new key needs a new name")
 	ErrLimit     = errors.New("keys: too many keys")
@@ -123,6 +124,8 @@ func (m *Module) checkNewKey(r Proposal) error {
 	switch decided, exists := m.Decided(r.Name); {
 	case r.Suite != Bitcoin && !r.Suite.Valid():
 		return ErrSuite
+	case r.Majority && r.Once:
+		return ErrOptions
 	case exists && decided.Suite == r.Suite && decided.Options == r.Options:
 		return module.Decided(ErrExists)
 	case exists:

@@ -32,6 +32,8 @@ func TestNewKeyMakesOnlySignerKeysWithPlainNames(t *testing.T) {
 		s.want(fmt.Sprintf("NewKey(%q)", name), s.proposal(9, NewKeyProposal(name, Bitcoin, Options{})), ErrName)
 	}
 	s.want("NewKey in suite 9", s.proposal(9, NewKeyProposal("b", 9, Options{})), ErrSuite)
+	both := Options{Majority: true, Once: true}
+	s.want("NewKey with both options", s.proposal(9, NewKeyProposal("b", Bitcoin, both)), ErrOptions)
 	s.want("NewKey for a live name", s.proposal(9, NewKeyProposal("ssh", Bitcoin, Options{})), ErrExists)
 	s.want("NewKey for a queued name", s.proposal(9, NewKeyProposal("a", rfc9591.P256, Options{})), ErrExists)
 	s.want("NewKey as a finding", s.find(NewKeyProposal("b", Bitcoin, Options{})), ErrMalformed)

@@ -56,15 +56,6 @@ func (r *Reactor) standing(e *entry) standing {
 	return lost
 }
 
-// threshold returns how many members must approve an open request. A binding needs the threshold of the log (G15).
-func (r *Reactor) threshold(local *moment, e *entry) int {
-	if !r.isSignable(e) {
-		return local.committee.Threshold()
-	}
-	key, _ := local.key(e) // without its key, the request is about to end
-	return key.Threshold(len(local.committee.Members))
-}
-
 // isSignable reports whether the bindings allow a signature for an open request (G14).
 func (r *Reactor) isSignable(e *entry) bool { return e.Reference == "" || r.standing(e) == won }
 

@@ -170,24 +170,6 @@ func TestCancellingWithdrawsAtOnce(t *testing.T) {
 	}
 }
 
-// TestBindingNeedsTwoThirdsWithAMajorityKey checks rule G15.
-func TestBindingNeedsTwoThirdsWithAMajorityKey(t *testing.T) {
-	c := newOnceCluster(t, 5)
-	n := c.nodes[0]
-	key := n.keys["app"]
-	key.Majority = true
-	n.keys["app"] = key
-	setValidators(always(Later, ""), c.nodes[3:]...)
-	id := n.propose(order("7", "a"))
-	c.run(2 * hop)
-	if n.wantWait(id, WaitApprovals); len(n.reactor.Proposing(n)) > 0 {
-		t.Error("three approvals of five reach the log")
-	}
-	setValidators(always(Refuse, ""), c.nodes[3:]...)
-	c.run(second)
-	n.wantState(id, Refused)
-}
-
 // TestReferenceMustFitTheKey checks rule G14, at an honest proposer and at the receivers of a faulty one.
 func TestReferenceMustFitTheKey(t *testing.T) {
 	once, plain := newOnceCluster(t, 2), newCluster(t, 2, 2)

@@ -246,7 +246,7 @@ func (r *Reactor) advanceOwn(local *moment, fx *module.Effects, e *entry) {
 	if r.standing(e) == won && !e.own.isDeadlineRefused(committee) {
 		refusals = 0 // Honest members take them back when they see the binding (G16).
 	}
-	switch _, hasKey := local.key(e); {
+	switch key, hasKey := local.key(e); {
 	case r.standing(e) == lost:
 		r.finish(local, fx, e, Superseded, reasonSuperseded)
 	case dateOf(local) >= e.Deadline:
@@ -255,7 +255,7 @@ func (r *Reactor) advanceOwn(local *moment, fx *module.Effects, e *entry) {
 		r.finish(local, fx, e, Failed, ErrNotMember.Error())
 	case !hasKey:
 		r.finish(local, fx, e, Failed, "the key has been retired")
-	case refusals > 0 && refusals > len(committee.Members)-r.threshold(local, e):
+	case refusals > 0 && refusals > len(committee.Members)-key.Threshold(len(committee.Members)):
 		reason := fmt.Sprintf("%d of %d members refused", refusals, len(committee.Members))
 		if e.own.isDeadlineRefused(committee) {
 			reason += ", because the deadline is out of range by their clocks; check this member's clock"

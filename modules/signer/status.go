@@ -205,7 +205,8 @@ func (r *Reactor) status(local module.Local, e *entry) Status {
 // wait returns what an open request is waiting for.
 func (r *Reactor) wait(local module.Local, e *entry) module.Wait {
 	if e.own != nil {
-		t := r.threshold(r.freeze(local), e)
+		key, _ := r.freeze(local).key(e) // without its key, the request is about to end
+		t := key.Threshold(len(local.Committee().Members))
 		wait := e.own.wait(local.Committee(), t)
 		if wait.Reason == WaitSignatures && !r.isSignable(e) {
 			wait.Reason, wait.Until = WaitBinding, fmt.Sprintf("the log has %d votes to bind the reference", t)

@@ -40,8 +40,7 @@ func TestEachReferenceIsSignedOnce(t *testing.T) {
 }
 
 func raceForReferences(w *World) {
-	options := keys.Options{Once: true, Majority: len(w.Nodes) == 5}
-	w.Propose(w.Author(), keys.Name, keys.NewKeyProposal("once", keys.Bitcoin, options))
+	w.Propose(w.Author(), keys.Name, keys.NewKeyProposal("once", keys.Bitcoin, keys.Options{Once: true}))
 	w.Settle()
 	key, _ := w.Key("once")
 	ask := func(n *Node, reference string, message []byte) *Signing {

@@ -40,7 +40,7 @@ All voters must give the same suite and options, which never change.`,
 	}
 	cmd.Flags().StringVar(&suiteName, "suite", "bitcoin", "the signature scheme: "+suites)
 	cmd.Flags().BoolVar(&majority, "majority", false, "let a majority sign, such as 3 of 5, instead of two thirds")
-	cmd.Flags().BoolVar(&once, "once", false, "sign at most one payload for each reference")
+	cmd.Flags().BoolVar(&once, "once", false, "sign at most one payload for each reference; not with --majority")
 	return vote.WithVote(a, cmd, "the key can sign", func(s *vote.Session, args []string) error {
 		suite := pb.Suite(pb.Suite_value["SUITE_"+strings.ToUpper(suiteName)])
 		if suite == pb.Suite_SUITE_UNSPECIFIED {

@@ -147,7 +147,7 @@ func (o *overview) lacksQuorum() bool {
 func (o *overview) majorityLine() string {
 	n := len(o.status.Committee.GetMembers())
 	t := keys.Options{Majority: true}.Threshold(n)
-	signs := func(k *pb.Key) bool { return k.Majority && !k.Once && k.State == pb.Key_STATE_USABLE }
+	signs := func(k *pb.Key) bool { return k.Majority && k.State == pb.Key_STATE_USABLE }
 	if int(o.status.Committee.GetReachableCount()) < t || !slices.ContainsFunc(o.keys, signs) {
 		return ""
 	}
