@@ -102,15 +102,14 @@ func BenchmarkRawStream(b *testing.B) {
 	}
 }
 
-// BenchmarkFind measures how long a node with two seed nodes and a federation's ID needs to find the five members. The
+// BenchmarkFind measures how long a node with two seed nodes and the members' IDs needs to find the five members. The
 // level of the tests sets the size of the DHT.
 func BenchmarkFind(b *testing.B) {
 	o := newOverlay(b, overlayNodes()*4/5, overlayNodes()/5, allAttacks)
 	_, ids := o.join()
 	var all []time.Duration
 	for i := 0; b.Loop(); i++ {
-		took, _ := o.search(fmt.Sprint("eve", i), 210+i%40, ids)
-		all = append(all, took)
+		all = append(all, o.search(fmt.Sprint("eve", i), 210+i%40, ids))
 	}
 	slices.Sort(all)
 	b.ReportMetric(float64(all[len(all)/2].Milliseconds()), "ms-median")

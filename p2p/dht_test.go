@@ -2,14 +2,12 @@ package p2p
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	kadpb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/host"
@@ -34,33 +32,6 @@ func federationConfig(tb testing.TB, name string, members []peer.ID, seeds ...st
 	cfg := config(tb, name, members, seeds...)
 	cfg.Federation = [32]byte{1, 2, 3}
 	return cfg
-}
-
-func TestFindFederation(t *testing.T) {
-	virtually(t, func(t *testing.T) {
-		_, ids := roster(t, 2)
-		seed := start(t, config(t, "seed", nil))
-		alice := start(t, federationConfig(t, "alice", ids, seed.Addrs()[0]))
-		bob := start(t, federationConfig(t, "bob", ids, seed.Addrs()[0]))
-		eve := start(t, config(t, "eve", nil, seed.Addrs()[0])) // knows only the ID
-		eventually(t, "both are found, with addresses", func() bool {
-			found := 0
-			for _, hint := range eve.FindFederation(deadline(t), [32]byte{1, 2, 3}) {
-				if hint.ID != alice.ID() && hint.ID != bob.ID() {
-					t.Fatalf("found %s", peer.ID(hint.ID))
-				}
-				if len(hint.Addrs) > 0 {
-					found++
-				}
-			}
-			return found == 2
-		})
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if other := eve.FindFederation(ctx, [32]byte{9}); len(other) != 0 {
-			t.Errorf("peers found for another federation = %v, want none", other)
-		}
-	})
 }
 
 // attacker starts a DHT server that responds to every request with the result of answer.

@@ -1,7 +1,6 @@
 package p2p
 
 import (
-	"context"
 	"slices"
 	"time"
 
@@ -102,12 +101,6 @@ func (h *Host) Seeds() []SeedInfo {
 		}
 	}
 	return out
-}
-
-// FindFederation searches the DHT for peers that claim to belong to a federation, until it finds a peer or ctx ends.
-// The peers that the most servers returned come first.
-func (h *Host) FindFederation(ctx context.Context, id [32]byte) []find.Hint {
-	return h.find.Federation(ctx, id)
 }
 
 // ReachInfo describes how peers can reach this node.

@@ -224,33 +224,21 @@ func (o *overlay) join() (members []*node, ids []peer.ID) {
 	return members, ids
 }
 
-// search starts a new node that looks for the federation until it has addresses of all members. It returns how long
-// that took, and how many non-members the DHT returned.
-func (o *overlay) search(name string, i int, ids []peer.ID) (took time.Duration, others int) {
+// search starts a new node that knows the members' IDs, and returns how long it takes to connect to all of them.
+func (o *overlay) search(name string, i int, ids []peer.ID) time.Duration {
 	o.Helper()
-	begin := time.Now()
-	eve := start(o, o.config(name, i, nil))
+	begin, cfg := time.Now(), o.config(name, i, ids)
+	cfg.Federation = federation
+	eve := start(o, cfg)
 	defer eve.stop()
-	ctx, cancel := context.WithTimeout(o.Context(), time.Minute)
-	defer cancel()
-	for found := 0; found < len(ids); {
-		if ctx.Err() != nil {
-			o.Fatalf("of %d members only %d are found, and %d others", len(ids), found, others)
-		}
-		found, others = 0, 0
-		for _, hint := range eve.FindFederation(ctx, federation) {
-			if slices.Contains(ids, peer.ID(hint.ID)) && len(hint.Addrs) > 0 {
-				found++
-			} else {
-				others++
-			}
-		}
-	}
-	return time.Since(begin), others
+	within(o, time.Minute, "the members are found", func() bool {
+		return protocols.Count(eve.Peers(), func(p PeerInfo) bool { return p.Connected }) == len(ids)
+	})
+	return time.Since(begin)
 }
 
 // A fifth of the DHT servers are malicious. The members still find each other, and a node that knows two seed nodes and
-// the federation's ID finds them in seconds.
+// their IDs finds them in seconds.
 func TestHostileDHT(t *testing.T) {
 	level.Need(t, level.CI)
 	hostile := overlayNodes() / 5
@@ -271,8 +259,8 @@ func testLookup(t *testing.T, honest, hostile int, attacks []attack) {
 	_, ids := o.join()
 	t.Logf("five members up after %v", time.Since(begin))
 	for i := range 3 {
-		took, others := o.search(fmt.Sprint("eve", i), 210+i, ids)
-		t.Logf("found within %v, among %d non-members", took, others)
+		took := o.search(fmt.Sprint("eve", i), 210+i, ids)
+		t.Logf("found within %v", took)
 		if took > 3*time.Second {
 			t.Errorf("the federation is found only after %v", took)
 		}

@@ -88,7 +88,7 @@ type Timing struct {
 	Lookup    time.Duration // time-out of one search in the DHT
 	Query     time.Duration // time-out for connecting to a DHT server, or for its answer
 	Settled   time.Duration // a search ends this long after twice the time of its first answer
-	Searches  time.Duration // pause after a search for a federation that found no peer
+	Searches  time.Duration // pause after a search that found no peer
 	Meeting   time.Duration // how long the provider records of the federation are cached
 	Advertise time.Duration // time-out of one announcement in the DHT
 }

@@ -48,6 +48,13 @@ func mayProvide(key string, id peer.ID) bool {
 	return want == string(got[:])
 }
 
+// A Hint is a peer that the DHT lists under a fingerprint.
+type Hint struct {
+	ID      protocols.NodeID
+	Addrs   []string // multiaddrs
+	Servers int      // number of DHT servers that returned the peer
+}
+
 // Locate searches once for the peer that has fingerprint fp and has set Config.Findable. It yields the answer of each
 // seed node, and then the addresses that the most DHT servers returned. Seed nodes come first because an attacker can
 // run DHT servers that answer quickly with false addresses. The peer ID of every hint matches fp, but its addresses are

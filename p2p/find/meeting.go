@@ -13,9 +13,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
-
-	"github.com/frostfed/frostfed/internal/base/repeat"
-	"github.com/frostfed/frostfed/protocols"
 )
 
 // meetingTag separates the DHT key of a federation from every other hash of the federation's ID.
@@ -34,30 +31,6 @@ const (
 	maxExtraServers = 64
 	maxAnswers      = 256 // servers whose answers count in one search
 )
-
-// A Hint is a peer that the DHT lists under a key. Any peer can list itself as a member of a federation, so a hint
-// proves nothing about membership.
-type Hint struct {
-	ID      protocols.NodeID
-	Addrs   []string // multiaddrs; may be empty
-	Servers int      // number of DHT servers that returned the peer
-}
-
-const maxHints = 256
-
-// Federation searches the DHT for peers that claim to belong to a federation, until it finds a peer or ctx ends. It
-// returns at most 256 hints. The peers that the most servers returned come first.
-func (f *Finder) Federation(ctx context.Context, id [32]byte) []Hint {
-	var found []*sighting
-	// The search is repeated, because no seed node may be connected yet.
-	_ = repeat.Until(ctx, f.cfg.Timing.Searches, func() (bool, error) {
-		found = f.meet(ctx, meetingPoint(id))
-		return len(found) > 0, nil
-	})
-	return protocols.Map(found[:min(len(found), maxHints)], func(r *sighting) Hint {
-		return Hint{ID: protocols.NodeID(r.id), Servers: r.servers, Addrs: protocols.Map(r.best(), ma.Multiaddr.String)}
-	})
-}
 
 // A sighting aggregates the answers of DHT servers about one peer.
 type sighting struct {
