@@ -1,5 +1,5 @@
 // Package frostfedv1 holds the messages of a member's API. They are generated from the files in api/proto.
 //
-// frostfed.Member.Client returns a client inside the member's process, and package client connects from another
+// server.Server.Client returns a client inside the member's process, and package client connects from another
 // process. docs/library/api.md states the rules.
 package frostfedv1
