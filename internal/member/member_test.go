@@ -17,12 +17,12 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/internal/member/membertest"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/membertest"
 )
 
 // A federation is a set of members on a network in memory. It runs on the virtual clock of package synctest.

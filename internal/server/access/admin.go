@@ -66,7 +66,7 @@ func (s adminService) CreateSession(_ context.Context, r *pb.CreateSessionReques
 		return nil, err
 	}
 	if s.cfg.PageFiles == nil {
-		return nil, rejected(errors.New("this member has no page"), "set server.Config.PageFiles; see package server/page")
+		return nil, rejected(errors.New("this member has no page"), "set PageFiles; see package server/page")
 	}
 	url, err := s.pageURL()
 	if err != nil {
