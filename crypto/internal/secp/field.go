@@ -319,14 +319,6 @@ func (r *fe) invert(a *fe) {
 	*r = t.e[0]
 }
 
-// sqrt sets r to a square root of a, a^((p+1)/4), and reports whether there is one.
-func (r *fe) sqrt(a *fe) bool {
-	x := fes{1, [lanes]fe{*a}}
-	root := x.sqrt()
-	*r = x.e[0]
-	return root[0]
-}
-
 // sqrt replaces each element a with a^((p+1)/4), and reports for each whether the result is a square root of a.
 func (r *fes) sqrt() (ok [lanes]bool) {
 	x := *r

@@ -65,11 +65,12 @@ func compareRoots(t interface{ Fatalf(string, ...any) }, a fe) {
 	}
 	var root btcec.FieldVal
 	want := root.SquareRootVal(&x)
-	if r.sqrt(&a) != want {
+	roots := fes{1, [lanes]fe{a}}
+	if roots.sqrt()[0] != want {
 		t.Fatalf("%x has a square root: %v", a, !want)
 	}
-	if product.square(&r); want && !product.is(&a) {
-		t.Fatalf("square root of %x is %x", a, r)
+	if product.square(&roots.e[0]); want && !product.is(&a) {
+		t.Fatalf("square root of %x is %x", a, roots.e[0])
 	}
 }
 
