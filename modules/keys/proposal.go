@@ -31,7 +31,6 @@ var (
 	ErrLimit     = errors.New("keys: too many keys")
 	ErrUnknown   = errors.New("keys: unknown key")
 	ErrInUse     = errors.New("keys: key is in use")
-	ErrResharing = errors.New("keys: keys are being reshared")
 )
 
 // An Action is what a proposal asks for.
@@ -156,8 +155,6 @@ func (m *Module) checkRetire(name string) error {
 	switch {
 	case key.Retired:
 		return module.ErrDecided
-	case key.Kind == Signer && m.running != nil && m.running.isReconfiguration():
-		return ErrResharing
 	case key.Kind == Treasury && (!isFounded || key.Committee >= current.Committee):
 		return fmt.Errorf("%w: it is the current treasury key, or the next", ErrInUse)
 	}
@@ -179,6 +176,9 @@ func (m *Module) decideProposal(env module.Env, p module.Motion) error {
 		env.Emit(KeyRetired{Key: m.keys[i]})
 		if m.keys[i].Kind == Signer {
 			m.retire(i)
+			if m.running != nil && m.running.isReconfiguration() {
+				m.running = nil // EndEntry starts it again, without this key.
+			}
 		}
 	}
 	return nil

@@ -74,10 +74,7 @@ func TestOnlySignerKeysCountTowardsTheLimit(t *testing.T) {
 
 // TestRetireIsRefusedForKeysInUse checks rule K8.
 func TestRetireIsRefusedForKeysInUse(t *testing.T) {
-	s := newStage(t)
-	s.want("Retire during a reconfiguration", s.proposal(9, RetireProposal("ssh")), ErrResharing)
-
-	s = steadyStage(t)
+	s := steadyStage(t)
 	s.want("Retire of an unknown key", s.proposal(9, RetireProposal("nothing")), ErrUnknown)
 	s.want("Retire of the current key", s.proposal(9, RetireProposal("treasury/1")), ErrInUse)
 	s.want("Retire of the next key", s.proposal(9, RetireProposal("treasury/2")), ErrInUse)
@@ -86,6 +83,19 @@ func TestRetireIsRefusedForKeysInUse(t *testing.T) {
 
 	s.want("Retire of an old key", s.proposal(9, RetireProposal("treasury/1")), nil)
 	s.want("Retire again", s.proposal(10, RetireProposal("treasury/1")), module.ErrDecided)
+}
+
+// TestSignerKeyRetiresDuringAChange checks rule K8: an absent member holds up the change, but not the retirement.
+func TestSignerKeyRetiresDuringAChange(t *testing.T) {
+	c := found(t, 3)
+	c.newKey("a", Bitcoin)
+	c.newKey("b", Bitcoin)
+	c.stop(2)
+	c.decide(membership.Name, membership.RotateProposal(1))
+	c.decide(Name, RetireProposal("a"))
+	c.start(2)
+	c.waitUsable("treasury/2")
+	c.mustSign(c.waitUsable("b"))
 }
 
 // TestRetiredTreasuryKeyIsInherited checks rule K8: later committees can still sweep what is paid to it.

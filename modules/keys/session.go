@@ -20,7 +20,7 @@ const keysPerSession = 32
 // A session reshares some keys of one suite and one kind of threshold. It collects t dealings, then their transcript,
 // and then the acknowledgements of all participants. The record replaces these three.
 type session struct {
-	// keys holds indices into the live keys. No key is added or removed during a reconfiguration, so they stay valid.
+	// keys holds indices into the live keys. They stay valid, because retiring a key restarts the ceremony.
 	keys []int
 
 	// threshold is t, the threshold of these keys in the current committee.
