@@ -173,8 +173,8 @@ func (m *Member) Rotate(ctx context.Context, committee uint32) error {
 // so it counts as one of the f faulty members.
 func (m *Member) Vouch(ctx context.Context) error { return m.inner.Vouch(ctx) }
 
-// Pause stops this member from signing with any key, also for requests that it has approved. The other members can
-// still sign if enough of them are not paused.
+// Pause stops this member from signing with any key, and voids its approvals of open requests. The other members can
+// still sign if enough of them are not paused, and a payload that has won its reference stays the winner.
 //
 // Pause needs no other member. It returns when the pause is on disk, where it lasts until [Member.Resume]. All members
 // can read the reason, which has up to 200 bytes of printable text.

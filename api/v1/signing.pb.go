@@ -97,6 +97,64 @@ func (SigningRequest_State) EnumDescriptor() ([]byte, []int) {
 	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{0, 0}
 }
 
+// What this member's pause, refusal or cancellation has achieved. In each case the member gives no further partial
+// signature for the request. Those that it has sent stay valid.
+type SigningRequest_Brake int32
+
+const (
+	// This member does not hold the request back.
+	SigningRequest_BRAKE_UNSPECIFIED SigningRequest_Brake = 0
+	// This member adds nothing more to the request.
+	SigningRequest_BRAKE_IN_FORCE SigningRequest_Brake = 1
+	// This member's vote may still bind the reference, or other members may not know of the cancellation yet.
+	SigningRequest_BRAKE_PENDING SigningRequest_Brake = 2
+	// The request is signed, or its reference is bound to its payload, so that a new request needs no approval.
+	SigningRequest_BRAKE_TOO_LATE SigningRequest_Brake = 3
+)
+
+// Enum value maps for SigningRequest_Brake.
+var (
+	SigningRequest_Brake_name = map[int32]string{
+		0: "BRAKE_UNSPECIFIED",
+		1: "BRAKE_IN_FORCE",
+		2: "BRAKE_PENDING",
+		3: "BRAKE_TOO_LATE",
+	}
+	SigningRequest_Brake_value = map[string]int32{
+		"BRAKE_UNSPECIFIED": 0,
+		"BRAKE_IN_FORCE":    1,
+		"BRAKE_PENDING":     2,
+		"BRAKE_TOO_LATE":    3,
+	}
+)
+
+func (x SigningRequest_Brake) Enum() *SigningRequest_Brake {
+	p := new(SigningRequest_Brake)
+	*p = x
+	return p
+}
+
+func (x SigningRequest_Brake) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (SigningRequest_Brake) Descriptor() protoreflect.EnumDescriptor {
+	return file_frostfed_v1_signing_proto_enumTypes[1].Descriptor()
+}
+
+func (SigningRequest_Brake) Type() protoreflect.EnumType {
+	return &file_frostfed_v1_signing_proto_enumTypes[1]
+}
+
+func (x SigningRequest_Brake) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use SigningRequest_Brake.Descriptor instead.
+func (SigningRequest_Brake) EnumDescriptor() ([]byte, []int) {
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{0, 1}
+}
+
 // The answer of a validator.
 type Verdict_Answer int32
 
@@ -138,11 +196,11 @@ func (x Verdict_Answer) String() string {
 }
 
 func (Verdict_Answer) Descriptor() protoreflect.EnumDescriptor {
-	return file_frostfed_v1_signing_proto_enumTypes[1].Descriptor()
+	return file_frostfed_v1_signing_proto_enumTypes[2].Descriptor()
 }
 
 func (Verdict_Answer) Type() protoreflect.EnumType {
-	return &file_frostfed_v1_signing_proto_enumTypes[1]
+	return &file_frostfed_v1_signing_proto_enumTypes[2]
 }
 
 func (x Verdict_Answer) Number() protoreflect.EnumNumber {
@@ -203,6 +261,9 @@ type SigningRequest struct {
 	// In STATE_SUPERSEDED: the name, key, reference and payload of the request that won. Give it to CreateSigningRequest
 	// to get its signature. The payload is missing once it is no longer among the key's newest 32 MiB.
 	Winner *SigningRequest `protobuf:"bytes,19,opt,name=winner,proto3" json:"winner,omitempty"`
+	// Set by CancelSigningRequest, in STATE_CANCELLED, and in STATE_OPEN while this member is paused or its operator has
+	// refused.
+	Brake SigningRequest_Brake `protobuf:"varint,24,opt,name=brake,proto3,enum=frostfed.v1.SigningRequest_Brake" json:"brake,omitempty"`
 	// Required: what is to be signed, in at most 512 KiB.
 	//
 	// Types that are valid to be assigned to Payload:
@@ -370,6 +431,13 @@ func (x *SigningRequest) GetWinner() *SigningRequest {
 		return x.Winner
 	}
 	return nil
+}
+
+func (x *SigningRequest) GetBrake() SigningRequest_Brake {
+	if x != nil {
+		return x.Brake
+	}
+	return SigningRequest_BRAKE_UNSPECIFIED
 }
 
 func (x *SigningRequest) GetPayload() isSigningRequest_Payload {
@@ -1028,7 +1096,9 @@ func (x *AnswerSigningRequestRequest) GetExplanation() string {
 
 // The response of AnswerSigningRequest.
 type AnswerSigningRequestResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For a refusal: what it has achieved.
+	Brake         SigningRequest_Brake `protobuf:"varint,1,opt,name=brake,proto3,enum=frostfed.v1.SigningRequest_Brake" json:"brake,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1061,6 +1131,13 @@ func (x *AnswerSigningRequestResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use AnswerSigningRequestResponse.ProtoReflect.Descriptor instead.
 func (*AnswerSigningRequestResponse) Descriptor() ([]byte, []int) {
 	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *AnswerSigningRequestResponse) GetBrake() SigningRequest_Brake {
+	if x != nil {
+		return x.Brake
+	}
+	return SigningRequest_BRAKE_UNSPECIFIED
 }
 
 // 32 bytes that a Bitcoin key signs as they are. The result is the signature of 64 bytes.
@@ -1465,7 +1542,7 @@ var File_frostfed_v1_signing_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\n" +
-	"\x19frostfed/v1/signing.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xae\v\n" +
+	"\x19frostfed/v1/signing.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc2\f\n" +
 	"\x0eSigningRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x05state\x18\x02 \x01(\x0e2!.frostfed.v1.SigningRequest.StateR\x05state\x12\x10\n" +
@@ -1488,7 +1565,8 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"expireTime\x125\n" +
 	"\bend_time\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x1c\n" +
 	"\treference\x18\x12 \x01(\tR\treference\x123\n" +
-	"\x06winner\x18\x13 \x01(\v2\x1b.frostfed.v1.SigningRequestR\x06winner\x12<\n" +
+	"\x06winner\x18\x13 \x01(\v2\x1b.frostfed.v1.SigningRequestR\x06winner\x127\n" +
+	"\x05brake\x18\x18 \x01(\x0e2!.frostfed.v1.SigningRequest.BrakeR\x05brake\x12<\n" +
 	"\x06bip340\x18\x14 \x01(\v2\".frostfed.v1.SigningRequest.Bip340H\x00R\x06bip340\x12<\n" +
 	"\x06bip322\x18\x15 \x01(\v2\".frostfed.v1.SigningRequest.Bip322H\x00R\x06bip322\x126\n" +
 	"\x04psbt\x18\x16 \x01(\v2 .frostfed.v1.SigningRequest.PsbtH\x00R\x04psbt\x12?\n" +
@@ -1517,7 +1595,12 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\rSTATE_EXPIRED\x10\x04\x12\x13\n" +
 	"\x0fSTATE_CANCELLED\x10\x05\x12\x10\n" +
 	"\fSTATE_FAILED\x10\x06\x12\x14\n" +
-	"\x10STATE_SUPERSEDED\x10\aB\t\n" +
+	"\x10STATE_SUPERSEDED\x10\a\"Y\n" +
+	"\x05Brake\x12\x15\n" +
+	"\x11BRAKE_UNSPECIFIED\x10\x00\x12\x12\n" +
+	"\x0eBRAKE_IN_FORCE\x10\x01\x12\x11\n" +
+	"\rBRAKE_PENDING\x10\x02\x12\x12\n" +
+	"\x0eBRAKE_TOO_LATE\x10\x03B\t\n" +
 	"\apayload\"\x9b\x04\n" +
 	"\x0eDecodedPayload\x12\x1d\n" +
 	"\n" +
@@ -1574,8 +1657,9 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\x1bAnswerSigningRequestRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x06answer\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Verdict.AnswerR\x06answer\x12 \n" +
-	"\vexplanation\x18\x03 \x01(\tR\vexplanation\"\x1e\n" +
-	"\x1cAnswerSigningRequestResponseB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
+	"\vexplanation\x18\x03 \x01(\tR\vexplanation\"W\n" +
+	"\x1cAnswerSigningRequestResponse\x127\n" +
+	"\x05brake\x18\x01 \x01(\x0e2!.frostfed.v1.SigningRequest.BrakeR\x05brakeB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
 
 var (
 	file_frostfed_v1_signing_proto_rawDescOnce sync.Once
@@ -1589,63 +1673,66 @@ func file_frostfed_v1_signing_proto_rawDescGZIP() []byte {
 	return file_frostfed_v1_signing_proto_rawDescData
 }
 
-var file_frostfed_v1_signing_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_frostfed_v1_signing_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_frostfed_v1_signing_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_frostfed_v1_signing_proto_goTypes = []any{
 	(SigningRequest_State)(0),            // 0: frostfed.v1.SigningRequest.State
-	(Verdict_Answer)(0),                  // 1: frostfed.v1.Verdict.Answer
-	(*SigningRequest)(nil),               // 2: frostfed.v1.SigningRequest
-	(*DecodedPayload)(nil),               // 3: frostfed.v1.DecodedPayload
-	(*Verdict)(nil),                      // 4: frostfed.v1.Verdict
-	(*CreateSigningRequestRequest)(nil),  // 5: frostfed.v1.CreateSigningRequestRequest
-	(*GetSigningRequestRequest)(nil),     // 6: frostfed.v1.GetSigningRequestRequest
-	(*ListSigningRequestsRequest)(nil),   // 7: frostfed.v1.ListSigningRequestsRequest
-	(*ListSigningRequestsResponse)(nil),  // 8: frostfed.v1.ListSigningRequestsResponse
-	(*CancelSigningRequestRequest)(nil),  // 9: frostfed.v1.CancelSigningRequestRequest
-	(*WaitSigningRequestRequest)(nil),    // 10: frostfed.v1.WaitSigningRequestRequest
-	(*StreamSigningRequestsRequest)(nil), // 11: frostfed.v1.StreamSigningRequestsRequest
-	(*AnswerSigningRequestRequest)(nil),  // 12: frostfed.v1.AnswerSigningRequestRequest
-	(*AnswerSigningRequestResponse)(nil), // 13: frostfed.v1.AnswerSigningRequestResponse
-	(*SigningRequest_Bip340)(nil),        // 14: frostfed.v1.SigningRequest.Bip340
-	(*SigningRequest_Bip322)(nil),        // 15: frostfed.v1.SigningRequest.Bip322
-	(*SigningRequest_Psbt)(nil),          // 16: frostfed.v1.SigningRequest.Psbt
-	(*SigningRequest_Rfc9591)(nil),       // 17: frostfed.v1.SigningRequest.Rfc9591
-	(*DecodedPayload_Input)(nil),         // 18: frostfed.v1.DecodedPayload.Input
-	(*DecodedPayload_Output)(nil),        // 19: frostfed.v1.DecodedPayload.Output
-	(*MemberRef)(nil),                    // 20: frostfed.v1.MemberRef
-	(*Wait)(nil),                         // 21: frostfed.v1.Wait
-	(*Preview)(nil),                      // 22: frostfed.v1.Preview
-	(*timestamppb.Timestamp)(nil),        // 23: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),          // 24: google.protobuf.Duration
+	(SigningRequest_Brake)(0),            // 1: frostfed.v1.SigningRequest.Brake
+	(Verdict_Answer)(0),                  // 2: frostfed.v1.Verdict.Answer
+	(*SigningRequest)(nil),               // 3: frostfed.v1.SigningRequest
+	(*DecodedPayload)(nil),               // 4: frostfed.v1.DecodedPayload
+	(*Verdict)(nil),                      // 5: frostfed.v1.Verdict
+	(*CreateSigningRequestRequest)(nil),  // 6: frostfed.v1.CreateSigningRequestRequest
+	(*GetSigningRequestRequest)(nil),     // 7: frostfed.v1.GetSigningRequestRequest
+	(*ListSigningRequestsRequest)(nil),   // 8: frostfed.v1.ListSigningRequestsRequest
+	(*ListSigningRequestsResponse)(nil),  // 9: frostfed.v1.ListSigningRequestsResponse
+	(*CancelSigningRequestRequest)(nil),  // 10: frostfed.v1.CancelSigningRequestRequest
+	(*WaitSigningRequestRequest)(nil),    // 11: frostfed.v1.WaitSigningRequestRequest
+	(*StreamSigningRequestsRequest)(nil), // 12: frostfed.v1.StreamSigningRequestsRequest
+	(*AnswerSigningRequestRequest)(nil),  // 13: frostfed.v1.AnswerSigningRequestRequest
+	(*AnswerSigningRequestResponse)(nil), // 14: frostfed.v1.AnswerSigningRequestResponse
+	(*SigningRequest_Bip340)(nil),        // 15: frostfed.v1.SigningRequest.Bip340
+	(*SigningRequest_Bip322)(nil),        // 16: frostfed.v1.SigningRequest.Bip322
+	(*SigningRequest_Psbt)(nil),          // 17: frostfed.v1.SigningRequest.Psbt
+	(*SigningRequest_Rfc9591)(nil),       // 18: frostfed.v1.SigningRequest.Rfc9591
+	(*DecodedPayload_Input)(nil),         // 19: frostfed.v1.DecodedPayload.Input
+	(*DecodedPayload_Output)(nil),        // 20: frostfed.v1.DecodedPayload.Output
+	(*MemberRef)(nil),                    // 21: frostfed.v1.MemberRef
+	(*Wait)(nil),                         // 22: frostfed.v1.Wait
+	(*Preview)(nil),                      // 23: frostfed.v1.Preview
+	(*timestamppb.Timestamp)(nil),        // 24: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),          // 25: google.protobuf.Duration
 }
 var file_frostfed_v1_signing_proto_depIdxs = []int32{
 	0,  // 0: frostfed.v1.SigningRequest.state:type_name -> frostfed.v1.SigningRequest.State
-	20, // 1: frostfed.v1.SigningRequest.proposer:type_name -> frostfed.v1.MemberRef
-	4,  // 2: frostfed.v1.SigningRequest.verdicts:type_name -> frostfed.v1.Verdict
-	21, // 3: frostfed.v1.SigningRequest.wait:type_name -> frostfed.v1.Wait
-	3,  // 4: frostfed.v1.SigningRequest.decoded:type_name -> frostfed.v1.DecodedPayload
-	22, // 5: frostfed.v1.SigningRequest.preview:type_name -> frostfed.v1.Preview
-	23, // 6: frostfed.v1.SigningRequest.create_time:type_name -> google.protobuf.Timestamp
-	23, // 7: frostfed.v1.SigningRequest.expire_time:type_name -> google.protobuf.Timestamp
-	23, // 8: frostfed.v1.SigningRequest.end_time:type_name -> google.protobuf.Timestamp
-	2,  // 9: frostfed.v1.SigningRequest.winner:type_name -> frostfed.v1.SigningRequest
-	14, // 10: frostfed.v1.SigningRequest.bip340:type_name -> frostfed.v1.SigningRequest.Bip340
-	15, // 11: frostfed.v1.SigningRequest.bip322:type_name -> frostfed.v1.SigningRequest.Bip322
-	16, // 12: frostfed.v1.SigningRequest.psbt:type_name -> frostfed.v1.SigningRequest.Psbt
-	17, // 13: frostfed.v1.SigningRequest.rfc9591:type_name -> frostfed.v1.SigningRequest.Rfc9591
-	18, // 14: frostfed.v1.DecodedPayload.inputs:type_name -> frostfed.v1.DecodedPayload.Input
-	19, // 15: frostfed.v1.DecodedPayload.outputs:type_name -> frostfed.v1.DecodedPayload.Output
-	20, // 16: frostfed.v1.Verdict.member:type_name -> frostfed.v1.MemberRef
-	1,  // 17: frostfed.v1.Verdict.answer:type_name -> frostfed.v1.Verdict.Answer
-	2,  // 18: frostfed.v1.CreateSigningRequestRequest.signing_request:type_name -> frostfed.v1.SigningRequest
-	2,  // 19: frostfed.v1.ListSigningRequestsResponse.signing_requests:type_name -> frostfed.v1.SigningRequest
-	24, // 20: frostfed.v1.WaitSigningRequestRequest.timeout:type_name -> google.protobuf.Duration
-	1,  // 21: frostfed.v1.AnswerSigningRequestRequest.answer:type_name -> frostfed.v1.Verdict.Answer
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	21, // 1: frostfed.v1.SigningRequest.proposer:type_name -> frostfed.v1.MemberRef
+	5,  // 2: frostfed.v1.SigningRequest.verdicts:type_name -> frostfed.v1.Verdict
+	22, // 3: frostfed.v1.SigningRequest.wait:type_name -> frostfed.v1.Wait
+	4,  // 4: frostfed.v1.SigningRequest.decoded:type_name -> frostfed.v1.DecodedPayload
+	23, // 5: frostfed.v1.SigningRequest.preview:type_name -> frostfed.v1.Preview
+	24, // 6: frostfed.v1.SigningRequest.create_time:type_name -> google.protobuf.Timestamp
+	24, // 7: frostfed.v1.SigningRequest.expire_time:type_name -> google.protobuf.Timestamp
+	24, // 8: frostfed.v1.SigningRequest.end_time:type_name -> google.protobuf.Timestamp
+	3,  // 9: frostfed.v1.SigningRequest.winner:type_name -> frostfed.v1.SigningRequest
+	1,  // 10: frostfed.v1.SigningRequest.brake:type_name -> frostfed.v1.SigningRequest.Brake
+	15, // 11: frostfed.v1.SigningRequest.bip340:type_name -> frostfed.v1.SigningRequest.Bip340
+	16, // 12: frostfed.v1.SigningRequest.bip322:type_name -> frostfed.v1.SigningRequest.Bip322
+	17, // 13: frostfed.v1.SigningRequest.psbt:type_name -> frostfed.v1.SigningRequest.Psbt
+	18, // 14: frostfed.v1.SigningRequest.rfc9591:type_name -> frostfed.v1.SigningRequest.Rfc9591
+	19, // 15: frostfed.v1.DecodedPayload.inputs:type_name -> frostfed.v1.DecodedPayload.Input
+	20, // 16: frostfed.v1.DecodedPayload.outputs:type_name -> frostfed.v1.DecodedPayload.Output
+	21, // 17: frostfed.v1.Verdict.member:type_name -> frostfed.v1.MemberRef
+	2,  // 18: frostfed.v1.Verdict.answer:type_name -> frostfed.v1.Verdict.Answer
+	3,  // 19: frostfed.v1.CreateSigningRequestRequest.signing_request:type_name -> frostfed.v1.SigningRequest
+	3,  // 20: frostfed.v1.ListSigningRequestsResponse.signing_requests:type_name -> frostfed.v1.SigningRequest
+	25, // 21: frostfed.v1.WaitSigningRequestRequest.timeout:type_name -> google.protobuf.Duration
+	2,  // 22: frostfed.v1.AnswerSigningRequestRequest.answer:type_name -> frostfed.v1.Verdict.Answer
+	1,  // 23: frostfed.v1.AnswerSigningRequestResponse.brake:type_name -> frostfed.v1.SigningRequest.Brake
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_signing_proto_init() }
@@ -1666,7 +1753,7 @@ func file_frostfed_v1_signing_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_signing_proto_rawDesc), len(file_frostfed_v1_signing_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,

@@ -19,7 +19,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestOperatorsReadAndAnswerRequestsToSign checks rule G18.
+// TestOperatorsReadAndAnswerRequestsToSign checks rules G17, G18 and G20.
 func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 2, frostfedtest.WithValidator(nil))
@@ -70,9 +70,15 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	bob.run("proposal approve "+id[:12], cli.ExitError, "not confirmed")
 	bob.run("proposal approve --yes "+id[:12], cli.ExitUsage, "whole ID")
 	bob.run("proposal approve --yes "+id, cli.ExitOK)
-	bob.run("proposal reject "+id, cli.ExitError, "final verdict: approve")
+	bob.run("admin pause", cli.ExitOK, `are void\.$`)
+	bob.run("proposal approve --yes "+id, cli.ExitError, "^brake +in force", "is paused")
+	if bob.run("admin resume", cli.ExitOK); !stream.Receive() || cli.IDOf(stream.Msg().Name) != id {
+		t.Fatalf("after the pause the stream has {%v}, %v; want the request %s again", stream.Msg(), stream.Err(), id)
+	}
+	bob.run("proposal approve --yes "+id, cli.ExitOK)
 	alice.run("proposal approve --yes "+id, cli.ExitOK)
 	alice.run(pay, cli.ExitOK, "^cHNi")
+	alice.run("proposal reject "+id, cli.ExitOK, "too late")
 	record, err := os.ReadFile(filepath.Join(c.Config("member2").Dir, "approvals.jsonl"))
 	if !strings.Contains(string(record), id) {
 		t.Errorf("the record of approvals is %q, %v; want the request (G19)", record, err)
@@ -91,7 +97,8 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 
 	id = open("sign message --key bridge --hash " + strings.Repeat("ab", 32))
 	bob.run("proposal show "+id, cli.ExitOK, "WARNING: This is a raw hash")
-	bob.run("proposal reject "+id[:12], cli.ExitOK)
+	bob.run("proposal approve --yes "+id, cli.ExitOK)
+	bob.run("proposal reject "+id[:12], cli.ExitOK, "in force")
 	_, err = c.Server("member1").Client().WaitSigningRequest(t.Context(),
 		&pb.WaitSigningRequestRequest{Name: stream.Msg().Name})
 	check(err)

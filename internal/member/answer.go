@@ -9,17 +9,20 @@ import (
 
 // AnswerSigning gives the operator's verdict on a request to sign, and returns when it is on disk (G18). The errors are
 // those of [signer.Reactor.Answer].
-func (m *Member) AnswerSigning(ctx context.Context, id module.Hash, verdict signer.Verdict) error {
+func (m *Member) AnswerSigning(ctx context.Context, id module.Hash, verdict signer.Verdict) (signer.Brake, error) {
+	var brake signer.Brake
 	var isAnswered bool
 	err := m.do(ctx, func(t Turn) error {
-		err := t.callSigner(func(module.Local) (module.Effects, error) { return t.Signer.Answer(id, verdict) })
-		isAnswered = err == nil
-		return err
+		return t.callSigner(func(local module.Local) (effects module.Effects, err error) {
+			brake, effects, err = t.Signer.Answer(local, id, verdict)
+			isAnswered = err == nil
+			return effects, err
+		})
 	})
 	if err != nil && isAnswered {
-		return &UnknownOutcomeError{Request: id.String(), Err: err}
+		return 0, &UnknownOutcomeError{Request: id.String(), Err: err}
 	}
-	return err
+	return brake, err
 }
 
 // NextQuestion waits for a request that awaits the operator; see [signer.Reactor.NextQuestion].

@@ -24,8 +24,8 @@ func (s *service) AnswerSigningRequest(
 		verdict.Vote = signer.Refuse
 	case pb.Verdict_ANSWER_UNSPECIFIED, pb.Verdict_ANSWER_LATER: // the member refuses these
 	}
-	err = s.member.AnswerSigning(ctx, id, verdict)
-	return new(pb.AnswerSigningRequestResponse), explainOutcome(err, signingCollection, "")
+	brake, err := s.member.AnswerSigning(ctx, id, verdict)
+	return &pb.AnswerSigningRequestResponse{Brake: signingBrake(brake)}, explainOutcome(err, signingCollection, "")
 }
 
 func (s *service) StreamSigningRequests(

@@ -117,8 +117,11 @@ var classes = []class{
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "start the member without a validator", []error{
 		signer.ErrHasValidator,
 	}},
-	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "ask the proposer to cancel the request", []error{
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "ask the proposer for a new request", []error{
 		signer.ErrAnswered,
+	}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "end the pause, and then approve", []error{
+		signer.ErrPaused,
 	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_WRONG_KEY, "choose a usable signer key that fits", []error{
 		errWrongKey, signer.ErrTreasuryKey,

@@ -164,6 +164,10 @@ func signingState(state signer.State) pb.SigningRequest_State {
 	return enumOf[pb.SigningRequest_State]("STATE_", state.String())
 }
 
+func signingBrake(brake signer.Brake) pb.SigningRequest_Brake {
+	return enumOf[pb.SigningRequest_Brake]("BRAKE_", brake.String())
+}
+
 func (r roster) signingRequest(status signer.Status) *pb.SigningRequest {
 	out := &pb.SigningRequest{
 		Name:       signingCollection + status.ID.String(),
@@ -181,6 +185,7 @@ func (r roster) signingRequest(status signer.Status) *pb.SigningRequest {
 		EndTime:    timestamp(status.Finished),
 
 		AwaitsOperator: status.AwaitsOperator,
+		Brake:          signingBrake(status.Brake),
 	}
 	for _, v := range status.Verdicts {
 		answer := enumOf[pb.Verdict_Answer]("ANSWER_", v.Vote.String())

@@ -41,11 +41,19 @@ func (r *Reactor) Start(records []protocols.Record) error {
 // Of reports whether a member is paused, and why. This member's own pause shows at once, and that of another member
 // when the log has it.
 func (r *Reactor) Of(member module.MemberID) (reason string, isPaused bool) {
-	o := r.state.orders[member]
-	if member == r.self && (r.isFresh || r.own.serial > o.serial) {
-		o = r.own
-	}
+	o := r.newest(member)
 	return o.reason, o.paused
+}
+
+// Serial returns the number of this member's newest order to pause or to resume, or 0 if it has given none.
+func (r *Reactor) Serial() uint64 { return r.newest(r.self).serial }
+
+func (r *Reactor) newest(member module.MemberID) order {
+	logged := r.state.orders[member]
+	if member == r.self && (r.isFresh || r.own.serial > logged.serial) {
+		return r.own
+	}
+	return logged
 }
 
 // Describe returns the clause with which waits and events report the pause of the member with this name.

@@ -51,6 +51,8 @@ type node struct {
 	unconfirmed  bool  // it has no confirmed date
 	disk         drive.Disk
 	down         bool
+	proposals    []module.OpenProposal
+	lastCommand  protocols.Time
 
 	// validator returns false to hang; the ticket is then in hanging.
 	validator func(Validate) (Verdict, bool)
@@ -71,6 +73,9 @@ func (n *node) Self() module.MemberID       { return n.id }
 func (n *node) Now() protocols.Time         { return n.cluster.now }
 func (n *node) Date() int64                 { return startDate + int64(n.cluster.now) + n.skew + n.jump }
 func (n *node) Committee() module.Committee { return n.committee }
+
+func (n *node) Proposals() []module.OpenProposal { return n.proposals }
+func (n *node) LastCommand() protocols.Time      { return n.lastCommand }
 
 func (n *node) ConfirmedDate() int64 {
 	if n.unconfirmed {

@@ -19,6 +19,9 @@ type moment struct {
 	isMember  bool        // whether this node is in committee
 	common    module.Wait // the obstacle to all requests, or the zero value
 
+	// isVoided is true from an order to pause or to resume until voidApprovals has run.
+	isVoided bool
+
 	keys   Keys
 	byName map[string]*keys.Key // the results of keys.Key so far; an unknown key is the zero value
 }
@@ -28,7 +31,7 @@ func (r *Reactor) freeze(local module.Local) *moment {
 		Local: local, date: local.Date(), confirmedDate: local.ConfirmedDate(), committee: local.Committee(),
 		keys: r.cfg.Keys, byName: make(map[string]*keys.Key),
 	}
-	m.isMember = m.committee.Has(local.Self())
+	m.isMember, m.isVoided = m.committee.Has(local.Self()), r.pauseSerial != r.cfg.pauseSerial()
 	if r.cfg.IsCatchingUp != nil && r.cfg.IsCatchingUp() && m.isMember {
 		m.common = module.Wait{Reason: WaitOldState, Until: "this member has caught up with the log"}
 	}

@@ -2,6 +2,7 @@ package signer
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -60,7 +61,7 @@ func (r *Reactor) standing(e *entry) standing {
 func (r *Reactor) isSignable(e *entry) bool { return e.Reference == "" || r.standing(e) == won }
 
 // followBinding reports whether the log has decided about a request. The decision then replaces this member's verdict,
-// even a refusal (G16).
+// even its validator's refusal (G16).
 func (r *Reactor) followBinding(local *moment, fx *module.Effects, e *entry) bool {
 	s := r.standing(e)
 	if s != won && s != lost || local.obstacle(e).Reason != "" {
@@ -124,5 +125,25 @@ func (r *Reactor) Review(local module.Local, motion module.Motion) error {
 		!bytes.Equal(motion.Body, e.review.proposal) {
 		return module.ErrUndecided
 	}
+	r.votedAt = local.Now()
 	return nil
 }
+
+// Desired implements [module.Reactor]. The signer has neither statements nor findings. It notes the votes that have
+// outlived their approvals, because a faulty proposer could complete them later (G15).
+func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
+	r.retractions = nil
+	for _, open := range local.Proposals() {
+		if !slices.Contains(open.Yes, local.Self()) {
+			continue
+		}
+		p, err := r.cfg.Module.admit(open.Motion)
+		if e := r.byID[p.request]; err == nil && (e == nil || !r.freeze(local).isApproved(e)) {
+			r.retractions = append(r.retractions, open.ID)
+		}
+	}
+	return nil, nil
+}
+
+// Retractions implements [module.Retractor].
+func (r *Reactor) Retractions() []module.ProposalID { return r.retractions }

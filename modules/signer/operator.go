@@ -1,6 +1,7 @@
 package signer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -20,8 +21,11 @@ const answerPrefix = "answer/"
 // Errors of [Reactor.Answer].
 var (
 	ErrHasValidator = errors.New("this member's validator decides about requests to sign")
-	ErrAnswered     = errors.New("this member has given its final verdict")
+	ErrAnswered     = errors.New("this member has refused the request, and that is final")
+	ErrPaused       = errors.New("this member is paused, so it approves nothing")
 )
+
+var errNotOpen = fmt.Errorf("%w: it has ended, possibly signed, or has not reached this member", ErrUnknownRequest)
 
 var waitForOperator = module.Wait{Reason: WaitOperator, Until: "this member's operator answers a request to sign"}
 
@@ -31,51 +35,77 @@ type operatorAnswer struct {
 	id       module.Hash
 	deadline int64
 	verdict  Verdict
+
+	pauseSerial uint64 // Config.PauseSerial when the answer was given
 }
 
 func (a *operatorAnswer) form(c *codec.Codec) {
 	c.Fixed(a.id[:])
 	codec.Int(c, 8, &a.deadline)
 	a.verdict.form(c)
+	codec.Int(c, 8, &a.pauseSerial)
 }
 
-// Answer gives the operator's verdict, Approve or Refuse, on an open request (G18). The verdict is final, and repeating
-// it changes nothing. An approval takes effect when a validator's would.
+// answerTo returns the operator's answer to a request. It is zero if there is none, or if a pause has voided it (G17).
+func (r *Reactor) answerTo(id module.Hash) Verdict {
+	a := r.answers[id]
+	if a.verdict.Vote == Approve && a.pauseSerial != r.cfg.pauseSerial() {
+		return Verdict{}
+	}
+	return a.verdict
+}
+
+// Answer gives the operator's verdict, Approve or Refuse, on a request (G18). Repeating it changes nothing. An approval
+// takes effect when a validator's would, and its brake is 0. A refusal replaces any approval, and is final.
 //
-// Errors are ErrHasValidator, ErrInvalid, ErrUnknownRequest and ErrAnswered.
-func (r *Reactor) Answer(id module.Hash, verdict Verdict) (fx module.Effects, err error) {
-	e := r.byID[id]
-	switch {
+// Errors are ErrInvalid and ErrUnknownRequest, and for an approval also ErrHasValidator, ErrAnswered and ErrPaused.
+func (r *Reactor) Answer(local module.Local, id module.Hash, verdict Verdict) (b Brake, fx module.Effects, err error) {
+	switch e := r.byID[id]; {
+	case verdict.Vote == Refuse:
+		b, err = r.refuse(local, &fx, id, cmp.Or(verdict.Reason, "the operator has refused"))
+	case verdict.Vote != Approve:
+		err = fmt.Errorf("%w: the answer must be to approve or to refuse", ErrInvalid)
 	case r.cfg.HasValidator:
-		return fx, ErrHasValidator
-	case verdict.Vote != Approve && verdict.Vote != Refuse:
-		return fx, fmt.Errorf("%w: the answer must be to approve or to refuse", ErrInvalid)
+		err = ErrHasValidator
 	case e == nil:
-		return fx, fmt.Errorf("%w: it has ended, or has not reached this member", ErrUnknownRequest)
+		err = errNotOpen
+	case r.answerTo(id).Vote == Refuse || e.review.verdict.Vote == Refuse:
+		err = ErrAnswered
+	case r.isPaused(local):
+		err = ErrPaused
+	default:
+		r.saveAnswer(&fx, id, e.Deadline, verdict)
 	}
-	given := r.answers[id].verdict.Vote
-	if e.review.decided() {
-		given = e.review.verdict.Vote
-	}
-	if given == 0 {
-		if verdict == (Verdict{Vote: Refuse}) {
-			verdict.Reason = "the operator has refused"
-		}
-		a := operatorAnswer{id, e.Deadline, verdict.printable()}
-		r.answers[id] = a
-		write(&fx, answerPrefix+id.String(), codec.Write(a.form))
-	} else if given != verdict.Vote {
-		err = fmt.Errorf("%w: %v", ErrAnswered, given)
-	}
-	return fx, err
+	return b, fx, err
 }
 
-// askOperator takes the place of the validator for a valid request that the operator has not approved.
-func (r *Reactor) askOperator(fx *module.Effects, e *entry) {
-	if refusal, ok := r.answers[e.ID]; ok {
-		answer(fx, e, refusal.verdict)
-		return
+func (r *Reactor) refuse(local module.Local, fx *module.Effects, id module.Hash, reason string) (Brake, error) {
+	e, err := r.find(id)
+	switch earlier, isAnswered := r.answers[id]; {
+	case e == nil && isAnswered: // After a restart, the proposer chooses when this member sees the request again.
+		r.saveAnswer(fx, id, earlier.deadline, Verdict{Refuse, reason})
+		return Pending, nil
+	case errors.Is(err, ErrUnknownRequest):
+		return 0, errNotOpen
+	case err != nil:
+		return 0, err
+	case e.review != nil:
+		e.review.voidApproval(fx)
+		r.saveAnswer(fx, id, e.Deadline, Verdict{Refuse, reason})
 	}
+	return r.brake(local, e), nil
+}
+
+func (r *Reactor) saveAnswer(fx *module.Effects, id module.Hash, deadline int64, verdict Verdict) {
+	if r.answerTo(id).Vote != verdict.Vote {
+		a := operatorAnswer{id, deadline, verdict.printable(), r.cfg.pauseSerial()}
+		r.answers[id] = a
+		write(fx, answerPrefix+id.String(), codec.Write(a.form))
+	}
+}
+
+// askOperator takes the place of the validator for a valid request that the operator has not answered.
+func (r *Reactor) askOperator(fx *module.Effects, e *entry) {
 	if e.review.question == 0 {
 		r.lastQuestion++
 		e.review.question = r.lastQuestion
@@ -84,7 +114,7 @@ func (r *Reactor) askOperator(fx *module.Effects, e *entry) {
 }
 
 func (r *Reactor) awaitsOperator(e *entry) bool {
-	_, isAnswered := r.answers[e.ID]
+	isAnswered := r.answerTo(e.ID).Vote != 0
 	return e.review != nil && e.review.question != 0 && !e.review.decided() && !isAnswered && r.standing(e) != lost
 }
 

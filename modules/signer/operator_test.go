@@ -3,7 +3,6 @@ package signer
 import (
 	"errors"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols/module"
@@ -21,7 +20,7 @@ func newManualCluster(t *testing.T) *cluster {
 
 func (n *node) answer(id module.Hash, vote Vote, want error) {
 	n.cluster.Helper()
-	fx, err := n.reactor.Answer(id, Verdict{vote, "by hand"})
+	_, fx, err := n.reactor.Answer(n, id, Verdict{vote, "by hand"})
 	if !errors.Is(err, want) {
 		n.cluster.Fatalf("the answer %v at %s: %v, want %v", vote, n.id, err, want)
 	}
@@ -60,8 +59,8 @@ func TestOperatorsApproveMinutesApart(t *testing.T) {
 	}
 }
 
-// TestAnAnswerIsFinal checks rule G18.
-func TestAnAnswerIsFinal(t *testing.T) {
+// TestARefusalIsFinal checks rule G18.
+func TestARefusalIsFinal(t *testing.T) {
 	c := newManualCluster(t)
 	id, n := c.nodes[0].propose(hashRequest("a")), c.nodes[1]
 	n.answer(id, Approve, ErrUnknownRequest)
@@ -88,48 +87,18 @@ func TestAnAnswerIsFinal(t *testing.T) {
 	newCluster(t, 1, 1).nodes[0].answer(id, Approve, ErrHasValidator)
 }
 
-// TestAnApprovalOverridesNoPause checks rules G17 and G18.
-func TestAnApprovalOverridesNoPause(t *testing.T) {
-	c, isPaused := newManualCluster(t), true
-	c.nodes[2].reactor.cfg.PauseOf = func(module.MemberID) (string, bool) { return "audit", isPaused }
-	id := c.nodes[0].propose(hashRequest("a"))
-	c.run(hop)
-	for _, n := range c.nodes[:3] {
-		n.answer(id, Approve, nil)
+// TestBrakesReachAWithheldRequest checks rules G17 and G18 for a proposer that stays away after this member's restart.
+func TestBrakesReachAWithheldRequest(t *testing.T) {
+	for _, steps := range [][]string{{"reject"}, {"pause", "resume"}} {
+		d := newDrill(t, drillCase{stage: "approved", isByHand: true})
+		d.peer.disconnect()
+		d.n.restart()
+		for _, step := range steps {
+			d.step(step)
+		}
+		d.peer.reconnect()
+		d.wantSigned(steps[0], false)
 	}
-	c.run(minute)
-	got := verdictOf(c.nodes[0].wantState(id, Open), c.nodes[2])
-	if got.Vote != Later || !strings.Contains(got.Reason, "audit") {
-		t.Errorf("verdict of the paused member = %+v, want later and its reason", got)
-	}
-	isPaused = false
-	c.nodes[2].settle()
-	c.run(minute)
-	c.nodes[0].wantState(id, Signed)
-}
-
-// TestProposerLearnsOfAPauseAfterAnApproval checks rules G17 and G18: the log is not needed for that, and the operator
-// need not answer again.
-func TestProposerLearnsOfAPauseAfterAnApproval(t *testing.T) {
-	c, isPaused := newManualCluster(t), false
-	id, n := c.nodes[0].propose(hashRequest("a")), c.nodes[2]
-	n.reactor.cfg.PauseOf = func(module.MemberID) (string, bool) { return "", isPaused }
-	c.run(hop)
-	n.answer(id, Approve, nil)
-	c.run(second)
-	isPaused = true
-	n.settle()
-	c.nodes[0].answer(id, Approve, nil)
-	c.nodes[1].answer(id, Approve, nil)
-	c.run(minute)
-	want := Verdict{Later, "waiting until the operator ends the pause"}
-	if got := verdictOf(c.nodes[0].wantState(id, Open), n); got != want {
-		t.Errorf("verdict of the paused member = %+v, want %+v", got, want)
-	}
-	isPaused = false
-	n.settle()
-	c.run(minute)
-	c.nodes[0].wantState(id, Signed)
 }
 
 // TestAWatcherMissesNoQuestion checks rule G18 for a request that becomes a question after a later request has.

@@ -207,10 +207,14 @@ func (r *Reactor) Cancel(local module.Local, id module.Hash) (status Status, fx 
 		return status, fx, err
 	case e.own == nil:
 		return status, fx, ErrNotProposer
+	case e.own.state == Open && r.standing(e) == won:
+		r.finish(local, &fx, e, Cancelled, reasonCancelledLate)
 	case e.own.state == Open:
 		r.finish(local, &fx, e, Cancelled, "the proposer cancelled the request")
 	}
-	return r.status(local, e), fx, nil
+	status = r.status(local, e)
+	status.Brake = r.brake(local, e)
+	return status, fx, nil
 }
 
 // announce sends all open requests of this member to nodes that may lack them (G1). It first sends the list of open

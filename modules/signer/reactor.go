@@ -23,8 +23,9 @@ type Config struct {
 	Keys   Keys
 	Module *Module
 
-	// PauseOf is pause.Reactor.Of. It may be nil.
-	PauseOf func(module.MemberID) (reason string, isPaused bool)
+	// PauseOf and PauseSerial are the methods Of and Serial of pause.Reactor. They may be nil.
+	PauseOf     func(module.MemberID) (reason string, isPaused bool)
+	PauseSerial func() uint64
 
 	// HasValidator is true if the application has a validator. If it is false, the operator decides (G18).
 	HasValidator bool
@@ -37,7 +38,7 @@ type Config struct {
 }
 
 // A Reactor is one member's part in all requests: it proposes its own, and reviews and signs those of every member.
-// It implements [module.Service], [module.Signer], [module.Proposer] and [module.Waiter].
+// It implements [module.Service], [module.Signer], [module.Proposer], [module.Retractor] and [module.Waiter].
 //
 // After each input, including Request, Cancel and Verdict, the driver must call Advance and Signing.
 type Reactor struct {
@@ -73,8 +74,16 @@ type Reactor struct {
 	// announced is the committee to which this process last sent all its open requests.
 	announced module.Hash
 
-	// mustWithdraw is set by remove when it ends a request whose binding was proposed. Advance reports and clears it.
+	// pauseSerial is Config.PauseSerial at the last Advance. The reviews' approvals count only under that serial (G17).
+	pauseSerial uint64
+
+	// mustWithdraw is set by remove when it ends a request whose binding this member has proposed or may have voted
+	// for. Advance reports and clears it.
 	mustWithdraw bool
+
+	// retractions is set by Desired. votedAt is when Review last voted yes.
+	retractions []module.ProposalID
+	votedAt     protocols.Time
 
 	store store
 }
@@ -112,9 +121,6 @@ func NewReactor(cfg Config) *Reactor {
 		store:   store{shelf: cfg.Shelf, byIdempotencyKey: make(map[string]*entry)},
 	}
 }
-
-// Desired implements [module.Reactor]. The signer has neither statements nor findings.
-func (*Reactor) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
 
 // Handle implements [module.Service].
 func (r *Reactor) Handle(local module.Local, input module.Input) (fx module.Effects) {
@@ -174,6 +180,7 @@ func (r *Reactor) advance(local *moment) (fx module.Effects, changed bool, deadl
 	now, date, deadline := local.Now(), dateOf(local), protocols.Never
 	firstEnd := int64(math.MaxInt64)
 	r.store.prune(local.ConfirmedDate(), &fx) // first, because the shelf does not show the effects of this call
+	r.voidApprovals(local, &fx)
 	for _, e := range slices.Clone(r.open) {
 		if date < e.Deadline {
 			r.advanceReview(local, &fx, e)
@@ -224,7 +231,7 @@ func (r *Reactor) add(e *entry) {
 
 // remove forgets an open request, which ends this member's part in reviewing and signing it.
 func (r *Reactor) remove(fx *module.Effects, e *entry) {
-	r.mustWithdraw = r.mustWithdraw || e.review.isProposed
+	r.mustWithdraw = r.mustWithdraw || e.review.isProposed || e.review.votesYes && r.standing(e) == unbound
 	e.review.interrupt(fx)
 	e.review, r.open = nil, without(r.open, e)
 	r.forgetAnswer(fx, e.ID)

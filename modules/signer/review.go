@@ -29,7 +29,7 @@ type review struct {
 	question uint64
 
 	// verdict is the verdict that this member last sent to the proposer. Once it is Approve or Refuse, only a
-	// binding changes it, except that a pause turns Approve into Later.
+	// binding or the operator's refusal changes it, except that a pause voids Approve.
 	verdict Verdict
 
 	// retryAt is when the validator may be asked again, and backoff is the delay that led to that time.
@@ -50,6 +50,14 @@ func (v *review) interrupt(fx *module.Effects) {
 	if v.ticket != 0 {
 		fx.Out = append(fx.Out, ValidationCancelled{v.ticket})
 		v.ticket = 0
+	}
+}
+
+// voidApproval takes back this member's approval, and one that its validator is about to give.
+func (v *review) voidApproval(fx *module.Effects) {
+	v.interrupt(fx)
+	if v.verdict.Vote == Approve {
+		v.verdict = Verdict{}
 	}
 }
 
@@ -104,26 +112,22 @@ func (r *Reactor) checkQuota(request *Request) error {
 // advanceReview takes the next step towards this member's verdict.
 func (r *Reactor) advanceReview(local *moment, fx *module.Effects, e *entry) {
 	v := e.review
-	if v.verdict.Vote == Approve && local.common.Reason == WaitPaused {
-		v.verdict = Verdict{} // Without a quorum, only a new verdict tells the proposer of the pause (G17).
-	}
-	if r.followBinding(local, fx, e) || v.decided() || v.ticket != 0 {
-		return
-	}
-	if wait := local.obstacle(e); wait.Reason != "" {
-		answer(fx, e, Verdict{Later, "waiting until " + wait.Until})
-		if _, hasKey := local.key(e); hasKey && e.own != nil && v.plan == nil {
-			r.decode(local, fx, e) // The others may still sign, and the proposer needs the plan to learn that.
+	// Even a member that does not sign needs the plan, to recognize the binding and the signatures of the others.
+	if v.plan == nil && !v.decided() {
+		if _, hasKey := local.key(e); hasKey && (e.own != nil || local.isMember && local.committee.Has(e.Proposer)) {
+			r.decode(local, fx, e)
 		}
-		return
 	}
-	if v.plan == nil {
-		r.decode(local, fx, e)
-	}
-	switch {
-	case v.plan == nil: // a job is decoding the payload, or it was refused
-	case r.followBinding(local, fx, e):
-	case !r.cfg.HasValidator && r.answers[e.ID].verdict.Vote != Approve:
+	switch given := r.answerTo(e.ID); {
+	case given.Vote == Refuse && v.plan != nil && r.standing(e) != lost:
+		if v.verdict != given {
+			answer(fx, e, given)
+		}
+	case r.followBinding(local, fx, e) || v.decided() || v.ticket != 0:
+	case local.obstacle(e).Reason != "":
+		answer(fx, e, Verdict{Later, "waiting until " + local.obstacle(e).Until})
+	case v.plan == nil: // a job is decoding the payload
+	case !r.cfg.HasValidator && given.Vote != Approve:
 		r.askOperator(fx, e)
 	case v.retryAt <= local.Now() && r.quotas[e.Proposer].validations < MaxValidations:
 		r.lastTicket++
@@ -231,7 +235,7 @@ func (m *moment) isApproved(e *entry) bool {
 	// The deadline is checked here too, because Advance is not called while this member catches up with the log.
 	// The wall clock counts as well, because the confirmed date stands still while the machine is suspended.
 	isDue := max(m.date, m.confirmedDate) < e.Deadline
-	return e.review.verdict.Vote == Approve && isDue && m.obstacle(e).Reason == ""
+	return e.review.verdict.Vote == Approve && !m.isVoided && isDue && m.obstacle(e).Reason == ""
 }
 
 // Signing implements [module.Signer]. It lists the open requests that this member has approved, unless they lack their

@@ -72,6 +72,10 @@ type Status struct {
 	// AwaitsOperator is true while this member needs [Reactor.Answer] for the request.
 	AwaitsOperator bool
 
+	// Brake is set in the result of Cancel, for a cancelled request, and for an open request while this member is
+	// paused or its operator has refused.
+	Brake Brake
+
 	// Decoded is set only by Get, for an open request whose payload this member has found valid.
 	Decoded *Decoded
 
@@ -178,6 +182,9 @@ func (r *Reactor) status(local module.Local, e *entry) Status {
 	s := Status{Request: e.clone(), State: Open}
 	if e.review != nil {
 		s.Wait, s.AwaitsOperator = r.wait(local, e), r.awaitsOperator(e)
+	}
+	if r.isBraked(local, e) {
+		s.Brake = r.brake(local, e)
 	}
 	own := e.own
 	if own == nil {

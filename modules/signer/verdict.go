@@ -33,8 +33,8 @@ type Validate struct {
 	Digest module.Hash
 }
 
-// ValidationCancelled says that a verdict is no longer needed, because the request has ended or its reference is
-// bound. The driver should interrupt the validator.
+// ValidationCancelled says that a verdict is no longer needed, because the request has ended, its reference is
+// bound, or the operator has paused or refused. The driver should interrupt the validator.
 type ValidationCancelled struct{ Ticket Ticket }
 
 // A Ticket identifies one [Validate] event within one process.
@@ -44,7 +44,7 @@ type Ticket uint64
 type Vote uint8
 
 const (
-	// Approve lets this member sign the request until it ends or the member pauses.
+	// Approve lets this member sign the request until it ends, or the operator pauses or refuses.
 	Approve Vote = iota + 1
 
 	// Refuse keeps this member from signing. The validator is not asked again by this process.

@@ -174,7 +174,7 @@ func (c *Core) builtinModules() []module.Instance {
 	bindings := signer.New(c.Keys)
 	c.Signer = signer.NewReactor(signer.Config{
 		Module: bindings, Keys: c.Keys, PauseOf: c.Pauses.Of, HasValidator: c.cfg.HasValidator, Shelf: c.cfg.Shelf,
-		IsCatchingUp: c.IsCatchingUp,
+		IsCatchingUp: c.IsCatchingUp, PauseSerial: c.Pauses.Serial,
 	})
 
 	return []module.Instance{

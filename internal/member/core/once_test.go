@@ -2,6 +2,7 @@ package core_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/modules/keys"
@@ -33,5 +34,43 @@ func TestKeyThatSignsOnceObeysPauses(t *testing.T) {
 	waits := fmt.Sprint(m.Waits(f.Now))
 	if len(f.results) != 1 || f.results[0] == nil {
 		t.Errorf("after the pause the request has %x, want a signature; waits: %s", f.results, waits)
+	}
+}
+
+// TestPauseTakesBackAVoteForABinding checks rule G17. At no time are three of the four members unpaused, so an
+// ordinary key would sign nothing, and would ask the validators again afterwards.
+func TestPauseTakesBackAVoteForABinding(t *testing.T) {
+	f := newFederation(t, 4)
+	f.Run(30_000)
+	f.approve(keys.Name, keys.NewKeyProposal("k", keys.Bitcoin, keys.Options{Once: true}))
+	f.setPaused(2, true)
+	f.setPaused(3, true)
+	var id module.Hash
+	f.callSigner(0, func(r *signer.Reactor, local module.Local) (module.Effects, error) {
+		payload := signer.Payload{Kind: signer.BIP322, Data: []byte("theft")}
+		status, fx, err := r.Request(local, signer.RequestParams{Key: "k", Reference: "7", Payload: payload})
+		id = status.ID
+		return fx, err
+	})
+	f.Run(1000)
+	// Member 0 is faulty: it opens the proposal early, by telling itself that member 3 has approved.
+	other := f.Nodes[3].M.Replica.Local(f.Now, signer.Name).Self()
+	f.callSigner(0, func(r *signer.Reactor, local module.Local) (module.Effects, error) {
+		const msgVerdict = 4
+		body := slices.Concat([]byte{msgVerdict}, id[:], []byte{byte(signer.Approve), 0, 0})
+		return r.Handle(local, module.Message{From: other, Body: body}), nil
+	})
+	f.Run(10_000)
+	f.setPaused(1, true) // its operator has noticed that the validator is wrong
+	f.setPaused(2, false)
+	m := f.Nodes[1].M
+	if got := must(m.Signer.Get(m.Replica.Local(f.Now, signer.Name), id)).Brake; got != signer.InForce {
+		t.Errorf("the pause is %v, want %v", got, signer.InForce)
+	}
+
+	asked := f.validations
+	f.setPaused(1, false)
+	if len(f.results) != 1 || f.results[0] == nil || f.validations != asked+1 {
+		t.Errorf("results = %x after %d more validations, want a signature after 1", f.results, f.validations-asked)
 	}
 }

@@ -31,7 +31,8 @@ JSON: effect; proposal (always null).`,
 		if _, err := s.Member.Pause(s.Submit, &pb.PauseRequest{Reason: reason}); err != nil {
 			return s.VoteError(vote.IfSent(err))
 		}
-		return s.ShowDecision(nil, "This member is paused until 'frostfed admin resume'.")
+		return s.ShowDecision(nil, "This member is paused until 'frostfed admin resume'. "+
+			"Its approvals of requests to sign are void."+vote.PauseNotes(s.Submit, s.Member))
 	})
 }
 

@@ -144,7 +144,7 @@ validator (the application's own check). If one of these only delays the vote, t
 reports that, and the member votes as soon as it is allowed to, even after a restart.
 
 With the ID of a request to sign in place of the number, the command shows what would be
-signed, and approves it. That answer is final. --yes needs all 64 digits of the ID.
+signed, and approves it. --yes needs all 64 digits of the ID.
 
 JSON: Proposal of the API; for a request to sign, effect.`,
 		Example: "  frostfed proposal approve 7\n  frostfed proposal approve 7 --yes",
@@ -219,7 +219,7 @@ longer get t yes votes. Until then, the other members can still approve it. To c
 your vote on a spend afterwards, you need 'frostfed proposal approve --override'.
 
 With the ID of a request to sign in place of the number, the command refuses that request.
-That answer is final.
+That replaces your approval or your validator's, and is final.
 
 JSON: Proposal of the API; for a request to sign, effect.`,
 		Example: "  frostfed proposal reject 7",

@@ -92,7 +92,7 @@ func (s *Session) approveSigning(id string, yes bool) error {
 		return cli.Hinted(errors.New("this member cannot show you the request decoded"),
 			"see above what it waits for; a token needs the right approve for this key")
 	}
-	if err := s.AskToConfirm(yes, "Approve this request? You cannot take that back."); err != nil {
+	if err := s.AskToConfirm(yes, "Approve this request? It may be signed at once."); err != nil {
 		return err
 	}
 	fmt.Fprintln(s.Err)
@@ -101,19 +101,52 @@ func (s *Session) approveSigning(id string, yes bool) error {
 }
 
 func (s *Session) rejectSigning(id string) error {
-	r, err := FindSigning(s.Submit, s.Member, id)
-	if err != nil {
-		return err
+	if len(id) != signingIDSize { // A whole ID also reaches a request that has not come again since a restart.
+		r, err := FindSigning(s.Submit, s.Member, id)
+		if err != nil {
+			return err
+		}
+		id = cli.IDOf(r.Name)
 	}
-	return s.answerSigning(&pb.AnswerSigningRequestRequest{Name: r.Name, Answer: pb.Verdict_ANSWER_REFUSE},
+	refusal := &pb.AnswerSigningRequestRequest{Name: "signingRequests/" + id, Answer: pb.Verdict_ANSWER_REFUSE}
+	return s.answerSigning(refusal,
 		"You have rejected the request. The other members can still sign it if enough of them approve.")
+}
+
+// brakeTexts words the states of rule G20.
+var brakeTexts = map[pb.SigningRequest_Brake]string{
+	pb.SigningRequest_BRAKE_IN_FORCE: "in force: this member signs no further, but what it has sent stays valid",
+	pb.SigningRequest_BRAKE_PENDING: "pending: this member signs no further, but the others may not know yet; " +
+		"follow it with 'frostfed sign show ID'",
+	pb.SigningRequest_BRAKE_TOO_LATE: "too late: the payload is signed, or has won its reference for good; " +
+		"only pauses or retiring the key stop a new request for a winner",
+}
+
+// PauseNotes returns a sentence for each open request to sign for which this member's pause is pending or too late.
+// Each begins with a space.
+func PauseNotes(ctx context.Context, c cli.MemberClient) string {
+	res, err := cli.AllPages(ctx, c.ListSigningRequests, &pb.ListSigningRequestsRequest{Filter: "state = STATE_OPEN"})
+	if err != nil {
+		return " The open requests to sign could not be checked; see 'frostfed sign list'."
+	}
+	var notes strings.Builder
+	for _, r := range res.SigningRequests {
+		if r.Brake > pb.SigningRequest_BRAKE_IN_FORCE {
+			fmt.Fprintf(&notes, " For the request %s that is %s.", cli.Short(cli.IDOf(r.Name)), brakeTexts[r.Brake])
+		}
+	}
+	return notes.String()
 }
 
 func (s *Session) answerSigning(answer *pb.AnswerSigningRequestRequest, effect string) error {
 	ctx, cancel := s.AfterPrompt()
 	defer cancel()
-	if _, err := s.Member.AnswerSigningRequest(ctx, answer); err != nil {
+	res, err := s.Member.AnswerSigningRequest(ctx, answer)
+	if err != nil {
 		return s.VoteError(IfSent(err))
+	}
+	if text := brakeTexts[res.Brake]; text != "" {
+		effect += " Your rejection is " + text + "."
 	}
 	return s.ShowDecision(nil, effect)
 }
@@ -149,7 +182,7 @@ func PrintSigning(w io.Writer, r *pb.SigningRequest) {
 	fields := [][2]string{
 		{"request", cli.IDOf(r.Name)}, {"state", cli.EnumText(r.State, "STATE_")}, {"failure", r.Failure},
 		{"key", cli.IDOf(r.Key)}, {"from", r.Proposer.GetDisplayName()}, {"expires", cli.When(r.ExpireTime)},
-		{"waits", SigningWait(r)},
+		{"waits", SigningWait(r)}, {"brake", brakeTexts[r.Brake]},
 	}
 	if r.Winner != nil {
 		winner := cli.Short(cli.IDOf(r.Winner.Name)) + " " + signingSubject(r.Winner)

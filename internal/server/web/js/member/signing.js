@@ -21,7 +21,7 @@ const answer = (r, verdict) => () => call('AnswerSigningRequest', { name: r.name
 
 const approve = r => confirm({
   title: html`Approve: ${title(r)}`, verb: 'Approve', style: r.preview.warnings.length ? 'danger' : 'main',
-  body: html`${origin(r)}${content(r)}<p class="soft">You cannot take an approval back.</p>`,
+  body: html`${origin(r)}${content(r)}<p class="soft">It may be signed at once.</p>`,
   change: answer(r, 'ANSWER_APPROVE'),
 });
 

@@ -1,0 +1,251 @@
+package signer
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+type drillCase struct {
+	stage                        string // how far the request has come at the first step
+	isOnce, isByHand, isProposer bool
+
+	// between is what follows each step: "advance", "restart", or "nothing", as while a member is behind in the log.
+	between string
+}
+
+// A drill is a request that needs both n and peer, and whose third member is away. The operator of n brakes.
+type drill struct {
+	*cluster
+	drillCase
+	n, peer, proposer *node
+	id                module.Hash
+	isPaused          bool
+	serial            uint64
+}
+
+func newDrill(t *testing.T, dc drillCase) *drill {
+	d, params := &drill{drillCase: dc}, hashRequest("a")
+	if dc.isOnce {
+		d.cluster, params.Reference = newOnceCluster(t, 3), "7"
+	} else {
+		d.cluster = newCluster(t, 3, 3)
+	}
+	n := d.nodes[0]
+	d.n, d.peer, d.proposer = n, d.nodes[1], d.nodes[1]
+	if dc.isProposer {
+		d.proposer = n
+	}
+	d.nodes[2].disconnect()
+	n.cfg.HasValidator = !dc.isByHand
+	n.cfg.PauseOf = func(module.MemberID) (string, bool) { return "audit", d.isPaused }
+	n.cfg.PauseSerial = func() uint64 { return d.serial }
+	n.reactor.cfg, d.peer.validator = n.cfg, hang
+	n.validator = func(v Validate) (Verdict, bool) { return Verdict{Vote: Approve}, v.ByOperator }
+	d.id = d.proposer.propose(params)
+	d.run(2 * hop)
+	if dc.stage != "asked" {
+		d.consent(nil)
+	}
+	switch dc.stage {
+	case "voting", "voted", "bound":
+		d.peer.approve(d.peer.hanging)
+		d.run(2 * hop)
+		n.proposals = []module.OpenProposal{{Motion: d.proposer.motion()}}
+		if dc.stage == "bound" {
+			d.decide(n.proposals[0].Motion, n)
+		} else if n.reactor.Review(n, n.proposals[0].Motion) == nil && dc.stage == "voted" {
+			n.proposals[0].Yes, n.lastCommand = ids(n), d.now+1
+		}
+	case "signed":
+		d.wantSigned("before any brake", true)
+	}
+	return d
+}
+
+func (n *node) approve(tickets []Ticket) {
+	for _, ticket := range tickets {
+		n.do(n.reactor.Verdict(n, ticket, Verdict{Vote: Approve}))
+	}
+}
+
+// consent lets the validator or the operator of n approve. want is the error that the operator must get.
+func (d *drill) consent(want error) {
+	if d.n.approve(d.n.hanging); d.isByHand {
+		d.n.answer(d.id, Approve, want)
+	}
+}
+
+// step takes one step of the operator, and returns what it reports.
+func (d *drill) step(name string) Brake {
+	var status Status
+	var fx module.Effects
+	var err error
+	switch n := d.n; name {
+	case "pause", "resume":
+		d.isPaused, d.serial = name == "pause", d.serial+1
+		status, err = n.reactor.Get(n, d.id)
+	case "reject":
+		status.Brake, fx, err = n.reactor.Answer(n, d.id, Verdict{Vote: Refuse})
+	case "cancel":
+		status, fx, err = n.reactor.Cancel(n, d.id)
+	}
+	if err != nil && !errors.Is(err, ErrUnknownRequest) {
+		d.Fatalf("%s: %v", name, err)
+	}
+	if d.n.apply(fx); len(d.n.reactor.Signing(d.n)) > 0 {
+		d.Fatalf("the member still signs after the step %s", name)
+	}
+	switch d.between {
+	case "advance":
+		d.n.settle()
+	case "restart":
+		d.n.restart()
+		d.n.lastCommand = protocols.Never
+		d.run(2 * hop)
+	}
+	return status.Brake
+}
+
+// advanceLog applies the vote or the retraction of n. The peer always votes yes, and nobody withdraws a proposal.
+func (d *drill) advanceLog() {
+	n := d.n
+	if n.proposals == nil && len(d.proposer.reactor.Proposing(d.proposer)) > 0 {
+		n.proposals = []module.OpenProposal{{Motion: d.proposer.motion()}}
+	}
+	if n.lastCommand = d.now; n.proposals == nil {
+		return
+	}
+	p := &n.proposals[0]
+	if n.reactor.Desired(n); len(n.reactor.Retractions()) > 0 {
+		p.Yes = nil
+	}
+	for _, each := range d.nodes[:2] {
+		if d.stage == "bound" || p.Yes != nil || n.reactor.Review(n, p.Motion) == nil {
+			p.Yes = ids(n)
+			_ = each.cfg.Module.Decide(nil, p.Motion) // It may have the binding already.
+			each.settle()
+		}
+	}
+}
+
+// wantSigned lets the peer and the log do all that they can for the request.
+func (d *drill) wantSigned(when string, want bool) {
+	d.Helper()
+	d.n.settle()
+	d.peer.approve(d.peer.hanging)
+	d.run(3 * hop)
+	d.advanceLog()
+	d.run(minute)
+	status := must(d.proposer.reactor.Get(d.proposer, d.id))
+	_, isBound := d.n.cfg.Module.bindings.get(status.PublicKey, "7")
+	if (status.State == Signed) != want || isBound != (d.isOnce && want || d.stage == "bound") {
+		d.Fatalf("%s: the request is %v, and bound: %v; want it signed: %v", when, status.State, isBound, want)
+	}
+	reason := verdictOf(status, d.n).Reason
+	isExplained := strings.Contains(reason, "audit") || strings.Contains(reason, "refused")
+	if d.isPaused && status.State == Open && !isExplained {
+		d.Fatalf("%s: the proposer sees the reason %q, want the pause or the refusal", when, reason)
+	}
+}
+
+// wantedBrake returns what the last of the steps must report.
+func (d *drill) wantedBrake(steps []string) Brake {
+	switch {
+	case d.stage == "signed" && (!d.isProposer || steps[len(steps)-1] == "pause"):
+		return 0 // The request is gone, or shows its signature.
+	case d.stage == "signed" || d.stage == "bound":
+		return TooLate
+	case d.stage == "voting" || d.stage == "voted" || slices.Contains(steps, "cancel"):
+		return Pending
+	}
+	return InForce
+}
+
+func (d *drill) check(steps []string) {
+	n, cursor := d.n, new(uint64)
+	n.questions(cursor)
+	running := n.hanging
+	for i, step := range steps {
+		if got, want := d.step(step), d.wantedBrake(steps[:i+1]); got != want {
+			d.Errorf("the step %s reports %v, want %v", step, got, want)
+		}
+	}
+	isFinal, isCancelled := !slices.Equal(steps, []string{"pause"}), slices.Contains(steps, "cancel")
+	if d.stage == "signed" {
+		return
+	}
+	if !isFinal && d.isByHand {
+		if _, _, err := n.reactor.Answer(n, d.id, Verdict{Vote: Approve}); !errors.Is(err, ErrPaused) {
+			d.Errorf("an approval during the pause: %v, want %v", err, ErrPaused)
+		}
+	}
+	if d.between != "nothing" {
+		d.wantSigned("after the steps", false)
+		if got := must(n.reactor.Get(n, d.id)).Brake; got != InForce && d.stage != "bound" && !isCancelled {
+			d.Errorf("once the log has advanced, the status reports %v, want %v", got, InForce)
+		}
+	}
+	if d.isPaused {
+		d.step("resume")
+	}
+	if d.between == "restart" {
+		running, *cursor = nil, 0
+	}
+	n.approve(running)
+	d.wantSigned("without new consent", !isFinal && d.stage == "bound")
+	switch {
+	case isCancelled:
+		d.consent(ErrUnknownRequest)
+	case isFinal:
+		d.consent(ErrAnswered)
+	case d.stage != "bound":
+		if d.isByHand && len(n.questions(cursor)) != 1 {
+			d.Error("a watcher is not asked again")
+		}
+		d.consent(nil)
+	}
+	d.wantSigned("after new consent", !isFinal)
+	d.run(DefaultLifetime)
+	d.wantSigned("after the deadline", !isFinal)
+}
+
+// sequences returns each selection of the steps in each order.
+func sequences(steps ...string) (all [][]string) {
+	for i, first := range steps {
+		all = append(all, []string{first})
+		for _, rest := range sequences(slices.Concat(steps[:i], steps[i+1:])...) {
+			all = append(all, append([]string{first}, rest...))
+		}
+	}
+	return all
+}
+
+// TestEveryBrakeHolds checks rules G15, G17, G18 and G20. The default level takes every seventh cell.
+func TestEveryBrakeHolds(t *testing.T) {
+	stages := map[bool][]string{
+		false: {"asked", "approved", "signed"},
+		true:  {"asked", "approved", "voting", "voted", "bound", "signed"},
+	}
+	orders := map[bool][][]string{false: sequences("pause", "reject"), true: sequences("pause", "reject", "cancel")}
+	cell, stride := 0, level.Pick(7, 1, 1)
+	for i := range 8 {
+		dc := drillCase{isOnce: i&1 != 0, isByHand: i&2 != 0, isProposer: i&4 != 0}
+		for _, dc.stage = range stages[dc.isOnce] {
+			for _, dc.between = range []string{"advance", "restart", "nothing"} {
+				for _, steps := range orders[dc.isProposer] {
+					if cell++; cell%stride != 0 {
+						continue
+					}
+					t.Run(fmt.Sprintf("%+v%v", dc, steps), func(t *testing.T) { newDrill(t, dc).check(steps) })
+				}
+			}
+		}
+	}
+}
