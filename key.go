@@ -103,7 +103,7 @@ func (k *Key) root() (bitcoin.Key, error) {
 }
 
 // Sign signs a message as it is, and returns a signature that verifies under [Key.PublicKey]. For a Bitcoin key the
-// message must have 32 bytes, and [WithPath] and [WithTaproot] select a derived key instead.
+// message must have 32 bytes, and [WithPath] and [WithTaproot] select a derived key instead, unless the key signs once.
 func (k *Key) Sign(ctx context.Context, message []byte, opts ...SignOption) ([]byte, error) {
 	kind := signer.RFC9591
 	if k.Suite() == Bitcoin {
@@ -191,6 +191,7 @@ func WithPath(path ...uint32) SignOption {
 
 // WithTaproot makes [Key.Sign] or [Key.SignMessage] sign for the Taproot output that has the Bitcoin key, or its child,
 // as internal key. merkleRoot is the 32-byte root of the output's script tree, or nil for an output without scripts.
+// A key that signs once takes no root.
 func WithTaproot(merkleRoot []byte) SignOption {
 	return SignOption{func(p *signer.RequestParams) { p.Payload.Taproot, p.Payload.MerkleRoot = true, merkleRoot }}
 }
@@ -204,7 +205,8 @@ func WithDeadline(deadline time.Time) SignOption {
 // WithIdempotencyKey gives the request an idempotency key of up to 128 bytes. A later call with the same key at the
 // same member waits for the first request or returns its result. That holds across restarts, and for 24 hours after the
 // request has ended. If that request was refused or has expired, the call opens a new one. A request with an
-// idempotency key stays open when ctx ends, whereas any other request is cancelled.
+// idempotency key stays open when ctx ends, whereas any other request is cancelled. After a
+// [*SupersededError], the same key also serves to ask for the winner.
 func WithIdempotencyKey(key string) SignOption {
 	return SignOption{func(p *signer.RequestParams) { p.IdempotencyKey = key }}
 }

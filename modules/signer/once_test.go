@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/btcsuite/btcd/psbt/v2"
+
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -79,6 +81,61 @@ func TestFirstDecisionWins(t *testing.T) {
 		if err := n.cfg.Module.Decide(nil, second); !errors.Is(err, errBound) || len(n.asked) != 2 {
 			t.Errorf("%s: second decision = %v after %d validations, want errBound after 2", n.id, err, len(n.asked))
 		}
+	}
+}
+
+// TestLoserGetsEveryWinnerSigned checks rules G9, G12 and G14. A hostile payload is either invalid, or the guide's
+// recipe gets its signature: under one idempotency key, and again after a restart.
+func TestLoserGetsEveryWinnerSigned(t *testing.T) {
+	hash := make([]byte, 32)
+	withFields := func(count int) Payload {
+		data, _ := keyPathPSBT(1)
+		packet := must(Payload{Kind: PSBT, Data: data}.Packet())
+		in := psbt.PInput{WitnessUtxo: packet.Inputs[0].WitnessUtxo}
+		for i := range count - 1 {
+			in.Unknowns = append(in.Unknowns, &psbt.Unknown{Key: []byte{0xf0, byte(i)}, Value: []byte{1}})
+		}
+		packet.Inputs[0] = in
+		return Payload{Kind: PSBT, Data: must(bitcoin.EncodePSBT(packet))}
+	}
+	for name, row := range map[string]struct {
+		Payload
+		refusal string
+	}{
+		"hash":                {Payload{Kind: BIP340, Data: hash}, ""},
+		"hash with a path":    {Payload{Kind: BIP340, Data: hash, Path: []uint32{1}}, "no path"},
+		"hash with a tweak":   {Payload{Kind: BIP340, Data: hash, Taproot: true}, "no tweak"},
+		"hash with a root":    {Payload{Kind: BIP340, Data: hash, Taproot: true, MerkleRoot: hash}, "no Merkle root"},
+		"message":             {Payload{Kind: BIP322, Data: hash, Path: []uint32{0, 1}}, ""},
+		"message with a root": {Payload{Kind: BIP322, Data: hash, MerkleRoot: hash}, "no Merkle root"},
+		"255 fields":          {withFields(255), ""},
+		"256 fields":          {withFields(256), "more than 256 fields"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newOnceCluster(t, 2)
+			n, rival := c.nodes[0], c.nodes[1]
+			if row.refusal != "" {
+				n.receiveRequest(rival, "", func(r *Request) { r.Reference, r.Payload = "7", row.Payload })
+				if got := c.lastVerdict(); got.Vote != Refuse || !strings.Contains(got.Reason, row.refusal) {
+					t.Errorf("verdict = %+v, want a refusal with %q", got, row.refusal)
+				}
+				return
+			}
+			rival.propose(RequestParams{Key: "app", Reference: "7", Payload: row.Payload})
+			c.run(2 * hop)
+			c.decide(rival.motion(), c.nodes...)
+			for range 2 {
+				p := order("7", "a")
+				p.IdempotencyKey = "order 7"
+				p.Payload = n.wantState(n.propose(p), Superseded).Winner.Payload
+				id := n.propose(p)
+				c.run(second)
+				if result := n.wantState(id, Signed).Result; row.Kind == PSBT {
+					must(bitcoin.DecodePSBT(result))
+				}
+				n.restart()
+			}
+		})
 	}
 }
 

@@ -2,6 +2,7 @@ package signer
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -15,6 +16,9 @@ import (
 )
 
 const tagDigest = "frostfed/v1/signer/digest"
+
+// errOnceTweak keeps a proposer from binding the right message under a useless key (G14).
+var errOnceTweak = errors.New("a key that signs once takes no Merkle root, and for a raw hash no path and no tweak")
 
 // A plan lists the signatures that must be made for a payload. Each member computes it from the payload and the key
 // alone (G12).
@@ -34,6 +38,10 @@ type plan struct {
 func newPlan(key keys.Key, payload Payload) (*plan, error) {
 	if (payload.Kind == RFC9591) == (key.Suite == keys.Bitcoin) {
 		return nil, fmt.Errorf("the suite of this key cannot sign a payload of kind %v", payload.Kind)
+	}
+	isDerivedHash := payload.Kind == BIP340 && (payload.Taproot || len(payload.Path) > 0)
+	if key.Once && (isDerivedHash || len(payload.MerkleRoot) > 0) {
+		return nil, errOnceTweak
 	}
 	p := &plan{key: key, kind: payload.Kind}
 	if payload.Kind == RFC9591 {
@@ -85,6 +93,14 @@ func (p *plan) addPSBT(root bitcoin.Root, data []byte) (err error) {
 	}
 	for _, slot := range p.slots {
 		p.addItem(slot.Key, slot.Sighash)
+	}
+	// Signatures add fields, and a winner whose result nobody can decode would use up its reference (G12).
+	result, err := p.result(slices.Repeat([][]byte{bytes.Repeat([]byte{1}, 64)}, len(p.slots)))
+	if err == nil {
+		_, err = bitcoin.DecodePSBT(result)
+	}
+	if err != nil {
+		return fmt.Errorf("with its signatures: %w", err)
 	}
 	return nil
 }

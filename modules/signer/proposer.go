@@ -120,13 +120,18 @@ func (r *Reactor) HasQuota(local module.Local, p RequestParams) bool {
 }
 
 // Repeated returns the request that stands for p because it has the same idempotency key (G9). The status is zero if
-// there is none, or if that request was refused or has expired. The error wraps ErrIdempotency if the contents differ.
+// there is none, or if that request was refused or has expired. The error wraps ErrIdempotency if the contents differ,
+// unless both are for one bound reference: only its winner can be signed, and a loser asks for that next.
 func (r *Reactor) Repeated(local module.Local, p RequestParams) (Status, error) {
 	e, err := r.store.withIdempotencyKey(p.IdempotencyKey)
 	switch {
 	case e == nil:
 		return Status{}, err
 	case !e.isRepeatedBy(p):
+		_, isBound := r.cfg.Module.bindings.get(e.PublicKey, e.Reference)
+		if isBound && e.Key == p.Key && e.Reference == p.Reference {
+			return Status{}, nil
+		}
 		return Status{}, fmt.Errorf("%w: %v", ErrIdempotency, e.ID)
 	case e.own.state == Refused || e.own.state == Expired:
 		return Status{}, nil

@@ -87,7 +87,9 @@ func (s *store) shelve(fx *module.Effects, e *entry, date int64) {
 	keys := []string{shelfRequest + serial, shelfID + e.ID.String()}
 	if key := e.own.idempotencyKey; key != "" {
 		keys = append(keys, idempotencyPrefix(key)+digits(^e.serial)) // The newest attempt sorts first.
-		delete(s.byIdempotencyKey, key)
+		if s.byIdempotencyKey[key] == e {
+			delete(s.byIdempotencyKey, key)
+		}
 	}
 	write(fx, e.ID.String(), nil)
 	write(fx, keys[0], codec.Write(kept.formRecord))
