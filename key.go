@@ -47,7 +47,7 @@ func (s Suite) String() string {
 // error wraps [ErrRefused] and gives their reasons. If ctx ends or the request expires, members may already have
 // signed, so the error is an [*UnknownOutcomeError].
 //
-// While the member has too many open requests or its disk is nearly full, calls wait in the order of their arrival.
+// While the member has too many open requests or its disk is nearly full, each key's calls wait in order.
 //
 // No error proves that a signature does not exist. Faulty members can refuse and yet complete a signature in secret,
 // if at least t-f honest validators have approved.

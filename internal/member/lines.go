@@ -22,12 +22,27 @@ func (l *line) first() *call {
 
 // lines holds all lines of a member. Only the loop uses them.
 type lines struct {
-	// These calls wait for room (G6): in this member's quota of requests to sign, in its quota of proposals, and in the
-	// queue of acts for the log. A vote or a withdrawal frees quota, so it must not wait behind a proposal.
-	requests, proposals, acts line
+	// requests holds the calls that wait for room in this member's quota of requests to sign, by key (G6).
+	requests map[string]*line
+
+	// These calls wait for room in this member's quota of proposals, and in the queue of acts for the log. A vote or a
+	// withdrawal frees quota, so it must not wait behind a proposal.
+	proposals, acts line
 
 	// outcomes holds the calls that wait for the end of a request to sign. Every key is an open request of this member.
 	outcomes map[module.Hash]*line
+}
+
+func newLines() *lines {
+	return &lines{requests: make(map[string]*line), outcomes: make(map[module.Hash]*line)}
+}
+
+// forKey returns the line for requests to sign with a key. serveLines deletes it once it is empty.
+func (l *lines) forKey(name string) *line {
+	if l.requests[name] == nil {
+		l.requests[name] = new(line)
+	}
+	return l.requests[name]
 }
 
 // isNext reports whether no other call is ahead of this one in a line.
@@ -51,7 +66,12 @@ func (c *call) move() {
 
 // serveLines gives a turn to the calls in lines that may be able to go on after a batch.
 func (m *Member) serveLines(t Turn) {
-	for _, l := range []*line{&t.lines.requests, &t.lines.proposals, &t.lines.acts} {
+	for key, l := range t.lines.requests { // The order is random, so no key is always last.
+		if m.serve(l, t); l.Len() == 0 {
+			delete(t.lines.requests, key)
+		}
+	}
+	for _, l := range []*line{&t.lines.proposals, &t.lines.acts} {
 		m.serve(l, t)
 	}
 	events := t.Events

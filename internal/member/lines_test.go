@@ -33,18 +33,22 @@ func inBackground(call func() error) chan error {
 	return result
 }
 
-// TestRequestsWaitInOrder checks rule G6: a small request does not overtake a large one, a retry does not wait, and a
-// caller that gives up leaves nothing behind.
+// TestRequestsWaitInOrder checks rule G6: a small request does not overtake a large one, neither a retry nor another
+// key waits, and a caller that gives up leaves nothing behind.
 func TestRequestsWaitInOrder(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		n, large := f.nodes[0], f.messageRequest(make([]byte, signer.MaxPayload-1))
+		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
+			_, err := n.Key(ctx, "other", nil)
+			return err
+		})
 		n.Set(func() { n.IsMute = true })
 		small, keyed := large, large
 		small.Payload.Data, keyed.IdempotencyKey = []byte{1}, "first"
 		request := func(ctx context.Context, p signer.RequestParams) chan error {
 			return inBackground(func() error { _, err := n.RequestSigning(ctx, p); return err })
 		}
-		for _, p := range []signer.RequestParams{keyed, large, large, large} {
+		for _, p := range []signer.RequestParams{keyed, large, large} {
 			f.must(<-request(f.context(), p))
 		}
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -57,9 +61,10 @@ func TestRequestsWaitInOrder(t *testing.T) {
 		}
 		status, err := n.RequestSigning(f.context(), keyed)
 		f.must(err)
-		if synctest.Wait(); len(first)+len(last) > 0 || n.view.lines.requests.Len() != 2 {
-			t.Fatalf("%d calls are in line, want 2", n.view.lines.requests.Len())
+		if synctest.Wait(); len(first)+len(last) > 0 || n.view.lines.requests["key"].Len() != 2 {
+			t.Fatalf("%d calls are in line, want 2", n.view.lines.requests["key"].Len())
 		}
+		f.must(<-request(f.context(), signer.RequestParams{Key: "other", Payload: small.Payload}))
 		_, err = n.CancelSigning(f.context(), status.ID)
 		f.must(errors.Join(err, <-first, <-last))
 	})

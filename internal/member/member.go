@@ -179,7 +179,7 @@ func restore(cfg LoopConfig) (*Member, error) {
 	}
 	m.view = view{
 		Core: m.core, Self: m.self, ownName: cfg.Name, roster: &m.roster, clock: &m.clock, invited: cfg.Core.Recent(),
-		ext: cfg.Extension, lines: &lines{outcomes: make(map[module.Hash]*line)}, disk: &m.disk, inbox: m.inbox,
+		ext: cfg.Extension, lines: newLines(), disk: &m.disk, inbox: m.inbox,
 	}
 	memory := archive.Config{Self: m.self, Log: m.core.Replica, Name: m.view.Name, ConfirmedDate: m.clock.confirmedDate}
 	if m.archive, err = archive.Restore(memory, cfg.Records); err != nil {

@@ -145,8 +145,8 @@ func (t Turn) usage(receipts int) (usage []Usage) {
 	add("open_proposals", proposals, replica.MaxOpenProposals)
 	add("open_proposal_bytes", proposalBytes, replica.MaxOpenBytes)
 	add("proposal_request_ids", receipts, archive.MaxReceipts)
-	add("open_signing_requests", signing.Open, signer.MaxOpen)
-	add("open_signing_bytes", signing.OpenBytes, signer.MaxOpenBytes)
+	add("open_signing_requests", signing.Open, signer.SharedOpen)
+	add("open_signing_bytes", signing.OpenBytes, signer.SharedBytes)
 	return append(usage, t.ext.Usage(t)...)
 }
 

@@ -42,7 +42,7 @@ func (m *Member) RequestSigning(ctx context.Context, p signer.RequestParams) (si
 	}
 	err := m.Await(ctx, func(t Turn) (done bool, err error) {
 		if status, err = t.request(p); status.State == 0 {
-			t.waitIn(&t.lines.requests)
+			t.waitIn(t.lines.forKey(p.Key))
 		}
 		return status.State != 0, t.withClocks(err)
 	})
@@ -58,7 +58,7 @@ func (m *Member) RequestSigning(ctx context.Context, p signer.RequestParams) (si
 // request opens a request to sign. The status is zero if the call must wait (G6). A retry needs no room.
 func (t Turn) request(p signer.RequestParams) (signer.Status, error) {
 	local := t.Local(signer.Name)
-	if !t.isNext(&t.lines.requests) || t.disk.isFull.Load() || !t.Signer.HasQuota(local, p) {
+	if !t.isNext(t.lines.forKey(p.Key)) || t.disk.isFull.Load() || !t.Signer.HasQuota(local, p) {
 		return t.Signer.Repeated(local, p)
 	}
 	var status signer.Status

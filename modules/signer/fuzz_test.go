@@ -15,11 +15,11 @@ func (n *node) wantConsistent() {
 	r, want := n.reactor, NewReactor(n.cfg)
 	for _, e := range r.open {
 		if e.review != nil {
-			want.charge(e.Proposer, quotaUse{open: 1, bytes: e.size()})
+			want.charge(e, quotaUse{open: 1, bytes: e.size()})
 		}
 	}
 	for _, e := range r.tickets {
-		want.charge(e.Proposer, quotaUse{validations: 1})
+		want.charge(e, quotaUse{validations: 1})
 	}
 	if !maps.Equal(r.quotas, want.quotas) || len(r.byID) != len(r.open) {
 		n.cluster.Fatalf("%s has quotas %+v and %d of %d entries by ID, want %+v and all",

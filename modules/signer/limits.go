@@ -1,6 +1,10 @@
 package signer
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/frostfed/frostfed/modules/keys"
+)
 
 // Durations, in milliseconds.
 const (
@@ -39,7 +43,12 @@ const (
 	MaxOpen      = 256
 	MaxOpenBytes = 2 << 20
 
-	// MaxValidations bounds the Validate events that have not been answered.
+	// A proposer goes beyond SharedOpen and SharedBytes only for a key that has no open request, so that the waiting
+	// requests of one key do not block the others.
+	SharedOpen  = MaxOpen - keys.MaxKeys
+	SharedBytes = MaxOpenBytes - MaxPayload
+
+	// MaxValidations bounds the Validate events that have not been answered. A key that has none may exceed it.
 	MaxValidations = 32
 )
 

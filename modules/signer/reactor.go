@@ -51,9 +51,10 @@ type Reactor struct {
 	// position is the highest position of any entry so far.
 	position uint64
 
-	// quotas holds the resources that each proposer uses at this member. It has no element for a proposer that uses
-	// nothing.
-	quotas map[module.MemberID]quotaUse
+	// quotas holds the resources that each proposer uses at this member, and keyQuotas divides them by key. They have
+	// no zero elements.
+	quotas    map[module.MemberID]quotaUse
+	keyQuotas map[proposerKey]quotaUse
 
 	// tickets holds the entry of each Validate event that has not been answered. That entry may have ended.
 	tickets    map[Ticket]*entry
@@ -109,16 +110,22 @@ type quotaUse struct {
 	decoding    int // running jobs that compute a plan: 0 or 1
 }
 
+type proposerKey struct {
+	proposer module.MemberID
+	key      string
+}
+
 // NewReactor returns a reactor without requests. Call Start before any other method.
 func NewReactor(cfg Config) *Reactor {
 	return &Reactor{
-		cfg:     cfg,
-		byID:    make(map[module.Hash]*entry),
-		quotas:  make(map[module.MemberID]quotaUse),
-		answers: make(map[module.Hash]operatorAnswer),
-		tickets: make(map[Ticket]*entry),
-		jobs:    make(map[string]func(module.Local, *module.Effects, any)),
-		store:   store{shelf: cfg.Shelf, byIdempotencyKey: make(map[string]*entry)},
+		cfg:       cfg,
+		byID:      make(map[module.Hash]*entry),
+		quotas:    make(map[module.MemberID]quotaUse),
+		keyQuotas: make(map[proposerKey]quotaUse),
+		answers:   make(map[module.Hash]operatorAnswer),
+		tickets:   make(map[Ticket]*entry),
+		jobs:      make(map[string]func(module.Local, *module.Effects, any)),
+		store:     store{shelf: cfg.Shelf, byIdempotencyKey: make(map[string]*entry)},
 	}
 }
 
@@ -226,7 +233,7 @@ func otherMembers(local module.Local) []module.MemberID {
 func (r *Reactor) add(e *entry) {
 	r.position = e.position
 	r.byID[e.ID], r.open = e, append(r.open, e)
-	r.charge(e.Proposer, quotaUse{open: 1, bytes: e.size()})
+	r.charge(e, quotaUse{open: 1, bytes: e.size()})
 }
 
 // remove forgets an open request, which ends this member's part in reviewing and signing it.
@@ -235,7 +242,7 @@ func (r *Reactor) remove(fx *module.Effects, e *entry) {
 	e.review.interrupt(fx)
 	e.review, r.open = nil, without(r.open, e)
 	r.forgetAnswer(fx, e.ID)
-	r.charge(e.Proposer, quotaUse{open: -1, bytes: -e.size()})
+	r.charge(e, quotaUse{open: -1, bytes: -e.size()})
 	delete(r.byID, e.ID)
 }
 
@@ -250,17 +257,22 @@ func search(entries []*entry, position uint64) int {
 	return sort.Search(len(entries), func(i int) bool { return entries[i].position >= position })
 }
 
-// charge adds change to the resources that proposer uses of its quota. Negative values release resources.
-func (r *Reactor) charge(proposer module.MemberID, change quotaUse) {
-	s := r.quotas[proposer]
+// charge adds change to the resources that a request uses of its proposer's quota. Negative values release resources.
+func (r *Reactor) charge(e *entry, change quotaUse) {
+	addUse(r.quotas, e.Proposer, change)
+	addUse(r.keyQuotas, proposerKey{e.Proposer, e.Key}, change)
+}
+
+func addUse[K comparable](uses map[K]quotaUse, user K, change quotaUse) {
+	s := uses[user]
 	s.open += change.open
 	s.bytes += change.bytes
 	s.validations += change.validations
 	s.decoding += change.decoding
 	if s == (quotaUse{}) {
-		delete(r.quotas, proposer)
+		delete(uses, user)
 	} else {
-		r.quotas[proposer] = s
+		uses[user] = s
 	}
 }
 

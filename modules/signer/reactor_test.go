@@ -387,7 +387,7 @@ func TestRequestExpiresWhileItsProposerIsOff(t *testing.T) {
 // ends.
 func TestProposerGetsAnErrorAtItsLimits(t *testing.T) {
 	large := RequestParams{Key: "app", Payload: Payload{Kind: BIP322, Data: make([]byte, MaxPayload)}}
-	for fit, params := range map[int]RequestParams{MaxOpen: hashRequest("a"), MaxOpenBytes / MaxPayload: large} {
+	for fit, params := range map[int]RequestParams{SharedOpen: hashRequest("a"), SharedBytes / MaxPayload: large} {
 		n := newCluster(t, 2, 2).nodes[0]
 		n.validator = hang
 		var id module.Hash
@@ -399,6 +399,13 @@ func TestProposerGetsAnErrorAtItsLimits(t *testing.T) {
 		}
 		n.cancel(id)
 		n.propose(params)
+
+		other := n.keys["app"]
+		other.Name, params.Key = "other", "other"
+		n.keys["other"] = other
+		if id = n.propose(params); n.asked[len(n.asked)-1].Request.ID != id {
+			t.Errorf("%d requests for one key keep another key from its validator", fit)
+		}
 	}
 }
 

@@ -129,10 +129,12 @@ func (r *Reactor) advanceReview(local *moment, fx *module.Effects, e *entry) {
 	case v.plan == nil: // a job is decoding the payload
 	case !r.cfg.HasValidator && given.Vote != Approve:
 		r.askOperator(fx, e)
-	case v.retryAt <= local.Now() && r.quotas[e.Proposer].validations < MaxValidations:
+	case v.retryAt > local.Now():
+	case r.quotas[e.Proposer].validations < MaxValidations,
+		r.keyQuotas[proposerKey{e.Proposer, e.Key}].validations == 0:
 		r.lastTicket++
 		v.ticket, r.tickets[r.lastTicket] = r.lastTicket, e
-		r.charge(e.Proposer, quotaUse{validations: 1})
+		r.charge(e, quotaUse{validations: 1})
 		fx.Out = append(fx.Out, Validate{
 			Ticket: v.ticket, Request: e.clone(), ByOperator: !r.cfg.HasValidator,
 			SigningKey: bytes.Clone(v.plan.signingKey), Slots: v.plan.cloneSlots(), Digest: v.plan.digest,
@@ -169,9 +171,9 @@ func (r *Reactor) decode(local *moment, fx *module.Effects, e *entry) {
 	if e.Payload.Kind != PSBT {
 		accept(fx, run())
 	} else if r.quotas[e.Proposer].decoding == 0 {
-		r.charge(e.Proposer, quotaUse{decoding: 1})
+		r.charge(e, quotaUse{decoding: 1})
 		startJob(r, fx, run, func(_ module.Local, fx *module.Effects, d decoded) {
-			r.charge(e.Proposer, quotaUse{decoding: -1})
+			r.charge(e, quotaUse{decoding: -1})
 			if e.review != nil {
 				accept(fx, d)
 			}
@@ -187,7 +189,7 @@ func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) (f
 		return fx
 	}
 	delete(r.tickets, ticket)
-	r.charge(e.Proposer, quotaUse{validations: -1})
+	r.charge(e, quotaUse{validations: -1})
 	v := e.review
 	if v == nil || v.ticket != ticket {
 		return fx

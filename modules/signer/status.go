@@ -263,7 +263,7 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 		slices.Sort(members)
 		waits[i].Members = slices.Compact(members)
 	}
-	if r.quotas[local.Self()].open >= MaxOpen {
+	if r.quotas[local.Self()].open >= SharedOpen {
 		waits = append(waits, module.Wait{Reason: WaitLimit, Until: "an open request of this member ends"})
 	}
 	return waits
@@ -271,7 +271,7 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 
 // Usage reports how close this member is to its limits, for metrics.
 type Usage struct {
-	// Open and OpenBytes cover this member's own requests. Their limits are MaxOpen and MaxOpenBytes.
+	// Open and OpenBytes cover this member's own requests. Calls begin to wait at SharedOpen and SharedBytes.
 	Open, OpenBytes int
 
 	// Incoming counts the open requests of other members, and Validations the unanswered Validate events.

@@ -26,7 +26,8 @@ func TestFinishedRequestsUseNoMemoryAndNoQuota(t *testing.T) {
 	for _, value := range n.disk {
 		size += len(value)
 	}
-	held, loaded := len(r.byID)+len(r.open)+len(r.quotas)+len(r.store.byIdempotencyKey), len(n.disk.Records())
+	held := len(r.byID) + len(r.open) + len(r.quotas) + len(r.keyQuotas) + len(r.store.byIdempotencyKey)
+	loaded := len(n.disk.Records())
 	if held != 0 || loaded != 1 || size > count<<10 {
 		t.Errorf("%d in memory, %d records to load, %d bytes; want 0, 1 and 1 KiB a request", held, loaded, size)
 	}
