@@ -32,7 +32,8 @@ const maxPSBTText = bitcoin.MaxPSBT*4/3 + 1024
 const howToSign = `Each member passes the request to its validator, which is the application's own check. A member
 that has no validator waits until its operator runs 'frostfed proposal approve'.
 The command waits for the result and prints it; the exit code is 4 if the members refuse,
-or if another payload has won the reference.
+or if another payload has won the reference. It is 7 if the request expires, is cancelled
+or fails, because members may have signed it.
 
 JSON: SigningRequest of the API.`
 
@@ -89,8 +90,11 @@ func withSigning(
 		if noWait {
 			return a.Show(r, func(w io.Writer) { vote.PrintSigning(w, r) })
 		}
-		if r, err = awaitSignature(s, r.Name); err != nil {
+		if r, err = awaitEnd(s, r.Name); err != nil {
 			return s.RepeatWith(requestID, err)
+		}
+		if err := outcomeError(r); err != nil {
+			return err
 		}
 		if err := review(r); err != nil {
 			return err
@@ -108,8 +112,8 @@ func withSigning(
 	})
 }
 
-// awaitSignature returns a request once it is signed. It fails if the request ends in another way.
-func awaitSignature(s *vote.Session, name string) (r *pb.SigningRequest, err error) {
+// awaitEnd returns a request once it has ended.
+func awaitEnd(s *vote.Session, name string) (r *pb.SigningRequest, err error) {
 	req := &pb.WaitSigningRequestRequest{Name: name, Timeout: &durationpb.Duration{Seconds: 1}}
 	err = s.Await(func() (string, error) {
 		if r, err = s.Member.WaitSigningRequest(s.Ctx, req); err != nil || r.State != pb.SigningRequest_STATE_OPEN {
@@ -117,19 +121,24 @@ func awaitSignature(s *vote.Session, name string) (r *pb.SigningRequest, err err
 		}
 		return "the request " + cli.Short(cli.IDOf(name)) + " is open; " + vote.SigningWait(r), nil
 	})
-	if err != nil || r.State == pb.SigningRequest_STATE_SIGNED {
-		return r, err
+	return r, err
+}
+
+// outcomeError returns nil for a signed request. It classifies the other outcomes as the library's Key.Sign does.
+func outcomeError(r *pb.SigningRequest) error {
+	if r.State == pb.SigningRequest_STATE_SIGNED {
+		return nil
 	}
-	if r.Winner != nil {
-		return nil, cli.Fail(cli.ExitRefused, fmt.Errorf("the request is superseded: %s", r.Failure), fmt.Sprintf(
-			"'frostfed sign show %s' shows the winner, which you can have signed instead", cli.Short(cli.IDOf(name))))
+	err := fmt.Errorf("the request is %s: %s", cli.EnumText(r.State, "STATE_"), r.Failure)
+	shows := fmt.Sprintf("'frostfed sign show %s' shows ", cli.Short(cli.IDOf(r.Name)))
+	if r.State == pb.SigningRequest_STATE_SUPERSEDED {
+		return cli.Fail(cli.ExitRefused, err, shows+"the winner, which you can have signed instead")
 	}
-	code := cli.ExitError
-	if r.State == pb.SigningRequest_STATE_REFUSED {
-		code = cli.ExitRefused
+	code := cli.ExitRefused
+	if r.State != pb.SigningRequest_STATE_REFUSED {
+		code, err = cli.ExitUnknown, fmt.Errorf("%w; a signature may exist", err)
 	}
-	return nil, cli.Fail(code, fmt.Errorf("the request is %s: %s", cli.EnumText(r.State, "STATE_"), r.Failure),
-		fmt.Sprintf("'frostfed sign show %s' shows the answer of each validator", cli.Short(cli.IDOf(name))))
+	return cli.Fail(code, err, shows+"the answer of each validator")
 }
 
 func signPSBTCmd(a *cli.App) *cobra.Command {
