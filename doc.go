@@ -8,7 +8,7 @@
 //		Dir:        "fed",
 //		Passphrase: passphrase,
 //		Validator: func(ctx context.Context, r frostfed.Request) error {
-//			return orders.Check(r.Context, r.PSBT) // your own check, in your own process
+//			return orders.Check(r) // your own check of key, kind and payload, in your own process
 //		},
 //	})
 //	defer m.Close()

@@ -91,9 +91,6 @@ func ExampleOpen() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	if err := m.Ready(ctx); err != nil { // the first time, this waits for all founders
-		log.Fatal(err)
-	}
 
 	// Use m from any goroutine, and call m.Close() to shut down.
 
