@@ -37,6 +37,9 @@ const PanicReason = "this member's validator has panicked"
 // FailedReason is the reason with which a validator postpones its verdict because the program behind it has failed.
 const FailedReason = "the validator has failed"
 
+// FailureFile is the file in the data folder that describes the last failure of that program.
+const FailureFile = "validator.err"
+
 // beginSigning asks the validator about a request to sign, and gives its verdict to the core.
 func (m *Member) beginSigning(v signer.Validate) {
 	proposer, verdict := m.view.Name(v.Request.Proposer), signer.Verdict{Vote: signer.Later, Reason: PanicReason}

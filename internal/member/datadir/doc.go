@@ -15,6 +15,7 @@
 //	state/state.db   the log, the member's votes and requests, and the addresses of peers; it holds no secret key
 //	state/ledger.bin  the rows of the ledger, which are the same at all members
 //	approvals.jsonl  one line for each request to sign that the member has approved
+//	validator.err    the last failure of a daemon's validator, with its standard error, which may hold secrets
 //	evidence/*.pem   proofs of cheating, which anybody can verify
 //	claims.bin       with bonds: the outputs that the member can spend alone, for Exit; it holds no secret
 //	public/          with a pool: its statements, tables and wills, unless another folder is configured

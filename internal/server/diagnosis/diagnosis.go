@@ -55,7 +55,8 @@ func Of(facts member.Report) []Diagnosis {
 	}
 	if r.HasValidatorFailed {
 		all = append(all, r.word(levelProblem, "validator_failed",
-			"this member's validator has failed at its last call", "you must fix it; the daemon's log has the error"))
+			"this member's validator has failed at its last call",
+			"you must fix it; see the log, and for policy.external "+member.FailureFile+" in the data folder"))
 	}
 	slices.SortStableFunc(all, func(a, b Diagnosis) int { return cmp.Compare(b.Level, a.Level) })
 	if len(all) == 0 || all[0].Level == levelOK {

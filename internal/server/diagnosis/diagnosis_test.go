@@ -98,7 +98,7 @@ func TestDiagnosisNamesTheRootCause(t *testing.T) {
 		"a slow signer": {waits: "signer_signatures:abc signers:c", want: "OK all.*\nOK a signature waits for c:"},
 		"open votes":    {waits: "votes:cd", want: "OK all.*\nOK a proposal lacks the approval of c and d"},
 		"a stale copy":  {isCopyStale: true, want: "WARNING the recovery file has no current copy"},
-		"a validator":   {hasValidatorFailed: true, want: "PROBLEM .*validator has failed"},
+		"a validator":   {hasValidatorFailed: true, want: "PROBLEM .*validator has failed.*validator.err"},
 		"a late block":  {waits: "node_behind", want: "OK all.*\nOK .*catching up"},
 		"a lone node":   {waits: "node_behind", stuck: "a", want: "WARNING .*lacks blocks"},
 		"an absent applicant": {

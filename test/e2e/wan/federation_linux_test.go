@@ -84,13 +84,13 @@ func newFederation(t *testing.T, n int, results *table) *federation {
 
 // enrol makes the data folder of the member at a site.
 func (f *federation) enrol(name string) *daemons.Member {
-	approveAll, err := exec.LookPath("true") // a validator that costs next to no time
+	echo, err := exec.LookPath("echo") // a validator that costs next to no time
 	f.must(err)
 	program := filepath.Join(os.Getenv(scratchEnv), "frostfed")
 	m, host := daemons.NewMember(f.T, program, name, filepath.Join(f.scratch, name)), f.lab.Host(name)
 	m.StartBy = func(cmd *exec.Cmd) error { return startOrdinary(host, cmd) }
 	m.Init(f.Node, f.rpc, "--listen", fmt.Sprintf("/ip4/%s/tcp/9470", host.V4))
-	m.Configure("external", fmt.Sprintf("['%s']", approveAll))
+	m.Configure("external", fmt.Sprintf(`['%s', '{"allow":true}']`, echo))
 	return m
 }
 

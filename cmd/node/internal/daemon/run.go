@@ -78,7 +78,7 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 		network, _ := bitcoin.ParseNetwork(charter.Network) // a charter names a known network
 		program := hooks.New(hooks.Config{
 			Command: p.External, Timeout: time.Duration(p.ExternalTimeout) * time.Second,
-			Network: network, Log: d.Log,
+			Network: network, Log: d.Log, Dir: o.Dir,
 		})
 		defer program.Close()
 		cfg.Validator = program.Validate

@@ -1,17 +1,16 @@
 // Package hooks makes a [frostfed.Validator] of an operator's program. docs/run/integrating.md is its protocol.
 //
-// The program runs once for each request. A program that fails, hangs or prints nonsense neither approves nor refuses:
-// the member asks again later.
+// The program runs once for each request. Only a JSON answer with exit code 0 is a verdict. After anything else the
+// member asks again later.
 package hooks
 
 import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
+	"io"
 	"log/slog"
-	"os/exec"
 	"sync"
 	"time"
 
@@ -30,7 +29,8 @@ type Config struct {
 	Command []string      // the program and its arguments
 	Timeout time.Duration // for one answer
 	Network bitcoin.Network
-	Log     *slog.Logger // receives the failures of the program
+	Log     *slog.Logger // receives the failures of the program, but none of its output
+	Dir     string       // the data folder, which gets [member.FailureFile]
 }
 
 // A Program runs the operator's program. It is safe for concurrent use.
@@ -44,6 +44,8 @@ type Program struct {
 	// running counts the calls of ask. mu orders the start of a call and Close.
 	mu      sync.Mutex
 	running sync.WaitGroup
+
+	saving sync.Mutex // held by saveFailure
 }
 
 // New returns a Program. It starts no process yet. The caller must call Close.
@@ -102,7 +104,8 @@ func (p *Program) ask(ctx context.Context, r request) error {
 	limited, cancel := context.WithTimeout(ctx, p.cfg.Timeout)
 	defer cancel()
 	defer context.AfterFunc(p.lifetime, cancel)()
-	a, err := p.run(limited, r)
+	var stderr tailBuffer
+	a, err := p.run(limited, r, &stderr)
 	if err == nil {
 		return a.verdict()
 	}
@@ -111,22 +114,25 @@ func (p *Program) ask(ctx context.Context, r request) error {
 	}
 	if ctx.Err() == nil && p.lifetime.Err() == nil {
 		p.cfg.Log.Warn("the validator has failed, and will be asked again", "request", r.Request, "err", err)
+		if err := p.saveFailure(r.Request, err, stderr); err != nil {
+			p.cfg.Log.Warn("cannot save the validator's standard error", "err", err)
+		}
 	}
 	return frostfed.Later(member.FailedReason) // the cause may name local files, and the proposer sees this text
 }
 
-func (p *Program) run(ctx context.Context, r request) (answer, error) {
+func (p *Program) run(ctx context.Context, r request, stderr io.Writer) (answer, error) {
 	line, err := json.Marshal(r)
 	if err != nil {
 		return answer{}, err
 	}
 	var stdout boundedBuffer
 	cmd := process.Command(ctx, p.cfg.Command[0], p.cfg.Command[1:]...)
-	cmd.Stdin, cmd.Stdout = bytes.NewReader(append(line, '\n')), &stdout
-	if err := cmd.Run(); err != nil && !errors.As(err, new(*exec.ExitError)) {
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(append(line, '\n')), &stdout, stderr
+	if err := cmd.Run(); err != nil {
 		return answer{}, err
 	}
-	return answerOfExit(cmd.ProcessState.ExitCode(), stdout)
+	return parseAnswer(stdout)
 }
 
 // A boundedBuffer keeps one byte more than an answer may have, and discards the rest.

@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/test/testutil/docblock"
 )
 
@@ -27,68 +28,90 @@ const payee = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
 func shell(t *testing.T, script string, timeout time.Duration) *Program {
 	p := New(Config{
 		Command: []string{"/bin/sh", "-c", script}, Timeout: timeout,
-		Network: bitcoin.Regtest, Log: slog.New(slog.DiscardHandler),
+		Network: bitcoin.Regtest, Log: slog.New(slog.DiscardHandler), Dir: t.TempDir(),
 	})
 	t.Cleanup(p.Close)
 	return p
 }
 
-// ask returns the verdict about a request as "approve", "refuse: REASON" or "later: REASON".
-func ask(t *testing.T, p *Program) string {
-	switch err := p.Validate(t.Context(), frostfed.Request{ID: "1", Kind: frostfed.KindRaw}); {
+// verdictText returns "approve", "refuse: REASON" or "later: REASON".
+func verdictText(err error) string {
+	switch {
 	case err == nil:
 		return "approve"
 	case errors.Is(err, frostfed.Later(err.Error())):
 		return "later: " + err.Error()
-	default:
-		return "refuse: " + err.Error()
 	}
+	return "refuse: " + err.Error()
 }
 
-const failed = "later: the validator has failed"
-
-func TestOnlyAClearAnswerApprovesOrRefuses(t *testing.T) {
-	for script, want := range map[string]string{
-		`exit 0`:                "approve",
-		`echo '{"allow":true}'`: "approve",
-		`test -z "$HOME"`:       "approve", // the daemon's environment does not leak
-		`exit 1`:                "refuse: the validator gave no reason",
-		`exit 75`:               "later: the validator gave no reason",
-
-		`printf %s '{"allow":false,"reason":"no\u001border"}'; exit 1`: "refuse: no order",
-		`echo '{"allow":false,"later":true,"reason":"lag"}'; exit 75`:  "later: lag",
-
-		`exit 2`:                                 failed,
-		`kill -9 $$`:                             failed,
-		`echo ok`:                                failed,
-		`echo '{}'`:                              failed,
-		`echo '{"allow":false}'`:                 failed,
-		`echo '{"allow":true}'; exit 1`:          failed,
-		`echo '{"allow":true} {}'`:               failed,
-		`echo '{"allow":true,"unless":1}'`:       failed,
-		`printf '%100000s' ''`:                   failed,
-		`printf '{"allow":true}%100000s' 'junk'`: failed,
-	} {
-		if got := ask(t, shell(t, script, time.Minute)); got != want {
-			t.Errorf("verdict of %s = %q, want %q", script, got, want)
+// TestOnlyAnExplicitAnswerIsAVerdict checks rule G3 for each output and each way to end.
+func TestOnlyAnExplicitAnswerIsAVerdict(t *testing.T) {
+	const failed = "later: " + member.FailedReason // which the status reports
+	check := func(p *Program, want string) {
+		for kind, err := range map[string]error{
+			"request": p.Validate(t.Context(), frostfed.Request{}),
+			"spend":   p.ValidateSpend(t.Context(), funds.Spend{}),
+		} {
+			if got := verdictText(err); got != want {
+				t.Errorf("verdict of %q on a %s = %q, want %q", p.cfg.Command, kind, got, want)
+			}
 		}
 	}
+	for output, want := range map[string]string{
+		`echo '{"allow":true}'"$HOME"`:                         "approve", // the daemon's environment does not leak
+		`echo '{"allow":false}'`:                               "refuse: the validator gave no reason",
+		`printf %s '{"allow":false,"reason":"no\u001border"}'`: "refuse: no order",
+		`echo '{"allow":false,"later":true,"reason":"lag"}'`:   "later: lag",
+
+		`:`:                                      failed,
+		`echo ok`:                                failed,
+		`echo '{}'`:                              failed,
+		`echo '{"allow":null}'`:                  failed,
+		`echo '{"allow":true'`:                   failed,
+		`echo '{"allow":true}' >&2`:              failed,
+		`echo '{"allow":true} {}'`:               failed,
+		`echo '{"allow":true,"later":true}'`:     failed,
+		`echo '{"allow":true,"unless":1}'`:       failed,
+		`echo '{"allow":false,"allow":true}'`:    failed,
+		`echo '{"allow":false,"Allow":true}'`:    failed,
+		`printf '{"allow":true}%100000s' 'junk'`: failed,
+	} {
+		check(shell(t, output, time.Minute), want)
+		for _, end := range []string{"exit 1", "exit 75", "kill -9 $$"} {
+			check(shell(t, output+"; "+end, time.Minute), failed)
+		}
+	}
+	p := shell(t, `echo '{"allow":true}'; /bin/sleep 600`, 20*time.Millisecond)
+	check(p, failed)
+	p.cfg.Command = []string{"/no/such/program"}
+	check(p, failed)
 }
 
-func TestProgramThatHangsOrIsMissingIsAskedAgain(t *testing.T) {
-	p := shell(t, "/bin/sleep 600; exit 0", 50*time.Millisecond)
-	if got := ask(t, p); got != failed {
-		t.Errorf("verdict of a program that hangs = %q, want %q", got, failed)
+func TestStandardErrorGoesOnlyToAPrivateFile(t *testing.T) {
+	var log strings.Builder
+	p := shell(t, `printf 'first%100000s\n\033secret\n' '' >&2; exit 1`, time.Minute)
+	p.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+	path := filepath.Join(p.cfg.Dir, member.FailureFile)
+	if err := os.WriteFile(path, []byte("old"), 0o644); err != nil {
+		t.Fatal(err)
 	}
-	p.cfg.Command = []string{"/no/such/program"}
-	if got := ask(t, p); got != failed {
-		t.Errorf("verdict of a missing program = %q, want %q", got, failed)
+	public := verdictText(p.Validate(t.Context(), frostfed.Request{ID: "7"})) + log.String()
+	if strings.Contains(public, "secret") || !strings.Contains(public, "exit status 1") {
+		t.Errorf("the verdict and the log are %q, want the exit code without standard error", public)
+	}
+	want := "request 7: exit status 1\n\"" + strings.Repeat(" ", 1015) + "\"\n\"\\x1bsecret\"\n"
+	if got, err := os.ReadFile(path); string(got) != want {
+		t.Errorf("the file holds %q, %v; want %q", got, err, want)
+	}
+	if info, err := os.Stat(path); err != nil || info.Mode() != 0o600 {
+		t.Errorf("the file is %v, %v; want mode 0600", info, err)
 	}
 }
 
 func TestPayoutIsPaidWhenProgramsApproveIt(t *testing.T) {
 	seen := filepath.Join(t.TempDir(), "seen")
-	p := shell(t, "/bin/cat >>'"+seen+"'", time.Minute)
+	p := shell(t, "/bin/cat >>'"+seen+`'; echo '{"allow":true}'`, time.Minute)
 	c := frostfedtest.NewCluster(t, 2,
 		frostfedtest.WithFunds(func(_ string, cfg *funds.Config) { cfg.Validator = p.ValidateSpend }))
 	c.Fund(1_000_000)
