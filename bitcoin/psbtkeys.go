@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/btcsuite/btcd/address/v2"
 	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/txscript/v2"
 )
@@ -20,22 +21,23 @@ type ownKey struct {
 	path []uint32
 }
 
-// A keySet holds keys of ours by their x-only encoding.
+// A keySet holds keys of ours by their x-only encoding, and by its HASH160, which pkh() pushes.
 type keySet map[string]ownKey
 
 func (s keySet) add(key ownKey) {
 	public := key.PublicKey()
 	s[string(public[:])] = key
+	s[string(address.Hash160(public[:]))] = key
 }
 
 // A keyFinder finds the keys of a root that the inputs of one PSBT use. It derives each key itself, so a false field
 // cannot make a key ours.
 type keyFinder struct {
-	root                 Root
-	derivations, guesses int // computed so far
+	root                          Root
+	derivations, guesses, retries int // computed so far
 
-	// searched holds the internal keys of the searched addresses, and byScript holds them by the address's script. Both
-	// are nil until they are needed.
+	// searched holds the internal keys of the searched addresses, and byScript holds them by the scripts of tr() and
+	// rawtr(). Both are nil until they are needed.
 	searched keySet
 	byScript map[string]ownKey
 }
@@ -44,38 +46,58 @@ type keyFinder struct {
 func (f *keyFinder) named(in *psbt.PInput) ([]ownKey, error) {
 	keys, fingerprint := []ownKey{{TweakedKey: TweakedKey{point: f.root.node.point}}}, f.root.Fingerprint()
 	ours := binary.LittleEndian.Uint32(fingerprint[:])
-	guess := func(origin uint32, path []uint32) {
-		if origin != ours { // a wallet that has imported the xpub may have invented an origin for it
-			path = path[max(0, len(path)-2):]
-		}
-		if f.guesses++; f.guesses > MaxPSBTSignatures {
-			return
-		}
-		if key, err := f.root.Derive(path); err == nil {
-			keys = append(keys, ownKey{key, path})
+	guess := func(path []uint32, public []byte) {
+		if f.guesses++; f.guesses <= MaxPSBTSignatures {
+			tried, _ := f.follow(path, public)
+			keys = append(keys, tried...)
 		}
 	}
 	for _, d := range in.TaprootBip32Derivation {
 		if d.MasterKeyFingerprint != ours {
-			guess(d.MasterKeyFingerprint, d.Bip32Path)
+			guess(d.Bip32Path, d.XOnlyPubKey)
 			continue
 		}
 		if f.derivations++; f.derivations > MaxPSBTSignatures {
 			return nil, fmt.Errorf("more than %d derivations name this key", MaxPSBTSignatures)
 		}
-		key, err := f.root.Derive(d.Bip32Path)
-		if err != nil {
-			return nil, err
-		}
-		if derived := key.PublicKey(); !bytes.Equal(derived[:], d.XOnlyPubKey) {
+		tried, ok := f.follow(d.Bip32Path, d.XOnlyPubKey)
+		if !ok {
 			return nil, errors.New("a derivation from our key does not give the key that it names")
 		}
-		keys = append(keys, ownKey{key, d.Bip32Path})
+		keys = append(keys, tried...)
 	}
 	for _, d := range in.Bip32Derivation {
-		guess(d.MasterKeyFingerprint, d.Bip32Path)
+		guess(d.Bip32Path, d.PubKey)
 	}
 	return keys, nil
+}
+
+// follow derives the ends of a path, longest first, because a wallet may have put an invented origin before the root.
+// If one gives public, which is x-only or compressed, it returns that key and true. Otherwise it returns all it tried.
+func (f *keyFinder) follow(path []uint32, public []byte) (tried []ownKey, ok bool) {
+	start := len(path)
+	for start > max(0, len(path)-MaxDepth) && path[start-1] < hardened {
+		start--
+	}
+	for ; start <= len(path); start++ {
+		if len(tried) > 0 && start < len(path) { // the caller counts the first, and the root costs nothing
+			if f.retries++; f.retries > MaxPSBTSignatures {
+				continue
+			}
+		}
+		derived, err := f.root.Derive(path[start:])
+		if err != nil {
+			break
+		}
+		key := ownKey{derived, path[start:]}
+		if x := key.PublicKey(); bytes.HasSuffix(public, x[:]) {
+			return []ownKey{key}, true
+		}
+		if len(key.path) > 0 {
+			tried = append(tried, key)
+		}
+	}
+	return tried, false
 }
 
 // search returns the keys of the searched addresses that occur in an input. script is that of the spent output.
@@ -121,17 +143,21 @@ func (f *keyFinder) deriveBranch(b Branch) error {
 			return err
 		}
 		f.searched.add(key)
-		f.byScript[string(output.Script())] = key
+		f.byScript[string(output.Script())], f.byScript[string(key.Script())] = key, key
 	}
 	return nil
 }
 
-// outputKey returns the output key of script if one of the internal keys gives it with the Merkle root.
+// outputKey returns the output key of script if one of the internal keys gives it with the Merkle root, or without
+// a tweak, as in rawtr().
 func outputKey(script []byte, internal []ownKey, merkleRoot []byte) (ownKey, bool) {
 	if !txscript.IsPayToTaproot(script) {
 		return ownKey{}, false
 	}
 	for _, key := range internal {
+		if bytes.Equal(key.Script(), script) {
+			return key, true
+		}
 		if output, err := key.Taproot(merkleRoot); err == nil && bytes.Equal(output.Script(), script) {
 			return ownKey{output, key.path}, true
 		}

@@ -49,9 +49,10 @@ func (p *PSBT) Packet() *psbt.Packet { return p.packet }
 //
 //   - Our keys are the root and the keys to which an input's derivations lead. If these sign nothing in the input,
 //     the keys of the first 100 receiving and change addresses are tried.
-//   - The key path is signed if one of our keys, with TAP_MERKLE_ROOT if there is one, gives the spent output.
-//   - Each TAP_LEAF_SCRIPT is signed by each of our keys that the script pushes. The signature is valid if there is no
-//     annex, and no OP_CODESEPARATOR is executed before it is checked.
+//   - The key path is signed if one of our keys gives the spent output: with TAP_MERKLE_ROOT if there is one, or
+//     without any tweak.
+//   - Each TAP_LEAF_SCRIPT is signed by each of our keys that the script pushes, itself or as its HASH160. The
+//     signature is valid if there is no annex, and no OP_CODESEPARATOR is executed before it is checked.
 //
 // Inputs that are finalized or use none of our keys are left alone. Errors wrap ErrNothingToSign or ErrPSBT. A wrong
 // derivation or leaf of ours is an error, and so is an input with our internal key that gets no signature.
@@ -234,13 +235,12 @@ func (f *slotFinder) add(i int, key ownKey, leaf []byte) error {
 	return nil
 }
 
-// pushedKeys returns the keys that a script pushes, each once, in the order of the script.
+// pushedKeys returns the keys that a script pushes, or whose hashes it pushes, each once, in the order of the script.
 func pushedKeys(script []byte, keys keySet) (pushed []ownKey) {
-	seen := make(map[string]bool)
+	seen := make(map[[32]byte]bool)
 	for tokens := txscript.MakeScriptTokenizer(0, script); tokens.Next(); {
-		data := string(tokens.Data())
-		if key, ok := keys[data]; ok && !seen[data] {
-			pushed, seen[data] = append(pushed, key), true
+		if key, ok := keys[string(tokens.Data())]; ok && !seen[key.PublicKey()] {
+			pushed, seen[key.PublicKey()] = append(pushed, key), true
 		}
 	}
 	return pushed
