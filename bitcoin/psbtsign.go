@@ -264,3 +264,31 @@ func CommittedFee(packet *psbt.Packet, slots []Slot) Sat {
 	}
 	return Sat(max(0, fee))
 }
+
+// An OtherInput is an input of a PSBT that gets no signature.
+type OtherInput struct {
+	Input int // its index
+
+	// Spent is the output that it spends, if a signature commits to that. Otherwise the PSBT could misstate the output,
+	// and Spent is the zero value.
+	Spent wire.TxOut
+}
+
+// OtherInputs returns the inputs of a PSBT that have none of its slots, in order.
+func OtherInputs(packet *psbt.Packet, slots []Slot) (others []OtherInput) {
+	isSigned, isCovered := make(map[int]bool), false
+	for _, s := range slots {
+		isSigned[s.Input], isCovered = true, isCovered || s.SighashType&txscript.SigHashAnyOneCanPay == 0
+	}
+	for i := range packet.Inputs {
+		if isSigned[i] {
+			continue
+		}
+		other := OtherInput{Input: i}
+		if spent := (&PSBT{packet}).Spent(i); isCovered && spent != nil {
+			other.Spent = *spent
+		}
+		others = append(others, other)
+	}
+	return others
+}

@@ -515,21 +515,29 @@ func (*SigningRequest_Psbt_) isSigningRequest_Payload() {}
 
 func (*SigningRequest_Rfc9591_) isSigningRequest_Payload() {}
 
-// What a member has computed from the payload of a signing request. All fields but public_key are for a PSBT.
+// What a member has computed from the payload of a signing request. All fields but public_key and digest are for a
+// PSBT.
 type DecodedPayload struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// For a message or a hash: the key that the signature would verify under, after derivation and tweak.
 	PublicKey []byte `protobuf:"bytes,1,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"`
 	// All signatures that would be added.
 	Inputs []*DecodedPayload_Input `protobuf:"bytes,2,rep,name=inputs,proto3" json:"inputs,omitempty"`
-	// The number of the transaction's inputs, including those that get no signature.
-	InputCount int32 `protobuf:"varint,3,opt,name=input_count,json=inputCount,proto3" json:"input_count,omitempty"`
+	// The inputs that get no signature, and so have no path, leaf or sighash type. They have an amount and a script only
+	// if a signature commits to these.
+	OtherInputs []*DecodedPayload_Input `protobuf:"bytes,3,rep,name=other_inputs,json=otherInputs,proto3" json:"other_inputs,omitempty"`
 	// All outputs.
 	Outputs []*DecodedPayload_Output `protobuf:"bytes,4,rep,name=outputs,proto3" json:"outputs,omitempty"`
 	// The fee if all signatures commit to it, and otherwise 0. Never take 0 for a low fee.
 	FeeSat int64 `protobuf:"varint,5,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
 	// The transaction's lock time.
-	LockTime      uint32 `protobuf:"varint,6,opt,name=lock_time,json=lockTime,proto3" json:"lock_time,omitempty"`
+	LockTime uint32 `protobuf:"varint,6,opt,name=lock_time,json=lockTime,proto3" json:"lock_time,omitempty"`
+	// The transaction's version.
+	TxVersion uint32 `protobuf:"varint,7,opt,name=tx_version,json=txVersion,proto3" json:"tx_version,omitempty"`
+	// The ID of the unsigned transaction. It changes if an input gets a scriptSig, or others change what is not signed.
+	Txid string `protobuf:"bytes,8,opt,name=txid,proto3" json:"txid,omitempty"`
+	// The hash of all that would be signed, as in the record of approvals.
+	Digest        []byte `protobuf:"bytes,9,opt,name=digest,proto3" json:"digest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -578,11 +586,11 @@ func (x *DecodedPayload) GetInputs() []*DecodedPayload_Input {
 	return nil
 }
 
-func (x *DecodedPayload) GetInputCount() int32 {
+func (x *DecodedPayload) GetOtherInputs() []*DecodedPayload_Input {
 	if x != nil {
-		return x.InputCount
+		return x.OtherInputs
 	}
-	return 0
+	return nil
 }
 
 func (x *DecodedPayload) GetOutputs() []*DecodedPayload_Output {
@@ -604,6 +612,27 @@ func (x *DecodedPayload) GetLockTime() uint32 {
 		return x.LockTime
 	}
 	return 0
+}
+
+func (x *DecodedPayload) GetTxVersion() uint32 {
+	if x != nil {
+		return x.TxVersion
+	}
+	return 0
+}
+
+func (x *DecodedPayload) GetTxid() string {
+	if x != nil {
+		return x.Txid
+	}
+	return ""
+}
+
+func (x *DecodedPayload) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
 }
 
 // The verdict of one member's validator on a signing request.
@@ -1373,7 +1402,7 @@ func (x *SigningRequest_Rfc9591) GetMessage() []byte {
 	return nil
 }
 
-// One signature that would be added.
+// An input, with one signature that would be added.
 type DecodedPayload_Input struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The index of its input. An input with a script tree can get several signatures.
@@ -1387,7 +1416,11 @@ type DecodedPayload_Input struct {
 	// The script of a script-path spend, or empty for the key path.
 	Leaf []byte `protobuf:"bytes,5,opt,name=leaf,proto3" json:"leaf,omitempty"`
 	// The sighash type of BIP 341. Only 0 and 1 cover the whole transaction.
-	SighashType   uint32 `protobuf:"varint,6,opt,name=sighash_type,json=sighashType,proto3" json:"sighash_type,omitempty"`
+	SighashType uint32 `protobuf:"varint,6,opt,name=sighash_type,json=sighashType,proto3" json:"sighash_type,omitempty"`
+	// The input's sequence number, which can hold a relative lock time (BIP 68).
+	Sequence uint32 `protobuf:"varint,7,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	// The script of the spent output.
+	Script        []byte `protobuf:"bytes,8,opt,name=script,proto3" json:"script,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1464,6 +1497,20 @@ func (x *DecodedPayload_Input) GetSighashType() uint32 {
 	return 0
 }
 
+func (x *DecodedPayload_Input) GetSequence() uint32 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *DecodedPayload_Input) GetScript() []byte {
+	if x != nil {
+		return x.Script
+	}
+	return nil
+}
+
 // An output of the transaction.
 type DecodedPayload_Output struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1474,7 +1521,7 @@ type DecodedPayload_Output struct {
 	// Its amount.
 	AmountSat int64 `protobuf:"varint,3,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
 	// [0, index] or [1, index], if the PSBT gives that derivation and this member has verified that the output pays
-	// the key itself there. Check the index, because a wallet does not find a very high one.
+	// the key itself there. The index is below 2,000, where a rescue finds it.
 	OwnPath       []uint32 `protobuf:"varint,4,rep,packed,name=own_path,json=ownPath,proto3" json:"own_path,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1601,16 +1648,19 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\x0eBRAKE_IN_FORCE\x10\x01\x12\x11\n" +
 	"\rBRAKE_PENDING\x10\x02\x12\x12\n" +
 	"\x0eBRAKE_TOO_LATE\x10\x03B\t\n" +
-	"\apayload\"\x9b\x04\n" +
+	"\apayload\"\xbf\x05\n" +
 	"\x0eDecodedPayload\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x01 \x01(\fR\tpublicKey\x129\n" +
-	"\x06inputs\x18\x02 \x03(\v2!.frostfed.v1.DecodedPayload.InputR\x06inputs\x12\x1f\n" +
-	"\vinput_count\x18\x03 \x01(\x05R\n" +
-	"inputCount\x12<\n" +
+	"\x06inputs\x18\x02 \x03(\v2!.frostfed.v1.DecodedPayload.InputR\x06inputs\x12D\n" +
+	"\fother_inputs\x18\x03 \x03(\v2!.frostfed.v1.DecodedPayload.InputR\votherInputs\x12<\n" +
 	"\aoutputs\x18\x04 \x03(\v2\".frostfed.v1.DecodedPayload.OutputR\aoutputs\x12\x17\n" +
 	"\afee_sat\x18\x05 \x01(\x03R\x06feeSat\x12\x1b\n" +
-	"\tlock_time\x18\x06 \x01(\rR\blockTime\x1a\xa3\x01\n" +
+	"\tlock_time\x18\x06 \x01(\rR\blockTime\x12\x1d\n" +
+	"\n" +
+	"tx_version\x18\a \x01(\rR\ttxVersion\x12\x12\n" +
+	"\x04txid\x18\b \x01(\tR\x04txid\x12\x16\n" +
+	"\x06digest\x18\t \x01(\fR\x06digest\x1a\xd7\x01\n" +
 	"\x05Input\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x05R\x05index\x12\x1a\n" +
 	"\boutpoint\x18\x02 \x01(\tR\boutpoint\x12\x1d\n" +
@@ -1618,7 +1668,9 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"amount_sat\x18\x03 \x01(\x03R\tamountSat\x12\x12\n" +
 	"\x04path\x18\x04 \x03(\rR\x04path\x12\x12\n" +
 	"\x04leaf\x18\x05 \x01(\fR\x04leaf\x12!\n" +
-	"\fsighash_type\x18\x06 \x01(\rR\vsighashType\x1at\n" +
+	"\fsighash_type\x18\x06 \x01(\rR\vsighashType\x12\x1a\n" +
+	"\bsequence\x18\a \x01(\rR\bsequence\x12\x16\n" +
+	"\x06script\x18\b \x01(\fR\x06script\x1at\n" +
 	"\x06Output\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x16\n" +
 	"\x06script\x18\x02 \x01(\fR\x06script\x12\x1d\n" +
@@ -1720,19 +1772,20 @@ var file_frostfed_v1_signing_proto_depIdxs = []int32{
 	17, // 13: frostfed.v1.SigningRequest.psbt:type_name -> frostfed.v1.SigningRequest.Psbt
 	18, // 14: frostfed.v1.SigningRequest.rfc9591:type_name -> frostfed.v1.SigningRequest.Rfc9591
 	19, // 15: frostfed.v1.DecodedPayload.inputs:type_name -> frostfed.v1.DecodedPayload.Input
-	20, // 16: frostfed.v1.DecodedPayload.outputs:type_name -> frostfed.v1.DecodedPayload.Output
-	21, // 17: frostfed.v1.Verdict.member:type_name -> frostfed.v1.MemberRef
-	2,  // 18: frostfed.v1.Verdict.answer:type_name -> frostfed.v1.Verdict.Answer
-	3,  // 19: frostfed.v1.CreateSigningRequestRequest.signing_request:type_name -> frostfed.v1.SigningRequest
-	3,  // 20: frostfed.v1.ListSigningRequestsResponse.signing_requests:type_name -> frostfed.v1.SigningRequest
-	25, // 21: frostfed.v1.WaitSigningRequestRequest.timeout:type_name -> google.protobuf.Duration
-	2,  // 22: frostfed.v1.AnswerSigningRequestRequest.answer:type_name -> frostfed.v1.Verdict.Answer
-	1,  // 23: frostfed.v1.AnswerSigningRequestResponse.brake:type_name -> frostfed.v1.SigningRequest.Brake
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	19, // 16: frostfed.v1.DecodedPayload.other_inputs:type_name -> frostfed.v1.DecodedPayload.Input
+	20, // 17: frostfed.v1.DecodedPayload.outputs:type_name -> frostfed.v1.DecodedPayload.Output
+	21, // 18: frostfed.v1.Verdict.member:type_name -> frostfed.v1.MemberRef
+	2,  // 19: frostfed.v1.Verdict.answer:type_name -> frostfed.v1.Verdict.Answer
+	3,  // 20: frostfed.v1.CreateSigningRequestRequest.signing_request:type_name -> frostfed.v1.SigningRequest
+	3,  // 21: frostfed.v1.ListSigningRequestsResponse.signing_requests:type_name -> frostfed.v1.SigningRequest
+	25, // 22: frostfed.v1.WaitSigningRequestRequest.timeout:type_name -> google.protobuf.Duration
+	2,  // 23: frostfed.v1.AnswerSigningRequestRequest.answer:type_name -> frostfed.v1.Verdict.Answer
+	1,  // 24: frostfed.v1.AnswerSigningRequestResponse.brake:type_name -> frostfed.v1.SigningRequest.Brake
+	25, // [25:25] is the sub-list for method output_type
+	25, // [25:25] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_signing_proto_init() }

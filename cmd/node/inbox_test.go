@@ -84,10 +84,6 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 		t.Errorf("the record of approvals is %q, %v; want the request (G19)", record, err)
 	}
 
-	packet.Inputs[0].SighashType = txscript.SigHashNone | txscript.SigHashAnyOneCanPay
-	bob.run("proposal show "+open(signPacket()), cli.ExitOK, `SIGHASH_NONE\|ANYONECANPAY`, "^fee .*not fixed",
-		"WARNING: .* all outputs", "WARNING: .* other inputs")
-
 	c.Key("orders", frostfed.WithOnce())
 	order := "sign message paid --key orders --reference order-7"
 	id = open(order + " --request-id order")

@@ -30,6 +30,7 @@ type approvalLine struct {
 	Kind       string    `json:"kind"`
 	SHA256     string    `json:"sha256"`
 	Digest     string    `json:"digest"`
+	TxID       string    `json:"txid,omitempty"`
 }
 
 // A pendingApproval is an encoded line that waits for the disk.
@@ -88,11 +89,15 @@ func (m *Member) recordApproval(a approvalLine) bool {
 // lineOf describes a request. proposer is the name of its proposer.
 func lineOf(v signer.Validate, proposer string) approvalLine {
 	r := v.Request
-	return approvalLine{
+	line := approvalLine{
 		Request: r.ID.String(), Proposer: proposer, ProposerID: peer.ID(r.Proposer).String(), Key: r.Key,
 		Kind: r.Payload.Kind.String(), SHA256: module.Hash(sha256.Sum256(r.Payload.Data)).String(),
 		Reference: r.Reference, Digest: v.Digest.String(),
 	}
+	if packet, err := r.Payload.Packet(); err == nil { // other kinds have no transaction
+		line.TxID = packet.UnsignedTx.TxID()
+	}
+	return line
 }
 
 // writeApprovals runs until the member stops. The approvals that arrive during one write share the next.

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/wire/v2"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
@@ -13,6 +14,9 @@ import (
 
 // maxChangeChecks bounds the outputs of a PSBT for which a key is derived. A proposer can claim thousands as change.
 const maxChangeChecks = 32
+
+// ownAddresses is how many addresses of a branch count as the key's own. A rescue finds them by default (X1).
+const ownAddresses = 2000
 
 // decodedRequest converts a request together with what this member has computed from its payload.
 func (s *service) decodedRequest(ctx context.Context, status signer.Status) (*pb.SigningRequest, error) {
@@ -30,7 +34,7 @@ func (s *service) decodedRequest(ctx context.Context, status signer.Status) (*pb
 }
 
 func (r roster) decodedPayload(payload signer.Payload, d *signer.Decoded) (*pb.DecodedPayload, error) {
-	out := &pb.DecodedPayload{PublicKey: d.SigningKey}
+	out := &pb.DecodedPayload{PublicKey: d.SigningKey, Digest: d.Digest[:]}
 	if payload.Kind != signer.PSBT {
 		return out, nil
 	}
@@ -43,13 +47,21 @@ func (r roster) decodedPayload(payload signer.Payload, d *signer.Decoded) (*pb.D
 		return nil, err
 	}
 	tx := packet.UnsignedTx
-	out.InputCount, out.LockTime = int32(len(tx.TxIn)), tx.LockTime
+	out.Txid, out.TxVersion, out.LockTime = tx.TxID(), uint32(tx.Version), tx.LockTime
 	out.FeeSat = int64(bitcoin.CommittedFee(packet, d.Slots))
+	input := func(i int, spent wire.TxOut) *pb.DecodedPayload_Input {
+		return &pb.DecodedPayload_Input{
+			Index: int32(i), Outpoint: tx.TxIn[i].PreviousOutPoint.String(), Sequence: tx.TxIn[i].Sequence,
+			AmountSat: spent.Value, Script: spent.PkScript,
+		}
+	}
 	for _, slot := range d.Slots {
-		out.Inputs = append(out.Inputs, &pb.DecodedPayload_Input{
-			Index: int32(slot.Input), Outpoint: tx.TxIn[slot.Input].PreviousOutPoint.String(),
-			AmountSat: slot.Spent.Value, Path: slot.Path, Leaf: slot.Leaf, SighashType: uint32(slot.SighashType),
-		})
+		in := input(slot.Input, slot.Spent)
+		in.Path, in.Leaf, in.SighashType = slot.Path, slot.Leaf, uint32(slot.SighashType)
+		out.Inputs = append(out.Inputs, in)
+	}
+	for _, other := range bitcoin.OtherInputs(packet, d.Slots) {
+		out.OtherInputs = append(out.OtherInputs, input(other.Input, other.Spent))
 	}
 	checks := 0
 	for i, o := range tx.TxOut {
@@ -66,7 +78,7 @@ func (r roster) decodedPayload(payload signer.Payload, d *signer.Decoded) (*pb.D
 // ownPath returns the path of the descriptor's address that a derivation claims, if that address has the script.
 func ownPath(root bitcoin.Root, claim *psbt.TaprootBip32Derivation, script []byte) []uint32 {
 	path := claim.Bip32Path[max(0, len(claim.Bip32Path)-2):]
-	if len(path) != 2 || path[0] > 1 {
+	if len(path) != 2 || path[0] > 1 || path[1] >= ownAddresses {
 		return nil
 	}
 	key, err := root.Derive(path)

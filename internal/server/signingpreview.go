@@ -2,14 +2,17 @@ package server
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // The warnings about requests to sign (G13).
@@ -23,6 +26,9 @@ const (
 	warnProof   = "The transaction spends an output of 0 satoshis, as the signature of a message does (BIP 322)."
 	warnFee     = "The fee is more than a tenth of the outputs."
 )
+
+// maxReadable is the number of bytes above which a person compares a hash rather than the bytes.
+const maxReadable = 256
 
 // A signingPreview puts a decoded request into words. The command and the page show the same words.
 type signingPreview struct{ *pb.Preview }
@@ -60,16 +66,21 @@ func previewSigning(r *pb.SigningRequest) *pb.Preview {
 	case *pb.SigningRequest_Rfc9591_:
 		message := payload.Rfc9591.Message
 		p.add("message", "%s", bytesText(message))
-		p.warnIf(!utf8.Valid(message) || slices.Contains(message, 0), warnBinary)
+		p.warnIf(!isText(message), warnBinary)
 	case *pb.SigningRequest_Psbt_:
 		p.addInputs(r.Decoded)
 		p.addOutputs(r.Decoded)
+		p.addFee(r.Decoded)
+		p.add("version", "%d", r.Decoded.TxVersion)
+		p.add("lock time", "%d", r.Decoded.LockTime)
+		p.add("unsigned txid", "%s", r.Decoded.Txid)
 	}
+	p.add("digest", "%x", r.Decoded.Digest)
 	return p.Preview
 }
 
 func (p signingPreview) addInputs(d *pb.DecodedPayload) {
-	signed := make(map[int32]bool)
+	areOthersCovered := false
 	for _, in := range d.Inputs {
 		hashType := txscript.SigHashType(in.SighashType)
 		base := hashType &^ txscript.SigHashAnyOneCanPay
@@ -80,45 +91,92 @@ func (p signingPreview) addInputs(d *pb.DecodedPayload) {
 		if len(in.Leaf) > 0 {
 			how += fmt.Sprintf(", for the script %x", in.Leaf)
 		}
-		p.add(fmt.Sprint("input ", in.Index), "%s from %s, key %s, %s",
-			btcText(in.AmountSat), in.Outpoint, pathText(in.Path), how)
+		p.add(fmt.Sprint("input ", in.Index), "%s, key %s, %s",
+			inputText(in, d.TxVersion, true), pathText(in.Path), how)
 		p.warnIf(base > txscript.SigHashAll, warnOutputs)
 		p.warnIf(base != hashType, warnInputs)
 		p.warnIf(in.AmountSat == 0, warnProof)
-		signed[in.Index] = true
+		areOthersCovered = areOthersCovered || base == hashType
 	}
-	if others := int(d.InputCount) - len(signed); others > 0 {
-		p.add("other inputs", "%d, which this request does not sign; they may be this key's too", others)
+	for _, in := range d.OtherInputs {
+		p.add(fmt.Sprint("input ", in.Index), "%s; this request does not sign it, but it may be this key's too",
+			inputText(in, d.TxVersion, areOthersCovered))
 	}
 }
 
+// inputText describes an input. isCovered says that a signature commits to the spent output.
+func inputText(in *pb.DecodedPayload_Input, txVersion uint32, isCovered bool) string {
+	text := "an unverified amount from " + in.Outpoint
+	if isCovered {
+		text = fmt.Sprintf("%s from %s, script %x", btcText(in.AmountSat), in.Outpoint, in.Script)
+	}
+	text += fmt.Sprintf(", sequence %#x", in.Sequence)
+	lock, unit := in.Sequence&wire.SequenceLockTimeMask, "blocks"
+	if txVersion < 2 || in.Sequence&wire.SequenceLockTimeDisabled != 0 || lock == 0 { // BIP 68
+		return text
+	}
+	if in.Sequence&wire.SequenceLockTimeIsSeconds != 0 {
+		lock, unit = lock<<wire.SequenceLockTimeGranularity, "seconds"
+	}
+	return fmt.Sprintf("%s (locked for %d %s after that output has confirmed)", text, lock, unit)
+}
+
 func (p signingPreview) addOutputs(d *pb.DecodedPayload) {
-	var total int64
 	for i, o := range d.Outputs {
 		payee := cmp.Or(o.Address, fmt.Sprintf("the script %x", o.Script))
 		if len(o.OwnPath) > 0 {
 			payee += ", this key's own address " + pathText(o.OwnPath)
 		}
 		p.add(fmt.Sprint("output ", i), "%s to %s", btcText(o.AmountSat), payee)
-		total += o.AmountSat
-	}
-	if d.FeeSat > 0 {
-		p.add("fee", "%s", btcText(d.FeeSat))
-	} else {
-		p.add("fee", "none, or not fixed by the signatures")
-	}
-	p.warnIf(d.FeeSat > total/10, warnFee)
-	if d.LockTime != 0 {
-		p.add("lock time", "%d", d.LockTime)
 	}
 }
 
-// bytesText shows a proposer's bytes exactly, and in a form that cannot control a terminal or pass for other facts.
-func bytesText(data []byte) string {
-	if utf8.Valid(data) {
-		return fmt.Sprintf("%q", data)
+// addFee counts only the amounts that a signature commits to. One signature that covers everything fixes the fee.
+func (p signingPreview) addFee(d *pb.DecodedPayload) {
+	var spent, paid int64
+	isCounted := make(map[int32]bool) // an input can get several signatures
+	for _, in := range slices.Concat(d.Inputs, d.OtherInputs) {
+		if !isCounted[in.Index] {
+			spent, isCounted[in.Index] = spent+in.AmountSat, true
+		}
 	}
-	return fmt.Sprintf("%d bytes: %x", len(data), data)
+	for _, o := range d.Outputs {
+		paid += o.AmountSat
+	}
+	fee := spent - paid
+	fixing := protocols.Count(d.Inputs, func(in *pb.DecodedPayload_Input) bool {
+		return txscript.SigHashType(in.SighashType) <= txscript.SigHashAll
+	})
+	switch {
+	case fixing == 0 && fee > 0:
+		p.add("fee", "not fixed by the signatures; at least %s of the inputs go to no output", btcText(fee))
+	case fixing == 0:
+		p.add("fee", "not fixed by the signatures")
+	case fee < 0:
+		p.add("fee", "the outputs exceed the inputs, so this transaction is invalid")
+	case fixing < len(d.Inputs):
+		p.add("fee", "%s, but only some of the signatures fix it", btcText(fee))
+	default:
+		p.add("fee", "%s", btcText(fee))
+	}
+	p.warnIf(fee > paid/10, warnFee)
+}
+
+func isText(data []byte) bool { return utf8.Valid(data) && !slices.Contains(data, 0) }
+
+// bytesText shows a proposer's bytes in a form that cannot control a terminal or pass for other facts. Text is never
+// cut, because its end can change its meaning.
+func bytesText(data []byte) string {
+	summary := fmt.Sprintf("%d bytes with SHA-256 %x", len(data), sha256.Sum256(data))
+	switch isLong := len(data) > maxReadable; {
+	case isText(data) && isLong:
+		return fmt.Sprintf("%q (%s)", data, summary)
+	case isText(data):
+		return fmt.Sprintf("%q", data)
+	case isLong:
+		return fmt.Sprintf("%.32x... (%s)", data, summary)
+	}
+	return fmt.Sprintf("%x (%s)", data, summary)
 }
 
 func btcText(sat int64) string { return fmt.Sprintf("%d.%08d BTC", sat/1e8, sat%1e8) }

@@ -133,11 +133,12 @@ func (r *Reactor) NextQuestion(after uint64) (id module.Hash, next uint64, err e
 	return id, next, nil
 }
 
-// Decoded is what a member has computed from a request's payload (G12). SigningKey and Slots are as in [Validate].
+// Decoded is what a member has computed from a request's payload (G12). All fields but Key are as in [Validate].
 type Decoded struct {
 	Key        keys.Key // must not be modified
 	SigningKey []byte
 	Slots      []bitcoin.Slot
+	Digest     module.Hash
 }
 
 // loadAnswer reads the record of an answer.

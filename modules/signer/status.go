@@ -105,7 +105,7 @@ func (r *Reactor) Get(local module.Local, id module.Hash) (Status, error) {
 	}
 	s := r.status(local, e)
 	if v := e.review; v != nil && v.plan != nil {
-		s.Decoded = &Decoded{v.plan.key, bytes.Clone(v.plan.signingKey), v.plan.cloneSlots()}
+		s.Decoded = &Decoded{v.plan.key, bytes.Clone(v.plan.signingKey), v.plan.cloneSlots(), v.plan.digest}
 	}
 	return s, nil
 }

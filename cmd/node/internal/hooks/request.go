@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/btcsuite/btcd/wire/v2"
+
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/funds"
@@ -34,8 +36,7 @@ type request struct {
 	Path      []uint32 `json:"path,omitempty"`
 
 	// For the kind psbt.
-	PSBT   string  `json:"psbt,omitempty"` // base64
-	Inputs []input `json:"inputs,omitempty"`
+	*transaction
 
 	// For the kind spend.
 	Spend string `json:"spend,omitempty"` // payout, sweep or payday
@@ -48,11 +49,27 @@ type request struct {
 	Outputs []output `json:"outputs,omitempty"`
 }
 
-// An input is an input of a PSBT that would get a signature.
+type transaction struct {
+	PSBT        string        `json:"psbt"` // base64
+	TxID        string        `json:"txid"`
+	TxVersion   uint32        `json:"txVersion"`
+	LockTime    uint32        `json:"lockTime"`
+	Inputs      []signedInput `json:"inputs"`
+	OtherInputs []input       `json:"otherInputs,omitempty"`
+}
+
+// An input has the amount 0 and no script unless a signature commits to them.
 type input struct {
-	Index       int      `json:"index"`
-	OutPoint    string   `json:"outpoint"`
-	AmountSat   int64    `json:"amountSat"`
+	Index     int    `json:"index"`
+	OutPoint  string `json:"outpoint"`
+	Sequence  uint32 `json:"sequence"`
+	AmountSat int64  `json:"amountSat"`
+	Script    string `json:"script,omitempty"`
+}
+
+// A signedInput is an input with one signature that it would get.
+type signedInput struct {
+	input
 	Path        []uint32 `json:"path,omitempty"`
 	Leaf        string   `json:"leaf,omitempty"`
 	SighashType uint32   `json:"sighashType"`
@@ -61,6 +78,7 @@ type input struct {
 type output struct {
 	Address   string      `json:"address"` // empty for a script without an address
 	AmountSat bitcoin.Sat `json:"amountSat"`
+	Script    string      `json:"script,omitempty"` // for a PSBT
 }
 
 func newRequest(r frostfed.Request, network bitcoin.Network) (request, error) {
@@ -69,25 +87,34 @@ func newRequest(r frostfed.Request, network bitcoin.Network) (request, error) {
 		Context: hex.EncodeToString(r.Context), Key: r.Key, Deadline: r.Deadline.UTC(), Reference: r.Reference,
 		Message: hex.EncodeToString(r.Message), PublicKey: hex.EncodeToString(r.PublicKey), Path: r.Path,
 	}
-	if r.PSBT != nil {
-		var err error
-		if out.PSBT, err = r.PSBT.B64Encode(); err != nil {
-			return out, err
-		}
-		out.FeeSat = bitcoin.CommittedFee(r.PSBT, r.Slots)
-		tx := r.PSBT.UnsignedTx
-		for _, slot := range r.Slots {
-			out.Inputs = append(out.Inputs, input{
-				Index: slot.Input, OutPoint: tx.TxIn[slot.Input].PreviousOutPoint.String(), AmountSat: slot.Spent.Value,
-				Path: slot.Path, Leaf: hex.EncodeToString(slot.Leaf), SighashType: uint32(slot.SighashType),
-			})
-		}
-		for _, o := range tx.TxOut {
-			address, _ := bitcoin.EncodeAddress(network, o.PkScript) // empty for a script without an address
-			out.Outputs = append(out.Outputs, output{address, bitcoin.Sat(o.Value)})
-		}
+	if r.PSBT == nil {
+		return out, nil
+	}
+	text, err := r.PSBT.B64Encode()
+	if err != nil {
+		return out, err
+	}
+	tx := r.PSBT.UnsignedTx
+	out.transaction = &transaction{PSBT: text, TxID: tx.TxID(), TxVersion: uint32(tx.Version), LockTime: tx.LockTime}
+	out.FeeSat = bitcoin.CommittedFee(r.PSBT, r.Slots)
+	for _, slot := range r.Slots {
+		out.Inputs = append(out.Inputs, signedInput{
+			newInput(tx, slot.Input, slot.Spent), slot.Path, hex.EncodeToString(slot.Leaf), uint32(slot.SighashType),
+		})
+	}
+	for _, other := range bitcoin.OtherInputs(r.PSBT, r.Slots) {
+		out.OtherInputs = append(out.OtherInputs, newInput(tx, other.Input, other.Spent))
+	}
+	for _, o := range tx.TxOut {
+		address, _ := bitcoin.EncodeAddress(network, o.PkScript) // empty for a script without an address
+		out.Outputs = append(out.Outputs, output{address, bitcoin.Sat(o.Value), hex.EncodeToString(o.PkScript)})
 	}
 	return out, nil
+}
+
+func newInput(tx *wire.MsgTx, i int, spent wire.TxOut) input {
+	in := tx.TxIn[i]
+	return input{i, in.PreviousOutPoint.String(), in.Sequence, spent.Value, hex.EncodeToString(spent.PkScript)}
 }
 
 func newSpendRequest(s funds.Spend, network bitcoin.Network) request {
@@ -97,7 +124,7 @@ func newSpendRequest(s funds.Spend, network bitcoin.Network) request {
 		Spend: s.Kind, Rest: s.Rest, FeeSat: s.Fee,
 	}
 	for _, payee := range s.Payees {
-		out.Outputs = append(out.Outputs, output{payee.Address, payee.Amount})
+		out.Outputs = append(out.Outputs, output{Address: payee.Address, AmountSat: payee.Amount})
 	}
 	return out
 }
