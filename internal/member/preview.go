@@ -24,7 +24,7 @@ type Preview struct {
 	FinePoints uint16            // the fine of a removal, in basis points of the bond
 	HasBonds   bool
 
-	// HasMajorityKeys is true if a live key has the threshold of a majority. Exposed names those of these keys with
+	// HasMajorityKeys is true if a live key has the threshold of a majority. Exposed names the signer keys with
 	// which former members could sign after the change, at most helped by as many members as may be faulty.
 	HasMajorityKeys bool
 	Exposed         []string
@@ -84,17 +84,17 @@ func (v view) newPreview(change membership.Preview) *Preview {
 	after := protocols.Map(change.After, (*membership.Card).NodeID)
 	for _, key := range v.Keys.Keys() {
 		p.HasMajorityKeys = p.HasMajorityKeys || key.Majority
-		if key.Majority && isExposed(key, v.Replica.Committees(), after) {
+		if isExposed(key, v.Replica.Committees(), after) {
 			p.Exposed = append(p.Exposed, key.Name)
 		}
 	}
 	return p
 }
 
-// isExposed reports whether a committee that has held key reaches its threshold with only its former members and f of
-// members. Old shares stay valid for ever.
+// isExposed reports whether a committee that has held a signer key reaches its threshold with only its former
+// members and f of members. Old shares stay valid for ever.
 func isExposed(key keys.Key, committees []module.Committee, members []module.MemberID) bool {
-	return slices.ContainsFunc(committees, func(c module.Committee) bool {
+	return key.Kind == keys.Signer && slices.ContainsFunc(committees, func(c module.Committee) bool {
 		former := len(c.Members) - protocols.Count(members, c.Has)
 		return c.Number >= key.Committee && former+protocols.MaxFaulty(len(members)) >= key.Threshold(len(c.Members))
 	})

@@ -147,7 +147,7 @@ func membersPreview(p *member.Preview) *pb.Preview {
 	}
 	if len(p.Exposed) > 0 {
 		warn("Old shares stay valid. All former members and %d of the next committee could together sign "+
-			"with these majority keys: %s. Move to new keys after the change.",
+			"with these signer keys: %s. Move to new keys after the change.",
 			protocols.MaxFaulty(n), strings.Join(p.Exposed, ", "))
 	}
 	if n == protocols.Threshold(n) {
