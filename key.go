@@ -72,6 +72,8 @@ func (k *Key) PublicKey() []byte {
 }
 
 // Address returns the Taproot address at the path /0/index, as in BIP 86. The index must be below 2^31.
+//
+// It returns [ErrUnknownKey] once the key is retired, and [ErrClosed] if the member is closed and so cannot know that.
 func (k *Key) Address(index uint32) (string, error) {
 	root, err := k.root()
 	if err != nil {
@@ -82,7 +84,7 @@ func (k *Key) Address(index uint32) (string, error) {
 }
 
 // Descriptor returns the output descriptor "tr(xpub/<0;1>/*)#checksum". A wallet that imports it can watch the key's
-// addresses and make PSBTs for [Key.SignPSBT].
+// addresses and make PSBTs for [Key.SignPSBT]. Its errors are those of [Key.Address].
 func (k *Key) Descriptor() (string, error) {
 	root, err := k.root()
 	if err != nil {
@@ -94,6 +96,9 @@ func (k *Key) Descriptor() (string, error) {
 func (k *Key) root() (bitcoin.Key, error) {
 	if k.Suite() != Bitcoin {
 		return bitcoin.Key{}, fmt.Errorf("%w: a key of suite %v has no Bitcoin addresses", ErrSuite, k.Suite())
+	}
+	if err := k.member.inner.CheckLive(k.key.Name); err != nil {
+		return bitcoin.Key{}, err
 	}
 	network, err := bitcoin.ParseNetwork(k.member.inner.Charter.Network)
 	if err != nil {

@@ -108,6 +108,16 @@ func (m *Member) awaitKey(ctx context.Context, name string, proposal module.Prop
 	return key, nil
 }
 
+// CheckLive returns an error unless a key that [Member.Key] has returned is still live. It waits for no other member.
+func (m *Member) CheckLive(name string) error {
+	return m.do(context.Background(), func(t Turn) error {
+		if _, ok := t.Keys.Decided(name); !ok {
+			return fmt.Errorf("%w: %q has been retired", signer.ErrUnknownKey, name)
+		}
+		return nil
+	})
+}
+
 // Retire approves retiring a key, and waits for the decision.
 func (m *Member) Retire(ctx context.Context, name string) error {
 	if err := m.catchUp(ctx); err != nil {
