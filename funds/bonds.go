@@ -28,7 +28,8 @@ func BondsOf(m *frostfed.Member) Bonds { return Bonds{funds.Of(opaque.Unwrap(m))
 // DepositAddress returns the address to which this member pays the deposit for its bond, and the minimum amount, which
 // must be paid in a single output. It blocks until the members watch that address: for a founder until the founding is
 // complete, and for a newcomer until it is admitted. Pay only once, because the members see a payment only when it has
-// confirmed. The error can be [ErrNoDepositDue].
+// confirmed. The error can be [ErrNoDepositDue], or [ErrRefundAddress] if the members have admitted an older card with
+// another refund address.
 func (b Bonds) DepositAddress(ctx context.Context) (Payee, error) {
 	address, amount, err := b.inner.DepositAddress(ctx)
 	return Payee{Address: address, Amount: amount}, err

@@ -27,7 +27,7 @@ var (
 var (
 	ErrNoBonds       = funds.ErrNoBonds       // the federation was founded without Terms.Bonds
 	ErrNoPool        = funds.ErrNoPool        // the federation was founded without Terms.Pool
-	ErrRefundAddress = bonds.ErrRefundAddress // a card was made without a valid Config.RefundAddress
+	ErrRefundAddress = bonds.ErrRefundAddress // a card's refund address is missing, invalid or outdated
 	ErrNoDepositDue  = funds.ErrNoDepositDue  // the member has paid, or needs no bond
 	ErrNothingToExit = funds.ErrNothingToExit // no deposit, bond or refund of the member is unspent
 	ErrTooEarly      = funds.ErrTooEarly      // the output's time lock has not expired

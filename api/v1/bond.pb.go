@@ -390,7 +390,7 @@ type Bond struct {
 	// The address on the owner's card, to which its money returns.
 	RefundAddress string `protobuf:"bytes,11,opt,name=refund_address,json=refundAddress,proto3" json:"refund_address,omitempty"`
 	// In STAGE_MISSING, once the founding is complete: where the node must pay the bond and the entry fee, in a single
-	// output.
+	// output. Only that node itself shows it, and only if refund_address is the address on its own card.
 	DepositAddress string `protobuf:"bytes,12,opt,name=deposit_address,json=depositAddress,proto3" json:"deposit_address,omitempty"`
 	// That address and amount as a payment URI (BIP 21).
 	DepositUri    string `protobuf:"bytes,13,opt,name=deposit_uri,json=depositUri,proto3" json:"deposit_uri,omitempty"`

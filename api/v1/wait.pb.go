@@ -131,6 +131,10 @@ const (
 	Wait_REASON_DUST_FLOOD Wait_Reason = 50
 	// Somebody has paid a retired key in the last 1,008 blocks. The operators must give that payer a current address.
 	Wait_REASON_RETIRED_KEY_PAID Wait_Reason = 123
+	// An unreserved address near the end of the watched range was paid. The operators must raise the lookahead.
+	Wait_REASON_LOOKAHEAD_LOW Wait_Reason = 124
+	// The newest mining reward has paid an old address. The pool's software must get the current address.
+	Wait_REASON_OLD_POOL_ADDRESS Wait_Reason = 125
 	// A payment or its fee bump cannot be signed until enough members are allowed to sign.
 	Wait_REASON_SIGNATURE Wait_Reason = 51
 	// A payment is signed, and is not confirmed yet.
@@ -165,6 +169,8 @@ const (
 	Wait_REASON_REPLACED Wait_Reason = 64
 	// Some nodes have neither a confirmed bond nor a confirmed deposit.
 	Wait_REASON_DEPOSIT_MISSING Wait_Reason = 65
+	// The members have admitted this node with another refund address than its own, so it must not pay a deposit.
+	Wait_REASON_REFUND_ADDRESS Wait_Reason = 126
 	// Deposits are in a block, and have not become bonds yet.
 	Wait_REASON_DEPOSIT_PENDING Wait_Reason = 66
 	// A bond transition is due and cannot begin yet.
@@ -261,6 +267,8 @@ var (
 		49:  "REASON_IMPORT",
 		50:  "REASON_DUST_FLOOD",
 		123: "REASON_RETIRED_KEY_PAID",
+		124: "REASON_LOOKAHEAD_LOW",
+		125: "REASON_OLD_POOL_ADDRESS",
 		51:  "REASON_SIGNATURE",
 		52:  "REASON_UNCONFIRMED",
 		53:  "REASON_AT_LIMIT",
@@ -277,6 +285,7 @@ var (
 		63:  "REASON_TOO_SMALL",
 		64:  "REASON_REPLACED",
 		65:  "REASON_DEPOSIT_MISSING",
+		126: "REASON_REFUND_ADDRESS",
 		66:  "REASON_DEPOSIT_PENDING",
 		67:  "REASON_TRANSITION_DUE",
 		122: "REASON_CLOSING",
@@ -351,6 +360,8 @@ var (
 		"REASON_IMPORT":               49,
 		"REASON_DUST_FLOOD":           50,
 		"REASON_RETIRED_KEY_PAID":     123,
+		"REASON_LOOKAHEAD_LOW":        124,
+		"REASON_OLD_POOL_ADDRESS":     125,
 		"REASON_SIGNATURE":            51,
 		"REASON_UNCONFIRMED":          52,
 		"REASON_AT_LIMIT":             53,
@@ -367,6 +378,7 @@ var (
 		"REASON_TOO_SMALL":            63,
 		"REASON_REPLACED":             64,
 		"REASON_DEPOSIT_MISSING":      65,
+		"REASON_REFUND_ADDRESS":       126,
 		"REASON_DEPOSIT_PENDING":      66,
 		"REASON_TRANSITION_DUE":       67,
 		"REASON_CLOSING":              122,
@@ -484,11 +496,11 @@ var File_frostfed_v1_wait_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xfa\x11\n" +
+	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xcc\x12\n" +
 	"\x04Wait\x120\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x18.frostfed.v1.Wait.ReasonR\x06reason\x12!\n" +
 	"\fending_event\x18\x02 \x01(\tR\vendingEvent\x120\n" +
-	"\amembers\x18\x03 \x03(\v2\x16.frostfed.v1.MemberRefR\amembers\"\xea\x10\n" +
+	"\amembers\x18\x03 \x03(\v2\x16.frostfed.v1.MemberRefR\amembers\"\xbc\x11\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10REASON_ADMISSION\x10\x02\x12\x12\n" +
@@ -543,7 +555,9 @@ const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\x12REASON_FEE_REPORTS\x100\x12\x11\n" +
 	"\rREASON_IMPORT\x101\x12\x15\n" +
 	"\x11REASON_DUST_FLOOD\x102\x12\x1b\n" +
-	"\x17REASON_RETIRED_KEY_PAID\x10{\x12\x14\n" +
+	"\x17REASON_RETIRED_KEY_PAID\x10{\x12\x18\n" +
+	"\x14REASON_LOOKAHEAD_LOW\x10|\x12\x1b\n" +
+	"\x17REASON_OLD_POOL_ADDRESS\x10}\x12\x14\n" +
 	"\x10REASON_SIGNATURE\x103\x12\x16\n" +
 	"\x12REASON_UNCONFIRMED\x104\x12\x13\n" +
 	"\x0fREASON_AT_LIMIT\x105\x12\x16\n" +
@@ -559,7 +573,8 @@ const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\x11REASON_UTXOS_BUSY\x10>\x12\x14\n" +
 	"\x10REASON_TOO_SMALL\x10?\x12\x13\n" +
 	"\x0fREASON_REPLACED\x10@\x12\x1a\n" +
-	"\x16REASON_DEPOSIT_MISSING\x10A\x12\x1a\n" +
+	"\x16REASON_DEPOSIT_MISSING\x10A\x12\x19\n" +
+	"\x15REASON_REFUND_ADDRESS\x10~\x12\x1a\n" +
 	"\x16REASON_DEPOSIT_PENDING\x10B\x12\x19\n" +
 	"\x15REASON_TRANSITION_DUE\x10C\x12\x12\n" +
 	"\x0eREASON_CLOSING\x10z\x12\x1a\n" +

@@ -39,10 +39,15 @@ func (c Config) Extend(ctx context.Context, base member.Config, charter *members
 	if err != nil {
 		return nil, err
 	}
+	card, err := base.Dir.Card()
+	if err != nil {
+		return nil, err
+	}
 	node := chainnode.New(ctx, c.Chain, network)
 	newTips, unsubscribe := node.Subscribe()
 	context.AfterFunc(ctx, unsubscribe)
 	f := &Funds{cfg: c, dir: base.Dir, log: base.Log, newTips: newTips, labels: newAddressIndex(), claimsAreStale: true}
+	f.refund = card.Refund.Address
 	f.wiring = &wiring.BitcoinConfig{
 		Node:         &loggedNode{Node: node, lifetime: ctx, log: base.Log},
 		FeeMax:       c.FeeMax,

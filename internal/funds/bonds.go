@@ -49,8 +49,27 @@ func (bs Bonds) RemoveWithFine(ctx context.Context, name string) error {
 // ErrNoDepositDue means that a node must not pay a deposit.
 var ErrNoDepositDue = errors.New("this node owes no deposit")
 
+// WaitRefundAddress means that this node owes a deposit, which would not return to its own refund address (B13).
+const WaitRefundAddress = "refund_address"
+
+// refundWaits returns that wait if it holds.
+func (f *Funds) refundWaits(t member.Turn) []module.Wait {
+	if !f.hasBonds() || !t.IsTrusted() {
+		return nil
+	}
+	for _, s := range f.b.Bonds.Bonds() {
+		if s.ID == t.Self && s.Stage == bonds.Missing && s.RefundAddress != f.refund {
+			until := fmt.Sprintf("the members remove this node and admit its present card, which has the refund "+
+				"address %s; they have %s", f.refund, s.RefundAddress)
+			return []module.Wait{{Reason: WaitRefundAddress, Until: until}}
+		}
+	}
+	return nil
+}
+
 // DepositAddress returns where this node pays its deposit, and the smallest amount. It waits until the members watch
-// that address, which is after the founding or the node's admission. The error can wrap [ErrNoDepositDue].
+// that address, which is after the founding or the node's admission. The error can wrap [ErrNoDepositDue] or
+// [bonds.ErrRefundAddress].
 func (bs Bonds) DepositAddress(ctx context.Context) (string, bitcoin.Sat, error) {
 	if !bs.f.hasBonds() {
 		return "", 0, cmp.Or(bs.f.Err(), ErrNoBonds)
@@ -60,6 +79,9 @@ func (bs Bonds) DepositAddress(ctx context.Context) (string, bitcoin.Sat, error)
 	err := bs.f.await(ctx, func(t turn) (bool, error) {
 		if !t.IsTrusted() {
 			return false, nil
+		}
+		if waits := bs.f.refundWaits(t.Turn); len(waits) > 0 {
+			return true, fmt.Errorf("%w; pay nothing until %s", bonds.ErrRefundAddress, waits[0].Until)
 		}
 		for _, s := range t.Bitcoin.Bonds.Bonds() {
 			if s.ID != t.Self || s.IsFormer {
@@ -126,8 +148,13 @@ type BondStatus struct {
 
 // Status returns the present state of the bonds.
 func (bs Bonds) Status(ctx context.Context) (BondStatus, error) {
-	return queryBonds(ctx, bs.f, func(_ turn, m *bonds.Module) (BondStatus, error) {
+	return queryBonds(ctx, bs.f, func(t turn, m *bonds.Module) (BondStatus, error) {
 		s := BondStatus{Params: m.Params(), Reserve: m.Reserve(), Nodes: m.Bonds(), Transitions: len(m.History())}
+		for i, n := range s.Nodes {
+			if n.ID != t.Self || n.RefundAddress != bs.f.refund { // only its owner can check a refund address (B13)
+				s.Nodes[i].DepositAddress = ""
+			}
+		}
 		s.Returns = m.Returns()
 		s.ReserveTo, s.IsClosed = m.Closing()
 		return s, nil

@@ -80,6 +80,7 @@ func (f *federation) start(i int) {
 	n, log, date := f.nodes[i], slog.New(slog.DiscardHandler), func() int64 { return time.Now().UnixMilli() }
 	n.Funds = &Funds{
 		dir: datadir.Dir(f.t.TempDir()), log: log, ledgerFile: n.ledger, labels: newAddressIndex(),
+		refund: n.Card.Refund.Address,
 	}
 	cfg := nodeConfig{Funds: n.Funds, LoopConfig: member.LoopConfig{
 		Core:    core.Config{Charter: f.charter, Keys: n.Secrets, Rand: rand.Reader, Date: date},

@@ -26,6 +26,7 @@ import (
 type Funds struct {
 	cfg     Config
 	dir     datadir.Dir
+	refund  string // the refund address on the card in dir
 	log     *slog.Logger
 	loop    *member.Member
 	b       *wiring.Bitcoin // nil in a federation without bitcoin

@@ -455,6 +455,29 @@ func TestLedgerIsTheSameAfterASnapshotAndAfterItsLoss(t *testing.T) {
 		})
 }
 
+// TestOnlyTheOwnerOfTheRegisteredRefundAddressIsAskedForADeposit checks rule B13.
+func TestOnlyTheOwnerOfTheRegisteredRefundAddressIsAskedForADeposit(t *testing.T) {
+	modules := []membership.ModuleSpec{{Name: bonds.Name, Version: 1, Params: bonds.DefaultParams(1_000_000).Encode()}}
+	var first sync.Once
+	correct := func(cfg *nodeConfig) { first.Do(func() { cfg.refund = "corrected" }) }
+	inBank(t, modules, correct, func(t *testing.T, b *bank) {
+		b.wantWait(b.nodes[0], WaitRefundAddress)
+		for i, n := range b.founders {
+			address, _, err := n.Bonds().DepositAddress(b.context())
+			if errors.Is(err, bonds.ErrRefundAddress) != (i == 0) || (address == "") != (i == 0) {
+				t.Errorf("DepositAddress of node %d = %q, %v; want ErrRefundAddress only at node 0", i, address, err)
+			}
+			status, err := n.Bonds().Status(b.context())
+			b.must(err)
+			for _, s := range status.Nodes {
+				if want := i != 0 && s.ID == n.Card.NodeID(); (s.DepositAddress != "") != want {
+					t.Errorf("node %d shows the address %q for %s; want one: %t", i, s.DepositAddress, s.Name, want)
+				}
+			}
+		}
+	})
+}
+
 func TestOutsiderVerifiesTheProofOfTheFirstTransition(t *testing.T) {
 	terms := bonds.DefaultParams(1_000_000)
 	inBank(t, []membership.ModuleSpec{{Name: bonds.Name, Version: 1, Params: terms.Encode()}}, nil,

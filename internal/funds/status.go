@@ -29,7 +29,7 @@ func (h hooks) Facts() member.Facts {
 }
 
 func (h hooks) Waits(t member.Turn) []member.Wait {
-	return protocols.Map(h.fetcher.Waits(t.Local(wallet.Name)), t.NameWait)
+	return protocols.Map(append(h.fetcher.Waits(t.Local(wallet.Name)), h.refundWaits(t)...), t.NameWait)
 }
 
 func (h hooks) Debts(t member.Turn, waits []member.Wait) (debts []member.Debt) {

@@ -1,7 +1,6 @@
 package server_test
 
 import (
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -11,6 +10,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -37,14 +37,18 @@ func (b *bank) testBonds(t *testing.T) {
 	}
 	refuseInvalid(t, b.one.GetExitData, &pb.GetExitDataRequest{BondKey: []byte{1}})
 
-	cfg, refund := b.Config("member1"), b.FundsConfig("member1").RefundAddress
-	cfg.Dir = filepath.Join(t.TempDir(), "erin")
+	cfg, refund := b.Config("erin"), b.FundsConfig("erin").RefundAddress
 	card, err := frostfed.Init(cfg, "erin")
 	must(t, "Init", err)
 	admit := &pb.Proposal_AdmitMember{Card: string(card)}
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})
-	missing := &pb.ListBondsRequest{Filter: "stage = STAGE_MISSING"}
-	erin := until(t, b.one.ListBonds, missing, func(r *pb.ListBondsResponse) bool { return len(r.Bonds) == 1 }).Bonds[0]
+	invitation, err := b.Member("member1").Invite(patient(t))
+	must(t, "Invite", err)
+	must(t, "Join", frostfed.Join(cfg, invitation))
+	_, err = funds.BondsOf(b.Start("erin")).DepositAddress(patient(t))
+	must(t, "DepositAddress", err)
+	erin := call(t, b.client("erin").ListBonds, &pb.ListBondsRequest{Filter: "stage = STAGE_MISSING"}).Bonds[0]
+	b.Stop("erin")
 	if want := "bitcoin:" + erin.DepositAddress + "?amount=0.01050000"; erin.DepositUri != want {
 		t.Errorf("the URI of the deposit = %s, want %s", erin.DepositUri, want)
 	}

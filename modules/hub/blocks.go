@@ -48,6 +48,7 @@ func (m observer) Connected(_ module.Env, b *chain.Block) {
 	for _, tx := range b.Txs {
 		for _, output := range tx.Creates {
 			m.receive(output, b.Hash)
+			m.noteAddress(output)
 		}
 	}
 	m.changed = true

@@ -8,6 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -118,6 +119,20 @@ func (m *Module) Address() (string, bool) {
 	}
 	address, err := bitcoin.EncodeAddress(m.chain.Network(), m.keys[n-1].script())
 	return address, err == nil
+}
+
+// strayBlocks is for how long the status names a reward to an old address, if no other reward follows.
+const strayBlocks = 1008
+
+// noteAddress updates state.strayAt for a new output.
+func (m *Module) noteAddress(output chain.Output) {
+	if output.Owner != Name || !output.Coinbase {
+		return
+	}
+	m.strayAt = 0
+	if slices.ContainsFunc(m.keys[:max(0, m.certified()-1)], func(k poolKey) bool { return k.treasury == output.Key }) {
+		m.strayAt = output.Height
+	}
 }
 
 // KeyChain returns the chain of signatures that links the federation's ID to [Module.Address]. It returns false if the

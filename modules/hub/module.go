@@ -52,6 +52,9 @@ type state struct {
 	// keys holds every generation of the pool's address, oldest first. Payments send their outputs to the last.
 	keys []poolKey
 
+	// strayAt is the height of the newest reward if its address was already replaced by then, and otherwise 0.
+	strayAt bitcoin.Height
+
 	// endorsements holds the founders' signatures on keys[0]. It never holds more signatures than the founders'
 	// threshold.
 	endorsements []pool.Endorsement
@@ -90,7 +93,7 @@ func (s *state) form(c *codec.Codec) {
 	codec.List(c, 2, &s.keys, func(k *poolKey) { k.form(c) })
 	codec.List(c, 1, &s.endorsements, func(e *pool.Endorsement) { c.Fixed(e.Identity[:], e.Signature[:]) })
 	codec.Int(c, 8, &s.draft)
-	codec.Int(c, 4, &s.nextPayday)
+	codec.Int(c, 4, &s.nextPayday, &s.strayAt)
 	codec.Int(c, 1, &s.skipped)
 	codec.List(c, 1, &s.limits, func(l *memberLimit) { l.form(c) })
 	c.Bool(&s.hasLackedVotes)

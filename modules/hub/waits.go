@@ -27,6 +27,7 @@ const (
 	WaitWills      = "wills"             // members must sign wills or the statement
 	WaitPublishing = "publishing_failed" // this member cannot publish its files
 	WaitKeyChain   = "pool_address"      // the pool's newest address is not certified
+	WaitOldAddress = "old_pool_address"  // the pool still mines to an old address
 )
 
 // A waitList keeps the first wait for each reason, and counts the others.
@@ -65,6 +66,10 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 // rewardWaits adds the rewards that wait for a table, the largest first, so that a small payment cannot hide a block's
 // reward.
 func (r *Reactor) rewardWaits(local module.Local, l *waitList) {
+	if m := r.state; m.strayAt != 0 && m.chain.MaxHeight() < m.strayAt+strayBlocks {
+		l.addf(WaitOldAddress, nil, "a reward pays the current address, or block %d; block %d has paid an old one",
+			m.strayAt+strayBlocks, m.strayAt)
+	}
 	rewards := r.state.Rewards()
 	slices.SortStableFunc(rewards, func(a, b Reward) int { return cmp.Compare(b.Value, a.Value) })
 	for _, w := range rewards {

@@ -458,6 +458,30 @@ func TestStatementFollowsChangesAndIsAtMostADayOld(t *testing.T) {
 	}
 }
 
+// TestMiningToAReplacedAddressWarns checks rule P19.
+func TestMiningToAReplacedAddressWarns(t *testing.T) {
+	w := newWorld(t, setup{})
+	old := w.script()
+	for _, step := range []struct {
+		name string
+		do   func()
+		want bool
+	}{
+		{"the first reward", func() { w.mineReward(btc) }, false},
+		{"a new address", func() { w.Rotate() }, false},
+		{"a reward to the old address", func() { w.market.MineReward(market.Output(old, btc)) }, true},
+		{"a snapshot", func() { w.Members[0].LoseDisk() }, true},
+		{"a reward to the new address", func() { w.mineReward(btc) }, false},
+	} {
+		step.do()
+		w.sync()
+		isOld := func(wait module.Wait) bool { return wait.Reason == hub.WaitOldAddress }
+		if waits := w.Members[0].Waits(); slices.ContainsFunc(waits, isOld) != step.want {
+			t.Errorf("after %s the waits are %v; want a warning: %t", step.name, waits, step.want)
+		}
+	}
+}
+
 // TestOldAddressWorksAndCertifiesTheNext checks rule P19.
 func TestOldAddressWorksAndCertifiesTheNext(t *testing.T) {
 	w := newWorld(t, setup{})

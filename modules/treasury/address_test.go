@@ -10,6 +10,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
 
@@ -195,5 +197,35 @@ func TestSingleReservationsRarelyChangeTheWatchedRange(t *testing.T) {
 	}
 	if len(ranges) > 2 {
 		t.Errorf("%d reservations in as many blocks led to %d ranges, want at most 2", margin, len(ranges))
+	}
+}
+
+// TestLargePaymentNearTheEndOfTheWatchedRangeWarns checks rule T10.
+func TestLargePaymentNearTheEndOfTheWatchedRangeWarns(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	pay := func(index uint32, value bitcoin.Sat) func() {
+		return func() { w.fundAt(w.script(bitcoin.Receive, index), value) }
+	}
+	raise := must(treasury.WatchProposal(treasury.Quota{Lookahead: 20, Unpaid: treasury.DefaultUnpaid}))
+	for _, step := range []struct {
+		name string
+		do   func()
+		want string
+	}{
+		{"a payment in the lower half", pay(margin/2-1, btc), ""},
+		{"a small payment in the upper half", pay(margin-1, 99_999), ""},
+		{"a large payment there", pay(margin/2, 100_000), "lookahead to 20;"},
+		{"a lower payment", pay(0, btc), "lookahead to 20;"},
+		{"a snapshot", func() { w.Members[0].LoseDisk(); w.Settle() }, "lookahead to 20;"},
+		{"following the advice", func() { w.MustDecide(treasury.Name, raise) }, ""},
+		{"a payment in the new upper half", pay(10, btc), "lookahead to 44;"},
+		{"a new key", func() { w.Rotate() }, ""},
+	} {
+		step.do()
+		isLow := func(wait module.Wait) bool { return wait.Reason == treasury.WaitLookahead }
+		got := protocols.Find(w.Members[0].Waits(), isLow)
+		if !strings.Contains(got.Until, step.want) || step.want == "" && got.Until != "" {
+			t.Errorf("after %s the wait is %q, want %q", step.name, got.Until, step.want)
+		}
 	}
 }

@@ -57,6 +57,9 @@ type state struct {
 	// allowances counts the addresses that each member has reserved at the current key, sorted by member.
 	allowances []allowance
 
+	// farthest is the highest receiving address with a large payment. It counts only while its key is current.
+	farthest paidAddress
+
 	// nextChange is the index of the next payment's first change address.
 	nextChange uint32
 

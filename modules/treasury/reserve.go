@@ -180,12 +180,17 @@ func (o observer) Connected(_ module.Env, b *chain.Block) {
 	}
 	o.m.watchAddresses()
 	o.m.movePaidAt(b, 0, b.Height)
+	for _, tx := range b.Txs {
+		for _, output := range tx.Creates {
+			o.m.noteFarthest(output)
+		}
+	}
 }
 
 func (o observer) Disconnected(_ module.Env, b *chain.Block) { o.m.movePaidAt(b, b.Height, 0) }
 
-// Imported does nothing: an import is no proof that a reserved address is in use.
-func (o observer) Imported(module.Env, chain.Output) {}
+// Imported leaves PaidAt alone: an import is no proof that a reserved address is in use.
+func (o observer) Imported(_ module.Env, output chain.Output) { o.m.noteFarthest(output) }
 
 // movePaidAt changes PaidAt from one height to another, for the reserved addresses that a block pays.
 func (m *Module) movePaidAt(b *chain.Block, from, to bitcoin.Height) {

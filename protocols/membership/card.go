@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"regexp"
 	"slices"
 	"strings"
@@ -297,8 +298,14 @@ func cardsForm(k *codec.Codec, cards *[]*Card) {
 // fails.
 func isMultiaddr(s string, maxSize int) bool { return strings.HasPrefix(s, "/") && isWord(s, maxSize) }
 
-// Fingerprint identifies the owner of the card, in a form that can be read aloud.
+// Fingerprint identifies the owner of the card, in a form that can be read aloud. A refund address adds two groups, so
+// that an outdated card is noticed. A checksum suffices for that, because only the owner can sign a card.
 func (c *Card) Fingerprint() string {
 	f := c.NodeID().Fingerprint()
-	return fmt.Sprintf("%x %x %x %x", f[0:2], f[2:4], f[4:6], f[6:8])
+	text := fmt.Sprintf("%x %x %x %x", f[0:2], f[2:4], f[4:6], f[6:8])
+	if c.Refund.Address == "" {
+		return text
+	}
+	sum := crc32.ChecksumIEEE([]byte(c.Refund.Address))
+	return fmt.Sprintf("%s %04x %04x", text, sum>>16, sum&0xffff)
 }

@@ -257,6 +257,13 @@ func (d Dir) Found(charter *membership.Charter) error {
 	if adopted, err := d.HasCharter(charter); adopted || err != nil {
 		return err
 	}
+	for _, listed := range charter.Founders {
+		if listed.NodeID() == card.NodeID() && listed.Refund.Address != card.Refund.Address {
+			return hint.Add(fmt.Errorf("%w: they have the refund address %q instead of %q",
+				ErrNotFounder, listed.Refund.Address, card.Refund.Address),
+				"send the other founders your present card, and found with a new charter")
+		}
+	}
 	return d.writeCharter(charter)
 }
 

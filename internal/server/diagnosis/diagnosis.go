@@ -211,7 +211,13 @@ func (r report) diagnoseRoutine() []Diagnosis {
 
 // diagnoseWaits returns one diagnosis for each remedy in a table that has waits.
 func (r report) diagnoseWaits(table []remedy, stuck map[string][]module.MemberID) (all []Diagnosis) {
+	mustNotPay := slices.ContainsFunc(r.Waits, func(w member.Wait) bool {
+		return WaitReason(w.Reason) == pb.Wait_REASON_REFUND_ADDRESS
+	})
 	for _, remedy := range table {
+		if mustNotPay && remedy.reasons[0] == pb.Wait_REASON_DEPOSIT_MISSING {
+			continue
+		}
 		var members, debtors []module.MemberID
 		var details []string
 		for _, w := range r.Waits {

@@ -134,6 +134,11 @@ func TestDiagnosisNamesTheRootCause(t *testing.T) {
 			absent: "c", health: "not_voting", notVoting: agree.ErrRestored,
 			want: "PROBLEM .*restored: the operator of c must start the daemon; only if .*vouch",
 		},
+		"applicant with an outdated card": {
+			role: member.RoleApplicant, members: "bcde", health: "applicant_at_gate",
+			waits: "deposit_missing:a refund_address:a",
+			want:  "PROBLEM .*refund address.*pay no deposit.*\nWARNING .*admitted.*\nOK the bond",
+		},
 		"unpaid applicant": {
 			role: member.RoleApplicant, members: "bcde", health: "applicant_at_gate", waits: "deposit_missing:a",
 			want: "WARNING .*deposit of a: you must pay .*member bonds.*\nWARNING .*admitted.*\nOK the bond",

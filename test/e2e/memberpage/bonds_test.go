@@ -19,7 +19,11 @@ func TestPageShowsDepositsAndReturns(t *testing.T) {
 	card, err := frostfed.Init(cfg, "erin")
 	p.check("init", err)
 	p.cluster.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Admit(ctx, card) })
-	p.logIn("alice", pb.Right_RIGHT_READ)
+	invitation, err := p.cluster.Member("alice").Invite(t.Context())
+	p.check("invite", err)
+	p.check("join", frostfed.Join(cfg, invitation))
+	p.cluster.Start("erin")
+	p.logIn("erin", pb.Right_RIGHT_READ)
 	p.AwaitText("Locked", "Deposit missing", "0.01050000")
 
 	shown := browser.Eval[string](p.Browser, `document.querySelector('.bonds .mono').textContent`)

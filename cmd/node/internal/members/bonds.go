@@ -20,7 +20,8 @@ import (
 
 // bondsView is all that "member bonds" shows.
 type bondsView struct {
-	self        string // the resource name of this node
+	self        string   // the resource name of this node
+	obstacle    *pb.Wait // why this node must not pay its deposit, or nil
 	status      *pb.BondStatus
 	bonds       *pb.ListBondsResponse
 	transitions *pb.ListTransitionsResponse
@@ -69,6 +70,9 @@ func viewBonds(ctx context.Context, c cli.MemberClient) (v bondsView, err error)
 		return v, err
 	}
 	v.self = member.Self.GetName()
+	v.obstacle = protocols.Find(member.Waits, func(w *pb.Wait) bool {
+		return w.Reason == pb.Wait_REASON_REFUND_ADDRESS
+	})
 	v.status, err = c.GetBondStatus(ctx, &pb.GetBondStatusRequest{})
 	if member.Role == pb.Role_ROLE_OUTSIDER && !cli.HasReason(err, pb.ErrorInfo_REASON_NOT_IN_CHARTER) {
 		return v, cli.NotReady(errors.New("this node has not seen its admission, so it has no deposit address yet"),
@@ -94,6 +98,9 @@ func (v bondsView) printDeposit(w io.Writer) bool {
 	switch {
 	case own == nil:
 		return false
+	case v.obstacle != nil:
+		fmt.Fprintf(w, "Pay nothing until %s.\n\n", cli.Clean(v.obstacle.EndingEvent))
+		return true
 	case own.DepositAddress == "":
 		fmt.Fprint(w, "Your deposit address appears here once all founders have been online together.\n\n")
 		return true

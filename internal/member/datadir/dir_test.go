@@ -1,0 +1,46 @@
+package datadir
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/member/peering"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// TestCardWithAnOutdatedRefundAddressIsNoticed checks rule B13.
+func TestCardWithAnOutdatedRefundAddressIsNoticed(t *testing.T) {
+	must := func(card *membership.Card, err error) *membership.Card {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return card
+	}
+	const phrase = "a passphrase for a test"
+	var network peering.Network
+	network.Listen = []string{"/ip4/127.0.0.1/tcp/9470"}
+	d := Dir(t.TempDir())
+	other := must(Dir(t.TempDir()).Init("alice", "hers", network, []byte(phrase), 10))
+	sent := must(d.Init("bob", "wrong", network, []byte(phrase), 10))
+	own := must(d.RenewCard("right", network, func() ([]byte, error) { return []byte(phrase), nil }))
+	if sent.Fingerprint() == own.Fingerprint() {
+		t.Errorf("both cards have the fingerprint %s", own.Fingerprint())
+	}
+
+	found := func(card *membership.Card) error {
+		modules := []membership.ModuleSpec{{Name: membership.Name, Version: 1}}
+		charter, err := membership.NewCharter("test", "regtest", []*membership.Card{other, card}, modules)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return d.Found(charter)
+	}
+	if err := found(sent); !errors.Is(err, ErrNotFounder) || !strings.Contains(err.Error(), "refund address") {
+		t.Errorf("Found with the outdated card = %v, want a refusal of its refund address", err)
+	}
+	if err := found(own); err != nil {
+		t.Errorf("Found with the present card = %v, want nil", err)
+	}
+}
