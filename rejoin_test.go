@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
+	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -49,7 +50,11 @@ func TestInvitationThatTheMembersFilesContradictIsRefused(t *testing.T) {
 	wantError(t, "Open after the refusals", err, frostfed.ErrDatabaseLost)
 
 	cfg.RecoveryCopy = ""
+	tokens := filepath.Join(cfg.Dir, access.TokenFile)
+	must(t, "put back old tokens", os.WriteFile(tokens, []byte("[]"), 0o600))
 	must(t, "Rejoin", frostfed.Rejoin(cfg, fresh))
+	_, err = os.Stat(tokens)
+	wantError(t, "the tokens after Rejoin", err, os.ErrNotExist)
 	wantError(t, "Join with an older invitation", frostfed.Join(cfg, older), frostfed.ErrStaleInvitation)
 	wantError(t, "Rejoin with an older invitation", frostfed.Rejoin(cfg, older), frostfed.ErrStaleInvitation)
 

@@ -31,6 +31,7 @@ const (
 	restoredFile   = "restored.txt"
 	approvalsFile  = "approvals.jsonl"
 	claimsFile     = "claims.bin"
+	tokenFile      = "tokens.json"
 	publicDir      = "public"
 	unneededFile   = "unneeded.json"
 )

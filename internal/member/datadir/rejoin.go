@@ -27,6 +27,10 @@ func (d Dir) Rejoin(invitation *membership.Invitation, recoveryCopy string) erro
 	if err := d.CheckFresh(invitation, recoveryCopy); err != nil {
 		return err
 	}
+	// An old copy may hold tokens that were revoked since. Join syncs the folder, and with it this removal.
+	if err := os.Remove(d.path(tokenFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("delete the API's tokens: %w", err)
+	}
 	// The mark comes last, so a crash cannot leave it beside an old invitation.
 	if err := d.Join(invitation); err != nil {
 		return err
