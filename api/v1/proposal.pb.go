@@ -199,6 +199,8 @@ type Proposal struct {
 	OwnObjection string `protobuf:"bytes,17,opt,name=own_objection,json=ownObjection,proto3" json:"own_objection,omitempty"`
 	// For an open create_payout: up to 8 open proposals that have the same payout ID but a different order.
 	Conflicts []*OrderConflict `protobuf:"bytes,18,rep,name=conflicts,proto3" json:"conflicts,omitempty"`
+	// Whether the proposal is open, and this member's operator has approved it. The vote on a spend may still wait.
+	OperatorApproved bool `protobuf:"varint,19,opt,name=operator_approved,json=operatorApproved,proto3" json:"operator_approved,omitempty"`
 	// For an open proposal that changes the members, retires a key or abandons a payment: its consequences.
 	Preview *Preview `protobuf:"bytes,40,opt,name=preview,proto3" json:"preview,omitempty"`
 	// Required: what is proposed.
@@ -381,6 +383,13 @@ func (x *Proposal) GetConflicts() []*OrderConflict {
 		return x.Conflicts
 	}
 	return nil
+}
+
+func (x *Proposal) GetOperatorApproved() bool {
+	if x != nil {
+		return x.OperatorApproved
+	}
+	return false
 }
 
 func (x *Proposal) GetPreview() *Preview {
@@ -683,7 +692,9 @@ type ApproveRequest struct {
 	// Votes yes on a spend immediately, regardless of this member's spending limits, pause, validator and earlier vote.
 	OverridePolicy bool `protobuf:"varint,3,opt,name=override_policy,json=overridePolicy,proto3" json:"override_policy,omitempty"`
 	// Waits for the members' decision, and fails unless the change has taken effect.
-	Wait          bool `protobuf:"varint,4,opt,name=wait,proto3" json:"wait,omitempty"`
+	Wait bool `protobuf:"varint,4,opt,name=wait,proto3" json:"wait,omitempty"`
+	// Accepts a change whose Preview.weakens is true. Without it, the member refuses to vote for such a change.
+	Weaken        bool `protobuf:"varint,5,opt,name=weaken,proto3" json:"weaken,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -742,6 +753,13 @@ func (x *ApproveRequest) GetOverridePolicy() bool {
 func (x *ApproveRequest) GetWait() bool {
 	if x != nil {
 		return x.Wait
+	}
+	return false
+}
+
+func (x *ApproveRequest) GetWeaken() bool {
+	if x != nil {
+		return x.Weaken
 	}
 	return false
 }
@@ -2067,7 +2085,7 @@ var File_frostfed_v1_proposal_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\n" +
-	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb7\x1a\n" +
+	"\x1afrostfed/v1/proposal.proto\x12\vfrostfed.v1\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x16frostfed/v1/wait.proto\x1a\x18frostfed/v1/wallet.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe4\x1a\n" +
 	"\bProposal\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Proposal.StateR\x05state\x12\x16\n" +
@@ -2091,7 +2109,8 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\x0fawaits_operator\x18\x0f \x01(\bR\x0eawaitsOperator\x12,\n" +
 	"\bown_vote\x18\x10 \x01(\x0e2\x11.frostfed.v1.VoteR\aownVote\x12#\n" +
 	"\rown_objection\x18\x11 \x01(\tR\fownObjection\x128\n" +
-	"\tconflicts\x18\x12 \x03(\v2\x1a.frostfed.v1.OrderConflictR\tconflicts\x12.\n" +
+	"\tconflicts\x18\x12 \x03(\v2\x1a.frostfed.v1.OrderConflictR\tconflicts\x12+\n" +
+	"\x11operator_approved\x18\x13 \x01(\bR\x10operatorApproved\x12.\n" +
 	"\apreview\x18( \x01(\v2\x14.frostfed.v1.PreviewR\apreview\x12F\n" +
 	"\fadmit_member\x18\x14 \x01(\v2!.frostfed.v1.Proposal.AdmitMemberH\x00R\vadmitMember\x12I\n" +
 	"\rremove_member\x18\x15 \x01(\v2\".frostfed.v1.Proposal.RemoveMemberH\x00R\fremoveMember\x12R\n" +
@@ -2173,12 +2192,13 @@ const file_frostfed_v1_proposal_proto_rawDesc = "" +
 	"\x0eSTATE_ORPHANED\x10\x05\x12\x10\n" +
 	"\fSTATE_FAILED\x10\x06\x12\x11\n" +
 	"\rSTATE_UNKNOWN\x10\aB\b\n" +
-	"\x06change\"\x94\x01\n" +
+	"\x06change\"\xac\x01\n" +
 	"\x0eApproveRequest\x121\n" +
 	"\bproposal\x18\x01 \x01(\v2\x15.frostfed.v1.ProposalR\bproposal\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12'\n" +
 	"\x0foverride_policy\x18\x03 \x01(\bR\x0eoverridePolicy\x12\x12\n" +
-	"\x04wait\x18\x04 \x01(\bR\x04wait\"\xa2\x01\n" +
+	"\x04wait\x18\x04 \x01(\bR\x04wait\x12\x16\n" +
+	"\x06weaken\x18\x05 \x01(\bR\x06weaken\"\xa2\x01\n" +
 	"\x15CreateProposalRequest\x121\n" +
 	"\bproposal\x18\x01 \x01(\v2\x15.frostfed.v1.ProposalR\bproposal\x12\x1d\n" +
 	"\n" +

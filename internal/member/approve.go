@@ -42,6 +42,9 @@ type Approval struct {
 	// validator allow that, and a change that exceeds a limit by itself is refused.
 	Override bool
 
+	// Weaken accepts a change whose preview weakens the federation (M8).
+	Weaken bool
+
 	// Wait makes the call wait for the members' decision, and fail unless the change has taken effect.
 	Wait bool
 }
@@ -73,9 +76,9 @@ func (m *Member) Approve(ctx context.Context, given Approval) (module.ProposalID
 	return a.backed, result
 }
 
-// Decide approves a change and waits for the decision.
+// Decide approves a change and waits for the decision. The program itself has named the change, so it may weaken.
 func (m *Member) Decide(ctx context.Context, moduleName string, body []byte) error {
-	_, err := m.Approve(ctx, Approval{Change: Change{Module: moduleName, Body: body}, Wait: true})
+	_, err := m.Approve(ctx, Approval{Change: Change{Module: moduleName, Body: body}, Weaken: true, Wait: true})
 	return err
 }
 
@@ -190,6 +193,9 @@ func (a *approving) sendByNumber(t Turn) (done bool, err error) {
 		return true, fmt.Errorf("proposal %d has ended: %w", p.ID, replica.ErrNotOpen)
 	}
 	a.Change = Change{Module: p.Module, Body: p.Body}
+	if err := a.checkWeaken(t); err != nil {
+		return true, err
+	}
 	a.ticket, err = t.startAct(&t.lines.acts, func() (replica.Ticket, error) {
 		return t.Replica.Back(t.Now, p.ID, a.support(t.review(p).IsSpend))
 	})
@@ -197,6 +203,9 @@ func (a *approving) sendByNumber(t Turn) (done bool, err error) {
 }
 
 func (a *approving) sendChange(t Turn) (err error) {
+	if err := a.checkWeaken(t); err != nil {
+		return err
+	}
 	options := replica.OpenOptions{Support: a.support(t.ext.IsSpend(a.Change))}
 	if options.Support == replica.Back {
 		// If the module refuses the change too, its reason is the better one.
@@ -206,6 +215,14 @@ func (a *approving) sendChange(t Turn) (err error) {
 	}
 	a.ticket, err = t.open(a.Module, a.Body, options)
 	return err
+}
+
+// checkWeaken runs in the turn that casts the vote, because the preview that the operator has seen may be outdated.
+func (a *approving) checkWeaken(t Turn) error {
+	if p := t.preview(a.Module, a.Proposal, a.Body); p != nil && p.Weakens() && !a.Weaken {
+		return cmp.Or(p.Err, ErrWeakens)
+	}
+	return nil
 }
 
 func (a *approving) support(isSpend bool) replica.Support {

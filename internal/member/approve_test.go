@@ -44,3 +44,20 @@ func TestApprovalIsNotSentAgainAfterASnapshot(t *testing.T) {
 		}
 	})
 }
+
+// TestVoteForAWeakerFederationNeedsConsent checks rule M8.
+func TestVoteForAWeakerFederationNeedsConsent(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		a := Approval{Change: Change{Module: membership.Name, Body: membership.RemoveProposal(f.nodes[3].self, 3)}}
+		for _, n := range f.nodes[:2] { // the first names the change, and the second its number
+			if _, err := n.Approve(f.context(), a); !errors.Is(err, ErrWeakens) {
+				t.Errorf("Approve(%+v) = %v, want ErrWeakens", a, err)
+			}
+			a.Weaken = true
+			id, err := n.Approve(f.context(), a)
+			f.must(err)
+			f.pass()
+			a = Approval{Proposal: id}
+		}
+	})
+}

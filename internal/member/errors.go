@@ -19,6 +19,9 @@ var (
 	// ErrObjection means that this member has voted against a spend, which only an override changes.
 	ErrObjection = errors.New("this member has voted no")
 
+	// ErrWeakens means that an approval lacks Approval.Weaken.
+	ErrWeakens = errors.New("this change weakens the federation")
+
 	// ErrNotMember means that this node is not in the committee.
 	ErrNotMember = replica.ErrNotMember
 

@@ -2,6 +2,7 @@ package member
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -31,6 +32,12 @@ type Preview struct {
 
 	// Unpaid is the only field of the preview of a closing: the funds that the federation holds besides the bonds.
 	Unpaid bitcoin.Sat
+}
+
+// Weakens reports whether a vote for the change can weaken the federation. A removal that leaves too few members now
+// applies again once a newcomer is seated.
+func (p *Preview) Weakens() bool {
+	return p.Preview.Weakens() || errors.Is(p.Err, membership.ErrTooFew)
 }
 
 // Preview returns the preview of a change of members or a closing, and nil for any other change. The error is that of

@@ -108,6 +108,9 @@ var classes = []class{
 	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "reject it instead", []error{replica.ErrBacked}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "use another federation", []error{bonds.ErrClosed}},
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "read its preview, and set weaken", []error{
+		member.ErrWeakens,
+	}},
 	{connect.CodeAlreadyExists, pb.ErrorInfo_REASON_NAME_TAKEN, "remove that node, then admit it again", []error{
 		membership.ErrAdmitted,
 	}},

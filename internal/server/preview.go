@@ -78,7 +78,7 @@ func warningOnly(text string) *pb.Preview { return &pb.Preview{Warnings: []strin
 func membersPreview(p *member.Preview) *pb.Preview {
 	if p.Err != nil {
 		out := warningOnly(fmt.Sprintf("This proposal does not apply at present: %v. Reject it.", p.Err))
-		out.Weakens = errors.Is(p.Err, membership.ErrTooFew) // it applies again if a newcomer is seated
+		out.Weakens = p.Weakens()
 		return out
 	}
 	out := &pb.Preview{Weakens: p.Weakens()}

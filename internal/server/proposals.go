@@ -21,7 +21,7 @@ import (
 const proposalLifetime = 7 * 24 * time.Hour
 
 func (s *service) Approve(ctx context.Context, request *pb.ApproveRequest) (*pb.Proposal, error) {
-	a := member.Approval{Override: request.GetOverridePolicy(), Wait: request.GetWait()}
+	a := member.Approval{Override: request.GetOverridePolicy(), Weaken: request.GetWeaken(), Wait: request.GetWait()}
 	r, err := s.roster(ctx)
 	switch {
 	case err != nil:
@@ -221,6 +221,8 @@ func (r roster) proposal(p member.Proposal, self module.MemberID) *pb.Proposal {
 		OwnWait:        r.wait(p.OwnWait),
 		AwaitsOperator: p.AwaitsOperator,
 		OwnObjection:   p.Objection,
+
+		OperatorApproved: p.IsBacked && p.Outcome == archive.Open,
 	}
 	if p.HasBody {
 		r.setChange(out, p.Module, p.Body)

@@ -24,6 +24,7 @@ func testVotes(t *testing.T, f federation) {
 	wantEqual(t, "CreateProposal with reuse", call(t, c.CreateProposal, again), p)
 	p = call(t, c.Approve, &pb.ApproveRequest{Proposal: again.Proposal})
 	if p.State != pb.Proposal_STATE_OPEN || displayNames(p.YesVoters) != "member1" || p.RequestId == "" ||
+		!p.OperatorApproved ||
 		p.Wait.Reason != pb.Wait_REASON_VOTES || displayNames(p.Wait.Members) != "member2 member3 member4" {
 		t.Errorf("Approve = {%v}, want a request ID, the author's yes and a wait for the other members", p)
 	}

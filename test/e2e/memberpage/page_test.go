@@ -88,7 +88,7 @@ func (p page) approve(proposal string, members ...string) {
 	p.t.Helper()
 	for _, member := range members {
 		kit.Eventually(p.t, member+" approves "+proposal, func(ctx context.Context) error {
-			request := &pb.ApproveRequest{Name: proposal}
+			request := &pb.ApproveRequest{Name: proposal, Weaken: true}
 			_, err := p.cluster.Server(member).Client().Approve(ctx, request)
 			return err
 		})

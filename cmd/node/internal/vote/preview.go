@@ -48,7 +48,7 @@ func (s *Session) PreviewAndDecide(change *pb.Proposal, c Consent, question stri
 	submit, cancel := s.AfterPrompt()
 	defer cancel()
 	later := *s
-	later.Submit = submit
+	later.Submit, later.weaken = submit, c.Weaken
 	return later.Decide(&pb.Proposal{Change: p.Change}) // the preview completes the change
 }
 

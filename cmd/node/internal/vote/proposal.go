@@ -182,7 +182,7 @@ JSON: Proposal of the API; for a request to sign, effect.`,
 		fmt.Fprintln(a.Err)
 		ctx, cancel := s.AfterPrompt()
 		defer cancel()
-		p, err := s.Member.Approve(ctx, &pb.ApproveRequest{Name: r.Name, OverridePolicy: override})
+		p, err := s.Member.Approve(ctx, &pb.ApproveRequest{Name: r.Name, OverridePolicy: override, Weaken: c.Weaken})
 		if cli.HasReason(err, pb.ErrorInfo_REASON_POLICY) {
 			err = errors.New(cli.PlainError(err))
 			return cli.Fail(cli.ExitRefused, err, fmt.Sprintf("the other members can still approve it. To overrule "+

@@ -34,6 +34,7 @@ type Session struct {
 
 	Wait   bool // --wait
 	noVote bool // --no-vote
+	weaken bool // --weaken
 
 	progress string // the last line of progress
 }
@@ -87,7 +88,7 @@ func (s *Session) Decide(change *pb.Proposal) (p *pb.Proposal, err error) {
 	if s.noVote {
 		p, err = s.Member.CreateProposal(s.Submit, &pb.CreateProposalRequest{Proposal: change, Reuse: true})
 	} else {
-		p, err = s.Member.Approve(s.Submit, &pb.ApproveRequest{Proposal: change})
+		p, err = s.Member.Approve(s.Submit, &pb.ApproveRequest{Proposal: change, Weaken: s.weaken})
 	}
 	if err != nil {
 		return nil, s.VoteError(IfSent(err))

@@ -57,7 +57,7 @@ function approve(p, d, overridePolicy) {
       ${d.effect ? html`<p class="soft">${d.effect}</p>` : ''}
       ${held ? html`<p class="warn">This member cannot vote at once. ${until(p.ownWait)}</p>` : ''}
       ${overridePolicy ? html`<p class="warn">This vote bypasses your limits, pause and validator.</p>` : ''}`,
-    change: () => call('Approve', { name: p.name, overridePolicy }),
+    change: () => call('Approve', { name: p.name, overridePolicy, weaken: risk === 'Weaken' }),
   });
 }
 
