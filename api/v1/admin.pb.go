@@ -31,14 +31,15 @@ const (
 	Right_RIGHT_UNSPECIFIED Right = 0
 	// Reads the state of the member and of the federation, but not the content of signing requests.
 	Right_RIGHT_READ Right = 1
-	// Creates proposals, signing requests and receiving addresses, and withdraws or cancels its own. A caller with this
-	// right never casts this member's vote. The member adds the prefix "token/{name}/" to the
-	// request_id of the caller's proposals and signing requests, unless the request_id already has that prefix.
+	// Creates proposals, signing requests and receiving addresses. It cancels its own requests, and withdraws its own
+	// proposals until an operator has approved them. It never casts this member's vote. The member adds the prefix
+	// "token/{name}/" to the request_id of the caller's proposals and signing requests, unless it has that prefix.
 	Right_RIGHT_PROPOSE Right = 2
-	// Casts this member's votes, subject to the member's spending limits and validator, answers signing requests, and
-	// pauses the member.
+	// Approves cancellations, and spends subject to the member's limits, pause and validator. It also rejects any
+	// proposal, answers signing requests, and pauses the member.
 	Right_RIGHT_APPROVE Right = 3
-	// Everything else, including overriding the policy and leaving, but not creating tokens and sessions.
+	// Everything else, including all other yes votes, overriding the policy and leaving, but not creating tokens and
+	// sessions.
 	Right_RIGHT_ADMIN Right = 4
 )
 
@@ -155,7 +156,8 @@ type Token struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Its right.
 	Right Right `protobuf:"varint,2,opt,name=right,proto3,enum=frostfed.v1.Right" json:"right,omitempty"`
-	// The only keys whose signing requests it can create, read and answer. If the list is empty, all keys are allowed.
+	// If the list is not empty, the right holds only for the signing requests of these keys. For all else, the token has
+	// RIGHT_READ.
 	SigningKeys []string `protobuf:"bytes,3,rep,name=signing_keys,json=signingKeys,proto3" json:"signing_keys,omitempty"`
 	// Whether it works.
 	State Token_State `protobuf:"varint,4,opt,name=state,proto3,enum=frostfed.v1.Token_State" json:"state,omitempty"`

@@ -52,7 +52,7 @@ func TestWithoutAnAuditLogOnlyBrakesAndTheOperatorMakeChanges(t *testing.T) {
 	works := map[call]bool{
 		{answer, `{"answer": "ANSWER_REFUSE"}`}:                       true,
 		{answer, `{"answer": "ANSWER_APPROVE"}`}:                      false,
-		{vote, `{"name": "proposals/9"}`}:                             true,
+		{vote, `{"name": "cancel other open"}`}:                       true,
 		{vote, `{"name": "proposals/1", "proposal": {"cancel": {}}}`}: false,
 	}
 	exempt := strings.Fields("Pause Stop Reload RevokeToken RejectProposal WithdrawProposal CancelSigningRequest " +

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net"
 	"net/http"
-	"path"
 	"slices"
 	"strings"
 
@@ -91,15 +90,14 @@ func (s *Server) admit(e entrance, r *http.Request) (*grant, error) {
 	if sameOrigin.Check(r) != nil {
 		return nil, errOrigin
 	}
-	need := needOf(r.URL.Path)
 	g, err := e.identify(r)
 	switch {
-	case need == anybody:
+	case needOf(r.URL.Path) == anybody:
 		g = anonymousGrant
 	case err != nil:
 		return nil, err
-	case g.Right < need:
-		err := toStatus(errRight(clip(path.Base(r.URL.Path), maxSubject), need))
+	}
+	if err := toStatus(g.checkMethod(r.URL.Path)); err != nil {
 		s.audit.record(caller{g, r}, r.URL.Path, err)
 		return nil, err
 	}

@@ -25,7 +25,7 @@ func (g guard) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		if !isOutside {
 			return next(ctx, request)
 		}
-		if check, ok := request.Any().(*pb.CheckHealthRequest); ok && c.Right < admin {
+		if check, ok := request.Any().(*pb.CheckHealthRequest); ok && (c.Right < admin || len(c.SigningKeys) > 0) {
 			return g.checkHealth(ctx, check)
 		}
 		err = g.restrict(ctx, c, request.Any())
@@ -108,6 +108,9 @@ func (g guard) restrict(ctx context.Context, c caller, request any) error {
 	if err := g.restrictKeys(ctx, c, request); err != nil {
 		return err
 	}
+	if r, ok := request.(*pb.ApproveRequest); ok && c.Right < admin {
+		return g.restrictVote(ctx, r)
+	}
 	if c.Right != propose {
 		return nil
 	}
@@ -118,12 +121,34 @@ func (g guard) restrict(ctx context.Context, c caller, request any) error {
 		r.RequestId = c.ownID(r.RequestId)
 	case *pb.WithdrawProposalRequest:
 		p, err := g.member.GetProposal(ctx, &pb.GetProposalRequest{Name: r.Name})
+		if p.GetOperatorApproved() {
+			return errRight("ending "+r.Name+", which the operator has approved,", approve)
+		}
 		return cmp.Or(forward(err), c.checkOwner(r.Name, p.GetRequestId()))
 	case *pb.CancelSigningRequestRequest:
 		s, err := g.member.GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: r.Name})
 		return cmp.Or(forward(err), c.checkOwner(r.Name, s.GetRequestId()))
 	}
 	return nil
+}
+
+// restrictVote allows only the approval of a spend, which the member's policy bounds, or of a cancellation. Other
+// changes, such as a new member, can lead around every limit and pause.
+func (g guard) restrictVote(ctx context.Context, r *pb.ApproveRequest) (err error) {
+	p := r.Proposal
+	if r.Name != "" {
+		if p, err = g.member.GetProposal(ctx, &pb.GetProposalRequest{Name: r.Name}); err != nil {
+			return forward(err)
+		}
+		if p.State != pb.Proposal_STATE_OPEN {
+			return nil // It takes no more votes and may have lost its content, but a repeated call must learn its end.
+		}
+	}
+	switch p.GetChange().(type) {
+	case *pb.Proposal_CreatePayout_, *pb.Proposal_Sweep_, *pb.Proposal_Payday_, *pb.Proposal_Cancel_:
+		return nil
+	}
+	return errRight("approving anything but a spend or a cancellation", admin)
 }
 
 // forward turns the error of a call to the member into an error for the caller, without the headers of the response.

@@ -49,12 +49,23 @@ func (m *fakeMember) Approve(_ context.Context, r *pb.ApproveRequest) (*pb.Propo
 	return &pb.Proposal{Name: r.Name}, nil
 }
 
-// GetProposal knows one proposal, which is a cancellation.
-func (m *fakeMember) GetProposal(ctx context.Context, r *pb.GetProposalRequest) (*pb.Proposal, error) {
-	if r.Name != "proposals/9" {
-		return m.UnimplementedMemberServiceHandler.GetProposal(ctx, r)
+// GetProposal returns the proposal that a name such as "cancel shop approved" describes: its kind, the token that has
+// created it, and "open", "approved" by the operator, or "ended". Any other name gives an open payout.
+func (*fakeMember) GetProposal(_ context.Context, r *pb.GetProposalRequest) (*pb.Proposal, error) {
+	words := strings.Split(r.Name, " ")
+	if len(words) != 3 {
+		words = []string{"create_payout", "other", "open"}
 	}
-	return &pb.Proposal{Change: &pb.Proposal_Cancel_{Cancel: new(pb.Proposal_Cancel)}}, nil
+	p := &pb.Proposal{
+		State: pb.Proposal_STATE_OPEN, RequestId: "token/" + words[1] + "/1", OperatorApproved: words[2] == "approved",
+	}
+	if words[2] == "ended" {
+		p.State = pb.Proposal_STATE_APPROVED
+	}
+	if change := p.ProtoReflect().Descriptor().Fields().ByTextName(words[0]); change != nil {
+		p.ProtoReflect().Mutable(change)
+	}
+	return p, nil
 }
 
 func (*fakeMember) StreamEvents(

@@ -3,6 +3,8 @@ package access
 import (
 	"net/http"
 	"net/url"
+	"path"
+	"slices"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	rpc "github.com/frostfed/frostfed/api/v1/frostfedv1connect"
@@ -76,10 +78,9 @@ var needs = map[string]pb.Right{
 	rpc.FundsServiceCheckPayoutProcedure:            propose, // a large order keeps the member busy
 	rpc.FundsServiceCreateReceivingAddressProcedure: propose,
 
-	rpc.MemberServiceApproveProcedure:           approve,
+	rpc.MemberServiceApproveProcedure:           approve, // most changes need admin; see guard.restrictVote
 	rpc.MemberServicePauseProcedure:             approve,
 	rpc.MemberServiceRejectProposalProcedure:    approve,
-	rpc.FundsServiceCorrectRewardProcedure:      approve,
 	rpc.FundsServiceWithdrawCorrectionProcedure: approve,
 
 	rpc.MemberServiceAnswerSigningRequestProcedure:  approve,
@@ -93,6 +94,8 @@ var needs = map[string]pb.Right{
 	rpc.MemberServiceVouchProcedure:      admin,
 	rpc.MemberServiceResumeProcedure:     admin, // a pause is also the answer to a stolen token
 
+	rpc.FundsServiceCorrectRewardProcedure: admin, // a vote on who owns a reward
+
 	rpc.AdminServiceCreateSessionProcedure: issue,
 	rpc.AdminServiceCreateTokenProcedure:   issue,
 }
@@ -103,6 +106,24 @@ func needOf(procedure string) pb.Right {
 		return need
 	}
 	return admin
+}
+
+// signingMethods are the only methods above the right read that a token with keys may call. signing.go holds each of
+// them to those keys.
+var signingMethods = []string{
+	rpc.MemberServiceAnswerSigningRequestProcedure, rpc.MemberServiceCancelSigningRequestProcedure,
+	rpc.MemberServiceCreateSigningRequestProcedure, rpc.MemberServiceStreamSigningRequestsProcedure,
+}
+
+// checkMethod returns an error if the caller may not call a method, whatever the request holds.
+func (g *grant) checkMethod(procedure string) error {
+	switch need := needOf(procedure); {
+	case g.Right < need:
+		return errRight(clip(path.Base(procedure), maxSubject), need)
+	case len(g.SigningKeys) > 0 && need > read && !slices.Contains(signingMethods, procedure):
+		return refuse(rightMissing, "use a token without keys", "a token with keys is only for signing requests")
+	}
+	return nil
 }
 
 // The largest bodies of requests in bytes, except on the operator's socket.

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 
@@ -50,50 +52,128 @@ func TestEveryMethodHasARowAndReadersChangeNothing(t *testing.T) {
 	}
 }
 
-func TestEachRightReachesExactlyItsMethods(t *testing.T) {
-	f := start(t)
-	for right := anybody; right <= admin; right++ {
-		token := ""
-		if right != anybody {
-			token = "Bearer " + f.token(rightName(right), right)
-		}
-		for procedure := range methods() {
-			code, body := f.post(f.apiURL+procedure, `{}`, "Authorization", token)
-			isRefused := code == http.StatusForbidden || strings.Contains(body, errNoToken.text)
-			if want := right < needOf(procedure); isRefused != want {
-				t.Errorf("%v calls %s: %d %s; want refused = %v", right, procedure, code, body, want)
+// A job is a call with the lowest right that may make it.
+type job struct {
+	procedure, body string
+	need            pb.Right
+	key             string // the key whose signing request the call changes, "*" for the caller's keys, or ""
+}
+
+// everyJob lists all methods, and each method that takes a proposal with each kind of proposal. It is independent of
+// the table of rights, so that a careless row cannot give away the member's vote. OWNER stands for the caller's name.
+func everyJob() (jobs []job) {
+	rights := map[protoreflect.Name]pb.Right{
+		"TradeSession": anybody, "CheckHealth": read, "CheckPayout": propose, "CreateReceivingAddress": propose,
+		"Pause": approve, "WithdrawCorrection": approve, "ListTokens": admin,
+		"CreateToken": issue, "CreateSession": issue,
+	}
+	changes := new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change").Fields()
+	for procedure, m := range methods() {
+		count := len(jobs)
+		add := func(need pb.Right, key, body string) { jobs = append(jobs, job{procedure, body, need, key}) }
+		for i := range changes.Len() {
+			kind, yes := string(changes.Get(i).Name()), admin
+			if slices.Contains([]string{"create_payout", "sweep", "payday", "cancel"}, kind) {
+				yes = approve
+			}
+			given, named := `{"proposal": {"`+kind+`": {}}`, `{"name": "`+kind
+			switch m.Name() {
+			case "CreateProposal":
+				add(propose, "", given+`}`)
+			case "Approve":
+				add(yes, "", given+`}`)
+				add(yes, "", named+` other open"}`)
+				add(admin, "", given+`, "override_policy": true}`)
+			case "RejectProposal":
+				add(approve, "", named+` OWNER open"}`)
+			case "WithdrawProposal":
+				add(propose, "", named+` OWNER open"}`)
+				add(approve, "", named+` OWNER approved"}`)
+				add(approve, "", named+` other open"}`)
 			}
 		}
-	}
-}
-
-// This list is independent of the table, so that a careless row cannot give away the member's vote.
-func TestProposeReachesNoMethodThatVotes(t *testing.T) {
-	allowed := " CreateProposal WithdrawProposal CreateSigningRequest CancelSigningRequest CreateReceivingAddress " +
-		"CheckPayout "
-	for procedure, m := range methods() {
-		if needOf(procedure) == propose && !strings.Contains(allowed, " "+string(m.Name())+" ") {
-			t.Errorf("the right propose reaches %s; check that it casts no vote, and add it here", procedure)
+		switch m.Name() {
+		case "Approve":
+			add(admin, "", `{"name": "unreadable other open"}`)
+			add(approve, "", `{"name": "unreadable other ended"}`)
+			add(admin, "", `{"name": "admit_member other open", "proposal": {"cancel": {}}}`)
+			add(admin, "", `{"proposal": {"admit_member": {}, "state": "STATE_APPROVED"}}`)
+		case "CreateSigningRequest":
+			add(propose, "keys/ca", `{"signing_request": {"key": "keys/ca"}}`)
+		case "AnswerSigningRequest", "CancelSigningRequest":
+			add(approve, "keys/ca", `{"name": "r"}`)
+		case "StreamSigningRequests":
+			add(approve, "*", `{}`)
+		}
+		level := m.Options().(*descriptorpb.MethodOptions).GetIdempotencyLevel()
+		switch need, isListed := rights[m.Name()]; {
+		case len(jobs) > count:
+		case isListed:
+			add(need, "", `{}`)
+		case level == descriptorpb.MethodOptions_NO_SIDE_EFFECTS:
+			add(read, "", `{}`)
+		default:
+			add(admin, "", `{}`)
 		}
 	}
+	return jobs
 }
 
-func TestOverridesAndSigningKeysNeedTheirOwnRights(t *testing.T) {
-	f := start(t)
-	override := &pb.ApproveRequest{Name: "proposals/1", OverridePolicy: true}
-	err := errorOf(f.remote(f.token("approver", approve)).Approve(t.Context(), override))
-	wantRefusal(t, "override_policy with approve", err, rightMissing, "override_policy needs the right admin")
-	err = errorOf(f.remote(f.token("root", admin)).Approve(t.Context(), override))
-	wantOK(t, "override_policy with admin", err)
-
-	releases := f.remote(f.token("releases", propose, "keys/releases"))
-	sign := func(key string) error {
-		request := &pb.CreateSigningRequestRequest{SigningRequest: &pb.SigningRequest{Key: key}}
-		return errorOf(releases.CreateSigningRequest(t.Context(), request))
+func TestEachCredentialDoesExactlyItsJob(t *testing.T) {
+	type credential struct {
+		name, secret string
+		right        pb.Right
+		key          string
 	}
-	wantRefusal(t, "another key", sign("keys/bridge"), rightMissing, `"keys/bridge"`)
-	if err := sign("keys/releases"); connect.CodeOf(err) != connect.CodeUnimplemented {
-		t.Errorf("the token's own key: %v, want that the call reaches the member", err)
+	f := start(t)
+	credentials := []credential{{name: "nobody"}, {name: "operator", right: issue}}
+	for right := read; right <= admin; right++ {
+		for i, key := range []string{"", "keys/ca", "keys/shop"} {
+			name := fmt.Sprint(rightName(right), i)
+			secret := f.token(name, right, strings.Fields(key)...)
+			credentials = append(credentials, credential{name, secret, right, key})
+		}
+		session, secret, err := f.tokens.trade(f.session(right).Secret)
+		wantOK(t, "opening the page", err)
+		credentials = append(credentials, credential{session.GetName(), secret, right, ""})
+	}
+
+	jobs := everyJob()
+	t.Logf("%d credentials and %d jobs", len(credentials), len(jobs))
+	for _, c := range credentials {
+		handler := f.enter(f.tokenEntrance())
+		if c.right == issue {
+			handler = f.enter(f.operatorEntrance())
+		}
+		for _, j := range jobs {
+			var want string // the reason for the refusal
+			switch {
+			case c.right == anybody && j.need > anybody:
+				want = errNoToken.text
+			case c.right < issue && j.need == issue:
+				want = errIssue.text
+			case c.right < needOf(j.procedure) && c.right < j.need:
+				want = "needs the right " + rightName(needOf(j.procedure))
+			case c.key != "" && j.key == "" && j.need > read:
+				want = "only for signing requests"
+			case c.key != "" && j.key != "" && j.key != "*" && j.key != c.key:
+				want = "the token cannot use"
+			case c.right < j.need:
+				want = "needs the right " + rightName(j.need)
+			}
+			body := strings.NewReader(strings.ReplaceAll(j.body, "OWNER", c.name))
+			r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://localhost"+j.procedure, body)
+			r.Header.Set("Content-Type", "application/json")
+			if c.secret != "" {
+				r.Header.Set("Authorization", "Bearer "+c.secret)
+			}
+			w := httptest.NewRecorder()
+			handler.ServeHTTP(w, r)
+			isRefused := w.Code == http.StatusForbidden || w.Code == http.StatusUnauthorized && j.need > anybody
+			if isRefused != (want != "") || !strings.Contains(w.Body.String(), want) {
+				t.Errorf("%s calls %v: %d %s; want the refusal %q", c.name, j, w.Code, w.Body, want)
+			}
+		}
 	}
 }
 

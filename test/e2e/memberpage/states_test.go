@@ -125,7 +125,10 @@ func TestOperatorAdmitsANewcomer(t *testing.T) {
 	p.CheckLayout("admit")
 	p.Click("Reject")
 	p.confirm("Reject")
-	p.AwaitText("You rejected", "Rejected by alice")
+	p.AwaitText("You rejected", "Rejected by alice", "needs a session with the right admin", "open --right admin")
+	p.WantNoText("Review and approve")
+	p.logIn("alice", pb.Right_RIGHT_ADMIN)
+	p.AwaitText("Review and approve")
 	p.Click("Review and approve")
 	p.confirm("Approve")
 	p.AwaitText("frank Applicant")
@@ -140,7 +143,7 @@ func TestOperatorAdmitsANewcomer(t *testing.T) {
 func TestOperatorRemovesALeaverAfterANoticeAndAPreview(t *testing.T) {
 	p := newPage(t)
 	p.check("leave", p.cluster.Member("dave").Leave(t.Context()))
-	p.logIn("alice", pb.Right_RIGHT_APPROVE)
+	p.logIn("alice", pb.Right_RIGHT_ADMIN)
 	p.AwaitText("A notice waits for you.", "dave has asked to leave", "--replace dave", "member remove dave")
 
 	status, err := p.cluster.Server("alice").Client().GetStatus(t.Context(), new(pb.GetStatusRequest))

@@ -36,9 +36,9 @@ Each right includes the rights before it:
   read     read balances, payouts, members and events
   propose  create proposals, addresses and signing requests, and take back its own;
            it never casts this member's vote
-  approve  vote for this member within its limits and its validator, answer its requests
-           to sign, and pause it
-  admin    everything else, except creating tokens and sessions
+  approve  approve cancellations, and spends within this member's limits and validator;
+           reject proposals, answer requests to sign, and pause the member
+  admin    all other votes and everything else, except creating tokens and sessions
 
 JSON: CreateTokenResponse of the API.`,
 		Example: `  (umask 077; frostfed admin token new dashboard --right read > dashboard.token)
@@ -63,7 +63,7 @@ JSON: CreateTokenResponse of the API.`,
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&right, "right", "", "the token's `RIGHT`: read, propose, approve or admin")
-	flags.StringArrayVar(&keys, "key", nil, "allow signing requests only for this `KEY`; repeatable (default all keys)")
+	flags.StringArrayVar(&keys, "key", nil, "let it change nothing but signing requests of this `KEY`; repeatable")
 	flags.StringVar(&expires, "expires", "365d", "how long the token is valid, such as 30d or 12h")
 	return cmd
 }

@@ -34,6 +34,15 @@ function headline() {
     <p class="lead">${why}</p>${isMember() ? html`<p class="due" aria-live="polite">${yours}</p>` : ''}`;
 }
 
+/** Explains why buttons are missing. */
+function rights() {
+  if (may('RIGHT_ADMIN')) return '';
+  const can = may('RIGHT_APPROVE') ? 'approve only spends, cancellations and requests to sign, and cannot end a pause'
+    : may('RIGHT_PROPOSE') ? 'only read and propose' : 'only read';
+  return html`<p class="soft">This session can ${can}. For more, run
+    <code>frostfed open --right admin</code> on the member’s machine.</p>`;
+}
+
 function overview() {
   const { federationDisplayName, self, network } = state.status, stale = isStale();
   return html`
@@ -46,7 +55,7 @@ function overview() {
       <span class="tip soft num">${state.wallet ? `block ${int(state.wallet.height)}` : ''}</span>
     </header>
     <main class="grid">
-      <div class="now">${headline()}<div ?inert=${stale}>${problems()}${proposals()}${waits()}</div></div>
+      <div class="now">${headline()}${rights()}<div ?inert=${stale}>${problems()}${proposals()}${waits()}</div></div>
       <div class="books" ?inert=${stale}>${payouts()}${ledger()}</div>
       <div class="side" ?inert=${stale}>
         ${balance()}${receive()}${members()}${bonds()}${signing()}${backup()}${keys()}</div>

@@ -77,13 +77,16 @@ const withdraw = (p, d) => confirm({
 function actions(p, d) {
   if (!isMember() || !may('RIGHT_APPROVE')) return '';
   const override = Boolean(d.isSpend) && (p.ownVote === 'VOTE_NO' || p.ownObjection !== '');
+  const isDue = p.ownVote !== 'VOTE_YES' && !d.isUnreadable;
+  const mayApprove = may('RIGHT_ADMIN') || (d.isSpend || p.cancel) && !override;
   const button = (text, act, style = '') => html`<button class=${style} @click=${act}>${text}…</button>`;
   return html`<div class="row">
-    ${p.ownVote === 'VOTE_YES' || d.isUnreadable || override && !may('RIGHT_ADMIN') ? ''
+    ${!isDue || !mayApprove ? ''
       : button(override ? 'Approve anyway' : 'Review and approve', () => approve(p, d, override),
         p.awaitsOperator ? 'main' : '')}
     ${p.ownVote === 'VOTE_NO' ? '' : button('Reject', () => reject(p, d))}
-    ${p.author?.name === state.status.self.name ? button('Withdraw', () => withdraw(p, d)) : ''}</div>`;
+    ${p.author?.name === state.status.self.name ? button('Withdraw', () => withdraw(p, d)) : ''}</div>
+    ${isDue && !mayApprove ? html`<p class="soft">Approving this needs a session with the right admin.</p>` : ''}`;
 }
 
 function card(p) {
