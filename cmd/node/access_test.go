@@ -53,7 +53,7 @@ func TestTokensAndSessions(t *testing.T) {
 		_, other := newToken("shop2", "propose")
 		checkProposeRight(t, c, shop, other)
 		const want = "caller=shop peer=127.0.0.1 method=CreateProposal change=create_payout payout_id=week-1"
-		if log, err := os.ReadFile(filepath.Join(dir, "audit.log")); !strings.Contains(string(log), want) {
+		if log, err := os.ReadFile(filepath.Join(dir, "audit", "shop.log")); !strings.Contains(string(log), want) {
 			t.Errorf("the audit log = %s, %v; want %q", log, err, want)
 		}
 	})

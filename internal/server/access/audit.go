@@ -37,8 +37,8 @@ const maxSubject = 128
 // An auditor records the calls that can change something: in the audit log before they run, and with their results in
 // the member's log.
 type auditor struct {
-	file *auditFile
-	log  *slog.Logger
+	files *auditFiles
+	log   *slog.Logger
 }
 
 // An entry describes one call. All its texts are printable.
@@ -78,7 +78,7 @@ func (a auditor) begin(e entry) error {
 	fields := []string{
 		time.Now().UTC().Format(time.RFC3339), pair("caller", e.caller), pair("peer", e.peer), pair("method", e.method),
 	}
-	if err := a.file.append(strings.Join(append(fields, e.subjects...), " ")); err != nil {
+	if err := a.files.append(e.caller, strings.Join(append(fields, e.subjects...), " ")); err != nil {
 		a.log.Error("the audit log cannot be written, so tokens can only read and stop things", "err", err)
 		return errAudit
 	}
@@ -102,8 +102,7 @@ func (a auditor) finish(e entry, response connect.AnyResponse, err error) {
 		"subjects", strings.Join(e.subjects, " "), "result", result, "peer", e.peer)
 }
 
-// record writes a stream, or a call that lacks its right, only to the member's log. Neither changes anything, and a
-// token that can only read must not push lines out of the audit log.
+// record writes a stream, or a call that lacks its right, only to the member's log. Neither changes anything.
 func (a auditor) record(c caller, procedure string, err error) {
 	if needOf(procedure) > read {
 		a.finish(newEntry(c, procedure, nil), nil, err)

@@ -14,10 +14,16 @@ import (
 	rpc "github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 )
 
-// auditLog returns the lines of the audit log without their times.
+// auditLog returns the lines of the audit log without their times, by caller.
 func (f *fixture) auditLog() string {
-	text, err := os.ReadFile(f.cfg.path(AuditFile))
-	wantOK(f.t, "reading the audit log", err)
+	files, err := filepath.Glob(f.cfg.path(AuditDir + "/*"))
+	wantOK(f.t, "listing the audit log", err)
+	var text []byte
+	for _, file := range files {
+		lines, err := os.ReadFile(file)
+		wantOK(f.t, "reading the audit log", err)
+		text = append(text, lines...)
+	}
 	return regexp.MustCompile(`(?m)^\S+Z `).ReplaceAllString(string(text), "")
 }
 
@@ -72,7 +78,7 @@ func TestWithoutAnAuditLogOnlyBrakesAndTheOperatorMakeChanges(t *testing.T) {
 		}
 	}
 
-	f := start(t, func(c *Config) { wantOK(t, "blocking the file", os.Mkdir(c.path(AuditFile), 0o700)) })
+	f := start(t, func(c *Config) { wantOK(t, "blocking the folder", os.WriteFile(c.path(AuditDir), nil, 0o600)) })
 	token := f.token("root", admin)
 	for c, want := range works {
 		_, body := f.post(f.apiURL+c.procedure, c.body, "Authorization", "Bearer "+token)
@@ -83,23 +89,28 @@ func TestWithoutAnAuditLogOnlyBrakesAndTheOperatorMakeChanges(t *testing.T) {
 	wantOK(t, "the operator's vote", errorOf(f.operator.Approve(t.Context(), new(pb.ApproveRequest))))
 	trade := &pb.TradeSessionRequest{Secret: f.session(approve).Secret}
 	wantOK(t, "opening the page", errorOf(f.remote("").TradeSession(t.Context(), trade)))
-	wantOK(t, "the repair", os.Remove(f.cfg.path(AuditFile)))
+	wantOK(t, "the repair", os.Remove(f.cfg.path(AuditDir)))
 	wantOK(t, "a vote after the repair", errorOf(f.remote(token).Approve(t.Context(), new(pb.ApproveRequest))))
 }
 
-func TestAuditLogIsBoundedAndSurvivesATornLine(t *testing.T) {
-	a := &auditFile{path: filepath.Join(t.TempDir(), AuditFile), limit: 6}
-	wantOK(t, "tearing", os.WriteFile(a.path, []byte("to"), 0o600))
+func TestAuditLogIsBoundedForEachCallerAndSurvivesATornLine(t *testing.T) {
+	a := &auditFiles{dir: t.TempDir(), limit: 6}
+	path := filepath.Join(a.dir, "flooder.log")
+	wantOK(t, "another caller's line", a.append("other", "kept"))
+	wantOK(t, "tearing", os.WriteFile(path, []byte("to"), 0o600))
 	for _, step := range []struct{ line, old, current string }{
 		{"one", "", "to\none\n"},
 		{"two", "to\none\n", "two\n"},
 		{"three", "to\none\n", "two\nthree\n"},
 		{"four", "two\nthree\n", "four\n"},
 	} {
-		wantOK(t, step.line, a.append(step.line))
-		old, _ := os.ReadFile(a.path + ".1")
-		if current, _ := os.ReadFile(a.path); string(old) != step.old || string(current) != step.current {
+		wantOK(t, step.line, a.append("flooder", step.line))
+		old, _ := os.ReadFile(path + ".1")
+		if current, _ := os.ReadFile(path); string(old) != step.old || string(current) != step.current {
 			t.Errorf("the files hold %q and %q, want %+q", old, current, step)
 		}
+	}
+	if got, err := os.ReadFile(filepath.Join(a.dir, "other.log")); string(got) != "kept\n" {
+		t.Errorf("after the flood, the other caller's file holds %q, %v; want its line", got, err)
 	}
 }

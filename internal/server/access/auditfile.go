@@ -3,32 +3,39 @@ package access
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"sync"
 )
 
-// maxAuditBytes is the size at which the audit log is rotated. A line has about 200 bytes, and at most a few KiB.
-const maxAuditBytes = 64 << 20
+// maxAuditBytes is the size at which a caller's file is rotated. A line has about 200 bytes, and at most a few KiB.
+const maxAuditBytes = 16 << 20
 
-// An auditFile is a text file of bounded size. Once it has limit bytes, it replaces the file path+".1".
+// auditFiles is a folder with one text file for each caller, so that no caller can push out the lines of another. Once
+// a file has limit bytes, it replaces the file whose name has the suffix ".1".
 //
-// The file is opened anew for each line. So the operator can move or repair it without a restart.
-type auditFile struct {
-	path  string
+// A file is opened anew for each line. So the operator can move or repair it without a restart.
+type auditFiles struct {
+	dir   string
 	limit int64
 
 	mu sync.Mutex
 }
 
-// append adds a line without a sync. The line survives a crash of the process, but a power failure can lose it.
-func (a *auditFile) append(line string) error {
+// append adds a line without a sync. The line survives a crash of the process, but a power failure can lose it. caller
+// is the name of a grant, and so has no slash.
+func (a *auditFiles) append(caller, line string) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if info, err := os.Stat(a.path); err == nil && info.Size() >= a.limit {
-		if err := os.Rename(a.path, a.path+".1"); err != nil {
+	if err := os.MkdirAll(a.dir, 0o700); err != nil {
+		return err
+	}
+	path := filepath.Join(a.dir, caller+".log")
+	if info, err := os.Stat(path); err == nil && info.Size() >= a.limit {
+		if err := os.Rename(path, path+".1"); err != nil {
 			return err
 		}
 	}
-	f, err := os.OpenFile(a.path, os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o600)
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}

@@ -47,7 +47,7 @@ var (
 	errOrigin = refuse(wrongSite, "serve the page from the address that it calls; a proxy must pass on the header Host",
 		"a page of another site has made this call")
 	errAudit = refuse(pb.ErrorInfo_REASON_INTERNAL,
-		"ask the operator to repair "+AuditFile+" in the data folder; the member's log has the cause",
+		"ask the operator to repair "+AuditDir+"/ in the data folder; the member's log has the cause",
 		"the audit log cannot be written, so the call was not made")
 	errIssue = refuse(rightMissing, "call the socket in the member's data folder, without a token",
 		"only the operator's socket can create tokens and sessions")

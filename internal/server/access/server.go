@@ -34,7 +34,7 @@ import (
 // The files in the data folder.
 const (
 	TokenFile = "tokens.json"
-	AuditFile = "audit.log"
+	AuditDir  = "audit"
 	CertFile  = "api.crt" // the self-signed certificate
 	KeyFile   = "api.key"
 )
@@ -159,7 +159,7 @@ func (s *Server) open(h Handlers) (err error) {
 	if s.tokens, err = openTokens(s.cfg.path(TokenFile)); err != nil {
 		return err
 	}
-	s.audit = auditor{&auditFile{path: s.cfg.path(AuditFile), limit: maxAuditBytes}, s.cfg.Log}
+	s.audit = auditor{&auditFiles{dir: s.cfg.path(AuditDir), limit: maxAuditBytes}, s.cfg.Log}
 	mux := http.NewServeMux()
 	mux.Handle("/", h.API)
 	mux.Handle(rpc.NewAdminServiceHandler(adminService{s},

@@ -127,7 +127,7 @@ func tokenRevokeCmd(a *cli.App) *cobra.Command {
 		Short: "Revoke a token or a session immediately",
 		Long: `Revoke a token or a session immediately, and abort its running calls and streams.
 Proposals and votes that were made with it remain valid;
-audit.log in the data folder lists its calls.
+audit/NAME.log in the data folder lists its calls.
 
 JSON: Token of the API.`,
 		Example: "  frostfed admin token revoke dashboard\n  frostfed admin token revoke session:k3v7qd2m",
