@@ -33,17 +33,9 @@ func (h hooks) Waits(t member.Turn) []member.Wait {
 }
 
 func (h hooks) Debts(t member.Turn, waits []member.Wait) (debts []member.Debt) {
-	var excused []module.MemberID
 	for _, w := range waits {
 		d, members := member.Debt{Reason: w.Reason}, w.Members
 		switch w.Reason {
-		case wallet.WaitSignature:
-			// These members are paused, which has its own diagnosis. If too few remain to sign, no other is at fault.
-			if c := t.Replica.Committee(); len(c.Members)-len(members) < c.Threshold() {
-				members = c.Members
-			}
-			excused = append(excused, members...)
-			continue
 		case chain.WaitBehind, chain.WaitImport:
 			members = t.Replica.MissingVoters(chain.Name)
 			d.Height, _ = h.b.Chain.Tip()
@@ -57,8 +49,18 @@ func (h hooks) Debts(t member.Turn, waits []member.Wait) (debts []member.Debt) {
 			debts = append(debts, d)
 		}
 	}
-	return slices.Concat(debts,
-		t.SigningDebts(wallet.WaitSignature, wallet.Name, excused), t.SigningDebts(hub.WaitWills, hub.Name, nil))
+	return slices.Concat(debts, h.paymentDebts(t), t.SigningDebts(hub.WaitWills, hub.Name))
+}
+
+// paymentDebts returns the debts in the wallet's signing tasks. Pauses have their own diagnosis, so in a task to which
+// they apply they excuse the paused members, and everybody if too few remain to sign.
+func (h hooks) paymentDebts(t member.Turn) []member.Debt {
+	isPaused := func(id module.MemberID) bool { _, ok := t.Pauses.Of(id); return ok }
+	c := t.Replica.Committee()
+	tooFew := len(c.Members)-protocols.Count(c.Members, isPaused) < c.Threshold()
+	return slices.DeleteFunc(t.SigningDebts(wallet.WaitSignature, wallet.Name), func(d member.Debt) bool {
+		return (tooFew || isPaused(d.Member)) && !h.b.IsExempt(h.b.WalletReactor, module.SigningTask{ID: d.Task})
+	})
 }
 
 func (h hooks) Usage(t member.Turn) (usage []member.Usage) {

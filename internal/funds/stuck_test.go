@@ -110,6 +110,30 @@ func TestPausesThatStopSigningBlameNobodyElse(t *testing.T) {
 	})
 }
 
+// TestPausesExcuseNobodyFromACancellation checks rule R10 beside a payout that the pauses hold back.
+func TestPausesExcuseNobodyFromACancellation(t *testing.T) {
+	inBank(t, nil, nil, func(t *testing.T, b *bank) {
+		b.fund(1_000_000)
+		b.fund(1_000_000)
+		for _, n := range b.founders[2:] {
+			n.lose(kindReady, kindSign)
+		}
+		b.payByAll(b.list("rent", 100_000))
+		b.payByAll(b.list("wrong", 100_000))
+		b.mine(1)
+		for _, n := range b.founders[2:] {
+			b.must(n.Pause(b.context(), "audit"))
+		}
+		b.each(b.founders, func(ctx context.Context, n *testNode) error {
+			_, err := n.Payouts().Cancel(ctx, "wrong")
+			return err
+		})
+		b.pass()
+		b.pass()
+		b.wantDiagnoses(t, 0, "PROBLEM too few.*\nWARNING a transaction stays unsigned without node2 and node3")
+	})
+}
+
 // A failingNode is a Bitcoin node that can be switched off.
 type failingNode struct {
 	*bank

@@ -20,7 +20,7 @@ type Debt struct {
 	Reason string
 	Member module.MemberID
 	Height bitcoin.Height // the state's tip if the step is the next block, so that each block counts as progress
-	task   module.Hash    // the signing task if the step is a signature, for the same reason
+	Task   module.Hash    // the signing task if the step is a signature, for the same reason
 }
 
 // A debtWatch tells work that is stuck from work in progress (R10). It only changes the status. Only sample writes it.
@@ -71,16 +71,14 @@ func (t Turn) debts(waits []Wait) (debts []Debt) {
 			debts = append(debts, d)
 		}
 	}
-	return slices.Concat(debts, t.SigningDebts(keys.WaitKeyProof, keys.Name, nil), t.ext.Debts(t, waits))
+	return slices.Concat(debts, t.SigningDebts(keys.WaitKeyProof, keys.Name), t.ext.Debts(t, waits))
 }
 
-// SigningDebts returns the debts in the signing tasks of a module, except those of the excused members.
-func (v view) SigningDebts(reason, moduleName string, excused []module.MemberID) (debts []Debt) {
+// SigningDebts returns the debts in the signing tasks of a module.
+func (v view) SigningDebts(reason, moduleName string) (debts []Debt) {
 	for task, members := range v.MissingSigners(moduleName) {
 		for _, member := range members {
-			if !slices.Contains(excused, member) {
-				debts = append(debts, Debt{Reason: reason, Member: member, task: task})
-			}
+			debts = append(debts, Debt{Reason: reason, Member: member, Task: task})
 		}
 	}
 	return debts
