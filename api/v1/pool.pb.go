@@ -989,7 +989,8 @@ type ListTableRowsRequest struct {
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// A filter expression over the field miner.
 	Filter string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
-	// Required: the name of a UTXO of the pool, of a reward, or of the proposal of an open or recent payday.
+	// Required: the name of a UTXO of the pool, of a reward, or of the proposal of an open or recent payday. A
+	// reward that a cancellation has made undecided lists the cancelled table.
 	Parent string `protobuf:"bytes,4,opt,name=parent,proto3" json:"parent,omitempty"`
 	// For a reward for which this member reports PROBLEM_MISMATCH: lists the table that would result from the weights of
 	// this member's pool node.

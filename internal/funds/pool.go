@@ -125,6 +125,13 @@ func (pl Pool) TableOf(ctx context.Context, matches func(hub.UTXO) bool) (pool.T
 	})
 }
 
+// CancelledTable returns the table that a cancellation has taken from an undecided reward, or an empty table.
+func (pl Pool) CancelledTable(ctx context.Context, reward wire.OutPoint) (pool.Table, error) {
+	return queryPool(ctx, pl.f, func(_ turn, m *hub.Module) (pool.Table, error) {
+		return m.CancelledTable(reward), nil
+	})
+}
+
 // PaydayPayees returns the payees of the draft or of a recent payday, with their balances before fees.
 func (pl Pool) PaydayPayees(ctx context.Context, proposal module.ProposalID) (pool.Table, error) {
 	return queryPool(ctx, pl.f, func(_ turn, m *hub.Module) (pool.Table, error) { return m.Payees(proposal), nil })

@@ -207,7 +207,8 @@ func (s *fundsService) ListTableRows(
 	return &pb.ListTableRowsResponse{TableRows: p.items, NextPageToken: p.next}, nil
 }
 
-// table returns the table of a payday, a reward or a UTXO. It is empty for a reward or a UTXO that is undecided.
+// table returns the table of a payday, a reward or a UTXO. It is empty for a reward or a UTXO that is undecided,
+// except that a reward shows the table of its cancelled payday.
 func (s *fundsService) table(ctx context.Context, parent string, isMismatched bool) (pool.Table, error) {
 	if isMismatched {
 		return s.mismatchedTable(ctx, parent)
@@ -223,6 +224,9 @@ func (s *fundsService) table(ctx context.Context, parent string, isMismatched bo
 	asReward, rewardErr := outPointID(rewardCollection, parent)
 	if utxoErr != nil && rewardErr != nil {
 		return nil, invalid("parent must name a UTXO of the pool, a reward or a proposal")
+	}
+	if table, err := s.funds.Pool().CancelledTable(ctx, asReward); err != nil || len(table) > 0 {
+		return table, err
 	}
 	return s.funds.Pool().TableOf(ctx, func(u hub.UTXO) bool {
 		return utxoErr == nil && u.OutPoint == asUTXO || rewardErr == nil && optional(u.Reward) == asReward.String()

@@ -34,6 +34,9 @@ type Spend struct {
 
 	// Context holds bytes that the proposer has attached for the validators.
 	Context []byte
+
+	// FollowsCancellation marks a draft that may repeat what the operators have cancelled. Only they can approve it.
+	FollowsCancellation bool
 }
 
 // Leaving returns the sum of the payees' amounts and the fee. It does not include the amount that Rest receives.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 )
@@ -39,11 +38,28 @@ func (m *Module) cancelledIn(r record) (wallet.Payment, bool) {
 	return wallet.Payment{}, false
 }
 
-// reopen lets operators correct the rewards of a cancelled payday whose fan-out can never confirm, and gives them a day
-// to do so.
+// reopen returns the inputs of a cancelled payday to the operators, once its fan-out can never confirm. A reward loses
+// its table. The balances of a carry are final, so the next payday waits for the operators instead (P21).
 func (m *Module) reopen(p wallet.Payment) {
 	for _, in := range p.Attempts[0].Inputs {
-		m.setRewardState(in.OutPoint, pool.Provisional)
+		r, _ := m.record(in.OutPoint)
+		if w, ok := m.reward(r.reward); ok {
+			w.cancelled = w.table
+			m.setTable(w, noTable)
+		} else {
+			m.cancelledAt = m.chain.MaxHeight()
+		}
 	}
-	m.nextPayday = m.chain.MaxHeight() + bitcoin.Height(m.params.PaydayEvery)
+}
+
+// followsCancellation reports whether a draft may spend the carry of a cancelled payday.
+func (m *Module) followsCancellation(draft payday) bool {
+	return m.cancelledAt != 0 && draft.height >= m.cancelledAt
+}
+
+// CancelledTable returns a copy of the table that a cancellation has taken from a reward. It is empty if there is none,
+// or if another table has been decided since.
+func (m *Module) CancelledTable(reward wire.OutPoint) pool.Table {
+	w, _ := m.reward(reward)
+	return m.tables.get(w.cancelled)
 }

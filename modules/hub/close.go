@@ -42,7 +42,6 @@ func (m *Module) checkClose() error {
 	return nil
 }
 
-// decideClose leaves the time of the next payday alone, because operators may need it for corrections (P21).
 func (m *Module) decideClose() error {
 	if err := m.checkClose(); err != nil {
 		return err

@@ -113,6 +113,7 @@ func (f *folder) Remove(name string) error {
 
 // A setup describes a world. The zero value has four members without limits.
 type setup struct {
+	founders     int
 	params       hub.Params
 	limits       approval.Limits
 	hasValidator bool
@@ -177,7 +178,7 @@ func newWorld(t testing.TB, s setup) *world {
 			{Module: approval.Module{}, Reactor: a.approval}, instance,
 		}
 	}
-	w.Cluster = moduletest.New(t, moduletest.Config{Unchecked: s.unchecked}, build)
+	w.Cluster = moduletest.New(t, moduletest.Config{Founders: s.founders, Unchecked: s.unchecked}, build)
 	return w
 }
 

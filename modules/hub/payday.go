@@ -74,10 +74,7 @@ func (m *Module) draftPayday(env module.Env) {
 		}
 		env.Withdraw(m.draft)
 		env.Emit(PaydayVoided{Proposal: m.draft})
-		m.draft = 0
-		if m.nextPayday <= p.height+bitcoin.Height(m.params.PaydayEvery) { // Otherwise reopen has postponed it (P21).
-			m.nextPayday = now
-		}
+		m.draft, m.nextPayday = 0, now
 	case ok && !env.IsOpen(m.draft): // Members have refused it, so the next draft waits for the next day.
 		m.draft, m.skipped = 0, skipRefused
 		m.backOff(p)
@@ -198,7 +195,10 @@ func (m *Module) decidePayday(env module.Env, motion module.Motion) error {
 	p.approvers = slices.Clone(motion.Voters)
 	m.paydays.Set(paydayKey(p.proposal), p)
 	for _, op := range p.inputs {
-		m.setRewardState(op, pool.Carry)
+		m.makeFinal(op)
+	}
+	if m.followsCancellation(p) {
+		m.cancelledAt = 0
 	}
 	m.draft, m.nextPayday = 0, m.chain.MaxHeight()+bitcoin.Height(m.params.PaydayEvery)
 	m.relaxBackoff()

@@ -152,7 +152,7 @@ func (m *Module) collect() {
 		}
 	}
 	for _, w := range m.rewards.All() {
-		tables = append(tables, w.upload.table)
+		tables = append(tables, w.table, w.cancelled, w.upload.table)
 	}
 	m.tables.retain(tables)
 }

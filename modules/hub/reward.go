@@ -36,6 +36,10 @@ type reward struct {
 	revision int
 	table    module.Hash
 
+	// cancelled is the table that a cancellation has removed, until the next is decided. Most tables of a wrong payday
+	// are right, so operators need to read them.
+	cancelled module.Hash
+
 	// upload tracks the next table while only some of its chunks are decided. It is zero otherwise.
 	upload upload
 
@@ -92,7 +96,7 @@ func (w *reward) form(c *codec.Codec) {
 	bitcoin.FormOutPoint(c, &w.outPoint)
 	codec.Int(c, 8, &w.value, &w.upload.sum)
 	codec.Int(c, 4, &w.height)
-	c.Fixed(w.block[:], w.table[:], w.upload.table[:], w.upload.next[:])
+	c.Fixed(w.block[:], w.table[:], w.cancelled[:], w.upload.table[:], w.upload.next[:])
 	formOutPoints(c, &w.outputs)
 	codec.Int(c, 4, &w.revision, &w.upload.accounts)
 	codec.Bytes(c, 1, &w.upload.last)
@@ -228,13 +232,21 @@ func (m *Module) decideCredit(env module.Env, f *credit) error {
 	w := s.reward
 	if u := w.upload; u.next == noTable {
 		env.Emit(TableDecided{w.outPoint, w.revision, u.accounts, w.value})
-		w.revision, w.table, w.upload, w.reports = w.revision+1, u.table, upload{}, nil
-		for _, op := range w.outputs {
-			m.replaceTable(op, w)
-		}
+		w.cancelled = noTable
+		m.setTable(w, u.table)
+		return nil
 	}
 	m.putReward(w)
 	return nil
+}
+
+// setTable stores the next revision of a reward, and gives its table to all outputs of the reward.
+func (m *Module) setTable(w reward, table module.Hash) {
+	w.revision, w.table, w.upload, w.reports = w.revision+1, table, upload{}, nil
+	for _, op := range w.outputs {
+		m.replaceTable(op, w)
+	}
+	m.putReward(w)
 }
 
 // replaceTable gives an output the table of its reward, less the fees of the renewals in between (P6).
@@ -257,9 +269,8 @@ func (m *Module) replaceTable(op wire.OutPoint, w reward) {
 	m.putRecord(r)
 }
 
-// setRewardState sets the state of all outputs of the reward, if any, that an input of a payday holds. pool.Carry makes
-// its table final (P6), and pool.Provisional undoes that (P21).
-func (m *Module) setRewardState(input wire.OutPoint, state pool.State) {
+// makeFinal ends the corrections of the reward, if any, that an input of a payday holds (P6).
+func (m *Module) makeFinal(input wire.OutPoint) {
 	r, _ := m.record(input)
 	w, ok := m.reward(r.reward)
 	if !ok {
@@ -267,7 +278,7 @@ func (m *Module) setRewardState(input wire.OutPoint, state pool.State) {
 	}
 	for _, output := range w.outputs {
 		r, _ := m.record(output)
-		r.state = state
+		r.state = pool.Carry
 		m.putRecord(r)
 	}
 	w.upload, w.reports = upload{}, nil

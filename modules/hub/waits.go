@@ -107,6 +107,9 @@ func (r *Reactor) describeReward(local module.Local, w Reward) (until string, ot
 		}
 	}
 	parts := []string{fmt.Sprintf(who, committee.Threshold(), w.OutPoint, w.Value)}
+	if stored, _ := r.state.reward(w.OutPoint); stored.cancelled != noTable {
+		parts = append(parts, "its payday was cancelled")
+	}
 	for _, answer := range answers {
 		parts = append(parts, fmt.Sprintf("%d of %d: %s", len(supporters[answer]), len(committee.Members), answer))
 	}
@@ -138,8 +141,8 @@ func (r *Reactor) outputWaits(l *waitList) {
 		}
 		switch p, isHeld := m.cancelledIn(u.record); {
 		case isHeld:
-			l.addf(WaitImmature, nil, "block %d makes the cancellation of payment %d final; operators then have %d "+
-				"blocks to correct its rewards", p.Height+wallet.FinalDepth-1, p.ID, m.params.PaydayEvery)
+			l.addf(WaitImmature, nil, "block %d makes the cancellation of payment %d final; operators must then "+
+				"give its rewards new tables", p.Height+wallet.FinalDepth-1, p.ID)
 		case u.state == pool.Undecided || slices.Contains(draft.inputs, u.outPoint):
 		case !m.wallet.IsMature(utxo):
 			depth := bitcoin.Height(wallet.DepositDepth)

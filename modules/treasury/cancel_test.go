@@ -129,7 +129,8 @@ func TestCancellationPaysTheInputsBack(t *testing.T) {
 	w.mine(wallet.FinalDepth)
 	w.wantState("mistake", treasury.Cancelled)
 	w.wantUnpaid(mistake)
-	if entries := w.ledger(wallet.KindCancellation); len(entries) != 1 || entries[0].Out != 0 {
+	if entries := w.ledger(wallet.KindCancellation); len(entries) != 1 || entries[0].Out != 0 ||
+		entries[0].Reference != "mistake" {
 		t.Errorf("cancellations in the ledger = %+v, want one that only pays a fee", entries)
 	}
 }
@@ -138,23 +139,6 @@ func (w *world) wantCancellation(id string, want wallet.Cancellation) {
 	w.t.Helper()
 	if got := w.payout(id).Cancellation; got != want {
 		w.t.Errorf("the cancellation of %q is %q, want %q", id, got, want)
-	}
-}
-
-// TestLargePayoutIsCancelledDuringAPause checks rules T8 and W16: the small replacement pays far more than fee_max.
-func TestLargePayoutIsCancelledDuringAPause(t *testing.T) {
-	w := newWorld(t, options{})
-	w.fund(btc)
-	w.setRate(15)
-	l := w.pay(list("mistake", repeat(100_000, 200)...))
-	for _, m := range w.Members {
-		m.Pause("wrong list")
-	}
-	w.cancel("mistake")
-	w.mine(1)
-	w.wantUnpaid(l)
-	if entries := w.ledger(wallet.KindCancellation); len(entries) != 1 || entries[0].Reference != "mistake" {
-		t.Errorf("cancellations in the ledger = %+v, want one with the payout's ID", entries)
 	}
 }
 
@@ -173,22 +157,8 @@ func TestCancelledSweepMovesOneUTXO(t *testing.T) {
 	w.mine(wallet.FinalDepth)
 	w.mine(1)
 	if got := w.market.Balance(old); got != 2*btc {
-		t.Errorf("the older key holds %v, want 2 BTC until the next sweep is due", got)
+		t.Errorf("the older key holds %v, want 2 BTC until the operators approve a sweep", got)
 	}
-}
-
-// TestCancelledRowsAreNotBroadcastDuringAPause checks rule W16, for a replacement that still pays another payout and is
-// therefore not signed.
-func TestCancelledRowsAreNotBroadcastDuringAPause(t *testing.T) {
-	w := newWorld(t, options{founders: 2})
-	mistake := w.pay(list("mistake", 50_000))
-	w.pay(list("kept", 60_000))
-	w.fund(btc)
-	w.Members[0].Pause("wrong list")
-	w.cancel("mistake")
-	w.market.Evict(w.payment("mistake").Attempts[0].TxID)
-	w.step(2)
-	w.wantUnpaid(mistake)
 }
 
 // TestCancellingOnePayoutDoesNotLiftFeeMax checks rules W13 and W16.

@@ -15,7 +15,7 @@ var (
 
 	ErrPayee   = errors.New("treasury: a payee cannot be paid")
 	ErrUnknown = errors.New("treasury: no payout has this ID")
-	ErrTooLate = errors.New("treasury: nothing of the payout is left to cancel")
+	ErrTooLate = errors.New("treasury: too late: nothing of the payout is left to cancel")
 	ErrSweep   = errors.New("treasury: the UTXOs of the sweep are not free, or not worth their fee")
 
 	ErrNoKey = errors.New("treasury: the federation has no usable key yet")

@@ -26,10 +26,10 @@ func (o owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, er
 	return o.m.nextAttempt(p, quote)
 }
 
-// Attempted keeps the module from drafting a cancelled sweep again at once (T11).
+// Attempted leaves the sweep that follows a cancelled sweep to the operators (T11).
 func (o owner) Attempted(_ module.Env, p wallet.Payment) {
 	if p.Newest().Cancels && isSweep(p) {
-		o.m.sweep.notBefore = o.m.chain.MaxHeight() + SweepPause
+		o.m.sweep.wasCancelled = true
 	}
 	o.m.touch(p)
 }

@@ -90,6 +90,7 @@ func (m *Module) spend(r *decodedProposal) (approval.Spend, bool) {
 		rate, _ := m.chain.FeeRate()
 		utxos, _ := m.sweepable(r.UTXOs)
 		spend.Kind, spend.Fee = KindSweep, sweepFee(utxos, rate)
+		spend.FollowsCancellation = m.sweep.wasCancelled
 		return spend, true
 	case Cancel, Watch:
 	}

@@ -37,7 +37,12 @@ type sweepState struct {
 
 	// notBefore is the lowest height at which the module may open the next sweep proposal.
 	notBefore bitcoin.Height
+
+	// wasCancelled is true from the cancellation of a sweep until the next sweep is decided.
+	wasCancelled bool
 }
+
+func (s *sweepState) forgetDraft() { s.draft, s.utxos, s.isNeeded = 0, nil, false }
 
 // prepareSweep checks a sweep proposal. Only the module itself may open such a proposal, because members may approve
 // sweeps without asking their operators.
@@ -108,7 +113,7 @@ func (m *Module) noteRefusedSweep(view module.View) {
 	if _, err := m.sweepable(m.sweep.utxos); err == nil {
 		m.sweep.notBefore = m.chain.MaxHeight() + SweepPause
 	}
-	m.sweep = sweepState{notBefore: m.sweep.notBefore}
+	m.sweep.forgetDraft()
 }
 
 // updateSweep withdraws a sweep proposal that can no longer be carried out, and opens a new proposal if a sweep is due.
@@ -119,7 +124,7 @@ func (m *Module) updateSweep(env module.Env, s *pass) {
 			return
 		}
 		env.Withdraw(m.sweep.draft)
-		m.sweep = sweepState{notBefore: m.sweep.notBefore}
+		m.sweep.forgetDraft()
 	}
 	if s == nil || m.canBegin() != nil || m.chain.MaxHeight() < m.sweep.notBefore {
 		return
@@ -132,5 +137,5 @@ func (m *Module) updateSweep(env module.Env, s *pass) {
 	for _, utxo := range utxos {
 		r.UTXOs = append(r.UTXOs, utxo.OutPoint)
 	}
-	m.sweep = sweepState{draft: env.Draft(codec.Write(r.form)), utxos: r.UTXOs, isNeeded: s.wantsSweep}
+	m.sweep.draft, m.sweep.utxos, m.sweep.isNeeded = env.Draft(codec.Write(r.form)), r.UTXOs, s.wantsSweep
 }

@@ -40,7 +40,7 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 		add(fmt.Sprintf("payout %q", p.id), r.queueWait(p))
 	}
 	if next := r.m.sweep.notBefore; r.m.chain.MaxHeight() < next {
-		add("sweeps", waitUntil(approval.WaitRefused, "block %d, because the members have refused or cancelled the "+
+		add("sweeps", waitUntil(approval.WaitRefused, "block %d, because the members have refused the "+
 			"last sweep; if that was not intended, operators must check their limits and validators", next))
 	}
 	for i, wait := range waits {

@@ -50,9 +50,6 @@ func (p Payment) Cancellation() Cancellation {
 	return CancellationFailed
 }
 
-// ignoresPauses reports whether members sign the newest attempt during a pause (W11).
-func (p Payment) ignoresPauses() bool { return p.Exempt || p.Newest().Cancels }
-
 // Purpose describes a payment of a kind that [CancelProposal] applies to, and returns "" for any other payment.
 func (m *Module) Purpose(p Payment) string {
 	if owner, ok := m.owners[p.Owner].(Canceller); ok {
@@ -73,7 +70,7 @@ func (m *Module) prepareCancel(id PaymentID) (func(module.Env), error) {
 	case p.isCancelled:
 		return nil, module.Decided(fmt.Errorf("%w: payment %d was cancelled before", ErrCannotCancel, id))
 	case !p.State.IsUnconfirmed():
-		return nil, fmt.Errorf("%w: payment %d is %v", ErrCannotCancel, id, p.State)
+		return nil, fmt.Errorf("%w: too late: payment %d is %v", ErrCannotCancel, id, p.State)
 	}
 	if p.isCancelled = true; p.State == Orphaned {
 		return func(module.Env) { m.put(p) }, nil

@@ -88,8 +88,41 @@ func (r *Reactor) MaySpend(local module.Local) error {
 func (r *Reactor) MaySpendExempt() error { return r.cfg.Chain.Ready() }
 
 func (r *Reactor) maySign(local module.Local, p Payment) error {
-	if p.ignoresPauses() {
+	if r.IgnoresPauses(p) {
 		return r.MaySpendExempt()
 	}
 	return r.MaySpend(local)
+}
+
+// IgnoresPauses reports whether this member signs the newest attempt of p during a pause (G17). A replacement that
+// still has payees qualifies only if it releases no money that the pause could have held back (W16).
+func (r *Reactor) IgnoresPauses(p Payment) bool {
+	if p.Exempt || p.Newest().Cancels {
+		return true
+	}
+	if !p.isRevoked(0) {
+		return false
+	}
+	for i, a := range p.Attempts {
+		canConfirm := r.hasSignatures(p, i) && len(r.module.Remaining(a)) == len(a.Inputs)
+		if canConfirm && p.isRevoked(i) && !p.Newest().paysMoreThan(a) {
+			return true
+		}
+	}
+	return false
+}
+
+// paysMoreThan reports whether any payee gets more from a than from earlier.
+func (a Attempt) paysMoreThan(earlier Attempt) bool {
+	left := make(map[string]int64)
+	for _, out := range earlier.Tx.TxOut {
+		left[string(out.PkScript)] += out.Value
+	}
+	for _, out := range a.Tx.TxOut {
+		script := string(out.PkScript)
+		if left[script] -= out.Value; left[script] < 0 && !a.IsChange(out.PkScript) {
+			return true
+		}
+	}
+	return false
 }

@@ -5,9 +5,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
 
 // TestEveryMemberSignsWithEveryKey checks rule W4: no member's policy has seen the decision, a faulty member does not
@@ -120,6 +124,56 @@ func TestPausedMembersStopAllButExemptPayments(t *testing.T) {
 	w.Settle()
 	w.mine(1)
 	w.wantPaid("bob", 100_000)
+}
+
+// TestReplacementPassesAPauseOnlyIfItReleasesNothing checks each condition of rule W16 for an attempt that drops one of
+// two payees. The dropped payee is never broadcast again.
+func TestReplacementPassesAPauseOnlyIfItReleasesNothing(t *testing.T) {
+	for _, obstacle := range []string{"none", "original unsigned", "original lost an input", "payee gets more"} {
+		t.Run(obstacle, func(t *testing.T) {
+			w := newWorldWith(t, moduletest.Config{Founders: 2, Unchecked: true}, false)
+			w.fund(shop, 500_000, 400_000)
+			if obstacle == "original unsigned" {
+				w.pause(w.Members...)
+			}
+			decide := func(f func(*toy, module.Env) error) {
+				if err := w.decide(f); err != nil {
+					t.Fatal(err)
+				}
+			}
+			decide(func(t *toy, env module.Env) error {
+				first := must(t.build(order{payee: "alice", amount: 100_000}, nil, must(t.wallet.Quote())))
+				second := must(t.wallet.Input(t.wallet.Spendable(shop)[1]))
+				both := t.wallet.NewAttempt(append(first.Inputs, second),
+					append(first.Tx.TxOut, market.Output(market.Script("wrong"), second.Value-1000)))
+				both.Change, both.Note = first.Change, first.Note
+				return t.begin(env, wallet.Terms{Owner: shop}, both)
+			})
+			w.pause(w.Members...)
+			p, kept := w.payment(1), order{payee: "alice", amount: 100_000}
+			w.market.Evict(p.Newest().TxID)
+			switch obstacle {
+			case "payee gets more":
+				kept.amount++
+			case "original lost an input":
+				theft := []*wire.TxOut{market.Output(market.Script("thief"), 300_000)}
+				w.force(w.market.Trust(w.wallet().NewAttempt(p.Newest().Inputs[1:], theft).Tx))
+			}
+			decide(func(t *toy, env module.Env) error {
+				inputs := t.wallet.Remaining(p.Newest())
+				return t.addAttempt(env, 1, must(t.build(kept, inputs, must(t.wallet.QuoteReplacement(p)))))
+			})
+			if obstacle == "none" {
+				w.market.SetFeeRate(bitcoin.PerVByte(15)) // so that only a bump confirms
+			}
+			w.mine(4)
+			if w.wantPaid("wrong"); obstacle == "none" {
+				w.wantPaid("alice", kept.amount)
+			} else if s := w.status(w.Members[0], 1); s.Signed || !strings.Contains(s.Wait.Until, "other payouts too") {
+				t.Errorf("the replacement is signed: %t, and waits for %v; want the advice to cancel", s.Signed, s.Wait)
+			}
+		})
+	}
 }
 
 // TestPauseActsBeforeTheLogHasIt checks rule W11.

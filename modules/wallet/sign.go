@@ -127,12 +127,18 @@ func (r *Reactor) Signatures(task module.Hash) [][]byte { return r.signatures.by
 
 // newestSigned returns the index of the newest attempt whose signatures this member has, or -1.
 func (r *Reactor) newestSigned(p Payment) int {
-	for i, a := range slices.Backward(p.Attempts) {
-		if !slices.ContainsFunc(a.keys(), func(key [33]byte) bool { return r.Signatures(p.taskID(i, key)) == nil }) {
+	for i := range slices.Backward(p.Attempts) {
+		if r.hasSignatures(p, i) {
 			return i
 		}
 	}
 	return -1
+}
+
+// hasSignatures reports whether this member has the signatures for every input of an attempt.
+func (r *Reactor) hasSignatures(p Payment, attempt int) bool {
+	isMissing := func(key [33]byte) bool { return r.Signatures(p.taskID(attempt, key)) == nil }
+	return !slices.ContainsFunc(p.Attempts[attempt].keys(), isMissing)
 }
 
 // Transaction returns the newest attempt of a payment whose signatures this member has, ready to be broadcast.

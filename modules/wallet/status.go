@@ -79,7 +79,11 @@ func (r *Reactor) wait(local module.Local, p Payment) module.Wait {
 	var until string
 	switch p.State {
 	case Pending:
-		return r.pendingWait(local, p)
+		wait := r.pendingWait(local, p)
+		if isPaused := len(wait.Members) > 0 || wait.Reason == WaitUnknownSpend; isPaused && p.isRevoked(0) {
+			wait.Until += "; to replace the cancelled transaction despite the pause, cancel its other payouts too"
+		}
+		return wait
 	case Broken:
 		until = "the lost input returns, or the payment is rebuilt without it"
 		if _, err := r.module.rebuild(p); err != nil {
@@ -109,7 +113,7 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 			return module.Wait{Reason: WaitSignature, Until: "its owner lets this member sign: " + err.Error()}
 		}
 		until := fmt.Sprintf("%d members sign", local.Committee().Threshold())
-		return r.membersWait(local, WaitSignature, until, p.ignoresPauses())
+		return r.membersWait(local, WaitSignature, until, r.IgnoresPauses(p))
 	}
 	rate := float64(p.Newest().Fee()) / float64(p.Newest().Weight().VBytes())
 	until := fmt.Sprintf("its transaction confirms at %.1f sat/vB", rate)
@@ -128,7 +132,7 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 		return r.refusalWait(local, chain.ErrNotReady)
 	default:
 		until += fmt.Sprintf(", or %d members vote for the fee bump", local.Committee().Threshold())
-		return r.membersWait(local, WaitUnconfirmed, until, p.ignoresPauses())
+		return r.membersWait(local, WaitUnconfirmed, until, r.IgnoresPauses(p))
 	}
 	return module.Wait{Reason: WaitUnconfirmed, Until: until}
 }

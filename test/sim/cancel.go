@@ -8,6 +8,8 @@ import (
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // CancelNextDraft lets the operators cancel the next sweep or payday that begins. Some full blocks give them time.
@@ -24,6 +26,41 @@ func (a *audit) followCancellation(t *attempt, state wallet.Payment) {
 		a.cancelsNext = false
 		w.Jam(2, bitcoin.PerVByte(10))
 		w.After(0, func() { w.Propose(w.Author(), wallet.Name, wallet.CancelProposal(state.ID)) })
+	}
+}
+
+// onlyDropsPayees reports whether an earlier attempt pays all payees of t and others, and may be signed (W16).
+func (t *attempt) onlyDropsPayees() bool {
+	return slices.ContainsFunc(t.payment.attempts, func(earlier *attempt) bool {
+		isNew := func(payee string) bool { return !slices.Contains(earlier.payees, payee) }
+		return len(t.payees) < len(earlier.payees) && !slices.ContainsFunc(t.payees, isNew) && earlier.mayBeSigned()
+	})
+}
+
+// followUpCancellations lets the operators find that a cancelled sweep or payday was right after all. They give the
+// rewards their tables back, and approve the drafts that wait for them (P21, T11).
+func (e *economy) followUpCancellations() {
+	if !slices.ContainsFunc(e.audit.payments, (*payment).isCancelledDraft) {
+		return
+	}
+	for _, n := range filter(e.world.Members(), func(n *Node) bool { return n.isCorrect() && n.isCaughtUp() }) {
+		b := wiring.Of(n.Core)
+		for _, p := range slices.Clone(e.world.ledger.open) {
+			if p.Author == "" && b.Approval.NeedsOperator(p.ID, p.Author) {
+				n.try(func() (replica.Ticket, error) { return n.Core.Replica.Back(n.Now(), p.ID, replica.Back) })
+			}
+		}
+		if e.pool == nil {
+			continue
+		}
+		for _, r := range b.Hub.Rewards() {
+			if table := b.Hub.CancelledTable(r.OutPoint); len(table) > 0 {
+				n.call(hub.Name, func(module.Local) module.Effects {
+					_ = b.HubReactor.Correct(r.OutPoint, table) // The operator tries again with the next block.
+					return module.Effects{}
+				})
+			}
+		}
 	}
 }
 

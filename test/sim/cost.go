@@ -45,16 +45,13 @@ func (a *audit) checkFeeAlerts(n *Node) {
 	}
 }
 
-// hasPolicyAlert reports whether an honest member tells its operator that a limit or a cancellation holds payments
-// back. Neither excuses a delay otherwise, so a payment that they stop silently misses its deadline.
+// hasPolicyAlert reports whether an honest member tells its operator that a limit holds payments back. A limit
+// excuses no delay otherwise, so a payment that it stops silently misses its deadline.
 func (e *economy) hasPolicyAlert() bool {
-	reasons := []string{approval.WaitDailyLimit, hub.WaitLimit}
-	if slices.ContainsFunc(e.audit.payments, (*payment).isCancelledDraft) {
-		reasons = append(reasons, approval.WaitRefused)
-	} else if e.Limits.Daily+e.Limits.Spend+e.Limits.Payee == 0 {
+	if e.Limits.Daily+e.Limits.Spend+e.Limits.Payee == 0 {
 		return false
 	}
 	return slices.ContainsFunc(e.world.Members(), func(n *Node) bool {
-		return n.isCorrect() && n.process != nil && n.waitsFor(reasons...)
+		return n.isCorrect() && n.process != nil && n.waitsFor(approval.WaitDailyLimit, hub.WaitLimit)
 	})
 }

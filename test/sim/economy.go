@@ -192,6 +192,7 @@ func (e *economy) tick() {
 	}
 	e.clients.tend()
 	e.escrow.tend()
+	e.followUpCancellations()
 	if blocks := e.audit.blocksToFinality(); blocks > 0 {
 		w.Mine(min(blocks, 25))
 	} else {

@@ -217,8 +217,14 @@ func (a *audit) checkSigned(tx *wire.MsgTx) {
 		return
 	}
 	t.signed = tx.Copy()
-	paused := filter(w.Members(), func(n *Node) bool { return a.clients.wasPaused(n, t.entry) })
-	if len(w.Members())-len(paused) < w.Committee().Threshold() && !t.payment.isExempt() && !t.cancels {
-		w.failf("I8: attempt %v of %v was signed while %v were paused", t.id, t.payment, paused)
+	if !t.mayBeSigned() {
+		w.failf("I8: attempt %v of %v was signed while too many members were paused", t.id, t.payment)
 	}
+}
+
+// mayBeSigned reports whether the members' pauses have allowed a signature at some time since the attempt was made.
+func (t *attempt) mayBeSigned() bool {
+	a := t.payment.audit
+	signers := protocols.Count(a.world.Members(), func(n *Node) bool { return !a.clients.wasPaused(n, t.entry) })
+	return signers >= a.world.Committee().Threshold() || t.payment.isExempt() || t.cancels || t.onlyDropsPayees()
 }

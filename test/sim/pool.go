@@ -154,7 +154,7 @@ func (p *miningPool) record(event module.Event) {
 		p.height = max(p.height, event.Height)
 	case hub.TableDecided:
 		r := protocols.Find(p.rewards, func(r *reward) bool { return r.outpoint == event.Reward })
-		if r == nil || event.Revision > 0 {
+		if r == nil || event.Revision > 0 && !slices.ContainsFunc(p.audit.payments, (*payment).isCancelledDraft) {
 			p.world.failf("I7: %v gets table %d, which no honest member wants", event.Reward, event.Revision)
 		}
 		r.hasTable = true
@@ -183,6 +183,11 @@ func (p *miningPool) checkAccounts(n *Node) {
 		}
 		for _, account := range table {
 			owned[account.ID] += account.Amount
+		}
+	}
+	for _, r := range wiring.Of(n.Core).Hub.Rewards() {
+		for _, account := range wiring.Of(n.Core).Hub.CancelledTable(r.OutPoint) {
+			owned[account.ID] += account.Amount // The operators will give it back.
 		}
 	}
 	for _, miner := range p.miners {

@@ -231,7 +231,7 @@ func (b *Bitcoin) IsExempt(signer module.Signer, task module.SigningTask) bool {
 		return true
 	case b.WalletReactor:
 		p, ok := b.WalletReactor.PaymentOf(task.ID)
-		return ok && (p.Exempt || p.Newest().Cancels)
+		return ok && b.WalletReactor.IgnoresPauses(p)
 	}
 	return false
 }

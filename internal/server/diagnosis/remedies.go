@@ -124,7 +124,8 @@ var remedies = []remedy{
 		"the operators must give the pool's software the result of 'frostfed pool address'",
 		pb.Wait_REASON_OLD_POOL_ADDRESS),
 	when(levelWarning, "the members have not agreed how to divide a mining reward",
-		"the operators must check their sources of shares; see 'frostfed pool rewards'",
+		"the operators must check their sources of shares, or after a cancelled payday run 'frostfed pool correct'; "+
+			"see 'frostfed pool rewards'",
 		pb.Wait_REASON_UNDECIDED, pb.Wait_REASON_CORRECTION),
 	when(levelWarning, "an upgrade waits for {members}",
 		"{operators} must install the new release; see docs/run/upgrade.md", pb.Wait_REASON_UPGRADE),

@@ -40,7 +40,8 @@ func findReward(ctx context.Context, c cli.MemberClient, id string) (*pb.Reward,
 	switch len(found) {
 	case 0:
 		return nil, cli.Hinted(fmt.Errorf("%w matches %q", errNoReward, id),
-			"see 'frostfed pool rewards'; paid rewards are "+pastRewards)
+			"see 'frostfed pool rewards'; the rewards of a cancelled payday return after 100 blocks, and "+
+				"paid rewards are "+pastRewards)
 	case 1:
 		return found[0], nil
 	}
@@ -132,9 +133,12 @@ func printReward(w io.Writer, r *pb.Reward) {
 	if r.Decided {
 		return
 	}
-	if r.BlockHash == "" {
+	switch {
+	case r.Revision > 0:
+		fmt.Fprintln(w, "\nThe operators have removed its table or cancelled its payday, so no pool node is asked.")
+	case r.BlockHash == "":
 		fmt.Fprintln(w, "\nThis reward was imported, so the members do not ask their pool nodes.")
-	} else {
+	default:
 		fmt.Fprintln(w, "\nThe members ask their pool nodes again with each block.")
 	}
 	fmt.Fprintf(w, "t operators can give it a table with 'frostfed pool correct %s FILE'.\n", id)

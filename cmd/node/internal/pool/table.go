@@ -43,9 +43,6 @@ func showTable(ctx context.Context, a *cli.App, c cli.MemberClient, id string, f
 			request.Parent = "poolUtxos/" + id
 		case err != nil:
 			return err
-		case !r.Decided && !f.mismatched:
-			return cli.NotReady(errors.New("the reward has no table yet"),
-				"see why with 'frostfed pool rewards %s'", id)
 		default:
 			request.Parent = r.Name
 		}
@@ -53,6 +50,9 @@ func showTable(ctx context.Context, a *cli.App, c cli.MemberClient, id string, f
 	all, err := cli.AllPages(ctx, c.ListTableRows, request)
 	if err != nil {
 		return err
+	}
+	if len(all.TableRows) == 0 {
+		return cli.NotReady(errors.New("the reward has no table yet"), "see why with 'frostfed pool rewards %s'", id)
 	}
 	return a.Show(all, func(w io.Writer) { writeOwners(w, all.TableRows) })
 }

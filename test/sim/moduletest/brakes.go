@@ -1,0 +1,26 @@
+package moduletest
+
+// A Brake is a way in which operators restrain payments.
+type Brake string
+
+// The brakes.
+const (
+	Pause  Brake = "pause"  // all members pause
+	Cancel Brake = "cancel" // the members decide to cancel the payment
+	Limit  Brake = "limit"  // all members set limits that the payment exceeds
+	Retire Brake = "retire" // the members retire the key that holds the funds
+)
+
+// Brakes returns each brake alone, and each pair in both orders.
+func Brakes() (rows [][]Brake) {
+	all := []Brake{Pause, Cancel, Limit, Retire}
+	for _, first := range all {
+		rows = append(rows, []Brake{first})
+		for _, second := range all {
+			if second != first {
+				rows = append(rows, []Brake{first, second})
+			}
+		}
+	}
+	return rows
+}
