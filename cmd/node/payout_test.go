@@ -68,14 +68,15 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	notAuthor := bob.run("proposal withdraw "+dave.proposalOf(typo), cli.ExitError)
 	bob.run(bob.hintOf(notAuthor), cli.ExitOK, "^no +member2")
 	dave.run("proposal withdraw "+dave.proposalOf(typo), cli.ExitOK, "withdrawn")
-	ended := dave.run("proposal reject "+dave.proposalOf(typo), cli.ExitError)
-	dave.run(dave.hintOf(ended), cli.ExitOK, "withdrawn")
+	dave.run("proposal reject "+dave.proposalOf(typo), cli.ExitOK, "withdrawn", "^In force")
 
 	// An approval shows the rows, and needs a yes.
 	bob.run("proposal approve "+number, cli.ExitError, firstPayee, "not confirmed")
 	bob.run("proposal list", cli.ExitOK, "to vote")
 	bob.exec("y\n", "proposal approve "+number).want(t, cli.ExitOK, firstPayee, "^yes +.*member2")
 	txid := carol.capture(carol.run(add+" --wait", cli.ExitOK, "has accepted it").stdout, `^txid +(\w+)`)
+	late := dave.run("proposal reject "+number, cli.ExitError, "too late")
+	dave.run(dave.hintOf(late), cli.ExitOK, "approved")
 	c.Mine(1)
 	dave.run(`payout show "week 47" --wait=confirmed`, cli.ExitOK, "^state +confirmed", txid)
 
@@ -106,7 +107,7 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	bob.approve(number, `cancel the payout "large"`, "5.00010000 BTC")
 	carol.approve(number)
 	carol.run("payout show large --wait", cli.ExitRefused, "is cancelled")
-	carol.run("payout cancel large --wait", cli.ExitOK, "^state +cancelled")
+	carol.run("payout cancel large --wait", cli.ExitOK, "^state +cancelled", "^In force, and final")
 	carol.run("payout cancel --payment 1", cli.ExitError, "cancel a payout by its ID")
 	carol.run(large, cli.ExitError)
 

@@ -65,6 +65,7 @@ func TestGuides(t *testing.T) {
 		t.Run(strings.Join(pages, ","), func(t *testing.T) {
 			t.Parallel()
 			r := newReading(t)
+			r.keepMining()
 			for _, page := range pages {
 				r.follow(page)
 			}
@@ -126,8 +127,12 @@ func newReading(t *testing.T) *reading {
 		t.Fatalf("fund the payer's wallet: %v", err)
 	}
 	r.node.Mine(t, 100)
+	return r
+}
 
-	// Every transaction gets six confirmations, also one that arrives while the blocks for another are mined.
+// keepMining gives every transaction six confirmations, also one that arrives while the blocks for another are mined.
+func (r *reading) keepMining() {
+	t, ctx := r.t, r.t.Context()
 	var miner sync.WaitGroup
 	t.Cleanup(miner.Wait)
 	miner.Go(func() {
@@ -140,7 +145,6 @@ func newReading(t *testing.T) *reading {
 			}
 		}
 	})
-	return r
 }
 
 // bury mines until the last five blocks hold only their coinbase.
@@ -190,9 +194,14 @@ func (r *reading) newOperator(name string) *operator {
 	return o
 }
 
-// follow executes the blocks of a page from top to bottom.
+// follow executes a page, except for the section that TestGuidesEmergency runs.
 func (r *reading) follow(page string) {
-	text := r.examples.Replace(string(readFile(r.t, filepath.Join(guides, page))))
+	r.execute(page, emergencySection.ReplaceAllString(string(readFile(r.t, filepath.Join(guides, page))), ""))
+}
+
+// execute runs the blocks of a text from top to bottom.
+func (r *reading) execute(page, text string) {
+	text = r.examples.Replace(text)
 	text = signetAddress.ReplaceAllStringFunc(text, func(address string) string {
 		return must(bitcoin.EncodeAddress(bitcoin.Regtest, must(bitcoin.ParseAddress(bitcoin.Signet, address))))
 	})

@@ -19,8 +19,8 @@ func pauseCmd(a *cli.App) *cobra.Command {
 		Long: `Immediately stop this member from signing with any key, and from voting for spends. The
 member keeps running and still takes part in consensus. The pause needs no other member,
 survives a restart, and lasts until you run 'frostfed admin resume'. A key can still sign
-as long as its threshold of members have not paused. A pause does not stop bond transitions
-or a pool's renewals, and transactions that are already signed can still confirm.
+as long as its threshold of members have not paused. A pause does not stop cancellations,
+bond transitions or a pool's renewals, and what is already signed can still confirm.
 
 JSON: effect; proposal (always null).`,
 		Example: "  frostfed admin pause --reason audit",
@@ -31,8 +31,17 @@ JSON: effect; proposal (always null).`,
 		if _, err := s.Member.Pause(s.Submit, &pb.PauseRequest{Reason: reason}); err != nil {
 			return s.VoteError(vote.IfSent(err))
 		}
-		return s.ShowDecision(nil, "This member is paused until 'frostfed admin resume'. "+
-			"Its approvals of requests to sign are void."+vote.PauseNotes(s.Submit, s.Member))
+		effect := "In force: this member is paused until 'frostfed admin resume'."
+		status, _ := s.Member.GetStatus(s.Submit, &pb.GetStatusRequest{}) // only for the note
+		if c := status.GetCommittee(); c != nil {
+			if missing := len(c.Members) - int(c.Threshold) + 1 - len(status.Pauses); missing > 0 {
+				effect += fmt.Sprintf(" Pending: the others can still sign without it, so %d more must pause.", missing)
+			} else {
+				effect += " Fewer than t members remain, but what is already signed can still confirm."
+			}
+		}
+		effect += " This member's approvals of requests to sign are void."
+		return s.ShowDecision(nil, effect+vote.PauseNotes(s.Submit, s.Member))
 	})
 }
 
@@ -68,7 +77,8 @@ JSON: proposal (Proposal of the API, or null); effect.`,
 			effect += fmt.Sprintf(" All members still pause after the unknown transaction %s; see "+
 				"'frostfed admin resume --help'.", spends[len(spends)-1].Txid)
 		}
-		return s.ShowDecision(nil, effect)
+		effect += " This member's approvals of requests to sign are void."
+		return s.ShowDecision(nil, effect+vote.PauseNotes(s.Submit, s.Member))
 	})
 }
 

@@ -137,7 +137,10 @@ JSON: Token of the API.`,
 			if err != nil {
 				return err
 			}
-			return a.Show(res, func(w io.Writer) { fmt.Fprintf(w, "%s is revoked\n", cli.Clean(res.Name)) })
+			return a.Show(res, func(w io.Writer) {
+				fmt.Fprintf(w, "%s is revoked\nIn force: it makes no more calls. Its proposals and votes still count; "+
+					"see 'frostfed proposal list' and 'frostfed payout list'.\n", cli.Clean(res.Name))
+			})
 		},
 	}
 }

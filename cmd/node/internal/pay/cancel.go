@@ -2,6 +2,7 @@ package pay
 
 import (
 	"errors"
+	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -50,8 +51,11 @@ JSON: proposal; payout or payment.`,
 	})
 }
 
+// A cancellable is a payout or a payment.
+type cancellable interface{ GetCancellation() pb.Cancellation }
+
 // cancel votes to cancel the payout or the payment with an ID, and reports the result. kind says which it is.
-func cancel[T interface{ GetCancellation() pb.Cancellation }](
+func cancel[T cancellable](
 	s *vote.Session, kind, id string, get func(name string) (T, error), show func(io.Writer, T),
 ) error {
 	name := kind + "s/" + id
@@ -87,7 +91,22 @@ func cancel[T interface{ GetCancellation() pb.Cancellation }](
 		} else {
 			show(w, target)
 		}
+		fmt.Fprintf(w, "\n%s\n", cancellationEffect(target))
 	})
+}
+
+// cancellationEffect says how far a cancellation that is not too late has come.
+func cancellationEffect(target cancellable) string {
+	payout, _ := target.(*pb.Payout)
+	switch {
+	case payout.GetState() == pb.Payout_STATE_CANCELLED:
+		return "In force, and final."
+	case target.GetCancellation() == pb.Cancellation_CANCELLATION_SUCCEEDED:
+		return "In force, but not final until the replacement has 100 confirmations."
+	case target.GetCancellation() == pb.Cancellation_CANCELLATION_PENDING:
+		return "Pending: the original can confirm until a block holds its replacement."
+	}
+	return "Pending: nothing is cancelled until t members have voted for it."
 }
 
 func printPayments(w io.Writer, payments ...*pb.Payment) {

@@ -232,7 +232,40 @@ JSON: Proposal of the API; for a request to sign, effect.`,
 			return err
 		}
 		p, err := s.Member.RejectProposal(s.Submit, &pb.RejectProposalRequest{Name: name})
-		return s.showVote(p, IfSent(err))
+		if cli.HasReason(err, pb.ErrorInfo_REASON_ENDED) {
+			if ended, getErr := s.Member.GetProposal(s.Submit, &pb.GetProposalRequest{Name: name}); getErr == nil {
+				p, err = ended, nil
+			}
+		}
+		if err != nil {
+			return s.VoteError(IfSent(err))
+		}
+		return s.showRejection(p)
+	})
+}
+
+// showRejection reports whether a rejection has stopped its proposal.
+func (s *Session) showRejection(p *pb.Proposal) error {
+	id, effect := cli.IDOf(p.Name), "In force: this proposal can never take effect."
+	switch p.State {
+	case pb.Proposal_STATE_APPROVED:
+		return cli.Hinted(fmt.Errorf("too late: proposal %s was approved", id),
+			"see 'frostfed proposal show %s'; 'frostfed payout cancel' may still stop a payment", id)
+	case pb.Proposal_STATE_UNKNOWN, pb.Proposal_STATE_UNSPECIFIED:
+		return decisionError(p)
+	case pb.Proposal_STATE_OPEN:
+		effect = "Pending: the others can still approve it, until enough operators have rejected it."
+	case pb.Proposal_STATE_REFUSED, pb.Proposal_STATE_FAILED, pb.Proposal_STATE_WITHDRAWN, pb.Proposal_STATE_ORPHANED:
+	}
+	switch {
+	case p.GetPayday() != nil:
+		effect += "\nTomorrow's payday pays the same tables, unless you change them with 'frostfed pool correct'."
+	case p.GetSweep() != nil:
+		effect += "\nThe members draft another sweep tomorrow."
+	}
+	return s.Show(p, func(w io.Writer) {
+		cli.Fields(w, append([][2]string{{"proposal", id + ": " + ProposalTitle(p)}}, tallyFields(p)...))
+		fmt.Fprintf(w, "\n%s\n", effect)
 	})
 }
 

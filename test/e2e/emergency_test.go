@@ -1,0 +1,107 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/internal/base/repeat"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+var emergencySection = regexp.MustCompile(`(?ms)^## In an emergency$.*?^## `)
+
+// incident prepares a thief's proposal, two payouts that will share a transaction, and a reward with a wrong table.
+const incident = "```\n" + `all$ frostfed init --name $USER --network regtest
+all$ frostfed admin card > $USER.card
+alice$ frostfed found --name pool --pool --cards *.card
+alice$ cp ~/.frostfed/charter.toml .
+bob,carol,dave,erin$ frostfed found --charter charter.toml
+all$ frostfed run
+alice$ frostfed pool address
+alice$ bitcoin-cli generatetoaddress 1 ADDRESS
+all$ frostfed pool rewards
+undecided
+alice,bob,carol,dave$ frostfed pool correct 111 stolen.csv
+alice$ frostfed admin token new shop --right approve
+alice$ frostfed payout add wrong.csv --id theft
+alice,bob,carol,dave$ frostfed payout add wrong.csv --id week-48
+alice,bob,carol,dave$ frostfed payout add right.csv --id rent
+alice$ frostfed wallet address --label float
+alice$ bitcoin-cli sendtoaddress ADDRESS 1
+` + "```"
+
+// TestGuidesEmergency follows the emergency steps of docs/run/paying.md. It mines only between their blocks of
+// commands, because a cancellation races the next block.
+func TestGuidesEmergency(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	const page = "paying.md"
+	steps := fencedBlock.FindAllString(string(emergencySection.Find(readFile(t, filepath.Join(guides, page)))), -1)
+	if len(steps) != 3 {
+		t.Fatalf("the section has %d blocks of commands, want 3", len(steps))
+	}
+	r := newReading(t)
+	var thief, landlord, miner string
+	for _, address := range []*string{&thief, &landlord, &miner} {
+		r.call(address, "getnewaddress")
+	}
+	r.write("wrong.csv", fmt.Sprintf("address,btc\n%s,0.5\n", thief))
+	r.write("right.csv", fmt.Sprintf("address,btc\n%s,0.25\n", landlord))
+	r.write("stolen.csv", fmt.Sprintf("miner,sat\n%s,5000000000\n", thief))
+	r.write("owners.csv", fmt.Sprintf("miner,sat\n%s,5000000000\n", miner))
+	r.execute("the incident", incident)
+	r.node.Mine(t, 6)
+	r.awaitMempool("the payouts", 1, nil)
+	for range 93 { // The reward matures, and the payouts stay in the mempool.
+		r.call(new(any), "generateblock", daemons.Payee("miner"), []string{})
+	}
+	wrong := r.awaitMempool("the payouts and the fan-out", 2, nil)
+
+	r.execute(page, steps[0])
+	r.awaitMempool("both replacements", 2, wrong)
+	r.node.Mine(t, 1)
+	r.execute(page, steps[1])
+	r.node.Mine(t, 99)
+	r.awaitMempool("the renewal that voids the wrong will", 1, nil)
+	r.node.Mine(t, 200)
+	r.execute(page, steps[2])
+	for _, what := range []string{"the right fan-out", "its page"} {
+		r.awaitMempool(what, 1, nil)
+		r.node.Mine(t, 1)
+	}
+	for address, want := range map[string]float64{thief: 0, landlord: 0.25, miner: 50} {
+		var got float64
+		if r.call(&got, "getreceivedbyaddress", address); got > want || got < 0.999*want {
+			t.Errorf("%s has received %v BTC, want %v less fees", address, got, want)
+		}
+	}
+}
+
+func (r *reading) call(result any, method string, params ...any) {
+	r.t.Helper()
+	if err := r.node.Call(r.t.Context(), result, method, params...); err != nil {
+		r.t.Fatalf("%s: %v", method, err)
+	}
+}
+
+// awaitMempool returns the mempool's txids once there are count of them, and none is among replaced.
+func (r *reading) awaitMempool(what string, count int, replaced []string) (ids []string) {
+	r.t.Helper()
+	ctx, cancel := context.WithTimeout(r.t.Context(), kit.Patience)
+	defer cancel()
+	isReplaced := func(id string) bool { return slices.Contains(replaced, id) }
+	for repeat.Pause(ctx, 200*time.Millisecond) {
+		if r.call(&ids, "getrawmempool"); len(ids) == count && !slices.ContainsFunc(ids, isReplaced) {
+			return ids
+		}
+	}
+	r.t.Fatalf("the mempool holds %v, want %s", ids, what)
+	return nil
+}
