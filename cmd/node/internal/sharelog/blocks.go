@@ -55,10 +55,15 @@ func (c *Counter) answerBlocks(ctx context.Context) (isDone bool, problem error)
 	return problem == nil, problem
 }
 
+// mayHold reports whether the file can have the share of a block that has no answer.
+func (f *logFile) mayHold(block chainhash.Hash) bool {
+	return f.searched != block && f.Best <= block.String()
+}
+
 // search stores the answer for a block if a file has its share. The first such line counts, because a miner can submit
 // a share again.
 func (c *Counter) search(ctx context.Context, f *logFile, hash chainhash.Hash) error {
-	if f.searched == hash || f.Best > hash.String() {
+	if !f.mayHold(hash) {
 		return nil
 	}
 	if stored, err := c.stored(hash); stored != nil || err != nil {

@@ -69,6 +69,9 @@ type Counter struct {
 	window  window
 	buffer  *bufio.Reader
 
+	// surveyed is when the whole log was last found in order, with an answer for each block. It is zero otherwise.
+	surveyed time.Time
+
 	// addresses has the address of each login of the last view, because decoding costs more than counting.
 	addresses map[string]string
 
@@ -138,6 +141,10 @@ func (c *Counter) follow(ctx context.Context, v *view) error {
 	if err := c.accept(); err != nil {
 		return err
 	}
+	if c.followNewest(ctx, v) {
+		return nil
+	}
+	c.surveyed = time.Time{}
 	if err := c.list(); err != nil {
 		return err
 	}
@@ -147,16 +154,27 @@ func (c *Counter) follow(ctx context.Context, v *view) error {
 		return err
 	}
 	isDone, blockErr := c.answerBlocks(ctx)
-	last := c.files[len(c.files)-1]
-	if err := c.moveWindow(ctx, last, last.Work); err != nil {
+	if err := c.showWindow(ctx, v); err != nil {
 		return err
 	}
 	if isDone && nodeErr == nil {
 		c.bounds.Needed = c.window.oldest
+		if !c.lacksBlock() {
+			c.surveyed = time.Now()
+		}
+	}
+	return cmp.Or(nodeErr, blockErr)
+}
+
+// showWindow moves the window to the end of the log, and describes it in v.
+func (c *Counter) showWindow(ctx context.Context, v *view) error {
+	last := c.files[len(c.files)-1]
+	if err := c.moveWindow(ctx, last, last.Work); err != nil {
+		return err
 	}
 	v.Oldest, v.Newest = c.window.oldest.Height, last.Modified.UTC()
 	c.describeWindow(v)
-	return cmp.Or(nodeErr, blockErr)
+	return nil
 }
 
 // payee returns the address of a login as the log quotes it, or "". Only polls may call it.

@@ -46,7 +46,7 @@ func (c *Counter) survey(ctx context.Context) error {
 
 // list adds the new files to c.files, and drops the old files that were deleted. An error changes nothing.
 func (c *Counter) list() error {
-	jobs, err := listJobs(c.cfg.Logs)
+	jobs, err := listJobs(c.cfg.Logs, 0)
 	if err != nil {
 		return err
 	}

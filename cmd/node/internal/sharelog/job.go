@@ -27,16 +27,17 @@ func (j job) compare(other job) int {
 // isFirst reports whether a run's log can begin with this job. ckpool may replace job 0 before any miner connects.
 func (j job) isFirst() bool { return uint32(j.ID) <= 1 }
 
-// listJobs returns the jobs of a log in order. filepath.Glob would silently skip a folder that cannot be read.
-func listJobs(logs string) (jobs []job, _ error) {
+// listJobs returns the jobs of a log from a height on, in order. filepath.Glob would silently skip a folder that cannot
+// be read.
+func listJobs(logs string, from int32) (jobs []job, _ error) {
 	folders, err := os.ReadDir(logs)
 	if err != nil {
 		return nil, err
 	}
 	for _, folder := range folders {
 		height, err := strconv.ParseUint(folder.Name(), 16, 31)
-		if err != nil {
-			continue // ckpool keeps its other logs here too.
+		if err != nil || int32(height) < from { // ckpool keeps its other logs here too.
+			continue
 		}
 		entries, err := os.ReadDir(filepath.Join(logs, folder.Name()))
 		if err != nil {

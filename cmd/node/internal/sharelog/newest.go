@@ -1,0 +1,82 @@
+package sharelog
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/bitcoin/chain"
+)
+
+// surveyInterval is the longest time for which damage to an older file can go unnoticed. No answer waits for it or
+// relies on it, because each block causes a survey.
+const surveyInterval = 10 * time.Minute
+
+// followNewest counts the new lines at the last two heights, where ckpool writes, and visits no older file. It returns
+// false if anything else may have happened, including an error. A survey of the whole log must then find out what.
+func (c *Counter) followNewest(ctx context.Context, v *view) bool {
+	if len(c.files) == 0 || time.Since(c.surveyed) >= surveyInterval || time.Since(c.listed) >= maxAbsence {
+		return false
+	}
+	top := c.files[len(c.files)-1].Height
+	first := sort.Search(len(c.files), func(i int) bool { return c.files[i].Height >= top-1 })
+	if !c.isChainUnchanged(ctx, top) || !c.listNewest(c.files[first:], top) {
+		return false
+	}
+	for _, f := range c.files[first:] {
+		if c.read(ctx, f) != nil || f.isHalfWritten || f.mayHold(c.blocks[f.Height]) {
+			return false
+		}
+	}
+	if len(c.changed) > 0 && c.showWindow(ctx, v) != nil {
+		return false
+	}
+	c.bounds.Needed = c.window.oldest
+	return true
+}
+
+// isChainUnchanged reports whether c.blocks still holds. A block commits to all below it.
+func (c *Counter) isChainUnchanged(ctx context.Context, top int32) bool {
+	asked := top + 1
+	for _, f := range slices.Backward(c.files) {
+		if f.Height == asked {
+			continue
+		}
+		asked = f.Height
+		hash, err := c.cfg.Node.BlockHashAt(ctx, asked)
+		if isSame := hash == c.blocks[asked]; !isSame || !errors.Is(err, chain.ErrNotFound) {
+			return isSame && err == nil
+		}
+	}
+	return true
+}
+
+// listNewest adds the new files at the height top, unless the log differs from known in any other way.
+func (c *Counter) listNewest(known []*logFile, top int32) bool {
+	jobs, err := listJobs(c.cfg.Logs, top-1)
+	isSame := func(f *logFile, j job) bool { return f.job == j }
+	if err != nil || len(jobs) < len(known) || !slices.EqualFunc(known, jobs[:len(known)], isSame) ||
+		jobs[len(jobs)-1].Height != top {
+		return false
+	}
+	for i, j := range jobs[len(known):] {
+		if j.ID != jobs[len(known)+i-1].ID+1 { // Only list can tell a gap from a copy.
+			return false
+		}
+		c.changed[j] = &logFile{job: j}
+		c.files = append(c.files, c.changed[j])
+	}
+	c.listed = time.Now()
+	return true
+}
+
+// lacksBlock reports whether the node has named no block for a height below the last, as when it is behind.
+func (c *Counter) lacksBlock() bool {
+	top := c.files[len(c.files)-1].Height
+	isLacking := func(f *logFile) bool { return f.Height < top && c.blocks[f.Height] == chainhash.Hash{} }
+	return slices.ContainsFunc(c.files, isLacking)
+}
