@@ -50,15 +50,19 @@ func (m *Module) scan() {
 		}
 	}
 	m.donations = nil
-	for _, key := range m.chain.TreasuryKeys() {
-		for output := range m.chain.Largest(Name, key) {
-			if output.Value < minValue {
+	for outputs := range m.chain.ByAddress(Name) {
+		short := 0 // outputs of this address that can only be surplus
+		for output := range outputs {
+			if _, isLive := m.chain.Key(output.Key); !isLive || output.Value < minValue || short == maxSurplus {
 				break
 			}
 			if a := payers[string(output.Script)]; a != nil {
 				m.considerDeposit(a, output)
-			} else if output.Path == bond.DonationPath {
-				m.considerDonation(output)
+				if output.Value < m.params.Deposit() {
+					short++
+				}
+			} else if output.Path != bond.DonationPath || !m.considerDonation(output) {
+				break
 			}
 		}
 	}
@@ -106,15 +110,20 @@ func (m *Module) considerSurplus(a *account, output chain.Output) {
 	a.surplus = a.surplus[:min(len(a.surplus), maxSurplus)]
 }
 
-// considerDonation keeps the largest donations that are worth their fee.
-func (m *Module) considerDonation(output chain.Output) {
+// considerDonation keeps the largest donations that are worth their fee. It reports whether a smaller one can matter.
+func (m *Module) considerDonation(output chain.Output) bool {
 	rate, _ := m.chain.FeeRate()
-	if output.Value <= bitcoin.InputFee(rate) || !m.wallet.IsFree(output) && !m.hasEnded() {
-		return
+	isFull := len(m.donations) == bond.MaxDonations
+	if output.Value <= bitcoin.InputFee(rate) || isFull && output.Value <= m.donations[bond.MaxDonations-1].Value {
+		return false
+	}
+	if !m.wallet.IsFree(output) && !m.hasEnded() {
+		return true
 	}
 	m.donations = append(m.donations, bond.Donation{OutPoint: output.OutPoint, Value: output.Value, Key: output.Key})
 	slices.SortStableFunc(m.donations, func(a, b bond.Donation) int { return cmp.Compare(b.Value, a.Value) })
 	m.donations = m.donations[:min(len(m.donations), bond.MaxDonations)]
+	return true
 }
 
 // isExpired reports whether half of the relative time lock of a deposit that confirmed at height has passed. The other

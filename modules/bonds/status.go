@@ -144,8 +144,13 @@ func (m *Module) Claims(bondKey [32]byte) []bond.UTXO {
 		return u, bytes.Equal(script, scripts[key])
 	}
 	var deposits []bond.UTXO
-	for output := range m.chain.Unspent(Name) {
-		if u, ok := asDeposit(output.OutPoint, output.Value, output.Key, output.Script); ok {
+	for outputs := range m.chain.ByAddress(Name) {
+		limit := len(deposits) + maxClaimedDeposits
+		for output := range outputs {
+			u, ok := asDeposit(output.OutPoint, output.Value, output.Key, output.Script)
+			if !ok || len(deposits) == limit {
+				break
+			}
 			deposits = append(deposits, u)
 		}
 	}

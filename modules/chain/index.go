@@ -15,7 +15,7 @@ import (
 // status must not visit them all (C8).
 type index struct {
 	// Each map holds every UTXO, under the key that indexKeys returns. The maps are never stored.
-	byOutPoint, byValue, byMaturity *blobmap.Map[*Output]
+	byOutPoint, byValue, byMaturity, byAddress *blobmap.Map[*Output]
 
 	// balances holds the sum of the UTXOs of each owner.
 	balances map[string]bitcoin.Sat
@@ -23,7 +23,7 @@ type index struct {
 
 func newIndex() index {
 	ordered := func() *blobmap.Map[*Output] { return blobmap.New(func(*Output) []byte { return nil }, nil) }
-	return index{ordered(), ordered(), ordered(), make(map[string]bitcoin.Sat)}
+	return index{ordered(), ordered(), ordered(), ordered(), make(map[string]bitcoin.Sat)}
 }
 
 // ownerKey returns the prefix of an owner's keys in an index. The prefix is a hash of the owner's name, because the
@@ -32,29 +32,34 @@ func ownerKey(owner string) string { return string(chainhash.HashB([]byte(owner)
 
 func numberKey(n uint64) string { return string(binary.BigEndian.AppendUint64(nil, n)) }
 
-func indexKeys(o Output) (byOutPoint, byValue, byMaturity string) {
+func addressKey(o Output) string { return string(chainhash.HashB(o.Script)) }
+
+func indexKeys(o Output) (byOutPoint, byValue, byMaturity, byAddress string) {
 	owner, outPoint, matureAt := ownerKey(o.Owner), outputKey(o.OutPoint), o.Height+SafeDepth-1
 	if o.Coinbase {
 		matureAt = o.Height + FinalDepth - 1
 	}
 	return owner + outPoint,
 		owner + string(o.Key[:]) + numberKey(^uint64(o.Value)) + outPoint,
-		owner + numberKey(uint64(matureAt)) + outPoint
+		owner + numberKey(uint64(matureAt)) + outPoint,
+		owner + addressKey(o) + numberKey(^uint64(o.Value)) + outPoint
 }
 
 func (x *index) add(o Output) {
-	byOutPoint, byValue, byMaturity := indexKeys(o)
+	byOutPoint, byValue, byMaturity, byAddress := indexKeys(o)
 	x.byOutPoint.Set(byOutPoint, &o)
 	x.byValue.Set(byValue, &o)
 	x.byMaturity.Set(byMaturity, &o)
+	x.byAddress.Set(byAddress, &o)
 	x.balances[o.Owner] += o.Value
 }
 
 func (x *index) remove(o Output) {
-	byOutPoint, byValue, byMaturity := indexKeys(o)
+	byOutPoint, byValue, byMaturity, byAddress := indexKeys(o)
 	x.byOutPoint.Delete(byOutPoint)
 	x.byValue.Delete(byValue)
 	x.byMaturity.Delete(byMaturity)
+	x.byAddress.Delete(byAddress)
 	x.balances[o.Owner] -= o.Value
 }
 
@@ -78,6 +83,22 @@ func (m *Module) Unspent(owner string) iter.Seq[Output] {
 // Largest returns the UTXOs of one module at one treasury key, by descending value and then by outpoint.
 func (m *Module) Largest(owner string, key [33]byte) iter.Seq[Output] {
 	return outputsFrom(m.unspent.byValue, ownerKey(owner)+string(key[:]), "")
+}
+
+// ByAddress returns the UTXOs of one module for each address that has any, by descending value and then by outpoint.
+// The UTXOs of an address that the caller does not read cost no time.
+func (m *Module) ByAddress(owner string) iter.Seq[iter.Seq[Output]] {
+	return func(yield func(iter.Seq[Output]) bool) {
+		ordered, prefix := m.unspent.byAddress, ownerKey(owner)
+		for from, more := "", true; more; {
+			more = false
+			for largest := range outputsFrom(ordered, prefix, from) {
+				more = yield(outputsFrom(ordered, prefix+addressKey(largest), ""))
+				from = addressKey(largest) + numberKey(^uint64(0)) // no UTXO has the value 0
+				break
+			}
+		}
+	}
 }
 
 // Recent returns the UTXOs of one module that are less than SafeDepth deep, or FinalDepth if a coinbase created them.
