@@ -119,6 +119,6 @@ func (m *Module) Closing() (reserveTo string, isDone bool) {
 // never falls far enough.
 func (m *Module) delaysClosing(r Return) bool {
 	script, isPayable := m.payee(r)
-	rate, _ := m.chain.FeeRate()
+	rate := m.wallet.CalmRate()
 	return isPayable && (r.Lock.Path == bond.BondPath || r.Value >= bond.MinAmount || r.isWorthItsFee(script, rate))
 }

@@ -236,6 +236,10 @@ func TestClosingWaitsForNoStuckSmallReturn(t *testing.T) {
 	w.mine(1)
 	w.MustDecide(bonds.Name, w.closeProposal("heir"))
 	w.wantReturn(at, "no longer needed", "transaction")
+	if _, isDone := w.app().bonds.Closing(); isDone {
+		t.Error("one block's fee rate has ended the wait for a return")
+	}
+	w.mine(wallet.SpikeBlocks)
 	if _, isDone := w.app().bonds.Closing(); !isDone {
 		t.Error("the closing waits for a return that cannot confirm")
 	}

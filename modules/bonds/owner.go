@@ -55,9 +55,6 @@ func (m *Module) withExits(quote wallet.Quote) wallet.Quote {
 // attempt builds a transition at the fee of a quote.
 func (m *Module) attempt(t bond.Transition, quote wallet.Quote) (wallet.Attempt, error) {
 	reserve, weight := m.federation.Measure(t)
-	if t.Previous != nil && isRenewal(t.Previous.Descriptor, t.Descriptor) {
-		quote = quote.Patient() // any other transition holds up a node, or takes the bonds from an older key
-	}
 	fee, err := m.withExits(quote).Fee(weight, budget(reserve))
 	if err != nil {
 		return wallet.Attempt{}, err

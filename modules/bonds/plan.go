@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -53,7 +54,8 @@ func (m *Module) nextPayment(committee module.Committee) (wallet.Terms, wallet.A
 	if err != nil {
 		return wallet.Terms{}, wallet.Attempt{}, err
 	}
-	quote, err := m.wallet.Quote()
+	inputs := protocols.Map(m.federation.Inputs(t), func(u bond.UTXO) wire.OutPoint { return u.OutPoint })
+	quote, err := m.wallet.Quote(inputs...)
 	if err != nil {
 		return wallet.Terms{}, wallet.Attempt{}, err
 	}

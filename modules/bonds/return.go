@@ -141,7 +141,7 @@ func (m *Module) planReturn(r Return) (_ wallet.Attempt, until string) {
 		limit = maxSmallReturns
 	}
 	script, isPayable := m.payee(r)
-	quote, noRate := m.wallet.Quote()
+	quote, noRate := m.wallet.Quote(r.OutPoint)
 	switch output, _ := m.chain.Output(r.OutPoint); {
 	case !isPayable:
 		return wallet.Attempt{}, "its owner exits, because the address is invalid or is a deposit address"
@@ -195,7 +195,7 @@ func (m *Module) firstReturn(r Return, to []byte, quote wallet.Quote) (wallet.At
 // returnAttempt pays one input, less the fee of a quote, to a scriptPubKey. The attempt's note is the owner's name.
 func (m *Module) returnAttempt(in wallet.Input, to []byte, owner string, quote wallet.Quote) (wallet.Attempt, error) {
 	a := m.wallet.NewAttempt([]wallet.Input{in}, []*wire.TxOut{{PkScript: to}})
-	fee, err := quote.Patient().Fee(a.Weight(), bond.MaxReturnFee(in.Value))
+	fee, err := quote.Fee(a.Weight(), bond.MaxReturnFee(in.Value))
 	a.Tx.TxOut[0].Value, a.Note = int64(in.Value-fee), []byte(owner)
 	return a, err
 }

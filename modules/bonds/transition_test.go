@@ -166,13 +166,13 @@ func TestSecondFoundingWaitsForTheOperators(t *testing.T) {
 // TestDonationsFillTheFeeReserve checks rules B9 and B11: a transition waits while the reserve cannot pay, the status
 // gives an address, and an old address keeps working. Dust is left alone.
 func TestDonationsFillTheFeeReserve(t *testing.T) {
-	w := newBonded(t, 4)
+	w := newBonded(t, 4, func(p *bonds.Params) { p.Renewal, p.Delay = 80, 120 })
 	w.wantWait(bonds.WaitReserve, false, "at 2 sat/vB")
 	w.market.SetFeeRate(bitcoin.PerVByte(40))
 	w.mine(1)
 	w.wantWait(bonds.WaitReserve, true, "at 40 sat/vB")
 	w.market.SetFeeRate(bitcoin.PerVByte(180))
-	w.mine(1)
+	w.mine(wallet.SpikeBlocks)
 	donation, dust := w.donate(500_000), w.donate(5_000)
 	w.Rotate()
 	w.mine(5)
@@ -194,7 +194,7 @@ func TestDonationsFillTheFeeReserve(t *testing.T) {
 func TestDonationRescuesAStuckTransition(t *testing.T) {
 	w := newBonded(t, 4, func(p *bonds.Params) { p.EntryFee = 1000 })
 	w.Rotate()
-	w.market.SetFeeRate(bitcoin.PerVByte(20))
+	w.market.SetFeeRate(bitcoin.PerVByte(10))
 	w.mine(2)
 	w.mine(2)
 	w.verify(1)

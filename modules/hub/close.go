@@ -60,3 +60,9 @@ func (m *Module) paydayTerms() pool.Terms {
 	}
 	return m.params.Terms
 }
+
+// isPayableWhenCalm reports whether a draft would be worth its fees at the calm rate (P8).
+func (m *Module) isPayableWhenCalm(p payday) bool {
+	_, err := pool.PlanPayday(m.draftedUTXOs(p, p.inputs), m.wallet.CalmRate(), p.height, m.paydayTerms(), pool.Limit{})
+	return err == nil
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -46,4 +47,22 @@ func TestClosedPoolOwesNoUnpayableCarry(t *testing.T) {
 	if after := w.hub().Owed(); before != 1800 || after != 0 || len(w.hub().UTXOs()) != 1 {
 		t.Errorf("the pool owes %v and then %v of %+v, want its carry and then nothing", before, after, w.hub().UTXOs())
 	}
+}
+
+// TestOneBlocksRateDoesNotWriteOffTheCarry checks rule B14.
+func TestOneBlocksRateDoesNotWriteOffTheCarry(t *testing.T) {
+	w := newWorld(t, setup{founders: 2, unchecked: true})
+	w.reward(btc, weights{"alice": uint64(btc) - 10_000, "bob": 5000, "carol": 5000})
+	w.skip(99)
+	w.mine(2)
+	w.MustDecide(hub.Name, hub.CloseProposal())
+	w.skipTo(w.hub().NextPayday() - 2)
+	w.market.SetFeeRate(bitcoin.PerVByte(50))
+	w.mine(2)
+	if owed := w.hub().Owed(); owed != 10_000 {
+		t.Errorf("in a spike the pool owes %v, want its carry", owed)
+	}
+	w.market.SetFeeRate(bitcoin.PerVByte(2))
+	w.mine(4)
+	w.wantPaid("bob", 5000, 10)
 }

@@ -4,8 +4,11 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/sim/spiketest"
 )
 
 // TestPageDoesNotBidItsBudgetInVain checks rules P11 and W13: only the approach of its will makes a page bid a budget
@@ -32,31 +35,52 @@ func TestPageDoesNotBidItsBudgetInVain(t *testing.T) {
 	}
 }
 
-// TestPageWaitsOutAShortSpike checks rules P11 and W13, for a page that begins in a spike which its budget could pay.
-func TestPageWaitsOutAShortSpike(t *testing.T) {
-	spike := bitcoin.PerVByte(40)
-	for name, c := range map[string]struct {
-		next        func(*world)
-		least, most bitcoin.Sat
-	}{
-		"the spike ends":  {func(w *world) { w.market.SetFeeRate(bitcoin.PerVByte(2)) }, 7840, 8000},
-		"the spike lasts": {func(w *world) { w.skip(wallet.SpikeBlocks) }, 6000, 7000},
-		"operators bump": {func(w *world) {
-			w.MustDecide(wallet.Name, wallet.BumpProposal(w.payments()[0].ID, spike))
-		}, 6000, 7000},
-	} {
-		w := newWorld(t, setup{unchecked: true})
-		w.reward(50*8000, equalMiners(50))
-		w.skip(99)
-		w.market.Mine(1) // the fan-out
-		w.market.SetFeeRate(spike)
-		w.mine(4)
-		w.wantUnpaid("miner0")
-		w.wantWait(0, wallet.WaitAtLimit)
-		c.next(w)
-		w.mine(3)
-		if got := w.market.Balance(market.Script("miner0")); got < c.least || got > c.most {
-			t.Errorf("%s: the miner has %v, want %v to %v", name, got, c.least, c.most)
+// TestShortSpikeCostsLittle checks rules W13, P11 and P13. Each world has a reward that matures in two blocks.
+func TestShortSpikeCostsLittle(t *testing.T) {
+	idle := func(w *world, blocks int) {
+		w.market.MineEmpty(blocks)
+		w.sync()
+	}
+	twoBlocks := func(w *world) func() { return func() { idle(w, 2) } }
+	renewalAt := func(age int) func(*world) func() {
+		return func(w *world) func() {
+			w.pause(0, 1)
+			idle(w, age-99)
+			return twoBlocks(w)
 		}
 	}
+	spiketest.Run(t, func(t testing.TB) (*world, spiketest.Federation[*app]) {
+		params := testParams
+		params.RenewAfter = 105 // long before the will opens
+		w := newWorld(t, setup{founders: 2, params: params, unchecked: true})
+		w.reward(btc, equalMiners(2))
+		w.skip(97)
+		return w, spiketest.Federation[*app]{
+			Cluster: w.Cluster, Market: w.market, Wallet: w.Members[0].App.wallet, Sync: w.sync,
+		}
+	}, []spiketest.Payment[*world]{
+		{Kind: hub.KindFanOut, Size: 111, Prepare: twoBlocks},
+		{Kind: hub.KindPage, Size: 160, Prepare: func(w *world) func() {
+			w.skip(2)
+			fanOut := w.market.Mempool()
+			return func() {
+				must(w.market.MineBlock(market.Template{Txs: fanOut, IgnoreMempool: true}))
+				w.sync()
+			}
+		}},
+		{Kind: hub.KindRenewal, Size: 111, Prepare: renewalAt(105)},
+		{Kind: hub.KindRenewal, Variant: "before the will", IsRace: true, Size: 111, Prepare: renewalAt(150)},
+		{Kind: hub.KindRenewal, Variant: "of a retired key", IsRace: true, Size: 111, Prepare: func(w *world) func() {
+			w.Rotate()
+			w.MustDecide(keys.Name, keys.RetireProposal(keys.TreasuryPrefix+"1"))
+			return twoBlocks(w)
+		}},
+		{Kind: wallet.KindCancellation, IsRace: true, Size: 111, Prepare: func(w *world) func() {
+			w.skip(2)
+			return func() {
+				w.MustDecide(wallet.Name, wallet.CancelProposal(1))
+				w.sync()
+			}
+		}},
+	})
 }

@@ -93,6 +93,10 @@ func (m *Module) draftPayday(env module.Env) {
 	m.nextPayday = now + bitcoin.Height(m.params.PaydayEvery)
 	rate, _ := m.chain.FeeRate()
 	plan, err := pool.PlanPayday(m.draftedUTXOs(p, p.inputs), rate, now, m.paydayTerms(), pool.Limit{})
+	if err != nil && m.closing && m.isPayableWhenCalm(p) { // A skip would tell the closing that nothing is owed.
+		m.nextPayday = now + 1
+		return
+	}
 	if err != nil {
 		if m.skipped = skipNoPayees; errors.Is(err, pool.ErrOverhead) {
 			m.skipped = skipOverhead

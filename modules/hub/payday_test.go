@@ -246,7 +246,7 @@ func TestFeeBumpKeepsInputsAndSmallestPayee(t *testing.T) {
 	w.market.SetFeeRate(bitcoin.PerVByte(1))
 	w.reward(btc, weights{"alice": 1e8 - 4100, "small": 3100, "tiny": 1000})
 	w.skip(99)
-	for _, rate := range []int64{2, 40} {
+	for _, rate := range []int64{2, 10} {
 		w.market.SetFeeRate(bitcoin.PerVByte(rate))
 		w.mine(2)
 		attempts := w.payments()[0].Attempts

@@ -93,9 +93,6 @@ func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wa
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
-	if n.kind != cancel { // a cancellation races the fan-out
-		quote = quote.Patient()
-	}
 	weight := plan.Weight()
 	fee, err := m.withWills(quote, inputs).Fee(weight, plan.Budget())
 	if err != nil {
@@ -136,7 +133,7 @@ func (m *Module) firstAttempt(n note, inputs []wire.OutPoint) (wallet.Attempt, e
 	if err := m.wallet.CanBegin(n.terms(inputs)); err != nil {
 		return wallet.Attempt{}, err
 	}
-	quote, err := m.wallet.Quote()
+	quote, err := m.wallet.Quote(inputs...)
 	if err != nil {
 		return wallet.Attempt{}, err
 	}

@@ -41,7 +41,7 @@ func (m *Module) checkRenewal(op wire.OutPoint) (wallet.Attempt, error) {
 		return first, err
 	}
 	// A renewal that cannot confirm would only keep its UTXO from the next payday.
-	quote, plan := m.withWills(must(m.wallet.Quote()), inputs), must(m.plan(note{kind: renew}, inputs, nil))
+	quote, plan := m.withWills(must(m.wallet.Quote(op)), inputs), must(m.plan(note{kind: renew}, inputs, nil))
 	return first, quote.CheckMarket(first.Weight(), plan.Budget())
 }
 

@@ -261,10 +261,10 @@ func TestOneKeeperPaysEveryoneWhenMembersVanishAtAnyStep(t *testing.T) {
 		k.poll()
 	}
 	w.skipTo(100) // The correction leads to a renewal.
-	w.market.SetFeeRate(bitcoin.PerVByte(12))
+	w.market.SetFeeRate(bitcoin.PerVByte(5))
 	w.mine(4)
 	w.skipTo(121)
-	w.market.SetFeeRate(bitcoin.PerVByte(25))
+	w.market.SetFeeRate(bitcoin.PerVByte(10))
 	w.mine(3)
 	w.reorg(1)
 	w.mine(2)

@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // minSplit is the smallest value of each output when change is split into two outputs.
@@ -63,12 +64,9 @@ func (m *Module) newBuilder(n note, inputs []wallet.Input, quote wallet.Quote) (
 
 // firstAttempt returns the attempt that spends exactly these UTXOs.
 func (m *Module) firstAttempt(n note, utxos []chain.Output) (wallet.Attempt, error) {
-	quote, err := m.wallet.Quote()
+	quote, err := m.wallet.Quote(protocols.Map(utxos, func(o chain.Output) wire.OutPoint { return o.OutPoint })...)
 	if err != nil {
 		return wallet.Attempt{}, err
-	}
-	if n.isSweep && !m.isSweepNeeded() {
-		quote = quote.Patient() // the member with the deciding vote chooses the moment
 	}
 	n.change = m.nextChange
 	b, err := m.newBuilder(n, nil, quote)
@@ -84,7 +82,7 @@ func (m *Module) firstAttempt(n note, utxos []chain.Output) (wallet.Attempt, err
 }
 
 // nextAttempt returns an attempt that pays the same rows as the newest attempt of p, except the rows of cancelled
-// payouts. It spends the inputs that are still unspent, and adds further UTXOs if necessary.
+// payouts. It spends the inputs that are still unspent and worth their fee, and adds further UTXOs if necessary.
 func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
 	if isSweep(p) && p.Newest().Cancels {
 		return owner{m}.Cancel(p, quote)
@@ -98,10 +96,42 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 	if n.isSweep && m.canWait(p) {
 		return b.withChange(min(consolidationRate.Fee(b.attempt(0).Weight()), b.spare()-bitcoin.P2TR.Dust()))
 	}
-	if n.isSweep && !m.delaysPayout(p) {
-		b.quote = quote.Patient()
+	// A dropped input stays reserved for 100 blocks, so a cancellation keeps its inputs while they are cheap to move.
+	b.dropInputs(p.Conflict, m.wallet.IsSpike() && len(n.shares) < len(noteOf(p.Attempts[0]).shares))
+	return b.build(func() []chain.Output { return largestFirst(append(m.wallet.Spendable(Name), m.dropped(p)...)) })
+}
+
+// dropInputs removes the inputs that add more to the fee than they hold, smallest first. With fewest, it removes every
+// input that the payees and the fee do not need (T4).
+func (b *builder) dropInputs(conflict wire.OutPoint, fewest bool) {
+	weight, spare := b.attempt(0).Weight(), b.spare()
+	byValue := func(x, y wallet.Input) int { return cmp.Compare(x.Value, y.Value) }
+	for _, in := range slices.SortedStableFunc(slices.Values(b.inputs), byValue) {
+		if in.OutPoint == conflict {
+			continue
+		}
+		// A replacement must outbid the whole earlier fee, so below some size a smaller one saves nothing.
+		with, errWith := b.quote.Fee(weight, bitcoin.MaxMoney)
+		without, errWithout := b.quote.Fee(weight-inputWeight, bitcoin.MaxMoney)
+		isSpare := fewest && spare-in.Value >= without+bitcoin.P2TR.Dust()
+		if errWith != nil || errWithout != nil || with-without <= in.Value && !isSpare {
+			return
+		}
+		b.inputs = slices.DeleteFunc(b.inputs, func(other wallet.Input) bool { return other.OutPoint == in.OutPoint })
+		weight, spare = weight-inputWeight, spare-in.Value
 	}
-	return b.build(func() []chain.Output { return largestFirst(m.wallet.Spendable(Name)) })
+}
+
+// dropped returns the first inputs of a payment that its newest attempt lacks, and that are worth their fee.
+func (m *Module) dropped(p wallet.Payment) (utxos []chain.Output) {
+	rate, _ := m.chain.FeeRate()
+	for _, in := range m.wallet.Remaining(p.Attempts[0]) {
+		if !p.Newest().Spends(in.OutPoint) && in.Value > bitcoin.InputFee(rate) {
+			utxo, _ := m.chain.Output(in.OutPoint)
+			utxos = append(utxos, utxo)
+		}
+	}
+	return utxos
 }
 
 // canWait reports whether a sweep has begun as a cheap consolidation at the current key, and delays no payout (T11).

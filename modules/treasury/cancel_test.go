@@ -122,7 +122,7 @@ func TestCancellationPaysTheInputsBack(t *testing.T) {
 	w.wantWait("waiting", treasury.WaitUTXOsBusy, "payment 1")
 
 	w.cancel("mistake")
-	w.setRate(20)
+	w.setRate(10)
 	w.stepUntilConfirmed("waiting", 5)
 	w.wantPaid(waiting)
 	w.wantWait("mistake", treasury.WaitReplaced, "final")

@@ -7,33 +7,30 @@ import (
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/test/sim/spiketest"
 )
 
-// TestSweepOfAnOlderKeyKeepsItsValueInASpike checks rules T11 and W13: the sweep follows the market at once only if
-// that is cheap, and never for more than a quarter of its value.
-func TestSweepOfAnOlderKeyKeepsItsValueInASpike(t *testing.T) {
+// TestSweepPaysAtMostAQuarter checks rule T11 while high fees last.
+func TestSweepPaysAtMostAQuarter(t *testing.T) {
 	const market = 100 * 111
-	for value, want := range map[bitcoin.Sat][2]bool{btc: {true, true}, 50_000: {false, true}, 12_000: {}} {
+	for value, want := range map[bitcoin.Sat]bool{50_000: true, 12_000: false} {
 		w, old := rotatedWorld(t, options{})
 		w.Unchecked = true
 		w.fundAt(old, value)
 		w.setRate(100)
-		for i, blocks := range []int{4, wallet.SpikeBlocks} {
-			w.mine(blocks)
-			if sweep, _ := w.node().wallet.Payment(1); (sweep.Newest().Fee() >= market) != want[i] {
-				t.Errorf("after %d blocks the sweep of %v bids %v; want the market's fee: %t",
-					blocks, value, sweep.Newest().Fee(), want[i])
-			}
+		w.mine(wallet.SpikeBlocks)
+		if sweep, _ := w.node().wallet.Payment(1); (sweep.Newest().Fee() >= market) != want {
+			t.Errorf("the sweep of %v bids %v; want the market's fee: %t", value, sweep.Newest().Fee(), want)
 		}
 	}
 }
 
-// TestConsolidationFollowsASpikeOnlyForAPayout checks rule T11.
-func TestConsolidationFollowsASpikeOnlyForAPayout(t *testing.T) {
+// TestConsolidationFollowsTheMarketOnlyForAPayout checks rule T11.
+func TestConsolidationFollowsTheMarketOnlyForAPayout(t *testing.T) {
 	w := newWorld(t, options{})
 	w.Unchecked = true
 	w.fund(repeat(300_000, treasury.ManyUTXOs+1)...)
-	w.setRate(100)
+	w.setRate(10)
 	w.step(3)
 	if open := w.node().wallet.Unconfirmed(treasury.Name); len(open) != 1 || len(open[0].Attempts) != 1 {
 		t.Fatalf("%d payments are unconfirmed, want the consolidation with its first attempt", len(open))
@@ -70,32 +67,19 @@ func TestConsolidationIgnoresAPayoutThatWaitsForOtherChange(t *testing.T) {
 	w.fund(append(repeat(30_000, treasury.ManyUTXOs), btc)...)
 	w.pay(list("first", btc/10))
 	w.pay(list("second", btc/10))
-	w.setRate(80)
+	w.setRate(10)
 	w.stepUntilConfirmed("second", 5)
 	if sweep, _ := w.node().wallet.Payment(1); len(sweep.Attempts) != 1 {
 		t.Errorf("the consolidation bids %v, want its first fee of %v", sweep.Newest().Fee(), sweep.Attempts[0].Fee())
 	}
 }
 
-// TestLateVoteDoesNotSweepInASpike checks rules T11 and W13: the member with the deciding vote chooses the moment.
-func TestLateVoteDoesNotSweepInASpike(t *testing.T) {
-	w, old := rotatedWorld(t, options{validate: always(approval.Later)})
-	w.fundAt(old, repeat(30_000, 10)...)
-	w.setRate(100)
-	w.Approve(w.Proposals(treasury.Name)[0])
-	w.mine(4)
-	w.setRate(2)
-	w.step(2)
-	if sweeps := w.ledger(treasury.KindSweep); len(sweeps) != 1 || sweeps[0].Fee > 3000 {
-		t.Errorf("sweeps = %+v, want one that costs at most 1 %%", sweeps)
-	}
-}
-
-// TestCancelledSweepKeepsItsValueInASpike checks rule T11. No payout waits for the stuck cancellation.
-func TestCancelledSweepKeepsItsValueInASpike(t *testing.T) {
+// TestCancelledSweepKeepsItsValueAtHighFees checks rule T11. No payout waits for the stuck cancellation.
+func TestCancelledSweepKeepsItsValueAtHighFees(t *testing.T) {
 	w, old := rotatedWorld(t, options{})
 	w.fundAt(old, 12_000)
 	w.setRate(100)
+	w.mine(wallet.SpikeBlocks)
 	w.MustDecide(wallet.Name, wallet.CancelProposal(1))
 	w.pay(listWithRest("all"))
 	w.step(4)
@@ -105,4 +89,55 @@ func TestCancelledSweepKeepsItsValueInASpike(t *testing.T) {
 	if got := w.ledger(wallet.KindCancellation); len(got) != 1 || got[0].Fee > 3000 {
 		t.Errorf("cancellations = %+v, want one that costs at most a quarter", got)
 	}
+}
+
+// TestShortSpikeCostsLittle checks rules W13, T4 and T11.
+func TestShortSpikeCostsLittle(t *testing.T) {
+	withDust := append(repeat(1200, 10), btc)
+	pay := func(l bitcoin.PayoutList) func(*world) func() {
+		return func(w *world) func() {
+			w.fund(withDust...)
+			return func() { w.pay(l) }
+		}
+	}
+	sweep := func(w *world) func() {
+		w.fund(withDust...)
+		w.Rotate()
+		return func() { w.Approve(w.Proposals(treasury.Name)[0]) }
+	}
+	spiketest.Run(t, func(t testing.TB) (*world, spiketest.Federation[*node]) {
+		w := newWorld(t, options{founders: 2, validate: always(approval.Later)})
+		w.Unchecked = true
+		return w, spiketest.Federation[*node]{
+			Cluster: w.Cluster, Market: w.market, Wallet: w.node().wallet, Sync: w.sync,
+		}
+	}, []spiketest.Payment[*world]{
+		{Kind: treasury.KindPayout, Size: 200, Prepare: pay(list("a", btc/10))},
+		{Kind: treasury.KindPayout, Variant: "of the rest", Size: 111, Prepare: pay(listWithRest("a"))},
+		{Kind: treasury.KindSweep, Size: 111, Prepare: sweep},
+		{Kind: treasury.KindSweep, Variant: "of a retired key", IsRace: true, Size: 111,
+			Prepare: func(w *world) func() {
+				begin := sweep(w)
+				w.retire(1)
+				return begin
+			}},
+		{Kind: wallet.KindCancellation, Variant: "of a sweep", IsRace: true, Size: 111,
+			Prepare: func(w *world) func() {
+				sweep(w)()
+				return func() { w.MustDecide(wallet.Name, wallet.CancelProposal(1)) }
+			}},
+		{Kind: wallet.KindCancellation, Variant: "of a payout", IsRace: true, Size: 111,
+			Prepare: func(w *world) func() {
+				w.fund(repeat(100_000, 12)...)
+				w.pay(list("wrong", 1_000_000))
+				return func() { w.cancel("wrong") }
+			}},
+		{Kind: treasury.KindPayout, Variant: "beside a cancelled one", IsRace: true, Size: 270,
+			Prepare: func(w *world) func() {
+				w.pay(list("right", 150_000))
+				w.pay(list("wrong", 1_000_000))
+				w.fund(repeat(100_000, 12)...)
+				return func() { w.cancel("wrong") }
+			}},
+	})
 }

@@ -211,7 +211,7 @@ func TestRestEmptiesTheTreasury(t *testing.T) {
 	w.pay(list("later", 50_000))
 	w.mine(1)
 	first := w.payout("all").Parts[1]
-	w.setRate(20)
+	w.setRate(10)
 	w.stepUntilConfirmed("all", 4)
 
 	w.wantPaid(l)
@@ -264,7 +264,7 @@ func TestBumpTakesChangeAndThenFurtherUTXOs(t *testing.T) {
 	if first := w.payment("a").Newest(); len(first.Change) != 0 || first.Fee() != 400 {
 		t.Fatalf("the first attempt has the change %v and a fee of %v, want dust in the fee", first.Change, first.Fee())
 	}
-	w.setRate(50)
+	w.setRate(10)
 	w.step(2)
 	w.wantWait("a", wallet.WaitAtLimit, "budget")
 	w.fund(btc)
@@ -281,7 +281,7 @@ func TestAnyOldAttemptPaysOnce(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc, btc)
 	l := w.pay(list("a", 50_000))
-	w.setRate(30)
+	w.setRate(10)
 	w.market.MineEmpty(2)
 	w.sync()
 	attempts := w.payment("a").Attempts

@@ -93,7 +93,7 @@ func TestRetirementDuringASpikeLosesNothing(t *testing.T) {
 func TestStuckSweepDoesNotDelayTheRest(t *testing.T) {
 	w, old := rotatedWorld(t, options{})
 	w.fundAt(old, 1200)
-	w.setRate(20)
+	w.setRate(10)
 	w.pay(listWithRest("all"))
 	w.stepUntilConfirmed("all", 1)
 }
@@ -102,7 +102,7 @@ func TestStuckSweepDoesNotDelayTheRest(t *testing.T) {
 func TestRestWaitsForAValuableSweep(t *testing.T) {
 	w, old := rotatedWorld(t, options{})
 	w.fundAt(old, btc/100)
-	w.setRate(20)
+	w.setRate(10)
 	w.pay(listWithRest("all"))
 	if w.stepUntilConfirmed("all", 4); len(w.utxos()) > 0 {
 		t.Errorf("the UTXOs %v are left", w.utxos())

@@ -3,8 +3,12 @@ package wallet
 import (
 	"errors"
 	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // BumpAge is the age in blocks at which an unconfirmed attempt is due for a fee bump.
@@ -15,15 +19,6 @@ const maxPinWeight bitcoin.Weight = 4 * 1000
 
 // urgentBlocks is the number of blocks before the end of a time lock in which a payment may bid its whole budget.
 const urgentBlocks = 1008
-
-// SpikeBlocks is the number of blocks for which a payment that is not urgent waits for lower fees: about six hours.
-const SpikeBlocks = 36
-
-// While it waits, a payment bids at most its budget divided by patientDivisor, or calmRate (2 sat/vB) if that is more.
-const (
-	patientDivisor                   = 10
-	calmRate       bitcoin.SatPerKWU = 500
-)
 
 // Errors of [Module.Quote], [Module.QuoteReplacement] and [Quote.Fee].
 var (
@@ -44,22 +39,12 @@ type Quote struct {
 	// outbid is as in Payment.
 	outbid bitcoin.Sat
 
-	// height is the chain's MaxHeight. patientUntil is the height from which Patient has no effect.
-	height, patientUntil bitcoin.Height
+	// height is the chain's MaxHeight.
+	height bitcoin.Height
 
-	// isUrgent is set by WithLock, and isPatient by Patient.
-	isBump, isUrgent, isPatient bool
+	// isUrgent is set by WithLock. waits is true in a spike, unless the wallet knows that the payment is in a race.
+	isBump, isUrgent, waits bool
 }
-
-// Patient returns the quote for a payment that can wait out a short spike. In its first [SpikeBlocks] blocks it has
-// only a tenth of its budget, unless a time lock is about to end or the operators ask for a fee rate.
-func (q Quote) Patient() Quote {
-	q.isPatient = true
-	return q
-}
-
-// patientUntil returns the height at which a payment has waited long enough for lower fees.
-func (p Payment) patientUntil() bitcoin.Height { return p.Attempts[0].Since + SpikeBlocks }
 
 // WithLock returns the quote for a payment that must confirm before a last will or an exit opens, which is delay
 // blocks after the height of its input. In the last 1,008 of these blocks, or the last quarter if that is less, the
@@ -70,34 +55,51 @@ func (q Quote) WithLock(height bitcoin.Height, delay uint16) Quote {
 }
 
 // CheckMarket returns an error that wraps ErrAtLimit if the budget or fee_max does not allow the market's fee for this
-// weight, unless a time lock is about to end.
+// weight, or if the payment waits out a spike. It returns nil if a time lock is about to end.
 func (q Quote) CheckMarket(weight bitcoin.Weight, budget bitcoin.Sat) error {
+	if q.isUrgent {
+		return nil
+	}
 	q.outbid = 0 // It pays for a replacement, and is no reason to follow the market beyond fee_max.
-	if limit, name := q.limit(weight, budget); limit < q.Rate.Fee(weight) && !q.isUrgent {
+	if limit, name := q.limit(weight, budget); limit < q.Rate.Fee(weight) {
 		return fmt.Errorf("%w: %s allows %v, but the market asks for %v at %v",
 			ErrAtLimit, name, max(limit, 0), q.Rate.Fee(weight), q.Rate)
+	}
+	if q.waits {
+		return fmt.Errorf("%w: %v is a spike, which is followed only once it has lasted for %d blocks",
+			ErrAtLimit, q.Rate, SpikeBlocks)
 	}
 	return nil
 }
 
-// Quote returns the quote for the first attempt of a payment, which pays the federation's current fee rate. The only
-// possible error is ErrNoFeeRate.
-func (m *Module) Quote() (Quote, error) {
+// Quote returns the quote for the first attempt of a payment, which pays the federation's current fee rate. It waits
+// out a spike unless one of the inputs is at a retired key. The only possible error is ErrNoFeeRate.
+func (m *Module) Quote(inputs ...wire.OutPoint) (Quote, error) {
 	rate := m.chain.MarketRate()
 	if rate == 0 {
 		return Quote{}, ErrNoFeeRate
 	}
-	height := m.chain.MaxHeight()
-	return Quote{Rate: rate, Max: m.chain.FeeMax(), height: height, patientUntil: height + SpikeBlocks}, nil
+	waits := m.IsSpike() && !slices.ContainsFunc(inputs, m.isAtRetiredKey)
+	return Quote{Rate: rate, Max: m.chain.FeeMax(), height: m.chain.MaxHeight(), waits: waits}, nil
+}
+
+// quoteAgain is Quote for a payment that has begun. Once its payees have changed, it races its earlier attempts.
+func (m *Module) quoteAgain(p Payment) (Quote, error) {
+	quote, err := m.Quote(protocols.Map(p.Newest().Inputs, func(in Input) wire.OutPoint { return in.OutPoint })...)
+	quote.waits = quote.waits && p.outbid == 0
+	return quote, err
 }
 
 // QuoteReplacement returns the quote for an attempt that will be passed to AddAttempt. Such an attempt pays at least
 // the current fee rate, and enough to replace the newest attempt by RBF, as far as the owner's budget allows. The only
 // possible error is ErrNoFeeRate.
-func (m *Module) QuoteReplacement(p Payment) (Quote, error) {
-	quote, err := m.Quote()
+func (m *Module) QuoteReplacement(p Payment) (Quote, error) { return m.quoteRBF(p.outbidding()) }
+
+// quoteRBF returns the quote for an attempt that must outbid the newest attempt.
+func (m *Module) quoteRBF(p Payment) (Quote, error) {
+	quote, err := m.quoteAgain(p)
 	quote.replacedFee, quote.replacedWeight = p.Newest().Fee(), p.Newest().Weight()
-	quote.outbid, quote.patientUntil = quote.replacedFee, p.patientUntil()
+	quote.outbid = p.outbid
 	return quote, err
 }
 
@@ -133,10 +135,6 @@ func (q Quote) Fee(weight bitcoin.Weight, budget bitcoin.Sat) (bitcoin.Sat, erro
 // limit returns the highest fee of the attempt, and the name of the rule that sets it.
 func (q Quote) limit(weight bitcoin.Weight, budget bitcoin.Sat) (limit bitcoin.Sat, name string) {
 	limit, name = budget, "the budget"
-	isWaiting := q.isPatient && !q.isUrgent && q.height < q.patientUntil
-	if part := max(budget/patientDivisor, calmRate.Fee(weight)); isWaiting && part < limit {
-		limit, name = part, fmt.Sprintf("the budget before block %d", q.patientUntil)
-	}
 	if most := q.outbid + q.Max.Fee(weight); most < limit {
 		limit, name = most, "fee_max"
 	}

@@ -75,7 +75,7 @@ func TestFeeStopsAtTheCeilingUntilTheMarketRises(t *testing.T) {
 	}
 	w.wantWait("at the ceiling", id, wallet.WaitAtLimit)
 
-	w.market.SetFeeRate(bitcoin.PerVByte(30))
+	w.market.SetFeeRate(bitcoin.PerVByte(10))
 	w.idle(2)
 	w.wantWait("after the market has risen", id, wallet.WaitUnconfirmed)
 	w.mine(1)
@@ -88,16 +88,16 @@ func TestEvictedPaymentsFollowTheMarket(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000, 900_000)
 	ids := []wallet.PaymentID{w.pay("alice", 300_000), w.pay("bob", 200_000)}
-	w.market.SetFeeRate(bitcoin.PerVByte(60))
+	w.market.SetFeeRate(bitcoin.PerVByte(10))
 	w.mine(1)
 	if status := w.status(w.Members[2], ids[0]); !errors.Is(status.Refusal, market.ErrBelowFloor) {
 		t.Errorf("the status shows the node's answer %v, want %v", status.Refusal, market.ErrBelowFloor)
 	}
 	w.mine(2)
 	for _, id := range ids {
-		w.wantState("three blocks into the fee spike", id, wallet.Confirmed)
-		if a := w.payment(id).Mined(); a.Fee() != bitcoin.PerVByte(60).Fee(a.Weight()) {
-			t.Errorf("payment %d has paid %v for %d vB, want 60 sat/vB", id, a.Fee(), a.Weight().VBytes())
+		w.wantState("three blocks into the rush", id, wallet.Confirmed)
+		if a := w.payment(id).Mined(); a.Fee() != bitcoin.PerVByte(10).Fee(a.Weight()) {
+			t.Errorf("payment %d has paid %v for %d vB, want 10 sat/vB", id, a.Fee(), a.Weight().VBytes())
 		}
 	}
 }
@@ -128,7 +128,7 @@ func TestPinnedPaymentIsOutbid(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
 	id := w.pay("mallory", 300_000)
-	const rate = 20
+	const rate = 10
 	w.market.SetFees(market.Fees{Clearing: bitcoin.PerVByte(rate), Floor: 250, Estimate: bitcoin.PerVByte(rate)})
 	blocks, refusals := 0, 0
 	for ; w.payment(id).State == wallet.Pending && blocks < 16; blocks++ {
@@ -182,8 +182,8 @@ func TestPaymentsConfirmInAMovingMarket(t *testing.T) {
 			}
 			longest = max(longest, w.market.Height()+1-began[p.ID])
 		}
-		if longest > 40 {
-			t.Fatalf("after %d blocks a payment has waited for %d blocks, want at most 40", i, longest)
+		if longest > 40+wallet.SpikeBlocks {
+			t.Fatalf("after %d blocks a payment has waited for %d blocks, want at most 40 and a spike", i, longest)
 		}
 		w.mine(1)
 	}
@@ -275,4 +275,25 @@ func TestMarketAboveFeeMaxRaisesNoFee(t *testing.T) {
 	w.market.SetFeeRate(bitcoin.PerVByte(2))
 	w.mine(2)
 	w.wantPaid("alice", 300_000)
+}
+
+// TestSpikeIsMeasuredAgainstTheMedian checks rule W13 at its edges.
+func TestSpikeIsMeasuredAgainstTheMedian(t *testing.T) {
+	w := newWorld(t)
+	for i, step := range []struct {
+		rate    int64
+		blocks  int
+		isSpike bool
+	}{
+		{1, 72, false}, {10, 1, false}, {11, 1, true},
+		{30, 72, false}, {1, 5, false}, {150, 1, false}, {151, 1, true},
+		{900, wallet.SpikeBlocks - 1, true}, {900, 1, false},
+	} {
+		w.market.SetFeeRate(bitcoin.PerVByte(step.rate))
+		w.sync()
+		w.market.MineEmpty(step.blocks)
+		if w.sync(); w.wallet().IsSpike() != step.isSpike {
+			t.Errorf("step %d: the calm rate is %v, want %+v", i, w.wallet().CalmRate(), step)
+		}
+	}
 }

@@ -29,6 +29,7 @@ type observer struct{ *Module }
 // Connected adds a block's transactions to the ledger, and updates the payments that the block affects. Its running
 // time depends only on the block and on the number of unconfirmed payments.
 func (m observer) Connected(env module.Env, b *chain.Block) {
+	m.recent.record(b.Height, m.chain.MarketRate())
 	for _, tx := range b.Txs {
 		m.connect(env, b, tx)
 	}

@@ -55,6 +55,9 @@ type state struct {
 	// rate and feeMax are the chain's values at the end of the last entry.
 	rate, feeMax bitcoin.SatPerKWU
 
+	// recent gives the calm rate.
+	recent recentRates
+
 	// unknown holds the newest unknown spends. Only Resume empties it.
 	unknown []UnknownSpend
 

@@ -17,8 +17,8 @@ import (
 // order of the block's transactions, before the owner's own chain.Observer sees the block.
 type Owner interface {
 	// Bump returns the next attempt of a pending payment. It has the payees of p.Newest() and the fee that quote.Fee
-	// gives for its weight and the owner's budget, and it may add inputs. Bump must not change any state. An error
-	// means that no bump is possible now, and the payment's status shows the error.
+	// gives for its weight and the owner's budget, and it may add or drop inputs. Bump must not change any state. An
+	// error means that no bump is possible now, and the payment's status shows the error.
 	Bump(p Payment, quote Quote) (Attempt, error)
 
 	// Rebuild returns the next attempt of a payment whose newest attempt has lost an input other than the conflict

@@ -43,13 +43,13 @@ func (m *Module) bumpTo(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
 	if len(p.Attempts) >= MaxAttempts/2 {
 		return Attempt{}, fmt.Errorf("%w: fee bumps stop after %d", ErrTooManyAttempts, MaxAttempts/2)
 	}
-	quote, err := m.QuoteReplacement(p)
+	quote, err := m.quoteRBF(p)
 	if err != nil {
 		return Attempt{}, err
 	}
-	quote.outbid, quote.isBump = p.outbid, true
+	quote.isBump = true
 	if rate != 0 {
-		quote.Rate, quote.patientUntil = rate, 0
+		quote.Rate, quote.waits = rate, false
 	}
 	bounds := quote
 	bounds.isUrgent = true // only the owner knows its time locks
@@ -100,11 +100,10 @@ func (a Attempt) payees() (scripts []string, total bitcoin.Sat) {
 // rebuild returns the next attempt of a payment that has lost an input (W6). Nodes have dropped the newest attempt from
 // their mempools, so the new attempt need not pay a higher fee.
 func (m *Module) rebuild(p Payment) (Attempt, error) {
-	quote, err := m.Quote()
+	quote, err := m.quoteAgain(p)
 	if err != nil {
 		return Attempt{}, err
 	}
-	quote.patientUntil = p.patientUntil()
 	next, err := m.owners[p.Owner].Rebuild(p, quote)
 	if err != nil {
 		return Attempt{}, err

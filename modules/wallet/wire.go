@@ -24,6 +24,9 @@ func (s *snapshot) form(c *codec.Codec) {
 	s.head.Form(c)
 	codec.Int(c, 8, &s.revision, &s.rebuiltAt)
 	codec.Int(c, 8, &s.rate, &s.feeMax)
+	for i := range s.recent {
+		codec.Int(c, 4, &s.recent[i])
+	}
 	codec.List(c, 1, &s.unknown, func(spend *UnknownSpend) {
 		c.Fixed(spend.TxID[:])
 		codec.Int(c, 4, &spend.Height)

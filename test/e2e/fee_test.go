@@ -45,8 +45,19 @@ func (w *world) evict(rate int64, txs ...*wire.MsgTx) (floor int64) {
 	return floor
 }
 
+// outlast mines until a spike is about to count as lasting, and checks that a payment has waited.
+func (w *world) outlast() {
+	w.t.Helper()
+	w.Mine(1) // the members report the floor with this block
+	w.Mine(wallet.SpikeBlocks - 2)
+	if w.awaitPayments(1); !w.waitsFor(wallet.WaitAtLimit) {
+		w.t.Errorf("the members do not wait out the spike%s", w.waits())
+	}
+	w.Mine(1)
+}
+
 // TestFeeSpikeIsFollowedByEvictedPayoutAndItsSuccessor checks rules W13 and T3 on a real node: a full mempool evicts a
-// payout while a second payout waits for its change. Both confirm during the spike, at the market's rate.
+// payout while a second payout waits for its change. Both confirm once the spike lasts, at the market's rate.
 func TestFeeSpikeIsFollowedByEvictedPayoutAndItsSuccessor(t *testing.T) {
 	w := newWorld(newMarket(t), 4)
 	w.Fund(10_000_000)
@@ -57,6 +68,7 @@ func TestFeeSpikeIsFollowedByEvictedPayoutAndItsSuccessor(t *testing.T) {
 	w.order(orderFor("second", bob, 2_000_000))
 
 	floor := w.evict(40, first)
+	w.outlast()
 	w.wantRate("the first payout", w.confirm("first", wallet.BumpAge+1)[0], floor, floor+1)
 	w.wantRate("the second payout", w.confirm("second", 1)[0], floor, floor+1)
 
@@ -101,8 +113,8 @@ func TestFeeAboveTheMaximumDelaysEvictedPayoutOnlyUntilTheSpikeEnds(t *testing.T
 func TestFeeBumpsOutbidPayeesPin(t *testing.T) {
 	w := newWorld(newMarket(t), 4)
 	w.Fund(10_000_000)
-	floor := w.spikeFees(9)
-	w.Mine(1) // the members report the floor with this block, and the state has it with the next
+	floor := w.spikeFees(8) // too low to be waited out
+	w.Mine(1)               // the members report the floor with this block, and the state has it with the next
 	w.Mine(1)
 	w.price = floor + 2
 

@@ -130,7 +130,7 @@ func (l *life) spike() {
 	supplier := l.outsider("supplier")
 	l.order(orderFor("invoice", supplier, 2_000_000))
 	transitions := len(l.rows(bonds.KindTransition))
-	floor := l.evict(50, l.awaitPayments(3)...)
+	floor := l.evict(8, l.awaitPayments(3)...) // too low to be waited out
 
 	l.wantRate("the payout", l.confirm("invoice", wallet.BumpAge+1)[0], floor, floor+1)
 	l.mineUntil("the bonds are renewed and the miners are paid", wallet.BumpAge+2, func() bool {

@@ -170,8 +170,10 @@ func TestFeeSpikesDuringPaydayDropNoMiner(t *testing.T) {
 	w.Mine(coinbaseMaturity - 1)
 
 	floor := w.evict(20, w.awaitPayments(1)...)
+	w.outlast()
 	w.wantRate("the fan-out", w.confirmNext(hub.KindFanOut, wallet.BumpAge+1), floor, floor+1)
 	floor = w.evict(150, w.awaitPayments(1)...)
+	w.outlast()
 	w.wantRate("the page", w.confirmNext(hub.KindPage, wallet.BumpAge+1), floor, floor+1)
 
 	for miner, earned := range p.earned {

@@ -55,3 +55,10 @@ func (e *economy) hasPolicyAlert() bool {
 		return n.isCorrect() && n.process != nil && n.waitsFor(approval.WaitDailyLimit, hub.WaitLimit)
 	})
 }
+
+// isSpike reports whether the state of an honest member sees a spike.
+func (e *economy) isSpike() bool {
+	return slices.ContainsFunc(e.world.Members(), func(n *Node) bool {
+		return n.isCorrect() && n.process != nil && wiring.Of(n.Core).Wallet.IsSpike()
+	})
+}

@@ -72,7 +72,7 @@ func TestBankedSignaturesHoldUpNoTransitionAndPayNothingTwice(t *testing.T) {
 		if len(payouts) == 10 {
 			t.Fatalf("%d outdated attempts were mined in ten jams, want the attack to work", faulty.agent.outdatedMined)
 		}
-		w.Jam(8, bitcoin.PerVByte(50))
+		w.Jam(8, bitcoin.PerVByte(30))
 		payouts = append(payouts, w.Pay(3, BTC/10))
 		w.Run(8 * blockInterval)
 	}
@@ -87,7 +87,7 @@ func TestBankedSignaturesHoldUpNoTransitionAndPayNothingTwice(t *testing.T) {
 // afresh, but only once its first payment can never confirm.
 func TestOlderAttemptInADeepReorganisationVoidsAChildWithoutPayingTwice(t *testing.T) {
 	w := funded(t, Config{Founders: 4}, Money{})
-	w.Jam(3, bitcoin.PerVByte(50))
+	w.Jam(3, bitcoin.PerVByte(30))
 	parent := w.Pay(1, 11*BTC)
 	untilAttempts(w, 2)
 	wantPaid(t, w, parent)

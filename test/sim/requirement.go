@@ -97,13 +97,14 @@ func (e *economy) checkRequirements() bool {
 //
 //   - the network or an honest member's Bitcoin node was disturbed since the last block;
 //   - the block asks for more than the honest members have estimated, or the estimates exceed fee_max;
+//   - payments wait out a spike (W13);
 //   - a reorganisation has ruled out a payment, and the conflict is not yet final.
 //
 // Nothing that the faulty members do in the log, in signing or in the mempool makes a block unfair.
 func (e *economy) isFair() bool {
 	w, clearing := e.world, e.market.Fees().Clearing
 	if w.Now()-max(w.goals.calmSince, e.requirements.disturbedAt) < blockInterval ||
-		max(clearing, e.audit.highRate) > chain.DefaultFeeMax {
+		max(clearing, e.audit.highRate) > chain.DefaultFeeMax || e.isSpike() {
 		return false
 	}
 	return clearing <= max(e.audit.lowRate, e.market.Fees().Floor) && e.audit.blocksToFinality() == 0

@@ -21,7 +21,7 @@ import (
 // Fee rates in sat/vB.
 const (
 	calmRate  = 2
-	spikeRate = 60
+	spikeRate = 10 // members wait out a higher rate, and bump nothing
 )
 
 // A market sets the price of block space. Its blocks take only transactions that pay the price, and its proxy gives

@@ -1,0 +1,128 @@
+// Package spiketest checks rule W13 for every kind of payment at every moment of a fee spike. It holds the columns and
+// the expectations of that table. Each module that owns funds supplies its rows.
+package spiketest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/sim/moduletest"
+)
+
+// The market's fee rates in sat/vB.
+const calm, spike = 2, 400
+
+// The moments of a spike.
+const (
+	beforeSigning = "before signing"
+	inTheMempool  = "in the mempool"
+	lasting       = "lasting"
+	bumped        = "bumped by operators"
+)
+
+// A Payment is a row of the table. W is the type of the module's test world.
+type Payment[W any] struct {
+	// Kind is the payment's kind in the ledger, and Variant tells the rows of one kind apart.
+	Kind, Variant string
+
+	// IsRace marks a payment that must confirm during a short spike.
+	IsRace bool
+
+	// Size is the most vB for which the payment may pay the rate of the spike.
+	Size int64
+
+	// Prepare runs in a calm market. Its result makes the payment due, at most one block later.
+	Prepare func(w W) (begin func())
+}
+
+// A Federation is what the table needs of a test world. Sync lets the members read the blocks and act.
+type Federation[A any] struct {
+	*moduletest.Cluster[A]
+	Market *market.Market
+	Wallet *wallet.Module
+	Sync   func()
+}
+
+// Run tests each cell in a world of its own.
+func Run[W, A any](t *testing.T, newWorld func(testing.TB) (W, Federation[A]), payments []Payment[W]) {
+	t.Helper()
+	for _, p := range payments {
+		moments := []string{beforeSigning, inTheMempool}
+		if !p.IsRace { // A race is over before these could differ.
+			moments = append(moments, lasting, bumped)
+		}
+		for _, moment := range moments {
+			t.Run(strings.TrimSpace(p.Kind+" "+p.Variant)+"/"+moment, func(t *testing.T) {
+				w, f := newWorld(t)
+				begin := p.Prepare(w)
+				earlier := len(f.Events)
+				f.passSpike(moment, begin)
+				entry, isPaid := find(f.Events[earlier:], p.Kind)
+				if want := p.IsRace || moment == lasting || moment == bumped; isPaid != want {
+					t.Fatalf("confirmed in the spike: %t for %v, want %t; waits: %v",
+						isPaid, entry.Fee, want, f.Voters()[0].Waits())
+				}
+				most := spike * p.Size
+				if !isPaid {
+					f.setRate(calm)
+					f.mine(1)
+					if entry, isPaid = find(f.Events[earlier:], p.Kind); !isPaid {
+						t.Fatalf("not confirmed after the spike; waits: %v", f.Voters()[0].Waits())
+					}
+					most = 2 * calm * int64(market.Size(f.Market.Tx(entry.TxID))) // allows for one bump
+				}
+				if entry.Fee > bitcoin.Sat(most) {
+					t.Errorf("the fee is %v, want at most %d sat", entry.Fee, most)
+				}
+			})
+		}
+	}
+}
+
+// passSpike begins the payment and the spike in the order of a moment, and leaves time for a bump to confirm.
+func (f Federation[A]) passSpike(moment string, begin func()) {
+	if moment == beforeSigning {
+		f.setRate(spike)
+		begin()
+	} else {
+		begin()
+		f.setRate(spike)
+	}
+	switch moment {
+	case lasting:
+		f.mine(wallet.SpikeBlocks - 1)
+	case bumped:
+		for _, p := range f.Wallet.Unconfirmed("") {
+			f.MustDecide(wallet.Name, wallet.BumpProposal(p.ID, bitcoin.PerVByte(spike)))
+		}
+		f.Sync()
+	case inTheMempool:
+		f.mine(wallet.BumpAge)
+	}
+	f.mine(1)
+}
+
+// setRate lets the members report a fee rate, which the state adopts with the next block.
+func (f Federation[A]) setRate(satPerVByte int64) {
+	f.Market.SetFeeRate(bitcoin.PerVByte(satPerVByte))
+	f.Sync()
+	f.mine(1)
+}
+
+func (f Federation[A]) mine(blocks int) {
+	f.Market.Mine(blocks)
+	f.Sync()
+}
+
+func find(events []module.Event, kind string) (wallet.Entry, bool) {
+	for _, booked := range moduletest.Only[wallet.Booked](events) {
+		if booked.Entry.Kind == kind {
+			return booked.Entry, true
+		}
+	}
+	return wallet.Entry{}, false
+}
