@@ -67,7 +67,7 @@ func TestFullFloodGetsPastLinksThatCarryNothing(t *testing.T) {
 			return [][]byte{raw}
 		}
 	}
-	for want, try := range []int{2, fullFloodAfter} {
+	for want, try := range []int{2, FullFloodAfter} {
 		w.send(0, 3, "question", try)
 		w.Run(500)
 		w.send(3, 0, "answer", 0)

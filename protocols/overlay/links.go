@@ -53,9 +53,15 @@ type receivedLinkState struct {
 	from uint16
 }
 
+// These values replace the round-trip time of a link that passes through a relay. They give the two highest costs.
+const (
+	Relayed protocols.Time = 4 << relayedCost // a route without such links is preferred
+	Avoided protocols.Time = 4 << maxCost     // it serves only floods, and members that have no other route
+)
+
 // Link must be called when a neighbour connects or disconnects, and when its round-trip time changes. rtt is in
-// milliseconds, or 0 if it is unknown. The caller must have authenticated the neighbour. A peer that is not in the
-// roster is ignored.
+// milliseconds, or 0 if it is unknown, or Relayed or Avoided. The caller must have authenticated the neighbour. A peer
+// that is not in the roster is ignored.
 func (m *Machine) Link(now protocols.Time, id protocols.NodeID, up bool, rtt protocols.Time) Effects {
 	var e Effects
 	at, ok := m.index[id]
@@ -64,7 +70,7 @@ func (m *Machine) Link(now protocols.Time, id protocols.NodeID, up bool, rtt pro
 	}
 	n := &m.neighbours[at]
 	cost := costOf(rtt)
-	if rtt == 0 && n.up {
+	if rtt == 0 && n.up && n.cost < relayedCost {
 		cost = n.cost
 	}
 	if n.up == up && (!up || near(n.cost, cost)) {
@@ -110,7 +116,7 @@ func (m *Machine) remind(now protocols.Time, to, src uint16) {
 
 // near reports whether two costs differ by at most one. Ignoring such changes keeps a round-trip time at the border
 // between two costs from causing constant updates.
-func near(a, b uint8) bool { return max(a, b)-min(a, b) <= 1 }
+func near(a, b uint8) bool { return a == b || max(a, b)-min(a, b) == 1 && max(a, b) < relayedCost }
 
 // links returns this member's own links that are up.
 func (m *Machine) links() []link {
@@ -181,9 +187,9 @@ func (m *Machine) applyLinkState(now protocols.Time, src uint16, e *Effects) {
 	m.enqueue(src, n.raw, slices.DeleteFunc(m.upExcept(n.from), s.claims)...)
 }
 
-// claims reports whether the source's link state has a link to a member.
+// claims reports whether the source's link state has a link to a member, and relies on it.
 func (s *source) claims(member uint16) bool {
-	return slices.ContainsFunc(s.links, func(l link) bool { return l.to == member })
+	return slices.ContainsFunc(s.links, func(l link) bool { return l.to == member && l.cost < maxCost })
 }
 
 // expire forgets the links of members whose link state has expired.

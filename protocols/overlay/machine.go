@@ -204,9 +204,9 @@ func (m *Machine) sign(f frame) []byte {
 	return append(raw, signature[:]...)
 }
 
-// fullFloodAfter is the number of attempts before a full flood, which costs n² frames. When a member stops, all others
+// FullFloodAfter is the number of attempts before a full flood, which costs n² frames. When a member stops, all others
 // try to reach it over stale routes. Those are gone after linkStateMin, and a handshake gets this far after 7 s.
-const fullFloodAfter = 4
+const FullFloodAfter = 4
 
 // Originate sends a body of 1 to MaxBody bytes to a member. try is the number of earlier attempts: 0 uses the best
 // route, 1 uses all disjoint routes, 2 and 3 send a short flood, and more a full one. Originate also floods if no route
@@ -221,7 +221,7 @@ func (m *Machine) Originate(now protocols.Time, to protocols.NodeID, body []byte
 	}
 	p := m.routesTo(at)
 	short, full := byte(kindShortFlood), byte(kindFlood)
-	if try < fullFloodAfter && now < p.floodedAt+answerFor && now >= p.answeredAt+answerEvery {
+	if try < FullFloodAfter && now < p.floodedAt+answerFor && now >= p.answeredAt+answerEvery {
 		// The member is flooding, so this member's routed replies did not arrive. Replies are not acknowledged, so
 		// without this rule they would use the same route for ever.
 		if try < 2 {
@@ -229,14 +229,14 @@ func (m *Machine) Originate(now protocols.Time, to protocols.NodeID, body []byte
 		}
 		try, p.answeredAt = 2, now
 		if now < p.fullyAt+answerFor {
-			try = fullFloodAfter
+			try = FullFloodAfter
 		}
 	}
 	switch {
 	case try >= 2 || len(p.routes) == 0 && (try > 0 || now >= p.reverseAt+reverseFor || p.reverse == nil):
 		m.stats.Floods++
 		f := frame{kind: short, dst: at, body: body}
-		if try >= fullFloodAfter {
+		if try >= FullFloodAfter {
 			f.kind = full // a link to the member may be up and yet carry nothing, as when its relay is faulty
 		}
 		m.enqueue(m.self, m.sign(f), m.upExcept(m.self)...)

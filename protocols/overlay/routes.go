@@ -140,6 +140,35 @@ func (m *Machine) collect() graph {
 	return g
 }
 
+// below returns the links that cost less than limit.
+func (g graph) below(limit uint8) graph {
+	return protocols.Map(g, func(links []link) []link {
+		return slices.DeleteFunc(slices.Clone(links), func(l link) bool { return l.cost >= limit })
+	})
+}
+
+// isRelayed reports whether a route has a link through a relay.
+func (g graph) isRelayed(route []uint16) bool {
+	for i, next := range route[1:] {
+		if slices.ContainsFunc(g[route[i]], func(l link) bool { return l.to == next && l.cost >= relayedCost }) {
+			return true
+		}
+	}
+	return false
+}
+
+// choose returns the routes to use, best first, and how many of them are disjoint. One relay can carry a link of each
+// disjoint route, so a route without relays is added if they all have one.
+func (g graph) choose(from, to uint16, k int) (routes [][]uint16, disjoint int) {
+	if routes = g.below(maxCost).disjoint(from, to, k); len(routes) == 0 {
+		routes = g.disjoint(from, to, k)
+	}
+	if len(routes) == 0 || slices.ContainsFunc(routes, func(r []uint16) bool { return !g.isRelayed(r) }) {
+		return routes, len(routes)
+	}
+	return append(g.below(relayedCost).disjoint(from, to, 1), routes...), len(routes)
+}
+
 // from reports for each member, by index, whether it is reachable from start.
 func (g graph) from(start uint16) []bool {
 	reached := make([]bool, len(g))
@@ -160,6 +189,7 @@ type paths struct {
 	version, ownVersion uint64         // the versions from which routes was computed
 	searched            protocols.Time // when routes was computed
 	routes              [][]uint16
+	disjoint            int            // how many of them are disjoint
 	failures            []int          // number of failures of each route
 	failedAt            protocols.Time // time of the last failure
 	last                int            // the route used for first attempts; -1 after a failure
@@ -185,7 +215,7 @@ const (
 	forgetAfter = 10 * 60_000
 )
 
-// routesTo returns the disjoint routes to a member. It recomputes them if the graph has changed.
+// routesTo returns the routes to a member. It recomputes them if the graph has changed.
 func (m *Machine) routesTo(to uint16) *paths {
 	p := &m.paths[to]
 	if m.now >= p.failedAt+forgetAfter {
@@ -196,7 +226,7 @@ func (m *Machine) routesTo(to uint16) *paths {
 	}
 	old := *p
 	p.version, p.ownVersion, p.searched, p.last = m.version, m.ownVersion, m.now, -1
-	p.routes = m.known.disjoint(m.self, to, m.cfg.disjoint())
+	p.routes, p.disjoint = m.known.choose(m.self, to, m.cfg.disjoint())
 	p.failures = make([]int, len(p.routes))
 	for i, r := range p.routes {
 		if j := slices.IndexFunc(old.routes, func(s []uint16) bool { return slices.Equal(r, s) }); j >= 0 {

@@ -29,7 +29,7 @@ func (m *Machine) Route(id protocols.NodeID) (Route, bool) {
 		return Route{}, false
 	}
 	p := m.routesTo(at)
-	r := Route{Disjoint: len(p.routes)}
+	r := Route{Disjoint: p.disjoint}
 	if best := p.best(); best >= 0 {
 		route := p.routes[best]
 		r.Hops = protocols.Map(route[1:len(route)-1], func(i uint16) protocols.NodeID { return m.members[i].ID })

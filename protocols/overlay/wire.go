@@ -121,7 +121,10 @@ func verify(key ed25519.PublicKey, raw []byte) bool {
 //
 // The neighbours are in ascending order, and do not include the source. cost is from 1 to maxCost. The cost of a route
 // is the sum of the costs of its links.
-const maxCost = 16
+const (
+	relayedCost = 15 // of a Relayed link
+	maxCost     = 16 // of an Avoided link
+)
 
 type link struct {
 	to   uint16
