@@ -240,6 +240,16 @@ func (m *Machine) PeerUp(now protocols.Time, id protocols.NodeID) { m.setUp(now,
 // resends only the frames that the peer reports as missing. Frames out of order cause needless copies, and no harm.
 func (m *Machine) LinkUp(now protocols.Time, id protocols.NodeID) { m.setUp(now, id, true) }
 
+// ReturnToLink is LinkUp for a link that stayed open while another path was in use. Frames may still be waiting in it,
+// so the next Tick polls instead of resending them.
+func (m *Machine) ReturnToLink(now protocols.Time, id protocols.NodeID) {
+	m.now = now
+	if p := m.peers[id]; p != nil {
+		p.estimate, p.late = protocols.Estimate{}, 0
+		p.up, p.direct, p.resendAt, p.attempts = true, true, now, 0
+	}
+}
+
 func (m *Machine) setUp(now protocols.Time, id protocols.NodeID, direct bool) {
 	m.now = now
 	if p := m.peers[id]; p != nil {

@@ -49,7 +49,8 @@ type peer struct {
 	// late counts the answers since the last measurement that came only after a time-out.
 	late int
 
-	early int // bytes held out of order
+	early   int   // bytes held out of order
+	carried int64 // see Mark.Bytes
 
 	budget protocols.Bucket // limits the bytes sent
 	freeAt protocols.Time   // when budget allows the next frame; Never if no frame waits for it
@@ -69,7 +70,7 @@ func (p *peer) enqueue(now protocols.Time, l *stream, body []byte, quiet bool) {
 	if !p.waiting() {
 		p.since = now
 	}
-	l.queue = append(l.queue, outgoing{body, quiet})
+	l.queue = append(l.queue, outgoing{body, quiet, Mark{now, p.carried}})
 	p.messages++
 	p.bytes += len(body)
 	p.dirty = true

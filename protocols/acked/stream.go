@@ -31,8 +31,9 @@ type stream struct {
 
 // outgoing is a message to send.
 type outgoing struct {
-	body  []byte
-	quiet bool
+	body   []byte
+	quiet  bool
+	queued Mark
 }
 
 // flight is an unacknowledged frame. Its segments never change, so the receiver may use any copy. Its header is written
@@ -44,6 +45,7 @@ type flight struct {
 	quiet    bool // the sender does not wait for its acknowledgement
 	due      bool // to be sent with the next transmit
 	sent     bool
+	queued   Mark           // of its first message, or when it ceased to be quiet
 	sentAt   protocols.Time // time of the first transmission
 	polls    uint64         // stream.polls at the last transmission
 	resent   bool
@@ -73,6 +75,9 @@ func (l *stream) transmit(p *peer, e *Effects) {
 		}
 		if !p.hasBudget() {
 			break
+		}
+		if fl.sent && fl.quiet {
+			fl.queued = Mark{p.now, p.carried}
 		}
 		if fl.sent {
 			fl.resent, fl.quiet = true, false
@@ -115,7 +120,7 @@ func (l *stream) isIdle() bool {
 func (l *stream) pack() {
 	// Quiet frames may fill only half of the window, so that there is always room for a frame that elicits an
 	// acknowledgement.
-	fl := flight{due: true, quiet: len(l.flight) < window/2 && l.inFlight < flightBytes/2}
+	fl := flight{due: true, queued: l.queue[0].queued, quiet: len(l.flight) < window/2 && l.inFlight < flightBytes/2}
 	room := fillBytes
 	for len(l.queue) > 0 && room > segmentHeader && len(fl.segments) < maxFrameMessages {
 		rest := l.queue[0].body[l.cut:]
@@ -154,6 +159,7 @@ func (l *stream) acknowledged(p *peer, ack, held uint64, e *Effects) bool {
 		}
 		l.inFlight -= fl.bytes
 		p.bytes -= fl.bytes
+		p.carried += int64(fl.bytes)
 		p.messages -= fl.ends
 	}
 	clear(l.flight[:n])
@@ -226,6 +232,7 @@ func (l *stream) receive(p *peer, f frame, e *Effects) {
 func (l *stream) accept(p *peer, segs []segment, e *Effects) {
 	l.expect++
 	for _, s := range segs {
+		p.carried += int64(len(s.data))
 		switch {
 		case l.discard:
 			l.discard = s.more

@@ -41,6 +41,9 @@
 // even in an idle federation. A slow path gets up to 15 seconds more. Fast direct links are not probed: the driver must
 // watch them and call [Machine.LinkDown], as package p2p does with its heartbeat.
 //
+// A relay can pass the heartbeats and little else. So the driver names the relayed links ([Machine.SetRelayed]), and a
+// faster route takes over from one that falls behind.
+//
 // # Persistence
 //
 // The only record is the incarnation number of the overlay, which lets other nodes reject replayed frames. It increases

@@ -36,7 +36,7 @@ type Config struct {
 // ErrConfig is wrapped by the error for an incomplete or contradictory [Config].
 var ErrConfig = errors.New("invalid configuration")
 
-// FaultMalformed is the fault of a peer that sends a malformed announcement, or an encrypted message without a frame.
+// FaultMalformed is the fault of a peer that sends a malformed announcement or encrypted message.
 // The machine also passes on the faults of packages acked, sealed and overlay.
 const FaultMalformed = "malformed_peer_message"
 
@@ -122,6 +122,7 @@ func (m *Machine) Send(now protocols.Time, message protocols.Envelope) Effects {
 	case m.peer(message.To) == nil:
 	case message.Quiet:
 		m.acked.SendQuietly(now, message.To, message.Protocol, message.Body)
+		m.peer(message.To).watch(now)
 	default:
 		m.acked.Send(now, message.To, message.Protocol, message.Body)
 	}
@@ -190,8 +191,12 @@ func (m *Machine) LinkUp(now protocols.Time, id protocols.NodeID) Effects {
 		return e
 	}
 	p := m.addPeer(id)
-	p.linked = true
-	m.setPath(now, p, Direct) // even if it was direct before: frames on a replaced connection may be lost
+	if p.circuit != nil && !p.linked && now >= p.circuit.downAt+behindAfter {
+		m.measureFrom(now, p) // the messages have waited for the peer, since a route would have taken them
+	}
+	if p.linked = true; m.bestPath(p) == Direct {
+		m.setPath(now, p, Direct) // even if it was direct before: frames on a replaced connection may be lost
+	}
 	m.update(now, p, &e)
 	return e
 }
@@ -200,7 +205,9 @@ func (m *Machine) LinkUp(now protocols.Time, id protocols.NodeID) Effects {
 func (m *Machine) LinkDown(now protocols.Time, id protocols.NodeID) Effects {
 	var e Effects
 	if p := m.peer(id); p != nil {
-		p.linked = false
+		if p.linked = false; p.circuit != nil {
+			p.circuit.downAt = now
+		}
 		m.update(now, p, &e)
 		m.removeUnknownPeers()
 	}
@@ -214,6 +221,9 @@ func (m *Machine) Tick(now protocols.Time) Effects {
 	var e Effects
 	for _, p := range m.peers {
 		m.updateOverlayLink(now, p, &e)
+		if now >= m.circuitDeadline(p) {
+			m.checkCircuit(now, p, &e)
+		}
 		if now >= p.remindAt {
 			p.remindAt, p.resend = protocols.Never, true
 			m.update(now, p, &e)
@@ -254,7 +264,7 @@ func (m *Machine) Deadline() protocols.Time {
 		deadline = min(deadline, via.overlay.Deadline(), via.sealed.Deadline(), via.endsAt)
 	}
 	for _, p := range m.peers {
-		deadline = min(deadline, p.probeAt, p.remeasureAt, p.remindAt)
+		deadline = min(deadline, p.probeAt, p.remeasureAt, p.remindAt, m.circuitDeadline(p))
 		if m.canForward(p) && !p.inOverlay {
 			deadline = min(deadline, p.joinAt)
 		}

@@ -129,6 +129,11 @@ func (m *Machine) updateOverlayLink(now protocols.Time, p *peer, e *Effects) {
 	case !p.inOverlay && now >= p.joinAt, p.inOverlay && now >= p.measureAt:
 		p.inOverlay, p.measureAt = true, now+measureEvery
 		stats, _ := m.acked.Stats(p.id)
+		if p.isAvoided() {
+			stats.RTT = overlay.Avoided
+		} else if p.circuit != nil {
+			stats.RTT = overlay.Relayed
+		}
 		m.handleOverlay(now, m.mesh, m.mesh.overlay.Link(now, p.id, true, stats.RTT), e)
 	}
 }
@@ -142,7 +147,7 @@ func (m *Machine) leaveOverlay(now protocols.Time, p *peer, e *Effects) {
 
 // A forwardedFrame is the plaintext that package sealed carries.
 //
-//	protocol u8+bytes | frame of package acked
+//	protocol u8+bytes | frame of package acked, or a signal
 type forwardedFrame struct {
 	protocol protocols.Protocol
 	frame    []byte
@@ -177,8 +182,13 @@ func (m *Machine) transmit(now protocols.Time, frames []protocols.Envelope, e *E
 			via.overlay.Unanswered(now, frame.To)
 		}
 		// Each time-out escalates the forwarding: from one route to disjoint routes, and then to flooding.
-		plaintext := forwardedFrame{frame.Protocol, frame.Body}
+		plaintext, before := forwardedFrame{frame.Protocol, frame.Body}, len(e.Send)
 		m.handleSealed(now, via, via.sealed.Send(now, frame.To, codec.Write(plaintext.form), stats.Attempts), e)
+		if p := m.peer(frame.To); p.isBypassed() && p.circuit.rate > 0 {
+			// Flooded copies would fill the circuit, which is needed again if the bypass fails.
+			others := slices.DeleteFunc(e.Send[before:], func(f protocols.Envelope) bool { return f.To == p.id })
+			e.Send = e.Send[:before+len(others)]
+		}
 	}
 }
 
@@ -193,10 +203,13 @@ func (m *Machine) handleSealed(now protocols.Time, via *mesh, effects sealed.Eff
 			m.handleOverlay(now, via, via.overlay.Originate(now, event.To, event.Body, event.Try), e)
 		case sealed.Opened:
 			var plaintext forwardedFrame
-			if codec.Read(event.Body, plaintext.form) {
-				m.receiveFrame(now, m.peer(event.From), plaintext.protocol, plaintext.frame, e)
-			} else {
+			switch {
+			case !codec.Read(event.Body, plaintext.form):
 				e.Blame(event.From, FaultMalformed, "the encrypted message holds no frame")
+			case plaintext.protocol == protocols.Overlay:
+				m.receiveSignal(now, m.peer(event.From), plaintext.frame, e)
+			default:
+				m.receiveFrame(now, m.peer(event.From), plaintext.protocol, plaintext.frame, e)
 			}
 		}
 	}
@@ -210,6 +223,9 @@ func (m *Machine) handleOverlay(now protocols.Time, via *mesh, effects overlay.E
 	if len(effects.Persist) > 0 {
 		m.records = effects.Persist // the overlay has only one record
 		e.Persist = append(e.Persist, effects.Persist...)
+	}
+	for _, frame := range effects.Send {
+		m.peer(frame.To).watch(now)
 	}
 	e.Send = append(e.Send, effects.Send...)
 	e.Faults = append(e.Faults, effects.Faults...)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sort"
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
@@ -154,7 +155,10 @@ func (w *network) handle(i int, e Effects) {
 		if w.tamper != nil {
 			frames = w.tamper(frames[0])
 		}
-		w.inFlight = append(w.inFlight, frames...)
+		for _, f := range frames {
+			at := sort.Search(len(w.inFlight), func(k int) bool { return w.inFlight[k].at > f.at })
+			w.inFlight = slices.Insert(w.inFlight, at, f)
+		}
 	}
 	for _, event := range e.Out {
 		switch event := event.(type) {

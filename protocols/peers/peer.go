@@ -34,11 +34,13 @@ type peer struct {
 	stalled  bool // package acked has reported that the peer does not acknowledge
 	resend   bool // the caller must get an Up event, even if the peer is up already
 
+	circuit *circuit // nil unless the latest link was relayed
+
 	// These fields follow from the inputs. Machine.update keeps them current.
 	path Path // where frames go, whether or not the peer answers
 	up   bool // the last event was Up
 
-	// probeAt is when a forwarded peer is probed. It is Never for other peers, and while a probe is unanswered.
+	// probeAt is when a forwarded or relayed peer is probed, or Never.
 	probeAt protocols.Time
 
 	// remeasureAt is when the peer is probed if its estimate is still high, or Never. receiveFrame sets it.
@@ -94,6 +96,9 @@ func (m *Machine) startConversation(p *peer) {
 		panic(fmt.Sprintf("peers: %v", err)) // the peer is new and is not this node
 	}
 	p.path, p.received, p.stalled, p.discarded = Unreachable, false, false, false
+	if p.circuit != nil {
+		p.circuit.from = acked.Mark{}
+	}
 }
 
 // removeUnknownPeers forgets the nodes that are neither in the roster nor linked.
@@ -110,7 +115,10 @@ func (m *Machine) removeUnknownPeers() {
 // update recomputes the path of a peer, and emits Up or Down if that is due.
 func (m *Machine) update(now protocols.Time, p *peer, e *Effects) {
 	m.updateOverlayLink(now, p, e)
-	if best := m.bestPath(p); best != p.path {
+	if best := m.bestPath(p); best == Direct && p.path == Forwarded { // a bypass ends; LinkUp handles new links
+		p.path = Direct
+		m.acked.ReturnToLink(now, p.id)
+	} else if best != p.path {
 		m.setPath(now, p, best)
 	}
 	if m.hasOtherRoster(p) {
@@ -130,19 +138,19 @@ func (m *Machine) update(now protocols.Time, p *peer, e *Effects) {
 
 func (m *Machine) bestPath(p *peer) Path {
 	switch {
+	case (!p.linked || p.isBypassed()) && p.inRoster && m.mesh != nil && m.meshFor(p).routed[p.id]:
+		return Forwarded
 	case p.linked:
 		return Direct
-	case p.inRoster && m.mesh != nil && m.meshFor(p).routed[p.id]:
-		return Forwarded
 	}
 	return Unreachable
 }
 
 // setPath switches a peer to path, and retransmits the unacknowledged messages on it.
 func (m *Machine) setPath(now protocols.Time, p *peer, path Path) {
-	// A peer that gains a direct link stays up. A peer that loses its link must answer again first, because it may have
+	// A peer that has a direct link stays up. A peer that loses its link must answer again first, because it may have
 	// crashed, which the overlay learns only seconds later.
-	p.path, p.received, p.probeAt = path, p.received && path == Direct, protocols.Never
+	p.path, p.received, p.probeAt = path, p.received && p.linked, protocols.Never
 	switch path {
 	case Unreachable:
 		m.acked.PeerDown(now, p.id)

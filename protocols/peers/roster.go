@@ -46,7 +46,7 @@ func (m *Machine) SetRoster(now protocols.Time, roster []Peer) Effects {
 		if p.inRoster && p.discarded {
 			m.startConversation(p)
 		}
-		if p.path == Direct {
+		if p.linked && p.path != Unreachable {
 			m.announce(now, p)
 			p.resend = m.hasOtherRoster(p)
 		}
@@ -77,8 +77,7 @@ func (m *Machine) hashRoster(roster []Peer) [32]byte {
 // announcements is the protocol on which announcements travel.
 const announcements = protocols.Federation
 
-// An announcement identifies the roster and the overlay that the sender uses. It is the only message of this package,
-// and it also serves as the liveness probe.
+// An announcement identifies the roster and the overlay that the sender uses. It also serves as the probe.
 //
 //	version u8=1 | roster [32] | incarnation u64
 type announcement struct {

@@ -24,11 +24,11 @@ type Status struct {
 	// Silent is true if the peer is unreachable although there is a link or a route.
 	Silent bool
 
-	// Via lists the forwarders on the best route, in order, also for a silent peer. It is empty if there is a link or
-	// no route, and if the route is so long that frames are flooded.
+	// Via lists the forwarders on the best route, in order, also for a silent peer. It is empty if a link is in use,
+	// if there is no route, and if the route is so long that frames are flooded.
 	Via []protocols.NodeID
 
-	// Routes is the number of disjoint routes to a peer without a link. The search stops at f+1, within 2 to 4.
+	// Routes is the number of disjoint routes to a forwarded peer. The search stops at f+1, within 2 to 4.
 	Routes int
 
 	// OtherRoster is true for a neighbour that has announced a different roster. Forwarding over that link soon stops

@@ -1,0 +1,249 @@
+package peers
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+const minute = 60 * second
+
+// A line carries frames in order. Its value is the time at which it is free again.
+type line protocols.Time
+
+// carry returns when a frame arrives at a rate in kB/s.
+func (l *line) carry(f frame, rate int) protocols.Time {
+	*l = line(max(protocols.Time(*l), f.at) + protocols.Time(len(f.body)/rate))
+	return protocols.Time(*l)
+}
+
+// A relay returns when a frame on one direction of a circuit arrives, or Never.
+type relay func(f frame, l *line) protocols.Time
+
+func stall(frame, *line) protocols.Time { return protocols.Never }
+
+func throttle(rate int) relay {
+	return func(f frame, l *line) protocols.Time { return l.carry(f, rate) }
+}
+
+// passOnly holds back a frame that does not pass, and all behind it, because a gap would end the encrypted connection.
+func passOnly(passes func(frame) bool) relay {
+	return func(f frame, l *line) protocols.Time {
+		if !passes(f) {
+			*l = line(protocols.Never)
+		}
+		return max(f.at, protocols.Time(*l))
+	}
+}
+
+// openCircuit links two nodes through a relay. It replaces an earlier circuit, whose frames are lost.
+func (w *network) openCircuit(a, b int) {
+	w.setLink(a, b, false)
+	w.inFlight = slices.DeleteFunc(w.inFlight, func(f frame) bool { return f.ends() == [2]int{a, b} })
+	w.setLink(a, b, true)
+	eachPair([]int{a, b}, func(i, j int) { w.handle(i, w.nodes[i].SetRelayed(w.now, w.id(j), true)) })
+}
+
+func (f frame) ends() [2]int { return [2]int{min(f.from, f.to), max(f.from, f.to)} }
+
+// Node 0 sends to node 1, and each message must arrive within a minute, once and in order.
+func TestHonestRouteTakesOverFromACircuit(t *testing.T) {
+	const begin = 30 * second
+	small := passOnly(func(f frame) bool { return len(f.body) < 100 })
+	relays := []struct {
+		name       string
+		relay      relay
+		early      bool           // it misbehaves before the nodes have exchanged link states
+		again      bool           // it then behaves until it is trusted, and repeats the attack
+		resetEvery protocols.Time // 0 means never
+	}{
+		{name: "stalls", relay: stall},
+		{name: "never carries", relay: stall, early: true},
+		{name: "carries only the greeting", relay: passOnly(func(f frame) bool { return f.at < second }), early: true},
+		{name: "passes 1 kB a second", relay: throttle(1)},
+		{name: "passes 3 kB a second", relay: throttle(3)},
+		{name: "passes small frames", relay: small},
+		{name: "passes only forth", relay: passOnly(func(f frame) bool { return f.from == 0 || f.to == 1 })},
+		{name: "passes only back", relay: passOnly(func(f frame) bool { return f.from == 1 || f.to == 0 })},
+		{name: "delays", relay: func(f frame, _ *line) protocols.Time { return f.at + 70*second }},
+		{name: "stalls and resets", relay: stall, resetEvery: second},
+		{name: "trickles and resets", relay: throttle(1), resetEvery: 9 * second},
+		{name: "passes small frames and resets", relay: small, resetEvery: 5 * second},
+		{name: "regains trust", relay: stall, again: true},
+	}
+	graphs := []struct {
+		name     string
+		nodes    int
+		links    []int // nil means honest circuits to node 2
+		circuits [][2]int
+		faulty   []int // they forward nothing but link states
+	}{
+		{"one circuit", 3, []int{0, 2, 1}, [][2]int{{0, 1}}, nil},
+		{"on all short routes", 4, []int{0, 2, 3, 1}, [][2]int{{0, 1}, {0, 3}, {1, 2}}, nil},
+		{"beside an honest relay", 3, nil, [][2]int{{0, 1}}, nil},
+		{"inside a route", 4, []int{0, 2, 3, 1}, [][2]int{{1, 2}}, nil},
+		{"with an accomplice", 5, []int{0, 2, 3, 1, 4, 0}, [][2]int{{0, 1}}, []int{4}},
+	}
+	loads := []struct {
+		name        string
+		count, size int // one message each second
+		quiet       bool
+	}{{"vote", 1, 200, true}, {"stream", 40, 3_000, false}, {"bulk", 1, 300_000, false}}
+
+	for i, r := range relays {
+		for j, g := range graphs {
+			for k, load := range loads {
+				if !level.Pick(i%len(graphs) == j && i%len(loads) == k, (i+j)%len(loads) == k, true) {
+					continue // the levels cover each row, all pairs, and all cells
+				}
+				t.Run(r.name+"/"+g.name+"/"+load.name, func(t *testing.T) {
+					w := newNetwork(t, g.nodes, upTo(g.nodes)).link(g.links...)
+					hostile, lines := r.early, [5][5]line{}
+					w.tamper = func(f frame) []frame {
+						if slices.Contains(g.faulty, f.from) && len(f.body) > 256 {
+							return nil
+						}
+						if hostile && slices.Contains(g.circuits, f.ends()) {
+							f.at = r.relay(f, &lines[f.from][f.to])
+						}
+						return []frame{f}
+					}
+					open := func() {
+						clear(lines[:])
+						for _, c := range g.circuits {
+							w.openCircuit(c[0], c[1])
+						}
+					}
+					attack := func() {
+						var sent []string
+						hostile, w.nodes[1].inbox[0] = true, nil
+						for s := 0; len(w.nodes[1].inbox[0]) < load.count; s++ {
+							if got := len(w.nodes[1].inbox[0]); s-got >= 60 {
+								t.Fatalf("message %d has not arrived after a minute", got)
+							}
+							if r.resetEvery > 0 && w.now%r.resetEvery == 0 {
+								open()
+							}
+							if s < load.count {
+								sent = append(sent, fmt.Sprint(s, strings.Repeat(".", load.size)))
+								w.nodes[0].Send(w.now, protocols.Envelope{
+									To: w.id(1), Protocol: protocols.Module, Body: []byte(sent[s]), Quiet: load.quiet,
+								})
+							}
+							w.run(second)
+						}
+						if !slices.Equal(w.nodes[1].inbox[0], sent) {
+							t.Fatal("the messages have not arrived once and in order")
+						}
+					}
+					if open(); g.links == nil {
+						w.openCircuit(0, 2)
+						w.openCircuit(1, 2)
+					}
+					w.run(begin)
+					if attack(); r.again {
+						hostile = false
+						w.run(avoidFor + minute)
+						for _, c := range g.circuits {
+							if w.status(c[0], c[1]).Path != Direct || w.nodes[c[0]].peer(w.id(c[1])).isAvoided() {
+								t.Fatalf("circuit %v is not trusted again", c)
+							}
+						}
+						attack()
+					}
+					w.wantFaultsOnlyOf()
+				})
+			}
+		}
+	}
+}
+
+// A slow link stays in use, and carries each byte once, unless it is a circuit and a route is faster.
+func TestThinLinkThatWorksIsKept(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		relayed bool
+		lineOf  func(frame) int // of a frame of node 0; line 0 is fast
+		route   []int
+	}{
+		{"direct, beside a fast route", false, func(f frame) int { return f.to % 2 }, []int{0, 2, 1}},
+		{"without a route", true, func(frame) int { return 1 }, []int{2, 1}},
+		{"the route shares the uplink", true, func(frame) int { return 1 }, []int{0, 2, 1}},
+		{"the route is as thin", true, func(f frame) int { return f.to }, []int{0, 2, 1}},
+	} {
+		for _, rate := range []int{1, 4, 16} {
+			t.Run(fmt.Sprint(test.name, "/", rate, " kB a second"), func(t *testing.T) {
+				w := newNetwork(t, 3, upTo(3)).link(test.route...).link(0, 1)
+				if test.relayed {
+					w.openCircuit(0, 1)
+				}
+				w.run(minute)
+				size, sent, lines := 60_000*rate, 0, [3]line{}
+				w.tamper = func(f frame) []frame {
+					if f.from == 0 {
+						if sent += len(f.body); test.lineOf(f) > 0 {
+							f.at = lines[test.lineOf(f)].carry(f, rate)
+						}
+					}
+					return []frame{f}
+				}
+				w.send(0, 1, protocols.Module, strings.Repeat(".", size))
+				w.run(70 * second)
+				if path := w.nodes[0].peer(w.id(1)).path; path != Direct || len(w.nodes[1].inbox[0]) != 1 {
+					t.Errorf("the path is %v, and %d messages have arrived", path, len(w.nodes[1].inbox[0]))
+				}
+				if limit := size + size/100 + 7*trialBytes; sent > limit {
+					t.Errorf("node 0 has sent %d bytes, want at most %d", sent, limit)
+				}
+			})
+		}
+	}
+}
+
+func TestBypassEnds(t *testing.T) {
+	for name, event := range map[string]func(w *network){
+		"with a direct connection": func(w *network) {
+			eachPair(upTo(2), func(i, j int) { w.handle(i, w.nodes[i].SetRelayed(w.now, w.id(j), false)) })
+		},
+		"if the forwarder only wins trials": func(w *network) {
+			for end := w.now + 2*minute; w.now < end && w.nodes[1].peer(w.id(0)).isBypassed(); {
+				w.run(second)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newNetwork(t, 3, upTo(3)).link(0, 2, 1)
+			w.openCircuit(0, 1)
+			var lines [2]line
+			w.run(minute).tamper = func(f frame) []frame {
+				if f.ends() == [2]int{0, 1} {
+					f.at = lines[f.from].carry(f, 4)
+				} else if len(f.body) > 2*trialBytes {
+					return nil
+				}
+				return []frame{f}
+			}
+			wantPath := func(want Path) {
+				eachPair(upTo(2), func(i, j int) {
+					if got := w.nodes[i].peer(w.id(j)).path; got != want {
+						t.Fatalf("the path of node %d is %v, want %v", i, got, want)
+					}
+				})
+			}
+			w.send(0, 1, protocols.Module, strings.Repeat(".", 600_000))
+			w.run(behindAfter + second)
+			wantPath(Forwarded)
+			event(w)
+			wantPath(Direct)
+			for s := 0; len(w.run(second).nodes[1].inbox[0]) == 0; s++ {
+				if s > 200 { // the link alone needs 150 s
+					t.Fatal("the message has not arrived")
+				}
+			}
+		})
+	}
+}
