@@ -7,8 +7,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// An Event is a Frame, PeerUp, PeerDown, PeerClock, PeerFault or IdentityInUse. The events of one member are delivered
-// in order. Different members are served round-robin.
+// An Event is a Frame, PeerUp, PeerDown, PeerRelayed, PeerClock, PeerFault or IdentityInUse. The events of one member
+// are delivered in order. Different members are served round-robin.
 type Event interface{ event() }
 
 // Frame is a body received from a member. Body belongs to the receiver.
@@ -23,6 +23,13 @@ type PeerUp struct{ ID protocols.NodeID }
 
 // PeerDown reports that the last connection to a member has closed, or that the member no longer accepts this node.
 type PeerDown struct{ ID protocols.NodeID }
+
+// PeerRelayed reports whether the connection to a member passes through a relay. It follows each PeerUp, and is
+// repeated when that changes.
+type PeerRelayed struct {
+	ID      protocols.NodeID
+	Relayed bool
+}
 
 // PeerClock reports what a member claims that its wall clock shows. It follows each PeerUp, and is repeated when that
 // clock has jumped or drifted.
@@ -42,6 +49,7 @@ type IdentityInUse struct{ Witness protocols.NodeID }
 func (Frame) event()         {}
 func (PeerUp) event()        {}
 func (PeerDown) event()      {}
+func (PeerRelayed) event()   {}
 func (PeerClock) event()     {}
 func (PeerFault) event()     {}
 func (IdentityInUse) event() {}

@@ -457,11 +457,11 @@ func TestFloodHoldsBackOnlyTheFlooder(t *testing.T) {
 				return nil
 			}
 		}
-		for range 4 {
+		for range 6 {
 			switch e := next().(type) {
-			case PeerUp, PeerClock:
+			case PeerUp, PeerRelayed, PeerClock:
 			default:
-				t.Fatalf("%T before PeerUp and PeerClock of both", e)
+				t.Fatalf("%T before PeerUp, PeerRelayed and PeerClock of both", e)
 			}
 		}
 		for sent := 0; bob.Send(alice.ID(), protocols.Echo, make([]byte, MaxFrame)); sent += MaxFrame {

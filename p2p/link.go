@@ -48,9 +48,10 @@ type link struct {
 	cloned        bool         // the peer reports that two processes use this node's identity
 
 	// Only the supervisor uses these fields.
-	misses int // see countMiss
-	upkeep reach.Upkeep
-	clock  reportedClock
+	misses  int // see countMiss
+	upkeep  reach.Upkeep
+	clock   reportedClock
+	relayed bool // as last reported
 }
 
 func newLink(id peer.ID, protos []protocols.Protocol) *link {

@@ -79,8 +79,8 @@ func (h *Host) rest(ctx context.Context, l *link, d time.Duration, done func() b
 	}
 }
 
-// publish posts the PeerDown and PeerUp events that are due. Only the supervisor calls it, so that the two events
-// alternate.
+// publish posts the PeerDown, PeerUp and PeerRelayed events that are due. Only the supervisor calls it, so that the
+// first two alternate.
 func (h *Host) publish(ctx context.Context, l *link) {
 	down, up := l.news()
 	if down {
@@ -91,6 +91,13 @@ func (h *Host) publish(ctx context.Context, l *link) {
 		h.log.Info("member up", "member", l.id)
 		h.find.Refresh(l.id)
 		h.post(ctx, l, PeerUp{ID: l.node})
+	}
+	was := l.relayed
+	if c, relay, _ := h.paths.Path(l.id); c != nil && l.isUp() {
+		l.relayed = relay != ""
+	}
+	if up || l.relayed != was {
+		h.post(ctx, l, PeerRelayed{ID: l.node, Relayed: l.relayed})
 	}
 }
 

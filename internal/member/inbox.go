@@ -313,6 +313,8 @@ func peerOf(event p2p.Event) module.MemberID {
 		return event.ID
 	case p2p.PeerDown:
 		return event.ID
+	case p2p.PeerRelayed:
+		return event.ID
 	case p2p.PeerClock:
 		return event.ID
 	case p2p.PeerFault:

@@ -22,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/peers"
 	"github.com/frostfed/frostfed/test/testutil/membertest"
 )
 
@@ -166,6 +167,21 @@ func TestMemberStopsOnlyWhenAnHonestMemberSeesItsCopy(t *testing.T) {
 		n.Incoming <- p2p.IdentityInUse{Witness: f.nodes[2].Card.NodeID()}
 		if synctest.Wait(); !errors.Is(n.Err(), ErrCloned) {
 			t.Errorf("Err after reports from two members = %v, want ErrCloned", n.Err())
+		}
+	})
+}
+
+func TestMemberBypassesAStalledCircuit(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		a, b := f.nodes[0], f.nodes[1]
+		a.Incoming <- p2p.PeerRelayed{ID: b.Card.NodeID(), Relayed: true}
+		b.Incoming <- p2p.PeerRelayed{ID: a.Card.NodeID(), Relayed: true}
+		b.Set(func() { b.DeafTo = a.Card.NodeID() })
+		f.pass()
+		a.stopLoop()
+		link := protocols.Find(a.core.Peers.Status(), func(s peers.Status) bool { return s.Peer == b.Card.NodeID() })
+		if link.Path != peers.Forwarded {
+			t.Errorf("the peer is %v, want forwarded", link.Path)
 		}
 	})
 }

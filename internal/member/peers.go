@@ -125,6 +125,8 @@ func (m *Member) receive(event p2p.Event) (author module.MemberID) {
 		delete(m.roster.up, event.ID)
 		delete(m.clock.peers, event.ID)
 		m.batch.Append(m.core.LinkDown(m.now(), event.ID))
+	case p2p.PeerRelayed:
+		m.batch.Append(m.core.SetRelayed(m.now(), event.ID, event.Relayed))
 	case p2p.PeerClock:
 		if m.roster.up[event.ID] { // updateLinks may have dropped the peer
 			m.clock.peers[event.ID] = event.Date - event.At.Sub(m.start).Milliseconds()

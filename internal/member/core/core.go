@@ -206,6 +206,12 @@ func (c *Core) LinkUp(now protocols.Time, id protocols.NodeID) (out Effects) {
 	return out
 }
 
+// SetRelayed reports whether the connection to a node passes through a relay.
+func (c *Core) SetRelayed(now protocols.Time, id protocols.NodeID, relayed bool) (out Effects) {
+	c.fromPeers(now, c.Peers.SetRelayed(now, id, relayed), &out)
+	return out
+}
+
 // LinkDown reports that there is no longer a connection to a node.
 func (c *Core) LinkDown(now protocols.Time, id protocols.NodeID) (out Effects) {
 	c.fromPeers(now, c.Peers.LinkDown(now, id), &out)

@@ -30,6 +30,7 @@ type Node struct {
 	Leaked  int        // frames that were sent after that
 	Disk    drive.Disk
 
+	DeafTo protocols.NodeID          // frames from that node are lost
 	Tamper func(frame []byte) []byte // rewrites its frames of protocols.Sign; may be nil
 }
 
@@ -98,7 +99,7 @@ func (n *Node) Send(to protocols.NodeID, p protocols.Protocol, body []byte) bool
 	})
 	peer := protocols.Find(n.all, func(peer *Node) bool { return peer.Card.NodeID() == to })
 	peer.Set(func() {
-		if !isMute && !peer.IsCut && len(peer.Incoming) < cap(peer.Incoming) {
+		if !isMute && !peer.IsCut && peer.DeafTo != n.Card.NodeID() && len(peer.Incoming) < cap(peer.Incoming) {
 			peer.Incoming <- p2p.Frame{From: n.Card.NodeID(), Protocol: p, Body: bytes.Clone(body)}
 		}
 	})
