@@ -57,6 +57,7 @@ func Attacks() []Attack {
 		{"swap keys", "mallory answers alice as bob, and calls bob as alice, with keys of her own", swapKeys},
 		{"false link", "an honest route exists; mallory advertises a shorter route, then swaps keys",
 			falseLink},
+		{"slow relay", "an honest route exists; mallory relays the circuit, and passes one packet a minute", slowRelay},
 		{"claim", "mallory connects to bob as herself and writes alice's name into the message", claim},
 		{"stolen key of bob", "mallory has bob's static key and calls him as alice", stolenKey},
 		{"keys stolen later", "mallory records everything and gets both static keys afterwards", func(*trial) {}},
@@ -321,6 +322,20 @@ func falseLink(t *trial) {
 		return true, true // both disjoint routes
 	}
 	swapKeys(t)
+}
+
+// slowRelay models the bypass of package peers, whose own tests show when it begins: both ends move to the honest route
+// once a packet has been repeated for more than ten seconds. The packets that mallory holds still arrive afterwards.
+func slowRelay(t *trial) {
+	bypassed, held := false, protocols.Time(0)
+	t.routes = func(p packet) (bool, bool) {
+		bypassed = bypassed || p.try > 0 && t.Now > 10_000
+		return bypassed, !bypassed
+	}
+	t.middle = func(p packet) {
+		held += 60_000
+		t.after(held, func() { t.forward(p) })
+	}
 }
 
 func claim(t *trial) {
