@@ -64,7 +64,7 @@ type Counter struct {
 	// Only polls use the other fields.
 	files   []*logFile               // in the order in which they count
 	changed map[job]*logFile         // the entries that differ from the database; nil for a deleted one
-	listed  time.Time                // when files last matched the log's names; zero after a start
+	listed  time.Time                // when files last matched the log's names
 	blocks  map[int32]chainhash.Hash // the best chain at the heights of files; zero above the tip
 	window  window
 	buffer  *bufio.Reader
@@ -96,7 +96,7 @@ func Open(cfg Config) (*Counter, error) {
 			"check that no other counter uses %s", cfg.Folder)
 	}
 	c := &Counter{
-		cfg: cfg, db: db, window: newWindow(cfg),
+		cfg: cfg, db: db, window: newWindow(cfg), listed: loadListed(cfg.Folder),
 		changed: make(map[job]*logFile), buffer: bufio.NewReaderSize(nil, bufferSize),
 	}
 	if err := cmp.Or(db.Update(c.load), durable.SyncDir(cfg.Folder)); err != nil {
@@ -129,7 +129,10 @@ func (c *Counter) Run(ctx context.Context) {
 // poll follows the log once. It saves its progress even if it meets a problem.
 func (c *Counter) poll(ctx context.Context) error {
 	v := *c.shown.Load()
-	problem := cmp.Or(c.follow(ctx, &v), c.save())
+	problem := cmp.Or(c.follow(ctx, &v), c.markOrphans(), c.save())
+	if len(c.changed) == 0 {
+		problem = cmp.Or(problem, c.saveListed())
+	}
 	if v.Problem = public(problem); ctx.Err() == nil {
 		c.shown.Store(&v)
 	}

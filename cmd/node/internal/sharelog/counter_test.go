@@ -408,9 +408,12 @@ func TestFileThatVanishedUnreadIsMissed(t *testing.T) {
 		r.wantError(hashOf(2), reason) // the beginning of the log
 		r.write(1, plain(1))
 		r.wantWeights(hashOf(2), plainWeights(2))
-		r.write(4, plain(4)) // The counter has watched job 3 pass without shares.
+		time.Sleep(maxAbsence / 2)
+		r.restart()
+		r.write(4, plain(4)) // The counter was not away for long, so job 3 had no shares.
 		r.wantWeights(hashOf(4), plainWeights(3))
 
+		time.Sleep(maxAbsence)
 		r.restart()
 		r.write(7, plain(7))
 		r.wantError(hashOf(7), reason)
@@ -486,6 +489,29 @@ func TestBlockThatEntersTheChainBelowTheTipIsAnswered(t *testing.T) {
 	if check(r.poll(t.Context())); r.calls != 1 {
 		t.Errorf("an idle poll has asked the node %d times, want once", r.calls)
 	}
+}
+
+func TestPageListsOnlyRewardsOfTheBestChain(t *testing.T) {
+	r := newRig(t, 1)
+	wantRewards := func(want int) {
+		t.Helper()
+		check(r.poll(t.Context()))
+		if got := r.view(recordedMiner).Rewards; len(got) != want {
+			t.Errorf("rewards = %v, want %d", got, want)
+		}
+	}
+	r.write(0, plain(0))
+	r.write(jobsPerHeight, plain(1))
+	r.acceptLog()
+	for range 2 {
+		r.best[1] = hashOf(0)
+		wantRewards(1)
+		r.best[1] = hashOf(100)
+		wantRewards(0)
+	}
+	check(os.Remove(r.path(0)))
+	r.restart()
+	wantRewards(0)
 }
 
 // A node that restarts between two calls can lack a block below one that it has just named.

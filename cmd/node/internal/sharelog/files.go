@@ -70,7 +70,7 @@ func (c *Counter) list() error {
 		}
 	}
 	// A deleted file looks like a job without shares, except to a counter that was watching.
-	wasWatching := time.Since(c.listed) < maxAbsence
+	wasWatching := time.Since(c.listed).Abs() < maxAbsence
 	for _, j := range jobs {
 		_, follows := ids[j.ID-1]
 		if known[j] == nil && !follows && !j.isFirst() && !wasWatching {

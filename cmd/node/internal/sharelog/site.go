@@ -141,7 +141,7 @@ func (c *Counter) rewards(id pool.AccountID) (list []reward, err error) {
 	err = c.db.View(func(tx *bbolt.Tx) error {
 		blocks, number := tx.Bucket(rewardsBucket), binary.BigEndian.Uint64
 		return blocks.ForEachBucket(func(key []byte) error {
-			if amount := blocks.Bucket(key).Get(id.Script()); amount != nil {
+			if amount := blocks.Bucket(key).Get(id.Script()); amount != nil && !isOrphan(tx, key) {
 				list = append(list, reward{number(key), chainhash.Hash(key[8:]), bitcoin.Sat(number(amount))})
 			}
 			return nil

@@ -18,12 +18,14 @@ import (
 const (
 	databaseName = "counter.db"
 	acceptName   = "accept" // the operator creates it
+	listedName   = "listed" // Counter.listed, as text
 )
 
 // The buckets of the database. Nothing in the last two is ever changed.
 var (
 	boundsBucket  = []byte("bounds")  // its own name → bounds, in JSON
 	filesBucket   = []byte("files")   // name → logFile, in JSON
+	orphansBucket = []byte("orphans") // a key of rewardsBucket → the hash of the block that has taken its place
 	answersBucket = []byte("answers") // block hash → the answer as it is served
 	rewardsBucket = []byte("rewards") // height and block hash → a bucket of script → satoshis
 )
@@ -38,7 +40,7 @@ func bigEndian(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
 // load restores what save has written.
 func (c *Counter) load(tx *bbolt.Tx) error {
-	for _, name := range [][]byte{boundsBucket, filesBucket, answersBucket, rewardsBucket} {
+	for _, name := range [][]byte{boundsBucket, filesBucket, orphansBucket, answersBucket, rewardsBucket} {
 		if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 			return err
 		}
@@ -73,6 +75,19 @@ func (c *Counter) save() error {
 		c.savedBounds = c.bounds
 	}
 	return err
+}
+
+// saveListed lets a short stop pass like a pause between two polls. Call it once the listed files are saved. It does
+// not sync, because a lost time only makes the next start stricter.
+func (c *Counter) saveListed() error {
+	return os.WriteFile(filepath.Join(c.cfg.Folder, listedName), []byte(c.listed.Format(time.RFC3339)), 0o600)
+}
+
+// loadListed returns the time that saveListed has written, or the zero time.
+func loadListed(folder string) time.Time {
+	text, _ := os.ReadFile(filepath.Join(folder, listedName))
+	listed, _ := time.Parse(time.RFC3339, string(text))
+	return listed
 }
 
 func putJSON(b *bbolt.Bucket, key []byte, value any) error {
