@@ -57,9 +57,10 @@ func unlessHung[T any](ctx context.Context, takes time.Duration, call func(conte
 	ctx, cancel := context.WithTimeout(ctx, takes+hungAfter)
 	defer cancel()
 	res, err := call(ctx)
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		err = cli.NotReady(fmt.Errorf("the daemon has not answered within %v", takes+hungAfter),
-			"its process is suspended or hangs; read its log, and resume or restart it")
+	// The daemon learns the deadline, and its server may report it first.
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) || cli.HasReason(err, pb.ErrorInfo_REASON_TIMEOUT) {
+		err = cli.NotReady(errors.New("the daemon has not answered in time"),
+			"its disk or its process hangs; read its log and the system's log, and repair the disk or restart it")
 	}
 	return res, err
 }

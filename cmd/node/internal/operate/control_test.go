@@ -5,15 +5,29 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"connectrpc.com/connect"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 )
 
 func TestCallGivesUpOnAHungDaemon(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		_, err := unlessHung(t.Context(), 0, func(ctx context.Context) (struct{}, error) {
-			return <-ctx.Done(), ctx.Err()
+	timeout := connect.NewError(connect.CodeDeadlineExceeded, context.DeadlineExceeded)
+	detail, err := connect.NewErrorDetail(&pb.ErrorInfo{Reason: pb.ErrorInfo_REASON_TIMEOUT})
+	if err != nil {
+		t.Fatal(err)
+	}
+	timeout.AddDetail(detail)
+	for hung, call := range map[string]func(context.Context) (struct{}, error){
+		"process":    func(ctx context.Context) (struct{}, error) { return <-ctx.Done(), ctx.Err() },
+		"event loop": func(context.Context) (struct{}, error) { return struct{}{}, timeout },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			_, err := unlessHung(t.Context(), 0, call)
+			if _, _, hint := new(cli.App).Explain(err); !strings.Contains(hint, "disk") {
+				t.Errorf("with a hung %s the hint is %q, want one that names the disk", hung, hint)
+			}
 		})
-		if err == nil || !strings.Contains(err.Error(), "has not answered") {
-			t.Errorf("error = %v, want one that says that the daemon has not answered", err)
-		}
-	})
+	}
 }

@@ -56,14 +56,16 @@ JSON: healthy; status, wallet and balance (Status, WalletStatus and Balance of t
 			if timeout > 0 {
 				request.Timeout = durationpb.New(timeout)
 			}
+			var o overview
 			health, err := unlessHung(ctx, timeout, func(ctx context.Context) (*pb.CheckHealthResponse, error) {
-				return c.CheckHealth(ctx, request)
+				health, err := c.CheckHealth(ctx, request)
+				if err != nil {
+					return nil, err
+				}
+				o.status = health.Status
+				return health, o.read(ctx, c)
 			})
 			if err != nil {
-				return err
-			}
-			o := overview{status: health.Status}
-			if err := o.read(ctx, c); err != nil {
 				return err
 			}
 			diagnoses := cli.Diagnoses(health)
