@@ -86,7 +86,7 @@ func TestBackupOpensItsSharesAfterEveryDataFolderIsGone(t *testing.T) {
 	s := newSafe(t, cfg)
 	s.run(cfg.Dir, "create", "--work-factor", "10").want(t, cli.ExitError, "never replaces a file")
 	c.Key("late", frostfed.WithSuite(frostfed.Ed25519))
-	awaitOutput(t, cfg.Dir, "(?s)late: the share opens.*no newer recovery file",
+	awaitOutput(t, cfg.Dir, "(?s)late: the share opens.*covers all that",
 		"backup", "check", s.backup, "--passphrase-file", s.phrase, "--recovery", cfg.RecoveryCopy)
 	s.run(cfg.Dir, "check").want(t, cli.ExitError, "out of date", "hint: .*--recovery")
 	c.Stop("member1")
@@ -235,7 +235,7 @@ func TestDoctorFailsWhileTheRecoveryCopyIsStaleOrUnset(t *testing.T) {
 	awaitOutput(t, two, "^warning +recovery copy: recovery_copy is not set", "doctor")
 	c.Fund(1_000_000)
 	awaitOutput(t, two, "^problem +recovery copy: recovery_copy is not set", "doctor").
-		want(t, cli.ExitError, "set recovery_copy")
+		want(t, cli.ExitError, "set recovery_copy", "^problem +backup: ")
 
 	t.Log("the copy is updated once its folder exists")
 	if err := os.Mkdir(drive, 0o700); err != nil {
@@ -285,6 +285,7 @@ func TestRecoveryFileListsATransitionBeforeItIsBroadcast(t *testing.T) {
 	terms.Delay, terms.DepositDelay, terms.Renewal = 40, 40, 12
 	c := newCluster(t, 2, frostfedtest.WithBonds(terms))
 	before := readRecoveryFile(t, c.Config("member1").Dir)
+	s := newSafe(t, c.Config("member1"))
 	c.Mine(int(terms.Renewal))
 	renewal := c.AwaitBroadcast()[0].TxHash()
 
@@ -296,6 +297,13 @@ func TestRecoveryFileListsATransitionBeforeItIsBroadcast(t *testing.T) {
 	if file.Compare(before) <= 0 {
 		t.Errorf("the serial number after a renewal = %d, want more than %d", file.Serial, before.Serial)
 	}
+
+	t.Log("renewals do not outdate a file, but a key does")
+	c.Mine(1 + int(terms.Renewal))
+	c.AwaitBroadcast()
+	s.run(c.Config("member1").Dir, "check").want(t, cli.ExitOK, "covers all that")
+	c.Key("late")
+	s.run(c.Config("member1").Dir, "check").want(t, cli.ExitError, "out of date")
 }
 
 func readRecoveryFile(t *testing.T, dir string) *recovery.File {

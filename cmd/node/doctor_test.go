@@ -62,7 +62,9 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 		})
 	}
 	await(cli.ExitOK, "15s", "^ok +member member2: ", "^ok +bitcoin node: ", "^ok +clock: ",
-		"^ok +limits: ", "^warning +health: the failure of any member halts")
+		"^ok +limits: ", "^warning +health: the failure of any member halts",
+		"^warning +backup: none", "^ok +fee estimate: ", " pinning: ")
+	newSafe(t, c.Config("member1"))
 	if o := execute(t, dir, "", "doctor", "--json"); !strings.HasPrefix(o.stdout, `{"running":true,"checks":[{`) {
 		t.Errorf("doctor --json prints %q, want the report of a running daemon", o.stdout)
 	}
@@ -86,7 +88,7 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 	file.Seeds = c.Start("member2").Addrs()
 	check(file.Write(dir))
 	await(cli.ExitOK, "15s", "^warning +daemon: it is not running",
-		"^ok +database: all", "^ok +member member2: it answers")
+		"^ok +backup: one was made on 2", "^ok +database: all", "^ok +member member2: it answers")
 
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	check(err)

@@ -11,6 +11,7 @@
 //	started.txt      a mark that the member may have voted, by which Open notices a lost database
 //	restored.txt     a mark that the member has rejoined after a restore; the next start removes it
 //	halted.txt       why the member of a daemon has stopped by itself; the next start removes it
+//	backup.txt       the date of the last backup
 //	recovery.json    the recovery file, which a rescue needs beside the seeds; it holds no secret
 //	state/state.db   the log, the member's votes and requests, and the addresses of peers; it holds no secret key
 //	state/ledger.bin  the rows of the ledger, which are the same at all members

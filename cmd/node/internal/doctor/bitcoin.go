@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 )
@@ -35,10 +36,49 @@ func (e *exam) checkBitcoin(ctx context.Context) []Check {
 	if err != nil {
 		return []Check{problem(name, oneLine(err), nodeAction(err)), noClock}
 	}
+	var policy chain.RelayPolicy
+	if relayer, isRelayer := backend.(chain.Relayer); isRelayer {
+		if policy, err = relayer.RelayPolicy(ctx, feeTarget); err != nil {
+			return []Check{problem(name, oneLine(err), nodeAction(err)), noClock}
+		}
+	}
+	var wallet *pb.WalletStatus
+	if e.status != nil {
+		wallet, _ = e.Member.GetWalletStatus(ctx, &pb.GetWalletStatusRequest{}) // ratePinning reports its absence
+	}
 	return []Check{
-		ok(name, "it is synced, at block %d", tip.Height),
+		ok(name, "it is synced, at block %d", tip.Height), rateEstimate(policy), ratePinning(policy, wallet),
 		rateClock(time.Now(), times, e.config.Network == "regtest"),
 	}
+}
+
+// feeTarget is the number of blocks for which a member asks its node for an estimate (C5).
+const feeTarget = 3
+
+func rateEstimate(policy chain.RelayPolicy) Check {
+	const name = "fee estimate"
+	if policy.FeeRate == 0 {
+		return warning(name, "the node has none; if too many nodes lack one, payments offer only 1 sat/vB",
+			"run the node without blocksonly, and give it some hours; 'frostfed payout bump' helps a stuck payout")
+	}
+	return ok(name, "the node asks for %v", policy.FeeRate)
+}
+
+// ratePinning checks rule C7. wallet is nil if the daemon has not answered.
+func ratePinning(policy chain.RelayPolicy, wallet *pb.WalletStatus) Check {
+	const name, node = "pinning", "Bitcoin Core 28 or later, or Knots with mempooltruc=enforce"
+	isKnown := wallet.GetFeeRateSatPerKvb() != 0 // the members report both together
+	switch {
+	case isKnown && !wallet.UsesTruc:
+		return warning(name, "too few members' nodes enforce TRUC, so a payee can hold up a payment",
+			"more than a third of the operators must run "+node)
+	case !policy.EnforcesTRUC:
+		return warning(name, "this node does not enforce TRUC, which keeps a payee from holding up a payment",
+			"run "+node)
+	case !isKnown:
+		return skipped(name, "this node enforces TRUC, but the other members' reports are not known")
+	}
+	return ok(name, "enough members' nodes enforce TRUC")
 }
 
 func nodeAction(err error) string {

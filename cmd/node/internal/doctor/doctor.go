@@ -79,7 +79,7 @@ func Examine(ctx context.Context, o Options) Report {
 	}
 	probes := []probe{
 		{"files", e.checkFiles}, {"disk", e.checkSpace}, {"disk speed", e.checkSpeed}, {"bitcoin", e.checkBitcoin},
-		{"recovery file", e.checkRecovery}, {"pool node", e.askPoolNode},
+		{"recovery file", e.checkRecovery}, {"backup", e.checkBackup}, {"pool node", e.askPoolNode},
 	}
 	if e.status == nil {
 		probes = append(probes, probe{"listen", e.checkPorts}, probe{"members", e.dialMembers})

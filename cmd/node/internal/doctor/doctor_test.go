@@ -8,6 +8,7 @@ import (
 	"time"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -58,6 +59,16 @@ func TestLimitIsReportedBeforeItIsReached(t *testing.T) {
 func TestFullDiskIsReportedBeforeAWriteFails(t *testing.T) {
 	checks := []Check{rateSpace(2<<30, -1), rateSpace(500<<20, 1000), rateSpace(10<<20, 1000), rateSpace(2<<30, 5)}
 	wantVerdicts(t, "space", checks, OK, Warning, Problem, Problem)
+}
+
+func TestFeesAreGreenOnlyWithAnEstimateAndWithTRUC(t *testing.T) {
+	good, bad := chain.RelayPolicy{EnforcesTRUC: true, FeeRate: 500}, chain.RelayPolicy{}
+	wantVerdicts(t, "estimate", []Check{rateEstimate(good), rateEstimate(bad)}, OK, Warning)
+	for want, wallet := range map[Verdict]*pb.WalletStatus{
+		OK: {FeeRateSatPerKvb: 1000, UsesTruc: true}, Warning: {FeeRateSatPerKvb: 1000}, Skipped: nil,
+	} {
+		wantVerdicts(t, "pinning", []Check{ratePinning(good, wallet), ratePinning(bad, wallet)}, want, Warning)
+	}
 }
 
 func TestClockIsComparedWithTheNewestBlocks(t *testing.T) {

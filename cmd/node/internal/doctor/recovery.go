@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"time"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/internal/funds"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
 	"github.com/frostfed/frostfed/recovery"
 )
@@ -74,6 +76,19 @@ func (e *exam) checkRecoveryCopy(ctx context.Context) Check {
 		seen += "; the daemon reports: " + failure
 	}
 	return problem(name, seen, "make sure that the daemon runs and can write there; it tries again every 15 seconds")
+}
+
+// checkBackup reads only a date, because the backup itself belongs on another machine.
+func (e *exam) checkBackup(ctx context.Context) []Check {
+	const name, seen = "backup", "none of this folder is recorded; without one, the seed is lost with this disk"
+	const action = "run 'frostfed backup create FILE'; see docs/run/recover.md"
+	switch date, isMade := datadir.Dir(e.Dir).BackupDate(); {
+	case isMade:
+		return []Check{ok(name, "one was made on %s; 'frostfed backup check' tests it", date.Format(time.DateOnly))}
+	case e.holdsMoney(ctx):
+		return []Check{problem(name, seen, action)}
+	}
+	return []Check{warning(name, seen, action)}
 }
 
 // holdsMoney reports whether the federation is made to hold bitcoin. On regtest, where most federations are thrown

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -152,6 +153,9 @@ func (b *backupCommands) create(cmd *cobra.Command, path string) error {
 		return cli.Hinted(fmt.Errorf("the backup in %s does not pass its check: %w", cli.Clean(path), checkErr),
 			"do not rely on this file; run 'frostfed doctor'")
 	}
+	if err := datadir.Dir(dir).SaveBackupDate(time.Now()); err != nil { // a failing disk must not prevent a backup
+		fmt.Fprintf(b.Err, "frostfed: the backup is good, but its date is not recorded: %s\n", cli.Clean(err.Error()))
+	}
 	view := viewBackup(made, opened)
 	return b.Show(view, func(w io.Writer) {
 		view.print(w)
@@ -175,8 +179,8 @@ network, so run it on another machine.
 
 The recovery file inside a backup dates from the day of the backup. To check the file that
 a rescue would use today, pass the daemon's current copy (recovery_copy in config.toml)
-with --recovery. Beside a data folder, an older file fails, and the JSON of a current file
-has current: true.
+with --recovery. Beside a data folder, an older file fails unless it lacks only renewals of
+the bonds that it covers. The JSON of a file that passes this test has current: true.
 
 ` + backupJSON,
 		Example: `  frostfed backup check alice.backup
@@ -202,7 +206,7 @@ func (b *backupCommands) check(cmd *cobra.Command, path string) error {
 		return b.Show(view, func(w io.Writer) {
 			view.print(w)
 			if isCompared {
-				fmt.Fprintln(w, "\nThe shares open, and the data folder has no newer recovery file.")
+				fmt.Fprintln(w, "\nThe shares open, and this recovery file covers all that the data folder's does.")
 				return
 			}
 			fmt.Fprintln(w, "\nThe shares open. NOT CHECKED: whether this recovery file is the newest. Compare its")
@@ -211,8 +215,8 @@ func (b *backupCommands) check(cmd *cobra.Command, path string) error {
 	})
 }
 
-// compare returns an error if the data folder has a newer recovery file of the same federation. A folder without such
-// a file is an error only if --dir names it.
+// compare returns an error if the data folder has a recovery file that the checked one cannot replace. A folder without
+// a file of the same federation is an error only if --dir names it.
 func (b *backupCommands) compare(checked *recovery.File) (isCompared bool, _ error) {
 	own, err := b.ownRecovery()
 	if err == nil && own.Federation != checked.Federation {
@@ -223,12 +227,30 @@ func (b *backupCommands) compare(checked *recovery.File) (isCompared bool, _ err
 		return false, nil
 	case err != nil:
 		return false, cli.Hinted(fmt.Errorf("compare with %s: %w", b.Folder, err), "correct --dir, or leave it out")
-	case checked.Compare(own) < 0:
+	case checked.Compare(own) < 0 && !lacksOnlyRenewals(checked, own):
 		err := fmt.Errorf("the recovery file is out of date: it has committee %d and serial %d, but the member has "+
 			"committee %d and serial %d", checked.Committee, checked.Serial, own.Committee, own.Serial)
 		return true, cli.Hinted(err, "keep the backup, and give the current copy (recovery_copy) with --recovery")
 	}
 	return true, nil
+}
+
+// lacksOnlyRenewals reports whether two files differ only in transitions whose outputs a rescue finds with the older.
+func lacksOnlyRenewals(older, newer *recovery.File) bool {
+	if older.Bonds == nil || newer.Bonds == nil {
+		return false
+	}
+	locks := older.BondLocks()
+	for _, state := range newer.Bonds.States {
+		for _, output := range newer.BondFederation().Outputs(&state) {
+			if !slices.Contains(locks, output.Lock) {
+				return false
+			}
+		}
+	}
+	rest, bonds := *newer, *newer.Bonds
+	rest.Serial, rest.Bonds, bonds.States = older.Serial, &bonds, older.Bonds.States
+	return rest.Checksum() == older.Checksum()
 }
 
 func (b *backupCommands) ownRecovery() (*recovery.File, error) {
