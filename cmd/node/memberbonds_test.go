@@ -61,6 +61,8 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 	mine(40)
 	verify().want(t, cli.ExitOK, `^member1 .* expired`, `^locked +0\.00000000 BTC`)
 
+	check(os.Truncate(filepath.Join(cfg.Dir, "claims.bin"), 20))
+	exit("--fee-rate", "2").want(t, cli.ExitOK, "^state +ready")
 	check(os.Remove(filepath.Join(cfg.Dir, "claims.bin")))
 	exit("--fee-rate", "2").want(t, cli.ExitOK, "^state +ready") // as after a restore (B10)
 	check(os.Remove(filepath.Join(cfg.Dir, "recovery.json")))

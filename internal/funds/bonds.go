@@ -211,7 +211,7 @@ func (f *Funds) saveClaims(events []module.Event) error {
 	f.claimsAreStale = false
 	height, _ := f.b.Chain.Tip()
 	bondKey := f.loop.BondKey()
-	return f.dir.SaveClaims(height, f.b.Bonds.Claims([32]byte(bondKey[1:])))
+	return f.dir.SaveClaims(height, f.b.Bonds.Claims([32]byte(bondKey[1:])), f.log)
 }
 
 func changesClaims(event module.Event) bool {

@@ -140,7 +140,7 @@ func (s *claimSearch) run(dir datadir.Dir, order ExitOrder) (err error) {
 		return fmt.Errorf("the Bitcoin node is still syncing, at block %d", s.status.Height)
 	}
 	lastSeen, claims, err := dir.Claims()
-	if err != nil {
+	if err != nil && !errors.Is(err, datadir.ErrClaimsDamaged) { // the scan needs no claims
 		return err
 	}
 	for _, claim := range slices.Concat(claims, order.Claims) {

@@ -4,7 +4,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
+	"log/slog"
+	"os"
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -21,8 +24,12 @@ const (
 	maxSmallClaims = 64
 )
 
-// Claims reads the file of claims: the height of the state's tip in 4 bytes, and then the result of bond.EncodeUTXOs.
-// The height is 0 if there is no file.
+// ErrClaimsDamaged means that the file of claims cannot be used. The state and the recovery file lead to the same
+// outputs.
+var ErrClaimsDamaged = errors.New(claimsFile + " is damaged")
+
+// Claims reads the file of claims: the CRC-32 of the rest and the height of the state's tip in 4 bytes each, and then
+// the result of bond.EncodeUTXOs. The height is 0 if there is no file, or with ErrClaimsDamaged.
 func (d Dir) Claims() (bitcoin.Height, []bond.UTXO, error) {
 	raw, err := durable.Read(d.path(claimsFile), maxClaimsSize)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -30,19 +37,25 @@ func (d Dir) Claims() (bitcoin.Height, []bond.UTXO, error) {
 	} else if err != nil {
 		return 0, nil, err
 	}
-	if len(raw) < 4 {
-		return 0, nil, fmt.Errorf("%s is damaged", d.path(claimsFile))
+	if len(raw) < 8 || binary.BigEndian.Uint32(raw) != crc32.ChecksumIEEE(raw[4:]) {
+		return 0, nil, ErrClaimsDamaged
 	}
-	claims, err := bond.DecodeUTXOs(raw[4:])
+	claims, err := bond.DecodeUTXOs(raw[8:])
 	if err != nil {
-		return 0, nil, fmt.Errorf("%s is damaged: %w", d.path(claimsFile), err)
+		return 0, nil, fmt.Errorf("%w: %w", ErrClaimsDamaged, err)
 	}
-	return bitcoin.Height(binary.BigEndian.Uint32(raw)), claims, nil
+	return bitcoin.Height(binary.BigEndian.Uint32(raw[4:])), claims, nil
 }
 
-// SaveClaims adds claims to the file. It removes none, because a restored database knows less than the file.
-func (d Dir) SaveClaims(height bitcoin.Height, claims []bond.UTXO) error {
+// SaveClaims adds claims to the file. It removes none, because a restored database knows less than the file. It sets a
+// damaged file aside.
+func (d Dir) SaveClaims(height bitcoin.Height, claims []bond.UTXO, log *slog.Logger) error {
 	_, all, err := d.Claims()
+	if errors.Is(err, ErrClaimsDamaged) {
+		aside := d.path(claimsFile + ".damaged")
+		log.Warn("the file of claims is damaged, and is set aside and written again", "file", aside)
+		err = os.Rename(d.path(claimsFile), aside)
+	}
 	if err != nil {
 		return err
 	}
@@ -57,5 +70,6 @@ func (d Dir) SaveClaims(height bitcoin.Height, claims []bond.UTXO) error {
 		}
 	}
 	raw := append(binary.BigEndian.AppendUint32(nil, uint32(height)), bond.EncodeUTXOs(all)...)
+	raw = append(binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(raw)), raw...)
 	return durable.Replace(d.path(claimsFile), raw, 0o600)
 }

@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"log/slog"
 	"slices"
 	"testing"
 
@@ -21,7 +22,7 @@ func TestClaimsSurviveAnOldDatabaseAndAFloodOfDust(t *testing.T) {
 		flood = append(flood, claim(2+i, 330))
 	}
 	for _, claims := range [][]bond.UTXO{{older}, append(flood, newer), {older}, flood} {
-		if err := dir.SaveClaims(7, claims); err != nil {
+		if err := dir.SaveClaims(7, claims, slog.Default()); err != nil {
 			t.Fatalf("SaveClaims: %v", err)
 		}
 	}

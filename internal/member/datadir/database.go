@@ -63,10 +63,15 @@ func (d Dir) CheckDatabase() error {
 
 // markStarted records, outside the database's folder, that the member has a database.
 func (d Dir) markStarted() error {
-	if _, err := os.Stat(d.path(backup.StartedFile)); err == nil {
+	if d.hasStarted() {
 		return nil
 	}
 	return backup.MarkStarted(string(d))
+}
+
+func (d Dir) hasStarted() bool {
+	_, err := os.Stat(d.path(backup.StartedFile))
+	return err == nil
 }
 
 // databaseOwner returns the value by which a database names its federation and its member.

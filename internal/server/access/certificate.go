@@ -151,21 +151,21 @@ func (c *certificate) use(cert *tls.Certificate) {
 // read returns the certificate that the files hold now.
 func (c *certificate) read() (*tls.Certificate, error) {
 	if !c.isSelfSigned {
-		return LoadCertificate(c.certFile, c.keyFile, c.hosts)
+		return loadCertificate(c.certFile, c.keyFile, c.hosts)
 	}
 	selfSigning.Lock()
 	defer selfSigning.Unlock()
 	if _, err := os.Stat(c.certFile); !errors.Is(err, fs.ErrNotExist) {
-		return LoadCertificate(c.certFile, c.keyFile, c.hosts)
+		return loadCertificate(c.certFile, c.keyFile, c.hosts)
 	}
 	if err := c.selfSign(noExpiry); err != nil {
 		return nil, fmt.Errorf("create a TLS certificate: %w", err)
 	}
-	return LoadCertificate(c.certFile, c.keyFile, c.hosts)
+	return loadCertificate(c.certFile, c.keyFile, c.hosts)
 }
 
-// LoadCertificate reads a certificate and its key in PEM, and checks that the certificate is valid for all hosts.
-func LoadCertificate(certFile, keyFile string, hosts []string) (*tls.Certificate, error) {
+// loadCertificate reads a certificate and its key in PEM, and checks that the certificate is valid for all hosts.
+func loadCertificate(certFile, keyFile string, hosts []string) (*tls.Certificate, error) {
 	cert, err := tls.LoadX509KeyPair(certFile, keyFile)
 	if err != nil {
 		return nil, hint.Add(fmt.Errorf("load the TLS certificate: %w", err), "check %s and %s", certFile, keyFile)

@@ -16,6 +16,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -68,6 +69,21 @@ func (c Config) Check() error {
 		}
 	}
 	return hint.Join(problems...)
+}
+
+// CheckFiles reads the tokens and the certificate as a start would, and returns their problems, joined by hint.Join.
+func (c Config) CheckFiles() error {
+	_, tokensErr := openTokens(c.path(TokenFile))
+	var err error
+	if c.CertFile != "" && c.KeyFile != "" {
+		_, err = loadCertificate(c.path(c.CertFile), c.path(c.KeyFile), c.Hosts)
+	} else if _, missing := os.Stat(c.path(CertFile)); missing == nil {
+		if _, err = loadCertificate(c.path(CertFile), c.path(KeyFile), c.Hosts); err != nil {
+			err = hint.Add(err, "delete %s and %s, start the member, and give its new certificate to the clients",
+				c.path(CertFile), KeyFile)
+		}
+	}
+	return hint.Join(tokensErr, err)
 }
 
 // path resolves a path against the data folder.

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"slices"
 	"strings"
@@ -138,8 +139,18 @@ func openTokens(path string) (*tokens, error) {
 	return t, nil
 }
 
+// A tokenFile has a checksum, because one flipped bit could otherwise undo a revocation or widen a right.
+type tokenFile struct {
+	Checksum uint32          `json:"crc32"`
+	Tokens   json.RawMessage `json:"tokens"`
+}
+
 func parseTokens(file []byte) (saved []*grant, err error) {
-	if err := json.Unmarshal(file, &saved); err != nil {
+	var f tokenFile
+	if json.Unmarshal(file, &f) != nil || crc32.ChecksumIEEE(f.Tokens) != f.Checksum {
+		return nil, errors.New("the file is damaged")
+	}
+	if err := json.Unmarshal(f.Tokens, &saved); err != nil {
 		return nil, err
 	}
 	for i, g := range saved {
@@ -152,7 +163,10 @@ func parseTokens(file []byte) (saved []*grant, err error) {
 }
 
 func (t *tokens) write(saved []*grant) error {
-	file, err := json.MarshalIndent(saved, "", "  ")
+	file, err := json.Marshal(saved)
+	if err == nil {
+		file, err = json.Marshal(tokenFile{crc32.ChecksumIEEE(file), file})
+	}
 	if err == nil {
 		err = durable.Replace(t.path, append(file, '\n'), 0o600)
 	}

@@ -1,7 +1,10 @@
 package access
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"hash/crc32"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -12,9 +15,11 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/frostfed/frostfed/api/client"
+
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
 func TestRevocationEndsStreamsAndSurvivesARestart(t *testing.T) {
@@ -151,21 +156,25 @@ func TestSessionsEndByAgeAndByNumber(t *testing.T) {
 	wantRefusal(t, "a session after 12 hours", toStatus(errorOf(s.lookUp(last))), badToken, "expired")
 }
 
-func TestDamagedFileOfTokensStopsTheStart(t *testing.T) {
-	path := filepath.Join(t.TempDir(), TokenFile)
-	for _, file := range []string{`[{`, `[null]`, `[{"name": "a", "right": 5}]`} {
-		if err := os.WriteFile(path, []byte(file), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := openTokens(path); hint.Of(err) == "" {
-			t.Errorf("the file %s: %v, want an error with a hint", file, err)
+func TestNoFlippedBitChangesAToken(t *testing.T) {
+	s := &tokens{path: filepath.Join(t.TempDir(), TokenFile), now: time.Now}
+	_, _, err := s.create("thief", read, []string{"shop"}, time.Hour)
+	wantOK(t, "creating and revoking", errors.Join(err, errorOf(s.revoke("thief"))))
+	file, err := os.ReadFile(s.path)
+	wantOK(t, "reading the file", err)
+	for bit := range 8 * len(file) {
+		damaged := bytes.Clone(file)
+		damaged[bit/8] ^= 1 << (bit % 8)
+		got, err := parseTokens(damaged)
+		if err == nil && (len(got) != 1 || !proto.Equal(s.describe(got[0]), s.list()[0])) {
+			t.Errorf("bit %d of %d changes the token, want the file refused", bit, 8*len(file))
 		}
 	}
 }
 
 func FuzzParseTokens(f *testing.F) {
-	f.Fuzz(func(t *testing.T, file []byte) {
-		saved, _ := parseTokens(file)
+	f.Fuzz(func(t *testing.T, list []byte) {
+		saved, _ := parseTokens(fmt.Appendf(nil, `{"crc32":%d,"tokens":%s}`, crc32.ChecksumIEEE(list), list))
 		for _, g := range saved {
 			if g.Right >= issue || strings.ContainsAny(g.Name, " :/") {
 				t.Errorf("the file gives the token %q the right %v", g.Name, g.Right)

@@ -23,6 +23,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/setup"
 	"github.com/frostfed/frostfed/internal/member/store"
 	"github.com/frostfed/frostfed/p2p"
@@ -163,12 +164,15 @@ var knownErrors = []struct {
 	{frostfed.ErrDisk, ExitHalted, "check the disk before you start again: see Disk in docs/run/recover.md"},
 	{frostfed.ErrCloned, ExitHalted, "stop the other process first: see Moving a member in docs/run/recover.md"},
 	{frostfed.ErrHalted, ExitHalted, "keep the data folder and the log, and report the error"},
+	{store.ErrCorrupt, ExitConfig, "check the disk, move state/ away, and rejoin: see Restore in docs/run/recover.md"},
+	{store.ErrOwner, ExitConfig, "compare charter.toml with another member's, and put this member's own state/ back"},
+	{keystore.ErrDamaged, ExitError, "take that file from the backup: see Disk in docs/run/recover.md"},
 	{frostfed.ErrInitialized, ExitError, "choose another folder with --dir"},
 	{frostfed.ErrNotInitialized, ExitError, "make a member with 'frostfed init', or name its data folder with --dir"},
 	{frostfed.ErrNoFederation, ExitNotReady, "run 'frostfed found' or 'frostfed join' first"},
 	{frostfed.ErrFederated, ExitError, "make another member with 'frostfed init --dir NEW'"},
 	{frostfed.ErrDatabaseLost, ExitConfig, "see docs/run/recover.md for 'frostfed join --restored' and the rescue"},
-	{frostfed.ErrPassphrase, ExitError, "check the passphrase; the seed cannot be used without it"},
+	{frostfed.ErrPassphrase, ExitError, "check the passphrase; if it is right, take keys/seed.age from the backup"},
 	{frostfed.ErrLocked, ExitError, "if that process is this member's daemon, 'frostfed admin stop' ends it"},
 	{funds.ErrRefundAddress, ExitError, refundAddressHint},
 	{funds.ErrBirthday, ExitError, "check that the Bitcoin nodes of all founders have synced to the same chain"},

@@ -81,6 +81,33 @@ func TestWrittenFileLoadsUnchanged(t *testing.T) {
 	}
 }
 
+// Each line in turn is the first that is lost, or becomes part of a comment.
+func TestLostLinesLiftNoBrake(t *testing.T) {
+	dir := t.TempDir()
+	for _, network := range []string{"", "regtest"} {
+		want := Default(network)
+		if network != "" {
+			want.Policy = Policy{9, "1btc", "2btc", "3btc", "4btc", nil, true, want.Policy.ExternalTimeout}
+			want.Funds.Limits.Allowed = []string{"bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"}
+		}
+		want.Policy.External = []string{"/bin/check"}
+		whole, before := string(want.Text()), ""
+		for line := range strings.SplitAfterSeq(whole, "\n") {
+			for _, text := range []string{before, before + "#" + whole[len(before):]} {
+				if err := os.WriteFile(Path(dir), []byte(text), 0o600); err != nil {
+					t.Fatal(err)
+				}
+				got, err := LoadToRun(dir)
+				isSame := fmt.Sprint(got.Policy, got.Funds.Limits) == fmt.Sprint(want.Policy, want.Funds.Limits)
+				if !isSame && !errors.Is(err, ErrInvalid) || text == whole && err != nil {
+					t.Errorf("after damage at %q the policy is %v, %v; want %v", line, got.Policy, err, want.Policy)
+				}
+			}
+			before += line
+		}
+	}
+}
+
 func TestMissingKeysHaveTheDefaultsOfTheNetwork(t *testing.T) {
 	f, err := load(t, "\ufeffnetwork = 'signet'") // with the byte order mark of some editors
 	if err != nil || f.Chain.URL != "http://127.0.0.1:38332" || f.Policy.FeeMax != 500 {

@@ -35,7 +35,19 @@ var (
 //
 // If the file could be decoded, Load returns it even with an error, so that the caller can look for more problems.
 // Otherwise it returns the zero File.
-func Load(dir string, overrides ...func(*File)) (File, error) {
+func Load(dir string, overrides ...func(*File)) (File, error) { return loadFile(dir, nil, overrides) }
+
+// LoadToRun is like [Load], but the file must also state each of this member's brakes. With defaults in their place, a
+// file that has lost its end would lift them.
+func LoadToRun(dir string, overrides ...func(*File)) (File, error) {
+	brakes := []string{
+		"fee_max", "payee_limit", "spend_limit", "daily_limit", "fee_limit", "allow_list",
+		"external", "external_spends",
+	}
+	return loadFile(dir, brakes, overrides)
+}
+
+func loadFile(dir string, required []string, overrides []func(*File)) (File, error) {
 	path := Path(dir)
 	text, err := textfile.Read(path, maxFileSize)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -46,6 +58,9 @@ func Load(dir string, overrides ...func(*File)) (File, error) {
 	}
 	inFile := func(err error) error { return fmt.Errorf("%w: %s: %w", ErrInvalid, path, err) }
 	f, isDecoded, err := decode(text)
+	if err == nil {
+		err = f.checkStated(text, required)
+	}
 	problems := []error{hint.Wrap(err, inFile)}
 	if !isDecoded {
 		return File{}, problems[0]
@@ -100,6 +115,25 @@ func decode(text []byte) (f File, isDecoded bool, _ error) {
 		return File{}, false, fmt.Errorf("line %d, column %d: %w", line, column, err)
 	}
 	return f, err == nil, err
+}
+
+// checkStated returns an error if the text of f lacks a required key of [policy] that applies to this member.
+func (f File) checkStated(text []byte, required []string) error {
+	var stated struct{ Policy map[string]any }
+	if err := toml.Unmarshal(text, &stated); err != nil {
+		return err
+	}
+	var missing []string
+	for _, key := range required {
+		if stated.Policy[key] == nil && (f.Network != "" || !(Setting{Key: "policy." + key}).isAboutFunds()) {
+			missing = append(missing, key)
+		}
+	}
+	if missing == nil {
+		return nil
+	}
+	return hint.Add(fmt.Errorf("[policy] lacks %s, so the file may be truncated", strings.Join(missing, ", ")),
+		"put the whole file back, or add these keys; 'frostfed admin config --default mainnet' prints all keys")
 }
 
 // goStruct matches the type of a document in the decoder's errors, which would mean nothing to an operator.

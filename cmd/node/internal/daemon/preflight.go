@@ -35,7 +35,7 @@ type Report struct {
 //
 // 'frostfed run' and 'frostfed doctor --preflight' both call it, so they cannot disagree.
 func Preflight(dir string, override func(*config.File)) (Report, error) {
-	f, err := config.Load(dir, override)
+	f, err := config.LoadToRun(dir, override)
 	if _, noCard := datadir.Dir(dir).Card(); errors.Is(err, config.ErrMissing) {
 		if errors.Is(noCard, datadir.ErrNotInitialized) {
 			return Report{}, err // every other check would only repeat that there is no member
@@ -98,12 +98,9 @@ func checkWriters(dir string) error {
 	return hint.Join(filemode.CheckWriters(dir), filemode.CheckWriters(config.Path(dir)))
 }
 
-// CheckCredentials reads the certificates, their keys and the proxy's password, as a start would.
+// CheckCredentials reads the tokens, the certificates, their keys and the proxy's password, as a start would.
 func CheckCredentials(dir string, f config.File) error {
-	var apiErr error
-	if f.API.CertFile != "" && f.API.KeyFile != "" {
-		_, apiErr = access.LoadCertificate(inDir(dir, f.API.CertFile), inDir(dir, f.API.KeyFile), f.API.Hosts)
-	}
+	apiErr := access.Config{Settings: access.Settings(f.API), Dir: dir}.CheckFiles()
 	return hint.Join(apiErr, checkChainCert(f.Chain), checkPeeringFiles(f))
 }
 

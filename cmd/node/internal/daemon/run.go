@@ -146,7 +146,7 @@ func (e Env) announceStop() {
 func (d *daemon) reload(ctx context.Context) (applied, restart []string, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	next, err := config.Load(d.dir, d.override)
+	next, err := config.LoadToRun(d.dir, d.override)
 	if err := hint.Join(checkWriters(d.dir), err); err != nil {
 		return nil, nil, err
 	}

@@ -43,7 +43,7 @@ func (e *exam) stateDir() string { return filepath.Join(e.Dir, "state") }
 // readBasics fills the exam, and returns the findings about what it has read.
 func (e *exam) readBasics(ctx context.Context) (checks []Check, isMember bool) {
 	card, err := datadir.Dir(e.Dir).Card()
-	if errors.Is(err, datadir.ErrNotInitialized) && !keystore.Exists(e.keysDir()) {
+	if errors.Is(err, datadir.ErrNotInitialized) {
 		return []Check{problem("folder", "there is no member in "+e.Dir,
 			"name the data folder with --dir, or make a member with 'frostfed init'")}, false
 	}
@@ -71,7 +71,7 @@ func (e *exam) readStatus(ctx context.Context) []Check {
 		return []Check{warning(name, "it is not running, so consensus and pending work are not checked",
 			"start it with 'frostfed run'")}
 	case err != nil:
-		return failed(name, err, "read its log, and restart it if it hangs")
+		return failed(name, err, "read its log; if it hangs, check its disk and restart it")
 	case e.card != nil && status.Self.GetName() != memberName(e.card.NodeID()):
 		return []Check{problem(name, fmt.Sprintf("the daemon that answers is %s, but the data folder belongs to %s",
 			status.Self.GetDisplayName(), e.card.Name), "run doctor on that member's machine, with its --dir")}
@@ -82,7 +82,7 @@ func (e *exam) readStatus(ctx context.Context) []Check {
 
 func (e *exam) readConfig() []Check {
 	const name = "config"
-	file, err := config.Load(e.Dir, func(f *config.File) { f.ApplyEnv(e.Getenv) })
+	file, err := config.LoadToRun(e.Dir, func(f *config.File) { f.ApplyEnv(e.Getenv) })
 	if errors.Is(err, config.ErrMissing) && e.status != nil {
 		return []Check{skipped(name, "there is no "+config.Name+", as with a member inside another program")}
 	} else if err != nil {
