@@ -75,7 +75,7 @@ func Identity(cfg Config) (crypto.PrivKey, error) {
 }
 
 // Found makes the member a founder of a new federation, to which its data folder then belongs permanently. All founders
-// must call it and then [Open] their members. The federation works once all of them have been online together; see
+// must call it and then [Open] their members. The federation works once all of them have confirmed their shares; see
 // [Member.Ready].
 //
 // Four members are the smallest federation that tolerates a faulty member.

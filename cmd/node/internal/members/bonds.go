@@ -102,7 +102,7 @@ func (v bondsView) printDeposit(w io.Writer) bool {
 		fmt.Fprintf(w, "Pay nothing until %s.\n\n", cli.Clean(v.obstacle.EndingEvent))
 		return true
 	case own.DepositAddress == "":
-		fmt.Fprint(w, "Your deposit address appears here once all founders have been online together.\n\n")
+		fmt.Fprint(w, "Your deposit address appears here once the founders have generated their key.\n\n")
 		return true
 	}
 	cli.Fields(w, [][2]string{
