@@ -35,7 +35,11 @@ func (r roster) notice(n membership.Notice) *pb.Notice {
 		out.Text += " It cannot be replaced, because a newcomer cannot pay its deposit before the first key exists."
 		out.Steps, remove.Text = nil, fmt.Sprintf("%d operators can remove it, which weakens the federation", t)
 	}
-	if len(r.staying) > membership.MinMembers {
+	switch {
+	case len(r.staying) <= membership.MinMembers:
+	case n.RemoveAfter != nil:
+		out.Text += " Members are removed one at a time, so decide about " + n.RemoveAfter.Name + " first."
+	default:
 		out.Steps = append(out.Steps, remove)
 	}
 	return out

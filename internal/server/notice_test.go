@@ -31,6 +31,14 @@ func TestNoticeOffersNoReplacementThatCannotEnter(t *testing.T) {
 	}
 }
 
+func TestNoticeOffersNoRemovalThatAnotherWouldVoid(t *testing.T) {
+	r := roster{staying: make([]module.MemberID, 7)}
+	n := r.notice(membership.Notice{Member: new(membership.Card), RemoveAfter: &membership.Card{Name: "dave"}})
+	if strings.Contains(n.String(), "member remove") || !strings.Contains(n.Text, "decide about dave first") {
+		t.Errorf("notice = %v, want the removal put off", n)
+	}
+}
+
 func TestPreviewWarnsOfANewcomerAtTheAddressOfAStayingMember(t *testing.T) {
 	addrs := []string{"/dns4/example.org/tcp/9470"}
 	old, newcomer := &membership.Card{Name: "dave", Addrs: addrs}, &membership.Card{Name: "erin", Addrs: addrs}

@@ -1,8 +1,10 @@
 package membership
 
 import (
+	"cmp"
 	"slices"
 
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -21,6 +23,10 @@ type Notice struct {
 
 	// Irreplaceable is true while a federation with bonds has no key, to which a newcomer could pay its deposit.
 	Irreplaceable bool
+
+	// RemoveAfter is nil in the one notice that offers a removal, and is that notice's member in all others. Of two
+	// removals that are open together, the first to be decided would void the second (M2).
+	RemoveAfter *Card
 }
 
 // problems holds Notice.Problem for each reason that a staying member can have.
@@ -58,7 +64,16 @@ func (r *Reactor) Notices(absent []module.MemberID) (notices []Notice) {
 		}
 		notices = append(notices, notice)
 	}
+	for i := range notices {
+		if first := slices.MinFunc(notices, byUrgency).Member; first != notices[i].Member {
+			notices[i].RemoveAfter = first
+		}
+	}
 	return notices
+}
+
+func byUrgency(a, b Notice) int {
+	return cmp.Or(protocols.TrueFirst(a.Proved, b.Proved), protocols.TrueFirst(a.Due, b.Due))
 }
 
 // unreplaced returns the members that stay even if all applicants enter. The operators have yet to decide about them.
