@@ -109,7 +109,8 @@ func (m *Member) Retire(ctx context.Context, key *Key) error {
 	return m.inner.Retire(ctx, key.Name())
 }
 
-// Invite returns an invitation for a new member; see [Join].
+// Invite returns an invitation for a new member; see [Join]. Keep this member running until that node has
+// caught up, because it takes the log from nobody else.
 func (m *Member) Invite(ctx context.Context) (Invitation, error) {
 	invitation, err := m.inner.Invite(ctx)
 	if err != nil {
@@ -119,7 +120,7 @@ func (m *Member) Invite(ctx context.Context) (Invitation, error) {
 }
 
 // Admit votes to admit the node that the card describes, and waits for the decision. The node is then an applicant. It
-// becomes a member as soon as it and all remaining members have been online at the same time. Package funds can
+// becomes a member as soon as it and all remaining members have confirmed their new shares. Package funds can
 // also require a bond.
 func (m *Member) Admit(ctx context.Context, card Card) error {
 	return m.admit(ctx, card, "")
@@ -143,7 +144,7 @@ func (m *Member) admit(ctx context.Context, card Card, replaces string) error {
 }
 
 // Remove votes to remove the named member or applicant, and waits for the decision. The member departs as soon as all
-// remaining members have been online at the same time. At least two members must remain.
+// remaining members have confirmed their new shares. At least two members must remain.
 //
 // A removal can lower the threshold, and a member under attack looks dead, so prefer [Member.Replace]. The removal
 // fails if it would leave fewer members than at the time of the call.

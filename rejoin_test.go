@@ -24,7 +24,7 @@ func TestInvitationThatTheMembersFilesContradictIsRefused(t *testing.T) {
 	parsed, err := membership.ParseInvitation(string(fresh))
 	must(t, "ParseInvitation", err)
 	forge := func(number uint32, members ...*membership.Card) frostfed.Invitation {
-		v, err := membership.NewInvitation(parsed.Charter, number, members, nil)
+		v, err := membership.NewInvitation(parsed.Charter, number, members, members[0].NodeID(), nil)
 		must(t, "NewInvitation", err)
 		if v.Fingerprint() == genuine {
 			t.Errorf("a false committee %d has the genuine fingerprint", number)

@@ -69,6 +69,8 @@ const (
 	Wait_REASON_PROOF_TOO_LARGE Wait_Reason = 22
 	// Participants have not yet sent their messages for a key generation.
 	Wait_REASON_KEY_GENERATION Wait_Reason = 23
+	// A key generation lacks the echoes of members that say that they were restored. A rotation restarts it.
+	Wait_REASON_ECHOES Wait_Reason = 163
 	// Members must reshare their key shares to the next committee.
 	Wait_REASON_DEALINGS Wait_Reason = 24
 	// Members must aggregate the resharing messages into a transcript.
@@ -236,6 +238,7 @@ var (
 		21:  "REASON_MEMBER_OVERDUE",
 		22:  "REASON_PROOF_TOO_LARGE",
 		23:  "REASON_KEY_GENERATION",
+		163: "REASON_ECHOES",
 		24:  "REASON_DEALINGS",
 		25:  "REASON_TRANSCRIPT",
 		26:  "REASON_ACKNOWLEDGEMENTS",
@@ -329,6 +332,7 @@ var (
 		"REASON_MEMBER_OVERDUE":       21,
 		"REASON_PROOF_TOO_LARGE":      22,
 		"REASON_KEY_GENERATION":       23,
+		"REASON_ECHOES":               163,
 		"REASON_DEALINGS":             24,
 		"REASON_TRANSCRIPT":           25,
 		"REASON_ACKNOWLEDGEMENTS":     26,
@@ -496,11 +500,11 @@ var File_frostfed_v1_wait_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\n" +
-	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xcc\x12\n" +
+	"\x16frostfed/v1/wait.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\"\xe0\x12\n" +
 	"\x04Wait\x120\n" +
 	"\x06reason\x18\x01 \x01(\x0e2\x18.frostfed.v1.Wait.ReasonR\x06reason\x12!\n" +
 	"\fending_event\x18\x02 \x01(\tR\vendingEvent\x120\n" +
-	"\amembers\x18\x03 \x03(\v2\x16.frostfed.v1.MemberRefR\amembers\"\xbc\x11\n" +
+	"\amembers\x18\x03 \x03(\v2\x16.frostfed.v1.MemberRefR\amembers\"\xd0\x11\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x14\n" +
 	"\x10REASON_ADMISSION\x10\x02\x12\x12\n" +
@@ -524,7 +528,8 @@ const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\x16REASON_TOO_FEW_MEMBERS\x10\x14\x12\x19\n" +
 	"\x15REASON_MEMBER_OVERDUE\x10\x15\x12\x1a\n" +
 	"\x16REASON_PROOF_TOO_LARGE\x10\x16\x12\x19\n" +
-	"\x15REASON_KEY_GENERATION\x10\x17\x12\x13\n" +
+	"\x15REASON_KEY_GENERATION\x10\x17\x12\x12\n" +
+	"\rREASON_ECHOES\x10\xa3\x01\x12\x13\n" +
 	"\x0fREASON_DEALINGS\x10\x18\x12\x15\n" +
 	"\x11REASON_TRANSCRIPT\x10\x19\x12\x1b\n" +
 	"\x17REASON_ACKNOWLEDGEMENTS\x10\x1a\x12\x14\n" +

@@ -35,7 +35,7 @@ func (m *Member) handle(event module.Event) {
 	case replica.Confirmed:
 		m.prober.confirm(e.Ticket)
 	case replica.Diverged:
-		m.fail(fmt.Errorf("%w: slot %d: %w", ErrHalted, e.Slot, replica.ErrDiverged))
+		m.fail(m.blameIssuer(fmt.Errorf("%w: slot %d: %w", ErrHalted, e.Slot, replica.ErrDiverged)))
 	case replica.Halted:
 		m.fail(fmt.Errorf("%w: slot %d: %w", ErrHalted, e.Slot, e.Err))
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -100,7 +101,17 @@ func (h history) ask(ctx context.Context, peer protocols.NodeID, committee uint3
 func (m *Member) checkHistory() error {
 	invited, committees := m.view.invited, m.core.Replica.Committees()
 	if uint64(invited.Number) < uint64(len(committees)) && committees[invited.Number].ID != invited.ID {
-		return fmt.Errorf("%w: committee %d in the peers' log differs from the invitation", ErrHalted, invited.Number)
+		const format = "%w: committee %d in the peers' log differs from the invitation"
+		return m.blameIssuer(fmt.Errorf(format, ErrHalted, invited.Number))
 	}
 	return nil
+}
+
+// blameIssuer adds the cure to an error about a false log, if that log came from the issuer of the invitation (R11).
+func (m *Member) blameIssuer(err error) error {
+	if m.core.IsTrusted() {
+		return err
+	}
+	return hint.Add(err, "the invitation or its issuer's log may be false: move state/ out of the data folder, and "+
+		"rejoin with an invitation of another member; see Restore in docs/run/recover.md")
 }

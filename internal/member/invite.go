@@ -29,5 +29,5 @@ func (m *Member) Invite(ctx context.Context) (*membership.Invitation, error) {
 	addrs = slices.DeleteFunc(addrs, func(addr string) bool { return len(addr) > membership.MaxInvitationAddrSize })
 	cards := protocols.Map(status.Members, func(p Peer) *membership.Card { return p.Card })
 	addrs = addrs[:min(len(addrs), membership.MaxInvitationAddrs)]
-	return membership.NewInvitation(m.Charter, status.Committee.Number, cards, addrs)
+	return membership.NewInvitation(m.Charter, status.Committee.Number, cards, m.self, addrs)
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/modules/signer"
@@ -220,18 +221,19 @@ func TestNewcomerRefusesAHistoryThatContradictsItsInvitation(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		members := slices.Clone(f.charter.Founders)
 		slices.Reverse(members) // another committee 1 than the log has
-		invitation, err := membership.NewInvitation(f.charter, 1, members, nil)
+		invitation, err := membership.NewInvitation(f.charter, 1, members, members[0].NodeID(), nil)
 		f.must(err)
 		f.start(4, invitation)
-		if err := f.nodes[4].Ready(f.context()); !errors.Is(err, ErrHalted) {
-			t.Errorf("Ready = %v, want ErrHalted", err)
+		err = hint.Inline(f.nodes[4].Ready(f.context()))
+		if !errors.Is(err, ErrHalted) || !strings.Contains(err.Error(), "invitation of another member") {
+			t.Errorf("Ready = %v, want ErrHalted and the cure", err)
 		}
 	})
 }
 
 func TestNewcomerShowsNoKeyBeforeTheCommitteeOfItsInvitation(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
-		invitation, err := membership.NewInvitation(f.charter, 7, f.charter.Founders, nil)
+		invitation, err := membership.NewInvitation(f.charter, 7, f.charter.Founders, f.nodes[0].Card.NodeID(), nil)
 		f.must(err)
 		f.start(4, invitation)
 		events := f.nodes[4].Subscribe(t.Context())
@@ -323,7 +325,7 @@ func TestNewcomerCountsWitnessesInTheCommitteeOfItsInvitation(t *testing.T) {
 			f.must(err)
 			members = append(members, card)
 		}
-		invitation, err := membership.NewInvitation(f.charter, 7, members, nil)
+		invitation, err := membership.NewInvitation(f.charter, 7, members, members[0].NodeID(), nil)
 		f.must(err)
 		f.start(4, invitation)
 		n := f.nodes[4]

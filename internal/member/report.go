@@ -33,7 +33,7 @@ func (m *Member) Directory(ctx context.Context) (Directory, error) {
 
 func (t Turn) directory() Directory {
 	dir := Directory{Committee: t.Replica.Committee(), Names: make(map[module.MemberID]string)}
-	for _, card := range t.Membership.Peers() {
+	for _, card := range slices.Concat(t.Membership.Peers(), t.roster.cards) { // they differ until the state is trusted
 		dir.Names[card.NodeID()] = card.Name
 	}
 	for _, n := range t.Membership.Members() {
@@ -52,6 +52,9 @@ type Report struct {
 	Self      module.MemberID
 	Directory Directory
 	Log       replica.Status
+
+	// IsRestored is true from a declared restore until the log has a new command of this member (A11).
+	IsRestored bool
 
 	// LastCommand is when a command of this process was last committed, in Unix milliseconds, or 0.
 	LastCommand int64
@@ -82,24 +85,30 @@ type Usage struct {
 func (m *Member) Report(ctx context.Context) (Report, error) {
 	m.prober.refreshHealth(ctx)
 	return query(ctx, m, func(t Turn) (Report, error) {
-		r := Report{Status: t.status(), Directory: t.directory(), Log: t.Replica.Status(t.Now), Notices: t.notices()}
-		r.HealthWait, r.Usage = m.prober.healthWait(t, r.Waits), t.usage(m.archive.Receipts())
-		r.Self, r.HasValidatorFailed = t.Self, m.validations.hasFailed.Load()
+		r := t.report(&m.prober, &m.debts)
+		r.Usage, r.HasValidatorFailed = t.usage(m.archive.Receipts()), m.validations.hasFailed.Load()
 		if file, ok := m.cfg.Recovery.(*recoveryfile.Writer); ok {
 			status := file.Status()
 			isNeeded := status.Copy != "" || r.Directory.Network.Valid() && r.Directory.Network != bitcoin.Regtest
 			r.IsCopyStale = status.Checksum != "" && isNeeded && (status.Copy == "" || status.CopyErr != nil)
 		}
-		r.Stuck = m.debts.stuck(t, r.Waits)
-		if local := t.Local(replica.Name); local.LastCommand() != protocols.Never {
-			r.LastCommand = local.Date() - int64(t.Now-local.LastCommand())
-		}
-		if r.standsStill() {
-			// A removal needs the log, which may need the very member that a notice suspects.
-			r.Notices = slices.DeleteFunc(r.Notices, func(n membership.Notice) bool { return !n.Proved })
-		}
 		return r, nil
 	})
+}
+
+// report returns the part of a report that depends on no file or validator.
+func (t Turn) report(p *prober, debts *debtWatch) Report {
+	r := Report{Status: t.status(), Directory: t.directory(), Log: t.Replica.Status(t.Now), Notices: t.notices()}
+	r.Self, r.IsRestored, r.HealthWait = t.Self, t.Replica.IsRestored(), p.healthWait(t, r.Waits)
+	r.Stuck = debts.stuck(t, r.Waits)
+	if local := t.Local(replica.Name); local.LastCommand() != protocols.Never {
+		r.LastCommand = local.Date() - int64(t.Now-local.LastCommand())
+	}
+	if r.standsStill() {
+		// A removal needs the log, which may need the very member that a notice suspects.
+		r.Notices = slices.DeleteFunc(r.Notices, func(n membership.Notice) bool { return !n.Proved })
+	}
+	return r
 }
 
 // standsStill reports whether the log lacks votes. A founding that waits for a founder does not count, and neither does

@@ -170,8 +170,8 @@ func (t Turn) waits() []Wait {
 	case RoleDeparted:
 		return nil
 	case RoleOutsider:
-		if t.invited.Has(t.Self) {
-			// A restored member needs no admission. Its other waits come from a state that is old or forged.
+		if t.awaitsLog() {
+			// The node needs no admission. Its other waits come from a state that is old or forged.
 			reasons := []string{replica.WaitStopped, replica.WaitSnapshot, replica.WaitVoting}
 			isOther := func(w module.Wait) bool { return !slices.Contains(reasons, w.Reason) }
 			return protocols.Map(slices.DeleteFunc(t.Waits(t.Now), isOther), t.NameWait)

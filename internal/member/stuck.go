@@ -7,6 +7,7 @@ import (
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 // A wait is stuck if it has named the same member in all samples for stuckAfter. Times are in milliseconds.
@@ -21,6 +22,7 @@ type Debt struct {
 	Member module.MemberID
 	Height bitcoin.Height // the state's tip if the step is the next block, so that each block counts as progress
 	Task   module.Hash    // the signing task if the step is a signature, for the same reason
+	slot   uint64         // the open slot if the step is to vote again, for the same reason
 }
 
 // A debtWatch tells work that is stuck from work in progress (R10). It only changes the status. Only sample writes it.
@@ -60,7 +62,11 @@ func (t Turn) debts(waits []Wait) (debts []Debt) {
 	for _, w := range waits {
 		d, members := Debt{Reason: w.Reason}, w.Members
 		switch w.Reason {
-		case keys.WaitGeneration, keys.WaitDealings, keys.WaitAcks, keys.WaitTranscript:
+		case replica.WaitVoting:
+			if _, isHalted := findWait(waits, replica.WaitQuorum); !isHalted {
+				d.slot, members = t.Replica.Slot(), []module.MemberID{t.Self}
+			}
+		case keys.WaitGeneration, keys.WaitEchoes, keys.WaitDealings, keys.WaitAcks, keys.WaitTranscript:
 			if len(members) == 0 {
 				members = t.Replica.MissingVoters(keys.Name)
 			}

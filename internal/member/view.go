@@ -61,6 +61,9 @@ func (v view) role() Role {
 	isCurrent := v.Replica.Committee().Number == v.newestCommittee().Number
 	n, isActive := v.activeNode(v.Self)
 	switch {
+	case !v.IsTrusted() && v.invited.Has(v.Self) && v.newestCommittee().Number > v.invited.Number &&
+		v.Replica.IsReleased():
+		return RoleDeparted // it gets no state to trust (R12)
 	case !v.IsTrusted():
 		return RoleOutsider
 	case v.Membership.IsGuest(v.Self) && (isCurrent || v.newestCommittee().Has(v.Self)):
@@ -75,6 +78,13 @@ func (v view) role() Role {
 		return RoleLeaving
 	}
 	return RoleOutsider
+}
+
+// awaitsLog reports whether an outsider lacks only the log: it was restored, or a member accepts its connection.
+func (v view) awaitsLog() bool {
+	isLinked := func(s peers.Status) bool { return s.Path != peers.Unreachable }
+	return v.invited.Has(v.Self) ||
+		!v.IsTrusted() && !v.Replica.IsReleased() && slices.ContainsFunc(v.Peers.Status(), isLinked)
 }
 
 func (v view) isReady() bool { return v.isSeated() && v.IsCurrent() }

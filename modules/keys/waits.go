@@ -11,6 +11,7 @@ import (
 // The reasons for which this module waits.
 const (
 	WaitGeneration = "key_generation"   // participants must broadcast; a participant that has cheated stays listed
+	WaitEchoes     = "echoes"           // broadcasts lack echoes, which the listed restored members must not send
 	WaitDealings   = "dealings"         // members must deal their shares
 	WaitTranscript = "transcript"       // members must sum up the dealings
 	WaitAcks       = "acknowledgements" // participants must check their new shares
@@ -27,10 +28,11 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		waits = append(waits, module.Wait{Reason: WaitFailed, Until: until, Members: []module.MemberID{local.Self()}})
 	}
 	waits = append(waits, r.ceremonyWaits(local.Committee())...)
-	if g := r.currentGeneration(); g != nil && r.forgotten.barsEchoes(g.context.Number, local.Committee()) {
-		const until = "the other members echo the key generation, which this restored member must not; if too few " +
-			"of them can, the operators must restart it with a rotation"
-		waits = append(waits, module.Wait{Reason: WaitGeneration, Until: until})
+	if g := r.currentGeneration(); g != nil {
+		if senders, restored := g.heldUp(local.Committee()); len(senders) > 0 {
+			const until = "enough members that were not restored echo the key generation, or a rotation restarts it"
+			waits = append(waits, module.Wait{Reason: WaitEchoes, Until: until, Members: restored})
+		}
 	}
 	for _, order := range r.state.queue {
 		if c := r.state.running; c == nil || c.order != order {
@@ -74,7 +76,9 @@ func (r *Reactor) ceremonyWaits(committee module.Committee) (waits []module.Wait
 		wait.Until = fmt.Sprintf("all participants of ceremony %d have generated the key %q, or the operators "+
 			"replace or remove those that block it", c.number, c.order.Name)
 		if g := r.currentGeneration(); g != nil {
-			wait.Members = g.machine.Waiting()
+			excused, _ := g.heldUp(committee)
+			isExcused := func(id module.MemberID) bool { return slices.Contains(excused, id) }
+			wait.Members = slices.DeleteFunc(g.machine.Waiting(), isExcused)
 		}
 		waits = append(waits, wait)
 	}

@@ -23,7 +23,7 @@ const (
 	MaxInvitationAddrSize = 255
 
 	maxInvitationSize = MaxCharterSize + 4 + 1 + protocols.MaxMembers*(1+maxCardSize) +
-		1 + MaxInvitationAddrs*(1+MaxInvitationAddrSize) + checksumSize
+		1 + 255 + 1 + MaxInvitationAddrs*(1+MaxInvitationAddrSize) + checksumSize
 )
 
 // ErrInvitation is wrapped by all errors about invalid invitations.
@@ -44,13 +44,20 @@ type Invitation struct {
 	Number  uint32
 	Members []*Card
 
+	// Issuer is the member that has made the invitation, and from which the node takes the log at first (R11).
+	Issuer module.MemberID
+
 	// Addrs holds multiaddrs of members, each ending in /p2p/ and a peer ID. They may be newer than those in the cards.
 	Addrs []string
 }
 
 // NewInvitation returns the invitation with these contents. An error wraps [ErrInvitation].
-func NewInvitation(charter *Charter, number uint32, members []*Card, addrs []string) (*Invitation, error) {
-	v := &Invitation{Charter: charter, Number: number, Members: slices.Clone(members), Addrs: slices.Clone(addrs)}
+func NewInvitation(
+	charter *Charter, number uint32, members []*Card, issuer module.MemberID, addrs []string,
+) (*Invitation, error) {
+	v := &Invitation{
+		Charter: charter, Number: number, Members: slices.Clone(members), Issuer: issuer, Addrs: slices.Clone(addrs),
+	}
 	if err := v.verify(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvitation, err)
 	}
@@ -114,6 +121,8 @@ func (v *Invitation) verify() error {
 		return fmt.Errorf("its committee has %d members", len(v.Members))
 	case v.Number == 0 && !slices.Equal(idsOf(v.Members), idsOf(v.Charter.Founders)):
 		return errors.New("its committee 0 does not consist of the founders")
+	case !slices.Contains(idsOf(v.Members), v.Issuer):
+		return errors.New("its issuer is not in its committee")
 	case len(v.Addrs) > MaxInvitationAddrs:
 		return fmt.Errorf("it has %d addresses, and the limit is %d", len(v.Addrs), MaxInvitationAddrs)
 	}
@@ -132,6 +141,7 @@ func (v *Invitation) form(k *codec.Codec) {
 	codec.New(k, &v.Charter).form(k)
 	codec.Int(k, 4, &v.Number)
 	codec.List(k, 1, &v.Members, func(card **Card) { v.memberForm(k, card) })
+	codec.Bytes(k, 1, &v.Issuer)
 	codec.List(k, 1, &v.Addrs, func(addr *string) { codec.Bytes(k, 1, addr) })
 }
 

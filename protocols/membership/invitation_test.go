@@ -14,7 +14,8 @@ import (
 func testInvitation(t testing.TB) *Invitation {
 	t.Helper()
 	members := []*Card{cardOf(1), namedCard(0, "renamed"), cardOf(5)}
-	invitation, err := NewInvitation(charterOf(t, 2), 7, members, []string{"/dns4/example.org/tcp/4001/p2p/12D3Koo"})
+	addrs := []string{"/dns4/example.org/tcp/4001/p2p/12D3Koo"}
+	invitation, err := NewInvitation(charterOf(t, 2), 7, members, idOf(1), addrs)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,8 +32,12 @@ func TestInvitationNamesARecentCommittee(t *testing.T) {
 	if got.Committee().ID != want.ID {
 		t.Errorf("committee of the invitation = %+v, want %+v", got.Committee(), want)
 	}
-	if !slices.EqualFunc(got.Members, sent.Members, (*Card).equal) || !slices.Equal(got.Addrs, sent.Addrs) {
+	if !slices.EqualFunc(got.Members, sent.Members, (*Card).equal) || !slices.Equal(got.Addrs, sent.Addrs) ||
+		got.Issuer != sent.Issuer {
 		t.Errorf("ParseInvitation = %+v, want %+v", got, sent)
+	}
+	if got.Issuer = idOf(5); got.Fingerprint() != sent.Fingerprint() {
+		t.Error("the fingerprint depends on the issuer")
 	}
 }
 
@@ -55,6 +60,7 @@ func TestImpossibleInvitationIsRefused(t *testing.T) {
 		"a member twice":             func(v *Invitation) { v.Members[2] = v.Members[0] },
 		"an unsigned card":           func(v *Invitation) { v.Members[2] = &unsigned },
 		"a newcomer in committee 0":  func(v *Invitation) { v.Number = 0 },
+		"a stranger as its issuer":   func(v *Invitation) { v.Issuer = idOf(6) },
 		"an invalid address":         func(v *Invitation) { v.Addrs = []string{"example.org"} },
 		"too many addresses":         func(v *Invitation) { v.Addrs = slices.Repeat(v.Addrs, MaxInvitationAddrs+1) },
 		"a charter without a module": func(v *Invitation) { v.Charter.Modules = nil },

@@ -25,10 +25,11 @@ const (
 // is therefore downloaded from the peer that offered it. Up to f+1 downloads run at a time, and the first complete
 // snapshot is used.
 type downloader struct {
-	history *history
-	lineage *lineage
-	peers   peerTable
-	timeout func() protocols.Time // Replica.fetchTimeout
+	history  *history
+	lineage  *lineage
+	peers    peerTable
+	timeout  func() protocols.Time      // Replica.fetchTimeout
+	isSource func(module.MemberID) bool // Replica.isSource
 
 	// outdated is set while the next entry needs a version that is older than any that this release runs (U3). No
 	// entry is then applied until a snapshot replaces the state.
@@ -97,7 +98,7 @@ func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) prot
 	for id := range d.downloads {
 		d.offerFetch.expires[id] = now + d.timeout()
 	}
-	sources = slices.DeleteFunc(sources, func(id module.MemberID) bool { return !d.peers.mayOffer(id) })
+	sources = slices.DeleteFunc(sources, func(id module.MemberID) bool { return !d.isSource(id) || !d.peers.mayOffer(id) })
 	ask, deadline := d.offerFetch.due(now, sources, committee, d.timeout)
 	message{kind: msgSnapshotRequest, number: uint64(committee.Number)}.send(out, ask...)
 	for _, id := range slices.Sorted(maps.Keys(d.downloads)) {

@@ -81,9 +81,10 @@ func (f *fetch) done(id module.MemberID) { delete(f.expires, id) }
 
 // A follower fetches the entries and the decided findings that this node lacks (R9).
 type follower struct {
-	history *history
-	peers   peerTable
-	timeout func() protocols.Time // Replica.fetchTimeout
+	history  *history
+	peers    peerTable
+	timeout  func() protocols.Time      // Replica.fetchTimeout
+	isSource func(module.MemberID) bool // Replica.isSource
 
 	entryFetch, blobFetch fetch
 
@@ -112,11 +113,11 @@ func (f *follower) receive(blobs blobSet, out *Effects) {
 	}
 }
 
-// ahead returns the peers that claim to keep the next entry.
+// ahead returns the sources that claim to keep the next entry.
 func (f *follower) ahead() []module.MemberID {
 	next := f.history.length()
 	return f.peers.reachable(func(id module.MemberID) bool {
-		return f.peers[id].first <= next && next < f.peers[id].length
+		return f.isSource(id) && f.peers[id].first <= next && next < f.peers[id].length
 	})
 }
 
@@ -163,7 +164,7 @@ func (r *Replica) handleEntries(now protocols.Time, from module.MemberID, m mess
 	if !codec.Read(m.body, proofs.form) {
 		return false
 	}
-	if m.number > r.history.length() || r.stopped != nil {
+	if m.number > r.history.length() || r.stopped != nil || !r.isSource(from) {
 		return true
 	}
 	known := r.history.length() - m.number

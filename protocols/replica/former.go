@@ -42,13 +42,13 @@ func (s *state) dismissed(id module.MemberID) (slot uint64, ok bool) {
 
 // hasMissedRelease reports whether f+1 members have pruned all entries that this former member may read. One of them is
 // honest, so the new committee has decided an entry and no longer needs this node (M7). A restored node gets no state
-// to trust, so it is enough that the members are those of its invitation.
+// to trust, so it is enough that the members are those of its invitation, or their successors.
 func (r *Replica) hasMissedRelease() bool {
 	length, committee := r.lineage.releaseLength(r.cfg.Self), r.lineage.newest()
 	hasPruned := func(id module.MemberID) bool {
 		return r.peers[id] != nil && r.peers[id].extent == extent{first: length, length: length}
 	}
-	return length != wholeLog && r.state.slot < length && (r.isTrusted || committee.ID == r.cfg.Recent.ID) &&
+	return length != wholeLog && r.state.slot < length && (r.isTrusted || r.lineage.has(r.cfg.Recent)) &&
 		protocols.Count(committee.Members, hasPruned) > committee.MaxFaulty()
 }
 

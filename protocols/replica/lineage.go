@@ -36,6 +36,11 @@ type lineage struct {
 // newest returns the last committee that is known.
 func (l *lineage) newest() module.Committee { return l.committees[len(l.successions)] }
 
+// has reports whether a committee is in the chain.
+func (l *lineage) has(c module.Committee) bool {
+	return c.Number <= l.newest().Number && l.committees[c.Number].ID == c.ID
+}
+
 // at returns the committee that decides a slot, as far as is known.
 func (l *lineage) at(slot uint64) module.Committee {
 	return l.committees[sort.Search(len(l.successions), func(i int) bool { return l.successions[i].slot >= slot })]

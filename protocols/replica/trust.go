@@ -25,6 +25,12 @@ func (r *Replica) updateTrust() {
 	r.isTrusted = r.isTrusted || r.cfg.Recent.Number == 0 || r.isCertifiedSince(r.cfg.Recent)
 }
 
+// isSource reports whether this node takes entries and snapshots from a peer. One false entry blocks a node that has no
+// trusted state, so its operator chooses who can send one, and can choose again.
+func (r *Replica) isSource(id module.MemberID) bool {
+	return r.isTrusted || r.cfg.Issuer == id || r.cfg.Issuer == "" || r.cfg.Issuer == r.cfg.Self
+}
+
 // isCertifiedSince reports whether a committee, or a successor of it, has certified the state. It is not enough that
 // the state names the committee as current, because a false history can end in a closing entry with the genuine ID.
 func (r *Replica) isCertifiedSince(committee module.Committee) bool {
@@ -77,7 +83,7 @@ func (r *Replica) isDecidedByItsCommittee() bool {
 func (r *Replica) trustWait() module.Wait {
 	const format = "a member of committee %d sends its log; if all have lost their databases, the operators must " +
 		"rescue the funds"
-	isSelf := func(id module.MemberID) bool { return id == r.cfg.Self }
-	others := slices.DeleteFunc(slices.Clone(r.cfg.Recent.Members), isSelf)
+	isUnasked := func(id module.MemberID) bool { return id == r.cfg.Self || !r.isSource(id) }
+	others := slices.DeleteFunc(slices.Clone(r.cfg.Recent.Members), isUnasked)
 	return module.Wait{Reason: WaitSnapshot, Until: fmt.Sprintf(format, r.cfg.Recent.Number), Members: others}
 }

@@ -72,12 +72,11 @@ func TestRestoredFounderGivesFormerMembersNoShareOfALaterKey(t *testing.T) {
 	}
 	proof = append(proof, forged.encode()...)
 
-	// The restored process. Its operator has fetched a fresh invitation, as for a join.
-	cards := protocols.Map(w.Members(), func(n *Node) *membership.Card { return n.Card })
+	// The restored process. It has issued its invitation itself, so it listens to every peer.
 	notices := &board{release: 1}
 	c, _, err := core.New(0, core.Config{
 		Charter: w.Charter, Keys: victim.keys, Restored: true, Date: w.date, Rand: rand.NewChaCha8([32]byte{}),
-		Invitation: must(membership.NewInvitation(w.Charter, w.Committee().Number, cards, nil)),
+		Invitation: victim.invite(),
 		Modules:    []module.Instance{{Module: notices, Reactor: boardReactor{notices, victim}}},
 	}, nil)
 	if err != nil {

@@ -57,6 +57,13 @@ func (c Config) Recent() module.Committee {
 	return c.Invitation.Committee()
 }
 
+func (c Config) issuer() module.MemberID {
+	if c.Invitation == nil {
+		return ""
+	}
+	return c.Invitation.Issuer
+}
+
 // Tuning holds the parameters that tests and simulations change. The zero value selects the defaults.
 type Tuning struct {
 	// Timeouts are those after which a member warns of another member, or votes to drop an applicant (M3).

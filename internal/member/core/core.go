@@ -103,6 +103,7 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 		Self:             c.self,
 		Founders:         cfg.Charter.Committee(),
 		Recent:           cfg.Recent(),
+		Issuer:           cfg.issuer(),
 		Charter:          protocols.Map(cfg.Charter.Modules, moduleVersion),
 		Modules:          instances,
 		Sign:             signatures.sign,

@@ -194,7 +194,7 @@ func TestNewcomerTrustsNoStateThatOnlyFormerCommitteesHaveCertified(t *testing.T
 		f.Stop(i)
 	}
 	f.Lose(func(int, int) bool { return true })
-	f.invitation = must(membership.NewInvitation(f.charter, 1, f.charter.Founders, nil))
+	f.invitation = must(membership.NewInvitation(f.charter, 1, f.charter.Founders, f.Nodes[0].ID, nil))
 	f.Join(f.newcomer.NodeID())
 	f.Start(4)
 	f.Do(0, source.LinkUp(f.Now, f.newcomer.NodeID()))
@@ -222,7 +222,7 @@ func TestServiceGetsTheMessagesThatArrivedBeforeItRan(t *testing.T) {
 	key, _ := f.Nodes[0].M.Keys.Key("k")
 	f.Stop(1)
 	clear(f.Nodes[1].Disk)
-	f.invitation = must(membership.NewInvitation(f.charter, 1, f.charter.Founders, nil))
+	f.invitation = must(membership.NewInvitation(f.charter, 1, f.charter.Founders, f.Nodes[0].ID, nil))
 	f.Start(1)
 	f.wantSignature(key, "during a restore")
 }

@@ -46,7 +46,7 @@ func TestMajorityKeyWithoutAQuorum(t *testing.T) {
 
 	f.Stop(2)
 	clear(f.Nodes[2].Disk)
-	f.invitation = must(membership.NewInvitation(f.charter, 1, f.charter.Founders, nil))
+	f.invitation = must(membership.NewInvitation(f.charter, 1, f.charter.Founders, f.Nodes[0].ID, nil))
 	f.Start(2)
 	f.request(key, "with a restored member")
 	f.Run(60_000)

@@ -12,6 +12,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -73,6 +74,7 @@ func (r report) diagnoseHalt() Diagnosis {
 	if isAlone {
 		reconnect = "you must check this machine's network, or {operators} must start the daemon"
 	}
+	isFounding, unheard := r.Role == member.RoleMember && r.Committee.Number == 0, r.unheardFounders()
 	switch {
 	case r.Role == member.RoleDeparted:
 		return r.word(levelWarning, "departed", "this node has left the federation, or was removed",
@@ -82,15 +84,19 @@ func (r report) diagnoseHalt() Diagnosis {
 	case r.Role == member.RoleOutsider && reason == member.WaitAdmission:
 		return r.word(levelWarning, member.WaitAdmission, "this node is not admitted yet",
 			"you must send the output of 'frostfed admin card' to the operators, who run 'frostfed member admit'")
-	case r.Role == member.RoleOutsider:
-		return r.word(levelProblem, "restoring", "this member was restored, and nobody has sent it the log",
-			"the other operators must run their members; if none has a database, see 'frostfed rescue'")
-	case r.Role == member.RoleMember && r.Committee.Number == 0 && len(absent) > 0:
-		return r.word(levelWarning, "founders_missing", "the founding waits for {members}", reconnect, absent...)
+	case r.Role == member.RoleOutsider && reason != replica.WaitVoting:
+		return r.diagnoseIssuer()
+	case isFounding && len(absent) > 0:
+		return r.word(levelWarning, "founders_missing", "the founding waits for {members}",
+			reconnect+"; if it runs, "+compareCharters, absent...)
+	case isFounding && !r.IsRestored && (len(unheard) > 0 || r.Log.Slot == 0):
+		return r.word(levelWarning, "charter", "the founding waits for {members}, online but not taking part",
+			"if this lasts, "+compareCharters+"; a founder with another charter must start again with 'frostfed "+
+				"init', and needs 'frostfed member admit --replace' or a new founding", unheard...)
 	case reason == replica.WaitQuorum && isAlone:
-		return r.word(levelProblem, replica.WaitQuorum, "no other member answers", reconnect, absent...)
+		return r.word(levelProblem, replica.WaitQuorum, "no other member answers", reconnect+ifLost, absent...)
 	case reason == replica.WaitQuorum:
-		return r.word(levelProblem, replica.WaitQuorum, "too few members are online", startDaemon, absent...)
+		return r.word(levelProblem, replica.WaitQuorum, "too few members are online", startDaemon+ifLost, absent...)
 	case reason == replica.WaitVoting:
 		return r.diagnoseAbstention(absent)
 	case reason == replica.WaitSnapshot:
@@ -102,7 +108,35 @@ func (r report) diagnoseHalt() Diagnosis {
 	return Diagnosis{}
 }
 
-const startDaemon = "{operators} must start the daemon, or run 'frostfed doctor'"
+const (
+	startDaemon     = "{operators} must start the daemon, or run 'frostfed doctor'"
+	ifLost          = "; for a lost member, see docs/run/recover.md"
+	compareCharters = "all founders must compare 'frostfed admin charter'"
+)
+
+// unheardFounders returns the founders that have sent nothing, or nothing that the key generation accepts.
+func (r report) unheardFounders() []module.MemberID {
+	silent, _ := r.wait(membership.WaitFounders)
+	return r.membersWhere(func(p member.Peer) bool {
+		return slices.Contains(silent.Members, p.ID) || slices.Contains(r.Stuck[keys.WaitGeneration], p.ID)
+	})
+}
+
+// diagnoseIssuer explains a node that has no trusted state. Entries that it has stored may be false, and would then
+// keep it from taking those of the next issuer (R11).
+func (r report) diagnoseIssuer() Diagnosis {
+	level, cause, steps := levelWarning, "this node waits for the log from {members}", " and run 'frostfed join'"
+	if r.IsRestored {
+		level, cause = levelProblem, "this member was restored, and waits for the log from {members}"
+		steps = " and run 'frostfed join --restored'"
+	}
+	if r.Log.Committed > 0 {
+		steps = ", move state/ out of the data folder, and run 'frostfed join --restored'"
+	}
+	action := "{operators} must keep the daemon running; if this lasts for minutes, you must get an invitation of " +
+		"another member, stop your daemon" + steps + "; if no member has a database, see 'frostfed rescue'"
+	return r.word(level, "issuer", cause, action, r.HealthWait.Members...)
+}
 
 // diagnoseAbstention explains why this member does not vote although t members answer. Vouching can make a member vote
 // twice, so it is named only where waiting may not help (A10, A11).
@@ -116,13 +150,22 @@ func (r report) diagnoseAbstention(absent []module.MemberID) Diagnosis {
 	case errors.Is(r.Log.NotVoting, agree.ErrCopied):
 		return r.word(levelProblem, kind, "a second process has voted as this member",
 			"you must stop that process for good, and then see 'frostfed admin vouch --help'")
+	case isOld && len(r.Stuck[kind]) > 0:
+		// This member alone cannot tell a halted log from a censored or a false one.
+		action := fmt.Sprintf("you must ask the operators who have not restored; if their logs all stand still at %d "+
+			"entries, one restored operator at a time must run 'frostfed admin vouch'; otherwise, or if all have "+
+			"restored, see docs/run/recover.md", r.Log.Slot)
+		if len(absent) > 0 {
+			action = "{operators} must start the daemon; only if that is impossible, " + action
+		}
+		return r.word(levelProblem, "deadlock", "the log stands still, and "+old, action, absent...)
 	case isOld && len(absent) > 0 && len(r.Members)-len(absent) <= r.Committee.Threshold():
 		return r.word(levelProblem, kind, old,
 			"{operators} must start the daemon; only if that is impossible, see 'frostfed admin vouch --help'",
 			absent...)
 	case isOld:
 		return r.word(levelProblem, kind, old,
-			"you must wait for the next entry; only if the others cannot decide one, see 'frostfed admin vouch --help'")
+			"you must look again in two minutes; if the others decide no entry by then, this says what to do")
 	}
 	d := r.word(levelProblem, kind, "this member does not vote yet", "if this lasts, you must run 'frostfed doctor'")
 	d.Detail = r.HealthWait.Until
@@ -230,6 +273,8 @@ func (r report) diagnoseWaits(table []remedy, stuck map[string][]module.MemberID
 			continue
 		}
 		switch absent := absentAmong(slices.Concat(r.Members, r.Applicants), members); {
+		case len(debtors) == 0 && remedy.kind() == membership.WaitReconfiguration && len(stuck[keys.WaitEchoes]) > 0:
+			continue // it would say that nobody must act
 		case len(debtors) > 0 && remedy.stuck != nil:
 			remedy, members = *remedy.stuck, debtors
 		case len(absent) > 0 && remedy.kind() == membership.WaitReconfiguration:

@@ -87,7 +87,7 @@ func TestDiagnosisNamesTheRootCause(t *testing.T) {
 		"no funds":      {waits: "funds", want: "WARNING the treasury does not cover a payout: somebody must pay"},
 		"dead node":     {absent: "d", waits: "bitcoin_node", want: "PROBLEM .*Bitcoin node.*\nWARNING .*reach d"},
 		"outsider":      {role: member.RoleOutsider, health: "admission", want: "WARNING .*not admitted.*admin card"},
-		"no log":        {role: member.RoleOutsider, health: "snapshot", want: "PROBLEM .*restored.*rescue"},
+		"no log":        {role: member.RoleOutsider, health: "snapshot", want: "WARNING .*another member.*join'.*rescue"},
 		"departed":      {role: member.RoleDeparted, health: "admission", want: "WARNING .*has left"},
 		"diverged":      {health: "stopped", stopped: replica.ErrDiverged, want: "PROBLEM .*stopped following"},
 		"a copy":        {health: "not_voting", notVoting: agree.ErrCopied, want: "PROBLEM a second process.*vouch"},
@@ -138,6 +138,17 @@ func TestDiagnosisNamesTheRootCause(t *testing.T) {
 			role: member.RoleApplicant, members: "bcde", health: "applicant_at_gate",
 			waits: "deposit_missing:a refund_address:a",
 			want:  "PROBLEM .*refund address.*pay no deposit.*\nWARNING .*admitted.*\nOK the bond",
+		},
+		"just restored": {health: "not_voting", notVoting: agree.ErrRestored, want: "PROBLEM .*look again"},
+		"too many restored": {
+			health: "not_voting", notVoting: agree.ErrRestored, stuck: "a",
+			want: "PROBLEM the log stands still.*must run 'frostfed admin vouch'",
+		},
+		"a ceremony after restores": {
+			waits: "echoes:bc", stuck: "bc", want: "WARNING .*b and c reported: .*key rotate",
+		},
+		"another charter": {
+			isFounding: true, health: "command", waits: "founders_missing:c", want: "WARNING .*for c, .*admin charter",
 		},
 		"unpaid applicant": {
 			role: member.RoleApplicant, members: "bcde", health: "applicant_at_gate", waits: "deposit_missing:a",

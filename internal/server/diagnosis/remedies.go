@@ -130,6 +130,11 @@ var remedies = []remedy{
 		pb.Wait_REASON_UNDECIDED, pb.Wait_REASON_CORRECTION),
 	when(levelWarning, "an upgrade waits for {members}",
 		"{operators} must install the new release; see docs/run/upgrade.md", pb.Wait_REASON_UPGRADE),
+	when(levelOK, "a key ceremony is trying to go on after the restore of {members}",
+		"if this lasts for two minutes, the operators must run 'frostfed key rotate'", pb.Wait_REASON_ECHOES).
+		ifStuck(levelWarning, "a key ceremony cannot end after the restore that {members} reported",
+			"the operators must restart it with 'frostfed key rotate'; only if this recurs without a new restore, "+
+				"see 'frostfed member admit --replace'"),
 	when(levelOK, "a key ceremony waits for {members}",
 		notYet,
 		pb.Wait_REASON_RECONFIGURATION, pb.Wait_REASON_KEY_GENERATION, pb.Wait_REASON_DEALINGS,

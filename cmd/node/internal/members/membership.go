@@ -111,7 +111,8 @@ send it over an authenticated channel. The new member replies with its card, and
 members vote on that card with 'frostfed member admit'.
 
 The command also prints the committee's fingerprint, which is the same at all members. The
-operator of a new or restored member will ask you for it.
+operator of a new or restored member will ask you for it. Keep your daemon running until
+that member has caught up, because it takes the log only from the invitation's issuer.
 
 JSON: Invitation of the API.`,
 		Example: "  frostfed member invite",

@@ -38,7 +38,8 @@ export function members() {
   const { threshold, members: committee = [], reachableCount = 0, number = 0 } = state.status.committee ?? {};
   if (!state.members.length) return '';
   const sorted = state.members.toSorted((a, b) => a.displayName.localeCompare(b.displayName));
-  const idle = sorted.filter(holdsUpLog).length, active = reachableCount - idle;
+  // A member that abstains cannot tell who else does, so it counts no voters.
+  const idle = sorted.filter(m => holdsUpLog(m) && !isSelf(m)).length, active = reachableCount - idle;
   return html`<section class="members" aria-labelledby="members-title">
     <div class="head"><h2 id="members-title">Members</h2>
       ${committee.length ? html`<span class="soft">${pips(active, 0, committee.length, threshold)}

@@ -5,7 +5,7 @@ import { enumText } from './parts.js';
 
 export const isSelf = m => m.name === state.status.self.name;
 export const answers = m => ['self', 'direct', 'forwarded'].includes(enumText(m.reachability));
-export const holdsUpLog = m => state.status.diagnoses.some(d => d.kind === 'not_voting' ? isSelf(m)
+export const holdsUpLog = m => state.status.diagnoses.some(d => ['not_voting', 'deadlock'].includes(d.kind) ? isSelf(m)
   : d.kind === 'stalled' && d.members.some(({ name }) => name === m.name));
 export const mark = m => m.role === 'ROLE_DEPARTED' ? '' : !answers(m) ? 'off'
   : holdsUpLog(m) || isPaused(m) ? 'idle' : 'on';
