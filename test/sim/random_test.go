@@ -37,6 +37,19 @@ func TestRandomWorldsWithOutages(t *testing.T) {
 			t.Logf("%d founders, %d committees, the last with %d colluders of %d, %d entries, %d frames, %v",
 				cfg.Founders, w.Committee().Number, len(colluders(w.Members())), len(w.Members()),
 				w.Entries(), w.Frames, duration(w.Now()))
+
+			// The attack ends. The simulator does not compare clocks, so it corrects them without advice.
+			for _, n := range w.Nodes {
+				if n.clockError = 0; !n.IsHonest() {
+					w.Corrupt(n)
+				}
+			}
+			a := advise(w)
+			isBack := a.bringBack()
+			if isBack {
+				wantSignature(t, w.Author(), "k")
+			}
+			t.Logf("back: %t, after the advice %v", isBack, a.steps)
 		})
 	}
 }

@@ -1,0 +1,187 @@
+package sim
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/member/drive"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/peers"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// A mishap is a row of TestFollowingTheAdviceEndsTheWait.
+type mishap struct {
+	cfg   Config // 4 founders by default
+	steps string // the kinds of advice that it takes
+	cause func(*advised)
+}
+
+func loseDatabase(n, issuer *Node) {
+	n.Restore(drive.Disk{}, true)
+	n.invitation = issuer.invite()
+	n.Start()
+}
+
+// admitLate admits a node whose operator starts it later.
+func admitLate(a *advised) *Node {
+	n := a.Join(nil)
+	n.Stop()
+	a.Run(2 * decisionTime)
+	return n
+}
+
+var mishaps = map[string]mishap{
+	"two members are off": {steps: "quorum", cause: func(a *advised) {
+		a.Nodes[0].Crash()
+		a.Nodes[1].Crash()
+	}},
+	"two members are lost": {steps: "rescue quorum", cause: func(a *advised) {
+		a.Nodes[0].SwitchOff()
+		a.Nodes[1].SwitchOff()
+	}},
+	"all databases are lost": {steps: "rescue issuer", cause: func(a *advised) {
+		for _, n := range a.Nodes {
+			loseDatabase(n, n.nextIssuer())
+		}
+	}},
+	"two restores during an admission": {steps: "deadlock echoes", cause: func(a *advised) {
+		newcomer := admitLate(a)
+		loseDatabase(a.Nodes[0], a.Nodes[2])
+		loseDatabase(a.Nodes[1], a.Nodes[2])
+		newcomer.Start()
+	}},
+	"two restores in turn during an admission": {steps: "applicant_away echoes", cause: func(a *advised) {
+		admitLate(a)
+		for _, n := range a.Nodes[:2] {
+			loseDatabase(n, a.Nodes[2])
+			a.Until("the restore ends", Minute, func() bool { return !n.Core.Replica.IsRestored() })
+		}
+	}},
+	"a restore beside withheld echoes": {steps: "member_away echoes", cause: func(a *advised) {
+		a.Corrupt(a.Nodes[3], WithholdEchoes)
+		a.Nodes[0].Restore(drive.Disk{}, true)
+		order := a.NewKey("new", keys.Bitcoin, keys.Options{})
+		a.Run(2 * decisionTime)
+		a.addFaultyVotes(order)
+	}},
+	"a forged entry": {cfg: Config{Founders: 3, Tuning: forgetful}, steps: "deadlock", cause: func(a *advised) {
+		a.Join(a.Nodes[1])
+		issuer := a.Join(nil)
+		a.Settle()
+		a.Corrupt(a.Nodes[0], sendFalseFirstEntry(a.World))
+		loseDatabase(a.Nodes[2], issuer)
+	}},
+	"the issuer withholds the log": {steps: "issuer", cause: func(a *advised) {
+		a.Corrupt(a.Nodes[0], Tactic{Name: "withhold entries", send: func(_ *agent, m *message) {
+			if _, ok := parseLog(m.protocol, m.body, logEntries); ok {
+				m.body = nil
+			}
+		}})
+		loseDatabase(a.Nodes[3], a.Nodes[0])
+	}},
+	"the issuer of a newcomer is lost": {steps: "issuer", cause: func(a *advised) {
+		issuer := a.Nodes[0]
+		a.ledger.hasCause[issuer] = true // so that another member proposes
+		a.Join(issuer)
+		issuer.SwitchOff()
+	}},
+	"a restored member was replaced": {cfg: Config{Tuning: forgetful}, cause: func(a *advised) {
+		n := a.Nodes[3]
+		n.Sleep(Minute)
+		n.Restore(drive.Disk{}, true)
+		a.Join(n)
+		for range 6 {
+			a.Run(decisionTime)
+			a.Post(a.Nodes[0], 10)
+		}
+		a.Until("its release", logLimit, n.IsGone)
+	}},
+	"two members must be removed": {
+		cfg: Config{Founders: 6, Tuning: impatient}, steps: "member_overdue member_overdue", cause: func(a *advised) {
+			a.removes = true
+			a.Nodes[4].SwitchOff()
+			a.Nodes[5].SwitchOff()
+		},
+	},
+}
+
+// TestFollowingTheAdviceEndsTheWait checks rule R10. No advised vote may fail, and no honest node that runs may be
+// called the cause of a stuck ceremony once it has the log.
+func TestFollowingTheAdviceEndsTheWait(t *testing.T) {
+	level.Need(t, level.CI)
+	for name, m := range mishaps {
+		t.Run(name, func(t *testing.T) {
+			m.cfg.Founders, m.cfg.IgnoreAlerts = cmp.Or(m.cfg.Founders, 4), true
+			a := advise(found(t, m.cfg))
+			a.checkOnlySafety()
+			m.cause(a)
+			a.Run(decisionTime)
+			if a.bringBack() {
+				wantSignature(t, a.Members()[len(a.Members())-1], "k")
+			}
+			if got := strings.Join(a.steps, " "); got != m.steps {
+				t.Errorf("the operators have followed %q, want %q", got, m.steps)
+			}
+			for _, r := range a.proposals {
+				if r.Outcome != replica.Approved || r.Err != nil {
+					t.Errorf("proposal %s is %q (%v), want it approved", r.key, r.Outcome, r.Err)
+				}
+			}
+			if len(a.slandered) > 0 {
+				t.Errorf("a status has blamed %v for a stuck ceremony", a.slandered)
+			}
+		})
+	}
+	t.Run("a founder has another charter", func(t *testing.T) {
+		t.Parallel()
+		a := advise(New(t, Config{Founders: 4, IgnoreAlerts: true, Trace: *trace}))
+		a.checkOnlySafety()
+		n, c := a.Nodes[3], a.Charter
+		n.Restore(drive.Disk{}, false)
+		n.charter = must(membership.NewCharter("another", c.Network, c.Founders, c.Modules))
+		n.Start()
+		if a.look(); !a.screens[n].shows("charter") {
+			t.Errorf("the founder sees %v, want a word about the charter", a.screens[n].diagnoses)
+		}
+		if !a.bringBack() || !slices.Equal(a.steps, []string{"charter"}) {
+			t.Errorf("the operators have followed %q, want the advice about the charter", a.steps)
+		}
+	})
+}
+
+// sendFalseFirstEntry greets a node with an entry for slot 0, which the first two of three founders have certified. The
+// faulty member casts no votes in the agreement.
+func sendFalseFirstEntry(w *World) Tactic {
+	forged := entry{prevState: module.Hash{1}}.encode()
+	proof := make([]byte, noCertificate-1)
+	proof[4] = 0b011
+	v := vote{kind: precommit}.proposing(forged)
+	for _, n := range w.Nodes[:2] {
+		signature := (&agent{node: n}).sign(v.preimage(w.Charter.Committee().ID, n.ID))
+		proof = append(proof, signature[:]...)
+	}
+	proof = append(proof, forged...)
+	body := codec.Write(func(c *codec.Codec) { codec.Int(c, 2, new(1)); codec.Bytes(c, 3, &proof) })
+	return Tactic{
+		Name: "send a false first entry",
+		receive: func(a *agent, m peers.Received) {
+			if _, ok := parseLog(m.Protocol, m.Body, logExtent); ok {
+				entries := logMessage{kind: logEntries, body: body}
+				a.transmit(message{to: w.byID[m.From], protocol: protocols.Log, body: entries.encode()})
+			}
+		},
+		send: func(_ *agent, m *message) {
+			if _, ok := parseLog(m.protocol, m.body, logAgreement); ok {
+				m.body = nil
+			}
+		},
+	}
+}
