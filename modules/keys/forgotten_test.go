@@ -1,12 +1,9 @@
 package keys
 
 import (
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // TestKeyGenerationEndsWithOneRestoredMember checks rule K2, and its exemption for small committees.
@@ -32,10 +29,9 @@ func TestRestoredMembersEchoOnlyInLaterCeremonies(t *testing.T) {
 		c.start(0)
 		c.Run(15 * second)
 	}
-	waits := c.node(0).reactor.Waits(c.node(0).local(Name))
-	isAdvice := func(w module.Wait) bool { return strings.Contains(w.Until, "with a rotation") }
-	if _, exists := c.node(0).state.Key("k"); exists || !slices.ContainsFunc(waits, isAdvice) {
-		t.Fatalf("the key exists: %t, waits: %v; want no key, and the advice to rotate", exists, waits)
+	for i := range 4 {
+		c.node(i).wantWait(WaitEchoes, 0, 1)
+		c.node(i).wantWait(WaitGeneration) // no sender is to blame
 	}
 	c.decide(membership.Name, membership.RotateProposal(c.witness().replica.Committee().Number))
 	c.waitUsable("k")
