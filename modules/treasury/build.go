@@ -97,13 +97,15 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 		return b.withChange(min(consolidationRate.Fee(b.attempt(0).Weight()), b.spare()-bitcoin.P2TR.Dust()))
 	}
 	// A dropped input stays reserved for 100 blocks, so a cancellation keeps its inputs while they are cheap to move.
-	b.dropInputs(p.Conflict, m.wallet.IsSpike() && len(n.shares) < len(noteOf(p.Attempts[0]).shares))
+	// At a retired key, former members could take it in that time.
+	fewest := m.wallet.IsSpike() && len(n.shares) < len(noteOf(p.Attempts[0]).shares)
+	b.dropInputs(p.Conflict, func(in wallet.Input) bool { return fewest && !m.chain.IsRetired(in.Key) })
 	return b.build(func() []chain.Output { return largestFirst(append(m.wallet.Spendable(Name), m.dropped(p)...)) })
 }
 
-// dropInputs removes the inputs that add more to the fee than they hold, smallest first. With fewest, it removes every
-// input that the payees and the fee do not need (T4).
-func (b *builder) dropInputs(conflict wire.OutPoint, fewest bool) {
+// dropInputs removes the inputs that add more to the fee than they hold, smallest first. It also removes the
+// optional inputs that the payees and the fee do not need (T4).
+func (b *builder) dropInputs(conflict wire.OutPoint, isOptional func(wallet.Input) bool) {
 	weight, spare := b.attempt(0).Weight(), b.spare()
 	byValue := func(x, y wallet.Input) int { return cmp.Compare(x.Value, y.Value) }
 	for _, in := range slices.SortedStableFunc(slices.Values(b.inputs), byValue) {
@@ -113,9 +115,9 @@ func (b *builder) dropInputs(conflict wire.OutPoint, fewest bool) {
 		// A replacement must outbid the whole earlier fee, so below some size a smaller one saves nothing.
 		with, errWith := b.quote.Fee(weight, bitcoin.MaxMoney)
 		without, errWithout := b.quote.Fee(weight-inputWeight, bitcoin.MaxMoney)
-		isSpare := fewest && spare-in.Value >= without+bitcoin.P2TR.Dust()
+		isSpare := isOptional(in) && spare-in.Value >= without+bitcoin.P2TR.Dust()
 		if errWith != nil || errWithout != nil || with-without <= in.Value && !isSpare {
-			return
+			continue
 		}
 		b.inputs = slices.DeleteFunc(b.inputs, func(other wallet.Input) bool { return other.OutPoint == in.OutPoint })
 		weight, spare = weight-inputWeight, spare-in.Value
@@ -237,13 +239,16 @@ func (b *builder) atQuote() (wallet.Attempt, error) {
 	return b.attempt(), nil
 }
 
-// atBudget returns the attempt with the highest fee that its inputs can pay.
+// atBudget returns the attempt with the highest fee that its inputs can pay, if that fee can confirm (W13).
 func (b *builder) atBudget() (wallet.Attempt, error) {
 	switch spare := b.spare(); {
 	case spare < 0:
 		return wallet.Attempt{}, fmt.Errorf("%w: %v are missing", errShort, -spare)
 	case len(b.payees) == 0:
 		return b.withChange(spare - bitcoin.P2TR.Dust())
+	}
+	if fee, err := b.fee(1, b.spare()); err == nil && b.spare()-fee >= bitcoin.P2TR.Dust() {
+		return b.attempt(b.spare() - fee), nil
 	}
 	if _, err := b.fee(0, b.spare()); err != nil {
 		return wallet.Attempt{}, err

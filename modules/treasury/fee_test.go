@@ -141,3 +141,37 @@ func TestShortSpikeCostsLittle(t *testing.T) {
 			}},
 	})
 }
+
+// TestReplacementThatCannotFollowASpikeKeepsItsChange checks rules T4 and W13: the cancelled amount is not spent on a
+// bid that cannot confirm.
+func TestReplacementThatCannotFollowASpikeKeepsItsChange(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	right, wrong := w.pay(list("right", repeat(100_000, 10)...)), w.pay(list("wrong", 100_000))
+	w.fund(1_110_000)
+	w.setRate(400)
+	w.cancel("wrong")
+	w.setRate(2)
+	w.step(1)
+	w.wantPaid(right)
+	w.wantUnpaid(wrong)
+	if fee := w.payment("right").Mined().Fee(); fee > 3000 {
+		t.Errorf("the replacement pays %v, want at most 3000 sat", fee)
+	}
+}
+
+// TestCancellationInASpikeEmptiesARetiredKey checks rules T4 and W21.
+func TestCancellationInASpikeEmptiesARetiredKey(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	old := w.script(bitcoin.Receive, 0)
+	w.fundAt(old, btc, btc)
+	wrong := w.pay(list("wrong", 3*btc/2))
+	w.setRate(400)
+	w.Rotate()
+	w.retire(1)
+	w.cancel("wrong")
+	w.step(1)
+	w.wantUnpaid(wrong)
+	if left := w.market.Balance(old); left != 0 {
+		t.Errorf("%v stay reserved at the retired key", left)
+	}
+}
