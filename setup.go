@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/crypto"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/datadir"
@@ -47,6 +48,12 @@ func Init(cfg Config, name string) (Card, error) {
 	var refund string
 	if n.Funds != nil {
 		refund = n.Funds.RefundAddress()
+	}
+	if refund != "" { // The card is public and permanent. Found and Join check the network, which is not known yet.
+		_, err := bitcoin.ParseDefinedAddress(bitcoin.Mainnet, refund)
+		if err != nil && !errors.Is(err, bitcoin.ErrNetwork) {
+			return "", fmt.Errorf("the refund address: %w", err)
+		}
 	}
 	card, err := n.Dir.Init(name, refund, n.Network, cfg.Passphrase, workFactor)
 	if err != nil {

@@ -197,3 +197,18 @@ func TestEveryCallForMoneySaysThatTheFederationOnlySigns(t *testing.T) {
 		}
 	}
 }
+
+func TestInitPutsOnlyAnAddressOnTheCard(t *testing.T) {
+	t.Parallel()
+	const privateKey = "KwDiBf89QgGbjEhKnhXJuH7LrciVrZi3qYjgd9M7rFU73sVHnoWn"
+	for _, refund := range []string{addressOf("alice") + "q", privateKey} {
+		cfg := frostfed.Config{Dir: filepath.Join(t.TempDir(), "a"), Passphrase: []byte("for tests"), WorkFactor: 10}
+		_, err := frostfed.Init(withFunds(cfg, funds.Config{RefundAddress: refund}), "alice")
+		if !errors.Is(err, bitcoin.ErrAddress) || strings.Contains(err.Error(), privateKey) {
+			t.Errorf("Init with the refund address %s = %v, want ErrAddress without a secret", refund, err)
+			continue
+		}
+		_, err = os.Stat(cfg.Dir)
+		wantError(t, "Stat of the data folder", err, fs.ErrNotExist)
+	}
+}
