@@ -26,7 +26,8 @@ type Config struct {
 	Terms Terms
 
 	// RefundAddress is an address of the operator's own wallet, which [frostfed.Init] writes on the card. A federation
-	// with bonds requires it, and returns the member's bond there, even if the member's seed is lost.
+	// with bonds requires it, and returns the member's bond there, even if the member's seed is lost. Only Init reads
+	// it, so a later change has no effect. For another address, call Init with a new data folder.
 	RefundAddress string
 
 	// Validator decides which spends this member approves. Without it, the member approves the payouts for which
@@ -38,7 +39,8 @@ type Config struct {
 	ChainPoll time.Duration
 
 	// FeeMax is the highest fee rate that this member allows. The federation's cap is the highest rate that at least t
-	// members allow, and that cap applies to all members. Zero means 500 sat/vB; use bitcoin.PerVByte to convert.
+	// members allow, and that cap applies to all members. Zero means 500 sat/vB. Use bitcoin.PerVByte, because a
+	// plain 200 is 0.8 sat/vB.
 	FeeMax bitcoin.SatPerKWU
 
 	// Limits bound the spends that this member approves.
