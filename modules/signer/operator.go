@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
@@ -17,6 +18,9 @@ const ReasonOperator = "waiting for the operator"
 
 // answerPrefix and a request's ID form the key of the record of an answer.
 const answerPrefix = "answer/"
+
+// maxKeptRefusals bounds the refusals of ended requests, because a program may refuse all that a faulty member sends.
+const maxKeptRefusals = 256
 
 // Errors of [Reactor.Answer].
 var (
@@ -147,8 +151,20 @@ func (r *Reactor) loadAnswer(record protocols.Record) error {
 	if err := codec.Parse(record.Value, a.form); err != nil {
 		return fmt.Errorf("signer: record %q: %w", record.Key, err)
 	}
-	r.answers[a.id], r.loadedAnswers = a, append(r.loadedAnswers, a.id)
+	r.answers[a.id], r.absent = a, append(r.absent, a.id)
 	return nil
+}
+
+// releaseAnswer deletes the answer to a request that has ended. A refusal stays until the deadline, because a faulty
+// proposer can send the request again (G18).
+func (r *Reactor) releaseAnswer(fx *module.Effects, e *entry) {
+	switch isRefused := e.own == nil && r.answerTo(e.ID).Vote == Refuse; {
+	case isRefused && slices.Contains(r.absent, e.ID):
+	case isRefused && len(r.absent) < maxKeptRefusals:
+		r.absent = append(r.absent, e.ID)
+	default:
+		r.forgetAnswer(fx, e.ID)
+	}
 }
 
 // forgetAnswer deletes the answer to a request, if there is one.
@@ -159,16 +175,15 @@ func (r *Reactor) forgetAnswer(fx *module.Effects, id module.Hash) {
 	}
 }
 
-// pruneAnswers deletes the loaded answers whose deadlines have passed. Their requests may have ended while this member
-// was down.
+// pruneAnswers deletes the answers in absent whose deadlines have passed.
 func (r *Reactor) pruneAnswers(local module.Local, fx *module.Effects) {
-	kept := r.loadedAnswers[:0]
-	for _, id := range r.loadedAnswers {
+	kept := r.absent[:0]
+	for _, id := range r.absent {
 		if r.answers[id].deadline > local.ConfirmedDate() {
 			kept = append(kept, id)
 		} else {
 			r.forgetAnswer(fx, id)
 		}
 	}
-	r.loadedAnswers = kept
+	r.absent = kept
 }

@@ -2,9 +2,11 @@ package signer
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -116,5 +118,45 @@ func TestAWatcherMissesNoQuestion(t *testing.T) {
 	n.answer(late, Approve, nil)
 	if got = n.questions(new(uint64)); !slices.Equal(got, []module.Hash{early}) {
 		t.Errorf("a new watcher sees %v, want only the unanswered %v", got, early)
+	}
+}
+
+// TestAProposerCannotEraseARefusal checks rule G18 for a proposer that ends a request and then sends it again.
+func TestAProposerCannotEraseARefusal(t *testing.T) {
+	for _, dc := range []drillCase{
+		{stage: "approved"}, {stage: "approved", isByHand: true},
+		{stage: "voted", isOnce: true}, {stage: "bound", isOnce: true, isByHand: true},
+	} {
+		for _, end := range []messageType{msgEnd, msgInventory} {
+			t.Run(fmt.Sprintf("%+v%v", dc, end), func(t *testing.T) {
+				d := newDrill(t, dc)
+				d.step("reject")
+				d.n.receive(d.peer, codec.Write((&message{typ: end, id: d.id}).form))
+				d.n.restart()
+				d.run(2 * hop)
+				d.n.approve(d.n.hanging)
+				d.wantSigned("after the request has come again", false)
+				d.consent(ErrAnswered)
+			})
+		}
+	}
+}
+
+// TestRefusalsOfEndedRequestsAreBounded checks rule G18 for a program that refuses all that a faulty proposer sends.
+func TestRefusalsOfEndedRequestsAreBounded(t *testing.T) {
+	c := newManualCluster(t)
+	proposer, n := c.nodes[0], c.nodes[1]
+	for range maxKeptRefusals + 1 {
+		id := proposer.propose(hashRequest("a"))
+		c.run(hop)
+		n.answer(id, Refuse, nil)
+		proposer.cancel(id)
+	}
+	if c.run(hop); len(n.disk) != maxKeptRefusals {
+		t.Errorf("%d refusals are kept, want %d", len(n.disk), maxKeptRefusals)
+	}
+	c.run(hour)
+	if n.settle(); len(n.disk) > 0 {
+		t.Errorf("%d refusals outlive their deadlines", len(n.disk))
 	}
 }

@@ -60,10 +60,10 @@ type Reactor struct {
 	tickets    map[Ticket]*entry
 	lastTicket Ticket
 
-	// answers holds the operator's answers by request. loadedAnswers lists those from earlier processes, whose requests
-	// may never arrive again.
-	answers       map[module.Hash]operatorAnswer
-	loadedAnswers []module.Hash
+	// answers holds the operator's answers by request. absent lists those whose requests may never arrive again: the
+	// answers from earlier processes, and the refusals of requests that another proposer has ended.
+	answers map[module.Hash]operatorAnswer
+	absent  []module.Hash
 
 	// lastQuestion is the highest review.question so far.
 	lastQuestion uint64
@@ -241,7 +241,7 @@ func (r *Reactor) remove(fx *module.Effects, e *entry) {
 	r.mustWithdraw = r.mustWithdraw || e.review.isProposed || e.review.votesYes && r.standing(e) == unbound
 	e.review.interrupt(fx)
 	e.review, r.open = nil, without(r.open, e)
-	r.forgetAnswer(fx, e.ID)
+	r.releaseAnswer(fx, e)
 	r.charge(e, quotaUse{open: -1, bytes: -e.size()})
 	delete(r.byID, e.ID)
 }

@@ -110,7 +110,8 @@ func (s *Session) rejectSigning(id string) error {
 	}
 	refusal := &pb.AnswerSigningRequestRequest{Name: "signingRequests/" + id, Answer: pb.Verdict_ANSWER_REFUSE}
 	return s.answerSigning(refusal,
-		"You have rejected the request. The other members can still sign it if enough of them approve.")
+		"You have rejected the request. The other members can still sign it if enough of them approve. "+
+			"A validator may approve a retry, unless you run 'frostfed admin pause'.")
 }
 
 // brakeTexts words the states of rule G20.
