@@ -157,7 +157,7 @@ type Token struct {
 	// Its right.
 	Right Right `protobuf:"varint,2,opt,name=right,proto3,enum=frostfed.v1.Right" json:"right,omitempty"`
 	// If the list is not empty, the right holds only for the signing requests of these keys. For all else, the token has
-	// RIGHT_READ.
+	// RIGHT_READ. Its request_ids get the prefix that RIGHT_PROPOSE describes.
 	SigningKeys []string `protobuf:"bytes,3,rep,name=signing_keys,json=signingKeys,proto3" json:"signing_keys,omitempty"`
 	// Whether it works.
 	State Token_State `protobuf:"varint,4,opt,name=state,proto3,enum=frostfed.v1.Token_State" json:"state,omitempty"`

@@ -111,13 +111,14 @@ func (g guard) restrict(ctx context.Context, c caller, request any) error {
 	if r, ok := request.(*pb.ApproveRequest); ok && c.Right < admin {
 		return g.restrictVote(ctx, r)
 	}
+	if r, ok := request.(*pb.CreateSigningRequestRequest); ok && (c.Right == propose || len(c.SigningKeys) > 0) {
+		r.RequestId = c.ownID(r.RequestId)
+	}
 	if c.Right != propose {
 		return nil
 	}
 	switch r := request.(type) {
 	case *pb.CreateProposalRequest:
-		r.RequestId = c.ownID(r.RequestId)
-	case *pb.CreateSigningRequestRequest:
 		r.RequestId = c.ownID(r.RequestId)
 	case *pb.WithdrawProposalRequest:
 		p, err := g.member.GetProposal(ctx, &pb.GetProposalRequest{Name: r.Name})
@@ -164,8 +165,8 @@ func forward(err error) error {
 	return outer
 }
 
-// idPrefix begins the request_ids of a caller with the right propose. The member stores a request_id with the resource,
-// so the prefix records the owner durably. It also keeps the caller from using up the request_ids of other callers.
+// idPrefix begins the request_ids of a caller with the right propose or with keys. The member stores a request_id with
+// the resource, so the prefix records the owner durably. It also keeps the caller from using up others' request_ids.
 func (g *grant) idPrefix() string { return "token/" + g.Name + "/" }
 
 // ownID gives a request_id the caller's prefix. It keeps an existing prefix, so that the caller can repeat a call with
