@@ -74,6 +74,10 @@ func (bs Bonds) DepositAddress(ctx context.Context) (string, bitcoin.Sat, error)
 	if !bs.f.hasBonds() {
 		return "", 0, cmp.Or(bs.f.Err(), ErrNoBonds)
 	}
+	if own, card := bs.f.cfg.Refund, bs.f.loop.Card.Refund.Address; own != "" && own != card {
+		return "", 0, fmt.Errorf("%w: the configuration differs from the card, which names %s; "+
+			"pay nothing, and call Init with a new data folder", bonds.ErrRefundAddress, card)
+	}
 	var address string
 	var amount bitcoin.Sat
 	err := bs.f.await(ctx, func(t turn) (bool, error) {
