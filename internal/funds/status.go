@@ -22,7 +22,7 @@ func (h hooks) Preview(moduleName string) *member.Preview {
 
 func (h hooks) Facts() member.Facts {
 	f := member.Facts{Network: h.b.Chain.Network(), HasBonds: h.hasBonds()}
-	if f.Height, f.Block = h.b.Chain.Tip(); f.HasBonds {
+	if f.HasBonds {
 		f.FinePoints = h.b.Bonds.Params().Fines.Silence
 	}
 	return f

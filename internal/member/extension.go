@@ -1,8 +1,6 @@
 package member
 
 import (
-	"github.com/btcsuite/btcd/chainhash/v2"
-
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
@@ -52,11 +50,9 @@ type SpendReview struct {
 	Fee           bitcoin.Sat // 0 unless the spend is a sweep
 }
 
-// Facts are what the status and the previews say about money.
+// Facts are what the directory and the previews say about money.
 type Facts struct {
 	Network    bitcoin.Network
-	Height     bitcoin.Height // of the newest block in the state
-	Block      chainhash.Hash // the hash of that block
 	HasBonds   bool
 	FinePoints uint16 // the fine for silence, in basis points of a bond
 }

@@ -8,9 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/btcsuite/btcd/chainhash/v2"
-
-	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -46,10 +43,6 @@ type Status struct {
 
 	// Target is the next committee during a reconfiguration, and nil otherwise.
 	Target []module.MemberID
-
-	// Height and Block name the newest Bitcoin block that the state has read. They are zero without bitcoin.
-	Height bitcoin.Height
-	Block  chainhash.Hash
 
 	Waits []Wait
 }
@@ -150,7 +143,7 @@ func (t Turn) status() Status {
 		return Peer{Node: n, Connected: reachable[n.ID], Paused: isPaused, PauseReason: reason}
 	}
 	reconfiguration, _ := t.Membership.Reconfiguration()
-	s := Status{
+	return Status{
 		Name:       t.ownName,
 		Role:       t.role(),
 		Ready:      t.isReady(),
@@ -160,9 +153,6 @@ func (t Turn) status() Status {
 		Target:     slices.Clone(reconfiguration.Target),
 		Waits:      t.waits(),
 	}
-	facts := t.ext.Facts()
-	s.Height, s.Block = facts.Height, facts.Block
-	return s
 }
 
 func (t Turn) waits() []Wait {
