@@ -69,7 +69,7 @@ func (m *Member) advanceOpening(t Turn, o Opening, awaited replica.Ticket) (arch
 	options := replica.OpenOptions{Key: receipt.Key()}
 	ticket, err := t.open(o.Module, o.Body, options)
 	if ticket == 0 {
-		return receipt, t.withClocks(err)
+		return receipt, err
 	}
 	t.Effects.Persist = append(t.Effects.Persist, m.archive.Send(receipt, ticket))
 	return m.archive.Receipt(o.RequestID, o.Module, o.Body)
