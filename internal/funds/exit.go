@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/funds/chainnode"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/modules/bonds"
@@ -70,7 +71,7 @@ func Exit(ctx context.Context, c member.Config, order ExitOrder) ([]ExitTx, erro
 	if err != nil {
 		return nil, err
 	}
-	params, err := ParamsOf(charter.Modules, chain.Name, chain.DecodeParams)
+	params, err := wiring.ParamsOf(charter.Modules, chain.Name, chain.DecodeParams)
 	if err != nil {
 		return nil, err
 	}

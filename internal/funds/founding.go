@@ -82,7 +82,7 @@ func chainParams(ctx context.Context, b backend.Backend, networkName string, ter
 
 // CheckBirthday implements [member.Funds].
 func (c Config) CheckBirthday(ctx context.Context, plan membership.Plan) error {
-	chosen, err := ParamsOf(plan.Modules, chain.Name, chain.DecodeParams)
+	chosen, err := wiring.ParamsOf(plan.Modules, chain.Name, chain.DecodeParams)
 	if chosen == nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (c Config) CheckBirthday(ctx context.Context, plan membership.Plan) error {
 
 // CheckCards implements [member.Funds].
 func (Config) CheckCards(plan membership.Plan, cards ...*membership.Card) error {
-	if terms, err := ParamsOf(plan.Modules, bonds.Name, bonds.DecodeParams); terms == nil {
+	if terms, err := wiring.ParamsOf(plan.Modules, bonds.Name, bonds.DecodeParams); terms == nil {
 		return err
 	}
 	network, err := bitcoin.ParseNetwork(plan.Network)

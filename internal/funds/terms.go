@@ -1,10 +1,10 @@
 package funds
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
@@ -29,29 +29,16 @@ type Terms struct {
 
 // TermsOf returns the terms in a charter's list of modules, or nil if the federation holds no bitcoin.
 func TermsOf(specs []membership.ModuleSpec) (*Terms, error) {
-	params, err := ParamsOf(specs, chain.Name, chain.DecodeParams)
+	params, err := wiring.ParamsOf(specs, chain.Name, chain.DecodeParams)
 	if params == nil {
 		return nil, err
 	}
 	terms := &Terms{Birthday: params.Birthday, Margin: params.Margin}
-	if terms.Bonds, err = ParamsOf(specs, bonds.Name, bonds.DecodeParams); err != nil {
+	if terms.Bonds, err = wiring.ParamsOf(specs, bonds.Name, bonds.DecodeParams); err != nil {
 		return nil, err
 	}
-	if terms.Pool, err = ParamsOf(specs, hub.Name, hub.DecodeParams); err != nil {
+	if terms.Pool, err = wiring.ParamsOf(specs, hub.Name, hub.DecodeParams); err != nil {
 		return nil, err
 	}
 	return terms, nil
-}
-
-// ParamsOf returns the settings of a module, or nil if the list lacks that module.
-func ParamsOf[P any](specs []membership.ModuleSpec, name string, decode func([]byte) (P, error)) (*P, error) {
-	i := slices.IndexFunc(specs, func(spec membership.ModuleSpec) bool { return spec.Name == name })
-	if i < 0 {
-		return nil, nil
-	}
-	params, err := decode(specs[i].Params)
-	if err != nil {
-		return nil, fmt.Errorf("the settings of module %q: %w", name, err)
-	}
-	return &params, nil
 }

@@ -88,8 +88,8 @@ type Bitcoin struct {
 	HubReactor *hub.Reactor
 }
 
-// BitcoinModules returns the modules that the charter of a federation with bitcoin lists after [BuiltinModules]. Bonds
-// and the hub may follow, in that order.
+// BitcoinModules returns the modules that the charter of a federation with bitcoin lists after [core.BuiltinModules].
+// Bonds and the hub may follow, in that order.
 func BitcoinModules(params chain.Params) []membership.ModuleSpec {
 	return []membership.ModuleSpec{
 		{Name: chain.Name, Version: 1, Params: params.Encode()},
@@ -110,8 +110,8 @@ func Of(c *core.Core) *Bitcoin {
 
 // Modules implements [core.Extension].
 func (b *Bitcoin) Modules(c core.Base) ([]module.Instance, error) {
-	params, ok, err := paramsOf(c.Charter, chain.Name, chain.DecodeParams)
-	if !ok || err != nil {
+	params, err := ParamsOf(c.Charter.Modules, chain.Name, chain.DecodeParams)
+	if params == nil {
 		return nil, cmp.Or(err, errors.New("the charter lists no module for money"))
 	}
 	cfg := b.cfg
@@ -126,7 +126,7 @@ func (b *Bitcoin) Modules(c core.Base) ([]module.Instance, error) {
 		return nil, err
 	}
 
-	b.Chain = chain.New(c.Keys, network, params)
+	b.Chain = chain.New(c.Keys, network, *params)
 	b.ChainReactor = chain.NewReactor(b.Chain, chain.ReactorConfig{Node: cfg.Node, FeeMax: cfg.FeeMax, Poll: cfg.Poll})
 	b.Wallet = wallet.New(b.Chain)
 	b.Wallet.SetNames(c.Name)
@@ -158,26 +158,26 @@ func (b *Bitcoin) Modules(c core.Base) ([]module.Instance, error) {
 
 // bondsModule creates the module bonds if the charter lists it.
 func (b *Bitcoin) bondsModule(c core.Base) ([]module.Instance, error) {
-	params, ok, err := paramsOf(c.Charter, bonds.Name, bonds.DecodeParams)
-	if !ok || err != nil {
+	params, err := ParamsOf(c.Charter.Modules, bonds.Name, bonds.DecodeParams)
+	if params == nil {
 		return nil, err
 	}
-	b.Bonds = bonds.New(c.Charter, c.Membership, c.Keys, b.Chain, b.Wallet, b.Treasury, params)
+	b.Bonds = bonds.New(c.Charter, c.Membership, c.Keys, b.Chain, b.Wallet, b.Treasury, *params)
 	b.BondsReactor = bonds.NewReactor(b.Bonds, bonds.ReactorConfig{Chain: b.ChainReactor, Host: &c.Secrets.Host})
 	return []module.Instance{{Module: b.Bonds, Reactor: b.BondsReactor}}, nil
 }
 
 // hubModule creates the module hub if the charter lists it.
 func (b *Bitcoin) hubModule(c core.Base) ([]module.Instance, error) {
-	params, ok, err := paramsOf(c.Charter, hub.Name, hub.DecodeParams)
-	if !ok || err != nil {
+	params, err := ParamsOf(c.Charter.Modules, hub.Name, hub.DecodeParams)
+	if params == nil {
 		return nil, err
 	}
 	pool := b.cfg.Pool
 	if pool.Publisher == nil {
 		return nil, ErrNoPublisher
 	}
-	b.Hub = hub.New(c.Charter, b.Chain, b.Wallet, params)
+	b.Hub = hub.New(c.Charter, b.Chain, b.Wallet, *params)
 	if b.Bonds != nil {
 		b.Bonds.SetPool(b.Hub.Owed)
 	}
@@ -188,17 +188,17 @@ func (b *Bitcoin) hubModule(c core.Base) ([]module.Instance, error) {
 	return []module.Instance{{Module: b.Hub, Reactor: b.HubReactor}}, nil
 }
 
-// paramsOf returns the settings of a module, or false if the charter does not list that module.
-func paramsOf[P any](charter *membership.Charter, name string, decode func([]byte) (P, error)) (P, bool, error) {
-	i := slices.IndexFunc(charter.Modules, func(spec membership.ModuleSpec) bool { return spec.Name == name })
+// ParamsOf returns the settings of a module, or nil if the list lacks that module.
+func ParamsOf[P any](specs []membership.ModuleSpec, name string, decode func([]byte) (P, error)) (*P, error) {
+	i := slices.IndexFunc(specs, func(spec membership.ModuleSpec) bool { return spec.Name == name })
 	if i < 0 {
-		return *new(P), false, nil
+		return nil, nil
 	}
-	params, err := decode(charter.Modules[i].Params)
+	params, err := decode(specs[i].Params)
 	if err != nil {
-		err = fmt.Errorf("the charter's settings for module %q: %w", name, err)
+		return nil, fmt.Errorf("the settings of module %q: %w", name, err)
 	}
-	return params, true, err
+	return &params, nil
 }
 
 // treasuryBranches returns ranges that contain every address that was ever watched. Their sizes are powers of two, so
