@@ -53,7 +53,6 @@ type Payout struct {
 	// Amount is the sum of the rows, without the row that receives the remaining balance. Queued is the part of Amount
 	// that still waits for a payment.
 	Amount, Queued bitcoin.Sat
-	HasRest        bool
 
 	// CancelApproved is true once the members have decided a Cancel proposal for this payout. Rows whose payment had
 	// already begun may still be paid (T8).
@@ -146,7 +145,7 @@ func (m *Module) List(id string) (bitcoin.PayoutList, bool) {
 func (m *Module) status(p *payout) Payout {
 	status := Payout{
 		Number: p.number, ID: p.id, Proposal: p.proposal, Author: p.author,
-		Rows: p.rows(), Amount: p.amount, Queued: p.queuedAmount, HasRest: p.hasRest, CancelApproved: p.cancelApproved,
+		Rows: p.rows(), Amount: p.amount, Queued: p.queuedAmount, CancelApproved: p.cancelApproved,
 	}
 	rows := make(map[State]int)
 	for _, part := range p.parts {

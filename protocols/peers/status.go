@@ -28,9 +28,6 @@ type Status struct {
 	// if there is no route, and if the route is so long that frames are flooded.
 	Via []protocols.NodeID
 
-	// Routes is the number of disjoint routes to a forwarded peer. The search stops at f+1, within 2 to 4.
-	Routes int
-
 	// OtherRoster is true for a neighbour that has announced a different roster. Forwarding over that link soon stops
 	// until one of the two nodes has caught up with the log.
 	OtherRoster bool
@@ -59,7 +56,7 @@ func (m *Machine) Status() []Status {
 		}
 		if p.path == Forwarded {
 			route, _ := m.meshFor(p).overlay.Route(p.id)
-			s.Via, s.Routes = route.Hops, route.Disjoint
+			s.Via = route.Hops
 		}
 		return s
 	})
