@@ -48,7 +48,7 @@ type desire struct {
 	deadline   protocols.Time
 }
 
-// consult calls Desired on the reactors of the modules in force, lower modules first.
+// consult calls Desired on the reactors, lower modules first.
 func (rs *reactorSet) consult(now protocols.Time, problems *problemSet) desire {
 	d := desire{blobs: make(blobSet), deadline: protocols.Never}
 	var desired []Op
@@ -136,7 +136,7 @@ func (rs *reactorSet) review(now protocols.Time, p *proposal) (objection, panick
 	return objection, nil
 }
 
-// waits returns what the reactors of the modules in force are waiting for.
+// waits returns what the reactors are waiting for.
 func (rs *reactorSet) waits(now protocols.Time) []module.Wait {
 	var waits []module.Wait
 	for _, v := range rs.state.versions.inForce {

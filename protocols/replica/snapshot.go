@@ -70,7 +70,7 @@ func (v *chunked) load(blobs blobSet) {
 // An image is the middle level of a snapshot.
 type image struct {
 	logState logState
-	modules  []moduleImage // the modules in force, in order
+	modules  []moduleImage // lower modules first
 	blobs    []module.Hash // what the modules list, in ascending order
 }
 

@@ -16,7 +16,7 @@ type state struct {
 	// installed holds the modules by name.
 	installed map[string]module.Module
 
-	// versions is the built-in module, which lists the modules in force. It is one of installed.
+	// versions is the built-in module, which lists the versions in force. It is one of installed.
 	versions *versionTable
 
 	logState
@@ -96,12 +96,12 @@ func newState(founders module.Committee, charter []ModuleVersion, modules []modu
 	return s, nil
 }
 
-// modules returns the modules in force, lower modules first.
+// modules returns the modules, lower modules first.
 func (s *state) modules() []module.Module {
 	return protocols.Map(s.versions.inForce, func(v ModuleVersion) module.Module { return s.installed[v.Name] })
 }
 
-// module returns a module that is in force, or ErrUnknownModule.
+// module returns the module with a name, or ErrUnknownModule.
 func (s *state) module(name string) (module.Module, error) {
 	if s.versions.of(name) == 0 {
 		return nil, ErrUnknownModule

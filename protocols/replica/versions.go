@@ -9,8 +9,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Name is the name of the built-in module, which is always in force. Its version covers the rules and formats of this
-// package (U1), and its proposals are upgrades; see [UpgradeProposal].
+// Name is the name of the built-in module. Its version covers the rules and formats of this package (U1), and its
+// proposals are upgrades; see [UpgradeProposal].
 const Name = "replica"
 
 // maxModules bounds the modules that a federation runs and that a member announces, including the built-in module.
@@ -235,7 +235,7 @@ func newVersionReactor(s *state) *versionReactor {
 	return r
 }
 
-// available returns the next versions of the modules in force, as far as this release can run them.
+// available returns the next versions of the modules, as far as this release can run them.
 func (r *versionReactor) available() []ModuleVersion {
 	var versions []ModuleVersion
 	for _, own := range r.own {
