@@ -19,7 +19,7 @@ import (
 // ErrNotYet means that the pool node will know the answer later.
 var ErrNotYet = errors.New("the pool node does not know this block's weights yet")
 
-// A Source returns the shares of a block that pays the federation. It is a value for frostfed.PoolConfig.Shares. The
+// A Source returns the shares of a block that pays the federation. It is a value for funds.PoolConfig.Shares. The
 // context must have a deadline.
 type Source func(ctx context.Context, block chainhash.Hash) (pool.Shares, error)
 
