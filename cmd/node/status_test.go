@@ -55,8 +55,10 @@ func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
 	carol.until("status --timeout 300ms", "too few members are online") // although this member cannot list its keys
 	c.Start("member2")
 
-	carol.run("admin vouch", cli.ExitError, "not confirmed")
-	carol.run("admin vouch --yes", cli.ExitOK)
+	carol.run("admin vouch", cli.ExitError, `(?s)fork the log.*signs once.*\[y/N\]`, "not confirmed")
+	if said := carol.run("admin vouch --yes", cli.ExitOK).stderr; !strings.Contains(said, cli.RollbackWarning) {
+		t.Errorf("with --yes, the warning is missing from %q", said)
+	}
 	alice.run("status --timeout 1m", cli.ExitOK)
 }
 

@@ -102,6 +102,9 @@ JSON: proposal (Proposal of the API, or null); effect.`,
 	})
 }
 
+const vouchWarning = `This member may contradict a vote that it has forgotten, so it counts as a faulty member.
+A dishonest member can halt the log to make you vouch, and then use that vote to fork the log.`
+
 func vouchCmd(a *cli.App) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
@@ -129,7 +132,9 @@ JSON: effect; proposal (always null).`,
 			return err
 		}
 		self := status.Self.GetDisplayName()
-		if err := a.AskToConfirm(yes, "Are you sure that no copy of "+self+" runs anywhere?"); err != nil {
+		fmt.Fprintf(a.Err, "%s\n\n%s\n", vouchWarning, cli.RollbackWarning)
+		question := "Do you accept that, and are you sure that no copy of " + self + " runs anywhere?"
+		if err := a.AskToConfirm(yes, question); err != nil {
 			return err
 		}
 		ctx, cancel := s.AfterPrompt()

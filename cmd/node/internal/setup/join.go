@@ -120,6 +120,7 @@ JSON: members, committeeFingerprint; without --restored also charter, card, fing
 // rejoin gives a restored member its invitation, once the operator has confirmed the committee.
 func rejoin(a *cli.App, cfg frostfed.Config, invitation *membership.Invitation, yes bool) error {
 	members := invitedNames(invitation)
+	fmt.Fprintf(a.Err, "%s\n\n", cli.RollbackWarning)
 	cli.Fields(a.Err, [][2]string{{"members now", strings.Join(members, ", ")}})
 	printFingerprint(a.Err, invitation)
 	if err := a.AskToConfirm(yes, "Are these the members, and do their operators see this fingerprint?"); err != nil {
@@ -133,6 +134,8 @@ func rejoin(a *cli.App, cfg frostfed.Config, invitation *membership.Invitation, 
 		fmt.Fprintf(w, "The member will fetch the log of committee %d. Next:\n", invitation.Number)
 		fmt.Fprintf(w, "  - Check the addresses and paths in config.toml: %s\n", a.Next("doctor --preflight"))
 		fmt.Fprintf(w, "  - Start it: %s\n", a.Next("run"))
+		fmt.Fprintf(w, "  - A pause that had not reached the log may be lost, so repeat it: %s\n",
+			a.Next("admin pause"))
 		fmt.Fprintf(w, "  - No earlier token works, so give programs new ones: %s\n", a.Next("admin token new --help"))
 	})
 }
