@@ -146,3 +146,21 @@ func TestForgetfulMemberSendsAndDelivers(t *testing.T) {
 		c.wantDelivered("one", 0, 1, 2, 3)
 	}
 }
+
+// Dave keeps his payload from carol, and his own echo from everybody. A forgetful member does echo its own payload, so
+// that claim must not excuse him.
+func TestSenderIsNotHeldUpByItself(t *testing.T) {
+	c := newCluster(t, 4)
+	c.mute["dave"] = true
+	for i := range 2 {
+		c.step(i, "dave", sendOf("dave", "topic", "one"))
+	}
+	c.Run(10_000)
+	for i, m := range c.machines[:3] {
+		for forgetful, want := range map[protocols.NodeID]int{"carol": 1, "dave": 0} {
+			if got := m.HeldUpBy([]protocols.NodeID{forgetful}); len(got) != want {
+				t.Errorf("member %d: %s holds up %q, want %d senders", i, string(forgetful), got, want)
+			}
+		}
+	}
+}
