@@ -210,7 +210,7 @@ func TestLostDatabaseNeedsARejoinThatOutlastsAFailedOpen(t *testing.T) {
 	wantError(t, "Rejoin of a running member", frostfed.Rejoin(cfg, invitation), frostfed.ErrLocked)
 	must(t, "Close", m.Close())
 
-	must(t, "delete the database", os.RemoveAll(filepath.Join(cfg.Dir, "state")))
+	must(t, "delete the database", os.Remove(filepath.Join(cfg.Dir, "state", "state.db")))
 	for range 2 { // neither a refusal nor a Join may let the next Open pass
 		_, err := frostfed.Open(t.Context(), cfg)
 		wantError(t, "Open without the database", err, frostfed.ErrDatabaseLost)

@@ -31,7 +31,7 @@ func (d Dir) Rejoin(invitation *membership.Invitation, recoveryCopy string) erro
 	if err := os.Remove(d.path(tokenFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("delete the API's tokens: %w", err)
 	}
-	// The mark comes last, so a crash cannot leave it beside an old invitation.
+	// The mark follows the invitation, so a crash cannot leave it beside an old one.
 	if err := d.Join(invitation); err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func (d Dir) Rejoin(invitation *membership.Invitation, recoveryCopy string) erro
 	if err := durable.Replace(d.path(restoredFile), []byte(text), 0o600); err != nil {
 		return fmt.Errorf("mark the data folder as restored: %w", err)
 	}
-	return nil
+	return store.AcceptLoss(d.path(stateDir))
 }
 
 // CheckFresh returns ErrFederated, or ErrStaleInvitation if the stored invitation, the recovery file or its copy

@@ -155,6 +155,17 @@ func mark(dir string) error {
 	return durable.Create(marker, nil, 0o600)
 }
 
+// AcceptLoss lets the next Open create a database if the one in dir is missing. It changes nothing if the file exists.
+func AcceptLoss(dir string) error {
+	if _, err := os.Lstat(filepath.Join(dir, File)); !errors.Is(err, fs.ErrNotExist) {
+		return nil // Open reports the file's problems
+	}
+	if err := os.Remove(filepath.Join(dir, markerFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("give up the lost database: %w", err)
+	}
+	return nil
+}
+
 // viewChecked opens a database read-only, checks all of it, and calls read if it is intact.
 func viewChecked(path string, read func(*bolt.Tx) error) error {
 	f, err := openFile(path, true)
