@@ -77,7 +77,7 @@ func (p page) check(action string, err error) {
 // propose opens a proposal at a member, which votes for it.
 func (p page) propose(member string, proposal *pb.Proposal) string {
 	p.t.Helper()
-	request := &pb.ApproveRequest{Proposal: proposal}
+	request := &pb.ApproveRequest{Proposal: proposal, Weaken: true}
 	created, err := p.cluster.Server(member).Client().Approve(p.t.Context(), request)
 	p.check("propose at "+member, err)
 	return created.Name
