@@ -164,6 +164,8 @@ func (f *federation) await(what string, wanted func(link) bool) {
 		list, err := m.API.ListMembers(ctx, new(pb.ListMembersRequest))
 		for _, other := range list.GetMembers() {
 			l := link{m.Name, other.DisplayName, other.Connection, other.Reachability == pb.Member_REACHABILITY_DIRECT}
+			// After a relay has stalled, the members bypass even a new circuit for ten minutes.
+			l.answers = l.answers || l.isRelayed() && other.Reachability == pb.Member_REACHABILITY_FORWARDED
 			if l.from != l.to && !wanted(l) {
 				err = errors.Join(err, fmt.Errorf("%s is %v: %v", l.to, other.Reachability, l.Connection))
 			}
