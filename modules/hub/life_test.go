@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -69,6 +70,16 @@ func cancelAtRandom(t *testing.T, r *rand.Rand) {
 	w.market.SetFeeRate(bitcoin.PerVByte(1))
 	w.MustDecide(hub.Name, hub.CloseProposal())
 	for i := 0; i < 30 && len(w.hub().UTXOs()) > 0; i++ {
+		for _, u := range w.hub().UTXOs() { // the rewards of a cancelled payday wait for the operators
+			if u.State == pool.Undecided {
+				w.correct(u.Reward, w.credited[u.Reward], 0, 1, 2)
+			}
+		}
+		for _, m := range w.Members { // and so does the next payday after a cancelled carry
+			for _, draft := range w.Drafts(hub.Name) {
+				m.Back(draft)
+			}
+		}
 		w.skip(20)
 	}
 	w.Refusals = nil
