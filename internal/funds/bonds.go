@@ -74,9 +74,9 @@ func (bs Bonds) DepositAddress(ctx context.Context) (string, bitcoin.Sat, error)
 	if !bs.f.hasBonds() {
 		return "", 0, cmp.Or(bs.f.Err(), ErrNoBonds)
 	}
-	if own, card := bs.f.cfg.Refund, bs.f.loop.Card.Refund.Address; own != "" && own != card {
+	if own := bs.f.cfg.Refund; own != "" && own != bs.f.loop.Card.Refund.Address {
 		return "", 0, fmt.Errorf("%w: the configuration differs from the card, which names %s; "+
-			"pay nothing, and call Init with a new data folder", bonds.ErrRefundAddress, card)
+			"pay nothing, and call Init with a new data folder", bonds.ErrRefundAddress, bs.f.loop.Card.Refund.Address)
 	}
 	var address string
 	var amount bitcoin.Sat
