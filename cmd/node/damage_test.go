@@ -111,7 +111,7 @@ func usedFolder(t *testing.T) (files map[string][]byte, phrase string) {
 }
 
 func writeFolder(t *testing.T, files map[string][]byte) string {
-	dir, err := os.MkdirTemp("", "") //nolint:usetesting // the test's name is too long for the path of a socket
+	dir, err := os.MkdirTemp("", "") // the test's name is too long for the path of a socket
 	if err != nil {
 		t.Fatal(err)
 	}

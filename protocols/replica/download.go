@@ -98,7 +98,9 @@ func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) prot
 	for id := range d.downloads {
 		d.offerFetch.expires[id] = now + d.timeout()
 	}
-	sources = slices.DeleteFunc(sources, func(id module.MemberID) bool { return !d.isSource(id) || !d.peers.mayOffer(id) })
+	sources = slices.DeleteFunc(sources, func(id module.MemberID) bool {
+		return !d.isSource(id) || !d.peers.mayOffer(id)
+	})
 	ask, deadline := d.offerFetch.due(now, sources, committee, d.timeout)
 	message{kind: msgSnapshotRequest, number: uint64(committee.Number)}.send(out, ask...)
 	for _, id := range slices.Sorted(maps.Keys(d.downloads)) {

@@ -60,8 +60,8 @@ func advise(w *World) *advised {
 	return a
 }
 
-// bringBack follows the advice until the world is back, and reports whether it is. It returns false if a status has sent
-// the operators to the rescue, and fails the test if that was needless or the advice leads nowhere.
+// bringBack follows the advice until the world is back, and reports whether it is. It returns false if a status has
+// sent the operators to the rescue, and fails the test if that was needless or the advice leads nowhere.
 func (a *advised) bringBack() bool {
 	if !slices.ContainsFunc(a.Members(), func(n *Node) bool { return !n.isGone }) {
 		return false // No member is left to show a status.

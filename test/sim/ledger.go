@@ -314,7 +314,8 @@ func (w *World) checkCause(n *Node, reason membership.Reason) {
 // checkBlame fails if one honest node blames another. Only an old disk can make an honest node vote twice.
 func (l *ledger) checkBlame(n, culprit *Node, fault protocols.Fault) {
 	l.faults[fault.Kind]++
-	if culprit.IsHonest() && n.charter == culprit.charter && (fault.Kind != agree.FaultTwoVotes || !culprit.hadOldDisk) {
+	if culprit.IsHonest() && n.charter == culprit.charter &&
+		(fault.Kind != agree.FaultTwoVotes || !culprit.hadOldDisk) {
 		l.world.failf("S6: %v blames the honest %v for %s: %s", n, culprit, fault.Kind, fault.Detail)
 	}
 }
