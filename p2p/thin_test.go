@@ -32,7 +32,11 @@ func TestThinLineLosesNothing(t *testing.T) {
 
 func fillThinLine(t *testing.T, isRelayed, isMutual bool) {
 	virtually(t, func(t *testing.T) {
-		const rate, frames = 1_000, 60 // 1 Mbit/s shared by 125 peers
+		const rate = 1_000 // 1 Mbit/s shared by 125 peers
+		frames := 60
+		if isRelayed && isMutual {
+			frames = 10 // More can fill the circuit's own window in both directions, which silences it.
+		}
 		_, ids := roster(t, 2)
 		run := func(cfg Config) *node {
 			cfg.timing, cfg.RelayFor = defaultTiming, ids
@@ -55,14 +59,11 @@ func fillThinLine(t *testing.T, isRelayed, isMutual bool) {
 		}
 		for i := range frames {
 			p := Channels()[i%3]
-			if isRelayed && isMutual {
-				p = protocols.Log // More would fill the circuit's own window in both directions, which silences it.
-			}
 			if alice.Send(bob.ID(), p, body); isMutual {
 				bob.Send(alice.ID(), p, body)
 			}
 		}
-		time.Sleep(2 * frames * time.Duration(len(body)) * time.Second / rate)
+		time.Sleep(time.Duration(2*frames*len(body)) * time.Second / rate)
 		if downs := alice.downs(bob) + bob.downs(alice); downs > 0 {
 			t.Fatalf("a member was down %d times, want never:%s", downs, describe(alice.Peers()))
 		}
