@@ -29,13 +29,10 @@ func parsePoint(compressed [33]byte) (point, error) {
 	return p, nil
 }
 
-// onCurve reports whether 32 bytes are the x coordinate of a point, that is, whether x^3 + 7 is a square.
+// onCurve reports whether 32 bytes are the x coordinate of a point.
 func onCurve(x []byte) bool {
-	var value, cube btcec.FieldVal
-	if len(x) != 32 || value.SetByteSlice(x) {
-		return false
-	}
-	return isSquare(cube.SquareVal(&value).Mul(&value).AddInt(7).Normalize().Bytes())
+	var value, y btcec.FieldVal
+	return len(x) == 32 && !value.SetByteSlice(x) && btcec.DecompressY(&value, false, &y)
 }
 
 func (p point) bytes() [33]byte { return p.compressed }

@@ -43,13 +43,13 @@ var crossings = map[string]struct{ functions, reason string }{
 	},
 
 	"internal/complaint/complaint.go":  {"DLEQProve", "the Diffie-Hellman point that a justified complaint reveals"},
-	"internal/memcheck/cases/cases.go": {"BaseMulVartime DLEQProve SecretBaseMul", "secrets of a test"},
+	"internal/memcheck/cases/cases.go": {"BaseMulVartime DLEQProve MulVartime SecretBaseMul", "secrets of a test"},
 	"internal/shamir/shamir.go":        {"InverseVartime", "products of participant ids"},
 
 	"internal/secp/batch.go":  {"BaseMulVartime MultiMulVartime", "signatures as received"},
 	"internal/secp/dleq.go":   {"Declassify MultiMulVartime secretMul", "a proof and the points of its statement"},
 	"internal/secp/logs.go":   {"SecretBaseMul secretMul", "groups for tests, which have no secrets"},
-	"internal/secp/mul.go":    {"BaseMulVartime MulVartime", "part of a multiplication of public data"},
+	"internal/secp/mul.go":    {"DoubleMulVartime MulVartime", "part of a multiplication of public data"},
 	"internal/secp/scalar.go": {"Declassify", "whether a scalar is in range, and whether it is 0"},
 	"internal/secp/secret.go": {"Declassify", "products that are published; whether a secret matches its public key"},
 	"internal/secp/schnorr.go": {
@@ -101,8 +101,8 @@ func TestBoundaryCrossingsAreReviewed(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			forSecrets := rel == "internal/secp/secret.go" || rel == "internal/secp/scalar.go"
-			if imported == forbiddenImports[0] && forSecrets {
+			inSecp := strings.HasPrefix(rel, "internal/secp/")
+			if imported == forbiddenImports[0] && inSecp {
 				continue
 			}
 			for _, f := range forbiddenImports {

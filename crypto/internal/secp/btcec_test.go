@@ -99,7 +99,7 @@ func comparePublic(t interface{ Fatal(...any) }, a, b Scalar, p Point) {
 	small := b.Bytes()[31]
 	check("MulSmallVartime", MulSmallVartime(uint32(small), p), a.Mul(ScalarFromUint(uint64(small))))
 
-	// The terms are b^(i+1)·(p+iq). Straus's method adds few of them, Pippenger's method adds many.
+	// The terms are b^(i+1)·(p+iq).
 	const many = 40
 	ks, ps, logs := []Scalar{b}, []Point{p}, []Scalar{a}
 	sum := ab

@@ -3,8 +3,6 @@
 package secp
 
 import (
-	"encoding/binary"
-	"math/big"
 	"math/bits"
 	"math/rand/v2"
 	"testing"
@@ -25,16 +23,10 @@ func cases(few, many int) int {
 // random returns a source that gives the same in each run.
 func random() *rand.Rand { return rand.New(rand.NewPCG(1, 0)) }
 
-var prime = new(big.Int).Sub(new(big.Int).Lsh(big.NewInt(1), 256), big.NewInt(fold))
+// fe is a number of four words, and 2^256 - fold is the prime of the field.
+type fe [4]uint64
 
-// number returns the integer that the words represent, without reducing it modulo p.
-func number(a *fe) *big.Int {
-	var b [32]byte
-	for i, w := range a {
-		binary.BigEndian.PutUint64(b[24-8*i:], w)
-	}
-	return new(big.Int).SetBytes(b[:])
-}
+const fold = 1<<32 + 977
 
 // extreme returns a number of 256 bits: mostly one of long runs of ones and of zeros, at which
 // carries begin and end, or of such words, or next to 0, p or the order.
@@ -73,61 +65,7 @@ func extreme(rng *rand.Rand) (a fe) {
 	return a
 }
 
-// TestFieldIsModuloP compares the field arithmetic with math/big, on extreme values and on results computed from them.
-func TestFieldIsModuloP(t *testing.T) {
-	rng := random()
-	a, b := extreme(rng), extreme(rng)
-	var want big.Int
-	for i := range cases(50_000, 2_000_000) {
-		x, y := number(&a), number(&b)
-		check := func(name string, got fe, want *big.Int) {
-			if g := number(&got); g.Sub(g, want).Mod(g, prime).Sign() != 0 {
-				t.Fatalf("%s of %x and %x is %x", name, a, b, got)
-			}
-		}
-		var product, square, sum, difference, half fe
-		product.mul(&a, &b)
-		check("product", product, want.Mul(x, y))
-		square.square(&a)
-		check("square", square, want.Mul(x, x))
-		var portable, square8, portable8 fe
-		if portable.mulPortable(&a, &b); portable != product {
-			t.Fatalf("product of %x and %x is %x, and %x by portable code", a, b, product, portable)
-		}
-		square8.squares(&a, 8)
-		if portable8.squaresPortable(&a, 8); portable8 != square8 {
-			t.Fatalf("%x squared 8 times is %x, and %x by portable code", a, square8, portable8)
-		}
-		each, portableEach := [3]fe{a, b, a}, [3]fe{a, b, a} // the last one stays
-		squareEach(each[:2], 8)
-		if squareEachPortable(portableEach[:2], 8); each != portableEach || each[0] != square8 {
-			t.Fatalf("%x and %x squared 8 times are %x, and %x by portable code", a, b, each, portableEach)
-		}
-		sum.add(&a, &b)
-		check("sum", sum, want.Add(x, y))
-		difference.sub(&a, &b)
-		check("difference", difference, want.Sub(x, y))
-		half.half(&a)
-		half.add(&half, &half)
-		check("half twice", half, x)
-		reduced := a.reduced()
-		if number(&reduced).Cmp(x.Mod(x, prime)) != 0 ||
-			a.isZero() != (x.Sign() == 0) || a.isOdd() != (x.Bit(0) == 1) ||
-			a.is(&b) != (x.Cmp(y.Mod(y, prime)) == 0) {
-			t.Fatalf("%x reduced is %x, or comparisons with %x err", a, reduced, b)
-		}
-		switch i % 4 {
-		case 0:
-			a, b = product, difference
-		case 1:
-			a, b = sum, square
-		default:
-			a, b = extreme(rng), extreme(rng)
-		}
-	}
-}
-
-// extremeScalar returns one that is extreme itself or in the halves that split makes.
+// extremeScalar returns one that is extreme itself or in the halves into which the endomorphism splits it.
 func extremeScalar(rng *rand.Rand) Scalar {
 	a := extreme(rng)
 	if rng.IntN(2) == 0 {
@@ -196,3 +134,6 @@ func encoded(ks []Scalar) (all [][32]byte) {
 	}
 	return all
 }
+
+// Words at which carries begin and end.
+var edgeWords = []uint64{0, 1, fold - 1, fold, 1 << 63, 1<<64 - 1 - fold, 1<<64 - fold, 1<<64 - fold + 1, 1<<64 - 1}

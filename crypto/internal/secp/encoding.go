@@ -34,6 +34,18 @@ func ParsePointOrInfinity(b []byte) (Point, error) {
 	return ParsePoint(b)
 }
 
+// ParsePointsOrInfinity fills dst from consecutive encodings of PointSize bytes each, and returns the index of the
+// first invalid encoding, or -1. It panics if b is too short.
+func ParsePointsOrInfinity(dst []Point, b []byte) (invalid int) {
+	for i := range dst {
+		var err error
+		if dst[i], err = ParsePointOrInfinity(b[i*PointSize:][:PointSize]); err != nil {
+			return i
+		}
+	}
+	return -1
+}
+
 // ParsePoints is like ParsePointsOrInfinity, but treats the point at infinity as invalid.
 func ParsePoints(dst []Point, b []byte) (invalid int) {
 	invalid = ParsePointsOrInfinity(dst, b)

@@ -15,18 +15,6 @@ func ParsePointWithY(b, y []byte) (Point, error) {
 	return p, nil
 }
 
-// ParsePointsOrInfinity fills dst from consecutive encodings. It returns the index of the first that
-// is invalid, or -1.
-func ParsePointsOrInfinity(dst []Point, b []byte) (invalid int) {
-	for i := range dst {
-		var err error
-		if dst[i], err = ParsePointOrInfinity(b[i*PointSize:][:PointSize]); err != nil {
-			return i
-		}
-	}
-	return -1
-}
-
 // Add returns p + q.
 func (p Point) Add(q Point) Point { return Point{p.log.Add(q.log)} }
 

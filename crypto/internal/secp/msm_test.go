@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestMultiMulMatchesSum includes points at infinity, zero and extreme scalars. Terms that
-// come again, cancel, or have points with the same y meet in the buckets of long sums.
+// TestMultiMulMatchesSum includes points at infinity, zero and extreme scalars, and terms that come again, cancel, or
+// have points with the same y.
 func TestMultiMulMatchesSum(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(0, 12).Draw(t, "n")
@@ -26,7 +26,7 @@ func TestMultiMulMatchesSum(t *testing.T) {
 			case 1:
 				k = k.Neg()
 			case 2:
-				p.x.mul(&p.x, &beta)
+				p = secretMul(minusLambda.Neg(), p)
 			case 3:
 				continue
 			}
@@ -36,15 +36,12 @@ func TestMultiMulMatchesSum(t *testing.T) {
 		if !MultiMulVartime(ks, ps).Equal(want) {
 			t.Fatalf("sum of %d terms differs", len(ks))
 		}
-		if !pippenger(ks, ps).Equal(want) {
-			t.Fatalf("sum of %d terms differs by Pippenger's method", len(ks))
-		}
 	})
 }
 
 // TestLongSum has more terms than are summed up at once.
 func TestLongSum(t *testing.T) {
-	ks, ps := make([]Scalar, 2*maxPippenger+3), make([]Point, 2*maxPippenger+3)
+	ks, ps := make([]Scalar, 2*maxTerms+3), make([]Point, 2*maxTerms+3)
 	k, p, sum := benchScalar, benchPoint, Scalar{}
 	for i := range ks {
 		ks[i], ps[i] = k, secretMul(k, p)
@@ -58,8 +55,8 @@ func TestLongSum(t *testing.T) {
 
 var (
 	minusLambda = words(0xe0cfc810b51283cf, 0xa880b9fc8ec739c2, 0x5ad9e3fd77ed9ba4, 0xac9c52b33fa3cf1f)
-	minusB1     = words(splitB[:]...)
-	minusB2     = words(splitA[:]...).Neg()
+	minusB1     = words(0x6f547fa90abfe4c3, 0xe4437ed6010e8828)
+	minusB2     = words(0xe86c90e49284eb15, 0x3086d221a7d46bcd).Neg()
 )
 
 // words returns the scalar of four words, the least significant first.
@@ -85,88 +82,6 @@ func hardScalars() (ks []Scalar) {
 		}
 	}
 	return ks
-}
-
-// TestSplit joins the halves again.
-func TestSplit(t *testing.T) {
-	check := func(t interface{ Fatalf(string, ...any) }, k Scalar) {
-		halves := split(k)
-		value := func(h half) Scalar { return words(h.lo, h.hi).NegIf(h.negative != 0) }
-		if !value(halves[0]).Sub(value(halves[1]).Mul(minusLambda)).Equal(k) {
-			t.Fatalf("%x is split into %v", k.Bytes(), halves)
-		}
-	}
-	for _, k := range hardScalars() {
-		check(t, k)
-	}
-	rapid.Check(t, func(t *rapid.T) { check(t, drawScalar(t, "k")) })
-}
-
-// TestEndomorphism: multiplying x by beta is multiplying the point by lambda.
-func TestEndomorphism(t *testing.T) {
-	p := SecretBaseMul(benchScalar)
-	want := secretMul(minusLambda.Neg(), p)
-	if p.x.mul(&p.x, &beta); !p.Equal(want) {
-		t.Error("beta does not belong to lambda")
-	}
-}
-
-// TestTable multiplies by tables of several widths, one of which has room in its last digit and
-// one of which needs that for a carry.
-func TestTable(t *testing.T) {
-	p := SecretBaseMul(benchScalar)
-	for _, width := range []int{1, 5, 8} {
-		table := newTable(p, width)
-		for _, k := range hardScalars() {
-			if !table.MulVartime(k).Equal(secretMul(k, p)) {
-				t.Fatalf("width %d: %x times a point differs", width, k.Bytes())
-			}
-		}
-		rapid.Check(t, func(t *rapid.T) {
-			if k := drawScalar(t, "k"); !table.MulVartime(k).Equal(secretMul(k, p)) {
-				t.Fatalf("width %d: a multiple differs", width)
-			}
-		})
-	}
-}
-
-// TestRecodeIsTheScalar adds the digits up again and checks their form.
-func TestRecodeIsTheScalar(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		h := half{
-			rapid.Uint64().Draw(t, "lo"), rapid.Uint64().Draw(t, "hi"), -rapid.Uint64Range(0, 1).Draw(t, "negative"),
-		}
-		k := words(h.lo, h.hi).NegIf(h.negative != 0)
-		var digits [nafDigits]int8
-		used := h.recode(&digits)
-		var sum Scalar
-		last := nafDigits
-		for i := nafDigits - 1; i >= 0; i-- {
-			d := digits[i]
-			sum = sum.Add(sum)
-			if d == 0 {
-				continue
-			}
-			if i >= used {
-				t.Fatalf("digit %d is not zero, but only %d are in use", i, used)
-			}
-			if d%2 == 0 || d >= 1<<(nafWidth-1) || d <= -1<<(nafWidth-1) {
-				t.Fatalf("digit %d = %d, want an odd digit within the window", i, d)
-			}
-			if last != nafDigits && last-i < nafWidth && last != nafDigits-1 {
-				t.Fatalf("digits %d and %d are both nonzero", i, last)
-			}
-			last = i
-			if d > 0 {
-				sum = sum.Add(ScalarFromUint(uint64(d)))
-			} else {
-				sum = sum.Sub(ScalarFromUint(uint64(-d)))
-			}
-		}
-		if !sum.Equal(k) {
-			t.Fatal("digits do not add up to the scalar")
-		}
-	})
 }
 
 // TestVerifyBatchMatchesSingle damages at most one signature of a batch.

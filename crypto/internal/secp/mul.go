@@ -2,18 +2,20 @@
 
 package secp
 
-import "math/bits"
+import (
+	"math/bits"
+
+	voi "gitlab.com/yawning/secp256k1-voi"
+)
+
+// maxTerms limits the memory of a sum: the library makes a table of 1.5 kB for each term.
+const maxTerms = 256
 
 // BaseMulVartime returns kG for public k.
-func BaseMulVartime(k Scalar) Point { return baseTable.MulVartime(k) }
+func BaseMulVartime(k Scalar) Point { return wrap(new(voi.Point).ScalarBaseMult(&k.v)) }
 
 // MulVartime returns kP for public k and P.
-func MulVartime(k Scalar, p Point) Point {
-	var terms [1]term
-	var multiples [oddTable]Point
-	var table [oddTable]affine
-	return straus([]Scalar{k}, []Point{p}, terms[:], multiples[:], table[:])
-}
+func MulVartime(k Scalar, p Point) Point { return DoubleMulVartime(Scalar{}, k, p) }
 
 // MulSmallVartime returns kP for a small public k in about log2(k) doublings:
 // the step of Horner's rule at x = id+1, where a full multiplication would cost
@@ -22,43 +24,42 @@ func MulSmallVartime(k uint32, p Point) Point {
 	if k == 0 {
 		return Point{}
 	}
-	r := p
+	r := *p.library()
 	for i := bits.Len32(k) - 2; i >= 0; i-- {
-		r.double()
+		r.Double(&r)
 		if k>>i&1 == 1 {
-			r = r.Add(p)
+			r.Add(&r, p.library())
 		}
 	}
-	return r
+	return wrap(&r)
 }
 
 // DoubleMulVartime returns aG + bP for public a, b and P: signature
 // verification.
-func DoubleMulVartime(a, b Scalar, p Point) Point { return BaseMulVartime(a).Add(MulVartime(b, p)) }
+func DoubleMulVartime(a, b Scalar, p Point) Point {
+	return wrap(new(voi.Point).DoubleScalarMultBasepointVartime(&a.v, &b.v, p.library()))
+}
 
 // TripleMulVartime returns aG + bP + cQ for public data: the verification of a
-// partial signature. It does not allocate.
+// partial signature.
 func TripleMulVartime(a, b Scalar, p Point, c Scalar, q Point) Point {
-	var terms [2]term
-	var multiples [2 * oddTable]Point
-	var table [2 * oddTable]affine
-	return BaseMulVartime(a).Add(straus([]Scalar{b, c}, []Point{p, q}, terms[:], multiples[:], table[:]))
+	return DoubleMulVartime(a, b, p).Add(MulVartime(c, q))
 }
 
 // MultiMulVartime returns the sum of ks[i]*ps[i] over public data; O for none.
-// It panics if the lengths differ. Short scalars cost in proportion.
-func MultiMulVartime(ks []Scalar, ps []Point) Point {
+// It panics if the lengths differ.
+func MultiMulVartime(ks []Scalar, ps []Point) (sum Point) {
 	if len(ks) != len(ps) {
 		panic("secp: numbers of scalars and points differ")
 	}
-	var sum Point
-	for len(ks) > maxPippenger {
-		sum = sum.Add(pippenger(ks[:maxPippenger], ps[:maxPippenger]))
-		ks, ps = ks[maxPippenger:], ps[maxPippenger:]
+	for len(ks) > 0 {
+		n := min(len(ks), maxTerms)
+		scalars, points := make([]*voi.Scalar, n), make([]*voi.Point, n)
+		for i := range n {
+			scalars[i], points[i] = &ks[i].v, ps[i].library()
+		}
+		sum = sum.Add(wrap(new(voi.Point).MultiScalarMultVartime(scalars, points)))
+		ks, ps = ks[n:], ps[n:]
 	}
-	n := len(ks)
-	if n >= minPippenger {
-		return sum.Add(pippenger(ks, ps))
-	}
-	return sum.Add(straus(ks, ps, make([]term, n), make([]Point, n*oddTable), make([]affine, n*oddTable)))
+	return sum
 }

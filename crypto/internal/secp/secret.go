@@ -25,14 +25,14 @@ func SecretBaseMul(k Scalar) Point {
 // It is not exported so that no other package can hold a Diffie-Hellman secret as a Point.
 func secretMul(k Scalar, p Point) Point {
 	var product voi.Point
-	return publish(product.ScalarMult(&k.v, libraryPoint(p)))
+	return publish(product.ScalarMult(&k.v, p.library()))
 }
 
 // SecretMatches reports whether kG is the public point p. It reveals nothing else about k or kG.
 func SecretMatches(k Scalar, p Point) bool {
 	var product voi.Point
 	defer product.Identity()
-	return Declassify(product.ScalarBaseMult(&k.v).Equal(libraryPoint(p))) == 1
+	return Declassify(product.ScalarBaseMult(&k.v).Equal(p.library())) == 1
 }
 
 // ECDH returns the Diffie-Hellman key of a secret k and a public point P, which an adversary may have chosen. The
@@ -41,29 +41,12 @@ func SecretMatches(k Scalar, p Point) bool {
 func ECDH(k Scalar, p Point) [32]byte {
 	var product voi.Point
 	defer product.Identity()
-	enc := product.ScalarMult(&k.v, libraryPoint(p)).CompressedBytes()
+	enc := product.ScalarMult(&k.v, p.library()).CompressedBytes()
 	defer clear(enc)
 	if len(enc) != PointSize {
 		panic("secp: Diffie-Hellman point at infinity")
 	}
 	return sha256.Sum256(enc)
-}
-
-// libraryPoint converts a public point. The library checks again that the point is on the curve, so a mistake in our
-// arithmetic cannot make it multiply a secret by a point of a weaker curve.
-func libraryPoint(p Point) *voi.Point {
-	if p.IsInfinity() {
-		return voi.NewIdentityPoint()
-	}
-	var x, y [32]byte
-	a := p.affine()
-	a.x.putBytes(x[:])
-	a.y.putBytes(y[:])
-	v, err := voi.NewPointFromCoords(&x, &y)
-	if err != nil {
-		panic("secp: a Point is not on the curve")
-	}
-	return v
 }
 
 // publish converts a product that the protocol makes public.
@@ -73,8 +56,9 @@ func publish(v *voi.Point) Point {
 		return Point{}
 	}
 	xy := Declassify([64]byte(b[1:]))
-	p := Point{z: feOne}
-	p.x.setBytes(xy[:32])
-	p.y.setBytes(xy[32:])
+	p, err := ParsePointWithY(append([]byte{evenY | xy[63]&1}, xy[:32]...), xy[32:])
+	if err != nil {
+		panic("secp: a product is not on the curve")
+	}
 	return p
 }

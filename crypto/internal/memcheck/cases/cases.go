@@ -41,7 +41,7 @@ var operations = []namedCase{
 // controls leak on purpose. Valgrind must report each of them, or its silence about the operations means nothing.
 var controls = []namedCase{
 	{"secret table index", func() { sink[0] = table[secret()[0]] }},
-	{"secret in a Vartime function", func() { secp.BaseMulVartime(secretScalar()) }},
+	{"secret in a Vartime function", func() { secp.MulVartime(secretScalar(), publicPoint()) }},
 	{"secret in a Point", func() { _, _ = secp.LiftX(secret()) }},
 	// The remaining controls show that results which must stay secret are still tracked.
 	{"branch on an ECDH key", func() { branchOn(secp.ECDH(secretScalar(), publicPoint())[0]) }},
