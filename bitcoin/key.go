@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync"
 
 	"github.com/btcsuite/btcd/address/v2"
 	"github.com/btcsuite/btcd/address/v2/base58"
@@ -56,9 +57,10 @@ func (p Path) check() error {
 // A Key is a threshold public key from which the addresses of one network are derived (BIP 32, unhardened). It is
 // immutable and safe for concurrent use.
 type Key struct {
-	network  Network
-	root     node
-	branches [Branches]step // precomputed, which halves the cost of Derive
+	network Network
+	root    node
+	// branches derive each branch at most once. That saves a third of Derive, and most callers use only one branch.
+	branches [Branches]func() (step, error)
 }
 
 // A step is a child key, together with the tweak that derives it from its parent.
@@ -92,9 +94,7 @@ func NewKey(network Network, pub [33]byte, chainCode [32]byte) (Key, error) {
 	}
 	k := Key{network: network, root: node{root, chainCode}}
 	for i := range k.branches {
-		if k.branches[i], err = k.root.child(uint32(i)); err != nil {
-			return Key{}, fmt.Errorf("threshold key: branch %d: %w", i, err)
-		}
+		k.branches[i] = sync.OnceValues(func() (step, error) { return k.root.child(uint32(i)) })
 	}
 	return k, nil
 }
@@ -143,7 +143,13 @@ func (k Key) Derive(p Path) (Derived, error) {
 	if err := p.check(); err != nil {
 		return Derived{}, err
 	}
-	branch := k.branches[p.Branch]
+	if k.branches[p.Branch] == nil {
+		return Derived{}, fmt.Errorf("%w %v: the key is empty", ErrPath, p)
+	}
+	branch, err := k.branches[p.Branch]()
+	if err != nil {
+		return Derived{}, err
+	}
 	leaf, err := branch.child(p.Index)
 	if err != nil {
 		return Derived{}, err
