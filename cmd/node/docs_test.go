@@ -129,7 +129,12 @@ func TestNamedCommands(t *testing.T) {
 			return err
 		}
 		whole := strings.ReplaceAll(string(text), "\\\n", " ")
-		lines := named.FindAllStringSubmatch(whole, -1)
+		var lines [][]string
+		for line := range strings.Lines(whole) {
+			if strings.Contains(line, "frostfed ") { // much faster than the expression
+				lines = append(lines, named.FindAllStringSubmatch(line, -1)...)
+			}
+		}
 		if filepath.Base(path) == "compose.yaml" {
 			lines = founded.FindAllStringSubmatch(whole, -1)
 			if len(lines) != 1 {

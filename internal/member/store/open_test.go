@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	bolt "go.etcd.io/bbolt"
 
@@ -14,12 +15,13 @@ import (
 )
 
 func TestSecondProcessIsRefused(t *testing.T) {
-	t.Parallel() // it waits for lockTimeout
-	dir := t.TempDir()
-	mustOpen(t, dir)
-	if _, err := Open(dir, alice); !errors.Is(err, ErrLocked) {
-		t.Fatalf("second Open: %v, want %v", err, ErrLocked)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		mustOpen(t, dir)
+		if _, err := Open(dir, alice); !errors.Is(err, ErrLocked) {
+			t.Fatalf("second Open: %v, want %v", err, ErrLocked)
+		}
+	})
 }
 
 func TestForeignOwnerIsRefused(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"testing"
+	"testing/synctest"
 )
 
 func TestReadChangesNothing(t *testing.T) {
@@ -21,10 +22,11 @@ func TestReadChangesNothing(t *testing.T) {
 }
 
 func TestReadRefusesADatabaseInUse(t *testing.T) {
-	t.Parallel() // it waits for lockTimeout
-	dir := t.TempDir()
-	mustOpen(t, dir)
-	if _, err := Read(dir); !errors.Is(err, ErrLocked) {
-		t.Errorf("Read: %v, want %v", err, ErrLocked)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		mustOpen(t, dir)
+		if _, err := Read(dir); !errors.Is(err, ErrLocked) {
+			t.Errorf("Read: %v, want %v", err, ErrLocked)
+		}
+	})
 }

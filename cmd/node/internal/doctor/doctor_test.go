@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -25,12 +26,14 @@ func wantVerdicts(t *testing.T, what string, checks []Check, want ...Verdict) {
 }
 
 func TestHangingCheckIsAProblemAndHidesNoOtherCheck(t *testing.T) {
-	fine := probe{"fine", func(context.Context) []Check { return []Check{ok("fine", "fine")} }}
-	hangs := probe{"hangs", func(context.Context) []Check {
-		<-t.Context().Done()
-		return nil
-	}}
-	wantVerdicts(t, "runAll", runAll(t.Context(), time.Second, []probe{fine, hangs, fine}), OK, Problem, OK)
+	synctest.Test(t, func(t *testing.T) {
+		fine := probe{"fine", func(context.Context) []Check { return []Check{ok("fine", "fine")} }}
+		hangs := probe{"hangs", func(context.Context) []Check {
+			<-t.Context().Done()
+			return nil
+		}}
+		wantVerdicts(t, "runAll", runAll(t.Context(), time.Second, []probe{fine, hangs, fine}), OK, Problem, OK)
+	})
 }
 
 func TestEveryLimitOfTheAPIHasItsOwnNextStep(t *testing.T) {

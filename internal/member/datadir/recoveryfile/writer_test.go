@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/recovery"
@@ -102,31 +103,33 @@ func TestBadCopyPathIsReportedButDoesNotFailTheSave(t *testing.T) {
 }
 
 func TestHangingCopyDoesNotBlockTheMember(t *testing.T) {
-	dir, drive := t.TempDir(), t.TempDir()
-	isHanging, release := make(chan struct{}, 1), make(chan struct{})
-	step := durable.Step
-	durable.Step = func() {
-		if entries, _ := os.ReadDir(drive); len(entries) > 0 && len(isHanging) == 0 {
-			isHanging <- struct{}{}
-			<-release
+	synctest.Test(t, func(t *testing.T) {
+		dir, drive := t.TempDir(), t.TempDir()
+		isHanging, release := make(chan struct{}, 1), make(chan struct{})
+		step := durable.Step
+		durable.Step = func() {
+			if entries, _ := os.ReadDir(drive); len(entries) > 0 && len(isHanging) == 0 {
+				isHanging <- struct{}{}
+				<-release
+			}
 		}
-	}
-	w := NewWriter(dir, filepath.Join(drive, "copy.json"), slog.New(slog.DiscardHandler))
-	defer func() {
-		close(release)
-		w.Close()
-		<-w.done
-		durable.Step = step
-	}()
-	_, older := load(t, "older.json")
-	text, newer := load(t, "recovery.json")
-	must(t, w.Save(older))
-	isHanging <- <-isHanging
-	must(t, w.Save(newer))
-	wantContent(t, filepath.Join(dir, Name), text, "the newer file")
-	if w.Status().CopyErr == nil {
-		t.Error("the status shows a current copy, want a failure")
-	}
+		w := NewWriter(dir, filepath.Join(drive, "copy.json"), slog.New(slog.DiscardHandler))
+		defer func() {
+			close(release)
+			w.Close()
+			<-w.done
+			durable.Step = step
+		}()
+		_, older := load(t, "older.json")
+		text, newer := load(t, "recovery.json")
+		must(t, w.Save(older))
+		isHanging <- <-isHanging
+		must(t, w.Save(newer))
+		wantContent(t, filepath.Join(dir, Name), text, "the newer file")
+		if w.Status().CopyErr == nil {
+			t.Error("the status shows a current copy, want a failure")
+		}
+	})
 }
 
 // An operator has restored its member with a recovery file from a faulty member.

@@ -1,4 +1,6 @@
-package demo_test
+//go:build !release
+
+package main
 
 import (
 	"context"
@@ -9,8 +11,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// The demos check their own claims, so a test only checks that a demo succeeds. The tests of cmd/node run the tour.
-func run(t *testing.T, scenario func(context.Context, demo.Options) error) {
+// The demos check their own claims, so a test only checks that a demo succeeds.
+func runScenario(t *testing.T, scenario func(context.Context, demo.Options) error) {
 	t.Parallel()
 	var last demo.Event
 	err := scenario(t.Context(), demo.Options{Report: func(e demo.Event) {
@@ -28,7 +30,7 @@ func TestWillsPayAllMinersAfterTheMembersHaveVanished(t *testing.T) {
 	if level.AtLeast(level.Long) {
 		sizes = []int{1, 1000, demo.MaxMiners}
 	}
-	run(t, func(ctx context.Context, o demo.Options) (err error) {
+	runScenario(t, func(ctx context.Context, o demo.Options) (err error) {
 		for _, miners := range sizes {
 			err = errors.Join(err, demo.Pool(ctx, o, miners))
 		}
@@ -38,22 +40,22 @@ func TestWillsPayAllMinersAfterTheMembersHaveVanished(t *testing.T) {
 
 func TestThreeCheatsAreConvictedAndExpelled(t *testing.T) {
 	level.Need(t, level.CI)
-	run(t, demo.Byzantine)
+	runScenario(t, demo.Byzantine)
 }
 
 func TestALineOfMembersSigns(t *testing.T) {
 	level.Need(t, level.CI)
-	run(t, demo.Multihop)
+	runScenario(t, demo.Multihop)
 }
 
 func TestEachLayerOfTheNetworkDoesItsJob(t *testing.T) {
 	level.Need(t, level.CI)
-	run(t, demo.Network)
+	runScenario(t, demo.Network)
 }
 
 func TestAKeySignsBeforeAndAfterAReplacement(t *testing.T) {
 	level.Need(t, level.CI)
-	run(t, func(ctx context.Context, o demo.Options) error { return demo.Scale(ctx, o, demo.MinMembers) })
+	runScenario(t, func(ctx context.Context, o demo.Options) error { return demo.Scale(ctx, o, demo.MinMembers) })
 }
 
 func TestAnInterruptedDemoReportsOnlyTheInterruption(t *testing.T) {
