@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
@@ -63,13 +65,22 @@ func TestNoDamagedFileCrashesAMemberOrLiftsABrake(t *testing.T) {
 	}
 }
 
+// wantBrakes uses the API for the pause, because 'status' and 'admin pause' each wait a second for absent members.
 func wantBrakes(term terminal) {
-	term.run("status --json --timeout 1ms", cli.ExitNotReady, "HOLD_PAUSED")
+	ctx, c := term.t.Context(), client.New(term.dir)
+	if s, err := c.GetWalletStatus(ctx, new(pb.GetWalletStatusRequest)); s.GetHold() != pb.WalletStatus_HOLD_PAUSED {
+		term.t.Errorf("the hold is %v (%v), want the pause", s.GetHold(), err)
+	}
+	if _, err := os.Stat(filepath.Join(term.dir, "paused.txt")); err != nil {
+		term.t.Errorf("the pause would not outlast the database: %v", err)
+	}
 	term.run("wallet limits", cli.ExitOK, `0\.12300000`)
 	if list := term.run("admin token list --json", cli.ExitOK).stdout; strings.Contains(list, "STATE_VALID") {
 		term.t.Errorf("the revoked token is valid: %s", list)
 	}
-	term.run("admin pause", cli.ExitOK)
+	if _, err := c.Pause(ctx, new(pb.PauseRequest)); err != nil {
+		term.t.Errorf("Pause: %v", err)
+	}
 }
 
 // usedFolder returns the files of a member that has joined, used every feature and set its brakes, and the path of its
@@ -86,7 +97,7 @@ func usedFolder(t *testing.T) (files map[string][]byte, phrase string) {
 	term.until("pool miner "+annTheMiner, "^provisional +[1-9]")
 	term.run("admin token new thief --right read", cli.ExitOK)
 	term.run("admin token revoke thief", cli.ExitOK)
-	term.run("admin pause", cli.ExitOK)
+	term.run("admin pause --reason audit", cli.ExitOK)
 	s := newSafe(t, cfg)
 	for _, name := range c.Names() {
 		c.Stop(name)

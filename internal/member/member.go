@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/logging"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -93,6 +94,10 @@ type LoopConfig struct {
 	// SaveEvidence stores a proof of cheating. It may be called again with the same proof.
 	SaveEvidence func(*evidence.Evidence, evidence.Verdict) error
 
+	// PauseMark is the mark at the start. SavePauseMark, unless it is nil, durably changes it.
+	PauseMark     datadir.PauseMark
+	SavePauseMark func(datadir.PauseMark) error
+
 	// SaveApprovals durably appends lines to the record of approvals.
 	SaveApprovals func(lines []byte) error
 
@@ -147,6 +152,9 @@ type Member struct {
 	// recoverySerial is the serial number of the recovery file that this process has last saved, or 0.
 	recoverySerial uint64
 
+	// pauseMark is what this process has last tried to save. It starts as zero, so a start repairs the mark.
+	pauseMark datadir.PauseMark
+
 	// isCurrent saves each later call of catchUp a turn of the loop. Only catchUp sets it, and it stays true.
 	isCurrent atomic.Bool
 }
@@ -186,6 +194,7 @@ func restore(cfg LoopConfig) (*Member, error) {
 		return nil, err
 	}
 	m.cfg.Records = nil
+	m.renewPause()
 	m.batch.Append(m.core.Tick(m.now())) // applies the stored entries
 	m.ctx, m.stop = context.WithCancelCause(context.Background())
 	return m, nil
@@ -345,6 +354,7 @@ func (m *Member) settle() ([]module.Event, error) {
 	batch := m.batch
 	m.batch = core.Effects{}
 	batch.Persist = append(batch.Persist, m.archive.Observe(m.clock.date(), batch.Out)...)
+	m.savePauseMark()
 	if err := errors.Join(m.view.ext.Save(batch.Out), m.saveRecovery()); err != nil {
 		return nil, err
 	}

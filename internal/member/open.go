@@ -147,6 +147,8 @@ func (r *resources) newMember(
 		Recovery:     r.Recovery,
 		NewRoster:    r.names.set,
 
+		PauseMark:     cfg.Dir.PauseMark(),
+		SavePauseMark: cfg.Dir.SavePauseMark,
 		SaveApprovals: cfg.Dir.SaveApprovals,
 		IsDiskFull:    cfg.Dir.IsNearlyFull,
 		IsOverShare:   cfg.Dir.IsOverShare,

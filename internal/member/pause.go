@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 
+	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/modules/pause"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -34,6 +35,38 @@ func (m *Member) orderPause(ctx context.Context, order func(Turn, module.Local) 
 		return unknownOutcome(0, err)
 	}
 	return err
+}
+
+// renewPause orders a marked pause again. It does so even if the database has a pause, because that may be an older one
+// whose end is in the log.
+func (m *Member) renewPause() {
+	if !m.cfg.PauseMark.Paused {
+		return
+	}
+	reason, isPaused := m.core.Pauses.Of(m.self)
+	if !isPaused {
+		reason = m.cfg.PauseMark.Reason
+	}
+	// Call fails only if the core has stopped, which then signs nothing.
+	effects, _ := m.core.Call(m.now(), pause.Name, func(local module.Local) (module.Effects, error) {
+		if fx, err := m.core.Pauses.Pause(local, reason); err == nil {
+			return fx, nil
+		}
+		return m.core.Pauses.Pause(local, "") // the mark is damaged
+	})
+	m.batch.Append(effects)
+}
+
+// savePauseMark keeps the mark equal to the pause. A failure does not stop the batch, or it would disable the brake.
+func (m *Member) savePauseMark() {
+	var mark datadir.PauseMark
+	if mark.Reason, mark.Paused = m.core.Pauses.Of(m.self); mark == m.pauseMark || m.cfg.SavePauseMark == nil {
+		return
+	}
+	m.pauseMark = mark
+	if err := m.cfg.SavePauseMark(mark); err != nil {
+		m.cfg.Log.Error("cannot update the mark of the pause; check the disk", "paused", mark.Paused, "err", err)
+	}
 }
 
 // withPauses adds the pauses of the members that a wait depends on to its text.

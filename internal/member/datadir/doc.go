@@ -10,6 +10,7 @@
 //	invitation.txt   the invitation, if the member has joined or rejoined
 //	started.txt      a mark that the member may have voted, by which Open notices a lost database
 //	restored.txt     a mark that the member has rejoined after a restore; the next start removes it
+//	paused.txt       a mark that the member is paused, with the reason; it outlasts the database
 //	halted.txt       why the member of a daemon has stopped by itself; the next start removes it
 //	backup.txt       the date of the last backup
 //	recovery.json    the recovery file, which a rescue needs beside the seeds; it holds no secret

@@ -134,8 +134,6 @@ func rejoin(a *cli.App, cfg frostfed.Config, invitation *membership.Invitation, 
 		fmt.Fprintf(w, "The member will fetch the log of committee %d. Next:\n", invitation.Number)
 		fmt.Fprintf(w, "  - Check the addresses and paths in config.toml: %s\n", a.Next("doctor --preflight"))
 		fmt.Fprintf(w, "  - Start it: %s\n", a.Next("run"))
-		fmt.Fprintf(w, "  - A pause that had not reached the log may be lost, so repeat it: %s\n",
-			a.Next("admin pause"))
 		fmt.Fprintf(w, "  - No earlier token works, so give programs new ones: %s\n", a.Next("admin token new --help"))
 	})
 }
