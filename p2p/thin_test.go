@@ -28,14 +28,51 @@ func TestThinLineLosesNothing(t *testing.T) {
 			fillThinLine(t, true, isMutual)
 		})
 	}
+	t.Run("relayed, overfull", func(t *testing.T) {
+		level.Need(t, level.CI)
+		virtually(t, overfillThinCircuit)
+	})
+}
+
+// A circuit that is overfull in both directions is dropped and reopened, and package peers sends again what was in it.
+func overfillThinCircuit(t *testing.T) {
+	const rate, messages, size = 1_000, 20, 16_000
+	bursts := level.Pick(1, 1, 3)
+	_, ids := roster(t, 2)
+	cfg := config(t, "seed", nil)
+	cfg.timing, cfg.RelayFor = defaultTiming, ids
+	seed := start(t, cfg).Addrs()[0]
+	alice, bob := newTalker(t, private(t, "alice", ids, seed)), newTalker(t, private(t, "bob", ids, seed))
+	time.Sleep(time.Minute)
+	var now protocols.Time
+	downs := 0
+	for want := messages; want <= bursts*messages; want += messages {
+		for i := range messages {
+			p, body := []protocols.Protocol{protocols.Log, protocols.Module}[i%2], make([]byte, size)
+			alice.machine.Send(now, protocols.Envelope{To: bob.ID(), Protocol: p, Body: body})
+			bob.machine.Send(now, protocols.Envelope{To: alice.ID(), Protocol: p, Body: body})
+		}
+		for end := now + 10*messages*size*1000/rate; alice.received != want || bob.received != want; now += 250 {
+			if now > end {
+				t.Fatalf("%d and %d messages have arrived, want %d", alice.received, bob.received, want)
+			}
+			internetOf(t).throttle(rate) // new connections too
+			time.Sleep(250 * time.Millisecond)
+			downs += alice.downs(bob.node)
+			alice.step(now)
+			bob.step(now)
+		}
+	}
+	t.Logf("all messages have arrived after %d s and %d drops", now/1000, downs)
+	internetOf(t).forget()
 }
 
 func fillThinLine(t *testing.T, isRelayed, isMutual bool) {
 	virtually(t, func(t *testing.T) {
 		const rate = 1_000 // 1 Mbit/s shared by 125 peers
-		frames := 60
+		bursts, frames := 1, 60
 		if isRelayed && isMutual {
-			frames = 10 // More can fill the circuit's own window in both directions, which silences it.
+			bursts, frames = level.Pick(3, 3, 8), 7 // More than half of the circuit's window can silence it.
 		}
 		_, ids := roster(t, 2)
 		run := func(cfg Config) *node {
@@ -57,19 +94,21 @@ func fillThinLine(t *testing.T, isRelayed, isMutual bool) {
 		if isMutual {
 			receivers = append(receivers, alice)
 		}
-		for i := range frames {
-			p := Channels()[i%3]
-			if alice.Send(bob.ID(), p, body); isMutual {
-				bob.Send(alice.ID(), p, body)
+		for range bursts {
+			for i := range frames {
+				p := Channels()[i%3]
+				if alice.Send(bob.ID(), p, body); isMutual {
+					bob.Send(alice.ID(), p, body)
+				}
 			}
+			time.Sleep(time.Duration(2*frames*len(body)) * time.Second / rate)
 		}
-		time.Sleep(time.Duration(2*frames*len(body)) * time.Second / rate)
 		if downs := alice.downs(bob) + bob.downs(alice); downs > 0 {
 			t.Fatalf("a member was down %d times, want never:%s", downs, describe(alice.Peers()))
 		}
 		for _, n := range receivers {
-			if got := n.frames(); got != frames {
-				t.Errorf("%d frames have arrived, want %d", got, frames)
+			if got := n.frames(); got != bursts*frames {
+				t.Errorf("%d frames have arrived, want %d", got, bursts*frames)
 			}
 		}
 		internetOf(t).forget()
