@@ -272,6 +272,7 @@ func (m *Machine) PeerDown(now protocols.Time, id protocols.NodeID) {
 // Stats describes the conversation with one peer.
 type Stats struct {
 	Attempts int // time-outs since anything was last acknowledged
+	InFlight int // message bytes that were sent and are not acknowledged
 
 	protocols.Estimate // measured since the last PeerUp
 }
@@ -283,6 +284,9 @@ func (m *Machine) Stats(id protocols.NodeID) (Stats, bool) {
 		return Stats{}, false
 	}
 	stats := Stats{Attempts: p.attempts, Estimate: p.estimate}
+	for _, l := range p.streams {
+		stats.InFlight += l.inFlight
+	}
 	if p.waiting() {
 		stats.Owes, stats.OwesSince = true, p.since
 	}

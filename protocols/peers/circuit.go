@@ -17,6 +17,7 @@ const (
 	watchAfter  = 5_000       // from a frame that needs no acknowledgement to the probe that follows it
 	behindAfter = 10_000      // how long a message waits before its circuit is behind
 	trialEvery  = 15_000      // between two trials, unless a bypass has failed
+	maxLatency  = 5_000       // the most of a route's round trip that counts as distance, and not as a full line
 	floodAfter  = 40_000      // without frameBytes of progress, before trials are flooded
 	avoidFor    = 10 * 60_000 // how long a circuit is avoided after it was last behind
 )
@@ -38,6 +39,9 @@ type circuit struct {
 	checkAt protocols.Time // the earliest time of the next checkCircuit
 	rate    int64          // the circuit's bytes per second at the last trial; 0 if it was stalled
 	try     int            // how that trial was forwarded; 0 once a trial has been won
+
+	trialDue protocols.Time // a trial of the peer that arrives by then has come over a wide route; see signalStart
+	followAt protocols.Time // the peer can start no bypass before this time, because each one resends all frames
 
 	failures int            // bypasses that were slower than the circuit
 	retryAt  protocols.Time // after such a bypass, only a stalled circuit causes a trial before this time
@@ -130,6 +134,11 @@ func (m *Machine) checkCircuit(now protocols.Time, p *peer, e *Effects) {
 		m.sendSignal(now, p, trial, c.try, e)
 	case len(route.Hops) > 0 && now >= c.retryAt:
 		c.rate, c.try, trial.padding = max(rate, minRate), 1, make([]byte, trialBytes)
+		// Distance does not make a route thin, so the peer times the padding alone. That says nothing about the other
+		// direction, and so is only for a node that has much to send.
+		if stats, _ := m.acked.Stats(p.id); stats.InFlight >= trialBytes {
+			m.sendSignal(now, p, signal{kind: signalStart, deadline: trial.deadline - now}, c.try, e)
+		}
 		m.sendSignal(now, p, trial, c.try, e)
 	}
 }
@@ -159,6 +168,7 @@ const (
 	signalAnswer            // shows that a route works in both directions
 	signalBypass            // the sender has left the circuit
 	signalReturn            // the sender has returned to it
+	signalStart             // a trial follows, and gains maxLatency if it takes no longer than deadline, a duration
 )
 
 func (s *signal) form(c *codec.Codec) {
@@ -166,7 +176,7 @@ func (s *signal) form(c *codec.Codec) {
 	codec.Int(c, 8, &s.deadline)
 	codec.Int(c, 4, &s.rate)
 	c.Rest(&s.padding)
-	c.Check(s.kind >= signalTrial && s.kind <= signalReturn)
+	c.Check(s.kind >= signalTrial && s.kind <= signalStart)
 }
 
 func (m *Machine) sendSignal(now protocols.Time, p *peer, s signal, try int, e *Effects) {
@@ -181,9 +191,20 @@ func (m *Machine) receiveSignal(now protocols.Time, p *peer, body []byte, e *Eff
 	case !codec.Read(body, s.form):
 		e.Blame(p.id, FaultMalformed, "the signal does not decode")
 	case c == nil:
+	case s.kind == signalStart:
+		c.trialDue = now + s.deadline
 	case s.kind == signalTrial:
+		if now <= c.trialDue {
+			s.deadline += maxLatency
+		}
 		m.sendSignal(now, p, signal{kind: signalAnswer, deadline: s.deadline}, 1, e)
 	case s.kind != signalAnswer:
+		if s.kind == signalBypass && !c.bypassed {
+			if now < c.followAt {
+				return // an honest peer repeats its signal
+			}
+			c.followAt = now + trialEvery
+		}
 		c.rate = s.rate
 		m.avoid(now, p, s.kind == signalBypass, e)
 	case c.try > 0 && now <= s.deadline && now >= m.behindAt(p):

@@ -60,6 +60,7 @@ func TestHonestRouteTakesOverFromACircuit(t *testing.T) {
 		early      bool           // it misbehaves before the nodes have exchanged link states
 		again      bool           // it then behaves until it is trusted, and repeats the attack
 		resetEvery protocols.Time // 0 means never
+		hop        protocols.Time // the extra delay of each honest link
 	}{
 		{name: "stalls", relay: stall},
 		{name: "never carries", relay: stall, early: true},
@@ -74,6 +75,9 @@ func TestHonestRouteTakesOverFromACircuit(t *testing.T) {
 		{name: "trickles and resets", relay: throttle(1), resetEvery: 9 * second},
 		{name: "passes small frames and resets", relay: small, resetEvery: 5 * second},
 		{name: "regains trust", relay: stall, again: true},
+		{name: "passes 8 kB a second beside a far route", relay: throttle(8), hop: 55},
+		{name: "passes 3 kB a second beside a very far route", relay: throttle(3), hop: 330},
+		{name: "delays a little", relay: func(f frame, _ *line) protocols.Time { return f.at + behindAfter/2 - 250 }},
 	}
 	graphs := []struct {
 		name     string
@@ -92,7 +96,7 @@ func TestHonestRouteTakesOverFromACircuit(t *testing.T) {
 		name        string
 		count, size int // one message each second
 		quiet       bool
-	}{{"vote", 1, 200, true}, {"stream", 40, 3_000, false}, {"bulk", 1, 300_000, false}}
+	}{{"vote", 1, 200, true}, {"stream", 40, 3_000, false}, {"bulk", 1, 500_000, false}}
 
 	for i, r := range relays {
 		for j, g := range graphs {
@@ -109,6 +113,8 @@ func TestHonestRouteTakesOverFromACircuit(t *testing.T) {
 						}
 						if hostile && slices.Contains(g.circuits, f.ends()) {
 							f.at = r.relay(f, &lines[f.from][f.to])
+						} else {
+							f.at += r.hop
 						}
 						return []frame{f}
 					}
@@ -169,11 +175,13 @@ func TestThinLinkThatWorksIsKept(t *testing.T) {
 		relayed bool
 		lineOf  func(frame) int // of a frame of node 0; line 0 is fast
 		route   []int
+		hop     protocols.Time // the extra delay of each link
 	}{
-		{"direct, beside a fast route", false, func(f frame) int { return f.to % 2 }, []int{0, 2, 1}},
-		{"without a route", true, func(frame) int { return 1 }, []int{2, 1}},
-		{"the route shares the uplink", true, func(frame) int { return 1 }, []int{0, 2, 1}},
-		{"the route is as thin", true, func(f frame) int { return f.to }, []int{0, 2, 1}},
+		{"direct, beside a fast route", false, func(f frame) int { return f.to % 2 }, []int{0, 2, 1}, 0},
+		{"without a route", true, func(frame) int { return 1 }, []int{2, 1}, 0},
+		{"the route shares the uplink", true, func(frame) int { return 1 }, []int{0, 2, 1}, 0},
+		{"the route is as thin", true, func(f frame) int { return f.to }, []int{0, 2, 1}, 0},
+		{"the route is as thin, and far", true, func(f frame) int { return f.to }, []int{0, 2, 1}, 330},
 	} {
 		for _, rate := range []int{1, 4, 16} {
 			t.Run(fmt.Sprint(test.name, "/", rate, " kB a second"), func(t *testing.T) {
@@ -184,7 +192,7 @@ func TestThinLinkThatWorksIsKept(t *testing.T) {
 				w.run(minute)
 				size, sent, lines := 60_000*rate, 0, [3]line{}
 				w.tamper = func(f frame) []frame {
-					if f.from == 0 {
+					if f.at += test.hop; f.from == 0 {
 						if sent += len(f.body); test.lineOf(f) > 0 {
 							f.at = lines[test.lineOf(f)].carry(f, rate)
 						}
@@ -196,11 +204,29 @@ func TestThinLinkThatWorksIsKept(t *testing.T) {
 				if path := w.nodes[0].peer(w.id(1)).path; path != Direct || len(w.nodes[1].inbox[0]) != 1 {
 					t.Errorf("the path is %v, and %d messages have arrived", path, len(w.nodes[1].inbox[0]))
 				}
-				if limit := size + size/100 + 7*trialBytes; sent > limit {
+				if limit := size + size/100 + 8*trialBytes; sent > limit {
 					t.Errorf("node 0 has sent %d bytes, want at most %d", sent, limit)
 				}
 			})
 		}
+	}
+}
+
+// Each bypass resends what is in flight, so a peer must not be able to start one at will.
+func TestSignalsCauseOneBypassPerTrial(t *testing.T) {
+	w := newNetwork(t, 3, upTo(3)).link(0, 2, 1)
+	w.openCircuit(0, 1)
+	w.run(minute)
+	bypasses, faulty := 0, w.nodes[1]
+	for i := range 2 * trialEvery / second {
+		var e Effects
+		faulty.sendSignal(w.now, faulty.peer(w.id(0)), signal{kind: uint8(signalBypass + i%2), rate: 1}, 1, &e)
+		if w.handle(1, e); w.run(second).nodes[0].peer(w.id(1)).isBypassed() {
+			bypasses++
+		}
+	}
+	if bypasses != 2 {
+		t.Errorf("node 0 has left the circuit %d times, want 2", bypasses)
 	}
 }
 
