@@ -40,6 +40,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has used over 80% of a limit: {{ $labels.bound }}"
+      - alert: FrostfedSigningFails
+        expr: >-
+          sum by (instance, key) (increase(frostfed_signing_requests_total{outcome=~"refused|expired|failed"}[15m]))
+          > 0.1 * sum by (instance, key) (increase(frostfed_signing_requests_total[15m]))
+        labels: {severity: warning}
+        annotations:
+          summary: "Over 10% of the requests of {{ $labels.instance }} for the key {{ $labels.key }} fail"
       - alert: FrostfedUnknownSpend
         expr: frostfed_spending_held{hold="unknown_spend"} == 1
         labels: {severity: critical}

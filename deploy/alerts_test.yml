@@ -186,3 +186,18 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, reason: wills, instance: a}
             exp_annotations: {summary: 'The last wills of the pool of a wait: wills'}
+  - interval: 1m
+    input_series:
+      - {series: 'frostfed_signing_requests_total{instance="a", key="rare", outcome="expired"}', values: '0x10 1x30'}
+      - {series: 'frostfed_signing_requests_total{instance="a", key="busy", outcome="signed"}', values: '0+99x40'}
+      - {series: 'frostfed_signing_requests_total{instance="a", key="busy", outcome="refused"}', values: '0+1x40'}
+      - {series: 'frostfed_signing_requests_total{instance="a", key="once", outcome="superseded"}', values: '0+1x40'}
+      - {series: 'frostfed_signing_requests_total{instance="a", key="idle", outcome="failed"}', values: '0x40'}
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: FrostfedSigningFails
+        exp_alerts:
+          - exp_labels: {severity: warning, key: rare, instance: a}
+            exp_annotations: {summary: 'Over 10% of the requests of a for the key rare fail'}
+      - eval_time: 30m
+        alertname: FrostfedSigningFails

@@ -88,6 +88,7 @@ func (s *Server) start(m *member.Member, cfg Config) error {
 		return err
 	}
 	registry := prometheus.NewRegistry()
+	registry.MustRegister(m.SigningMetrics)
 	if cfg.Metrics != "" {
 		listeners.Registerer = registry
 	}

@@ -28,6 +28,8 @@ func (m *Member) handle(event module.Event) {
 	case signer.ValidationCancelled:
 		m.InterruptValidator(e.Ticket)
 		return
+	case signer.Finished:
+		m.SigningMetrics.countOutcome(m.view, e.Status)
 	case *evidence.Evidence:
 		m.saveEvidence(e)
 	case replica.Applied:

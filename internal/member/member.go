@@ -118,6 +118,8 @@ type LoopConfig struct {
 type Member struct {
 	*resources // the loop uses none of them directly, so its tests run without them
 
+	SigningMetrics *SigningMetrics
+
 	cfg   LoopConfig
 	self  module.MemberID
 	start time.Time
@@ -171,6 +173,7 @@ func restore(cfg LoopConfig) (*Member, error) {
 		roster:  newRoster(),
 		faults:  make(map[faultKey]int),
 	}
+	m.SigningMetrics = NewSigningMetrics()
 	m.prober = prober{m: m, started: time.Now()}
 	m.validations = validations{make(map[any]context.CancelFunc), new(atomic.Bool)}
 	m.disk.approvals = make(chan pendingApproval)
@@ -293,6 +296,9 @@ func (m *Member) finishBatch() {
 	if m.Err() == nil {
 		m.updateLinks()
 		m.debts.sample(Turn{view: m.view, Now: m.now()})
+		if m.now() >= m.SigningMetrics.next {
+			m.SigningMetrics.sample(m.view)
+		}
 		m.resume(events)
 	}
 }

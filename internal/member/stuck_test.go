@@ -73,7 +73,9 @@ func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
 			_, err := n.Key(ctx, "key", nil)
 			return err
 		})
+		failures := func() float64 { return f.signingSeries(f.nodes[0])["validator_failures_total key"] }
 		for _, want := range []bool{true, false, true} {
+			before := failures()
 			_, _ = f.nodes[0].Sign(f.context(), signer.RequestParams{ // it expires
 				Key:      "key",
 				Payload:  signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)},
@@ -83,6 +85,9 @@ func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
 			f.must(err)
 			if r.HasValidatorFailed != want {
 				t.Errorf("step %d: HasValidatorFailed = %t, want %t", step.Load(), !want, want)
+			}
+			if added := failures() - before; (added > 0) != want {
+				t.Errorf("step %d: the metric counts %v failures, want some = %t", step.Load(), added, want)
 			}
 			step.Add(1)
 		}

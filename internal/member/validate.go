@@ -43,15 +43,20 @@ const FailureFile = "validator.err"
 // beginSigning asks the validator about a request to sign, and gives its verdict to the core.
 func (m *Member) beginSigning(v signer.Validate) {
 	proposer, verdict := m.view.Name(v.Request.Proposer), signer.Verdict{Vote: signer.Later, Reason: PanicReason}
+	hasFailed := true // if the validator panics
 	ask := func(ctx context.Context) string {
 		record := lineOf(v, proposer) // first, because the validator may change the payload
 		verdict = m.validate(ctx, v, proposer)
+		hasFailed = verdict.Reason == FailedReason && ctx.Err() == nil
 		if verdict.Vote == signer.Approve && !m.recordApproval(record) {
 			verdict = signer.Verdict{Vote: signer.Later, Reason: unrecordedReason}
 		}
 		return verdict.Reason
 	}
 	m.RunValidator(v.Ticket, v.Request.ID, ask, signer.Name, func(local module.Local) (module.Effects, error) {
+		if hasFailed {
+			m.SigningMetrics.countFailure(m.view, v.Request.Key)
+		}
 		return m.core.Signer.Verdict(local, v.Ticket, verdict), nil
 	})
 }

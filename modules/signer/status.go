@@ -35,6 +35,14 @@ func (s State) String() string {
 	}, s)
 }
 
+// Outcomes returns all final states.
+func Outcomes() (states []State) {
+	for s := Open + 1; s.String() != enumName(nil, s); s++ {
+		states = append(states, s)
+	}
+	return states
+}
+
 // Reasons of the [module.Wait] values that this package reports (G11).
 const (
 	WaitMembership = "signer_membership" // this member's log does not show the proposer or this node as a member
@@ -285,4 +293,13 @@ func (r *Reactor) Usage(local module.Local) Usage {
 		Open: own.open, OpenBytes: own.bytes,
 		Incoming: protocols.Count(r.open, func(e *entry) bool { return e.own == nil }), Validations: len(r.tickets),
 	}
+}
+
+// OpenByKey counts the open requests of all members by the name of their key, which need not exist.
+func (r *Reactor) OpenByKey() map[string]int {
+	open := make(map[string]int)
+	for _, e := range r.open {
+		open[e.Key]++
+	}
+	return open
 }

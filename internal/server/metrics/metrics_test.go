@@ -20,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/internal/server/metrics"
 	"github.com/frostfed/frostfed/modules/bonds"
@@ -66,6 +67,7 @@ func await(t *testing.T, s *server.Server, path string, want int, texts ...strin
 func TestMetricsShowTheFederation(t *testing.T) {
 	c := frostfedtest.NewCluster(t, 2, withMetrics, frostfedtest.WithPool(hub.DefaultParams()))
 	c.Fund(123_456)
+	c.Key("login")
 	c.Restart("member1") // so that the first sample is fresh
 	s := c.Server("member1")
 	status, err := s.Client().GetStatus(t.Context(), new(pb.GetStatusRequest))
@@ -76,6 +78,7 @@ func TestMetricsShowTheFederation(t *testing.T) {
 		`frostfed_balance_sat{account="treasury"} 123456`, `frostfed_treasury_sat{state="spendable"} 123456`,
 		"frostfed_chain_lag_blocks 0\n", `frostfed_member_up{member="member2"} 1`, `frostfed_unready{check="log"} 0`,
 		`frostfed_events_total{type="member_faulty"} 0`, "frostfed_pool_undecided_rewards 0", "frostfed_p2p_frames",
+		`frostfed_signing_requests_total{key="login",outcome="refused"} 0`,
 	}
 	for _, u := range status.Usage {
 		bound := strings.ToLower(strings.TrimPrefix(u.Bound.String(), "BOUND_"))
@@ -139,6 +142,7 @@ var description = regexp.MustCompile(`^Desc\{fqName: "(frostfed_\w+)", help: (".
 
 func TestPageListsAllMetrics(t *testing.T) {
 	registry := prometheus.NewRegistry()
+	registry.MustRegister(member.NewSigningMetrics())
 	identity, _, err := crypto.GenerateEd25519Key(nil)
 	if err != nil {
 		t.Fatal(err)

@@ -1,0 +1,124 @@
+package member
+
+import (
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// metricsInterval is the least time between two samples of the keys, in milliseconds.
+const metricsInterval = 1000
+
+// SigningMetrics is a prometheus.Collector that the loop updates, so that no scrape reaches the loop.
+//
+// Only the live signer keys have series. Peers and callers can name any key in a request, but a live key needs the
+// members' votes, and there are at most keys.MaxKeys.
+type SigningMetrics struct {
+	outcomes, failures *prometheus.CounterVec
+	latency            *prometheus.HistogramVec
+	open               *prometheus.GaugeVec
+
+	// Only the loop uses these fields.
+	isLive map[string]bool // by the name of the key
+	next   protocols.Time  // of the next sample
+}
+
+// NewSigningMetrics returns the metrics of a member without keys.
+func NewSigningMetrics() *SigningMetrics {
+	return &SigningMetrics{
+		outcomes: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "frostfed_signing_requests_total",
+			Help: "This member's own requests to sign that have ended, by their final state.",
+		}, []string{"key", "outcome"}),
+		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "frostfed_signing_validator_failures_total",
+			Help: "Calls in which this member's validator has failed. A refusal is no failure.",
+		}, []string{"key"}),
+		latency: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name:    "frostfed_signing_duration_seconds",
+			Help:    "Time from opening a request of this member to its signature, including approvals.",
+			Buckets: []float64{.01, .025, .05, .1, .25, .5, 1, 2.5, 10, 60, 600, 3600, 86400},
+		}, []string{"key"}),
+		open: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "frostfed_signing_open_requests",
+			Help: "Open requests to sign, of all members.",
+		}, []string{"key"}),
+	}
+}
+
+func (s *SigningMetrics) vectors() []*prometheus.MetricVec {
+	return []*prometheus.MetricVec{s.outcomes.MetricVec, s.failures.MetricVec, s.latency.MetricVec, s.open.MetricVec}
+}
+
+// Describe implements prometheus.Collector.
+func (s *SigningMetrics) Describe(ch chan<- *prometheus.Desc) {
+	for _, v := range s.vectors() {
+		v.Describe(ch)
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (s *SigningMetrics) Collect(ch chan<- prometheus.Metric) {
+	for _, v := range s.vectors() {
+		v.Collect(ch)
+	}
+}
+
+// sample counts the open requests, and adds and deletes the series of keys.
+func (s *SigningMetrics) sample(v view) {
+	isLive, open := make(map[string]bool), v.Signer.OpenByKey()
+	for _, key := range v.Keys.Keys() {
+		if key.Kind != keys.Signer {
+			continue
+		}
+		isLive[key.Name] = true
+		s.open.WithLabelValues(key.Name).Set(float64(open[key.Name]))
+		// A series that appeared only with its first event would hide that event from increase().
+		s.failures.WithLabelValues(key.Name)
+		s.latency.WithLabelValues(key.Name)
+		for _, state := range signer.Outcomes() {
+			s.outcome(key.Name, state)
+		}
+	}
+	for name := range s.isLive {
+		if !isLive[name] {
+			for _, vector := range s.vectors() {
+				vector.DeletePartialMatch(prometheus.Labels{"key": name})
+			}
+		}
+	}
+	s.isLive, s.next = isLive, v.clock.now()+metricsInterval
+}
+
+func (s *SigningMetrics) outcome(key string, state signer.State) prometheus.Counter {
+	return s.outcomes.WithLabelValues(key, strings.ReplaceAll(state.String(), " ", "_"))
+}
+
+// has reports whether a key has series. The key may be newer than the last sample.
+func (s *SigningMetrics) has(v view, key string) bool {
+	if !s.isLive[key] {
+		s.sample(v)
+	}
+	return s.isLive[key]
+}
+
+func (s *SigningMetrics) countOutcome(v view, status signer.Status) {
+	if !s.has(v, status.Key) {
+		return
+	}
+	s.outcome(status.Key, status.State).Inc()
+	if status.State == signer.Signed {
+		milliseconds := max(0, status.Finished-status.Created) // the clock may have been set back
+		s.latency.WithLabelValues(status.Key).Observe(float64(milliseconds) / 1000)
+	}
+}
+
+func (s *SigningMetrics) countFailure(v view, key string) {
+	if s.has(v, key) {
+		s.failures.WithLabelValues(key).Inc()
+	}
+}

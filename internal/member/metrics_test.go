@@ -1,0 +1,87 @@
+package member
+
+import (
+	"context"
+	"maps"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/frostfed/frostfed/modules/signer"
+)
+
+// signingSeries returns the values of a member's series, by "name label...". A histogram's value is its sum.
+func (f *federation) signingSeries(n *testNode) map[string]float64 {
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(n.SigningMetrics)
+	families, err := registry.Gather()
+	f.must(err)
+	series := make(map[string]float64)
+	for _, family := range families {
+		for _, m := range family.Metric {
+			name := strings.TrimPrefix(family.GetName(), "frostfed_signing_")
+			for _, label := range m.Label {
+				name += " " + label.GetValue()
+			}
+			series[name] = m.Counter.GetValue() + m.Gauge.GetValue() + m.Histogram.GetSampleSum()
+		}
+	}
+	return series
+}
+
+func TestEachOutcomeIsCountedOnlyForALiveKey(t *testing.T) {
+	configure := func(cfg *LoopConfig) {
+		cfg.Validator = func(ctx context.Context, _ signer.Validate, _ string) signer.Verdict {
+			<-ctx.Done()
+			return signer.Verdict{Vote: signer.Later, Reason: FailedReason} // no failure, because it was interrupted
+		}
+	}
+	inFederationWith(t, nil, configure, func(t *testing.T, f *federation) {
+		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
+			_, err := n.Key(ctx, "key", nil)
+			return err
+		})
+		n := f.nodes[0]
+		counter := func(s signer.State) string {
+			return "requests_total key " + strings.ReplaceAll(s.String(), " ", "_")
+		}
+		want := map[string]float64{"open_requests key": 1, "validator_failures_total key": 0, "duration_seconds key": 0}
+		for _, state := range signer.Outcomes() {
+			want[counter(state)] = 0
+		}
+		check := func(when string) {
+			t.Helper()
+			time.Sleep(time.Minute) // virtual
+			if got := f.signingSeries(n); !maps.Equal(got, want) {
+				t.Errorf("%s: series = %v, want %v", when, got, want)
+			}
+		}
+		status, err := n.RequestSigning(f.context(), signer.RequestParams{
+			Key: "key", Payload: signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)},
+		})
+		f.must(err)
+		check("open")
+		_, err = n.CancelSigning(f.context(), status.ID)
+		f.must(err)
+		want["open_requests key"], want[counter(signer.Cancelled)] = 0, 1
+		check("cancelled")
+
+		status.Finished, want["duration_seconds key"] = status.Created+1500, 1.5
+		for _, status.State = range signer.Outcomes() {
+			for _, status.Key = range []string{"key", "invented"} {
+				f.must(n.do(f.context(), func(Turn) error {
+					n.handle(signer.Finished{Status: status})
+					return nil
+				}))
+			}
+			want[counter(status.State)]++
+		}
+		check("after each outcome")
+
+		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error { return n.Retire(ctx, "key") })
+		clear(want)
+		check("retired")
+	})
+}
