@@ -25,10 +25,11 @@ func TestMain(m *testing.M) {
 func TestScripts(t *testing.T) {
 	level.Need(t, level.CI)
 	commands := map[string]func(*testscript.TestScript, bool, []string){
-		"fails": fails,
-		"swap":  swap,
-		"until": until,
-		"ports": func(ts *testscript.TestScript, _ bool, names []string) { ports(t, ts, names) },
+		"append": appendLine,
+		"fails":  fails,
+		"swap":   swap,
+		"until":  until,
+		"ports":  func(ts *testscript.TestScript, _ bool, names []string) { ports(t, ts, names) },
 	}
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata",
@@ -66,6 +67,14 @@ func fails(ts *testscript.TestScript, neg bool, args []string) {
 	if !printed && !loggedWithHint.MatchString(text) {
 		ts.Fatalf("standard error = %q, want an error with a hint", text)
 	}
+}
+
+// append FILE LINE adds a line at the end.
+func appendLine(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 2 {
+		ts.Fatalf("usage: append FILE LINE")
+	}
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(ts.ReadFile(args[0])+args[1]+"\n"), 0o600))
 }
 
 // swap FILE OLD NEW replaces the only occurrence of OLD.

@@ -143,9 +143,9 @@ func newKeeperDrill(t *testing.T) *keeperDrill {
 	for _, name := range []string{"alice", "bob", "carol", "dave"} {
 		m, public := e2e.NewProcess(t, name), kit.FreeAddress(t)
 		m.Init(d.node, d.node.Addr, "--listen", e2e.FreeMultiaddr(t))
-		m.Configure("source", `"command"`)
-		m.Configure("command", strconv.Quote(poolNode))
-		m.Configure("public", strconv.Quote(public))
+		m.Configure("pool.source", `"command"`)
+		m.Configure("pool.command", strconv.Quote(poolNode))
+		m.Configure("pool.public", strconv.Quote(public))
 		d.members.Members, d.mirrors = append(d.members.Members, m), append(d.mirrors, "http://"+public)
 	}
 	d.mirrors = slices.Clip(d.mirrors)

@@ -39,10 +39,9 @@ var (
 	fencedBlock    = regexp.MustCompile("(?ms)^ *```(\\w*)\n(.*?)^ *```")
 	namedPrompt    = regexp.MustCompile(`(?m)^ *([a-z,]+)\$ `)
 	settingsHeader = regexp.MustCompile(`^\s*# config\.toml of ([a-z,]+)\n`)
-	sectionLine    = regexp.MustCompile(`(?m)^ *\[(\w+)\]$`)
 	networkFlag    = regexp.MustCompile(`--network \w+`)
 	fileHeader     = regexp.MustCompile(`^\s*# (/\S+)\n`)
-	settingLine    = regexp.MustCompile(`(?m)^ *(\w+) = (.*)$`)
+	settingLine    = regexp.MustCompile(`(?m)^ *([\w.]+) = (.*)$`)
 	signetAddress  = regexp.MustCompile(`tb1\w{39,}`)
 	listedRequest  = regexp.MustCompile(`(?m)^[0-9a-f]{12}\b`)
 	printedAddress = regexp.MustCompile(`bcrt1\w{39,}`)
@@ -208,13 +207,9 @@ func (r *reading) execute(page, text string) {
 	for _, block := range fencedBlock.FindAllStringSubmatch(text, -1) {
 		body := continuation.ReplaceAllString(block[2], " ")
 		if header := settingsHeader.FindStringSubmatch(body); header != nil {
-			prefix := ""
-			if section := sectionLine.FindStringSubmatch(body); section != nil {
-				prefix = section[1] + "."
-			}
 			for _, o := range r.named(header[1]) {
 				for _, setting := range settingLine.FindAllStringSubmatch(body, -1) {
-					o.Configure(prefix+setting[1], setting[2])
+					o.Configure(setting[1], setting[2])
 				}
 			}
 		} else if header := fileHeader.FindStringSubmatch(body); header != nil {

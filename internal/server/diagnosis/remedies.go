@@ -59,7 +59,7 @@ var remedies = []remedy{
 	when(levelProblem, "this member's clock is wrong",
 		"you must correct it, and enable NTP", pb.Wait_REASON_OWN_CLOCK),
 	when(levelProblem, "this member's Bitcoin node is not ready",
-		"you must start it, let it sync, or correct [chain] in config.toml; 'frostfed doctor' shows which",
+		"you must start it, let it sync, or correct chain.* in config.toml; 'frostfed doctor' shows which",
 		pb.Wait_REASON_BITCOIN_NODE),
 	when(levelProblem, "this member's Bitcoin node has dropped a final block",
 		"you must run 'frostfed admin pause', and compare the node with those of the other operators",

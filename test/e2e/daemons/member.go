@@ -128,21 +128,16 @@ func (m *Member) Card() *membership.Card {
 // PeerID returns the member's identity on the network.
 func (m *Member) PeerID() peer.ID { return peer.ID(m.Card().NodeID()) }
 
-// Configure replaces the value of a key in config.toml. The value is written in TOML. A key such as "api.listen" is
-// searched from the start of its section, and any other key from the start of the file.
+// Configure sets a key of config.toml, such as "api.listen". The value is written in TOML.
 func (m *Member) Configure(key, value string) {
 	m.t.Helper()
 	path := filepath.Join(m.Dir, "config.toml")
 	text, err := os.ReadFile(path)
-	header := ""
-	if section, name, ok := strings.Cut(key, "."); ok {
-		header, key = `^\[`+section+`\]$(?s:.*?)`, name
+	if err != nil {
+		m.t.Fatal(err)
 	}
-	line := regexp.MustCompile(`(?m)` + header + `^((?:# *)?` + key + ` = .*)$`).FindSubmatchIndex(text)
-	if line == nil {
-		m.t.Fatalf("%s has no key %s: %v", path, key, err)
-	}
-	changed := fmt.Appendf(nil, "%s%s = %s%s", text[:line[2]], key, value, text[line[3]:])
+	text = regexp.MustCompile(`(?m)^`+regexp.QuoteMeta(key)+` = .*\n`).ReplaceAll(text, nil)
+	changed := fmt.Appendf(text, "%s = %s\n", key, value)
 	if err := os.WriteFile(path, changed, 0o600); err != nil {
 		m.t.Fatal(err)
 	}

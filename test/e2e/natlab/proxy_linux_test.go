@@ -67,8 +67,8 @@ func TestMembersBehindAProxyLeakNoPacketAndNoAddress(t *testing.T) {
 	for _, m := range hidden {
 		f.must(f.lab.Host(m.Name).Watch(proxy, netip.MustParseAddrPort(f.rpc)))
 		f.initInside(m, "--seed", seeds[m.Name]+id, "--proxy", proxy.String())
-		m.Configure("user", "'member'") // the first key of each name is that of the proxy
-		m.Configure("password_file", "'"+password+"'")
+		m.Configure("proxy.user", "'member'")
+		m.Configure("proxy.password_file", "'"+password+"'")
 	}
 	for _, m := range others {
 		f.initInside(m, "--seed", seeds[m.Name]+id)

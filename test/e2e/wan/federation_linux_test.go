@@ -90,7 +90,7 @@ func (f *federation) enrol(name string) *daemons.Member {
 	m, host := daemons.NewMember(f.T, program, name, filepath.Join(f.scratch, name)), f.lab.Host(name)
 	m.StartBy = func(cmd *exec.Cmd) error { return startOrdinary(host, cmd) }
 	m.Init(f.Node, f.rpc, "--listen", fmt.Sprintf("/ip4/%s/tcp/9470", host.V4))
-	m.Configure("external", fmt.Sprintf(`['%s', '{"allow":true}']`, echo))
+	m.Configure("policy.external", fmt.Sprintf(`['%s', '{"allow":true}']`, echo))
 	return m
 }
 

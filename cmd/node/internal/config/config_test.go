@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -77,6 +78,48 @@ func TestWrittenFileLoadsUnchanged(t *testing.T) {
 		isSame := slices.Equal(got.Policy.External, want.Policy.External) && slices.Equal(got.Text(), want.Text())
 		if err != nil || !isSame {
 			t.Errorf("Load on %s = %+v, %v; want %+v", network, got, err, want)
+		}
+	}
+}
+
+// A brake is already in the file, so its line is replaced. All other lines are appended.
+func TestSettingsCanBeAppendedToANewFile(t *testing.T) {
+	snippets := make(map[string]string)
+	pages, _ := filepath.Glob("../../../../docs/run/*.md") // the pattern is valid
+	for _, page := range pages {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, block := range regexp.MustCompile("(?s)```toml\n(.*?)```").FindAllSubmatch(text, -1) {
+			snippets[fmt.Sprint(filepath.Base(page), " block ", i+1)] = string(block[1])
+		}
+	}
+	if len(snippets) == 0 {
+		t.Fatal("the guides have no snippets")
+	}
+	f, dir := Default("signet"), t.TempDir()
+	for _, s := range f.Settings() {
+		if s.Key != "network" && !s.isBrake() {
+			snippets[s.Key] = s.Key + " = " + s.Text()
+		}
+	}
+	err := f.Write(dir)
+	written, readErr := os.ReadFile(Path(dir))
+	if err := errors.Join(err, readErr); err != nil {
+		t.Fatal(err)
+	}
+	for name, snippet := range snippets {
+		text := string(written)
+		for _, key := range brakes {
+			if line := "policy." + key + " ="; strings.Contains(snippet, line) {
+				text = strings.Replace(text, line, "#", 1)
+			}
+		}
+		if _, err := load(t, text+snippet); err != nil {
+			t.Errorf("appending %s: %v", name, err)
+		} else if regexp.MustCompile(`(?m)^ *\[`).MatchString(snippet) {
+			t.Errorf("%s has a [section], which would capture the next snippet; write dotted keys", name)
 		}
 	}
 }
@@ -244,7 +287,7 @@ func TestReferenceListsAllSettings(t *testing.T) {
 	for i, s := range mainnet.Settings() {
 		if section, _, ok := strings.Cut(s.Key, "."); ok && section != current {
 			current = section
-			fmt.Fprintf(&table, "| **`[%s]`** | | %s |\n", section, sectionHelp[section])
+			fmt.Fprintf(&table, "| **%s** | | %s |\n", section, sectionHelp[section])
 		}
 		standard, doc := "`"+s.Text()+"`", s.Doc
 		switch other := regtest.Settings()[i].Text(); {

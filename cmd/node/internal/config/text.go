@@ -37,13 +37,16 @@ var (
 // Otherwise it returns the zero File.
 func Load(dir string, overrides ...func(*File)) (File, error) { return loadFile(dir, nil, overrides) }
 
+// brakes are the keys of the policy that a file must state.
+var brakes = []string{
+	"fee_max", "payee_limit", "spend_limit", "daily_limit", "fee_limit", "allow_list", "external", "external_spends",
+}
+
+func (s Setting) isBrake() bool { return slices.Contains(brakes, strings.TrimPrefix(s.Key, "policy.")) }
+
 // LoadToRun is like [Load], but the file must also state each of this member's brakes. With defaults in their place, a
 // file that has lost its end would lift them.
 func LoadToRun(dir string, overrides ...func(*File)) (File, error) {
-	brakes := []string{
-		"fee_max", "payee_limit", "spend_limit", "daily_limit", "fee_limit", "allow_list",
-		"external", "external_spends",
-	}
 	return loadFile(dir, brakes, overrides)
 }
 
@@ -117,7 +120,7 @@ func decode(text []byte) (f File, isDecoded bool, _ error) {
 	return f, err == nil, err
 }
 
-// checkStated returns an error if the text of f lacks a required key of [policy] that applies to this member.
+// checkStated returns an error if the text of f lacks a required key of the policy that applies to this member.
 func (f File) checkStated(text []byte, required []string) error {
 	var stated struct{ Policy map[string]any }
 	if err := toml.Unmarshal(text, &stated); err != nil {
@@ -126,13 +129,13 @@ func (f File) checkStated(text []byte, required []string) error {
 	var missing []string
 	for _, key := range required {
 		if stated.Policy[key] == nil && (f.Network != "" || !(Setting{Key: "policy." + key}).isAboutFunds()) {
-			missing = append(missing, key)
+			missing = append(missing, "policy."+key)
 		}
 	}
 	if missing == nil {
 		return nil
 	}
-	return hint.Add(fmt.Errorf("[policy] lacks %s, so the file may be truncated", strings.Join(missing, ", ")),
+	return hint.Add(fmt.Errorf("the file lacks %s, so it may be truncated", strings.Join(missing, ", ")),
 		"put the whole file back, or add these keys; 'frostfed admin config --default mainnet' prints all keys")
 }
 
@@ -174,34 +177,41 @@ func documentOf(settings []Setting) (document reflect.Value, store func()) {
 	}
 }
 
-// Write stores the file in a data folder, which must exist. It replaces an earlier file atomically.
+// Write stores the file in a data folder, which must exist. It replaces an earlier file atomically. It writes only the
+// brakes and the settings that differ from their defaults, because TOML would refuse to have a key appended again.
 func (f File) Write(dir string) error {
-	if err := durable.Replace(Path(dir), f.Text(), 0o600); err != nil {
+	text := f.text(func(s Setting) bool {
+		return s.isBrake() || !s.isDefault() || s.Key == "network" && f.Network != ""
+	})
+	if err := durable.Replace(Path(dir), text, 0o600); err != nil {
 		return fmt.Errorf("write the configuration: %w", err)
 	}
 	return nil
 }
 
 // Text returns the file as TOML, with a comment for each key. Without a network, it leaves out the keys about funds.
-func (f File) Text() []byte {
+func (f File) Text() []byte { return f.text(func(Setting) bool { return true }) }
+
+// text writes dotted keys, because a [section] would capture the lines that an operator appends.
+func (f File) text(includes func(Setting) bool) []byte {
 	var b bytes.Buffer
-	b.WriteString("# Settings of a frostfed member. Check a change with 'frostfed doctor --preflight'.\n")
+	b.WriteString(comment("Settings of a frostfed member. 'frostfed admin config' prints all keys. " +
+		"Check a change with 'frostfed doctor --preflight'."))
 	current := ""
 	for _, s := range f.Settings() {
-		if f.Network == "" && s.isAboutFunds() {
+		if f.Network == "" && s.isAboutFunds() || !includes(s) {
 			continue
 		}
-		key := s.Key
-		if section, name, ok := strings.Cut(s.Key, "."); ok {
-			if section != current {
-				fmt.Fprintf(&b, "\n%s[%s]\n", comment(sectionHelp[section]), section)
-			}
-			current, key = section, name
+		if section, _, ok := strings.Cut(s.Key, "."); ok && section != current {
+			current = section
+			fmt.Fprintf(&b, "\n%s", comment(sectionHelp[section]))
 		}
-		fmt.Fprintf(&b, "\n%s%s = %s\n", comment(s.Doc), key, s.Text())
+		fmt.Fprintf(&b, "\n%s%s = %s\n", comment(s.Doc), s.Key, s.Text())
 	}
 	return b.Bytes()
 }
+
+func (s Setting) isDefault() bool { return s.Text() == Setting{field: s.standard}.Text() }
 
 // Text returns the setting's value as TOML.
 func (s Setting) Text() string {

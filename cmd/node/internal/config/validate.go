@@ -42,7 +42,7 @@ func (f File) Validate() error {
 func (f File) checkNoFunds() error {
 	var keys []string
 	for _, s := range f.Settings() {
-		if s.isAboutFunds() && s.Text() != (Setting{field: s.standard}).Text() {
+		if s.isAboutFunds() && !s.isDefault() {
 			keys = append(keys, s.Key)
 		}
 	}

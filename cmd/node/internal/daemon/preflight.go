@@ -87,7 +87,7 @@ func CheckNetwork(f config.File, network string, holdsBitcoin bool) error {
 		err := fmt.Errorf("%w: network is %q, but the federation only signs", config.ErrInvalid, f.Network)
 		return hint.Add(err, "to hold bitcoin, the first founder must start again with "+
 			"'frostfed init --dir NEW --name NAME --network %s'; "+
-			"to only sign, remove network and the section [chain] from %s", f.Network, config.Name)
+			"to only sign, remove network and chain.* from %s", f.Network, config.Name)
 	}
 	err := fmt.Errorf("%w: network is %q, but the federation is on %q", config.ErrInvalid, f.Network, network)
 	return hint.Add(err, "set network = %q in %s, and name a Bitcoin node of that network", network, config.Name)

@@ -146,7 +146,7 @@ func (e *exam) askPoolNode(ctx context.Context) []Check {
 		err = source.Probe(ctx)
 	}
 	if err != nil {
-		return failed(name, err, "check the section [pool] of "+config.Name)
+		return failed(name, err, "check pool.* of "+config.Name)
 	}
 	return []Check{ok(name, "it answers")}
 }

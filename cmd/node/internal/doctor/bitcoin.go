@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 )
 
-const checkNode = "check that the node runs, and that the section [chain] of config.toml names it and its credentials"
+const checkNode = "check that the node runs, and that chain.* of config.toml names it and its credentials"
 
 // checkBitcoin asks the configured Bitcoin node, and compares the clock with its blocks.
 func (e *exam) checkBitcoin(ctx context.Context) []Check {

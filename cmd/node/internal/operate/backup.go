@@ -113,7 +113,7 @@ checks it. The daemon may keep running.
 
 The seed never changes, so one backup is enough. The recovery file does change: set
 recovery_copy in config.toml, so that the daemon keeps a current copy on another disk.
-A restore brings back today's settings, so make a new backup after you change [policy].
+A restore brings back today's settings, so make a new backup after you change policy.*.
 
 Keep FILE and the passphrase in different places. Anybody who has both can decrypt all key
 shares of this member, including shares that it receives later. See docs/run/recover.md.
@@ -307,7 +307,7 @@ func (b *backupCommands) restore(cmd *cobra.Command, path string) error {
 			fmt.Fprintf(w, "\nThe member is restored in %s. Next:\n", cli.Clean(dir))
 			fmt.Fprintln(w, "  - Make sure that the old member is switched off, and stays off.")
 			fmt.Fprintln(w, "  - config.toml dates from the day of the backup. Repeat any later changes, above all")
-			fmt.Fprintln(w, "    to the spending limits and the validator in [policy].")
+			fmt.Fprintln(w, "    to the spending limits and the validator in policy.*.")
 			fmt.Fprintln(w, "  - Ask another operator for the output of 'frostfed member invite'. If no member has")
 			fmt.Fprintln(w, "    a database left, see 'frostfed rescue'.")
 			fmt.Fprintf(w, "  - Rejoin: %s\n", b.Next("join --restored INVITATION"))

@@ -27,7 +27,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
-const bitcoinNodeHint = "check that the node runs and has synced, and check [chain] in config.toml; " +
+const bitcoinNodeHint = "check that the node runs and has synced, and check chain.* in config.toml; " +
 	"a new regtest node must mine a block first"
 
 type foundFlags struct {
@@ -160,7 +160,7 @@ func runFounding(cmd *cobra.Command, a *cli.App, flags foundFlags) (err error) {
 	}
 	if file.Network != "" && flags.network != "" {
 		return cli.Usage(fmt.Errorf("--network is for a member that only signs, not one with a %s node", file.Network),
-			"leave the flag out; to only sign, remove network and [chain] from config.toml")
+			"leave the flag out; to only sign, remove network and chain.* from config.toml")
 	}
 	flags.network = cmp.Or(flags.network, file.Network)
 	if file.Network == "" && flags.name != "" {
@@ -186,7 +186,7 @@ func runFounding(cmd *cobra.Command, a *cli.App, flags foundFlags) (err error) {
 		defer func() { _ = closeChain() }() // the founding has its result by then
 		if flags.name != "" && !cmd.Flags().Changed("birthday") {
 			if terms.Birthday, err = daemon.Birthday(ctx, backend); err != nil {
-				return cli.NotReady(err, bitcoinNodeHint+". To only sign, remove network and [chain] from that file")
+				return cli.NotReady(err, bitcoinNodeHint+". To only sign, remove network and chain.* from that file")
 			}
 		}
 		f.cfg.Funds = funds.New(funds.Config{Chain: backend, Terms: *terms})
@@ -209,7 +209,7 @@ func runFounding(cmd *cobra.Command, a *cli.App, flags foundFlags) (err error) {
 		return daemon.CheckNetwork(file, file.Network, false)
 	case errors.Is(err, frostfed.ErrFunds):
 		return cli.Hinted(errors.New("the federation holds bitcoin, but this member was made to only sign"),
-			"set network and [chain] in config.toml, and start again")
+			"set network and chain.* in config.toml, and start again")
 	case errors.Is(err, p2p.ErrNoDHT) && !f.cfg.PublicNetwork:
 		return cli.NotReady(err, "check this machine's network and the seed nodes; an IPFS node needs --public-network")
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):

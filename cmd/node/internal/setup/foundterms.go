@@ -83,7 +83,7 @@ func (t *termFlags) terms(cmd *cobra.Command, network string) (terms *funds.Term
 	hasBonds := cmd.Flags().Changed("bonds")
 	if given := changedFlags(cmd, bitcoinFlagNames); network == "" && len(given) > 0 {
 		err := fmt.Errorf("--%s needs a federation that holds bitcoin", given[0])
-		return nil, cli.Usage(err, "set network and [chain] in config.toml")
+		return nil, cli.Usage(err, "set network and chain.* in config.toml")
 	}
 	if given := changedFlags(cmd, bondFlagNames); !hasBonds && len(given) > 0 {
 		return nil, cli.Usage(fmt.Errorf("--%s is about bonds", given[0]), "give --bonds too")
