@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"net"
 	"os"
 	"regexp"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/test/testutil/kit"
@@ -264,4 +266,30 @@ func TestDefaultSettingsNeedNoMember(t *testing.T) {
 	term := terminal{t, ""}
 	term.run("admin config --default signet", cli.ExitOK, `^network = "signet"`)
 	term.run("admin config --default moonnet", cli.ExitUsage, "moonnet")
+}
+
+// The flags for other addresses set a setting, and package config tests those.
+func TestEachFlagTakesDaysOrHostAndPort(t *testing.T) {
+	const refusal = "not a duration"
+	isURL := regexp.MustCompile(`\bURL\b|JSON-RPC`)
+	walk(rootCmd(new(cli.App)), func(c *cobra.Command) {
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			var cases map[string]string
+			if f.Value.Type() == "duration" || strings.HasPrefix(f.Usage, "how long") {
+				cases = map[string]string{
+					"2d": "48h0m0s", "0.5d30m": "12h30m0s", "90s": "1m30s", "7": refusal, "999999d": refusal,
+				}
+			} else if isURL.MatchString(f.Usage) {
+				cases = map[string]string{"localhost:9": "http://localhost:9", "a.org:9": "https://a.org:9"}
+			}
+			for text, want := range cases {
+				t.Run(c.CommandPath()+" --"+f.Name+" "+text, func(t *testing.T) {
+					err := f.Value.Set(text)
+					if got := fmt.Sprint(f.Value, err); !strings.Contains(got, want) {
+						t.Errorf("value and error = %s, want %s", got, want)
+					}
+				})
+			}
+		})
+	})
 }

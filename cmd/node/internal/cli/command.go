@@ -68,6 +68,8 @@ func (a *App) prepare(c *cobra.Command) {
 	} else if c.Args == nil {
 		c.Args = arguments(c.Use)
 	}
+	c.Flags().VisitAll(acceptShortForm)
+	c.PersistentFlags().VisitAll(acceptShortForm)
 	work := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		a.begun = true

@@ -20,7 +20,7 @@ import (
 type remoteFlags struct{ address, tokenFile, certFile string }
 
 func (r *remoteFlags) register(flags *pflag.FlagSet) {
-	flags.StringVar(&r.address, "api", "", "call the member at this `ADDRESS`: a URL, or the path of a socket")
+	flags.StringVar(&r.address, "api", "", "call the member at this `ADDRESS`: HOST:PORT, a URL or a socket's path")
 	flags.StringVar(&r.tokenFile, "token-file", "", "`FILE` with the token for calls to the member")
 	flags.StringVar(&r.certFile, "api-cert", "", "trust only the TLS certificate in this `FILE`, such as its api.crt")
 }

@@ -163,9 +163,9 @@ func TestEachWrongValueIsNamedByItsKey(t *testing.T) {
 	for text, want := range map[string]string{
 		`lisen = []`:   `line 2: unknown key "lisen"`,
 		`quic = "yes"`: `line 2, column 8: key "quic": toml: cannot decode TOML string into type bool`,
-		`listen = []`:  "listen: a multiaddr is needed",
+		`listen = []`:  "listen: an address is needed",
 		`listen = ["/ip4/0.0.0.0/udp/1/quic-v1"]`:     "listen: ",
-		`announce = ["example.org:9470"]`:             "announce: ",
+		`announce = ["192.0.2.999:9470"]`:             "announce: ",
 		`seeds = ["/ip4/192.0.2.1/tcp/1"]`:            "seeds: ",
 		`reachability = "nat"`:                        `reachability: "nat" is unknown`,
 		`log_level = "loud"`:                          `log_level: "loud" is unknown`,
@@ -204,6 +204,42 @@ func TestEachWrongValueIsNamedByItsKey(t *testing.T) {
 			t.Errorf("Load of %s: %v; want one problem with %q", text, err, want)
 		} else if strings.Contains(err.Error(), "secret@") {
 			t.Errorf("Load of %s repeats the password: %v", text, err)
+		}
+	}
+}
+
+func TestEachAddressMayBeHostAndPort(t *testing.T) {
+	kinds := []string{`^(Addresses|Seed nodes)`, `^IP address and port`, `^(For http: a )?URL`} // by description
+	for short, want := range map[string][3]string{
+		"192.0.2.1:9":    {"/ip4/192.0.2.1/tcp/9", "192.0.2.1:9", "https://192.0.2.1:9"},
+		"[::1]:9":        {"/ip6/::1/tcp/9", "[::1]:9", "http://[::1]:9"},
+		"localhost:9":    {"/ip4/127.0.0.1/tcp/9", "127.0.0.1:9", "http://localhost:9"},
+		":9":             {"/ip4/0.0.0.0/tcp/9", "0.0.0.0:9", ":9"},
+		"a.org:9/tls/ws": {"/dns/a.org/tcp/9/tls/ws", "a.org:9/tls/ws", "https://a.org:9/tls/ws"},
+	} {
+		for i, s := range new(File).Settings() {
+			kind := slices.IndexFunc(kinds, func(k string) bool { return regexp.MustCompile(k).MatchString(s.Doc) })
+			if kind < 0 {
+				if s.expand != nil {
+					t.Errorf("%s is not described as an address", s.Key)
+				}
+				continue
+			}
+			format := "%q"
+			if s.field.Kind() == reflect.Slice {
+				format = "[%q]"
+			}
+			check := func(source, text string, env map[string]string) {
+				// Most of these settings are valid only together with others.
+				f, _ := load(t, text, func(f *File) { f.ApplyEnv(func(name string) string { return env[name] }) })
+				if got := f.Settings()[i].Text(); got != fmt.Sprintf(format, want[kind]) {
+					t.Errorf("%s = %s is read as %s, want %s", source, short, got, want[kind])
+				}
+			}
+			check(s.Key, s.Key+" = "+fmt.Sprintf(format, short), nil)
+			if s.Env != "" {
+				check(s.Env, "", map[string]string{s.Env: short})
+			}
 		}
 	}
 }

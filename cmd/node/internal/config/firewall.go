@@ -43,7 +43,7 @@ func (f File) checkWebSocket() error {
 			"give both, or listen on /ws behind a reverse proxy that has the certificate")
 	case !needed && f.Certificate != (p2p.Certificate{}):
 		return hint.New("websocket.cert_file and websocket.key_file are only for a /tls/ws address in listen",
-			"add /ip4/0.0.0.0/tcp/443/tls/ws to listen, or remove the two files")
+			"add 0.0.0.0:443/tls/ws to listen, or remove the two files")
 	}
 	return nil
 }

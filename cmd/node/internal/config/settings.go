@@ -14,7 +14,8 @@ type Setting struct {
 	Env        string // the environment variable that overrides the key, or ""
 	Reloadable bool   // whether a change takes effect without a restart
 
-	field, standard reflect.Value // the field in the File, and its default
+	field, standard reflect.Value       // the field in the File, and its default
+	expand          func(string) string // nil unless the value is a network address
 }
 
 // Value returns the setting's value in the file that has listed it.
@@ -30,6 +31,8 @@ func setting[T any](key string, field *T, standard T, doc ...string) Setting {
 func (s Setting) env(name string) Setting { s.Env = name; return s }
 func (s Setting) reloadable() Setting     { s.Reloadable = true; return s }
 
+func (s Setting) address(expand func(string) string) Setting { s.expand = expand; return s }
+
 // isAboutFunds reports whether only a federation that holds bitcoin uses the setting.
 func (s Setting) isAboutFunds() bool {
 	section, name, _ := strings.Cut(s.Key, ".")
@@ -40,7 +43,7 @@ func (s Setting) isAboutFunds() bool {
 // sectionHelp describes the sections of the file.
 var sectionHelp = map[string]string{
 	"proxy":     "A SOCKS5 proxy, such as Tor, that hides this member's address. See docs/run/network.md.",
-	"websocket": "For listening on a /tls/ws address, such as /ip4/0.0.0.0/tcp/443/tls/ws.",
+	"websocket": "For listening on a /tls/ws address, such as 0.0.0.0:443/tls/ws.",
 	"api":       "Further listeners for the API. The socket api.sock in the data folder always has all rights.",
 	"chain":     "This member's own Bitcoin node.",
 	"policy":    `Rules by which this member approves. Amounts carry a unit, as in "0.5btc" or "2000sat".`,
@@ -59,14 +62,14 @@ func (f *File) Settings() []Setting {
 			"Bitcoin network, as in the charter: mainnet, testnet4, signet or regtest. Empty: the federation only",
 			"signs."),
 		setting("listen", &f.Listen, peering.ListenOn(peering.DefaultPort),
-			"Multiaddrs on which to listen for other members. A machine without IPv6, or without IPv4, leaves out",
-			"the wildcard address of that version.").env("FROSTFED_LISTEN"),
+			"Addresses on which to listen for other members. A machine without IPv6, or without IPv4, leaves out",
+			"the wildcard address of that version.").env("FROSTFED_LISTEN").address(expandMultiaddr),
 		setting("announce", &f.Announce, none,
-			"Multiaddrs at which other nodes reach this member, if they differ from this machine's addresses, such as",
-			"/dns4/alice.example.org/tcp/9470."),
+			"Addresses at which other nodes reach this member, if they differ from this machine's addresses, such as",
+			"alice.example.org:9470.").address(expandMultiaddr),
 		setting("seeds", &f.Seeds, none,
-			"Seed nodes (bootstrap nodes): multiaddrs that end in /p2p/ID, or /dnsaddr/NAME. They are needed only if",
-			"the addresses on the members' cards are unreachable.").env("FROSTFED_SEEDS"),
+			"Seed nodes (bootstrap nodes): addresses that end in /p2p/ID, or /dnsaddr/NAME. They are needed only if",
+			"the addresses on the members' cards are unreachable.").env("FROSTFED_SEEDS").address(expandMultiaddr),
 		setting("public_network", &f.PublicNetwork, Ask,
 			"yes: meet the other members through the public IPFS DHT and its relays. Third parties then learn this",
 			"member's address and whom it connects to. Seed nodes must then be IPFS nodes; without any, the",
@@ -89,12 +92,12 @@ func (f *File) Settings() []Setting {
 			env("FROSTFED_RECOVERY_COPY"),
 		setting("metrics", &f.API.Metrics, "",
 			"IP address and port for /metrics, /livez and /readyz, such as 127.0.0.1:9471. Anyone who reaches the",
-			"port can read them. Empty: off.").env("FROSTFED_METRICS"),
+			"port can read them. Empty: off.").env("FROSTFED_METRICS").address(expandIP),
 		setting("log_level", &f.LogLevel, "info", "debug, info, warn or error.").env("FROSTFED_LOG_LEVEL").reloadable(),
 
 		setting("proxy.address", &f.Proxy.Address, "",
 			"IP address and port of the proxy for all connections with other nodes, such as 127.0.0.1:9050. It needs",
-			"listen = []. The Bitcoin node is not reached through it. Empty: no proxy."),
+			"listen = []. The Bitcoin node is not reached through it. Empty: no proxy.").address(expandIP),
 		setting("proxy.user", &f.Proxy.User, "", "User, if the proxy asks for a login."),
 		setting("proxy.password_file", &f.Proxy.PasswordFile, "", "File whose first line is that user's password."),
 
@@ -105,10 +108,11 @@ func (f *File) Settings() []Setting {
 
 		setting("api.listen", &f.API.Listen, "",
 			"IP address and port for callers with a token, such as 127.0.0.1:9472. It uses TLS unless it is",
-			"a loopback address and api.cert_file is empty. Empty: off.").env("FROSTFED_API_LISTEN"),
+			"a loopback address and api.cert_file is empty. Empty: off.").env("FROSTFED_API_LISTEN").address(expandIP),
 		setting("api.page", &f.API.Page, "",
 			"IP address and port of the member's page, such as 0.0.0.0:9473 in a container. It uses TLS under",
-			"the same rule as api.listen. Empty: a free port of 127.0.0.1.").env("FROSTFED_API_PAGE"),
+			"the same rule as api.listen. Empty: a free port of 127.0.0.1.").env("FROSTFED_API_PAGE").
+			address(expandIP),
 		setting("api.hosts", &f.API.Hosts, none,
 			"Host names by which callers reach api.listen and api.page. IP addresses and localhost always work."),
 		setting("api.cert_file", &f.API.CertFile, "",
@@ -118,7 +122,7 @@ func (f *File) Settings() []Setting {
 
 		setting("chain.url", &f.Chain.URL, rpcURLs[f.Network],
 			"URL of the node's JSON-RPC interface. The default has Bitcoin Core's port for the network.",
-		).env("FROSTFED_CHAIN_URL"),
+		).env("FROSTFED_CHAIN_URL").address(ExpandURL),
 		setting("chain.cookie_file", &f.Chain.CookieFile, "",
 			"Bitcoin Core's cookie file, which is read for each call. It takes precedence over chain.user."),
 		setting("chain.user", &f.Chain.User, "", "RPC user, together with chain.password_file."),
@@ -156,7 +160,8 @@ func (f *File) Settings() []Setting {
 		setting("pool.command", &f.Pool.Command, "",
 			"For command: a program that gets a block's hash and prints the weights. Exit code 75: not known yet."),
 		setting("pool.url", &f.Pool.URL, "",
-			"For http: a URL in which {block} stands for a block's hash. Status 202: not known yet."),
+			"For http: a URL in which {block} stands for a block's hash. Status 202: not known yet.").
+			address(ExpandURL),
 		setting("pool.max_accounts", &f.Funds.Pool.MaxAccounts, 2_000_000,
 			"Largest number of miners in a reward for which this member votes."),
 		setting("pool.address_file", &f.Pool.AddressFile, "",
@@ -165,7 +170,7 @@ func (f *File) Settings() []Setting {
 			"Folder for the pool's statements, tables and last wills, which hold no secret."),
 		setting("pool.public", &f.Pool.Public, "",
 			"IP address and port at which anybody can read that folder and the page for miners, such as",
-			"127.0.0.1:9482. Last wills protect miners only if keepers can copy them. Empty: off."),
+			"127.0.0.1:9482. Last wills protect miners only if keepers can copy them. Empty: off.").address(expandIP),
 	}
 }
 

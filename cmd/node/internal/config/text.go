@@ -76,6 +76,7 @@ func loadFile(dir string, required []string, overrides []func(*File)) (File, err
 	for _, override := range overrides {
 		override(&f)
 	}
+	f.Expand()
 	for _, problem := range hint.Split(f.Validate()) {
 		if isInFile[problem.Error()] {
 			problems = append(problems, inFile(problem))
@@ -95,6 +96,7 @@ func decode(text []byte) (f File, isDecoded bool, _ error) {
 	document, store := documentOf(f.Settings())
 	err := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(document.Addr().Interface())
 	store()
+	f.Expand()
 
 	var unknown *toml.StrictMissingError
 	var malformed *toml.DecodeError

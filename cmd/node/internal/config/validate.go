@@ -75,7 +75,7 @@ func about(key string, err error) error {
 func (f File) checkPeering() error {
 	var problems []error
 	if len(f.Listen) == 0 && f.Proxy.Address == "" {
-		problems = append(problems, errors.New("listen: a multiaddr is needed, such as /ip4/0.0.0.0/tcp/9470"))
+		problems = append(problems, errors.New("listen: an address is needed, such as 0.0.0.0:9470"))
 	}
 	for _, addr := range f.Listen {
 		problems = append(problems, about("listen", p2p.CheckListen(addr, f.QUIC)))

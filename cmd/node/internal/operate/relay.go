@@ -48,8 +48,8 @@ the environment variables FROSTFED_LISTEN, FROSTFED_SEEDS, FROSTFED_METRICS and
 FROSTFED_LOG_LEVEL instead of the corresponding flags.
 
 JSON: seeds.`,
-		Example: `  frostfed relay --announce /dns4/seed.example.org/tcp/9470 --charter charter.toml
-  frostfed relay --listen /ip4/0.0.0.0/tcp/443 --metrics 127.0.0.1:9471`,
+		Example: `  frostfed relay --announce seed.example.org:9470 --charter charter.toml
+  frostfed relay --listen 0.0.0.0:443 --metrics 127.0.0.1:9471`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cli.AsDaemon(cmd.Context(), a, f.logFormat, func(ctx context.Context, env daemon.Env) error {
 				return runRelay(ctx, a, env, f)
@@ -57,11 +57,11 @@ JSON: seeds.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.listen, "listen", nil, "multiaddr to listen on (repeatable)")
-	flags.StringArrayVar(&f.seeds, "seed", nil, "multiaddr of a relay or a member, ending in /p2p/ID (repeatable)")
+	flags.StringArrayVar(&f.listen, "listen", nil, "`HOST:PORT` to listen on (repeatable)")
+	flags.StringArrayVar(&f.seeds, "seed", nil, "`HOST:PORT/p2p/ID` of a relay or a member (repeatable)")
 	flags.StringVar(&f.metrics, "metrics", "", "IP address and port for /metrics, /livez and /readyz")
 	flags.StringVar(&f.logLevel, "log-level", "", "debug, info, warn or error")
-	flags.StringArrayVar(&f.announce, "announce", nil, "multiaddr at which peers reach this node (repeatable)")
+	flags.StringArrayVar(&f.announce, "announce", nil, "`HOST:PORT` at which peers reach this node (repeatable)")
 	flags.StringArrayVar(&f.charters, "charter", nil, "charter `file` of a federation to relay for (repeatable)")
 	flags.StringArrayVar(&f.cards, "card", nil, "card `file` of a later member to relay for (repeatable)")
 	flags.BoolVar(&f.quic, "quic", false, "allow /udp/PORT/quic-v1 in --listen")
@@ -87,6 +87,7 @@ func runRelay(ctx context.Context, a *cli.App, env daemon.Env, f relayFlags) err
 	file.Announce, file.QUIC, file.NoRelay = f.announce, f.quic, f.noRelay
 	file.Certificate = f.certificate
 	file.API, file.Chain = server.Config{Metrics: file.API.Metrics}, config.Default("regtest").Chain
+	file.Expand()
 	o := daemon.RelayOptions{Dir: filepath.Join(dir, "relay"), File: file}
 	problems := []error{err, file.Validate(), file.CheckPorts(false)}
 	for _, path := range f.charters {

@@ -3,7 +3,6 @@ package operate
 import (
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 	"time"
 
@@ -21,7 +20,8 @@ func tokenCmd(a *cli.App) *cobra.Command {
 }
 
 func tokenNewCmd(a *cli.App) *cobra.Command {
-	var right, expires string
+	var right string
+	var expires time.Duration
 	var keys []string
 	cmd := &cobra.Command{
 		Use:   "new NAME --right RIGHT",
@@ -45,12 +45,12 @@ JSON: CreateTokenResponse of the API.`,
   frostfed admin token new shop --right propose --expires 90d
   frostfed admin token new releases --right propose --key releases`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			req := &pb.CreateTokenRequest{Name: args[0]}
+			req := &pb.CreateTokenRequest{Name: args[0], Ttl: durationpb.New(expires)}
 			if req.Right, err = parseRight(right); err != nil {
 				return err
 			}
-			if req.Ttl, err = parseTokenLifetime(expires); err != nil {
-				return err
+			if expires < time.Second {
+				return cli.Usage(fmt.Errorf("--expires %v is too short", expires), "give, for example, --expires 30d")
 			}
 			req.SigningKeys = protocols.Map(keys, func(key string) string { return "keys/" + key })
 			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.CreateToken, req)
@@ -64,7 +64,8 @@ JSON: CreateTokenResponse of the API.`,
 	flags := cmd.Flags()
 	flags.StringVar(&right, "right", "", "the token's `RIGHT`: read, propose, approve or admin")
 	flags.StringArrayVar(&keys, "key", nil, "let it change nothing but signing requests of this `KEY`; repeatable")
-	flags.StringVar(&expires, "expires", "365d", "how long the token is valid, such as 30d or 12h")
+	flags.DurationVar(&expires, "expires", 365*24*time.Hour, "how long the token is valid, such as 30d or 12h")
+	flags.Lookup("expires").DefValue = "365d"
 	return cmd
 }
 
@@ -75,21 +76,6 @@ func parseRight(text string) (pb.Right, error) {
 		return 0, cli.Usage(err, "give --right read, propose, approve or admin")
 	}
 	return right, nil
-}
-
-// parseTokenLifetime reads a number of days, or a duration as Go writes it.
-func parseTokenLifetime(text string) (*durationpb.Duration, error) {
-	lifetime, err := time.ParseDuration(text)
-	if days, isDays := strings.CutSuffix(text, "d"); isDays {
-		var n uint64
-		n, err = strconv.ParseUint(days, 10, 16) // so few days cannot overflow
-		lifetime = time.Duration(n) * 24 * time.Hour
-	}
-	if err != nil || lifetime < time.Second {
-		err := fmt.Errorf("--expires %q is not a time from now", text)
-		return nil, cli.Usage(err, "give, for example, --expires 30d")
-	}
-	return durationpb.New(lifetime), nil
 }
 
 func tokenListCmd(a *cli.App) *cobra.Command {

@@ -57,7 +57,7 @@ their own --dir and --port.
 After 'frostfed found' or 'frostfed join', make a backup with 'frostfed backup create'.
 
 JSON: dir, config, name, network, card.`,
-		Example: `  frostfed init --name alice --network signet --announce /dns4/alice.example.org/tcp/9470
+		Example: `  frostfed init --name alice --network signet --announce alice.example.org:9470
   frostfed init --name bob --network regtest --dir bob --port 9501 \
       --chain-url http://127.0.0.1:18443 --chain-cookie-file ~/.bitcoin/regtest/.cookie`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return initMember(cmd, a, f) },
@@ -66,10 +66,10 @@ JSON: dir, config, name, network, card.`,
 	flags.StringVar(&f.name, "name", "", "name of the member, which the other members see")
 	cli.AddNetworkFlag(cmd, &f.network, "")
 	flags.Uint16Var(&f.port, "port", peering.DefaultPort, "TCP port on which other members reach this member")
-	flags.StringArrayVar(&f.listen, "listen", nil, "multiaddr to listen on, in place of --port (repeatable)")
+	flags.StringArrayVar(&f.listen, "listen", nil, "`HOST:PORT` to listen on, in place of --port (repeatable)")
 	flags.StringArrayVar(&f.announce, "announce", nil,
-		"multiaddr at which peers reach this member, if this machine does not have that address (repeatable)")
-	flags.StringArrayVar(&f.seeds, "seed", nil, "multiaddr of a relay or a member, ending in /p2p/ID (repeatable)")
+		"`HOST:PORT` at which peers reach this member, if this machine does not have that address (repeatable)")
+	flags.StringArrayVar(&f.seeds, "seed", nil, "`HOST:PORT/p2p/ID` of a relay or a member (repeatable)")
 	addPublicNetworkFlag(cmd)
 	flags.BoolVar(&f.lan, "lan", false, "all members are in one private network")
 	flags.StringVar(&f.proxy, "proxy", "",
@@ -172,6 +172,7 @@ func (f initFlags) file(home string) config.File {
 		}
 	}
 	file.Chain = c
+	file.Expand()
 	return file
 }
 
