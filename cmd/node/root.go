@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 
 	"github.com/spf13/cobra"
@@ -67,6 +68,7 @@ func helpSections(a *cli.App) []section {
 }
 
 func rootCmd(a *cli.App) *cobra.Command {
+	var showsVersion bool
 	root := &cobra.Command{
 		Use:   "frostfed",
 		Short: "Hold a Bitcoin key together with other members, and sign with t of n",
@@ -85,7 +87,17 @@ Exit codes: 0 ok, 1 error, 2 wrong usage, 3 not ready, 4 refused, 5 halted,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
 			return cmp.Or(refuseUnusedFlags(cmd), a.CheckGlobalFlags(cmd))
 		},
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case showsVersion:
+				return operate.VersionCmd(a).RunE(cmd, nil)
+			case cmd.Flags().NFlag() > 0: // probably a script, which success would mislead
+				return cli.Usage(errors.New("frostfed needs a command"), "")
+			}
+			return cmd.Help()
+		},
 	}
+	root.Flags().BoolVar(&showsVersion, "version", false, "print the version")
 	for _, s := range helpSections(a) {
 		root.AddGroup(&cobra.Group{ID: s.title, Title: s.title})
 		for _, c := range s.commands {

@@ -21,7 +21,6 @@ func (a *App) Attach(root *cobra.Command) {
 	flags.StringVar(&a.Folder, "dir", "", "data folder of the member (default $FROSTFED_DIR or ~/.frostfed)")
 	flags.BoolVar(&a.JSON, "json", false, "print the result as one line of JSON, or one line for each event")
 	a.remote.register(flags)
-	onlyCommands(root)
 	a.prepare(root)
 }
 
