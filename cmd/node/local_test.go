@@ -24,25 +24,28 @@ import (
 func startLocal(t *testing.T, dir string) (_ *exec.Cmd, commands []string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "frostfed", "demo", "local", "--dir", dir)
-	cmd.Stderr = t.Output()
+	cmd.Stdin, cmd.Stderr = strings.NewReader("\n"), t.Output()
 	stdout, err := cmd.StdoutPipe()
 	if err := errors.Join(err, cmd.Start()); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Wait() })
-	pages := 0
-	for lines := bufio.NewScanner(stdout); !strings.HasPrefix(lines.Text(), "Ctrl-C"); {
+	pages := make(map[string]bool)
+	for lines, tables := bufio.NewScanner(stdout), 0; tables < 2; {
 		if !lines.Scan() {
 			t.Fatal("the output ends before the guide does")
 		}
 		t.Log(lines.Text())
-		pages += strings.Count(lines.Text(), "/#t=")
+		tables += strings.Count(lines.Text(), "Press Enter")
+		if _, secret, ok := strings.Cut(lines.Text(), "/#t="); ok {
+			pages[secret] = true
+		}
 		if command, ok := strings.CutPrefix(lines.Text(), "     "); ok {
 			commands = append(commands, command)
 		}
 	}
-	if pages < 4 {
-		t.Errorf("the guide names %d pages, want one for each member", pages)
+	if len(pages) < 8 {
+		t.Errorf("the output has %d links, want one for each member, and another after Enter", len(pages))
 	}
 	return cmd, commands
 }

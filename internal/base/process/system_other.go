@@ -14,3 +14,6 @@ func killGroup(*exec.Cmd) {}
 func ReapOrphans(context.Context) {}
 
 func openFileLimit() (limit uint64, ok bool) { return 0, false }
+
+// FailBackgroundReads does nothing, because this system has no job control.
+func FailBackgroundReads() {}

@@ -62,3 +62,6 @@ func openFileLimit() (limit uint64, ok bool) {
 	err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l)
 	return uint64(l.Cur), err == nil //nolint:unconvert // the type differs by system
 }
+
+// FailBackgroundReads makes a read from the terminal fail in a background job. By default it would suspend the job.
+func FailBackgroundReads() { signal.Ignore(syscall.SIGTTIN) }

@@ -86,11 +86,11 @@ func (f *federation) guide(ctx context.Context) (g guide, _ error) {
 		if !slices.Contains(seated, m) && (m.name != newcomer || !isNew) {
 			continue
 		}
-		session, err := m.CreateSession(ctx, &pb.CreateSessionRequest{Right: pb.Right_RIGHT_ADMIN})
+		e, err := m.entry(ctx)
 		if err != nil {
 			return g, err
 		}
-		g.Members = append(g.Members, entry{m.name, m.cmd.Process.Pid, session.PageUrl + "#t=" + session.Secret})
+		g.Members = append(g.Members, e)
 	}
 	funds := balance.SpendableSat + balance.ImmatureSat + balance.ReservedSat
 	g.summary = fmt.Sprintf("Any %d of the %d members sign. The wallet holds %s, and a block is mined every %v.",
@@ -141,13 +141,7 @@ func (f folder) things(seated []*member, threshold int, isNew bool, payoutID str
 
 func (g guide) print(w io.Writer, f folder) {
 	fmt.Fprintf(w, "%s\n\n", g.summary)
-	var rows [][]string
-	for _, m := range g.Members {
-		rows = append(rows, []string{m.Name, fmt.Sprint(m.PID), m.Page})
-	}
-	cli.Table(w, "NAME PROCESS PAGE", rows)
-	fmt.Fprintf(w, "\nA link logs in once, within a minute. For a new link: %s\n",
-		f.command(g.Members[0].Name, "open --print"))
+	printLinks(w, g.Members)
 	fmt.Fprintf(w, "A member's passphrase is in %s.\n", cli.Clean(f.path("NAME", daemon.LocalnetPassphrase)))
 	fmt.Fprintln(w, "\nTry these in order, in another terminal in this directory:")
 	for i, t := range g.Things {

@@ -92,6 +92,7 @@ func (f *federation) run(ctx context.Context) (err error) {
 	if err := f.start(ctx); err != nil {
 		return err
 	}
+	enters := f.enters(ctx)
 	for blocks := time.Tick(blockInterval); !hasLostGoRun(parent); {
 		select {
 		case <-ctx.Done():
@@ -100,6 +101,8 @@ func (f *federation) run(ctx context.Context) (err error) {
 			if ctx.Err() == nil {
 				fmt.Fprintf(f.Err, "%s has stopped (%v), and returns at the next start.\n", m.name, m.cmd.ProcessState)
 			}
+		case <-enters:
+			f.printFreshLinks(ctx)
 		case <-blocks:
 			if _, err := f.chain.Mine(1, chaintest.Script()); err != nil {
 				return err

@@ -1,0 +1,60 @@
+package local
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/process"
+)
+
+// entry returns the member's row of the guide, with a fresh link to its page.
+func (m *member) entry(ctx context.Context) (entry, error) {
+	ctx, cancel := context.WithTimeout(ctx, blockInterval) // a frozen member must not stop the mining
+	defer cancel()
+	session, err := m.CreateSession(ctx, &pb.CreateSessionRequest{Right: pb.Right_RIGHT_ADMIN})
+	return entry{m.name, m.cmd.Process.Pid, session.GetPageUrl() + "#t=" + session.GetSecret()}, err
+}
+
+func printLinks(w io.Writer, entries []entry) {
+	var rows [][]string
+	for _, e := range entries {
+		rows = append(rows, []string{e.Name, fmt.Sprint(e.PID), e.Page})
+	}
+	cli.Table(w, "NAME PROCESS PAGE", rows)
+	fmt.Fprintln(w, "\nA link logs in once, within a minute. Press Enter for new links.")
+}
+
+func (f *federation) printFreshLinks(ctx context.Context) {
+	var entries []entry
+	for _, m := range f.members {
+		e, err := m.entry(ctx)
+		if err != nil {
+			e.Page = "no link: " + cli.PlainError(err)
+		}
+		entries = append(entries, e)
+	}
+	printLinks(f.Out, entries)
+}
+
+// enters reports each line of the standard input, except with --json. The end of the input does not end the demo.
+func (f *federation) enters(ctx context.Context) <-chan struct{} {
+	if f.JSON {
+		return nil
+	}
+	process.FailBackgroundReads()
+	pressed := make(chan struct{})
+	go func() {
+		for lines := bufio.NewScanner(f.In); lines.Scan(); {
+			select {
+			case pressed <- struct{}{}:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+	return pressed
+}
