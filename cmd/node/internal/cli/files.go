@@ -28,7 +28,7 @@ func (a *App) ReadFile(name string, limit int64) ([]byte, error) {
 		return nil, fmt.Errorf("read %s: %w", name, err)
 	}
 	if int64(len(body)) > limit {
-		return nil, hint.Add(fmt.Errorf("read %s: larger than %d bytes", name, limit), "check the file name")
+		return nil, hint.Add(fmt.Errorf("read %s: larger than %d bytes", name, limit), "give a smaller file")
 	}
 	return body, nil
 }

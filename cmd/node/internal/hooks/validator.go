@@ -113,7 +113,8 @@ func (p *Program) ask(ctx context.Context, r request) error {
 		err = fmt.Errorf("it has not answered within %v", p.cfg.Timeout)
 	}
 	if ctx.Err() == nil && p.lifetime.Err() == nil {
-		p.cfg.Log.Warn("the validator has failed, and will be asked again", "request", r.Request, "err", err)
+		p.cfg.Log.Warn("the validator has failed, and will be asked again", "request", r.Request, "err", err,
+			"hint", "its standard error is in "+member.FailureFile+" in the data folder")
 		if err := p.saveFailure(r.Request, err, stderr); err != nil {
 			p.cfg.Log.Warn("cannot save the validator's standard error", "err", err)
 		}
