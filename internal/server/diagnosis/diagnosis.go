@@ -13,6 +13,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -257,6 +258,8 @@ func (r report) diagnoseWaits(table []remedy, stuck map[string][]module.MemberID
 	mustNotPay := slices.ContainsFunc(r.Waits, func(w member.Wait) bool {
 		return WaitReason(w.Reason) == pb.Wait_REASON_REFUND_ADDRESS
 	})
+	_, isProposer := r.wait(signer.WaitApprovals)
+	_, hasAnswered := r.wait(signer.WaitProposer)
 	for _, remedy := range table {
 		if mustNotPay && remedy.reasons[0] == pb.Wait_REASON_DEPOSIT_MISSING {
 			continue
@@ -279,6 +282,8 @@ func (r report) diagnoseWaits(table []remedy, stuck map[string][]module.MemberID
 			remedy, members = *remedy.stuck, debtors
 		case len(absent) > 0 && remedy.kind() == membership.WaitReconfiguration:
 			remedy.action, members = startDaemon, absent // a ceremony needs everybody, and the others are only slower
+		case (isProposer || hasAnswered) && remedy.reasons[0] == pb.Wait_REASON_SIGNERS:
+			remedy.action = "operators who see a request to sign in 'frostfed proposal list' must answer it"
 		}
 		slices.Sort(members)
 		d := r.word(remedy.level, remedy.kind(), remedy.cause, remedy.action, slices.Compact(members)...)

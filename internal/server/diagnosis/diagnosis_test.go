@@ -156,6 +156,9 @@ func TestDiagnosisNamesTheRootCause(t *testing.T) {
 			role: member.RoleApplicant, members: "bcde", health: "applicant_at_gate", waits: "deposit_missing:a",
 			want: "WARNING .*deposit of a: you must pay .*member bonds.*\nWARNING .*admitted.*\nOK the bond",
 		},
+		"others must approve": {
+			waits: "signers signer_proposer", want: "OK all members.*\nOK a signature waits.* must answer it",
+		},
 	} {
 		t.Run(name, func(t *testing.T) { wantDiagnoses(t, b.report(), b.want) })
 	}
