@@ -105,8 +105,18 @@ func (r report) diagnoseHalt() Diagnosis {
 			"if this lasts, you must ask {operators} whether it was removed", r.HealthWait.Members...)
 	case reason == replica.WaitCommand && r.Role != member.RoleApplicant && r.Committee.Number > 0:
 		return r.diagnoseStall(absent)
+	case r.Role == member.RoleApplicant && r.isCeremonyHeldUp():
+		// Only members test the log. While it stands still, a missing step is nobody's fault, and no rotation passes.
+		return r.word(levelWarning, "applicant", "this node's admission is held up",
+			"you must keep the daemon running, and the members' operators must do what 'frostfed status' says there")
 	}
 	return Diagnosis{}
+}
+
+func (r report) isCeremonyHeldUp() bool {
+	_, lacksEchoes := r.wait(keys.WaitEchoes)
+	steps := []string{keys.WaitGeneration, keys.WaitDealings, keys.WaitTranscript, keys.WaitAcks}
+	return lacksEchoes || slices.ContainsFunc(steps, func(step string) bool { return len(r.Stuck[step]) > 0 })
 }
 
 const (
@@ -154,8 +164,8 @@ func (r report) diagnoseAbstention(absent []module.MemberID) Diagnosis {
 	case isOld && len(r.Stuck[kind]) > 0:
 		// This member alone cannot tell a halted log from a censored or a false one.
 		action := fmt.Sprintf("you must ask the operators who have not restored; if their logs all stand still at %d "+
-			"entries, one restored operator at a time must run 'frostfed admin vouch'; otherwise, or if all have "+
-			"restored, see docs/run/recover.md", r.Log.Slot)
+			"entries, one restored operator at a time must run 'frostfed admin vouch', which risks a fork if a "+
+			"member is dishonest; otherwise, or if all have restored, see docs/run/recover.md", r.Log.Slot)
 		if len(absent) > 0 {
 			action = "{operators} must start the daemon; only if that is impossible, " + action
 		}

@@ -74,6 +74,7 @@ func (b breakage) report() member.Report {
 
 // TestDiagnosisNamesTheRootCause checks rule R10.
 func TestDiagnosisNamesTheRootCause(t *testing.T) {
+	const heldUp = "WARNING this node's admission is held up: .*'frostfed status' says there"
 	for name, b := range map[string]breakage{
 		"nothing":     {waits: "command", want: "OK all members answer"},
 		"a payment":   {waits: "unconfirmed unconfirmed", want: "OK all.*\nOK a payment waits for a block: nobody"},
@@ -111,7 +112,15 @@ func TestDiagnosisNamesTheRootCause(t *testing.T) {
 		},
 		"a stuck admission": {
 			role: member.RoleApplicant, members: "bcde", health: "dealings", waits: "dealings:bc", stuck: "c",
-			want: "WARNING a key ceremony is stuck without c: the operator of c must.*\nWARNING .*admitted",
+			want: heldUp,
+		},
+		"a newcomer's step waits for the log": {
+			role: member.RoleApplicant, members: "bcde", health: "command", waits: "acknowledgements:a", stuck: "a",
+			want: heldUp,
+		},
+		"a newcomer beside restores": {role: member.RoleApplicant, members: "bcde", health: "echoes", want: heldUp},
+		"a stuck ceremony": {
+			waits: "dealings:bc", stuck: "c", want: "WARNING a key ceremony is stuck without c: the operator of c must",
 		},
 		"no quorum": {
 			absent: "cd", health: "quorum", waits: "not_voting chain_behind undecided", stuck: "cd",
@@ -144,7 +153,7 @@ func TestDiagnosisNamesTheRootCause(t *testing.T) {
 		"just restored": {health: "not_voting", notVoting: agree.ErrRestored, want: "PROBLEM .*look again"},
 		"too many restored": {
 			health: "not_voting", notVoting: agree.ErrRestored, stuck: "a",
-			want: "PROBLEM the log stands still.*must run 'frostfed admin vouch'",
+			want: "PROBLEM the log stands still.*must run 'frostfed admin vouch', which risks a fork",
 		},
 		"a ceremony after restores": {
 			waits: "echoes:bc", stuck: "bc", want: "WARNING .*b and c reported: .*key rotate",
