@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"sync"
 
@@ -70,6 +71,10 @@ type Share struct {
 	suite  Suite
 	id     int
 	secret []byte
+
+	// checked is a signer that the library has checked against a key, which costs more than a pair of nonces. It is
+	// only copied, so it never holds nonces. The lock library guards it.
+	checked *frost.Signer
 }
 
 func newShare(suite Suite, id int, secret *ecc.Scalar) *Share {
@@ -87,7 +92,12 @@ func (s *Share) Bytes() []byte { return slices.Clone(s.secret) }
 
 // Wipe overwrites the share. Copies that the library has made stay until their
 // memory is used again.
-func (s *Share) Wipe() { clear(s.secret) }
+func (s *Share) Wipe() {
+	library.Lock()
+	defer library.Unlock()
+	clear(s.secret)
+	s.checked = nil
+}
 
 // Format keeps the share out of logs and errors, whatever the verb.
 func (s *Share) Format(f fmt.State, _ rune) { fmt.Fprint(f, "(secret share)") }
@@ -104,8 +114,19 @@ var ErrShare = errors.New("share does not belong to this key")
 // ErrNonce reports a nonce that was already used or does not belong to the session.
 var ErrNonce = errors.New("nonce was used or belongs to another session")
 
-// signer returns the library's signer for a share. The caller must hold the lock library.
-func (k *Key) signer(share *Share) (*frost.Signer, error) {
+// signer returns a signer of the library for one operation with a share. The caller must hold the lock library.
+func (k *Key) signer(share *Share) (_ *frost.Signer, err error) {
+	if share.checked == nil || share.checked.Configuration != k.config {
+		if share.checked, err = k.newSigner(share); err != nil {
+			return nil, err
+		}
+	}
+	s := *share.checked
+	s.LambdaRegistry, s.NonceCommitments = maps.Clone(s.LambdaRegistry), maps.Clone(s.NonceCommitments)
+	return &s, nil
+}
+
+func (k *Key) newSigner(share *Share) (*frost.Signer, error) {
 	if share.suite != k.suite || share.id >= len(k.shares) || k.shares[share.id] == nil {
 		return nil, ErrShare
 	}

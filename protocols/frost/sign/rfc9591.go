@@ -67,14 +67,8 @@ func (t *suiteItem) nonce(random io.Reader) (secret, []byte, error) {
 	return t.NewNonce(t.share, random)
 }
 
-func (s *suite) aggregateNonces(nonces [][]byte) ([]byte, error) {
-	for i, b := range nonces {
-		if !s.CheckCommitment(b) {
-			return nil, badNonce(i)
-		}
-	}
-	return bytes.Join(nonces, nil), nil
-}
+// aggregateNonces leaves the check of the nonces to open, which decodes them.
+func (s *suite) aggregateNonces(nonces [][]byte) ([]byte, error) { return bytes.Join(nonces, nil), nil }
 
 var errNonceCount = errors.New("the number of nonces differs from the number of signers")
 
@@ -86,7 +80,9 @@ func (s *suite) open(signers []int, targets []target, aggNonces [][]byte) ([]sig
 		}
 		nonces := slices.Collect(slices.Chunk(aggNonces[i], size))
 		one, err := s.NewSession(signers, nonces, targets[i].(*suiteItem).message)
-		if err != nil {
+		if bad, ok := errors.AsType[*rfc9591.CommitmentError](err); ok {
+			return nil, badNonce(bad.Index)
+		} else if err != nil {
 			return nil, err
 		}
 		out[i] = &suiteSigning{one, s.share, signers}

@@ -27,8 +27,8 @@ type scheme interface {
 	bind(items []Item) ([]target, error)
 	// nonceSize returns the length in bytes of one signer's public nonces for one item.
 	nonceSize() int
-	// aggregateNonces combines the signers' public nonces for one item into the value that SIGN carries. It returns a
-	// badNonce error if a nonce is invalid.
+	// aggregateNonces combines the signers' public nonces for one item into the value that SIGN carries. If a nonce is
+	// invalid, either it or open returns a badNonce error.
 	aggregateNonces(nonces [][]byte) ([]byte, error)
 	// open computes the session values for each target. signers must be in ascending order.
 	open(signers []int, targets []target, aggNonces [][]byte) ([]signing, error)
