@@ -95,8 +95,20 @@ func (r *Replica) needsCommand(findings []module.Hash, ops []Op) bool {
 	}
 	adds := !isSubsequence(ops, sent.Ops) || slices.ContainsFunc(findings, isNew)
 	// A new version would carry all operations to all members again, so additions to a large command wait for the next.
-	waits := sent.isLarge() && isSubsequence(sent.Ops, ops)
+	// The exception for a vote holds only once, because a proposal's author can make a reactor take back its vote.
+	waits := sent.isLarge() && (r.seat.hasRevisedLarge || !r.takesBackVote(sent, ops))
 	return adds && !waits || slices.ContainsFunc(sent.Findings, isRetracted)
+}
+
+// takesBackVote reports whether a command has a yes vote on an open proposal that ops lacks.
+func (r *Replica) takesBackVote(sent *Command, ops []Op) bool {
+	return slices.ContainsFunc(sent.Ops, func(op Op) bool {
+		if op.Kind != OpYes {
+			return false
+		}
+		id, _ := op.proposal() // This member has encoded it.
+		return r.state.proposals.find(id) != nil && !slices.Contains(ops, op)
+	})
 }
 
 // isSubsequence reports whether whole has the operations of part in the same order. The order matters because a later
@@ -126,6 +138,7 @@ func (r *Replica) sendCommand(now protocols.Time, d desire, ops []Op, out *Effec
 	for _, finding := range d.findings {
 		blobs.put(blobs.listed, finding, d.blobs[finding], out)
 	}
+	s.hasRevisedLarge = s.pending != nil && (s.hasRevisedLarge || s.pending.isLarge())
 	s.pending = cmd
 	r.mempool.add(now, cmd, true)
 	encoded := codec.Write(cmd.form)

@@ -22,6 +22,9 @@ type seat struct {
 	// pending is the newest command that this process has signed, or nil if its sequence number has been used.
 	pending *Command
 
+	// hasRevisedLarge is true if an earlier version of pending was large.
+	hasRevisedLarge bool
+
 	// hasFreshCommand is true once a command of this process has been applied under this committee. Until then, a
 	// command that an earlier process signed may still be valid (R6).
 	hasFreshCommand bool

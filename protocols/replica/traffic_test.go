@@ -7,7 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -44,6 +46,82 @@ func TestCommandsCrossEachLinkOnce(t *testing.T) {
 	c.waitIdle()
 	if got, once := c.sent[msgAgreement].bytes+c.sent[msgCommand].bytes, n*(n-1)*largeSize; got > once+largeSize {
 		t.Errorf("the members sent %d bytes, want little more than %d", got, once)
+	}
+}
+
+// TestLargeCommandIsRevisedOnlyToTakeBackAVote checks rule R6. The command has a statement and yes votes, and waits.
+func TestLargeCommandIsRevisedOnlyToTakeBackAVote(t *testing.T) {
+	for name, test := range map[string]struct {
+		change   func(*cluster, module.ProposalID)
+		versions int
+	}{
+		"another act": {func(c *cluster, _ module.ProposalID) { c.submitPadded(0, 1) }, 1},
+		"proposals end and open": {func(c *cluster, id module.ProposalID) {
+			c.vote(id, false, 1, 2, 3)
+			c.open(1, vaultName, fmt.Append(nil, "after ", id))
+		}, 1},
+		"another statement":     {func(c *cluster, id module.ProposalID) { c.desire(0, fmt.Sprint(vaultClear, id)) }, 1},
+		"the operator votes no": {func(c *cluster, id module.ProposalID) { c.vote(id, false, 0) }, 2},
+	} {
+		c := newCluster(t, 4, 1)
+		c.startAll()
+		ids := protocols.Map([]byte("abc"), func(b byte) module.ProposalID { return c.open(1, vaultName, []byte{b}) })
+		c.waitIdle()
+		versions := 0
+		c.drop = func(from, to int, m message) bool {
+			if from == 0 && to == 1 && m.kind == msgCommand {
+				versions++
+			}
+			return m.kind == msgHold
+		}
+		c.members[0].keeper.review = func(module.Motion) error { return nil }
+		c.desire(0, vaultClear)
+		c.submitPadded(0, largeSize)
+		c.Run(second)
+		for _, id := range ids {
+			test.change(c, id)
+			c.Run(second)
+		}
+		if versions != test.versions {
+			t.Errorf("%s: the command was sent %d times, want %d", name, versions, test.versions)
+		}
+	}
+}
+
+// desire makes a member's reactor want one statement to the vault.
+func (c *cluster) desire(i int, statement string) {
+	c.members[i].keeper.desired = func() (_, _ [][]byte) { return [][]byte{[]byte(statement)}, nil }
+	c.Nodes[i].M.Refresh(c.Now)
+}
+
+// TestPeerCannotKeepTheReactorsBusy checks rule E7, by which nobody pays for the Tick after an input.
+func TestPeerCannotKeepTheReactorsBusy(t *testing.T) {
+	c := newCluster(t, 4, 1)
+	g := guestStatement{guest: idOf(1)}
+	statement := newRelayed(g, 0)
+	samples := map[messageKind]message{msgRelay: statement.message()}
+	c.drop = func(_, _ int, m message) bool { samples[m.kind] = m; return false }
+	c.startAll()
+	c.confirmed(1, c.submitPadded(1, largeSize))
+	c.waitIdle()
+	r, consulted := c.Nodes[0].M, 0
+	c.members[0].keeper.desired = func() (_, _ [][]byte) { consulted++; return nil, nil }
+	repeat := func(name string, input func()) {
+		consulted = 0
+		for range 100 {
+			c.Now++
+			input()
+			r.Tick(c.Now)
+		}
+		if consulted > 2 {
+			t.Errorf("%s: the reactors were consulted %d times in 100 ms, want at most twice", name, consulted)
+		}
+	}
+	repeat("a resync", func() { r.PeerUp(c.Now, idOf(1)) })
+	for kind := range 256 {
+		m := samples[messageKind(kind)]
+		m.kind = messageKind(kind)
+		repeat(fmt.Sprint("kind ", kind), func() { r.Step(c.Now, idOf(1), codec.Write(m.form)) })
 	}
 }
 
