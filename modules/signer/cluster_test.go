@@ -30,6 +30,8 @@ type cluster struct {
 	queue  []delivery // in the order of arrival, because all messages take the same time
 	frames int        // sent between reactors
 	random *rand.ChaCha8
+
+	losesQuiet bool // all quiet messages are lost
 }
 
 type delivery struct {
@@ -275,7 +277,7 @@ func (n *node) send(envelopes []protocols.Envelope) {
 	c := n.cluster
 	for _, envelope := range envelopes {
 		to := protocols.Find(c.nodes, func(peer *node) bool { return peer.id == envelope.To })
-		if !n.down && !to.down {
+		if !n.down && !to.down && (!envelope.Quiet || !c.losesQuiet) {
 			c.queue = append(c.queue, delivery{c.now + hop, n, to, envelope})
 		}
 	}

@@ -346,6 +346,8 @@ func (r *Reactor) finish(local module.Local, fx *module.Effects, e *entry, state
 	maps.DeleteFunc(own.verdicts, func(id module.MemberID, _ Verdict) bool { return !committee.Has(id) })
 	r.remove(fx, e)
 	r.store.shelve(fx, e, local.ConfirmedDate())
-	send(fx, message{typ: msgEnd, id: e.ID}, otherMembers(local)...)
+	for _, id := range otherMembers(local) {
+		send(fx, message{typ: msgEnd, id: e.ID, isQuiet: state == Signed && own.verdicts[id].Vote == Approve}, id)
+	}
 	fx.Out = append(fx.Out, Finished{r.status(local, e)})
 }

@@ -174,6 +174,8 @@ func (r *Reactor) handleMessage(local module.Local, fx *module.Effects, in modul
 	case msgVerdict, msgSignatures:
 		if e := r.byID[m.id]; e != nil && e.own != nil && e.review != nil {
 			e.own.handleAnswer(in.From, m)
+		} else if e == nil {
+			send(fx, message{typ: msgEnd, id: m.id}, in.From) // see reminder
 		}
 	}
 }
@@ -199,7 +201,7 @@ func (r *Reactor) advance(local *moment) (fx module.Effects, changed bool, deadl
 		}
 		if e.review != nil {
 			changed = r.advanceBinding(local, e) || changed
-			firstEnd, deadline = min(firstEnd, e.Deadline), min(deadline, e.review.deadline(now))
+			firstEnd, deadline = min(firstEnd, e.Deadline), min(deadline, e.review.deadline(now), remind(now, &fx, e))
 		}
 	}
 	if len(r.open) > 0 {

@@ -35,6 +35,8 @@ type review struct {
 	// retryAt is when the validator may be asked again, and backoff is the delay that led to that time.
 	retryAt, backoff protocols.Time
 
+	reminder reminder
+
 	// signatures is nil until this member has the verified signatures of another member's request.
 	signatures [][]byte
 
@@ -211,11 +213,12 @@ func answer(fx *module.Effects, e *entry, verdict Verdict) {
 	if verdict == e.review.verdict {
 		return
 	}
-	e.review.verdict = verdict
+	e.review.verdict, e.review.reminder = verdict, reminder{}
 	if e.own != nil {
 		e.own.verdicts[e.Proposer] = verdict
 	} else {
-		send(fx, message{typ: msgVerdict, id: e.ID, verdict: verdict}, e.Proposer)
+		isQuiet := verdict.Vote == Approve && e.Reference == "" // A binding waits for the approvals.
+		send(fx, message{typ: msgVerdict, id: e.ID, verdict: verdict, isQuiet: isQuiet}, e.Proposer)
 	}
 }
 

@@ -37,6 +37,7 @@ type message struct {
 	open       []module.Hash
 	verdict    Verdict
 	signatures [][]byte
+	isQuiet    bool // not encoded; see reminder
 }
 
 func (m *message) form(c *codec.Codec) {
@@ -75,6 +76,6 @@ func formSignatures(c *codec.Codec, signatures *[][]byte) {
 func send(fx *module.Effects, m message, receivers ...module.MemberID) {
 	body := codec.Write(m.form)
 	for _, to := range receivers {
-		fx.Send = append(fx.Send, protocols.Envelope{To: to, Body: body})
+		fx.Send = append(fx.Send, protocols.Envelope{To: to, Body: body, Quiet: m.isQuiet})
 	}
 }

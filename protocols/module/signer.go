@@ -30,7 +30,8 @@ type SigningTask struct {
 	Items []SigningItem
 
 	// Coordinator is the member that coordinates first, which is also the first to learn the signatures. If it is
-	// empty, the ID determines that member.
+	// empty, the ID determines that member. Otherwise the others may never learn the signatures, so the reactor of
+	// that member must tell them when the task is done.
 	Coordinator MemberID
 }
 

@@ -49,10 +49,10 @@
 // chosen member first, such as the member that has asked for the signature.
 //
 // A signer sends READY to the first coordinator, and to one more coordinator each time the coordinator's time-out
-// expires. That time-out (a turn, in the code) lasts four times the bound on a quorum's round trip (protocols.Pace). So
-// an honest member that has approved eventually learns of all other approvals, and can coordinate. A signer does not
-// wait for a coordinator that is unreachable, lags behind the quorum or is known to be faulty. Several coordinators can
-// safely work at once, because each has its own nonces.
+// expires. That time-out (a turn, in the code) lasts four times the bound on a quorum's round trip (protocols.Pace),
+// and longer while jobs are slow. So an honest member that has approved eventually learns of all other approvals, and
+// can coordinate. A signer does not wait for a coordinator that is unreachable, lags behind the quorum or is known to
+// be faulty. Several coordinators can safely work at once, because each has its own nonces.
 //
 // At a coordinator, each participant goes through these states:
 //

@@ -15,5 +15,5 @@ func TestBitcoinKeySignsWithoutShareAtInfinity(t *testing.T) {
 	id := reqID(1)
 	w.approveWithCoordinator(id, w.items(1), 0)
 	w.Run(1_000)
-	w.mustSign(id, 0, 1, 2)
+	w.mustSign(id, 0)
 }

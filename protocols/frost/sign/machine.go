@@ -103,8 +103,15 @@ type Machine struct {
 
 	local   []*message // messages to this member itself; input empties the queue
 	dirty   []*batch   // batches that need a call of advance; input empties the queue
-	jobs    map[string]func(*effects, any)
+	jobs    []job      // unfinished, oldest first
 	lastJob uint64
+}
+
+// A job is a computation that the caller runs.
+type job struct {
+	id    string
+	since protocols.Time
+	then  func(*effects, any)
 }
 
 // A peer is what this member knows about another member, independently of any request.
@@ -129,7 +136,7 @@ func New(cfg Config) (*Machine, error) {
 		cfg: cfg, self: self, index: index, inline: inline,
 		peers: protocols.Map(cfg.Members, func(id protocols.NodeID) *peer { return &peer{id: id} }),
 		keys:  make(map[[32]byte]*key), requests: make(map[requestID]*request),
-		finished: make(map[batchID]*finished), jobs: make(map[string]func(*effects, any)),
+		finished: make(map[batchID]*finished),
 	}
 	return m, nil
 }
@@ -211,6 +218,7 @@ func (m *Machine) handle(fx *effects, from int, msg *message) {
 // Tick handles the time-outs that have expired. The caller calls it at [Machine.Deadline].
 func (m *Machine) Tick(now protocols.Time) protocols.Effects[Event] {
 	return m.input(now, func(fx *effects) {
+		m.noteBacklog()
 		for _, b := range slices.Clone(m.open) {
 			m.announce(fx, b)
 			if b.wake <= m.now {
@@ -232,8 +240,10 @@ func (m *Machine) Deadline() protocols.Time {
 // Done handles the result of a job that the caller has run.
 func (m *Machine) Done(now protocols.Time, jobID string, result any) protocols.Effects[Event] {
 	return m.input(now, func(fx *effects) {
-		if then := m.jobs[jobID]; then != nil {
-			delete(m.jobs, jobID)
+		m.noteBacklog()
+		if i := slices.IndexFunc(m.jobs, func(j job) bool { return j.id == jobID }); i >= 0 {
+			then := m.jobs[i].then
+			m.jobs = slices.Delete(m.jobs, i, i+1)
 			then(fx, result)
 		}
 	})
@@ -298,8 +308,8 @@ func (m *Machine) Resync(now protocols.Time, peer protocols.NodeID) protocols.Ef
 	})
 }
 
-// inline is the highest cost of a computation that runs directly instead of as a job. The unit is about 0.1 ms.
-const inline = 32
+// inline is the highest cost of a computation that runs directly instead of as a job. The unit is about 0.3 ms.
+const inline = 12
 
 // work runs the pure function run for a batch: directly if its cost is small, and otherwise as a job. It passes the
 // result to then, unless the batch has been closed in the meantime.
@@ -317,7 +327,7 @@ func work[T any](m *Machine, fx *effects, b *batch, cost int, run func() T, then
 	}
 	m.lastJob++
 	id := strconv.FormatUint(m.lastJob, 10)
-	m.jobs[id] = done
+	m.jobs = append(m.jobs, job{id, m.now, done})
 	fx.Work = append(fx.Work, protocols.Job{ID: id, Run: func() any { return run() }})
 }
 

@@ -19,6 +19,7 @@ type request struct {
 	batches  []*batch
 	left     int            // the number of batches that are not signed yet
 	excluded map[int]string // participants that this member no longer selects, each with a Reason constant
+	isOwn    bool           // the caller has named this member as the coordinator
 	failed   bool           // Failed has been emitted
 }
 
@@ -29,6 +30,9 @@ type batch struct {
 	end    int      // the batch has the items name.first to end-1 of the request
 	digest [32]byte // digestItems of these items
 	closed bool     // the batch is signed, or its request was cancelled
+
+	// backlog is the longest time for which any job has been unfinished while the batch was open; see timeout.go.
+	backlog protocols.Time
 
 	// This member's state as a signer; see signer.go.
 	ranks   []int          // the participants, in the order in which they coordinate
@@ -56,7 +60,8 @@ func (b *batch) size() int { return b.end - b.name.first }
 //
 // coordinator coordinates all batches first, and so is the first member to have the signatures. All members should name
 // the same coordinator; otherwise signing is slower, but no less safe. If coordinator is empty or has no share of the
-// key, the request's ID alone determines the order of the coordinators.
+// key, the request's ID alone determines the order of the coordinators. A named coordinator does not send the last
+// signatures unasked, so its caller must have the other members cancel the request once it is signed.
 func (m *Machine) Approve(
 	now protocols.Time, id, keyID [32]byte, items []Item, coordinator protocols.NodeID,
 ) protocols.Effects[Event] {
@@ -73,7 +78,7 @@ func (m *Machine) Approve(
 			fx.Out = append(fx.Out, Signed{id, r.sigs})
 			return
 		}
-		m.requests[id] = r
+		m.requests[id], r.isOwn = r, coordinator == m.cfg.Self
 		isFirst := func(signerID int) bool { return m.peers[r.key.members[signerID]].id == coordinator }
 		for _, b := range r.batches {
 			slices.SortStableFunc(b.ranks, func(i, j int) int { return protocols.TrueFirst(isFirst(i), isFirst(j)) })

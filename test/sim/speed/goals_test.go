@@ -160,7 +160,7 @@ func TestKeyGenerationTakesThreeRoundTrips(t *testing.T) {
 // TestFramesOfASignatureAreLinear checks rule G4: verdicts go to the proposer only. The count includes
 // acknowledgements.
 func TestFramesOfASignatureAreLinear(t *testing.T) {
-	const framesPerPeer = 12
+	const framesPerPeer = 8
 	forPublishedSizes(t, func(t *testing.T, n int) {
 		f := newFederation(t, n, 1, core.Tuning{})
 		frames := 0

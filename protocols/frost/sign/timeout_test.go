@@ -1,0 +1,55 @@
+package sign
+
+import (
+	"testing"
+
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// queueJobs lets each member run one job after the other, each for the given time.
+func (w *world) queueJobs(each protocols.Time) {
+	freeAt := make([]protocols.Time, len(w.nodes))
+	w.Alter = func(i int, fx *effects) {
+		for _, job := range fx.Work {
+			freeAt[i] = max(freeAt[i], w.Now) + each
+			w.After(freeAt[i]-w.Now, i, func() { w.Do(i, w.nodes[i].M.Done(w.Now, job.ID, job.Run())) })
+		}
+		fx.Work = nil
+	}
+}
+
+// A burst takes many times the time-outs of an idle member. It needs one session for each request, also if the members
+// must first give up on a silent coordinator.
+func TestOverloadOpensNoFurtherSessions(t *testing.T) {
+	const requests = 4
+	schemes := map[string][]Key{"bitcoin": dealBitcoin(1, 2, 3, all(3))}
+	for _, suite := range rfc9591.Suites() {
+		schemes[suite.String()] = dealSuite(t, suite, 2, 3)
+	}
+	for scheme, keys := range schemes {
+		for _, isSilent := range []bool{false, true} {
+			w := newKeyWorld(t, 1, keys, func(m *Machine) { m.inline = 0 })
+			w.queueJobs(1_000)
+			witness := 0
+			if isSilent {
+				w.Stop(0)
+				witness = 1
+			}
+			for i := range byte(requests) {
+				w.approveWithCoordinator(reqID(i), w.items(1), 0)
+			}
+			w.Until(100_000, func() bool { return len(w.nodes[witness].signed) == requests })
+			sessions := 0
+			for i := range byte(requests) {
+				w.mustSign(reqID(i), witness)
+				for _, nd := range w.nodes {
+					sessions += nd.sessions[reqID(i)]
+				}
+			}
+			if sessions != requests {
+				t.Errorf("%s, silent coordinator %t: %d sessions, want %d", scheme, isSilent, sessions, requests)
+			}
+		}
+	}
+}
