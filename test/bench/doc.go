@@ -86,6 +86,7 @@ func Cases(ops *regexp.Regexp, sizes []Size) []Case {
 	all := curveCases()
 	for _, size := range sizes {
 		all = append(all, signCases(size)...)
+		all = append(all, ed25519Case(size))
 		all = append(all, dkgCases(size)...)
 	}
 	var selected []Case

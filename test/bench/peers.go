@@ -14,6 +14,7 @@ import (
 // Peers that are written in other languages.
 const (
 	Frost     = "frost-secp256k1-tr" // of the Zcash Foundation, in Rust
+	frostEd   = "frost-ed25519"      // the same library with another ciphersuite
 	Libsecp   = "libsecp256k1"       // in C
 	peersName = "peers"
 )
@@ -73,6 +74,8 @@ func (p *Peers) Add(cases []Case) ([]Case, error) {
 			impl := Frost
 			if c.N == 0 {
 				impl = Libsecp
+			} else if c.Op == opEd25519Sign {
+				impl = frostEd
 			}
 			if took > 0 {
 				measure := func(count int) (time.Duration, error) { return p.measure(c.Op, c.Size, count) }

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
@@ -29,6 +30,7 @@ import (
 var (
 	sizes     = flag.String("members", "4", "sizes of the federations in benchmarks, such as 4,16")
 	bandwidth = flag.Int("uplink", 100, "each member's uplink in benchmarks, in Mbit/s")
+	overload  = flag.Int("overload", 32, "how many times slower the processors are in the bursts of BenchmarkKinds")
 )
 
 // BenchmarkScale reports the cost of each step in the life of a federation whose round trips take 100 ms.
@@ -63,6 +65,68 @@ func BenchmarkScale(b *testing.B) {
 		}
 		m.step("signature-silent", m.sign)
 	})
+}
+
+// BenchmarkKinds reports what a signature by each kind of key costs all members together: for one caller, and in a
+// burst that overloads them.
+func BenchmarkKinds(b *testing.B) {
+	for _, suite := range append([]keys.Suite{keys.Bitcoin}, rfc9591.Suites()...) {
+		name := "bitcoin"
+		if suite != keys.Bitcoin {
+			name = suite.String()
+		}
+		for _, once := range []bool{false, true} {
+			b.Run(fmt.Sprintf("suite=%s/once=%t", name, once), func(b *testing.B) {
+				forSizes(b, func(m *measured) { m.measureKind(suite, once) })
+			})
+		}
+	}
+}
+
+func (m *measured) measureKind(suite keys.Suite, once bool) {
+	m.awaitKey("treasury/1")
+	m.NewKey("k", suite, keys.Options{Once: once})
+	m.awaitKey("k")
+	m.signTogether(1, 1) // Members open their shares when they first need them.
+	seconds, frames, millis := m.signTogether(16, 1)
+	m.slowdown = time.Duration(*overload)
+	_, _, burstMillis := m.signTogether(1, 64)
+	m.b.ReportMetric(0, "ns/op")
+	m.b.ReportMetric(seconds, "virtual-s")
+	m.b.ReportMetric(frames, "frames")
+	m.b.ReportMetric(millis, "cpu-ms")
+	m.b.ReportMetric(burstMillis, "burst-cpu-ms")
+}
+
+// signTogether lets some callers at one member ask for signatures at the same time, in several rounds. It returns the
+// mean length of a round, and the frames and the processor time of all members for each signature.
+func (m *measured) signTogether(rounds, callers int) (seconds, frames, millis float64) {
+	for _, n := range m.Members() {
+		n.uplink.frames, n.process.processor.used = 0, 0
+	}
+	key, _ := m.Key("k")
+	for range rounds {
+		start := m.Now()
+		for range callers {
+			s := &Signing{Key: key, State: signer.Open, proposer: m.Members()[0]}
+			s.Message = append([]byte{everybody}, m.randomBytes(31)...)
+			if m.signings = append(m.signings, s); key.Once {
+				s.reference = strconv.Itoa(len(m.signings))
+			}
+			s.submit()
+		}
+		m.Until("all messages are signed", Hour, func() bool {
+			return !slices.ContainsFunc(m.signings, func(s *Signing) bool { return s.State != signer.Signed })
+		})
+		seconds += duration(m.Now()-start).Seconds() / float64(rounds)
+		m.Run(Second / 2 * Time(m.slowdown))
+	}
+	count := float64(rounds * callers)
+	for _, n := range m.Members() {
+		frames += float64(n.uplink.frames) / count
+		millis += 1000 * (n.process.processor.used / m.slowdown).Seconds() / count
+	}
+	return seconds, frames, millis
 }
 
 // BenchmarkInheritance reports the cost of replacing a member of a federation that has 100 keys.
@@ -121,6 +185,9 @@ type measured struct {
 
 	// usable counts for each key the members that can use it.
 	usable map[string]int
+
+	// slowdown multiplies the time that all computations take.
+	slowdown time.Duration
 }
 
 // forSizes calls run with a new world of each size.
@@ -129,10 +196,11 @@ func forSizes(b *testing.B, run func(*measured)) {
 		b.Run("n="+size, func(b *testing.B) {
 			runtime.LockOSThread()
 			defer runtime.UnlockOSThread()
-			m := &measured{b: b, usable: make(map[string]int), World: New(b, Config{
+			m := &measured{b: b, usable: make(map[string]int), slowdown: 1}
+			m.World = New(b, Config{
 				Founders: must(strconv.Atoi(size)), Latency: Range{50, 50}, Uplink: *bandwidth * Mbit,
-				ProcessorTime: threadTime, Trace: *trace,
-			})}
+				ProcessorTime: func() time.Duration { return m.slowdown * threadTime() }, Trace: *trace,
+			})
 			m.OnEvent = func(n *Node, event module.Event) {
 				if event, ok := event.(replica.Opened); ok {
 					n.review(event.Proposal) // The first attempt to vote has failed unless this node was the fastest.

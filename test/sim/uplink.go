@@ -31,6 +31,9 @@ type uplink struct {
 
 	// sent counts the bytes that have left, with their headers. sentOnOverlay is a part of them.
 	sent, sentOnOverlay int
+
+	// frames counts the frames that were queued, except those of the overlay.
+	frames int
 }
 
 // A flow holds the frames that wait to be sent on one connection, oldest first. They are lost if the connection ends.
@@ -53,6 +56,9 @@ func (n *Node) transmit(l *link, frame protocols.Envelope, depart func()) {
 		return
 	}
 	u := &n.uplink
+	if frame.Protocol != protocols.Overlay {
+		u.frames++
+	}
 	f := protocols.Find(u.flows, func(f *flow) bool { return f.connection == l.connection })
 	if f == nil {
 		f = &flow{link: l, connection: l.connection}

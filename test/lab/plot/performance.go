@@ -25,6 +25,7 @@ const (
 	performancePage = "trust/performance.md"
 	scaleFigure     = "trust/performance/scale.svg"
 	scaleOutput     = "trust/performance/scale.txt" // of BenchmarkScale in test/sim
+	kindsOutput     = "trust/performance/kinds.txt" // of BenchmarkKinds in test/sim
 	peersOutput     = "trust/performance/peers.txt" // of test/bench/cmd/compare
 )
 
@@ -57,10 +58,10 @@ func parseResults(output string) (results, error) {
 
 func (r results) sizes() []int { return slices.Sorted(maps.Keys(r)) }
 
-// renderPerformance returns the figure, and the page with a new table, by their paths below docs.
+// renderPerformance returns the figure, and the page with new tables, by their paths below docs.
 func renderPerformance(docs string) (map[string][]byte, error) {
 	texts := make(map[string]string)
-	for _, name := range []string{performancePage, scaleOutput, peersOutput} {
+	for _, name := range []string{performancePage, scaleOutput, kindsOutput, peersOutput} {
 		text, err := os.ReadFile(filepath.Join(docs, name))
 		if err != nil {
 			return nil, err
@@ -75,15 +76,49 @@ func renderPerformance(docs string) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	block := regexp.MustCompile(`(?s)(<!-- begin peers -->\n).*(<!-- end peers -->)`)
-	page := block.ReplaceAllString(texts[performancePage], "${1}"+table+"${2}")
+	kinds, err := kindsTable(texts[kindsOutput])
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", kindsOutput, err)
+	}
+	page := texts[performancePage]
+	for name, content := range map[string]string{"peers": table, "kinds": kinds} {
+		block := regexp.MustCompile(`(?s)(<!-- begin ` + name + ` -->\n).*?(<!-- end )`)
+		page = block.ReplaceAllString(page, "${1}"+content+"${2}")
+	}
 	figure, err := r.figure()
 	return map[string][]byte{performancePage: []byte(page), scaleFigure: figure}, err
 }
 
+// roundTrip is that of the simulator's benchmarks, in seconds.
+const roundTrip = 0.1
+
+// kindsTable has a row for each result of BenchmarkKinds.
+func kindsTable(output string) (string, error) {
+	lines := regexp.MustCompile(`/suite=(\w+)/once=(\w+)/n=(\d+)\S*\s+\d+(.*)`).FindAllStringSubmatch(output, -1)
+	if len(lines) == 0 || !strings.Contains(output, "\nPASS\n") {
+		return "", errors.New("the benchmark has not passed")
+	}
+	var b strings.Builder
+	b.WriteString("| key | members | round trips | frames | processor time | in a burst |\n|---|--:|--:|--:|--:|--:|\n")
+	for _, line := range lines {
+		var burst, alone, frames, seconds float64
+		const metrics = " %f burst-cpu-ms %f cpu-ms %f frames %f virtual-s"
+		if _, err := fmt.Sscanf(line[4], metrics, &burst, &alone, &frames, &seconds); err != nil {
+			return "", err
+		}
+		key := "`" + line[1] + "`"
+		if line[2] == "true" {
+			key += ", signs once"
+		}
+		fmt.Fprintf(&b, "| %s | %s | %.1f | %.0f | %.1f ms | %.1f ms |\n",
+			key, line[3], seconds/roundTrip, frames, alone, burst)
+	}
+	return b.String(), nil
+}
+
 // table compares the largest simulated federation with ROAST's prototype, and the cryptography with the Rust library.
 func (r results) table(peers string) (string, error) {
-	const roundTrip, roastRoundTrip = 0.1, 0.153 // seconds
+	const roastRoundTrip = 0.153 // seconds
 	n := slices.Max(r.sizes())
 	var b strings.Builder
 	b.WriteString("| | frostfed | peer |\n|---|--:|--:|\n")
@@ -103,15 +138,17 @@ func (r results) table(peers string) (string, error) {
 		}
 		fmt.Fprintf(&b, "| %s | %.1f | %s |\n", row.label, r[n][row.step+" virtual-s"]/roundTrip, roast)
 	}
-	b.WriteString("| **processor time, in ms** | **measured** | **`frost-secp256k1-tr`** |\n")
+	b.WriteString("| **processor time, in ms** | **measured** | **the Rust library** |\n")
 	for _, row := range [][3]string{
 		{"a signature share, 3 of 5", "sign", "3/5"},
 		{"a signature share, 67 of 100", "sign", "67/100"},
 		{"the coordinator, 67 of 100", "coordinator", "67/100"},
 		{"one member's key generation, 67 of 100", "dkg-member", "67/100"},
+		{"an Ed25519 signature share, 3 of 5", "ed25519-sign", "3/5"},
+		{"an Ed25519 signature share, 67 of 100", "ed25519-sign", "67/100"},
 	} {
 		fmt.Fprintf(&b, "| %s |", row[0])
-		for _, peer := range []string{"", `.*frost-secp256k1-tr \| `} {
+		for _, peer := range []string{"", `.* frost-\S+ \| `} {
 			pattern := fmt.Sprintf(`(?m)^\| %s \| %s \| %s([\d.]+) `, row[1], row[2], peer)
 			match := regexp.MustCompile(pattern).FindStringSubmatch(peers)
 			if match == nil {

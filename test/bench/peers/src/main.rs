@@ -7,7 +7,9 @@ use std::collections::{BTreeMap, HashMap};
 use std::hint::black_box;
 
 use frost::keys::{KeyPackage, dkg};
-use frost_secp256k1_tr as frost;
+use frost_core as frost;
+use frost_ed25519::Ed25519Sha512;
+use frost_secp256k1_tr::Secp256K1Sha256TR;
 use rand_core::OsRng;
 use secp256k1::{Keypair, PublicKey, Secp256k1, SecretKey, ecdh};
 
@@ -44,7 +46,11 @@ fn prepare(name: &str) -> Option<Operation> {
     let words: Vec<&str> = name.split(' ').collect();
     let [operation, t, n] = words[..] else { return None };
     let (t, n) = (t.parse().ok()?, n.parse().ok()?);
-    if n == 0 { curve(operation) } else { threshold(operation, t, n) }
+    match operation.strip_prefix("ed25519-") {
+        Some(operation) => threshold::<Ed25519Sha512>(operation, t, n),
+        None if n == 0 => curve(operation),
+        None => threshold::<Secp256K1Sha256TR>(operation, t, n),
+    }
 }
 
 /// Operations of libsecp256k1.
@@ -87,20 +93,20 @@ fn curve(operation: &str) -> Option<Operation> {
     })
 }
 
-/// Operations of frost-secp256k1-tr with t of n. The member measured is the last.
-fn threshold(operation: &str, t: u16, n: u16) -> Option<Operation> {
+/// Operations of a ciphersuite with t of n. The member measured is the last.
+fn threshold<C: frost::Ciphersuite>(operation: &str, t: u16, n: u16) -> Option<Operation> {
     if operation == "dkg-member" {
-        return Some(key_generation(t, n));
+        return Some(key_generation::<C>(t, n));
     }
-    // A key with odd y costs this library more. It gets an even one.
+    // A key with odd y, whose first byte is 3, costs frost-secp256k1-tr more. It gets an even one.
     let (shares, public) = std::iter::repeat_with(|| {
-        frost::keys::generate_with_dealer(n, t, frost::keys::IdentifierList::Default, OsRng).unwrap()
+        frost::keys::generate_with_dealer::<C, _>(n, t, frost::keys::IdentifierList::Default, &mut OsRng).unwrap()
     })
-    .find(|(_, public)| public.verifying_key().serialize().unwrap()[0] == 2)
+    .find(|(_, public)| public.verifying_key().serialize().unwrap()[0] != 3)
     .unwrap();
     // Spread over all, because neighbours have small Lagrange coefficients.
-    let signers: Vec<KeyPackage> = (0..t)
-        .map(|i| frost::Identifier::try_from(1 + i * (n - 1) / (t - 1)).unwrap())
+    let signers: Vec<KeyPackage<C>> = (0..t)
+        .map(|i| frost::Identifier::<C>::try_from(1 + i * (n - 1) / (t - 1)).unwrap())
         .map(|id| KeyPackage::try_from(shares[&id].clone()).unwrap())
         .collect();
     let (mut nonces, mut commitments) = (Vec::new(), BTreeMap::new());
@@ -115,7 +121,7 @@ fn threshold(operation: &str, t: u16, n: u16) -> Option<Operation> {
             black_box(frost::round1::commit(last.signing_share(), &mut OsRng));
         }),
         "sign" => {
-            // An odd R costs this library more, and half of them are odd.
+            // An odd R costs frost-secp256k1-tr more, and half of them are odd.
             let packages: Vec<_> =
                 (0..100u8).map(|i| frost::SigningPackage::new(commitments.clone(), &[i; 32])).collect();
             let (nonce, mut next) = (nonces.pop().unwrap(), 0);
@@ -140,11 +146,11 @@ fn threshold(operation: &str, t: u16, n: u16) -> Option<Operation> {
 }
 
 /// All three parts of one member, the messages of the others being there.
-fn key_generation(t: u16, n: u16) -> Operation {
-    let me = frost::Identifier::try_from(n).unwrap();
+fn key_generation<C: frost::Ciphersuite>(t: u16, n: u16) -> Operation {
+    let me = frost::Identifier::<C>::try_from(n).unwrap();
     let (mut secrets, mut first) = (BTreeMap::new(), BTreeMap::new());
     for i in 1..=n {
-        let id = frost::Identifier::try_from(i).unwrap();
+        let id = frost::Identifier::<C>::try_from(i).unwrap();
         let (secret, package) = dkg::part1(id, n, t, OsRng).unwrap();
         secrets.insert(id, secret);
         first.insert(id, package);
