@@ -27,8 +27,8 @@ var (
 	}
 )
 
-// A lock around a library that shares state between calls does not affect any result.
-var impureButNeeded = map[string]string{"crypto/rfc9591": "sync"}
+// Neither a lock around a library that shares state between calls nor a value that is computed once affects any result.
+var impureButNeeded = map[string]string{"crypto/rfc9591": "sync", "bitcoin": "sync"}
 
 func isBelow(path string, prefixes []string) bool {
 	return slices.ContainsFunc(prefixes, func(p string) bool { return path == p || strings.HasPrefix(path, p+"/") })
