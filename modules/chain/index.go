@@ -19,11 +19,22 @@ type index struct {
 
 	// balances holds the sum of the UTXOs of each owner.
 	balances map[string]bitcoin.Sat
+
+	// counts holds the number of UTXOs of each value.
+	counts map[holder]map[bitcoin.Sat]int
+}
+
+// A holder is a module with one of the treasury keys.
+type holder struct {
+	owner string
+	key   [33]byte
 }
 
 func newIndex() index {
 	ordered := func() *blobmap.Map[*Output] { return blobmap.New(func(*Output) []byte { return nil }, nil) }
-	return index{ordered(), ordered(), ordered(), ordered(), make(map[string]bitcoin.Sat)}
+	return index{
+		ordered(), ordered(), ordered(), ordered(), make(map[string]bitcoin.Sat), make(map[holder]map[bitcoin.Sat]int),
+	}
 }
 
 // ownerKey returns the prefix of an owner's keys in an index. The prefix is a hash of the owner's name, because the
@@ -52,6 +63,11 @@ func (x *index) add(o Output) {
 	x.byMaturity.Set(byMaturity, &o)
 	x.byAddress.Set(byAddress, &o)
 	x.balances[o.Owner] += o.Value
+	h := holder{o.Owner, o.Key}
+	if x.counts[h] == nil {
+		x.counts[h] = make(map[bitcoin.Sat]int)
+	}
+	x.counts[h][o.Value]++
 }
 
 func (x *index) remove(o Output) {
@@ -61,6 +77,10 @@ func (x *index) remove(o Output) {
 	x.byMaturity.Delete(byMaturity)
 	x.byAddress.Delete(byAddress)
 	x.balances[o.Owner] -= o.Value
+	counts := x.counts[holder{o.Owner, o.Key}]
+	if counts[o.Value]--; counts[o.Value] == 0 {
+		delete(counts, o.Value)
+	}
 }
 
 // outputsFrom returns the outputs whose keys begin with prefix, from the key prefix+first on.
@@ -83,6 +103,17 @@ func (m *Module) Unspent(owner string) iter.Seq[Output] {
 // Largest returns the UTXOs of one module at one treasury key, by descending value and then by outpoint.
 func (m *Module) Largest(owner string, key [33]byte) iter.Seq[Output] {
 	return outputsFrom(m.unspent.byValue, ownerKey(owner)+string(key[:]), "")
+}
+
+// Total returns the number and the sum of those UTXOs in Largest that have at least the value least. It reads no UTXO,
+// but one counter for each distinct value.
+func (m *Module) Total(owner string, key [33]byte, least bitcoin.Sat) (count int, sum bitcoin.Sat) {
+	for value, n := range m.unspent.counts[holder{owner, key}] {
+		if value >= least {
+			count, sum = count+n, sum+bitcoin.Sat(n)*value
+		}
+	}
+	return count, sum
 }
 
 // ByAddress returns the UTXOs of one module for each address that has any, by descending value and then by outpoint.

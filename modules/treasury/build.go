@@ -100,7 +100,7 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 	// At a retired key, former members could take it in that time.
 	fewest := m.wallet.IsSpike() && len(n.shares) < len(noteOf(p.Attempts[0]).shares)
 	b.dropInputs(p.Conflict, func(in wallet.Input) bool { return fewest && !m.chain.IsRetired(in.Key) })
-	return b.build(func() []chain.Output { return largestFirst(append(m.wallet.Spendable(Name), m.dropped(p)...)) })
+	return b.build(func() []chain.Output { return largestFirst(append(m.funds().utxos, m.dropped(p)...)) })
 }
 
 // dropInputs removes the inputs that add more to the fee than they hold, smallest first. It also removes the

@@ -1,6 +1,9 @@
 package treasury
 
 import (
+	"math"
+	"slices"
+
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -10,14 +13,20 @@ import (
 // pay an old address, so without this bound an attacker could fill every payment with small inputs.
 const maxOlderUTXOs = 20
 
+// maxListed is the number of UTXOs of one key that a plan reads: enough for one transaction and one sweep.
+const maxListed = 2 * MaxInputs
+
 // funds holds the UTXOs and the pending change that are available to the treasury at one moment. Its methods decide
 // whether queued rows can be paid. Both the state machine and the status use these methods, so a status always shows
 // the actual reason for a delay.
 type funds struct {
 	rate bitcoin.SatPerKWU
 
-	// utxos holds the spendable UTXOs in the order in which they are spent (T4). value is their sum.
+	// utxos holds the largest spendable UTXOs of each key, in the order in which they are spent (T4).
 	utxos []chain.Output
+
+	// count and value cover all spendable UTXOs.
+	count int
 	value bitcoin.Sat
 
 	pending pendingChange
@@ -28,17 +37,32 @@ type funds struct {
 
 func (m *Module) funds() *funds {
 	rate, _ := m.chain.FeeRate()
-	current := m.conditions().key
-	var older, others []chain.Output
-	for _, utxo := range m.wallet.Spendable(Name) {
-		if utxo.Key != current && len(older) < maxOlderUTXOs && isWorthwhile(utxo, rate) {
-			older = append(older, utxo)
-		} else {
-			others = append(others, utxo)
+	return m.fundsAt(rate, maxListed)
+}
+
+// fundsAt returns the funds that are worth spending at a rate, and lists at most perKey UTXOs of each key.
+func (m *Module) fundsAt(rate bitcoin.SatPerKWU, perKey int) *funds {
+	f := &funds{rate: rate, pending: m.pendingChange()}
+	current, least := m.conditions().key, bitcoin.InputFee(rate)+1
+	var others []chain.Output
+	for _, key := range slices.DeleteFunc(m.chain.TreasuryKeys(), m.chain.IsRetired) {
+		count, sum := 0, bitcoin.Sat(0)
+		for utxo := range m.wallet.Free(Name, key, least) {
+			if count == perKey {
+				count, sum = m.wallet.FreeTotal(Name, key, least)
+				break
+			}
+			count, sum = count+1, sum+utxo.Value
+			if key != current && len(f.utxos) < maxOlderUTXOs && isWorthwhile(utxo, rate) {
+				f.utxos = append(f.utxos, utxo)
+			} else {
+				others = append(others, utxo)
+			}
 		}
+		f.count, f.value = f.count+count, f.value+sum
 	}
-	utxos := append(older, largestFirst(others)...)
-	return &funds{rate: rate, utxos: utxos, value: value(utxos), pending: m.pendingChange()}
+	f.utxos = append(f.utxos, largestFirst(others)...)
+	return f
 }
 
 func (f *funds) largestFirst() []chain.Output {
@@ -76,7 +100,7 @@ func (f *funds) missing(amount bitcoin.Sat, outputs bitcoin.Weight) bitcoin.Sat 
 	// A large list needs several transactions. Each further transaction adds its fixed overhead, and change outputs
 	// that must be spent again. The estimate assumes that outputs fill half of FirstWeight, and inputs the other half.
 	extra := outputs / (wallet.FirstWeight / 2) * txWeight(2, 2*changeWeight)
-	weight := txWeight(len(f.utxos)+f.pending.outputs, outputs+extra)
+	weight := txWeight(f.count+f.pending.outputs, outputs+extra)
 	return amount + f.rate.Fee(weight) - f.value - f.pending.value
 }
 
@@ -139,7 +163,7 @@ func (f *funds) restInputs() []chain.Output { return firstInputs(f.largestFirst(
 func (f *funds) restNeedsSweep() bool {
 	const negligible = 1000 // as a divisor of the balance
 	left := f.largestFirst()[len(f.restInputs()):]
-	return value(left) > f.value/negligible && isWorthSweeping(firstInputs(left), f.rate)
+	return f.value-value(f.restInputs()) > f.value/negligible && isWorthSweeping(firstInputs(left), f.rate)
 }
 
 // admitRest returns why a row that receives the remaining balance cannot be paid yet (T3).
@@ -160,7 +184,8 @@ func (f *funds) admitRest() obstacle {
 // Estimate returns the fee of list at the present fee rate, and the amount that the treasury would lack for list after
 // paying all queued rows. The fee assumes a single transaction with change.
 func (m *Module) Estimate(list bitcoin.PayoutList) (fee, missing bitcoin.Sat) {
-	f := m.funds()
+	rate, _ := m.chain.FeeRate()
+	f := m.fundsAt(rate, math.MaxInt)
 	amount, weight := measure(list.Payees)
 	feeWith := func(inputs int) bitcoin.Sat { return f.rate.Fee(txWeight(max(1, inputs), weight+changeWeight)) }
 	var inputs int

@@ -138,7 +138,7 @@ func (s *pass) begin(shares []share, utxos []chain.Output) bool {
 	if m.canBegin() != nil {
 		return false
 	}
-	attempt, err := m.firstAttempt(note{shares: shares, split: len(f.utxos)+f.pending.outputs < fewUTXOs}, utxos)
+	attempt, err := m.firstAttempt(note{shares: shares, split: f.count+f.pending.outputs < fewUTXOs}, utxos)
 	if err != nil {
 		return false
 	}
@@ -153,9 +153,7 @@ func (s *pass) begin(shares []share, utxos []chain.Output) bool {
 		p.begun = true
 		m.put(p)
 	}
-	f.value -= value(utxos)
-	f.utxos, f.sorted = without(f.utxos, utxos), nil
-	f.pending.add(id, attempt)
+	s.funds = m.funds()
 	return true
 }
 

@@ -2,11 +2,13 @@ package treasury_test
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -96,6 +98,34 @@ func TestLimitOfUnconfirmedPaymentsIsNamed(t *testing.T) {
 	}
 	w.Settle()
 	w.stepUntilConfirmed(last, 2)
+}
+
+// TestWaitingPayoutDoesNotReadAllDust checks rules C8 and T2. It counts allocated bytes, because times vary.
+func TestWaitingPayoutDoesNotReadAllDust(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	w.Unchecked = true
+	w.setRate(3)
+	l := w.pay(list("large", btc))
+	costAfter := func(dust int) uint64 {
+		w.fund(repeat(1000, dust)...)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		w.step(3)
+		w.Members[0].Waits()
+		runtime.ReadMemStats(&after)
+		return after.TotalAlloc - before.TotalAlloc
+	}
+	if few, many := costAfter(400), costAfter(1600); many > 2*few {
+		t.Errorf("blocks allocate %d bytes with 400 small UTXOs, and %d with 2,000", few, many)
+	}
+
+	// The totals leave out reserved and immature UTXOs, like the estimate, which reads all UTXOs.
+	w.market.Pay(w.script(bitcoin.Receive, 0), 50_000)
+	w.mine(1)
+	w.pay(list("small", 5000))
+	l.Payees[0].Amount = 0
+	_, missing := w.node().treasury.Estimate(l)
+	w.wantWait("large", treasury.WaitFunds, fmt.Sprint(missing))
 }
 
 func processorTime() time.Duration {

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/btcsuite/btcd/wire/v2"
-
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -60,15 +58,6 @@ func largestFirst(utxos []chain.Output) []chain.Output {
 
 // firstInputs returns the first MaxInputs UTXOs.
 func firstInputs(utxos []chain.Output) []chain.Output { return utxos[:min(len(utxos), MaxInputs)] }
-
-// without returns a copy of utxos that lacks the spent UTXOs.
-func without(utxos, spent []chain.Output) []chain.Output {
-	isSpent := make(map[wire.OutPoint]bool, len(spent))
-	for _, utxo := range spent {
-		isSpent[utxo.OutPoint] = true
-	}
-	return slices.DeleteFunc(slices.Clone(utxos), func(utxo chain.Output) bool { return isSpent[utxo.OutPoint] })
-}
 
 // A selection is the outputs of a transaction, and the UTXOs that pay for them.
 type selection struct {

@@ -45,6 +45,27 @@ func (m *Module) Free(owner string, key [33]byte, least bitcoin.Sat) iter.Seq[ch
 	}
 }
 
+// FreeTotal returns the number and the sum of the UTXOs in Free. It visits only the reserved and the recent UTXOs.
+func (m *Module) FreeTotal(owner string, key [33]byte, least bitcoin.Sat) (count int, sum bitcoin.Sat) {
+	count, sum = m.chain.Total(owner, key, least)
+	subtract := func(utxo chain.Output) {
+		if utxo.Key == key && utxo.Value >= least {
+			count, sum = count-1, sum-utxo.Value
+		}
+	}
+	for utxo := range m.Reserved(owner) {
+		if m.IsMature(utxo) {
+			subtract(utxo)
+		}
+	}
+	for utxo := range m.chain.Recent(owner) {
+		if !m.IsMature(utxo) {
+			subtract(utxo)
+		}
+	}
+	return count, sum
+}
+
 // Reserved returns the unspent outputs that an owner's payments reserve, each with its payment, oldest payment first.
 func (m *Module) Reserved(owner string) iter.Seq2[chain.Output, Payment] {
 	return func(yield func(chain.Output, Payment) bool) {
