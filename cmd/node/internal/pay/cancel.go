@@ -116,7 +116,11 @@ func printPayments(w io.Writer, payments ...*pb.Payment) {
 		if p.Cancellation == pb.Cancellation_CANCELLATION_SUCCEEDED {
 			state = "replaced"
 		}
-		rows = append(rows, []string{cli.IDOf(p.Name), p.Purpose, state + cancellationText[p.Cancellation]})
+		txid := p.ConfirmedTxid
+		if n := len(p.Attempts); txid == "" && n > 0 {
+			txid = p.Attempts[n-1].Txid
+		}
+		rows = append(rows, []string{cli.IDOf(p.Name), p.Purpose, state + cancellationText[p.Cancellation], txid})
 	}
-	cli.Table(w, "PAYMENT PURPOSE STATE", rows)
+	cli.Table(w, "PAYMENT PURPOSE STATE TXID", rows)
 }
