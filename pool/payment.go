@@ -159,6 +159,16 @@ func Renew(u UTXO, script []byte) (*Payment, error) {
 	return &Payment{inputs: []UTXO{u}, budget: renewalLimit(u.Value), outputs: outputs, script: script}, nil
 }
 
+// Replace is [Renew] for a renewal that must outbid a transaction with the fee outbid. That fee is added to the budget,
+// unless the sum would exceed half of the UTXO or leave only dust.
+func Replace(u UTXO, script []byte, outbid bitcoin.Sat) (*Payment, error) {
+	p, err := Renew(u, script)
+	if err == nil && p.budget+outbid <= min(u.Value/2, u.Value-poolDust) {
+		p.budget += outbid
+	}
+	return p, err
+}
+
 // renewalLimit returns the budget of a renewal, which never turns its output into dust.
 func renewalLimit(value bitcoin.Sat) bitcoin.Sat {
 	return max(0, min(percent(renewalBudget, value), value-poolDust))

@@ -211,8 +211,8 @@ func (r *Reactor) obstacle(local module.Local, v *review) module.Wait {
 		return module.Wait{}
 	}
 	switch q := &v.validation; {
-	case r.NeedsOperator(v.id, v.author) && v.spend.FollowsCancellation:
-		return wait(WaitOperator, "the operator approves, because this may repeat a cancelled %s", v.spend.Kind)
+	case r.NeedsOperator(v.id, v.author) && v.spend.FollowsObjection:
+		return wait(WaitOperator, "the operator approves, because an earlier %s was refused or cancelled", v.spend.Kind)
 	case r.NeedsOperator(v.id, v.author):
 		return wait(WaitOperator, "the operator approves")
 	case !r.cfg.HasValidator || q.approved:
@@ -239,7 +239,7 @@ func (r *Reactor) hold(local module.Local, spend Spend, correction bitcoin.Sat) 
 // author is empty for a draft, which is a proposal that a module has opened.
 func (r *Reactor) NeedsOperator(id module.ProposalID, author module.MemberID) bool {
 	v := r.find(id)
-	return !r.operatorApproved[id] && (!r.cfg.HasValidator && author != "" || v != nil && v.spend.FollowsCancellation)
+	return !r.operatorApproved[id] && (!r.cfg.HasValidator && author != "" || v != nil && v.spend.FollowsObjection)
 }
 
 func ownWait(local module.Local, reason, until string, args ...any) module.Wait {

@@ -35,8 +35,8 @@ type Spend struct {
 	// Context holds bytes that the proposer has attached for the validators.
 	Context []byte
 
-	// FollowsCancellation marks a draft that may repeat what the operators have cancelled. Only they can approve it.
-	FollowsCancellation bool
+	// FollowsObjection marks a draft that may repeat what was refused or cancelled. Only operators can approve it.
+	FollowsObjection bool
 }
 
 // Leaving returns the sum of the payees' amounts and the fee. It does not include the amount that Rest receives.

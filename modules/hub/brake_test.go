@@ -34,8 +34,7 @@ func TestEveryBrakeHoldsAPayday(t *testing.T) {
 			for stage, name := range []string{"not drafted", "unsigned", "in the mempool", "in a block"} {
 				isEmergency := slices.Equal(brakes, []moduletest.Brake{moduletest.Pause, moduletest.Cancel}) &&
 					(stage == unsigned || stage == inMempool)
-				if stage == notDrafted && slices.Contains(brakes, moduletest.Cancel) || // nothing is decided yet
-					!isEmergency && !level.Pick(false, (b+k+stage)%len(kinds) == 0, true) {
+				if !isEmergency && !level.Pick(false, (b+k+stage)%len(kinds) == 0, true) {
 					continue
 				}
 				t.Run(fmt.Sprint(brakes, " ", kind, " ", name), func(t *testing.T) {
@@ -52,6 +51,8 @@ type incident struct {
 	stage   int
 	rewards []wire.OutPoint // empty if the payday spends a carry
 	fanOut  wallet.PaymentID
+
+	isPaused, isRejected bool
 }
 
 func newIncident(t *testing.T, kind string, stage int) *incident {
@@ -101,7 +102,12 @@ func (w *incident) apply(brake moduletest.Brake) {
 	switch brake {
 	case moduletest.Pause:
 		w.pause(0, 1)
+		w.isPaused = true
 	case moduletest.Cancel:
+		if w.stage == notDrafted {
+			w.reject()
+			return
+		}
 		var want error
 		if w.stage == inBlock {
 			want = wallet.ErrCannotCancel
@@ -114,6 +120,37 @@ func (w *incident) apply(brake moduletest.Brake) {
 	case moduletest.Retire:
 		w.Rotate()
 		w.MustDecide(keys.Name, keys.RetireProposal(w.Members[0].Keys.Keys()[0].Name))
+	}
+}
+
+// reject lets the operators vote against the next draft. A limit may allow none.
+func (w *incident) reject() {
+	w.pause(0, 1)
+	w.sync()
+	w.mine(2)
+	if draft, ok := w.hub().Draft(); ok {
+		w.Refuse(w.Proposal(draft.Proposal))
+		w.isRejected = true
+	}
+	if !w.isPaused {
+		w.unpause()
+	}
+}
+
+// wantContained checks what a cancellation must achieve long before it is final.
+func (w *incident) wantContained(isRetired bool) {
+	w.wantCancellation(w.fanOut, wallet.CancellationSucceeded)
+	b := w.hub().Balance(account("thief"))
+	if open := w.hub().Rewards(); len(open) != len(w.rewards) || len(open) > 0 && b.Credited+b.Provisional > 0 {
+		w.t.Errorf("%d of %d rewards are listed, and the thief has %+v", len(open), len(w.rewards), b)
+	}
+	for _, u := range w.hub().UTXOs() {
+		if isRetired && !slices.Equal(u.Script, w.script()) {
+			w.t.Errorf("%v is stranded at the retired key", u.OutPoint)
+		}
+		if u.Payment == w.fanOut {
+			w.wantWait(0, hub.WaitImmature)
+		}
 	}
 }
 
@@ -132,29 +169,26 @@ func (w *incident) check(brakes []moduletest.Brake) {
 			w.t.Fatalf("the payday is paid: %t, want %t; waits: %v", got, want, w.Members[0].Waits())
 		}
 	}
+	withWrongWills := w.hub().UTXOs()
 	for _, brake := range brakes {
 		w.apply(brake)
 	}
 	has := func(b moduletest.Brake, lastStage int) bool {
 		return slices.Contains(brakes, b) && w.stage <= lastStage
 	}
-	isCancelled := has(moduletest.Cancel, inMempool)
-	isStopped := isCancelled || has(moduletest.Limit, notDrafted)
+	isCancelled := has(moduletest.Cancel, inMempool) && w.stage != notDrafted
+	isStopped := isCancelled || w.isRejected || has(moduletest.Limit, notDrafted)
 	w.passDay()
-	withWrongWills := w.hub().UTXOs()
 	if isCancelled {
 		w.passDay()
-		w.wantCancellation(w.fanOut, wallet.CancellationSucceeded)
-		if open := w.hub().Rewards(); len(open) > 0 {
-			w.t.Errorf("%v can be corrected while the fan-out could still confirm", open)
-		}
+		w.wantContained(slices.Contains(brakes, moduletest.Retire))
 		w.skip(wallet.FinalDepth - 2*int(testParams.PaydayEvery))
 	}
 	w.passDay()
 	wantPaid(!isStopped && !has(moduletest.Pause, inMempool))
 	w.unpause()
 	w.passDay()
-	if wantPaid(!isStopped); !isCancelled {
+	if wantPaid(!isStopped); !isCancelled && !w.isRejected {
 		return
 	}
 
@@ -162,7 +196,7 @@ func (w *incident) check(brakes []moduletest.Brake) {
 	w.Members[0].Restart()
 	w.setLimits(approval.Limits{})
 	w.passDay()
-	if wantPaid(false); w.rewards == nil {
+	if wantPaid(false); w.rewards == nil || w.isRejected {
 		w.wantWait(0, approval.WaitOperator)
 		for _, m := range w.Members {
 			m.Back(w.Drafts(hub.Name)[0])

@@ -2,9 +2,11 @@ package hub
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 )
@@ -24,37 +26,34 @@ func (m owner) Purpose(p wallet.Payment) string {
 // Cancel returns the renewal of a fan-out's conflict input. Merging the inputs would mix the tables of their rewards,
 // which could then never be corrected (P21).
 func (m owner) Cancel(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
-	return m.attempt(note{kind: cancel, payday: noteOf(p.Newest()).payday}, []wire.OutPoint{p.Conflict}, quote)
+	n := note{kind: cancel, payday: noteOf(p.Newest()).payday, outbid: p.Newest().Fee()}
+	return m.attempt(n, []wire.OutPoint{p.Conflict}, quote)
 }
 
-// cancelledIn returns the payment whose confirmed cancellation is an ancestor of the output of r and is not final yet.
-// Such an output still has the table that the operators objected to, even after a renewal, so no payday may spend it.
-func (m *Module) cancelledIn(r record) (wallet.Payment, bool) {
-	for known := true; known; r, known = m.record(r.parent) {
-		if p, ok := m.wallet.ReservedBy(r.parent); ok && p.Cancellation() == wallet.CancellationSucceeded {
-			return p, true
-		}
-	}
-	return wallet.Payment{}, false
-}
-
-// reopen returns the inputs of a cancelled payday to the operators, once its fan-out can never confirm. A reward loses
-// its table. The balances of a carry are final, so the next payday waits for the operators instead (P21).
-func (m *Module) reopen(p wallet.Payment) {
+// Cancelled returns the inputs of a payday to the operators. A reward loses its table. The balances of a carry are
+// final, so later paydays wait for the operators instead (P21). The fan-out's outputs have tables of their own, so
+// nothing needs to be undone if it confirms after all.
+func (m owner) Cancelled(p wallet.Payment) {
 	for _, in := range p.Attempts[0].Inputs {
 		r, _ := m.record(in.OutPoint)
 		if w, ok := m.reward(r.reward); ok {
 			w.cancelled = w.table
 			m.setTable(w, noTable)
 		} else {
-			m.cancelledAt = m.chain.MaxHeight()
+			m.hasObjection = true
 		}
 	}
 }
 
-// followsCancellation reports whether a draft may spend the carry of a cancelled payday.
-func (m *Module) followsCancellation(draft payday) bool {
-	return m.cancelledAt != 0 && draft.height >= m.cancelledAt
+// leavesOut reports whether a draft lacks an output that a refused or cancelled payday may have had (P8).
+func (m *Module) leavesOut(draft payday) bool {
+	least := bitcoin.InputFee(m.wallet.CalmRate())
+	return slices.ContainsFunc(m.listing(), func(l listed) bool {
+		utxo, _ := m.chain.Output(l.outPoint)
+		wasImmature := utxo.Coinbase && draft.height < utxo.Height+wallet.FinalDepth-1
+		return (l.state == pool.Provisional || l.state == pool.Carry) && l.value > least &&
+			!wasImmature && !slices.Contains(draft.inputs, l.outPoint)
+	})
 }
 
 // CancelledTable returns a copy of the table that a cancellation has taken from a reward. It is empty if there is none,

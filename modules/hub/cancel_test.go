@@ -4,7 +4,9 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -61,4 +63,59 @@ func TestOrphanedPaydayCanBeCancelled(t *testing.T) {
 		w.mine(2)
 		w.wantCancellation(second, wallet.CancellationSucceeded)
 	}
+}
+
+// TestCancellationOutbidsAFanOutOfManyInputs checks rule P21, where 5 % of one input are less than the fan-out's fee.
+func TestCancellationOutbidsAFanOutOfManyInputs(t *testing.T) {
+	w := newWorld(t, setup{founders: 2, unchecked: true})
+	for range 3 {
+		w.reward(100_000, weights{"thief": 1})
+	}
+	w.pause(0, 1)
+	w.skip(99)
+	w.skipTo(w.hub().NextPayday())
+	w.unpause()
+	id := w.payments()[0].ID
+	w.MustDecide(wallet.Name, wallet.BumpProposal(id, bitcoin.PerVByte(40)))
+	w.sync()
+	w.MustDecide(wallet.Name, wallet.CancelProposal(id))
+	w.sync()
+	w.mine(1)
+	w.wantCancellation(id, wallet.CancellationSucceeded)
+	for _, reward := range w.hub().Rewards() {
+		w.correct(reward.OutPoint, w.credited[reward.OutPoint], 0, 1)
+	}
+	w.wantExactAccounts()
+}
+
+// TestApprovedPaydayReleasesNoOtherCarry checks rule P21. The cancellation keeps the carry reserved, while the
+// operators approve a payday of the reward alone.
+func TestApprovedPaydayReleasesNoOtherCarry(t *testing.T) {
+	level.Need(t, level.CI)
+	params := testParams
+	params.RenewAfter, params.Terms.WillDelay = 1000, 2000
+	w := newWorld(t, setup{params: params, founders: 2, limits: approval.Limits{Payee: btc / 2}})
+	w.reward(btc, weights{"thief": 1})
+	reward := w.reward(btc, weights{"alice": 1})
+	w.skip(98)
+	w.mine(2)
+	w.setLimits(approval.Limits{})
+	w.skipTo(w.hub().NextPayday())
+	w.MustDecide(wallet.Name, wallet.CancelProposal(w.payments()[0].ID))
+	w.mine(1)
+	w.correct(reward, w.credited[reward], 0, 1)
+	w.skipTo(w.hub().NextPayday())
+	w.Approve(w.Drafts(hub.Name)[0])
+	w.mine(3)
+	w.wantPaid("alice", btc, 1)
+	w.skip(wallet.FinalDepth)
+	w.wantWait(0, approval.WaitOperator)
+
+	w.Approve(w.Drafts(hub.Name)[0])
+	w.mine(3)
+	w.reward(btc, weights{"bob": 1})
+	w.skip(99)
+	w.mine(2)
+	w.wantPaid("bob", btc, 1)
+	w.wantExactAccounts()
 }

@@ -27,8 +27,7 @@ func (m *Module) Owed() (sum bitcoin.Sat) {
 	isExhausted := m.closing && m.isTooSmall()
 	for _, r := range m.records.All() {
 		utxo, exists := m.unspent(r.outPoint)
-		_, isHeld := m.cancelledIn(r)
-		if isLeft := isExhausted && r.state == pool.Carry && m.wallet.IsFree(utxo) && !isHeld; exists && !isLeft {
+		if isLeft := isExhausted && r.state == pool.Carry && m.wallet.IsFree(utxo); exists && !isLeft {
 			sum += r.value
 		}
 	}

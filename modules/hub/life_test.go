@@ -33,7 +33,11 @@ func cancelAtRandom(t *testing.T, r *rand.Rand) {
 	}
 	w.skip(75)
 	var kept []*wire.MsgTx
+	wasCancelled := make(map[wire.OutPoint]bool)
 	for range 40 {
+		for _, reward := range rewards {
+			wasCancelled[reward] = wasCancelled[reward] || len(w.hub().CancelledTable(reward)) > 0
+		}
 		kept = append(kept, w.market.Mempool()...)
 		switch r.IntN(12) {
 		case 0, 1, 2:
@@ -59,6 +63,9 @@ func cancelAtRandom(t *testing.T, r *rand.Rand) {
 			}
 		case 7:
 			reward, table := rewards[r.IntN(4)], weights{fmt.Sprint("carol", r.Uint32()): uint64(btc)}.table()
+			if wasCancelled[reward] { // The fan-out can still confirm, and pay the old table.
+				table = w.credited[reward]
+			}
 			if w.Members[0].App.reactor.Correct(reward, table) == nil {
 				w.correct(reward, table, 1, 2)
 				w.credited[reward] = table

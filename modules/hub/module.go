@@ -64,8 +64,8 @@ type state struct {
 	draft      module.ProposalID
 	nextPayday bitcoin.Height
 
-	// cancelledAt is the height at which a cancelled payday has released a carry, until a later draft is decided.
-	cancelledAt bitcoin.Height
+	// hasObjection is true while drafts need the operators, because a payday was refused or cancelled (V4).
+	hasObjection bool
 
 	// skipped is why the last try to draft a payday has left miners unpaid, if it has.
 	skipped skip
@@ -96,7 +96,8 @@ func (s *state) form(c *codec.Codec) {
 	codec.List(c, 2, &s.keys, func(k *poolKey) { k.form(c) })
 	codec.List(c, 1, &s.endorsements, func(e *pool.Endorsement) { c.Fixed(e.Identity[:], e.Signature[:]) })
 	codec.Int(c, 8, &s.draft)
-	codec.Int(c, 4, &s.nextPayday, &s.strayAt, &s.cancelledAt)
+	codec.Int(c, 4, &s.nextPayday, &s.strayAt)
+	c.Bool(&s.hasObjection)
 	codec.Int(c, 1, &s.skipped)
 	codec.List(c, 1, &s.limits, func(l *memberLimit) { l.form(c) })
 	c.Bool(&s.hasLackedVotes)

@@ -31,6 +31,10 @@ type payday struct {
 	inputs []wire.OutPoint
 	tables []module.Hash
 
+	// exceedsLimits is true if fewer than t members allowed the draft when it was opened. Its refusal is then no
+	// objection, but a step of the backoff (P9).
+	exceedsLimits bool
+
 	// payment is the wallet's payment of the fan-out transaction, and approvers are the members that voted for the
 	// payday. Both are zero until the payday is decided.
 	payment   wallet.PaymentID
@@ -42,6 +46,7 @@ func (p *payday) form(c *codec.Codec) {
 	p.paydayDraft.form(c)
 	formOutPoints(c, &p.inputs)
 	formHashes(c, &p.tables)
+	c.Bool(&p.exceedsLimits)
 	codec.Int(c, 8, &p.payment)
 	codec.List(c, 1, &p.approvers, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
 }
@@ -67,7 +72,11 @@ const (
 // proposal when it is due (P8).
 func (m *Module) draftPayday(env module.Env) {
 	now := m.chain.MaxHeight()
-	switch p, ok := m.payday(m.draft); {
+	p, ok := m.payday(m.draft)
+	if ok && !env.IsOpen(m.draft) && !p.exceedsLimits && !m.blocked && m.checkInputs(p) == nil {
+		m.hasObjection = true
+	}
+	switch {
 	case ok && (now >= m.nextPayday || m.checkInputs(p) != nil):
 		if now >= m.nextPayday {
 			m.backOff(p)
@@ -83,7 +92,7 @@ func (m *Module) draftPayday(env module.Env) {
 		return
 	}
 	m.skipped = notSkipped
-	p := payday{paydayDraft: paydayDraft{height: now}}
+	p = payday{paydayDraft: paydayDraft{height: now}}
 	for _, r := range m.paydayInputs() {
 		p.inputs, p.tables = append(p.inputs, r.outPoint), append(p.tables, r.table)
 	}
@@ -110,6 +119,7 @@ func (m *Module) draftPayday(env module.Env) {
 			return
 		}
 	}
+	p.exceedsLimits = !m.isAllowed(plan, env.Committee())
 	payees := plan.Payees()
 	p.payees, p.count, p.amount = m.tables.put(payees), len(payees), payees.Sum()
 	p.proposal = env.Draft(encode(&p.paydayDraft))
@@ -128,9 +138,6 @@ func (m *Module) paydayInputs() (inputs []record) {
 	})
 	for _, utxo := range utxos {
 		r, _ := m.record(utxo.OutPoint)
-		if _, isHeld := m.cancelledIn(r); isHeld {
-			continue
-		}
 		if (r.state == pool.Provisional || r.state == pool.Carry) && len(inputs) < pool.MaxPaydayInputs {
 			inputs = append(inputs, r)
 		}
@@ -193,6 +200,7 @@ func (m *Module) decidePayday(env module.Env, motion module.Motion) error {
 	if err != nil {
 		return err
 	}
+	hasObjection := m.hasObjection && m.leavesOut(p) // before the statement lists the outputs of p
 	if p.payment, err = m.begin(env, first); err != nil {
 		return err
 	}
@@ -201,9 +209,7 @@ func (m *Module) decidePayday(env module.Env, motion module.Motion) error {
 	for _, op := range p.inputs {
 		m.makeFinal(op)
 	}
-	if m.followsCancellation(p) {
-		m.cancelledAt = 0
-	}
+	m.hasObjection = hasObjection
 	m.draft, m.nextPayday = 0, m.chain.MaxHeight()+bitcoin.Height(m.params.PaydayEvery)
 	m.relaxBackoff()
 	env.Emit(PaydayDecided{Payday: p.export(), Payment: p.payment})

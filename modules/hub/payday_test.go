@@ -183,6 +183,11 @@ func TestValidatorSeesThePaydaysRowsAndCanRefuse(t *testing.T) {
 	vote = approval.Approve
 	w.skip(18)
 	w.mine(2)
+	w.wantWait(0, approval.WaitOperator)
+	for _, m := range w.Members[:3] {
+		m.Back(w.Drafts(hub.Name)[0])
+	}
+	w.mine(3)
 	w.wantPaid("alice", btc-400, 1)
 	booked := moduletest.Only[wallet.Booked](w.Events)
 	last, proposal := booked[len(booked)-1].Entry, moduletest.Only[hub.PaydayDecided](w.Events)[0].Payday.Proposal

@@ -38,11 +38,13 @@ const (
 type note struct {
 	kind   paymentKind
 	payday module.ProposalID // 0 for a renewal and for the page of a will
+	outbid bitcoin.Sat       // the fee of the fan-out that a cancellation replaces
 }
 
 func (n *note) form(c *codec.Codec) {
 	codec.Int(c, 1, &n.kind)
 	codec.Int(c, 8, &n.payday)
+	codec.Int(c, 8, &n.outbid)
 }
 
 func noteOf(a wallet.Attempt) (n note) {
@@ -72,7 +74,7 @@ func (m *Module) plan(n note, inputs []wire.OutPoint, script []byte) (*pool.Paym
 	case page:
 		return pool.PayPage(r.withTable(m.tables.get(r.table)))
 	case renew, cancel:
-		return pool.Renew(r.withTable(nil), script) // The transaction does not depend on the owners.
+		return pool.Replace(r.withTable(nil), script, n.outbid) // The transaction does not depend on the owners.
 	case fanOut:
 	}
 	p, _ := m.payday(n.payday)
@@ -197,13 +199,7 @@ func (m owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, er
 func (m owner) Attempted(_ module.Env, p wallet.Payment) { m.recordAttempt(p) }
 func (m owner) Confirmed(module.Env, wallet.Payment)     { m.changed = true }
 func (m owner) Unconfirmed(module.Env, wallet.Payment)   { m.changed = true }
-
-func (m owner) Ended(_ module.Env, p wallet.Payment) {
-	if p.Cancellation() != wallet.NotCancelled && (p.State == wallet.Dead || p.Mined().Cancels) {
-		m.reopen(p)
-	}
-	m.changed = true
-}
+func (m owner) Ended(module.Env, wallet.Payment)         { m.changed = true }
 
 func (m owner) Describe(p wallet.Payment) []wallet.Memo {
 	n := noteOf(p.Mined())
@@ -222,6 +218,8 @@ func reference(payday module.ProposalID) string { return fmt.Sprintf("payday/%d"
 
 // afterRenewal returns table after deducting the fee that a renewal of its UTXO has paid.
 func afterRenewal(table pool.Table, fee bitcoin.Sat) pool.Table {
-	plan := must(pool.Renew(pool.UTXO{Value: table.Sum(), Table: table}, nil))
+	utxo := pool.UTXO{Value: table.Sum(), Table: table}
+	excess := max(0, fee-must(pool.Renew(utxo, nil)).Budget()) // only a cancellation has one
+	plan := must(pool.Replace(utxo, nil, excess))
 	return must(plan.Build(bitcoin.TxVersion, fee)).Outputs[0].Owners
 }

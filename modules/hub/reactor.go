@@ -231,12 +231,11 @@ func (r *Reactor) spendOfDraft(proposal module.Motion) (approval.Spend, bool) {
 	}
 	if r.spendOf != proposal.ID {
 		r.spendOf, r.spend = proposal.ID, approval.Spend{Kind: approval.KindPayday, Reference: reference(proposal.ID)}
-		draft, _ := r.state.payday(proposal.ID)
-		r.spend.FollowsCancellation = r.state.followsCancellation(draft)
 		for _, a := range r.state.Payees(proposal.ID) {
 			r.spend.Payees = append(r.spend.Payees, bitcoin.Payee{Script: a.ID.Script(), Amount: a.Amount})
 		}
 	}
+	r.spend.FollowsObjection = r.state.hasObjection
 	return r.spend, true
 }
 

@@ -131,7 +131,8 @@ func (r *Reactor) outputWaits(l *waitList) {
 	draft, _ := m.payday(m.draft)
 	for _, u := range m.listing() {
 		utxo, exists := m.unspent(u.outPoint)
-		if _, isReserved := m.wallet.ReservedBy(u.outPoint); !exists || isReserved {
+		p, isReserved := m.wallet.ReservedBy(u.outPoint)
+		if !exists || p.State.IsUnconfirmed() {
 			continue
 		}
 		if slices.Contains(r.renewals, u.outPoint) {
@@ -139,10 +140,10 @@ func (r *Reactor) outputWaits(l *waitList) {
 				l.addf(refusalReason(err), nil, "%v can be renewed: %v", u.outPoint, err)
 			}
 		}
-		switch p, isHeld := m.cancelledIn(u.record); {
-		case isHeld:
-			l.addf(WaitImmature, nil, "block %d makes the cancellation of payment %d final; operators must then "+
-				"give its rewards new tables", p.Height+wallet.FinalDepth-1, p.ID)
+		switch {
+		case isReserved && !m.wallet.IsFree(utxo):
+			l.addf(WaitImmature, nil, "block %d ends payment %d, which reserves %v",
+				p.Height+wallet.FinalDepth-1, p.ID, u.outPoint)
 		case u.state == pool.Undecided || slices.Contains(draft.inputs, u.outPoint):
 		case !m.wallet.IsMature(utxo):
 			depth := bitcoin.Height(wallet.DepositDepth)

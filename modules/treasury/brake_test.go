@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -35,6 +36,7 @@ func TestEveryBrakeHolds(t *testing.T) {
 		{"single", list("wrong", btc/2)},
 		{"batched", list("wrong", btc/2)},
 		{"large", list("wrong", repeat(100_000, 200)...)},
+		{"in a spike", list("wrong", 3*btc/2)},
 		{"rest", listWithRest("wrong")},
 		{"sweep", bitcoin.PayoutList{}},
 	}
@@ -43,9 +45,8 @@ func TestEveryBrakeHolds(t *testing.T) {
 			for stage, name := range []string{"proposed", "queued", "unsigned", "in the mempool", "in a block"} {
 				isEmergency := slices.Equal(brakes, []moduletest.Brake{moduletest.Pause, moduletest.Cancel}) &&
 					(stage == unsigned || stage == inMempool)
-				if stage == proposed && slices.Contains(brakes, moduletest.Cancel) || // nothing is decided yet
-					stage == queued && kind.name == "sweep" || // sweeps have no queue
-					!isEmergency && !level.Pick(false, (b+k+stage)%len(kinds) == 0, true) {
+				if stage == queued && kind.name == "sweep" || // sweeps have no queue
+					!isEmergency && !level.Pick(false, (b+k+stage)%(inBlock+1) == 0, true) {
 					continue
 				}
 				t.Run(fmt.Sprint(brakes, " ", kind.name, " ", name), func(t *testing.T) {
@@ -102,6 +103,9 @@ func newIncident(t *testing.T, kind string, wrong bitcoin.PayoutList, stage int)
 	if stage == inBlock {
 		w.mine(1)
 	}
+	if kind == "in a spike" {
+		w.setRate(400)
+	}
 	return w
 }
 
@@ -112,6 +116,12 @@ func (w *incident) apply(brake moduletest.Brake) {
 			m.Pause("wrong payment")
 		}
 	case moduletest.Cancel:
+		if w.stage == proposed {
+			if p := w.Proposals(treasury.Name)[0]; p.IsOpen() {
+				w.Refuse(p)
+			}
+			return
+		}
 		name, body, want := treasury.Name, must(treasury.CancelProposal("wrong")), treasury.ErrTooLate
 		if w.kind == "sweep" {
 			name, body, want = wallet.Name, wallet.CancelProposal(1), wallet.ErrCannotCancel
@@ -147,6 +157,14 @@ func (w *incident) goOn() {
 		w.fundAt(w.funded, btc, btc)
 	}
 	w.step(2)
+	for utxo, p := range w.node().wallet.Reserved(treasury.Name) {
+		if w.node().chain.IsRetired(utxo.Key) && !p.State.IsUnconfirmed() {
+			w.t.Errorf("payment %d strands %v at a retired key", p.ID, utxo.Value)
+		}
+	}
+	if w.kind == "in a spike" {
+		w.setRate(2)
+	}
 	w.mine(treasury.SweepPause)
 	w.step(2)
 }
@@ -204,4 +222,26 @@ func (w *incident) wantWrongPaid(want bool) {
 	if got != want {
 		w.t.Fatalf("the payment is made: %t, want %t; waits: %v", got, want, w.Members[0].Waits())
 	}
+}
+
+// TestEveryOperatorLearnsThatAPauseHoldsAReplacement checks rule W16. Only the first member lacks the signatures of the
+// original, and the last is silent.
+func TestEveryOperatorLearnsThatAPauseHoldsAReplacement(t *testing.T) {
+	w := newWorld(t, options{})
+	w.Unchecked = true
+	w.pay(list("right", 100_000))
+	wrong := w.pay(list("wrong", btc/2))
+	w.Members[0].Pause("early")
+	w.fund(btc)
+	w.Members[1].Pause("late")
+	w.Members[3].Stop()
+	w.cancel("wrong")
+	for _, m := range w.Running() {
+		if waits := fmt.Sprint(m.Waits()); !strings.Contains(waits, "cancel its other payouts too") {
+			t.Errorf("%v waits for %s, want the advice to cancel the rest", m, waits)
+		}
+	}
+	w.cancel("right")
+	w.step(1)
+	w.wantUnpaid(wrong)
 }

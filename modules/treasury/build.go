@@ -89,6 +89,10 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 	}
 	n := noteOf(p.Newest())
 	n.shares = slices.DeleteFunc(n.shares, m.isCancelled)
+	races := !n.isSweep && len(n.shares) == 0 || m.cancelledAmount(p) > quote.Rate.Fee(p.Attempts[0].Weight())
+	if !races {
+		quote = quote.WithoutRace()
+	}
 	b, err := m.newBuilder(n, m.wallet.Remaining(p.Newest()), quote)
 	if err != nil {
 		return wallet.Attempt{}, err
@@ -97,8 +101,8 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 		return b.withChange(min(consolidationRate.Fee(b.attempt(0).Weight()), b.spare()-bitcoin.P2TR.Dust()))
 	}
 	// A dropped input stays reserved for 100 blocks, so a cancellation keeps its inputs while they are cheap to move.
-	// At a retired key, former members could take it in that time.
-	fewest := m.wallet.IsSpike() && len(n.shares) < len(noteOf(p.Attempts[0]).shares)
+	// At a retired key, it would need a sweep, which a pause holds back.
+	fewest := m.wallet.IsSpike() && races
 	b.dropInputs(p.Conflict, func(in wallet.Input) bool { return fewest && !m.chain.IsRetired(in.Key) })
 	return b.build(func() []chain.Output { return largestFirst(append(m.funds().utxos, m.dropped(p)...)) })
 }

@@ -34,6 +34,16 @@ func (m *Module) prepareCancel(id string) (effect, error) {
 
 func (m *Module) isCancelled(s share) bool { return m.book.get(s.number).cancelApproved }
 
+// cancelledAmount returns what the first attempt of p pays for cancelled payouts.
+func (m *Module) cancelledAmount(p wallet.Payment) (sum bitcoin.Sat) {
+	for _, s := range noteOf(p.Attempts[0]).shares {
+		if m.isCancelled(s) {
+			sum += s.amount
+		}
+	}
+	return sum
+}
+
 // paysCancelled reports whether the newest attempt of p pays rows of a cancelled payout.
 func (m *Module) paysCancelled(p wallet.Payment) bool {
 	return slices.ContainsFunc(noteOf(p.Newest()).shares, m.isCancelled)
@@ -101,6 +111,9 @@ func (o owner) Purpose(p wallet.Payment) string {
 	}
 	return fmt.Sprintf("sweep of %d UTXOs", len(p.Attempts[0].Inputs))
 }
+
+// Cancelled leaves later sweeps to the operators (T11).
+func (o owner) Cancelled(wallet.Payment) { o.m.sweep.hasObjection = true }
 
 // Cancel returns an attempt that moves only the conflict input of a sweep, and as many of its other inputs as the fee
 // needs (T11).

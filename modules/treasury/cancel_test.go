@@ -154,6 +154,8 @@ func TestCancelledSweepMovesOneUTXO(t *testing.T) {
 	if p, _ := w.node().wallet.Payment(1); p.Cancellation() != wallet.CancellationSucceeded || p.MinedIndex < 2 {
 		t.Errorf("the cancellation is %q with attempt %d, want its bump in a block", p.Cancellation(), p.MinedIndex)
 	}
+	w.fundAt(old, 50_000) // The approval of another sweep releases nothing else.
+	w.Approve(w.Proposals(treasury.Name)[1])
 	w.mine(wallet.FinalDepth)
 	w.mine(1)
 	if got := w.market.Balance(old); got != 2*btc {

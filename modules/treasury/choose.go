@@ -25,7 +25,7 @@ const (
 func (m *Module) chooseSweep(s *pass) []chain.Output {
 	rate, _ := m.chain.FeeRate()
 	var candidates [][]chain.Output
-	if s.wantsSweep {
+	if s.wantsSweep && s.funds.count > MaxInputs { // In a spike, a sweep may lack the UTXOs that the payout waits for.
 		candidates = append(candidates, s.funds.largestFirst())
 	}
 	candidates = append(candidates, m.atOlderKeys()...)

@@ -139,16 +139,24 @@ func TestShortSpikeCostsLittle(t *testing.T) {
 				w.fund(repeat(100_000, 12)...)
 				return func() { w.cancel("wrong") }
 			}},
+		{Kind: treasury.KindPayout, Variant: "beside a small cancelled one", Size: 500,
+			Prepare: func(w *world) func() {
+				w.pay(list("right", repeat(100_000, 10)...))
+				w.pay(list("wrong", 100_000))
+				w.fund(btc)
+				return func() { w.cancel("wrong") }
+			}},
 	})
 }
 
-// TestReplacementThatCannotFollowASpikeKeepsItsChange checks rules T4 and W13: the cancelled amount is not spent on a
+// TestReplacementThatCannotFollowFeesKeepsItsChange checks rules T4 and W13: the cancelled amount is not spent on a
 // bid that cannot confirm.
-func TestReplacementThatCannotFollowASpikeKeepsItsChange(t *testing.T) {
+func TestReplacementThatCannotFollowFeesKeepsItsChange(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	right, wrong := w.pay(list("right", repeat(100_000, 10)...)), w.pay(list("wrong", 100_000))
 	w.fund(1_110_000)
 	w.setRate(400)
+	w.mine(wallet.SpikeBlocks)
 	w.cancel("wrong")
 	w.setRate(2)
 	w.step(1)
@@ -159,19 +167,43 @@ func TestReplacementThatCannotFollowASpikeKeepsItsChange(t *testing.T) {
 	}
 }
 
-// TestCancellationInASpikeEmptiesARetiredKey checks rules T4 and W21.
-func TestCancellationInASpikeEmptiesARetiredKey(t *testing.T) {
+// TestRestInASpikeLeavesNothingBehind checks rule T3.
+func TestRestInASpikeLeavesNothingBehind(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
-	old := w.script(bitcoin.Receive, 0)
-	w.fundAt(old, btc, btc)
-	wrong := w.pay(list("wrong", 3*btc/2))
+	w.fund(20_000, 1_000_000)
 	w.setRate(400)
-	w.Rotate()
-	w.retire(1)
-	w.cancel("wrong")
-	w.step(1)
-	w.wantUnpaid(wrong)
-	if left := w.market.Balance(old); left != 0 {
-		t.Errorf("%v stay reserved at the retired key", left)
+	w.pay(listWithRest("a"))
+	w.setRate(2)
+	if w.step(4); len(w.utxos()) > 0 {
+		t.Errorf("%d UTXOs are left", len(w.utxos()))
+	}
+}
+
+// TestCancellationInASpikeEmptiesARetiredKey checks rules T4, W2 and W21, also if a reorganisation then confirms the
+// original, whose input the sweep has taken.
+func TestCancellationInASpikeEmptiesARetiredKey(t *testing.T) {
+	for winner, want := range []treasury.State{treasury.Paid, treasury.Cancelled} {
+		w := newWorld(t, options{founders: 2})
+		old := w.script(bitcoin.Receive, 0)
+		w.fundAt(old, btc, btc)
+		w.pay(list("wrong", 3*btc/2))
+		w.setRate(400)
+		w.cancel("wrong")
+		w.Rotate()
+		w.retire(1)
+		if w.step(2); w.market.Balance(old) != 0 {
+			t.Fatalf("%v stay reserved at the retired key", w.market.Balance(old))
+		}
+		if err := w.market.Reorg(2, w.payment("wrong").Attempts[winner].Tx); err != nil {
+			t.Fatal(err)
+		}
+		w.sync()
+		w.mine(wallet.FinalDepth)
+		w.step(2)
+		w.wantState("wrong", want)
+		b := w.node().treasury.Balance()
+		if b.Reserved > 0 || w.market.Balance(old) > 0 || len(w.ledger(wallet.KindUnknown)) > 0 {
+			t.Errorf("attempt %d leaves the balance %+v; waits: %v", winner, b, w.Members[0].Waits())
+		}
 	}
 }

@@ -26,14 +26,7 @@ func (o owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, er
 	return o.m.nextAttempt(p, quote)
 }
 
-// Attempted leaves the sweep that follows a cancelled sweep to the operators (T11).
-func (o owner) Attempted(_ module.Env, p wallet.Payment) {
-	if p.Newest().Cancels && isSweep(p) {
-		o.m.sweep.wasCancelled = true
-	}
-	o.m.touch(p)
-}
-
+func (o owner) Attempted(_ module.Env, p wallet.Payment)   { o.m.touch(p) }
 func (o owner) Confirmed(_ module.Env, p wallet.Payment)   { o.m.touch(p) }
 func (o owner) Unconfirmed(_ module.Env, p wallet.Payment) { o.m.touch(p) }
 

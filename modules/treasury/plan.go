@@ -181,6 +181,15 @@ func (f *funds) admitRest() obstacle {
 	return noObstacle
 }
 
+// restFunds returns the funds of a row for the remaining balance. Its payment waits out a spike, so it also spends the
+// UTXOs that are worth their fee only afterwards (T3).
+func (m *Module) restFunds(f *funds) *funds {
+	if m.wallet.IsSpike() && f.admitRest() == noObstacle {
+		return m.fundsAt(min(f.rate, m.wallet.CalmRate()), maxListed)
+	}
+	return f
+}
+
 // Estimate returns the fee of list at the present fee rate, and the amount that the treasury would lack for list after
 // paying all queued rows. The fee assumes a single transaction with change.
 func (m *Module) Estimate(list bitcoin.PayoutList) (fee, missing bitcoin.Sat) {

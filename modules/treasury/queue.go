@@ -112,10 +112,11 @@ func (s *pass) takeRows(p *payout, rows span) obstacle {
 
 func (s *pass) takeRest(p *payout, row span) obstacle {
 	s.flush()
-	if found := s.funds.admitRest(); found != noObstacle {
+	f := s.m.restFunds(s.funds)
+	if found := f.admitRest(); found != noObstacle {
 		return found
 	}
-	if !s.begin([]share{{number: p.number, span: row}}, s.funds.restInputs()) {
+	if !s.begin([]share{{number: p.number, span: row}}, f.restInputs()) {
 		return utxosBusy
 	}
 	return noObstacle

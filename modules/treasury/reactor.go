@@ -90,7 +90,7 @@ func (m *Module) spend(r *decodedProposal) (approval.Spend, bool) {
 		rate, _ := m.chain.FeeRate()
 		utxos, _ := m.sweepable(r.UTXOs)
 		spend.Kind, spend.Fee = KindSweep, sweepFee(utxos, rate)
-		spend.FollowsCancellation = m.sweep.wasCancelled
+		spend.FollowsObjection = m.sweep.hasObjection
 		return spend, true
 	case Cancel, Watch:
 	}

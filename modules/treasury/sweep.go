@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -38,8 +39,8 @@ type sweepState struct {
 	// notBefore is the lowest height at which the module may open the next sweep proposal.
 	notBefore bitcoin.Height
 
-	// wasCancelled is true from the cancellation of a sweep until the next sweep is decided.
-	wasCancelled bool
+	// hasObjection is true while drafts need the operators, because a sweep was refused or cancelled (V4).
+	hasObjection bool
 }
 
 func (s *sweepState) forgetDraft() { s.draft, s.utxos, s.isNeeded = 0, nil, false }
@@ -60,10 +61,21 @@ func (m *Module) prepareSweep(p module.Motion, named []wire.OutPoint) (effect, e
 			_, err = m.begin(env, attempt)
 		}
 		if err == nil {
-			m.sweep = sweepState{notBefore: m.sweep.notBefore}
+			m.sweep.forgetDraft()
+			m.sweep.hasObjection = m.sweep.hasObjection && m.hasMoreToSweep()
 		}
 		return err
 	}, nil
+}
+
+// hasMoreToSweep reports whether a further sweep is due, or can become due when a cancelled sweep has ended.
+func (m *Module) hasMoreToSweep() bool {
+	for p := range m.wallet.Payments() {
+		if p.Owner == Name && p.Cancellation() != wallet.NotCancelled && isSweep(p) {
+			return true
+		}
+	}
+	return m.chooseSweep(&pass{}) != nil
 }
 
 // sweepable returns the UTXOs in named that are free and worth more than the fee for spending them. It returns an error
@@ -111,7 +123,7 @@ func (m *Module) noteRefusedSweep(view module.View) {
 		return
 	}
 	if _, err := m.sweepable(m.sweep.utxos); err == nil {
-		m.sweep.notBefore = m.chain.MaxHeight() + SweepPause
+		m.sweep.notBefore, m.sweep.hasObjection = m.chain.MaxHeight()+SweepPause, true
 	}
 	m.sweep.forgetDraft()
 }

@@ -125,6 +125,10 @@ func TestRefusedSweepIsNotRepeatedForADay(t *testing.T) {
 		}
 	}
 	w.step(2)
+	w.Approve(w.Proposals(treasury.Name)[1])
+	w.step(1)
+	w.Rotate() // Nothing was left to sweep, so the next sweep needs no operator.
+	w.step(1)
 	w.wantAllAtCurrentKey(1)
 }
 

@@ -41,7 +41,7 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 	}
 	if next := r.m.sweep.notBefore; r.m.chain.MaxHeight() < next {
 		add("sweeps", waitUntil(approval.WaitRefused, "block %d, because the members have refused the "+
-			"last sweep; if that was not intended, operators must check their limits and validators", next))
+			"last sweep; operators must approve the next, and check their limits and validators", next))
 	}
 	for i, wait := range waits {
 		if count[wait.Reason] > 1 {
@@ -137,7 +137,7 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 		return waitUntil(WaitUTXOsBusy, "the older payout %q gets its UTXOs, once payment %d confirms",
 			r.m.book.get(r.m.blocker).id, f.pending.oldest)
 	case p.isRest(rows):
-		found, missing = f.admitRest(), f.restMissing()
+		found, missing = r.m.restFunds(f).admitRest(), f.restMissing()
 	default:
 		_, _, found = f.cut(r.m.book.list(p.number).Payees[rows.from:rows.to])
 	}

@@ -13,14 +13,17 @@ const KindCancellation = "cancellation"
 // ErrCannotCancel means that a payment is of a kind that cannot be cancelled, or that it is too late.
 var ErrCannotCancel = errors.New("wallet: the payment cannot be cancelled")
 
-// A Canceller is an Owner that lets operators cancel some of its payments (W16). Its methods change no state.
+// A Canceller is an Owner that lets operators cancel some of its payments (W16).
 type Canceller interface {
 	// Purpose describes a payment in a few words. It returns "" if payments of that kind cannot be cancelled.
 	Purpose(p Payment) string
 
 	// Cancel returns an attempt with Attempt.Cancels. The wallet reports it to Attempted. Bump and Rebuild must then
-	// return such attempts too.
+	// return such attempts too. It changes no state.
 	Cancel(p Payment, quote Quote) (Attempt, error)
+
+	// Cancelled reports the operators' decision, before the attempt is added. An orphaned payment may never get one.
+	Cancelled(p Payment)
 }
 
 // A Cancellation says whether the operators' decision to cancel has worked. A reorganisation can change it until the
@@ -72,10 +75,16 @@ func (m *Module) prepareCancel(id PaymentID) (func(module.Env), error) {
 	case !p.State.IsUnconfirmed():
 		return nil, fmt.Errorf("%w: too late: payment %d is %v", ErrCannotCancel, id, p.State)
 	}
-	if p.isCancelled = true; p.State == Orphaned {
-		return func(module.Env) { m.put(p) }, nil
+	p.isCancelled = true
+	store := func(module.Env) { m.put(p) }
+	var err error
+	if p.State != Orphaned {
+		store, err = m.prepareCancellation(owner, p)
 	}
-	return m.prepareCancellation(owner, p)
+	return func(env module.Env) {
+		owner.Cancelled(p)
+		store(env)
+	}, err
 }
 
 // resumeCancellation adds the attempt that cancels a payment whose conflict input has returned.

@@ -112,7 +112,7 @@ func (m *Module) checkInputs(p Payment, a Attempt) error {
 	for _, in := range a.Inputs {
 		utxo, isTracked := m.chain.Output(in.OutPoint)
 		_, isLive := m.chain.Key(in.Key)
-		holder := m.reserved[in.OutPoint]
+		holders := m.reserved[in.OutPoint]
 		switch {
 		case !isTracked || utxo.SpentAt != 0 || utxo.Owner != p.Owner:
 			return fmt.Errorf("%w: %v is not a confirmed, unspent UTXO of %s", ErrInput, in.OutPoint, p.Owner)
@@ -120,9 +120,10 @@ func (m *Module) checkInputs(p Payment, a Attempt) error {
 			return fmt.Errorf("%w: %v has a different value, script or key in the chain", ErrInput, in.OutPoint)
 		case !isLive:
 			return fmt.Errorf("%w: %v is not at a live key", ErrInput, in.OutPoint)
-		case holder != 0 && holder != p.ID:
-			return fmt.Errorf("%w: %v is an input of payment %d", ErrReserved, in.OutPoint, holder)
-		case holder == 0 && !m.IsMature(utxo):
+		case slices.Contains(holders, p.ID):
+		case m.isReserved(utxo) || len(holders) > 0 && len(p.Attempts) > 0:
+			return fmt.Errorf("%w: %v is an input of payment %d", ErrReserved, in.OutPoint, holders[len(holders)-1])
+		case !m.IsMature(utxo):
 			return fmt.Errorf("%w: %v has depth %d", ErrImmature, in.OutPoint, m.chain.Depth(utxo.Height))
 		}
 		hasConflict = hasConflict || in.OutPoint == p.Conflict

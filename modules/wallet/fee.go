@@ -42,8 +42,15 @@ type Quote struct {
 	// height is the chain's MaxHeight.
 	height bitcoin.Height
 
-	// isUrgent is set by WithLock. waits is true in a spike, unless the wallet knows that the payment is in a race.
-	isBump, isUrgent, waits bool
+	// isUrgent is set by WithLock. waits is true in a spike, unless an input is at a retired key or operators have
+	// chosen the rate. races overrides it for a payment that races its own earlier attempts.
+	isBump, isUrgent, waits, races bool
+}
+
+// WithoutRace returns the quote for a replacement that saves too little to follow a spike for that reason alone.
+func (q Quote) WithoutRace() Quote {
+	q.races = false
+	return q
 }
 
 // WithLock returns the quote for a payment that must confirm before a last will or an exit opens, which is delay
@@ -65,7 +72,7 @@ func (q Quote) CheckMarket(weight bitcoin.Weight, budget bitcoin.Sat) error {
 		return fmt.Errorf("%w: %s allows %v, but the market asks for %v at %v",
 			ErrAtLimit, name, max(limit, 0), q.Rate.Fee(weight), q.Rate)
 	}
-	if q.waits {
+	if q.waits && !q.races {
 		return fmt.Errorf("%w: %v is a spike, which is followed only once it has lasted for %d blocks",
 			ErrAtLimit, q.Rate, SpikeBlocks)
 	}
@@ -86,7 +93,7 @@ func (m *Module) Quote(inputs ...wire.OutPoint) (Quote, error) {
 // quoteAgain is Quote for a payment that has begun. Once its payees have changed, it races its earlier attempts.
 func (m *Module) quoteAgain(p Payment) (Quote, error) {
 	quote, err := m.Quote(protocols.Map(p.Newest().Inputs, func(in Input) wire.OutPoint { return in.OutPoint })...)
-	quote.waits = quote.waits && p.outbid == 0
+	quote.races = p.outbid != 0
 	return quote, err
 }
 

@@ -89,14 +89,16 @@ func (m *Module) findAttempt(owner string, tx chain.Tx) (Payment, bool) {
 // a reorganisation. The chain module must track such outputs even while it ignores small outputs, or the wallet would
 // miss change and confirmed attempts (C8).
 func (m *Module) concernsPayment(tx chain.Tx, output wire.OutPoint) bool {
-	if m.reserved[output] != 0 {
+	if len(m.reserved[output]) > 0 {
 		return true
 	}
 	if len(tx.Spends) == 0 {
 		return false
 	}
-	p, _ := m.ReservedBy(tx.Spends[0].OutPoint)
-	return slices.ContainsFunc(p.Attempts, func(a Attempt) bool { return a.TxID == tx.ID })
+	return slices.ContainsFunc(m.reserved[tx.Spends[0].OutPoint], func(id PaymentID) bool {
+		p, _ := m.Payment(id)
+		return slices.ContainsFunc(p.Attempts, func(a Attempt) bool { return a.TxID == tx.ID })
+	})
 }
 
 // confirm records that p.Mined() is in the newest block.
@@ -136,11 +138,7 @@ func (m *Module) end(env module.Env, p Payment, result State) {
 	m.payments.Delete(p.ID.key())
 	for i, a := range p.Attempts {
 		m.attempts.Delete(attemptKey(p.ID, i))
-		for _, in := range a.Inputs {
-			if m.reserved[in.OutPoint] == p.ID {
-				delete(m.reserved, in.OutPoint)
-			}
-		}
+		m.release(p.ID, a)
 	}
 	m.revision++
 	p.State, p.ancestry = result, nil

@@ -68,8 +68,9 @@ type state struct {
 
 // An index finds payments in constant time. It follows from the open payments, so Load computes it anew.
 type index struct {
-	// reserved maps each of the federation's inputs in any attempt to the payment that reserves it.
-	reserved map[wire.OutPoint]PaymentID
+	// reserved maps each of the federation's inputs in any attempt to the payments that reserve it, sorted.
+	// There are several only if a newer payment has taken it from a retired key (W2).
+	reserved map[wire.OutPoint][]PaymentID
 
 	// unconfirmed is sorted, and unconfirmedOf counts its elements by owner.
 	unconfirmed   []PaymentID
@@ -84,7 +85,7 @@ type index struct {
 
 func newIndex() index {
 	return index{
-		reserved:      make(map[wire.OutPoint]PaymentID),
+		reserved:      make(map[wire.OutPoint][]PaymentID),
 		unconfirmedOf: make(map[string]int),
 		inBlock:       make(map[bitcoin.Height][]PaymentID),
 		mined:         make(map[chainhash.Hash]PaymentID),
@@ -187,7 +188,18 @@ func (x *index) unlist(p Payment) {
 
 func (x *index) reserve(id PaymentID, a Attempt) {
 	for _, in := range a.Inputs {
-		x.reserved[in.OutPoint] = id
+		if ids := x.reserved[in.OutPoint]; !slices.Contains(ids, id) {
+			x.reserved[in.OutPoint] = withID(ids, id)
+		}
+	}
+}
+
+func (x *index) release(id PaymentID, a Attempt) {
+	for _, in := range a.Inputs {
+		ids := slices.DeleteFunc(x.reserved[in.OutPoint], func(other PaymentID) bool { return other == id })
+		if x.reserved[in.OutPoint] = ids; len(ids) == 0 {
+			delete(x.reserved, in.OutPoint)
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package wallet
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/frostfed/frostfed/modules/chain"
@@ -80,8 +81,8 @@ func (r *Reactor) wait(local module.Local, p Payment) module.Wait {
 	switch p.State {
 	case Pending:
 		wait := r.pendingWait(local, p)
-		if isPaused := len(wait.Members) > 0 || wait.Reason == WaitUnknownSpend; isPaused && p.isRevoked(0) {
-			wait.Until += "; to replace the cancelled transaction despite the pause, cancel its other payouts too"
+		if r.mayBeHeldByPause(local, p) {
+			wait.Until += "; if a pause keeps holding this replacement, cancel its other payouts too"
 		}
 		return wait
 	case Broken:
@@ -98,6 +99,14 @@ func (r *Reactor) wait(local module.Local, p Payment) module.Wait {
 		return module.Wait{}
 	}
 	return module.Wait{Reason: WaitReorganised, Until: until}
+}
+
+// mayBeHeldByPause reports whether a replacement that keeps payees, or its bump, waits while any member is paused.
+// IgnoresPauses does not tell, because its answer differs between members (W16).
+func (r *Reactor) mayBeHeldByPause(local module.Local, p Payment) bool {
+	isPaused := func(id module.MemberID) bool { _, ok := r.cfg.Pauses.Of(id); return ok }
+	return (len(r.module.unknown) > 0 || slices.ContainsFunc(local.Committee().Members, isPaused)) &&
+		p.isRevoked(0) && !p.Newest().Cancels && (!r.progressOf(p).isSigned() || r.checkBump(p) == nil)
 }
 
 func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {

@@ -77,7 +77,10 @@ func (m *Module) Reserved(owner string) iter.Seq2[chain.Output, Payment] {
 				}
 				for _, in := range a.Inputs {
 					utxo, ok := m.chain.Output(in.OutPoint)
-					if ok && !utxo.IsSpent() && !seen[in.OutPoint] && !yield(utxo, p) {
+					if !ok || utxo.IsSpent() || seen[in.OutPoint] || m.yields(p, utxo) {
+						continue
+					}
+					if !yield(utxo, p) {
 						return
 					}
 					seen[in.OutPoint] = true
@@ -89,7 +92,20 @@ func (m *Module) Reserved(owner string) iter.Seq2[chain.Output, Payment] {
 
 // IsFree reports whether an output is unspent, unreserved and mature.
 func (m *Module) IsFree(utxo chain.Output) bool {
-	return utxo.SpentAt == 0 && m.reserved[utxo.OutPoint] == 0 && m.IsMature(utxo)
+	return utxo.SpentAt == 0 && !m.isReserved(utxo) && m.IsMature(utxo)
+}
+
+func (m *Module) isReserved(utxo chain.Output) bool {
+	return slices.ContainsFunc(m.reserved[utxo.OutPoint], func(id PaymentID) bool {
+		p, _ := m.Payment(id)
+		return !m.yields(p, utxo)
+	})
+}
+
+// yields reports whether p leaves an unspent input to a new payment, because former members could take it before p has
+// ended (W2).
+func (m *Module) yields(p Payment, utxo chain.Output) bool {
+	return !p.State.IsUnconfirmed() && !p.Exempt && m.chain.IsRetired(utxo.Key)
 }
 
 // IsMature reports whether a UTXO has enough confirmations to be spent. A coinbase output needs FinalDepth. An output
@@ -105,9 +121,13 @@ func (m *Module) IsMature(utxo chain.Output) bool {
 	return m.mined[utxo.OutPoint.Hash] != 0
 }
 
-// ReservedBy returns the open payment that has a UTXO as an input of any of its attempts.
+// ReservedBy returns the newest open payment that has a UTXO as an input of any of its attempts.
 func (m *Module) ReservedBy(outpoint wire.OutPoint) (Payment, bool) {
-	return m.Payment(m.reserved[outpoint])
+	ids := m.reserved[outpoint]
+	if len(ids) == 0 {
+		return Payment{}, false
+	}
+	return m.Payment(ids[len(ids)-1])
 }
 
 // Input returns the input that spends a UTXO whose script follows from its key and path alone (BIP 86). The owner of a

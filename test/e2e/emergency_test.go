@@ -68,9 +68,7 @@ func TestGuidesEmergency(t *testing.T) {
 	r.awaitMempool("both replacements", 2, wrong)
 	r.node.Mine(t, 1)
 	r.execute(page, steps[1])
-	r.node.Mine(t, 99)
-	r.awaitMempool("the renewal that voids the wrong will", 1, nil)
-	r.node.Mine(t, 200)
+	r.node.Mine(t, 299)
 	r.execute(page, steps[2])
 	for _, what := range []string{"the right fan-out", "its page"} {
 		r.awaitMempool(what, 1, nil)

@@ -6,7 +6,7 @@ type Brake string
 // The brakes.
 const (
 	Pause  Brake = "pause"  // all members pause
-	Cancel Brake = "cancel" // the members decide to cancel the payment
+	Cancel Brake = "cancel" // the members decide to cancel the payment, or reject it if it is only proposed
 	Limit  Brake = "limit"  // all members set limits that the payment exceeds
 	Retire Brake = "retire" // the members retire the key that holds the funds
 )
