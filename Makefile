@@ -4,7 +4,7 @@ START ?= 1
 TIME  ?= 30s
 SIZES ?= 4,16,31,100
 
-.PHONY: help check test ci long sim exhaust model lab timing fuzz performance wan demo bench cover gen release
+.PHONY: help check test ci long sim exhaust model timing fuzz performance wan demo bench cover gen release
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9]+:.*## / { printf "%-11s %s\n", $$1, $$2 }' Makefile
@@ -30,13 +30,6 @@ exhaust: ## exhaustive tests of the cryptography in a group of 13 elements
 
 model: ## the Spin models of broadcast and agreement; needs spin and a C compiler
 	FROSTFED_TEST=long go test ./test/model -count=1 -timeout=60m -v
-
-lab: ## regenerate the tables and figures of docs/multi-hop.md
-	go run ./test/lab reach --runs 2000 --degrees 2.5,3,4,5,6,7,8,10,12 --csv > docs/multi-hop/reach.csv
-	go run ./test/lab links --degrees 4,6,8 --faulty 1,2,3 --runs 10 --csv > docs/multi-hop/links.csv
-	go run ./test/lab cost --members 4,7,10,16 --csv > docs/multi-hop/cost.csv
-	FROSTFED_TEST=long go test ./test/lab -run 'Page|Matrix|Ablate' -update -count=1
-	cd test/lab/plot && go run . ../../../docs
 
 timing: ## test that multiplications by secrets take constant time; needs an idle machine
 	go test ./crypto/internal/secp -run TestTiming -timing=100000 -timeout=0 -v

@@ -3,7 +3,6 @@ package main
 import (
 	"testing"
 
-	"github.com/frostfed/frostfed/test/testutil/docblock"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -23,5 +22,4 @@ func TestAblate(t *testing.T) {
 			}
 		}
 	}
-	docblock.Check(t, page, "ablate", r.Table().Markdown(), *update)
 }

@@ -1,5 +1,5 @@
 // Command lab simulates attacks on multi-hop channels, and measures the cost of forwarding. docs/multi-hop.md presents
-// the results. 'go run ./test/lab --help' lists the experiments.
+// the argument. 'go run ./test/lab --help' lists the experiments.
 //
 // Multihop runs each attack by a forwarder against each handshake pattern. Each run simulates a network in which honest
 // members send messages and a scripted forwarder manipulates the packets. The result is what the honest members accept.

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-var update = flag.Bool("update", false, "write the tables of docs/multi-hop.md instead of comparing them")
+var update = flag.Bool("update", false, "write the table of docs/multi-hop.md instead of comparing it")
 
 const page = "../../docs/multi-hop.md"
 

@@ -29,7 +29,7 @@
  * exactly the ends of maximal runs, and an assertion there is a liveness property under relays that
  * eventually forward.
  *
- * model_test.go runs it with the switches that matter, and docs/multi-hop.md has the results.
+ * model_test.go runs it with the switches that matter, and lists the results.
  * By hand:  spin -a -DPROJ bracha.pml
  *           cc -O2 -DSAFETY -DCOLLAPSE -DVECTORSZ=2048 -DMEMLIM=8000 -o pan pan.c
  *           ./pan -m200000 -w24        (with PROJ also -c0, so that an error does not end the search)

@@ -3,7 +3,7 @@
 // committees. Each model begins with what it checks and what it leaves out.
 //
 //	FROSTFED_TEST=ci go test ./test/model -v                    # the small state spaces
-//	make model                                                  # also the large ones, and the table of the docs
+//	make model                                                  # also the large ones
 //	FROSTFED_TEST=long go test ./test/model -heavy -timeout=0   # also a search that takes 15 minutes and 4.5 GB
 //
 // Spin is the Debian package spin; a C compiler builds what it generates. Without them the tests are skipped and say

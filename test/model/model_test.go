@@ -2,7 +2,6 @@ package model
 
 import (
 	"flag"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,20 +9,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/test/testutil/docblock"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-var (
-	heavy  = flag.Bool("heavy", false, "at level long: also the search that needs 4.5 GB and a quarter of an hour")
-	update = flag.Bool("update", false, "at level long: write the tables of docs/multi-hop.md")
-)
-
-const page = "../../docs/multi-hop.md"
+var heavy = flag.Bool("heavy", false, "at level long: also the search that needs 4.5 GB and a quarter of an hour")
 
 // verdicts translates the text of an assertion in Spin's report into the property that it checks.
 var verdicts = []struct{ text, broken string }{
@@ -39,20 +31,22 @@ type row struct {
 	cc    string // of the compiler, apart from the usual ones
 	// broken is the property that must fail; empty: all that are checked must hold.
 	broken string
+	// states is the size of a search in which all properties hold. They would also hold in a model that is stuck.
+	states int
 	// Heavy rows need much time or memory. Quick rows take seconds.
 	heavy, quick bool
 }
 
 var rows = []row{
-	{what: "point to point, Byzantine dealer", flags: "-DDIRECT"},
-	{what: "point to point, honest dealer", flags: "-DDIRECT -DDEALER=0", quick: true},
-	{what: "the same without reductions of the model", flags: "-DDIRECT -DDEALER=0 -DNOREDUCE"},
-	{what: "overlay, two routes, Byzantine dealer", flags: ""},
-	{what: "overlay, two routes, honest dealer", flags: "-DDEALER=0"},
+	{what: "point to point, Byzantine dealer", flags: "-DDIRECT", states: 1358474},
+	{what: "point to point, honest dealer", flags: "-DDIRECT -DDEALER=0", quick: true, states: 151434},
+	{what: "the same without reductions of the model", flags: "-DDIRECT -DDEALER=0 -DNOREDUCE", states: 2304370},
+	{what: "overlay, two routes, Byzantine dealer", flags: "", states: 8948086},
+	{what: "overlay, two routes, honest dealer", flags: "-DDEALER=0", states: 1829128},
 	{what: "overlay, two routes, two relay steps, honest dealer", flags: "-DDEALER=0 -DHOPS=2",
-		cc: "-DHC4", heavy: true},
-	{what: "overlay, one route, through the Byzantine forwarder: safety", flags: "-DKAPPA=1 -DNOTOT"},
-	{what: "the same, honest dealer: safety", flags: "-DKAPPA=1 -DDEALER=0 -DNOTOT"},
+		cc: "-DHC4", heavy: true, states: 101178330},
+	{what: "overlay, one route, through the Byzantine forwarder: safety", flags: "-DKAPPA=1 -DNOTOT", states: 645728},
+	{what: "the same, honest dealer: safety", flags: "-DKAPPA=1 -DDEALER=0 -DNOTOT", states: 75718},
 	{what: "overlay, one route: totality", flags: "-DKAPPA=1", broken: "totality"},
 	{what: "no end-to-end authentication, two routes: safety", flags: "-DAUTH=0 -DNOTOT", broken: "agreement"},
 	{what: "the same, honest dealer: safety", flags: "-DAUTH=0 -DDEALER=0 -DNOTOT", broken: "agreement"},
@@ -60,7 +54,7 @@ var rows = []row{
 	{what: "no replay window, messages counted, not senders: safety", flags: "-DCOUNTDUP -DNOTOT -DKAPPA=1 -DNOVOTES",
 		broken: "agreement"},
 	{what: "n = 3, f = 1", flags: "-DH=2", broken: "totality", quick: true},
-	{what: "n = 3, f = 1: safety", flags: "-DH=2 -DNOTOT"},
+	{what: "n = 3, f = 1: safety", flags: "-DH=2 -DNOTOT", states: 4022},
 	{what: "ECHO quorum one too small", flags: "-DECHOQ=2", broken: "totality"},
 	{what: "READY after one READY", flags: "-DREADYA=1", broken: "totality"},
 	{what: "READY after three READYs", flags: "-DREADYA=3", broken: "totality"},
@@ -74,25 +68,11 @@ type result struct {
 	broken string
 }
 
-func (r row) line(res result) string {
-	verdict := "holds"
-	if res.broken != "" {
-		verdict = "**" + res.broken + " fails**"
-	}
-	flags := strings.TrimSpace(r.flags)
-	if flags != "" {
-		flags = "`" + flags + "`"
-	}
-	return fmt.Sprintf("| %s | %s | %d | %s |", r.what, flags, res.states, verdict)
-}
-
-// TestModel searches the rows and compares verdicts, numbers of states and the
-// table of the docs.
+// TestModel searches the rows, and compares verdicts and numbers of states.
 func TestModel(t *testing.T) {
 	needSpin(t)
-	lines := make([]string, len(rows))
 	t.Run("rows", func(t *testing.T) {
-		for i, r := range rows {
+		for _, r := range rows {
 			if !r.quick && !level.AtLeast(level.Long) || r.heavy && !*heavy {
 				translate(t, t.TempDir(), r.flags) // Its switches select text that no other row may parse.
 				continue
@@ -106,36 +86,12 @@ func TestModel(t *testing.T) {
 				if res.broken != r.broken {
 					t.Errorf("%s: %q broken, want %q", r.flags, res.broken, r.broken)
 				}
-				lines[i] = r.line(res)
+				if r.broken == "" && res.states != r.states {
+					t.Errorf("%s: %d states, want %d", r.flags, res.states, r.states)
+				}
 			})
 		}
 	})
-	if level.AtLeast(level.Long) && *update {
-		old := docblock.Read(t, page, "model")
-		for i, line := range lines {
-			if line == "" { // this row was not run, so its old line is kept
-				lines[i] = oldLine(old, rows[i])
-			}
-		}
-		table := "| model | switches | states | result |\n|---|---|--:|---|\n" + strings.Join(lines, "\n")
-		docblock.Check(t, page, "model", table, true)
-		return
-	}
-	table := docblock.Read(t, page, "model")
-	for _, line := range lines {
-		if line != "" && !strings.Contains(table, line) {
-			t.Errorf("%s does not have\n%s", page, line)
-		}
-	}
-}
-
-func oldLine(table string, r row) string {
-	for line := range strings.Lines(table) {
-		if strings.HasPrefix(line, "| "+r.what+" |") {
-			return strings.TrimSuffix(line, "\n")
-		}
-	}
-	return fmt.Sprintf("| %s | `%s` | | not run |", r.what, r.flags)
 }
 
 // TestProjection compares what honest members can do over an overlay with what
@@ -145,46 +101,33 @@ func TestProjection(t *testing.T) {
 	level.Need(t, level.Long)
 	needSpin(t)
 	dealers := []struct{ name, flags string }{{"honest dealer", "-DDEALER=0 "}, {"Byzantine dealer", ""}}
-	var mu sync.Mutex
-	lines := map[string]string{}
-	t.Run("dealers", func(t *testing.T) {
-		for _, d := range dealers {
-			t.Run(d.name, func(t *testing.T) {
-				t.Parallel()
-				project := func(flags string) (reached, ends []string) {
-					dir := t.TempDir()
-					search(t, dir, d.flags+flags+" -DPROJ", "", true)
-					return projection(t, dir)
-				}
-				direct, directEnds := project("-DDIRECT")
-				one, oneEnds := project("-DKAPPA=1")
-				line := fmt.Sprintf("| %s | %d / %d |", d.name, len(direct), len(directEnds))
-				if len(direct) < 50 || len(directEnds) == 0 {
-					t.Errorf("%d reachable, %d ends: the projection is broken", len(direct), len(directEnds))
-				}
-				two, twoEnds := project("-DKAPPA=2")
-				if !slices.Equal(direct, two) || !slices.Equal(directEnds, twoEnds) {
-					t.Errorf("two routes: %d reachable, %d ends; point to point: %d, %d",
-						len(two), len(twoEnds), len(direct), len(directEnds))
-				}
-				line += fmt.Sprintf(" %d / %d, the same sets |", len(two), len(twoEnds))
-				if !slices.Equal(direct, one) {
-					t.Errorf("one route: %d reachable, point to point %d", len(one), len(direct))
-				}
-				// A forwarder on the only route can stop everything at any moment.
-				if !slices.Equal(oneEnds, one) {
-					t.Errorf("one route: %d ends of %d reachable", len(oneEnds), len(one))
-				}
-				line += fmt.Sprintf(" %d / %d, the same reachable, each of them an end |", len(one), len(oneEnds))
-				mu.Lock()
-				lines[d.name] = line
-				mu.Unlock()
-			})
-		}
-	})
-	table := "| | point to point: reachable / ends | two routes | one route, Byzantine |\n|---|---|---|---|\n" +
-		lines["Byzantine dealer"] + "\n" + lines["honest dealer"]
-	docblock.Check(t, page, "projection", table, *update)
+	for _, d := range dealers {
+		t.Run(d.name, func(t *testing.T) {
+			t.Parallel()
+			project := func(flags string) (reached, ends []string) {
+				dir := t.TempDir()
+				search(t, dir, d.flags+flags+" -DPROJ", "", true)
+				return projection(t, dir)
+			}
+			direct, directEnds := project("-DDIRECT")
+			one, oneEnds := project("-DKAPPA=1")
+			if len(direct) < 50 || len(directEnds) == 0 {
+				t.Errorf("%d reachable, %d ends: the projection is broken", len(direct), len(directEnds))
+			}
+			two, twoEnds := project("-DKAPPA=2")
+			if !slices.Equal(direct, two) || !slices.Equal(directEnds, twoEnds) {
+				t.Errorf("two routes: %d reachable, %d ends; point to point: %d, %d",
+					len(two), len(twoEnds), len(direct), len(directEnds))
+			}
+			if !slices.Equal(direct, one) {
+				t.Errorf("one route: %d reachable, point to point %d", len(one), len(direct))
+			}
+			// A forwarder on the only route can stop everything at any moment.
+			if !slices.Equal(oneEnds, one) {
+				t.Errorf("one route: %d ends of %d reachable", len(oneEnds), len(one))
+			}
+		})
+	}
 }
 
 // TestQuorums: the model's quorums are those of the code.

@@ -7,28 +7,6 @@ import (
 	"testing"
 )
 
-// The figures in the docs match the CSV files beside them.
-func TestFiguresAreOfTheirTables(t *testing.T) {
-	const docs = "../../../docs/multi-hop"
-	dir := t.TempDir()
-	if err := drawAll(docs, dir); err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range figures {
-		want, err := os.ReadFile(filepath.Join(dir, f.file))
-		if err != nil {
-			t.Fatal(err)
-		}
-		got, err := os.ReadFile(filepath.Join(docs, f.file))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !bytes.Equal(got, want) {
-			t.Errorf("%s does not match %s; run: make lab", f.file, f.csv)
-		}
-	}
-}
-
 func TestPageOnPerformanceShowsItsMeasurements(t *testing.T) {
 	const docs = "../../../docs"
 	files, err := renderPerformance(docs)
