@@ -91,7 +91,7 @@ func wantWithdrawn(t *testing.T, dir, old, command string, flags ...string) {
 	}
 	t.Run(command, func(t *testing.T) {
 		execute(t, dir, "", append(args, flags...)...).
-			want(t, cli.ExitConfig, `0\.1\.0, which is withdrawn`, `upgrade\.md`)
+			want(t, cli.ExitConfig, `0\.1\.0, which is withdrawn`, `CHANGELOG\.md`)
 	})
 }
 
