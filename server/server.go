@@ -99,7 +99,7 @@ func (s *Server) start(m *member.Member, cfg Config) error {
 	}
 	s.access = access.New(listeners)
 	s.api = server.New(m, s.access.Interceptor())
-	handlers := access.Handlers{API: s.api.Handler(), Member: s.Client(), Options: server.Encoding()}
+	handlers := access.Handlers{API: s.api.Handler(), Member: s.Client(), Options: server.Encoding(), Revoke: m.Revoke}
 	if cfg.Metrics != "" {
 		s.metrics = metrics.Start(s.Client(), registry)
 		handlers.Metrics = s.metrics.Handler()

@@ -101,6 +101,8 @@ const (
 	Event_TYPE_WILL_EXECUTED Event_Type = 34
 	// Somebody has paid a retired treasury key, or an unknown transaction has spent from it. Nobody pauses.
 	Event_TYPE_RETIRED_KEY_USED Event_Type = 35
+	// A signing request has begun to wait for this member's operator.
+	Event_TYPE_SIGNING_REQUEST_WAITING Event_Type = 36
 )
 
 // Enum value maps for Event_Type.
@@ -142,44 +144,46 @@ var (
 		33: "TYPE_POOL_CHANGED",
 		34: "TYPE_WILL_EXECUTED",
 		35: "TYPE_RETIRED_KEY_USED",
+		36: "TYPE_SIGNING_REQUEST_WAITING",
 	}
 	Event_Type_value = map[string]int32{
-		"TYPE_UNSPECIFIED":           0,
-		"TYPE_STARTED":               1,
-		"TYPE_MISSED":                2,
-		"TYPE_PROPOSAL_OPENED":       3,
-		"TYPE_PROPOSAL_ENDED":        4,
-		"TYPE_APPLICANT_ADMITTED":    5,
-		"TYPE_APPLICANT_DROPPED":     6,
-		"TYPE_MEMBER_JOINED":         7,
-		"TYPE_MEMBER_DEPARTING":      8,
-		"TYPE_MEMBER_DEPARTED":       9,
-		"TYPE_MEMBER_OVERDUE":        10,
-		"TYPE_MEMBER_FAULTY":         11,
-		"TYPE_COMMITTEE_CHANGED":     12,
-		"TYPE_MODULE_UPGRADED":       13,
-		"TYPE_KEY_USABLE":            14,
-		"TYPE_KEY_RETIRED":           15,
-		"TYPE_SIGNING_REQUEST_ENDED": 16,
-		"TYPE_EVIDENCE_SAVED":        17,
-		"TYPE_RELEASED":              18,
-		"TYPE_PROBLEM":               19,
-		"TYPE_BLOCKS_READ":           20,
-		"TYPE_CHAIN_REORGANISED":     21,
-		"TYPE_LEDGER_CHANGED":        22,
-		"TYPE_ADDRESS_RESERVED":      23,
-		"TYPE_PAYOUT_CHANGED":        24,
-		"TYPE_PAYMENT_CHANGED":       25,
-		"TYPE_PAUSE_CHANGED":         26,
-		"TYPE_UNKNOWN_SPEND":         27,
-		"TYPE_SPENDING_RESUMED":      28,
-		"TYPE_IMPORT_ENDED":          29,
-		"TYPE_OUTPUTS_IGNORED":       30,
-		"TYPE_BONDS_CHANGED":         31,
-		"TYPE_REWARD_DECIDED":        32,
-		"TYPE_POOL_CHANGED":          33,
-		"TYPE_WILL_EXECUTED":         34,
-		"TYPE_RETIRED_KEY_USED":      35,
+		"TYPE_UNSPECIFIED":             0,
+		"TYPE_STARTED":                 1,
+		"TYPE_MISSED":                  2,
+		"TYPE_PROPOSAL_OPENED":         3,
+		"TYPE_PROPOSAL_ENDED":          4,
+		"TYPE_APPLICANT_ADMITTED":      5,
+		"TYPE_APPLICANT_DROPPED":       6,
+		"TYPE_MEMBER_JOINED":           7,
+		"TYPE_MEMBER_DEPARTING":        8,
+		"TYPE_MEMBER_DEPARTED":         9,
+		"TYPE_MEMBER_OVERDUE":          10,
+		"TYPE_MEMBER_FAULTY":           11,
+		"TYPE_COMMITTEE_CHANGED":       12,
+		"TYPE_MODULE_UPGRADED":         13,
+		"TYPE_KEY_USABLE":              14,
+		"TYPE_KEY_RETIRED":             15,
+		"TYPE_SIGNING_REQUEST_ENDED":   16,
+		"TYPE_EVIDENCE_SAVED":          17,
+		"TYPE_RELEASED":                18,
+		"TYPE_PROBLEM":                 19,
+		"TYPE_BLOCKS_READ":             20,
+		"TYPE_CHAIN_REORGANISED":       21,
+		"TYPE_LEDGER_CHANGED":          22,
+		"TYPE_ADDRESS_RESERVED":        23,
+		"TYPE_PAYOUT_CHANGED":          24,
+		"TYPE_PAYMENT_CHANGED":         25,
+		"TYPE_PAUSE_CHANGED":           26,
+		"TYPE_UNKNOWN_SPEND":           27,
+		"TYPE_SPENDING_RESUMED":        28,
+		"TYPE_IMPORT_ENDED":            29,
+		"TYPE_OUTPUTS_IGNORED":         30,
+		"TYPE_BONDS_CHANGED":           31,
+		"TYPE_REWARD_DECIDED":          32,
+		"TYPE_POOL_CHANGED":            33,
+		"TYPE_WILL_EXECUTED":           34,
+		"TYPE_RETIRED_KEY_USED":        35,
+		"TYPE_SIGNING_REQUEST_WAITING": 36,
 	}
 )
 
@@ -334,13 +338,13 @@ var File_frostfed_v1_event_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_event_proto_rawDesc = "" +
 	"\n" +
-	"\x17frostfed/v1/event.proto\x12\vfrostfed.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa8\b\n" +
+	"\x17frostfed/v1/event.proto\x12\vfrostfed.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xca\b\n" +
 	"\x05Event\x12+\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x17.frostfed.v1.Event.TypeR\x04type\x12\x1a\n" +
 	"\bresource\x18\x02 \x01(\tR\bresource\x12 \n" +
 	"\vdescription\x18\x03 \x01(\tR\vdescription\x129\n" +
 	"\n" +
-	"event_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\teventTime\"\xf8\x06\n" +
+	"event_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\teventTime\"\x9a\a\n" +
 	"\x04Type\x12\x14\n" +
 	"\x10TYPE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fTYPE_STARTED\x10\x01\x12\x0f\n" +
@@ -378,7 +382,8 @@ const file_frostfed_v1_event_proto_rawDesc = "" +
 	"\x13TYPE_REWARD_DECIDED\x10 \x12\x15\n" +
 	"\x11TYPE_POOL_CHANGED\x10!\x12\x16\n" +
 	"\x12TYPE_WILL_EXECUTED\x10\"\x12\x19\n" +
-	"\x15TYPE_RETIRED_KEY_USED\x10#\"-\n" +
+	"\x15TYPE_RETIRED_KEY_USED\x10#\x12 \n" +
+	"\x1cTYPE_SIGNING_REQUEST_WAITING\x10$\"-\n" +
 	"\x13StreamEventsRequest\x12\x16\n" +
 	"\x06filter\x18\x01 \x01(\tR\x06filterB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
 

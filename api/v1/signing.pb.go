@@ -250,8 +250,8 @@ type SigningRequest struct {
 	RequestId string `protobuf:"bytes,10,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// When the request was created. Only the proposer knows it.
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
-	// No honest member signs once its own clock has reached this time. The default is ten minutes from now, and the limit
-	// is 24 hours.
+	// No honest member signs once its own clock has reached this time. The limit is 24 hours from now. That is also the
+	// default with approve, or if this member has no validator. Otherwise the default is ten minutes.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	// When the request ended.
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
@@ -264,6 +264,8 @@ type SigningRequest struct {
 	// Set by CancelSigningRequest, in STATE_CANCELLED, and in STATE_OPEN while this member is paused or its operator has
 	// refused.
 	Brake SigningRequest_Brake `protobuf:"varint,24,opt,name=brake,proto3,enum=frostfed.v1.SigningRequest_Brake" json:"brake,omitempty"`
+	// Whether an approval by this member's operator covers the request. Cancelling it then needs RIGHT_APPROVE.
+	OperatorApproved bool `protobuf:"varint,25,opt,name=operator_approved,json=operatorApproved,proto3" json:"operator_approved,omitempty"`
 	// Required: what is to be signed, in at most 512 KiB.
 	//
 	// Types that are valid to be assigned to Payload:
@@ -438,6 +440,13 @@ func (x *SigningRequest) GetBrake() SigningRequest_Brake {
 		return x.Brake
 	}
 	return SigningRequest_BRAKE_UNSPECIFIED
+}
+
+func (x *SigningRequest) GetOperatorApproved() bool {
+	if x != nil {
+		return x.OperatorApproved
+	}
+	return false
 }
 
 func (x *SigningRequest) GetPayload() isSigningRequest_Payload {
@@ -707,7 +716,11 @@ type CreateSigningRequestRequest struct {
 	// An idempotency key of up to 128 bytes, such as a UUID. This member remembers it for 24 hours after the request has
 	// ended. If that request was refused or has expired, a repeated call opens a new one. If it is empty, the member
 	// generates one.
-	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Gives this member's standing approval, which answers every request with the same key, reference and digest until
+	// this request's expire_time. It needs RIGHT_APPROVE, and is refused for a PSBT, during a pause, and after the
+	// operator has refused an equal request. If this member has a validator, that decides instead.
+	Approve       bool `protobuf:"varint,3,opt,name=approve,proto3" json:"approve,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -754,6 +767,13 @@ func (x *CreateSigningRequestRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *CreateSigningRequestRequest) GetApprove() bool {
+	if x != nil {
+		return x.Approve
+	}
+	return false
 }
 
 // The request of GetSigningRequest.
@@ -810,7 +830,9 @@ type ListSigningRequestsRequest struct {
 	// The next_page_token of the previous page, or empty for the first page.
 	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// A filter expression over the fields state, key and proposer.name, and "awaits_operator = true".
-	Filter        string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	Filter string `protobuf:"bytes,3,opt,name=filter,proto3" json:"filter,omitempty"`
+	// Adds this member's approvals to the first page, whatever the filter is.
+	ShowApprovals bool `protobuf:"varint,4,opt,name=show_approvals,json=showApprovals,proto3" json:"show_approvals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -866,6 +888,13 @@ func (x *ListSigningRequestsRequest) GetFilter() string {
 	return ""
 }
 
+func (x *ListSigningRequestsRequest) GetShowApprovals() bool {
+	if x != nil {
+		return x.ShowApprovals
+	}
+	return false
+}
+
 // The response of ListSigningRequests.
 type ListSigningRequestsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -873,6 +902,9 @@ type ListSigningRequestsResponse struct {
 	SigningRequests []*SigningRequest `protobuf:"bytes,1,rep,name=signing_requests,json=signingRequests,proto3" json:"signing_requests,omitempty"`
 	// The token of the next page. It is empty after the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// With show_approvals: the newest 64 KiB of approvals.jsonl, oldest first, and then the standing approvals. A caller
+	// gets only those of the keys whose requests it may read.
+	Approvals     []*SigningApproval `protobuf:"bytes,3,rep,name=approvals,proto3" json:"approvals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -921,6 +953,122 @@ func (x *ListSigningRequestsResponse) GetNextPageToken() string {
 	return ""
 }
 
+func (x *ListSigningRequestsResponse) GetApprovals() []*SigningApproval {
+	if x != nil {
+		return x.Approvals
+	}
+	return nil
+}
+
+// An approval by this member's operator or validator.
+type SigningApproval struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "signingRequests/{ID}". The member may no longer have the request.
+	SigningRequest string `protobuf:"bytes,1,opt,name=signing_request,json=signingRequest,proto3" json:"signing_request,omitempty"`
+	// "keys/{key ID}".
+	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// The reference of the request, if any.
+	Reference string `protobuf:"bytes,3,opt,name=reference,proto3" json:"reference,omitempty"`
+	// DecodedPayload.digest, in hexadecimal digits.
+	Digest string `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`
+	// The display name of the proposer.
+	Proposer string `protobuf:"bytes,5,opt,name=proposer,proto3" json:"proposer,omitempty"`
+	// For a recorded approval: when it took effect.
+	CreateTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
+	// For a standing approval: when it ends.
+	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
+	// For a standing approval: the name of the token or session that has given it, if any.
+	Credential    string `protobuf:"bytes,8,opt,name=credential,proto3" json:"credential,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SigningApproval) Reset() {
+	*x = SigningApproval{}
+	mi := &file_frostfed_v1_signing_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SigningApproval) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SigningApproval) ProtoMessage() {}
+
+func (x *SigningApproval) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_signing_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SigningApproval.ProtoReflect.Descriptor instead.
+func (*SigningApproval) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *SigningApproval) GetSigningRequest() string {
+	if x != nil {
+		return x.SigningRequest
+	}
+	return ""
+}
+
+func (x *SigningApproval) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *SigningApproval) GetReference() string {
+	if x != nil {
+		return x.Reference
+	}
+	return ""
+}
+
+func (x *SigningApproval) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *SigningApproval) GetProposer() string {
+	if x != nil {
+		return x.Proposer
+	}
+	return ""
+}
+
+func (x *SigningApproval) GetCreateTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CreateTime
+	}
+	return nil
+}
+
+func (x *SigningApproval) GetExpireTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ExpireTime
+	}
+	return nil
+}
+
+func (x *SigningApproval) GetCredential() string {
+	if x != nil {
+		return x.Credential
+	}
+	return ""
+}
+
 // The request of CancelSigningRequest.
 type CancelSigningRequestRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -932,7 +1080,7 @@ type CancelSigningRequestRequest struct {
 
 func (x *CancelSigningRequestRequest) Reset() {
 	*x = CancelSigningRequestRequest{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[7]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -944,7 +1092,7 @@ func (x *CancelSigningRequestRequest) String() string {
 func (*CancelSigningRequestRequest) ProtoMessage() {}
 
 func (x *CancelSigningRequestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[7]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -957,7 +1105,7 @@ func (x *CancelSigningRequestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelSigningRequestRequest.ProtoReflect.Descriptor instead.
 func (*CancelSigningRequestRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{7}
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CancelSigningRequestRequest) GetName() string {
@@ -980,7 +1128,7 @@ type WaitSigningRequestRequest struct {
 
 func (x *WaitSigningRequestRequest) Reset() {
 	*x = WaitSigningRequestRequest{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[8]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -992,7 +1140,7 @@ func (x *WaitSigningRequestRequest) String() string {
 func (*WaitSigningRequestRequest) ProtoMessage() {}
 
 func (x *WaitSigningRequestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[8]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1005,7 +1153,7 @@ func (x *WaitSigningRequestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitSigningRequestRequest.ProtoReflect.Descriptor instead.
 func (*WaitSigningRequestRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{8}
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *WaitSigningRequestRequest) GetName() string {
@@ -1031,7 +1179,7 @@ type StreamSigningRequestsRequest struct {
 
 func (x *StreamSigningRequestsRequest) Reset() {
 	*x = StreamSigningRequestsRequest{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[9]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1043,7 +1191,7 @@ func (x *StreamSigningRequestsRequest) String() string {
 func (*StreamSigningRequestsRequest) ProtoMessage() {}
 
 func (x *StreamSigningRequestsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[9]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1056,7 +1204,7 @@ func (x *StreamSigningRequestsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamSigningRequestsRequest.ProtoReflect.Descriptor instead.
 func (*StreamSigningRequestsRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{9}
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{10}
 }
 
 // The request of AnswerSigningRequest.
@@ -1067,14 +1215,20 @@ type AnswerSigningRequestRequest struct {
 	// Required: ANSWER_APPROVE or ANSWER_REFUSE.
 	Answer Verdict_Answer `protobuf:"varint,2,opt,name=answer,proto3,enum=frostfed.v1.Verdict_Answer" json:"answer,omitempty"`
 	// For a refusal: the reason, of which the proposer gets the first 256 bytes.
-	Explanation   string `protobuf:"bytes,3,opt,name=explanation,proto3" json:"explanation,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Explanation string `protobuf:"bytes,3,opt,name=explanation,proto3" json:"explanation,omitempty"`
+	// For an approval: lifts the operator's refusal of this request and its equals. It does no more than that if the
+	// request has ended or this member has a validator. It needs RIGHT_ADMIN.
+	OverridePolicy bool `protobuf:"varint,4,opt,name=override_policy,json=overridePolicy,proto3" json:"override_policy,omitempty"`
+	// For a refusal: equal requests are judged anew. A program that answers every request should set it, or a faulty
+	// member could block a good payload by sending it first with a bad context.
+	OnlyThisRequest bool `protobuf:"varint,5,opt,name=only_this_request,json=onlyThisRequest,proto3" json:"only_this_request,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *AnswerSigningRequestRequest) Reset() {
 	*x = AnswerSigningRequestRequest{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[10]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1086,7 +1240,7 @@ func (x *AnswerSigningRequestRequest) String() string {
 func (*AnswerSigningRequestRequest) ProtoMessage() {}
 
 func (x *AnswerSigningRequestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[10]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1099,7 +1253,7 @@ func (x *AnswerSigningRequestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerSigningRequestRequest.ProtoReflect.Descriptor instead.
 func (*AnswerSigningRequestRequest) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{10}
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AnswerSigningRequestRequest) GetName() string {
@@ -1123,6 +1277,20 @@ func (x *AnswerSigningRequestRequest) GetExplanation() string {
 	return ""
 }
 
+func (x *AnswerSigningRequestRequest) GetOverridePolicy() bool {
+	if x != nil {
+		return x.OverridePolicy
+	}
+	return false
+}
+
+func (x *AnswerSigningRequestRequest) GetOnlyThisRequest() bool {
+	if x != nil {
+		return x.OnlyThisRequest
+	}
+	return false
+}
+
 // The response of AnswerSigningRequest.
 type AnswerSigningRequestResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1134,7 +1302,7 @@ type AnswerSigningRequestResponse struct {
 
 func (x *AnswerSigningRequestResponse) Reset() {
 	*x = AnswerSigningRequestResponse{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[11]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1146,7 +1314,7 @@ func (x *AnswerSigningRequestResponse) String() string {
 func (*AnswerSigningRequestResponse) ProtoMessage() {}
 
 func (x *AnswerSigningRequestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[11]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1159,7 +1327,7 @@ func (x *AnswerSigningRequestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerSigningRequestResponse.ProtoReflect.Descriptor instead.
 func (*AnswerSigningRequestResponse) Descriptor() ([]byte, []int) {
-	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{11}
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AnswerSigningRequestResponse) GetBrake() SigningRequest_Brake {
@@ -1186,7 +1354,7 @@ type SigningRequest_Bip340 struct {
 
 func (x *SigningRequest_Bip340) Reset() {
 	*x = SigningRequest_Bip340{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[12]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1198,7 +1366,7 @@ func (x *SigningRequest_Bip340) String() string {
 func (*SigningRequest_Bip340) ProtoMessage() {}
 
 func (x *SigningRequest_Bip340) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[12]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1259,7 +1427,7 @@ type SigningRequest_Bip322 struct {
 
 func (x *SigningRequest_Bip322) Reset() {
 	*x = SigningRequest_Bip322{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[13]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1271,7 +1439,7 @@ func (x *SigningRequest_Bip322) String() string {
 func (*SigningRequest_Bip322) ProtoMessage() {}
 
 func (x *SigningRequest_Bip322) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[13]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1321,7 +1489,7 @@ type SigningRequest_Psbt struct {
 
 func (x *SigningRequest_Psbt) Reset() {
 	*x = SigningRequest_Psbt{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[14]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1333,7 +1501,7 @@ func (x *SigningRequest_Psbt) String() string {
 func (*SigningRequest_Psbt) ProtoMessage() {}
 
 func (x *SigningRequest_Psbt) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[14]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1367,7 +1535,7 @@ type SigningRequest_Rfc9591 struct {
 
 func (x *SigningRequest_Rfc9591) Reset() {
 	*x = SigningRequest_Rfc9591{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[15]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1379,7 +1547,7 @@ func (x *SigningRequest_Rfc9591) String() string {
 func (*SigningRequest_Rfc9591) ProtoMessage() {}
 
 func (x *SigningRequest_Rfc9591) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[15]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1427,7 +1595,7 @@ type DecodedPayload_Input struct {
 
 func (x *DecodedPayload_Input) Reset() {
 	*x = DecodedPayload_Input{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[16]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1439,7 +1607,7 @@ func (x *DecodedPayload_Input) String() string {
 func (*DecodedPayload_Input) ProtoMessage() {}
 
 func (x *DecodedPayload_Input) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[16]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1529,7 +1697,7 @@ type DecodedPayload_Output struct {
 
 func (x *DecodedPayload_Output) Reset() {
 	*x = DecodedPayload_Output{}
-	mi := &file_frostfed_v1_signing_proto_msgTypes[17]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1541,7 +1709,7 @@ func (x *DecodedPayload_Output) String() string {
 func (*DecodedPayload_Output) ProtoMessage() {}
 
 func (x *DecodedPayload_Output) ProtoReflect() protoreflect.Message {
-	mi := &file_frostfed_v1_signing_proto_msgTypes[17]
+	mi := &file_frostfed_v1_signing_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1589,7 +1757,7 @@ var File_frostfed_v1_signing_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\n" +
-	"\x19frostfed/v1/signing.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xc2\f\n" +
+	"\x19frostfed/v1/signing.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xef\f\n" +
 	"\x0eSigningRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x05state\x18\x02 \x01(\x0e2!.frostfed.v1.SigningRequest.StateR\x05state\x12\x10\n" +
@@ -1613,7 +1781,8 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\bend_time\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x1c\n" +
 	"\treference\x18\x12 \x01(\tR\treference\x123\n" +
 	"\x06winner\x18\x13 \x01(\v2\x1b.frostfed.v1.SigningRequestR\x06winner\x127\n" +
-	"\x05brake\x18\x18 \x01(\x0e2!.frostfed.v1.SigningRequest.BrakeR\x05brake\x12<\n" +
+	"\x05brake\x18\x18 \x01(\x0e2!.frostfed.v1.SigningRequest.BrakeR\x05brake\x12+\n" +
+	"\x11operator_approved\x18\x19 \x01(\bR\x10operatorApproved\x12<\n" +
 	"\x06bip340\x18\x14 \x01(\v2\".frostfed.v1.SigningRequest.Bip340H\x00R\x06bip340\x12<\n" +
 	"\x06bip322\x18\x15 \x01(\v2\".frostfed.v1.SigningRequest.Bip322H\x00R\x06bip322\x126\n" +
 	"\x04psbt\x18\x16 \x01(\v2 .frostfed.v1.SigningRequest.PsbtH\x00R\x04psbt\x12?\n" +
@@ -1685,31 +1854,49 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\x12ANSWER_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eANSWER_APPROVE\x10\x01\x12\x11\n" +
 	"\rANSWER_REFUSE\x10\x02\x12\x10\n" +
-	"\fANSWER_LATER\x10\x03\"\x82\x01\n" +
+	"\fANSWER_LATER\x10\x03\"\x9c\x01\n" +
 	"\x1bCreateSigningRequestRequest\x12D\n" +
 	"\x0fsigning_request\x18\x01 \x01(\v2\x1b.frostfed.v1.SigningRequestR\x0esigningRequest\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x02 \x01(\tR\trequestId\".\n" +
+	"request_id\x18\x02 \x01(\tR\trequestId\x12\x18\n" +
+	"\aapprove\x18\x03 \x01(\bR\aapprove\".\n" +
 	"\x18GetSigningRequestRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"p\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x97\x01\n" +
 	"\x1aListSigningRequestsRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x02 \x01(\tR\tpageToken\x12\x16\n" +
-	"\x06filter\x18\x03 \x01(\tR\x06filter\"\x8d\x01\n" +
+	"\x06filter\x18\x03 \x01(\tR\x06filter\x12%\n" +
+	"\x0eshow_approvals\x18\x04 \x01(\bR\rshowApprovals\"\xc9\x01\n" +
 	"\x1bListSigningRequestsResponse\x12F\n" +
 	"\x10signing_requests\x18\x01 \x03(\v2\x1b.frostfed.v1.SigningRequestR\x0fsigningRequests\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"1\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12:\n" +
+	"\tapprovals\x18\x03 \x03(\v2\x1c.frostfed.v1.SigningApprovalR\tapprovals\"\xb8\x02\n" +
+	"\x0fSigningApproval\x12'\n" +
+	"\x0fsigning_request\x18\x01 \x01(\tR\x0esigningRequest\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1c\n" +
+	"\treference\x18\x03 \x01(\tR\treference\x12\x16\n" +
+	"\x06digest\x18\x04 \x01(\tR\x06digest\x12\x1a\n" +
+	"\bproposer\x18\x05 \x01(\tR\bproposer\x12;\n" +
+	"\vcreate_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"createTime\x12;\n" +
+	"\vexpire_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"expireTime\x12\x1e\n" +
+	"\n" +
+	"credential\x18\b \x01(\tR\n" +
+	"credential\"1\n" +
 	"\x1bCancelSigningRequestRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"d\n" +
 	"\x19WaitSigningRequestRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"\x1e\n" +
-	"\x1cStreamSigningRequestsRequest\"\x88\x01\n" +
+	"\x1cStreamSigningRequestsRequest\"\xdd\x01\n" +
 	"\x1bAnswerSigningRequestRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x123\n" +
 	"\x06answer\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Verdict.AnswerR\x06answer\x12 \n" +
-	"\vexplanation\x18\x03 \x01(\tR\vexplanation\"W\n" +
+	"\vexplanation\x18\x03 \x01(\tR\vexplanation\x12'\n" +
+	"\x0foverride_policy\x18\x04 \x01(\bR\x0eoverridePolicy\x12*\n" +
+	"\x11only_this_request\x18\x05 \x01(\bR\x0fonlyThisRequest\"W\n" +
 	"\x1cAnswerSigningRequestResponse\x127\n" +
 	"\x05brake\x18\x01 \x01(\x0e2!.frostfed.v1.SigningRequest.BrakeR\x05brakeB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
 
@@ -1726,7 +1913,7 @@ func file_frostfed_v1_signing_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_signing_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_frostfed_v1_signing_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_frostfed_v1_signing_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_frostfed_v1_signing_proto_goTypes = []any{
 	(SigningRequest_State)(0),            // 0: frostfed.v1.SigningRequest.State
 	(SigningRequest_Brake)(0),            // 1: frostfed.v1.SigningRequest.Brake
@@ -1738,54 +1925,58 @@ var file_frostfed_v1_signing_proto_goTypes = []any{
 	(*GetSigningRequestRequest)(nil),     // 7: frostfed.v1.GetSigningRequestRequest
 	(*ListSigningRequestsRequest)(nil),   // 8: frostfed.v1.ListSigningRequestsRequest
 	(*ListSigningRequestsResponse)(nil),  // 9: frostfed.v1.ListSigningRequestsResponse
-	(*CancelSigningRequestRequest)(nil),  // 10: frostfed.v1.CancelSigningRequestRequest
-	(*WaitSigningRequestRequest)(nil),    // 11: frostfed.v1.WaitSigningRequestRequest
-	(*StreamSigningRequestsRequest)(nil), // 12: frostfed.v1.StreamSigningRequestsRequest
-	(*AnswerSigningRequestRequest)(nil),  // 13: frostfed.v1.AnswerSigningRequestRequest
-	(*AnswerSigningRequestResponse)(nil), // 14: frostfed.v1.AnswerSigningRequestResponse
-	(*SigningRequest_Bip340)(nil),        // 15: frostfed.v1.SigningRequest.Bip340
-	(*SigningRequest_Bip322)(nil),        // 16: frostfed.v1.SigningRequest.Bip322
-	(*SigningRequest_Psbt)(nil),          // 17: frostfed.v1.SigningRequest.Psbt
-	(*SigningRequest_Rfc9591)(nil),       // 18: frostfed.v1.SigningRequest.Rfc9591
-	(*DecodedPayload_Input)(nil),         // 19: frostfed.v1.DecodedPayload.Input
-	(*DecodedPayload_Output)(nil),        // 20: frostfed.v1.DecodedPayload.Output
-	(*MemberRef)(nil),                    // 21: frostfed.v1.MemberRef
-	(*Wait)(nil),                         // 22: frostfed.v1.Wait
-	(*Preview)(nil),                      // 23: frostfed.v1.Preview
-	(*timestamppb.Timestamp)(nil),        // 24: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),          // 25: google.protobuf.Duration
+	(*SigningApproval)(nil),              // 10: frostfed.v1.SigningApproval
+	(*CancelSigningRequestRequest)(nil),  // 11: frostfed.v1.CancelSigningRequestRequest
+	(*WaitSigningRequestRequest)(nil),    // 12: frostfed.v1.WaitSigningRequestRequest
+	(*StreamSigningRequestsRequest)(nil), // 13: frostfed.v1.StreamSigningRequestsRequest
+	(*AnswerSigningRequestRequest)(nil),  // 14: frostfed.v1.AnswerSigningRequestRequest
+	(*AnswerSigningRequestResponse)(nil), // 15: frostfed.v1.AnswerSigningRequestResponse
+	(*SigningRequest_Bip340)(nil),        // 16: frostfed.v1.SigningRequest.Bip340
+	(*SigningRequest_Bip322)(nil),        // 17: frostfed.v1.SigningRequest.Bip322
+	(*SigningRequest_Psbt)(nil),          // 18: frostfed.v1.SigningRequest.Psbt
+	(*SigningRequest_Rfc9591)(nil),       // 19: frostfed.v1.SigningRequest.Rfc9591
+	(*DecodedPayload_Input)(nil),         // 20: frostfed.v1.DecodedPayload.Input
+	(*DecodedPayload_Output)(nil),        // 21: frostfed.v1.DecodedPayload.Output
+	(*MemberRef)(nil),                    // 22: frostfed.v1.MemberRef
+	(*Wait)(nil),                         // 23: frostfed.v1.Wait
+	(*Preview)(nil),                      // 24: frostfed.v1.Preview
+	(*timestamppb.Timestamp)(nil),        // 25: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),          // 26: google.protobuf.Duration
 }
 var file_frostfed_v1_signing_proto_depIdxs = []int32{
 	0,  // 0: frostfed.v1.SigningRequest.state:type_name -> frostfed.v1.SigningRequest.State
-	21, // 1: frostfed.v1.SigningRequest.proposer:type_name -> frostfed.v1.MemberRef
+	22, // 1: frostfed.v1.SigningRequest.proposer:type_name -> frostfed.v1.MemberRef
 	5,  // 2: frostfed.v1.SigningRequest.verdicts:type_name -> frostfed.v1.Verdict
-	22, // 3: frostfed.v1.SigningRequest.wait:type_name -> frostfed.v1.Wait
+	23, // 3: frostfed.v1.SigningRequest.wait:type_name -> frostfed.v1.Wait
 	4,  // 4: frostfed.v1.SigningRequest.decoded:type_name -> frostfed.v1.DecodedPayload
-	23, // 5: frostfed.v1.SigningRequest.preview:type_name -> frostfed.v1.Preview
-	24, // 6: frostfed.v1.SigningRequest.create_time:type_name -> google.protobuf.Timestamp
-	24, // 7: frostfed.v1.SigningRequest.expire_time:type_name -> google.protobuf.Timestamp
-	24, // 8: frostfed.v1.SigningRequest.end_time:type_name -> google.protobuf.Timestamp
+	24, // 5: frostfed.v1.SigningRequest.preview:type_name -> frostfed.v1.Preview
+	25, // 6: frostfed.v1.SigningRequest.create_time:type_name -> google.protobuf.Timestamp
+	25, // 7: frostfed.v1.SigningRequest.expire_time:type_name -> google.protobuf.Timestamp
+	25, // 8: frostfed.v1.SigningRequest.end_time:type_name -> google.protobuf.Timestamp
 	3,  // 9: frostfed.v1.SigningRequest.winner:type_name -> frostfed.v1.SigningRequest
 	1,  // 10: frostfed.v1.SigningRequest.brake:type_name -> frostfed.v1.SigningRequest.Brake
-	15, // 11: frostfed.v1.SigningRequest.bip340:type_name -> frostfed.v1.SigningRequest.Bip340
-	16, // 12: frostfed.v1.SigningRequest.bip322:type_name -> frostfed.v1.SigningRequest.Bip322
-	17, // 13: frostfed.v1.SigningRequest.psbt:type_name -> frostfed.v1.SigningRequest.Psbt
-	18, // 14: frostfed.v1.SigningRequest.rfc9591:type_name -> frostfed.v1.SigningRequest.Rfc9591
-	19, // 15: frostfed.v1.DecodedPayload.inputs:type_name -> frostfed.v1.DecodedPayload.Input
-	19, // 16: frostfed.v1.DecodedPayload.other_inputs:type_name -> frostfed.v1.DecodedPayload.Input
-	20, // 17: frostfed.v1.DecodedPayload.outputs:type_name -> frostfed.v1.DecodedPayload.Output
-	21, // 18: frostfed.v1.Verdict.member:type_name -> frostfed.v1.MemberRef
+	16, // 11: frostfed.v1.SigningRequest.bip340:type_name -> frostfed.v1.SigningRequest.Bip340
+	17, // 12: frostfed.v1.SigningRequest.bip322:type_name -> frostfed.v1.SigningRequest.Bip322
+	18, // 13: frostfed.v1.SigningRequest.psbt:type_name -> frostfed.v1.SigningRequest.Psbt
+	19, // 14: frostfed.v1.SigningRequest.rfc9591:type_name -> frostfed.v1.SigningRequest.Rfc9591
+	20, // 15: frostfed.v1.DecodedPayload.inputs:type_name -> frostfed.v1.DecodedPayload.Input
+	20, // 16: frostfed.v1.DecodedPayload.other_inputs:type_name -> frostfed.v1.DecodedPayload.Input
+	21, // 17: frostfed.v1.DecodedPayload.outputs:type_name -> frostfed.v1.DecodedPayload.Output
+	22, // 18: frostfed.v1.Verdict.member:type_name -> frostfed.v1.MemberRef
 	2,  // 19: frostfed.v1.Verdict.answer:type_name -> frostfed.v1.Verdict.Answer
 	3,  // 20: frostfed.v1.CreateSigningRequestRequest.signing_request:type_name -> frostfed.v1.SigningRequest
 	3,  // 21: frostfed.v1.ListSigningRequestsResponse.signing_requests:type_name -> frostfed.v1.SigningRequest
-	25, // 22: frostfed.v1.WaitSigningRequestRequest.timeout:type_name -> google.protobuf.Duration
-	2,  // 23: frostfed.v1.AnswerSigningRequestRequest.answer:type_name -> frostfed.v1.Verdict.Answer
-	1,  // 24: frostfed.v1.AnswerSigningRequestResponse.brake:type_name -> frostfed.v1.SigningRequest.Brake
-	25, // [25:25] is the sub-list for method output_type
-	25, // [25:25] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	10, // 22: frostfed.v1.ListSigningRequestsResponse.approvals:type_name -> frostfed.v1.SigningApproval
+	25, // 23: frostfed.v1.SigningApproval.create_time:type_name -> google.protobuf.Timestamp
+	25, // 24: frostfed.v1.SigningApproval.expire_time:type_name -> google.protobuf.Timestamp
+	26, // 25: frostfed.v1.WaitSigningRequestRequest.timeout:type_name -> google.protobuf.Duration
+	2,  // 26: frostfed.v1.AnswerSigningRequestRequest.answer:type_name -> frostfed.v1.Verdict.Answer
+	1,  // 27: frostfed.v1.AnswerSigningRequestResponse.brake:type_name -> frostfed.v1.SigningRequest.Brake
+	28, // [28:28] is the sub-list for method output_type
+	28, // [28:28] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_signing_proto_init() }
@@ -1807,7 +1998,7 @@ func file_frostfed_v1_signing_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_signing_proto_rawDesc), len(file_frostfed_v1_signing_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

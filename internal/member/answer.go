@@ -9,12 +9,12 @@ import (
 
 // AnswerSigning gives the operator's verdict on a request to sign, and returns when it is on disk (G18). The errors are
 // those of [signer.Reactor.Answer].
-func (m *Member) AnswerSigning(ctx context.Context, id module.Hash, verdict signer.Verdict) (signer.Brake, error) {
+func (m *Member) AnswerSigning(ctx context.Context, id module.Hash, p signer.AnswerParams) (signer.Brake, error) {
 	var brake signer.Brake
 	var isAnswered bool
 	err := m.do(ctx, func(t Turn) error {
 		return t.callSigner(func(local module.Local) (effects module.Effects, err error) {
-			brake, effects, err = t.Signer.Answer(local, id, verdict)
+			brake, effects, err = t.Signer.Answer(local, id, p)
 			isAnswered = err == nil
 			return effects, err
 		})
@@ -23,6 +23,13 @@ func (m *Member) AnswerSigning(ctx context.Context, id module.Hash, verdict sign
 		return 0, &UnknownOutcomeError{Request: id.String(), Err: err}
 	}
 	return brake, err
+}
+
+// Revoke takes back the approvals that were given with a credential, and returns when that is on disk (G18).
+func (m *Member) Revoke(ctx context.Context, credential string) error {
+	return m.do(ctx, func(t Turn) error {
+		return t.callSigner(func(module.Local) (module.Effects, error) { return t.Signer.Revoke(credential), nil })
+	})
 }
 
 // NextQuestion waits for a request that awaits the operator; see [signer.Reactor.NextQuestion].

@@ -101,6 +101,9 @@ func noticeOf(event module.Event, name func(module.MemberID) string) Notice {
 			return info("pause_changed", e.Member, "%s has ended its pause", name(e.Member))
 		}
 		return warning("pause_changed", e.Member, "%s", pause.Describe(name(e.Member), e.Reason))
+	case signer.Asked:
+		return info("signing_request_waiting", e.Status, "%s asks the operator to approve request %v for the key %q",
+			name(e.Status.Proposer), e.Status.ID, e.Status.Key)
 	case signer.Finished:
 		return detail("signing_request_ended", e.Status,
 			"signing request %v is %v", e.Status.ID, e.Status.State)

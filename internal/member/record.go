@@ -1,6 +1,7 @@
 package member
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -19,8 +20,8 @@ import (
 const unrecordedReason = "this member cannot record its approval, because its disk is failing, is nearly full, " +
 	"or has no more room for this proposer; its operator must free space or move approvals.jsonl away"
 
-// An approvalLine is one line in the record of approvals (G19).
-type approvalLine struct {
+// An ApprovalLine is one line in the record of approvals (G19).
+type ApprovalLine struct {
 	Time       time.Time `json:"time"`
 	Request    string    `json:"request"`
 	Proposer   string    `json:"proposer"`
@@ -71,7 +72,7 @@ func (m *Member) checkSpace() {
 }
 
 // recordApproval reports whether it has brought an approval onto the disk. It blocks, so the loop must not call it.
-func (m *Member) recordApproval(a approvalLine) bool {
+func (m *Member) recordApproval(a ApprovalLine) bool {
 	a.Time = time.UnixMilli(m.cfg.Core.Date()).UTC()
 	text, err := json.Marshal(a)
 	if err != nil || m.disk.isFull.Load() {
@@ -87,9 +88,9 @@ func (m *Member) recordApproval(a approvalLine) bool {
 }
 
 // lineOf describes a request. proposer is the name of its proposer.
-func lineOf(v signer.Validate, proposer string) approvalLine {
+func lineOf(v signer.Validate, proposer string) ApprovalLine {
 	r := v.Request
-	line := approvalLine{
+	line := ApprovalLine{
 		Request: r.ID.String(), Proposer: proposer, ProposerID: peer.ID(r.Proposer).String(), Key: r.Key,
 		Kind: r.Payload.Kind.String(), SHA256: module.Hash(sha256.Sum256(r.Payload.Data)).String(),
 		Reference: r.Reference, Digest: v.Digest.String(),
@@ -146,4 +147,20 @@ func (d *disk) nextGroup(ctx context.Context) (group []pendingApproval) {
 			return group
 		}
 	}
+}
+
+// Approvals returns the standing approvals (G21), and the newest lines of the record of approvals, oldest first.
+func (m *Member) Approvals(ctx context.Context) (standing []signer.Answer, recorded []ApprovalLine, err error) {
+	text, err := m.Dir.NewestApprovals()
+	if err != nil {
+		return nil, nil, fmt.Errorf("read the record of approvals: %w", err)
+	}
+	for line := range bytes.Lines(text) {
+		var a ApprovalLine
+		if json.Unmarshal(line, &a) == nil { // Any other line is torn, or cut off.
+			recorded = append(recorded, a)
+		}
+	}
+	standing, err = query(ctx, m, func(t Turn) ([]signer.Answer, error) { return t.Signer.StandingApprovals(), nil })
+	return standing, recorded, err
 }

@@ -57,7 +57,7 @@ func TestNothingIsSignedWithoutARecord(t *testing.T) {
 		f.must(<-signed)
 
 		f.pass()
-		var line approvalLine
+		var line ApprovalLine
 		f.must(json.Unmarshal(n.approvals, &line))
 		hash := fmt.Sprintf("%x", sha256.Sum256(p.Payload.Data))
 		if line.Time.IsZero() || line.Proposer != "node0" || line.Key != "key" || line.SHA256 != hash ||

@@ -59,7 +59,9 @@ func (m *Member) RequestSigning(ctx context.Context, p signer.RequestParams) (si
 func (t Turn) request(p signer.RequestParams) (signer.Status, error) {
 	local := t.Local(signer.Name)
 	if !t.isNext(t.lines.forKey(p.Key)) || t.disk.isFull.Load() || !t.Signer.HasQuota(local, p) {
-		return t.Signer.Repeated(local, p)
+		if status, err := t.Signer.Repeated(local, p); status.State == 0 {
+			return status, err
+		}
 	}
 	var status signer.Status
 	err := t.callSigner(func(local module.Local) (effects module.Effects, err error) {

@@ -6,6 +6,7 @@ import (
 	"connectrpc.com/connect"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/modules/signer"
 )
 
@@ -16,15 +17,18 @@ func (s *service) AnswerSigningRequest(
 	if err != nil {
 		return nil, err
 	}
-	verdict := signer.Verdict{Reason: request.GetExplanation()}
+	p := signer.AnswerParams{
+		Verdict: signer.Verdict{Reason: request.GetExplanation()}, Credential: access.Credential(ctx),
+		Override: request.GetOverridePolicy(), OnlyThis: request.GetOnlyThisRequest(),
+	}
 	switch request.GetAnswer() {
 	case pb.Verdict_ANSWER_APPROVE:
-		verdict.Vote = signer.Approve
+		p.Vote = signer.Approve
 	case pb.Verdict_ANSWER_REFUSE:
-		verdict.Vote = signer.Refuse
+		p.Vote = signer.Refuse
 	case pb.Verdict_ANSWER_UNSPECIFIED, pb.Verdict_ANSWER_LATER: // the member refuses these
 	}
-	brake, err := s.member.AnswerSigning(ctx, id, verdict)
+	brake, err := s.member.AnswerSigning(ctx, id, p)
 	return &pb.AnswerSigningRequestResponse{Brake: signingBrake(brake)}, explainOutcome(err, signingCollection, "")
 }
 
@@ -54,4 +58,23 @@ func (s *service) streamQuestions(ctx context.Context, send func(*pb.SigningRequ
 		}
 		cursor = next
 	}
+}
+
+// approvals lists what this member has approved.
+func (s *service) approvals(ctx context.Context, r roster) (list []*pb.SigningApproval, err error) {
+	standing, recorded, err := s.member.Approvals(ctx)
+	for _, a := range recorded {
+		list = append(list, &pb.SigningApproval{
+			SigningRequest: signingCollection + a.Request, Key: keyCollection + a.Key, Reference: a.Reference,
+			Digest: a.Digest, Proposer: a.Proposer, CreateTime: timestamp(a.Time.UnixMilli()),
+		})
+	}
+	for _, a := range standing {
+		list = append(list, &pb.SigningApproval{
+			SigningRequest: signingCollection + a.Request.String(), Key: keyCollection + a.Key, Reference: a.Reference,
+			Digest: a.Digest.String(), Proposer: r.ref(a.Proposer).GetDisplayName(), ExpireTime: timestamp(a.Deadline),
+			Credential: a.Credential,
+		})
+	}
+	return list, err
 }

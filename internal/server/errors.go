@@ -120,7 +120,7 @@ var classes = []class{
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "start the member without a validator", []error{
 		signer.ErrHasValidator,
 	}},
-	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "ask the proposer for a new request", []error{
+	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "approve that ID with an override", []error{
 		signer.ErrAnswered,
 	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "end the pause, and then approve", []error{
@@ -131,7 +131,7 @@ var classes = []class{
 	}},
 	{connect.CodeResourceExhausted, pb.ErrorInfo_REASON_LIMIT_REACHED, "see GetStatus, and call again later", []error{
 		archive.ErrFull, keys.ErrLimit, membership.ErrTooMany, replica.ErrBusy, replica.ErrOverQuota,
-		treasury.ErrQuota, chain.ErrLimit, hub.ErrLimit,
+		treasury.ErrQuota, chain.ErrLimit, hub.ErrLimit, signer.ErrLimit,
 	}},
 }
 

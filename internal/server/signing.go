@@ -4,6 +4,7 @@ import (
 	"context"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -13,7 +14,10 @@ func (s *service) CreateSigningRequest(
 	ctx context.Context, request *pb.CreateSigningRequestRequest,
 ) (*pb.SigningRequest, error) {
 	given := request.GetSigningRequest()
-	p := signer.RequestParams{Reference: given.GetReference(), Context: given.GetContext()}
+	p := signer.RequestParams{
+		Reference: given.GetReference(), Context: given.GetContext(),
+		Approve: request.GetApprove(), Credential: access.Credential(ctx),
+	}
 	var err error
 	if p.IdempotencyKey, err = requestID(request.GetRequestId()); err != nil {
 		return nil, err
@@ -123,9 +127,13 @@ func (s *service) ListSigningRequests(
 	if next != 0 {
 		p.continueAt(next)
 	}
-	return &pb.ListSigningRequestsResponse{
+	out := &pb.ListSigningRequestsResponse{
 		SigningRequests: protocols.Map(statuses, r.signingRequest), NextPageToken: p.next,
-	}, nil
+	}
+	if request.GetShowApprovals() && request.GetPageToken() == "" {
+		out.Approvals, err = s.approvals(ctx, r)
+	}
+	return out, err
 }
 
 // signingQuery leaves filtering and paging to the signer, which may hold hundreds of thousands of requests.
@@ -184,8 +192,9 @@ func (r roster) signingRequest(status signer.Status) *pb.SigningRequest {
 		ExpireTime: timestamp(status.Deadline),
 		EndTime:    timestamp(status.Finished),
 
-		AwaitsOperator: status.AwaitsOperator,
-		Brake:          signingBrake(status.Brake),
+		AwaitsOperator:   status.AwaitsOperator,
+		OperatorApproved: status.IsOperatorApproved,
+		Brake:            signingBrake(status.Brake),
 	}
 	for _, v := range status.Verdicts {
 		answer := enumOf[pb.Verdict_Answer]("ANSWER_", v.Vote.String())

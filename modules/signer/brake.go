@@ -58,7 +58,7 @@ func (r *Reactor) isBraked(local module.Local, e *entry) bool {
 	if e.review == nil {
 		return e.own.state == Cancelled
 	}
-	return r.answerTo(e.ID).Vote == Refuse || r.isPaused(local)
+	return r.operatorVote(e) == Refuse || r.isPaused(local)
 }
 
 // brake returns the state of a brake on a request, which may have ended.
@@ -71,6 +71,7 @@ func (r *Reactor) brake(local module.Local, e *entry) Brake {
 		return TooLate
 	case !isOpen && e.own.state == Cancelled && dateOf(local) < e.Deadline,
 		isOpen && isBound && e.review.plan == nil,
+		isOpen && e.review.refusal.Vote != 0 && !e.subject().isKnown() && !e.review.decided(),
 		e.Reference != "" && !isBound && r.mayVoteCount(local, e):
 		return Pending
 	}

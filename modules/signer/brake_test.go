@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -15,6 +16,7 @@ import (
 type drillCase struct {
 	stage                        string // how far the request has come at the first step
 	isOnce, isByHand, isProposer bool
+	isStanding                   bool // the operator approves by opening an equal request
 
 	// between is what follows each step: "advance", "restart", or "nothing", as while a member is behind in the log.
 	between string
@@ -26,6 +28,7 @@ type drill struct {
 	drillCase
 	n, peer, proposer *node
 	id                module.Hash
+	params            RequestParams
 	isPaused          bool
 	serial            uint64
 }
@@ -48,9 +51,17 @@ func newDrill(t *testing.T, dc drillCase) *drill {
 	n.cfg.PauseSerial = func() uint64 { return d.serial }
 	n.reactor.cfg, d.peer.validator = n.cfg, hang
 	n.validator = func(v Validate) (Verdict, bool) { return Verdict{Vote: Approve}, v.ByOperator }
-	d.id = d.proposer.propose(params)
+	params.IdempotencyKey, params.Deadline = "first", startDate+DefaultLifetime
+	d.id, d.params = d.proposer.propose(params), params
 	d.run(2 * hop)
-	if dc.stage != "asked" {
+	if dc.isStanding {
+		params.Approve, params.Credential = true, "token"
+		if own := n.propose(params); own != d.id { // The others refuse it, and the approval stands.
+			for _, other := range d.nodes[1:] {
+				n.receive(other, codec.Write((&message{typ: msgVerdict, id: own, verdict: Verdict{Vote: Refuse}}).form))
+			}
+		}
+	} else if dc.stage != "asked" {
 		d.consent(nil)
 	}
 	switch dc.stage {
@@ -91,8 +102,10 @@ func (d *drill) step(name string) Brake {
 	case "pause", "resume":
 		d.isPaused, d.serial = name == "pause", d.serial+1
 		status, err = n.reactor.Get(n, d.id)
+	case "revoke":
+		fx = n.reactor.Revoke("token")
 	case "reject":
-		status.Brake, fx, err = n.reactor.Answer(n, d.id, Verdict{Vote: Refuse})
+		status.Brake, fx, err = n.reactor.Answer(n, d.id, AnswerParams{Verdict: Verdict{Vote: Refuse}})
 	case "cancel":
 		status, fx, err = n.reactor.Cancel(n, d.id)
 	}
@@ -158,6 +171,8 @@ func (d *drill) wantSigned(when string, want bool) {
 // wantedBrake returns what the last of the steps must report.
 func (d *drill) wantedBrake(steps []string) Brake {
 	switch {
+	case steps[len(steps)-1] == "revoke":
+		return 0 // It is not about one request.
 	case d.stage == "signed" && (!d.isProposer || steps[len(steps)-1] == "pause"):
 		return 0 // The request is gone, or shows its signature.
 	case d.stage == "signed" || d.stage == "bound":
@@ -177,18 +192,21 @@ func (d *drill) check(steps []string) {
 			d.Errorf("the step %s reports %v, want %v", step, got, want)
 		}
 	}
-	isFinal, isCancelled := !slices.Equal(steps, []string{"pause"}), slices.Contains(steps, "cancel")
+	isRejected, isCancelled := slices.Contains(steps, "reject"), slices.Contains(steps, "cancel")
+	isFinal := isRejected || isCancelled
 	if d.stage == "signed" {
 		return
 	}
-	if !isFinal && d.isByHand {
-		if _, _, err := n.reactor.Answer(n, d.id, Verdict{Vote: Approve}); !errors.Is(err, ErrPaused) {
+	if !isFinal && d.isByHand && d.isPaused {
+		yes := AnswerParams{Verdict: Verdict{Vote: Approve}}
+		if _, _, err := n.reactor.Answer(n, d.id, yes); !errors.Is(err, ErrPaused) {
 			d.Errorf("an approval during the pause: %v, want %v", err, ErrPaused)
 		}
 	}
 	if d.between != "nothing" {
 		d.wantSigned("after the steps", false)
-		if got := must(n.reactor.Get(n, d.id)).Brake; got != InForce && d.stage != "bound" && !isCancelled {
+		isHeld := (d.isPaused || isRejected) && d.stage != "bound" && !isCancelled
+		if got := must(n.reactor.Get(n, d.id)).Brake; isHeld && got != InForce {
 			d.Errorf("once the log has advanced, the status reports %v, want %v", got, InForce)
 		}
 	}
@@ -212,8 +230,38 @@ func (d *drill) check(steps []string) {
 		d.consent(nil)
 	}
 	d.wantSigned("after new consent", !isFinal)
+	if list := n.reactor.StandingApprovals(); len(list) > 0 {
+		d.Errorf("the approvals %v still stand", list)
+	}
 	d.run(DefaultLifetime)
-	d.wantSigned("after the deadline", !isFinal)
+	if d.wantSigned("after the deadline", !isFinal); isRejected {
+		d.checkRetry()
+	}
+}
+
+// checkRetry lets the proposer repeat a rejected request that has ended. Only an override may get it signed.
+func (d *drill) checkRetry() {
+	rejected := d.id
+	d.params.IdempotencyKey, d.params.Deadline, d.n.proposals = "", 0, nil
+	d.id = d.proposer.propose(d.params)
+	d.run(2 * hop)
+	d.consent(ErrAnswered)
+	d.wantSigned("after a retry", false)
+	d.n.give(rejected, AnswerParams{Verdict: Verdict{Vote: Approve}, Override: true}, nil)
+	d.consent(nil)
+	d.wantSigned("after an override", true)
+}
+
+// orders returns the sequences of steps that apply to a case.
+func (dc drillCase) orders() [][]string {
+	steps := []string{"pause", "reject"}
+	if dc.isProposer {
+		steps = append(steps, "cancel")
+	}
+	if dc.isByHand && dc.stage != "asked" && dc.stage != "bound" && dc.stage != "signed" {
+		steps = append(steps, "revoke")
+	}
+	return sequences(steps...)
 }
 
 // sequences returns each selection of the steps in each order.
@@ -227,20 +275,19 @@ func sequences(steps ...string) (all [][]string) {
 	return all
 }
 
-// TestEveryBrakeHolds checks rules G15, G17, G18 and G20. The default level takes every seventh cell.
+// TestEveryBrakeHolds checks rules G15, G17, G18, G20 and G21. Only level long takes every cell.
 func TestEveryBrakeHolds(t *testing.T) {
 	stages := map[bool][]string{
 		false: {"asked", "approved", "signed"},
 		true:  {"asked", "approved", "voting", "voted", "bound", "signed"},
 	}
-	orders := map[bool][][]string{false: sequences("pause", "reject"), true: sequences("pause", "reject", "cancel")}
-	cell, stride := 0, level.Pick(7, 1, 1)
-	for i := range 8 {
-		dc := drillCase{isOnce: i&1 != 0, isByHand: i&2 != 0, isProposer: i&4 != 0}
+	cell, stride := 0, level.Pick(23, 3, 1)
+	for i := range 12 {
+		dc := drillCase{isOnce: i&1 != 0, isProposer: i&2 != 0, isByHand: i >= 4, isStanding: i >= 8}
 		for _, dc.stage = range stages[dc.isOnce] {
 			for _, dc.between = range []string{"advance", "restart", "nothing"} {
-				for _, steps := range orders[dc.isProposer] {
-					if cell++; cell%stride != 0 {
+				for _, steps := range dc.orders() {
+					if cell++; cell%stride != 0 || dc.isStanding && dc.stage == "asked" {
 						continue
 					}
 					t.Run(fmt.Sprintf("%+v%v", dc, steps), func(t *testing.T) { newDrill(t, dc).check(steps) })

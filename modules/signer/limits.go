@@ -12,7 +12,8 @@ const (
 	minute = 60 * second
 	hour   = 60 * minute
 
-	// DefaultLifetime and MaxLifetime are the default and the longest time from a request to its deadline (G5).
+	// DefaultLifetime and MaxLifetime are the default and the longest time from a request to its deadline (G5). A
+	// request for people has MaxLifetime by default.
 	DefaultLifetime = 10 * minute
 	MaxLifetime     = 24 * hour
 
@@ -51,6 +52,9 @@ const (
 	// MaxValidations bounds the Validate events that have not been answered. A key that has none may exceed it.
 	MaxValidations = 32
 )
+
+// MaxStanding bounds a member's standing approvals (G21).
+const MaxStanding = 4096
 
 // Errors of the methods of [Reactor]. A method that returns an error has changed nothing.
 var (

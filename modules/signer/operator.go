@@ -7,25 +7,17 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/modules/keys"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // ReasonOperator is the reason of the verdict Later while a member waits for its operator (G18).
 const ReasonOperator = "waiting for the operator"
 
-// answerPrefix and a request's ID form the key of the record of an answer.
-const answerPrefix = "answer/"
-
-// maxKeptRefusals bounds the refusals of ended requests, because a program may refuse all that a faulty member sends.
-const maxKeptRefusals = 256
-
 // Errors of [Reactor.Answer].
 var (
 	ErrHasValidator = errors.New("this member's validator decides about requests to sign")
-	ErrAnswered     = errors.New("this member has refused the request, and that is final")
+	ErrAnswered     = errors.New("this member has refused the request, or an equal one")
 	ErrPaused       = errors.New("this member is paused, so it approves nothing")
 )
 
@@ -33,79 +25,133 @@ var errNotOpen = fmt.Errorf("%w: it has ended, possibly signed, or has not reach
 
 var waitForOperator = module.Wait{Reason: WaitOperator, Until: "this member's operator answers a request to sign"}
 
-// An operatorAnswer is the operator's verdict on one request. It is kept on disk until the request ends, because a
-// person should not be asked again after a restart.
-type operatorAnswer struct {
-	id       module.Hash
-	deadline int64
-	verdict  Verdict
+// Asked reports that a request has begun to await the operator. The status has no payload and no context.
+type Asked struct{ Status Status }
 
-	pauseSerial uint64 // Config.PauseSerial when the answer was given
+// AnswerParams is what the operator gives to [Reactor.Answer].
+type AnswerParams struct {
+	Verdict // Approve or Refuse
+
+	// Credential names the caller for [Reactor.Revoke], in at most 255 bytes.
+	Credential string
+
+	// Override makes an approval lift the operator's refusal. It does no more than that if the request is not open and
+	// decoded, or the member has a validator.
+	Override bool
+
+	// OnlyThis limits the refusal of an open request to that request, like a validator's.
+	OnlyThis bool
 }
 
-func (a *operatorAnswer) form(c *codec.Codec) {
-	c.Fixed(a.id[:])
-	codec.Int(c, 8, &a.deadline)
-	a.verdict.form(c)
-	codec.Int(c, 8, &a.pauseSerial)
-}
-
-// answerTo returns the operator's answer to a request. It is zero if there is none, or if a pause has voided it (G17).
-func (r *Reactor) answerTo(id module.Hash) Verdict {
-	a := r.answers[id]
-	if a.verdict.Vote == Approve && a.pauseSerial != r.cfg.pauseSerial() {
-		return Verdict{}
-	}
-	return a.verdict
-}
-
-// Answer gives the operator's verdict, Approve or Refuse, on a request (G18). Repeating it changes nothing. An approval
-// takes effect when a validator's would, and its brake is 0. A refusal replaces any approval, and is final.
+// Answer gives the operator's verdict on a request (G18). Repeating it changes nothing. An approval takes effect when a
+// validator's would, and its brake is 0. A refusal replaces any approval, and holds for all equal requests.
 //
 // Errors are ErrInvalid and ErrUnknownRequest, and for an approval also ErrHasValidator, ErrAnswered and ErrPaused.
-func (r *Reactor) Answer(local module.Local, id module.Hash, verdict Verdict) (b Brake, fx module.Effects, err error) {
+func (r *Reactor) Answer(local module.Local, id module.Hash, p AnswerParams) (b Brake, fx module.Effects, err error) {
 	switch e := r.byID[id]; {
-	case verdict.Vote == Refuse:
-		b, err = r.refuse(local, &fx, id, cmp.Or(verdict.Reason, "the operator has refused"))
-	case verdict.Vote != Approve:
+	case p.Vote == Refuse:
+		p.Reason = cmp.Or(p.Reason, "the operator has refused")
+		b, err = r.refuse(local, &fx, id, p)
+	case p.Vote != Approve:
 		err = fmt.Errorf("%w: the answer must be to approve or to refuse", ErrInvalid)
+	case p.Override:
+		err = r.override(local, &fx, id, p)
+	case e != nil && r.operatorVote(e) == Refuse:
+		err = fmt.Errorf("%w: %v", ErrAnswered, id)
 	case r.cfg.HasValidator:
 		err = ErrHasValidator
 	case e == nil:
 		err = errNotOpen
-	case r.answerTo(id).Vote == Refuse || e.review.verdict.Vote == Refuse:
-		err = ErrAnswered
 	case r.isPaused(local):
 		err = ErrPaused
+	case e.review.plan == nil:
+		err = fmt.Errorf("%w: this member has not found it valid so far", ErrInvalid)
 	default:
-		r.saveAnswer(&fx, id, e.Deadline, verdict)
+		r.saveAnswer(&fx, r.newAnswer(e, Verdict{Vote: Approve}, p.Credential))
 	}
 	return b, fx, err
 }
 
-func (r *Reactor) refuse(local module.Local, fx *module.Effects, id module.Hash, reason string) (Brake, error) {
-	e, err := r.find(id)
-	switch earlier, isAnswered := r.answers[id]; {
-	case e == nil && isAnswered: // After a restart, the proposer chooses when this member sees the request again.
-		r.saveAnswer(fx, id, earlier.deadline, Verdict{Refuse, reason})
-		return Pending, nil
-	case errors.Is(err, ErrUnknownRequest):
-		return 0, errNotOpen
-	case err != nil:
+func (r *Reactor) refuse(local module.Local, fx *module.Effects, id module.Hash, p AnswerParams) (Brake, error) {
+	e, err := r.findAnswerable(fx, id)
+	if err != nil {
 		return 0, err
-	case e.review != nil:
+	}
+	switch a := r.newAnswer(e, p.Verdict, p.Credential); {
+	case !p.OnlyThis:
+		r.saveRefusal(fx, a)
+	case e.review == nil || e.review.plan == nil:
+		return 0, errNotOpen
+	default:
+		r.takeBack(fx, a.Subject, func(earlier Answer) bool { return earlier.isStanding || earlier.Request == id })
+		r.saveAnswer(fx, a)
 		e.review.voidApproval(fx)
-		r.saveAnswer(fx, id, e.Deadline, Verdict{Refuse, reason})
+	}
+	if e.review == nil && e.own == nil {
+		return Pending, nil
 	}
 	return r.brake(local, e), nil
 }
 
-func (r *Reactor) saveAnswer(fx *module.Effects, id module.Hash, deadline int64, verdict Verdict) {
-	if r.answerTo(id).Vote != verdict.Vote {
-		a := operatorAnswer{id, deadline, verdict.printable(), r.cfg.pauseSerial()}
-		r.answers[id] = a
-		write(fx, answerPrefix+id.String(), codec.Write(a.form))
+func (r *Reactor) override(local module.Local, fx *module.Effects, id module.Hash, p AnswerParams) error {
+	e, err := r.findAnswerable(fx, id)
+	if err != nil {
+		return err
+	} else if r.isPaused(local) {
+		return ErrPaused
 	}
+	a := r.newAnswer(e, Verdict{Vote: Approve}, p.Credential)
+	if r.liftRefusal(fx, a); e.review != nil && e.review.plan != nil && !r.cfg.HasValidator {
+		r.saveAnswer(fx, a)
+	}
+	return nil
+}
+
+// findAnswerable is like find, but also returns an entry without review for a request that this member knows only from
+// an earlier answer. After a restart, the proposer chooses when this member sees a request again.
+func (r *Reactor) findAnswerable(fx *module.Effects, id module.Hash) (*entry, error) {
+	e, err := r.find(id)
+	if !errors.Is(err, ErrUnknownRequest) {
+		return e, err
+	} else if e = r.withheld(id); e != nil {
+		return e, nil
+	} else if a, ok := r.readRefusal(fx, shelfRefusedID+id.String()); ok {
+		return a.entry(), nil
+	}
+	return nil, errNotOpen
+}
+
+// withheld returns what an answer tells about a request that has not come again since the start, or nil.
+func (r *Reactor) withheld(id module.Hash) *entry {
+	if found := r.findAnswers(func(a Answer) bool { return a.Request == id }); found != nil {
+		return found[0].entry()
+	}
+	return nil
+}
+
+func (a *Answer) entry() *entry {
+	request := Request{ID: a.Request, Proposer: a.Proposer, Key: a.Key, Reference: a.Reference, Deadline: a.Deadline}
+	return &entry{Request: request, digest: a.Digest}
+}
+
+// approveOwn gives the standing approval that p asks for, if any (G21). After an error nothing has changed.
+func (r *Reactor) approveOwn(local module.Local, fx *module.Effects, e *entry, p RequestParams) error {
+	if !p.Approve {
+		return nil
+	}
+	switch err := r.checkRefusal(fx, e.subject()); {
+	case err != nil || r.cfg.HasValidator:
+		return err
+	case r.isPaused(local):
+		return ErrPaused
+	}
+	a := r.newAnswer(e, Verdict{Vote: Approve}, p.Credential)
+	a.isStanding = true
+	if standing := r.StandingApprovals(); len(standing) >= MaxStanding && !slices.Contains(standing, a) {
+		return fmt.Errorf("%w: a member may have %d standing approvals", ErrLimit, MaxStanding)
+	}
+	r.saveAnswer(fx, a)
+	return nil
 }
 
 // askOperator takes the place of the validator for a valid request that the operator has not answered.
@@ -113,12 +159,14 @@ func (r *Reactor) askOperator(fx *module.Effects, e *entry) {
 	if e.review.question == 0 {
 		r.lastQuestion++
 		e.review.question = r.lastQuestion
+		request := Request{ID: e.ID, Proposer: e.Proposer, Key: e.Key, Deadline: e.Deadline}
+		fx.Out = append(fx.Out, Asked{Status{Request: request, State: Open}})
 	}
 	answer(fx, e, Verdict{Later, ReasonOperator})
 }
 
 func (r *Reactor) awaitsOperator(e *entry) bool {
-	isAnswered := r.answerTo(e.ID).Vote != 0
+	isAnswered := r.operatorVote(e) != 0
 	return e.review != nil && e.review.question != 0 && !e.review.decided() && !isAnswered && r.standing(e) != lost
 }
 
@@ -143,47 +191,4 @@ type Decoded struct {
 	SigningKey []byte
 	Slots      []bitcoin.Slot
 	Digest     module.Hash
-}
-
-// loadAnswer reads the record of an answer.
-func (r *Reactor) loadAnswer(record protocols.Record) error {
-	var a operatorAnswer
-	if err := codec.Parse(record.Value, a.form); err != nil {
-		return fmt.Errorf("signer: record %q: %w", record.Key, err)
-	}
-	r.answers[a.id], r.absent = a, append(r.absent, a.id)
-	return nil
-}
-
-// releaseAnswer deletes the answer to a request that has ended. A refusal stays until the deadline, because a faulty
-// proposer can send the request again (G18).
-func (r *Reactor) releaseAnswer(fx *module.Effects, e *entry) {
-	switch isRefused := e.own == nil && r.answerTo(e.ID).Vote == Refuse; {
-	case isRefused && slices.Contains(r.absent, e.ID):
-	case isRefused && len(r.absent) < maxKeptRefusals:
-		r.absent = append(r.absent, e.ID)
-	default:
-		r.forgetAnswer(fx, e.ID)
-	}
-}
-
-// forgetAnswer deletes the answer to a request, if there is one.
-func (r *Reactor) forgetAnswer(fx *module.Effects, id module.Hash) {
-	if _, ok := r.answers[id]; ok {
-		delete(r.answers, id)
-		fx.Persist = append(fx.Persist, protocols.Record{Key: answerPrefix + id.String(), Deferred: true})
-	}
-}
-
-// pruneAnswers deletes the answers in absent whose deadlines have passed.
-func (r *Reactor) pruneAnswers(local module.Local, fx *module.Effects) {
-	kept := r.absent[:0]
-	for _, id := range r.absent {
-		if r.answers[id].deadline > local.ConfirmedDate() {
-			kept = append(kept, id)
-		} else {
-			r.forgetAnswer(fx, id)
-		}
-	}
-	r.absent = kept
 }

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -22,9 +24,14 @@ func newManualCluster(t *testing.T) *cluster {
 
 func (n *node) answer(id module.Hash, vote Vote, want error) {
 	n.cluster.Helper()
-	_, fx, err := n.reactor.Answer(n, id, Verdict{vote, "by hand"})
+	n.give(id, AnswerParams{Verdict: Verdict{vote, "by hand"}, Credential: "token"}, want)
+}
+
+func (n *node) give(id module.Hash, p AnswerParams, want error) {
+	n.cluster.Helper()
+	_, fx, err := n.reactor.Answer(n, id, p)
 	if !errors.Is(err, want) {
-		n.cluster.Fatalf("the answer %v at %s: %v, want %v", vote, n.id, err, want)
+		n.cluster.Fatalf("the answer %v at %s: %v, want %v", p.Vote, n.id, err, want)
 	}
 	n.do(fx)
 }
@@ -81,20 +88,18 @@ func TestARefusalIsFinal(t *testing.T) {
 	if got := verdictOf(c.nodes[0].wantState(id, Refused), n); got.Reason != "by hand" {
 		t.Errorf("verdict = %+v, want the operator's reason", got)
 	}
-	n.restart()
-	c.run(hour)
-	if n.settle(); len(n.disk) > 0 {
-		t.Error("the answer to a request whose end was missed outlives the deadline")
-	}
 	newCluster(t, 1, 1).nodes[0].answer(id, Approve, ErrHasValidator)
 }
 
 // TestBrakesReachAWithheldRequest checks rules G17 and G18 for a proposer that stays away after this member's restart.
 func TestBrakesReachAWithheldRequest(t *testing.T) {
-	for _, steps := range [][]string{{"reject"}, {"pause", "resume"}} {
+	for _, steps := range [][]string{{"reject"}, {"revoke"}, {"pause", "resume"}} {
 		d := newDrill(t, drillCase{stage: "approved", isByHand: true})
 		d.peer.disconnect()
 		d.n.restart()
+		if got := d.n.wantState(d.id, Open).Key; got != "app" {
+			t.Errorf("the request has the key %q, want the one that a token needs to refuse it", got)
+		}
 		for _, step := range steps {
 			d.step(step)
 		}
@@ -142,21 +147,99 @@ func TestAProposerCannotEraseARefusal(t *testing.T) {
 	}
 }
 
-// TestRefusalsOfEndedRequestsAreBounded checks rule G18 for a program that refuses all that a faulty proposer sends.
-func TestRefusalsOfEndedRequestsAreBounded(t *testing.T) {
-	c := newManualCluster(t)
-	proposer, n := c.nodes[0], c.nodes[1]
-	for range maxKeptRefusals + 1 {
-		id := proposer.propose(hashRequest("a"))
-		c.run(hop)
-		n.answer(id, Refuse, nil)
-		proposer.cancel(id)
+// TestHowFarAnAnswerReaches checks rules G18 and G21: each answer meets a second request, after the first has ended.
+func TestHowFarAnAnswerReaches(t *testing.T) {
+	first := hashRequest("a")
+	first.Reference, first.Deadline = "7", startDate+hour
+	yes, no := Verdict{Vote: Approve}, Verdict{Vote: Refuse}
+	for name, row := range map[string]struct {
+		isStanding, hasValidator, isEarly bool
+		answers                           []AnswerParams
+		want, wantLater                   Vote // for an equal request: at once, and after the first deadline
+	}{
+		"approval":                    {answers: []AnswerParams{{Verdict: yes}}, want: Later, wantLater: Later},
+		"standing":                    {isStanding: true, want: Approve, wantLater: Later},
+		"standing beside a validator": {isStanding: true, hasValidator: true, want: Later, wantLater: Later},
+		"refusal":                     {answers: []AnswerParams{{Verdict: no}}, want: Refuse, wantLater: Refuse},
+		"refusal before decoding": {
+			isEarly: true, answers: []AnswerParams{{Verdict: no}}, want: Refuse, wantLater: Refuse,
+		},
+		"refusal of one": {
+			isStanding: true, answers: []AnswerParams{{Verdict: no, OnlyThis: true}}, want: Later, wantLater: Later,
+		},
+		"lifted refusal": {
+			isStanding: true, answers: []AnswerParams{{Verdict: no}, {Verdict: yes, Override: true}},
+			want: Later, wantLater: Later,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, p := newOnceCluster(t, 3), first
+			n, peer := c.nodes[0], c.nodes[1]
+			setValidators(always(Later, ""), c.nodes...)
+			if n.cfg.HasValidator = row.hasValidator; !row.hasValidator {
+				n.validator = always(Approve, "")
+			}
+			n.restart()
+			proposer, known := peer, n.keys
+			if p.Approve = row.isStanding; p.Approve {
+				proposer = n
+			} else if row.isEarly {
+				n.keys = nil
+			}
+			id := proposer.propose(p)
+			c.run(2 * hop)
+			for _, answer := range row.answers {
+				n.give(id, answer, nil)
+			}
+			n.keys = known
+			n.settle()
+			n.receive(peer, codec.Write((&message{typ: msgEnd, id: id}).form))
+			n.do(n.reactor.Revoke("another token"))
+			n.restart()
+			p.Approve, p.Deadline, p.Context = false, startDate+2*hour, []byte("another context")
+			reference, payload := p, p
+			reference.Reference, payload.Payload = "8", hashRequest("b").Payload
+			later := []module.Hash{peer.propose(p), peer.propose(reference), peer.propose(payload)}
+			c.run(2 * hop)
+			vote := func(id module.Hash) Vote { return verdictOf(n.wantState(id, Open), n).Vote }
+			for _, want := range []Vote{row.want, row.wantLater} {
+				if got := protocols.Map(later, vote); !slices.Equal(got, []Vote{want, Later, Later}) {
+					t.Errorf("an equal request, another reference and another payload get %v, want %v first", got, want)
+				}
+				if list := n.reactor.StandingApprovals(); (len(list) == 1) != (want == Approve) {
+					t.Errorf("standing approvals = %v while the vote is %v", list, want)
+				}
+				c.run(hour)
+			}
+		})
 	}
-	if c.run(hop); len(n.disk) != maxKeptRefusals {
-		t.Errorf("%d refusals are kept, want %d", len(n.disk), maxKeptRefusals)
+}
+
+// TestSimultaneousCommandsDoNotSplit checks rules G5 and G21.
+func TestSimultaneousCommandsDoNotSplit(t *testing.T) {
+	c, p := newManualCluster(t), hashRequest("a")
+	p.Approve = true
+	requests := []module.Hash{c.nodes[0].propose(p), c.nodes[1].propose(p)}
+	c.run(23 * hour)
+	requests = append(requests, c.nodes[2].propose(p))
+	c.run(minute)
+	requests = append(requests, c.nodes[3].propose(hashRequest("a")))
+	c.run(minute)
+	for i, id := range requests {
+		c.nodes[i].wantState(id, Signed)
 	}
-	c.run(hour)
-	if n.settle(); len(n.disk) > 0 {
-		t.Errorf("%d refusals outlive their deadlines", len(n.disk))
+	n := c.nodes[0]
+	if len(n.asked) != len(requests) {
+		t.Errorf("%d uses of the approval are recorded, want %d", len(n.asked), len(requests))
+	}
+	if n.cancel(requests[0]); len(n.reactor.StandingApprovals()) > 0 {
+		t.Error("the approval outlasts the cancellation of its signed request")
+	}
+	n.answer(requests[0], Refuse, nil)
+	for kind, want := range map[Kind]string{BIP340: requests[0].String(), PSBT: "must be reviewed"} {
+		p.Payload.Kind = kind
+		if _, fx, err := n.reactor.Request(n, p); !strings.Contains(fmt.Sprint(err), want) || len(fx.Persist) > 0 {
+			t.Errorf("approving a payload of kind %v: %v, want %q and no change", kind, err, want)
+		}
 	}
 }

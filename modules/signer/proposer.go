@@ -3,6 +3,7 @@ package signer
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 
@@ -25,12 +26,17 @@ type RequestParams struct {
 	// Context is passed to the validators. It has at most MaxContext bytes.
 	Context []byte
 
-	// Deadline is in Unix milliseconds, at most MaxLifetime from now. Zero means DefaultLifetime from now.
+	// Deadline is in Unix milliseconds, at most MaxLifetime from now. Zero means the default (G5).
 	Deadline int64
 
 	// IdempotencyKey, unless it is empty, makes a repeated request return the first request instead of opening a
 	// second one (G9). It has at most MaxIdempotencyKey bytes, and is not sent to other members.
 	IdempotencyKey string
+
+	// Approve gives the operator's standing approval, unless the member has a validator (G21). A PSBT cannot have one.
+	// Credential is as in [AnswerParams].
+	Approve    bool
+	Credential string
 
 	prepared *preparation // set by Prepare
 }
@@ -92,7 +98,8 @@ func newOwnRequest() *ownRequest {
 //
 // If p repeats a request (see [Reactor.Repeated]), Request returns its status instead. That request keeps its deadline.
 //
-// Errors wrap ErrInvalid, ErrIdempotency, ErrNotMember, ErrUnknownKey, ErrTreasuryKey or ErrLimit.
+// Errors wrap ErrInvalid, ErrIdempotency, ErrNotMember, ErrUnknownKey, ErrTreasuryKey or ErrLimit, and with p.Approve
+// also ErrAnswered or ErrPaused.
 func (r *Reactor) Request(local module.Local, p RequestParams) (status Status, fx module.Effects, err error) {
 	if err = p.Payload.Shrink(); err == nil {
 		err = p.check()
@@ -100,14 +107,23 @@ func (r *Reactor) Request(local module.Local, p RequestParams) (status Status, f
 	if err != nil {
 		return status, fx, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if status, err = r.Repeated(local, p); err != nil || status.State != 0 {
+	if status, err = r.Repeated(local, p); err != nil || status.State > Open {
 		return status, fx, err
+	} else if status.State == Open {
+		if err := r.approveOwn(local, &fx, r.byID[status.ID], p); err != nil {
+			return Status{}, fx, err
+		}
+		return r.status(local, r.byID[status.ID]), fx, nil
 	}
 	e, err := r.newEntry(local, p)
+	if err == nil {
+		err = r.approveOwn(local, &fx, e, p)
+	}
 	if err != nil {
 		return status, fx, err
 	}
 	r.add(e)
+	r.recallRefusal(&fx, e)
 	r.store.save(&fx, e)
 	send(&fx, message{typ: msgRequest, request: e.Request}, otherMembers(local)...)
 	return r.status(local, e), fx, nil
@@ -168,6 +184,8 @@ func (p *RequestParams) check() error {
 		return fmt.Errorf("the context has %d bytes, at most %d are allowed", len(p.Context), MaxContext)
 	case len(p.IdempotencyKey) > MaxIdempotencyKey:
 		return fmt.Errorf("the idempotency key has more than %d bytes", MaxIdempotencyKey)
+	case p.Approve && p.Payload.Kind == PSBT:
+		return errors.New("a PSBT must be reviewed before it is approved")
 	}
 	return p.Payload.check()
 }
@@ -176,6 +194,9 @@ func (p *RequestParams) check() error {
 func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) {
 	now := dateOf(local)
 	deadline := cmp.Or(p.Deadline, now+DefaultLifetime)
+	if p.Approve || !r.cfg.HasValidator {
+		deadline = cmp.Or(p.Deadline, now+MaxLifetime)
+	}
 	key, ok := r.cfg.Keys.Key(p.Key)
 	switch {
 	case !local.Committee().Has(local.Self()):
@@ -208,11 +229,13 @@ func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) 
 	request.ID = request.hash(local.Committee().Federation)
 	own := newOwnRequest()
 	own.idempotencyKey, own.created = p.IdempotencyKey, now
-	return &entry{Request: request, position: request.serial, review: &review{plan: plan}, own: own}, nil
+	return &entry{
+		Request: request, position: request.serial, digest: plan.digest, review: &review{plan: plan}, own: own,
+	}, nil
 }
 
 // Cancel ends an open request of this member, and asks the other members to stop signing it. They may already have
-// produced a signature (G8). If the request has ended already, Cancel returns its status and does nothing.
+// produced a signature (G8). It also ends the standing approvals of equal requests, even if the request has ended.
 //
 // Errors are ErrUnknownRequest and ErrNotProposer.
 func (r *Reactor) Cancel(local module.Local, id module.Hash) (status Status, fx module.Effects, err error) {
@@ -227,6 +250,7 @@ func (r *Reactor) Cancel(local module.Local, id module.Hash) (status Status, fx 
 	case e.own.state == Open:
 		r.finish(local, &fx, e, Cancelled, "the proposer cancelled the request")
 	}
+	r.takeBack(&fx, e.subject(), func(a Answer) bool { return a.isStanding })
 	status = r.status(local, e)
 	status.Brake = r.brake(local, e)
 	return status, fx, nil

@@ -60,10 +60,10 @@ type Reactor struct {
 	tickets    map[Ticket]*entry
 	lastTicket Ticket
 
-	// answers holds the operator's answers by request. absent lists those whose requests may never arrive again: the
-	// answers from earlier processes, and the refusals of requests that another proposer has ended.
-	answers map[module.Hash]operatorAnswer
-	absent  []module.Hash
+	// answers holds the operator's answers, except for the refusals of subjects, which are shelved. None of their
+	// deadlines is before answersEnd.
+	answers    map[Subject][]Answer
+	answersEnd int64
 
 	// lastQuestion is the highest review.question so far.
 	lastQuestion uint64
@@ -96,6 +96,9 @@ type entry struct {
 	// position orders the entries by arrival. It survives a restart only for this member's own requests.
 	position uint64
 
+	// digest is that of the plan, or zero until there is one. It outlasts an own request, for the operator's brakes.
+	digest module.Hash
+
 	// review is this member's part as validator and signer. It is nil once the request has ended.
 	review *review
 
@@ -122,7 +125,7 @@ func NewReactor(cfg Config) *Reactor {
 		byID:      make(map[module.Hash]*entry),
 		quotas:    make(map[module.MemberID]quotaUse),
 		keyQuotas: make(map[proposerKey]quotaUse),
-		answers:   make(map[module.Hash]operatorAnswer),
+		answers:   make(map[Subject][]Answer),
 		tickets:   make(map[Ticket]*entry),
 		jobs:      make(map[string]func(module.Local, *module.Effects, any)),
 		store:     store{shelf: cfg.Shelf, byIdempotencyKey: make(map[string]*entry)},
@@ -186,10 +189,11 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 }
 
 func (r *Reactor) advance(local *moment) (fx module.Effects, changed bool, deadline protocols.Time) {
-	now, date, deadline := local.Now(), dateOf(local), protocols.Never
+	now, date := local.Now(), dateOf(local)
 	firstEnd := int64(math.MaxInt64)
 	r.store.prune(local.ConfirmedDate(), &fx) // first, because the shelf does not show the effects of this call
 	r.voidApprovals(local, &fx)
+	deadline = r.pruneAnswers(local, &fx)
 	for _, e := range slices.Clone(r.open) {
 		if date < e.Deadline {
 			r.advanceReview(local, &fx, e)
@@ -207,7 +211,6 @@ func (r *Reactor) advance(local *moment) (fx module.Effects, changed bool, deadl
 	if len(r.open) > 0 {
 		deadline = min(deadline, clockAt(local, firstEnd))
 	}
-	r.pruneAnswers(local, &fx)
 	if committee := local.Committee(); committee.ID != r.announced {
 		r.announced = committee.ID
 		r.announce(&fx, otherMembers(local)...)
@@ -243,7 +246,7 @@ func (r *Reactor) remove(fx *module.Effects, e *entry) {
 	r.mustWithdraw = r.mustWithdraw || e.review.isProposed || e.review.votesYes && r.standing(e) == unbound
 	e.review.interrupt(fx)
 	e.review, r.open = nil, without(r.open, e)
-	r.releaseAnswer(fx, e)
+	r.deleteAnswers(fx, e.subject(), func(a Answer) bool { return a.Request == e.ID && !a.isStanding })
 	r.charge(e, quotaUse{open: -1, bytes: -e.size()})
 	delete(r.byID, e.ID)
 }

@@ -2,6 +2,7 @@ package signer
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -29,8 +30,15 @@ type review struct {
 	question uint64
 
 	// verdict is the verdict that this member last sent to the proposer. Once it is Approve or Refuse, only a
-	// binding or the operator's refusal changes it, except that a pause voids Approve.
+	// binding or the operator changes it, except that Approve ends with the operator's approval.
 	verdict Verdict
+
+	// refusal is the operator's refusal of this request and its equals, or the zero value.
+	refusal Verdict
+
+	// approvedUntil is the deadline of the operator's approval at the last Advance, or 0. A standing approval can end
+	// before the request.
+	approvedUntil int64
 
 	// retryAt is when the validator may be asked again, and backoff is the delay that led to that time.
 	retryAt, backoff protocols.Time
@@ -120,7 +128,8 @@ func (r *Reactor) advanceReview(local *moment, fx *module.Effects, e *entry) {
 			r.decode(local, fx, e)
 		}
 	}
-	switch given := r.answerTo(e.ID); {
+	var given Verdict
+	switch given, v.approvedUntil = r.answerTo(e); {
 	case given.Vote == Refuse && v.plan != nil && r.standing(e) != lost:
 		if v.verdict != given {
 			answer(fx, e, given)
@@ -165,10 +174,12 @@ func (r *Reactor) decode(local *moment, fx *module.Effects, e *entry) {
 		return d
 	}
 	accept := func(fx *module.Effects, d decoded) {
-		e.review.plan = d.plan
 		if d.err != nil {
 			answer(fx, e, Verdict{Refuse, d.err.Error()})
+			return
 		}
+		e.review.plan, e.digest = d.plan, d.plan.digest
+		r.recallRefusal(fx, e)
 	}
 	if e.Payload.Kind != PSBT {
 		accept(fx, run())
@@ -239,7 +250,7 @@ func repeatAnswer(fx *module.Effects, e *entry) {
 func (m *moment) isApproved(e *entry) bool {
 	// The deadline is checked here too, because Advance is not called while this member catches up with the log.
 	// The wall clock counts as well, because the confirmed date stands still while the machine is suspended.
-	isDue := max(m.date, m.confirmedDate) < e.Deadline
+	isDue := max(m.date, m.confirmedDate) < min(e.Deadline, cmp.Or(e.review.approvedUntil, e.Deadline))
 	return e.review.verdict.Vote == Approve && !m.isVoided && isDue && m.obstacle(e).Reason == ""
 }
 

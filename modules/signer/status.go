@@ -80,6 +80,9 @@ type Status struct {
 	// AwaitsOperator is true while this member needs [Reactor.Answer] for the request.
 	AwaitsOperator bool
 
+	// IsOperatorApproved is true while an approval by this member's operator covers the request or its equals.
+	IsOperatorApproved bool
+
 	// Brake is set in the result of Cancel, for a cancelled request, and for an open request while this member is
 	// paused or its operator has refused.
 	Brake Brake
@@ -105,10 +108,15 @@ type MemberVerdict struct {
 	Verdict
 }
 
-// Get returns the status of a request, or ErrUnknownRequest.
+// Get returns the status of a request, or ErrUnknownRequest. A request that is known only from the operator's answer
+// before a restart has no payload.
 func (r *Reactor) Get(local module.Local, id module.Hash) (Status, error) {
 	e, err := r.find(id)
 	if err != nil {
+		if e = r.withheld(id); e != nil {
+			wait := module.Wait{Reason: WaitProposer, Until: "the proposer sends the request again"}
+			return Status{Request: e.Request, State: Open, Wait: wait}, nil
+		}
 		return Status{}, err
 	}
 	s := r.status(local, e)
@@ -187,7 +195,7 @@ func (r *Reactor) List(local module.Local, q Query) (page []Status, next uint64,
 }
 
 func (r *Reactor) status(local module.Local, e *entry) Status {
-	s := Status{Request: e.clone(), State: Open}
+	s := Status{Request: e.clone(), State: Open, IsOperatorApproved: r.operatorVote(e) == Approve}
 	if e.review != nil {
 		s.Wait, s.AwaitsOperator = r.wait(local, e), r.awaitsOperator(e)
 	}

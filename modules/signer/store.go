@@ -233,6 +233,7 @@ func (e *entry) formRecord(c *codec.Codec) {
 	c.Fixed(e.ID[:])
 	codec.Bytes(c, 1, &e.Proposer)
 	e.form(c)
+	c.Fixed(e.digest[:])
 	codec.Bytes(c, 1, &own.idempotencyKey)
 	codec.Int(c, 8, &own.created, &own.finished)
 	codec.Int(c, 1, &own.state)

@@ -62,8 +62,8 @@ type AdminServiceClient interface {
 	// Lists the tokens, then the traded sessions, and then the untraded sessions, each group oldest first. There are at
 	// most 384, so the list has no pages.
 	ListTokens(context.Context, *v1.ListTokensRequest) (*v1.ListTokensResponse, error)
-	// Revokes a token or a session immediately, and aborts its running calls and streams. Its earlier calls are not
-	// undone.
+	// Revokes a token or a session immediately, and aborts its running calls and streams. Its approvals of signing
+	// requests become void. Its other calls are not undone.
 	RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.Token, error)
 	// Starts serving the member's web page, and returns a one-time secret for TradeSession. Like CreateToken, the call is
 	// allowed only on the operator's Unix socket.
@@ -219,8 +219,8 @@ type AdminServiceHandler interface {
 	// Lists the tokens, then the traded sessions, and then the untraded sessions, each group oldest first. There are at
 	// most 384, so the list has no pages.
 	ListTokens(context.Context, *v1.ListTokensRequest) (*v1.ListTokensResponse, error)
-	// Revokes a token or a session immediately, and aborts its running calls and streams. Its earlier calls are not
-	// undone.
+	// Revokes a token or a session immediately, and aborts its running calls and streams. Its approvals of signing
+	// requests become void. Its other calls are not undone.
 	RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.Token, error)
 	// Starts serving the member's web page, and returns a one-time secret for TradeSession. Like CreateToken, the call is
 	// allowed only on the operator's Unix socket.

@@ -258,9 +258,10 @@ type MemberServiceClient interface {
 	// if the member has a validator.
 	StreamSigningRequests(context.Context, *v1.StreamSigningRequestsRequest) (*connect.ServerStreamForClient[v1.SigningRequest], error)
 	// Approves or refuses an open signing request, and returns when the answer is on disk. A refusal replaces any
-	// approval, also a validator's, and is final. An approval fails with FAILED_PRECONDITION if this member has a
-	// validator, is paused or has refused. The call fails with NOT_FOUND if the request has ended, which it does as soon
-	// as enough other members have answered; only its proposer still takes a refusal, and reports whether it is too late.
+	// approval, also a validator's, and holds for every request with the same key, reference and digest until it is
+	// overridden. An approval fails with FAILED_PRECONDITION if this member has a validator, is paused or has refused.
+	// The call fails with NOT_FOUND if the request has ended, which it does as soon as enough other members have
+	// answered; only its proposer still takes a refusal, and reports whether it is too late.
 	AnswerSigningRequest(context.Context, *v1.AnswerSigningRequestRequest) (*v1.AnswerSigningRequestResponse, error)
 	// Cancels an open signing request of this member. Other members may already have signed it. If the request has
 	// already ended, the call returns it unchanged.
@@ -869,9 +870,10 @@ type MemberServiceHandler interface {
 	// if the member has a validator.
 	StreamSigningRequests(context.Context, *v1.StreamSigningRequestsRequest, *connect.ServerStream[v1.SigningRequest]) error
 	// Approves or refuses an open signing request, and returns when the answer is on disk. A refusal replaces any
-	// approval, also a validator's, and is final. An approval fails with FAILED_PRECONDITION if this member has a
-	// validator, is paused or has refused. The call fails with NOT_FOUND if the request has ended, which it does as soon
-	// as enough other members have answered; only its proposer still takes a refusal, and reports whether it is too late.
+	// approval, also a validator's, and holds for every request with the same key, reference and digest until it is
+	// overridden. An approval fails with FAILED_PRECONDITION if this member has a validator, is paused or has refused.
+	// The call fails with NOT_FOUND if the request has ended, which it does as soon as enough other members have
+	// answered; only its proposer still takes a refusal, and reports whether it is too late.
 	AnswerSigningRequest(context.Context, *v1.AnswerSigningRequestRequest) (*v1.AnswerSigningRequestResponse, error)
 	// Cancels an open signing request of this member. Other members may already have signed it. If the request has
 	// already ended, the call returns it unchanged.

@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"errors"
+	"io"
 	"os"
 
 	"github.com/frostfed/frostfed/internal/base/durable"
@@ -56,4 +57,21 @@ func (d Dir) SaveApprovals(lines []byte) (err error) {
 		return err
 	}
 	return f.Sync()
+}
+
+// NewestApprovals returns the last 64 KiB of the record of approvals, which may begin and end within a line.
+func (d Dir) NewestApprovals() ([]byte, error) {
+	const size = 64 << 10
+	f, err := os.Open(d.path(approvalsFile))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(io.NewSectionReader(f, max(0, info.Size()-size), size))
 }

@@ -57,8 +57,17 @@ func (s adminService) ListTokens(context.Context, *pb.ListTokensRequest) (*pb.Li
 	return &pb.ListTokensResponse{Tokens: s.tokens.list()}, nil
 }
 
-func (s adminService) RevokeToken(_ context.Context, r *pb.RevokeTokenRequest) (*pb.Token, error) {
-	return s.tokens.revoke(r.Name)
+func (s adminService) RevokeToken(ctx context.Context, r *pb.RevokeTokenRequest) (*pb.Token, error) {
+	token, err := s.tokens.revoke(r.Name)
+	if err != nil {
+		return nil, err
+	}
+	s.tokens.drain(r.Name)
+	if err := s.revoke(context.WithoutCancel(ctx), r.Name); err != nil { // a token may revoke itself
+		return nil, refuse(pb.ErrorInfo_REASON_OUTCOME_UNKNOWN, "revoke it again",
+			"the token is revoked, but its approvals may still count: %v", err)
+	}
+	return token, nil
 }
 
 func (s adminService) CreateSession(_ context.Context, r *pb.CreateSessionRequest) (*pb.CreateSessionResponse, error) {

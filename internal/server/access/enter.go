@@ -21,6 +21,14 @@ type caller struct {
 
 type callerKey struct{}
 
+// Credential returns the name of the token or session that makes a call, or "" if the caller needs none.
+func Credential(ctx context.Context) string {
+	if c, ok := ctx.Value(callerKey{}).(caller); ok && c.grant != operatorGrant {
+		return c.Name
+	}
+	return ""
+}
+
 // An entrance defines how one kind of listener recognises its callers.
 type entrance struct {
 	checkHost func(host string) error

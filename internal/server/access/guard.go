@@ -29,6 +29,11 @@ func (g guard) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 			return g.checkHealth(ctx, check)
 		}
 		err = g.restrict(ctx, c, request.Any())
+		if c.approving != nil && mayApprove(request.Any()) {
+			release, ended := c.hold()
+			defer release()
+			err = cmp.Or(ended, err)
+		}
 		if procedure := request.Spec().Procedure; isAudited(procedure, request.Any()) {
 			e := newEntry(c, procedure, request.Any())
 			defer func() { g.audit.finish(e, response, err) }()
@@ -48,6 +53,14 @@ func (g guard) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		c.conceal(response.Any())
 		return response, nil
 	}
+}
+
+func mayApprove(request any) bool {
+	switch request.(type) {
+	case *pb.AnswerSigningRequestRequest, *pb.CreateSigningRequestRequest, *pb.ApproveRequest, *pb.ResumeRequest:
+		return true
+	}
+	return false
 }
 
 // isBrake reports whether a request serves to stop something. No damaged file may disable such a call.
@@ -102,11 +115,14 @@ func explainEnd(ctx context.Context, err error) error {
 
 // restrict holds a request to the caller's right, where the method alone does not decide. It may change the request.
 func (g guard) restrict(ctx context.Context, c caller, request any) error {
+	if err := g.restrictKeys(ctx, c, request); err != nil {
+		return err
+	}
 	if r, ok := request.(interface{ GetOverridePolicy() bool }); ok && r.GetOverridePolicy() && c.Right < admin {
 		return errRight("override_policy", admin)
 	}
-	if err := g.restrictKeys(ctx, c, request); err != nil {
-		return err
+	if r, ok := request.(*pb.CreateSigningRequestRequest); ok && r.Approve && c.Right < approve {
+		return errRight("approving the request", approve)
 	}
 	if r, ok := request.(*pb.ApproveRequest); ok && c.Right < admin {
 		return g.restrictVote(ctx, r)
@@ -122,13 +138,10 @@ func (g guard) restrict(ctx context.Context, c caller, request any) error {
 		r.RequestId = c.ownID(r.RequestId)
 	case *pb.WithdrawProposalRequest:
 		p, err := g.member.GetProposal(ctx, &pb.GetProposalRequest{Name: r.Name})
-		if p.GetOperatorApproved() {
-			return errRight("ending "+r.Name+", which the operator has approved,", approve)
-		}
-		return cmp.Or(forward(err), c.checkOwner(r.Name, p.GetRequestId()))
+		return cmp.Or(forward(err), c.checkOwner(r.Name, p.GetRequestId(), p.GetOperatorApproved()))
 	case *pb.CancelSigningRequestRequest:
 		s, err := g.member.GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: r.Name})
-		return cmp.Or(forward(err), c.checkOwner(r.Name, s.GetRequestId()))
+		return cmp.Or(forward(err), c.checkOwner(r.Name, s.GetRequestId(), s.GetOperatorApproved()))
 	}
 	return nil
 }
@@ -175,7 +188,10 @@ func (g *grant) ownID(id string) string {
 	return g.idPrefix() + strings.TrimPrefix(cmp.Or(id, rand.Text()), g.idPrefix())
 }
 
-func (g *grant) checkOwner(resource, requestID string) error {
+func (g *grant) checkOwner(resource, requestID string, isApproved bool) error {
+	if isApproved {
+		return errRight("ending "+resource+", which the operator has approved,", approve)
+	}
 	if !strings.HasPrefix(requestID, g.idPrefix()) {
 		return errRight("ending "+resource+", which this token has not created,", approve)
 	}

@@ -31,6 +31,12 @@ type fakeMember struct {
 	logTests  atomic.Int32
 	isStalled atomic.Bool
 	onVote    func()
+	revoked   atomic.Value // the name of the last revoked credential
+}
+
+func (m *fakeMember) revoke(_ context.Context, credential string) error {
+	m.revoked.Store(credential)
+	return nil
 }
 
 func (m *fakeMember) GetStatus(context.Context, *pb.GetStatusRequest) (*pb.Status, error) {
@@ -135,7 +141,7 @@ func newFixture(t *testing.T, cfg Config) (*fixture, Handlers) {
 	api.Handle(rpc.NewMemberServiceHandler(f.fake, connect.WithInterceptors(f.Interceptor())))
 	api.Handle(rpc.NewFundsServiceHandler(f.fake, connect.WithInterceptors(f.Interceptor())))
 	member := rpc.NewMemberServiceClient(direct{api}, "http://frostfed")
-	return f, Handlers{API: api, Member: member, Metrics: http.NotFoundHandler()}
+	return f, Handlers{API: api, Member: member, Metrics: http.NotFoundHandler(), Revoke: f.fake.revoke}
 }
 
 // start returns a server with all listeners. The changes apply to its configuration.

@@ -100,7 +100,13 @@ func everyJob() (jobs []job) {
 			add(admin, "", `{"proposal": {"admit_member": {}, "state": "STATE_APPROVED"}}`)
 		case "CreateSigningRequest":
 			add(propose, "keys/ca", `{"signing_request": {"key": "keys/ca"}}`)
-		case "AnswerSigningRequest", "CancelSigningRequest":
+			add(approve, "keys/ca", `{"signing_request": {"key": "keys/ca"}, "approve": true}`)
+		case "CancelSigningRequest":
+			add(propose, "keys/ca", `{"name": "OWNER open"}`)
+			add(approve, "keys/ca", `{"name": "OWNER approved"}`)
+			add(approve, "keys/ca", `{"name": "other open"}`)
+		case "AnswerSigningRequest":
+			add(admin, "keys/ca", `{"name": "r", "override_policy": true}`)
 			add(approve, "keys/ca", `{"name": "r"}`)
 		case "StreamSigningRequests":
 			add(approve, "*", `{}`)

@@ -100,6 +100,9 @@ type Handlers struct {
 	Member  rpc.MemberServiceClient // calls API inside the process
 	Options []connect.HandlerOption // the codecs of API, for AdminService
 	Metrics http.Handler            // for Config.Metrics
+
+	// Revoke takes back what the member can of the calls with a [Credential].
+	Revoke func(ctx context.Context, credential string) error
 }
 
 // A Server runs the listeners of one member.
@@ -116,6 +119,7 @@ type Server struct {
 	tokens             *tokens
 	audit              auditor
 	member             rpc.MemberServiceClient
+	revoke             func(context.Context, string) error
 	services           http.Handler
 	apiURL, metricsURL string
 
@@ -180,7 +184,7 @@ func (s *Server) open(h Handlers) (err error) {
 	mux.Handle("/", h.API)
 	mux.Handle(rpc.NewAdminServiceHandler(adminService{s},
 		connect.WithInterceptors(s.Interceptor()), connect.WithHandlerOptions(h.Options...)))
-	s.member, s.services = h.Member, mux
+	s.member, s.revoke, s.services = h.Member, h.Revoke, mux
 	return nil
 }
 

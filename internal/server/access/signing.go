@@ -50,6 +50,7 @@ func (g *grant) conceal(response any) {
 		for _, request := range r.SigningRequests {
 			g.conceal(request)
 		}
+		r.Approvals = slices.DeleteFunc(r.Approvals, func(a *pb.SigningApproval) bool { return !g.mayUse(a.Key) })
 	case *pb.SigningRequest:
 		if g.mayUse(r.Key) {
 			return

@@ -26,13 +26,19 @@ func (*fakeMember) GetSigningRequest(_ context.Context, r *pb.GetSigningRequestR
 	if r.Name == "" {
 		return nil, connect.NewError(connect.CodeNotFound, nil)
 	}
-	return secretRequest("keys/ca"), nil
+	s := secretRequest("keys/ca")
+	owner, state, _ := strings.Cut(r.Name, " ")
+	s.RequestId, s.OperatorApproved = "token/"+owner+"/1", state == "approved"
+	return s, nil
 }
 
 func (*fakeMember) ListSigningRequests(
 	context.Context, *pb.ListSigningRequestsRequest,
 ) (*pb.ListSigningRequestsResponse, error) {
-	return &pb.ListSigningRequestsResponse{SigningRequests: []*pb.SigningRequest{secretRequest("keys/ca")}}, nil
+	return &pb.ListSigningRequestsResponse{
+		SigningRequests: []*pb.SigningRequest{secretRequest("keys/ca")},
+		Approvals:       []*pb.SigningApproval{{Key: "keys/ca", Digest: "secret"}},
+	}, nil
 }
 
 func (*fakeMember) StreamSigningRequests(

@@ -48,6 +48,9 @@ type grant struct {
 	Revoked     bool      `json:"revoked,omitempty"`
 
 	revoked chan struct{} // closed when Revoked is set; nil for callers without a token
+
+	// approving is read-locked by each call that may approve something. It is nil if revoked is.
+	approving *sync.RWMutex
 }
 
 // The grants of callers without a token. No token has a space in its name.
@@ -61,6 +64,7 @@ func newGrant(name string, right pb.Right, now time.Time, lifetime time.Duration
 	hash := sha256.Sum256([]byte(secret))
 	return &grant{
 		Name: name, Hash: hash[:], Right: right, Created: now, Expires: now.Add(lifetime), revoked: make(chan struct{}),
+		approving: new(sync.RWMutex),
 	}, secret
 }
 
@@ -157,7 +161,7 @@ func parseTokens(file []byte) (saved []*grant, err error) {
 		if g == nil || !tokenName.MatchString(g.Name) || g.Right < read || g.Right > admin {
 			return nil, fmt.Errorf("token %d is damaged", i+1)
 		}
-		g.revoked = make(chan struct{})
+		g.revoked, g.approving = make(chan struct{}), new(sync.RWMutex)
 	}
 	return saved, nil
 }
@@ -222,6 +226,28 @@ func (t *tokens) revoke(name string) (*pb.Token, error) {
 	}
 	all[i].end()
 	return t.describe(all[i]), nil
+}
+
+// hold keeps [tokens.drain] waiting until release is called. It fails if the grant is revoked.
+func (g *grant) hold() (release func(), err error) {
+	g.approving.RLock()
+	select {
+	case <-g.revoked:
+		err = errRevoked
+	default:
+	}
+	return g.approving.RUnlock, err
+}
+
+// drain waits for the aborted calls of a revoked credential, which could otherwise approve after the revocation.
+func (t *tokens) drain(name string) {
+	t.mu.Lock()
+	all := slices.Concat(t.saved, t.sessions)
+	t.mu.Unlock()
+	if i := slices.IndexFunc(all, func(g *grant) bool { return g.Name == name }); i >= 0 {
+		all[i].approving.Lock()
+		defer all[i].approving.Unlock()
+	}
 }
 
 // openSession returns the name of a new session, and the one-time secret that [tokens.trade] accepts.

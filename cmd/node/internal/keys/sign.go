@@ -58,7 +58,7 @@ func withSigning(
 	f.StringVar(&validatorContext, "context", "", "text for the validators, such as an order number; it is not signed")
 	f.StringVarP(&out, "out", "o", "", "write the result to this new `FILE`")
 	f.BoolVar(&noWait, "no-wait", false, "print the request, and do not wait for the result")
-	f.DurationVar(&expires, "expires", 0, "how long the members have to approve (default 10m, less than 24h)")
+	f.DurationVar(&expires, "expires", 0, "how long the members have to approve (for people by default 24h)")
 	vote.RequestIDFlag(cmd, &requestID, "request")
 	cli.Require(cmd, "key")
 	cmd.MarkFlagsMutuallyExclusive("out", "no-wait")
@@ -82,9 +82,7 @@ func withSigning(
 			return err
 		}
 		requestID, s.Wait = cmp.Or(requestID, rand.Text()), !noWait
-		r, err = s.Member.CreateSigningRequest(s.Submit,
-			&pb.CreateSigningRequestRequest{SigningRequest: r, RequestId: requestID})
-		if err != nil {
+		if r, err = openRequest(s, r, requestID); err != nil {
 			return s.RepeatWith(requestID, vote.IfSent(err))
 		}
 		if noWait {
@@ -110,6 +108,17 @@ func withSigning(
 			}
 		})
 	})
+}
+
+// openRequest opens a request, and approves it unless it is a PSBT, which the operator must review first (G21).
+func openRequest(s *vote.Session, r *pb.SigningRequest, requestID string) (*pb.SigningRequest, error) {
+	create := &pb.CreateSigningRequestRequest{SigningRequest: r, RequestId: requestID, Approve: r.GetPsbt() == nil}
+	r, err := s.Member.CreateSigningRequest(s.Submit, create)
+	if create.Approve && cli.HasReason(err, pb.ErrorInfo_REASON_RIGHT_MISSING) { // the token may still propose
+		create.Approve = false
+		return s.Member.CreateSigningRequest(s.Submit, create)
+	}
+	return r, err
 }
 
 // awaitEnd returns a request once it has ended.
@@ -199,7 +208,10 @@ func signMessageCmd(a *cli.App) *cobra.Command {
 		Long: `Sign a text, or the content of a file. A key of an RFC 9591 ciphersuite signs the message
 unchanged, and the signature is printed in hex. A Bitcoin key makes a BIP 322 signature
 (version 2.0.0) for one of its addresses. With --hash, a Bitcoin key signs 32
-raw bytes (BIP 340), for example for Nostr.`,
+raw bytes (BIP 340), for example for Nostr.
+
+Unless this member has a validator, you thereby approve these exact bytes until the request
+expires, whichever member asks for them. 'frostfed sign cancel' ends that approval.`,
 		Example: `  frostfed sign message --file release.txt --key releases --out release.sig
   frostfed sign message reserves-2027 --key bridge --index 3`,
 	}
@@ -249,12 +261,13 @@ func signListCmd(a *cli.App) *cobra.Command {
 		Use:   "list",
 		Short: "List signing requests",
 		Long: `List this member's signing requests, and the open requests of other members. This member
-keeps its own requests for 24 hours after they end.
+keeps its own requests for 24 hours after they end. Below them are the newest requests that
+this member has approved, and its standing approvals. approvals.jsonl has the older ones.
 
 JSON: ListSigningRequestsResponse of the API.`,
 		Example: "  frostfed sign list",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, _ []string) error {
-			res, err := cli.AllPages(ctx, c.ListSigningRequests, &pb.ListSigningRequestsRequest{})
+			res, err := cli.AllPages(ctx, c.ListSigningRequests, &pb.ListSigningRequestsRequest{ShowApprovals: true})
 			if err != nil {
 				return err
 			}
@@ -266,9 +279,26 @@ JSON: ListSigningRequestsResponse of the API.`,
 					cli.When(r.CreateTime), vote.SigningSummary(r),
 				})
 			}
-			return a.Show(res, func(w io.Writer) { cli.Table(w, "ID STATE KEY FROM CREATED SIGNS", rows) })
+			return a.Show(res, func(w io.Writer) {
+				cli.Table(w, "ID STATE KEY FROM CREATED SIGNS", rows)
+				printApprovals(w, res.Approvals)
+			})
 		}),
 	}
+}
+
+func printApprovals(w io.Writer, approvals []*pb.SigningApproval) {
+	var rows [][]string
+	for _, a := range approvals {
+		when := cli.When(a.CreateTime)
+		if a.ExpireTime != nil {
+			when = fmt.Sprintf("by %s, standing until %s", cmp.Or(a.Credential, "you"), cli.When(a.ExpireTime))
+		}
+		rows = append(rows, []string{
+			cli.Short(cli.IDOf(a.SigningRequest)), cli.IDOf(a.Key), a.Proposer, cli.Short(a.Digest), a.Reference, when,
+		})
+	}
+	cli.TableBelow(w, "ID KEY FROM DIGEST REFERENCE APPROVED", rows)
 }
 
 func signShowCmd(a *cli.App) *cobra.Command {

@@ -126,7 +126,7 @@ JSON: Token of the API.`,
 			return a.Show(res, func(w io.Writer) {
 				fmt.Fprintf(w, "%s is revoked\nIn force: it makes no more calls. Its proposals and votes still count; "+
 					"see 'frostfed proposal list' and 'frostfed payout list'.\n"+
-					"Its approvals of requests to sign count until you run 'frostfed admin pause'.\n",
+					"Its approvals of requests to sign are void.\n",
 					cli.Clean(res.Name))
 			})
 		},

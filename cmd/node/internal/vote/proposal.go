@@ -144,7 +144,8 @@ validator (the application's own check). If one of these only delays the vote, t
 reports that, and the member votes as soon as it is allowed to, even after a restart.
 
 With the ID of a request to sign in place of the number, the command shows what would be
-signed, and approves it. --yes needs all 64 digits of the ID.
+signed, and approves it. --yes needs all 64 digits of the ID. --override lifts your
+rejection of it and of equal requests, but a validator still decides.
 
 JSON: Proposal of the API; for a request to sign, effect.`,
 		Example: "  frostfed proposal approve 7\n  frostfed proposal approve 7 --yes",
@@ -156,10 +157,10 @@ JSON: Proposal of the API; for a request to sign, effect.`,
 	s := new(Session)
 	return WithSession(a, cmd, s, func(args []string) error {
 		if isSigningID(args[0]) {
-			if override || c.Weaken {
-				return cli.Usage(errors.New("--override and --weaken do not apply to a request to sign"), "")
+			if c.Weaken {
+				return cli.Usage(errors.New("--weaken does not apply to a request to sign"), "")
 			}
-			return s.approveSigning(args[0], c.Yes)
+			return s.approveSigning(args[0], c.Yes, override)
 		}
 		r, err := NewReview(s.Submit, s.Member, args[0])
 		if err != nil {

@@ -74,18 +74,24 @@ func ShowSigning(ctx context.Context, a *cli.App, c cli.MemberClient, id string)
 }
 
 // approveSigning shows a signing request, asks the operator, and approves it.
-func (s *Session) approveSigning(id string, yes bool) error {
+func (s *Session) approveSigning(id string, yes, override bool) error {
 	if yes && len(id) != signingIDSize {
 		// A proposer can find two requests whose IDs begin alike, and swap them after the operator has read one.
 		return cli.Usage(errors.New("--yes needs the whole ID of a request to sign"),
 			"'frostfed proposal show ID' prints it")
 	}
 	r, err := FindSigning(s.Submit, s.Member, id)
-	if err != nil {
-		return err
+	if override && cli.HasReason(err, pb.ErrorInfo_REASON_NOT_FOUND) { // A rejection outlasts its request.
+		r, err = &pb.SigningRequest{Name: "signingRequests/" + id}, nil
+	} else if err == nil {
+		PrintSigning(s.Err, r)
 	}
-	PrintSigning(s.Err, r)
+	effect := "You have approved the request. Its proposer gets the signature once enough members have."
 	switch {
+	case err != nil:
+		return err
+	case override:
+		effect = "Your rejection is lifted. An open request is approved, unless this member's validator decides."
 	case r.State != pb.SigningRequest_STATE_OPEN:
 		return cli.Hinted(errors.New("the request has ended"), "see 'frostfed proposal list'")
 	case r.Preview == nil:
@@ -96,8 +102,9 @@ func (s *Session) approveSigning(id string, yes bool) error {
 		return err
 	}
 	fmt.Fprintln(s.Err)
-	return s.answerSigning(&pb.AnswerSigningRequestRequest{Name: r.Name, Answer: pb.Verdict_ANSWER_APPROVE},
-		"You have approved the request. Its proposer gets the signature once enough members have.")
+	return s.answerSigning(&pb.AnswerSigningRequestRequest{
+		Name: r.Name, Answer: pb.Verdict_ANSWER_APPROVE, OverridePolicy: override,
+	}, effect)
 }
 
 func (s *Session) rejectSigning(id string) error {
@@ -110,8 +117,8 @@ func (s *Session) rejectSigning(id string) error {
 	}
 	refusal := &pb.AnswerSigningRequestRequest{Name: "signingRequests/" + id, Answer: pb.Verdict_ANSWER_REFUSE}
 	return s.answerSigning(refusal,
-		"You have rejected the request. The other members can still sign it if enough of them approve. "+
-			"A validator may approve a retry, unless you run 'frostfed admin pause'.")
+		"You have rejected the request and all equal ones, until 'frostfed proposal approve --override "+id+"'. "+
+			"The other members can still sign it if enough of them approve.")
 }
 
 // brakeTexts words the states of rule G20.
@@ -120,7 +127,7 @@ var brakeTexts = map[pb.SigningRequest_Brake]string{
 	pb.SigningRequest_BRAKE_PENDING: "pending: this member signs no further, but the others may not know yet; " +
 		"follow it with 'frostfed sign show ID'",
 	pb.SigningRequest_BRAKE_TOO_LATE: "too late: the payload is signed, or has won its reference for good; " +
-		"only pauses or retiring the key stop a new request for a winner",
+		"only rejections, pauses or retiring the key stop a new request for a winner",
 }
 
 // PauseNotes returns a sentence for each open request to sign for which this member's pause is pending or too late.

@@ -1,0 +1,199 @@
+package signer
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// answerPrefix begins the key of the record of an element of Reactor.answers.
+const answerPrefix = "answer/"
+
+// A Subject is what equal requests have in common (G18).
+type Subject struct {
+	Key, Reference string
+	Digest         module.Hash
+}
+
+func (e *entry) subject() Subject { return Subject{e.Key, e.Reference, e.digest} }
+
+// isKnown is false until the payload has been decoded.
+func (s Subject) isKnown() bool { return s.Digest != module.Hash{} }
+
+func (s *Subject) form(c *codec.Codec) {
+	codec.Bytes(c, 1, &s.Key)
+	codec.Bytes(c, 1, &s.Reference)
+	c.Fixed(s.Digest[:])
+}
+
+// An Answer is a verdict of the operator. It is kept on disk, because a person should not be asked again after a
+// restart.
+type Answer struct {
+	Subject
+	Request    module.Hash
+	Proposer   module.MemberID
+	Deadline   int64 // of the request, in Unix milliseconds
+	Credential string
+
+	verdict     Verdict
+	isStanding  bool   // whether it outlasts its request, and answers all equal requests
+	pauseSerial uint64 // Config.PauseSerial when the answer was given
+}
+
+func (r *Reactor) newAnswer(e *entry, verdict Verdict, credential string) Answer {
+	return Answer{
+		Subject: e.subject(), Request: e.ID, Proposer: e.Proposer, Deadline: e.Deadline, Credential: credential,
+		verdict: verdict.printable(), pauseSerial: r.cfg.pauseSerial(),
+	}
+}
+
+func (a *Answer) form(c *codec.Codec) {
+	a.Subject.form(c)
+	c.Fixed(a.Request[:])
+	codec.Bytes(c, 1, &a.Proposer)
+	codec.Int(c, 8, &a.Deadline)
+	codec.Bytes(c, 1, &a.Credential)
+	a.verdict.form(c)
+	c.Bool(&a.isStanding)
+	codec.Int(c, 8, &a.pauseSerial)
+}
+
+func (a *Answer) recordKey() string {
+	return fmt.Sprintf("%s%x", answerPrefix, sum(codec.Write(a.form)))
+}
+
+// answerTo returns the operator's verdict on a request, or the zero value. An approval comes with its deadline.
+func (r *Reactor) answerTo(e *entry) (verdict Verdict, deadline int64) {
+	if e.review != nil && e.review.refusal.Vote != 0 {
+		return e.review.refusal, 0
+	}
+	for _, a := range r.answers[e.subject()] {
+		switch {
+		case a.Request != e.ID && !a.isStanding:
+		case a.verdict.Vote == Refuse:
+			return a.verdict, 0
+		case r.isLive(a):
+			verdict, deadline = a.verdict, max(deadline, a.Deadline)
+		}
+	}
+	return verdict, deadline
+}
+
+func (r *Reactor) operatorVote(e *entry) Vote {
+	verdict, _ := r.answerTo(e)
+	return verdict.Vote
+}
+
+// isLive reports whether an approval counts: no pause has followed it (G17), and the member has got no validator.
+func (r *Reactor) isLive(a Answer) bool {
+	return a.pauseSerial == r.cfg.pauseSerial() && !r.cfg.HasValidator
+}
+
+func (r *Reactor) saveAnswer(fx *module.Effects, a Answer) {
+	if !slices.Contains(r.answers[a.Subject], a) {
+		r.addAnswer(a)
+		write(fx, a.recordKey(), codec.Write(a.form))
+	}
+}
+
+func (r *Reactor) addAnswer(a Answer) {
+	r.answers[a.Subject], r.answersEnd = append(r.answers[a.Subject], a), min(r.answersEnd, a.Deadline)
+}
+
+// loadAnswer reads the record of an answer.
+func (r *Reactor) loadAnswer(record protocols.Record) error {
+	var a Answer
+	if err := codec.Parse(record.Value, a.form); err != nil {
+		return fmt.Errorf("signer: record %q: %w", record.Key, err)
+	}
+	r.addAnswer(a)
+	return nil
+}
+
+// findAnswers returns the answers that match, ordered by deadline.
+func (r *Reactor) findAnswers(matches func(Answer) bool) (found []Answer) {
+	for _, answers := range r.answers {
+		for _, a := range answers {
+			if matches(a) {
+				found = append(found, a)
+			}
+		}
+	}
+	slices.SortFunc(found, func(a, b Answer) int {
+		if a.Deadline != b.Deadline {
+			return cmp.Compare(a.Deadline, b.Deadline)
+		}
+		return cmp.Compare(a.recordKey(), b.recordKey())
+	})
+	return found
+}
+
+// StandingApprovals returns the approvals that answer all equal requests, ordered by deadline (G21).
+func (r *Reactor) StandingApprovals() []Answer {
+	return r.findAnswers(func(a Answer) bool { return a.isStanding && r.isLive(a) })
+}
+
+// deleteAnswers deletes the answers about a subject that match, and reports whether there were any.
+func (r *Reactor) deleteAnswers(fx *module.Effects, s Subject, matches func(Answer) bool) (hasDeleted bool) {
+	var kept []Answer
+	for _, a := range r.answers[s] {
+		if !matches(a) {
+			kept = append(kept, a)
+			continue
+		}
+		// The deletion is not deferred, or a crash could bring back an approval that a revocation has not seen.
+		write(fx, a.recordKey(), nil)
+		hasDeleted = true
+	}
+	if r.answers[s] = kept; kept == nil {
+		delete(r.answers, s)
+	}
+	return hasDeleted
+}
+
+// takeBack deletes the answers about a subject that match, and voids the approvals that rested on them alone.
+func (r *Reactor) takeBack(fx *module.Effects, s Subject, matches func(Answer) bool) {
+	if !r.deleteAnswers(fx, s, matches) {
+		return
+	}
+	for _, e := range r.open {
+		if e.subject() == s && e.review.approvedUntil != 0 && r.operatorVote(e) != Approve {
+			e.review.voidApproval(fx)
+			e.review.question = 0 // so that a watcher gets the request again
+		}
+	}
+}
+
+func (r *Reactor) takeBackAll(fx *module.Effects, matches func(Answer) bool) {
+	for _, a := range r.findAnswers(matches) {
+		r.takeBack(fx, a.Subject, matches)
+	}
+}
+
+// Revoke takes back all approvals that were given with a credential (G18).
+func (r *Reactor) Revoke(credential string) (fx module.Effects) {
+	r.takeBackAll(&fx, func(a Answer) bool { return a.Credential == credential && a.verdict.Vote == Approve })
+	return fx
+}
+
+// pruneAnswers deletes the answers whose deadlines have passed, and returns when it must be called again.
+func (r *Reactor) pruneAnswers(local module.Local, fx *module.Effects) protocols.Time {
+	if date := local.ConfirmedDate(); date >= r.answersEnd {
+		r.answersEnd = math.MaxInt64
+		r.takeBackAll(fx, func(a Answer) bool {
+			if a.Deadline > date {
+				r.answersEnd = min(r.answersEnd, a.Deadline)
+			}
+			return a.Deadline <= date
+		})
+	}
+	if len(r.answers) == 0 || local.ConfirmedDate() == 0 {
+		return protocols.Never
+	}
+	return clockAt(local, r.answersEnd)
+}
