@@ -31,8 +31,8 @@ const (
 	Right_RIGHT_UNSPECIFIED Right = 0
 	// Reads the state of the member and of the federation, but not the content of signing requests.
 	Right_RIGHT_READ Right = 1
-	// Creates proposals, signing requests and receiving addresses. It cancels its own requests, and withdraws its own
-	// proposals until an operator has approved them. It never casts this member's vote. The member adds the prefix
+	// Creates proposals, signing requests and receiving addresses. It cancels its own requests and withdraws its own
+	// proposals, until an operator has approved them. It never casts this member's vote. The member adds the prefix
 	// "token/{name}/" to the request_id of the caller's proposals and signing requests, unless it has that prefix.
 	Right_RIGHT_PROPOSE Right = 2
 	// Approves cancellations, and spends subject to the member's limits, pause and validator. It also rejects any

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -60,7 +58,15 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	}
 
 	pay := signPacket() + " --request-id pay --context \x1b[2J"
+	events, err := c.Server("member2").Client().StreamEvents(t.Context(),
+		&pb.StreamEventsRequest{Filter: "type = TYPE_SIGNING_REQUEST_WAITING"})
+	check(err)
+	events.Receive() // TYPE_STARTED
 	id := open(pay)
+	if !events.Receive() || cli.IDOf(events.Msg().Resource) != id {
+		t.Fatalf("the event is {%v}, %v; want the request %s", events.Msg(), events.Err(), id)
+	}
+	alice.run("status --timeout 1m", cli.ExitOK, "request to sign waits for .*member2")
 	bob.run("proposal list", cli.ExitOK, "^"+id[:12]+" +bridge +member1 .* a transaction")
 	bob.run("status --timeout 1m", cli.ExitOK, "Requests to sign that wait for you")
 	bob.run("proposal show "+id[:12], cli.ExitOK, "^input 0 +0.00001000 BTC .* key m/0/3, SIGHASH_DEFAULT$",
@@ -79,25 +85,27 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	alice.run("proposal approve --yes "+id, cli.ExitOK)
 	alice.run(pay, cli.ExitOK, "^cHNi")
 	alice.run("proposal reject "+id, cli.ExitOK, "too late")
-	record, err := os.ReadFile(filepath.Join(c.Config("member2").Dir, "approvals.jsonl"))
-	if !strings.Contains(string(record), id) {
-		t.Errorf("the record of approvals is %q, %v; want the request (G19)", record, err)
-	}
+	bob.run("sign list", cli.ExitOK, "APPROVED$", "^"+id[:12]+" +bridge +member1 ") // from the record (G19)
 
 	c.Key("orders", frostfed.WithOnce())
 	order := "sign message paid --key orders --reference order-7"
 	id = open(order + " --request-id order")
-	together(all, "proposal approve --yes "+id, `^reference +"order-7"`)
+	alice.run("sign list", cli.ExitOK, "^"+id[:12]+" +orders .* order-7 +by you, standing until")
+	bob.run("proposal approve --yes "+id, cli.ExitOK, `^reference +"order-7"`)
 	alice.run(order+" --request-id order", cli.ExitOK, "^smp")
 	bob.run(order, cli.ExitOK, "^smp") // nobody is asked again (G16)
 
-	id = open("sign message --key bridge --hash " + strings.Repeat("ab", 32))
+	hash := "sign message --key bridge --hash " + strings.Repeat("ab", 32)
+	id = open(hash)
 	bob.run("proposal show "+id, cli.ExitOK, "WARNING: This is a raw hash")
-	bob.run("proposal approve --yes "+id, cli.ExitOK)
 	bob.run("proposal reject "+id[:12], cli.ExitOK, "in force")
 	_, err = c.Server("member1").Client().WaitSigningRequest(t.Context(),
 		&pb.WaitSigningRequestRequest{Name: stream.Msg().Name})
 	check(err)
 	alice.run("sign show "+id, cli.ExitOK, "^state +refused", "^member2 +refuse +the operator has refused",
 		"^signs +.no longer stored")
+	alice.run(hash, cli.ExitRefused)
+	bob.run(hash, cli.ExitError, "has refused the request, or an equal one: "+id)
+	bob.run("proposal approve --override --yes "+id, cli.ExitOK, "is lifted")
+	bob.run(hash, cli.ExitOK) // Alice's approval still stands (G21).
 }

@@ -71,7 +71,10 @@ func (m *Member) announce(event module.Event) {
 	if notice.Text == "" {
 		notice = m.view.ext.Describe(event)
 	}
-	if notice.Text != "" {
+	if asked, ok := event.(signer.Asked); ok { // A proposer can cause these at will.
+		m.limitedLog.Info("a request to sign waits for the operator", "event", notice.Type,
+			"member", m.view.Name(asked.Status.Proposer), "key", asked.Status.Key, "request", asked.Status.ID.String())
+	} else if notice.Text != "" {
 		m.cfg.Log.Log(context.Background(), notice.Level, notice.Text, "event", notice.Type)
 	}
 	if _, isReleased := event.(replica.Released); !isReleased && !m.core.IsTrusted() {

@@ -143,6 +143,7 @@ type Member struct {
 	clock       clock
 	faults      map[faultKey]int
 	validations validations
+	limitedLog  *slog.Logger
 	workers     map[string]chan struct{} // by the owner of jobs; holds one token for each running job
 	archive     *archive.Archive
 	prober      prober
@@ -174,6 +175,7 @@ func restore(cfg LoopConfig) (*Member, error) {
 		faults:  make(map[faultKey]int),
 	}
 	m.SigningMetrics = NewSigningMetrics()
+	m.limitedLog = logging.Limit(cfg.Log)
 	m.prober = prober{m: m, started: time.Now()}
 	m.validations = validations{make(map[any]context.CancelFunc), new(atomic.Bool)}
 	m.disk.approvals = make(chan pendingApproval)

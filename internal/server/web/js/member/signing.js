@@ -27,7 +27,8 @@ const approve = r => confirm({
 
 const reject = r => confirm({
   title: html`Reject: ${title(r)}`, verb: 'Reject', style: 'danger',
-  body: html`${origin(r)}<p class="soft">This is final. The other members can still sign if enough of them agree.</p>`,
+  body: html`${origin(r)}<p class="soft">This also rejects every request for the same signature. The other members
+    can still sign if enough of them agree.</p>`,
   change: answer(r, 'ANSWER_REFUSE'),
 });
 
