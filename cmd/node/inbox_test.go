@@ -75,8 +75,13 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	alice.run("sign show "+id, cli.ExitOK, "operators of member1.* run 'frostfed proposal approve "+id[:12])
 	bob.run("proposal approve "+id[:12], cli.ExitError, "not confirmed")
 	bob.run("proposal approve --yes "+id[:12], cli.ExitUsage, "whole ID")
+	asShop := " --token-file " + bob.file(bob.run("admin token new shop --right approve", cli.ExitOK).stdout)
+	bob.run("proposal approve --yes "+id+asShop, cli.ExitOK)
+	if bob.run("admin token revoke shop", cli.ExitOK); !stream.Receive() || cli.IDOf(stream.Msg().Name) != id {
+		t.Fatalf("after the revocation the stream has {%v}, %v; want the request again", stream.Msg(), stream.Err())
+	}
 	bob.run("proposal approve --yes "+id, cli.ExitOK)
-	bob.run("admin pause", cli.ExitOK, `are void\.$`)
+	bob.run("admin pause", cli.ExitOK, "Too few members remain", `are void\.$`)
 	bob.run("proposal approve --yes "+id, cli.ExitError, "^brake +in force", "is paused")
 	if bob.run("admin resume", cli.ExitOK); !stream.Receive() || cli.IDOf(stream.Msg().Name) != id {
 		t.Fatalf("after the pause the stream has {%v}, %v; want the request %s again", stream.Msg(), stream.Err(), id)

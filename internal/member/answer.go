@@ -25,13 +25,6 @@ func (m *Member) AnswerSigning(ctx context.Context, id module.Hash, p signer.Ans
 	return brake, err
 }
 
-// Revoke takes back the approvals that were given with a credential, and returns when that is on disk (G18).
-func (m *Member) Revoke(ctx context.Context, credential string) error {
-	return m.do(ctx, func(t Turn) error {
-		return t.callSigner(func(module.Local) (module.Effects, error) { return t.Signer.Revoke(credential), nil })
-	})
-}
-
 // NextQuestion waits for a request that awaits the operator; see [signer.Reactor.NextQuestion].
 func (m *Member) NextQuestion(ctx context.Context, after uint64) (status signer.Status, next uint64, err error) {
 	err = m.Await(ctx, func(t Turn) (done bool, err error) {

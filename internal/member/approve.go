@@ -45,6 +45,9 @@ type Approval struct {
 	// Weaken accepts a change whose preview weakens the federation (M8).
 	Weaken bool
 
+	// Credential names the caller for [Member.Revoke]. It is empty if no revocation takes the approval back.
+	Credential string
+
 	// Wait makes the call wait for the members' decision, and fail unless the change has taken effect.
 	Wait bool
 }
@@ -161,12 +164,16 @@ func (a *approving) step(t Turn) (done bool, err error) {
 
 // send hands the approval to the log, unless the members have decided already.
 func (a *approving) send(t Turn) (done bool, err error) {
+	before := a.ticket
 	if a.Proposal != 0 {
 		done, err = a.sendByNumber(t)
 	} else if done = t.isDecided(a.Change); !done {
 		err = a.sendChange(t)
 	}
-	a.hasActed = a.hasActed || a.ticket != 0
+	if a.ticket != 0 && a.ticket != before {
+		a.hasActed = true
+		a.noteApprover(t)
+	}
 	if err = t.withClocks(err); err == nil || t.Replica.Check(a.Module, a.Body) != nil {
 		return done, err
 	}

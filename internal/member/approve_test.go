@@ -3,8 +3,11 @@ package member
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
+	"time"
 
+	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -58,6 +61,47 @@ func TestVoteForAWeakerFederationNeedsConsent(t *testing.T) {
 			f.must(err)
 			f.pass()
 			a = Approval{Proposal: id}
+		}
+	})
+}
+
+func TestRevocationRejectsWhatItsCredentialHasApproved(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		n := f.nodes[3]
+		approve := func(ctx context.Context, name, credential string) error {
+			c := Change{keys.Name, keys.NewKeyProposal(name, keys.Bitcoin, keys.Options{})}
+			_, err := n.Approve(ctx, Approval{Change: c, Credential: credential})
+			return err
+		}
+		rows := [][]string{{"thief"}, {"shop"}, {""}, {"thief", ""}, {"shop", "thief"}}
+		for i, credentials := range rows {
+			for _, credential := range credentials {
+				f.must(approve(f.context(), fmt.Sprint("key", i), credential))
+			}
+		}
+		n.stopLoop()
+		f.start(3, nil)
+		f.must(n.Probe(f.context()))
+
+		// The last approval is still on its way when the credential is revoked.
+		n.Set(func() { n.IsMute = true })
+		brief, cancel := context.WithTimeout(f.context(), time.Second)
+		defer cancel()
+		if err := approve(brief, "late", "thief"); !errors.As(err, new(*UnknownOutcomeError)) {
+			t.Fatalf("Approve without a quorum = %v, want an unknown outcome", err)
+		}
+		if err := n.Revoke(f.context(), "thief"); !errors.Is(err, errVotesPending) {
+			t.Errorf("Revoke without a quorum = %v, want %v", err, errVotesPending)
+		}
+		n.Set(func() { n.IsMute = false })
+		f.must(n.Probe(f.context()))
+		f.must(n.Revoke(f.context(), "thief"))
+		open, err := n.OpenProposals(f.context())
+		f.must(err)
+		for i, credentials := range append(rows, []string{"thief"}) {
+			if want := credentials[len(credentials)-1] != "thief"; (len(open[i].Yes) == 1) != want {
+				t.Errorf("after approvals by %q the votes are %v; want a yes: %t", credentials, open[i].Yes, want)
+			}
 		}
 	})
 }

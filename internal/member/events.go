@@ -36,6 +36,9 @@ func (m *Member) handle(event module.Event) {
 		m.prober.applied = m.now()
 	case replica.Confirmed:
 		m.prober.confirm(e.Ticket)
+		if e.Ticket == m.lastRevocable {
+			m.lastRevocable = 0
+		}
 	case replica.Diverged:
 		m.fail(m.blameIssuer(fmt.Errorf("%w: slot %d: %w", ErrHalted, e.Slot, replica.ErrDiverged)))
 	case replica.Halted:

@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/recovery"
 )
 
@@ -160,6 +161,9 @@ type Member struct {
 
 	// isCurrent saves each later call of catchUp a turn of the loop. Only catchUp sets it, and it stays true.
 	isCurrent atomic.Bool
+
+	// lastRevocable is the ticket of the newest approval with a credential, or 0 once the log shows it.
+	lastRevocable replica.Ticket
 }
 
 // restore rebuilds a member from its records. The member does nothing until runOn is called.

@@ -12,6 +12,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -34,6 +35,13 @@ func (s *service) Approve(ctx context.Context, request *pb.ApproveRequest) (*pb.
 	}
 	if err != nil {
 		return nil, err
+	}
+	given := request.GetProposal()
+	if a.Credential = access.Credential(ctx); a.Credential != "" && a.Proposal != 0 {
+		given, _ = s.proposal(ctx, a.Proposal) // Approve reports an unknown proposal.
+	}
+	if given.GetCancel() != nil { // One brake must not undo another.
+		a.Credential = ""
 	}
 	id, err := s.member.Approve(ctx, a)
 	if err != nil {

@@ -63,7 +63,8 @@ type AdminServiceClient interface {
 	// most 384, so the list has no pages.
 	ListTokens(context.Context, *v1.ListTokensRequest) (*v1.ListTokensResponse, error)
 	// Revokes a token or a session immediately, and aborts its running calls and streams. Its approvals of signing
-	// requests become void. Its other calls are not undone.
+	// requests become void, and this member rejects each open proposal, except a cancellation, that it last approved with
+	// this token. While the log does not show that, the call fails with REASON_OUTCOME_UNKNOWN; repeat it.
 	RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.Token, error)
 	// Starts serving the member's web page, and returns a one-time secret for TradeSession. Like CreateToken, the call is
 	// allowed only on the operator's Unix socket.
@@ -220,7 +221,8 @@ type AdminServiceHandler interface {
 	// most 384, so the list has no pages.
 	ListTokens(context.Context, *v1.ListTokensRequest) (*v1.ListTokensResponse, error)
 	// Revokes a token or a session immediately, and aborts its running calls and streams. Its approvals of signing
-	// requests become void. Its other calls are not undone.
+	// requests become void, and this member rejects each open proposal, except a cancellation, that it last approved with
+	// this token. While the log does not show that, the call fails with REASON_OUTCOME_UNKNOWN; repeat it.
 	RevokeToken(context.Context, *v1.RevokeTokenRequest) (*v1.Token, error)
 	// Starts serving the member's web page, and returns a one-time secret for TradeSession. Like CreateToken, the call is
 	// allowed only on the operator's Unix socket.

@@ -64,8 +64,8 @@ func (s adminService) RevokeToken(ctx context.Context, r *pb.RevokeTokenRequest)
 	}
 	s.tokens.drain(r.Name)
 	if err := s.revoke(context.WithoutCancel(ctx), r.Name); err != nil { // a token may revoke itself
-		return nil, refuse(pb.ErrorInfo_REASON_OUTCOME_UNKNOWN, "revoke it again",
-			"the token is revoked, but its approvals may still count: %v", err)
+		return nil, refuse(pb.ErrorInfo_REASON_OUTCOME_UNKNOWN, "revoke it again until that succeeds",
+			"the token is revoked, but taking back its approvals is pending: %v", err)
 	}
 	return token, nil
 }

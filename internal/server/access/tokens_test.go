@@ -27,6 +27,9 @@ func TestRevocationEndsStreamsAndSurvivesARestart(t *testing.T) {
 	kept, revoked := f.token("kept", read), f.token("revoked", read)
 	end := openStream(t, f.remote(revoked))
 	wantOK(t, "RevokeToken", errorOf(f.operator.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Name: "revoked"})))
+	if got := f.fake.revoked.Load(); got != "revoked" {
+		t.Errorf("the member has taken back the approvals of %v, want those of the token", got)
+	}
 	wantRefusal(t, "the stream", end(), badToken, "revoked")
 
 	f = f.restart()

@@ -112,7 +112,8 @@ func tokenRevokeCmd(a *cli.App) *cobra.Command {
 		Use:   "revoke NAME",
 		Short: "Revoke a token or a session immediately",
 		Long: `Revoke a token or a session immediately, and abort its running calls and streams.
-Proposals and votes that were made with it remain valid;
+Its approvals of requests to sign become void, and this member rejects the open proposals
+that it has approved, except cancellations. What the members have decided stays valid;
 audit/NAME.log in the data folder lists its calls.
 
 JSON: Token of the API.`,
@@ -124,9 +125,9 @@ JSON: Token of the API.`,
 				return err
 			}
 			return a.Show(res, func(w io.Writer) {
-				fmt.Fprintf(w, "%s is revoked\nIn force: it makes no more calls. Its proposals and votes still count; "+
-					"see 'frostfed proposal list' and 'frostfed payout list'.\n"+
-					"Its approvals of requests to sign are void.\n",
+				fmt.Fprintf(w, "%s is revoked\nIn force: it makes no more calls, and its approvals are taken back.\n"+
+					"See 'frostfed proposal list', 'frostfed sign list' and 'frostfed payout list' "+
+					"for what it has opened, and what was decided before.\n",
 					cli.Clean(res.Name))
 			})
 		},

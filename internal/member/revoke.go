@@ -1,0 +1,87 @@
+package member
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// approverPrefix begins the shelved records that name the credential of the newest approval of a change. They go by
+// content, because an approval is sent before its proposal has a number.
+const approverPrefix = protocols.ShelfPrefix + "approver/"
+
+var errVotesPending = errors.New("its votes count until the log shows this member's rejections")
+
+func (c Change) approverKey() string {
+	return fmt.Sprintf("%s%s/%x", approverPrefix, c.Module, sha256.Sum256(c.Body))
+}
+
+// noteApprover stores the credential of an approval in the batch that sends it.
+func (a *approving) noteApprover(t Turn) {
+	record := protocols.Record{Key: a.approverKey()}
+	if a.Credential != "" {
+		record.Value, a.m.lastRevocable = []byte(a.Credential), a.ticket
+	}
+	t.Effects.Persist = append(t.Effects.Persist, record)
+}
+
+// Revoke takes back the approvals that were given with a credential: it voids those of requests to sign (G18), and
+// rejects the open proposals. If the log is slow it returns an error, and goes on until the member stops.
+func (m *Member) Revoke(ctx context.Context, credential string) error {
+	hasVotes, err := query(ctx, m, func(t Turn) (bool, error) {
+		first, err := protocols.Shelf(m.seek).First(approverPrefix, "")
+		revoke := func(module.Local) (module.Effects, error) { return t.Signer.Revoke(credential), nil }
+		return first.Value != nil, errors.Join(err, t.callSigner(revoke))
+	})
+	if !hasVotes {
+		return err
+	}
+	result := make(chan error, 1)
+	go func() { result <- m.rejectApprovedBy(credential) }()
+	ctx, cancel := context.WithTimeout(ctx, promptVote)
+	defer cancel()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return errVotesPending
+	}
+}
+
+func (m *Member) rejectApprovedBy(credential string) error {
+	var approved []module.ProposalID
+	err := m.Await(m.ctx, func(t Turn) (bool, error) {
+		// An approval of this process, or of an earlier one, may still be on its way into the log (R6).
+		if m.lastRevocable != 0 || t.Local(replica.Name).LastCommand() == protocols.Never {
+			return !t.newestCommittee().Has(m.self), nil
+		}
+		for _, p := range t.Replica.Proposals() {
+			if !slices.Contains(p.Backers, t.Self) {
+				continue
+			}
+			record, err := protocols.Shelf(m.seek).First(Change{p.Module, p.Body}.approverKey(), "")
+			if err != nil {
+				return true, err
+			} else if string(record.Value) == credential {
+				approved = append(approved, p.ID)
+			}
+		}
+		return true, nil
+	})
+	results := make(chan error)
+	for _, id := range approved { // together, so that the votes share an entry
+		go func() { results <- m.Reject(m.ctx, id) }()
+	}
+	for range approved {
+		if failure := <-results; !errors.Is(failure, replica.ErrNotOpen) {
+			err = errors.Join(err, failure)
+		}
+	}
+	return err
+}
