@@ -22,7 +22,8 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 )
 
-const maxBusy = 16 // processes that work on a request at the same time
+// maxBusy is the number of processes that all proposers share. Each has one more to itself, so none can block another.
+const maxBusy = 16
 
 // Config describes the program.
 type Config struct {
@@ -36,7 +37,8 @@ type Config struct {
 // A Program runs the operator's program. It is safe for concurrent use.
 type Program struct {
 	cfg  Config
-	busy chan struct{} // holds a token for each request in progress
+	busy chan struct{} // holds a token for each shared process
+	own  sync.Map      // the same for the own process of each proposer, by name
 
 	lifetime context.Context // its end kills all processes
 	end      context.CancelFunc
@@ -94,7 +96,11 @@ func (p *Program) ask(ctx context.Context, r request) error {
 		return frostfed.Later("the member is stopping")
 	}
 	defer p.running.Done()
+	stored, _ := p.own.LoadOrStore(r.Proposer, make(chan struct{}, 1))
+	own := stored.(chan struct{})
 	select {
+	case own <- struct{}{}:
+		defer func() { <-own }()
 	case p.busy <- struct{}{}:
 		defer func() { <-p.busy }()
 	case <-ctx.Done():

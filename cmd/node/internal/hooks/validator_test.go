@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -187,4 +188,21 @@ func FuzzParseAnswer(f *testing.F) {
 			t.Errorf("parseAnswer(%q) = %+v, want no approval out of nothing, and no control character", text, a)
 		}
 	})
+}
+
+// TestNoProposerOccupiesAllProcesses checks rule G6.
+func TestNoProposerOccupiesAllProcesses(t *testing.T) {
+	p := shell(t, `grep -q mallory && exec sleep 600; echo '{"allow": true}'`, time.Hour)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for range 2 * maxBusy {
+		go func() { _ = p.Validate(t.Context(), frostfed.Request{Proposer: "mallory"}) }() // it hangs
+	}
+	for len(p.busy) < maxBusy && ctx.Err() == nil {
+		runtime.Gosched()
+	}
+	err := errors.Join(p.Validate(ctx, frostfed.Request{Proposer: "bob"}), p.ValidateSpend(ctx, funds.Spend{}))
+	if err != nil {
+		t.Errorf("the requests of others: %v, want approvals", err)
+	}
 }
