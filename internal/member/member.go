@@ -181,7 +181,7 @@ func restore(cfg LoopConfig) (*Member, error) {
 	m.SigningMetrics = NewSigningMetrics()
 	m.limitedLog = logging.Limit(cfg.Log)
 	m.prober = prober{m: m, started: time.Now()}
-	m.validations = validations{make(map[any]context.CancelFunc), new(atomic.Bool)}
+	m.validations = validations{make(map[any]context.CancelFunc), make(map[any]bool)}
 	m.disk.approvals = make(chan pendingApproval)
 	m.disk.isFull.Store(cfg.IsDiskFull())
 	m.clock = clock{wall: cfg.Core.Date, now: m.now, peers: make(map[module.MemberID]int64)}

@@ -62,7 +62,7 @@ type Report struct {
 	// HealthWait reports why this member is not healthy. It is zero if the log makes progress.
 	HealthWait module.Wait
 
-	// HasValidatorFailed is true if the last call of a validator has crashed or timed out.
+	// HasValidatorFailed is true if the last call of a validator, or its last for an open request, has failed.
 	HasValidatorFailed bool
 
 	// IsCopyStale is true if the copy of the recovery file is out of date, or is not set up outside regtest.
@@ -86,7 +86,7 @@ func (m *Member) Report(ctx context.Context) (Report, error) {
 	m.prober.refreshHealth(ctx)
 	return query(ctx, m, func(t Turn) (Report, error) {
 		r := t.report(&m.prober, &m.debts)
-		r.Usage, r.HasValidatorFailed = t.usage(m.archive.Receipts()), m.validations.hasFailed.Load()
+		r.Usage, r.HasValidatorFailed = t.usage(m.archive.Receipts()), len(m.validations.failed) > 0
 		if file, ok := m.cfg.Recovery.(*recoveryfile.Writer); ok {
 			status := file.Status()
 			isNeeded := status.Copy != "" || r.Directory.Network.Valid() && r.Directory.Network != bitcoin.Regtest

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/frostfed/frostfed/modules/signer"
@@ -58,7 +59,10 @@ func TestStalledLogSuggestsNoRemoval(t *testing.T) {
 func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
 	var step atomic.Int32
 	configure := func(cfg *LoopConfig) {
-		cfg.Validator = func(context.Context, signer.Validate, string) signer.Verdict {
+		cfg.Validator = func(_ context.Context, v signer.Validate, _ string) signer.Verdict {
+			if string(v.Request.Context) == "good" {
+				return signer.Verdict{Vote: signer.Refuse}
+			}
 			switch step.Load() {
 			case 0:
 				panic("a bug")
@@ -90,6 +94,15 @@ func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
 				t.Errorf("step %d: the metric counts %v failures, want some = %t", step.Load(), added, want)
 			}
 			step.Add(1)
+		}
+		p := signer.RequestParams{Key: "key", Payload: signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)}}
+		for _, p.Context = range [][]byte{nil, []byte("good")} {
+			_, err := f.nodes[0].RequestSigning(f.context(), p)
+			f.must(err)
+			synctest.Wait()
+		}
+		if r, err := f.nodes[0].Report(f.context()); !r.HasValidatorFailed {
+			t.Errorf("an answer hides the failure for another open request (error %v)", err)
 		}
 	})
 }

@@ -2,8 +2,8 @@ package member
 
 import (
 	"context"
+	"maps"
 	"runtime/debug"
-	"sync/atomic"
 
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -19,8 +19,9 @@ type validations struct {
 	// signer.Ticket or an approval.Ticket.
 	cancels map[any]context.CancelFunc
 
-	// hasFailed is written after each call of a validator that has panicked or was not interrupted.
-	hasFailed *atomic.Bool
+	// failed holds the requests and proposals whose last validation has failed. One that has ended stays until the
+	// next validation, so that the operator still sees the failure.
+	failed map[any]bool
 }
 
 // InterruptValidator ends the context of a ticket's validator, if it still runs. Only the loop may call it.
@@ -62,7 +63,7 @@ func (m *Member) beginSigning(v signer.Validate) {
 }
 
 // RunValidator calls ask beside the loop, and then has the loop call deliver for the reactor of a module, even if ask
-// panics. ticket must be comparable, and request names the request in the log. Only the loop may call it.
+// panics. ticket must be comparable, and request is the ID of a request or a proposal. Only the loop may call it.
 //
 // Nothing waits for the goroutine, so a validator that hangs blocks neither the loop nor Close. The reactors bound the
 // number of unanswered tickets, and therefore the number of goroutines.
@@ -74,21 +75,35 @@ func (m *Member) RunValidator(
 	m.validations.cancels[ticket] = cancel
 	go func() {
 		defer cancel()
+		counts, hasFailed := true, true // unless ask returns
 		defer func() {
 			if value := recover(); value != nil {
-				m.validations.hasFailed.Store(true)
 				m.cfg.Log.Error("the validator has panicked",
 					"request", request, "panic", value, "stack", string(debug.Stack()))
 			}
 			_ = m.do(m.ctx, func(t Turn) error { // fails only if the member has stopped
 				delete(m.validations.cancels, ticket)
+				if counts {
+					m.noteValidation(request, hasFailed)
+				}
 				effects, err := t.Call(t.Now, moduleName, deliver)
 				t.Effects.Append(effects)
 				return err
 			})
 		}()
-		if reason := ask(ctx); ctx.Err() == nil {
-			m.validations.hasFailed.Store(reason == FailedReason)
-		}
+		hasFailed = ask(ctx) == FailedReason
+		counts = ctx.Err() == nil
 	}()
+}
+
+// noteValidation updates validations.failed. An answer about one request must not hide that another still fails.
+func (m *Member) noteValidation(request any, hasFailed bool) {
+	maps.DeleteFunc(m.validations.failed, func(other any, _ bool) bool {
+		id, _ := other.(module.Hash)
+		number, _ := other.(module.ProposalID)
+		return other == request || !m.core.Signer.IsUndecided(id) && !m.archive.IsOpen(number)
+	})
+	if hasFailed {
+		m.validations.failed[request] = true
+	}
 }

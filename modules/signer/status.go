@@ -126,6 +126,11 @@ func (r *Reactor) Get(local module.Local, id module.Hash) (Status, error) {
 	return s, nil
 }
 
+// IsUndecided reports whether a request is open, and this member has neither approved nor refused it.
+func (r *Reactor) IsUndecided(id module.Hash) bool {
+	return r.byID[id] != nil && !r.byID[id].review.decided()
+}
+
 // Limits of one page of [Reactor.List].
 const (
 	MaxPageSize = 500

@@ -57,7 +57,7 @@ func Of(facts member.Report) []Diagnosis {
 	}
 	if r.HasValidatorFailed {
 		all = append(all, r.word(levelProblem, "validator_failed",
-			"this member's validator has failed at its last call",
+			"this member's validator has failed",
 			"you must fix it; see the log, and for policy.external "+member.FailureFile+" in the data folder"))
 	}
 	slices.SortStableFunc(all, func(a, b Diagnosis) int { return cmp.Compare(b.Level, a.Level) })
