@@ -178,8 +178,17 @@ func (m *Member) Vouch(ctx context.Context) error { return m.inner.Vouch(ctx) }
 // still sign if enough of them are not paused, and a payload that has won its reference stays the winner.
 //
 // Pause needs no other member. It returns when the pause is on disk, where it lasts until [Member.Resume]. All members
-// can read the reason, which has up to 200 bytes of printable text.
-func (m *Member) Pause(ctx context.Context, reason string) error { return m.inner.Pause(ctx, reason) }
+// can read the reason, which has up to 200 bytes of printable text. missing is how many more members must pause before
+// no key can sign, as far as this member knows. The call is safe to repeat.
+func (m *Member) Pause(ctx context.Context, reason string) (missing int, err error) {
+	if err := m.inner.Pause(ctx, reason); err != nil {
+		return 0, err
+	}
+	if missing, err = m.inner.MissingPauses(ctx); err != nil {
+		return 0, &UnknownOutcomeError{Err: err}
+	}
+	return missing, nil
+}
 
 // Resume ends this member's pause. The member then signs the requests that are still open.
 func (m *Member) Resume(ctx context.Context) error { return m.inner.Resume(ctx) }

@@ -21,7 +21,7 @@ func TestCancelSaysWhetherItWorked(t *testing.T) {
 			if _, err := funds.WalletOf(m).Pay(patient(t), order("mistake", 50_000)); err != nil {
 				t.Errorf("Pay: %v", err)
 			}
-			if err := m.Pause(patient(t), "wrong list"); err != nil {
+			if _, err := m.Pause(patient(t), "wrong list"); err != nil {
 				t.Errorf("Pause: %v", err)
 			}
 			if got, err := funds.WalletOf(m).Cancel(patient(t), "payouts/mistake"); got != funds.CancellationPending {

@@ -207,6 +207,8 @@ type Status struct {
 	Recovery *Recovery `protobuf:"bytes,20,opt,name=recovery,proto3" json:"recovery,omitempty"`
 	// The members that have paused. The pause of another member shows once the log has it.
 	Pauses []*Status_Pause `protobuf:"bytes,19,rep,name=pauses,proto3" json:"pauses,omitempty"`
+	// How many more members must pause before no key can sign, as far as this member knows.
+	MissingPauseCount int32 `protobuf:"varint,25,opt,name=missing_pause_count,json=missingPauseCount,proto3" json:"missing_pause_count,omitempty"`
 	// How this node finds the other nodes, and how they reach it.
 	Peering *Peering `protobuf:"bytes,21,opt,name=peering,proto3" json:"peering,omitempty"`
 	// The members that the operators may have to replace or remove.
@@ -358,6 +360,13 @@ func (x *Status) GetPauses() []*Status_Pause {
 		return x.Pauses
 	}
 	return nil
+}
+
+func (x *Status) GetMissingPauseCount() int32 {
+	if x != nil {
+		return x.MissingPauseCount
+	}
+	return 0
 }
 
 func (x *Status) GetPeering() *Peering {
@@ -1647,7 +1656,7 @@ var File_frostfed_v1_status_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_status_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/status.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8e\a\n" +
+	"\x18frostfed/v1/status.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xbe\a\n" +
 	"\x06Status\x12#\n" +
 	"\rfederation_id\x18\x01 \x01(\tR\ffederationId\x126\n" +
 	"\x17federation_display_name\x18\x02 \x01(\tR\x15federationDisplayName\x12\x18\n" +
@@ -1667,6 +1676,7 @@ const file_frostfed_v1_status_proto_rawDesc = "" +
 	"healthWait\x121\n" +
 	"\brecovery\x18\x14 \x01(\v2\x15.frostfed.v1.RecoveryR\brecovery\x121\n" +
 	"\x06pauses\x18\x13 \x03(\v2\x19.frostfed.v1.Status.PauseR\x06pauses\x12.\n" +
+	"\x13missing_pause_count\x18\x19 \x01(\x05R\x11missingPauseCount\x12.\n" +
 	"\apeering\x18\x15 \x01(\v2\x14.frostfed.v1.PeeringR\apeering\x12-\n" +
 	"\anotices\x18\x1e \x03(\v2\x13.frostfed.v1.NoticeR\anotices\x124\n" +
 	"\tdiagnoses\x18\x1f \x03(\v2\x16.frostfed.v1.DiagnosisR\tdiagnoses\x1aO\n" +

@@ -2,9 +2,12 @@ package member
 
 import (
 	"context"
+	"slices"
 
 	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/pause"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -67,6 +70,25 @@ func (m *Member) savePauseMark() {
 	if err := m.cfg.SavePauseMark(mark); err != nil {
 		m.cfg.Log.Error("cannot update the mark of the pause; check the disk", "paused", mark.Paused, "err", err)
 	}
+}
+
+// MissingPauses returns how many more members must pause before no key can sign, as far as this member knows (G17).
+func (m *Member) MissingPauses(ctx context.Context) (int, error) {
+	return query(ctx, m, func(t Turn) (int, error) { return t.missingPauses(), nil })
+}
+
+func (v view) missingPauses() int {
+	members := v.Replica.Committee().Members
+	signing := protocols.Count(members, func(id module.MemberID) bool {
+		_, isPaused := v.Pauses.Of(id)
+		return !isPaused
+	})
+	isMajority := func(k keys.Key) bool { return k.Majority }
+	return pausesToStop(len(members), signing, !v.IsCurrent() || slices.ContainsFunc(v.Keys.Keys(), isMajority))
+}
+
+func pausesToStop(members, signing int, mayHaveMajorityKey bool) int {
+	return max(0, signing-keys.Options{Majority: mayHaveMajorityKey}.Threshold(members)+1)
 }
 
 // withPauses adds the pauses of the members that a wait depends on to its text.

@@ -65,6 +65,8 @@ type Report struct {
 	// HasValidatorFailed is true if the last call of a validator, or its last for an open request, has failed.
 	HasValidatorFailed bool
 
+	MissingPauses int // see Member.MissingPauses
+
 	// IsCopyStale is true if the copy of the recovery file is out of date, or is not set up outside regtest.
 	IsCopyStale bool
 
@@ -86,6 +88,7 @@ func (m *Member) Report(ctx context.Context) (Report, error) {
 	m.prober.refreshHealth(ctx)
 	return query(ctx, m, func(t Turn) (Report, error) {
 		r := t.report(&m.prober, &m.debts)
+		r.MissingPauses = t.missingPauses()
 		r.Usage, r.HasValidatorFailed = t.usage(m.archive.Receipts()), len(m.validations.failed) > 0
 		if file, ok := m.cfg.Recovery.(*recoveryfile.Writer); ok {
 			status := file.Status()

@@ -106,3 +106,14 @@ func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
 		}
 	})
 }
+
+// TestPauseIsPendingWhileAnyKeyCanSign checks rule G17.
+func TestPauseIsPendingWhileAnyKeyCanSign(t *testing.T) {
+	for hasMajorityKey, threshold := range map[bool]int{false: 4, true: 3} {
+		for left := range 5 {
+			if missing := pausesToStop(5, left, hasMajorityKey); (missing > 0) != (left >= threshold) {
+				t.Errorf("%d members remain, and %d can sign, but %d pauses are missing", left, threshold, missing)
+			}
+		}
+	}
+}

@@ -40,6 +40,7 @@ func (s *service) GetStatus(ctx context.Context, _ *pb.GetStatusRequest) (*pb.St
 		Diagnoses:             protocols.Map(diagnosis.Of(report), r.diagnosis),
 		Notices:               protocols.Map(report.Notices, r.notice),
 		Pauses:                r.pauses(report.Members),
+		MissingPauseCount:     int32(report.MissingPauses),
 		Peering:               s.peering(),
 		Recovery:              newRecovery(s.member.Recovery.Status()),
 	}, nil

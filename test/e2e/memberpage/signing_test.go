@@ -24,7 +24,9 @@ func TestOperatorAnswersRequestsToSign(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*kit.Patience)
 	defer cancel()
 	p.cluster.Key("bridge")
-	p.check("pause", p.cluster.Member("dave").Pause(ctx, "audit"))
+	if missing, err := p.cluster.Member("dave").Pause(ctx, "audit"); missing != 1 {
+		t.Fatalf("Pause = %d, %v; want one more pause missing", missing, err)
+	}
 	bob := p.cluster.Server("bob").Client()
 	open := func(r *pb.SigningRequest) string {
 		r.Key, r.Context = "keys/bridge", []byte("<b>order 12</b>\u202e")

@@ -1,18 +1,14 @@
 package operate
 
 import (
-	"context"
 	"fmt"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
-	"github.com/frostfed/frostfed/modules/keys"
 )
 
 func pauseCmd(a *cli.App) *cobra.Command {
@@ -36,33 +32,17 @@ JSON: effect; proposal (always null).`,
 			return s.VoteError(vote.IfSent(err))
 		}
 		effect := "In force: this member is paused until 'frostfed admin resume'."
-		status, _ := s.Member.GetStatus(s.Submit, &pb.GetStatusRequest{}) // only for the note
-
-		brief, cancel := context.WithTimeout(s.Submit, time.Second) // ListKeys waits while the member catches up
-		defer cancel()
-		list, err := cli.AllPages(brief, s.Member.ListKeys, &pb.ListKeysRequest{})
-		effect += pauseReach(status, err != nil || slices.ContainsFunc(list.GetKeys(), (*pb.Key).GetMajority))
+		switch status, err := s.Member.GetStatus(s.Submit, &pb.GetStatusRequest{}); {
+		case err != nil: // only the note is missing
+		case status.MissingPauseCount > 0:
+			effect += fmt.Sprintf(" Pending: the others can still sign without it, so %d more must pause.",
+				status.MissingPauseCount)
+		default:
+			effect += " Too few members remain for any key, but what is already signed can still confirm."
+		}
 		effect += " This member's approvals of requests to sign are void."
 		return s.ShowDecision(nil, effect+vote.PauseNotes(s.Submit, s.Member))
 	})
-}
-
-// pauseReach says whether the pauses so far stop all keys. The text begins with a space, or is empty.
-func pauseReach(status *pb.Status, mayHaveMajorityKey bool) string {
-	n := len(status.GetCommittee().GetMembers())
-	if n == 0 {
-		return ""
-	}
-	missing := func(o keys.Options) int { return n - o.Threshold(n) + 1 - len(status.Pauses) }
-	usual, majority := missing(keys.Options{}), missing(keys.Options{Majority: true})
-	text := " Fewer than t members remain, but what is already signed can still confirm."
-	if usual > 0 {
-		text = fmt.Sprintf(" Pending: the others can still sign without it, so %d more must pause.", usual)
-	}
-	if mayHaveMajorityKey && majority > max(0, usual) {
-		text += fmt.Sprintf(" Pending: majority keys still sign until %d more have paused.", majority)
-	}
-	return text
 }
 
 func resumeCmd(a *cli.App) *cobra.Command {

@@ -4,7 +4,7 @@ import { capital, dateTime, plural } from '../format.js';
 import { call, may } from '../api.js';
 import { state } from './state.js';
 import { facts, idOf, quoted, scrolling, who } from './parts.js';
-import { confirm } from './dialog.js';
+import { closeButton, confirm, show } from './dialog.js';
 
 const subject = r => r.psbt ? 'a transaction' : r.bip340 ? 'a raw hash' : r.bip322 || r.rfc9591 ? 'a message' : '';
 const title = r => html`Sign ${subject(r)} with the key ${quoted(idOf(r.key))}`;
@@ -25,11 +25,19 @@ const approve = r => confirm({
   change: answer(r, 'ANSWER_APPROVE'),
 });
 
+const shortfalls = {
+  BRAKE_PENDING: ['Your rejection is pending', 'This member signs no further, but the others may not know yet.'],
+  BRAKE_TOO_LATE: ['Your rejection is too late', 'The payload is signed, or has won its reference for good.'],
+};
+
 const reject = r => confirm({
   title: html`Reject: ${title(r)}`, verb: 'Reject', style: 'danger',
   body: html`${origin(r)}<p class="soft">This also rejects every request for the same signature. The other members
     can still sign if enough of them agree.</p>`,
-  change: answer(r, 'ANSWER_REFUSE'),
+  async change() {
+    const [heading, text] = shortfalls[(await answer(r, 'ANSWER_REFUSE')()).brake] ?? [];
+    if (heading) show(heading, () => html`<p>${text}</p><div class="row">${closeButton()}</div>`);
+  },
 });
 
 /** A request can have thousands of outputs, which must not bury the rest of the inbox. */

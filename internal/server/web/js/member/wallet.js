@@ -95,6 +95,7 @@ export function signing() {
   const w = state.wallet;
   if (!isMember()) return '';
   const paused = isPaused(), rate = Number(w?.feeRateSatPerKvb) / 1000;
+  const missing = state.status.missingPauseCount;
   const hold = paused ? 'paused' : w && w.hold !== 'HOLD_NONE' && 'holds back spends';
   const button = paused ? may('RIGHT_ADMIN') && html`<button @click=${resume}>Resume signing…</button>`
     : may('RIGHT_APPROVE') && html`<button @click=${pause}>Pause signing…</button>`;
@@ -103,6 +104,8 @@ export function signing() {
     <dl class="sums">
       <dt>This member</dt>
       <dd>${hold ? html`<span class="warn">${hold}</span>` : 'signs'}</dd>
+      ${!paused ? '' : html`<dt>Stop of all keys</dt>
+      <dd>${missing ? html`<span class="warn">pending: ${missing} more must pause</span>` : 'in force'}</dd>`}
       ${!w ? '' : html`<dt>Fee rate</dt><dd>${rate ? `${rate} sat/vB` : 'not agreed yet'}</dd>
       <dt>Bitcoin node</dt>
       <dd>${w.node?.failure ? html`<span class="bad">fails</span>`
