@@ -78,10 +78,9 @@ var needs = map[string]pb.Right{
 	rpc.FundsServiceCheckPayoutProcedure:            propose, // a large order keeps the member busy
 	rpc.FundsServiceCreateReceivingAddressProcedure: propose,
 
-	rpc.MemberServiceApproveProcedure:           approve, // most changes need admin; see guard.restrictVote
-	rpc.MemberServicePauseProcedure:             approve,
-	rpc.MemberServiceRejectProposalProcedure:    approve,
-	rpc.FundsServiceWithdrawCorrectionProcedure: approve,
+	rpc.MemberServiceApproveProcedure:        approve, // most changes need admin; see guard.restrictVote
+	rpc.MemberServicePauseProcedure:          approve,
+	rpc.MemberServiceRejectProposalProcedure: approve,
 
 	rpc.MemberServiceAnswerSigningRequestProcedure:  approve,
 	rpc.MemberServiceStreamSigningRequestsProcedure: approve,
@@ -94,7 +93,8 @@ var needs = map[string]pb.Right{
 	rpc.MemberServiceVouchProcedure:      admin,
 	rpc.MemberServiceResumeProcedure:     admin, // a pause is also the answer to a stolen token
 
-	rpc.FundsServiceCorrectRewardProcedure: admin, // a vote on who owns a reward
+	rpc.FundsServiceCorrectRewardProcedure:      admin, // a vote on who owns a reward
+	rpc.FundsServiceWithdrawCorrectionProcedure: admin, // the member then votes for its own table again
 
 	rpc.AdminServiceCreateSessionProcedure: issue,
 	rpc.AdminServiceCreateTokenProcedure:   issue,

@@ -64,7 +64,7 @@ type job struct {
 func everyJob() (jobs []job) {
 	rights := map[protoreflect.Name]pb.Right{
 		"TradeSession": anybody, "CheckHealth": read, "CheckPayout": propose, "CreateReceivingAddress": propose,
-		"Pause": approve, "WithdrawCorrection": approve, "ListTokens": admin,
+		"Pause": approve, "ListTokens": admin,
 		"CreateToken": issue, "CreateSession": issue,
 	}
 	changes := new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change").Fields()
