@@ -5,6 +5,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/store"
+	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/p2p"
 )
@@ -32,6 +33,7 @@ var (
 	ErrUnknownMember = member.ErrUnknownMember // no member has that name
 	ErrUnknownKey    = signer.ErrUnknownKey    // the key has been retired
 	ErrSuite         = member.ErrSuite         // the key's suite or options do not allow this
+	ErrOptions       = keys.ErrOptions         // the options of a new key exclude each other
 	ErrInvalid       = signer.ErrInvalid       // the request to sign is malformed or too large
 	ErrIdempotency   = signer.ErrIdempotency   // the idempotency key belongs to a different request
 )

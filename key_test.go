@@ -151,6 +151,9 @@ func TestKeys(t *testing.T) {
 			"a Bitcoin Signer":   {errorOf(key.Signer(ctx)), frostfed.ErrSuite},
 			"another threshold":  {errorOf(m.Key(ctx, "bridge", frostfed.WithMajority())), frostfed.ErrSuite},
 			"another suite":      {errorOf(m.Key(ctx, "ca", frostfed.WithSuite(frostfed.P256))), frostfed.ErrSuite},
+			"both options": {
+				errorOf(m.Key(ctx, "both", frostfed.WithMajority(), frostfed.WithOnce())), frostfed.ErrOptions,
+			},
 		} {
 			wantError(t, what, test.got, test.want)
 			if errors.As(test.got, new(*frostfed.UnknownOutcomeError)) {
