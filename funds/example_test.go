@@ -107,7 +107,8 @@ func ExampleWallet_Pay() {
 
 func ExampleValidator() {
 	var cfg funds.Config
-	var payroll map[string][]funds.Payee
+	ann, ben := funds.Payee{Address: "ann", Amount: 9000}, funds.Payee{Address: "ben", Amount: 1000}
+	payroll := map[string][]funds.Payee{"may": {ann, ben}}
 
 	cfg.Validator = func(_ context.Context, s funds.Spend) error {
 		switch {
@@ -126,6 +127,20 @@ func ExampleValidator() {
 		}
 		return nil
 	}
+
+	for _, s := range []funds.Spend{ // Only the first is from an honest proposer.
+		{Kind: "payout", Reference: "may", Payees: []funds.Payee{ann, ben}},
+		{Kind: "payout", Reference: "may", Payees: []funds.Payee{ann, {Address: "ben", Amount: 9000}}},
+		{Kind: "payout", Reference: "may", Payees: []funds.Payee{ann, ben}, Rest: "ann"},
+		{Kind: "payout", Reference: "may-again", Payees: []funds.Payee{ann, ben}},
+	} {
+		fmt.Println(cfg.Validator(context.Background(), s))
+	}
+	// Output:
+	// <nil>
+	// the payees are not those of the payroll
+	// only fixed amounts are paid
+	// the payroll has not arrived here yet
 }
 
 func ExampleBonds_DepositAddress() {

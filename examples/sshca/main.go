@@ -54,6 +54,8 @@ func (d directory) validate(_ context.Context, r frostfed.Request) error {
 	switch known := d[cert.ValidPrincipals[0]]; {
 	case known == nil || !bytes.Equal(known.Marshal(), cert.Key.Marshal()):
 		return errors.New("the key is not that of the user")
+	case cert.KeyId != cert.ValidPrincipals[0]: // servers log this name
+		return errors.New("the certificate's ID is not the name of the user")
 	case cert.ValidBefore > unix(lifetime+skew):
 		return errors.New("the certificate lasts too long")
 	case !maps.Equal(cert.Extensions, extensions) || len(cert.CriticalOptions) > 0:
