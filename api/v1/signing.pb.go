@@ -524,8 +524,8 @@ func (*SigningRequest_Psbt_) isSigningRequest_Payload() {}
 
 func (*SigningRequest_Rfc9591_) isSigningRequest_Payload() {}
 
-// What a member has computed from the payload of a signing request. All fields but public_key and digest are for a
-// PSBT.
+// What a member has computed from the payload of a signing request. All fields but public_key, digest and sshsig are
+// for a PSBT.
 type DecodedPayload struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// For a message or a hash: the key that the signature would verify under, after derivation and tweak.
@@ -546,7 +546,9 @@ type DecodedPayload struct {
 	// The ID of the unsigned transaction. It changes if an input gets a scriptSig, or others change what is not signed.
 	Txid string `protobuf:"bytes,8,opt,name=txid,proto3" json:"txid,omitempty"`
 	// The hash of all that would be signed, as in the record of approvals.
-	Digest        []byte `protobuf:"bytes,9,opt,name=digest,proto3" json:"digest,omitempty"`
+	Digest []byte `protobuf:"bytes,9,opt,name=digest,proto3" json:"digest,omitempty"`
+	// For an RFC 9591 message in that format.
+	Sshsig        *DecodedPayload_Sshsig `protobuf:"bytes,10,opt,name=sshsig,proto3" json:"sshsig,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -640,6 +642,13 @@ func (x *DecodedPayload) GetTxid() string {
 func (x *DecodedPayload) GetDigest() []byte {
 	if x != nil {
 		return x.Digest
+	}
+	return nil
+}
+
+func (x *DecodedPayload) GetSshsig() *DecodedPayload_Sshsig {
+	if x != nil {
+		return x.Sshsig
 	}
 	return nil
 }
@@ -1753,6 +1762,79 @@ func (x *DecodedPayload_Output) GetOwnPath() []uint32 {
 	return nil
 }
 
+// The signed data of an SSH signature (OpenSSH's PROTOCOL.sshsig).
+type DecodedPayload_Sshsig struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The signature's purpose, such as "file" or "git".
+	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// "sha256" or "sha512".
+	HashAlgorithm string `protobuf:"bytes,2,opt,name=hash_algorithm,json=hashAlgorithm,proto3" json:"hash_algorithm,omitempty"`
+	// The hash of the file, tag or commit.
+	Hash []byte `protobuf:"bytes,3,opt,name=hash,proto3" json:"hash,omitempty"`
+	// The tag or commit. It is set only if the namespace is "git" and the request's context has the hash.
+	GitObject     []byte `protobuf:"bytes,4,opt,name=git_object,json=gitObject,proto3" json:"git_object,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DecodedPayload_Sshsig) Reset() {
+	*x = DecodedPayload_Sshsig{}
+	mi := &file_frostfed_v1_signing_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DecodedPayload_Sshsig) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DecodedPayload_Sshsig) ProtoMessage() {}
+
+func (x *DecodedPayload_Sshsig) ProtoReflect() protoreflect.Message {
+	mi := &file_frostfed_v1_signing_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DecodedPayload_Sshsig.ProtoReflect.Descriptor instead.
+func (*DecodedPayload_Sshsig) Descriptor() ([]byte, []int) {
+	return file_frostfed_v1_signing_proto_rawDescGZIP(), []int{1, 2}
+}
+
+func (x *DecodedPayload_Sshsig) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *DecodedPayload_Sshsig) GetHashAlgorithm() string {
+	if x != nil {
+		return x.HashAlgorithm
+	}
+	return ""
+}
+
+func (x *DecodedPayload_Sshsig) GetHash() []byte {
+	if x != nil {
+		return x.Hash
+	}
+	return nil
+}
+
+func (x *DecodedPayload_Sshsig) GetGitObject() []byte {
+	if x != nil {
+		return x.GitObject
+	}
+	return nil
+}
+
 var File_frostfed_v1_signing_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_signing_proto_rawDesc = "" +
@@ -1817,7 +1899,7 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\x0eBRAKE_IN_FORCE\x10\x01\x12\x11\n" +
 	"\rBRAKE_PENDING\x10\x02\x12\x12\n" +
 	"\x0eBRAKE_TOO_LATE\x10\x03B\t\n" +
-	"\apayload\"\xbf\x05\n" +
+	"\apayload\"\xfe\x06\n" +
 	"\x0eDecodedPayload\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x01 \x01(\fR\tpublicKey\x129\n" +
@@ -1829,7 +1911,9 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\n" +
 	"tx_version\x18\a \x01(\rR\ttxVersion\x12\x12\n" +
 	"\x04txid\x18\b \x01(\tR\x04txid\x12\x16\n" +
-	"\x06digest\x18\t \x01(\fR\x06digest\x1a\xd7\x01\n" +
+	"\x06digest\x18\t \x01(\fR\x06digest\x12:\n" +
+	"\x06sshsig\x18\n" +
+	" \x01(\v2\".frostfed.v1.DecodedPayload.SshsigR\x06sshsig\x1a\xd7\x01\n" +
 	"\x05Input\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x05R\x05index\x12\x1a\n" +
 	"\boutpoint\x18\x02 \x01(\tR\boutpoint\x12\x1d\n" +
@@ -1845,7 +1929,13 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\x06script\x18\x02 \x01(\fR\x06script\x12\x1d\n" +
 	"\n" +
 	"amount_sat\x18\x03 \x01(\x03R\tamountSat\x12\x19\n" +
-	"\bown_path\x18\x04 \x03(\rR\aownPath\"\xeb\x01\n" +
+	"\bown_path\x18\x04 \x03(\rR\aownPath\x1a\x80\x01\n" +
+	"\x06Sshsig\x12\x1c\n" +
+	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12%\n" +
+	"\x0ehash_algorithm\x18\x02 \x01(\tR\rhashAlgorithm\x12\x12\n" +
+	"\x04hash\x18\x03 \x01(\fR\x04hash\x12\x1d\n" +
+	"\n" +
+	"git_object\x18\x04 \x01(\fR\tgitObject\"\xeb\x01\n" +
 	"\aVerdict\x12.\n" +
 	"\x06member\x18\x01 \x01(\v2\x16.frostfed.v1.MemberRefR\x06member\x123\n" +
 	"\x06answer\x18\x02 \x01(\x0e2\x1b.frostfed.v1.Verdict.AnswerR\x06answer\x12 \n" +
@@ -1913,7 +2003,7 @@ func file_frostfed_v1_signing_proto_rawDescGZIP() []byte {
 }
 
 var file_frostfed_v1_signing_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_frostfed_v1_signing_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_frostfed_v1_signing_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_frostfed_v1_signing_proto_goTypes = []any{
 	(SigningRequest_State)(0),            // 0: frostfed.v1.SigningRequest.State
 	(SigningRequest_Brake)(0),            // 1: frostfed.v1.SigningRequest.Brake
@@ -1937,22 +2027,23 @@ var file_frostfed_v1_signing_proto_goTypes = []any{
 	(*SigningRequest_Rfc9591)(nil),       // 19: frostfed.v1.SigningRequest.Rfc9591
 	(*DecodedPayload_Input)(nil),         // 20: frostfed.v1.DecodedPayload.Input
 	(*DecodedPayload_Output)(nil),        // 21: frostfed.v1.DecodedPayload.Output
-	(*MemberRef)(nil),                    // 22: frostfed.v1.MemberRef
-	(*Wait)(nil),                         // 23: frostfed.v1.Wait
-	(*Preview)(nil),                      // 24: frostfed.v1.Preview
-	(*timestamppb.Timestamp)(nil),        // 25: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),          // 26: google.protobuf.Duration
+	(*DecodedPayload_Sshsig)(nil),        // 22: frostfed.v1.DecodedPayload.Sshsig
+	(*MemberRef)(nil),                    // 23: frostfed.v1.MemberRef
+	(*Wait)(nil),                         // 24: frostfed.v1.Wait
+	(*Preview)(nil),                      // 25: frostfed.v1.Preview
+	(*timestamppb.Timestamp)(nil),        // 26: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),          // 27: google.protobuf.Duration
 }
 var file_frostfed_v1_signing_proto_depIdxs = []int32{
 	0,  // 0: frostfed.v1.SigningRequest.state:type_name -> frostfed.v1.SigningRequest.State
-	22, // 1: frostfed.v1.SigningRequest.proposer:type_name -> frostfed.v1.MemberRef
+	23, // 1: frostfed.v1.SigningRequest.proposer:type_name -> frostfed.v1.MemberRef
 	5,  // 2: frostfed.v1.SigningRequest.verdicts:type_name -> frostfed.v1.Verdict
-	23, // 3: frostfed.v1.SigningRequest.wait:type_name -> frostfed.v1.Wait
+	24, // 3: frostfed.v1.SigningRequest.wait:type_name -> frostfed.v1.Wait
 	4,  // 4: frostfed.v1.SigningRequest.decoded:type_name -> frostfed.v1.DecodedPayload
-	24, // 5: frostfed.v1.SigningRequest.preview:type_name -> frostfed.v1.Preview
-	25, // 6: frostfed.v1.SigningRequest.create_time:type_name -> google.protobuf.Timestamp
-	25, // 7: frostfed.v1.SigningRequest.expire_time:type_name -> google.protobuf.Timestamp
-	25, // 8: frostfed.v1.SigningRequest.end_time:type_name -> google.protobuf.Timestamp
+	25, // 5: frostfed.v1.SigningRequest.preview:type_name -> frostfed.v1.Preview
+	26, // 6: frostfed.v1.SigningRequest.create_time:type_name -> google.protobuf.Timestamp
+	26, // 7: frostfed.v1.SigningRequest.expire_time:type_name -> google.protobuf.Timestamp
+	26, // 8: frostfed.v1.SigningRequest.end_time:type_name -> google.protobuf.Timestamp
 	3,  // 9: frostfed.v1.SigningRequest.winner:type_name -> frostfed.v1.SigningRequest
 	1,  // 10: frostfed.v1.SigningRequest.brake:type_name -> frostfed.v1.SigningRequest.Brake
 	16, // 11: frostfed.v1.SigningRequest.bip340:type_name -> frostfed.v1.SigningRequest.Bip340
@@ -1962,21 +2053,22 @@ var file_frostfed_v1_signing_proto_depIdxs = []int32{
 	20, // 15: frostfed.v1.DecodedPayload.inputs:type_name -> frostfed.v1.DecodedPayload.Input
 	20, // 16: frostfed.v1.DecodedPayload.other_inputs:type_name -> frostfed.v1.DecodedPayload.Input
 	21, // 17: frostfed.v1.DecodedPayload.outputs:type_name -> frostfed.v1.DecodedPayload.Output
-	22, // 18: frostfed.v1.Verdict.member:type_name -> frostfed.v1.MemberRef
-	2,  // 19: frostfed.v1.Verdict.answer:type_name -> frostfed.v1.Verdict.Answer
-	3,  // 20: frostfed.v1.CreateSigningRequestRequest.signing_request:type_name -> frostfed.v1.SigningRequest
-	3,  // 21: frostfed.v1.ListSigningRequestsResponse.signing_requests:type_name -> frostfed.v1.SigningRequest
-	10, // 22: frostfed.v1.ListSigningRequestsResponse.approvals:type_name -> frostfed.v1.SigningApproval
-	25, // 23: frostfed.v1.SigningApproval.create_time:type_name -> google.protobuf.Timestamp
-	25, // 24: frostfed.v1.SigningApproval.expire_time:type_name -> google.protobuf.Timestamp
-	26, // 25: frostfed.v1.WaitSigningRequestRequest.timeout:type_name -> google.protobuf.Duration
-	2,  // 26: frostfed.v1.AnswerSigningRequestRequest.answer:type_name -> frostfed.v1.Verdict.Answer
-	1,  // 27: frostfed.v1.AnswerSigningRequestResponse.brake:type_name -> frostfed.v1.SigningRequest.Brake
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	22, // 18: frostfed.v1.DecodedPayload.sshsig:type_name -> frostfed.v1.DecodedPayload.Sshsig
+	23, // 19: frostfed.v1.Verdict.member:type_name -> frostfed.v1.MemberRef
+	2,  // 20: frostfed.v1.Verdict.answer:type_name -> frostfed.v1.Verdict.Answer
+	3,  // 21: frostfed.v1.CreateSigningRequestRequest.signing_request:type_name -> frostfed.v1.SigningRequest
+	3,  // 22: frostfed.v1.ListSigningRequestsResponse.signing_requests:type_name -> frostfed.v1.SigningRequest
+	10, // 23: frostfed.v1.ListSigningRequestsResponse.approvals:type_name -> frostfed.v1.SigningApproval
+	26, // 24: frostfed.v1.SigningApproval.create_time:type_name -> google.protobuf.Timestamp
+	26, // 25: frostfed.v1.SigningApproval.expire_time:type_name -> google.protobuf.Timestamp
+	27, // 26: frostfed.v1.WaitSigningRequestRequest.timeout:type_name -> google.protobuf.Duration
+	2,  // 27: frostfed.v1.AnswerSigningRequestRequest.answer:type_name -> frostfed.v1.Verdict.Answer
+	1,  // 28: frostfed.v1.AnswerSigningRequestResponse.brake:type_name -> frostfed.v1.SigningRequest.Brake
+	29, // [29:29] is the sub-list for method output_type
+	29, // [29:29] is the sub-list for method input_type
+	29, // [29:29] is the sub-list for extension type_name
+	29, // [29:29] is the sub-list for extension extendee
+	0,  // [0:29] is the sub-list for field type_name
 }
 
 func init() { file_frostfed_v1_signing_proto_init() }
@@ -1998,7 +2090,7 @@ func file_frostfed_v1_signing_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_frostfed_v1_signing_proto_rawDesc), len(file_frostfed_v1_signing_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -62,7 +62,7 @@ func (s *service) GetSigningRequest(
 		return nil, err
 	}
 	out.Preview = previewSigning(out)
-	return out, nil
+	return out, s.warnOfRivals(ctx, out, status.Key)
 }
 
 func (s *service) CancelSigningRequest(

@@ -30,6 +30,11 @@ func (s *service) decodedRequest(ctx context.Context, status signer.Status) (*pb
 		r.network, _ = bitcoin.ParseNetwork(s.member.Charter.Network)
 		out.Decoded, err = r.decodedPayload(status.Payload, status.Decoded)
 	}
+	if f := fileOf(out); f != nil && out.Decoded != nil {
+		out.Decoded.Sshsig = &pb.DecodedPayload_Sshsig{
+			Namespace: f.Namespace, HashAlgorithm: f.Algorithm, Hash: f.Hash, GitObject: f.GitObject,
+		}
+	}
 	return out, err
 }
 

@@ -48,8 +48,8 @@ func previewSigning(r *pb.SigningRequest) *pb.Preview {
 	if r.Decoded == nil {
 		return nil
 	}
-	p := signingPreview{new(pb.Preview)}
-	if len(r.Context) > 0 { // first, so that a long context cannot push the facts off the screen
+	p, file := signingPreview{new(pb.Preview)}, fileOf(r)
+	if len(r.Context) > 0 && file == nil { // first, so that a long context cannot push the facts off the screen
 		p.add("context (unverified)", "%s", bytesText(r.Context))
 	}
 	if r.Reference != "" { // in ASCII, so that a second spelling of a used reference stands out (G14)
@@ -64,6 +64,10 @@ func previewSigning(r *pb.SigningRequest) *pb.Preview {
 		p.add("message", "%s", bytesText(payload.Bip322.Message))
 		p.add("signing key", "%x, path %s (BIP 322)", r.Decoded.PublicKey, pathText(payload.Bip322.Path))
 	case *pb.SigningRequest_Rfc9591_:
+		if file != nil {
+			p.addFile(file)
+			break
+		}
 		message := payload.Rfc9591.Message
 		p.add("message", "%s", bytesText(message))
 		p.warnIf(!isText(message), warnBinary)

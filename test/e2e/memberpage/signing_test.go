@@ -2,6 +2,7 @@ package memberpage
 
 import (
 	"context"
+	"crypto/sha256"
 	"testing"
 
 	"github.com/btcsuite/btcd/psbt/v2"
@@ -11,6 +12,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/base/signedfile"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
@@ -24,6 +26,7 @@ func TestOperatorAnswersRequestsToSign(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*kit.Patience)
 	defer cancel()
 	p.cluster.Key("bridge")
+	p.cluster.Key("releases", frostfed.WithSuite(frostfed.Ed25519))
 	if missing, err := p.cluster.Member("dave").Pause(ctx, "audit"); missing != 1 {
 		t.Fatalf("Pause = %d, %v; want one more pause missing", missing, err)
 	}
@@ -71,6 +74,18 @@ func TestOperatorAnswersRequestsToSign(t *testing.T) {
 	p.AwaitText("1 request waits for you.")
 	p.Click("Reject")
 	p.confirm("Reject")
+	p.AwaitText("No proposal waits for you.")
+
+	tag := []byte("object 1234\n\n<b>Release</b>\u202e\n")
+	sum := sha256.Sum256(tag)
+	message := &pb.SigningRequest_Rfc9591{Message: signedfile.Message(signedfile.Git, sum[:])}
+	_, err = bob.CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{SigningRequest: &pb.SigningRequest{
+		Key: "keys/releases", Context: tag, Payload: &pb.SigningRequest_Rfc9591_{Rfc9591: message},
+	}})
+	p.check("ask to sign a tag", err)
+	p.AwaitText("Sign a git tag or commit", `"object 1234"`, `"<b>Release</b>\u202e"`)
+	p.Click("Review and approve")
+	p.confirm("Approve")
 	p.AwaitText("No proposal waits for you.")
 	pauseAndResume(p)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/base/signedfile"
 )
 
 // version is the version of the request's format. Later versions add fields, and never change one.
@@ -35,6 +36,9 @@ type request struct {
 	PublicKey string   `json:"publicKey,omitempty"`
 	Path      []uint32 `json:"path,omitempty"`
 
+	// For the kind raw, if the message is the signed data of an SSH signature.
+	SSHSig *sshsig `json:"sshsig,omitempty"`
+
 	// For the kind psbt.
 	*transaction
 
@@ -47,6 +51,13 @@ type request struct {
 
 	// All outputs of a PSBT, or the outputs of a spend that leave the wallet.
 	Outputs []output `json:"outputs,omitempty"`
+}
+
+type sshsig struct {
+	Namespace     string `json:"namespace"`
+	HashAlgorithm string `json:"hashAlgorithm"`
+	Hash          string `json:"hash"`
+	GitObject     string `json:"gitObject,omitempty"`
 }
 
 type transaction struct {
@@ -86,6 +97,9 @@ func newRequest(r frostfed.Request, network bitcoin.Network) (request, error) {
 		Version: version, Request: r.ID, Kind: string(r.Kind), Network: network.String(), Proposer: r.Proposer,
 		Context: hex.EncodeToString(r.Context), Key: r.Key, Deadline: r.Deadline.UTC(), Reference: r.Reference,
 		Message: hex.EncodeToString(r.Message), PublicKey: hex.EncodeToString(r.PublicKey), Path: r.Path,
+	}
+	if f := signedfile.Parse(r.Message, r.Context); f != nil && r.Kind == frostfed.KindRaw {
+		out.SSHSig = &sshsig{f.Namespace, f.Algorithm, hex.EncodeToString(f.Hash), hex.EncodeToString(f.GitObject)}
 	}
 	if r.PSBT == nil {
 		return out, nil

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"crypto/sha512"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -112,12 +114,29 @@ func file(data []byte) *pb.SigningRequest {
 	return &pb.SigningRequest{Key: "keys/ed", Payload: &pb.SigningRequest_Rfc9591_{Rfc9591: payload}}
 }
 
+// sshRequest has a message with the fields of PROTOCOL.sshsig: namespace, reserved, hash algorithm and hash.
+func sshRequest(context string, fields ...string) *pb.SigningRequest {
+	data := []byte("SSHSIG")
+	for _, field := range fields {
+		data = append(binary.BigEndian.AppendUint32(data, uint32(len(field))), field...)
+	}
+	r := file(data)
+	r.Context = []byte(context)
+	return r
+}
+
+func sum(algorithm, text string) string {
+	short, long := sha256.Sum256([]byte(text)), sha512.Sum512([]byte(text))
+	return map[string]string{"sha256": string(short[:]), "sha512": string(long[:])}[algorithm]
+}
+
 // TestWhatIsShownIsWhatIsSigned checks rules G13 and G19.
 func TestWhatIsShownIsWhatIsSigned(t *testing.T) {
 	level.Need(t, level.CI)
 	v := newViewer(t)
 	t.Run("fields", v.testEachSignedFieldIsNamed)
 	t.Run("claims", v.testPreviewVouchesOnlyForWhatIsChecked)
+	t.Run("contexts", v.testOnlyTheSignedGitObjectIsShown)
 	t.Run("record", func(t *testing.T) {
 		var txid string
 		v.views(t, v.payment(func(_ *psbt.Packet, tx *wire.MsgTx) { txid = tx.TxID() }))
@@ -183,6 +202,20 @@ func (v *viewer) testEachSignedFieldIsNamed(t *testing.T) {
 			return message(&pb.SigningRequest_Bip322{MerkleRoot: hash(n)})
 		}},
 		{"message", "message", func(n byte) *pb.SigningRequest { return file(append(make([]byte, 2000), n)) }},
+		{"namespace", "namespace", func(n byte) *pb.SigningRequest {
+			return sshRequest("", fmt.Sprint(n), "", "sha256", string(hash(0)))
+		}},
+		{"hash", "hashAlgorithm", func(n byte) *pb.SigningRequest {
+			algorithm := fmt.Sprint("sha", 256*int(n))
+			return sshRequest("", "file", "", algorithm, sum(algorithm, ""))
+		}},
+		{"hash", "hash", func(n byte) *pb.SigningRequest {
+			return sshRequest("", "file", "", "sha256", string(hash(n)))
+		}},
+		{"line 200", "gitObject", func(n byte) *pb.SigningRequest {
+			object := fmt.Sprint(strings.Repeat("\n", 300), n)
+			return sshRequest(object, "git", "", "sha256", sum("sha256", object))
+		}},
 	}
 	for i, label := range []string{"input 0", "input 1"} {
 		rows = append(rows, []row{
@@ -201,6 +234,23 @@ func (v *viewer) testEachSignedFieldIsNamed(t *testing.T) {
 		for i, reader := range []string{"a person", "a program", "a client"} {
 			if got := values(first[i]); got == values(second[i]) {
 				t.Errorf("%s, %s: %s sees %s for both values", row.label, row.field, reader, got)
+			}
+		}
+	}
+}
+
+func (v *viewer) testOnlyTheSignedGitObjectIsShown(t *testing.T) {
+	const tag = "object 1234\ntag v1\n"
+	for _, namespace := range []string{"git", "file", "Git"} {
+		for _, algorithm := range []string{"sha256", "sha512"} {
+			for _, signed := range []string{tag, tag + "\n"} {
+				views := v.views(t, sshRequest(tag, namespace, "", algorithm, sum(algorithm, signed)))
+				for i, mark := range []string{"tag v1", "gitObject", "git_object"} {
+					if want := namespace == "git" && signed == tag; strings.Contains(views[i], mark) != want {
+						t.Errorf("%s, %s of %q: want %q shown = %t:\n%s",
+							namespace, algorithm, signed, mark, want, views[i])
+					}
+				}
 			}
 		}
 	}
@@ -228,6 +278,8 @@ func (v *viewer) testPreviewVouchesOnlyForWhatIsChecked(t *testing.T) {
 		return v.payment(func(_ *psbt.Packet, tx *wire.MsgTx) { tx.Version, tx.TxIn[0].Sequence = version, sequence })
 	}
 	binary, text := bytes.Repeat([]byte{0xff}, 50_000), append(bytes.Repeat([]byte("a"), 2000), 'z')
+	const tag, notSSH = "object 1\n\x1b[2J\u202e\xff\n", `^The message is not text`
+	hash := sum("sha256", tag)
 	for _, row := range []struct {
 		request *pb.SigningRequest
 		want    string
@@ -252,6 +304,17 @@ func (v *viewer) testPreviewVouchesOnlyForWhatIsChecked(t *testing.T) {
 		{file(binary), fmt.Sprintf(`^message: .{0,200}50000 bytes with SHA-256 %x`, sha256.Sum256(binary))},
 		{file(text), fmt.Sprintf(`^message: "a+z".*SHA-256 %x`, sha256.Sum256(text))},
 		{file(text), `^digest: \w{64}$`},
+		{sshRequest(tag, "git", "", "sha256", hash), `^line 2: \Q"\x1b[2J\u202e\xff"\E\nto check: .*"object 1"`},
+		{sshRequest("object 2", "git", "", "sha256", hash), `\Anamespace(?s:.*)can be any tag`},
+		{sshRequest("", "login", "", "sha256", hash), `^This is neither`},
+		{sshRequest("a", "file", "", "sha256", hash), `^name \(unverified\): "a"(?s:.*)digest: \w+\z`},
+		{sshRequest("b", "file", "", "sha256", sum("sha256", "")), `digest: \w+\z`},
+		{sshRequest("a", "file", "", "sha256", sum("sha256", "")), fmt.Sprintf(`^member1 .* another hash .*%x`, hash)},
+		{sshRequest("", "file", "reserved", "sha256", hash), notSSH},
+		{sshRequest("", "file", "", "sha256", hash, "more"), notSSH},
+		{sshRequest("", "file", "", "sha512", hash), notSSH},
+		{sshRequest("", "file", "", "md5", hash), notSSH},
+		{sshRequest("", "\xff", "", "sha256", hash), notSSH},
 	} {
 		if got := v.views(t, row.request)[0]; !regexp.MustCompile("(?m)" + row.want).MatchString(got) {
 			t.Errorf("the preview does not match %s:\n%.1500s", row.want, got)

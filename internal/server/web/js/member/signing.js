@@ -6,7 +6,9 @@ import { state } from './state.js';
 import { facts, idOf, quoted, scrolling, who } from './parts.js';
 import { closeButton, confirm, show } from './dialog.js';
 
-const subject = r => r.psbt ? 'a transaction' : r.bip340 ? 'a raw hash' : r.bip322 || r.rfc9591 ? 'a message' : '';
+const namespaces = new Map([['file', 'a file'], ['git', 'a git tag or commit']]);
+const subject = r => namespaces.get(r.decoded?.sshsig?.namespace) ?? kind(r);
+const kind = r => r.psbt ? 'a transaction' : r.bip340 ? 'a raw hash' : r.bip322 || r.rfc9591 ? 'a message' : '';
 const title = r => html`Sign ${subject(r)} with the key ${quoted(idOf(r.key))}`;
 
 const origin = r => html`<p class="soft">Request ${idOf(r.name).slice(0, 12)} by ${who([r.proposer])}, open until

@@ -1,0 +1,80 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"strings"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/base/signedfile"
+	"github.com/frostfed/frostfed/modules/signer"
+)
+
+// The warnings about requests to sign a file or a git object (G13).
+const (
+	warnNoObject = "The request lacks the text that has this hash, so it can be any tag or commit. Do not approve it."
+	warnPurpose  = "This is neither a file nor a git object. Approve it only if you know what this namespace is for."
+	warnRival    = "%s is signing another hash under the name %q: %s %x. Find out why the copies differ."
+)
+
+// maxObjectLines bounds the facts of a preview. The last of them holds all further lines.
+const maxObjectLines = 200
+
+// fileOf returns nil unless a request is for a signature in OpenSSH's format.
+func fileOf(r *pb.SigningRequest) *signedfile.Subject {
+	return signedfile.Parse(r.GetRfc9591().GetMessage(), r.Context)
+}
+
+func (p signingPreview) addFile(f *signedfile.Subject) {
+	if f.Name != "" {
+		p.add("name (unverified)", "%q", f.Name)
+	}
+	if len(f.GitObject) > 0 {
+		lines := strings.SplitN(strings.TrimSuffix(string(f.GitObject), "\n"), "\n", maxObjectLines)
+		for i, line := range lines {
+			p.add(fmt.Sprint("line ", i+1), "%q", line)
+		}
+		// A long message could push the real ID off the screen, and end with a false one.
+		p.add("to check", "compare line 1, %.80q, and the other headers with your own clone", lines[0])
+	}
+	p.add("namespace", "%+q (SSH signature)", f.Namespace)
+	p.add("hash", "%s %x", f.Algorithm, f.Hash)
+	switch f.Namespace {
+	case signedfile.File:
+		p.add("to check", "approve only if your own copy has this hash, or run 'frostfed sign file' on that copy")
+	case signedfile.Git:
+		p.warnIf(len(f.GitObject) == 0, warnNoObject)
+	default:
+		p.warnIf(true, warnPurpose)
+	}
+}
+
+// warnOfRivals adds a warning to a request's preview for each member that gives the same name to another hash. It reads
+// only one page of the key's open requests and one of its signed requests, because a key can have very many.
+func (s *service) warnOfRivals(ctx context.Context, request *pb.SigningRequest, key string) error {
+	f := fileOf(request)
+	if f == nil || f.Name == "" || request.Preview == nil {
+		return nil
+	}
+	r, err := s.roster(ctx)
+	if err != nil {
+		return err
+	}
+	isNamed := make(map[string]bool)
+	for _, state := range []signer.State{signer.Open, signer.Signed} {
+		others, _, err := s.member.Signings(ctx, signer.Query{Key: key, State: state, PageSize: maxPageSize})
+		if err != nil {
+			return err
+		}
+		for _, other := range others {
+			g, proposer := signedfile.Parse(other.Payload.Data, other.Context), r.ref(other.Proposer)
+			if g != nil && g.Name == f.Name && !bytes.Equal(g.Hash, f.Hash) && !isNamed[proposer.GetName()] {
+				isNamed[proposer.GetName()] = true
+				request.Preview.Warnings = append(request.Preview.Warnings,
+					fmt.Sprintf(warnRival, proposer.GetDisplayName(), f.Name, g.Algorithm, g.Hash))
+			}
+		}
+	}
+	return nil
+}
