@@ -120,7 +120,7 @@ func TestLocalFederationDoesWhatItPrintsAndResumes(t *testing.T) {
 	}
 
 	parent, commands = startLocal(t, dir)
-	paste(t, commands[:1], signature)
+	paste(t, commands[:2], signature, "^Wrote .*frostfed.sig$")
 	awaitOutput(t, filepath.Join(dir, "erin"), "try-101 .*confirmed", "payout", "list")
 	if err := parent.Process.Kill(); err != nil {
 		t.Fatal(err)

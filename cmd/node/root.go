@@ -23,6 +23,9 @@ import (
 // run is the whole program; it returns the exit code.
 func run(ctx context.Context, args []string, env func(string) string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := &cli.App{Env: env, In: stdin, Out: stdout, Err: stderr}
+	if len(args) > 1 && args[0] == "-Y" {
+		return keys.RunForGit(ctx, a, args)
+	}
 	return a.Execute(ctx, rootCmd(a), args)
 }
 

@@ -128,6 +128,8 @@ func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 	alice.run(alice.hintOf(alice.run("sign show xyz", cli.ExitError, "only its proposer")), cli.ExitOK, request)
 	alice.wantJSON("key list", "key show bridge", "key new bridge", "sign list", "sign show "+request)
 
+	testSignFile(t, alice, all[1])
+
 	all[0].run("key retire releases", cli.ExitError, "WARNING: Later committees cannot sign", "not confirmed")
 	together(all, "key retire releases --yes --wait", "approved")
 	alice.run("key show releases", cli.ExitError)

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/crypto/ssh"
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
@@ -101,9 +102,9 @@ func keyShowCmd(a *cli.App) *cobra.Command {
 		Short: "Show a public key",
 		Long: `Show a public key. For a Bitcoin signer key, the command also prints the descriptor and
 addresses; the federation does not track funds at these addresses. An Ed25519 key is also
-printed as PEM.
+printed in OpenSSH's form and as PEM.
 
-JSON: key and addresses (Key and ListAddressesResponse of the API).`,
+JSON: key and addresses (Key and ListAddressesResponse of the API), and openssh.`,
 		Example: "  frostfed key show releases\n  frostfed key show bridge --addresses 10",
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
 			if addresses < 1 || addresses > 500 {
@@ -124,7 +125,7 @@ JSON: key and addresses (Key and ListAddressesResponse of the API).`,
 					return err
 				}
 			}
-			return a.Show(cli.JSONParts{"key": key, "addresses": derived}, func(w io.Writer) {
+			return a.Show(cli.JSONParts{"key": key, "addresses": derived, "openssh": sshText(key)}, func(w io.Writer) {
 				printKey(w, key, n, derived.GetAddresses())
 			})
 		}),
@@ -150,12 +151,22 @@ func optionsText(key *pb.Key, n int) string {
 	return text
 }
 
+// sshText returns a key as in a .pub file of OpenSSH, or "" if it has no such form.
+func sshText(key *pb.Key) string {
+	public, err := sshKey(key)
+	if err != nil {
+		return ""
+	}
+	return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(public)))
+}
+
 func printKey(w io.Writer, key *pb.Key, n int, addresses []*pb.Address) {
 	rows := [][2]string{
 		{"name", cli.IDOf(key.Name)}, {"kind", cli.EnumText(key.Kind, "KIND_")},
 		{"suite", cli.EnumText(key.Suite, "SUITE_")}, {"signing", optionsText(key, n)},
 		{"state", cli.EnumText(key.State, "STATE_")}, {"public key", hex.EncodeToString(key.PublicKey)},
 		{"first committee", cli.UnlessZero(key.FirstCommittee, cli.Count)}, {"descriptor", key.OutputDescriptor},
+		{"openssh", sshText(key)},
 	}
 	for _, address := range addresses {
 		rows = append(rows, [2]string{"address " + cli.Count(address.Index), address.Address})

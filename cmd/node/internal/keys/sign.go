@@ -39,7 +39,7 @@ JSON: SigningRequest of the API.`
 
 // SignCmd returns the command 'frostfed sign'.
 func SignCmd(a *cli.App) *cobra.Command {
-	return cli.Group("sign", "Sign a PSBT or a message with a signer key",
+	return cli.Group("sign", "Sign a file, a PSBT or a message with a signer key", signFileCmd(a),
 		signPSBTCmd(a), signMessageCmd(a), signListCmd(a), signShowCmd(a), signCancelCmd(a), signBitcoindCmd(a))
 }
 
@@ -52,15 +52,13 @@ func withSigning(
 	var keyName, reference, validatorContext, requestID, out string
 	var noWait bool
 	var expires time.Duration
+	addKeyFlags(cmd, &keyName, &reference)
 	f := cmd.Flags()
-	f.StringVar(&keyName, "key", "", "the `NAME` of the signer key")
-	f.StringVar(&reference, "reference", "", "for a key that signs once: the `NAME` of the order that is signed")
 	f.StringVar(&validatorContext, "context", "", "text for the validators, such as an order number; it is not signed")
 	f.StringVarP(&out, "out", "o", "", "write the result to this new `FILE`")
 	f.BoolVar(&noWait, "no-wait", false, "print the request, and do not wait for the result")
 	f.DurationVar(&expires, "expires", 0, "how long the members have to approve (for people by default 24h)")
 	vote.RequestIDFlag(cmd, &requestID, "request")
-	cli.Require(cmd, "key")
 	cmd.MarkFlagsMutuallyExclusive("out", "no-wait")
 	cmd.Long += "\n\n" + howToSign
 	s := new(vote.Session)
@@ -68,10 +66,8 @@ func withSigning(
 		if _, err := os.Lstat(out); err == nil { // before anything is signed
 			return cli.Hinted(fmt.Errorf("%s exists", out), "choose another name, or move it away")
 		}
-		key, err := s.Member.GetKey(s.Submit, &pb.GetKeyRequest{Name: "keys/" + keyName})
-		if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_FOUND) {
-			return cli.Hinted(fmt.Errorf("no key is called %q", keyName), "see 'frostfed key list'")
-		} else if err != nil {
+		key, err := findKey(s, keyName)
+		if err != nil {
 			return err
 		}
 		r := &pb.SigningRequest{Key: key.Name, Reference: reference, Context: []byte(validatorContext)}
@@ -88,7 +84,7 @@ func withSigning(
 		if noWait {
 			return a.Show(r, func(w io.Writer) { vote.PrintSigning(w, r) })
 		}
-		if r, err = awaitEnd(s, r.Name); err != nil {
+		if r, err = awaitEnd(s, r.Name, func() {}); err != nil {
 			return s.RepeatWith(requestID, err)
 		}
 		if err := outcomeError(r); err != nil {
@@ -121,10 +117,26 @@ func openRequest(s *vote.Session, r *pb.SigningRequest, requestID string) (*pb.S
 	return r, err
 }
 
-// awaitEnd returns a request once it has ended.
-func awaitEnd(s *vote.Session, name string) (r *pb.SigningRequest, err error) {
+func addKeyFlags(cmd *cobra.Command, keyName, reference *string) {
+	f := cmd.Flags()
+	f.StringVar(keyName, "key", "", "the `NAME` of the signer key")
+	f.StringVar(reference, "reference", "", "for a key that signs once: the `NAME` of the order that is signed")
+	cli.Require(cmd, "key")
+}
+
+func findKey(s *vote.Session, name string) (*pb.Key, error) {
+	key, err := s.Member.GetKey(s.Submit, &pb.GetKeyRequest{Name: "keys/" + name})
+	if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_FOUND) {
+		return nil, cli.Hinted(fmt.Errorf("no key is called %q", name), "see 'frostfed key list'")
+	}
+	return key, err
+}
+
+// awaitEnd returns a request once it has ended. It calls meanwhile at the start, and then about once a second.
+func awaitEnd(s *vote.Session, name string, meanwhile func()) (r *pb.SigningRequest, err error) {
 	req := &pb.WaitSigningRequestRequest{Name: name, Timeout: &durationpb.Duration{Seconds: 1}}
 	err = s.Await(func() (string, error) {
+		meanwhile()
 		if r, err = s.Member.WaitSigningRequest(s.Ctx, req); err != nil || r.State != pb.SigningRequest_STATE_OPEN {
 			return "", err
 		}

@@ -181,6 +181,7 @@ func (f folder) install() error {
 			return err
 		}
 	}
+	_ = os.Remove(f.program() + ".sig") // an earlier run's signature would make 'sign file' refuse
 	if _, err := os.Stat(f.path(payoutFile)); err == nil {
 		return nil // the user may have edited it
 	}

@@ -115,9 +115,10 @@ func (f folder) things(seated []*member, threshold int, isNew bool, payoutID str
 		return t
 	}
 	sign := f.command(voters[0], "sign message hello --key "+keyName)
+	signFile := f.command(voters[0], "sign file "+cli.QuotePath(f.program())+" --key "+keyName)
 	pay := "payout add " + cli.QuotePath(f.path(payoutFile)) + " --id " + payoutID
 	things := []thing{
-		{"Sign", []string{sign}},
+		{"Sign a message, and a file", []string{sign, signFile}},
 		vote("Pay, with the votes of enough members", pay, " --wait"),
 	}
 	if len(seated) <= threshold || len(seated) < len(founders) {

@@ -12,6 +12,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/signedfile"
 	"github.com/frostfed/frostfed/modules/signer"
 )
 
@@ -229,16 +230,30 @@ func SigningWait(r *pb.SigningRequest) string {
 				v.Member.GetDisplayName(), cli.EnumText(v.Answer, "ANSWER_"), v.Explanation)
 		}
 	}
-	if len(operators) > 0 {
+	if f := fileOf(r); len(operators) > 0 && f != nil && f.Namespace == signedfile.File {
+		// An approval by ID would not check that the copies are equal.
+		text += fmt.Sprintf("; ask the operators of %s to run 'frostfed sign file' on their own copies before %s; "+
+			"if they already have, compare your hashes", cli.RefNames(operators), cli.When(r.ExpireTime))
+	} else if len(operators) > 0 {
 		text += fmt.Sprintf("; ask the operators of %s to run 'frostfed proposal approve %s' before %s",
 			cli.RefNames(operators), cli.Short(cli.IDOf(r.Name)), cli.When(r.ExpireTime))
 	}
 	return text
 }
 
+// fileOf returns nil unless a request is for a signature in OpenSSH's format.
+func fileOf(r *pb.SigningRequest) *signedfile.Subject {
+	return signedfile.Parse(r.GetRfc9591().GetMessage(), r.Context)
+}
+
 func signingSubject(r *pb.SigningRequest) string {
 	if r.EndTime != nil && r.State != pb.SigningRequest_STATE_SIGNED {
 		return "(no longer stored)" // G10
+	}
+	if f := fileOf(r); f != nil && f.Namespace == signedfile.Git {
+		return fmt.Sprintf("a git tag or commit with %s %x", f.Algorithm, f.Hash)
+	} else if f != nil && f.Namespace == signedfile.File {
+		return fmt.Sprintf("a file with %s %x", f.Algorithm, f.Hash)
 	}
 	switch payload := r.Payload.(type) {
 	case *pb.SigningRequest_Bip340_:

@@ -1,0 +1,57 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+	"github.com/frostfed/frostfed/internal/base/signedfile"
+)
+
+// RunForGit acts as git's gpg.ssh.program, and returns the exit code. args are those of ssh-keygen: -Y, an operation,
+// and its arguments. All operations but sign go to the real ssh-keygen.
+func RunForGit(ctx context.Context, a *cli.App, args []string) int {
+	if args[1] == "sign" {
+		root := cli.Group("frostfed", "", gitSignCmd(a))
+		a.Attach(root)
+		return a.Execute(ctx, root, args[1:])
+	}
+	cmd := exec.CommandContext(ctx, "ssh-keygen", args...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = a.In, a.Out, a.Err
+	if err := cmd.Run(); err != nil && !errors.As(err, new(*exec.ExitError)) {
+		fmt.Fprintf(a.Err, "frostfed: error: %v\nfrostfed: hint: install OpenSSH, which verifies signatures\n", err)
+		return cli.ExitError
+	}
+	return cmd.ProcessState.ExitCode()
+}
+
+func gitSignCmd(a *cli.App) *cobra.Command {
+	cmd, s := &cobra.Command{Use: "sign FILE"}, new(fileSigning)
+	cmd.Flags().StringVarP(&s.namespace, "namespace", "n", "", "must be git")
+	cmd.Flags().StringVarP(&s.keyName, "key", "f", "", "git's user.signingKey")
+	cmd.Flags().BoolP("agent", "U", false, "git adds this if user.signingKey is a public key")
+	return vote.WithSession(a, cmd, &s.Session, func(args []string) error {
+		if s.namespace != signedfile.Git {
+			return cli.Usage(errors.New("-Y sign is only for the namespace git"), "use 'frostfed sign file'")
+		}
+		if filepath.IsAbs(s.keyName) {
+			return cli.Usage(errors.New("git's user.signingKey is not the name of a key"), "see 'frostfed key list'")
+		}
+		a.Out = io.Discard // the name of git's temporary file is of no use
+		// Git shows standard error only after a failure, but the user must learn whose approval is missing.
+		if tty, err := os.OpenFile("/dev/tty", os.O_WRONLY, 0); err == nil {
+			defer tty.Close()
+			onTerminal := *a
+			onTerminal.Err, s.App = tty, &onTerminal
+		}
+		return s.sign(args[0])
+	})
+}

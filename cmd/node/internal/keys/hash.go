@@ -1,0 +1,39 @@
+package keys
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+)
+
+// hashStep is the number of bytes between two reports of progress.
+const hashStep = 16 << 20
+
+// hashFile returns a file's SHA-256, in constant memory. For a large file it keeps a line of progress up to date, and
+// erases it at the end.
+func hashFile(ctx context.Context, path string, progress io.Writer) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	h, line := sha256.New(), ""
+	defer func() { fmt.Fprintf(progress, "\r%*s\r", len(line), "") }()
+	for done := int64(hashStep); ctx.Err() == nil; done += hashStep {
+		if _, err := io.CopyN(h, f, hashStep); errors.Is(err, io.EOF) {
+			return h.Sum(nil), nil
+		} else if err != nil {
+			return nil, err
+		}
+		line = fmt.Sprintf("frostfed: hashed %d of %d MB", done/1e6, info.Size()/1e6)
+		fmt.Fprint(progress, "\r", line)
+	}
+	return nil, ctx.Err()
+}

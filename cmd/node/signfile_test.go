@@ -1,0 +1,82 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hiddeco/sshsig"
+	"golang.org/x/crypto/ssh"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/modules/signer"
+)
+
+// testSignFile needs the keys releases and bridge, and validators that put off the context "slow".
+func testSignFile(t *testing.T, alice, bob terminal) {
+	dir := t.TempDir()
+	write := func(name, content string) string {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return `"` + path + `"`
+	}
+	wantRequests := func(want int) {
+		t.Helper()
+		if list := alice.run("sign list", cli.ExitOK).stdout; strings.Count(list, " with sha256 ") != want {
+			t.Fatalf("want %d requests for files:\n%s", want, list)
+		}
+	}
+	const file, git = "sign file --key ", "-Y sign -n git -f "
+	largest := strings.Repeat("a", signer.MaxContext)
+	app := write("app", largest)
+	write("old.sig", "")
+	for _, command := range []string{file, git} {
+		for args, reason := range map[string]string{
+			"bridge " + app:                "needs ed25519",
+			"nothing " + app:               "no key is called",
+			`releases "` + dir + `/gone"`:  "open .*gone",
+			`releases "` + dir + `"`:       "error: read ",
+			"releases " + write("old", ""): "old.sig exists",
+		} {
+			alice.run(command+args, cli.ExitError, reason)
+		}
+	}
+	alice.run(git+"releases "+write("long", largest+"a"), cli.ExitError, "larger than 65536")
+	alice.run(git+app+" -U "+app, cli.ExitUsage, "not the name of a key")
+	alice.run("-Y sign -n file -f releases "+app, cli.ExitUsage, "only for the namespace git")
+	wantRequests(0)
+
+	line := alice.capture(alice.run("key show releases", cli.ExitOK).stdout, `^openssh +(.*)`)
+	public, _, _, _, keyErr := ssh.ParseAuthorizedKey([]byte(line))
+	for namespace, command := range map[string]string{"file": file, "git": git} {
+		for range 2 { // the second run finds the first one's request
+			alice.run(command+"releases "+app, cli.ExitOK)
+			text, readErr := os.ReadFile(filepath.Join(dir, "app.sig"))
+			signature, err := sshsig.Unarmor(text)
+			if err := errors.Join(keyErr, readErr, err, os.Remove(filepath.Join(dir, "app.sig"))); err != nil {
+				t.Fatal(err)
+			}
+			err = sshsig.Verify(strings.NewReader(largest), signature, public, sshsig.HashSHA256, namespace)
+			if err != nil {
+				t.Errorf("%s: %v", namespace, err)
+			}
+		}
+	}
+	wantRequests(2)
+
+	const open = `^(\w+) +open .* a file with`
+	slow := file + "releases " + write("slow", "genuine")
+	alice.timesOut(slow, "stopped waiting")
+	alice.run("sign cancel "+alice.capture(alice.until("sign list", open).stdout, open), cli.ExitOK)
+	alice.timesOut(slow, "stopped waiting")
+	wantRequests(3) // the cancelled one has lost its content
+	write("slow", "tampered")
+	bob.timesOut(slow, `is signing another hash under the name "slow"`)
+	if entries, err := os.ReadDir(dir); len(entries) != 5 {
+		t.Errorf("the folder has %v, %v; want only the test's 5 files", entries, err)
+	}
+}
