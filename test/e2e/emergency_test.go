@@ -48,6 +48,7 @@ func TestGuidesEmergency(t *testing.T) {
 		t.Fatalf("the section has %d blocks of commands, want 3", len(steps))
 	}
 	r := newReading(t)
+	r.startNode()
 	var thief, landlord, miner string
 	for _, address := range []*string{&thief, &landlord, &miner} {
 		r.call(address, "getnewaddress")

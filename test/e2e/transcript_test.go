@@ -24,8 +24,12 @@ import (
 
 const guides = "../../docs/run"
 
+// signingGuide is the page whose readers have a git repository instead of a Bitcoin node.
+const signingGuide = "signing.md"
+
 // readings lists the orders in which TestGuides follows the pages. Each reading begins without a federation.
 var readings = [][]string{
+	{signingGuide},
 	{"bonds.md"},
 	{"pools.md"},
 	{"install.md", "paying.md", "bitcoin-core-wallet.md", "members.md"},
@@ -53,7 +57,8 @@ var (
 //     operators share one working directory, which stands for the files that they send to each other.
 //   - The command must succeed, and must print the lines below it in that order. "…" matches any text. The command is
 //     repeated while it exits with code 3 (not ready) or prints something else.
-//   - A command that ends with "&" runs in the background, and must end before the next page begins.
+//   - A command that ends with "&" runs in the background, and must end before "wait" or the next page.
+//   - RELAY is the address of the relay. "frostfed found" gets the code that the first founder has printed.
 //   - "cat FILE" writes the lines below it into FILE. ADDRESS is the last address that the operator has seen, and ID
 //     is the federation's ID. REQUEST is the last request to sign that the operator has seen in a list.
 //   - A block that begins with "# config.toml of alice" changes settings, and a block that begins with "# /path"
@@ -64,7 +69,13 @@ func TestGuides(t *testing.T) {
 		t.Run(strings.Join(pages, ","), func(t *testing.T) {
 			t.Parallel()
 			r := newReading(t)
-			r.keepMining()
+			if pages[0] == signingGuide {
+				r.step(signingGuide, r.named("alice"), "git init; git config user.name Alice; "+
+					"git config user.email alice@example.org; echo app > app; git add app; git commit -m app", "")
+			} else {
+				r.startNode()
+				r.keepMining()
+			}
 			for _, page := range pages {
 				r.follow(page)
 			}
@@ -87,7 +98,9 @@ func TestGuidesWithNamedPromptsAreRun(t *testing.T) {
 type reading struct {
 	t         *testing.T
 	dir       string
-	node      *kit.Bitcoin
+	node      *kit.Bitcoin // nil before startNode
+	relay     string       // its address
+	code      string       // the founding code
 	operators map[string]*operator
 	examples  *strings.Replacer // replaces the paths and ports of the pages by those of the test
 
@@ -98,7 +111,7 @@ type reading struct {
 type operator struct {
 	*daemons.Member
 	env     []string
-	init    string // the flags that replace the flag --network of init
+	init    string // the flags that init gets instead of --network
 	address string // the last address that a command has printed
 	request string // the same for the ID of a request to sign
 }
@@ -112,7 +125,12 @@ func newReading(t *testing.T) *reading {
 		"127.0.0.1:9472", kit.FreeAddress(t), "127.0.0.1:9482", mirror, "https://pool.example", "http://"+mirror,
 		"backup create", "backup create --work-factor 10", "backup restore", "backup restore --work-factor 10")
 	t.Cleanup(r.background.Wait)
+	return r
+}
 
+// startNode must be called before the first operator appears.
+func (r *reading) startNode() {
+	t := r.t
 	// The signer is a script that a page writes later, so that the node needs no restart.
 	r.node = kit.NewBitcoind(t, "-fallbackfee=0.0001", "-keypool=1", "-signer="+filepath.Join(r.dir, "signer"))
 	r.node.Start(t, daemons.Payee("miner"))
@@ -126,7 +144,6 @@ func newReading(t *testing.T) *reading {
 		t.Fatalf("fund the payer's wallet: %v", err)
 	}
 	r.node.Mine(t, 100)
-	return r
 }
 
 // keepMining gives every transaction six confirmations, also one that arrives while the blocks for another are mined.
@@ -185,10 +202,14 @@ func (r *reading) newOperator(name string) *operator {
 		r.t.Fatal(err)
 	}
 	o := &operator{Member: daemons.NewMember(r.t, frostfed, name, filepath.Join(home, ".frostfed"))}
-	o.init = strings.Join(o.InitArgs(r.node, r.node.Addr, "--listen", freeMultiaddr(r.t))[3:], " ")
 	path := []string{filepath.Dir(frostfed), must(filepath.Abs("testdata")), os.Getenv("PATH")}
-	o.env = append(o.Command().Env, "USER="+name, "HOME="+home, "PATH="+strings.Join(path, ":"),
-		"RPC_ADDRESS="+r.node.Addr,
+	o.env = append(o.Command().Env, "USER="+name, "HOME="+home, "PATH="+strings.Join(path, ":"))
+	if r.node == nil {
+		o.init = "--work-factor 10 --listen " + freeMultiaddr(r.t)
+		return o
+	}
+	o.init = strings.Join(o.InitArgs(r.node, r.node.Addr, "--listen", freeMultiaddr(r.t))[3:], " ")
+	o.env = append(o.env, "RPC_ADDRESS="+r.node.Addr,
 		"RPC_LOGIN="+kit.RPCUser+":"+strings.TrimSpace(string(readFile(r.t, r.node.PasswordFile()))))
 	return o
 }
@@ -248,7 +269,22 @@ func (r *reading) step(page string, operators []*operator, command, want string)
 		}
 		return
 	}
-	if strings.Contains(command, "--federation ID") {
+	switch first := operators[0]; {
+	case command == "wait":
+		r.background.Wait()
+		return
+	case command == "frostfed relay":
+		r.relay = first.StartRelay("--listen", freeMultiaddr(r.t))
+		return
+	case strings.HasPrefix(command, "frostfed found") && strings.Contains(command, "--members"):
+		cmd := first.Command(append(strings.Fields(command)[1:], "--json")...)
+		cmd.Stdin = strings.NewReader("yes\n")
+		first.Launch(cmd)
+		r.code = first.AwaitEvent("code").Code
+		return
+	case command == "frostfed found":
+		command = "(echo " + r.code + "; echo yes) | " + command
+	case strings.Contains(command, "--federation ID"):
 		charter := must(datadir.Dir(operators[0].Dir).Charter())
 		command = strings.Replace(command, "--federation ID", "--federation "+charter.ID().String(), 1)
 	}
@@ -276,9 +312,9 @@ func (r *reading) step(page string, operators []*operator, command, want string)
 // shell repeats a command until it succeeds and prints the lines in want. It answers every question with yes.
 func (r *reading) shell(o *operator, command, want string) (got string, err error) {
 	if strings.HasPrefix(command, "frostfed init") {
-		command = networkFlag.ReplaceAllLiteralString(command, o.init)
+		command = networkFlag.ReplaceAllLiteralString(command, "") + " " + o.init
 	}
-	command = strings.NewReplacer("ADDRESS", o.address, "REQUEST", o.request).Replace(command)
+	command = strings.NewReplacer("ADDRESS", o.address, "REQUEST", o.request, "RELAY", r.relay).Replace(command)
 	ctx, cancel := context.WithTimeout(r.t.Context(), kit.Patience)
 	defer cancel()
 	for {
