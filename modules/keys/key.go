@@ -162,6 +162,9 @@ func (o *Order) form(c *codec.Codec) {
 	codec.Int(c, 8, &o.Proposal)
 }
 
+// order returns what was asked for to make the key, without the number of the proposal.
+func (k *Key) order() Order { return Order{Name: k.Name, Suite: k.Suite, Options: k.Options} }
+
 // Describe names the key with its suite and options, for people.
 func (o Order) Describe() string {
 	text := fmt.Sprintf("the %s signer key %q", suiteName(o.Suite), o.Name)
@@ -169,7 +172,7 @@ func (o Order) Describe() string {
 	case o.Majority:
 		text += ", with which a majority signs"
 	case o.Once:
-		text += ", which signs once for each reference"
+		text += fmt.Sprintf(", which signs once for each reference of the series %q", Series(o.Name))
 	}
 	return text
 }
@@ -177,12 +180,17 @@ func (o Order) Describe() string {
 // Decided returns the order for the live or queued key with that name. For a live key, its Proposal is 0.
 func (m *Module) Decided(name string) (Order, bool) {
 	if i := m.indexOfName(name); i >= 0 {
-		return Order{Name: name, Suite: m.keys[i].Suite, Options: m.keys[i].Options}, true
+		return m.keys[i].order(), true
 	}
 	if i := slices.IndexFunc(m.queue, func(o Order) bool { return o.Name == name }); i >= 0 {
 		return m.queue[i], true
 	}
 	return Order{}, false
+}
+
+// wasRetired reports whether a signer key with this name was ever retired.
+func (m *Module) wasRetired(name string) bool {
+	return slices.ContainsFunc(m.everRetired, func(o Order) bool { return o.Name == name })
 }
 
 // indexOfName returns the index of a live key, or -1.

@@ -56,8 +56,8 @@ type state struct {
 	// retired holds the retired signer keys that the recovery file lists. Only retire changes it.
 	retired []Key
 
-	// retiredNames holds the names of all signer keys that were ever retired. Only retire adds to it.
-	retiredNames []string
+	// everRetired describes all signer keys that were ever retired. Only retire adds to it.
+	everRetired []Order
 
 	// revision increases with each change of keys or retired, other than of Key.Usable and Key.Retired.
 	revision uint64
@@ -81,7 +81,7 @@ type state struct {
 func (s *state) form(c *codec.Codec) {
 	codec.List(c, 4, &s.keys, func(key *Key) { key.form(c) })
 	codec.List(c, 4, &s.retired, func(key *Key) { key.form(c) })
-	codec.List(c, 4, &s.retiredNames, func(name *string) { codec.Bytes(c, 1, name) })
+	codec.List(c, 4, &s.everRetired, func(order *Order) { order.form(c) })
 	codec.List(c, 1, &s.queue, func(order *Order) { order.form(c) })
 	codec.Int(c, 8, &s.ceremonies, &s.revision)
 	formIDs(c, &s.convicted)

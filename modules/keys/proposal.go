@@ -3,7 +3,6 @@ package keys
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
@@ -129,12 +128,12 @@ func (m *Module) checkNewKey(r Proposal) error {
 		return module.Decided(ErrExists)
 	case exists:
 		return fmt.Errorf("%w: %s", ErrExists, decided.Describe())
-	case slices.Contains(m.retiredNames, r.Name):
+	case m.wasRetired(r.Name):
 		return ErrRetired
 	case m.countSignerKeys() >= MaxKeys:
 		return fmt.Errorf("%w: the limit is %d, so retire a key first", ErrLimit, MaxKeys)
 	}
-	return nil
+	return m.checkSeries(r)
 }
 
 // countSignerKeys returns the number of live and queued signer keys.
@@ -143,7 +142,7 @@ func (m *Module) countSignerKeys() int {
 }
 
 func (m *Module) checkRetire(name string) error {
-	if slices.Contains(m.retiredNames, name) {
+	if m.wasRetired(name) {
 		return module.ErrDecided
 	}
 	i := m.indexOfName(name)

@@ -58,6 +58,37 @@ func TestOtherOptionsAreAnotherKey(t *testing.T) {
 	}
 }
 
+// TestAllKeysOfASeriesSignOnceOrNone checks rule K10, whatever has become of the earlier key.
+func TestAllKeysOfASeriesSignOnceOrNone(t *testing.T) {
+	inSeries := map[string]bool{
+		"pay": true, "pay/2": true, "pay/02": true, "pay/1/2": true,
+		"pay2": false, "pay/": false, "pay/v2": false, "pay/eu/1": false,
+	}
+	for _, fate := range []string{"queued", "live", "retired"} {
+		for i := range 4 {
+			first, second := Key{Name: "pay/1", Kind: Signer, Options: Options{Once: i&1 != 0}}, Options{Once: i&2 != 0}
+			m := New(nil, nil)
+			switch m.keys = []Key{first}; fate {
+			case "queued":
+				m.keys, m.queue = nil, []Order{first.order()}
+			case "retired":
+				m.retire(0)
+				m.retired = nil // as after MaxKeys further retirements
+				if err := m.Restore(m.Snapshot()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for name, isInSeries := range inSeries {
+				err := m.checkNewKey(Proposal{Name: name, Options: second})
+				want := isInSeries && first.Options != second
+				if (err != nil) != want || want && !strings.Contains(err.Error(), `one series with "pay/1"`) {
+					t.Errorf("%q with %+v after a %s key with %+v: %v", name, second, fate, first.Options, err)
+				}
+			}
+		}
+	}
+}
+
 // TestOnlySignerKeysCountTowardsTheLimit checks rule K8: changes of members cannot use up the room for signer keys.
 func TestOnlySignerKeysCountTowardsTheLimit(t *testing.T) {
 	s := steadyStage(t)
@@ -159,10 +190,13 @@ func TestDescribeShowsNameAndSuite(t *testing.T) {
 	var r Reactor
 	ed := func(options Options) []byte { return NewKeyProposal("b", rfc9591.Ed25519, options) }
 	for want, proposal := range map[string][]byte{
-		`make the bitcoin signer key "a"`:                                      NewKeyProposal("a", Bitcoin, Options{}),
-		`make the ed25519 signer key "b", with which a majority signs`:         ed(Options{Majority: true}),
-		`make the ed25519 signer key "b", which signs once for each reference`: ed(Options{Once: true}),
-		`retire the key "c", which later committees will be unable to use`:     RetireProposal("c"),
+		`make the bitcoin signer key "a"`:                              NewKeyProposal("a", Bitcoin, Options{}),
+		`make the ed25519 signer key "b", with which a majority signs`: ed(Options{Majority: true}),
+
+		`make the ed25519 signer key "b", which signs once for each reference of the series "b"`: ed(Options{
+			Once: true,
+		}),
+		`retire the key "c", which later committees will be unable to use`: RetireProposal("c"),
 	} {
 		if got := r.Describe(proposal); got != want {
 			t.Errorf("Describe = %q, want %q", got, want)
