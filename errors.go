@@ -36,6 +36,8 @@ var (
 	ErrOptions       = keys.ErrOptions         // the options of a new key exclude each other
 	ErrInvalid       = signer.ErrInvalid       // the request to sign is malformed or too large
 	ErrIdempotency   = signer.ErrIdempotency   // the idempotency key belongs to a different request
+	ErrReference     = signer.ErrReference     // with ErrInvalid: the reference is malformed, so nothing was signed
+	ErrOvertaken     = signer.ErrOvertaken     // the reference is too old for ever, and may have been signed
 )
 
 // Reasons why a member has stopped; see [Member.Err].

@@ -159,7 +159,7 @@ func ExampleWithReference() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	order := frostfed.WithReference("order 1042")
+	order := frostfed.WithReference("1042")
 	signature, err := key.Sign(ctx, message, order)
 	if lost, ok := errors.AsType[*frostfed.SupersededError](err); ok && lost.Winner.Kind == frostfed.KindRaw {
 		message = lost.Winner.Message // a rival has won, and its proposer may be dead

@@ -152,7 +152,7 @@ func (k *Key) sign(ctx context.Context, payload signer.Payload, opts []SignOptio
 	}
 	result, err := k.member.inner.Sign(ctx, params)
 	if winner, ok := errors.AsType[member.SupersededError](err); ok {
-		won := signer.Request{ID: winner.ID, Key: params.Key, Reference: params.Reference, Payload: winner.Payload}
+		won := signer.Request{ID: winner.ID, Key: winner.Key, Reference: params.Reference, Payload: winner.Payload}
 		r, _ := newRequest(signer.Validate{Request: won}, "") // the voters have decoded the payload
 		r.Message, r.Path, r.Deadline = bytes.Clone(r.Message), slices.Clone(r.Path), time.Time{}
 		return nil, &SupersededError{Winner: r}
@@ -164,13 +164,14 @@ func (k *Key) sign(ctx context.Context, payload signer.Payload, opts []SignOptio
 // have died, so ask for the winner's signature if you need it.
 type SupersededError struct {
 	// Winner has the ID, Key and Reference of the request that won. It also has Kind, Path, and Message or PSBT, as
-	// long as the payload is among the key's newest 32 MiB.
+	// long as the payload is among the series' newest 32 MiB, unless another key of the series has won.
 	Winner Request
 }
 
 // Error names the reference and the request that won.
 func (e *SupersededError) Error() string {
-	return fmt.Sprintf("the reference %q is bound to the payload of request %s", e.Winner.Reference, e.Winner.ID)
+	w := &e.Winner
+	return fmt.Sprintf("the reference %q is bound to request %s for the key %q", w.Reference, w.ID, w.Key)
 }
 
 // A SignOption changes a request to sign.
@@ -181,9 +182,13 @@ func WithContext(data []byte) SignOption {
 	return SignOption{func(p *signer.RequestParams) { p.Context = data }}
 }
 
-// WithReference names the thing to be signed, such as an order, in up to 128 bytes of printable text. A key made
-// [WithOnce] needs it, and no other key takes it. The first payload that the members decide for a reference wins for
-// ever. Any member can then have that payload signed without validators, and gets a [*SupersededError] for any other.
+// WithReference names the thing to be signed, such as an order, as NUMBER or NUMBER/TEXT in up to 128 printable bytes.
+// The number is decimal without leading zeros, grows with time, and never changes for one order. A key made [WithOnce]
+// needs a reference, and no other key takes one; see [ErrReference].
+//
+// The first payload that the members decide for a reference wins for ever. Any member can then have that payload signed
+// without validators, and gets a [*SupersededError] for any other. Once the key's series has 100,000 higher references,
+// every payload gives [ErrOvertaken].
 func WithReference(reference string) SignOption {
 	return SignOption{func(p *signer.RequestParams) { p.Reference = reference }}
 }

@@ -314,7 +314,7 @@ func TestRacingOrdersAreEachSignedOnce(t *testing.T) {
 	keys := []*frostfed.Key{keyAt(t, c.Member(names[0]), "orders"), keyAt(t, c.Member(names[1]), "orders")}
 	var signed [orders][2][]byte
 	must(t, "sign", errors.Join(together(2*orders, func(i int) error {
-		key, reference := keys[i%2], fmt.Sprint("order ", i/2)
+		key, reference := keys[i%2], fmt.Sprint(i/2)
 		message, order := hash(reference+names[i%2]), frostfed.WithReference(reference)
 		signature, err := key.Sign(ctx, message, order)
 		if lost, ok := errors.AsType[*frostfed.SupersededError](err); ok {

@@ -86,6 +86,7 @@ func WithSuite(suite Suite) KeyOption {
 func WithMajority() KeyOption { return KeyOption{func(s *member.KeySpec) { s.Majority = true }} }
 
 // WithOnce makes a key sign at most one payload for each reference; see [WithReference]. It excludes [WithMajority].
+// The keys "NAME", "NAME/2" and so on are a series: they share their references, and all need this option.
 func WithOnce() KeyOption { return KeyOption{func(s *member.KeySpec) { s.Once = true }} }
 
 // Keys returns the keys that can sign, oldest first.

@@ -32,8 +32,9 @@ type Request struct {
 	// transaction that you would refuse as a PSBT.
 	Kind Kind
 
-	// Reference is what the proposer gave to [WithReference]. It is set exactly if the key signs once. Check that it
-	// belongs to the payload, and accept only one spelling, or an order can be signed again under a new reference.
+	// Reference is what the proposer gave to [WithReference]. It is set exactly if the key signs once. Derive all of it
+	// from an order in your own books. Otherwise an order can be signed again under a new reference, and huge numbers
+	// can close the key's series for ever.
 	Reference string
 
 	// Message is what is signed, for KindRaw and KindMessage.

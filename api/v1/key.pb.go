@@ -212,7 +212,8 @@ type Key struct {
 	Suite Suite `protobuf:"varint,3,opt,name=suite,proto3,enum=frostfed.v1.Suite" json:"suite,omitempty"`
 	// Whether the key's threshold t is more than half of the members, such as 3 of 5, instead of two thirds.
 	Majority bool `protobuf:"varint,8,opt,name=majority,proto3" json:"majority,omitempty"`
-	// Whether the key signs at most one payload for each reference.
+	// Whether the key signs at most one payload for each reference. The keys NAME, NAME/2 and so on are a series, and
+	// share their references.
 	Once bool `protobuf:"varint,9,opt,name=once,proto3" json:"once,omitempty"`
 	// The progress of the key's generation. The fields below are set from STATE_USABLE on.
 	State Key_State `protobuf:"varint,4,opt,name=state,proto3,enum=frostfed.v1.Key_State" json:"state,omitempty"`
@@ -223,8 +224,11 @@ type Key struct {
 	// The number of the first committee that held the key. Any t members of that committee, or of a later committee, can
 	// sign with the key for ever if they keep their shares.
 	FirstCommittee int64 `protobuf:"varint,7,opt,name=first_committee,json=firstCommittee,proto3" json:"first_committee,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// For a key that signs once: the highest reference that its series has forgotten, or empty. A series remembers its
+	// 100,000 highest references. A request for this reference or a lower one ends in STATE_OVERTAKEN.
+	LowWatermark  string `protobuf:"bytes,10,opt,name=low_watermark,json=lowWatermark,proto3" json:"low_watermark,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Key) Reset() {
@@ -318,6 +322,13 @@ func (x *Key) GetFirstCommittee() int64 {
 		return x.FirstCommittee
 	}
 	return 0
+}
+
+func (x *Key) GetLowWatermark() string {
+	if x != nil {
+		return x.LowWatermark
+	}
+	return ""
 }
 
 // A Taproot address without scripts, as in BIP 86.
@@ -690,7 +701,7 @@ var File_frostfed_v1_key_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_key_proto_rawDesc = "" +
 	"\n" +
-	"\x15frostfed/v1/key.proto\x12\vfrostfed.v1\"\xf1\x03\n" +
+	"\x15frostfed/v1/key.proto\x12\vfrostfed.v1\"\x96\x04\n" +
 	"\x03Key\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12)\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x15.frostfed.v1.Key.KindR\x04kind\x12(\n" +
@@ -701,7 +712,9 @@ const file_frostfed_v1_key_proto_rawDesc = "" +
 	"\n" +
 	"public_key\x18\x05 \x01(\fR\tpublicKey\x12+\n" +
 	"\x11output_descriptor\x18\x06 \x01(\tR\x10outputDescriptor\x12'\n" +
-	"\x0ffirst_committee\x18\a \x01(\x03R\x0efirstCommittee\"@\n" +
+	"\x0ffirst_committee\x18\a \x01(\x03R\x0efirstCommittee\x12#\n" +
+	"\rlow_watermark\x18\n" +
+	" \x01(\tR\flowWatermark\"@\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rKIND_TREASURY\x10\x01\x12\x0f\n" +

@@ -44,6 +44,8 @@ const (
 	SigningRequest_STATE_FAILED SigningRequest_State = 6
 	// The key signs once, and the members have chosen another payload for the reference; see winner.
 	SigningRequest_STATE_SUPERSEDED SigningRequest_State = 7
+	// The reference is too old to be signed, and may have been signed before; see Key.low_watermark.
+	SigningRequest_STATE_OVERTAKEN SigningRequest_State = 8
 )
 
 // Enum value maps for SigningRequest_State.
@@ -57,6 +59,7 @@ var (
 		5: "STATE_CANCELLED",
 		6: "STATE_FAILED",
 		7: "STATE_SUPERSEDED",
+		8: "STATE_OVERTAKEN",
 	}
 	SigningRequest_State_value = map[string]int32{
 		"STATE_UNSPECIFIED": 0,
@@ -67,6 +70,7 @@ var (
 		"STATE_CANCELLED":   5,
 		"STATE_FAILED":      6,
 		"STATE_SUPERSEDED":  7,
+		"STATE_OVERTAKEN":   8,
 	}
 )
 
@@ -108,7 +112,8 @@ const (
 	SigningRequest_BRAKE_IN_FORCE SigningRequest_Brake = 1
 	// This member's vote may still bind the reference, or other members may not know of the cancellation yet.
 	SigningRequest_BRAKE_PENDING SigningRequest_Brake = 2
-	// The request is signed, or its reference is bound to its payload, so that a new request needs no approval.
+	// The request is signed, or its reference is bound to its payload, so that a new request needs no approval. Or
+	// the reference is overtaken, and may have been signed.
 	SigningRequest_BRAKE_TOO_LATE SigningRequest_Brake = 3
 )
 
@@ -256,10 +261,12 @@ type SigningRequest struct {
 	// When the request ended.
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	// Required by a key that signs once, and refused by any other: the name of the thing to be signed, such as an order
-	// number, in up to 128 bytes of printable text. The key signs at most one payload for it, however often it is asked.
+	// number. It is NUMBER or NUMBER/TEXT in up to 128 printable bytes. The number is decimal without leading zeros, and
+	// grows with time. The key's series signs at most one payload for it, however often it is asked.
 	Reference string `protobuf:"bytes,18,opt,name=reference,proto3" json:"reference,omitempty"`
 	// In STATE_SUPERSEDED: the name, key, reference and payload of the request that won. Give it to CreateSigningRequest
-	// to get its signature. The payload is missing once it is no longer among the key's newest 32 MiB.
+	// to get its signature. The payload is missing if another key has won, or once it is no longer among the series'
+	// newest 32 MiB. The whole field is missing once the reference is overtaken.
 	Winner *SigningRequest `protobuf:"bytes,19,opt,name=winner,proto3" json:"winner,omitempty"`
 	// Set by CancelSigningRequest, in STATE_CANCELLED, and in STATE_OPEN while this member is paused or its operator has
 	// refused.
@@ -1839,7 +1846,7 @@ var File_frostfed_v1_signing_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\n" +
-	"\x19frostfed/v1/signing.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xef\f\n" +
+	"\x19frostfed/v1/signing.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x16frostfed/v1/wait.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x84\r\n" +
 	"\x0eSigningRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x127\n" +
 	"\x05state\x18\x02 \x01(\x0e2!.frostfed.v1.SigningRequest.StateR\x05state\x12\x10\n" +
@@ -1883,7 +1890,7 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\x04Psbt\x12\x12\n" +
 	"\x04psbt\x18\x01 \x01(\fR\x04psbt\x1a#\n" +
 	"\aRfc9591\x12\x18\n" +
-	"\amessage\x18\x01 \x01(\fR\amessage\"\xa3\x01\n" +
+	"\amessage\x18\x01 \x01(\fR\amessage\"\xb8\x01\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x0e\n" +
 	"\n" +
@@ -1893,7 +1900,8 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\rSTATE_EXPIRED\x10\x04\x12\x13\n" +
 	"\x0fSTATE_CANCELLED\x10\x05\x12\x10\n" +
 	"\fSTATE_FAILED\x10\x06\x12\x14\n" +
-	"\x10STATE_SUPERSEDED\x10\a\"Y\n" +
+	"\x10STATE_SUPERSEDED\x10\a\x12\x13\n" +
+	"\x0fSTATE_OVERTAKEN\x10\b\"Y\n" +
 	"\x05Brake\x12\x15\n" +
 	"\x11BRAKE_UNSPECIFIED\x10\x00\x12\x12\n" +
 	"\x0eBRAKE_IN_FORCE\x10\x01\x12\x11\n" +

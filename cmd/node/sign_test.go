@@ -114,6 +114,7 @@ func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 
 	together(all, "key new orders --once --wait", "The key can sign")
 	alice.run("sign message first --key orders", cli.ExitError, "signs once for each reference")
+	alice.run("sign message first --key orders --reference 07", cli.ExitError, "signed nothing.*leading zeros")
 	all[1].run("sign message first --key orders --reference 7", cli.ExitOK, "^smp")
 	loss := alice.run("sign message second --key orders --reference 7", cli.ExitRefused, "superseded")
 	alice.run(alice.hintOf(loss), cli.ExitOK, `^winner +\w+ message "first"`, "^reference +7")

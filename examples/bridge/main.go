@@ -8,6 +8,7 @@ import (
 	"io"
 	"log"
 	"os"
+	"regexp"
 
 	"github.com/btcsuite/btcd/btcec/v2"
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
@@ -23,6 +24,9 @@ const (
 	refundDelay = 144   // blocks
 	fee         = 1_000 // satoshis
 )
+
+// series matches the bridge's key and its successors. Any other key would sign old orders again.
+var series = regexp.MustCompile(`^bridge(/[0-9]+)?$`)
 
 // newTree returns the leaves of a deposit: 0 for the federation and 1 for the refund. Both keys are x-only.
 func newTree(federation, user []byte) (*txscript.IndexedTapScriptTree, error) {
@@ -43,10 +47,11 @@ type order struct {
 // validator returns the policy of a member that looks up orders in its own book. The reference is the order's number.
 func validator(lookUp func(number string) (order, bool)) frostfed.Validator {
 	return func(_ context.Context, r frostfed.Request) error {
-		if r.Key != "bridge" || r.Kind != frostfed.KindPSBT { // a raw hash could be the sighash of any transaction
+		// A raw hash could be the sighash of any transaction.
+		if !series.MatchString(r.Key) || r.Kind != frostfed.KindPSBT {
 			return errors.New("only withdrawals are signed here")
 		}
-		o, found := lookUp(r.Reference)
+		o, found := lookUp(r.Reference) // all of it, so that neither "7/x" nor a huge number passes
 		switch tx := r.PSBT.UnsignedTx; {
 		case !found:
 			return frostfed.Later("the order is not in my book yet")

@@ -78,8 +78,8 @@ func TestValidators(t *testing.T) {
 		validate := validator(books.of(name))
 		cfg.Validator = func(ctx context.Context, r frostfed.Request) error {
 			err := validate(ctx, r)
-			if o, ok := books.of("member1")("late"); ok { // the order reaches this book only after the request
-				books.add("late", o, name)
+			if o, ok := books.of("member1")("8"); ok { // the order reaches this book only after the request
+				books.add("8", o, name)
 			}
 			return err
 		}
@@ -120,9 +120,24 @@ func TestValidators(t *testing.T) {
 	})
 
 	t.Run("members sign once the order has reached their books", func(t *testing.T) {
-		books.add("late", order{d, payment()}, "member1")
-		if _, err := withdraw(t.Context(), key, d.spend(0, payment()), "late"); err != nil {
+		books.add("8", order{d, payment()}, "member1")
+		if _, err := withdraw(t.Context(), key, d.spend(0, payment()), "8"); err != nil {
 			t.Errorf("withdraw: %v", err)
 		}
+	})
+
+	t.Run("a successor key signs only new orders", func(t *testing.T) {
+		books.add("9", order{d, payment()}, c.Names()...)
+		must(withdraw(t.Context(), key, d.spend(0, payment()), "9"))
+		successor := c.Key("bridge/2", frostfed.WithOnce())
+		tree := must(newTree(successor.PublicKey(), schnorr.SerializePubKey(unspendable)))
+		moved := deposit{tree: tree, outpoint: wire.OutPoint{Index: 2}, output: wire.NewTxOut(50_000, scriptOf(tree))}
+		books.add("9", order{moved, payment()}, c.Names()...)
+		_, err := withdraw(t.Context(), successor, moved.spend(0, payment()), "9")
+		if lost, ok := errors.AsType[*frostfed.SupersededError](err); !ok || lost.Winner.Key != "bridge" {
+			t.Errorf("withdraw: error = %v, want the old key as the winner", err)
+		}
+		books.add("10", order{moved, payment()}, c.Names()...)
+		must(withdraw(t.Context(), successor, moved.spend(0, payment()), "10"))
 	})
 }

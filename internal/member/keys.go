@@ -49,6 +49,17 @@ func (m *Member) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
 	})
 }
 
+// LowWatermarks returns [signer.Reactor.LowWatermark] for the name of each live key.
+func (m *Member) LowWatermarks(ctx context.Context) (map[string]string, error) {
+	return query(ctx, m, func(t Turn) (map[string]string, error) {
+		watermarks := make(map[string]string)
+		for _, key := range t.Keys.Keys() {
+			watermarks[key.Name] = t.Signer.LowWatermark(key.Name)
+		}
+		return watermarks, nil
+	})
+}
+
 // A KeySpec is what the caller of [Member.Key] asks for. The zero value is a Bitcoin key without options.
 type KeySpec struct {
 	Suite keys.Suite

@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -268,6 +269,43 @@ func TestOnlyAdmittedNodesGetTheHistory(t *testing.T) {
 			if err != nil || (history != nil) != want {
 				t.Errorf("History for node %d = %d bytes, %v; want an answer: %t", asker, len(history), err, want)
 			}
+		}
+	})
+}
+
+// TestOvertakenReferenceHasItsOwnError checks rule G22, also for the retry of a request that was superseded before.
+func TestOvertakenReferenceHasItsOwnError(t *testing.T) {
+	configure := func(cfg *LoopConfig) {
+		cfg.Core.Tuning.KeepBindings = 1
+		cfg.Validator = func(context.Context, signer.Validate, string) signer.Verdict {
+			return signer.Verdict{Vote: signer.Approve}
+		}
+	}
+	inFederationWith(t, nil, configure, func(t *testing.T, f *federation) {
+		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
+			_, err := n.Key(ctx, "key", &KeySpec{Options: keys.Options{Once: true}})
+			return err
+		})
+		sign := func(reference, text string) error {
+			payload := signer.Payload{Kind: signer.BIP322, Data: []byte(text)}
+			p := signer.RequestParams{Key: "key", Reference: reference, Payload: payload, IdempotencyKey: text}
+			_, err := f.nodes[0].Sign(f.context(), p)
+			return err
+		}
+		f.must(sign("7", "winner"))
+		if err := sign("7", "loser"); !errors.As(err, new(SupersededError)) {
+			t.Errorf("Sign of a rival = %v, want it superseded", err)
+		}
+		f.must(sign("8", "next"))
+		for text, want := range map[string]error{
+			"winner": nil, "loser": signer.ErrOvertaken, "late": signer.ErrOvertaken,
+		} {
+			if err := sign("7", text); !errors.Is(err, want) {
+				t.Errorf("Sign(%q) = %v, want %v", text, err, want)
+			}
+		}
+		if got, err := f.nodes[0].LowWatermarks(f.context()); got["key"] != "7" {
+			t.Errorf("LowWatermarks = %v, %v; want 7 for the key", got, err)
 		}
 	})
 }

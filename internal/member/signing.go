@@ -170,7 +170,10 @@ func (m *Member) Sign(ctx context.Context, p signer.RequestParams) ([]byte, erro
 		return status.Result, nil
 	case signer.Refused:
 		return nil, fmt.Errorf("%w: %s%s", ErrRefused, status.Reason, m.objections(status))
-	case signer.Superseded:
+	case signer.Superseded, signer.Overtaken:
+		if status.Winner.Key == "" { // also if a retry finds a superseded request that was overtaken since
+			return nil, signer.ErrOvertaken
+		}
 		return nil, SupersededError(status.Winner)
 	case signer.Open, signer.Expired, signer.Cancelled, signer.Failed:
 	}

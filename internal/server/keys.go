@@ -36,7 +36,11 @@ func (s *service) GetKey(ctx context.Context, request *pb.GetKeyRequest) (*pb.Ke
 	if err != nil {
 		return nil, err
 	}
-	return s.newKey(key), nil
+	watermarks, err := s.member.LowWatermarks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return s.newKey(key, watermarks[key.Name]), nil
 }
 
 func (s *service) ListKeys(ctx context.Context, request *pb.ListKeysRequest) (*pb.ListKeysResponse, error) {
@@ -52,7 +56,12 @@ func (s *service) ListKeys(ctx context.Context, request *pb.ListKeysRequest) (*p
 		// A federation that only signs has treasury keys too, but they hold nothing.
 		all = slices.DeleteFunc(all, func(k keys.Key) bool { return k.Kind == keys.Treasury })
 	}
-	p.addByName(protocols.Map(all, s.newKey), (*pb.Key).GetName)
+	watermarks, err := s.member.LowWatermarks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	convert := func(key keys.Key) *pb.Key { return s.newKey(key, watermarks[key.Name]) }
+	p.addByName(protocols.Map(all, convert), (*pb.Key).GetName)
 	return &pb.ListKeysResponse{Keys: p.items, NextPageToken: p.next}, nil
 }
 
@@ -116,10 +125,10 @@ func (s *service) key(ctx context.Context, name string) (keys.Key, error) {
 }
 
 // newKey converts a key. It shows the public key only once people may rely on the key (K6).
-func (s *service) newKey(key keys.Key) *pb.Key {
+func (s *service) newKey(key keys.Key, watermark string) *pb.Key {
 	out := &pb.Key{
 		Name: keyCollection + key.Name, Kind: enumOf[pb.Key_Kind]("KIND_", key.Kind.String()), Suite: suites[key.Suite],
-		Majority: key.Majority, Once: key.Once,
+		Majority: key.Majority, Once: key.Once, LowWatermark: watermark,
 	}
 	switch {
 	case key.Public == nil:

@@ -159,7 +159,7 @@ func signingQuery(p *page[*pb.SigningRequest]) (q signer.Query, err error) {
 		q.AwaitsOperator, q.State = true, signer.Open
 	}
 	if c, ok := p.filter["state"]; ok {
-		for state := signer.Open; state <= signer.Superseded; state++ {
+		for state := signer.Open; state <= signer.Overtaken; state++ {
 			if signingState(state).Number() == c.value.Enum() {
 				q.State = state
 			}
@@ -201,9 +201,9 @@ func (r roster) signingRequest(status signer.Status) *pb.SigningRequest {
 		out.Verdicts = append(out.Verdicts, &pb.Verdict{Member: r.ref(v.Member), Answer: answer, Explanation: v.Reason})
 	}
 	setPayload(out, status.Payload)
-	if status.State == signer.Superseded {
+	if status.Winner.Key != "" {
 		name := signingCollection + status.Winner.ID.String()
-		out.Winner = &pb.SigningRequest{Name: name, Key: out.Key, Reference: out.Reference}
+		out.Winner = &pb.SigningRequest{Name: name, Key: keyCollection + status.Winner.Key, Reference: out.Reference}
 		setPayload(out.Winner, status.Winner.Payload)
 	}
 	return out

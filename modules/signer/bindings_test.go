@@ -5,9 +5,14 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -45,16 +50,52 @@ func TestBindingsOutliveTheirPayloads(t *testing.T) {
 		n.cluster.decide(bindMotion(i, payload(i)), n)
 	}
 	n.cfg.Module.Store(env)
-	m := New(n)
+	m := New(n, 0)
 	if err := errors.Join(m.Restore(n.cfg.Module.Snapshot()), m.Load(env)); err != nil {
 		t.Fatal(err)
 	}
-	public := appPublic.SerializeCompressed()
 	for i := range count {
-		b, isBound := m.bindings.get(public, fmt.Sprint(i))
-		isKept := bytes.Equal(m.bindings.payload(public, b).Data, payload(i).Data)
+		b, isBound := m.bindings.get("app", fmt.Sprint(i))
+		isKept := bytes.Equal(m.bindings.payload(b).Data, payload(i).Data)
 		if !isBound || isKept != (i >= dropped) {
 			t.Errorf("reference %d: bound: %v, payload kept: %v", i, isBound, isKept)
+		}
+	}
+}
+
+// TestSeriesKeepsItsHighestBindings checks rule G22 against a model. References arrive in any order at two keys of one
+// series and at its neighbours, and each step starts from a snapshot.
+func TestSeriesKeepsItsHighestBindings(t *testing.T) {
+	const window = 3
+	ascending := []string{
+		"0", "7", "7/10", "7/2", "7/é", "9", "10", "10/ ", "70", "18446744073709551616",
+		strings.Repeat("9", MaxReference),
+	}
+	names := [][]string{{"pay", "pay/2"}, {"pay/eu"}, {"pay2"}, {strings.Repeat("p", keys.MaxName)}} // by series
+	for seed := range uint64(20) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		m, env := New(nil, window), &blobEnv{blobs: make(map[module.Hash][]byte)}
+		bound := make([][]int, len(names)) // indexes into ascending, in order
+		for range 100 {
+			s, i := random.IntN(len(names)), random.IntN(len(ascending))
+			key, dropped := names[s][random.IntN(len(names[s]))], len(bound[s])-window
+			isOvertaken := dropped > 0 && i <= bound[s][dropped-1]
+			b, isUsed := m.bindings.get(key, ascending[i])
+			if isUsed != (isOvertaken || slices.Contains(bound[s], i)) || isUsed && b.isOvertaken() != isOvertaken {
+				t.Fatalf("seed %d: reference %d at %s after %v: used: %v by %q", seed, i, key, bound[s], isUsed, b.key)
+			}
+			if !isUsed {
+				m.bindings.bind(bindProposal{key: key, reference: ascending[i]}, m.window)
+				bound[s] = append(bound[s], i)
+				slices.Sort(bound[s])
+			}
+			m.Store(env)
+			if err := errors.Join(m.Restore(m.Snapshot()), m.Load(env)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := m.bindings.byReference.Len(); got > window*len(names) {
+			t.Errorf("seed %d: %d bindings are kept, want at most %d of each series", seed, got, window)
 		}
 	}
 }
@@ -79,8 +120,10 @@ func BenchmarkEntryWithABinding(b *testing.B) {
 	for _, count := range []int{1000, 100_000} {
 		b.Run(fmt.Sprint(count), func(b *testing.B) {
 			m, env := newOnceCluster(b, 1).nodes[0].cfg.Module, &blobEnv{blobs: make(map[module.Hash][]byte)}
+			number := 0
 			bind := func() {
-				motion := bindMotion(m.bindings.byReference.Len(), hashRequest("a").Payload)
+				number++
+				motion := bindMotion(number, hashRequest("a").Payload)
 				if err := m.Decide(env, motion); err != nil {
 					b.Fatal(err)
 				}
@@ -97,5 +140,42 @@ func BenchmarkEntryWithABinding(b *testing.B) {
 				clear(env.blobs)
 			}
 		})
+	}
+}
+
+// BenchmarkHeapOfASeries measures the live heap of the module and its blobs, which are all that a member keeps in
+// memory of a finished request (G10). It fails if the heap grows once the window is full (G22).
+func BenchmarkHeapOfASeries(b *testing.B) {
+	const perEntry = 100
+	payload, random := hashRequest("a").Payload, rand.New(rand.NewPCG(1, 1))
+	for b.Loop() {
+		m, env := newOnceCluster(b, 1).nodes[0].cfg.Module, &blobEnv{blobs: make(map[module.Hash][]byte)}
+		count := 0
+		heapAt := func(references int) float64 {
+			for ; count < references; count += perEntry {
+				for _, i := range random.Perm(perEntry) {
+					if err := m.Decide(env, bindMotion(count+i, payload)); err != nil {
+						b.Fatal(err)
+					}
+				}
+				m.Store(env)
+				kept := make(map[module.Hash][]byte, len(env.blobs))
+				for _, hash := range m.Blobs() {
+					kept[hash] = env.blobs[hash]
+				}
+				env.blobs = kept
+			}
+			var stats runtime.MemStats
+			runtime.GC()
+			runtime.ReadMemStats(&stats)
+			runtime.KeepAlive(m)
+			runtime.KeepAlive(env)
+			heap := float64(stats.HeapAlloc) / (1 << 20)
+			b.ReportMetric(heap, fmt.Sprint("MiB-at-", references))
+			return heap
+		}
+		if early, late := heapAt(150_000), heapAt(650_000); late > 1.05*early {
+			b.Errorf("the heap grows from %.1f to %.1f MiB", early, late)
+		}
 	}
 }

@@ -16,7 +16,7 @@ type Brake uint8
 const (
 	InForce Brake = iota + 1 // this member adds nothing more to the request
 	Pending                  // its vote for the binding may still count, or others may not know of the cancellation
-	TooLate                  // the request is signed, or its reference is bound to its payload
+	TooLate                  // the request is signed, or its reference is bound to its payload or overtaken
 )
 
 // String returns the name of the state in lower case.
@@ -63,9 +63,9 @@ func (r *Reactor) isBraked(local module.Local, e *entry) bool {
 
 // brake returns the state of a brake on a request, which may have ended.
 func (r *Reactor) brake(local module.Local, e *entry) Brake {
-	b, isBound := r.cfg.Module.bindings.get(e.PublicKey, e.Reference)
+	b, isBound := r.cfg.Module.bindings.get(e.Key, e.Reference)
 	switch isOpen := e.review != nil; {
-	case isBound && b.request == e.ID,
+	case isBound && (b.request == e.ID || b.isOvertaken()),
 		isOpen && (e.review.signatures != nil || r.standing(e) == won),
 		!isOpen && (e.own.state == Signed || e.own.reason == reasonCancelledLate):
 		return TooLate

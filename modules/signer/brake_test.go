@@ -157,7 +157,7 @@ func (d *drill) wantSigned(when string, want bool) {
 	d.advanceLog()
 	d.run(minute)
 	status := must(d.proposer.reactor.Get(d.proposer, d.id))
-	_, isBound := d.n.cfg.Module.bindings.get(status.PublicKey, "7")
+	_, isBound := d.n.cfg.Module.bindings.get(status.Key, "7")
 	if (status.State == Signed) != want || isBound != (d.isOnce && want || d.stage == "bound") {
 		d.Fatalf("%s: the request is %v, and bound: %v; want it signed: %v", when, status.State, isBound, want)
 	}

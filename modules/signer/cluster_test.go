@@ -105,7 +105,7 @@ func newCluster(tb testing.TB, members, nodes int) *cluster {
 			cluster: c, id: module.MemberID(fmt.Sprintf("member %02d", i)), disk: make(map[string][]byte),
 			keys: testKeys(), validator: always(Approve, ""),
 		}
-		n.cfg = Config{Keys: n, Module: New(n), HasValidator: true, Shelf: n.disk.Seek}
+		n.cfg = Config{Keys: n, Module: New(n, 0), HasValidator: true, Shelf: n.disk.Seek}
 		c.nodes = append(c.nodes, n)
 	}
 	for _, n := range c.nodes {

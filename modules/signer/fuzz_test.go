@@ -124,7 +124,7 @@ func FuzzStart(f *testing.F) {
 			_, _, _ = n.reactor.List(n, Query{})
 			n.wantConsistent()
 		}
-		m := New(n)
+		m := New(n, 0)
 		if m.Restore(value) == nil && !bytes.Equal(m.Snapshot(), value) {
 			t.Errorf("the snapshot %x is restored as %x", value, m.Snapshot())
 		}

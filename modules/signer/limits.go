@@ -67,3 +67,9 @@ var (
 	ErrUnknownRequest = errors.New("unknown request")
 	ErrNotProposer    = errors.New("only the proposer can cancel a request")
 )
+
+// Errors about a reference. ErrReference comes with ErrInvalid, and ErrOvertaken explains the state Overtaken.
+var (
+	ErrReference = errors.New("malformed reference, so this request has signed nothing")
+	ErrOvertaken = errors.New("the reference is too old to be signed, and may have been signed before")
+)

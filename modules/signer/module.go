@@ -2,6 +2,7 @@ package signer
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
@@ -16,11 +17,15 @@ var errNotBinding = errors.New("the signer takes only proposals to bind a refere
 // Module is the replicated half of the signer. It holds the bindings of the keys that sign once (G14).
 type Module struct {
 	keys     Keys
+	window   int
 	bindings bindingTable
 }
 
-// New returns a module without bindings.
-func New(keys Keys) *Module { return &Module{keys: keys, bindings: newBindingTable()} }
+// New returns a module without bindings. window must be 0, which stands for the 100,000 bindings that a series keeps
+// (G22). Only a simulation gives a smaller number, and the same to all members, whose states would otherwise diverge.
+func New(keys Keys, window int) *Module {
+	return &Module{keys: keys, window: cmp.Or(window, keptBindings), bindings: newBindingTable()}
+}
 
 // Name implements [module.Module].
 func (*Module) Name() string { return Name }
@@ -42,7 +47,7 @@ func (m *Module) Check(_ module.View, motion module.Motion) error {
 func (m *Module) Decide(_ module.Env, motion module.Motion) error {
 	p, err := m.admit(motion)
 	if err == nil {
-		m.bindings.bind(p)
+		m.bindings.bind(p, m.window)
 	}
 	return err
 }
@@ -55,7 +60,7 @@ func (m *Module) admit(motion module.Motion) (p bindProposal, err error) {
 	if !ok || !key.Usable || !key.Once || !bytes.Equal(key.Public, p.publicKey) {
 		return p, ErrUnknownKey
 	}
-	if _, isBound := m.bindings.get(p.publicKey, p.reference); isBound {
+	if _, isBound := m.bindings.get(p.key, p.reference); isBound {
 		return p, errBound
 	}
 	return p, checkReference(key, p.reference)

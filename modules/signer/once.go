@@ -2,6 +2,7 @@ package signer
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
@@ -13,25 +14,42 @@ import (
 
 // The reasons of the verdicts that a binding imposes.
 const (
-	reasonBound      = "only because the reference is bound to this payload"
-	reasonSuperseded = "the reference is bound to another payload"
+	reasonBound = "only because the reference is bound to this payload"
+	reasonLost  = "the reference is bound to another payload, or overtaken"
 )
 
 // A Winner is the request to which the log has bound a reference.
 type Winner struct {
-	ID module.Hash
+	ID  module.Hash
+	Key string
 
-	// Payload is the zero value if the state no longer keeps it (G15).
+	// Payload is the zero value if the state no longer keeps it, or if Key is another key of the series (G15).
 	Payload Payload
 }
 
 // winner returns the winner of a request's reference, or the zero value if this member's state shows none.
 func (r *Reactor) winner(e *entry) Winner {
-	b, ok := r.cfg.Module.bindings.get(e.PublicKey, e.Reference)
-	if !ok {
-		return Winner{}
+	b, _ := r.cfg.Module.bindings.get(e.Key, e.Reference)
+	w := Winner{ID: b.request, Key: b.key}
+	if b.key == e.Key { // The caller may have no right to another key.
+		w.Payload = r.cfg.Module.bindings.payload(b)
 	}
-	return Winner{b.request, r.cfg.Module.bindings.payload(e.PublicKey, b)}
+	return w
+}
+
+// LowWatermark returns the highest overtaken reference in the series of a key, or "" if there is none (G22).
+func (r *Reactor) LowWatermark(key string) string {
+	s, _ := r.cfg.Module.bindings.series.Get(seriesPrefix(key))
+	return s.watermark
+}
+
+// finishLost ends a request of this member whose standing is lost.
+func (r *Reactor) finishLost(local module.Local, fx *module.Effects, e *entry) {
+	if b, _ := r.cfg.Module.bindings.get(e.Key, e.Reference); b.isOvertaken() {
+		r.finish(local, fx, e, Overtaken, ErrOvertaken.Error())
+	} else {
+		r.finish(local, fx, e, Superseded, fmt.Sprintf("the reference is bound to a rival for the key %q", b.key))
+	}
 }
 
 // A standing says how an open request relates to the bindings in this member's state.
@@ -41,14 +59,14 @@ const (
 	unreferenced standing = iota // the request has no reference
 	unbound                      // the reference is free, or the digest has not been computed yet
 	won                          // the reference is bound to the request's digest
-	lost                         // the reference is bound to another digest
+	lost                         // the reference is bound to another digest, or overtaken
 )
 
 func (r *Reactor) standing(e *entry) standing {
 	if e.Reference == "" {
 		return unreferenced
 	}
-	switch b, ok := r.cfg.Module.bindings.get(e.PublicKey, e.Reference); {
+	switch b, ok := r.cfg.Module.bindings.get(e.Key, e.Reference); {
 	case !ok || e.review.plan == nil:
 		return unbound
 	case b.digest == e.review.plan.digest:
@@ -70,7 +88,7 @@ func (r *Reactor) followBinding(local *moment, fx *module.Effects, e *entry) boo
 	e.review.interrupt(fx)
 	if s == lost {
 		// Refusals would end the request before a proposer that is behind in the log learns of the winner.
-		answer(fx, e, Verdict{Later, reasonSuperseded})
+		answer(fx, e, Verdict{Later, reasonLost})
 	} else if e.review.verdict.Vote != Approve {
 		answer(fx, e, Verdict{Approve, reasonBound})
 	}

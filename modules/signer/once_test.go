@@ -3,13 +3,16 @@ package signer
 import (
 	"bytes"
 	"errors"
+	"reflect"
 	"strings"
 	"testing"
 
+	"github.com/btcsuite/btcd/btcec/v2"
 	"github.com/btcsuite/btcd/psbt/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -139,6 +142,75 @@ func TestLoserGetsEveryWinnerSigned(t *testing.T) {
 	}
 }
 
+// TestSuccessorInheritsTheReferences checks rules G14 and G15: it signs neither a rival nor the winner of a retired
+// key, and does not show that key's payload.
+func TestSuccessorInheritsTheReferences(t *testing.T) {
+	c := newOnceCluster(t, 1)
+	n := c.nodes[0]
+	won := n.propose(order("7", "a"))
+	c.decide(n.motion(), n)
+	successor := n.keys["app"]
+	_, public := btcec.PrivKeyFromBytes([]byte("successor"))
+	successor.Name, successor.Public = "app/2", public.SerializeCompressed()
+	n.keys = map[string]keys.Key{successor.Name: successor}
+	for _, p := range []RequestParams{order("7", "a"), order("7", "b")} {
+		p.Key = successor.Name
+		if got := n.wantState(n.propose(p), Superseded).Winner; !reflect.DeepEqual(got, Winner{ID: won, Key: "app"}) {
+			t.Errorf("winner = %+v, want only the ID %v and the key", got, won)
+		}
+	}
+}
+
+// TestOvertakenRequestEnds checks rule G22 at each stage of a request, whose proposer is the last to see the watermark.
+// An earlier outcome stays, and no later request reaches a validator.
+func TestOvertakenRequestEnds(t *testing.T) {
+	for stage, want := range map[string]State{
+		"validating": Overtaken, "proposed": Overtaken, "bound": Overtaken,
+		"signed": Signed, "superseded": Superseded, "cancelled": Cancelled,
+	} {
+		t.Run(stage, func(t *testing.T) {
+			c := newOnceCluster(t, 2)
+			n, other := c.nodes[0], c.nodes[1]
+			n.cfg.Module.window, other.cfg.Module.window = 1, 1
+			if stage == "validating" {
+				other.validator = hang
+			}
+			p, rival := order("7", "a"), order("7", "b")
+			p.IdempotencyKey, rival.IdempotencyKey = "k", "k"
+			id := n.propose(p)
+			c.run(2 * hop)
+			switch stage {
+			case "bound":
+				c.decide(n.motion(), n)
+			case "signed":
+				c.decide(n.motion(), n, other)
+			case "superseded":
+				c.decide(bindMotion(7, rival.Payload), n, other)
+			case "cancelled":
+				n.cancel(id)
+			}
+			for _, member := range []*node{other, n} {
+				c.decide(bindMotion(9, p.Payload), member)
+				c.decide(bindMotion(10, p.Payload), member)
+			}
+			n.restart()
+			got := n.wantState(n.propose(p), want)
+			if got.ID != id || got.Winner.Key != "" || (got.Reason == ErrOvertaken.Error()) != (want == Overtaken) ||
+				(got.Brake == TooLate) != (want == Cancelled) {
+				t.Errorf("status of a retry = %+v", got)
+			}
+			for _, late := range []RequestParams{order("7", "a"), rival, order("8", "a"), order("9", "a")} {
+				n.wantState(n.propose(late), Overtaken)
+			}
+			c.run(second)
+			mark, err := n.reactor.LowWatermark("app/2"), n.cfg.Module.Decide(nil, bindMotion(7, p.Payload))
+			if !errors.Is(err, errBound) || mark != "9" || len(other.asked) > 1 {
+				t.Errorf("late decision: %v, with the watermark %q after %d validations", err, mark, len(other.asked))
+			}
+		})
+	}
+}
+
 // TestBindingReplacesVerdicts checks rule G16: after the death of the proposer another member gets the signature,
 // whatever the validators of members that are behind have said meanwhile.
 func TestBindingReplacesVerdicts(t *testing.T) {
@@ -231,10 +303,19 @@ func TestCancellingWithdrawsAtOnce(t *testing.T) {
 func TestReferenceMustFitTheKey(t *testing.T) {
 	once, plain := newOnceCluster(t, 2), newCluster(t, 2, 2)
 	long := strings.Repeat("7", MaxReference+1)
-	for reference, c := range map[string]*cluster{"": once, "7\n": once, long: once, "7": plain} {
+	const form = "NUMBER/TEXT"
+	for reference, reason := range map[string]string{
+		"7": "takes none", "": "give one", "7/7\n": "printable", long: "128 bytes",
+		"order 7": form, "07": form, "+7": form, "-7": form, "7 ": form, "7.0": form, "7/": form, "/7": form, "٧": form,
+	} {
+		c := once
+		if reference == "7" {
+			c = plain
+		}
 		proposer, n, p := c.nodes[0], c.nodes[1], order(reference, "a")
-		if _, _, err := proposer.reactor.Request(proposer, p); !errors.Is(err, ErrInvalid) {
-			t.Errorf("reference %q: error = %v, want ErrInvalid", reference, err)
+		_, _, err := proposer.reactor.Request(proposer, p)
+		if !errors.Is(err, ErrInvalid) || !errors.Is(err, ErrReference) || !strings.Contains(err.Error(), reason) {
+			t.Errorf("reference %q: error = %v, want ErrReference with %q", reference, err, reason)
 		}
 		m := message{typ: msgRequest, request: Request{
 			Key: p.Key, PublicKey: n.keys[p.Key].Public, Payload: p.Payload, Deadline: n.Date() + minute,

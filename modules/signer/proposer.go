@@ -19,8 +19,8 @@ type RequestParams struct {
 
 	Payload Payload
 
-	// Reference is required by a key that signs once, and refused by any other (G14). It has at most MaxReference bytes
-	// of printable text.
+	// Reference is required by a key that signs once, and refused by any other (G14). It is NUMBER or NUMBER/TEXT, in
+	// at most MaxReference bytes of printable text.
 	Reference string
 
 	// Context is passed to the validators. It has at most MaxContext bytes.
@@ -154,7 +154,7 @@ func (r *Reactor) Repeated(local module.Local, p RequestParams) (Status, error) 
 	case e == nil:
 		return Status{}, err
 	case !e.isRepeatedBy(p):
-		_, isBound := r.cfg.Module.bindings.get(e.PublicKey, e.Reference)
+		_, isBound := r.cfg.Module.bindings.get(e.Key, e.Reference)
 		if isBound && e.Key == p.Key && e.Reference == p.Reference {
 			return Status{}, nil
 		}
@@ -291,7 +291,7 @@ func (r *Reactor) advanceOwn(local *moment, fx *module.Effects, e *entry) {
 	}
 	switch key, hasKey := local.key(e); {
 	case r.standing(e) == lost:
-		r.finish(local, fx, e, Superseded, reasonSuperseded)
+		r.finishLost(local, fx, e)
 	case dateOf(local) >= e.Deadline:
 		r.finish(local, fx, e, Expired, "the deadline has passed")
 	case !local.isMember:

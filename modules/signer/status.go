@@ -25,13 +25,14 @@ const (
 	Cancelled        // the proposer has withdrawn the request
 	Failed           // the key was retired, or the proposer has left the committee
 	Superseded       // the reference is bound to another digest (G15)
+	Overtaken        // the reference is not above the low watermark of its series (G22)
 )
 
 // String returns the name of the state in lower case.
 func (s State) String() string {
 	return enumName([]string{
 		Open: "open", Signed: "signed", Refused: "refused",
-		Expired: "expired", Cancelled: "cancelled", Failed: "failed", Superseded: "superseded",
+		Expired: "expired", Cancelled: "cancelled", Failed: "failed", Superseded: "superseded", Overtaken: "overtaken",
 	}, s)
 }
 
@@ -93,7 +94,7 @@ type Status struct {
 	// Result is set in the state Signed. Its form depends on the [Kind] of the payload.
 	Result []byte
 
-	// Winner is set in the state Superseded.
+	// Winner is set in the state Superseded, until the reference is overtaken.
 	Winner Winner
 
 	// IdempotencyKey, Created and Finished are known only to the proposer. The times are in Unix milliseconds, and

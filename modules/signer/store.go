@@ -237,7 +237,7 @@ func (e *entry) formRecord(c *codec.Codec) {
 	codec.Bytes(c, 1, &own.idempotencyKey)
 	codec.Int(c, 8, &own.created, &own.finished)
 	codec.Int(c, 1, &own.state)
-	c.Check(own.state >= Open && own.state <= Superseded)
+	c.Check(own.state >= Open && own.state <= Overtaken)
 	codec.Bytes(c, 1, &own.reason)
 	voters := slices.Sorted(maps.Keys(own.verdicts))
 	codec.List(c, 1, &voters, func(id *module.MemberID) {

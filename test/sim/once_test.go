@@ -9,20 +9,12 @@ import (
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// backAllBindings votes for every rival, and tries to keep its author from withdrawing it.
-var backAllBindings = Tactic{Name: "back all bindings", command: func(a *agent, cmd *command) {
-	for _, p := range a.node.Core.Replica.Local(a.node.Now(), signer.Name).Proposals() {
-		cmd.Ops = append(cmd.Ops, proposalOp(replica.OpYes, p.ID), proposalOp(replica.OpBack, p.ID))
-	}
-}}
-
-// TestEachReferenceIsSignedOnce checks rules G14, G15 and G16. All members race for each reference while they crash,
-// one is restored from a backup older than all bindings, one is faulty, and one dies and is replaced. In the end the
-// newcomer, which has only a snapshot, learns each winner and gets its signature.
+// TestEachReferenceIsSignedOnce checks rules G14, G15, G16 and G22. All members race for each reference while they
+// crash, one is restored from a backup older than all bindings, one is faulty, and one dies and is replaced. Then the
+// newcomer, which has only a snapshot, gets the signature of each winner above the watermark. A successor gets none.
 func TestEachReferenceIsSignedOnce(t *testing.T) {
 	seeds := uint64(1)
 	if level.AtLeast(level.Long) {
@@ -30,10 +22,12 @@ func TestEachReferenceIsSignedOnce(t *testing.T) {
 	} else if level.AtLeast(level.CI) {
 		seeds = 4
 	}
+	tuning := forgetful
+	tuning.KeepBindings = 3
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			raceForReferences(found(t, Config{
-				Founders: 4 + int(seed%2), Seed: seed, Tuning: forgetful, Validators: Range{0, 200}, IgnoreAlerts: true,
+				Founders: 4 + int(seed%2), Seed: seed, Tuning: tuning, Validators: Range{0, 200}, IgnoreAlerts: true,
 			}))
 		})
 	}
@@ -43,13 +37,8 @@ func raceForReferences(w *World) {
 	w.Propose(w.Author(), keys.Name, keys.NewKeyProposal("once", keys.Bitcoin, keys.Options{Once: true}))
 	w.Settle()
 	key, _ := w.Key("once")
-	ask := func(n *Node, reference string, message []byte) *Signing {
-		s := &Signing{Key: key, Message: message, State: signer.Open, proposer: n, reference: reference}
-		w.signings = append(w.signings, s)
-		s.submit()
-		return s
-	}
-	rival := func() []byte { return append([]byte{everybody}, w.randomBytes(31)...) }
+	ask := func(n *Node, o order, message []byte) *Signing { return w.ask(n, key, o, message) }
+	rival := func() []byte { return w.newMessage(everybody) }
 	finish := func() {
 		w.Until("the requests of honest members have ended", 9*Minute, func() bool {
 			return !slices.ContainsFunc(w.signings, func(s *Signing) bool {
@@ -57,11 +46,10 @@ func raceForReferences(w *World) {
 			})
 		})
 	}
-	var references []string
 	race := func(disturb func()) {
-		references = append(references, fmt.Sprint("order ", len(references)))
+		o := w.newOrder()
 		for _, n := range w.Members() {
-			ask(n, references[len(references)-1], rival())
+			ask(n, o, rival())
 		}
 		w.Run(w.draw(Range{100, 700}))
 		disturb()
@@ -81,28 +69,49 @@ func raceForReferences(w *World) {
 	race(func() {
 		restored.Restore(backup, true)
 		restored.Start()
-		ask(restored, references[0], rival())
+		ask(restored, 1, rival())
 	})
 	w.Settle()
-	w.Corrupt(faulty, backAllBindings, WithholdSignatures, SendSelectively)
+	w.Corrupt(faulty, attackBindings, WithholdSignatures, SendSelectively)
 	race(func() {})
 	race(faulty.SwitchOff)
 	var newcomer *Node
 	race(func() { newcomer = w.Join(faulty) })
 	w.Settle()
 
-	for _, reference := range references {
-		late := ask(newcomer, reference, rival())
-		finish()
-		winner := protocols.Find(w.signings, func(s *Signing) bool { return bytes.Equal(s.Message, late.winner) })
-		if winner == nil || winner.reference != reference {
-			w.failf("G15: a late rival for %q is %v, and learns the winner %x", reference, late.State, late.winner)
+	watermark := w.lastOrder - order(w.cfg.Tuning.KeepBindings)
+	askLate := func(o order) *Signing {
+		late, want := ask(newcomer, o, rival()), signer.Superseded
+		if o <= watermark {
+			want = signer.Overtaken
 		}
-		again := ask(newcomer, reference, late.winner)
+		if finish(); late.State != want {
+			w.failf("a late rival for order %d with %q is %v, want %v", o, key.Name, late.State, want)
+		}
+		return late
+	}
+	for o := watermark + 1; o <= w.lastOrder; o++ {
+		late := askLate(o)
+		winner := protocols.Find(w.signings, func(s *Signing) bool { return bytes.Equal(s.Message, late.winner) })
+		if winner == nil || winner.order != o {
+			w.failf("G15: a late rival for order %d learns the winner %x", o, late.winner)
+		}
+		again := ask(newcomer, o, late.winner)
 		again.approvers = winner.approvers
 		if finish(); again.State != signer.Signed {
-			w.failf("G16: a request for the winner of %q is %v", reference, again.State)
+			w.failf("G16: a request for the winner of order %d is %v", o, again.State)
 		}
+	}
+	w.Retire("once")
+	w.NewKey("once/2", keys.Bitcoin, keys.Options{Once: true})
+	w.Settle()
+	key, _ = w.Key("once/2")
+	for o := range w.lastOrder {
+		askLate(o + 1)
+	}
+	fresh := w.Sign(newcomer, key.Name)
+	if w.Settle(); fresh.State != signer.Signed {
+		w.failf("a new order with the successor is %v", fresh.State)
 	}
 	if open := newcomer.Core.Replica.Local(newcomer.Now(), signer.Name).Proposals(); len(open) > 0 {
 		w.failf("R13: %d proposals of losers are still open", len(open))

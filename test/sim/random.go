@@ -42,22 +42,27 @@ func RandomConfig(seed uint64) Config {
 		cfg.Tuning.Heartbeat = 2 * Minute
 	}
 	cfg.Uplink = []int{0, 0, 10 * Mbit, 100 * Mbit}[random.IntN(4)]
+	cfg.Tuning.KeepBindings = 1 + random.IntN(4)
 	return cfg
 }
 
 // Play runs a random scenario of work, failures and attacks that stays within the fault model, and returns the world
 // once all work is done. The adversary attacks until the end.
 func Play(t testing.TB, cfg Config) *World {
-	s := &scenario{World: New(t, cfg)}
+	s := &scenario{World: New(t, cfg), hasSeries: true}
 	s.logf("%+v", cfg)
 	s.cast()
 	s.OnEvent = s.disturbAtEvent
 	s.disturb()
 	s.Settle()
 	s.NewKey("k", keys.Bitcoin, keys.Options{})
+	s.NewKey("once", keys.Bitcoin, keys.Options{Once: true})
 	s.Settle()
 	for range scenarioLength {
-		pick(s.World, s.episodes())()
+		if s.chance(3) {
+			s.race() // so that the episode strikes in the middle of it
+		}
+		pick(s.World, append(s.episodes(), s.addSuccessor, s.addSuccessor))()
 		if s.chance(5) {
 			s.Settle()
 		} else {
@@ -70,6 +75,7 @@ func Play(t testing.TB, cfg Config) *World {
 		s.Run(Second)
 		s.Settle()
 	}
+	s.repeatOrders()
 	for _, key := range s.signerKeys() {
 		s.Sign(s.Author(), key.Name)
 	}
@@ -86,6 +92,9 @@ type scenario struct {
 	backup  drive.Disk
 
 	eventDisturbances int
+
+	// hasSeries is true if the scenario makes keys that sign once.
+	hasSeries bool
 
 	// leaving holds the nodes that the scenario has made leave.
 	leaving []*Node
@@ -107,6 +116,9 @@ func (s *scenario) patientTactics() []Tactic {
 	tactics := filter(PatientTactics(), func(t Tactic) bool {
 		return s.chance(2) && (!t.isCostly || s.economy == nil && s.chance(4))
 	})
+	if s.hasSeries {
+		tactics = append(tactics, attackBindings)
+	}
 	if s.economy != nil {
 		tactics = append(tactics, filter(MoneyTactics(), func(Tactic) bool { return !s.chance(4) })...)
 	}

@@ -111,7 +111,7 @@ func (m *measured) signTogether(rounds, callers int) (seconds, frames, millis fl
 			s := &Signing{Key: key, State: signer.Open, proposer: m.Members()[0]}
 			s.Message = append([]byte{everybody}, m.randomBytes(31)...)
 			if m.signings = append(m.signings, s); key.Once {
-				s.reference = strconv.Itoa(len(m.signings))
+				s.order = m.newOrder()
 			}
 			s.submit()
 		}

@@ -28,9 +28,9 @@ type Signing struct {
 
 	proposer *Node
 
-	// reference is set for a key that signs once. winner is the winning message in the state signer.Superseded.
-	reference string
-	winner    []byte
+	// order is set for a key that signs once. winner is the winning message in the state signer.Superseded.
+	order  order
+	winner []byte
 
 	// approvers holds the honest nodes whose validators have approved the message.
 	approvers []*Node
@@ -39,20 +39,41 @@ type Signing struct {
 // Sign lets a member ask for a signature on a random message that every honest validator approves.
 func (w *World) Sign(proposer *Node, name string) *Signing {
 	s := w.propose(proposer, name, everybody)
-	w.expect(fmt.Sprintf("%v gets a signature by %q", proposer, name), w.signingLimit(), func() bool {
-		return s.State != signer.Open || !s.isPossible()
-	})
+	w.expectEnd(s)
 	return s
 }
 
-// propose asks for a signature on a random message whose first byte says who approves it; see Node.approves.
+// expectEnd sets the deadline of a request that every honest validator approves.
+func (w *World) expectEnd(s *Signing) {
+	limit := w.signingLimit()
+	if s.Key.Once {
+		limit += logLimit
+	}
+	w.expect(fmt.Sprintf("%v gets a signature by %q", s.proposer, s.Key.Name), limit, func() bool {
+		return s.State != signer.Open || !s.isPossible()
+	})
+}
+
+// newMessage returns a random message whose first byte says who approves it; see Node.approves.
+func (w *World) newMessage(approvers byte) []byte {
+	return append([]byte{approvers}, w.randomBytes(31)...)
+}
+
+// propose asks for a signature on a new message, and for a new order if the key signs once.
 func (w *World) propose(proposer *Node, name string, approvers byte) *Signing {
 	key, ok := w.Key(name)
 	if !ok {
 		w.failf("there is no usable key %q to sign with", name)
 	}
-	s := &Signing{Key: key, Message: append([]byte{approvers}, w.randomBytes(31)...), State: signer.Open}
-	s.proposer = proposer
+	var o order
+	if key.Once {
+		o = w.newOrder()
+	}
+	return w.ask(proposer, key, o, w.newMessage(approvers))
+}
+
+func (w *World) ask(proposer *Node, key keys.Key, o order, message []byte) *Signing {
+	s := &Signing{Key: key, Message: message, State: signer.Open, proposer: proposer, order: o}
 	w.signings = append(w.signings, s)
 	s.submit()
 	return s
@@ -80,7 +101,7 @@ func (s *Signing) submit() {
 	params := signer.RequestParams{
 		Key:            s.Key.Name,
 		Payload:        signer.Payload{Kind: signer.RFC9591, Data: s.Message},
-		Reference:      s.reference,
+		Reference:      s.order.reference(),
 		IdempotencyKey: fmt.Sprintf("%x", s.Message[:16]),
 	}
 	if s.Key.Suite == keys.Bitcoin {
@@ -113,7 +134,7 @@ func (n *Node) callSigner(call func(module.Local) (module.Effects, error)) (err 
 // signingOf returns the Signing that a request belongs to, or nil.
 func (w *World) signingOf(request signer.Request) *Signing {
 	return protocols.Find(w.signings, func(s *Signing) bool {
-		return bytes.Equal(s.Message, request.Payload.Data) && (s.reference == "" || s.proposer.ID == request.Proposer)
+		return bytes.Equal(s.Message, request.Payload.Data) && (s.order == 0 || s.proposer.ID == request.Proposer)
 	})
 }
 
@@ -122,7 +143,8 @@ func (n *Node) validate(event signer.Validate) {
 	w := n.world
 	n.after(n.slowness(w.cfg.Validators), func() {
 		verdict := signer.Verdict{Vote: signer.Refuse}
-		if s := w.signingOf(event.Request); s != nil && (n.approves(s.Message) || !n.IsHonest()) {
+		s := w.signingOf(event.Request)
+		if s != nil && (n.approves(s.Message) && s.order < hugeOrder || !n.IsHonest()) {
 			verdict.Vote = signer.Approve
 			if n.IsHonest() && !slices.Contains(s.approvers, n) {
 				s.approvers = append(s.approvers, n)
@@ -144,10 +166,13 @@ func (n *Node) finishSigning(status signer.Status) {
 		return
 	}
 	s.State, s.Signature = status.State, status.Result
+	if s.Key.Once {
+		w.checkSeries(s)
+	}
 	switch {
 	case s.State == signer.Signed:
 		w.checkSignature(s)
-	case s.State == signer.Superseded:
+	case s.State == signer.Superseded, s.State == signer.Overtaken:
 		s.winner = status.Winner.Payload.Data
 	case w.isSafetyOnly, s.State == signer.Expired && w.date() >= status.Deadline:
 	case n.IsHonest() && s.Message[0] == everybody && s.isPossible():
@@ -163,12 +188,6 @@ func (w *World) checkSignature(s *Signing) {
 	}
 	if !isValid {
 		w.failf("the signature by %q on %x does not verify", s.Key.Name, s.Message)
-	}
-	for _, other := range w.signings {
-		isRival := s.reference != "" && other.reference == s.reference && !bytes.Equal(other.Message, s.Message)
-		if isRival && other.State == signer.Signed {
-			w.failf("G14: %q has signed two messages for the reference %q", s.Key.Name, s.reference)
-		}
 	}
 	couldSign := func(c module.Committee) bool { return w.support(c, s.approvers) >= s.Key.Threshold(len(c.Members)) }
 	if !slices.ContainsFunc(w.ledger.committees, couldSign) {

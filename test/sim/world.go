@@ -128,7 +128,8 @@ type World struct {
 
 	proposals []*Proposal // by number
 	signings  []*Signing  // by number
-	news      [][]byte    // what has happened outside; see board
+	lastOrder order
+	news      [][]byte // what has happened outside; see board
 }
 
 // New starts the founders of a federation. [World.Settle] waits for the end of the founding.

@@ -75,6 +75,9 @@ type Tuning struct {
 	KeepEntries      uint64
 	KeepTime         protocols.Time
 
+	// KeepBindings is the window of signer.New. It is a rule of the log, so it must never become a setting.
+	KeepBindings int
+
 	// Verify must give the same answers as protocols.VerifyIdentity. A simulation shares a cache among its nodes.
 	Verify protocols.Verify
 }

@@ -172,7 +172,7 @@ func (c *Core) builtinModules() []module.Instance {
 	})
 	pauses := pause.New()
 	c.Pauses = pause.NewReactor(pauses, c.self)
-	bindings := signer.New(c.Keys)
+	bindings := signer.New(c.Keys, c.cfg.Tuning.KeepBindings)
 	c.Signer = signer.NewReactor(signer.Config{
 		Module: bindings, Keys: c.Keys, PauseOf: c.Pauses.Of, HasValidator: c.cfg.HasValidator, Shelf: c.cfg.Shelf,
 		IsCatchingUp: c.IsCatchingUp, PauseSerial: c.Pauses.Serial,

@@ -36,7 +36,9 @@ func keyNewCmd(a *cli.App) *cobra.Command {
 through their validators (the application's own checks); see 'frostfed sign'. A signer key
 is independent of the treasury key, which holds the federation's funds. Generating a key
 needs every member, so it waits for an absent member until t members replace or remove it.
-All voters must give the same suite and options, which never change.`,
+All voters must give the same suite and options, which never change.
+
+With --once, the keys NAME, NAME/2 and so on are a series, and share their references.`,
 		Example: "  frostfed key new bridge --wait\n  frostfed key new releases --suite ed25519 --majority",
 	}
 	cmd.Flags().StringVar(&suiteName, "suite", "bitcoin", "the signature scheme: "+suites)
@@ -102,7 +104,8 @@ func keyShowCmd(a *cli.App) *cobra.Command {
 		Short: "Show a public key",
 		Long: `Show a public key. For a Bitcoin signer key, the command also prints the descriptor and
 addresses; the federation does not track funds at these addresses. An Ed25519 key is also
-printed in OpenSSH's form and as PEM.
+printed in OpenSSH's form and as PEM. A key that signs once refuses all references up to
+its low watermark, which appears when its series has used more than 100,000.
 
 JSON: key and addresses (Key and ListAddressesResponse of the API), and openssh.`,
 		Example: "  frostfed key show releases\n  frostfed key show bridge --addresses 10",
@@ -166,7 +169,7 @@ func printKey(w io.Writer, key *pb.Key, n int, addresses []*pb.Address) {
 		{"suite", cli.EnumText(key.Suite, "SUITE_")}, {"signing", optionsText(key, n)},
 		{"state", cli.EnumText(key.State, "STATE_")}, {"public key", hex.EncodeToString(key.PublicKey)},
 		{"first committee", cli.UnlessZero(key.FirstCommittee, cli.Count)}, {"descriptor", key.OutputDescriptor},
-		{"openssh", sshText(key)},
+		{"openssh", sshText(key)}, {"low watermark", key.LowWatermark},
 	}
 	for _, address := range addresses {
 		rows = append(rows, [2]string{"address " + cli.Count(address.Index), address.Address})
@@ -215,7 +218,8 @@ func keyRetireCmd(a *cli.App) *cobra.Command {
 		Use:   "retire NAME",
 		Short: "Vote to stop using a key",
 		Long: `Vote to stop using a key. A signer key is no longer reshared when the members change, so
-move its funds first.
+move its funds first. If it signs once, first collect the signatures of its open orders,
+because a successor cannot sign them.
 
 Retire an old treasury key if former members may misuse it. It is still reshared and watched,
 and its funds move to the current key. Its addresses are no longer offered, and an unknown

@@ -120,7 +120,7 @@ func openRequest(s *vote.Session, r *pb.SigningRequest, requestID string) (*pb.S
 func addKeyFlags(cmd *cobra.Command, keyName, reference *string) {
 	f := cmd.Flags()
 	f.StringVar(keyName, "key", "", "the `NAME` of the signer key")
-	f.StringVar(reference, "reference", "", "for a key that signs once: the `NAME` of the order that is signed")
+	f.StringVar(reference, "reference", "", "for a key that signs once: the order's `NUMBER`, or NUMBER/TEXT")
 	cli.Require(cmd, "key")
 }
 
@@ -152,7 +152,10 @@ func outcomeError(r *pb.SigningRequest) error {
 	}
 	err := fmt.Errorf("the request is %s: %s", cli.EnumText(r.State, "STATE_"), r.Failure)
 	shows := fmt.Sprintf("'frostfed sign show %s' shows ", cli.Short(cli.IDOf(r.Name)))
-	if r.State == pb.SigningRequest_STATE_SUPERSEDED {
+	if r.State == pb.SigningRequest_STATE_SUPERSEDED || r.State == pb.SigningRequest_STATE_OVERTAKEN {
+		if r.Winner.GetPayload() == nil {
+			return cli.Fail(cli.ExitRefused, err, "treat the order as signed, unless your own records prove otherwise")
+		}
 		return cli.Fail(cli.ExitRefused, err, shows+"the winner, which you can have signed instead")
 	}
 	code := cli.ExitRefused

@@ -14,6 +14,7 @@ func TestEachOutcomeHasItsExitCode(t *testing.T) {
 		pb.SigningRequest_STATE_SIGNED:     cli.ExitOK,
 		pb.SigningRequest_STATE_REFUSED:    cli.ExitRefused,
 		pb.SigningRequest_STATE_SUPERSEDED: cli.ExitRefused,
+		pb.SigningRequest_STATE_OVERTAKEN:  cli.ExitRefused,
 		pb.SigningRequest_STATE_EXPIRED:    cli.ExitUnknown,
 		pb.SigningRequest_STATE_CANCELLED:  cli.ExitUnknown,
 		pb.SigningRequest_STATE_FAILED:     cli.ExitUnknown,

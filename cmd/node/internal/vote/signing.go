@@ -127,7 +127,7 @@ var brakeTexts = map[pb.SigningRequest_Brake]string{
 	pb.SigningRequest_BRAKE_IN_FORCE: "in force: this member signs no further, but what it has sent stays valid",
 	pb.SigningRequest_BRAKE_PENDING: "pending: this member signs no further, but the others may not know yet; " +
 		"follow it with 'frostfed sign show ID'",
-	pb.SigningRequest_BRAKE_TOO_LATE: "too late: the payload is signed, or has won its reference for good; " +
+	pb.SigningRequest_BRAKE_TOO_LATE: "too late: the payload is signed, or its reference is won or overtaken; " +
 		"only rejections, pauses or retiring the key stop a new request for a winner",
 }
 

@@ -1,0 +1,111 @@
+package sim
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// An order is something that a series may sign once. Orders count from 1.
+type order int
+
+// hugeOrder and all above it are in the books of no honest validator.
+const hugeOrder order = 1 << 30
+
+// reference returns 8/b, 9, 9/b, 10 and so on, which do not sort as strings do. It is empty for 0.
+func (o order) reference() string {
+	if o == 0 {
+		return ""
+	}
+	return fmt.Sprint(8+o/2) + []string{"", "/b"}[o%2]
+}
+
+func (w *World) newOrder() order {
+	w.lastOrder++
+	return w.lastOrder
+}
+
+// attackBindings votes for every rival, and tries to keep its author from withdrawing it. It also proposes the
+// bindings of others with a huge reference, which would close the series.
+var attackBindings = Tactic{Name: "attack bindings", command: func(a *agent, cmd *command) {
+	for _, p := range a.node.Core.Replica.Local(a.node.Now(), signer.Name).Proposals() {
+		cmd.Ops = append(cmd.Ops, proposalOp(replica.OpYes, p.ID), proposalOp(replica.OpBack, p.ID))
+		if a.world.byID[p.Author].IsHonest() && a.world.chance(4) {
+			const key = 64 // after the request's ID and digest; the reference follows
+			start := key + 1 + int(p.Body[key])
+			huge := named((hugeOrder + order(p.ID)).reference())
+			forged := slices.Concat(p.Body[:start], huge, p.Body[start+1+int(p.Body[start]):])
+			cmd.Ops = append(cmd.Ops, openOp(signer.Name, forged))
+		}
+	}
+}}
+
+// onceKeys returns the usable keys that sign once, oldest first.
+func (w *World) onceKeys() []keys.Key {
+	return filter(w.ledger.keys, func(key keys.Key) bool { return key.Once })
+}
+
+// race lets members ask for rivals that all validators approve, each with any key of the series. A faulty member also
+// asks for an old order, and for a huge one.
+func (s *scenario) race() {
+	live := s.onceKeys()
+	if len(live) == 0 {
+		return
+	}
+	ask := func(n *Node, o order) *Signing { return s.ask(n, pick(s.World, live), o, s.newMessage(everybody)) }
+	for range 1 + s.random.IntN(2) {
+		o := s.newOrder()
+		s.expectEnd(ask(s.Author(), o))
+		s.expectEnd(ask(s.Author(), o))
+		for _, n := range filter(s.Members(), func(n *Node) bool { return !n.IsHonest() }) {
+			ask(n, o)
+			ask(n, order(1+s.random.IntN(int(o))))
+			ask(n, hugeOrder+o)
+		}
+	}
+}
+
+// addSuccessor adds a key to the series, and may retire an older one.
+func (s *scenario) addSuccessor() {
+	s.NewKey(fmt.Sprint("once/", len(s.proposals)), keys.Bitcoin, keys.Options{Once: true})
+	if live := s.onceKeys(); len(live) > 0 && s.chance(2) {
+		s.Retire(live[0].Name)
+	}
+}
+
+// repeatOrders asks the newest key for a rival of each signature of the series.
+func (s *scenario) repeatOrders() {
+	live := s.onceKeys()
+	for _, earlier := range s.signings {
+		if earlier.order != 0 && earlier.State == signer.Signed && len(live) > 0 {
+			s.expectEnd(s.ask(s.Author(), live[len(live)-1], earlier.order, s.newMessage(everybody)))
+		}
+	}
+}
+
+// checkSeries checks a request with a reference that has just ended. A series signs one digest for each order (G14),
+// and only a full window of higher orders that honest validators have approved overtakes one (G22).
+func (w *World) checkSeries(s *Signing) {
+	series := filter(w.signings, func(o *Signing) bool { return keys.Series(o.Key.Name) == keys.Series(s.Key.Name) })
+	rival := protocols.Find(series, func(o *Signing) bool {
+		isEqual := o.Key.Name == s.Key.Name && bytes.Equal(o.Message, s.Message)
+		return o.order == s.order && o.State == signer.Signed && !isEqual
+	})
+	if s.State == signer.Signed && rival != nil {
+		w.failf("G14: %q has signed the reference %q after %q", s.Key.Name, s.order.reference(), rival.Key.Name)
+	}
+	higher := make(map[order]bool)
+	for _, o := range series {
+		if o.order > s.order && len(o.approvers) > 0 {
+			higher[o.order] = true
+		}
+	}
+	if window := w.cfg.Tuning.KeepBindings; s.State == signer.Overtaken && (window == 0 || len(higher) < window) {
+		w.failf("G22: only %d orders have overtaken the reference %q", len(higher), s.order.reference())
+	}
+}
