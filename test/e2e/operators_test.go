@@ -67,27 +67,34 @@ func TestOperatorsReplaceADeadMemberByThePrintedAdvice(t *testing.T) {
 	}
 }
 
+// The key signs once, so that the same four processes can then race for its references.
 func TestKeyWaitsForADeadMemberUntilItIsVotedOut(t *testing.T) {
 	level.Need(t, level.CI)
 	f := newFederation(t)
 	f.add("alice", "bob", "carol", "dave", "erin")
 	alice := f.Members[0]
 	f.FoundByFiles()
+	approveAll := f.write("approve.sh", `echo '{"allow":true}'`)
+	for _, m := range f.Members {
+		m.Configure("policy.external", fmt.Sprintf("['/bin/sh', %q]", approveAll))
+	}
 	f.Start()
 	f.awaitStatus(5)
 	f.Members[4].Kill()
 	for _, m := range f.Running() {
-		m.Run("key", "new", "notary")
+		m.Run("key", "new", "notary", "--once")
 	}
 	alice.Await(`notary`, "key", "list")
-	alice.Await(`waiting for erin \(`, "key", "new", "notary")
+	alice.Await(`waiting for erin \(`, "key", "new", "notary", "--once")
 
 	for _, m := range f.Running() {
 		advice := m.Await(`frostfed (member remove .*)`, "proposal", "list")
 		m.Run(strings.Fields(advice[1] + " --yes")...)
 	}
 	f.awaitStatus(4)
-	alice.Await(`The key can sign`, "key", "new", "notary", "--wait")
+	alice.Await(`The key can sign`, "key", "new", "notary", "--once", "--wait")
+
+	f.raceThroughKillsAndASuccessor("notary")
 }
 
 // awaitStatus waits until 'status' succeeds at every running member, with a committee of n members.
