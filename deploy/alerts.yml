@@ -42,7 +42,8 @@ groups:
           summary: "{{ $labels.instance }} has used over 80% of a limit: {{ $labels.bound }}"
       - alert: FrostfedSigningFails
         expr: >-
-          sum by (instance, key) (increase(frostfed_signing_requests_total{outcome=~"refused|expired|failed"}[15m]))
+          sum by (instance, key)
+          (increase(frostfed_signing_requests_total{outcome=~"refused|expired|failed|overtaken"}[15m]))
           > 0.1 * sum by (instance, key) (increase(frostfed_signing_requests_total[15m]))
         labels: {severity: warning}
         annotations:
