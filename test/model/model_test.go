@@ -74,7 +74,8 @@ func TestModel(t *testing.T) {
 	t.Run("rows", func(t *testing.T) {
 		for _, r := range rows {
 			if !r.quick && !level.AtLeast(level.Long) || r.heavy && !*heavy {
-				translate(t, t.TempDir(), r.flags) // Its switches select text that no other row may parse.
+				// Its switches select text that no other row may parse. With -I, Spin stops after parsing.
+				spin(t, t.TempDir(), r.flags+" -I")
 				continue
 			}
 			t.Run(r.what, func(t *testing.T) {
@@ -168,8 +169,10 @@ var (
 // search builds and runs the verifier in dir.
 func search(t *testing.T, dir, flags, cc string, all bool) result {
 	t.Helper()
-	translate(t, dir, flags)
-	args := append([]string{"-O2", "-w", "-DSAFETY", "-DVECTORSZ=2048", "-DMEMLIM=8000", "-o", "pan", "pan.c"},
+	spin(t, dir, flags+" -a")
+	// Below level long the searches are short, so an optimising compiler would cost more than it saves.
+	optimisation := level.Pick("-O0", "-O0", "-O2")
+	args := append([]string{optimisation, "-w", "-DSAFETY", "-DVECTORSZ=2048", "-DMEMLIM=8000", "-o", "pan", "pan.c"},
 		strings.Fields(cc)...)
 	if cc == "" {
 		args = append(args, "-DCOLLAPSE")
@@ -238,12 +241,12 @@ func projection(t *testing.T, dir string) (reached, ends []string) {
 	return reached, ends
 }
 
-// translate writes the C source of the search for a variant of the model into dir.
-func translate(t *testing.T, dir, flags string) {
+// spin runs Spin on bracha.pml in dir.
+func spin(t *testing.T, dir, flags string) {
 	t.Helper()
 	source, err := filepath.Abs("bracha.pml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	command(t, dir, "spin", append(strings.Fields(flags), "-a", source)...)
+	command(t, dir, "spin", append(strings.Fields(flags), source)...)
 }
