@@ -76,9 +76,19 @@ func TestFalseComplaintConvictsNobody(t *testing.T) {
 		}
 	}
 
+	for role, first := range map[string]int{"receivers": 0, "dealers": len(h.hostKeys)} {
+		between := must(complaint.Make(host, h.ID(), first+1, first, bad.nonce, [32]byte{}))
+		if receiver, dealer, ok := h.ComplaintParties(between); ok {
+			t.Errorf("a complaint between two %s names receiver %d and dealer %d, want nobody", role, receiver, dealer)
+		}
+	}
+
 	h.Session = must(NewSession(h.changedParams(func(p *Params) { p.Ceremony++ })))
 	if err := h.VerifyComplaint(h.dealings(0)[0], b); !errors.Is(err, ErrComplaint) {
 		t.Errorf("VerifyComplaint in a later session = %v, want ErrComplaint", err)
+	}
+	if _, err := h.Complain([]*Dealing{bad}, h.to.hostSecrets[1], [32]byte{}); !errors.Is(err, errOtherSession) {
+		t.Errorf("Complain about an earlier session's dealing = %v, want %v", err, errOtherSession)
 	}
 	if err := h.VerifyComplaint(bad, b); !errors.Is(err, ErrDealer) {
 		t.Errorf("VerifyComplaint about an earlier session's dealing = %v, want ErrDealer", err)

@@ -193,3 +193,12 @@ func TestRecordNeedsEveryReceiver(t *testing.T) {
 		}
 	}
 }
+
+func TestSessionOfAnotherLengthIsRefused(t *testing.T) {
+	b := newHandover(Bitcoin).Bytes()
+	for _, changed := range [][]byte{b[:len(b)-1], append(b, 0)} {
+		if _, err := ParseSession(changed); !errors.Is(err, ErrLength) {
+			t.Errorf("ParseSession of %d bytes in place of %d = %v, want ErrLength", len(changed), len(b), err)
+		}
+	}
+}
