@@ -27,6 +27,7 @@ func TestOnlyAThresholdOfTrueSharesGivesTheSecret(t *testing.T) {
 		"a false share": {0: share(0), 2: share(2), 9: share(8)},
 		"a short share": {0: share(0), 2: share(2), 9: {1}},
 		"a negative id": {-1: scalar(6)},
+		"a large id":    {1000: scalar(6)},
 	} {
 		if _, err := Secret(public, shares); !errors.Is(err, ErrShares) {
 			t.Errorf("%s: got %v, want %v", name, err, ErrShares)
