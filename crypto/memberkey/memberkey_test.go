@@ -62,6 +62,9 @@ func TestDeriveRefusesBadSeeds(t *testing.T) {
 		if _, err := Derive(s, 0); !errors.Is(err, ErrSeed) {
 			t.Errorf("Derive(%x): error %v, want ErrSeed", s, err)
 		}
+		if _, err := DeriveHost(s); !errors.Is(err, ErrSeed) {
+			t.Errorf("DeriveHost(%x): error %v, want ErrSeed", s, err)
+		}
 	}
 }
 
