@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/crypto/reshare"
 )
 
@@ -92,6 +93,19 @@ func TestSeedOpensItsSharesFromEveryKindOfRecord(t *testing.T) {
 	}
 }
 
+func TestBondsAreSoughtUnderTreasuryKeysOnly(t *testing.T) {
+	f := mustParse(t, "recovery.json")
+	names := make(map[string]bool)
+	for _, lock := range f.BondLocks() {
+		if key, ok := f.Key(lock.Key[:]); ok {
+			names[key.Name] = true
+		}
+	}
+	if len(names) != 2 || !names["treasury/1"] || !names["treasury/2"] {
+		t.Errorf("the locks have the keys %v, want both treasury keys", names)
+	}
+}
+
 func TestFilesAreOrderedByAge(t *testing.T) {
 	older, newer := mustParse(t, "older.json"), mustParse(t, "recovery.json")
 	if got := []int{older.Compare(newer), newer.Compare(newer), newer.Compare(older)}; !slices.IsSorted(got) ||
@@ -108,6 +122,13 @@ func TestDamagedMixedAndForgedFilesAreRefusedWithTheReason(t *testing.T) {
 	}
 	forged := func(change func(*fileJSON)) []byte { return forge(t, text, change) }
 	flipLast := func(b []byte) { b[len(b)-1] ^= 1 }
+	genuine := mustParse(t, "recovery.json")
+	transition := func(change func(*bond.Descriptor)) []byte {
+		d := *genuine.Bonds.States[0].Descriptor
+		change(&d)
+		return forged(func(j *fileJSON) { j.Bonds.States[0].Transition = d.Bytes() })
+	}
+	signerKey := [33]byte(genuine.Keys[3].Public)
 	const derived = "do not follow from its keys"
 	for _, c := range []struct {
 		name   string
@@ -137,6 +158,15 @@ func TestDamagedMixedAndForgedFilesAreRefusedWithTheReason(t *testing.T) {
 		{"bond", forged(func(j *fileJSON) { flipLast(j.Bonds.States[0].Outputs[1].Script) }), derived},
 		{"branch", forged(func(j *fileJSON) { j.Keys[0].Branches[0].Number = 6 }), "no branch 6"},
 		{"name", forged(func(j *fileJSON) { j.Members[0].Name = "\x1b[2J" }), "not printable"},
+		{"too large", make([]byte, MaxSize+1), "it has more than"},
+		{"many elements", forged(func(j *fileJSON) { j.Name = strings.Repeat(",", len(text)) }), "not a recovery file"},
+		{"no addresses", forged(func(j *fileJSON) { j.Keys[0].Branches[0].Count = 0 }), "of 0 addresses"},
+		{"hardened addresses", forged(func(j *fileJSON) { j.Keys[0].Branches[0].Count = maxCount + 1 }), "no branch"},
+		{"no keys", forged(func(j *fileJSON) { j.Keys, j.Committee = nil, 0 }), "0 treasury keys"},
+		{"Ed25519 treasury", forged(func(j *fileJSON) { j.Keys[2].Treasury = true }), `treasury key "notary" is not`},
+		{"foreign bonds", transition(func(d *bond.Descriptor) { d.Federation[0]++ }), "bonds belongs to federation"},
+		{"bonds of an unknown key", transition(func(d *bond.Descriptor) { d.Key[0] ^= 1 }), "not a treasury key"},
+		{"bonds of a signer key", transition(func(d *bond.Descriptor) { d.Key = signerKey }), "not a treasury key"},
 	} {
 		if _, err := Parse(c.text); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), c.reason) {
 			t.Errorf("%s: Parse = %v, want %v with the reason %q", c.name, err, ErrInvalid, c.reason)

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
 func TestForgedNewerFileDoesNotCoverTheGenuineFile(t *testing.T) {
@@ -42,6 +44,15 @@ func TestForgedNewerFileDoesNotCoverTheGenuineFile(t *testing.T) {
 			t.Errorf("%s: Covers = %v, want %v", name, err, ErrNotCovered)
 		}
 	}
+}
+
+func TestCoversGivesTheReason(t *testing.T) {
+	signer, treasury := Summary{keys: []keyJSON{{Name: "a"}}}, Summary{keys: []keyJSON{{Name: "a", Treasury: true}}}
+	refusal.Check(t, refusal.Table{
+		{"another ID", Summary{federation: []byte{1}}.Covers(Summary{}), "another federation"},
+		{"another network", Summary{network: "signet"}.Covers(Summary{}), "another federation"},
+		{"a treasury key as a signer key", signer.Covers(treasury), "lacks the key"},
+	})
 }
 
 func TestFullListOfRetiredKeysMayDropOnlyASignerKey(t *testing.T) {
