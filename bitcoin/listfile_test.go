@@ -75,6 +75,7 @@ func TestUnitIsNeverGuessed(t *testing.T) {
 func TestLabelTakesNoPartOfAnAmountAndNoPayee(t *testing.T) {
 	for _, file := range []string{
 		"address,sats,label\n<a>,600,000,\n<b>,1000,\n",
+		"address,btc,label,\n<a>,1,5,alice\n<b>,2,bob,\n",
 		"address,btc,label,\n<a>,1,5,,\n<b>,2,bob,\n",
 		"address,sats,label\n<a>,1000,\"alice\n<b>,2000,bob\"\n",
 	} {
