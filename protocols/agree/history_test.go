@@ -17,7 +17,7 @@ import (
 func TestHistories(t *testing.T) {
 	var total tally
 	for seed := uint64(1); seed <= level.Pick[uint64](30, 100, 1000); seed++ {
-		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) { runHistory(t, seed, &total) })
+		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) { newHistory(t, seed).runHistory(&total) })
 	}
 	t.Logf("%+v", total)
 }
@@ -25,7 +25,7 @@ func TestHistories(t *testing.T) {
 // A tally counts what happened to honest members.
 type tally struct{ decided, laterRounds, ahead, older, vouched int }
 
-func runHistory(t *testing.T, seed uint64, total *tally) {
+func newHistory(t *testing.T, seed uint64) *world {
 	n := []int{4, 4, 7, 4, 5, 6, 3, 10, 2, 1}[seed%10]
 	w := newWorld(t, seed, n)
 	w.maxDelay, w.lossOneIn = 1+w.Rand.IntN(300), 3+w.Rand.IntN(20)
@@ -34,12 +34,19 @@ func runHistory(t *testing.T, seed uint64, total *tally) {
 		a := &attacker{node: w.nodes[w.Rand.IntN(n)]}
 		a.byzantine = a.distort
 	}
-	w.onFault = func(by *node, f protocols.Fault) {
-		culprit := w.nodes[w.Index(f.Culprit)]
-		if culprit.byzantine == nil && by.byzantine == nil && (!culprit.forgetful || f.Kind != FaultTwoVotes) {
-			t.Errorf("%s blames an honest member: %+v", by.ID, f)
-		}
+	w.onFault = w.wantGuilty
+	return w
+}
+
+// wantGuilty fails the test if one honest member blames another.
+func (w *world) wantGuilty(by *node, f protocols.Fault) {
+	culprit := w.nodes[w.Index(f.Culprit)]
+	if culprit.byzantine == nil && by.byzantine == nil && (!culprit.forgetful || f.Kind != FaultTwoVotes) {
+		w.Errorf("%s blames an honest member: %+v", by.ID, f)
 	}
+}
+
+func (w *world) runHistory(total *tally) {
 	w.start()
 	w.disturb()
 	w.calmDown()
@@ -47,7 +54,7 @@ func runHistory(t *testing.T, seed uint64, total *tally) {
 	for _, x := range w.honest() {
 		older := eventsOf[Older](x.events)
 		if forks := eventsOf[Forked](x.events); len(forks) > 0 || len(older) > 0 && !x.forgetful {
-			t.Errorf("%s reports %+v and %+v, want neither", x.ID, forks, older)
+			w.Errorf("%s reports %+v and %+v, want neither", x.ID, forks, older)
 		}
 		total.decided += len(x.log)
 		total.ahead += len(eventsOf[Ahead](x.events))

@@ -1,6 +1,9 @@
 package agree
 
 import (
+	"os"
+	"regexp"
+	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/test/sim/mutant"
@@ -59,15 +62,46 @@ var mutants = []mutant.Case{
 		"case m.guard.restored &&", "case m.guard.restored && m.slot < m.firstUnopened() &&"},
 }
 
+// modelMutants breaks each rule of test/model/voting_rules.py in the code.
+var modelMutants = map[string]mutant.Patch{
+	"certificates are verified": {"round.go", "if !m.checkCertificate(from, kindPrevote, m.slot, x, out)", "if false"},
+	"new entries are validated": {"round.go", "switch m.cfg.Host.Valid(m.now, x.data)", "switch Yes"},
+	"one prevote in a round": {"round.go", "m.own().voted(kindPrevote, m.round)",
+		"m.own().voted(kindPrevote, m.round) && (m.proposal() == nil || m.proposal().hash == m.own().prevote.hash)"},
+	"only a later certificate is adopted":        {"round.go", "x.round > m.prepared.round", "true"},
+	"a prepared entry comes first":               {"round.go", "if m.prepared != nil {", "if false {"},
+	"an old certificate does not unlock":         {"round.go", "x.round >= lock.round", "true"},
+	"a lock forbids new entries":                 {"round.go", "x.certified() || lock.exists()", "x.certified()"},
+	"a precommit needs this round's prevotes":    {"round.go", "v.round != m.round", "false"},
+	"only a later round is entered":              {"roundchange.go", "round > m.round", "round != m.round"},
+	"a restart keeps the round of the last vote": {"records.go", "max(own.prevote.round, own.precommit.round)", "0"},
+	"a restart keeps the prevote":                {"records.go", "{own.prevote, own.precommit}", "{own.precommit}"},
+	"a restart keeps the lock":                   {"records.go", "{own.prevote, own.precommit}", "{own.prevote}"},
+	"a restart keeps the lock's certificate":     {"records.go", "m.round = max(", "m.prepared, m.round = nil, max("},
+}
+
 // TestMutants checks that each mutant still matches the code. At level long it also runs the tests against the mutants.
 func TestMutants(t *testing.T) {
-	for _, c := range mutants {
+	model, err := os.ReadFile(modelFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cases := slices.Clone(mutants)
+	for _, rule := range regexp.MustCompile(`\brule\("([^"]+)"`).FindAllStringSubmatch(string(model), -1) {
+		p, ok := modelMutants[rule[1]]
+		if !ok {
+			t.Fatalf("the model's rule %q has no mutant", rule[1])
+		}
+		cases = append(cases,
+			mutant.Case{"not: " + rule[1], "TestCodeFollowsTheModel", "not a run of the model", p.File, p.From, p.To})
+	}
+	for _, c := range cases {
 		patch := mutant.Patch{File: c.File, From: c.From, To: c.To}
 		if _, err := mutant.Sources(".", []mutant.Mutant{{Name: c.Name, Patches: []mutant.Patch{patch}}}); err != nil {
 			t.Error(err)
 		}
 	}
 	if level.AtLeast(level.Long) {
-		mutant.Try(t, "../..", "protocols/agree", mutants)
+		mutant.Try(t, "../..", "protocols/agree", cases)
 	}
 }

@@ -2,7 +2,7 @@ package agree
 
 import "testing"
 
-// This file has the attacks that random runs do not find. Member 0 is Byzantine: it has no machine, and says what the
+// This file has the shortest attack on each voting rule. Member 0 is Byzantine: it has no machine, and says what the
 // script says.
 
 // scripted returns a committee of four that has decided some slots. Members see the Byzantine member as reachable.
