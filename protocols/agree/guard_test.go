@@ -168,3 +168,15 @@ func TestSecondProcessIsNoticed(t *testing.T) {
 	w.decide(1, 5000)
 	w.wantAllApplied()
 }
+
+// TestOlderForgottenVoteDoesNotShortenTheAbstention checks rule A10. Otherwise a faulty peer could make a member vote
+// twice in a slot.
+func TestOlderForgottenVoteDoesNotShortenTheAbstention(t *testing.T) {
+	n := newWorld(t, 1, 4).nodes[1]
+	n.start()
+	n.do(n.M.Step(0, name(0), greeting(0, hash{}, signed(1, kindPrecommit, 5, 0, entryA.hash)).encode()))
+	n.do(n.M.Step(0, name(2), greeting(0, hash{}, signed(1, kindPrecommit, 2, 0, entryA.hash)).encode()))
+	if got := n.M.guard.abstainBelow; got != 6 {
+		t.Errorf("the member votes again in slot %d, want 6", got)
+	}
+}

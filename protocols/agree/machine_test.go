@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
 // Two valid entries for slot 0.
@@ -149,6 +150,7 @@ func TestNewRefusesBadConfig(t *testing.T) {
 		"a member twice":   func(c *Config) { c.Members[0] = c.Members[2] },
 		"a non-member":     func(c *Config) { c.Self = "mallory" },
 		"no Sign":          func(c *Config) { c.Sign = nil },
+		"no Verify":        func(c *Config) { c.Verify = nil },
 		"no Host":          func(c *Config) { c.Host = nil },
 	} {
 		cfg := alone(t).config()
@@ -157,21 +159,50 @@ func TestNewRefusesBadConfig(t *testing.T) {
 			t.Errorf("New with %s: %v, want %v", what, err, ErrConfig)
 		}
 	}
-	if _, _, err := New(alone(t).config(), 1, []byte("no proof"), nil); !errors.Is(err, ErrConfig) {
-		t.Errorf("New with a malformed proof: %v, want %v", err, ErrConfig)
+}
+
+// TestNewRefusesADamagedDiskWithTheReason checks rule A9. A leader without its lock's entry would propose another.
+func TestNewRefusesADamagedDiskWithTheReason(t *testing.T) {
+	n := alone(t)
+	start := func(slot uint64, last []byte, records ...protocols.Record) error {
+		return refusal.Of(New(n.config(), slot, last, records))
+	}
+	lock := func(round uint32) (ballot, prepared protocols.Record) {
+		n.enter(round)
+		n.receive(0, proposal(0, 0, round, entryA))
+		records := n.receive(2, voteMessage(2, kindPrevote, 0, round, entryA)).Persist
+		n.w.require(start(0, nil, records[:2]...) == nil, "a stored lock")
+		return records[0], records[1]
+	}
+	_, olderPrepared := lock(0)
+	ballot, _ := lock(4)
+	proof := encodeProof(withCertificate(entryA, kindPrecommit, 0, 0, 0, 1, 2))
+	refusal.Check(t, refusal.Table{
+		{"a malformed proof", start(1, proof[:9]), "no proof of the slot before 1"},
+		{"a proof before slot 0", start(0, proof), "no proof of the slot before 0"},
+		{"a lock alone", start(0, nil, ballot), "without its certificate"},
+		{"a lock with an older certificate", start(0, nil, ballot, olderPrepared), "without its certificate"},
+	})
+	if entry, ok := ProofEntry(proof[:9]); ok {
+		t.Errorf("a malformed proof has the entry %x, want none", entry)
 	}
 }
 
 func TestViewShowsThatSigningFails(t *testing.T) {
 	n := alone(t)
 	sign, errNoKey := n.M.cfg.Sign, errors.New("no key")
-	n.M.cfg.Sign = func([]byte) (sig [64]byte, err error) { return sig, errNoKey }
+	noKey := func([]byte) (sig [64]byte, err error) { return sig, errNoKey }
+	n.M.cfg.Sign = noKey
 	if out := n.receive(0, proposal(0, 0, 0, entryA)); len(out.Send) > 0 || !errors.Is(n.M.View().Abstains, errNoKey) {
 		t.Errorf("without a key: sent %v, view %+v; want nothing, and the error", sentKinds(out), n.M.View())
 	}
 	n.M.cfg.Sign = sign
 	if out, want := n.M.Tick(0), (View{Leader: name(0)}); len(out.Send) != 3 || n.M.View() != want {
 		t.Errorf("with the key: sent %v, view %+v; want three prevotes and %+v", sentKinds(out), n.M.View(), want)
+	}
+	n.M.cfg.Sign = noKey
+	if out := n.receive(2, voteMessage(2, kindPrevote, 0, 0, entryA)); len(out.Persist) > 0 {
+		t.Errorf("without a key for the precommit: stored %v, want nothing", out.Persist)
 	}
 }
 
