@@ -3,6 +3,7 @@ package sealed
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -701,13 +702,18 @@ func TestFaults(t *testing.T) {
 func TestNew(t *testing.T) {
 	w := newWorld(t, 3)
 	for name, change := range map[string]func(*Config){
-		"no randomness":    func(c *Config) { c.Rand = nil },
-		"no secret":        func(c *Config) { c.Secret = nil },
-		"another secret":   func(c *Config) { c.Secret = func() [32]byte { return w.secrets[bob] } },
-		"not a member":     func(c *Config) { c.Self = "eve" },
-		"a member twice":   func(c *Config) { c.Members = append(slices.Clone(c.Members), c.Members[bob]) },
-		"itself twice":     func(c *Config) { c.Members = append(slices.Clone(c.Members), c.Members[alice]) },
-		"too many members": func(c *Config) { c.Members = append(slices.Clone(c.Members), make([]Member, 126)...) },
+		"no randomness":  func(c *Config) { c.Rand = nil },
+		"no secret":      func(c *Config) { c.Secret = nil },
+		"another secret": func(c *Config) { c.Secret = func() [32]byte { return w.secrets[bob] } },
+		"not a member":   func(c *Config) { c.Self = "eve" },
+		"a member twice": func(c *Config) { c.Members = append(slices.Clone(c.Members), c.Members[bob]) },
+		"itself twice":   func(c *Config) { c.Members = append(slices.Clone(c.Members), c.Members[alice]) },
+		"too many members": func(c *Config) {
+			for c.Members = slices.Clone(c.Members); len(c.Members) <= protocols.MaxRoster; {
+				id := protocols.NodeID(fmt.Sprint(len(c.Members)))
+				c.Members = append(c.Members, Member{id, c.Members[bob].Overlay})
+			}
+		},
 	} {
 		cfg := w.config(alice)
 		change(&cfg)
