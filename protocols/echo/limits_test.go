@@ -98,6 +98,11 @@ func TestPull(t *testing.T) {
 	if dave.Deadline() != protocols.Never || len(dave.pulling) != 0 {
 		t.Fatal("dave still pulls after he has delivered")
 	}
+	for range 2 {
+		if e := dave.Step(c.Now, "alice", sendOf("alice", "topic", "payload")); len(e.Send)+len(e.Faults) > 0 {
+			t.Errorf("a SEND after the delivery has the effects %+v, want no vote and no fault", e)
+		}
+	}
 }
 
 // Several payloads are asked for in a fixed order, whatever order the map has.
@@ -200,5 +205,17 @@ func TestResyncIsPaced(t *testing.T) {
 		if e := c.machines[1].Resync(0, who); len(e.Send) != 0 {
 			t.Fatalf("Resync with %s sent messages, want none", who)
 		}
+	}
+}
+
+func TestResyncPausesAfterLargePayloads(t *testing.T) {
+	c := newCluster(t, 4)
+	const size, fitting = replayBytes / 8, 8
+	for i := range fitting + 1 {
+		c.broadcast(0, fmt.Sprint(i), string(make([]byte, size)))
+	}
+	sent := c.machines[0].Resync(0, "dave").Send
+	if got := protocols.Count(sent, func(e protocols.Envelope) bool { return e.Body[0] == kindSend }); got != fitting {
+		t.Errorf("%d payloads are repeated at once, want %d", got, fitting)
 	}
 }

@@ -110,6 +110,13 @@ func TestForgottenOwnBroadcast(t *testing.T) {
 	c.broadcast(0, "topic", "before")
 	c.run()
 	c.wantDelivered("before", 0, 1, 2, 3)
+
+	c = newCluster(t, 4)
+	c.step(0, "bob", voteOf(kindEcho, "alice", "topic", "one"))
+	c.step(0, "carol", voteOf(kindEcho, "alice", "topic", "two"))
+	if _, err := c.machines[0].Broadcast(0, "topic", []byte("one")); !errors.Is(err, ErrConflict) {
+		t.Errorf("repeating one of two forgotten payloads: %v, want ErrConflict", err)
+	}
 }
 
 func TestFaults(t *testing.T) {
@@ -146,6 +153,8 @@ func TestFaults(t *testing.T) {
 		{"votes twice the same",
 			[]in{{"carol", voteOf(kindEcho, "alice", "t", "a")}, {"carol", voteOf(kindEcho, "alice", "t", "a")}}, "",
 			nil},
+		{"second vote with a forged signature",
+			[]in{{"carol", voteOf(kindEcho, "alice", "t", "a")}, {"carol", other}}, "carol", []string{FaultConflict}},
 		{"two SENDs",
 			[]in{
 				{"alice", sendOf("alice", "t", "a")}, {"alice", sendOf("alice", "t", "b")},

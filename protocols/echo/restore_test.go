@@ -87,6 +87,12 @@ func TestRestoreErrors(t *testing.T) {
 		{"payload changed", func(_, p *protocols.Record) { p.Value[1] ^= 1 }},
 		{"payload of nothing", func(_, p *protocols.Record) { p.Key += "0" }},
 		{"empty value", func(_, p *protocols.Record) { p.Value = nil }},
+		{"payload with only a READY", func(v, _ *protocols.Record) {
+			c := newCluster(t, 4)
+			c.step(0, "bob", voteOf(kindReady, "alice", "t", "payload"))
+			c.step(0, "carol", voteOf(kindReady, "alice", "t", "payload"))
+			*v = c.Nodes[0].Disk.Records()[0]
+		}},
 	}
 	for _, r := range rows {
 		c := newCluster(t, 4)
