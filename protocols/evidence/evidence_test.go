@@ -190,6 +190,7 @@ func TestParseTakesExactlyOneBlock(t *testing.T) {
 	for name, text := range map[string]string{
 		"nothing":      "",
 		"two blocks":   file + file,
+		"a header":     strings.Replace(file, "-\n", "-\nCulprit: alice\n\n", 1),
 		"another type": strings.ReplaceAll(file, "EVIDENCE", "CHARTER"),
 		"a huge file":  file + strings.Repeat("\n", MaxFileSize),
 	} {
