@@ -1,0 +1,55 @@
+package membership
+
+import (
+	"encoding/base64"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/refusal"
+)
+
+func TestFilesAreRefusedWithTheReason(t *testing.T) {
+	plan := func(name string, founders int, modules []ModuleSpec) error {
+		return Plan{Name: name, Network: "regtest", Founders: founders, Modules: modules}.Check()
+	}
+	charter := func(version, founders int) error {
+		text := fmt.Appendf(nil, "version = %d\nfounders = [%s]", version, strings.Repeat("'',", founders))
+		return refusal.Of(ParseCharter(text))
+	}
+	const tooMany = protocols.MaxMembers + 1
+	crowded := testInvitation(t)
+	crowded.Members = slices.Repeat(crowded.Members[:1], tooMany)
+	old := []byte{withdrawnCharterVersion}
+	oldInvitation := invitationPrefix + base64.RawURLEncoding.EncodeToString(append(old, checksum(old)...))
+	longInvitation := invitationPrefix + strings.Repeat("A", 2*maxInvitationSize)
+	card := resigned(t, func(c *Card) { c.Refund.Address = "\x1b[2J" })
+	refusal.Check(t, refusal.Table{
+		{"an escape in a refund address", refusal.Of(DecodeCard(card.Bytes())), "not a Bitcoin address"},
+		{"an escape in a federation's name", plan("\x1b[2J", 4, testModules), "the name must have"},
+		{"too many founders", plan("a", tooMany, testModules), "founders, not"},
+		{"too many modules", plan("a", 4, make([]ModuleSpec, maxModules+1)), "modules, not"},
+		{"too many cards", charter(charterVersion, tooMany), "it has more than"},
+		{"a withdrawn charter", charter(withdrawnCharterVersion, 0), ErrWithdrawnVersion.Error()},
+		{"a withdrawn invitation", refusal.Of(ParseInvitation(oldInvitation)), ErrWithdrawnVersion.Error()},
+		{"too many members", refusal.Of(ParseInvitation(crowded.String())), "its committee has"},
+		{"a long text", refusal.Of(ParseInvitation(longInvitation)), "it holds more than"},
+	})
+}
+
+func TestOperationsAreRefusedWithTheReason(t *testing.T) {
+	const applicant, stranger = 4, 5
+	b := newBench(t, 4)
+	b.decide(admit(applicant))
+	leave := message{op: opLeave}
+	noProof := []protocols.Record{{Key: proofKey(leave), Value: leave.encode()}}
+	refusal.Check(t, refusal.Table{
+		{"a past rotation", b.m.Check(b, proposal(RotateProposal(0))), "committee 0 has ended"},
+		{"a deposit that is not due", b.m.Check(b, b.overdue(applicant, Unbonded)), "owes no deposit"},
+		{"a stranger's proof", b.m.Apply(b, idOf(stranger), b.proofAgainst(0).encode()), ErrUnknownNode.Error()},
+		{"a stranger's leave", refusal.Of(b.m.LeaveStatement(idOf(stranger))), ErrUnknownNode.Error()},
+		{"a leave stored as a proof", NewReactor(b.m, ReactorConfig{}).Start(noProof), ErrMalformed.Error()},
+	})
+}
