@@ -71,6 +71,9 @@ func TestAutomaticProposalsFollowTheReactors(t *testing.T) {
 	if !errors.Is(opening, ErrAutomatic) || vote == nil || backing == nil || len(r.Proposals()) > 0 {
 		t.Errorf("an operator opens: %v, votes: %v, backs: %v, and sees %v", opening, vote, backing, r.Proposals())
 	}
+	if _, err := c.Nodes[0].M.Withdraw(c.Now, 1); !errors.Is(err, ErrNotOpen) {
+		t.Errorf("the author's operator withdraws: %v, want %v", err, ErrNotOpen)
+	}
 
 	c.must(r.act(c.Now, proposalOp(OpBack, 1)))
 	c.must(r.act(c.Now, openOps(payoutName, rent.Body, OpenOptions{Support: Back})...))

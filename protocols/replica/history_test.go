@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -505,32 +504,6 @@ func TestPeerCannotDownloadWithoutLimit(t *testing.T) {
 	for peer := 1; peer <= 2; peer++ {
 		if got := served(peer); got < serveBurst/2 || got > serveBurst+answerSize {
 			t.Errorf("bytes served to peer %d at once = %d, want about %d", peer, got, serveBurst)
-		}
-	}
-}
-
-// TestDamagedRecordsAreRefused checks rule R9: a member does not start from an incomplete history.
-func TestDamagedRecordsAreRefused(t *testing.T) {
-	c := newPruningCluster(t, 4, 1)
-	c.outrun(0)
-	remove := func(keys ...string) func(drive.Disk) {
-		return func(d drive.Disk) {
-			maps.DeleteFunc(d, func(k string, _ []byte) bool { return slices.Contains(keys, k) })
-		}
-	}
-	blob := c.keys(0, recordBlob)[0]
-	tests := map[string]func(drive.Disk){
-		"missing entry":     remove(c.keys(0, recordEntry)[1]),
-		"missing blob":      remove(blob),
-		"missing snapshots": remove(c.keys(0, recordCheckpoint)...),
-		"altered blob":      func(d drive.Disk) { d[blob] = []byte("\x00other") },
-		"unknown key":       func(d drive.Disk) { d["other/0"] = []byte{1} },
-	}
-	for name, damage := range tests {
-		disk := maps.Clone(c.Nodes[0].Disk)
-		damage(disk)
-		if _, _, err := New(c.config(0), disk.Shuffled(c.Rand)); err == nil {
-			t.Errorf("%s: New() succeeds, want an error", name)
 		}
 	}
 }

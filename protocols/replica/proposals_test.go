@@ -192,6 +192,9 @@ func TestDeadlineTurnsVotesIntoNo(t *testing.T) {
 	// This yes is still on its way at the deadline. The command that carries it must end with a no.
 	c.intercept(2, func() { c.vote(id, true, 2) })
 	c.Run(1)
+	if _, err := c.Nodes[3].M.Open(c.Now, vaultName, nil, options); !errors.Is(err, ErrExpired) {
+		t.Errorf("Open of the same proposal at the deadline = %v, want %v", err, ErrExpired)
+	}
 	if _, err := c.Nodes[3].M.Vote(c.Now, id, true); !errors.Is(err, ErrExpired) {
 		t.Errorf("Vote(yes) at the deadline = %v, want %v", err, ErrExpired)
 	}

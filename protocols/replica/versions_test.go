@@ -150,30 +150,6 @@ func TestUpgradeNeedsAnnouncements(t *testing.T) {
 	}
 }
 
-// TestNewRefusesBadConfiguration checks rules U1 and U3: a node does not start with modules that contradict its
-// charter.
-func TestNewRefusesBadConfiguration(t *testing.T) {
-	tests := map[string]func(cfg *Config){
-		"module of the charter is lacking": func(cfg *Config) { cfg.Modules = cfg.Modules[1:] },
-		"version of the charter is newer": func(cfg *Config) {
-			cfg.Charter = append(cfg.Charter, ModuleVersion{Name, 2})
-		},
-		"module is not in the charter": func(cfg *Config) { cfg.Charter = cfg.Charter[:3] },
-		"version 0":                    func(cfg *Config) { cfg.Charter = []ModuleVersion{{vaultName, 0}} },
-		"module is listed twice":       func(cfg *Config) { cfg.Charter = slices.Repeat(cfg.Charter, 2) },
-		"module is installed twice":    func(cfg *Config) { cfg.Modules = append(cfg.Modules, cfg.Modules[1]) },
-		"no reactor":                   func(cfg *Config) { cfg.Modules[0].Reactor = nil },
-		"no clock":                     func(cfg *Config) { cfg.Date = nil },
-	}
-	for name, change := range tests {
-		cfg := newCluster(t, 4, 1).config(0)
-		change(&cfg)
-		if _, _, err := New(cfg, nil); err == nil {
-			t.Errorf("%s: New() succeeds, want an error", name)
-		}
-	}
-}
-
 // TestFaultyMemberCannotFakeAnUpgrade checks rule U2: a member on the older release reports an upgrade only after more
 // than f members have announced it.
 func TestFaultyMemberCannotFakeAnUpgrade(t *testing.T) {

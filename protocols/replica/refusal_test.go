@@ -1,0 +1,156 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/member/drive"
+	"github.com/frostfed/frostfed/protocols/module"
+	reasons "github.com/frostfed/frostfed/test/testutil/refusal"
+)
+
+// A secondGovernor takes the place of the vault.
+type secondGovernor struct{ *toyRoster }
+
+func (secondGovernor) Name() string { return vaultName }
+
+// TestNewRefusesBadConfiguration checks rules U1 and U3: a node does not start with modules that contradict its
+// charter.
+func TestNewRefusesBadConfiguration(t *testing.T) {
+	with := func(change func(*Config)) error {
+		cfg := newCluster(t, 4, 1).config(0)
+		change(&cfg)
+		return reasons.Of(New(cfg, nil))
+	}
+	listing := func(name string, version uint32) error {
+		return with(func(c *Config) { c.Charter = append(slices.Clone(c.Charter), ModuleVersion{name, version}) })
+	}
+	const lacking = "lacks Sign, Verify, Date or Founders"
+	reasons.Check(t, reasons.Table{
+		{"a module that is not installed", listing("bonds", 1), "bonds"},
+		{"a newer version", listing(Name, 2), "version 2"},
+		{"version 0", listing("bonds", 0), "invalid name or version"},
+		{"no name", listing("", 1), "invalid name or version"},
+		{"a module listed twice", listing(vaultName, 1), "twice"},
+		{"an unlisted module", with(func(c *Config) { c.Charter = c.Charter[:3] }), "does not list it"},
+		{"a module twice", with(func(c *Config) { c.Modules = append(c.Modules, c.Modules[1]) }), "given twice"},
+		{"too many modules", with(func(c *Config) { c.Modules = slices.Repeat(c.Modules, maxModules) }), "more than"},
+		{"two governors", with(func(c *Config) { c.Modules[3].Module = secondGovernor{} }), "are governors"},
+		{"no module", with(func(c *Config) { c.Modules[0].Module = nil }), "lacks its module"},
+		{"no reactor", with(func(c *Config) { c.Modules[0].Reactor = nil }), "or its reactor"},
+		{"no Sign", with(func(c *Config) { c.Sign = nil }), lacking},
+		{"no Verify", with(func(c *Config) { c.Verify = nil }), lacking},
+		{"no Date", with(func(c *Config) { c.Date = nil }), lacking},
+		{"no founders", with(func(c *Config) { c.Founders.Members = nil }), lacking},
+	})
+}
+
+// TestDamagedRecordsAreRefused checks rule R9: a member does not start from an incomplete history.
+func TestDamagedRecordsAreRefused(t *testing.T) {
+	c := newPruningCluster(t, 5, 1)
+	c.leave(4)
+	c.waitCommittee(0, 1, 2, 3)
+	c.outrun(0)
+	genuine, h := c.Nodes[0].Disk, c.Nodes[0].M.history
+	start := func(disk drive.Disk) error { return reasons.Of(New(c.config(0), disk.Shuffled(c.Rand))) }
+	without := func(keys ...string) drive.Disk {
+		disk := maps.Clone(genuine)
+		maps.DeleteFunc(disk, func(k string, _ []byte) bool { return slices.Contains(keys, k) })
+		return disk
+	}
+	with := func(key string, value []byte, replaced ...string) error {
+		disk := without(replaced...)
+		disk[key] = value
+		return start(disk)
+	}
+	blob, snapshots, closing := c.keys(0, recordBlob)[0], c.keys(0, recordCheckpoint), c.keys(0, recordSuccession)[0]
+	snapshotAt := func(slot uint64) error { return with(numberedKey(recordCheckpoint, slot), genuine[snapshots[0]]) }
+	reasons.Check(t, reasons.Table{
+		{"a missing entry", start(without(c.keys(0, recordEntry)[1])), `record "entry/`},
+		{"a misplaced entry", with(numberedKey(recordEntry, h.newest()), h.proof(h.first)), "does not fit"},
+		{"a missing blob", start(without(blob)), `record "snapshot/`},
+		{"an altered blob", with(blob, []byte("\x00other")), `record "blob/`},
+		{"an empty blob", with(blob, []byte{}), `record "blob/`},
+		{"no snapshots", start(without(snapshots...)), "before the first entry is missing"},
+		{"a snapshot before the entries", snapshotAt(h.first - 1), `record "snapshot/`},
+		{"a snapshot after the entries", snapshotAt(h.length()), `record "snapshot/`},
+		{"a missing closing", start(without(closing)), "does not fit"},
+		{"a misplaced closing", with(numberedKey(recordSuccession, 1), genuine[closing], closing), `record "closing/`},
+		{"truncated versions", with(versionsKey, []byte{1}), `record "versions"`},
+		{"an unknown kind", with("other/0", []byte{1}), `record "other/`},
+		{"a key without a number", with("entry/x", []byte{1}), `record "entry/x`},
+	})
+}
+
+// A forgetfulModule restores nothing.
+type forgetfulModule struct{ module.Module }
+
+func (forgetfulModule) Restore([]byte) error { return nil }
+
+func TestCertifiedSnapshotIsRefusedWithTheReason(t *testing.T) {
+	source, forgetful := newTestState(t), newTestState(t)
+	source.installed["chain"].(*toyChain).feeRate++
+	source.seal()
+	forgetful.installed["chain"] = forgetfulModule{forgetful.installed["chain"]}
+	blobs, image := source.snapshot(), source.encoded.data
+	recut := chunked{hashes: []module.Hash{blobs.add(image[:1]), blobs.add(image[1:])}}
+	reasons.Check(t, reasons.Table{
+		{"a malformed root", newTestState(t).restore(blobs.add([]byte{1}), blobs), errBadSnapshot.Error()},
+		{"other chunks", newTestState(t).restore(blobs.add(recut.root()), blobs), errBadSnapshot.Error()},
+		{"a module that loses state", forgetful.restore(source.hash, blobs), `restore module "chain"`},
+	})
+}
+
+func TestUpgradeIsRefusedWithTheReason(t *testing.T) {
+	s, next := newTestState(t), ModuleVersion{vaultName, 2}
+	s.versions.decided = []ModuleVersion{next}
+	check := func(body []byte) error { return s.check(Name, module.Motion{Kind: module.Proposal, Body: body}) }
+	reasons.Check(t, reasons.Table{
+		{"a trailing byte", check(append(UpgradeProposal(next), 0)), ErrMalformed.Error()},
+		{"a second upgrade in one entry", check(UpgradeProposal(next)), ErrNotNewer.Error()},
+	})
+}
+
+// The node's knowledge can change between a snapshot's offer and its last blob.
+func TestOvertakenSnapshotIsNotInstalled(t *testing.T) {
+	const slot = 99
+	c := newCluster(t, 4, 1)
+	for name, test := range map[string]struct {
+		meanwhile    func(*Replica)
+		gaps, faults int
+	}{
+		"nothing":            {func(*Replica) {}, 1, 0},
+		"later entries":      {func(r *Replica) { r.state.slot = slot + 1 }, 0, 0},
+		"an earlier closing": {func(r *Replica) { r.lineage.append(succession{members: c.founders.Members}) }, 0, 1},
+		"a newer release":    {func(*Replica) { c.members[3].vault.oldest, c.members[3].vault.newest = 2, 2 }, 0, 0},
+	} {
+		r, _ := c.newReplica(3, nil)
+		test.meanwhile(r)
+		source := newTestState(t)
+		source.slot, source.committee = slot, r.lineage.newest()
+		source.seal()
+		proof := certify(t, c.founders, slot, &Entry{PrevState: source.hash})
+		r.downloader.downloads[idOf(0)] = &download{
+			from: idOf(0), slot: slot, proof: proof, root: source.hash, blobs: source.snapshot(),
+		}
+		var out Effects
+		r.installSnapshot(c.Now, &out)
+		if len(eventsOf[Gap](out.Out)) != test.gaps || len(out.Faults) != test.faults || r.stopped != nil {
+			t.Errorf("after %s: events %v, faults %v, stopped by %v; want %d gaps and %d faults",
+				name, out.Out, out.Faults, r.stopped, test.gaps, test.faults)
+		}
+	}
+}
+
+func TestGuestStatementBehindAForgeryStaysWaiting(t *testing.T) {
+	r, _ := newCluster(t, 4, 1).newReplica(0, nil)
+	for err, want := range map[error]int{nil: 0, ErrAfterForgery: 1} {
+		statement := newRelayed(guestStatement{guest: idOf(4)}, 0)
+		r.relay.waiting = []relayed{statement}
+		r.observe(0, idOf(1), &Command{Ops: []Op{statement.op}}, []receipt{{err: err}}, new(Effects))
+		if got := len(r.relay.waiting); got != want {
+			t.Errorf("after the result %v, %d statements wait, want %d", err, got, want)
+		}
+	}
+}
