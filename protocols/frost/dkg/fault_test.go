@@ -184,6 +184,12 @@ func TestOnlyTheOwnerOfAnUnusableShareOwes(t *testing.T) {
 	if slices.ContainsFunc(c.sent, func(msg message) bool { return msg.part == partSignature }) {
 		t.Error("a participant signed a key with an unusable share")
 	}
+	for i := range 4 { // Even if all of them sign, nobody takes the key.
+		secret, total := hostSecret(i), c.nodes[i].sum
+		sig := must(total.round.Certify(secret[:], c.payload(i, partDealing), make([]byte, 32)))
+		c.broadcast(i, partSignature, sig[:])
+	}
+	c.run().wantBlocked(1)
 }
 
 // genuineProofs returns a ceremony in which participant 1 deals a bad share to participant 2, and a proof of each claim

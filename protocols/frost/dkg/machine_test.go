@@ -88,6 +88,7 @@ func TestNewRefusesInvalidConfigurations(t *testing.T) {
 		"threshold above n": func(c *Config) { c.Threshold = 4 },
 		"unknown suite":     func(c *Config) { c.Suite = 99 },
 		"no notary":         func(c *Config) { c.Notary = Notary{} },
+		"half a notary":     func(c *Config) { c.Notary.Verify = nil },
 		"no host secret":    func(c *Config) { c.HostSecret = nil },
 		"wrong host secret": func(c *Config) { c.Self = nodeID(1) },
 	} {
