@@ -1,0 +1,37 @@
+package keys
+
+import (
+	"testing"
+
+	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/refusal"
+)
+
+func TestRefusalsGiveTheirReason(t *testing.T) {
+	s, idle := newStage(t), newStage(t)
+	idle.state.running = nil
+	ack := statement{op: opAck, ceremony: 3}
+	complaint := statement{op: opComplaint, ceremony: 3, body: make([]byte, reshare.ComplaintSize)}
+	key := s.state.keys[0]
+	genuine, err := loadRecord(s, key.Record)
+	s.want("loadRecord", err, nil)
+	stored := func(blob []byte) error {
+		damaged := newStage(t)
+		damaged.blobs[key.Record] = blob
+		return refusal.Of(RecoveryData(damaged, key))
+	}
+	r := NewReactor(s.state, ReactorConfig{})
+	refusal.Check(t, refusal.Table{
+		{"a complaint about its author", s.apply(0, complaint.encode()), ErrMalformed.Error()},
+		{"a stranger's acknowledgement", s.state.Apply(s, "stranger", ack.encode()), ErrSender.Error()},
+		{"an acknowledgement without a ceremony", idle.apply(0, ack.encode()), ErrStale.Error()},
+		{"a truncated record", stored(genuine.encode()[:40]), errRecord.Error()},
+		{"a record without keys", stored(record{}.encode()), errRecord.Error()},
+		{"a record without data", stored(record{genuine.keys, genuine.generation, nil}.encode()), errRecord.Error()},
+		{"a padded number on disk", r.Start([]protocols.Record{{Key: "03/v/x"}}), "unknown record"},
+	})
+	if _, ok := r.Share(key.Public); ok {
+		t.Error("a reactor has a share before it has decrypted any")
+	}
+}
