@@ -820,3 +820,18 @@ func TestLateFrameOverBudgetIsNotVerified(t *testing.T) {
 		t.Errorf("%d frames were verified and refused, want none, and only the first to arrive", s.Checked-s.Accepted)
 	}
 }
+
+func TestIncarnationDoesNotOverflow(t *testing.T) {
+	w := newWorld(t, 19, 3).line(3)
+	w.step(1, 0, w.frame(0, frame{kind: kindFlood, dst: 2, incarnation: maxSeq - 1}))
+	if got := w.nodes[0].raises; got != 0 {
+		t.Errorf("%d raises beyond the last incarnation, want none", got)
+	}
+}
+
+func TestFrameFromOutsideTheRosterHasNoSource(t *testing.T) {
+	raw := newWorld(t, 19, 4).frame(3, frame{kind: kindFlood})
+	if source, ok := newWorld(t, 19, 3).nodes[0].ClaimedSource(raw); ok {
+		t.Errorf("the frame claims to be from %s, want nobody", source)
+	}
+}
