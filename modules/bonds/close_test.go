@@ -98,6 +98,10 @@ func TestClosingBeforeTheFirstTransition(t *testing.T) {
 			t.Errorf("proposal to %s after the closing: error %v, want %v", name, err, bonds.ErrClosed)
 		}
 	}
+	err := w.Members[0].Check(bonds.Name, module.Proposal, w.closeProposal("heir"))
+	if !errors.Is(err, module.ErrDecided) {
+		t.Errorf("the same closing again: error %v, want %v", err, module.ErrDecided)
+	}
 }
 
 // TestClosingRefusesTheAddressForDonations checks rule B14: the reserve would pay itself in each block, until the fees

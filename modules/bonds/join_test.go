@@ -160,6 +160,12 @@ func TestFoundersEndorseARebuiltFirstTransition(t *testing.T) {
 	w.wantStage(cheat, bonds.Missing, "after its double spend")
 }
 
+func TestCharterWithoutBondsHasNoFederation(t *testing.T) {
+	if _, err := bonds.FederationOf(new(membership.Charter)); !errors.Is(err, bonds.ErrNoBonds) {
+		t.Errorf("FederationOf = %v, want %v", err, bonds.ErrNoBonds)
+	}
+}
+
 // TestOnlyFoundersEndorse checks rule B7: a false endorsement is refused, and a threshold of founders is enough.
 func TestOnlyFoundersEndorse(t *testing.T) {
 	w := newWorld(t, 4)

@@ -170,3 +170,13 @@ func TestPaymentsToARetiredKeyStayOutOfTransitions(t *testing.T) {
 	w.mine(6)
 	w.verify(3)
 }
+
+// TestFinalBondsStayRecoverable checks rule B10: the recovery file lists the bonds after their payment has ended.
+func TestFinalBondsStayRecoverable(t *testing.T) {
+	w := newBonded(t, 2)
+	first := w.app().bonds.States()[0].TxID
+	w.mine(101)
+	if !slices.ContainsFunc(w.app().bonds.States(), func(s bond.State) bool { return s.TxID == first }) {
+		t.Error("the recovery file lacks the last final transition")
+	}
+}
