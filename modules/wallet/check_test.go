@@ -2,6 +2,7 @@ package wallet_test
 
 import (
 	"errors"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
 // input returns the input for a UTXO that the state tracks.
@@ -43,61 +45,94 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 	unconfirmed.OutPoint = wire.OutPoint{Hash: w.payment(open).Newest().TxID, Index: 1}
 
 	type attempt = *wallet.Attempt
-	cases := []struct {
-		name   string
-		change func(a attempt)
-		want   error
-	}{
-		{"nothing wrong", func(attempt) {}, nil},
-		{"a data output", func(a attempt) { a.Tx.AddTxOut(market.Output([]byte{0x6a, 1, 7}, 0)) }, nil},
-		{"no transaction", func(a attempt) { a.Tx = nil }, wallet.ErrForm},
-		{"an input too few", func(a attempt) { a.Inputs = nil }, wallet.ErrForm},
-		{"another owner's UTXO", func(a attempt) { addInput(a, toy.input(banks)) }, wallet.ErrInput},
-		{"another UTXO in the transaction", func(a attempt) { a.Tx.TxIn[0].PreviousOutPoint = banks }, wallet.ErrInput},
-		{"a third party's UTXO", func(a attempt) { addInput(a, wallet.Input{Value: 9}) }, wallet.ErrInput},
-		{"an input without a key", func(a attempt) { a.Inputs[0].Key = [33]byte{} }, wallet.ErrInput},
-		{"a witness", func(a attempt) { a.Tx.TxIn[0].Witness = wire.TxWitness{{1}} }, wallet.ErrInput},
-		{"one UTXO twice", func(a attempt) { addInput(a, a.Inputs[0]) }, wallet.ErrInput},
-		{"a spent UTXO", func(a attempt) { addInput(a, spentInput) }, wallet.ErrInput},
-		{"unconfirmed change", func(a attempt) { addInput(a, unconfirmed) }, wallet.ErrInput},
-		{"a false value", func(a attempt) { a.Inputs[0].Value++ }, wallet.ErrInput},
-		{"a signature script", func(a attempt) { a.Tx.TxIn[0].SignatureScript = []byte{1} }, wallet.ErrInput},
-		{"a reserved UTXO", func(a attempt) { addInput(a, toy.input(reserved)) }, wallet.ErrReserved},
-		{"an immature deposit", func(a attempt) { addInput(a, toy.input(immature)) }, wallet.ErrImmature},
-		{"dust", func(a attempt) { a.Tx.AddTxOut(market.Output(market.Script("x"), 293)) }, wallet.ErrOutput},
-		{"a non-standard script", func(a attempt) { a.Tx.TxOut[0].PkScript = []byte{0x51} }, wallet.ErrOutput},
-		{"money from nothing", func(a attempt) { a.Tx.TxOut[0].Value += 1_000_000 }, wallet.ErrOutput},
-		{"change for another owner", func(a attempt) { a.Change[0].Owner = bank }, wallet.ErrOutput},
-		{"version 2", func(a attempt) { a.Tx.Version = 2 }, wallet.ErrForm},
-		{"a final sequence", func(a attempt) { a.Tx.TxIn[0].Sequence = wire.MaxTxInSequenceNum }, wallet.ErrForm},
-		{"a lock time", func(a attempt) { a.Tx.LockTime = 1000 }, wallet.ErrForm},
-		{"a huge note", func(a attempt) { a.Note = make([]byte, wallet.MaxNoteSize+1) }, wallet.ErrForm},
-		{"too large for TRUC", func(a attempt) {
-			for range 330 {
-				a.Tx.AddTxOut(market.Output(market.Script("x"), 300))
-				a.Tx.TxOut[1].Value -= 400
-			}
-		}, wallet.ErrForm},
-		{"no fee", func(a attempt) { a.Tx.TxOut[0].Value += int64(a.Fee()) }, wallet.ErrFee},
-		{"a fee above fee_max", func(a attempt) { a.Tx.TxOut[1].Value -= 40_000 }, wallet.ErrFee},
-	}
-	terms := wallet.Terms{Owner: shop}
 	valid := func() wallet.Attempt {
 		return must(toy.build(order{payee: "carol", amount: 10_000}, nil, must(toy.wallet.Quote())))
 	}
-	for _, c := range cases {
+	with := func(change func(attempt)) error {
 		a := valid()
-		c.change(&a)
-		if err := toy.wallet.CheckBegin(terms, a); !errors.Is(err, c.want) {
-			t.Errorf("an attempt with %s: %v, want %v", c.name, err, c.want)
-		}
+		change(&a)
+		return toy.wallet.CheckBegin(wallet.Terms{Owner: shop}, a)
 	}
-	if err := toy.wallet.CheckAddAttempt(shop, open, valid()); !errors.Is(err, wallet.ErrConflict) {
-		t.Errorf("a second attempt from other UTXOs: %v, want %v", err, wallet.ErrConflict)
+	spending := func(in wallet.Input) error { return with(func(a attempt) { addInput(a, in) }) }
+	paying := func(outputs int, value bitcoin.Sat, version int32) error {
+		return with(func(a attempt) {
+			a.Tx.Version = version
+			for range outputs {
+				a.Tx.AddTxOut(market.Output(market.Script("x"), value))
+				a.Tx.TxOut[1].Value -= int64(value)
+			}
+		})
 	}
-	if err := toy.wallet.CheckBegin(wallet.Terms{Owner: "thief"}, valid()); !errors.Is(err, wallet.ErrUnknownOwner) {
-		t.Errorf("a payment of an unknown owner: %v, want %v", err, wallet.ErrUnknownOwner)
+	data := market.Output([]byte{0x6a, 1, 7}, 0)
+	if err := errors.Join(with(func(attempt) {}), with(func(a attempt) { a.Tx.AddTxOut(data) })); err != nil {
+		t.Errorf("valid attempts: %v, want no error", err)
 	}
+	unused := toy.watch(bitcoin.Path{Index: 7})
+	propose := func(body []byte) error {
+		return toy.wallet.Check(nil, module.Motion{Kind: module.Proposal, Body: body})
+	}
+	const (
+		lacks, notOurs, differs = "lacks inputs or outputs", "not a confirmed, unspent UTXO", "has a different value"
+		overspends, notChange   = "spends more than its inputs", "change must be"
+	)
+	refusal.Check(t, refusal.Table{
+		{"no transaction", with(func(a attempt) { a.Tx = nil }), lacks},
+		{"no outputs", with(func(a attempt) { a.Tx.TxOut = nil }), lacks},
+		{"an input too few", with(func(a attempt) { a.Inputs = nil }), lacks},
+		{"a nil input", with(func(a attempt) { a.Tx.TxIn[0] = nil }), lacks},
+		{"a nil output", with(func(a attempt) { a.Tx.TxOut[0] = nil }), lacks},
+		{"another outpoint", with(func(a attempt) { a.Tx.TxIn[0].PreviousOutPoint = banks }), "misplaced"},
+		{"one UTXO twice", with(func(a attempt) { addInput(a, a.Inputs[0]) }), "repeated"},
+		{"a negative input", spending(wallet.Input{Value: -1}), "impossible value"},
+		{"inputs that overflow", spending(wallet.Input{Value: math.MaxInt64}), "impossible value"},
+		{"more than all bitcoins", spending(wallet.Input{Value: bitcoin.MaxMoney}), "impossible value"},
+		{"a witness", with(func(a attempt) { a.Tx.TxIn[0].Witness = wire.TxWitness{{1}} }), "a witness"},
+		{"a signature script", with(func(a attempt) { a.Tx.TxIn[0].SignatureScript = []byte{1} }), "signature script"},
+		{"many tweaks", spending(wallet.Input{Tweaks: make([][32]byte, 300), XOnly: make([]bool, 300)}), "bad tweaks"},
+		{"tweaks without modes", with(func(a attempt) { a.Inputs[0].XOnly = nil }), "bad tweaks"},
+		{"a negative output", with(func(a attempt) { a.Tx.TxOut[1].Value = -1 }), overspends},
+		{"outputs that overflow", with(func(a attempt) { a.Tx.TxOut[1].Value = math.MaxInt64 }), overspends},
+		{"money from nothing", with(func(a attempt) { a.Tx.TxOut[0].Value += 1_000_000 }), overspends},
+
+		{"another owner's UTXO", spending(toy.input(banks)), notOurs},
+		{"a third party's UTXO", spending(wallet.Input{Value: 9}), notOurs},
+		{"a spent UTXO", spending(spentInput), notOurs},
+		{"unconfirmed change", spending(unconfirmed), notOurs},
+		{"an input without a key", with(func(a attempt) { a.Inputs[0].Key = [33]byte{} }), differs},
+		{"a false value", with(func(a attempt) { a.Inputs[0].Value++ }), differs},
+		{"a false script", with(func(a attempt) { a.Inputs[0].Script = market.Script("x") }), differs},
+		{"a reserved UTXO", spending(toy.input(reserved)), wallet.ErrReserved.Error()},
+		{"an immature deposit", spending(toy.input(immature)), wallet.ErrImmature.Error()},
+
+		{"dust", paying(1, 293, 3), "below the dust limit"},
+		{"a non-standard script", with(func(a attempt) { a.Tx.TxOut[0].PkScript = []byte{0x51} }), "output 0: "},
+		{"change without an output", with(func(a attempt) { a.Change[0] = unused }), notChange},
+		{"a payee as change", with(func(a attempt) { a.Change[0].Script = a.Tx.TxOut[0].PkScript }), notChange},
+		{"change to an unknown key", with(func(a attempt) { a.Change[0].Key = [33]byte{2} }), notChange},
+		{"change for another owner", with(func(a attempt) { a.Change[0].Owner = bank }), notChange},
+
+		{"version 2", with(func(a attempt) { a.Tx.Version = 2 }), "version 2"},
+		{"too large for TRUC", paying(330, 294, 3), "version 3"},
+		{"too large for relay", paying(3300, 294, 2), "vB is too large"},
+		{"too small for relay", with(func(a attempt) { a.Tx.TxOut, a.Change = []*wire.TxOut{data}, nil }), "fewer"},
+		{"a huge note", with(func(a attempt) { a.Note = make([]byte, wallet.MaxNoteSize+1) }), "to be stored"},
+		{"a huge record", with(func(a attempt) { a.Change = slices.Repeat(a.Change, 6000) }), "to be stored"},
+		{"a final sequence", with(func(a attempt) { a.Tx.TxIn[0].Sequence = math.MaxUint32 }), "sequence number"},
+		{"a lock time", with(func(a attempt) { a.Tx.LockTime = 1000 }), "lock time"},
+		{"a cancellation that pays", with(func(a attempt) { a.Cancels = true }), "a cancellation must"},
+		{"no fee", with(func(a attempt) { a.Tx.TxOut[0].Value += int64(a.Fee()) }), wallet.ErrFee.Error()},
+		{"a fee above fee_max", with(func(a attempt) { a.Tx.TxOut[1].Value -= 40_000 }), wallet.ErrFee.Error()},
+
+		{"an unknown owner", toy.wallet.CheckBegin(wallet.Terms{Owner: "x"}, valid()), wallet.ErrUnknownOwner.Error()},
+		{"an attempt from other UTXOs", toy.wallet.CheckAddAttempt(shop, open, valid()), wallet.ErrConflict.Error()},
+		{"an attempt for no payment", toy.wallet.CheckAddAttempt("", 99, valid()), wallet.ErrUnknownPayment.Error()},
+		{"a bump of no payment", propose(wallet.BumpProposal(99, 1000)), wallet.ErrUnknownPayment.Error()},
+		{"a cancellation of no payment", propose(wallet.CancelProposal(99)), wallet.ErrUnknownPayment.Error()},
+		{"an owner that cannot cancel", propose(wallet.CancelProposal(open)), wallet.ErrCannotCancel.Error()},
+		{"a UTXO of an unknown key", refusal.Of(toy.wallet.Input(chain.Output{})), "not at a live key"},
+		{"a UTXO off its path", refusal.Of(toy.wallet.Input(chain.Output{Watch: chain.Watch{Key: unused.Key}})),
+			"does not follow from its path"},
+	})
 }
 
 // TestBadBumpsAreRefused checks rules W3 and W5. Above all, a bump cannot spend the change of the attempt that it

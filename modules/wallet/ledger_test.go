@@ -77,6 +77,13 @@ func TestHeadCommitsToEveryRow(t *testing.T) {
 	}
 	var got []bitcoin.Sat
 	head := w.wallet().Head()
+	for part, fromEnd := range map[string]int{"length": 4, "body": 20} {
+		damaged := slices.Clone(journal)
+		damaged[len(damaged)-fromEnd] ^= 1
+		if row, _, ok := head.Pop(damaged); ok {
+			t.Errorf("a row with a damaged %s reads as %+v, want it refused", part, row)
+		}
+	}
 	for row, rest, ok := head.Pop(journal); ok; row, rest, ok = head.Pop(rest) {
 		got = append(got, row.Net())
 	}
