@@ -1,0 +1,65 @@
+package sign
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/refusal"
+)
+
+func TestSharesAndProofsAreRefusedWithTheReason(t *testing.T) {
+	keys := duelKeys(t)
+	taproot, ed := oneProof(t, keys["bip445"]), oneProof(t, keys["rfc9591"])
+	// forged verifies a proof whose culprit has attested a changed statement or key.
+	forged := func(f protocols.Fault, change func(st *statement, info *[]byte)) error {
+		var info, body []byte
+		var st statement
+		if !codec.Read(f.Proof, func(c *codec.Codec) { formProof(c, &info, &body, new([64]byte)) }) ||
+			!codec.Read(body, st.form) {
+			t.Fatal("the genuine proof does not decode")
+		}
+		change(&st, &info)
+		st.group = memberkey.Hash(groupTag, info)
+		proof := encodeProof(info, st.encode(), [64]byte(hostSign(st.signer, st.preimage())))
+		return refusal.Of(VerifyProof([32]byte{1}, proof, verifyHost))
+	}
+	bind := func(suite string, tweaks, modes int) error {
+		s, err := keys[suite][0].Share.open(0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		item := Item{Message: make([]byte, 32), Tweaks: make([][32]byte, tweaks), XOnly: make([]bool, modes)}
+		return refusal.Of(s.bind([]Item{item}))
+	}
+	refusal.Check(t, refusal.Table{
+		{"a place beyond the key", refusal.Of(keys["bip445"][0].Share.open(3)), errForeignShare.Error()},
+		{"another member's share", refusal.Of(keys["rfc9591"][0].Share.open(1)), errForeignShare.Error()},
+		{"too many tweaks", bind("bip445", maxTweaks+1, maxTweaks+1), errItem.Error()},
+		{"a tweak for Ed25519", bind("rfc9591", 1, 0), errItem.Error()},
+		{"a tweak's mode for Ed25519", bind("rfc9591", 0, 1), errItem.Error()},
+		{"no key", forged(taproot, func(_ *statement, info *[]byte) { *info = (*info)[:1] }), malformed("key").Error()},
+		{"a long key", forged(taproot, func(_ *statement, info *[]byte) { *info = append(slices.Clip(*info), 0) }),
+			malformed("key").Error()},
+		{"a stranger", forged(taproot, func(st *statement, _ *[]byte) { st.signer = "mallory" }), "not a signer"},
+		{"a third signer", forged(ed, func(st *statement, _ *[]byte) { st.signerIDs = all(3) }), errNonceCount.Error()},
+	})
+}
+
+func TestOnlyOtherParticipantsGetNonces(t *testing.T) {
+	w := newKeyWorld(t, 1, dealBitcoin(1, 2, 4, []int{0, 1, 2}), nil)
+	w.approve(1, reqID(1), w.items(1))
+	w.Run(1000)
+	m, need := w.nodes[1].M, message{kind: kindNeed, batch: batchID{request: reqID(1)}}
+	for from, faults := range map[protocols.NodeID][]string{
+		"mallory": {FaultNotMember}, name(1): {FaultNotMember}, name(3): nil,
+	} {
+		fx := m.Step(w.Now, from, need.encode())
+		fx.Append(m.Resync(w.Now, from))
+		if wantFault(t, fx.Faults, faults...); len(fx.Send)+len(fx.Work) > 0 {
+			t.Errorf("%s causes the effects %+v, want no message and no work", from, fx)
+		}
+	}
+}
