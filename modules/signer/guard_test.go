@@ -1,0 +1,46 @@
+package signer
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/refusal"
+)
+
+func TestBadInputsAreRefusedWithTheReason(t *testing.T) {
+	c := newOnceCluster(t, 2)
+	n := c.nodes[0]
+	id := n.propose(order("7", "a")).String()
+	c.run(second)
+	motion, genuine := n.motion(), n.keys["app"]
+	if err := n.cfg.Module.Check(nil, motion); err != nil {
+		t.Fatal(err)
+	}
+	check := func(kind module.Kind, body []byte) error {
+		return n.cfg.Module.Check(nil, module.Motion{Kind: kind, Body: body})
+	}
+	withKey := func(usable, once bool) error {
+		key := genuine
+		key.Usable, key.Once = usable, once
+		n.keys["app"] = key
+		return n.cfg.Module.Check(nil, motion)
+	}
+	start := func(records ...protocols.Record) error { return NewReactor(n.cfg).Start(records) }
+	stored := protocols.Record{Key: id, Value: n.disk[id]}
+	otherKey := bytes.Replace(motion.Body, []byte("app"), []byte("xyz"), 1)
+	large := &Request{Payload: Payload{Data: make([]byte, MaxOpenBytes+1)}}
+	refusal.Check(t, refusal.Table{
+		{"a finding", check(module.Finding, motion.Body), errNotBinding.Error()},
+		{"a truncated proposal", check(module.Proposal, motion.Body[:3]), errNotBinding.Error()},
+		{"an unknown key", check(module.Proposal, otherKey), ErrUnknownKey.Error()},
+		{"a key that is not usable", withKey(false, true), ErrUnknownKey.Error()},
+		{"a key that signs freely", withKey(true, false), ErrUnknownKey.Error()},
+		{"an unknown kind", (&Payload{Kind: 99}).check(), "unknown kind"},
+		{"a hash as a PSBT", refusal.Of(Payload{Kind: BIP340}.Packet()), "is not a PSBT"},
+		{"too many bytes", n.reactor.checkQuota(large), "bytes together"},
+		{"a misplaced record", start(protocols.Record{Key: "00", Value: stored.Value}), "holds request"},
+		{"a repeated serial number", start(stored, stored), "serial number of another"},
+	})
+}
