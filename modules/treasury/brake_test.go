@@ -132,6 +132,9 @@ func (w *incident) apply(brake moduletest.Brake) {
 		if err := w.Decide(name, body).Err; !errors.Is(err, want) {
 			w.t.Fatalf("cancelling: %v, want %v", err, want)
 		}
+		if w.kind != "sweep" && want == nil {
+			w.wantRefusal(proposal(w.wrong), treasury.ErrPayoutIDUsed)
+		}
 	case moduletest.Limit:
 		limits := approval.Limits{Payee: 50_000}
 		if w.kind == "sweep" {

@@ -1,0 +1,41 @@
+package treasury
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/refusal"
+)
+
+// oneBlob is a view in which every hash names the same blob.
+type oneBlob struct {
+	module.View
+	content []byte
+}
+
+func (v oneBlob) Blob(module.Hash) []byte { return v.content }
+
+func TestBadInputsAreRefusedWithTheReason(t *testing.T) {
+	load := func(records ...[]byte) error {
+		b := newBook()
+		b.volumes = make([]module.Hash, 1)
+		return b.load(oneBlob{content: slices.Concat(records...)})
+	}
+	record := func(number uint64) []byte { return encodePayout(&payout{number: number}) }
+	m := new(Module)
+	sweep := func(id module.ProposalID) error { return refusal.Of(m.prepareSweep(module.Motion{ID: id}, nil)) }
+	refusal.Check(t, refusal.Table{
+		{"no request ID", refusal.Of(ReserveStatement("", "")), "a request ID has"},
+		{"a long request ID", refusal.Of(ReserveStatement(strings.Repeat("a", MaxRequestID+1), "")), "a request ID"},
+		{"no payout ID", refusal.Of(CancelProposal("")), "the payout ID is empty"},
+		{"a sweep that is not open", sweep(0), "only the module drafts"},
+		{"another draft", sweep(7), "only the module drafts"},
+		{"a missing volume", load(), "missing or malformed"},
+		{"a truncated volume", load(record(1), record(2)[:5]), "missing or malformed"},
+		{"payout 0", load(record(0)), "the number 0"},
+		{"a gap", load(record(2)), "the number 2"},
+		{"a payout twice", load(record(1), record(1)), "the number 1"},
+	})
+}
