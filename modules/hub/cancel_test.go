@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -25,6 +26,10 @@ func TestCancellationCanLoseToTheFanOut(t *testing.T) {
 	w.skip(99)
 	id, original := w.payments()[0].ID, w.market.Mempool()[0]
 	w.MustDecide(wallet.Name, wallet.CancelProposal(id))
+	err := w.Members[0].Check(wallet.Name, module.Proposal, wallet.CancelProposal(id))
+	if !errors.Is(err, module.ErrDecided) {
+		t.Errorf("cancelling twice: %v, want %v", err, module.ErrDecided)
+	}
 	w.sync()
 	w.mine(1)
 	w.reorg(1, original)

@@ -28,6 +28,20 @@ func Splice(head, body []byte) []byte {
 	return encode(f)
 }
 
+// CreditsTwice returns the findings of a table whose two chunks have the same rows.
+func CreditsTwice(reward wire.OutPoint, rows pool.Table) (first, second []byte) {
+	tail := (&chunk{rows: rows}).encode()
+	head := (&chunk{next: chunkID(tail), rows: rows}).encode()
+	return encode(&credit{reward, 0, chunkID(head), head}), encode(&credit{reward, 0, chunkID(head), tail})
+}
+
+// ForgeEndorsement applies a false endorsement to a copy of the module that has none yet.
+func (m *Module) ForgeEndorsement() error {
+	early := *m
+	early.endorsements = nil
+	return early.Apply(nil, m.founders.Members[0], encode(new(endorsement)))
+}
+
 func RenewalFinding(utxo wire.OutPoint) []byte { return encode(&renewal{utxo}) }
 
 func CertificateStatement(generation int) []byte {

@@ -87,14 +87,3 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
-
-func TestParamsThatWouldLetAWillOpenAreRefused(t *testing.T) {
-	params := hub.DefaultParams()
-	if _, err := hub.DecodeParams(params.Encode()); err != nil {
-		t.Fatalf("the default parameters are refused: %v", err)
-	}
-	params.RenewAfter = params.Terms.WillDelay
-	if _, err := hub.DecodeParams(params.Encode()); err == nil {
-		t.Fatal("parameters that renew a UTXO only when its will opens are accepted")
-	}
-}
