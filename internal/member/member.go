@@ -204,6 +204,7 @@ func restore(cfg LoopConfig) (*Member, error) {
 	}
 	m.cfg.Records = nil
 	m.renewPause()
+	m.revokeRestored()
 	m.batch.Append(m.core.Tick(m.now())) // applies the stored entries
 	m.ctx, m.stop = context.WithCancelCause(context.Background())
 	return m, nil

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -52,6 +53,18 @@ func (m *Member) Revoke(ctx context.Context, credential string) error {
 	case <-ctx.Done():
 		return errVotesPending
 	}
+}
+
+// revokeRestored voids the approvals of requests to sign that a restore has brought back (G18).
+func (m *Member) revokeRestored() {
+	if !m.cfg.Core.Restored {
+		return
+	}
+	// Call fails only if the core has stopped, which then signs nothing.
+	effects, _ := m.core.Call(m.now(), signer.Name, func(module.Local) (module.Effects, error) {
+		return m.core.Signer.RevokeAll(), nil
+	})
+	m.batch.Append(effects)
 }
 
 func (m *Member) rejectApprovedBy(credential string) error {

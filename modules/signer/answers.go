@@ -181,6 +181,13 @@ func (r *Reactor) Revoke(credential string) (fx module.Effects) {
 	return fx
 }
 
+// RevokeAll takes back all approvals. A driver calls it after a restore, because an old copy of the disk may hold some
+// that were taken back since (G18).
+func (r *Reactor) RevokeAll() (fx module.Effects) {
+	r.takeBackAll(&fx, func(a Answer) bool { return a.verdict.Vote == Approve })
+	return fx
+}
+
 // pruneAnswers deletes the answers whose deadlines have passed, and returns when it must be called again.
 func (r *Reactor) pruneAnswers(local module.Local, fx *module.Effects) protocols.Time {
 	if date := local.ConfirmedDate(); date >= r.answersEnd {

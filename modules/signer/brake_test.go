@@ -104,6 +104,8 @@ func (d *drill) step(name string) Brake {
 		status, err = n.reactor.Get(n, d.id)
 	case "revoke":
 		fx = n.reactor.Revoke("token")
+	case "restore":
+		fx = n.reactor.RevokeAll()
 	case "reject":
 		status.Brake, fx, err = n.reactor.Answer(n, d.id, AnswerParams{Verdict: Verdict{Vote: Refuse}})
 	case "cancel":

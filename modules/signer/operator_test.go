@@ -93,7 +93,7 @@ func TestARefusalIsFinal(t *testing.T) {
 
 // TestBrakesReachAWithheldRequest checks rules G17 and G18 for a proposer that stays away after this member's restart.
 func TestBrakesReachAWithheldRequest(t *testing.T) {
-	for _, steps := range [][]string{{"reject"}, {"revoke"}, {"pause", "resume"}} {
+	for _, steps := range [][]string{{"reject"}, {"revoke"}, {"restore"}, {"pause", "resume"}} {
 		d := newDrill(t, drillCase{stage: "approved", isByHand: true})
 		d.peer.disconnect()
 		d.n.restart()
