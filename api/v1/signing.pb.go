@@ -1232,8 +1232,8 @@ type AnswerSigningRequestRequest struct {
 	Answer Verdict_Answer `protobuf:"varint,2,opt,name=answer,proto3,enum=frostfed.v1.Verdict_Answer" json:"answer,omitempty"`
 	// For a refusal: the reason, of which the proposer gets the first 256 bytes.
 	Explanation string `protobuf:"bytes,3,opt,name=explanation,proto3" json:"explanation,omitempty"`
-	// For an approval: lifts the operator's refusal of this request and its equals. It does no more than that if the
-	// request has ended or this member has a validator. It needs RIGHT_ADMIN.
+	// For an approval: lifts the operator's refusal of this request and its equals. It approves nothing, so the
+	// operator or the validator is asked again. It needs RIGHT_ADMIN.
 	OverridePolicy bool `protobuf:"varint,4,opt,name=override_policy,json=overridePolicy,proto3" json:"override_policy,omitempty"`
 	// For a refusal: equal requests are judged anew. A program that answers every request should set it, or a faulty
 	// member could block a good payload by sending it first with a bad context.

@@ -35,8 +35,8 @@ type AnswerParams struct {
 	// Credential names the caller for [Reactor.Revoke], in at most 255 bytes.
 	Credential string
 
-	// Override makes an approval lift the operator's refusal. It does no more than that if the request is not open and
-	// decoded, or the member has a validator.
+	// Override makes an approval lift the operator's refusal instead. It approves nothing, because a proposer can
+	// withhold the request while the operator looks for it.
 	Override bool
 
 	// OnlyThis limits the refusal of an open request to that request, like a validator's.
@@ -55,7 +55,7 @@ func (r *Reactor) Answer(local module.Local, id module.Hash, p AnswerParams) (b 
 	case p.Vote != Approve:
 		err = fmt.Errorf("%w: the answer must be to approve or to refuse", ErrInvalid)
 	case p.Override:
-		err = r.override(local, &fx, id, p)
+		err = r.override(local, &fx, id)
 	case e != nil && r.operatorVote(e) == Refuse:
 		err = fmt.Errorf("%w: %v", ErrAnswered, id)
 	case r.cfg.HasValidator:
@@ -93,17 +93,14 @@ func (r *Reactor) refuse(local module.Local, fx *module.Effects, id module.Hash,
 	return r.brake(local, e), nil
 }
 
-func (r *Reactor) override(local module.Local, fx *module.Effects, id module.Hash, p AnswerParams) error {
+func (r *Reactor) override(local module.Local, fx *module.Effects, id module.Hash) error {
 	e, err := r.findAnswerable(fx, id)
 	if err != nil {
 		return err
 	} else if r.isPaused(local) {
 		return ErrPaused
 	}
-	a := r.newAnswer(e, Verdict{Vote: Approve}, p.Credential)
-	if r.liftRefusal(fx, a); e.review != nil && e.review.plan != nil && !r.cfg.HasValidator {
-		r.saveAnswer(fx, a)
-	}
+	r.liftRefusal(fx, Answer{Subject: e.subject(), Request: e.ID})
 	return nil
 }
 

@@ -189,7 +189,9 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 			id := proposer.propose(p)
 			c.run(2 * hop)
 			for _, answer := range row.answers {
-				n.give(id, answer, nil)
+				if n.give(id, answer, nil); answer.Override && !n.wantState(id, Open).AwaitsOperator {
+					t.Error("an override has answered the request, want the operator asked again")
+				}
 			}
 			n.keys = known
 			n.settle()

@@ -144,8 +144,8 @@ validator (the application's own check). If one of these only delays the vote, t
 reports that, and the member votes as soon as it is allowed to, even after a restart.
 
 With the ID of a request to sign in place of the number, the command shows what would be
-signed, and approves it. --yes needs all 64 digits of the ID. --override lifts your
-rejection of it and of equal requests, but a validator still decides.
+signed, and approves it. --yes needs all 64 digits of the ID. --override only lifts
+your rejection of it and of equal requests, so that you or your validator decide anew.
 
 JSON: Proposal of the API; for a request to sign, effect.`,
 		Example: "  frostfed proposal approve 7\n  frostfed proposal approve 7 --yes",

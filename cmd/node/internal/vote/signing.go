@@ -87,19 +87,21 @@ func (s *Session) approveSigning(id string, yes, override bool) error {
 	} else if err == nil {
 		PrintSigning(s.Err, r)
 	}
+	question := "Approve this request? It may be signed at once."
 	effect := "You have approved the request. Its proposer gets the signature once enough members have."
 	switch {
 	case err != nil:
 		return err
 	case override:
-		effect = "Your rejection is lifted. An open request is approved, unless this member's validator decides."
+		question = "Lift your rejection? A validator or a won reference may then get it signed at once."
+		effect = "Your rejection is lifted. That approves nothing: you or your validator are asked again."
 	case r.State != pb.SigningRequest_STATE_OPEN:
 		return cli.Hinted(errors.New("the request has ended"), "see 'frostfed proposal list'")
 	case r.Preview == nil:
 		return cli.Hinted(errors.New("this member cannot show you the request decoded"),
 			"see above what it waits for; a token needs the right approve for this key")
 	}
-	if err := s.AskToConfirm(yes, "Approve this request? It may be signed at once."); err != nil {
+	if err := s.AskToConfirm(yes, question); err != nil {
 		return err
 	}
 	fmt.Fprintln(s.Err)
