@@ -58,6 +58,9 @@ func (s adminService) ListTokens(context.Context, *pb.ListTokensRequest) (*pb.Li
 }
 
 func (s adminService) RevokeToken(ctx context.Context, r *pb.RevokeTokenRequest) (*pb.Token, error) {
+	if r.Name == "" { // which is the credential of the operator's socket
+		return nil, invalid("the name of the token is missing")
+	}
 	token, err := s.tokens.revoke(r.Name)
 	if err != nil {
 		return nil, err
@@ -65,7 +68,11 @@ func (s adminService) RevokeToken(ctx context.Context, r *pb.RevokeTokenRequest)
 	s.tokens.drain(r.Name)
 	if err := s.revoke(context.WithoutCancel(ctx), r.Name); err != nil { // a token may revoke itself
 		return nil, refuse(pb.ErrorInfo_REASON_OUTCOME_UNKNOWN, "revoke it again until that succeeds",
-			"the token is revoked, but taking back its approvals is pending: %v", err)
+			"no token named %q works, but taking back its approvals is pending: %v", r.Name, err)
+	}
+	if token == nil { // Approvals outlast a forgotten credential, such as a session before a restart.
+		return nil, refuse(pb.ErrorInfo_REASON_NOT_FOUND, "list the tokens",
+			"no token or session is named %q; if there was one, its approvals are taken back", r.Name)
 	}
 	return token, nil
 }

@@ -208,14 +208,14 @@ func (t *tokens) create(
 	return t.describe(g), secret, nil
 }
 
-// revoke ends a token or a session.
+// revoke ends a token or a session. It returns nil if none has the name.
 func (t *tokens) revoke(name string) (*pb.Token, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	all := slices.Concat(t.saved, t.sessions, t.pending)
 	i := slices.IndexFunc(all, func(g *grant) bool { return g.Name == name })
 	if i < 0 {
-		return nil, refuse(pb.ErrorInfo_REASON_NOT_FOUND, "list the tokens", "no token or session is named %q", name)
+		return nil, nil
 	}
 	if i < len(t.saved) {
 		saved, revoked := slices.Clone(t.saved), *all[i]

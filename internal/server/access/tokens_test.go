@@ -32,7 +32,16 @@ func TestRevocationEndsStreamsAndSurvivesARestart(t *testing.T) {
 	}
 	wantRefusal(t, "the stream", end(), badToken, "revoked")
 
+	session := f.session(approve).Name
 	f = f.restart()
+	revoke := func(name string) error {
+		return errorOf(f.operator.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Name: name}))
+	}
+	wantRefusal(t, "a forgotten session", revoke(session), pb.ErrorInfo_REASON_NOT_FOUND, "taken back")
+	wantRefusal(t, "no name", revoke(""), pb.ErrorInfo_REASON_INVALID_ARGUMENT, "missing")
+	if got := f.fake.revoked.Load(); got != session {
+		t.Errorf("the member has taken back the approvals of %v, want those of %s", got, session)
+	}
 	wantOK(t, "a token after a restart", status(t, f.remote(kept)))
 	wantRefusal(t, "a revoked token after a restart", status(t, f.remote(revoked)), badToken, "revoked")
 	wantOK(t, "a new token with the old name", status(t, f.remote(f.token("revoked", read))))
