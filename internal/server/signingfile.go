@@ -13,9 +13,8 @@ import (
 
 // The warnings about requests to sign a file or a git object (G13).
 const (
-	warnNoObject = "The request lacks the text that has this hash, so it can be any tag or commit. Do not approve it."
-	warnPurpose  = "This is neither a file nor a git object. Approve it only if you know what this namespace is for."
-	warnRival    = "%s is signing another hash under the name %q: %s %x. Find out why the copies differ."
+	warnPurpose = "This is neither a file nor a git object. Approve it only if you know what this namespace is for."
+	warnRival   = "%s is signing another hash under the name %q: %s %x. Find out why the copies differ."
 )
 
 // maxObjectLines bounds the facts of a preview. The last of them holds all further lines.
@@ -43,8 +42,7 @@ func (p signingPreview) addFile(f *signedfile.Subject) {
 	switch f.Namespace {
 	case signedfile.File:
 		p.add("to check", "approve only if your own copy has this hash, or run 'frostfed sign file' on that copy")
-	case signedfile.Git:
-		p.warnIf(len(f.GitObject) == 0, warnNoObject)
+	case signedfile.Git: // The member decodes such a request only with its object.
 	default:
 		p.warnIf(true, warnPurpose)
 	}

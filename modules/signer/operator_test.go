@@ -7,7 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/signedfile"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -214,6 +216,27 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 				c.run(hour)
 			}
 		})
+	}
+}
+
+// TestAForgedTagCannotBlockTheGenuineOne checks rule G13.
+func TestAForgedTagCannotBlockTheGenuineOne(t *testing.T) {
+	c, tag := newManualCluster(t), []byte("object 1")
+	c.addSuiteKey(rfc9591.Ed25519)
+	payload := Payload{Kind: RFC9591, Data: signedfile.Message(signedfile.Git, sum(tag))}
+	id := c.nodes[0].propose(RequestParams{Key: rfc9591.Ed25519.String(), Payload: payload, Context: tag})
+	c.run(hop)
+	n, forger := c.nodes[1], c.nodes[2]
+	for _, context := range []string{"", "object 2"} {
+		forged := n.wantState(id, Open).Request
+		forged.Proposer, forged.Context = forger.id, []byte(context)
+		forged.ID = forged.hash(n.committee.Federation)
+		n.receive(forger, codec.Write((&message{typ: msgRequest, request: forged}).form))
+		if got := verdictOf(n.wantState(forged.ID, Open), n); got.Reason != errGitObject.Error() {
+			t.Errorf("the context %q gets %+v, want %v", context, got, errGitObject)
+		}
+		n.answer(forged.ID, Refuse, nil)
+		n.answer(id, Approve, nil)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/bip445"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/signedfile"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -19,6 +20,20 @@ const tagDigest = "frostfed/v1/signer/digest"
 
 // errOnceTweak keeps a proposer from binding the right message under a useless key (G14).
 var errOnceTweak = errors.New("a key that signs once takes no Merkle root, and for a raw hash no path and no tweak")
+
+var errGitObject = errors.New("the context is not the git tag or commit that has this hash")
+
+// checkGitObject keeps a forged copy of a request from the operator, whose refusal would hold for the genuine request
+// too (G13).
+func checkGitObject(p Payload, context []byte) error {
+	if p.Kind != RFC9591 {
+		return nil
+	}
+	if f := signedfile.Parse(p.Data, context); f != nil && f.Namespace == signedfile.Git && len(f.GitObject) == 0 {
+		return errGitObject
+	}
+	return nil
+}
 
 // A plan lists the signatures that must be made for a payload. Each member computes it from the payload and the key
 // alone (G12).

@@ -208,7 +208,7 @@ func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) 
 	case deadline <= now || deadline > now+MaxLifetime:
 		return nil, fmt.Errorf("%w: the deadline must be within the next %d hours", ErrInvalid, MaxLifetime/hour)
 	}
-	if err := checkReference(key, p.Reference); err != nil {
+	if err := cmp.Or(checkReference(key, p.Reference), checkGitObject(p.Payload, p.Context)); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	request := Request{

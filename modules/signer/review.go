@@ -161,7 +161,7 @@ func (r *Reactor) decode(local *moment, fx *module.Effects, e *entry) {
 		answer(fx, e, Verdict{Refuse, ErrTreasuryKey.Error()})
 		return
 	}
-	if err := checkReference(*key, e.Reference); err != nil {
+	if err := cmp.Or(checkReference(*key, e.Reference), checkGitObject(e.Payload, e.Context)); err != nil {
 		answer(fx, e, Verdict{Refuse, err.Error()})
 		return
 	}

@@ -64,7 +64,8 @@ var layers = map[string]layer{
 		"bitcoin bitcoin/bond protocols/agree protocols/echo protocols/membership"},
 	"modules/hub": {pure: true, imports: application +
 		"modules/approval modules/blobmap modules/chain modules/keys modules/wallet bitcoin pool"},
-	"modules/signer": {pure: true, imports: application + "modules/blobmap modules/keys bitcoin"},
+	"modules/signer": {pure: true, imports: application +
+		"modules/blobmap modules/keys bitcoin internal/base/signedfile"},
 
 	"p2p": {imports: "p2p/... protocols"},
 	"api": {imports: "api/..."},
@@ -84,6 +85,8 @@ var layers = map[string]layer{
 	"internal/member/archive": {pure: true, imports: pureCore},
 	"internal/cheat":          {imports: pureCore + "p2p"},
 	"internal/base/codec":     {pure: true},
+
+	"internal/base/signedfile": {pure: true},
 
 	"frostfedtest": {imports: ". funds server bitcoin/... modules/... p2p pool internal/member/datadir/keystore"},
 	"examples":     {imports: ". api/... bitcoin funds p2p pool server frostfedtest"},

@@ -9,7 +9,7 @@ import (
 	"hash"
 	"unicode/utf8"
 
-	"golang.org/x/crypto/ssh"
+	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
 // The namespaces of files, and of git's tags and commits. A signature is valid only in its own namespace.
@@ -32,6 +32,14 @@ type signedData struct {
 	Hash                           []byte
 }
 
+func (d *signedData) form(c *codec.Codec) {
+	c.Fixed(d.Magic[:])
+	codec.Bytes(c, 4, &d.Namespace)
+	codec.Bytes(c, 4, &d.Reserved)
+	codec.Bytes(c, 4, &d.Algorithm)
+	codec.Bytes(c, 4, &d.Hash)
+}
+
 // A Subject is what a message stands for.
 type Subject struct {
 	Namespace string
@@ -47,13 +55,14 @@ type Subject struct {
 
 // Message returns the bytes to sign for the content with a SHA-256 hash.
 func Message(namespace string, sum []byte) []byte {
-	return ssh.Marshal(signedData{Magic: magic, Namespace: namespace, Algorithm: "sha256", Hash: sum})
+	d := signedData{Magic: magic, Namespace: namespace, Algorithm: "sha256", Hash: sum}
+	return codec.Write(d.form)
 }
 
 // Parse returns the subject of a request's message and context, or nil if the message has any other format.
 func Parse(message, context []byte) *Subject {
 	var d signedData
-	if ssh.Unmarshal(message, &d) != nil || d.Magic != magic || d.Reserved != "" || !isName([]byte(d.Namespace)) {
+	if codec.Parse(message, d.form) != nil || d.Magic != magic || d.Reserved != "" || !isName([]byte(d.Namespace)) {
 		return nil
 	}
 	newHash := algorithms[d.Algorithm]

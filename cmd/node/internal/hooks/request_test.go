@@ -244,9 +244,18 @@ func (v *viewer) testOnlyTheSignedGitObjectIsShown(t *testing.T) {
 	for _, namespace := range []string{"git", "file", "Git"} {
 		for _, algorithm := range []string{"sha256", "sha512"} {
 			for _, signed := range []string{tag, tag + "\n"} {
-				views := v.views(t, sshRequest(tag, namespace, "", algorithm, sum(algorithm, signed)))
+				r := sshRequest(tag, namespace, "", algorithm, sum(algorithm, signed))
+				if namespace == "git" && signed != tag {
+					create := &pb.CreateSigningRequestRequest{SigningRequest: r}
+					_, err := v.Server("member1").Client().CreateSigningRequest(t.Context(), create)
+					if !strings.Contains(fmt.Sprint(err), "not the git tag") {
+						t.Errorf("%s of another object: %v, want the context refused", algorithm, err)
+					}
+					continue
+				}
+				views := v.views(t, r)
 				for i, mark := range []string{"tag v1", "gitObject", "git_object"} {
-					if want := namespace == "git" && signed == tag; strings.Contains(views[i], mark) != want {
+					if want := namespace == "git"; strings.Contains(views[i], mark) != want {
 						t.Errorf("%s, %s of %q: want %q shown = %t:\n%s",
 							namespace, algorithm, signed, mark, want, views[i])
 					}
@@ -305,7 +314,6 @@ func (v *viewer) testPreviewVouchesOnlyForWhatIsChecked(t *testing.T) {
 		{file(text), fmt.Sprintf(`^message: "a+z".*SHA-256 %x`, sha256.Sum256(text))},
 		{file(text), `^digest: \w{64}$`},
 		{sshRequest(tag, "git", "", "sha256", hash), `^line 2: \Q"\x1b[2J\u202e\xff"\E\nto check: .*"object 1"`},
-		{sshRequest("object 2", "git", "", "sha256", hash), `\Anamespace(?s:.*)can be any tag`},
 		{sshRequest("", "login", "", "sha256", hash), `^This is neither`},
 		{sshRequest("a", "file", "", "sha256", hash), `^name \(unverified\): "a"(?s:.*)digest: \w+\z`},
 		{sshRequest("b", "file", "", "sha256", sum("sha256", "")), `digest: \w+\z`},

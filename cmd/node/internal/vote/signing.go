@@ -204,7 +204,7 @@ func PrintSigning(w io.Writer, r *pb.SigningRequest) {
 	}
 	if r.Preview == nil {
 		fields = append(fields, [2]string{"reference", r.Reference}, [2]string{"signs", signingSubject(r)})
-		if len(r.Context) > 0 {
+		if len(r.Context) > 0 && fileOf(r) == nil {
 			fields = append(fields, [2]string{"context (unverified)", strconv.Quote(string(r.Context))})
 		}
 	}
