@@ -110,7 +110,7 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	alice.run("sign show "+id, cli.ExitOK, "^state +refused", "^member2 +refuse +the operator has refused",
 		"^signs +.no longer stored")
 	alice.run(hash, cli.ExitRefused)
-	bob.run(hash, cli.ExitError, "has refused the request, or an equal one: "+id)
+	bob.run(hash, cli.ExitError, "has refused the request, or an equal one: "+id, "hint: .*--override")
 	bob.run("proposal approve --override --yes "+id, cli.ExitOK, "is lifted")
 	bob.run(hash, cli.ExitOK) // Alice's approval still stands (G21).
 }

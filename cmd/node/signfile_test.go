@@ -1,7 +1,9 @@
 package main
 
 import (
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/signedfile"
 	"github.com/frostfed/frostfed/modules/signer"
 )
 
@@ -49,6 +52,11 @@ func testSignFile(t *testing.T, alice, bob terminal) {
 	alice.run(git+app+" -U "+app, cli.ExitUsage, "not the name of a key")
 	alice.run("-Y sign -n file -f releases "+app, cli.ExitUsage, "only for the namespace git")
 	wantRequests(0)
+
+	// Another caller takes the idempotency key that the command will try first.
+	sum := sha256.Sum256([]byte(largest))
+	taken := fmt.Appendf(nil, `"keys/releases"""%q"app"`, signedfile.Message(signedfile.File, sum[:]))
+	alice.run(fmt.Sprintf("sign message other --key releases --request-id %x", sha256.Sum256(taken)), cli.ExitOK)
 
 	line := alice.capture(alice.run("key show releases", cli.ExitOK).stdout, `^openssh +(.*)`)
 	public, _, _, _, keyErr := ssh.ParseAuthorizedKey([]byte(line))

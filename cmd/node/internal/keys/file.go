@@ -137,7 +137,8 @@ func (s *fileSigning) open(key *pb.Key, message, context []byte) (*pb.SigningReq
 	id := sha256.Sum256(fmt.Appendf(nil, "%q%q%q%q", key.Name, s.reference, message, context))
 	for {
 		r, err := openRequest(&s.Session, request, hex.EncodeToString(id[:]))
-		if r.GetState() != pb.SigningRequest_STATE_CANCELLED {
+		isTaken := cli.HasReason(err, pb.ErrorInfo_REASON_REQUEST_ID_REUSED) // any caller can compute the key
+		if r.GetState() != pb.SigningRequest_STATE_CANCELLED && !isTaken {
 			return r, err
 		}
 		id = sha256.Sum256(id[:]) // a cancelled request keeps its idempotency key (G9)

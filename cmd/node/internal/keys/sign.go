@@ -21,6 +21,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+	"github.com/frostfed/frostfed/modules/signer"
 )
 
 // maxSignedMessage is the API's limit on a payload.
@@ -113,6 +114,10 @@ func openRequest(s *vote.Session, r *pb.SigningRequest, requestID string) (*pb.S
 	if create.Approve && cli.HasReason(err, pb.ErrorInfo_REASON_RIGHT_MISSING) { // the token may still propose
 		create.Approve = false
 		return s.Member.CreateSigningRequest(s.Submit, create)
+	}
+	if err != nil && strings.Contains(err.Error(), signer.ErrAnswered.Error()) {
+		err = cli.Hinted(err, "that request had the same bytes, whatever name it claimed; if they are right, "+
+			"run 'frostfed proposal approve --override' with its ID, and repeat this command")
 	}
 	return r, err
 }
