@@ -93,10 +93,10 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	bob.run("sign list", cli.ExitOK, "APPROVED$", "^"+id[:12]+" +bridge +member1 ") // from the record (G19)
 
 	c.Key("orders", frostfed.WithOnce())
-	order := "sign message paid --key orders --reference order-7"
+	order := "sign message paid --key orders --reference 7/order"
 	id = open(order + " --request-id order")
-	alice.run("sign list", cli.ExitOK, "^"+id[:12]+" +orders .* order-7 +by you, standing until")
-	bob.run("proposal approve --yes "+id, cli.ExitOK, `^reference +"order-7"`)
+	alice.run("sign list", cli.ExitOK, "^"+id[:12]+" +orders .* 7/order +by you, standing until")
+	bob.run("proposal approve --yes "+id, cli.ExitOK, `^reference +"7/order"`)
 	alice.run(order+" --request-id order", cli.ExitOK, "^smp")
 	bob.run(order, cli.ExitOK, "^smp") // nobody is asked again (G16)
 
