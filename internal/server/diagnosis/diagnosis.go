@@ -44,8 +44,10 @@ func Of(facts member.Report) []Diagnosis {
 	var all []Diagnosis
 	if halt := r.diagnoseHalt(); halt.Kind != "" {
 		// Whatever else waits may wait only for the log. Problems remain, because the log does not cure them, and so
-		// does a flood, which may be the cause.
-		isEffect := func(d Diagnosis) bool { return d.Level != levelProblem && d.Kind != member.WaitOverShare }
+		// does a flood, which may be the cause. Missing approvals remain, because a majority key signs without the log.
+		isEffect := func(d Diagnosis) bool {
+			return d.Level != levelProblem && d.Kind != member.WaitOverShare && d.Kind != signer.WaitApprovals
+		}
 		all = slices.Insert(slices.DeleteFunc(r.diagnoseWaits(remedies, nil), isEffect), 0, halt)
 	} else if all = r.diagnoseWaits(remedies, r.Stuck); r.Log.Stopped == nil {
 		all = slices.Concat(r.diagnoseMembers(), all, r.diagnoseRoutine())

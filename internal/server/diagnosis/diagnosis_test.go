@@ -165,6 +165,10 @@ func TestDiagnosisNamesTheRootCause(t *testing.T) {
 			role: member.RoleApplicant, members: "bcde", health: "applicant_at_gate", waits: "deposit_missing:a",
 			want: "WARNING .*deposit of a: you must pay .*member bonds.*\nWARNING .*admitted.*\nOK the bond",
 		},
+		"approvals without a quorum": {
+			members: "abcde", absent: "de", health: "quorum", waits: "signers:cde signer_approvals:cde",
+			want: "PROBLEM too few members.*\nOK a request to sign waits for c, d and e",
+		},
 		"others must approve": {
 			waits: "signers signer_proposer", want: "OK all members.*\nOK a signature waits.* must answer it",
 		},
