@@ -15,6 +15,7 @@ import (
 const (
 	warnPurpose = "This is neither a file nor a git object. Approve it only if you know what this namespace is for."
 	warnRival   = "%s is signing another hash under the name %q: %s %x. Find out why the copies differ."
+	warnLate    = "%s has approved another hash under the name %q. Find out why the copies differ."
 )
 
 // maxObjectLines bounds the facts of a preview. The last of them holds all further lines.
@@ -72,6 +73,12 @@ func (s *service) warnOfRivals(ctx context.Context, request *pb.SigningRequest, 
 				request.Preview.Warnings = append(request.Preview.Warnings,
 					fmt.Sprintf(warnRival, proposer.GetDisplayName(), f.Name, g.Algorithm, g.Hash))
 			}
+		}
+	}
+	for _, v := range request.Verdicts { // this member no longer has the requests that others have finished
+		if v.Explanation == signer.ReasonRival && !isNamed[v.Member.GetName()] {
+			warning := fmt.Sprintf(warnLate, v.Member.GetDisplayName(), f.Name)
+			request.Preview.Warnings = append(request.Preview.Warnings, warning)
 		}
 	}
 	return nil

@@ -31,6 +31,17 @@ func (s *Subject) form(c *codec.Codec) {
 	c.Fixed(s.Digest[:])
 }
 
+// label identifies what a request claims to be for, such as a file's name. It serves only for warnings (G21).
+func (e *entry) label() module.Hash {
+	claim := Subject{e.Key, e.Reference, module.Hash(sum(e.Context))}
+	return module.Hash(sum(codec.Write(claim.form)))
+}
+
+type labelUse struct {
+	label       module.Hash
+	pauseSerial uint64
+}
+
 // An Answer is a verdict of the operator. It is kept on disk, because a person should not be asked again after a
 // restart.
 type Answer struct {
@@ -41,8 +52,9 @@ type Answer struct {
 	Credential string
 
 	verdict     Verdict
-	isStanding  bool   // whether it outlasts its request, and answers all equal requests
-	pauseSerial uint64 // Config.PauseSerial when the answer was given
+	isStanding  bool        // whether it outlasts its request, and answers all equal requests
+	pauseSerial uint64      // Config.PauseSerial when the answer was given
+	label       module.Hash // zero unless the answer is standing
 }
 
 func (r *Reactor) newAnswer(e *entry, verdict Verdict, credential string) Answer {
@@ -61,6 +73,7 @@ func (a *Answer) form(c *codec.Codec) {
 	a.verdict.form(c)
 	c.Bool(&a.isStanding)
 	codec.Int(c, 8, &a.pauseSerial)
+	c.Fixed(a.label[:])
 }
 
 func (a *Answer) recordKey() string {
@@ -102,6 +115,7 @@ func (r *Reactor) saveAnswer(fx *module.Effects, a Answer) {
 }
 
 func (r *Reactor) addAnswer(a Answer) {
+	r.labels[labelUse{a.label, a.pauseSerial}]++
 	r.answers[a.Subject], r.answersEnd = append(r.answers[a.Subject], a), min(r.answersEnd, a.Deadline)
 }
 
@@ -149,6 +163,10 @@ func (r *Reactor) deleteAnswers(fx *module.Effects, s Subject, matches func(Answ
 		// The deletion is not deferred, or a crash could bring back an approval that a revocation has not seen.
 		write(fx, a.recordKey(), nil)
 		hasDeleted = true
+		use := labelUse{a.label, a.pauseSerial}
+		if r.labels[use]--; r.labels[use] == 0 {
+			delete(r.labels, use)
+		}
 	}
 	if r.answers[s] = kept; kept == nil {
 		delete(r.answers, s)

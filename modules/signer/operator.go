@@ -11,8 +11,11 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// ReasonOperator is the reason of the verdict Later while a member waits for its operator (G18).
-const ReasonOperator = "waiting for the operator"
+// The reasons of the verdict Later while a member waits for its operator (G18, G21).
+const (
+	ReasonOperator = "waiting for the operator"
+	ReasonRival    = ReasonOperator + ", who has approved another payload with this context"
+)
 
 // Errors of [Reactor.Answer].
 var (
@@ -143,7 +146,7 @@ func (r *Reactor) approveOwn(local module.Local, fx *module.Effects, e *entry, p
 		return ErrPaused
 	}
 	a := r.newAnswer(e, Verdict{Vote: Approve}, p.Credential)
-	a.isStanding = true
+	a.isStanding, a.label = true, e.label()
 	if standing := r.StandingApprovals(); len(standing) >= MaxStanding && !slices.Contains(standing, a) {
 		return fmt.Errorf("%w: a member may have %d standing approvals", ErrLimit, MaxStanding)
 	}
@@ -155,11 +158,15 @@ func (r *Reactor) approveOwn(local module.Local, fx *module.Effects, e *entry, p
 func (r *Reactor) askOperator(fx *module.Effects, e *entry) {
 	if e.review.question == 0 {
 		r.lastQuestion++
-		e.review.question = r.lastQuestion
+		e.review.question, e.review.label = r.lastQuestion, e.label()
 		request := Request{ID: e.ID, Proposer: e.Proposer, Key: e.Key, Deadline: e.Deadline}
 		fx.Out = append(fx.Out, Asked{Status{Request: request, State: Open}})
 	}
-	answer(fx, e, Verdict{Later, ReasonOperator})
+	reason := ReasonOperator
+	if len(e.Context) > 0 && r.labels[labelUse{e.review.label, r.cfg.pauseSerial()}] > 0 {
+		reason = ReasonRival // a standing approval of the same payload would have answered the request
+	}
+	answer(fx, e, Verdict{Later, reason})
 }
 
 func (r *Reactor) awaitsOperator(e *entry) bool {

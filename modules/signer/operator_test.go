@@ -152,7 +152,7 @@ func TestAProposerCannotEraseARefusal(t *testing.T) {
 // TestHowFarAnAnswerReaches checks rules G18 and G21: each answer meets a second request, after the first has ended.
 func TestHowFarAnAnswerReaches(t *testing.T) {
 	first := hashRequest("a")
-	first.Reference, first.Deadline = "7", startDate+hour
+	first.Reference, first.Deadline, first.Context = "7", startDate+hour, []byte("a name")
 	yes, no := Verdict{Vote: Approve}, Verdict{Vote: Refuse}
 	for name, row := range map[string]struct {
 		isStanding, hasValidator, isEarly bool
@@ -204,6 +204,9 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 			reference, payload := p, p
 			reference.Reference, payload.Payload = "8", hashRequest("b").Payload
 			later := []module.Hash{peer.propose(p), peer.propose(reference), peer.propose(payload)}
+			reference.Context, payload.Context = first.Context, first.Context
+			rival, unrelated := peer.propose(payload), []module.Hash{later[2], peer.propose(reference)}
+			isTold := func(id module.Hash) bool { return verdictOf(peer.wantState(id, Open), n).Reason == ReasonRival }
 			c.run(2 * hop)
 			vote := func(id module.Hash) Vote { return verdictOf(n.wantState(id, Open), n).Vote }
 			for _, want := range []Vote{row.want, row.wantLater} {
@@ -212,6 +215,10 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 				}
 				if list := n.reactor.StandingApprovals(); (len(list) == 1) != (want == Approve) {
 					t.Errorf("standing approvals = %v while the vote is %v", list, want)
+				}
+				if isTold(rival) != (want == Approve) || slices.ContainsFunc(unrelated, isTold) {
+					t.Errorf("a rival is told: %v, and unrelated requests: %v, while the vote is %v",
+						isTold(rival), protocols.Map(unrelated, isTold), want)
 				}
 				c.run(hour)
 			}

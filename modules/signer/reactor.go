@@ -65,6 +65,9 @@ type Reactor struct {
 	answers    map[Subject][]Answer
 	answersEnd int64
 
+	// labels counts the elements of answers, so that Advance need not search them for each request.
+	labels map[labelUse]int
+
 	// lastQuestion is the highest review.question so far.
 	lastQuestion uint64
 
@@ -126,6 +129,7 @@ func NewReactor(cfg Config) *Reactor {
 		quotas:    make(map[module.MemberID]quotaUse),
 		keyQuotas: make(map[proposerKey]quotaUse),
 		answers:   make(map[Subject][]Answer),
+		labels:    make(map[labelUse]int),
 		tickets:   make(map[Ticket]*entry),
 		jobs:      make(map[string]func(module.Local, *module.Effects, any)),
 		store:     store{shelf: cfg.Shelf, byIdempotencyKey: make(map[string]*entry)},

@@ -29,6 +29,9 @@ type review struct {
 	// question numbers the requests in the order in which they began to await the operator. It is 0 until then.
 	question uint64
 
+	// label caches entry.label once question is set.
+	label module.Hash
+
 	// verdict is the verdict that this member last sent to the proposer. Once it is Approve or Refuse, only a
 	// binding or the operator changes it, except that Approve ends with the operator's approval.
 	verdict Verdict

@@ -328,4 +328,23 @@ func (v *viewer) testPreviewVouchesOnlyForWhatIsChecked(t *testing.T) {
 			t.Errorf("the preview does not match %s:\n%.1500s", row.want, got)
 		}
 	}
+
+	// A latecomer is warned too, although only the proposer keeps a signed request.
+	open := func(member, hash string) string {
+		create := &pb.CreateSigningRequestRequest{
+			SigningRequest: sshRequest("late", "file", "", "sha256", hash), Approve: true,
+		}
+		r := must(v.Server(member).Client().CreateSigningRequest(t.Context(), create))
+		<-v.inputs
+		return r.Name
+	}
+	open("member2", sum("sha256", "genuine"))
+	late := &pb.GetSigningRequestRequest{Name: open("member1", sum("sha256", "tampered"))}
+	kit.Eventually(t, "the latecomer is warned", func(ctx context.Context) error {
+		got := must(v.Server("member1").Client().GetSigningRequest(ctx, late)).Preview.Warnings
+		if len(got) != 1 || !strings.HasPrefix(got[0], "member2 has approved another hash") {
+			return fmt.Errorf("the warnings are %q", got)
+		}
+		return nil
+	})
 }

@@ -225,7 +225,7 @@ func SigningWait(r *pb.SigningRequest) string {
 	}
 	var operators []*pb.MemberRef
 	for _, v := range r.Verdicts {
-		if v.Explanation == signer.ReasonOperator {
+		if v.Explanation == signer.ReasonOperator || v.Explanation == signer.ReasonRival {
 			operators = append(operators, v.Member)
 		} else if v.Answer != pb.Verdict_ANSWER_APPROVE {
 			text += fmt.Sprintf("; %s says %s: %q",
