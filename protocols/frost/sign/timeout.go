@@ -18,6 +18,9 @@ const queuesPerTrip = 2
 // tripsPerTurn is enough for a coordinator's first session to fail and a second session to succeed.
 const tripsPerTurn = 4
 
+// maxBacklog is a minute. A job that takes longer rather shows that the member was frozen, or that its disk hung.
+const maxBacklog protocols.Time = 60_000
+
 // noteBacklog extends the time-outs of all open batches by the time that jobs take at present. The estimates lack that
 // time, because a member acknowledges a message before its job runs. All members have about the same work, so without
 // this an overload would make them all coordinate.
@@ -25,7 +28,7 @@ func (m *Machine) noteBacklog() {
 	if len(m.jobs) == 0 {
 		return
 	}
-	age := m.now - m.jobs[0].since
+	age := min(m.now-m.jobs[0].since, maxBacklog)
 	for _, b := range m.open {
 		if age > b.backlog {
 			b.next += tripsPerTurn * queuesPerTrip * (age - b.backlog)

@@ -53,3 +53,15 @@ func TestOverloadOpensNoFurtherSessions(t *testing.T) {
 		}
 	}
 }
+
+// A member that was frozen during a job has no backlog afterwards, so it must not wait for hours for a coordinator.
+func TestOneStalledJobDelaysTheNextCoordinatorOnlyForMinutes(t *testing.T) {
+	const minute, stall = 60_000, 3_600_000
+	w := newKeyWorld(t, 1, dealBitcoin(1, 2, 3, all(3)), func(m *Machine) { m.inline = 0 })
+	w.queueJobs(stall)
+	w.Stop(0)
+	w.approveWithCoordinator(reqID(0), w.items(1), 0)
+	w.queueJobs(1)
+	w.Until(stall+20*minute, func() bool { return len(w.nodes[1].signed) > 0 })
+	w.mustSign(reqID(0), 1)
+}
