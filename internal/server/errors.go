@@ -66,6 +66,9 @@ var classes = []class{
 	{connect.CodeInternal, pb.ErrorInfo_REASON_INTERNAL, "check the member's log and its data folder", []error{
 		errInternal, replica.ErrPanic,
 	}},
+	{connect.CodeInvalidArgument, pb.ErrorInfo_REASON_MALFORMED_REFERENCE, "correct the reference", []error{
+		signer.ErrReference,
+	}},
 	{connect.CodeInvalidArgument, pb.ErrorInfo_REASON_INVALID_ARGUMENT, "correct the request", []error{
 		errInvalid, signer.ErrInvalid, keys.ErrName, keys.ErrSuite, replica.ErrTooLarge, replica.ErrMalformed,
 		treasury.ErrMalformed, treasury.ErrWatch, treasury.ErrPayee, pause.ErrReason, pool.ErrTable, keys.ErrOptions,

@@ -189,4 +189,7 @@ func testSigningStates(t *testing.T, f federation) {
 	refuse(t, c.CreateSigningRequest, request, connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_WRONG_KEY)
 	request.SigningRequest.Key = "keys/ca/ed"
 	refuseInvalid(t, c.CreateSigningRequest, request)
+	request = hashRequest("")
+	request.SigningRequest.Reference = "07"
+	refuse(t, c.CreateSigningRequest, request, connect.CodeInvalidArgument, pb.ErrorInfo_REASON_MALFORMED_REFERENCE)
 }
