@@ -193,7 +193,7 @@ const (
 	Wait_REASON_IMMATURE Wait_Reason = 73
 	// The next payday (the daily payment to miners) is not due yet.
 	Wait_REASON_PAYDAY Wait_Reason = 74
-	// The members' limits have kept the last payday from paying all that was due.
+	// The members' limits have kept the last payday from paying all that was due, or a draft exceeds this member's.
 	Wait_REASON_PAYDAY_LIMIT Wait_Reason = 121
 	// The wallet begins no payments for the pool at present.
 	Wait_REASON_WALLET Wait_Reason = 75

@@ -34,7 +34,8 @@ func (h hooks) CheckLimits(c member.Change) error {
 
 func (h hooks) Review(p archive.Proposal) (r member.SpendReview) {
 	r.Wait, _ = h.b.Approval.Wait(p.ID)
-	r.IsHeld = r.Wait.Reason == approval.WaitHeld || r.Wait.Reason == approval.WaitDailyLimit
+	r.IsHeld = r.Wait.Reason == approval.WaitHeld || r.Wait.Reason == approval.WaitDailyLimit ||
+		r.Wait.Reason == approval.WaitPaydayLimit
 	r.NeedsOperator = h.b.Approval.NeedsOperator(p.ID, p.Author.ID)
 	if p.Module == treasury.Name {
 		spend, _ := h.b.Treasury.Spend(p.Body) // it fails only if the module refuses the proposal

@@ -45,7 +45,7 @@ type Extension interface {
 // A SpendReview says why this member has not voted for a spend yet.
 type SpendReview struct {
 	Wait          module.Wait // what the policy waits for, or the zero value
-	IsHeld        bool        // whether that is the end of a hold or room in the daily limit, which may take long
+	IsHeld        bool        // whether that is the end of a hold or room in a limit, which may take long
 	NeedsOperator bool        // whether the policy approves only after the operator
 	Fee           bitcoin.Sat // 0 unless the spend is a sweep
 }

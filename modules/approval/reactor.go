@@ -19,6 +19,10 @@ const (
 	WaitOperator   = "operator"      // this member has no validator, so its operator must approve
 )
 
+// WaitPaydayLimit means that a payday exceeds this member's limits. The member does not vote no, or faulty members
+// could complete a refusal, after which paydays would wait for the operators instead of shrinking (P9).
+const WaitPaydayLimit = "payday_limit"
+
 // WaitRefused is the reason with which a module waits after the members have refused its draft. Nobody has asked for a
 // draft, so nobody else would learn of the refusal (V2).
 const WaitRefused = "draft_refused"
@@ -180,7 +184,12 @@ func (r *Reactor) ReviewSpend(local module.Local, proposal module.Motion, spend 
 	}
 	v.spend, v.wait, v.validation.wanted, v.claimed = spend, module.Wait{}, false, 0
 	if v.refusal == nil && !v.approved {
-		v.refusal = r.Check(spend)
+		err := r.Check(spend)
+		if err != nil && spend.Kind == KindPayday {
+			v.wait = ownWait(local, WaitPaydayLimit, "a smaller payday is drafted, or the limit is raised: %v", err)
+			return &undecided{v.wait}
+		}
+		v.refusal = err
 	}
 	if v.refusal != nil {
 		return v.refusal

@@ -64,12 +64,6 @@ func (s *state) paydayLimit(committee module.Committee) pool.Limit {
 	return pool.Limit{Total: choose(totals, s.backoff.Total), Payee: choose(payees, s.backoff.Payee)}
 }
 
-// isAllowed reports whether t members allow both the total and the largest amount of a payday.
-func (s *state) isAllowed(plan *pool.Payday, committee module.Committee) bool {
-	forbids := func(id module.MemberID) bool { return !pool.Limit(s.limitOf(id)).Allows(plan) }
-	return len(slices.DeleteFunc(slices.Clone(committee.Members), forbids)) >= committee.Threshold()
-}
-
 // backOff halves the next draft after p has lacked votes, because a member may state a high limit and never vote. It
 // cuts no payee below the amount that is worth its fee.
 func (m *Module) backOff(p payday) {

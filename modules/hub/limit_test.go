@@ -49,24 +49,32 @@ func TestLimitSlowsPaydays(t *testing.T) {
 	}
 }
 
-// TestRefusedPaydayIsReported checks rules V2 and P20.
+// TestRefusedPaydayIsReported checks rules V2, V4 and P20. The refusal counts although limits forbade the draft too.
 func TestRefusedPaydayIsReported(t *testing.T) {
 	w := newWorld(t, setup{})
+	for i, limits := range []approval.Limits{{Spend: btc / 2}, {Payee: btc / 2}} {
+		if err := w.Members[2+i].App.approval.SetLimits(limits); err != nil {
+			t.Fatal(err)
+		}
+	}
 	w.reward(btc, weights{"alice": 1})
-	w.pause(0, 1)
 	w.skip(99)
+	w.wantWait(3, hub.WaitLimit)
 	for _, m := range w.Members[:2] {
 		m.Vote(w.Proposals(hub.Name)[0], false)
 	}
 	w.wantWait(3, approval.WaitRefused)
+	w.skipTo(w.hub().NextPayday())
+	w.wantWait(0, approval.WaitOperator)
 }
 
-// TestUnequalLimitsDoNotStopPaydays checks rule P9. The last member never votes, whatever limits it states.
+// TestUnequalLimitsDoNotStopPaydays checks rule P9. The last member never votes yes, whatever limits it states.
 func TestUnequalLimitsDoNotStopPaydays(t *testing.T) {
 	for name, limits := range map[string][4]approval.Limits{
 		"one low limit":  {{Spend: btc}},
 		"crossed limits": {{Spend: 2 * btc}, {Payee: btc}},
 		"misleading":     {{Spend: btc}, {}, {}, {Payee: 1}},
+		"no votes":       {{Spend: btc}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			params := testParams
@@ -81,6 +89,9 @@ func TestUnequalLimitsDoNotStopPaydays(t *testing.T) {
 			w.reward(4*btc, weights{"whale": 3, "alice": 1})
 			w.skip(99)
 			for range 3 {
+				if name == "no votes" {
+					w.Members[3].Vote(w.Drafts(hub.Name)[0], false)
+				}
 				w.skip(int(testParams.PaydayEvery))
 			}
 			w.mine(2)

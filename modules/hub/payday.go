@@ -31,10 +31,6 @@ type payday struct {
 	inputs []wire.OutPoint
 	tables []module.Hash
 
-	// exceedsLimits is true if fewer than t members allowed the draft when it was opened. Its refusal is then no
-	// objection, but a step of the backoff (P9).
-	exceedsLimits bool
-
 	// payment is the wallet's payment of the fan-out transaction, and approvers are the members that voted for the
 	// payday. Both are zero until the payday is decided.
 	payment   wallet.PaymentID
@@ -46,7 +42,6 @@ func (p *payday) form(c *codec.Codec) {
 	p.paydayDraft.form(c)
 	formOutPoints(c, &p.inputs)
 	formHashes(c, &p.tables)
-	c.Bool(&p.exceedsLimits)
 	codec.Int(c, 8, &p.payment)
 	codec.List(c, 1, &p.approvers, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
 }
@@ -73,7 +68,7 @@ const (
 func (m *Module) draftPayday(env module.Env) {
 	now := m.chain.MaxHeight()
 	p, ok := m.payday(m.draft)
-	if ok && !env.IsOpen(m.draft) && !p.exceedsLimits && !m.blocked && m.checkInputs(p) == nil {
+	if ok && !env.IsOpen(m.draft) && !m.blocked && m.checkInputs(p) == nil {
 		m.hasObjection = true
 	}
 	switch {
@@ -119,7 +114,6 @@ func (m *Module) draftPayday(env module.Env) {
 			return
 		}
 	}
-	p.exceedsLimits = !m.isAllowed(plan, env.Committee())
 	payees := plan.Payees()
 	p.payees, p.count, p.amount = m.tables.put(payees), len(payees), payees.Sum()
 	p.proposal = env.Draft(encode(&p.paydayDraft))
