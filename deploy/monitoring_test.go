@@ -17,7 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// row matches a row of docs/run/reference.md, which a test of internal/server/metrics generates.
+// row matches a row of docs/run/reference.md, which a test of package server generates.
 var row = regexp.MustCompile("(?m)^\\| `(frostfed_\\w+)` \\| (.*?) \\|")
 
 func TestAlertsAndDashboardUseRealMetricsAndAlertsHaveRunbooks(t *testing.T) {

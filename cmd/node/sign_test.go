@@ -19,6 +19,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
@@ -134,4 +135,24 @@ func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 	all[0].run("key retire releases", cli.ExitError, "WARNING: Later committees cannot sign", "not confirmed")
 	together(all, "key retire releases --yes --wait", "approved")
 	alice.run("key show releases", cli.ExitError)
+}
+
+// TestEachOutcomeHasItsExitCode checks rule G8. The code is ExitUnknown where the library gives UnknownOutcomeError.
+func TestEachOutcomeHasItsExitCode(t *testing.T) {
+	want := map[pb.SigningRequest_State]int{
+		pb.SigningRequest_STATE_SIGNED:     cli.ExitOK,
+		pb.SigningRequest_STATE_REFUSED:    cli.ExitRefused,
+		pb.SigningRequest_STATE_SUPERSEDED: cli.ExitRefused,
+		pb.SigningRequest_STATE_OVERTAKEN:  cli.ExitRefused,
+		pb.SigningRequest_STATE_EXPIRED:    cli.ExitUnknown,
+		pb.SigningRequest_STATE_CANCELLED:  cli.ExitUnknown,
+		pb.SigningRequest_STATE_FAILED:     cli.ExitUnknown,
+	}
+	for state := pb.SigningRequest_STATE_SIGNED; int(state) < len(pb.SigningRequest_State_name); state++ {
+		r := &pb.SigningRequest{State: state}
+		o := responses{"CreateSigningRequest": r, "WaitSigningRequest": r}.execute(t, "", "sign message a --key k")
+		if o.code != want[state] {
+			t.Errorf("%v: exit code %d, want %d\n%s", state, o.code, want[state], o.stderr)
+		}
+	}
 }

@@ -10,10 +10,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
+
+	"connectrpc.com/connect"
 
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operate"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -131,4 +135,36 @@ func TestStatusDoesNotCallAProblemOK(t *testing.T) {
 	health := &pb.CheckHealthResponse{Healthy: true, Status: &pb.Status{Healthy: true}}
 	health.Status.Diagnoses = []*pb.Diagnosis{theft}
 	responses{"CheckHealth": health}.execute(t, "", "status").want(t, cli.ExitOK, "^health +PROBLEM: a theft\ufffd")
+}
+
+func TestACappedFeeRateIsMarked(t *testing.T) {
+	for rate, want := range map[int64]bool{0: false, 499_000: false, 500_000: true} {
+		got := responses{
+			"CheckHealth":     &pb.CheckHealthResponse{Healthy: true, Status: new(pb.Status)},
+			"GetWalletStatus": &pb.WalletStatus{FeeRateSatPerKvb: rate, FeeMaxSatPerKvb: 500_000},
+		}.execute(t, "", "status").want(t, cli.ExitOK).stdout
+		if strings.Contains(got, "fee_max") != want {
+			t.Errorf("at %d sat/kvB the status is %s; want fee_max in it: %t", rate, got, want)
+		}
+	}
+}
+
+func TestCallGivesUpOnAHungDaemon(t *testing.T) {
+	timeout := connect.NewError(connect.CodeDeadlineExceeded, context.DeadlineExceeded)
+	detail, err := connect.NewErrorDetail(&pb.ErrorInfo{Reason: pb.ErrorInfo_REASON_TIMEOUT})
+	if err != nil {
+		t.Fatal(err)
+	}
+	timeout.AddDetail(detail)
+	for hung, call := range map[string]func(context.Context) (struct{}, error){
+		"process":    func(ctx context.Context) (struct{}, error) { return <-ctx.Done(), ctx.Err() },
+		"event loop": func(context.Context) (struct{}, error) { return struct{}{}, timeout },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			_, err := operate.UnlessHung(t.Context(), 0, call)
+			if _, _, hint := new(cli.App).Explain(err); !strings.Contains(hint, "disk") {
+				t.Errorf("with a hung %s the hint is %q, want one that names the disk", hung, hint)
+			}
+		})
+	}
 }

@@ -23,9 +23,9 @@ func Config(dir string, f config.File) frostfed.Config {
 	return cfg
 }
 
-// fundsConfig returns the library's form of the settings about money, without the Bitcoin node and the validator. It
+// FundsConfig returns the library's form of the settings about money, without the Bitcoin node and the validator. It
 // contacts nobody.
-func fundsConfig(dir string, f config.File) (cfg funds.Config, err error) {
+func FundsConfig(dir string, f config.File) (cfg funds.Config, err error) {
 	cfg = f.Funds
 	cfg.ChainPoll = time.Duration(f.Chain.PollSeconds) * time.Second
 	cfg.FeeMax = bitcoin.PerVByte(f.Policy.FeeMax)

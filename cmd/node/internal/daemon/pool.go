@@ -34,8 +34,8 @@ func inDir(dir, path string) string {
 	return filepath.Join(dir, path)
 }
 
-// publishPool serves pool.public and keeps pool.address_file, until stop is called.
-func publishPool(ctx context.Context, m *frostfed.Member, o Options, log *slog.Logger) (stop func(), _ error) {
+// PublishPool serves pool.public and keeps pool.address_file, until stop is called.
+func PublishPool(ctx context.Context, m *frostfed.Member, o Options, log *slog.Logger) (stop func(), _ error) {
 	p := o.File.Pool
 	var listener net.Listener
 	if p.Public != "" {

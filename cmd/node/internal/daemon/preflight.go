@@ -49,7 +49,7 @@ func Preflight(dir string, override func(*config.File)) (Report, error) {
 		return r, hint.Join(problems...)
 	}
 
-	_, poolErr := fundsConfig(dir, f)
+	_, poolErr := FundsConfig(dir, f)
 	problems = append(problems, poolErr)
 	problems = append(problems, f.CheckPorts(r.Running), checkListeners(dir, f), CheckCredentials(dir, f))
 	for _, path := range Programs(f) {

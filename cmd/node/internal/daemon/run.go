@@ -64,7 +64,7 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	money, err := fundsConfig(o.Dir, o.File)
+	money, err := FundsConfig(o.Dir, o.File)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 		return hint.Join(err, d.member.Close())
 	}
 	clearHalt(o.Dir)
-	stopPool, err := publishPool(ctx, d.member, o, d.Log)
+	stopPool, err := PublishPool(ctx, d.member, o, d.Log)
 	if err == nil {
 		err = d.supervise(ctx)
 		stopPool()

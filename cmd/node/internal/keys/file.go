@@ -113,7 +113,7 @@ func (s *fileSigning) read(path string) (sum, context []byte, err error) {
 		if _, ok := cli.TerminalOf(s.Err); ok {
 			progress = s.Err
 		}
-		sum, err = hashFile(s.Ctx, path, progress)
+		sum, err = cli.HashFile(s.Ctx, path, progress)
 		return sum, []byte(filepath.Base(path)), err
 	}
 	object, err := s.ReadFile(path, signer.MaxContext)

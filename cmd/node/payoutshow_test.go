@@ -19,3 +19,16 @@ func TestTheAmountOfAPayoutIncludesItsRest(t *testing.T) {
 		responses{"GetPayout": p}.execute(t, "", "payout show a").want(t, cli.ExitOK, "^amount +"+want+"$")
 	}
 }
+
+func TestAPayoutIsPayingOnlyUntilItsCancellationConfirms(t *testing.T) {
+	for cancellation, want := range map[pb.Cancellation]string{
+		pb.Cancellation_CANCELLATION_UNSPECIFIED: "paying",
+		pb.Cancellation_CANCELLATION_PENDING:     "paying, being cancelled",
+		pb.Cancellation_CANCELLATION_SUCCEEDED:   "replaced, cancellation confirmed",
+		pb.Cancellation_CANCELLATION_FAILED:      "paying, cancelled TOO LATE",
+		pb.Cancellation_CANCELLATION_PARTIAL:     "paying, cancelled in time for ONLY SOME ROWS",
+	} {
+		p := &pb.Payout{State: pb.Payout_STATE_PAYING, Cancellation: cancellation}
+		responses{"GetPayout": p}.execute(t, "", "payout show a").want(t, cli.ExitOK, "^state +"+want)
+	}
+}

@@ -1,4 +1,4 @@
-package keys
+package cli
 
 import (
 	"context"
@@ -12,9 +12,9 @@ import (
 // hashStep is the number of bytes between two reports of progress.
 const hashStep = 16 << 20
 
-// hashFile returns a file's SHA-256, in constant memory. For a large file it keeps a line of progress up to date, and
+// HashFile returns a file's SHA-256, in constant memory. For a large file it keeps a line of progress up to date, and
 // erases it at the end.
-func hashFile(ctx context.Context, path string, progress io.Writer) ([]byte, error) {
+func HashFile(ctx context.Context, path string, progress io.Writer) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err

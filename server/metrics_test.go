@@ -1,4 +1,4 @@
-package metrics_test
+package server_test
 
 import (
 	"context"
@@ -65,6 +65,7 @@ func await(t *testing.T, s *server.Server, path string, want int, texts ...strin
 }
 
 func TestMetricsShowTheFederation(t *testing.T) {
+	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, withMetrics, frostfedtest.WithPool(hub.DefaultParams()))
 	c.Fund(123_456)
 	c.Key("login")
@@ -128,12 +129,14 @@ func TestMetricsShowTheFederation(t *testing.T) {
 
 func TestMetricsShowTheBonds(t *testing.T) {
 	level.Need(t, level.CI)
+	t.Parallel()
 	c := frostfedtest.NewCluster(t, 4, withMetrics, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
 	await(t, c.Server("member1"), "/metrics", http.StatusOK,
 		"frostfed_bonds_reserve_sat ", "frostfed_bonds_renewal_overdue_blocks 0\n")
 }
 
 func TestMemberWithoutBitcoinIsReady(t *testing.T) {
+	t.Parallel()
 	await(t, frostfedtest.NewCluster(t, 2, withMetrics).Server("member1"), "/readyz", http.StatusOK, "[]")
 }
 
@@ -175,5 +178,5 @@ func TestPageListsAllMetrics(t *testing.T) {
 	}
 	slices.Sort(rows)
 	table := "| metric | labels | meaning |\n|---|---|---|\n" + strings.Join(rows, "")
-	docblock.Check(t, "../../../docs/run/reference.md", "metrics", table, *update)
+	docblock.Check(t, "../docs/run/reference.md", "metrics", table, *update)
 }

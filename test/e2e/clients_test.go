@@ -1,5 +1,4 @@
-// Package clients_test runs the commands and programs of docs/run/integrating.md against a running federation.
-package clients_test
+package e2e
 
 import (
 	"bytes"
@@ -21,7 +20,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-const page = "../../../docs/run/integrating.md"
+const clientsPage = "../../docs/run/integrating.md"
 
 var (
 	fence       = regexp.MustCompile("(?s)\n```(\\w+)\n(.*?)```")
@@ -38,8 +37,10 @@ type reader struct {
 	names   *strings.Replacer // turns the addresses and paths of the page into those of the test
 }
 
-func TestThePageWorksAsWritten(t *testing.T) {
+// TestClientsWorkAsWritten runs the commands and programs of clientsPage against a federation in this process.
+func TestClientsWorkAsWritten(t *testing.T) {
 	level.Need(t, level.CI)
+	t.Parallel()
 	r := newReader(t)
 	r.follow(t, section(t, "Rights"))
 	t.Run("curl", func(t *testing.T) { r.wantPaid(t, "week 47", r.follow(t, section(t, "With curl"))) })
@@ -50,11 +51,11 @@ func TestThePageWorksAsWritten(t *testing.T) {
 		r.wantPaid(t, "week 48", r.run(t, "python3 pay.py")) // it pays nothing more
 
 		program, err := os.ReadFile(filepath.Join(r.folder, "pay.py"))
-		must(t, err)
+		noError(t, err)
 		line := []byte(r.names.Replace(socketLine.FindStringSubmatch(text)[1]))
 		program = regexp.MustCompile(`(?m)^channel = .*$`).ReplaceAllLiteral(program, line)
 		program = bytes.ReplaceAll(program, []byte("week 48"), []byte("by socket"))
-		must(t, os.WriteFile(filepath.Join(r.folder, "pay.py"), program, 0o600))
+		noError(t, os.WriteFile(filepath.Join(r.folder, "pay.py"), program, 0o600))
 		r.wantPaid(t, "by socket", r.run(t, "python3 pay.py"))
 	})
 	t.Run("TypeScript", func(t *testing.T) { r.wantPaid(t, "week 49", r.follow(t, section(t, "In TypeScript"))) })
@@ -78,10 +79,10 @@ func refuseToSign(context.Context, frostfed.Request) error {
 
 func newReader(t *testing.T) *reader {
 	root, err := os.MkdirTemp("", "clients") // the path of a socket has at most 103 bytes
-	must(t, err)
-	t.Cleanup(func() { must(t, os.RemoveAll(root)) })
-	_, sources, err := kit.Build(root)
-	must(t, errors.Join(err, kit.DependOn(sources)))
+	noError(t, err)
+	t.Cleanup(func() { noError(t, os.RemoveAll(root)) })
+	binary, err := program()
+	noError(t, err)
 
 	_, port, _ := strings.Cut(kit.FreeAddress(t), ":")
 	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithBitcoin(), frostfedtest.WithDir(root),
@@ -112,9 +113,9 @@ func newReader(t *testing.T) *reader {
 		cluster: c, folder: t.TempDir(),
 		names: strings.NewReplacer("192.0.2.1:9472", "127.0.0.1:"+port, "/tmp/demo", root),
 	}
-	path := strings.Join([]string{filepath.Join(r.folder, "venv", "bin"), root, os.Getenv("PATH")}, ":")
+	path := strings.Join([]string{filepath.Join(r.folder, "venv", "bin"), filepath.Dir(binary), os.Getenv("PATH")}, ":")
 	r.env = append(os.Environ(), "PATH="+path, "FROSTFED_DIR="+c.Config("alice").Dir)
-	must(t, os.CopyFS(filepath.Join(r.folder, "proto"), os.DirFS("../../../api/proto")))
+	noError(t, os.CopyFS(filepath.Join(r.folder, "proto"), os.DirFS("../../api/proto")))
 	r.run(t, `cp "$FROSTFED_DIR/api.crt" .`)
 	return r
 }
@@ -122,11 +123,11 @@ func newReader(t *testing.T) *reader {
 // section returns the text below a heading of the page.
 func section(t *testing.T, heading string) string {
 	t.Helper()
-	text, err := os.ReadFile(page)
-	must(t, err)
+	text, err := os.ReadFile(clientsPage)
+	noError(t, err)
 	_, rest, found := strings.Cut(string(text), "\n## "+heading+"\n")
 	if !found {
-		t.Fatalf("%s has no section %q", page, heading)
+		t.Fatalf("%s has no section %q", clientsPage, heading)
 	}
 	rest, _, _ = strings.Cut(rest, "\n## ")
 	return rest
@@ -139,7 +140,7 @@ func (r *reader) follow(t *testing.T, text string) (output string) {
 	for _, block := range fence.FindAllStringSubmatch(text, -1) {
 		if language := block[1]; language != "console" {
 			file := filepath.Join(r.folder, programName.FindStringSubmatch(text)[1])
-			must(t, os.WriteFile(file, []byte(block[2]), 0o600))
+			noError(t, os.WriteFile(file, []byte(block[2]), 0o600))
 			continue
 		}
 		var script []string
@@ -165,7 +166,7 @@ func (r *reader) run(t *testing.T, script string) string {
 		select {
 		case <-blocks:
 			_, err := r.cluster.Regtest().Mine(1, []byte{0x51})
-			must(t, err)
+			noError(t, err)
 		case err := <-ended:
 			if err != nil {
 				t.Fatalf("running the script\n%s\nfailed: %v\n%s", script, err, &output)
@@ -191,7 +192,7 @@ func (r *reader) wantPaid(t *testing.T, payoutID, output string) {
 	}
 }
 
-func must(t *testing.T, err error) {
+func noError(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

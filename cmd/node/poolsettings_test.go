@@ -1,4 +1,4 @@
-package daemon
+package main
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/hint"
@@ -43,12 +44,12 @@ func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 	root := t.TempDir()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithPool(hub.DefaultParams()), frostfedtest.WithDir(root),
 		frostfedtest.WithFunds(func(name string, cfg *funds.Config) {
-			fromFile, err := fundsConfig(filepath.Join(root, name), f)
+			fromFile, err := daemon.FundsConfig(filepath.Join(root, name), f)
 			must(err)
 			cfg.Pool = fromFile.Pool
 		}))
 	m, dir := c.Member("member1"), c.Config("member1").Dir
-	stop, err := publishPool(t.Context(), m, Options{Dir: dir, File: f}, slog.New(slog.DiscardHandler))
+	stop, err := daemon.PublishPool(t.Context(), m, daemon.Options{Dir: dir, File: f}, slog.New(slog.DiscardHandler))
 	must(err)
 	defer stop()
 
@@ -94,7 +95,7 @@ func TestUnusableSettingsOfThePoolAreNamed(t *testing.T) {
 		change(&f.Pool)
 		err := f.Validate()
 		if err == nil {
-			_, err = fundsConfig(t.TempDir(), f)
+			_, err = daemon.FundsConfig(t.TempDir(), f)
 		}
 		if err == nil || !strings.Contains(err.Error(), want) || hint.Of(hint.Split(err)[0]) == "" {
 			t.Errorf("error = %v, want %q and a hint", err, want)
