@@ -321,7 +321,7 @@ func TestMemberRunsAsProcess1OfAKubernetesPod(t *testing.T) {
 	d.awaitLog("the limit of open files is 256")
 
 	// The kubelet updates a ConfigMap by replacing the link ..data.
-	swap := d.command("sh", "-ec", `cp -a ..1 ..2; sed -i 's/^spend_limit = ""/spend_limit = "1btc"/' ..2/config.toml
+	swap := d.command("sh", "-ec", `cp -a ..1 ..2; sed -i '/^policy.spend_limit/s/""/"1btc"/' ..2/config.toml
 		ln -s ..2 ..next; mv -T ..next ..data; rm -r ..1`)
 	swap.Dir = filepath.Join(d.root, "mounted")
 	d.check(swap.Run())
