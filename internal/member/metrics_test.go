@@ -53,7 +53,7 @@ func TestEachOutcomeIsCountedOnlyForALiveKey(t *testing.T) {
 		}
 		check := func(when string) {
 			t.Helper()
-			time.Sleep(time.Minute) // virtual
+			time.Sleep(time.Minute) //nolint:forbidigo // virtual time
 			if got := f.signingSeries(n); !maps.Equal(got, want) {
 				t.Errorf("%s: series = %v, want %v", when, got, want)
 			}

@@ -60,7 +60,9 @@ func TestLargeCommandIsRevisedOnlyToTakeBackAVote(t *testing.T) {
 			c.vote(id, false, 1, 2, 3)
 			c.open(1, vaultName, fmt.Append(nil, "after ", id))
 		}, 1},
-		"another statement":     {func(c *cluster, id module.ProposalID) { c.desire(0, fmt.Sprint(vaultClear, id)) }, 1},
+		"another statement": {func(c *cluster, id module.ProposalID) {
+			c.desire(0, fmt.Sprint(vaultClear, id))
+		}, 1},
 		"the operator votes no": {func(c *cluster, id module.ProposalID) { c.vote(id, false, 0) }, 2},
 	} {
 		c := newCluster(t, 4, 1)
