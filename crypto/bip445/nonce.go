@@ -55,8 +55,11 @@ func ParsePubNonce(b []byte) (PubNonce, error) {
 	if len(b) != PubNonceSize {
 		return PubNonce{}, &ContributionError{Coordinator, ContribPubNonce}
 	}
-	if secp.ParsePoints(n.r[:], b) >= 0 {
-		return PubNonce{}, &ContributionError{Coordinator, ContribPubNonce}
+	for i := range n.r {
+		var err error
+		if n.r[i], err = secp.ParsePoint(b[33*i : 33*i+33]); err != nil {
+			return PubNonce{}, &ContributionError{Coordinator, ContribPubNonce}
+		}
 	}
 	n.enc = [PubNonceSize]byte(b)
 	return n, nil
@@ -65,23 +68,12 @@ func ParsePubNonce(b []byte) (PubNonce, error) {
 // ParsePubNonces decodes a list of public nonces. The error is a [*ContributionError] with the index of the first
 // invalid nonce.
 func ParsePubNonces(list [][]byte) ([]PubNonce, error) {
-	encoded := make([]byte, 0, len(list)*PubNonceSize)
-	for _, b := range list {
-		if len(b) != PubNonceSize {
-			break // decode the earlier nonces first, because the error must identify the first invalid nonce
-		}
-		encoded = append(encoded, b...)
-	}
-	points := make([]secp.Point, len(encoded)/secp.PointSize)
-	if i := secp.ParsePoints(points, encoded); i >= 0 {
-		return nil, &ContributionError{i / 2, ContribPubNonce}
-	}
-	if len(points) < 2*len(list) {
-		return nil, &ContributionError{len(points) / 2, ContribPubNonce}
-	}
 	out := make([]PubNonce, len(list))
 	for i, b := range list {
-		out[i] = PubNonce{[2]secp.Point(points[2*i:]), [PubNonceSize]byte(b)}
+		var err error
+		if out[i], err = ParsePubNonce(b); err != nil {
+			return nil, &ContributionError{i, ContribPubNonce}
+		}
 	}
 	return out, nil
 }
@@ -122,9 +114,6 @@ func NonceAgg(nonces []PubNonce) AggNonce {
 		for j := range nonces {
 			a.r[i] = a.r[i].Add(nonces[j].r[i])
 		}
-	}
-	secp.Normalize(a.r[:])
-	for i := range a.r {
 		enc := a.r[i].BytesOrInfinity()
 		copy(a.enc[33*i:], enc[:])
 	}

@@ -65,7 +65,7 @@ func (s *Session) PartialSigVerify(index int, nonce PubNonce, psig [PartialSigSi
 
 // verify reports whether z·G = ε(R1+b·R2) + c·P, with ε = -1 if y(R) is odd.
 func (s *Session) verify(z, c secp.Scalar, share secp.Point, nonce *PubNonce) bool {
-	rest := secp.TripleMulVartime(z, c.Neg(), share, s.b.NegIf(!s.oddR), nonce.r[1])
+	rest := secp.DoubleMulVartime(z, c.Neg(), share).Add(secp.MulVartime(s.b.NegIf(!s.oddR), nonce.r[1]))
 	return rest.Equal(nonce.r[0].NegIf(s.oddR))
 }
 

@@ -39,12 +39,12 @@ func (c TweakCtx) Apply(tweak []byte, xonly bool) (TweakCtx, error) {
 		return TweakCtx{}, precondition("tweak out of range")
 	}
 	negate := xonly && c.Parity() == 1
-	q := []secp.Point{c.q.NegIf(negate).Add(secp.BaseMulVartime(t))}
-	if q[0].IsInfinity() {
+	q := c.q.NegIf(negate).Add(secp.BaseMulVartime(t))
+	if q.IsInfinity() {
 		return TweakCtx{}, precondition("tweaked key is infinity")
 	}
-	secp.Normalize(q) // once here, instead of at every signature verification
-	c.q, c.enc = q[0], q[0].Bytes()
+	c.q = q.Normalized() // once here, instead of at every signature verification
+	c.enc = c.q.Bytes()
 	c.gacc = c.gacc != negate
 	c.tacc = t.Add(c.tacc.NegIf(negate))
 	return c, nil

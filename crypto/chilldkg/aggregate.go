@@ -101,7 +101,6 @@ func (a *aggregate) publicKeys() (*publicKeys, error) {
 		points:    evalPublicAll(coms, a.params.N()),
 		pubshares: make([][33]byte, a.params.N()),
 	}
-	secp.Normalize(k.points)
 	for j, y := range k.points {
 		if y.IsInfinity() {
 			return nil, &FaultyParticipantOrCoordinatorError{Participant: j, Reason: "public share is infinite"}

@@ -3,7 +3,6 @@ package chilldkg
 import (
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 )
@@ -24,9 +23,12 @@ func (r *reader) bytes(n int) []byte {
 // points reads n compressed points. 33 zero bytes encode the point at infinity.
 func (r *reader) points(n int) []secp.Point {
 	ps := make([]secp.Point, n)
-	if i := secp.ParsePointsOrInfinity(ps, r.bytes(pointSize*n)); i >= 0 && r.err == nil {
-		r.err = malformed("point %d does not decode", i)
-		return nil
+	for i := range ps {
+		var err error
+		if ps[i], err = secp.ParsePointOrInfinity(r.bytes(pointSize)); err != nil && r.err == nil {
+			r.err = malformed("point %d does not decode", i)
+			return nil
+		}
 	}
 	return ps
 }
@@ -138,8 +140,6 @@ func parseRecovery(b []byte) (*aggregate, [][]byte, error) {
 }
 
 func appendPoints(b []byte, points []secp.Point) []byte {
-	points = slices.Clone(points)
-	secp.Normalize(points)
 	for _, point := range points {
 		enc := point.BytesOrInfinity()
 		b = append(b, enc[:]...)

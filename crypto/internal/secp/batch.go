@@ -31,17 +31,14 @@ func (s Schnorr) VerifyBatch(items []BatchItem) bool {
 	if !ok {
 		return false
 	}
-	encoded, nonces := make([]byte, 0, len(items)*PointSize), make([]Point, len(items))
-	for _, it := range items {
-		encoded = append(append(encoded, evenY), it.Sig[:32]...)
-	}
-	if ParsePoints(nonces, encoded) >= 0 {
-		return false
-	}
 	ks, ps := make([]Scalar, 0, 2*len(items)), make([]Point, 0, 2*len(items))
 	var sum Scalar
 	var key int // the index of the current key's term in ks and ps
 	for i, it := range items {
+		nonce, err := LiftX(it.Sig[:32])
+		if err != nil {
+			return false
+		}
 		z, err := ParseScalar(it.Sig[32:])
 		if err != nil {
 			return false
@@ -53,7 +50,7 @@ func (s Schnorr) VerifyBatch(items []BatchItem) bool {
 			ks, ps = append(ks, Scalar{}), append(ps, it.Pubkey.NegIf(it.Pubkey.HasOddY()))
 		}
 		ks[key] = ks[key].Add(a.Mul(es[i]))
-		ks, ps = append(ks, a), append(ps, nonces[i])
+		ks, ps = append(ks, a), append(ps, nonce)
 	}
 	return MultiMulVartime(ks, ps).Equal(BaseMulVartime(sum))
 }

@@ -41,16 +41,6 @@ func BenchmarkParsePoint(b *testing.B) {
 	}
 }
 
-func BenchmarkParsePointWithY(b *testing.B) {
-	b.ReportAllocs()
-	enc, y := benchPoint.Bytes(), benchPoint.Y()
-	for b.Loop() {
-		if _, err := ParsePointWithY(enc[:], y[:]); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
 func BenchmarkPointBytes(b *testing.B) {
 	b.ReportAllocs()
 	p := benchPoint.Add(Generator())
@@ -109,13 +99,6 @@ func BenchmarkDoubleMulVartime(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		DoubleMulVartime(benchScalar, benchScalar, benchPoint)
-	}
-}
-
-func BenchmarkTripleMulVartime(b *testing.B) {
-	b.ReportAllocs()
-	for b.Loop() {
-		TripleMulVartime(benchScalar, benchScalar, benchPoint, benchScalar, benchPoint)
 	}
 }
 

@@ -22,7 +22,7 @@ import (
 // and the reason why the values are public. A new use needs a new review.
 var crossings = map[string]struct{ functions, reason string }{
 	"bip445/nonce.go":          {"SecretBaseMul", "public nonces"},
-	"bip445/session.go":        {"MulVartime TripleMulVartime", "public nonces, public shares and partial signatures"},
+	"bip445/session.go":        {"DoubleMulVartime MulVartime", "public nonces, public shares and partial signatures"},
 	"bip445/set.go":            {"MultiMulVartime", "public shares and Lagrange coefficients"},
 	"bip445/sign.go":           {"Declassify SecretBaseMul", "the partial signature; the public share"},
 	"bip445/threshold.go":      {"MultiMulVartime", "public shares, weights from a public hash"},
@@ -49,7 +49,7 @@ var crossings = map[string]struct{ functions, reason string }{
 	"internal/secp/batch.go":  {"BaseMulVartime MultiMulVartime", "signatures as received"},
 	"internal/secp/dleq.go":   {"Declassify MultiMulVartime secretMul", "a proof and the points of its statement"},
 	"internal/secp/logs.go":   {"SecretBaseMul secretMul", "groups for tests, which have no secrets"},
-	"internal/secp/mul.go":    {"DoubleMulVartime MulVartime", "part of a multiplication of public data"},
+	"internal/secp/mul.go":    {"DoubleMulVartime", "part of a multiplication of public data"},
 	"internal/secp/scalar.go": {"Declassify", "whether a scalar is in range, and whether it is 0"},
 	"internal/secp/secret.go": {"Declassify", "products that are published; whether a secret matches its public key"},
 	"internal/secp/schnorr.go": {
@@ -150,8 +150,7 @@ func watchedFunctions(file *ast.File) string {
 }
 
 var ownVartime = []string{
-	"BaseMulVartime", "MulVartime", "MulSmallVartime", "DoubleMulVartime", "TripleMulVartime", "MultiMulVartime",
-	"InverseVartime",
+	"BaseMulVartime", "MulVartime", "MulSmallVartime", "DoubleMulVartime", "MultiMulVartime", "InverseVartime",
 }
 
 // publishing are the functions whose result is computed from a secret and is then handled as a public value.

@@ -4,7 +4,6 @@ package secp
 
 import (
 	"bytes"
-	"slices"
 	"testing"
 
 	"github.com/btcsuite/btcd/btcec/v2"
@@ -95,7 +94,6 @@ func comparePublic(t interface{ Fatal(...any) }, a, b Scalar, p Point) {
 	}
 	ab, q := a.Mul(b), BaseMulVartime(b)
 	check("BaseMulVartime", q, b)
-	check("TripleMulVartime", TripleMulVartime(a, b, p, a, q), a.Add(ab).Add(ab))
 	small := b.Bytes()[31]
 	check("MulSmallVartime", MulSmallVartime(uint32(small), p), a.Mul(ScalarFromUint(uint64(small))))
 
@@ -110,7 +108,9 @@ func comparePublic(t interface{ Fatal(...any) }, a, b Scalar, p Point) {
 			check("MultiMulVartime", MultiMulVartime(ks, ps), sum)
 		}
 	}
-	Normalize(ps[:3])
+	for i := range 3 {
+		ps[i] = ps[i].Normalized()
+	}
 	for i := range 3 {
 		check("Normalize", ps[i], logs[i])
 	}
@@ -149,23 +149,12 @@ func decode(t *testing.T, b []byte) {
 		t.Fatalf("ParsePoint(%x): error %v, want accepted = %v", b, err, want)
 	}
 	if err == nil {
-		enc, y := p.Bytes(), p.Y()
+		enc, y := p.Bytes(), p.v.UncompressedBytes()[PointSize:]
 		if !bytes.Equal(enc[:], b) || !bytes.Equal(enc[:], ref.SerializeCompressed()) {
 			t.Fatalf("point %x re-encodes as %x", b, enc)
 		}
-		if ry := ref.SerializeUncompressed()[33:]; !bytes.Equal(y[:], ry) {
+		if ry := ref.SerializeUncompressed()[33:]; !bytes.Equal(y, ry) {
 			t.Fatalf("y of %x is %x, want %x", b, y, ry)
-		}
-		if q, err := ParsePointWithY(b, y[:]); err != nil || !q.Equal(p) {
-			t.Fatalf("point with its y is refused or differs: %v", err)
-		}
-		y[31] ^= 1
-		if _, err := ParsePointWithY(b, y[:]); err == nil {
-			t.Fatal("point with a wrong y is accepted")
-		}
-		negated := p.Neg().Y() // on the curve, but of the other prefix
-		if _, err := ParsePointWithY(b, negated[:]); err == nil {
-			t.Fatal("point with the y of its negative is accepted")
 		}
 	}
 	q, err := ParsePointOrInfinity(b)
@@ -176,15 +165,6 @@ func decode(t *testing.T, b []byte) {
 	if err == nil {
 		if enc := q.BytesOrInfinity(); !bytes.Equal(enc[:], b) || q.IsInfinity() != zero {
 			t.Fatalf("point %x re-encodes as %x", b, enc)
-		}
-	}
-	if len(b) == PointSize {
-		two, twice := make([]Point, 2), append(bytes.Clone(b), b...)
-		if i := ParsePointsOrInfinity(two, twice); (i < 0) != (err == nil) || i < 0 && !two[1].Equal(q) {
-			t.Fatalf("ParsePointsOrInfinity(%x): the first invalid one is %d", twice, i)
-		}
-		if i := ParsePoints(two, twice); (i < 0) != (err == nil && !zero) {
-			t.Fatalf("ParsePoints(%x): the first that is O or invalid is %d", twice, i)
 		}
 	}
 	s, err := ParseScalar(b)
@@ -204,42 +184,6 @@ func decode(t *testing.T, b []byte) {
 	if _, refErr := schnorr.ParsePubKey(b); (err == nil) != (refErr == nil) {
 		t.Fatalf("LiftX(%x): %v, btcec: %v", b, err, refErr)
 	}
-}
-
-// TestPointsAreDecodedAsOne decodes lists with O and with invalid points, each of which is to be named
-// if it is the first.
-func TestPointsAreDecodedAsOne(t *testing.T) {
-	g := generator.Bytes()
-	choices := [][]byte{
-		g[:], make([]byte, PointSize), unhex(t, "03"+genY), unhex(t, "02"+fieldPrime), unhex(t, "04"+genX),
-	}
-	rapid.Check(t, func(t *rapid.T) {
-		var all []byte
-		var want []Point
-		invalid, infinite := -1, -1
-		n := rapid.IntRange(0, 11).Draw(t, "n")
-		for i := range n {
-			b := choices[max(0, rapid.IntRange(-12, len(choices)-1).Draw(t, "point"))]
-			p, err := ParsePointOrInfinity(b)
-			if err != nil && invalid < 0 {
-				invalid = i
-			}
-			if p.IsInfinity() && infinite < 0 { // or invalid
-				infinite = i
-			}
-			all, want = append(all, b...), append(want, p)
-		}
-		got := make([]Point, n)
-		if i := ParsePoints(got, all); i != infinite {
-			t.Fatalf("the first that is O or invalid is %d, want %d", i, infinite)
-		}
-		if i := ParsePointsOrInfinity(got, all); i != invalid {
-			t.Fatalf("the first invalid one is %d, want %d", i, invalid)
-		}
-		if invalid < 0 && !slices.EqualFunc(got, want, Point.Equal) {
-			t.Fatal("points differ from those decoded one by one")
-		}
-	})
 }
 
 var (

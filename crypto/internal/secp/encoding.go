@@ -3,7 +3,6 @@ package secp
 import (
 	"crypto/sha256"
 	"errors"
-	"slices"
 )
 
 // This file has the code that the real curve and the groups for tests share; see doc.go.
@@ -32,30 +31,6 @@ func ParsePointOrInfinity(b []byte) (Point, error) {
 		return Point{}, nil
 	}
 	return ParsePoint(b)
-}
-
-// ParsePointsOrInfinity fills dst from consecutive encodings of PointSize bytes each, and returns the index of the
-// first invalid encoding, or -1. It panics if b is too short.
-func ParsePointsOrInfinity(dst []Point, b []byte) (invalid int) {
-	for i := range dst {
-		var err error
-		if dst[i], err = ParsePointOrInfinity(b[i*PointSize:][:PointSize]); err != nil {
-			return i
-		}
-	}
-	return -1
-}
-
-// ParsePoints is like ParsePointsOrInfinity, but treats the point at infinity as invalid.
-func ParsePoints(dst []Point, b []byte) (invalid int) {
-	invalid = ParsePointsOrInfinity(dst, b)
-	if invalid >= 0 {
-		dst = dst[:invalid]
-	}
-	if o := slices.IndexFunc(dst, Point.IsInfinity); o >= 0 {
-		return o
-	}
-	return invalid
 }
 
 // LiftX returns the point with the given 32-byte x coordinate and even y. It

@@ -51,11 +51,3 @@ func (p Point) Bytes() [33]byte {
 	}
 	return [33]byte(append([]byte{prefix}, x[:]...))
 }
-
-// Y returns the logarithm, which stands in for the y coordinate. It panics for O.
-func (p Point) Y() [32]byte {
-	if p.IsInfinity() {
-		panic("secp: coordinate of the point at infinity")
-	}
-	return p.log.Bytes()
-}

@@ -6,23 +6,14 @@ package secp
 // the point at infinity.
 type Point struct{ log Scalar }
 
-// ParsePointWithY is like ParsePoint, and also checks that the point has the given 32-byte y coordinate.
-func ParsePointWithY(b, y []byte) (Point, error) {
-	p, err := ParsePoint(b)
-	if err != nil || len(y) != 32 || p.Y() != [32]byte(y) {
-		return Point{}, ErrPoint
-	}
-	return p, nil
-}
-
 // Add returns p + q.
 func (p Point) Add(q Point) Point { return Point{p.log.Add(q.log)} }
 
 // NegIf returns -p if cond, else p.
 func (p Point) NegIf(cond bool) Point { return Point{p.log.NegIf(cond)} }
 
-// Normalize does nothing.
-func Normalize([]Point) {}
+// Normalized returns p.
+func (p Point) Normalized() Point { return p }
 
 // IsInfinity reports p == O.
 func (p Point) IsInfinity() bool { return p.log.IsZero() }
@@ -53,11 +44,6 @@ func MulSmallVartime(k uint32, p Point) Point { return secretMul(ScalarFromUint(
 
 // DoubleMulVartime returns aG + bP.
 func DoubleMulVartime(a, b Scalar, p Point) Point { return SecretBaseMul(a).Add(secretMul(b, p)) }
-
-// TripleMulVartime returns aG + bP + cQ.
-func TripleMulVartime(a, b Scalar, p Point, c Scalar, q Point) Point {
-	return SecretBaseMul(a).Add(secretMul(b, p)).Add(secretMul(c, q))
-}
 
 // MultiMulVartime returns the sum of ks[i]*ps[i]; O for none. It panics if the
 // lengths differ.

@@ -40,12 +40,6 @@ func DoubleMulVartime(a, b Scalar, p Point) Point {
 	return wrap(new(voi.Point).DoubleScalarMultBasepointVartime(&a.v, &b.v, p.library()))
 }
 
-// TripleMulVartime returns aG + bP + cQ for public data: the verification of a
-// partial signature.
-func TripleMulVartime(a, b Scalar, p Point, c Scalar, q Point) Point {
-	return DoubleMulVartime(a, b, p).Add(MulVartime(c, q))
-}
-
 // MultiMulVartime returns the sum of ks[i]*ps[i] over public data; O for none.
 // It panics if the lengths differ.
 func MultiMulVartime(ks []Scalar, ps []Point) (sum Point) {

@@ -37,19 +37,6 @@ func ParsePoint(b []byte) (Point, error) {
 	return Point{v, true, [PointSize]byte(b)}, nil
 }
 
-// ParsePointWithY is like ParsePoint, but checks the given 32-byte y coordinate instead of computing a square root,
-// which is the main cost of decoding. With the correct y it accepts exactly the points that ParsePoint accepts.
-func ParsePointWithY(b, y []byte) (Point, error) {
-	if len(b) != PointSize || len(y) != 32 || b[0] != evenY|y[31]&1 {
-		return Point{}, ErrPoint
-	}
-	v, err := voi.NewPointFromCoords((*[32]byte)(b[1:]), (*[32]byte)(y))
-	if err != nil {
-		return Point{}, ErrPoint
-	}
-	return Point{*v, true, [PointSize]byte(b)}, nil
-}
-
 // Add returns p + q, for all inputs.
 func (p Point) Add(q Point) Point { return wrap(new(voi.Point).Add(p.library(), q.library())) }
 
@@ -70,11 +57,10 @@ func (p Point) IsInfinity() bool { return !p.finite }
 // Equal reports p == q.
 func (p Point) Equal(q Point) bool { return p.library().Equal(q.library()) == 1 }
 
-// Normalize stores the encoding in each point, so that encoding it again needs no division.
-func Normalize(ps []Point) {
-	for i := range ps {
-		ps[i].enc = ps[i].BytesOrInfinity()
-	}
+// Normalized returns p with its encoding stored, so that encoding it again needs no division.
+func (p Point) Normalized() Point {
+	p.enc = p.BytesOrInfinity()
+	return p
 }
 
 // Bytes returns the compressed encoding. It panics for O, which has none: a
@@ -87,13 +73,4 @@ func (p Point) Bytes() [33]byte {
 		return p.enc
 	}
 	return [PointSize]byte(p.v.CompressedBytes())
-}
-
-// Y returns the y coordinate, 32 bytes big-endian, for use with
-// ParsePointWithY. It panics for O.
-func (p Point) Y() [32]byte {
-	if p.IsInfinity() {
-		panic("secp: coordinate of the point at infinity")
-	}
-	return [32]byte(p.v.UncompressedBytes()[PointSize:])
 }

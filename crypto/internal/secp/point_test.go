@@ -2,26 +2,17 @@
 
 package secp
 
-import (
-	"slices"
-	"testing"
-)
+import "testing"
 
-// TestNormalize has O at the ends and inside, and a point that needs nothing.
-func TestNormalize(t *testing.T) {
-	p := generator.Add(benchPoint)
-	points := []Point{{}, p, generator, {}, p.Add(p), {}}
-	want := slices.Clone(points)
-	Normalize(points)
-	for i := range points {
-		if !points[i].Equal(want[i]) || !points[i].IsInfinity() && points[i].enc != want[i].Bytes() {
-			t.Errorf("point %d is another, or in another form", i)
+func TestNormalizedKeepsThePoint(t *testing.T) {
+	for i, p := range []Point{{}, generator, generator.Add(benchPoint)} {
+		if got := p.Normalized(); !got.Equal(p) || got.enc != p.BytesOrInfinity() {
+			t.Errorf("point %d has changed, or lacks its encoding", i)
 		}
 	}
 }
 
-// TestSmallCoordinates has points that anybody can send and that have a coordinate below fold,
-// which is thus also a number of four words when p is added.
+// TestSmallCoordinates has points that anybody can send, with a coordinate that still fits in 256 bits when p is added.
 func TestSmallCoordinates(t *testing.T) {
 	for _, point := range []string{
 		"020000000000000000000000000000000000000000000000000000000000000001",

@@ -56,9 +56,9 @@ func publish(v *voi.Point) Point {
 		return Point{}
 	}
 	xy := Declassify([64]byte(b[1:]))
-	p, err := ParsePointWithY(append([]byte{evenY | xy[63]&1}, xy[:32]...), xy[32:])
+	affine, err := voi.NewPointFromCoords((*[32]byte)(xy[:32]), (*[32]byte)(xy[32:]))
 	if err != nil {
 		panic("secp: a product is not on the curve")
 	}
-	return p
+	return Point{*affine, true, [PointSize]byte(append([]byte{evenY | xy[63]&1}, xy[:32]...))}
 }

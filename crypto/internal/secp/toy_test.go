@@ -83,15 +83,9 @@ func TestToyCodecs(t *testing.T) {
 		if i == 0 {
 			continue
 		}
-		x, y := p.X(), p.Y()
+		x := p.X()
 		if even, err := LiftX(x[:]); err != nil || even != p.NegIf(p.HasOddY()) {
 			t.Errorf("lifting the x of %dG: error %v, want the point with even y", i, err)
-		}
-		if q, err := ParsePointWithY(enc[:], y[:]); err != nil || q != p {
-			t.Errorf("decoding %dG with its y: error %v, want the same point", i, err)
-		}
-		if _, err := ParsePointWithY(enc[:], x[:]); err == nil {
-			t.Errorf("%dG is accepted with a wrong y", i)
 		}
 		if _, err := ParseScalar(x[:]); err == nil {
 			t.Error("a scalar beyond the order is accepted")
