@@ -57,7 +57,7 @@ func finish(unsigned *wire.MsgTx, prevouts []*wire.TxOut, signatures [][64]byte)
 	return tx, nil
 }
 
-// preverify checks the key-path signatures of tx in one batch, which is several times as fast as the script
+// preverify checks the key-path signatures of tx in one batch, which is faster than the script
 // engine, and returns a cache of the valid signatures. It stops at the first invalid signature. The script engine skips
 // the curve arithmetic for cached signatures, and still performs all other checks.
 func preverify(

@@ -133,8 +133,8 @@ type Signed struct {
 	Msg, Sig []byte
 }
 
-// VerifyAll reports whether all signatures are valid. For a hundred signatures it takes half as long as verifying each,
-// and less if consecutive signatures have the same key. Source: BIP 340, Batch Verification.
+// VerifyAll reports whether all signatures are valid. It is faster than verifying each, especially if
+// consecutive signatures have the same key. Source: BIP 340, Batch Verification.
 func VerifyAll(list []Signed) bool {
 	items := make([]secp.BatchItem, len(list))
 	var key secp.Point

@@ -10,7 +10,7 @@ type BatchItem struct {
 
 var batchTag = NewTag("frostfed/v1/schnorr batch")
 
-// VerifyBatch reports whether all signatures are valid, for about half the work
+// VerifyBatch reports whether all signatures are valid, for about two thirds of the work
 // of verifying them singly. After false, VerifyPoint finds the culprits. The
 // result is the same as for single verification except with probability 2^-128:
 //
