@@ -142,7 +142,4 @@ require (
 	lukechampine.com/blake3 v1.4.1 // indirect
 )
 
-// bytemare/frost requires this version, which some module proxies do not serve. No build needs the module.
-exclude github.com/bytemare/dkg v0.0.0-20260615011009-183ce3f7e6d0
-
 tool github.com/btcsuite/btcd
