@@ -20,3 +20,33 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: .ci/run
+  # The job above runs beside Bitcoin Knots. This one repeats the packages that start a node, beside the oldest
+  # supported series of Bitcoin Core.
+  bitcoin-core:
+    runs-on: ubuntu-latest
+    timeout-minutes: 60
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init
+    env:
+      CORE: "28.1"
+      CORE_SHA256: 07f77afd326639145b9ba9562912b2ad2ccec47b8a305bd075b4f4cb127b7ed7
+      FROSTFED_TEST: ci
+    steps:
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$PWD"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - name: Install Bitcoin Core
+        run: |
+          cd /tmp
+          curl -fsSL -o core.tar.gz \
+            "https://bitcoincore.org/bin/bitcoin-core-$CORE/bitcoin-$CORE-x86_64-linux-gnu.tar.gz"
+          echo "$CORE_SHA256  core.tar.gz" | sha256sum -c
+          tar -xzf core.tar.gz -C /usr/local --strip-components=1 "bitcoin-$CORE/bin/bitcoind"
+          bitcoind --version
+      - run: .ci/install /usr/local # keeps the bitcoind that it finds
+      - run: go test -timeout=30m ./bitcoin/... ./cmd/node ./internal/rescue ./pool/... ./test/e2e
+      - run: go test -C examples/bridge ./...
