@@ -1,8 +1,8 @@
-# The Debian package. deploy/release sets ARCH, VERSION and BUILT, the folder with the binary.
+# The Debian package. deploy/release sets ARCH, VERSION and BUILT, the folder with the binary and its licences.
 name: frostfed
 arch: ${ARCH}
 version: ${VERSION}
-version_schema: semver # writes -dev as ~dev, which dpkg sorts before the release
+version_schema: semver # writes -rc.1 as ~rc.1, which dpkg sorts before the release
 section: net
 maintainer: The frostfed authors <frostfed@localhost>
 description: |
@@ -33,8 +33,9 @@ contents:
   - src: grafana.json
     dst: /usr/share/frostfed/grafana.json
     file_info: {mode: 0644}
-  - src: ../LICENSE
+  - src: ${BUILT}/LICENSES.txt
     dst: /usr/share/doc/frostfed/copyright
+    expand: true
     file_info: {mode: 0644}
 scripts:
   postinstall: postinstall.sh

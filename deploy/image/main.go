@@ -1,10 +1,11 @@
 // Command image packs the binary of a member into a container image, a file for 'docker load' and 'podman load'.
-// The image holds no shell and no other program. The same binary and time always give the same file.
+// The image holds no shell and no other program. The same inputs and time always give the same file.
 package main
 
 import (
 	"archive/tar"
 	"bytes"
+	"encoding/pem"
 	"fmt"
 	"io"
 	"os"
@@ -16,25 +17,31 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
+	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
 // user is the conventional ID of the unprivileged user in container images.
 const user = 65532
 
 func main() {
-	if len(os.Args) != 5 {
-		fmt.Fprintln(os.Stderr, "usage: SOURCE_DATE_EPOCH=SECONDS image BINARY ARCH VERSION FILE")
+	if len(os.Args) != 6 {
+		fmt.Fprintln(os.Stderr, "usage: SOURCE_DATE_EPOCH=SECONDS image BINARY LICENSES ARCH VERSION FILE")
 		os.Exit(2)
 	}
-	if err := write(os.Args[1], os.Args[2], os.Args[3], os.Args[4]); err != nil {
+	if err := write(os.Args[1], os.Args[2], os.Args[3], os.Args[4], os.Args[5]); err != nil {
 		fmt.Fprintln(os.Stderr, "image:", err)
 		os.Exit(1)
 	}
 }
 
-// write packs a static Linux binary into the image file named to. All its timestamps are SOURCE_DATE_EPOCH.
-func write(binary, arch, version, to string) error {
+// write packs a static Linux binary and the file of its licences into the image file named to. All its timestamps are
+// SOURCE_DATE_EPOCH.
+func write(binary, licenses, arch, version, to string) error {
 	program, err := os.ReadFile(binary)
+	if err != nil {
+		return err
+	}
+	notices, err := os.ReadFile(licenses)
 	if err != nil {
 		return err
 	}
@@ -43,7 +50,7 @@ func write(binary, arch, version, to string) error {
 		return fmt.Errorf("SOURCE_DATE_EPOCH: %w", err)
 	}
 	created := time.Unix(seconds, 0).UTC()
-	files, err := files(program, created)
+	files, err := files(program, notices, created)
 	if err != nil {
 		return err
 	}
@@ -88,8 +95,20 @@ func write(binary, arch, version, to string) error {
 	return tarball.WriteToFile(to, tag, image)
 }
 
+// rootCertificates returns Mozilla's root certificates as PEM. They come from a module, because those of the building
+// machine would make the image differ between machines.
+func rootCertificates() []byte {
+	var file []byte
+	for root := range bundle.Roots() {
+		if root.Constraint == nil { // PEM cannot say that a root is distrusted after some date.
+			file = append(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
+		}
+	}
+	return file
+}
+
 // files returns a tar archive of all files of the image. A new volume takes over owner and mode of /var/lib/frostfed.
-func files(program []byte, modified time.Time) ([]byte, error) {
+func files(program, notices []byte, modified time.Time) ([]byte, error) {
 	var archive bytes.Buffer
 	w := tar.NewWriter(&archive)
 	for _, f := range []struct {
@@ -100,10 +119,17 @@ func files(program []byte, modified time.Time) ([]byte, error) {
 	}{
 		{"etc/", 0o755, 0, nil},
 		{"etc/passwd", 0o644, 0, fmt.Appendf(nil, "root:x:0:0:::\nfrostfed:x:%d:%[1]d::/var/lib/frostfed:\n", user)},
+		{"etc/ssl/", 0o755, 0, nil},
+		{"etc/ssl/certs/", 0o755, 0, nil},
+		{"etc/ssl/certs/ca-certificates.crt", 0o644, 0, rootCertificates()},
 		{"tmp/", 0o1777, 0, nil},
 		{"usr/", 0o755, 0, nil},
 		{"usr/bin/", 0o755, 0, nil},
 		{"usr/bin/frostfed", 0o755, 0, program},
+		{"usr/share/", 0o755, 0, nil},
+		{"usr/share/doc/", 0o755, 0, nil},
+		{"usr/share/doc/frostfed/", 0o755, 0, nil},
+		{"usr/share/doc/frostfed/copyright", 0o644, 0, notices},
 		{"var/", 0o755, 0, nil},
 		{"var/lib/", 0o755, 0, nil},
 		{"var/lib/frostfed/", 0o700, user, nil},

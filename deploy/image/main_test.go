@@ -3,6 +3,7 @@ package main
 import (
 	"archive/tar"
 	"bytes"
+	"crypto/x509"
 	"errors"
 	"io"
 	"os"
@@ -22,7 +23,7 @@ func TestImage(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, to := range []string{first, second} {
-		if err := write(binary, "arm64", "1.2.3", to); err != nil {
+		if err := write(binary, "../../LICENSE", "arm64", "1.2.3", to); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -44,7 +45,7 @@ func TestImage(t *testing.T) {
 		t.Errorf("the image is for %s and runs as %s, want arm64 and 65532:65532",
 			config.Architecture, config.Config.User)
 	}
-	files := make(map[string]*tar.Header)
+	files, bodies := make(map[string]*tar.Header), make(map[string][]byte)
 	r := tar.NewReader(mutate.Extract(image))
 	for {
 		h, err := r.Next()
@@ -55,6 +56,15 @@ func TestImage(t *testing.T) {
 			t.Fatal(err)
 		}
 		files[filepath.Clean(h.Name)] = h
+		if bodies[h.Name], err = io.ReadAll(r); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !x509.NewCertPool().AppendCertsFromPEM(bodies["etc/ssl/certs/ca-certificates.crt"]) {
+		t.Error("the image has no root certificates where Go looks for them")
+	}
+	if !bytes.Contains(bodies["usr/share/doc/frostfed/copyright"], []byte("Permission is hereby granted")) {
+		t.Error("the image lacks the licences")
 	}
 	if f := files["usr/bin/frostfed"]; f == nil || f.Mode != 0o755 || f.Size != int64(len("a program")) {
 		t.Errorf("the binary is %+v, want the program with mode 0755", f)
