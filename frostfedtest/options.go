@@ -11,8 +11,8 @@ import (
 	"github.com/frostfed/frostfed/server"
 )
 
-// margin is funds.Terms.Margin. Each member derives that many addresses for each key, which takes time.
-const margin = 64
+// gapLimit is funds.Terms.GapLimit. Each member derives that many addresses for each key, which takes time.
+const gapLimit = 64
 
 // An Option changes how a cluster is founded, or how its members are configured.
 type Option func(*settings)
@@ -75,7 +75,7 @@ func WithValidator(validator frostfed.Validator) Option {
 func WithBitcoin() Option {
 	return func(s *settings) {
 		if s.terms == nil {
-			s.terms = &funds.Terms{Margin: margin}
+			s.terms = &funds.Terms{GapLimit: gapLimit}
 		}
 	}
 }

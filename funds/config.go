@@ -71,9 +71,9 @@ type Terms struct {
 	// least 100 confirmations. The newest such block gives the fastest start.
 	Birthday bitcoin.Height
 
-	// Margin is the gap limit: the number of unused addresses that the members watch. Each of n members can reserve
-	// Margin/n addresses between two blocks. Zero means 1,000.
-	Margin uint32
+	// GapLimit is the number of unused addresses that the members watch. Each of n members can reserve
+	// GapLimit/n addresses between two blocks. Zero means 1,000.
+	GapLimit uint32
 
 	// Bonds makes each member lock bitcoin, or is nil. Begin with bonds.DefaultParams.
 	Bonds *bonds.Params

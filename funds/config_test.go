@@ -115,7 +115,7 @@ func TestFoundersWithACodeSeeTheTermsAndCheckTheBirthday(t *testing.T) {
 	t.Parallel()
 	alice, _ := newMember(t, "alice", addressOf("alice"))
 	bob, _ := newMember(t, "bob", addressOf("bob"))
-	terms := funds.Terms{Birthday: 1, Margin: 50, Bonds: new(shortBonds()), Pool: new(hub.DefaultParams())}
+	terms := funds.Terms{Birthday: 1, GapLimit: 50, Bonds: new(shortBonds()), Pool: new(hub.DefaultParams())}
 	node := newChain(t, 0)
 	alice = withFunds(alice, funds.Config{Chain: node, Terms: terms})
 	_, err := foundByCode(t, alice, withFunds(bob, funds.Config{Chain: newChain(t, 1)}))
@@ -125,7 +125,7 @@ func TestFoundersWithACodeSeeTheTermsAndCheckTheBirthday(t *testing.T) {
 	must(t, "Found", err)
 	seen, err := funds.ParseTerms(summary.Charter)
 	must(t, "ParseTerms", err)
-	if !bytes.Equal(seen.Pool.Encode(), terms.Pool.Encode()) || *seen.Bonds != *terms.Bonds || seen.Margin != 50 {
+	if !bytes.Equal(seen.Pool.Encode(), terms.Pool.Encode()) || *seen.Bonds != *terms.Bonds || seen.GapLimit != 50 {
 		t.Errorf("terms in the summary = %+v, want %+v", seen, terms)
 	}
 }

@@ -45,7 +45,7 @@ func (c Config) Modules(ctx context.Context, network string) ([]membership.Modul
 // chainParams returns the settings of module chain, with the birthday that this member's node has at that height. The
 // state can never disconnect its birthday, so the block must be final.
 func chainParams(ctx context.Context, b backend.Backend, networkName string, terms Terms) (chain.Params, error) {
-	params := chain.Params{Birthday: terms.Birthday, Margin: terms.Margin}
+	params := chain.Params{Birthday: terms.Birthday, GapLimit: terms.GapLimit}
 	if b == nil {
 		return params, ErrNoChain
 	}

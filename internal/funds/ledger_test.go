@@ -30,7 +30,7 @@ func BenchmarkLedger(b *testing.B) {
 	const rows, maxMegabytes = 1_000_000, 4
 	node := &bank{node: market.New(market.Config{}).NewNode()}
 	_, genesis := node.node.Market.Tip()
-	modules := wiring.BitcoinModules(chain.Params{BirthdayHash: genesis, Margin: 20})
+	modules := wiring.BitcoinModules(chain.Params{BirthdayHash: genesis, GapLimit: 20})
 	f := newFederation(b, modules, func(cfg *nodeConfig) {
 		cfg.wiring = &wiring.BitcoinConfig{Node: node, Poll: protocols.Never}
 	})

@@ -51,7 +51,7 @@ func inBank(t *testing.T, modules []membership.ModuleSpec, configure func(*nodeC
 	b := &bank{market: market.New(market.Config{})}
 	b.node = b.market.NewNode()
 	_, genesis := b.market.Tip()
-	modules = append(wiring.BitcoinModules(chain.Params{BirthdayHash: genesis, Margin: 20}), modules...)
+	modules = append(wiring.BitcoinModules(chain.Params{BirthdayHash: genesis, GapLimit: 20}), modules...)
 	inFederation(t, modules, func(cfg *nodeConfig) {
 		newTips := make(chan struct{}, 1)
 		b.newTips, cfg.newTips = append(b.newTips, newTips), newTips
@@ -343,7 +343,7 @@ func TestPayoutReservesItsUTXOUntilItConfirms(t *testing.T) {
 	})
 }
 
-func TestAddressBeyondTheMarginIsImportedOrWatched(t *testing.T) {
+func TestAddressBeyondTheGapLimitIsImportedOrWatched(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		var key bitcoin.Key
 		b.must(b.nodes[0].await(b.context(), func(t turn) (bool, error) {

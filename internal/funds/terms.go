@@ -22,7 +22,7 @@ func (Config) HasModule(name string) bool {
 // Terms are what the founders of a federation that holds bitcoin agree on. The public package documents the fields.
 type Terms struct {
 	Birthday bitcoin.Height
-	Margin   uint32
+	GapLimit uint32
 	Bonds    *bonds.Params
 	Pool     *hub.Params
 }
@@ -33,7 +33,7 @@ func TermsOf(specs []membership.ModuleSpec) (*Terms, error) {
 	if params == nil {
 		return nil, err
 	}
-	terms := &Terms{Birthday: params.Birthday, Margin: params.Margin}
+	terms := &Terms{Birthday: params.Birthday, GapLimit: params.GapLimit}
 	if terms.Bonds, err = wiring.ParamsOf(specs, bonds.Name, bonds.DecodeParams); err != nil {
 		return nil, err
 	}

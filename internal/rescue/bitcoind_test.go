@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-const testMargin = 100
+const testGapLimit = 100
 
 type node struct {
 	*kit.Bitcoin
@@ -59,7 +59,7 @@ func fundedNode(t *testing.T, many uint32) (node, bitcoin.Sat) {
 
 func (n node) scan() *Scan {
 	var text json.RawMessage
-	n.call(&text, "scantxoutset", "start", federation().Descriptors(testMargin))
+	n.call(&text, "scantxoutset", "start", federation().Descriptors(testGapLimit))
 	return must(ParseScan(text))
 }
 
@@ -103,7 +103,7 @@ func TestBitcoindImportsTheExportedKeysAndSpendsEverything(t *testing.T) {
 	n, total := fundedNode(t, 3)
 	var descriptors []Descriptor
 	for _, key := range collectAll(t) {
-		descriptors = append(descriptors, key.Descriptors(testMargin)...)
+		descriptors = append(descriptors, key.Descriptors(testGapLimit)...)
 	}
 	const watchOnly, blank = false, true
 	n.call(new(any), "createwallet", "rescue", watchOnly, blank)

@@ -38,23 +38,23 @@ func (p *PrivateKey) Xprv(chainCode [32]byte) string {
 // Descriptors returns the private descriptor of each branch, with the ranges of [Federation.Descriptors]. A wallet
 // holds only one range for each descriptor, so each range is truncated to the number of addresses that Bitcoin Core can
 // import at once. [Key.BeyondImport] reports the addresses that are then missing.
-func (p *PrivateKey) Descriptors(margin uint32) []Descriptor {
+func (p *PrivateKey) Descriptors(gapLimit uint32) []Descriptor {
 	xprv := p.Xprv(p.Key.ChainCode)
 	var descriptors []Descriptor
 	for branch := range bitcoin.Branches {
 		// WithChecksum fails only for characters that this text cannot have.
 		text, _ := bitcoin.WithChecksum(fmt.Sprintf("tr(%s/%d/*)", xprv, branch))
-		last := min(p.Key.rangeOf(branch, margin), maxRange) - 1
+		last := min(p.Key.rangeOf(branch, gapLimit), maxRange) - 1
 		descriptors = append(descriptors, Descriptor{text, [2]uint32{0, last}})
 	}
 	return descriptors
 }
 
 // BeyondImport returns an error for each branch of which [PrivateKey.Descriptors] leaves out addresses.
-func (k *Key) BeyondImport(margin uint32) []error {
+func (k *Key) BeyondImport(gapLimit uint32) []error {
 	var left []error
 	for branch := range bitcoin.Branches {
-		if count := k.rangeOf(branch, margin); count > maxRange {
+		if count := k.rangeOf(branch, gapLimit); count > maxRange {
 			left = append(left, fmt.Errorf("addresses %d to %d on branch %d of %s: Bitcoin Core imports at most %d "+
 				"addresses of a branch at once", maxRange, count-1, branch, k.Name, maxRange))
 		}

@@ -16,8 +16,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 )
 
-// DefaultMargin is the number of addresses that a scan covers beyond those in the recovery file.
-const DefaultMargin = 2000
+// DefaultGapLimit is the number of addresses that a scan covers beyond those in the recovery file.
+const DefaultGapLimit = 2000
 
 const (
 	addressLimit = 1 << 31   // hardened derivation begins here
@@ -30,13 +30,13 @@ type Descriptor struct {
 	Range [2]uint32 `json:"range"` // first and last index
 }
 
-// Descriptors returns the scan objects for scantxoutset: all branches of all keys. The range of a branch ends margin
+// Descriptors returns the scan objects for scantxoutset: all branches of all keys. The range of a branch ends gapLimit
 // addresses after those that the recovery file lists. A branch that the file does not list gets a hundredth of that.
-func (f *Federation) Descriptors(margin uint32) []Descriptor {
+func (f *Federation) Descriptors(gapLimit uint32) []Descriptor {
 	var descriptors []Descriptor
 	for _, key := range f.Keys {
 		for branch := range bitcoin.Branches {
-			count := key.rangeOf(branch, margin)
+			count := key.rangeOf(branch, gapLimit)
 			for first := uint32(0); first < count; first += maxRange {
 				last := min(first+maxRange, count) - 1
 				descriptors = append(descriptors, Descriptor{key.root.BranchDescriptor(branch), [2]uint32{first, last}})
@@ -57,12 +57,12 @@ func (k *Key) listed(branch bitcoin.Branch) uint32 {
 }
 
 // rangeOf returns the number of addresses to search on a branch, which is at least 1.
-func (k *Key) rangeOf(branch bitcoin.Branch, margin uint32) uint32 {
+func (k *Key) rangeOf(branch bitcoin.Branch, gapLimit uint32) uint32 {
 	listed := k.listed(branch)
 	if listed == 0 {
-		return max(1, margin/100)
+		return max(1, gapLimit/100)
 	}
-	return uint32(min(uint64(listed)+uint64(margin), addressLimit))
+	return uint32(min(uint64(listed)+uint64(gapLimit), addressLimit))
 }
 
 // A Scan is the result of scantxoutset. It is not trusted: a wrong scan can hide funds or make a transaction invalid,

@@ -67,7 +67,7 @@ func newWorld(t testing.TB, founders int, change ...func(*bonds.Params)) *world 
 		RefundAddress: func(name string) string { return market.Address("wallet of " + name) },
 	}
 	w.Cluster = moduletest.New(t, cfg, func(base *moduletest.Base) (*app, []module.Instance) {
-		a := &app{chain: chain.New(base.Keys, bitcoin.Regtest, chain.Params{BirthdayHash: genesis, Margin: 1})}
+		a := &app{chain: chain.New(base.Keys, bitcoin.Regtest, chain.Params{BirthdayHash: genesis, GapLimit: 1})}
 		a.watcher = chain.NewReactor(a.chain, chain.ReactorConfig{Node: w.node, Poll: protocols.Never})
 		a.wallet = wallet.New(a.chain)
 		a.signer = wallet.NewReactor(a.wallet, wallet.ReactorConfig{

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	owner      = "treasury"
-	testMargin = 5
+	owner        = "treasury"
+	testGapLimit = 5
 )
 
 // fakeKeys stands for the keys module.
@@ -135,7 +135,7 @@ type cluster struct {
 	skipsRestore bool
 }
 
-// newCluster returns a federation with one key, which watches testMargin receiving addresses.
+// newCluster returns a federation with one key, which watches testGapLimit receiving addresses.
 func newCluster(t testing.TB) *cluster {
 	c := newKeylessCluster(t)
 	c.keys.add()
@@ -149,7 +149,7 @@ func newKeylessCluster(t testing.TB) *cluster {
 	c.env = &fakeEnv{committee: module.NewCommittee(module.Hash{}, 0, ids), blobs: make(map[module.Hash][]byte)}
 	c.Module = c.newModule()
 	c.AddObserver(c.ledger)
-	c.WatchBranch(owner, bitcoin.Receive, c.Margin())
+	c.WatchBranch(owner, bitcoin.Receive, c.GapLimit())
 	for _, id := range ids {
 		c.members = append(c.members, c.newMember(c.Module, id))
 	}
@@ -157,7 +157,7 @@ func newKeylessCluster(t testing.TB) *cluster {
 }
 
 func (c *cluster) newModule() *Module {
-	return New(c.keys, bitcoin.Regtest, Params{BirthdayHash: genesis[0].hash, Margin: testMargin})
+	return New(c.keys, bitcoin.Regtest, Params{BirthdayHash: genesis[0].hash, GapLimit: testGapLimit})
 }
 
 func (c *cluster) newMember(state *Module, id module.MemberID) *member {

@@ -31,7 +31,7 @@ func TestBlockThatExceedsAFindingIsDecidedInParts(t *testing.T) {
 	c := newCluster(t)
 	c.skipsRestore = true
 	const count = 16_000 // a block can spend 17,000 Taproot outputs
-	flood := c.floodTx(count, testMargin, 1000)
+	flood := c.floodTx(count, testGapLimit, 1000)
 	c.mine(flood)
 	if len(c.decided) != 1 {
 		t.Errorf("a block with %d outputs took %d findings, want 1", count, len(c.decided))
@@ -84,7 +84,7 @@ func TestFloodRaisesTheMinimumButNotForOwnChangeOrImports(t *testing.T) {
 	c.wantBalance(100_000)
 
 	c.skipsRestore = true
-	flood := c.floodTx(floodStart+499, testMargin, DustLimit)
+	flood := c.floodTx(floodStart+499, testGapLimit, DustLimit)
 	ignored := wire.OutPoint{Hash: flood.TxHash(), Index: floodStart}
 	small := payTx(c.to(1, 2*DustLimit-1), c.to(1, 2*DustLimit))
 	c.show(c.chain.mine(flood).mine(small, spendTx([]wire.OutPoint{outPoint(own, 0)}, c.to(2, 400))))
@@ -126,9 +126,9 @@ func BenchmarkFullBlock(b *testing.B) {
 		b.StopTimer()
 		c := newCluster(b)
 		c.skipsRestore = true
-		c.WatchBranch(owner, bitcoin.Receive, DefaultMargin)
+		c.WatchBranch(owner, bitcoin.Receive, DefaultGapLimit)
 		m := c.members[0]
-		m.chain = c.chain.mine(c.floodTx(fullBlockOutputs, DefaultMargin, 10_000))
+		m.chain = c.chain.mine(c.floodTx(fullBlockOutputs, DefaultGapLimit, 10_000))
 		m.Wake()
 		if err := c.newFilter(m.book).deriveAddresses(); err != nil {
 			b.Fatal(err)
@@ -148,7 +148,7 @@ func BenchmarkFullBlock(b *testing.B) {
 // BenchmarkDeriveAddresses measures the job that derives 1,000 addresses after a start.
 func BenchmarkDeriveAddresses(b *testing.B) {
 	c := newCluster(b)
-	c.WatchBranch(owner, bitcoin.Receive, DefaultMargin)
+	c.WatchBranch(owner, bitcoin.Receive, DefaultGapLimit)
 	for b.Loop() {
 		if err := c.newFilter(newAddressBook()).deriveAddresses(); err != nil {
 			b.Fatal(err)
@@ -160,7 +160,7 @@ func BenchmarkDeriveAddresses(b *testing.B) {
 func BenchmarkIdleEntry(b *testing.B) {
 	c := newCluster(b)
 	c.skipsRestore = true
-	c.show(c.chain.mine(c.floodTx(fullBlockOutputs, testMargin, 10_000)).mineEmpty(FinalDepth))
+	c.show(c.chain.mine(c.floodTx(fullBlockOutputs, testGapLimit, 10_000)).mineEmpty(FinalDepth))
 	for b.Loop() {
 		c.EndEntry(c.env)
 		c.Store(c.env)

@@ -96,9 +96,9 @@ func FuzzRestore(f *testing.F) {
 }
 
 func FuzzDecodeParams(f *testing.F) {
-	f.Add(Params{Birthday: 900_000, BirthdayHash: [32]byte{1}, Margin: 20}.Encode())
+	f.Add(Params{Birthday: 900_000, BirthdayHash: [32]byte{1}, GapLimit: 20}.Encode())
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		if p, err := DecodeParams(raw); err == nil && (!bytes.Equal(p.Encode(), raw) || p.Margin > MaxMargin) {
+		if p, err := DecodeParams(raw); err == nil && (!bytes.Equal(p.Encode(), raw) || p.GapLimit > MaxGapLimit) {
 			t.Fatalf("%x decodes to %+v", raw, p)
 		}
 	})

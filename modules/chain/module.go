@@ -139,7 +139,7 @@ func (s *state) form(c *codec.Codec) {
 
 // New returns the module of a federation that has read no block yet. network must be valid.
 func New(keys Keys, network bitcoin.Network, params Params) *Module {
-	params.Margin = cmp.Or(params.Margin, DefaultMargin)
+	params.GapLimit = cmp.Or(params.GapLimit, DefaultGapLimit)
 	m := &Module{
 		keys:    keys,
 		network: network,

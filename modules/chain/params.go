@@ -22,12 +22,12 @@ const (
 )
 
 const (
-	// DefaultMargin is the gap limit that applies if the charter sets no Params.Margin.
-	DefaultMargin = 1000
+	// DefaultGapLimit applies if the charter sets no Params.GapLimit.
+	DefaultGapLimit = 1000
 
-	// MaxMargin is the largest gap limit. It bounds the start-up time, because a member derives that many addresses
+	// MaxGapLimit is the largest gap limit. It bounds the start-up time, because a member derives that many addresses
 	// of each key after each start.
-	MaxMargin = 100_000
+	MaxGapLimit = 100_000
 )
 
 // Params are the settings that all members share. The charter holds them.
@@ -37,22 +37,23 @@ type Params struct {
 	Birthday     bitcoin.Height
 	BirthdayHash chainhash.Hash
 
-	// Margin is the gap limit: the number of unused addresses that modules watch beyond the last address that they have
-	// given out. Zero means DefaultMargin.
-	Margin uint32
+	// GapLimit is the number of unused addresses that modules watch beyond the last address that they have given out.
+	// Zero means DefaultGapLimit.
+	GapLimit uint32
 }
 
 func (p *Params) form(c *codec.Codec) {
 	codec.Int(c, 4, &p.Birthday)
 	c.Fixed(p.BirthdayHash[:])
-	codec.Int(c, 4, &p.Margin)
-	c.Check(p.Birthday <= bitcoin.MaxLockHeight && p.Margin <= MaxMargin)
+	codec.Int(c, 4, &p.GapLimit)
+	c.Check(p.Birthday <= bitcoin.MaxLockHeight && p.GapLimit <= MaxGapLimit)
 }
 
 // Encode returns the 40 bytes that the charter holds.
 func (p Params) Encode() []byte { return codec.Write(p.form) }
 
-// DecodeParams decodes the result of [Params.Encode]. It refuses an impossible height, and a margin above MaxMargin.
+// DecodeParams decodes the result of [Params.Encode]. It refuses an impossible height, and a gap limit
+// above MaxGapLimit.
 func DecodeParams(raw []byte) (Params, error) {
 	var p Params
 	if err := codec.Parse(raw, p.form); err != nil {

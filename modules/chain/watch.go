@@ -60,9 +60,9 @@ func findBranch(branches []branch, number bitcoin.Branch) branch {
 	return branch{}
 }
 
-// Margin returns the number of unused addresses that a module should watch beyond the last address that it has given
+// GapLimit returns the number of unused addresses that a module should watch beyond the last address that it has given
 // out. The charter sets it.
-func (m *Module) Margin() uint32 { return m.params.Margin }
+func (m *Module) GapLimit() uint32 { return m.params.GapLimit }
 
 // WatchBranch watches the key-path-only addresses with the indexes 0 to count-1 on a branch of the current treasury key
 // and of each future key. Older keys keep their ranges, and a range never shrinks. A branch belongs to the first owner

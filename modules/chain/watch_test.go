@@ -18,14 +18,14 @@ func TestScriptWatchedInTheMiddleOfABatchIsSeenInTheNextBlock(t *testing.T) {
 		case 10:
 			c.WatchScript(Watch{Script: foreignScript(1), Owner: owner})
 		case 20:
-			c.WatchBranch(owner, bitcoin.Receive, testMargin+1)
+			c.WatchBranch(owner, bitcoin.Receive, testGapLimit+1)
 		case 30:
 			c.UnwatchScript(foreignScript(1))
 		}
 	}
 	chain := c.chain
 	for range 64 {
-		chain = chain.mine(payTx(wire.NewTxOut(1000, foreignScript(1)), c.to(testMargin, 1_000_000)))
+		chain = chain.mine(payTx(wire.NewTxOut(1000, foreignScript(1)), c.to(testGapLimit, 1_000_000)))
 	}
 	c.show(chain)
 	c.wantTip(chain)
@@ -64,7 +64,7 @@ func TestWatchingAWatchedAddressVoidsNoVote(t *testing.T) {
 	c := newCluster(t)
 	before := c.Snapshot()
 	c.WatchScript(Watch{Script: c.to(0, 0).PkScript, Owner: owner, Key: c.TreasuryKeys()[0]})
-	c.WatchBranch(owner, bitcoin.Receive, testMargin)
+	c.WatchBranch(owner, bitcoin.Receive, testGapLimit)
 	c.UnwatchScript(foreignScript(1))
 	c.endEntry()
 	if !slices.Equal(c.Snapshot(), before) {

@@ -83,14 +83,14 @@ func TestLabelHasOneAddressUntilItsKeyIsRetired(t *testing.T) {
 func TestNewKeyInheritsNoReservations(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	var last treasury.Address
-	for range margin + 1 {
+	for range gapLimit + 1 {
 		last = must(w.reserve(w.Members[0]))
 		w.mine(1)
 	}
 	w.Rotate()
 	w.fundAt(scriptOf(last), btc)
 	n := w.node()
-	if _, unpaid := n.treasury.QuotaUsed(w.Members[0].ID); n.chain.Watched(bitcoin.Receive) != margin || unpaid != 0 {
+	if _, unpaid := n.treasury.QuotaUsed(w.Members[0].ID); n.chain.Watched(bitcoin.Receive) != gapLimit || unpaid != 0 {
 		t.Errorf("the new key has %d watched and %d unpaid addresses", n.chain.Watched(bitcoin.Receive), unpaid)
 	}
 	if extent := n.chain.Extents()[bitcoin.Receive]; len(w.utxos()) != 1 || extent <= last.Index {
@@ -118,7 +118,7 @@ func TestMemberCannotUseUpTheAddressesOfOthers(t *testing.T) {
 	for round := range 3 {
 		var last treasury.Address
 		for _, m := range w.Members {
-			for range margin / len(w.Members) {
+			for range gapLimit / len(w.Members) {
 				last = must(w.reserve(m))
 			}
 			if _, err := w.reserve(m); !errors.Is(err, treasury.ErrQuota) {
@@ -138,7 +138,7 @@ func TestMemberCannotUseUpTheAddressesOfOthers(t *testing.T) {
 func TestUnpaidAddressesDoNotRefillWithTime(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	watch := func(quota treasury.Quota) []byte { return must(treasury.WatchProposal(quota)) }
-	w.wantRefusal(watch(treasury.Quota{Lookahead: margin - 1, Unpaid: 5000}), treasury.ErrWatch)
+	w.wantRefusal(watch(treasury.Quota{Lookahead: gapLimit - 1, Unpaid: 5000}), treasury.ErrWatch)
 	w.MustDecide(treasury.Name, watch(treasury.Quota{Lookahead: 100, Unpaid: treasury.DefaultUnpaid}))
 	m := w.Members[0]
 	for range treasury.DefaultUnpaid / 50 {
@@ -176,7 +176,7 @@ func TestUnpaidAddressesDoNotRefillWithTime(t *testing.T) {
 	w.MustDecide(treasury.Name, watch(treasury.Quota{Lookahead: 100, Unpaid: treasury.DefaultUnpaid + 1}))
 	wantQuota("after Watch", nil)
 
-	if _, err := treasury.WatchProposal(treasury.Quota{Lookahead: chain.MaxMargin + 1}); err == nil {
+	if _, err := treasury.WatchProposal(treasury.Quota{Lookahead: chain.MaxGapLimit + 1}); err == nil {
 		t.Error("WatchProposal accepts a lookahead above the chain's limit")
 	}
 }
@@ -186,17 +186,17 @@ func TestUnpaidAddressesDoNotRefillWithTime(t *testing.T) {
 func TestSingleReservationsRarelyChangeTheWatchedRange(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	ranges := make(map[uint32]bool)
-	for reserved := uint32(1); reserved <= margin; reserved++ {
+	for reserved := uint32(1); reserved <= gapLimit; reserved++ {
 		must(w.reserve(w.Members[0]))
 		w.mine(1)
 		watched := w.node().chain.Watched(bitcoin.Receive)
 		ranges[watched] = true
-		if watched < reserved+margin {
-			t.Fatalf("%d addresses are watched after %d reservations, want %d more", watched, reserved, margin)
+		if watched < reserved+gapLimit {
+			t.Fatalf("%d addresses are watched after %d reservations, want %d more", watched, reserved, gapLimit)
 		}
 	}
 	if len(ranges) > 2 {
-		t.Errorf("%d reservations in as many blocks led to %d ranges, want at most 2", margin, len(ranges))
+		t.Errorf("%d reservations in as many blocks led to %d ranges, want at most 2", gapLimit, len(ranges))
 	}
 }
 
@@ -212,9 +212,9 @@ func TestLargePaymentNearTheEndOfTheWatchedRangeWarns(t *testing.T) {
 		do   func()
 		want string
 	}{
-		{"a payment in the lower half", pay(margin/2-1, btc), ""},
-		{"a small payment in the upper half", pay(margin-1, 99_999), ""},
-		{"a large payment there", pay(margin/2, 100_000), "lookahead to 20;"},
+		{"a payment in the lower half", pay(gapLimit/2-1, btc), ""},
+		{"a small payment in the upper half", pay(gapLimit-1, 99_999), ""},
+		{"a large payment there", pay(gapLimit/2, 100_000), "lookahead to 20;"},
 		{"a lower payment", pay(0, btc), "lookahead to 20;"},
 		{"a snapshot", func() { w.Members[0].LoseDisk(); w.Settle() }, "lookahead to 20;"},
 		{"following the advice", func() { w.MustDecide(treasury.Name, raise) }, ""},

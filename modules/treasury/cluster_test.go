@@ -22,7 +22,7 @@ import (
 
 const btc bitcoin.Sat = 100_000_000
 
-const margin = 8
+const gapLimit = 8
 
 // A node holds the modules and reactors of one member.
 type node struct {
@@ -63,7 +63,7 @@ func newWorld(t testing.TB, o options) *world {
 	_, genesis := w.market.Tip()
 	build := func(base *moduletest.Base) (*node, []module.Instance) {
 		n, source := new(node), w.market.NewNode()
-		n.chain = chain.New(base.Keys, bitcoin.Regtest, chain.Params{BirthdayHash: genesis, Margin: margin})
+		n.chain = chain.New(base.Keys, bitcoin.Regtest, chain.Params{BirthdayHash: genesis, GapLimit: gapLimit})
 		n.wallet = wallet.New(n.chain)
 		n.treasury = treasury.New(n.chain, n.wallet)
 		n.chainReactor = chain.NewReactor(n.chain, chain.ReactorConfig{Node: source, Poll: protocols.Never})

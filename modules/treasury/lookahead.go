@@ -35,9 +35,9 @@ func (m *Module) lookaheadWaits() []module.Wait {
 		return nil
 	}
 	const cause = "; address %d was paid, and payments from address %d on are missed"
-	if distance := index - reserved + 1; distance <= chain.MaxMargin/2 {
+	if distance := index - reserved + 1; distance <= chain.MaxGapLimit/2 {
 		return []module.Wait{waitUntil(WaitLookahead, "operators raise the lookahead to %d"+cause,
-			min(4*distance, chain.MaxMargin), index, watched)}
+			min(4*distance, chain.MaxGapLimit), index, watched)}
 	}
 	return []module.Wait{waitUntil(WaitLookahead, "a rotation makes a new key, as no lookahead is large enough"+cause,
 		index, watched)}

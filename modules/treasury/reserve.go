@@ -22,8 +22,8 @@ const (
 // A Quota limits the addresses that members reserve (T10).
 type Quota struct {
 	// Lookahead is the least number of addresses that are watched beyond the reserved addresses. Each of n members can
-	// reserve Lookahead/n addresses between two blocks. It starts as the charter's gap limit (chain.Params.Margin), and
-	// is at most chain.MaxMargin.
+	// reserve Lookahead/n addresses between two blocks. It starts as the charter's gap limit (chain.Params.GapLimit),
+	// and is at most chain.MaxGapLimit.
 	Lookahead uint32
 
 	// Unpaid is the largest number of unpaid addresses that one member may have reserved at the current key.
@@ -33,9 +33,9 @@ type Quota struct {
 func (q *Quota) form(c *codec.Codec) { codec.Int(c, 4, &q.Lookahead, &q.Unpaid) }
 
 func (q *Quota) check() error {
-	if q.Lookahead > chain.MaxMargin || q.Unpaid > MaxUnpaid {
+	if q.Lookahead > chain.MaxGapLimit || q.Unpaid > MaxUnpaid {
 		return fmt.Errorf("%w: the lookahead is at most %d, and the limit of unpaid addresses is at most %d",
-			ErrWatch, chain.MaxMargin, MaxUnpaid)
+			ErrWatch, chain.MaxGapLimit, MaxUnpaid)
 	}
 	return nil
 }

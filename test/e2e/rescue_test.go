@@ -131,7 +131,7 @@ func (d *drill) exportKeys() {
 	collect := g.command("^frostfed rescue key", "--signers", strings.Join(rescuers, ","))
 	collected := make(chan error, 1)
 	go func() {
-		_, err := g.try(collect + " --margin 10 2> key.log")
+		_, err := g.try(collect + " --gap-limit 10 2> key.log")
 		collected <- err
 	}()
 	var recipient string

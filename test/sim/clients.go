@@ -109,7 +109,7 @@ func (w *World) Address() []byte { return w.addressOf(len(w.economy.audit.keys) 
 func (w *World) FirstAddress() []byte { return w.addressOf(0) }
 
 func (w *World) addressOf(key int) []byte {
-	return w.economy.audit.derive(key, bitcoin.Path{Branch: bitcoin.Receive, Index: w.random.Uint32N(margin)})
+	return w.economy.audit.derive(key, bitcoin.Path{Branch: bitcoin.Receive, Index: w.random.Uint32N(gapLimit)})
 }
 
 // Deposit makes a third party pay to a script. The next block includes the payment.

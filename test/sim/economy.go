@@ -27,8 +27,8 @@ const (
 	// simulate. The federation must meet its deadlines in blocks all the same.
 	blockInterval = 30 * Second
 
-	// margin is the number of unused addresses that are watched. Each start of a process derives all of them.
-	margin = 8
+	// gapLimit is the number of unused addresses that are watched. Each start of a process derives all of them.
+	gapLimit = 8
 
 	// renewalAge and lockTime are in blocks, and hold for bonds and wills alike. The blocks between them outlast the
 	// deepest reorganisation and the wait for its conflicts to be final.
@@ -115,7 +115,7 @@ func newEconomy(w *World, cfg Money) *economy {
 // modules returns what the charter lists for money.
 func (e *economy) modules() []membership.ModuleSpec {
 	height, hash := e.market.Tip()
-	specs := wiring.BitcoinModules(chain.Params{Birthday: height, BirthdayHash: hash, Margin: margin})
+	specs := wiring.BitcoinModules(chain.Params{Birthday: height, BirthdayHash: hash, GapLimit: gapLimit})
 	if e.Bonds {
 		specs = append(specs, membership.ModuleSpec{Name: bonds.Name, Version: 1, Params: bondParams().Encode()})
 	}

@@ -10,7 +10,7 @@ import (
 func TestFormerMembersAndAFloodLeaveNoTrace(t *testing.T) {
 	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Money{Pool: true})
-	for range margin + 1 {
+	for range gapLimit + 1 {
 		w.DepositToNewAddress(w.Author(), 1000)
 	}
 	w.SendDust(1000) // a quarter of it is tracked, but too small for an ordinary sweep

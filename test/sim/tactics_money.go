@@ -91,7 +91,7 @@ var GrabAddresses = Tactic{Name: "grab addresses", command: func(a *agent, cmd *
 	if !a.takesChance() {
 		return
 	}
-	for range margin / 2 {
+	for range gapLimit / 2 {
 		reservation := must(treasury.ReserveStatement(fmt.Sprintf("%x", w.randomBytes(8)), ""))
 		cmd.Ops = append(cmd.Ops, statementOp(treasury.Name, reservation))
 	}

@@ -31,7 +31,7 @@ func (b *bank) modules() []membership.ModuleSpec {
 		return nil
 	}
 	height, hash := b.Tip()
-	return wiring.BitcoinModules(chain.Params{Birthday: height, BirthdayHash: hash, Margin: 2})
+	return wiring.BitcoinModules(chain.Params{Birthday: height, BirthdayHash: hash, GapLimit: 2})
 }
 
 func (b *bank) config() core.Extension {

@@ -20,7 +20,7 @@ func rescueKeyCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
 	var operators []string
 	var out string
-	var margin uint32
+	var gapLimit uint32
 	var since time.Time
 	cmd := &cobra.Command{
 		Use:   "key FOLDER",
@@ -44,7 +44,7 @@ JSON: file, keys (their names).`,
 	f.StringVar(&out, "out", "", "new `FILE` for the private descriptors, outside FOLDER")
 	f.TimeVar(&since, "since", time.Time{}, []string{time.DateOnly},
 		"`DATE` such as 2026-01-31, before the founding, from which the wallet rescans (default: all blocks)")
-	marginFlag(cmd, &margin)
+	gapLimitFlag(cmd, &gapLimit)
 	cli.Require(cmd, "signers", "out")
 	return r.command(cmd, func(ctx context.Context, args []string) (err error) {
 		federation, err := r.federation()
@@ -79,7 +79,7 @@ JSON: file, keys (their names).`,
 			}
 		}
 		for _, key := range federation.Keys {
-			for _, reason := range key.BeyondImport(margin) {
+			for _, reason := range key.BeyondImport(gapLimit) {
 				fmt.Fprintf(r.Err, "LEFT OUT: %s; see docs/run/rescue.md\n", cli.Clean(reason.Error()))
 			}
 		}
@@ -92,7 +92,7 @@ JSON: file, keys (their names).`,
 		var descriptors []rescue.Descriptor
 		var names []string
 		for _, key := range keys {
-			descriptors, names = append(descriptors, key.Descriptors(margin)...), append(names, key.Key.Name)
+			descriptors, names = append(descriptors, key.Descriptors(gapLimit)...), append(names, key.Key.Name)
 			defer key.Wipe()
 			bonds, err := federation.PrivateBondDescriptors(key)
 			if err != nil {

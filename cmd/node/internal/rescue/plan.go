@@ -18,14 +18,14 @@ import (
 // maxScanSize is in bytes, and holds about half a million UTXOs.
 const maxScanSize = 256 << 20
 
-func marginFlag(cmd *cobra.Command, margin *uint32) {
-	cmd.Flags().Uint32Var(margin, "margin", rescue.DefaultMargin,
+func gapLimitFlag(cmd *cobra.Command, gapLimit *uint32) {
+	cmd.Flags().Uint32Var(gapLimit, "gap-limit", rescue.DefaultGapLimit,
 		"number of addresses to search beyond the addresses in the recovery file")
 }
 
 func rescueDescriptorsCmd(a *cli.App) *cobra.Command {
 	r := &rescuer{App: a}
-	var margin uint32
+	var gapLimit uint32
 	var own string
 	cmd := &cobra.Command{
 		Use:   "descriptors",
@@ -40,7 +40,7 @@ check it.`,
 		Example: `  frostfed rescue descriptors --recovery recovery.json > descriptors.json
   bitcoin-cli -rpcclienttimeout=0 -stdin scantxoutset start < descriptors.json > scan.json`,
 	}
-	marginFlag(cmd, &margin)
+	gapLimitFlag(cmd, &gapLimit)
 	cmd.Flags().StringVar(&own, "own", "", "your own recovery `FILE`, of which --recovery must be a later version")
 	return r.command(cmd, func(context.Context, []string) error {
 		federation, err := r.federation()
@@ -60,7 +60,7 @@ check it.`,
 		printKeyHolders(r.Err, federation.AllKeys)
 		fmt.Fprintln(r.Err, "\nCompare the checksum with the other operators. With an old recovery file the scan")
 		fmt.Fprintln(r.Err, "misses the funds of newer keys, and reports no error.")
-		return json.NewEncoder(r.Out).Encode(federation.Descriptors(margin))
+		return json.NewEncoder(r.Out).Encode(federation.Descriptors(gapLimit))
 	})
 }
 
@@ -207,7 +207,7 @@ func (r *rescuer) showSweep(federation *rescue.Federation, sweep *rescue.Sweep, 
 	warnAboutMiners(r.Err, sweep.Jobs)
 	if sweep.Unlisted > 0 {
 		fmt.Fprintf(r.Err, "\nWARNING: %d UTXOs are at addresses that the recovery file does not list, so more "+
-			"may be at later addresses.\nLook for a newer recovery file, or scan again with a larger --margin.\n",
+			"may be at later addresses.\nLook for a newer recovery file, or scan again with a larger --gap-limit.\n",
 			sweep.Unlisted)
 	}
 	return err
