@@ -18,8 +18,8 @@ contents:
   - src: frostfed.service
     dst: /usr/lib/systemd/system/frostfed.service
     file_info: {mode: 0644}
-  - src: frostfed-keeper.service
-    dst: /usr/lib/systemd/system/frostfed-keeper.service
+  - src: frostfed-watchtower.service
+    dst: /usr/lib/systemd/system/frostfed-watchtower.service
     file_info: {mode: 0644}
   - src: sysusers.conf
     dst: /usr/lib/sysusers.d/frostfed.conf

@@ -2,5 +2,5 @@
 # An upgrade leaves the member running; see postinstall.sh.
 set -e
 if [ "$1" = remove ] && [ -d /run/systemd/system ]; then
-	systemctl disable --now frostfed frostfed-keeper
+	systemctl disable --now frostfed frostfed-watchtower
 fi

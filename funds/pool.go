@@ -21,7 +21,7 @@ type PoolConfig struct {
 	Shares func(ctx context.Context, block chainhash.Hash) (pool.Shares, error)
 
 	// Folder receives the pool's statements, tables and last wills, which hold no secret. Serve it with any web server
-	// or with keeper.Folder: the wills protect miners only if others have copied them. Empty means "public" in
+	// or with watchtower.Folder: the wills protect miners only if others have copied them. Empty means "public" in
 	// the data folder. Files appear atomically, and are deleted a week after the last statement that needs them.
 	Folder string
 

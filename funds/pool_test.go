@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 )
 
 // awaitReport runs a miner's check against the public folder of member1, until the report meets a condition.
@@ -22,7 +22,7 @@ func awaitReport(ctx context.Context, t *testing.T, c *frostfedtest.Cluster, min
 	must(t, "Status", err)
 	id, err := hex.DecodeString(status.Federation)
 	must(t, "decode the federation's ID", err)
-	folder := keeper.Folder(filepath.Join(c.Config("member1").Dir, "public"))
+	folder := watchtower.Folder(filepath.Join(c.Config("member1").Dir, "public"))
 	for {
 		report, err := pool.Check(folder, pool.Query{Federation: pool.Hash(id), Miner: miner})
 		if err == nil && report.Err() == nil && ok(report) {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// A Store holds a keeper's copy of the files, and the keeper's own state.
+// A Store holds a watchtower's copy of the files, and the watchtower's own state.
 type Store interface {
 	Mirror
 

@@ -1,5 +1,5 @@
 // Package pool holds the arithmetic and the file formats of a mining pool's accounts. The members of a federation, the
-// miners and the keepers of last wills all use it, so they compute the same results.
+// miners and watchtowers all use it, so they compute the same results.
 //
 // A pool's coinbase pays its small miners in one output to the federation. Each UTXO of the pool has a [Table] of
 // owners that adds up to its value, and can be spent only once. So no balance is paid twice, and the miners' balances
@@ -13,7 +13,7 @@
 //   - A last will is a set of presigned, time-locked transactions that pay the owners of a UTXO; see [Will]. A
 //     transaction opens when its time lock ends.
 //   - A renewal moves a UTXO to a new output of the pool, which voids the UTXO's will.
-//   - A keeper is a program without a key that copies wills, and broadcasts them when they open.
+//   - A watchtower is a program without a key that copies wills, and broadcasts them when they open.
 //
 // # For members
 //
@@ -23,10 +23,11 @@
 //   - [NewWill] and [NewPageWill] return the transactions that pay the owners of a UTXO if the federation disappears.
 //   - [TableFiles], [Will.Files], [KeyChain.File] and [Statement.Files] return the static files that members publish.
 //
-// # For miners and keepers
+// # For miners and watchtowers
 //
 //   - [Check] verifies what the files say about one account. It needs only the federation's ID.
-//   - [Keeper] decides which wills to keep and which transactions to send. It has no key. Package pool/keeper runs it.
+//   - [Watchtower] decides which wills to keep and which transactions to send. It has no key. Package pool/watchtower
+//     runs it.
 //
 // The package is deterministic, and has no clock, disk or network of its own. Functions never modify their arguments,
 // and results may share memory with arguments, so treat tables and transactions as read-only. The formats are

@@ -14,7 +14,7 @@ func FuzzFiles(f *testing.F) {
 	fed.rotate(newKey("second"))
 	u := utxoOf(1, tableOf(2, each(15_000)))
 	fed.state(10, fed.add(f, u, Carry, 9))
-	if err := poll(must(NewKeeper(fed.id, store)), fed.files); err != nil {
+	if err := poll(must(NewWatchtower(fed.id, store)), fed.files); err != nil {
 		f.Fatal(err)
 	}
 	for _, data := range store {
@@ -55,7 +55,7 @@ func FuzzFiles(f *testing.F) {
 			}
 		}
 		_, _, _ = readCharter(data)
-		_, _ = NewKeeper(fed.id, folder{keeperStateName: data})
+		_, _ = NewWatchtower(fed.id, folder{watchtowerStateName: data})
 	})
 }
 

@@ -26,7 +26,7 @@ const (
 
 // A Statement is the federation's signed list of all UTXOs of the pool, including those whose owners are undecided.
 //
-// It also lists the outputs of unconfirmed transactions, with a Height of 0. Keepers find wills only through
+// It also lists the outputs of unconfirmed transactions, with a Height of 0. Watchtowers find wills only through
 // statements, so members must publish a statement with a transaction's outputs and their wills before they sign that
 // transaction.
 type Statement struct {

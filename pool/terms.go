@@ -2,7 +2,7 @@ package pool
 
 import "errors"
 
-// Limits that all members, miners and keepers share.
+// Limits that all members, miners and watchtowers share.
 const (
 	// PageSize is the largest number of payees in one transaction. With it a page stays below 9,000 vB, and so within
 	// the limit of TRUC transactions (BIP 431).

@@ -113,13 +113,13 @@ func TestWillWithMoreThan200PagesHasTwoLevels(t *testing.T) {
 	}
 	f, l := newFederation(), newLedger(10, u)
 	f.state(10, f.add(t, u, Carry, 10))
-	k := must(NewKeeper(f.id, folder{}))
-	mustPoll(t, k, f.files)
+	wt := must(NewWatchtower(f.id, folder{}))
+	mustPoll(t, wt, f.files)
 	l.tip += bitcoin.Height(testTerms.WillDelay)
 	for _, want := range []int{1, 2, PageSize + 1, 0} {
-		txs := due(t, k, l, 1)
+		txs := due(t, wt, l, 1)
 		if len(txs) != want {
-			t.Fatalf("at height %d the keeper sends %d transactions, want %d", l.tip, len(txs), want)
+			t.Fatalf("at height %d the watchtower sends %d transactions, want %d", l.tip, len(txs), want)
 		}
 		l.mine(t, txs...)
 	}

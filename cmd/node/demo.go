@@ -50,9 +50,9 @@ func demoPoolCmd(a *cli.App) *cobra.Command {
 		Use:   "pool",
 		Short: "See 1,000 miners paid, even after all members have vanished",
 		Long: `Four members hold the rewards of a mining pool, and pay its miners in the daily payment
-(payday). After the next reward, all members disappear with their keys. A keeper, which is
-a program without keys, then pays every miner by broadcasting the last wills: time-locked
-transactions that the members signed in advance.`,
+(payday). After the next reward, all members disappear with their keys. A watchtower, which
+is a program without keys, then pays every miner by broadcasting the last wills:
+time-locked transactions that the members signed in advance.`,
 		Example: `  frostfed demo pool
   frostfed demo pool --miners 50 --dir ./demo`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

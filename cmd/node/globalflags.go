@@ -14,7 +14,7 @@ var (
 	// folderCommands work on a folder of this machine, so --api cannot name their member.
 	folderCommands = []string{
 		"init", "found", "join", "run", "doctor", "backup", "admin config", "admin passphrase", "admin charter",
-		"admin card", "member exit", "pool keep", "demo", "verify", "relay",
+		"admin card", "member exit", "pool watchtower", "demo", "verify", "relay",
 	}
 
 	// memberlessCommands use no data folder either.
@@ -49,7 +49,7 @@ func replacesFolder(cmd *cobra.Command) bool {
 		return hasFederation && hasNode
 	case "frostfed verify balance":
 		return hasNode || !has("node")
-	case "frostfed pool keep":
+	case "frostfed pool watchtower":
 		return hasNode
 	}
 	return false

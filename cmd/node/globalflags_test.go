@@ -37,11 +37,11 @@ func TestGlobalFlagsAreNeverIgnored(t *testing.T) {
 		"payout add file --dry-run --network regtest --api x",
 		"verify evidence file --charter c --dir x", "verify federation folder --charter c --chain-url u --dir x",
 		"verify balance miner --mirror m --federation f --dir x",
-		"pool keep folder --mirror m --federation f --chain-url u --dir x",
+		"pool watchtower folder --mirror m --federation f --chain-url u --dir x",
 	} {
 		term.run(line, cli.ExitUsage, "has no effect")
 	}
-	term.run("pool keep folder --once --mirror m --dir x --federation "+strings.Repeat("ab", 32),
+	term.run("pool watchtower folder --once --mirror m --dir x --federation "+strings.Repeat("ab", 32),
 		cli.ExitUsage, "names no Bitcoin node on mainnet")
 	for _, flag := range []string{"--dir", "--api", "--token-file", "--api-cert"} {
 		term.run("admin stop "+flag+"=", cli.ExitUsage, flag+" is empty")

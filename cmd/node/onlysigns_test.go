@@ -24,7 +24,7 @@ func TestEveryCommandForMoneySaysThatTheFederationOnlySigns(t *testing.T) {
 	}
 	walk(rootCmd(&cli.App{Env: os.Getenv}), func(c *cobra.Command) {
 		name := strings.TrimPrefix(c.CommandPath(), "frostfed ")
-		needsMember := name != "pool count" && name != "pool keep"
+		needsMember := name != "pool count" && name != "pool watchtower"
 		if needsMember && c.HasParent() && slices.Contains([]string{"payout", "wallet", "pool"}, c.Parent().Name()) {
 			lines = append(lines, name+" "+arguments[name])
 		}

@@ -73,7 +73,7 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 		append([]string{"verify", "balance", benTheMiner}, files...)...)
 }
 
-func TestAKeeperServesItsCopyWhileItsNodeIsDown(t *testing.T) {
+func TestAWatchtowerServesItsCopyWhileItsNodeIsDown(t *testing.T) {
 	t.Parallel()
 	f := pooltest.New(t)
 	f.Publish(f.Add(f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000}), pool.Carry))
@@ -84,14 +84,14 @@ func TestAKeeperServesItsCopyWhileItsNodeIsDown(t *testing.T) {
 	var log strings.Builder
 	done := make(chan int)
 	args := []string{
-		"pool", "keep", t.TempDir(), "--mirror", member.URL, "--federation", f.ID.String(), "--network", "regtest",
-		"--listen", listen, "--chain-url", "http://127.0.0.1:1",
+		"pool", "watchtower", t.TempDir(), "--mirror", member.URL, "--federation", f.ID.String(),
+		"--network", "regtest", "--listen", listen, "--chain-url", "http://127.0.0.1:1",
 	}
 	go func() { done <- run(ctx, args, func(string) string { return "" }, nil, &log, &log) }()
 	defer func() {
 		stop()
 		if code := <-done; code != cli.ExitOK || !strings.Contains(log.String(), "/#federation="+f.ID.String()) {
-			t.Errorf("the keeper ended with code %d, want 0 and a link to the page:\n%s", code, &log)
+			t.Errorf("the watchtower ended with code %d, want 0 and a link to the page:\n%s", code, &log)
 		}
 	}()
 	awaitPool(t, "", `^credited +0.01000000 BTC`,

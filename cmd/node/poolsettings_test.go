@@ -21,7 +21,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
@@ -74,7 +74,7 @@ func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 	id, err := hex.DecodeString(status.Federation)
 	must(err)
 	kit.Eventually(t, "pool.public shows the miner's balance", func(ctx context.Context) error {
-		mirror, err := keeper.OpenMirror(ctx, "http://"+f.Pool.Public)
+		mirror, err := watchtower.OpenMirror(ctx, "http://"+f.Pool.Public)
 		must(err)
 		report, err := pool.Check(mirror, pool.Query{Federation: pool.Hash(id), Miner: pooltest.Miner("a")})
 		if err == nil && report.Provisional != 1_000_000_000 {

@@ -120,7 +120,7 @@ func TestAKnownAddressRefusesOlderKeysAndForgedSuccessors(t *testing.T) {
 	verifyBalance(t, f, annTheMiner, "--known-address", f.Key.Address()).want(t, cli.ExitError, "does not descend")
 }
 
-func TestAMinerIsPaidByAKeeperBesideBitcoind(t *testing.T) {
+func TestAMinerIsPaidByAWatchtowerBesideBitcoind(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	f, node := pooltest.New(t), kit.NewBitcoind(t)
@@ -148,16 +148,17 @@ func TestAMinerIsPaidByAKeeperBesideBitcoind(t *testing.T) {
 	verifyBalance(t, f, annTheMiner, chain...).want(t, cli.ExitOK, `passed +passed +passed`)
 
 	mirror := httptest.NewServer(poolsite.Handler(f.Folder))
-	folder := filepath.Join(t.TempDir(), "keeper")
-	keep := append([]string{
-		"pool", "keep", folder, "--once", "--mirror", mirror.URL, "--federation", f.ID.String(), "--network", "regtest",
+	folder := filepath.Join(t.TempDir(), "watchtower")
+	watchtower := append([]string{
+		"pool", "watchtower", folder, "--once", "--mirror", mirror.URL,
+		"--federation", f.ID.String(), "--network", "regtest",
 	}, chain...)
-	execute(t, "", "", keep...).want(t, cli.ExitOK, "new statement")
+	execute(t, "", "", watchtower...).want(t, cli.ExitOK, "new statement")
 	mirror.Close()
 	verifyBalance(t, f, annTheMiner, "--mirror", folder).want(t, cli.ExitOK, `^without a will +0.00000000 BTC`)
 	for _, blocks := range []int{int(pooltest.Terms.WillDelay), 1} { // until the trunk, and then a rung, can be sent
 		node.Mine(t, blocks)
-		execute(t, "", "", keep...).want(t, cli.ExitNotReady, "sent a transaction of a will")
+		execute(t, "", "", watchtower...).want(t, cli.ExitNotReady, "sent a transaction of a will")
 	}
 	node.Mine(t, 1)
 	var found struct{ Unspents []any }

@@ -21,7 +21,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 )
 
 const (
@@ -89,7 +89,7 @@ func (s source) Shares(block chainhash.Hash) (pool.Shares, error) {
 
 // A publisher is a hub.Publisher for a folder. Each file appears atomically, and only pool.LatestName is ever replaced.
 type publisher struct {
-	folder keeper.Folder
+	folder watchtower.Folder
 	log    *slog.Logger
 
 	// mu keeps Retain from deleting a folder while Publish finds its files present.
@@ -104,7 +104,7 @@ type publisher struct {
 }
 
 func newPublisher(folder, unneededPath string, log *slog.Logger) *publisher {
-	p := &publisher{folder: keeper.Folder(folder), log: log, unneededPath: unneededPath, pruned: time.Now()}
+	p := &publisher{folder: watchtower.Folder(folder), log: log, unneededPath: unneededPath, pruned: time.Now()}
 	raw, err := durable.Read(unneededPath, maxUnneededSize)
 	if err != nil || json.Unmarshal(raw, &p.unneeded) != nil {
 		p.unneeded = nil // the grace period of every file starts again

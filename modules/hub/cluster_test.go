@@ -405,7 +405,7 @@ func (w *world) check(index int, name string) *pool.Report {
 	return report
 }
 
-// A utxoSet is a market as a miner or a keeper sees it.
+// A utxoSet is a market as a miner or a watchtower sees it.
 type utxoSet struct{ market *market.Market }
 
 func (s utxoSet) Output(op wire.OutPoint) (*pool.Unspent, error) {
@@ -417,30 +417,30 @@ func (s utxoSet) Output(op wire.OutPoint) (*pool.Unspent, error) {
 	return &pool.Unspent{Value: utxo.Value, Script: utxo.Script, Confirmations: confirmations}, nil
 }
 
-// A keeper copies one member's folder, and sends wills to a market.
-type keeper struct {
-	*pool.Keeper
+// A watchtower copies one member's folder, and sends wills to a market.
+type watchtower struct {
+	*pool.Watchtower
 	w     *world
 	store *folder
 }
 
-func (w *world) newKeeper() *keeper {
+func (w *world) newWatchtower() *watchtower {
 	store := newFolder()
-	return &keeper{must(pool.NewKeeper(w.federation(), store)), w, store}
+	return &watchtower{must(pool.NewWatchtower(w.federation(), store)), w, store}
 }
 
-func (k *keeper) poll() {
-	k.w.t.Helper()
-	mirror := k.w.sites[0].folder
-	must(k.Adopt(must(pool.FetchStatement(mirror, k.w.federation(), must(pool.FetchLatest(mirror))))))
-	if err := pool.Copy(mirror, k.store, k.Entries()); err != nil {
-		k.w.t.Fatalf("the keeper copies the files of the newest statement: %v", err)
+func (wt *watchtower) poll() {
+	wt.w.t.Helper()
+	mirror := wt.w.sites[0].folder
+	must(wt.Adopt(must(pool.FetchStatement(mirror, wt.w.federation(), must(pool.FetchLatest(mirror))))))
+	if err := pool.Copy(mirror, wt.store, wt.Entries()); err != nil {
+		wt.w.t.Fatalf("the watchtower copies the files of the newest statement: %v", err)
 	}
 }
 
 // send submits what is due. The mempool may refuse a will whose UTXO a payment is spending.
-func (k *keeper) send(m *market.Market) {
-	for _, tx := range must(k.Due(utxoSet{m}, m.Height(), m.Fees().Estimate)) {
+func (wt *watchtower) send(m *market.Market) {
+	for _, tx := range must(wt.Due(utxoSet{m}, m.Height(), m.Fees().Estimate)) {
 		_ = m.Submit(tx)
 	}
 }

@@ -310,7 +310,7 @@ func TestRandomHistoriesKeepExactAccounts(t *testing.T) {
 
 func runHistory(t *testing.T, seed uint64) {
 	w, random := newWorld(t, setup{unchecked: !level.AtLeast(level.Long)}), rand.New(rand.NewPCG(seed, 1))
-	k := w.newKeeper()
+	wt := w.newWatchtower()
 	var paydays []bitcoin.Height
 	w.OnEvent = func(m *member, event module.Event) {
 		if _, ok := event.(hub.PaydayDecided); ok && m.Index == 0 {
@@ -347,8 +347,8 @@ func runHistory(t *testing.T, seed uint64) {
 			w.skip(1 + random.IntN(15))
 		}
 		w.mine(1)
-		k.poll()
-		k.send(w.market)
+		wt.poll()
+		wt.send(w.market)
 		w.wantExactAccounts()
 	}
 	credits := pool.Join(slices.Collect(maps.Values(w.credited))...)

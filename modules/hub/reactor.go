@@ -80,7 +80,7 @@ type ReactorConfig struct {
 	MaxAccounts int
 
 	// PublishDelay is how long the member waits between publishing the last wills for a transaction's outputs and
-	// signing that transaction. Keepers, which copy the wills, must poll at shorter intervals. Zero means
+	// signing that transaction. Watchtowers, which copy the wills, must poll at shorter intervals. Zero means
 	// DefaultPublishDelay.
 	PublishDelay protocols.Time
 }

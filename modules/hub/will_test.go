@@ -43,16 +43,16 @@ func (w *world) wantNoUnknownSpend() {
 }
 
 // trunkOf returns the signed trunk of a UTXO, which need not be open yet.
-func (k *keeper) trunkOf(op wire.OutPoint) *wire.MsgTx {
-	k.w.t.Helper()
-	future := k.w.market.Fork()
+func (wt *watchtower) trunkOf(op wire.OutPoint) *wire.MsgTx {
+	wt.w.t.Helper()
+	future := wt.w.market.Fork()
 	future.MineEmpty(int(testParams.Terms.WillDelay))
-	for _, tx := range must(k.Due(utxoSet{future}, future.Height(), 0)) {
+	for _, tx := range must(wt.Due(utxoSet{future}, future.Height(), 0)) {
 		if tx.TxIn[0].PreviousOutPoint == op {
 			return tx
 		}
 	}
-	k.w.t.Fatalf("the keeper has no will of %v", op)
+	wt.w.t.Fatalf("the watchtower has no will of %v", op)
 	return nil
 }
 
@@ -62,9 +62,9 @@ func TestFanOutIsRebuiltWhenAWillTakesAnInput(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 1})
 	taken := w.reward(btc, weights{"bob": 1})
-	k := w.newKeeper()
-	k.poll()
-	trunk := k.trunkOf(taken)
+	wt := w.newWatchtower()
+	wt.poll()
+	trunk := wt.trunkOf(taken)
 	w.skip(100)
 	w.market.MineEmpty(100)
 	if payments := w.payments(); len(payments) != 1 || len(payments[0].Newest().Inputs) != 2 {
@@ -88,9 +88,9 @@ func TestOtherInputsArePaidWhenAWillTakesTheConflictInput(t *testing.T) {
 	w := newWorld(t, setup{})
 	taken := w.reward(btc, weights{"alice": 1})
 	w.reward(btc, weights{"bob": 1})
-	k := w.newKeeper()
-	k.poll()
-	trunk := k.trunkOf(taken)
+	wt := w.newWatchtower()
+	wt.poll()
+	trunk := wt.trunkOf(taken)
 	w.skip(100)
 	w.market.MineEmpty(100)
 	if _, err := w.market.MineBlock(market.Template{Txs: []*wire.MsgTx{trunk}, IgnoreMempool: true}); err != nil {
@@ -113,8 +113,8 @@ func TestRenewalComesBeforeTheWillDespiteAPause(t *testing.T) {
 	w := newWorld(t, setup{})
 	op := w.reward(btc, weights{"alice": 3, "bob": 1})
 	w.pause(0, 1, 2, 3)
-	k := w.newKeeper()
-	w.afterStep = func() { k.poll(); k.send(w.market) }
+	wt := w.newWatchtower()
+	w.afterStep = func() { wt.poll(); wt.send(w.market) }
 	w.skip(149)
 	if err := w.Find(hub.Name, hub.RenewalFinding(op)); !errors.Is(err, hub.ErrNotDue) {
 		t.Fatalf("an early renewal gave %v, want ErrNotDue", err)
@@ -242,23 +242,24 @@ func TestFanOutIsSignedOnlyAfterItsWillsWerePublicForAMinute(t *testing.T) {
 	}
 }
 
-// TestOneKeeperPaysEveryoneWhenMembersVanishAtAnyStep checks rules P14 and P15. At each step of a history with a
+// TestOneWatchtowerPaysEveryoneWhenMembersVanishAtAnyStep checks rules P14 and P15. At each step of a history with a
 // correction, renewals, fee bumps, paydays and a reorganisation, a copy of the market goes on without the members. The
-// keeper has only what it had copied a step earlier, and the last transactions that were signed may or may not confirm.
-func TestOneKeeperPaysEveryoneWhenMembersVanishAtAnyStep(t *testing.T) {
+// watchtower has only what it had copied a step earlier, and the last transactions that were signed may or may
+// not confirm.
+func TestOneWatchtowerPaysEveryoneWhenMembersVanishAtAnyStep(t *testing.T) {
 	w := newWorld(t, setup{unchecked: true})
 	first := w.reward(btc, weights{"mallory": 1})
 	w.credited[first] = weights{"alice": 1e8 - 30_000, "small": 30_000}.table()
 	w.correct(first, w.credited[first], 0, 1, 2)
 	w.reward(btc, weights{"bob": 6e7, "carol": 4e7 - 400, "tiny": 400})
-	k, steps := w.newKeeper(), 0
-	k.poll()
+	wt, steps := w.newWatchtower(), 0
+	wt.poll()
 	w.afterStep = func() {
 		steps++
 		for _, evicted := range []bool{false, true} {
-			vanish(w, k, evicted, fmt.Sprintf("step %d, mempool evicted: %v", steps, evicted))
+			vanish(w, wt, evicted, fmt.Sprintf("step %d, mempool evicted: %v", steps, evicted))
 		}
-		k.poll()
+		wt.poll()
 	}
 	w.skipTo(100) // The correction leads to a renewal.
 	w.market.SetFeeRate(bitcoin.PerVByte(5))
@@ -275,8 +276,8 @@ func TestOneKeeperPaysEveryoneWhenMembersVanishAtAnyStep(t *testing.T) {
 	}
 }
 
-// vanish lets a keeper run alone on a copy of the market, and fails unless every payable account is paid once.
-func vanish(w *world, k *keeper, evicted bool, when string) {
+// vanish lets a watchtower run alone on a copy of the market, and fails unless every payable account is paid once.
+func vanish(w *world, wt *watchtower, evicted bool, when string) {
 	w.t.Helper()
 	m := w.market.Fork()
 	if evicted {
@@ -287,7 +288,7 @@ func vanish(w *world, k *keeper, evicted bool, when string) {
 	m.SetFeeRate(bitcoin.PerVByte(1))
 	for _, blocks := range []int{1, int(testParams.Terms.WillDelay), 1, 1} {
 		m.Mine(blocks)
-		k.send(m)
+		wt.send(m)
 	}
 	for _, a := range pool.Join(slices.Collect(maps.Values(w.credited))...) {
 		if !a.Payable() {
@@ -322,9 +323,9 @@ func TestReturningMembersSendNoWill(t *testing.T) {
 	}
 }
 
-// TestMembersFinishAWillThatAKeeperHasBegun checks rule P16: the state books the trunk and a rung, pays the other page
-// itself, and keeps the carry.
-func TestMembersFinishAWillThatAKeeperHasBegun(t *testing.T) {
+// TestMembersFinishAWillThatAWatchtowerHasBegun checks rule P16: the state books the trunk and a rung, pays the other
+// page itself, and keeps the carry.
+func TestMembersFinishAWillThatAWatchtowerHasBegun(t *testing.T) {
 	w := newWorld(t, setup{})
 	miners := equalMiners(249)
 	for name := range miners {
@@ -332,14 +333,14 @@ func TestMembersFinishAWillThatAKeeperHasBegun(t *testing.T) {
 	}
 	miners["tiny"] = 1
 	w.reward(249*btc/250+400, miners)
-	k := w.newKeeper()
-	k.poll()
+	wt := w.newWatchtower()
+	wt.poll()
 	w.stopAll()
 	w.market.SetFeeRate(bitcoin.PerVByte(1))
 	w.market.Mine(200)
-	k.send(w.market)
+	wt.send(w.market)
 	w.market.Mine(1)
-	k.send(w.market)
+	wt.send(w.market)
 	w.market.Evict(w.market.Mempool()[0].TxHash())
 	w.market.Mine(1)
 
@@ -364,13 +365,13 @@ func TestWillThatRanToItsEndIsBooked(t *testing.T) {
 	}
 	w := newWorld(t, setup{unchecked: level.AtLeast(level.Long)})
 	w.reward(10*btc, equalMiners(miners))
-	k := w.newKeeper()
-	k.poll()
+	wt := w.newWatchtower()
+	wt.poll()
 	w.stopAll()
 	w.market.SetFeeRate(bitcoin.PerVByte(1))
 	w.market.Mine(200)
 	for range 5 {
-		k.send(w.market)
+		wt.send(w.market)
 		w.market.Mine(1)
 	}
 	w.startAll()
@@ -386,10 +387,10 @@ func TestWillThatRanToItsEndIsBooked(t *testing.T) {
 // the old will can confirm. Its trunk may be that of the new will too, since a trunk does not name the owners.
 func TestWillOfAReplacedTableIsRecognised(t *testing.T) {
 	for _, test := range []struct {
-		name       string
-		corrected  weights
-		keeperSent int
-		paid       string
+		name           string
+		corrected      weights
+		watchtowerSent int
+		paid           string
 	}{
 		{"other trunk", weights{"bob": 1e8 - 400, "tiny": 400}, 1, "alice"},
 		{"same trunk", weights{"bob": 1e8}, 1, "bob"},
@@ -398,14 +399,14 @@ func TestWillOfAReplacedTableIsRecognised(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			w := newWorld(t, setup{})
 			op := w.reward(btc, weights{"alice": 1})
-			k := w.newKeeper()
-			k.poll()
+			wt := w.newWatchtower()
+			wt.poll()
 			w.correct(op, test.corrected.table(), 0, 1, 2)
 			w.stopAll()
 			w.market.SetFeeRate(bitcoin.PerVByte(1))
 			w.market.Mine(200)
-			for range test.keeperSent {
-				k.send(w.market)
+			for range test.watchtowerSent {
+				wt.send(w.market)
 				w.market.Mine(1)
 			}
 			w.startAll()
@@ -522,7 +523,7 @@ func TestOldAddressWorksAndCertifiesTheNext(t *testing.T) {
 }
 
 // TestLateTableGetsNoWillThatIsAlreadyOpen checks rules P13 and P14: a reward that was undecided for longer than a
-// will's delay is renewed first, so a keeper can neither bypass a pause nor prevent a correction.
+// will's delay is renewed first, so a watchtower can neither bypass a pause nor prevent a correction.
 func TestLateTableGetsNoWillThatIsAlreadyOpen(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, _ := w.mineReward(btc)
@@ -530,13 +531,13 @@ func TestLateTableGetsNoWillThatIsAlreadyOpen(t *testing.T) {
 	w.skip(int(testParams.Terms.WillDelay))
 	w.credited[op] = weights{"alice": 1e8}.table()
 	w.correct(op, w.credited[op], 0, 1, 2)
-	k := w.newKeeper()
-	k.poll()
-	if due := must(k.Due(utxoSet{w.market}, w.market.Height(), 0)); len(due) > 0 {
-		t.Fatalf("a keeper can send %d transactions of a will while all members run, want none", len(due))
+	wt := w.newWatchtower()
+	wt.poll()
+	if due := must(wt.Due(utxoSet{w.market}, w.market.Height(), 0)); len(due) > 0 {
+		t.Fatalf("a watchtower can send %d transactions of a will while all members run, want none", len(due))
 	}
 	w.sync()
-	vanish(w, k, false, "after the renewal was signed")
+	vanish(w, wt, false, "after the renewal was signed")
 	w.mine(1)
 	if report := w.check(0, "alice"); report.Provisional == 0 || report.Uncovered != 0 {
 		t.Fatalf("alice's check after the renewal = %+v, want her credit covered by a will", report)
@@ -550,9 +551,9 @@ func TestFanOutWithoutPayeesBecomesACarry(t *testing.T) {
 	const value = 500 * 400
 	w.reward(value, equalMiners(500))
 	taken := w.reward(value-1, weights{"bob": 1})
-	k := w.newKeeper()
-	k.poll()
-	trunk := k.trunkOf(taken)
+	wt := w.newWatchtower()
+	wt.poll()
+	trunk := wt.trunkOf(taken)
 	w.skip(100)
 	w.market.MineEmpty(100)
 	if _, err := w.market.MineBlock(market.Template{Txs: []*wire.MsgTx{trunk}, IgnoreMempool: true}); err != nil {

@@ -120,8 +120,8 @@ func (r *Reactor) publishJob(p willFiles) func() error {
 	}
 }
 
-// hold keeps this member from signing a payment's newest attempt until keepers have had time to copy the wills of all
-// its outputs (P15).
+// hold keeps this member from signing a payment's newest attempt until watchtowers have had time to copy the wills of
+// all its outputs (P15).
 func (r *Reactor) hold(local module.Local, p wallet.Payment) error {
 	a := p.Newest()
 	if len(a.Change) == 0 {

@@ -167,7 +167,7 @@ func TestBusyMemberDeletesItsOldFindings(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
 	r := c.Nodes[0].M
-	c.members[0].keeper.desired = func() (statements, findings [][]byte) {
+	c.members[0].vaultReactor.desired = func() (statements, findings [][]byte) {
 		return [][]byte{[]byte(vaultWithdraw + "\x00")}, nil
 	}
 	for range 10 {

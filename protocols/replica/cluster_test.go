@@ -66,12 +66,12 @@ type traffic struct{ messages, bytes int }
 
 // A member holds what a test can see of one member. Only its node survives a restart.
 type member struct {
-	node   *fakeNode
-	chain  *toyChain
-	roster *toyRoster
-	vault  *toyVault
-	keeper *vaultReactor
-	ended  map[module.ProposalID]Outcome
+	node         *fakeNode
+	chain        *toyChain
+	roster       *toyRoster
+	vault        *toyVault
+	vaultReactor *vaultReactor
+	ended        map[module.ProposalID]Outcome
 
 	events  []module.Event  // of the running process
 	tickets map[Ticket]bool // that the running process has confirmed
@@ -144,7 +144,7 @@ func (c *cluster) config(i int) Config {
 	m := c.members[i]
 	m.roster = newToyRoster(c.founders.Members)
 	m.chain = newToyChain()
-	m.vault, m.keeper = &toyVault{oldest: 1, newest: 1}, &vaultReactor{}
+	m.vault, m.vaultReactor = &toyVault{oldest: 1, newest: 1}, &vaultReactor{}
 	payouts := newToyPayouts(m.chain)
 	m.events = nil
 	m.tickets = make(map[Ticket]bool)
@@ -159,7 +159,7 @@ func (c *cluster) config(i int) Config {
 			{Module: m.roster, Reactor: newRosterReactor(m.roster, self, c.patience)},
 			{Module: m.chain, Reactor: newChainReactor(m.chain, self, m.node)},
 			{Module: payouts, Reactor: newPayoutReactor(payouts, autoLimit)},
-			{Module: m.vault, Reactor: m.keeper},
+			{Module: m.vault, Reactor: m.vaultReactor},
 		},
 		Sign: func(preimage []byte) (signature, error) {
 			if c.faulty[i] && bytes.Contains(preimage, []byte(tagCommand)) {

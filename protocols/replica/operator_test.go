@@ -166,7 +166,7 @@ func TestRefusedStatementIsRetriedEverMoreRarely(t *testing.T) {
 		c := newCluster(t, 4, 1)
 		c.startAll()
 		m := c.members[0]
-		m.keeper.desired = func() (statements, findings [][]byte) {
+		m.vaultReactor.desired = func() (statements, findings [][]byte) {
 			if len(m.vault.blobs) > 0 {
 				return [][]byte{[]byte(statement)}, nil
 			}
@@ -183,7 +183,7 @@ func TestRefusedStatementIsRetriedEverMoreRarely(t *testing.T) {
 		}
 		c.wantWait(0, WaitProblem)
 
-		m.keeper.desired = nil
+		m.vaultReactor.desired = nil
 		c.Nodes[0].M.Refresh(c.Now)
 		c.waitIdle()
 		if got := c.reasons(0); len(got) > 0 || len(c.Nodes[0].M.reactors.refused) > 0 {
@@ -215,7 +215,7 @@ func TestFaultyReactorHarmsOnlyItsOwnModule(t *testing.T) {
 			c := newCluster(t, 4, 1)
 			c.startAll()
 			c.stop(3) // Every decision now needs member 0.
-			*c.members[0].keeper = tt.reactor
+			*c.members[0].vaultReactor = tt.reactor
 			id := c.open(1, vaultName, nil)
 			c.pay(1, "rent", 100)
 			c.waitPaid("rent")

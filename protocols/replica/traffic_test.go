@@ -76,7 +76,7 @@ func TestLargeCommandIsRevisedOnlyToTakeBackAVote(t *testing.T) {
 			}
 			return m.kind == msgHold
 		}
-		c.members[0].keeper.review = func(module.Motion) error { return nil }
+		c.members[0].vaultReactor.review = func(module.Motion) error { return nil }
 		c.desire(0, vaultClear)
 		c.submitPadded(0, largeSize)
 		c.Run(second)
@@ -92,7 +92,7 @@ func TestLargeCommandIsRevisedOnlyToTakeBackAVote(t *testing.T) {
 
 // desire makes a member's reactor want one statement to the vault.
 func (c *cluster) desire(i int, statement string) {
-	c.members[i].keeper.desired = func() (_, _ [][]byte) { return [][]byte{[]byte(statement)}, nil }
+	c.members[i].vaultReactor.desired = func() (_, _ [][]byte) { return [][]byte{[]byte(statement)}, nil }
 	c.Nodes[i].M.Refresh(c.Now)
 }
 
@@ -107,7 +107,7 @@ func TestPeerCannotKeepTheReactorsBusy(t *testing.T) {
 	c.confirmed(1, c.submitPadded(1, largeSize))
 	c.waitIdle()
 	r, consulted := c.Nodes[0].M, 0
-	c.members[0].keeper.desired = func() (_, _ [][]byte) { consulted++; return nil, nil }
+	c.members[0].vaultReactor.desired = func() (_, _ [][]byte) { consulted++; return nil, nil }
 	repeat := func(name string, input func()) {
 		consulted = 0
 		for range 100 {

@@ -18,7 +18,7 @@ import (
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -229,7 +229,7 @@ func (l *life) auditAll() {
 	l.audit(map[string][]wire.OutPoint{bonds.Name: bonded, hub.Name: l.auditAccounts()})
 }
 
-// end switches all members off. A keeper then pays the miners, and each member takes its bond. Former members have
+// end switches all members off. A watchtower then pays the miners, and each member takes its bond. Former members have
 // their refunds already.
 func (l *life) end() {
 	ctx := l.t.Context()
@@ -247,12 +247,12 @@ func (l *life) end() {
 	}
 
 	mirror := httptest.NewServer(folder)
-	k := must(keeper.New(keeper.Config{
-		Federation: id, Mirrors: []string{mirror.URL}, Folder: keeper.Folder(l.t.TempDir()), Backend: l.client,
+	wt := must(watchtower.New(watchtower.Config{
+		Federation: id, Mirrors: []string{mirror.URL}, Folder: watchtower.Folder(l.t.TempDir()), Backend: l.client,
 		Timeout: patience,
 	}))
 	// A statement may list a transaction that the members have not come to sign. Only its will can be missing.
-	syncErr := k.Sync(ctx)
+	syncErr := wt.Sync(ctx)
 	mirror.Close()
 
 	if exits := l.exit(remaining[0]); !errors.Is(exits[0].Err, funds.ErrTooEarly) {
@@ -260,13 +260,13 @@ func (l *life) end() {
 	}
 	l.Mine(1 + int(max(poolParams.Terms.WillDelay, l.terms.Delay)))
 	for range 2 { // the trunks, and then their pages
-		l.check("send the wills", k.Send(ctx))
+		l.check("send the wills", wt.Send(ctx))
 		l.Mine(1)
 	}
 	for miner, report := range reports {
 		got, credit := l.paid(miner)-paidBefore[miner], balanceOf(report)
 		if miner != unpayable && (credit == 0 || got > credit || got < credit*99/100) {
-			l.t.Errorf("the wills have paid %d sat of %s's %d (the keeper's sync: %v)", got, miner, credit, syncErr)
+			l.t.Errorf("the wills have paid %d sat of %s's %d (the watchtower's sync: %v)", got, miner, credit, syncErr)
 		}
 	}
 

@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -71,9 +71,9 @@ func (w *world) federationID() pool.Hash {
 }
 
 // publicFolder returns the files of the newest member, which must be running.
-func (w *world) publicFolder() keeper.Folder {
+func (w *world) publicFolder() watchtower.Folder {
 	names := w.Names()
-	return keeper.Folder(filepath.Join(w.Config(names[len(names)-1]).Dir, "public"))
+	return watchtower.Folder(filepath.Join(w.Config(names[len(names)-1]).Dir, "public"))
 }
 
 // reports waits until each miner can verify the owners of all that the pool holds at the tip. It returns their reports.
@@ -85,7 +85,7 @@ func (p *miners) reports() map[string]*pool.Report {
 			held += row.In - row.Out - row.Fee
 		}
 	}
-	query := pool.Query{Federation: p.federationID(), Node: keeper.Node(p.t.Context(), p.client)}
+	query := pool.Query{Federation: p.federationID(), Node: watchtower.Node(p.t.Context(), p.client)}
 	folder, reports := p.publicFolder(), make(map[string]*pool.Report)
 	p.await("the public files account for the pool's money", func() error {
 		var owned bitcoin.Sat

@@ -35,7 +35,7 @@ var layers = map[string]layer{
 	"bitcoin":                  {pure: true, imports: "crypto/... bitcoin"},
 	"bitcoin/chain":            {imports: "bitcoin/..."},
 	"pool":                     {pure: true, imports: "crypto/... bitcoin"},
-	"pool/keeper":              {imports: "bitcoin bitcoin/chain pool"},
+	"pool/watchtower":          {imports: "bitcoin bitcoin/chain pool"},
 
 	// A rescue must survive the bugs of the log and the modules, so these packages import neither.
 	"recovery":        {pure: true, imports: "crypto/... bitcoin bitcoin/bond"},

@@ -6,7 +6,7 @@
 // [World.Run] or [World.Settle].
 //
 // A world with [Money] also has a Bitcoin network of package market, clients who deposit and ask for payouts, and
-// optionally bonds and a mining pool with its keeper. It keeps its own books, from the chain and the clients'
+// optionally bonds and a mining pool with its watchtower. It keeps its own books, from the chain and the clients'
 // proposals.
 //
 // The world itself checks the federation's guarantees, and fails the test at the first violation. It checks safety

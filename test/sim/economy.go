@@ -212,7 +212,7 @@ func (w *World) Mine(blocks int) {
 	e.requirements.disturbedAt = w.Now()
 }
 
-// mine adds a block, after the keeper and the adversary have had their turns.
+// mine adds a block, after the watchtower and the adversary have had their turns.
 func (e *economy) mine(template market.Template) *wire.MsgBlock {
 	e.pool.sendWills()
 	e.attack(func(t Tactic) func(*agent) { return t.watchMempool })

@@ -270,9 +270,9 @@ func TestPausesStopPaydaysAndPayoutsButNoRenewal(t *testing.T) {
 	}
 }
 
-// TestKeeperPaysTheMinersWheneverAllMembersDie checks the wills at each step of a payday, and that the members can take
-// their bonds alone.
-func TestKeeperPaysTheMinersWheneverAllMembersDie(t *testing.T) {
+// TestWatchtowerPaysTheMinersWheneverAllMembersDie checks the wills at each step of a payday, and that the members can
+// take their bonds alone.
+func TestWatchtowerPaysTheMinersWheneverAllMembersDie(t *testing.T) {
 	steps := map[string]func(*World) bool{
 		"fan-out signed": func(w *World) bool {
 			return slices.ContainsFunc(w.economy.audit.payments, func(p *payment) bool {

@@ -24,7 +24,8 @@ import (
 const (
 	paydayEvery = 12 // blocks
 
-	// publishDelay is how long wills are public before members sign. The keeper copies them after half of that time.
+	// publishDelay is how long wills are public before members sign. The watchtower copies them after half of
+	// that time.
 	publishDelay = 4 * Second
 
 	// smallestPayout is a balance below which no payday pays an active miner.
@@ -39,15 +40,15 @@ func poolParams() hub.Params {
 	return hub.Params{PaydayEvery: paydayEvery, RenewAfter: renewalAge, Terms: terms}
 }
 
-// A miningPool is a pool with its miners and one keeper. It keeps its own accounts. A nil miningPool does nothing.
+// A miningPool is a pool with its miners and one watchtower. It keeps its own accounts. A nil miningPool does nothing.
 type miningPool struct {
 	*economy
 
 	rewards []*reward
 	miners  []string // the names that have had a credit
 
-	keeper *pool.Keeper // nil until a member has published something
-	store  folder
+	watchtower *pool.Watchtower // nil until a member has published something
+	store      folder
 
 	// renewals holds the UTXOs whose renewal has begun.
 	renewals []wire.OutPoint
@@ -91,7 +92,7 @@ func (w *World) MineReward() []byte {
 	block := p.mine(market.Template{Coinbase: []*wire.TxOut{output}})
 	r.outpoint, r.block = outPoint(block.Transactions[0].TxHash(), 0), block.BlockHash()
 	if p.rewards = append(p.rewards, r); len(p.rewards) == 1 {
-		d := p.require("the keeper has a will for each large UTXO of the pool", confirmationLimit, p.hasAllWills)
+		d := p.require("the watchtower has a will for each large UTXO of the pool", confirmationLimit, p.hasAllWills)
 		d.isStanding, d.ignoresPauses = true, true
 	}
 	p.announce(1)
@@ -209,7 +210,7 @@ func (p *miningPool) checkAccounts(n *Node) {
 	}
 }
 
-// A folder holds public files. It is a member's hub.Publisher, and the keeper's pool.Store.
+// A folder holds public files. It is a member's hub.Publisher, and the watchtower's pool.Store.
 type folder map[string][]byte
 
 func (f folder) Publish(files []pool.File) error {
@@ -235,37 +236,37 @@ func (f folder) Remove(name string) error {
 	return nil
 }
 
-// mirror lets the keeper copy what an honest member has published, unless the member is off by then.
+// mirror lets the watchtower copy what an honest member has published, unless the member is off by then.
 func (p *miningPool) mirror(n *Node) {
 	w := p.world
 	n.after(publishDelay/2, func() {
 		federation := pool.Hash(w.Charter.ID())
-		if p.keeper == nil {
+		if p.watchtower == nil {
 			p.store = make(folder)
-			p.keeper = must(pool.NewKeeper(federation, p.store))
+			p.watchtower = must(pool.NewWatchtower(federation, p.store))
 		}
 		id := must(pool.FetchLatest(n.folder))
-		if latest, _ := p.keeper.Latest(); id == latest {
+		if latest, _ := p.watchtower.Latest(); id == latest {
 			return
 		}
 		statement, err := pool.FetchStatement(n.folder, federation, id)
 		isNewer := false
 		if err == nil {
-			isNewer, err = p.keeper.Adopt(statement)
+			isNewer, err = p.watchtower.Adopt(statement)
 		}
 		if isNewer {
 			err = pool.Copy(n.folder, p.store, statement.Statement.Entries)
 		}
 		if err != nil {
-			w.failf("the keeper cannot copy what %v has published: %v", n, err)
+			w.failf("the watchtower cannot copy what %v has published: %v", n, err)
 		}
 	})
 }
 
 func (p *miningPool) hasAllWills() bool {
 	var entries []pool.Entry
-	if p.keeper != nil {
-		entries = p.keeper.Entries()
+	if p.watchtower != nil {
+		entries = p.watchtower.Entries()
 	}
 	return !slices.ContainsFunc(p.audit.unspent(hub.Name), func(utxo market.TXO) bool {
 		hasWill := func(e pool.Entry) bool { return e.OutPoint == utxo.OutPoint && e.Will != pool.Hash{} }
@@ -273,7 +274,7 @@ func (p *miningPool) hasAllWills() bool {
 	})
 }
 
-// Output implements pool.Node for the keeper.
+// Output implements pool.Node for the watchtower.
 func (p *miningPool) Output(outpoint wire.OutPoint) (*pool.Unspent, error) {
 	utxo, ok := p.market.TXO(outpoint)
 	if !ok || utxo.SpentAt != 0 {
@@ -283,24 +284,24 @@ func (p *miningPool) Output(outpoint wire.OutPoint) (*pool.Unspent, error) {
 	return &pool.Unspent{Value: utxo.Value, Script: utxo.Script, Confirmations: depth}, nil
 }
 
-// sendWills lets the keeper send what is due. While the members run, no will of a large UTXO opens (I9).
+// sendWills lets the watchtower send what is due. While the members run, no will of a large UTXO opens (I9).
 func (p *miningPool) sendWills() {
-	if p == nil || p.keeper == nil {
+	if p == nil || p.watchtower == nil {
 		return
 	}
-	txs, err := p.keeper.Due(p, p.market.Height(), p.market.Fees().Estimate)
-	if err = errors.Join(err, p.keeper.Prune(p, p.market.Height())); err != nil {
-		p.world.failf("the keeper fails: %v", err)
+	txs, err := p.watchtower.Due(p, p.market.Height(), p.market.Fees().Estimate)
+	if err = errors.Join(err, p.watchtower.Prune(p, p.market.Height())); err != nil {
+		p.world.failf("the watchtower fails: %v", err)
 	}
 	for _, tx := range txs {
 		if utxo, _ := p.market.TXO(tx.TxIn[0].PreviousOutPoint); utxo.Value >= largeUTXO && !p.mayOpen {
 			p.world.failf("I9: the will of %v is open although the members run", utxo.OutPoint)
 		}
-		_ = p.market.Submit(tx) // The keeper sends it again after the next block.
+		_ = p.market.Submit(tx) // The watchtower sends it again after the next block.
 	}
 }
 
-// checkWills checks that the keeper alone has paid every large miner, once the federation is gone (I10).
+// checkWills checks that the watchtower alone has paid every large miner, once the federation is gone (I10).
 func (p *miningPool) checkWills() {
 	if p == nil {
 		return
@@ -313,8 +314,8 @@ func (p *miningPool) checkWills() {
 	}
 }
 
-// StopForEver stops all nodes permanently, and mines until all time locks have expired. It checks that the keeper pays
-// the miners, and that each member can withdraw its bond.
+// StopForEver stops all nodes permanently, and mines until all time locks have expired. It checks that the watchtower
+// pays the miners, and that each member can withdraw its bond.
 func (w *World) StopForEver() {
 	e := w.economy
 	w.isStopped = true

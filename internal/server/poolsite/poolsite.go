@@ -1,7 +1,7 @@
 // Package poolsite serves a pool's public files together with the page for miners.
 //
 // The handler reads only a folder and the files that are embedded in the program. So no request reaches a member's
-// event loop, and a keeper serves the same site as a member.
+// event loop, and a watchtower serves the same site as a member.
 package poolsite
 
 import (
@@ -12,11 +12,11 @@ import (
 
 	"github.com/frostfed/frostfed/internal/server/web"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 )
 
 // Handler serves the page for miners at /, and the pool's files at their names.
-func Handler(folder keeper.Folder) http.Handler {
+func Handler(folder watchtower.Folder) http.Handler {
 	page := web.Miner()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		isRead := r.Method == http.MethodGet || r.Method == http.MethodHead

@@ -9,11 +9,11 @@ import (
 	"github.com/frostfed/frostfed/internal/server/poolsite"
 	"github.com/frostfed/frostfed/internal/server/web"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 )
 
 func TestOnlyThePageAndThePublicFilesAreServed(t *testing.T) {
-	folder := keeper.Folder(t.TempDir())
+	folder := watchtower.Folder(t.TempDir())
 	err := folder.Publish(pool.File{Name: "latest", Data: []byte("1234")},
 		pool.File{Name: "private", Data: []byte("x")})
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/internal/server/poolsite"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/test/e2e/browser"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/pooltest"
@@ -175,7 +175,7 @@ func (m *meter) below(prefixes ...string) (sum int) {
 	return sum
 }
 
-// serveMetered serves a folder as members and keepers do.
+// serveMetered serves a folder as members and watchtowers do.
 func serveMetered(t *testing.T, handler http.Handler) *meter {
 	m := &meter{Listener: must(net.Listen("tcp", "127.0.0.1:0")), bytes: make(map[string]int)}
 	done := make(chan error)
@@ -189,7 +189,7 @@ func serveMetered(t *testing.T, handler http.Handler) *meter {
 }
 
 // TestPhoneLoadsLittleForEachUTXOOf100000Miners fails if the page loads 200 kB for a reward, a carry or a page. A
-// real browser visits a keeper, and each visit begins with an empty cache.
+// real browser visits a watchtower, and each visit begins with an empty cache.
 func TestPhoneLoadsLittleForEachUTXOOf100000Miners(t *testing.T) {
 	level.Need(t, level.Long)
 	p := newLargePool(t, 32)
@@ -201,13 +201,13 @@ func TestPhoneLoadsLittleForEachUTXOOf100000Miners(t *testing.T) {
 	}
 	p.Publish(entries...)
 
-	folder := keeper.Folder(t.TempDir())
-	k := must(keeper.New(keeper.Config{
+	folder := watchtower.Folder(t.TempDir())
+	wt := must(watchtower.New(watchtower.Config{
 		Federation: p.ID, Folder: folder, Timeout: time.Hour, Backend: struct{ chain.Backend }{}, // Sync needs none
 		Mirrors: []string{"http://" + serveMetered(t, poolsite.Handler(p.Folder)).Addr().String()},
 	}))
 	start := time.Now()
-	if err := k.Sync(t.Context()); err != nil {
+	if err := wt.Sync(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	t.Logf("%.3f s to copy", time.Since(start).Seconds())

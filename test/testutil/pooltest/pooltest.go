@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -68,7 +68,7 @@ func Miner(name string) string {
 // A Federation has three founders, and publishes into a temporary folder. Tests may change its fields between calls.
 type Federation struct {
 	ID     pool.Hash
-	Folder keeper.Folder
+	Folder watchtower.Folder
 
 	// Key signs the statements and owns new UTXOs. Chain ends with it.
 	Key   Key
@@ -99,7 +99,7 @@ func New(t testing.TB) *Federation {
 	modules := []membership.ModuleSpec{{Name: "hub", Version: 1, Params: []byte("terms")}}
 	charter := must(membership.NewCharter("northpool", "regtest", cards, modules))
 	f := &Federation{
-		ID: pool.Hash(charter.ID()), Folder: keeper.Folder(t.TempDir()), Key: "pool",
+		ID: pool.Hash(charter.ID()), Folder: watchtower.Folder(t.TempDir()), Key: "pool",
 		Height: 1234, Block: chainhash.Hash{7}, Time: time.Now().Add(-3*time.Hour - time.Minute), t: t,
 	}
 	f.Chain = pool.KeyChain{Charter: charter.Bytes(), First: f.Key.Public()}

@@ -170,7 +170,8 @@ func (f *File) Settings() []Setting {
 			"Folder for the pool's statements, tables and last wills, which hold no secret."),
 		setting("pool.public", &f.Pool.Public, "",
 			"IP address and port at which anybody can read that folder and the page for miners, such as",
-			"127.0.0.1:9482. Last wills protect miners only if keepers can copy them. Empty: off.").address(expandIP),
+			"127.0.0.1:9482. Last wills protect miners only if watchtowers can copy them. Empty: off.",
+		).address(expandIP),
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/internal/server/httpd"
 	"github.com/frostfed/frostfed/internal/server/poolsite"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 )
 
 // addressPoll is the longest time for which pool.address_file lags behind a new address.
@@ -48,7 +48,7 @@ func PublishPool(ctx context.Context, m *frostfed.Member, o Options, log *slog.L
 	var running sync.WaitGroup
 	if listener != nil {
 		log.Info("serving the pool's files and the page for miners", "url", "http://"+listener.Addr().String())
-		site := poolsite.Handler(keeper.Folder(inDir(o.Dir, o.File.Funds.Pool.Folder)))
+		site := poolsite.Handler(watchtower.Folder(inDir(o.Dir, o.File.Funds.Pool.Folder)))
 		running.Go(func() {
 			if err := (httpd.Server{Name: "pool.public", Handler: site, Log: log}).Serve(ctx, listener); err != nil {
 				log.Error("the pool's files are no longer served", "err", err)

@@ -18,7 +18,7 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 )
 
 const (
@@ -40,7 +40,7 @@ var poolParams = hub.Params{
 type miningPool struct {
 	*stage
 	federation pool.Hash
-	keeper     *keeper.Keeper
+	watchtower *watchtower.Watchtower
 
 	// weights holds each miner's part of every reward, by address. smallest is the miner with the lowest weight.
 	weights  map[string]uint64
@@ -85,8 +85,8 @@ func (p *miningPool) found() error {
 	return err
 }
 
-func (p *miningPool) publicFiles() keeper.Folder {
-	return keeper.Folder(filepath.Join(p.Config("alice").Dir, "public"))
+func (p *miningPool) publicFiles() watchtower.Folder {
+	return watchtower.Folder(filepath.Join(p.Config("alice").Dir, "public"))
 }
 
 func (p *miningPool) findBlock() error {
@@ -105,7 +105,7 @@ func (p *miningPool) findBlock() error {
 	p.rewards++
 
 	part := bitcoin.Sat(reward * p.weights[p.smallest] / total)
-	query := pool.Query{Federation: p.federation, Miner: p.smallest, Node: keeper.Node(p.ctx, p.Regtest())}
+	query := pool.Query{Federation: p.federation, Miner: p.smallest, Node: watchtower.Node(p.ctx, p.Regtest())}
 	var report *pool.Report
 	if err := p.await(func() (err error) {
 		if report, err = pool.Check(p.publicFiles(), query); err != nil {
@@ -168,21 +168,21 @@ func (p *miningPool) paysMiner(out *wire.TxOut) bool {
 	return err == nil && p.weights[address] > 0
 }
 
-// vanish is the last part of the demo: all members stop, and only a keeper with the public files is left.
+// vanish is the last part of the demo: all members stop, and only a watchtower with the public files is left.
 func (p *miningPool) vanish() error {
-	p.step("A keeper, which has no key, copies the public files. Then all members vanish")
+	p.step("A watchtower, which has no key, copies the public files. Then all members vanish")
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
 	server := &http.Server{Handler: p.publicFiles(), ReadHeaderTimeout: patience}
-	go func() { _ = server.Serve(listener) }() // it ends with Close, and the keeper reports any earlier failure
-	p.keeper, err = keeper.New(keeper.Config{
+	go func() { _ = server.Serve(listener) }() // it ends with Close, and the watchtower reports any earlier failure
+	p.watchtower, err = watchtower.New(watchtower.Config{
 		Federation: p.federation, Mirrors: []string{"http://" + listener.Addr().String()},
-		Folder: keeper.Folder(p.Config("keeper").Dir), Backend: p.Regtest(), Timeout: patience,
+		Folder: watchtower.Folder(p.Config("watchtower").Dir), Backend: p.Regtest(), Timeout: patience,
 	})
 	if err == nil {
-		err = p.await(func() error { return p.keeper.Sync(p.ctx) })
+		err = p.await(func() error { return p.watchtower.Sync(p.ctx) })
 	}
 	if err := errors.Join(err, server.Close()); err != nil {
 		return err
@@ -199,13 +199,13 @@ func (p *miningPool) vanish() error {
 
 func (p *miningPool) payByWills() error {
 	delay := poolParams.Terms.WillDelay
-	p.step("After %d blocks (%d on mainnet) the time locks expire, and the keeper broadcasts the wills",
+	p.step("After %d blocks (%d on mainnet) the time locks expire, and the watchtower broadcasts the wills",
 		delay, pool.DefaultTerms().WillDelay)
 	if err := p.mineAlone(int(delay)); err != nil {
 		return err
 	}
 	for range 2 { // a will is one transaction that splits the UTXO, and then the payments to the miners
-		if err := errors.Join(p.keeper.Send(p.ctx), p.mineAlone(1)); err != nil {
+		if err := errors.Join(p.watchtower.Send(p.ctx), p.mineAlone(1)); err != nil {
 			return err
 		}
 	}

@@ -1,3 +1,3 @@
-// Package pool holds the commands of a mining pool: pool for its operators and keepers, and 'verify balance' for its
-// miners.
+// Package pool holds the commands of a mining pool: pool for its operators and watchtowers, and 'verify balance' for
+// its miners.
 package pool

@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 )
 
 const (
@@ -71,7 +71,7 @@ func (f poolFiles) open(ctx context.Context) (pool.Mirror, *pool.Verified, pool.
 	if query.Federation, err = parsePoolID(f.federation); err != nil {
 		return nil, nil, query, err
 	}
-	mirror, err := keeper.OpenMirror(ctx, f.mirror)
+	mirror, err := watchtower.OpenMirror(ctx, f.mirror)
 	if err != nil {
 		return nil, nil, query, cli.Usage(err, "give --mirror a URL that begins with http:// or https://, or a folder")
 	}
@@ -106,7 +106,7 @@ func mirrorFailure(err error) error {
 
 const fullNodeHint = "check that your Bitcoin node runs on the pool's network, and check the --chain flags"
 
-// fullNode returns the node of a miner or a keeper, and the function that closes it. It contacts nobody.
+// fullNode returns the node of a miner or a watchtower, and the function that closes it. It contacts nobody.
 func fullNode(a *cli.App, network bitcoin.Network, flags cli.ChainFlags) (chain.Backend, func(), error) {
 	file, err := cli.ChainConfig(a, network.String(), flags)
 	if err != nil {

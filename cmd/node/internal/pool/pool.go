@@ -18,7 +18,7 @@ import (
 func Cmd(a *cli.App) *cobra.Command {
 	return cli.Group("pool", "Credit and pay the miners of a mining pool",
 		poolStatusCmd(a), poolAddressCmd(a), poolMinerCmd(a),
-		poolRewardsCmd(a), poolCorrectCmd(a), poolCloseCmd(a), poolCountCmd(a), poolKeepCmd(a))
+		poolRewardsCmd(a), poolCorrectCmd(a), poolCloseCmd(a), poolCountCmd(a), poolWatchtowerCmd(a))
 }
 
 func poolStatusCmd(a *cli.App) *cobra.Command {

@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 )
 
 // VerifyBalanceCmd returns the command 'frostfed verify balance'.
@@ -36,7 +36,7 @@ a node on this machine, or describe the node with the --chain flags.
 The exit code is 1 if a check has failed, and 3 if a file or the node could not
 be read. The output ends with the things that were not checked.`,
 		Example: `  frostfed verify balance bc1q... --mirror https://pool.example --federation 9d26fa79...
-  frostfed verify balance bc1q... --mirror ./keeper --federation 9d26fa79... --node`,
+  frostfed verify balance bc1q... --mirror ./watchtower --federation 9d26fa79... --node`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), mirrorTimeout)
 			defer cancel()
@@ -57,7 +57,7 @@ be read. The output ends with the things that were not checked.`,
 				return err
 			}
 			defer closeNode()
-			query.Node = keeper.Node(ctx, backend)
+			query.Node = watchtower.Node(ctx, backend)
 			if err := backend.Ready(ctx); err != nil {
 				return cli.NotReady(err, fullNodeHint)
 			}
@@ -65,7 +65,7 @@ be read. The output ends with the things that were not checked.`,
 			if err != nil {
 				return mirrorFailure(err)
 			}
-			position, err := keeper.Locate(ctx, backend, report.Statement)
+			position, err := watchtower.Locate(ctx, backend, report.Statement)
 			if err != nil {
 				return cli.NotReady(err, fullNodeHint)
 			}
@@ -119,7 +119,7 @@ type balanceUTXO struct {
 }
 
 // newBalanceView describes a report. The position is nil without a node.
-func newBalanceView(r *pool.Report, position *keeper.Position) balanceView {
+func newBalanceView(r *pool.Report, position *watchtower.Position) balanceView {
 	s := r.Statement
 	v := balanceView{
 		Miner: r.Account.Text(r.Network), PoolAddress: signerAddress(&r.Verified),
@@ -157,7 +157,7 @@ func newBalanceView(r *pool.Report, position *keeper.Position) balanceView {
 	return v
 }
 
-func showBalance(a *cli.App, r *pool.Report, position *keeper.Position) error {
+func showBalance(a *cli.App, r *pool.Report, position *watchtower.Position) error {
 	v := newBalanceView(r, position)
 	if err := a.Show(v, v.print); err != nil {
 		return err

@@ -294,8 +294,8 @@ func warnAboutMiners(w io.Writer, jobs []*rescue.Job) {
 		fmt.Fprintf(w, `
 WARNING: %s of these funds belong to the pool's miners. Spending them voids the miners'
 last wills, and you then owe the miners their balances. The balances are recorded only in the pool's
-public files, so first copy those files from a member or a keeper. To let the keepers pay the miners
-instead, plan with --leave-pool.
+public files, so first copy those files from a member or a watchtower. To let the watchtowers pay
+the miners instead, plan with --leave-pool.
 `, cli.Amount(int64(owed)))
 	}
 }

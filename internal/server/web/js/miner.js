@@ -74,7 +74,7 @@ function view() {
           'Try another mirror. If the result is the same, contact the pool’s operators.') : ''}
         ${ageOf(statement) > STALE ? box('notice', `This statement is ${age(statement)}`,
           `Members sign a new statement about once a day. Try another mirror. If no mirror has a newer statement, the
-          federation may have stopped, and keepers will broadcast the last wills.`) : ''}
+          federation may have stopped, and watchtowers will broadcast the last wills.`) : ''}
         ${report ? balance(report, failed) : s.miner ? '' : overview(statement)}
       </div>
       ${s.miner && !report ? html`<section><p class="soft">Checked ${s.progress}…</p></section>` : ''}

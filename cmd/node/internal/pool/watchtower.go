@@ -12,11 +12,11 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 )
 
-// keepFlags holds the flags of 'pool keep'.
-type keepFlags struct {
+// watchtowerFlags holds the flags of 'pool watchtower'.
+type watchtowerFlags struct {
 	federation, network, listen string
 	knownAddress                string
 	mirrors                     []string
@@ -26,31 +26,31 @@ type keepFlags struct {
 	once                        bool
 }
 
-func poolKeepCmd(a *cli.App) *cobra.Command {
-	var f keepFlags
+func poolWatchtowerCmd(a *cli.App) *cobra.Command {
+	var f watchtowerFlags
 	cmd := &cobra.Command{
-		Use:   "keep FOLDER --mirror URL --federation ID",
+		Use:   "watchtower FOLDER --mirror URL --federation ID",
 		Short: "Store a pool's last wills, and broadcast them if the federation disappears",
-		Long: `Run a keeper next to your own Bitcoin node. A keeper stores a pool's last wills, which are
-presigned, time-locked transactions that pay the miners if the federation disappears. It
-needs no member, no key and no bitcoin. It downloads the pool's public files, stores the
-files that it has verified in FOLDER, and broadcasts each last will when its time lock
-expires. One honest keeper is enough for all miners. A last will does not pay very small
-balances or undecided rewards.
+		Long: `Run a watchtower next to your own Bitcoin node. A watchtower stores a pool's last wills,
+which are presigned, time-locked transactions that pay the miners if the federation
+disappears. It needs no member, no key and no bitcoin. It downloads the pool's public
+files, stores the files that it has verified in FOLDER, and broadcasts each last will when
+its time lock expires. One honest watchtower is enough for all miners. A last will does not
+pay very small balances or undecided rewards.
 
-Give several mirrors, such as members and other keepers, so that no single mirror can
-withhold a last will. With --listen, the keeper also acts as a mirror, serves the web page
-for miners, and reports its health at /health.
+Give several mirrors, such as members and other watchtowers, so that no single mirror can
+withhold a last will. With --listen, the watchtower also acts as a mirror, serves the web
+page for miners, and reports its health at /health.
 
 The Bitcoin node may be pruned, and needs neither a wallet nor an index. It must relay
-version 3 (TRUC) transactions; otherwise the keeper can store and serve the last wills but
-cannot broadcast them. See docs/run/pools.md.`,
-		Example: `  frostfed pool keep ./keeper --federation 9d26fa79... \
+version 3 (TRUC) transactions; otherwise the watchtower can store and serve the last wills
+but cannot broadcast them. See docs/run/pools.md.`,
+		Example: `  frostfed pool watchtower ./watchtower --federation 9d26fa79... \
       --mirror https://alice.example --mirror https://bob.example --listen 127.0.0.1:9482`,
-		RunE: func(cmd *cobra.Command, args []string) error { return runKeeper(cmd.Context(), a, args[0], f) },
+		RunE: func(cmd *cobra.Command, args []string) error { return runWatchtower(cmd.Context(), a, args[0], f) },
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.mirrors, "mirror", nil, "`URL` of a member or of another keeper (repeatable)")
+	flags.StringArrayVar(&f.mirrors, "mirror", nil, "`URL` of a member or of another watchtower (repeatable)")
 	registerPoolID(cmd, &f.federation)
 	registerKnownAddress(cmd, &f.knownAddress)
 	flags.StringVar(&f.network, "network", "mainnet", "mainnet, testnet4, signet or regtest")
@@ -64,7 +64,7 @@ cannot broadcast them. See docs/run/pools.md.`,
 	return cmd
 }
 
-func runKeeper(ctx context.Context, a *cli.App, folder string, f keepFlags) error {
+func runWatchtower(ctx context.Context, a *cli.App, folder string, f watchtowerFlags) error {
 	federation, err := parsePoolID(f.federation)
 	if err != nil {
 		return err
@@ -77,9 +77,9 @@ func runKeeper(ctx context.Context, a *cli.App, folder string, f keepFlags) erro
 	if isPossible := rate >= 0 && rate <= float64(bitcoin.MaxFeeRate); !isPossible || f.interval < 0 {
 		return cli.Usage(errors.New("--min-fee-rate must be from 0 to 10000, and --interval cannot be negative"), "")
 	}
-	config := keeper.Config{
-		Federation: federation, Mirrors: f.mirrors, Folder: keeper.Folder(folder),
-		MinFeeRate: bitcoin.SatPerKWU(rate), Interval: cmp.Or(f.interval, daemon.KeeperInterval(network)),
+	config := watchtower.Config{
+		Federation: federation, Mirrors: f.mirrors, Folder: watchtower.Folder(folder),
+		MinFeeRate: bitcoin.SatPerKWU(rate), Interval: cmp.Or(f.interval, daemon.WatchtowerInterval(network)),
 	}
 	if f.knownAddress != "" {
 		if config.KnownKey, err = parseKnownAddress(network, f.knownAddress); err != nil {
@@ -98,10 +98,10 @@ func runKeeper(ctx context.Context, a *cli.App, folder string, f keepFlags) erro
 		if a.JSON {
 			config.Log = slog.New(slog.NewJSONHandler(a.Err, nil))
 		}
-		return keepOnce(ctx, config)
+		return runWatchtowerOnce(ctx, config)
 	}
 	return cli.AsDaemon(ctx, a, logFormat(a), func(ctx context.Context, env daemon.Env) error {
-		return daemon.RunKeeper(ctx, env, config, f.listen)
+		return daemon.RunWatchtower(ctx, env, config, f.listen)
 	})
 }
 
@@ -112,13 +112,13 @@ func logFormat(a *cli.App) string {
 	return ""
 }
 
-func keepOnce(ctx context.Context, config keeper.Config) error {
-	k, err := daemon.OpenKeeper(config)
+func runWatchtowerOnce(ctx context.Context, config watchtower.Config) error {
+	wt, err := daemon.OpenWatchtower(config)
 	if err != nil {
 		return err
 	}
 	// The wills must be sent even if no mirror answers: that is the case for which they exist.
-	if err := errors.Join(k.Sync(ctx), k.Send(ctx), k.Status().Relay); err != nil {
+	if err := errors.Join(wt.Sync(ctx), wt.Send(ctx), wt.Status().Relay); err != nil {
 		return cli.NotReady(err, "check the mirrors, the Bitcoin node and --network")
 	}
 	return nil

@@ -1,4 +1,4 @@
-package keeper_test
+package watchtower_test
 
 import (
 	"errors"
@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
@@ -26,15 +26,15 @@ func TestWillOnBitcoind(t *testing.T) {
 		coinbases = append(coinbases, node.Block(t, hash).Transactions[0])
 	}
 	u := reward(wire.OutPoint{Hash: coinbases[0].TxHash()}, bitcoin.Sat(coinbases[0].TxOut[0].Value), 2*pool.PageSize)
-	member := keeper.Folder(t.TempDir())
+	member := watchtower.Folder(t.TempDir())
 	id, will := publish(t, member, u)
 	backend := must(rpc.New(rpc.Config{
 		URL: "http://" + node.Addr, Params: bitcoin.Regtest.Params(),
 		User: kit.RPCUser, PasswordFile: node.PasswordFile(),
 	}))
-	config := keeper.Config{Federation: id, Mirrors: []string{serve(t, member)}, Backend: backend}
-	config.Folder = keeper.Folder(t.TempDir())
-	if err := must(keeper.New(config)).Sync(ctx); err != nil {
+	config := watchtower.Config{Federation: id, Mirrors: []string{serve(t, member)}, Backend: backend}
+	config.Folder = watchtower.Folder(t.TempDir())
+	if err := must(watchtower.New(config)).Sync(ctx); err != nil {
 		t.Fatal(err)
 	}
 
@@ -49,11 +49,11 @@ func TestWillOnBitcoind(t *testing.T) {
 			t.Fatalf("transaction %d one block before its lock ends: %v, want non-BIP68-final", i, err)
 		}
 	}
-	// send runs a keeper that wants a fee rate, and checks which transactions of the will are then in the mempool.
+	// send runs a watchtower that wants a fee rate, and checks which transactions of the will are then in the mempool.
 	send := func(satPerVByte int64, want ...int) {
 		t.Helper()
 		config.MinFeeRate = bitcoin.PerVByte(satPerVByte)
-		if err := must(keeper.New(config)).Send(ctx); err != nil {
+		if err := must(watchtower.New(config)).Send(ctx); err != nil {
 			t.Fatalf("Send at %d sat/vB: %v", satPerVByte, err)
 		}
 		var got []int
@@ -119,7 +119,7 @@ func TestWillOnBitcoind(t *testing.T) {
 	}
 }
 
-func TestKeeperNoticesANodeThatDoesNotRelayWillsBeforeAnyWillOpens(t *testing.T) {
+func TestWatchtowerNoticesANodeThatDoesNotRelayWillsBeforeAnyWillOpens(t *testing.T) {
 	for _, name := range []string{"pruned bitcoind", "mempooltruc=reject", "btcd"} {
 		t.Run(name, func(t *testing.T) {
 			var node *kit.Bitcoin
@@ -141,15 +141,15 @@ func TestKeeperNoticesANodeThatDoesNotRelayWillsBeforeAnyWillOpens(t *testing.T)
 				URL: "http://" + node.Addr, Params: bitcoin.Regtest.Params(),
 				User: kit.RPCUser, PasswordFile: node.PasswordFile(),
 			}))
-			k := must(keeper.New(config))
-			if err := errors.Join(k.Sync(t.Context()), k.Send(t.Context())); err != nil {
+			wt := must(watchtower.New(config))
+			if err := errors.Join(wt.Sync(t.Context()), wt.Send(t.Context())); err != nil {
 				t.Fatal(err)
 			}
 			relays := name != "btcd" && mempool.TRUC != "reject" // Bitcoin Core ignores that option of Knots.
-			if status := k.Status(); (status.Relay == nil) != relays || (len(status.Problems()) == 0) != relays {
+			if status := wt.Status(); (status.Relay == nil) != relays || (len(status.Problems()) == 0) != relays {
 				t.Errorf("the status is %+v, want healthy: %t", status, relays)
 			}
-			t.Logf("the probe's result: %v", k.Status().Relay)
+			t.Logf("the probe's result: %v", wt.Status().Relay)
 		})
 	}
 }

@@ -1,4 +1,4 @@
-package keeper
+package watchtower
 
 import (
 	"context"
@@ -16,20 +16,20 @@ import (
 // maxStatementAge is the age in blocks from which a statement is a problem. Members sign a statement each day.
 const maxStatementAge = 2 * 144
 
-// Status describes a keeper's files and its current problems.
+// Status describes a watchtower's files and its current problems.
 type Status struct {
 	// Statement and Height name the newest statement at the end of the last poll. They are zero before the first
-	// statement. Missing is the number of its UTXOs whose will or table the keeper lacks.
+	// statement. Missing is the number of its UTXOs whose will or table the watchtower lacks.
 	Statement pool.Hash
 	Height    bitcoin.Height
 	Missing   int
 
 	// Mirrors holds the error of the last poll of each mirror, in the order of [Config.Mirrors]. Nil means that the
-	// mirror reported the newest statement, and that the keeper had all files after that poll.
+	// mirror reported the newest statement, and that the watchtower had all files after that poll.
 	Mirrors []error
 
-	// Node is the error of the last call of [Keeper.Send]. NodeHeight is the height at which Send last looked for wills
-	// whose time locks have ended, or 0.
+	// Node is the error of the last call of [Watchtower.Send]. NodeHeight is the height at which Send last looked for
+	// wills whose time locks have ended, or 0.
 	Node       error
 	NodeHeight bitcoin.Height
 
@@ -40,14 +40,14 @@ type Status struct {
 // ErrNotPolled is the status of a mirror or of the node before its first poll has ended.
 var ErrNotPolled = errors.New("not polled yet")
 
-// Problems returns one phrase for each reason why miners cannot currently rely on this keeper. The result is empty for
-// a healthy keeper. The phrases are safe to publish, because they contain no host name and quote no error.
+// Problems returns one phrase for each reason why miners cannot currently rely on this watchtower. The result is empty
+// for a healthy watchtower. The phrases are safe to publish, because they contain no host name and quote no error.
 func (s Status) Problems() (problems []string) {
 	if s.Statement == (pool.Hash{}) {
 		problems = append(problems, "it has no statement")
 	} else if s.NodeHeight > s.Height+maxStatementAge {
-		// Keepers that mirror each other keep answering polls after they have lost contact with the members. Only the
-		// statement's age reveals that.
+		// Watchtowers that mirror each other keep answering polls after they have lost contact with the members. Only
+		// the statement's age reveals that.
 		problems = append(problems, "its statement is over two days old, so the members are gone or out of reach")
 	}
 	if s.Missing > 0 {
@@ -65,19 +65,19 @@ func (s Status) Problems() (problems []string) {
 	return problems
 }
 
-// Status returns the keeper's current status.
-func (k *Keeper) Status() Status {
-	k.statusMu.Lock()
-	defer k.statusMu.Unlock()
-	status := k.status
+// Status returns the watchtower's current status.
+func (wt *Watchtower) Status() Status {
+	wt.statusMu.Lock()
+	defer wt.statusMu.Unlock()
+	status := wt.status
 	status.Mirrors = slices.Clone(status.Mirrors)
 	return status
 }
 
 // ServeHealth answers with a JSON object that has the fields statementHeight, nodeHeight and problems. The HTTP status
 // is 200 if [Status.Problems] is empty, and otherwise 503.
-func (k *Keeper) ServeHealth(w http.ResponseWriter, _ *http.Request) {
-	status := k.Status()
+func (wt *Watchtower) ServeHealth(w http.ResponseWriter, _ *http.Request) {
+	status := wt.Status()
 	problems := append([]string{}, status.Problems()...)
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
@@ -91,39 +91,39 @@ func (k *Keeper) ServeHealth(w http.ResponseWriter, _ *http.Request) {
 }
 
 // countFiles updates the status from the folder.
-func (k *Keeper) countFiles() error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	missing, err := k.logic.Missing()
+func (wt *Watchtower) countFiles() error {
+	wt.mu.Lock()
+	defer wt.mu.Unlock()
+	missing, err := wt.logic.Missing()
 	if err != nil {
 		return err
 	}
-	k.statusMu.Lock()
-	defer k.statusMu.Unlock()
-	k.status.Statement, k.status.Height = k.logic.Latest()
-	k.status.Missing = missing
+	wt.statusMu.Lock()
+	defer wt.statusMu.Unlock()
+	wt.status.Statement, wt.status.Height = wt.logic.Latest()
+	wt.status.Missing = missing
 	return nil
 }
 
 // record stores a result in a field of the status, and logs an error that is new.
-func (k *Keeper) record(ctx context.Context, field *error, err error) {
-	k.statusMu.Lock()
+func (wt *Watchtower) record(ctx context.Context, field *error, err error) {
+	wt.statusMu.Lock()
 	before := *field
 	*field = err
-	k.statusMu.Unlock()
+	wt.statusMu.Unlock()
 	switch {
 	case err == nil, ctx.Err() != nil, before != nil && before.Error() == err.Error():
 	case errors.Is(err, pool.ErrStale): // Every mirror is behind for a moment after each statement.
-		k.config.Log.Info("a mirror is behind", "err", err)
+		wt.config.Log.Info("a mirror is behind", "err", err)
 	default:
-		k.config.Log.Warn("a mirror or the node has failed", "err", err)
+		wt.config.Log.Warn("a mirror or the node has failed", "err", err)
 	}
 }
 
-// logHealth logs the keeper's health if it differs from before. It returns the current health, which the caller passes
-// as before in the next call.
-func (k *Keeper) logHealth(ctx context.Context, before string) string {
-	status := k.Status()
+// logHealth logs the watchtower's health if it differs from before. It returns the current health, which the caller
+// passes as before in the next call.
+func (wt *Watchtower) logHealth(ctx context.Context, before string) string {
+	status := wt.Status()
 	isStarting := slices.ContainsFunc(status.Mirrors, func(err error) bool { return errors.Is(err, ErrNotPolled) })
 	problems := status.Problems()
 	health := fmt.Sprint(problems)
@@ -131,9 +131,10 @@ func (k *Keeper) logHealth(ctx context.Context, before string) string {
 	case health == before, ctx.Err() != nil, isStarting && len(problems) > 0:
 		return before
 	case len(problems) == 0:
-		k.config.Log.Info("the keeper is healthy", "statement_height", status.Height, "node_height", status.NodeHeight)
+		wt.config.Log.Info("the watchtower is healthy",
+			"statement_height", status.Height, "node_height", status.NodeHeight)
 	default:
-		k.config.Log.Warn("the keeper is not healthy", "problems", strings.Join(problems, "; "))
+		wt.config.Log.Warn("the watchtower is not healthy", "problems", strings.Join(problems, "; "))
 	}
 	return health
 }

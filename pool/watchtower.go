@@ -14,26 +14,27 @@ import (
 )
 
 const (
-	// keeperStateName is the name of the file in which a keeper stores its state. That file is not published.
-	keeperStateName = "keeper-state"
+	// watchtowerStateName is the name of the file in which a watchtower stores its state. That file is not published.
+	watchtowerStateName = "watchtower-state"
 
 	// finalDepth is the depth from which a block is no longer reorganised.
 	finalDepth = 100
 )
 
-// A Keeper keeps the wills of one federation, and chooses the transactions to send. It has no key and trusts no mirror.
-// One honest keeper is enough for all miners.
+// A Watchtower keeps the wills of one federation, and chooses the transactions to send. It has no key and trusts no
+// mirror. One honest watchtower is enough for all miners.
 //
-// Its driver polls each mirror with [FetchLatest] and [FetchStatement], passes the result to [Keeper.Adopt], and calls
-// [Copy] with [Keeper.Entries]. After each block it sends what [Keeper.Due] returns, and calls [Keeper.Prune].
+// Its driver polls each mirror with [FetchLatest] and [FetchStatement], passes the result to [Watchtower.Adopt], and
+// calls [Copy] with [Watchtower.Entries]. After each block it sends what [Watchtower.Due] returns, and
+// calls [Watchtower.Prune].
 //
-// A Keeper is not safe for concurrent use. No method calls a mirror, so a slow mirror delays nothing else.
-type Keeper struct {
+// A Watchtower is not safe for concurrent use. No method calls a mirror, so a slow mirror delays nothing else.
+type Watchtower struct {
 	store Store
-	state keeperState // always equal to the stored state
+	state watchtowerState // always equal to the stored state
 }
 
-type keeperState struct {
+type watchtowerState struct {
 	federation Hash
 
 	// latest is the ID of the adopted statement, or zero. The file of the previous statement is kept too, for readers
@@ -66,7 +67,7 @@ type keptEntry struct {
 	goneAt bitcoin.Height
 }
 
-func (s *keeperState) form(c *codec.Codec) {
+func (s *watchtowerState) form(c *codec.Codec) {
 	c.Const(1)
 	c.Fixed(s.federation[:], s.latest[:], s.previous[:], s.signer[:])
 	codec.Int(c, 8, &s.number)
@@ -78,60 +79,60 @@ func (s *keeperState) form(c *codec.Codec) {
 	})
 }
 
-// NewKeeper returns the keeper of a federation, and continues with the state in the store if there is one.
-func NewKeeper(federation Hash, store Store) (*Keeper, error) {
-	k := &Keeper{store: store, state: keeperState{federation: federation}}
-	has, err := store.Has(keeperStateName)
+// NewWatchtower returns the watchtower of a federation, and continues with the state in the store if there is one.
+func NewWatchtower(federation Hash, store Store) (*Watchtower, error) {
+	wt := &Watchtower{store: store, state: watchtowerState{federation: federation}}
+	has, err := store.Has(watchtowerStateName)
 	if err != nil {
 		return nil, err
 	}
 	if !has {
-		return k, nil
+		return wt, nil
 	}
-	data, err := store.Fetch(keeperStateName, math.MaxInt32)
+	data, err := store.Fetch(watchtowerStateName, math.MaxInt32)
 	if err != nil {
 		return nil, err
 	}
-	if err := codec.Parse(data, k.state.form); err != nil {
-		return nil, fmt.Errorf("%s is damaged: %w", keeperStateName, err)
+	if err := codec.Parse(data, wt.state.form); err != nil {
+		return nil, fmt.Errorf("%s is damaged: %w", watchtowerStateName, err)
 	}
-	if k.state.federation != federation {
-		return nil, fmt.Errorf("the store belongs to federation %v", k.state.federation)
+	if wt.state.federation != federation {
+		return nil, fmt.Errorf("the store belongs to federation %v", wt.state.federation)
 	}
-	return k, nil
+	return wt, nil
 }
 
-func (k *Keeper) save(next keeperState) error {
-	if err := k.store.Put(File{keeperStateName, codec.Write(next.form)}); err != nil {
+func (wt *Watchtower) save(next watchtowerState) error {
+	if err := wt.store.Put(File{watchtowerStateName, codec.Write(next.form)}); err != nil {
 		return err
 	}
-	k.state = next
+	wt.state = next
 	return nil
 }
 
 // Latest returns the ID and the height of the adopted statement. Both are zero before the first statement.
-func (k *Keeper) Latest() (Hash, bitcoin.Height) { return k.state.latest, k.state.height }
+func (wt *Watchtower) Latest() (Hash, bitcoin.Height) { return wt.state.latest, wt.state.height }
 
-// Entries returns the entries whose files the keeper needs: those of the adopted statement, and then older entries
+// Entries returns the entries whose files the watchtower needs: those of the adopted statement, and then older entries
 // whose wills may still confirm.
-func (k *Keeper) Entries() []Entry {
-	entries := make([]Entry, len(k.state.kept))
-	for i, e := range k.state.kept {
+func (wt *Watchtower) Entries() []Entry {
+	entries := make([]Entry, len(wt.state.kept))
+	for i, e := range wt.state.kept {
 		entries[i] = e.Entry
 	}
 	return entries
 }
 
 // Missing returns the number of UTXOs in the adopted statement whose will or table the store lacks.
-func (k *Keeper) Missing() (count int, _ error) {
-	for _, e := range k.state.kept {
+func (wt *Watchtower) Missing() (count int, _ error) {
+	for _, e := range wt.state.kept {
 		if e.droppedAt > 0 {
 			continue
 		}
 		// Copy stores a table's index and a will's root file last, so their presence shows that the folder is complete.
-		has, err := k.store.Has(indexName(e.Index))
+		has, err := wt.store.Has(indexName(e.Index))
 		if has && e.Will != (Hash{}) {
-			has, err = k.store.Has(rootName(e.Will))
+			has, err = wt.store.Has(rootName(e.Will))
 		}
 		if err != nil {
 			return 0, err
@@ -143,69 +144,72 @@ func (k *Keeper) Missing() (count int, _ error) {
 	return count, nil
 }
 
-// ErrStale means that a statement is authentic, but older than the statement that the keeper has adopted.
+// ErrStale means that a statement is authentic, but older than the statement that the watchtower has adopted.
 var ErrStale = errors.New("stale statement")
 
-// Refusal returns why the keeper does not adopt a statement. It returns nil for a newer statement, and for the adopted
-// statement itself. The error wraps [ErrStale] for an older statement, and [ErrInvalid] for a contradicting statement.
+// Refusal returns why the watchtower does not adopt a statement. It returns nil for a newer statement, and for the
+// adopted statement itself. The error wraps [ErrStale] for an older statement, and [ErrInvalid] for a
+// contradicting statement.
 //
 // A statement is newer if its key descends from the adopted statement's key, or if it has the same key and a higher
-// number or height. So neither a stale mirror nor former members can make the keeper return to an older statement.
-func (k *Keeper) Refusal(v *Verified) error {
-	s, own := v.Statement, k.state
+// number or height. So neither a stale mirror nor former members can make the watchtower return to an older statement.
+func (wt *Watchtower) Refusal(v *Verified) error {
+	s, own := v.Statement, wt.state
 	switch {
 	case s.Federation != own.federation:
 		return invalidf("the statement is of federation %v", s.Federation)
 	case own.latest == Hash{}, own.latest == s.ID():
 		return nil
 	case s.Signer == own.signer && cmp.Or(cmp.Compare(s.Number, own.number), cmp.Compare(s.Height, own.height)) <= 0:
-		return fmt.Errorf("%w: it has number %d, and the keeper has number %d", ErrStale, s.Number, own.number)
+		return fmt.Errorf("%w: it has number %d, and the watchtower has number %d", ErrStale, s.Number, own.number)
 	case v.Keys.Contains(own.signer):
 		return nil
 	}
-	keys, _, err := fetch(k.store, keyChainName(own.signer), maxKeyChainSize, DecodeKeyChain)
+	keys, _, err := fetch(wt.store, keyChainName(own.signer), maxKeyChainSize, DecodeKeyChain)
 	if err != nil {
 		return err
 	}
 	if keys.Contains(s.Signer) {
 		return fmt.Errorf("%w: it is signed by an earlier key of the federation", ErrStale)
 	}
-	return invalidf("its key chain contradicts the keeper's, so former members have forged one of the two chains")
+	return invalidf("its key chain contradicts the watchtower's, so former members have forged one of the two chains")
 }
 
-// Adopt makes a statement the keeper's latest statement, if it is newer. It stores the statement, its key chain and the
-// file [LatestName]. Any other statement is ignored, and [Keeper.Refusal] gives the reason. Errors come from the store.
-func (k *Keeper) Adopt(v *Verified) (adopted bool, _ error) {
-	s, old := v.Statement, k.state
-	if isNewer := s.ID() != old.latest && k.Refusal(v) == nil; !isNewer {
+// Adopt makes a statement the watchtower's latest statement, if it is newer. It stores the statement, its key chain and
+// the file [LatestName]. Any other statement is ignored, and [Watchtower.Refusal] gives the reason. Errors come from
+// the store.
+func (wt *Watchtower) Adopt(v *Verified) (adopted bool, _ error) {
+	s, old := v.Statement, wt.state
+	if isNewer := s.ID() != old.latest && wt.Refusal(v) == nil; !isNewer {
 		return false, nil
 	}
 	files := s.Files()
 	statement, pointer := files[0], files[1]
 	for _, file := range []File{v.Keys.File(), statement} {
-		if err := k.putOnce(file); err != nil {
+		if err := wt.putOnce(file); err != nil {
 			return false, err
 		}
 	}
-	// Write the published files before the keeper's state. After a crash in between, the statement is adopted again.
-	if err := k.store.Put(pointer); err != nil {
+	// Write the published files before the watchtower's state. After a crash in between, the statement is
+	// adopted again.
+	if err := wt.store.Put(pointer); err != nil {
 		return false, err
 	}
-	next := keeperState{old.federation, s.ID(), old.latest, s.Signer, s.Number, s.Height, merge(old.kept, s)}
-	if err := k.save(next); err != nil {
+	next := watchtowerState{old.federation, s.ID(), old.latest, s.Signer, s.Number, s.Height, merge(old.kept, s)}
+	if err := wt.save(next); err != nil {
 		return false, err
 	}
 	if old.previous == (Hash{}) {
 		return true, nil
 	}
-	return true, k.store.Remove(StatementName(old.previous))
+	return true, wt.store.Remove(StatementName(old.previous))
 }
 
-func (k *Keeper) putOnce(file File) error {
-	if has, err := k.store.Has(file.Name); has || err != nil {
+func (wt *Watchtower) putOnce(file File) error {
+	if has, err := wt.store.Has(file.Name); has || err != nil {
 		return err
 	}
-	return k.store.Put(file)
+	return wt.store.Put(file)
 }
 
 // merge returns the entries of a statement that have files, followed by the old entries that it does not repeat.
@@ -247,14 +251,14 @@ func (e Entry) continues(earlier Entry) bool {
 // Due does not start a will that a correction has superseded, but it completes such a will if somebody else has
 // broadcast its first transaction. An error with one will does not affect the other wills, so broadcast the
 // transactions even if there is an error.
-func (k *Keeper) Due(node Node, tip bitcoin.Height, rate bitcoin.SatPerKWU) ([]*wire.MsgTx, error) {
+func (wt *Watchtower) Due(node Node, tip bitcoin.Height, rate bitcoin.SatPerKWU) ([]*wire.MsgTx, error) {
 	var due []*wire.MsgTx
 	var failures []error
 	// If a correction leaves the value of each page unchanged, both wills have the same trunk transaction. Its outputs
 	// are then paid according to the newest will.
 	handled := make(map[wire.OutPoint]bool)
-	for _, e := range k.state.kept {
-		failures = append(failures, k.eachUnspent(node, tip, e, func(ref partRef, p *part, out *Unspent) {
+	for _, e := range wt.state.kept {
+		failures = append(failures, wt.eachUnspent(node, tip, e, func(ref partRef, p *part, out *Unspent) {
 			if handled[ref.spends] || e.superseded && ref.spends == e.OutPoint {
 				return
 			}
@@ -281,12 +285,14 @@ func chooseOpen(ref partRef, p *part, confirmations uint32, rate bitcoin.SatPerK
 }
 
 // eachUnspent calls visit for each part of an entry's will whose input the node shows as unspent.
-func (k *Keeper) eachUnspent(node Node, tip bitcoin.Height, e keptEntry, visit func(partRef, *part, *Unspent)) error {
+func (wt *Watchtower) eachUnspent(
+	node Node, tip bitcoin.Height, e keptEntry, visit func(partRef, *part, *Unspent),
+) error {
 	if e.Will == (Hash{}) {
 		return nil
 	}
 	root := e.rootRef()
-	if has, err := k.store.Has(root.name); !has {
+	if has, err := wt.store.Has(root.name); !has {
 		return err // Copy reports a will that is missing.
 	}
 	// Nearly every UTXO is spent by a payday long before its will's time lock ends. The will's other outputs then need
@@ -298,7 +304,7 @@ func (k *Keeper) eachUnspent(node Node, tip bitcoin.Height, e keptEntry, visit f
 		if err != nil || out == nil && ref.maxLevel == 0 {
 			return err
 		}
-		p, _, err := fetch(k.store, ref.name, maxPartSize, ref.decode)
+		p, _, err := fetch(wt.store, ref.name, maxPartSize, ref.decode)
 		if err != nil {
 			return err
 		}
@@ -321,20 +327,20 @@ func (k *Keeper) eachUnspent(node Node, tip bitcoin.Height, e keptEntry, visit f
 
 // Prune deletes the wills and tables that are no longer needed. It deletes an entry only if a statement has dropped it,
 // and for 100 blocks after that statement the node has reported neither the UTXO nor any page of its will as unspent.
-// So neither a false statement alone nor a lagging node alone can make the keeper delete a needed will.
-func (k *Keeper) Prune(node Node, tip bitcoin.Height) error {
-	next := k.state
+// So neither a false statement alone nor a lagging node alone can make the watchtower delete a needed will.
+func (wt *Watchtower) Prune(node Node, tip bitcoin.Height) error {
+	next := wt.state
 	next.kept = nil
 	var expired []Entry
 	changed := false
-	for _, e := range k.state.kept {
+	for _, e := range wt.state.kept {
 		if e.droppedAt > 0 {
 			out, err := node.Output(e.OutPoint)
 			if err != nil {
 				return err
 			}
 			live := out != nil
-			if err := k.eachUnspent(node, tip, e, func(partRef, *part, *Unspent) { live = true }); err != nil {
+			if err := wt.eachUnspent(node, tip, e, func(partRef, *part, *Unspent) { live = true }); err != nil {
 				return err
 			}
 			before := e.goneAt
@@ -356,17 +362,17 @@ func (k *Keeper) Prune(node Node, tip bitcoin.Height) error {
 	}
 	// Write the state before deleting files. A crash may then leave unused files behind, but never an incomplete will
 	// that the state still lists.
-	if err := k.save(next); err != nil {
+	if err := wt.save(next); err != nil {
 		return err
 	}
-	return k.removeFiles(expired)
+	return wt.removeFiles(expired)
 }
 
 // removeFiles deletes the folders of entries, except those that a kept entry shares.
-func (k *Keeper) removeFiles(entries []Entry) error {
+func (wt *Watchtower) removeFiles(entries []Entry) error {
 	folders := func(e Entry) []string { return []string{TableFolder(e.Index), WillFolder(e.Will)} }
 	needed := make(map[string]bool)
-	for _, e := range k.state.kept {
+	for _, e := range wt.state.kept {
 		for _, folder := range folders(e.Entry) {
 			needed[folder] = true
 		}
@@ -374,7 +380,7 @@ func (k *Keeper) removeFiles(entries []Entry) error {
 	var failures []error
 	for _, e := range entries {
 		for _, folder := range slices.DeleteFunc(folders(e), func(folder string) bool { return needed[folder] }) {
-			failures = append(failures, k.store.Remove(folder))
+			failures = append(failures, wt.store.Remove(folder))
 		}
 	}
 	return errors.Join(failures...)

@@ -1,4 +1,4 @@
-package keeper
+package watchtower
 
 import (
 	"context"
@@ -17,25 +17,25 @@ import (
 //
 // It does nothing while the node is syncing, because the node's UTXO set and fee estimates are then out of date. If the
 // node rejects a transaction, Send continues with the other transactions and returns the rejection.
-func (k *Keeper) Send(ctx context.Context) error {
-	height, rate, err := k.readNode(ctx)
+func (wt *Watchtower) Send(ctx context.Context) error {
+	height, rate, err := wt.readNode(ctx)
 	if err != nil {
-		k.record(ctx, &k.status.Node, err)
+		wt.record(ctx, &wt.status.Node, err)
 		return err
 	}
-	k.record(ctx, &k.status.Relay, probeRelay(ctx, k.config.Backend))
-	due, err := k.dueAndPrune(ctx, height, rate)
-	err = errors.Join(err, k.submit(ctx, due))
-	k.record(ctx, &k.status.Node, err)
-	k.statusMu.Lock()
-	defer k.statusMu.Unlock()
-	k.status.NodeHeight = height
+	wt.record(ctx, &wt.status.Relay, probeRelay(ctx, wt.config.Backend))
+	due, err := wt.dueAndPrune(ctx, height, rate)
+	err = errors.Join(err, wt.submit(ctx, due))
+	wt.record(ctx, &wt.status.Node, err)
+	wt.statusMu.Lock()
+	defer wt.statusMu.Unlock()
+	wt.status.NodeHeight = height
 	return err
 }
 
 // readNode returns the node's height and fee estimate, if the node is ready and on the federation's network.
-func (k *Keeper) readNode(ctx context.Context) (bitcoin.Height, bitcoin.SatPerKWU, error) {
-	backend := k.config.Backend
+func (wt *Watchtower) readNode(ctx context.Context) (bitcoin.Height, bitcoin.SatPerKWU, error) {
+	backend := wt.config.Backend
 	if err := backend.Ready(ctx); err != nil {
 		return 0, 0, err
 	}
@@ -43,9 +43,9 @@ func (k *Keeper) readNode(ctx context.Context) (bitcoin.Height, bitcoin.SatPerKW
 	if err != nil {
 		return 0, 0, err
 	}
-	k.mu.Lock()
-	network := k.network
-	k.mu.Unlock()
+	wt.mu.Lock()
+	network := wt.network
+	wt.mu.Unlock()
 	if network.Valid() && genesis != *network.Params().GenesisHash {
 		return 0, 0, fmt.Errorf("the node is not on %v, which is the federation's network", network)
 	}
@@ -57,12 +57,14 @@ func (k *Keeper) readNode(ctx context.Context) (bitcoin.Height, bitcoin.SatPerKW
 	return bitcoin.Height(tip.Height), rate, err
 }
 
-func (k *Keeper) dueAndPrune(ctx context.Context, tip bitcoin.Height, rate bitcoin.SatPerKWU) ([]*wire.MsgTx, error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	node := Node(ctx, k.config.Backend)
-	due, err := k.logic.Due(node, tip, max(rate, k.config.MinFeeRate))
-	return due, errors.Join(err, k.logic.Prune(node, tip))
+func (wt *Watchtower) dueAndPrune(
+	ctx context.Context, tip bitcoin.Height, rate bitcoin.SatPerKWU,
+) ([]*wire.MsgTx, error) {
+	wt.mu.Lock()
+	defer wt.mu.Unlock()
+	node := Node(ctx, wt.config.Backend)
+	due, err := wt.logic.Due(node, tip, max(rate, wt.config.MinFeeRate))
+	return due, errors.Join(err, wt.logic.Prune(node, tip))
 }
 
 // probeRelay returns an error if the node's policy refuses the form of a will: version 3, with a pay-to-anchor output.
@@ -86,15 +88,15 @@ func probeRelay(ctx context.Context, backend chain.Backend) error {
 	return nil
 }
 
-func (k *Keeper) submit(ctx context.Context, txs []*wire.MsgTx) error {
+func (wt *Watchtower) submit(ctx context.Context, txs []*wire.MsgTx) error {
 	var first error
 	failures := 0
 	for _, tx := range txs {
-		err := k.config.Backend.Submit(ctx, tx)
+		err := wt.config.Backend.Submit(ctx, tx)
 		rejected, _ := errors.AsType[*chain.RejectedError](err)
 		switch {
 		case err == nil:
-			k.config.Log.Info("sent a transaction of a will", "txid", tx.TxHash())
+			wt.config.Log.Info("sent a transaction of a will", "txid", tx.TxHash())
 		case rejected != nil && rejected.Kind == chain.RejectConflict:
 			// The mempool holds a conflicting transaction that this one cannot replace, such as a payday or the same
 			// payment with a higher fee.

@@ -1,4 +1,4 @@
-package keeper_test
+package watchtower_test
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 )
 
 // A miner checks its balance with nothing but the federation's ID.
@@ -17,7 +17,7 @@ func ExampleHTTPMirror() {
 
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	mirror := keeper.HTTPMirror(ctx, nil, &url.URL{Scheme: "https", Host: "pool.example.org"})
+	mirror := watchtower.HTTPMirror(ctx, nil, &url.URL{Scheme: "https", Host: "pool.example.org"})
 	report, err := pool.Check(mirror, pool.Query{Federation: federation, Miner: "bc1q..."})
 	if err != nil {
 		log.Print(err)
@@ -28,11 +28,11 @@ func ExampleHTTPMirror() {
 	fmt.Println("owners unknown:", report.Unknown, "problems:", report.Err())
 }
 
-// A monitor reports why miners cannot rely on a keeper. This keeper's mirror still responds, but has delivered no new
-// statement for 500 blocks.
+// A monitor reports why miners cannot rely on a watchtower. This watchtower's mirror still responds, but has delivered
+// no new statement for 500 blocks.
 func ExampleStatus_Problems() {
-	// A real status comes from Keeper.Status.
-	status := keeper.Status{Statement: pool.Hash{1}, Height: 900_000, NodeHeight: 900_500, Mirrors: []error{nil}}
+	// A real status comes from Watchtower.Status.
+	status := watchtower.Status{Statement: pool.Hash{1}, Height: 900_000, NodeHeight: 900_500, Mirrors: []error{nil}}
 	for _, problem := range status.Problems() {
 		fmt.Println(problem)
 	}

@@ -24,17 +24,17 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/test/e2e"
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// publishDelay is the time that daemons on regtest give keepers to copy a last will.
+// publishDelay is the time that daemons on regtest give watchtowers to copy a last will.
 const publishDelay = 10 * time.Second
 
-var keeperSeed = flag.Uint64("seed", 0, "the seed of the moment at which the members die; 0 is a random seed")
+var watchtowerSeed = flag.Uint64("seed", 0, "the seed of the moment at which the members die; 0 is a random seed")
 
 // The pool of the drill. A large miner is paid by the first payday. A small miner's balance is not worth its fee, and
 // waits in the carry. Both are payable, so wills must pay both. The weights add up to the 50 BTC of a reward.
@@ -47,8 +47,8 @@ const (
 	restShare               = 50*100_000_000 - largeMiners*largeShare - smallMiners*smallShare - dustShare
 )
 
-// A keeperDrill is a pool of daemons, with one keeper that has a Bitcoin node.
-type keeperDrill struct {
+// A watchtowerDrill is a pool of daemons, with one watchtower that has a Bitcoin node.
+type watchtowerDrill struct {
 	*market
 	members *daemons.Federation
 	id      pool.Hash
@@ -65,12 +65,12 @@ type keeperDrill struct {
 	rewards   int
 }
 
-// TestOneKeeperPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold checks invariant I10 with real processes and a
-// pruned bitcoind without a wallet. The seed chooses a step of the pool's work, and the time within it.
-func TestOneKeeperPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *testing.T) {
+// TestOneWatchtowerPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold checks invariant I10 with real processes and
+// a pruned bitcoind without a wallet. The seed chooses a step of the pool's work, and the time within it.
+func TestOneWatchtowerPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *testing.T) {
 	level.Need(t, level.CI)
-	d := newKeeperDrill(t)
-	seed := *keeperSeed
+	d := newWatchtowerDrill(t)
+	seed := *watchtowerSeed
 	if seed == 0 {
 		seed = rand.Uint64()
 	}
@@ -78,20 +78,20 @@ func TestOneKeeperPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *test
 
 	d.findBlock()
 	d.awaitWills(1)
-	// Once every member serves the first will, a healthy keeper has it, whichever member it has copied from.
+	// Once every member serves the first will, a healthy watchtower has it, whichever member it has copied from.
 	for i, m := range d.members.Members {
 		d.awaitBalance(m, d.mirrors[i])
 	}
 	firstURL, secondURL := "http://"+kit.FreeAddress(t), "http://"+kit.FreeAddress(t)
-	first := d.startKeeper("first", firstURL, d.node.Addr, 200*time.Millisecond, append(d.mirrors, secondURL))
+	first := d.startWatchtower("first", firstURL, d.node.Addr, 200*time.Millisecond, append(d.mirrors, secondURL))
 	d.awaitHealth(firstURL, `"problems":[]`)
 
 	diedAt := d.killAtMoment(seed)
 	d.raiseFees()
 	risenAt := d.height()
 
-	// The second keeper starts only now. It has no node, so the first keeper alone pays.
-	second := d.startKeeper("second", secondURL, "127.0.0.1:1", time.Second, append(d.mirrors, firstURL))
+	// The second watchtower starts only now. It has no node, so the first watchtower alone pays.
+	second := d.startWatchtower("second", secondURL, "127.0.0.1:1", time.Second, append(d.mirrors, firstURL))
 	shown := d.awaitBalance(second, secondURL)
 
 	// All pages exist soon after the last will has opened. Then each of their rungs gets its turn.
@@ -104,8 +104,8 @@ func TestOneKeeperPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *test
 		t.Error("the node has refused no cheap rung, so the fees have not risen")
 	}
 
-	// A reward may be lost only if its will was younger than the time that members give keepers to copy a will.
-	owed := 1 // the keeper was healthy with the first reward's will
+	// A reward may be lost only if its will was younger than the time that members give watchtowers to copy a will.
+	owed := 1 // the watchtower was healthy with the first reward's will
 	if len(d.published) == 2 && diedAt.Sub(d.published[1]) >= publishDelay {
 		owed = 2
 	}
@@ -114,13 +114,13 @@ func TestOneKeeperPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *test
 	first.Kill()
 	d.awaitBalance(second, secondURL)
 	if page, err := httpGet(t.Context(), secondURL); err != nil || !strings.Contains(page, "js/miner.js") {
-		t.Errorf("the last keeper answers %q, %v; want the page for miners", page, err)
+		t.Errorf("the last watchtower answers %q, %v; want the page for miners", page, err)
 	}
 }
 
-// newKeeperDrill founds a pool of four daemons, and waits for its address.
-func newKeeperDrill(t *testing.T) *keeperDrill {
-	d := &keeperDrill{market: newMarket(t, "-prune=550", "-disablewallet"), shares: make(map[string]bitcoin.Sat)}
+// newWatchtowerDrill founds a pool of four daemons, and waits for its address.
+func newWatchtowerDrill(t *testing.T) *watchtowerDrill {
+	d := &watchtowerDrill{market: newMarket(t, "-prune=550", "-disablewallet"), shares: make(map[string]bitcoin.Sat)}
 	d.members = &daemons.Federation{T: t, Node: d.node}
 	d.mine(1, freeScript)
 
@@ -169,22 +169,22 @@ func newKeeperDrill(t *testing.T) *keeperDrill {
 
 func minerScript(i int) []byte { return witnessScript(fmt.Append(nil, "miner ", i)) }
 
-func (d *keeperDrill) mine(blocks int, payTo []byte) {
+func (d *watchtowerDrill) mine(blocks int, payTo []byte) {
 	d.t.Helper()
 	if _, err := d.Mine(blocks, payTo); err != nil {
 		d.t.Fatalf("mine %d blocks: %v", blocks, err)
 	}
 }
 
-func (d *keeperDrill) findBlock() {
+func (d *watchtowerDrill) findBlock() {
 	d.mine(1, d.script)
 	d.rewards++
 }
 
 // awaitEntries waits until the first member's statement has a number of entries that match.
-func (d *keeperDrill) awaitEntries(what string, count int, match func(pool.Entry) bool) {
+func (d *watchtowerDrill) awaitEntries(what string, count int, match func(pool.Entry) bool) {
 	d.t.Helper()
-	folder := keeper.Folder(filepath.Join(d.members.Members[0].Dir, "public"))
+	folder := watchtower.Folder(filepath.Join(d.members.Members[0].Dir, "public"))
 	kit.Eventually(d.t, fmt.Sprintf("the statement lists %d %s", count, what), func(context.Context) error {
 		report, err := pool.Check(folder, pool.Query{Federation: d.id})
 		if err != nil {
@@ -198,13 +198,13 @@ func (d *keeperDrill) awaitEntries(what string, count int, match func(pool.Entry
 	})
 }
 
-func (d *keeperDrill) awaitWills(rewards int) {
+func (d *watchtowerDrill) awaitWills(rewards int) {
 	d.t.Helper()
 	d.awaitEntries("rewards with a will", rewards, func(e pool.Entry) bool { return e.Will != pool.Hash{} })
 	d.published = append(d.published, time.Now())
 }
 
-func (d *keeperDrill) awaitMempool(count int) {
+func (d *watchtowerDrill) awaitMempool(count int) {
 	d.t.Helper()
 	kit.Eventually(d.t, fmt.Sprintf("the mempool has %d transactions", count), func(context.Context) error {
 		var txids []string
@@ -217,7 +217,7 @@ func (d *keeperDrill) awaitMempool(count int) {
 
 // killAtMoment takes a second reward and the first payday through their steps, and kills all members within the step
 // that the seed chooses. It returns the time of their death.
-func (d *keeperDrill) killAtMoment(seed uint64) time.Time {
+func (d *watchtowerDrill) killAtMoment(seed uint64) time.Time {
 	isPage := func(e pool.Entry) bool { return e.State == pool.Page }
 	mineOne := func() { d.mine(1, freeScript) }
 	steps := []struct {
@@ -229,7 +229,7 @@ func (d *keeperDrill) killAtMoment(seed uint64) time.Time {
 			func() { d.mine(9, freeScript); d.findBlock() }, func() { d.awaitWills(2) }},
 		{"the first reward matures, and a payday is decided", 3 * time.Second,
 			func() { d.mine(coinbaseMaturity-10, freeScript) }, func() { d.awaitEntries("pages", 2, isPage) }},
-		{"the fan-out waits for keepers, and is signed", publishDelay + 2*time.Second,
+		{"the fan-out waits for watchtowers, and is signed", publishDelay + 2*time.Second,
 			func() {}, func() { d.awaitMempool(1) }},
 		{"the fan-out confirms, and the pages are signed", 2 * time.Second, mineOne, func() { d.awaitMempool(2) }},
 		{"the pages confirm", 2 * time.Second, mineOne, nil},
@@ -256,7 +256,7 @@ func (d *keeperDrill) killAtMoment(seed uint64) time.Time {
 
 // raiseFees fills the mempool with third-party transactions at ten times the members' fee rate. That evicts the
 // members' transactions, and afterwards neither the mempool nor a block accepts a cheaper transaction.
-func (d *keeperDrill) raiseFees() {
+func (d *watchtowerDrill) raiseFees() {
 	const count, value, tenfold = 200, 10_000_000, 10
 	var hash string
 	d.call(&hash, "getblockhash", 1)
@@ -273,18 +273,20 @@ func (d *keeperDrill) raiseFees() {
 	d.t.Logf("the mempool now requires %d sat/vB", d.spikeFees(tenfold))
 }
 
-func (d *keeperDrill) startKeeper(name, url, node string, interval time.Duration, mirrors []string) *daemons.Member {
-	k := e2e.NewProcess(d.t, name)
+func (d *watchtowerDrill) startWatchtower(
+	name, url, node string, interval time.Duration, mirrors []string,
+) *daemons.Member {
+	wt := e2e.NewProcess(d.t, name)
 	args := []string{
-		"pool", "keep", k.Dir, "--federation", d.id.String(), "--known-address", addressOf(d.script),
+		"pool", "watchtower", wt.Dir, "--federation", d.id.String(), "--known-address", addressOf(d.script),
 		"--network", "regtest", "--listen", strings.TrimPrefix(url, "http://"), "--interval", interval.String(),
 		"--chain-url", "http://" + node, "--chain-user", kit.RPCUser, "--chain-password-file", d.node.PasswordFile(),
 	}
 	for _, mirror := range mirrors {
 		args = append(args, "--mirror", mirror)
 	}
-	k.Launch(k.Command(args...))
-	return k
+	wt.Launch(wt.Command(args...))
+	return wt
 }
 
 func httpGet(ctx context.Context, url string) (string, error) {
@@ -297,10 +299,10 @@ func httpGet(ctx context.Context, url string) (string, error) {
 	return string(body), err
 }
 
-// awaitHealth waits until a keeper's /health contains a text.
-func (d *keeperDrill) awaitHealth(url, want string) {
+// awaitHealth waits until a watchtower's /health contains a text.
+func (d *watchtowerDrill) awaitHealth(url, want string) {
 	d.t.Helper()
-	kit.Eventually(d.t, "the keeper's health has "+want, func(ctx context.Context) error {
+	kit.Eventually(d.t, "the watchtower's health has "+want, func(ctx context.Context) error {
 		health, err := httpGet(ctx, url+"/health")
 		if err == nil && !strings.Contains(health, want) {
 			err = errors.New(health)
@@ -312,19 +314,20 @@ func (d *keeperDrill) awaitHealth(url, want string) {
 // awaitBalance waits until a small miner can verify at a mirror that wills cover its part of the first reward. It
 // returns the number of rewards that they cover.
 //
-// A keeper may lack the files that were published just before the members died. The command then says so, and fails.
-func (d *keeperDrill) awaitBalance(k *daemons.Member, url string) (covered int) {
+// A watchtower may lack the files that were published just before the members died. The command then says so,
+// and fails.
+func (d *watchtowerDrill) awaitBalance(wt *daemons.Member, url string) (covered int) {
 	d.t.Helper()
 	miner := addressOf(minerScript(largeMiners))
 	kit.Eventually(d.t, "a miner verifies its balance at "+url, func(ctx context.Context) error {
-		report, err := pool.Check(must(keeper.OpenMirror(ctx, url)), pool.Query{Federation: d.id, Miner: miner})
+		report, err := pool.Check(must(watchtower.OpenMirror(ctx, url)), pool.Query{Federation: d.id, Miner: miner})
 		if err != nil {
 			return err
 		}
 		if covered = int((balanceOf(report) - report.Uncovered) / smallShare); covered == 0 {
 			return errors.Join(errors.New("no will covers it"), report.Err())
 		}
-		output, err := k.Try("verify", "balance", miner, "--mirror", url, "--federation", d.id.String())
+		output, err := wt.Try("verify", "balance", miner, "--mirror", url, "--federation", d.id.String())
 		if !strings.Contains(output, "passed") || err != nil && report.Err() == nil {
 			return errors.Join(fmt.Errorf("verify balance prints:\n%s", output), err)
 		}
@@ -335,7 +338,7 @@ func (d *keeperDrill) awaitBalance(k *daemons.Member, url string) (covered int) 
 
 // wantPaidOnce checks that the blocks pay each payable miner once for each of the same rewards, and at least for this
 // number of rewards. A payment may lack 30 % for fees.
-func (d *keeperDrill) wantPaidOnce(least int) {
+func (d *watchtowerDrill) wantPaidOnce(least int) {
 	d.t.Helper()
 	payments := make(map[string][]bitcoin.Sat)
 	for height := range d.height() {

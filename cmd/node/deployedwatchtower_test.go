@@ -29,7 +29,7 @@ func readDeployed(t *testing.T, name string) string {
 }
 
 // The unit's command runs with the flags of the guide, without a home folder and without a Bitcoin node.
-func TestKeepersUnitKeepsItsWillsAcrossACrashWhenNoMirrorIsLeft(t *testing.T) {
+func TestWatchtowersUnitKeepsItsWillsAcrossACrashWhenNoMirrorIsLeft(t *testing.T) {
 	t.Parallel()
 	f := pooltest.New(t)
 	f.Publish(f.Add(f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000}), pool.Carry))
@@ -45,17 +45,17 @@ func TestKeepersUnitKeepsItsWillsAcrossACrashWhenNoMirrorIsLeft(t *testing.T) {
 	d.env = []string{"NOTIFY_SOCKET=" + notify, "GOCOVERDIR=" + d.root}
 	d.check(os.WriteFile(filepath.Join(d.root, "password"), []byte("secret\n"), 0o600))
 
-	unit, guide := readDeployed(t, "deploy/frostfed-keeper.service"), readDeployed(t, "docs/run/pools.md")
+	unit, guide := readDeployed(t, "deploy/frostfed-watchtower.service"), readDeployed(t, "docs/run/pools.md")
 	command := regexp.MustCompile(`(?m)^ExecStart=/usr/bin/frostfed (.*)$`).FindStringSubmatch(unit)
-	flags := regexp.MustCompile(`KEEPER_FLAGS="([^"]*)"`).FindStringSubmatch(guide)
+	flags := regexp.MustCompile(`FLAGS="([^"]*)"`).FindStringSubmatch(guide)
 	if command == nil || flags == nil {
 		t.Fatalf("the unit's command is %q and the guide's flags are %q, want both", command, flags)
 	}
 	args := strings.Fields(strings.NewReplacer(
-		"/var/lib/frostfed-keeper", filepath.Join(d.root, "state"), "%d", d.root,
+		"/var/lib/frostfed-watchtower", filepath.Join(d.root, "state"), "%d", d.root,
 		"ID", f.ID.String(), "ADDRESS", f.Key.Address(), "https://alice.example", member.URL,
-		"https://keeper.example", "http://127.0.0.1:1", "127.0.0.1:9483", listen,
-	).Replace(strings.Replace(command[1], "$KEEPER_FLAGS", flags[1], 1)))
+		"https://watchtower.example", "http://127.0.0.1:1", "127.0.0.1:9483", listen,
+	).Replace(strings.Replace(command[1], "$FLAGS", flags[1], 1)))
 	args = append(args, "--network", "regtest", "--chain-url", "http://127.0.0.1:1")
 	start := func() *kit.Process {
 		p := d.start(d.command("frostfed", args...))
@@ -75,20 +75,21 @@ func TestKeepersUnitKeepsItsWillsAcrossACrashWhenNoMirrorIsLeft(t *testing.T) {
 	d.stop(p)
 }
 
-func TestKeepersUnitIsPackagedAndAsConfinedAsTheMembers(t *testing.T) {
+func TestWatchtowersUnitIsPackagedAndAsConfinedAsTheMembers(t *testing.T) {
 	_, confinement, _ := strings.Cut(readDeployed(t, "deploy/frostfed.service"), "\nCapabilityBoundingSet=\n")
 	want := append(regexp.MustCompile(`(?m)^\w+=.*$`).FindAllString(confinement, -1), "CapabilityBoundingSet=")
 	if len(want) < 20 {
 		t.Fatalf("found only these settings in the member's unit: %q", want)
 	}
-	lines := strings.Split(readDeployed(t, "deploy/frostfed-keeper.service"), "\n")
+	lines := strings.Split(readDeployed(t, "deploy/frostfed-watchtower.service"), "\n")
 	for _, setting := range want {
-		// A keeper does not list the addresses of its machine.
+		// A watchtower does not list the addresses of its machine.
 		if setting = strings.TrimSuffix(setting, " AF_NETLINK"); !slices.Contains(lines, setting) {
-			t.Errorf("the keeper's unit lacks %s", setting)
+			t.Errorf("the watchtower's unit lacks %s", setting)
 		}
 	}
-	if !strings.Contains(readDeployed(t, "deploy/nfpm.yaml"), "dst: /usr/lib/systemd/system/frostfed-keeper.service") {
-		t.Error("the Debian package lacks the keeper's unit")
+	packaged := readDeployed(t, "deploy/nfpm.yaml")
+	if !strings.Contains(packaged, "dst: /usr/lib/systemd/system/frostfed-watchtower.service") {
+		t.Error("the Debian package lacks the watchtower's unit")
 	}
 }

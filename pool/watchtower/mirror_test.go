@@ -1,4 +1,4 @@
-package keeper_test
+package watchtower_test
 
 import (
 	"bytes"
@@ -13,7 +13,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
@@ -23,20 +23,22 @@ func addCarry(f *pooltest.Federation) pool.Entry {
 	return f.Add(f.UTXO(map[string]bitcoin.Sat{ann: 1_000_000}), pool.Carry)
 }
 
-// newKeeper returns a keeper with an empty folder. Its node is at height 500, and has none of the pool's UTXOs.
-func newKeeper(t *testing.T, f *pooltest.Federation, mirrors ...http.Handler) (*keeper.Keeper, keeper.Config) {
-	config := keeper.Config{
-		Federation: f.ID, Folder: keeper.Folder(t.TempDir()), Backend: &fakeNode{network: bitcoin.Regtest},
+// newWatchtower returns a watchtower with an empty folder. Its node is at height 500, and has none of the pool's UTXOs.
+func newWatchtower(
+	t *testing.T, f *pooltest.Federation, mirrors ...http.Handler,
+) (*watchtower.Watchtower, watchtower.Config) {
+	config := watchtower.Config{
+		Federation: f.ID, Folder: watchtower.Folder(t.TempDir()), Backend: &fakeNode{network: bitcoin.Regtest},
 	}
 	for _, mirror := range mirrors {
 		config.Mirrors = append(config.Mirrors, serve(t, mirror))
 	}
-	return must(keeper.New(config)), config
+	return must(watchtower.New(config)), config
 }
 
-func mustSync(t *testing.T, k *keeper.Keeper) {
+func mustSync(t *testing.T, wt *watchtower.Watchtower) {
 	t.Helper()
-	if err := k.Sync(t.Context()); err != nil {
+	if err := wt.Sync(t.Context()); err != nil {
 		t.Fatalf("Sync with an honest mirror: %v", err)
 	}
 }
@@ -45,7 +47,7 @@ func mustSync(t *testing.T, k *keeper.Keeper) {
 func snapshot(t *testing.T, f *pooltest.Federation) *pooltest.Federation {
 	t.Helper()
 	other := *f
-	other.Folder = keeper.Folder(t.TempDir())
+	other.Folder = watchtower.Folder(t.TempDir())
 	other.Chain.Certificates = slices.Clone(f.Chain.Certificates)
 	if err := os.CopyFS(string(other.Folder), os.DirFS(string(f.Folder))); err != nil {
 		t.Fatal(err)
@@ -54,7 +56,7 @@ func snapshot(t *testing.T, f *pooltest.Federation) *pooltest.Federation {
 }
 
 // changing serves a folder, but changes the files whose names contain a text.
-func changing(folder keeper.Folder, text string, change func([]byte) []byte) http.Handler {
+func changing(folder watchtower.Folder, text string, change func([]byte) []byte) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		data, err := folder.Fetch(r.URL.Path[1:], 1<<20)
 		if err != nil || !strings.Contains(r.URL.Path, text) {
@@ -66,7 +68,7 @@ func changing(folder keeper.Folder, text string, change func([]byte) []byte) htt
 }
 
 // publicFiles returns the names of the files that a folder serves.
-func publicFiles(t *testing.T, folder keeper.Folder) (names []string) {
+func publicFiles(t *testing.T, folder watchtower.Folder) (names []string) {
 	t.Helper()
 	err := fs.WalkDir(os.DirFS(string(folder)), ".", func(name string, _ fs.DirEntry, err error) error {
 		if pool.IsPublicName(name) {
@@ -109,18 +111,18 @@ func TestBadWillsAndStatementsAreRefusedWithTheReasonAndNotStored(t *testing.T) 
 		{"a padded will", "/root-0", pad, "more than 65536 bytes"},
 		{"a forged table", "/index", flip, "not the index that the statement names"},
 	} {
-		k, config := newKeeper(t, f, changing(f.Folder, c.file, c.change))
-		err := k.Sync(t.Context())
+		wt, config := newWatchtower(t, f, changing(f.Folder, c.file, c.change))
+		err := wt.Sync(t.Context())
 		if !errors.Is(err, pool.ErrInvalid) || !strings.Contains(err.Error(), c.reason) ||
 			!strings.Contains(err.Error(), c.file) {
 			t.Errorf("%s: Sync = %v, want ErrInvalid with %q and %q", c.what, err, c.file, c.reason)
 		}
 		for _, name := range publicFiles(t, config.Folder) {
 			if !bytes.Equal(must(config.Folder.Fetch(name, 1<<20)), must(f.Folder.Fetch(name, 1<<20))) {
-				t.Errorf("%s: the keeper has stored a false %s", c.what, name)
+				t.Errorf("%s: the watchtower has stored a false %s", c.what, name)
 			}
 		}
-		if status := k.Status(); status.Statement != (pool.Hash{}) && status.Missing != 1 {
+		if status := wt.Status(); status.Statement != (pool.Hash{}) && status.Missing != 1 {
 			t.Errorf("%s: the status counts %d UTXOs with missing files, want 1", c.what, status.Missing)
 		}
 	}
@@ -138,70 +140,70 @@ func TestStaleAndForkedMirrorsAreNamedAndChangeNothing(t *testing.T) {
 	earlierNumber := snapshot(t, f)
 	f.Publish(first, addCarry(f))
 
-	k, config := newKeeper(t, f, f.Folder)
-	mustSync(t, k)
+	wt, config := newWatchtower(t, f, f.Folder)
+	mustSync(t, wt)
 	want := publicFiles(t, config.Folder)
 	config.Mirrors = []string{serve(t, earlierNumber.Folder), serve(t, earlierKey.Folder), serve(t, forked.Folder)}
-	k = must(keeper.New(config))
+	wt = must(watchtower.New(config))
 	for range 2 { // The second poll knows the statements already.
-		_ = k.Sync(t.Context()) // The status has each mirror's error.
+		_ = wt.Sync(t.Context()) // The status has each mirror's error.
 		for i, kind := range []error{pool.ErrStale, pool.ErrStale, pool.ErrInvalid} {
-			if err := k.Status().Mirrors[i]; !errors.Is(err, kind) {
+			if err := wt.Status().Mirrors[i]; !errors.Is(err, kind) {
 				t.Errorf("mirror %d has the status %v, want %v", i, err, kind)
 			}
 		}
 	}
 	if got := publicFiles(t, config.Folder); !slices.Equal(got, want) {
-		t.Errorf("the keeper's files have changed from %q to %q", want, got)
+		t.Errorf("the watchtower's files have changed from %q to %q", want, got)
 	}
 
-	// A new keeper cannot tell the two chains apart, unless it knows a recent key.
-	config.Folder, config.KnownKey = keeper.Folder(t.TempDir()), f.Key.Public()
+	// A new watchtower cannot tell the two chains apart, unless it knows a recent key.
+	config.Folder, config.KnownKey = watchtower.Folder(t.TempDir()), f.Key.Public()
 	config.Mirrors = config.Mirrors[2:]
-	err := must(keeper.New(config)).Sync(t.Context())
+	err := must(watchtower.New(config)).Sync(t.Context())
 	if got := publicFiles(t, config.Folder); !errors.Is(err, pool.ErrInvalid) || len(got) > 0 {
-		t.Errorf("a new keeper with a known key stores %q of a forged chain (error: %v), want nothing", got, err)
+		t.Errorf("a new watchtower with a known key stores %q of a forged chain (error: %v), want nothing", got, err)
 	}
 }
 
 // A faulty member hands out the newest statement, and withholds the will that it names.
-func TestLateKeeperGetsAWithheldWillFromAKeeperWithAnOlderStatement(t *testing.T) {
+func TestLateWatchtowerGetsAWithheldWillFromAWatchtowerWithAnOlderStatement(t *testing.T) {
 	f := pooltest.New(t)
 	entry := addCarry(f)
 	f.Publish(entry)
-	early, _ := newKeeper(t, f, f.Folder)
+	early, _ := newWatchtower(t, f, f.Folder)
 	mustSync(t, early)
 	f.Publish(entry)
 	if err := f.Folder.Remove(pool.WillFolder(entry.Will)); err != nil {
 		t.Fatal(err)
 	}
 
-	late, config := newKeeper(t, f, f.Folder)
+	late, config := newWatchtower(t, f, f.Folder)
 	if err := late.Sync(t.Context()); err == nil || late.Status().Missing != 1 {
 		t.Fatalf("Sync without the will = %v with the status %+v, want an error and 1 missing", err, late.Status())
 	}
 	config.Mirrors = []string{serve(t, early.Handler())}
-	late = must(keeper.New(config))
+	late = must(watchtower.New(config))
 	if err := late.Sync(t.Context()); !errors.Is(err, pool.ErrStale) || late.Status().Missing != 0 {
-		t.Errorf("Sync with the earlier keeper = %v with the status %+v, want ErrStale and nothing missing",
+		t.Errorf("Sync with the earlier watchtower = %v with the status %+v, want ErrStale and nothing missing",
 			err, late.Status())
 	}
 }
 
 func TestHealthNamesEachProblemButNoHost(t *testing.T) {
 	f := pooltest.New(t)
-	k, config := newKeeper(t, f, f.Folder)
+	wt, config := newWatchtower(t, f, f.Folder)
 	want := func(problems ...string) {
 		t.Helper()
-		_, _ = k.Sync(t.Context()), k.Send(t.Context()) // The status has the errors.
+		_, _ = wt.Sync(t.Context()), wt.Send(t.Context()) // The status has the errors.
 		response, code := httptest.NewRecorder(), http.StatusOK
-		k.ServeHealth(response, nil)
+		wt.ServeHealth(response, nil)
 		if len(problems) > 0 {
 			code = http.StatusServiceUnavailable
 		}
 		body := response.Body.String()
 		lacks := func(problem string) bool { return !strings.Contains(body, problem) }
-		if response.Code != code || len(k.Status().Problems()) != len(problems) ||
+		if response.Code != code || len(wt.Status().Problems()) != len(problems) ||
 			slices.ContainsFunc(problems, lacks) || !lacks("127.0.0.1") {
 			t.Errorf("the health has status %d and says %s; want %d and %q", response.Code, body, code, problems)
 		}

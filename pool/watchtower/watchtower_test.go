@@ -1,4 +1,4 @@
-package keeper_test
+package watchtower_test
 
 import (
 	"bytes"
@@ -21,7 +21,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -65,7 +65,7 @@ func reward(outpoint wire.OutPoint, value bitcoin.Sat, n int) pool.UTXO {
 }
 
 // publish does what a member does with a reward of block 1, and returns the federation's ID and the will.
-func publish(t *testing.T, folder keeper.Folder, u pool.UTXO) (pool.Hash, *pool.Will) {
+func publish(t *testing.T, folder watchtower.Folder, u pool.UTXO) (pool.Hash, *pool.Will) {
 	t.Helper()
 	founders := []*memberkey.Keys{keysOf("alice"), keysOf("bob")}
 	var cards []*membership.Card
@@ -148,18 +148,18 @@ func (n *fakeNode) Submit(_ context.Context, tx *wire.MsgTx) error {
 	return nil
 }
 
-// setUp returns the configuration of a keeper with one honest member as its mirror.
-func setUp(t *testing.T) (keeper.Config, *fakeNode, *pool.Will) {
+// setUp returns the configuration of a watchtower with one honest member as its mirror.
+func setUp(t *testing.T) (watchtower.Config, *fakeNode, *pool.Will) {
 	t.Helper()
 	u := reward(wire.OutPoint{Index: 1}, 1_000_000, 10)
 	node := &fakeNode{utxo: u, network: bitcoin.Regtest, sent: make(chan *wire.MsgTx, 1)}
-	member := keeper.Folder(t.TempDir())
+	member := watchtower.Folder(t.TempDir())
 	id, will := publish(t, member, u)
-	mirrors, folder := []string{serve(t, member)}, keeper.Folder(t.TempDir())
-	return keeper.Config{Federation: id, Mirrors: mirrors, Folder: folder, Backend: node}, node, will
+	mirrors, folder := []string{serve(t, member)}, watchtower.Folder(t.TempDir())
+	return watchtower.Config{Federation: id, Mirrors: mirrors, Folder: folder, Backend: node}, node, will
 }
 
-func TestRunningKeeperSendsTheWillWhileOtherMirrorsHangOrFlood(t *testing.T) {
+func TestRunningWatchtowerSendsTheWillWhileOtherMirrorsHangOrFlood(t *testing.T) {
 	config, node, will := setUp(t)
 	hanging := serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	flooding := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -169,37 +169,37 @@ func TestRunningKeeperSendsTheWillWhileOtherMirrorsHangOrFlood(t *testing.T) {
 	}))
 	config.Mirrors = append([]string{hanging, flooding}, config.Mirrors...)
 	config.Interval, config.Timeout = 10*time.Millisecond, time.Hour
-	k := must(keeper.New(config))
+	wt := must(watchtower.New(config))
 	ctx, stop := context.WithCancel(t.Context())
 	stopped := make(chan struct{})
 	go func() {
-		k.Run(ctx)
+		wt.Run(ctx)
 		close(stopped)
 	}()
 	select {
 	case tx := <-node.sent:
 		if tx.TxHash() != will.Txs[0].ID {
-			t.Errorf("the keeper sent %v, want the trunk %v", tx.TxHash(), will.Txs[0].ID)
+			t.Errorf("the watchtower sent %v, want the trunk %v", tx.TxHash(), will.Txs[0].ID)
 		}
 	case <-time.After(2 * time.Minute):
-		t.Errorf("the keeper sent nothing; its status is %+v", k.Status())
+		t.Errorf("the watchtower sent nothing; its status is %+v", wt.Status())
 	}
 	stop()
 	<-stopped
 }
 
-func TestMinerChecksItsBalanceAtAKeeperOfAKeeper(t *testing.T) {
+func TestMinerChecksItsBalanceAtAWatchtowerOfAWatchtower(t *testing.T) {
 	config, node, _ := setUp(t)
 	for range 2 {
-		config.Folder = keeper.Folder(t.TempDir() + "/not/there/yet")
-		k := must(keeper.New(config))
-		if err := k.Sync(t.Context()); err != nil {
+		config.Folder = watchtower.Folder(t.TempDir() + "/not/there/yet")
+		wt := must(watchtower.New(config))
+		if err := wt.Sync(t.Context()); err != nil {
 			t.Fatalf("Sync with an honest mirror: %v", err)
 		}
-		config.Mirrors = []string{serve(t, k.Handler())}
+		config.Mirrors = []string{serve(t, wt.Handler())}
 	}
-	report, err := pool.Check(keeper.HTTPMirror(t.Context(), nil, must(url.Parse(config.Mirrors[0]))), pool.Query{
-		Federation: config.Federation, Node: keeper.Node(t.Context(), node),
+	report, err := pool.Check(watchtower.HTTPMirror(t.Context(), nil, must(url.Parse(config.Mirrors[0]))), pool.Query{
+		Federation: config.Federation, Node: watchtower.Node(t.Context(), node),
 		Miner: must(bitcoin.EncodeAddress(bitcoin.Regtest, minerScript(3))),
 	})
 	if err != nil {
@@ -210,22 +210,22 @@ func TestMinerChecksItsBalanceAtAKeeperOfAKeeper(t *testing.T) {
 	}
 }
 
-func TestKeeperSendsNothingThroughANodeThatIsSyncingOrOnAnotherNetwork(t *testing.T) {
+func TestWatchtowerSendsNothingThroughANodeThatIsSyncingOrOnAnotherNetwork(t *testing.T) {
 	config, node, _ := setUp(t)
-	if err := must(keeper.New(config)).Sync(t.Context()); err != nil {
+	if err := must(watchtower.New(config)).Sync(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	k := must(keeper.New(config)) // After a restart it still knows the federation's network.
+	wt := must(watchtower.New(config)) // After a restart it still knows the federation's network.
 	node.notReady = errors.New("syncing")
-	if err := k.Send(t.Context()); !errors.Is(err, node.notReady) || !errors.Is(k.Status().Node, node.notReady) {
+	if err := wt.Send(t.Context()); !errors.Is(err, node.notReady) || !errors.Is(wt.Status().Node, node.notReady) {
 		t.Errorf("Send with a syncing node = %v, want that reason there and in the status", err)
 	}
 	node.notReady, node.network = nil, bitcoin.Signet
-	if err := k.Send(t.Context()); err == nil || len(node.sent) > 0 {
+	if err := wt.Send(t.Context()); err == nil || len(node.sent) > 0 {
 		t.Errorf("Send with a node on signet = %v with %d transactions, want an error and none", err, len(node.sent))
 	}
 	node.network = bitcoin.Regtest
-	if err := k.Send(t.Context()); err != nil || len(node.sent) != 1 {
+	if err := wt.Send(t.Context()); err != nil || len(node.sent) != 1 {
 		t.Errorf("Send with a good node = %v with %d transactions, want the trunk", err, len(node.sent))
 	}
 }
@@ -237,7 +237,7 @@ func TestSyncSaysWhatIsWrongWithEachMirror(t *testing.T) {
 		_, _ = w.Write(make([]byte, 1000))
 	}))
 	config.Mirrors = []string{redirecting + "/secret", oversized, serve(t, http.NotFoundHandler())}
-	err := must(keeper.New(config)).Sync(t.Context())
+	err := must(watchtower.New(config)).Sync(t.Context())
 	for _, want := range []string{"redirects to another host", "more than 128 bytes", "HTTP status 404"} {
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("Sync = %v, want an error with %q and without a URL's path", err, want)
@@ -247,8 +247,8 @@ func TestSyncSaysWhatIsWrongWithEachMirror(t *testing.T) {
 
 func TestHandlerServesOnlyPublishedFiles(t *testing.T) {
 	config, _, will := setUp(t)
-	k := must(keeper.New(config))
-	if err := k.Sync(t.Context()); err != nil {
+	wt := must(watchtower.New(config))
+	if err := wt.Sync(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	root := "/" + pool.WillFolder(will.ID()) + "/root"
@@ -261,12 +261,12 @@ func TestHandlerServesOnlyPublishedFiles(t *testing.T) {
 		{"GET", root, 200, true},
 		{"GET", root + "-7", 404, false},
 		{"PUT", root, 405, false},
-		{"GET", "/keeper-state", 404, false},
-		{"GET", "/wills/../keeper-state", 404, false},
+		{"GET", "/watchtower-state", 404, false},
+		{"GET", "/wills/../watchtower-state", 404, false},
 		{"GET", "/wills/", 404, false},
 	} {
 		response := httptest.NewRecorder()
-		k.Handler().ServeHTTP(response, httptest.NewRequest(c.method, c.path, nil))
+		wt.Handler().ServeHTTP(response, httptest.NewRequest(c.method, c.path, nil))
 		cached := strings.Contains(response.Header().Get("Cache-Control"), "immutable")
 		if response.Code != c.status || cached != c.cached {
 			t.Errorf("%s %s: status %d, cached %t; want %d, %t", c.method, c.path, response.Code, cached, c.status,
@@ -276,7 +276,7 @@ func TestHandlerServesOnlyPublishedFiles(t *testing.T) {
 }
 
 func TestPublishReplacesOnlyThePointer(t *testing.T) {
-	folder := keeper.Folder(t.TempDir())
+	folder := watchtower.Folder(t.TempDir())
 	statement := pool.StatementName(pool.Hash{})
 	for _, text := range []string{"first", "second"} {
 		data := []byte(text)

@@ -1,4 +1,4 @@
-package keeper
+package watchtower
 
 import (
 	"cmp"
@@ -16,7 +16,8 @@ import (
 	"github.com/frostfed/frostfed/pool"
 )
 
-// defaultClient follows no redirect to another host, so a mirror cannot make the keeper call into its private network.
+// defaultClient follows no redirect to another host, so a mirror cannot make the watchtower call into its
+// private network.
 var defaultClient = &http.Client{CheckRedirect: func(r *http.Request, via []*http.Request) error {
 	if r.URL.Hostname() != via[0].URL.Hostname() || len(via) > 3 {
 		return errors.New("the mirror redirects to another host, or too often")

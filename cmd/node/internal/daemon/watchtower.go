@@ -12,38 +12,38 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/server/httpd"
 	"github.com/frostfed/frostfed/internal/server/poolsite"
-	"github.com/frostfed/frostfed/pool/keeper"
+	"github.com/frostfed/frostfed/pool/watchtower"
 )
 
 // On regtest, blocks are mined on demand, and a delay of a minute for each payday would slow down tests. Members
-// therefore sign sooner after they have published a last will, and keepers poll more often to keep up with them.
+// therefore sign sooner after they have published a last will, and watchtowers poll more often to keep up with them.
 const (
-	regtestPublishDelay   = 10 * time.Second
-	regtestKeeperInterval = time.Second
+	regtestPublishDelay       = 10 * time.Second
+	regtestWatchtowerInterval = time.Second
 )
 
-// KeeperInterval returns the default time between two polls of a keeper.
-func KeeperInterval(network bitcoin.Network) time.Duration {
+// WatchtowerInterval returns the default time between two polls of a watchtower.
+func WatchtowerInterval(network bitcoin.Network) time.Duration {
 	if network == bitcoin.Regtest {
-		return regtestKeeperInterval
+		return regtestWatchtowerInterval
 	}
-	return keeper.DefaultInterval
+	return watchtower.DefaultInterval
 }
 
-// OpenKeeper is [keeper.New] with a hint for the operator.
-func OpenKeeper(config keeper.Config) (*keeper.Keeper, error) {
-	k, err := keeper.New(config)
+// OpenWatchtower is [watchtower.New] with a hint for the operator.
+func OpenWatchtower(config watchtower.Config) (*watchtower.Watchtower, error) {
+	wt, err := watchtower.New(config)
 	if err != nil {
 		return nil, hint.Add(err, "check --mirror, and use a folder of its own for each federation")
 	}
-	return k, nil
+	return wt, nil
 }
 
-// RunKeeper runs a keeper until ctx ends. Unless listen is empty, it serves the pool's files, the page for miners and
-// /health at that IP address and port. It logs to env.Log.
-func RunKeeper(ctx context.Context, env Env, config keeper.Config, listen string) error {
+// RunWatchtower runs a watchtower until ctx ends. Unless listen is empty, it serves the pool's files, the page for
+// miners and /health at that IP address and port. It logs to env.Log.
+func RunWatchtower(ctx context.Context, env Env, config watchtower.Config, listen string) error {
 	config.Log = env.Log
-	k, err := OpenKeeper(config)
+	wt, err := OpenWatchtower(config)
 	if err != nil {
 		return err
 	}
@@ -55,11 +55,11 @@ func RunKeeper(ctx context.Context, env Env, config keeper.Config, listen string
 		}
 		attributes = append(attributes, "page", poolsite.Link(listener.Addr(), config.Federation))
 	}
-	env.Log.Info("the keeper runs", attributes...)
+	env.Log.Info("the watchtower runs", attributes...)
 	env.Systemd.Notify("READY=1")
 	defer env.announceStop()
 	if listener == nil {
-		k.Run(ctx)
+		wt.Run(ctx)
 		return nil
 	}
 
@@ -67,9 +67,9 @@ func RunKeeper(ctx context.Context, env Env, config keeper.Config, listen string
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
-	running.Go(func() { k.Run(ctx) })
+	running.Go(func() { wt.Run(ctx) })
 	site := http.NewServeMux()
 	site.Handle("/", poolsite.Handler(config.Folder))
-	site.HandleFunc("GET /health", k.ServeHealth)
-	return httpd.Server{Name: "pool keep", Handler: site, Log: env.Log}.Serve(ctx, listener)
+	site.HandleFunc("GET /health", wt.ServeHealth)
+	return httpd.Server{Name: "pool watchtower", Handler: site, Log: env.Log}.Serve(ctx, listener)
 }
