@@ -49,7 +49,7 @@ func (s *spender) Decide(_ module.Env, p module.Motion) error {
 	return nil
 }
 
-func (s *spender) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
+func (s *spender) Desired(module.Local) (statements, observations [][]byte) { return nil, nil }
 
 func (s *spender) Tick(local module.Local) protocols.Time {
 	s.policy.CountVotes(local, spendOf)

@@ -11,6 +11,6 @@
 // attempt of a transition confirms, or how often a reorganisation replaces it. Transitions are payments of package
 // wallet, which signs and broadcasts them and bumps their fees.
 //
-// The module's one proposal closes the federation. Its one finding says that the next transition is due, and its one
-// statement is a founder's endorsement of the first descriptor.
+// The module's one proposal closes the federation. Its one observation says that the next transition is due, and its
+// one statement is a founder's endorsement of the first descriptor.
 package bonds

@@ -138,12 +138,13 @@ func (m *Module) Federation() *bond.Federation { return m.federation }
 // Params returns the settings from the charter.
 func (m *Module) Params() Params { return m.params }
 
-// Check returns an error unless a motion closes the federation, or is the finding for a transition that can begin now.
+// Check returns an error unless a motion closes the federation, or is the observation for a transition that can
+// begin now.
 func (m *Module) Check(view module.View, p module.Motion) error {
 	if p.Kind == module.Proposal {
 		return m.checkClose(p)
 	}
-	_, _, err := m.checkFinding(view, p)
+	_, _, err := m.checkObservation(view, p)
 	return err
 }
 
@@ -152,7 +153,7 @@ func (m *Module) Decide(env module.Env, p module.Motion) error {
 	if p.Kind == module.Proposal {
 		return m.close(p)
 	}
-	terms, first, err := m.checkFinding(env, p)
+	terms, first, err := m.checkObservation(env, p)
 	if err != nil {
 		return err
 	}

@@ -26,10 +26,10 @@ var (
 	errReserve    = errors.New("bonds: the fee reserve cannot pay for the transition")
 )
 
-// finding returns the finding that a transition is due. The finding contains only the state output to spend, which is
-// zero for the first transition. It omits the transition's content, so the members' votes stay valid when a block
-// changes that content (B3).
-func (m *Module) finding() []byte {
+// observation returns the observation that a transition is due. The observation contains only the state output to
+// spend, which is zero for the first transition. It omits the transition's content, so the members' votes stay valid
+// when a block changes that content (B3).
+func (m *Module) observation() []byte {
 	var spent wire.OutPoint
 	if last := m.last(); last != nil {
 		spent = last.OutPoint()
@@ -37,12 +37,12 @@ func (m *Module) finding() []byte {
 	return codec.Write(func(c *codec.Codec) { bitcoin.FormOutPoint(c, &spent) })
 }
 
-// checkFinding returns the payment that a motion begins.
-func (m *Module) checkFinding(view module.View, p module.Motion) (wallet.Terms, wallet.Attempt, error) {
+// checkObservation returns the payment that a motion begins.
+func (m *Module) checkObservation(view module.View, p module.Motion) (wallet.Terms, wallet.Attempt, error) {
 	switch {
-	case p.Kind != module.Finding:
+	case p.Kind != module.Observation:
 		return wallet.Terms{}, wallet.Attempt{}, ErrMalformed
-	case !slices.Equal(p.Body, m.finding()):
+	case !slices.Equal(p.Body, m.observation()):
 		return wallet.Terms{}, wallet.Attempt{}, ErrStale
 	}
 	return m.nextPayment(view.Committee())

@@ -38,19 +38,19 @@ func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 	return &Reactor{state: state, cfg: cfg, founder: slices.Index(state.federation.Founders, cfg.Host.Public())}
 }
 
-// Desired returns the endorsements that this member has yet to submit, and the finding for a transition that is due. It
-// ignores spending policies and pauses: if a bond were not renewed, its owner could withdraw it when its time lock
-// ends, and so escape a fine (B3).
-func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
+// Desired returns the endorsements that this member has yet to submit, and the observation for a transition that is
+// due. It ignores spending policies and pauses: if a bond were not renewed, its owner could withdraw it when its time
+// lock ends, and so escape a fine (B3).
+func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte) {
 	if !local.Committee().Has(local.Self()) {
 		return nil, nil
 	}
 	if r.cfg.Chain.Ready() == nil {
 		if _, _, err := r.state.nextPayment(local.Committee()); err == nil {
-			findings = append(findings, r.state.finding())
+			observations = append(observations, r.state.observation())
 		}
 	}
-	return r.endorse(local.Self()), findings
+	return r.endorse(local.Self()), observations
 }
 
 // endorse signs the first descriptors that lack this member's endorsement.

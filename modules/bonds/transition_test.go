@@ -44,9 +44,9 @@ func TestRenewalNeedsNoOperatorAndNoCeremony(t *testing.T) {
 	if got, want := renewed.Descriptor, old.Descriptor.Renewal(); got.Hash() != want.Hash() {
 		t.Errorf("renewal = %+v, but an old recovery file expects %+v", got, want)
 	}
-	finding := w.History(bonds.Name)[len(w.History(bonds.Name))-1].Body
-	if err := w.Find(bonds.Name, finding); !errors.Is(err, bonds.ErrStale) {
-		t.Errorf("the finding of the last transition again: error %v, want %v", err, bonds.ErrStale)
+	observation := w.History(bonds.Name)[len(w.History(bonds.Name))-1].Body
+	if err := w.Observe(bonds.Name, observation); !errors.Is(err, bonds.ErrStale) {
+		t.Errorf("the observation of the last transition again: error %v, want %v", err, bonds.ErrStale)
 	}
 }
 

@@ -73,11 +73,11 @@ func TestSpendsWithinABlockAndWithinABatchAreSeen(t *testing.T) {
 	c.wantTip(c.chain)
 	c.wantBalance(9000)
 	if len(c.decided) != 1 {
-		t.Errorf("12 blocks took %d findings, want 1", len(c.decided))
+		t.Errorf("12 blocks took %d observations, want 1", len(c.decided))
 	}
 }
 
-// TestLongChainIsReadInBatchesAndOnce checks rule C2: a finding holds up to 64 blocks.
+// TestLongChainIsReadInBatchesAndOnce checks rule C2: an observation holds up to 64 blocks.
 func TestLongChainIsReadInBatchesAndOnce(t *testing.T) {
 	c := newCluster(t)
 	c.show(c.chain.mineEmpty(150))
@@ -131,12 +131,12 @@ func TestMemberDoesNotVoteForABlockThatItDidNotAskFor(t *testing.T) {
 	m, other := c.members[0], c.chain.mine()
 	m.tamper = func(*wire.MsgBlock) *wire.MsgBlock { return other[1].MsgBlock }
 	c.showEach(c.chain.mine())
-	if wait := c.wantWait(m, WaitNode); m.findings() != nil || !strings.Contains(wait.Until, "a block other than") {
-		t.Errorf("the member lists %d findings and waits until %s", len(m.findings()), wait.Until)
+	if wait := c.wantWait(m, WaitNode); m.observations() != nil || !strings.Contains(wait.Until, "a block other than") {
+		t.Errorf("the member lists %d observations and waits until %s", len(m.observations()), wait.Until)
 	}
 }
 
-func TestFindingAppliesOnlyOnce(t *testing.T) {
+func TestObservationAppliesOnlyOnce(t *testing.T) {
 	c := newCluster(t)
 	c.mine()
 	first := c.chain
@@ -144,8 +144,8 @@ func TestFindingAppliesOnlyOnce(t *testing.T) {
 	c.showEach(first, first, first, first) // the state returns to a tip that it has had
 	c.wantTip(first)
 	for i, body := range c.decided {
-		if err := c.Check(c.env, asFinding(body)); !errors.Is(err, ErrStale) {
-			t.Errorf("Check of decided finding %d = %v, want %v", i, err, ErrStale)
+		if err := c.Check(c.env, asObservation(body)); !errors.Is(err, ErrStale) {
+			t.Errorf("Check of decided observation %d = %v, want %v", i, err, ErrStale)
 		}
 	}
 }
@@ -183,7 +183,8 @@ func TestNewMemberIsReadyWithoutReadingABlock(t *testing.T) {
 		m.chain = next
 		m.Wake()
 	}
-	if got, want := newcomer.findings(), c.members[1].findings(); len(got) != 1 || !bytes.Equal(got[0], want[0]) {
+	got, want := newcomer.observations(), c.members[1].observations()
+	if len(got) != 1 || !bytes.Equal(got[0], want[0]) {
 		t.Errorf("the newcomer votes for %x, and a founder for %x", got, want)
 	}
 }
@@ -244,11 +245,11 @@ func TestReactorPollsAtItsInterval(t *testing.T) {
 	m.Reactor = NewReactor(c.Module, ReactorConfig{Node: m.fakeNode, Poll: 700})
 	m.work()
 	m.chain, m.env.now = c.chain.mine(), 699
-	if _, _, deadline := m.Advance(m.env); deadline != 700 || m.findings() != nil {
-		t.Errorf("before the poll: deadline %d and %d findings, want 700 and none", deadline, len(m.findings()))
+	if _, _, deadline := m.Advance(m.env); deadline != 700 || m.observations() != nil {
+		t.Errorf("before the poll: deadline %d and %d observations, want 700 and none", deadline, len(m.observations()))
 	}
-	if m.env.now = 700; len(m.findings()) != 1 {
-		t.Errorf("after the poll: %d findings, want the new block", len(m.findings()))
+	if m.env.now = 700; len(m.observations()) != 1 {
+		t.Errorf("after the poll: %d observations, want the new block", len(m.observations()))
 	}
 	if _, _, deadline := c.members[1].Advance(m.env); deadline != protocols.Never {
 		t.Errorf("a reactor that does not poll has the deadline %d", deadline)
@@ -267,7 +268,7 @@ func TestResultOfAJobIsDroppedIfTheFilterHasChangedMeanwhile(t *testing.T) {
 		}
 		m.Handle(m.env, module.JobDone{ID: id, Result: effects.Work[0].Run()})
 	}
-	if _, findings := m.Desired(m.env); findings != nil {
+	if _, observations := m.Desired(m.env); observations != nil {
 		t.Fatal("the member votes for a block that it has filtered with the old scripts")
 	}
 	c.show(m.chain)

@@ -128,7 +128,7 @@ type cluster struct {
 	// chain is what show has last given to all nodes.
 	chain fakeChain
 
-	// decided holds all findings that were decided.
+	// decided holds all observations that were decided.
 	decided [][]byte
 
 	// skipsRestore turns off the check that the state survives a snapshot after each entry.
@@ -179,10 +179,10 @@ func (m *member) work() {
 	}
 }
 
-func (m *member) findings() [][]byte {
+func (m *member) observations() [][]byte {
 	m.work()
-	_, findings := m.Desired(m.env)
-	return findings
+	_, observations := m.Desired(m.env)
+	return observations
 }
 
 // waitsFor returns the member's wait with a reason.
@@ -240,7 +240,7 @@ func (c *cluster) settle() {
 // step applies an entry with a command of each member, and reports whether anything has changed.
 func (c *cluster) step() (changed bool) {
 	c.t.Helper()
-	var findings [][]byte
+	var observations [][]byte
 	votes := make(map[string]int)
 	for _, m := range c.members {
 		m.work()
@@ -252,16 +252,17 @@ func (c *cluster) step() (changed bool) {
 			changed = true
 		}
 		for _, body := range desired {
-			if err := c.Check(c.env, asFinding(body)); err != nil || len(body) > module.MaxBlobSize-256 {
-				c.t.Fatalf("%s lists a finding of %d bytes that fails with: %v", string(m.env.self), len(body), err)
+			if err := c.Check(c.env, asObservation(body)); err != nil || len(body) > module.MaxBlobSize-256 {
+				c.t.Fatalf("%s lists an observation of %d bytes that fails with: %v",
+					string(m.env.self), len(body), err)
 			}
 			if votes[string(body)]++; votes[string(body)] == c.env.committee.Threshold() {
-				findings = append(findings, body)
+				observations = append(observations, body)
 			}
 		}
 	}
-	for _, body := range findings {
-		if c.Decide(c.env, asFinding(body)) == nil {
+	for _, body := range observations {
+		if c.Decide(c.env, asObservation(body)) == nil {
 			c.decided, changed = append(c.decided, body), true
 		}
 	}
@@ -269,7 +270,9 @@ func (c *cluster) step() (changed bool) {
 	return changed
 }
 
-func asFinding(body []byte) module.Motion { return module.Motion{Kind: module.Finding, Body: body} }
+func asObservation(body []byte) module.Motion {
+	return module.Motion{Kind: module.Observation, Body: body}
+}
 
 // endEntry ends an entry, and checks that the observer and a restored copy have the same state.
 func (c *cluster) endEntry() {

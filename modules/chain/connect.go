@@ -23,8 +23,8 @@ func (m *Module) prepareBlocks(encoded []byte) (action, error) {
 	return func(env module.Env) { m.extend(env, blocks) }, nil
 }
 
-// A partialBlock holds the parts that have been decided so far of a filtered block that is too large for one finding.
-// It is zero if no such block is in progress.
+// A partialBlock holds the parts that have been decided so far of a filtered block that is too large for one
+// observation. It is zero if no such block is in progress.
 type partialBlock struct {
 	hash  chainhash.Hash
 	parts []module.Hash // blobs of maxPayload bytes each
@@ -44,21 +44,21 @@ func (p *partialBlock) partsOf(block chainhash.Hash) []module.Hash {
 }
 
 // preparePart checks the next part of a large block (C9). The first part of a competing block replaces all parts.
-func (m *Module) preparePart(view module.View, f finding) (action, error) {
-	parts := m.partial.partsOf(f.block)
-	if f.part != len(parts) {
+func (m *Module) preparePart(view module.View, o observation) (action, error) {
+	parts := m.partial.partsOf(o.block)
+	if o.part != len(parts) {
 		return nil, ErrStale
 	}
-	if !f.isLast {
+	if !o.isLast {
 		return func(env module.Env) {
-			m.partial = partialBlock{hash: f.block, parts: append(parts, env.PutBlob(bytes.Clone(f.blocks)))}
+			m.partial = partialBlock{hash: o.block, parts: append(parts, env.PutBlob(bytes.Clone(o.blocks)))}
 		}, nil
 	}
 	var encoded []byte
 	for _, part := range parts {
 		encoded = append(encoded, view.Blob(part)...)
 	}
-	return m.prepareBlocks(append(encoded, f.blocks...))
+	return m.prepareBlocks(append(encoded, o.blocks...))
 }
 
 // extend connects blocks. It stops after a block that has changed the filter, because the later blocks may lack

@@ -6,7 +6,7 @@
 // The [Reactor] reads one member's [Node] and votes for what that node shows. A block enters the state when a threshold
 // of members have filtered it to the same transactions:
 //
-//	node --> filter (in a job) --> finding --> t votes --> outputs --> observers
+//	node --> filter (in a job) --> observation --> t votes --> outputs --> observers
 //
 // So all members have the same UTXO set, and a new member receives it with the snapshot. Nobody ever rescans.
 //

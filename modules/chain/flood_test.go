@@ -26,15 +26,15 @@ func (c *cluster) floodTx(outputs int, addresses uint32, value bitcoin.Sat) *wir
 	return tx
 }
 
-// TestBlockThatExceedsAFindingIsDecidedInParts checks rule C9.
-func TestBlockThatExceedsAFindingIsDecidedInParts(t *testing.T) {
+// TestBlockThatExceedsAnObservationIsDecidedInParts checks rule C9.
+func TestBlockThatExceedsAnObservationIsDecidedInParts(t *testing.T) {
 	c := newCluster(t)
 	c.skipsRestore = true
 	const count = 16_000 // a block can spend 17,000 Taproot outputs
 	flood := c.floodTx(count, testGapLimit, 1000)
 	c.mine(flood)
 	if len(c.decided) != 1 {
-		t.Errorf("a block with %d outputs took %d findings, want 1", count, len(c.decided))
+		t.Errorf("a block with %d outputs took %d observations, want 1", count, len(c.decided))
 	}
 	inputs := make([]wire.OutPoint, count)
 	for i := range inputs {
@@ -62,7 +62,7 @@ func TestBlockThatExceedsAFindingIsDecidedInParts(t *testing.T) {
 	}
 }
 
-func TestBatchEndsWhereAFindingIsFull(t *testing.T) {
+func TestBatchEndsWhereAnObservationIsFull(t *testing.T) {
 	c := newCluster(t)
 	m := c.members[0]
 	m.ahead = &lookahead{version: c.filter, base: c.tip()}
@@ -71,7 +71,8 @@ func TestBatchEndsWhereAFindingIsFull(t *testing.T) {
 	}
 	m.node.Height = 10
 	if got := m.nextBlocks(); len(got) != 2 || len(got[0].blocks) != maxPayload || m.needsBlocks() {
-		t.Errorf("%d findings, reads on: %v, want a batch of two blocks and a single block", len(got), m.needsBlocks())
+		t.Errorf("%d observations, reads on: %v, want a batch of two blocks and a single block",
+			len(got), m.needsBlocks())
 	}
 }
 
@@ -135,7 +136,7 @@ func BenchmarkFullBlock(b *testing.B) {
 		}
 		b.StartTimer()
 
-		p := asFinding(m.findings()[0])
+		p := asObservation(m.observations()[0])
 		if c.Check(c.env, p) != nil || c.Decide(c.env, p) != nil {
 			b.Fatal("the block was refused")
 		}
@@ -165,6 +166,6 @@ func BenchmarkIdleEntry(b *testing.B) {
 		c.EndEntry(c.env)
 		c.Store(c.env)
 		c.Snapshot()
-		c.members[0].findings()
+		c.members[0].observations()
 	}
 }

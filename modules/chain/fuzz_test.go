@@ -20,15 +20,15 @@ func busyCluster(tb testing.TB) *cluster {
 	return c
 }
 
-// FuzzModule applies an arbitrary statement, proposal or finding. An error must change nothing, Check must agree with
-// Decide, and whatever was accepted must survive a snapshot and be undone by a rewind.
+// FuzzModule applies an arbitrary statement, proposal or observation. An error must change nothing, Check must agree
+// with Decide, and whatever was accepted must survive a snapshot and be undone by a rewind.
 func FuzzModule(f *testing.F) {
 	c := busyCluster(f)
 	block := filteredBlock{watches: []Watch{{Script: foreignScript(1), Owner: owner}}, txs: []filteredTx{
 		{position: 1, creates: []filteredOutput{{value: 1000}}},
 		{position: 2, id: [32]byte{2}, spends: []wire.OutPoint{{}}},
 	}}
-	for _, seed := range []finding{
+	for _, seed := range []observation{
 		{kind: kindBlocks, blocks: codec.Write(block.form)},
 		{kind: kindPart, blocks: codec.Write(block.form), isLast: true},
 		{kind: kindPart, blocks: []byte{1}},
@@ -37,7 +37,7 @@ func FuzzModule(f *testing.F) {
 	} {
 		seed.filter = c.filter
 		body := seed.encode()
-		f.Add(uint8(module.Finding), append(body[:1], body[33:]...))
+		f.Add(uint8(module.Observation), append(body[:1], body[33:]...))
 	}
 	f.Add(uint8(module.Proposal), ImportProposal([]Import{c.importOf(wire.OutPoint{}, 9)}))
 	f.Add(uint8(0), codec.Write((&report{rate: 500, feeMax: 9000}).form))
@@ -47,7 +47,7 @@ func FuzzModule(f *testing.F) {
 		c.observers = nil // a threshold of faulty members can decide transactions that no chain has
 		c.skipsRestore = true
 		p := module.Motion{Kind: module.Kind(kind), Body: body, ID: 1}
-		if tip := c.tip().hash; p.Kind == module.Finding && len(body) > 0 {
+		if tip := c.tip().hash; p.Kind == module.Observation && len(body) > 0 {
 			p.Body = bytes.Join([][]byte{body[:1], tip[:], body[1:]}, nil)
 		}
 		before, events := c.Snapshot(), len(c.env.events)

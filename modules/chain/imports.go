@@ -110,27 +110,27 @@ func (m *Module) isMissed(i Import) bool {
 
 // prepareFound checks the answer to an import. The answer must describe the output as of the state's tip, so that the
 // state cannot miss a spend of the output.
-func (m *Module) prepareFound(f finding) (action, error) {
-	i := slices.IndexFunc(m.imports, func(p pendingImport) bool { return p.number == f.number })
+func (m *Module) prepareFound(o observation) (action, error) {
+	i := slices.IndexFunc(m.imports, func(p pendingImport) bool { return p.number == o.number })
 	switch {
 	case i < 0:
 		return nil, ErrStale
-	case f.utxo != nil && f.utxo.Height > m.tip().height:
+	case o.utxo != nil && o.utxo.Height > m.tip().height:
 		return nil, ErrMalformed
 	}
 	p := m.imports[i]
 	return func(env module.Env) {
-		m.endImport(env, p, f.utxo != nil)
+		m.endImport(env, p, o.utxo != nil)
 		m.WatchScript(p.watch)
-		if f.utxo == nil {
+		if o.utxo == nil {
 			return
 		}
 		output := Output{
 			OutPoint: p.outPoint,
-			Value:    f.utxo.Value,
+			Value:    o.utxo.Value,
 			Watch:    p.watch,
-			Height:   f.utxo.Height,
-			Coinbase: f.utxo.Coinbase,
+			Height:   o.utxo.Height,
+			Coinbase: o.utxo.Coinbase,
 		}
 		if !m.track(record{Output: output}) {
 			return

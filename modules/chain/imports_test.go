@@ -60,12 +60,12 @@ func TestSpendDuringAnImportIsNotMissed(t *testing.T) {
 	deposit := payTx(wire.NewTxOut(10_000, watch.Script))
 	c.mine(deposit)
 	c.beginImport(pendingImport{watch: watch, outPoint: outPoint(deposit, 0)})
-	answer := c.members[0].findings()[0]
+	answer := c.members[0].observations()[0]
 	c.mine(spendTx([]wire.OutPoint{outPoint(deposit, 0)}))
 	c.wantBalance(0)
 
 	c.beginImport(pendingImport{watch: watch, outPoint: outPoint(deposit, 0)})
-	if err := c.Check(c.env, asFinding(answer)); !errors.Is(err, ErrStale) {
+	if err := c.Check(c.env, asObservation(answer)); !errors.Is(err, ErrStale) {
 		t.Errorf("Check of an answer for an earlier tip = %v, want %v", err, ErrStale)
 	}
 }
@@ -75,8 +75,8 @@ func TestMemberGivesNoAnswerIfItsNodeMovesDuringTheLookUp(t *testing.T) {
 	c.beginImport(pendingImport{watch: Watch{Script: foreignScript(1), Owner: owner}, outPoint: wire.OutPoint{}})
 	m := c.members[0]
 	m.onUnspent = func() { m.chain = m.chain.mine() }
-	if findings := m.findings(); findings != nil {
-		t.Errorf("the member lists %d findings, want none", len(findings))
+	if observations := m.observations(); observations != nil {
+		t.Errorf("the member lists %d observations, want none", len(observations))
 	}
 }
 

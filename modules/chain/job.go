@@ -92,16 +92,16 @@ func scan(node Node, f *filter, last header, until bitcoin.Height) ([]scannedBlo
 	return scanned, nil
 }
 
-// lookUp looks up the imported outputs in the node, whose best block must be tip. It returns one finding for each
+// lookUp looks up the imported outputs in the node, whose best block must be tip. It returns one observation for each
 // import.
-func lookUp(node Node, tip chainhash.Hash, imports []pendingImport) ([]finding, error) {
-	var answers []finding
+func lookUp(node Node, tip chainhash.Hash, imports []pendingImport) ([]observation, error) {
+	var answers []observation
 	for _, p := range imports {
 		utxo, ok, err := node.Unspent(p.outPoint)
 		if err != nil {
 			return nil, fmt.Errorf("output %v: %w", p.outPoint, err)
 		}
-		answer := finding{kind: kindFound, tip: tip, number: p.number}
+		answer := observation{kind: kindFound, tip: tip, number: p.number}
 		if ok && utxo.Value >= DustLimit && bytes.Equal(utxo.Script, p.watch.Script) {
 			answer.utxo = &utxo
 		}

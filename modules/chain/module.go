@@ -19,7 +19,7 @@ import (
 // Errors for statements and motions that the module refuses.
 var (
 	ErrMalformed = errors.New("chain: malformed statement or motion")
-	ErrStale     = errors.New("chain: the finding is out of date")
+	ErrStale     = errors.New("chain: the observation is out of date")
 	ErrUnknown   = errors.New("chain: unknown key or branch")
 	ErrLimit     = errors.New("chain: too many imports")
 )
@@ -91,7 +91,7 @@ type state struct {
 	// stray is the payment to a retired key that the status names, or zero. Only reportRetired changes it.
 	stray strayPayment
 
-	// partial holds the decided parts of a next block that does not fit into one finding.
+	// partial holds the decided parts of a next block that does not fit into one observation.
 	partial partialBlock
 
 	// imports holds the imports that wait for an answer, oldest first. lastImport is the highest number so far.
@@ -209,22 +209,22 @@ func (m *Module) prepare(view module.View, p module.Motion) (action, error) {
 	if p.Kind == module.Proposal {
 		return m.prepareImport(p)
 	}
-	var f finding
+	var o observation
 	switch {
-	case p.Kind != module.Finding || !codec.Read(p.Body, f.form):
+	case p.Kind != module.Observation || !codec.Read(p.Body, o.form):
 		return nil, ErrMalformed
-	case f.tip != m.tip().hash:
+	case o.tip != m.tip().hash:
 		return nil, ErrStale
-	case f.kind == kindFound:
-		return m.prepareFound(f)
-	case f.filter != m.filter:
+	case o.kind == kindFound:
+		return m.prepareFound(o)
+	case o.filter != m.filter:
 		return nil, ErrStale
-	case f.kind == kindBlocks:
-		return m.prepareBlocks(f.blocks)
-	case f.kind == kindPart:
-		return m.preparePart(view, f)
+	case o.kind == kindBlocks:
+		return m.prepareBlocks(o.blocks)
+	case o.kind == kindPart:
+		return m.preparePart(view, o)
 	}
-	return m.prepareRewind(f.fork)
+	return m.prepareRewind(o.fork)
 }
 
 // EndEntry begins to watch a new treasury key, and notes that a key is retired.

@@ -59,7 +59,7 @@ type Reactor struct {
 	ahead *lookahead
 
 	// answers holds the result of the last look-up of imports.
-	answers []finding
+	answers []observation
 
 	// failure is the error of the last scan or look-up. isRetryDue is true if a poll has succeeded since then.
 	failure    error
@@ -205,7 +205,7 @@ func (r *Reactor) fork() *header {
 	return replaced
 }
 
-// needsBlocks reports whether the node has a block that belongs into the next finding and has not been filtered.
+// needsBlocks reports whether the node has a block that belongs into the next observation and has not been filtered.
 func (r *Reactor) needsBlocks() bool {
 	if r.ahead == nil {
 		return r.node.Height > r.state.tip().height
@@ -214,7 +214,7 @@ func (r *Reactor) needsBlocks() bool {
 	return !isFull && r.node.Height > r.ahead.last().height
 }
 
-// batch returns as many of the first blocks as fit into one finding. isFull is true if no further block would fit.
+// batch returns as many of the first blocks as fit into one observation. isFull is true if no further block would fit.
 func (l *lookahead) batch() (blocks []scannedBlock, isFull bool) {
 	size := 0
 	for i, b := range l.blocks {

@@ -8,9 +8,9 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Desired returns this member's fee report if the state does not have it yet, and the findings that follow from this
-// member's Bitcoin node.
-func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
+// Desired returns this member's fee report if the state does not have it yet, and the observations that follow from
+// this member's Bitcoin node.
+func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte) {
 	if !local.Committee().Has(local.Self()) {
 		return nil, nil
 	}
@@ -21,10 +21,10 @@ func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
 		return statements, nil
 	}
 	r.align()
-	for _, f := range slices.Concat(r.rewinds(), r.nextBlocks(), r.currentAnswers()) {
-		findings = append(findings, f.encode())
+	for _, o := range slices.Concat(r.rewinds(), r.nextBlocks(), r.currentAnswers()) {
+		observations = append(observations, o.encode())
 	}
-	return statements, findings
+	return statements, observations
 }
 
 // report returns this member's current fee report, and whether the member should submit it to the log.
@@ -57,50 +57,50 @@ func (r *Reactor) report(self module.MemberID) (next report, isDue bool) {
 // rewinds returns the votes to disconnect blocks that the node has replaced (C11). The first vote removes all replaced
 // blocks, and the second vote removes only the tip. Members agree on the second vote even if their nodes fork from the
 // state's chain at different heights.
-func (r *Reactor) rewinds() []finding {
+func (r *Reactor) rewinds() []observation {
 	fork, tip := r.fork(), r.state.tip()
 	if fork == nil || fork.height == r.state.headers[0].height {
 		return nil
 	}
-	rewind := finding{kind: kindRewind, tip: tip.hash, filter: r.state.filter, fork: fork.height - 1}
-	findings := []finding{rewind}
+	rewind := observation{kind: kindRewind, tip: tip.hash, filter: r.state.filter, fork: fork.height - 1}
+	observations := []observation{rewind}
 	if fork.height < tip.height {
 		rewind.fork = tip.height - 1
-		findings = append(findings, rewind)
+		observations = append(observations, rewind)
 	}
-	return findings
+	return observations
 }
 
 // nextBlocks returns the votes for the blocks above the tip (C2, C9): first a vote for a batch of blocks, then a vote
 // for the next block alone. The first of them to be decided invalidates the other vote. Members agree on the single
 // block even if their nodes have different tips.
-func (r *Reactor) nextBlocks() []finding {
+func (r *Reactor) nextBlocks() []observation {
 	if r.ahead == nil || len(r.ahead.blocks) == 0 {
 		return nil
 	}
 	next := r.ahead.blocks[0]
-	single := finding{kind: kindBlocks, tip: r.ahead.base.hash, filter: r.ahead.version, blocks: next.encoded}
+	single := observation{kind: kindBlocks, tip: r.ahead.base.hash, filter: r.ahead.version, blocks: next.encoded}
 	if len(next.encoded) > maxPayload {
 		single.kind, single.block, single.part = kindPart, next.hash, len(r.state.partial.partsOf(next.hash))
 		rest := next.encoded[min(single.part*maxPayload, len(next.encoded)):]
 		single.blocks, single.isLast = rest[:min(len(rest), maxPayload)], len(rest) <= maxPayload
-		return []finding{single}
+		return []observation{single}
 	}
 	blocks, _ := r.ahead.batch()
 	if len(blocks) == 1 || r.needsBlocks() {
-		return []finding{single}
+		return []observation{single}
 	}
 	batch := single
 	batch.blocks = nil
 	for _, b := range blocks {
 		batch.blocks = append(batch.blocks, b.encoded...)
 	}
-	return []finding{batch, single}
+	return []observation{batch, single}
 }
 
 // currentAnswers returns the answers to imports that the state still waits for (C4).
-func (r *Reactor) currentAnswers() []finding {
-	var current []finding
+func (r *Reactor) currentAnswers() []observation {
+	var current []observation
 	for _, answer := range r.answers {
 		if _, err := r.state.prepareFound(answer); err == nil && answer.tip == r.state.tip().hash {
 			current = append(current, answer)

@@ -56,23 +56,23 @@ type candidate struct {
 type answer struct {
 	table module.Hash
 
-	// findings holds the encoded finding for each chunk of the table, by the chunk's ID.
-	findings map[module.Hash][]byte
+	// observations holds the encoded observation for each chunk of the table, by the chunk's ID.
+	observations map[module.Hash][]byte
 
 	problem Problem
 	err     error
 }
 
-// newAnswer splits a table into chunks, and encodes a finding for each chunk.
+// newAnswer splits a table into chunks, and encodes an observation for each chunk.
 func newAnswer(reward wire.OutPoint, revision int, table pool.Table) *answer {
 	chunks := make(map[module.Hash][]byte)
 	id := cut(table, func(id module.Hash, _ chunk, encoded []byte) { chunks[id] = encoded })
-	a := &answer{table: id, findings: make(map[module.Hash][]byte)}
+	a := &answer{table: id, observations: make(map[module.Hash][]byte)}
 	if id == noTable {
 		chunks[noTable] = nil
 	}
 	for chunk, encoded := range chunks {
-		a.findings[chunk] = encode(&credit{reward, revision, id, encoded})
+		a.observations[chunk] = encode(&credit{reward, revision, id, encoded})
 	}
 	return a
 }
@@ -302,10 +302,10 @@ func (r *Reactor) Problem(reward wire.OutPoint) error {
 	return r.candidates[i].answer.err
 }
 
-// credits returns the finding for the next chunk of each table that this member votes for. Votes for chunks are
+// credits returns the observation for the next chunk of each table that this member votes for. Votes for chunks are
 // expensive to store, so the member votes only once the members' reports show that the table can reach the threshold
 // (P5).
-func (r *Reactor) credits(threshold int) (findings [][]byte) {
+func (r *Reactor) credits(threshold int) (observations [][]byte) {
 	for _, c := range r.candidates {
 		w, ok := r.current(c)
 		if !ok || c.answer == nil || c.answer.problem != NoProblem {
@@ -318,9 +318,9 @@ func (r *Reactor) credits(threshold int) (findings [][]byte) {
 		if w.upload.table == next {
 			next = w.upload.next
 		}
-		findings = append(findings, c.answer.findings[next])
+		observations = append(observations, c.answer.observations[next])
 	}
-	return findings
+	return observations
 }
 
 // reports returns the statements that announce which table this member has computed for each reward, and that

@@ -73,7 +73,7 @@ type timedReactor struct {
 	*stopwatch
 }
 
-func (r timedReactor) Desired(local module.Local) (statements, findings [][]byte) {
+func (r timedReactor) Desired(local module.Local) (statements, observations [][]byte) {
 	defer r.measure("Desired")()
 	return r.Reactor.Desired(local)
 }

@@ -11,14 +11,14 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Credits returns the findings of a table in their order.
-func Credits(reward wire.OutPoint, revision int, table pool.Table) (findings [][]byte) {
+// Credits returns the observations of a table in their order.
+func Credits(reward wire.OutPoint, revision int, table pool.Table) (observations [][]byte) {
 	var chunks [][]byte
 	id := cut(table, func(_ module.Hash, _ chunk, encoded []byte) { chunks = append(chunks, encoded) })
 	for _, encoded := range slices.Backward(chunks) {
-		findings = append(findings, encode(&credit{reward, revision, id, encoded}))
+		observations = append(observations, encode(&credit{reward, revision, id, encoded}))
 	}
-	return findings
+	return observations
 }
 
 // Splice returns a credit with the chunk of another credit.
@@ -28,7 +28,7 @@ func Splice(head, body []byte) []byte {
 	return encode(f)
 }
 
-// CreditsTwice returns the findings of a table whose two chunks have the same rows.
+// CreditsTwice returns the observations of a table whose two chunks have the same rows.
 func CreditsTwice(reward wire.OutPoint, rows pool.Table) (first, second []byte) {
 	tail := (&chunk{rows: rows}).encode()
 	head := (&chunk{next: chunkID(tail), rows: rows}).encode()
@@ -42,7 +42,7 @@ func (m *Module) ForgeEndorsement() error {
 	return early.Apply(nil, m.founders.Members[0], encode(new(endorsement)))
 }
 
-func RenewalFinding(utxo wire.OutPoint) []byte { return encode(&renewal{utxo}) }
+func RenewalObservation(utxo wire.OutPoint) []byte { return encode(&renewal{utxo}) }
 
 func CertificateStatement(generation int) []byte {
 	return encode(&certificate{generation, [64]byte{1}})

@@ -23,9 +23,9 @@ func newBusyWorld(t testing.TB) (*world, []moduletest.Op) {
 		{Kind: moduletest.Statement, Body: hub.ReportStatement(undecided, module.Hash{1})},
 		{Kind: moduletest.Statement, Body: hub.CertificateStatement(1)},
 		{Kind: moduletest.Decision, Body: w.Drafts(hub.Name)[0].Body},
-		{Kind: moduletest.Finding, Body: hub.Credits(provisional, 1, weights{"bob": 1e8}.table())[0]},
-		{Kind: moduletest.Finding, Body: hub.RenewalFinding(provisional)},
-		{Kind: moduletest.Finding, Body: hub.Credits(undecided, 0, weights{"bob": 1e8 - 1, "tiny": 1}.table())[0]},
+		{Kind: moduletest.Observation, Body: hub.Credits(provisional, 1, weights{"bob": 1e8}.table())[0]},
+		{Kind: moduletest.Observation, Body: hub.RenewalObservation(provisional)},
+		{Kind: moduletest.Observation, Body: hub.Credits(undecided, 0, weights{"bob": 1e8 - 1, "tiny": 1}.table())[0]},
 	}
 }
 

@@ -152,7 +152,7 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 func decodeMotion(p module.Motion) message {
 	switch body := decode(p.Body); body.(type) {
 	case *credit, *renewal:
-		if p.Kind == module.Finding {
+		if p.Kind == module.Observation {
 			return body
 		}
 	case *paydayDraft, *closeProposal:

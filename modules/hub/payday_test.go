@@ -65,8 +65,8 @@ func TestOnlyTheStateDraftsPaydays(t *testing.T) {
 	if proposal := w.Decide(hub.Name, body); !errors.Is(proposal.Err, hub.ErrStale) {
 		t.Errorf("a member's copy of the draft gave %v, want ErrStale", proposal.Err)
 	}
-	if err := w.Find(hub.Name, body); !errors.Is(err, hub.ErrMalformed) {
-		t.Errorf("the draft as a finding gave %v, want ErrMalformed", err)
+	if err := w.Observe(hub.Name, body); !errors.Is(err, hub.ErrMalformed) {
+		t.Errorf("the draft as an observation gave %v, want ErrMalformed", err)
 	}
 }
 

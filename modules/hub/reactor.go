@@ -22,9 +22,9 @@ const (
 	DefaultPublishDelay protocols.Time = 60_000
 )
 
-// maxRenewalFindings is the number of UTXOs whose renewal (P13) a member votes for at once. The member votes for
+// maxRenewalObservations is the number of UTXOs whose renewal (P13) a member votes for at once. The member votes for
 // further renewals when these are decided.
-const maxRenewalFindings = 32
+const maxRenewalObservations = 32
 
 // A Source is one member's pool node. It is called only in jobs, so it must be safe for concurrent use, and every call
 // must return within a bounded time.
@@ -191,22 +191,22 @@ func (r *Reactor) findRenewals() {
 	}
 }
 
-// Desired returns this member's reports and signatures that the state lacks. Its findings are the renewals that are
+// Desired returns this member's reports and signatures that the state lacks. Its observations are the renewals that are
 // due, and the next chunk of each table that the member votes for.
-func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
+func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte) {
 	self := local.Self()
 	statements = slices.Concat(r.keyChainStatements(self), r.reports(self), r.limitStatements(self))
 	if len(r.renewals) > 0 && r.cfg.Chain.Ready() == nil {
 		for _, op := range r.renewals {
-			if len(findings) == maxRenewalFindings {
+			if len(observations) == maxRenewalObservations {
 				break
 			}
 			if _, err := r.state.checkRenewal(op); err == nil {
-				findings = append(findings, encode(&renewal{op}))
+				observations = append(observations, encode(&renewal{op}))
 			}
 		}
 	}
-	return statements, append(findings, r.credits(local.Committee().Threshold())...)
+	return statements, append(observations, r.credits(local.Committee().Threshold())...)
 }
 
 // Tick counts this member's votes for paydays against its daily limit.

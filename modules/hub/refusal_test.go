@@ -37,12 +37,12 @@ func TestOperationsAreRefusedWithTheReason(t *testing.T) {
 	decided := w.reward(btc, weights{"alice": 1})
 	undecided, _ := w.mineReward(btc)
 	w.read()
-	check := func(finding []byte) error { return w.Members[0].Check(hub.Name, module.Finding, finding) }
+	check := func(observation []byte) error { return w.Members[0].Check(hub.Name, module.Observation, observation) }
 	report := func(reward wire.OutPoint) error {
 		return w.Members[0].Submit(hub.Name, hub.ReportStatement(reward, module.Hash{1}))
 	}
 	first, second := hub.CreditsTwice(undecided, weights{"bob": 5e7}.table())
-	if err := w.Find(hub.Name, first); err != nil {
+	if err := w.Observe(hub.Name, first); err != nil {
 		t.Fatal(err)
 	}
 	stale := hub.ErrStale.Error()
@@ -53,7 +53,7 @@ func TestOperationsAreRefusedWithTheReason(t *testing.T) {
 		{"the present table", check(hub.Credits(decided, 1, w.hub().Table(decided))[0]), stale},
 		{"a chunk twice", check(first), "not the next of its table"},
 		{"an account twice", check(second), "out of order"},
-		{"a renewal of no UTXO", check(hub.RenewalFinding(wire.OutPoint{})), hub.ErrNotDue.Error()},
+		{"a renewal of no UTXO", check(hub.RenewalObservation(wire.OutPoint{})), hub.ErrNotDue.Error()},
 		{"a forged endorsement", w.hub().ForgeEndorsement(), module.ErrForged.Error()},
 	})
 }

@@ -176,8 +176,8 @@ func (m *Module) applyReport(from module.MemberID, s *reportStatement) error {
 	return nil
 }
 
-// A step is the change that one credit finding makes to the state: the chunk to store, and the reward with its updated
-// upload.
+// A step is the change that one credit observation makes to the state: the chunk to store, and the reward with its
+// updated upload.
 type step struct {
 	reward reward
 	id     module.Hash

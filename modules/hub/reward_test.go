@@ -146,22 +146,22 @@ func TestChunksOfDifferentTablesCannotBeMixed(t *testing.T) {
 		t.Fatalf("the table has %d chunks, want 3", len(a))
 	}
 	for i, step := range []struct {
-		finding []byte
-		want    error
+		observation []byte
+		want        error
 	}{
 		{a[1], hub.ErrStale}, {a[0], nil}, {a[0], hub.ErrStale}, {a[2], hub.ErrStale},
 		{b[1], hub.ErrStale}, {hub.Splice(a[1], b[1]), hub.ErrStale}, {a[1], nil},
 		{b[0], nil}, {a[2], hub.ErrStale}, {hub.Splice(b[1], a[1]), hub.ErrStale}, {b[1], nil},
 	} {
-		if err := w.Find(hub.Name, step.finding); !errors.Is(err, step.want) {
+		if err := w.Observe(hub.Name, step.observation); !errors.Is(err, step.want) {
 			t.Fatalf("step %d: error = %v, want %v", i, err, step.want)
 		}
 		w.wantState(op, pool.Undecided)
 	}
-	if err := w.Find(hub.Name, b[2]); err != nil || !slices.Equal(w.hub().Table(op), want) {
+	if err := w.Observe(hub.Name, b[2]); err != nil || !slices.Equal(w.hub().Table(op), want) {
 		t.Fatalf("the last chunk gave the error %v, or another table than the second", err)
 	}
-	if err := w.Find(hub.Name, a[0]); !errors.Is(err, hub.ErrStale) {
+	if err := w.Observe(hub.Name, a[0]); !errors.Is(err, hub.ErrStale) {
 		t.Fatalf("a chunk for the old revision gave %v, want ErrStale", err)
 	}
 }
@@ -173,8 +173,8 @@ func TestTableMustAddUpToItsReward(t *testing.T) {
 	w.read()
 	for _, amount := range []uint64{1e8 - 1, 1e8 + 1} {
 		table := weights{"alice": amount}.table()
-		if err := w.Find(hub.Name, hub.Credits(op, 0, table)[0]); !errors.Is(err, pool.ErrTable) {
-			t.Errorf("a finding for %d sat gave %v, want ErrTable", amount, err)
+		if err := w.Observe(hub.Name, hub.Credits(op, 0, table)[0]); !errors.Is(err, pool.ErrTable) {
+			t.Errorf("an observation for %d sat gave %v, want ErrTable", amount, err)
 		}
 		if err := w.Members[0].App.reactor.Correct(op, table); !errors.Is(err, pool.ErrTable) {
 			t.Errorf("a correction to %d sat gave %v, want ErrTable", amount, err)
@@ -193,7 +193,7 @@ func TestLargeTableArrivesDespiteAFaultyMemberAndARestart(t *testing.T) {
 	for i, a := range want {
 		shares.Weights[a.ID.Text(bitcoin.Regtest)], want[i].Credited = 1, w.market.Height()
 	}
-	if err := w.Find(hub.Name, hub.Credits(op, 0, want)[0]); err != nil {
+	if err := w.Observe(hub.Name, hub.Credits(op, 0, want)[0]); err != nil {
 		t.Fatal(err)
 	}
 	w.setShares(block, shares, 0, 1, 2)
@@ -322,8 +322,8 @@ func TestCreditedMoneyNeverChangesItsOwner(t *testing.T) {
 	if err := w.Members[0].App.reactor.Correct(op, theft); !errors.Is(err, hub.ErrFinal) {
 		t.Errorf("Correct = %v, want ErrFinal", err)
 	}
-	if err := w.Find(hub.Name, hub.Credits(op, 1, theft)[0]); !errors.Is(err, hub.ErrFinal) {
-		t.Errorf("a finding with a threshold of votes gave %v, want ErrFinal", err)
+	if err := w.Observe(hub.Name, hub.Credits(op, 1, theft)[0]); !errors.Is(err, hub.ErrFinal) {
+		t.Errorf("an observation with a threshold of votes gave %v, want ErrFinal", err)
 	}
 }
 

@@ -116,7 +116,7 @@ func TestRenewalComesBeforeTheWillDespiteAPause(t *testing.T) {
 	wt := w.newWatchtower()
 	w.afterStep = func() { wt.poll(); wt.send(w.market) }
 	w.skip(149)
-	if err := w.Find(hub.Name, hub.RenewalFinding(op)); !errors.Is(err, hub.ErrNotDue) {
+	if err := w.Observe(hub.Name, hub.RenewalObservation(op)); !errors.Is(err, hub.ErrNotDue) {
 		t.Fatalf("an early renewal gave %v, want ErrNotDue", err)
 	}
 	w.Refusals = nil

@@ -19,19 +19,19 @@ var (
 	ErrLimit     = errors.New("hub: a limit is reached")
 )
 
-// The first byte of each statement, finding and proposal.
+// The first byte of each statement, observation and proposal.
 const (
 	opReport  byte = iota + 1 // statement
 	opEndorse                 // statement
 	opCertify                 // statement
-	opCredit                  // finding
-	opRenew                   // finding
+	opCredit                  // observation
+	opRenew                   // observation
 	opPayday                  // draft
 	opLimit                   // statement
 	opClose                   // proposal
 )
 
-// A message is the body of a statement, a finding or a proposal.
+// A message is the body of a statement, an observation or a proposal.
 type message interface{ form(c *codec.Codec) }
 
 func encode(m message) []byte { return codec.Write(m.form) }
@@ -104,8 +104,8 @@ func (s *certificate) form(c *codec.Codec) {
 	c.Fixed(s.signature[:])
 }
 
-// A credit is the finding for one chunk of a reward's next table (P4). A credit without a table and a chunk removes the
-// present table.
+// A credit is the observation for one chunk of a reward's next table (P4). A credit without a table and a chunk removes
+// the present table.
 type credit struct {
 	reward   wire.OutPoint
 	revision int
@@ -122,7 +122,7 @@ func (f *credit) form(c *codec.Codec) {
 	c.Check(len(f.chunk) <= maxChunkSize && (f.table == noTable) == (len(f.chunk) == 0))
 }
 
-// A renewal is the finding that a UTXO should move to the pool's current address (P13).
+// A renewal is the observation that a UTXO should move to the pool's current address (P13).
 type renewal struct{ utxo wire.OutPoint }
 
 func (f *renewal) form(c *codec.Codec) {

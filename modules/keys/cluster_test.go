@@ -459,12 +459,12 @@ type tamperedReactor struct {
 	node *node
 }
 
-func (r tamperedReactor) Desired(local module.Local) (statements, findings [][]byte) {
-	statements, findings = r.Reactor.Desired(local)
+func (r tamperedReactor) Desired(local module.Local) (statements, observations [][]byte) {
+	statements, observations = r.Reactor.Desired(local)
 	if r.node.tamper != nil {
 		statements = r.node.tamper(r.node, local, statements)
 	}
-	return statements, findings
+	return statements, observations
 }
 
 func prefixed(prefix string, e module.Effects) module.Effects {

@@ -31,7 +31,7 @@ func playCeremony(tb testing.TB) (moves []move) {
 			}
 			play(move{from: dealer, body: s.dealing(index, dealer).encode()})
 		}
-		play(move{kind: module.Finding, body: s.respond(index, 0).finding})
+		play(move{kind: module.Observation, body: s.respond(index, 0).observation})
 		for receiver := range 5 {
 			play(move{from: receiver, body: s.ack(index, receiver).encode()})
 		}

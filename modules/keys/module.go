@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Errors for statements and findings that the module refuses.
+// Errors for statements and observations that the module refuses.
 var (
 	ErrStale  = errors.New("keys: the operation belongs to another ceremony or to outdated dealings")
 	ErrSender = errors.New("keys: the sender may not send this step of the ceremony")
@@ -134,7 +134,7 @@ func (m *Module) Check(_ module.View, p module.Motion) error {
 	switch p.Kind {
 	case module.Proposal:
 		_, err = m.checkProposal(p)
-	case module.Finding:
+	case module.Observation:
 		_, _, err = m.checkTranscript(p.Body)
 	}
 	return err
@@ -146,7 +146,7 @@ func (m *Module) Decide(env module.Env, p module.Motion) error {
 	switch p.Kind {
 	case module.Proposal:
 		err = m.decideProposal(env, p)
-	case module.Finding:
+	case module.Observation:
 		err = m.decideTranscript(env, p.Body)
 	}
 	return err

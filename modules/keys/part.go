@@ -27,8 +27,8 @@ type part struct {
 
 // A response is what a node computes from t dealings.
 type response struct {
-	record  []byte // the session's record without acknowledgements
-	finding []byte // proposes that record as the transcript
+	record      []byte // the session's record without acknowledgements
+	observation []byte // proposes that record as the transcript
 
 	// A participant sets either complaint, which is a complete encoded statement, or its acknowledgement.
 	complaint []byte
@@ -92,7 +92,7 @@ func (r *Reactor) startResponse(local module.Local, s *session, p *part, out *mo
 	}
 	p.basis = s.basis()
 	job := responseJob{params: params}
-	job.finding = transcriptFinding{ceremony: p.ceremony, session: p.index, basis: p.basis}
+	job.observation = transcriptObservation{ceremony: p.ceremony, session: p.index, basis: p.basis}
 	for _, d := range s.dealings {
 		job.dealers, job.dealings = append(job.dealers, d.dealer), append(job.dealings, local.Blob(d.blob))
 	}
@@ -105,11 +105,11 @@ func (r *Reactor) startResponse(local module.Local, s *session, p *part, out *mo
 
 // A responseJob holds all that a response depends on.
 type responseJob struct {
-	params     *reshare.Session
-	finding    transcriptFinding // without the record
-	dealers    []int
-	dealings   [][]byte
-	hostSecret func() [32]byte // nil for a departing member, which receives no share
+	params      *reshare.Session
+	observation transcriptObservation // without the record
+	dealers     []int
+	dealings    [][]byte
+	hostSecret  func() [32]byte // nil for a departing member, which receives no share
 }
 
 func (j responseJob) run() (r response, err error) {
@@ -123,8 +123,8 @@ func (j responseJob) run() (r response, err error) {
 	if err != nil {
 		return response{}, err
 	}
-	j.finding.record = record{keys: transcript.Keys(), data: transcript.Bytes()}.encode()
-	r = response{record: j.finding.record, finding: codec.Write(j.finding.form)}
+	j.observation.record = record{keys: transcript.Keys(), data: transcript.Bytes()}.encode()
+	r = response{record: j.observation.record, observation: codec.Write(j.observation.form)}
 	if j.hostSecret == nil {
 		return r, nil
 	}
@@ -137,7 +137,7 @@ func (j responseJob) run() (r response, err error) {
 		r.ack = &ack
 		return r, err
 	}
-	st := statement{op: opComplaint, ceremony: j.finding.ceremony, session: j.finding.session}
+	st := statement{op: opComplaint, ceremony: j.observation.ceremony, session: j.observation.session}
 	if st.body, err = j.params.Complain(dealings, hostSecret[:], aux); err != nil {
 		return response{}, err
 	}

@@ -36,7 +36,7 @@ func TestNewKeyMakesOnlySignerKeysWithPlainNames(t *testing.T) {
 	s.want("NewKey with both options", s.proposal(9, NewKeyProposal("b", Bitcoin, both)), ErrOptions)
 	s.want("NewKey for a live name", s.proposal(9, NewKeyProposal("ssh", Bitcoin, Options{})), ErrExists)
 	s.want("NewKey for a queued name", s.proposal(9, NewKeyProposal("a", rfc9591.P256, Options{})), ErrExists)
-	s.want("NewKey as a finding", s.find(NewKeyProposal("b", Bitcoin, Options{})), ErrMalformed)
+	s.want("NewKey as an observation", s.observe(NewKeyProposal("b", Bitcoin, Options{})), ErrMalformed)
 
 	kinds := protocols.Map(s.state.Keys(), func(key Key) string { return key.Name + ": " + key.Kind.String() })
 	if want := []string{"treasury/1: treasury", "ssh: signer"}; !slices.Equal(kinds, want) {

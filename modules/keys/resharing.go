@@ -38,23 +38,23 @@ func (m *Module) applyDealing(env module.Env, s *session, from module.MemberID, 
 	return nil
 }
 
-// checkTranscript decodes a finding, and returns it with the session that waits for it.
+// checkTranscript decodes an observation, and returns it with the session that waits for it.
 //
 // The module does not compute the transcript, because that takes seconds in a large committee. Each voter has computed
 // it in a job, and each receiver computes it again before it acknowledges.
-func (m *Module) checkTranscript(raw []byte) (*session, transcriptFinding, error) {
-	var f transcriptFinding
-	if !codec.Read(raw, f.form) {
-		return nil, f, ErrMalformed
+func (m *Module) checkTranscript(raw []byte) (*session, transcriptObservation, error) {
+	var o transcriptObservation
+	if !codec.Read(raw, o.form) {
+		return nil, o, ErrMalformed
 	}
-	s, err := m.session(f.ceremony, f.session)
+	s, err := m.session(o.ceremony, o.session)
 	switch {
 	case err != nil:
-		return nil, f, err
-	case len(s.dealings) != s.threshold || s.transcript != none || f.basis != s.basis():
-		return nil, f, ErrStale
+		return nil, o, err
+	case len(s.dealings) != s.threshold || s.transcript != none || o.basis != s.basis():
+		return nil, o, ErrStale
 	}
-	return s, f, nil
+	return s, o, nil
 }
 
 func (m *Module) decideTranscript(env module.Env, raw []byte) error {

@@ -162,9 +162,9 @@ func (s *stage) proposal(id module.ProposalID, body []byte) error {
 	return s.decide(module.Motion{Kind: module.Proposal, ID: id, Body: body})
 }
 
-func (s *stage) find(body []byte) error {
+func (s *stage) observe(body []byte) error {
 	s.Helper()
-	return s.decide(module.Motion{Kind: module.Finding, Body: body})
+	return s.decide(module.Motion{Kind: module.Observation, Body: body})
 }
 
 func (s *stage) want(what string, got, want error) {
@@ -225,9 +225,9 @@ func (s *stage) deal(index int, dealers ...int) {
 func (s *stage) respond(index, receiver int) response {
 	session, params := s.session(index)
 	job := responseJob{
-		params:     params,
-		finding:    transcriptFinding{ceremony: s.state.running.number, session: index, basis: session.basis()},
-		hostSecret: s.members[receiver].secrets.Host.Secret,
+		params:      params,
+		observation: transcriptObservation{ceremony: s.state.running.number, session: index, basis: session.basis()},
+		hostSecret:  s.members[receiver].secrets.Host.Secret,
 	}
 	for _, d := range session.dealings {
 		job.dealers, job.dealings = append(job.dealers, d.dealer), append(job.dealings, s.Blob(d.blob))
@@ -250,7 +250,7 @@ func (s *stage) ack(index, receiver int) statement {
 func (s *stage) acknowledge(index int, receivers ...int) {
 	s.Helper()
 	if session, _ := s.session(index); session.transcript == none {
-		s.want("the transcript", s.find(s.respond(index, 0).finding), nil)
+		s.want("the transcript", s.observe(s.respond(index, 0).observation), nil)
 	}
 	for _, receiver := range receivers {
 		s.want("an acknowledgement", s.apply(receiver, s.ack(index, receiver).encode()), nil)

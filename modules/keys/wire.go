@@ -66,8 +66,8 @@ func (s *statement) form(c *codec.Codec) {
 
 func (s statement) encode() []byte { return codec.Write(s.form) }
 
-// A transcriptFinding is the module's only finding: the weighted sum of a session's dealings (K3).
-type transcriptFinding struct {
+// A transcriptObservation is the module's only observation: the weighted sum of a session's dealings (K3).
+type transcriptObservation struct {
 	ceremony uint64
 	session  int
 
@@ -78,11 +78,11 @@ type transcriptFinding struct {
 	record []byte
 }
 
-func (f *transcriptFinding) form(c *codec.Codec) {
-	codec.Int(c, 8, &f.ceremony)
-	codec.Int(c, 2, &f.session)
-	c.Fixed(f.basis[:])
-	c.Rest(&f.record)
+func (o *transcriptObservation) form(c *codec.Codec) {
+	codec.Int(c, 8, &o.ceremony)
+	codec.Int(c, 2, &o.session)
+	c.Fixed(o.basis[:])
+	c.Rest(&o.record)
 }
 
 // formIDs is the encoding of a list of nodes.

@@ -85,7 +85,7 @@ func (r *Reactor) store(local module.Local, o order) module.Effects {
 }
 
 // Desired returns the stored order until the log has it.
-func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
+func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte) {
 	if r.own.serial > r.state.orders[r.self].serial && local.Committee().Has(r.self) {
 		statements = append(statements, codec.Write(r.own.form))
 	}

@@ -32,7 +32,7 @@ func TestBadInputsAreRefusedWithTheReason(t *testing.T) {
 	otherKey := bytes.Replace(motion.Body, []byte("app"), []byte("xyz"), 1)
 	large := &Request{Payload: Payload{Data: make([]byte, MaxOpenBytes+1)}}
 	refusal.Check(t, refusal.Table{
-		{"a finding", check(module.Finding, motion.Body), errNotBinding.Error()},
+		{"an observation", check(module.Observation, motion.Body), errNotBinding.Error()},
 		{"a truncated proposal", check(module.Proposal, motion.Body[:3]), errNotBinding.Error()},
 		{"an unknown key", check(module.Proposal, otherKey), ErrUnknownKey.Error()},
 		{"a key that is not usable", withKey(false, true), ErrUnknownKey.Error()},

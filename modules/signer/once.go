@@ -147,9 +147,9 @@ func (r *Reactor) Review(local module.Local, motion module.Motion) error {
 	return nil
 }
 
-// Desired implements [module.Reactor]. The signer has neither statements nor findings. It notes the votes that have
+// Desired implements [module.Reactor]. The signer has neither statements nor observations. It notes the votes that have
 // outlived their approvals, because a faulty proposer could complete them later (G15).
-func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
+func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte) {
 	r.retractions = nil
 	for _, open := range local.Proposals() {
 		if !slices.Contains(open.Yes, local.Self()) {

@@ -45,7 +45,7 @@ func NewReactor(m *Module, cfg ReactorConfig) *Reactor {
 }
 
 // Desired returns nothing. A member's only statement comes from its application; see [ReserveStatement].
-func (r *Reactor) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
+func (r *Reactor) Desired(module.Local) (statements, observations [][]byte) { return nil, nil }
 
 // Tick counts this member's open votes against its daily limit.
 func (r *Reactor) Tick(local module.Local) protocols.Time {

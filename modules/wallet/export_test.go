@@ -17,9 +17,9 @@ func (q Quote) At(height bitcoin.Height) Quote {
 	return q
 }
 
-// BumpFinding encodes the finding for the bump of a payment with that number of attempts.
-func BumpFinding(id PaymentID, attempts int) []byte {
-	return codec.Write((&bumpFinding{id, attempts}).form)
+// BumpObservation encodes the observation for the bump of a payment with that number of attempts.
+func BumpObservation(id PaymentID, attempts int) []byte {
+	return codec.Write((&bumpObservation{id, attempts}).form)
 }
 
 // The codecs of the values in blobs.

@@ -199,7 +199,7 @@ func TestOneMemberNeitherForcesNorBlocksABump(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
 	id := w.pay("alice", 300_000)
-	if err := w.Find(wallet.Name, wallet.BumpFinding(id, 1)); !errors.Is(err, wallet.ErrNotDue) {
+	if err := w.Observe(wallet.Name, wallet.BumpObservation(id, 1)); !errors.Is(err, wallet.ErrNotDue) {
 		t.Errorf("a bump before it is due: %v, want %v", err, wallet.ErrNotDue)
 	}
 	w.Members[3].Muted = true
@@ -213,7 +213,7 @@ func TestOneMemberNeitherForcesNorBlocksABump(t *testing.T) {
 	if wait := w.wantWait("with two paused members", id, wallet.WaitUnconfirmed); len(wait.Members) != 2 {
 		t.Errorf("the wait names the members %v, want the two paused members", wait.Members)
 	}
-	if err := w.Find(wallet.Name, wallet.BumpFinding(id, 1)); !errors.Is(err, wallet.ErrStale) {
+	if err := w.Observe(wallet.Name, wallet.BumpObservation(id, 1)); !errors.Is(err, wallet.ErrStale) {
 		t.Errorf("the first bump again: %v, want %v", err, wallet.ErrStale)
 	}
 }

@@ -29,7 +29,7 @@ func newBusyWorld(t testing.TB) *world {
 
 func validOps(w *world) []moduletest.Op {
 	return []moduletest.Op{
-		{Kind: moduletest.Finding, Body: wallet.BumpFinding(2, 1)},
+		{Kind: moduletest.Observation, Body: wallet.BumpObservation(2, 1)},
 		{Kind: moduletest.Decision, Body: wallet.AbandonProposal(3)},
 		{Kind: moduletest.Decision, Body: wallet.ResumeProposal(w.wallet().UnknownSpends()[0].TxID)},
 	}

@@ -96,18 +96,18 @@ func ParseProposal(body []byte) (Proposal, error) {
 	return r, nil
 }
 
-// A bumpFinding states that a payment is due for a fee bump. It does not contain the fee, so the members' votes stay
-// valid when a block changes the fee rate.
-type bumpFinding struct {
+// A bumpObservation states that a payment is due for a fee bump. It does not contain the fee, so the members' votes
+// stay valid when a block changes the fee rate.
+type bumpObservation struct {
 	payment PaymentID
 
 	// attempts is the number of attempts before the bump.
 	attempts int
 }
 
-func (f *bumpFinding) form(c *codec.Codec) {
-	codec.Int(c, 8, &f.payment)
-	codec.Int(c, 2, &f.attempts)
+func (o *bumpObservation) form(c *codec.Codec) {
+	codec.Int(c, 8, &o.payment)
+	codec.Int(c, 2, &o.attempts)
 }
 
 // Check returns an error if a motion cannot take effect now.
@@ -127,11 +127,11 @@ func (m *Module) Decide(env module.Env, p module.Motion) error {
 
 // prepare checks a motion, and returns the function that executes it.
 func (m *Module) prepare(p module.Motion) (func(module.Env), error) {
-	var f bumpFinding
+	var o bumpObservation
 	var r Proposal
 	switch {
-	case p.Kind == module.Finding && codec.Read(p.Body, f.form):
-		return m.prepareBump(f)
+	case p.Kind == module.Observation && codec.Read(p.Body, o.form):
+		return m.prepareBump(o)
 	case p.Kind != module.Proposal || !codec.Read(p.Body, r.form):
 		return nil, ErrMalformed
 	case r.Action == Abandon:
@@ -144,9 +144,9 @@ func (m *Module) prepare(p module.Motion) (func(module.Env), error) {
 	return m.prepareResume(r.TxID)
 }
 
-func (m *Module) prepareBump(f bumpFinding) (func(module.Env), error) {
-	p, ok := m.Payment(f.payment)
-	if !ok || len(p.Attempts) != f.attempts {
+func (m *Module) prepareBump(o bumpObservation) (func(module.Env), error) {
+	p, ok := m.Payment(o.payment)
+	if !ok || len(p.Attempts) != o.attempts {
 		return nil, ErrStale
 	}
 	next, err := m.bump(p)

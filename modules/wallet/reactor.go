@@ -13,10 +13,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// maxBumpFindings is the largest number of fee bumps that a member votes for at once, oldest payment first. A command
-// holds a limited number of findings, and this limit leaves most of them to other modules. The next bumps follow as
-// soon as these bumps are decided.
-const maxBumpFindings = 64
+// maxBumpObservations is the largest number of fee bumps that a member votes for at once, oldest payment first. A
+// command holds a limited number of observations, and this limit leaves most of them to other modules. The next bumps
+// follow as soon as these bumps are decided.
+const maxBumpObservations = 64
 
 // ChainReactor is the interface through which the wallet's reactor uses [chain.Reactor].
 type ChainReactor interface {
@@ -127,17 +127,17 @@ func (r *Reactor) progressOf(p Payment) *progress {
 }
 
 // Desired returns the fee bumps that this member votes for.
-func (r *Reactor) Desired(local module.Local) (statements, findings [][]byte) {
+func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte) {
 	if !r.cfg.Chain.AtTip() {
 		return nil, nil
 	}
 	for _, p := range r.module.Unconfirmed("") {
-		if len(findings) < maxBumpFindings && r.progressOf(p).isSigned() && r.maySign(local, p) == nil &&
+		if len(observations) < maxBumpObservations && r.progressOf(p).isSigned() && r.maySign(local, p) == nil &&
 			r.checkBump(p) == nil {
-			findings = append(findings, codec.Write((&bumpFinding{p.ID, len(p.Attempts)}).form))
+			observations = append(observations, codec.Write((&bumpObservation{p.ID, len(p.Attempts)}).form))
 		}
 	}
-	return nil, findings
+	return nil, observations
 }
 
 // checkBump returns why the state would refuse a fee bump. It asks the owner only once for each revision.

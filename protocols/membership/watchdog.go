@@ -54,8 +54,8 @@ type charge struct {
 	change    uint64 // for Stalled, Reconfiguration.Change, or 0 between reconfigurations
 }
 
-// finding returns the finding that the node is overdue.
-func (c charge) finding() []byte {
+// observation returns the observation that the node is overdue.
+func (c charge) observation() []byte {
 	return message{op: opOverdue, node: c.node, admission: c.admission, reason: c.reason}.encode()
 }
 

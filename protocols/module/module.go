@@ -59,11 +59,11 @@ type Motion struct {
 	Kind Kind
 	Body []byte
 
-	// ID is the number of a proposal. It is 0 for a finding, and while a proposal is being opened.
+	// ID is the number of a proposal. It is 0 for an observation, and while a proposal is being opened.
 	ID ProposalID
 
-	// Author is the member that opened a proposal, or that took it over when that member departed. It is empty for a
-	// finding, and for a proposal that a module has opened with [Env.Draft].
+	// Author is the member that opened a proposal, or that took it over when that member departed. It is empty for an
+	// observation, and for a proposal that a module has opened with [Env.Draft].
 	Author MemberID
 
 	// Deadline is the date in Unix milliseconds at which an automatic proposal expires, or 0 if it has none. It
@@ -75,7 +75,7 @@ type Motion struct {
 	Voters []MemberID
 }
 
-// A Kind distinguishes the two kinds of motions, proposals and findings. A module must refuse a motion of the wrong
+// A Kind distinguishes the two kinds of motions, proposals and observations. A module must refuse a motion of the wrong
 // kind.
 type Kind uint8
 
@@ -85,10 +85,10 @@ const (
 	// reopened, so it takes effect at most once (R4).
 	Proposal Kind = iota + 1
 
-	// A Finding is a fact that each member observes independently, such as the next Bitcoin block. It is decided when a
-	// threshold of members report identical bytes. A finding must identify the state that it applies to, so that it no
-	// longer passes Check once it has been decided (R5).
-	Finding
+	// An Observation is a fact that each member sees independently, such as the next Bitcoin block. It is decided when
+	// a threshold of members report identical bytes. An observation must identify the state that it applies to, so that
+	// it no longer passes Check once it has been decided (R5).
+	Observation
 )
 
 // A ProposalID is the number of a proposal. Numbers start at 1 and are never reused, not even by a later committee.
@@ -100,7 +100,7 @@ type Event any
 // MaxStatementSize is the size in bytes of the largest statement of a member (R3).
 const MaxStatementSize = 224 << 10
 
-// MaxBlobSize is the size in bytes of the largest finding and of the largest blob.
+// MaxBlobSize is the size in bytes of the largest observation and of the largest blob.
 const MaxBlobSize = 512 << 10
 
 // A View gives read access to the replicated state outside the module. It belongs to one module, and is valid only

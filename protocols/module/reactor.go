@@ -13,9 +13,9 @@ import (
 //
 // A reactor must not store the operator's votes or proposals, because a restored backup would then repeat them (R6).
 type Reactor interface {
-	// Desired returns the statements that the state does not yet reflect, and this member's present findings, most
+	// Desired returns the statements that the state does not yet reflect, and this member's present observations, most
 	// important first.
-	Desired(local Local) (statements, findings [][]byte)
+	Desired(local Local) (statements, observations [][]byte)
 
 	// Review is this member's policy for a proposal that has passed Module.Check. It returns nil to vote yes,
 	// ErrUndecided to be asked again, or any other error to vote no. Only the operator can reverse a vote.

@@ -26,7 +26,7 @@ func (r *Replica) queueEntries() {
 	r.recheckBelow = r.history.length()
 }
 
-// applyEntries applies committed entries until none is left or a decided finding is missing (R5).
+// applyEntries applies committed entries until none is left or a decided observation is missing (R5).
 func (r *Replica) applyEntries(now protocols.Time, out *Effects) {
 	for len(r.unapplied) > 0 && r.stopped == nil && r.downloader.outdated == nil {
 		entry := r.unapplied[0]
@@ -40,7 +40,7 @@ func (r *Replica) applyEntries(now protocols.Time, out *Effects) {
 			return
 		}
 		for _, d := range decisions {
-			r.history.blobs.pin(r.history.recent, d.finding)
+			r.history.blobs.pin(r.history.recent, d.observation)
 		}
 		if err := r.applyEntry(now, entry, out); err != nil {
 			r.stop(err, out)
@@ -52,7 +52,7 @@ func (r *Replica) applyEntries(now protocols.Time, out *Effects) {
 }
 
 // applyEntry applies the next entry, and passes its commands to the other parts of the replica. This node must hold the
-// blobs of all findings that the entry decides.
+// blobs of all observations that the entry decides.
 func (r *Replica) applyEntry(now protocols.Time, entry *Entry, out *Effects) error {
 	slot, committee := r.state.slot, r.state.committee
 	x, err := r.state.apply(entry, r.history.blobs.content)

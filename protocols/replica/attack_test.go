@@ -32,7 +32,7 @@ func (c *cluster) stepWith(r *Replica, from int, m message) Effects {
 }
 
 // TestSwitchIsAnnouncedAfterAWait checks rule R9: a member tells its peers of a switch even if the closing entry had to
-// wait for a finding. If a faulty member has shown the certificate to nobody else, the others would wait for ever.
+// wait for an observation. If a faulty member has shown the certificate to nobody else, the others would wait for ever.
 func TestSwitchIsAnnouncedAfterAWait(t *testing.T) {
 	const blind = 3
 	c := newCluster(t, 5, 1)
@@ -47,7 +47,7 @@ func TestSwitchIsAnnouncedAfterAWait(t *testing.T) {
 	c.Until(timeLimit, func() bool { return slices.ContainsFunc(r.unapplied, (*Entry).isClosing) })
 	c.Do(blind, r.Tick(c.Now))
 
-	blobs := byteList{c.Nodes[0].M.history.blobs.content[r.follower.missing[0].finding]}
+	blobs := byteList{c.Nodes[0].M.history.blobs.content[r.follower.missing[0].observation]}
 	out := c.stepWith(r, 0, message{kind: msgBlobs, body: codec.Write(blobs.form)})
 	if got := receivers(out, msgExtent); r.Committee().Number != 1 || len(got) != 4 {
 		t.Errorf("in committee %d the member announces its log to %q, want committee 1 and all peers",
@@ -161,13 +161,13 @@ func TestLargeEntriesAreDeletedSooner(t *testing.T) {
 	}
 }
 
-// TestBusyMemberDeletesItsOldFindings checks rule R5: a member forgets the findings that it no longer lists, even if it
-// has a new command to send after each entry.
-func TestBusyMemberDeletesItsOldFindings(t *testing.T) {
+// TestBusyMemberDeletesItsOldObservations checks rule R5: a member forgets the observations that it no longer lists,
+// even if it has a new command to send after each entry.
+func TestBusyMemberDeletesItsOldObservations(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
 	r := c.Nodes[0].M
-	c.members[0].vaultReactor.desired = func() (statements, findings [][]byte) {
+	c.members[0].vaultReactor.desired = func() (statements, observations [][]byte) {
 		return [][]byte{[]byte(vaultWithdraw + "\x00")}, nil
 	}
 	for range 10 {
@@ -177,7 +177,7 @@ func TestBusyMemberDeletesItsOldFindings(t *testing.T) {
 		c.Run(3 * second)
 	}
 	if got := len(r.history.blobs.listed); got > 1 {
-		t.Errorf("after 10 blocks the member keeps %d findings for its votes, want at most 1", got)
+		t.Errorf("after 10 blocks the member keeps %d observations for its votes, want at most 1", got)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// maxBlobSize is the size in bytes of the largest blob: a finding with the name of its module.
+// maxBlobSize is the size in bytes of the largest blob: an observation with the name of its module.
 const maxBlobSize = payloadOverhead + module.MaxBlobSize
 
 func hashBlob(content []byte) module.Hash { return module.Sum(tagBlob, content) }
@@ -51,9 +51,9 @@ type blobStore struct {
 	content blobSet
 	pins    map[module.Hash]int // number of pinSets that hold each blob; it has the same keys as content
 
-	// listed pins each finding that this member has put into a command, until the log shows that the vote is gone,
-	// because a member that votes for a finding must serve its blob (R5). After a start it pins all blobs, because an
-	// earlier process may have voted for any of them.
+	// listed pins each observation that this member has put into a command, until the log shows that the vote is gone,
+	// because a member that votes for an observation must serve its blob (R5). After a start it pins all blobs, because
+	// an earlier process may have voted for any of them.
 	listed pinSet
 }
 

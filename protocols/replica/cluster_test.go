@@ -47,7 +47,8 @@ const autoLimit = 1_000_000
 
 // A cluster is a federation in virtual time that runs the toy modules. It fails the test if
 // two nodes reach different states, if a proposal ends twice, or if an honest member pays a reference twice, is blamed,
-// halts, or lists or applies a finding that is not on its disk. Honest leavers switch off as soon as they are released.
+// halts, or lists or applies an observation that is not on its disk. Honest leavers switch off as soon as they
+// are released.
 type cluster struct {
 	*drivetest.World[*Replica, module.Event]
 	founders module.Committee
@@ -175,7 +176,7 @@ func (c *cluster) config(i int) Config {
 		// Without these timers a cluster becomes idle.
 		Heartbeat:        protocols.Never,
 		ProposalLifetime: protocols.Never,
-		FindingDelay:     1,
+		ObservationDelay: 1,
 	}
 	if c.configure != nil {
 		c.configure(i, &cfg)
@@ -201,9 +202,9 @@ func (c *cluster) deliver(from, to int, envelope protocols.Envelope) {
 	}
 	var cmd Command
 	if m.kind == msgCommand && !c.faulty[from] && codec.Read(m.body, cmd.form) {
-		for _, finding := range cmd.Findings {
-			if !c.hasOnDisk(from, finding) {
-				c.Fatalf("member %d lists %v, which is not on its disk", from, finding)
+		for _, observation := range cmd.Observations {
+			if !c.hasOnDisk(from, observation) {
+				c.Fatalf("member %d lists %v, which is not on its disk", from, observation)
 			}
 		}
 	}
@@ -222,9 +223,9 @@ func (c *cluster) record(i int, event module.Event) {
 		if want := c.states[event.Slot]; event.State != want {
 			c.Fatalf("member %d: state after slot %d = %v, want %v", i, event.Slot, event.State, want)
 		}
-	case Found:
-		if !c.faulty[i] && !c.hasOnDisk(i, event.Finding) {
-			c.Fatalf("member %d applied %v, which is not on its disk", i, event.Finding)
+	case Observed:
+		if !c.faulty[i] && !c.hasOnDisk(i, event.Observation) {
+			c.Fatalf("member %d applied %v, which is not on its disk", i, event.Observation)
 		}
 	case Confirmed:
 		if m.tickets[event.Ticket] {
@@ -427,10 +428,11 @@ func (c *cluster) waitIdle() {
 }
 
 // forge returns a faulty member's next command.
-func (c *cluster) forge(bad int, findings []module.Hash, ops ...Op) Command {
+func (c *cluster) forge(bad int, observations []module.Hash, ops ...Op) Command {
 	state := c.Nodes[bad].M.state
 	author := slices.Index(state.committee.Members, idOf(bad))
-	return sign(state.committee, Command{Author: author, Seq: state.seqs[author] + 1, Findings: findings, Ops: ops})
+	cmd := Command{Author: author, Seq: state.seqs[author] + 1, Observations: observations, Ops: ops}
+	return sign(state.committee, cmd)
 }
 
 // inject delivers a signed command from a faulty member to some members, which may include the faulty member itself.

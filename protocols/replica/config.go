@@ -62,10 +62,10 @@ type Config struct {
 	// Estimate sets the time-outs of the agreement and of downloads. By default nothing is known of any peer.
 	Estimate protocols.Estimator
 
-	// FindingDelay is how long a leader waits before it proposes an entry that contains only findings and decides none
-	// of them (R8). The default is 5 seconds. All members should use the same delay, or they will time out a leader
-	// that is merely waiting.
-	FindingDelay protocols.Time
+	// ObservationDelay is how long a leader waits before it proposes an entry that contains only observations and
+	// decides none of them (R8). The default is 5 seconds. All members should use the same delay, or they will time out
+	// a leader that is merely waiting.
+	ObservationDelay protocols.Time
 
 	// Heartbeat is the longest time between two commands of this member (R6). The default is 6 hours, and
 	// protocols.Never turns it off.
@@ -87,7 +87,7 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	c.FindingDelay = cmp.Or(c.FindingDelay, 5*second)
+	c.ObservationDelay = cmp.Or(c.ObservationDelay, 5*second)
 	c.Heartbeat = cmp.Or(c.Heartbeat, 6*hour)
 	c.ProposalLifetime = cmp.Or(c.ProposalLifetime, 7*24*hour)
 	c.KeepEntries = cmp.Or(c.KeepEntries, 2000)

@@ -1,8 +1,9 @@
 // Package replica runs modules on a Byzantine fault tolerant log.
 //
-// Members sign commands, and package agree orders them into entries. A command lists its author's present findings, and
-// operations: statements, new proposals, votes on proposals, and withdrawals. A proposal is written into the log, gets
-// a number there and ends once. A finding is named by its hash; its content is a blob, which each voter has computed.
+// Members sign commands, and package agree orders them into entries. A command lists its author's present observations,
+// and operations: statements, new proposals, votes on proposals, and withdrawals. A proposal is written into the log,
+// gets a number there and ends once. An observation is named by its hash; its content is a blob, which each voter
+// has computed.
 //
 // The package has two layers. The state is what all members have in common: a deterministic function of the entries.
 // A [Replica] is one node's side. It asks the reactors what they want, sends the difference between that and the state
@@ -35,11 +36,11 @@
 //
 // # Reading order
 //
-// The replicated state is in entry.go, state.go, execute.go, proposals.go, findings.go, versions.go and snapshot.go.
-// A node's side begins in replica.go. It writes to the log in operator.go, reactors.go, review.go, relay.go and
-// reconcile.go; takes part in the agreement in seat.go, mempool.go and holding.go; applies and stores the log in
-// apply.go, history.go, lineage.go and blobs.go; and exchanges it with peers in serve.go, follow.go, download.go and
-// successions.go.
+// The replicated state is in entry.go, state.go, execute.go, proposals.go, observations.go, versions.go and
+// snapshot.go. A node's side begins in replica.go. It writes to the log in operator.go, reactors.go, review.go,
+// relay.go and reconcile.go; takes part in the agreement in seat.go, mempool.go and holding.go; applies and stores the
+// log in apply.go, history.go, lineage.go and blobs.go; and exchanges it with peers in serve.go, follow.go, download.go
+// and successions.go.
 //
 // Labels such as R4 refer to the numbered rules in docs/spec/replica.md.
 package replica

@@ -13,11 +13,11 @@ const (
 	// MaxCommandSize is the size in bytes of the largest encoded command.
 	MaxCommandSize = 240 << 10
 
-	// MaxFindings is the number of findings that a command can list.
-	MaxFindings = 256
+	// MaxObservations is the number of observations that a command can list.
+	MaxObservations = 256
 
 	// MaxStatementSize is the size in bytes of the largest statement of a member. It leaves room in a command for the
-	// most findings and votes.
+	// most observations and votes.
 	MaxStatementSize = module.MaxStatementSize
 
 	// MaxGuestStatementSize is the size in bytes of the largest statement that members relay for a guest.
@@ -28,13 +28,13 @@ const (
 const (
 	hashSize        = len(module.Hash{})
 	entryOverhead   = 2 * hashSize                         // an Entry without commands
-	commandOverhead = 1 + 8 + 8 + 2 + 3 + len(signature{}) // a Command without findings and operations
+	commandOverhead = 1 + 8 + 8 + 2 + 3 + len(signature{}) // a Command without observations and operations
 	opOverhead      = 1 + 3                                // an Op without a body
 	payloadOverhead = 1 + maxNameSize                      // a payload without a body, at most
 	maxNameSize     = 255                                  // the name of a module
 
-	// maxOpsSize is the room for operations in a command with the most findings.
-	maxOpsSize = MaxCommandSize - commandOverhead - MaxFindings*hashSize
+	// maxOpsSize is the room for operations in a command with the most observations.
+	maxOpsSize = MaxCommandSize - commandOverhead - MaxObservations*hashSize
 )
 
 // Domain separation tags.
@@ -64,12 +64,12 @@ func (e *Entry) isClosing() bool { return e.NextCommittee != module.Hash{} }
 
 // A Command is a list of operations signed by one member.
 type Command struct {
-	Author    int           // index in the committee
-	Seq       uint64        // one more than the number of the author's commands that this committee has applied
-	Nonce     uint64        // identifies the process that signed; see Config.Nonce
-	Findings  []module.Hash // hashes of blobs; they replace the author's earlier findings
-	Ops       []Op
-	Signature signature
+	Author       int           // index in the committee
+	Seq          uint64        // one more than the number of the author's commands that this committee has applied
+	Nonce        uint64        // identifies the process that signed; see Config.Nonce
+	Observations []module.Hash // hashes of blobs; they replace the author's earlier observations
+	Ops          []Op
+	Signature    signature
 }
 
 func (cmd *Command) form(c *codec.Codec) {
@@ -80,8 +80,8 @@ func (cmd *Command) form(c *codec.Codec) {
 func (cmd *Command) signedForm(c *codec.Codec) {
 	codec.Int(c, 1, &cmd.Author)
 	codec.Int(c, 8, &cmd.Seq, &cmd.Nonce)
-	hashesForm(c, 2, &cmd.Findings)
-	c.Check(len(cmd.Findings) <= MaxFindings)
+	hashesForm(c, 2, &cmd.Observations)
+	c.Check(len(cmd.Observations) <= MaxObservations)
 	codec.List(c, 3, &cmd.Ops, func(op *Op) {
 		codec.Int(c, 1, &op.Kind)
 		codec.Bytes(c, 3, &op.Body)
@@ -97,10 +97,12 @@ func (cmd *Command) preimage(committee module.Hash) []byte {
 }
 
 // size returns the length of the encoded command.
-func (cmd *Command) size() int { return commandOverhead + len(cmd.Findings)*hashSize + sizeOf(cmd.Ops) }
+func (cmd *Command) size() int {
+	return commandOverhead + len(cmd.Observations)*hashSize + sizeOf(cmd.Ops)
+}
 
-// hasOnlyFindings reports whether the command has one or more findings and no operations.
-func (cmd *Command) hasOnlyFindings() bool { return len(cmd.Findings) > 0 && len(cmd.Ops) == 0 }
+// hasOnlyObservations reports whether the command has one or more observations and no operations.
+func (cmd *Command) hasOnlyObservations() bool { return len(cmd.Observations) > 0 && len(cmd.Ops) == 0 }
 
 // hasOnlyVotes reports whether the command has one or more operations, all of which are votes.
 func (cmd *Command) hasOnlyVotes() bool {
@@ -225,8 +227,8 @@ func (g *guestStatement) preimage(committee module.Hash) []byte {
 	})
 }
 
-// A payload is a statement or a finding together with the name of its module. The blob of a finding is an encoded
-// payload, so a vote for one module's finding cannot count for another module.
+// A payload is a statement or an observation together with the name of its module. The blob of an observation is an
+// encoded payload, so a vote for one module's observation cannot count for another module.
 type payload struct {
 	module string
 	body   []byte

@@ -7,7 +7,7 @@ import (
 
 // Effects is what the driver must do after a call. It has two classes of events.
 //
-// The events of an entry are the same at every member: those of the modules, [Skipped], [Opened], [Ended], [Found],
+// The events of an entry are the same at every member: those of the modules, [Skipped], [Opened], [Ended], [Observed],
 // [Switched] and [Upgraded]. They are adjacent, and [Applied] follows them. A restart repeats those of recent entries.
 //
 // Local events are never repeated: [Confirmed], [Objected], [Failed], [Gap], [Released], [Diverged], [Halted],
@@ -35,10 +35,10 @@ type Ended struct {
 	Err     error // why the module refused an approved proposal; otherwise nil
 }
 
-// Found is the event for a finding that has reached the threshold. It follows the module's own events.
-type Found struct {
-	Finding module.Hash
-	Err     error // why the module refused the finding; nil if it took effect
+// Observed is the event for an observation that has reached the threshold. It follows the module's own events.
+type Observed struct {
+	Observation module.Hash
+	Err         error // why the module refused the observation; nil if it took effect
 }
 
 // Switched is the event for a committee that has taken over (M6). A snapshot can change the committee without this

@@ -26,7 +26,7 @@ type receipt struct {
 	err      error             // why the operation had no effect, or nil
 }
 
-// apply executes a valid entry that the state precedes. blobs must hold the findings that the entry decides.
+// apply executes a valid entry that the state precedes. blobs must hold the observations that the entry decides.
 //
 // It returns a *VersionError if the entry puts a version in force that this release lacks. The modules have then
 // executed the whole entry and may be read, but no further entry can be applied unless restore replaces the state. It
@@ -40,13 +40,13 @@ func (s *state) apply(entry *Entry, blobs blobSet) (*execution, error) {
 	return x, err
 }
 
-// run executes the commands in order or the switch, then the decided findings, then the proposals that have ended, then
-// each module's EndEntry, then the upgrades. Votes are counted after all commands, so a leader cannot change the count
-// by the order of commands (R3).
+// run executes the commands in order or the switch, then the decided observations, then the proposals that have ended,
+// then each module's EndEntry, then the upgrades. Votes are counted after all commands, so a leader cannot change the
+// count by the order of commands (R3).
 func (x *execution) run(entry *Entry, blobs blobSet) error {
 	s := x.state
 	decisions := s.decisions(entry.Commands)
-	s.findings = s.findings.with(entry.Commands).without(decisions)
+	s.observations = s.observations.with(entry.Commands).without(decisions)
 	for _, cmd := range entry.Commands {
 		x.receipts = append(x.receipts, x.applyCommand(&cmd))
 	}
@@ -54,7 +54,7 @@ func (x *execution) run(entry *Entry, blobs blobSet) error {
 		x.switchCommittee()
 	}
 	for _, d := range decisions {
-		x.emit(Found{Finding: d.finding, Err: x.decideFinding(blobs[d.finding])})
+		x.emit(Observed{Observation: d.observation, Err: x.decideObservation(blobs[d.observation])})
 	}
 	x.endProposals()
 	for _, m := range s.modules() {
@@ -170,12 +170,12 @@ func (x *execution) applyStatement(from module.MemberID, data []byte, maxSize in
 	return m.Apply(x.env(m), from, statement)
 }
 
-func (x *execution) decideFinding(blob []byte) error {
-	m, finding, err := x.route(blob)
+func (x *execution) decideObservation(blob []byte) error {
+	m, observation, err := x.route(blob)
 	if err != nil {
 		return err
 	}
-	return m.Decide(x.env(m), module.Motion{Kind: module.Finding, Body: finding})
+	return m.Decide(x.env(m), module.Motion{Kind: module.Observation, Body: observation})
 }
 
 // open numbers a member's proposal, or gives the member's support to an equal proposal (R4). If the proposal conflicts

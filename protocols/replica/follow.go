@@ -79,7 +79,7 @@ func (f *fetch) owes(id module.MemberID) bool {
 // done records that a request is no longer outstanding at a peer.
 func (f *fetch) done(id module.MemberID) { delete(f.expires, id) }
 
-// A follower fetches the entries and the decided findings that this node lacks (R9).
+// A follower fetches the entries and the decided observations that this node lacks (R9).
 type follower struct {
 	history  *history
 	peers    peerTable
@@ -88,14 +88,14 @@ type follower struct {
 
 	entryFetch, blobFetch fetch
 
-	// missing holds the findings that the first unapplied entry decides and that this node lacks (R5).
+	// missing holds the observations that the first unapplied entry decides and that this node lacks (R5).
 	missing []decision
 }
 
 // want sets the decisions of the next entry, and reports whether this node has the blobs of all of them.
 func (f *follower) want(decisions []decision) bool {
 	missing := slices.DeleteFunc(slices.Clone(decisions), func(d decision) bool {
-		return f.history.blobs.content.has(d.finding)
+		return f.history.blobs.content.has(d.observation)
 	})
 	if len(missing) != len(f.missing) {
 		f.blobFetch = fetch{} // Begin again with the voters.
@@ -107,8 +107,8 @@ func (f *follower) want(decisions []decision) bool {
 // receive stores those of a peer's blobs that are missing.
 func (f *follower) receive(blobs blobSet, out *Effects) {
 	for _, d := range f.missing {
-		if blobs.has(d.finding) {
-			f.history.keepFinding(d.finding, blobs[d.finding], out)
+		if blobs.has(d.observation) {
+			f.history.keepObservation(d.observation, blobs[d.observation], out)
 		}
 	}
 }
@@ -128,7 +128,7 @@ func (f *follower) requestEntries(now protocols.Time, committee module.Committee
 	return deadline
 }
 
-// requestBlobs asks peers for the missing findings, and returns when it must be called again. The voters come
+// requestBlobs asks peers for the missing observations, and returns when it must be called again. The voters come
 // first. The others follow, because all voters of an old entry may have left the federation.
 func (f *follower) requestBlobs(now protocols.Time, committee module.Committee, out *Effects) protocols.Time {
 	hasVoted := func(id module.MemberID) bool { return slices.Contains(f.missing[0].voters, id) }
@@ -137,7 +137,7 @@ func (f *follower) requestBlobs(now protocols.Time, committee module.Committee, 
 		return protocols.TrueFirst(hasVoted(a), hasVoted(b))
 	})
 	ask, deadline := f.blobFetch.due(now, sources, committee, f.timeout)
-	blobRequest(protocols.Map(f.missing, func(d decision) module.Hash { return d.finding })).send(out, ask...)
+	blobRequest(protocols.Map(f.missing, func(d decision) module.Hash { return d.observation })).send(out, ask...)
 	return deadline
 }
 

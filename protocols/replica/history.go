@@ -28,7 +28,7 @@ type history struct {
 	// is 0, the oldest checkpoint is at slot first.
 	checkpoints []checkpoint
 
-	// recent pins the findings that have been decided since the newest checkpoint.
+	// recent pins the observations that have been decided since the newest checkpoint.
 	recent pinSet
 
 	blobs *blobStore
@@ -39,7 +39,7 @@ type checkpoint struct {
 	slot uint64 // of the entry that follows the snapshot, and certifies it
 	date int64  // when this node took it, in Unix milliseconds
 
-	// blobs pins the snapshot, and the findings that were decided between the previous checkpoint and this one.
+	// blobs pins the snapshot, and the observations that were decided between the previous checkpoint and this one.
 	blobs pinSet
 }
 
@@ -174,7 +174,7 @@ func (h *history) restart(slot uint64, proof []byte, date int64, snapshot blobSe
 	h.addCheckpoint(slot, date, snapshot, out)
 }
 
-// keepFinding stores a decided finding, which is needed for as long as its entry is kept.
-func (h *history) keepFinding(hash module.Hash, blob []byte, out *Effects) {
+// keepObservation stores a decided observation, which is needed for as long as its entry is kept.
+func (h *history) keepObservation(hash module.Hash, blob []byte, out *Effects) {
 	h.blobs.put(h.recent, hash, blob, out)
 }

@@ -83,8 +83,8 @@ func TestRestartReplaysOnlyRecentEntries(t *testing.T) {
 	c.waitPaid("open")
 }
 
-// TestDiskAndMemoryDoNotGrowWithHistory checks rule R9: entries, snapshots, findings, blobs and the records of ended
-// proposals are all deleted.
+// TestDiskAndMemoryDoNotGrowWithHistory checks rule R9: entries, snapshots, observations, blobs and the records of
+// ended proposals are all deleted.
 func TestDiskAndMemoryDoNotGrowWithHistory(t *testing.T) {
 	c := newPruningCluster(t, 4, 1)
 	// Each round uses every kind of record. Rounds differ in their number of entries, so only the peaks compare.
@@ -366,9 +366,9 @@ func TestLonePeerServesSnapshot(t *testing.T) {
 	}
 }
 
-// TestPrunedFindingIsOvercomeBySnapshot checks rules R5, R9 and R10: a member that lacks a decided finding says so, and
-// takes a snapshot once everybody has deleted the finding.
-func TestPrunedFindingIsOvercomeBySnapshot(t *testing.T) {
+// TestPrunedObservationIsOvercomeBySnapshot checks rules R5, R9 and R10: a member that lacks a decided observation says
+// so, and takes a snapshot once everybody has deleted the observation.
+func TestPrunedObservationIsOvercomeBySnapshot(t *testing.T) {
 	const blind = 3
 	c := newPruningCluster(t, 4, 1)
 	c.drop = func(_, to int, m message) bool { return to == blind && m.kind == msgBlobs }
@@ -377,7 +377,7 @@ func TestPrunedFindingIsOvercomeBySnapshot(t *testing.T) {
 	}
 	c.Run(5 * second)
 	if got, want := c.wantWait(blind, WaitBlob).Members, c.founders.Members[:3]; !slices.Equal(got, want) {
-		t.Errorf("members that the finding is expected from = %q, want the voters %q", got, want)
+		t.Errorf("members that the observation is expected from = %q, want the voters %q", got, want)
 	}
 	if got := c.status(blind).NotVoting; !errors.Is(got, ErrBehind) || c.Nodes[blind].M.UpToDate() {
 		t.Errorf("NotVoting = %v, want %v", got, ErrBehind)

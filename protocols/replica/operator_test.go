@@ -166,7 +166,7 @@ func TestRefusedStatementIsRetriedEverMoreRarely(t *testing.T) {
 		c := newCluster(t, 4, 1)
 		c.startAll()
 		m := c.members[0]
-		m.vaultReactor.desired = func() (statements, findings [][]byte) {
+		m.vaultReactor.desired = func() (statements, observations [][]byte) {
 			if len(m.vault.blobs) > 0 {
 				return [][]byte{[]byte(statement)}, nil
 			}
@@ -196,8 +196,8 @@ func TestRefusedStatementIsRetriedEverMoreRarely(t *testing.T) {
 // reported, and its member goes on with all else.
 func TestFaultyReactorHarmsOnlyItsOwnModule(t *testing.T) {
 	type lists = [][]byte
-	desiring := func(statements, findings lists) vaultReactor {
-		return vaultReactor{desired: func() (_, _ lists) { return statements, findings }}
+	desiring := func(statements, observations lists) vaultReactor {
+		return vaultReactor{desired: func() (_, _ lists) { return statements, observations }}
 	}
 	tests := []struct {
 		name    string
@@ -208,7 +208,7 @@ func TestFaultyReactorHarmsOnlyItsOwnModule(t *testing.T) {
 		{"panic in Review", vaultReactor{review: func(module.Motion) error { panic("bug") }}, ErrPanic},
 		{"panic in Check", desiring(nil, lists{[]byte(panicProposal)}), ErrPanic},
 		{"large statement", desiring(lists{make([]byte, MaxStatementSize+1)}, nil), ErrTooLarge},
-		{"large finding", desiring(nil, lists{make([]byte, module.MaxBlobSize+1)}), ErrTooLarge},
+		{"large observation", desiring(nil, lists{make([]byte, module.MaxBlobSize+1)}), ErrTooLarge},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -323,10 +323,10 @@ func TestGuestCannotUseUpMembersBudgets(t *testing.T) {
 	}
 }
 
-// TestLeaderGathersFindings checks rule R8: findings wait for the delay unless they decide something.
-func TestLeaderGathersFindings(t *testing.T) {
+// TestLeaderGathersObservations checks rule R8: observations wait for the delay unless they decide something.
+func TestLeaderGathersObservations(t *testing.T) {
 	c := newCluster(t, 4, 1)
-	c.configure = func(_ int, cfg *Config) { cfg.FindingDelay = 0 }
+	c.configure = func(_ int, cfg *Config) { cfg.ObservationDelay = 0 }
 	c.startAll()
 	before := len(c.states)
 	for i := range 2 {
@@ -342,7 +342,7 @@ func TestLeaderGathersFindings(t *testing.T) {
 	c.showBlocks(0, "main", 1)
 	c.Run(6 * second)
 	if got := len(c.states) - before; got != 1 {
-		t.Errorf("entries 6 s after a lone finding = %d, want 1", got)
+		t.Errorf("entries 6 s after a lone observation = %d, want 1", got)
 	}
 }
 

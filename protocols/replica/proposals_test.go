@@ -282,30 +282,30 @@ func TestForgerySkipsRestOfCommand(t *testing.T) {
 	}
 }
 
-// TestFindingStandsUntilNextCommand checks rules R5 and R7: a vote for a finding outlasts any number of other members'
-// commands, ends with the voter's next command, and is cleared by the decision.
-func TestFindingStandsUntilNextCommand(t *testing.T) {
+// TestObservationStandsUntilNextCommand checks rules R5 and R7: a vote for an observation outlasts any number of other
+// members' commands, ends with the voter's next command, and is cleared by the decision.
+func TestObservationStandsUntilNextCommand(t *testing.T) {
 	s := newTestState(t)
 	blobs := make(blobSet)
 	block := update{connect: []toyBlock{{Hash: module.Hash{1}}}}
-	finding := blobs.add(encodePayload("chain", codec.Write(block.form)))
-	send := func(author int, findings ...module.Hash) []Found {
+	hash := blobs.add(encodePayload("chain", codec.Write(block.form)))
+	send := func(author int, observations ...module.Hash) []Observed {
 		entry := nextEntry(s, opsByAuthor{author: {statementOp("chain", make([]byte, 8))}})
-		entry.Commands[0].Findings = findings
+		entry.Commands[0].Observations = observations
 		x, err := s.apply(entry, blobs)
 		if err != nil {
 			t.Fatalf("apply(slot %d): %v", s.slot, err)
 		}
-		return eventsOf[Found](x.events)
+		return eventsOf[Observed](x.events)
 	}
-	early := slices.Concat(send(0, finding), send(1, finding), send(1), send(2, finding), send(3), send(3), send(3))
+	early := slices.Concat(send(0, hash), send(1, hash), send(1), send(2, hash), send(3), send(3), send(3))
 	if len(early) > 0 {
 		t.Fatalf("decisions with two standing votes = %v, want none", early)
 	}
-	if got, want := send(1, finding), []Found{{Finding: finding}}; !slices.Equal(got, want) {
+	if got, want := send(1, hash), []Observed{{Observation: hash}}; !slices.Equal(got, want) {
 		t.Errorf("decisions with three standing votes = %v, want %v", got, want)
 	}
-	if got := send(3, finding); len(got) > 0 {
+	if got := send(3, hash); len(got) > 0 {
 		t.Errorf("decisions after a late vote = %v, want none", got)
 	}
 }

@@ -41,11 +41,11 @@ type refusal struct {
 
 // A desire holds the combined results of calling Desired on each module's reactor at one moment.
 type desire struct {
-	statements []Op          // without those that are held back
-	findings   []module.Hash // at most MaxFindings; all have passed Check
-	blobs      blobSet       // the content of the findings
-	proposals  []desiredProposal
-	deadline   protocols.Time
+	statements   []Op          // without those that are held back
+	observations []module.Hash // at most MaxObservations; all have passed Check
+	blobs        blobSet       // the content of the observations
+	proposals    []desiredProposal
+	deadline     protocols.Time
 }
 
 // consult calls Desired on the reactors, lower modules first.
@@ -53,13 +53,13 @@ func (rs *reactorSet) consult(now protocols.Time, problems *problemSet) desire {
 	d := desire{blobs: make(blobSet), deadline: protocols.Never}
 	var desired []Op
 	for _, v := range rs.state.versions.inForce {
-		var statements, findings [][]byte
+		var statements, observations [][]byte
 		problems.add(v.Name, "reactor", contain(func() error {
 			reactor, local := rs.byName[v.Name], rs.local(now, v.Name)
 			if timer, ok := reactor.(module.Timer); ok {
 				d.deadline = min(d.deadline, timer.Tick(local))
 			}
-			statements, findings = reactor.Desired(local)
+			statements, observations = reactor.Desired(local)
 			if proposer, ok := reactor.(module.Proposer); ok && rs.state.isAutomatic(v.Name) {
 				for _, p := range proposer.Proposing(local) {
 					d.proposals = append(d.proposals, desiredProposal{p, v.Name})
@@ -82,28 +82,28 @@ func (rs *reactorSet) consult(now protocols.Time, problems *problemSet) desire {
 				d.statements = append(d.statements, op)
 			}
 		}
-		for _, finding := range findings {
-			problems.add(v.Name, "finding", rs.addFinding(&d, v.Name, finding))
+		for _, observation := range observations {
+			problems.add(v.Name, "observation", rs.addObservation(&d, v.Name, observation))
 		}
 	}
 	maps.DeleteFunc(rs.refused, func(op Op, _ refusal) bool { return !slices.Contains(desired, op) })
 	return d
 }
 
-// addFinding adds a finding to d if it passes Check. It returns an error only if the failure should be reported to the
-// operator.
-func (rs *reactorSet) addFinding(d *desire, name string, finding []byte) error {
-	if len(finding) > module.MaxBlobSize {
+// addObservation adds an observation to d if it passes Check. It returns an error only if the failure should be
+// reported to the operator.
+func (rs *reactorSet) addObservation(d *desire, name string, observation []byte) error {
+	if len(observation) > module.MaxBlobSize {
 		return ErrTooLarge
 	}
-	switch err := rs.state.check(name, module.Motion{Kind: module.Finding, Body: finding}); {
+	switch err := rs.state.check(name, module.Motion{Kind: module.Observation, Body: observation}); {
 	case errors.Is(err, ErrPanic):
 		return err
 	case err != nil:
-	case len(d.findings) == MaxFindings:
-		return fmt.Errorf("it must wait, because a command lists at most %d findings", MaxFindings)
+	case len(d.observations) == MaxObservations:
+		return fmt.Errorf("it must wait, because a command lists at most %d observations", MaxObservations)
 	default:
-		d.findings = append(d.findings, d.blobs.add(encodePayload(name, finding)))
+		d.observations = append(d.observations, d.blobs.add(encodePayload(name, observation)))
 	}
 	return nil
 }

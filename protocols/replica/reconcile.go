@@ -9,11 +9,11 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// The largest statement fits in a command beside the most findings and votes.
+// The largest statement fits in a command beside the most observations and votes.
 const _ = uint(maxOpsSize - reviewsSize - opOverhead - payloadOverhead - MaxStatementSize)
 
 // reconcile consults the modules' reactors, and sends a command if the state does not yet reflect this node's
-// statements, findings and votes (R6). It returns when it must be called again even if nothing changes.
+// statements, observations and votes (R6). It returns when it must be called again even if nothing changes.
 func (r *Replica) reconcile(now protocols.Time, out *Effects) protocols.Time {
 	var problems problemSet
 	d := r.reactors.consult(now, &problems)
@@ -31,9 +31,9 @@ func (r *Replica) reconcile(now protocols.Time, out *Effects) protocols.Time {
 func (r *Replica) reconcileMember(now protocols.Time, d desire, problems *problemSet, out *Effects) protocols.Time {
 	deadline := min(r.reviewer.track(now, out), r.opener.update(now, r.state, r.cfg.Self, d, &r.operator))
 
-	// While a command is pending, the log may apply an earlier version of it, whose findings must stay on disk.
+	// While a command is pending, the log may apply an earlier version of it, whose observations must stay on disk.
 	if blobs := r.history.blobs; r.seat.hasFreshCommand && r.seat.pending == nil {
-		blobs.unpin(blobs.listed, slices.Concat(r.state.findings[r.seat.self], d.findings), out)
+		blobs.unpin(blobs.listed, slices.Concat(r.state.observations[r.seat.self], d.observations), out)
 	}
 
 	// The operator's acts come first, which is how operator.confirm recognizes them.
@@ -51,12 +51,12 @@ func (r *Replica) reconcileMember(now protocols.Time, d desire, problems *proble
 		ops = fill(ops, relays, maxOpsSize)
 		needed = ops
 	} else if len(relays) > 0 {
-		ops = fill(ops, relays, relayCost-commandOverhead-len(d.findings)*hashSize)
+		ops = fill(ops, relays, relayCost-commandOverhead-len(d.observations)*hashSize)
 		deadline = min(deadline, surplusAt)
 	}
 
 	heartbeatAt := after(r.reactors.lastCommand, r.cfg.Heartbeat)
-	if r.needsCommand(d.findings, needed) || r.seat.pending == nil && now >= heartbeatAt {
+	if r.needsCommand(d.observations, needed) || r.seat.pending == nil && now >= heartbeatAt {
 		problems.add(Name, "signature", r.sendCommand(now, d, ops, out))
 	}
 	if now < heartbeatAt {
@@ -78,26 +78,27 @@ func fill(ops, more []Op, size int) []Op {
 	return ops
 }
 
-// needsCommand reports whether this member must sign a command to bring about findings and ops. It signs none merely to
-// take back a finding that its module would refuse anyway (R6).
-func (r *Replica) needsCommand(findings []module.Hash, ops []Op) bool {
+// needsCommand reports whether this member must sign a command to bring about observations and ops. It signs none
+// merely to take back an observation that its module would refuse anyway (R6).
+func (r *Replica) needsCommand(observations []module.Hash, ops []Op) bool {
 	// sent is this member's last command, which the state will reflect if the member signs no further command.
 	sent := r.seat.pending
 	if sent == nil {
 		if !r.seat.hasFreshCommand {
 			return true
 		}
-		sent = &Command{Findings: r.state.findings[r.seat.self]}
+		sent = &Command{Observations: r.state.observations[r.seat.self]}
 	}
-	isNew := func(finding module.Hash) bool { return !slices.Contains(sent.Findings, finding) }
-	isRetracted := func(finding module.Hash) bool {
-		return !slices.Contains(findings, finding) && r.state.checkFinding(r.history.blobs.content[finding]) == nil
+	isNew := func(observation module.Hash) bool { return !slices.Contains(sent.Observations, observation) }
+	isRetracted := func(observation module.Hash) bool {
+		return !slices.Contains(observations, observation) &&
+			r.state.checkObservation(r.history.blobs.content[observation]) == nil
 	}
-	adds := !isSubsequence(ops, sent.Ops) || slices.ContainsFunc(findings, isNew)
+	adds := !isSubsequence(ops, sent.Ops) || slices.ContainsFunc(observations, isNew)
 	// A new version would carry all operations to all members again, so additions to a large command wait for the next.
 	// The exception for a vote holds only once, because a proposal's author can make a reactor take back its vote.
 	waits := sent.isLarge() && (r.seat.hasRevisedLarge || !r.takesBackVote(sent, ops))
-	return adds && !waits || slices.ContainsFunc(sent.Findings, isRetracted)
+	return adds && !waits || slices.ContainsFunc(sent.Observations, isRetracted)
 }
 
 // takesBackVote reports whether a command has a yes vote on an open proposal that ops lacks.
@@ -127,7 +128,9 @@ func isSubsequence(part, whole []Op) bool {
 // log.
 func (r *Replica) sendCommand(now protocols.Time, d desire, ops []Op, out *Effects) error {
 	s := r.seat
-	cmd := &Command{Author: s.self, Seq: r.state.seqs[s.self] + 1, Nonce: r.cfg.Nonce, Findings: d.findings, Ops: ops}
+	cmd := &Command{
+		Author: s.self, Seq: r.state.seqs[s.self] + 1, Nonce: r.cfg.Nonce, Observations: d.observations, Ops: ops,
+	}
 	sig, err := r.cfg.Sign(cmd.preimage(s.committee.ID))
 	if err != nil {
 		return err
@@ -135,8 +138,8 @@ func (r *Replica) sendCommand(now protocols.Time, d desire, ops []Op, out *Effec
 	cmd.Signature = sig
 
 	blobs := r.history.blobs
-	for _, finding := range d.findings {
-		blobs.put(blobs.listed, finding, d.blobs[finding], out)
+	for _, observation := range d.observations {
+		blobs.put(blobs.listed, observation, d.blobs[observation], out)
 	}
 	s.hasRevisedLarge = s.pending != nil && (s.hasRevisedLarge || s.pending.isLarge())
 	s.pending = cmd

@@ -70,7 +70,7 @@ func TestProposalExpires(t *testing.T) {
 	c.waitIdle()
 }
 
-// TestChainFollowsNodes checks rule R5: findings are decided in the order of the lists, and only with t votes.
+// TestChainFollowsNodes checks rule R5: observations are decided in the order of the lists, and only with t votes.
 func TestChainFollowsNodes(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
@@ -237,12 +237,12 @@ var attacks = []attack{
 		name: "votes changed in every entry",
 		command: func(c *cluster, bad, _ int) Command {
 			state := c.Nodes[bad].M.state
-			kind, findings := OpYes, state.findings[0]
+			kind, observations := OpYes, state.observations[0]
 			if state.slot%2 == 0 {
-				kind, findings = OpNo, nil
+				kind, observations = OpNo, nil
 			}
 			ops := protocols.Map(state.proposals.open, func(r *proposal) Op { return proposalOp(kind, r.id) })
-			return c.forge(bad, findings, ops...)
+			return c.forge(bad, observations, ops...)
 		},
 		drop: func(c *cluster, from, _ int, m message) bool { return c.faulty[from] && m.kind == msgBlobs },
 	},
@@ -377,8 +377,8 @@ func TestFaultyMembersCannotExhaustVotes(t *testing.T) {
 	}
 }
 
-// TestBlobHeldByFewMembers checks rules R5 and R9: a member fetches a decided finding from f+1 voters at once. Only t-f
-// honest nodes have a block. The faulty members complete the decision and give the blob to nobody.
+// TestBlobHeldByFewMembers checks rules R5 and R9: a member fetches a decided observation from f+1 voters at once. Only
+// t-f honest nodes have a block. The faulty members complete the decision and give the blob to nobody.
 func TestBlobHeldByFewMembers(t *testing.T) {
 	for _, n := range []int{4, 7} {
 		t.Run(fmt.Sprintf("n=%d", n), func(t *testing.T) {
@@ -393,7 +393,7 @@ func TestBlobHeldByFewMembers(t *testing.T) {
 			c.drop = func(from, _ int, m message) bool { return c.faulty[from] && m.kind == msgBlobs }
 			for _, bad := range indexes(n-f, n) {
 				c.faulty[bad] = true
-				c.inject(bad, c.forge(bad, c.Nodes[bad].M.state.findings[0]), indexes(0, n)...)
+				c.inject(bad, c.forge(bad, c.Nodes[bad].M.state.observations[0]), indexes(0, n)...)
 			}
 			c.Until(minute, func() bool { return c.members[0].chain.Height() == 2 })
 			if got, limit := c.waitHeight(2), second/2; got > limit {
@@ -404,18 +404,18 @@ func TestBlobHeldByFewMembers(t *testing.T) {
 	}
 }
 
-// TestFindingIsRetracted checks rule R6: a member takes back a finding that still passes Check. Member 0's node drops a
-// block that the member has listed. Its vote must not help to decide that block later.
-func TestFindingIsRetracted(t *testing.T) {
+// TestObservationIsRetracted checks rule R6: a member takes back an observation that still passes Check. Member 0's
+// node drops a block that the member has listed. Its vote must not help to decide that block later.
+func TestObservationIsRetracted(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
 	c.showBlocks(0, "main", 1)
 	c.waitIdle()
-	finding := c.Nodes[0].M.state.findings[0][0]
+	observation := c.Nodes[0].M.state.observations[0][0]
 	c.members[0].node.blocks = c.members[0].node.blocks[:2]
 	c.Nodes[0].M.Refresh(c.Now)
 	c.waitIdle()
-	if c.hasOnDisk(0, finding) {
+	if c.hasOnDisk(0, observation) {
 		t.Error("blob is still on disk after the vote is gone")
 	}
 

@@ -234,8 +234,8 @@ func (h host) nextEntryTime(now protocols.Time) protocols.Time {
 		switch {
 		case decides:
 			return 0
-		case cmd.hasOnlyFindings():
-			return r.cfg.FindingDelay
+		case cmd.hasOnlyObservations():
+			return r.cfg.ObservationDelay
 		case cmd.hasOnlyVotes():
 			return gatherVotes
 		}

@@ -34,12 +34,12 @@ type state struct {
 
 // A logState is the part of the state that belongs to no module.
 type logState struct {
-	committee module.Committee
-	firstSlot uint64        // slot of the committee's first entry; at most slot
-	slot      uint64        // number of entries applied, which is also the slot of the next entry
-	seqs      []uint64      // by member: number of its commands that this committee has applied
-	findings  tally         // by member: the findings of its last command, without those decided since
-	proposals proposalTable // the open proposals
+	committee    module.Committee
+	firstSlot    uint64        // slot of the committee's first entry; at most slot
+	slot         uint64        // number of entries applied, which is also the slot of the next entry
+	seqs         []uint64      // by member: number of its commands that this committee has applied
+	observations tally         // by member: the observations of its last command, without those decided since
+	proposals    proposalTable // the open proposals
 }
 
 func (l *logState) form(c *codec.Codec) {
@@ -48,7 +48,7 @@ func (l *logState) form(c *codec.Codec) {
 	membersForm(c, &l.committee.Members)
 	codec.Int(c, 8, &l.firstSlot, &l.slot)
 	codec.List(c, 1, &l.seqs, func(seq *uint64) { codec.Int(c, 8, seq) })
-	l.findings.form(c)
+	l.observations.form(c)
 	l.proposals.form(c, l.committee)
 }
 
@@ -57,12 +57,12 @@ func (l *logState) install(committee module.Committee, firstSlot uint64) {
 	l.committee = committee
 	l.firstSlot = firstSlot
 	l.seqs = make([]uint64, len(committee.Members))
-	l.findings = make(tally, len(committee.Members))
+	l.observations = make(tally, len(committee.Members))
 }
 
-// decisions returns the findings that the commands of a valid entry would decide, without changing the state.
+// decisions returns the observations that the commands of a valid entry would decide, without changing the state.
 func (l *logState) decisions(commands []Command) []decision {
-	return l.findings.with(commands).decisions(l.committee)
+	return l.observations.with(commands).decisions(l.committee)
 }
 
 // newState returns the state of an empty log, which the caller must seal or restore. The modules must be in their
@@ -153,7 +153,7 @@ func (s *state) precedes(entry *Entry) bool {
 	return entry.PrevState == s.hash && entry.NextCommittee == s.next.ID
 }
 
-// validate checks whether entry can be the next entry of the log (R2). It does not look at findings or operations.
+// validate checks whether entry can be the next entry of the log (R2). It does not look at observations or operations.
 // Package agree enforces the size limit.
 func (s *state) validate(entry *Entry) error {
 	if !s.precedes(entry) {
@@ -200,13 +200,13 @@ func (s *state) check(name string, p module.Motion) error {
 	return contain(func() error { return m.Check(view{s, name}, p) })
 }
 
-// checkFinding is check for the blob of a finding.
-func (s *state) checkFinding(blob []byte) error {
+// checkObservation is check for the blob of an observation.
+func (s *state) checkObservation(blob []byte) error {
 	var p payload
 	if !codec.Read(blob, p.form) {
 		return ErrMalformed
 	}
-	return s.check(p.module, module.Motion{Kind: module.Finding, Body: p.body})
+	return s.check(p.module, module.Motion{Kind: module.Observation, Body: p.body})
 }
 
 // hosts reports whether the module that an encoded payload names accepts statements of a guest.

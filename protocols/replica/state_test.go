@@ -184,9 +184,9 @@ func TestProposalEndsOnce(t *testing.T) {
 	}
 }
 
-// TestFindingsAreOrderedByMedianPosition checks rule R5: each voter counts once, and the median position orders the
+// TestObservationsAreOrderedByMedianPosition checks rule R5: each voter counts once, and the median position orders the
 // decisions.
-func TestFindingsAreOrderedByMedianPosition(t *testing.T) {
+func TestObservationsAreOrderedByMedianPosition(t *testing.T) {
 	a, b := module.Hash{1}, module.Hash{2}
 	tests := []struct {
 		name  string
@@ -198,7 +198,7 @@ func TestFindingsAreOrderedByMedianPosition(t *testing.T) {
 		{"first voter reverses the order", tally{{a, b}, {b, a}, {b, a}, nil}, []module.Hash{b, a}},
 	}
 	for _, tt := range tests {
-		got := protocols.Map(tt.tally.decisions(newCommittee(4)), func(d decision) module.Hash { return d.finding })
+		got := protocols.Map(tt.tally.decisions(newCommittee(4)), func(d decision) module.Hash { return d.observation })
 		if !slices.Equal(got, tt.want) {
 			t.Errorf("%s: decisions = %v, want %v", tt.name, got, tt.want)
 		}
@@ -207,7 +207,7 @@ func TestFindingsAreOrderedByMedianPosition(t *testing.T) {
 
 // TestCommandSizeMatchesEncoding checks rule R3: the size that limits a command is the size of its encoding.
 func TestCommandSizeMatchesEncoding(t *testing.T) {
-	cmd := Command{Findings: []module.Hash{{}}, Ops: []Op{{}, proposalOp(OpYes, 1)}}
+	cmd := Command{Observations: []module.Hash{{}}, Ops: []Op{{}, proposalOp(OpYes, 1)}}
 	entry := Entry{Commands: []Command{cmd}}
 	if got, want := entryOverhead+cmd.size(), len(codec.Write(entry.form)); got != want {
 		t.Errorf("computed size = %d, want %d", got, want)

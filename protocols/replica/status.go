@@ -14,7 +14,7 @@ const (
 	WaitStopped  = "stopped"        // this node has diverged or halted
 	WaitSnapshot = "snapshot"       // the entries that this node lacks are pruned, or its state is not trusted
 	WaitEntries  = "entries"        // peers have entries that this node lacks
-	WaitBlob     = "blob"           // the next entry decides a finding that this node lacks
+	WaitBlob     = "blob"           // the next entry decides an observation that this node lacks
 	WaitQuorum   = "quorum"         // fewer than t members are reachable
 	WaitVoting   = "not_voting"     // this member abstains from the agreement
 	WaitCommand  = "command"        // the log has not yet applied this node's command or statement
@@ -100,19 +100,19 @@ func (r *Replica) Status(now protocols.Time) Status {
 	return status
 }
 
-// MissingVoters returns the members whose votes the log lacks for this member's first finding of a module. It returns
-// nil if the log shows no such finding that could still be decided.
+// MissingVoters returns the members whose votes the log lacks for this member's first observation of a module. It
+// returns nil if the log shows no such observation that could still be decided.
 func (r *Replica) MissingVoters(name string) (members []module.MemberID) {
 	if r.seat == nil || r.stopped != nil {
 		return nil
 	}
-	for _, finding := range r.state.findings[r.seat.self] {
-		blob := r.history.blobs.content[finding]
-		if !bytes.HasPrefix(blob, encodePayload(name, nil)) || r.state.checkFinding(blob) != nil {
+	for _, observation := range r.state.observations[r.seat.self] {
+		blob := r.history.blobs.content[observation]
+		if !bytes.HasPrefix(blob, encodePayload(name, nil)) || r.state.checkObservation(blob) != nil {
 			continue
 		}
 		for i, id := range r.state.committee.Members {
-			if !slices.Contains(r.state.findings[i], finding) {
+			if !slices.Contains(r.state.observations[i], observation) {
 				members = append(members, id)
 			}
 		}
@@ -144,7 +144,7 @@ func (r *Replica) catchUpWaits() []module.Wait {
 		waits = append(waits, module.Wait{Reason: WaitEntries, Until: until, Members: ahead})
 	}
 	for _, d := range r.follower.missing {
-		until := fmt.Sprintf("a peer sends finding %v", d.finding)
+		until := fmt.Sprintf("a peer sends observation %v", d.observation)
 		waits = append(waits, module.Wait{Reason: WaitBlob, Until: until, Members: d.voters})
 	}
 	return waits

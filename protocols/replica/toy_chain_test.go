@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// This file holds a toy module with findings: each member votes for the blocks that its own node shows.
+// This file holds a toy module with observations: each member votes for the blocks that its own node shows.
 
 // Errors for statements and proposals that the module refuses.
 var (
@@ -28,8 +28,8 @@ func (b *toyBlock) form(c *codec.Codec) {
 	codec.Int(c, 8, &b.Received)
 }
 
-// An update is the module's only finding. It either disconnects or connects blocks. Naming the tip makes it apply to
-// exactly one state, so that leftover votes cannot repeat a rewind after the chain has grown again.
+// An update is the module's only observation. It either disconnects or connects blocks. Naming the tip makes it apply
+// to exactly one state, so that leftover votes cannot repeat a rewind after the chain has grown again.
 type update struct {
 	tip        module.Hash // the tip before the update
 	disconnect int         // number of blocks to remove; positive if and only if connect is empty
@@ -124,7 +124,7 @@ func (m *toyChain) Decide(env module.Env, p module.Motion) error {
 // parse decodes a proposal and checks it against the state.
 func (m *toyChain) parse(p module.Motion) (update, error) {
 	var u update
-	if p.Kind != module.Finding || !codec.Read(p.Body, u.form) || u.disconnect > m.Height() {
+	if p.Kind != module.Observation || !codec.Read(p.Body, u.form) || u.disconnect > m.Height() {
 		return update{}, errChainMalformed
 	}
 	if u.tip != m.Tip() {
@@ -169,7 +169,7 @@ func (m *toyChain) form(c *codec.Codec) {
 }
 
 // batchSize is the number of blocks that a federation that has fallen behind connects with one decision. It is fixed,
-// so that members whose nodes are at different heights still vote for the same finding.
+// so that members whose nodes are at different heights still vote for the same observation.
 const batchSize = 64
 
 // A chainNode is one member's own view of the blockchain. Its methods must not block.
@@ -194,7 +194,7 @@ func newChainReactor(state *toyChain, self module.MemberID, node chainNode) *cha
 }
 
 // Desired returns the node's fee estimate if it has changed, and the updates that lead toward the node's best chain.
-func (r *chainReactor) Desired(module.Local) (statements, findings [][]byte) {
+func (r *chainReactor) Desired(module.Local) (statements, observations [][]byte) {
 	current := estimate(r.node.FeeEstimate())
 	if current != r.state.estimates[r.self] {
 		statements = append(statements, codec.Write(current.form))
@@ -205,7 +205,7 @@ func (r *chainReactor) Desired(module.Local) (statements, findings [][]byte) {
 // Review returns errChainMalformed, because the module has no proposals.
 func (r *chainReactor) Review(module.Local, module.Motion) error { return errChainMalformed }
 
-// updates returns the encoded findings that the node supports.
+// updates returns the encoded observations that the node supports.
 func (r *chainReactor) updates() [][]byte {
 	height := r.state.Height()
 	if _, ok := r.node.Block(height); !ok {
@@ -224,15 +224,15 @@ func (r *chainReactor) updates() [][]byte {
 		}
 		next = append(next, block)
 	}
-	// If both findings reach the threshold in one entry, only the first takes effect. So the batch must come first.
-	var findings [][]byte
+	// If both observations reach the threshold in one entry, only the first takes effect. So the batch must come first.
+	var observations [][]byte
 	if len(next) == batchSize {
-		findings = append(findings, r.encode(update{connect: next}))
+		observations = append(observations, r.encode(update{connect: next}))
 	}
 	if len(next) > 0 {
-		findings = append(findings, r.encode(update{connect: next[:1]}))
+		observations = append(observations, r.encode(update{connect: next[:1]}))
 	}
-	return findings
+	return observations
 }
 
 // forkHeight returns the height of the last block that the state and the node have in common.
@@ -245,7 +245,7 @@ func (r *chainReactor) forkHeight() int {
 	return 0
 }
 
-// encode returns u as a finding for the current tip.
+// encode returns u as an observation for the current tip.
 func (r *chainReactor) encode(u update) []byte {
 	u.tip = r.state.Tip()
 	return codec.Write(u.form)

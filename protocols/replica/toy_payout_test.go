@@ -176,8 +176,8 @@ func newPayoutReactor(state *toyPayouts, limit uint64) *payoutReactor {
 	return &payoutReactor{state: state, limit: limit}
 }
 
-// Desired returns nothing, because the module has neither statements nor findings.
-func (r *payoutReactor) Desired(module.Local) (statements, findings [][]byte) { return nil, nil }
+// Desired returns nothing, because the module has neither statements nor observations.
+func (r *payoutReactor) Desired(module.Local) (statements, observations [][]byte) { return nil, nil }
 
 // Review approves a list that is within the limit.
 func (r *payoutReactor) Review(_ module.Local, proposal module.Motion) error {

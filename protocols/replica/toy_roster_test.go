@@ -135,7 +135,7 @@ func (m *toyRoster) parse(p module.Motion) (rosterMessage, error) {
 		return msg, m.checkAdmit(msg.node, msg.replaces)
 	case p.Kind == module.Proposal && msg.op == opRemove:
 		return msg, m.checkRemove(msg.node)
-	case p.Kind == module.Finding && msg.op == opOverdue:
+	case p.Kind == module.Observation && msg.op == opOverdue:
 		return msg, m.checkOverdue(msg.node, msg.occasion)
 	}
 	return rosterMessage{}, errRosterMalformed
@@ -331,18 +331,18 @@ func (r *rosterReactor) Tick(local module.Local) protocols.Time {
 	return r.dueAt
 }
 
-// Desired returns this node's acknowledgement if it is owed, and a finding for each other node that is overdue.
-func (r *rosterReactor) Desired(module.Local) (statements, findings [][]byte) {
+// Desired returns this node's acknowledgement if it is owed, and an observation for each other node that is overdue.
+func (r *rosterReactor) Desired(module.Local) (statements, observations [][]byte) {
 	for _, id := range r.state.target {
 		switch {
 		case !r.state.owesAck(id):
 		case id == r.self:
 			statements = append(statements, rosterMessage{op: opAck, occasion: r.ceremony}.encode())
 		case r.isOverdue:
-			findings = append(findings, rosterMessage{op: opOverdue, node: id, occasion: r.ceremony}.encode())
+			observations = append(observations, rosterMessage{op: opOverdue, node: id, occasion: r.ceremony}.encode())
 		}
 	}
-	return statements, findings
+	return statements, observations
 }
 
 // Review leaves every proposal to the operator.
@@ -354,7 +354,7 @@ type rosterOp uint8
 const (
 	opAdmit   rosterOp = 1 // a proposal
 	opRemove  rosterOp = 2 // a proposal
-	opOverdue rosterOp = 3 // a finding: the node has not acknowledged a ceremony in time
+	opOverdue rosterOp = 3 // an observation: the node has not acknowledged a ceremony in time
 	opAck     rosterOp = 4 // a statement
 	opLeave   rosterOp = 5 // a statement
 )

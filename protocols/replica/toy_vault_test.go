@@ -105,14 +105,14 @@ func (v *toyVault) EndEntry(env module.Env) {
 
 // A vaultReactor does what the test says. By default it desires nothing and leaves proposals to the operator.
 type vaultReactor struct {
-	desired func() (statements, findings [][]byte)
+	desired func() (statements, observations [][]byte)
 	review  func(proposal module.Motion) error
 	retract []module.ProposalID
 }
 
 func (r *vaultReactor) Retractions() []module.ProposalID { return r.retract }
 
-func (r *vaultReactor) Desired(module.Local) (statements, findings [][]byte) {
+func (r *vaultReactor) Desired(module.Local) (statements, observations [][]byte) {
 	if r.desired == nil {
 		return nil, nil
 	}

@@ -154,7 +154,8 @@ func TestPastCommitteeCannotNameTheSuccessorOfTheRecentOne(t *testing.T) {
 	}
 	wantRefusal("two switches in the founders' time")
 
-	// A missing finding keeps the founders' entries queued until a genuine snapshot is installed before the last one.
+	// A missing observation keeps the founders' entries queued until a genuine snapshot is installed before the
+	// last one.
 	restore(chain.committees[1])
 	for slot := range second.slot + 1 {
 		entry := decodeProof(log.proof(slot))
@@ -232,7 +233,7 @@ func TestPastCommitteeCannotContinueTheStateOfALaterOne(t *testing.T) {
 	}
 
 	r, _ = c.newReplica(3, nil)
-	send(0, log.proofs[:closing.slot]) // A missing finding keeps these entries queued.
+	send(0, log.proofs[:closing.slot]) // A missing observation keeps these entries queued.
 	send(closing.slot, byteList{certify(t, c.founders, closing.slot, new(Entry)), forged})
 	sendOffer(offer{successions: []succession{closing}, slot: first, proof: log.proof(first)})
 	sendBlobs()

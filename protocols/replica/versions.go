@@ -91,9 +91,9 @@ func (a *announcement) form(c *codec.Codec) {
 	c.Check(len(*a) <= maxModules)
 }
 
-// A versionTable is the built-in module (U1, U2). Its only motion is to put a ModuleVersion in force. As a finding,
-// the motion passes Check once all members have announced support for that version. As a proposal, it passes once t
-// members have.
+// A versionTable is the built-in module (U1, U2). Its only motion is to put a ModuleVersion in force. As an
+// observation, the motion passes Check once all members have announced support for that version. As a proposal, it
+// passes once t members have.
 type versionTable struct {
 	// inForce lists the built-in module, and then those of the charter. It is part of the image rather than of
 	// Snapshot, because a node must check the versions before it restores any module.
@@ -184,7 +184,7 @@ func (t *versionTable) parse(committee module.Committee, p module.Motion) (Modul
 	}
 	current := t.of(v.Name)
 	needed := committee.Threshold()
-	if p.Kind == module.Finding {
+	if p.Kind == module.Observation {
 		needed = len(committee.Members)
 	}
 	switch {
@@ -248,14 +248,14 @@ func (r *versionReactor) available() []ModuleVersion {
 }
 
 // Desired announces this release and proposes its upgrades. They pass Check once all members have announced them.
-func (r *versionReactor) Desired(local module.Local) (statements, findings [][]byte) {
+func (r *versionReactor) Desired(local module.Local) (statements, observations [][]byte) {
 	if !slices.Equal(r.table.announced[local.Self()], r.own) {
 		statements = append(statements, codec.Write(r.own.form))
 	}
 	for _, v := range r.available() {
-		findings = append(findings, codec.Write(v.form))
+		observations = append(observations, codec.Write(v.form))
 	}
-	return statements, findings
+	return statements, observations
 }
 
 // Review leaves a proposal for an upgrade to the operator, because the upgrade stops the members whose release lacks

@@ -119,7 +119,7 @@ func TestMemberWithoutVersionStops(t *testing.T) {
 	}
 }
 
-// TestUpgradeNeedsAnnouncements checks rule U2: what the built-in module accepts as a finding and as a proposal.
+// TestUpgradeNeedsAnnouncements checks rule U2: what the built-in module accepts as an observation and as a proposal.
 func TestUpgradeNeedsAnnouncements(t *testing.T) {
 	tests := []struct {
 		name       string
@@ -128,14 +128,14 @@ func TestUpgradeNeedsAnnouncements(t *testing.T) {
 		version    ModuleVersion
 		want       error
 	}{
-		{"finding of all", 4, module.Finding, ModuleVersion{vaultName, 2}, nil},
-		{"finding of t", 3, module.Finding, ModuleVersion{vaultName, 2}, ErrNotAnnounced},
+		{"observation of all", 4, module.Observation, ModuleVersion{vaultName, 2}, nil},
+		{"observation of t", 3, module.Observation, ModuleVersion{vaultName, 2}, ErrNotAnnounced},
 		{"proposal of t", 3, module.Proposal, ModuleVersion{vaultName, 2}, nil},
 		{"proposal of fewer", 2, module.Proposal, ModuleVersion{vaultName, 2}, ErrNotAnnounced},
 		{"version in force", 4, module.Proposal, ModuleVersion{vaultName, 1}, ErrNotNewer},
 		{"skipped version", 4, module.Proposal, ModuleVersion{vaultName, 3}, ErrNotNewer},
 		{"new module by proposal", 3, module.Proposal, ModuleVersion{"bonds", 1}, ErrUnknownModule},
-		{"new module by finding", 4, module.Finding, ModuleVersion{"bonds", 1}, ErrUnknownModule},
+		{"new module by observation", 4, module.Observation, ModuleVersion{"bonds", 1}, ErrUnknownModule},
 	}
 	for _, tt := range tests {
 		s := newTestState(t)

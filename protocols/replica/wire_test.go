@@ -10,7 +10,7 @@ import (
 )
 
 func TestWireFormChangesOnlyWithItsChannel(t *testing.T) {
-	cmd := Command{Author: 1, Seq: 2, Nonce: 3, Findings: []module.Hash{{4}}, Ops: []Op{{Kind: OpYes, Body: "5"}}}
+	cmd := Command{Author: 1, Seq: 2, Nonce: 3, Observations: []module.Hash{{4}}, Ops: []Op{{Kind: OpYes, Body: "5"}}}
 	entry := Entry{PrevState: module.Hash{6}, Commands: []Command{cmd}}
 	request := blobRequest(hashList{{7}})
 	wireform.Hold(t, [][]byte{

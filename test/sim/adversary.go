@@ -33,8 +33,8 @@ type Tactic struct {
 	// silences names a module to which the node's Core makes no statements, because the tactic makes them instead.
 	silences string
 
-	// withholdsFinding reports whether the node keeps back its Core's vote for a finding.
-	withholdsFinding func(a *agent, finding module.Hash) bool
+	// withholdsObservation reports whether the node keeps back its Core's vote for an observation.
+	withholdsObservation func(a *agent, observation module.Hash) bool
 
 	// command changes a command of the node, once for each receiver.
 	command func(a *agent, cmd *command)
@@ -303,24 +303,24 @@ func (a *agent) editStatement(op *replica.Op) bool {
 	return true
 }
 
-func (a *agent) votesFor(finding module.Hash) bool {
+func (a *agent) votesFor(observation module.Hash) bool {
 	return !slices.ContainsFunc(a.tactics, func(t Tactic) bool {
-		return t.withholdsFinding != nil && t.withholdsFinding(a, finding)
+		return t.withholdsObservation != nil && t.withholdsObservation(a, observation)
 	})
 }
 
 // editCommand returns what the tactics make of a command, and false if they have held back all that is new in it.
 func (a *agent) editCommand(committee module.Committee, cmd command) (command, bool) {
-	ops, findings := cmd.Ops, cmd.Findings
-	cmd.Ops, cmd.Findings = nil, filter(findings, a.votesFor)
+	ops, observations := cmd.Ops, cmd.Observations
+	cmd.Ops, cmd.Observations = nil, filter(observations, a.votesFor)
 	for _, op := range ops {
 		if a.editStatement(&op) {
 			cmd.Ops = append(cmd.Ops, op)
 		}
 	}
 	applied := a.world.ledger.lastCommands[a.node]
-	isHeartbeat := len(ops) == 0 && len(cmd.Findings) == len(findings)
-	isNew := isHeartbeat || len(cmd.Ops) > 0 || !slices.Equal(cmd.Findings, applied.Findings)
+	isHeartbeat := len(ops) == 0 && len(cmd.Observations) == len(observations)
+	isNew := isHeartbeat || len(cmd.Ops) > 0 || !slices.Equal(cmd.Observations, applied.Observations)
 	for _, t := range a.tactics {
 		if t.command != nil {
 			t.command(a, &cmd)
@@ -353,9 +353,9 @@ func (a *agent) sendNextCommand() {
 	}
 	l := &a.world.ledger
 	cmd := command{
-		Author:   slices.Index(l.committee.Members, a.node.ID),
-		Seq:      l.lastCommands[a.node].Seq + 1,
-		Findings: l.lastCommands[a.node].Findings,
+		Author:       slices.Index(l.committee.Members, a.node.ID),
+		Seq:          l.lastCommands[a.node].Seq + 1,
+		Observations: l.lastCommands[a.node].Observations,
 	}
 	if a.lastCommandFrom == l.committee.ID && a.lastCommand.Seq == cmd.Seq {
 		cmd = a.lastCommand

@@ -28,7 +28,7 @@ var (
 )
 
 // A board is a module for tests that uses all that the log offers. Its proposals are notices, which the members'
-// policies review. Its findings are the items of World.news, which reach each node at another time, as blocks do.
+// policies review. Its observations are the items of World.news, which reach each node at another time, as blocks do.
 type board struct {
 	// release is the newest version that this process can run. It is not part of the state.
 	release uint32
@@ -47,8 +47,8 @@ func (b *board) form(c *codec.Codec) {
 	c.Fixed(b.digest[:])
 }
 
-// newsFinding returns the finding that an item follows the given number of items.
-func newsFinding(height uint64, item []byte) []byte {
+// newsObservation returns the observation that an item follows the given number of items.
+func newsObservation(height uint64, item []byte) []byte {
 	return append(codec.Write(func(c *codec.Codec) { codec.Int(c, 8, &height) }), item...)
 }
 
@@ -70,7 +70,7 @@ func (b *board) Check(_ module.View, p module.Motion) error {
 	switch {
 	case p.Kind == module.Proposal && len(p.Body) == 0:
 		return errNoNotice
-	case p.Kind == module.Finding && !bytes.HasPrefix(p.Body, newsFinding(b.height, nil)):
+	case p.Kind == module.Observation && !bytes.HasPrefix(p.Body, newsObservation(b.height, nil)):
 		return errNotNext
 	}
 	return nil
@@ -91,7 +91,7 @@ func (b *board) Decide(env module.Env, p module.Motion) error {
 	}
 	b.news = append(b.news, env.PutBlob(bytes.Clone(p.Body)))
 	b.height++
-	env.Emit(newsDecided{finding: p.Body})
+	env.Emit(newsDecided{observation: p.Body})
 	return nil
 }
 
@@ -99,8 +99,8 @@ func (b *board) absorb(data []byte) {
 	b.digest = module.Sum(boardName, slices.Concat(b.digest[:], data))
 }
 
-// newsDecided is the board's event for a finding that has taken effect.
-type newsDecided struct{ finding []byte }
+// newsDecided is the board's event for an observation that has taken effect.
+type newsDecided struct{ observation []byte }
 
 // A boardReactor is one node's half of the board.
 type boardReactor struct {
@@ -108,11 +108,11 @@ type boardReactor struct {
 	node  *Node
 }
 
-func (r boardReactor) Desired(module.Local) (statements, findings [][]byte) {
+func (r boardReactor) Desired(module.Local) (statements, observations [][]byte) {
 	if height := r.board.height; height < uint64(r.node.newsSeen) {
-		findings = append(findings, newsFinding(height, r.node.world.news[height]))
+		observations = append(observations, newsObservation(height, r.node.world.news[height]))
 	}
-	return nil, findings
+	return nil, observations
 }
 
 func (r boardReactor) Review(_ module.Local, proposal module.Motion) error {

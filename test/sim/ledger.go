@@ -231,7 +231,7 @@ func (l *ledger) record(event module.Event) {
 		w.logf("slot %d: version %d of %s is in force", w.Entries()-1, event.Version, event.Name)
 		l.version = event.Version
 	case newsDecided:
-		if l.news == len(w.news) || !bytes.Equal(event.finding, newsFinding(uint64(l.news), w.news[l.news])) {
+		if l.news == len(w.news) || !bytes.Equal(event.observation, newsObservation(uint64(l.news), w.news[l.news])) {
 			w.failf("S2: news item %d was decided, but no honest member has seen it", l.news+1)
 		}
 		l.news++

@@ -61,7 +61,7 @@ func (cmd *command) preimage(committee module.Hash) []byte {
 }
 
 func (cmd *command) size() int {
-	size := 100 + 32*len(cmd.Findings)
+	size := 100 + 32*len(cmd.Observations)
 	for _, op := range cmd.Ops {
 		size += 4 + len(op.Body)
 	}

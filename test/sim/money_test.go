@@ -222,7 +222,7 @@ func TestMemberThatRefusesEverythingIsVotedOutAndRefunded(t *testing.T) {
 	w := funded(t, Config{Founders: 5}, Money{Bonds: true})
 	refuser := w.Nodes[0]
 	refuse := Tactic{Name: "refuse", command: func(a *agent, cmd *command) {
-		cmd.Findings, cmd.Ops = nil, protocols.Map(w.ledger.open, func(r replica.Proposal) replica.Op {
+		cmd.Observations, cmd.Ops = nil, protocols.Map(w.ledger.open, func(r replica.Proposal) replica.Op {
 			return proposalOp(replica.OpNo, r.ID)
 		})
 	}, send: func(_ *agent, m *message) {

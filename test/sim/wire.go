@@ -61,15 +61,15 @@ func (cmd *command) form(c *codec.Codec) {
 func (cmd *command) signedForm(c *codec.Codec) {
 	codec.Int(c, 1, &cmd.Author)
 	codec.Int(c, 8, &cmd.Seq, &cmd.Nonce)
-	codec.List(c, 2, &cmd.Findings, func(hash *module.Hash) { c.Fixed(hash[:]) })
+	codec.List(c, 2, &cmd.Observations, func(hash *module.Hash) { c.Fixed(hash[:]) })
 	codec.List(c, 3, &cmd.Ops, func(op *replica.Op) {
 		codec.Int(c, 1, &op.Kind)
 		codec.Bytes(c, 3, &op.Body)
 	})
 }
 
-// stalledFinding returns the hash by which a command votes that a node is stalled (M3).
-func stalledFinding(n membership.Node) module.Hash {
+// stalledObservation returns the hash by which a command votes that a node is stalled (M3).
+func stalledObservation(n membership.Node) module.Hash {
 	const opOverdue = 4
 	admission := codec.Write(func(c *codec.Codec) { codec.Int(c, 8, &n.Admission) })
 	body := named(string(n.ID), admission, []byte{byte(membership.Stalled)})

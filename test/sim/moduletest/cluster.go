@@ -83,7 +83,7 @@ type Cluster[T any] struct {
 	// replica.Switched. A test may clear it. See [Only].
 	Events []module.Event
 
-	// Refusals holds the statements and findings of reactors that the log has refused. A test may clear it.
+	// Refusals holds the statements and observations of reactors that the log has refused. A test may clear it.
 	Refusals []Refusal
 
 	// Signatures holds the result of every signing task that has ended.
@@ -120,10 +120,10 @@ type Cluster[T any] struct {
 	isBusy bool
 }
 
-// A Refusal is a statement or a finding that had no effect.
+// A Refusal is a statement or an observation that had no effect.
 type Refusal struct {
 	Module string
-	From   module.MemberID // empty for a finding
+	From   module.MemberID // empty for an observation
 	Err    error
 }
 

@@ -25,8 +25,8 @@ const name = "notary"
 
 var errKnown = errors.New("the text is known")
 
-// A notary collects texts, and its reactor signs each text. A text comes from a proposal or from a finding. The text
-// "draft" opens a draft.
+// A notary collects texts, and its reactor signs each text. A text comes from a proposal or from an observation. The
+// text "draft" opens a draft.
 type notary struct {
 	*blobmap.Map[[]byte]
 	flaw   string
@@ -84,11 +84,11 @@ type testReactor struct {
 	state      *notary
 	keys       *moduletest.Keys
 	signatures map[module.Hash][][]byte
-	seen       []byte // the finding
+	seen       []byte // the observation
 	lookAt     protocols.Time
 }
 
-func (c *testReactor) Desired(module.Local) (statements, findings [][]byte) {
+func (c *testReactor) Desired(module.Local) (statements, observations [][]byte) {
 	return nil, [][]byte{c.seen}
 }
 
@@ -202,17 +202,17 @@ func TestDraftWaitsForVotesAndExpires(t *testing.T) {
 	}
 }
 
-func TestDeadlineStartsAJobWhoseResultBecomesAFinding(t *testing.T) {
+func TestDeadlineStartsAJobWhoseResultBecomesAnObservation(t *testing.T) {
 	c := newCluster(t, moduletest.Config{}, "")
 	c.Members[0].HoldsJobs, c.Members[1].HoldsJobs = true, true
 	c.Run(moduletest.Hour)
 	if c.Members[3].App.state.Len() != 0 {
-		t.Fatal("a finding of two of four members was decided")
+		t.Fatal("an observation of two of four members was decided")
 	}
 	c.Members[0].HoldsJobs = false
 	c.Settle()
 	if !c.Members[1].App.hasSigned("news") {
-		t.Error("a finding of three of four members was not decided and signed")
+		t.Error("an observation of three of four members was not decided and signed")
 	}
 }
 
@@ -275,7 +275,7 @@ func TestEachCommitteeHasAFreshKey(t *testing.T) {
 func TestSoundModuleSurvivesArbitraryOperations(t *testing.T) {
 	c := newCluster(t, moduletest.Config{}, "")
 	c.Fuzz(name, append(moduletest.EncodeOps(
-		moduletest.Op{Kind: moduletest.Finding, Body: []byte("first")},
+		moduletest.Op{Kind: moduletest.Observation, Body: []byte("first")},
 		moduletest.Op{Kind: moduletest.Decision, From: 3, Body: []byte("second")},
 	), 0, 0xff, 0xff, 1))
 	if got := c.Members[0].App.state.Len(); got != 2 {

@@ -126,7 +126,7 @@ func (c *Cluster[T]) report(e entry, result outcome) {
 		case err != nil && o.kind < opYes:
 			c.Refusals = append(c.Refusals, Refusal{Module: o.module, From: o.from, Err: err})
 			if m := c.Member(o.from); m != nil {
-				m.process.retryAt[finding{o.module, string(o.body)}] = m.clock() + retryDelay
+				m.process.retryAt[observation{o.module, string(o.body)}] = m.clock() + retryDelay
 			}
 		}
 	}

@@ -145,7 +145,7 @@ type keysReactor struct {
 	holds *Holds
 }
 
-func (r keysReactor) Desired(module.Local) (statements, findings [][]byte) {
+func (r keysReactor) Desired(module.Local) (statements, observations [][]byte) {
 	if change, ok := r.state.members.Reconfiguration(); ok && !r.holds.Ceremonies {
 		statements = append(statements, []byte(ceremonyStatement(change)))
 	}

@@ -16,10 +16,10 @@ import (
 type opKind uint8
 
 const (
-	opStatement = opKind(Statement)
-	opOpen      = opKind(Opening)
-	opFinding   = opKind(Finding)
-	opDecide    = opKind(Decision)
+	opStatement   = opKind(Statement)
+	opOpen        = opKind(Opening)
+	opObservation = opKind(Observation)
+	opDecide      = opKind(Decision)
 )
 
 const (
@@ -41,7 +41,7 @@ type op struct {
 
 // An entry without operations is a closing entry if next is set.
 type entry struct {
-	ops  []op // the findings are applied last
+	ops  []op // the observations are applied last
 	next []module.MemberID
 }
 
@@ -184,9 +184,9 @@ type execution struct {
 func (x *execution) run(e entry) {
 	x.opened, x.errs = make([]module.ProposalID, len(e.ops)), make([]error, len(e.ops))
 	x.refused = make(map[module.ProposalID]error)
-	for _, isFinding := range []bool{false, true} {
+	for _, isObservation := range []bool{false, true} {
 		for i, o := range e.ops {
-			if (o.kind == opFinding) == isFinding && (x.known == nil || x.known.errs[i] == nil) {
+			if (o.kind == opObservation) == isObservation && (x.known == nil || x.known.errs[i] == nil) {
 				x.opened[i], x.errs[i] = x.apply(o)
 			}
 		}
@@ -215,8 +215,8 @@ func (x *execution) apply(o op) (module.ProposalID, error) {
 	switch {
 	case !ok:
 		return 0, replica.ErrUnknownModule
-	case o.kind == opFinding:
-		return 0, x.decide(instance.Module, module.Motion{Kind: module.Finding, Body: o.body})
+	case o.kind == opObservation:
+		return 0, x.decide(instance.Module, module.Motion{Kind: module.Observation, Body: o.body})
 	case o.kind != opStatement:
 		return x.open(o)
 	}

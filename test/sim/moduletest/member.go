@@ -37,12 +37,12 @@ type Member[T any] struct {
 	disk    map[string]map[string][]byte // records by module and key
 	process *process                     // nil while the node is off
 
-	// findings is what the log has last applied of this node's findings, most important first.
-	findings []finding
+	// observations is what the log has last applied of this node's observations, most important first.
+	observations []observation
 }
 
-// A finding names its module. It is comparable.
-type finding struct{ module, body string }
+// An observation names its module. It is comparable.
+type observation struct{ module, body string }
 
 // A process is all that a node loses when it stops.
 type process struct {
@@ -61,7 +61,7 @@ type process struct {
 	timerAt, serviceAt protocols.Time
 
 	// retryAt holds when each statement that the log has refused may be sent again.
-	retryAt map[finding]protocols.Time
+	retryAt map[observation]protocols.Time
 
 	// tasks holds the signing tasks that were listed last.
 	tasks map[module.Hash]*listedTask
@@ -88,7 +88,7 @@ func (m *Member[T]) Start() {
 	if m.process != nil {
 		return
 	}
-	p := &process{started: c.now, lastCommand: protocols.Never, retryAt: make(map[finding]protocols.Time)}
+	p := &process{started: c.now, lastCommand: protocols.Never, retryAt: make(map[observation]protocols.Time)}
 	m.App, p.state = c.newState(&m.Base)
 	if c.saved.modules == nil {
 		c.saved.modules = p.snapshots()

@@ -53,7 +53,7 @@ func (c *Cluster[T]) do(o op) *Proposal {
 	return a.result
 }
 
-// Together calls f and then settles. All acts of f enter the log in one entry, in their order, with findings last.
+// Together calls f and then settles. All acts of f enter the log in one entry, in their order, with observations last.
 func (c *Cluster[T]) Together(f func()) {
 	c.t.Helper()
 	wasBusy := c.isBusy
@@ -133,10 +133,11 @@ func (c *Cluster[T]) MustDecide(name string, body []byte) *Proposal {
 	return r
 }
 
-// Find decides a finding as if a threshold of members had listed it. It returns the module's error or [ErrPending].
-func (c *Cluster[T]) Find(name string, body []byte) error {
+// Observe decides an observation as if a threshold of members had listed it. It returns the module's error
+// or [ErrPending].
+func (c *Cluster[T]) Observe(name string, body []byte) error {
 	c.t.Helper()
-	return c.do(op{kind: opFinding, module: name, body: body}).Err
+	return c.do(op{kind: opObservation, module: name, body: body}).Err
 }
 
 // Proposal returns the proposal or draft with a number, or nil if it has never been opened.

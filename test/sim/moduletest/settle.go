@@ -25,8 +25,8 @@ const (
 
 // A command holds the operations that one node submits for the next entry.
 type command struct {
-	ops      []op
-	findings []finding
+	ops          []op
+	observations []observation
 }
 
 // Settle asks all module reactors again, and runs until nothing more would happen without the passing of time.
@@ -151,20 +151,20 @@ func (m *Member[T]) consult() (cmd command, isNeeded bool) {
 		if timer, ok := reactor.(module.Timer); ok {
 			p.timerAt = min(p.timerAt, timer.Tick(local))
 		}
-		statements, findings := reactor.Desired(local)
+		statements, observations := reactor.Desired(local)
 		for _, statement := range statements {
 			m.checkSize(name, statement, module.MaxStatementSize)
-			if retryAt := p.retryAt[finding{name, string(statement)}]; retryAt > m.clock() {
+			if retryAt := p.retryAt[observation{name, string(statement)}]; retryAt > m.clock() {
 				p.timerAt = min(p.timerAt, retryAt)
 				continue
 			}
 			cmd.ops = append(cmd.ops, op{kind: opStatement, from: m.ID, module: name, body: statement})
 		}
-		for _, body := range findings {
+		for _, body := range observations {
 			m.checkSize(name, body, module.MaxBlobSize)
-			isValid := isMember && p.check(name, module.Motion{Kind: module.Finding, Body: body}) == nil
-			if f := (finding{name, string(body)}); isValid && !slices.Contains(cmd.findings, f) {
-				cmd.findings = append(cmd.findings, f)
+			isValid := isMember && p.check(name, module.Motion{Kind: module.Observation, Body: body}) == nil
+			if o := (observation{name, string(body)}); isValid && !slices.Contains(cmd.observations, o) {
+				cmd.observations = append(cmd.observations, o)
 			}
 		}
 	}
@@ -172,9 +172,9 @@ func (m *Member[T]) consult() (cmd command, isNeeded bool) {
 		cmd.ops = slices.DeleteFunc(cmd.ops, func(o op) bool { return !p.isGuest(o.module, m.ID) })
 		return cmd, len(cmd.ops) > 0
 	}
-	cmd.findings = cmd.findings[:min(len(cmd.findings), replica.MaxFindings)]
+	cmd.observations = cmd.observations[:min(len(cmd.observations), replica.MaxObservations)]
 	cmd.ops = append(cmd.ops, m.review()...)
-	return cmd, len(cmd.ops) > 0 || !slices.Equal(cmd.findings, m.findings)
+	return cmd, len(cmd.ops) > 0 || !slices.Equal(cmd.observations, m.observations)
 }
 
 func (m *Member[T]) checkSize(name string, body []byte, limit int) {
@@ -241,7 +241,7 @@ func (c *Cluster[T]) nextEntry() bool {
 	}
 	if next := c.anyRunning().Membership.NextMembers(); next != nil {
 		for _, m := range c.Members {
-			m.findings = nil
+			m.observations = nil
 		}
 		c.commit(entry{next: slices.Clone(next)})
 		return true
@@ -250,12 +250,12 @@ func (c *Cluster[T]) nextEntry() bool {
 	isNeeded := len(e.ops) > 0
 	for _, m := range c.Running() {
 		if cmd, ok := m.nextCommand(); ok {
-			e.ops, m.findings, isNeeded = append(e.ops, cmd.ops...), cmd.findings, true
+			e.ops, m.observations, isNeeded = append(e.ops, cmd.ops...), cmd.observations, true
 			m.process.lastCommand = m.clock()
 		}
 	}
 	if isNeeded {
-		e.ops = append(e.ops, c.decideFindings()...)
+		e.ops = append(e.ops, c.decideObservations()...)
 		c.commit(e)
 	}
 	return isNeeded
@@ -276,24 +276,26 @@ func (m *Member[T]) nextCommand() (command, bool) {
 	return cmd, isNeeded || isHeartbeat
 }
 
-// decideFindings takes the findings that a threshold of members list, in the order of their median places (R5).
-func (c *Cluster[T]) decideFindings() []op {
-	var listed []finding
-	places := make(map[finding][]int)
+// decideObservations takes the observations that a threshold of members list, in the order of their median places (R5).
+func (c *Cluster[T]) decideObservations() []op {
+	var listed []observation
+	places := make(map[observation][]int)
 	for _, m := range c.Members {
-		for place, f := range m.findings {
-			if places[f] = append(places[f], place); len(places[f]) == c.Committee().Threshold() {
-				listed = append(listed, f)
+		for place, o := range m.observations {
+			if places[o] = append(places[o], place); len(places[o]) == c.Committee().Threshold() {
+				listed = append(listed, o)
 			}
 		}
 	}
-	median := func(f finding) int { return slices.Sorted(slices.Values(places[f]))[len(places[f])/2] }
-	slices.SortStableFunc(listed, func(a, b finding) int { return cmp.Compare(median(a), median(b)) })
+	median := func(o observation) int { return slices.Sorted(slices.Values(places[o]))[len(places[o])/2] }
+	slices.SortStableFunc(listed, func(a, b observation) int { return cmp.Compare(median(a), median(b)) })
 	for _, m := range c.Members {
-		m.findings = slices.DeleteFunc(m.findings, func(f finding) bool { return slices.Contains(listed, f) })
+		m.observations = slices.DeleteFunc(m.observations, func(o observation) bool {
+			return slices.Contains(listed, o)
+		})
 	}
-	return protocols.Map(listed, func(f finding) op {
-		return op{kind: opFinding, module: f.module, body: []byte(f.body)}
+	return protocols.Map(listed, func(o observation) op {
+		return op{kind: opObservation, module: o.module, body: []byte(o.body)}
 	})
 }
 
@@ -327,8 +329,8 @@ func (cmd command) String() string {
 		}
 		return fmt.Sprint("a vote on proposal ", o.proposal)
 	})
-	for _, f := range cmd.findings {
-		parts = append(parts, fmt.Sprintf("finding %.16x of %q", f.body, f.module))
+	for _, o := range cmd.observations {
+		parts = append(parts, fmt.Sprintf("observation %.16x of %q", o.body, o.module))
 	}
 	return "[" + strings.Join(parts, ", ") + "]"
 }

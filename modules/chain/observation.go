@@ -10,10 +10,11 @@ import (
 )
 
 const (
-	// maxBatch is the largest number of blocks in a finding.
+	// maxBatch is the largest number of blocks in an observation.
 	maxBatch = 64
 
-	// maxPayload is the number of bytes that a finding has for filtered blocks. The rest is room for its other fields.
+	// maxPayload is the number of bytes that an observation has for filtered blocks. The rest is room for its
+	// other fields.
 	maxPayload = module.MaxBlobSize - 1<<10
 
 	// maxParts is the largest number of parts into which one filtered block is split. A block has at most 32,258
@@ -22,20 +23,20 @@ const (
 	maxParts = 32
 )
 
-type findingKind uint8
+type observationKind uint8
 
 const (
-	kindBlocks findingKind = iota + 1 // the next blocks (C2)
-	kindPart                          // a part of a next block that is larger than maxPayload (C9)
-	kindRewind                        // the blocks above fork are not in the best chain (C11)
-	kindFound                         // the answer to an import (C4)
+	kindBlocks observationKind = iota + 1 // the next blocks (C2)
+	kindPart                              // a part of a next block that is larger than maxPayload (C9)
+	kindRewind                            // the blocks above fork are not in the best chain (C11)
+	kindFound                             // the answer to an import (C4)
 )
 
-// A finding is a fact that a member has read from its Bitcoin node. Its kind determines which fields are set.
-type finding struct {
-	kind findingKind
+// An observation is a fact that a member has read from its Bitcoin node. Its kind determines which fields are set.
+type observation struct {
+	kind observationKind
 
-	// tip and filter are the state's tip and filter version for which the finding is valid. The answer to an import
+	// tip and filter are the state's tip and filter version for which the observation is valid. The answer to an import
 	// does not depend on the filter.
 	tip    chainhash.Hash
 	filter uint64
@@ -55,27 +56,27 @@ type finding struct {
 	utxo   *UTXO
 }
 
-func (f *finding) form(c *codec.Codec) {
-	codec.Int(c, 1, &f.kind)
-	c.Fixed(f.tip[:])
-	switch f.kind {
+func (o *observation) form(c *codec.Codec) {
+	codec.Int(c, 1, &o.kind)
+	c.Fixed(o.tip[:])
+	switch o.kind {
 	case kindBlocks:
-		codec.Int(c, 8, &f.filter)
-		c.Rest(&f.blocks)
+		codec.Int(c, 8, &o.filter)
+		c.Rest(&o.blocks)
 	case kindPart:
-		codec.Int(c, 8, &f.filter)
-		c.Fixed(f.block[:])
-		codec.Int(c, 1, &f.part)
-		c.Bool(&f.isLast)
-		c.Rest(&f.blocks)
-		c.Check(f.part < maxParts && len(f.blocks) > 0)
+		codec.Int(c, 8, &o.filter)
+		c.Fixed(o.block[:])
+		codec.Int(c, 1, &o.part)
+		c.Bool(&o.isLast)
+		c.Rest(&o.blocks)
+		c.Check(o.part < maxParts && len(o.blocks) > 0)
 	case kindRewind:
-		codec.Int(c, 8, &f.filter)
-		codec.Int(c, 4, &f.fork)
+		codec.Int(c, 8, &o.filter)
+		codec.Int(c, 4, &o.fork)
 	case kindFound:
-		codec.Int(c, 8, &f.number)
-		if c.More(f.utxo != nil) {
-			utxo := codec.New(c, &f.utxo)
+		codec.Int(c, 8, &o.number)
+		if c.More(o.utxo != nil) {
+			utxo := codec.New(c, &o.utxo)
 			formValue(c, &utxo.Value)
 			codec.Int(c, 4, &utxo.Height)
 			c.Bool(&utxo.Coinbase)
@@ -83,10 +84,10 @@ func (f *finding) form(c *codec.Codec) {
 	default:
 		c.Check(false)
 	}
-	c.Check(len(f.blocks) <= maxPayload)
+	c.Check(len(o.blocks) <= maxPayload)
 }
 
-func (f finding) encode() []byte { return codec.Write(f.form) }
+func (o observation) encode() []byte { return codec.Write(o.form) }
 
 // A filteredBlock holds the parts of a block that match the filter. All members that have the same block and the same
 // version of the filter compute the same bytes.
