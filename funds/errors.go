@@ -16,7 +16,7 @@ var (
 )
 
 // Errors of the methods of [Wallet]. An order can also fail with an error of package bitcoin, such as bitcoin.ErrDust,
-// or with an error of package approval for the limit that it exceeds.
+// or with an error of package policy for the limit that it exceeds.
 var (
 	ErrPayoutIDUsed  = treasury.ErrPayoutIDUsed // the payout ID belongs to another or a cancelled payout
 	ErrUnknownPayout = funds.ErrUnknownPayout   // the members have accepted no payout with that ID

@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/policy"
 )
 
 // A Validator is your own check of a spend of the federation's funds. It returns nil to approve, [frostfed.Later] to be
@@ -46,19 +46,19 @@ func (validate Validator) adapt() funds.SpendValidator {
 	if validate == nil {
 		return nil
 	}
-	return func(ctx context.Context, v approval.Validate, proposer string, network bitcoin.Network) approval.Verdict {
+	return func(ctx context.Context, v policy.Validate, proposer string, network bitcoin.Network) policy.Verdict {
 		err := validate(ctx, newSpend(v, proposer, network))
 		switch {
 		case err == nil:
-			return approval.Verdict{Vote: approval.Approve}
+			return policy.Verdict{Vote: policy.Approve}
 		case errors.As(err, new(member.LaterError)):
-			return approval.Verdict{Vote: approval.Later, Reason: err.Error()}
+			return policy.Verdict{Vote: policy.Later, Reason: err.Error()}
 		}
-		return approval.Verdict{Vote: approval.Refuse, Reason: err.Error()}
+		return policy.Verdict{Vote: policy.Refuse, Reason: err.Error()}
 	}
 }
 
-func newSpend(v approval.Validate, proposer string, network bitcoin.Network) Spend {
+func newSpend(v policy.Validate, proposer string, network bitcoin.Network) Spend {
 	address := func(script []byte) string {
 		text, _ := bitcoin.EncodeAddress(network, script) // it is empty for a script without an address
 		return text

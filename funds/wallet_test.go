@@ -18,7 +18,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -131,7 +131,7 @@ func TestValidatorForSignerKeysNeverApprovesAPayout(t *testing.T) {
 		_, err := funds.WalletOf(c.Members()[0]).Pay(ctx, order("theft", 900_000))
 		result <- err
 	}()
-	for name, reason := range map[string]string{"member1": "votes", "member2": approval.WaitOperator} {
+	for name, reason := range map[string]string{"member1": "votes", "member2": policy.WaitOperator} {
 		_, err := c.Member(name).Await(patient(t), func(s frostfed.Status) bool { return hasWait(reason)(s.Waits) })
 		must(t, "wait for "+reason, err)
 	}
@@ -166,7 +166,7 @@ func TestValidatorsDecidePayoutsWithinTheLimits(t *testing.T) {
 	w := funds.WalletOf(c.Member("member2"))
 
 	_, err := w.Pay(patient(t), order("large", 200_001))
-	wantError(t, "Pay above the limit", err, approval.ErrSpendLimit)
+	wantError(t, "Pay above the limit", err, policy.ErrSpendLimit)
 	_, err = w.Pay(patient(t), order("forged", 100_000))
 	wantError(t, "Pay without an order", err, frostfed.ErrRefused)
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -99,7 +99,7 @@ func TestRepeatedApprovalReportsNoFailureWhileItsVoteCounts(t *testing.T) {
 			}
 		}
 		b.must(n.Policy().SetLimits(b.context(), Limits{Payee: 1000}))
-		repeat(approval.ErrPayeeLimit)
+		repeat(policy.ErrPayeeLimit)
 		b.must(n.Policy().SetLimits(b.context(), Limits{}))
 
 		for _, other := range b.founders[1:] { // n cannot tell whether they have gone on without it

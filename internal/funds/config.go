@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	backend "github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/pool"
 )
 
@@ -26,7 +26,7 @@ type Config struct {
 }
 
 // A SpendValidator decides about a spend of the federation's UTXOs. proposer is empty for a draft.
-type SpendValidator func(ctx context.Context, v approval.Validate, proposer string, n bitcoin.Network) approval.Verdict
+type SpendValidator func(ctx context.Context, v policy.Validate, proposer string, n bitcoin.Network) policy.Verdict
 
 // Limits are this member's spending limits. The public package documents the fields.
 type Limits struct {
@@ -35,12 +35,12 @@ type Limits struct {
 }
 
 // parse returns the limits with the scripts of the allowed addresses.
-func (l Limits) parse(network bitcoin.Network) (approval.Limits, error) {
-	parsed := approval.Limits{Payee: l.Payee, Spend: l.Spend, Daily: l.Daily, Fee: l.Fee}
+func (l Limits) parse(network bitcoin.Network) (policy.Limits, error) {
+	parsed := policy.Limits{Payee: l.Payee, Spend: l.Spend, Daily: l.Daily, Fee: l.Fee}
 	for _, address := range l.Allowed {
 		script, err := bitcoin.ParseAddress(network, address)
 		if err != nil {
-			return approval.Limits{}, fmt.Errorf("the allowed payee %q: %w", address, err)
+			return policy.Limits{}, fmt.Errorf("the allowed payee %q: %w", address, err)
 		}
 		parsed.Allowed = append(parsed.Allowed, script)
 	}

@@ -22,10 +22,10 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/p2p"
@@ -233,12 +233,12 @@ func TestSimultaneousCallsOfPaySplitNoDailyLimit(t *testing.T) {
 		cfg.wiring.HasValidator = true
 		// Each validator is fastest for its own member's proposal, which then uses up that member's limit.
 		cfg.cfg.SpendValidator = func(
-			_ context.Context, _ approval.Validate, by string, _ bitcoin.Network,
-		) approval.Verdict {
+			_ context.Context, _ policy.Validate, by string, _ bitcoin.Network,
+		) policy.Verdict {
 			if by != cfg.Name {
 				<-time.After(time.Second)
 			}
-			return approval.Verdict{Vote: approval.Approve}
+			return policy.Verdict{Vote: policy.Approve}
 		}
 	}, func(t *testing.T, b *bank) {
 		b.fund(1_000_000)
@@ -258,7 +258,7 @@ func TestPayOverridesNoLimit(t *testing.T) {
 		for _, n := range b.founders {
 			results = append(results, b.startPay(n, b.list("second", 100_000)))
 		}
-		b.wantWait(b.nodes[0], approval.WaitDailyLimit)
+		b.wantWait(b.nodes[0], policy.WaitDailyLimit)
 		if limits, err := b.nodes[0].Policy().Limits(b.context()); err != nil || limits.Used != 100_000 {
 			t.Errorf("Limits = %+v, %v; want the first payout used", limits, err)
 		}
@@ -283,7 +283,7 @@ func TestPauseSurvivesARestartAndHoldsBackAPayout(t *testing.T) {
 		for _, n := range b.founders {
 			results = append(results, b.startPay(n, b.list("rent", 100_000)))
 		}
-		b.wantWait(b.nodes[3], approval.WaitHeld)
+		b.wantWait(b.nodes[3], policy.WaitHeld)
 		status, err := b.nodes[0].Status(b.context())
 		paused := protocols.Count(status.Members, func(p member.Peer) bool { return p.Paused })
 		if err != nil || paused != 2 {

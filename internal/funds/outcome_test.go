@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
-	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/test/sim/market"
 )
@@ -35,7 +35,7 @@ func TestRefusedPayIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 	}
 	inBank(t, nil, limit, func(t *testing.T, b *bank) {
 		b.fund(1_000_000)
-		for n, want := range map[*testNode]error{b.nodes[0]: member.ErrRefused, b.nodes[1]: approval.ErrPayeeLimit} {
+		for n, want := range map[*testNode]error{b.nodes[0]: member.ErrRefused, b.nodes[1]: policy.ErrPayeeLimit} {
 			err := <-b.startPay(n, b.list("rent", 100_000))
 			if !errors.Is(err, want) || errors.As(err, new(*member.UnknownOutcomeError)) {
 				t.Fatalf("Pay at %s = %v, want %v", n.Card.Name, err, want)
@@ -79,7 +79,7 @@ func TestObjectionSurvivesARestart(t *testing.T) {
 		b.start(3)
 		page, err := b.nodes[3].Proposals(b.context(), archive.ProposalQuery{OpenOnly: true}, 0)
 		if err != nil || len(page.Items) != 1 || page.Items[0].AwaitsOperator ||
-			!strings.Contains(page.Items[0].Objection, approval.ErrPayeeLimit.Error()) {
+			!strings.Contains(page.Items[0].Objection, policy.ErrPayeeLimit.Error()) {
 			t.Errorf("open proposals = %+v, %v; want one with the limit as the objection", page.Items, err)
 		}
 	})

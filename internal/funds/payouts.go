@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
@@ -42,7 +42,7 @@ type Payout struct {
 // not paid again, and Pay returns its status. See [treasury.Proposal] for the arguments.
 //
 // The approval overrides nothing; see [Approval]. A list that exceeds this member's limits fails at once,
-// with an error of package approval.
+// with an error of package policy.
 func (ps Payouts) Pay(ctx context.Context, list bitcoin.PayoutList, forValidators []byte) (Payout, error) {
 	proposal, err := treasury.PayoutProposal(list, forValidators)
 	if err != nil {
@@ -105,7 +105,7 @@ func (ps Payouts) List(ctx context.Context, q treasury.Query, limit int) (member
 // A Forecast describes what paying a proposal would do in the current state.
 type Forecast struct {
 	// Spend describes the proposal. Its fee is an estimate.
-	Spend approval.Spend
+	Spend policy.Spend
 
 	// Missing is the amount that the treasury lacks for a list.
 	Missing bitcoin.Sat
@@ -139,10 +139,10 @@ func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, erro
 		if out.IsDuplicate = errors.Is(err, treasury.ErrDuplicate); out.IsDuplicate {
 			return out, nil
 		}
-		if out.Refusal = cmp.Or(err, b.Approval.Check(out.Spend)); !t.Replica.Committee().Has(t.Self) {
+		if out.Refusal = cmp.Or(err, b.Policy.Check(out.Spend)); !t.Replica.Committee().Has(t.Self) {
 			out.Refusal = member.ErrNotMember
 		}
-		out.Hold = b.Approval.Hold(local, out.Spend)
+		out.Hold = b.Policy.Hold(local, out.Spend)
 		out.Spend.Fee, out.Missing = b.Treasury.Estimate(decoded.List)
 		return out, nil
 	})

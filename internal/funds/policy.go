@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/policy"
 )
 
 // A Policy has the operations that decide which spends this member votes for and signs.
@@ -15,14 +15,14 @@ func (f *Funds) Policy() Policy { return Policy{f} }
 
 // LimitUsage holds this member's limits, and what counts against its daily limit at present.
 type LimitUsage struct {
-	approval.Limits
+	policy.Limits
 	Used bitcoin.Sat
 }
 
 // Limits returns the limits in force.
 func (pol Policy) Limits(ctx context.Context) (LimitUsage, error) {
 	return queryMoney(ctx, pol.f, func(t turn) (LimitUsage, error) {
-		return LimitUsage{Limits: t.Bitcoin.Approval.Limits(), Used: t.Bitcoin.Approval.Used()}, nil
+		return LimitUsage{Limits: t.Bitcoin.Policy.Limits(), Used: t.Bitcoin.Policy.Used()}, nil
 	})
 }
 
@@ -34,7 +34,7 @@ func (pol Policy) SetLimits(ctx context.Context, limits Limits) error {
 		if err != nil {
 			return false, err
 		}
-		err = t.callReactor(approval.Name, func() error { return t.Bitcoin.Approval.SetLimits(parsed) })
+		err = t.callReactor(policy.Name, func() error { return t.Bitcoin.Policy.SetLimits(parsed) })
 		isSet = err == nil
 		return isSet, err
 	})

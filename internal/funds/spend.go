@@ -5,8 +5,8 @@ import (
 
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -29,14 +29,14 @@ func (h hooks) CheckLimits(c member.Change) error {
 		return nil
 	}
 	spend, _ := h.b.Treasury.Spend(c.Body) // it fails only if the module refuses the proposal
-	return h.b.Approval.Check(spend)
+	return h.b.Policy.Check(spend)
 }
 
 func (h hooks) Review(p archive.Proposal) (r member.SpendReview) {
-	r.Wait, _ = h.b.Approval.Wait(p.ID)
-	r.IsHeld = r.Wait.Reason == approval.WaitHeld || r.Wait.Reason == approval.WaitDailyLimit ||
-		r.Wait.Reason == approval.WaitPaydayLimit
-	r.NeedsOperator = h.b.Approval.NeedsOperator(p.ID, p.Author.ID)
+	r.Wait, _ = h.b.Policy.Wait(p.ID)
+	r.IsHeld = r.Wait.Reason == policy.WaitHeld || r.Wait.Reason == policy.WaitDailyLimit ||
+		r.Wait.Reason == policy.WaitPaydayLimit
+	r.NeedsOperator = h.b.Policy.NeedsOperator(p.ID, p.Author.ID)
 	if p.Module == treasury.Name {
 		spend, _ := h.b.Treasury.Spend(p.Body) // it fails only if the module refuses the proposal
 		r.Fee = spend.Fee
@@ -46,9 +46,9 @@ func (h hooks) Review(p archive.Proposal) (r member.SpendReview) {
 
 func (h hooks) Handle(t member.Turn, event module.Event) bool {
 	switch e := event.(type) {
-	case approval.Validate:
+	case policy.Validate:
 		h.validate(t, e)
-	case approval.ValidationCancelled:
+	case policy.ValidationCancelled:
 		h.loop.InterruptValidator(e.Ticket)
 	default:
 		return false
@@ -57,8 +57,8 @@ func (h hooks) Handle(t member.Turn, event module.Event) bool {
 }
 
 // validate asks the validator about a spend, and gives its verdict to the core.
-func (h hooks) validate(t member.Turn, v approval.Validate) {
-	network, verdict := h.b.Chain.Network(), approval.Verdict{Vote: approval.Later, Reason: member.PanicReason}
+func (h hooks) validate(t member.Turn, v policy.Validate) {
+	network, verdict := h.b.Chain.Network(), policy.Verdict{Vote: policy.Later, Reason: member.PanicReason}
 	var proposer string
 	if v.Author != "" {
 		proposer = t.Name(v.Author)
@@ -67,7 +67,7 @@ func (h hooks) validate(t member.Turn, v approval.Validate) {
 		verdict = h.cfg.SpendValidator(ctx, v, proposer, network)
 		return verdict.Reason
 	}
-	h.loop.RunValidator(v.Ticket, v.Proposal, ask, approval.Name, func(local module.Local) (module.Effects, error) {
-		return h.b.Approval.Verdict(local, v.Ticket, verdict), nil
+	h.loop.RunValidator(v.Ticket, v.Proposal, ask, policy.Name, func(local module.Local) (module.Effects, error) {
+		return h.b.Policy.Verdict(local, v.Ticket, verdict), nil
 	})
 }

@@ -80,8 +80,8 @@ func (h hooks) Usage(t member.Turn) (usage []member.Usage) {
 	add("unconfirmed_payments", most, wallet.MaxUnconfirmed)
 	add("unpaid_addresses", int(unpaid), int(b.Treasury.Quota().Unpaid))
 	add("addresses_per_block", int(inBlock), int(b.Treasury.Quota().PerBlock(t.Replica.Committee())))
-	if daily := b.Approval.Limits().Daily; daily > 0 {
-		usage = append(usage, member.Usage{Bound: "daily_sat", Used: int64(b.Approval.Used()), Limit: int64(daily)})
+	if daily := b.Policy.Limits().Daily; daily > 0 {
+		usage = append(usage, member.Usage{Bound: "daily_sat", Used: int64(b.Policy.Used()), Limit: int64(daily)})
 	}
 	return usage
 }

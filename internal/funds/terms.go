@@ -5,10 +5,10 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -16,7 +16,7 @@ import (
 
 // HasModule implements [member.Funds].
 func (Config) HasModule(name string) bool {
-	return slices.Contains([]string{chain.Name, wallet.Name, approval.Name, treasury.Name, bonds.Name, hub.Name}, name)
+	return slices.Contains([]string{chain.Name, wallet.Name, policy.Name, treasury.Name, bonds.Name, hub.Name}, name)
 }
 
 // Terms are what the founders of a federation that holds bitcoin agree on. The public package documents the fields.

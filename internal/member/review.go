@@ -112,5 +112,5 @@ func (m *Member) explainVotes(id module.ProposalID, err error) error {
 	return WithWaits(err, waits)
 }
 
-// waitOperator equals approval.WaitOperator, because the operator need not know which of the two asks.
+// waitOperator equals policy.WaitOperator, because the operator need not know which of the two asks.
 const waitOperator = "operator"

@@ -16,7 +16,7 @@ type Validator func(ctx context.Context, v signer.Validate, proposer string) sig
 // validations tracks the validators that run beside the loop.
 type validations struct {
 	// cancels holds a function that interrupts the validator for each request that has no verdict yet. Each key is a
-	// signer.Ticket or an approval.Ticket.
+	// signer.Ticket or a policy.Ticket.
 	cancels map[any]context.CancelFunc
 
 	// failed holds the requests and proposals whose last validation has failed. One that has ended stays until the

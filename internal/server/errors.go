@@ -13,12 +13,12 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/ledger"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/pause"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -88,8 +88,8 @@ var classes = []class{
 		treasury.ErrPayoutIDUsed, treasury.ErrDuplicate,
 	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_POLICY, "see GetLimits and this member's validator", []error{
-		approval.ErrPayeeLimit, approval.ErrSpendLimit, approval.ErrDailyLimit, approval.ErrFeeLimit,
-		approval.ErrNotAllowed, approval.ErrValidator, member.ErrObjection,
+		policy.ErrPayeeLimit, policy.ErrSpendLimit, policy.ErrDailyLimit, policy.ErrFeeLimit,
+		policy.ErrNotAllowed, policy.ErrValidator, member.ErrObjection,
 	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_NOT_APPROVED, "agree with the other operators first", []error{
 		member.ErrRefused, member.ErrAbandoned, funds.ErrOtherTable,

@@ -8,9 +8,9 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
@@ -66,10 +66,10 @@ func newIncident(t *testing.T, kind string, stage int) *incident {
 		w.rewards = append(w.rewards, w.reward(btc, weights{"thief": 1}))
 		fallthrough
 	case "a carry": // A limit holds back all of the first payday, or a half.
-		w.setLimits(map[string]approval.Limits{"two rewards": {Payee: 1}, "a carry": {Payee: btc / 2}}[kind])
+		w.setLimits(map[string]policy.Limits{"two rewards": {Payee: 1}, "a carry": {Payee: btc / 2}}[kind])
 		w.skipTo(due)
 		w.mine(2)
-		w.setLimits(approval.Limits{})
+		w.setLimits(policy.Limits{})
 		due = w.hub().NextPayday()
 	}
 	if kind == "a carry" {
@@ -89,9 +89,9 @@ func newIncident(t *testing.T, kind string, stage int) *incident {
 	return w
 }
 
-func (w *world) setLimits(limits approval.Limits) {
+func (w *world) setLimits(limits policy.Limits) {
 	for _, m := range w.Members {
-		if err := m.App.approval.SetLimits(limits); err != nil {
+		if err := m.App.policy.SetLimits(limits); err != nil {
 			w.t.Fatal(err)
 		}
 	}
@@ -116,7 +116,7 @@ func (w *incident) apply(brake moduletest.Brake) {
 			w.t.Fatalf("cancelling: %v, want %v", err, want)
 		}
 	case moduletest.Limit:
-		w.setLimits(approval.Limits{Payee: 1})
+		w.setLimits(policy.Limits{Payee: 1})
 	case moduletest.Retire:
 		w.Rotate()
 		w.MustDecide(keys.Name, keys.RetireProposal(w.Members[0].Keys.Keys()[0].Name))
@@ -194,10 +194,10 @@ func (w *incident) check(brakes []moduletest.Brake) {
 
 	// Only the operators' next decision moves the money.
 	w.Members[0].Restart()
-	w.setLimits(approval.Limits{})
+	w.setLimits(policy.Limits{})
 	w.passDay()
 	if wantPaid(false); w.rewards == nil || w.isRejected {
-		w.wantWait(0, approval.WaitOperator)
+		w.wantWait(0, policy.WaitOperator)
 		for _, m := range w.Members {
 			m.Back(w.Drafts(hub.Name)[0])
 		}

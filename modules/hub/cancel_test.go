@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -48,7 +48,7 @@ func TestCancellationCanLoseToTheFanOut(t *testing.T) {
 func TestOrphanedPaydayCanBeCancelled(t *testing.T) {
 	level.Need(t, level.CI)
 	for _, returns := range []bool{true, false} {
-		w := newWorld(t, setup{unchecked: true, limits: approval.Limits{Spend: btc}})
+		w := newWorld(t, setup{unchecked: true, limits: policy.Limits{Spend: btc}})
 		w.reward(2*btc, weights{"alice": 1})
 		w.skip(99)
 		first, parent := w.payments()[0].ID, w.market.Mempool()[0]
@@ -99,12 +99,12 @@ func TestApprovedPaydayReleasesNoOtherCarry(t *testing.T) {
 	level.Need(t, level.CI)
 	params := testParams
 	params.RenewAfter, params.Terms.WillDelay = 1000, 2000
-	w := newWorld(t, setup{params: params, founders: 2, limits: approval.Limits{Payee: btc / 2}})
+	w := newWorld(t, setup{params: params, founders: 2, limits: policy.Limits{Payee: btc / 2}})
 	w.reward(btc, weights{"thief": 1})
 	reward := w.reward(btc, weights{"alice": 1})
 	w.skip(98)
 	w.mine(2)
-	w.setLimits(approval.Limits{})
+	w.setLimits(policy.Limits{})
 	w.skipTo(w.hub().NextPayday())
 	w.MustDecide(wallet.Name, wallet.CancelProposal(w.payments()[0].ID))
 	w.mine(1)
@@ -114,7 +114,7 @@ func TestApprovedPaydayReleasesNoOtherCarry(t *testing.T) {
 	w.mine(3)
 	w.wantPaid("alice", btc, 1)
 	w.skip(wallet.FinalDepth)
-	w.wantWait(0, approval.WaitOperator)
+	w.wantWait(0, policy.WaitOperator)
 
 	w.Approve(w.Drafts(hub.Name)[0])
 	w.mine(3)

@@ -14,9 +14,9 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
@@ -41,13 +41,13 @@ func must[T any](value T, err error) T {
 
 // An app is what a test keeps of one member.
 type app struct {
-	chain    *chain.Module
-	wallet   *wallet.Module
-	hub      *hub.Module
-	reactor  *hub.Reactor
-	reader   *chain.Reactor
-	payer    *wallet.Reactor
-	approval *approval.Reactor
+	chain   *chain.Module
+	wallet  *wallet.Module
+	hub     *hub.Module
+	reactor *hub.Reactor
+	reader  *chain.Reactor
+	payer   *wallet.Reactor
+	policy  *policy.Reactor
 }
 
 type member = moduletest.Member[*app]
@@ -115,7 +115,7 @@ func (f *folder) Remove(name string) error {
 type setup struct {
 	founders     int
 	params       hub.Params
-	limits       approval.Limits
+	limits       policy.Limits
 	hasValidator bool
 	maxAccounts  int
 	unchecked    bool
@@ -158,11 +158,11 @@ func newWorld(t testing.TB, s setup) *world {
 		a.payer = wallet.NewReactor(a.wallet, wallet.ReactorConfig{
 			Chain: reader, Node: site.node, Pauses: base.Pauses,
 		})
-		a.approval = approval.NewReactor(approval.ReactorConfig{
+		a.policy = policy.NewReactor(policy.ReactorConfig{
 			Network: bitcoin.Regtest, Wallet: a.wallet, Guard: a.payer, Limits: s.limits, HasValidator: s.hasValidator,
 		})
 		a.reactor = hub.NewReactor(a.hub, hub.ReactorConfig{
-			Chain: reader, Wallet: a.payer, Approval: a.approval,
+			Chain: reader, Wallet: a.payer, Policy: a.policy,
 			Node: site.node, Source: site, Publisher: site.folder, MaxAccounts: s.maxAccounts,
 			Sign: func(preimage []byte) ([64]byte, error) {
 				return [64]byte(ed25519.Sign(base.Secrets.Identity, preimage)), nil
@@ -175,7 +175,7 @@ func newWorld(t testing.TB, s setup) *world {
 		}
 		return a, []module.Instance{
 			{Module: a.chain, Reactor: reader}, {Module: a.wallet, Reactor: a.payer},
-			{Module: approval.Module{}, Reactor: a.approval}, instance,
+			{Module: policy.Module{}, Reactor: a.policy}, instance,
 		}
 	}
 	w.Cluster = moduletest.New(t, moduletest.Config{Founders: s.founders, Unchecked: s.unchecked}, build)

@@ -8,9 +8,9 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -25,7 +25,7 @@ func TestRandomCancellationsKeepExactAccounts(t *testing.T) {
 }
 
 func cancelAtRandom(t *testing.T, r *rand.Rand) {
-	w := newWorld(t, setup{unchecked: true, limits: approval.Limits{Spend: btc}})
+	w := newWorld(t, setup{unchecked: true, limits: policy.Limits{Spend: btc}})
 	var rewards []wire.OutPoint
 	for range 4 {
 		rewards = append(rewards, w.reward(btc, weights{"alice": 1 + r.Uint64N(9), "bob": 1}))

@@ -92,7 +92,7 @@ func (s *state) relaxBackoff() {
 // limitStatements returns this member's limit if the state lacks it.
 func (r *Reactor) limitStatements(self module.MemberID) [][]byte {
 	m := r.state
-	total, payee := r.cfg.Approval.Allowance(func() bitcoin.Sat { return m.wallet.OutflowOf(Name) + m.queued })
+	total, payee := r.cfg.Policy.Allowance(func() bitcoin.Sat { return m.wallet.OutflowOf(Name) + m.queued })
 	if own := (limitStatement{total, payee}); own != m.limitOf(self) {
 		return [][]byte{encode(&own)}
 	}

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -15,20 +15,20 @@ import (
 // slows nothing.
 func TestLimitSlowsPaydays(t *testing.T) {
 	for name, c := range map[string]struct {
-		limits approval.Limits
+		limits policy.Limits
 		first  bitcoin.Sat // what the large miner gets on the first day
 		others bitcoin.Sat // what other modules use of the daily limit
 	}{
-		"daily": {approval.Limits{Daily: 3 * btc}, btc, btc},
-		"spend": {approval.Limits{Spend: 2 * btc}, btc, 0},
-		"payee": {approval.Limits{Payee: 2 * btc}, 2 * btc, 0},
+		"daily": {policy.Limits{Daily: 3 * btc}, btc, btc},
+		"spend": {policy.Limits{Spend: 2 * btc}, btc, 0},
+		"payee": {policy.Limits{Payee: 2 * btc}, 2 * btc, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, setup{unchecked: name != "spend", limits: c.limits})
 			for _, m := range w.Members {
-				m.App.approval.AddQueue(func() bitcoin.Sat { return c.others })
+				m.App.policy.AddQueue(func() bitcoin.Sat { return c.others })
 			}
-			if err := w.Members[3].App.approval.SetLimits(approval.Limits{Payee: 1, Spend: 1}); err != nil {
+			if err := w.Members[3].App.policy.SetLimits(policy.Limits{Payee: 1, Spend: 1}); err != nil {
 				t.Fatal(err)
 			}
 			w.reward(4*btc, weights{"whale": 3, "alice": 1})
@@ -52,8 +52,8 @@ func TestLimitSlowsPaydays(t *testing.T) {
 // TestRefusedPaydayIsReported checks rules V2, V4 and P20. The refusal counts although limits forbade the draft too.
 func TestRefusedPaydayIsReported(t *testing.T) {
 	w := newWorld(t, setup{})
-	for i, limits := range []approval.Limits{{Spend: btc / 2}, {Payee: btc / 2}} {
-		if err := w.Members[2+i].App.approval.SetLimits(limits); err != nil {
+	for i, limits := range []policy.Limits{{Spend: btc / 2}, {Payee: btc / 2}} {
+		if err := w.Members[2+i].App.policy.SetLimits(limits); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -63,14 +63,14 @@ func TestRefusedPaydayIsReported(t *testing.T) {
 	for _, m := range w.Members[:2] {
 		m.Vote(w.Proposals(hub.Name)[0], false)
 	}
-	w.wantWait(3, approval.WaitRefused)
+	w.wantWait(3, policy.WaitRefused)
 	w.skipTo(w.hub().NextPayday())
-	w.wantWait(0, approval.WaitOperator)
+	w.wantWait(0, policy.WaitOperator)
 }
 
 // TestUnequalLimitsDoNotStopPaydays checks rule P9. The last member never votes yes, whatever limits it states.
 func TestUnequalLimitsDoNotStopPaydays(t *testing.T) {
-	for name, limits := range map[string][4]approval.Limits{
+	for name, limits := range map[string][4]policy.Limits{
 		"one low limit":  {{Spend: btc}},
 		"crossed limits": {{Spend: 2 * btc}, {Payee: btc}},
 		"misleading":     {{Spend: btc}, {}, {}, {Payee: 1}},
@@ -81,7 +81,7 @@ func TestUnequalLimitsDoNotStopPaydays(t *testing.T) {
 			params.RenewAfter, params.Terms.WillDelay = 250, 300 // no renewal voids a draft
 			w := newWorld(t, setup{params: params, unchecked: name != "misleading"})
 			for i, m := range w.Members {
-				if err := m.App.approval.SetLimits(limits[i]); err != nil {
+				if err := m.App.policy.SetLimits(limits[i]); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -106,7 +106,7 @@ func TestUnequalLimitsDoNotStopPaydays(t *testing.T) {
 func TestPaydaysRecoverFromTheBackoff(t *testing.T) {
 	level.Need(t, level.CI)
 	w := newWorld(t, setup{unchecked: true})
-	if err := w.Members[3].App.approval.SetLimits(approval.Limits{Spend: 1}); err != nil {
+	if err := w.Members[3].App.policy.SetLimits(policy.Limits{Spend: 1}); err != nil {
 		t.Fatal(err)
 	}
 	w.pause(0)

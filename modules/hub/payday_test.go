@@ -11,8 +11,8 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -127,7 +127,7 @@ func TestSmallBalancesWaitUntilFeesFall(t *testing.T) {
 
 // TestPaydayPassesEachMembersLimits checks rule P9.
 func TestPaydayPassesEachMembersLimits(t *testing.T) {
-	for name, limits := range map[string]approval.Limits{"daily": {Daily: 10_000}, "payee": {Payee: 1000}} {
+	for name, limits := range map[string]policy.Limits{"daily": {Daily: 10_000}, "payee": {Payee: 1000}} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, setup{limits: limits})
 			w.reward(btc, weights{"alice": 1, "bob": 1})
@@ -141,14 +141,14 @@ func TestPaydayPassesEachMembersLimits(t *testing.T) {
 			w.wantBalance("alice", hub.Balance{Provisional: btc / 2})
 
 			for _, m := range w.Members {
-				if err := m.App.approval.SetLimits(approval.Limits{Daily: 2 * btc}); err != nil {
+				if err := m.App.policy.SetLimits(policy.Limits{Daily: 2 * btc}); err != nil {
 					t.Fatal(err)
 				}
 			}
 			w.Settle()
 			w.skip(18)
 			for range 3 { // The payday counts once: as a fan-out, as an open page, and as a page in a block.
-				if used := w.Members[0].App.approval.Used(); used < btc-1000 || used > btc+1000 {
+				if used := w.Members[0].App.policy.Used(); used < btc-1000 || used > btc+1000 {
 					t.Fatalf("%d sat count against the daily limit, want about 1 BTC", used)
 				}
 				w.mine(1)
@@ -161,29 +161,29 @@ func TestPaydayPassesEachMembersLimits(t *testing.T) {
 // TestValidatorSeesThePaydaysRowsAndCanRefuse checks rule P9.
 func TestValidatorSeesThePaydaysRowsAndCanRefuse(t *testing.T) {
 	w := newWorld(t, setup{hasValidator: true})
-	var seen approval.Spend
-	vote := approval.Refuse
+	var seen policy.Spend
+	vote := policy.Refuse
 	w.OnEvent = func(m *member, event module.Event) {
-		if question, ok := event.(approval.Validate); ok {
+		if question, ok := event.(policy.Validate); ok {
 			seen = question.Spend
-			_ = m.Call(approval.Name, func(local module.Local) (module.Effects, error) {
-				return m.App.approval.Verdict(local, question.Ticket, approval.Verdict{Vote: vote}), nil
+			_ = m.Call(policy.Name, func(local module.Local) (module.Effects, error) {
+				return m.App.policy.Verdict(local, question.Ticket, policy.Verdict{Vote: vote}), nil
 			})
 		}
 	}
 	w.reward(btc, weights{"alice": 1e8 - 400, "tiny": 400})
 	w.skip(99)
 	w.mine(2)
-	if seen.Kind != approval.KindPayday || len(seen.Payees) != 1 || seen.Payees[0].Amount != btc-400 ||
+	if seen.Kind != policy.KindPayday || len(seen.Payees) != 1 || seen.Payees[0].Amount != btc-400 ||
 		!slices.Equal(seen.Payees[0].Script, market.Script("alice")) {
 		t.Fatalf("the validator saw %+v, want a payday with alice's row", seen)
 	}
 	w.wantUnpaid("alice")
 
-	vote = approval.Approve
+	vote = policy.Approve
 	w.skip(18)
 	w.mine(2)
-	w.wantWait(0, approval.WaitOperator)
+	w.wantWait(0, policy.WaitOperator)
 	for _, m := range w.Members[:3] {
 		m.Back(w.Drafts(hub.Name)[0])
 	}

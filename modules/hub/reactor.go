@@ -9,7 +9,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
@@ -61,10 +61,10 @@ type ChainReactor interface {
 
 // ReactorConfig configures one member's [Reactor]. All fields up to Sign are required.
 type ReactorConfig struct {
-	// Chain, Wallet and Approval are the same member's other reactors.
-	Chain    ChainReactor
-	Wallet   *wallet.Reactor
-	Approval *approval.Reactor
+	// Chain, Wallet and Policy are the same member's other reactors.
+	Chain  ChainReactor
+	Wallet *wallet.Reactor
+	Policy *policy.Reactor
 
 	Node      Node
 	Publisher Publisher
@@ -116,7 +116,7 @@ type Reactor struct {
 	endorsementErr error
 
 	// spend describes the draft with the number spendOf.
-	spend   approval.Spend
+	spend   policy.Spend
 	spendOf module.ProposalID
 
 	// isDirty is true if an input has arrived since the last Advance, and deadline is what that Advance returned.
@@ -140,7 +140,7 @@ func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 	cfg.PublishDelay = cmp.Or(cfg.PublishDelay, DefaultPublishDelay)
 	r := &Reactor{state: state, cfg: cfg, signer: newSigner(), isDirty: true}
 	cfg.Wallet.SetHold(Name, r.hold)
-	cfg.Approval.AddQueue(state.Queued)
+	cfg.Policy.AddQueue(state.Queued)
 	return r
 }
 
@@ -211,26 +211,26 @@ func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte
 
 // Tick counts this member's votes for paydays against its daily limit.
 func (r *Reactor) Tick(local module.Local) protocols.Time {
-	r.cfg.Approval.CountVotes(local, r.spendOfDraft)
+	r.cfg.Policy.CountVotes(local, r.spendOfDraft)
 	return protocols.Never
 }
 
 // Review checks a payday against this member's limits and validator (P9).
 func (r *Reactor) Review(local module.Local, proposal module.Motion) error {
 	if spend, ok := r.spendOfDraft(proposal); ok {
-		return r.cfg.Approval.ReviewSpend(local, proposal, spend)
+		return r.cfg.Policy.ReviewSpend(local, proposal, spend)
 	}
 	return module.ErrUndecided
 }
 
-// spendOfDraft describes the requested payday for the approval module. All fees are deducted from the payees' balances,
+// spendOfDraft describes the requested payday for the policy module. All fees are deducted from the payees' balances,
 // so the rows add up to the entire amount that leaves, and Spend.Fee is 0.
-func (r *Reactor) spendOfDraft(proposal module.Motion) (approval.Spend, bool) {
+func (r *Reactor) spendOfDraft(proposal module.Motion) (policy.Spend, bool) {
 	if proposal.ID == 0 || proposal.ID != r.state.draft {
-		return approval.Spend{}, false
+		return policy.Spend{}, false
 	}
 	if r.spendOf != proposal.ID {
-		r.spendOf, r.spend = proposal.ID, approval.Spend{Kind: approval.KindPayday, Reference: reference(proposal.ID)}
+		r.spendOf, r.spend = proposal.ID, policy.Spend{Kind: policy.KindPayday, Reference: reference(proposal.ID)}
 		for _, a := range r.state.Payees(proposal.ID) {
 			r.spend.Payees = append(r.spend.Payees, bitcoin.Payee{Script: a.ID.Script(), Amount: a.Amount})
 		}

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -177,7 +177,7 @@ func (r *Reactor) paydayWaits(local module.Local, l *waitList) {
 	m := r.state
 	switch {
 	case m.skipped == skipRefused:
-		l.addf(approval.WaitRefused, nil, "the members approve the next payday at block %d; they have refused the "+
+		l.addf(policy.WaitRefused, nil, "the members approve the next payday at block %d; they have refused the "+
 			"last, so operators must check their limits and validators", m.nextPayday)
 	case m.skipped == skipLimit:
 		unlimited := func(id module.MemberID) bool { return m.limitOf(id) == limitStatement{} }

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -69,11 +69,11 @@ type incident struct {
 
 func newIncident(t *testing.T, kind string, wrong bitcoin.PayoutList, stage int) *incident {
 	w := &incident{kind: kind, wrong: wrong, stage: stage}
-	w.world = newWorld(t, options{founders: 2, validate: func(approval.Validate) approval.Vote {
+	w.world = newWorld(t, options{founders: 2, validate: func(policy.Validate) policy.Vote {
 		if stage == proposed && !w.goesOn {
-			return approval.Later
+			return policy.Later
 		}
-		return approval.Approve
+		return policy.Approve
 	}})
 	w.Unchecked, w.funded = true, w.script(bitcoin.Receive, 0)
 	for _, m := range w.Members {
@@ -136,7 +136,7 @@ func (w *incident) apply(brake moduletest.Brake) {
 			w.wantRefusal(proposal(w.wrong), treasury.ErrPayoutIDUsed)
 		}
 	case moduletest.Limit:
-		limits := approval.Limits{Payee: 50_000}
+		limits := policy.Limits{Payee: 50_000}
 		if w.kind == "sweep" {
 			limits.Fee = 1
 		}

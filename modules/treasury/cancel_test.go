@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 )
@@ -30,7 +30,7 @@ func TestCancelledPayoutIsNeverPaid(t *testing.T) {
 
 // TestCancelIsLeftToOperators checks rule T8: a validator that checks payees must not let one member cancel payouts.
 func TestCancelIsLeftToOperators(t *testing.T) {
-	w := newWorld(t, options{validate: always(approval.Approve)})
+	w := newWorld(t, options{validate: always(policy.Approve)})
 	w.pay(list("a", 50_000))
 	if r := w.Members[3].Open(treasury.Name, must(treasury.CancelProposal("a"))); !r.IsOpen() || len(r.Yes) > 0 {
 		t.Errorf("Cancel has the outcome %q and the votes %v, want no vote without an operator", r.Outcome, r.Yes)

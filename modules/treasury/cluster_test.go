@@ -10,8 +10,8 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
@@ -32,7 +32,7 @@ type node struct {
 
 	chainReactor  *chain.Reactor
 	walletReactor *wallet.Reactor
-	policy        *approval.Reactor
+	policy        *policy.Reactor
 	reactor       *treasury.Reactor
 }
 
@@ -41,13 +41,13 @@ type member = moduletest.Member[*node]
 // options describes a world. Without a validator, operators approve proposals and the policies approve sweeps.
 type options struct {
 	founders      int
-	limits        approval.Limits
-	validate      func(approval.Validate) approval.Vote
+	limits        policy.Limits
+	validate      func(policy.Validate) policy.Vote
 	verifyScripts bool
 }
 
-func always(vote approval.Vote) func(approval.Validate) approval.Vote {
-	return func(approval.Validate) approval.Vote { return vote }
+func always(vote policy.Vote) func(policy.Validate) policy.Vote {
+	return func(policy.Validate) policy.Vote { return vote }
 }
 
 // A world is a federation on a market.
@@ -70,23 +70,23 @@ func newWorld(t testing.TB, o options) *world {
 		n.walletReactor = wallet.NewReactor(n.wallet, wallet.ReactorConfig{
 			Chain: n.chainReactor, Node: source, Pauses: base.Pauses,
 		})
-		n.policy = approval.NewReactor(approval.ReactorConfig{
+		n.policy = policy.NewReactor(policy.ReactorConfig{
 			Network: bitcoin.Regtest, Wallet: n.wallet, Guard: n.walletReactor,
 			Limits: o.limits, HasValidator: o.validate != nil,
 		})
-		n.reactor = treasury.NewReactor(n.treasury, treasury.ReactorConfig{Approval: n.policy, Wallet: n.walletReactor})
+		n.reactor = treasury.NewReactor(n.treasury, treasury.ReactorConfig{Policy: n.policy, Wallet: n.walletReactor})
 		return n, []module.Instance{
 			{Module: n.chain, Reactor: n.chainReactor},
 			{Module: n.wallet, Reactor: n.walletReactor},
-			{Module: approval.Module{}, Reactor: n.policy},
+			{Module: policy.Module{}, Reactor: n.policy},
 			{Module: n.treasury, Reactor: n.reactor},
 		}
 	}
 	w.Cluster = moduletest.New(t, moduletest.Config{Founders: o.founders}, build)
 	w.OnEvent = func(m *member, event module.Event) {
-		if question, ok := event.(approval.Validate); ok {
-			_ = m.Call(approval.Name, func(local module.Local) (module.Effects, error) {
-				return m.App.policy.Verdict(local, question.Ticket, approval.Verdict{Vote: o.validate(question)}), nil
+		if question, ok := event.(policy.Validate); ok {
+			_ = m.Call(policy.Name, func(local module.Local) (module.Effects, error) {
+				return m.App.policy.Verdict(local, question.Ticket, policy.Verdict{Vote: o.validate(question)}), nil
 			})
 		}
 	}

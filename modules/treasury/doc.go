@@ -7,9 +7,8 @@
 //	                         └──── the payment is dead ───┘
 //
 // This package chooses inputs and outputs. Package wallet signs, broadcasts and bumps the payments, and package
-// approval casts each member's vote. The members' own proposals come from [PayoutProposal], [CancelProposal] and
-// [WatchProposal]. The module itself drafts sweeps, which move UTXOs to the current key and
-// consolidate them.
+// policy casts each member's vote. The members' own proposals come from [PayoutProposal], [CancelProposal] and
+// [WatchProposal]. The module itself drafts sweeps, which move UTXOs to the current key and consolidate them.
 //
 // The module emits the events [PayoutChanged] and [Reserved]. Labels such as T2 refer to the rules in
 // docs/spec/treasury.md.

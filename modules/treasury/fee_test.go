@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/spiketest"
@@ -41,17 +41,17 @@ func TestConsolidationFollowsTheMarketOnlyForAPayout(t *testing.T) {
 
 // TestSweepAboveTheFeeLimitIsReported checks rules V2 and T12.
 func TestSweepAboveTheFeeLimitIsReported(t *testing.T) {
-	w := newWorld(t, options{limits: approval.Limits{Fee: 1}})
+	w := newWorld(t, options{limits: policy.Limits{Fee: 1}})
 	w.fund(btc)
 	w.Rotate()
-	if waits := w.Members[0].Waits(); len(waits) != 1 || waits[0].Reason != approval.WaitRefused {
+	if waits := w.Members[0].Waits(); len(waits) != 1 || waits[0].Reason != policy.WaitRefused {
 		t.Errorf("waits = %v, want the refused sweep", waits)
 	}
 }
 
 // TestLateApprovalConsolidatesNothingInASpike checks rule T11.
 func TestLateApprovalConsolidatesNothingInASpike(t *testing.T) {
-	w := newWorld(t, options{validate: always(approval.Later)})
+	w := newWorld(t, options{validate: always(policy.Later)})
 	w.Unchecked = true
 	w.fund(repeat(300_000, treasury.ManyUTXOs+1)...)
 	draft := w.Proposals(treasury.Name)[0]
@@ -106,7 +106,7 @@ func TestShortSpikeCostsLittle(t *testing.T) {
 		return func() { w.Approve(w.Proposals(treasury.Name)[0]) }
 	}
 	spiketest.Run(t, func(t testing.TB) (*world, spiketest.Federation[*node]) {
-		w := newWorld(t, options{founders: 2, validate: always(approval.Later)})
+		w := newWorld(t, options{founders: 2, validate: always(policy.Later)})
 		w.Unchecked = true
 		return w, spiketest.Federation[*node]{
 			Cluster: w.Cluster, Market: w.market, Wallet: w.node().wallet, Sync: w.sync,

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
@@ -19,15 +19,15 @@ import (
 
 // TestApprovedListIsPaid checks rules T1 and T12 on the way of one payout, with real signatures.
 func TestApprovedListIsPaid(t *testing.T) {
-	var asked approval.Spend
-	w := newWorld(t, options{verifyScripts: true, validate: func(question approval.Validate) approval.Vote {
+	var asked policy.Spend
+	w := newWorld(t, options{verifyScripts: true, validate: func(question policy.Validate) policy.Vote {
 		asked = question.Spend
-		return approval.Approve
+		return policy.Approve
 	}})
 	w.fund(btc)
 	l := list("week 47", 100_000, 200_000)
 	r := w.Members[2].Open(treasury.Name, must(treasury.PayoutProposal(l, []byte("order 5"))))
-	if asked.Kind != approval.KindPayout || asked.Reference != "week 47" || asked.Leaving() != 300_000 ||
+	if asked.Kind != policy.KindPayout || asked.Reference != "week 47" || asked.Leaving() != 300_000 ||
 		string(asked.Context) != "order 5" {
 		t.Errorf("the validator saw %+v, want the list with its context", asked)
 	}
@@ -229,7 +229,7 @@ func TestRestEmptiesTheTreasury(t *testing.T) {
 
 // TestOlderKeysAreSpentFirstAndChangeIsSplit checks rule T4.
 func TestOlderKeysAreSpentFirstAndChangeIsSplit(t *testing.T) {
-	w := newWorld(t, options{verifyScripts: true, validate: always(approval.Later)})
+	w := newWorld(t, options{verifyScripts: true, validate: always(policy.Later)})
 	old := w.fund(btc / 2)
 	w.Rotate()
 	w.fund(btc)
@@ -355,11 +355,11 @@ func TestNothingBeginsAfterAnUnknownSpend(t *testing.T) {
 
 // TestRefusedListIsNotPaidWhenTheLimitIsLifted checks rule V2 with real payouts.
 func TestRefusedListIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
-	w := newWorld(t, options{limits: approval.Limits{Payee: 60_000}, validate: always(approval.Approve)})
+	w := newWorld(t, options{limits: policy.Limits{Payee: 60_000}, validate: always(policy.Approve)})
 	w.fund(btc)
 	whole, half := list("whole", 100_000), list("half", 50_000)
 	spend, _ := w.node().treasury.Spend(proposal(whole))
-	if err := w.node().policy.Check(spend); !errors.Is(err, approval.ErrPayeeLimit) {
+	if err := w.node().policy.Check(spend); !errors.Is(err, policy.ErrPayeeLimit) {
 		t.Errorf("the check before opening = %v, want ErrPayeeLimit", err)
 	}
 	for _, l := range []bitcoin.PayoutList{whole, listWithRest("all")} {
@@ -369,7 +369,7 @@ func TestRefusedListIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 	}
 	w.Members[0].Open(treasury.Name, proposal(half))
 	for _, m := range w.Members {
-		if err := m.App.policy.SetLimits(approval.Limits{}); err != nil {
+		if err := m.App.policy.SetLimits(policy.Limits{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -380,7 +380,7 @@ func TestRefusedListIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 
 // TestDailyLimitFollowsAPayoutFromTheQueueIntoABlock checks rule V3 with real payouts, and the wait of rule T12.
 func TestDailyLimitFollowsAPayoutFromTheQueueIntoABlock(t *testing.T) {
-	w := newWorld(t, options{limits: approval.Limits{Daily: 1_000_000}, validate: always(approval.Approve)})
+	w := newWorld(t, options{limits: policy.Limits{Daily: 1_000_000}, validate: always(policy.Approve)})
 	w.Members[0].Open(treasury.Name, proposal(list("first", 600_000)))
 	second := w.Members[0].Open(treasury.Name, proposal(list("second", 600_000)))
 	for _, next := range []func(){
@@ -421,7 +421,7 @@ func TestBalanceDividesUpAllUTXOs(t *testing.T) {
 // TestDustAtAnOlderKeyDoesNotPreventBatches checks rule T4: anybody can pay an old address.
 func TestDustAtAnOlderKeyDoesNotPreventBatches(t *testing.T) {
 	for _, dust := range []bitcoin.Sat{330, 600} {
-		w := newWorld(t, options{validate: always(approval.Later)})
+		w := newWorld(t, options{validate: always(policy.Later)})
 		old := w.script(bitcoin.Receive, 0)
 		w.Rotate()
 		w.fundAt(old, repeat(dust, treasury.MaxInputs+1)...)

@@ -7,9 +7,9 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
@@ -40,7 +40,7 @@ func rotatedWorld(t *testing.T, o options) (w *world, old []byte) {
 
 // TestRetiringEndsThePowerOfFormerMembers checks rules K8, W10 and T4. No sweep takes the bait away.
 func TestRetiringEndsThePowerOfFormerMembers(t *testing.T) {
-	w, old := rotatedWorld(t, options{validate: always(approval.Later)})
+	w, old := rotatedWorld(t, options{validate: always(policy.Later)})
 	baits := w.fundAt(old, 500, 5*btc).TxHash()
 	w.steal(wire.OutPoint{Hash: baits})
 	w.retire(1)

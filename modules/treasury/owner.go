@@ -3,16 +3,16 @@ package treasury
 import (
 	"slices"
 
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // The kinds of the treasury's spends in the ledger.
 const (
-	KindPayout = approval.KindPayout
-	KindSweep  = approval.KindSweep
+	KindPayout = policy.KindPayout
+	KindSweep  = policy.KindSweep
 )
 
 // owner implements wallet.Owner. It is a type of its own so that the hooks are not part of the Module's API.

@@ -6,13 +6,13 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/test/sim/market"
 )
 
 func TestProposalsAreDescribedInOneLine(t *testing.T) {
-	w := newWorld(t, options{validate: always(approval.Later)})
+	w := newWorld(t, options{validate: always(policy.Later)})
 	w.fund(btc)
 	described := func(body []byte, want string) {
 		if got := w.node().reactor.Describe(body); !strings.Contains(got, want) {

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -12,11 +12,11 @@ import (
 
 // ReactorConfig holds the reactors that a [Reactor] depends on. They must all belong to the same member.
 type ReactorConfig struct {
-	Approval *approval.Reactor
-	Wallet   *wallet.Reactor
+	Policy *policy.Reactor
+	Wallet *wallet.Reactor
 }
 
-// A Reactor passes the treasury's spends to one member's approval policy, and explains why proposals and payouts are
+// A Reactor passes the treasury's spends to one member's policy, and explains why proposals and payouts are
 // delayed. It stores nothing.
 type Reactor struct {
 	m   *Module
@@ -40,7 +40,7 @@ var _ interface {
 
 // NewReactor returns the reactor of one member, and registers the queue with that member's daily limit.
 func NewReactor(m *Module, cfg ReactorConfig) *Reactor {
-	cfg.Approval.AddQueue(func() bitcoin.Sat { return m.book.queuedAmount })
+	cfg.Policy.AddQueue(func() bitcoin.Sat { return m.book.queuedAmount })
 	return &Reactor{m: m, cfg: cfg}
 }
 
@@ -49,7 +49,7 @@ func (r *Reactor) Desired(module.Local) (statements, observations [][]byte) { re
 
 // Tick counts this member's open votes against its daily limit.
 func (r *Reactor) Tick(local module.Local) protocols.Time {
-	r.cfg.Approval.CountVotes(local, r.spendOf)
+	r.cfg.Policy.CountVotes(local, r.spendOf)
 	return protocols.Never
 }
 
@@ -59,29 +59,29 @@ func (r *Reactor) Review(local module.Local, proposal module.Motion) error {
 	if !ok {
 		return module.ErrUndecided
 	}
-	return r.cfg.Approval.ReviewSpend(local, proposal, spend)
+	return r.cfg.Policy.ReviewSpend(local, proposal, spend)
 }
 
-func (r *Reactor) spendOf(proposal module.Motion) (approval.Spend, bool) {
+func (r *Reactor) spendOf(proposal module.Motion) (policy.Spend, bool) {
 	decoded, err := r.m.decode(proposal)
 	if err != nil {
-		return approval.Spend{}, false
+		return policy.Spend{}, false
 	}
 	return r.m.spend(decoded)
 }
 
 // Spend describes a proposal as validators see it. It returns false if the proposal spends nothing, or is malformed. A
-// member can give the result to [approval.Reactor.Check] before it opens the proposal.
-func (m *Module) Spend(proposal []byte) (approval.Spend, bool) {
+// member can give the result to [policy.Reactor.Check] before it opens the proposal.
+func (m *Module) Spend(proposal []byte) (policy.Spend, bool) {
 	decoded, err := decodeProposal(proposal)
 	if err != nil {
-		return approval.Spend{}, false
+		return policy.Spend{}, false
 	}
 	return m.spend(decoded)
 }
 
-func (m *Module) spend(r *decodedProposal) (approval.Spend, bool) {
-	spend := approval.Spend{Reference: r.PayoutID, Context: r.Context}
+func (m *Module) spend(r *decodedProposal) (policy.Spend, bool) {
+	spend := policy.Spend{Reference: r.PayoutID, Context: r.Context}
 	switch r.Action {
 	case PayList:
 		spend.Kind, spend.Payees, spend.Rest = KindPayout, r.List.Payees, r.List.Rest
@@ -94,7 +94,7 @@ func (m *Module) spend(r *decodedProposal) (approval.Spend, bool) {
 		return spend, true
 	case Cancel, Watch:
 	}
-	return approval.Spend{}, false
+	return policy.Spend{}, false
 }
 
 // Describe returns one line about a proposal.

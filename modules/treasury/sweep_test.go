@@ -8,8 +8,8 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/market"
@@ -111,7 +111,7 @@ func TestDustIsNotSwept(t *testing.T) {
 
 // TestRefusedSweepIsNotRepeatedForADay checks rule T11.
 func TestRefusedSweepIsNotRepeatedForADay(t *testing.T) {
-	w := newWorld(t, options{limits: approval.Limits{Fee: 100}})
+	w := newWorld(t, options{limits: policy.Limits{Fee: 100}})
 	w.fund(btc)
 	w.Rotate()
 	w.mine(treasury.SweepPause - 1)
@@ -120,7 +120,7 @@ func TestRefusedSweepIsNotRepeatedForADay(t *testing.T) {
 		t.Fatalf("there are %d drafts, want one draft that the fee limit has refused", len(drafts))
 	}
 	for _, m := range w.Members {
-		if err := m.App.policy.SetLimits(approval.Limits{}); err != nil {
+		if err := m.App.policy.SetLimits(policy.Limits{}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -135,7 +135,7 @@ func TestRefusedSweepIsNotRepeatedForADay(t *testing.T) {
 // TestImpossibleSweepIsNoRefusal checks rule T11: former members cannot suspend the sweeps by spending a draft's UTXO
 // just before the decision.
 func TestImpossibleSweepIsNoRefusal(t *testing.T) {
-	w, old := rotatedWorld(t, options{validate: always(approval.Later)})
+	w, old := rotatedWorld(t, options{validate: always(policy.Later)})
 	w.retire(1)
 	bait := w.fundAt(old, btc).TxHash()
 	draft := w.Drafts(treasury.Name)[0]
@@ -156,7 +156,7 @@ func TestImpossibleSweepIsNoRefusal(t *testing.T) {
 
 // TestDraftReservesNoUTXOs checks rule T11: payouts go on while a sweep waits for votes.
 func TestDraftReservesNoUTXOs(t *testing.T) {
-	w := newWorld(t, options{validate: always(approval.Later)})
+	w := newWorld(t, options{validate: always(policy.Later)})
 	w.fund(btc, btc/2)
 	w.Rotate()
 	w.pay(list("a", 50_000))
@@ -194,12 +194,12 @@ func TestManySmallUTXOsPayALargeList(t *testing.T) {
 		count = 2000
 	}
 	for _, l := range []bitcoin.PayoutList{list("a", bitcoin.Sat(count)*700, 10_000), listWithRest("a")} {
-		vote := approval.Later
-		w := newWorld(t, options{founders: 2, validate: func(approval.Validate) approval.Vote { return vote }})
+		vote := policy.Later
+		w := newWorld(t, options{founders: 2, validate: func(policy.Validate) policy.Vote { return vote }})
 		w.fund(repeat(1000, count)...) // too small for a routine sweep
 		w.pay(l)
 		w.wantWait("a", treasury.WaitUTXOsBusy, "approve the sweep")
-		vote = approval.Approve
+		vote = policy.Approve
 		w.Run(1000)
 		blocks := w.stepUntilConfirmed("a", 4)
 		w.wantPaid(l)

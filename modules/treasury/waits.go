@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -40,7 +40,7 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 		add(fmt.Sprintf("payout %q", p.id), r.queueWait(p))
 	}
 	if next := r.m.sweep.notBefore; r.m.chain.MaxHeight() < next {
-		add("sweeps", waitUntil(approval.WaitRefused, "block %d, because the members have refused the "+
+		add("sweeps", waitUntil(policy.WaitRefused, "block %d, because the members have refused the "+
 			"last sweep; operators must approve the next, and check their limits and validators", next))
 	}
 	for i, wait := range waits {
@@ -68,7 +68,7 @@ func (r *Reactor) ProposalWait(local module.Local, proposal module.OpenProposal)
 			details = append(details, clause)
 		}
 	}
-	if own, ok := r.cfg.Approval.Wait(proposal.ID); ok {
+	if own, ok := r.cfg.Policy.Wait(proposal.ID); ok {
 		details = append(details, "this member has not voted, and waits until "+own.Until)
 	}
 	wait.Until = strings.Join(details, "; ")

@@ -57,13 +57,13 @@ var layers = map[string]layer{
 	"modules/chain": {pure: true, imports: application + "modules/blobmap modules/keys bitcoin"},
 	"modules/wallet": {pure: true, imports: application +
 		"modules/blobmap modules/chain modules/keys modules/pause bitcoin"},
-	"modules/approval": {pure: true, imports: application + "bitcoin"},
+	"modules/policy": {pure: true, imports: application + "bitcoin"},
 	"modules/treasury": {pure: true, imports: application +
-		"modules/approval modules/blobmap modules/chain modules/wallet bitcoin"},
+		"modules/blobmap modules/chain modules/policy modules/wallet bitcoin"},
 	"modules/bonds": {pure: true, imports: application + "modules/blobmap modules/chain modules/keys modules/wallet " +
 		"bitcoin bitcoin/bond protocols/agree protocols/echo protocols/membership"},
 	"modules/hub": {pure: true, imports: application +
-		"modules/approval modules/blobmap modules/chain modules/keys modules/wallet bitcoin pool"},
+		"modules/blobmap modules/chain modules/keys modules/policy modules/wallet bitcoin pool"},
 	"modules/signer": {pure: true, imports: application +
 		"modules/blobmap modules/keys bitcoin internal/base/signedfile"},
 

@@ -43,7 +43,7 @@ func (e *economy) followUpCancellations() {
 	for _, n := range filter(e.world.Members(), func(n *Node) bool { return n.isCorrect() && n.isCaughtUp() }) {
 		b := wiring.Of(n.Core)
 		for _, p := range slices.Clone(e.world.ledger.open) {
-			if p.Author == "" && b.Approval.NeedsOperator(p.ID, p.Author) {
+			if p.Author == "" && b.Policy.NeedsOperator(p.ID, p.Author) {
 				n.try(func() (replica.Ticket, error) { return n.Core.Replica.Back(n.Now(), p.ID, replica.Back) })
 			}
 		}

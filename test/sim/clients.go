@@ -10,10 +10,10 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/pause"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
@@ -316,23 +316,23 @@ func (c *clients) hasApproved(n *Node, proposal module.ProposalID) bool {
 
 // validateSpend runs the node's validator. It approves drafts, and the exact rows of a payout that a client has
 // requested. The validator of a faulty node approves everything.
-func (n *Node) validateSpend(event approval.Validate) {
+func (n *Node) validateSpend(event policy.Validate) {
 	w, c := n.world, &n.world.economy.clients
 	n.after(n.slowness(w.cfg.Validators), func() {
 		isSame := func(a, b bitcoin.Payee) bool { return a.Amount == b.Amount && bytes.Equal(a.Script, b.Script) }
 		p := c.payout(event.Spend.Reference)
 		isWanted := p != nil && n.approves([]byte{p.approvers}) && bytes.Equal(event.Spend.Rest, p.rest) &&
 			slices.EqualFunc(p.payees, event.Spend.Payees, isSame)
-		verdict := approval.Verdict{Vote: approval.Refuse}
+		verdict := policy.Verdict{Vote: policy.Refuse}
 		if isWanted || event.Author == "" || !n.IsHonest() {
-			verdict.Vote = approval.Approve
+			verdict.Vote = policy.Approve
 			c.approvals[event.Proposal] = append(c.approvals[event.Proposal], n)
 		}
 		if isWanted {
 			p.approvedBy = append(p.approvedBy, n)
 		}
-		n.call(approval.Name, func(local module.Local) module.Effects {
-			return wiring.Of(n.Core).Approval.Verdict(local, event.Ticket, verdict)
+		n.call(policy.Name, func(local module.Local) module.Effects {
+			return wiring.Of(n.Core).Policy.Verdict(local, event.Ticket, verdict)
 		})
 	})
 }

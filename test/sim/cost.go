@@ -7,9 +7,9 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
@@ -52,7 +52,7 @@ func (e *economy) hasPolicyAlert() bool {
 		return false
 	}
 	return slices.ContainsFunc(e.world.Members(), func(n *Node) bool {
-		return n.isCorrect() && n.process != nil && n.waitsFor(approval.WaitDailyLimit, hub.WaitLimit)
+		return n.isCorrect() && n.process != nil && n.waitsFor(policy.WaitDailyLimit, hub.WaitLimit)
 	})
 }
 

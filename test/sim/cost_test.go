@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -24,7 +24,7 @@ func TestSpikeAboveFeeMaxCostsNothing(t *testing.T) {
 // TestLimitsAndACancellationOnlyDelayMiners checks rules P9 and P21.
 func TestLimitsAndACancellationOnlyDelayMiners(t *testing.T) {
 	level.Need(t, level.CI)
-	w := funded(t, Config{Founders: 4}, Money{Pool: true, Limits: approval.Limits{Spend: BTC}})
+	w := funded(t, Config{Founders: 4}, Money{Pool: true, Limits: policy.Limits{Spend: BTC}})
 	w.CancelNextDraft()
 	miner := w.MineReward()
 	w.Settle()

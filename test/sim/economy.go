@@ -9,10 +9,10 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -51,7 +51,7 @@ type Money struct {
 	Propagation Range
 
 	// Limits are those of every member.
-	Limits approval.Limits
+	Limits policy.Limits
 }
 
 // An economy is Bitcoin with all who use it, as far as they deal with the federation.

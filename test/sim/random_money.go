@@ -8,8 +8,8 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -26,7 +26,7 @@ func RandomMoneyConfig(seed uint64) Config {
 		Bonds: random.IntN(2) == 0, Pool: random.IntN(2) == 0,
 		SpikeInterval: []int{0, 30, 100}[random.IntN(3)], Propagation: Range{0, Time(random.IntN(3)) * 4 * Second},
 	}
-	cfg.Money.Limits = []approval.Limits{{}, {Payee: BTC / 2}, {Spend: 2 * BTC}, {Daily: 4 * BTC}}[random.IntN(4)]
+	cfg.Money.Limits = []policy.Limits{{}, {Payee: BTC / 2}, {Spend: 2 * BTC}, {Daily: 4 * BTC}}[random.IntN(4)]
 	return cfg
 }
 

@@ -1,7 +1,7 @@
 // Package wiring connects the modules for money to each other and to a core. It is as pure as the core, so the
 // simulator runs the same wiring as a member.
 //
-// [New] returns a [Bitcoin] for core.Config.Extension. When the core starts, it creates chain, wallet, approval and
+// [New] returns a [Bitcoin] for core.Config.Extension. When the core starts, it creates chain, wallet, policy and
 // treasury, and then bonds and hub if the charter lists them. Each builds only on earlier ones. The extension also
 // tells the core what a paused member still signs, and what the recovery file needs to find the money.
 package wiring
@@ -15,12 +15,12 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/bonds"
 	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/hub"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/pause"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
@@ -44,8 +44,8 @@ type BitcoinConfig struct {
 	FeeMax bitcoin.SatPerKWU
 	Poll   protocols.Time
 
-	// Limits and HasValidator are described in approval.ReactorConfig.
-	Limits       approval.Limits
+	// Limits and HasValidator are described in policy.ReactorConfig.
+	Limits       policy.Limits
 	HasValidator bool
 
 	// Ledger exchanges rows of the ledger with other members (W23). It sees what the wallet's reactor sees, but has its
@@ -74,7 +74,7 @@ type Bitcoin struct {
 	Wallet        *wallet.Module
 	WalletReactor *wallet.Reactor
 
-	Approval *approval.Reactor
+	Policy *policy.Reactor
 
 	Treasury        *treasury.Module
 	TreasuryReactor *treasury.Reactor
@@ -94,7 +94,7 @@ func BitcoinModules(params chain.Params) []membership.ModuleSpec {
 	return []membership.ModuleSpec{
 		{Name: chain.Name, Version: 1, Params: params.Encode()},
 		{Name: wallet.Name, Version: 1},
-		{Name: approval.Name, Version: 1},
+		{Name: policy.Name, Version: 1},
 		{Name: treasury.Name, Version: 1},
 	}
 }
@@ -133,17 +133,17 @@ func (b *Bitcoin) Modules(c core.Base) ([]module.Instance, error) {
 	b.WalletReactor = wallet.NewReactor(b.Wallet, wallet.ReactorConfig{
 		Chain: b.ChainReactor, Node: cfg.Node, Pauses: c.Pauses, Name: c.Name,
 	})
-	b.Approval = approval.NewReactor(approval.ReactorConfig{
+	b.Policy = policy.NewReactor(policy.ReactorConfig{
 		Network: network, Wallet: b.Wallet, Guard: b.WalletReactor, Limits: cfg.Limits, HasValidator: cfg.HasValidator,
 	})
 	b.Treasury = treasury.New(b.Chain, b.Wallet)
 	b.TreasuryReactor = treasury.NewReactor(b.Treasury, treasury.ReactorConfig{
-		Approval: b.Approval, Wallet: b.WalletReactor,
+		Policy: b.Policy, Wallet: b.WalletReactor,
 	})
 	instances := []module.Instance{
 		{Module: b.Chain, Reactor: b.ChainReactor},
 		{Module: b.Wallet, Reactor: b.WalletReactor},
-		{Module: approval.Module{}, Reactor: b.Approval},
+		{Module: policy.Module{}, Reactor: b.Policy},
 		{Module: b.Treasury, Reactor: b.TreasuryReactor},
 	}
 	for _, optional := range []func(core.Base) ([]module.Instance, error){b.bondsModule, b.hubModule} {
@@ -182,7 +182,7 @@ func (b *Bitcoin) hubModule(c core.Base) ([]module.Instance, error) {
 		b.Bonds.SetPool(b.Hub.Owed)
 	}
 	b.HubReactor = hub.NewReactor(b.Hub, hub.ReactorConfig{
-		Chain: b.ChainReactor, Wallet: b.WalletReactor, Approval: b.Approval, Node: b.cfg.Node, Sign: c.Sign,
+		Chain: b.ChainReactor, Wallet: b.WalletReactor, Policy: b.Policy, Node: b.cfg.Node, Sign: c.Sign,
 		Source: pool.Source, Publisher: pool.Publisher, MaxAccounts: pool.MaxAccounts, PublishDelay: pool.PublishDelay,
 	})
 	return []module.Instance{{Module: b.Hub, Reactor: b.HubReactor}}, nil
@@ -263,6 +263,6 @@ func (b *Bitcoin) AddToRecovery(f *recovery.File) {
 func CompareVersions(inForce []replica.ModuleVersion) ([]replica.VersionStatus, error) {
 	return replica.CompareVersions(inForce, []module.Module{
 		new(membership.Module), new(keys.Module), new(signer.Module), new(chain.Module), new(wallet.Module),
-		new(pause.Module), approval.Module{}, new(treasury.Module), new(bonds.Module), new(hub.Module),
+		new(pause.Module), policy.Module{}, new(treasury.Module), new(bonds.Module), new(hub.Module),
 	})
 }

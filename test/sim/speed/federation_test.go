@@ -12,8 +12,8 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/drive"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -174,7 +174,7 @@ func (f *federation) handle(i int, event module.Event) {
 		f.onEvent(i, event)
 	}
 	switch event := event.(type) {
-	case approval.Validate:
+	case policy.Validate:
 		f.After(0, i, func() { f.approveSpend(i, event.Ticket) })
 	case signer.Validate:
 		f.After(0, i, func() {

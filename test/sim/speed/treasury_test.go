@@ -10,8 +10,8 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/drive"
-	"github.com/frostfed/frostfed/modules/approval"
 	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -85,10 +85,10 @@ func (f *federation) pay(proposer int) float64 {
 	return trips
 }
 
-func (f *federation) approveSpend(i int, ticket approval.Ticket) {
+func (f *federation) approveSpend(i int, ticket policy.Ticket) {
 	m := f.Nodes[i].M
-	f.Do(i, must(m.Call(f.Now, approval.Name, func(local module.Local) (module.Effects, error) {
-		return wiring.Of(m.Core).Approval.Verdict(local, ticket, approval.Verdict{Vote: approval.Approve}), nil
+	f.Do(i, must(m.Call(f.Now, policy.Name, func(local module.Local) (module.Effects, error) {
+		return wiring.Of(m.Core).Policy.Verdict(local, ticket, policy.Verdict{Vote: policy.Approve}), nil
 	})))
 }
 

@@ -1,10 +1,10 @@
-// Package approval is one member's policy for spending the federation's funds. It serves all modules, so payouts,
+// Package policy holds one member's rules for spending the federation's funds. It serves all modules, so payouts,
 // sweeps and paydays share one set of [Limits] and pass the same validator.
 //
 // The reactor of a module that spends UTXOs describes each proposal as a [Spend], and makes two calls:
 //
-//	Tick     approval.CountVotes(local, spendOf)          so that the limits cover this member's open votes
-//	Review   approval.ReviewSpend(local, proposal, spend)  whose result it returns
+//	Tick     policy.CountVotes(local, spendOf)           so that the limits cover this member's open votes
+//	Review   policy.ReviewSpend(local, proposal, spend)  whose result it returns
 //
 // If the spend itself breaks the policy, the member refuses it, and a refusal is final. If the obstacle is temporary,
 // the spend waits:
@@ -14,5 +14,5 @@
 //	          the validator's Later; the operator, if the member has no validator
 //
 // The reactor emits the events [Validate] and [ValidationCancelled]. Labels such as V2 refer to the rules in
-// docs/spec/approval.md.
-package approval
+// docs/spec/policy.md.
+package policy

@@ -1,4 +1,4 @@
-package approval
+package policy
 
 import (
 	"errors"
@@ -6,10 +6,11 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Name is the name of this module in the log.
+// Name is the name of this module in the log. It differs from the package's name because it is part of the charter,
+// whose hash is the federation's ID.
 const Name = "approval"
 
-var errNotInLog = errors.New("the module approval has no operations")
+var errNotInLog = errors.New("the module policy has no operations")
 
 // Module is the replicated half of the policy. It has no state and refuses all operations. It gives the [Reactor] a
 // name and a version in the log.
@@ -36,7 +37,7 @@ func (m Module) Snapshot() []byte { return nil }
 // Restore implements [module.Module].
 func (m Module) Restore(snapshot []byte) error {
 	if len(snapshot) > 0 {
-		return errors.New("the snapshot of the module approval is not empty")
+		return errors.New("the snapshot of the module policy is not empty")
 	}
 	return nil
 }

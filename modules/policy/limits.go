@@ -1,4 +1,4 @@
-package approval
+package policy
 
 import (
 	"bytes"
@@ -43,7 +43,7 @@ type Limits struct {
 func (l Limits) Validate() error {
 	for _, amount := range []bitcoin.Sat{l.Payee, l.Spend, l.Daily, l.Fee} {
 		if amount != 0 && !amount.Valid() {
-			return fmt.Errorf("approval: %w: a limit of %v", bitcoin.ErrAmount, amount)
+			return fmt.Errorf("policy: %w: a limit of %v", bitcoin.ErrAmount, amount)
 		}
 	}
 	return nil
