@@ -32,34 +32,35 @@ func (h hooks) Waits(t member.Turn) []member.Wait {
 	return protocols.Map(append(h.fetcher.Waits(t.Local(wallet.Name)), h.refundWaits(t)...), t.NameWait)
 }
 
-func (h hooks) Debts(t member.Turn, waits []member.Wait) (debts []member.Debt) {
+func (h hooks) PendingSteps(t member.Turn, waits []member.Wait) (steps []member.PendingStep) {
 	for _, w := range waits {
-		d, members := member.Debt{Reason: w.Reason}, w.Members
+		step, members := member.PendingStep{Reason: w.Reason}, w.Members
 		switch w.Reason {
 		case chain.WaitBehind, chain.WaitImport:
 			members = t.Replica.MissingVoters(chain.Name)
-			d.Height, _ = h.b.Chain.Tip()
+			step.Height, _ = h.b.Chain.Tip()
 		case chain.WaitNodeBehind, chain.WaitFork:
 			members = []module.MemberID{t.Self}
 		case chain.WaitFees:
 		default:
 			continue
 		}
-		for _, d.Member = range members {
-			debts = append(debts, d)
+		for _, step.Member = range members {
+			steps = append(steps, step)
 		}
 	}
-	return slices.Concat(debts, h.paymentDebts(t), t.SigningDebts(hub.WaitWills, hub.Name))
+	return slices.Concat(steps, h.pendingPaymentSteps(t), t.PendingSigningSteps(hub.WaitWills, hub.Name))
 }
 
-// paymentDebts returns the debts in the wallet's signing tasks. Pauses have their own diagnosis, so in a task to which
-// they apply they excuse the paused members, and everybody if too few remain to sign.
-func (h hooks) paymentDebts(t member.Turn) []member.Debt {
+// pendingPaymentSteps returns the pending steps in the wallet's signing tasks. Pauses have their own diagnosis, so in a
+// task to which they apply they excuse the paused members, and everybody if too few remain to sign.
+func (h hooks) pendingPaymentSteps(t member.Turn) []member.PendingStep {
 	isPaused := func(id module.MemberID) bool { _, ok := t.Pauses.Of(id); return ok }
 	c := t.Replica.Committee()
 	tooFew := len(c.Members)-protocols.Count(c.Members, isPaused) < c.Threshold()
-	return slices.DeleteFunc(t.SigningDebts(wallet.WaitSignature, wallet.Name), func(d member.Debt) bool {
-		return (tooFew || isPaused(d.Member)) && !h.b.IsExempt(h.b.WalletReactor, module.SigningTask{ID: d.Task})
+	steps := t.PendingSigningSteps(wallet.WaitSignature, wallet.Name)
+	return slices.DeleteFunc(steps, func(step member.PendingStep) bool {
+		return (tooFew || isPaused(step.Member)) && !h.b.IsExempt(h.b.WalletReactor, module.SigningTask{ID: step.Task})
 	})
 }
 

@@ -37,8 +37,8 @@ type Extension interface {
 	Describe(module.Event) Notice       // for an event of the extension's modules
 	Preview(moduleName string) *Preview // of a valid proposal to one of those modules
 	Facts() Facts
-	Waits(Turn) []Wait         // apart from those of its modules, which the core reports
-	Debts(Turn, []Wait) []Debt // given all waits of the member
+	Waits(Turn) []Wait                       // apart from those of its modules, which the core reports
+	PendingSteps(Turn, []Wait) []PendingStep // given all waits of the member
 	Usage(Turn) []Usage
 }
 
@@ -60,20 +60,20 @@ type Facts struct {
 // noExtension is the extension of a member that only signs.
 type noExtension struct{}
 
-func (noExtension) Attach(*Member) core.Extension       { return nil }
-func (noExtension) Start()                              {}
-func (noExtension) Close() error                        { return nil }
-func (noExtension) Save([]module.Event) error           { return nil }
-func (noExtension) Handle(Turn, module.Event) bool      { return false }
-func (noExtension) IsSpend(Change) bool                 { return false }
-func (noExtension) CheckLimits(Change) error            { return nil }
-func (noExtension) Review(archive.Proposal) SpendReview { return SpendReview{} }
-func (noExtension) Describe(module.Event) Notice        { return Notice{} }
-func (noExtension) Preview(string) *Preview             { return nil }
-func (noExtension) Facts() Facts                        { return Facts{} }
-func (noExtension) Waits(Turn) []Wait                   { return nil }
-func (noExtension) Debts(Turn, []Wait) []Debt           { return nil }
-func (noExtension) Usage(Turn) []Usage                  { return nil }
+func (noExtension) Attach(*Member) core.Extension           { return nil }
+func (noExtension) Start()                                  {}
+func (noExtension) Close() error                            { return nil }
+func (noExtension) Save([]module.Event) error               { return nil }
+func (noExtension) Handle(Turn, module.Event) bool          { return false }
+func (noExtension) IsSpend(Change) bool                     { return false }
+func (noExtension) CheckLimits(Change) error                { return nil }
+func (noExtension) Review(archive.Proposal) SpendReview     { return SpendReview{} }
+func (noExtension) Describe(module.Event) Notice            { return Notice{} }
+func (noExtension) Preview(string) *Preview                 { return nil }
+func (noExtension) Facts() Facts                            { return Facts{} }
+func (noExtension) Waits(Turn) []Wait                       { return nil }
+func (noExtension) PendingSteps(Turn, []Wait) []PendingStep { return nil }
+func (noExtension) Usage(Turn) []Usage                      { return nil }
 
 // Core returns the member's core, for an extension. Only the loop may use it.
 func (m *Member) Core() *core.Core { return m.core }

@@ -148,7 +148,7 @@ type Member struct {
 	workers     map[string]chan struct{} // by the owner of jobs; holds one token for each running job
 	archive     *archive.Archive
 	prober      prober
-	debts       debtWatch
+	steps       stepWatch
 
 	// isReplaying is true during the first batch, whose events come from entries that an earlier process has applied.
 	isReplaying bool
@@ -302,7 +302,7 @@ func (m *Member) finishBatch() {
 	}
 	if m.Err() == nil {
 		m.updateLinks()
-		m.debts.sample(Turn{view: m.view, Now: m.now()})
+		m.steps.sample(Turn{view: m.view, Now: m.now()})
 		if m.now() >= m.SigningMetrics.next {
 			m.SigningMetrics.sample(m.view)
 		}
@@ -399,7 +399,7 @@ func (m *Member) idleTime() time.Duration {
 	if len(m.ended)+len(b.Persist)+len(b.Send)+len(b.Work)+len(b.Out)+len(b.Faults) > 0 {
 		return 0
 	}
-	return time.Duration(min(m.core.Deadline(), m.inbox.readyAt(), m.debts.next)-m.now()) * time.Millisecond
+	return time.Duration(min(m.core.Deadline(), m.inbox.readyAt(), m.steps.next)-m.now()) * time.Millisecond
 }
 
 // startJob runs a slow computation beside the loop, and gives the result to the core.

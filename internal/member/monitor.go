@@ -13,7 +13,7 @@ import (
 type Monitor struct {
 	view   view
 	prober prober
-	debts  debtWatch
+	steps  stepWatch
 }
 
 // NewMonitor returns the monitor of a core that was made from cfg. now is the core's clock.
@@ -44,8 +44,8 @@ func (m *Monitor) Probe() {
 
 // Report returns the present report. A wait is stuck only if the reports of a minute have shown it.
 func (m *Monitor) Report() Report {
-	m.debts.sample(m.turn())
-	return m.turn().report(&m.prober, &m.debts)
+	m.steps.sample(m.turn())
+	return m.turn().report(&m.prober, &m.steps)
 }
 
 func (m *Monitor) turn() Turn { return Turn{view: m.view, Now: m.view.clock.now()} }

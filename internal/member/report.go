@@ -87,7 +87,7 @@ type Usage struct {
 func (m *Member) Report(ctx context.Context) (Report, error) {
 	m.prober.refreshHealth(ctx)
 	return query(ctx, m, func(t Turn) (Report, error) {
-		r := t.report(&m.prober, &m.debts)
+		r := t.report(&m.prober, &m.steps)
 		r.MissingPauses = t.missingPauses()
 		r.Usage, r.HasValidatorFailed = t.usage(m.archive.Receipts()), len(m.validations.failed) > 0
 		if file, ok := m.cfg.Recovery.(*recoveryfile.Writer); ok {
@@ -100,10 +100,10 @@ func (m *Member) Report(ctx context.Context) (Report, error) {
 }
 
 // report returns the part of a report that depends on no file or validator.
-func (t Turn) report(p *prober, debts *debtWatch) Report {
+func (t Turn) report(p *prober, steps *stepWatch) Report {
 	r := Report{Status: t.status(), Directory: t.directory(), Log: t.Replica.Status(t.Now), Notices: t.notices()}
 	r.Self, r.IsRestored, r.HealthWait = t.Self, t.Replica.IsRestored(), p.healthWait(t, r.Waits)
-	r.Stuck = debts.stuck(t, r.Waits)
+	r.Stuck = steps.stuck(t, r.Waits)
 	if local := t.Local(replica.Name); local.LastCommand() != protocols.Never {
 		r.LastCommand = local.Date() - int64(t.Now-local.LastCommand())
 	}

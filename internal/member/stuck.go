@@ -16,8 +16,8 @@ const (
 	stuckAfter  protocols.Time = 60_000
 )
 
-// A Debt is a step that a member owes.
-type Debt struct {
+// A PendingStep is a step that a member has yet to take.
+type PendingStep struct {
 	Reason string
 	Member module.MemberID
 	Height bitcoin.Height // the state's tip if the step is the next block, so that each block counts as progress
@@ -25,46 +25,46 @@ type Debt struct {
 	slot   uint64         // the open slot if the step is to vote again, for the same reason
 }
 
-// A debtWatch tells work that is stuck from work in progress (R10). It only changes the status. Only sample writes it.
-type debtWatch struct {
-	since map[Debt]protocols.Time // the debts of the last sample, and when each was first seen
-	next  protocols.Time          // when the next sample is due
+// A stepWatch tells work that is stuck from work in progress (R10). It only changes the status. Only sample writes it.
+type stepWatch struct {
+	since map[PendingStep]protocols.Time // the steps of the last sample, and when each was first seen
+	next  protocols.Time                 // when the next sample is due
 }
 
-// sample notes the present debts if that is due. The loop calls it, so the first report of the day knows their age.
-func (w *debtWatch) sample(t Turn) {
+// sample notes the pending steps if that is due. The loop calls it, so the first report of the day knows their age.
+func (w *stepWatch) sample(t Turn) {
 	if t.Now < w.next {
 		return
 	}
-	since := make(map[Debt]protocols.Time)
-	for _, d := range t.debts(t.waits()) {
-		if since[d] = w.since[d]; since[d] == 0 {
-			since[d] = t.Now
+	since := make(map[PendingStep]protocols.Time)
+	for _, step := range t.pendingSteps(t.waits()) {
+		if since[step] = w.since[step]; since[step] == 0 {
+			since[step] = t.Now
 		}
 	}
 	w.since, w.next = since, t.Now+sampleEvery
 }
 
 // stuck returns the value of Report.Stuck.
-func (w *debtWatch) stuck(t Turn, waits []Wait) map[string][]module.MemberID {
+func (w *stepWatch) stuck(t Turn, waits []Wait) map[string][]module.MemberID {
 	stuck := make(map[string][]module.MemberID)
-	for _, d := range t.debts(waits) {
-		if since, ok := w.since[d]; ok && t.Now-since >= stuckAfter {
-			stuck[d.Reason] = append(stuck[d.Reason], d.Member)
+	for _, step := range t.pendingSteps(waits) {
+		if since, ok := w.since[step]; ok && t.Now-since >= stuckAfter {
+			stuck[step.Reason] = append(stuck[step.Reason], step.Member)
 		}
 	}
 	return stuck
 }
 
-// debts returns who owes what in the work that the log has decided. Requests to sign create no debts, because honest
-// members may refuse them, and their proposer could then have those members blamed.
-func (t Turn) debts(waits []Wait) (debts []Debt) {
+// pendingSteps returns the steps that members have yet to take in the work that the log has decided. Requests to sign
+// do not count, because honest members may refuse them, and their proposer could then have those members blamed.
+func (t Turn) pendingSteps(waits []Wait) (steps []PendingStep) {
 	for _, w := range waits {
-		d, members := Debt{Reason: w.Reason}, w.Members
+		step, members := PendingStep{Reason: w.Reason}, w.Members
 		switch w.Reason {
 		case replica.WaitVoting:
 			if _, isHalted := findWait(waits, replica.WaitQuorum); !isHalted {
-				d.slot, members = t.Replica.Slot(), []module.MemberID{t.Self}
+				step.slot, members = t.Replica.Slot(), []module.MemberID{t.Self}
 			}
 		case keys.WaitGeneration, keys.WaitEchoes, keys.WaitDealings, keys.WaitAcks, keys.WaitTranscript:
 			if len(members) == 0 {
@@ -73,19 +73,19 @@ func (t Turn) debts(waits []Wait) (debts []Debt) {
 		default:
 			continue
 		}
-		for _, d.Member = range members {
-			debts = append(debts, d)
+		for _, step.Member = range members {
+			steps = append(steps, step)
 		}
 	}
-	return slices.Concat(debts, t.SigningDebts(keys.WaitKeyProof, keys.Name), t.ext.Debts(t, waits))
+	return slices.Concat(steps, t.PendingSigningSteps(keys.WaitKeyProof, keys.Name), t.ext.PendingSteps(t, waits))
 }
 
-// SigningDebts returns the debts in the signing tasks of a module.
-func (v view) SigningDebts(reason, moduleName string) (debts []Debt) {
+// PendingSigningSteps returns the pending steps in the signing tasks of a module.
+func (v view) PendingSigningSteps(reason, moduleName string) (steps []PendingStep) {
 	for task, members := range v.MissingSigners(moduleName) {
 		for _, member := range members {
-			debts = append(debts, Debt{Reason: reason, Member: member, Task: task})
+			steps = append(steps, PendingStep{Reason: reason, Member: member, Task: task})
 		}
 	}
-	return debts
+	return steps
 }

@@ -80,8 +80,8 @@ type Archive struct {
 	// sending holds the receipts that have a ticket.
 	sending map[replica.Ticket]*Receipt
 
-	// shares holds the ended proposals without a receipt, by author.
-	shares map[module.MemberID]*share
+	// quotas holds the ended proposals without a receipt, by author.
+	quotas map[module.MemberID]*quota
 
 	// swept is the confirmed date of the last sweep, or 0.
 	swept int64
@@ -90,8 +90,8 @@ type Archive struct {
 	writes []protocols.Record
 }
 
-// A share holds one author's proposals in the order of their end.
-type share struct {
+// A quota holds the proposals that count towards one author's MaxAuthorBytes, in the order of their end.
+type quota struct {
 	proposals []*Proposal
 	bytes     int // the sum of their sizes; at most MaxAuthorBytes
 }
@@ -103,7 +103,7 @@ func Restore(cfg Config, records []protocols.Record) (*Archive, error) {
 		proposals:  make(map[module.ProposalID]*Proposal),
 		receipts:   make(map[string]*Receipt),
 		sending:    make(map[replica.Ticket]*Receipt),
-		shares:     make(map[module.MemberID]*share),
+		quotas:     make(map[module.MemberID]*quota),
 		committees: make(map[uint32]*Committee),
 	}
 	for _, record := range records {
@@ -258,25 +258,25 @@ func (a *Archive) end(date int64, p *Proposal, outcome replica.Outcome) {
 	a.charge(p)
 }
 
-// charge counts an ended proposal towards its author's share, and makes room for it.
+// charge counts an ended proposal towards its author's quota, and makes room for it.
 func (a *Archive) charge(p *Proposal) {
 	if p.RequestID != "" {
 		return
 	}
-	s := a.shares[p.Author.ID]
-	if s == nil {
-		s = new(share)
-		a.shares[p.Author.ID] = s
+	q := a.quotas[p.Author.ID]
+	if q == nil {
+		q = new(quota)
+		a.quotas[p.Author.ID] = q
 	}
-	s.proposals, s.bytes = append(s.proposals, p), s.bytes+p.size()
-	for s.bytes > MaxAuthorBytes {
-		a.dropOldest(s)
+	q.proposals, q.bytes = append(q.proposals, p), q.bytes+p.size()
+	for q.bytes > MaxAuthorBytes {
+		a.dropOldest(q)
 	}
 }
 
-func (a *Archive) dropOldest(s *share) {
-	oldest := s.proposals[0]
-	s.proposals, s.bytes = s.proposals[1:], s.bytes-oldest.size()
+func (a *Archive) dropOldest(q *quota) {
+	oldest := q.proposals[0]
+	q.proposals, q.bytes = q.proposals[1:], q.bytes-oldest.size()
 	a.drop(oldest)
 }
 
@@ -317,13 +317,13 @@ func (a *Archive) sweep(date int64) {
 			a.write(p.key(), codec.Write(p.form))
 		}
 	}
-	for _, author := range slices.Sorted(maps.Keys(a.shares)) {
-		s := a.shares[author]
-		for len(s.proposals) > 0 && date-s.proposals[0].keptFrom >= Retention {
-			a.dropOldest(s)
+	for _, author := range slices.Sorted(maps.Keys(a.quotas)) {
+		q := a.quotas[author]
+		for len(q.proposals) > 0 && date-q.proposals[0].keptFrom >= Retention {
+			a.dropOldest(q)
 		}
-		if len(s.proposals) == 0 {
-			delete(a.shares, author)
+		if len(q.proposals) == 0 {
+			delete(a.quotas, author)
 		}
 	}
 	for _, r := range a.sortedReceipts() {

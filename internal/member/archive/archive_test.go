@@ -145,7 +145,7 @@ func TestFaultyAuthorPushesOutOnlyItsOwnProposals(t *testing.T) {
 		size += len(value)
 	}
 	if ids := b.ids(); ids[0] != 1 || ids[1] != 2 || ids[2] < 100 || size > 2*MaxAuthorBytes {
-		t.Errorf("the archive begins with %v and has %d bytes, want 1, 2, a late ID and two shares", ids[:3], size)
+		t.Errorf("the archive begins with %v and has %d bytes, want 1, 2, a late ID and two quotas", ids[:3], size)
 	}
 	if p, _ := b.Get(last + 1); p.HasBody || p.Outcome != replica.Approved {
 		t.Errorf("a large proposal = %+v, want its outcome without its body", p)

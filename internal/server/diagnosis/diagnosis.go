@@ -276,22 +276,22 @@ func (r report) diagnoseWaits(table []remedy, stuck map[string][]module.MemberID
 		if mustNotPay && remedy.reasons[0] == pb.Wait_REASON_DEPOSIT_MISSING {
 			continue
 		}
-		var members, debtors []module.MemberID
+		var members, awaited []module.MemberID
 		var details []string
 		for _, w := range r.Waits {
 			if slices.Contains(remedy.reasons, WaitReason(w.Reason)) {
 				members, details = append(members, w.Members...), append(details, w.Until)
-				debtors = append(debtors, stuck[w.Reason]...)
+				awaited = append(awaited, stuck[w.Reason]...)
 			}
 		}
 		if len(details) == 0 {
 			continue
 		}
 		switch absent := absentAmong(slices.Concat(r.Members, r.Applicants), members); {
-		case len(debtors) == 0 && remedy.kind() == membership.WaitReconfiguration && len(stuck[keys.WaitEchoes]) > 0:
+		case len(awaited) == 0 && remedy.kind() == membership.WaitReconfiguration && len(stuck[keys.WaitEchoes]) > 0:
 			continue // it would say that nobody must act
-		case len(debtors) > 0 && remedy.stuck != nil:
-			remedy, members = *remedy.stuck, debtors
+		case len(awaited) > 0 && remedy.stuck != nil:
+			remedy, members = *remedy.stuck, awaited
 		case len(absent) > 0 && remedy.kind() == membership.WaitReconfiguration:
 			remedy.action, members = startDaemon, absent // a ceremony needs everybody, and the others are only slower
 		case (isProposer || hasAnswered) && remedy.reasons[0] == pb.Wait_REASON_SIGNERS:
