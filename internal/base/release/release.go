@@ -2,4 +2,4 @@
 package release
 
 // Version is the version of this release, without a leading "v". It ends in "-dev" unless the commit is tagged.
-const Version = "0.2.0-dev"
+const Version = "0.2.0-rc.1"
