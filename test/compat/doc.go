@@ -1,7 +1,8 @@
-// Package compat tests that this tree reads what every tagged release wrote.
+// Package compat tests that this tree reads what every release wrote.
 //
-// Each folder testdata/vVERSION was recorded by that version. The folder of a tagged release never changes. The folder
-// of a development version only reveals accidental changes, and is recorded again after a deliberate one. Each holds:
+// Each folder testdata/vVERSION was recorded by that version. The folder of a release never changes. That of a
+// development version or a release candidate only reveals accidental changes, and is recorded again after a deliberate
+// one. Each holds:
 //
 //   - federation.zip: the data folders of a stopped federation of four members, and its regtest chain. The federation
 //     has bonds, a pool, a signer key and a former member, and one payout is signed but not confirmed.

@@ -37,10 +37,10 @@ func TestRecordThisRelease(t *testing.T) {
 		t.Skip("records fixtures only with -record")
 	}
 	out := filepath.Join("testdata", "v"+release.Version)
-	// Only the folder of a development version is replaced. Mkdir refuses the folder of a tagged release.
-	untagged, err := filepath.Glob("testdata/v*-dev")
-	must(t, "list the development versions", err)
-	for _, dir := range untagged {
+	// Only the folder of a development version or a candidate is replaced. Mkdir refuses the folder of a release.
+	prereleases, err := filepath.Glob("testdata/v*-*")
+	must(t, "list the pre-releases", err)
+	for _, dir := range prereleases {
 		must(t, "remove "+dir, os.RemoveAll(dir))
 	}
 	must(t, "create the release's folder", os.Mkdir(out, 0o755))

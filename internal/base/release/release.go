@@ -1,5 +1,5 @@
 // Package release identifies this release of frostfed.
 package release
 
-// Version is the version of this release, without a leading "v". It ends in "-dev" unless the commit is tagged.
+// Version is the version of this release, without a leading "v". Between releases it ends in "-dev".
 const Version = "0.2.0-rc.1"
