@@ -133,8 +133,8 @@ const (
 	Wait_REASON_DUST_FLOOD Wait_Reason = 50
 	// Somebody has paid a retired key in the last 1,008 blocks. The operators must give that payer a current address.
 	Wait_REASON_RETIRED_KEY_PAID Wait_Reason = 123
-	// An unreserved address near the end of the watched range was paid. The operators must raise the lookahead.
-	Wait_REASON_LOOKAHEAD_LOW Wait_Reason = 124
+	// An unreserved address near the end of the watched range was paid. The operators must raise the gap limit.
+	Wait_REASON_GAP_LIMIT_LOW Wait_Reason = 124
 	// The newest mining reward has paid an old address. The pool's software must get the current address.
 	Wait_REASON_OLD_POOL_ADDRESS Wait_Reason = 125
 	// A payment or its fee bump cannot be signed until enough members are allowed to sign.
@@ -270,7 +270,7 @@ var (
 		49:  "REASON_IMPORT",
 		50:  "REASON_DUST_FLOOD",
 		123: "REASON_RETIRED_KEY_PAID",
-		124: "REASON_LOOKAHEAD_LOW",
+		124: "REASON_GAP_LIMIT_LOW",
 		125: "REASON_OLD_POOL_ADDRESS",
 		51:  "REASON_SIGNATURE",
 		52:  "REASON_UNCONFIRMED",
@@ -364,7 +364,7 @@ var (
 		"REASON_IMPORT":               49,
 		"REASON_DUST_FLOOD":           50,
 		"REASON_RETIRED_KEY_PAID":     123,
-		"REASON_LOOKAHEAD_LOW":        124,
+		"REASON_GAP_LIMIT_LOW":        124,
 		"REASON_OLD_POOL_ADDRESS":     125,
 		"REASON_SIGNATURE":            51,
 		"REASON_UNCONFIRMED":          52,
@@ -561,7 +561,7 @@ const file_frostfed_v1_wait_proto_rawDesc = "" +
 	"\rREASON_IMPORT\x101\x12\x15\n" +
 	"\x11REASON_DUST_FLOOD\x102\x12\x1b\n" +
 	"\x17REASON_RETIRED_KEY_PAID\x10{\x12\x18\n" +
-	"\x14REASON_LOOKAHEAD_LOW\x10|\x12\x1b\n" +
+	"\x14REASON_GAP_LIMIT_LOW\x10|\x12\x1b\n" +
 	"\x17REASON_OLD_POOL_ADDRESS\x10}\x12\x14\n" +
 	"\x10REASON_SIGNATURE\x103\x12\x16\n" +
 	"\x12REASON_UNCONFIRMED\x104\x12\x13\n" +

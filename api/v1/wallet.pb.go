@@ -347,8 +347,8 @@ func (x *WalletStatus) GetChainBehind() bool {
 type AddressQuota struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// After each block, at least this many addresses are watched beyond the reserved addresses. Each of n members can
-	// reserve lookahead/n addresses between two blocks, and at least one address.
-	Lookahead int32 `protobuf:"varint,1,opt,name=lookahead,proto3" json:"lookahead,omitempty"`
+	// reserve gap_limit/n addresses between two blocks, and at least one address.
+	GapLimit int32 `protobuf:"varint,1,opt,name=gap_limit,json=gapLimit,proto3" json:"gap_limit,omitempty"`
 	// The largest number of reserved but still unpaid addresses that one member may have at the current key.
 	Unpaid        int32 `protobuf:"varint,2,opt,name=unpaid,proto3" json:"unpaid,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -385,9 +385,9 @@ func (*AddressQuota) Descriptor() ([]byte, []int) {
 	return file_frostfed_v1_wallet_proto_rawDescGZIP(), []int{2}
 }
 
-func (x *AddressQuota) GetLookahead() int32 {
+func (x *AddressQuota) GetGapLimit() int32 {
 	if x != nil {
-		return x.Lookahead
+		return x.GapLimit
 	}
 	return 0
 }
@@ -1505,9 +1505,9 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\tHOLD_NONE\x10\x01\x12\x0f\n" +
 	"\vHOLD_PAUSED\x10\x02\x12\x16\n" +
 	"\x12HOLD_UNKNOWN_SPEND\x10\x03\x12\x15\n" +
-	"\x11HOLD_CHAIN_BEHIND\x10\x04\"D\n" +
-	"\fAddressQuota\x12\x1c\n" +
-	"\tlookahead\x18\x01 \x01(\x05R\tlookahead\x12\x16\n" +
+	"\x11HOLD_CHAIN_BEHIND\x10\x04\"C\n" +
+	"\fAddressQuota\x12\x1b\n" +
+	"\tgap_limit\x18\x01 \x01(\x05R\bgapLimit\x12\x16\n" +
 	"\x06unpaid\x18\x02 \x01(\x05R\x06unpaid\"\xcb\x01\n" +
 	"\x06Limits\x12\x1b\n" +
 	"\tpayee_sat\x18\x01 \x01(\x03R\bpayeeSat\x12\x1b\n" +

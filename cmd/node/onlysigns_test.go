@@ -15,7 +15,7 @@ func TestEveryCommandForMoneySaysThatTheFederationOnlySigns(t *testing.T) {
 	const address = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
 	arguments := map[string]string{
 		"payout add": "- --id a", "payout show": "a", "payout cancel": "a", "payout bump": "a --fee-rate 30",
-		"wallet watch": "--lookahead 5000", "wallet import": "00:0 --index 1", "wallet abandon": "1",
+		"wallet watch": "--gap-limit 5000", "wallet import": "00:0 --index 1", "wallet abandon": "1",
 		"pool miner": address, "pool correct": "1 --withdraw",
 	}
 	lines := []string{

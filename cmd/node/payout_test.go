@@ -111,9 +111,9 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	carol.run("payout cancel --payment 1", cli.ExitError, "cancel a payout by its ID")
 	carol.run(large, cli.ExitError)
 
-	together(all[:3], "wallet watch --lookahead 4000 --wait", "approved")
-	alice.run("wallet watch --lookahead 4000", cli.ExitOK, "4000 for --lookahead")
-	alice.run("wallet watch --lookahead 0", cli.ExitUsage)
+	together(all[:3], "wallet watch --gap-limit 4000 --wait", "approved")
+	alice.run("wallet watch --gap-limit 4000", cli.ExitOK, "4000 for --gap-limit")
+	alice.run("wallet watch --gap-limit 0", cli.ExitUsage)
 	alice.run("wallet import --index 3 "+txid+":0", cli.ExitOK, "^state +open")
 	alice.run(alice.hintOf(alice.run("wallet abandon -y 1", cli.ExitError, "not orphaned"))+" --timeout 1m", cli.ExitOK)
 	alice.run("admin resume --after "+txid, cli.ExitError, "not the newest unknown spend")

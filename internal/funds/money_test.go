@@ -368,7 +368,7 @@ func TestAddressBeyondTheGapLimitIsImportedOrWatched(t *testing.T) {
 			t.Errorf("ledger after the import = %+v, want only the output that exists", rows)
 		}
 
-		watch, err := treasury.WatchProposal(treasury.Quota{Lookahead: 40, Unpaid: 1000})
+		watch, err := treasury.WatchProposal(treasury.Quota{GapLimit: 40, Unpaid: 1000})
 		b.must(err)
 		b.decide(treasury.Name, watch)
 		pay(35)

@@ -43,7 +43,7 @@ func (r roster) encodeMoneyChange(p *pb.Proposal) (moduleName string, body []byt
 		return bonds.Name, body, nil
 	case *pb.Proposal_RaiseAddressQuota:
 		q := change.RaiseAddressQuota // a negative number becomes too large, which WatchProposal refuses
-		quota := treasury.Quota{Lookahead: uint32(q.GetLookahead()), Unpaid: uint32(q.GetUnpaid())}
+		quota := treasury.Quota{GapLimit: uint32(q.GetGapLimit()), Unpaid: uint32(q.GetUnpaid())}
 		body, err = treasury.WatchProposal(quota)
 		return treasury.Name, body, err
 	case *pb.Proposal_ResumeSpending_:

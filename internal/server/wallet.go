@@ -100,7 +100,7 @@ func holdOf(err error) pb.WalletStatus_Hold {
 }
 
 func newQuota(q treasury.Quota) *pb.AddressQuota {
-	return &pb.AddressQuota{Lookahead: clamp(q.Lookahead), Unpaid: clamp(q.Unpaid)}
+	return &pb.AddressQuota{GapLimit: clamp(q.GapLimit), Unpaid: clamp(q.Unpaid)}
 }
 
 func (s *fundsService) CreateReceivingAddress(

@@ -274,7 +274,7 @@ func (b *bank) testImport(t *testing.T) {
 		t.Errorf("spendable after the import = %d, want 70000 more than {%v}", got, before)
 	}
 
-	quota := &pb.AddressQuota{Lookahead: s.AddressQuota.Lookahead + 2, Unpaid: 5000}
+	quota := &pb.AddressQuota{GapLimit: s.AddressQuota.GapLimit + 2, Unpaid: 5000}
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_RaiseAddressQuota{RaiseAddressQuota: quota}})
 	wantEqual(t, "the quota", b.status(t).AddressQuota, quota)
 }

@@ -138,8 +138,8 @@ func TestMemberCannotUseUpTheAddressesOfOthers(t *testing.T) {
 func TestUnpaidAddressesDoNotRefillWithTime(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	watch := func(quota treasury.Quota) []byte { return must(treasury.WatchProposal(quota)) }
-	w.wantRefusal(watch(treasury.Quota{Lookahead: gapLimit - 1, Unpaid: 5000}), treasury.ErrWatch)
-	w.MustDecide(treasury.Name, watch(treasury.Quota{Lookahead: 100, Unpaid: treasury.DefaultUnpaid}))
+	w.wantRefusal(watch(treasury.Quota{GapLimit: gapLimit - 1, Unpaid: 5000}), treasury.ErrWatch)
+	w.MustDecide(treasury.Name, watch(treasury.Quota{GapLimit: 100, Unpaid: treasury.DefaultUnpaid}))
 	m := w.Members[0]
 	for range treasury.DefaultUnpaid / 50 {
 		w.Unchecked = true
@@ -160,7 +160,7 @@ func TestUnpaidAddressesDoNotRefillWithTime(t *testing.T) {
 	w.mine(200)
 	wantQuota("after 200 blocks", treasury.ErrQuota)
 	if got := w.node().chain.Watched(bitcoin.Receive); got != treasury.DefaultUnpaid+100 {
-		t.Errorf("%d addresses are watched, want the unpaid addresses and the lookahead", got)
+		t.Errorf("%d addresses are watched, want the unpaid addresses and the gap limit", got)
 	}
 
 	payment := w.market.Pay(w.script(bitcoin.Receive, 7), 10_000)
@@ -173,11 +173,11 @@ func TestUnpaidAddressesDoNotRefillWithTime(t *testing.T) {
 	w.fundAt(w.script(bitcoin.Receive, 7), 10_000, 10_000)
 	wantQuota("after a payment", nil)
 	wantQuota("after two payments to one address", treasury.ErrQuota)
-	w.MustDecide(treasury.Name, watch(treasury.Quota{Lookahead: 100, Unpaid: treasury.DefaultUnpaid + 1}))
+	w.MustDecide(treasury.Name, watch(treasury.Quota{GapLimit: 100, Unpaid: treasury.DefaultUnpaid + 1}))
 	wantQuota("after Watch", nil)
 
-	if _, err := treasury.WatchProposal(treasury.Quota{Lookahead: chain.MaxGapLimit + 1}); err == nil {
-		t.Error("WatchProposal accepts a lookahead above the chain's limit")
+	if _, err := treasury.WatchProposal(treasury.Quota{GapLimit: chain.MaxGapLimit + 1}); err == nil {
+		t.Error("WatchProposal accepts a gap limit above the chain's limit")
 	}
 }
 
@@ -206,7 +206,7 @@ func TestLargePaymentNearTheEndOfTheWatchedRangeWarns(t *testing.T) {
 	pay := func(index uint32, value bitcoin.Sat) func() {
 		return func() { w.fundAt(w.script(bitcoin.Receive, index), value) }
 	}
-	raise := must(treasury.WatchProposal(treasury.Quota{Lookahead: 20, Unpaid: treasury.DefaultUnpaid}))
+	raise := must(treasury.WatchProposal(treasury.Quota{GapLimit: 20, Unpaid: treasury.DefaultUnpaid}))
 	for _, step := range []struct {
 		name string
 		do   func()
@@ -214,15 +214,15 @@ func TestLargePaymentNearTheEndOfTheWatchedRangeWarns(t *testing.T) {
 	}{
 		{"a payment in the lower half", pay(gapLimit/2-1, btc), ""},
 		{"a small payment in the upper half", pay(gapLimit-1, 99_999), ""},
-		{"a large payment there", pay(gapLimit/2, 100_000), "lookahead to 20;"},
-		{"a lower payment", pay(0, btc), "lookahead to 20;"},
-		{"a snapshot", func() { w.Members[0].LoseDisk(); w.Settle() }, "lookahead to 20;"},
+		{"a large payment there", pay(gapLimit/2, 100_000), "gap limit to 20;"},
+		{"a lower payment", pay(0, btc), "gap limit to 20;"},
+		{"a snapshot", func() { w.Members[0].LoseDisk(); w.Settle() }, "gap limit to 20;"},
 		{"following the advice", func() { w.MustDecide(treasury.Name, raise) }, ""},
-		{"a payment in the new upper half", pay(10, btc), "lookahead to 44;"},
+		{"a payment in the new upper half", pay(10, btc), "gap limit to 44;"},
 		{"a new key", func() { w.Rotate() }, ""},
 	} {
 		step.do()
-		isLow := func(wait module.Wait) bool { return wait.Reason == treasury.WaitLookahead }
+		isLow := func(wait module.Wait) bool { return wait.Reason == treasury.WaitGapLimit }
 		got := protocols.Find(w.Members[0].Waits(), isLow)
 		if !strings.Contains(got.Until, step.want) || step.want == "" && got.Until != "" {
 			t.Errorf("after %s the wait is %q, want %q", step.name, got.Until, step.want)

@@ -24,7 +24,7 @@ func busyWorld(t testing.TB) *world {
 	w.pay(listWithRest("waiting", 9*btc))
 	w.pay(list("cancelled", 9*btc))
 	w.cancel("cancelled")
-	w.MustDecide(treasury.Name, must(treasury.WatchProposal(treasury.Quota{Lookahead: gapLimit, Unpaid: 1001})))
+	w.MustDecide(treasury.Name, must(treasury.WatchProposal(treasury.Quota{GapLimit: gapLimit, Unpaid: 1001})))
 	return w
 }
 

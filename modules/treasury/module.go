@@ -96,7 +96,7 @@ type entryNotes struct {
 func New(chain *chain.Module, wallet *wallet.Module) *Module {
 	m := &Module{
 		chain: chain, wallet: wallet,
-		state:         state{quota: Quota{Lookahead: chain.GapLimit(), Unpaid: DefaultUnpaid}},
+		state:         state{quota: Quota{GapLimit: chain.GapLimit(), Unpaid: DefaultUnpaid}},
 		book:          newBook(),
 		addresses:     blobmap.New(encodeAddress, decodeAddress),
 		byReservation: make(map[reservation]uint32),

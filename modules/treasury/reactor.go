@@ -120,7 +120,7 @@ func (r *Reactor) Describe(proposal []byte) string {
 		return fmt.Sprintf("cancel the payout %q", decoded.PayoutID)
 	case Watch:
 		return fmt.Sprintf("watch %d addresses ahead, and allow each member %d unpaid addresses",
-			decoded.Quota.Lookahead, decoded.Quota.Unpaid)
+			decoded.Quota.GapLimit, decoded.Quota.Unpaid)
 	case Sweep:
 	}
 	return fmt.Sprintf("sweep %d UTXOs to the current key, for a fee of about %v", len(decoded.UTXOs), spend.Fee)

@@ -21,20 +21,20 @@ const (
 
 // A Quota limits the addresses that members reserve (T10).
 type Quota struct {
-	// Lookahead is the least number of addresses that are watched beyond the reserved addresses. Each of n members can
-	// reserve Lookahead/n addresses between two blocks. It starts as the charter's gap limit (chain.Params.GapLimit),
+	// GapLimit is the least number of addresses that are watched beyond the reserved addresses. Each of n members can
+	// reserve GapLimit/n addresses between two blocks. It starts at the charter's value (chain.Params.GapLimit),
 	// and is at most chain.MaxGapLimit.
-	Lookahead uint32
+	GapLimit uint32
 
 	// Unpaid is the largest number of unpaid addresses that one member may have reserved at the current key.
 	Unpaid uint32
 }
 
-func (q *Quota) form(c *codec.Codec) { codec.Int(c, 4, &q.Lookahead, &q.Unpaid) }
+func (q *Quota) form(c *codec.Codec) { codec.Int(c, 4, &q.GapLimit, &q.Unpaid) }
 
 func (q *Quota) check() error {
-	if q.Lookahead > chain.MaxGapLimit || q.Unpaid > MaxUnpaid {
-		return fmt.Errorf("%w: the lookahead is at most %d, and the limit of unpaid addresses is at most %d",
+	if q.GapLimit > chain.MaxGapLimit || q.Unpaid > MaxUnpaid {
+		return fmt.Errorf("%w: the gap limit is at most %d, and the limit of unpaid addresses is at most %d",
 			ErrWatch, chain.MaxGapLimit, MaxUnpaid)
 	}
 	return nil
@@ -45,7 +45,7 @@ func (m *Module) Quota() Quota { return m.quota }
 
 // PerBlock returns the number of addresses that each member of a committee can reserve between two blocks.
 func (q Quota) PerBlock(committee module.Committee) uint32 {
-	return max(1, q.Lookahead/uint32(len(committee.Members)))
+	return max(1, q.GapLimit/uint32(len(committee.Members)))
 }
 
 // QuotaUsed returns how many addresses member has reserved since the last block, and how many of its addresses have
@@ -144,10 +144,10 @@ func (m *Module) nextAddress() (Address, error) {
 
 // prepareWatch checks a proposal to increase the limits on addresses (T10).
 func (m *Module) prepareWatch(quota Quota) (effect, error) {
-	if quota == m.quota || quota.Lookahead < m.quota.Lookahead || quota.Unpaid < m.quota.Unpaid {
-		err := fmt.Errorf("%w: the lookahead is %d and the limit of unpaid addresses is %d; both can only rise",
-			ErrWatch, m.quota.Lookahead, m.quota.Unpaid)
-		if quota.Lookahead <= m.quota.Lookahead && quota.Unpaid <= m.quota.Unpaid {
+	if quota == m.quota || quota.GapLimit < m.quota.GapLimit || quota.Unpaid < m.quota.Unpaid {
+		err := fmt.Errorf("%w: the gap limit is %d and the limit of unpaid addresses is %d; both can only rise",
+			ErrWatch, m.quota.GapLimit, m.quota.Unpaid)
+		if quota.GapLimit <= m.quota.GapLimit && quota.Unpaid <= m.quota.Unpaid {
 			err = module.Decided(err)
 		}
 		return nil, err
@@ -165,10 +165,10 @@ func (m *Module) prepareWatch(quota Quota) (effect, error) {
 // The range grows in large steps, because each change also interrupts a batch of blocks. With small steps, a member
 // that reserves one address in each entry could force a federation that is catching up to read one block at a time.
 func (m *Module) watchAddresses() {
-	step := max(1, m.quota.Lookahead/2)
+	step := max(1, m.quota.GapLimit/2)
 	steps := (uint32(len(m.byKey[m.conditions().key])) + step - 1) / step
-	m.chain.WatchBranch(Name, bitcoin.Receive, m.quota.Lookahead)
-	m.chain.ExtendBranch(bitcoin.Receive, steps*step+m.quota.Lookahead)
+	m.chain.WatchBranch(Name, bitcoin.Receive, m.quota.GapLimit)
+	m.chain.ExtendBranch(bitcoin.Receive, steps*step+m.quota.GapLimit)
 }
 
 // observer implements chain.Observer.

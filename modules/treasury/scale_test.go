@@ -224,12 +224,12 @@ func BenchmarkAfterDust(b *testing.B) {
 }
 
 // BenchmarkStart measures a member with 100,000 reserved addresses at 20 keys, from its start until it has read a
-// block. Each key has the default lookahead. Reserving the addresses takes over a minute; use -benchtime 1x.
+// block. Each key has the default gap limit. Reserving the addresses takes over a minute; use -benchtime 1x.
 func BenchmarkStart(b *testing.B) {
 	const keyCount, perKey, perBlock = 20, 5000, chain.DefaultGapLimit / 2
 	w := newWorld(b, options{founders: 2})
 	w.Unchecked = true
-	quota := treasury.Quota{Lookahead: chain.DefaultGapLimit, Unpaid: perKey}
+	quota := treasury.Quota{GapLimit: chain.DefaultGapLimit, Unpaid: perKey}
 	w.MustDecide(treasury.Name, must(treasury.WatchProposal(quota)))
 	for reserved := 0; reserved < keyCount*perKey; reserved += perBlock {
 		if reserved > 0 && reserved%perKey == 0 {

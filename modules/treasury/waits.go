@@ -48,7 +48,7 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 			waits[i].Until += fmt.Sprintf("; %d more wait for this reason", count[wait.Reason]-1)
 		}
 	}
-	return append(waits, r.m.lookaheadWaits()...)
+	return append(waits, r.m.gapLimitWaits()...)
 }
 
 // ProposalWait explains an open proposal. It names the members that have not voted yes, those of them that have paused,

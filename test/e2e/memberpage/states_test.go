@@ -183,7 +183,7 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 		`abandonPayment: {payment: "payments/4"}`,
 		`bumpFee: {payment: "payments/5", feeRateSatPerKvb: 12000}`,
 		`importOutputs: {outputs: [{outpoint: "` + txid + `:1", index: 7}]}`,
-		`raiseAddressQuota: {lookahead: 5000, unpaid: 2000}`,
+		`raiseAddressQuota: {gapLimit: 5000, unpaid: 2000}`,
 		`sweep: {outpoints: ["` + txid + `:0"], feeSat: 400}`,
 		`payday: {height: 100, payeeCount: 907, amountSat: 312500000}`,
 	} {

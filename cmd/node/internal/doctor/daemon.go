@@ -117,7 +117,7 @@ var limitActions = map[pb.Usage_Bound]string{
 	pb.Usage_BOUND_OPEN_SIGNING_BYTES:    endRequests,
 	pb.Usage_BOUND_UNCONFIRMED_PAYMENTS:  "see why the payments do not confirm with 'frostfed payout list'",
 	pb.Usage_BOUND_UNPAID_ADDRESSES:      "raise the quota with 'frostfed wallet watch'",
-	pb.Usage_BOUND_ADDRESSES_PER_BLOCK:   "wait for a block, or raise the lookahead with 'frostfed wallet watch'",
+	pb.Usage_BOUND_ADDRESSES_PER_BLOCK:   "wait for a block, or raise the gap limit with 'frostfed wallet watch'",
 	pb.Usage_BOUND_DAILY_SAT:             "wait, or raise policy.daily_limit and run 'frostfed admin reload'",
 }
 

@@ -273,20 +273,20 @@ JSON: WalletStatus of the API.`,
 }
 
 func walletWatchCmd(a *cli.App) *cobra.Command {
-	var lookahead, unpaid int32
+	var gapLimit, unpaid int32
 	cmd := &cobra.Command{
 		Use:   "watch",
 		Short: "Watch more addresses, or let members reserve more",
-		Long: `Vote to raise the limits on receiving addresses. Raise --lookahead (the gap limit) if
+		Long: `Vote to raise the limits on receiving addresses. Raise --gap-limit if
 another wallet derives addresses from the descriptor on its own. The federation does not
 rescan past blocks; to add an earlier payment, see 'frostfed wallet import'.`,
-		Example: "  frostfed wallet watch --lookahead 5000",
+		Example: "  frostfed wallet watch --gap-limit 5000",
 	}
-	cmd.Flags().Int32Var(&lookahead, "lookahead", 0, "watch this `NUMBER` of addresses beyond the reserved addresses")
+	cmd.Flags().Int32Var(&gapLimit, "gap-limit", 0, "watch this `NUMBER` of addresses beyond the reserved addresses")
 	cmd.Flags().Int32Var(&unpaid, "unpaid", 0, "let each member hold this `NUMBER` of addresses without a payment")
-	cmd.MarkFlagsOneRequired("lookahead", "unpaid")
+	cmd.MarkFlagsOneRequired("gap-limit", "unpaid")
 	return vote.WithVote(a, cmd, "the members have decided", func(s *vote.Session, _ []string) error {
-		if cmd.Flags().Changed("lookahead") && lookahead <= 0 || cmd.Flags().Changed("unpaid") && unpaid <= 0 {
+		if cmd.Flags().Changed("gap-limit") && gapLimit <= 0 || cmd.Flags().Changed("unpaid") && unpaid <= 0 {
 			return cli.Usage(errors.New("a limit must be positive"), "")
 		}
 		status, err := s.Member.GetWalletStatus(s.Submit, &pb.GetWalletStatusRequest{})
@@ -294,10 +294,10 @@ rescan past blocks; to add an earlier payment, see 'frostfed wallet import'.`,
 			return err
 		}
 		old := status.AddressQuota
-		quota := &pb.AddressQuota{Lookahead: max(lookahead, old.Lookahead), Unpaid: max(unpaid, old.Unpaid)}
-		if quota.Lookahead == old.Lookahead && quota.Unpaid == old.Unpaid {
+		quota := &pb.AddressQuota{GapLimit: max(gapLimit, old.GapLimit), Unpaid: max(unpaid, old.Unpaid)}
+		if quota.GapLimit == old.GapLimit && quota.Unpaid == old.Unpaid {
 			return s.ShowDecision(nil,
-				fmt.Sprintf("The limits are %d for --lookahead and %d for --unpaid.", old.Lookahead, old.Unpaid))
+				fmt.Sprintf("The limits are %d for --gap-limit and %d for --unpaid.", old.GapLimit, old.Unpaid))
 		}
 		return s.DecideAndShow(&pb.Proposal{Change: &pb.Proposal_RaiseAddressQuota{RaiseAddressQuota: quota}})
 	})

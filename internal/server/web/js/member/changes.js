@@ -154,7 +154,7 @@ const CHANGES = {
   raiseAddressQuota: c => ({
     title: 'Raise the limits on receiving addresses',
     body: facts(
-      ['Watched ahead', `${int(c.lookahead)}, now ${int(state.wallet.addressQuota.lookahead)}`],
+      ['Watched ahead', `${int(c.gapLimit)}, now ${int(state.wallet.addressQuota.gapLimit)}`],
       ['Unpaid per member', `${int(c.unpaid)}, now ${int(state.wallet.addressQuota.unpaid)}`]),
   }),
   sweep: c => ({

@@ -6,8 +6,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// WaitLookahead means that a wallet gives out addresses by itself, and may soon leave the watched range (T10).
-const WaitLookahead = "lookahead_low"
+// WaitGapLimit means that a wallet gives out addresses by itself, and may soon leave the watched range (T10).
+const WaitGapLimit = "gap_limit_low"
 
 // largePayment is the least payment that raises that warning, so that dust cannot keep the operators busy.
 const largePayment bitcoin.Sat = 100_000
@@ -27,8 +27,8 @@ func (m *Module) noteFarthest(o chain.Output) {
 	}
 }
 
-// lookaheadWaits returns a wait while state.farthest is in the upper half of the unreserved range, or beyond it.
-func (m *Module) lookaheadWaits() []module.Wait {
+// gapLimitWaits returns a wait while state.farthest is in the upper half of the unreserved range, or beyond it.
+func (m *Module) gapLimitWaits() []module.Wait {
 	key, index := m.conditions().key, m.farthest.index
 	reserved, watched := uint32(len(m.byKey[key])), m.chain.Watched(bitcoin.Receive)
 	if m.farthest.key != key || watched == 0 || index < (reserved+watched+1)/2 {
@@ -36,9 +36,9 @@ func (m *Module) lookaheadWaits() []module.Wait {
 	}
 	const cause = "; address %d was paid, and payments from address %d on are missed"
 	if distance := index - reserved + 1; distance <= chain.MaxGapLimit/2 {
-		return []module.Wait{waitUntil(WaitLookahead, "operators raise the lookahead to %d"+cause,
+		return []module.Wait{waitUntil(WaitGapLimit, "operators raise the gap limit to %d"+cause,
 			min(4*distance, chain.MaxGapLimit), index, watched)}
 	}
-	return []module.Wait{waitUntil(WaitLookahead, "a rotation makes a new key, as no lookahead is large enough"+cause,
+	return []module.Wait{waitUntil(WaitGapLimit, "a rotation makes a new key, as no gap limit is large enough"+cause,
 		index, watched)}
 }
