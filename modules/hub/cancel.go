@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -37,7 +38,7 @@ func (m owner) Cancelled(p wallet.Payment) {
 	for _, in := range p.Attempts[0].Inputs {
 		r, _ := m.record(in.OutPoint)
 		if w, ok := m.reward(r.reward); ok {
-			w.cancelled = w.table
+			w.cancelled = cmp.Or(w.table, w.cancelled) // After a reorganisation, two paydays can hold one reward.
 			m.setTable(w, noTable)
 		} else {
 			m.hasObjection = true

@@ -2,10 +2,14 @@ package hub_test
 
 import (
 	"errors"
+	"slices"
 	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -67,6 +71,58 @@ func TestOrphanedPaydayCanBeCancelled(t *testing.T) {
 		}
 		w.mine(2)
 		w.wantCancellation(second, wallet.CancellationSucceeded)
+	}
+}
+
+// TestCancellationFollowsARenewedReward checks rules P21 and W2. A will defeats a fan-out, whose other input leaves its
+// retired key and may enter a second payday. A reorganisation then revives the fan-out.
+func TestCancellationFollowsARenewedReward(t *testing.T) {
+	level.Need(t, level.CI)
+	for _, second := range []string{"none", "cancelled", "paid"} {
+		t.Run(second, func(t *testing.T) {
+			w := newWorld(t, setup{founders: 2, unchecked: true})
+			taken, renewed := w.reward(btc, weights{"alice": 1}), w.reward(btc, weights{"bob": 1})
+			wt := w.newWatchtower()
+			wt.poll()
+			trunk := wt.trunkOf(taken)
+			w.skip(100)
+			first := w.payments()[0].ID
+			w.market.MineEmpty(100)
+			w.reorg(1, trunk)
+			if second == "none" {
+				w.pause(0, 1)
+			}
+			w.Rotate()
+			w.MustDecide(keys.Name, keys.RetireProposal(w.Members[0].Keys.Keys()[0].Name))
+			w.mine(1)
+			isRenewal := func(tx *wire.MsgTx) bool { return tx.TxIn[0].PreviousOutPoint == renewed }
+			renewal := w.market.Mempool()[slices.IndexFunc(w.market.Mempool(), isRenewal)]
+			w.reorg(w.market.Depth(trunk.TxHash()), renewal)
+			w.market.Evict(trunk.TxHash())
+			w.MustDecide(wallet.Name, wallet.CancelProposal(first))
+			if second == "cancelled" {
+				p, _ := w.Members[0].App.wallet.ReservedBy(wire.OutPoint{Hash: renewal.TxHash()})
+				w.MustDecide(wallet.Name, wallet.CancelProposal(p.ID))
+			}
+			w.unpause()
+			w.sync()
+			w.mine(3)
+			if second != "paid" {
+				w.wantUnpaid("bob")
+				if got := w.hub().CancelledTable(renewed); !slices.Equal(got, w.credited[renewed]) {
+					t.Fatalf("the cancelled table is %v, want %v", got, w.credited[renewed])
+				}
+				w.correct(renewed, w.credited[renewed], 0, 1)
+			}
+			w.correct(taken, w.credited[taken], 0, 1)
+			for range 2 {
+				w.skip(int(testParams.PaydayEvery))
+				w.mine(2)
+			}
+			w.wantPaid("alice", btc, 1)
+			w.wantPaid("bob", btc, 1)
+			w.wantExactAccounts()
+		})
 	}
 }
 
