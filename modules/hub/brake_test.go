@@ -198,6 +198,7 @@ func (w *incident) check(brakes []moduletest.Brake) {
 	w.passDay()
 	if wantPaid(false); w.rewards == nil || w.isRejected {
 		w.wantWait(0, policy.WaitOperator)
+		w.wantWait(0, policy.WaitRefused)
 		for _, m := range w.Members {
 			m.Back(w.Drafts(hub.Name)[0])
 		}

@@ -66,6 +66,7 @@ func TestRefusedPaydayIsReported(t *testing.T) {
 	w.wantWait(3, policy.WaitRefused)
 	w.skipTo(w.hub().NextPayday())
 	w.wantWait(0, policy.WaitOperator)
+	w.wantWait(0, policy.WaitRefused)
 }
 
 // TestUnequalLimitsDoNotStopPaydays checks rule P9. The last member never votes yes, whatever limits it states.

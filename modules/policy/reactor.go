@@ -342,6 +342,9 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 			wait := v.wait
 			wait.Until = fmt.Sprintf("proposal %d: %s", v.id, wait.Until)
 			waits = append(waits, wait)
+			if wait.Reason == WaitOperator && v.spend.FollowsObjection { // Nobody expects a draft to need the operator.
+				waits = append(waits, ownWait(local, WaitRefused, "the operators decide on proposal %d", v.id))
+			}
 		}
 	}
 	return waits

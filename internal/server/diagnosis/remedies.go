@@ -111,7 +111,8 @@ var remedies = []remedy{
 	when(levelWarning, "a spend exceeds what is left of this member's daily limit",
 		"you must wait, or raise policy.daily_limit and run 'frostfed admin reload'", pb.Wait_REASON_DAILY_LIMIT),
 	when(levelWarning, "the members' policies hold back a sweep or a payday",
-		"the operators must compare 'frostfed wallet limits', and look for a refusal in their daemons' logs",
+		"the operators must compare 'frostfed wallet limits', look for a refusal in their daemons' logs, "+
+			"and decide on the next one if 'frostfed proposal list' asks them",
 		pb.Wait_REASON_DRAFT_REFUSED, pb.Wait_REASON_PAYDAY_LIMIT),
 	when(levelWarning, "small payments are ignored during a flood",
 		"payers must send more, or the operators must run 'frostfed wallet import'", pb.Wait_REASON_DUST_FLOOD),
