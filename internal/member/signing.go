@@ -98,10 +98,22 @@ func (m *Member) AwaitSigning(ctx context.Context, id module.Hash) (signer.Statu
 
 // CancelSigning ends an open request of this member. A signature may exist all the same.
 func (m *Member) CancelSigning(ctx context.Context, id module.Hash) (signer.Status, error) {
+	return m.endSigning(ctx, id, (*signer.Reactor).Cancel)
+}
+
+// WithdrawSigning is like [Member.CancelSigning], but fails with [signer.ErrApproved] rather than undo an approval.
+func (m *Member) WithdrawSigning(ctx context.Context, id module.Hash) (signer.Status, error) {
+	return m.endSigning(ctx, id, (*signer.Reactor).Withdraw)
+}
+
+func (m *Member) endSigning(
+	ctx context.Context, id module.Hash,
+	end func(*signer.Reactor, module.Local, module.Hash) (signer.Status, module.Effects, error),
+) (signer.Status, error) {
 	var status signer.Status
 	err := m.do(ctx, func(t Turn) error {
 		return t.callSigner(func(local module.Local) (effects module.Effects, err error) {
-			status, effects, err = t.Signer.Cancel(local, id)
+			status, effects, err = end(t.Signer, local, id)
 			return effects, err
 		})
 	})

@@ -126,6 +126,9 @@ var classes = []class{
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "approve that ID with an override", []error{
 		signer.ErrAnswered,
 	}},
+	{connect.CodePermissionDenied, pb.ErrorInfo_REASON_RIGHT_MISSING, "use a token with the right approve", []error{
+		signer.ErrApproved,
+	}},
 	{connect.CodeFailedPrecondition, pb.ErrorInfo_REASON_REJECTED, "end the pause, and then approve", []error{
 		signer.ErrPaused,
 	}},

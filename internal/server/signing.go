@@ -68,6 +68,9 @@ func (s *service) GetSigningRequest(
 func (s *service) CancelSigningRequest(
 	ctx context.Context, request *pb.CancelSigningRequestRequest,
 ) (*pb.SigningRequest, error) {
+	if access.OnlyProposes(ctx) {
+		return s.withSigning(ctx, request.GetName(), s.member.WithdrawSigning)
+	}
 	return s.withSigning(ctx, request.GetName(), s.member.CancelSigning)
 }
 

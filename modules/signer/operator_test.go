@@ -182,6 +182,8 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 				n.validator = always(Approve, "")
 			}
 			n.restart()
+			ended := n.propose(p)
+			n.cancel(ended)
 			proposer, known := peer, n.keys
 			if p.Approve = row.isStanding; p.Approve {
 				proposer = n
@@ -199,6 +201,10 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 			n.settle()
 			n.receive(peer, codec.Write((&message{typ: msgEnd, id: id}).form))
 			n.do(n.reactor.Revoke("another token"))
+			_, fx, err := n.reactor.Withdraw(n, ended)
+			if n.do(fx); !errors.Is(err, map[Vote]error{Approve: ErrApproved}[row.want]) {
+				t.Errorf("withdrawing an equal request: %v, while the vote is %v", err, row.want)
+			}
 			n.restart()
 			p.Approve, p.Deadline, p.Context = false, startDate+2*hour, []byte("another context")
 			reference, payload := p, p

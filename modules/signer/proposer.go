@@ -256,6 +256,18 @@ func (r *Reactor) Cancel(local module.Local, id module.Hash) (status Status, fx 
 	return status, fx, nil
 }
 
+// ErrApproved is an error of [Reactor.Withdraw].
+var ErrApproved = errors.New("the operator has approved the request, or an equal one")
+
+// Withdraw is [Reactor.Cancel] for a caller that may not undo the operator's approval. A separate check would leave a
+// gap, which the caller could hit by cancelling an ended request again and again.
+func (r *Reactor) Withdraw(local module.Local, id module.Hash) (Status, module.Effects, error) {
+	if e, err := r.find(id); err == nil && r.operatorVote(e) == Approve {
+		return Status{}, module.Effects{}, ErrApproved
+	}
+	return r.Cancel(local, id)
+}
+
 // announce sends all open requests of this member to nodes that may lack them (G1). It first sends the list of open
 // requests, so that a receiver drops requests whose end it has missed, and these no longer count against this member's
 // quota.

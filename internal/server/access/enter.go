@@ -29,6 +29,12 @@ func Credential(ctx context.Context) string {
 	return ""
 }
 
+// OnlyProposes reports whether a call is made without the right to approve.
+func OnlyProposes(ctx context.Context) bool {
+	c, ok := ctx.Value(callerKey{}).(caller)
+	return ok && c.Right < approve
+}
+
 // An entrance defines how one kind of listener recognises its callers.
 type entrance struct {
 	checkHost func(host string) error
