@@ -25,7 +25,7 @@ import (
 func Example() {
 	ctx := context.Background()
 	greetingsOnly := func(_ context.Context, r frostfed.Request) error {
-		if r.Kind != frostfed.KindRaw || !strings.HasPrefix(string(r.Message), "hello") {
+		if r.Key != "greetings" || r.Kind != frostfed.KindRaw || !strings.HasPrefix(string(r.Message), "hello") {
 			return errors.New("not a greeting")
 		}
 		return nil
@@ -40,6 +40,8 @@ func Example() {
 
 		_, err = key.Sign(ctx, []byte("pay me"))
 		fmt.Println("refused:", errors.Is(err, frostfed.ErrRefused))
+		_, err = c.Key("savings").Sign(ctx, []byte("hello, this could be a sighash.."))
+		fmt.Println("refused:", errors.Is(err, frostfed.ErrRefused))
 		return nil
 	}, frostfedtest.WithValidator(greetingsOnly))
 	if err != nil {
@@ -47,6 +49,7 @@ func Example() {
 	}
 	// Output:
 	// valid: true
+	// refused: true
 	// refused: true
 }
 
