@@ -231,6 +231,8 @@ func Backup(cfg Config, path string) error {
 // Rejoin must be called once before [Open] if the data folder was restored from a backup or a copy, or its database was
 // lost. Otherwise the member could contradict votes that it has forgotten, or believe a history that former members
 // have forged. Rejoin does not use the network. It deletes the API's tokens, which may have been revoked since.
+// Their votes still count. Rejections of requests to sign that the copy lacks are lost, so the [Validator] must refuse
+// those payloads.
 //
 // Get the invitation from a running member after the restore, and confirm its [Invitation.Fingerprint]. If no member
 // has a database left, use "frostfed rescue". Rejoin returns [ErrStaleInvitation] if the stored invitation, the

@@ -67,7 +67,8 @@ func TestTokensAndSessions(t *testing.T) {
 		list = append(list, "--token-file", file)
 		execute(t, "", "", list...).want(t, cli.ExitOK, `^root +valid +admin `)
 
-		execute(t, dir, "", "admin", "token", "revoke", "root").want(t, cli.ExitOK, "^root is revoked")
+		execute(t, dir, "", "admin", "token", "revoke", "root").
+			want(t, cli.ExitOK, "^root is revoked(?s:.*)lift a rejection")
 		execute(t, "", "", list...).want(t, cli.ExitError, "the token was revoked")
 		if err := os.Chmod(file, 0o644); err != nil {
 			t.Fatal(err)

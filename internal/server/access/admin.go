@@ -72,7 +72,8 @@ func (s adminService) RevokeToken(ctx context.Context, r *pb.RevokeTokenRequest)
 	}
 	if token == nil { // Approvals outlast a forgotten credential, such as a session before a restart.
 		return nil, refuse(pb.ErrorInfo_REASON_NOT_FOUND, "list the tokens",
-			"no token or session is named %q; if there was one, its approvals are taken back", r.Name)
+			"no token or session is named %q; if there was one, its approvals are taken back, "+
+				"but after a restore you must reject the proposals that it has approved yourself", r.Name)
 	}
 	return token, nil
 }

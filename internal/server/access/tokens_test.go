@@ -37,7 +37,7 @@ func TestRevocationEndsStreamsAndSurvivesARestart(t *testing.T) {
 	revoke := func(name string) error {
 		return errorOf(f.operator.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Name: name}))
 	}
-	wantRefusal(t, "a forgotten session", revoke(session), pb.ErrorInfo_REASON_NOT_FOUND, "taken back")
+	wantRefusal(t, "a forgotten session", revoke(session), pb.ErrorInfo_REASON_NOT_FOUND, "after a restore")
 	wantRefusal(t, "no name", revoke(""), pb.ErrorInfo_REASON_INVALID_ARGUMENT, "missing")
 	if got := f.fake.revoked.Load(); got != session {
 		t.Errorf("the member has taken back the approvals of %v, want those of %s", got, session)

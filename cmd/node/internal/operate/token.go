@@ -127,7 +127,10 @@ JSON: Token of the API.`,
 			return a.Show(res, func(w io.Writer) {
 				fmt.Fprintf(w, "%s is revoked\nIn force: it makes no more calls, and its approvals are taken back.\n"+
 					"See 'frostfed proposal list', 'frostfed sign list' and 'frostfed payout list' "+
-					"for what it has opened, and what was decided before.\n",
+					"for what it has opened, and what was decided before.\n"+
+					"Its other acts stand, such as rejections and corrections of rewards; "+
+					"audit/ in the data folder lists them.\n"+
+					"To lift a rejection, run 'frostfed proposal approve --override ID'.\n",
 					cli.Clean(res.Name))
 			})
 		},
