@@ -53,10 +53,14 @@ func testSignFile(t *testing.T, alice, bob terminal) {
 	alice.run(git+"releases "+write("long", largest+"a"), cli.ExitError, "larger than 65536")
 	alice.run(git+app+" -U "+app, cli.ExitUsage, "not the name of a key")
 	alice.run("-Y sign -n file -f releases "+app, cli.ExitUsage, "only for the namespace git")
+	sum := sha256.Sum256([]byte(largest))
+	for _, namespace := range []string{signedfile.File, signedfile.Git, "other", ""} {
+		blob := alice.file(string(signedfile.Message(namespace, sum[:])))
+		alice.run("sign message --key releases --file "+blob, cli.ExitError, "would sign another file")
+	}
 	wantRequests(0)
 
 	// Another caller takes the idempotency key that the command will try first.
-	sum := sha256.Sum256([]byte(largest))
 	taken := fmt.Appendf(nil, `"keys/releases"""%q"app"`, signedfile.Message(signedfile.File, sum[:]))
 	alice.run(fmt.Sprintf("sign message other --key releases --request-id %x", sha256.Sum256(taken)), cli.ExitOK)
 

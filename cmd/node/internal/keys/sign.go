@@ -259,6 +259,9 @@ expires, whichever member asks for them. 'frostfed sign cancel' ends that approv
 		switch isBitcoin := key.Suite == pb.Suite_SUITE_BITCOIN; {
 		case !isBitcoin && (isHash || cmd.Flags().Changed("index")):
 			return cli.Usage(errors.New("--hash and --index are only for Bitcoin keys"), "")
+		case !isBitcoin && bytes.HasPrefix(message, []byte("SSHSIG\x00")): // also forms that only other verifiers parse
+			return cli.Hinted(errors.New("this message would sign another file or a git object, in OpenSSH's format"),
+				"ask its sender why; to sign a file, run 'frostfed sign file' on your own copy")
 		case !isBitcoin:
 			r.Payload = &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: message}}
 		case isHash:
