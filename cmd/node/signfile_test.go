@@ -82,6 +82,12 @@ func testSignFile(t *testing.T, alice, bob terminal) {
 	}
 	wantRequests(2)
 
+	// These requests fill the first page of the open ones, and must not hide the warning below.
+	flood := "sign message --key releases --context slow --no-wait --file " + alice.file(strings.Repeat("a", 360<<10))
+	for _, member := range []terminal{alice, bob, alice, bob, alice, bob} {
+		member.run(flood, cli.ExitOK)
+	}
+
 	const open = `^(\w+) +open .* a file with`
 	slow := file + "releases " + write("slow", "genuine")
 	alice.timesOut(slow, "stopped waiting")

@@ -50,7 +50,8 @@ func (p signingPreview) addFile(f *signedfile.Subject) {
 }
 
 // warnOfRivals adds a warning to a request's preview for each member that gives the same name to another hash. It reads
-// only one page of the key's open requests and one of its signed requests, because a key can have very many.
+// all of the key's open requests, so that a flood hides none; quotas bound them (G6). Signed requests are this member's
+// own and have no bound, so it reads one page of them.
 func (s *service) warnOfRivals(ctx context.Context, request *pb.SigningRequest, key string) error {
 	f := fileOf(request)
 	if f == nil || f.Name == "" || request.Preview == nil {
@@ -61,8 +62,8 @@ func (s *service) warnOfRivals(ctx context.Context, request *pb.SigningRequest, 
 		return err
 	}
 	isNamed := make(map[string]bool)
-	for _, state := range []signer.State{signer.Open, signer.Signed} {
-		others, _, err := s.member.Signings(ctx, signer.Query{Key: key, State: state, PageSize: maxPageSize})
+	for q := (signer.Query{Key: key, State: signer.Open}); ; {
+		others, next, err := s.member.Signings(ctx, q)
 		if err != nil {
 			return err
 		}
@@ -73,6 +74,12 @@ func (s *service) warnOfRivals(ctx context.Context, request *pb.SigningRequest, 
 				request.Preview.Warnings = append(request.Preview.Warnings,
 					fmt.Sprintf(warnRival, proposer.GetDisplayName(), f.Name, g.Algorithm, g.Hash))
 			}
+		}
+		if q.State == signer.Signed {
+			break
+		}
+		if q.Cursor = next; next == 0 {
+			q.State = signer.Signed
 		}
 	}
 	for _, v := range request.Verdicts { // this member no longer has the requests that others have finished
