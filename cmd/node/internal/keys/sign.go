@@ -21,6 +21,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+	"github.com/frostfed/frostfed/internal/base/signedfile"
 	"github.com/frostfed/frostfed/modules/signer"
 )
 
@@ -304,24 +305,34 @@ JSON: ListSigningRequestsResponse of the API.`,
 			}
 			return a.Show(res, func(w io.Writer) {
 				cli.Table(w, "ID STATE KEY FROM CREATED SIGNS", rows)
-				printApprovals(w, res.Approvals)
+				printApprovals(w, res)
 			})
 		}),
 	}
 }
 
-func printApprovals(w io.Writer, approvals []*pb.SigningApproval) {
+// printApprovals names a file's hash if the list still has an equal request, because an approval holds only a digest.
+func printApprovals(w io.Writer, list *pb.ListSigningRequestsResponse) {
+	byName, byDigest := make(map[string]string), make(map[string]string)
+	for _, r := range list.SigningRequests {
+		if f := signedfile.Parse(r.GetRfc9591().GetMessage(), nil); f != nil {
+			byName[r.Name] = fmt.Sprintf("%s %.8x (%.12s)", f.Algorithm, f.Hash, f.Namespace)
+		}
+	}
+	for _, a := range list.Approvals {
+		byDigest[a.Digest] = cmp.Or(byName[a.SigningRequest], byDigest[a.Digest], "digest "+cli.Short(a.Digest))
+	}
 	var rows [][]string
-	for _, a := range approvals {
+	for _, a := range list.Approvals {
 		when := cli.When(a.CreateTime)
 		if a.ExpireTime != nil {
 			when = fmt.Sprintf("by %s, standing until %s", cmp.Or(a.Credential, "you"), cli.When(a.ExpireTime))
 		}
 		rows = append(rows, []string{
-			cli.Short(cli.IDOf(a.SigningRequest)), cli.IDOf(a.Key), a.Proposer, cli.Short(a.Digest), a.Reference, when,
+			cli.Short(cli.IDOf(a.SigningRequest)), cli.IDOf(a.Key), a.Proposer, byDigest[a.Digest], a.Reference, when,
 		})
 	}
-	cli.TableBelow(w, "ID KEY FROM DIGEST REFERENCE APPROVED", rows)
+	cli.TableBelow(w, "ID KEY FROM SIGNS REFERENCE APPROVED", rows)
 }
 
 func signShowCmd(a *cli.App) *cobra.Command {
