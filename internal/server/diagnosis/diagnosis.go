@@ -270,8 +270,9 @@ func (r report) diagnoseWaits(table []remedy, stuck map[string][]module.MemberID
 	mustNotPay := slices.ContainsFunc(r.Waits, func(w member.Wait) bool {
 		return WaitReason(w.Reason) == pb.Wait_REASON_REFUND_ADDRESS
 	})
-	_, isProposer := r.wait(signer.WaitApprovals)
+	approvals, isProposer := r.wait(signer.WaitApprovals)
 	_, hasAnswered := r.wait(signer.WaitProposer)
+	isOther := func(id module.MemberID) bool { return !slices.Contains(approvals.Members, id) }
 	for _, remedy := range table {
 		if mustNotPay && remedy.reasons[0] == pb.Wait_REASON_DEPOSIT_MISSING {
 			continue
@@ -294,6 +295,8 @@ func (r report) diagnoseWaits(table []remedy, stuck map[string][]module.MemberID
 			remedy, members = *remedy.stuck, awaited
 		case len(absent) > 0 && remedy.kind() == membership.WaitReconfiguration:
 			remedy.action, members = startDaemon, absent // a ceremony needs everybody, and the others are only slower
+		case isProposer && remedy.reasons[0] == pb.Wait_REASON_SIGNERS && !slices.ContainsFunc(members, isOther):
+			continue // the missing approvals name the same members
 		case (isProposer || hasAnswered) && remedy.reasons[0] == pb.Wait_REASON_SIGNERS:
 			remedy.action = "operators who see a request to sign in 'frostfed proposal list' must answer it"
 		}

@@ -169,6 +169,9 @@ func TestDiagnosisNamesTheRootCause(t *testing.T) {
 			members: "abcde", absent: "de", health: "quorum", waits: "signers:cde signer_approvals:cde",
 			want: "PROBLEM too few members.*\nOK a request to sign waits for c, d and e",
 		},
+		"approvals are named once": {
+			waits: "signers:cd signer_approvals:cd", want: "OK all.*\nOK a request to sign waits for c and d",
+		},
 		"others must approve": {
 			waits: "signers signer_proposer", want: "OK all members.*\nOK a signature waits.* must answer it",
 		},
