@@ -153,7 +153,7 @@ func (o *overview) majorityLine() string {
 	if int(o.status.Committee.GetReachableCount()) < t || !slices.ContainsFunc(o.keys, signs) {
 		return ""
 	}
-	return fmt.Sprintf("still sign with %d of %d members, except keys that sign once", t, n)
+	return fmt.Sprintf("still sign with %d of %d members", t, n)
 }
 
 // maxStatusText bounds each text of the overview, in characters. Lists of members and the errors of other programs can
