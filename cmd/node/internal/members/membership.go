@@ -184,7 +184,7 @@ All of the federation's addresses and public keys stay valid.`,
 					return card.Name + " is admitted, and becomes a member once it runs and its bond is locked; " +
 						"its operator pays the deposit that 'frostfed member bonds' shows", nil
 				}
-				return card.Name + " is admitted, and becomes a member once it runs and has its shares", nil
+				return card.Name + " is admitted, and becomes a member once the keys are reshared", nil
 			case m.Role == pb.Role_ROLE_DEPARTED:
 				return "", cli.Hinted(fmt.Errorf("%s was dropped", card.Name), "'frostfed member list' shows the cause")
 			}
