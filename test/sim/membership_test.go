@@ -66,6 +66,26 @@ func TestMembersThatAllLookStalledKeepTheirSeats(t *testing.T) {
 	wantOnlyAnAlert(t, w.Nodes[3], w.Nodes[4], shortTimeout)
 }
 
+// TestHeldBackRemovalsDoNotAddUp checks rule M2. Each of two removals leaves four members, and lacks only the vote of
+// the faulty member, which casts both votes at once.
+func TestHeldBackRemovalsDoNotAddUp(t *testing.T) {
+	level.Need(t, level.CI)
+	w := found(t, Config{Founders: 5, IgnoreAlerts: true})
+	w.checkOnlySafety()
+	w.Corrupt(w.Nodes[0], SpareColluders)
+	var removals []*Proposal
+	for _, n := range w.Nodes[3:] {
+		r := w.Propose(w.Nodes[1], membership.Name, membership.RemoveProposal(n.ID, 4))
+		r.ignoredBy, removals = []*Node{n}, append(removals, r)
+	}
+	w.Run(Minute)
+	w.addFaultyVotes(removals...)
+	w.Run(Minute)
+	if members := w.Members(); len(members) != 4 {
+		t.Errorf("the members are %v, want four", members)
+	}
+}
+
 // TestCensoredMemberKeepsItsSeat checks rule M3 while all honest members are online. One of them was restored, so it
 // abstains until the log has its command (A11). Two colluders then decide which entries get a quorum, and leave out
 // that command and the acknowledgement of a second member.
