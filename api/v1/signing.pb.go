@@ -994,7 +994,9 @@ type SigningApproval struct {
 	// For a standing approval: when it ends.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	// For a standing approval: the name of the token or session that has given it, if any.
-	Credential    string `protobuf:"bytes,8,opt,name=credential,proto3" json:"credential,omitempty"`
+	Credential string `protobuf:"bytes,8,opt,name=credential,proto3" json:"credential,omitempty"`
+	// For a recorded approval of a file or a git object: "ALGORITHM HASH NAMESPACE", such as "sha256 2d5e…51c6 file".
+	File          string `protobuf:"bytes,9,opt,name=file,proto3" json:"file,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1081,6 +1083,13 @@ func (x *SigningApproval) GetExpireTime() *timestamppb.Timestamp {
 func (x *SigningApproval) GetCredential() string {
 	if x != nil {
 		return x.Credential
+	}
+	return ""
+}
+
+func (x *SigningApproval) GetFile() string {
+	if x != nil {
+		return x.File
 	}
 	return ""
 }
@@ -1969,7 +1978,7 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"\x1bListSigningRequestsResponse\x12F\n" +
 	"\x10signing_requests\x18\x01 \x03(\v2\x1b.frostfed.v1.SigningRequestR\x0fsigningRequests\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12:\n" +
-	"\tapprovals\x18\x03 \x03(\v2\x1c.frostfed.v1.SigningApprovalR\tapprovals\"\xb8\x02\n" +
+	"\tapprovals\x18\x03 \x03(\v2\x1c.frostfed.v1.SigningApprovalR\tapprovals\"\xcc\x02\n" +
 	"\x0fSigningApproval\x12'\n" +
 	"\x0fsigning_request\x18\x01 \x01(\tR\x0esigningRequest\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1c\n" +
@@ -1982,7 +1991,8 @@ const file_frostfed_v1_signing_proto_rawDesc = "" +
 	"expireTime\x12\x1e\n" +
 	"\n" +
 	"credential\x18\b \x01(\tR\n" +
-	"credential\"1\n" +
+	"credential\x12\x12\n" +
+	"\x04file\x18\t \x01(\tR\x04file\"1\n" +
 	"\x1bCancelSigningRequestRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"d\n" +
 	"\x19WaitSigningRequestRequest\x12\x12\n" +

@@ -81,7 +81,7 @@ func testSignFile(t *testing.T, alice, bob terminal) {
 		}
 	}
 	wantRequests(2)
-	alice.until("sign list", fmt.Sprintf(`sha256 %.8x \(file\)`, sum[:]))
+	alice.until("sign list", fmt.Sprintf(`member1 +sha256 %.8x `, sum[:]))
 
 	// These requests fill the first page of the open ones, and must not hide the warning below.
 	flood := "sign message --key releases --context slow --no-wait --file " + alice.file(strings.Repeat("a", 360<<10))

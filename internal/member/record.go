@@ -11,6 +11,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/frostfed/frostfed/internal/base/signedfile"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -32,6 +33,7 @@ type ApprovalLine struct {
 	SHA256     string    `json:"sha256"`
 	Digest     string    `json:"digest"`
 	TxID       string    `json:"txid,omitempty"`
+	File       string    `json:"file,omitempty"` // "ALGORITHM HASH NAMESPACE" of an SSH signature
 }
 
 // A pendingApproval is an encoded line that waits for the disk.
@@ -97,6 +99,8 @@ func lineOf(v signer.Validate, proposer string) ApprovalLine {
 	}
 	if packet, err := r.Payload.Packet(); err == nil { // other kinds have no transaction
 		line.TxID = packet.UnsignedTx.TxID()
+	} else if f := signedfile.Parse(r.Payload.Data, nil); f != nil && r.Payload.Kind == signer.RFC9591 {
+		line.File = fmt.Sprintf("%s %x %s", f.Algorithm, f.Hash, f.Namespace)
 	}
 	return line
 }

@@ -66,7 +66,7 @@ func (s *service) approvals(ctx context.Context, r roster) (list []*pb.SigningAp
 	for _, a := range recorded {
 		list = append(list, &pb.SigningApproval{
 			SigningRequest: signingCollection + a.Request, Key: keyCollection + a.Key, Reference: a.Reference,
-			Digest: a.Digest, Proposer: a.Proposer, CreateTime: timestamp(a.Time.UnixMilli()),
+			Digest: a.Digest, Proposer: a.Proposer, CreateTime: timestamp(a.Time.UnixMilli()), File: a.File,
 		})
 	}
 	for _, a := range standing {

@@ -21,7 +21,6 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
-	"github.com/frostfed/frostfed/internal/base/signedfile"
 	"github.com/frostfed/frostfed/modules/signer"
 )
 
@@ -305,31 +304,23 @@ JSON: ListSigningRequestsResponse of the API.`,
 			}
 			return a.Show(res, func(w io.Writer) {
 				cli.Table(w, "ID STATE KEY FROM CREATED SIGNS", rows)
-				printApprovals(w, res)
+				printApprovals(w, res.Approvals)
 			})
 		}),
 	}
 }
 
-// printApprovals names a file's hash if the list still has an equal request, because an approval holds only a digest.
-func printApprovals(w io.Writer, list *pb.ListSigningRequestsResponse) {
-	byName, byDigest := make(map[string]string), make(map[string]string)
-	for _, r := range list.SigningRequests {
-		if f := signedfile.Parse(r.GetRfc9591().GetMessage(), nil); f != nil {
-			byName[r.Name] = fmt.Sprintf("%s %.8x (%.12s)", f.Algorithm, f.Hash, f.Namespace)
-		}
-	}
-	for _, a := range list.Approvals {
-		byDigest[a.Digest] = cmp.Or(byName[a.SigningRequest], byDigest[a.Digest], "digest "+cli.Short(a.Digest))
-	}
+func printApprovals(w io.Writer, approvals []*pb.SigningApproval) {
 	var rows [][]string
-	for _, a := range list.Approvals {
+	signs := make(map[string]string) // by digest, because only the recorded approvals, which come first, name a file
+	for _, a := range approvals {
+		signs[a.Digest] = cmp.Or(fmt.Sprintf("%.23s", a.File), signs[a.Digest], "digest "+cli.Short(a.Digest))
 		when := cli.When(a.CreateTime)
 		if a.ExpireTime != nil {
 			when = fmt.Sprintf("by %s, standing until %s", cmp.Or(a.Credential, "you"), cli.When(a.ExpireTime))
 		}
 		rows = append(rows, []string{
-			cli.Short(cli.IDOf(a.SigningRequest)), cli.IDOf(a.Key), a.Proposer, byDigest[a.Digest], a.Reference, when,
+			cli.Short(cli.IDOf(a.SigningRequest)), cli.IDOf(a.Key), a.Proposer, signs[a.Digest], a.Reference, when,
 		})
 	}
 	cli.TableBelow(w, "ID KEY FROM SIGNS REFERENCE APPROVED", rows)
