@@ -3,8 +3,10 @@ package bond_test
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -86,6 +88,22 @@ func TestChangedProofsAreRefused(t *testing.T) {
 	}
 	if _, err := h.Verify(nil, h.header); !errors.Is(err, bond.ErrProof) {
 		t.Errorf("no proofs: error %v, want %v", err, bond.ErrProof)
+	}
+}
+
+// TestBranchesOfDifferentLengthsAreRefused checks rule B7 with a header whose tree is one level deeper than the tree of
+// witnesses. Both branches lead to their roots, so only their lengths show that one of them starts at no leaf.
+func TestBranchesOfDifferentLengthsAreRefused(t *testing.T) {
+	h := found(t)
+	proofs, sibling := h.copies(), [32]byte{1}
+	proofs[0].Inclusion.CoinbaseBranch = append(proofs[0].Inclusion.CoinbaseBranch, sibling)
+	deeper := func(height bitcoin.Height) (wire.BlockHeader, bool) {
+		header, ok := h.header(height)
+		header.MerkleRoot = chainhash.DoubleHashH(append(header.MerkleRoot[:], sibling[:]...))
+		return header, ok
+	}
+	if _, err := h.Verify(proofs, deeper); err == nil || !strings.Contains(err.Error(), "does not commit to it") {
+		t.Errorf("error %v, want that the block does not commit to the transition", err)
 	}
 }
 
