@@ -321,3 +321,38 @@ func TestNoInvalidBlockIsNamedDuringReorganisations(t *testing.T) {
 		}
 	})
 }
+
+// A garblingNode changes each answer of Headers.
+type garblingNode struct {
+	*headerNode
+	garble func([]wire.BlockHeader) []wire.BlockHeader
+}
+
+func (n garblingNode) Headers(ctx context.Context, first int32, count int) ([]wire.BlockHeader, error) {
+	headers, err := n.headerNode.Headers(ctx, first, count)
+	if first == 0 && count == 1 { // the genesis block as the checkpoint
+		return headers, err
+	}
+	return n.garble(headers), err
+}
+
+func TestGarbledHeadersAreAContradiction(t *testing.T) {
+	type headers = []wire.BlockHeader
+	n := regtestNode(3)
+	for name, test := range map[string]struct {
+		checkpoint int
+		garble     func(headers) headers
+	}{
+		"too few below the checkpoint": {2, func(h headers) headers { return h[:1] }},
+		"none above the checkpoint":    {0, func(headers) headers { return nil }},
+		"a header of another branch": {0, func(h headers) headers {
+			h[len(h)-1].PrevBlock[0]++
+			return h
+		}},
+	} {
+		cfg := VerifyConfig{Params: &chaincfg.RegressionNetParams, Checkpoint: n.id(test.checkpoint)}
+		if _, err := Verify(garblingNode{n, test.garble}, cfg).Tip(t.Context()); !errors.Is(err, errContradiction) {
+			t.Errorf("%s: error %v, want %v", name, err, errContradiction)
+		}
+	}
+}
