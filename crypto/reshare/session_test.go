@@ -4,11 +4,13 @@ package reshare
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
 func (h *handover) changedParams(change func(*Params)) Params {
@@ -174,6 +176,9 @@ func TestAckIsBoundToReceiverAndTranscript(t *testing.T) {
 	if _, err := transcript.Acknowledge(bytes32("outsider"), [32]byte{}); !errors.Is(err, ErrHostKey) {
 		t.Errorf("Acknowledge by an outsider = %v, want ErrHostKey", err)
 	}
+	if _, err := h.Complain(nil, bytes32("outsider"), [32]byte{}); !errors.Is(err, ErrHostKey) {
+		t.Errorf("Complain by an outsider = %v, want ErrHostKey", err)
+	}
 }
 
 // TestRecordNeedsEveryReceiver checks rule D9: all receivers must acknowledge, and no byte of a record can change.
@@ -199,6 +204,20 @@ func TestSessionOfAnotherLengthIsRefused(t *testing.T) {
 	for _, changed := range [][]byte{b[:len(b)-1], append(b, 0)} {
 		if _, err := ParseSession(changed); !errors.Is(err, ErrLength) {
 			t.Errorf("ParseSession of %d bytes in place of %d = %v, want ErrLength", len(changed), len(b), err)
+		}
+	}
+}
+
+func TestDecodersAllowExactlyMaxMembers(t *testing.T) {
+	for n, want := range map[int]bool{MaxMembers: true, MaxMembers + 1: false} {
+		r := reader{rest: binary.BigEndian.AppendUint32(nil, uint32(n-1))}
+		if r.index(); (r.err == nil) != want {
+			t.Errorf("the last index of %d members: error %v, want it accepted: %t", n, r.err, want)
+		}
+		raw := codec.Write(new(header).form)
+		binary.BigEndian.PutUint32(raw[len(raw)-8:], uint32(n))
+		if got := codec.Read(append(raw, make([]byte, 33*n)...), new(header).form); got != want {
+			t.Errorf("a header of %d members decodes: %t, want %t", n, got, want)
 		}
 	}
 }
