@@ -1,6 +1,7 @@
 package access
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -35,6 +36,7 @@ func TestAuditLogRecordsTheTokenOfEachCall(t *testing.T) {
 	f.fake.onVote = func() { during <- f.auditLog() }
 	wantRefusal(t, "leaving", errorOf(f.remote(reader).Leave(t.Context(), new(pb.LeaveRequest))), rightMissing, "admin")
 	wantRefusal(t, "no token", errorOf(f.remote("").Leave(t.Context(), new(pb.LeaveRequest))), badToken, "")
+	_, _ = f.operator.Leave(t.Context(), &pb.LeaveRequest{PreviewOnly: true}) // changes nothing, whatever its result
 	f.post(f.apiURL+rpc.MemberServiceApproveProcedure, `{"name": "proposals/7\" a=b\n\u001b\u2028"}`,
 		"Authorization", "Bearer "+voter, "X-Forwarded-For", "192.0.2.1")
 	close(during)
@@ -49,6 +51,10 @@ caller=voter peer=127.0.0.1 method=Approve name="proposals/7\" a=b???" forwarded
 	results := regexp.MustCompile(`(?s)reader method=Leave .*=permission_denied.*voter method=Approve .*result=ok`)
 	if !results.MatchString(f.log.String()) {
 		t.Errorf("the member's log is\n%s\nwant %s", f.log, results)
+	}
+	f.audit.record(caller{&grant{Name: "reader"}, new(http.Request)}, rpc.MemberServiceStreamEventsProcedure, nil)
+	if strings.Contains(f.log.String(), "StreamEvents") {
+		t.Errorf("the member's log is\n%s\nwant no line for a reader's stream", f.log)
 	}
 }
 

@@ -192,6 +192,8 @@ func TestATokenLowersTheRightOfTheSocket(t *testing.T) {
 	wantRefusal(t, "a token on the operator's socket", vote(lowered), rightMissing, "approve")
 	wrong := f.dial(client.Target{Address: socket, Token: "wrong"})
 	wantRefusal(t, "a wrong token on the operator's socket", status(t, wrong), badToken, "unknown")
+	empty := &http.Request{Header: http.Header{"Authorization": {"Bearer"}}}
+	wantRefusal(t, "an empty token", toStatus(errorOf(f.bearer(empty))), badToken, "callers with a token")
 }
 
 func TestOtherSitesAndNamesAreRefused(t *testing.T) {

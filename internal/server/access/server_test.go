@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -52,6 +53,14 @@ func TestListenReplacesOnlyAStaleSocket(t *testing.T) {
 			t.Errorf("listening on %s: %v, want %q and a hint", path, err, want)
 		}
 	}
+	datagrams, err := net.ListenPacket("unixgram", filepath.Join(dir, "b.sock"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := listenUnix(datagrams.LocalAddr().String()); !errors.Is(err, syscall.EPROTOTYPE) {
+		t.Errorf("listening on a live socket of another type: %v, want %v", err, syscall.EPROTOTYPE)
+	}
+	wantOK(t, "Close", datagrams.Close())
 	first.(*net.UnixListener).SetUnlinkOnClose(false) // as if its process was killed
 	wantOK(t, "Close", first.Close())
 	second, err := listenUnix(path)
@@ -164,6 +173,13 @@ func TestMemberWithoutAPageOpensNoSession(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "has no page") || s.page != "" {
 		t.Errorf("CreateSession = %v with the listener %q, want an error and no listener", err, s.page)
 	}
+}
+
+func TestPageAtATakenAddressOpensNoSession(t *testing.T) {
+	f, _ := newFixture(t, Config{Dir: t.TempDir()})
+	f.cfg.Page = strings.TrimPrefix(start(t).apiURL, "http://")
+	_, err := adminService{f.Server}.CreateSession(t.Context(), &pb.CreateSessionRequest{Right: read})
+	wantRefusal(t, "a session", toStatus(err), pb.ErrorInfo_REASON_REJECTED, f.cfg.Page)
 }
 
 func TestHooksMayPanic(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -70,7 +71,9 @@ func TestCreateTokenRefusesBadRequests(t *testing.T) {
 	f := start(t)
 	f.token("taken", read)
 	const bad = pb.ErrorInfo_REASON_INVALID_ARGUMENT
-	hour := durationpb.New(time.Hour)
+	hour, tooLong := durationpb.New(time.Hour), durationpb.New(maxTokenLifetime+time.Second)
+	shortest := durationpb.New(time.Second)
+	tooMany := slices.Repeat([]string{"keys/a"}, maxSigningKeys+1)
 	for _, c := range []struct {
 		request *pb.CreateTokenRequest
 		reason  pb.ErrorInfo_Reason
@@ -82,8 +85,11 @@ func TestCreateTokenRefusesBadRequests(t *testing.T) {
 		{&pb.CreateTokenRequest{Name: "a", Ttl: hour}, bad, "right must be"},
 		{&pb.CreateTokenRequest{Name: "a", Right: issue, Ttl: hour}, bad, "right must be"},
 		{&pb.CreateTokenRequest{Name: "a", Right: read}, bad, "ten years"},
+		{&pb.CreateTokenRequest{Name: "a", Right: read, Ttl: tooLong}, bad, "ten years"},
+		{&pb.CreateTokenRequest{Name: "a", Right: read, Ttl: hour, SigningKeys: tooMany}, bad, "at most"},
 		{&pb.CreateTokenRequest{Name: "a", Right: read, Ttl: hour, SigningKeys: []string{"b"}}, bad, "a key"},
 		{&pb.CreateTokenRequest{Name: "taken", Right: read, Ttl: hour}, pb.ErrorInfo_REASON_NAME_TAKEN, "taken"},
+		{&pb.CreateTokenRequest{Name: "taken", Right: read, Ttl: shortest}, pb.ErrorInfo_REASON_NAME_TAKEN, "taken"},
 	} {
 		wantRefusal(t, c.text, errorOf(f.operator.CreateToken(t.Context(), c.request)), c.reason, c.text)
 	}
@@ -180,6 +186,21 @@ func TestNoFlippedBitChangesAToken(t *testing.T) {
 		got, err := parseTokens(damaged)
 		if err == nil && (len(got) != 1 || !proto.Equal(s.describe(got[0]), s.list()[0])) {
 			t.Errorf("bit %d of %d changes the token, want the file refused", bit, 8*len(file))
+		}
+	}
+}
+
+func TestImpossibleTokensAreRefusedDespiteTheirChecksum(t *testing.T) {
+	s := &tokens{path: filepath.Join(t.TempDir(), TokenFile)}
+	for name, g := range map[string]*grant{
+		"no token":             nil,
+		"a session's name":     {Name: "session:a", Right: read},
+		"no right":             {Name: "a"},
+		"the operator's right": {Name: "a", Right: issue},
+	} {
+		wantOK(t, "writing the file", s.write([]*grant{g}))
+		if _, err := openTokens(s.path); err == nil || !strings.Contains(err.Error(), "token 1 is damaged") {
+			t.Errorf("%s: error %v, want token 1 refused", name, err)
 		}
 	}
 }
