@@ -12,6 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed/modules/blobmap"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
 // A blobStore is the part of a module.Env that a map uses.
@@ -148,5 +149,20 @@ func FuzzLoad(f *testing.F) {
 		if got := store.Blob(rebuilt.Blobs()[0]); !bytes.Equal(got, blob) {
 			t.Errorf("the loaded items encode to %x, want %x", got, blob)
 		}
+	})
+}
+
+func TestBadBlobsAreRefusedWithTheReason(t *testing.T) {
+	store, m := newBlobStore(), numbered(2)
+	m.Store(store)
+	genuine := m.Blobs()[0]
+	load := func(blobs ...module.Hash) error {
+		m.Restore(blobs)
+		return m.Load(store)
+	}
+	refusal.Check(t, refusal.Table{
+		{"a missing blob", load(module.Hash{1}), "missing or malformed"},
+		{"a truncated blob", load(store.PutBlob(store.blobs[genuine][:150])), "missing or malformed"},
+		{"a blob twice", load(genuine, genuine), "out of order"},
 	})
 }
