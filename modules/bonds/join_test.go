@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/modules/chain"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -46,6 +47,41 @@ func TestFirstTransitionWaitsForAllFounders(t *testing.T) {
 	}
 	if waits := w.Members[0].Waits(); len(waits) > 0 {
 		t.Errorf("waits after the first transition = %v, want none", waits)
+	}
+}
+
+// TestDepositIsCheckedAgainWithinAnEntry checks rule B1. Deposits are sorted out at the end of an entry, but blocks or
+// a leave can precede a transition in the same entry.
+func TestDepositIsCheckedAgainWithinAnEntry(t *testing.T) {
+	for name, test := range map[string]struct {
+		blocks         int
+		leaves, isBond bool
+	}{"in time": {1, false, true}, "expired": {2, false, false}, "after a leave": {1, true, false}} {
+		w := newWorld(t, 2)
+		m := w.Members[0]
+		deposit := w.deposit(m)
+		w.mine(18)
+		w.deposit(w.Members[1])
+		w.mine(5)
+		m.Muted = true // stops the log
+		w.mine(test.blocks)
+		_, updates := m.App.watcher.Desired(m.Local(chain.Name))
+		m.Muted = false
+		w.Together(func() { // The results are pending until the entry ends.
+			for _, update := range updates {
+				_ = w.Observe(chain.Name, update)
+			}
+			if test.leaves {
+				statement, err := m.Membership.LeaveStatement(m.ID)
+				w.must(err)
+				_ = m.Submit(membership.Name, statement)
+			}
+			_ = w.Observe(bonds.Name, make([]byte, 36)) // the first transition spends no state output
+		})
+		p, ok := m.App.wallet.ReservedBy(deposit.OutPoint)
+		if got := ok && len(p.Newest().Tx.TxOut) > 1; got != test.isBond { // a return has one output
+			t.Errorf("%s: the transition takes the deposit: %t, want %t", name, got, test.isBond)
+		}
 	}
 }
 

@@ -22,8 +22,12 @@ func (w *world) firstAddress() []byte {
 
 func (w *world) decidePayout(payee string, value bitcoin.Sat) {
 	w.t.Helper()
-	payees := []bitcoin.Payee{{Script: market.Script(payee), Amount: value}}
-	list, err := bitcoin.NewPayoutList(bitcoin.Regtest, payee, payees)
+	w.decideList(payee, bitcoin.Payee{Script: market.Script(payee), Amount: value})
+}
+
+func (w *world) decideList(id string, payees ...bitcoin.Payee) {
+	w.t.Helper()
+	list, err := bitcoin.NewPayoutList(bitcoin.Regtest, id, payees)
 	w.must(err)
 	proposal, err := treasury.PayoutProposal(list, nil)
 	w.must(err)
@@ -94,4 +98,18 @@ func TestFirstAddressOutlivesRenewalsAndReplacements(t *testing.T) {
 	w.mine(6)
 	w.payOut("from the first address", 9_000_000)
 	w.verify(1 + 3*len(replaced))
+}
+
+// TestDepositFromTheTreasuryNeedsAllConfirmations checks rule B1, although the wallet would spend an output of its own
+// transaction after one block.
+func TestDepositFromTheTreasuryNeedsAllConfirmations(t *testing.T) {
+	w := newWorld(t, 2)
+	w.market.Pay(w.firstAddress(), 10_000_000)
+	w.deposit(w.Members[0])
+	w.mine(6)
+	w.decideList("deposit", bitcoin.Payee{Script: w.address(w.Members[1]).Script, Amount: w.params.Deposit()})
+	w.mine(5)
+	w.wantNoTransition("while the deposit has five confirmations")
+	w.mine(1)
+	w.pending()
 }
