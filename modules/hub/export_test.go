@@ -42,6 +42,13 @@ func (m *Module) ForgeEndorsement() error {
 	return early.Apply(nil, m.founders.Members[0], encode(new(endorsement)))
 }
 
+// UseUpRevisions makes it seem to one member that a reward has had all its tables. No entry may follow.
+func (m *Module) UseUpRevisions(op wire.OutPoint) {
+	w, _ := m.reward(op)
+	w.revision = MaxRevisions
+	m.putReward(w)
+}
+
 func RenewalObservation(utxo wire.OutPoint) []byte { return encode(&renewal{utxo}) }
 
 func CertificateStatement(generation int) []byte {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/policy"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
@@ -19,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
 // TestRewardIsPaidInTwoSteps checks rules P10 and P20: a balance is provisional, credited, in flight and then paid.
@@ -68,6 +70,14 @@ func TestOnlyTheStateDraftsPaydays(t *testing.T) {
 	if err := w.Observe(hub.Name, body); !errors.Is(err, hub.ErrMalformed) {
 		t.Errorf("the draft as an observation gave %v, want ErrMalformed", err)
 	}
+	draft := w.Drafts(hub.Name)[0]
+	check := func(id module.ProposalID) error {
+		return w.hub().Check(w.Members[0].Local(hub.Name), module.Motion{Kind: module.Proposal, ID: id, Body: body})
+	}
+	refusal.Check(t, refusal.Table{{"another draft", check(draft.ID + 1), "only the module drafts"}})
+	w.Rotate()
+	w.MustDecide(keys.Name, keys.RetireProposal(keys.TreasuryPrefix+"1"))
+	refusal.Check(t, refusal.Table{{"a draft at a retired key", check(draft.ID), "only the module drafts"}})
 }
 
 // TestAtMostOnePaydayIsDecidedADay checks rule P8: later rewards wait for the next day, which counts from the decision.

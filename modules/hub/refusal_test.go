@@ -56,4 +56,7 @@ func TestOperationsAreRefusedWithTheReason(t *testing.T) {
 		{"a renewal of no UTXO", check(hub.RenewalObservation(wire.OutPoint{})), hub.ErrNotDue.Error()},
 		{"a forged endorsement", w.hub().ForgeEndorsement(), module.ErrForged.Error()},
 	})
+	w.hub().UseUpRevisions(decided)
+	surplus := hub.Credits(decided, hub.MaxRevisions, weights{"bob": 1e8}.table())[0]
+	refusal.Check(t, refusal.Table{{"a table too many", check(surplus), "has had 255 tables"}})
 }
