@@ -31,6 +31,12 @@ func TestRefusalsGiveTheirReason(t *testing.T) {
 		{"a record without data", stored(record{genuine.keys, genuine.generation, nil}.encode()), errRecord.Error()},
 		{"a padded number on disk", r.Start([]protocols.Record{{Key: "03/v/x"}}), "unknown record"},
 	})
+	if !s.state.IsGuest(s.state.running.participants[0].ID) || s.state.IsGuest("stranger") {
+		t.Error("the guests are not the participants of the ceremony")
+	}
+	if _, ok := (&future[int]{isDone: true, err: errRecord}).get(); ok {
+		t.Error("a job that has failed has a value")
+	}
 	if _, ok := r.Share(key.Public); ok {
 		t.Error("a reactor has a share before it has decrypted any")
 	}
