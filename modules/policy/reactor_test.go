@@ -260,7 +260,9 @@ func TestDailyLimitCoversAllModulesAndTheWallet(t *testing.T) {
 	w.wantDecided(w.open("a", 400))
 	w.wantDecided(w.open("b", 300))
 	r := w.open("b", 1)
-	w.wantWait(r, policy.WaitDailyLimit)
+	if wait := w.wantWait(r, policy.WaitDailyLimit); strings.Contains(wait.Until, "by rejecting") {
+		t.Errorf("the wait is %q, but no open proposal has this member's vote", wait.Until)
+	}
 	w.outflow = 299
 	w.Settle()
 	w.wantDecided(r)
