@@ -2,12 +2,18 @@ package signer
 
 import (
 	"bytes"
+	"strconv"
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
+
+// An emptyView has no blobs.
+type emptyView struct{ module.View }
+
+func (emptyView) Blob(module.Hash) []byte { return nil }
 
 func TestBadInputsAreRefusedWithTheReason(t *testing.T) {
 	c := newOnceCluster(t, 2)
@@ -31,6 +37,8 @@ func TestBadInputsAreRefusedWithTheReason(t *testing.T) {
 	stored := protocols.Record{Key: id, Value: n.disk[id]}
 	otherKey := bytes.Replace(motion.Body, []byte("app"), []byte("xyz"), 1)
 	large := &Request{Payload: Payload{Data: make([]byte, MaxOpenBytes+1)}}
+	incomplete := newOnceCluster(t, 2).nodes[0].cfg.Module
+	incomplete.bindings.maps()[0].Restore([]module.Hash{{1}})
 	refusal.Check(t, refusal.Table{
 		{"an observation", check(module.Observation, motion.Body), errNotBinding.Error()},
 		{"a truncated proposal", check(module.Proposal, motion.Body[:3]), errNotBinding.Error()},
@@ -40,7 +48,33 @@ func TestBadInputsAreRefusedWithTheReason(t *testing.T) {
 		{"an unknown kind", (&Payload{Kind: 99}).check(), "unknown kind"},
 		{"a hash as a PSBT", refusal.Of(Payload{Kind: BIP340}.Packet()), "is not a PSBT"},
 		{"too many bytes", n.reactor.checkQuota(large), "bytes together"},
+		{"a missing blob", incomplete.Load(emptyView{}), "is missing"},
 		{"a misplaced record", start(protocols.Record{Key: "00", Value: stored.Value}), "holds request"},
 		{"a repeated serial number", start(stored, stored), "serial number of another"},
+	})
+}
+
+func TestAnswersAreRefusedWithTheReason(t *testing.T) {
+	n, isPaused := newCluster(t, 2, 2).nodes[0], false
+	n.cfg.HasValidator = false
+	n.cfg.PauseOf = func(module.MemberID) (string, bool) { return "audit", isPaused }
+	n.restart()
+	ended := n.propose(hashRequest("a"))
+	n.cancel(ended)
+	answer := func(p AnswerParams) error { return refusal.Of(n.reactor.Answer(n, ended, p)) }
+	params := hashRequest("b")
+	params.Approve = true
+	approve := func() error { return refusal.Of(n.reactor.Request(n, params)) }
+	for i := range MaxStanding {
+		n.reactor.addAnswer(Answer{Subject: Subject{Reference: strconv.Itoa(i)}, isStanding: true})
+	}
+	refusal.Check(t, refusal.Table{
+		{"an ended request alone", answer(AnswerParams{Verdict: Verdict{Vote: Refuse}, OnlyThis: true}), "has ended"},
+		{"a standing approval too many", approve(), "standing approvals"},
+	})
+	isPaused = true
+	refusal.Check(t, refusal.Table{
+		{"an override in a pause", answer(AnswerParams{Verdict: Verdict{Vote: Approve}, Override: true}), "is paused"},
+		{"a standing approval in a pause", approve(), "is paused"},
 	})
 }

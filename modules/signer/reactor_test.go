@@ -116,6 +116,20 @@ func TestFalseSignatureIsNotAResult(t *testing.T) {
 	proposer.wantSignature(id)
 }
 
+func TestOfferedSignaturesAreVerifiedOneAtATime(t *testing.T) {
+	c := newCluster(t, 4, 4)
+	n, jobs := c.nodes[0], 0
+	offer := message{typ: msgSignatures, id: n.propose(hashRequest("a")), signatures: [][]byte{make([]byte, 64)}}
+	for _, from := range c.nodes[1:] {
+		handled := n.reactor.Handle(n, module.Message{From: from.id, Body: codec.Write(offer.form)})
+		advanced, _, _ := n.reactor.Advance(n)
+		jobs += len(handled.Work) + len(advanced.Work)
+	}
+	if jobs != 1 {
+		t.Errorf("three offers start %d jobs at once, want 1", jobs)
+	}
+}
+
 // TestRequestSurvivesAFailureAtAnyMoment checks rule G1: whenever the proposer or a needed member restarts or loses
 // messages, the request is signed.
 func TestRequestSurvivesAFailureAtAnyMoment(t *testing.T) {

@@ -16,7 +16,11 @@ func TestLostQuietMessagesAreMadeUpFor(t *testing.T) {
 			proposer, approver, late := c.nodes[0], c.nodes[1], c.nodes[2]
 			setValidators(hang, c.nodes[2:]...)
 			id := proposer.propose(hashRequest("a"))
-			c.run(firstReminder + 2*hop)
+			c.run(2 * hop)
+			if got := proposer.reactor.byID[id].own.verdicts[approver.id].Vote; got != 0 {
+				t.Errorf("the proposer has the vote %v before a reminder is due", got)
+			}
+			c.run(firstReminder)
 			if got := proposer.reactor.byID[id].own.verdicts[approver.id].Vote; got != Approve {
 				t.Errorf("the proposer has the vote %v, want an approval", got)
 			}

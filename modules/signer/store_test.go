@@ -85,3 +85,20 @@ func TestPageEndsAfterSkippingMuch(t *testing.T) {
 		t.Errorf("List = %d requests, cursor %d, %v; want an empty page with a cursor", len(page), next, err)
 	}
 }
+
+// TestPageOfLargeRequestsEndsEarly checks rule G11: the size of a response is bounded.
+func TestPageOfLargeRequestsEndsEarly(t *testing.T) {
+	const want = maxPageBytes / MaxContext
+	c := newCluster(t, 2, 2)
+	setValidators(hang, c.nodes...)
+	for i := range want + 1 {
+		params := hashRequest(string(rune(i)))
+		params.Context = make([]byte, MaxContext)
+		c.nodes[i%2].propose(params)
+	}
+	c.run(hop)
+	n := c.nodes[0]
+	if page, next, err := n.reactor.List(n, Query{}); len(page) != want || next == 0 || err != nil {
+		t.Errorf("List = %d requests, cursor %d, %v; want %d and a cursor", len(page), next, err, want)
+	}
+}
