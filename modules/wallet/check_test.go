@@ -32,6 +32,16 @@ func addInput(a *wallet.Attempt, in wallet.Input) {
 // TestBadAttemptsAreRefused checks rules W2, W3 and W12: no mistake of an owner reaches the state.
 func TestBadAttemptsAreRefused(t *testing.T) {
 	w := newWorld(t)
+	lost := chain.Watch{Script: market.Script("lost"), Owner: shop, Key: [33]byte{2}}
+	if err := w.decide(func(t *toy, env module.Env) error {
+		if _, ok := env.(dryRun); !ok {
+			t.chain.WatchScript(lost)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	keyless := wallet.Input{OutPoint: w.market.Pay(lost.Script, 9000), Value: 9000, Key: lost.Key, Script: lost.Script}
 	banks := w.deposit(bank, 500_000)[0]
 	utxos := w.fund(shop, 3_000_000, 2_000_000, 1_000_000)
 	spent, reserved, free := utxos[0], utxos[1], utxos[2]
@@ -71,6 +81,14 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 	propose := func(body []byte) error {
 		return toy.wallet.Check(nil, module.Motion{Kind: module.Proposal, Body: body})
 	}
+	blank := func() *wallet.Module {
+		return wallet.New(chain.New(w.Members[0].Keys, bitcoin.Regtest, chain.Params{}))
+	}
+	load := func(owner string, snapshot []byte) error {
+		m := blank()
+		m.AddOwner(owner, toy)
+		return errors.Join(m.Restore(snapshot), m.Load(w.Members[0].Local(wallet.Name)))
+	}
 	const (
 		lacks, notOurs, differs = "lacks inputs or outputs", "not a confirmed, unspent UTXO", "has a different value"
 		overspends, notChange   = "spends more than its inputs", "change must be"
@@ -101,6 +119,7 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 		{"an input without a key", with(func(a attempt) { a.Inputs[0].Key = [33]byte{} }), differs},
 		{"a false value", with(func(a attempt) { a.Inputs[0].Value++ }), differs},
 		{"a false script", with(func(a attempt) { a.Inputs[0].Script = market.Script("x") }), differs},
+		{"a UTXO whose key is gone", spending(keyless), "not at a live key"},
 		{"a reserved UTXO", spending(toy.input(reserved)), wallet.ErrReserved.Error()},
 		{"an immature deposit", spending(toy.input(immature)), wallet.ErrImmature.Error()},
 
@@ -132,6 +151,9 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 		{"a UTXO of an unknown key", refusal.Of(toy.wallet.Input(chain.Output{})), "not at a live key"},
 		{"a UTXO off its path", refusal.Of(toy.wallet.Input(chain.Output{Watch: chain.Watch{Key: unused.Key}})),
 			"does not follow from its path"},
+		{"a quote without a fee rate", refusal.Of(blank().Quote()), wallet.ErrNoFeeRate.Error()},
+		{"a snapshot of another owner", load(bank, toy.wallet.Snapshot()), "or its owner"},
+		{"a snapshot without attempts", load(shop, toy.wallet.SnapshotWithoutAttempts()), "lacks its attempts"},
 	})
 }
 

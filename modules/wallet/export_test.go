@@ -22,6 +22,11 @@ func BumpObservation(id PaymentID, attempts int) []byte {
 	return codec.Write((&bumpObservation{id, attempts}).form)
 }
 
+// SnapshotWithoutAttempts returns a snapshot that does not list the blobs of the attempts.
+func (m *Module) SnapshotWithoutAttempts() []byte {
+	return codec.Write((&snapshot{m.state, m.payments.Blobs(), nil, m.booked.Blobs()}).form)
+}
+
 // The codecs of the values in blobs.
 var (
 	EncodeAttempt, DecodeAttempt = encodeAttempt, decodeAttempt

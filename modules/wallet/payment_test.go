@@ -110,7 +110,20 @@ func TestInputsOfAllAttemptsStayReserved(t *testing.T) {
 	if !w.payment(id).Newest().Spends(utxos[1]) {
 		t.Fatal("the bump has not added the last UTXO, although the others cannot pay for it")
 	}
+	wantReserved := func(owner string, want ...wire.OutPoint) {
+		t.Helper()
+		var got []wire.OutPoint
+		for utxo := range w.wallet().Reserved(owner) {
+			got = append(got, utxo.OutPoint)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("the %s has reserved %v, want %v", owner, got, want)
+		}
+	}
+	wantReserved(shop, utxos[0], deepest, utxos[1])
+	wantReserved(bank)
 	w.force(w.signed(w.payment(id).Attempts[0]))
+	wantReserved(shop, utxos[1])
 	w.skip(wallet.FinalDepth - 2)
 	if _, ok := w.wallet().ReservedBy(utxos[1]); !ok {
 		t.Error("an input of the second attempt is free while a reorganisation can still confirm that attempt")

@@ -82,6 +82,11 @@ func TestOwnerHoldsBackTheSignature(t *testing.T) {
 	reason = nil
 	w.Settle()
 	w.wantWait("after the hold", id, wallet.WaitUnconfirmed)
+	w.pause(w.Members[:2]...)
+	w.idle(2)
+	if wait := w.status(w.Members[0], id).Wait; !strings.Contains(wait.Until, "ends its pause") {
+		t.Errorf("a bump that is due waits until %q, want the end of this member's pause", wait.Until)
+	}
 }
 
 // TestNothingIsSignedWithoutASyncedNode checks rules W4 and W20, also for an exempt payment.
