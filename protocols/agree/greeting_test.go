@@ -50,6 +50,19 @@ func TestMemberThatMissedAllVotesIsReminded(t *testing.T) {
 	w.wantAllApplied()
 }
 
+func TestMemberThatHasCaughtUpIsNotReminded(t *testing.T) {
+	w := newWorld(t, 1, 4).start()
+	w.decide(1, 5000)
+	m := w.nodes[0].M
+	for slot, want := range []int{1, 0} {
+		m.peers[3].slot, m.peers[3].latest, m.remindAt = uint64(slot), vote{}, 0
+		var out Effects
+		if m.remind(&out); len(out.Send) != want {
+			t.Errorf("a silent peer in slot %d: sent %v, want %d greetings", slot, sentKinds(out), want)
+		}
+	}
+}
+
 // TestVoteInTheNextSlotLeadsToARequest checks rule A8: the member first waits for the missing votes, and asks once.
 func TestVoteInTheNextSlotLeadsToARequest(t *testing.T) {
 	n := alone(t)
