@@ -41,6 +41,34 @@ func TestTakeover(t *testing.T) {
 	}
 }
 
+// A member offers its nonces to the next coordinator from the moment at which the first one lags.
+func TestLaggingCoordinatorIsPassedOver(t *testing.T) {
+	for now, want := range map[protocols.Time]int{protocols.MinBound - 1: 1, protocols.MinBound: 2} {
+		w := newWorld(t, 4, 2, 3, nil)
+		m := w.nodes[1].M
+		m.cfg.Estimate = func(peer protocols.NodeID) protocols.Estimate {
+			return protocols.Estimate{Measured: true, Owes: peer == name(0)}
+		}
+		if m.Approve(now, reqID(1), w.keys[1].ID, w.items(1), name(0)); m.open[0].turn != want {
+			t.Errorf("at %d ms the member has turned to %d coordinators, want %d", now, m.open[0].turn, want)
+		}
+	}
+}
+
+// A member that seems unreachable but answers only delays the session.
+func TestFalseHintExcludesNobody(t *testing.T) {
+	w := newWorld(t, 4, 2, 2, nil)
+	for i, nd := range w.nodes {
+		for _, peer := range []protocols.NodeID{"mallory", name(i), name(1 - i), name(1 - i)} {
+			w.Do(i, nd.M.PeerDown(w.Now, peer))
+		}
+	}
+	w.approveAll(reqID(1), w.items(1))
+	w.Run(10_000)
+	w.mustSign(reqID(1))
+	w.mustNotBlame()
+}
+
 // If the first coordinator does not approve, the other members sign after the coordinator's time-out.
 func TestCoordinatorThatDoesNotApprove(t *testing.T) {
 	w := newWorld(t, 4, 3, 4, nil)

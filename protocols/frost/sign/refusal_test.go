@@ -44,6 +44,7 @@ func TestSharesAndProofsAreRefusedWithTheReason(t *testing.T) {
 		{"a long key", forged(taproot, func(_ *statement, info *[]byte) { *info = append(slices.Clip(*info), 0) }),
 			malformed("key").Error()},
 		{"a stranger", forged(taproot, func(st *statement, _ *[]byte) { st.signer = "mallory" }), "not a signer"},
+		{"uneven nonces", forged(ed, func(st *statement, _ *[]byte) { st.items[1].aggNonces = nil }), "a nonce has"},
 		{"a third signer", forged(ed, func(st *statement, _ *[]byte) { st.signerIDs = all(3) }), errNonceCount.Error()},
 	})
 }
@@ -60,6 +61,38 @@ func TestOnlyOtherParticipantsGetNonces(t *testing.T) {
 		fx.Append(m.Resync(w.Now, from))
 		if wantFault(t, fx.Faults, faults...); len(fx.Send)+len(fx.Work) > 0 {
 			t.Errorf("%s causes the effects %+v, want no message and no work", from, fx)
+		}
+	}
+}
+
+// A signed batch can leave the history while another batch keeps its request open.
+func TestSignedBatchGetsNoNonces(t *testing.T) {
+	w := newWorld(t, 1, 2, 3, nil)
+	m, need := w.nodes[1].M, message{kind: kindNeed, batch: batchID{request: reqID(1)}}
+	m.Approve(w.Now, reqID(1), w.keys[1].ID, slices.Repeat(w.items(1), maxBatch+1), name(0))
+	m.finish(new(effects), m.requests[reqID(1)].batches[0], nil)
+	clear(m.finished)
+	if fx := m.Step(w.Now, name(2), need.encode()); len(fx.Send)+len(fx.Work) > 0 {
+		t.Errorf("NEED causes the effects %+v, want no message and no work", fx)
+	}
+}
+
+// A signer can restart while a job prepares its session.
+func TestAbandonedSessionIsNotOpened(t *testing.T) {
+	for restarts, want := range map[bool]int{false: 1, true: 0} {
+		w := newWorld(t, 1, 2, 2, nil)
+		m := w.nodes[0].M
+		m.Approve(w.Now, reqID(1), w.keys[0].ID, w.items(1), name(0))
+		m.inline = 0
+		b := m.open[0]
+		ready := message{kind: kindReady, batch: b.name, digest: b.digest, list: b.states[0].publics}
+		job := m.Step(w.Now, name(1), ready.encode()).Work[0]
+		if restarts {
+			ready.list = nil
+			m.Step(w.Now, name(1), ready.encode())
+		}
+		if fx := m.Done(w.Now, job.ID, job.Run()); len(fx.Out) != want {
+			t.Errorf("restart %t: the events are %+v, want %d opened sessions", restarts, fx.Out, want)
 		}
 	}
 }
