@@ -119,6 +119,7 @@ func TestSignedCardWithABadFieldIsRefused(t *testing.T) {
 		"host key off the curve":  {func(c *Card) { c.Host = [33]byte{} }, ErrCard},
 		"small overlay key":       {func(c *Card) { c.Overlay = [32]byte{1} }, ErrCard},
 		"no name":                 {func(c *Card) { c.Name = "" }, ErrCard},
+		"longest name":            {func(c *Card) { c.Name = strings.Repeat("a", maxNameSize) }, nil},
 		"long name":               {func(c *Card) { c.Name = strings.Repeat("a", maxNameSize+1) }, ErrCard},
 		"escape sequence in name": {func(c *Card) { c.Name = "\x1b[2J" }, ErrCard},
 		"two names":               {func(c *Card) { c.Name = "bob,carol" }, ErrCard},
