@@ -1,11 +1,14 @@
 package replica
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/member/drive"
+	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/module"
 	reasons "github.com/frostfed/frostfed/test/testutil/refusal"
 )
@@ -152,5 +155,58 @@ func TestGuestStatementBehindAForgeryStaysWaiting(t *testing.T) {
 		if got := len(r.relay.waiting); got != want {
 			t.Errorf("after the result %v, %d statements wait, want %d", err, got, want)
 		}
+	}
+}
+
+func TestObservationsBeyondTheLimitWait(t *testing.T) {
+	rs, d := reactorSet{state: newTestState(t)}, desire{blobs: make(blobSet)}
+	var problems problemSet
+	for i := range uint64(MaxObservations + 2) {
+		next := update{connect: []toyBlock{{Received: i}}}
+		problems.add("chain", "observation", rs.addObservation(&d, "chain", codec.Write(next.form)))
+	}
+	if len(d.observations) != MaxObservations || len(problems.order) != 1 {
+		t.Fatalf("%d observations and the problems %v, want %d and one", len(d.observations), problems, MaxObservations)
+	}
+	reasons.Check(t, reasons.Table{{"too many observations", problems.first[problems.order[0]], "it must wait"}})
+	for size, want := range map[int]error{module.MaxBlobSize: nil, module.MaxBlobSize + 1: ErrTooLarge} {
+		if err := rs.addObservation(&d, "chain", make([]byte, size)); !errors.Is(err, want) {
+			t.Errorf("an observation of %d bytes: error %v, want %v", size, err, want)
+		}
+	}
+}
+
+// newSeated returns the first of four founders, ready to vote on the first entry.
+func newSeated(t *testing.T) *Replica {
+	r, _ := newCluster(t, 4, 1).newReplica(0, nil)
+	if err := r.takeSeat(0, new(Effects)); err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+func TestVotesAreMissingOnlyForAValidObservationOfTheModule(t *testing.T) {
+	r := newSeated(t)
+	for _, test := range []struct {
+		module string
+		tip    byte
+		want   int
+	}{{"chain", 0, 3}, {"chain", 1, 0}, {vaultName, 0, 0}} {
+		next := update{tip: module.Hash{test.tip}, connect: []toyBlock{{}}}
+		observation := r.history.blobs.content.add(encodePayload("chain", codec.Write(next.form)))
+		r.state.observations[0] = []module.Hash{observation}
+		if got := r.MissingVoters(test.module); len(got) != test.want {
+			t.Errorf("%+v: the votes of %q are missing", test, got)
+		}
+	}
+}
+
+// More than f faulty members can certify any bytes.
+func TestUndecodableDecisionStopsTheMember(t *testing.T) {
+	r := newSeated(t)
+	var out Effects
+	r.handleAgreement(agree.Effects{Out: []agree.Event{agree.Decided{Proof: []byte{1}}}}, &out)
+	if r.applyEntries(0, &out); !errors.Is(r.stopped, ErrDiverged) || r.history.length() != 0 {
+		t.Errorf("stopped by %v with %d entries, want %v and none", r.stopped, r.history.length(), ErrDiverged)
 	}
 }
