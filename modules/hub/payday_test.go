@@ -37,7 +37,10 @@ func TestRewardIsPaidInTwoSteps(t *testing.T) {
 		t.Fatalf("before the fan-out bob's check shows %+v, want his money credited", report)
 	}
 	w.wantBalance("tiny", hub.Balance{Credited: 1000})
+	cancel := wallet.CancelProposal(w.payments()[0].ID)
 	w.mine(1)
+	err := w.Members[0].Check(wallet.Name, module.Proposal, cancel)
+	refusal.Check(t, refusal.Table{{"cancelling a fan-out in a block", err, "too late: payment"}})
 	w.wantUnpaid("bob")
 	w.wantBalance("bob", hub.Balance{InFlight: w.check(0, "bob").InFlight})
 	if report := w.check(0, "bob"); report.InFlight < btc/4-1000 || report.Uncovered != 0 {
