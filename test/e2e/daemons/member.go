@@ -169,7 +169,7 @@ func (m *Member) StartRelay(args ...string) string {
 	return m.awaitEvent("its address", func(e Event) bool { return len(e.Seeds) > 0 }).Seeds[0]
 }
 
-// Kill ends the process as a power cut would.
+// Kill ends the process with SIGKILL.
 func (m *Member) Kill() {
 	m.Process.Kill(m.t)
 	m.Process = nil

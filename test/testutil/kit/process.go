@@ -47,7 +47,7 @@ func Start(t testing.TB, log string, cmd *exec.Cmd, start func(*exec.Cmd) error)
 	return p
 }
 
-// Kill ends the process as a power cut would (SIGKILL), if it still runs.
+// Kill ends the process with SIGKILL, if it still runs.
 func (p *Process) Kill(t testing.TB) {
 	t.Helper()
 	if err := p.Cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {

@@ -1,0 +1,184 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/base/repeat"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// Unlike SIGKILL, a power cut loses what was written but not synced. It hits all members at once, so that none can
+// learn from another what it has forgotten.
+func TestPowerCutsUnderLoadLoseNothingThatWasAcknowledged(t *testing.T) {
+	level.Need(t, level.Long)
+	inNamespaces(t, testPowerCuts)
+}
+
+func testPowerCuts(t *testing.T) {
+	const cuts = 8
+	f := newFederation(t)
+	var disks []disk
+	for _, name := range []string{"alice", "bob", "carol", "dave"} {
+		disks = append(disks, newDisk(t, filepath.Join(f.dir, name)))
+		f.add(name)
+	}
+	f.launch(2 * cuts)
+
+	var approved atomic.Int64
+	var committee int64
+	for i := range cuts {
+		stop := f.keepPaying(&approved)
+		if i == cuts/2 {
+			committee = f.beginRotation()
+		}
+		repeat.Pause(t.Context(), rand.N(300*time.Millisecond)) // so that the cut may hit any step
+		f.cutPower(disks)
+		stop()
+		t.Logf("cut %d came after %d payouts", i+1, approved.Load())
+
+		f.Start()
+		f.AwaitHealth()
+		f.Await("it has the payouts that were acknowledged", func(ctx context.Context, m *daemons.Member) error {
+			for n := range approved.Load() {
+				if _, err := m.API.GetPayout(ctx, &pb.GetPayoutRequest{Name: "payouts/" + nthPayout(n)}); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		f.Mine(1)
+	}
+
+	f.Await("the rotation has ended", func(ctx context.Context, m *daemons.Member) error {
+		status, err := m.API.GetStatus(ctx, new(pb.GetStatusRequest))
+		if err == nil && status.Committee.Number <= committee {
+			err = fmt.Errorf("it waits for %v", status.Waits)
+		}
+		return err
+	})
+	kit.Eventually(t, "the payout that the last cut has interrupted is approved", func(ctx context.Context) error {
+		return f.approveAtAll(ctx, nthPayout(approved.Load()))
+	})
+	var payoutIDs []string
+	for n := range approved.Load() + 1 {
+		payoutIDs = append(payoutIDs, nthPayout(n))
+		f.Await(nthPayout(n)+" is confirmed", func(ctx context.Context, m *daemons.Member) error {
+			payout, err := m.API.GetPayout(ctx, &pb.GetPayoutRequest{Name: "payouts/" + nthPayout(n)})
+			if err == nil && payout.State != pb.Payout_STATE_CONFIRMED && payout.State != pb.Payout_STATE_PAID {
+				f.Mine(1)
+				err = fmt.Errorf("it is %v", payout)
+			}
+			return err
+		})
+	}
+	f.WantPaidOnce(payoutIDs...)
+	f.wantAgreement()
+}
+
+func nthPayout(n int64) string { return fmt.Sprint("payout-", n) }
+
+func (f *federation) approveAtAll(ctx context.Context, payoutID string) error {
+	errs := make([]error, len(f.Members))
+	var callers sync.WaitGroup
+	for i, m := range f.Members {
+		callers.Go(func() { errs[i] = m.Approve(ctx, payoutID) })
+	}
+	callers.Wait()
+	return errors.Join(errs...)
+}
+
+// keepPaying approves one payout after another in the background, and counts them. It returns after two payouts.
+func (f *federation) keepPaying(approved *atomic.Int64) (stop func()) {
+	f.T.Helper()
+	ctx, cancel := context.WithCancel(f.T.Context())
+	goal := approved.Load() + 2
+	var payer sync.WaitGroup
+	payer.Go(func() {
+		for repeat.Pause(ctx, 10*time.Millisecond) {
+			if f.approveAtAll(ctx, nthPayout(approved.Load())) == nil {
+				approved.Add(1)
+			}
+		}
+	})
+	f.Await("payouts are being approved", func(ctx context.Context, m *daemons.Member) error {
+		if approved.Load() >= goal {
+			return nil
+		}
+		status, err := m.API.GetStatus(ctx, new(pb.GetStatusRequest))
+		return errors.Join(err, fmt.Errorf("it waits for %v", status.GetWaits()))
+	})
+	return func() {
+		cancel()
+		payer.Wait()
+	}
+}
+
+// beginRotation returns when three members have approved new shares. The result is the number of the old committee.
+func (f *federation) beginRotation() int64 {
+	f.T.Helper()
+	committee := must(f.Members[0].API.GetStatus(f.T.Context(), new(pb.GetStatusRequest))).Committee.Number
+	change := &pb.Proposal_RotateShares_{RotateShares: &pb.Proposal_RotateShares{Committee: committee}}
+	for i, m := range f.Members[:3] {
+		kit.Eventually(f.T, m.Name+" approves the rotation", func(ctx context.Context) error {
+			_, err := m.API.Approve(ctx, &pb.ApproveRequest{Proposal: &pb.Proposal{Change: change}, Wait: i == 2})
+			return err
+		})
+	}
+	return committee
+}
+
+// cutPower ends all members, and leaves on their disks only what had reached them.
+func (f *federation) cutPower(disks []disk) {
+	f.T.Helper()
+	for i, m := range f.Members {
+		// The signal comes first, because a machine without power cannot act on the errors of its disk.
+		if err := m.Process.Cmd.Process.Kill(); err != nil {
+			f.T.Fatalf("%s has ended before the cut: %v", m.Name, err)
+		}
+		disks[i].cut()
+	}
+	isLost := false // on any disk, because the kernel may happen to flush one of them in time
+	for i, m := range f.Members {
+		m.Kill()
+		isLost = disks[i].restore() || isLost
+	}
+	if !isLost {
+		f.T.Fatal("the cut has lost no unsynced write, so it tests no more than SIGKILL")
+	}
+}
+
+// wantAgreement checks that the members reach the same state and ledger, and that none has evidence against another,
+// as it would if a member had forgotten a vote and cast a different one.
+func (f *federation) wantAgreement() {
+	f.T.Helper()
+	view := func(ctx context.Context, m *daemons.Member) (string, error) {
+		status, err := m.API.GetStatus(ctx, new(pb.GetStatusRequest))
+		ledger, ledgerErr := m.Try("wallet", "history", "--csv")
+		return status.GetLog().GetStateHash() + "\n" + ledger, errors.Join(err, ledgerErr)
+	}
+	f.Await("it has the first member's state and ledger", func(ctx context.Context, m *daemons.Member) error {
+		want, wantErr := view(ctx, f.Members[0])
+		got, err := view(ctx, m)
+		if err = errors.Join(err, wantErr); err == nil && got != want {
+			err = fmt.Errorf("it has\n%s\nwant\n%s", got, want)
+		}
+		return err
+	})
+	for _, m := range f.Members {
+		list, err := m.API.ListEvidence(f.T.Context(), new(pb.ListEvidenceRequest))
+		if err != nil || len(list.Evidence) > 0 {
+			f.T.Errorf("%s holds the evidence %v (error: %v), want none among honest members", m.Name, list, err)
+		}
+	}
+}

@@ -1,0 +1,227 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/blockchain"
+	"github.com/btcsuite/btcd/btcutil/v2"
+	"github.com/btcsuite/btcd/chaincfg/v2"
+	"github.com/btcsuite/btcd/mining"
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// Regtest is exempt from rules that hold on the other networks: a founding needs a birthday, headers need real work,
+// and the newest block must be recent.
+func TestFederationPaysOnAPrivateSignet(t *testing.T) {
+	level.Need(t, level.Long)
+	t.Parallel()
+	node := newSignet(t)
+	for _, nonce := range signetNonces {
+		block := node.next(node.tip().Timestamp.Add(10 * time.Minute))
+		block.Header.Nonce = nonce
+		node.add(block)
+	}
+	node.mine(time.Now())
+	f := &federation{&daemons.Federation{T: t, Node: node.Bitcoin}, must(os.MkdirTemp(scratch, ""))}
+	for _, name := range []string{"alice", "bob", "carol", "dave"} {
+		m := f.process(name)
+		m.Init(f.Node, f.Node.Addr, "--network", "signet", "--listen", freeMultiaddr(t))
+		m.Configure("chain.poll_seconds", "1")
+		f.Members = append(f.Members, m)
+	}
+	f.FoundByFiles()
+	f.Start()
+	f.AwaitHealth()
+	alice, carol, dave := f.Members[0], f.Members[2], f.Members[3]
+
+	address := alice.Await(`tb1p\w+`, "wallet", "address")[0]
+	deposit := wire.NewMsgTx(2)
+	deposit.AddTxIn(wire.NewTxIn(&wire.OutPoint{Hash: node.blocks[1].Transactions[0].TxHash()}, nil, nil))
+	deposit.AddTxOut(wire.NewTxOut(signetReward, must(bitcoin.ParseAddress(bitcoin.Signet, address))))
+	node.mine(time.Now().Add(-2*time.Hour-time.Minute), deposit)
+	awaitHold(t, alice, pb.WalletStatus_HOLD_CHAIN_BEHIND, fmt.Sprintf("last block %d is 2h", node.height()))
+	for range 5 {
+		node.mine(time.Now())
+	}
+
+	// Dave's new node is empty, then on another chain with the same genesis block, and then has only the headers.
+	other := newSignet(t)
+	dave.Kill()
+	dave.Configure("chain.url", "'http://"+other.Addr+"'")
+	dave.Start()
+	awaitHold(t, dave, pb.WalletStatus_HOLD_CHAIN_BEHIND, "initial block download, at block 0")
+	other.mine(time.Now())
+	awaitHold(t, dave, pb.WalletStatus_HOLD_NONE, "; it is at block 1") // rule C6 allows a node that lags
+	for _, block := range node.blocks[1:] {
+		other.submit("submitheader", block.Header.Serialize)
+	}
+	awaitHold(t, dave, pb.WalletStatus_HOLD_CHAIN_BEHIND, fmt.Sprint("block 1 of ", node.height()))
+	for _, block := range node.blocks[1:] {
+		other.submit("submitblock", block.Serialize)
+	}
+
+	carol.Kill() // so that the payout needs Dave
+	f.AwaitHealth()
+	const payee = "tb1qw508d6qejxtdg4y5r3zarvary0c5xw7kxpjzsx"
+	order := &pb.Order{Payees: []*pb.Payee{{Address: payee, AmountSat: daemons.PayeeAmount}}}
+	approval := daemons.PayoutApproval("first", order)
+	approval.Wait = false
+	f.Await("it approves the payout", func(ctx context.Context, m *daemons.Member) error {
+		_, err := m.API.Approve(ctx, approval)
+		return err
+	})
+	payment, script := node.awaitTransaction(), must(bitcoin.ParseAddress(bitcoin.Signet, payee))
+	if !slices.ContainsFunc(payment.TxOut, func(out *wire.TxOut) bool {
+		return out.Value == daemons.PayeeAmount && bytes.Equal(out.PkScript, script)
+	}) {
+		t.Errorf("transaction %v does not pay %v", payment.TxHash(), order)
+	}
+	other.submit("submitblock", node.mine(time.Now(), payment).Serialize)
+	f.Await("the payout is confirmed", func(ctx context.Context, m *daemons.Member) error {
+		payout, err := m.API.GetPayout(ctx, &pb.GetPayoutRequest{Name: "payouts/first"})
+		if err == nil && payout.State != pb.Payout_STATE_CONFIRMED {
+			err = fmt.Errorf("it is %v", payout)
+		}
+		return err
+	})
+}
+
+// awaitHold waits until a member reports a hold on its spends, and a wait whose text contains reason.
+func awaitHold(t *testing.T, m *daemons.Member, hold pb.WalletStatus_Hold, reason string) {
+	t.Helper()
+	kit.Eventually(t, fmt.Sprintf("%s has %v and says %q", m.Name, hold, reason), func(ctx context.Context) error {
+		wallet, walletErr := m.API.GetWalletStatus(ctx, new(pb.GetWalletStatusRequest))
+		status, err := m.API.GetStatus(ctx, new(pb.GetStatusRequest))
+		isReason := func(wait *pb.Wait) bool { return strings.Contains(wait.EndingEvent, reason) }
+		if wallet.GetHold() == hold && slices.ContainsFunc(status.GetWaits(), isReason) {
+			return nil
+		}
+		return errors.Join(walletErr, err, fmt.Errorf("%v, with the waits %v", wallet.GetHold(), status.GetWaits()))
+	})
+}
+
+// signetReward is what each coinbase of a signet pays to OP_TRUE, in satoshi.
+const signetReward = 100_000_000
+
+// A signet is a bitcoind without peers, on the signet whose blocks need work but no signature.
+type signet struct {
+	*kit.Bitcoin
+	t      *testing.T
+	blocks []*wire.MsgBlock // the genesis block and those from add, by height
+}
+
+func newSignet(t *testing.T) *signet {
+	t.Helper()
+	node := kit.NewBitcoind(t, "-regtest=0", "-signet", "-signetchallenge=51", "-connect=0", "-dnsseed=0",
+		"-maxtipage=86400") // bitcoind's default
+	node.Start(t, "")
+	return &signet{node, t, []*wire.MsgBlock{chaincfg.SigNetParams.GenesisBlock}}
+}
+
+func (s *signet) height() int { return len(s.blocks) - 1 }
+
+func (s *signet) tip() *wire.BlockHeader { return &s.blocks[s.height()].Header }
+
+// next returns a block that lacks only its nonce.
+func (s *signet) next(timestamp time.Time, txs ...*wire.MsgTx) *wire.MsgBlock {
+	height := must(txscript.NewScriptBuilder().AddInt64(int64(s.height() + 1)).AddInt64(0).Script()) // BIP 34
+	coinbase := wire.NewMsgTx(2)
+	coinbase.AddTxIn(wire.NewTxIn(&wire.OutPoint{Index: wire.MaxPrevOutIndex}, height, nil))
+	coinbase.AddTxOut(wire.NewTxOut(signetReward, []byte{txscript.OP_TRUE}))
+	block := &wire.MsgBlock{Transactions: append([]*wire.MsgTx{coinbase}, txs...)}
+	all := btcutil.NewBlock(block).Transactions()
+	mining.AddWitnessCommitment(all[0], all)
+	block.Header = wire.BlockHeader{
+		Version: 4, PrevBlock: s.tip().BlockHash(), Timestamp: timestamp, Bits: s.tip().Bits,
+		MerkleRoot: blockchain.CalcMerkleRoot(btcutil.NewBlock(block).Transactions(), false),
+	}
+	return block
+}
+
+// mine adds a block, which takes five million hashes on average.
+func (s *signet) mine(timestamp time.Time, txs ...*wire.MsgTx) *wire.MsgBlock {
+	s.t.Helper()
+	const target = 0x377 // the highest 32 bits of signet's easiest target
+	block := s.next(timestamp, txs...)
+	var header bytes.Buffer
+	noError(s.t, block.Header.Serialize(&header))
+	h := sha256.New()
+	h.Write(header.Next(sha256.BlockSize))
+	midstate, rest := must(h.(encoding.BinaryMarshaler).MarshalBinary()), header.Bytes()
+	for inner := make([]byte, 0, sha256.Size); ; block.Header.Nonce++ {
+		binary.LittleEndian.PutUint32(rest[12:], block.Header.Nonce)
+		_ = h.(encoding.BinaryUnmarshaler).UnmarshalBinary(midstate) // it is h's own
+		h.Write(rest)
+		if hash := sha256.Sum256(h.Sum(inner)); binary.LittleEndian.Uint32(hash[28:]) < target {
+			s.add(block)
+			return block
+		}
+	}
+}
+
+func (s *signet) add(block *wire.MsgBlock) {
+	s.t.Helper()
+	s.submit("submitblock", block.Serialize)
+	s.blocks = append(s.blocks, block)
+}
+
+func (s *signet) submit(method string, serialize func(io.Writer) error) {
+	s.t.Helper()
+	var text strings.Builder
+	var answer string
+	noError(s.t, serialize(hex.NewEncoder(&text)))
+	noError(s.t, s.Call(s.t.Context(), &answer, method, text.String()))
+	if answer != "" && answer != "inconclusive" { // a block that is not on the best chain yet
+		s.t.Fatalf("%s: the node answers %q", method, answer)
+	}
+}
+
+// awaitTransaction returns the only transaction of the mempool.
+func (s *signet) awaitTransaction() *wire.MsgTx {
+	s.t.Helper()
+	var text string
+	kit.Eventually(s.t, "the mempool has one transaction", func(ctx context.Context) error {
+		var txids []string
+		if err := s.Call(ctx, &txids, "getrawmempool"); err != nil || len(txids) != 1 {
+			return errors.Join(err, fmt.Errorf("it has %q", txids))
+		}
+		return s.Call(ctx, &text, "getrawtransaction", txids[0])
+	})
+	tx := new(wire.MsgTx)
+	noError(s.t, tx.Deserialize(hex.NewDecoder(strings.NewReader(text))))
+	return tx
+}
+
+// signetNonces are the nonces that mine finds for empty blocks at intervals of ten minutes after the genesis block. A
+// founding needs that many blocks, and mining them takes minutes.
+var signetNonces = []uint32{
+	4070738, 1757916, 6850503, 3150347, 1978249, 4207920, 369564, 3315591, 1575673, 2026445, 11981435, 4473678, 8531286,
+	1252747, 3658976, 720056, 2111409, 5221195, 1715266, 6306108, 4954148, 4616738, 2740996, 528235, 407479, 12667334,
+	10551244, 812486, 3910423, 8514708, 2247199, 2948231, 1433795, 895052, 5558877, 2507740, 4472325, 4658143, 527758,
+	6577556, 1205039, 2768085, 7204521, 5055222, 103688, 1532634, 4141052, 3540846, 6825707, 4131972, 328517, 2739656,
+	478273, 4357376, 344518, 27144, 592951, 5555822, 1109525, 3949348, 4352062, 2664795, 15634609, 10696999, 4553305,
+	1495613, 10999747, 4326857, 1553442, 5387138, 2387165, 4866321, 9859232, 3272003, 9046799, 1174687, 2557371, 871476,
+	5859329, 2611623, 6411586, 2143321, 153516, 9263618, 1176312, 875369, 18045746, 13157002, 7973233, 11399101,
+	3139215, 5960727, 1549197, 5336145, 8549273, 3952317, 13466442, 9579501, 2507886, 2853172, 2059981, 7207372,
+	3286897, 6675820, 286712, 7477394,
+}
