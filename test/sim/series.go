@@ -31,7 +31,7 @@ func (w *World) newOrder() order {
 }
 
 // attackBindings votes for every rival, and tries to keep its author from withdrawing it. It also proposes the
-// bindings of others with a huge reference, which would close the series.
+// bindings of others with a huge reference, which the log refuses to open.
 var attackBindings = Tactic{Name: "attack bindings", command: func(a *agent, cmd *command) {
 	for _, p := range a.node.Core.Replica.Local(a.node.Now(), signer.Name).Proposals() {
 		cmd.Ops = append(cmd.Ops, proposalOp(replica.OpYes, p.ID), proposalOp(replica.OpBack, p.ID))
