@@ -1,0 +1,15 @@
+package server
+
+import (
+	"connectrpc.com/connect"
+
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/member"
+)
+
+// NewForLoop returns MemberService for a member from [member.StartLoop], which lacks what FundsService needs.
+func NewForLoop(m *member.Member) *Server {
+	options := connect.WithInterceptors(connect.UnaryInterceptorFunc(intercept))
+	_, handler := frostfedv1connect.NewMemberServiceHandler(&service{m}, options)
+	return &Server{handler: handler}
+}

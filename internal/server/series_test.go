@@ -1,0 +1,97 @@
+package server_test
+
+import (
+	"context"
+	"crypto/rand"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"connectrpc.com/connect"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/server"
+	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/test/testutil/membertest"
+)
+
+// startSeries returns a member with the key "ed", which signs once and keeps one binding. No public configuration has
+// so small a window, so the members run in memory.
+func startSeries(t *testing.T) (last *member.Member) {
+	t.Helper()
+	nodes, charter, err := membertest.New(nil)
+	must(t, "make the nodes", err)
+	date := func() int64 { return time.Now().UnixMilli() }
+	spec := &member.KeySpec{Suite: rfc9591.Ed25519, Options: keys.Options{Once: true}}
+	var wg sync.WaitGroup
+	for _, n := range nodes[:4] {
+		m, stop, err := member.StartLoop(member.LoopConfig{
+			Core: core.Config{
+				Charter: charter, Keys: n.Secrets, Rand: rand.Reader, Date: date, HasValidator: true,
+				Tuning: core.Tuning{KeepBindings: 1},
+			},
+			Store: n, Log: slog.New(slog.DiscardHandler),
+			SaveApprovals: func([]byte) error { return nil },
+			IsDiskFull:    func() bool { return false },
+			IsOverShare:   func(uint64) bool { return false },
+			Validator: func(context.Context, signer.Validate, string) signer.Verdict {
+				return signer.Verdict{Vote: signer.Approve}
+			},
+		}, n)
+		must(t, "start a member", err)
+		t.Cleanup(stop)
+		for _, peer := range nodes[:4] {
+			if peer != n {
+				n.Incoming <- p2p.PeerUp{ID: peer.Card.NodeID()}
+				n.Incoming <- p2p.PeerClock{ID: peer.Card.NodeID(), Date: date(), At: time.Now()}
+			}
+		}
+		wg.Go(func() {
+			if _, err := m.Key(patient(t), "ed", spec); err != nil {
+				t.Errorf("create the key: %v", err)
+			}
+		})
+		last = m
+	}
+	wg.Wait()
+	return last
+}
+
+// TestBadReferenceSaysWhetherItMayBeSigned checks rules G14 and G22.
+func TestBadReferenceSaysWhetherItMayBeSigned(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := server.NewForLoop(startSeries(t)).Client()
+		request := &pb.CreateSigningRequestRequest{SigningRequest: &pb.SigningRequest{
+			Key: "keys/ed", Payload: &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: hash}},
+		}}
+		for _, reference := range []string{"", "07", "x", strings.Repeat("7", signer.MaxReference+1)} {
+			request.SigningRequest.Reference = reference
+			refuse(t, c.CreateSigningRequest, request,
+				connect.CodeInvalidArgument, pb.ErrorInfo_REASON_MALFORMED_REFERENCE)
+		}
+		const signed, overtaken = pb.SigningRequest_STATE_SIGNED, pb.SigningRequest_STATE_OVERTAKEN
+		for _, step := range []struct {
+			reference, watermark string
+			state                pb.SigningRequest_State
+		}{{"7", "", signed}, {"10", "7", signed}, {"7", "7", overtaken}, {"6", "7", overtaken}} {
+			request.SigningRequest.Reference = step.reference
+			name := call(t, c.CreateSigningRequest, request).Name
+			r := call(t, c.WaitSigningRequest, &pb.WaitSigningRequestRequest{Name: name})
+			if r.State != step.state || strings.Contains(r.Failure, "may have been signed") != (r.State == overtaken) {
+				t.Errorf("request = {%v}, want %v, with a warning if it is overtaken", r, step.state)
+			}
+			if got := call(t, c.GetKey, &pb.GetKeyRequest{Name: r.Key}).LowWatermark; got != step.watermark {
+				t.Errorf("low watermark after %s = %q, want %q", step.reference, got, step.watermark)
+			}
+		}
+	})
+}
