@@ -139,6 +139,7 @@ func rejoin(a *cli.App, cfg frostfed.Config, invitation *membership.Invitation, 
 		fmt.Fprintf(w, "  - Start it: %s\n", a.Next("run"))
 		fmt.Fprintf(w, "  - The votes of earlier tokens still count, so reject what you do not want: %s\n",
 			a.Next("proposal list"))
+		fmt.Fprintf(w, "  - A backup holds no pause, so repeat yours if you had one: %s\n", a.Next("admin pause"))
 		fmt.Fprintf(w, "  - No earlier token works, so give programs new ones: %s\n", a.Next("admin token new --help"))
 	})
 }
