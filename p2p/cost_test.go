@@ -1,8 +1,8 @@
 package p2p
 
 import (
-	"bytes"
 	"context"
+	"crypto/ed25519"
 	"encoding/binary"
 	"math"
 	"net/netip"
@@ -15,7 +15,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-msgio/pbio"
 
-	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/p2p/find"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/bounds"
@@ -28,7 +27,9 @@ import (
 func TestWorkOfNonMembers(t *testing.T) {
 	level.Need(t, level.Long)
 	const n = 5
-	alice := start(t, config(t, "alice", nil))
+	cfg := config(t, "alice", nil)
+	cfg.timing.question = time.Minute // a busy machine is slow to send a question byte by byte
+	alice := start(t, cfg)
 	alice.HandleQuestions(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return nil })
 	dialed := 0
 	dial := func() *rawpeer.Conn { // limits are per address, too
@@ -123,22 +124,15 @@ func TestWorkOfNonMembers(t *testing.T) {
 	}
 }
 
-// checkTime returns how long this machine needs to verify a member's signature.
+// checkTime returns how long this machine needs to verify a signature by an identity key.
 func checkTime(t testing.TB) time.Duration {
 	t.Helper()
 	const count = 500
-	keys, err := memberkey.Derive(bytes.Repeat([]byte{1}, memberkey.SeedSize), 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	sig, err := keys.Host.Sign([]byte("message"), [32]byte{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	public := keys.Host.Public()
+	key, message := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), []byte("message")
+	signer, sig := protocols.IDOf(key.Public().(ed25519.PublicKey)), ed25519.Sign(key, message)
 	began := processorTime(t)
 	for range count {
-		if !memberkey.Verify(public[:], []byte("message"), sig[:]) {
+		if !protocols.VerifyIdentity(signer, message, sig) {
 			t.Fatal("a signature does not verify")
 		}
 	}

@@ -1,7 +1,7 @@
 // Package bounds defines the most memory and processor time that other nodes can make a member use. Tests in the
 // packages that enforce the limits generate the worst load, measure it, and fail if it exceeds these bounds.
 //
-// Processor time is counted in verifications of a member's signature, so that the bounds do not depend on the machine.
+// Processor time is counted in verifications of an Ed25519 signature, so that the bounds hold on any machine.
 // One verification takes 0.04 ms on a processor of 2024.
 package bounds
 
