@@ -28,7 +28,7 @@ func (m *Module) isNewOffence(proof message) bool {
 
 // applyProof convicts the culprit of a valid proof (M3).
 //
-// Verifying evidence can take seconds, and a faulty member could ask for it with every command. So a proof that would
+// Verifying evidence can take 0.5 s, and a faulty member could ask for it with every command. So a proof that would
 // change nothing is not verified, which is why the statement names the culprit and the offence in front of the
 // evidence. The module also verifies no proof from a node that has sent a false proof before, because an honest member
 // verifies what it sends.
