@@ -14,7 +14,7 @@ import (
 // A new command that reads the data folder, or none, fails here until globalflags.go lists it.
 func TestEveryCommandObeysOrRefusesTheAPIFlag(t *testing.T) {
 	complete := strings.NewReplacer("RIGHT", "read", "RATE", "1", "INDEX", "1", "DIFFICULTY", "1",
-		"open", "open --print", "watch", "watch --gap-limit 1")
+		"open", "open --print", "wallet watch", "wallet watch --gap-limit 1")
 	walk(rootCmd(&cli.App{Env: os.Getenv}), func(c *cobra.Command) {
 		if c.HasSubCommands() {
 			return
