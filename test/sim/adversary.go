@@ -97,6 +97,9 @@ type agent struct {
 	// digests maps each batch of signatures to the digest that the node sent in its READY message for that batch.
 	digests map[string][]byte
 
+	// forgeries counts the openings that forgeBinding has changed.
+	forgeries int
+
 	// sendAt is when the agent will send what it is holding back.
 	sendAt Time
 

@@ -4,14 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -75,7 +72,7 @@ func raceForReferences(w *World) {
 		ask(restored, 1, rival())
 	})
 	w.Settle()
-	w.Corrupt(faulty, forgeBindings, attackBindings, WithholdSignatures, SendSelectively)
+	w.Corrupt(faulty, attackBindings, WithholdSignatures, SendSelectively)
 	race(func() {})
 	race(faulty.SwitchOff)
 	var newcomer *Node
@@ -119,31 +116,4 @@ func raceForReferences(w *World) {
 	if open := newcomer.Core.Replica.Local(newcomer.Now(), signer.Name).Proposals(); len(open) > 0 {
 		w.failf("R13: %d proposals of losers are still open", len(open))
 	}
-}
-
-// forgeBindings forges the member's own bindings, because honest members vote only for those of a request's proposer.
-var forgeBindings = Tactic{Name: "forge bindings", command: func(_ *agent, cmd *command) {
-	cmd.Ops = protocols.Map(cmd.Ops, forgeBinding)
-}}
-
-// forgeBinding makes the reference huge if op opens the binding of an odd order. A window of such bindings would close
-// the series.
-func forgeBinding(op replica.Op) replica.Op {
-	var name, proposalKey, key, reference string
-	var options, hashes, rest []byte
-	form := func(c *codec.Codec) {
-		codec.Bytes(c, 1, &name)
-		codec.Bytes(c, 1, &proposalKey)
-		c.Next(10, &options)
-		c.Next(64, &hashes)
-		codec.Bytes(c, 1, &key)
-		codec.Bytes(c, 1, &reference)
-		c.Rest(&rest)
-	}
-	isBinding := op.Kind == replica.OpOpen && codec.Read([]byte(op.Body), form) && name == signer.Name
-	if number, isOdd := strings.CutSuffix(reference, "/b"); isBinding && isOdd {
-		reference = hugeOrder.reference() + number
-		op.Body = string(codec.Write(form))
-	}
-	return op
 }

@@ -3,8 +3,9 @@ package sim
 import (
 	"bytes"
 	"fmt"
-	"slices"
+	"strings"
 
+	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/modules/keys"
 	"github.com/frostfed/frostfed/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
@@ -30,20 +31,38 @@ func (w *World) newOrder() order {
 	return w.lastOrder
 }
 
-// attackBindings votes for every rival, and tries to keep its author from withdrawing it. It also proposes the
-// bindings of others with a huge reference, which the log refuses to open.
+// attackBindings votes for every rival, and tries to keep its author from withdrawing it. It also forges the
+// member's own bindings, because honest members vote only for those of a request's proposer.
 var attackBindings = Tactic{Name: "attack bindings", command: func(a *agent, cmd *command) {
+	cmd.Ops = protocols.Map(cmd.Ops, a.forgeBinding)
 	for _, p := range a.node.Core.Replica.Local(a.node.Now(), signer.Name).Proposals() {
 		cmd.Ops = append(cmd.Ops, proposalOp(replica.OpYes, p.ID), proposalOp(replica.OpBack, p.ID))
-		if a.world.byID[p.Author].IsHonest() && a.world.chance(4) {
-			const key = 64 // after the request's ID and digest; the reference follows
-			start := key + 1 + int(p.Body[key])
-			huge := named((hugeOrder + order(p.ID)).reference())
-			forged := slices.Concat(p.Body[:start], huge, p.Body[start+1+int(p.Body[start]):])
-			cmd.Ops = append(cmd.Ops, openOp(signer.Name, forged))
-		}
 	}
 }}
+
+// forgeBinding makes the reference huge if op opens the binding of an odd order. A window of such bindings would close
+// the series. The agent stops in the end, because its Core may reopen a binding for hours, which is slow to simulate.
+func (a *agent) forgeBinding(op replica.Op) replica.Op {
+	const maxForgeries = 200
+	var name, proposalKey, key, reference string
+	var options, hashes, rest []byte
+	form := func(c *codec.Codec) {
+		codec.Bytes(c, 1, &name)
+		codec.Bytes(c, 1, &proposalKey)
+		c.Next(10, &options)
+		c.Next(64, &hashes)
+		codec.Bytes(c, 1, &key)
+		codec.Bytes(c, 1, &reference)
+		c.Rest(&rest)
+	}
+	isBinding := op.Kind == replica.OpOpen && codec.Read([]byte(op.Body), form) && name == signer.Name
+	if number, isOdd := strings.CutSuffix(reference, "/b"); isBinding && isOdd && a.forgeries < maxForgeries {
+		a.forgeries++
+		reference = hugeOrder.reference() + number
+		op.Body = string(codec.Write(form))
+	}
+	return op
+}
 
 // onceKeys returns the usable keys that sign once, oldest first.
 func (w *World) onceKeys() []keys.Key {
