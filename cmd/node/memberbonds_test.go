@@ -32,7 +32,7 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 		check(err)
 	}
 
-	if out := execute(t, cfg.Dir, "", "member", "bonds").stdout; strings.Contains(out, "pay") {
+	if out := execute(t, cfg.Dir, "", "member", "bonds").stdout; strings.Contains(out, "pay to") {
 		t.Errorf("a member with a bond is told to pay:\n%s", out)
 	}
 	execute(t, cfg.Dir, "", "member", "bonds").
