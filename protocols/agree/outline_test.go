@@ -1,6 +1,7 @@
 package agree
 
 import (
+	"maps"
 	"slices"
 	"testing"
 
@@ -51,8 +52,9 @@ func TestNoVoteWithoutTheWholeEntry(t *testing.T) {
 }
 
 func TestOutlineOfAnotherEntryIsAFault(t *testing.T) {
-	for k, msg := range largeMessages() {
-		n := alone(t)
+	messages := largeMessages()
+	for _, k := range slices.Sorted(maps.Keys(messages)) { // so that a mutant always fails in the same way
+		n, msg := alone(t), messages[k]
 		msg.outline = n.M.outlineOf(new(state).largeEntry(7, 1).data)
 		n.receive(0, msg)
 		out := n.receive(2, partMessage(largeCommand(1)))
