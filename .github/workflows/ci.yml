@@ -20,7 +20,7 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: .ci/run
-  # The job above runs beside Bitcoin Knots. This one repeats the packages that start a node, beside the oldest
+  # The job above runs beside Bitcoin Knots. This one repeats most packages that start a node, beside the oldest
   # supported series of Bitcoin Core.
   bitcoin-core:
     runs-on: ubuntu-latest
