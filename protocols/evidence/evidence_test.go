@@ -89,6 +89,7 @@ func TestChangedEvidenceProvesNothing(t *testing.T) {
 
 // TestInventedScopeProvesNothing moves true proofs into well-formed scopes that the culprit never signed.
 func TestInventedScopeProvesNothing(t *testing.T) {
+	all := allEvidence()
 	for name, change := range map[string]func(*Ceremony){
 		"another federation": func(c *Ceremony) { c.Federation[0]++ },
 		"another number":     func(c *Ceremony) { c.Number++ },
@@ -104,7 +105,7 @@ func TestInventedScopeProvesNothing(t *testing.T) {
 		change(&invented)
 		inventedIDs := protocols.Map(invented.Participants, func(p Participant) module.MemberID { return p.ID })
 		inventedCommittee := module.NewCommittee(invented.Federation, uint32(invented.Number-2), inventedIDs)
-		for kind, e := range allEvidence() {
+		for kind, e := range all {
 			e.ceremony, e.committee = invented, inventedCommittee
 			isCommittee := e.source == sourceSign || e.source == sourceAgree
 			if e.source == sourceReshare || isCommittee && inventedCommittee.ID == committee.ID {

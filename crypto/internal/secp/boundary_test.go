@@ -3,6 +3,7 @@
 package secp
 
 import (
+	"bytes"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -10,7 +11,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -207,7 +207,10 @@ func TestCrossingsAreFound(t *testing.T) {
 
 // btcecSecrets matches the names by which btcec and hdkeychain take or make a secret key. Their multiplications run
 // in variable time.
-var btcecSecrets = regexp.MustCompile(`\b(btcec|secp256k1)\.(Priv|NewPriv|Generate)|hdkeychain\.NewMaster|ECPrivKey`)
+var btcecSecrets = []string{
+	"btcec.Priv", "btcec.NewPriv", "btcec.Generate", "secp256k1.Priv", "secp256k1.NewPriv", "secp256k1.Generate",
+	"hdkeychain.NewMaster", "ECPrivKey",
+}
 
 // TestNoSecretKeyIsGivenToBtcec reads the rest of the module, which uses btcec for public keys. Tests and their helper
 // packages may make throwaway keys with it.
@@ -226,8 +229,10 @@ func TestNoSecretKeyIsGivenToBtcec(t *testing.T) {
 		}
 		files++
 		source, err := fs.ReadFile(module, path)
-		if use := btcecSecrets.Find(source); use != nil {
-			t.Errorf("%s uses %s, want secret keys only in crypto/internal/secp", path, use)
+		for _, use := range btcecSecrets {
+			if bytes.Contains(source, []byte(use)) {
+				t.Errorf("%s uses %s, want secret keys only in crypto/internal/secp", path, use)
+			}
 		}
 		return err
 	})

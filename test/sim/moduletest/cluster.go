@@ -2,8 +2,6 @@ package moduletest
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"fmt"
 	"slices"
 	"testing"
 
@@ -140,7 +138,7 @@ func New[T any](t testing.TB, cfg Config, build Build[T]) *Cluster[T] {
 	}
 	specs := []membership.ModuleSpec{{Name: membership.Name, Version: 1}, {Name: keys.Name, Version: 1}}
 	cards := protocols.Map(c.Members, func(m *Member[T]) *membership.Card { return m.Card })
-	c.Charter = must(membership.NewCharter("moduletest", "regtest", cards, append(specs, cfg.Modules...)))
+	c.Charter = charter(cards, append(specs, cfg.Modules...))
 	c.Members = protocols.Map(c.Charter.Committee().Members, c.Member)
 	for i, m := range c.Members {
 		m.Index, m.Charter = i, c.Charter
@@ -157,13 +155,7 @@ func New[T any](t testing.TB, cfg Config, build Build[T]) *Cluster[T] {
 // addMember creates a node that is off.
 func (c *Cluster[T]) addMember() *Member[T] {
 	index := len(c.Members)
-	seed := sha256.Sum256(fmt.Append(nil, "member", index))
-	secrets := must(memberkey.Derive(seed[:], 0))
-	aux := func() [32]byte { return seed }
-	card := must(membership.NewCard(secrets, fmt.Sprintf("m%x", seed[:2]), 0, nil, aux))
-	if c.cfg.RefundAddress != nil {
-		card = must(card.WithRefundAddress(secrets, c.cfg.RefundAddress(card.Name), aux))
-	}
+	secrets, card := identity(index, c.cfg.RefundAddress)
 	m := &Member[T]{
 		Base:    Base{Index: index, ID: card.NodeID(), Card: card, Secrets: secrets, Charter: c.Charter},
 		cluster: c, disk: make(map[string]map[string][]byte),

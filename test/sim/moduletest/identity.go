@@ -1,0 +1,41 @@
+package moduletest
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"sync"
+
+	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// made holds the keys, cards and charters that the clusters of this process share. They never change, and signing and
+// verifying them again would take longer than a short test.
+var made sync.Map
+
+// once returns the result of the first call of create for these inputs and this type.
+func once[T any](create func() T, inputs ...any) T {
+	get, _ := made.LoadOrStore(fmt.Sprintf("%T %#v", create, inputs), sync.OnceValue(create))
+	return get.(func() T)()
+}
+
+// identity returns the keys and the card of the node with an index. refundAddress may be nil.
+func identity(index int, refundAddress func(name string) string) (*memberkey.Keys, *membership.Card) {
+	seed := sha256.Sum256(fmt.Append(nil, "member", index))
+	name, address := fmt.Sprintf("m%x", seed[:2]), ""
+	if refundAddress != nil {
+		address = refundAddress(name)
+	}
+	secrets := once(func() *memberkey.Keys { return must(memberkey.Derive(seed[:], 0)) }, index)
+	return secrets, once(func() *membership.Card {
+		aux := func() [32]byte { return seed }
+		return must(must(membership.NewCard(secrets, name, 0, nil, aux)).WithRefundAddress(secrets, address, aux))
+	}, index, address)
+}
+
+func charter(cards []*membership.Card, modules []membership.ModuleSpec) *membership.Charter {
+	return once(func() *membership.Charter {
+		return must(membership.NewCharter("moduletest", "regtest", cards, modules))
+	}, protocols.Map(cards, (*membership.Card).String), modules)
+}
