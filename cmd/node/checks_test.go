@@ -22,6 +22,7 @@ func initAt(t *testing.T, name, address string) terminal {
 }
 
 func TestFoundRefusesCardsWithOneAddress(t *testing.T) {
+	t.Parallel()
 	for address, withDHT := range map[string]int{
 		"/ip4/127.0.0.1/tcp/9470":    cli.ExitError,
 		"/dns4/example.org/tcp/9470": cli.ExitError,
@@ -40,6 +41,7 @@ func TestFoundRefusesCardsWithOneAddress(t *testing.T) {
 }
 
 func TestDoctorReadsEachCertificate(t *testing.T) {
+	t.Parallel()
 	const missing = "/missing.pem"
 	alice := initAt(t, "alice", "/ip4/127.0.0.1/tcp/9470")
 	for _, change := range []func(*config.File){

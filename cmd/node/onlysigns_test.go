@@ -12,6 +12,7 @@ import (
 )
 
 func TestEveryCommandForMoneySaysThatTheFederationOnlySigns(t *testing.T) {
+	t.Parallel()
 	const address = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
 	arguments := map[string]string{
 		"payout add": "- --id a", "payout show": "a", "payout cancel": "a", "payout bump": "a --fee-rate 30",

@@ -30,6 +30,7 @@ func (term terminal) list(first, second int) string {
 }
 
 func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 4, frostfedtest.WithBitcoin())
 	all := terminalsOf(t, c)
 	alice, bob, carol, dave := all[0], all[1], all[2], all[3]
@@ -133,6 +134,7 @@ func (m fullMempool) Submit(ctx context.Context, tx *wire.MsgTx) error {
 }
 
 func TestARefusedTransactionFailsTheWaitAndABumpEndsWithTheNewTxid(t *testing.T) {
+	t.Parallel()
 	refused := new(sync.Map)
 	c := newCluster(t, 2, frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {
 		cfg.Chain, cfg.ChainPoll = fullMempool{cfg.Chain, refused}, 50*time.Millisecond

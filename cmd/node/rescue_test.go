@@ -143,6 +143,7 @@ func newLostFederation(t *testing.T) (lostFederation, *wire.TxOut) {
 }
 
 func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
+	t.Parallel()
 	w, prevout := newLostFederation(t)
 	w.run("", "descriptors").want(t, cli.ExitOK, `tpub\w+/5/\*`, `^treasury/1 +2 of `, "misses the funds")
 
@@ -249,6 +250,7 @@ func TestOperatorsExportPrivateDescriptorsAsTheLastResort(t *testing.T) {
 }
 
 func TestForgedRecoveryFileIsNoticedAndCannotLockABackup(t *testing.T) {
+	t.Parallel()
 	w, _ := newLostFederation(t)
 	w.run("", "descriptors --own @recovery.json").want(t, cli.ExitOK, `^checksum +\w{32}`)
 	w.run("", "plan @plans --scan @scan.json --signers alice,bob --fee-rate 10 --to "+rescueAddress).want(t, cli.ExitOK)

@@ -26,6 +26,7 @@ import (
 )
 
 func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 2, frostfedtest.WithValidator(func(_ context.Context, r frostfed.Request) error {
 		switch string(r.Context) {
 		case "bad":

@@ -86,6 +86,7 @@ func TestStatusWithoutAQuorum(t *testing.T) {
 }
 
 func TestEventsAreFollowedUntilAnInterrupt(t *testing.T) {
+	t.Parallel()
 	alice := terminalsOf(t, newCluster(t, 2))[0]
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()

@@ -27,6 +27,7 @@ import (
 
 // TestService runs all tests that need a federation on one cluster. Each leaves four members running, except the last.
 func TestService(t *testing.T) {
+	t.Parallel()
 	f := newFederation(t)
 	for _, test := range []struct {
 		name string
