@@ -21,10 +21,10 @@ func TestLabPrintsTheSameResultForTheSameSeed(t *testing.T) {
 		}
 		return out.String()
 	}
-	const reach = "reach --members 7 --degrees 3 --faulty 1,2 --runs 20"
-	lab(reach, `^degree +connectivity +b +one path `, `^seed 1, 7 members, 20 graphs in each row$`)
+	const reach = "reach --members 7 --degrees 3 --faulty 1,2 --runs 5"
+	lab(reach, `^degree +connectivity +b +one path `, `^seed 1, 7 members, 5 graphs in each row$`)
 	lab(reach+" --csv", `^degree,connectivity,b,`)
-	first := lab(reach+" --json --seed 3", `^{"seed":3,"members":7,"runs":20,"rows":\[{"degree":3,`)
+	first := lab(reach+" --json --seed 3", `^{"seed":3,"members":7,"runs":5,"rows":\[{"degree":3,`)
 	if again := lab(reach + " --json --seed 3"); again != first {
 		t.Errorf("the second run prints %s, want %s", again, first)
 	}

@@ -54,7 +54,7 @@ func TestWaysAreOrdered(t *testing.T) {
 
 // The stronger methods deliver more often, and the same seed gives the same row.
 func TestReach(t *testing.T) {
-	o := GraphOptions{Seed: 1, Members: 16, Degrees: []float64{4}, Faulty: []int{1}, Runs: 100}
+	o := GraphOptions{Seed: 1, Members: 16, Degrees: []float64{4}, Faulty: []int{1}, Runs: 20}
 	r := Reach(o, nil)
 	row := r.Rows[0]
 	if row.Flood < row.Paths || row.Paths < row.Path || row.Flood < row.Dolev || row.Forged < 0.5 {

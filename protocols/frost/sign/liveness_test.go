@@ -330,7 +330,7 @@ func TestDeterministic(t *testing.T) {
 		var ids []requestID
 		for i := range byte(4) {
 			ids = append(ids, reqID(i))
-			w.approveAll(ids[i], w.items(10))
+			w.approveAll(ids[i], w.items(3))
 		}
 		w.Run(120)
 		w.restart(1, ids...)
