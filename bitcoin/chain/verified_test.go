@@ -15,6 +15,8 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 	"pgregory.net/rapid"
+
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // A headerNode is a fake node that has only headers. It serves them without validation.
@@ -285,6 +287,7 @@ func TestHeadersAreReadOnceAndOnlyWhenNeeded(t *testing.T) {
 
 // The node reorganises between any two answers, and some of its branches contain an invalid block.
 func TestNoInvalidBlockIsNamedDuringReorganisations(t *testing.T) {
+	level.FewCases(t)
 	rapid.Check(t, func(t *rapid.T) {
 		bits := chaincfg.RegressionNetParams.PowLimitBits
 		n := regtestNode(8)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 	_ "github.com/frostfed/frostfed/test/testutil/fixed"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // drawIDs draws a set of at least t signers in any order.
@@ -44,6 +45,7 @@ func mustSession(t interface {
 // is checked under the final key, each share by itself, and once with signers
 // in another order, which must not change a bit.
 func TestAnyThresholdSigns(t *testing.T) {
+	level.FewCases(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		n := rapid.IntRange(1, 7).Draw(rt, "n")
 		threshold := rapid.IntRange(1, n).Draw(rt, "t")
@@ -158,6 +160,7 @@ func TestCancelledNoncesExposeTheCulprit(t *testing.T) {
 
 // TestCulpritsExactly damages any subset of the partial signatures.
 func TestCulpritsExactly(t *testing.T) {
+	level.FewCases(t)
 	d := deal(t, 3, 5, 5)
 	ids := []int{4, 1, 3, 0}
 	set, err := d.group.SignerSet(ids)

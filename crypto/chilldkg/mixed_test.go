@@ -12,6 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/bip445"
 	_ "github.com/frostfed/frostfed/test/testutil/fixed"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // generate runs one attempt of one ceremony among the participants of f.
@@ -45,6 +46,7 @@ func groupOf(t *rapid.T, o *Output) *bip445.Group {
 // ceremonies or epochs. A signer that knows the public shares refuses to sign. If the signers do not know them,
 // aggregation fails, and exactly the signers with foreign shares are identified.
 func TestMixedSharesNeverSign(t *testing.T) {
+	level.FewCases(t)
 	const n = 5
 	for threshold := 2; threshold <= 3; threshold++ {
 		f, epoch := newFixture(t, threshold, n, 1), newFixture(t, threshold, n, 2)

@@ -38,6 +38,7 @@ func interpolate(ids []int, share func(id int) secp.Scalar) secp.Scalar {
 // the same key, any t shares make its secret, every public share belongs to its
 // secret share, and recovery gives the same output again.
 func TestSessionWithAndWithoutCoordinator(t *testing.T) {
+	level.FewCases(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		n := rapid.IntRange(1, level.Pick(3, 6, 6)).Draw(rt, "n")
 		threshold := rapid.IntRange(1, n).Draw(rt, "t")

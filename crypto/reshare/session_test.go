@@ -11,6 +11,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 func (h *handover) changedParams(change func(*Params)) Params {
@@ -128,7 +129,7 @@ func TestChangedDealingIsRefused(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		h := newHandover(suite)
 		dealing := h.deal(0)
-		for i := range dealing {
+		for i := 0; i < len(dealing); i += level.Pick(5, 1, 1) {
 			if _, err := h.CheckDealing(0, flipped(dealing, i)); err == nil {
 				t.Fatalf("CheckDealing accepted a change of byte %d, want an error", i)
 			}

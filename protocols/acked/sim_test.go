@@ -213,7 +213,7 @@ func run(t *testing.T, seed uint64) []byte {
 }
 
 func TestSimulation(t *testing.T) {
-	seeds := level.Pick[uint64](15, 50, 200)
+	seeds := level.Pick[uint64](5, 50, 200)
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			first := run(t, seed)

@@ -16,7 +16,7 @@ import (
 //	FROSTFED_TEST=long go test ./protocols/agree -run 'TestHistories/^SEED$'
 func TestHistories(t *testing.T) {
 	var total tally
-	for seed := uint64(1); seed <= level.Pick[uint64](30, 100, 1000); seed++ {
+	for seed := uint64(1); seed <= level.Pick[uint64](10, 100, 1000); seed++ {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) { newHistory(t, seed).runHistory(&total) })
 	}
 	t.Logf("%+v", total)

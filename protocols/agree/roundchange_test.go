@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // oneWay is the delay of every message in the tests that measure time, in milliseconds.
@@ -97,7 +98,7 @@ func TestSilentLeadersAreReplaced(t *testing.T) {
 // member takes any subset of them for down. No combination costs more than waiting for both leaders would.
 func TestMembersMayDisagreeAboutWhoIsDown(t *testing.T) {
 	const most = baseTimeout + 2*baseTimeout + 3*baseTimeout/4 + 8*oneWay
-	for opinions := 0; opinions < 1<<10; opinions += 3 {
+	for opinions := 0; opinions < 1<<10; opinions += level.Pick(11, 3, 3) {
 		w := newTimedWorld(t, 7)
 		w.nodes[0].stop()
 		w.nodes[1].stop()

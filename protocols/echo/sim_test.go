@@ -318,7 +318,7 @@ func (l *adversary) act() {
 }
 
 func TestSimulation(t *testing.T) {
-	seeds := level.Pick[uint64](16, 60, 600)
+	seeds := level.Pick[uint64](4, 60, 600)
 	for _, row := range []struct {
 		n, honest int
 		guests    []protocols.NodeID

@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 var kinds = []string{
@@ -72,7 +73,7 @@ func TestEveryOffenceConvictsFromTheFileAlone(t *testing.T) {
 func TestChangedEvidenceProvesNothing(t *testing.T) {
 	eachKind(t, func(t *testing.T, _ string, e *Evidence) {
 		original := e.Bytes()
-		for i := range original {
+		for i := 0; i < len(original); i += level.Pick(5, 1, 1) {
 			changed := bytes.Clone(original)
 			changed[i] ^= 1 << (i % 8)
 			if verdict, err := verifyBytes(changed); err == nil {

@@ -157,10 +157,7 @@ func TestLargestRosterStillForwards(t *testing.T) {
 // TestNodesReconnectAfterRandomTrouble changes rosters and links and restarts nodes, some from old disks, while frames
 // are being lost. Afterwards all nodes must reach each other along a line.
 func TestNodesReconnectAfterRandomTrouble(t *testing.T) {
-	seeds := uint64(4)
-	if level.AtLeast(level.Long) {
-		seeds = 100
-	}
+	seeds := level.Pick[uint64](1, 4, 100)
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	_ "github.com/frostfed/frostfed/test/testutil/fixed"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // The reference for everything both libraries can do.
@@ -117,6 +118,7 @@ func comparePublic(t interface{ Fatal(...any) }, a, b Scalar, p Point) {
 }
 
 func TestArithmeticAgainstBtcec(t *testing.T) {
+	level.FewCases(t)
 	edge := []Scalar{
 		{}, ScalarFromUint(1), ScalarFromUint(2), ScalarFromUint(1).Neg(), ScalarFromUint(2).Neg(),
 		ReduceScalar([32]byte{0x80}),

@@ -7,9 +7,12 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 func TestDLEQProofs(t *testing.T) {
+	level.FewCases(t)
 	rapid.Check(t, func(t *rapid.T) {
 		a, B := drawScalar(t, "a"), drawPoint(t, "B")
 		var m *[32]byte

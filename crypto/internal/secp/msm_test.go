@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestMultiMulMatchesSum includes points at infinity, zero and extreme scalars, and terms that come again, cancel, or
@@ -86,6 +88,7 @@ func hardScalars() (ks []Scalar) {
 
 // TestVerifyBatchMatchesSingle damages at most one signature of a batch.
 func TestVerifyBatchMatchesSingle(t *testing.T) {
+	level.FewCases(t)
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(0, 20).Draw(t, "n")
 		items := make([]BatchItem, n)

@@ -188,10 +188,7 @@ func TestLargeWritesSurviveKills(t *testing.T) {
 
 // The checks must accept every tree that bbolt builds, also while it splits and merges pages.
 func TestIntactDatabaseIsNeverRefused(t *testing.T) {
-	rounds := 40
-	if level.AtLeast(level.Long) {
-		rounds = 400
-	}
+	rounds := level.Pick(21, 40, 400)
 	intN := rand.New(rand.NewPCG(1, 2)).IntN
 	dir, scratch, want := t.TempDir(), t.TempDir(), make(map[string]string)
 	s := mustOpen(t, dir)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 func TestEveryParticipantRecoversItsShareFromTheRecord(t *testing.T) {
@@ -106,7 +107,7 @@ func TestChangedRecordIsRefused(t *testing.T) {
 		params := testParams(suite, 2)
 		record := newCeremony(t, params, 1).run().wantRecord()
 		changed := [][]byte{nil, record[1:], append(bytes.Clone(record), 0)}
-		for i := range record {
+		for i := 0; i < len(record); i += level.Pick(5, 1, 1) {
 			changed = append(changed, flip(i)(record))
 		}
 		for i, bad := range changed {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/alloc"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/wireform"
 )
 
@@ -90,7 +91,7 @@ func FuzzStep(f *testing.F) {
 // TestHostileStream runs the checks of FuzzStep on generated inputs, so that they also run without the fuzzer.
 func TestHostileStream(t *testing.T) {
 	rng := rand.NewChaCha8([32]byte{1})
-	for range 20 {
+	for range level.Pick(5, 20, 20) {
 		input := make([]byte, 40)
 		rng.Read(input)
 		input[0] |= 1

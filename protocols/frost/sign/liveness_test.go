@@ -168,7 +168,7 @@ func TestCoordinatorDiesWhenDone(t *testing.T) {
 
 // All members coordinate at once. watch checks that no pair of nonces is used twice.
 func TestAllCoordinateAtOnce(t *testing.T) {
-	for seed := range uint64(4) {
+	for seed := range level.Pick[uint64](1, 4, 4) {
 		w := newWorld(t, seed, 4, 5, func(m *Machine) { m.delta = 1 })
 		for i := range byte(5) {
 			w.approveAll(reqID(i), w.items(1))
@@ -212,7 +212,7 @@ func TestTooFew(t *testing.T) {
 
 // Signers and coordinators crash repeatedly during signing and lose their nonces. No member is blamed.
 func TestRestarts(t *testing.T) {
-	for seed := range uint64(16) {
+	for seed := range level.Pick[uint64](4, 16, 16) {
 		keys := dealBitcoin(seed, 3, 4, all(4))
 		if seed%4 == 0 {
 			keys = dealSuite(t, rfc9591.Ristretto255, 3, 4)
@@ -232,7 +232,7 @@ func TestRestarts(t *testing.T) {
 // Signing completes with all of these at once: a Byzantine member, a member that restarts at random times, a member
 // that is disconnected, several requests, and slow jobs.
 func TestChaos(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range level.Pick[uint64](3, 12, 12) {
 		w := newWorld(t, 100+seed, 3, 5, func(m *Machine) { m.inline = 0 })
 		w.nodes[4].tamper = w.byzantine(4, func(to int, m *message) bool {
 			return flip(to, m) && w.rng.Uint64()%2 == 0

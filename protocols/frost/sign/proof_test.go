@@ -10,6 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // oneProof makes a member send an invalid partial signature, and returns the resulting fault.
@@ -179,7 +180,7 @@ func lyingCoordinator(t *testing.T, keys []Key, seed uint64) {
 // A Byzantine coordinator cannot get an honest signer convicted.
 func TestByzantineCoordinatorConvictsNobody(t *testing.T) {
 	keys := duelKeys(t)
-	for seed := range uint64(8) {
+	for seed := range level.Pick[uint64](2, 8, 8) {
 		lyingCoordinator(t, keys["bip445"], seed)
 		lyingCoordinator(t, keys["rfc9591"], seed)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/testutil/alloc"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/wireform"
 )
 
@@ -152,7 +153,7 @@ func (p *party) wantEnd(reason error, founders ...int) {
 }
 
 func TestFoundersAdoptTheSameCharterDespiteLostAnswers(t *testing.T) {
-	for _, n := range []int{2, 5, MaxFounders} {
+	for _, n := range []int{2, 5, level.Pick(7, MaxFounders, MaxFounders)} {
 		p := newParty(t, n, 1)
 		p.runUntil(Adopted)
 		p.commonCheck()

@@ -9,6 +9,7 @@ package level
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
 	"os"
 	"slices"
@@ -56,3 +57,15 @@ func Need(t testing.TB, l Level) {
 
 // Pick returns the value for the level at which the tests run.
 func Pick[T any](byDefault, ci, long T) T { return []T{byDefault, ci, long}[selected().rank()] }
+
+// FewCases lets a slow property of pgregory.net/rapid try 20 instead of 100 random cases at the default level. Another
+// number in -rapid.checks takes precedence. The test must not be parallel, because rapid has one setting per process.
+func FewCases(t testing.TB) {
+	checks := flag.Lookup("rapid.checks")
+	if AtLeast(CI) || checks.Value.String() != checks.DefValue {
+		return
+	}
+	// Both values are valid numbers.
+	_ = checks.Value.Set("20")
+	t.Cleanup(func() { _ = checks.Value.Set(checks.DefValue) })
+}
