@@ -153,32 +153,35 @@ func TestFundsThatDoNotFitTheFederationAreRefusedAndChangeNothing(t *testing.T) 
 		"set Config.Funds":    {options: []frostfedtest.Option{frostfedtest.WithBitcoin()}},
 		"remove Config.Funds": {wrong: funds.New(funds.Config{Chain: newChain(t, 0)})},
 	} {
-		c := frostfedtest.NewCluster(t, 2, test.options...)
-		invitation, err := c.Member("member1").Invite(patient(t))
-		must(t, "Invite", err)
-		c.Stop("member1")
-		old := c.Config("member1")
-		charter, err := os.ReadFile(filepath.Join(old.Dir, "charter.toml"))
-		must(t, "read the charter", err)
-		host, _ := newMember(t, "host", "")
-		fresh, _ := newMember(t, "fresh", "")
-		host.Funds, old.Funds, fresh.Funds = old.Funds, test.wrong, test.wrong
-		oldFiles, freshFiles := filesIn(t, old.Dir), filesIn(t, fresh.Dir)
+		t.Run(advice, func(t *testing.T) {
+			t.Parallel()
+			c := frostfedtest.NewCluster(t, 2, test.options...)
+			invitation, err := c.Member("member1").Invite(patient(t))
+			must(t, "Invite", err)
+			c.Stop("member1")
+			old := c.Config("member1")
+			charter, err := os.ReadFile(filepath.Join(old.Dir, "charter.toml"))
+			must(t, "read the charter", err)
+			host, _ := newMember(t, "host", "")
+			fresh, _ := newMember(t, "fresh", "")
+			host.Funds, old.Funds, fresh.Funds = old.Funds, test.wrong, test.wrong
+			oldFiles, freshFiles := filesIn(t, old.Dir), filesIn(t, fresh.Dir)
 
-		errs := make(map[string]error)
-		_, errs["Open"] = frostfed.Open(t.Context(), old)
-		_, errs["Exit"] = funds.Exit(t.Context(), old, funds.ExitOrder{To: addressOf("owner")})
-		_, errs["Found by code"] = foundByCode(t, host, fresh)
-		errs["Found by charter"] = frostfed.Found(t.Context(), fresh, frostfed.ByCharter{Text: charter})
-		errs["Join"] = frostfed.Join(fresh, invitation)
-		for call, err := range errs {
-			if !errors.Is(err, frostfed.ErrFunds) || !strings.Contains(err.Error(), advice) {
-				t.Errorf("%s = %v, want ErrFunds with the advice %q", call, err, advice)
+			errs := make(map[string]error)
+			_, errs["Open"] = frostfed.Open(t.Context(), old)
+			_, errs["Exit"] = funds.Exit(t.Context(), old, funds.ExitOrder{To: addressOf("owner")})
+			_, errs["Found by code"] = foundByCode(t, host, fresh)
+			errs["Found by charter"] = frostfed.Found(t.Context(), fresh, frostfed.ByCharter{Text: charter})
+			errs["Join"] = frostfed.Join(fresh, invitation)
+			for call, err := range errs {
+				if !errors.Is(err, frostfed.ErrFunds) || !strings.Contains(err.Error(), advice) {
+					t.Errorf("%s = %v, want ErrFunds with the advice %q", call, err, advice)
+				}
 			}
-		}
-		if !maps.Equal(filesIn(t, old.Dir), oldFiles) || !maps.Equal(filesIn(t, fresh.Dir), freshFiles) {
-			t.Errorf("the calls that advise %q have changed a data folder", advice)
-		}
+			if !maps.Equal(filesIn(t, old.Dir), oldFiles) || !maps.Equal(filesIn(t, fresh.Dir), freshFiles) {
+				t.Errorf("the calls that advise %q have changed a data folder", advice)
+			}
+		})
 	}
 }
 

@@ -103,6 +103,7 @@ func signedByTrio(t *testing.T, jobs ...*Job) (txs []*wire.MsgTx) {
 }
 
 func TestRefundsPayAbsentOwnersAndSweepTheStateOutput(t *testing.T) {
+	t.Parallel()
 	b := newBonded()
 	scan := scanOf(b.state, b.alice, b.renewed(), b.deposit("newcomer", bondValue))
 	refunds := must(b.Refunds(scan, order(trio)))
@@ -121,6 +122,7 @@ func TestRefundsPayAbsentOwnersAndSweepTheStateOutput(t *testing.T) {
 }
 
 func TestSignersRefuseToPayABondToAnybodyElse(t *testing.T) {
+	t.Parallel()
 	b := newBonded()
 	thief := walletOf("alice")
 	treasury := sweep(trio, utxoAt(currentKey, bitcoin.Receive, 0, 50_000)).Jobs[0].Plan.Inputs[0]
@@ -150,6 +152,7 @@ func TestForgedRecoveryFileCannotRedirectARefund(t *testing.T) {
 }
 
 func TestPlanWithAFalseOwnerCannotSpendTheBond(t *testing.T) {
+	t.Parallel()
 	b := newBonded()
 	for name, falsify := range map[string]func(*Input){
 		"the planner as the owner": func(in *Input) { in.Owner = ownerOf("alice").BondKey },
@@ -165,6 +168,7 @@ func TestPlanWithAFalseOwnerCannotSpendTheBond(t *testing.T) {
 }
 
 func TestRefundsSayWhyTheyLeaveOutAUTXO(t *testing.T) {
+	t.Parallel()
 	b := newBonded()
 	coinbase := b.deposit("alice", bondValue)
 	coinbase.Coinbase = true

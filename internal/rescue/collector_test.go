@@ -44,6 +44,7 @@ func TestTheExportedKeysAreThoseOfTheAddresses(t *testing.T) {
 
 // This tests rule X7.
 func TestTheCollectorNamesBadSharesAndOutlastsThem(t *testing.T) {
+	t.Parallel()
 	before, _ := federations()
 	folder, c := Folder(t.TempDir()), must(federation().NewCollector(secondCommittee))
 	if len(c.LeftOut) != 1 || !strings.Contains(c.LeftOut[0].Error(), "treasury/1 (retired) needs 3 of") {

@@ -22,6 +22,7 @@ const (
 
 // This tests rule X5. Each signer has its own folder, and files arrive in halves.
 func TestSignersWaitForFilesThatArriveInParts(t *testing.T) {
+	t.Parallel()
 	central, job := smallRescue(t)
 	var folders []Folder
 	var signers []*process
@@ -119,6 +120,7 @@ func TestASignerRestoresItsLostNonceFileButNoticesASecondProcess(t *testing.T) {
 
 // This tests rules X5 and X6.
 func TestABadFileIsRefusedWithItsReasonAndItsAuthor(t *testing.T) {
+	t.Parallel()
 	_, other := smallRescue(t)
 	reseal := func(k kind, id [32]byte, author string, body []byte) []byte {
 		return must(k.seal(id, hostOf(author), body))

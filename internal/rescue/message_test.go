@@ -59,6 +59,7 @@ var mixedFederation = sync.OnceValue(func() *Federation {
 
 // This tests rules X6 and X8.
 func TestThreeOfFiveSignAMessageInEverySuite(t *testing.T) {
+	t.Parallel()
 	f, message, names := mixedFederation(), seedOf("our next key is"), []string{"alice", "carol", "erin"}
 	var operators []*Operator
 	for _, name := range names {

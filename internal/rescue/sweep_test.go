@@ -137,6 +137,7 @@ func TestASweepSaysWhatItLeavesOutAndWhy(t *testing.T) {
 }
 
 func TestManyUTXOsMakeSeveralPlansWithTheLargestFirst(t *testing.T) {
+	t.Parallel()
 	utxos := slices.Repeat([]UTXO{utxoAt(currentKey, bitcoin.Receive, 0, 0)}, MaxInputs+2)
 	for i := range utxos {
 		utxos[i].OutPoint.Index, utxos[i].Amount = uint32(i), 10_000+bitcoin.Sat(i)

@@ -126,6 +126,7 @@ func (x *sample) report(t *testing.T) {
 }
 
 func TestZeroedSectorIsRefusedOrHarmless(t *testing.T) {
+	t.Parallel()
 	x := newSample(t)
 	for _, size := range []int{sectorSize, pageSize} {
 		for at := 0; at < len(x.image); at += size {
@@ -175,6 +176,7 @@ func (x *sample) structure(t *testing.T) []bool {
 // By default this flips one bit in every sector and in every third byte of the structure. At level long it flips one
 // bit in every 31st byte, and every bit of the structure.
 func TestFlippedBitIsRefusedOrHarmless(t *testing.T) {
+	t.Parallel()
 	x := newSample(t)
 	for at, structure := range x.structure(t) {
 		sampled := at%(sectorSize-1) == 0 || structure && at%3 == 0 || level.AtLeast(level.Long) && at%31 == 0

@@ -174,6 +174,7 @@ func TestRefusedWriteChangesNothing(t *testing.T) {
 }
 
 func TestLargeWritesSurviveKills(t *testing.T) {
+	t.Parallel()
 	dir, want := t.TempDir(), make(map[string]string)
 	for _, keys := range [][]string{{"a", "b"}, {"c"}} {
 		s := mustOpen(t, dir)
@@ -188,6 +189,7 @@ func TestLargeWritesSurviveKills(t *testing.T) {
 
 // The checks must accept every tree that bbolt builds, also while it splits and merges pages.
 func TestIntactDatabaseIsNeverRefused(t *testing.T) {
+	t.Parallel()
 	rounds := level.Pick(21, 40, 400)
 	intN := rand.New(rand.NewPCG(1, 2)).IntN
 	dir, scratch, want := t.TempDir(), t.TempDir(), make(map[string]string)

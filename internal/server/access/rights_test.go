@@ -126,6 +126,7 @@ func everyJob() (jobs []job) {
 }
 
 func TestEachCredentialDoesExactlyItsJob(t *testing.T) {
+	t.Parallel()
 	type credential struct {
 		name, secret string
 		right        pb.Right
@@ -226,6 +227,7 @@ func TestOtherSitesAndNamesAreRefused(t *testing.T) {
 }
 
 func TestLargestRequestsFitAndLargerRequestsAreRefused(t *testing.T) {
+	t.Parallel()
 	f := start(t)
 	token := f.token("shop", propose)
 	order := func(o *pb.Order) *pb.CreateProposalRequest {

@@ -25,6 +25,7 @@ import (
 )
 
 func TestDeletedSocketComesBackWithItsMode(t *testing.T) {
+	t.Parallel()
 	f := start(t)
 	path := f.cfg.path(client.SocketName)
 	wantOK(t, "deleting the socket", os.Remove(path))
