@@ -106,7 +106,7 @@ retired, threshold, holders, hasShare).`
 func (b *backupCommands) createCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create FILE",
-		Short: "Write the backup, which you need to make only once",
+		Short: "Write an encrypted backup of this member's seed and settings",
 		Long: `Write this member's secret seed, card, charter, settings and current recovery file to a
 new FILE, encrypted with the member's passphrase. The command then reads FILE back and
 checks it. The daemon may keep running.
