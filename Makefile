@@ -4,7 +4,7 @@ START ?= 1
 TIME  ?= 30s
 SIZES ?= 4,16,31,100
 
-.PHONY: help check test ci long sim exhaust model timing fuzz performance wan demo bench cover gen release
+.PHONY: help check long sim model timing fuzz performance wan bench cover gen release
 
 help: ## this list
 	@awk -F ':.*## ' '/^[a-z0-9]+:.*## / { printf "%-11s %s\n", $$1, $$2 }' Makefile
@@ -13,22 +13,13 @@ check: ## golangci-lint on every module: formatting, vet, staticcheck, unused co
 	.ci/lint
 	go vet -tags=release ./cmd/node
 
-test: ## the tests of the default level, which need only Go
-	go test ./...
-
-ci: ## everything that must pass before a change is merged
-	.ci/run
-
 long: ## many seeds, large committees, mutants, the soak test and fuzzing
 	.ci/run long
 
 sim: ## simulated federations: make sim SEEDS=500 START=1
 	FROSTFED_TEST=ci go test -tags exponents ./test/sim -run Random -seeds=$(SEEDS) -start=$(START) -count=1 -timeout=0 -v
 
-exhaust: ## exhaustive tests of the cryptography in a group of 13 elements
-	go vet -tags toygroup ./crypto/... && go test -tags toygroup ./crypto/...
-
-model: ## the Spin models of broadcast and agreement; needs spin and a C compiler
+model: ## the models of broadcast and agreement; needs spin, a C compiler and Z3 for Python
 	FROSTFED_TEST=long go test ./test/model -count=1 -timeout=60m -v
 
 timing: ## test that multiplications by secrets take constant time; needs an idle machine
@@ -48,9 +39,6 @@ performance: ## regenerate the plot and the tables of docs/trust/performance.md;
 
 wan: ## real daemons with round trips of 100 ms: make wan WAN='-cases life -sizes 31'; needs Linux
 	cd test/e2e/wan && go test -run TestMeasure -timeout=0 -measure $(WAN)
-
-demo: ## a federation and a regtest chain in one process
-	go run ./cmd/node demo
 
 bench: ## benchmarks of the cryptography and the protocols
 	go test -run='^$$' -bench=. -benchmem ./crypto/... ./protocols/...
