@@ -58,7 +58,7 @@
 // the link is. On any other path ([Machine.PeerUp]) all unacknowledged frames are resent. The first time-out follows
 // the measured round trips ([protocols.Estimate]) and is at least a second. It doubles up to 30 seconds, until a new
 // acknowledgement or a new path resets it. A frame is also resent, once, when the peer has received three later frames
-// of its stream.
+// of its stream. A stream that stands still for three time-outs while acknowledgements arrive is polled on any path.
 //
 // After 15 seconds without a response, or up to 30 on a slow path, the machine emits [Stalled], and it emits
 // [Recovered] at the next response. Stats.Attempts counts the time-outs, for a caller that chooses between several

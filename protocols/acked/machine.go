@@ -245,17 +245,16 @@ func (m *Machine) LinkUp(now protocols.Time, id protocols.NodeID) { m.setUp(now,
 func (m *Machine) ReturnToLink(now protocols.Time, id protocols.NodeID) {
 	m.now = now
 	if p := m.peers[id]; p != nil {
-		p.estimate, p.late = protocols.Estimate{}, 0
-		p.up, p.direct, p.resendAt, p.attempts = true, true, now, 0
+		p.forgetPath()
+		p.up, p.direct, p.resendAt = true, true, now
 	}
 }
 
 func (m *Machine) setUp(now protocols.Time, id protocols.NodeID, direct bool) {
 	m.now = now
 	if p := m.peers[id]; p != nil {
-		p.estimate, p.late = protocols.Estimate{}, 0 // the route may have changed
-		p.up, p.direct, p.dirty = true, direct, true
-		p.resendAt, p.attempts = protocols.Never, 0
+		p.forgetPath()
+		p.up, p.direct, p.dirty, p.resendAt = true, direct, true, protocols.Never
 		p.repeat()
 	}
 }
@@ -271,7 +270,7 @@ func (m *Machine) PeerDown(now protocols.Time, id protocols.NodeID) {
 
 // Stats describes the conversation with one peer.
 type Stats struct {
-	Attempts int // time-outs since anything was last acknowledged
+	Attempts int // time-outs since anything was last acknowledged, or those of a stuck stream if they are more
 	InFlight int // message bytes that were sent and are not acknowledged
 
 	protocols.Estimate // measured since the last PeerUp
@@ -285,6 +284,7 @@ func (m *Machine) Stats(id protocols.NodeID) (Stats, bool) {
 	}
 	stats := Stats{Attempts: p.attempts, Estimate: p.estimate}
 	for _, l := range p.streams {
+		stats.Attempts = max(stats.Attempts, l.attempts)
 		stats.InFlight += l.inFlight
 	}
 	if p.waiting() {

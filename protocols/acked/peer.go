@@ -213,6 +213,14 @@ func (p *peer) measure(rtt protocols.Time) {
 	p.late = 0
 }
 
+// forgetPath drops the measurements and time-outs, because the path may have changed.
+func (p *peer) forgetPath() {
+	p.estimate, p.late, p.attempts = protocols.Estimate{}, 0, 0
+	for _, l := range p.streams {
+		l.stuckAt, l.attempts = 0, 0
+	}
+}
+
 // resendAfter returns the retransmission time-out (E4). Only its floor doubles with each time-out. A forwarder can
 // inflate the estimate, and doubling the estimate would let that forwarder delay the search for a better route.
 //
@@ -265,6 +273,11 @@ func (p *peer) tick(now protocols.Time, e *Effects) {
 	p.dirty = false
 	if p.resendAt == protocols.Never && p.owes() {
 		p.resendAt = now + p.resendAfter()
+		if p.attempts == 0 { // otherwise the timer has just fired
+			for _, l := range p.streams {
+				l.pollIfStuck(p, e)
+			}
+		}
 	}
 }
 

@@ -16,6 +16,22 @@ func (l *stream) sendPoll(p *peer, e *Effects) {
 	p.send(e, l.protocol, f)
 }
 
+// stuckAfter is the number of time-outs for which a stream may wait behind the frames of other streams.
+const stuckAfter = 3
+
+// pollIfStuck is called when the peer's timer starts again. Any acknowledgement causes that, so under steady traffic
+// the timer never fires, and a lost frame would block its stream for ever (E4).
+func (l *stream) pollIfStuck(p *peer, e *Effects) {
+	if len(l.flight) == 0 || l.flight[0].due || !l.waiting() || p.now < l.stuckAt {
+		return
+	}
+	if l.stuckAt != 0 {
+		l.attempts++
+		l.sendPoll(p, e)
+	}
+	l.stuckAt = p.now + stuckAfter*p.resendAfter()
+}
+
 // sendReport answers the last poll, unless that has been done.
 func (l *stream) sendReport(p *peer, e *Effects) {
 	if l.polled == 0 {

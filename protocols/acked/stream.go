@@ -20,6 +20,10 @@ type stream struct {
 	inFlight int    // message bytes in flight
 	polls    uint64 // number of polls sent
 
+	// pollIfStuck sets these fields. An acknowledgement of flight[0] or a new path clears them.
+	stuckAt  protocols.Time // when the stream next counts as stuck, or 0
+	attempts int            // how often it has counted as stuck
+
 	// Receiving.
 	expect  uint64            // next frame to deliver
 	early   [window][]segment // frames after it, by sequence number modulo window
@@ -166,6 +170,9 @@ func (l *stream) acknowledged(p *peer, ack, held uint64, e *Effects) bool {
 	l.flight = l.flight[n:]
 	l.base = ack
 	progressed := n > 0
+	if progressed {
+		l.stuckAt, l.attempts = 0, 0
+	}
 	for i := range window - 1 {
 		if held&(1<<i) != 0 && !l.flight[1+i].held {
 			l.flight[1+i].held = true

@@ -3,6 +3,7 @@ package peers
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -361,5 +362,41 @@ func TestNodeWithoutARouteCausesNoFlood(t *testing.T) {
 	before := w.run(6 * second).nodes[0].mesh.overlay.Stats().Floods
 	if after := w.run(60 * second).nodes[0].mesh.overlay.Stats().Floods; before == 0 || after > before {
 		t.Errorf("%d floods while there was a route and %d later, want some and none", before, after-before)
+	}
+}
+
+// TestBusyChannelDoesNotHideALossOnAnother checks rule E4 while acknowledgements keep restarting the peer's timer.
+func TestBusyChannelDoesNotHideALossOnAnother(t *testing.T) {
+	large := strings.Repeat(".", 5_000)
+	for name, test := range map[string]struct {
+		links     []int
+		isForEver bool // the first hop loses every copy
+	}{
+		"a direct link loses a frame":    {links: []int{0, 2, 1, 3}},
+		"the only route loses a frame":   {links: []int{0, 1, 2, 3}},
+		"a forwarder drops large frames": {links: []int{0, 1, 2, 3, 0}, isForEver: true},
+	} {
+		for _, pair := range [][2]protocols.Protocol{
+			{protocols.Echo, protocols.Module}, {protocols.Module, protocols.Sign},
+		} {
+			t.Run(fmt.Sprint(name, pair), func(t *testing.T) {
+				w, hop := newNetwork(t, 4, upTo(4)).link(test.links...).run(10*second), -1
+				w.tamper = func(f frame) []frame {
+					if len(f.body) > len(large) && (hop < 0 || test.isForEver && f.to == hop) {
+						hop = f.to
+						return nil
+					}
+					return []frame{f}
+				}
+				w.send(0, 2, pair[0], large)
+				for end := w.now + 5*second; w.now < end; w.run(second / 2) {
+					w.send(0, 2, pair[1], "small")
+				}
+				if got := slices.Contains(w.nodes[2].inbox[0], large); hop < 0 || !got {
+					t.Errorf("a frame was lost: %t, and its message has arrived: %t; want both", hop >= 0, got)
+				}
+				w.wantFaultsOnlyOf()
+			})
+		}
 	}
 }
