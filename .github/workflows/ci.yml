@@ -48,5 +48,8 @@ jobs:
           tar -xzf core.tar.gz -C /usr/local --strip-components=1 "bitcoin-$CORE/bin/bitcoind"
           bitcoind --version
       - run: .ci/install /usr/local # keeps the bitcoind that it finds
-      - run: go test -timeout=30m ./bitcoin/... ./cmd/node ./internal/rescue ./pool/... ./test/e2e
+      - run: >-
+          gotestsum --jsonfile=/tmp/events -- -timeout=30m
+          ./bitcoin/... ./cmd/node ./internal/rescue ./pool/... ./test/e2e
+      - run: go run ./test/lint/skips .ci/skips </tmp/events
       - run: go test -C examples/bridge ./...
