@@ -267,17 +267,15 @@ func (p *peer) tick(now protocols.Time, e *Effects) {
 	}
 	if ready && p.incarnation != 0 {
 		for _, l := range p.streams {
+			if p.resendAt == protocols.Never && p.attempts == 0 { // the timer starts again, and has not just fired
+				l.pollIfStuck(p, e) // first, because a caller that throttles passes only a stream's first frame
+			}
 			l.transmit(p, e)
 		}
 	}
 	p.dirty = false
 	if p.resendAt == protocols.Never && p.owes() {
 		p.resendAt = now + p.resendAfter()
-		if p.attempts == 0 { // otherwise the timer has just fired
-			for _, l := range p.streams {
-				l.pollIfStuck(p, e)
-			}
-		}
 	}
 }
 

@@ -29,7 +29,7 @@ func (l *stream) pollIfStuck(p *peer, e *Effects) {
 		l.attempts++
 		l.sendPoll(p, e)
 	}
-	l.stuckAt = p.now + stuckAfter*p.resendAfter()
+	l.stuckAt = p.now + min(max(stuckAfter*p.resendAfter(), resendMin<<min(l.attempts, 5)), resendMax)
 }
 
 // sendReport answers the last poll, unless that has been done.

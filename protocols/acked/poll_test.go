@@ -62,10 +62,17 @@ func TestDirectLinkResendsOnlyWhatWasLost(t *testing.T) {
 // TestReportedLossesDoNotEndTheBackoff checks rule E4. A peer that answers each poll but acknowledges nothing could
 // otherwise draw a whole window every second, for ever.
 func TestReportedLossesDoNotEndTheBackoff(t *testing.T) {
-	p := newLinkedPair(t, 125_000)
-	p.drop = func(_ protocols.NodeID, f frame) bool { return f.hasSegments() }
-	p.send(p.alice, "bob", []byte("x"))
-	if p.Run(10 * resendMax); p.resent < 10 || p.resent > 15 {
-		t.Errorf("the frame was resent %d times, want 10 to 15", p.resent)
+	for _, isBusy := range []bool{false, true} {
+		p := newLinkedPair(t, 125_000)
+		p.drop = func(_ protocols.NodeID, f frame) bool { return f.hasSegments() && f.segments[0].data[0] == 'x' }
+		p.send(p.alice, "bob", []byte("x"))
+		for range 20 * resendMax / resendMin {
+			if p.Run(resendMin / 2); isBusy {
+				p.alice.Send(p.Now, "bob", protocols.Module, []byte("y"))
+			}
+		}
+		if p.resent < 10 || p.resent > 15 {
+			t.Errorf("another stream is busy: %t; the frame was resent %d times, want 10 to 15", isBusy, p.resent)
+		}
 	}
 }

@@ -400,3 +400,23 @@ func TestBusyChannelDoesNotHideALossOnAnother(t *testing.T) {
 		}
 	}
 }
+
+// TestThrottleLetsThePollOfAStuckChannelPass checks rule E4 when each poll is due together with an acknowledgement.
+func TestThrottleLetsThePollOfAStuckChannelPass(t *testing.T) {
+	w, large := newNetwork(t, 3, upTo(3)).link(0, 1, 2).run(10*second), strings.Repeat(".", 5_000)
+	healsAt := w.now + 12*second
+	w.tamper = func(f frame) []frame {
+		if len(f.body) > len(large) && w.now < healsAt {
+			return nil
+		}
+		return []frame{f}
+	}
+	w.send(0, 2, protocols.Echo, large)
+	for ; w.now < healsAt+15*second; w.run(second / 2) {
+		w.send(0, 2, protocols.Module, "small")
+		w.run(2*latency).send(2, 0, protocols.Echo, "reply")
+	}
+	if !slices.Contains(w.nodes[2].inbox[0], large) {
+		t.Error("the lost message has not arrived")
+	}
+}
