@@ -61,7 +61,7 @@
 // of its stream. A stream that stands still for three time-outs while acknowledgements arrive is polled on any path.
 //
 // After 15 seconds without a response, or up to 30 on a slow path, the machine emits [Stalled], and it emits
-// [Recovered] at the next response. Stats.Attempts counts the time-outs, for a caller that chooses between several
+// [Recovered] at the next response. [Machine.Attempts] counts the time-outs, for a caller that chooses between several
 // routes to a peer.
 //
 // # Persistence

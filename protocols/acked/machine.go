@@ -270,7 +270,7 @@ func (m *Machine) PeerDown(now protocols.Time, id protocols.NodeID) {
 
 // Stats describes the conversation with one peer.
 type Stats struct {
-	Attempts int // time-outs since anything was last acknowledged, or those of a stuck stream if they are more
+	Attempts int // time-outs since anything was last acknowledged
 	InFlight int // message bytes that were sent and are not acknowledged
 
 	protocols.Estimate // measured since the last PeerUp
@@ -284,11 +284,17 @@ func (m *Machine) Stats(id protocols.NodeID) (Stats, bool) {
 	}
 	stats := Stats{Attempts: p.attempts, Estimate: p.estimate}
 	for _, l := range p.streams {
-		stats.Attempts = max(stats.Attempts, l.attempts)
 		stats.InFlight += l.inFlight
 	}
 	if p.waiting() {
 		stats.Owes, stats.OwesSince = true, p.since
 	}
 	return stats, true
+}
+
+// Attempts returns Stats.Attempts for the frames of one stream. It is higher if that stream has stood still while the
+// peer acknowledged other frames. The peer and the protocol must be known.
+func (m *Machine) Attempts(id protocols.NodeID, protocol protocols.Protocol) int {
+	p := m.peers[id]
+	return max(p.attempts, p.stream(protocol).attempts)
 }

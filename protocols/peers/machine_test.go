@@ -404,7 +404,7 @@ func TestBusyChannelDoesNotHideALossOnAnother(t *testing.T) {
 // TestThrottleLetsThePollOfAStuckChannelPass checks rule E4 when each poll is due together with an acknowledgement.
 func TestThrottleLetsThePollOfAStuckChannelPass(t *testing.T) {
 	w, large := newNetwork(t, 3, upTo(3)).link(0, 1, 2).run(10*second), strings.Repeat(".", 5_000)
-	healsAt := w.now + 12*second
+	healsAt, bulk := w.now+12*second, strings.Repeat(".", 200_000)
 	w.tamper = func(f frame) []frame {
 		if len(f.body) > len(large) && w.now < healsAt {
 			return nil
@@ -415,6 +415,13 @@ func TestThrottleLetsThePollOfAStuckChannelPass(t *testing.T) {
 	for ; w.now < healsAt+15*second; w.run(second / 2) {
 		w.send(0, 2, protocols.Module, "small")
 		w.run(2*latency).send(2, 0, protocols.Echo, "reply")
+		if w.now >= healsAt && bulk != "" {
+			w.send(0, 2, protocols.Sign, bulk)
+			if !slices.Contains(w.run(second / 2).nodes[2].inbox[0], bulk) {
+				t.Error("another channel is throttled too")
+			}
+			bulk = ""
+		}
 	}
 	if !slices.Contains(w.nodes[2].inbox[0], large) {
 		t.Error("the lost message has not arrived")

@@ -170,20 +170,20 @@ func (m *Machine) transmit(now protocols.Time, frames []protocols.Envelope, e *E
 			e.Send = append(e.Send, frame)
 			continue
 		}
-		stats, _ := m.acked.Stats(frame.To)
-		if s := (stream{frame.To, frame.Protocol}); stats.Attempts >= throttleAfter {
+		attempts := m.acked.Attempts(frame.To, frame.Protocol)
+		if s := (stream{frame.To, frame.Protocol}); attempts >= throttleAfter {
 			if slices.Contains(throttled, s) {
 				continue
 			}
 			throttled = append(throttled, s)
 		}
 		via := m.meshFor(m.peer(frame.To))
-		if stats.Attempts > 0 {
+		if attempts > 0 {
 			via.overlay.Unanswered(now, frame.To)
 		}
 		// Each time-out escalates the forwarding: from one route to disjoint routes, and then to flooding.
 		plaintext, before := forwardedFrame{frame.Protocol, frame.Body}, len(e.Send)
-		m.handleSealed(now, via, via.sealed.Send(now, frame.To, codec.Write(plaintext.form), stats.Attempts), e)
+		m.handleSealed(now, via, via.sealed.Send(now, frame.To, codec.Write(plaintext.form), attempts), e)
 		if p := m.peer(frame.To); p.isBypassed() && p.circuit.rate > 0 {
 			// Flooded copies would fill the circuit, which is needed again if the bypass fails.
 			others := slices.DeleteFunc(e.Send[before:], func(f protocols.Envelope) bool { return f.To == p.id })
