@@ -87,6 +87,7 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 		term.until("proposal list", "^NOTICE: erin has asked to leave").
 			want(t, cli.ExitOK, "No proposal is open", "(?s)admit CARD --replace erin.*member remove erin")
 	}
+	alice.until("member list", "^erin +member, asked to leave")
 	_, card = alice.invite(c, "frank")
 	together(all[:3], "member admit --yes --wait --replace erin "+card, "frank is a member")
 	together(all[:3], "member remove --yes --weaken --wait frank", "frank has departed")

@@ -266,7 +266,7 @@ func (o *ownRequest) wait(committee module.Committee, t int) module.Wait {
 		return module.Wait{Reason: WaitSignatures, Until: fmt.Sprintf("%d members sign", t), Members: approvers}
 	}
 	undecided := append(o.voters(committee, 0), o.voters(committee, Later)...)
-	return module.Wait{Reason: WaitApprovals, Until: fmt.Sprintf("%d members approve", t), Members: undecided}
+	return module.Wait{Reason: WaitApprovals, Until: fmt.Sprintf("%d members approve in all", t), Members: undecided}
 }
 
 // Waits implements [module.Waiter]. It returns one wait for each reason; Get and List show the wait of each request.

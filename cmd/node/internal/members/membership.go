@@ -80,7 +80,11 @@ JSON: ListMembersResponse of the API.`,
 func memberRow(m *pb.Member) []string {
 	role, reached := cli.EnumText(m.Role, "ROLE_"), cli.EnumText(m.Reachability, "REACHABILITY_")
 	for _, cause := range m.Causes {
-		role += ", " + cli.EnumText(cause, "CAUSE_")
+		text := cli.EnumText(cause, "CAUSE_")
+		if cause == pb.Member_CAUSE_LEFT {
+			text = "asked to leave" // it may still have its seat
+		}
+		role += ", " + text
 	}
 	if m.Replaces != nil {
 		role += ", replaces " + m.Replaces.DisplayName
