@@ -64,17 +64,14 @@ func (cfg Config) transports() []newTransport {
 // components itself; closing them twice is harmless.
 type assembled struct {
 	*basichost.BasicHost
-	seen        func() []ma.Multiaddr // returns this node's public addresses, announced or observed by peers
-	circuits    *reach.CircuitUpgrader
-	first, last []func() error // called before and after the host is closed
+	seen     func() []ma.Multiaddr // returns this node's public addresses, announced or observed by peers
+	circuits *reach.CircuitUpgrader
+	last     []func() error // called after the host is closed
 }
 
 // Close implements host.Host.
 func (a *assembled) Close() error {
 	var errs []error
-	for _, f := range a.first {
-		errs = append(errs, f())
-	}
 	if a.BasicHost != nil {
 		errs = append(errs, a.BasicHost.Close())
 	}
@@ -169,7 +166,8 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 		return nil, fmt.Errorf("watch own addresses: %w", err)
 	}
 	observed.Start(sw)
-	a.first = append(a.first, observed.Close)
+	// It must outlive the host. Once closed, it stays subscribed without reading, which would block the event bus.
+	a.last = append(a.last, observed.Close)
 	opts.ObservedAddrsManager = observed
 
 	if h.mode != ReachPrivate {

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
@@ -298,4 +300,36 @@ func TestPeerThatClosesAtOnceIsDialedWithBackOff(t *testing.T) {
 			t.Errorf("dialed %d times within %v", times, took)
 		}
 	})
+}
+
+// libp2p's event bus blocks for ever on a subscriber that has stopped reading, and Close then waits for the emitter.
+func TestCloseOutlastsLateIdentifications(t *testing.T) {
+	_, ids := roster(t, 2)
+	alice := start(t, config(t, "alice", ids))
+	start(t, config(t, "bob", ids, alice.Addrs()[0]))
+	alice.awaitUp(ids...)
+	emitter, err := alice.host.EventBus().Emitter(new(event.EvtPeerIdentificationCompleted))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var emitted atomic.Bool
+	alice.host.Network().Notify(&network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) {
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			for range 1000 { // more than any subscriber buffers
+				emitter.Emit(event.EvtPeerIdentificationCompleted{
+					Peer: c.RemotePeer(), Conn: c, ObservedAddr: c.LocalMultiaddr(),
+				})
+			}
+		}()
+		select {
+		case <-done:
+			emitted.Store(true)
+		case <-time.After(patience):
+		}
+	}})
+	if alice.stop(); !emitted.Load() {
+		t.Error("events block while the host closes")
+	}
 }
