@@ -618,6 +618,25 @@ func TestQuiet(t *testing.T) {
 	}
 }
 
+// TestQuietFramesAreNotStuck checks rule E4: nobody owes an acknowledgement for them, so their age is no time-out.
+func TestQuietFramesAreNotStuck(t *testing.T) {
+	for _, send := range []func(*Machine, protocols.Time, protocols.NodeID, protocols.Protocol, []byte){
+		(*Machine).Send, (*Machine).SendQuietly,
+	} {
+		p := newPair(t)
+		for range 2 {
+			p.alice.SendQuietly(p.Now, "bob", protocols.Echo, []byte("x"))
+			p.Run(0)
+		}
+		p.Now += resendMax
+		send(p.alice, p.Now, "bob", protocols.Echo, []byte("y"))
+		frames := len(p.alice.Tick(p.Now).Send)
+		if attempts := p.alice.Attempts("bob", protocols.Echo); frames != 1 || attempts != 0 {
+			t.Errorf("a message after a pause takes %d frames and counts %d time-outs, want 1 and 0", frames, attempts)
+		}
+	}
+}
+
 // A quiet message that was lost is sent again as soon as a later one arrives.
 func TestQuietLost(t *testing.T) {
 	p := newPair(t)

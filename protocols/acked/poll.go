@@ -22,7 +22,7 @@ const stuckAfter = 3
 // pollIfStuck is called when the peer's timer starts again. Any acknowledgement causes that, so under steady traffic
 // the timer never fires, and a lost frame would block its stream for ever (E4).
 func (l *stream) pollIfStuck(p *peer, e *Effects) {
-	if len(l.flight) == 0 || l.flight[0].due || !l.waiting() || p.now < l.stuckAt {
+	if !l.awaitsAck() || l.flight[0].due || p.now < l.stuckAt {
 		return
 	}
 	if l.stuckAt != 0 {

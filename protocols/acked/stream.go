@@ -56,9 +56,12 @@ type flight struct {
 	held     bool // the receiver has selectively acknowledged it
 }
 
-// waiting reports whether the stream has messages to send, or ordinary frames that await an acknowledgement.
-func (l *stream) waiting() bool {
-	return len(l.queue) > 0 || slices.ContainsFunc(l.flight, func(fl flight) bool { return !fl.quiet })
+// waiting reports whether the stream has messages to send, or frames that await an acknowledgement.
+func (l *stream) waiting() bool { return len(l.queue) > 0 || l.awaitsAck() }
+
+// awaitsAck reports whether a frame that is not quiet is unacknowledged.
+func (l *stream) awaitsAck() bool {
+	return slices.ContainsFunc(l.flight, func(fl flight) bool { return !fl.quiet })
 }
 
 // transmit sends the frames that are due. Every data frame carries the acknowledgement, so a separate ack frame is sent

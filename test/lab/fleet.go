@@ -219,11 +219,11 @@ func (n *fleetNode) fromAcked(e acked.Effects) {
 			n.f.carry(n.i, indexOf(env.To), env.Protocol, env.Body)
 			continue
 		}
-		stats, _ := n.acked.Stats(env.To)
-		if stats.Attempts > 0 {
+		attempts := n.acked.Attempts(env.To, env.Protocol)
+		if attempts > 0 {
 			n.overlay.Unanswered(n.f.Now, env.To)
 		}
-		n.fromSealed(n.sealed.Send(n.f.Now, env.To, env.Body, stats.Attempts))
+		n.fromSealed(n.sealed.Send(n.f.Now, env.To, env.Body, attempts))
 	}
 }
 
