@@ -142,7 +142,7 @@ func (w *Manager) Start(ctx context.Context) error {
 	if w.cfg.Own == nil {
 		return nil
 	}
-	if err := w.startPunching(); err != nil {
+	if err := w.startPunching(ctx); err != nil {
 		return fmt.Errorf("punch holes: %w", err)
 	}
 	if err := w.startSlots(ctx); err != nil {
@@ -154,7 +154,8 @@ func (w *Manager) Start(ctx context.Context) error {
 	return nil
 }
 
-// Close stops the libp2p services that Start has started. It must be called before the host is closed.
+// Close stops the libp2p services that Start has started. It must be called after the context of Start
+// has ended, and before the host is closed.
 func (w *Manager) Close() error {
 	err := w.service.close()
 	if w.holes != nil {

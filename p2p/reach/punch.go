@@ -16,7 +16,7 @@ import (
 
 // startPunching starts the hole-punching service. The service that libp2p would create tries only once per connection.
 // With its own instance, this package can start further attempts.
-func (w *Manager) startPunching() (err error) {
+func (w *Manager) startPunching(ctx context.Context) (err error) {
 	if w.cfg.NoPunch {
 		return nil
 	}
@@ -25,7 +25,8 @@ func (w *Manager) startPunching() (err error) {
 		trace = holepunch.WithMetricsAndEventTracer(holepunch.NewMetricsTracer(holepunch.WithRegisterer(reg)),
 			tracer(w.traced))
 	}
-	w.holes, err = holepunch.NewService(directedHost{w.cfg.Own, w}, w.cfg.Own.IDService(), w.cfg.Seen, trace,
+	node := directedHost{stoppingHost{w.cfg.Own, ctx}, w}
+	w.holes, err = holepunch.NewService(node, w.cfg.Own.IDService(), w.cfg.Seen, trace,
 		holepunch.DirectDialTimeout(w.cfg.Timing.Upgrade))
 	return err
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/peerstore"
 	"github.com/libp2p/go-libp2p/p2p/host/autorelay"
-	basichost "github.com/libp2p/go-libp2p/p2p/host/basic"
 	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	ma "github.com/multiformats/go-multiaddr"
@@ -62,9 +61,10 @@ func (w *Manager) startSlots(ctx context.Context) error {
 			}
 		}
 	})
-	wanted, node := wantedSlots, host.Host(w.cfg.Own)
+	own := stoppingHost{w.cfg.Own, ctx}
+	wanted, node := wantedSlots, host.Host(own)
 	if w.cfg.PublicRelays {
-		wanted, node = wantedPublicSlots, slotHost{w.cfg.Own}
+		wanted, node = wantedPublicSlots, slotHost{own}
 	}
 	opts := []autorelay.Option{
 		autorelay.WithPeerSource(w.source),
@@ -85,7 +85,7 @@ func (w *Manager) startSlots(ctx context.Context) error {
 
 // A slotHost shows libp2p only a few addresses of each relay. libp2p announces at most 100 circuit addresses, so a
 // public relay that claims more addresses could otherwise displace this node's other relays.
-type slotHost struct{ *basichost.BasicHost }
+type slotHost struct{ stoppingHost }
 
 // Peerstore implements host.Host.
 func (h slotHost) Peerstore() peerstore.Peerstore {

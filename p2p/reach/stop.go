@@ -1,0 +1,37 @@
+package reach
+
+import (
+	"context"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/protocol"
+	basichost "github.com/libp2p/go-libp2p/p2p/host/basic"
+)
+
+// A stoppingHost resets the streams that it has opened when the node stops. Closing libp2p's AutoRelay or hole punching
+// waits for their requests, which a silent peer could otherwise hold for a minute.
+type stoppingHost struct {
+	*basichost.BasicHost
+	running context.Context
+}
+
+// NewStream implements host.Host.
+func (h stoppingHost) NewStream(ctx context.Context, to peer.ID, ids ...protocol.ID) (network.Stream, error) {
+	s, err := h.BasicHost.NewStream(ctx, to, ids...)
+	if err != nil {
+		return nil, err
+	}
+	return stoppingStream{s, context.AfterFunc(h.running, func() { s.Reset() })}, nil
+}
+
+type stoppingStream struct {
+	network.Stream
+	release func() bool
+}
+
+// Close implements network.Stream. Both services call it in the end, even after a reset.
+func (s stoppingStream) Close() error {
+	defer s.release()
+	return s.Stream.Close()
+}
