@@ -293,8 +293,13 @@ func (m *Machine) Stats(id protocols.NodeID) (Stats, bool) {
 }
 
 // Attempts returns Stats.Attempts for the frames of one stream. It is higher if that stream has stood still while the
-// peer acknowledged other frames. The peer and the protocol must be known.
+// peer acknowledged other frames, or if the last Tick has repeated a report, since the earlier ones may have been lost.
+// The peer and the protocol must be known.
 func (m *Machine) Attempts(id protocols.NodeID, protocol protocols.Protocol) int {
 	p := m.peers[id]
-	return max(p.attempts, p.stream(protocol).attempts)
+	l := p.stream(protocol)
+	if l.reportedAt == p.now {
+		return max(p.attempts, l.attempts, l.reports-1)
+	}
+	return max(p.attempts, l.attempts)
 }

@@ -217,7 +217,7 @@ func (p *peer) measure(rtt protocols.Time) {
 func (p *peer) forgetPath() {
 	p.estimate, p.late, p.attempts = protocols.Estimate{}, 0, 0
 	for _, l := range p.streams {
-		l.stuckAt, l.attempts = 0, 0
+		l.stuckAt, l.attempts, l.reports = 0, 0, 0
 	}
 }
 

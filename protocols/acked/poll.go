@@ -37,6 +37,9 @@ func (l *stream) sendReport(p *peer, e *Effects) {
 	if l.polled == 0 {
 		return
 	}
+	if p.now >= l.reportedAt+resendMin {
+		l.reports, l.reportedAt = l.reports+1, p.now
+	}
 	f := l.header(p)
 	f.kind, f.poll = kindReport, l.polled
 	l.polled, l.ackDue = 0, false

@@ -31,6 +31,10 @@ type stream struct {
 	discard bool              // the current message is too large: skip to its end
 	ackDue  bool
 	polled  uint64 // the poll that the next transmit answers, or 0
+
+	// sendReport sets these fields. It counts at most one report in resendMin, or polls could draw many floods.
+	reports    int            // reports since expect last grew
+	reportedAt protocols.Time // of the last report that was counted
 }
 
 // outgoing is a message to send.
@@ -241,6 +245,7 @@ func (l *stream) receive(p *peer, f frame, e *Effects) {
 // accept delivers the messages of the next expected frame.
 func (l *stream) accept(p *peer, segs []segment, e *Effects) {
 	l.expect++
+	l.reports = 0
 	for _, s := range segs {
 		p.carried += int64(len(s.data))
 		switch {

@@ -427,3 +427,31 @@ func TestThrottleLetsThePollOfAStuckChannelPass(t *testing.T) {
 		t.Error("the lost message has not arrived")
 	}
 }
+
+// TestForwarderCannotSuppressTheReportsOfAStuckChannel checks rule E4 in a ring. The forwarder drops large frames, and
+// what node 2 sends just after a poll. It can recognise a poll, because that arrives as a flood or off the best route.
+func TestForwarderCannotSuppressTheReportsOfAStuckChannel(t *testing.T) {
+	for _, isAnswered := range []bool{false, true} {
+		w, large := newNetwork(t, 4, upTo(4)).link(0, 1, 2, 3, 0).run(10*second), strings.Repeat(".", 5_000)
+		forwarder, polls, dropsUntil := w.index(w.status(0, 2).Via[0]), 0, w.now
+		w.tamper = func(f frame) []frame {
+			if attempts := w.nodes[0].acked.Attempts(w.id(2), protocols.Sign); attempts > polls {
+				polls, dropsUntil = attempts, w.now+3*latency+1
+			}
+			if f.from == forwarder && (len(f.body) > len(large) || f.to == 0 && w.now < dropsUntil) {
+				return nil
+			}
+			return []frame{f}
+		}
+		w.send(0, 2, protocols.Sign, large)
+		hasArrived := func() bool { return slices.Contains(w.nodes[2].inbox[0], large) }
+		for end := w.now + 60*second; w.now < end && !hasArrived(); w.run(4 * latency) {
+			if w.send(0, 2, protocols.Echo, "small"); isAnswered {
+				w.send(2, 0, protocols.Sign, "small")
+			}
+		}
+		if !hasArrived() {
+			t.Errorf("node 2 sends on the stuck channel: %t; nothing has arrived after %d polls", isAnswered, polls)
+		}
+	}
+}
