@@ -59,6 +59,7 @@
 // the measured round trips ([protocols.Estimate]) and is at least a second. It doubles up to 30 seconds, until a new
 // acknowledgement or a new path resets it. A frame is also resent, once, when the peer has received three later frames
 // of its stream. A stream that stands still for three time-outs while acknowledgements arrive is polled on any path.
+// So is, at the first two time-outs, a stream with more than two full frames in flight.
 //
 // After 15 seconds without a response, or up to 30 on a slow path, the machine emits [Stalled], and it emits
 // [Recovered] at the next response. [Machine.Attempts] counts the time-outs, for a caller that chooses between several

@@ -175,16 +175,17 @@ func (p *peer) progress(now protocols.Time, e *Effects) {
 }
 
 // timeOut repeats the challenge. It polls the streams of a direct link, and resends their frames on any other path.
+// There the first two time-outs also poll a stream that has much in flight, because copies could fill a thin route.
 func (p *peer) timeOut(e *Effects) {
 	p.attempts++
 	p.resendAt = protocols.Never
-	if !p.direct {
-		p.repeat()
-		return
-	}
 	p.hello = p.hello || p.ping != 0
 	for _, l := range p.streams {
-		l.sendPoll(p, e)
+		if p.direct || p.attempts <= 2 && l.inFlight > 2*fillBytes {
+			l.sendPoll(p, e)
+		} else {
+			l.repeat()
+		}
 	}
 }
 
@@ -192,9 +193,7 @@ func (p *peer) timeOut(e *Effects) {
 func (p *peer) repeat() {
 	p.hello = p.hello || p.ping != 0
 	for _, l := range p.streams {
-		for i := range l.flight {
-			l.flight[i].due = !l.flight[i].held
-		}
+		l.repeat()
 	}
 }
 

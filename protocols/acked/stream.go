@@ -68,6 +68,13 @@ func (l *stream) awaitsAck() bool {
 	return slices.ContainsFunc(l.flight, func(fl flight) bool { return !fl.quiet })
 }
 
+// repeat marks all unacknowledged frames for resending.
+func (l *stream) repeat() {
+	for i := range l.flight {
+		l.flight[i].due = !l.flight[i].held
+	}
+}
+
 // transmit sends the frames that are due. Every data frame carries the acknowledgement, so a separate ack frame is sent
 // only if no data frame is.
 func (l *stream) transmit(p *peer, e *Effects) {

@@ -455,3 +455,20 @@ func TestForwarderCannotSuppressTheReportsOfAStuckChannel(t *testing.T) {
 		}
 	}
 }
+
+// TestCopiesDoNotFillAThinRoute checks rule E4 on lossless links, with one route and with two.
+func TestCopiesDoNotFillAThinRoute(t *testing.T) {
+	const size, rate = 900_000, 8 // kB/s
+	for _, links := range [][]int{{0, 1, 2, 3}, {0, 1, 2, 3, 0}} {
+		w := newNetwork(t, 4, upTo(4)).link(links...).run(10 * second)
+		var lines [4][4]line
+		w.tamper = func(f frame) []frame {
+			f.at = lines[f.from][f.to].carry(f, rate)
+			return []frame{f}
+		}
+		w.send(0, 2, protocols.Module, strings.Repeat(".", size))
+		if len(w.run(size / rate * 3 / 2).nodes[2].inbox[0]) != 1 {
+			t.Errorf("links %v: the message has not arrived in one and a half times its time on a link", links)
+		}
+	}
+}
