@@ -87,7 +87,7 @@ func relayMetrics(reg prometheus.Registerer) relay.MetricsTracer {
 func (r *service) turn(on bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.closed || on == (r.relays != nil) {
+	if on && r.closed || on == (r.relays != nil) {
 		return nil
 	}
 	if !on {
@@ -124,11 +124,10 @@ func (r *service) relay(limits relay.Resources) (network.StreamHandler, error) {
 }
 
 func (r *service) close() error {
-	err := r.turn(false)
 	r.mu.Lock()
-	defer r.mu.Unlock()
 	r.closed = true
-	return err
+	r.mu.Unlock()
+	return r.turn(false)
 }
 
 // captured is a host that stores the stream handler that it is given, and does not register it.
