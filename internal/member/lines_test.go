@@ -56,7 +56,7 @@ func TestRequestsWaitInOrder(t *testing.T) {
 		first, impatient, last := request(f.context(), large), request(short, small), request(f.context(), small)
 		err := <-impatient
 		if !errors.Is(err, context.DeadlineExceeded) || errors.As(err, new(*UnknownOutcomeError)) ||
-			!strings.Contains(err.Error(), "members approve") {
+			!strings.Contains(err.Error(), "bring the approvals") {
 			t.Errorf("a call that gives up = %v, want a certain failure that names the wait", err)
 		}
 		status, err := n.RequestSigning(f.context(), keyed)

@@ -285,7 +285,8 @@ func TestMajorityKeyOutlastsMoreRefusals(t *testing.T) {
 	setValidators(always(Refuse, "no"), c.nodes[1:3]...)
 	id := proposer.propose(hashRequest("a"))
 	c.run(second)
-	if got, want := proposer.wantState(id, Open).Wait.Until, "3 members approve in all"; got != want {
+	const want = "any of these members bring the approvals from 0 to 3"
+	if got := proposer.wantState(id, Open).Wait.Until; got != want {
 		t.Errorf("the request waits until %q, want %q", got, want)
 	}
 	last.do(last.reactor.Verdict(last, last.hanging[0], Verdict{Refuse, "no"}))

@@ -262,11 +262,13 @@ func (r *Reactor) wait(local module.Local, e *entry) module.Wait {
 
 // wait returns what the request is waiting for, if it needs t members.
 func (o *ownRequest) wait(committee module.Committee, t int) module.Wait {
-	if approvers := o.voters(committee, Approve); len(approvers) >= t {
+	approvers := o.voters(committee, Approve)
+	if len(approvers) >= t {
 		return module.Wait{Reason: WaitSignatures, Until: fmt.Sprintf("%d members sign", t), Members: approvers}
 	}
 	undecided := append(o.voters(committee, 0), o.voters(committee, Later)...)
-	return module.Wait{Reason: WaitApprovals, Until: fmt.Sprintf("%d members approve in all", t), Members: undecided}
+	until := fmt.Sprintf("any of these members bring the approvals from %d to %d", len(approvers), t)
+	return module.Wait{Reason: WaitApprovals, Until: until, Members: undecided}
 }
 
 // Waits implements [module.Waiter]. It returns one wait for each reason; Get and List show the wait of each request.
