@@ -55,11 +55,15 @@ func FuzzDealing(f *testing.F) {
 
 // FuzzRecover checks that recovery data is accepted only with a valid certificate.
 func FuzzRecover(f *testing.F) {
-	fix := newFixture(f, Ristretto255, 2, 3)
-	data := fix.certify(f, fix.dealAll(f))
-	f.Add(data)
-	f.Add(data[:headSize])
-	f.Add(bytes.Repeat([]byte{1}, len(data)))
+	signed := make(map[string]bool) // for each suite, because the corpus holds near copies of all their certificates
+	for _, suite := range Suites() {
+		fix := newFixture(f, suite, 2, 3)
+		data := fix.certify(f, fix.dealAll(f))
+		signed[string(data[:len(data)-64*3])] = true
+		f.Add(data)
+		f.Add(data[:headSize])
+		f.Add(bytes.Repeat([]byte{1}, len(data)))
+	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		a, cert, err := parseRecovery(b)
 		if err == nil {
@@ -71,7 +75,7 @@ func FuzzRecover(f *testing.F) {
 				t.Errorf("%x re-encodes to %x", b, again)
 			}
 		}
-		if _, _, err := Recover(nil, b); err == nil && !bytes.Equal(b[:len(b)-64*3], data[:len(data)-64*3]) {
+		if _, _, err := Recover(nil, b); err == nil && !signed[string(b[:len(b)-64*3])] {
 			t.Error("forged recovery data is taken")
 		}
 	})
