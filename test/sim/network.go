@@ -120,9 +120,10 @@ func (l *link) isUsable() bool {
 }
 
 // mayLink reports whether the topology allows a link. A line closes the gap that a node leaves for ever. It consists of
-// honest nodes, because the fault model requires that they are connected among themselves.
+// honest nodes, because the fault model requires that they are connected among themselves. A newcomer b knows only the
+// members in its invitation, so other non-members do not stand between it and them.
 func (net *network) mayLink(a, b *Node, between []*Node) bool {
-	isInLine := func(n *Node) bool { return n.isCorrect() && n.isAdmitted }
+	isInLine := func(n *Node) bool { return n.isCorrect() && n.isAdmitted && (n.IsMember() || b.IsMember()) }
 	return !net.world.cfg.Line || !a.IsHonest() || !b.IsHonest() || !slices.ContainsFunc(between, isInLine)
 }
 
