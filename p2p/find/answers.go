@@ -54,7 +54,7 @@ func (h hints) good(a ma.Multiaddr) bool {
 
 func (h hints) filter(in []ma.Multiaddr) []ma.Multiaddr {
 	out := ma.FilterAddrs(in, h.good)
-	return out[:min(len(out), maxFound)]
+	return slices.Clone(out[:min(len(out), maxFound)]) // A stored result must not keep the other addresses in memory.
 }
 
 // requestSender sends each DHT request on its own stream, and bounds and filters the answer. libp2p's own sender would

@@ -1,7 +1,6 @@
 package find
 
 import (
-	"context"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -56,17 +55,15 @@ func newRecords(h host.Host, hints hints, isMember func(peer.ID) bool) *records 
 	}
 }
 
-// AddProvider implements records.ProviderStore. The DHT has checked that the
-// provider is the peer that is asking.
-func (p *records) AddProvider(_ context.Context, key []byte, info peer.AddrInfo) error {
+// put stores a record. The caller has checked that it comes from the provider itself.
+func (p *records) put(key []byte, info peer.AddrInfo) {
 	p.add(string(key), provider{
 		info: peer.AddrInfo{ID: info.ID, Addrs: p.hints.filter(info.Addrs)}, net: p.network(info.ID), at: time.Now(),
 	})
-	return nil
 }
 
 func (p *records) network(id peer.ID) netip.Prefix {
-	if p.isMember(id) {
+	if id == p.host.ID() || p.isMember(id) {
 		return membersNet
 	}
 	for _, c := range p.host.Network().ConnsToPeer(id) {
@@ -195,9 +192,9 @@ func oldest(set []provider, n netip.Prefix) int {
 	return found
 }
 
-// GetProviders implements records.ProviderStore. It returns a random sample of at most maxAnswerProviders, taken
-// round-robin from the providers' networks. Members come first.
-func (p *records) GetProviders(_ context.Context, key []byte) ([]peer.AddrInfo, error) {
+// sample returns at most maxAnswerProviders random providers of a key, taken round-robin from their networks. Members
+// come first.
+func (p *records) sample(key []byte) []peer.AddrInfo {
 	p.mu.Lock()
 	p.expire(string(key), time.Now())
 	set := slices.Clone(p.keys[string(key)])
@@ -219,8 +216,5 @@ func (p *records) GetProviders(_ context.Context, key []byte) ([]peer.AddrInfo, 
 		}
 		out = append(out, o.info)
 	}
-	return out, nil
+	return out
 }
-
-// Close implements records.ProviderStore.
-func (p *records) Close() error { return nil }

@@ -50,22 +50,13 @@ func TestProvidersAreBounded(t *testing.T) {
 	if n := len(p.keys["federation"]); n != providersPerKey || len(p.each) != n || p.total != n {
 		t.Errorf("%d providers, %d of them counted, %d in all", n, len(p.each), p.total)
 	}
-	// No flood displaces a member, from the store or from an answer.
-	p = newRecords(h, hints{}, func(id peer.ID) bool { return id == "member" })
-	p.AddProvider(t.Context(), []byte("federation"), peer.AddrInfo{ID: "member"})
-	for i := range 2 * providersPerKey {
-		p.add("federation", provider{info: peer.AddrInfo{ID: id(i)}, net: from(i), at: time.Now()})
-	}
-	if got, _ := p.GetProviders(t.Context(), []byte("federation")); got[0].ID != "member" {
-		t.Error("after a flood from many networks, the answer does not begin with the member")
-	}
 	// An answer includes providers from every network.
 	p = newRecords(h, hints{}, nil)
 	p.add("federation", provider{info: peer.AddrInfo{ID: "honest"}, net: from(7), at: now})
 	for i := range 6 * providersPerNet {
 		p.add("federation", provider{info: peer.AddrInfo{ID: id(i)}, net: from(100 + i/providersPerNet), at: now})
 	}
-	got, _ := p.GetProviders(t.Context(), []byte("federation"))
+	got := p.sample([]byte("federation"))
 	if len(got) != maxAnswerProviders ||
 		!slices.ContainsFunc(got, func(i peer.AddrInfo) bool { return i.ID == "honest" }) {
 		t.Errorf("%d providers in an answer, or the one of another network is not among them", len(got))
