@@ -37,6 +37,9 @@ func (m *Machine) noteBacklog() {
 	}
 }
 
+// isOverloaded reports whether jobs take longer than messages. Work in advance then costs more time than it saves.
+func (m *Machine) isOverloaded(b *batch) bool { return b.backlog > 0 && b.backlog > m.pace(b).Bound }
+
 // pace returns the estimated round-trip times between this member and as many members as b's key needs.
 func (m *Machine) pace(b *batch) protocols.Pace {
 	return m.cfg.Estimate.PaceOf(b.key.T(), m.cfg.Self, m.cfg.Members)
