@@ -122,7 +122,8 @@ func demoScaleCmd(a *cli.App) *cobra.Command {
 The demo prints the time of each step, and the bytes in the frames of the mean member.
 
 All members share this machine's processors, so a large federation is much slower here
-than on separate machines. A step fails if it waits for more than two minutes.`,
+than on separate machines. A step fails if it waits for more than 2 minutes with 16 members,
+12 minutes with 50, or 42 minutes with 100.`,
 		Example: `  frostfed demo scale --members 31`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if members < demo.MinMembers || members > demo.MaxMembers {

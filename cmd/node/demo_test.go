@@ -23,6 +23,7 @@ func TestDemoRefusesWrongFlagsAndAFolderInUse(t *testing.T) {
 	execute(t, "", "", "demo", "local", "--dir", dir).want(t, cli.ExitUsage, "holds no local federation")
 	execute(t, "", "", "demo", "pool", "--miners", "0").want(t, cli.ExitUsage, "--miners is 0")
 	execute(t, "", "", "demo", "scale", "--members", "3").want(t, cli.ExitUsage, "--members is 3")
+	execute(t, "", "", "demo", "scale", "--members", "100", "--dir", dir).want(t, cli.ExitUsage, "12 GB of memory")
 	execute(t, "", "", "demo", "--keep").want(t, cli.ExitUsage, "unknown flag")
 	execute(t, "", "", "demo", "pol").want(t, cli.ExitUsage, "did you mean 'frostfed demo pool'")
 	if files, err := os.ReadDir(dir); err != nil || len(files) != 1 {

@@ -66,8 +66,9 @@ const (
 type stage struct {
 	*frostfedtest.Cluster // nil until the founders run
 
-	options Options
-	start   time.Time
+	options  Options
+	start    time.Time
+	patience time.Duration // limits each step; Scale raises it
 
 	// lifetime is the context of the demo. ctx belongs to the current step, and endStep cancels it.
 	lifetime, ctx context.Context
@@ -77,7 +78,7 @@ type stage struct {
 }
 
 func newStage(ctx context.Context, options Options) *stage {
-	return &stage{options: options, start: time.Now(), lifetime: ctx, ctx: ctx, endStep: func() {}}
+	return &stage{options: options, start: time.Now(), patience: patience, lifetime: ctx, ctx: ctx, endStep: func() {}}
 }
 
 // play founds a federation and runs the steps of a demo. founding runs as soon as the founders do, and may be nil.
@@ -119,7 +120,7 @@ func (s *stage) report(e Event) {
 // step begins a step.
 func (s *stage) step(format string, args ...any) {
 	s.endStep()
-	s.ctx, s.endStep = context.WithTimeout(s.lifetime, patience)
+	s.ctx, s.endStep = context.WithTimeout(s.lifetime, s.patience)
 	s.report(Event{Kind: KindStep, Text: fmt.Sprintf(format, args...)})
 }
 

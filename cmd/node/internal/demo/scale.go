@@ -24,6 +24,13 @@ const (
 	MaxMembers = 100
 )
 
+// Above largeFederation members, [Scale] first says what it needs. memberMB is a daemon's peak memory, from
+// docs/trust/performance.md, with a margin for more connections.
+const (
+	largeFederation = 31
+	memberMB        = 120
+)
+
 // progressInterval is the time between two reports about a step that is still running.
 const progressInterval = 3 * time.Second
 
@@ -45,6 +52,11 @@ type crowd struct {
 // the time and the bytes of each step.
 func Scale(ctx context.Context, options Options, members int) error {
 	c := &crowd{stage: newStage(ctx, options), size: members}
+	c.patience *= time.Duration(1 + members*members/500) // as in package frostfedtest
+	if members > largeFederation {
+		c.step("For %d members, allow over %d open files, %d GB of memory, and many minutes",
+			members, members*members, (members*memberMB+999)/1000)
+	}
 	c.begin("%d members start on %d shared cores, connect, and generate their first key", members, runtime.NumCPU())
 	defer func() { c.stopProgress() }()
 	steps := []func() error{c.endFounding, c.generate, c.sign, c.replace, c.sign}
