@@ -63,6 +63,8 @@ func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
 	if said := carol.run("admin vouch --yes", cli.ExitOK).stderr; !strings.Contains(said, cli.RollbackWarning) {
 		t.Errorf("with --yes, the warning is missing from %q", said)
 	}
+	carol.until("status --timeout 300ms", "after the vouch, this member sits out some rounds")
+	c.Start("member4") // These rounds would take over a minute.
 	alice.run("status --timeout 1m", cli.ExitOK)
 }
 

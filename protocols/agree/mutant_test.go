@@ -60,6 +60,12 @@ var mutants = []mutant.Case{
 		"if m.remembers(&v) ||", "if true ||"},
 	{"a restored member believes its peers", "TestRestoredMemberTrustsNoGreeting", "another member", "guard.go",
 		"case m.guard.restored &&", "case m.guard.restored && m.slot < m.firstUnopened() &&"},
+	{"a vouched member votes at once", "TestVouchKeepsAHiddenDecision", "another member", "round.go",
+		"!m.sitsOut() &&", ""},
+	{"a vouched member inherits no lock", "TestVouchKeepsAHiddenDecision", "another member", "round.go",
+		"!m.breaksInheritedLock(x) &&", ""},
+	{"rounds before the vouch count", "TestVouchKeepsAHiddenDecision", "another member", "vouch.go",
+		"m.ballots[0][i].lockReport = 0", "_ = i"},
 }
 
 // modelMutants breaks each rule of test/model/voting_rules.py in the code.

@@ -14,6 +14,10 @@ type ballot struct {
 	proposal    *entry   // the entry that came with the prevote, if the member led that round
 	roundChange uint32   // the latest round that the member asked for, or 0
 	distrusted  bool     // the member was caught in a fault, so its certificates and second votes are ignored
+
+	// lockReport is the first round led by this member for which the peer's ROUND-CHANGE, and thus its lock, arrived
+	// while the slot was open, or 0. handleRoundChange sets it, and Vouch clears it (A11).
+	lockReport uint32
 }
 
 // A heldVote is verified only when a quorum needs it, so a third of all votes cost no signature check.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"slices"
 
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -9,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/server/diagnosis"
 	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -29,6 +31,9 @@ type advised struct {
 
 	monitors      map[*process]*member.Monitor
 	screens, last map[*Node]screen // of the running nodes, at this look and at the one before
+
+	// looksLeft is their remaining patience. Each look lowers it, and a vouch raises it.
+	looksLeft int
 
 	// steps holds the kinds of the diagnoses on which they have acted, in order.
 	steps []string
@@ -67,7 +72,7 @@ func (a *advised) bringBack() bool {
 		return false // No member is left to show a status.
 	}
 	known := len(a.proposals)
-	for range maxLooks {
+	for a.looksLeft = maxLooks; a.looksLeft > 0; a.looksLeft-- {
 		if a.look(); a.isBack() {
 			return true
 		}
@@ -179,8 +184,16 @@ func (a *advised) rescue() bool {
 	return true
 }
 
-// vouch vouches for a member if all members that were not restored stand still at its entry.
+// vouch vouches for a member if all members that were not restored stand still at its entry, and no earlier vouch
+// has yet to take effect.
 func (a *advised) vouch(n *Node) bool {
+	sitsOut := func(m *Node) bool {
+		reasons := errors.Join(a.last[m].Log.NotVoting, a.screens[m].Log.NotVoting)
+		return m.IsHonest() && errors.Is(reasons, agree.ErrVouched)
+	}
+	if slices.ContainsFunc(a.Members(), sitsOut) {
+		return false
+	}
 	own := a.screens[n]
 	witnesses := filter(a.nodes(own.Committee.Members), func(m *Node) bool {
 		s, ok := a.screens[m]
@@ -196,6 +209,7 @@ func (a *advised) vouch(n *Node) bool {
 	}
 	n.hadOldDisk = true // A11 accepts one double vote, but no fork and no conviction.
 	n.vouch()
+	a.looksLeft += len(own.Committee.Members) * int(Minute/lookEvery) // as its status says
 	return true
 }
 
