@@ -35,6 +35,9 @@ type advised struct {
 	// looksLeft is their remaining patience. Each look lowers it, and a vouch raises it.
 	looksLeft int
 
+	// firstProposal is the index in World.proposals from which on the proposals are theirs. followAdvice sets it.
+	firstProposal int
+
 	// steps holds the kinds of the diagnoses on which they have acted, in order.
 	steps []string
 
@@ -71,8 +74,24 @@ func (a *advised) bringBack() bool {
 	if !slices.ContainsFunc(a.Members(), func(n *Node) bool { return !n.isGone }) {
 		return false // No member is left to show a status.
 	}
-	known := len(a.proposals)
-	for a.looksLeft = maxLooks; a.looksLeft > 0; a.looksLeft-- {
+	if isBack := a.followAdvice(maxLooks); isBack || slices.Contains(a.steps, "rescue") {
+		return isBack
+	}
+	for _, n := range a.Nodes {
+		for _, d := range a.screens[n].diagnoses {
+			a.logf("%v shows %s: %s", n, d.Kind, d.Cause)
+		}
+	}
+	a.failf("the advice has not ended the wait, after the steps %v", a.steps)
+	return false
+}
+
+// followAdvice is bringBack for operators who may give up after some looks.
+func (a *advised) followAdvice(looks int) bool {
+	if len(a.steps) == 0 {
+		a.firstProposal = len(a.proposals)
+	}
+	for a.looksLeft = looks; a.looksLeft > 0; a.looksLeft-- {
 		if a.look(); a.isBack() {
 			return true
 		}
@@ -85,15 +104,9 @@ func (a *advised) bringBack() bool {
 			return false
 		}
 		a.Run(decisionTime)
-		a.addFaultyVotes(filter(a.proposals[known:], func(r *Proposal) bool { return !r.IsDone() })...)
+		a.addFaultyVotes(filter(a.proposals[a.firstProposal:], func(r *Proposal) bool { return !r.IsDone() })...)
 		a.Run(lookEvery - 2*decisionTime)
 	}
-	for _, n := range a.Nodes {
-		for _, d := range a.screens[n].diagnoses {
-			a.logf("%v shows %s: %s", n, d.Kind, d.Cause)
-		}
-	}
-	a.failf("the advice has not ended the wait, after the steps %v", a.steps)
 	return false
 }
 
