@@ -59,13 +59,34 @@ func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
 	carol.until("status --timeout 300ms", "too few members are online") // although this member cannot list its keys
 	c.Start("member2")
 
-	carol.run("admin vouch", cli.ExitError, `(?s)fork the log.*signs once.*\[y/N\]`, "not confirmed")
+	carol.run("admin vouch", cli.ExitError, `(?s)fork the log.*signs once.*member4.*\[y/N\]`, "not confirmed")
 	if said := carol.run("admin vouch --yes", cli.ExitOK).stderr; !strings.Contains(said, cli.RollbackWarning) {
 		t.Errorf("with --yes, the warning is missing from %q", said)
 	}
 	carol.until("status --timeout 300ms", "after the vouch, this member sits out some rounds")
 	c.Start("member4") // These rounds would take over a minute.
 	alice.run("status --timeout 1m", cli.ExitOK)
+}
+
+func TestVouchNamesTheUnreachableMembers(t *testing.T) {
+	for value := range pb.Member_Reachability_name {
+		reach := pb.Member_Reachability(value)
+		r := responses{
+			"GetStatus": &pb.Status{},
+			"Vouch":     &pb.VouchResponse{},
+			"ListMembers": &pb.ListMembersResponse{Members: []*pb.Member{
+				{DisplayName: "bob", Role: pb.Role_ROLE_MEMBER, Reachability: reach},
+				{DisplayName: "carol", Role: pb.Role_ROLE_DEPARTED, Reachability: reach},
+				{DisplayName: "dave", Role: pb.Role_ROLE_MEMBER, Reachability: reach},
+			}},
+		}
+		question, warning := "Do you accept that,", "fork the log"
+		if reach == pb.Member_REACHABILITY_SILENT || reach == pb.Member_REACHABILITY_UNREACHABLE {
+			question, warning = "accept the risk of a fork without bob, dave,", "cannot reach bob, dave."
+		}
+		r.execute(t, "n\n", "admin vouch").want(t, cli.ExitError, question, "not confirmed")
+		r.execute(t, "", "admin vouch --yes").want(t, cli.ExitOK, warning, "some rounds")
+	}
 }
 
 // This tests how rule K11 is shown.

@@ -1,0 +1,218 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/peers"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// An ambush is an attack by one member of four, which holds a decision that no honest member knows. The member joins
+// each round change, and votes only for a rival entry, in the rounds that it leads. It has no power over the network.
+type ambush struct {
+	*World
+	faulty *Node
+	victim *Node // has precommitted the hidden entry, and then lost its database
+	locked *Node // has precommitted it too
+	other  *Node // has not seen it
+
+	at            round // in which the hidden entry was decided
+	hidden, rival []byte
+	precommits    map[*Node]vote // for the hidden entry; receive adds them
+	isActive      bool           // while false, the faulty member follows the protocol
+}
+
+func newAmbush(w *World) *ambush {
+	m := w.Members()
+	x := &ambush{World: w, faulty: m[0], victim: m[1], locked: m[2], other: m[3], precommits: make(map[*Node]vote)}
+	w.Corrupt(x.faulty, Tactic{Name: "hide a decision", receive: x.receive, send: x.withhold})
+	for w.Run(decisionTime); w.Entries()%len(m) != 0; w.Run(decisionTime) { // until the faulty member leads
+		x.faulty.agent.sendNextCommand()
+	}
+	x.at, x.isActive = round{committee: uint64(w.Committee().Number), slot: uint64(w.Entries())}, true
+	x.hidden, x.rival = x.entry(openOp(boardName, []byte{everybody})), x.entry()
+	x.tell(x.vote(prevote, 0, x.hidden).encode(), x.victim, x.locked)
+	w.Until("two members have precommitted", Second, func() bool { return len(x.precommits) == 2 })
+	x.precommits[x.faulty] = x.vote(precommit, 0, x.hidden)
+	loseDatabase(x.victim, x.other)
+	return x
+}
+
+// withhold drops the faulty member's regular votes, and all that it would tell the locked member about the log.
+func (x *ambush) withhold(_ *agent, m *message) {
+	l, ok := parseLog(m.protocol, m.body, logAgreement)
+	if x.isActive && (ok && l.body[0] <= kindRoundChange || m.protocol == protocols.Log && m.to == x.locked) {
+		m.body = nil
+	}
+}
+
+func (x *ambush) receive(_ *agent, m peers.Received) {
+	l, ok := parseLog(m.Protocol, m.Body, logAgreement)
+	if !ok || !x.isActive || x.isDecided() {
+		return
+	}
+	if v, ok := parseVote(m.Protocol, m.Body); ok && v.kind == precommit && v.round == x.at {
+		x.precommits[x.byID[m.From]] = v
+	}
+	if l.body[0] != kindRoundChange {
+		return
+	}
+	var r round
+	form := func(c *codec.Codec) { c.Const(kindRoundChange); codec.Number(c, &r.slot); codec.Number(c, &r.number) }
+	codec.Read(l.body, form) // A certificate may follow.
+	x.tell(x.agreement(codec.Write(form)), x.byID[m.From])
+	if r.number%4 == 0 {
+		x.tell(x.vote(prevote, r.number, x.rival).encode(), x.victim, x.other)
+		x.tell(x.vote(precommit, r.number, x.rival).encode(), x.victim, x.other)
+	}
+}
+
+// isDecided reports whether a member has committed an entry in the contested slot.
+func (x *ambush) isDecided() bool { return x.Entries() > int(x.at.slot) }
+
+// reveal sends the hidden decision to the locked member.
+func (x *ambush) reveal() {
+	proof := make([]byte, noCertificate-1)
+	proof[4] = 0b0111 // the signers
+	for _, n := range []*Node{x.faulty, x.victim, x.locked} {
+		v := x.precommits[n]
+		proof = append(proof, v.signature[:]...)
+	}
+	head := codec.Write(func(c *codec.Codec) { c.Const(kindDecision); codec.Number(c, &x.at.slot) })
+	x.tell(x.agreement(slices.Concat(head, proof, []byte{0}, x.hidden)), x.locked)
+}
+
+// entry returns a valid entry for the contested slot, with one command of the faulty member.
+func (x *ambush) entry(ops ...replica.Op) []byte {
+	var cmd command
+	cmd.Seq, cmd.Ops = x.ledger.lastCommands[x.faulty].Seq+1, ops
+	cmd.Signature = x.faulty.agent.sign(cmd.preimage(x.Committee().ID))
+	return entry{prevState: x.ledger.outcomes[x.at.slot-1].state, commands: []command{cmd}}.encode()
+}
+
+func (x *ambush) vote(kind uint8, number uint32, entry []byte) vote {
+	v := vote{kind: kind, round: round{x.at.committee, x.at.slot, number}}.proposing(entry)
+	if kind == precommit {
+		v.proposal = nil
+	}
+	v.signature = x.faulty.agent.sign(v.preimage(x.Committee().ID, x.faulty.ID))
+	return v
+}
+
+func (x *ambush) agreement(body []byte) []byte {
+	return logMessage{kind: logAgreement, number: x.at.committee, body: body}.encode()
+}
+
+func (x *ambush) tell(body []byte, to ...*Node) {
+	for _, n := range to {
+		x.faulty.agent.transmit(message{to: n, protocol: protocols.Log, body: body})
+	}
+}
+
+// TestAdviceAfterARestoreDoesNotForkTheLog checks rule A11 with operators who do what their status says, while the
+// attack goes on. They begin in different rounds, and in half of the runs they must first start the locked member.
+func TestAdviceAfterARestoreDoesNotForkTheLog(t *testing.T) {
+	level.Need(t, level.CI)
+	for i := range level.Pick[Time](0, 4, 24) {
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			a := advise(found(t, Config{Founders: 4, Seed: uint64(i), IgnoreAlerts: true}))
+			a.checkOnlySafety()
+			x := newAmbush(a.World)
+			if i%2 == 1 {
+				x.locked.Stop()
+			}
+			a.Run(i * 37 * Second)
+			if !a.bringBack() || !slices.Contains(a.steps, "deadlock") {
+				t.Fatalf("the operators have followed %q, want a vouch and no rescue", a.steps)
+			}
+			if !slices.Equal(a.ledger.entries[x.at.slot].encode(), x.hidden) {
+				t.Fatal("the members have decided another entry than the hidden one")
+			}
+			wantSignature(t, x.locked, "k")
+		})
+	}
+}
+
+// forkTolerant lets a world go on after a violation of S1.
+type forkTolerant struct{ testing.TB }
+
+func (t forkTolerant) Fatalf(format string, args ...any) {
+	if line, _, _ := strings.Cut(fmt.Sprintf(format, args...), "\n"); !strings.Contains(line, ": S1: ") {
+		t.TB.Fatalf(format, args...)
+	}
+}
+
+// TestWaysBackFromAFork follows "If the log has forked" in docs/run/recover.md. The fork is the limit of rule A11: an
+// operator vouches while the locked member is off.
+func TestWaysBackFromAFork(t *testing.T) {
+	level.Need(t, level.CI)
+	hasStopped := func(n *Node) bool { return n.Core.Replica.Status(n.Now()).NotVoting != nil }
+	for name, goesOn := range map[string]bool{"one branch goes on": true, "no branch goes on": false} {
+		t.Run(name, func(t *testing.T) {
+			w := found(t, Config{Founders: 4, IgnoreAlerts: true})
+			w.checkOnlySafety()
+			x := newAmbush(w)
+			x.locked.Stop()
+			w.Run(decisionTime)
+			x.victim.vouch()
+			w.Until("the rival is decided", 5*Minute, x.isDecided)
+
+			w.t = forkTolerant{t}
+			w.Partition([]*Node{x.faulty, x.locked}, 3*decisionTime)
+			x.locked.Start()
+			w.Run(decisionTime)
+			x.reveal()
+			w.Run(decisionTime)
+			x.locked.Stop()
+			if goesOn {
+				x.isActive = false
+				w.Corrupt(x.faulty)
+				w.Run(5 * Minute)
+			}
+			x.locked.Start()
+			w.Run(Minute)
+			if !hasStopped(x.locked) || hasStopped(x.other) == goesOn {
+				w.failf("the fork has not stopped the expected members")
+			}
+
+			w.t, x.isActive = t, false
+			loseDatabase(x.locked, x.other)
+			w.Run(Minute)
+			if !goesOn {
+				x.faulty.SwitchOff()
+				loseDatabase(x.victim, x.locked)
+				loseDatabase(x.other, x.locked)
+				w.Run(Minute)
+				for _, n := range []*Node{x.victim, x.locked, x.other} {
+					n.vouch()
+				}
+			}
+			w.Until("the restore ends", 10*Minute, func() bool { return !x.locked.Core.Replica.IsRestored() })
+			wantSignature(t, x.locked, "k")
+		})
+	}
+}
+
+// TestSixMembersNeedNoVouch checks what docs/run/recover.md says about one restore beside one absent member.
+func TestSixMembersNeedNoVouch(t *testing.T) {
+	level.Need(t, level.CI)
+	for members, needsVouch := range map[int]bool{5: true, 6: false} {
+		t.Run(fmt.Sprint(members), func(t *testing.T) {
+			w := found(t, Config{Founders: members, IgnoreAlerts: true})
+			w.checkOnlySafety()
+			w.Nodes[0].SwitchOff()
+			n := w.Nodes[1]
+			loseDatabase(n, w.Nodes[2])
+			w.Run(Minute)
+			if err := n.Core.Replica.Status(n.Now()).NotVoting; (err != nil) != needsVouch {
+				t.Errorf("reason to abstain = %v, want one: %t", err, needsVouch)
+			}
+		})
+	}
+}
