@@ -95,10 +95,19 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	c.Key("orders", frostfed.WithOnce())
 	order := "sign message paid --key orders --reference 7/order"
 	id = open(order + " --request-id order")
-	alice.run("sign list", cli.ExitOK, "^"+id[:12]+" +orders .* 7/order +by you, standing until")
+	alice.run("sign list", cli.ExitOK, "^"+id[:12]+" +orders .* 7/order +counts until")
 	bob.run("proposal approve --yes "+id, cli.ExitOK, `^reference +"7/order"`)
 	alice.run(order+" --request-id order", cli.ExitOK, "^smp")
 	bob.run(order, cli.ExitOK, "^smp") // nobody is asked again (G16)
+
+	packet.UnsignedTx.AddTxIn(&wire.TxIn{PreviousOutPoint: wire.OutPoint{Hash: [32]byte{2}}})
+	address = alice.capture(alice.run("key show orders --addresses 1", cli.ExitOK).stdout, `^address 0 +(\w+)`)
+	own, err = bitcoin.ParseAddress(bitcoin.Regtest, address)
+	check(err)
+	packet.Inputs = append(packet.Inputs, psbt.PInput{WitnessUtxo: wire.NewTxOut(1000, own)})
+	id = open(signPacket() + " --key orders --reference 8")
+	bob.run("proposal show "+id, cli.ExitOK, "WARNING: An input stays unsigned")
+	bob.run("proposal reject "+id, cli.ExitOK, "input by input; 'frostfed admin pause'")
 
 	hash := "sign message --key bridge --hash " + strings.Repeat("ab", 32)
 	id = open(hash)

@@ -104,8 +104,6 @@ func (d *drill) step(name string) Brake {
 		status, err = n.reactor.Get(n, d.id)
 	case "revoke":
 		fx = n.reactor.Revoke("token")
-	case "restore":
-		fx = n.reactor.RevokeAll()
 	case "reject":
 		status.Brake, fx, err = n.reactor.Answer(n, d.id, AnswerParams{Verdict: Verdict{Vote: Refuse}})
 	case "cancel":
@@ -232,7 +230,7 @@ func (d *drill) check(steps []string) {
 		d.consent(nil)
 	}
 	d.wantSigned("after new consent", !isFinal)
-	if list := n.reactor.StandingApprovals(); len(list) > 0 {
+	if list := n.reactor.Approvals(); len(list) > 0 {
 		d.Errorf("the approvals %v still stand", list)
 	}
 	d.run(DefaultLifetime)
@@ -277,10 +275,11 @@ func sequences(steps ...string) (all [][]string) {
 	return all
 }
 
-// TestEveryBrakeHolds checks rules G15, G17, G18, G20 and G21. Only level long takes every cell.
+// TestEveryBrakeHolds checks rules G15, G17, G18, G20 and G21 where the model of consent does not reach: with a
+// binding, and after the signature. Only level long takes every cell.
 func TestEveryBrakeHolds(t *testing.T) {
 	stages := map[bool][]string{
-		false: {"asked", "approved", "signed"},
+		false: {"signed"},
 		true:  {"asked", "approved", "voting", "voted", "bound", "signed"},
 	}
 	cell, stride := 0, level.Pick(23, 3, 1)

@@ -264,7 +264,8 @@ type MemberServiceClient interface {
 	// answered; only its proposer still takes a refusal, and reports whether it is too late.
 	AnswerSigningRequest(context.Context, *v1.AnswerSigningRequestRequest) (*v1.AnswerSigningRequestResponse, error)
 	// Cancels an open signing request of this member. Other members may already have signed it. If the request has
-	// already ended, the call returns it unchanged.
+	// already ended, the call returns it unchanged. In both cases it ends this member's approvals of equal requests, if
+	// the caller may approve.
 	CancelSigningRequest(context.Context, *v1.CancelSigningRequestRequest) (*v1.SigningRequest, error)
 	// Waits until a signing request of this member has ended, and returns it. If the timeout expires first, the call
 	// returns the open request.
@@ -876,7 +877,8 @@ type MemberServiceHandler interface {
 	// answered; only its proposer still takes a refusal, and reports whether it is too late.
 	AnswerSigningRequest(context.Context, *v1.AnswerSigningRequestRequest) (*v1.AnswerSigningRequestResponse, error)
 	// Cancels an open signing request of this member. Other members may already have signed it. If the request has
-	// already ended, the call returns it unchanged.
+	// already ended, the call returns it unchanged. In both cases it ends this member's approvals of equal requests, if
+	// the caller may approve.
 	CancelSigningRequest(context.Context, *v1.CancelSigningRequestRequest) (*v1.SigningRequest, error)
 	// Waits until a signing request of this member has ended, and returns it. If the timeout expires first, the call
 	// returns the open request.

@@ -35,7 +35,9 @@ const shortfalls = {
 const reject = r => confirm({
   title: html`Reject: ${title(r)}`, verb: 'Reject', style: 'danger',
   body: html`${origin(r)}<p class="soft">This also rejects every request for the same signature. The other members
-    can still sign if enough of them agree.</p>`,
+    can still sign if enough of them agree.</p>
+    <p class="soft">A hostile proposer can ask again in another form, such as a transaction input by input. Pause this
+    member to stop that too.</p>`,
   async change() {
     const [heading, text] = shortfalls[(await answer(r, 'ANSWER_REFUSE')()).brake] ?? [];
     if (heading) show(heading, () => html`<p>${text}</p><div class="row">${closeButton()}</div>`);
