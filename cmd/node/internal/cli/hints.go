@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/base/errno"
 )
 
 const refundAddressHint = "the card's owner runs 'frostfed admin card --refund-address ADDRESS' with an address of " +
@@ -50,6 +51,21 @@ func (a *App) HintFor(info *pb.ErrorInfo) string {
 		return "see " + QuoteCommand("frostfed", noun, "list")
 	}
 	return cmp.Or(reasonHints[info.GetReason()], info.GetHint())
+}
+
+// brakeCommands take back an approval, and need a running daemon.
+var brakeCommands = []string{"sign cancel", "proposal reject", "payout cancel", "admin token revoke"}
+
+// withPauseHint adds the pause to the hint of a failed brake, because a pause needs neither an ID nor a daemon (G17).
+func (a *App) withPauseHint(err error, code int, hint string) string {
+	switch pause := a.Next("admin pause"); {
+	case !slices.Contains(brakeCommands, strings.TrimPrefix(a.command, "frostfed ")):
+	case code == ExitNotReady && errno.IsNobodyListening(err):
+		return "the member can sign as soon as it starts, so first run '" + pause + "' on its machine; then " + hint
+	case code == ExitError:
+		return strings.TrimPrefix(hint+"; '"+pause+"' stops this member from signing", "; ")
+	}
+	return hint
 }
 
 // QuoteCommand returns a command for a hint. Words with spaces or other special characters are quoted for a shell.
