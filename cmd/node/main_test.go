@@ -214,6 +214,14 @@ func TestHostileTextDoesNotReachTheTerminal(t *testing.T) {
 	}
 }
 
+func TestCleanKeepsOrdinaryTextAndCommands(t *testing.T) {
+	for _, text := range []string{"cafe\u0301 No. 5", "リリース 1.4", "हिंदी में", "릴리스", cli.QuoteCommand("a   b")} {
+		if got := cli.Clean(text); got != text {
+			t.Errorf("Clean(%q) = %q, want no change", text, got)
+		}
+	}
+}
+
 func TestAmountsAreInBTC(t *testing.T) {
 	for sat, want := range map[int64]string{
 		0: "0.00000000 BTC", 546: "0.00000546 BTC", 2_100_000_000_000_000: "21000000.00000000 BTC",

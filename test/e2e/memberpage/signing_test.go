@@ -3,6 +3,8 @@ package memberpage
 import (
 	"context"
 	"crypto/sha256"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/btcsuite/btcd/psbt/v2"
@@ -87,5 +89,38 @@ func TestOperatorAnswersRequestsToSign(t *testing.T) {
 	p.Click("Review and approve")
 	p.confirm("Approve")
 	p.AwaitText("No proposal waits for you.")
+	aProposerHidesNothing(p)
 	pauseAndResume(p)
+}
+
+// aProposerHidesNothing checks rule G13.
+func aProposerHidesNothing(p page) {
+	ask := func(member string, message []byte, claim string) {
+		r := &pb.SigningRequest{
+			Key: "keys/releases", Context: []byte(claim),
+			Payload: &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: message}},
+		}
+		create := &pb.CreateSigningRequestRequest{SigningRequest: r}
+		_, err := p.cluster.Server(member).Client().CreateSigningRequest(p.t.Context(), create)
+		p.check("open a request", err)
+	}
+	ask("bob", []byte{0}, "a   \u2800\u3164 \u0301b"+strings.Repeat(" ", 9000))
+	p.AwaitText("a ␣␣\ufffd\ufffd \ufffdb")
+	p.Click("Review and approve")
+	for _, text := range []string{"The message is not text", "from bob for the key “releases”?"} {
+		p.await(fmt.Sprintf(`[...document.querySelectorAll('dialog p')].some(e => {
+			const box = e.getBoundingClientRect();
+			return e.innerText.includes(%q) && box.top >= 0 && box.bottom <= innerHeight;
+		})`, text))
+	}
+	p.CheckLayout("long-request")
+	p.confirm("Approve")
+
+	// The card of the first file is on the page before its rival arrives.
+	for _, member := range []string{"bob", "carol"} {
+		sum := sha256.Sum256([]byte(member))
+		ask(member, signedfile.Message(signedfile.File, sum[:]), "app.tar")
+		p.AwaitText(fmt.Sprintf("%x", sum))
+	}
+	p.AwaitText("bob is signing another hash", "carol is signing another hash")
 }

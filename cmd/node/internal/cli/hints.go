@@ -74,6 +74,9 @@ func QuoteCommand(words ...string) string {
 	for i, w := range words {
 		if w == "" || strings.ContainsAny(w, " \"'\\$`!#&()*;<>?[]{}|~") {
 			words[i] = `"` + escaper.Replace(w) + `"`
+			for strings.Contains(words[i], "  ") { // Clean would change the word, and a shell ignores empty quotes.
+				words[i] = strings.ReplaceAll(words[i], "  ", ` "" `)
+			}
 		}
 	}
 	return "'" + strings.Join(words, " ") + "'"

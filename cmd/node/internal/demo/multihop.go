@@ -158,7 +158,7 @@ func (l *line) sign() error {
 	sent := l.takeTraffic()
 	for _, name := range l.names {
 		t := sent[name]
-		l.fact("%-5s has sent %4d frames (%3d kB) to neighbours, and %4d frames (%3d kB) on multi-hop routes",
+		l.fact("%s has sent %d frames (%d kB) to neighbours, and %d frames (%d kB) on multi-hop routes",
 			name, t.direct.count, t.direct.bytes/1000, t.overlay.count, t.overlay.bytes/1000)
 	}
 

@@ -121,8 +121,9 @@ warnings (about other payouts or new members that look similar).`,
 			result["warnings"] = append([]string{}, r.warnings...) // never null
 			return a.Show(result, func(w io.Writer) {
 				r.Print(w)
+				fmt.Fprintf(w, "\nThat is %s.\n", cli.Clean(r.summary()))
 				if r.AwaitsOperator {
-					fmt.Fprintf(w, "\nVote with '%s' or 'frostfed proposal reject %s'.\n",
+					fmt.Fprintf(w, "Vote with '%s' or 'frostfed proposal reject %s'.\n",
 						approveCommand(r.Proposal), args[0])
 				}
 			})
@@ -177,7 +178,7 @@ JSON: Proposal of the API; for a request to sign, effect.`,
 			return cli.Fail(cli.ExitRefused, errors.New(r.problem), fmt.Sprintf(
 				"ask its author, or vote against it with 'frostfed proposal reject %s'", args[0]))
 		}
-		if err := confirmVote(a, r.Preview, c, "Approve proposal "+args[0]+"?"); err != nil {
+		if err := confirmVote(a, r.Preview, c, "Approve "+r.summary()+"?"); err != nil {
 			return err
 		}
 		fmt.Fprintln(a.Err)

@@ -60,11 +60,6 @@ func (r *Review) examine(ctx context.Context, c cli.MemberClient) error {
 		return r.examineAdmission(ctx, c, change.AdmitMember)
 	case *pb.Proposal_RemoveMember_:
 		return r.addMember(ctx, c, "removes", change.RemoveMember.Member)
-	case *pb.Proposal_CreatePayout_:
-		order := change.CreatePayout.Order
-		if len(order.GetContext()) > 0 {
-			r.add("context", strconv.Quote(string(order.Context)))
-		}
 	case *pb.Proposal_Sweep_:
 		r.add("fee", cli.UnlessZero(change.Sweep.FeeSat, cli.Amount))
 	case *pb.Proposal_Cancel_:
@@ -148,7 +143,12 @@ func cardFields(card *membership.Card) [][2]string {
 
 // Print writes all that an operator should read before voting.
 func (r *Review) Print(w io.Writer) {
+	var claim string
+	if text := r.GetCreatePayout().GetOrder().GetContext(); len(text) > 0 {
+		claim = strconv.Quote(string(text))
+	}
 	rows := [][2]string{
+		{"context", claim}, // first, so that a long one cannot push the other rows off the screen
 		{"proposal", cli.IDOf(r.Name) + ": " + ProposalTitle(r.Proposal)}, {"from", ProposalAuthor(r.Proposal)},
 		{"created", cli.When(r.CreateTime)},
 	}
@@ -163,6 +163,12 @@ func (r *Review) Print(w io.Writer) {
 	for _, warning := range r.warnings {
 		fmt.Fprintf(w, "\nWARNING: %s.\n", cli.Clean(warning))
 	}
+}
+
+// summary names the proposal and its author for the last line of a screen, which a long proposal cannot scroll away.
+func (r *Review) summary() string {
+	title, author := ProposalTitle(r.Proposal), ProposalAuthor(r.Proposal)
+	return fmt.Sprintf("proposal %s (%s) from %s", cli.IDOf(r.Name), title, author)
 }
 
 // PrintOrder writes the payees of an order as a table, and nothing for nil.

@@ -58,11 +58,11 @@ function payout({ payoutId, order = {} }, p) {
     title: html`Pay ${quoted(payoutId)}`, isSpend: true,
     effect: 'A payment cannot be taken back once it is signed.',
     body: facts(
+      order.context && ['Context', bytes(order.context)], // first, so that it cannot push the amount out of view
       ['Amount', html`<b>${btc(total)}</b> to ${plural(payees.length, 'address', 'addresses')}`],
       order.restAddress && ['And', html`<b class="warn">all the rest of the treasury</b>
         to ${mono(order.restAddress)}`],
-      lookAlikes(payoutId, total),
-      order.context && ['Context', bytes(order.context)]),
+      lookAlikes(payoutId, total)),
     rows: payeeTable(`The payees of ${p.name}`, payees, order.restAddress),
   };
 }

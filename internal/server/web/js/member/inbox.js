@@ -28,8 +28,8 @@ export function conflict(c) {
     ${c.rowCount > rows.length ? html`<p>And ${plural(c.rowCount - rows.length, 'more row')}.</p>` : ''}</div>`;
 }
 
-const origin = p => html`<p class="soft">Proposal ${idOf(p.name)} by
-  ${p.author ? who([p.author]) : `the module ${p.module}`}${p.expireTime
+const author = p => p.author ? who([p.author]) : `the module ${p.module}`;
+const origin = p => html`<p class="soft">Proposal ${idOf(p.name)} by ${author(p)}${p.expireTime
     ? `, open until ${dateTime(p.expireTime)}` : ''}</p>`;
 
 /** The consequences of a proposal, in the member's own words. */
@@ -56,7 +56,8 @@ function approve(p, d, overridePolicy) {
     body: html`${origin(p)}${d.body}${preview(p)}${d.rows}${p.conflicts.map(conflict)}${tally(p)}
       ${d.effect ? html`<p class="soft">${d.effect}</p>` : ''}
       ${held ? html`<p class="warn">This member cannot vote at once. ${until(p.ownWait)}</p>` : ''}
-      ${overridePolicy ? html`<p class="warn">This vote bypasses your limits, pause and validator.</p>` : ''}`,
+      ${overridePolicy ? html`<p class="warn">This vote bypasses your limits, pause and validator.</p>` : ''}
+      <p>Approve proposal ${idOf(p.name)} (${d.title}) from ${author(p)}?</p>`,
     change: () => call('Approve', { name: p.name, overridePolicy, weaken: risk === 'Weaken' }),
   });
 }

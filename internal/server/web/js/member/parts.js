@@ -11,8 +11,14 @@ export const enumText = value => (value ?? '').replace(/^[A-Z]+_/, '').replaceAl
 
 export const hex = base64 => Array.from(atob(base64), c => c.charCodeAt(0).toString(16).padStart(2, '0')).join('');
 export const sum = amounts => amounts.reduce((total, amount) => total + Number(amount), 0);
-export const foreign = text => html`<bdi>${text}</bdi>`;
-export const quoted = text => html`“<bdi class="exact">${text}</bdi>”`; // "a  b" must not look like "a b"
+
+/** Replaces what could draw empty space, or cover other rows, as the command's cli.Clean does. */
+const visible = text => String(text ?? '').replaceAll('\n', '↵')
+  .replace(/[\p{C}\p{Zl}\p{Zp}\p{DI}\u2800\ufffc\u{13441}\u{13442}\u{1d159}]|(?<=^|\p{Zs}|\p{M}{3})\p{M}/gu, '\ufffd')
+  .replace(/(?<=\p{Zs})\p{Zs}/gu, '␣');
+
+export const foreign = text => html`<bdi>${visible(text)}</bdi>`;
+export const quoted = text => html`“${foreign(text)}”`;
 export const mono = text => html`<span class="mono break">${text}</span>`;
 
 /** "erin, dave and bob", from references to members. */

@@ -3,7 +3,7 @@ import { html } from '../../third_party/lit-html/lit-html.js';
 import { capital, dateTime, plural } from '../format.js';
 import { call, may } from '../api.js';
 import { state } from './state.js';
-import { facts, idOf, quoted, scrolling, who } from './parts.js';
+import { facts, foreign, idOf, quoted, scrolling, who } from './parts.js';
 import { closeButton, confirm, show } from './dialog.js';
 
 const namespaces = new Map([['file', 'a file'], ['git', 'a git tag or commit']]);
@@ -14,16 +14,21 @@ const title = r => html`Sign ${subject(r)} with the key ${quoted(idOf(r.key))}`;
 const origin = r => html`<p class="soft">Request ${idOf(r.name).slice(0, 12)} by ${who([r.proposer])}, open until
   ${dateTime(r.expireTime)}</p>`;
 
-const content = ({ preview }) => !preview ? html`<p class="soft">This session may not read the request.</p>` : html`
-  ${preview.warnings.map(text => html`<div class="note warn-box"><p><b>${text}</b></p></div>`)}
-  ${facts(...preview.facts.map(f => [capital(f.label), html`<bdi class="exact">${f.text}</bdi>`]))}`;
+const warnings = r => r.preview?.warnings.map(text =>
+  html`<div class="note warn-box"><p><b>${foreign(text)}</b></p></div>`);
+
+const content = ({ preview }) => !preview ? html`<p class="soft">This session may not read the request.</p>`
+  : facts(...preview.facts.map(f => [capital(f.label), foreign(f.text)]));
 
 // The name is a hash of the whole request, so the answer is for exactly what the operator has read.
 const answer = (r, verdict) => () => call('AnswerSigningRequest', { name: r.name, answer: verdict });
 
+// The dialog opens at its buttons, so the warnings and the question come last, where long content cannot hide them.
 const approve = r => confirm({
   title: html`Approve: ${title(r)}`, verb: 'Approve', style: r.preview.warnings.length ? 'danger' : 'main',
-  body: html`${origin(r)}${content(r)}<p class="soft">It may be signed at once.</p>`,
+  body: html`${origin(r)}${content(r)}${warnings(r)}
+    <p>It may be signed at once. Approve this request from ${who([r.proposer])} for the key
+    ${quoted(idOf(r.key))}?</p>`,
   change: answer(r, 'ANSWER_APPROVE'),
 });
 
@@ -49,7 +54,7 @@ const isLong = r => JSON.stringify(r.preview ?? '').length > 2000;
 
 const card = r => html`<article class="card yours">
   <header><div class="head"><h2>${title(r)}</h2></div>${origin(r)}</header>
-  ${isLong(r) ? scrolling('The request', content(r)) : content(r)}
+  ${warnings(r)}${isLong(r) ? scrolling('The request', content(r)) : content(r)}
   ${r.preview && may('RIGHT_APPROVE') ? html`<div class="row">
     <button class="main" @click=${() => approve(r)}>Review and approve…</button>
     <button @click=${() => reject(r)}>Reject…</button></div>` : ''}</article>`;
