@@ -1,7 +1,8 @@
 //! Measures libraries of others for `cmd/compare`, which starts this program and writes one line
 //! for each measurement: `operation t n count`. The answer is the processor time, in nanoseconds,
 //! of that many operations; 0 for an operation that no library here has. Inputs are made before
-//! the first measurement of an operation, and all points come decoded.
+//! the first measurement of an operation, and points come decoded, except the commitments for an
+//! Ed25519 signature share. Checking their subgroup is most of that work, here as in frostfed.
 
 use std::collections::{BTreeMap, HashMap};
 use std::hint::black_box;
@@ -47,7 +48,8 @@ fn prepare(name: &str) -> Option<Operation> {
     let [operation, t, n] = words[..] else { return None };
     let (t, n) = (t.parse().ok()?, n.parse().ok()?);
     match operation.strip_prefix("ed25519-") {
-        Some(operation) => threshold::<Ed25519Sha512>(operation, t, n),
+        Some("sign") => threshold::<Ed25519Sha512>("decode-and-sign", t, n),
+        Some(_) => None,
         None if n == 0 => curve(operation),
         None => threshold::<Secp256K1Sha256TR>(operation, t, n),
     }
@@ -128,6 +130,14 @@ fn threshold<C: frost::Ciphersuite>(operation: &str, t: u16, n: u16) -> Option<O
             Box::new(move || {
                 next = (next + 1) % packages.len();
                 black_box(frost::round2::sign(&packages[next], &nonce, &last).unwrap());
+            })
+        }
+        "decode-and-sign" => {
+            let package = frost::SigningPackage::new(commitments, &MESSAGE).serialize().unwrap();
+            let nonce = nonces.pop().unwrap();
+            Box::new(move || {
+                let package = frost::SigningPackage::<C>::deserialize(black_box(&package)).unwrap();
+                black_box(frost::round2::sign(&package, &nonce, &last).unwrap());
             })
         }
         "coordinator" => {
