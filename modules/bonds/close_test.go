@@ -119,6 +119,24 @@ func TestClosingRefusesTheAddressForDonations(t *testing.T) {
 	}
 }
 
+// TestClosingRefusesARetiredAddress checks rule B14, also if the key is retired while the proposal is open.
+func TestClosingRefusesARetiredAddress(t *testing.T) {
+	w := newWorld(t, 2)
+	old := w.firstAddress()
+	w.Rotate()
+	open := w.Members[0].Open(bonds.Name, old)
+	w.MustDecide(keys.Name, keys.RetireProposal(keys.TreasuryPrefix+"1"))
+	if err := w.Members[0].Check(bonds.Name, module.Proposal, old); !errors.Is(err, bitcoin.ErrAddress) {
+		t.Errorf("a new proposal: error %v, want %v", err, bitcoin.ErrAddress)
+	}
+	if open.IsOpen() {
+		w.Approve(open)
+	}
+	if reserveTo, _ := w.app().bonds.Closing(); reserveTo != "" {
+		t.Errorf("the earlier proposal sends the reserve to %s, want it refused", reserveTo)
+	}
+}
+
 // TestClosingWaitsOnlyForReturnsThatMatter checks rule B14: a fee spike delays the end for a deposit, but a stranger's
 // payment that is not worth its fee does not.
 func TestClosingWaitsOnlyForReturnsThatMatter(t *testing.T) {
