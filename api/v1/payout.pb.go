@@ -861,7 +861,7 @@ type CheckPayoutResponse struct {
 	Payees []*Payee `protobuf:"bytes,1,rep,name=payees,proto3" json:"payees,omitempty"`
 	// The sum of their amounts.
 	AmountSat int64 `protobuf:"varint,2,opt,name=amount_sat,json=amountSat,proto3" json:"amount_sat,omitempty"`
-	// An estimate of the fee at the present fee rate.
+	// An estimate of the fee that the payout would bid now. Fee bumps can raise it.
 	FeeSat int64 `protobuf:"varint,3,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
 	// The additional amount that the treasury would need to pay this order after all queued payouts, or 0. An order
 	// that exceeds the available funds can still be approved, and then waits for funds.

@@ -16,9 +16,13 @@ var (
 	ErrRate   = errors.New("wallet: the requested fee rate is not usable")
 )
 
+func (m *Module) isBumpDue(p Payment) bool {
+	return p.State == Pending && m.chain.MaxHeight() >= p.NextBump
+}
+
 // bump returns the attempt that a fee bump would add now (W5).
 func (m *Module) bump(p Payment) (Attempt, error) {
-	if p.State != Pending || m.chain.MaxHeight() < p.NextBump {
+	if !m.isBumpDue(p) {
 		return Attempt{}, ErrNotDue
 	}
 	return m.bumpTo(p, 0)

@@ -172,9 +172,10 @@ func TestFeeSpikesDuringPaydayDropNoMiner(t *testing.T) {
 	floor := w.evict(20, w.awaitPayments(1)...)
 	w.outlast()
 	w.wantRate("the fan-out", w.confirmNext(hub.KindFanOut, wallet.BumpAge+1), floor, floor+1)
+	most := 8 * floor // The page bids five times this rate while it waits, and its last bump adds half.
 	floor = w.evict(150, w.awaitPayments(1)...)
 	w.outlast()
-	w.wantRate("the page", w.confirmNext(hub.KindPage, wallet.BumpAge+1), floor, floor+1)
+	w.wantRate("the page", w.confirmNext(hub.KindPage, wallet.BumpAge+1), floor, most)
 
 	for miner, earned := range p.earned {
 		if paid := p.paid(miner); paid < earned*98/100 {

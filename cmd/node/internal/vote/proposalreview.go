@@ -61,7 +61,7 @@ func (r *Review) examine(ctx context.Context, c cli.MemberClient) error {
 	case *pb.Proposal_RemoveMember_:
 		return r.addMember(ctx, c, "removes", change.RemoveMember.Member)
 	case *pb.Proposal_Sweep_:
-		r.add("fee", cli.UnlessZero(change.Sweep.FeeSat, cli.Amount))
+		r.add("fee if rates last", cli.UnlessZero(change.Sweep.FeeSat, cli.Amount))
 	case *pb.Proposal_Cancel_:
 		if payment, err := c.GetPayment(ctx, &pb.GetPaymentRequest{Name: change.Cancel.Target}); err == nil {
 			r.add("payment", payment.Purpose)
@@ -120,7 +120,11 @@ func (r *Review) examineBump(ctx context.Context, c cli.MemberClient, bump *pb.P
 // bumpedFee estimates the fee after a bump. A bump raises the fee by at least 50%, even if the requested rate is only
 // slightly higher than the old rate.
 func bumpedFee(newest *pb.Payment_Attempt, perKVB int64) int64 {
-	return max(perKVB*cli.AttemptSize(newest)/1000, newest.FeeSat+newest.FeeSat/2)
+	fee, size := newest.FeeSat, cli.AttemptSize(newest)
+	if fee >= size { // From 1 sat/vB on, a replacement must add at least that rate.
+		fee += size
+	}
+	return max(perKVB*size/1000, fee, newest.FeeSat+newest.FeeSat/2)
 }
 
 // addMember adds a member by its name on the card, and by its peer ID.

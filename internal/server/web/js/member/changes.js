@@ -159,7 +159,7 @@ const CHANGES = {
   }),
   sweep: c => ({
     title: `Sweep ${plural(c.outpoints.length, 'UTXO')} to the current key`, isSpend: true,
-    body: facts(['Leaves the treasury', html`only the fee, about ${btc(c.feeSat)}`]),
+    body: facts(['Leaves the treasury', html`only the fee, about ${btc(c.feeSat)} if the present fee rate lasts`]),
     rows: list('UTXOs', c.outpoints),
   }),
   payday: (c, p) => ({

@@ -102,7 +102,8 @@ function review(draft, createPayout, checked) {
       ['Amount', html`<b>${btc(sum(payees.map(p => p.amountSat)))}</b>
         to ${plural(payees.length, 'address', 'addresses')}`],
       order.restAddress && ['And', html`<b class="warn">all the rest of the treasury</b>`],
-      !blocked && Number(checked.feeSat) && ['Fee', html`about ${btc(checked.feeSat)}, paid by the federation`])}
+      !blocked && Number(checked.feeSat) &&
+        ['Fee', html`about ${btc(checked.feeSat)} at first, paid by the federation`])}
     ${payeeTable('Payees', payees, order.restAddress)}
     ${checked.conflicts.map(conflict)}
     ${blocked ?? html`
