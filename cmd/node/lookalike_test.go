@@ -73,6 +73,31 @@ func TestAnApprovedCancellationIsNotTakenForASuccess(t *testing.T) {
 	member.execute(t, "", "payout cancel --payment 12 --wait").want(t, cli.ExitError, "too late")
 }
 
+func TestARefusedCancellationSaysWhatToDo(t *testing.T) {
+	const pending = pb.Cancellation_CANCELLATION_PENDING
+	wait := &pb.Wait{Reason: pb.Wait_REASON_CANCELLATION_REFUSED, EndingEvent: "3 operators bump payment 12"}
+	payment := &pb.Payment{
+		Name: "payments/12", Cancellation: pending, Wait: wait,
+		Attempts:   []*pb.Payment_Attempt{{Txid: "newest", FeeSat: 100, Weight: 400}},
+		NodeAnswer: &pb.NodeAnswer{Txid: "newest", Refusal: "insufficient fee"},
+	}
+	member := responses{
+		"Approve": new(pb.Proposal), "ListProposals": new(pb.ListProposalsResponse), "GetPayment": payment,
+		"GetPayout": &pb.Payout{
+			Name: "payouts/a", State: pb.Payout_STATE_PAYING, Cancellation: pending, Waits: []*pb.Wait{wait},
+			Parts: []*pb.Payout_Part{{State: pb.Payout_STATE_PAYING, Payment: payment.Name}},
+		},
+	}
+	bumps := []string{"bump a --fee-rate 9 --wait", "bump --payment 12 --fee-rate 9 --wait"}
+	for _, args := range append([]string{"cancel a", "cancel --payment 12 --wait", "show a --wait"}, bumps...) {
+		member.execute(t, "", "payout "+args).want(t, cli.ExitUnknown, wait.EndingEvent, "payout bump --payment")
+	}
+	payment.Wait, payment.NodeAnswer.Refusal = nil, ""
+	for _, args := range bumps {
+		member.execute(t, "", "payout "+args).want(t, cli.ExitOK, "newest")
+	}
+}
+
 func TestAPartialCancellationIsNotTakenForAPayment(t *testing.T) {
 	payout := &pb.Payout{
 		Name: "payouts/a", State: pb.Payout_STATE_PAYING, Cancellation: pb.Cancellation_CANCELLATION_PARTIAL,

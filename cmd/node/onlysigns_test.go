@@ -22,6 +22,7 @@ func TestEveryCommandForMoneySaysThatTheFederationOnlySigns(t *testing.T) {
 	lines := []string{
 		"member bonds", "member close " + address, "member exit --to " + address, "member remove member2 --fine",
 		"payout add - --dry-run", "payout cancel --payment 1", "wallet history --csv",
+		"payout bump --payment 1 --fee-rate 30",
 	}
 	walk(rootCmd(&cli.App{Env: os.Getenv}), func(c *cobra.Command) {
 		name := strings.TrimPrefix(c.CommandPath(), "frostfed ")

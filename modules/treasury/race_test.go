@@ -2,13 +2,17 @@ package treasury_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/modules/treasury"
 	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
 )
@@ -50,6 +54,33 @@ func TestCancellationOutbidsAnOrdinaryChild(t *testing.T) {
 				w.wantPaid(right)
 			})
 		}
+	}
+}
+
+// TestRefusedCancellationAdvisesABumpThatWins checks rules W5 and W20, during a pause. The cancellation of the large
+// payout has a rate above fee_max from the start, because it must outbid the payout's whole fee.
+func TestRefusedCancellationAdvisesABumpThatWins(t *testing.T) {
+	advice := regexp.MustCompile(`bump payment 1 to (\d+) sat/vB`)
+	for _, rows := range []int{1, 200} {
+		w := calmAt(t, perVByte(10), options{}, btc)
+		wrong := w.pay(list("wrong", repeat(100_000, rows)...))
+		w.spendOnwards(wrong, 30_000)
+		for _, m := range w.Members {
+			m.Pause("incident")
+		}
+		w.cancel("wrong")
+		w.wantWait("wrong", wallet.WaitRefused, "bump payment 1 to")
+		rate := must(strconv.ParseInt(advice.FindStringSubmatch(w.waits("wrong")[0].Until)[1], 10, 64))
+		p := w.payment("wrong")
+		outbid := int64(p.Attempts[0].Fee()) / p.Newest().Weight().VBytes()
+		tooHigh := w.node().chain.FeeMax() + bitcoin.PerVByte(outbid+1)
+		if err := w.Decide(wallet.Name, wallet.BumpProposal(1, tooHigh)).Err; !errors.Is(err, wallet.ErrRate) {
+			t.Errorf("a bump to %v: %v, want %v", tooHigh, err, wallet.ErrRate)
+		}
+		w.MustDecide(wallet.Name, wallet.BumpProposal(1, bitcoin.PerVByte(rate)))
+		w.wantWait("wrong", treasury.WaitReplaced, "")
+		w.step(1)
+		w.wantCancellation("wrong", wallet.CancellationSucceeded)
 	}
 }
 

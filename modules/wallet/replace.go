@@ -33,12 +33,18 @@ func (m *Module) requestedBump(p Payment, rate bitcoin.SatPerKWU) (Attempt, erro
 	switch newest := p.Newest(); {
 	case p.State != Pending:
 		return Attempt{}, fmt.Errorf("%w: payment %d is %v, not pending", ErrState, p.ID, p.State)
-	case rate > m.chain.FeeMax():
-		return Attempt{}, fmt.Errorf("%w: %v is above fee_max, which is %v", ErrRate, rate, m.chain.FeeMax())
+	case rate > m.maxRate(p):
+		return Attempt{}, fmt.Errorf("%w: %v is above fee_max, which allows %v", ErrRate, rate, m.maxRate(p))
 	case rate.Fee(newest.Weight()) <= newest.Fee():
 		return Attempt{}, module.Decided(fmt.Errorf("%w: the transaction already pays %v or more", ErrRate, rate))
 	}
 	return m.bumpTo(p, rate)
+}
+
+// maxRate returns the highest rate that operators can request. For a cancellation, fee_max applies only beyond the fee
+// that it has outbid (W16).
+func (m *Module) maxRate(p Payment) bitcoin.SatPerKWU {
+	return min(m.chain.FeeMax()+rateOf(p.outbid, p.Newest().Weight()), bitcoin.MaxFeeRate)
 }
 
 // bumpTo returns the next attempt of a pending payment, at rate, or at the market's fee rate if rate is 0.
@@ -54,6 +60,7 @@ func (m *Module) bumpTo(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
 	quote.isBump = true
 	if rate != 0 {
 		quote.Rate, quote.waits = rate, false
+		quote.isUrgent = rate > quote.Max // maxRate has allowed it, so CheckMarket must not refuse it
 	}
 	bounds := quote
 	bounds.isUrgent = true // only the owner knows its time locks
