@@ -1,0 +1,87 @@
+package e2e
+
+import (
+	"fmt"
+	"regexp"
+	"testing"
+
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+var bumpAdvice = regexp.MustCompile(`bump payment (\d+) to (\d+) sat/vB`)
+
+// TestCancellationWinsBelowOneSatPerVByte checks rules W16 and W20 with real daemons. Their node estimates 0.5 sat/vB,
+// but requires 1 sat/vB more for a replacement. The payee of a wrong payout spends it at once: first at an ordinary
+// fee, and then at a fee that the operators must outbid by the printed advice.
+func TestCancellationWinsBelowOneSatPerVByte(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	r := newReading(t)
+	r.startNode("-minrelaytxfee=0.000001", "-blockmintxfee=0.000001", "-mintxfee=0.000001",
+		"-incrementalrelayfee=0.00001", "-unsafesqlitesync")
+	for range 12 { // The node learns the market from real transactions.
+		for range 4 {
+			r.call(new(any), "send", map[string]float64{daemons.Payee("shop"): 0.001}, nil, "unset", 0.5,
+				map[string]int{"minconf": 1})
+		}
+		r.node.Mine(t, 1)
+	}
+	run := func(operators, command, want string) { r.step("the race", r.named(operators), command, want) }
+	run("alice,bob", "frostfed init --name $USER", "")
+	run("alice,bob", "frostfed admin card > $USER.card", "")
+	run("alice", "frostfed found --name shop --cards *.card; cp ~/.frostfed/charter.toml .", "")
+	run("bob", "frostfed found --charter charter.toml", "")
+	run("alice,bob", "frostfed run", "")
+	run("alice", "frostfed wallet address", "")
+	run("alice", "bitcoin-cli sendtoaddress ADDRESS 1", "")
+	r.node.Mine(t, 6)
+
+	var payee string
+	r.call(&payee, "getnewaddress")
+	r.write("wrong.csv", fmt.Sprintf("address,btc\n%s,0.9\n", payee))
+	for _, c := range []struct {
+		id       string
+		childFee int
+	}{{"ordinary", 220}, {"expensive", 3000}} {
+		run("alice,bob", "frostfed payout add wrong.csv --wait --id "+c.id, "…confirms at 0.5 sat/vB")
+		r.spendOnwards(payee, 90_000_000-c.childFee)
+		wrong := r.awaitMempool("the payout and its child", 2, nil)
+		run("alice,bob", "frostfed admin pause --reason incident", "")
+		if c.id == "ordinary" {
+			run("alice,bob", "frostfed payout cancel "+c.id, "Pending")
+		} else {
+			run("alice,bob", "frostfed payout cancel --wait "+c.id+" 2> $USER.txt || test $? = 7", "")
+			run("alice", "frostfed status || true", "…must run 'frostfed payout bump --payment' at once")
+			said := string(readFile(t, r.dir+"/alice.txt"))
+			advice := bumpAdvice.FindStringSubmatch(said)
+			if t.Log(said); advice == nil {
+				t.Fatal("the refused cancellation names no payment and rate")
+			}
+			run("alice,bob", "frostfed payout bump --wait --payment "+advice[1]+" --fee-rate "+advice[2], "")
+		}
+		r.awaitMempool("the cancellation", 1, wrong)
+		r.node.Mine(t, 1)
+		run("alice", "frostfed payout cancel --wait "+c.id, "In force, but not final")
+		run("alice,bob", "frostfed admin resume", "")
+	}
+	var received float64
+	if r.call(&received, "getreceivedbyaddress", payee); received != 0 {
+		t.Errorf("the payee has received %v BTC, want nothing", received)
+	}
+}
+
+// spendOnwards spends the unconfirmed output at an address of the node's wallet, and pays an amount in sat.
+func (r *reading) spendOnwards(address string, amount int) {
+	r.t.Helper()
+	var inputs []any
+	var raw string
+	var signed struct{ Hex string }
+	r.call(new(any), "syncwithvalidationinterfacequeue")
+	r.call(&inputs, "listunspent", 0, 0, []string{address})
+	r.call(&raw, "createrawtransaction", inputs, map[string]float64{daemons.Payee("onwards"): float64(amount) / 1e8})
+	var parent struct{ Hex string }
+	r.call(&parent, "getrawtransaction", r.awaitMempool("the payout", 1, nil)[0], true)
+	r.call(&signed, "signrawtransactionwithwallet", parent.Hex[:8]+raw[8:]) // TRUC requires the parent's version.
+	r.call(new(any), "sendrawtransaction", signed.Hex)
+}
