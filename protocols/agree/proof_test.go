@@ -41,6 +41,24 @@ func TestProofHoldsForOneSlotOfOneCommittee(t *testing.T) {
 	}
 }
 
+// TestProofNeedsTwoThirdsAtEverySize checks rules A1 and A4. With four members, two thirds, 2f+1 and a majority are the
+// same number, so only other sizes tell them apart.
+func TestProofNeedsTwoThirdsAtEverySize(t *testing.T) {
+	var members []protocols.NodeID
+	for last, quorum := range []int{1, 2, 2, 3, 4, 4, 5, 6, 6, 7} {
+		members = append(members, name(last))
+		var signers []int
+		for i := range members {
+			signers = append(signers, i)
+			proof := encodeProof(withCertificate(entryA, kindPrecommit, 7, 2, signers...))
+			if _, ok := VerifyProof(logID, members, drivetest.Verify, 7, proof); ok != (len(signers) == quorum) {
+				t.Errorf("VerifyProof with %d of %d votes = %t, want true only with %d",
+					len(signers), len(members), ok, quorum)
+			}
+		}
+	}
+}
+
 // doubleVoteOf returns two conflicting precommits of a member.
 func doubleVoteOf(i int, slot uint64) doubleVote {
 	return doubleVote{signed(i, kindPrecommit, slot, 0, entryA.hash), signed(i, kindPrecommit, slot, 0, entryB.hash)}

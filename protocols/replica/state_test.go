@@ -101,6 +101,23 @@ func TestEntryValidityIgnoresOperations(t *testing.T) {
 	}
 }
 
+// TestEveryCommandOfAnEntryIsChecked checks rule R2. Nothing else keeps a leader from casting the others' votes.
+func TestEveryCommandOfAnEntryIsChecked(t *testing.T) {
+	for i := range 4 {
+		s := newTestState(t)
+		entry := nextEntry(s, opsByAuthor{0: nil, 1: nil, 2: nil, 3: nil})
+		entry.Commands[i].Ops = []Op{proposalOp(OpYes, 1)}
+		if err := s.validate(entry); !errors.Is(err, errBadSignature) {
+			t.Errorf("validate with a forged vote in command %d = %v, want %v", i, err, errBadSignature)
+		}
+		entry.Commands[i].Seq--
+		entry.Commands[i] = sign(s.committee, entry.Commands[i])
+		if err := s.validate(entry); !errors.Is(err, errWrongSeq) {
+			t.Errorf("validate with a replay as command %d = %v, want %v", i, err, errWrongSeq)
+		}
+	}
+}
+
 // TestApplySkipsBadOperations checks rule R3: a bad operation is skipped with its reason, and harms no other command.
 func TestApplySkipsBadOperations(t *testing.T) {
 	var tooMany, tooLarge []opsByAuthor

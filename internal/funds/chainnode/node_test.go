@@ -63,7 +63,7 @@ func TestNodeShowsItsBackend(t *testing.T) {
 type faultyBackend struct {
 	backend.Backend
 	notReady    error
-	addsOutput  bool
+	editBlock   func(*wire.MsgBlock)
 	afterOutput func()
 }
 
@@ -71,8 +71,8 @@ func (l *faultyBackend) Ready(context.Context) error { return l.notReady }
 
 func (l *faultyBackend) Block(ctx context.Context, hash chainhash.Hash) (*wire.MsgBlock, error) {
 	block, err := l.Backend.Block(ctx, hash)
-	if err == nil && l.addsOutput {
-		block.Transactions[0].AddTxOut(wire.NewTxOut(1000, chaintest.Script()))
+	if err == nil && l.editBlock != nil {
+		l.editBlock(block)
 	}
 	return block, err
 }
@@ -82,11 +82,20 @@ func (l *faultyBackend) Output(ctx context.Context, op wire.OutPoint) (backend.O
 	return l.Backend.Output(ctx, op)
 }
 
-func TestBlockWithAnInventedOutputIsRefused(t *testing.T) {
+func TestBlockThatDoesNotMatchItsHashIsRefused(t *testing.T) {
 	c, hashes := openChain(t)
-	_, err := New(t.Context(), &faultyBackend{Backend: c, addsOutput: true}, bitcoin.Regtest).Block(hashes[0])
-	if !errors.Is(err, backend.ErrCorrupt) {
-		t.Errorf("Block = %v, want %v", err, backend.ErrCorrupt)
+	other, err := c.Block(t.Context(), hashes[1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	for what, edit := range map[string]func(*wire.MsgBlock){
+		"an invented output":  func(b *wire.MsgBlock) { b.Transactions[0].AddTxOut(wire.NewTxOut(1000, nil)) },
+		"another valid block": func(b *wire.MsgBlock) { *b = *other },
+	} {
+		_, err := New(t.Context(), &faultyBackend{Backend: c, editBlock: edit}, bitcoin.Regtest).Block(hashes[0])
+		if !errors.Is(err, backend.ErrCorrupt) {
+			t.Errorf("Block with %s = %v, want %v", what, err, backend.ErrCorrupt)
+		}
 	}
 }
 

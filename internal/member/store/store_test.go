@@ -135,6 +135,22 @@ func TestDeferredRecordsAreWrittenWithTheNextCommit(t *testing.T) {
 	}
 }
 
+// TestOneRecordAnywhereInABatchForcesTheCommit checks rule A9. A member's own vote is followed by its peers' votes,
+// which are deferred. The virtual clock keeps the timer from committing instead.
+func TestOneRecordAnywhereInABatchForcesTheCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		keys := []string{"first", "middle", "last"}
+		for _, vote := range keys {
+			dir := t.TempDir()
+			batch := protocols.Map(keys, func(key string) protocols.Record {
+				return protocols.Record{Key: key, Value: []byte("1"), Deferred: key != vote}
+			})
+			must(t, mustOpen(t, dir).Write(batch))
+			wantRecords(t, "with the vote as the "+vote+" record", image(t, dir), asMap(batch))
+		}
+	})
+}
+
 func TestDeferredWriteDoesNotWaitForACommit(t *testing.T) {
 	s := mustOpen(t, t.TempDir())
 	s.fileMu.Lock() // as during a commit; a Write that waits makes the test time out

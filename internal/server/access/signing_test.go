@@ -81,3 +81,22 @@ func TestATokenWithKeysCannotUseUpOthersRequestIDs(t *testing.T) {
 		}
 	}
 }
+
+func TestATokenUsesExactlyTheKeysThatItNames(t *testing.T) {
+	named := []string{"keys/ca", "keys/shop", "keys/orders/1"}
+	f := start(t)
+	token := f.token("shop", approve, named...)
+	c := f.restart().remote(token)
+	for _, name := range named {
+		for _, key := range []string{name, name + "0", name + "/2", name[:len(name)-1], strings.ToUpper(name), ""} {
+			want := connect.CodePermissionDenied
+			if key == name {
+				want = connect.CodeUnimplemented // the call has reached the member
+			}
+			request := &pb.CreateSigningRequestRequest{SigningRequest: secretRequest(key)}
+			if _, err := c.CreateSigningRequest(t.Context(), request); connect.CodeOf(err) != want {
+				t.Errorf("a request for %q: %v, want %v", key, err, want)
+			}
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package server_test
+
+import (
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/server"
+)
+
+// TestRevocationTakesBackEachKindOfApproval checks rule G18 through all layers from the listener to the signer.
+func TestRevocationTakesBackEachKindOfApproval(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2,
+		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.Validator = nil }),
+		frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true }))
+	c.Key("k")
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ctx, socket := t.Context(), filepath.Join(c.Config("member1").Dir, client.SocketName)
+	operator, err := client.Dial(client.Target{Address: socket})
+	check(err)
+	token, err := operator.CreateToken(ctx, &pb.CreateTokenRequest{
+		Name: "shop", Right: pb.Right_RIGHT_APPROVE, Ttl: durationpb.New(time.Hour),
+	})
+	check(err)
+	shop, err := client.Dial(client.Target{Address: socket, Token: token.Secret})
+	check(err)
+
+	open := func(caller *client.Remote, text string, approve bool) string {
+		payload := &pb.SigningRequest_Bip322_{Bip322: &pb.SigningRequest_Bip322{Message: []byte(text)}}
+		r, err := caller.CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{
+			SigningRequest: &pb.SigningRequest{Key: "keys/k", Payload: payload}, Approve: approve,
+		})
+		check(err)
+		return r.Name
+	}
+	created, answered, kept := open(shop, "a", true), open(shop, "b", false), open(operator, "c", true)
+	wantApproved := func(when string, approved ...string) {
+		t.Helper()
+		for _, name := range []string{created, answered, kept} {
+			r, err := operator.GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: name})
+			check(err)
+			if want := slices.Contains(approved, name); r.OperatorApproved != want {
+				t.Errorf("%s, {%v} is approved = %t, want %t", when, r.GetBip322(), r.OperatorApproved, want)
+			}
+		}
+	}
+	answer := func(a pb.Verdict_Answer) error {
+		_, err := shop.AnswerSigningRequest(ctx, &pb.AnswerSigningRequestRequest{Name: answered, Answer: a})
+		return err
+	}
+	for _, a := range []pb.Verdict_Answer{pb.Verdict_ANSWER_UNSPECIFIED, pb.Verdict_ANSWER_LATER, 99} {
+		if err := answer(a); connect.CodeOf(err) != connect.CodeInvalidArgument {
+			t.Errorf("the answer %v: %v, want an invalid argument", a, err)
+		}
+	}
+	wantApproved("after invalid answers", created, kept)
+	check(answer(pb.Verdict_ANSWER_APPROVE))
+	wantApproved("after the answer", created, answered, kept)
+	_, err = operator.RevokeToken(ctx, &pb.RevokeTokenRequest{Name: "shop"})
+	check(err)
+	wantApproved("after the revocation", kept)
+}
