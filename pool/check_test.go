@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 func checkMiner(t *testing.T, f *federation, id AccountID, node Node) *Report {
@@ -172,6 +173,45 @@ func TestStatementNeedsAKeyThatDescendsFromTheFounders(t *testing.T) {
 		f.state(10)
 		if _, err := Check(f.files, Query{Federation: f.id}); !errors.Is(err, ErrInvalid) {
 			t.Errorf("a statement that rests on %s: %v, want ErrInvalid", name, err)
+		}
+	}
+}
+
+func TestKeyChainNeedsTwoThirdsOfTheFounders(t *testing.T) {
+	founders, cards := slices.Clone(testFounders), slices.Clone(testCharter.Founders)
+	for _, name := range []string{"erin", "frank", "grace"} {
+		key := newKey(name)
+		founders = append(founders, key)
+		cards = append(cards, must(membership.NewCard(key.keys, name, 1, nil, func() [32]byte { return [32]byte{1} })))
+		charter := must(membership.NewCharter("pool", "regtest", cards, testCharter.Modules))
+		f := &federation{id: Hash(charter.ID()), chain: KeyChain{Charter: charter.Bytes(), First: poolKey.public()}}
+		for i, founder := range founders {
+			f.chain.Endorsements = append(f.chain.Endorsements, f.endorse(founder, poolKey))
+			want := 3*(i+1) >= 2*len(founders)
+			if _, err := f.chain.Verify(f.id); (err == nil) != want {
+				t.Errorf("%d of %d founders: %v, want valid = %t", i+1, len(founders), err, want)
+			}
+		}
+	}
+}
+
+func TestEveryLinkOfAKeyChainIsChecked(t *testing.T) {
+	f := newFederation()
+	for _, name := range []string{"second", "third", "fourth"} {
+		f.rotate(newKey(name))
+	}
+	for i, c := range f.chain.Certificates {
+		if _, err := f.chain.Verify(f.id); err != nil || !f.chain.Contains(c.Key) {
+			t.Fatalf("the genuine chain: %v, want it valid and with key %d", err, i+1)
+		}
+		for what, signature := range map[string]*[64]byte{
+			"endorsement": &f.chain.Endorsements[i].Signature, "certificate": &f.chain.Certificates[i].Signature,
+		} {
+			signature[40] ^= 1
+			if _, err := f.chain.Verify(f.id); !errors.Is(err, ErrInvalid) {
+				t.Errorf("a forged %s %d: %v, want ErrInvalid", what, i, err)
+			}
+			signature[40] ^= 1
 		}
 	}
 }

@@ -25,6 +25,7 @@ func TestForgedNewerFileDoesNotCoverTheGenuineFile(t *testing.T) {
 		"no signer key":   func(f *File) { f.Keys = f.Keys[:3] },
 		"fewer addresses": func(f *File) { f.Keys[1].Branches[0].Count = 1 },
 		"fewer branches":  func(f *File) { f.Keys[1].Branches = f.Keys[1].Branches[1:] },
+		"only one branch": func(f *File) { f.Keys[1].Branches = f.Keys[1].Branches[:1] },
 		"no bonds":        func(f *File) { f.Bonds = nil },
 		"a branch twice": func(f *File) {
 			f.Keys[1].Branches = slices.Insert(f.Keys[1].Branches, 0, Branch{Count: 1})

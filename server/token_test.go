@@ -73,4 +73,11 @@ func TestRevocationTakesBackEachKindOfApproval(t *testing.T) {
 	_, err = operator.RevokeToken(ctx, &pb.RevokeTokenRequest{Name: "shop"})
 	check(err)
 	wantApproved("after the revocation", kept)
+
+	// An override only lifts a refusal. If the flag were lost, the call would approve.
+	_, err = operator.AnswerSigningRequest(ctx, &pb.AnswerSigningRequestRequest{
+		Name: answered, Answer: pb.Verdict_ANSWER_APPROVE, OverridePolicy: true,
+	})
+	check(err)
+	wantApproved("after an override", kept)
 }

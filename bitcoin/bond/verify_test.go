@@ -91,6 +91,22 @@ func TestChangedProofsAreRefused(t *testing.T) {
 	}
 }
 
+func TestFirstDescriptorNeedsTwoThirdsOfTheFounders(t *testing.T) {
+	h := found(t)
+	p := h.proofs[0]
+	signature := must(keysOf(3).Host.Sign(bond.EndorsementMessage(p.Descriptor.Hash()), [32]byte{}))
+	all := append(p.Endorsements, bond.Endorsement{Founder: 3, Signature: signature})
+	for n := 5; n <= 7; n++ {
+		h.Founders = append(h.Founders, keysOf(n-1).Host.Public())
+		for _, p.Endorsements = range [][]bond.Endorsement{all[:3], all} {
+			want := 3*len(p.Endorsements) >= 2*n
+			if _, err := h.Verify(h.proofs, h.header); (err == nil) != want {
+				t.Errorf("%d of %d founders: error %v, want valid = %t", len(p.Endorsements), n, err, want)
+			}
+		}
+	}
+}
+
 // TestBranchesOfDifferentLengthsAreRefused checks rule B7 with a header whose tree is one level deeper than the tree of
 // witnesses. Both branches lead to their roots, so only their lengths show that one of them starts at no leaf.
 func TestBranchesOfDifferentLengthsAreRefused(t *testing.T) {
@@ -179,9 +195,17 @@ func TestDescriptorMustFollowItsPredecessor(t *testing.T) {
 		"a key that is no point":      func(d *bond.Descriptor) { d.Key[0], d.Committee = 9, 2 },
 		"a small bond":                func(d *bond.Descriptor) { d.Bonds[0].Value-- },
 		"two bonds of one holder":     func(d *bond.Descriptor) { d.Bonds = append(d.Bonds, d.Bonds[0]) },
+		"a small last bond":           func(d *bond.Descriptor) { d.Bonds[3].Value-- },
+		"two bonds with one key":      func(d *bond.Descriptor) { d.Bonds[3].BondKey = d.Bonds[1].BondKey },
 		"an escape in a name":         func(d *bond.Descriptor) { d.Bonds[0].Name = "\x1b[2J" },
 		"a refund of a kept bond":     func(d *bond.Descriptor) { refund(d, d.Bonds[0]) },
 		"a refund of a deposit":       func(d *bond.Descriptor) { refund(d, newcomer) },
+		"a later double refund": func(d *bond.Descriptor) {
+			for _, i := range []int{0, 1, 2, 1} {
+				refund(d, d.Bonds[i])
+			}
+			d.Bonds = d.Bonds[3:]
+		},
 		"a double refund": func(d *bond.Descriptor) {
 			refund(d, d.Bonds[0])
 			refund(d, d.Bonds[0])

@@ -117,13 +117,16 @@ func TestBlockWithImpossibleAmountsIsRefused(t *testing.T) {
 		values []int64
 		valid  bool
 	}{{[]int64{0, all}, true}, {[]int64{-1}, false}, {[]int64{all, 1}, false}, {[]int64{1, 1<<63 - 1}, false}} {
-		block := blockOf(1)
-		for _, value := range test.values {
-			block.Transactions[0].AddTxOut(wire.NewTxOut(value, nil))
-		}
-		seal(block)
-		if err := CheckBlock(block.BlockHash(), block); (err == nil) != test.valid {
-			t.Errorf("CheckBlock with outputs of %v sat = %v, want valid = %v", test.values, err, test.valid)
+		for i := range 3 {
+			block := blockOf(3)
+			block.Transactions[i].TxOut = nil
+			for _, value := range test.values {
+				block.Transactions[i].AddTxOut(wire.NewTxOut(value, nil))
+			}
+			seal(block)
+			if err := CheckBlock(block.BlockHash(), block); (err == nil) != test.valid {
+				t.Errorf("%v sat in transaction %d: %v, want valid = %v", test.values, i, err, test.valid)
+			}
 		}
 	}
 }

@@ -246,6 +246,17 @@ func TestChainMustContainTheCheckpoint(t *testing.T) {
 	}
 }
 
+func TestEveryHeaderBelowTheCheckpointIsLinkedToIt(t *testing.T) {
+	for forged := range int32(10) {
+		n := regtestNode(20)
+		v := verifyRegtest(n, 10)
+		n.headers[forged].MerkleRoot[0]++
+		if hash, err := v.BlockHashAt(t.Context(), forged); err == nil {
+			t.Errorf("BlockHashAt(%d) = %v, a forged block; want an error", forged, hash)
+		}
+	}
+}
+
 func TestFalseHeightsAreRefused(t *testing.T) {
 	n := regtestNode(20)
 	v := verifyRegtest(n, 10)

@@ -21,6 +21,7 @@ func TestAForgedPlanIsRefused(t *testing.T) {
 	}{
 		"another federation":   {func(p *Plan) { p.Federation[0]++ }, ErrRecovery},
 		"unknown key":          {func(p *Plan) { p.Inputs[0].Key[5]++ }, ErrRecovery},
+		"unknown later key":    {func(p *Plan) { p.Inputs[1].Key[5]++ }, ErrRecovery},
 		"other public shares":  {func(p *Plan) { p.Shares[0]++ }, ErrRecovery},
 		"too few signers":      {func(p *Plan) { p.Signers = p.Signers[:2] }, ErrPlan},
 		"a signer twice":       {func(p *Plan) { p.Signers[1] = p.Signers[0] }, ErrPlan},
@@ -107,7 +108,11 @@ func TestDecoyPlanDoesNotHideAHighFee(t *testing.T) {
 	decoy.Inputs[0].OutPoint.Index += 1000
 	decoy.Inputs[0].Amount += 1e8
 	decoy.Outputs[0].Amount += 1e8
-	if CheckFees([]*Job{must(federation().Check(dear)), must(federation().Check(decoy))}) == nil {
-		t.Error("a plan that pays 80 % in fees is accepted, want an error")
+	for i := range 3 {
+		jobs := slices.Repeat([]*Job{must(federation().Check(decoy))}, 3)
+		jobs[i] = must(federation().Check(dear))
+		if CheckFees(jobs) == nil {
+			t.Errorf("plan %d pays 80 %% in fees and is accepted, want an error", i)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bytes"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -205,11 +206,37 @@ func TestErrorsDoNotEchoLongInput(t *testing.T) {
 
 func TestChangesSurviveTheirEncoding(t *testing.T) {
 	const member = `"members/12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA"`
-	r := roster{network: bitcoin.Regtest}
+	address := func(n byte) string {
+		text, err := bitcoin.EncodeAddress(bitcoin.Regtest, append([]byte{0, 20}, bytes.Repeat([]byte{n}, 20)...))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strconv.Quote(text)
+	}
+	txid, key := strings.Repeat("0123", 16), strings.Repeat("AgME", 11)
+	r := roster{network: bitcoin.Regtest, hasBonds: true}
+	changes := new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change")
+	isTested := map[protoreflect.Name]bool{"sweep": true, "payday": true} // only the federation proposes these
 	for _, text := range []string{
 		`{"removeMember": {"member": ` + member + `, "remainingCount": 4, "fine": true}}`,
 		`{"rotateShares": {"committee": 2}}`,
 		`{"createKey": {"keyId": "a", "suite": "SUITE_P256"}}`,
+		`{"createKey": {"keyId": "a", "suite": "SUITE_P256", "once": true}}`,
+		`{"createKey": {"keyId": "a", "suite": "SUITE_P256", "majority": true}}`,
+		`{"createPayout": {"payoutId": "a", "order": {"context": "AQ==", "restAddress": ` + address(4) + `, "payees": [
+			{"address": ` + address(1) + `, "amountSat": 1000}, {"address": ` + address(2) + `, "amountSat": 2000},
+			{"address": ` + address(3) + `, "amountSat": 3000}]}}}`,
+		`{"cancel": {"target": "payouts/7"}}`,
+		`{"cancel": {"target": "payments/7"}}`,
+		`{"abandonPayment": {"payment": "payments/7"}}`,
+		`{"bumpFee": {"payment": "payments/7", "feeRateSatPerKvb": 12000}}`,
+		`{"resumeSpending": {"txid": "` + txid + `"}}`,
+		`{"raiseAddressQuota": {"gapLimit": 2000, "unpaid": 3000}}`,
+		`{"importOutputs": {"outputs": [
+			{"outpoint": "` + txid + `:1", "treasuryKey": "` + key + `", "index": 5},
+			{"outpoint": "` + txid + `:2", "treasuryKey": "` + key + `", "branch": 1, "index": 6}]}}`,
+		`{"closeFederation": {"reserveAddress": ` + address(1) + `}}`,
+		`{"closePool": {}}`,
 		`{"retireKey": {"key": "keys/a/b"}}`,
 		`{"upgradeModule": {"module": "keys", "version": 2}}`,
 		`{"admitMember": {"card": "` + newCard(t).String() + `", "replaces": ` + member + `}}`,
@@ -221,6 +248,12 @@ func TestChangesSurviveTheirEncoding(t *testing.T) {
 		name, body, err := r.encodeChange(want)
 		if r.setChange(got, name, body); err != nil || !proto.Equal(got, want) {
 			t.Errorf("the change %s comes back as {%v}, %v", text, got, err)
+		}
+		isTested[want.ProtoReflect().WhichOneof(changes).Name()] = true
+	}
+	for i := range changes.Fields().Len() {
+		if name := changes.Fields().Get(i).Name(); !isTested[name] {
+			t.Errorf("the change %s has no row in this test", name)
 		}
 	}
 }

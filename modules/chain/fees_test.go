@@ -45,6 +45,32 @@ func TestFeeRateIsAMedianThatOneMemberCannotMove(t *testing.T) {
 	}
 }
 
+// TestFeesNeedTheirQuorumsAtEverySize checks rules C5 and C7.
+func TestFeesNeedTheirQuorumsAtEverySize(t *testing.T) {
+	low, high := report{rate: 1000, feeMax: 2000}, report{rate: 1000, feeMax: 9000, relaysTRUC: true}
+	for n := 2; n <= 10; n++ {
+		committee := module.Committee{Members: make([]module.MemberID, n)}
+		for k := range n + 1 {
+			var s state
+			s.reports = slices.Repeat([]memberReport{{report: high}}, k)
+			s.setFees(committee)
+			isQuorum := 3*k >= 2*n
+			if (s.fees == high) != isQuorum {
+				t.Errorf("%d of %d reports give %+v; want fees: %t", k, n, s.fees, isQuorum)
+			}
+			s.reports = append(s.reports, slices.Repeat([]memberReport{{report: low}}, n-k)...)
+			s.setFees(committee)
+			want := low
+			if want.relaysTRUC = 3*k >= n; isQuorum {
+				want = high
+			}
+			if s.fees != want {
+				t.Errorf("%d high reports among %d give %+v, want %+v", k, n, s.fees, want)
+			}
+		}
+	}
+}
+
 // TestFeeRateIsSetByTheThresholdOfReportsAndThenOnlyByBlocks checks rule C5.
 func TestFeeRateIsSetByTheThresholdOfReportsAndThenOnlyByBlocks(t *testing.T) {
 	c := newKeylessCluster(t)

@@ -94,6 +94,15 @@ func TestListsThatCannotBePaidAreRefused(t *testing.T) {
 	w.wantRefusal(proposal(dust), treasury.ErrMalformed)
 	w.wantRefusal(proposal(mainnet), bitcoin.ErrNetwork)
 	w.wantRefusal(proposal(to(w.script(bitcoin.Change, 3))), treasury.ErrPayee)
+	for _, bad := range [][]byte{w.script(bitcoin.Change, 3), {0x52, 2, 1, 1}} {
+		good := list("a", 1000, 2000).Payees
+		for _, l := range []bitcoin.PayoutList{
+			must(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, "a", good, bad)),
+			must(bitcoin.NewPayoutList(bitcoin.Regtest, "a", append(good, bitcoin.Payee{Script: bad, Amount: 3000}))),
+		} {
+			w.wantRefusal(proposal(l), treasury.ErrPayee)
+		}
+	}
 	w.wantRefusal(proposal(to([]byte{0x52, 2, 1, 1})), treasury.ErrPayee)
 	if _, err := treasury.PayoutProposal(dust, make([]byte, treasury.MaxContext+1)); err == nil {
 		t.Error("PayoutProposal accepts too large a context")

@@ -86,6 +86,27 @@ func TestOneVotePerMember(t *testing.T) {
 	}
 }
 
+// With four members the quorums of ECHO and of delivery are the same number, so only other sizes tell them apart.
+func TestQuorumsAtEverySize(t *testing.T) {
+	for _, want := range []struct{ n, echoes, readies, delivery int }{
+		{4, 3, 2, 3}, {5, 4, 2, 3}, {6, 4, 2, 3}, {7, 5, 3, 5},
+	} {
+		for kind, needed := range map[byte]int{kindEcho: want.echoes - 1, kindReady: want.readies} {
+			c, self := newCluster(t, want.n), want.n-1
+			c.step(self, "alice", sendOf("alice", "t", "a")) // so its own ECHO counts too
+			for i, peer := range names[:self] {
+				c.step(self, peer, voteOf(kind, "alice", "t", "a"))
+				_, readies := votes(c.machines[self], "alice", "t")
+				isReady, hasDelivered := c.sent[kindReady] > 0, len(c.delivered[self]) > 0
+				if isReady != (i+1 >= needed) || hasDelivered != (readies >= want.delivery) {
+					t.Errorf("after %d votes of kind %d: ready = %t, delivered = %t; want the quorums %+v",
+						i+1, kind, isReady, hasDelivered, want)
+				}
+			}
+		}
+	}
+}
+
 // A later message must not replace an earlier one: the first SEND is final.
 func TestFirstPayloadIsFinal(t *testing.T) {
 	c := newCluster(t, 4)

@@ -201,6 +201,28 @@ func TestProposalEndsOnce(t *testing.T) {
 	}
 }
 
+// With four members, two thirds, 2f+1 and a majority are the same number, so only other sizes tell them apart.
+func TestDecisionsNeedTwoThirdsAtEverySize(t *testing.T) {
+	for n := 1; n <= 10; n++ {
+		committee, observed := newCommittee(n), make(tally, n)
+		approving := proposal{votes: make(map[module.MemberID]OpKind)}
+		refusing := proposal{votes: make(map[module.MemberID]OpKind)}
+		for i, id := range committee.Members {
+			observed[i], approving.votes[id], refusing.votes[id] = []module.Hash{{1}}, OpYes, OpNo
+			votes := i + 1
+			for what, c := range map[string]struct{ got, want bool }{
+				"decide an observation": {len(observed.decisions(committee)) > 0, 3*votes >= 2*n},
+				"approve a proposal":    {approving.outcome(committee) == Approved, 3*votes >= 2*n},
+				"refuse a proposal":     {refusing.outcome(committee) == Refused, 3*votes > n},
+			} {
+				if c.got != c.want {
+					t.Errorf("%d of %d votes %s = %t, want %t", votes, n, what, c.got, c.want)
+				}
+			}
+		}
+	}
+}
+
 // TestObservationsAreOrderedByMedianPosition checks rule R5: each voter counts once, and the median position orders the
 // decisions.
 func TestObservationsAreOrderedByMedianPosition(t *testing.T) {

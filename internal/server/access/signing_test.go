@@ -15,7 +15,7 @@ import (
 func secretRequest(key string) *pb.SigningRequest {
 	secret := []byte("secret")
 	return &pb.SigningRequest{
-		Key: key, Context: secret, Result: secret, Verdicts: []*pb.Verdict{{Explanation: "secret"}},
+		Key: key, Context: secret, Result: secret, Verdicts: []*pb.Verdict{{}, {Explanation: "secret"}, {}},
 		Payload: &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: secret}},
 		Winner:  &pb.SigningRequest{Context: secret},
 		Decoded: &pb.DecodedPayload{PublicKey: secret}, Preview: &pb.Preview{Warnings: []string{"secret"}},
@@ -36,7 +36,7 @@ func (*fakeMember) ListSigningRequests(
 	context.Context, *pb.ListSigningRequestsRequest,
 ) (*pb.ListSigningRequestsResponse, error) {
 	return &pb.ListSigningRequestsResponse{
-		SigningRequests: []*pb.SigningRequest{secretRequest("keys/ca")},
+		SigningRequests: []*pb.SigningRequest{secretRequest("keys/ca"), {Key: "keys/shop"}, secretRequest("keys/ca")},
 		Approvals:       []*pb.SigningApproval{{Key: "keys/ca", Digest: "secret"}},
 	}, nil
 }

@@ -344,6 +344,13 @@ func TestByzantineMeetingIsDetected(t *testing.T) {
 			}
 		}
 	}
+	onNonce := func(i int) func(*answer) {
+		return func(a *answer) {
+			if i < len(a.nonces) {
+				a.nonces[i][0]++
+			}
+		}
+	}
 	for name, tamper := range map[string]func(a *answer){
 		"another name":          func(a *answer) { a.plan.Name = "other" },
 		"other parameters":      func(a *answer) { a.plan.Modules[0].Params = nil },
@@ -354,6 +361,8 @@ func TestByzantineMeetingIsDetected(t *testing.T) {
 		"another damaged card":  onRoster(func(r roster) { r[1].card[5]++ }),
 		"one card twice":        onRoster(func(r roster) { r[0] = r[1] }),
 		"a missing nonce":       func(a *answer) { a.nonces = a.nonces[:min(len(a.nonces), 1)] },
+		"another first nonce":   onNonce(0),
+		"another last nonce":    onNonce(1),
 		"nonces in wrong order": func(a *answer) { slices.Reverse(a.nonces) },
 	} {
 		p := newParty(t, 2, 1)
