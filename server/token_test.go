@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -19,7 +20,12 @@ import (
 // TestRevocationTakesBackEachKindOfApproval checks rule G18 through all layers from the listener to the signer.
 func TestRevocationTakesBackEachKindOfApproval(t *testing.T) {
 	t.Parallel()
-	c := frostfedtest.NewCluster(t, 2,
+	dir, err := os.MkdirTemp("", "") // the path of t.TempDir is too long for a socket
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithDir(dir),
 		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.Validator = nil }),
 		frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true }))
 	c.Key("k")

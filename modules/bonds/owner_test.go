@@ -6,13 +6,15 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/modules/blobmap"
 	"github.com/frostfed/frostfed/modules/chain"
 )
 
 // TestAnExitExcusesNoOtherInput checks rule W10. Thieves of the key could otherwise avoid the pause, by adding an
 // expired bond to their transaction.
 func TestAnExitExcusesNoOtherInput(t *testing.T) {
-	m := new(Module)
+	m := &Module{history: blobmap.WithForm(func(**record, *codec.Codec) {})}
 	m.params.Delay, m.params.DepositDelay = 100, 10
 	output := func(path bitcoin.Path, height bitcoin.Height) chain.Output {
 		return chain.Output{Watch: chain.Watch{Owner: Name, Path: path}, Height: height}

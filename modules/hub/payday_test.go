@@ -83,6 +83,27 @@ func TestOnlyTheStateDraftsPaydays(t *testing.T) {
 	refusal.Check(t, refusal.Table{{"a draft at a retired key", check(draft.ID), "only the module drafts"}})
 }
 
+// TestCorrectionOfAnyInputWithdrawsTheDraft checks rule P8.
+func TestCorrectionOfAnyInputWithdrawsTheDraft(t *testing.T) {
+	w := newWorld(t, setup{founders: 2, unchecked: true})
+	var rewards []wire.OutPoint
+	for range 3 {
+		rewards = append(rewards, w.reward(btc, weights{"thief": 1}))
+	}
+	w.pause(0, 1)
+	w.skip(99)
+	w.skip(int(testParams.PaydayEvery)) // the next draft has all rewards
+
+	// A corrected reward leaves the draft, so in ascending order each would be the first input.
+	for i, reward := range slices.Backward(rewards) {
+		before := count[hub.PaydayVoided](w)
+		w.correct(reward, weights{"alice": uint64(btc)}.table(), 0, 1)
+		if count[hub.PaydayVoided](w) == before {
+			t.Fatalf("the correction of reward %d has not withdrawn the draft", i)
+		}
+	}
+}
+
 // TestAtMostOnePaydayIsDecidedADay checks rule P8: later rewards wait for the next day, which counts from the decision.
 func TestAtMostOnePaydayIsDecidedADay(t *testing.T) {
 	w := newWorld(t, setup{})

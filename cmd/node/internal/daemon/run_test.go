@@ -1,0 +1,55 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"sync"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// A daemon that did not ask its program would approve sweeps and paydays unchecked, and leave the rest to its operator.
+func TestProgramOfTheFileDecidesRequestsAndSpends(t *testing.T) {
+	level.Need(t, level.CI)
+	dir, err := os.MkdirTemp("", "") // the path of t.TempDir is too long for a socket
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithDir(dir), frostfedtest.WithBitcoin())
+	key := c.Key("k")
+	c.Stop("member2")
+	cfg, f := c.Config("member2"), config.Default("regtest")
+	f.Listen, f.Seeds, f.Chain.URL = cfg.Listen, cfg.Seeds, chaintest.Serve(t, c.Regtest())
+	f.Policy.External, f.Policy.ExternalSpends = []string{"/bin/sh", "-c", `echo '{"allow":false}'`}, true
+
+	ctx, stop := context.WithTimeout(t.Context(), kit.Patience)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stop()
+	running.Go(func() {
+		defer stop()
+		env := Env{Log: slog.New(slog.DiscardHandler), Level: new(slog.LevelVar), Stop: func(error) { stop() }}
+		env.Systemd.Env = func(string) string { return "" }
+		if err := Run(ctx, env, Options{Dir: cfg.Dir, File: f, Passphrase: cfg.Passphrase}); err != nil {
+			t.Errorf("Run: %v", err)
+		}
+	})
+
+	if _, err := key.Sign(ctx, make([]byte, 32)); !errors.Is(err, frostfed.ErrRefused) {
+		t.Errorf("Sign = %v, want the program's refusal", err)
+	}
+	order := funds.Order{PayoutID: "all", Rest: "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"}
+	if _, err := funds.WalletOf(c.Member("member1")).Pay(ctx, order); !errors.Is(err, frostfed.ErrRefused) {
+		t.Errorf("Pay = %v, want the program's refusal", err)
+	}
+}
