@@ -71,7 +71,7 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	bob.run("status --timeout 1m", cli.ExitOK, "Requests to sign that wait for you")
 	bob.run("proposal show "+id[:12], cli.ExitOK, "^input 0 +0.00001000 BTC .* key m/0/3, SIGHASH_DEFAULT$",
 		"^output 0 +0.00000500 BTC to the script 51$", "^output 1 .*"+address+", this key's own address m/0/3$",
-		"^all outputs +2, which pay 0.00000500 BTC",
+		"^all outputs +2, with 0.00000500 BTC",
 		"^fee +0.00000100 BTC", "WARNING: The fee is", `^context \(unverified\) +`+regexp.QuoteMeta(`"\x1b[2J"`))
 	alice.run("sign show "+id, cli.ExitOK, "operators of member1.* run 'frostfed proposal approve "+id[:12])
 	bob.run("proposal approve "+id[:12], cli.ExitError, "not confirmed")
