@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -113,7 +115,11 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	hash := "sign message --key bridge --hash " + strings.Repeat("ab", 32)
 	id = open(hash)
 	bob.run("proposal show "+id, cli.ExitOK, "WARNING: This is a raw hash")
+	record := filepath.Join(bob.dir, "approvals.jsonl") // No damaged file may disable a brake.
+	check(os.Remove(record))
+	check(os.Symlink(record, record))
 	bob.run("proposal reject "+id[:12], cli.ExitOK, "in force")
+	check(os.Remove(record))
 	_, err = c.Server("member1").Client().WaitSigningRequest(t.Context(),
 		&pb.WaitSigningRequestRequest{Name: stream.Msg().Name})
 	check(err)
