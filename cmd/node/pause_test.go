@@ -39,6 +39,7 @@ func TestAPauseWithoutADaemonHoldsOrFailsLoudly(t *testing.T) {
 	fails(alice.dir, "", cli.ExitNotReady) // The member runs without a socket, as during its start.
 	c.Stop("member1")
 	fails(alice.dir, "--api "+kit.FreeAddress(t), cli.ExitNotReady) // another member is meant
+	fails(alice.dir, "--token-file "+alice.file("no token"), cli.ExitError)
 	mark := filepath.Join(alice.dir, "paused.txt")
 	check(os.Mkdir(mark, 0o700))
 	fails(alice.dir, "", cli.ExitError)
