@@ -31,6 +31,11 @@ type downloader struct {
 	timeout  func() protocols.Time      // Replica.fetchTimeout
 	isSource func(module.MemberID) bool // Replica.isSource
 
+	// These fields serve a newcomer; see newcomer.go.
+	isNewcomer func() bool                  // Replica.isNewcomer
+	recent     module.Committee             // Config.Recent
+	claimed    map[module.MemberID]*lineage // what each peer's offers have made of lineage; none of it is stored
+
 	// outdated is set while the next entry needs a version that is older than any that this release runs (U3). No
 	// entry is then applied until a snapshot replaces the state.
 	outdated *VersionError
@@ -45,6 +50,8 @@ type download struct {
 	slot  uint64
 	proof []byte      // the certified entry of that slot
 	root  module.Hash // its PrevState
+
+	lineage *lineage // the one by which proof was verified
 
 	blobs   blobSet       // the part of the snapshot that has arrived
 	missing []module.Hash // what is lacking on the first incomplete level; empty once there is nothing more to fetch
@@ -77,7 +84,10 @@ func (d *download) add(source blobSet) bool {
 
 // sources returns the peers from which a node needs a snapshot to apply a slot.
 func (d *downloader) sources(slot uint64) []module.MemberID {
-	return d.peers.reachable(func(id module.MemberID) bool { return d.peers[id].first > slot || d.outdated != nil })
+	if d.outdated != nil || d.isNewcomer() {
+		return d.peers.reachable(anybody)
+	}
+	return d.peers.reachable(func(id module.MemberID) bool { return d.peers[id].first > slot })
 }
 
 // request sends the requests that are due for a node whose next slot is slot, and returns when it must be called again.
@@ -88,6 +98,9 @@ func (d *downloader) sources(slot uint64) []module.MemberID {
 func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) protocols.Time {
 	sources, committee := d.sources(slot), d.lineage.newest()
 	isPruned := protocols.Count(sources, committee.Has) > committee.MaxFaulty()
+	if d.isNewcomer() {
+		committee, isPruned = d.recent, true
+	}
 	maps.DeleteFunc(d.downloads, func(id module.MemberID, dl *download) bool {
 		isUseless := dl.slot <= slot || !isPruned && dl.stuckSlot != slot
 		return isUseless || now >= dl.giveUpAt || !slices.Contains(sources, id)
@@ -99,10 +112,12 @@ func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) prot
 		d.offerFetch.expires[id] = now + d.timeout()
 	}
 	sources = slices.DeleteFunc(sources, func(id module.MemberID) bool {
-		return !d.isSource(id) || !d.peers.mayOffer(id)
+		return !d.isNewcomer() && !d.isSource(id) || !d.peers.mayOffer(id)
 	})
 	ask, deadline := d.offerFetch.due(now, sources, committee, d.timeout)
-	message{kind: msgSnapshotRequest, number: uint64(committee.Number)}.send(out, ask...)
+	for _, id := range ask {
+		message{kind: msgSnapshotRequest, number: uint64(d.lineageOf(id).newest().Number)}.send(out, id)
+	}
 	for _, id := range slices.Sorted(maps.Keys(d.downloads)) {
 		dl := d.downloads[id]
 		if isPruned {
@@ -128,31 +143,39 @@ func (d *downloader) handleOffer(now protocols.Time, from module.MemberID, m mes
 	if !codec.Read(m.body, o.form) {
 		return false
 	}
-	known := uint64(len(d.lineage.successions))
+	l := d.lineageOf(from)
+	known := uint64(len(l.successions))
 	if !d.offerFetch.owes(from) || d.downloads[from] != nil || m.number > known {
 		return true
 	}
 	p := d.peers[from]
 	p.hasNoOffer = p.first > 0 && p.first == p.length && len(o.successions) == 0
 	for _, s := range o.successions[min(known-m.number, uint64(len(o.successions))):] {
-		if !d.lineage.continues(s) {
+		if !l.continues(s) {
 			out.Blame(from, agree.FaultBadCertificate, "closing entry")
 			return true
 		}
-		d.lineage.add(s, out)
+		switch {
+		case !d.isNewcomer():
+			l.add(s, out)
+		case l.newest().Number+1 == d.recent.Number && l.successor(s).ID != d.recent.ID:
+			return true // The invitation may be the false one, so the peer is not blamed.
+		default:
+			l.append(s)
+		}
 	}
-	if len(o.proof) == 0 && m.number < uint64(len(d.lineage.successions)) {
+	if len(o.proof) == 0 && m.number < uint64(len(l.successions)) {
 		d.offerFetch.done(from) // Not all successions fitted, so ask for the next ones at once.
 	}
-	if len(o.proof) == 0 || o.slot <= slot {
+	if len(o.proof) == 0 || o.slot <= slot || d.isNewcomer() && l.at(o.slot).Number < d.recent.Number {
 		return true
 	}
-	entry := d.lineage.certified(o.slot, o.proof)
+	entry := l.certified(o.slot, o.proof)
 	if entry == nil {
 		out.Blame(from, agree.FaultBadCertificate, "snapshot")
 		return true
 	}
-	dl := &download{from: from, slot: o.slot, proof: o.proof, root: entry.PrevState, stuckSlot: slot}
+	dl := &download{from: from, slot: o.slot, proof: o.proof, root: entry.PrevState, lineage: l, stuckSlot: slot}
 	dl.startAt, dl.giveUpAt = now+snapshotPatience*d.timeout(), now+downloadPatience*d.timeout()
 	dl.blobs, dl.missing = make(blobSet), []module.Hash{dl.root}
 	dl.add(d.history.blobs.content)

@@ -135,7 +135,7 @@ func TestOvertakenSnapshotIsNotInstalled(t *testing.T) {
 		source.seal()
 		proof := certify(t, c.founders, slot, &Entry{PrevState: source.hash})
 		r.downloader.downloads[idOf(0)] = &download{
-			from: idOf(0), slot: slot, proof: proof, root: source.hash, blobs: source.snapshot(),
+			from: idOf(0), slot: slot, proof: proof, root: source.hash, blobs: source.snapshot(), lineage: r.lineage,
 		}
 		var out Effects
 		r.installSnapshot(c.Now, &out)

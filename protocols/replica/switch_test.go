@@ -74,7 +74,9 @@ func TestReplaceAllFounders(t *testing.T) {
 					acting := indexes(founder, founder+n)
 					newcomer := c.addApplicant(founder)
 					c.change(admitProposal(idOf(newcomer), idOf(founder)), acting...)
-					c.waitFor("the admission", func(m *member) bool { return len(m.ended) == 2*founder+1 })
+					c.waitFor("the admission", func(m *member) bool {
+						return m.roster.IsGuest(idOf(newcomer)) || c.hasCommittee(indexes(founder+1, newcomer+1)...)
+					})
 
 					c.Run(protocols.Time(c.Rand.IntN(1000)))
 					for _, i := range indexes(founder, newcomer+1) {

@@ -185,7 +185,7 @@ func TestOneKeySignsAfterFoundingSwitchAndRestart(t *testing.T) {
 }
 
 // A newcomer's peers stop after the closing entry that names the committee of its invitation. Former members could have
-// signed all entries so far, so the newcomer must not trust the keys that they lead to.
+// signed all entries so far, so the newcomer must take none of them.
 func TestNewcomerTrustsNoStateThatOnlyFormerCommitteesHaveCertified(t *testing.T) {
 	f := newFederation(t, 4)
 	source := f.Nodes[0].M
@@ -200,8 +200,8 @@ func TestNewcomerTrustsNoStateThatOnlyFormerCommitteesHaveCertified(t *testing.T
 	f.Do(0, source.LinkUp(f.Now, f.newcomer.NodeID()))
 	f.Run(30_000)
 	newcomer := f.Nodes[4].M
-	if committee := newcomer.Replica.Committee(); committee.ID != f.invitation.Committee().ID || newcomer.IsTrusted() {
-		t.Fatalf("after the closing entry: committee %d, trusted = %t; want committee 1 and no trust",
+	if committee := newcomer.Replica.Committee(); committee.Number != 0 || newcomer.IsTrusted() {
+		t.Fatalf("after the closing entry: committee %d, trusted = %t; want committee 0 and no trust",
 			committee.Number, newcomer.IsTrusted())
 	}
 

@@ -1,0 +1,42 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A newcomer depends on no single peer, so that it can join while nobody watches it (R11). It skips the entries of past
+// committees, which their members could forge, and begins with a snapshot that the recent committee or a successor has
+// certified. Such a snapshot is genuine whoever sends it. The closing entries that come with it may be false, so the
+// newcomer keeps those of each peer apart, in memory, until that peer's snapshot is complete.
+//
+// A restored member cannot do the same. The recent committee may need its vote to certify anything, and if it was
+// removed meanwhile it gets no snapshot (R12).
+
+// isNewcomer reports whether this node waits for such a snapshot.
+func (r *Replica) isNewcomer() bool {
+	return !r.isTrusted && !r.isRestored && !r.cfg.Recent.Has(r.cfg.Self)
+}
+
+// lineageOf returns the lineage that a peer's offers extend.
+func (d *downloader) lineageOf(id module.MemberID) *lineage {
+	if !d.isNewcomer() {
+		return d.lineage
+	}
+	if d.claimed[id] == nil {
+		l := d.lineage
+		d.claimed[id] = &lineage{l.verify, slices.Clone(l.committees), slices.Clone(l.successions)}
+	}
+	return d.claimed[id]
+}
+
+// adopt stores the closing entries that came with a complete snapshot. They are new only to a newcomer.
+func (d *downloader) adopt(dl *download, out *Effects) {
+	for _, s := range dl.lineage.successions {
+		if d.lineage.continues(s) {
+			d.lineage.add(s, out)
+		}
+	}
+	clear(d.claimed)
+}
