@@ -102,6 +102,11 @@ func TestNonMembersAreLimited(t *testing.T) {
 		if busy == 0 || answered == 0 {
 			t.Errorf("%d answered, %d refused", answered, busy)
 		}
+		for range nonMemberRate.Burst / 2 { // For the network, an applicant is a member too.
+			if _, err := bob.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte("?")); err != nil {
+				t.Fatalf("a member at the same address asks: %v", err)
+			}
+		}
 		if !bob.Send(alice.ID(), protocols.Echo, []byte("still here")) {
 			t.Fatal("bob cannot send")
 		}

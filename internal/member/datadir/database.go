@@ -61,6 +61,14 @@ func (d Dir) CheckDatabase() error {
 	return err
 }
 
+// CheckStopped returns store.ErrLocked while the member runs. Open reports all other problems of the database.
+func (d Dir) CheckStopped() error {
+	if _, err := store.Read(d.path(stateDir)); errors.Is(err, store.ErrLocked) {
+		return err
+	}
+	return nil
+}
+
 // markStarted records, outside the database's folder, that the member has a database.
 func (d Dir) markStarted() error {
 	if d.hasStarted() {

@@ -1,0 +1,77 @@
+package natlab
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// No card has an address that answers, so the newcomer depends on its seed node, the DHT and a relay.
+func TestSelectedNewcomerBehindANATFindsMembersBehindNATs(t *testing.T) {
+	t.Parallel()
+	t.Run("our relay", func(t *testing.T) {
+		t.Parallel()
+		f := newFederation(t, "sel", false, map[string]Access{
+			"alice": Symmetric, "bob": Remapping, "carol": Symmetric, "dave": Symmetric, relaySite: Public,
+		})
+		f.init(f.startRelay())
+		f.selectLast()
+	})
+	t.Run("kubo", func(t *testing.T) {
+		t.Parallel()
+		level.Need(t, level.Long)
+		needKubo(t)
+		f := newFederation(t, "selk", false, map[string]Access{
+			"alice": Symmetric, "bob": Remapping, "carol": Symmetric, "dave": Symmetric,
+		}, "kubo1")
+		seed := f.startKubo("kubo1", "ed25519")
+		for _, m := range f.Members {
+			f.initAtHome(m, seed.tcp)
+		}
+		f.selectLast()
+	})
+}
+
+// selectLast founds the federation without the last member, which then joins by selection.
+func (f *federation) selectLast() {
+	all, newcomer := f.Members, f.Members[len(f.Members)-1]
+	path := filepath.Join(f.scratch, "next.json")
+	var cards []string
+	for _, m := range all {
+		m.Configure("next_committee", fmt.Sprintf("%q", path))
+		cards = append(cards, m.Card().String())
+	}
+	list, err := json.Marshal(map[string]any{"after": 1, "cards": cards})
+	f.must(err)
+	f.must(os.WriteFile(path, list, 0o600))
+	f.Members = all[:len(all)-1]
+	f.FoundByFiles()
+	f.Start()
+	charter, err := datadir.Dir(all[0].Dir).Charter()
+	f.must(err)
+
+	f.step("the newcomer gets an invitation", func() {
+		newcomer.Launch(newcomer.Command("join", "--federation", charter.ID().String()))
+		if exit, log := newcomer.Ended(); exit != 0 || strings.Contains(log, "member admit") {
+			f.T.Fatalf("join has exit code %d, want 0 and no step for the members:\n%s", exit, log)
+		}
+	})
+	f.Members = all
+	newcomer.Start()
+	f.step("it gets its seat", func() {
+		f.Await("the next committee", func(ctx context.Context, m *daemons.Member) error {
+			_, err := m.API.GetInvitation(ctx, new(pb.GetInvitationRequest)) // Only a member invites.
+			return err
+		})
+		f.AwaitHealth()
+	})
+}
