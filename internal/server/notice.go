@@ -29,7 +29,8 @@ func (r roster) notice(n membership.Notice) *pb.Notice {
 		admit.Text += ", and the newcomer pays its deposit"
 	}
 	out.Steps = []*pb.Notice_Step{
-		{Text: "To replace it, which keeps the threshold, invite a newcomer", Command: "frostfed member invite"}, admit,
+		{Text: "To replace it, which keeps the threshold, invite a trusted newcomer", Command: "frostfed member invite"},
+		admit,
 	}
 	if n.Irreplaceable {
 		out.Text += " It cannot be replaced, because a newcomer cannot pay its deposit before the first key exists."
