@@ -7,7 +7,6 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/modules/bonds"
@@ -47,11 +46,9 @@ func (c *Cluster) lockFoundersBonds() {
 	c.confirmTransition()
 }
 
-// admit has all members approve a newcomer, by a call of approve. With bonds, it then pays the newcomer's deposit, and
-// mines until the bond is locked.
-func (c *Cluster) admit(name string, approve func(context.Context, *frostfed.Member) error) {
+// lockBond pays an applicant's deposit, and mines until its bond is locked. It does nothing without bonds.
+func (c *Cluster) lockBond(name string) {
 	c.t.Helper()
-	c.Each(approve)
 	if c.hasBonds() {
 		c.deposit(name)
 		c.Mine(safeDepth)
