@@ -136,7 +136,7 @@ func TestApplicantWithdrawsADepositThatItHasNeverSeen(t *testing.T) {
 	card, err := frostfed.Init(cfg, "erin")
 	must(t, "Init", err)
 	must(t, "Join", frostfed.Join(cfg, invitation))
-	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Admit(ctx, card) })
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Admit(ctx, 1, card) })
 	corrected := c.FundsConfig("erin")
 	corrected.RefundAddress = addressOf("corrected")
 	erin, err := frostfed.Open(t.Context(), withFunds(cfg, corrected))

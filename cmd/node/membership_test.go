@@ -134,7 +134,7 @@ func TestCommandAndLibraryVoteForTheSameFine(t *testing.T) {
 	alice.until("status", "--replace member3")
 	alice.run("member remove member3 --fine --weaken --yes", cli.ExitOK, "fine +5% of the bond", "all funds are lost",
 		"the bond of member3 returns to "+c.FundsConfig("member3").RefundAddress)
-	if err := funds.BondsOf(c.Member("member2")).RemoveWithFine(t.Context(), "member3"); err != nil {
+	if err := funds.BondsOf(c.Member("member2")).RemoveWithFine(t.Context(), 1, "member3"); err != nil {
 		t.Fatal(err)
 	}
 	c.AwaitDeparture("member3")

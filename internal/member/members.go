@@ -9,7 +9,7 @@ import (
 
 // Admit votes to admit the node that a card describes, and waits for the decision. If replaces is not empty, the
 // applicant takes the place of the member with that name.
-func (m *Member) Admit(ctx context.Context, card *membership.Card, replaces string) error {
+func (m *Member) Admit(ctx context.Context, committee uint32, card *membership.Card, replaces string) error {
 	replaced, err := query(ctx, m, func(t Turn) (membership.Node, error) {
 		if replaces == "" {
 			return membership.Node{}, nil
@@ -19,18 +19,18 @@ func (m *Member) Admit(ctx context.Context, card *membership.Card, replaces stri
 	if err != nil {
 		return err
 	}
-	return m.Decide(ctx, membership.Name, membership.AdmitProposal(card, replaced.ID))
+	return m.Decide(ctx, membership.Name, membership.AdmitProposal(committee, card, replaced.ID))
 }
 
 // Remove approves the removal of a member or an applicant, and waits for the decision. If fine is true, the member
 // pays the fine for silence.
-func (m *Member) Remove(ctx context.Context, name string, fine bool) error {
+func (m *Member) Remove(ctx context.Context, committee uint32, name string, fine bool) error {
 	proposal, err := query(ctx, m, func(t Turn) ([]byte, error) {
 		n, err := t.nodeNamed(name)
 		if fine {
-			return membership.RemoveProposalWithFine(n.ID, t.Membership.Remaining(n.ID)), err
+			return membership.RemoveProposalWithFine(committee, n.ID, t.Membership.Remaining(n.ID)), err
 		}
-		return membership.RemoveProposal(n.ID, t.Membership.Remaining(n.ID)), err
+		return membership.RemoveProposal(committee, n.ID, t.Membership.Remaining(n.ID)), err
 	})
 	if err != nil {
 		return err

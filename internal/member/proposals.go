@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -103,6 +104,8 @@ func outcomeOf(e replica.Ended) error {
 		return e.Err
 	case replica.Refused:
 		return fmt.Errorf("%w: proposal %d has %d votes against it", ErrRefused, e.ID, len(e.No))
+	case replica.Lapsed:
+		return fmt.Errorf("proposal %d has lapsed: %w", e.ID, membership.ErrLapsed)
 	case replica.Withdrawn, replica.Orphaned:
 	}
 	return fmt.Errorf("%w: proposal %d was %s", ErrAbandoned, e.ID, e.Outcome)

@@ -40,7 +40,7 @@ func (b *bank) testBonds(t *testing.T) {
 	cfg, refund := b.Config("erin"), b.FundsConfig("erin").RefundAddress
 	card, err := frostfed.Init(cfg, "erin")
 	must(t, "Init", err)
-	admit := &pb.Proposal_AdmitMember{Card: string(card)}
+	admit := &pb.Proposal_AdmitMember{Card: string(card), Committee: 1}
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})
 	invitation, err := b.Member("member1").Invite(patient(t))
 	must(t, "Invite", err)

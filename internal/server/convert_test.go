@@ -218,7 +218,7 @@ func TestChangesSurviveTheirEncoding(t *testing.T) {
 	changes := new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change")
 	isTested := map[protoreflect.Name]bool{"sweep": true, "payday": true} // only the federation proposes these
 	for _, text := range []string{
-		`{"removeMember": {"member": ` + member + `, "remainingCount": 4, "fine": true}}`,
+		`{"removeMember": {"member": ` + member + `, "remainingCount": 4, "fine": true, "committee": 3}}`,
 		`{"rotateShares": {"committee": 2}}`,
 		`{"createKey": {"keyId": "a", "suite": "SUITE_P256"}}`,
 		`{"createKey": {"keyId": "a", "suite": "SUITE_P256", "once": true}}`,
@@ -275,7 +275,7 @@ func newCard(t *testing.T) *membership.Card {
 func FuzzProposal(f *testing.F) {
 	f.Add(keys.RetireProposal("\xff"), int64(math.MaxInt64))
 	f.Add(replica.UpgradeProposal(replica.ModuleVersion{Name: "\xff"}), int64(math.MinInt64))
-	f.Add(membership.RemoveProposal("\xff", 2), int64(1))
+	f.Add(membership.RemoveProposal(1, "\xff", 2), int64(1))
 	f.Add(wallet.AbandonProposal(0), int64(1))
 	r := roster{network: bitcoin.Regtest}
 	f.Fuzz(func(t *testing.T, body []byte, date int64) {

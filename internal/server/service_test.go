@@ -228,9 +228,22 @@ func testMembership(t *testing.T, f federation) {
 	}
 	refusePrecondition(t, newcomer.CreateProposal, keyRequest("x", ""), pb.ErrorInfo_REASON_NOT_MEMBER)
 
+	// A change of members must name its committee, which the preview fills in (M2).
+	previewed := func(p *pb.Proposal) *pb.Proposal {
+		refuseInvalid(t, c.Approve, &pb.ApproveRequest{Proposal: p})
+		p = call(t, c.CreateProposal, &pb.CreateProposalRequest{Proposal: p, PreviewOnly: true})
+		return &pb.Proposal{Change: p.Change}
+	}
+	remove := &pb.Proposal_RemoveMember{Member: s.Committee.Members[0].Name, RemainingCount: 2}
+	removal := &pb.ApproveRequest{
+		Proposal: previewed(&pb.Proposal{Change: &pb.Proposal_RemoveMember_{RemoveMember: remove}}), Weaken: true,
+	}
+	undecided := call(t, c.Approve, removal)
 	admit := &pb.Proposal_AdmitMember{Card: string(card)}
-	f.decide(t, &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})
+	f.decide(t, previewed(&pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}}))
 	name := next(pb.Event_TYPE_MEMBER_JOINED).Resource
+	f.awaitState(t, undecided, pb.Proposal_STATE_LAPSED)
+	refusePrecondition(t, c.Approve, removal, pb.ErrorInfo_REASON_REJECTED)
 	m := call(t, c.GetMember, &pb.GetMemberRequest{Name: name})
 	if m.Role != pb.Role_ROLE_MEMBER || m.Card != string(card) {
 		t.Errorf("GetMember after the admission = {%v}, want the newcomer as a member", m)

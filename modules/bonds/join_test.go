@@ -108,7 +108,8 @@ func TestFounderThatNeverPaysIsRemovedOrReplaced(t *testing.T) {
 		want := 3
 		if isReplaced {
 			replacement := w.NewNode()
-			w.MustDecide(membership.Name, membership.AdmitProposal(replacement.Card, w.Members[3].ID))
+			w.MustDecide(membership.Name,
+				membership.AdmitProposal(w.Committee().Number, replacement.Card, w.Members[3].ID))
 			w.deposit(replacement)
 			want++
 		} else {

@@ -20,7 +20,7 @@ func TestFollowingANoticeEndsIt(t *testing.T) {
 		"wait for it":    func(o *observer) { o.owing = culprit },
 		"no bond":        func(o *observer) { o.m.SetGate(&fakeEscrow{unbonded: culprit}); o.wait(7 * day) },
 	} {
-		for remedy, change := range map[string]module.Motion{"replace": replace(1, 9), "remove": remove(1)} {
+		for remedy, change := range map[string]module.Motion{"replace": replaceAt(1, 1, 9), "remove": removeAt(1, 1)} {
 			for _, n := range []int{4, 7} {
 				t.Run(fmt.Sprint(problem, "/", remedy, "/", n), func(t *testing.T) {
 					o := newObserver(newBench(t, n), 1, 2, 3, 4, 5, 6)
@@ -53,13 +53,13 @@ func TestFollowingANoticeEndsIt(t *testing.T) {
 func TestNoticeOfAFounderOutlastsAReplacementThatCannotPay(t *testing.T) {
 	b := newFounding(t, 5)
 	b.m.SetGate(&fakeEscrow{unbonded: []module.MemberID{idOf(9)}})
-	b.decide(replace(1, 9))
+	b.decide(b.replace(1, 9))
 	o := newObserver(b, 2, 3, 4)
 	o.owing = []module.MemberID{idOf(1)}
 	if got := o.reactor.Notices(o.owing); len(got) != 1 || !got[0].Due || !got[0].Irreplaceable {
 		t.Fatalf("notices = %+v, want one that is due and offers no replacement", got)
 	}
-	o.decide(remove(1))
+	o.decide(o.remove(1))
 	o.complete()
 	if got := o.reactor.Notices([]module.MemberID{idOf(2)}); len(got) != 1 || got[0].Irreplaceable {
 		t.Errorf("notices after the founding = %+v, want one that offers a replacement", got)

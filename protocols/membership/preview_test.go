@@ -10,16 +10,16 @@ import (
 
 // TestPreviewShowsTheCommitteeThatFollows checks rule M8 by carrying out each change after its preview.
 func TestPreviewShowsTheCommitteeThatFollows(t *testing.T) {
-	removal := func(remaining int) module.Motion { return proposal(RemoveProposal(idOf(0), remaining)) }
+	removal := func(remaining int) module.Motion { return proposal(RemoveProposal(1, idOf(0), remaining)) }
 	for name, c := range map[string]struct {
 		n       int
 		leavers []int
 		change  module.Motion
 		weakens bool
 	}{
-		"an admission":                     {4, nil, admit(9), false},
-		"a replacement":                    {4, nil, replace(0, 9), false},
-		"an admission that frees a leaver": {4, []int{1, 2}, admit(9), false},
+		"an admission":                     {4, nil, admitAt(1, 9), false},
+		"a replacement":                    {4, nil, replaceAt(1, 0, 9), false},
+		"an admission that frees a leaver": {4, []int{1, 2}, admitAt(1, 9), false},
 		"a removal that only lowers n-t":   {3, nil, removal(2), true},
 		"a removal that lowers t":          {5, nil, removal(4), true},
 		"a removal that frees two leavers": {7, []int{1, 2, 3}, removal(6), true},
@@ -51,19 +51,19 @@ func TestPreviewShowsTheCommitteeThatFollows(t *testing.T) {
 // TestPreviewCountsNoOtherApplicant checks rule M8: an applicant may time out, so it must not hide a lower threshold.
 func TestPreviewCountsNoOtherApplicant(t *testing.T) {
 	b := newBench(t, 4)
-	b.decide(admit(4))
-	p, err := b.m.Preview(proposal(RemoveProposal(idOf(0), 3)))
+	b.decide(b.admit(4))
+	p, err := b.m.Preview(proposal(RemoveProposal(1, idOf(0), 3)))
 	if err != nil || !p.Weakens() {
 		t.Errorf("Weakens = %t with the error %v, want true", p.Weakens(), err)
 	}
 	wantNodes(t, "members afterwards", idsOf(p.After), 1, 2, 3)
 	wantNodes(t, "other applicants", idsOf(p.Applicants), 4)
 	for remaining, want := range map[int]bool{4: false, 3: true} { // the applicant could be seated before the decision
-		if p, _ := b.m.Preview(proposal(RemoveProposal(idOf(4), remaining))); p.Weakens() != want {
+		if p, _ := b.m.Preview(proposal(RemoveProposal(1, idOf(4), remaining))); p.Weakens() != want {
 			t.Errorf("Weakens of the applicant's removal that names %d members = %t", remaining, !want)
 		}
 	}
-	if _, err := b.m.Preview(proposal(RemoveProposal(idOf(0), 4))); !errors.Is(err, ErrTooFew) {
+	if _, err := b.m.Preview(proposal(RemoveProposal(1, idOf(0), 4))); !errors.Is(err, ErrTooFew) {
 		t.Errorf("Preview of a removal that counts the applicant: %v, want %v", err, ErrTooFew)
 	}
 }

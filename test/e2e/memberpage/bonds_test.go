@@ -18,7 +18,7 @@ func TestPageShowsDepositsAndReturns(t *testing.T) {
 	cfg := p.cluster.Config("erin")
 	card, err := frostfed.Init(cfg, "erin")
 	p.check("init", err)
-	p.cluster.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Admit(ctx, card) })
+	p.cluster.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Admit(ctx, 1, card) })
 	invitation, err := p.cluster.Member("alice").Invite(t.Context())
 	p.check("invite", err)
 	p.check("join", frostfed.Join(cfg, invitation))

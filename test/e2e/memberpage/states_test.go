@@ -115,7 +115,7 @@ func TestOperatorAdmitsANewcomer(t *testing.T) {
 	p.CheckLayout("outsider")
 
 	p.cluster.Stop("dave") // the newcomer then stays an applicant
-	admit := &pb.Proposal_AdmitMember_{AdmitMember: &pb.Proposal_AdmitMember{Card: string(card)}}
+	admit := &pb.Proposal_AdmitMember_{AdmitMember: &pb.Proposal_AdmitMember{Card: string(card), Committee: 1}}
 	p.approve(p.propose("bob", &pb.Proposal{Change: admit}), "carol")
 	p.logIn("alice", pb.Right_RIGHT_APPROVE)
 	p.AwaitText("Admit a new member", "frank (fingerprint ")
@@ -147,7 +147,7 @@ func TestOperatorRemovesALeaverAfterANoticeAndAPreview(t *testing.T) {
 	status, err := p.cluster.Server("alice").Client().GetStatus(t.Context(), new(pb.GetStatusRequest))
 	p.check("status", err)
 	p.cluster.Stop("dave")
-	remove := &pb.Proposal_RemoveMember{Member: status.Notices[0].Member.Name, RemainingCount: 3}
+	remove := &pb.Proposal_RemoveMember{Member: status.Notices[0].Member.Name, RemainingCount: 3, Committee: 1}
 	p.approve(p.propose("bob", &pb.Proposal{Change: &pb.Proposal_RemoveMember_{RemoveMember: remove}}), "carol")
 	p.AwaitText("alice, bob, carol", "2 of 3 can sign (now 3 of 4)", "0 malicious (now 1)", "dave does not answer")
 	p.CheckLayout("notice")

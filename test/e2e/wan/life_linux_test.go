@@ -57,7 +57,7 @@ func (f *federation) replace(old *daemons.Member) {
 	m := f.enrol(newcomer)
 	m.Run("join", strings.TrimSpace(f.Members[0].Run("member", "invite")))
 	admit := &pb.Proposal_AdmitMember{
-		Card: strings.TrimSpace(m.Run("admin", "card")), Replaces: "members/" + old.PeerID().String(),
+		Card: strings.TrimSpace(m.Run("admin", "card")), Replaces: "members/" + old.PeerID().String(), Committee: 1,
 	}
 	b := f.open(&pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})[0]
 	m.Start()

@@ -257,7 +257,8 @@ func (s *Session) showRejection(p *pb.Proposal) error {
 		return decisionError(p)
 	case pb.Proposal_STATE_OPEN:
 		effect = "Pending: the others can still approve it, until enough operators have rejected it."
-	case pb.Proposal_STATE_REFUSED, pb.Proposal_STATE_FAILED, pb.Proposal_STATE_WITHDRAWN, pb.Proposal_STATE_ORPHANED:
+	case pb.Proposal_STATE_REFUSED, pb.Proposal_STATE_FAILED, pb.Proposal_STATE_WITHDRAWN, pb.Proposal_STATE_ORPHANED,
+		pb.Proposal_STATE_LAPSED:
 	}
 	switch {
 	case p.GetPayday() != nil:
