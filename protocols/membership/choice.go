@@ -1,0 +1,96 @@
+package membership
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A choice is the application's last answer about the next committee (M10). It is never stored, so a restored backup
+// cannot repeat a vote.
+type choice struct {
+	committee   uint32
+	cards       []*Card // sorted by node ID; nil if the member supports no list
+	observation []byte  // encodes committee and cards, or is nil
+	err         error   // why the application has no list, or nil
+}
+
+// Select sets the successor that this member supports for a committee, in place of any other. The cards must be
+// verified. The member supports none if there are no cards, or if the application has failed. Call Advance afterwards.
+func (r *Reactor) Select(committee uint32, cards []*Card, failure error) {
+	next := choice{committee: committee}
+	if failure != nil {
+		next.err = errors.New(strings.ToValidUTF8(failure.Error(), "?")) // or the API could not encode the status
+	} else if len(cards) > protocols.MaxMembers {
+		next.err = ErrTooMany
+	}
+	if next.err == nil && len(cards) > 0 {
+		next.cards = sortedByID(cards)
+		for i, card := range next.cards {
+			// A member could otherwise split the votes by giving each application another card.
+			if n := r.state.members.find(card.NodeID()); n != nil {
+				next.cards[i] = n.Card
+			}
+		}
+		next.observation = SelectObservation(committee, next.cards)
+	}
+	r.isChoiceNew = r.isChoiceNew || !slices.Equal(next.observation, r.choice.observation)
+	r.choice = next
+}
+
+// A Selection is what one member knows about the selection of the next committee (M10).
+type Selection struct {
+	// Decided is the list that the log has stored. Of its nodes, Unpaid owe a deposit, and Lost cannot be seated.
+	Decided, Unpaid, Lost []module.MemberID
+
+	// Proposed is the list of this member's application, unless it is decided or would change nothing. Supporters are
+	// the members whose votes for it are in the log.
+	Proposed   []*Card
+	Supporters []module.MemberID
+
+	// Err is the application's failure, or the reason for which the log would refuse Proposed.
+	Err error
+}
+
+// Selection returns the progress of the selection. The caller must not modify the result.
+func (r *Reactor) Selection(view module.View) Selection {
+	m, c := r.state, r.choice
+	s := Selection{Decided: m.selection, Err: c.err}
+	for _, id := range m.selection {
+		if n := m.active(id); n == nil || n.Departing {
+			s.Lost = append(s.Lost, id)
+		} else if m.isUnbonded(id) {
+			s.Unpaid = append(s.Unpaid, id)
+		}
+	}
+	if c.cards == nil || c.committee != view.Committee().Number {
+		return s
+	}
+	if err := m.checkSelect(c.cards); err == nil {
+		s.Proposed, s.Supporters = c.cards, r.voters(c.observation)
+	} else if !errors.Is(err, module.ErrDecided) {
+		s.Proposed, s.Err = c.cards, err
+	}
+	return s
+}
+
+// selectionWaits returns what the selection waits for, other than the gate and a ceremony.
+func (r *Reactor) selectionWaits(view module.View) (waits []module.Wait) {
+	s := r.Selection(view)
+	if s.Err != nil {
+		until := "the application selects a valid next committee: " + s.Err.Error()
+		waits = append(waits, module.Wait{Reason: WaitSelection, Until: until})
+	} else if s.Proposed != nil {
+		missing := r.state.members.filter(func(n *Node) bool { return !slices.Contains(s.Supporters, n.ID) }).ids()
+		until := "enough of these members select the same next committee: " + r.names(missing...)
+		waits = append(waits, module.Wait{Reason: WaitSelectionVotes, Until: until, Members: missing})
+	}
+	if s.Lost != nil {
+		until := "the applications select a committee without " + r.names(s.Lost...)
+		waits = append(waits, module.Wait{Reason: WaitSelection, Until: until})
+	}
+	return waits
+}
