@@ -9,7 +9,7 @@ import { inbox, notices, proposals } from './member/inbox.js';
 import { payouts } from './member/payouts.js';
 import { ledger } from './member/ledger.js';
 import { balance, receive, signing } from './member/wallet.js';
-import { backup, keys, members } from './member/federation.js';
+import { backup, keys, members, selection } from './member/federation.js';
 import { bonds } from './member/bonds.js';
 
 const alone = (title, body) => html`<main class="alone"><h1>${title}</h1>${body}</main>`;
@@ -58,7 +58,7 @@ function overview() {
       <div class="now">${headline()}${rights()}<div ?inert=${stale}>${problems()}${proposals()}${waits()}</div></div>
       <div class="books" ?inert=${stale}>${payouts()}${ledger()}</div>
       <div class="side" ?inert=${stale}>
-        ${balance()}${receive()}${members()}${bonds()}${signing()}${backup()}${keys()}</div>
+        ${balance()}${receive()}${members()}${selection()}${bonds()}${signing()}${backup()}${keys()}</div>
     </main>`;
 }
 

@@ -1,0 +1,75 @@
+package memberpage
+
+import (
+	"context"
+	"reflect"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/modules/bonds"
+)
+
+// TestPageAndLibraryShowTheSelection checks rules M8 and M10, with another value in each field of the status.
+func TestPageAndLibraryShowTheSelection(t *testing.T) {
+	var added sync.Map // by member: the cards that its application adds to those of the members
+	selects := frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+		cfg.NextCommittee = func(_ context.Context, s frostfed.Status) (list []frostfed.Card, _ error) {
+			newcomers, ok := added.Load(name)
+			if !ok {
+				return nil, nil
+			}
+			for _, m := range s.Members {
+				list = append(list, m.Card)
+			}
+			return append(list, newcomers.([]frostfed.Card)...), nil
+		}
+	})
+	p := newPage(t, selects, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
+	var cards []frostfed.Card
+	for _, name := range []string{"erin", "frank", "grace"} {
+		card, err := frostfed.Init(p.cluster.Config(name), name)
+		p.check("init", err)
+		cards = append(cards, card)
+	}
+	for _, name := range p.cluster.Names() {
+		added.Store(name, cards[:2])
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	p.cluster.Each(func(ctx context.Context, m *frostfed.Member) error {
+		if _, err := m.Await(ctx, func(s frostfed.Status) bool { return len(s.Applicants) > 0 }); err != nil {
+			return err
+		}
+		return m.Remove(ctx, 1, "frank")
+	})
+	p.logIn("alice", pb.Right_RIGHT_ADMIN)
+	p.AwaitText("List refused", "voted out: frank")
+	p.CheckLayout("selection-refused")
+	alice := p.cluster.Member("alice")
+	if status, err := alice.Status(ctx); err != nil || status.Selection.Problem == "" {
+		t.Errorf("selection = %+v, %v; want a problem", status.Selection, err)
+	}
+
+	p.cluster.Stop("dave")
+	added.Store("alice", cards[2:])
+	added.Store("bob", cards[2:])
+	want := frostfed.Selection{
+		Decided: []string{"alice", "bob", "carol", "dave", "erin", "frank"},
+		Absent:  []string{"dave", "erin"}, Unpaid: []string{"erin"}, Lost: []string{"frank"},
+		Proposed: []string{"alice", "bob", "carol", "dave", "grace"}, Supporters: []string{"alice", "bob"},
+	}
+	status, err := alice.Await(ctx, func(s frostfed.Status) bool { return reflect.DeepEqual(s.Selection, want) })
+	if err != nil {
+		t.Fatalf("selection = %+v, want %+v", status.Selection, want)
+	}
+	admit := &pb.Proposal_AdmitMember{Card: string(cards[2]), Committee: 1}
+	p.propose("bob", &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})
+	p.AwaitText("Selected alice, bob, carol, dave, erin and frank", "Not reachable dave and erin", "No deposit erin",
+		"Dropped out frank", "Your list alice, bob, carol, dave and grace", "Supported by alice and bob",
+		"This cancels the selected committee")
+	p.CheckLayout("selection")
+}
