@@ -1,0 +1,70 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// maxListed is the length up to which the lists of a random world grow.
+const maxListed = 8
+
+// RandomSelectionConfig returns the world with selections of a seed. It has 4 to 7 founders.
+func RandomSelectionConfig(seed uint64) Config {
+	cfg := RandomOutageConfig(seed)
+	cfg.Founders = 4 + int(seed%4)
+	return cfg
+}
+
+// PlaySelections is [PlayOutages] with applications that select committees between the episodes. The adversary has any
+// number of identities. The applications' only care is that each list tolerates the colluders on it.
+func PlaySelections(t testing.TB, cfg Config) *World {
+	s := newOutageScenario(t, cfg)
+	s.outsiders = 0 // The lists use up f, so the operators admit only honest nodes.
+	episodes := append(s.episodes(), s.removeSome, s.admitOne, s.selectRival, s.selectRival, s.selectTakeover)
+	for i := 0; i < scenarioLength && len(s.authors()) > 0; i++ {
+		if i%2 == 0 {
+			s.play(func() { s.Select(s.Members(), s.drawList()) })
+		} else {
+			s.play(episodes[s.plan.IntN(len(episodes))])
+		}
+	}
+	return s.finish()
+}
+
+// drawList returns a list with as many colluders as it tolerates, if it has enough new seats. It sometimes breaks the
+// rules of M10, and its honest newcomers sometimes never arrive.
+func (s *outageScenario) drawList() []*Node {
+	list := filter(s.Nodes, func(n *Node) bool { return n.isAdmitted && !s.ledger.hasLeft(n) && !s.ledger.hasCause[n] })
+	omitted := s.sample([][]*Node{list, colluders(list)}[s.plan.IntN(2)], s.plan.IntN(3))
+	list = filter(list, func(n *Node) bool { return !slices.Contains(omitted, n) })
+	size := max(len(list), min(maxListed, len(list)+min(s.plan.IntN(4), len(list)/2)))
+	for len(colluders(list)) > protocols.MaxFaulty(size) {
+		size++
+	}
+	for isBlocked := s.plan.IntN(2) == 0; len(list) < size; {
+		n := s.Candidate()
+		if len(colluders(list)) < protocols.MaxFaulty(size) {
+			s.Corrupt(n, s.tactics...)
+		} else if isBlocked {
+			n.SwitchOff()
+			s.healedAt, isBlocked = max(s.healedAt, s.Now()+shortTimeout), false
+		}
+		list = append(list, n)
+	}
+	return list
+}
+
+// selectRival lets some applications name another list, which the colluders support.
+func (s *outageScenario) selectRival() {
+	members := s.Members()
+	s.Select(append(s.sample(members, 1+s.plan.IntN(len(members))), colluders(members)...), s.drawList())
+}
+
+// selectTakeover lets the colluders vote for a list that adds another colluder.
+func (s *outageScenario) selectTakeover() {
+	n := s.Candidate()
+	s.Corrupt(n, s.tactics...)
+	s.Select(colluders(s.Members()), append(s.Members(), n))
+}
