@@ -78,19 +78,18 @@ func (r *Reactor) Selection(view module.View) Selection {
 }
 
 // selectionWaits returns what the selection waits for, other than the gate and a ceremony.
-func (r *Reactor) selectionWaits(view module.View) (waits []module.Wait) {
-	s := r.Selection(view)
-	if s.Err != nil {
+func (r *Reactor) selectionWaits(view module.View) []module.Wait {
+	switch s := r.Selection(view); {
+	case s.Err != nil:
 		until := "the application selects a valid next committee: " + s.Err.Error()
-		waits = append(waits, module.Wait{Reason: WaitSelection, Until: until})
-	} else if s.Proposed != nil {
+		return []module.Wait{{Reason: WaitSelection, Until: until}}
+	case s.Proposed != nil:
 		missing := r.state.members.filter(func(n *Node) bool { return !slices.Contains(s.Supporters, n.ID) }).ids()
 		until := "enough of these members select the same next committee: " + r.names(missing...)
-		waits = append(waits, module.Wait{Reason: WaitSelectionVotes, Until: until, Members: missing})
-	}
-	if s.Lost != nil {
+		return []module.Wait{{Reason: WaitSelectionVotes, Until: until, Members: missing}}
+	case s.Lost != nil:
 		until := "the applications select a committee without " + r.names(s.Lost...)
-		waits = append(waits, module.Wait{Reason: WaitSelection, Until: until})
+		return []module.Wait{{Reason: WaitSelection, Until: until}}
 	}
-	return waits
+	return nil
 }
