@@ -75,7 +75,7 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 		"^output 0 +0.00000500 BTC to the script 51$", "^output 1 .*"+address+", this key's own address m/0/3$",
 		"^all outputs +2, with 0.00000500 BTC",
 		"^fee +0.00000100 BTC", "WARNING: The fee is", `^context \(unverified\) +`+regexp.QuoteMeta(`"\x1b[2J"`))
-	alice.run("sign show "+id, cli.ExitOK, "operators of member1.* run 'frostfed proposal approve "+id[:12])
+	alice.run("sign show "+id, cli.ExitOK, "ask member1.* run 'frostfed proposal approve "+id[:12])
 	bob.run("proposal approve "+id[:12], cli.ExitError, "not confirmed")
 	bob.run("proposal approve --yes "+id[:12], cli.ExitUsage, "whole ID")
 	asShop := " --token-file " + bob.file(bob.run("admin token new shop --right approve", cli.ExitOK).stdout)

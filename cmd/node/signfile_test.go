@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -48,8 +49,14 @@ func testSignFile(t *testing.T, alice, bob terminal) {
 			"releases " + write("old", ""): "old.sig exists",
 		} {
 			alice.run(command+args, cli.ExitError, reason)
+			if command == file { // Good files before and after a bad one are not requested either.
+				alice.run(command+args+" "+app+" "+write("slow", ""), cli.ExitError, reason)
+			}
 		}
 	}
+	alice.run(file+"releases --expires 8d "+app, cli.ExitError, "within the next 7 days")
+	alice.run(file+"orders --reference 9 a b", cli.ExitUsage, "for one file")
+	alice.run(file+"releases "+fmt.Sprint(rand.Perm(signer.SharedOpen+1)), cli.ExitUsage, "checksums")
 	alice.run(git+"releases "+write("long", largest+"a"), cli.ExitError, "larger than 65536")
 	alice.run(git+app+" -U "+app, cli.ExitUsage, "not the name of a key")
 	alice.run("-Y sign -n file -f releases "+app, cli.ExitUsage, "only for the namespace git")
@@ -61,14 +68,20 @@ func testSignFile(t *testing.T, alice, bob terminal) {
 	wantRequests(0)
 
 	// Another caller takes the idempotency key that the command will try first.
-	taken := fmt.Appendf(nil, `"keys/releases"""%q"app"`, signedfile.Message(signedfile.File, sum[:]))
+	shown := alice.run("key show releases", cli.ExitOK).stdout
+	taken := fmt.Appendf(nil, `%s""%q"app"`,
+		alice.capture(shown, `^public key +(\w+)`), signedfile.Message(signedfile.File, sum[:]))
 	alice.run(fmt.Sprintf("sign message other --key releases --request-id %x", sha256.Sum256(taken)), cli.ExitOK)
 
-	line := alice.capture(alice.run("key show releases", cli.ExitOK).stdout, `^openssh +(.*)`)
+	line := alice.capture(shown, `^openssh +(.*)`)
 	public, _, _, _, keyErr := ssh.ParseAuthorizedKey([]byte(line))
 	for namespace, command := range map[string]string{"file": file, "git": git} {
 		for range 2 { // the second run finds the first one's request
 			alice.run(command+"releases "+app, cli.ExitOK)
+			alice.run(command+"releases "+app, cli.ExitOK)
+			alice.run(map[string]string{file: git, git: file}[command]+"releases "+app, cli.ExitError, "sig exists")
+			alice.run(command+"releases "+write("app", "changed"), cli.ExitError, "sig exists")
+			write("app", largest)
 			text, readErr := os.ReadFile(filepath.Join(dir, "app.sig"))
 			signature, err := sshsig.Unarmor(text)
 			if err := errors.Join(keyErr, readErr, err, os.Remove(filepath.Join(dir, "app.sig"))); err != nil {

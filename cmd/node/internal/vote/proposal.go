@@ -51,7 +51,9 @@ JSON: ListProposalsResponse of the API; 'frostfed sign list' has the requests to
 				return err
 			}
 			return a.Show(res, func(w io.Writer) {
-				printProposals(w, res.Proposals)
+				if len(res.Proposals) > 0 || len(requests) == 0 {
+					printProposals(w, res.Proposals)
+				}
 				PrintWaitingRequests(w, requests)
 				cli.PrintNotices(w, slices.DeleteFunc(status.Notices, func(n *pb.Notice) bool { return !n.Due }))
 			})

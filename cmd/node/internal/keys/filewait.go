@@ -1,0 +1,144 @@
+package keys
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"connectrpc.com/connect"
+	"github.com/hiddeco/sshsig"
+	"golang.org/x/crypto/ssh"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+	"github.com/frostfed/frostfed/internal/base/hint"
+)
+
+// readsPerSecond bounds the requests that a waiting command reads. For each, the member searches all open requests.
+const readsPerSecond = 8
+
+// A fileWait follows the requests of a fileSigning. Only check writes its fields.
+type fileWait struct {
+	*fileSigning
+	pending  []*unsignedFile
+	failures []error
+	warnings []string // those that have been printed
+}
+
+// collect writes each signature once it exists, so a file that fails or waits holds up no other. It outlasts a restart
+// of the daemon, because git would lose its tag.
+func (s *fileSigning) collect(files []*unsignedFile) error {
+	w := &fileWait{fileSigning: s, pending: files}
+	if s.noWait {
+		return w.report()
+	}
+	s.Wait = true
+	err := s.Await(func() (string, error) {
+		line, err := w.next()
+		if s.Ctx.Err() == nil && connect.CodeOf(err) == connect.CodeUnavailable {
+			return "waiting until the daemon answers again", nil
+		}
+		return line, err
+	})
+	return hint.Join(append(w.failures, err)...)
+}
+
+// report writes the signatures that exist already, and prints the other requests.
+func (w *fileWait) report() error {
+	if err := w.check(); err != nil {
+		return w.VoteError(&vote.UncertainError{Err: err})
+	}
+	var err error
+	for _, f := range w.pending {
+		err = cmp.Or(err, w.Show(f.request, func(out io.Writer) {
+			fmt.Fprintf(out, "%s  open until %s  %s\n",
+				cli.Short(cli.IDOf(f.request.Name)), cli.When(f.request.ExpireTime), w.nameOf(f))
+		}))
+	}
+	if len(w.pending) > 0 {
+		fmt.Fprintln(w.Err, "frostfed: repeat this command later to get the signatures")
+	}
+	return hint.Join(append(w.failures, err)...)
+}
+
+// next waits briefly for the first pending file. It returns a line of progress, or "" once no file is pending.
+func (w *fileWait) next() (string, error) {
+	for {
+		if err := w.check(); err != nil || len(w.pending) == 0 {
+			return "", err
+		}
+		first, more := w.pending[0], len(w.pending)-1
+		r, err := w.Member.WaitSigningRequest(w.Ctx, &pb.WaitSigningRequestRequest{
+			Name: first.request.Name, Timeout: &durationpb.Duration{Seconds: int64(1 + more/readsPerSecond)},
+		})
+		if err != nil {
+			return "", err
+		} else if r.State != pb.SigningRequest_STATE_OPEN {
+			continue
+		}
+		line := w.SigningProgress(w.key, r)
+		if more > 0 {
+			return fmt.Sprintf("%d files wait; %s: %s", len(w.pending), w.nameOf(first), line), nil
+		}
+		return w.nameOf(first) + ": " + line, nil
+	}
+}
+
+// check prints the member's new warnings, and finishes the files whose requests have ended.
+func (w *fileWait) check() error {
+	for _, f := range w.pending {
+		r, err := w.Member.GetSigningRequest(w.Ctx, &pb.GetSigningRequestRequest{Name: f.request.Name})
+		if err != nil {
+			return err
+		}
+		f.request = r
+		for _, warning := range r.Preview.GetWarnings() {
+			if !slices.Contains(w.warnings, warning) {
+				w.warnings = append(w.warnings, warning)
+				fmt.Fprintf(w.Err, "frostfed: WARNING: %s\n", cli.Clean(warning))
+			}
+		}
+	}
+	var pending []*unsignedFile
+	for _, f := range w.pending {
+		if f.request.State == pb.SigningRequest_STATE_OPEN {
+			pending = append(pending, f)
+		} else if err := w.write(f); err != nil {
+			w.failures = append(w.failures, fmt.Errorf("%s: %w", w.nameOf(f), err))
+			if len(w.pending) > 1 { // The error follows only after the other files, which can take days.
+				fmt.Fprintf(w.Err, "frostfed: WARNING: %s stays unsigned\n", w.nameOf(f))
+			}
+		}
+	}
+	w.pending = pending
+	return nil
+}
+
+// write writes the signature of a file whose request has ended.
+func (s *fileSigning) write(f *unsignedFile) error {
+	if err := outcomeError(f.request); err != nil {
+		return err
+	}
+	if info, err := os.Stat(f.path); err != nil || info.Mode().IsRegular() { // A pipe can be read only once.
+		if sum, _, err := s.read(f.path); err != nil {
+			return err
+		} else if !bytes.Equal(sum, f.sum) {
+			return cli.Hinted(errors.New("it has changed during the wait, and the members have signed its old content"),
+				"find out why before you repeat the command, which approves the present content")
+		}
+	}
+	err := cli.WriteNew(f.path+".sig", sshsig.Armor(&sshsig.Signature{
+		Version: 1, PublicKey: s.public, Namespace: s.namespace, HashAlgorithm: sshsig.HashSHA256,
+		Signature: &ssh.Signature{Format: s.public.Type(), Blob: f.request.Result},
+	}))
+	if err != nil && !s.isSigned(f) { // Another run may have been faster.
+		return cli.Hinted(err, "the file is signed; correct this, and repeat the command to get the signature")
+	}
+	return s.Show(f.request, func(w io.Writer) { fmt.Fprintln(w, "Wrote", cli.Clean(f.path+".sig")) })
+}

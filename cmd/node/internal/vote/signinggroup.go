@@ -1,0 +1,82 @@
+package vote
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// A Group is one row of a list: the open requests that are equal (G18), or any other single request. If this member
+// has one of them, that comes first, because 'sign cancel' needs its ID.
+type Group []*pb.SigningRequest
+
+// GroupEqual returns the groups in the order of their first requests.
+func GroupEqual(requests []*pb.SigningRequest) (groups []Group) {
+	index := make(map[[3]string]int)
+	for _, r := range requests {
+		subject := [3]string{r.Key, r.Reference, r.Digest}
+		switch i, isKnown := index[subject]; {
+		case r.Digest == "" || r.State != pb.SigningRequest_STATE_OPEN:
+			groups = append(groups, Group{r})
+		case !isKnown:
+			index[subject] = len(groups)
+			groups = append(groups, Group{r})
+		case r.CreateTime != nil: // only the proposer knows it
+			groups[i] = slices.Insert(groups[i], 0, r)
+		default:
+			groups[i] = append(groups[i], r)
+		}
+	}
+	return groups
+}
+
+// Proposers lists the members that have asked.
+func (g Group) Proposers() string {
+	return joinNames(cli.DisplayNames(protocols.Map(g, (*pb.SigningRequest).GetProposer)))
+}
+
+// Approvers lists the members whose own verdicts have reached this member. A request is no evidence of its proposer's
+// approval, because a token that only proposes can open it.
+func (g Group) Approvers() string {
+	var members []*pb.MemberRef
+	for _, r := range g {
+		members = append(members, answering(r, pb.Verdict_ANSWER_APPROVE)...)
+	}
+	return joinNames(cli.DisplayNames(members))
+}
+
+var tagHeader = regexp.MustCompile(`^object \w+\ntype \w+\ntag (.*)\n`)
+
+// Summary is [SigningSummary] with the name of a tag, or with each name of a file and the members that claim it. Names
+// are in ASCII, so that a second spelling stands out.
+func (g Group) Summary() string {
+	text := SigningSummary(g[0])
+	var names []string
+	claims := make(map[string]Group)
+	for _, r := range g {
+		f := fileOf(r)
+		if f == nil {
+			continue
+		}
+		if tag := tagHeader.FindSubmatch(f.GitObject); tag != nil {
+			return fmt.Sprintf("%s %+.80q", text, tag[1])
+		}
+		if claims[f.Name] = append(claims[f.Name], r); f.Name != "" && len(claims[f.Name]) == 1 {
+			names = append(names, f.Name)
+		}
+	}
+	for _, name := range names {
+		text += fmt.Sprintf(" %+q (%s)", name, claims[name].Proposers())
+	}
+	return text
+}
+
+// joinNames lists names in order, each once.
+func joinNames(names []string) string {
+	return strings.Join(slices.Compact(slices.Sorted(slices.Values(names))), ", ")
+}
