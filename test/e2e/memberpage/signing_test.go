@@ -90,21 +90,50 @@ func TestOperatorAnswersRequestsToSign(t *testing.T) {
 	p.confirm("Approve")
 	p.AwaitText("No proposal waits for you.")
 	aProposerHidesNothing(p)
+	eachFileHasOneRow(p)
 	pauseAndResume(p)
+}
+
+// ask opens a request for the key releases.
+func (p page) ask(member string, message []byte, claim string) {
+	r := &pb.SigningRequest{
+		Key: "keys/releases", Context: []byte(claim),
+		Payload: &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: message}},
+	}
+	create := &pb.CreateSigningRequestRequest{SigningRequest: r}
+	_, err := p.cluster.Server(member).Client().CreateSigningRequest(p.t.Context(), create)
+	p.check("open a request", err)
+}
+
+// eachFileHasOneRow checks rule G11. Two files wait already.
+func eachFileHasOneRow(p page) {
+	for i := range 10 {
+		name := fmt.Sprintf("app-1.4-part%d.tar.gz", i)
+		sum := sha256.Sum256([]byte(name))
+		message := signedfile.Message(signedfile.File, sum[:])
+		p.ask("bob", message, name)
+		p.ask("carol", message, name)
+		if i == 0 {
+			p.ask("alice", message, "<b>notes</b>   \u202e")
+		}
+	}
+	p.await(`document.body.innerText.match(/gz" from (bob and carol|carol and bob)/g)?.length === 10`)
+	p.AwaitText("12 requests wait for you.", "Sign 12 files", "<b>notes</b> ␣␣\ufffd\" from alice", "2 known approvals")
+	p.await(`document.body.innerText.match(/No known approval/g).length === 11`)
+	p.CheckLayout("files")
+	p.Click("Review")
+	p.WantNoText("Digest")
+	p.confirm("Approve")
+	p.AwaitText("Sign 11 files")
+	p.Click("Reject")
+	p.AwaitText("Name (unverified)")
+	p.confirm("Reject")
+	p.AwaitText("Sign 10 files")
 }
 
 // aProposerHidesNothing checks rule G13.
 func aProposerHidesNothing(p page) {
-	ask := func(member string, message []byte, claim string) {
-		r := &pb.SigningRequest{
-			Key: "keys/releases", Context: []byte(claim),
-			Payload: &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: message}},
-		}
-		create := &pb.CreateSigningRequestRequest{SigningRequest: r}
-		_, err := p.cluster.Server(member).Client().CreateSigningRequest(p.t.Context(), create)
-		p.check("open a request", err)
-	}
-	ask("bob", []byte{0}, "a   \u2800\u3164 \u0301b"+strings.Repeat(" ", 9000))
+	p.ask("bob", []byte{0}, "a   \u2800\u3164 \u0301b"+strings.Repeat(" ", 9000))
 	p.AwaitText("a ␣␣\ufffd\ufffd \ufffdb")
 	p.Click("Review and approve")
 	for _, text := range []string{"The message is not text", "from bob for the key “releases”?"} {
@@ -119,8 +148,8 @@ func aProposerHidesNothing(p page) {
 	// The card of the first file is on the page before its rival arrives.
 	for _, member := range []string{"bob", "carol"} {
 		sum := sha256.Sum256([]byte(member))
-		ask(member, signedfile.Message(signedfile.File, sum[:]), "app.tar")
-		p.AwaitText(fmt.Sprintf("%x", sum))
+		p.ask(member, signedfile.Message(signedfile.File, sum[:]), "app.tar")
+		p.AwaitText(fmt.Sprintf("%.8x", sum[:]))
 	}
 	p.AwaitText("bob is signing another hash", "carol is signing another hash")
 }

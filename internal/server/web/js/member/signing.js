@@ -1,9 +1,9 @@
-// The requests to sign that wait for the operator. The member decodes them, and words the facts and the warnings.
+// The requests to sign, in groups of equal ones. The member decodes them, and words the facts and the warnings.
 import { html } from '../../third_party/lit-html/lit-html.js';
 import { capital, dateTime, plural } from '../format.js';
 import { call, may } from '../api.js';
-import { state } from './state.js';
-import { facts, foreign, idOf, quoted, scrolling, who } from './parts.js';
+import { readsAlike, state } from './state.js';
+import { badge, facts, foreign, hex, idOf, mono, quoted, scrolling, who } from './parts.js';
 import { closeButton, confirm, show } from './dialog.js';
 
 const namespaces = new Map([['file', 'a file'], ['git', 'a git tag or commit']]);
@@ -14,7 +14,12 @@ const title = r => html`Sign ${subject(r)} with the key ${quoted(idOf(r.key))}`;
 const origin = r => html`<p class="soft">Request ${idOf(r.name).slice(0, 12)} by ${who([r.proposer])}, open until
   ${dateTime(r.expireTime)}</p>`;
 
-const warnings = r => r.preview?.warnings.map(text =>
+const distinct = (list, keyOf) => list.filter((a, i) => list.findIndex(b => keyOf(a) === keyOf(b)) === i);
+const proposers = group => who(distinct(group.map(r => r.proposer), m => m.name));
+const isFile = ([r]) => r.decoded?.sshsig?.namespace === 'file';
+const waits = ([r]) => r.awaitsOperator; // such requests come first in their group
+
+const warnings = group => [...new Set(group.flatMap(r => r.preview?.warnings ?? []))].map(text =>
   html`<div class="note warn-box"><p><b>${foreign(text)}</b></p></div>`);
 
 const content = ({ preview }) => !preview ? html`<p class="soft">This session may not read the request.</p>`
@@ -24,13 +29,18 @@ const content = ({ preview }) => !preview ? html`<p class="soft">This session ma
 const answer = (r, verdict) => () => call('AnswerSigningRequest', { name: r.name, answer: verdict });
 
 // The dialog opens at its buttons, so the warnings and the question come last, where long content cannot hide them.
-const approve = r => confirm({
-  title: html`Approve: ${title(r)}`, verb: 'Approve', style: r.preview.warnings.length ? 'danger' : 'main',
-  body: html`${origin(r)}${content(r)}${warnings(r)}
-    <p>It may be signed at once. Approve this request from ${who([r.proposer])} for the key
-    ${quoted(idOf(r.key))}?</p>`,
-  change: answer(r, 'ANSWER_APPROVE'),
-});
+// An approval is for one request, so it goes to each proposer's copy of what the dialog shows.
+function approve(group) {
+  const [r] = group, alike = group.filter(other => other.awaitsOperator && readsAlike(r, other));
+  const copies = distinct(alike, other => other.proposer.name);
+  confirm({
+    title: html`Approve: ${title(r)}`, verb: 'Approve', style: warnings(group).length ? 'danger' : 'main',
+    body: html`${copies.map(origin)}${content(r)}${warnings(group)}
+      <p>It may be signed at once. Approve this request from ${proposers(copies)} for the key
+      ${quoted(idOf(r.key))}?</p>`,
+    change: () => Promise.all(copies.map(copy => answer(copy, 'ANSWER_APPROVE')())),
+  });
+}
 
 const shortfalls = {
   BRAKE_PENDING: ['Your rejection is pending', 'This member signs no further, but the others may not know yet.'],
@@ -39,7 +49,8 @@ const shortfalls = {
 
 const reject = r => confirm({
   title: html`Reject: ${title(r)}`, verb: 'Reject', style: 'danger',
-  body: html`${origin(r)}<p class="soft">This also rejects every request for the same signature. The other members
+  body: html`${origin(r)}${isFile([r]) ? content(r) : ''}
+    <p class="soft">This also rejects every request for the same signature. The other members
     can still sign if enough of them agree.</p>
     <p class="soft">A hostile proposer can ask again in another form, such as a transaction input by input. Pause this
     member to stop that too.</p>`,
@@ -52,15 +63,49 @@ const reject = r => confirm({
 /** A request can have thousands of outputs, which must not bury the rest of the inbox. */
 const isLong = r => JSON.stringify(r.preview ?? '').length > 2000;
 
-const card = r => html`<article class="card yours">
-  <header><div class="head"><h2>${title(r)}</h2></div>${origin(r)}</header>
-  ${warnings(r)}${isLong(r) ? scrolling('The request', content(r)) : content(r)}
-  ${r.preview && may('RIGHT_APPROVE') ? html`<div class="row">
-    <button class="main" @click=${() => approve(r)}>Review and approve…</button>
-    <button @click=${() => reject(r)}>Reject…</button></div>` : ''}</article>`;
+/** Members send their verdicts only to the proposer, and a request does not show that its proposer has approved. */
+function approvals(group) {
+  const verdicts = group.flatMap(r => r.verdicts).filter(v => v.answer === 'ANSWER_APPROVE');
+  const members = distinct(verdicts.map(v => v.member), m => m.name);
+  return members.length ? html`${plural(members.length, 'known approval')}: ${who(members)}` : 'No known approval';
+}
+
+const actions = (group, label, style = '') => !group[0].preview || !may('RIGHT_APPROVE') ? '' : html`<div class="row">
+  ${waits(group) ? html`<button class=${style} @click=${() => approve(group)}>${label}…</button>` : ''}
+  <button @click=${() => reject(group[0])}>Reject…</button></div>`;
+
+function card(group) {
+  const [r] = group, others = group.filter(other => other.proposer.name !== r.proposer.name);
+  return html`<article class="card ${waits(group) ? 'yours' : ''}">
+    <header><div class="head"><h2>${title(r)}</h2>${waits(group) ? '' : badge('you approved', 'good')}</div>
+      ${origin(r)}</header>
+    ${warnings(group)}${isLong(r) ? scrolling('The request', content(r)) : content(r)}
+    <p>${others.length ? html`The same signature is requested by ${proposers(others)}.` : ''} ${approvals(group)}.</p>
+    ${actions(group, 'Review and approve', 'main')}</article>`;
+}
+
+/** The name that a proposer claims for a file. It is escaped, so that it cannot pass for another member's claim. */
+const claimedName = r => JSON.stringify(
+  new TextDecoder().decode(Uint8Array.from(atob(r.context).slice(0, 255), c => c.charCodeAt(0))));
+
+function fileRow(group) {
+  const [{ key, reference, decoded: { sshsig } }] = group;
+  const claim = r => html`<p><b>${foreign(claimedName(r))}</b>
+    <span class="soft">from ${proposers(group.filter(other => other.context === r.context))}</span></p>`;
+  return html`<li><div class="file">${distinct(group, r => r.context).map(claim)}
+    <p class="soft">${mono(`${sshsig.hashAlgorithm} ${hex(sshsig.hash).slice(0, 16)}…`)}, key
+      ${quoted(idOf(key))}${reference ? html`, for ${quoted(reference)}` : ''}. ${approvals(group)}.</p></div>
+    ${actions(group, 'Review')}${warnings(group)}</li>`;
+}
+
+const fileCard = groups => !groups.length ? '' : html`<article class="card ${groups.some(waits) ? 'yours' : ''}">
+  <header><div class="head"><h2>Sign ${plural(groups.length, 'file')}</h2></div>
+    <p>Anybody can claim a name, so run <code>frostfed sign file</code> on your own copies. Only then do you also
+    learn who else has approved.</p></header>
+  <ul class="files">${groups.map(fileRow)}</ul></article>`;
 
 export function signingRequests() {
-  const more = state.requestCount - state.requests.length;
-  return html`${state.requests.map(card)}
+  const more = state.requestCount - state.requests.filter(waits).length;
+  return html`${state.requests.filter(group => !isFile(group)).map(card)}${fileCard(state.requests.filter(isFile))}
     ${more ? html`<p class="foot">And ${plural(more, 'more request')}: <code>frostfed proposal list</code></p>` : ''}`;
 }
