@@ -72,17 +72,23 @@ func TestBIP322VectorsWithAndWithoutPrefix(t *testing.T) {
 }
 
 func TestBIP322MultisigMustSignAll(t *testing.T) {
-	multisig := slices.Concat([]byte{txscript.OP_1, txscript.OP_DATA_33}, rootPublic.SerializeCompressed(),
-		[]byte{txscript.OP_1, txscript.OP_CHECKMULTISIG})
+	key := append([]byte{txscript.OP_DATA_33}, rootPublic.SerializeCompressed()...)
+	multisig := slices.Concat([]byte{txscript.OP_3}, key, key, key, []byte{txscript.OP_3, txscript.OP_CHECKMULTISIG})
 	hash := sha256.Sum256(multisig)
 	script := append([]byte{txscript.OP_0, txscript.OP_DATA_32}, hash[:]...)
 	tx, spent := bip322ToSign(script, nil)
 	shared := txscript.NewTxSigHashes(tx, fetcher(tx, []*wire.TxOut{spent}))
-	for hashType, want := range map[txscript.SigHashType]error{1: nil, 2: errSighashType, 0x81: errSighashType} {
-		sig := noError(txscript.RawTxInWitnessSignature(tx, shared, 0, 0, multisig, hashType, rootSecret))
-		witness := slices.Concat([]byte{3, 0, byte(len(sig))}, sig, []byte{byte(len(multisig))}, multisig)
+	for hashTypes, want := range map[[3]txscript.SigHashType]error{
+		{1, 1, 1}: nil, {2, 1, 1}: errSighashType, {1, 0x81, 1}: errSighashType, {1, 1, 2}: errSighashType,
+	} {
+		witness := []byte{5, 0}
+		for _, hashType := range hashTypes {
+			sig := noError(txscript.RawTxInWitnessSignature(tx, shared, 0, 0, multisig, hashType, rootSecret))
+			witness = slices.Concat(witness, []byte{byte(len(sig))}, sig)
+		}
+		witness = slices.Concat(witness, []byte{byte(len(multisig))}, multisig)
 		if err := VerifyBIP322(script, nil, base64.StdEncoding.EncodeToString(witness)); !errors.Is(err, want) {
-			t.Errorf("sighash type %#x: error %v, want %v", hashType, err, want)
+			t.Errorf("sighash types %#x: error %v, want %v", hashTypes, err, want)
 		}
 	}
 }

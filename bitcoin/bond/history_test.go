@@ -55,6 +55,8 @@ type history struct {
 	market *market.Market
 	last   *bond.State
 	proofs []*bond.Proof
+
+	hashTypes map[int]txscript.SigHashType // by input; a test sets it for another type than SIGHASH_DEFAULT
 }
 
 // found returns a history with its first transition.
@@ -126,9 +128,12 @@ func (h *history) sign(tx *wire.MsgTx, inputs []bond.UTXO) *wire.MsgTx {
 	for i, in := range inputs {
 		output := must(in.Lock.Output())
 		committee := slices.Index([][33]byte{{}, treasuryKey(1), treasuryKey(2)}, in.Lock.Key)
-		message := must(txscript.CalcTaprootSignatureHash(hashes, txscript.SigHashDefault, tx, i, prevouts))
+		message := must(txscript.CalcTaprootSignatureHash(hashes, h.hashTypes[i], tx, i, prevouts))
 		item := module.SigningItem{Message: message, Tweaks: output.Tweaks, XOnly: output.XOnly}
 		tx.TxIn[i].Witness = wire.TxWitness{moduletest.Sign(moduletest.TreasurySecret(uint32(committee)), item)}
+		if h.hashTypes[i] != txscript.SigHashDefault {
+			tx.TxIn[i].Witness[0] = append(tx.TxIn[i].Witness[0], byte(h.hashTypes[i]))
+		}
 	}
 	return tx
 }

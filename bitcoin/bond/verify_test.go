@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -145,6 +146,20 @@ func TestSignersCannotInventADeposit(t *testing.T) {
 	proof.Inclusion = must(bond.NewInclusion(block, proof.Inclusion.Height, own.OutPoint))
 	if _, err := h.Verify(append(h.proofs, proof), h.header); !errors.Is(err, bond.ErrInclusion) {
 		t.Errorf("signatures for the claim: error %v, want %v", err, bond.ErrInclusion)
+	}
+}
+
+// TestEverySignatureMustCoverAllInputs checks rule B7 with a signature that is valid in a block.
+func TestEverySignatureMustCoverAllInputs(t *testing.T) {
+	for _, weak := range []int{0, 2, 4} { // The inputs are the state output and four bonds.
+		h := found(t)
+		h.hashTypes = map[int]txscript.SigHashType{weak: txscript.SigHashAll | txscript.SigHashAnyOneCanPay}
+		next := h.next()
+		proof := &bond.Proof{Descriptor: next.Descriptor, Inclusion: h.include(h.sign(h.build(next), h.Inputs(next)))}
+		_, err := h.Verify(append(h.proofs, proof), h.header)
+		if !errors.Is(err, bond.ErrProof) || !strings.Contains(err.Error(), "SIGHASH_DEFAULT") {
+			t.Errorf("ANYONECANPAY in input %d: error %v, want a refusal of the sighash type", weak, err)
+		}
 	}
 }
 

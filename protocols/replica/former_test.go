@@ -57,16 +57,18 @@ func TestFormerMemberReadsOnlyItsReleaseUntilItIsAdmittedAgain(t *testing.T) {
 
 // TestFaultyMemberCannotReleaseAFormerMember checks rule R12: a report that the release is pruned needs f+1 members.
 func TestFaultyMemberCannotReleaseAFormerMember(t *testing.T) {
-	c := newCluster(t, 5, 1)
-	c.configure = func(_ int, cfg *Config) { // The node was restored after its removal.
-		cfg.Recent = module.NewCommittee(c.founders.Federation, 1, c.founders.Members[:4])
-	}
-	r, _ := c.newReplica(4, nil)
-	r.lineage.append(succession{slot: 10, members: c.founders.Members[:4]})
-	for member, want := range []bool{false, true} {
-		c.stepWith(r, member, message{kind: msgExtent, body: codec.Write((&extent{12, 12}).form)})
-		if r.IsReleased() != want {
-			t.Errorf("released after %d reports = %t, want %t", member+1, r.IsReleased(), want)
+	for _, q := range quorums {
+		c := newCluster(t, q.n+1, 1)
+		c.configure = func(_ int, cfg *Config) { // The node was restored after its removal.
+			cfg.Recent = module.NewCommittee(c.founders.Federation, 1, c.founders.Members[:q.n])
+		}
+		r, _ := c.newReplica(q.n, nil)
+		r.lineage.append(succession{slot: 10, members: c.founders.Members[:q.n]})
+		for member := range q.f + 1 {
+			c.stepWith(r, member, message{kind: msgExtent, body: codec.Write((&extent{12, 12}).form)})
+			if want := member == q.f; r.IsReleased() != want {
+				t.Errorf("released after %d of %d reports = %t, want %t", member+1, q.n, r.IsReleased(), want)
+			}
 		}
 	}
 }
