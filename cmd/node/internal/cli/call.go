@@ -81,6 +81,11 @@ func IDOf(name string) string {
 	return id
 }
 
+// IsOffline reports whether a node is unreachable, or connected but silent.
+func IsOffline(m *pb.Member) bool {
+	return m.Reachability == pb.Member_REACHABILITY_SILENT || m.Reachability == pb.Member_REACHABILITY_UNREACHABLE
+}
+
 // ListMembers returns the members, the applicants, and the nodes that have left recently.
 func ListMembers(ctx context.Context, c MemberClient) ([]*pb.Member, error) {
 	res, err := AllPages(ctx, c.ListMembers, &pb.ListMembersRequest{})
