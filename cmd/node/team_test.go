@@ -71,7 +71,8 @@ func TestTeamSignsTwelveFiles(t *testing.T) {
 	hers, his := build(t.TempDir()), build(t.TempDir())
 	slices.Reverse(his)
 
-	await := inBackground(t, append([]string{"sign", "file", "--key=k", "--expires=7d", "--dir", alice.dir}, hers...)...)
+	await := inBackground(t,
+		append([]string{"sign", "file", "--key=k", "--expires=7d", "--dir", alice.dir}, hers...)...)
 	await("12 files wait; .*: 1 of 2 approvals, from alice; ask bob, carol to run 'frostfed sign file' by ")
 	carol.until("proposal list", `\A\nRequests.*\n.*\n(\w+ +k +alice +- .* "." \(alice\)\n){12}\z`)
 	list, err := c.Server("alice").Client().ListSigningRequests(t.Context(), new(pb.ListSigningRequestsRequest))

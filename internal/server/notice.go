@@ -29,7 +29,10 @@ func (r roster) notice(n membership.Notice) *pb.Notice {
 		admit.Text += ", and the newcomer pays its deposit"
 	}
 	out.Steps = []*pb.Notice_Step{
-		{Text: "To replace it, which keeps the threshold, invite a trusted newcomer", Command: "frostfed member invite"},
+		{
+			Text:    "To replace it, which keeps the threshold, invite a trusted newcomer",
+			Command: "frostfed member invite",
+		},
 		admit,
 	}
 	if n.Irreplaceable {

@@ -42,7 +42,9 @@ func TestNoPeerCanBlockANewcomer(t *testing.T) {
 		"nothing":                    offering(offer{}),
 		"a false entry":              {kind: msgEntries, body: codec.Write(firstEntry.form)},
 		"a snapshot of the founders": offering(offer{slot: 99, proof: falseProof}),
-		"a late switch":              offering(offer{successions: closing(999, 0, 1, 2, 3), slot: 99, proof: falseProof}),
+		"a late switch": offering(offer{
+			successions: closing(999, 0, 1, 2, 3), slot: 99, proof: falseProof,
+		}),
 		"another committee": offering(offer{
 			successions: other, slot: 99,
 			proof: certify(t, forger.lineage.successor(other[0]), 99, &Entry{PrevState: forger.state.hash}),
