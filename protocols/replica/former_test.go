@@ -60,6 +60,7 @@ func TestFaultyMemberCannotReleaseAFormerMember(t *testing.T) {
 	for _, q := range quorums {
 		c := newCluster(t, q.n+1, 1)
 		c.configure = func(_ int, cfg *Config) { // The node was restored after its removal.
+			cfg.Restored = true
 			cfg.Recent = module.NewCommittee(c.founders.Federation, 1, c.founders.Members[:q.n])
 		}
 		r, _ := c.newReplica(q.n, nil)

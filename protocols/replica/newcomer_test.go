@@ -7,6 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // TestNoPeerCanBlockANewcomer checks rule R11. The issuer of the invitation has the keys of all founders, and is the
@@ -77,4 +78,52 @@ func TestNoPeerCanBlockANewcomer(t *testing.T) {
 			t.Errorf("%s: trusted = %t at slot %d, want the state of slot %d", name, r.IsTrusted(), r.Slot(), last+1)
 		}
 	}
+}
+
+// TestFormerMemberReturnsAsANewcomer checks rules R11 and M7. Its snapshot is older than its new admission, and it must
+// not take that for a release.
+func TestFormerMemberReturnsAsANewcomer(t *testing.T) {
+	const former = 5
+	for name, test := range map[string]struct {
+		stopsAt func(module.Event) bool
+		stay    int // how many founders are left when it returns
+	}{
+		"absent at its removal":        {isEvent[Applied], 5},
+		"stopped at the closing entry": {isEvent[Switched], 5},
+		"released":                     {isEvent[Released], 5},
+		"released two committees ago":  {isEvent[Released], 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, 6, 1)
+			c.startAll()
+			c.drop = func(_, to int, _ message) bool {
+				return to == former && slices.ContainsFunc(c.members[former].events, test.stopsAt)
+			}
+			c.faulty[former] = true // Nobody waits for it.
+			for last := former; last >= test.stay; last-- {
+				c.change(removeProposal(idOf(last)), indexes(0, last)...)
+				c.waitCommittee(indexes(0, last)...)
+				c.Run(5 * second)
+			}
+			c.stop(former)
+			recent := c.Nodes[0].M.Committee()
+			c.change(admitProposal(idOf(former), ""), indexes(0, test.stay)...)
+			c.Run(5 * second)
+
+			c.configure = func(_ int, cfg *Config) { cfg.Recent = recent }
+			c.drop, c.faulty[former] = nil, false
+			c.onEvent = func(i int, _ module.Event) {
+				if i == former && c.Nodes[i].M.IsReleased() {
+					t.Fatal("the applicant is released")
+				}
+			}
+			c.start(former)
+			c.waitCommittee(append(indexes(0, test.stay), former)...)
+		})
+	}
+}
+
+func isEvent[T any](event module.Event) bool {
+	_, is := event.(T)
+	return is
 }

@@ -61,7 +61,7 @@ func (r *Replica) LearnSuccessions(data []byte) Effects {
 func (r *Replica) IsReleased() bool {
 	for number, committee := range slices.Backward(r.lineage.committees) {
 		if committee.Has(r.cfg.Self) {
-			return r.isReleased || number+1 < len(r.lineage.successions)
+			return r.isReleased || number+1 < len(r.lineage.successions) && r.HasServed()
 		}
 	}
 	return false
