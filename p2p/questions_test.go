@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/netip"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -155,6 +156,52 @@ func TestQuietNonMembers(t *testing.T) {
 			t.Errorf("silent non-members at another address: %v", err)
 		}
 	})
+}
+
+// In TestNobodyUsesUpAMembersQuestions, peers at many addresses keep all the questions open that they can.
+func TestNobodyUsesUpAMembersQuestions(t *testing.T) {
+	attackers := strings.Split("abcdefghijklmnop", "")[:maxQuestions/questionsPerIP]
+	for kind, members := range map[string][]string{"non-members": nil, "members": attackers} {
+		virtually(t, func(t *testing.T) {
+			_, honest := roster(t, 2)
+			cfg := config(t, "alice", honest)
+			for _, name := range members {
+				_, id := key(t, name)
+				cfg.Members = append(cfg.Members, id)
+			}
+			alice := start(t, cfg)
+			bob := start(t, config(t, "bob", honest, alice.Addrs()[0]))
+			bob.awaitUp(honest...)
+			var open atomic.Int32
+			alice.HandleQuestions(JoinProtocol, func(_ context.Context, from protocols.NodeID, _ []byte) []byte {
+				if from != bob.ID() {
+					open.Add(1)
+					<-t.Context().Done()
+				}
+				return []byte("here")
+			})
+			for i, name := range attackers {
+				opts := rawpeer.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, byte(i), 1}))}
+				opts.Identity, _ = key(t, name)
+				c, err := rawpeer.Dial(deadline(t), info(t, alice), opts)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer c.Close()
+				for range questionsPerIP {
+					if s, err := c.Open(t.Context(), wireID(JoinProtocol)); err != nil {
+						t.Fatal(err)
+					} else if err := writeBody(s, []byte("?")); err != nil {
+						t.Fatal(err)
+					}
+				}
+			}
+			eventually(t, "their questions are open", func() bool { return open.Load() == maxQuestions })
+			if _, err := bob.Ask(t.Context(), alice.ID(), nil, JoinProtocol, []byte("?")); err != nil {
+				t.Errorf("attacked by %s: Ask = %v, want an answer", kind, err)
+			}
+		})
+	}
 }
 
 // TestNonMembersAnswerBadly checks how Ask handles malformed answers.
