@@ -25,6 +25,8 @@ alice$ mkdir -m 777 src; umask 022; printf 'dist:\n\tmkdir dist; %s\n' \
 const teamAfter = `
 alice,bob,carol$ cd ~/app; git commit --allow-empty -m daily; test $(git rev-parse v1.4^{}) = HASH
 alice,bob,carol$ test $(ls ~/1.4/*.sig | wc -l) = 12
+alice$ cd; touch pipe; mkfifo pipe.sig; ! frostfed sign file pipe --key releases
+pipe.sig exists
 alice$ cd ~/app; git -c gpg.ssh.program=frostfed tag -u releases -m v2 v2 &
 bob,carol$ frostfed proposal list
 releases alice … "v2"
