@@ -169,4 +169,8 @@ func TestListsHaveOneRowForEachThingToSign(t *testing.T) {
 			`SIGNS\n1 .* alice, bob, dave  bob  .*`+regexp.QuoteMeta(`"app" (alice, bob) "\u0430pp\" ␣" (dave)`)+
 				`\n(.* erin +- .*\n){6}\z`)
 	}
+	bob.Name, bob.Preview = bob.Name+strings.Repeat("0", 63), new(pb.Preview)
+	responses{"ListSigningRequests": list, "GetSigningRequest": bob}.
+		execute(t, "", "proposal approve --yes "+cli.IDOf(bob.Name)).
+		want(t, cli.ExitOK, strings.ReplaceAll("from alice, dave still wait for you; the next is 1", " ", `\s`))
 }
