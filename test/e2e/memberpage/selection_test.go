@@ -47,7 +47,7 @@ func TestPageAndLibraryShowTheSelection(t *testing.T) {
 		return m.Remove(ctx, 1, "frank")
 	})
 	p.logIn("alice", pb.Right_RIGHT_ADMIN)
-	p.AwaitText("List refused", "voted out: frank")
+	p.AwaitText("Your list fails", "voted out: frank")
 	p.CheckLayout("selection-refused")
 	alice := p.cluster.Member("alice")
 	if status, err := alice.Status(ctx); err != nil || status.Selection.Problem == "" {
