@@ -101,7 +101,7 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	// Operators who add a list at the same moment do not split their votes. The list lacks funds, and is cancelled.
 	large := "payout add --id large " + alice.list(500_000_000, 10_000)
 	together(all[:3], large, "the treasury lacks")
-	alice.until("payout show large", "^waits +funds")
+	alice.until("payout show large", "^waits +until a further .* deposited")
 	alice.timesOut("payout show large --wait", "stopped waiting")
 	alice.run(alice.hintOf(alice.run("payout bump large --fee-rate 5", cli.ExitError)), cli.ExitOK, "queued")
 	number = alice.proposalOf(alice.run("payout cancel large", cli.ExitOK))
@@ -202,7 +202,7 @@ func TestAFailedPayoutIsNeverPaidUnlessTheExitCodeSaysUnknown(t *testing.T) {
 	// A pause delays the vote, and the command says so instead of hanging.
 	dave.run("admin pause --reason holiday", cli.ExitOK)
 	dave.run("status --timeout 1m", cli.ExitOK, `^paused +member4: "holiday"`, "^health +PROBLEM: .*member4 paused")
-	dave.run("payout add --id a "+list, cli.ExitOK, "^own vote waits +spending held")
+	dave.run("payout add --id a "+list, cli.ExitOK, "^own vote waits +until this member may spend again")
 	dave.run("admin resume", cli.ExitOK)
 	dave.run("payout show a --wait", cli.ExitOK, "has accepted it")
 

@@ -24,7 +24,8 @@ func (r roster) wait(w module.Wait) *pb.Wait {
 		return nil
 	}
 	return &pb.Wait{
-		Reason: diagnosis.WaitReason(w.Reason), EndingEvent: w.Until, Members: protocols.Map(w.Members, r.ref),
+		Reason: diagnosis.WaitReason(w.Reason), Subject: w.Subject, EndingEvent: w.Until,
+		Members: protocols.Map(w.Members, r.ref),
 	}
 }
 

@@ -30,23 +30,17 @@ func DisplayNames(members []*pb.MemberRef) []string {
 	return protocols.Map(members, (*pb.MemberRef).GetDisplayName)
 }
 
-// WaitText returns a wait as one line, and "" for nil.
+// WaitText returns a wait as one line, such as "for proposal 3, until the operator approves (bob)", and "" for nil.
 func WaitText(w *pb.Wait) string {
 	if w == nil {
 		return ""
 	}
-	event := Until(w)
-	if len(w.Members) > 0 && !strings.HasSuffix(event, ": "+strings.Join(DisplayNames(w.Members), ", ")) {
-		event += " (" + RefNames(w.Members) + ")"
+	text := "until " + w.EndingEvent
+	if w.Subject != "" {
+		text = "for " + w.Subject + ", " + text
 	}
-	return EnumText(w.Reason, "REASON_") + ": " + event
-}
-
-// Until describes the end of a wait, as in "until a block comes" or "for payment 1, until a block takes it".
-func Until(w *pb.Wait) string {
-	subject, event, ok := strings.Cut(w.EndingEvent, ": ")
-	if ok && (strings.HasPrefix(subject, "for ") || strings.HasPrefix(subject, "proposal ")) {
-		return subject + ", until " + event
+	if len(w.Members) > 0 {
+		text += " (" + RefNames(w.Members) + ")"
 	}
-	return "until " + w.EndingEvent
+	return text
 }

@@ -81,9 +81,7 @@ func (e *exam) checkHealth(ctx context.Context) []Check {
 
 func rateDiagnosis(d *pb.Diagnosis) Check {
 	c := Check{Name: "health", Verdict: Verdict(enumText(d.Level, "LEVEL_")), Seen: d.Cause, Action: d.Action}
-	if d.Detail != "" {
-		c.Detail = cli.Until(&pb.Wait{EndingEvent: d.Detail})
-	}
+	c.Detail = d.Detail
 	if d.Kind == member.WaitOwnClock {
 		c.Name = "clock" // for settleClock
 	}

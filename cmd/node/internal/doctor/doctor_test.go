@@ -44,15 +44,6 @@ func TestEveryLimitOfTheAPIHasItsOwnNextStep(t *testing.T) {
 	}
 }
 
-func TestAWaitNamesItsSubjectBeforeItsEnd(t *testing.T) {
-	for _, subject := range []string{"for proposal 8", "proposal 8"} {
-		d := &pb.Diagnosis{Detail: subject + ": 4 members vote yes"}
-		if got, want := rateDiagnosis(d).Detail, subject+", until 4 members vote yes"; got != want {
-			t.Errorf("the finding is %q, want %q", got, want)
-		}
-	}
-}
-
 func TestLimitIsReportedBeforeItIsReached(t *testing.T) {
 	for used, want := range map[int64]Verdict{79: OK, 80: Warning, 100: Problem} {
 		wantVerdicts(t, "usage", rateUsage([]*pb.Usage{{Bound: pb.Usage_BOUND_KEYS, Used: used, Limit: 100}}), want)

@@ -29,12 +29,10 @@ export const who = members => members.map((m, i) =>
 export const facts = (...pairs) => html`<dl class="facts">${pairs.filter(Boolean).map(([term, value]) =>
   html`<dt>${term}</dt><dd>${value}</dd>`)}</dl>`;
 
-/** The event that ends a wait, and the members that must act unless the event names them already. */
-export function until(wait) {
-  const members = wait.members, named = members.every(m => wait.endingEvent.includes(m.displayName));
-  const [, subject = '', event] = wait.endingEvent.match(/^(for .*?: )?(.*)$/s); // as in "for payment 1: a block…"
-  return html`Waiting ${foreign(subject.replace(': ', ' '))}until ${foreign(event)}${named ? ''
-    : html` (${who(members)})`}.`;
+/** What waits, the event that ends the wait, and the members that must act. */
+export function until({ subject, endingEvent, members }) {
+  return html`Waiting ${subject ? html`for ${foreign(subject)} ` : ''}until ${foreign(endingEvent)}${members.length
+    ? html` (${who(members)})` : ''}.`;
 }
 
 /** A table that scrolls if it is long. A keyboard must be able to reach it for that. */
