@@ -102,7 +102,7 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 	check(os.Chmod(filepath.Join(dir, "api.key"), 0o644))
 	check(os.RemoveAll(filepath.Join(dir, "state")))
 	await(cli.ExitError, "15s", "^problem +listen: metrics", "^problem +bitcoin node: ", "^problem +validator: ",
-		"^problem +files: .*charter.toml", "^problem +files: .*api.key", "^problem +seed: ",
+		"^problem +files: .*charter.toml", "^problem +files: .*api.key", "^problem +secret seed: ",
 		"^problem +database: .*missing", "there are 7 problems")
 
 	check(os.WriteFile(config.Path(dir), fmt.Appendf(nil, "lam = true\n%s", file.Text()), 0o600))

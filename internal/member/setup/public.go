@@ -40,7 +40,7 @@ func checkAddresses(c member.Config, cards []*membership.Card) error {
 			if slices.Equal(card.Addrs, other.Addrs) {
 				err := fmt.Errorf("%s and %s have the same address %s", other.Name, card.Name, card.Addrs[0])
 				return hint.Add(err, "give each member its own listen or announce address, and exchange new cards; "+
-					"members behind different routers need seeds or the public network")
+					"members behind different routers need seed nodes or the public network")
 			}
 		}
 	}

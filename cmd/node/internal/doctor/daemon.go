@@ -63,7 +63,7 @@ func rateMember(m *pb.Member) Check {
 		seen += "; its card has the address " + strings.Join(card.Addrs, " ")
 	}
 	return warning(name, seen, "ask its operator whether the daemon runs and listens there; if it has moved, add "+
-		"ADDRESS/p2p/"+cli.IDOf(m.Name)+" to seeds")
+		"ADDRESS/p2p/"+cli.IDOf(m.Name)+" to the setting seeds")
 }
 
 // checkHealth reports the member's own diagnoses. A member that seems healthy tests the log first.

@@ -81,7 +81,7 @@ func (e *exam) targets(ctx context.Context) (targets []*target, checks []Check) 
 	for _, seed := range seeds {
 		found, err := p2p.ResolveSeed(ctx, seed)
 		if err != nil {
-			checks = append(checks, warning(seedNode, oneLine(err), "check DNS, or change seeds").about(seed))
+			checks = append(checks, warning(seedNode, oneLine(err), "check DNS, or use another seed node").about(seed))
 		}
 		for _, info := range found {
 			for _, addr := range info.Addrs {

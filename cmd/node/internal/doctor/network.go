@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	seedNode   = "seed node" // the name of a check; the check "seed" is about the member's secret
+	seedNode   = "seed node" // the name of a check
 	otherSeeds = "ask its operator, or change seeds or public_network in config.toml"
 )
 

@@ -58,7 +58,7 @@ JSON: seeds.`,
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.listen, "listen", nil, "`HOST:PORT` to listen on (repeatable)")
-	flags.StringArrayVar(&f.seeds, "seed", nil, "`HOST:PORT/p2p/ID` of a relay or a member (repeatable)")
+	flags.StringArrayVar(&f.seeds, "seed", nil, "`HOST:PORT/p2p/ID` of a seed node: a relay or a member (repeatable)")
 	flags.StringVar(&f.metrics, "metrics", "", "IP address and port for /metrics, /livez and /readyz")
 	flags.StringVar(&f.logLevel, "log-level", "", "debug, info, warn or error")
 	flags.StringArrayVar(&f.announce, "announce", nil, "`HOST:PORT` at which peers reach this node (repeatable)")
