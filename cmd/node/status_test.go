@@ -56,7 +56,7 @@ func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
 	carol.until("status --timeout 300ms", "frostfed admin vouch").want(t, cli.ExitNotReady, "does not vote")
 
 	c.Stop("member2")
-	carol.until("status --timeout 300ms", "too few members are online") // although this member cannot list its keys
+	carol.until("status --timeout 300ms", "too few members are online")
 	c.Start("member2")
 
 	carol.run("admin vouch", cli.ExitError, `(?s)fork the log.*signs once.*member4.*\[y/N\]`, "not confirmed")
@@ -93,7 +93,7 @@ func TestVouchNamesTheUnreachableMembers(t *testing.T) {
 func TestStatusWithoutAQuorum(t *testing.T) {
 	status := &pb.Status{
 		Committee: &pb.Committee{Members: []*pb.MemberRef{{}, {}, {}, {}, {}}, Threshold: 4, ReachableCount: 3},
-		Waits:     []*pb.Wait{{Reason: pb.Wait_REASON_NOT_VOTING}, {Reason: pb.Wait_REASON_QUORUM}},
+		Diagnoses: []*pb.Diagnosis{{Level: pb.Diagnosis_LEVEL_WARNING, Kind: "quorum", Cause: "keys still sign"}},
 	}
 	r := responses{
 		"CheckHealth": &pb.CheckHealthResponse{Status: status},
@@ -101,11 +101,7 @@ func TestStatusWithoutAQuorum(t *testing.T) {
 		"ListKeys":    &pb.ListKeysResponse{Keys: []*pb.Key{{}, {Majority: true, State: pb.Key_STATE_USABLE}}},
 	}
 	r.execute(t, "", "key list").want(t, cli.ExitOK, "4 of 5 ", "3 of 5, majority")
-	r.execute(t, "", "status").want(t, cli.ExitNotReady, "^majority keys +still sign with 3 of 5")
-	status.Committee.ReachableCount = 2
-	if out := r.execute(t, "", "status").stdout; strings.Contains(out, "still sign") {
-		t.Errorf("with 2 of 5 members, status suggests signing:\n%s", out)
-	}
+	r.execute(t, "", "status").want(t, cli.ExitNotReady, "^health +keys still sign")
 }
 
 func TestEventsAreFollowedUntilAnInterrupt(t *testing.T) {

@@ -26,15 +26,20 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// A page is a browser beside a federation of four members.
+// A page is a browser beside a federation.
 type page struct {
 	*browser.Browser
 	t       *testing.T
 	cluster *frostfedtest.Cluster
 }
 
-// newPage starts a federation and a browser. A member keeps the address of its page through a restart.
+// newPage starts four members and a browser. A member keeps the address of its page through a restart.
 func newPage(t *testing.T, options ...frostfedtest.Option) page {
+	t.Helper()
+	return newPageOf(t, []string{"alice", "bob", "carol", "dave"}, options...)
+}
+
+func newPageOf(t *testing.T, names []string, options ...frostfedtest.Option) page {
 	t.Helper()
 	level.Need(t, level.CI)
 	address := kit.FreeAddress(t)
@@ -44,8 +49,7 @@ func newPage(t *testing.T, options ...frostfedtest.Option) page {
 			cfg.Page = address
 		}
 	})
-	names := frostfedtest.WithNames("alice", "bob", "carol", "dave")
-	cluster := frostfedtest.NewCluster(t, 4, append(options, serve, names)...)
+	cluster := frostfedtest.NewCluster(t, len(names), append(options, serve, frostfedtest.WithNames(names...))...)
 	return page{browser.New(t), t, cluster}
 }
 

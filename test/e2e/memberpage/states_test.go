@@ -241,3 +241,17 @@ func parseProposal(t *testing.T, fields string) *pb.Proposal {
 	}
 	return proposal
 }
+
+// This tests how rule K11 is shown.
+func TestPageSaysFirstThatAMajorityStillSigns(t *testing.T) {
+	p := newPageOf(t, []string{"alice", "bob", "carol", "dave", "erin"})
+	p.cluster.Key("releases", frostfed.WithSuite(frostfed.Ed25519), frostfed.WithMajority())
+	p.logIn("alice", pb.Right_RIGHT_ADMIN)
+	rotate := &pb.Proposal_RotateShares_{RotateShares: &pb.Proposal_RotateShares{Committee: 1}}
+	p.approve(p.propose("bob", &pb.Proposal{Change: rotate}), "carol")
+	p.AwaitText("A proposal needs 2 more approvals.")
+	p.cluster.Stop("dave")
+	p.cluster.Stop("erin")
+	p.AwaitText("Majority keys still sign, but too few members are online to vote.", "3 of 5 online, 4 to vote")
+	p.CheckLayout("majority")
+}

@@ -13,11 +13,7 @@ const action = d => sentence(d.action).split(/'(frostfed [^']+)'/).map((s, i) =>
 export function verdict() {
   const [d] = state.status.diagnoses, tone = TONES[d.level], cause = sentence(d.cause);
   if (!d.action) return { tone, text: 'Healthy.', why: cause };
-  // These diagnoses count members against the committee's threshold.
-  const differs = ['quorum', 'member_away', 'paused'].includes(d.kind)
-    && state.keys.some(key => key.majority && key.state === 'STATE_USABLE');
-  const majority = differs ? ' Majority keys sign as long as more than half of the members do.' : '';
-  return { tone, text: cause, why: [action(d), majority] };
+  return { tone, text: cause, why: action(d) };
 }
 
 const note = (tone, title, body) => html`<li class="note ${tone}-box"><h2>${title}</h2>${body}</li>`;
