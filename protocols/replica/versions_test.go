@@ -86,11 +86,12 @@ func TestMemberWithoutVersionStops(t *testing.T) {
 	c.start(2)
 	c.waitIdle()
 	id := c.open(0, Name, UpgradeProposal(v))
-	if got, want := r.Describe(r.Proposals()[0]), "run version"; !strings.HasPrefix(got, want) {
-		t.Errorf("Describe() = %q, want it to begin with %q", got, want)
-	}
+	proposal := r.Proposals()[0]
 	c.vote(id, true, 0, 1, 2)
 	c.waitEnded(id, Approved)
+	if got, want := r.Describe(proposal), "run version"; !strings.HasPrefix(got, want) {
+		t.Errorf("Describe() = %q, want it to begin with %q", got, want)
+	}
 	c.state(0, vaultPut, "under the new version")
 	c.Run(minute)
 
