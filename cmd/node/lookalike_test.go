@@ -42,6 +42,15 @@ func TestARefusalIsUncertainWhileAnyProposalHasThePayoutID(t *testing.T) {
 	}
 }
 
+func TestTheHintOfAnInvalidPayoutNamesTheCommand(t *testing.T) {
+	const reason = pb.ErrorInfo_REASON_INVALID_ARGUMENT
+	responses{
+		"GetStatus":   &pb.Status{Network: "regtest"},
+		"CheckPayout": &pb.CheckPayoutResponse{Refusal: "dust", RefusalInfo: &pb.ErrorInfo{Reason: reason}},
+	}.execute(t, "address,sats\n"+rescueAddress+",5000\n", "payout add - --id a").
+		want(t, max(cli.ExitCodes[reason], cli.ExitError), "run 'frostfed payout add --help'")
+}
+
 func TestANameThatTwoNodesHaveHadNeedsThePeerID(t *testing.T) {
 	nodes := []*pb.Member{
 		{Name: "members/old", DisplayName: "dave", Role: pb.Role_ROLE_DEPARTED},

@@ -71,7 +71,7 @@ func (a *App) prepare(c *cobra.Command) {
 	c.PersistentFlags().VisitAll(acceptShortForm)
 	work := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		a.begun = true
+		a.begun, a.command = true, cmd.CommandPath()
 		return work(cmd, args)
 	}
 	for _, sub := range c.Commands() {

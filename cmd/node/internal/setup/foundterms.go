@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
@@ -48,25 +49,45 @@ func (t *termFlags) add(cmd *cobra.Command) {
 	b, fines := &t.bonds, t.bonds.Fines
 	flags.StringVar(&t.bond, "bonds", "", "each member locks a bond of at least this `amount`, such as 0.1btc")
 	flags.StringVar(&t.entryFee, "entry-fee", fmt.Sprintf("%dsat", b.EntryFee),
-		"bonds: `amount` that each deposit adds to the fee reserve")
-	blocks(&b.Delay, "exit-delay", "bonds: `blocks` after which a member can take its bond alone")
-	blocks(&b.DepositDelay, "deposit-delay", "bonds: `blocks` after which an applicant can take its deposit back")
-	blocks(&b.Renewal, "bond-renewal", "bonds: `blocks` after which the bonds move, which restarts their delay")
-	blocks(&b.LeaveTimeout, "leave-timeout", "bonds: `blocks` after which a member that asked to leave is refunded")
+		"`amount` that each deposit adds to the fee reserve")
+	blocks(&b.Delay, "exit-delay", "`blocks` after which a member can take its bond alone")
+	blocks(&b.DepositDelay, "deposit-delay", "`blocks` after which an applicant can take its deposit back")
+	blocks(&b.Renewal, "bond-renewal", "`blocks` after which the bonds move, which restarts their delay")
+	blocks(&b.LeaveTimeout, "leave-timeout", "`blocks` after which a member that asked to leave is refunded")
 	flags.UintSliceVar(&t.fines, "fines", []uint{uint(fines.Silence), uint(fines.Fault), uint(fines.Equivocation)},
-		"bonds: fines for silence, a fault and equivocation, in basis `points` of the bond")
+		"fines for silence, a fault and equivocation, in basis `points` of the bond")
 
 	p := &t.pool
 	flags.BoolVar(&t.hasPool, "pool", false, "hold a mining pool's rewards, and pay its miners")
-	blocks(&p.PaydayEvery, "payday-every", "pool: least number of `blocks` between two paydays")
-	blocks(&p.RenewAfter, "pool-renewal", "pool: `blocks` after which a UTXO moves, which restarts its will's delay")
-	blocks(&p.Terms.WillDelay, "will-delay", "pool: `blocks` after which a last will can be sent")
-	blocks(&p.Terms.RungDelay, "rung-delay", "pool: `blocks` between two fee rates of a last will")
-	flags.Uint16Var(&p.Cut.BasisPoints, "cut", 0, "pool: the federation's fee on each reward, in basis `points`")
-	flags.StringVar(&t.cutAddress, "cut-address", "", "pool: `address` that receives the fee set by --cut")
+	blocks(&p.PaydayEvery, "payday-every", "least number of `blocks` between two paydays")
+	blocks(&p.RenewAfter, "pool-renewal", "`blocks` after which a UTXO moves, which restarts its will's delay")
+	blocks(&p.Terms.WillDelay, "will-delay", "`blocks` after which a last will can be sent")
+	blocks(&p.Terms.RungDelay, "rung-delay", "`blocks` between two fee rates of a last will")
+	flags.Uint16Var(&p.Cut.BasisPoints, "cut", 0, "the federation's fee on each reward, in basis `points`")
+	flags.StringVar(&t.cutAddress, "cut-address", "", "`address` that receives the fee set by --cut")
 	flags.StringVar(&t.minCredit, "min-credit", fmt.Sprintf("%dsat", p.MinCredit),
-		"pool: `amount` that a miner must earn from one block to get an account")
+		"`amount` that a miner must earn from one block to get an account")
 	cmd.MarkFlagsRequiredTogether("cut", "cut-address")
+	cmd.SetUsageFunc(groupedUsage)
+}
+
+// groupedUsage prints the flags that tune bonds and pools under their own headings, because few founders need them.
+func groupedUsage(cmd *cobra.Command) error {
+	moveOut := func(names []string) string {
+		group := new(pflag.FlagSet)
+		for _, name := range names {
+			shown := *cmd.Flag(name)
+			shown.Hidden, cmd.Flag(name).Hidden = false, true
+			group.AddFlag(&shown)
+		}
+		return group.FlagUsages()
+	}
+	bondFlags, poolFlags := moveOut(bondFlagNames), moveOut(poolFlagNames)
+	if err := cmd.Root().UsageFunc()(cmd); err != nil {
+		return err
+	}
+	cmd.Printf("\nWith --bonds:\n%s\nWith --pool:\n%s", bondFlags, poolFlags)
+	return nil
 }
 
 // given returns the names of the flags about terms that the command line has.
