@@ -164,5 +164,6 @@ func printDemoEvent(w io.Writer, e demo.Event) {
 		fmt.Fprintf(w, "       ✓ %s\n", cli.Clean(e.Text))
 	case demo.KindDone:
 		fmt.Fprintf(w, "%4.1fs  Done. All checks have passed.\n", e.Time)
+		fmt.Fprintln(w, "\nNext, use a federation yourself: go run ./cmd/node demo local")
 	}
 }

@@ -52,3 +52,11 @@ func TestDemoPassesItsChecks(t *testing.T) {
 	}
 	execute(t, "", "", verification...).want(t, cli.ExitOK, "invalid partial signature")
 }
+
+func TestDemoEndsWithANextStep(t *testing.T) {
+	var out strings.Builder
+	printDemoEvent(&out, demo.Event{Kind: demo.KindDone})
+	if !strings.HasSuffix(out.String(), " demo local\n") {
+		t.Errorf("the demo ends with %q, want the next command", &out)
+	}
+}

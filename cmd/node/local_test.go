@@ -51,14 +51,14 @@ func startLocal(t *testing.T, dir string) (_ *exec.Cmd, commands []string) {
 }
 
 // paste runs commands in a shell that finds no installed program.
-func paste(t *testing.T, commands []string, patterns ...string) {
+func paste(t *testing.T, commands []string, patterns ...string) outcome {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	shell := exec.CommandContext(ctx, "sh", "-exc", strings.Join(commands, "\n"))
 	shell.Env, shell.WaitDelay = []string{"PATH=/nowhere"}, time.Second
 	output, _ := shell.CombinedOutput() // the exit code tells
-	outcome{commands, shell.ProcessState.ExitCode(), string(output), ""}.want(t, cli.ExitOK, patterns...)
+	return outcome{commands, shell.ProcessState.ExitCode(), string(output), ""}.want(t, cli.ExitOK, patterns...)
 }
 
 func TestLocalFederationDoesWhatItPrintsAndResumes(t *testing.T) {
@@ -90,7 +90,12 @@ func TestLocalFederationDoesWhatItPrintsAndResumes(t *testing.T) {
 	parent, commands := startLocal(t, dir)
 	refused("already running")
 	awaitOutput(t, filepath.Join(dir, "alice"), "recovery copy: .* is current", "doctor")
-	paste(t, commands, paid, "(?s)"+signature+".*kill -9.*"+signature, "erin is admitted", "dave has departed")
+	out := paste(t, commands, paid, "(?s)"+signature+".*kill -9.*"+signature, "signature is valid",
+		"in place of dave", "erin is a member").stdout
+	if n := strings.Count(out, "WARNING"); n > 3 {
+		t.Errorf("got %d warnings, want at most one for each vote against the dead member:\n%s", n, out)
+	}
+	awaitOutput(t, filepath.Join(dir, "alice"), `reward +25\.0`, "wallet", "history")
 	awaitOutput(t, filepath.Join(dir, "alice"), "^erin +member", "member", "list")
 	if err := errors.Join(parent.Process.Signal(os.Interrupt), parent.Wait(), allGone(t.Context())); err != nil {
 		t.Fatalf("after Ctrl-C: %v", err)

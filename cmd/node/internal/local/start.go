@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/btcsuite/btcd/wire/v2"
@@ -101,7 +100,7 @@ func (f *federation) invite(ctx context.Context) error {
 	return frostfed.Join(cfg, frostfed.Invitation(invitation.Text))
 }
 
-// fund mines block 1. It pays the wallet in ten outputs, so that a payout need not wait for the change of another.
+// fund mines block 1. It pays the wallet in three outputs, so that a payout need not wait for the change of another.
 func (f *federation) fund(ctx context.Context) error {
 	request := &pb.CreateReceivingAddressRequest{ReceivingAddress: &pb.ReceivingAddress{Label: "first funds"}}
 	address, err := f.members[0].CreateReceivingAddress(ctx, request)
@@ -113,7 +112,8 @@ func (f *federation) fund(ctx context.Context) error {
 		return err
 	}
 	_, err = f.chain.MinePaying(func(reward int64) []*wire.TxOut {
-		return slices.Repeat([]*wire.TxOut{wire.NewTxOut(reward/10, script)}, 10)
+		tenths := func(n int64) *wire.TxOut { return wire.NewTxOut(reward/10*n, script) }
+		return []*wire.TxOut{tenths(5), tenths(3), tenths(2)}
 	})
 	return err
 }
