@@ -215,7 +215,7 @@ func TestAFailedPayoutIsNeverPaidUnlessTheExitCodeSaysUnknown(t *testing.T) {
 	add := "payout add --id b " + list
 	carol.timesOut(add, "safe to repeat the same command")
 	limited.run(add, cli.ExitNotReady, "no daemon runs")
-	limited.run("admin pause", cli.ExitNotReady, "no daemon runs")
+	limited.run("admin pause", cli.ExitOK, "will start paused")
 	c.Start("member2")
 	carol.run(add+" --timeout 1m", cli.ExitOK, "^yes +member3$")
 	carol.until("payout list", `\AID.*\nb +proposal .*\na +paying.*\n\z`)
