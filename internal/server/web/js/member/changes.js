@@ -94,8 +94,8 @@ const CHANGES = {
   }),
   rotateShares: () => ({
     title: 'Rotate all key shares',
-    body: html`<p>The same members get new shares of all keys, and generate a new treasury key. Existing
-      addresses keep working.</p>`,
+    body: html`<p>The same members get new shares of all keys.
+      ${state.wallet ? 'They generate a new treasury key, and existing addresses keep working.' : ''}</p>`,
   }),
   createKey: c => ({
     title: html`Create the key ${quoted(c.keyId)}`,
