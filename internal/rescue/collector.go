@@ -86,7 +86,7 @@ func (f *Federation) NewCollector(operators []string) (*Collector, error) {
 	if err := f.checkNames(operators); err != nil {
 		return nil, err
 	}
-	identity, err := age.GenerateX25519Identity()
+	identity, err := age.GenerateX25519Identity() //nolint:staticcheck // a hybrid key is too long to read out
 	if err != nil {
 		return nil, err
 	}
