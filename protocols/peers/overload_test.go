@@ -1,0 +1,124 @@
+package peers
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// An uplink is a node's line. Its links take turns, and each queues up to 256 KiB.
+type uplink struct {
+	links [32]struct {
+		frames []frame
+		bytes  int
+	}
+	credit, turn int
+}
+
+func (u *uplink) push(f frame) {
+	if l := &u.links[f.to]; l.bytes < 256<<10 {
+		l.frames, l.bytes = append(l.frames, f), l.bytes+len(f.body)
+	}
+}
+
+// pop returns about so many bytes of frames, from the links that are open.
+func (u *uplink) pop(bytes int, isOpen func(to int) bool) (frames []frame) {
+	u.credit = min(u.credit, 0) + bytes
+	for idle := 0; idle < len(u.links) && u.credit > 0; idle++ {
+		u.turn = (u.turn + 1) % len(u.links)
+		if l := &u.links[u.turn]; len(l.frames) > 0 && isOpen(u.turn) {
+			f := l.frames[0]
+			frames, l.frames, idle = append(frames, f), l.frames[1:], -1
+			u.credit, l.bytes = u.credit-len(f.body), l.bytes-len(f.body)
+		}
+	}
+	return frames
+}
+
+// playOutage runs one moment of an outage that began at time 0. All circuits break while several channels have
+// messages waiting, and return one by one within a minute.
+func (w *network) playOutage(at protocols.Time, uplinks []uplink) {
+	eachPair(upTo(len(w.nodes)), func(i, j int) {
+		switch {
+		case at == 0:
+			for _, protocol := range []protocols.Protocol{protocols.Log, protocols.Sign, protocols.Echo} {
+				w.send(i, j, protocol, strings.Repeat(".", 500))
+			}
+		case i < j && at == protocols.Time(12+(i*7+j*j)%8)*second:
+			w.setLink(i, j, false)
+			clear(uplinks[i].links[j : j+1])
+			clear(uplinks[j].links[i : i+1])
+		case i < j && at == protocols.Time(20+(i*i*31+j*17)%41)*second:
+			w.openCircuit(i, j)
+		}
+	})
+}
+
+// All nodes are honest, and each sends a vote to each other node every 10 s. All uplinks pause once for 20 s, as when a
+// shared relay hangs. The traffic must return to normal. The NAT laboratory checks the same with real daemons.
+func TestTrafficSettlesAfterAPause(t *testing.T) {
+	const step, votes = 50, 36
+	tests := []struct {
+		n, rate  int  // the rate of each uplink is in kB/s
+		gaps     int  // each node lacks the links to so many nodes on either side
+		circuits bool // the links are relayed
+		hub      bool // except those of node 0, which do not pause
+		outage   bool
+	}{
+		{n: 13, rate: 32, circuits: true},
+		{n: 13, rate: 32, circuits: true, hub: true},
+		{n: 13, rate: 32, gaps: 2},
+		{n: 13, rate: 32, circuits: true, outage: true},
+		{n: 13, rate: 8, circuits: true, outage: true},
+		{n: 19, rate: 32, circuits: true, outage: true},
+		{n: 19, rate: 125, circuits: true},
+		{n: 13, rate: 8, gaps: 2},
+		{n: 13, rate: 32},
+	}
+	for _, test := range tests[:level.Pick(1, 4, len(tests))] {
+		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
+			w, uplinks := newNetwork(t, test.n, upTo(test.n)), make([]uplink, test.n)
+			isHubs := func(i, j int) bool { return test.hub && min(i, j) == 0 }
+			eachPair(upTo(test.n), func(i, j int) {
+				if j-i > test.gaps && test.n-(j-i) > test.gaps {
+					if w.link(i, j); test.circuits && !isHubs(i, j) {
+						w.openCircuit(i, j)
+					}
+				}
+			})
+			w.run(2 * minute).tamper = func(f frame) []frame {
+				uplinks[f.from].push(f)
+				return nil
+			}
+			var sent [6]int // by minute
+			for at := protocols.Time(0); at < votes*10*second; at += step {
+				if at%(10*second) == 0 {
+					eachPair(upTo(test.n), func(i, j int) { w.send(i, j, protocols.Module, "vote") })
+				}
+				if test.outage {
+					w.playOutage(at-minute, uplinks)
+				}
+				for i := range uplinks {
+					isOpen := func(j int) bool { return at < minute || at >= minute+20*second || isHubs(i, j) }
+					for _, f := range uplinks[i].pop(test.rate*step, isOpen) {
+						f.at = w.now + latency
+						w.inFlight = append(w.inFlight, f)
+						sent[at/minute] += len(f.body)
+					}
+				}
+				w.run(step)
+			}
+			if capacity := test.n * test.rate * int(minute); sent[5] > capacity/4 {
+				t.Errorf("the nodes send %v bytes a minute, want a quarter of %d in the end", sent, capacity)
+			}
+			eachPair(upTo(test.n), func(i, j int) {
+				if got := strings.Count(fmt.Sprint(w.nodes[j].inbox[i]), "vote"); got != votes {
+					t.Fatalf("node %d has %d votes of node %d, want %d", j, got, i, votes)
+				}
+			})
+		})
+	}
+}
