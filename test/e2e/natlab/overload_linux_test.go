@@ -1,0 +1,191 @@
+package natlab
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/base/repeat"
+	"github.com/frostfed/frostfed/test/e2e/daemons"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+const (
+	crowdSize   = 13
+	overloadFor = 40 * time.Second
+
+	// normalRate is a quarter of the members' uplinks together, in kB/s. It must hold for two windows in a row, within
+	// settleLimit. That limit leaves room for a busy machine, and the test logs the actual time.
+	normalRate  = 100
+	rateWindow  = 15 * time.Second
+	settleLimit = 4 * time.Minute
+)
+
+// Honest members with uplinks of 256 kbit/s reach each other only through one relay. An overload makes all answers
+// late. The retries must not keep the lines full after its cause has ended.
+func TestOverloadEndsWithItsCause(t *testing.T) {
+	level.Need(t, level.Long)
+	t.Run("kubo", func(t *testing.T) {
+		needKubo(t)
+		f := newCrowd(t, "stock")
+		f.startCrowd("--public-network", "--seed", f.startKubo(relaySite, "ed25519").tcp)
+		f.throttleRelay()
+	})
+	t.Run("relay", func(t *testing.T) {
+		f := newCrowd(t, "own")
+		f.startCrowd("--seed", f.startRelay())
+		f.throttleRelay()
+		f.starveProcessors()
+	})
+	t.Run("burst", func(t *testing.T) {
+		f := newCrowd(t, "burst")
+		f.startCrowd("--seed", f.startRelay())
+		f.sendLargeRequests()
+	})
+}
+
+func newCrowd(t *testing.T, name string) *federation {
+	access := map[string]Access{relaySite: Public}
+	for i := range crowdSize {
+		access[fmt.Sprint("m", i)] = Symmetric
+	}
+	return newFederation(t, name, false, access)
+}
+
+// startCrowd founds a federation without funds, makes a key, and then limits the uplinks.
+func (f *federation) startCrowd(flags ...string) {
+	echo, err := exec.LookPath("echo")
+	f.must(err)
+	for _, m := range f.Members {
+		m.Launch(m.Command(append([]string{"init", "--name", m.Name, "--work-factor", "10"}, flags...)...))
+		if exit, log := m.Ended(); exit != 0 {
+			f.T.Fatalf("%s: init has exit code %d, want 0:\n%s", m.Name, exit, log)
+		}
+		m.Configure("policy.external", fmt.Sprintf(`['%s', '{"allow":true}']`, echo))
+	}
+	f.FoundByFiles("--network", "regtest")
+	f.Start()
+	f.awaitAnswers()
+	for _, m := range f.Members {
+		m.Await("", "key", "new", "k")
+	}
+	f.awaitSignature()
+	for _, m := range f.Members {
+		f.shape(m.Name, "256kbit")
+	}
+	f.awaitNormalTraffic("the founding")
+}
+
+// awaitAnswers waits until all members answer each other. A stock relay has few circuits, so forwarding counts.
+func (f *federation) awaitAnswers() {
+	f.Await("all members answer", func(ctx context.Context, m *daemons.Member) error {
+		list, err := m.API.ListMembers(ctx, new(pb.ListMembersRequest))
+		for _, other := range list.GetMembers() {
+			r := other.Reachability
+			if other.DisplayName != m.Name && r != pb.Member_REACHABILITY_DIRECT &&
+				r != pb.Member_REACHABILITY_FORWARDED {
+				return fmt.Errorf("%s is %v", other.DisplayName, r)
+			}
+		}
+		return err
+	})
+}
+
+// shape limits the uplink of a site. An empty rate ends the limit.
+func (f *federation) shape(site, rate string) {
+	args := "qdisc add dev wan0 root tbf burst 8k latency 200ms rate " + rate
+	if rate == "" {
+		args = "qdisc del dev wan0 root"
+	}
+	f.must(f.lab.site(site).router.run(exec.Command("tc", strings.Fields(args)...)))
+}
+
+func (f *federation) throttleRelay() {
+	f.shape(relaySite, "64kbit")
+	f.mustRequest(f.Members[0], 0)
+	repeat.Pause(f.T.Context(), overloadFor)
+	f.shape(relaySite, "")
+	f.awaitNormalTraffic("a throttled relay")
+}
+
+// starveProcessors lets only one member run at a time.
+func (f *federation) starveProcessors() {
+	signal := func(m *daemons.Member, s syscall.Signal) { f.must(m.Process.Cmd.Process.Signal(s)) }
+	for _, m := range f.Members {
+		f.mustRequest(m, 0)
+		signal(m, syscall.SIGSTOP)
+	}
+	for turn := range int(overloadFor / time.Second) {
+		signal(f.Members[turn%crowdSize], syscall.SIGCONT)
+		repeat.Pause(f.T.Context(), time.Second)
+		signal(f.Members[turn%crowdSize], syscall.SIGSTOP)
+	}
+	for _, m := range f.Members {
+		signal(m, syscall.SIGCONT)
+	}
+	f.awaitNormalTraffic("starved processors")
+}
+
+// sendLargeRequests gives each uplink as many bytes as it can carry in overloadFor.
+func (f *federation) sendLargeRequests() {
+	for _, m := range f.Members {
+		f.mustRequest(m, 50_000)
+		f.mustRequest(m, 50_000)
+	}
+	repeat.Pause(f.T.Context(), overloadFor)
+	f.awaitNormalTraffic("a burst of large requests")
+}
+
+// request asks for a signature of a new message, with a context of the given size.
+func request(ctx context.Context, m *daemons.Member, size int) (*pb.SigningRequest, error) {
+	payload := &pb.SigningRequest_Bip340{Message: fmt.Appendf(nil, "%32d", time.Now().UnixNano())}
+	return m.API.CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{SigningRequest: &pb.SigningRequest{
+		Key: "keys/k", Context: make([]byte, size), Payload: &pb.SigningRequest_Bip340_{Bip340: payload},
+	}})
+}
+
+func (f *federation) mustRequest(m *daemons.Member, size int) {
+	_, err := request(f.T.Context(), m, size)
+	f.must(err)
+}
+
+func (f *federation) awaitSignature() {
+	f.step("they sign", func() {
+		kit.Eventually(f.T, "the members sign", func(ctx context.Context) error {
+			r, err := request(ctx, f.Members[0], 0)
+			for err == nil && r.State == pb.SigningRequest_STATE_OPEN {
+				r, err = f.Members[0].API.WaitSigningRequest(ctx, &pb.WaitSigningRequestRequest{Name: r.Name})
+			}
+			if err == nil && len(r.Result) == 0 {
+				err = fmt.Errorf("the request has ended in %v", r.State)
+			}
+			return err
+		})
+	})
+}
+
+// awaitNormalTraffic waits until the relay sends little. Members that have given up send little too, so they must then
+// be connected, and sign.
+func (f *federation) awaitNormalTraffic(after string) {
+	var rates []int64
+	for quiet, begin := 0, time.Now(); quiet < 2; {
+		if quiet == 0 && time.Since(begin) > settleLimit {
+			f.T.Fatalf("after %s the relay sends %v kB/s, want less than %d", after, rates, normalRate)
+		}
+		sent, since := f.lab.Sent(relaySite), time.Now()
+		repeat.Pause(f.T.Context(), rateWindow)
+		rate := (f.lab.Sent(relaySite) - sent) / time.Since(since).Milliseconds()
+		if rates, quiet = append(rates, rate), quiet+1; rate >= normalRate {
+			quiet = 0
+		}
+	}
+	f.T.Logf("traffic is normal %v after %s: %v kB/s", time.Duration(len(rates)-2)*rateWindow, after, rates)
+	f.awaitAnswers()
+	f.awaitSignature()
+}
