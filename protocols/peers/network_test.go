@@ -46,6 +46,7 @@ type node struct {
 	card     Peer
 	disk     []protocols.Record
 	position int
+	resyncs  int // number of Up events that were not Intact
 
 	up     map[int]bool
 	ups    map[int]int      // number of Up events for each peer
@@ -165,7 +166,9 @@ func (w *network) handle(i int, e Effects) {
 		case Up:
 			j := w.index(event.Peer)
 			nd.up[j] = true
-			nd.ups[j]++
+			if nd.ups[j]++; !event.Intact {
+				nd.resyncs++
+			}
 			w.send(i, j, protocols.Log, fmt.Sprint("at ", nd.position))
 		case Down:
 			j := w.index(event.Peer)

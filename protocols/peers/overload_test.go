@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/acked"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -120,5 +121,30 @@ func TestTrafficSettlesAfterAPause(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// Whatever loses messages while a peer is down, an Up event that is not Intact follows. A lost link loses none.
+func TestUpTellsWhetherMessagesWereLost(t *testing.T) {
+	for name, event := range map[string]func(*network){
+		"nothing":    func(*network) {},
+		"restart":    func(w *network) { w.start(1) },
+		"own reset":  func(w *network) { w.handle(0, w.nodes[0].Reset(w.now, w.id(1))) },
+		"peer reset": func(w *network) { w.handle(1, w.nodes[1].Reset(w.now, w.id(0))) },
+		"overflow": func(w *network) {
+			for range acked.MaxOutbox {
+				w.send(0, 1, protocols.Module, "more")
+			}
+		},
+	} {
+		w := newNetwork(t, 2, upTo(2)).link(0, 1).run(minute)
+		w.setLink(0, 1, false)
+		w.send(0, 1, protocols.Module, "queued")
+		w.run(minute).nodes[0].resyncs = 0
+		event(w)
+		isLost := w.link(0, 1).run(minute).nodes[0].resyncs > 0
+		if isLost != (name != "nothing") || !isLost && len(w.nodes[1].inbox[0]) != 1 {
+			t.Errorf("%s: loss reported: %t; %d messages have arrived", name, isLost, len(w.nodes[1].inbox[0]))
+		}
 	}
 }
