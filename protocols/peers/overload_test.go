@@ -148,3 +148,28 @@ func TestUpTellsWhetherMessagesWereLost(t *testing.T) {
 		}
 	}
 }
+
+// A circuit closes with a vote in it, beside a flight that is too large to resend without a poll. The vote has no timer
+// of its own, and must arrive even if the first poll or its report is lost.
+func TestQuietMessageSurvivesItsCircuit(t *testing.T) {
+	for _, size := range []int{1, 2 * smallFlight} {
+		for loser := range 2 {
+			w := newNetwork(t, 2, upTo(2))
+			w.openCircuit(0, 1)
+			w.run(minute).send(0, 1, protocols.Module, strings.Repeat(".", size))
+			vote := protocols.Envelope{To: w.id(1), Protocol: protocols.Sign, Body: []byte("vote"), Quiet: true}
+			w.handle(0, w.nodes[0].Send(w.now, vote))
+			w.run(latency/2).openCircuit(0, 1)
+			w.tamper = func(f frame) []frame {
+				if f.from == loser && f.protocol == vote.Protocol {
+					w.tamper = nil
+					return nil
+				}
+				return []frame{f}
+			}
+			if got := len(w.run(minute).nodes[1].inbox[0]); got != 2 {
+				t.Errorf("%d bytes, node %d loses a frame: %d messages have arrived, want 2", size, loser, got)
+			}
+		}
+	}
+}
