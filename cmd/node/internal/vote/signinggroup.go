@@ -50,7 +50,7 @@ func (g Group) Approvers() string {
 	return joinNames(cli.DisplayNames(members))
 }
 
-var tagHeader = regexp.MustCompile(`^object \w+\ntype \w+\ntag (.*)\n`)
+var gitHeader = regexp.MustCompile(`^object \w+\ntype \w+\ntag (.*)\n`)
 
 // Summary is [SigningSummary] with the name of a tag, or with each name of a file and the members that claim it. Names
 // are in ASCII, so that a second spelling stands out.
@@ -63,7 +63,7 @@ func (g Group) Summary() string {
 		if f == nil {
 			continue
 		}
-		if tag := tagHeader.FindSubmatch(f.GitObject); tag != nil {
+		if tag := gitHeader.FindSubmatch(f.GitObject); tag != nil {
 			return fmt.Sprintf("%s %+.80q", text, tag[1])
 		}
 		if claims[f.Name] = append(claims[f.Name], r); f.Name != "" && len(claims[f.Name]) == 1 {
