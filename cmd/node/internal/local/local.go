@@ -32,7 +32,7 @@ func Cmd(a *cli.App) *cobra.Command {
 		Use:   "local",
 		Short: "Run a federation of real processes, and use it yourself",
 		Long: `Start four members and a newcomer, each as a process, with a regtest chain and a funded
-wallet. The command prints their pages and five things to try. The members approve every
+wallet. The command prints their pages and things to try. The members approve every
 request to sign; payouts and changes of members need your votes.
 
 Ctrl-C ends all processes, and the next start resumes. Everything is in ./local, or in the

@@ -100,7 +100,7 @@ func (f *federation) invite(ctx context.Context) error {
 	return frostfed.Join(cfg, frostfed.Invitation(invitation.Text))
 }
 
-// fund mines block 1. It pays the wallet in three outputs, so that a payout need not wait for the change of another.
+// fund mines block 1, which pays the wallet in three outputs.
 func (f *federation) fund(ctx context.Context) error {
 	request := &pb.CreateReceivingAddressRequest{ReceivingAddress: &pb.ReceivingAddress{Label: "first funds"}}
 	address, err := f.members[0].CreateReceivingAddress(ctx, request)
