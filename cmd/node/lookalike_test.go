@@ -30,6 +30,17 @@ func TestACopyOfAPayoutUnderAnotherPayoutIDGetsAWarning(t *testing.T) {
 	if len(got) != 2 || !strings.Contains(got[0], "proposal 7") || !strings.Contains(got[1], `"wages" has the same`) {
 		t.Errorf("the warnings are %q, want one about proposal 7 and one about wages", got)
 	}
+
+	member := responses{
+		"GetStatus": &pb.Status{Network: "regtest"}, "Approve": p,
+		"ListProposals": &pb.ListProposalsResponse{Proposals: []*pb.Proposal{propose("proposals/7", "week-1", 5000)}},
+	}
+	for id, isCopy := range map[string]bool{"week-1": false, "week_1": true} {
+		o = member.execute(t, "address,sats\n"+rescueAddress+",5000\n", "payout add - --id "+id).want(t, cli.ExitOK)
+		if strings.Contains(o.stderr, "BOTH") != isCopy || strings.Contains(o.stdout, "proposal approve") == isCopy {
+			t.Errorf("%s: want a warning in place of the advice to approve: %t\n%s%s", id, isCopy, o.stderr, o.stdout)
+		}
+	}
 }
 
 func TestARefusalIsUncertainWhileAnyProposalHasThePayoutID(t *testing.T) {

@@ -57,7 +57,7 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	// A list with a typing error shows the row that differs, and cannot be approved by its payout ID.
 	dave.until("proposal list", "to vote")
 	typo := dave.run(`payout add --id "week 47" `+dave.list(52_000_000, 10_000), cli.ExitOK,
-		firstPayee+" +0.52000000 +0.25000000", "^Next, .*proposal reject")
+		firstPayee+" +0.52000000 +0.25000000\n\n", "^Next, .*proposal reject")
 	if strings.Contains(typo.stdout, "proposal approve") {
 		t.Errorf("the others are told to approve a list that differs:\n%s", typo.stdout)
 	}
