@@ -44,7 +44,7 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 
 	_, card := alice.invite(c, "erin")
 	erin := terminal{t, c.Config("erin").Dir}
-	erin.run("status --timeout 200ms", cli.ExitNotReady, `erin \(outsider\)`, "hint: you .*'frostfed admin card'")
+	erin.run("status --timeout 200ms", cli.ExitNotReady, `erin \(outsider\)`, "^health .*'frostfed admin card'")
 	erin.run(erin.hintOf(erin.run("key rotate", cli.ExitError))+" --timeout 200ms", cli.ExitNotReady, "outsider")
 	alice.run("member admit frostcard1:AAAA", cli.ExitError, "hint: ask the newcomer")
 	alice.run(alice.hintOf(alice.run("member admit --replace nobody "+card, cli.ExitError)), cli.ExitOK, "member4")

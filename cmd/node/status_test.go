@@ -101,7 +101,11 @@ func TestStatusWithoutAQuorum(t *testing.T) {
 		"ListKeys":    &pb.ListKeysResponse{Keys: []*pb.Key{{}, {Majority: true, State: pb.Key_STATE_USABLE}}},
 	}
 	r.execute(t, "", "key list").want(t, cli.ExitOK, "4 of 5 ", "3 of 5, majority")
-	r.execute(t, "", "status").want(t, cli.ExitNotReady, "^health +keys still sign")
+	o := r.execute(t, "", "status").want(t, cli.ExitNotReady, "^health +keys still sign")
+	if strings.Contains(o.stderr, "keys still sign") {
+		t.Errorf("the error repeats the diagnosis: %s", o.stderr)
+	}
+	r.execute(t, "", "status --json").want(t, cli.ExitNotReady, "error: keys still sign")
 }
 
 func TestEventsAreFollowedUntilAnInterrupt(t *testing.T) {

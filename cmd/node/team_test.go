@@ -98,7 +98,7 @@ func TestTeamSignsTwelveFiles(t *testing.T) {
 	alice.run(sign(append(hers, hers[1]+".sig", hers[0])...), cli.ExitOK,
 		`\A(Wrote .*[af]\.sig\n){2}(.* is already signed\n){10}`)
 	alice.run(sign(hers...)+" --key other", cli.ExitError, "a.sig exists")
-	bob.run("sign list", cli.ExitOK, `APPROVED\n(.* counts until .*\n){12}\n`)
+	bob.run("sign list", cli.ExitOK, `\ARequests to sign:`, `approved:\n.*APPROVED\n(.* counts until .*\n){12}\n`)
 }
 
 func TestWaitingLineNamesWhoMustActAndWhoIsOffline(t *testing.T) {
