@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/internal/modules/bonds"
 )
 
 func (c *Cluster) hasBonds() bool { return c.terms != nil && c.terms.Bonds != nil }

@@ -5,8 +5,8 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/modules/bonds"
-	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/internal/modules/bonds"
+	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/server"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/internal/modules/bonds"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
 )
 
 // A Cancellation says whether [Wallet.Cancel] has worked. A reorganisation can change that for 100 blocks, so pay the

@@ -10,8 +10,8 @@ import (
 	"github.com/frostfed/frostfed/internal/base/opaque"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/modules/bonds"
-	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/internal/modules/bonds"
+	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 

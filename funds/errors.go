@@ -2,8 +2,8 @@ package funds
 
 import (
 	"github.com/frostfed/frostfed/internal/funds"
-	"github.com/frostfed/frostfed/modules/bonds"
-	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/internal/modules/bonds"
+	"github.com/frostfed/frostfed/internal/modules/treasury"
 )
 
 // ErrNoFunds is the error of every method of this package at a member whose federation only signs.

@@ -21,8 +21,8 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/modules/bonds"
-	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/internal/modules/bonds"
+	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 

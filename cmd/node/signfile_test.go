@@ -17,7 +17,7 @@ import (
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/base/signedfile"
-	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/internal/modules/signer"
 )
 
 // testSignFile needs the keys releases and bridge, and validators that put off the context "slow".

@@ -21,7 +21,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/base/signedfile"
-	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 

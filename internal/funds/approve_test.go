@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/modules/policy"
-	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/internal/modules/policy"
+	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/modules/treasury"
-	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/internal/modules/treasury"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
 )
 
 // Cancel approves the cancellation of a payout, and returns how it stands once the members have decided (T8).

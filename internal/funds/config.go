@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	backend "github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/modules/policy"
+	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/pool"
 )
 

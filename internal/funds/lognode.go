@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chain"
 )
 
 // A loggedNode is a Bitcoin node that logs each change between being usable, syncing and failing.

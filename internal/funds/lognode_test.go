@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chain"
 )
 
 // A settableNode answers Status with its fields.

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chain"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 

@@ -4,11 +4,11 @@ import (
 	"log/slog"
 
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/modules/bonds"
-	"github.com/frostfed/frostfed/modules/chain"
-	"github.com/frostfed/frostfed/modules/hub"
-	"github.com/frostfed/frostfed/modules/treasury"
-	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/internal/modules/bonds"
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/hub"
+	"github.com/frostfed/frostfed/internal/modules/treasury"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 

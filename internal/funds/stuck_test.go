@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/server/diagnosis"
-	"github.com/frostfed/frostfed/modules/chain"
-	"github.com/frostfed/frostfed/modules/signer"
-	"github.com/frostfed/frostfed/modules/treasury"
 )
 
 // wantDiagnoses matches a node's lines "LEVEL cause: action" with a pattern that has as many lines.

@@ -5,12 +5,12 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
-	"github.com/frostfed/frostfed/modules/bonds"
-	"github.com/frostfed/frostfed/modules/chain"
-	"github.com/frostfed/frostfed/modules/hub"
-	"github.com/frostfed/frostfed/modules/policy"
-	"github.com/frostfed/frostfed/modules/treasury"
-	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/internal/modules/bonds"
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/hub"
+	"github.com/frostfed/frostfed/internal/modules/policy"
+	"github.com/frostfed/frostfed/internal/modules/treasury"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 

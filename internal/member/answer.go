@@ -3,7 +3,7 @@ package member
 import (
 	"context"
 
-	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/internal/modules/signer"
 )
 
 func (n *testNode) saveApprovals(lines []byte) (err error) {

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"runtime/debug"
 
-	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 

@@ -25,13 +25,13 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
+	"github.com/frostfed/frostfed/internal/modules/bonds"
+	"github.com/frostfed/frostfed/internal/modules/hub"
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/internal/modules/treasury"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/internal/server/diagnosis"
-	"github.com/frostfed/frostfed/modules/bonds"
-	"github.com/frostfed/frostfed/modules/hub"
-	"github.com/frostfed/frostfed/modules/keys"
-	"github.com/frostfed/frostfed/modules/signer"
-	"github.com/frostfed/frostfed/modules/treasury"
-	"github.com/frostfed/frostfed/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/peers"
@@ -80,7 +80,7 @@ func ofType(name string) func(*ast.ValueSpec) bool {
 func TestEveryWaitReasonHasAnEnumValue(t *testing.T) {
 	isReason := func(spec *ast.ValueSpec) bool { return strings.HasPrefix(spec.Names[0].Name, "Wait") }
 	used := map[pb.Wait_Reason]bool{pb.Wait_REASON_UNSPECIFIED: true}
-	for _, reason := range constants(t, isReason, "protocols", "modules", "internal/funds", "internal/member") {
+	for _, reason := range constants(t, isReason, "protocols", "internal/modules", "internal/funds", "internal/member") {
 		value := diagnosis.WaitReason(reason)
 		if value == pb.Wait_REASON_UNSPECIFIED {
 			t.Errorf("the wait reason %q has no value REASON_%s in wait.proto", reason, strings.ToUpper(reason))
@@ -165,7 +165,7 @@ func TestEveryStateOfMoneyHasAnEnumValue(t *testing.T) {
 		}
 	}
 	isKind := func(spec *ast.ValueSpec) bool { return strings.HasPrefix(spec.Names[0].Name, "Kind") }
-	for _, kind := range constants(t, isKind, "modules") {
+	for _, kind := range constants(t, isKind, "internal/modules") {
 		if enumOf[pb.LedgerEntry_Kind]("KIND_", kind) == 0 {
 			t.Errorf("the kind %q has no enum value", kind)
 		}

@@ -9,7 +9,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/internal/modules/signer"
 )
 
 // maxChangeChecks bounds the outputs of a PSBT for which a key is derived. A proposer can claim thousands as change.

@@ -73,10 +73,10 @@ func ledger(ctx context.Context, t *testing.T, m *frostfed.Member) (rows []row) 
 // wireForms returns the wire forms of this tree (see package wireform), by their package and file name.
 func wireForms(t *testing.T) map[string]string {
 	forms := make(map[string]string)
-	for _, top := range []string{"modules", "p2p", "protocols"} {
+	for _, top := range []string{"internal/modules", "p2p", "protocols"} {
 		err := fs.WalkDir(os.DirFS("../.."), top, func(path string, _ fs.DirEntry, err error) error {
 			if strings.Contains(path, "/testdata/wire") {
-				name := strings.NewReplacer("/testdata/wire", "", "/", "-").Replace(path)
+				name := strings.NewReplacer("internal/", "", "/testdata/wire", "", "/", "-").Replace(path)
 				forms[name] = string(read(t, filepath.Join("../..", path)))
 			}
 			return err

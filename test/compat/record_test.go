@@ -21,8 +21,8 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
-	"github.com/frostfed/frostfed/modules/bonds"
-	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/internal/modules/bonds"
+	"github.com/frostfed/frostfed/internal/modules/hub"
 )
 
 var record = flag.Bool("record", false, "record the folder of this version in testdata")

@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/modules/treasury"
+	"github.com/frostfed/frostfed/internal/modules/treasury"
 )
 
 // scan reads the node's new blocks. These tests have no reorganisations.

@@ -20,8 +20,8 @@ const anywhere = "internal/base/codec internal/base/hint internal/base/redact in
 const (
 	machine     = "protocols crypto/... "
 	application = machine + "protocols/module "
-	signing     = "protocols/... modules/keys modules/pause modules/signer crypto/... bitcoin recovery "
-	pureCore    = "protocols/... modules/... crypto/... bitcoin bitcoin/bond pool recovery "
+	signing     = "protocols/... internal/modules/keys internal/modules/pause internal/modules/signer crypto/... bitcoin recovery "
+	pureCore    = "protocols/... internal/modules/... crypto/... bitcoin bitcoin/bond pool recovery "
 	member      = pureCore + "bitcoin/chain pool/... p2p/... internal/member/... "
 	funds       = member + "internal/funds/... "
 	server      = funds + "api/... internal/server/... "
@@ -50,26 +50,26 @@ var layers = map[string]layer{
 	"protocols/replica":    {pure: true, imports: application + "protocols/agree"},
 	"protocols/membership": {pure: true, imports: application + "protocols/evidence protocols/membership"},
 
-	"modules/blobmap": {pure: true, imports: application},
-	"modules/pause":   {pure: true, imports: application},
-	"modules/keys": {pure: true, imports: application +
+	"internal/modules/blobmap": {pure: true, imports: application},
+	"internal/modules/pause":   {pure: true, imports: application},
+	"internal/modules/keys": {pure: true, imports: application +
 		"bitcoin protocols/echo protocols/evidence protocols/frost/... protocols/membership"},
-	"modules/chain": {pure: true, imports: application + "modules/blobmap modules/keys bitcoin"},
-	"modules/wallet": {pure: true, imports: application +
-		"modules/blobmap modules/chain modules/keys modules/pause bitcoin"},
-	"modules/policy": {pure: true, imports: application + "bitcoin"},
-	"modules/treasury": {pure: true, imports: application +
-		"modules/blobmap modules/chain modules/policy modules/wallet bitcoin"},
-	"modules/bonds": {pure: true, imports: application + "modules/blobmap modules/chain modules/keys modules/wallet " +
+	"internal/modules/chain": {pure: true, imports: application + "internal/modules/blobmap internal/modules/keys bitcoin"},
+	"internal/modules/wallet": {pure: true, imports: application +
+		"internal/modules/blobmap internal/modules/chain internal/modules/keys internal/modules/pause bitcoin"},
+	"internal/modules/policy": {pure: true, imports: application + "bitcoin"},
+	"internal/modules/treasury": {pure: true, imports: application +
+		"internal/modules/blobmap internal/modules/chain internal/modules/policy internal/modules/wallet bitcoin"},
+	"internal/modules/bonds": {pure: true, imports: application + "internal/modules/blobmap internal/modules/chain internal/modules/keys internal/modules/wallet " +
 		"bitcoin bitcoin/bond protocols/agree protocols/echo protocols/membership"},
-	"modules/hub": {pure: true, imports: application +
-		"modules/blobmap modules/chain modules/keys modules/policy modules/wallet bitcoin pool"},
-	"modules/signer": {pure: true, imports: application +
-		"modules/blobmap modules/keys bitcoin internal/base/signedfile"},
+	"internal/modules/hub": {pure: true, imports: application +
+		"internal/modules/blobmap internal/modules/chain internal/modules/keys internal/modules/policy internal/modules/wallet bitcoin pool"},
+	"internal/modules/signer": {pure: true, imports: application +
+		"internal/modules/blobmap internal/modules/keys bitcoin internal/base/signedfile"},
 
 	"p2p": {imports: "p2p/... protocols"},
 	"api": {imports: "api/..."},
-	"verify": {imports: "bitcoin bitcoin/bond bitcoin/chain crypto/rfc9591 modules/bonds " +
+	"verify": {imports: "bitcoin bitcoin/bond bitcoin/chain crypto/rfc9591 internal/modules/bonds " +
 		"protocols protocols/evidence protocols/membership"},
 
 	// In the shell, imports go one way: command, server, funds, root, member.
@@ -88,7 +88,7 @@ var layers = map[string]layer{
 
 	"internal/base/signedfile": {pure: true},
 
-	"frostfedtest": {imports: ". funds server bitcoin/... modules/... p2p pool internal/member/datadir/keystore"},
+	"frostfedtest": {imports: ". funds server bitcoin/... internal/modules/... p2p pool internal/member/datadir/keystore"},
 	"examples":     {imports: ". api/... bitcoin funds p2p pool server frostfedtest"},
 	"test":         {imports: everything + "test/..."},
 
@@ -136,7 +136,7 @@ func TestRescueSharesNoCodeWithTheCore(t *testing.T) {
 // A program that only signs must carry no module for money, no client of a Bitcoin node and no server. The test lists
 // what is allowed, so that a new package is not linked by accident.
 func TestRootLinksOnlyWhatSigningNeeds(t *testing.T) {
-	allowed := layer{imports: signing + ". bitcoin/bond modules/blobmap p2p/... internal/member/..."}
+	allowed := layer{imports: signing + ". bitcoin/bond internal/modules/blobmap p2p/... internal/member/..."}
 	for dir, chain := range reach(t, ".") {
 		if !allowed.mayImport(dir) {
 			t.Errorf("a program that only signs links too much: %s", chain)

@@ -5,9 +5,9 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
-	"github.com/frostfed/frostfed/modules/hub"
-	"github.com/frostfed/frostfed/modules/treasury"
-	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/internal/modules/hub"
+	"github.com/frostfed/frostfed/internal/modules/treasury"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )

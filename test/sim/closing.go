@@ -6,9 +6,9 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
-	"github.com/frostfed/frostfed/modules/bonds"
-	"github.com/frostfed/frostfed/modules/chain"
-	"github.com/frostfed/frostfed/modules/hub"
+	"github.com/frostfed/frostfed/internal/modules/bonds"
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/test/sim/market"
 )
 

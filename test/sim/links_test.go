@@ -5,7 +5,7 @@ package sim
 import (
 	"testing"
 
-	"github.com/frostfed/frostfed/modules/keys"
+	"github.com/frostfed/frostfed/internal/modules/keys"
 )
 
 // BenchmarkMissingLinks reports what a federation pays if some of its members have no links to each other, so that the

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/modules/keys"
-	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chain"
 )
 
 // The deadlines of money, in fair blocks; see economy.isFair.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	backend "github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chain"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	backend "github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
-	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chain"
 )
 
 // openChain returns an embedded chain with three blocks, and their hashes.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/wallet"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
 )
 
 // With two distinct terms in a row, a segment's filter gives about 3 % false positives, and costs two bytes a row.

@@ -17,7 +17,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	rpc "github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/signer"
+	"github.com/frostfed/frostfed/internal/modules/signer"
 )
 
 // methods returns all methods of the API by their procedures.

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/modules/bonds"
+	"github.com/frostfed/frostfed/internal/modules/bonds"
 )
 
 // TestPageAndLibraryShowTheSelection checks rules M8 and M10, with another value in each field of the status.

@@ -9,7 +9,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chain"
 )
 
 // Errors of a [Node] itself.

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/frostfed/frostfed/modules/pause"
+	"github.com/frostfed/frostfed/internal/modules/pause"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"

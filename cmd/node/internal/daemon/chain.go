@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/internal/base/repeat"
-	chainmodule "github.com/frostfed/frostfed/modules/chain"
+	chainmodule "github.com/frostfed/frostfed/internal/modules/chain"
 )
 
 const (

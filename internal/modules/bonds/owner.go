@@ -1,0 +1,235 @@
+package bonds
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The kinds of this module's entries in the ledger. Deposits and donations have the kind wallet.KindDeposit.
+const (
+	KindTransition = "bond_transition" // the fee of a transition; the reference is its number
+	KindRefund     = "bond_refund"     // a return; the reference is Return.Owner
+	KindExit       = "bond_exit"       // an owner has withdrawn a bond or a deposit after its time lock
+)
+
+// A note is the wallet.Attempt.Note of a transition. With 128 members, bonds and refunds it has 60 kB.
+type note struct {
+	descriptor *bond.Descriptor
+	donations  []bond.Donation
+}
+
+func (n *note) form(c *codec.Codec) {
+	codec.New(c, &n.descriptor).Form(c)
+	codec.List(c, 1, &n.donations, func(d *bond.Donation) { d.Form(c) })
+}
+
+// noteOf returns the note of an attempt that this module has built, so decoding cannot fail.
+func noteOf(a wallet.Attempt) note {
+	var n note
+	codec.Read(a.Note, n.form)
+	return n
+}
+
+// stateOf returns the state that an attempt creates.
+func stateOf(a wallet.Attempt) bond.State {
+	return bond.State{Descriptor: noteOf(a).descriptor, TxID: a.TxID, Reserve: bitcoin.Sat(a.Tx.TxOut[0].Value)}
+}
+
+// withExits returns the quote for a transition, which must confirm before the exits of the present bonds open (W13).
+func (m *Module) withExits(quote wallet.Quote) wallet.Quote {
+	if last := m.last(); last != nil {
+		return quote.WithLock(last.Height, m.params.Delay)
+	}
+	return quote
+}
+
+// attempt builds a transition at the fee of a quote.
+func (m *Module) attempt(t bond.Transition, quote wallet.Quote) (wallet.Attempt, error) {
+	reserve, weight := m.federation.Measure(t)
+	fee, err := m.withExits(quote).Fee(weight, budget(reserve))
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	tx, scripts, err := m.builder.Build(t, m.wallet.Version(weight), fee)
+	if err != nil {
+		return wallet.Attempt{}, fmt.Errorf("bonds: %w", err)
+	}
+	n := note{t.Descriptor, t.Donations}
+	a := wallet.Attempt{Tx: tx, Note: codec.Write(n.form)}
+	for i, in := range m.federation.Inputs(t) {
+		a.Inputs = append(a.Inputs, inputOf(in, scripts[i]))
+	}
+	for i, out := range m.federation.Outputs(&bond.State{Descriptor: t.Descriptor}) {
+		watch := chain.Watch{Script: tx.TxOut[i].PkScript, Owner: Name, Key: out.Lock.Key, Path: out.Lock.Path}
+		a.Change = append(a.Change, watch)
+	}
+	return a, nil
+}
+
+// isRenewal reports whether next keeps the key and the bonds of last.
+func isRenewal(last, next *bond.Descriptor) bool {
+	return next.Key == last.Key && slices.Equal(next.Bonds, last.Bonds)
+}
+
+func inputOf(u bond.UTXO, script bond.Output) wallet.Input {
+	return wallet.Input{
+		OutPoint: u.OutPoint, Value: u.Value, Script: script.Script,
+		Key: u.Lock.Key, Tweaks: script.Tweaks, XOnly: script.XOnly,
+	}
+}
+
+// isTransition reports whether a payment of this module is a transition, and not a return.
+func (s *state) isTransition(p wallet.Payment) bool { return slices.Contains(s.payments, p.ID) }
+
+// owner adapts the module to wallet.Owner.
+type owner struct{ *Module }
+
+// Bump is the same as Rebuild, because all inputs of a pending payment are unspent.
+func (m owner) Bump(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
+	return m.Rebuild(p, quote)
+}
+
+// Rebuild returns the newest attempt without the bonds, deposits and donations that are no longer unspent (B6). It adds
+// new donations, so a donation can rescue a transition whose fee has used up the fee reserve.
+func (m owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
+	if a := p.Newest(); !m.isTransition(p) {
+		return m.returnAttempt(a.Inputs[0], a.Tx.TxOut[0].PkScript, string(a.Note), quote)
+	}
+	n := noteOf(p.Newest())
+	t := bond.Transition{Descriptor: n.descriptor, Donations: m.withDonations(n.donations)}
+	if n.descriptor.Number > 0 {
+		previous := m.record(int(n.descriptor.Number) - 1)
+		if previous == nil || previous.OutPoint() != p.Conflict {
+			return wallet.Attempt{}, ErrStale
+		}
+		t.Previous = &previous.State
+	}
+	isGone := func(b bond.Bond) bool {
+		if t.Previous != nil {
+			if i := slices.Index(t.Previous.Descriptor.Bonds, b); i >= 0 {
+				return !m.isUnspent(t.Previous.BondOutPoint(i))
+			}
+		}
+		return !m.isUnspent(b.Deposit.OutPoint)
+	}
+	t.Descriptor.Bonds = slices.DeleteFunc(t.Descriptor.Bonds, isGone)
+	t.Descriptor.Refunds = slices.DeleteFunc(t.Descriptor.Refunds, func(r bond.Refund) bool { return isGone(r.Bond) })
+	return m.attempt(t, quote)
+}
+
+// Attempted announces an attempt, and asks the founders to endorse it if it can become the first transition.
+func (m owner) Attempted(env module.Env, p wallet.Payment) {
+	if !m.isTransition(p) {
+		return
+	}
+	state := stateOf(p.Newest())
+	if hash := state.Descriptor.Hash(); state.Descriptor.Number == 0 && !slices.Contains(m.firsts, hash) {
+		m.firsts = append(m.firsts, hash)
+	}
+	m.revision++
+	env.Emit(TransitionBuilt{State: state, Payment: p.ID})
+}
+
+// Confirmed extends the history by the attempt that is in the block, whichever that is.
+func (m owner) Confirmed(env module.Env, p wallet.Payment) {
+	if !m.isTransition(p) {
+		return
+	}
+	r := &record{State: stateOf(p.Mined()), Height: p.Height, donations: noteOf(p.Mined()).donations}
+	m.history.Set(recordKey(int(r.Descriptor.Number)), r)
+	if i, ok := slices.BinarySearch(m.refunding, r.Descriptor.Number); !ok && len(r.Descriptor.Refunds) > 0 {
+		m.refunding = slices.Insert(m.refunding, i, r.Descriptor.Number)
+	}
+	env.Emit(TransitionConfirmed{State: r.State, Height: r.Height})
+}
+
+// Unconfirmed undoes Confirmed.
+func (m owner) Unconfirmed(env module.Env, p wallet.Payment) {
+	if !m.isTransition(p) {
+		return
+	}
+	state := stateOf(p.Mined())
+	m.history.Delete(recordKey(int(state.Descriptor.Number)))
+	env.Emit(TransitionUnconfirmed{State: state})
+}
+
+// Ended stops watching the scripts of a transition. After a reorganisation another payment can have the same
+// descriptor, and its scripts must stay watched.
+func (m owner) Ended(_ module.Env, p wallet.Payment) {
+	if !m.isTransition(p) {
+		return
+	}
+	m.payments = slices.DeleteFunc(m.payments, func(id wallet.PaymentID) bool { return id == p.ID })
+	m.revision++
+	open := m.openAttempts()
+	for _, a := range p.Attempts {
+		// Attempts with the same state output have the same descriptor, and so the same scripts.
+		isSame := func(other wallet.Attempt) bool { return bytes.Equal(other.Change[0].Script, a.Change[0].Script) }
+		if !slices.ContainsFunc(open, isSame) {
+			for _, watch := range a.Change {
+				m.chain.UnwatchScript(watch.Script)
+			}
+		}
+	}
+	if noteOf(p.Newest()).descriptor.Number == 0 {
+		m.dropEndorsements()
+	}
+}
+
+// openAttempts returns the attempts of all transitions that have not ended.
+func (m *Module) openAttempts() (attempts []wallet.Attempt) {
+	for _, id := range m.payments {
+		p, _ := m.wallet.Payment(id)
+		attempts = append(attempts, p.Attempts...)
+	}
+	return attempts
+}
+
+// Describe returns the ledger's memo. All outputs of a transition stay in the module's account, so its entry has only a
+// fee.
+func (m owner) Describe(p wallet.Payment) []wallet.Memo {
+	if !m.isTransition(p) {
+		return []wallet.Memo{{Kind: KindRefund, Reference: string(p.Mined().Note)}}
+	}
+	number := noteOf(p.Mined()).descriptor.Number
+	return []wallet.Memo{{Kind: KindTransition, Reference: strconv.FormatUint(uint64(number), 10)}}
+}
+
+var _ wallet.DepositNamer = owner{}
+
+// Depositor returns the name of the node that owns a deposit address.
+func (m owner) Depositor(script []byte) string {
+	if a := m.accountAt(script); a != nil {
+		return a.holder.Name
+	}
+	return ""
+}
+
+// Spent accepts a transaction that spends bonds and deposits whose time locks have ended, because their owners may
+// withdraw them. Only the treasury key can have signed any other spend, so Spent rejects it, and the wallet pauses all
+// members (B6).
+func (m owner) Spent(env module.Env, block *chain.Block, tx chain.Tx) (wallet.Explanation, bool) {
+	delays := map[bitcoin.Path]uint16{bond.BondPath: m.params.Delay, bond.DepositPath: m.params.DepositDelay}
+	spends := slices.DeleteFunc(slices.Clone(tx.Spends), func(o chain.Output) bool { return o.Owner != Name })
+	for _, output := range spends {
+		if delay, hasOwner := delays[output.Path]; !hasOwner || block.Height-output.Height < bitcoin.Height(delay) {
+			return wallet.Explanation{}, false
+		}
+	}
+	for _, output := range spends {
+		if b, ok := m.bondAt(output.OutPoint); ok {
+			m.exits.Set(output.OutPoint.String(), block.Height)
+			env.Emit(Exited{Bond: b, TxID: tx.ID, Height: block.Height})
+		}
+	}
+	return wallet.Explanation{Memo: wallet.Memo{Kind: KindExit}}, true
+}

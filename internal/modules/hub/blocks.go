@@ -1,0 +1,136 @@
+package hub
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// maxRewards is the largest number of rewards in one coinbase. Without this limit, any miner could add thousands of
+// entries to the statement, and make the members repeat as many queries with every block.
+const maxRewards = 4
+
+// claims returns the outputs of tx that belong to the miners: the rewards in a coinbase, and the outputs that a payment
+// of the pool or a will keeps for them (P1).
+func (m *Module) claims(tx chain.Tx) (claimed []wire.OutPoint) {
+	if len(tx.Spends) == 1 && tx.Spends[0].Owner == Name && !m.isAttempt(tx) {
+		r, _ := m.record(tx.Spends[0].OutPoint)
+		m.recognise(r, tx.ID) // The outputs of a will get their records only now.
+	}
+	outputs := slices.DeleteFunc(slices.Clone(tx.Creates), func(o chain.Output) bool { return o.Owner != Name })
+	slices.SortStableFunc(outputs, func(a, b chain.Output) int { return cmp.Compare(b.Value, a.Value) })
+	for i, output := range outputs {
+		if _, known := m.record(output.OutPoint); known || tx.Coinbase && i < maxRewards {
+			claimed = append(claimed, output.OutPoint)
+		}
+	}
+	return claimed
+}
+
+// isAttempt reports whether tx belongs to the payment that has reserved its first input.
+func (m *Module) isAttempt(tx chain.Tx) bool {
+	p, _ := m.wallet.ReservedBy(tx.Spends[0].OutPoint)
+	return slices.ContainsFunc(p.Attempts, func(a wallet.Attempt) bool { return a.TxID == tx.ID })
+}
+
+// An observer adapts the module to chain.Observer.
+type observer struct{ *Module }
+
+// Connected records the block's rewards.
+func (m observer) Connected(_ module.Env, b *chain.Block) {
+	for _, tx := range b.Txs {
+		for _, output := range tx.Creates {
+			m.receive(output, b.Hash)
+			m.noteAddress(output)
+		}
+	}
+	m.changed = true
+}
+
+// Disconnected keeps the records of the block's outputs for as long as another reorganisation can bring them back.
+func (m observer) Disconnected(_ module.Env, b *chain.Block) {
+	for _, tx := range b.Txs {
+		for _, output := range tx.Creates {
+			if r, known := m.record(output.OutPoint); known {
+				r.keepUntil = m.chain.MaxHeight() + chain.FinalDepth
+				m.putRecord(r)
+			}
+		}
+	}
+	m.changed = true
+}
+
+// Imported records a reward from an earlier block. Only operators can give it a table, because the state lacks the
+// block's hash.
+func (m observer) Imported(_ module.Env, output chain.Output) { m.receive(output, chainhash.Hash{}) }
+
+// Spent recognises the transactions of wills (P16).
+func (m owner) Spent(env module.Env, _ *chain.Block, tx chain.Tx) (wallet.Explanation, bool) {
+	if len(tx.Spends) != 1 {
+		return wallet.Explanation{}, false
+	}
+	op := tx.Spends[0].OutPoint
+	r, _ := m.record(op)
+	spend, ok := m.recognise(r, tx.ID)
+	if !ok {
+		return wallet.Explanation{}, false
+	}
+	env.Emit(WillExecuted{UTXO: op, TxID: tx.ID})
+	return wallet.Explanation{Memo: wallet.Memo{Kind: KindWill, Reference: op.String()}, Fee: spend.fee}, true
+}
+
+// recognise looks for txid among the transactions of the last wills that spend the output of r. The state stores no
+// wills, because nearly all of them become invalid within a day. It recomputes them in the rare case that a transaction
+// other than a payment has spent the output.
+//
+// The first transaction of a will does not depend on the owners, so the wills of several tables can share it. The later
+// transactions of all these wills can then confirm. The resulting page outputs are assigned the owners of the newest
+// table.
+func (m *Module) recognise(r record, txid chainhash.Hash) (spend willSpend, ok bool) {
+	if i := slices.IndexFunc(r.willSpends, func(s willSpend) bool { return s.txid == txid }); i >= 0 {
+		return r.willSpends[i], true
+	}
+	for _, table := range slices.Backward(append(slices.Clip(r.replaced), r.table)) {
+		will, err := newWill(r.withTable(m.tables.get(table)), r.state, m.params.Terms)
+		if err != nil {
+			continue
+		}
+		if i, found := will.Find(txid); found {
+			m.recordWill(will, r.key)
+			spend, ok = willSpend{txid, will.Txs[i].Fee}, true
+		}
+	}
+	return spend, ok
+}
+
+// newWill returns the will of a UTXO in a state.
+func newWill(utxo pool.UTXO, state pool.State, terms pool.Terms) (*pool.Will, error) {
+	if state == pool.Page {
+		return pool.NewPageWill(utxo, terms)
+	}
+	return pool.NewWill(utxo, terms)
+}
+
+// recordWill creates records for all outputs of a last will that stay in the pool, and notes which of the will's
+// transactions spend them.
+func (m *Module) recordWill(will *pool.Will, key [33]byte) {
+	isParent := make(map[chainhash.Hash]bool)
+	for _, tx := range will.Txs {
+		isParent[tx.Spends.Hash] = true
+	}
+	for i, tx := range will.Txs {
+		r, _ := m.record(tx.Spends)
+		r.willSpends = append(slices.Clip(r.willSpends), willSpend{tx.ID, tx.Fee})
+		m.putRecord(r)
+		if isParent[tx.ID] {
+			m.addOutputs(will.Transaction(i), record{key: key, parent: tx.Spends})
+		}
+	}
+}

@@ -1,0 +1,300 @@
+package hub
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/modules/blobmap"
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Charter is what this module needs of the founding document. *membership.Charter implements it.
+type Charter interface {
+	// Bytes returns the binary form, whose hash is the federation's ID.
+	Bytes() []byte
+
+	// Committee returns the founders.
+	Committee() module.Committee
+}
+
+// Module is the replicated state of a pool's accounts. It must come after the wallet in the list of modules.
+type Module struct {
+	params   Params
+	charter  []byte
+	founders module.Committee
+	chain    *chain.Module
+	wallet   *wallet.Module
+
+	state
+
+	records *blobmap.Map[record] // by keyOf its outpoint
+	rewards *blobmap.Map[reward] // by keyOf its outpoint
+	paydays *blobmap.Map[payday] // by paydayKey
+	tables  tableStore
+
+	// splits is the cache of [Module.split]. It is no part of the state, and no result depends on it.
+	splits map[module.ProposalID]*pool.Payday
+}
+
+var _ interface {
+	module.Module
+	module.Switcher
+	module.BlobCache
+} = (*Module)(nil)
+
+// state is the part of a Module that a snapshot holds directly.
+type state struct {
+	// keys holds every generation of the pool's address, oldest first. Payments send their outputs to the last.
+	keys []poolKey
+
+	// strayAt is the height of the newest reward if its address was already replaced by then, and otherwise 0.
+	strayAt bitcoin.Height
+
+	// endorsements holds the founders' signatures on keys[0]. It never holds more signatures than the founders'
+	// threshold.
+	endorsements []pool.Endorsement
+
+	// draft is the ID of the open proposal for a payday, or 0. The module opens no further such proposal before the
+	// height nextPayday.
+	draft      module.ProposalID
+	nextPayday bitcoin.Height
+
+	// hasObjection is true while drafts need the operators, because a payday was refused or cancelled (V4).
+	hasObjection bool
+
+	// skipped is why the last try to draft a payday has left miners unpaid, if it has.
+	skipped skip
+
+	// limits holds the last limitStatement of each member of the committee that has made one.
+	limits []memberLimit
+
+	// hasLackedVotes is true if a draft was refused or has expired since the last payday that paid all that was due.
+	// Each further such draft sets backoff, which bounds the next draft, to half of its amounts.
+	hasLackedVotes bool
+	backoff        pool.Limit
+
+	// queued is what [Module.Queued] returns.
+	queued bitcoin.Sat
+
+	header header
+
+	// closing is set for good when a closeProposal is decided.
+	closing bool
+
+	// changed is true if the current entry has made a change that EndEntry must process. blocked is true if the wallet
+	// refused new payments when EndEntry last checked. revision counts how often EndEntry has processed changes.
+	changed, blocked bool
+	revision         uint64
+}
+
+func (s *state) form(c *codec.Codec) {
+	codec.List(c, 2, &s.keys, func(k *poolKey) { k.form(c) })
+	codec.List(c, 1, &s.endorsements, func(e *pool.Endorsement) { c.Fixed(e.Identity[:], e.Signature[:]) })
+	codec.Int(c, 8, &s.draft)
+	codec.Int(c, 4, &s.nextPayday, &s.strayAt)
+	c.Bool(&s.hasObjection)
+	codec.Int(c, 1, &s.skipped)
+	codec.List(c, 1, &s.limits, func(l *memberLimit) { l.form(c) })
+	c.Bool(&s.hasLackedVotes)
+	codec.Int(c, 8, &s.backoff.Total, &s.backoff.Payee, &s.queued)
+	s.header.form(c)
+	c.Bool(&s.changed)
+	c.Bool(&s.blocked)
+	c.Bool(&s.closing)
+	codec.Int(c, 8, &s.revision)
+}
+
+// New returns the module of a pool that has received no reward yet, and registers it with the chain and wallet
+// modules. params must pass [Params.Validate].
+func New(charter Charter, chain *chain.Module, wallet *wallet.Module, params Params) *Module {
+	m := &Module{
+		params: params, charter: charter.Bytes(), founders: charter.Committee(), chain: chain, wallet: wallet,
+		records: blobmap.WithForm((*record).form), rewards: blobmap.WithForm((*reward).form),
+		paydays: blobmap.WithForm((*payday).form),
+		tables:  tableStore{blobmap.New(chunk.encode, decodeChunk)},
+		splits:  make(map[module.ProposalID]*pool.Payday),
+	}
+	chain.WatchBranch(Name, poolPath.Branch, 1)
+	chain.Restrict(Name, m.claims)
+	chain.AddObserver(observer{m})
+	wallet.AddOwner(Name, owner{m})
+	return m
+}
+
+// Name returns "hub".
+func (m *Module) Name() string { return Name }
+
+// Params returns the settings that the charter holds.
+func (m *Module) Params() Params { return m.params }
+
+// Apply stores a member's report about a reward, its limit, or a signature for the key chain.
+func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) error {
+	switch s := decode(statement).(type) {
+	case *reportStatement:
+		return m.applyReport(from, s)
+	case *limitStatement:
+		m.setLimit(from, *s)
+		return nil
+	case *endorsement:
+		return m.applyEndorsement(env, from, s)
+	case *certificate:
+		return m.applyCertificate(env, s)
+	}
+	return ErrMalformed
+}
+
+// decodeMotion returns the body of a motion, or nil if the body is malformed or belongs to another kind.
+func decodeMotion(p module.Motion) message {
+	switch body := decode(p.Body); body.(type) {
+	case *credit, *renewal:
+		if p.Kind == module.Observation {
+			return body
+		}
+	case *paydayDraft, *closeProposal:
+		if p.Kind == module.Proposal {
+			return body
+		}
+	}
+	return nil
+}
+
+// Check returns an error if a motion cannot take effect now.
+func (m *Module) Check(_ module.View, p module.Motion) error {
+	err := ErrMalformed
+	switch body := decodeMotion(p).(type) {
+	case *credit:
+		_, err = m.checkCredit(body)
+	case *renewal:
+		_, err = m.checkRenewal(body.utxo)
+	case *paydayDraft:
+		_, _, err = m.checkPayday(p)
+	case *closeProposal:
+		err = m.checkClose()
+	}
+	return err
+}
+
+// Decide stores a chunk of a table, begins a renewal or a payday, or closes the pool.
+func (m *Module) Decide(env module.Env, p module.Motion) error {
+	switch body := decodeMotion(p).(type) {
+	case *credit:
+		return m.decideCredit(env, body)
+	case *renewal:
+		return m.decideRenewal(env, body.utxo)
+	case *paydayDraft:
+		return m.decidePayday(env, p)
+	case *closeProposal:
+		return m.decideClose()
+	}
+	return ErrMalformed
+}
+
+// EndEntry begins the payments that spend confirmed page outputs, opens the proposal for a payday if that is due, and
+// updates the pool's published statement. It does this work only after a block or a decision has changed something, so
+// other entries cost nothing.
+func (m *Module) EndEntry(env module.Env) {
+	m.followKey()
+	m.changed = m.changed || m.draft != 0 && !env.IsOpen(m.draft)
+	isBlocked := func() bool { return m.wallet.CanBegin(wallet.Terms{Owner: Name}) != nil }
+	if !m.changed && (!m.blocked || isBlocked()) {
+		return
+	}
+	m.payPages(env)
+	m.blocked = isBlocked()
+	m.draftPayday(env)
+	m.collect()
+	m.updateHeader()
+	m.changed = false
+	m.revision++
+}
+
+// Switch forgets the reports and limits of departed members.
+func (m *Module) Switch(env module.Env) {
+	m.limits = slices.DeleteFunc(m.limits, func(l memberLimit) bool { return !env.Committee().Has(l.member) })
+	hasDeparted := func(r Report) bool { return !env.Committee().Has(r.Member) }
+	for _, w := range m.rewards.All() {
+		if slices.ContainsFunc(w.reports, hasDeparted) {
+			w.reports = slices.DeleteFunc(slices.Clone(w.reports), hasDeparted)
+			m.putReward(w)
+		}
+	}
+}
+
+// A blobMap is a blobmap.Map with any type of value.
+type blobMap interface {
+	Store(env module.Env)
+	Blobs() []module.Hash
+	Restore(blobs []module.Hash)
+	Load(view module.View) error
+}
+
+const numMaps = 4
+
+func (m *Module) maps() [numMaps]blobMap {
+	return [...]blobMap{m.records, m.rewards, m.paydays, m.tables}
+}
+
+// Store writes what has changed in this entry into blobs.
+func (m *Module) Store(env module.Env) {
+	for _, b := range m.maps() {
+		b.Store(env)
+	}
+}
+
+// Blobs returns the blobs that hold the tables and all that grows with the number of UTXOs.
+func (m *Module) Blobs() (hashes []module.Hash) {
+	for _, b := range m.maps() {
+		hashes = append(hashes, b.Blobs()...)
+	}
+	return hashes
+}
+
+type snapshot struct {
+	state
+	blobs [numMaps][]module.Hash
+}
+
+func (s *snapshot) form(c *codec.Codec) {
+	s.state.form(c)
+	for i := range s.blobs {
+		formHashes(c, &s.blobs[i])
+	}
+}
+
+// Snapshot returns the state without the content of its blobs.
+func (m *Module) Snapshot() []byte {
+	s := snapshot{state: m.state}
+	for i, b := range m.maps() {
+		s.blobs[i] = b.Blobs()
+	}
+	return codec.Write(s.form)
+}
+
+// Restore replaces the state by a snapshot. Load must follow.
+func (m *Module) Restore(raw []byte) error {
+	var s snapshot
+	if err := codec.Parse(raw, s.form); err != nil {
+		return fmt.Errorf("hub: snapshot: %w", err)
+	}
+	m.state = s.state
+	clear(m.splits)
+	for i, b := range m.maps() {
+		b.Restore(s.blobs[i])
+	}
+	return nil
+}
+
+// Load reads the blobs of a restored snapshot.
+func (m *Module) Load(view module.View) error {
+	for _, b := range m.maps() {
+		if err := b.Load(view); err != nil {
+			return fmt.Errorf("hub: %w", err)
+		}
+	}
+	return nil
+}

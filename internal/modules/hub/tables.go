@@ -1,0 +1,124 @@
+package hub
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/modules/blobmap"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	tagChunk = "frostfed/v1/hub/chunk"
+
+	// maxChunkSize is the size in bytes of the largest encoded chunk. It is about 10,000 accounts.
+	maxChunkSize = 384 << 10
+
+	// rowOverhead is the size in bytes of an encoded account without its ID.
+	rowOverhead = 1 + 8 + 4
+)
+
+// noTable is the ID of the empty table.
+var noTable module.Hash
+
+// A chunk holds consecutive rows of a table, and the ID of the next chunk. The ID of a chunk is the hash of both, and
+// the ID of a table is the ID of its first chunk. So the first chunk commits to the entire table, and each further
+// chunk can be verified when it arrives (P4).
+type chunk struct {
+	next module.Hash // noTable in the last chunk
+	rows pool.Table
+}
+
+func (c chunk) encode() []byte { return slices.Concat(c.next[:], c.rows.Encode()) }
+
+func decodeChunk(raw []byte) (c chunk, err error) {
+	if len(raw) <= len(c.next) {
+		return c, fmt.Errorf("%w: a chunk has no rows", pool.ErrTable)
+	}
+	c.next = module.Hash(raw)
+	c.rows, err = pool.DecodeTable(raw[len(c.next):])
+	return c, err
+}
+
+func chunkID(encoded []byte) module.Hash { return module.Sum(tagChunk, encoded) }
+
+// cut calls use for each chunk of a table, the last chunk first, and returns the table's ID.
+func cut(table pool.Table, use func(id module.Hash, c chunk, encoded []byte)) (id module.Hash) {
+	for len(table) > 0 {
+		first, size := len(table), len(id)
+		for first > 0 && size+rowOverhead+len(table[first-1].ID) <= maxChunkSize {
+			first--
+			size += rowOverhead + len(table[first].ID)
+		}
+		c := chunk{next: id, rows: table[first:]}
+		encoded := c.encode()
+		id, table = chunkID(encoded), table[:first]
+		use(id, c, encoded)
+	}
+	return id
+}
+
+// A tableStore holds the chunks of all tables, by ID. Rows are never modified, so jobs may read them.
+type tableStore struct{ *blobmap.Map[chunk] }
+
+func (s tableStore) putChunk(id module.Hash, c chunk) {
+	if _, known := s.Get(string(id[:])); !known {
+		s.Set(string(id[:]), c)
+	}
+}
+
+// put stores a table and returns its ID.
+func (s tableStore) put(table pool.Table) module.Hash {
+	return cut(table, func(id module.Hash, c chunk, _ []byte) { s.putChunk(id, c) })
+}
+
+// chunks returns the chunks of a table with their IDs, up to the first chunk that the store lacks.
+func (s tableStore) chunks(table module.Hash) iter.Seq2[module.Hash, chunk] {
+	return func(yield func(module.Hash, chunk) bool) {
+		for id := table; ; {
+			c, ok := s.Get(string(id[:]))
+			if !ok || !yield(id, c) {
+				return
+			}
+			id = c.next
+		}
+	}
+}
+
+// runs returns the rows of a table without copying them.
+func (s tableStore) runs(table module.Hash) (runs []pool.Table) {
+	for _, c := range s.chunks(table) {
+		runs = append(runs, c.rows)
+	}
+	return runs
+}
+
+// get returns a copy of a table.
+func (s tableStore) get(table module.Hash) pool.Table { return slices.Concat(s.runs(table)...) }
+
+// find returns one account of a table. Its amount is 0 if the table has no such account.
+func (s tableStore) find(table module.Hash, id pool.AccountID) pool.Account {
+	for _, c := range s.chunks(table) {
+		if id <= c.rows[len(c.rows)-1].ID {
+			return c.rows.Find(id)
+		}
+	}
+	return pool.Account{ID: id}
+}
+
+// retain deletes the chunks that belong to none of these tables.
+func (s tableStore) retain(tables []module.Hash) {
+	needed := make(map[module.Hash]bool)
+	for _, table := range tables {
+		for id := range s.chunks(table) {
+			needed[id] = true
+		}
+	}
+	for key := range s.All() {
+		if !needed[module.Hash([]byte(key))] {
+			s.Delete(key)
+		}
+	}
+}

@@ -1,0 +1,143 @@
+package hub
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A willWork is this member's work on the will and the table of one output. It goes through these steps (P14, P15):
+//
+//	a job computes --> members sign --> a job publishes --> a statement names it --> PublishDelay passes
+type willWork struct {
+	// table and isLate are those of the output's record.
+	table  module.Hash
+	isLate bool
+
+	isStarted bool
+
+	// willFiles is zero until the first job has ended.
+	willFiles
+
+	publication publication
+
+	// listedAt is when this member first published a statement that lists the will, or protocols.Never.
+	listedAt protocols.Time
+}
+
+// willFiles is the result of computing a will.
+type willFiles struct {
+	// index and will are the hashes that the pool's statement lists. will is zero if the output is too small for a last
+	// will, or if record.isLate is set.
+	index, will pool.Hash
+	tasks       []module.SigningTask
+
+	// unsigned and files take far more memory than the rest, so they are dropped once they are published.
+	unsigned *pool.Will
+	files    []pool.File
+
+	// err is an error that can only result from a bug.
+	err error
+}
+
+func (d *willWork) isComputed() bool { return d.index != pool.Hash{} }
+
+// updateWills keeps one willWork for each listed output that has a table.
+func (r *Reactor) updateWills() {
+	wills := make(map[wire.OutPoint]*willWork)
+	for _, l := range r.listing {
+		if d := r.wills[l.outPoint]; d != nil && d.table == l.table && d.isLate == l.isLate {
+			wills[l.outPoint] = d
+		} else if l.table != noTable {
+			wills[l.outPoint] = &willWork{table: l.table, isLate: l.isLate, listedAt: protocols.Never}
+		}
+	}
+	r.wills = wills
+}
+
+// advanceWills starts the jobs that compute and publish each output's will and table. It returns the next deadline.
+func (r *Reactor) advanceWills(now protocols.Time, out *module.Effects) protocols.Time {
+	deadline := protocols.Never
+	for _, l := range r.listing {
+		switch d := r.wills[l.outPoint]; {
+		case d == nil:
+		case !d.isStarted:
+			d.isStarted = true
+			startJob(&r.jobs, out, r.willJob(l.record), func(_ protocols.Time, p willFiles) { d.willFiles = p })
+		case d.publication.isDone:
+			d.unsigned, d.files = nil, nil
+			if d.listedAt != protocols.Never && now < d.listedAt+r.cfg.PublishDelay {
+				deadline = min(deadline, d.listedAt+r.cfg.PublishDelay)
+			}
+		case d.isComputed() && r.signer.has(d.tasks) && !d.publication.isRunning:
+			deadline = min(deadline, d.publication.advance(&r.jobs, now, out, r.publishJob(d.willFiles)))
+		}
+	}
+	return deadline
+}
+
+// willJob returns a job that computes the will and the files of an output.
+func (r *Reactor) willJob(output record) func() willFiles {
+	key, isLive := r.state.chain.Key(output.key)
+	runs, terms := r.state.tables.runs(output.table), r.state.params.Terms
+	return func() (p willFiles) {
+		table := slices.Concat(runs...)
+		will, err := newWill(output.withTable(table), output.state, terms)
+		switch {
+		case errors.Is(err, pool.ErrNoWill) || !isLive || output.isLate:
+		case err != nil:
+			return willFiles{err: err}
+		default:
+			if p.tasks, err = newTasks(key, will.Sighashes()...); err != nil {
+				return willFiles{err: err}
+			}
+			p.unsigned, p.will = will, will.ID()
+		}
+		p.index, p.files = pool.TableFiles(table, p.unsigned)
+		return p
+	}
+}
+
+// publishJob returns a job that publishes a table with its signed will.
+func (r *Reactor) publishJob(p willFiles) func() error {
+	publisher, signatures := r.cfg.Publisher, r.signer.get(p.tasks)
+	return func() error {
+		if p.unsigned == nil {
+			return publisher.Publish(p.files)
+		}
+		files, err := p.unsigned.Files(signatures)
+		if err != nil {
+			return err
+		}
+		return publisher.Publish(append(files, p.files...))
+	}
+}
+
+// hold keeps this member from signing a payment's newest attempt until watchtowers have had time to copy the wills of
+// all its outputs (P15).
+func (r *Reactor) hold(local module.Local, p wallet.Payment) error {
+	a := p.Newest()
+	if len(a.Change) == 0 {
+		return nil
+	}
+	for i := range a.Tx.TxOut {
+		output, _ := r.state.record(wire.OutPoint{Hash: a.TxID, Index: uint32(i)})
+		switch d := r.wills[output.outPoint]; {
+		case output.table == noTable:
+		case d == nil || d.table != output.table || d.listedAt == protocols.Never:
+			return errUnpublished
+		case local.Now() < d.listedAt+r.cfg.PublishDelay:
+			return fmt.Errorf("the wills of its outputs have not been public for %d s", r.cfg.PublishDelay/1000)
+		}
+	}
+	return nil
+}
+
+var errUnpublished = errors.New("the wills of its outputs are not published yet")

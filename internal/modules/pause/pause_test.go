@@ -1,0 +1,115 @@
+package pause_test
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/modules/pause"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/sim/moduletest"
+)
+
+func newCluster(t testing.TB) *moduletest.Cluster[struct{}] {
+	return moduletest.New(t, moduletest.Config{}, func(*moduletest.Base) (struct{}, []module.Instance) {
+		return struct{}{}, nil
+	})
+}
+
+// statement returns an order to pause, or to resume if the reason is empty.
+func statement(serial uint64, reason string) []byte {
+	lengths := []byte{byte(min(1, len(reason))), byte(len(reason))}
+	return slices.Concat(binary.BigEndian.AppendUint64(nil, serial), lengths, []byte(reason))
+}
+
+func wantReason(t *testing.T, when string, r *pause.Reactor, id module.MemberID, want string) {
+	t.Helper()
+	if reason, isPaused := r.Of(id); reason != want || isPaused != (want != "") {
+		t.Errorf("%s: paused = %v with the reason %q, want the reason %q", when, isPaused, reason, want)
+	}
+}
+
+// TestOrdersNeedEitherTheDiskOrTheLog checks rule G17.
+func TestOrdersNeedEitherTheDiskOrTheLog(t *testing.T) {
+	c := newCluster(t)
+	other, m := c.Members[0], c.Members[1]
+	m.Muted = true
+	m.Pause("audit")
+	m.Restart()
+	wantReason(t, "after a restart without the log", m.Pauses, m.ID, "audit")
+	wantReason(t, "at another member", other.Pauses, m.ID, "")
+
+	m.Muted = false
+	c.Settle()
+	want := []pause.Changed{{Member: m.ID, Paused: true, Reason: "audit"}}
+	if got := moduletest.Only[pause.Changed](c.Events); !slices.Equal(got, want) {
+		t.Errorf("the events are %v, want %v", got, want)
+	}
+	m.LoseDisk()
+	wantReason(t, "after the loss of the disk", m.Pauses, m.ID, "audit")
+
+	m.Muted = true
+	m.Resume()
+	m.Restart()
+	wantReason(t, "after resuming without the log", m.Pauses, m.ID, "")
+	wantReason(t, "at another member", other.Pauses, m.ID, "audit")
+	c.Admit()
+	c.Remove(m)
+	wantReason(t, "after its departure", other.Pauses, m.ID, "")
+}
+
+// TestOnlyANewOrderEndsAPause checks rule G17.
+func TestOnlyANewOrderEndsAPause(t *testing.T) {
+	c := newCluster(t)
+	m := c.Members[1]
+	m.Resume()
+	oldDisk := m.Records(pause.Name)
+	m.Pause("audit")
+	c.Settle()
+	for _, serial := range []uint64{1, 1 << 60} { // a late statement, and a forgotten one under a wrong clock
+		if err := m.Submit(pause.Name, statement(serial, "")); err != nil {
+			t.Fatal(err)
+		}
+		c.Settle()
+		wantReason(t, "after an old statement", c.Members[0].Pauses, m.ID, "audit")
+	}
+	m.Restart()
+	if err := m.Pauses.Start(oldDisk); err != nil {
+		t.Fatal(err)
+	}
+	c.Settle()
+	wantReason(t, "with an old disk", m.Pauses, m.ID, "audit")
+}
+
+// TestReasonDoesNotDependOnTheGoRelease checks rule G17. Members whose releases have different Unicode tables would
+// disagree about a character that only the newer table has, and their states would diverge.
+func TestReasonDoesNotDependOnTheGoRelease(t *testing.T) {
+	m := newCluster(t).Members[3]
+	for reason, want := range map[string]error{
+		"\U0001FAE9": nil, // assigned in Unicode 16
+		"\U00040000": nil, // not assigned
+		"\n":         pause.ErrMalformed,
+		"\u009b2J":   pause.ErrMalformed,
+		"\u202e":     pause.ErrMalformed,
+	} {
+		if err := m.Submit(pause.Name, statement(1, reason)); !errors.Is(err, want) {
+			t.Errorf("a statement with the reason %+q: %v, want %v", reason, err, want)
+		}
+	}
+	if _, err := m.Pauses.Pause(m.Local(pause.Name), "\x1b[2J"); !errors.Is(err, pause.ErrReason) {
+		t.Errorf("pausing with an escape sequence as the reason: %v, want %v", err, pause.ErrReason)
+	}
+}
+
+// FuzzOperations applies arbitrary operations. The cluster checks that nothing panics, and that an error changes
+// nothing.
+func FuzzOperations(f *testing.F) {
+	f.Add(moduletest.EncodeOps(moduletest.Op{Kind: moduletest.Statement, Body: statement(1, "audit")}))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		newCluster(t).Fuzz(pause.Name, data)
+		_ = pause.New().Restore(data) // These may fail, but must not panic.
+		_ = pause.NewReactor(pause.New(), "").Start([]protocols.Record{{Value: data}})
+	})
+}

@@ -1,0 +1,181 @@
+package signer
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A blobEnv holds blobs as the log does.
+type blobEnv struct {
+	module.Env
+	blobs map[module.Hash][]byte
+}
+
+func (e *blobEnv) Blob(hash module.Hash) []byte { return e.blobs[hash] }
+
+func (e *blobEnv) PutBlob(content []byte) module.Hash {
+	if len(content) > module.MaxBlobSize {
+		panic("the blob is too large")
+	}
+	hash := module.Hash(sha256.Sum256(content))
+	e.blobs[hash] = content
+	return hash
+}
+
+func bindMotion(number int, payload Payload) module.Motion {
+	p := bindProposal{
+		key: "app", publicKey: appPublic.SerializeCompressed(), reference: fmt.Sprint(number),
+		payload: codec.Write(payload.form),
+	}
+	return module.Motion{Kind: module.Proposal, Body: codec.Write(p.form)}
+}
+
+// TestBindingsOutliveTheirPayloads checks rules G14 and G15: a snapshot has every binding, and the newest payloads.
+func TestBindingsOutliveTheirPayloads(t *testing.T) {
+	const count, dropped = keptPayloadBytes/MaxPayload + 1, 2
+	payload := func(i int) Payload { return Payload{Kind: PSBT, Data: bytes.Repeat([]byte{byte(i)}, MaxPayload)} }
+	n, env := newOnceCluster(t, 1).nodes[0], &blobEnv{blobs: make(map[module.Hash][]byte)}
+	for i := range count {
+		n.cluster.decide(bindMotion(i, payload(i)), n)
+	}
+	n.cfg.Module.Store(env)
+	m := New(n, 0)
+	if err := errors.Join(m.Restore(n.cfg.Module.Snapshot()), m.Load(env)); err != nil {
+		t.Fatal(err)
+	}
+	for i := range count {
+		b, isBound := m.bindings.get("app", fmt.Sprint(i))
+		isKept := bytes.Equal(m.bindings.payload(b).Data, payload(i).Data)
+		if !isBound || isKept != (i >= dropped) {
+			t.Errorf("reference %d: bound: %v, payload kept: %v", i, isBound, isKept)
+		}
+	}
+}
+
+// TestSeriesKeepsItsHighestBindings checks rule G22 against a model. References arrive in any order at two keys of one
+// series and at its neighbours, and each step starts from a snapshot.
+func TestSeriesKeepsItsHighestBindings(t *testing.T) {
+	const window = 3
+	ascending := []string{
+		"0", "7", "7/10", "7/2", "7/é", "9", "10", "10/ ", "70", "18446744073709551616",
+		strings.Repeat("9", MaxReference),
+	}
+	names := [][]string{{"pay", "pay/2"}, {"pay/eu"}, {"pay2"}, {strings.Repeat("p", keys.MaxName)}} // by series
+	for seed := range uint64(20) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		m, env := New(nil, window), &blobEnv{blobs: make(map[module.Hash][]byte)}
+		bound := make([][]int, len(names)) // indexes into ascending, in order
+		for range 100 {
+			s, i := random.IntN(len(names)), random.IntN(len(ascending))
+			key, dropped := names[s][random.IntN(len(names[s]))], len(bound[s])-window
+			isOvertaken := dropped > 0 && i <= bound[s][dropped-1]
+			b, isUsed := m.bindings.get(key, ascending[i])
+			if isUsed != (isOvertaken || slices.Contains(bound[s], i)) || isUsed && b.isOvertaken() != isOvertaken {
+				t.Fatalf("seed %d: reference %d at %s after %v: used: %v by %q", seed, i, key, bound[s], isUsed, b.key)
+			}
+			if !isUsed {
+				m.bindings.bind(bindProposal{key: key, reference: ascending[i]}, m.window)
+				bound[s] = append(bound[s], i)
+				slices.Sort(bound[s])
+			}
+			m.Store(env)
+			if err := errors.Join(m.Restore(m.Snapshot()), m.Load(env)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := m.bindings.byReference.Len(); got > window*len(names) {
+			t.Errorf("seed %d: %d bindings are kept, want at most %d of each series", seed, got, window)
+		}
+	}
+}
+
+// FuzzBinding checks that arbitrary bytes get no vote, and are decided at most once.
+func FuzzBinding(f *testing.F) {
+	f.Add(bindMotion(7, hashRequest("a").Payload).Body)
+	f.Fuzz(func(t *testing.T, body []byte) {
+		n := newOnceCluster(t, 1).nodes[0]
+		m, motion := n.cfg.Module, module.Motion{Kind: module.Proposal, Body: body, Author: n.id}
+		if n.reactor.Review(n, motion) == nil || m.Apply(nil, n.id, body) == nil {
+			t.Error("the bytes are approved, or accepted as a statement")
+		}
+		if (m.Check(nil, motion) == nil) != (m.Decide(nil, motion) == nil) || m.Check(nil, motion) == nil {
+			t.Error("Check disagrees with Decide, or allows a second decision")
+		}
+	})
+}
+
+// BenchmarkEntryWithABinding measures the module's work for one more binding. replica.BenchmarkSeal has the log's.
+func BenchmarkEntryWithABinding(b *testing.B) {
+	for _, count := range []int{1000, 100_000} {
+		b.Run(fmt.Sprint(count), func(b *testing.B) {
+			m, env := newOnceCluster(b, 1).nodes[0].cfg.Module, &blobEnv{blobs: make(map[module.Hash][]byte)}
+			number := 0
+			bind := func() {
+				number++
+				motion := bindMotion(number, hashRequest("a").Payload)
+				if err := m.Decide(env, motion); err != nil {
+					b.Fatal(err)
+				}
+			}
+			for range count {
+				bind()
+			}
+			m.Store(env)
+			for b.Loop() {
+				bind()
+				m.Store(env)
+				m.Blobs()
+				m.Snapshot()
+				clear(env.blobs)
+			}
+		})
+	}
+}
+
+// BenchmarkHeapOfASeries measures the live heap of the module and its blobs, which are all that a member keeps in
+// memory of a finished request (G10). It fails if the heap grows once the window is full (G22).
+func BenchmarkHeapOfASeries(b *testing.B) {
+	const perEntry = 100
+	payload, random := hashRequest("a").Payload, rand.New(rand.NewPCG(1, 1))
+	for b.Loop() {
+		m, env := newOnceCluster(b, 1).nodes[0].cfg.Module, &blobEnv{blobs: make(map[module.Hash][]byte)}
+		count := 0
+		heapAt := func(references int) float64 {
+			for ; count < references; count += perEntry {
+				for _, i := range random.Perm(perEntry) {
+					if err := m.Decide(env, bindMotion(count+i, payload)); err != nil {
+						b.Fatal(err)
+					}
+				}
+				m.Store(env)
+				kept := make(map[module.Hash][]byte, len(env.blobs))
+				for _, hash := range m.Blobs() {
+					kept[hash] = env.blobs[hash]
+				}
+				env.blobs = kept
+			}
+			var stats runtime.MemStats
+			runtime.GC()
+			runtime.ReadMemStats(&stats)
+			runtime.KeepAlive(m)
+			runtime.KeepAlive(env)
+			heap := float64(stats.HeapAlloc) / (1 << 20)
+			b.ReportMetric(heap, fmt.Sprint("MiB-at-", references))
+			return heap
+		}
+		if early, late := heapAt(150_000), heapAt(650_000); late > 1.05*early {
+			b.Errorf("the heap grows from %.1f to %.1f MiB", early, late)
+		}
+	}
+}

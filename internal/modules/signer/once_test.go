@@ -1,0 +1,380 @@
+package signer
+
+import (
+	"bytes"
+	"errors"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/btcec/v2"
+	"github.com/btcsuite/btcd/psbt/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// In these tests the test itself stands in for the log. Package test/sim has the real one.
+
+// newOnceCluster returns members whose key "app" signs once.
+func newOnceCluster(tb testing.TB, members int) *cluster {
+	c := newCluster(tb, members, members)
+	for _, n := range c.nodes {
+		key := n.keys["app"]
+		key.Once = true
+		n.keys["app"] = key
+	}
+	return c
+}
+
+func order(reference, text string) RequestParams {
+	p := hashRequest(text)
+	p.Reference = reference
+	return p
+}
+
+// motion returns the only proposal that the node lists.
+func (n *node) motion() module.Motion {
+	n.cluster.Helper()
+	listed := n.reactor.Proposing(n)
+	if len(listed) != 1 {
+		n.cluster.Fatalf("%s lists %d proposals, want 1", n.id, len(listed))
+	}
+	return module.Motion{Kind: module.Proposal, Body: listed[0].Body, Author: n.id, Deadline: listed[0].Deadline}
+}
+
+// decide lets the logs of some nodes reach a decision, and gives them the time to sign.
+func (c *cluster) decide(motion module.Motion, nodes ...*node) {
+	c.Helper()
+	for _, n := range nodes {
+		if err := n.cfg.Module.Decide(nil, motion); err != nil {
+			c.Fatalf("deciding at %s: %v", n.id, err)
+		}
+		n.settle()
+	}
+	c.run(5 * hop)
+}
+
+// TestFirstDecisionWins checks rules G14 and G15: nobody signs before the decision, and the loser learns the winner,
+// even if it is the last to see the decision.
+func TestFirstDecisionWins(t *testing.T) {
+	c := newOnceCluster(t, 4)
+	loser, winner := c.nodes[0], c.nodes[1]
+	lost, won := loser.propose(order("7", "a")), winner.propose(order("7", "b"))
+	c.run(minute)
+	loser.wantWait(lost, WaitBinding)
+	first, second := winner.motion(), loser.motion()
+	for _, n := range c.nodes {
+		if err := errors.Join(n.reactor.Review(n, first), n.reactor.Review(n, second)); err != nil || len(n.tasks) > 0 {
+			t.Fatalf("%s: review = %v, with %d signing tasks; want two yes votes and no task", n.id, err, len(n.tasks))
+		}
+	}
+	c.decide(first, c.nodes[1:]...)
+	winner.wantSignature(won)
+	loser.wantState(lost, Open)
+	c.decide(first, loser)
+	loser.restart()
+	got := loser.wantState(lost, Superseded).Winner
+	if got.ID != won || !got.Payload.equal(new(order("7", "b").Payload)) {
+		t.Errorf("winner = %+v, want request %v with its payload", got, won)
+	}
+	for _, n := range c.nodes {
+		if err := n.cfg.Module.Decide(nil, second); !errors.Is(err, errBound) || len(n.asked) != 2 {
+			t.Errorf("%s: second decision = %v after %d validations, want errBound after 2", n.id, err, len(n.asked))
+		}
+	}
+}
+
+// TestLoserGetsEveryWinnerSigned checks rules G9, G12 and G14. A hostile payload is either invalid, or the guide's
+// recipe gets its signature: under one idempotency key, and again after a restart.
+func TestLoserGetsEveryWinnerSigned(t *testing.T) {
+	hash := make([]byte, 32)
+	withFields := func(count int) Payload {
+		data, _ := keyPathPSBT(1)
+		packet := must(Payload{Kind: PSBT, Data: data}.Packet())
+		in := psbt.PInput{WitnessUtxo: packet.Inputs[0].WitnessUtxo}
+		for i := range count - 1 {
+			in.Unknowns = append(in.Unknowns, &psbt.Unknown{Key: []byte{0xf0, byte(i)}, Value: []byte{1}})
+		}
+		packet.Inputs[0] = in
+		return Payload{Kind: PSBT, Data: must(bitcoin.EncodePSBT(packet))}
+	}
+	for name, row := range map[string]struct {
+		Payload
+		refusal string
+	}{
+		"hash":                {Payload{Kind: BIP340, Data: hash}, ""},
+		"hash with a path":    {Payload{Kind: BIP340, Data: hash, Path: []uint32{1}}, "no path"},
+		"hash with a tweak":   {Payload{Kind: BIP340, Data: hash, Taproot: true}, "no tweak"},
+		"hash with a root":    {Payload{Kind: BIP340, Data: hash, Taproot: true, MerkleRoot: hash}, "no Merkle root"},
+		"message":             {Payload{Kind: BIP322, Data: hash, Path: []uint32{0, 1}}, ""},
+		"message with a root": {Payload{Kind: BIP322, Data: hash, MerkleRoot: hash}, "no Merkle root"},
+		"255 fields":          {withFields(255), ""},
+		"256 fields":          {withFields(256), "more than 256 fields"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newOnceCluster(t, 2)
+			n, rival := c.nodes[0], c.nodes[1]
+			if row.refusal != "" {
+				n.receiveRequest(rival, "", func(r *Request) { r.Reference, r.Payload = "7", row.Payload })
+				if got := c.lastVerdict(); got.Vote != Refuse || !strings.Contains(got.Reason, row.refusal) {
+					t.Errorf("verdict = %+v, want a refusal with %q", got, row.refusal)
+				}
+				return
+			}
+			rival.propose(RequestParams{Key: "app", Reference: "7", Payload: row.Payload})
+			c.run(2 * hop)
+			c.decide(rival.motion(), c.nodes...)
+			for range 2 {
+				p := order("7", "a")
+				p.IdempotencyKey = "order 7"
+				p.Payload = n.wantState(n.propose(p), Superseded).Winner.Payload
+				id := n.propose(p)
+				c.run(second)
+				if result := n.wantState(id, Signed).Result; row.Kind == PSBT {
+					must(bitcoin.DecodePSBT(result))
+				}
+				n.restart()
+			}
+		})
+	}
+}
+
+// TestSuccessorInheritsTheReferences checks rules G14 and G15: it signs neither a rival nor the winner of a retired
+// key, and does not show that key's payload.
+func TestSuccessorInheritsTheReferences(t *testing.T) {
+	c := newOnceCluster(t, 1)
+	n := c.nodes[0]
+	won := n.propose(order("7", "a"))
+	c.decide(n.motion(), n)
+	successor := n.keys["app"]
+	_, public := btcec.PrivKeyFromBytes([]byte("successor"))
+	successor.Name, successor.Public = "app/2", public.SerializeCompressed()
+	n.keys = map[string]keys.Key{successor.Name: successor}
+	for _, p := range []RequestParams{order("7", "a"), order("7", "b")} {
+		p.Key = successor.Name
+		if got := n.wantState(n.propose(p), Superseded).Winner; !reflect.DeepEqual(got, Winner{ID: won, Key: "app"}) {
+			t.Errorf("winner = %+v, want only the ID %v and the key", got, won)
+		}
+	}
+}
+
+// TestOvertakenRequestEnds checks rule G22 at each stage of a request, whose proposer is the last to see the watermark.
+// An earlier outcome stays, and no later request reaches a validator.
+func TestOvertakenRequestEnds(t *testing.T) {
+	for stage, want := range map[string]State{
+		"validating": Overtaken, "proposed": Overtaken, "bound": Overtaken,
+		"signed": Signed, "superseded": Superseded, "cancelled": Cancelled,
+	} {
+		t.Run(stage, func(t *testing.T) {
+			c := newOnceCluster(t, 2)
+			n, other := c.nodes[0], c.nodes[1]
+			n.cfg.Module.window, other.cfg.Module.window = 1, 1
+			if stage == "validating" {
+				other.validator = hang
+			}
+			p, rival := order("7", "a"), order("7", "b")
+			p.IdempotencyKey, rival.IdempotencyKey = "k", "k"
+			id := n.propose(p)
+			c.run(2 * hop)
+			switch stage {
+			case "bound":
+				c.decide(n.motion(), n)
+			case "signed":
+				c.decide(n.motion(), n, other)
+			case "superseded":
+				c.decide(bindMotion(7, rival.Payload), n, other)
+			case "cancelled":
+				n.cancel(id)
+			}
+			for _, member := range []*node{other, n} {
+				c.decide(bindMotion(9, p.Payload), member)
+				c.decide(bindMotion(10, p.Payload), member)
+			}
+			n.restart()
+			got := n.wantState(n.propose(p), want)
+			if got.ID != id || got.Winner.Key != "" || (got.Reason == ErrOvertaken.Error()) != (want == Overtaken) ||
+				(got.Brake == TooLate) != (want == Cancelled) {
+				t.Errorf("status of a retry = %+v", got)
+			}
+			for _, late := range []RequestParams{order("7", "a"), rival, order("8", "a"), order("9", "a")} {
+				n.wantState(n.propose(late), Overtaken)
+			}
+			c.run(second)
+			mark, err := n.reactor.LowWatermark("app/2"), n.cfg.Module.Decide(nil, bindMotion(7, p.Payload))
+			if !errors.Is(err, errBound) || mark != "9" || len(other.asked) > 1 {
+				t.Errorf("late decision: %v, with the watermark %q after %d validations", err, mark, len(other.asked))
+			}
+		})
+	}
+}
+
+// TestBindingReplacesVerdicts checks rule G16: after the death of the proposer another member gets the signature,
+// whatever the validators of members that are behind have said meanwhile.
+func TestBindingReplacesVerdicts(t *testing.T) {
+	c := newOnceCluster(t, 7)
+	dead, heir, slow := c.nodes[0], c.nodes[1], c.nodes[2]
+	dead.propose(order("7", "a"))
+	c.run(2 * hop)
+	motion := dead.motion()
+	dead.disconnect()
+	setValidators(always(Refuse, "already paid"), c.nodes...)
+	slow.validator = hang
+	c.decide(motion, heir)
+	id := heir.propose(order("7", "a"))
+	c.run(second)
+	c.decide(motion, slow)
+	slow.do(slow.reactor.Verdict(slow, slow.cancelled[0], Verdict{Vote: Refuse}))
+	c.decide(motion, c.nodes[3:6]...)
+	c.run(minute)
+	heir.wantSignature(id)
+	if got := verdictOf(heir.wantState(id, Signed), c.nodes[3]); got != (Verdict{Approve, reasonBound}) {
+		t.Errorf("verdict of a member that has refused = %+v, want the binding as its reason", got)
+	}
+	if len(heir.asked) != 1 {
+		t.Errorf("%s has asked its validator %d times, want only before the decision", heir.id, len(heir.asked))
+	}
+}
+
+// TestVoteIsOnlyForTheApprovedRequest checks rule G15.
+func TestVoteIsOnlyForTheApprovedRequest(t *testing.T) {
+	c := newOnceCluster(t, 4)
+	proposer, voter, refuser := c.nodes[0], c.nodes[1], c.nodes[3]
+	refuser.validator = always(Refuse, "no")
+	id := proposer.propose(order("7", "a"))
+	proposer.restart()
+	c.run(2 * hop)
+	motion := proposer.motion()
+	wantVote := func(what string, n *node, motion module.Motion, isYes bool) {
+		t.Helper()
+		if err := n.reactor.Review(n, motion); (err == nil) != isYes {
+			t.Errorf("%s: review = %v, want a yes: %v", what, err, isYes)
+		}
+	}
+	wantVote("the approved request", voter, motion, true)
+	wantVote("after a refusal", refuser, motion, false)
+	for what, forged := range map[string]module.Motion{
+		"another author":   {Body: motion.Body, Author: refuser.id, Deadline: motion.Deadline},
+		"a later deadline": {Body: motion.Body, Author: proposer.id, Deadline: motion.Deadline + 1},
+		"no deadline":      {Body: motion.Body, Author: proposer.id},
+	} {
+		wantVote(what, voter, forged, false)
+	}
+	for i := range motion.Body {
+		forged := motion
+		forged.Body = bytes.Clone(motion.Body)
+		forged.Body[i]++
+		wantVote("a changed byte", voter, forged, false)
+	}
+	voter.jump = DefaultLifetime
+	wantVote("after the deadline", voter, motion, false)
+	voter.jump = 0
+	voter.reactor.cfg.PauseOf = func(module.MemberID) (string, bool) { return "", true }
+	wantVote("during a pause (G17)", voter, motion, false)
+	voter.reactor.cfg.PauseOf = nil
+	proposer.cancel(id)
+	c.run(hop)
+	wantVote("after the cancellation", voter, motion, false)
+	if len(proposer.reactor.Proposing(proposer)) > 0 {
+		t.Error("the proposer still lists a cancelled request")
+	}
+}
+
+// TestCancellingWithdrawsAtOnce checks rule G15. While the log is idle, the driver calls Proposing only after Advance
+// has reported a change.
+func TestCancellingWithdrawsAtOnce(t *testing.T) {
+	c := newOnceCluster(t, 4)
+	n := c.nodes[0]
+	id := n.propose(order("7", "a"))
+	c.run(2 * hop)
+	if _, _, err := n.reactor.Cancel(n, id); err != nil {
+		t.Fatal(err)
+	}
+	for i, want := range []bool{true, false} {
+		if _, changed, _ := n.reactor.Advance(n); changed != want {
+			t.Errorf("call %d of Advance: changed = %v, want %v", i+1, changed, want)
+		}
+	}
+}
+
+// TestReferenceMustFitTheKey checks rule G14, at an honest proposer and at the receivers of a faulty one.
+func TestReferenceMustFitTheKey(t *testing.T) {
+	once, plain := newOnceCluster(t, 2), newCluster(t, 2, 2)
+	long := strings.Repeat("7", MaxReference+1)
+	const form = "NUMBER/TEXT"
+	for reference, reason := range map[string]string{
+		"7": "takes none", "": "give one", "7/7\n": "printable", long: "128 bytes",
+		"order 7": form, "07": form, "+7": form, "-7": form, "7 ": form, "7.0": form, "7/": form, "/7": form, "٧": form,
+	} {
+		c := once
+		if reference == "7" {
+			c = plain
+		}
+		proposer, n, p := c.nodes[0], c.nodes[1], order(reference, "a")
+		_, _, err := proposer.reactor.Request(proposer, p)
+		if !errors.Is(err, ErrInvalid) || !errors.Is(err, ErrReference) || !strings.Contains(err.Error(), reason) {
+			t.Errorf("reference %q: error = %v, want ErrReference with %q", reference, err, reason)
+		}
+		m := message{typ: msgRequest, request: Request{
+			Key: p.Key, PublicKey: n.keys[p.Key].Public, Payload: p.Payload, Deadline: n.Date() + minute,
+			Reference: strings.ReplaceAll(reference, "\n", "?"),
+		}}
+		if n.receive(proposer, bytes.ReplaceAll(codec.Write(m.form), []byte("7?"), []byte("7\n"))); len(n.asked) > 0 {
+			t.Errorf("reference %q reaches the validator", reference)
+		}
+	}
+
+	n, p := once.nodes[0], order("7", "a")
+	p.IdempotencyKey = "k"
+	n.propose(p)
+	p.Reference = "8"
+	if _, _, err := n.reactor.Request(n, p); !errors.Is(err, ErrIdempotency) {
+		t.Errorf("another reference with the same idempotency key: error = %v, want ErrIdempotency", err)
+	}
+}
+
+// TestDigestCoversExactlyWhatIsSigned checks rule G14. If a vector changes, no winner of an existing binding can be
+// signed any more.
+func TestDigestCoversExactlyWhatIsSigned(t *testing.T) {
+	digest := func(p Payload) string { return must(newPlan(testKeys()["app"], p)).digest.String() }
+	raw := hashRequest("a").Payload
+	data, _ := keyPathPSBT(2)
+	spend := Payload{Kind: PSBT, Data: data}
+	for want, payload := range map[string]Payload{
+		"97def9ed657a59a7e436dcde640b80601755dc7706761bcdd798ef6b49de9eff": raw,
+		"50c2d873787f19b13ff536ee63fec3dbf188929cee115a9b3a5f12b94664e6c2": spend,
+	} {
+		if got := digest(payload); got != want {
+			t.Errorf("digest of the %v payload = %s, want %s", payload.Kind, got, want)
+		}
+	}
+	if digest(Payload{Kind: BIP340, Data: raw.Data, Taproot: true}) == digest(raw) {
+		t.Error("the digest does not cover the signing key")
+	}
+	packet := must(spend.Packet())
+	packet.Inputs[0].TaprootInternalKey = nil
+	if digest(Payload{Kind: PSBT, Data: must(bitcoin.EncodePSBT(packet))}) != digest(spend) {
+		t.Error("the digest covers the encoding or an optional field")
+	}
+	packet.UnsignedTx.LockTime++
+	if digest(Payload{Kind: PSBT, Data: must(bitcoin.EncodePSBT(packet))}) == digest(spend) {
+		t.Error("the digest does not cover the transaction")
+	}
+}
+
+// TestDigestCoversAllOfALongMessage checks rules G14 and G21. One approval holds for all payloads with its digest.
+func TestDigestCoversAllOfALongMessage(t *testing.T) {
+	for kind, key := range map[Kind]keys.Key{BIP322: testKeys()["app"], RFC9591: {Suite: rfc9591.Ed25519}} {
+		payload := Payload{Kind: kind, Data: make([]byte, 10_000)}
+		for _, i := range []int{0, 5000, 9999} {
+			before := must(newPlan(key, payload)).digest
+			payload.Data[i]++
+			if must(newPlan(key, payload)).digest == before {
+				t.Errorf("the digest of a %v payload does not cover byte %d", kind, i)
+			}
+		}
+	}
+}

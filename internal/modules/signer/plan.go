@@ -1,0 +1,179 @@
+package signer
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/bip445"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/signedfile"
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const tagDigest = "frostfed/v1/signer/digest"
+
+// errOnceTweak keeps a proposer from binding the right message under a useless key (G14).
+var errOnceTweak = errors.New("a key that signs once takes no Merkle root, and for a raw hash no path and no tweak")
+
+var errGitObject = errors.New("the context is not the git tag or commit that has this hash")
+
+// checkGitObject keeps a forged copy of a request from the operator, whose refusal would hold for the genuine request
+// too (G13).
+func checkGitObject(p Payload, context []byte) error {
+	if p.Kind != RFC9591 {
+		return nil
+	}
+	if f := signedfile.Parse(p.Data, context); f != nil && f.Namespace == signedfile.Git && len(f.GitObject) == 0 {
+		return errGitObject
+	}
+	return nil
+}
+
+// A plan lists the signatures that must be made for a payload. Each member computes it from the payload and the key
+// alone (G12).
+type plan struct {
+	key   keys.Key
+	kind  Kind
+	items []module.SigningItem
+
+	digest module.Hash // see digestOf
+
+	signingKey []byte         // the public key that verifies the signature; unused for PSBT
+	packet     *bitcoin.PSBT  // for PSBT
+	slots      []bitcoin.Slot // for PSBT, one for each item
+}
+
+// newPlan returns the plan for a payload that has passed its check. It can take a second for a large PSBT.
+func newPlan(key keys.Key, payload Payload) (*plan, error) {
+	if (payload.Kind == RFC9591) == (key.Suite == keys.Bitcoin) {
+		return nil, fmt.Errorf("the suite of this key cannot sign a payload of kind %v", payload.Kind)
+	}
+	isDerivedHash := payload.Kind == BIP340 && (payload.Taproot || len(payload.Path) > 0)
+	if key.Once && (isDerivedHash || len(payload.MerkleRoot) > 0) {
+		return nil, errOnceTweak
+	}
+	p := &plan{key: key, kind: payload.Kind}
+	if payload.Kind == RFC9591 {
+		p.signingKey, p.items = key.Public, []module.SigningItem{{Message: payload.Data}}
+		p.digest = digestOf(p)
+		return p, nil
+	}
+	root, err := bitcoin.NewRoot([33]byte(key.Public), key.ChainCode)
+	if err != nil {
+		return nil, err
+	}
+	if payload.Kind == PSBT {
+		err = p.addPSBT(root, payload.Data)
+	} else {
+		err = p.addMessage(root, payload)
+	}
+	if err != nil {
+		return nil, err
+	}
+	p.digest = digestOf(p)
+	return p, nil
+}
+
+// digestOf returns the hash of what a plan signs: the set of its messages, each with the key that its signature
+// verifies under (G14). Bindings hold it for ever, so the result for a payload must never change.
+func digestOf(p *plan) module.Hash {
+	pairs := make([][]byte, len(p.items))
+	for i, item := range p.items {
+		key := p.signingKey
+		if p.kind == PSBT {
+			public := p.slots[i].Key.PublicKey()
+			key = public[:]
+		}
+		pairs[i] = codec.Write(func(c *codec.Codec) {
+			codec.Bytes(c, 1, &key)
+			codec.Bytes(c, 4, &item.Message)
+		})
+	}
+	slices.SortFunc(pairs, bytes.Compare)
+	return module.Sum(tagDigest, slices.Concat(slices.CompactFunc(pairs, bytes.Equal)...))
+}
+
+func (p *plan) addPSBT(root bitcoin.Root, data []byte) (err error) {
+	if p.packet, err = bitcoin.DecodePSBT(data); err != nil {
+		return err
+	}
+	if p.slots, err = p.packet.Slots(root); err != nil {
+		return err
+	}
+	for _, slot := range p.slots {
+		p.addItem(slot.Key, slot.Sighash)
+	}
+	// Signatures add fields, and a winner whose result nobody can decode would use up its reference (G12).
+	result, err := p.result(slices.Repeat([][]byte{bytes.Repeat([]byte{1}, 64)}, len(p.slots)))
+	if err == nil {
+		_, err = bitcoin.DecodePSBT(result)
+	}
+	if err != nil {
+		return fmt.Errorf("with its signatures: %w", err)
+	}
+	return nil
+}
+
+func (p *plan) addMessage(root bitcoin.Root, payload Payload) error {
+	key, err := root.Derive(payload.Path)
+	if err == nil && payload.tweaked() {
+		key, err = key.Taproot(payload.MerkleRoot)
+	}
+	if err != nil {
+		return err
+	}
+	var hash [32]byte
+	if payload.Kind == BIP340 {
+		hash = [32]byte(payload.Data)
+	} else if hash, err = bitcoin.BIP322Sighash(key.Script(), payload.Data); err != nil {
+		return err
+	}
+	public := key.PublicKey()
+	p.signingKey = public[:]
+	p.addItem(key, hash)
+	return nil
+}
+
+func (p *plan) addItem(key bitcoin.TweakedKey, hash [32]byte) {
+	p.items = append(p.items, module.SigningItem{Message: hash[:], Tweaks: key.Tweaks, XOnly: key.XOnly})
+}
+
+// verify reports whether there is one valid signature for each item. It may run in a job.
+func (p *plan) verify(signatures [][]byte) bool {
+	return slices.EqualFunc(p.items, signatures, func(item module.SigningItem, signature []byte) bool {
+		if p.kind == RFC9591 {
+			return rfc9591.Verify(p.key.Suite, p.key.Public, item.Message, signature)
+		}
+		key, err := bip445.NewTweakCtx(p.key.Public)
+		if err == nil {
+			key, err = key.ApplyAll(protocols.Map(item.Tweaks, func(t [32]byte) []byte { return t[:] }), item.XOnly)
+		}
+		return err == nil && key.Verify(item.Message, signature)
+	})
+}
+
+// result encodes verified signatures in the result format of the payload's kind.
+func (p *plan) result(signatures [][]byte) ([]byte, error) {
+	if p.kind == PSBT {
+		return p.packet.WithSignatures(p.slots, signatures)
+	}
+	if p.kind == BIP322 {
+		return []byte(bitcoin.EncodeBIP322([64]byte(signatures[0]))), nil
+	}
+	return signatures[0], nil
+}
+
+// cloneSlots returns slots that share no memory with the plan, so that a validator cannot change what is signed.
+func (p *plan) cloneSlots() []bitcoin.Slot {
+	return protocols.Map(p.slots, func(s bitcoin.Slot) bitcoin.Slot {
+		s.Spent.PkScript, s.Path, s.Leaf = bytes.Clone(s.Spent.PkScript), slices.Clone(s.Path), bytes.Clone(s.Leaf)
+		s.Key.Tweaks, s.Key.XOnly = slices.Clone(s.Key.Tweaks), slices.Clone(s.Key.XOnly)
+		return s
+	})
+}

@@ -1,0 +1,298 @@
+package signer
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"sort"
+	"strconv"
+
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Keys is what the signer needs of [keys.Module].
+type Keys interface {
+	Key(name string) (keys.Key, bool)
+}
+
+// Config configures a [Reactor].
+type Config struct {
+	Keys   Keys
+	Module *Module
+
+	// PauseOf and PauseSerial are the methods Of and Serial of pause.Reactor. They may be nil.
+	PauseOf     func(module.MemberID) (reason string, isPaused bool)
+	PauseSerial func() uint64
+
+	// HasValidator is true if the application has a validator. If it is false, the operator decides (G18).
+	HasValidator bool
+
+	// IsCatchingUp reports whether the state may be too old to validate or sign with (K11). Nil means never.
+	IsCatchingUp func() bool
+
+	// Shelf reads this member's finished requests (G10). If it is nil, none of them is ever found.
+	Shelf protocols.Shelf
+}
+
+// A Reactor is one member's part in all requests: it proposes its own, and reviews and signs those of every member.
+// It implements [module.Service], [module.Signer], [module.Proposer], [module.Retractor] and [module.Waiter].
+//
+// After each input, including Request, Cancel and Verdict, the driver must call Advance and Signing.
+type Reactor struct {
+	cfg Config
+
+	// byID and open hold the open requests. The slice is sorted by position. Only add and remove change them.
+	byID map[module.Hash]*entry
+	open []*entry
+
+	// position is the highest position of any entry so far.
+	position uint64
+
+	// quotas holds the resources that each proposer uses at this member, and keyQuotas divides them by key. They have
+	// no zero elements.
+	quotas    map[module.MemberID]quotaUse
+	keyQuotas map[proposerKey]quotaUse
+
+	// tickets holds the entry of each Validate event that has not been answered. That entry may have ended.
+	tickets    map[Ticket]*entry
+	lastTicket Ticket
+
+	// answers holds the operator's answers, except for the refusals of subjects, which are shelved. None of their
+	// deadlines is before answersEnd.
+	answers    map[Subject][]Answer
+	answersEnd int64
+
+	// labels counts the elements of answers, so that Advance need not search them for each request.
+	labels map[labelUse]int
+
+	// lastQuestion is the highest review.question so far.
+	lastQuestion uint64
+
+	// jobs holds the callback that receives the result of each running job.
+	jobs    map[string]func(module.Local, *module.Effects, any)
+	lastJob uint64
+
+	// announced is the committee to which this process last sent all its open requests.
+	announced module.Hash
+
+	// pauseSerial is Config.PauseSerial at the last Advance. The reviews' approvals count only under that serial (G17).
+	pauseSerial uint64
+
+	// mustWithdraw is set by remove when it ends a request whose binding this member has proposed or may have voted
+	// for. Advance reports and clears it.
+	mustWithdraw bool
+
+	// retractions is set by Desired. votedAt is when Review last voted yes.
+	retractions []module.ProposalID
+	votedAt     protocols.Time
+
+	store store
+}
+
+// An entry is a request in this member's table, with its local state. It has nothing to do with an entry of the log.
+type entry struct {
+	Request
+
+	// position orders the entries by arrival. It survives a restart only for this member's own requests.
+	position uint64
+
+	// digest is that of the plan, or zero until there is one. It outlasts an own request, for the operator's brakes.
+	digest module.Hash
+
+	// review is this member's part as validator and signer. It is nil once the request has ended.
+	review *review
+
+	// own is nil unless this member is the proposer.
+	own *ownRequest
+}
+
+// A quotaUse is how much of its quota one proposer uses at this member (G6).
+type quotaUse struct {
+	open, bytes int // open requests, and the sum of their sizes
+	validations int // unanswered tickets
+	decoding    int // running jobs that compute a plan: 0 or 1
+}
+
+type proposerKey struct {
+	proposer module.MemberID
+	key      string
+}
+
+// NewReactor returns a reactor without requests. Call Start before any other method.
+func NewReactor(cfg Config) *Reactor {
+	return &Reactor{
+		cfg:       cfg,
+		byID:      make(map[module.Hash]*entry),
+		quotas:    make(map[module.MemberID]quotaUse),
+		keyQuotas: make(map[proposerKey]quotaUse),
+		answers:   make(map[Subject][]Answer),
+		labels:    make(map[labelUse]int),
+		tickets:   make(map[Ticket]*entry),
+		jobs:      make(map[string]func(module.Local, *module.Effects, any)),
+		store:     store{shelf: cfg.Shelf, byIdempotencyKey: make(map[string]*entry)},
+	}
+}
+
+// Handle implements [module.Service].
+func (r *Reactor) Handle(local module.Local, input module.Input) (fx module.Effects) {
+	switch input := input.(type) {
+	case module.Message:
+		r.handleMessage(local, &fx, input)
+	case module.PeerUp:
+		if local.Committee().Has(input.Peer) && !input.Intact {
+			r.announce(&fx, input.Peer)
+		}
+		for _, e := range r.open {
+			if e.Proposer == input.Peer {
+				repeatAnswer(&fx, e)
+			}
+		}
+	case module.JobDone:
+		if then := r.jobs[input.ID]; then != nil {
+			delete(r.jobs, input.ID)
+			then(local, &fx, input.Result)
+		}
+	}
+	return fx
+}
+
+func (r *Reactor) handleMessage(local module.Local, fx *module.Effects, in module.Message) {
+	var m message
+	if err := codec.Parse(in.Body, m.form); err != nil {
+		fx.Blame(in.From, FaultMalformed, err.Error())
+		return
+	}
+	switch m.typ {
+	case msgRequest:
+		r.handleRequest(local, fx, in.From, m.request)
+	case msgEnd:
+		if e := r.byID[m.id]; e != nil && e.own == nil && e.Proposer == in.From {
+			r.remove(fx, e)
+		}
+	case msgInventory:
+		for _, e := range slices.Clone(r.open) {
+			if e.own == nil && e.Proposer == in.From && !slices.Contains(m.open, e.ID) {
+				r.remove(fx, e)
+			}
+		}
+	case msgVerdict, msgSignatures:
+		if e := r.byID[m.id]; e != nil && e.own != nil && e.review != nil {
+			e.own.handleAnswer(in.From, m)
+		} else if e == nil {
+			send(fx, message{typ: msgEnd, id: m.id}, in.From) // see reminder
+		}
+	}
+}
+
+// Advance implements [module.Service].
+func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, deadline protocols.Time) {
+	return r.advance(r.freeze(local))
+}
+
+func (r *Reactor) advance(local *moment) (fx module.Effects, changed bool, deadline protocols.Time) {
+	now, date := local.Now(), dateOf(local)
+	firstEnd := int64(math.MaxInt64)
+	r.store.prune(local.ConfirmedDate(), &fx) // first, because the shelf does not show the effects of this call
+	r.voidApprovals(local, &fx)
+	deadline = r.pruneAnswers(local, &fx)
+	for _, e := range slices.Clone(r.open) {
+		if date < e.Deadline {
+			r.advanceReview(local, &fx, e)
+		} else if e.own == nil {
+			r.remove(&fx, e)
+		}
+		if e.own != nil {
+			r.advanceOwn(local, &fx, e)
+		}
+		if e.review != nil {
+			changed = r.advanceBinding(local, e) || changed
+			firstEnd, deadline = min(firstEnd, e.Deadline), min(deadline, e.review.deadline(now), remind(now, &fx, e))
+		}
+	}
+	if len(r.open) > 0 {
+		deadline = min(deadline, clockAt(local, firstEnd))
+	}
+	if committee := local.Committee(); committee.ID != r.announced {
+		r.announced = committee.ID
+		r.announce(&fx, otherMembers(local)...)
+	}
+	changed, r.mustWithdraw = changed || r.mustWithdraw, false
+	return fx, changed, min(deadline, r.store.deadline(local))
+}
+
+// dateOf returns the date by which requests begin and end (G5). The wall clock stands in until a date is confirmed, or
+// the calls of a member that starts without peers would never end.
+func dateOf(local module.Local) int64 { return cmp.Or(local.ConfirmedDate(), local.Date()) }
+
+// latestDate is like dateOf, but also right just after the machine has slept, which stops the confirmed date.
+func latestDate(local module.Local) int64 { return max(local.ConfirmedDate(), local.Date()) }
+
+// clockAt converts a future wall-clock time to the monotonic clock. The result is at most a minute from now, because
+// the wall clock can jump.
+func clockAt(local module.Local, date int64) protocols.Time {
+	return local.Now() + protocols.Time(min(date-dateOf(local), minute))
+}
+
+func otherMembers(local module.Local) []module.MemberID {
+	members := slices.Clone(local.Committee().Members)
+	return slices.DeleteFunc(members, func(id module.MemberID) bool { return id == local.Self() })
+}
+
+// add stores an open request whose position is higher than all others.
+func (r *Reactor) add(e *entry) {
+	r.position = e.position
+	r.byID[e.ID], r.open = e, append(r.open, e)
+	r.charge(e, quotaUse{open: 1, bytes: e.size()})
+}
+
+// remove forgets an open request, which ends this member's part in reviewing and signing it.
+func (r *Reactor) remove(fx *module.Effects, e *entry) {
+	r.mustWithdraw = r.mustWithdraw || e.review.isProposed || e.review.votesYes && r.standing(e) == unbound
+	e.review.interrupt(fx)
+	e.review, r.open = nil, without(r.open, e)
+	r.deleteAnswers(fx, e.subject(), func(a Answer) bool { return a.Request == e.ID && !a.isStanding })
+	r.charge(e, quotaUse{open: -1, bytes: -e.size()})
+	delete(r.byID, e.ID)
+}
+
+// without removes an entry from a slice that holds it and is sorted by position.
+func without(entries []*entry, e *entry) []*entry {
+	i := search(entries, e.position)
+	return slices.Delete(entries, i, i+1)
+}
+
+// search returns the index of the first entry that has at least this position.
+func search(entries []*entry, position uint64) int {
+	return sort.Search(len(entries), func(i int) bool { return entries[i].position >= position })
+}
+
+// charge adds change to the resources that a request uses of its proposer's quota. Negative values release resources.
+func (r *Reactor) charge(e *entry, change quotaUse) {
+	addUse(r.quotas, e.Proposer, change)
+	addUse(r.keyQuotas, proposerKey{e.Proposer, e.Key}, change)
+}
+
+func addUse[K comparable](uses map[K]quotaUse, user K, change quotaUse) {
+	s := uses[user]
+	s.open += change.open
+	s.bytes += change.bytes
+	s.validations += change.validations
+	s.decoding += change.decoding
+	if s == (quotaUse{}) {
+		delete(uses, user)
+	} else {
+		uses[user] = s
+	}
+}
+
+// startJob asks the driver to call run outside the event loop. The callback then receives the result in a later call of
+// Handle.
+func startJob[T any](r *Reactor, fx *module.Effects, run func() T, then func(module.Local, *module.Effects, T)) {
+	r.lastJob++
+	id := strconv.FormatUint(r.lastJob, 10)
+	r.jobs[id] = func(local module.Local, fx *module.Effects, result any) { then(local, fx, result.(T)) }
+	fx.Work = append(fx.Work, protocols.Job{ID: id, Run: func() any { return run() }})
+}

@@ -1,0 +1,35 @@
+package signer
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+var referencePattern = regexp.MustCompile(`^(0|[1-9][0-9]*)(/.+)?$`)
+
+// checkReference returns an error that wraps ErrReference unless a request for this key may have this reference (G14).
+func checkReference(key keys.Key, reference string) error {
+	switch {
+	case key.Once && reference == "":
+		return fmt.Errorf("%w: the key %q signs once for each reference, so give one, such as an order number",
+			ErrReference, key.Name)
+	case !key.Once && reference != "":
+		return fmt.Errorf("%w: the key %q takes none, because it was not created to sign once", ErrReference, key.Name)
+	case len(reference) > MaxReference || !module.IsPlainText(reference):
+		return fmt.Errorf("%w: give at most %d bytes of printable text", ErrReference, MaxReference)
+	case key.Once && !referencePattern.MatchString(reference):
+		return fmt.Errorf("%w: give NUMBER or NUMBER/TEXT, in decimal without leading zeros", ErrReference)
+	}
+	return nil
+}
+
+// sortable returns a reference after one byte with the length of its number. The results sort by number and then by
+// text, because a number has no leading zeros.
+func sortable(reference string) string {
+	number, _, _ := strings.Cut(reference, "/")
+	return string([]byte{byte(len(number))}) + reference
+}

@@ -1,0 +1,294 @@
+package signer
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The reasons for refusing a deadline. The proposer recognizes them.
+const (
+	reasonPassed = "the deadline has passed by this member's clock"
+	reasonTooFar = "the deadline is too far ahead by this member's clock"
+)
+
+// A review is this member's progress with an open request, regardless of which member proposed it. It lives in memory
+// only.
+type review struct {
+	// plan is nil until the key is known and the payload has been decoded.
+	plan *plan
+
+	// ticket is not 0 while the validator is being asked.
+	ticket Ticket
+
+	// question numbers the requests in the order in which they began to await the operator. It is 0 until then.
+	question uint64
+
+	// label caches entry.label once question is set.
+	label module.Hash
+
+	// verdict is the verdict that this member last sent to the proposer. Once it is Approve or Refuse, only a
+	// binding or the operator changes it, except that Approve ends with the operator's approval.
+	verdict Verdict
+
+	// refusal is the operator's refusal of this request and its equals, or the zero value.
+	refusal Verdict
+
+	// approvedUntil is the deadline of the operator's approval at the last Advance, or 0. A standing approval can end
+	// before the request.
+	approvedUntil int64
+
+	// retryAt is when the validator may be asked again, and backoff is the delay that led to that time.
+	retryAt, backoff protocols.Time
+
+	reminder reminder
+
+	// signatures is nil until this member has the verified signatures of another member's request.
+	signatures [][]byte
+
+	// Only advanceBinding writes the following fields. proposal is the encoded bindProposal of a request whose
+	// reference was free. votesYes is the last result of isApproved. isProposed becomes true at the proposer when
+	// enough members have approved. It stays true, so that a member cannot cause entries by changing its answer.
+	proposal             []byte
+	votesYes, isProposed bool
+}
+
+// interrupt gives up the running validation, if there is one.
+func (v *review) interrupt(fx *module.Effects) {
+	if v.ticket != 0 {
+		fx.Out = append(fx.Out, ValidationCancelled{v.ticket})
+		v.ticket = 0
+	}
+}
+
+// voidApproval takes back this member's approval, and one that its validator is about to give.
+func (v *review) voidApproval(fx *module.Effects) {
+	v.interrupt(fx)
+	if v.verdict.Vote == Approve {
+		v.verdict = Verdict{}
+	}
+}
+
+func (v *review) decided() bool { return v.verdict.Vote == Approve || v.verdict.Vote == Refuse }
+
+// deadline returns when the review must be advanced even if no input arrives.
+func (v *review) deadline(now protocols.Time) protocols.Time {
+	if v.retryAt > now {
+		return v.retryAt
+	}
+	return protocols.Never
+}
+
+// handleRequest stores a request that its proposer has sent. The proposer and the key are checked later, because this
+// member may be behind in the log (G2).
+func (r *Reactor) handleRequest(local module.Local, fx *module.Effects, from module.MemberID, request Request) {
+	request.Proposer = from
+	request.ID = request.hash(local.Committee().Federation)
+	if known := r.byID[request.ID]; known != nil {
+		repeatAnswer(fx, known)
+		return
+	}
+	reject := func(vote Vote, reason string) {
+		send(fx, message{typ: msgVerdict, id: request.ID, verdict: Verdict{vote, reason}}, from)
+	}
+	switch full := r.checkQuota(&request); {
+	case request.Deadline <= dateOf(local):
+		reject(Refuse, reasonPassed)
+	case request.Deadline > latestDate(local)+MaxLifetime+clockTolerance:
+		reject(Refuse, reasonTooFar)
+	case full != nil:
+		// The answer is Later and not Refuse, because the quota may be used up by requests whose end this member has
+		// missed. The proposer's next list of open requests frees it.
+		reject(Later, full.Error())
+		fx.Blame(from, FaultOverQuota, full.Error())
+	default:
+		r.add(&entry{Request: request, position: r.position + 1, review: new(review)})
+	}
+}
+
+// checkQuota returns an error if a new request does not fit into its proposer's quota (G6).
+func (r *Reactor) checkQuota(request *Request) error {
+	switch used := r.quotas[request.Proposer]; {
+	case used.open >= MaxOpen:
+		return fmt.Errorf("%w: a member may have %d open requests", ErrLimit, MaxOpen)
+	case used.bytes+request.size() > MaxOpenBytes:
+		return fmt.Errorf("%w: a member's open requests may have %d bytes together", ErrLimit, MaxOpenBytes)
+	}
+	return nil
+}
+
+// advanceReview takes the next step towards this member's verdict.
+func (r *Reactor) advanceReview(local *moment, fx *module.Effects, e *entry) {
+	v := e.review
+	// Even a member that does not sign needs the plan, to recognize the binding and the signatures of the others.
+	if v.plan == nil && !v.decided() {
+		if _, hasKey := local.key(e); hasKey && (e.own != nil || local.isMember && local.committee.Has(e.Proposer)) {
+			r.decode(local, fx, e)
+		}
+	}
+	var given Verdict
+	switch given, v.approvedUntil = r.answerTo(e); {
+	case given.Vote == Refuse && v.plan != nil && r.standing(e) != lost:
+		if v.verdict != given {
+			answer(fx, e, given)
+		}
+	case r.followBinding(local, fx, e) || v.decided() || v.ticket != 0:
+	case local.obstacle(e).Reason != "":
+		answer(fx, e, Verdict{Later, "waiting until " + local.obstacle(e).Until})
+	case v.plan == nil: // a job is decoding the payload
+	case !r.cfg.HasValidator && given.Vote != Approve:
+		r.askOperator(fx, e)
+	case v.retryAt > local.Now():
+	case r.quotas[e.Proposer].validations < MaxValidations,
+		r.keyQuotas[proposerKey{e.Proposer, e.Key}].validations == 0:
+		r.lastTicket++
+		v.ticket, r.tickets[r.lastTicket] = r.lastTicket, e
+		r.charge(e, quotaUse{validations: 1})
+		fx.Out = append(fx.Out, Validate{
+			Ticket: v.ticket, Request: e.clone(), ByOperator: !r.cfg.HasValidator,
+			SigningKey: bytes.Clone(v.plan.signingKey), Slots: v.plan.cloneSlots(), Digest: v.plan.digest,
+		})
+	}
+}
+
+// decode computes the plan of a request whose key is known, or refuses the request. A PSBT is decoded by a job, and
+// each proposer has at most one such job.
+func (r *Reactor) decode(local *moment, fx *module.Effects, e *entry) {
+	key, _ := local.key(e)
+	if key.Kind != keys.Signer {
+		answer(fx, e, Verdict{Refuse, ErrTreasuryKey.Error()})
+		return
+	}
+	if err := cmp.Or(checkReference(*key, e.Reference), checkGitObject(e.Payload, e.Context)); err != nil {
+		answer(fx, e, Verdict{Refuse, err.Error()})
+		return
+	}
+	type decoded struct {
+		plan *plan
+		err  error
+	}
+	run := func() (d decoded) {
+		d.plan, d.err = newPlan(*key, e.Payload)
+		return d
+	}
+	accept := func(fx *module.Effects, d decoded) {
+		if d.err != nil {
+			answer(fx, e, Verdict{Refuse, d.err.Error()})
+			return
+		}
+		e.review.plan, e.digest = d.plan, d.plan.digest
+		r.recallRefusal(fx, e)
+	}
+	if e.Payload.Kind != PSBT {
+		accept(fx, run())
+	} else if r.quotas[e.Proposer].decoding == 0 {
+		r.charge(e, quotaUse{decoding: 1})
+		startJob(r, fx, run, func(_ module.Local, fx *module.Effects, d decoded) {
+			r.charge(e, quotaUse{decoding: -1})
+			if e.review != nil {
+				accept(fx, d)
+			}
+		})
+	}
+}
+
+// Verdict answers a [Validate] event. It ignores a ticket that is unknown or has been answered. An invalid vote counts
+// as Refuse.
+func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) (fx module.Effects) {
+	e := r.tickets[ticket]
+	if e == nil {
+		return fx
+	}
+	delete(r.tickets, ticket)
+	r.charge(e, quotaUse{validations: -1})
+	v := e.review
+	if v == nil || v.ticket != ticket {
+		return fx
+	}
+	v.ticket = 0
+	if verdict.Vote == Later {
+		v.backoff = min(max(2*v.backoff, firstRetry), lastRetry)
+		v.retryAt = local.Now() + v.backoff
+	} else if verdict.Vote != Approve {
+		verdict.Vote = Refuse
+	}
+	answer(&fx, e, verdict)
+	return fx
+}
+
+// answer sets this member's verdict, and sends it to the proposer if it has changed.
+func answer(fx *module.Effects, e *entry, verdict Verdict) {
+	verdict = verdict.printable()
+	if verdict == e.review.verdict {
+		return
+	}
+	e.review.verdict, e.review.reminder = verdict, reminder{}
+	if e.own != nil {
+		e.own.verdicts[e.Proposer] = verdict
+	} else {
+		isQuiet := verdict.Vote == Approve && e.Reference == "" // A binding waits for the approvals.
+		send(fx, message{typ: msgVerdict, id: e.ID, verdict: verdict, isQuiet: isQuiet}, e.Proposer)
+	}
+}
+
+// repeatAnswer resends this member's verdict and signatures for a request to its proposer.
+func repeatAnswer(fx *module.Effects, e *entry) {
+	if e.own != nil {
+		return
+	}
+	if e.review.verdict.Vote != 0 {
+		send(fx, message{typ: msgVerdict, id: e.ID, verdict: e.review.verdict}, e.Proposer)
+	}
+	if e.review.signatures != nil {
+		send(fx, message{typ: msgSignatures, id: e.ID, signatures: e.review.signatures}, e.Proposer)
+	}
+}
+
+// isApproved reports whether this member has approved an open request, and may act on that now.
+func (m *moment) isApproved(e *entry) bool {
+	// The deadline is checked here too, because Advance is not called while this member catches up with the log.
+	// The wall clock counts as well, because the confirmed date stands still while the machine is suspended.
+	isDue := max(m.date, m.confirmedDate) < min(e.Deadline, cmp.Or(e.review.approvedUntil, e.Deadline))
+	return e.review.verdict.Vote == Approve && !m.isVoided && isDue && m.obstacle(e).Reason == ""
+}
+
+// Signing implements [module.Signer]. It lists the open requests that this member has approved, unless they lack their
+// binding.
+func (r *Reactor) Signing(local module.Local) (tasks []module.SigningTask) {
+	m := r.freeze(local)
+	tasks = slices.Grow(tasks, len(r.open))
+	for _, e := range r.open {
+		if v := e.review; v.signatures == nil && m.isApproved(e) && r.isSignable(e) {
+			tasks = append(tasks, module.SigningTask{
+				ID: e.ID, Key: e.PublicKey, Items: v.plan.items, Coordinator: e.Proposer,
+			})
+		}
+	}
+	return tasks
+}
+
+// Signed implements [module.Signer].
+func (r *Reactor) Signed(local module.Local, task module.Hash, signatures [][]byte) (fx module.Effects) {
+	switch e := r.byID[task]; {
+	case e == nil || e.review == nil || e.review.plan == nil:
+	case e.own != nil:
+		r.finishSigned(local, &fx, e, signatures)
+	case e.review.signatures == nil:
+		e.review.signatures = signatures
+		send(&fx, message{typ: msgSignatures, id: e.ID, signatures: signatures}, e.Proposer)
+	}
+	return fx
+}
+
+// Signatures implements [module.Signer].
+func (r *Reactor) Signatures(task module.Hash) [][]byte {
+	if e := r.byID[task]; e != nil {
+		return e.review.signatures
+	}
+	return nil
+}

@@ -1,0 +1,297 @@
+package treasury
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// minSplit is the smallest value of each output when change is split into two outputs.
+const minSplit bitcoin.Sat = 100_000
+
+// errShort means that the inputs do not pay for the payees and the fee.
+var errShort = errors.New("treasury: the free UTXOs do not cover the payment")
+
+// A builder makes one attempt (T4).
+type builder struct {
+	wallet *wallet.Module
+	quote  wallet.Quote
+	note   note
+	inputs []wallet.Input
+
+	// payees holds the rows that have fixed amounts. rest is the script that receives the remaining balance. Such a row
+	// never shares a payment with other rows.
+	payees []bitcoin.Payee
+	rest   []byte
+
+	// change holds one change address at the current key, or two addresses if note.split is set.
+	change []chain.Watch
+}
+
+func (m *Module) newBuilder(n note, inputs []wallet.Input, quote wallet.Quote) (*builder, error) {
+	b := &builder{wallet: m.wallet, quote: quote, note: n, inputs: inputs}
+	for _, s := range n.shares {
+		if list := m.book.list(s.number); m.book.get(s.number).isRest(s.span) {
+			b.rest = list.Rest
+		} else {
+			b.payees = append(b.payees, list.Payees[s.from:s.to]...)
+		}
+	}
+	count := uint32(1)
+	if n.split {
+		count = 2
+	}
+	for i := range count {
+		watch, err := m.changeAddress((n.change + i) % ChangeAddresses)
+		if err != nil {
+			return nil, err
+		}
+		b.change = append(b.change, watch)
+	}
+	return b, nil
+}
+
+// firstAttempt returns the attempt that spends exactly these UTXOs.
+func (m *Module) firstAttempt(n note, utxos []chain.Output) (wallet.Attempt, error) {
+	quote, err := m.wallet.Quote(protocols.Map(utxos, func(o chain.Output) wire.OutPoint { return o.OutPoint })...)
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	n.change = m.nextChange
+	b, err := m.newBuilder(n, nil, quote)
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	for _, utxo := range utxos {
+		if err := b.addInput(utxo); err != nil {
+			return wallet.Attempt{}, err
+		}
+	}
+	return b.build(func() []chain.Output { return nil })
+}
+
+// nextAttempt returns an attempt that pays the same rows as the newest attempt of p, except the rows of cancelled
+// payouts. It spends the inputs that are still unspent and worth their fee, and adds further UTXOs if necessary.
+func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
+	if isSweep(p) && p.Newest().Cancels {
+		return owner{m}.Cancel(p, quote)
+	}
+	n := noteOf(p.Newest())
+	n.shares = slices.DeleteFunc(n.shares, m.isCancelled)
+	races := !n.isSweep && len(n.shares) == 0 || m.cancelledAmount(p) > quote.Rate.Fee(p.Attempts[0].Weight())
+	if !races {
+		quote = quote.WithoutRace()
+	}
+	b, err := m.newBuilder(n, m.wallet.Remaining(p.Newest()), quote)
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	if n.isSweep && m.canWait(p) {
+		return b.withChange(min(consolidationRate.Fee(b.attempt(0).Weight()), b.spare()-bitcoin.P2TR.Dust()))
+	}
+	// A dropped input stays reserved for 100 blocks, so a cancellation keeps its inputs while they are cheap to move.
+	// At a retired key, it would need a sweep, which a pause holds back.
+	rate, first := m.chain.MarketRate(), p.Attempts[0]
+	fewest := races && rate > wallet.CheapRate && rate.Fee(first.Weight()) > 2*first.Fee()
+	b.dropInputs(p.Conflict, func(in wallet.Input) bool { return fewest && !m.chain.IsRetired(in.Key) })
+	return b.build(func() []chain.Output { return largestFirst(append(m.funds().utxos, m.dropped(p)...)) })
+}
+
+// dropInputs removes the inputs that add more to the fee than they hold, smallest first. It also removes the
+// optional inputs that the payees and the fee do not need (T4).
+func (b *builder) dropInputs(conflict wire.OutPoint, isOptional func(wallet.Input) bool) {
+	weight, spare := b.attempt(0).Weight(), b.spare()
+	byValue := func(x, y wallet.Input) int { return cmp.Compare(x.Value, y.Value) }
+	for _, in := range slices.SortedStableFunc(slices.Values(b.inputs), byValue) {
+		if in.OutPoint == conflict {
+			continue
+		}
+		// A replacement must outbid the whole earlier fee, so below some size a smaller one saves nothing.
+		with, errWith := b.quote.Fee(weight, bitcoin.MaxMoney)
+		without, errWithout := b.quote.Fee(weight-inputWeight, bitcoin.MaxMoney)
+		isSpare := isOptional(in) && spare-in.Value >= without+bitcoin.P2TR.Dust()
+		if errWith != nil || errWithout != nil || with-without <= in.Value && !isSpare {
+			continue
+		}
+		b.inputs = slices.DeleteFunc(b.inputs, func(other wallet.Input) bool { return other.OutPoint == in.OutPoint })
+		weight, spare = weight-inputWeight, spare-in.Value
+	}
+}
+
+// dropped returns the first inputs of a payment that its newest attempt lacks, and that are worth their fee.
+func (m *Module) dropped(p wallet.Payment) (utxos []chain.Output) {
+	rate, _ := m.chain.FeeRate()
+	for _, in := range m.wallet.Remaining(p.Attempts[0]) {
+		if !p.Newest().Spends(in.OutPoint) && in.Value > bitcoin.InputFee(rate) {
+			utxo, _ := m.chain.Output(in.OutPoint)
+			utxos = append(utxos, utxo)
+		}
+	}
+	return utxos
+}
+
+// canWait reports whether a sweep has begun as a cheap consolidation at the current key, and delays no payout (T11).
+func (m *Module) canWait(sweep wallet.Payment) bool {
+	first, current := sweep.Attempts[0], m.conditions().key
+	return !m.delaysPayout(sweep) && first.Fee() <= consolidationRate.Fee(first.Weight()) &&
+		!slices.ContainsFunc(first.Inputs, func(in wallet.Input) bool { return in.Key != current })
+}
+
+// delaysPayout reports whether a payout waits for a sweep. While other payouts have pending change, that change may be
+// all that it needs.
+func (m *Module) delaysPayout(sweep wallet.Payment) bool {
+	returnsChange := func(p wallet.Payment) bool {
+		return p.State == wallet.Pending && !isSweep(p) && len(p.Newest().Change) > 0
+	}
+	return m.blocker != 0 && !m.isUnreliableSweep(sweep) &&
+		!slices.ContainsFunc(m.wallet.Unconfirmed(Name), returnsChange)
+}
+
+func (b *builder) addInput(utxo chain.Output) error {
+	input, err := b.wallet.Input(utxo)
+	if err == nil {
+		b.inputs = append(b.inputs, input)
+	}
+	return err
+}
+
+// spare returns the value of the inputs minus the amounts of the payees.
+func (b *builder) spare() bitcoin.Sat {
+	amount, _ := measure(b.payees)
+	spare := -amount
+	for _, input := range b.inputs {
+		spare += input.Value
+	}
+	return spare
+}
+
+// build returns the attempt. moreUTXOs returns the UTXOs that build may add as inputs, largest first. It is called only
+// if the present inputs are not enough.
+func (b *builder) build(moreUTXOs func() []chain.Output) (wallet.Attempt, error) {
+	switch {
+	case b.rest != nil:
+		b.payees = []bitcoin.Payee{{Script: b.rest}}
+		dust, _ := bitcoin.DustLimit(b.rest) // the list was checked
+		fee, err := b.fee(0, b.spare()-dust)
+		if err != nil {
+			return wallet.Attempt{}, err
+		}
+		b.payees[0].Amount = b.spare() - fee
+		b.note.shares[0].amount = b.payees[0].Amount
+		return b.attempt(), nil
+	case b.note.isSweep:
+		return b.withChange(min(b.spare()/sweepBudgetDivisor, b.spare()-bitcoin.P2TR.Dust()))
+	}
+
+	attempt, err := b.atQuote()
+	if !errors.Is(err, errShort) {
+		return attempt, err
+	}
+	for utxos := moreUTXOs(); len(utxos) > 0 && b.attempt(0).Weight()+inputWeight <= wallet.MaxTRUCWeight; {
+		i := b.chooseUTXO(utxos)
+		if err := b.addInput(utxos[i]); err != nil {
+			return wallet.Attempt{}, err
+		}
+		utxos = slices.Delete(utxos, i, i+1)
+		if attempt, err := b.atQuote(); !errors.Is(err, errShort) {
+			return attempt, err
+		}
+	}
+	return b.atBudget()
+}
+
+// chooseUTXO returns the index of the smallest UTXO that covers the payees and twice the fee, or else of the largest
+// UTXO. An added UTXO stays reserved until the payment ends, even if an earlier attempt confirms.
+func (b *builder) chooseUTXO(largestFirst []chain.Output) int {
+	fee, _ := b.fee(1, bitcoin.MaxMoney) // atQuote has just computed this fee without an error
+	needed := 2*fee + bitcoin.P2TR.Dust() - b.spare()
+	return max(0, sort.Search(len(largestFirst), func(i int) bool { return largestFirst[i].Value < needed })-1)
+}
+
+// atQuote returns the attempt with the full fee of the quote, or errShort if the inputs cannot pay that fee.
+func (b *builder) atQuote() (wallet.Attempt, error) {
+	if len(b.change) == 2 && b.attempt(0, 0).Weight() <= wallet.MaxTRUCWeight {
+		if fee, err := b.fee(2, bitcoin.MaxMoney); err == nil && b.spare()-fee >= 2*minSplit {
+			left := b.spare() - fee
+			return b.attempt(left/2, left-left/2), nil
+		}
+	}
+	fee, err := b.fee(1, bitcoin.MaxMoney)
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	if left := b.spare() - fee; left >= bitcoin.P2TR.Dust() {
+		return b.attempt(left), nil
+	}
+	// The change would be dust, so it goes to the fee.
+	if fee, err = b.fee(0, bitcoin.MaxMoney); err != nil {
+		return wallet.Attempt{}, err
+	}
+	if len(b.payees) == 0 || b.spare() < fee {
+		return wallet.Attempt{}, errShort
+	}
+	return b.attempt(), nil
+}
+
+// atBudget returns the attempt with the highest fee that its inputs can pay, if that fee can confirm (W13).
+func (b *builder) atBudget() (wallet.Attempt, error) {
+	switch spare := b.spare(); {
+	case spare < 0:
+		return wallet.Attempt{}, fmt.Errorf("%w: %v are missing", errShort, -spare)
+	case len(b.payees) == 0:
+		return b.withChange(spare - bitcoin.P2TR.Dust())
+	}
+	if fee, err := b.fee(1, b.spare()); err == nil && b.spare()-fee >= bitcoin.P2TR.Dust() {
+		return b.attempt(b.spare() - fee), nil
+	}
+	if _, err := b.fee(0, b.spare()); err != nil {
+		return wallet.Attempt{}, err
+	}
+	return b.attempt(), nil
+}
+
+// withChange returns the attempt with one change output and a fee of at most budget.
+func (b *builder) withChange(budget bitcoin.Sat) (wallet.Attempt, error) {
+	fee, err := b.fee(1, budget)
+	if err != nil {
+		return wallet.Attempt{}, err
+	}
+	return b.attempt(b.spare() - fee), nil
+}
+
+// fee returns the fee of the attempt with a number of change outputs.
+func (b *builder) fee(changeOutputs int, budget bitcoin.Sat) (bitcoin.Sat, error) {
+	return b.quote.Fee(b.attempt(make([]bitcoin.Sat, changeOutputs)...).Weight(), budget)
+}
+
+// attempt returns the attempt with these amounts of change. Its outputs are sorted as in BIP 69, so that their order
+// does not reveal which outputs are change.
+func (b *builder) attempt(change ...bitcoin.Sat) wallet.Attempt {
+	outputs := make([]*wire.TxOut, 0, len(b.payees)+len(change))
+	for _, payee := range b.payees {
+		outputs = append(outputs, wire.NewTxOut(int64(payee.Amount), payee.Script))
+	}
+	var watches []chain.Watch
+	for i, amount := range change {
+		outputs = append(outputs, wire.NewTxOut(int64(amount), b.change[i].Script))
+		watches = append(watches, b.change[i])
+	}
+	slices.SortFunc(outputs, func(a, b *wire.TxOut) int {
+		return cmp.Or(cmp.Compare(a.Value, b.Value), bytes.Compare(a.PkScript, b.PkScript))
+	})
+	attempt := b.wallet.NewAttempt(b.inputs, outputs)
+	attempt.Change, attempt.Note = watches, codec.Write(b.note.form)
+	attempt.Cancels = len(b.note.shares) == 0 && !b.note.isSweep
+	return attempt
+}

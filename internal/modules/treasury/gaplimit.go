@@ -1,0 +1,44 @@
+package treasury
+
+import (
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// WaitGapLimit means that a wallet gives out addresses by itself, and may soon leave the watched range (T10).
+const WaitGapLimit = "gap_limit_low"
+
+// largePayment is the least payment that raises that warning, so that dust cannot keep the operators busy.
+const largePayment bitcoin.Sat = 100_000
+
+// A paidAddress is a place on the receiving branch of a key. The record outlasts a spend and a reorganisation, because
+// the address has been given out all the same.
+type paidAddress struct {
+	key   [33]byte
+	index uint32
+}
+
+// noteFarthest updates state.farthest for a new output. It ignores older keys, whose ranges cannot grow.
+func (m *Module) noteFarthest(o chain.Output) {
+	if o.Owner == Name && o.Path.Branch == bitcoin.Receive && o.Value >= largePayment && o.Key == m.conditions().key &&
+		(o.Key != m.farthest.key || o.Path.Index > m.farthest.index) {
+		m.farthest = paidAddress{o.Key, o.Path.Index}
+	}
+}
+
+// gapLimitWaits returns a wait while state.farthest is in the upper half of the unreserved range, or beyond it.
+func (m *Module) gapLimitWaits() []module.Wait {
+	key, index := m.conditions().key, m.farthest.index
+	reserved, watched := uint32(len(m.byKey[key])), m.chain.Watched(bitcoin.Receive)
+	if m.farthest.key != key || watched == 0 || index < (reserved+watched+1)/2 {
+		return nil
+	}
+	const cause = "; address %d was paid, and payments from address %d on are missed"
+	if distance := index - reserved + 1; distance <= chain.MaxGapLimit/2 {
+		return []module.Wait{waitUntil(WaitGapLimit, "operators raise the gap limit to %d"+cause,
+			min(4*distance, chain.MaxGapLimit), index, watched)}
+	}
+	return []module.Wait{waitUntil(WaitGapLimit, "a rotation makes a new key, as no gap limit is large enough"+cause,
+		index, watched)}
+}

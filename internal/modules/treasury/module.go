@@ -1,0 +1,258 @@
+package treasury
+
+import (
+	"bytes"
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/modules/blobmap"
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Name is the name of this module in the log, and of its account in the ledger.
+const Name = "treasury"
+
+// Module is the replicated state of the treasury. It must come after the wallet in the list of modules.
+type Module struct {
+	chain  *chain.Module
+	wallet *wallet.Module
+
+	state
+	book *book
+
+	// addresses holds the reserved addresses by number, without gaps.
+	addresses *blobmap.Map[Address]
+
+	// byReservation holds the number of each reservation's newest address, and byKey holds the numbers of each key's
+	// addresses by index. Both follow from addresses.
+	byReservation map[reservation]uint32
+	byKey         map[[33]byte][]uint32
+
+	entry entryNotes
+
+	// decoded caches the open proposals, so that they are not decoded at each review. It is not replicated.
+	decoded map[module.ProposalID]*decodedProposal
+
+	// change caches the derived change addresses of the current key. It is not replicated.
+	change changeCache
+
+	// retired caches the result of retiredScripts. It is not replicated.
+	retired retiredCache
+}
+
+var _ interface {
+	module.Module
+	module.BlobCache
+} = (*Module)(nil)
+
+// state is the part of a Module that a snapshot holds directly.
+type state struct {
+	// quota changes only by a Watch proposal.
+	quota Quota
+
+	// allowances counts the addresses that each member has reserved at the current key, sorted by member.
+	allowances []allowance
+
+	// farthest is the highest receiving address with a large payment. It counts only while its key is current.
+	farthest paidAddress
+
+	// nextChange is the index of the next payment's first change address.
+	nextChange uint32
+
+	// plannedFor holds the conditions under which the module last examined the entire queue of payouts to plan
+	// payments. While the conditions are unchanged, only new payouts need to be examined.
+	plannedFor conditions
+
+	// blocker is the number of the payout at which the last examination of the queue stopped, or 0. Later payouts are
+	// not paid before this payout (T3).
+	blocker uint64
+
+	sweep sweepState
+}
+
+// conditions changes whenever a waiting payout or a sweep may have become possible.
+type conditions struct {
+	revision uint64   // the sum of the chain's and the wallet's
+	key      [33]byte // the current key
+}
+
+// entryNotes records the changes that the current log entry has made so far. It is empty between entries.
+type entryNotes struct {
+	// changed holds the payouts for which PayoutChanged is due.
+	changed map[uint64]bool
+
+	// added lists the payouts that were queued.
+	added []uint64
+
+	// replan is true if the whole queue must be examined.
+	replan bool
+}
+
+// New returns an empty treasury, and registers it with the chain and the wallet.
+func New(chain *chain.Module, wallet *wallet.Module) *Module {
+	m := &Module{
+		chain: chain, wallet: wallet,
+		state:         state{quota: Quota{GapLimit: chain.GapLimit(), Unpaid: DefaultUnpaid}},
+		book:          newBook(),
+		addresses:     blobmap.New(encodeAddress, decodeAddress),
+		byReservation: make(map[reservation]uint32),
+		byKey:         make(map[[33]byte][]uint32),
+		entry:         entryNotes{changed: make(map[uint64]bool)},
+		decoded:       make(map[module.ProposalID]*decodedProposal),
+	}
+	chain.AddObserver(observer{m})
+	wallet.AddOwner(Name, owner{m})
+	chain.WatchBranch(Name, bitcoin.Change, ChangeAddresses)
+	m.watchAddresses()
+	return m
+}
+
+// Name returns "treasury".
+func (m *Module) Name() string { return Name }
+
+// A decodedProposal is a proposal with the results that are worth caching.
+type decodedProposal struct {
+	Proposal
+	body []byte
+	hash bitcoin.ListHash
+
+	// passedOn is the relevant state at the time when the proposal last passed Check, or nil.
+	passedOn *basis
+}
+
+func decodeProposal(body []byte) (*decodedProposal, error) {
+	proposal, err := ParseProposal(body)
+	if err != nil {
+		return nil, err
+	}
+	r := &decodedProposal{Proposal: proposal, body: body}
+	if r.Action == PayList {
+		r.hash = r.List.Hash()
+	}
+	return r, nil
+}
+
+// decode returns the content of a proposal. It caches open proposals, because decoding a list costs a curve operation
+// for each Taproot payee, and an undecided proposal is checked again after each entry.
+func (m *Module) decode(p module.Motion) (*decodedProposal, error) {
+	if p.Kind != module.Proposal {
+		return nil, ErrMalformed
+	}
+	if r := m.decoded[p.ID]; r != nil && bytes.Equal(r.body, p.Body) {
+		return r, nil
+	}
+	r, err := decodeProposal(p.Body)
+	if err == nil && p.ID != 0 {
+		m.decoded[p.ID] = r
+	}
+	return r, err
+}
+
+// An effect carries out a proposal that has passed all checks. If it returns an error, the state is unchanged.
+type effect func(env module.Env) error
+
+// prepare checks a proposal against the state, and returns its effect.
+func (m *Module) prepare(p module.Motion, r *decodedProposal) (effect, error) {
+	switch r.Action {
+	case PayList:
+		return m.prepareList(p, r)
+	case Cancel:
+		return m.prepareCancel(r.PayoutID)
+	case Watch:
+		return m.prepareWatch(r.Quota)
+	case Sweep:
+		return m.prepareSweep(p, r.UTXOs)
+	}
+	return nil, ErrMalformed
+}
+
+// A basis is all of the state that the check of a list depends on.
+type basis struct {
+	// key is the current key, whose change addresses a list must not pay.
+	key [33]byte
+
+	// retired is the number of retired keys, which a list must not pay either.
+	retired int
+
+	// earlier is the record that has the proposal's payout ID, or nil.
+	earlier *payout
+}
+
+// Check implements [module.Module]. Members check each undecided proposal after each entry, and one member can keep
+// megabytes of proposals open. So Check examines an open list again only when the state that it depends on has changed.
+// Decide always repeats the full check.
+func (m *Module) Check(_ module.View, p module.Motion) error {
+	r, err := m.decode(p)
+	if err != nil {
+		return err
+	}
+	now := basis{m.conditions().key, len(m.retiredKeys()), m.book.find(r.PayoutID)}
+	if r.passedOn != nil && *r.passedOn == now {
+		return nil
+	}
+	if _, err = m.prepare(p, r); err == nil && r.Action == PayList {
+		r.passedOn = &now
+	}
+	return err
+}
+
+// Decide implements [module.Module].
+func (m *Module) Decide(env module.Env, p module.Motion) error {
+	r, err := m.decode(p)
+	if err != nil {
+		return err
+	}
+	apply, err := m.prepare(p, r)
+	if err != nil {
+		return err
+	}
+	return apply(env)
+}
+
+// EndEntry begins payments for the queued payouts, drafts a sweep if one is due, and reports the payouts that have
+// changed.
+func (m *Module) EndEntry(env module.Env) {
+	maps.DeleteFunc(m.decoded, func(id module.ProposalID, _ *decodedProposal) bool { return !env.IsOpen(id) })
+	m.noteRefusedSweep(env)
+	if m.plannedFor.key != m.conditions().key {
+		m.allowances = nil
+	}
+
+	if m.entry.replan || m.plannedFor != m.conditions() {
+		m.replaceCancelled(env)
+		m.blocker = 0
+		m.updateSweep(env, m.serve(env, m.book.queue()))
+	} else if len(m.entry.added) > 0 && m.blocker == 0 {
+		m.updateSweep(env, m.serve(env, m.entry.added))
+	}
+	m.plannedFor = m.conditions()
+
+	for _, number := range slices.Sorted(maps.Keys(m.entry.changed)) {
+		env.Emit(PayoutChanged{m.status(m.book.get(number))})
+	}
+	m.entry = entryNotes{changed: make(map[uint64]bool)}
+}
+
+func (m *Module) conditions() conditions {
+	now := conditions{revision: m.chain.Revision() + m.wallet.Revision()}
+	if key, ok := m.chain.CurrentKey(); ok {
+		now.key = key.PublicKey()
+	}
+	return now
+}
+
+// put stores a new or changed payout, and marks it so that PayoutChanged is emitted at the end of the entry.
+func (m *Module) put(p *payout) {
+	if p.hasEnded() {
+		p.approvers = nil
+	}
+	m.book.put(p)
+	m.entry.changed[p.number] = true
+}
+
+// numberKey returns a key of a blobmap.Map that sorts as the numbers do.
+func numberKey(n uint64) string { return string(binary.BigEndian.AppendUint64(nil, n)) }

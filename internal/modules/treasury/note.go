@@ -1,0 +1,91 @@
+package treasury
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A note records which payout rows an attempt pays. The wallet stores it with the attempt, so whichever attempt
+// confirms determines which rows are paid.
+type note struct {
+	// shares lists the rows that the attempt pays. It is empty if the attempt only pays back to the treasury.
+	shares []share
+
+	// isSweep marks the attempts of a sweep.
+	isSweep bool
+
+	// change is the index of the first change address, and split is true if change goes to the next address too.
+	change uint32
+	split  bool
+
+	// proposal identifies the proposal that was decided for a sweep, and 0 otherwise.
+	proposal module.ProposalID
+
+	// approvers are the voters of that proposal.
+	approvers []module.MemberID
+}
+
+// A share is the rows of one payout that an attempt pays.
+type share struct {
+	number uint64
+	span
+
+	// amount is the total that the rows receive.
+	amount bitcoin.Sat
+}
+
+// shareSize is the size in bytes of an encoded share.
+const shareSize = 8 + 2 + 2 + 8
+
+func (s *share) form(c *codec.Codec) {
+	codec.Int(c, 8, &s.number)
+	s.span.form(c)
+	codec.Int(c, 8, &s.amount)
+}
+
+func (n *note) form(c *codec.Codec) {
+	codec.List(c, 2, &n.shares, func(s *share) { s.form(c) })
+	c.Bool(&n.isSweep)
+	codec.Int(c, 4, &n.change)
+	c.Bool(&n.split)
+	codec.Number(c, &n.proposal)
+	formMembers(c, &n.approvers)
+}
+
+func formMembers(c *codec.Codec, members *[]module.MemberID) {
+	codec.List(c, 1, members, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
+}
+
+// noteOf returns the note of an attempt that this module has made.
+func noteOf(a wallet.Attempt) (n note) {
+	codec.Read(a.Note, n.form) // the state holds only what form has written
+	return n
+}
+
+// findShare returns the share of a that pays the given part of payout number. It decodes only that share, because it is
+// called for each of the hundreds of payouts that one transaction can pay.
+func findShare(a wallet.Attempt, number uint64, part Part) (s share, ok bool) {
+	count := int(binary.BigEndian.Uint16(a.Note))
+	for raw := range slices.Chunk(a.Note[2:][:count*shareSize], shareSize) {
+		if binary.BigEndian.Uint64(raw) == number && codec.Read(raw, s.form) && s.from == part.From {
+			return s, true
+		}
+	}
+	return share{}, false
+}
+
+// payoutsOf returns the numbers of the payouts that any attempt of a payment pays, in ascending order.
+func payoutsOf(p wallet.Payment) (numbers []uint64) {
+	for _, a := range p.Attempts {
+		for _, s := range noteOf(a).shares {
+			numbers = append(numbers, s.number)
+		}
+	}
+	slices.Sort(numbers)
+	return slices.Compact(numbers)
+}

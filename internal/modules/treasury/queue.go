@@ -1,0 +1,168 @@
+package treasury
+
+import (
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// fewUTXOs is the number of UTXOs below which change is split in two, so that payouts seldom wait for change.
+const fewUTXOs = 4
+
+// terms are the terms of all payments of the treasury.
+var terms = wallet.Terms{Owner: Name}
+
+// A pass is one iteration over the queued payouts, which begins payments for them (T3).
+type pass struct {
+	m     *Module
+	env   module.Env
+	funds *funds // nil if no payout is queued
+
+	// batch collects the rows of the next payment. Its inputs are a prefix of funds.utxos.
+	batch batch
+
+	// wantsSweep is true once the pass has found rows that need more inputs than fit into one transaction.
+	wantsSweep bool
+}
+
+// A batch is the rows that will share one payment.
+type batch struct {
+	selection
+	shares []share
+
+	// isDue is true if funds.isDue holds for at least one payout of the batch.
+	isDue bool
+}
+
+// serve begins payments for the payouts in numbers, in order. It stops at the first payout that must wait for pending
+// change to confirm. It returns nil if the wallet accepts no new payment at all.
+func (m *Module) serve(env module.Env, numbers []uint64) *pass {
+	if m.canBegin() != nil {
+		return nil
+	}
+	s := &pass{m: m, env: env}
+	if len(numbers) > 0 {
+		s.funds = m.funds()
+	}
+	for _, number := range numbers {
+		found := s.take(m.book.get(number))
+		s.wantsSweep = s.wantsSweep || found == needsSweep
+		if found == utxosBusy {
+			m.blocker = number
+			break
+		}
+	}
+	s.flush()
+	return s
+}
+
+func (m *Module) canBegin() error {
+	if _, ok := m.chain.CurrentKey(); !ok {
+		return ErrNoKey
+	}
+	return m.wallet.CanBegin(terms)
+}
+
+// take adds the queued rows of p to the batch, or begins separate payments for them. It returns the obstacle that
+// stopped it.
+func (s *pass) take(p *payout) obstacle {
+	if found := s.funds.admit(p, s.batch.selection); found != noObstacle {
+		return found
+	}
+	for _, rows := range p.queued {
+		take := s.takeRows
+		if p.isRest(rows) {
+			take = s.takeRest
+		}
+		if found := take(p, rows); found != noObstacle {
+			return found
+		}
+	}
+	return noObstacle
+}
+
+func (s *pass) takeRows(p *payout, rows span) obstacle {
+	all := s.m.book.list(p.number).Payees
+	for rows.from < rows.to {
+		payees := all[rows.from:rows.to]
+		if next, _, stop := s.batch.add(payees, s.funds.utxos, s.funds.rate); stop == noLimit {
+			s.batch = batch{
+				selection: next,
+				shares:    append(s.batch.shares, share{p.number, rows, next.amount - s.batch.amount}),
+				isDue:     s.batch.isDue || s.funds.isDue(p),
+			}
+			return noObstacle
+		}
+		if len(s.batch.shares) > 0 {
+			s.flush()
+			continue
+		}
+		count, utxos, found := s.funds.cut(payees)
+		if found != noObstacle {
+			return found
+		}
+		amount, _ := measure(payees[:count])
+		if !s.begin([]share{{p.number, span{rows.from, rows.from + count}, amount}}, utxos) {
+			return utxosBusy
+		}
+		rows.from += count
+	}
+	return noObstacle
+}
+
+func (s *pass) takeRest(p *payout, row span) obstacle {
+	s.flush()
+	f := s.m.restFunds(s.funds)
+	if found := f.admitRest(); found != noObstacle {
+		return found
+	}
+	if !s.begin([]share{{number: p.number, span: row}}, f.restInputs()) {
+		return utxosBusy
+	}
+	return noObstacle
+}
+
+// flush begins a payment for the batch, unless its total amount is too small for its fee. In that case the rows stay in
+// the queue.
+func (s *pass) flush() {
+	b := s.batch
+	s.batch = batch{}
+	if len(b.shares) > 0 && (b.isDue || isWorth(b.amount, s.funds.rate.Fee(aloneWeight(b.weight)))) {
+		s.begin(b.shares, s.funds.utxos[:b.inputs])
+	}
+}
+
+// begin makes a payment, and reports whether the wallet has accepted it. The wallet refuses it if too many payments are
+// unconfirmed.
+func (s *pass) begin(shares []share, utxos []chain.Output) bool {
+	m, f := s.m, s.funds
+	if m.canBegin() != nil {
+		return false
+	}
+	attempt, err := m.firstAttempt(note{shares: shares, split: f.count+f.pending.outputs < fewUTXOs}, utxos)
+	if err != nil {
+		return false
+	}
+	id, err := m.begin(s.env, attempt)
+	if err != nil {
+		return false
+	}
+	for _, paid := range noteOf(attempt).shares {
+		p := m.book.get(paid.number).clone()
+		p.dequeue(m.book.list(p.number), paid.span)
+		p.parts = append(p.parts, Part{From: paid.from, To: paid.to, State: Paying, Amount: paid.amount, Payment: id})
+		p.begun = true
+		m.put(p)
+	}
+	s.funds = m.funds()
+	return true
+}
+
+// begin opens a payment, and moves on to the next pair of change addresses.
+func (m *Module) begin(env module.Env, first wallet.Attempt) (wallet.PaymentID, error) {
+	id, err := m.wallet.Begin(env, terms, first)
+	if err == nil {
+		m.nextChange = (m.nextChange + 2) % ChangeAddresses
+	}
+	return id, err
+}

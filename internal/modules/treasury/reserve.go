@@ -1,0 +1,218 @@
+package treasury
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	// DefaultUnpaid is Quota.Unpaid until a Watch proposal increases it.
+	DefaultUnpaid = 1000
+
+	// MaxUnpaid is the largest Quota.Unpaid.
+	MaxUnpaid = 1_000_000
+)
+
+// A Quota limits the addresses that members reserve (T10).
+type Quota struct {
+	// GapLimit is the least number of addresses that are watched beyond the reserved addresses. Each of n members can
+	// reserve GapLimit/n addresses between two blocks. It starts at the charter's value (chain.Params.GapLimit),
+	// and is at most chain.MaxGapLimit.
+	GapLimit uint32
+
+	// Unpaid is the largest number of unpaid addresses that one member may have reserved at the current key.
+	Unpaid uint32
+}
+
+func (q *Quota) form(c *codec.Codec) { codec.Int(c, 4, &q.GapLimit, &q.Unpaid) }
+
+func (q *Quota) check() error {
+	if q.GapLimit > chain.MaxGapLimit || q.Unpaid > MaxUnpaid {
+		return fmt.Errorf("%w: the gap limit is at most %d, and the limit of unpaid addresses is at most %d",
+			ErrWatch, chain.MaxGapLimit, MaxUnpaid)
+	}
+	return nil
+}
+
+// Quota returns the quota in force.
+func (m *Module) Quota() Quota { return m.quota }
+
+// PerBlock returns the number of addresses that each member of a committee can reserve between two blocks.
+func (q Quota) PerBlock(committee module.Committee) uint32 {
+	return max(1, q.GapLimit/uint32(len(committee.Members)))
+}
+
+// QuotaUsed returns how many addresses member has reserved since the last block, and how many of its addresses have
+// received no payment.
+func (m *Module) QuotaUsed(member module.MemberID) (inBlock, unpaid uint32) {
+	if i, found := m.findAllowance(member); found {
+		return m.allowances[i].inBlock, m.allowances[i].unpaid
+	}
+	return 0, 0
+}
+
+// An allowance counts a member's addresses against its quotas (T10).
+type allowance struct {
+	member module.MemberID
+
+	// inBlock counts the addresses since the last block, and unpaid counts those whose PaidAt is 0.
+	inBlock, unpaid uint32
+}
+
+func (m *Module) findAllowance(member module.MemberID) (int, bool) {
+	return slices.BinarySearchFunc(m.allowances, member, func(a allowance, id module.MemberID) int {
+		return strings.Compare(string(a.member), string(id))
+	})
+}
+
+// Apply executes the module's only statement, which reserves an address (T9).
+func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) error {
+	var r reservation
+	if !codec.Read(statement, r.form) {
+		return ErrMalformed
+	}
+	if err := r.check(); err != nil {
+		return err
+	}
+	if _, ok := m.Reservation(r.requestID, r.label); ok {
+		return nil
+	}
+	i, found := m.findAllowance(from)
+	used := allowance{member: from}
+	if found {
+		used = m.allowances[i]
+	}
+	if err := m.checkQuota(env.Committee(), used); err != nil {
+		return err
+	}
+	address, err := m.nextAddress()
+	if err != nil {
+		return err
+	}
+
+	used.inBlock++
+	used.unpaid++
+	if found {
+		m.allowances[i] = used
+	} else {
+		m.allowances = slices.Insert(m.allowances, i, used)
+	}
+	address.Member, address.RequestID, address.Label = from, r.requestID, r.label
+	m.addresses.Set(numberKey(uint64(address.Number)), address)
+	m.indexAddress(address)
+	env.Emit(Reserved{address})
+	return nil
+}
+
+func (m *Module) checkQuota(committee module.Committee, used allowance) error {
+	switch perBlock := m.quota.PerBlock(committee); {
+	case used.unpaid >= m.quota.Unpaid:
+		return fmt.Errorf("%w: it has %d unpaid addresses; use one of them, or have operators raise the limit",
+			ErrQuota, used.unpaid)
+	case used.inBlock >= perBlock:
+		return fmt.Errorf("%w: it has reserved %d since the last block; wait for the next block", ErrQuota, perBlock)
+	}
+	return nil
+}
+
+// nextAddress returns the first address that is not reserved. It fails unless the chain watches that address already,
+// so no payment to it can be missed.
+func (m *Module) nextAddress() (Address, error) {
+	key, ok := m.chain.CurrentKey()
+	if !ok {
+		return Address{}, ErrNoKey
+	}
+	index := uint32(len(m.byKey[key.PublicKey()]))
+	if index >= m.chain.Watched(bitcoin.Receive) {
+		return Address{}, fmt.Errorf("%w: all watched addresses are reserved; wait for the next block", ErrQuota)
+	}
+	derived, err := key.Derive(bitcoin.Path{Branch: bitcoin.Receive, Index: index})
+	if err != nil {
+		return Address{}, err
+	}
+	return Address{
+		Number: uint32(m.addresses.Len()), Index: index, Key: key.PublicKey(),
+		Text: derived.Address, script: string(derived.Script),
+	}, nil
+}
+
+// prepareWatch checks a proposal to increase the limits on addresses (T10).
+func (m *Module) prepareWatch(quota Quota) (effect, error) {
+	if quota == m.quota || quota.GapLimit < m.quota.GapLimit || quota.Unpaid < m.quota.Unpaid {
+		err := fmt.Errorf("%w: the gap limit is %d and the limit of unpaid addresses is %d; both can only rise",
+			ErrWatch, m.quota.GapLimit, m.quota.Unpaid)
+		if quota.GapLimit <= m.quota.GapLimit && quota.Unpaid <= m.quota.Unpaid {
+			err = module.Decided(err)
+		}
+		return nil, err
+	}
+	return func(module.Env) error {
+		m.quota = quota
+		m.watchAddresses()
+		return nil
+	}, nil
+}
+
+// watchAddresses keeps the watched range ahead of the reserved addresses. It runs only after a block or a decision,
+// because a change of the watched scripts invalidates the members' votes for the next block (R7).
+//
+// The range grows in large steps, because each change also interrupts a batch of blocks. With small steps, a member
+// that reserves one address in each entry could force a federation that is catching up to read one block at a time.
+func (m *Module) watchAddresses() {
+	step := max(1, m.quota.GapLimit/2)
+	steps := (uint32(len(m.byKey[m.conditions().key])) + step - 1) / step
+	m.chain.WatchBranch(Name, bitcoin.Receive, m.quota.GapLimit)
+	m.chain.ExtendBranch(bitcoin.Receive, steps*step+m.quota.GapLimit)
+}
+
+// observer implements chain.Observer.
+type observer struct{ m *Module }
+
+func (o observer) Connected(_ module.Env, b *chain.Block) {
+	for i := range o.m.allowances {
+		o.m.allowances[i].inBlock = 0
+	}
+	o.m.watchAddresses()
+	o.m.movePaidAt(b, 0, b.Height)
+	for _, tx := range b.Txs {
+		for _, output := range tx.Creates {
+			o.m.noteFarthest(output)
+		}
+	}
+}
+
+func (o observer) Disconnected(_ module.Env, b *chain.Block) { o.m.movePaidAt(b, b.Height, 0) }
+
+// Imported leaves PaidAt alone: an import is no proof that a reserved address is in use.
+func (o observer) Imported(_ module.Env, output chain.Output) { o.m.noteFarthest(output) }
+
+// movePaidAt changes PaidAt from one height to another, for the reserved addresses that a block pays.
+func (m *Module) movePaidAt(b *chain.Block, from, to bitcoin.Height) {
+	for _, tx := range b.Txs {
+		for _, utxo := range tx.Creates {
+			numbers := m.byKey[utxo.Key]
+			if utxo.Owner != Name || utxo.Path.Branch != bitcoin.Receive || utxo.Path.Index >= uint32(len(numbers)) {
+				continue
+			}
+			address, _ := m.Address(numbers[utxo.Path.Index])
+			if address.PaidAt != from {
+				continue
+			}
+			address.PaidAt = to
+			m.addresses.Set(numberKey(uint64(address.Number)), address)
+			switch i, ok := m.findAllowance(address.Member); {
+			case !ok || address.Key != m.conditions().key:
+			case to == 0:
+				m.allowances[i].unpaid++
+			default:
+				m.allowances[i].unpaid--
+			}
+		}
+	}
+}

@@ -1,0 +1,153 @@
+package treasury
+
+import (
+	"fmt"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	// ManyUTXOs is the number of UTXOs above which the smallest UTXOs are consolidated.
+	ManyUTXOs = 200
+
+	// SweepFactor determines which UTXOs are worth sweeping: their value is at least this many times the fee for
+	// spending them.
+	SweepFactor = 10
+
+	// sweepBudgetDivisor limits the fee of a sweep to a quarter of what the sweep moves.
+	sweepBudgetDivisor = 4
+)
+
+// sweepState is the module's progress with sweeps (T11).
+type sweepState struct {
+	// draft is the ID of the open sweep proposal, or 0. utxos holds the UTXOs that this proposal would spend.
+	draft module.ProposalID
+	utxos []wire.OutPoint
+
+	// isNeeded is true if the draft was opened for a payout that needs too many inputs.
+	isNeeded bool
+
+	// hasObjection is true while drafts need the operators, because a sweep was refused or cancelled (V4).
+	hasObjection bool
+}
+
+func (s *sweepState) forgetDraft() { s.draft, s.utxos, s.isNeeded = 0, nil, false }
+
+// prepareSweep checks a sweep proposal. Only the module itself may open such a proposal, because members may approve
+// sweeps without asking their operators.
+func (m *Module) prepareSweep(p module.Motion, named []wire.OutPoint) (effect, error) {
+	if p.Author != "" || p.ID == 0 || p.ID != m.sweep.draft {
+		return nil, fmt.Errorf("%w: only the module drafts a sweep", ErrMalformed)
+	}
+	utxos, err := m.sweepable(named)
+	if err != nil {
+		return nil, err
+	}
+	return func(env module.Env) error {
+		attempt, err := m.firstAttempt(note{isSweep: true, proposal: p.ID, approvers: p.Voters}, utxos)
+		if err == nil {
+			_, err = m.begin(env, attempt)
+		}
+		if err == nil {
+			m.sweep.forgetDraft()
+			m.sweep.hasObjection = m.sweep.hasObjection && m.hasMoreToSweep()
+		}
+		return err
+	}, nil
+}
+
+// hasMoreToSweep reports whether a further sweep is due, or can become due when a cancelled sweep has ended.
+func (m *Module) hasMoreToSweep() bool {
+	for p := range m.wallet.Payments() {
+		if p.Owner == Name && p.Cancellation() != wallet.NotCancelled && isSweep(p) {
+			return true
+		}
+	}
+	return m.chooseSweep(&pass{}) != nil
+}
+
+// sweepable returns the UTXOs in named that are free and worth more than the fee for spending them. It returns an error
+// if sweeping these UTXOs would cost too much of their value.
+func (m *Module) sweepable(named []wire.OutPoint) (utxos []chain.Output, err error) {
+	if err := m.canBegin(); err != nil {
+		return nil, err
+	}
+	rate, _ := m.chain.FeeRate()
+	for _, outpoint := range named {
+		utxo, ok := m.chain.Output(outpoint)
+		if ok && m.wallet.IsFree(utxo) && utxo.Value > bitcoin.InputFee(rate) {
+			utxos = append(utxos, utxo)
+		}
+	}
+	if !isWorthSweeping(utxos, rate) || m.mixesRetiredKey(utxos) ||
+		!m.isSweepNeeded() && utxos[0].Key == m.conditions().key && rate > consolidationRate {
+		return nil, ErrSweep
+	}
+	return utxos, nil
+}
+
+// isSweepNeeded reports whether a payout may be waiting for the draft.
+func (m *Module) isSweepNeeded() bool { return m.sweep.isNeeded && len(m.book.queue()) > 0 }
+
+func sweepFee(utxos []chain.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
+	return rate.Fee(txWeight(len(utxos), changeWeight))
+}
+
+// isWorthwhile reports whether a UTXO is worth spending although no payout needs it.
+func isWorthwhile(utxo chain.Output, rate bitcoin.SatPerKWU) bool {
+	return utxo.Value >= SweepFactor*bitcoin.InputFee(rate)
+}
+
+// isWorthSweeping reports whether a sweep of UTXOs can pay the market's rate within its budget.
+func isWorthSweeping(utxos []chain.Output, rate bitcoin.SatPerKWU) bool {
+	moved, fee := value(utxos), sweepFee(utxos, rate)
+	return fee <= moved/sweepBudgetDivisor && moved-fee >= bitcoin.P2TR.Dust()
+}
+
+// noteRefusedSweep leaves later sweeps to the operators if the sweep proposal has ended without a payment. A draft
+// that could no longer be carried out does not count, because former members can cause that by spending its UTXOs.
+func (m *Module) noteRefusedSweep(view module.View) {
+	if m.sweep.draft == 0 || view.IsOpen(m.sweep.draft) {
+		return
+	}
+	if _, err := m.sweepable(m.sweep.utxos); err == nil {
+		m.sweep.hasObjection, m.entry.replan = true, true
+	}
+	m.sweep.forgetDraft()
+}
+
+// updateSweep withdraws a sweep proposal that can no longer be carried out or is outweighed, and opens a new one if
+// a sweep is due. s is the pass that has just processed the queue, or nil.
+func (m *Module) updateSweep(env module.Env, s *pass) {
+	if m.sweep.draft != 0 {
+		if utxos, err := m.sweepable(m.sweep.utxos); err == nil && !m.isOutweighed(utxos, s) {
+			return
+		}
+		env.Withdraw(m.sweep.draft)
+		m.sweep.forgetDraft()
+	}
+	if s == nil || m.canBegin() != nil {
+		return
+	}
+	utxos := m.chooseSweep(s)
+	if utxos == nil {
+		return
+	}
+	r := Proposal{Action: Sweep}
+	for _, utxo := range utxos {
+		r.UTXOs = append(r.UTXOs, utxo.OutPoint)
+	}
+	m.sweep.draft, m.sweep.utxos, m.sweep.isNeeded = env.Draft(codec.Write(r.form)), r.UTXOs, s.wantsSweep
+}
+
+// isOutweighed reports whether a sweep of more than twice the value of the drafted UTXOs is due. A draft of dust can
+// wait for votes without end, and must not hold that sweep up. The factor keeps small payments from erasing votes.
+func (m *Module) isOutweighed(drafted []chain.Output, s *pass) bool {
+	return s != nil && value(m.chooseSweep(s)) > 2*value(drafted)
+}

@@ -1,0 +1,220 @@
+package treasury
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Reasons why a proposal or a payout waits (T12). A payout can also wait for any reason of package wallet.
+const (
+	WaitVotes     = "votes"      // the proposal has too few votes
+	WaitFunds     = "funds"      // the UTXOs do not cover the payout
+	WaitUTXOsBusy = "utxos_busy" // change must confirm, or a sweep must consolidate the UTXOs
+	WaitTooSmall  = "too_small"  // the fee would exceed half of the amount
+	WaitReplaced  = "replaced"   // the newest or the confirmed attempt does not pay these rows
+)
+
+// Waits returns one wait for each reason that holds for open spends and queued payouts, with the details of the oldest.
+// The wallet lists the waits of payments.
+func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
+	count := make(map[string]int)
+	add := func(subject string, wait module.Wait) {
+		if count[wait.Reason]++; count[wait.Reason] == 1 {
+			wait.Subject = subject
+			waits = append(waits, wait)
+		}
+	}
+	for _, proposal := range local.Proposals() {
+		add(fmt.Sprint("proposal ", proposal.ID), r.ProposalWait(local, proposal))
+	}
+	for _, number := range r.m.book.queue() {
+		p := r.m.book.get(number)
+		add(fmt.Sprintf("payout %q", p.id), r.queueWait(p))
+	}
+	for i, wait := range waits {
+		if count[wait.Reason] > 1 {
+			waits[i].Until += fmt.Sprintf("; %d more wait for this reason", count[wait.Reason]-1)
+		}
+	}
+	return append(waits, r.m.gapLimitWaits()...)
+}
+
+// ProposalWait explains an open proposal. It names the members that have not voted yes, those of them that have paused,
+// and why this member has not voted.
+func (r *Reactor) ProposalWait(local module.Local, proposal module.OpenProposal) module.Wait {
+	committee := local.Committee()
+	wait := module.Wait{Reason: WaitVotes}
+	for _, member := range committee.Members {
+		if !slices.Contains(proposal.Yes, member) {
+			wait.Members = append(wait.Members, member)
+		}
+	}
+	details := []string{fmt.Sprintf("%d members vote yes; %d have voted yes and %d no",
+		committee.Threshold(), len(proposal.Yes), len(proposal.No))}
+	for _, member := range wait.Members {
+		if clause, isPaused := r.cfg.Wallet.DescribePause(member); isPaused {
+			details = append(details, clause)
+		}
+	}
+	if own, ok := r.cfg.Policy.Wait(proposal.ID); ok {
+		details = append(details, "this member has not voted, and waits until "+own.Until)
+	}
+	wait.Until = strings.Join(details, "; ")
+	return wait
+}
+
+// PayoutWaits explains why a payout is not confirmed yet. It returns one wait for the queued rows, and one wait for
+// each unconfirmed part. The result is empty for a payout that is unknown, Confirmed or final.
+func (r *Reactor) PayoutWaits(local module.Local, id string) (waits []module.Wait) {
+	p := r.m.book.find(id)
+	if p == nil {
+		return nil
+	}
+	if len(p.queued) > 0 {
+		waits = append(waits, r.queueWait(p))
+	}
+	for _, part := range r.m.status(p).Parts {
+		if part.State == Paying {
+			waits = append(waits, r.partWait(local, p, part))
+		}
+	}
+	return waits
+}
+
+func (r *Reactor) partWait(local module.Local, p *payout, part Part) module.Wait {
+	payment, _ := r.cfg.Wallet.Status(local, part.Payment)
+	if payment.State == wallet.Confirmed {
+		return waitUntil(WaitReplaced, "block %d makes %v final, which does not pay these rows",
+			payment.Height+wallet.FinalDepth-1, payment.Mined().TxID)
+	}
+	wait := payment.Wait
+	if wait.Reason == wallet.WaitRefused {
+		return wait
+	}
+	if _, isPaid := findShare(payment.Newest(), p.number, part); !isPaid && payment.State == wallet.Pending {
+		return waitUntil(WaitReplaced, "these rows confirm, or their replacement %v does, which waits until %s",
+			payment.Newest().TxID, wait.Until)
+	} else if isPaid && p.cancelApproved {
+		if _, err := r.m.replacement(payment.Payment); err != nil {
+			wait.Until += fmt.Sprintf("; the transaction cannot be cancelled at present: %v", err)
+		}
+	}
+	return wait
+}
+
+func waitUntil(reason, format string, args ...any) module.Wait {
+	return module.Wait{Reason: reason, Until: fmt.Sprintf(format, args...)}
+}
+
+// queueWait explains why the first queued rows of p have no payment. It repeats the checks that Module.serve makes.
+func (r *Reactor) queueWait(p *payout) module.Wait {
+	switch err := r.m.canBegin(); {
+	case errors.Is(err, wallet.ErrUnknownSpend):
+		return waitUntil(wallet.WaitUnknownSpend, "operators decide to resume: %v", err)
+	case errors.Is(err, wallet.ErrTooManyPayments):
+		return waitUntil(WaitUTXOsBusy, "one of the treasury's %d unconfirmed payments confirms", wallet.MaxUnconfirmed)
+	case err != nil:
+		return waitUntil(wallet.WaitChainBehind, "the federation has a key and a fee rate: %v", err)
+	}
+	if now := r.m.conditions(); r.funds == nil || r.fundsFor != now {
+		r.funds, r.fundsFor = r.m.funds(), now
+		r.tied = r.m.describeTied()
+	}
+	f, rows := r.funds, p.queued[0]
+	found, missing := f.admit(p, selection{}), f.missing(toBegin(p))
+	switch {
+	case found != noObstacle:
+	case r.m.isBehindBlocker(p):
+		return waitUntil(WaitUTXOsBusy, "the older payout %q gets its UTXOs, once payment %d confirms",
+			r.m.book.get(r.m.blocker).id, f.pending.oldest)
+	case p.isRest(rows):
+		found, missing = r.m.restFunds(f).admitRest(), f.restMissing()
+	default:
+		_, _, found = f.cut(r.m.book.list(p.number).Payees[rows.from:rows.to])
+	}
+
+	switch found {
+	case lacksFunds:
+		return r.fundsWait(missing)
+	case utxosBusy:
+		return waitUntil(WaitUTXOsBusy, "payment %d confirms", f.pending.oldest)
+	case needsSweep:
+		return r.sweepWait(f)
+	case tooSmall, noObstacle:
+	}
+	if found == noObstacle && f.isDue(p) {
+		return waitUntil(WaitUTXOsBusy, "the queue is processed again after the next block")
+	}
+	amount, weight := p.queuedAmount, aloneWeight(p.queuedWeight)
+	if p.isRest(rows) {
+		amount, weight = value(f.restInputs()), txWeight(len(f.restInputs()), changeWeight)
+	}
+	return waitUntil(WaitTooSmall, "the fee rate falls from %v to %v, or further payouts share the fee",
+		f.rate, bitcoin.SatPerKWU(amount/2)*bitcoin.PerVByte(1)/bitcoin.SatPerKWU(weight.VBytes()))
+}
+
+// isBehindBlocker reports whether the last pass stopped before it reached a queued payout.
+func (m *Module) isBehindBlocker(p *payout) bool {
+	if m.blocker == 0 {
+		return false
+	}
+	if blocker := m.book.get(m.blocker); blocker.begun != p.begun {
+		return blocker.begun
+	}
+	return m.blocker < p.number
+}
+
+func (r *Reactor) fundsWait(missing bitcoin.Sat) module.Wait {
+	return waitUntil(WaitFunds, "a further %v are deposited and deep enough, or operators cancel the payout%s",
+		missing, r.tied)
+}
+
+// describeTied returns clauses that say when the UTXOs return on which payouts cannot count at present, or "".
+func (m *Module) describeTied() (text string) {
+	var lost, stuck, retired bitcoin.Sat
+	var releasedAt bitcoin.Height
+	var oldest wallet.PaymentID
+	for utxo, p := range m.wallet.Reserved(Name) {
+		switch {
+		case !p.State.IsUnconfirmed():
+			lost, releasedAt = lost+utxo.Value, max(releasedAt, p.Height+wallet.FinalDepth-1)
+		case p.State != wallet.Pending || !p.Newest().Spends(utxo.OutPoint) || m.isUnreliableSweep(p):
+			stuck, oldest = stuck+utxo.Value, cmp.Or(oldest, p.ID)
+		}
+	}
+	for _, key := range m.chain.TreasuryKeys() {
+		if m.chain.IsRetired(key) {
+			retired += value(m.worthMoving(key))
+		}
+	}
+	if lost > 0 {
+		text += fmt.Sprintf(", or block %d has released the %v that losing transactions reserve", releasedAt, lost)
+	}
+	if stuck > 0 {
+		text += fmt.Sprintf(", or payments release the %v that they reserve, beginning with payment %d", stuck, oldest)
+	}
+	if retired > 0 {
+		text += fmt.Sprintf(", or the members approve a sweep of %v at retired keys", retired)
+	}
+	return text
+}
+
+func (r *Reactor) sweepWait(f *funds) module.Wait {
+	const need = "it needs more than %d inputs, so "
+	switch sweep := r.m.sweep; {
+	case sweep.draft != 0:
+		return waitUntil(WaitUTXOsBusy, need+"the members approve the sweep in proposal %d", MaxInputs, sweep.draft)
+	case f.pending.payments > 0:
+		return waitUntil(WaitUTXOsBusy, need+"payment %d confirms and the next sweep follows",
+			MaxInputs, f.pending.oldest)
+	}
+	return waitUntil(WaitTooSmall, need+"the fee rate of %v falls until a sweep costs at most a quarter of its UTXOs",
+		MaxInputs, f.rate)
+}

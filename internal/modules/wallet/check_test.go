@@ -1,0 +1,262 @@
+package wallet_test
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/refusal"
+)
+
+// input returns the input for a UTXO that the state tracks.
+func (t *toy) input(outpoint wire.OutPoint) wallet.Input {
+	utxo, _ := t.chain.Output(outpoint)
+	return must(t.wallet.Input(utxo))
+}
+
+func addInput(a *wallet.Attempt, in wallet.Input) {
+	a.Inputs = append(slices.Clip(a.Inputs), in)
+	a.Tx.AddTxIn(&wire.TxIn{PreviousOutPoint: in.OutPoint, Sequence: wallet.Sequence})
+	a.Tx.TxOut[0].Value += int64(in.Value)
+}
+
+// TestBadAttemptsAreRefused checks rules W2, W3 and W12: no mistake of an owner reaches the state.
+func TestBadAttemptsAreRefused(t *testing.T) {
+	w := newWorld(t)
+	lost := chain.Watch{Script: market.Script("lost"), Owner: shop, Key: [33]byte{2}}
+	if err := w.decide(func(t *toy, env module.Env) error {
+		if _, ok := env.(dryRun); !ok {
+			t.chain.WatchScript(lost)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	keyless := wallet.Input{OutPoint: w.market.Pay(lost.Script, 9000), Value: 9000, Key: lost.Key, Script: lost.Script}
+	banks := w.deposit(bank, 500_000)[0]
+	utxos := w.fund(shop, 3_000_000, 2_000_000, 1_000_000)
+	spent, reserved, free := utxos[0], utxos[1], utxos[2]
+	toy := w.app().shop
+	spentInput := toy.input(spent)
+	w.pay("alice", 2_900_000)
+	w.mine(1)
+	open := w.pay("bob", 1_500_000)
+	immature := w.deposit(shop, 700_000)[0]
+	unconfirmed := toy.input(free)
+	unconfirmed.OutPoint = wire.OutPoint{Hash: w.payment(open).Newest().TxID, Index: 1}
+
+	type attempt = *wallet.Attempt
+	valid := func() wallet.Attempt {
+		return must(toy.build(order{payee: "carol", amount: 10_000}, nil, must(toy.wallet.Quote())))
+	}
+	with := func(change func(attempt)) error {
+		a := valid()
+		change(&a)
+		return toy.wallet.CheckBegin(wallet.Terms{Owner: shop}, a)
+	}
+	spending := func(in wallet.Input) error { return with(func(a attempt) { addInput(a, in) }) }
+	paying := func(outputs int, value bitcoin.Sat, version int32) error {
+		return with(func(a attempt) {
+			a.Tx.Version = version
+			for range outputs {
+				a.Tx.AddTxOut(market.Output(market.Script("x"), value))
+				a.Tx.TxOut[1].Value -= int64(value)
+			}
+		})
+	}
+	data := market.Output([]byte{0x6a, 1, 7}, 0)
+	if err := errors.Join(with(func(attempt) {}), with(func(a attempt) { a.Tx.AddTxOut(data) })); err != nil {
+		t.Errorf("valid attempts: %v, want no error", err)
+	}
+	unused := toy.watch(bitcoin.Path{Index: 7})
+	propose := func(body []byte) error {
+		return toy.wallet.Check(nil, module.Motion{Kind: module.Proposal, Body: body})
+	}
+	blank := func() *wallet.Module {
+		return wallet.New(chain.New(w.Members[0].Keys, bitcoin.Regtest, chain.Params{}))
+	}
+	load := func(owner string, snapshot []byte) error {
+		m := blank()
+		m.AddOwner(owner, toy)
+		return errors.Join(m.Restore(snapshot), m.Load(w.Members[0].Local(wallet.Name)))
+	}
+	const (
+		lacks, notOurs, differs = "lacks inputs or outputs", "not a confirmed, unspent UTXO", "has a different value"
+		overspends, notChange   = "spends more than its inputs", "change must be"
+	)
+	refusal.Check(t, refusal.Table{
+		{"no transaction", with(func(a attempt) { a.Tx = nil }), lacks},
+		{"no outputs", with(func(a attempt) { a.Tx.TxOut = nil }), lacks},
+		{"an input too few", with(func(a attempt) { a.Inputs = nil }), lacks},
+		{"a nil input", with(func(a attempt) { a.Tx.TxIn[0] = nil }), lacks},
+		{"a nil output", with(func(a attempt) { a.Tx.TxOut[0] = nil }), lacks},
+		{"another outpoint", with(func(a attempt) { a.Tx.TxIn[0].PreviousOutPoint = banks }), "misplaced"},
+		{"one UTXO twice", with(func(a attempt) { addInput(a, a.Inputs[0]) }), "repeated"},
+		{"a negative input", spending(wallet.Input{Value: -1}), "impossible value"},
+		{"inputs that overflow", spending(wallet.Input{Value: math.MaxInt64}), "impossible value"},
+		{"more than all bitcoins", spending(wallet.Input{Value: bitcoin.MaxMoney}), "impossible value"},
+		{"a witness", with(func(a attempt) { a.Tx.TxIn[0].Witness = wire.TxWitness{{1}} }), "a witness"},
+		{"a signature script", with(func(a attempt) { a.Tx.TxIn[0].SignatureScript = []byte{1} }), "signature script"},
+		{"many tweaks", spending(wallet.Input{Tweaks: make([][32]byte, 300), XOnly: make([]bool, 300)}), "bad tweaks"},
+		{"tweaks without modes", with(func(a attempt) { a.Inputs[0].XOnly = nil }), "bad tweaks"},
+		{"a negative output", with(func(a attempt) { a.Tx.TxOut[1].Value = -1 }), overspends},
+		{"outputs that overflow", with(func(a attempt) { a.Tx.TxOut[1].Value = math.MaxInt64 }), overspends},
+		{"money from nothing", with(func(a attempt) { a.Tx.TxOut[0].Value += 1_000_000 }), overspends},
+
+		{"another owner's UTXO", spending(toy.input(banks)), notOurs},
+		{"a third party's UTXO", spending(wallet.Input{Value: 9}), notOurs},
+		{"a spent UTXO", spending(spentInput), notOurs},
+		{"unconfirmed change", spending(unconfirmed), notOurs},
+		{"an input without a key", with(func(a attempt) { a.Inputs[0].Key = [33]byte{} }), differs},
+		{"a false value", with(func(a attempt) { a.Inputs[0].Value++ }), differs},
+		{"a false script", with(func(a attempt) { a.Inputs[0].Script = market.Script("x") }), differs},
+		{"a UTXO whose key is gone", spending(keyless), "not at a live key"},
+		{"a reserved UTXO", spending(toy.input(reserved)), wallet.ErrReserved.Error()},
+		{"an immature deposit", spending(toy.input(immature)), wallet.ErrImmature.Error()},
+
+		{"dust", paying(1, 293, 3), "below the dust limit"},
+		{"a non-standard script", with(func(a attempt) { a.Tx.TxOut[0].PkScript = []byte{0x51} }), "output 0: "},
+		{"change without an output", with(func(a attempt) { a.Change[0] = unused }), notChange},
+		{"a second change without one", with(func(a attempt) { a.Change = append(a.Change, unused) }), notChange},
+		{"a payee as change", with(func(a attempt) { a.Change[0].Script = a.Tx.TxOut[0].PkScript }), notChange},
+		{"change to an unknown key", with(func(a attempt) { a.Change[0].Key = [33]byte{2} }), notChange},
+		{"change for another owner", with(func(a attempt) { a.Change[0].Owner = bank }), notChange},
+
+		{"version 2", with(func(a attempt) { a.Tx.Version = 2 }), "version 2"},
+		{"too large for TRUC", paying(330, 294, 3), "version 3"},
+		{"too large for relay", paying(3300, 294, 2), "vB is too large"},
+		{"too small for relay", with(func(a attempt) { a.Tx.TxOut, a.Change = []*wire.TxOut{data}, nil }), "fewer"},
+		{"a huge note", with(func(a attempt) { a.Note = make([]byte, wallet.MaxNoteSize+1) }), "to be stored"},
+		{"a huge record", with(func(a attempt) { a.Change = slices.Repeat(a.Change, 6000) }), "to be stored"},
+		{"a final sequence", with(func(a attempt) { a.Tx.TxIn[0].Sequence = math.MaxUint32 }), "sequence number"},
+		{"a lock time", with(func(a attempt) { a.Tx.LockTime = 1000 }), "lock time"},
+		{"a cancellation that pays", with(func(a attempt) { a.Cancels = true }), "a cancellation must"},
+		{"no fee", with(func(a attempt) { a.Tx.TxOut[0].Value += int64(a.Fee()) }), wallet.ErrFee.Error()},
+		{"a fee above fee_max", with(func(a attempt) { a.Tx.TxOut[1].Value -= 40_000 }), wallet.ErrFee.Error()},
+
+		{"an unknown owner", toy.wallet.CheckBegin(wallet.Terms{Owner: "x"}, valid()), wallet.ErrUnknownOwner.Error()},
+		{"an attempt from other UTXOs", toy.wallet.CheckAddAttempt(shop, open, valid()), wallet.ErrConflict.Error()},
+		{"an attempt for no payment", toy.wallet.CheckAddAttempt("", 99, valid()), wallet.ErrUnknownPayment.Error()},
+		{"a bump of no payment", propose(wallet.BumpProposal(99, 1000)), wallet.ErrUnknownPayment.Error()},
+		{"a cancellation of no payment", propose(wallet.CancelProposal(99)), wallet.ErrUnknownPayment.Error()},
+		{"an owner that cannot cancel", propose(wallet.CancelProposal(open)), wallet.ErrCannotCancel.Error()},
+		{"a UTXO of an unknown key", refusal.Of(toy.wallet.Input(chain.Output{})), "not at a live key"},
+		{"a UTXO off its path", refusal.Of(toy.wallet.Input(chain.Output{Watch: chain.Watch{Key: unused.Key}})),
+			"does not follow from its path"},
+		{"a quote without a fee rate", refusal.Of(blank().Quote()), wallet.ErrNoFeeRate.Error()},
+		{"a snapshot of another owner", load(bank, toy.wallet.Snapshot()), "or its owner"},
+		{"a snapshot without attempts", load(shop, toy.wallet.SnapshotWithoutAttempts()), "lacks its attempts"},
+	})
+}
+
+// TestSharingAnotherInputIsNotEnough checks rule W1. Two attempts that each keep another input of the first attempt
+// could both confirm.
+func TestSharingAnotherInputIsNotEnough(t *testing.T) {
+	w := newWorld(t)
+	w.fund(shop, 1_000_000, 1_000_000)
+	p := w.payment(w.pay("alice", 1_500_000))
+	quote := must(w.wallet().Quote())
+	for _, in := range p.Newest().Inputs {
+		want := wallet.ErrConflict
+		if in.OutPoint == p.Conflict {
+			want = nil
+		}
+		next := must(w.app().shop.build(order{payee: "alice", amount: 1000}, []wallet.Input{in}, quote))
+		if err := w.wallet().CheckAddAttempt(shop, p.ID, next); !errors.Is(err, want) {
+			t.Errorf("an attempt that keeps only %v: %v, want %v", in.OutPoint, err, want)
+		}
+		next.Tx.TxOut, next.Cancels = next.Tx.TxOut[1:], true
+		if err := w.wallet().CheckAddAttempt(shop, p.ID, next); !errors.Is(err, want) {
+			t.Errorf("a cancellation that keeps only %v: %v, want %v", in.OutPoint, err, want)
+		}
+	}
+}
+
+// TestBadBumpsAreRefused checks rules W3 and W5. Above all, a bump cannot spend the change of the attempt that it
+// replaces, which would leave the payment without an attempt that can be mined.
+func TestBadBumpsAreRefused(t *testing.T) {
+	w := newWorld(t)
+	w.fund(shop, 1_000_000)
+	id := w.pay("alice", 300_000)
+	type tamper = func(t *toy, p wallet.Payment, a *wallet.Attempt)
+	cases := []struct {
+		name   string
+		tamper tamper
+		want   error
+	}{
+		{"its own change as an input", func(_ *toy, p wallet.Payment, a *wallet.Attempt) {
+			in := a.Inputs[0]
+			in.OutPoint = wire.OutPoint{Hash: p.Newest().TxID, Index: 1}
+			addInput(a, in)
+		}, wallet.ErrInput},
+		{"another payee", func(_ *toy, _ wallet.Payment, a *wallet.Attempt) {
+			a.Tx.TxOut[0].PkScript = market.Script("mallory")
+		}, wallet.ErrPayees},
+		{"more for the payee", func(_ *toy, _ wallet.Payment, a *wallet.Attempt) {
+			a.Tx.TxOut[0].Value++
+			a.Tx.TxOut[1].Value--
+		}, wallet.ErrPayees},
+		{"too little fee", func(_ *toy, _ wallet.Payment, a *wallet.Attempt) { a.Tx.TxOut[1].Value++ }, wallet.ErrFee},
+		{"too much fee", func(_ *toy, _ wallet.Payment, a *wallet.Attempt) {
+			a.Tx.TxOut[1].Value -= 999
+		}, wallet.ErrFee},
+	}
+	w.idle(1)
+	for _, c := range cases {
+		w.script.tamper = c.tamper
+		w.idle(1)
+		w.wantAttempts("after a bump with "+c.name, id, 1)
+		if wait := w.wantWait(c.name, id, wallet.WaitAtLimit); !strings.Contains(wait.Until, c.want.Error()) {
+			t.Errorf("after a bump with %s the payment waits until %q, want the error %q", c.name, wait.Until, c.want)
+		}
+	}
+	w.mine(1)
+	w.wantPaid("alice", 300_000)
+}
+
+// TestVersionFollowsTheNodes checks rule W12: a federation whose nodes do not relay TRUC still pays.
+func TestVersionFollowsTheNodes(t *testing.T) {
+	w := newWorld(t)
+	w.fund(shop, 1_000_000)
+	id := w.pay("alice", 300_000)
+	if version := w.payment(id).Newest().Tx.Version; version != 3 {
+		t.Errorf("with nodes that relay TRUC the version is %d, want 3", version)
+	}
+	if version := w.wallet().Version(wallet.MaxTRUCWeight + 1); version != 2 {
+		t.Errorf("above 10,000 vB the version is %d, want 2", version)
+	}
+	for _, node := range w.nodes {
+		node.NoTRUC = true
+	}
+	w.market.Evict(w.payment(id).Newest().TxID)
+	w.mine(3)
+	w.wantPaid("alice", 300_000)
+}
+
+// TestChangeAtANewScriptIsWatched checks rule W12: the wallet watches the change of every attempt.
+func TestChangeAtANewScriptIsWatched(t *testing.T) {
+	w := newWorld(t)
+	w.fund(shop, 1_000_000)
+	err := w.decide(func(t *toy, env module.Env) error {
+		a := must(t.build(order{payee: "alice", amount: 300_000}, nil, must(t.wallet.Quote())))
+		a.Change = []chain.Watch{t.watch(bitcoin.Path{Branch: bitcoin.Bond, Index: 77})}
+		a.Tx.TxOut[1].PkScript = a.Change[0].Script
+		return t.begin(env, wallet.Terms{Owner: shop}, a)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.mine(1)
+	if got, want := w.wallet().Balance(shop), 700_000-w.payment(1).Mined().Fee(); got != want {
+		t.Errorf("the balance is %v, want the change of %v", got, want)
+	}
+}

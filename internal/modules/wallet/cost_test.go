@@ -1,0 +1,69 @@
+//go:build unix
+
+package wallet_test
+
+import (
+	"runtime"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/test/sim/moduletest"
+)
+
+// processorTime returns the time that this process has computed. Unlike wall time, it holds on a busy machine.
+func processorTime(b *testing.B) time.Duration {
+	var usage syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
+		b.Fatal(err)
+	}
+	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
+}
+
+// BenchmarkPayment reports the processor time of one member for one payment, from its decision to its block. It
+// includes the modules below the wallet and the test's cluster, but neither the agreement nor threshold signing. Each
+// repetition measures 75 payments, each in a block of its own, so that the earlier payments stay unsettled meanwhile.
+func BenchmarkPayment(b *testing.B) {
+	const members, payments, blocksPerDay = 2, 75, 144
+	unsettled := func(n int) func(*world) {
+		return func(w *world) {
+			w.fundFlood(n)
+			for ; n > 0; n -= wallet.MaxUnconfirmed {
+				w.flood(min(n, wallet.MaxUnconfirmed))
+				w.mine(1)
+			}
+		}
+	}
+	tenYears := func(w *world) {
+		for range 3650 {
+			w.pay("alice", 1_000)
+			w.market.Mine(1)
+			w.skip(blocksPerDay - 1)
+			w.Events = nil
+		}
+	}
+	for _, c := range []struct {
+		name    string
+		history func(*world)
+	}{{"unsettled=10", unsettled(10)}, {"unsettled=5000", unsettled(5000)}, {"years=10", tenYears}} {
+		b.Run(c.name, func(b *testing.B) {
+			var spent time.Duration
+			for range b.N {
+				w := newWorldWith(b, moduletest.Config{Founders: members, Unchecked: true}, false)
+				w.fund(shop, 1e9)
+				c.history(w)
+				runtime.GC()
+				start := processorTime(b)
+				for range payments {
+					w.pay("bob", 1_000)
+					w.mine(1)
+				}
+				spent += processorTime(b) - start
+				b.ReportMetric(float64(len(w.wallet().Snapshot())), "snapshot-bytes")
+			}
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(1000*spent.Seconds()/float64(b.N*members*payments), "cpu-ms")
+		})
+	}
+}

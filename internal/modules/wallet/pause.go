@@ -1,0 +1,128 @@
+package wallet
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/pause"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// maxUnknownSpends is the number of unknown spends that the state lists. The ledger has all of them.
+const maxUnknownSpends = 16
+
+// Errors that explain why a member neither votes for spends nor signs them.
+var (
+	ErrPaused       = errors.New("this member is paused")
+	ErrUnknownSpend = errors.New("an unknown transaction has spent UTXOs")
+)
+
+// An UnknownSpend is a transaction that spent UTXOs although neither the wallet nor their owner expected it (W10).
+type UnknownSpend struct {
+	TxID   chainhash.Hash
+	Height bitcoin.Height
+}
+
+// UnknownSpends returns the newest unknown spends since the last Resume, oldest first. While the list is not empty, all
+// members treat spends as if they were paused.
+func (m *Module) UnknownSpends() []UnknownSpend { return slices.Clone(m.unknown) }
+
+func (m *Module) checkUnknownSpends() error {
+	if len(m.unknown) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: %v", ErrUnknownSpend, m.unknown[len(m.unknown)-1].TxID)
+}
+
+// noteUnknownSpend pauses all members, unless tx spends only from retired keys. Former members can pay such a key and
+// spend from it in every block (W10).
+func (m *Module) noteUnknownSpend(env module.Env, tx chain.Tx, height bitcoin.Height) {
+	spend := UnknownSpend{tx.ID, height}
+	if !slices.ContainsFunc(tx.Spends, m.isAtTrustedKey) {
+		env.Emit(RetiredKeySpent{Spend: spend})
+		return
+	}
+	m.unknown = append(m.unknown[max(0, len(m.unknown)+1-maxUnknownSpends):], spend)
+	env.Emit(UnknownSpendSeen{Spend: spend})
+}
+
+// isAtTrustedKey reports whether utxo is at a treasury key that is not retired.
+func (m *Module) isAtTrustedKey(utxo chain.Output) bool {
+	_, isOurs := m.chain.Key(utxo.Key)
+	return isOurs && !m.chain.IsRetired(utxo.Key)
+}
+
+// DescribePause returns a clause that names a paused member and its reason, and false if the member is not paused.
+func (r *Reactor) DescribePause(member module.MemberID) (string, bool) {
+	reason, isPaused := r.cfg.Pauses.Of(member)
+	if !isPaused {
+		return "", false
+	}
+	var name string
+	if r.cfg.Name != nil {
+		name = r.cfg.Name(member)
+	}
+	return pause.Describe(cmp.Or(name, "a member"), reason), true
+}
+
+// MaySpend returns why this member must neither vote for a spend nor sign one now, or nil. The error wraps
+// ErrUnknownSpend, ErrPaused or [chain.ErrNotReady]. Only local.Self is used, so any reactor may pass its Local.
+func (r *Reactor) MaySpend(local module.Local) error {
+	if err := r.module.checkUnknownSpends(); err != nil {
+		return err
+	}
+	if _, isPaused := r.cfg.Pauses.Of(local.Self()); isPaused {
+		return ErrPaused
+	}
+	return r.MaySpendExempt()
+}
+
+// MaySpendExempt is like MaySpend, but for a payment with Terms.Exempt, to which pauses do not apply. The error wraps
+// [chain.ErrNotReady].
+func (r *Reactor) MaySpendExempt() error { return r.cfg.Chain.Ready() }
+
+func (r *Reactor) maySign(local module.Local, p Payment) error {
+	if r.IgnoresPauses(p) {
+		return r.MaySpendExempt()
+	}
+	return r.MaySpend(local)
+}
+
+// IgnoresPauses reports whether this member signs the newest attempt of p during a pause (G17). A replacement that
+// still has payees qualifies only if it releases no money that the pause could have held back (W16).
+func (r *Reactor) IgnoresPauses(p Payment) bool {
+	if p.Exempt || p.Newest().Cancels {
+		return true
+	}
+	if !p.isRevoked(0) {
+		return false
+	}
+	for i, a := range p.Attempts {
+		canConfirm := r.hasSignatures(p, i) && len(r.module.Remaining(a)) == len(a.Inputs)
+		if canConfirm && p.isRevoked(i) && !p.Newest().paysMoreThan(a) {
+			return true
+		}
+	}
+	return false
+}
+
+// paysMoreThan reports whether any payee gets more from a than from earlier.
+func (a Attempt) paysMoreThan(earlier Attempt) bool {
+	left := make(map[string]int64)
+	for _, out := range earlier.Tx.TxOut {
+		left[string(out.PkScript)] += out.Value
+	}
+	for _, out := range a.Tx.TxOut {
+		script := string(out.PkScript)
+		if left[script] -= out.Value; left[script] < 0 && !a.IsChange(out.PkScript) {
+			return true
+		}
+	}
+	return false
+}

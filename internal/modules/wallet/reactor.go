@@ -1,0 +1,209 @@
+package wallet
+
+import (
+	"fmt"
+	"maps"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/modules/pause"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// maxBumpObservations is the largest number of fee bumps that a member votes for at once, oldest payment first. A
+// command holds a limited number of observations, and this limit leaves most of them to other modules. The next bumps
+// follow as soon as these bumps are decided.
+const maxBumpObservations = 64
+
+// ChainReactor is the interface through which the wallet's reactor uses [chain.Reactor].
+type ChainReactor interface {
+	// Ready returns an error unless this member's node is synced and the state has read nearly all its blocks.
+	Ready() error
+
+	// AtTip reports whether the state's tip is the tip of this member's node.
+	AtTip() bool
+}
+
+// A Node broadcasts transactions. Every chain.Node is a Node. It is called only in jobs.
+type Node interface {
+	// Submit returns nil if the node has accepted the transaction, or has it already.
+	Submit(tx *wire.MsgTx) error
+}
+
+// ReactorConfig configures a [Reactor].
+type ReactorConfig struct {
+	Chain  ChainReactor
+	Node   Node
+	Pauses *pause.Reactor
+
+	// Name returns the name of a member for the text of a wait, or "". It may be nil.
+	Name func(module.MemberID) string
+}
+
+// A Hold lets an owner's reactor delay this member's signature of p.Newest(). It returns why the member does not sign
+// yet, or nil. It is called often, so it must be fast. The Local is the wallet's.
+type Hold func(local module.Local, p Payment) error
+
+// SetHold registers hold as the [Hold] for the payments of owner.
+func (r *Reactor) SetHold(owner string, hold Hold) { r.holds[owner] = hold }
+
+// A Reactor is one member's part in all payments: it signs, broadcasts and votes for fee bumps. It implements
+// [module.Service], [module.Signer], [module.Describer] and [module.Waiter].
+type Reactor struct {
+	module *Module
+	cfg    ReactorConfig
+	holds  map[string]Hold
+
+	// progress holds this member's signing and broadcast state for each unconfirmed payment. Advance removes all other
+	// payments, and prunedAt is the module's revision when it last did so.
+	progress map[PaymentID]*progress
+	prunedAt uint64
+
+	signatures signatureStore
+
+	// isBroadcasting is true while a job talks to the node. There is only one such job, so that a node that hangs
+	// cannot delay the jobs of signing.
+	isBroadcasting bool
+}
+
+var _ interface {
+	module.Reactor
+	module.Service
+	module.Signer
+	module.Describer
+	module.Waiter
+} = (*Reactor)(nil)
+
+// A progress is this member's local state for one unconfirmed payment.
+type progress struct {
+	// attempts is the number of attempts that the payment had when the next three fields were last reset.
+	attempts int
+
+	// signed is the index of the newest attempt whose signatures this member has, or -1.
+	signed int
+
+	// tasks holds the signing tasks of the newest attempt. It is nil until a job has computed the sighashes, and
+	// isHashing is true while that job runs.
+	tasks     []module.SigningTask
+	isHashing bool
+
+	// sentAt is the state's tip when this member last sent the signed attempt to its node. It is zero if the attempt
+	// must be sent now.
+	sentAt chainhash.Hash
+	Broadcast
+
+	// bumpError is the result of Module.bump at the revision bumpAt.
+	bumpError error
+	bumpAt    uint64
+}
+
+func (g *progress) isSigned() bool { return g.signed == g.attempts-1 }
+
+// NewReactor returns the reactor of one member. Call Start before any other method.
+func NewReactor(m *Module, cfg ReactorConfig) *Reactor {
+	return &Reactor{
+		module: m, cfg: cfg, holds: make(map[string]Hold), progress: make(map[PaymentID]*progress),
+		signatures: newSignatureStore(),
+	}
+}
+
+// Start loads the signatures that earlier processes have stored.
+func (r *Reactor) Start(records []protocols.Record) error { return r.signatures.load(records) }
+
+// progressOf returns this member's state for an unconfirmed payment, after updating it for the newest attempt.
+func (r *Reactor) progressOf(p Payment) *progress {
+	g := r.progress[p.ID]
+	if g == nil {
+		g = new(progress)
+		r.progress[p.ID] = g
+	}
+	if g.attempts != len(p.Attempts) {
+		g.attempts, g.signed, g.tasks, g.isHashing = len(p.Attempts), r.newestSigned(p), nil, false
+	}
+	return g
+}
+
+// Desired returns the fee bumps that this member votes for.
+func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte) {
+	if !r.cfg.Chain.AtTip() {
+		return nil, nil
+	}
+	for _, p := range r.module.Unconfirmed("") {
+		if len(observations) < maxBumpObservations && r.progressOf(p).isSigned() && r.maySign(local, p) == nil &&
+			r.checkBump(p) == nil {
+			observations = append(observations, codec.Write((&bumpObservation{p.ID, len(p.Attempts)}).form))
+		}
+	}
+	return nil, observations
+}
+
+// checkBump returns why the state would refuse a fee bump. It asks the owner only once for each revision.
+func (r *Reactor) checkBump(p Payment) error {
+	if !r.module.isBumpDue(p) {
+		return ErrNotDue
+	}
+	return r.bumpObstacle(p)
+}
+
+// bumpObstacle returns what would prevent the bump of a pending payment if it were due now, or nil.
+func (r *Reactor) bumpObstacle(p Payment) error {
+	g := r.progressOf(p)
+	if g.bumpAt != r.module.revision {
+		_, g.bumpError = r.module.bumpTo(p, 0)
+		g.bumpAt = r.module.revision
+	}
+	return g.bumpError
+}
+
+// Review leaves every proposal to the operator.
+func (r *Reactor) Review(module.Local, module.Motion) error { return module.ErrUndecided }
+
+// Describe returns one line about a proposal, with the warning that the operator needs.
+func (r *Reactor) Describe(proposal []byte) string {
+	switch parsed, _ := ParseProposal(proposal); parsed.Action {
+	case Abandon:
+		return fmt.Sprintf("abandon payment %d; if its lost UTXO returns, its payees can be paid twice", parsed.Payment)
+	case Resume:
+		return fmt.Sprintf("resume spending after the unknown transaction %v; first cancel the payouts that it paid",
+			parsed.TxID)
+	case Cancel:
+		return fmt.Sprintf("cancel payment %d", parsed.Payment)
+	case Bump:
+		return fmt.Sprintf("raise the fee rate of payment %d to %v", parsed.Payment, parsed.Rate)
+	}
+	return ErrMalformed.Error()
+}
+
+// Handle processes the results of jobs. The wallet exchanges no messages of its own.
+func (r *Reactor) Handle(_ module.Local, input module.Input) (fx module.Effects) {
+	if done, ok := input.(module.JobDone); ok {
+		switch result := done.Result.(type) {
+		case hashed:
+			if g := r.progress[result.payment]; g != nil && g.attempts == result.attempts {
+				g.tasks, g.isHashing = result.tasks, false
+			}
+		case []submission:
+			r.handleAnswers(result)
+		}
+	}
+	return fx
+}
+
+// Advance starts the jobs that are due, and deletes the signatures of payments that have ended.
+func (r *Reactor) Advance(module.Local) (fx module.Effects, changed bool, deadline protocols.Time) {
+	if r.prunedAt != r.module.revision {
+		r.prunedAt = r.module.revision
+		maps.DeleteFunc(r.progress, func(id PaymentID, _ *progress) bool {
+			p, ok := r.module.Payment(id)
+			return !ok || !p.State.IsUnconfirmed()
+		})
+		fx.Persist = r.signatures.prune(r.module)
+	}
+	unconfirmed := r.module.Unconfirmed("")
+	r.startHashing(&fx, unconfirmed)
+	r.startBroadcast(&fx, unconfirmed)
+	return fx, false, protocols.Never
+}

@@ -1,0 +1,193 @@
+package wallet
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Reasons why a payment waits (W20).
+const (
+	WaitSignature    = "signature"         // the newest attempt, or a fee bump, waits for members that may sign
+	WaitUnconfirmed  = "unconfirmed"       // the attempt is signed, but not yet in a block
+	WaitAtLimit      = "at_limit"          // a fee bump is needed, but a limit forbids it
+	WaitReorganised  = "reorganised"       // a reorganisation has removed an input
+	WaitChainBehind  = "chain_behind"      // the state or this member's node has not reached the tip
+	WaitUnknownSpend = "unknown_spend"     // all members pause after an unknown spend
+	WaitPaymentLimit = "too_many_payments" // an owner has MaxUnconfirmed payments, and can begin no more
+)
+
+// WaitRefused means that this member's node refuses an attempt that cancels a payment or some of its payees, so the
+// next block may confirm the original (W20).
+const WaitRefused = "cancellation_refused"
+
+// A Status is a payment as one member sees it.
+type Status struct {
+	Payment
+
+	// Signed is true if this member has the signatures of the newest attempt.
+	Signed bool
+
+	// Broadcast is zero unless the payment is unconfirmed.
+	Broadcast
+
+	// Wait is zero while the payment is confirmed.
+	Wait module.Wait
+}
+
+// Status returns the status of a payment that has not ended. Any module's reactor may pass its Local.
+func (r *Reactor) Status(local module.Local, id PaymentID) (Status, bool) {
+	p, ok := r.module.Payment(id)
+	if !ok {
+		return Status{}, false
+	}
+	status := Status{Payment: p, Signed: r.newestSigned(p) == len(p.Attempts)-1, Wait: r.wait(local, p)}
+	if p.State.IsUnconfirmed() {
+		status.Broadcast = r.progressOf(p).Broadcast
+	}
+	return status, true
+}
+
+// Waits returns one wait for each reason that holds for unconfirmed payments, with the details of the oldest payment.
+func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
+	count := make(map[string]int)
+	if err := r.module.checkUnknownSpends(); err != nil {
+		waits = append(waits, r.refusalWait(local, err))
+	}
+	for _, p := range r.module.Unconfirmed("") {
+		wait := r.wait(local, p)
+		count[wait.Reason]++
+		if count[wait.Reason] == 1 && wait.Reason != WaitUnknownSpend {
+			wait.Subject = fmt.Sprintf("payment %d of %s", p.ID, p.Owner)
+			waits = append(waits, wait)
+		}
+	}
+	for i, wait := range waits {
+		if count[wait.Reason] > 1 {
+			waits[i].Until += fmt.Sprintf("; payments that wait for this reason: %d", count[wait.Reason])
+		}
+	}
+	for _, owner := range r.module.accounts() {
+		if n := r.module.unconfirmedOf[owner]; n >= MaxUnconfirmed {
+			until := fmt.Sprintf("one of the %d unconfirmed payments of %s confirms", n, owner)
+			waits = append(waits, module.Wait{Reason: WaitPaymentLimit, Until: until})
+		}
+	}
+	return waits
+}
+
+func (r *Reactor) wait(local module.Local, p Payment) module.Wait {
+	var until string
+	switch p.State {
+	case Pending:
+		wait := r.pendingWait(local, p)
+		if r.mayBeHeldByPause(local, p) {
+			wait.Until += "; if a pause keeps holding this replacement, cancel its other payouts too"
+		}
+		return wait
+	case Broken:
+		until = "the lost input returns, or the payment is rebuilt without it"
+		if _, err := r.module.rebuild(p); err != nil {
+			until += ": " + err.Error()
+		}
+	case Orphaned:
+		until = fmt.Sprintf("%v confirms again, a conflicting transaction confirms, or operators abandon the payment",
+			p.Conflict)
+	case Conflicted:
+		until = fmt.Sprintf("block %d makes the conflict in block %d final", p.Height+FinalDepth-1, p.Height)
+	case Confirmed, Settled, Dead:
+		return module.Wait{}
+	}
+	return module.Wait{Reason: WaitReorganised, Until: until}
+}
+
+// mayBeHeldByPause reports whether a replacement that keeps payees, or its bump, waits while any member is paused.
+// IgnoresPauses does not tell, because its answer differs between members (W16).
+func (r *Reactor) mayBeHeldByPause(local module.Local, p Payment) bool {
+	isPaused := func(id module.MemberID) bool { _, ok := r.cfg.Pauses.Of(id); return ok }
+	return (len(r.module.unknown) > 0 || slices.ContainsFunc(local.Committee().Members, isPaused)) &&
+		p.isRevoked(0) && !p.Newest().Cancels && (!r.progressOf(p).isSigned() || r.checkBump(p) == nil)
+}
+
+func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
+	g, refusal := r.progressOf(p), r.maySign(local, p)
+	if !g.isSigned() {
+		if !local.Committee().Has(local.Self()) { // only members learn whether it is signed
+			return module.Wait{Reason: WaitUnconfirmed, Until: "its transaction confirms"}
+		}
+		if refusal != nil {
+			return r.refusalWait(local, refusal)
+		}
+		if err := r.held(local, p); err != nil {
+			return module.Wait{Reason: WaitSignature, Until: "its owner lets this member sign: " + err.Error()}
+		}
+		until := fmt.Sprintf("%d members sign", local.Committee().Threshold())
+		return r.membersWait(local, WaitSignature, until, r.IgnoresPauses(p))
+	}
+	if g.Refusal != nil && g.Sent == p.Newest().TxID && p.isRevoked(0) {
+		return r.bumpAdvice(local, p, g.Refusal)
+	}
+	rate := float64(p.Newest().Fee()) / float64(p.Newest().Weight().VBytes())
+	until := fmt.Sprintf("its transaction confirms at %.1f sat/vB", rate)
+	if g.Refusal != nil {
+		until += fmt.Sprintf(" (this member's node refuses %v: %v)", g.Sent, g.Refusal)
+	}
+	switch err, isDue := r.bumpObstacle(p), r.module.isBumpDue(p); {
+	case !isDue && err == nil:
+		until += fmt.Sprintf(", or its fee is bumped after block %d", p.NextBump)
+	case !isDue && p.Newest().Fee() >= r.module.chain.MarketRate().Fee(p.Newest().Weight()): // It should need no bump.
+	case err != nil:
+		limit := strings.TrimPrefix(err.Error(), ErrAtLimit.Error()+": ") // the reason says that already
+		return module.Wait{Reason: WaitAtLimit, Until: until + ", or this changes: " + limit}
+	case refusal != nil:
+		return r.refusalWait(local, refusal)
+	case !r.cfg.Chain.AtTip():
+		return r.refusalWait(local, chain.ErrNotReady)
+	default:
+		until += fmt.Sprintf(", or %d members vote for the fee bump", local.Committee().Threshold())
+		return r.membersWait(local, WaitUnconfirmed, until, r.IgnoresPauses(p))
+	}
+	return module.Wait{Reason: WaitUnconfirmed, Until: until}
+}
+
+// bumpAdvice advises a bump to four times the present rate, because the operators have time for few tries. The rate
+// follows from the state, so they all vote for the same proposal.
+func (r *Reactor) bumpAdvice(local module.Local, p Payment, refusal error) module.Wait {
+	rate := min(max(4*rateOf(p.Newest().Fee(), p.Newest().Weight()), r.module.chain.MarketRate()), r.module.maxRate(p))
+	rate -= rate % bitcoin.PerVByte(1)
+	until := fmt.Sprintf("%d operators bump payment %d to %v", local.Committee().Threshold(), p.ID, rate)
+	if _, err := r.module.requestedBump(p, rate); err != nil {
+		until = fmt.Sprintf("fees fall, or fee_max and the budget allow a bump (%v)", err)
+	}
+	until += fmt.Sprintf("; this member's node refuses the replacement: %v", refusal)
+	return module.Wait{Reason: WaitRefused, Until: until}
+}
+
+// refusalWait explains an error of MaySpend.
+func (r *Reactor) refusalWait(local module.Local, err error) module.Wait {
+	switch {
+	case errors.Is(err, ErrUnknownSpend):
+		return module.Wait{Reason: WaitUnknownSpend, Until: "operators decide to resume: " + err.Error()}
+	case errors.Is(err, ErrPaused):
+		return r.membersWait(local, WaitSignature, "this member ends its pause, or enough other members sign", false)
+	}
+	return module.Wait{Reason: WaitChainBehind, Until: fmt.Sprintf("this member may spend again (%v)", err)}
+}
+
+// membersWait returns a wait with the given reason and text. Unless isExempt is set, the wait also lists the paused
+// members and their reasons.
+func (r *Reactor) membersWait(local module.Local, reason, until string, isExempt bool) module.Wait {
+	wait := module.Wait{Reason: reason, Until: until}
+	for _, id := range local.Committee().Members {
+		if clause, isPaused := r.DescribePause(id); isPaused && !isExempt {
+			wait.Members = append(wait.Members, id)
+			wait.Until += "; " + clause
+		}
+	}
+	return wait
+}
