@@ -45,7 +45,8 @@ func (a *absence) lookupIsDue(now time.Time, t timing, hasQuorum, isSearcher boo
 	return now.Sub(last) >= pause
 }
 
-// A spacer keeps apart the attempts that cost other members work: look-ups, and dials that guess at relays.
+// A spacer enforces a pause between the attempts that cost other members work: look-ups in the DHT, and dials through
+// relays at which the absent member is not known to have a reservation.
 //
 // An absence paces only the attempts for one member. While a federation starts, each running member would still ask
 // each running member about each absent member, and that load would keep the members from connecting. So the pause

@@ -66,7 +66,7 @@ type assembled struct {
 	*basichost.BasicHost
 	seen     func() []ma.Multiaddr // returns this node's public addresses, announced or observed by peers
 	circuits *reach.CircuitUpgrader
-	last     []func() error // called after the host is closed
+	closers  []func() error // called after the host is closed
 }
 
 // Close implements host.Host.
@@ -75,7 +75,7 @@ func (a *assembled) Close() error {
 	if a.BasicHost != nil {
 		errs = append(errs, a.BasicHost.Close())
 	}
-	for _, f := range a.last {
+	for _, f := range a.closers {
 		errs = append(errs, f())
 	}
 	return errors.Join(errs...)
@@ -109,7 +109,7 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	if err != nil {
 		return nil, fmt.Errorf("set connection limits: %w", err)
 	}
-	a.last = append(a.last, conns.Close)
+	a.closers = append(a.closers, conns.Close)
 	isMember := func(id peer.ID) bool {
 		return conns.IsProtected(id, memberTag) || conns.IsProtected(id, find.SeedTag) || h.paths.HasSlot(id)
 	}
@@ -118,7 +118,7 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	if err != nil {
 		return nil, fmt.Errorf("set resource limits: %w", err)
 	}
-	a.last = append(a.last, limits.Close)
+	a.closers = append(a.closers, limits.Close)
 	limits.noteRead = h.noteRead
 	if cfg.Lobby {
 		if err := limits.openLobby(); err != nil {
@@ -166,8 +166,9 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 		return nil, fmt.Errorf("watch own addresses: %w", err)
 	}
 	observed.Start(sw)
-	// It must outlive the host. Once closed, it stays subscribed without reading, which would block the event bus.
-	a.last = append(a.last, observed.Close)
+	// The manager of observed addresses must outlive the host. Once closed, it stays subscribed without reading, which
+	// would block the event bus.
+	a.closers = append(a.closers, observed.Close)
 	opts.ObservedAddrsManager = observed
 
 	if h.mode != ReachPrivate {
@@ -181,7 +182,7 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	negotiate := sw.StreamHandler()
 	sw.SetStreamHandler(func(s network.Stream) {
 		if h.link(s.Conn().RemotePeer()) != nil {
-			s = &retimedStream{Stream: s} // on a thin line, the protocol's name can arrive minutes after the stream
+			s = &retimedStream{Stream: s} // on a slow link, the protocol's name can arrive minutes after the stream
 		}
 		negotiate(s)
 	})
@@ -248,13 +249,13 @@ func (a *assembled) newSwarm(
 	if err != nil {
 		return nil, nil, fmt.Errorf("make peerstore: %w", err)
 	}
-	a.last = append(a.last, peers.Close)
+	a.closers = append(a.closers, peers.Close)
 	if err := errors.Join(peers.AddPrivKey(id, identity), peers.AddPubKey(id, identity.GetPublic())); err != nil {
 		return nil, nil, fmt.Errorf("add identity: %w", err)
 	}
 	opts = append([]swarm.Option{
-		// libp2p takes 100 failed dials for a network without UDP or IPv6, and then refuses 99 of 100 such dials. An
-		// outage or one dead member causes as many failures.
+		// Turn off libp2p's black hole detection. After 100 failed dials it concludes that UDP or IPv6 does not work,
+		// and refuses 99 of 100 such dials. An outage or one dead member causes that many failures.
 		swarm.WithUDPBlackHoleSuccessCounter(nil), swarm.WithIPv6BlackHoleSuccessCounter(nil),
 		swarm.WithDialRanker(rankDials),
 		swarm.WithMultiaddrResolver(swarm.ResolverFromMaDNS{Resolver: cfg.nameResolver()}),
@@ -264,7 +265,7 @@ func (a *assembled) newSwarm(
 	if err != nil {
 		return nil, nil, fmt.Errorf("start libp2p: %w", err)
 	}
-	a.last = slices.Insert(a.last, 0, sw.Close)
+	a.closers = slices.Insert(a.closers, 0, sw.Close)
 
 	// The configuration is copied because the default transport is a global. Keep-alives monitor the connections to
 	// seed nodes and relays. yamux, like TCP after 30 s, sends them only on a silent connection, so the heartbeats
@@ -344,7 +345,7 @@ func (a *assembled) addQUIC(
 	if err != nil {
 		return err
 	}
-	a.last = append(a.last, reuse.Close)
+	a.closers = append(a.closers, reuse.Close)
 	t, err := libp2pquic.NewTransport(identity, reuse, nil, gate, limits)
 	if err != nil {
 		return err

@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// maxClockRoundTrip is the longest round trip whose reading of a clock counts. Without it, a relay could make an
-	// honest member's clock look slow by delaying its answer.
+	// maxClockRoundTrip is the longest round trip of a heartbeat whose timestamp is still used. Without this limit, a
+	// relay could make an honest member's clock look slow by delaying its answer.
 	maxClockRoundTrip = 10 * time.Second
 
 	// clockStep is how far a reading must be from the expected value to cause another PeerClock.
@@ -20,7 +20,8 @@ type reportedClock struct {
 	epoch uint64
 }
 
-// noteClock takes the date in the answer to a ping, and posts a PeerClock if it is news. Only the supervisor calls it,
+// noteClock handles the timestamp in the answer to a ping. It posts a PeerClock if this is the first reading since the
+// member came up, or if the member's clock has jumped or drifted by more than clockStep. Only the supervisor calls it,
 // after publish.
 func (h *Host) noteClock(ctx context.Context, l *link, date int64, sent time.Time) {
 	l.mu.Lock()

@@ -1,11 +1,13 @@
 // Package p2p carries frames between the members of a federation over libp2p. It uses TCP or WebSocket with Noise and
 // yamux, and QUIC if the operator enables it.
 //
-// A frame is an opaque body on one of the channels of package protocols. Delivery is best effort and ordered within a
-// stream. Frames are lost when a connection breaks or a queue is full; package protocols/acked adds reliable delivery
-// on top.
+// A frame is one opaque message. It travels on a channel, such as "echo/1", which tells the receiver what protocol the
+// message belongs to; see [Channels]. Delivery is best effort and ordered within a stream. Frames are lost when a
+// connection breaks or a queue is full; package protocols/acked adds reliable delivery on top.
 //
-// Start a node with [New], send with [Host.Send], and receive from [Host.Events].
+// Start a node with [New], send with [Host.Send], and receive from [Host.Events]. In this package a member is any peer
+// that the caller has listed in [Config.Members] or with [Host.SetMembers]. A member is up while it is connected and
+// has shown that it lists this node too. docs/spec/transport.md specifies this layer and those above it.
 //
 // # Goroutines
 //
@@ -31,8 +33,9 @@
 //
 // Any peer with an Ed25519 identity may connect, use identify, the DHT and AutoNAT, and relay a small amount of traffic
 // through this node. If a non-member peer opens a stream on a protocol for members, the stream is reset with code
-// StreamGated before any of it is read. Non-member peers may ask questions on two rate-limited protocols
-// (questions.go).
+// StreamGated before any of it is read. Any peer may, however, ask a question, which is a single rate-limited request
+// with one response. Nodes use questions to found a federation, to join one, and to learn of changes of members that
+// they have missed (questions.go).
 //
 // Members and seed nodes have their own quota of connections, streams and memory, which other peers cannot exhaust
 // (quotas.go). Founders do not know each other yet, and a seed node has no members, so these nodes use a lobby instead:

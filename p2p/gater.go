@@ -17,7 +17,7 @@ import (
 // applicants, DHT clients and AutoNAT dial-backs come from unknown peers. Host.handle checks membership for each stream
 // instead.
 //
-// The field only is an allow list for tests and experiments, in which the connections must form a given graph.
+// Config.Neighbours sets such a list for tests and experiments, in which the connections must form a given graph.
 type gater struct {
 	h      *Host
 	local  bool                 // private addresses may be dialed like public addresses

@@ -47,6 +47,6 @@ func (h *Host) readGossip(ctx context.Context, l *link, s network.Stream) {
 			}
 			return
 		}
-		h.alive(l)
+		h.noteAlive(l)
 	}
 }

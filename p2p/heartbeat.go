@@ -46,10 +46,12 @@ const (
 	// maxMisses time-outs in a row. A late answer alone proves nothing, because it waits behind all frames in flight.
 	maxMisses = 3
 
-	// maxPongWait ends the wait for an answer on a connection that is alive, so that a slow relay can be left.
+	// maxPongWait is the longest wait for the answer to one heartbeat, even while other bytes arrive. The supervisor
+	// can then replace a slow relay.
 	maxPongWait = reach.MaxBusyRoundTrip
 
-	// maxUnanswered ends a connection on which bytes arrive but no answer does. At 1 kB/s it allows for 1.8 MB.
+	// maxUnanswered is how long a connection may deliver bytes without answering a heartbeat before it is closed. At 1
+	// kB/s, that lets an answer wait behind 1.8 MB of frames.
 	maxUnanswered = 30 * time.Minute
 
 	// busyBytes is how much may arrive between two heartbeats on a link that counts as idle.
@@ -153,7 +155,7 @@ func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64) err
 	if err != nil {
 		return err
 	}
-	h.alive(l)
+	h.noteAlive(l)
 	l.mu.Lock()
 	l.rtt = time.Since(start)
 	l.lastError = ""
@@ -204,8 +206,8 @@ func (o *outbound) pingWhileAlive(ctx context.Context, seq uint64) (status byte,
 	}
 }
 
-// keepAlive writes keep-alives until stop is called. If an answer is late because the member's uplink is full, the
-// member's own pings are late too, and only these show it that the connection works.
+// keepAlive writes keep-alives until stop is called. A member with a full uplink gets no timely answers, because its
+// own pings are stuck in its queue. The keep-alives show that member that the connection still works.
 func (o *outbound) keepAlive() (stop func()) {
 	stopped := make(chan struct{})
 	var wg sync.WaitGroup
@@ -259,7 +261,7 @@ func (h *Host) answerHeartbeat(ctx context.Context, l *link, s network.Stream) {
 		if l.inbound.WaitN(ctx, frameCost) != nil {
 			return
 		}
-		h.alive(l)
+		h.noteAlive(l)
 		if binary.BigEndian.Uint64(ping[instanceSize:]) == 0 {
 			continue
 		}

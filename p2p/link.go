@@ -48,7 +48,7 @@ type link struct {
 	cloned        bool         // the peer reports that two processes use this node's identity
 
 	// Only the supervisor uses these fields.
-	misses  int // see countMiss
+	misses  int // consecutive time-outs during which nothing has arrived; see countMiss
 	upkeep  reach.Upkeep
 	clock   reportedClock
 	relayed bool // as last reported
@@ -64,7 +64,7 @@ func newLink(id peer.ID, protos []protocols.Protocol) *link {
 		changed: make(chan struct{}, 1),
 		inbound: rate.NewLimiter(inboundRate, inboundBurst),
 
-		questions: rate.NewLimiter(rate.Limit(nonMemberRate.RPS), nonMemberRate.Burst),
+		questions: rate.NewLimiter(rate.Limit(addressQuestionRate.RPS), addressQuestionRate.Burst),
 	}
 	for _, p := range protos {
 		l.queues[p] = &queue{frames: make(chan []byte, maxQueueFrames)}
@@ -95,9 +95,9 @@ func (h *Host) connChanged(id peer.ID) {
 	l.wakeSupervisor()
 }
 
-// alive records that the member sent a frame or a heartbeat, which it sends only to peers that it accepts as members. A
-// connection alone does not show that, because the dialer's handshake ends before the listener decides.
-func (h *Host) alive(l *link) {
+// noteAlive records that the member sent a frame or a heartbeat, which it sends only to peers that it accepts as
+// members. A connection alone does not show that, because the dialer's handshake ends before the listener decides.
+func (h *Host) noteAlive(l *link) {
 	l.mu.Lock()
 	l.lastSeen = time.Now()
 	became := !l.up && h.paths.Connected(l.id)
@@ -112,9 +112,9 @@ func (h *Host) alive(l *link) {
 	}
 }
 
-// news reports whether a PeerDown and a PeerUp are due, and marks them as reported. If both are due, PeerDown comes
-// first.
-func (l *link) news() (down, up bool) {
+// takeChanges reports whether a PeerDown and a PeerUp are due, and marks them as reported. If both are due, PeerDown
+// comes first.
+func (l *link) takeChanges() (down, up bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	down = l.reported != 0 && (!l.up || l.reported != l.epoch)
@@ -150,7 +150,7 @@ func (h *Host) timeout(l *link, slack time.Duration) time.Duration {
 	return slack + 4*min(cmp.Or(l.rtt, h.timing.roundTrip), maxRoundTrip)
 }
 
-// noteRead records that n authenticated bytes have arrived from a peer. On a thin line they show progress long before a
+// noteRead records that n authenticated bytes have arrived from a peer. On a slow link they show progress long before a
 // frame is complete.
 func (h *Host) noteRead(id peer.ID, n int) {
 	l := h.link(id)

@@ -36,9 +36,9 @@ type linkSet struct {
 
 // newLinkSet returns the links for ids. It reuses the links of old, which may be nil.
 func newLinkSet(old *linkSet, ids []peer.ID, protos []protocols.Protocol) *linkSet {
-	r := &linkSet{links: make(map[peer.ID]*link)}
+	set := &linkSet{links: make(map[peer.ID]*link)}
 	for _, id := range ids {
-		if r.links[id] != nil {
+		if set.links[id] != nil {
 			continue
 		}
 		var l *link
@@ -48,11 +48,11 @@ func newLinkSet(old *linkSet, ids []peer.ID, protos []protocols.Protocol) *linkS
 		if l == nil {
 			l = newLink(id, protos)
 		}
-		r.links[id] = l
-		r.order = append(r.order, l)
+		set.links[id] = l
+		set.order = append(set.order, l)
 	}
-	slices.SortFunc(r.order, func(a, b *link) int { return cmp.Compare(a.id, b.id) })
-	return r
+	slices.SortFunc(set.order, func(a, b *link) int { return cmp.Compare(a.id, b.id) })
+	return set
 }
 
 // link returns the link to a member, or nil if id is not a member.

@@ -83,7 +83,7 @@ func newMetrics(h *Host) *metrics {
 	}
 	m.all = []prometheus.Collector{
 		m.frames, m.bytes, m.drops, m.faults, m.refused, m.punches, m.limited, m.badAnswers, m.reentries, m.lookups,
-		m.adverts, m.addrRecords, m.relays, links{h},
+		m.adverts, m.addrRecords, m.relays, linkCollector{h},
 	}
 	return m
 }
@@ -124,8 +124,8 @@ func (m *metrics) received(p protocols.Protocol, bytes int) {
 	m.bytes.WithLabelValues("in", string(p)).Add(float64(bytes))
 }
 
-// links is a collector that reports the state of each member at the time of the scrape.
-type links struct{ h *Host }
+// linkCollector is a collector that reports the state of each member at the time of the scrape.
+type linkCollector struct{ h *Host }
 
 var (
 	upDesc = prometheus.NewDesc("frostfed_p2p_member_up",
@@ -143,7 +143,7 @@ var (
 )
 
 // Describe implements prometheus.Collector.
-func (c links) Describe(ch chan<- *prometheus.Desc) {
+func (c linkCollector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- upDesc
 	ch <- relayedDesc
 	ch <- slotsDesc
@@ -153,7 +153,7 @@ func (c links) Describe(ch chan<- *prometheus.Desc) {
 }
 
 // Collect implements prometheus.Collector.
-func (c links) Collect(ch chan<- prometheus.Metric) {
+func (c linkCollector) Collect(ch chan<- prometheus.Metric) {
 	members := 0.0
 	for _, l := range c.h.members() {
 		l.mu.Lock()
@@ -165,17 +165,17 @@ func (c links) Collect(ch chan<- prometheus.Metric) {
 		members += up
 		ch <- prometheus.MustNewConstMetric(upDesc, prometheus.GaugeValue, up, l.id.String())
 		_, relay, _ := c.h.paths.Path(l.id)
-		ch <- prometheus.MustNewConstMetric(relayedDesc, prometheus.GaugeValue, one(relay != ""), l.id.String())
+		ch <- prometheus.MustNewConstMetric(relayedDesc, prometheus.GaugeValue, boolToFloat(relay != ""), l.id.String())
 		if up == 1 {
 			ch <- prometheus.MustNewConstMetric(rttDesc, prometheus.GaugeValue, rtt, l.id.String())
 		}
 	}
 	ch <- prometheus.MustNewConstMetric(membersDesc, prometheus.GaugeValue, members)
 	ch <- prometheus.MustNewConstMetric(slotsDesc, prometheus.GaugeValue, float64(len(c.h.paths.Slots())))
-	ch <- prometheus.MustNewConstMetric(publicDesc, prometheus.GaugeValue, one(c.h.paths.Public()))
+	ch <- prometheus.MustNewConstMetric(publicDesc, prometheus.GaugeValue, boolToFloat(c.h.paths.Public()))
 }
 
-func one(yes bool) float64 {
+func boolToFloat(yes bool) float64 {
 	if yes {
 		return 1
 	}

@@ -92,7 +92,7 @@ func TestNonMembersAreLimited(t *testing.T) {
 			return make([]byte, MaxAnswer)
 		})
 		var busy, answered int
-		for range nonMemberRate.Burst * 3 / 2 {
+		for range addressQuestionRate.Burst * 3 / 2 {
 			switch _, err := frank.Ask(t.Context(), alice.ID(), where(t, alice), HistoryProtocol, []byte("?")); {
 			case err == nil:
 				answered++
@@ -103,7 +103,7 @@ func TestNonMembersAreLimited(t *testing.T) {
 		if busy == 0 || answered == 0 {
 			t.Errorf("%d answered, %d refused", answered, busy)
 		}
-		for range nonMemberRate.Burst / 2 { // For the network, an applicant is a member too.
+		for range addressQuestionRate.Burst / 2 { // For the network, an applicant is a member too.
 			if _, err := bob.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte("?")); err != nil {
 				t.Fatalf("a member at the same address asks: %v", err)
 			}

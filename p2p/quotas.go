@@ -75,7 +75,7 @@ func (q *quotas) OpenConnection(
 	from := q.nonMembers
 	switch relay, isCircuit := peers.RelayOf(remote); {
 	case isCircuit && q.isMember(relay) && q.isMember(peers.SourceOf(remote)):
-		return c, nil // the relay's own streams bound these handshakes, so its lies cost no other peer anything
+		return c, nil // the relay's stream limit bounds these handshakes, even if it lies about the source
 	case !isCircuit && q.isKnownSubnet(remote):
 		from = q.members
 	}
@@ -262,7 +262,7 @@ func (s socket) Close() error {
 	return s.Conn.Close()
 }
 
-// SetWriteDeadline extends yamux's deadline for a member, because a thin line can block a write for much longer.
+// SetWriteDeadline extends yamux's deadline for a member, because a slow link can block a write for much longer.
 // Heartbeats and keep-alives end a connection that is dead.
 func (s socket) SetWriteDeadline(deadline time.Time) error {
 	if s.peer.conn.q.isMember(s.peer.Peer()) && !deadline.IsZero() {

@@ -47,7 +47,7 @@ func (h *Host) read(ctx context.Context, p protocols.Protocol, l *link, s networ
 		if err != nil {
 			break
 		}
-		h.alive(l)
+		h.noteAlive(l)
 		h.metrics.received(p, len(body))
 		if !h.post(ctx, l, Frame{From: l.node, Protocol: p, Body: body}) {
 			break
@@ -56,7 +56,7 @@ func (h *Host) read(ctx context.Context, p protocols.Protocol, l *link, s networ
 	s.ResetWithError(code)
 }
 
-// readFrame reads one frame. It sets no deadline, because a frame can take minutes on a thin line. Heartbeats monitor
+// readFrame reads one frame. It sets no deadline, because a frame can take minutes on a slow link. Heartbeats monitor
 // the connection, and an unfinished frame holds only memory and a stream of the member's own quota.
 func (h *Host) readFrame(ctx context.Context, l *link, s network.Stream) ([]byte, error) {
 	size, err := readSize(s, MaxFrame)

@@ -94,14 +94,14 @@ func TestNonMembersCannotUseUpQuestions(t *testing.T) {
 		bob, mallory := start(t, config(t, "bob", ids)), start(t, config(t, "mallory", nil))
 		for _, n := range []*node{mallory, bob} {
 			answers := 0
-			for ; answers < 2*nonMemberRate.Burst; answers++ {
+			for ; answers < 2*addressQuestionRate.Burst; answers++ {
 				_, err := n.Ask(t.Context(), alice.ID(), info(t, alice).Addrs, HistoryProtocol, []byte{1})
 				if err != nil {
 					break
 				}
 			}
-			if answers < nonMemberRate.Burst || answers == 2*nonMemberRate.Burst {
-				t.Errorf("%d answers before a refusal, want about %d", answers, nonMemberRate.Burst)
+			if answers < addressQuestionRate.Burst || answers == 2*addressQuestionRate.Burst {
+				t.Errorf("%d answers before a refusal, want about %d", answers, addressQuestionRate.Burst)
 			}
 		}
 	})

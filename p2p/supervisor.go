@@ -82,7 +82,7 @@ func (h *Host) rest(ctx context.Context, l *link, d time.Duration, done func() b
 // publish posts the PeerDown, PeerUp and PeerRelayed events that are due. Only the supervisor calls it, so that the
 // first two alternate.
 func (h *Host) publish(ctx context.Context, l *link) {
-	down, up := l.news()
+	down, up := l.takeChanges()
 	if down {
 		h.log.Info("member down", "member", l.id)
 		h.post(ctx, l, PeerDown{ID: l.node})

@@ -36,8 +36,8 @@ const (
 	// certificates.
 	maxUpgradeAnswer = 128 << 10
 
-	// webSocketDelay is the head start of a peer's other addresses. A peer that is dialed over WebSocket sees no port
-	// of ours at which a hole could be punched.
+	// webSocketDelay is the head start of a peer's other addresses. They are preferred because a WebSocket connection
+	// does not show the peer a port of this node that hole punching could use.
 	webSocketDelay = 500 * time.Millisecond
 
 	// certificateMaxAge is the time after which a listener reads its certificate again.

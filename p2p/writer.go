@@ -162,9 +162,9 @@ func (o *outbound) try(ctx context.Context, b []byte) error {
 	return nil
 }
 
-// writeAll writes b to the open stream. On a thin line the stream's window can stay closed for longer than any fixed
-// time, and a reset would discard bytes that have crossed the line. So the write is given up only if the member is
-// down, which the heartbeats decide, or if there is a better connection.
+// writeAll writes b to the open stream. On a slow link the stream's window can stay closed for longer than any fixed
+// time, and a reset would discard bytes that have already been transferred. So the write is given up only if the member
+// is down, which the heartbeats decide, or if there is a better connection.
 func (o *outbound) writeAll(ctx context.Context, b []byte) error {
 	s, interval := o.s, o.h.timeout(o.l, o.h.timing.write)
 	if err := s.SetWriteDeadline(time.Time{}); err != nil {
@@ -185,7 +185,7 @@ func (o *outbound) writeAll(ctx context.Context, b []byte) error {
 	})
 	_, err := s.Write(b)
 	if close(done); !watcher.Stop() {
-		<-watched // or its deadline could end the next write
+		<-watched // otherwise the watcher could set its deadline during the next write
 	}
 	return err
 }
@@ -220,6 +220,7 @@ func (o *outbound) reset() {
 	}
 }
 
+// refused reports whether the peer has reset a stream because it does not list this node as a member.
 func refused(err error) bool {
 	var reset *network.StreamError
 	return errors.As(err, &reset) && reset.Remote && reset.ErrorCode == network.StreamGated
@@ -245,6 +246,7 @@ func (h *Host) drain() {
 	wg.Wait()
 }
 
+// flush waits until the member's queues are empty, and then for the answer to one ping; see drain.
 func (h *Host) flush(ctx context.Context, l *link) {
 	ticker := time.NewTicker(time.Millisecond)
 	defer ticker.Stop()

@@ -71,9 +71,9 @@ type requestSender struct {
 var errAnswer = errors.New("the DHT response exceeds a limit")
 
 // SendRequest implements the DHT's MessageSender.
-func (a *requestSender) SendRequest(ctx context.Context, to peer.ID, m *kadpb.Message) (*kadpb.Message, error) {
+func (s *requestSender) SendRequest(ctx context.Context, to peer.ID, m *kadpb.Message) (*kadpb.Message, error) {
 	answer := new(kadpb.Message)
-	err := a.exchange(ctx, to, m, answer)
+	err := s.exchange(ctx, to, m, answer)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func (a *requestSender) SendRequest(ctx context.Context, to peer.ID, m *kadpb.Me
 			return !isWanted(peer.ID(p.GetId()))
 		})
 	}
-	if err := a.check(m, answer); err != nil {
+	if err := s.check(m, answer); err != nil {
 		return nil, err
 	}
 	if onAnswer, ok := ctx.Value(answerHookKey{}).(func(peer.ID, []peer.AddrInfo)); ok {
@@ -108,81 +108,81 @@ func onlyProviders(ctx context.Context, isWanted func(peer.ID) bool) context.Con
 }
 
 // SendMessage implements the DHT's MessageSender.
-func (a *requestSender) SendMessage(ctx context.Context, to peer.ID, m *kadpb.Message) error {
-	return a.exchange(ctx, to, m, nil)
+func (s *requestSender) SendMessage(ctx context.Context, to peer.ID, m *kadpb.Message) error {
+	return s.exchange(ctx, to, m, nil)
 }
 
 // OnDisconnect implements the DHT's MessageSender; nothing is kept per peer.
-func (a *requestSender) OnDisconnect(context.Context, peer.ID) {}
+func (s *requestSender) OnDisconnect(context.Context, peer.ID) {}
 
-func (a *requestSender) exchange(ctx context.Context, to peer.ID, m, answer *kadpb.Message) error {
-	ctx, cancel := context.WithTimeout(ctx, a.limit)
+func (s *requestSender) exchange(ctx context.Context, to peer.ID, m, answer *kadpb.Message) error {
+	ctx, cancel := context.WithTimeout(ctx, s.limit)
 	defer cancel()
-	s, err := a.host.NewStream(ctx, to, a.protos...)
+	stream, err := s.host.NewStream(ctx, to, s.protos...)
 	if err != nil {
 		return err
 	}
-	defer s.Close()
+	defer stream.Close()
 	deadline, _ := ctx.Deadline()
-	if err := s.SetDeadline(deadline); err != nil {
-		s.Reset()
+	if err := stream.SetDeadline(deadline); err != nil {
+		stream.Reset()
 		return err
 	}
-	stop := context.AfterFunc(ctx, func() { s.Reset() })
+	stop := context.AfterFunc(ctx, func() { stream.Reset() })
 	defer stop()
-	if err := pbio.NewDelimitedWriter(s).WriteMsg(m); err != nil {
-		s.Reset()
+	if err := pbio.NewDelimitedWriter(stream).WriteMsg(m); err != nil {
+		stream.Reset()
 		return err
 	}
 	if answer == nil {
 		return nil
 	}
-	if err := s.Scope().ReserveMemory(maxAnswer, network.ReservationPriorityMedium); err != nil {
-		s.Reset()
+	if err := stream.Scope().ReserveMemory(maxAnswer, network.ReservationPriorityMedium); err != nil {
+		stream.Reset()
 		return err
 	}
-	defer s.Scope().ReleaseMemory(maxAnswer)
+	defer stream.Scope().ReleaseMemory(maxAnswer)
 	start := time.Now()
-	if err := pbio.NewDelimitedReader(s, maxAnswer).ReadMsg(answer); err != nil {
-		s.Reset()
+	if err := pbio.NewDelimitedReader(stream, maxAnswer).ReadMsg(answer); err != nil {
+		stream.Reset()
 		return err
 	}
-	a.host.Peerstore().RecordLatency(to, time.Since(start))
+	s.host.Peerstore().RecordLatency(to, time.Since(start))
 	return nil
 }
 
 // check rejects an answer that exceeds the bounds, and otherwise filters its peers and addresses in place.
-func (a *requestSender) check(m, answer *kadpb.Message) error {
+func (s *requestSender) check(m, answer *kadpb.Message) error {
 	if answer.GetType() != m.GetType() || len(answer.CloserPeers) > maxAnswerPeers ||
 		len(answer.ProviderPeers) > maxAnswerProviders {
-		a.badAnswers()
+		s.badAnswers()
 		return fmt.Errorf("%w: %v with %d peers and %d providers", errAnswer, answer.GetType(),
 			len(answer.CloserPeers), len(answer.ProviderPeers))
 	}
 	answer.Record = nil
-	answer.CloserPeers = a.clean(answer.CloserPeers)
-	answer.ProviderPeers = a.clean(answer.ProviderPeers)
+	answer.CloserPeers = s.clean(answer.CloserPeers)
+	answer.ProviderPeers = s.clean(answer.ProviderPeers)
 	return nil
 }
 
 // maxPeerID is the length in bytes of the longest peer ID, which holds a key of 42 bytes.
 const maxPeerID = 44
 
-func (a *requestSender) isPeer(raw []byte) bool {
+func (s *requestSender) isPeer(raw []byte) bool {
 	id, err := peer.IDFromBytes(raw)
-	return err == nil && len(raw) <= maxPeerID && (a.anyKey || peers.IsEd25519(id))
+	return err == nil && len(raw) <= maxPeerID && (s.anyKey || peers.IsEd25519(id))
 }
 
-func (a *requestSender) clean(in []*kadpb.Message_Peer) (out []*kadpb.Message_Peer) {
+func (s *requestSender) clean(in []*kadpb.Message_Peer) (out []*kadpb.Message_Peer) {
 	for _, p := range in {
-		if p == nil || !a.isPeer(p.Id) {
-			a.badAnswers()
+		if p == nil || !s.isPeer(p.Id) {
+			s.badAnswers()
 			continue
 		}
 		if len(p.Addrs) > maxClaimed {
-			a.badAnswers()
+			s.badAnswers()
 		}
-		addrs := a.hints.filter(p.Addresses())
+		addrs := s.hints.filter(p.Addresses())
 		p.Addrs = nil
 		for _, addr := range addrs {
 			p.Addrs = append(p.Addrs, addr.Bytes())

@@ -293,9 +293,9 @@ func (b *book) setGossiped(id peer.ID, addrs []ma.Multiaddr) {
 	b.gossiped[id], b.subnets = addrs[:min(len(addrs), maxLearned)], nil
 }
 
-// newer stores an address record if it is newer than the stored address record of its member, and reports whether it
-// did.
-func (f *Finder) newer(c addrRecord) bool {
+// storeIfNewer stores an address record if it is newer than the stored address record of its member, and reports
+// whether it did.
+func (f *Finder) storeIfNewer(c addrRecord) bool {
 	b := &f.book
 	b.mu.Lock()
 	took := c.issued > b.signed[c.of].issued

@@ -106,20 +106,20 @@ func newGossipState() gossipState {
 	}
 }
 
-func (c *gossipState) limitsOf(id peer.ID) limits {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	l, ok := c.limits[id]
+func (g *gossipState) limitsOf(id peer.ID) limits {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	l, ok := g.limits[id]
 	if !ok {
 		l = limits{rate.NewLimiter(1, recordBurst), rate.NewLimiter(rate.Every(time.Minute), forwardBurst)}
-		c.limits[id] = l
+		g.limits[id] = l
 	}
 	return l
 }
 
-func (c *gossipState) wake() {
+func (g *gossipState) wake() {
 	select {
-	case c.news <- struct{}{}:
+	case g.news <- struct{}{}:
 	default:
 	}
 }
@@ -172,11 +172,11 @@ func (f *Finder) gossip() {
 }
 
 // passOn queues a new address record for the next gossip to all members.
-func (c *gossipState) passOn(fresh addrRecord) {
-	c.mu.Lock()
-	c.fresh[fresh.of] = fresh.text
-	c.mu.Unlock()
-	c.wake()
+func (g *gossipState) passOn(fresh addrRecord) {
+	g.mu.Lock()
+	g.fresh[fresh.of] = fresh.text
+	g.mu.Unlock()
+	g.wake()
 }
 
 // holds reports whether the book has this address record. Every member repeats every address record, and verifying the
@@ -234,32 +234,32 @@ func (f *Finder) sign() {
 	f.Refresh(f.cfg.Members()...)
 }
 
-// elsewhere drops loopback, link-local and unspecified addresses, which are useless on another machine.
-func (f *Finder) elsewhere(in []ma.Multiaddr) []ma.Multiaddr {
+// usableElsewhere drops loopback, link-local and unspecified addresses, which are useless on another machine.
+func (f *Finder) usableElsewhere(in []ma.Multiaddr) []ma.Multiaddr {
 	out := ma.FilterAddrs(in, func(a ma.Multiaddr) bool {
 		return f.cfg.Local || !manet.IsIPLoopback(a) && !manet.IsIP6LinkLocal(a) && !manet.IsIPUnspecified(a)
 	})
 	return out[:min(len(out), maxLearned)]
 }
 
-// ours handles an address record of this node that a peer has sent back. The address record may date from before a
-// restart, when the clock was ahead. The current address record must then be issued again with a later timestamp, or
-// peers would ignore it.
-func (c *gossipState) ours(echoed addrRecord) {
-	c.mu.Lock()
-	stale := echoed.text != c.own.text && echoed.issued >= c.own.issued
+// handleOwnRecord handles an address record of this node that a peer has sent back. The address record may date from
+// before a restart, when the clock was ahead. The current address record must then be issued again with a later
+// timestamp, or peers would ignore it.
+func (g *gossipState) handleOwnRecord(echoed addrRecord) {
+	g.mu.Lock()
+	stale := echoed.text != g.own.text && echoed.issued >= g.own.issued
 	if stale {
-		c.after = max(c.after, echoed.issued+1)
+		g.after = max(g.after, echoed.issued+1)
 	}
-	c.mu.Unlock()
+	g.mu.Unlock()
 	if stale {
-		c.wake()
+		g.wake()
 	}
 }
 
 // Items returns all gossip items: this node's addresses, and the newest address record of every member.
 func (f *Finder) Items() [][]byte {
-	out := [][]byte{encodeAddrs(f.elsewhere(f.host.Addrs()))}
+	out := [][]byte{encodeAddrs(f.usableElsewhere(f.host.Addrs()))}
 	f.gossipState.mu.Lock()
 	own := f.gossipState.own.text
 	f.gossipState.mu.Unlock()
@@ -295,7 +295,7 @@ func (f *Finder) HandleItem(from peer.ID, item []byte) bool {
 	case itemAddrs:
 		addrs, ok := readAddrs(item)
 		if ok {
-			f.book.setGossiped(from, f.elsewhere(addrs))
+			f.book.setGossiped(from, f.usableElsewhere(addrs))
 		}
 		return ok
 	case itemRecord:
@@ -309,15 +309,15 @@ func (f *Finder) HandleItem(from peer.ID, item []byte) bool {
 		}
 		c, err := f.readRecord(string(item))
 		if err != nil {
-			// The sender is not blamed, because the address record may belong to a roster that this node does not have
-			// yet.
+			// The sender is not blamed, because the address record may belong to a new member that this node does not
+			// know yet.
 			count("bad")
 			return len(item) <= maxRecordText
 		}
 		if c.of == f.cfg.Self {
-			f.gossipState.ours(c)
+			f.gossipState.handleOwnRecord(c)
 		}
-		if !f.cfg.IsMember(c.of) || !f.newer(c) {
+		if !f.cfg.IsMember(c.of) || !f.storeIfNewer(c) {
 			count("known")
 			return true
 		}

@@ -23,8 +23,8 @@ const (
 	advertisePeriod  = 20 * time.Minute // so a record survives two lost renewals
 )
 
-// membersNet stands for the network of every member. Only keysPerProvider limits its records, and no other record
-// displaces them.
+// membersNet is the placeholder network under which the records of all members are counted. Only keysPerProvider limits
+// these records, and no other record displaces them.
 var membersNet = netip.PrefixFrom(netip.IPv6Unspecified(), 0)
 
 // records is an in-memory store of provider records. Any peer may add a record. The store bounds the records of each
@@ -56,17 +56,17 @@ func newRecords(h host.Host, hints hints, isMember func(peer.ID) bool) *records 
 }
 
 // put stores a record. The caller has checked that it comes from the provider itself.
-func (p *records) put(key []byte, info peer.AddrInfo) {
-	p.add(string(key), provider{
-		info: peer.AddrInfo{ID: info.ID, Addrs: p.hints.filter(info.Addrs)}, net: p.network(info.ID), at: time.Now(),
+func (r *records) put(key []byte, info peer.AddrInfo) {
+	r.add(string(key), provider{
+		info: peer.AddrInfo{ID: info.ID, Addrs: r.hints.filter(info.Addrs)}, net: r.network(info.ID), at: time.Now(),
 	})
 }
 
-func (p *records) network(id peer.ID) netip.Prefix {
-	if id == p.host.ID() || p.isMember(id) {
+func (r *records) network(id peer.ID) netip.Prefix {
+	if id == r.host.ID() || r.isMember(id) {
 		return membersNet
 	}
-	for _, c := range p.host.Network().ConnsToPeer(id) {
+	for _, c := range r.host.Network().ConnsToPeer(id) {
 		if _, ok := peers.RelayOf(c.RemoteMultiaddr()); ok {
 			continue
 		}
@@ -77,89 +77,89 @@ func (p *records) network(id peer.ID) netip.Prefix {
 	return netip.Prefix{}
 }
 
-func (p *records) add(key string, one provider) {
+func (r *records) add(key string, one provider) {
 	if !mayProvide(key, one.info.ID) {
 		return
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.expire(key, one.at)
-	set := p.keys[key]
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.expire(key, one.at)
+	set := r.keys[key]
 	switch i := slices.IndexFunc(set, func(o provider) bool { return o.info.ID == one.info.ID }); {
 	case i >= 0:
-		p.drop(key, i)
-	case p.each[one.info.ID] >= keysPerProvider:
+		r.drop(key, i)
+	case r.each[one.info.ID] >= keysPerProvider:
 		return
 	case one.net == membersNet:
 	case count(set, one.net) >= providersPerNet:
-		p.drop(key, oldest(set, one.net))
+		r.drop(key, oldest(set, one.net))
 	case len(set)-count(set, membersNet) >= providersPerKey:
-		p.drop(key, oldest(set, crowded(set)))
-	case p.total >= maxProviders:
-		p.expireAll(one.at)
-		if p.total >= maxProviders && !p.makeRoom(one.net) {
+		r.drop(key, oldest(set, crowded(set)))
+	case r.total >= maxProviders:
+		r.expireAll(one.at)
+		if r.total >= maxProviders && !r.makeRoom(one.net) {
 			return // the existing records stay until they expire
 		}
 	}
-	p.keys[key] = append(p.keys[key], one)
-	p.each[one.info.ID]++
-	p.nets[one.net]++
-	p.total++
+	r.keys[key] = append(r.keys[key], one)
+	r.each[one.info.ID]++
+	r.nets[one.net]++
+	r.total++
 }
 
-// makeRoom drops a record of the network with the most records, if that network has at least two records more than the
-// network asks. It reports whether it dropped a record.
-func (p *records) makeRoom(asks netip.Prefix) bool {
-	most := asks
-	for n, count := range p.nets {
-		if count > p.nets[most] && n != membersNet {
+// makeRoom makes room for a record from the network requester. It drops a record of the network with the most records,
+// if that network has at least two more than requester. It reports whether it dropped a record.
+func (r *records) makeRoom(requester netip.Prefix) bool {
+	most := requester
+	for n, count := range r.nets {
+		if count > r.nets[most] && n != membersNet {
 			most = n
 		}
 	}
-	if p.nets[most] <= p.nets[asks]+1 {
+	if r.nets[most] <= r.nets[requester]+1 {
 		return false
 	}
-	for key, set := range p.keys {
+	for key, set := range r.keys {
 		if i := oldest(set, most); i >= 0 {
-			p.drop(key, i)
+			r.drop(key, i)
 			return true
 		}
 	}
 	return false // unreachable: that network has records
 }
 
-func (p *records) drop(key string, i int) {
-	set := p.keys[key]
+func (r *records) drop(key string, i int) {
+	set := r.keys[key]
 	id, from := set[i].info.ID, set[i].net
-	if p.each[id]--; p.each[id] == 0 {
-		delete(p.each, id)
+	if r.each[id]--; r.each[id] == 0 {
+		delete(r.each, id)
 	}
-	if p.nets[from]--; p.nets[from] == 0 {
-		delete(p.nets, from)
+	if r.nets[from]--; r.nets[from] == 0 {
+		delete(r.nets, from)
 	}
-	p.total--
-	if p.keys[key] = slices.Delete(set, i, i+1); len(p.keys[key]) == 0 {
-		delete(p.keys, key)
+	r.total--
+	if r.keys[key] = slices.Delete(set, i, i+1); len(r.keys[key]) == 0 {
+		delete(r.keys, key)
 	}
 }
 
-func (p *records) expire(key string, now time.Time) {
-	for i := len(p.keys[key]) - 1; i >= 0; i-- {
-		if now.Sub(p.keys[key][i].at) > providerValidity {
-			p.drop(key, i)
+func (r *records) expire(key string, now time.Time) {
+	for i := len(r.keys[key]) - 1; i >= 0; i-- {
+		if now.Sub(r.keys[key][i].at) > providerValidity {
+			r.drop(key, i)
 		}
 	}
 }
 
 // expireAll removes all expired records. It runs at most once a minute, so that a flood of records cannot force
 // constant scans.
-func (p *records) expireAll(now time.Time) {
-	if now.Sub(p.swept) < time.Minute {
+func (r *records) expireAll(now time.Time) {
+	if now.Sub(r.swept) < time.Minute {
 		return
 	}
-	p.swept = now
-	for key := range p.keys {
-		p.expire(key, now)
+	r.swept = now
+	for key := range r.keys {
+		r.expire(key, now)
 	}
 }
 
@@ -194,11 +194,11 @@ func oldest(set []provider, n netip.Prefix) int {
 
 // sample returns at most maxAnswerProviders random providers of a key, taken round-robin from their networks. Members
 // come first.
-func (p *records) sample(key []byte) []peer.AddrInfo {
-	p.mu.Lock()
-	p.expire(string(key), time.Now())
-	set := slices.Clone(p.keys[string(key)])
-	p.mu.Unlock()
+func (r *records) sample(key []byte) []peer.AddrInfo {
+	r.mu.Lock()
+	r.expire(string(key), time.Now())
+	set := slices.Clone(r.keys[string(key)])
+	r.mu.Unlock()
 	rand.Shuffle(len(set), func(i, j int) { set[i], set[j] = set[j], set[i] })
 	turn := make(map[netip.Prefix]int)
 	rank := make(map[peer.ID]int)
@@ -211,8 +211,8 @@ func (p *records) sample(key []byte) []peer.AddrInfo {
 	slices.SortStableFunc(set, func(a, b provider) int { return rank[a.info.ID] - rank[b.info.ID] })
 	var out []peer.AddrInfo
 	for _, o := range set[:min(len(set), maxAnswerProviders)] {
-		if o.info.ID == p.host.ID() {
-			o.info.Addrs = p.hints.filter(p.host.Addrs())
+		if o.info.ID == r.host.ID() {
+			o.info.Addrs = r.hints.filter(r.host.Addrs())
 		}
 		out = append(out, o.info)
 	}

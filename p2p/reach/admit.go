@@ -14,9 +14,10 @@ import (
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 )
 
-// All circuits through one relay come from its address, so a limit by address would let a non-member keep the members
-// apart. But a relay names the peer that has opened each circuit, and this node believes its own relays until the
-// handshake. A relay that lies uses up only the limits of its own circuits.
+// Inbound circuits cannot be limited by IP address. All circuits through one relay have the relay's address, so a
+// non-member could use up the limit and keep members from connecting. They are limited instead by relay and by the
+// source peer that the relay reports. Only the handshake proves that source, so this node accepts the report only from
+// its own relays. A relay that lies uses up only the limits of its own circuits.
 
 // An arrival is an inbound circuit while the gater and the resource manager decide about it.
 type arrival struct {
@@ -62,20 +63,20 @@ type allowance struct {
 // every member may open one a second after a burst, and so may all non-members together. A relay that exceeds the limit
 // is not avoided, because an attacker can flood through an honest relay.
 //
-// A relay that does not know the members has NonMemberCircuits places for everybody. Non-members may keep half of them,
-// and then lose their oldest circuit.
-func (w *Manager) Admits(conn network.ConnMultiaddrs) bool {
+// A relay that does not know the members allows only NonMemberCircuits circuits to this node in total. To leave room
+// for members, Admits closes the oldest circuit of the non-members once they hold more than half that number.
+func (m *Manager) Admits(conn network.ConnMultiaddrs) bool {
 	a, isCircuit := conn.(arrival)
 	if !isCircuit {
 		return true
 	}
 	var from circuit
 	from.relay, _ = peers.RelayOf(a.remote)
-	isOwnRelay := w.HasSlot(from.relay) || slices.Contains(w.cfg.Relays(), from.relay)
-	if source := peers.SourceOf(a.remote); isOwnRelay && w.cfg.IsMember(source) {
+	isOwnRelay := m.HasSlot(from.relay) || slices.Contains(m.cfg.Relays(), from.relay)
+	if source := peers.SourceOf(a.remote); isOwnRelay && m.cfg.IsMember(source) {
 		from.member = source
 	}
-	evicted, ok := w.admit(from, a)
+	evicted, ok := m.admit(from, a)
 	if evicted != nil {
 		_ = evicted.Close() // the reader of the circuit will report that it has ended
 	}
@@ -83,14 +84,14 @@ func (w *Manager) Admits(conn network.ConnMultiaddrs) bool {
 }
 
 // admit charges a circuit to its allowance, and returns the circuit that must make room, or nil.
-func (w *Manager) admit(from circuit, a arrival) (evicted *meter, ok bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.allowances[from] == nil {
-		maps.DeleteFunc(w.allowances, func(_ circuit, l *allowance) bool { return l.isUnused() })
-		w.allowances[from] = &allowance{rate: rate.NewLimiter(1, 2*w.cfg.Members+16)}
+func (m *Manager) admit(from circuit, a arrival) (evicted *meter, ok bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.allowances[from] == nil {
+		maps.DeleteFunc(m.allowances, func(_ circuit, l *allowance) bool { return l.isUnused() })
+		m.allowances[from] = &allowance{rate: rate.NewLimiter(1, 2*m.cfg.Members+16)}
 	}
-	l := w.allowances[from]
+	l := m.allowances[from]
 	if ok = l.rate.Allow(); !ok || from.member != "" {
 		return nil, ok
 	}
@@ -100,11 +101,11 @@ func (w *Manager) admit(from circuit, a arrival) (evicted *meter, ok bool) {
 	return evicted, true
 }
 
-// isUnused reports whether the allowance is as good as a new one. Forgetting those bounds their number by the rate at
-// which peers may connect.
-func (l *allowance) isUnused() bool {
-	l.open = slices.DeleteFunc(l.open, arrival.hasEnded)
-	return len(l.open) == 0 && l.rate.Tokens() >= float64(l.rate.Burst())
+// isUnused reports whether the allowance has no open circuit and a full token bucket, so that deleting it changes no
+// limit. admit deletes such allowances to bound their number.
+func (a *allowance) isUnused() bool {
+	a.open = slices.DeleteFunc(a.open, arrival.hasEnded)
+	return len(a.open) == 0 && a.rate.Tokens() >= float64(a.rate.Burst())
 }
 
 func (a arrival) hasEnded() bool {

@@ -37,31 +37,31 @@ type faults struct {
 	last  time.Time
 }
 
-func (w *Manager) blame(c circuit, reason string) {
-	w.cfg.BadRelays.WithLabelValues(reason).Inc()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	maps.DeleteFunc(w.faults, func(_ circuit, f faults) bool { return time.Since(f.last) > w.cfg.Timing.Avoid })
-	f := w.faults[c]
+func (m *Manager) blame(c circuit, reason string) {
+	m.cfg.BadRelays.WithLabelValues(reason).Inc()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	maps.DeleteFunc(m.faults, func(_ circuit, f faults) bool { return time.Since(f.last) > m.cfg.Timing.Avoid })
+	f := m.faults[c]
 	was := f.count >= enoughFaults
 	f.last = time.Now()
 	if f.count++; reason != broken {
 		f.count = enoughFaults
 	}
-	w.faults[c] = f
+	m.faults[c] = f
 	if f.count >= enoughFaults && !was {
-		w.cfg.Log.Warn("relay failed; preferring other relays", "relay", c.relay, "member", c.member, "reason",
-			reason, "for", w.cfg.Timing.Avoid)
+		m.cfg.Log.Warn("relay failed; preferring other relays", "relay", c.relay, "member", c.member, "reason",
+			reason, "for", m.cfg.Timing.Avoid)
 	}
 }
 
 // avoided returns the pairs of relay and member that are currently avoided.
-func (w *Manager) avoided() map[circuit]bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+func (m *Manager) avoided() map[circuit]bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	out := make(map[circuit]bool)
-	for c, f := range w.faults {
-		if f.count >= enoughFaults && time.Since(f.last) < w.cfg.Timing.Avoid {
+	for c, f := range m.faults {
+		if f.count >= enoughFaults && time.Since(f.last) < m.cfg.Timing.Avoid {
 			out[c] = true
 		}
 	}
@@ -72,24 +72,24 @@ func (w *Manager) avoided() map[circuit]bool {
 // circuits of one relay. Each later round has the circuits of one more relay, and connected relays come first. Given
 // all addresses at once, libp2p would not try a second relay while the first hangs, and would not report which relay
 // hung. Avoided relays are left out, unless no other relay remains.
-func (w *Manager) rounds(member peer.ID, addrs []ma.Multiaddr) [][]ma.Multiaddr {
+func (m *Manager) rounds(member peer.ID, addrs []ma.Multiaddr) [][]ma.Multiaddr {
 	out := [][]ma.Multiaddr{nil}
 	circuits := make(map[peer.ID][]ma.Multiaddr)
-	for _, m := range addrs {
-		if relay, ok := peers.RelayOf(m); ok {
-			circuits[relay] = append(circuits[relay], m)
+	for _, addr := range addrs {
+		if relay, ok := peers.RelayOf(addr); ok {
+			circuits[relay] = append(circuits[relay], addr)
 		} else {
-			out[0] = append(out[0], m)
+			out[0] = append(out[0], addr)
 		}
 	}
 	away := func(relay peer.ID) int {
-		if w.Connected(relay) {
+		if m.Connected(relay) {
 			return 0
 		}
 		return 1
 	}
 	relays := slices.SortedFunc(maps.Keys(circuits), func(x, y peer.ID) int { return away(x) - away(y) })
-	bad := w.avoided()
+	bad := m.avoided()
 	good := slices.DeleteFunc(slices.Clone(relays), func(relay peer.ID) bool { return bad[circuit{relay, member}] })
 	if len(good) > 0 {
 		relays = good
@@ -104,13 +104,13 @@ func (w *Manager) rounds(member peer.ID, addrs []ma.Multiaddr) [][]ma.Multiaddr 
 }
 
 // blameRelay records a failed dial to a member against the relay in addrs, if there is one.
-func (w *Manager) blameRelay(member peer.ID, addrs []ma.Multiaddr, err error) {
+func (m *Manager) blameRelay(member peer.ID, addrs []ma.Multiaddr, err error) {
 	i := slices.IndexFunc(addrs, func(a ma.Multiaddr) bool { _, ok := peers.RelayOf(a); return ok })
 	if i < 0 {
 		return
 	}
 	relay, _ := peers.RelayOf(addrs[i])
-	if !w.Connected(relay) {
+	if !m.Connected(relay) {
 		return // the relay itself is down, which explains the failure
 	}
 	var dial *dialError
@@ -123,50 +123,50 @@ func (w *Manager) blameRelay(member peer.ID, addrs []ma.Multiaddr, err error) {
 	}
 	switch {
 	case peers.IsTimeout(err):
-		w.blame(circuit{relay, member}, silent)
+		m.blame(circuit{relay, member}, silent)
 	case strings.HasPrefix(err.Error(), "error opening relay circuit"):
 		// The relay gave a proper refusal, usually because the member has no reservation there.
 	default:
-		w.blame(circuit{relay, member}, garbled)
+		m.blame(circuit{relay, member}, garbled)
 	}
 }
 
 // GiveUp closes the connections to a member that does not answer.
-func (w *Manager) GiveUp(member peer.ID) {
-	if _, relay, _ := w.Path(member); relay != "" {
-		w.blame(circuit{relay, member}, silent)
+func (m *Manager) GiveUp(member peer.ID) {
+	if _, relay, _ := m.Path(member); relay != "" {
+		m.blame(circuit{relay, member}, silent)
 	}
-	w.cfg.Host.Network().ClosePeer(member)
+	m.cfg.Host.Network().ClosePeer(member)
 }
 
 // lost handles the end of a connection. If it was a circuit and the last connection to a member, and the relay is still
 // connected, the loss counts against the relay.
-func (w *Manager) lost(c network.Conn) {
+func (m *Manager) lost(c network.Conn) {
 	id := c.RemotePeer()
-	if w.Connected(id) {
+	if m.Connected(id) {
 		return
 	}
-	if w.cfg.Own != nil {
-		w.cfg.Host.ConnManager().Unprotect(id, slotTag) // libp2p leaves the tag on a relay that it has lost
+	if m.cfg.Own != nil {
+		m.cfg.Host.ConnManager().Unprotect(id, slotTag) // libp2p leaves the tag on a relay that it has lost
 	}
-	w.mu.Lock()
-	delete(w.punched, id)
-	w.mu.Unlock()
-	if relay, ok := relayed(c); ok && w.cfg.IsMember(id) && w.Connected(relay) {
-		w.blame(circuit{relay, id}, broken)
+	m.mu.Lock()
+	delete(m.punched, id)
+	m.mu.Unlock()
+	if relay, ok := relayed(c); ok && m.cfg.IsMember(id) && m.Connected(relay) {
+		m.blame(circuit{relay, id}, broken)
 	}
 }
 
 // leaveSlow closes a slow relayed connection and blames its relay. If no other relay is available, it does nothing and
 // returns false.
-func (w *Manager) leaveSlow(c circuit) bool {
-	bad := w.avoided()
-	if !slices.ContainsFunc(w.candidates(), func(r peer.AddrInfo) bool {
+func (m *Manager) leaveSlow(c circuit) bool {
+	bad := m.avoided()
+	if !slices.ContainsFunc(m.candidates(), func(r peer.AddrInfo) bool {
 		return r.ID != c.relay && r.ID != c.member && !bad[circuit{r.ID, c.member}]
 	}) {
 		return false
 	}
-	w.blame(c, slow)
-	w.cfg.Host.Network().ClosePeer(c.member)
+	m.blame(c, slow)
+	m.cfg.Host.Network().ClosePeer(c.member)
 	return true
 }

@@ -20,7 +20,7 @@ type directedHost struct {
 // Network implements host.Host.
 func (h directedHost) Network() network.Network { return directedNetwork{h.Host.Network(), h.manager} }
 
-// SetStreamHandler implements host.Host. Only a member can ask for a hole; see directedNotifiee.Connected.
+// SetStreamHandler implements host.Host. Only a member may request hole punching; see directedNotifiee.Connected.
 func (h directedHost) SetStreamHandler(id protocol.ID, handle network.StreamHandler) {
 	h.Host.SetStreamHandler(id, func(s network.Stream) {
 		if !h.manager.cfg.IsMember(s.Conn().RemotePeer()) {
@@ -51,9 +51,10 @@ type directedNotifiee struct {
 	manager *Manager
 }
 
-// Connected implements network.Notifiee. It makes the service punch a hole, which is not worth repeating for each
-// renewal; Manager.Improve schedules the later attempts. A non-member gets no hole, because libp2p makes only 160 dials
-// at a time, and the peer chooses the addresses.
+// Connected implements network.Notifiee. It passes an inbound connection of a member to the service, which starts hole
+// punching if the connection is relayed. Renewed circuits are left out, because Manager.Improve schedules the later
+// attempts. Non-members are left out because the peer chooses the addresses to dial, and could occupy all of libp2p's
+// 160 concurrent dials.
 func (d directedNotifiee) Connected(n network.Network, c network.Conn) {
 	isRenewal := slices.ContainsFunc(n.ConnsToPeer(c.RemotePeer()), func(old network.Conn) bool {
 		return old != c && meterOf(old) != nil && !isDialed(old)

@@ -1,5 +1,6 @@
 // Package reach establishes and maintains connections to peers whose addresses are known: directly, by hole punching,
-// or through circuit relays. A slot, in this package, is a relay reservation.
+// or through circuit relays. A circuit is one connection through a relay. A slot, in this package, is a relay
+// reservation, which lets other peers open circuits to this node.
 //
 //   - manager.go dials peers, and reports how they are connected.
 //   - punch.go replaces a relayed connection by a direct connection when possible.
@@ -134,21 +135,21 @@ func New(cfg Config) *Manager {
 
 // Start starts hole punching, relay reservations and the relay service. It must be called before the host listens. Its
 // goroutines end with ctx.
-func (w *Manager) Start(ctx context.Context) error {
-	w.cfg.Host.Network().Notify(&network.NotifyBundle{
-		ConnectedF:    func(_ network.Network, c network.Conn) { w.connected(ctx, c) },
-		DisconnectedF: func(_ network.Network, c network.Conn) { w.lost(c) },
+func (m *Manager) Start(ctx context.Context) error {
+	m.cfg.Host.Network().Notify(&network.NotifyBundle{
+		ConnectedF:    func(_ network.Network, c network.Conn) { m.connected(ctx, c) },
+		DisconnectedF: func(_ network.Network, c network.Conn) { m.lost(c) },
 	})
-	if w.cfg.Own == nil {
+	if m.cfg.Own == nil {
 		return nil
 	}
-	if err := w.startPunching(ctx); err != nil {
+	if err := m.startPunching(ctx); err != nil {
 		return fmt.Errorf("punch holes: %w", err)
 	}
-	if err := w.startSlots(ctx); err != nil {
+	if err := m.startSlots(ctx); err != nil {
 		return fmt.Errorf("look for relays: %w", err)
 	}
-	if err := w.startPublic(ctx); err != nil {
+	if err := m.startPublic(ctx); err != nil {
 		return fmt.Errorf("watch reachability: %w", err)
 	}
 	return nil
@@ -156,27 +157,27 @@ func (w *Manager) Start(ctx context.Context) error {
 
 // Close stops the libp2p services that Start has started. It must be called after the context of Start
 // has ended, and before the host is closed.
-func (w *Manager) Close() error {
-	err := w.service.close()
-	if w.holes != nil {
-		err = errors.Join(err, w.holes.Close())
+func (m *Manager) Close() error {
+	err := m.service.close()
+	if m.holes != nil {
+		err = errors.Join(err, m.holes.Close())
 	}
-	if w.slots != nil {
+	if m.slots != nil {
 		// AutoRelay is closed twice, because a reachability event during the first Close restarts its search for
 		// relays.
-		err = errors.Join(err, w.slots.Close(), w.slots.Close())
+		err = errors.Join(err, m.slots.Close(), m.slots.Close())
 	}
 	return err
 }
 
 // Connected reports whether there is any connection to a peer, relayed ones included.
-func (w *Manager) Connected(id peer.ID) bool {
-	return w.cfg.Host.Network().Connectedness(id) != network.NotConnected
+func (m *Manager) Connected(id peer.ID) bool {
+	return m.cfg.Host.Network().Connectedness(id) != network.NotConnected
 }
 
 // Direct returns a connection to a peer that is not relayed, or nil.
-func (w *Manager) Direct(id peer.ID) network.Conn {
-	for _, c := range w.cfg.Host.Network().ConnsToPeer(id) {
+func (m *Manager) Direct(id peer.ID) network.Conn {
+	for _, c := range m.cfg.Host.Network().ConnsToPeer(id) {
 		if _, ok := relayed(c); !ok {
 			return c
 		}
@@ -186,14 +187,14 @@ func (w *Manager) Direct(id peer.ID) network.Conn {
 
 // Path returns the best connection to a peer, or nil. relay is the relay of that connection, or empty if it is direct.
 // punched reports whether the connection was established by hole punching.
-func (w *Manager) Path(id peer.ID) (c network.Conn, relay peer.ID, punched bool) {
-	if c = w.Direct(id); c != nil {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		at, ok := w.punched[id]
+func (m *Manager) Path(id peer.ID) (c network.Conn, relay peer.ID, punched bool) {
+	if c = m.Direct(id); c != nil {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		at, ok := m.punched[id]
 		return c, "", ok && c.Stat().Opened.After(at.Add(-time.Second)) // c is not older than the hole
 	}
-	for _, c := range w.cfg.Host.Network().ConnsToPeer(id) {
+	for _, c := range m.cfg.Host.Network().ConnsToPeer(id) {
 		if relay, ok := relayed(c); ok && !c.IsClosed() {
 			return c, relay, false
 		}
@@ -207,47 +208,47 @@ func relayed(c network.Conn) (peer.ID, bool) { return peers.RelayOf(c.RemoteMult
 // Delay returns how long to wait before the next dial after a number of consecutive failures. The delay doubles from
 // MinRedial to MaxRedial. It is then shortened at random by up to half, so that two members do not keep dialing each
 // other simultaneously.
-func (w *Manager) Delay(failures int) time.Duration {
-	d := w.cfg.Timing.MaxRedial
+func (m *Manager) Delay(failures int) time.Duration {
+	d := m.cfg.Timing.MaxRedial
 	if failures < 16 {
-		d = min(d, w.cfg.Timing.MinRedial<<failures)
+		d = min(d, m.cfg.Timing.MinRedial<<failures)
 	}
 	return d/2 + rand.N(d/2+1)
 }
 
 // Connect dials a member at addrs, and tries the relays one after another. It returns nil once the member is connected,
 // and otherwise the error of the first round of dials.
-func (w *Manager) Connect(ctx context.Context, member peer.ID, addrs []ma.Multiaddr) error {
-	w.leaveBadSlots()
+func (m *Manager) Connect(ctx context.Context, member peer.ID, addrs []ma.Multiaddr) error {
+	m.leaveBadSlots()
 	var first error
-	for i, addrs := range w.rounds(member, addrs) {
-		if w.cfg.Own != nil && !w.Connected(member) {
-			w.cfg.Host.Peerstore().ClearAddrs(member) // otherwise libp2p also retries the previous round
+	for i, addrs := range m.rounds(member, addrs) {
+		if m.cfg.Own != nil && !m.Connected(member) {
+			m.cfg.Host.Peerstore().ClearAddrs(member) // otherwise libp2p also retries the previous round
 		}
-		err := w.Dial(ctx, peer.AddrInfo{ID: member, Addrs: addrs})
+		err := m.Dial(ctx, peer.AddrInfo{ID: member, Addrs: addrs})
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
 		if i == 0 {
 			first = err // this round has the direct addresses, so its error is the most useful
 		}
-		w.blameRelay(member, addrs, err)
+		m.blameRelay(member, addrs, err)
 	}
 	return first
 }
 
 // Dial connects to a peer at the given addresses and at the addresses in libp2p's peerstore.
-func (w *Manager) Dial(ctx context.Context, to peer.AddrInfo) error {
-	ctx, cancel := context.WithTimeout(network.WithAllowLimitedConn(ctx, "frostfed"), w.cfg.Timing.Dial)
+func (m *Manager) Dial(ctx context.Context, to peer.AddrInfo) error {
+	ctx, cancel := context.WithTimeout(network.WithAllowLimitedConn(ctx, "frostfed"), m.cfg.Timing.Dial)
 	defer cancel()
-	w.forgetBackoff(to.ID)
-	if tcp := w.PreferTCP(to); len(tcp.Addrs) < len(to.Addrs) {
-		if w.cfg.Host.Connect(ctx, tcp) == nil {
+	m.forgetBackoff(to.ID)
+	if tcp := m.PreferTCP(to); len(tcp.Addrs) < len(to.Addrs) {
+		if m.cfg.Host.Connect(ctx, tcp) == nil {
 			return nil
 		}
-		w.forgetBackoff(to.ID)
+		m.forgetBackoff(to.ID)
 	}
-	err := w.cfg.Host.Connect(ctx, to)
+	err := m.cfg.Host.Connect(ctx, to)
 	var dial *swarm.DialError
 	if errors.As(err, &dial) && len(dial.DialErrors) > 0 {
 		return ExplainDial(dial)
@@ -261,20 +262,20 @@ func (w *Manager) Dial(ctx context.Context, to peer.AddrInfo) error {
 // DialApart dials the first of addrs alone, and then a random other address alone. It is for addresses from several
 // untrusted DHT servers, after Dial has failed with all of them together. libp2p dials eight addresses and one circuit
 // of a peer at a time, so one malicious server's unresponsive addresses can keep the true address from being tried.
-func (w *Manager) DialApart(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) error {
+func (m *Manager) DialApart(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) error {
 	if len(addrs) > 2 {
 		addrs = []ma.Multiaddr{addrs[0], addrs[1+rand.N(len(addrs)-1)]}
 	}
 	err := network.ErrNoRemoteAddrs
 	for _, a := range addrs {
 		// libp2p cleans up a failed dial in the background, and would drop a new dial that is already waiting then.
-		if !repeat.Pause(ctx, w.cfg.Timing.MinRedial) {
+		if !repeat.Pause(ctx, m.cfg.Timing.MinRedial) {
 			return ctx.Err()
 		}
-		if w.cfg.Own != nil && !w.Connected(id) {
-			w.cfg.Host.Peerstore().ClearAddrs(id) // the DHT has put every server's addresses there
+		if m.cfg.Own != nil && !m.Connected(id) {
+			m.cfg.Host.Peerstore().ClearAddrs(id) // the DHT has put every server's addresses there
 		}
-		if err = w.Dial(ctx, peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{a}}); err == nil || ctx.Err() != nil {
+		if err = m.Dial(ctx, peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{a}}); err == nil || ctx.Err() != nil {
 			break
 		}
 	}
@@ -283,17 +284,17 @@ func (w *Manager) DialApart(ctx context.Context, id peer.ID, addrs []ma.Multiadd
 
 // forgetBackoff clears libp2p's dial back-off, which lasts up to 5 minutes per address. This package has its own
 // back-off, and a dial must return the real error and not libp2p's back-off error.
-func (w *Manager) forgetBackoff(id peer.ID) {
-	if w.cfg.Backoff != nil {
-		w.cfg.Backoff.Clear(id)
+func (m *Manager) forgetBackoff(id peer.ID) {
+	if m.cfg.Backoff != nil {
+		m.cfg.Backoff.Clear(id)
 	}
 }
 
 // PreferTCP returns only the TCP addresses of to if it is Config.Observer and has any, and otherwise returns to
 // unchanged. A TCP hole can be punched only at an address that a peer has observed over TCP, and libp2p would use QUIC
 // with every peer that supports it.
-func (w *Manager) PreferTCP(to peer.AddrInfo) peer.AddrInfo {
-	if to.ID != w.cfg.Observer {
+func (m *Manager) PreferTCP(to peer.AddrInfo) peer.AddrInfo {
+	if to.ID != m.cfg.Observer {
 		return to
 	}
 	tcp := slices.DeleteFunc(slices.Clone(to.Addrs), func(a ma.Multiaddr) bool {

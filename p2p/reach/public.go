@@ -10,40 +10,40 @@ import (
 )
 
 // Public reports whether peers can dial this node directly.
-func (w *Manager) Public() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.public
+func (m *Manager) Public() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.public
 }
 
 // startPublic translates the per-address results of AutoNAT v2 into the reachability event of AutoNAT v1. libp2p's
 // AutoRelay and the DHT subscribe only to the v1 event.
-func (w *Manager) startPublic(ctx context.Context) error {
-	sub, err := w.cfg.Host.EventBus().Subscribe(new(event.EvtHostReachableAddrsChanged), eventbus.BufSize(16))
+func (m *Manager) startPublic(ctx context.Context) error {
+	sub, err := m.cfg.Host.EventBus().Subscribe(new(event.EvtHostReachableAddrsChanged), eventbus.BufSize(16))
 	if err != nil {
 		return err
 	}
-	emitter, err := w.cfg.Host.EventBus().Emitter(new(event.EvtLocalReachabilityChanged), eventbus.Stateful)
+	emitter, err := m.cfg.Host.EventBus().Emitter(new(event.EvtLocalReachabilityChanged), eventbus.Stateful)
 	if err != nil {
 		sub.Close()
 		return err
 	}
 	turn := func(public bool) {
-		w.mu.Lock()
-		w.public = public
-		w.mu.Unlock()
+		m.mu.Lock()
+		m.public = public
+		m.mu.Unlock()
 		now := network.ReachabilityPrivate
 		if public {
 			now = network.ReachabilityPublic
 		}
-		w.cfg.Log.Info("reachability", "now", now.String())
+		m.cfg.Log.Info("reachability", "now", now.String())
 		_ = emitter.Emit(event.EvtLocalReachabilityChanged{Reachability: now})
-		if err := w.service.turn(public && !w.cfg.NoRelay); err != nil {
-			w.cfg.Log.Warn("could not start or stop the relay service", "err", err)
+		if err := m.service.turn(public && !m.cfg.NoRelay); err != nil {
+			m.cfg.Log.Warn("could not start or stop the relay service", "err", err)
 		}
 	}
-	turn(w.cfg.Public)
-	w.cfg.Go(func() {
+	turn(m.cfg.Public)
+	m.cfg.Go(func() {
 		defer emitter.Close()
 		defer sub.Close()
 		// One reachable address makes the node public. When the last such address is lost, as during a change of
@@ -56,14 +56,14 @@ func (w *Manager) startPublic(ctx context.Context) error {
 			case e := <-sub.Out():
 				found := e.(event.EvtHostReachableAddrsChanged)
 				switch {
-				case !w.cfg.Learn: // reachability is configured, so the result is ignored
+				case !m.cfg.Learn: // reachability is configured, so the result is ignored
 				case len(found.Reachable) > 0:
 					private.Stop()
-					if !w.Public() {
+					if !m.Public() {
 						turn(true)
 					}
-				case w.Public():
-					private.Reset(w.cfg.Timing.LeavePublic)
+				case m.Public():
+					private.Reset(m.cfg.Timing.LeavePublic)
 				}
 			case <-private.C:
 				turn(false)

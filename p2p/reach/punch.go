@@ -16,18 +16,18 @@ import (
 
 // startPunching starts the hole-punching service. The service that libp2p would create tries only once per connection.
 // With its own instance, this package can start further attempts.
-func (w *Manager) startPunching(ctx context.Context) (err error) {
-	if w.cfg.NoPunch {
+func (m *Manager) startPunching(ctx context.Context) (err error) {
+	if m.cfg.NoPunch {
 		return nil
 	}
-	trace := holepunch.WithTracer(tracer(w.traced))
-	if reg := w.cfg.Registerer; reg != nil {
+	trace := holepunch.WithTracer(tracer(m.traced))
+	if reg := m.cfg.Registerer; reg != nil {
 		trace = holepunch.WithMetricsAndEventTracer(holepunch.NewMetricsTracer(holepunch.WithRegisterer(reg)),
-			tracer(w.traced))
+			tracer(m.traced))
 	}
-	node := directedHost{stoppingHost{w.cfg.Own, ctx}, w}
-	w.holes, err = holepunch.NewService(node, w.cfg.Own.IDService(), w.cfg.Seen, trace,
-		holepunch.DirectDialTimeout(w.cfg.Timing.Upgrade))
+	node := directedHost{stoppingHost{m.cfg.Own, ctx}, m}
+	m.holes, err = holepunch.NewService(node, m.cfg.Own.IDService(), m.cfg.Seen, trace,
+		holepunch.DirectDialTimeout(m.cfg.Timing.Upgrade))
 	return err
 }
 
@@ -37,35 +37,35 @@ type tracer func(*holepunch.Event)
 func (t tracer) Trace(e *holepunch.Event) { t(e) }
 
 // traced counts the hole-punching attempts, and records when an attempt succeeded.
-func (w *Manager) traced(e *holepunch.Event) {
+func (m *Manager) traced(e *holepunch.Event) {
 	count := func(method string, ok bool) {
 		outcome := "failed"
 		if ok {
 			outcome = "ok"
 		}
-		w.cfg.Punches.WithLabelValues(method, outcome).Inc()
+		m.cfg.Punches.WithLabelValues(method, outcome).Inc()
 	}
 	switch evt := e.Evt.(type) {
 	case *holepunch.EndHolePunchEvt: // both ends dialed at once
 		count("punch", evt.Success)
 		if !evt.Success {
-			w.cfg.Log.Debug("no hole was punched", "member", e.Remote, "err", peers.Line(evt.Error))
+			m.cfg.Log.Debug("no hole was punched", "member", e.Remote, "err", peers.Line(evt.Error))
 			return
 		}
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.punched[e.Remote] = time.Now().Add(-evt.EllapsedTime)
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.punched[e.Remote] = time.Now().Add(-evt.EllapsedTime)
 	case *holepunch.DirectDialEvt: // a direct dial to a peer that connected through a relay
 		count("dial_back", evt.Success)
 	case *holepunch.ProtocolErrorEvt:
-		w.cfg.Log.Debug("cannot agree on when to punch a hole", "member", e.Remote, "err", evt.Error)
+		m.cfg.Log.Debug("cannot agree on when to punch a hole", "member", e.Remote, "err", evt.Error)
 	}
 }
 
 // canPunch reports whether this node offers hole punching yet. libp2p offers it once a peer has observed a public
 // address of this node, about 0.3 s after the first identify.
-func (w *Manager) canPunch() bool {
-	return slices.Contains(w.cfg.Host.Mux().Protocols(), holepunch.Protocol)
+func (m *Manager) canPunch() bool {
+	return slices.Contains(m.cfg.Host.Mux().Protocols(), holepunch.Protocol)
 }
 
 // Upkeep is the state that Improve keeps for one member. The zero value is ready to use.
@@ -82,8 +82,8 @@ type Upkeep struct {
 // frames. Its round trip then does not measure the relay, and leaving the relay would only add retransmissions.
 const busyBytes = 16 << 10
 
-// MaxBusyRoundTrip is the round trip from which even a busy circuit counts as slow. Otherwise a relay could keep the
-// members by passing a trickle of their frames.
+// MaxBusyRoundTrip is the round trip from which even a busy circuit counts as slow. Otherwise a relay could avoid being
+// replaced by forwarding just enough bytes to look busy.
 const MaxBusyRoundTrip = 90 * time.Second
 
 // wasBusy reports whether a circuit has carried more than busyBytes, or was renewed, since the last call.
@@ -103,61 +103,61 @@ func (u *Upkeep) wasBusy(c network.Conn) bool {
 // time, or the time since the last answer if it is overdue, and addrs are the member's addresses. Improve leaves a slow
 // relay, retries hole punching, and closes circuits once a direct connection exists. libp2p itself tries hole punching
 // only once per relayed connection, and never closes redundant circuits.
-func (w *Manager) Improve(ctx context.Context, member peer.ID, addrs []ma.Multiaddr, rtt time.Duration, u *Upkeep) {
-	if w.cfg.Own == nil {
+func (m *Manager) Improve(ctx context.Context, member peer.ID, addrs []ma.Multiaddr, rtt time.Duration, u *Upkeep) {
+	if m.cfg.Own == nil {
 		return
 	}
-	c, relay, _ := w.Path(member)
-	if wasBusy := u.wasBusy(c); relay == "" || rtt <= w.cfg.Timing.Slow || wasBusy && rtt < MaxBusyRoundTrip {
+	c, relay, _ := m.Path(member)
+	if wasBusy := u.wasBusy(c); relay == "" || rtt <= m.cfg.Timing.Slow || wasBusy && rtt < MaxBusyRoundTrip {
 		u.slow = 0
 	} else if u.slow++; u.slow >= enoughFaults {
 		u.slow = 0
-		if w.leaveSlow(circuit{relay, member}) {
+		if m.leaveSlow(circuit{relay, member}) {
 			return
 		}
 	}
 	switch {
 	case c == nil:
 	case relay == "":
-		if time.Since(c.Stat().Opened) < w.cfg.Timing.Settle {
+		if time.Since(c.Stat().Opened) < m.cfg.Timing.Settle {
 			return // streams are still moving to the direct connection
 		}
-		for _, old := range w.cfg.Host.Network().ConnsToPeer(member) {
+		for _, old := range m.cfg.Host.Network().ConnsToPeer(member) {
 			if _, ok := relayed(old); ok {
 				old.Close()
 			}
 		}
 	default:
-		m := meterOf(c)
-		isRenewal := m != nil && m.follows.Load()
+		usage := meterOf(c)
+		isRenewal := usage != nil && usage.follows.Load()
 		if opened := c.Stat().Opened; opened.After(u.relayedSince) && !isRenewal {
 			u.relayedSince, u.attempts = opened, 0 // on a new circuit, the earlier obstacle may be gone
 		}
-		wait := w.cfg.Timing.Upgrades[min(u.attempts, len(w.cfg.Timing.Upgrades)-1)]
+		wait := m.cfg.Timing.Upgrades[min(u.attempts, len(m.cfg.Timing.Upgrades)-1)]
 		if time.Since(u.relayedSince) < wait || u.upgrading.Swap(true) {
 			return
 		}
 		u.relayedSince = time.Now()
 		u.attempts++
-		w.forgetBackoff(member)
-		w.cfg.Host.Peerstore().AddAddrs(member, addrs, w.cfg.Timing.Dial)
-		w.cfg.Go(func() {
+		m.forgetBackoff(member)
+		m.cfg.Host.Peerstore().AddAddrs(member, addrs, m.cfg.Timing.Dial)
+		m.cfg.Go(func() {
 			defer u.upgrading.Store(false)
-			w.upgrade(ctx, member)
+			m.upgrade(ctx, member)
 		})
 	}
 }
 
 // upgrade tries to connect directly to a relayed member. It first dials the member, which may have become reachable,
 // and then tries hole punching. The protocol requires that the end that accepted the circuit initiates hole punching.
-func (w *Manager) upgrade(ctx context.Context, member peer.ID) {
-	ctx, cancel := context.WithTimeout(network.WithForceDirectDial(ctx, "upgrade"), w.cfg.Timing.Upgrade)
+func (m *Manager) upgrade(ctx context.Context, member peer.ID) {
+	ctx, cancel := context.WithTimeout(network.WithForceDirectDial(ctx, "upgrade"), m.cfg.Timing.Upgrade)
 	defer cancel()
-	_, err := w.cfg.Host.Network().DialPeer(ctx, member)
-	if c, _, _ := w.Path(member); err != nil && c != nil && !isDialed(c) && w.canPunch() {
-		err = w.holes.DirectConnect(member)
+	_, err := m.cfg.Host.Network().DialPeer(ctx, member)
+	if c, _, _ := m.Path(member); err != nil && c != nil && !isDialed(c) && m.canPunch() {
+		err = m.holes.DirectConnect(member)
 	}
 	if err != nil {
-		w.cfg.Log.Debug("a member stays relayed", "member", member, "err", peers.Reason(err))
+		m.cfg.Log.Debug("a member stays relayed", "member", member, "err", peers.Reason(err))
 	}
 }

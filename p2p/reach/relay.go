@@ -59,19 +59,19 @@ type service struct {
 	relays []*relay.Relay // the relays for members and for non-members; nil while the service is off
 }
 
-func (r *service) limits() (members, nonMembers relay.Resources) {
+func (s *service) limits() (members, nonMembers relay.Resources) {
 	members = relay.Resources{
 		Limit:                 &relay.RelayLimit{Duration: memberTime, Data: memberBytes},
 		ReservationTTL:        time.Hour,
-		MaxReservations:       r.members,
-		MaxCircuits:           2*r.members + 16, // to and from every member, twice while connections are replaced
+		MaxReservations:       s.members,
+		MaxCircuits:           2*s.members + 16, // to and from every member, twice while connections are replaced
 		BufferSize:            relayBuffer,
-		MaxReservationsPerIP:  r.members,
-		MaxReservationsPerASN: r.members,
+		MaxReservationsPerIP:  s.members,
+		MaxReservationsPerASN: s.members,
 	}
 	nonMembers = relay.DefaultResources()
 	nonMembers.Limit = &relay.RelayLimit{Duration: nonMemberTime, Data: nonMemberBytes}
-	nonMembers.MaxReservations = cmp.Or(r.slots, nonMemberSlots)
+	nonMembers.MaxReservations = cmp.Or(s.slots, nonMemberSlots)
 	nonMembers.MaxCircuits, nonMembers.BufferSize = NonMemberCircuits, relayBuffer
 	return members, nonMembers
 }
@@ -84,50 +84,50 @@ func relayMetrics(reg prometheus.Registerer) relay.MetricsTracer {
 }
 
 // turn starts or stops the service.
-func (r *service) turn(on bool) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if on && r.closed || on == (r.relays != nil) {
+func (s *service) turn(on bool) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if on && s.closed || on == (s.relays != nil) {
 		return nil
 	}
 	if !on {
-		r.host.RemoveStreamHandler(proto.ProtoIDv2Hop)
-		err := errors.Join(r.relays[0].Close(), r.relays[1].Close())
-		r.relays = nil
+		s.host.RemoveStreamHandler(proto.ProtoIDv2Hop)
+		err := errors.Join(s.relays[0].Close(), s.relays[1].Close())
+		s.relays = nil
 		return err
 	}
-	forMembers, forNonMembers := r.limits()
-	members, err := r.relay(forMembers)
+	forMembers, forNonMembers := s.limits()
+	members, err := s.relay(forMembers)
 	if err != nil {
 		return fmt.Errorf("start relay for members: %w", err)
 	}
-	nonMembers, err := r.relay(forNonMembers)
+	nonMembers, err := s.relay(forNonMembers)
 	if err != nil {
-		r.relays[0].Close()
-		r.relays = nil
+		s.relays[0].Close()
+		s.relays = nil
 		return fmt.Errorf("start relay for non-members: %w", err)
 	}
-	r.host.SetStreamHandler(proto.ProtoIDv2Hop, func(s network.Stream) { r.handle(s, members, nonMembers) })
+	s.host.SetStreamHandler(proto.ProtoIDv2Hop, func(stream network.Stream) { s.handle(stream, members, nonMembers) })
 	return nil
 }
 
 // relay starts one of libp2p's relays, and returns its handler of requests.
-func (r *service) relay(limits relay.Resources) (network.StreamHandler, error) {
-	h := &captured{Host: r.host}
-	made, err := relay.New(h, relay.WithResources(limits), relay.WithMetricsTracer(r.metrics),
-		relay.WithReservationAddressFilter(func(a ma.Multiaddr) bool { return r.local || manet.IsPublicAddr(a) }))
+func (s *service) relay(limits relay.Resources) (network.StreamHandler, error) {
+	h := &captured{Host: s.host}
+	made, err := relay.New(h, relay.WithResources(limits), relay.WithMetricsTracer(s.metrics),
+		relay.WithReservationAddressFilter(func(a ma.Multiaddr) bool { return s.local || manet.IsPublicAddr(a) }))
 	if err != nil {
 		return nil, err
 	}
-	r.relays = append(r.relays, made)
+	s.relays = append(s.relays, made)
 	return h.handler, nil
 }
 
-func (r *service) close() error {
-	r.mu.Lock()
-	r.closed = true
-	r.mu.Unlock()
-	return r.turn(false)
+func (s *service) close() error {
+	s.mu.Lock()
+	s.closed = true
+	s.mu.Unlock()
+	return s.turn(false)
 }
 
 // captured is a host that stores the stream handler that it is given, and does not register it.
@@ -141,20 +141,20 @@ func (c *captured) SetStreamHandler(_ protocol.ID, handler network.StreamHandler
 }
 func (c *captured) RemoveStreamHandler(protocol.ID) {}
 
-func (r *service) handle(s network.Stream, members, nonMembers network.StreamHandler) {
-	if !r.isMember(s.Conn().RemotePeer()) {
-		nonMembers(s)
+func (s *service) handle(stream network.Stream, members, nonMembers network.StreamHandler) {
+	if !s.isMember(stream.Conn().RemotePeer()) {
+		nonMembers(stream)
 		return
 	}
-	request, kind, err := readRequest(s)
+	request, kind, err := readRequest(stream)
 	if err != nil {
-		s.Reset()
+		stream.Reset()
 		return
 	}
 	if kind == pbv2.HopMessage_RESERVE {
-		nonMembers(&discardingStream{Stream: s, in: bytes.NewReader(request)})
+		nonMembers(&discardingStream{Stream: stream, in: bytes.NewReader(request)})
 	}
-	members(&replayed{Stream: s, in: io.MultiReader(bytes.NewReader(request), s)})
+	members(&replayed{Stream: stream, in: io.MultiReader(bytes.NewReader(request), stream)})
 }
 
 // readRequest reads exactly one hop request, and returns its encoding and its type.
@@ -187,14 +187,14 @@ type discardingStream struct {
 	in io.Reader
 }
 
-func (u *discardingStream) Read(p []byte) (int, error)                   { return u.in.Read(p) }
-func (u *discardingStream) Write(p []byte) (int, error)                  { return len(p), nil }
-func (u *discardingStream) Close() error                                 { return nil }
-func (u *discardingStream) CloseWrite() error                            { return nil }
-func (u *discardingStream) CloseRead() error                             { return nil }
-func (u *discardingStream) Reset() error                                 { return nil }
-func (u *discardingStream) ResetWithError(network.StreamErrorCode) error { return nil }
-func (u *discardingStream) SetDeadline(time.Time) error                  { return nil }
-func (u *discardingStream) SetReadDeadline(time.Time) error              { return nil }
-func (u *discardingStream) SetWriteDeadline(time.Time) error             { return nil }
-func (u *discardingStream) Scope() network.StreamScope                   { return &network.NullScope{} }
+func (s *discardingStream) Read(p []byte) (int, error)                   { return s.in.Read(p) }
+func (s *discardingStream) Write(p []byte) (int, error)                  { return len(p), nil }
+func (s *discardingStream) Close() error                                 { return nil }
+func (s *discardingStream) CloseWrite() error                            { return nil }
+func (s *discardingStream) CloseRead() error                             { return nil }
+func (s *discardingStream) Reset() error                                 { return nil }
+func (s *discardingStream) ResetWithError(network.StreamErrorCode) error { return nil }
+func (s *discardingStream) SetDeadline(time.Time) error                  { return nil }
+func (s *discardingStream) SetReadDeadline(time.Time) error              { return nil }
+func (s *discardingStream) SetWriteDeadline(time.Time) error             { return nil }
+func (s *discardingStream) Scope() network.StreamScope                   { return &network.NullScope{} }

@@ -24,29 +24,29 @@ import (
 //     circuit is the newest, so if both closed circuits, none might remain.
 
 // connected is called for each new connection. It must not block.
-func (w *Manager) connected(ctx context.Context, c network.Conn) {
-	w.supersede(c)
-	if m := meterOf(c); m != nil {
-		w.cfg.Go(func() { w.tend(ctx, c, m) })
+func (m *Manager) connected(ctx context.Context, c network.Conn) {
+	m.supersede(c)
+	if usage := meterOf(c); usage != nil {
+		m.cfg.Go(func() { m.tend(ctx, c, usage) })
 	}
 }
 
 // supersede marks all but the newest circuit to the peer of a new connection as replaced.
-func (w *Manager) supersede(added network.Conn) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	circuits := slices.DeleteFunc(w.cfg.Host.Network().ConnsToPeer(added.RemotePeer()), func(c network.Conn) bool {
+func (m *Manager) supersede(added network.Conn) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	circuits := slices.DeleteFunc(m.cfg.Host.Network().ConnsToPeer(added.RemotePeer()), func(c network.Conn) bool {
 		return meterOf(c) == nil
 	})
 	slices.SortFunc(circuits, func(a, b network.Conn) int { return cmp.Compare(meterOf(a).serial, meterOf(b).serial) })
 	for i, c := range circuits {
-		m, newest := meterOf(c), circuits[len(circuits)-1]
+		usage, newest := meterOf(c), circuits[len(circuits)-1]
 		if i > 0 {
-			m.follows.Store(true)
+			usage.follows.Store(true)
 		}
 		if c != newest {
-			m.successor.Store(&newest)
-			m.signal()
+			usage.successor.Store(&newest)
+			usage.signal()
 		}
 	}
 }
@@ -64,58 +64,58 @@ func (m *meter) lifetime() time.Duration {
 }
 
 // tend renews one circuit when that is due, and closes it when it has been replaced.
-func (w *Manager) tend(ctx context.Context, c network.Conn, m *meter) {
-	timer := time.NewTimer(m.lifetime() - time.Since(m.began))
+func (m *Manager) tend(ctx context.Context, c network.Conn, usage *meter) {
+	timer := time.NewTimer(usage.lifetime() - time.Since(usage.began))
 	defer timer.Stop()
 	isDue, attempts := false, 0
 	for {
 		select {
 		case <-timer.C:
 			isDue = true
-		case <-m.wake:
-			if m.spent.Load() && !m.dialed && !isDue && !c.IsClosed() {
-				timer.Reset(w.cfg.Timing.Dial / 2) // the dialer renews first; writers wait twice this long
+		case <-usage.wake:
+			if usage.spent.Load() && !usage.dialed && !isDue && !c.IsClosed() {
+				timer.Reset(m.cfg.Timing.Dial / 2) // the dialer renews first; writers wait twice this long
 				continue
 			}
-			isDue = isDue || m.spent.Load()
-		case <-m.ended:
+			isDue = isDue || usage.spent.Load()
+		case <-usage.ended:
 			return
 		case <-ctx.Done():
 			return
 		}
 		switch member := c.RemotePeer(); {
-		case !w.cfg.IsMember(member) || w.Direct(member) != nil:
+		case !m.cfg.IsMember(member) || m.Direct(member) != nil:
 		case c.IsClosed():
 			if c.LocalPeer() < member {
-				w.closeWhenQuiet(ctx, c, m)
+				m.closeWhenQuiet(ctx, c, usage)
 			}
 		case isDue:
-			if err := w.renew(ctx, c); err != nil && ctx.Err() == nil {
-				w.cfg.Log.Debug("a circuit was not renewed", "member", member, "err", peers.Reason(err))
+			if err := m.renew(ctx, c); err != nil && ctx.Err() == nil {
+				m.cfg.Log.Debug("a circuit was not renewed", "member", member, "err", peers.Reason(err))
 			}
 			attempts++
 		}
 		if isDue {
-			timer.Reset(w.Delay(attempts))
+			timer.Reset(m.Delay(attempts))
 		}
 	}
 }
 
 // renew opens another circuit to the peer of old, through any relay at which that peer may have a reservation.
-func (w *Manager) renew(ctx context.Context, old network.Conn) (err error) {
+func (m *Manager) renew(ctx context.Context, old network.Conn) (err error) {
 	member := old.RemotePeer()
-	addrs := slices.Concat(w.cfg.Host.Peerstore().Addrs(member), w.Circuits(member))
+	addrs := slices.Concat(m.cfg.Host.Peerstore().Addrs(member), m.Circuits(member))
 	if isDialed(old) {
 		addrs = append([]ma.Multiaddr{old.RemoteMultiaddr()}, addrs...)
 	}
 	err = network.ErrNoRemoteAddrs
-	for _, round := range w.rounds(member, addrs) {
+	for _, round := range m.rounds(member, addrs) {
 		i := slices.IndexFunc(round, func(a ma.Multiaddr) bool { _, ok := peers.RelayOf(a); return ok })
 		if i < 0 {
 			continue
 		}
-		dial, cancel := context.WithTimeout(ctx, w.cfg.Timing.Dial)
-		err = w.cfg.Upgrader.listener.dial(dial, round[i], member)
+		dial, cancel := context.WithTimeout(ctx, m.cfg.Timing.Dial)
+		err = m.cfg.Upgrader.listener.dial(dial, round[i], member)
 		cancel()
 		if err == nil || old.IsClosed() {
 			break
@@ -126,13 +126,13 @@ func (w *Manager) renew(ctx context.Context, old network.Conn) (err error) {
 
 // closeWhenQuiet closes a replaced circuit once no bytes are in flight on it. Closing earlier would discard those
 // bytes.
-func (w *Manager) closeWhenQuiet(ctx context.Context, c network.Conn, m *meter) {
+func (m *Manager) closeWhenQuiet(ctx context.Context, c network.Conn, usage *meter) {
 	const minQuiet = 100 * time.Millisecond
-	handshake := c.Stat().Opened.Sub(m.began) // more than a round trip
-	ticker := time.NewTicker(max(minQuiet, min(handshake, w.cfg.Timing.Settle)))
+	handshake := c.Stat().Opened.Sub(usage.began) // more than a round trip
+	ticker := time.NewTicker(max(minQuiet, min(handshake, m.cfg.Timing.Settle)))
 	defer ticker.Stop()
 	for before := int64(-1); c.IsClosed(); { // the circuit is needed again if its successor breaks
-		moved := m.sent.Load() + m.received.Load()
+		moved := usage.sent.Load() + usage.received.Load()
 		if moved == before {
 			_ = c.Close() // an error means that it has ended already
 			return
@@ -140,7 +140,7 @@ func (w *Manager) closeWhenQuiet(ctx context.Context, c network.Conn, m *meter) 
 		before = moved
 		select {
 		case <-ticker.C:
-		case <-m.ended:
+		case <-usage.ended:
 			return
 		case <-ctx.Done():
 			return
@@ -149,31 +149,31 @@ func (w *Manager) closeWhenQuiet(ctx context.Context, c network.Conn, m *meter) 
 }
 
 // Replaced reports whether streams should leave a connection, because it is relayed and a better connection exists.
-func (w *Manager) Replaced(c network.Conn) bool {
+func (m *Manager) Replaced(c network.Conn) bool {
 	_, isCircuit := relayed(c)
-	return isCircuit && (c.IsClosed() || w.Direct(c.RemotePeer()) != nil)
+	return isCircuit && (c.IsClosed() || m.Direct(c.RemotePeer()) != nil)
 }
 
 // AwaitCapacity books size bytes that are about to be written against the byte limit of a circuit. If they would make
 // the relay cut the circuit, it waits for the next circuit, for at most Timing.Dial. It returns false if the caller
 // must move its stream to the next circuit and call AwaitCapacity again.
-func (w *Manager) AwaitCapacity(ctx context.Context, c network.Conn, size int) bool {
+func (m *Manager) AwaitCapacity(ctx context.Context, c network.Conn, size int) bool {
 	const (
 		unbooked = 8 << 10 // bytes for the handshake, identify and heartbeats
 		poll     = 10 * time.Millisecond
 	)
-	m := meterOf(c)
-	if m == nil || m.maxBytes == 0 {
+	usage := meterOf(c)
+	if usage == nil || usage.maxBytes == 0 {
 		return true
 	}
 	cost := int64(size + size/64 + 64) // with the headers of Noise and yamux
-	booked := m.booked.Add(cost)
-	used := max(booked, m.sent.Load()+cost) + unbooked
-	m.spend(used)
-	if used <= m.maxBytes || booked == cost { // a first write that does not fit would fit no other circuit either
+	booked := usage.booked.Add(cost)
+	used := max(booked, usage.sent.Load()+cost) + unbooked
+	usage.spend(used)
+	if used <= usage.maxBytes || booked == cost { // a first write that does not fit would fit no other circuit either
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, w.cfg.Timing.Dial)
+	ctx, cancel := context.WithTimeout(ctx, m.cfg.Timing.Dial)
 	defer cancel()
-	return repeat.Until(ctx, poll, func() (bool, error) { return w.Replaced(c), nil }) != nil
+	return repeat.Until(ctx, poll, func() (bool, error) { return m.Replaced(c), nil }) != nil
 }

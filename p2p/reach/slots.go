@@ -33,27 +33,27 @@ const slotTag = "autorelay"
 
 // startSlots starts libp2p's AutoRelay, which keeps reservations while this node is private. It shortens the defaults,
 // which are 30 s between two searches for relays and an hour after a refusal.
-func (w *Manager) startSlots(ctx context.Context) error {
-	sub, err := w.cfg.Host.EventBus().Subscribe([]any{
+func (m *Manager) startSlots(ctx context.Context) error {
+	sub, err := m.cfg.Host.EventBus().Subscribe([]any{
 		new(event.EvtPeerIdentificationCompleted), new(event.EvtPeerProtocolsUpdated),
 		new(event.EvtAutoRelayAddrsUpdated),
 	}, eventbus.BufSize(64))
 	if err != nil {
 		return err
 	}
-	w.cfg.Go(func() {
+	m.cfg.Go(func() {
 		defer sub.Close()
 		for {
 			select {
 			case e := <-sub.Out():
 				if e, ok := e.(event.EvtAutoRelayAddrsUpdated); ok {
-					w.mu.Lock()
-					w.relays = relaysOf(e.RelayAddrs)
-					w.mu.Unlock()
+					m.mu.Lock()
+					m.relays = relaysOf(e.RelayAddrs)
+					m.mu.Unlock()
 					continue
 				}
 				select { // a peer was identified, and may be a relay
-				case w.news <- struct{}{}:
+				case m.news <- struct{}{}:
 				default:
 				}
 			case <-ctx.Done():
@@ -61,25 +61,25 @@ func (w *Manager) startSlots(ctx context.Context) error {
 			}
 		}
 	})
-	own := stoppingHost{w.cfg.Own, ctx}
+	own := stoppingHost{m.cfg.Own, ctx}
 	wanted, node := wantedSlots, host.Host(own)
-	if w.cfg.PublicRelays {
+	if m.cfg.PublicRelays {
 		wanted, node = wantedPublicSlots, slotHost{own}
 	}
 	opts := []autorelay.Option{
-		autorelay.WithPeerSource(w.source),
+		autorelay.WithPeerSource(m.source),
 		autorelay.WithMinInterval(5 * time.Second),
 		autorelay.WithBackoff(30 * time.Second),
 		autorelay.WithMinCandidates(1),
 		autorelay.WithNumRelays(wanted),
 	}
-	if reg := w.cfg.Registerer; reg != nil {
+	if reg := m.cfg.Registerer; reg != nil {
 		opts = append(opts, autorelay.WithMetricsTracer(autorelay.NewMetricsTracer(autorelay.WithRegisterer(reg))))
 	}
-	if w.slots, err = autorelay.NewAutoRelay(node, opts...); err != nil {
+	if m.slots, err = autorelay.NewAutoRelay(node, opts...); err != nil {
 		return err
 	}
-	w.slots.Start()
+	m.slots.Start()
 	return nil
 }
 
@@ -119,17 +119,17 @@ func (s slotStore) Addrs(relay peer.ID) (kept []ma.Multiaddr) {
 
 // source is AutoRelay's peer source. It returns at most num relays, and leaves out the relays that have failed unless
 // all have. It waits until it has a candidate, because after an empty result AutoRelay waits a whole interval.
-func (w *Manager) source(ctx context.Context, num int) <-chan peer.AddrInfo {
+func (m *Manager) source(ctx context.Context, num int) <-chan peer.AddrInfo {
 	out := make(chan peer.AddrInfo, num)
 	go func() {
 		defer close(out)
 		for {
-			found, good := w.candidates(), w.good()
+			found, good := m.candidates(), m.good()
 			if len(good) > 0 {
 				found = good
 			}
-			if w.cfg.PublicRelays {
-				found = w.spread(found)
+			if m.cfg.PublicRelays {
+				found = m.spread(found)
 			}
 			for _, c := range found[:min(num, len(found))] {
 				out <- c
@@ -138,7 +138,7 @@ func (w *Manager) source(ctx context.Context, num int) <-chan peer.AddrInfo {
 				return
 			}
 			select {
-			case <-w.news:
+			case <-m.news:
 			case <-ctx.Done():
 				return
 			}
@@ -148,26 +148,26 @@ func (w *Manager) source(ctx context.Context, num int) <-chan peer.AddrInfo {
 }
 
 // candidates returns the directly connected peers that offer the relay service and that this node may use.
-func (w *Manager) candidates() []peer.AddrInfo {
-	ids := w.cfg.Relays()
-	if w.cfg.PublicRelays {
-		for _, c := range w.cfg.Host.Network().Conns() {
+func (m *Manager) candidates() []peer.AddrInfo {
+	ids := m.cfg.Relays()
+	if m.cfg.PublicRelays {
+		for _, c := range m.cfg.Host.Network().Conns() {
 			// an attacker cannot become a candidate by connecting to this node
 			if c.Stat().Direction == network.DirOutbound {
 				ids = append(ids, c.RemotePeer())
 			}
 		}
 	}
-	return w.relaysAmong(ids)
+	return m.relaysAmong(ids)
 }
 
 // spread shuffles relays, and keeps one for each subnet (IPv4 /16, IPv6 /32) in which this node has no reservation yet.
 // One operator or one outage then rarely affects all reservations. If too few relays would remain, spread keeps all.
-func (w *Manager) spread(relays []peer.AddrInfo) []peer.AddrInfo {
+func (m *Manager) spread(relays []peer.AddrInfo) []peer.AddrInfo {
 	rand.Shuffle(len(relays), func(i, j int) { relays[i], relays[j] = relays[j], relays[i] })
 	taken := make(map[netip.Prefix]bool)
 	take := func(id peer.ID) (wasFree bool) {
-		c := w.Direct(id)
+		c := m.Direct(id)
 		if c == nil {
 			return false
 		}
@@ -175,7 +175,7 @@ func (w *Manager) spread(relays []peer.AddrInfo) []peer.AddrInfo {
 		wasFree, taken[subnet] = !taken[subnet], true
 		return wasFree
 	}
-	for _, id := range w.Slots() {
+	for _, id := range m.Slots() {
 		take(id)
 	}
 	apart := slices.DeleteFunc(slices.Clone(relays), func(r peer.AddrInfo) bool { return !take(r.ID) })
@@ -186,29 +186,29 @@ func (w *Manager) spread(relays []peer.AddrInfo) []peer.AddrInfo {
 }
 
 // relaysAmong returns the peers among ids that are connected directly and offer to relay, each once.
-func (w *Manager) relaysAmong(ids []peer.ID) (out []peer.AddrInfo) {
+func (m *Manager) relaysAmong(ids []peer.ID) (out []peer.AddrInfo) {
 	for _, id := range ids {
-		if w.Direct(id) == nil || slices.ContainsFunc(out, func(i peer.AddrInfo) bool { return i.ID == id }) {
+		if m.Direct(id) == nil || slices.ContainsFunc(out, func(i peer.AddrInfo) bool { return i.ID == id }) {
 			continue
 		}
-		if protos, err := w.cfg.Host.Peerstore().SupportsProtocols(id, proto.ProtoIDv2Hop); err == nil &&
+		if protos, err := m.cfg.Host.Peerstore().SupportsProtocols(id, proto.ProtoIDv2Hop); err == nil &&
 			len(protos) > 0 {
-			out = append(out, peer.AddrInfo{ID: id, Addrs: w.cfg.Host.Peerstore().Addrs(id)})
+			out = append(out, peer.AddrInfo{ID: id, Addrs: m.cfg.Host.Peerstore().Addrs(id)})
 		}
 	}
 	return out
 }
 
 // good returns the candidates that are not avoided for any member.
-func (w *Manager) good() []peer.AddrInfo {
-	bad := w.failed()
-	return slices.DeleteFunc(w.candidates(), func(r peer.AddrInfo) bool { return bad[r.ID] })
+func (m *Manager) good() []peer.AddrInfo {
+	bad := m.failed()
+	return slices.DeleteFunc(m.candidates(), func(r peer.AddrInfo) bool { return bad[r.ID] })
 }
 
 // failed returns the relays that are avoided for any member.
-func (w *Manager) failed() map[peer.ID]bool {
+func (m *Manager) failed() map[peer.ID]bool {
 	out := make(map[peer.ID]bool)
-	for c := range w.avoided() {
+	for c := range m.avoided() {
 		out[c.relay] = true
 	}
 	return out
@@ -217,27 +217,27 @@ func (w *Manager) failed() map[peer.ID]bool {
 // leaveBadSlots gives up one reservation if all reservations are on failed relays and a good relay is available. With
 // only failed relays, no peer could reach this node. It closes the connection to the relay, because only that makes
 // libp2p look for another reservation.
-func (w *Manager) leaveBadSlots() {
-	ours, bad := w.Slots(), w.failed()
-	if len(ours) == 0 || slices.ContainsFunc(ours, func(id peer.ID) bool { return !bad[id] }) || len(w.good()) == 0 {
+func (m *Manager) leaveBadSlots() {
+	ours, bad := m.Slots(), m.failed()
+	if len(ours) == 0 || slices.ContainsFunc(ours, func(id peer.ID) bool { return !bad[id] }) || len(m.good()) == 0 {
 		return
 	}
-	w.cfg.Log.Info("leaving a failed relay", "relay", ours[0])
-	w.cfg.Host.Network().ClosePeer(ours[0])
+	m.cfg.Log.Info("leaving a failed relay", "relay", ours[0])
+	m.cfg.Host.Network().ClosePeer(ours[0])
 }
 
 // Slots returns the relays on which this node has a reservation.
-func (w *Manager) Slots() []peer.ID {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.Clone(w.relays)
+func (m *Manager) Slots() []peer.ID {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Clone(m.relays)
 }
 
 // HasSlot reports whether this node has a reservation on a relay.
-func (w *Manager) HasSlot(relay peer.ID) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return slices.Contains(w.relays, relay)
+func (m *Manager) HasSlot(relay peer.ID) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.Contains(m.relays, relay)
 }
 
 // relaysOf returns the relays of circuit addresses, each once.
@@ -253,11 +253,11 @@ func relaysOf(addrs []ma.Multiaddr) (out []peer.ID) {
 // Circuits returns a circuit address of the member to through each connected relay. Members share their relays, so one
 // of these guesses usually works and saves a DHT look-up. Shortly after startup, while hole punching is not yet
 // available, Circuits returns nothing.
-func (w *Manager) Circuits(to peer.ID) (out []ma.Multiaddr) {
-	if !w.cfg.NoPunch && !w.canPunch() && time.Since(w.started) <= w.cfg.Timing.PunchReady {
+func (m *Manager) Circuits(to peer.ID) (out []ma.Multiaddr) {
+	if !m.cfg.NoPunch && !m.canPunch() && time.Since(m.started) <= m.cfg.Timing.PunchReady {
 		return nil
 	}
-	for _, r := range w.relaysAmong(w.cfg.Relays()) { // public relays are not guessed at
+	for _, r := range m.relaysAmong(m.cfg.Relays()) { // public relays are not guessed at
 		if r.ID != to {
 			out = append(out, ma.StringCast("/p2p/"+r.ID.String()+"/p2p-circuit"))
 		}
