@@ -61,22 +61,23 @@ func (m *Machine) round(topic string) *round {
 	return r
 }
 
-// holdVote sends a new vote of this member to the peers that want it singly. The others get a bundle when this member
-// has voted on every sender, or after a time-out that no later vote extends.
+// holdVote holds back a new vote of this member for a bundle. The bundle leaves once this member has voted for every
+// sender, and at the latest two round trips after the first vote that was held back. Peers that have sent UNBUNDLE get
+// the single vote at once.
 func (m *Machine) holdVote(r *round, vote message, e *Effects) {
 	cast := 0
 	for i, in := range r.instances {
 		if r.peers[i].wantsSingly {
-			m.to(e, i, vote)
+			m.sendTo(e, i, vote)
 		}
-		if in != nil && in.slots(vote.kind)[m.self] != none {
+		if in != nil && in.votes(vote.kind)[m.self] != none {
 			cast++
 		}
 	}
 	if cast == r.senders {
 		m.sendBundle(r, vote.kind, e)
 	} else if r.sendAt[vote.kind] == protocols.Never {
-		r.sendAt[vote.kind] = m.now + 2*m.pace()
+		r.sendAt[vote.kind] = m.now + 2*m.roundTrip()
 	}
 }
 
@@ -85,9 +86,9 @@ func (m *Machine) bundle(r *round, kind byte) (message, bool) {
 	b := message{kind: kindBundle, topic: r.topic, vote: kind, senders: newBitmap(len(r.instances))}
 	var hashes []byte
 	for i, in := range r.instances {
-		if in != nil && in.slots(kind)[m.self] != none {
+		if in != nil && in.votes(kind)[m.self] != none {
 			b.senders.add(i)
-			hashes = append(hashes, in.values[in.slots(kind)[m.self]].hash[:]...)
+			hashes = append(hashes, in.values[in.votes(kind)[m.self]].hash[:]...)
 		}
 	}
 	b.hash = memberkey.Hash(tagBundle, hashes)
@@ -99,12 +100,13 @@ func (m *Machine) sendBundle(r *round, kind byte, e *Effects) {
 	b, _ := m.bundle(r, kind)
 	for i, p := range r.peers {
 		if i != m.self && !p.wantsSingly {
-			m.to(e, i, b)
+			m.sendTo(e, i, b)
 		}
 	}
 }
 
-// onBundle counts the votes of a bundle, or keeps it until the SENDs that it has overtaken arrive.
+// onBundle counts the votes of a bundle. That takes the signed hash of each sender that the bundle names, so a bundle
+// that arrives before those hashes is kept until they are known.
 func (m *Machine) onBundle(r *round, peer int, b message, e *Effects) {
 	switch waiting := &r.peers[peer].waiting[b.vote]; {
 	case !b.senders.fits(len(r.instances)):
@@ -116,7 +118,7 @@ func (m *Machine) onBundle(r *round, peer int, b message, e *Effects) {
 	default:
 		*waiting = &b
 		if r.unbundleAt == protocols.Never {
-			r.unbundleAt = m.now + m.patience()
+			r.unbundleAt = m.now + m.payloadTimeout()
 		}
 	}
 }
@@ -178,10 +180,11 @@ func (m *Machine) unbundle(r *round, peer int, e *Effects) {
 	r.peers[peer].wasAsked = true
 	clear(r.peers[peer].waiting[:])
 	r.stopIdleTimer()
-	m.to(e, peer, message{kind: kindUnbundle, topic: r.topic})
+	m.sendTo(e, peer, message{kind: kindUnbundle, topic: r.topic})
 }
 
-// onUnbundle answers only the first UNBUNDLE of a peer, because the answer is large. Resync repairs its loss.
+// onUnbundle sends a peer this member's single votes. It ignores a repeated UNBUNDLE, because the answer is large. If
+// the answer is lost, Resync sends it again.
 func (m *Machine) onUnbundle(r *round, peer int, e *Effects) {
 	if r.peers[peer].wantsSingly {
 		return
@@ -195,7 +198,7 @@ func (m *Machine) onUnbundle(r *round, peer int, e *Effects) {
 }
 
 // tickRound sends the votes that are due, and gives up on bundles that have waited too long. The first time, it asks
-// only one peer, because the signed hashes in that peer's votes usually explain all other bundles.
+// only one peer, because the signed hashes in that peer's votes usually let this member expand all other bundles.
 func (m *Machine) tickRound(r *round, e *Effects) {
 	for _, kind := range voteKinds {
 		if m.now >= r.sendAt[kind] {
@@ -205,7 +208,7 @@ func (m *Machine) tickRound(r *round, e *Effects) {
 	if m.now < r.unbundleAt {
 		return
 	}
-	r.unbundleAt = m.now + m.patience()
+	r.unbundleAt = m.now + m.payloadTimeout()
 	isFirst := !slices.ContainsFunc(r.peers, func(p roundPeer) bool { return p.wasAsked })
 	for i := range r.peers {
 		if peer := (m.self + i) % len(r.peers); r.peers[peer].isWaiting() {
@@ -224,7 +227,7 @@ func (m *Machine) replayRound(r *round, peer int, e *Effects) {
 	}
 	for _, kind := range voteKinds {
 		if b, ok := m.bundle(r, kind); ok && !r.peers[peer].wantsSingly {
-			m.to(e, peer, b)
+			m.sendTo(e, peer, b)
 		}
 	}
 }

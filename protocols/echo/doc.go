@@ -1,16 +1,24 @@
 // Package echo implements Bracha's reliable broadcast. Each member can send payloads to all members, and either every
-// honest member delivers the same payload or no honest member delivers any.
+// honest member delivers the same payload or no honest member delivers any. To deliver a payload is to hand it to the
+// caller, in a [Delivered] event. Key generation needs this guarantee, because a faulty member could otherwise show
+// different commitments to different members.
+//
+// A [Machine] does no I/O. The caller passes it payloads with [Machine.Broadcast], the peers' messages with
+// [Machine.Step] and time-outs with [Machine.Tick], and carries out the [Effects] that these return.
+// docs/spec/broadcast.md specifies the protocol.
 //
 // # Model
 //
 // Of n members at most f = (n-1)/3 are faulty. Channels are authenticated, and delays have no bound. Messages between
-// honest members arrive eventually, because package acked repeats them and the caller calls [Machine.Resync] after a
-// loss. Honest members may crash and restart at any moment, with their disks intact.
+// honest members arrive eventually, because package protocols/acked repeats them and the caller calls [Machine.Resync]
+// after a loss. Honest members may crash and restart at any moment, with their disks intact. For a member that may have
+// lost its records, see [Config.Forgetful].
 //
-// One broadcast is an instance, which is identified by its sender and its topic. A sender uses each topic once.
+// One broadcast is an instance, which is identified by its sender and its topic. A topic is a label that the caller
+// chooses, and a sender uses each topic once.
 //
-// A guest broadcasts and delivers like a member, but its votes do not count. Guests are not included in n, and any
-// number of them may be faulty.
+// A guest, such as a node that is about to join the federation, broadcasts and delivers like a member, but its votes do
+// not count. Guests are not included in n, and any number of them may be faulty.
 //
 //   - Agreement: no two honest members deliver different payloads for one instance.
 //   - Validity: every honest member delivers the payload of an honest sender.
@@ -41,8 +49,10 @@
 //	pulling  a time-out without an answer                   pulling from the next member that has sent ECHO
 //	none     ECHO of this member's own, lost broadcast      pulling, in order to send the payload again
 //
-// A payload normally travels once to each member, because votes carry only its hash. With [Config.Bundle], one hash
-// stands for all ECHOs or all READYs of a topic, so n simultaneous broadcasts cost 3n(n-1) messages rather than 2n^3.
+// A payload normally travels once to each member, because votes carry only its hash. If all n members broadcast under
+// one topic, their votes still take about 2n^3 messages. With [Config.Bundle], a member combines all its ECHOs of a
+// topic in one BUNDLE message, and likewise its READYs, so that the n broadcasts cost 3n(n-1) messages. A receiver that
+// cannot expand a bundle answers UNBUNDLE, and gets the single votes (bundle.go).
 //
 // # Persistence
 //

@@ -42,7 +42,7 @@ type signed struct {
 	sig  [SignatureSize]byte
 }
 
-func (v *signed) form(c *codec.Codec) { c.Fixed(v.hash[:], v.sig[:]) }
+func (s *signed) form(c *codec.Codec) { c.Fixed(s.hash[:], s.sig[:]) }
 
 func formProof(c *codec.Codec, sender *protocols.NodeID, topic *string, a, b *signed) {
 	c.Const(proofVersion)

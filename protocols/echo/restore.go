@@ -33,15 +33,15 @@ func (k key) id() string {
 
 // save persists the records that have changed in this step.
 func (in *instance) save(self int, e *Effects) {
-	if in.stored {
-		in.stored = false
+	if in.payloadDirty {
+		in.payloadDirty = false
 		v := append([]byte{recordVersion}, in.payload...)
 		e.Persist = append(e.Persist, protocols.Record{Key: recordPayload + in.id(), Value: v})
 	}
-	if !in.voted {
+	if !in.votesDirty {
 		return
 	}
-	in.voted = false
+	in.votesDirty = false
 	var own [3]*signed
 	for i, v := range []int16{in.echoes[self], in.readies[self], in.delivered} {
 		if v >= 0 {
@@ -152,7 +152,7 @@ func (m *Machine) restoreInstance(id string, votes, stored []byte, e *Effects) e
 		return fmt.Errorf("%w: the payload was neither echoed nor delivered", ErrRecord)
 	}
 	if in.delivered != none {
-		e.Out = append(e.Out, in.decision())
+		e.Out = append(e.Out, in.deliveredEvent())
 	}
 	return nil
 }

@@ -112,8 +112,8 @@ func (w *world) checkBundle(i int, b message) {
 // checkVotesArrived checks what Bracha's proof needs: each honest member has each vote of the others, and no other.
 func (w *world) checkVotesArrived() {
 	vote := func(at, of int, k key, kind byte) (hash Hash) {
-		if in := w.machines[at].instances[k]; in != nil && in.slots(kind)[of] != none {
-			hash = in.values[in.slots(kind)[of]].hash
+		if in := w.machines[at].instances[k]; in != nil && in.votes(kind)[of] != none {
+			hash = in.values[in.votes(kind)[of]].hash
 		}
 		return hash
 	}
