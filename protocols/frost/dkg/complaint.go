@@ -12,8 +12,9 @@ import (
 //
 //	body [105] | hash of the dealing [32]
 //
-// The dealer's signature is left out, because the dealer can make many. An author that has lost its disk might get
-// another signature, and would then broadcast a second, different complaint.
+// An accusation omits the dealer's signature on the dealing, because a dealer can make many valid signatures. An author
+// that has lost its disk might receive a different one. It would then broadcast a second, different complaint, which is
+// provable cheating.
 type accusation struct {
 	accused int    // the participant that the body accuses
 	body    []byte // from round.Complain

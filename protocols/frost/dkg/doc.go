@@ -1,9 +1,17 @@
 // Package dkg generates one threshold key among a fixed list of participants. It runs ChillDKG without a coordinator,
-// over reliable broadcast, or the same construction in a ciphersuite of RFC 9591.
+// over reliable broadcast, or the same construction in a ciphersuite of RFC 9591. DKG stands for distributed key
+// generation: each of the n participants gets a share of the key, and no node ever holds the whole secret. Package
+// protocols/frost/sign then signs with any t shares.
 //
-// A [Machine] is one attempt. It has no time-outs and excludes nobody, so a single participant can block it. The
-// machine then lists that participant in [Machine.Waiting], and the caller may start another ceremony without it. A
-// node that is not a participant can run the machine as an observer, and reaches the same verdicts.
+// Each participant has a long-term secp256k1 key pair, which ChillDKG calls its host key. It is unrelated to a libp2p
+// host. Shares are encrypted to the host key, and its private half is the host secret.
+//
+// A ceremony is one attempt to generate a key, and a [Machine] is one node's part in it. The machine does no I/O: the
+// caller broadcasts its payloads, and runs its slow computations as jobs (see package protocols). It has no time-outs
+// and excludes nobody, so a single participant can block it. The machine then lists that participant in
+// [Machine.Waiting], and the caller may start another ceremony without it. A participant that breaks the protocol is
+// convicted, which means that the machine reports a fault against it. A node that is not a participant can run the
+// machine as an observer, and reaches the same verdicts.
 //
 // # Protocol
 //

@@ -215,7 +215,8 @@ func (m *Machine) send(p part, payload []byte, e *Effects) {
 	}
 }
 
-// startJob asks the caller to call run, which must not touch the machine. Done passes the result to then.
+// startJob asks the caller to call run, which must not touch the machine. When the job has finished, Done calls the
+// function then with its result.
 func startJob[T any](m *Machine, name string, e *Effects, run func() T, then func(T, *Effects)) {
 	id := fmt.Sprintf("dkg/%x/%s", m.session.id, name)
 	m.jobs[id] = func(result any, e *Effects) { then(result.(T), e) }

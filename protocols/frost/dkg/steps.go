@@ -70,7 +70,8 @@ type sum struct {
 	unusable []int
 }
 
-// combine adds up the dealings once all of them are open, and then checks the responses that arrived early.
+// combine adds up the dealings once openDealing has accepted all of them, and then checks the responses that arrived
+// early.
 func (m *Machine) combine(e *Effects) {
 	dealings := protocols.Map(m.participants, func(p participant) openedDealing { return p.dealing })
 	if slices.Contains(dealings, nil) {
@@ -90,6 +91,7 @@ func (m *Machine) combine(e *Effects) {
 	})
 }
 
+// add adds up the well-formed dealings of all participants.
 func (s *session) add(dealings []openedDealing) *sum {
 	r, binding, err := s.scheme.combine(dealings)
 	if err != nil {

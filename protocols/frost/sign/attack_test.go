@@ -17,7 +17,7 @@ func newTimedWorld(t *testing.T, n int) *world {
 		m.cfg.Estimate = func(protocols.NodeID) protocols.Estimate {
 			return protocols.Estimate{Measured: true, RTT: trip}
 		}
-		m.inline = 1 << 20
+		m.inlineLimit = 1 << 20
 	})
 	w.Delay = func(int, int) protocols.Time { return protocols.Time(trip/2 - 1 + w.Rand.IntN(3)) }
 	return w
@@ -109,7 +109,7 @@ func TestOverloadedMembersDoNoWorkInAdvance(t *testing.T) {
 	for faulty, limit := range []uint64{76, 316, 504} {
 		w, jobs := newTimedWorld(t, n), uint64(0)
 		for _, nd := range w.nodes {
-			nd.M.inline = 0
+			nd.M.inlineLimit = 0
 		}
 		w.queueJobs(2 * trip)
 		w.spoilSessions(faulty, withhold)

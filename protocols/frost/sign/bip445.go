@@ -141,10 +141,10 @@ func (*bitcoin) verify(targets []target, signatures [][]byte) bool {
 }
 
 // nonce passes NonceGen its optional inputs, which limit the damage from a weak source of randomness.
-func (t *bitcoinItem) nonce(random io.Reader) (secret, []byte, error) {
-	id, pubshare, xonly := t.signer.ID(), t.signer.PubShare(), t.key.XonlyPK()
+func (it *bitcoinItem) nonce(random io.Reader) (secret, []byte, error) {
+	id, pubshare, xonly := it.signer.ID(), it.signer.PubShare(), it.key.XonlyPK()
 	n, public, err := bip445.NonceGen(random, bip445.NonceInput{
-		SecShare: t.secshare, SignerID: &id, PubShare: pubshare[:], XonlyPK: xonly[:], Msg: t.message,
+		SecShare: it.secshare, SignerID: &id, PubShare: pubshare[:], XonlyPK: xonly[:], Msg: it.message,
 	})
 	if err != nil {
 		return nil, nil, err

@@ -13,7 +13,7 @@ import (
 )
 
 // impatient makes a coordinator open a session whenever t members are ready, exactly as in the ROAST paper.
-func impatient(m *Machine) { m.patience = -1 }
+func impatient(m *Machine) { m.fixedSessionTime = -1 }
 
 // A member that sends an invalid partial signature is identified, no other member is blamed, and signing completes.
 func TestInvalidPartialSignatureIsAttributed(t *testing.T) {
@@ -118,9 +118,9 @@ var attacks = map[string]func(w *world, from, to int, msg *message) []*message{
 	},
 	"other nonces to each": func(w *world, _, to int, msg *message) []*message {
 		if msg.kind == kindSign && len(w.pubs) > 3 {
-			for _, publics := range w.pubs {
-				if len(publics) == len(msg.list) && len(publics[0]) == len(msg.list[0]) {
-					msg.list = publics
+			for _, pubNonces := range w.pubs {
+				if len(pubNonces) == len(msg.list) && len(pubNonces[0]) == len(msg.list[0]) {
+					msg.list = pubNonces
 					break
 				}
 			}

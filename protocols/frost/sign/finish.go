@@ -34,14 +34,15 @@ func (m *Machine) remember(f *finished) {
 }
 
 // finish records the verified signatures of a batch and sends them to every member that has sent READY. All members do
-// this, because a faulty coordinator may withhold the signatures from some members. Only the end of a request is
-// left to the caller of its named coordinator; see [Machine.Approve].
+// this, because a faulty coordinator may withhold the signatures from some members. There is one exception: the
+// coordinator that was named in [Machine.Approve] does not send the batch that completes the request, because its
+// caller informs the other members.
 func (m *Machine) finish(fx *effects, b *batch, sigs [][]byte) {
 	m.forget(b)
 	b.signed(b, sigs)
 	m.remember(&finished{b.name, b.digest, sigs, make(map[int]int)})
 	for signerID, i := range b.key.members {
-		if i != m.self && (!b.isOwn || b.left > 0) && b.states[signerID].approves {
+		if i != m.self && (!b.isNamedCoordinator || b.left > 0) && b.states[signerID].approves {
 			m.sendDone(fx, i, b.name, sigs)
 		}
 	}

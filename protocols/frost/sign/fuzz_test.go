@@ -103,7 +103,7 @@ func hostileStream(t *testing.T, input []byte) {
 	if len(input) == 0 {
 		return
 	}
-	w := newWorld(t, 21, 2, 3, func(m *Machine) { m.delta = 1 })
+	w := newWorld(t, 21, 2, 3, func(m *Machine) { m.fixedTurnTime = 1 })
 	id, items := reqID(1), w.items(2)
 	w.asked[id] = items
 	w.Do(0, w.nodes[0].M.Approve(w.Now, id, w.keys[0].ID, items, ""))
@@ -134,7 +134,7 @@ func (w *world) patched(id requestID, kind, v byte) *message {
 	}
 	l := r.batches[0]
 	msg := &message{kind: 1 + kind%kindDone, batch: l.name, digest: l.digest, signers: []int{0, 1}}
-	publics := func() (out [][]byte) {
+	pubNonces := func() (out [][]byte) {
 		for _, target := range r.targets {
 			_, public, _ := target.nonce(w.rng)
 			out = append(out, public)
@@ -144,17 +144,17 @@ func (w *world) patched(id requestID, kind, v byte) *message {
 	switch msg.kind {
 	case kindReady:
 		if v%4 != 0 {
-			msg.list = publics()
+			msg.list = pubNonces()
 		}
 	case kindSign:
-		msg.list = publics()
+		msg.list = pubNonces()
 		if o := l.offers[1]; o != nil && v%4 != 0 {
-			msg.ref = noncesHash(o.publics)
+			msg.ref = noncesHash(o.pubNonces)
 		}
 	case kindPSig:
 		msg.list = [][]byte{make([]byte, 32), make([]byte, 32)}[:1+v%2]
-		if s := l.states[1].session; s != nil && s.asks != nil {
-			msg.ref = s.asks[s.position(1)].hash()
+		if s := l.states[1].session; s != nil && s.signMsgs != nil {
+			msg.ref = s.signMsgs[s.position(1)].hash()
 		}
 	case kindDone:
 		msg.list = slices.Repeat([][]byte{make([]byte, 64)}, 1+int(v%3))

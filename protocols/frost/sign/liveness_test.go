@@ -169,7 +169,7 @@ func TestCoordinatorDiesWhenDone(t *testing.T) {
 // All members coordinate at once. watch checks that no pair of nonces is used twice.
 func TestAllCoordinateAtOnce(t *testing.T) {
 	for seed := range level.Pick[uint64](1, 4, 4) {
-		w := newWorld(t, seed, 4, 5, func(m *Machine) { m.delta = 1 })
+		w := newWorld(t, seed, 4, 5, func(m *Machine) { m.fixedTurnTime = 1 })
 		for i := range byte(5) {
 			w.approveAll(reqID(i), w.items(1))
 		}
@@ -233,7 +233,7 @@ func TestRestarts(t *testing.T) {
 // that is disconnected, several requests, and slow jobs.
 func TestChaos(t *testing.T) {
 	for seed := range level.Pick[uint64](3, 12, 12) {
-		w := newWorld(t, 100+seed, 3, 5, func(m *Machine) { m.inline = 0 })
+		w := newWorld(t, 100+seed, 3, 5, func(m *Machine) { m.inlineLimit = 0 })
 		w.nodes[4].tamper = w.byzantine(4, func(to int, m *message) bool {
 			return flip(to, m) && w.rng.Uint64()%2 == 0
 		})
@@ -325,7 +325,7 @@ func TestBurst(t *testing.T) {
 // The same seed gives the same bytes, in the same order.
 func TestDeterministic(t *testing.T) {
 	run := func() [32]byte {
-		w := newWorld(t, 17, 3, 5, func(m *Machine) { m.delta = 300 })
+		w := newWorld(t, 17, 3, 5, func(m *Machine) { m.fixedTurnTime = 300 })
 		w.nodes[2].tamper = w.byzantine(2, flip)
 		var ids []requestID
 		for i := range byte(4) {

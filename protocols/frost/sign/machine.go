@@ -23,7 +23,8 @@ type Config struct {
 	Sign   func(preimage []byte) ([64]byte, error)
 	Verify protocols.Verify
 
-	// Estimate sets how long members wait for a coordinator or a session. It may be nil.
+	// Estimate supplies the round-trip times that determine how long members wait for a coordinator or a session. It
+	// may be nil.
 	Estimate protocols.Estimator
 }
 
@@ -87,13 +88,14 @@ type effects = protocols.Effects[Event]
 
 // A Machine is one member's signer and coordinator, for any number of keys. It is not safe for concurrent use.
 type Machine struct {
-	cfg             Config
-	self            int
-	index           map[protocols.NodeID]int
-	peers           []*peer // in the order of Config.Members
-	now             protocols.Time
-	delta, patience protocols.Time // tests set these to override turnTime and sessionTime
-	inline          int            // the constant inline, unless a test overrides it
+	cfg   Config
+	self  int
+	index map[protocols.NodeID]int
+	peers []*peer // in the order of Config.Members
+	now   protocols.Time
+
+	fixedTurnTime, fixedSessionTime protocols.Time // if not 0, they replace turnTime and sessionTime; for tests
+	inlineLimit                     int            // maxInlineCost, unless a test overrides it
 
 	keys     map[[32]byte]*key
 	requests map[requestID]*request
@@ -117,10 +119,10 @@ type job struct {
 // A peer is what this member knows about another member, independently of any request.
 type peer struct {
 	id        protocols.NodeID
-	down      bool // it is unreachable; PeerUp and PeerDown set this
-	faulty    bool // this member has a proof that it sent an invalid partial signature
-	early     []early
-	earlySize int
+	down      bool    // it is unreachable; PeerUp and PeerDown set this
+	faulty    bool    // this member has a proof that it sent an invalid partial signature
+	early     []early // its messages about requests that this member has not approved yet
+	earlySize int     // their size in bytes; at most maxEarly
 }
 
 // New returns a machine without keys or requests. Errors wrap ErrConfig.
@@ -133,7 +135,7 @@ func New(cfg Config) (*Machine, error) {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
 	m := &Machine{
-		cfg: cfg, self: self, index: index, inline: inline,
+		cfg: cfg, self: self, index: index, inlineLimit: maxInlineCost,
 		peers: protocols.Map(cfg.Members, func(id protocols.NodeID) *peer { return &peer{id: id} }),
 		keys:  make(map[[32]byte]*key), requests: make(map[requestID]*request),
 		finished: make(map[batchID]*finished),
@@ -180,6 +182,7 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) pr
 	})
 }
 
+// handle dispatches a decoded message. from is an index into Config.Members, whereas the handlers take signer IDs.
 func (m *Machine) handle(fx *effects, from int, msg *message) {
 	if f := m.finished[msg.batch]; f != nil {
 		if msg.kind == kindReady || msg.kind == kindNeed || msg.kind == kindSign {
@@ -251,16 +254,16 @@ func (m *Machine) Done(now protocols.Time, jobID string, result any) protocols.E
 
 // PeerUp informs the machine that a member is reachable.
 func (m *Machine) PeerUp(now protocols.Time, peer protocols.NodeID) protocols.Effects[Event] {
-	return m.hint(now, peer, false)
+	return m.setPeerDown(now, peer, false)
 }
 
 // PeerDown informs the machine that a member is unreachable. The machine then does not wait for that member, either as
 // a signer or as a coordinator.
 func (m *Machine) PeerDown(now protocols.Time, peer protocols.NodeID) protocols.Effects[Event] {
-	return m.hint(now, peer, true)
+	return m.setPeerDown(now, peer, true)
 }
 
-func (m *Machine) hint(now protocols.Time, peer protocols.NodeID, down bool) effects {
+func (m *Machine) setPeerDown(now protocols.Time, peer protocols.NodeID, down bool) effects {
 	return m.input(now, func(fx *effects) {
 		i, member := m.index[peer]
 		if !member || i == m.self || m.peers[i].down == down {
@@ -294,7 +297,7 @@ func (m *Machine) Resync(now protocols.Time, peer protocols.NodeID) protocols.Ef
 			}
 			switch state := &b.states[signerID]; {
 			case b.pending(signerID) && state.session.signings != nil:
-				m.send(fx, b, signerID, state.session.asks[state.session.position(signerID)])
+				m.send(fx, b, signerID, state.session.signMsgs[state.session.position(signerID)])
 			case state.needed:
 				m.send(fx, b, signerID, &message{kind: kindNeed, batch: b.name})
 			}
@@ -308,8 +311,8 @@ func (m *Machine) Resync(now protocols.Time, peer protocols.NodeID) protocols.Ef
 	})
 }
 
-// inline is the highest cost of a computation that runs directly instead of as a job. The unit is about 0.3 ms.
-const inline = 12
+// maxInlineCost is the highest cost of a computation that runs directly instead of as a job. The unit is about 0.3 ms.
+const maxInlineCost = 12
 
 // work runs the pure function run for a batch: directly if its cost is small, and otherwise as a job. It passes the
 // result to then, unless the batch has been closed in the meantime.
@@ -321,7 +324,7 @@ func work[T any](m *Machine, fx *effects, b *batch, cost int, run func() T, then
 			wipe(unused.secrets)
 		}
 	}
-	if cost <= m.inline && !b.key.slow() {
+	if cost <= m.inlineLimit && !b.key.slow() {
 		done(fx, run())
 		return
 	}

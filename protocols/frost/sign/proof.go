@@ -80,7 +80,8 @@ func (s *statement) preimage() []byte {
 	return attestationPreimage(s.signer, digestItems(s.federation, s.batch.request, s.group, items), ask.hash(), psigs)
 }
 
-// encode cannot fail: Config limits the length of node IDs, the caller that of messages, and wire.go all other lengths.
+// encode cannot fail, because all lengths are bounded: node IDs by New, messages by the caller of Approve, and the rest
+// by the limits in wire.go.
 func (s *statement) encode() []byte { return codec.Write(s.form) }
 
 func (s *statement) form(c *codec.Codec) {

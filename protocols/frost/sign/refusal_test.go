@@ -83,9 +83,9 @@ func TestAbandonedSessionIsNotOpened(t *testing.T) {
 		w := newWorld(t, 1, 2, 2, nil)
 		m := w.nodes[0].M
 		m.Approve(w.Now, reqID(1), w.keys[0].ID, w.items(1), name(0))
-		m.inline = 0
+		m.inlineLimit = 0
 		b := m.open[0]
-		ready := message{kind: kindReady, batch: b.name, digest: b.digest, list: b.states[0].publics}
+		ready := message{kind: kindReady, batch: b.name, digest: b.digest, list: b.states[0].pubNonces}
 		job := m.Step(w.Now, name(1), ready.encode()).Work[0]
 		if restarts {
 			ready.list = nil

@@ -63,8 +63,8 @@ func (s *suite) verify(targets []target, signatures [][]byte) bool {
 	})
 }
 
-func (t *suiteItem) nonce(random io.Reader) (secret, []byte, error) {
-	return t.NewNonce(t.share, random)
+func (it *suiteItem) nonce(random io.Reader) (secret, []byte, error) {
+	return it.NewNonce(it.share, random)
 }
 
 // aggregateNonces leaves the check of the nonces to open, which decodes them.

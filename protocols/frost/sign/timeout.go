@@ -6,24 +6,29 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// No time-out of this package ends a session or excludes a member. A time-out starts more work beside the work that is
-// under way, so a time-out that is too short wastes nonces and cannot prevent a signature.
+// No time-out of this package ends a session or excludes a member. A time-out only starts another session, or turns to
+// another coordinator, while the earlier ones continue. So a time-out that is too short wastes nonces, but cannot
+// prevent a signature.
 
-// itemsPerMillisecond gives a large request more time, because its signers compute for longer than messages travel.
+// itemsPerMillisecond is the assumed speed of signing. It extends the time-outs of a large request, for which computing
+// takes longer than the network.
 const itemsPerMillisecond = 4
 
-// queuesPerTrip counts the queues of jobs that an exchange passes: the coordinator's and a signer's.
+// queuesPerTrip is the number of job queues that delay one round trip: the coordinator's and a signer's.
 const queuesPerTrip = 2
 
-// tripsPerTurn is enough for a coordinator's first session to fail and a second session to succeed.
+// tripsPerTurn is how many round trips a signer waits for one coordinator. That is enough for a coordinator's first
+// session to fail and a second session to succeed.
 const tripsPerTurn = 4
 
-// maxBacklog is a minute. A job that takes longer rather shows that the member was frozen, or that its disk hung.
+// maxBacklog caps the queueing delay that is added to time-outs. A delay of more than a minute suggests a suspended
+// process or a hung disk rather than load.
 const maxBacklog protocols.Time = 60_000
 
-// noteBacklog extends the time-outs of all open batches by the time that jobs take at present. The estimates lack that
-// time, because a member acknowledges a message before its job runs. All members have about the same work, so without
-// this an overload would make them all coordinate.
+// noteBacklog extends the time-outs of all open batches according to the queueing delay, which is the age of the oldest
+// unfinished job. The round-trip estimates omit that delay, because a member acknowledges a message before its job
+// runs. All members have about the same work, so this member's delay stands in for theirs. Without the extension, an
+// overload would expire the time-outs, and every member would add to the load by coordinating.
 func (m *Machine) noteBacklog() {
 	if len(m.jobs) == 0 {
 		return
@@ -37,7 +42,8 @@ func (m *Machine) noteBacklog() {
 	}
 }
 
-// isOverloaded reports whether jobs take longer than messages. Work in advance then costs more time than it saves.
+// isOverloaded reports whether the queueing delay exceeds a round trip. Speculative work, such as spare nonces and
+// parallel sessions, then costs more time than it saves.
 func (m *Machine) isOverloaded(b *batch) bool { return b.backlog > 0 && b.backlog > m.pace(b).Bound }
 
 // pace returns the estimated round-trip times between this member and as many members as b's key needs.
@@ -51,12 +57,14 @@ func (m *Machine) roundTrip(b *batch) protocols.Time {
 }
 
 // sessionTime returns how long a coordinator lets a session run alone before it opens another session, and how long it
-// waits for other signers before it asks a member that it does not trust.
-func (m *Machine) sessionTime(b *batch) protocols.Time { return cmp.Or(m.patience, m.roundTrip(b)) }
+// waits for other signers before it asks a member that is not preferred; see Machine.preferred.
+func (m *Machine) sessionTime(b *batch) protocols.Time {
+	return cmp.Or(m.fixedSessionTime, m.roundTrip(b))
+}
 
 // turnTime returns how long a signer waits for a coordinator before it also turns to the next coordinator.
 func (m *Machine) turnTime(b *batch) protocols.Time {
-	return cmp.Or(m.delta, tripsPerTurn*m.roundTrip(b))
+	return cmp.Or(m.fixedTurnTime, tripsPerTurn*m.roundTrip(b))
 }
 
 // lags reports whether a participant answers so much later than a quorum that another coordinator would be faster. If

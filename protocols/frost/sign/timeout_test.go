@@ -29,7 +29,7 @@ func TestOverloadOpensNoFurtherSessions(t *testing.T) {
 	}
 	for scheme, keys := range schemes {
 		for _, isSilent := range []bool{false, true} {
-			w := newKeyWorld(t, 1, keys, func(m *Machine) { m.inline = 0 })
+			w := newKeyWorld(t, 1, keys, func(m *Machine) { m.inlineLimit = 0 })
 			w.queueJobs(1_000)
 			witness := 0
 			if isSilent {
@@ -57,7 +57,7 @@ func TestOverloadOpensNoFurtherSessions(t *testing.T) {
 // A member that was frozen during a job has no backlog afterwards, so it must not wait for hours for a coordinator.
 func TestOneStalledJobDelaysTheNextCoordinatorOnlyForMinutes(t *testing.T) {
 	const minute, stall = 60_000, 3_600_000
-	w := newKeyWorld(t, 1, dealBitcoin(1, 2, 3, all(3)), func(m *Machine) { m.inline = 0 })
+	w := newKeyWorld(t, 1, dealBitcoin(1, 2, 3, all(3)), func(m *Machine) { m.inlineLimit = 0 })
 	w.queueJobs(stall)
 	w.Stop(0)
 	w.approveWithCoordinator(reqID(0), w.items(1), 0)
