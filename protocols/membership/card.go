@@ -158,8 +158,9 @@ func ParseCard(text string) (*Card, error) {
 var plainName = regexp.MustCompile(`^\w[\w.-]*$`)
 
 // CheckName returns an error that wraps [ErrCard] if no card may have this name. A name has 1 to 32 ASCII letters,
-// digits and underscores, and after the first character also dots and hyphens. A malicious member chooses its own name,
-// which must not read as other members' names in a status, as markup in an alert, or as code or a flag in a command.
+// digits and underscores, and after the first character also dots and hyphens. The rule is strict because a malicious
+// member chooses its own name. Other characters would let a name pass for several names in a status, for markup in an
+// alert, or for shell code or a flag in a command.
 func CheckName(name string) error {
 	if len(name) > maxNameSize || !plainName.MatchString(name) {
 		return fmt.Errorf("%w: the name must have 1 to %d characters of A-Z a-z 0-9 _ . - and not begin with . or -",
@@ -298,8 +299,9 @@ func cardsForm(k *codec.Codec, cards *[]*Card) {
 // fails.
 func isMultiaddr(s string, maxSize int) bool { return strings.HasPrefix(s, "/") && isWord(s, maxSize) }
 
-// Fingerprint identifies the owner of the card, in a form that can be read aloud. A refund address adds two groups, so
-// that an outdated card is noticed. A checksum suffices for that, because only the owner can sign a card.
+// Fingerprint identifies the owner of the card, in a form that can be read aloud. It has four groups of hexadecimal
+// digits from the peer ID. If the card has a refund address, two more groups hold its checksum, so that operators
+// notice a card with an outdated address. A checksum suffices for that, because only the owner can sign a card.
 func (c *Card) Fingerprint() string {
 	f := c.NodeID().Fingerprint()
 	text := fmt.Sprintf("%x %x %x %x", f[0:2], f[2:4], f[4:6], f[6:8])

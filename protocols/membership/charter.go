@@ -68,7 +68,7 @@ type ModuleSpec struct {
 	// Name is the module's [module.Module.Name]. It has 1 to 64 printable ASCII characters and no space.
 	Name string
 
-	// Version is the version in force at the founding (U1). It is at least 1.
+	// Version is the version in force at the founding (rule U1 in docs/spec/replica.md). It is at least 1.
 	Version uint32
 
 	// Params holds up to 512 bytes of settings, which only the module interprets.

@@ -18,19 +18,21 @@ type choice struct {
 	err         error   // why the application has no list, or nil
 }
 
-// Select sets the successor that this member supports for a committee, in place of any other. The cards must be
-// verified. The member supports none if there are no cards, or if the application has failed. Call Advance afterwards.
+// Select makes this member vote for the owners of cards as the successors of the committee with the given number. It
+// replaces any earlier choice. The caller must have verified the cards. If there are no cards, or if failure holds an
+// error of the application, the member withdraws its vote. Call Advance afterwards.
 func (r *Reactor) Select(committee uint32, cards []*Card, failure error) {
 	next := choice{committee: committee}
 	if failure != nil {
-		next.err = errors.New(strings.ToValidUTF8(failure.Error(), "?")) // or the API could not encode the status
+		next.err = errors.New(strings.ToValidUTF8(failure.Error(), "?")) // the API can encode only valid UTF-8
 	} else if len(cards) > protocols.MaxMembers {
 		next.err = ErrTooMany
 	}
 	if next.err == nil && len(cards) > 0 {
 		next.cards = sortedByID(cards)
 		for i, card := range next.cards {
-			// A member could otherwise split the votes by giving each application another card.
+			// Use the stored card of a member. Otherwise that member could split the votes, by giving each application
+			// a different card.
 			if n := r.state.members.find(card.NodeID()); n != nil {
 				next.cards[i] = n.Card
 			}
@@ -43,7 +45,8 @@ func (r *Reactor) Select(committee uint32, cards []*Card, failure error) {
 
 // A Selection is what one member knows about the selection of the next committee (M10).
 type Selection struct {
-	// Decided is the list that the log has stored. Of its nodes, Unpaid owe a deposit, and Lost cannot be seated.
+	// Decided is the list that the log has stored. Of its nodes, Unpaid owe a deposit, and Lost have been removed or
+	// are departing, so that the list cannot become the committee.
 	Decided, Unpaid, Lost []module.MemberID
 
 	// Proposed is the list of this member's application, unless it is decided or would change nothing. Supporters are

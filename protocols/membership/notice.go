@@ -18,14 +18,17 @@ type Notice struct {
 	// Proved is true if the member has left or cheated. Any other problem could come from an attack on the member.
 	Proved bool
 
-	// Due is false for a member that does not answer, but is not overdue and holds up nothing.
+	// Due is true if the operator should act now. It is false for a member that does not answer, but is not overdue and
+	// holds up nothing.
 	Due bool
 
-	// Irreplaceable is true while a federation with bonds has no key, to which a newcomer could pay its deposit.
+	// Irreplaceable is true until a federation with bonds has its first key. No newcomer can join before that, because
+	// there is no address for its deposit.
 	Irreplaceable bool
 
-	// RemoveAfter is nil in the one notice that offers a removal, and is that notice's member in all others. Of two
-	// removals that are open together, the first to be decided would void the second (M2).
+	// RemoveAfter is the member whose removal should be decided first. It is nil in the most urgent notice, and only
+	// that notice offers a removal. If two removals were open together, the first to be decided would void the second
+	// (M2).
 	RemoveAfter *Card
 }
 
@@ -38,18 +41,18 @@ var problems = map[Reason]string{
 	Unbonded: "is overdue, because it has had no bond for too long",
 }
 
-// Notices returns at most one notice for each member, in the order of the committee. It leaves out the members that the
-// admitted applicants will let go. absent lists the members that do not answer at present.
+// Notices returns at most one notice for each member, in the order of the committee. It leaves out the members that
+// will leave anyway once the applicants have entered. absent lists the members that do not answer at present.
 func (r *Reactor) Notices(absent []module.MemberID) (notices []Notice) {
-	overdue, owing, unprovable := r.watchdog.overdue(), r.owing(), r.unprovable()
+	overdue, owing, culprits := r.watchdog.overdue(), r.owing(), r.oversizedProofCulprits()
 	for _, n := range r.state.unreplaced() {
 		notice := Notice{Member: n.Card, Due: true, Irreplaceable: r.state.isFoundingWithBonds()}
-		i := slices.IndexFunc(overdue, func(c charge) bool { return c.node == n.ID })
+		i := slices.IndexFunc(overdue, func(id timerID) bool { return id.node == n.ID })
 		isCheat := slices.ContainsFunc(n.Causes, func(c Cause) bool { return c.Reason == Cheated })
 		switch {
 		case isCheat:
 			notice.Problem, notice.Proved = problems[Cheated], true
-		case slices.Contains(unprovable, n.ID):
+		case slices.Contains(culprits, n.ID):
 			notice.Problem, notice.Proved = "has provably cheated, but the evidence is too large for the log", true
 		case n.hasCause(Cause{Reason: Left}):
 			notice.Problem, notice.Proved = problems[Left], true
@@ -85,6 +88,7 @@ func (m *Module) unreplaced() nodes {
 	return m.members.filter(func(n *Node) bool { return slices.Contains(next, n.ID) })
 }
 
+// isFoundingWithBonds reports whether the federation has bonds, and is still generating its first key.
 func (m *Module) isFoundingWithBonds() bool {
 	running, _ := m.Reconfiguration()
 	return m.escrow != nil && running.Change == 1

@@ -22,7 +22,7 @@ func (m *Module) proofOf(e *evidence.Evidence) (message, error) {
 
 // isNewOffence reports whether a proof would change the state.
 func (m *Module) isNewOffence(proof message) bool {
-	n := m.liable(proof.node)
+	n := m.convictable(proof.node)
 	return n != nil && !n.hasCause(Cause{Reason: Cheated, Offence: proof.offence})
 }
 

@@ -5,8 +5,9 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// confirmations is the least number of its own commands that a member must see in the log before a time-out can expire.
-// For a time-out of three days that is one command every six hours, which a member sends anyway (R6).
+// confirmations is the least number of its own commands (its signed submissions to the log) that a member must see
+// applied before a time-out can expire. For a time-out of three days that is one command every six hours, which a
+// member sends anyway (rule R6 in docs/spec/replica.md).
 const confirmations = 12
 
 // A stopwatch measures a time-out. It counts time only while the log applies this member's commands, so that a member
@@ -25,46 +26,46 @@ type stopwatch struct {
 }
 
 // allowance returns how much time may be provisional. It is 0 once the time-out has expired.
-func (w *stopwatch) allowance(timeout protocols.Time) protocols.Time {
-	return max(0, min(twelfthOf(timeout), timeout-w.confirmed))
+func (s *stopwatch) allowance(timeout protocols.Time) protocols.Time {
+	return max(0, min(twelfthOf(timeout), timeout-s.confirmed))
 }
 
 // twelfthOf returns a twelfth of a time-out, rounded up.
 func twelfthOf(timeout protocols.Time) protocols.Time { return (timeout-1)/confirmations + 1 }
 
 // update adds the time since the last update if the stopwatch was running, and then starts or stops it.
-func (w *stopwatch) update(now, timeout protocols.Time, run bool) {
-	if w.isRunning {
-		w.provisional += max(0, now-w.updatedAt)
+func (s *stopwatch) update(now, timeout protocols.Time, run bool) {
+	if s.isRunning {
+		s.provisional += max(0, now-s.updatedAt)
 	}
-	w.provisional = min(w.provisional, w.allowance(timeout))
-	w.isRunning, w.updatedAt = run, now
+	s.provisional = min(s.provisional, s.allowance(timeout))
+	s.isRunning, s.updatedAt = run, now
 }
 
 // confirm is called when the log has applied a command of this member.
-func (w *stopwatch) confirm() { w.confirmed, w.provisional = w.confirmed+w.provisional, 0 }
+func (s *stopwatch) confirm() { s.confirmed, s.provisional = s.confirmed+s.provisional, 0 }
 
 // reset sets the stopwatch to zero. A running stopwatch runs on from now.
-func (w *stopwatch) reset(now protocols.Time) { w.confirmed, w.provisional, w.updatedAt = 0, 0, now }
+func (s *stopwatch) reset(now protocols.Time) { s.confirmed, s.provisional, s.updatedAt = 0, 0, now }
 
-func (w *stopwatch) elapsed() protocols.Time { return w.confirmed + w.provisional }
+func (s *stopwatch) elapsed() protocols.Time { return s.confirmed + s.provisional }
 
-func (w *stopwatch) isExpired(timeout protocols.Time) bool { return w.confirmed >= timeout }
+func (s *stopwatch) isExpired(timeout protocols.Time) bool { return s.confirmed >= timeout }
 
 // isPaused reports whether the stopwatch needs a confirmation before it can go on.
-func (w *stopwatch) isPaused(timeout protocols.Time) bool {
-	return !w.isExpired(timeout) && w.provisional >= w.allowance(timeout)
+func (s *stopwatch) isPaused(timeout protocols.Time) bool {
+	return !s.isExpired(timeout) && s.provisional >= s.allowance(timeout)
 }
 
 // deadline returns when the stopwatch will pause, or protocols.Never.
-func (w *stopwatch) deadline(timeout protocols.Time) protocols.Time {
-	if !w.isRunning || w.isExpired(timeout) || w.isPaused(timeout) {
+func (s *stopwatch) deadline(timeout protocols.Time) protocols.Time {
+	if !s.isRunning || s.isExpired(timeout) || s.isPaused(timeout) {
 		return protocols.Never
 	}
-	return w.updatedAt + w.allowance(timeout) - w.provisional
+	return s.updatedAt + s.allowance(timeout) - s.provisional
 }
 
-func (w *stopwatch) form(c *codec.Codec) {
-	codec.Int(c, 8, &w.confirmed, &w.provisional)
-	c.Check(w.confirmed >= 0 && w.provisional >= 0)
+func (s *stopwatch) form(c *codec.Codec) {
+	codec.Int(c, 8, &s.confirmed, &s.provisional)
+	c.Check(s.confirmed >= 0 && s.provisional >= 0)
 }

@@ -21,8 +21,8 @@ type Timeouts struct {
 	// Silence is how long a member may send nothing. The default is three days.
 	Silence protocols.Time
 
-	// MemberSteps is the total time for which key ceremonies may wait for one member, during one reconfiguration or
-	// between two reconfigurations. The default is three days.
+	// MemberSteps is the total time for which key ceremonies may wait for the messages (steps) of one member, during
+	// one reconfiguration or between two reconfigurations. The default is three days.
 	MemberSteps protocols.Time
 
 	// ApplicantSteps is MemberSteps for an applicant. The default is six hours.
@@ -46,8 +46,8 @@ func (t Timeouts) withDefaults() Timeouts {
 	}
 }
 
-// A charge identifies a node and a reason for which that node can time out. Each charge has one timer.
-type charge struct {
+// A timerID identifies a timer by a node and the reason for which that node can time out.
+type timerID struct {
 	node      module.MemberID
 	admission uint64
 	reason    Reason // Silent, Stalled or Unbonded
@@ -55,13 +55,13 @@ type charge struct {
 }
 
 // observation returns the observation that the node is overdue.
-func (c charge) observation() []byte {
-	return message{op: opOverdue, node: c.node, admission: c.admission, reason: c.reason}.encode()
+func (id timerID) observation() []byte {
+	return message{op: opOverdue, node: id.node, admission: id.admission, reason: id.reason}.encode()
 }
 
-// A timer measures the time-out of one charge.
+// A timer measures one time-out of one node.
 type timer struct {
-	charge
+	timerID
 	stopwatch
 
 	// Each update of the watchdog sets these fields.
@@ -92,9 +92,9 @@ type watchdog struct {
 // update brings the timers up to date with the clock and the state. owing lists the nodes for which the running key
 // ceremony is waiting.
 func (w *watchdog) update(local module.Local, state *Module, owing []module.MemberID) {
-	previous := make(map[charge]*timer, len(w.timers))
+	previous := make(map[timerID]*timer, len(w.timers))
 	for _, t := range w.timers {
-		previous[t.charge] = t
+		previous[t.timerID] = t
 	}
 	isConfirmed := local.LastCommand() != w.lastCommand
 	w.timers, w.lastCommand = nil, local.LastCommand()
@@ -102,10 +102,10 @@ func (w *watchdog) update(local module.Local, state *Module, owing []module.Memb
 		return // only members vote
 	}
 
-	keep := func(c charge, timeout protocols.Time, run bool) *timer {
-		t := previous[c]
+	keep := func(id timerID, timeout protocols.Time, run bool) *timer {
+		t := previous[id]
 		if t == nil {
-			t = &timer{charge: c}
+			t = &timer{timerID: id}
 		}
 		t.timeout = timeout
 		t.update(local.Now(), timeout, run)
@@ -118,11 +118,11 @@ func (w *watchdog) update(local module.Local, state *Module, owing []module.Memb
 	r, _ := state.Reconfiguration() // Between reconfigurations, steps are owed in the ceremonies of signer keys.
 	keepSteps := func(n *Node, timeout protocols.Time) {
 		owes := slices.Contains(owing, n.ID)
-		t := keep(charge{n.ID, n.Admission, Stalled, r.Change}, timeout, owes)
+		t := keep(timerID{n.ID, n.Admission, Stalled, r.Change}, timeout, owes)
 		t.isExcused = !owes && !state.IsGuest(n.ID)
 		isBetweenCeremonies := r.Change == 0 && len(owing) == 0
 		if t.isExcused && isBetweenCeremonies && isConfirmed && t.isExpired(timeout) {
-			t.reset(local.Now()) // or each later key would raise the alert at once
+			t.reset(local.Now()) // otherwise the member would be overdue as soon as the next ceremony begins
 		}
 	}
 	keepDeposit := func(n *Node, timeout protocols.Time) {
@@ -130,12 +130,12 @@ func (w *watchdog) update(local module.Local, state *Module, owing []module.Memb
 		// timer.
 		if state.escrow != nil && !state.escrow.MayEnter(n.ID) {
 			owes := state.isUnbonded(n.ID)
-			t := keep(charge{n.ID, n.Admission, Unbonded, 0}, timeout, owes && (w.isSynced == nil || w.isSynced()))
+			t := keep(timerID{n.ID, n.Admission, Unbonded, 0}, timeout, owes && (w.isSynced == nil || w.isSynced()))
 			t.isExcused = !owes && !state.IsGuest(n.ID)
 		}
 	}
 	for _, n := range state.members.without(local.Self()) {
-		keep(charge{n.ID, n.Admission, Silent, 0}, w.timeouts.Silence, true)
+		keep(timerID{n.ID, n.Admission, Silent, 0}, w.timeouts.Silence, true)
 		keepSteps(n, w.timeouts.MemberSteps)
 		keepDeposit(n, w.timeouts.MemberDeposit)
 	}
@@ -157,15 +157,15 @@ func (w *watchdog) resetSilence(now protocols.Time, id module.MemberID) {
 	}
 }
 
-// overdue returns the charges whose time-outs have expired. It returns nothing until the log has applied a command of
+// overdue returns the IDs of the timers that have expired. It returns nothing until the log has applied a command of
 // this process, so that the other nodes have had time to reach this member since its start.
-func (w *watchdog) overdue() (charges []charge) {
+func (w *watchdog) overdue() (expired []timerID) {
 	for _, t := range w.timers {
 		if w.lastCommand != protocols.Never && t.isExpired(t.timeout) && !t.isExcused {
-			charges = append(charges, t.charge)
+			expired = append(expired, t.timerID)
 		}
 	}
-	return charges
+	return expired
 }
 
 // needsProbe reports whether a timer waits for a command of this member to enter the log.
@@ -182,7 +182,7 @@ func (w *watchdog) deadline() protocols.Time {
 	return deadline
 }
 
-// checkpoint returns the record of the timers if it has changed.
+// checkpoint returns the record of the timers if a checkpoint is due, or if a stored silence timer has been reset.
 //
 // If a crash loses a regular checkpoint, this member only waits longer, so that record is deferred. The reset of a
 // silence timer is written at once, because losing it could make this member warn of a member that is alive.

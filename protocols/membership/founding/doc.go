@@ -4,7 +4,7 @@
 // Every founder runs a [Founder]. The starter also runs the [Meeting], which all founders poll.
 //
 //  1. Each founder sends its card and commits to a random nonce.
-//  2. When all seats are taken, the charter is fixed. Each founder receives all cards and commitments, and only then
+//  2. When all have joined, the charter is fixed. Each founder receives all cards and commitments, and only then
 //     reveals its nonce.
 //  3. Each founder computes an eight-digit check from the charter and all nonces. The operators compare it over a
 //     channel that they trust, such as a call.
@@ -13,8 +13,8 @@
 // The code keeps outsiders out. The check is a short authentication string, as in ZRTP (RFC 6189). It protects the
 // founders from each other and from anybody who has learnt the code: an attacker between two founders must fix what it
 // shows to each founder before it knows that founder's nonce. The two checks then match with a probability of 10^-8 in
-// each round, however much the attacker computes. Digits of the federation's ID would not do, because a founder that
-// cheats could try cards until two charters share them.
+// each round, however much the attacker computes. Comparing eight digits of the federation's ID would not be safe,
+// because a founder that cheats could try cards until two charters share them.
 //
 // Meeting and Founder are pure state machines. The caller carries their messages over connections that authenticate
 // the peer IDs of both ends.
