@@ -9,19 +9,20 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 )
 
-// The commands that do not obey all global flags. A noun stands for all its verbs.
+// These commands refuse some of the global flags. Each entry includes its subcommands.
 var (
-	// folderCommands work on a folder of this machine, so --api cannot name their member.
+	// folderCommands work on a folder of this machine, so they refuse --api and the other flags for a remote member.
 	folderCommands = []string{
 		"init", "found", "join", "run", "doctor", "backup", "admin config", "admin passphrase", "admin charter",
 		"admin card", "member exit", "pool watchtower", "demo", "verify", "relay",
 	}
 
-	// memberlessCommands use no data folder either.
+	// memberlessCommands use neither a daemon nor a data folder, so they also refuse --dir.
 	memberlessCommands = []string{"pool count", "verify signature", "rescue", "localnet", "version"}
 )
 
-// refuseUnusedFlags keeps a command from acting on another member than the one that its flags name.
+// refuseUnusedFlags returns a usage error if a global flag was given that the command would ignore. Otherwise an
+// operator could name one member with --api or --dir, and the command would silently act on another.
 func refuseUnusedFlags(cmd *cobra.Command) error {
 	covers := func(name string) bool { return strings.HasPrefix(cmd.CommandPath()+" ", "frostfed "+name+" ") }
 	on := "on '" + cmd.CommandPath() + "', which "
@@ -36,8 +37,8 @@ func refuseUnusedFlags(cmd *cobra.Command) error {
 	return nil
 }
 
-// replacesFolder reports whether the flags give all that an outsider's command would take from a data folder: the
-// federation, and the Bitcoin node.
+// replacesFolder reports whether the command's flags make the data folder unnecessary. The commands that non-members
+// can run use the folder only for defaults: which federation is meant, and which Bitcoin node to ask.
 func replacesFolder(cmd *cobra.Command) bool {
 	has := func(flags ...string) bool { return slices.ContainsFunc(flags, cmd.Flags().Changed) }
 	hasFederation := has("federation", "charter")

@@ -1,5 +1,10 @@
-// Command frostfed runs a member of a federation, and controls it. root.go lists the commands, which the packages in
-// internal define by noun.
+// Command frostfed is both the daemon of a federation's member and the tool that controls it. 'frostfed run' starts the
+// daemon on a data folder, which holds the member's keys, settings and database. Most other commands call the daemon's
+// RPC API, by default through a socket in that folder. docs/run/commands.md describes every command.
+//
+// To read the code, begin with root.go, which lists the top-level commands. The packages below internal define them by
+// subject: internal/pay, for example, has 'frostfed payout' and 'frostfed wallet'. internal/cli holds what all commands
+// share, internal/config reads the settings, and internal/daemon runs the member through the library, package frostfed.
 package main
 
 import (

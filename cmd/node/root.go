@@ -23,7 +23,7 @@ import (
 // run is the whole program; it returns the exit code.
 func run(ctx context.Context, args []string, env func(string) string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a := &cli.App{Env: env, In: stdin, Out: stdout, Err: stderr}
-	if len(args) > 1 && args[0] == "-Y" {
+	if len(args) > 1 && args[0] == "-Y" { // git calls this program in place of ssh-keygen
 		return keys.RunForGit(ctx, a, args)
 	}
 	return a.Execute(ctx, rootCmd(a), args)
@@ -94,7 +94,7 @@ Exit codes: 0 ok, 1 error, 2 wrong usage, 3 not ready, 4 refused, 5 halted,
 			switch {
 			case showsVersion:
 				return operate.VersionCmd(a).RunE(cmd, nil)
-			case cmd.Flags().NFlag() > 0: // probably a script, which success would mislead
+			case cmd.Flags().NFlag() > 0: // probably a broken script, which must not get exit code 0
 				return cli.Usage(errors.New("frostfed needs a command"), "")
 			}
 			return cmd.Help()

@@ -2,7 +2,6 @@
 
 package main
 
-// The tags toygroup and exponents replace the curve by groups without security,
-// for tests. There is no daemon with them: an internal package of crypto cannot
-// be imported from here, so this file stops the build before it begins.
+// The tags toygroup and exponents replace the curve by groups without security, for tests. The daemon must never be
+// built with them. Go forbids the following import of an internal package, so such a build fails.
 import _ "github.com/frostfed/frostfed/crypto/internal/secp"

@@ -29,8 +29,8 @@ type App struct {
 	begun   bool   // whether the command line has been accepted
 }
 
-// Dir returns the data folder. It is absolute, so that hints work from anywhere. Commands get the folder only here,
-// so none of them touches a folder of the withdrawn version, or calls the daemon that runs on it.
+// Dir returns the data folder. It is absolute, so that hints work from anywhere. Commands get the folder only here, so
+// none of them touches a folder of the withdrawn version 0.1.0, or calls the daemon that runs on it.
 func (a *App) Dir() (string, error) {
 	folder := a.Folder
 	if folder == "" {
@@ -50,7 +50,7 @@ func (a *App) Dir() (string, error) {
 	return folder, datadir.Dir(folder).CheckVersion()
 }
 
-// Next returns a command line for the same data folder as this command.
+// Next returns a command line to suggest to the operator, for the same data folder as this command.
 func (a *App) Next(command string) string {
 	if a.Folder == "" {
 		return "frostfed " + command

@@ -79,7 +79,7 @@ func (a *App) prepare(c *cobra.Command) {
 	}
 }
 
-// Group returns a noun: a command that only has subcommands.
+// Group returns a command that only has subcommands, such as 'frostfed payout'.
 func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short}
 	c.AddCommand(commands...)

@@ -2,8 +2,8 @@ package cli
 
 import pb "github.com/frostfed/frostfed/api/v1"
 
-// Diagnoses returns the member's diagnoses, and at least one. If the command has given up on the log before the member
-// has, there is no diagnosis yet, and the result says so.
+// Diagnoses returns the diagnoses of a health check, and never an empty list. If the check has timed out before the
+// member could name a cause, the result is one diagnosis that reports the time-out.
 func Diagnoses(health *pb.CheckHealthResponse) []*pb.Diagnosis {
 	if all := health.Status.GetDiagnoses(); len(all) > 0 && health.Healthy == health.Status.Healthy {
 		return all

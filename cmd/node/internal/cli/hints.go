@@ -37,7 +37,7 @@ var reasonHints = map[pb.ErrorInfo_Reason]string{
 		"and give its file as --token-file",
 }
 
-// listedNouns are the top-level commands whose verb "list" shows the names that their other verbs take.
+// listedNouns are the top-level commands whose subcommand "list" shows the names that their other subcommands take.
 var listedNouns = []string{"proposal", "payout", "key", "sign", "member"}
 
 // HintFor returns the next step after an error of the API.
@@ -53,13 +53,15 @@ func (a *App) HintFor(info *pb.ErrorInfo) string {
 	return cmp.Or(reasonHints[info.GetReason()], info.GetHint())
 }
 
-// brakeCommands take back an approval, and need a running daemon.
-var brakeCommands = []string{"sign cancel", "proposal reject", "payout cancel", "admin token revoke"}
+// revokingCommands take back an approval, and need a running daemon.
+var revokingCommands = []string{"sign cancel", "proposal reject", "payout cancel", "admin token revoke"}
 
-// withPauseHint adds the pause to the hint of a failed brake, because a pause needs neither an ID nor a daemon (G17).
+// withPauseHint extends the hint of a failed command that should have taken back an approval. It suggests 'admin
+// pause', which stops the member from signing, and needs neither an ID nor a running daemon (rule G17 in
+// docs/spec/signer.md).
 func (a *App) withPauseHint(err error, code int, hint string) string {
 	switch pause := a.Next("admin pause"); {
-	case !slices.Contains(brakeCommands, strings.TrimPrefix(a.command, "frostfed ")):
+	case !slices.Contains(revokingCommands, strings.TrimPrefix(a.command, "frostfed ")):
 	case code == ExitNotReady && errno.IsNobodyListening(err):
 		return "the member can sign as soon as it starts, so first run '" + pause + "' on its machine; then " + hint
 	case code == ExitError:

@@ -82,7 +82,7 @@ func TestWrittenFileLoadsUnchanged(t *testing.T) {
 	}
 }
 
-// A brake is already in the file, so its line is replaced. All other lines are appended.
+// A safeguard is already in the file, so its line is replaced. All other lines are appended.
 func TestSettingsCanBeAppendedToANewFile(t *testing.T) {
 	snippets := make(map[string]string)
 	pages, _ := filepath.Glob("../../../../docs/run/*.md") // the pattern is valid
@@ -100,7 +100,7 @@ func TestSettingsCanBeAppendedToANewFile(t *testing.T) {
 	}
 	f, dir := Default("signet"), t.TempDir()
 	for _, s := range f.Settings() {
-		if s.Key != "network" && !s.isBrake() {
+		if s.Key != "network" && !s.isSafeguard() {
 			snippets[s.Key] = s.Key + " = " + s.Text()
 		}
 	}
@@ -111,7 +111,7 @@ func TestSettingsCanBeAppendedToANewFile(t *testing.T) {
 	}
 	for name, snippet := range snippets {
 		text := string(written)
-		for _, key := range brakes {
+		for _, key := range safeguards {
 			if line := "policy." + key + " ="; strings.Contains(snippet, line) {
 				text = strings.Replace(text, line, "#", 1)
 			}
@@ -125,7 +125,7 @@ func TestSettingsCanBeAppendedToANewFile(t *testing.T) {
 }
 
 // Each line in turn is the first that is lost, or becomes part of a comment.
-func TestLostLinesLiftNoBrake(t *testing.T) {
+func TestLostLinesLiftNoSafeguard(t *testing.T) {
 	dir := t.TempDir()
 	for _, network := range []string{"", "regtest"} {
 		want := Default(network)

@@ -37,17 +37,19 @@ var (
 // Otherwise it returns the zero File.
 func Load(dir string, overrides ...func(*File)) (File, error) { return loadFile(dir, nil, overrides) }
 
-// brakes are the keys of the policy that a file must state.
-var brakes = []string{
+// safeguards are the keys of the policy that restrict what this member approves. A file must state them explicitly.
+var safeguards = []string{
 	"fee_max", "payee_limit", "spend_limit", "daily_limit", "fee_limit", "allow_list", "external", "external_spends",
 }
 
-func (s Setting) isBrake() bool { return slices.Contains(brakes, strings.TrimPrefix(s.Key, "policy.")) }
+func (s Setting) isSafeguard() bool {
+	return slices.Contains(safeguards, strings.TrimPrefix(s.Key, "policy."))
+}
 
-// LoadToRun is like [Load], but the file must also state each of this member's brakes. With defaults in their place, a
-// file that has lost its end would lift them.
+// LoadToRun is like [Load], but the file must also state each limit and check of this member's policy. If missing keys
+// had defaults, a truncated file would silently lift those safeguards.
 func LoadToRun(dir string, overrides ...func(*File)) (File, error) {
-	return loadFile(dir, brakes, overrides)
+	return loadFile(dir, safeguards, overrides)
 }
 
 func loadFile(dir string, required []string, overrides []func(*File)) (File, error) {
@@ -180,10 +182,10 @@ func documentOf(settings []Setting) (document reflect.Value, store func()) {
 }
 
 // Write stores the file in a data folder, which must exist. It replaces an earlier file atomically. It writes only the
-// brakes and the settings that differ from their defaults, because TOML would refuse to have a key appended again.
+// safeguards and the settings that differ from their defaults, because TOML would refuse to have a key appended again.
 func (f File) Write(dir string) error {
 	text := f.text(func(s Setting) bool {
-		return s.isBrake() || !s.isDefault() || s.Key == "network" && f.Network != ""
+		return s.isSafeguard() || !s.isDefault() || s.Key == "network" && f.Network != ""
 	})
 	if err := durable.Replace(Path(dir), text, 0o600); err != nil {
 		return fmt.Errorf("write the configuration: %w", err)

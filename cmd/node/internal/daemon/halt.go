@@ -26,7 +26,8 @@ func noteHalt(dir string, reason error) {
 
 func clearHalt(dir string) { _ = os.Remove(filepath.Join(dir, haltFile)) }
 
-// WhyDown returns why the operator must do more than start the stopped daemon of a folder, with a hint, or nil.
+// WhyDown explains why the daemon of a folder is stopped, if the member has halted or has lost its database. The error
+// has a hint. It is nil if the operator only needs to start the daemon.
 func WhyDown(dir string) error {
 	if datadir.Dir(dir).IsRestored() {
 		return nil // the operator has acted

@@ -164,7 +164,8 @@ func Programs(f config.File) (paths []string) {
 	return paths
 }
 
-// missingPrograms only warns, because a program is not needed before its first call.
+// missingPrograms reports the configured programs that cannot be found. These are only warnings, because a program is
+// not needed before its first call.
 func missingPrograms(f config.File) (warnings []error) {
 	for _, c := range commands(f) {
 		if _, err := exec.LookPath(c.argv[0]); err != nil {
@@ -175,7 +176,8 @@ func missingPrograms(f config.File) (warnings []error) {
 	return warnings
 }
 
-// missingCopyFolder only warns, because the folder may be on a disk that is mounted later.
+// missingCopyFolder reports a missing folder for recovery_copy. That is only a warning, because the folder may be on a
+// disk that is mounted later.
 func missingCopyFolder(f config.File) []error {
 	if f.RecoveryCopy == "" {
 		return nil
@@ -187,7 +189,8 @@ func missingCopyFolder(f config.File) []error {
 	return nil
 }
 
-// missingLogin only warns, because the Bitcoin node may start later and write its cookie then.
+// missingLogin reports a cookie or password file that cannot be opened. That is only a warning, because the Bitcoin
+// node may start later and write its cookie then.
 func missingLogin(c config.Chain, charter *membership.Charter) []error {
 	key, path := "chain.cookie_file", c.CookieFile
 	if path == "" {

@@ -52,7 +52,7 @@ func (e *exam) checkBitcoin(ctx context.Context) []Check {
 	}
 }
 
-// feeTarget is the number of blocks for which a member asks its node for an estimate (C5).
+// feeTarget is the number of blocks for which a member asks its node for an estimate (rule C5 in docs/spec/chain.md).
 const feeTarget = 3
 
 func rateEstimate(policy chain.RelayPolicy) Check {
@@ -64,7 +64,8 @@ func rateEstimate(policy chain.RelayPolicy) Check {
 	return ok(name, "the node asks for %v", policy.FeeRate)
 }
 
-// ratePinning checks rule C7. wallet is nil if the daemon has not answered.
+// ratePinning reports whether enough Bitcoin nodes enforce TRUC (BIP 431), without which a payee can block the fee
+// bumps of a payment (rule C7 in docs/spec/chain.md). wallet is nil if the daemon has not answered.
 func ratePinning(policy chain.RelayPolicy, wallet *pb.WalletStatus) Check {
 	const name, node = "pinning", "Bitcoin Core 28 or later, or Knots with mempooltruc=enforce"
 	isKnown := wallet.GetFeeRateSatPerKvb() != 0 // the members report both together

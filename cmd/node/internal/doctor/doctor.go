@@ -91,8 +91,8 @@ func Examine(ctx context.Context, o Options) Report {
 	return report
 }
 
-// settleClock drops the other findings about the clock if one is a problem. Blocks reveal only errors of an hour, so
-// their verdict would contradict that of the members.
+// settleClock drops the other findings about the clock if one is a problem. The comparison with block times finds only
+// errors of about an hour, so it can pass while the comparison with the other members' clocks fails.
 func settleClock(checks []Check) []Check {
 	if !slices.ContainsFunc(checks, func(c Check) bool { return c.Name == "clock" && c.Verdict == Problem }) {
 		return checks

@@ -40,8 +40,9 @@ func (f *federation) printFreshLinks(ctx context.Context) {
 	printLinks(f.Out, entries)
 }
 
-// enters reports each line of the standard input, except with --json. The end of the input does not end the demo.
-func (f *federation) enters(ctx context.Context) <-chan struct{} {
+// enterPresses returns a channel that receives a value for each line of the standard input, or nil with --json. The end
+// of the input does not end the demo.
+func (f *federation) enterPresses(ctx context.Context) <-chan struct{} {
 	if f.JSON {
 		return nil
 	}

@@ -92,7 +92,7 @@ func (f *federation) run(ctx context.Context) (err error) {
 	if err := f.start(ctx); err != nil {
 		return err
 	}
-	enters := f.enters(ctx)
+	enterPresses := f.enterPresses(ctx)
 	for blocks := time.Tick(blockInterval); !hasLostGoRun(parent); {
 		select {
 		case <-ctx.Done():
@@ -101,7 +101,7 @@ func (f *federation) run(ctx context.Context) (err error) {
 			if ctx.Err() == nil {
 				fmt.Fprintf(f.Err, "%s has stopped (%v), and returns at the next start.\n", m.name, m.cmd.ProcessState)
 			}
-		case <-enters:
+		case <-enterPresses:
 			f.printFreshLinks(ctx)
 		case <-blocks:
 			if _, err := f.chain.Mine(1, chaintest.Script()); err != nil {
@@ -112,8 +112,8 @@ func (f *federation) run(ctx context.Context) (err error) {
 	return nil
 }
 
-// hasLostGoRun reports whether 'go run' has started this process and was killed, which it does not pass on. Any other
-// parent may exit, as a shell does after nohup.
+// hasLostGoRun reports whether 'go run' has started this process and has since been killed, which leaves its child
+// running. Any other parent may exit, as a shell does after nohup.
 func hasLostGoRun(parent int) bool {
 	return strings.Contains(os.Args[0], "go-build") && os.Getppid() != parent
 }

@@ -49,7 +49,8 @@ JSON: an empty object.`,
 	}
 }
 
-// hungAfter is how late an answer may be. It exceeds the time for which a member tests the log by default.
+// hungAfter is how much longer than expected a call may take before the daemon counts as hung. It exceeds the time for
+// which a member tests the log by default.
 const hungAfter = 30 * time.Second
 
 // UnlessHung makes a call that may take some time, and gives up on a daemon that accepts it but does not answer.

@@ -13,8 +13,9 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
-// followChain brings c.blocks up to date. It asks the node from the top down, and below a block that it knew already
-// only about heights without one. An error changes nothing.
+// followChain brings c.blocks up to date. It asks the node for block hashes, from the greatest height down. Once a hash
+// matches the known one, the chain below is unchanged, so it asks only for the hashes that it lacks. An error changes
+// nothing.
 func (c *Counter) followChain(ctx context.Context) error {
 	blocks, isSameChain := make(map[int32]chainhash.Hash), false
 	for _, f := range slices.Backward(c.files) {

@@ -16,7 +16,8 @@ const (
 	// maxDelay is the longest time that ckpool may take to finish a line.
 	maxDelay = time.Minute
 
-	// maxAbsence is the longest time between two listings of the log in which no file is expected to come and go.
+	// maxAbsence is the longest time between two listings of the log that counts as uninterrupted watching. After a
+	// longer gap, a file could have been created and deleted unnoticed.
 	maxAbsence = time.Minute
 )
 

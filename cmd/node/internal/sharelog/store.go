@@ -77,8 +77,9 @@ func (c *Counter) save() error {
 	return err
 }
 
-// saveListed lets a short stop pass like a pause between two polls. Call it once the listed files are saved. It does
-// not sync, because a lost time only makes the next start stricter.
+// saveListed stores the time at which the log's files were last listed, so that a restart within maxAbsence counts as
+// uninterrupted watching. Call it once the listed files are saved. It does not sync, because a lost time only makes the
+// next start stricter.
 func (c *Counter) saveListed() error {
 	return os.WriteFile(filepath.Join(c.cfg.Folder, listedName), []byte(c.listed.Format(time.RFC3339)), 0o600)
 }

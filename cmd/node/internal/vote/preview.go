@@ -52,7 +52,7 @@ func (s *Session) PreviewAndDecide(change *pb.Proposal, c Consent, question stri
 	return later.Decide(&pb.Proposal{Change: p.Change}) // the preview completes the change
 }
 
-// PrintPreview prints nothing for nil.
+// PrintPreview prints the consequences of a change, and nothing if preview is nil.
 func PrintPreview(w io.Writer, preview *pb.Preview) {
 	var rows [][2]string
 	for _, fact := range preview.GetFacts() {

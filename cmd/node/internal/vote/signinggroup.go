@@ -11,8 +11,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// A Group is one row of a list: the open requests that are equal (G18), or any other single request. If this member
-// has one of them, that comes first, because 'sign cancel' needs its ID.
+// A Group is one row of a list: the open requests for the same signature (rule G18 in docs/spec/signer.md), or any
+// other single request. If this member has one of them, that comes first, because 'sign cancel' needs its ID.
 type Group []*pb.SigningRequest
 
 // GroupEqual returns the groups in the order of their first requests.
@@ -53,7 +53,7 @@ func (g Group) Approvers() string {
 var gitHeader = regexp.MustCompile(`^object \w+\ntype \w+\ntag (.*)\n`)
 
 // Summary is [SigningSummary] with the name of a tag, or with each name of a file and the members that claim it. Names
-// are in ASCII, so that a second spelling stands out.
+// are in ASCII, so that look-alike characters stand out.
 func (g Group) Summary() string {
 	text := SigningSummary(g[0])
 	var names []string
