@@ -11,14 +11,14 @@ func (m *Machine) Backlog(id protocols.NodeID) protocols.Time {
 	if p == nil {
 		return oldest
 	}
-	for _, l := range p.streams {
-		for i := range l.flight {
-			if fl := &l.flight[i]; !fl.quiet {
+	for _, s := range p.streams {
+		for i := range s.flight {
+			if fl := &s.flight[i]; !fl.quiet {
 				oldest = min(oldest, fl.queued)
 			}
 		}
-		if len(l.queue) > 0 {
-			oldest = min(oldest, l.queue[0].queued)
+		if len(s.queue) > 0 {
+			oldest = min(oldest, s.queue[0].queued)
 		}
 	}
 	return oldest
