@@ -121,17 +121,17 @@ func (m *Module) Address() (string, bool) {
 	return address, err == nil
 }
 
-// strayBlocks is for how long the status names a reward to an old address, if no other reward follows.
-const strayBlocks = 1008
+// oldAddressBlocks is for how long the status names a reward to an old address, if no other reward follows.
+const oldAddressBlocks = 1008
 
-// noteAddress updates state.strayAt for a new output.
+// noteAddress updates state.oldAddressPaidAt for a new output.
 func (m *Module) noteAddress(output chain.Output) {
 	if output.Owner != Name || !output.Coinbase {
 		return
 	}
-	m.strayAt = 0
+	m.oldAddressPaidAt = 0
 	if slices.ContainsFunc(m.keys[:max(0, m.certified()-1)], func(k poolKey) bool { return k.treasury == output.Key }) {
-		m.strayAt = output.Height
+		m.oldAddressPaidAt = output.Height
 	}
 }
 

@@ -67,8 +67,8 @@ func (s *state) paydayLimit(committee module.Committee) pool.Limit {
 // backOff halves the next draft after p has lacked votes, because a member may state a high limit and never vote. It
 // cuts no payee below the amount that is worth its fee.
 func (m *Module) backOff(p payday) {
-	if !m.hasLackedVotes { // A pause or an outage also costs a draft.
-		m.hasLackedVotes = true
+	if !m.draftFailed { // The first failure is excused, because a pause or an outage can cause it.
+		m.draftFailed = true
 		return
 	}
 	rate, _ := m.chain.FeeRate()
@@ -82,7 +82,7 @@ func (m *Module) backOff(p payday) {
 // relaxBackoff lets paydays grow again after each decision, because the missing member may have returned.
 func (s *state) relaxBackoff() {
 	if s.skipped != skipLimit {
-		s.hasLackedVotes, s.backoff = false, pool.Limit{}
+		s.draftFailed, s.backoff = false, pool.Limit{}
 		return
 	}
 	s.backoff.Total = min(2*s.backoff.Total, bitcoin.MaxMoney)

@@ -52,8 +52,8 @@ type state struct {
 	// keys holds every generation of the pool's address, oldest first. Payments send their outputs to the last.
 	keys []poolKey
 
-	// strayAt is the height of the newest reward if its address was already replaced by then, and otherwise 0.
-	strayAt bitcoin.Height
+	// oldAddressPaidAt is the height of the newest reward if its address was already replaced by then, and otherwise 0.
+	oldAddressPaidAt bitcoin.Height
 
 	// endorsements holds the founders' signatures on keys[0]. It never holds more signatures than the founders'
 	// threshold.
@@ -73,10 +73,10 @@ type state struct {
 	// limits holds the last limitStatement of each member of the committee that has made one.
 	limits []memberLimit
 
-	// hasLackedVotes is true if a draft was refused or has expired since the last payday that paid all that was due.
+	// draftFailed is true if a draft was refused or has expired since the last payday that paid all that was due.
 	// Each further such draft sets backoff, which bounds the next draft, to half of its amounts.
-	hasLackedVotes bool
-	backoff        pool.Limit
+	draftFailed bool
+	backoff     pool.Limit
 
 	// queued is what [Module.Queued] returns.
 	queued bitcoin.Sat
@@ -96,11 +96,11 @@ func (s *state) form(c *codec.Codec) {
 	codec.List(c, 2, &s.keys, func(k *poolKey) { k.form(c) })
 	codec.List(c, 1, &s.endorsements, func(e *pool.Endorsement) { c.Fixed(e.Identity[:], e.Signature[:]) })
 	codec.Int(c, 8, &s.draft)
-	codec.Int(c, 4, &s.nextPayday, &s.strayAt)
+	codec.Int(c, 4, &s.nextPayday, &s.oldAddressPaidAt)
 	c.Bool(&s.hasObjection)
 	codec.Int(c, 1, &s.skipped)
 	codec.List(c, 1, &s.limits, func(l *memberLimit) { l.form(c) })
-	c.Bool(&s.hasLackedVotes)
+	c.Bool(&s.draftFailed)
 	codec.Int(c, 8, &s.backoff.Total, &s.backoff.Payee, &s.queued)
 	s.header.form(c)
 	c.Bool(&s.changed)

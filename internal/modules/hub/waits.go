@@ -66,9 +66,9 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 // rewardWaits adds the rewards that wait for a table, the largest first, so that a small payment cannot hide a block's
 // reward.
 func (r *Reactor) rewardWaits(local module.Local, l *waitList) {
-	if m := r.state; m.strayAt != 0 && m.chain.MaxHeight() < m.strayAt+strayBlocks {
+	if m := r.state; m.oldAddressPaidAt != 0 && m.chain.MaxHeight() < m.oldAddressPaidAt+oldAddressBlocks {
 		l.addf(WaitOldAddress, nil, "a reward pays the current address, or block %d; block %d has paid an old one",
-			m.strayAt+strayBlocks, m.strayAt)
+			m.oldAddressPaidAt+oldAddressBlocks, m.oldAddressPaidAt)
 	}
 	rewards := r.state.Rewards()
 	slices.SortStableFunc(rewards, func(a, b Reward) int { return cmp.Compare(b.Value, a.Value) })
