@@ -79,7 +79,7 @@ func (x *ambush) isDecided() bool { return x.Entries() > int(x.at.slot) }
 // reveal sends the hidden decision to the locked member.
 func (x *ambush) reveal() {
 	proof := make([]byte, noCertificate-1)
-	proof[4] = 0b0111 // the signers
+	proof[4] = signedBy(0, 1, 2)
 	for _, n := range []*Node{x.faulty, x.victim, x.locked} {
 		v := x.precommits[n]
 		proof = append(proof, v.signature[:]...)
