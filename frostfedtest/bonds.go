@@ -32,6 +32,8 @@ func (c *Cluster) deposit(name string) {
 }
 
 // Deposit returns the output with which the cluster has paid for the bond of a member.
+//
+// Experimental: it belongs to package funds, and may change.
 func (c *Cluster) Deposit(name string) wire.OutPoint { return c.deposits[name] }
 
 // lockFoundersBonds pays the founders' deposits, and mines until they have become bonds.

@@ -22,6 +22,8 @@ import (
 
 // A Chain is a regtest network that a cluster can mine on. Implement it to run a cluster on real Bitcoin nodes; see
 // [WithChain].
+//
+// Experimental: it belongs to package funds, and may change.
 type Chain interface {
 	// Backend returns the Bitcoin node of the named member. For the empty name it returns the mining node.
 	Backend(member string) chain.Backend
@@ -114,6 +116,8 @@ func (c *Cluster) awaitNode(name string) {
 
 // Regtest returns the embedded chain, on which a test can also reorganise blocks and choose a coinbase's outputs. Call
 // [Cluster.Sync] afterwards. A cluster with [WithChain] has no embedded chain.
+//
+// Experimental: it belongs to package funds, and may change.
 func (c *Cluster) Regtest() *regtest.Chain {
 	c.t.Helper()
 	embedded, ok := c.chain.(embeddedChain)
@@ -133,6 +137,8 @@ func (c *Cluster) miner() chain.Backend {
 }
 
 // Send puts a payment to an address into the mempool, and returns its output. The cluster has 50 BTC to send.
+//
+// Experimental: it belongs to package funds, and may change.
 func (c *Cluster) Send(address string, amount bitcoin.Sat) wire.OutPoint {
 	c.t.Helper()
 	miner := c.miner()
@@ -153,6 +159,8 @@ func (c *Cluster) Send(address string, amount bitcoin.Sat) wire.OutPoint {
 }
 
 // Fund pays an amount to a new address of the federation, and mines until the federation can spend it.
+//
+// Experimental: it belongs to package funds, and may change.
 func (c *Cluster) Fund(amount bitcoin.Sat) wire.OutPoint {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
@@ -166,6 +174,8 @@ func (c *Cluster) Fund(amount bitcoin.Sat) wire.OutPoint {
 }
 
 // Mine adds blocks, and waits until all running members have read them.
+//
+// Experimental: it belongs to package funds, and may change.
 func (c *Cluster) Mine(blocks int) []chainhash.Hash {
 	c.t.Helper()
 	c.miner()
@@ -176,6 +186,8 @@ func (c *Cluster) Mine(blocks int) []chainhash.Hash {
 }
 
 // Sync waits until all running members have read the chain up to its tip. That needs a threshold of running members.
+//
+// Experimental: it belongs to package funds, and may change.
 func (c *Cluster) Sync() {
 	c.t.Helper()
 	tip, err := c.miner().Tip(c.t.Context())
@@ -187,6 +199,8 @@ func (c *Cluster) Sync() {
 
 // AwaitBroadcast waits until the federation has unconfirmed payments, and the members have sent the newest transaction
 // of each to the node that mines. It returns these transactions. The next block will hold them.
+//
+// Experimental: it belongs to package funds, and may change.
 func (c *Cluster) AwaitBroadcast() []*wire.MsgTx {
 	c.t.Helper()
 	miner, member := c.miner(), c.oldest()
@@ -223,6 +237,8 @@ func withoutChildren(txs []*wire.MsgTx) []*wire.MsgTx {
 }
 
 // Pay has all members approve an order, and mines until the payout is confirmed. The treasury must have enough funds.
+//
+// Experimental: it belongs to package funds, and may change.
 func (c *Cluster) Pay(order funds.Order) funds.Payout {
 	c.t.Helper()
 	c.Each(func(ctx context.Context, m *frostfed.Member) error {
@@ -241,6 +257,8 @@ func (c *Cluster) Pay(order funds.Order) funds.Payout {
 }
 
 // History returns the whole ledger of a member.
+//
+// Experimental: it belongs to package funds, and may change.
 func (c *Cluster) History(m *frostfed.Member) (rows []funds.LedgerEntry) {
 	c.t.Helper()
 	for {

@@ -43,6 +43,8 @@ func WithConfig(change func(name string, cfg *frostfed.Config)) Option {
 }
 
 // WithFunds is [WithConfig] for a member's funds, such as its limits. It implies [WithBitcoin].
+//
+// Experimental: it belongs to package funds, and may change.
 func WithFunds(change func(name string, cfg *funds.Config)) Option {
 	return func(s *settings) {
 		WithBitcoin()(s)
@@ -72,6 +74,8 @@ func WithValidator(validator frostfed.Validator) Option {
 
 // WithBitcoin founds a federation that holds bitcoin, on a regtest chain inside the process. Blocks are mined only when
 // the test requests them; see [Cluster.Mine], [Cluster.Fund] and [Cluster.Pay].
+//
+// Experimental: it belongs to package funds, and may change.
 func WithBitcoin() Option {
 	return func(s *settings) {
 		if s.terms == nil {
@@ -81,6 +85,8 @@ func WithBitcoin() Option {
 }
 
 // WithChain is [WithBitcoin] on the test's own regtest network, such as one Bitcoin Core node for each member.
+//
+// Experimental: it belongs to package funds, and may change.
 func WithChain(chain Chain) Option {
 	return func(s *settings) {
 		WithBitcoin()(s)
@@ -90,6 +96,8 @@ func WithChain(chain Chain) Option {
 
 // WithBonds is [WithBitcoin] for a federation whose members lock bonds, such as bonds.DefaultParams(1_000_000). The
 // cluster pays all deposits. [NewCluster] and each change of members mine until the bonds match the committee.
+//
+// Experimental: it belongs to package funds, and may change.
 func WithBonds(terms bonds.Params) Option {
 	return func(s *settings) {
 		WithBitcoin()(s)
@@ -99,6 +107,8 @@ func WithBonds(terms bonds.Params) Option {
 
 // WithPool is [WithBitcoin] for a federation that holds a mining pool's rewards, such as with hub.DefaultParams(). Its
 // members wait only a millisecond after they have published a will. See [Cluster.MineReward].
+//
+// Experimental: it belongs to package funds, and may change.
 func WithPool(terms hub.Params) Option {
 	return func(s *settings) {
 		WithBitcoin()(s)

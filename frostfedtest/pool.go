@@ -32,6 +32,8 @@ func (p *poolNode) shares(_ context.Context, block chainhash.Hash) (pool.Shares,
 // MineReward mines a block whose whole coinbase pays the pool, and has the pool node divide it by the miners' weights.
 // It returns once the members have read the block. They credit the miners a moment later, and pay them on the first
 // payday after the coinbase is 100 deep. On regtest the subsidy halves every 150 blocks.
+//
+// Experimental: it belongs to package funds, and may change.
 func (c *Cluster) MineReward(weights map[string]uint64) chainhash.Hash {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)

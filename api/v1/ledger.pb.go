@@ -4,6 +4,8 @@
 // 	protoc        v3.21.12
 // source: frostfed/v1/ledger.proto
 
+// Experimental: this whole file belongs to FundsService, and may change.
+
 package frostfedv1
 
 import (
