@@ -3,6 +3,9 @@ on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 3 * * 1" # weekly
+  workflow_dispatch:
 permissions:
   contents: read
 jobs:
@@ -53,3 +56,43 @@ jobs:
           ./bitcoin/... ./cmd/node ./internal/rescue ./pool/... ./test/e2e
       - run: go run ./test/lint/skips .ci/skips </tmp/events
       - run: go test -C examples/bridge ./...
+  govulncheck:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    container: golang:1.26-bookworm
+    steps:
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$PWD"
+      - name: Use the standard library that a release contains
+        run: sed -n 's/^toolchain /GOTOOLCHAIN=/p' go.mod >>"$GITHUB_ENV"
+      - run: go run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...
+  long:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    container:
+      image: golang:1.26-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$PWD"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: make long
+  # A program that imports frostfed may require newer libp2p modules than frostfed does, and they often break their API.
+  newest-libp2p:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    container: golang:latest # they may need the newest Go
+    steps:
+      - uses: actions/checkout@v4
+      - run: git config --global --add safe.directory "$PWD"
+      - working-directory: test/e2e/outside
+        shell: bash
+        run: |
+          grep -o 'github.com/libp2p/[^ ]*' go.mod | sed 's/$/@upgrade/' | xargs go get
+          go mod tidy
+          go test ./...
