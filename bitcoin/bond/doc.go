@@ -1,6 +1,6 @@
 // Package bond records on Bitcoin who belongs to a federation. It builds the scripts and transactions of the members'
 // bonds, lets an owner withdraw a bond without the federation, and lets anybody verify the federation's history from
-// block headers. It is deterministic and does no I/O. The rules that decide who joins are in package internal/modules/bonds.
+// block headers. It is deterministic and does no I/O. The rules that decide who joins are in internal/modules/bonds.
 //
 // # Transitions
 //

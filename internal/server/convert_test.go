@@ -80,7 +80,8 @@ func ofType(name string) func(*ast.ValueSpec) bool {
 func TestEveryWaitReasonHasAnEnumValue(t *testing.T) {
 	isReason := func(spec *ast.ValueSpec) bool { return strings.HasPrefix(spec.Names[0].Name, "Wait") }
 	used := map[pb.Wait_Reason]bool{pb.Wait_REASON_UNSPECIFIED: true}
-	for _, reason := range constants(t, isReason, "protocols", "internal/modules", "internal/funds", "internal/member") {
+	reasons := constants(t, isReason, "protocols", "internal/modules", "internal/funds", "internal/member")
+	for _, reason := range reasons {
 		value := diagnosis.WaitReason(reason)
 		if value == pb.Wait_REASON_UNSPECIFIED {
 			t.Errorf("the wait reason %q has no value REASON_%s in wait.proto", reason, strings.ToUpper(reason))

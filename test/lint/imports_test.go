@@ -17,10 +17,18 @@ type layer struct {
 // anywhere lists the packages that even pure layers may import. The other layers may import all of internal/base.
 const anywhere = "internal/base/codec internal/base/hint internal/base/redact internal/base/release"
 
-const (
+// modules lists the named packages of internal/modules.
+func modules(names string) (list string) {
+	for name := range strings.FieldsSeq(names) {
+		list += "internal/modules/" + name + " "
+	}
+	return list
+}
+
+var (
 	machine     = "protocols crypto/... "
 	application = machine + "protocols/module "
-	signing     = "protocols/... internal/modules/keys internal/modules/pause internal/modules/signer crypto/... bitcoin recovery "
+	signing     = modules("keys pause signer") + "protocols/... crypto/... bitcoin recovery "
 	pureCore    = "protocols/... internal/modules/... crypto/... bitcoin bitcoin/bond pool recovery "
 	member      = pureCore + "bitcoin/chain pool/... p2p/... internal/member/... "
 	funds       = member + "internal/funds/... "
@@ -54,18 +62,17 @@ var layers = map[string]layer{
 	"internal/modules/pause":   {pure: true, imports: application},
 	"internal/modules/keys": {pure: true, imports: application +
 		"bitcoin protocols/echo protocols/evidence protocols/frost/... protocols/membership"},
-	"internal/modules/chain": {pure: true, imports: application + "internal/modules/blobmap internal/modules/keys bitcoin"},
-	"internal/modules/wallet": {pure: true, imports: application +
-		"internal/modules/blobmap internal/modules/chain internal/modules/keys internal/modules/pause bitcoin"},
+	"internal/modules/chain":  {pure: true, imports: application + modules("blobmap keys") + "bitcoin"},
+	"internal/modules/wallet": {pure: true, imports: application + modules("blobmap chain keys pause") + "bitcoin"},
 	"internal/modules/policy": {pure: true, imports: application + "bitcoin"},
-	"internal/modules/treasury": {pure: true, imports: application +
-		"internal/modules/blobmap internal/modules/chain internal/modules/policy internal/modules/wallet bitcoin"},
-	"internal/modules/bonds": {pure: true, imports: application + "internal/modules/blobmap internal/modules/chain internal/modules/keys internal/modules/wallet " +
+	"internal/modules/treasury": {pure: true, imports: application + modules("blobmap chain policy wallet") +
+		"bitcoin"},
+	"internal/modules/bonds": {pure: true, imports: application + modules("blobmap chain keys wallet") +
 		"bitcoin bitcoin/bond protocols/agree protocols/echo protocols/membership"},
-	"internal/modules/hub": {pure: true, imports: application +
-		"internal/modules/blobmap internal/modules/chain internal/modules/keys internal/modules/policy internal/modules/wallet bitcoin pool"},
-	"internal/modules/signer": {pure: true, imports: application +
-		"internal/modules/blobmap internal/modules/keys bitcoin internal/base/signedfile"},
+	"internal/modules/hub": {pure: true, imports: application + modules("blobmap chain keys policy wallet") +
+		"bitcoin pool"},
+	"internal/modules/signer": {pure: true, imports: application + modules("blobmap keys") +
+		"bitcoin internal/base/signedfile"},
 
 	"p2p": {imports: "p2p/... protocols"},
 	"api": {imports: "api/..."},
@@ -124,7 +131,7 @@ func (l layer) mayImport(target string) bool {
 func TestRescueSharesNoCodeWithTheCore(t *testing.T) {
 	reached := reach(t, "internal/rescue", "internal/member/datadir", "internal/member/datadir/backup")
 	for dir, chain := range reached {
-		if isBelow(dir, []string{"modules", "protocols/replica", "internal/member/core"}) {
+		if isBelow(dir, []string{"internal/modules", "protocols/replica", "internal/member/core"}) {
 			t.Errorf("a rescue depends on the core: %s", chain)
 		}
 	}
