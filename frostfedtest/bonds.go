@@ -9,7 +9,6 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/internal/modules/bonds"
 )
 
 func (c *Cluster) hasBonds() bool { return c.terms != nil && c.terms.Bonds != nil }
@@ -65,7 +64,7 @@ func (c *Cluster) confirmTransition() {
 	if !c.hasBonds() {
 		return
 	}
-	isTransition := func(row funds.LedgerEntry) bool { return row.Kind == bonds.KindTransition }
+	isTransition := func(row funds.LedgerEntry) bool { return row.Kind == funds.EntryBondTransition }
 	for seen := len(c.History(c.oldest())); !slices.ContainsFunc(c.History(c.oldest())[seen:], isTransition); {
 		c.AwaitBroadcast()
 		c.Mine(1)

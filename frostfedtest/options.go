@@ -5,8 +5,6 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/server"
 )
@@ -94,22 +92,22 @@ func WithChain(chain Chain) Option {
 	}
 }
 
-// WithBonds is [WithBitcoin] for a federation whose members lock bonds, such as bonds.DefaultParams(1_000_000). The
+// WithBonds is [WithBitcoin] for a federation whose members lock bonds, such as with [funds.DefaultBondTerms]. The
 // cluster pays all deposits. [NewCluster] and each change of members mine until the bonds match the committee.
 //
 // Experimental: it belongs to package funds, and may change.
-func WithBonds(terms bonds.Params) Option {
+func WithBonds(terms funds.BondTerms) Option {
 	return func(s *settings) {
 		WithBitcoin()(s)
 		s.terms.Bonds = &terms
 	}
 }
 
-// WithPool is [WithBitcoin] for a federation that holds a mining pool's rewards, such as with hub.DefaultParams(). Its
-// members wait only a millisecond after they have published a will. See [Cluster.MineReward].
+// WithPool is [WithBitcoin] for a federation that holds a mining pool's rewards, such as with [funds.DefaultPoolTerms].
+// Its members wait only a millisecond after they have published a will. See [Cluster.MineReward].
 //
 // Experimental: it belongs to package funds, and may change.
-func WithPool(terms hub.Params) Option {
+func WithPool(terms funds.PoolTerms) Option {
 	return func(s *settings) {
 		WithBitcoin()(s)
 		s.terms.Pool, s.pool = &terms, &poolNode{blocks: make(map[chainhash.Hash]pool.Shares)}

@@ -11,15 +11,14 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/internal/modules/bonds"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 const bondAmount = 1_000_000
 
 // shortBonds returns terms under which an owner can exit after 40 blocks.
-func shortBonds() bonds.Params {
-	terms := bonds.DefaultParams(bondAmount)
+func shortBonds() funds.BondTerms {
+	terms := funds.DefaultBondTerms(bondAmount)
 	terms.Delay, terms.DepositDelay, terms.Renewal = 40, 40, 30
 	return terms
 }
@@ -75,7 +74,7 @@ func wantReturned(t *testing.T, c *frostfedtest.Cluster, owner, address string, 
 	t.Helper()
 	var got bitcoin.Sat
 	for _, row := range c.History(c.Members()[0]) {
-		if row.Kind == bonds.KindRefund && row.Reference == owner {
+		if row.Kind == funds.EntryBondRefund && row.Reference == owner {
 			got += paidBy(t, c, address, row.TxID)
 		}
 	}
@@ -95,6 +94,8 @@ func TestBondsReturnAfterAReplacementAndAClosing(t *testing.T) {
 	c.Each(func(ctx context.Context, m *frostfed.Member) error {
 		return funds.BondsOf(m).CloseFederation(ctx, addressOf("heir"))
 	})
+	_, err = funds.WalletOf(c.Member("member2")).Address(patient(t), "late")
+	wantError(t, "Address after the closing", err, funds.ErrFederationClosed)
 	for range 2 { // the last transition, and the returns
 		c.AwaitBroadcast()
 		c.Mine(6)

@@ -1,7 +1,6 @@
 package funds
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/frostfed/frostfed"
@@ -10,9 +9,6 @@ import (
 	"github.com/frostfed/frostfed/internal/base/opaque"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/hub"
-	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 // Config describes the part of a member that holds bitcoin.
@@ -55,7 +51,7 @@ type Config struct {
 func New(cfg Config) frostfed.Funds {
 	return opaque.Wrap[member.Funds](funds.Config{
 		Chain:          cfg.Chain,
-		Terms:          funds.Terms(cfg.Terms),
+		Terms:          cfg.Terms.inner(),
 		Refund:         cfg.RefundAddress,
 		SpendValidator: cfg.Validator.adapt(),
 		Limits:         funds.Limits(cfg.Limits),
@@ -63,38 +59,6 @@ func New(cfg Config) frostfed.Funds {
 		FeeMax:         cfg.FeeMax,
 		Pool:           funds.PoolConfig(cfg.Pool),
 	})
-}
-
-// Terms are the rules about money that the founders agree on. They are part of the charter and never change.
-type Terms struct {
-	// Birthday is the height of the block after which the members start scanning the chain. That block must have at
-	// least 100 confirmations. The newest such block gives the fastest start.
-	Birthday bitcoin.Height
-
-	// GapLimit is the number of unused addresses that the members watch. Each of n members can reserve
-	// GapLimit/n addresses between two blocks. Zero means 1,000.
-	GapLimit uint32
-
-	// Bonds makes each member lock bitcoin, or is nil. Begin with bonds.DefaultParams.
-	Bonds *bonds.Params
-
-	// Pool makes the federation hold a mining pool's rewards and pay its miners, or is nil. Begin with
-	// hub.DefaultParams.
-	Pool *hub.Params
-}
-
-// ParseTerms returns the terms in the text of a charter: [frostfed.Summary.Charter], or charter.toml in a data folder.
-// The error is [ErrNoFunds] if that federation only signs.
-func ParseTerms(charter []byte) (Terms, error) {
-	parsed, err := membership.ParseCharter(charter)
-	if err != nil {
-		return Terms{}, err
-	}
-	terms, err := funds.TermsOf(parsed.Modules)
-	if terms == nil {
-		return Terms{}, cmp.Or(err, ErrNoFunds)
-	}
-	return Terms(*terms), nil
 }
 
 // Limits are this member's spending limits. They apply even if its validator or a call of Wallet.Pay approves a

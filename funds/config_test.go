@@ -1,7 +1,6 @@
 package funds_test
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -24,8 +23,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/hub"
+	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -62,7 +60,7 @@ func TestFederationWithBitcoinNeedsAChainAndSoundTerms(t *testing.T) {
 	wantError(t, "Found without a chain", found(nil, "regtest", funds.Terms{Birthday: 1}), funds.ErrNoChain)
 	wantError(t, "Found at depth 99", found(node, "regtest", funds.Terms{Birthday: 2}), funds.ErrBirthday)
 	wantError(t, "Found without a birthday", found(signetChain{node}, "signet", funds.Terms{}), funds.ErrBirthday)
-	tiny := funds.Terms{Bonds: new(bonds.DefaultParams(1))}
+	tiny := funds.Terms{Bonds: new(funds.DefaultBondTerms(1))}
 	wantError(t, "Found with tiny bonds", found(node, "regtest", tiny), bond.ErrTerms)
 	bonded := funds.Terms{Bonds: new(shortBonds())}
 	wantError(t, "Found without a refund address", found(node, "regtest", bonded), funds.ErrRefundAddress)
@@ -115,7 +113,8 @@ func TestFoundersWithACodeSeeTheTermsAndCheckTheBirthday(t *testing.T) {
 	t.Parallel()
 	alice, _ := newMember(t, "alice", addressOf("alice"))
 	bob, _ := newMember(t, "bob", addressOf("bob"))
-	terms := funds.Terms{Birthday: 1, GapLimit: 50, Bonds: new(shortBonds()), Pool: new(hub.DefaultParams())}
+	terms := funds.Terms{Birthday: 1, GapLimit: 50, Bonds: new(shortBonds()), Pool: new(funds.DefaultPoolTerms())}
+	terms.Pool.Cut = pool.Cut{BasisPoints: 100, Script: append([]byte{0, 20}, make([]byte, 20)...)}
 	node := newChain(t, 0)
 	alice = withFunds(alice, funds.Config{Chain: node, Terms: terms})
 	_, err := foundByCode(t, alice, withFunds(bob, funds.Config{Chain: newChain(t, 1)}))
@@ -125,7 +124,7 @@ func TestFoundersWithACodeSeeTheTermsAndCheckTheBirthday(t *testing.T) {
 	must(t, "Found", err)
 	seen, err := funds.ParseTerms(summary.Charter)
 	must(t, "ParseTerms", err)
-	if !bytes.Equal(seen.Pool.Encode(), terms.Pool.Encode()) || *seen.Bonds != *terms.Bonds || seen.GapLimit != 50 {
+	if !reflect.DeepEqual(seen, terms) {
 		t.Errorf("terms in the summary = %+v, want %+v", seen, terms)
 	}
 }

@@ -17,10 +17,8 @@ import (
 // amounts. For each account, In - Out - Fee adds up to the value of its unspent outputs. Change is neither in nor out.
 type LedgerEntry struct {
 	Number  uint64 // counts from 1, and is the same at all members
-	Account string // "treasury", "bonds" or "hub"
-
-	// Kind is a word such as "deposit", "payout", "sweep" or "payday".
-	Kind string
+	Account Account
+	Kind    EntryKind
 
 	In, Out, Fee bitcoin.Sat // negative in a reversal, and never otherwise
 	Reversal     bool
@@ -35,23 +33,56 @@ type LedgerEntry struct {
 	Approvers []string // names of the members that have voted for a spend
 }
 
+// An Account is a part of the federation's funds that has its own UTXOs.
+type Account string
+
+// The accounts of the ledger.
+const (
+	AccountTreasury Account = "treasury" // the UTXOs from which payouts are paid
+	AccountBonds    Account = "bonds"    // the members' deposits and bonds, and the fee reserve
+	AccountPool     Account = "hub"      // a mining pool's rewards
+)
+
+// An EntryKind says why the money of a [LedgerEntry] has moved.
+type EntryKind string
+
+// The kinds of ledger entries.
+const (
+	EntryDeposit        EntryKind = "deposit"         // an output that pays the federation and is not change
+	EntryMiningReward   EntryKind = "mining_reward"   // an output of a coinbase
+	EntryPayout         EntryKind = "payout"          // an order, or a part of it
+	EntrySweep          EntryKind = "sweep"           // the fee for moving or consolidating UTXOs
+	EntryCancellation   EntryKind = "cancellation"    // the fee for replacing a cancelled payment
+	EntryPayment        EntryKind = "payment"         // a payment of the federation that has no other kind
+	EntryUnknownSpend   EntryKind = "unknown_spend"   // a spend that the members did not expect
+	EntryBondTransition EntryKind = "bond_transition" // the fee for locking, renewing or releasing bonds
+	EntryBondRefund     EntryKind = "bond_refund"     // a bond, a deposit or the fee reserve was paid back
+	EntryBondExit       EntryKind = "bond_exit"       // an owner has withdrawn a bond or a deposit alone
+	EntryPaydayFanOut   EntryKind = "payday_fan_out"  // the fee for creating one output for each batch of miners
+	EntryPayday         EntryKind = "payday"          // one batch of miners was paid
+	EntryRenewal        EntryKind = "renewal"         // the fee for renewing a UTXO of the pool
+	EntryWill           EntryKind = "will"            // a transaction of a last will
+)
+
 // History returns up to 1,000 rows of the ledger that follow the row with the given number, oldest first.
 // Begin with 0, and continue with the last [LedgerEntry.Number] until the result is empty. A member that has joined or
 // was away fetches the rows that it has missed, and History waits for them.
 func (w Wallet) History(ctx context.Context, after uint64) ([]LedgerEntry, error) {
 	page, err := w.funds.Ledger().Rows(ctx, funds.LedgerQuery{Query: ledger.Query{After: after}})
-	return protocols.Map(page.Items, func(r funds.LedgerRow) LedgerEntry {
-		m := LedgerEntry{
-			Number: r.Number, Account: r.Account, Kind: r.Kind, In: r.In, Out: r.Out, Fee: r.Fee,
-			Reversal: r.IsReversal, TxID: r.TxID, Height: r.Height, Address: r.Address,
-			Reference: r.Reference, Label: r.Label, Approvers: slices.Clone(r.Names),
-		}
-		if r.IsReversal {
-			m.In, m.Out, m.Fee = -m.In, -m.Out, -m.Fee
-		}
-		if r.Time != 0 {
-			m.Time = time.Unix(r.Time, 0)
-		}
-		return m
-	}), err
+	return protocols.Map(page.Items, newLedgerEntry), err
+}
+
+func newLedgerEntry(r funds.LedgerRow) LedgerEntry {
+	e := LedgerEntry{
+		Number: r.Number, Account: Account(r.Account), Kind: EntryKind(r.Kind), In: r.In, Out: r.Out, Fee: r.Fee,
+		Reversal: r.IsReversal, TxID: r.TxID, Height: r.Height, Address: r.Address,
+		Reference: r.Reference, Label: r.Label, Approvers: slices.Clone(r.Names),
+	}
+	if r.IsReversal {
+		e.In, e.Out, e.Fee = -e.In, -e.Out, -e.Fee
+	}
+	if r.Time != 0 {
+		e.Time = time.Unix(r.Time, 0)
+	}
+	return e
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/repeat"
-	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/watchtower"
 )
@@ -36,7 +36,7 @@ func awaitReport(ctx context.Context, t *testing.T, c *frostfedtest.Cluster, min
 
 func TestMinersAreCreditedInPublicAndPaid(t *testing.T) {
 	t.Parallel()
-	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithPool(hub.DefaultParams()))
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()))
 	const reward bitcoin.Sat = 50 * 100_000_000
 	c.MineReward(map[string]uint64{addressOf("ann"): 3, addressOf("ben") + ".rig1": 1})
 	awaitReport(patient(t), t, c, addressOf("ben"), func(r *pool.Report) bool {

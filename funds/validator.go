@@ -19,10 +19,7 @@ type Validator func(ctx context.Context, s Spend) error
 type Spend struct {
 	Proposal uint64 // the number of its proposal, the same at all members
 	Proposer string // name of the member that asks; empty for a sweep or a payday
-
-	// Kind is "payout" for [Wallet.Pay]. The federation itself proposes a "sweep", which moves UTXOs to its newest
-	// key, and a "payday", which pays a pool's miners. Refusing sweeps leaves UTXOs at keys that former members know.
-	Kind string
+	Kind     SpendKind
 
 	// Reference names the spend in the ledger. For a payout, it is the payout ID.
 	Reference string
@@ -40,6 +37,16 @@ type Spend struct {
 	// Context holds the bytes that the proposer gave as [Order.Context].
 	Context []byte
 }
+
+// A SpendKind is the purpose of a [Spend]. A validator should refuse kinds that it does not know.
+type SpendKind string
+
+// The kinds of spends. The federation proposes sweeps and paydays by itself.
+const (
+	SpendPayout SpendKind = "payout" // an order of Wallet.Pay
+	SpendSweep  SpendKind = "sweep"  // moves UTXOs to the newest key, of which former members hold no shares
+	SpendPayday SpendKind = "payday" // pays a pool's miners
+)
 
 // adapt returns the validator in the terms of the module that applies the policy.
 func (validate Validator) adapt() funds.SpendValidator {
@@ -66,7 +73,7 @@ func newSpend(v policy.Validate, proposer string, network bitcoin.Network) Spend
 	s := v.Spend
 	spend := Spend{
 		Proposal: uint64(v.Proposal), Proposer: proposer,
-		Kind: s.Kind, Reference: s.Reference, Rest: address(s.Rest), Fee: s.Fee, Context: s.Context,
+		Kind: SpendKind(s.Kind), Reference: s.Reference, Rest: address(s.Rest), Fee: s.Fee, Context: s.Context,
 	}
 	for _, payee := range s.Payees {
 		spend.Payees = append(spend.Payees, Payee{address(payee.Script), payee.Amount})

@@ -55,7 +55,11 @@ type Balance struct {
 // Balance returns the balance at the newest block that the federation has read.
 func (w Wallet) Balance(ctx context.Context) (Balance, error) {
 	b, err := w.funds.Wallet().Balance(ctx)
-	return Balance{b.Height, b.Spendable, b.Immature, b.Reserved, b.Queued}, err
+	return newBalance(b), err
+}
+
+func newBalance(b funds.Balance) Balance {
+	return Balance{b.Height, b.Spendable, b.Immature, b.Reserved, b.Queued}
 }
 
 // AwaitBlock waits until the newest block that the federation has read meets a condition.

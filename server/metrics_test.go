@@ -20,9 +20,8 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/internal/server/metrics"
 	"github.com/frostfed/frostfed/p2p"
@@ -66,7 +65,7 @@ func await(t *testing.T, s *server.Server, path string, want int, texts ...strin
 
 func TestMetricsShowTheFederation(t *testing.T) {
 	t.Parallel()
-	c := frostfedtest.NewCluster(t, 2, withMetrics, frostfedtest.WithPool(hub.DefaultParams()))
+	c := frostfedtest.NewCluster(t, 2, withMetrics, frostfedtest.WithPool(funds.DefaultPoolTerms()))
 	c.Fund(123_456)
 	c.Key("login")
 	c.Restart("member1") // so that the first sample is fresh
@@ -130,7 +129,7 @@ func TestMetricsShowTheFederation(t *testing.T) {
 func TestMetricsShowTheBonds(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	c := frostfedtest.NewCluster(t, 4, withMetrics, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
+	c := frostfedtest.NewCluster(t, 4, withMetrics, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)))
 	await(t, c.Server("member1"), "/metrics", http.StatusOK,
 		"frostfed_bonds_reserve_sat ", "frostfed_bonds_renewal_overdue_blocks 0\n")
 }

@@ -17,6 +17,9 @@ import (
 
 // Errors of [Federation]. For proofs that are wrong, it returns the errors of [bond.Federation.Verify].
 var (
+	// ErrNoBonds means that the federation was founded without bonds, so the chain holds nothing to verify.
+	ErrNoBonds = bonds.ErrNoBonds
+
 	// ErrIncomplete means that the proofs are valid, but the newest transitions are missing. A transition has a proof
 	// only once it has bond.Confirmations confirmations.
 	ErrIncomplete = errors.New("the proofs are incomplete")

@@ -21,8 +21,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/hub"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -87,7 +86,7 @@ func wantBrakes(term terminal) {
 // passphrase. The other members are stopped, so copies of the folder can run side by side.
 func usedFolder(t *testing.T) (files map[string][]byte, phrase string) {
 	c := newCluster(t, 2,
-		frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)), frostfedtest.WithPool(hub.DefaultParams()))
+		frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)), frostfedtest.WithPool(funds.DefaultPoolTerms()))
 	name := c.Add()
 	cfg := c.Config(name)
 	term := terminal{t, cfg.Dir}

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/internal/modules/bonds"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -23,7 +23,7 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	terms := bonds.DefaultParams(1_000_000)
+	terms := funds.DefaultBondTerms(1_000_000)
 	terms.Delay, terms.DepositDelay, terms.Renewal = 40, 40, 30
 	c := newCluster(t, 2, frostfedtest.WithBonds(terms))
 	cfg, folder, url := c.Config("member1"), filepath.Join(t.TempDir(), "bonds"), chaintest.Serve(t, c.Regtest())
@@ -90,7 +90,7 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 func TestAClosingFederationHandsOutNoAddress(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	all := terminalsOf(t, newCluster(t, 2, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000))))
+	all := terminalsOf(t, newCluster(t, 2, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000))))
 	all[0].run("wallet address --label shop", cli.ExitOK)
 	together(all, "member close --yes "+rescueAddress)
 	all[0].until("status", "^state +closing")

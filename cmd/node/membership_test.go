@@ -8,7 +8,6 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/internal/modules/bonds"
 	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -128,7 +127,7 @@ func TestAccompliceCannotWithdrawTheVotesForARemoval(t *testing.T) {
 
 func TestCommandAndLibraryVoteForTheSameFine(t *testing.T) {
 	level.Need(t, level.CI)
-	c := newCluster(t, 3, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
+	c := newCluster(t, 3, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)))
 	alice := terminalsOf(t, c)[0]
 	c.Stop("member3")
 	alice.until("status", "--replace member3")
@@ -144,7 +143,7 @@ func TestCommandAndLibraryVoteForTheSameFine(t *testing.T) {
 // TestDepositAddressIsShownOnlyAfterTheAdmission checks rule B1.
 func TestDepositAddressIsShownOnlyAfterTheAdmission(t *testing.T) {
 	level.Need(t, level.CI)
-	c := newCluster(t, 2, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
+	c := newCluster(t, 2, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)))
 	all := terminalsOf(t, c)
 	erin, card := all[0].invite(c, "erin")
 	show := func() outcome { return execute(t, c.Config("erin").Dir, "", "member", "bonds") }

@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/internal/modules/hub"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/server/poolsite"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/test/testutil/kit"
@@ -35,7 +35,7 @@ func awaitPool(t *testing.T, dir, pattern string, args ...string) (o outcome) {
 
 func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2, frostfedtest.WithPool(hub.DefaultParams()))
+	c := newCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()))
 	one, two := c.Config("member1").Dir, c.Config("member2").Dir
 	status, err := c.Member("member1").Status(t.Context())
 	if err != nil {

@@ -19,7 +19,6 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/funds/poolnode"
-	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -37,7 +36,7 @@ func TestRecordingOfCkpoolLeadsToAConfirmedPayday(t *testing.T) {
 	logs, listen := t.TempDir(), kit.FreeAddress(t)
 	source, err := poolnode.HTTP("http://" + listen + "/weights/{block}")
 	check(err)
-	c := newCluster(t, 2, frostfedtest.WithPool(hub.DefaultParams()),
+	c := newCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()),
 		frostfedtest.WithFunds(func(_ string, cfg *funds.Config) { cfg.Pool.Shares = source }))
 	edit := strings.NewReplacer(
 		"00000076b661c4f7b4f3749410f5dd1a8854a17a27b860fa4dea46aacff0693e", c.MineReward(nil).String())

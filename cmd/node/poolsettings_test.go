@@ -19,7 +19,6 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/test/testutil/kit"
@@ -42,7 +41,7 @@ func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 	f.Pool.AddressFile, f.Pool.Public = "address.json", kit.FreeAddress(t)
 	must(f.Validate())
 	root := t.TempDir()
-	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithPool(hub.DefaultParams()), frostfedtest.WithDir(root),
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()), frostfedtest.WithDir(root),
 		frostfedtest.WithFunds(func(name string, cfg *funds.Config) {
 			fromFile, err := daemon.FundsConfig(filepath.Join(root, name), f)
 			must(err)

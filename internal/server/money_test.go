@@ -18,8 +18,6 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/repeat"
-	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/pool"
 )
 
@@ -41,9 +39,9 @@ type bank struct {
 // stream of the ledger alone must explain all balances.
 func TestMoney(t *testing.T) {
 	t.Parallel()
-	terms := hub.DefaultParams()
+	terms := funds.DefaultPoolTerms()
 	terms.PaydayEvery = 10
-	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(bonds.DefaultParams(bondAmount)),
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(funds.DefaultBondTerms(bondAmount)),
 		frostfedtest.WithPool(terms), frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {
 			cfg.Pool.Shares = func(context.Context, chainhash.Hash) (pool.Shares, error) {
 				return pool.Shares{Weights: map[string]uint64{address("ann"): 3, address("ben") + ".rig1": 1}}, nil

@@ -21,8 +21,6 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
-	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/hub"
 )
 
 var record = flag.Bool("record", false, "record the folder of this version in testdata")
@@ -75,7 +73,7 @@ func runFederation(t *testing.T, dir string) facts {
 	node, err := regtest.Open(filepath.Join(dir, "chain"))
 	must(t, "open the chain", err)
 	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithDir(dir), frostfedtest.WithChain(sharedNode{node}),
-		frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)), frostfedtest.WithPool(hub.DefaultParams()))
+		frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)), frostfedtest.WithPool(funds.DefaultPoolTerms()))
 	signerKey := c.Key(keyName, frostfed.WithSuite(frostfed.Ed25519)).PublicKey()
 	c.Replace("member1")
 	for range 3 {

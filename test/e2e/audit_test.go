@@ -13,7 +13,6 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/internal/modules/treasury"
 )
 
 // scan reads the node's new blocks. These tests have no reorganisations.
@@ -125,10 +124,10 @@ func (w *world) feesPaid() (sum bitcoin.Sat) {
 
 // audit compares each running member's ledger and balance with the node's UTXO set. The argument lists the outputs of
 // the accounts other than the treasury, which must hold all the rest.
-func (w *world) audit(accounts map[string][]wire.OutPoint) {
+func (w *world) audit(accounts map[funds.Account][]wire.OutPoint) {
 	w.t.Helper()
 	utxos := w.utxos()
-	want := make(map[string]bitcoin.Sat)
+	want := make(map[funds.Account]bitcoin.Sat)
 	for account, outputs := range accounts {
 		for _, at := range outputs {
 			if utxos[at] == 0 {
@@ -139,14 +138,14 @@ func (w *world) audit(accounts map[string][]wire.OutPoint) {
 		}
 	}
 	for _, value := range utxos {
-		want[treasury.Name] += value
+		want[funds.AccountTreasury] += value
 	}
 
 	wantFees := w.feesPaid()
 	for _, m := range w.Members() {
 		status, err := m.Status(w.t.Context())
 		w.check("read the status", err)
-		got, fees := make(map[string]bitcoin.Sat), bitcoin.Sat(0)
+		got, fees := make(map[funds.Account]bitcoin.Sat), bitcoin.Sat(0)
 		rows := w.History(m)
 		if !reflect.DeepEqual(rows, w.History(w.Members()[0])) {
 			w.t.Errorf("%s's ledger differs from that of the oldest member", status.Name)
@@ -167,8 +166,8 @@ func (w *world) audit(accounts map[string][]wire.OutPoint) {
 		}
 		b, err := funds.WalletOf(m).Balance(w.t.Context())
 		w.check("read the balance", err)
-		if b.Spendable+b.Immature+b.Reserved != want[treasury.Name] {
-			w.t.Errorf("%s's balance is %+v, and the UTXO set has %d sat", status.Name, b, want[treasury.Name])
+		if b.Spendable+b.Immature+b.Reserved != want[funds.AccountTreasury] {
+			w.t.Errorf("%s's balance is %+v, and the UTXO set has %d sat", status.Name, b, want[funds.AccountTreasury])
 		}
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -166,7 +165,7 @@ func TestFeeForConsolidationLetsSmallUTXOsPayLargeAmountAndTheRest(t *testing.T)
 	large := bitcoin.Sat(count*small) * 9 / 10
 	w.order(orderFor("large", alice, large))
 	w.confirm("large", 2+count/100)
-	if len(w.rows(treasury.KindSweep)) == 0 {
+	if len(w.rows(funds.EntrySweep)) == 0 {
 		t.Errorf("%d sat were paid from UTXOs of %d sat without a sweep", large, small)
 	}
 	w.order(funds.Order{PayoutID: "all", Rest: bob})

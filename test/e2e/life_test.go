@@ -15,8 +15,6 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/hub"
-	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -29,7 +27,7 @@ const unpayable = "typo"
 // A life is a scenario that follows one federation with bonds and a pool from its founding to its end.
 type life struct {
 	*miners
-	terms bonds.Params
+	terms funds.BondTerms
 
 	// firstAddress is the first address that the federation has given out.
 	firstAddress string
@@ -45,9 +43,9 @@ type life struct {
 // members are gone. After each step, the ledgers, the miners' accounts and the bonds must match the node's UTXO set,
 // and an outsider must find the right members in the chain.
 func TestFederationWithBondsAndPoolAccountsForEverySatoshi(t *testing.T) {
-	terms := bonds.DefaultParams(1_000_000)
+	terms := funds.DefaultBondTerms(1_000_000)
 	terms.Renewal, terms.Delay, terms.DepositDelay = 60, 200, 200
-	w := newWorld(newMarket(t), 4, frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolParams))
+	w := newWorld(newMarket(t), 4, frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolTerms))
 	weights := map[string]uint64{w.outsider("alice"): 600, w.outsider("bob"): 398, w.outsider("carol"): 1, unpayable: 1}
 	l := &life{miners: newMiners(w, weights), terms: terms, everybody: w.Names()}
 
@@ -117,7 +115,7 @@ func (l *life) expel() {
 func (l *life) payFirstAddress() {
 	payment := l.Send(l.firstAddress, 5_000_000)
 	l.Mine(bond.Confirmations)
-	sweep := l.confirmNext(treasury.KindSweep, 1)
+	sweep := l.confirmNext(funds.EntrySweep, 1)
 	if len(sweep.TxIn) != 1 || sweep.TxIn[0].PreviousOutPoint != payment {
 		l.t.Errorf("the sweep %v does not spend exactly %v", sweep.TxHash(), payment)
 	}
@@ -129,12 +127,12 @@ func (l *life) spike() {
 	l.Mine(int(l.firstReward + coinbaseMaturity - 1 - l.height()))
 	supplier := l.outsider("supplier")
 	l.order(orderFor("invoice", supplier, 2_000_000))
-	transitions := len(l.rows(bonds.KindTransition))
+	transitions := len(l.rows(funds.EntryBondTransition))
 	floor := l.evict(8, l.awaitPayments(3)...) // too low to be waited out
 
 	l.wantRate("the payout", l.confirm("invoice", wallet.BumpAge+1)[0], floor, floor+1)
 	l.mineUntil("the bonds are renewed and the miners are paid", wallet.BumpAge+2, func() bool {
-		return len(l.rows(bonds.KindTransition)) > transitions && len(l.rows(hub.KindPage)) > 0
+		return len(l.rows(funds.EntryBondTransition)) > transitions && len(l.rows(funds.EntryPayday)) > 0
 	})
 	l.wantReceived(supplier, 2_000_000)
 	for miner := range l.weights {
@@ -198,7 +196,7 @@ func (l *life) history() []bond.Verified {
 // auditBonds checks that exactly the members have bonds. It returns these outputs, after the state output.
 func (l *life) auditBonds() []wire.OutPoint {
 	l.t.Helper()
-	rows := l.rows(bonds.KindTransition)
+	rows := l.rows(funds.EntryBondTransition)
 	if depth := int(l.height()-rows[len(rows)-1].Height) + 1; depth < bond.Confirmations {
 		l.Mine(bond.Confirmations - depth)
 	}
@@ -226,7 +224,7 @@ func (l *life) auditBonds() []wire.OutPoint {
 func (l *life) auditAll() {
 	l.t.Helper()
 	bonded := l.auditBonds()
-	l.audit(map[string][]wire.OutPoint{bonds.Name: bonded, hub.Name: l.auditAccounts()})
+	l.audit(map[funds.Account][]wire.OutPoint{funds.AccountBonds: bonded, funds.AccountPool: l.auditAccounts()})
 }
 
 // end switches all members off. A watchtower then pays the miners, and each member takes its bond. Former members have
@@ -258,7 +256,7 @@ func (l *life) end() {
 	if exits := l.exit(remaining[0]); !errors.Is(exits[0].Err, funds.ErrTooEarly) {
 		l.t.Errorf("an exit before the delay returns %v, want ErrTooEarly", exits[0].Err)
 	}
-	l.Mine(1 + int(max(poolParams.Terms.WillDelay, l.terms.Delay)))
+	l.Mine(1 + int(max(poolTerms.WillDelay, l.terms.Delay)))
 	for range 2 { // the trunks, and then their pages
 		l.check("send the wills", wt.Send(ctx))
 		l.Mine(1)

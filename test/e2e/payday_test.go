@@ -14,7 +14,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/internal/modules/hub"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/watchtower"
@@ -24,9 +24,9 @@ import (
 // coinbaseMaturity is the depth from which the federation spends a reward.
 const coinbaseMaturity = 100
 
-// poolParams has short periods, so that a test sees paydays, renewals and wills within a few hundred blocks.
-var poolParams = hub.Params{
-	PaydayEvery: 20, RenewAfter: 150, Terms: pool.Terms{WillDelay: 200, RungDelay: 10, IdleAfter: 10_000},
+// poolTerms has short periods, so that a test sees paydays, renewals and wills within a few hundred blocks.
+var poolTerms = funds.PoolTerms{
+	PaydayEvery: 20, RenewAfter: 150, WillDelay: 200, RungDelay: 10, IdleAfter: 10_000,
 }
 
 // miners are the customers of a world's pool. They know only what they have mined, the public files and the node.
@@ -81,7 +81,7 @@ func (p *miners) reports() map[string]*pool.Report {
 	p.t.Helper()
 	var held bitcoin.Sat
 	for _, row := range p.History(p.Members()[0]) {
-		if row.Account == hub.Name {
+		if row.Account == funds.AccountPool {
 			held += row.In - row.Out - row.Fee
 		}
 	}
@@ -126,7 +126,7 @@ func (p *miners) auditAccounts() (outputs []wire.OutPoint) {
 	var fees bitcoin.Sat
 	seen := make(map[chainhash.Hash]bool)
 	for _, row := range p.History(p.Members()[0]) {
-		if row.Account == hub.Name && row.Fee > 0 && !seen[row.TxID] {
+		if row.Account == funds.AccountPool && row.Fee > 0 && !seen[row.TxID] {
 			fees, seen[row.TxID] = fees+bitcoin.Sat(p.fee(p.mined(row.TxID))), true
 		}
 	}
@@ -158,7 +158,7 @@ func (p *miners) auditAccounts() (outputs []wire.OutPoint) {
 // TestFeeSpikesDuringPaydayDropNoMiner checks rule W13 for a pool on a real node. A miner's balance is just worth
 // paying at 1 sat/vB. One spike evicts the payday's fan-out and a larger spike its page, and everybody is paid.
 func TestFeeSpikesDuringPaydayDropNoMiner(t *testing.T) {
-	w := newWorld(newMarket(t), 4, frostfedtest.WithPool(poolParams))
+	w := newWorld(newMarket(t), 4, frostfedtest.WithPool(poolTerms))
 	small := w.outsider("small miner")
 	weights := map[string]uint64{small: 1} // a millionth of the reward is 5,000 sat
 	count := level.Pick(3, 3, 99)
@@ -171,16 +171,16 @@ func TestFeeSpikesDuringPaydayDropNoMiner(t *testing.T) {
 
 	floor := w.evict(20, w.awaitPayments(1)...)
 	w.outlast()
-	w.wantRate("the fan-out", w.confirmNext(hub.KindFanOut, wallet.BumpAge+1), floor, floor+1)
+	w.wantRate("the fan-out", w.confirmNext(funds.EntryPaydayFanOut, wallet.BumpAge+1), floor, floor+1)
 	most := 8 * floor // The page bids five times this rate while it waits, and its last bump adds half.
 	floor = w.evict(150, w.awaitPayments(1)...)
 	w.outlast()
-	w.wantRate("the page", w.confirmNext(hub.KindPage, wallet.BumpAge+1), floor, most)
+	w.wantRate("the page", w.confirmNext(funds.EntryPayday, wallet.BumpAge+1), floor, most)
 
 	for miner, earned := range p.earned {
 		if paid := p.paid(miner); paid < earned*98/100 {
 			t.Errorf("%s was paid %d sat, want at least 98 %% of %d", miner, paid, earned)
 		}
 	}
-	w.audit(map[string][]wire.OutPoint{hub.Name: p.auditAccounts()})
+	w.audit(map[funds.Account][]wire.OutPoint{funds.AccountPool: p.auditAccounts()})
 }

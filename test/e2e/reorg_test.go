@@ -17,8 +17,6 @@ import (
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/internal/cheat"
 	"github.com/frostfed/frostfed/internal/member/datadir"
-	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/hub"
 )
 
 // History returns a member's ledger without the rows that reorganisations have reversed exactly.
@@ -67,9 +65,9 @@ func (w *world) reorganise(depth int, txs ...*wire.MsgTx) {
 // a payout are bumped and confirm. A reorganisation then confirms their first attempts instead, and removes a page, a
 // reward and a payout that has spent change. A second reorganisation is 99 blocks deep.
 func TestReorganisationsPayEverybodyOnce(t *testing.T) {
-	terms := bonds.DefaultParams(1_000_000)
+	terms := funds.DefaultBondTerms(1_000_000)
 	terms.Renewal, terms.Delay, terms.DepositDelay = 110, 400, 200
-	w := newWorld(newMarket(t), 4, frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolParams))
+	w := newWorld(newMarket(t), 4, frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolTerms))
 	weights := map[string]uint64{w.outsider("alice"): 600, w.outsider("bob"): 399, unpayable: 1}
 	l := &life{miners: newMiners(w, weights), terms: terms}
 	w.Fund(10_000_000)
@@ -88,7 +86,7 @@ func TestReorganisationsPayEverybodyOnce(t *testing.T) {
 	w.wantReceived(w.outsider("second"), 2_000_000)
 
 	w.reorganise(2, originals...)
-	w.confirmNext(hub.KindPage, 1)
+	w.confirmNext(funds.EntryPayday, 1)
 	l.auditAll()
 
 	w.Mine(93) // the originals are 99 deep
@@ -105,7 +103,7 @@ func TestReorganisationsPayEverybodyOnce(t *testing.T) {
 // fine, although a reorganisation removes the transition once.
 func TestCheatingMemberIsFined(t *testing.T) {
 	const name = "member5"
-	terms, mallory := bonds.DefaultParams(1_000_000), new(cheat.Member)
+	terms, mallory := funds.DefaultBondTerms(1_000_000), new(cheat.Member)
 	var tapped host.Host
 	attach := frostfedtest.WithConfig(func(member string, cfg *frostfed.Config) {
 		if member != name {
@@ -120,7 +118,7 @@ func TestCheatingMemberIsFined(t *testing.T) {
 			cfg.Host, cfg.Listen = tapped, nil
 		}
 	})
-	w := newWorld(newMarket(t), 5, frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolParams), attach)
+	w := newWorld(newMarket(t), 5, frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolTerms), attach)
 	l := &life{miners: newMiners(w, map[string]uint64{unpayable: 1}), terms: terms, everybody: w.Names()}
 	key, cfg := w.Key("notary", frostfed.WithSuite(frostfed.Ed25519)), w.Config(name)
 	mallory.SignBadly(must(datadir.Dir(cfg.Dir).Keys(cfg.Passphrase)))
@@ -138,7 +136,7 @@ func TestCheatingMemberIsFined(t *testing.T) {
 	w.awaitPayments(0)
 	w.Mine(1)
 	l.auditAll()
-	refunds := w.rows(bonds.KindRefund)
+	refunds := w.rows(funds.EntryBondRefund)
 	fee := bitcoin.Sat(w.fee(w.mined(refunds[len(refunds)-1].TxID)))
 	w.wantReceived(w.FundsConfig(name).RefundAddress, 800_000-fee)
 }

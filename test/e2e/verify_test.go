@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/internal/modules/bonds"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/verify"
 )
@@ -37,7 +37,7 @@ func (brokenNode) BlockHashAt(context.Context, int32) (chainhash.Hash, error) {
 func TestOnlyTheTrueAndCompleteHistoryVerifies(t *testing.T) {
 	t.Parallel()
 	ctx := t.Context()
-	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)))
 	name := c.Replace("member1")
 	member, client := c.Member(name), c.Server(name).Client()
 	written := &verify.Files{Charter: must(membership.ParseInvitation(string(must(member.Invite(ctx))))).Charter}

@@ -216,15 +216,15 @@ func (w *world) confirm(payoutID string, most int) (txs []*wire.MsgTx) {
 }
 
 // rows returns the rows of one kind in the oldest running member's ledger.
-func (w *world) rows(kind string) []funds.LedgerEntry {
+func (w *world) rows(kind funds.EntryKind) []funds.LedgerEntry {
 	w.t.Helper()
 	return slices.DeleteFunc(w.History(w.Members()[0]), func(row funds.LedgerEntry) bool { return row.Kind != kind })
 }
 
 // confirmNext mines until the ledger has a further row of a kind, and returns that row's transaction.
-func (w *world) confirmNext(kind string, most int) *wire.MsgTx {
+func (w *world) confirmNext(kind funds.EntryKind, most int) *wire.MsgTx {
 	w.t.Helper()
 	before := len(w.rows(kind))
-	w.mineUntil("the ledger has a further "+kind, most, func() bool { return len(w.rows(kind)) > before })
+	w.mineUntil("the ledger has a further "+string(kind), most, func() bool { return len(w.rows(kind)) > before })
 	return w.mined(w.rows(kind)[before].TxID)
 }

@@ -95,7 +95,7 @@ var layers = map[string]layer{
 
 	"internal/base/signedfile": {pure: true},
 
-	"frostfedtest": {imports: ". funds server bitcoin/... internal/modules/... p2p pool internal/member/datadir/keystore"},
+	"frostfedtest": {imports: ". funds server bitcoin/... p2p pool internal/member/datadir/keystore"},
 	"examples":     {imports: ". api/... bitcoin funds p2p pool server frostfedtest"},
 	"test":         {imports: everything + "test/..."},
 

@@ -7,13 +7,13 @@ import (
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/internal/modules/bonds"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/test/e2e/browser"
 )
 
 // TestPageShowsDepositsAndReturns checks rules B1 and B13, with the address that the page shows.
 func TestPageShowsDepositsAndReturns(t *testing.T) {
-	terms := bonds.DefaultParams(1_000_000)
+	terms := funds.DefaultBondTerms(1_000_000)
 	p := newPage(t, frostfedtest.WithBonds(terms))
 	cfg := p.cluster.Config("erin")
 	card, err := frostfed.Init(cfg, "erin")
@@ -32,7 +32,7 @@ func TestPageShowsDepositsAndReturns(t *testing.T) {
 	p.AwaitText("Deposit missing", "sat short", p.cluster.FundsConfig("erin").RefundAddress, "enough confirmations")
 	p.CheckLayout("bonds")
 
-	p.cluster.Send(shown, terms.Deposit())
+	p.cluster.Send(shown, terms.Amount+terms.EntryFee)
 	p.cluster.Mine(1)
 	p.AwaitText("Deposit arrived")
 	p.WantNoText(shown)

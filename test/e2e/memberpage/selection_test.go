@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/internal/modules/bonds"
+	"github.com/frostfed/frostfed/funds"
 )
 
 // TestPageAndLibraryShowTheSelection checks rules M8 and M10, with another value in each field of the status.
@@ -28,7 +28,7 @@ func TestPageAndLibraryShowTheSelection(t *testing.T) {
 			return append(list, newcomers.([]frostfed.Card)...), nil
 		}
 	})
-	p := newPage(t, selects, frostfedtest.WithBonds(bonds.DefaultParams(1_000_000)))
+	p := newPage(t, selects, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)))
 	var cards []frostfed.Card
 	for _, name := range []string{"erin", "frank", "grace"} {
 		card, err := frostfed.Init(p.cluster.Config(name), name)

@@ -16,7 +16,6 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/watchtower"
 )
@@ -31,9 +30,9 @@ const (
 	maxFeePercent = 2
 )
 
-// poolParams has periods of hours where mainnet has weeks, so that the demo needs only a few hundred blocks.
-var poolParams = hub.Params{
-	PaydayEvery: 20, RenewAfter: 150, Terms: pool.Terms{WillDelay: 200, RungDelay: 10, IdleAfter: 10_000},
+// poolTerms has periods of hours where mainnet has weeks, so that the demo needs only a few hundred blocks.
+var poolTerms = funds.PoolTerms{
+	PaydayEvery: 20, RenewAfter: 150, WillDelay: 200, RungDelay: 10, IdleAfter: 10_000,
 }
 
 // A miningPool is a federation that holds the rewards of a pool.
@@ -68,7 +67,7 @@ func Pool(ctx context.Context, options Options, miners int) error {
 	steps := []func() error{p.found, p.findBlock, p.payday, p.findBlock, p.vanish, p.payByWills}
 	p.step("Four members found a federation that holds the rewards of a pool with %d miners", miners)
 	return p.play(4, nil, steps,
-		frostfedtest.WithNames("alice", "bob", "carol", "dave"), frostfedtest.WithPool(poolParams))
+		frostfedtest.WithNames("alice", "bob", "carol", "dave"), frostfedtest.WithPool(poolTerms))
 }
 
 func (p *miningPool) found() error {
@@ -198,7 +197,7 @@ func (p *miningPool) vanish() error {
 }
 
 func (p *miningPool) payByWills() error {
-	delay := poolParams.Terms.WillDelay
+	delay := poolTerms.WillDelay
 	p.step("After %d blocks (%d on mainnet) the time locks expire, and the watchtower broadcasts the wills",
 		delay, pool.DefaultTerms().WillDelay)
 	if err := p.mineAlone(int(delay)); err != nil {

@@ -14,7 +14,6 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/cheat"
-	"github.com/frostfed/frostfed/internal/modules/bonds"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -49,7 +48,7 @@ func Tour(ctx context.Context, options Options) (err error) {
 	steps := []func() error{t.fund, t.refuse, t.pay, t.admit, t.expel, t.receiveAgain, t.sign}
 	return t.play(4, t.found, steps,
 		frostfedtest.WithNames("alice", "bob", "carol", "mallory", "dave"),
-		frostfedtest.WithBonds(bonds.DefaultParams(bondAmount)),
+		frostfedtest.WithBonds(funds.DefaultBondTerms(bondAmount)),
 		frostfedtest.WithConfig(t.configure))
 }
 

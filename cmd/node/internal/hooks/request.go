@@ -135,7 +135,7 @@ func newSpendRequest(s funds.Spend, network bitcoin.Network) request {
 	out := request{
 		Version: version, Request: strconv.FormatUint(s.Proposal, 10), Kind: "spend", Network: network.String(),
 		Proposer: s.Proposer, Context: hex.EncodeToString(s.Context), Reference: s.Reference,
-		Spend: s.Kind, Rest: s.Rest, FeeSat: s.Fee,
+		Spend: string(s.Kind), Rest: s.Rest, FeeSat: s.Fee,
 	}
 	for _, payee := range s.Payees {
 		out.Outputs = append(out.Outputs, output{Address: payee.Address, AmountSat: payee.Amount})

@@ -86,7 +86,7 @@ func viewSummary(s frostfed.Summary) (charterView, error) {
 	}
 	if p := terms.Pool; p != nil {
 		view.Pool = &poolTermsView{
-			p.PaydayEvery, p.RenewAfter, p.Terms.WillDelay, p.Terms.RungDelay, p.Terms.IdleAfter, p.Cut.BasisPoints, "",
+			p.PaydayEvery, p.RenewAfter, p.WillDelay, p.RungDelay, p.IdleAfter, p.Cut.BasisPoints, "",
 			int64(p.MinCredit),
 		}
 		if network, err := bitcoin.ParseNetwork(s.Network); err == nil && len(p.Cut.Script) > 0 {

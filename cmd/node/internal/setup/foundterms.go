@@ -13,8 +13,6 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/hub"
 )
 
 // termFlags are the flags of 'found' that go into the charter.
@@ -24,10 +22,10 @@ type termFlags struct {
 
 	bond, entryFee string
 	fines          []uint
-	bonds          bonds.Params
+	bonds          funds.BondTerms
 
 	cutAddress, minCredit string
-	pool                  hub.Params
+	pool                  funds.PoolTerms
 }
 
 // The names of these flags, by the part of the terms that they belong to.
@@ -40,7 +38,7 @@ var (
 )
 
 func (t *termFlags) add(cmd *cobra.Command) {
-	t.bonds, t.pool = bonds.DefaultParams(0), hub.DefaultParams()
+	t.bonds, t.pool = funds.DefaultBondTerms(0), funds.DefaultPoolTerms()
 	flags := cmd.Flags()
 	blocks := func(field *uint16, name, usage string) { flags.Uint16Var(field, name, *field, usage) }
 	flags.Uint32Var(&t.birthday, "birthday", 0,
@@ -61,8 +59,8 @@ func (t *termFlags) add(cmd *cobra.Command) {
 	flags.BoolVar(&t.hasPool, "pool", false, "hold a mining pool's rewards, and pay its miners")
 	blocks(&p.PaydayEvery, "payday-every", "least number of `blocks` between two paydays")
 	blocks(&p.RenewAfter, "pool-renewal", "`blocks` after which a UTXO moves, which restarts its will's delay")
-	blocks(&p.Terms.WillDelay, "will-delay", "`blocks` after which a last will can be sent")
-	blocks(&p.Terms.RungDelay, "rung-delay", "`blocks` between two fee rates of a last will")
+	blocks(&p.WillDelay, "will-delay", "`blocks` after which a last will can be sent")
+	blocks(&p.RungDelay, "rung-delay", "`blocks` between two fee rates of a last will")
 	flags.Uint16Var(&p.Cut.BasisPoints, "cut", 0, "the federation's fee on each reward, in basis `points`")
 	flags.StringVar(&t.cutAddress, "cut-address", "", "`address` that receives the fee set by --cut")
 	flags.StringVar(&t.minCredit, "min-credit", fmt.Sprintf("%dsat", p.MinCredit),
@@ -117,10 +115,10 @@ func (t *termFlags) terms(cmd *cobra.Command, network string) (terms *funds.Term
 	}
 	terms = &funds.Terms{Birthday: bitcoin.Height(t.birthday)}
 	if hasBonds {
-		terms.Bonds, err = t.bondParams()
+		terms.Bonds, err = t.bondTerms()
 	}
 	if t.hasPool && err == nil {
-		terms.Pool, err = t.poolParams(network)
+		terms.Pool, err = t.poolTerms(network)
 	}
 	if err != nil {
 		return nil, cli.Usage(err, "")
@@ -128,7 +126,7 @@ func (t *termFlags) terms(cmd *cobra.Command, network string) (terms *funds.Term
 	return terms, nil
 }
 
-func (t *termFlags) bondParams() (_ *bonds.Params, err error) {
+func (t *termFlags) bondTerms() (_ *funds.BondTerms, err error) {
 	p := t.bonds
 	if p.Amount, err = config.Amount(t.bond).Sat(); err != nil {
 		return nil, fmt.Errorf("--bonds: %w", err)
@@ -144,7 +142,7 @@ func (t *termFlags) bondParams() (_ *bonds.Params, err error) {
 	return &p, p.Check()
 }
 
-func (t *termFlags) poolParams(networkName string) (*hub.Params, error) {
+func (t *termFlags) poolTerms(networkName string) (*funds.PoolTerms, error) {
 	p := t.pool
 	network, err := bitcoin.ParseNetwork(networkName)
 	if err == nil && t.cutAddress != "" {
@@ -156,5 +154,5 @@ func (t *termFlags) poolParams(networkName string) (*hub.Params, error) {
 	if p.MinCredit, err = config.Amount(t.minCredit).Sat(); err != nil {
 		return nil, fmt.Errorf("--min-credit: %w", err)
 	}
-	return &p, p.Validate()
+	return &p, p.Check()
 }

@@ -1,0 +1,43 @@
+package lint
+
+import (
+	"go/ast"
+	"go/token"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// literals returns the different values of the constants below some folders whose names have a prefix, sorted.
+func literals(t *testing.T, prefix, dirs string) (values []string) {
+	sources(t, func(dir string, _ *token.FileSet, file *ast.File) {
+		if !isBelow(dir, strings.Fields(dirs)) {
+			return
+		}
+		for node := range ast.Preorder(file) {
+			spec, ok := node.(*ast.ValueSpec)
+			if !ok || len(spec.Values) != 1 || !strings.HasPrefix(spec.Names[0].Name, prefix) {
+				continue
+			}
+			if literal, ok := spec.Values[0].(*ast.BasicLit); ok {
+				values = append(values, literal.Value)
+			}
+		}
+	})
+	slices.Sort(values)
+	return slices.Compact(values)
+}
+
+// Package funds repeats the modules' strings, so that its documentation shows them.
+func TestFundsHasAConstantForEachStringOfTheModules(t *testing.T) {
+	for prefix, want := range map[string][]string{
+		"Spend":        literals(t, "Kind", modules("policy")),
+		"Entry":        literals(t, "Kind", "internal/modules"),
+		"Account":      literals(t, "Name", modules("treasury bonds hub")),
+		"Cancellation": literals(t, "Cancellation", modules("wallet")),
+	} {
+		if got := literals(t, prefix, "funds"); len(got) == 0 || !slices.Equal(got, want) {
+			t.Errorf("the constants funds.%s... are %v, want %v", prefix, got, want)
+		}
+	}
+}
