@@ -2,15 +2,12 @@ package funds
 
 import (
 	"context"
-	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 )
 
-// A Cancellation says whether [Wallet.Cancel] has worked. A reorganisation can change that for 100 blocks, so pay the
-// payees of a payout in another way only when its state is [PayoutCancelled].
+// A Cancellation is the result of [Wallet.CancelPayout] or [Wallet.CancelPayment]. A reorganisation can change it for
+// 100 blocks, so pay the payees of a payout in another way only when its state is [PayoutCancelled].
 type Cancellation string
 
 // The results of a cancellation.
@@ -21,25 +18,23 @@ const (
 	CancellationPartial   Cancellation = "partial"   // some rows of the payout are in a block, and the others are not
 )
 
-// Cancel approves for this member the cancellation of something that has not confirmed. target is "payouts/ID" for a
-// payout, or "payments/NUMBER" for a sweep or a payday, as ListPayments of the API names them. The members then
-// replace its transactions (RBF), even during a pause if the replacement pays nobody.
+// CancelPayout approves for this member the cancellation of the payout with the given ID. The members then replace its
+// unconfirmed transactions (RBF), even during a pause if the replacement pays nobody.
 //
-// Cancel returns when t members have called it. Repeat the call to learn how a pending cancellation has ended. It fails
-// if the target has confirmed before the members decided.
-func (w Wallet) Cancel(ctx context.Context, target string) (Cancellation, error) {
+// It returns when t members have called it. Repeat the call to learn how a pending cancellation has ended. The error
+// can be [ErrUnknownPayout], or [ErrTooLate] if the payout has confirmed already. The call also fails if the payout
+// confirms before the members have decided.
+func (w Wallet) CancelPayout(ctx context.Context, id string) (Cancellation, error) {
 	if err := w.funds.Err(); err != nil {
 		return "", err
 	}
-	collection, id, _ := strings.Cut(target, "/")
-	if collection == "payouts" {
-		result, err := w.funds.Payouts().Cancel(ctx, id)
-		return Cancellation(result), err
-	}
-	number, err := strconv.ParseUint(id, 10, 64)
-	if collection != "payments" || err != nil {
-		return "", fmt.Errorf(`cannot cancel %q: give "payouts/ID" or "payments/NUMBER"`, target)
-	}
+	result, err := w.funds.Payouts().Cancel(ctx, id)
+	return Cancellation(result), err
+}
+
+// CancelPayment is like [Wallet.CancelPayout] for a sweep or a payday. ListPayments of the API gives the number, as in
+// "payments/7". The error can be [ErrUnknownPayment] or [ErrCannotCancel].
+func (w Wallet) CancelPayment(ctx context.Context, number uint64) (Cancellation, error) {
 	result, err := w.funds.Wallet().Cancel(ctx, wallet.PaymentID(number))
 	return Cancellation(result), err
 }

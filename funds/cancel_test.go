@@ -24,21 +24,22 @@ func TestCancelSaysWhetherItWorked(t *testing.T) {
 			if _, err := m.Pause(patient(t), "wrong list"); err != nil {
 				t.Errorf("Pause: %v", err)
 			}
-			if got, err := funds.WalletOf(m).Cancel(patient(t), "payouts/mistake"); got != funds.CancellationPending {
-				t.Errorf("Cancel = %q, %v, want it pending", got, err)
+			if got, err := funds.WalletOf(m).CancelPayout(patient(t), "mistake"); got != funds.CancellationPending {
+				t.Errorf("CancelPayout = %q, %v, want it pending", got, err)
 			}
 		})
 	}
 	calls.Wait()
 	w := funds.WalletOf(c.Member("member1"))
-	for _, target := range []string{"mistake", "payouts/other", "payments/1", "payments/2"} {
-		if _, err := w.Cancel(patient(t), target); err == nil {
-			t.Errorf("Cancel(%q) succeeds, want an error", target)
-		}
-	}
+	_, err := w.CancelPayout(patient(t), "other")
+	wantError(t, "CancelPayout with another ID", err, funds.ErrUnknownPayout)
+	_, err = w.CancelPayment(patient(t), 1)
+	wantError(t, "CancelPayment for a payout", err, funds.ErrCannotCancel)
+	_, err = w.CancelPayment(patient(t), 2)
+	wantError(t, "CancelPayment with another number", err, funds.ErrUnknownPayment)
 	c.AwaitBroadcast()
 	c.Mine(1)
-	if got, err := w.Cancel(patient(t), "payouts/mistake"); got != funds.CancellationSucceeded {
-		t.Errorf("after a block, Cancel = %q, %v, want success", got, err)
+	if got, err := w.CancelPayout(patient(t), "mistake"); got != funds.CancellationSucceeded {
+		t.Errorf("after a block, CancelPayout = %q, %v, want success", got, err)
 	}
 }
