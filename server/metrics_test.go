@@ -158,7 +158,11 @@ func TestPageListsAllMetrics(t *testing.T) {
 	}
 	defer host.Close()
 	defer access.New(access.Config{Registerer: registry}).Close()
-	defer metrics.Start(client.New(t.TempDir()), registry).Close()
+	absent, err := client.New(client.Target{Dir: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer metrics.Start(absent, registry).Close()
 
 	descriptions := make(chan *prometheus.Desc)
 	go func() {

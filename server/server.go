@@ -120,8 +120,8 @@ func (s *Server) stop() error {
 
 // Client returns a client with all rights, which works inside this process and needs no listener. It offers what the
 // packages frostfed and funds have no methods for: the proposals of other members, votes, lists and health. Package
-// api/client explains its errors.
-func (s *Server) Client() client.Client { return s.api.Client() }
+// api/client explains its errors. Only the listeners serve AdminService, so its calls fail here with UNIMPLEMENTED.
+func (s *Server) Client() *client.Client { return s.api.Client() }
 
 // URLs returns where this machine reaches Config.Listen and Config.Metrics, which is useful with port 0. A URL is empty
 // if its listener is off.

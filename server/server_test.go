@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"connectrpc.com/connect"
+
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
@@ -18,6 +20,10 @@ import (
 func TestMemberHasOneServerWhichStopsWithIt(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2)
+	_, err := c.Server("member1").Client().Stop(t.Context(), new(pb.StopRequest))
+	if connect.CodeOf(err) != connect.CodeUnimplemented {
+		t.Errorf("Stop inside the process = %v, want UNIMPLEMENTED", err)
+	}
 	c.Stop("member1")
 	cfg := c.Config("member1")
 	cfg.Metrics = true
@@ -31,9 +37,13 @@ func TestMemberHasOneServerWhichStopsWithIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer taken.Close()
+	socket, err := client.New(client.Target{Dir: cfg.Dir})
+	if err != nil {
+		t.Fatal(err)
+	}
 	wantSocket := func(when string, want bool) {
 		t.Helper()
-		if _, err := client.New(cfg.Dir).GetStatus(t.Context(), new(pb.GetStatusRequest)); (err == nil) != want {
+		if _, err := socket.GetStatus(t.Context(), new(pb.GetStatusRequest)); (err == nil) != want {
 			t.Errorf("%s, a call over the socket returned %v", when, err)
 		}
 	}

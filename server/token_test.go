@@ -36,16 +36,16 @@ func TestRevocationTakesBackEachKindOfApproval(t *testing.T) {
 		}
 	}
 	ctx, socket := t.Context(), filepath.Join(c.Config("member1").Dir, client.SocketName)
-	operator, err := client.Dial(client.Target{Address: socket})
+	operator, err := client.New(client.Target{Address: socket})
 	check(err)
 	token, err := operator.CreateToken(ctx, &pb.CreateTokenRequest{
 		Name: "shop", Right: pb.Right_RIGHT_APPROVE, Ttl: durationpb.New(time.Hour),
 	})
 	check(err)
-	shop, err := client.Dial(client.Target{Address: socket, Token: token.Secret})
+	shop, err := client.New(client.Target{Address: socket, Token: token.Secret})
 	check(err)
 
-	open := func(caller *client.Remote, text string, approve bool) string {
+	open := func(caller *client.Client, text string, approve bool) string {
 		payload := &pb.SigningRequest_Bip322_{Bip322: &pb.SigningRequest_Bip322{Message: []byte(text)}}
 		r, err := caller.CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{
 			SigningRequest: &pb.SigningRequest{Key: "keys/k", Payload: payload}, Approve: approve,

@@ -4,8 +4,6 @@ package client
 
 import (
 	"errors"
-	"net/http"
-	"path/filepath"
 
 	"connectrpc.com/connect"
 
@@ -16,28 +14,30 @@ import (
 // SocketName is the name of the socket in a member's data folder. It exists with server.Config.Socket.
 const SocketName = "api.sock"
 
-// A Client calls a member's MemberService and FundsService.
-type Client interface {
+// A Client calls the three services of one member. It is safe for concurrent use.
+//
+// Later releases add calls. To replace a Client in a test, declare an interface with only the calls that you use.
+type Client struct {
 	frostfedv1connect.MemberServiceClient
 	frostfedv1connect.FundsServiceClient
+	frostfedv1connect.AdminServiceClient
 }
 
-// New returns a client of the member whose data folder is dir. It connects for each call, so there is nothing to close.
-// If the member is not running, calls fail with the code UNAVAILABLE.
-func New(dir string, options ...connect.ClientOption) Client {
-	transport := socketTransport(filepath.Join(dir, SocketName))
-	return Over(&http.Client{Transport: transport}, socketURL, options...)
-}
-
-// Over returns a client that sends its calls through c to the member at url. It adds no credentials.
-func Over(c connect.HTTPClient, url string, options ...connect.ClientOption) Client {
-	return struct {
-		frostfedv1connect.MemberServiceClient
-		frostfedv1connect.FundsServiceClient
-	}{
+// New returns a client of a target. It connects for each call, so there is nothing to close. If the member is not
+// running, New succeeds, and calls fail with the code UNAVAILABLE.
+//
+// The client sends the token only over a socket, over loopback or over TLS, uses no proxy, and follows no redirect.
+// While 100 calls or streams are in progress, further calls wait until their contexts end or there is room.
+func New(t Target, options ...connect.ClientOption) (*Client, error) {
+	c, url, err := t.httpClient()
+	if err != nil {
+		return nil, err
+	}
+	return &Client{
 		frostfedv1connect.NewMemberServiceClient(c, url, options...),
 		frostfedv1connect.NewFundsServiceClient(c, url, options...),
-	}
+		frostfedv1connect.NewAdminServiceClient(c, url, options...),
+	}, nil
 }
 
 // ErrorInfo returns the detail of an error from a remote or an in-process client. It returns nil if the error did not

@@ -17,7 +17,10 @@ func ExampleNew() {
 	ctx := context.Background()
 	serveAPI := frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true })
 	err := frostfedtest.Run(ctx, 2, func(c *frostfedtest.Cluster) error {
-		member := client.New(c.Config("member1").Dir)
+		member, err := client.New(client.Target{Dir: c.Config("member1").Dir})
+		if err != nil {
+			return err
+		}
 		status, err := member.GetStatus(ctx, &pb.GetStatusRequest{})
 		if err != nil {
 			return err

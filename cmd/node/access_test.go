@@ -38,10 +38,10 @@ func TestTokensAndSessions(t *testing.T) {
 	dir := c.Config("member1").Dir
 	url, _ := c.Server("member1").URLs()
 	cert := filepath.Join(dir, "api.crt")
-	newToken := func(name, right string) (file string, _ *client.Remote) {
+	newToken := func(name, right string) (file string, _ *client.Client) {
 		secret := execute(t, dir, "", "admin", "token", "new", name, "--right", right).want(t, cli.ExitOK).stdout
 		file = filepath.Join(t.TempDir(), name)
-		remote, err := client.Dial(client.Target{Address: url, Token: strings.TrimSpace(secret), CertFile: cert})
+		remote, err := client.New(client.Target{Address: url, Token: strings.TrimSpace(secret), CertFile: cert})
 		if err := errors.Join(err, os.WriteFile(file, []byte(secret), 0o600)); err != nil {
 			t.Fatal(err)
 		}
@@ -107,7 +107,7 @@ func TestTokensAndSessions(t *testing.T) {
 }
 
 // checkProposeRight has two tokens of member1 try to pay and to sign. Both members of the cluster must agree.
-func checkProposeRight(t *testing.T, c *frostfedtest.Cluster, shop, other *client.Remote) {
+func checkProposeRight(t *testing.T, c *frostfedtest.Cluster, shop, other *client.Client) {
 	ctx := t.Context()
 	must := func(_ any, err error) {
 		t.Helper()

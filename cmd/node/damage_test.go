@@ -66,7 +66,11 @@ func TestNoDamagedFileCrashesAMemberOrLiftsABrake(t *testing.T) {
 
 // wantBrakes uses the API for the pause, because 'status' and 'admin pause' each wait a second for absent members.
 func wantBrakes(term terminal) {
-	ctx, c := term.t.Context(), client.New(term.dir)
+	ctx := term.t.Context()
+	c, err := client.New(client.Target{Dir: term.dir})
+	if err != nil {
+		term.t.Fatal(err)
+	}
 	if s, err := c.GetWalletStatus(ctx, new(pb.GetWalletStatusRequest)); s.GetHold() != pb.WalletStatus_HOLD_PAUSED {
 		term.t.Errorf("the hold is %v (%v), want the pause", s.GetHold(), err)
 	}

@@ -16,7 +16,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 	"github.com/frostfed/frostfed/frostfedtest"
@@ -116,7 +118,7 @@ func TestWaitingLineNamesWhoMustActAndWhoIsOffline(t *testing.T) {
 		{Member: refs[2], Answer: pb.Verdict_ANSWER_LATER, Explanation: signer.ReasonOperator},
 		{Member: refs[3], Answer: pb.Verdict_ANSWER_REFUSE, Explanation: "no"},
 	}, ExpireTime: timestamppb.New(time.Date(2027, 1, 8, 9, 0, 0, 0, time.Local))}
-	s := &vote.Session{Ctx: t.Context(), Member: listsMembers{members: members}}
+	s := &vote.Session{Ctx: t.Context(), Member: &client.Client{MemberServiceClient: listsMembers{members: members}}}
 	for wait, want := range map[*pb.Wait]string{
 		{Reason: pb.Wait_REASON_SIGNER_SIGNATURES, Members: refs[:3]}: "approved by alice, bob (offline), carol; " +
 			"enough of them must be online together",
@@ -132,7 +134,7 @@ func TestWaitingLineNamesWhoMustActAndWhoIsOffline(t *testing.T) {
 }
 
 type listsMembers struct {
-	cli.MemberClient
+	frostfedv1connect.MemberServiceClient
 	members *pb.ListMembersResponse
 }
 

@@ -25,7 +25,7 @@ type books struct {
 }
 
 func main() {
-	dir := flag.String("dir", "", "data folder of the member")
+	dir := flag.String("dir", ".", "data folder of the member")
 	file := flag.String("books", "books.json", "file that holds the balances")
 	flag.Parse()
 	for retry := time.Tick(time.Second); ; <-retry {
@@ -39,7 +39,11 @@ func follow(ctx context.Context, dir, file string) error {
 	if err != nil {
 		return err
 	}
-	stream, err := client.New(dir).StreamLedger(ctx, &pb.StreamLedgerRequest{AfterNumber: b.After})
+	member, err := client.New(client.Target{Dir: dir})
+	if err != nil {
+		return err
+	}
+	stream, err := member.StreamLedger(ctx, &pb.StreamLedgerRequest{AfterNumber: b.After})
 	if err != nil {
 		return err
 	}

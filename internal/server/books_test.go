@@ -93,7 +93,7 @@ func (s *shop) wantStreamBalanced(t *testing.T) {
 	}
 }
 
-func wantInbox(t *testing.T, c client.Client, want ...*pb.Proposal) {
+func wantInbox(t *testing.T, c *client.Client, want ...*pb.Proposal) {
 	t.Helper()
 	inbox := call(t, c.ListProposals, &pb.ListProposalsRequest{Filter: "awaits_operator = true"}).Proposals
 	names := func(list []*pb.Proposal) []string { return protocols.Map(list, (*pb.Proposal).GetName) }
@@ -167,7 +167,7 @@ func (s *shop) testConflict(t *testing.T) {
 
 func (s *shop) testRefusal(t *testing.T) {
 	s.isRefusing.Store(true)
-	atBoth(t, &s.bank, client.Client.Approve, payout("cheap", pay("ann", 50_000)))
+	atBoth(t, &s.bank, (*client.Client).Approve, payout("cheap", pay("ann", 50_000)))
 	refused := until(t, s.one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/cheap"}, func(p *pb.Payout) bool {
 		return len(p.Parts) == 1 && p.Parts[0].NodeAnswer != nil
 	})
@@ -200,7 +200,7 @@ func (s *shop) testOwnAddresses(t *testing.T) {
 		a := call(t, s.one.CreateReceivingAddress, invoice(id))
 		order.Payees = append(order.Payees, &pb.Payee{Address: a.Address, AmountSat: 25_000})
 	}
-	atBoth(t, &s.bank, client.Client.Approve, payout("twins", order))
+	atBoth(t, &s.bank, (*client.Client).Approve, payout("twins", order))
 	txid := s.AwaitBroadcast()[0].TxID()
 	s.Mine(1)
 	var in, out int64
@@ -220,7 +220,7 @@ func (s *shop) testOwnAddresses(t *testing.T) {
 // testReorganisations removes blocks that hold a deposit and a payout, at several depths.
 func (s *shop) testReorganisations(t *testing.T) {
 	s.Send(call(t, s.one.CreateReceivingAddress, new(pb.CreateReceivingAddressRequest)).Address, 70_000)
-	atBoth(t, &s.bank, client.Client.Approve, payout("shaky", pay("ann", 40_000)))
+	atBoth(t, &s.bank, (*client.Client).Approve, payout("shaky", pay("ann", 40_000)))
 	s.AwaitBroadcast()
 	first := s.Mine(1)[0]
 	block, err := s.Regtest().Block(t.Context(), first)
@@ -269,9 +269,9 @@ func (s *shop) testRestart(t *testing.T) {
 }
 
 func (s *shop) testLists(t *testing.T) {
-	atBoth(t, &s.bank, client.Client.Approve, payout("unfunded", pay("ann", 3_000_000)))
+	atBoth(t, &s.bank, (*client.Client).Approve, payout("unfunded", pay("ann", 3_000_000)))
 	cancel := cancellation("payouts/unfunded")
-	atBoth(t, &s.bank, client.Client.Approve, cancel)
+	atBoth(t, &s.bank, (*client.Client).Approve, cancel)
 	for filter, want := range map[string]string{
 		"":                        "unfunded, shaky, twins, cheap, week 1",
 		"ended = false":           "shaky, twins, cheap, week 1",

@@ -51,7 +51,7 @@ func TestEveryCallForMoneySaysThatTheFederationOnlySigns(t *testing.T) {
 }
 
 // callEmpty calls a method with an empty request, and returns the error of the call or of its stream's first message.
-func callEmpty(t *testing.T, c client.Client, name string) error {
+func callEmpty(t *testing.T, c *client.Client, name string) error {
 	method := reflect.ValueOf(c).MethodByName(name)
 	results := method.Call([]reflect.Value{reflect.ValueOf(patient(t)), reflect.New(method.Type().In(1).Elem())})
 	err, _ := results[1].Interface().(error)

@@ -36,8 +36,18 @@ func newFederation(t *testing.T) federation {
 	}), frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true }))}
 }
 
-func (f federation) client(name string) client.Client {
+func (f federation) client(name string) *client.Client {
 	return f.Server(name).Client()
+}
+
+// overSocket returns a client of the socket in a data folder.
+func overSocket(t *testing.T, dir string) *client.Client {
+	t.Helper()
+	c, err := client.New(client.Target{Dir: dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
 }
 
 // validate refuses the context "refuse", puts off the context "later", and approves all else.
@@ -161,7 +171,7 @@ func (f federation) decide(t *testing.T, change *pb.Proposal) {
 }
 
 // stream opens a stream of events, and returns a function that reads up to the next event of a type.
-func stream(t *testing.T, c client.Client, filter string) func(pb.Event_Type) *pb.Event {
+func stream(t *testing.T, c *client.Client, filter string) func(pb.Event_Type) *pb.Event {
 	t.Helper()
 	events := call(t, c.StreamEvents, &pb.StreamEventsRequest{Filter: filter})
 	if !events.Receive() || events.Msg().Type != pb.Event_TYPE_STARTED {

@@ -27,7 +27,7 @@ const bondAmount = 1_000_000
 // needs both operators.
 type bank struct {
 	federation
-	one, two client.Client
+	one, two *client.Client
 
 	// ledger is member1's ledger from its first entry on. sums and last are what it has sent so far.
 	ledger *connect.ServerStreamForClient[pb.StreamLedgerResponse]
@@ -148,7 +148,7 @@ func refusePrecondition[Q, R any](
 
 // atBoth makes the same call at both members at once.
 func atBoth[Q, R any](
-	t *testing.T, b *bank, method func(client.Client, context.Context, Q) (R, error), request Q,
+	t *testing.T, b *bank, method func(*client.Client, context.Context, Q) (R, error), request Q,
 ) {
 	t.Helper()
 	b.catchUp(t, "member1")

@@ -39,7 +39,7 @@ func (b *bank) testPool(t *testing.T) {
 	refuseInvalid(t, b.one.CorrectReward, correct(&pb.TableRow{Miner: "ben", AmountSat: 40_000_000}))
 	refuseNotFound(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: "rewards/" + wire.OutPoint{}.String()})
 	weighed := call(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: reward.Name, Mismatched: true}).TableRows
-	atBoth(t, b, client.Client.CorrectReward, correct(weighed...))
+	atBoth(t, b, (*client.Client).CorrectReward, correct(weighed...))
 	b.catchUp(t, b.Names()[0]) // Only the last voter waits for the decision.
 	first := call(t, b.one.ListTableRows, &pb.ListTableRowsRequest{Parent: reward.Name, PageSize: 1})
 	wantEqual(t, "the first row", first.TableRows[0], weighed[0])
@@ -56,7 +56,7 @@ func (b *bank) testPool(t *testing.T) {
 	if !got.Decided || got.Revision != 1 {
 		t.Fatalf("the reward = {%v}, want its first table", got)
 	}
-	atBoth(t, b, client.Client.CorrectReward, correct(
+	atBoth(t, b, (*client.Client).CorrectReward, correct(
 		&pb.TableRow{Miner: address("ben") + ".rig1", AmountSat: 5_000_000},
 		&pb.TableRow{Miner: address("ann"), AmountSat: 25_000_000},
 		&pb.TableRow{Miner: address("ben") + " ", AmountSat: 10_000_000},

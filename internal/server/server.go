@@ -66,8 +66,14 @@ func (s *Server) Handler() http.Handler { return s.handler }
 
 // Client returns a client that calls the handlers without a connection. Its messages are still encoded, so it behaves
 // like any other client and shares no memory with the member.
-func (s *Server) Client() client.Client {
-	return client.Over(inProcess{s.handler}, "http://frostfed", connect.WithAcceptCompression("gzip", nil, nil))
+func (s *Server) Client() *client.Client {
+	const url = "http://frostfed"
+	c, uncompressed := inProcess{s.handler}, connect.WithAcceptCompression("gzip", nil, nil)
+	return &client.Client{
+		MemberServiceClient: frostfedv1connect.NewMemberServiceClient(c, url, uncompressed),
+		FundsServiceClient:  frostfedv1connect.NewFundsServiceClient(c, url, uncompressed),
+		AdminServiceClient:  frostfedv1connect.NewAdminServiceClient(c, url, uncompressed),
+	}
 }
 
 // intercept does what all unary calls have in common.

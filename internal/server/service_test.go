@@ -91,7 +91,7 @@ func testSocket(t *testing.T, f federation) {
 	if info, err := os.Stat(path); err != nil || info.Mode() != fs.ModeSocket|0o600 {
 		t.Fatalf("Stat of the socket = %v, %v; want mode 0600", info, err)
 	}
-	if s := call(t, client.New(dir).GetStatus, &pb.GetStatusRequest{}); s.Self.DisplayName != "member2" {
+	if s := call(t, overSocket(t, dir).GetStatus, &pb.GetStatusRequest{}); s.Self.DisplayName != "member2" {
 		t.Errorf("the socket of member2 answers as {%v}", s.Self)
 	}
 
@@ -137,7 +137,7 @@ func testRestart(t *testing.T, f federation) {
 	signing.RequestId = "restart"
 	signed := f.sign(t, signing, pb.SigningRequest_STATE_SIGNED)
 	before := call(t, c.ListProposals, &pb.ListProposalsRequest{PageSize: 500})
-	events := call(t, client.New(f.Config("member1").Dir).StreamEvents, &pb.StreamEventsRequest{})
+	events := call(t, overSocket(t, f.Config("member1").Dir).StreamEvents, &pb.StreamEventsRequest{})
 
 	f.Stop("member1")
 	refuse(t, c.GetStatus, &pb.GetStatusRequest{}, connect.CodeUnavailable, pb.ErrorInfo_REASON_STOPPED)

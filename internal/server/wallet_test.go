@@ -97,7 +97,7 @@ func (b *bank) testPayout(t *testing.T) {
 			return len(r.Proposals) == 1 && r.Proposals[0].OwnWait.GetReason() == pb.Wait_REASON_OPERATOR
 		}).Proposals[0]
 	wantEqual(t, "the order at member2", open.GetCreatePayout().GetOrder(), request.Proposal.GetCreatePayout().Order)
-	atBoth(t, b, client.Client.Approve, request)
+	atBoth(t, b, (*client.Client).Approve, request)
 	next(pb.Event_TYPE_PAYOUT_CHANGED)
 	refuse(t, b.one.Approve, payout("week 47", pay("ann", 100_001)),
 		connect.CodeAlreadyExists, pb.ErrorInfo_REASON_PAYOUT_ID_USED)
@@ -162,7 +162,7 @@ func (b *bank) testLimits(t *testing.T) {
 	if got := b.awaitPayout(t, "huge", pb.Payout_STATE_QUEUED); got.Waits[0].Reason != pb.Wait_REASON_FUNDS {
 		t.Errorf("the payout = {%v}, want it to wait for funds", got)
 	}
-	atBoth(t, b, client.Client.Approve, cancellation("payouts/huge"))
+	atBoth(t, b, (*client.Client).Approve, cancellation("payouts/huge"))
 	b.awaitPayout(t, "huge", pb.Payout_STATE_CANCELLED)
 	must(t, "SetLimits", setLimits(funds.Limits{}))
 
@@ -207,7 +207,7 @@ func (b *bank) testReorganisation(t *testing.T) {
 	must(t, "read the deposit's block", err)
 
 	// Only this deposit covers the payout, so the payout waits in the queue once its payment is abandoned.
-	atBoth(t, b, client.Client.Approve, payout("swap", pay("ben", 5_900_000)))
+	atBoth(t, b, (*client.Client).Approve, payout("swap", pay("ben", 5_900_000)))
 	payment := &pb.GetPaymentRequest{Name: b.awaitPayout(t, "swap", pb.Payout_STATE_PAYING).Parts[0].Payment}
 	signed := new(wire.MsgTx)
 	got := until(t, b.one.GetPayment, payment, (*pb.Payment).GetSigned)
@@ -233,7 +233,7 @@ func (b *bank) testReorganisation(t *testing.T) {
 	abandon := &pb.Proposal_AbandonPayment{Payment: payment.Name}
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_AbandonPayment_{AbandonPayment: abandon}})
 	refuseNotFound(t, b.one.GetPayment, payment)
-	atBoth(t, b, client.Client.Approve, cancellation("payouts/swap"))
+	atBoth(t, b, (*client.Client).Approve, cancellation("payouts/swap"))
 
 	_, err = chain.MineTxs(script("miner"), funding.Transactions[1], signed)
 	must(t, "mine the abandoned transaction", err)
@@ -282,7 +282,7 @@ func (b *bank) testImport(t *testing.T) {
 func (b *bank) testRest(t *testing.T) {
 	all := b.balance(t).SpendableSat
 	order := &pb.Order{Payees: pay("ann", 10_000).Payees, RestAddress: address("cold")}
-	atBoth(t, b, client.Client.Approve, payout("all", order))
+	atBoth(t, b, (*client.Client).Approve, payout("all", order))
 	b.awaitPayout(t, "all", pb.Payout_STATE_PAYING)
 	p := call(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/all"})
 	for ; p.State == pb.Payout_STATE_PAYING; p = call(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: p.Name}) {

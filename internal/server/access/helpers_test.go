@@ -117,7 +117,7 @@ type fixture struct {
 	t        *testing.T
 	fake     *fakeMember
 	log      *lockedBuffer
-	operator *client.Remote
+	operator *client.Client
 }
 
 // shortDir returns a temporary folder whose path leaves room for a socket.
@@ -167,8 +167,8 @@ func (f *fixture) restart() *fixture {
 	return start(f.t, func(c *Config) { *c = f.cfg })
 }
 
-func (f *fixture) dial(target client.Target, options ...connect.ClientOption) *client.Remote {
-	c, err := client.Dial(target, options...)
+func (f *fixture) dial(target client.Target, options ...connect.ClientOption) *client.Client {
+	c, err := client.New(target, options...)
 	if err != nil {
 		f.t.Fatal(err)
 	}
@@ -176,7 +176,7 @@ func (f *fixture) dial(target client.Target, options ...connect.ClientOption) *c
 }
 
 // remote returns a client of the TCP listener.
-func (f *fixture) remote(token string, options ...connect.ClientOption) *client.Remote {
+func (f *fixture) remote(token string, options ...connect.ClientOption) *client.Client {
 	return f.dial(client.Target{Address: f.apiURL, Token: token}, options...)
 }
 

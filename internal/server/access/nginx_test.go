@@ -78,10 +78,11 @@ func (b browser) Do(r *http.Request) (*http.Response, error) {
 	}).RoundTrip(r)
 }
 
-func (b browser) client(url string) *client.Remote {
-	return &client.Remote{
-		Client:             client.Over(b, url, connect.WithProtoJSON()),
-		AdminServiceClient: rpc.NewAdminServiceClient(b, url, connect.WithProtoJSON()),
+func (b browser) client(url string) *client.Client {
+	return &client.Client{
+		MemberServiceClient: rpc.NewMemberServiceClient(b, url, connect.WithProtoJSON()),
+		FundsServiceClient:  rpc.NewFundsServiceClient(b, url, connect.WithProtoJSON()),
+		AdminServiceClient:  rpc.NewAdminServiceClient(b, url, connect.WithProtoJSON()),
 	}
 }
 

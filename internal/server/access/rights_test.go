@@ -186,7 +186,7 @@ func TestEachCredentialDoesExactlyItsJob(t *testing.T) {
 
 func TestATokenLowersTheRightOfTheSocket(t *testing.T) {
 	f := start(t)
-	vote := func(c *client.Remote) error { return errorOf(c.Approve(t.Context(), new(pb.ApproveRequest))) }
+	vote := func(c *client.Client) error { return errorOf(c.Approve(t.Context(), new(pb.ApproveRequest))) }
 	wantOK(t, "a vote on the operator's socket", vote(f.operator))
 	socket := f.cfg.path(client.SocketName)
 	lowered := f.dial(client.Target{Address: socket, Token: f.token("shop", propose)})

@@ -35,7 +35,7 @@ const (
 
 // A Monitor follows one member.
 type Monitor struct {
-	member   client.Client
+	member   *client.Client
 	registry *prometheus.Registry
 	last     atomic.Pointer[sample] // never nil
 	events   *prometheus.CounterVec
@@ -45,7 +45,7 @@ type Monitor struct {
 }
 
 // Start begins to follow a member, and registers its metrics and those of the process. The caller must call Close.
-func Start(member client.Client, registry *prometheus.Registry) *Monitor {
+func Start(member *client.Client, registry *prometheus.Registry) *Monitor {
 	m := &Monitor{member: member, registry: registry}
 	m.events = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "frostfed_events_total",

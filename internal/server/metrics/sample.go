@@ -30,7 +30,7 @@ type sample struct {
 	rewards   *pb.ListRewardsResponse // only undecided rewards
 }
 
-func takeSample(ctx context.Context, member client.Client) *sample {
+func takeSample(ctx context.Context, member *client.Client) *sample {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	s := new(sample)

@@ -25,7 +25,7 @@ import (
 // A Member is a data folder, and the process that runs on it. A relay is a Member too, but has no API.
 type Member struct {
 	Name, Dir string
-	API       client.Client
+	API       *client.Client
 
 	// Process is nil while the member is meant to be down.
 	Process *kit.Process
@@ -43,7 +43,11 @@ func NewMember(t testing.TB, program, name, dir string) *Member {
 	if err := os.WriteFile(dir+".pass", []byte("correct horse battery\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return &Member{Name: name, Dir: dir, API: client.New(dir), t: t, program: program}
+	api, err := client.New(client.Target{Dir: dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &Member{Name: name, Dir: dir, API: api, t: t, program: program}
 }
 
 // Using returns the same member with another frostfed binary. The result shares the present Process.

@@ -7,7 +7,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -56,7 +55,7 @@ func newPageOf(t *testing.T, names []string, options ...frostfedtest.Option) pag
 // newLink starts a session at a member, and returns its link.
 func (p page) newLink(member string, right pb.Right) string {
 	p.t.Helper()
-	c, err := client.Dial(client.Target{Address: filepath.Join(p.cluster.Config(member).Dir, "api.sock")})
+	c, err := client.New(client.Target{Dir: p.cluster.Config(member).Dir})
 	p.check("dial", err)
 	session, err := c.CreateSession(p.t.Context(), &pb.CreateSessionRequest{Right: right})
 	p.check("create a session", err)

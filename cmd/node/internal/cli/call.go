@@ -13,17 +13,8 @@ import (
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 )
 
-// MemberClient calls the member's MemberService and FundsService.
-type MemberClient = client.Client
-
-// Client returns a client of the member that the global flags name.
-func (a *App) Client() (MemberClient, error) {
-	c, err := a.dial()
-	if err != nil {
-		return nil, err
-	}
-	return c, nil
-}
+// MemberClient calls the member's API.
+type MemberClient = *client.Client
 
 // A Method is a call of the API, such as MemberClient.GetStatus.
 type Method[Req, Res any] func(MemberClient, context.Context, *Req) (*Res, error)
@@ -63,7 +54,7 @@ type AdminClient = frostfedv1connect.AdminServiceClient
 func CallAdmin[Req, Res any](
 	ctx context.Context, a *App, m func(AdminClient, context.Context, *Req) (*Res, error), req *Req,
 ) (*Res, error) {
-	c, err := a.dial()
+	c, err := a.Client()
 	if err != nil {
 		return nil, err
 	}

@@ -25,13 +25,12 @@ func (r *remoteFlags) register(flags *pflag.FlagSet) {
 	flags.StringVar(&r.certFile, "api-cert", "", "trust only the TLS certificate in this `FILE`, such as its api.crt")
 }
 
-// dial returns a client of both services of the member that the global flags name.
-func (a *App) dial() (_ *client.Remote, err error) {
+// Client returns a client of the member that the global flags name.
+func (a *App) Client() (_ MemberClient, err error) {
 	target := client.Target{Address: a.remote.address, CertFile: a.remote.certFile}
 	switch {
 	case target.Address == "":
-		target.Address, err = a.Dir()
-		target.Address = filepath.Join(target.Address, client.SocketName)
+		target.Dir, err = a.Dir()
 	case !strings.Contains(target.Address, "://"):
 		target.Address, err = filepath.Abs(target.Address)
 	}
@@ -41,7 +40,7 @@ func (a *App) dial() (_ *client.Remote, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return client.Dial(target)
+	return client.New(target)
 }
 
 // maxTokenFile is in bytes. A token has 26 characters.

@@ -64,7 +64,7 @@ func (r Report) With(v Verdict) (checks []Check) {
 // Options say which member is examined. All fields are required.
 type Options struct {
 	Dir     string
-	Member  client.Client       // the daemon need not run
+	Member  *client.Client      // the daemon need not run
 	Getenv  func(string) string // the environment, which overrides the configuration
 	Timeout time.Duration       // for each group of checks
 }

@@ -20,7 +20,7 @@ import (
 
 // A member is a child process that runs [MemberCmd].
 type member struct {
-	*client.Remote
+	*client.Client
 	name string
 	cmd  process.Cmd
 }
@@ -32,7 +32,7 @@ func (f *federation) spawn(ctx context.Context, name string) error {
 		return err
 	}
 	m := &member{name: name, cmd: process.Command(ctx, f.folder.program(), "demo", "member", "--dir", dir)}
-	if m.Remote, err = client.Dial(client.Target{Address: filepath.Join(dir, client.SocketName)}); err != nil {
+	if m.Client, err = client.New(client.Target{Dir: dir}); err != nil {
 		return err
 	}
 	log, err := os.OpenFile(dir+".log", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)

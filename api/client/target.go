@@ -12,21 +12,22 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-
-	"connectrpc.com/connect"
-
-	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 )
 
-// Errors of Dial.
+// Errors of [New].
 var (
 	ErrAddress     = errors.New("the address is neither the absolute path of a socket nor a URL of a host")
 	ErrPlainHTTP   = errors.New("without TLS, anybody on the way to another machine could read the token")
 	ErrCertificate = errors.New("the file holds no certificate")
 )
 
-// A Target holds the address of a member's API and the credentials for it.
+var errTarget = errors.New("give either the member's data folder or its address")
+
+// A Target holds the address of a member's API and the credentials for it. Set either Dir or Address.
 type Target struct {
+	// Dir is the member's data folder, which holds the operator's socket.
+	Dir string
+
 	// Address is the absolute path of a Unix socket, or a URL such as "https://192.0.2.1:9472".
 	Address string
 
@@ -38,35 +39,34 @@ type Target struct {
 	CertFile string
 }
 
-// A Remote is a [Client] that also calls AdminService, which a member serves only to other processes.
-type Remote struct {
-	Client
-	frostfedv1connect.AdminServiceClient
-}
-
 // maxCalls is below the number of calls that a member serves at once for one token. The margin is for calls that have
 // ended here, but not yet there.
 const maxCalls = 100
 
-// Dial returns a client of a target. Like [New], it connects for each call, so there is nothing to close. It sends the
-// token only over a socket, over loopback or over TLS, uses no proxy, and follows no redirect. While 100 calls or
-// streams are in progress, further calls wait until their contexts end or there is room.
-func Dial(t Target, options ...connect.ClientOption) (*Remote, error) {
+// httpClient returns the HTTP client and the base URL for calls to the target.
+func (t Target) httpClient() (*http.Client, string, error) {
 	transport, base := &http.Transport{DisableKeepAlives: true}, t.Address
-	if filepath.IsAbs(t.Address) {
+	switch {
+	case (t.Dir == "") == (t.Address == ""):
+		return nil, "", errTarget
+	case t.Dir != "":
+		transport, base = socketTransport(filepath.Join(t.Dir, SocketName)), socketURL
+	case filepath.IsAbs(t.Address):
 		transport, base = socketTransport(t.Address), socketURL
-	} else if err := checkURL(t.Address); err != nil {
-		return nil, err
+	default:
+		if err := checkURL(t.Address); err != nil {
+			return nil, "", err
+		}
 	}
 	transport.MaxConnsPerHost = maxCalls
 	if t.CertFile != "" {
 		file, err := os.ReadFile(t.CertFile)
 		if err != nil {
-			return nil, fmt.Errorf("read the certificate: %w", err)
+			return nil, "", fmt.Errorf("read the certificate: %w", err)
 		}
 		trusted := x509.NewCertPool()
 		if !trusted.AppendCertsFromPEM(file) {
-			return nil, fmt.Errorf("%s: %w", t.CertFile, ErrCertificate)
+			return nil, "", fmt.Errorf("%s: %w", t.CertFile, ErrCertificate)
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: trusted}
 	}
@@ -74,7 +74,7 @@ func Dial(t Target, options ...connect.ClientOption) (*Remote, error) {
 		Transport:     bearer{transport, t.Token},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	return &Remote{Over(c, base, options...), frostfedv1connect.NewAdminServiceClient(c, base, options...)}, nil
+	return c, base, nil
 }
 
 // checkURL leaves the address out of its errors, because somebody may have put a secret into it.

@@ -10,7 +10,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 )
 
-func TestDialRefusesAddressesThatWouldExposeTheToken(t *testing.T) {
+func TestNewRefusesAddressesThatWouldExposeTheToken(t *testing.T) {
 	for address, want := range map[string]error{
 		"/run/api.sock":              nil,
 		"http://localhost:9472":      nil,
@@ -24,9 +24,17 @@ func TestDialRefusesAddressesThatWouldExposeTheToken(t *testing.T) {
 		"https://example/#t=secret":  ErrAddress,
 		"https://example/the/secret": ErrAddress,
 	} {
-		_, err := Dial(Target{Address: address})
+		_, err := New(Target{Address: address})
 		if !errors.Is(err, want) || err != nil && strings.Contains(err.Error(), "secret") {
-			t.Errorf("Dial(%q) = %v, want %v without the address", address, err, want)
+			t.Errorf("New(%q) = %v, want %v without the address", address, err, want)
+		}
+	}
+}
+
+func TestTargetNamesExactlyOneMember(t *testing.T) {
+	for _, target := range []Target{{}, {Dir: "fed", Address: "/run/api.sock"}} {
+		if _, err := New(target); !errors.Is(err, errTarget) {
+			t.Errorf("New(%+v) = %v, want %v", target, err, errTarget)
 		}
 	}
 }
@@ -38,7 +46,7 @@ func TestTokenDoesNotFollowARedirect(t *testing.T) {
 	defer other.Close()
 	member := httptest.NewServer(http.RedirectHandler(other.URL, http.StatusTemporaryRedirect))
 	defer member.Close()
-	c, err := Dial(Target{Address: member.URL, Token: "secret"})
+	c, err := New(Target{Address: member.URL, Token: "secret"})
 	if err != nil {
 		t.Fatal(err)
 	}
