@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/ed25519"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -25,7 +24,6 @@ import (
 	"github.com/frostfed/frostfed/internal/rescue"
 	"github.com/frostfed/frostfed/recovery"
 	"github.com/frostfed/frostfed/test/testutil/kit"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 const (
@@ -67,9 +65,9 @@ func (w lostFederation) run(stdin, line string) outcome {
 	return execute(w.t, w.path("no data folder"), stdin, w.args(line)...)
 }
 
-// start runs a command beside the test, until it prints a match of a pattern. It returns the match, and a function that
-// interrupts the command if asked to, and returns its outcome.
-func (w lostFederation) start(line, pattern string) (string, func(interrupt bool) outcome) {
+// start runs a command beside the test, until it prints a match of a pattern. It returns a function that interrupts the
+// command if asked to, and returns its outcome.
+func (w lostFederation) start(line, pattern string) func(interrupt bool) outcome {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	o := outcome{args: w.args(line)}
 	log, err := os.CreateTemp(w.dir, "log")
@@ -85,14 +83,13 @@ func (w lostFederation) start(line, pattern string) (string, func(interrupt bool
 		w.must(err)
 		return string(text)
 	}
-	var match string
 	kit.Eventually(w.t, "rescue "+line+" prints "+pattern, func(context.Context) error {
-		if match = regexp.MustCompile(pattern).FindString(output()); match == "" {
+		if !regexp.MustCompile(pattern).MatchString(output()) {
 			return fmt.Errorf("it has printed %q", output())
 		}
 		return nil
 	})
-	return match, func(interrupt bool) outcome {
+	return func(interrupt bool) outcome {
 		defer cancel()
 		if interrupt {
 			cancel()
@@ -172,12 +169,12 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 		`^spends +1\.00000000 BTC`, `^pays +0\.99999010 BTC to `+rescueAddress, `^fee +0\.00000990 BTC \(10 sat/vB\)`)
 	w.run("", "finish @first").want(t, cli.ExitNotReady, "alice .* has not arrived", "bob .* has not arrived")
 
-	_, end := w.start("sign @first --backup @alice", "waiting for bob")
+	end := w.start("sign @first --backup @alice", "waiting for bob")
 	end(true).want(t, cli.ExitError, "interrupted", "with a new folder")
 	w.run("y\n", "sign @first --backup @alice").want(t, cli.ExitError, "was interrupted", "with a new folder")
 
 	plan("@second", "").want(t, cli.ExitOK)
-	_, end = w.start("sign @second --backup @alice --to "+rescueAddress, "waiting for bob")
+	end = w.start("sign @second --backup @alice --to "+rescueAddress, "waiting for bob")
 	w.run("y\n", "sign @second --backup @bob").want(t, cli.ExitOK, "^Signed")
 	end(false).want(t, cli.ExitOK, "^Signed")
 	w.run("", "sign @second --backup @bob").want(t, cli.ExitOK, "already")
@@ -191,7 +188,7 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 		t.Errorf("the script engine refuses the rescue: %v", err)
 	}
 
-	// X8: a signer signs only the message that it has brought itself.
+	// X7: a signer signs only the message that it has brought itself.
 	const message = " --key ca --message @next"
 	w.must(os.WriteFile(w.path("next"), []byte("our next key"), 0o600))
 	plan("@third", message).want(t, cli.ExitUsage, "not allowed for a message")
@@ -200,52 +197,13 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 	for _, flags := range []string{"@third", "@third --key ca --message @scan.json", "@high" + message} {
 		w.run("y\n", "sign --backup @alice "+flags).want(t, cli.ExitError, "does not match")
 	}
-	_, end = w.start("sign @third --backup @alice"+message, "waiting for bob")
+	end = w.start("sign @third --backup @alice"+message, "waiting for bob")
 	w.run("y\n", "sign @third --backup @bob"+message).want(t, cli.ExitOK)
 	end(false).want(t, cli.ExitOK)
 	w.run("", "finish @third").want(t, cli.ExitOK, "plan-1.sig")
 	signature, err := os.ReadFile(w.path("third/plan-1.sig"))
 	if w.must(err); !ed25519.Verify(w.ca, []byte("our next key"), signature) {
 		t.Error("the signature of the message is invalid")
-	}
-}
-
-func TestOperatorsExportPrivateDescriptorsAsTheLastResort(t *testing.T) {
-	level.Need(t, level.CI)
-	w, _ := newLostFederation(t)
-	const key = "key @shares --signers alice,carol --since 2026-01-31 --out "
-	w.run("", key+"@shares/private.json").want(t, cli.ExitUsage, "inside the folder")
-	w.run("", key+"@alice").want(t, cli.ExitError, "exists")
-	stale, end := w.start(key+"@private.json", `age1\w{58}`)
-	end(true).want(t, cli.ExitError, "interrupted")
-
-	recipient, end := w.start(key+"@private.json", `age1\w{58}`)
-	w.run("y\n", "share @shares --backup @alice --recipient "+recipient[:61]).want(t, cli.ExitUsage, "mistyped")
-	w.run("", "share @shares --backup @alice --recipient "+recipient).want(t, cli.ExitError, "not confirmed")
-	w.run("y\n", "share @shares --backup @alice --recipient "+stale).want(t, cli.ExitOK)
-	for _, name := range []string{"carol", "alice"} {
-		w.run("y\n", "share @shares --backup @"+name+" --recipient "+recipient).want(t, cli.ExitOK, "ALL funds")
-	}
-	if o := end(false).want(t, cli.ExitOK, "now holds the private keys"); strings.Contains(o.stdout, "tprv") {
-		t.Errorf("rescue key has printed a private key:\n%s", o.stdout)
-	}
-
-	file, err := os.Open(w.path("private.json"))
-	w.must(err)
-	defer file.Close()
-	info, err := file.Stat()
-	w.must(err)
-	var requests []struct {
-		Desc      string
-		Timestamp int64
-	}
-	w.must(json.NewDecoder(file).Decode(&requests))
-	if info.Mode().Perm() != 0o600 || len(requests) != 6 {
-		t.Fatalf("the file has mode %v and %d descriptors, want 0600 and 6", info.Mode(), len(requests))
-	}
-	if r := requests[bitcoin.Pool]; !regexp.MustCompile(`^tr\(tprv\w+/5/\*\)#`).MatchString(r.Desc) ||
-		r.Timestamp != 1769817600 {
-		t.Errorf("the request for the pool's branch is %+v, want its private descriptor since January 31", r)
 	}
 }
 

@@ -97,30 +97,3 @@ func TestBitcoindMinesARescueOfOverAThousandUTXOs(t *testing.T) {
 		t.Errorf("the destination has %v and %d UTXOs are left, want %v and none", got, left, total)
 	}
 }
-
-// This tests rule X7.
-func TestBitcoindImportsTheExportedKeysAndSpendsEverything(t *testing.T) {
-	n, total := fundedNode(t, 3)
-	var descriptors []Descriptor
-	for _, key := range collectAll(t) {
-		descriptors = append(descriptors, key.Descriptors(testGapLimit)...)
-	}
-	const watchOnly, blank = false, true
-	n.call(new(any), "createwallet", "rescue", watchOnly, blank)
-	var results []struct {
-		Success bool
-		Error   any
-	}
-	n.call(&results, "importdescriptors", json.RawMessage(must(ImportProposal(descriptors, 0))))
-	for i, result := range results {
-		if !result.Success {
-			t.Fatalf("import of descriptor %d: %v", i, result.Error)
-		}
-	}
-	n.call(new(any), "sendall", []string{destination}, nil, "unset", 1)
-	n.Mine(t, 1)
-	const maxFee = 5000
-	if got, left := n.received(), len(n.scan().UTXOs); got < total-maxFee || left != 0 {
-		t.Errorf("the destination has %v and %d UTXOs are left, want %v less a fee, and none", got, left, total)
-	}
-}

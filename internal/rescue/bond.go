@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
@@ -40,27 +39,6 @@ func (f *Federation) BondDescriptors(extra ...[32]byte) ([]string, error) {
 	descriptors := make([]string, len(outputs))
 	for i, output := range outputs {
 		descriptors[i] = output.Descriptor()
-	}
-	return descriptors, err
-}
-
-// PrivateBondDescriptors returns the private descriptors of the bonds, deposits and state outputs under a key. It
-// returns none for a federation without bonds.
-func (f *Federation) PrivateBondDescriptors(p *PrivateKey) ([]Descriptor, error) {
-	if f.File.Bonds == nil {
-		return nil, nil
-	}
-	outputs, err := f.bondOutputs()
-	var descriptors []Descriptor
-	for _, output := range outputs {
-		if output.Lock.Key != p.Key.Public {
-			continue
-		}
-		public, _, _ := strings.Cut(output.Descriptor(), "#")
-		_, afterXpub, _ := strings.Cut(public, "/")
-		// WithChecksum fails only for characters that this text cannot have.
-		text, _ := bitcoin.WithChecksum("tr(" + p.Xprv(output.Lock.ChainCode) + "/" + afterXpub)
-		descriptors = append(descriptors, Descriptor{Text: text})
 	}
 	return descriptors, err
 }

@@ -14,9 +14,6 @@
 // Bonds and deposits belong to single members. [Federation.Refunds] plans to return them, and the check of a plan
 // refuses any other destination. An owner spends its refund, or its bond after the delay, with [Federation.Exits].
 //
-// As the last resort, a [Collector] reconstructs the private Bitcoin keys on one machine from shares that the operators
-// encrypt to it with [Folder.Share].
-//
 // The package shares no code with the log, the modules or the daemon, so that it survives their bugs. The files are
 // specified in docs/spec/rescue.md.
 package rescue

@@ -21,7 +21,6 @@ type kind struct {
 var (
 	nonceFile     = kind{"FFRN\x01", "nonces"}
 	signatureFile = kind{"FFRP\x01", "signatures"}
-	shareFile     = kind{"FFRK\x01", "shares"}
 )
 
 // An envelope is the content of a member's file, signed by its host key.

@@ -12,7 +12,6 @@ var (
 	ErrDamaged    = errors.New("the file is damaged, or of another kind or version")
 	ErrStale      = errors.New("the file belongs to another rescue")
 	ErrForged     = errors.New("this member has not signed the file: it is forged or damaged")
-	ErrShare      = errors.New("the file has no valid share")
 
 	// ErrCheated reports invalid content that carries a member's valid signature. Damage during copying cannot cause
 	// this error.

@@ -139,7 +139,6 @@ func TestABadFileIsRefusedWithItsReasonAndItsAuthor(t *testing.T) {
 		{"truncated", func(_ kind, _ *Job, file, _ []byte) []byte { return file[:len(file)-1] }, ErrIncomplete},
 		{"too long", func(_ kind, _ *Job, file, _ []byte) []byte { return append(file, '\n') }, ErrDamaged},
 		{"preallocated", func(_ kind, _ *Job, file, _ []byte) []byte { return make([]byte, len(file)) }, ErrDamaged},
-		{"shares", func(_ kind, j *Job, _, b []byte) []byte { return reseal(shareFile, j.id, "bob", b) }, ErrDamaged},
 		{"flipped", func(_ kind, _ *Job, file, _ []byte) []byte { return overwrite(file, 60) }, ErrForged},
 		{"by erin", func(k kind, j *Job, _, b []byte) []byte { return reseal(k, j.id, "erin", b) }, ErrForged},
 		{"stale", func(k kind, _ *Job, _, b []byte) []byte { return reseal(k, other.id, "bob", b) }, ErrStale},
@@ -218,15 +217,15 @@ func TestMixedAndIncompleteFoldersAreRefused(t *testing.T) {
 }
 
 func TestANameCannotLeaveTheFolder(t *testing.T) {
-	if got, want := shareFileName(Holder{Name: `../a\%2F`}), "shares...%2Fa%5C%252F"; got != want {
+	if got, want := (Holder{Name: `../a\%2F`}).label(), "..%2Fa%5C%252F"; got != want {
 		t.Errorf("the file is named %s, want %s", got, want)
 	}
 }
 
 func TestSecretsAreNotPrinted(t *testing.T) {
-	o, key := operator("alice"), &PrivateKey{Key: federation().Keys[appKey], secret: [32]byte{1}}
-	got := fmt.Sprintf("%v %#v %x %#v", o, *o, key, *key)
-	if want := "(secrets of alice) (secrets of alice) (private key app) (private key app)"; got != want {
+	o := operator("alice")
+	got := fmt.Sprintf("%v %#v", o, *o)
+	if want := "(secrets of alice) (secrets of alice)"; got != want {
 		t.Errorf("printed %s, want %s", got, want)
 	}
 }

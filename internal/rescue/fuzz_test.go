@@ -3,7 +3,6 @@ package rescue
 import (
 	"bytes"
 	"errors"
-	"slices"
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -70,15 +69,12 @@ func FuzzMemberFiles(f *testing.F) {
 	}
 	nonces, _ := folder.collect(job, nonceFile)
 	signatures, _ := folder.collect(job, signatureFile)
-	collector, key := must(federation().NewCollector(trio)), job.Keys[0].Public
 	f.Add(attempts[bob].file)
 	f.Add(nonces[bob].body)
 	f.Add(signatures[bob].body)
-	f.Add(slices.Concat(key[:], operator("bob").shares[key]))
 
 	f.Fuzz(func(t *testing.T, data []byte) {
 		_, _ = nonceFile.open(job.id, job.Signers[bob].HostKey, data)
-		_ = collector.accept(job.Signers[bob], data)
 		bobs := &envelope{body: data}
 		_, errNonces := job.assemble(append(nonces[:bob:bob], bobs), signatures)
 		_, errSignatures := job.assemble(nonces, append(signatures[:bob:bob], bobs))

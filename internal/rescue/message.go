@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/reshare"
 )
 
-// This file holds the plans in which a signer key of any suite signs a message (X8).
+// This file holds the plans in which a signer key of any suite signs a message (X7).
 
 // MaxMessage is the length in bytes of the longest message in a plan.
 const MaxMessage = 512 << 10

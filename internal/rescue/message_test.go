@@ -57,7 +57,7 @@ var mixedFederation = sync.OnceValue(func() *Federation {
 	return must(Open(must(recovery.Parse(must(file.Encode())))))
 })
 
-// This tests rules X6 and X8.
+// This tests rules X6 and X7.
 func TestThreeOfFiveSignAMessageInEverySuite(t *testing.T) {
 	t.Parallel()
 	f, message, names := mixedFederation(), seedOf("our next key is"), []string{"alice", "carol", "erin"}
@@ -101,7 +101,7 @@ func TestThreeOfFiveSignAMessageInEverySuite(t *testing.T) {
 	}
 }
 
-// This tests rule X8.
+// This tests rule X7.
 func TestMessagePlansThatAreRefused(t *testing.T) {
 	f := mixedFederation()
 	for _, c := range []struct {

@@ -24,7 +24,7 @@ const (
 	maxRange     = 1_000_000 // addresses in one range that Bitcoin Core accepts
 )
 
-// A Descriptor is a ranged output descriptor, as scantxoutset and importdescriptors of Bitcoin Core take it.
+// A Descriptor is a ranged output descriptor, as scantxoutset of Bitcoin Core takes it.
 type Descriptor struct {
 	Text  string    `json:"desc"`
 	Range [2]uint32 `json:"range"` // first and last index

@@ -75,17 +75,6 @@ func TestDescriptorsCoverThePoolAndAllOtherBranches(t *testing.T) {
 	}
 }
 
-func TestAnImportSaysWhichAddressesItLeavesOut(t *testing.T) {
-	key := federation().Keys[0]
-	if left := key.BeyondImport(maxRange - 1100); len(left) != 0 {
-		t.Errorf("a range that just fits leaves out %v, want nothing", left)
-	}
-	left := key.BeyondImport(maxRange - 1099)
-	if len(left) != 1 || !strings.Contains(left[0].Error(), "addresses 1000000 to 1000000 on branch 0") {
-		t.Errorf("a range that is one address too long leaves out %v, want that address", left)
-	}
-}
-
 // This tests rule X2.
 func TestASweepSaysWhatItLeavesOutAndWhy(t *testing.T) {
 	coinbase := func(height bitcoin.Height) UTXO {

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"bytes"
-	"context"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -62,7 +61,6 @@ func TestRescueRecoversEverySatoshiFromFirstBackups(t *testing.T) {
 	d.Node.Mine(t, 100) // the pool's last reward matures, and no delay of a bond ends
 
 	d.recoverWithoutFrostfed()
-	d.exportKeys()
 	d.rescueTreasury()
 	d.refundBonds("frank")
 	if err := d.exit("frank"); err == nil || !strings.Contains(err.Error(), "non-BIP68-final") {
@@ -123,32 +121,6 @@ func (d *drill) recoverWithoutFrostfed() {
 	g.follow("createwallet")
 	g.follow("importdescriptors")
 	d.wantWalletToSpendAll(g, "recovered")
-}
-
-// exportKeys shows the same for the last resort of the guide "Rescue".
-func (d *drill) exportKeys() {
-	g := d.guide("rescue.md", rescuers...)
-	collect := g.command("^frostfed rescue key", "--signers", strings.Join(rescuers, ","))
-	collected := make(chan error, 1)
-	go func() {
-		_, err := g.try(collect + " --gap-limit 10 2> key.log")
-		collected <- err
-	}()
-	var recipient string
-	kit.Eventually(d.t, "'rescue key' prints its recipient", func(context.Context) (err error) {
-		recipient, err = g.try("grep -Eo 'age1[0-9a-z]{58}' key.log")
-		return err
-	})
-	for _, name := range rescuers {
-		g.run(g.command("^frostfed rescue share",
-			"--backup", name+".backup", "--recipient", strings.TrimSpace(recipient)) + " --yes")
-	}
-	if err := <-collected; err != nil {
-		d.t.Fatal(err)
-	}
-	g.follow("createwallet")
-	g.follow("importdescriptors")
-	d.wantWalletToSpendAll(g, "rescue")
 }
 
 // wantWalletToSpendAll has a wallet sign away all that it holds, and compares that with the tracker.

@@ -9,8 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/btcsuite/btcd/btcec/v2"
+
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/crypto/reconstruct"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
@@ -376,15 +377,36 @@ func (c *cluster) mustSign(key Key) {
 func (c *cluster) wantThreshold(key Key, holders []*node) {
 	c.Helper()
 	shares := make(map[int][]byte)
+	var secrets [][32]byte // from the first share, the first two, and so on
+	var n int
 	for _, holder := range holders {
 		held, _ := holder.reactor.Share(key.Public)
 		shares[slices.Index(held.Participants, holder.id)] = held.Share.(sign.BitcoinShare).SecShare
-		k, n := len(shares), len(held.Participants)
-		want := 3*k >= 2*n || key.Majority && 2*k > n
-		if _, err := reconstruct.Secret([33]byte(key.Public), shares); (err == nil) != want {
-			c.Fatalf("%d of %d shares give the key %q = %t, want %t", k, n, key.Name, err == nil, want)
+		secrets, n = append(secrets, interpolate(shares)), len(held.Participants)
+	}
+	genuine := secrets[len(secrets)-1] // The holders have just signed.
+	for i, secret := range secrets {
+		k := i + 1
+		if got, want := secret == genuine, 3*k >= 2*n || key.Majority && 2*k > n; got != want {
+			c.Fatalf("%d of %d shares give the key %q = %t, want %t", k, n, key.Name, got, want)
 		}
 	}
+}
+
+// interpolate returns the value at 0 of the polynomial that has the value shares[i] at i+1.
+func interpolate(shares map[int][]byte) [32]byte {
+	x := func(id int) *btcec.ModNScalar { return new(btcec.ModNScalar).SetInt(uint32(id + 1)) }
+	var sum, term btcec.ModNScalar
+	for i, share := range shares {
+		term.SetByteSlice(share)
+		for j := range shares {
+			if j != i {
+				term.Mul(x(j)).Mul(x(i).Negate().Add(x(j)).InverseNonConst())
+			}
+		}
+		sum.Add(&term)
+	}
+	return sum.Bytes()
 }
 
 func (c *cluster) ids(nodes ...int) []module.MemberID {

@@ -35,7 +35,7 @@ func (m *messageFlags) read(federation *rescue.Federation) (*rescue.Key, []byte,
 }
 
 // check refuses jobs that sign anything but the message of the flags, and any message if the flags are empty. A message
-// cannot be decoded for review, so the signer must bring its own copy (X8).
+// cannot be decoded for review, so the signer must bring its own copy (X7).
 func (m *messageFlags) check(federation *rescue.Federation, jobs []*rescue.Job) error {
 	for _, j := range jobs {
 		isExpected := !j.Plan.IsMessage()

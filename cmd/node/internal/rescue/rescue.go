@@ -35,15 +35,12 @@ func Cmd(a *cli.App) *cobra.Command {
 		rescueSignCmd(a),
 		rescueFinishCmd(a),
 		rescueBondCmd(a),
-		rescueKeyCmd(a),
-		rescueShareCmd(a),
 	)
 	cmd.Long = `Move a federation's funds when its daemons no longer work. A rescue needs the backups of t
 operators, the newest recovery file, and a Bitcoin node. The operators sign by exchanging files,
 and nobody learns a private key. A signer key of any suite can sign a message in the same way.
 
-Run the subcommands 'descriptors', 'plan', 'sign' and 'finish' in that order; see docs/run/rescue.md.
-The subcommands 'key' and 'share' are a last resort: they reveal the private keys to one machine.`
+Run the subcommands 'descriptors', 'plan', 'sign' and 'finish' in that order; see docs/run/rescue.md.`
 	return cmd
 }
 
