@@ -42,6 +42,7 @@ const (
 	tagBlob    = "frostfed/v1/replica/blob"
 	tagCommand = "frostfed/v1/replica/command"
 	tagGuest   = "frostfed/v1/replica/guest statement"
+	tagLineage = "frostfed/v1/replica/lineage"
 )
 
 type signature = [agree.SignatureSize]byte

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"encoding/binary"
 	"slices"
 	"sort"
 
@@ -53,6 +54,23 @@ func (l *lineage) certified(slot uint64, proof []byte) *Entry {
 		return nil
 	}
 	return decodeProof(proof)
+}
+
+// leadsTo reports whether a state has the committee that the lineage gives to its slot, and the same committees before.
+func (l *lineage) leadsTo(s *logState) bool {
+	named, want := s.committee, l.at(s.slot)
+	hash := extendLineageHash(module.Hash{}, l.committees[0], 0)
+	for i, closing := range l.successions[:want.Number] {
+		hash = extendLineageHash(hash, l.committees[i+1], closing.slot+1)
+	}
+	return s.lineageHash == hash && named.ID == want.ID && named.Number == want.Number &&
+		named.Federation == want.Federation && slices.Equal(named.Members, want.Members)
+}
+
+// extendLineageHash adds a committee to the hash of its predecessors, which is zero for the founders. It leaves out the
+// certificates, because honest nodes hold different ones.
+func extendLineageHash(previous module.Hash, next module.Committee, firstSlot uint64) module.Hash {
+	return module.Sum(tagLineage, binary.BigEndian.AppendUint64(slices.Concat(previous[:], next.ID[:]), firstSlot))
 }
 
 // successor returns the committee that a succession leads to from the newest committee.

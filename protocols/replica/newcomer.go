@@ -9,7 +9,7 @@ import (
 // A newcomer depends on no single peer, so that it can join while nobody watches it (R11). It skips the entries of past
 // committees, which their members could forge, and begins with a snapshot that the recent committee or a successor has
 // certified. Such a snapshot is genuine whoever sends it. The closing entries that come with it may be false, so the
-// newcomer keeps those of each peer apart, in memory, until that peer's snapshot is complete.
+// newcomer keeps those of each peer apart, in memory, until that peer's snapshot has confirmed them.
 //
 // A restored member cannot do the same. The recent committee may need its vote to certify anything, and if it was
 // removed meanwhile it gets no snapshot (R12).

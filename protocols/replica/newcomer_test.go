@@ -80,6 +80,54 @@ func TestNoPeerCanBlockANewcomer(t *testing.T) {
 	}
 }
 
+// TestSnapshotMustConfirmItsClosingEntries checks rule R11. The snapshot is genuine, and its sender has the keys of all
+// past committees.
+func TestSnapshotMustConfirmItsClosingEntries(t *testing.T) {
+	c := newCluster(t, 7, 1)
+	c.startAll()
+	for last := 6; last >= 4; last-- {
+		c.change(removeProposal(idOf(last)), indexes(0, last)...)
+		c.waitCommittee(indexes(0, last)...)
+		c.Run(5 * second)
+	}
+	source, newcomer := c.Nodes[0].M, c.addNode()
+	slot := source.history.newest()
+	blobs := byteList(slices.Collect(maps.Values(source.history.blobs.content)))
+
+	for name, forge := range map[string]func([]succession){
+		"genuine":          func([]succession) {},
+		"the first slot":   func(s []succession) { s[0].slot-- },
+		"the middle slot":  func(s []succession) { s[1].slot-- },
+		"the last slot":    func(s []succession) { s[2].slot-- },
+		"the first seats":  func(s []succession) { s[0].members = c.founders.Members[:4] },
+		"the middle seats": func(s []succession) { s[1].members = c.founders.Members[:4] },
+	} {
+		o := offer{successions: slices.Clone(source.lineage.successions), slot: slot, proof: source.history.proof(slot)}
+		forge(o.successions)
+		claimed := &lineage{committees: []module.Committee{c.founders}}
+		for i, s := range o.successions {
+			closing := &Entry{NextCommittee: claimed.successor(s).ID}
+			o.successions[i].proof = certify(t, claimed.newest(), s.slot, closing)
+			claimed.append(s)
+		}
+		for _, node := range []int{newcomer, 3} {
+			c.configure = func(_ int, cfg *Config) { cfg.Recent, cfg.Restored = source.Committee(), node != newcomer }
+			r, _ := c.newReplica(node, nil)
+			for peer := range 3 {
+				r.PeerUp(c.Now, idOf(peer))
+				c.stepWith(r, peer, message{kind: msgExtent, body: codec.Write((&extent{slot, slot + 1}).form)})
+			}
+			c.stepWith(r, 0, message{kind: msgSnapshot, body: codec.Write(o.form)})
+			out := c.stepWith(r, 0, message{kind: msgBlobs, body: codec.Write(blobs.form)})
+			want := name == "genuine"
+			if r.IsTrusted() != want || (len(out.Faults) == 0) != want || (len(out.Persist) > 0) != want {
+				t.Errorf("%s: node %d has trusted = %t, faults %v and %d new records",
+					name, node, r.IsTrusted(), out.Faults, len(out.Persist))
+			}
+		}
+	}
+}
+
 // TestFormerMemberReturnsAsANewcomer checks rules R11 and M7. Its snapshot is older than its new admission, and it must
 // not take that for a release.
 func TestFormerMemberReturnsAsANewcomer(t *testing.T) {
