@@ -8,6 +8,8 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protopath"
+	"google.golang.org/protobuf/reflect/protorange"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 )
@@ -31,7 +33,58 @@ func (strictJSON) Unmarshal(data []byte, message any) error {
 	if !ok {
 		return fmt.Errorf("%T is not a protobuf message", message)
 	}
-	return protojson.Unmarshal(data, m)
+	if err := protojson.Unmarshal(data, m); err != nil {
+		return err
+	}
+	return checkKnown(m) // protojson accepts any number for an enum.
+}
+
+// strictProto is the server's binary codec. Unlike Connect's own codec it refuses unknown fields.
+type strictProto struct{}
+
+func (strictProto) Name() string { return "proto" }
+
+func (strictProto) Marshal(message any) ([]byte, error) {
+	m, ok := message.(proto.Message)
+	if !ok {
+		return nil, fmt.Errorf("%T is not a protobuf message", message)
+	}
+	return proto.Marshal(m)
+}
+
+func (strictProto) Unmarshal(data []byte, message any) error {
+	m, ok := message.(proto.Message)
+	if !ok {
+		return fmt.Errorf("%T is not a protobuf message", message)
+	}
+	if err := proto.Unmarshal(data, m); err != nil {
+		return err
+	}
+	return checkKnown(m)
+}
+
+// checkKnown returns an error if a request has an unknown field or enum value, at any depth. A client of a later
+// release may use either to restrict its request, so ignoring it could grant more than the client has meant.
+func checkKnown(request proto.Message) error {
+	const advice = "upgrade the member, or leave it out"
+	return protorange.Range(request.ProtoReflect(), func(p protopath.Values) error {
+		last := p.Index(-1)
+		if last.Step.Kind() == protopath.UnknownAccessStep {
+			return fmt.Errorf("unknown field in %v; %s", p.Path[:p.Len()-1], advice)
+		}
+		number, isEnum := last.Value.Interface().(protoreflect.EnumNumber)
+		if !isEnum {
+			return nil
+		}
+		field := last.Step.FieldDescriptor()
+		if field == nil { // The value is an element of a list. The API has no maps.
+			field = p.Index(-2).Step.FieldDescriptor()
+		}
+		if field.Enum().Values().ByNumber(number) == nil {
+			return fmt.Errorf("unknown value %d in %v; %s", number, p.Path, advice)
+		}
+		return nil
+	})
 }
 
 // makePrintable applies printable to the strings of a response. Other members have chosen some of them, and a single

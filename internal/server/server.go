@@ -56,6 +56,7 @@ func New(m *member.Member, outer connect.Interceptor) *Server {
 func Encoding() []connect.HandlerOption {
 	return []connect.HandlerOption{
 		connect.WithReadMaxBytes(maxRequestSize),
+		connect.WithCodec(strictProto{}),
 		connect.WithCodec(strictJSON{"json"}),
 		connect.WithCodec(strictJSON{"json; charset=utf-8"}),
 	}

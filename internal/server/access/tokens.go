@@ -20,6 +20,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/strictjson"
 )
 
 const (
@@ -154,8 +155,9 @@ func parseTokens(file []byte) (saved []*grant, err error) {
 	if json.Unmarshal(file, &f) != nil || crc32.ChecksumIEEE(f.Tokens) != f.Checksum {
 		return nil, errors.New("the file is damaged")
 	}
-	if err := json.Unmarshal(f.Tokens, &saved); err != nil {
-		return nil, err
+	// A field of a later release may restrict a token, so it must not be skipped.
+	if err := strictjson.Object(file, map[string]any{"crc32": &f.Checksum, "tokens": &saved}); err != nil {
+		return nil, fmt.Errorf("a later release may have written it: %w", err)
 	}
 	for i, g := range saved {
 		if g == nil || !tokenName.MatchString(g.Name) || g.Right < read || g.Right > admin {

@@ -34,6 +34,7 @@ func TestFileNextCommitteeCountsOnlyForItsCommittee(t *testing.T) {
 		{"stale, replaces", `{"after": 2, "cards": ["a", "c"]}`, "", stale},
 		{"stale, repeats", `{"after": 2, "cards": ["a", "a"]}`, "", stale},
 		{"early", `{"after": 4, "cards": ["a", "b", "c"]}`, "", stale},
+		{"repeated", `{"after": 2, "after": 3, "cards": ["a"]}`, "", damaged},
 		{"torn", good[:len(good)-7], "", damaged},
 		{"appended", good + good, "", damaged},
 		{"wrong type", `{"after": 3, "cards": ["a", 2, "c"]}`, "", damaged},
@@ -70,7 +71,7 @@ func BenchmarkFileNextCommitteeOf100(b *testing.B) {
 		card := frostfed.Card(fmt.Sprintf("%0700d", i))
 		s.Cards, status.Members = append(s.Cards, card), append(status.Members, frostfed.Peer{Card: card})
 	}
-	text, _ := json.Marshal(s)
+	text, _ := json.Marshal(map[string]any{"after": s.After, "cards": s.Cards})
 	os.WriteFile(filepath.Join(dir, "next.json"), text, 0o600)
 	next := nextCommittee(dir, config.File{NextCommittee: "next.json"})
 	for b.Loop() {

@@ -1,15 +1,13 @@
 package hooks
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"strings"
 	"unicode"
-	"unicode/utf8"
 
 	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/internal/base/strictjson"
 )
 
 // maxAnswer is how many bytes the program may write for one request.
@@ -26,25 +24,11 @@ type answer struct {
 // parseAnswer reads one JSON object with a verdict, and nothing else. It is strict, because a program that prints
 // anything else is probably not the program that the operator has meant.
 func parseAnswer(text []byte) (answer, error) {
-	if len(text) > maxAnswer || !utf8.Valid(text) || !json.Valid(text) {
-		return answer{}, errMalformed
-	}
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	if first, _ := decoder.Token(); first != json.Delim('{') {
-		return answer{}, errMalformed
-	}
-	// Decoding into a struct would let a second "allow" win, which a proposer can put into an unescaped reason.
+	// json.Unmarshal would let a second "allow" win, which a proposer can put into an unescaped reason.
 	var a answer
 	var allow *bool
-	unread := map[json.Token]any{"allow": &allow, "later": &a.later, "reason": &a.reason}
-	for decoder.More() {
-		name, err := decoder.Token()
-		if err != nil || unread[name] == nil || decoder.Decode(unread[name]) != nil {
-			return answer{}, errMalformed
-		}
-		delete(unread, name)
-	}
-	if allow == nil || *allow && a.later {
+	fields := map[string]any{"allow": &allow, "later": &a.later, "reason": &a.reason}
+	if len(text) > maxAnswer || strictjson.Object(text, fields) != nil || allow == nil || *allow && a.later {
 		return answer{}, errMalformed
 	}
 	a.allow, a.reason = *allow, strings.Map(printable, a.reason)
