@@ -25,8 +25,8 @@ const Never Time = math.MaxInt64
 // A NodeID is a libp2p peer ID in binary form. It can be compared and sorted as a string.
 type NodeID string
 
-// A Protocol identifies the channel on which a message travels, such as "echo/1". The version is part of the name, so
-// that a message never reaches an incompatible version.
+// A Protocol identifies the channel on which a message travels, such as "echo/1". The channels between members keep
+// their names in later releases, which only add kinds of messages.
 type Protocol string
 
 // The channels of this version.

@@ -102,7 +102,7 @@ func TestBackupsAndRecoveryFilesOfEveryReleaseOpenTheShares(t *testing.T) {
 
 // The codecs are private, so each package compares its own codec with a file of wire forms (see package wireform).
 // This test requires that the files of every release are still among those files. A release that changes a message
-// must therefore keep the old form, under the old protocol ID, beside the new form.
+// must therefore keep the old form beside the new form.
 func TestWireMessagesOfEveryReleaseAreStillSupported(t *testing.T) {
 	current := slices.Collect(maps.Values(wireForms(t)))
 	eachRelease(t, func(t *testing.T, fixture string, _ facts) {

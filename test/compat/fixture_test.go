@@ -70,12 +70,13 @@ func ledger(ctx context.Context, t *testing.T, m *frostfed.Member) (rows []row) 
 	return rows
 }
 
-// wireForms returns the wire forms of this tree (see package wireform), by their package and file name.
+// wireForms returns the wire forms of this tree (see package wireform), by their package and file name. It leaves out
+// the founders' messages, because founders may be required to run the same release.
 func wireForms(t *testing.T) map[string]string {
 	forms := make(map[string]string)
 	for _, top := range []string{"internal/modules", "p2p", "protocols"} {
 		err := fs.WalkDir(os.DirFS("../.."), top, func(path string, _ fs.DirEntry, err error) error {
-			if strings.Contains(path, "/testdata/wire") {
+			if strings.Contains(path, "/testdata/wire") && !strings.Contains(path, "/founding/") {
 				name := strings.NewReplacer("internal/", "", "/testdata/wire", "", "/", "-").Replace(path)
 				forms[name] = string(read(t, filepath.Join("../..", path)))
 			}

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/internal/base/release"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/peering"
@@ -34,6 +35,12 @@ const (
 
 // ErrNoMeeting means that the founder that started the founding cannot be reached.
 var ErrNoMeeting = errors.New("cannot reach the founder that started the founding")
+
+// errOtherRelease means that the meeting has been reached, and does not speak this version of [p2p.FoundProtocol].
+var errOtherRelease = hint.Add(
+	fmt.Errorf("%w: the founder that started the founding runs another release than %s",
+		member.ErrModules, release.Version),
+	"all founders must install the same release; compare the output of 'frostfed version'")
 
 // A Founder founds a federation together with other founders that know the same code. It carries the messages of
 // package founding over a libp2p host that lives only as long as the founding.
@@ -200,6 +207,8 @@ func (f Founder) Enter(ctx context.Context, text string) error {
 			return ctx.Err()
 		case errors.Is(err, founding.ErrEnded):
 			return err
+		case errors.Is(err, p2p.ErrUnsupported):
+			return errOtherRelease
 		case code.address != "" && isWrongAddress(err), !repeat.Pause(search, pollInterval):
 			return fmt.Errorf("%w: %s", ErrNoMeeting, err.Error()) // a dial's timeout must not look like the caller's
 		}

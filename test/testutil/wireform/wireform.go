@@ -1,6 +1,5 @@
-// Package wireform checks that the wire formats of messages do not change by accident. The number in a channel's name
-// is the version of its format. Members with different versions never exchange messages on that channel. Members with
-// the same version must use the same format, or they would treat each other as faulty.
+// Package wireform checks that the wire formats of messages do not change by accident. Members of different
+// releases share their channels, and would treat each other as faulty if a format differed.
 package wireform
 
 import (
@@ -16,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-var write = flag.Bool("update", false, "write testdata/wire.txt for channels that have a new number")
+var write = flag.Bool("update", false, "write testdata/wire.txt for new messages or channels")
 
 // Hold compares encoded messages, one of each type, with the package's testdata/wire.txt, or with wire-NAME.txt in a
 // subtest NAME. The encodings may change only if the names of all channels that carry them change too.
@@ -42,7 +41,7 @@ func Hold(t *testing.T, messages [][]byte, channels ...protocols.Protocol) {
 	for _, c := range channels {
 		if before != forms.String() && slices.Contains(strings.Fields(old), string(c)) {
 			t.Fatalf("the encoding of the messages of %s has changed: "+
-				"give the channel a new number in package protocols", c)
+				"keep it, and add a new kind as docs/change/releasing.md describes", c)
 		}
 	}
 	if !*write {

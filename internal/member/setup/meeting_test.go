@@ -1,0 +1,35 @@
+package setup
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership/founding"
+)
+
+func TestFounderLearnsThatTheMeetingHasAnotherRelease(t *testing.T) {
+	var f Founder
+	f.Dir, f.Passphrase = datadir.Dir(t.TempDir()), []byte("only for tests")
+	f.Network.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
+	if _, err := f.Dir.Init("bob", "", f.Network, f.Passphrase, keystore.WorkFast); err != nil {
+		t.Fatal(err)
+	}
+	host, err := f.listen(t.Context(), ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer host.Close()
+	host.HandleQuestions("found/99", func(context.Context, protocols.NodeID, []byte) []byte { return nil })
+	code := meetingCode{Code: founding.Code{Host: host.ID().Fingerprint()}}
+	if code.scheme, code.address, err = f.addressOf(host); err != nil {
+		t.Fatal(err)
+	}
+	if err := f.Enter(t.Context(), code.String()); !errors.Is(err, errOtherRelease) {
+		t.Errorf("Enter = %v, want %v", err, errOtherRelease)
+	}
+}

@@ -1,0 +1,25 @@
+package sign
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// A coordinator can keep an honest member's attestation for ever, and present it as a proof after an upgrade. A release
+// that verifies partial signatures differently, as under a new draft of BIP 445, must therefore refuse the attestations
+// of earlier releases; see docs/change/releasing.md. Each file holds a correct answer in the form of a proof, and must
+// never be recorded again.
+func TestHonestAnswersOfEarlierReleasesConvictNobody(t *testing.T) {
+	for scheme := range duelKeys(t) {
+		proof, err := os.ReadFile("testdata/honest-0.2.0-" + scheme + ".bin")
+		if err != nil {
+			t.Fatal(err)
+		}
+		// The reason shows that the file passes all other checks. It changes with the tag of digestItems.
+		const want = "the partial signatures are valid"
+		if _, err := VerifyProof([32]byte{1}, proof, verifyHost); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: VerifyProof = %v, want an error with %q", scheme, err, want)
+		}
+	}
+}
