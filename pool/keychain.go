@@ -15,7 +15,7 @@ const (
 
 	// tagCharter is the hash tag with which the federation's ID is computed from its charter. Package membership
 	// defines that format.
-	tagCharter = "frostfed/v1/charter/6"
+	tagCharter = "frostfed/v1/charter/7"
 
 	// maxKeyChainSize leaves room for the largest charter and for more than 5,000 keys.
 	maxKeyChainSize = 1 << 20
@@ -124,7 +124,7 @@ func readCharter(charter []byte) (bitcoin.Network, [][32]byte, error) {
 	var founders [][32]byte
 	err := codec.Parse(charter, func(c *codec.Codec) {
 		var skipped []byte
-		c.Const(6)
+		c.Const(7)
 		c.Large(1, &skipped) // name
 		codec.Bytes(c, 1, &networkName)
 		codec.List(c, 1, &founders, func(identity *[32]byte) {

@@ -19,28 +19,53 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
-// Version 0.1.0 wrote the files in this folder.
+// This folder has a subfolder for each withdrawn release, with files that the release wrote.
 const (
 	withdrawnFiles      = "../../test/compat/testdata/withdrawn/"
 	withdrawnPassphrase = "only for tests"
 )
 
+func TestWithdrawnReleasesAreRefusedUntouched(t *testing.T) {
+	for _, release := range []string{"0.1.0", "0.2.0-rc.1"} {
+		t.Run(release, func(t *testing.T) {
+			old := withdrawn{release, withdrawnFolder(t, release)}
+			t.Run("commands", old.testCommands)
+			t.Run("library", old.testLibrary)
+			t.Run("new member", old.testNewMember)
+		})
+	}
+}
+
+// The backup's owner opens its share, writes its nonces, and waits for the other signers.
+func TestWithdrawnCandidatesBackupStillTakesPartInARescue(t *testing.T) {
+	w := lostFederation{t: t, dir: t.TempDir()}
+	w.must(os.CopyFS(w.dir, os.DirFS(withdrawnFiles+"0.2.0-rc.1")))
+	w.must(os.WriteFile(w.path("passphrase"), []byte(withdrawnPassphrase), 0o600))
+	w.must(os.WriteFile(w.path("message"), []byte("our new key"), 0o600))
+	const flags = " --key orders --message @message"
+	w.run("", "plan @plans --signers member2,member3,member4"+flags).want(t, cli.ExitOK)
+	end := w.start("sign @plans --backup @member2.backup"+flags, "waiting for member3")
+	end(true).want(t, cli.ExitError, "interrupted")
+}
+
+// A withdrawn is a data folder of a withdrawn release.
+type withdrawn struct{ release, dir string }
+
 // All commands get the folder from app.dir. Here status stands for the commands that only call the daemon.
-func TestCommandsRefuseAWithdrawnFolderUntouched(t *testing.T) {
-	old := withdrawnFolder(t)
+func (old withdrawn) testCommands(t *testing.T) {
 	for _, command := range []string{
 		"init --name alice --network regtest", "found --name pool --members 4", "join OLD/invitation.txt",
-		"run", "join --restored OLD/invitation.txt", "relay", "status", "open --print", "doctor",
+		"run", "join --restored OLD/invitation.txt", "relay", "status", "admin pause", "open --print", "doctor",
 		"backup create OLD/new.backup", "backup restore BACKUP",
 		"admin card", "admin charter", "admin config", "admin passphrase", "doctor --preflight",
 		"member exit --to bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", "verify evidence testdata/evidence.pem",
 	} {
-		wantWithdrawn(t, old, old, command)
+		wantWithdrawn(t, old.dir, old, command)
 	}
 }
 
-func TestLibraryRefusesAWithdrawnFolderUntouched(t *testing.T) {
-	cfg := frostfed.Config{Dir: withdrawnFolder(t), Passphrase: []byte(withdrawnPassphrase)}
+func (old withdrawn) testLibrary(t *testing.T) {
+	cfg := frostfed.Config{Dir: old.dir, Passphrase: []byte(withdrawnPassphrase)}
 	c := newCluster(t, 2)
 	invitation, err := c.Member("member1").Invite(t.Context())
 	charter, readErr := os.ReadFile(filepath.Join(c.Config("member1").Dir, "charter.toml"))
@@ -65,8 +90,8 @@ func TestLibraryRefusesAWithdrawnFolderUntouched(t *testing.T) {
 }
 
 // A charter, an invitation and a backup are the three ways into a federation's log.
-func TestNewMemberCannotEnterAWithdrawnFederation(t *testing.T) {
-	old, member, empty := withdrawnFolder(t), t.TempDir(), t.TempDir()
+func (old withdrawn) testNewMember(t *testing.T) {
+	member, empty := t.TempDir(), t.TempDir()
 	phrase := filepath.Join(t.TempDir(), "passphrase")
 	if err := os.WriteFile(phrase, []byte(withdrawnPassphrase), 0o600); err != nil {
 		t.Fatal(err)
@@ -81,23 +106,23 @@ func TestNewMemberCannotEnterAWithdrawnFederation(t *testing.T) {
 }
 
 // wantWithdrawn runs a command on the data folder dir, and wants it refused. In the command, OLD stands for the folder
-// old, and BACKUP for a backup of version 0.1.0.
-func wantWithdrawn(t *testing.T, dir, old, command string, flags ...string) {
+// old, and BACKUP for a backup of its release.
+func wantWithdrawn(t *testing.T, dir string, old withdrawn, command string, flags ...string) {
 	t.Helper()
-	paths := strings.NewReplacer("OLD", old, "BACKUP", withdrawnFiles+"member2.backup")
+	paths := strings.NewReplacer("OLD", old.dir, "BACKUP", withdrawnFiles+old.release+"/member2.backup")
 	args := strings.Fields(command)
 	for i := range args {
 		args[i] = paths.Replace(args[i])
 	}
 	t.Run(command, func(t *testing.T) {
 		execute(t, dir, "", append(args, flags...)...).
-			want(t, cli.ExitConfig, `0\.1\.0, which is withdrawn`, `CHANGELOG\.md`)
+			want(t, cli.ExitConfig, "withdrawn release, frostfed "+old.release+"; found a new", `CHANGELOG\.md`)
 	})
 }
 
-// withdrawnFolder returns a data folder of version 0.1.0, which the test must leave untouched.
-func withdrawnFolder(t *testing.T) string {
-	archive, err := zip.OpenReader(withdrawnFiles + "folder.zip")
+// withdrawnFolder returns a data folder of a release, which the test must leave untouched.
+func withdrawnFolder(t *testing.T, release string) string {
+	archive, err := zip.OpenReader(withdrawnFiles + release + "/folder.zip")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,13 +13,9 @@ import (
 )
 
 const (
-	// charterVersion begins the binary form and the file. Versions 1 to 4 described federations without modules.
-	charterVersion = 6
-	tagCharter     = "frostfed/v1/charter/6"
-
-	// withdrawnCharterVersion is the version that frostfed 0.1.0 wrote, and the only one that it reads. Every vote is
-	// bound to the charter's hash, so refusing this version also keeps nodes of 0.1.0 out of every log.
-	withdrawnCharterVersion = 5
+	// charterVersion begins the binary form and the file. See withdrawn.go for earlier versions.
+	charterVersion = 7
+	tagCharter     = "frostfed/v1/charter/7"
 
 	maxCharterNameSize = 64
 	maxModuleNameSize  = 64
@@ -37,11 +33,6 @@ const MinMembers = 2
 
 // ErrCharter is wrapped by all errors about invalid charters.
 var ErrCharter = errors.New("invalid charter")
-
-// ErrWithdrawnVersion is the error for a charter file or an invitation of frostfed 0.1.0. Under the rules of that
-// version a minority could obtain the keys, so its federations are not continued.
-var ErrWithdrawnVersion = errors.New("the federation belongs to frostfed 0.1.0, which is withdrawn; " +
-	"found a new federation in new data folders, and use 0.1.0 to move the funds there")
 
 // Networks lists the Bitcoin networks that a charter may name.
 var Networks = []string{"regtest", "signet", "testnet4", "mainnet"}

@@ -48,18 +48,18 @@ func (c *Charter) Text() ([]byte, error) {
 }
 
 // ParseCharter reads a charter from a TOML file and verifies every card. It refuses unknown keys. An error wraps
-// [ErrCharter], or is [ErrWithdrawnVersion].
-func ParseCharter(text []byte) (*Charter, error) {
+// [ErrCharter] or [ErrWithdrawnVersion].
+func ParseCharter(text []byte) (*Charter, error) { return parseCharter(text, charterVersion) }
+
+func parseCharter(text []byte, version int) (*Charter, error) {
 	if len(text) > maxCharterFileSize {
 		return nil, charterErrorf("the file has more than %d bytes", maxCharterFileSize)
 	}
 	var file charterFile
 	err := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(&file)
 	switch {
-	case file.Version == withdrawnCharterVersion:
-		return nil, ErrWithdrawnVersion
-	case file.Version != charterVersion && (err == nil || file.Version != 0): // other versions have other keys
-		return nil, charterErrorf("it has version %d, and this program reads version %d", file.Version, charterVersion)
+	case file.Version != version && (err == nil || file.Version != 0): // other versions have other keys
+		return nil, otherVersion(file.Version)
 	case err != nil:
 		return nil, charterErrorf("%w", withPosition(err))
 	case len(file.Founders) > protocols.MaxMembers:
@@ -81,13 +81,6 @@ func ParseCharter(text []byte) (*Charter, error) {
 		modules[i] = ModuleSpec{Name: table.Name, Version: table.Version, Params: params}
 	}
 	return NewCharter(file.Name, file.Network, founders, modules)
-}
-
-// IsWithdrawnCharter reports whether [ParseCharter] returns [ErrWithdrawnVersion] for text. It verifies no card.
-func IsWithdrawnCharter(text []byte) bool {
-	var file charterFile
-	_ = toml.Unmarshal(text, &file) // other versions have other keys
-	return file.Version == withdrawnCharterVersion
 }
 
 // withPosition adds the line to an error of the TOML library, which leaves it out of the message.

@@ -55,11 +55,12 @@ type Dir string
 
 func (d Dir) path(name string) string { return filepath.Join(string(d), name) }
 
-// CheckVersion returns an error that wraps membership.ErrWithdrawnVersion if the folder is one of frostfed 0.1.0, and
+// CheckVersion returns an error that wraps membership.ErrWithdrawnVersion for a folder of a withdrawn release, and
 // ignores every other problem. Init, Keys and Card call it, so the library refuses such a folder before it writes.
 func (d Dir) CheckVersion() error {
-	if text, err := d.read(charterFile, ErrNoFederation); err == nil && membership.IsWithdrawnCharter(text) {
-		return fmt.Errorf("data folder %s: %w", d, membership.ErrWithdrawnVersion)
+	text, _ := d.read(charterFile, ErrNoFederation) // Charter reports a file that cannot be read.
+	if err := membership.CheckRelease(text); err != nil {
+		return fmt.Errorf("data folder %s: %w", d, err)
 	}
 	return nil
 }

@@ -401,7 +401,7 @@ func transcript(t testing.TB) (messages [][]byte) {
 
 func TestWireFormatIsStable(t *testing.T) {
 	refused := answer{plan: planFor(2), refusal: refusal{ErrTaken, "bob"}}
-	wireform.Hold(t, append(transcript(t), Secret{}.seal(route{true, "host", "bob"}, refused.form)), "found/1")
+	wireform.Hold(t, append(transcript(t), Secret{}.seal(route{true, "host", "bob"}, refused.form)), "found/2")
 }
 
 // FuzzMeeting sends arbitrary messages with a valid MAC, at every point of a founding.

@@ -29,8 +29,8 @@ type App struct {
 	begun   bool   // whether the command line has been accepted
 }
 
-// Dir returns the data folder. It is absolute, so that hints work from anywhere. Commands get the folder only here, so
-// none of them touches a folder of the withdrawn version 0.1.0, or calls the daemon that runs on it.
+// Dir returns the data folder. It is absolute, so that hints work from anywhere. Commands get the folder only here,
+// so none of them touches a folder of a withdrawn release, or calls the daemon that runs on it.
 func (a *App) Dir() (string, error) {
 	folder := a.Folder
 	if folder == "" {

@@ -64,8 +64,8 @@ func Preflight(dir string, override func(*config.File)) (Report, error) {
 }
 
 // HoldsBitcoin reports whether a federation does more than sign. Terms that cannot be read count as bitcoin.
-func HoldsBitcoin(charter *membership.Charter) bool {
-	terms, err := funds.TermsOf(charter.Modules)
+func HoldsBitcoin(modules []membership.ModuleSpec) bool {
+	terms, err := funds.TermsOf(modules)
 	return terms != nil || err != nil
 }
 
@@ -75,7 +75,7 @@ func CheckCharter(f config.File, charter *membership.Charter) error {
 	if f.Network == charter.Network {
 		return nil
 	}
-	return CheckNetwork(f, charter.Network, HoldsBitcoin(charter))
+	return CheckNetwork(f, charter.Network, HoldsBitcoin(charter.Modules))
 }
 
 // CheckNetwork returns an error unless f names the federation's network, or none if the federation only signs.
@@ -196,7 +196,7 @@ func missingLogin(c config.Chain, charter *membership.Charter) []error {
 	if path == "" {
 		key, path = "chain.password_file", c.PasswordFile
 	}
-	if !HoldsBitcoin(charter) || path == "" {
+	if !HoldsBitcoin(charter.Modules) || path == "" {
 		return nil
 	}
 	file, err := os.Open(path)

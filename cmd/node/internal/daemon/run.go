@@ -86,7 +86,7 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 			money.Validator = program.ValidateSpend
 		}
 	}
-	if HoldsBitcoin(charter) {
+	if HoldsBitcoin(charter.Modules) {
 		cfg.Funds = funds.New(money)
 	}
 

@@ -92,7 +92,7 @@ func signExits(ctx context.Context, a *cli.App, f exitFlags) ([]funds.ExitTx, er
 	if err != nil {
 		return nil, cli.Hinted(err, "name the member's data folder with --dir")
 	}
-	if !daemon.HoldsBitcoin(charter) {
+	if !daemon.HoldsBitcoin(charter.Modules) {
 		return nil, cli.Hinted(funds.ErrNoFunds, "there is no bond to take; to leave, run 'frostfed member leave'")
 	}
 	order, err := exitOrder(a, f, charter.Network)

@@ -167,7 +167,7 @@ function readEntry(r) {
 function readChain(r, { federation, signer }) {
   r.expect(1);
   const charter = r.prefixed(4);
-  must(same(tagged('frostfed/v1/charter/6', charter), federation), 'its charter is not that of the federation');
+  must(same(tagged('frostfed/v1/charter/7', charter), federation), 'its charter is not that of the federation');
   const { name, network, founders } = readCharter(new Reader(charter));
   const message = (generation, key) => poolHash('key', federation, bigEndian(generation, 4), key);
   const keys = [r.bytes(32)], unused = new Set(founders);
@@ -187,7 +187,7 @@ function readChain(r, { federation, signer }) {
 }
 
 function readCharter(r) {
-  r.expect(6);
+  r.expect(7);
   const name = text(r.prefixed(1)), network = text(r.prefixed(1));
   const founders = r.list(1, () => {
     if (r.int(1) === 2) { // the card has a signed refund address
