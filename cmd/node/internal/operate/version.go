@@ -15,7 +15,7 @@ import (
 
 // versionResult is the JSON of version.
 type versionResult struct {
-	Version  string `json:"version"`  // the release, such as 0.2.0-rc.1
+	Version  string `json:"version"`  // the release, such as 0.2.0
 	Revision string `json:"revision"` // the Git commit; empty if the build did not record it
 	Modified bool   `json:"modified"` // the source had uncommitted changes
 	Go       string `json:"go"`
