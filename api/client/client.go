@@ -19,7 +19,7 @@ const SocketName = "api.sock"
 // Later releases add calls. To replace a Client in a test, declare an interface with only the calls that you use.
 type Client struct {
 	frostfedv1connect.MemberServiceClient
-	frostfedv1connect.FundsServiceClient
+	frostfedv1connect.FundsServiceClient // Experimental: these calls and their messages may change.
 	frostfedv1connect.AdminServiceClient
 }
 
