@@ -12,7 +12,7 @@
 //		},
 //	})
 //	defer m.Close()
-//	key, err := m.Key(ctx, "bridge") // the members generate the key if there is none
+//	key, err := m.EnsureKey(ctx, "bridge") // the members generate the key if there is none
 //	signed, err := key.SignPSBT(ctx, packet, frostfed.WithContext(order))
 //
 // # Getting started
@@ -31,7 +31,7 @@
 //
 // # Approvals
 //
-// Keys and members change only when t members approve. [Member.Key], [Member.Admit], [Member.Replace],
+// Keys and members change only when t members approve. [Member.EnsureKey], [Member.Admit], [Member.Replace],
 // [Member.Remove], [Member.Rotate] and [Member.Retire] are this member's approval: each votes for the open proposal
 // with that content, or opens one, and blocks until the members have decided. So t programs must make the same call,
 // in any order. A call returns at once if the change has been decided already. Operators can also answer the

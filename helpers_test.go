@@ -103,8 +103,8 @@ func together(n int, f func(i int) error) []error {
 func makeKey(t *testing.T, name string, members ...*frostfed.Member) *frostfed.Key {
 	t.Helper()
 	ctx, keys := patient(t), make([]*frostfed.Key, len(members))
-	must(t, "Key", errors.Join(together(len(members), func(i int) (err error) {
-		keys[i], err = members[i].Key(ctx, name)
+	must(t, "EnsureKey", errors.Join(together(len(members), func(i int) (err error) {
+		keys[i], err = members[i].EnsureKey(ctx, name)
 		return err
 	})...))
 	return keys[0]
@@ -113,7 +113,9 @@ func makeKey(t *testing.T, name string, members ...*frostfed.Member) *frostfed.K
 // keyAt returns an existing key as a key of a member.
 func keyAt(t *testing.T, m *frostfed.Member, name string) *frostfed.Key {
 	t.Helper()
-	return makeKey(t, name, m)
+	key, err := m.Key(patient(t), name)
+	must(t, "Key", err)
+	return key
 }
 
 func hash(text string) []byte {

@@ -149,10 +149,15 @@ func TestKeys(t *testing.T) {
 			"an Ed25519 PSBT":    {errorOf(edKey.SignPSBT(ctx, foreign)), frostfed.ErrSuite},
 			"an Ed25519 address": {errorOf(edKey.Address(0)), frostfed.ErrSuite},
 			"a Bitcoin Signer":   {errorOf(key.Signer(ctx)), frostfed.ErrSuite},
-			"another threshold":  {errorOf(m.Key(ctx, "bridge", frostfed.WithMajority())), frostfed.ErrSuite},
-			"another suite":      {errorOf(m.Key(ctx, "ca", frostfed.WithSuite(frostfed.P256))), frostfed.ErrSuite},
+			"another threshold":  {errorOf(m.EnsureKey(ctx, "bridge", frostfed.WithMajority())), frostfed.ErrSuite},
+			"too few options":    {errorOf(m.EnsureKey(ctx, "ca")), frostfed.ErrSuite},
+			"a missing key":      {errorOf(m.Key(ctx, "missing")), frostfed.ErrUnknownKey},
+			"a treasury key":     {errorOf(m.Key(ctx, "treasury/1")), frostfed.ErrUnknownKey},
+			"another suite": {
+				errorOf(m.EnsureKey(ctx, "ca", frostfed.WithSuite(frostfed.P256))), frostfed.ErrSuite,
+			},
 			"both options": {
-				errorOf(m.Key(ctx, "both", frostfed.WithMajority(), frostfed.WithOnce())), frostfed.ErrOptions,
+				errorOf(m.EnsureKey(ctx, "both", frostfed.WithMajority(), frostfed.WithOnce())), frostfed.ErrOptions,
 			},
 		} {
 			wantError(t, what, test.got, test.want)
@@ -161,8 +166,8 @@ func TestKeys(t *testing.T) {
 			}
 		}
 		for _, name := range []string{"", "Upper", "treasury/1"} {
-			if _, err := m.Key(ctx, name); err == nil {
-				t.Errorf("Key(%q) succeeded, want an error", name)
+			if _, err := m.EnsureKey(ctx, name); err == nil {
+				t.Errorf("EnsureKey(%q) succeeded, want an error", name)
 			}
 		}
 	})
@@ -175,6 +180,8 @@ func TestKeys(t *testing.T) {
 		wantError(t, "Address after Retire", err, frostfed.ErrUnknownKey)
 		_, err = key.Descriptor()
 		wantError(t, "Descriptor after Retire", err, frostfed.ErrUnknownKey)
+		_, err = m.EnsureKey(ctx, "bridge")
+		wantError(t, "EnsureKey after Retire", err, frostfed.ErrUnknownKey)
 		_, err = m.Key(ctx, "bridge")
 		wantError(t, "Key after Retire", err, frostfed.ErrUnknownKey)
 		must(t, "Retire the old key again", m.Retire(ctx, key))
@@ -327,6 +334,21 @@ func TestRacingOrdersAreEachSignedOnce(t *testing.T) {
 	for order, messages := range signed {
 		if !bytes.Equal(messages[0], messages[1]) {
 			t.Errorf("order %d is signed as %x and as %x", order, messages[0], messages[1])
+		}
+	}
+}
+
+func TestKeyTellsItsOptions(t *testing.T) {
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2)
+	for name, opt := range map[string]frostfed.KeyOption{
+		"majority": frostfed.WithMajority(), "once": frostfed.WithOnce(), "p256": frostfed.WithSuite(frostfed.P256),
+	} {
+		c.Key(name, opt)
+		key := keyAt(t, c.Member("member2"), name)
+		got := [...]bool{key.Majority(), key.Once(), key.Suite() == frostfed.P256}
+		if want := [...]bool{name == "majority", name == "once", name == "p256"}; got != want {
+			t.Errorf("key %s: majority, once and P-256 = %v, want %v", name, got, want)
 		}
 	}
 }

@@ -125,7 +125,7 @@ func join(ctx context.Context, cfg frostfed.Config, candidates []frostfed.Card) 
 func greet(ctx context.Context, m *frostfed.Member, s frostfed.Status) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute) // the others may have moved on to a later committee
 	defer cancel()
-	key, err := m.Key(ctx, fmt.Sprint("committee-", s.Committee), frostfed.WithSuite(frostfed.Ed25519))
+	key, err := m.EnsureKey(ctx, fmt.Sprint("committee-", s.Committee), frostfed.WithSuite(frostfed.Ed25519))
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/modules/chain"
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
@@ -57,7 +58,7 @@ func TestStuckTransactionNamesOnlyItsOwnSigners(t *testing.T) {
 	}, func(t *testing.T, b *bank) {
 		b.fund(1_000_000)
 		b.each(b.founders, func(ctx context.Context, n *testNode) error {
-			_, err := n.Key(ctx, "key", nil)
+			_, err := n.EnsureKey(ctx, "key", member.KeySpec{})
 			return err
 		})
 		b.nodes[1].lose(kindPartial)

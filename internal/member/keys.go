@@ -60,22 +60,35 @@ func (m *Member) LowWatermarks(ctx context.Context) (map[string]string, error) {
 	})
 }
 
-// A KeySpec is what the caller of [Member.Key] asks for. The zero value is a Bitcoin key without options.
+// Key returns the usable signer key with a name. It first waits as K11 says, and for this node's seat, because a node
+// without a trusted state cannot tell that a key is missing.
+func (m *Member) Key(ctx context.Context, name string) (keys.Key, error) {
+	if err := m.awaitMember(ctx, view.mayUseKeys); err != nil {
+		return keys.Key{}, err
+	}
+	return query(ctx, m, func(t Turn) (keys.Key, error) {
+		if key, _ := t.Keys.Key(name); key.Usable && key.Kind == keys.Signer {
+			return key, nil
+		}
+		return keys.Key{}, fmt.Errorf("%w: %q", signer.ErrUnknownKey, name)
+	})
+}
+
+// A KeySpec is what the caller of [Member.EnsureKey] asks for. The zero value is a Bitcoin key without options.
 type KeySpec struct {
 	Suite keys.Suite
 	keys.Options
 }
 
-// Key returns the signer key with a name once it is usable. If there is no such key, Key approves making it. A nil
-// spec accepts any key that exists, and asks for the zero value otherwise. Key first waits as K11 says.
-func (m *Member) Key(ctx context.Context, name string, spec *KeySpec) (keys.Key, error) {
+// EnsureKey returns the signer key with a name once it is usable. If there is no such key, it approves making it. It
+// first waits as K11 says.
+func (m *Member) EnsureKey(ctx context.Context, name string, wanted KeySpec) (keys.Key, error) {
 	if err := keys.CheckName(name); err != nil {
 		return keys.Key{}, err
 	}
 	if err := m.awaitMember(ctx, view.mayUseKeys); err != nil {
 		return keys.Key{}, err
 	}
-	wanted := *cmp.Or(spec, new(KeySpec))
 	change := Change{Module: keys.Name, Body: keys.NewKeyProposal(name, wanted.Suite, wanted.Options)}
 	id, err := m.Approve(ctx, Approval{Change: change, Wait: true})
 	if errors.Is(err, keys.ErrRetired) {
@@ -87,7 +100,7 @@ func (m *Member) Key(ctx context.Context, name string, spec *KeySpec) (keys.Key,
 			switch order, ok := t.Keys.Decided(name); {
 			case !ok:
 				return refusal
-			case spec != nil && wanted != KeySpec{order.Suite, order.Options}:
+			case wanted != KeySpec{order.Suite, order.Options}:
 				return fmt.Errorf("%w: the name belongs to %s", ErrSuite, order.Describe())
 			}
 			return nil
@@ -119,7 +132,7 @@ func (m *Member) awaitKey(ctx context.Context, name string, proposal module.Prop
 	return key, nil
 }
 
-// CheckLive returns an error unless a key that [Member.Key] has returned is still live. It waits for no other member.
+// CheckLive returns an error unless a key that was usable is still live. It waits for no other member.
 func (m *Member) CheckLive(name string) error {
 	return m.do(context.Background(), func(t Turn) error {
 		if _, ok := t.Keys.Decided(name); !ok {

@@ -19,7 +19,7 @@ import (
 // messageRequest makes a key, and returns a request for its signature on a message.
 func (f *federation) messageRequest(message []byte) signer.RequestParams {
 	f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
-		_, err := n.Key(ctx, "key", nil)
+		_, err := n.EnsureKey(ctx, "key", KeySpec{})
 		return err
 	})
 	return signer.RequestParams{Key: "key", Payload: signer.Payload{Kind: signer.BIP322, Data: message}}
@@ -39,7 +39,7 @@ func TestRequestsWaitInOrder(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		n, large := f.nodes[0], f.messageRequest(make([]byte, signer.MaxPayload-1))
 		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
-			_, err := n.Key(ctx, "other", nil)
+			_, err := n.EnsureKey(ctx, "other", KeySpec{})
 			return err
 		})
 		n.Set(func() { n.IsMute = true })

@@ -40,7 +40,7 @@ func TestEachOutcomeIsCountedOnlyForALiveKey(t *testing.T) {
 	}
 	inFederationWith(t, nil, configure, func(t *testing.T, f *federation) {
 		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
-			_, err := n.Key(ctx, "key", nil)
+			_, err := n.EnsureKey(ctx, "key", KeySpec{})
 			return err
 		})
 		n := f.nodes[0]

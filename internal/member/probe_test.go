@@ -119,7 +119,7 @@ func TestMonitoringLeavesTheLogItsEntries(t *testing.T) {
 func TestUsageOfKeysLeavesOutTreasuryKeys(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
-			_, err := n.Key(ctx, "key", nil)
+			_, err := n.EnsureKey(ctx, "key", KeySpec{})
 			return err
 		})
 		r, err := f.nodes[0].Report(f.context())

@@ -23,7 +23,7 @@ func TestStuckCeremonyNamesWhoOwesAStep(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		for _, n := range f.nodes[:3] {
-			go func() { _, _ = n.Key(ctx, "key", nil) }() // the report shows how far it gets
+			go func() { _, _ = n.EnsureKey(ctx, "key", KeySpec{}) }() // the report shows how far it gets
 		}
 		f.pass()
 		f.pass()
@@ -74,7 +74,7 @@ func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
 	}
 	inFederationWith(t, nil, configure, func(t *testing.T, f *federation) {
 		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
-			_, err := n.Key(ctx, "key", nil)
+			_, err := n.EnsureKey(ctx, "key", KeySpec{})
 			return err
 		})
 		failures := func() float64 { return f.signingSeries(f.nodes[0])["validator_failures_total key"] }

@@ -30,7 +30,7 @@ func startSeries(t *testing.T) (last *member.Member) {
 	nodes, charter, err := membertest.New(nil)
 	must(t, "make the nodes", err)
 	date := func() int64 { return time.Now().UnixMilli() }
-	spec := &member.KeySpec{Suite: rfc9591.Ed25519, Options: keys.Options{Once: true}}
+	spec := member.KeySpec{Suite: rfc9591.Ed25519, Options: keys.Options{Once: true}}
 	var wg sync.WaitGroup
 	for _, n := range nodes[:4] {
 		m, stop, err := member.StartLoop(member.LoopConfig{
@@ -55,7 +55,7 @@ func startSeries(t *testing.T) (last *member.Member) {
 			}
 		}
 		wg.Go(func() {
-			if _, err := m.Key(patient(t), "ed", spec); err != nil {
+			if _, err := m.EnsureKey(patient(t), "ed", spec); err != nil {
 				t.Errorf("create the key: %v", err)
 			}
 		})

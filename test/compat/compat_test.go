@@ -52,7 +52,7 @@ func TestDataFoldersOfEveryReleaseKeepSigningAndPaying(t *testing.T) {
 			t.Errorf("ledger = %v, want it to begin with %v", got, want.Ledger)
 		}
 
-		key, err := members[0].Key(ctx, keyName, frostfed.WithSuite(frostfed.Ed25519))
+		key, err := members[0].EnsureKey(ctx, keyName, frostfed.WithSuite(frostfed.Ed25519))
 		must(t, "look up the signer key", err)
 		message := []byte("signed by a later release")
 		signature, err := key.Sign(ctx, message)

@@ -45,7 +45,7 @@ func TestKeysOutliveAllFounders(t *testing.T) {
 	t.Run("the newcomers issue a certificate under the founders' root", func(t *testing.T) {
 		roots := x509.NewCertPool()
 		roots.AddCert(ca)
-		leaf := issue(ctx, t, makeKey(ctx, t, members, "ca"), ca)
+		leaf := issue(ctx, t, makeKey(ctx, t, members, "ca", frostfed.WithSuite(frostfed.Ed25519)), ca)
 		_, err := leaf.Verify(x509.VerifyOptions{Roots: roots, DNSName: "example.org"})
 		check(t, "verify the certificate", err)
 	})
@@ -62,7 +62,7 @@ func TestKeysOutliveAllFounders(t *testing.T) {
 					t.Errorf("%s signs with %s: error = %v, want ErrNotMember", founder.name, key.Name(), err)
 				}
 			}
-			if _, err := founder.Key(ctx, "mine"); !errors.Is(err, frostfed.ErrNotMember) {
+			if _, err := founder.EnsureKey(ctx, "mine"); !errors.Is(err, frostfed.ErrNotMember) {
 				t.Errorf("%s asks for a new key: error = %v, want ErrNotMember", founder.name, err)
 			}
 		}

@@ -125,7 +125,7 @@ func (s *stage) cheatInKeyGeneration(
 	defer cancel()
 	keyName := "despite-" + name
 	for _, m := range s.Members() {
-		calls.Go(func() { _, _ = m.Key(ctx, keyName) }) // the call below reports a failure
+		calls.Go(func() { _, _ = m.EnsureKey(ctx, keyName) }) // the call below reports a failure
 	}
 	var c conviction
 	if err := s.await(func() (err error) {

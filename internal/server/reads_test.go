@@ -1,0 +1,163 @@
+package server_test
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+)
+
+// writers lists the library's methods whose documentation says that they act. Every other method is a read.
+var writers = map[string]string{
+	"*frostfed.Member": "Admit Close EnsureKey Leave Pause Remove Replace Resume Retire Rotate Vouch",
+	"*frostfed.Key":    "Sign SignMessage SignPSBT",
+	"funds.Wallet":     "Address CancelPayment CancelPayout Pay RetireKey SetLimits",
+	"funds.Bonds":      "CloseFederation RemoveWithFine",
+}
+
+// readTime ends the reads that would wait for ever. A read that is cut short cannot fail the test.
+const readTime = 200 * time.Millisecond
+
+// Each read of the library and of the API asks member1 for things that exist, that are missing, and that lack only its
+// vote.
+func TestReadsChangeNothing(t *testing.T) {
+	t.Parallel()
+	f := federation{frostfedtest.NewCluster(t, 2, frostfedtest.WithValidator(nil),
+		frostfedtest.WithBonds(funds.DefaultBondTerms(bondAmount)), frostfedtest.WithPool(funds.DefaultPoolTerms()))}
+	m, key, other := f.Member("member1"), f.Key("made"), f.client("member2")
+	proposal := call(t, other.Approve, &pb.ApproveRequest{Proposal: newKey("proposed", pb.Suite_SUITE_BITCOIN)})
+	hash := &pb.SigningRequest_Bip340_{Bip340: &pb.SigningRequest_Bip340{Message: make([]byte, 32)}}
+	request := call(t, other.CreateSigningRequest, &pb.CreateSigningRequestRequest{
+		SigningRequest: &pb.SigningRequest{Key: "keys/made", Payload: hash},
+	})
+	kit.Eventually(t, "member1 has the request", func(ctx context.Context) error {
+		_, err := f.client("member1").GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: request.Name})
+		return err
+	})
+	zeros := strings.Repeat("0", 64)
+	resources := []string{
+		"keys/made", "keys/proposed", "keys/missing", proposal.Name, "proposals/999", request.Name,
+		"signingRequests/" + zeros, "evidence/" + zeros, "payouts/missing", "payments/1", "transitions/1",
+		"miners/" + address("ann"), "rewards/" + zeros, call(t, other.GetStatus, &pb.GetStatusRequest{}).Self.Name,
+	}
+
+	before := f.snapshot(t)
+	wantUnchanged := func(reads string) {
+		for i, after := range f.snapshot(t) {
+			if !proto.Equal(after, before[i]) {
+				t.Fatalf("the reads of %s have changed {%v} to {%v}", reads, before[i], after)
+			}
+		}
+	}
+	for _, part := range []any{m, key, funds.WalletOf(m), funds.BondsOf(m), funds.PoolOf(m)} {
+		typeName := fmt.Sprintf("%T", part)
+		for method, read := range reflect.ValueOf(part).Methods() {
+			if !slices.Contains(strings.Fields(writers[typeName]), method.Name) {
+				for _, name := range []string{"made", "proposed", "missing"} {
+					_ = callBriefly(t, read, name) // Only its effects matter.
+				}
+			}
+		}
+		wantUnchanged(typeName)
+	}
+	for _, name := range readRPCs() {
+		read, isUnderstood := reflect.ValueOf(f.client("member1")).MethodByName(name), false
+		for _, request := range requestsFor(t, read, resources) {
+			if connect.CodeOf(callBriefly(t, read, request)) != connect.CodeInvalidArgument {
+				isUnderstood = true
+			}
+		}
+		if !isUnderstood {
+			t.Errorf("%s refuses each request as invalid, so give it a valid one", name)
+		}
+	}
+	wantUnchanged("the API")
+}
+
+// snapshot returns what calls can change at member1, once the log holds all that this member has submitted.
+func (f federation) snapshot(t *testing.T) []proto.Message {
+	f.catchUp(t, "member1")
+	c := f.client("member1")
+	status := call(t, c.GetStatus, &pb.GetStatusRequest{})
+	return []proto.Message{
+		&pb.Status{Committee: status.Committee, Role: status.Role, Pauses: status.Pauses},
+		call(t, c.ListProposals, &pb.ListProposalsRequest{}),
+		call(t, c.ListKeys, &pb.ListKeysRequest{}),
+		call(t, c.ListSigningRequests, &pb.ListSigningRequestsRequest{}),
+		call(t, c.ListReceivingAddresses, &pb.ListReceivingAddressesRequest{}),
+		call(t, c.ListPayouts, &pb.ListPayoutsRequest{}),
+		call(t, c.GetLimits, &pb.GetLimitsRequest{}),
+	}
+}
+
+// readRPCs returns the names of this package's RPCs that declare that they have no side effects.
+func readRPCs() (names []string) {
+	for _, service := range []protoreflect.Name{"MemberService", "FundsService"} {
+		methods := pb.File_frostfed_v1_service_proto.Services().ByName(service).Methods()
+		for i := range methods.Len() {
+			level := methods.Get(i).Options().(*descriptorpb.MethodOptions).GetIdempotencyLevel()
+			if level == descriptorpb.MethodOptions_NO_SIDE_EFFECTS {
+				names = append(names, string(methods.Get(i).Name()))
+			}
+		}
+	}
+	return names
+}
+
+// requestsFor returns an RPC's request for each resource, or one request if the RPC names no resource.
+func requestsFor(t *testing.T, rpc reflect.Value, resources []string) (requests []proto.Message) {
+	const fields = `{"name": %[1]q, "parent": %[1]q, "payoutId": "missing", "text": "address,btc\n%[2]s,0.1\n",
+		"order": {"payees": [{"address": %[2]q, "amountSat": 10000}]}, "bondKey": "%[3]s="}`
+	for _, resource := range resources {
+		request := reflect.New(rpc.Type().In(1).Elem()).Interface().(proto.Message)
+		text := fmt.Appendf(nil, fields, resource, address("ann"), strings.Repeat("A", 43))
+		must(t, "make a request", protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, request))
+		requests = append(requests, request)
+	}
+	return slices.CompactFunc(requests, proto.Equal)
+}
+
+// callBriefly calls a method with arg wherever its type fits, with conditions that hold, and otherwise with zero
+// values. It reads a stream until readTime has passed.
+func callBriefly(t *testing.T, method reflect.Value, arg any) error {
+	ctx, cancel := context.WithTimeout(t.Context(), readTime)
+	defer cancel()
+	var args []reflect.Value
+	for in := range method.Type().Ins() {
+		switch {
+		case in == reflect.TypeFor[context.Context]():
+			args = append(args, reflect.ValueOf(ctx))
+		case in == reflect.TypeOf(arg):
+			args = append(args, reflect.ValueOf(arg))
+		case in.Kind() == reflect.Func:
+			holds := func([]reflect.Value) []reflect.Value { return []reflect.Value{reflect.ValueOf(true)} }
+			args = append(args, reflect.MakeFunc(in, holds))
+		default:
+			args = append(args, reflect.Zero(in))
+		}
+	}
+	if method.Type().IsVariadic() {
+		args = args[:len(args)-1]
+	}
+	results := method.Call(args)
+	err, _ := results[len(results)-1].Interface().(error)
+	stream, isOpen := results[0].Interface().(interface{ Receive() bool })
+	for isOpen && err == nil {
+		isOpen = stream.Receive()
+	}
+	return err
+}
