@@ -13,7 +13,7 @@
 //	})
 //	defer m.Close()
 //	key, err := m.EnsureKey(ctx, "bridge") // the members generate the key if there is none
-//	signed, err := key.SignPSBT(ctx, packet, frostfed.WithContext(order))
+//	signed, err := key.SignPSBT(ctx, packet, frostfed.WithContextData(order))
 //
 // # Getting started
 //

@@ -63,7 +63,7 @@ func TestKeys(t *testing.T) {
 
 	t.Run("the validator sees the hash, the proposer and the context", func(t *testing.T) {
 		deadline := time.Now().Add(time.Hour).Truncate(time.Millisecond)
-		order := frostfed.WithContext([]byte("7"))
+		order := frostfed.WithContextData([]byte("7"))
 		signAndVerify(t, key, key.PublicKey(), "raw", order, frostfed.WithDeadline(deadline))
 		r := last(frostfed.KindRaw)
 		if r.Proposer != "member1" || r.Key != "bridge" || string(r.Context) != "7" || !r.Deadline.Equal(deadline) ||
@@ -135,7 +135,7 @@ func TestKeys(t *testing.T) {
 		foreign, _ := newSpend(t, hash("another key 3"))
 		broken, _ := newSpend(t, key.PublicKey())
 		broken.UnsignedTx.TxOut[0] = nil
-		large, past := frostfed.WithContext(make([]byte, 1<<20)), frostfed.WithDeadline(time.Time{})
+		large, past := frostfed.WithContextData(make([]byte, 1<<20)), frostfed.WithDeadline(time.Time{})
 		errorOf := func(_ any, err error) error { return err }
 		for what, test := range map[string]struct{ got, want error }{
 			"31 bytes":           {errorOf(key.Sign(ctx, make([]byte, 31))), frostfed.ErrInvalid},
@@ -218,7 +218,7 @@ func TestValidators(t *testing.T) {
 		}
 	}))
 	key := c.Key("orders")
-	order := func(text string) frostfed.SignOption { return frostfed.WithContext([]byte(text)) }
+	order := func(text string) frostfed.SignOption { return frostfed.WithContextData([]byte(text)) }
 
 	t.Run("one member cannot stop a signature", func(t *testing.T) {
 		for _, text := range []string{"member2 refuses", "member2 panics", "member1 refuses"} {

@@ -49,7 +49,7 @@ type Request struct {
 	PSBT  *psbt.Packet
 	Slots []bitcoin.Slot
 
-	// Context holds the bytes that the proposer gave to [WithContext]. They are not signed.
+	// Context holds the bytes that the proposer gave to [WithContextData]. They are not signed.
 	Context []byte
 
 	// Deadline is the time from which no honest member signs the request.

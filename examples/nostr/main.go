@@ -90,7 +90,7 @@ func sign(ctx context.Context, key *frostfed.Key, e, shown event) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	signature, err := key.Sign(ctx, e.hash(), frostfed.WithContext(claim))
+	signature, err := key.Sign(ctx, e.hash(), frostfed.WithContextData(claim))
 	if err != nil {
 		return nil, err
 	}
