@@ -18,6 +18,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 // patience limits the calls that must succeed.
@@ -164,25 +165,15 @@ func hasRole(role frostfed.Role) func(frostfed.Status) bool {
 // awaitProposals waits until a member sees so many open proposals whose description contains a text.
 func awaitProposals(t *testing.T, c *frostfedtest.Cluster, name, text string, count int) []*pb.Proposal {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	events := c.Member(name).Events(ctx)
-	list := func() ([]*pb.Proposal, error) {
+	var proposals []*pb.Proposal
+	kit.Eventually(t, "the proposals are open", func(ctx context.Context) error {
 		open, err := c.Server(name).Client().ListProposals(ctx, &pb.ListProposalsRequest{Filter: "state = STATE_OPEN"})
 		isOther := func(p *pb.Proposal) bool { return !strings.Contains(p.Description, text) }
-		return slices.DeleteFunc(open.GetProposals(), isOther), err
-	}
-	proposals, err := list()
-	if err == nil && len(proposals) != count {
-		for range events {
-			if proposals, err = list(); err != nil || len(proposals) == count {
-				break
-			}
+		if proposals = slices.DeleteFunc(open.GetProposals(), isOther); err == nil && len(proposals) != count {
+			return fmt.Errorf("open proposals = %+v, want %d", proposals, count)
 		}
-	}
-	if err != nil || len(proposals) != count {
-		t.Fatalf("open proposals = %+v (error %v), want %d", proposals, err, count)
-	}
+		return err
+	})
 	return proposals
 }
 
