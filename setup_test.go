@@ -1,8 +1,10 @@
 package frostfed_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +17,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -249,4 +252,23 @@ func TestRelativePathsSurviveChdir(t *testing.T) {
 	if files, err := os.ReadDir("."); err != nil || len(files) > 0 {
 		t.Errorf("files in the new working directory = %v, %v; want none", files, err)
 	}
+}
+
+func TestFederationOfALaterReleaseGivesErrVersion(t *testing.T) {
+	t.Parallel()
+	configs, cards := initMembers(t, "alice", "bob")
+	must(t, "Found", frostfed.Found(t.Context(), configs[0], byCards(cards...)))
+	text, err := os.ReadFile(filepath.Join(configs[0].Dir, "charter.toml"))
+	must(t, "read the charter", err)
+
+	withFunds := configs[1]
+	withFunds.Funds = funds.New(funds.Config{})
+	unknown := frostfed.ByCharter{Text: fmt.Appendf(nil, "%s\n[[module]]\nname = 'future'\nversion = 1\n", text)}
+	wantError(t, "Found with an unknown module", frostfed.Found(t.Context(), withFunds, unknown), frostfed.ErrVersion)
+
+	later := frostfed.ByCharter{Text: bytes.Replace(text, []byte("version = 1\n"), []byte("version = 999\n"), 1)}
+	if err = frostfed.Found(t.Context(), configs[1], later); err == nil {
+		_, err = frostfed.Open(t.Context(), configs[1])
+	}
+	wantError(t, "a later version of a module", err, frostfed.ErrVersion)
 }

@@ -12,13 +12,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-var (
-	// ErrModules means that this program's modules do not fit the federation.
-	ErrModules = errors.New("wrong modules")
-
-	// ErrFunds means that Config.Funds is set although the federation only signs, or the reverse.
-	ErrFunds = errors.New("the configuration does not fit the federation")
-)
+// ErrFunds means that Config.Funds is set although the federation only signs, or the reverse.
+var ErrFunds = errors.New("the configuration does not fit the federation")
 
 // CheckModules returns an error unless the configuration can run a federation with these modules.
 func (c Config) CheckModules(needed []membership.ModuleSpec) error {
@@ -35,7 +30,8 @@ func (c Config) CheckModules(needed []membership.ModuleSpec) error {
 	}
 	for _, spec := range money {
 		if !c.Funds.HasModule(spec.Name) {
-			return fmt.Errorf("%w: the federation runs module %q, which this program lacks", ErrModules, spec.Name)
+			return fmt.Errorf("%w: the federation runs module %q, which this program lacks",
+				replica.ErrVersion, spec.Name)
 		}
 	}
 	return nil

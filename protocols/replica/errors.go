@@ -55,7 +55,7 @@ type VersionError struct {
 }
 
 // ErrVersion matches every [*VersionError].
-var ErrVersion = errors.New("this program cannot run a module version that is in force")
+var ErrVersion = errors.New("incompatible version")
 
 // Is reports whether target is [ErrVersion].
 func (e *VersionError) Is(target error) bool { return target == ErrVersion }

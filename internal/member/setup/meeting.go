@@ -24,6 +24,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
+	"github.com/frostfed/frostfed/protocols/replica"
 )
 
 const (
@@ -39,7 +40,7 @@ var ErrNoMeeting = errors.New("cannot reach the founder that started the foundin
 // errOtherRelease means that the meeting has been reached, and does not speak this version of [p2p.FoundProtocol].
 var errOtherRelease = hint.Add(
 	fmt.Errorf("%w: the founder that started the founding runs another release than %s",
-		member.ErrModules, release.Version),
+		replica.ErrVersion, release.Version),
 	"all founders must install the same release; compare the output of 'frostfed version'")
 
 // A Founder founds a federation together with other founders that know the same code. It carries the messages of

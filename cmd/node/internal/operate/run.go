@@ -77,7 +77,7 @@ func runMember(ctx context.Context, a *cli.App, env daemon.Env, flags cli.Phrase
 	err = daemon.Run(ctx, env, daemon.Options{
 		Dir: dir, File: report.File, Override: a.ApplyEnv, Passphrase: phrase,
 	})
-	permanent := []error{frostfed.ErrPassphrase, keystore.ErrDamaged, store.ErrOwner, frostfed.ErrModules}
+	permanent := []error{frostfed.ErrPassphrase, keystore.ErrDamaged, store.ErrOwner}
 	for _, cause := range permanent {
 		if errors.Is(err, cause) {
 			return cannotStart(err)
