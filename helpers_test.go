@@ -17,7 +17,6 @@ import (
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
@@ -60,7 +59,7 @@ func newConfig(t *testing.T) frostfed.Config {
 		Dir:        filepath.Join(t.TempDir(), "member"),
 		Passphrase: []byte("only for tests"),
 		WorkFactor: 10,
-		Peering:    p2p.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}},
+		Listen:     []string{"/ip4/127.0.0.1/tcp/0"},
 		Validator:  func(context.Context, frostfed.Request) error { return nil },
 	}
 }

@@ -1,7 +1,7 @@
 package p2p
 
-// Peering holds the operator's choices about how a node meets other nodes. The daemon's file, frostfed.Config and
-// [Config] all embed it, so a new field reaches this package without further code.
+// Peering holds the operator's choices about how a node meets other nodes. [Config] and the daemon's file embed it,
+// and frostfed.Config has the same fields.
 type Peering struct {
 	// Listen holds the multiaddrs to listen on. For a member, nil means TCP port 9470 on all interfaces. [New] has no
 	// default, and fails unless all addresses bind.

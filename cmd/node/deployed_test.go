@@ -47,7 +47,7 @@ func deploy(t *testing.T) *deployment {
 	d.dir = filepath.Join(d.root, "alice")
 	d.file.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
 	cfg := frostfed.Config{
-		Passphrase: []byte(deployedPassphrase), WorkFactor: keystore.WorkFast, Peering: d.file.Peering,
+		Passphrase: []byte(deployedPassphrase), WorkFactor: keystore.WorkFast, Listen: d.file.Listen,
 	}
 	founding := frostfed.ByCards{Name: "pair", Network: "regtest"}
 	for _, name := range []string{"bob", "alice"} {

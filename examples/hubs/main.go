@@ -36,8 +36,8 @@ func main() {
 	}
 	cfg := frostfed.Config{
 		Dir: flag.Arg(1), Passphrase: []byte(os.Getenv("PASSPHRASE")), WorkFactor: *workFactor, Validator: validate,
+		Listen: []string{flag.Arg(2)},
 	}
-	cfg.Listen = []string{flag.Arg(2)}
 	if flag.Arg(0) == "init" {
 		card, err := frostfed.Init(cfg, filepath.Base(cfg.Dir))
 		if err != nil {

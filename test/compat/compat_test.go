@@ -26,7 +26,6 @@ import (
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
-	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/recovery"
 )
@@ -146,7 +145,8 @@ func start(t *testing.T, dir string, names []string, node *regtest.Chain) (membe
 	for _, name := range names {
 		m, err := frostfed.Open(t.Context(), frostfed.Config{
 			Dir: filepath.Join(dir, name), Passphrase: []byte(passphrase),
-			Peering:   p2p.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}, Seeds: seeds},
+			Listen:    []string{"/ip4/127.0.0.1/tcp/0"},
+			Seeds:     seeds,
 			Validator: func(context.Context, frostfed.Request) error { return nil },
 			Funds:     funds.New(funds.Config{Chain: node, Pool: funds.PoolConfig{Shares: shares}}),
 		})

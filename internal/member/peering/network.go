@@ -33,7 +33,7 @@ const (
 type Network struct {
 	p2p.Peering
 	Host       host.Host // the application's own host, which takes the place of Listen
-	Neighbours []string  // if it is not empty, the only nodes to connect to; see [Neighbours]
+	Neighbours []string  // for tests: if it is not empty, the only nodes to connect to; see [Neighbours]
 }
 
 func (n Network) listenAddrs() []string {

@@ -7,6 +7,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 // A limit that is lost on the way causes no error, because the zero value allows everything.
@@ -21,5 +23,20 @@ func TestEveryLimitOfTheFileReachesTheLibrary(t *testing.T) {
 	want := funds.Limits{Payee: 1000, Spend: 2000, Daily: 3000, Fee: 4000, Allowed: allowed}
 	if err != nil || !reflect.DeepEqual(got.Limits, want) || got.FeeMax != bitcoin.PerVByte(5) {
 		t.Errorf("FundsConfig = %+v, %v, %v; want %+v and 5 sat/vB", got.Limits, got.FeeMax, err, want)
+	}
+}
+
+func TestEveryFieldOfPeeringReachesTheLibrary(t *testing.T) {
+	for _, peering := range kit.EachField[p2p.Peering]() {
+		f := config.File{Peering: peering}
+		if peering.PublicNetwork {
+			f.PublicNetwork, f.Peering.PublicNetwork = config.Yes, false
+		}
+		cfg := reflect.ValueOf(Config("", f))
+		for field, want := range reflect.ValueOf(peering).Fields() {
+			if got := cfg.FieldByName(field.Name); !reflect.DeepEqual(got.Interface(), want.Interface()) {
+				t.Errorf("Config.%s = %v, want %v", field.Name, got, want)
+			}
+		}
 	}
 }

@@ -1,0 +1,22 @@
+package frostfed
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+)
+
+// A field that is lost on the way causes no error. Without Proxy, for example, the member would reveal its address.
+func TestEveryFieldOfPeeringReachesTheMember(t *testing.T) {
+	for _, want := range kit.EachField[p2p.Peering]() {
+		var cfg Config
+		for field, value := range reflect.ValueOf(want).Fields() {
+			reflect.ValueOf(&cfg).Elem().FieldByName(field.Name).Set(value)
+		}
+		if got := cfg.member().Network.Peering; !reflect.DeepEqual(got, want) {
+			t.Errorf("the member gets %+v, want %+v", got, want)
+		}
+	}
+}
