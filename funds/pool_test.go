@@ -2,7 +2,6 @@ package funds_test
 
 import (
 	"context"
-	"encoding/hex"
 	"path/filepath"
 	"testing"
 	"time"
@@ -20,11 +19,9 @@ func awaitReport(ctx context.Context, t *testing.T, c *frostfedtest.Cluster, min
 	t.Helper()
 	status, err := c.Member("member1").Status(ctx)
 	must(t, "Status", err)
-	id, err := hex.DecodeString(status.Federation)
-	must(t, "decode the federation's ID", err)
 	folder := watchtower.Folder(filepath.Join(c.Config("member1").Dir, "public"))
 	for {
-		report, err := pool.Check(folder, pool.Query{Federation: pool.Hash(id), Miner: miner})
+		report, err := pool.Check(folder, pool.Query{Federation: status.Federation, Miner: miner})
 		if err == nil && report.Err() == nil && ok(report) {
 			return
 		}

@@ -27,7 +27,7 @@ type Unspent struct {
 // A Query holds the arguments of [Check].
 type Query struct {
 	// Federation is the federation's ID. It must come from another source than the mirror.
-	Federation Hash
+	Federation [32]byte
 
 	// Miner is the login under which the miner works; see [ParseAccount].
 	Miner string

@@ -56,19 +56,19 @@ type Certificate struct {
 }
 
 // KeyMessage returns the message that is signed to certify a key as the federation's pool key of the given generation.
-func KeyMessage(federation Hash, generation uint32, key [32]byte) [32]byte {
+func KeyMessage(federation [32]byte, generation uint32, key [32]byte) [32]byte {
 	return memberkey.Hash(tagPoolKey, federation[:], binary.BigEndian.AppendUint32(nil, generation), key[:])
 }
 
 // Valid reports whether the signature endorses a federation's first key. It does not check that the signer is a
 // founder.
-func (e Endorsement) Valid(federation Hash, first [32]byte) bool {
+func (e Endorsement) Valid(federation [32]byte, first [32]byte) bool {
 	message := KeyMessage(federation, 0, first)
 	return ed25519.Verify(e.Identity[:], message[:], e.Signature[:])
 }
 
 // Valid reports whether the previous key certifies c.Key as a federation's key of that generation.
-func (c Certificate) Valid(federation Hash, generation uint32, previous [32]byte) bool {
+func (c Certificate) Valid(federation [32]byte, generation uint32, previous [32]byte) bool {
 	return verifySchnorr(previous, KeyMessage(federation, generation, c.Key), c.Signature)
 }
 
@@ -88,9 +88,9 @@ func (k *KeyChain) Contains(key [32]byte) bool {
 
 // Verify checks that the chain belongs to a federation and that all its signatures are valid. It returns the network
 // that the charter names. An error wraps [ErrInvalid].
-func (k *KeyChain) Verify(federation Hash) (bitcoin.Network, error) {
+func (k *KeyChain) Verify(federation [32]byte) (bitcoin.Network, error) {
 	if memberkey.Hash(tagCharter, k.Charter) != federation {
-		return 0, invalidf("its charter is not that of federation %v", federation)
+		return 0, invalidf("its charter is not that of federation %x", federation)
 	}
 	network, founders, err := readCharter(k.Charter)
 	if err != nil {

@@ -30,7 +30,7 @@ const (
 // statements, so members must publish a statement with a transaction's outputs and their wills before they sign that
 // transaction.
 type Statement struct {
-	Federation Hash
+	Federation [32]byte
 
 	// Signer is the newest key of the federation's [KeyChain].
 	Signer [32]byte
@@ -187,14 +187,14 @@ func FetchLatest(m Mirror) (Hash, error) {
 }
 
 // FetchStatement gets the statement with an ID and its key chain, and verifies both against the federation's ID.
-func FetchStatement(m Mirror, federation, id Hash) (*Verified, error) {
+func FetchStatement(m Mirror, federation [32]byte, id Hash) (*Verified, error) {
 	s, _, err := fetch(m, StatementName(id), maxStatementSize, func(data []byte) (*Statement, error) {
 		s, err := DecodeStatement(data)
 		switch {
 		case err != nil:
 			return nil, err
 		case s.Federation != federation:
-			return nil, invalidf("it is a statement of federation %v", s.Federation)
+			return nil, invalidf("it is a statement of federation %x", s.Federation)
 		case s.ID() != id || !verifySchnorr(s.Signer, id, s.Signature):
 			return nil, invalidf("its hash or its signature is wrong")
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 )
 
-// A Hash identifies a federation, a table, a will or a statement.
+// A Hash identifies a table, a will or a statement.
 type Hash [32]byte
 
 // String returns the hash in hexadecimal.

@@ -35,7 +35,7 @@ type Watchtower struct {
 }
 
 type watchtowerState struct {
-	federation Hash
+	federation [32]byte
 
 	// latest is the ID of the adopted statement, or zero. The file of the previous statement is kept too, for readers
 	// that fetched the file LatestName just before it changed.
@@ -80,7 +80,7 @@ func (s *watchtowerState) form(c *codec.Codec) {
 }
 
 // NewWatchtower returns the watchtower of a federation, and continues with the state in the store if there is one.
-func NewWatchtower(federation Hash, store Store) (*Watchtower, error) {
+func NewWatchtower(federation [32]byte, store Store) (*Watchtower, error) {
 	wt := &Watchtower{store: store, state: watchtowerState{federation: federation}}
 	has, err := store.Has(watchtowerStateName)
 	if err != nil {
@@ -97,7 +97,7 @@ func NewWatchtower(federation Hash, store Store) (*Watchtower, error) {
 		return nil, fmt.Errorf("%s is damaged: %w", watchtowerStateName, err)
 	}
 	if wt.state.federation != federation {
-		return nil, fmt.Errorf("the store belongs to federation %v", wt.state.federation)
+		return nil, fmt.Errorf("the store belongs to federation %x", wt.state.federation)
 	}
 	return wt, nil
 }
@@ -157,7 +157,7 @@ func (wt *Watchtower) Refusal(v *Verified) error {
 	s, own := v.Statement, wt.state
 	switch {
 	case s.Federation != own.federation:
-		return invalidf("the statement is of federation %v", s.Federation)
+		return invalidf("the statement is of federation %x", s.Federation)
 	case own.latest == Hash{}, own.latest == s.ID():
 		return nil
 	case s.Signer == own.signer && cmp.Or(cmp.Compare(s.Number, own.number), cmp.Compare(s.Height, own.height)) <= 0:

@@ -22,7 +22,7 @@ func Evidence(id [32]byte, file []byte) (evidence.Verdict, error) {
 		return evidence.Verdict{}, err
 	}
 	if verdict.Federation != id {
-		return evidence.Verdict{}, fmt.Errorf("%w, %v", ErrOtherFederation, verdict.Federation)
+		return evidence.Verdict{}, fmt.Errorf("%w, %x", ErrOtherFederation, verdict.Federation)
 	}
 	return verdict, nil
 }

@@ -41,7 +41,7 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files := []string{"--mirror", filepath.Join(one, "public"), "--federation", status.Federation}
+	files := []string{"--mirror", filepath.Join(one, "public"), "--federation", status.Federation.String()}
 	address := strings.TrimSpace(awaitPool(t, one, "^bcrt1p", "pool", "address").stdout)
 
 	cay := pooltest.Miner("cay")

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -70,12 +69,10 @@ func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 	c.Mine(1) // Members that have asked too early ask again with the next block.
 	status, err := m.Status(t.Context())
 	must(err)
-	id, err := hex.DecodeString(status.Federation)
-	must(err)
 	kit.Eventually(t, "pool.public shows the miner's balance", func(ctx context.Context) error {
 		mirror, err := watchtower.OpenMirror(ctx, "http://"+f.Pool.Public)
 		must(err)
-		report, err := pool.Check(mirror, pool.Query{Federation: pool.Hash(id), Miner: pooltest.Miner("a")})
+		report, err := pool.Check(mirror, pool.Query{Federation: status.Federation, Miner: pooltest.Miner("a")})
 		if err == nil && report.Provisional != 1_000_000_000 {
 			return fmt.Errorf("the balance is %v, want 10 BTC", report.Provisional)
 		}

@@ -55,8 +55,7 @@ func TestOutsiderVerifiesEvidenceAndSignaturesWithoutADaemon(t *testing.T) {
 	}
 	status, err := c.Member("member1").Status(t.Context())
 	check(err)
-	id, err := hex.DecodeString(status.Federation)
-	check(err)
+	id := status.Federation
 	identity, err := frostfed.Identity(c.Config("member2"))
 	check(err)
 	secret, err := identity.Raw()
@@ -64,7 +63,7 @@ func TestOutsiderVerifiesEvidenceAndSignaturesWithoutADaemon(t *testing.T) {
 
 	execute(t, dir, "", "member", "evidence").want(t, cli.ExitOK, "holds no proof")
 	check(os.Mkdir(filepath.Join(dir, "evidence"), 0o700))
-	name := "ab" + status.Federation[2:] + ".pem"
+	name := "ab" + status.Federation.String()[2:] + ".pem"
 	check(os.WriteFile(filepath.Join(dir, "evidence", name), doubleVotes(module.Hash(id), secret), 0o600))
 	execute(t, dir, "", "member", "evidence").want(t, cli.ExitOK, `^ab\w+ +member2 +double_votes`)
 	if report := execute(t, dir, "", "doctor").stdout; !strings.Contains(report, "warning  evidence: ") {
@@ -99,10 +98,10 @@ func TestOutsiderVerifiesEvidenceAndSignaturesWithoutADaemon(t *testing.T) {
 		want(t, cli.ExitError, "not valid")
 	outside("", "signature", signature, "--address", "nowhere", "--text", "week 47").
 		want(t, cli.ExitUsage, "bad address")
-	raw, err := key.Sign(t.Context(), id)
+	raw, err := key.Sign(t.Context(), id[:])
 	check(err)
 	public := hex.EncodeToString(key.PublicKey())
-	outside("", "signature", hex.EncodeToString(raw), "--public-key", public, "--hex", status.Federation).
+	outside("", "signature", hex.EncodeToString(raw), "--public-key", public, "--hex", status.Federation.String()).
 		want(t, cli.ExitOK)
 	outside("", "signature", base64.StdEncoding.EncodeToString(raw), "--public-key", public, "--text", "").
 		want(t, cli.ExitUsage, "not hexadecimal")

@@ -112,8 +112,12 @@ func join(ctx context.Context, cfg frostfed.Config, candidates []frostfed.Card) 
 	if first := candidates[:founders]; slices.Contains(first, own) {
 		return frostfed.Found(ctx, cfg, frostfed.ByCards{Name: "hubs", Network: "regtest", Cards: first})
 	}
+	var id frostfed.FederationID
+	if err := id.UnmarshalText([]byte(*federation)); err != nil {
+		return err
+	}
 	// This hub cannot know whom it will replace. So it asks all candidates, and believes a third of them.
-	invitation, err := frostfed.FindInvitation(ctx, cfg, *federation, candidates)
+	invitation, err := frostfed.FindInvitation(ctx, cfg, id, candidates)
 	if err != nil {
 		return err
 	}

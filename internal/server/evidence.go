@@ -70,7 +70,7 @@ func (s *service) evidence(r roster, id string) (*pb.Evidence, error) {
 	case err != nil:
 		out.VerificationError = err.Error()
 	case verdict.Federation != r.committee.Federation:
-		out.VerificationError = fmt.Sprintf("it is about the federation %v", verdict.Federation)
+		out.VerificationError = fmt.Sprintf("it is about the federation %x", verdict.Federation)
 	default:
 		out.Culprit, out.Offence, out.Summary = r.ref(verdict.Culprit), verdict.Kind, verdict.Summary
 	}

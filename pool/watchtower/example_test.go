@@ -13,7 +13,7 @@ import (
 
 // A miner checks its balance with nothing but the federation's ID.
 func ExampleHTTPMirror() {
-	var federation pool.Hash // from the pool's operators, not from the mirror
+	var federation [32]byte // from the pool's operators, not from the mirror
 
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

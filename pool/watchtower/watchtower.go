@@ -43,7 +43,7 @@ const (
 // Config configures a [Watchtower]. The first four fields are required.
 type Config struct {
 	// Federation is the federation's ID.
-	Federation pool.Hash
+	Federation [32]byte
 
 	// Mirrors holds the http or https URLs below which members or other watchtowers serve the files. None is trusted.
 	Mirrors []string
@@ -116,7 +116,7 @@ func (s *countingStore) Put(file pool.File) error {
 
 // New returns a watchtower that continues with the state in the folder. It contacts nobody.
 func New(config Config) (*Watchtower, error) {
-	if config.Federation == (pool.Hash{}) || len(config.Mirrors) == 0 || config.Folder == "" || config.Backend == nil {
+	if config.Federation == [32]byte{} || len(config.Mirrors) == 0 || config.Folder == "" || config.Backend == nil {
 		return nil, errors.New("a watchtower needs a federation's ID, a mirror, a folder and a Bitcoin node")
 	}
 	if config.Interval < 0 || config.Timeout < 0 || config.MinFeeRate < 0 {

@@ -25,7 +25,7 @@ type Verdict struct {
 	ID module.Hash
 
 	// Federation is the federation in which the culprit has cheated. The caller must compare it with the expected ID.
-	Federation module.Hash
+	Federation [32]byte
 
 	Culprit module.MemberID
 

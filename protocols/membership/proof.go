@@ -15,7 +15,7 @@ func (m *Module) proofOf(e *evidence.Evidence) (message, error) {
 		return message{}, err
 	}
 	if verdict.Federation != m.federation {
-		return message{}, fmt.Errorf("the evidence is about another federation, %s", verdict.Federation)
+		return message{}, fmt.Errorf("the evidence is about another federation, %x", verdict.Federation)
 	}
 	return message{op: opProof, node: verdict.Culprit, offence: verdict.Kind, evidence: e.Bytes()}, nil
 }

@@ -43,8 +43,8 @@ func TestDataFoldersOfEveryReleaseKeepSigningAndPaying(t *testing.T) {
 		for _, m := range members {
 			status, err := m.Await(ctx, func(s frostfed.Status) bool { return s.Ready })
 			must(t, "wait until a member is ready", err)
-			if status.Federation != want.Federation {
-				t.Fatalf("federation = %s, want %s", status.Federation, want.Federation)
+			if status.Federation.String() != want.Federation {
+				t.Fatalf("federation = %s, want %s", status.Federation.String(), want.Federation)
 			}
 		}
 		if got := ledger(ctx, t, members[0]); !slices.Equal(got[:min(len(got), len(want.Ledger))], want.Ledger) {

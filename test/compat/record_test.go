@@ -90,7 +90,7 @@ func runFederation(t *testing.T, dir string) facts {
 
 	status, err := c.Member("member2").Status(ctx)
 	must(t, "read the status", err)
-	recorded := facts{status.Federation, c.Names(), signerKey, ledger(ctx, t, c.Member("member2"))}
+	recorded := facts{status.Federation.String(), c.Names(), signerKey, ledger(ctx, t, c.Member("member2"))}
 	for _, name := range c.Names() {
 		c.Stop(name)
 	}

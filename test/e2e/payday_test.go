@@ -1,7 +1,6 @@
 package e2e_test
 
 import (
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +11,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
@@ -63,11 +63,11 @@ func (p *miners) findBlock() bitcoin.Height {
 	return p.height()
 }
 
-func (w *world) federationID() pool.Hash {
+func (w *world) federationID() frostfed.FederationID {
 	w.t.Helper()
 	status, err := w.Members()[0].Status(w.t.Context())
 	w.check("read the status", err)
-	return pool.Hash(must(hex.DecodeString(status.Federation)))
+	return status.Federation
 }
 
 // publicFolder returns the files of the newest member, which must be running.

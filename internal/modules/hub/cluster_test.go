@@ -193,7 +193,7 @@ func (w *world) site(index int) *site {
 // hub returns the state of a running member.
 func (w *world) hub() *hub.Module { return w.Running()[0].App.hub }
 
-func (w *world) federation() pool.Hash { return pool.Hash(w.Charter.ID()) }
+func (w *world) federation() [32]byte { return w.Charter.ID() }
 
 // script returns the pool's current address.
 func (w *world) script() []byte {

@@ -107,7 +107,7 @@ func (m *Module) announceAddress(env module.Env) {
 	}
 }
 
-func (m *Module) federation() pool.Hash { return pool.Hash(m.founders.Federation) }
+func (m *Module) federation() [32]byte { return m.founders.Federation }
 
 // Address returns the address that the pool's blocks should pay, which is the newest address that [Module.KeyChain]
 // proves. It returns false until the founders have endorsed the first address, and while that newest address is at a

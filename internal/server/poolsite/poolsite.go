@@ -30,6 +30,6 @@ func Handler(folder watchtower.Folder) http.Handler {
 }
 
 // Link returns the URL of the page at a listener. It names the federation, so the page refuses files of any other.
-func Link(listener net.Addr, federation pool.Hash) string {
-	return fmt.Sprintf("http://%v/#federation=%v", listener, federation)
+func Link(listener net.Addr, federation [32]byte) string {
+	return fmt.Sprintf("http://%v/#federation=%x", listener, federation)
 }

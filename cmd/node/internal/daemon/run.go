@@ -111,7 +111,7 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 // supervise serves the service manager and signals until the member must be closed.
 func (d *daemon) supervise(ctx context.Context) error {
 	if s, err := d.member.Status(ctx); err == nil { // otherwise the loop below finds the reason
-		d.Log.Info("the member runs", "name", s.Name, "federation", s.Federation, "listen", d.member.Addrs())
+		d.Log.Info("the member runs", "name", s.Name, "federation", s.Federation.String(), "listen", d.member.Addrs())
 		d.Systemd.Notify("READY=1")
 	}
 	go d.Systemd.Watchdog(ctx, func(ctx context.Context) error {

@@ -2,7 +2,6 @@ package demo
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
@@ -162,8 +161,8 @@ func (s *stage) nextCeremony() (ceremony evidence.Ceremony, _ error) {
 		participant := evidence.Participant{ID: card.NodeID(), HostKey: card.Host}
 		ceremony.Participants = append(ceremony.Participants, participant)
 	}
-	_, err = hex.Decode(ceremony.Federation[:], []byte(status.Federation))
-	return ceremony, err
+	ceremony.Federation = [32]byte(status.Federation)
+	return ceremony, nil
 }
 
 func (s *stage) reportDeparture(name, how string) error {

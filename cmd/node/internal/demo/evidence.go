@@ -48,7 +48,7 @@ func (s *stage) convictionOf(name, offence string) (conviction, error) {
 		files, _ := os.ReadDir(folder) // it appears with the first evidence
 		for _, file := range files {
 			c, err := readEvidence(filepath.Join(folder, file.Name()))
-			if err == nil && c.Federation.String() == status.Federation && c.Culprit == culprit && c.Kind == offence {
+			if err == nil && c.Federation == status.Federation && c.Culprit == culprit && c.Kind == offence {
 				return c, nil
 			}
 		}
@@ -73,7 +73,7 @@ func readEvidence(path string) (conviction, error) {
 func (s *stage) reportEvidence(c conviction) {
 	s.fact("the evidence is a file of %d bytes, which anybody can verify offline", c.size)
 	if s.options.Dir != "" {
-		s.fact("frostfed verify evidence %s --federation %v --peer %v", c.path, c.Federation, peer.ID(c.Culprit))
+		s.fact("frostfed verify evidence %s --federation %x --peer %v", c.path, c.Federation, peer.ID(c.Culprit))
 	}
 }
 

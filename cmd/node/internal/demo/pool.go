@@ -2,7 +2,6 @@ package demo
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"net"
@@ -13,6 +12,7 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
@@ -38,7 +38,7 @@ var poolTerms = funds.PoolTerms{
 // A miningPool is a federation that holds the rewards of a pool.
 type miningPool struct {
 	*stage
-	federation pool.Hash
+	federation frostfed.FederationID
 	watchtower *watchtower.Watchtower
 
 	// weights holds each miner's part of every reward, by address. smallest is the miner with the lowest weight.
@@ -80,8 +80,8 @@ func (p *miningPool) found() error {
 		return err
 	}
 	p.fact("%s: %s", committee(status), address)
-	_, err = hex.Decode(p.federation[:], []byte(status.Federation))
-	return err
+	p.federation = status.Federation
+	return nil
 }
 
 func (p *miningPool) publicFiles() watchtower.Folder {

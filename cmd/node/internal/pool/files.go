@@ -2,7 +2,6 @@ package pool
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
@@ -55,13 +55,11 @@ func registerPoolID(cmd *cobra.Command, id *string) {
 	cmd.Flags().StringVar(id, "federation", "", "the federation's `ID`, from another source than the mirror")
 }
 
-func parsePoolID(text string) (pool.Hash, error) {
-	id, err := hex.DecodeString(text)
-	if err != nil || len(id) != len(pool.Hash{}) {
-		return pool.Hash{}, cli.Usage(fmt.Errorf("--federation %q does not have 64 hexadecimal digits", text),
-			"ask the pool's operators for the ID; 'frostfed status --json' shows it to them")
+func parsePoolID(text string) (id frostfed.FederationID, _ error) {
+	if err := id.UnmarshalText([]byte(text)); err != nil {
+		return id, cli.Usage(err, "ask the pool's operators for the ID; 'frostfed status --json' shows it to them")
 	}
-	return pool.Hash(id), nil
+	return id, nil
 }
 
 // open verifies the mirror's newest statement. The query names the federation and the known key.

@@ -99,7 +99,7 @@ JSON: id, offence, peerId, name, summary, federationId.`,
 			}
 			r := verdictResult{
 				ID: verdict.ID.String(), Offence: verdict.Kind, PeerID: peer.ID(verdict.Culprit).String(),
-				Summary: verdict.Summary, FederationID: verdict.Federation.String(),
+				Summary: verdict.Summary, FederationID: hex.EncodeToString(verdict.Federation[:]),
 			}
 			if charter != nil {
 				for _, card := range charter.Founders {
