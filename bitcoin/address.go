@@ -24,9 +24,12 @@ const maxAddress = 90
 // ParseAddress returns the scriptPubKey of an address of the given network: P2PKH, P2SH, or a witness program of any
 // version (BIP 173, BIP 350). [DustLimit] accepts every script that it returns.
 //
-// Errors wrap [ErrAddress] or [ErrNetwork]. The error message quotes s unless s looks like a secret. If s is something
-// that people mistake for an address, such as a URI or a Lightning invoice, the message identifies it.
+// Errors wrap [ErrAddress], [ErrNetwork] or [ErrNoNetwork]. The error message quotes s unless s looks like a secret. If
+// s is something that people mistake for an address, such as a URI or a Lightning invoice, the message identifies it.
 func ParseAddress(network Network, s string) ([]byte, error) {
+	if network == 0 {
+		return nil, ErrNoNetwork
+	}
 	script, networks, err := decodeAddress(s)
 	if err != nil {
 		return nil, explainNonAddress(s, err)

@@ -85,6 +85,9 @@ func ChainCode(federation [32]byte, key [33]byte) [32]byte {
 // NewKey returns the Key for the compressed threshold public key pub. It returns an error if the network is unknown or
 // pub is not a point on the curve.
 func NewKey(network Network, pub [33]byte, chainCode [32]byte) (Key, error) {
+	if network == 0 {
+		return Key{}, ErrNoNetwork
+	}
 	if !network.Valid() {
 		return Key{}, fmt.Errorf("threshold key: %v is unknown", network)
 	}

@@ -1,6 +1,7 @@
 package bitcoin
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -9,8 +10,8 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
-// A Network identifies a Bitcoin network. The zero value is invalid. The numeric values are part of canonical encodings
-// and must never change.
+// A Network identifies a Bitcoin network. The zero value means none, and is not valid. The numeric values are part of
+// canonical encodings and must never change.
 type Network uint8
 
 // The networks. Testnet is testnet4.
@@ -31,8 +32,16 @@ var networks = [...]struct {
 	Regtest: {"regtest", &chaincfg.RegressionNetParams},
 }
 
-// ParseNetwork returns the network with the given name: mainnet, testnet4, signet or regtest.
+// ErrNoNetwork means that something needs a network, and the federation's charter names none.
+var ErrNoNetwork = errors.New("a federation that is founded without a Bitcoin network has no funds, addresses, " +
+	"PSBTs or BIP 322 signatures")
+
+// ParseNetwork returns the network with the given name: mainnet, testnet4, signet or regtest. For an empty name it
+// returns zero and [ErrNoNetwork].
 func ParseNetwork(name string) (Network, error) {
+	if name == "" {
+		return 0, ErrNoNetwork
+	}
 	var known []string
 	for n := Mainnet; n.Valid(); n++ {
 		if name == networks[n].name {
@@ -46,8 +55,9 @@ func ParseNetwork(name string) (Network, error) {
 // Valid reports whether n is one of the networks.
 func (n Network) Valid() bool { return n >= Mainnet && int(n) < len(networks) }
 
+// String returns the network's name, which is empty for the zero value.
 func (n Network) String() string {
-	if !n.Valid() {
+	if int(n) >= len(networks) {
 		return fmt.Sprintf("network(%d)", uint8(n))
 	}
 	return networks[n].name

@@ -18,7 +18,7 @@ type File struct {
 	// Federation is the hash of the charter, and Name is the federation's label.
 	Federation [32]byte
 	Name       string
-	Network    bitcoin.Network
+	Network    bitcoin.Network // zero if the charter names none
 
 	// Committee is the number of the current committee, and Members lists that committee in the order of its shares.
 	Committee uint32
@@ -114,7 +114,8 @@ func (f *File) ChainCode(key Key) [32]byte {
 	return bitcoin.ChainCode(f.Federation, [33]byte(key.Public))
 }
 
-// Root returns a Bitcoin key as the root of its addresses. It returns an error for a key of another suite.
+// Root returns a Bitcoin key as the root of its addresses. It returns an error for a key of another suite, and
+// [bitcoin.ErrNoNetwork] if the file has no network.
 func (f *File) Root(key Key) (bitcoin.Key, error) {
 	if key.Suite != reshare.Bitcoin || len(key.Public) != 33 {
 		return bitcoin.Key{}, fmt.Errorf("key %q is not a Bitcoin key", key.Name)

@@ -175,12 +175,15 @@ func (f *File) keyToJSON(key Key) (keyJSON, error) {
 	if key.Suite != reshare.Bitcoin {
 		return j, nil
 	}
+	chainCode := f.ChainCode(key)
+	j.ChainCode = chainCode[:]
+	if f.Network == 0 {
+		return j, nil
+	}
 	root, err := f.Root(key)
 	if err != nil {
 		return keyJSON{}, err
 	}
-	chainCode := f.ChainCode(key)
-	j.ChainCode = chainCode[:]
 	for _, b := range key.Branches {
 		j.Branches = append(j.Branches, branchJSON{b.Number, b.Count, root.BranchDescriptor(b.Number)})
 	}

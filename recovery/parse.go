@@ -97,7 +97,7 @@ func decode(text []byte) (j fileJSON, err error) {
 // rejected later, when the file is compared with its re-encoded form.
 func (j fileJSON) toFile() (*File, error) {
 	network, err := bitcoin.ParseNetwork(j.Network)
-	if err != nil {
+	if needsNetwork := j.Network != "" || j.Bonds != nil; needsNetwork && err != nil {
 		return nil, err
 	}
 	f := &File{Name: j.Name, Network: network, Committee: j.Committee, Serial: j.Serial}

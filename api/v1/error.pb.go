@@ -64,7 +64,7 @@ const (
 	ErrorInfo_REASON_CANCELED ErrorInfo_Reason = 14
 	// INTERNAL. The member has a local problem, such as a file that it cannot read.
 	ErrorInfo_REASON_INTERNAL ErrorInfo_Reason = 15
-	// FAILED_PRECONDITION. The federation was founded without bitcoin, bonds or a pool.
+	// FAILED_PRECONDITION. The federation was founded without a Bitcoin network, funds, bonds or a pool.
 	ErrorInfo_REASON_NOT_IN_CHARTER ErrorInfo_Reason = 16
 	// ALREADY_EXISTS. The payout ID is already in use. Approve returns this only if the ID belongs to a different
 	// order or to a cancelled payout.

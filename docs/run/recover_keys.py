@@ -253,6 +253,8 @@ def main(recovery_file, *seed_files):
         if key["suite"] == "bitcoin"
     }
     requests = []
+    if not recovery["network"]:  # Such a file has no descriptors.
+        requests = [{"public_key": public, "secret_key": u256(x).hex()} for public, x in keys.items() if x is not None]
     for descriptor, count in dict(public_descriptors(recovery)).items():
         xpub = find_xpub(descriptor)
         raw = decode_xpub(xpub)

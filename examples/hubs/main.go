@@ -110,7 +110,7 @@ func join(ctx context.Context, cfg frostfed.Config, candidates []frostfed.Card) 
 		return err
 	}
 	if first := candidates[:founders]; slices.Contains(first, own) {
-		return frostfed.Found(ctx, cfg, frostfed.ByCards{Name: "hubs", Network: "regtest", Cards: first})
+		return frostfed.Found(ctx, cfg, frostfed.ByCards{Name: "hubs", Cards: first})
 	}
 	var id frostfed.FederationID
 	if err := id.UnmarshalText([]byte(*federation)); err != nil {

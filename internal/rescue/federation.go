@@ -16,7 +16,7 @@ type Federation struct {
 	File *recovery.File
 
 	// AllKeys has the keys of File in the same order: treasury keys and signer keys, live and retired. Keys has the
-	// Bitcoin keys among them, which are the keys that can hold funds.
+	// Bitcoin keys among them, which are the keys that can hold funds. It is empty if the file has no network.
 	AllKeys, Keys []*Key
 }
 
@@ -73,7 +73,7 @@ func Open(file *recovery.File) (*Federation, error) {
 			key.Holders = append(key.Holders, holder)
 		}
 		f.AllKeys = append(f.AllKeys, key)
-		if k.Suite == reshare.Bitcoin {
+		if k.Suite == reshare.Bitcoin && file.Network.Valid() {
 			var err error
 			if key.root, err = file.Root(k); err != nil {
 				return nil, err

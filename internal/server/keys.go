@@ -158,7 +158,7 @@ func (s *service) root(key keys.Key) (bitcoin.Key, error) {
 	}
 	network, err := bitcoin.ParseNetwork(s.member.Charter.Network)
 	if err != nil {
-		return bitcoin.Key{}, fmt.Errorf("%w: %w", errInternal, err)
+		return bitcoin.Key{}, err
 	}
 	return bitcoin.NewKey(network, [33]byte(key.Public), key.ChainCode)
 }

@@ -26,7 +26,7 @@ func (s *service) decodedRequest(ctx context.Context, status signer.Status) (*pb
 	}
 	out := r.signingRequest(status)
 	if status.Decoded != nil {
-		// The roster has no network without a treasury. An unknown network leaves the addresses empty.
+		// The roster has no network without a treasury. If the charter has none, no PSBT is decoded (G12).
 		r.network, _ = bitcoin.ParseNetwork(s.member.Charter.Network)
 		out.Decoded, err = r.decodedPayload(status.Payload, status.Decoded)
 	}

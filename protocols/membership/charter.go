@@ -44,7 +44,7 @@ type Charter struct {
 	// Name has 1 to 64 printable ASCII characters. It is only a label: two federations may have the same name.
 	Name string
 
-	// Network is one of [Networks].
+	// Network is one of [Networks], or empty if the federation has no Bitcoin addresses.
 	Network string
 
 	// Founders holds the cards of committee 0, sorted by host key.
@@ -147,7 +147,7 @@ func (p Plan) Check() error {
 	switch {
 	case !isLine(p.Name, maxCharterNameSize):
 		return charterErrorf("the name must have 1 to %d printable ASCII characters", maxCharterNameSize)
-	case !slices.Contains(Networks, p.Network):
+	case p.Network != "" && !slices.Contains(Networks, p.Network):
 		return charterErrorf("network %.40q is not one of %s", p.Network, strings.Join(Networks, ", "))
 	case p.Founders < MinMembers || p.Founders > protocols.MaxMembers:
 		return charterErrorf("a federation has %d to %d founders, not %d", MinMembers, protocols.MaxMembers, p.Founders)

@@ -176,7 +176,7 @@ func (c *Core) builtinModules() []module.Instance {
 	bindings := signer.New(c.Keys, c.cfg.Tuning.KeepBindings)
 	c.Signer = signer.NewReactor(signer.Config{
 		Module: bindings, Keys: c.Keys, PauseOf: c.Pauses.Of, HasValidator: c.cfg.HasValidator, Shelf: c.cfg.Shelf,
-		IsCatchingUp: c.IsCatchingUp, PauseSerial: c.Pauses.Serial,
+		IsCatchingUp: c.IsCatchingUp, PauseSerial: c.Pauses.Serial, NoNetwork: c.cfg.Charter.Network == "",
 	})
 
 	return []module.Instance{

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -34,7 +35,7 @@ func (c *Core) RecoverySerial() uint64 {
 // calls never gives out an address, and never signs a payment to a script, that its stored file does not cover.
 func (c *Core) Recovery(now protocols.Time) (*recovery.File, error) {
 	network, err := bitcoin.ParseNetwork(c.cfg.Charter.Network)
-	if err != nil {
+	if err != nil && !errors.Is(err, bitcoin.ErrNoNetwork) {
 		return nil, err
 	}
 	committee := c.Replica.Committee()
@@ -59,7 +60,7 @@ func (c *Core) Recovery(now protocols.Time) (*recovery.File, error) {
 		}
 		f.Keys = append(f.Keys, recovery.Key{
 			Name: key.Name, Treasury: key.Kind == keys.Treasury, Retired: i >= len(live), Suite: key.Suite,
-			Public: key.Public, Record: slices.Index(records, key.Record), Branches: branchesOf(key),
+			Public: key.Public, Record: slices.Index(records, key.Record), Branches: branchesOf(key, network),
 		})
 	}
 
@@ -79,8 +80,8 @@ func recoveryRecord(view module.View, key keys.Key) (recovery.Record, error) {
 	return recovery.Record{Kind: kind, Data: data}, err
 }
 
-func branchesOf(key keys.Key) []recovery.Branch {
-	if key.Suite != keys.Bitcoin {
+func branchesOf(key keys.Key, network bitcoin.Network) []recovery.Branch {
+	if key.Suite != keys.Bitcoin || !network.Valid() {
 		return nil
 	}
 	return unwatchedBranches

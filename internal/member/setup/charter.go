@@ -2,7 +2,6 @@
 package setup
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -11,12 +10,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
-// newPlan returns the plan of a new federation, with its modules in their newest versions. A federation without funds
-// needs the network only to spell its keys' addresses, so it has a default.
+// newPlan returns the plan of a new federation, with its modules in their newest versions.
 func newPlan(ctx context.Context, c member.Config, name, network string, founders int) (membership.Plan, error) {
 	plan := membership.Plan{Name: name, Network: network, Founders: founders, Modules: core.BuiltinModules()}
 	if c.Funds == nil {
-		plan.Network = cmp.Or(network, bitcoin.Mainnet.String())
 		return plan, nil
 	}
 	money, err := c.Funds.Modules(ctx, network)
@@ -58,6 +55,9 @@ func Join(c member.Config, invitation *membership.Invitation) error {
 		return err
 	}
 	if c.Funds != nil {
+		if invitation.Charter.Network == "" {
+			return bitcoin.ErrNoNetwork
+		}
 		if err := c.Funds.CheckCards(invitation.Charter.Plan(), card); err != nil {
 			return err
 		}

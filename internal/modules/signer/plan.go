@@ -35,6 +35,14 @@ func checkGitObject(p Payload, context []byte) error {
 	return nil
 }
 
+// checkNetwork refuses the payloads that are about addresses, unless the charter names a network (G12).
+func (r *Reactor) checkNetwork(p Payload) error {
+	if r.cfg.NoNetwork && (p.Kind == PSBT || p.Kind == BIP322) {
+		return bitcoin.ErrNoNetwork
+	}
+	return nil
+}
+
 // A plan lists the signatures that must be made for a payload. Each member computes it from the payload and the key
 // alone (G12).
 type plan struct {

@@ -99,9 +99,12 @@ func newOwnRequest() *ownRequest {
 //
 // If p repeats a request (see [Reactor.Repeated]), Request returns its status instead. That request keeps its deadline.
 //
-// Errors wrap ErrInvalid, ErrIdempotency, ErrNotMember, ErrUnknownKey, ErrTreasuryKey or ErrLimit, and with p.Approve
-// also ErrAnswered or ErrPaused.
+// Errors wrap ErrInvalid, ErrIdempotency, ErrNotMember, ErrUnknownKey, ErrTreasuryKey, ErrLimit or
+// bitcoin.ErrNoNetwork, and with p.Approve also ErrAnswered or ErrPaused.
 func (r *Reactor) Request(local module.Local, p RequestParams) (status Status, fx module.Effects, err error) {
+	if err := r.checkNetwork(p.Payload); err != nil {
+		return status, fx, err
+	}
 	if err = p.Payload.Shrink(); err == nil {
 		err = p.check()
 	}

@@ -30,6 +30,9 @@ type Config struct {
 	// HasValidator is true if the application has a validator. If it is false, the operator decides (G18).
 	HasValidator bool
 
+	// NoNetwork is true if the charter names no Bitcoin network (G12).
+	NoNetwork bool
+
 	// IsCatchingUp reports whether the state may be too old to validate or sign with (K11). Nil means never.
 	IsCatchingUp func() bool
 

@@ -164,7 +164,8 @@ func (r *Reactor) decode(local *moment, fx *module.Effects, e *entry) {
 		answer(fx, e, Verdict{Refuse, ErrTreasuryKey.Error()})
 		return
 	}
-	if err := cmp.Or(checkReference(*key, e.Reference), checkGitObject(e.Payload, e.Context)); err != nil {
+	err := cmp.Or(r.checkNetwork(e.Payload), checkReference(*key, e.Reference), checkGitObject(e.Payload, e.Context))
+	if err != nil {
 		answer(fx, e, Verdict{Refuse, err.Error()})
 		return
 	}

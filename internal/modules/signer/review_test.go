@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -104,6 +105,25 @@ func TestProposerCountsVerdictsAtEverySize(t *testing.T) {
 			}
 			c.run(second)
 			proposer.wantState(id, map[bool]State{true: Open, false: Refused}[isQuorum])
+		}
+	}
+}
+
+// TestWithoutANetworkMembersRefuseAFaultyProposer checks rule G12 for a proposer that skips its own check.
+func TestWithoutANetworkMembersRefuseAFaultyProposer(t *testing.T) {
+	for kind, want := range map[Kind]State{BIP340: Signed, BIP322: Refused, PSBT: Refused} {
+		c, p := newCluster(t, 2, 2), hashRequest("a")
+		faulty, honest := c.nodes[0], c.nodes[1]
+		honest.cfg.NoNetwork = true
+		honest.restart()
+		if p.Payload.Kind = kind; kind == PSBT {
+			p.Payload.Data, _ = keyPathPSBT(1)
+		}
+		id := faulty.propose(p)
+		c.run(second)
+		verdict := verdictOf(faulty.wantState(id, want), honest)
+		if want == Refused && (verdict.Reason != bitcoin.ErrNoNetwork.Error() || len(honest.asked) > 0) {
+			t.Errorf("%v gets %+v after %d validations, want ErrNoNetwork and none", kind, verdict, len(honest.asked))
 		}
 	}
 }

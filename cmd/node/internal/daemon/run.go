@@ -75,7 +75,7 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 	defer func() { err = hint.Join(err, closeChain()) }()
 	money.Chain, cfg.Validator = backend, o.Validator
 	if p := o.File.Policy; len(p.External) > 0 {
-		network, _ := bitcoin.ParseNetwork(charter.Network) // a charter names a known network
+		network, _ := bitcoin.ParseNetwork(charter.Network) // zero if the charter names none
 		program := hooks.New(hooks.Config{
 			Command: p.External, Timeout: time.Duration(p.ExternalTimeout) * time.Second,
 			Network: network, Log: d.Log, Dir: o.Dir,

@@ -58,6 +58,9 @@ check it.`,
 		}
 		printRecoveryFile(r.Err, federation.File)
 		printKeyHolders(r.Err, federation.AllKeys)
+		if !federation.File.Network.Valid() {
+			return cli.Hinted(bitcoin.ErrNoNetwork, "to sign a message, give --key and --message to 'rescue plan'")
+		}
 		fmt.Fprintln(r.Err, "\nCompare the checksum with the other operators. With an old recovery file the scan")
 		fmt.Fprintln(r.Err, "misses the funds of newer keys, and reports no error.")
 		return json.NewEncoder(r.Out).Encode(federation.Descriptors(gapLimit))

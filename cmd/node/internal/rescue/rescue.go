@@ -239,8 +239,12 @@ func describePlans(jobs []*rescue.Job) []rescuePlan {
 }
 
 func printRecoveryFile(w io.Writer, file *recovery.File) {
+	name := fmt.Sprintf("%s (%x)", file.Name, file.Federation[:8])
+	if file.Network.Valid() {
+		name += " on " + file.Network.String()
+	}
 	cli.Fields(w, [][2]string{
-		{"federation", fmt.Sprintf("%s (%x) on %v", file.Name, file.Federation[:8], file.Network)},
+		{"federation", name},
 		{"recovery file", fmt.Sprintf("committee %d, serial number %d", file.Committee, file.Serial)},
 		{"checksum", fmt.Sprintf("%.32s", file.Checksum())},
 	})

@@ -101,12 +101,12 @@ func viewSummary(s frostfed.Summary) (charterView, error) {
 // rows describes the charter, with the threshold of a committee of n members.
 func (v charterView) rows(n int) [][2]string {
 	percent := func(points uint16) string { return fmt.Sprintf("%g%%", float64(points)/100) }
-	name, holds := v.Name+", which only signs", ""
+	name, holds := v.Name+", which only signs", "no network, for ever: no funds, addresses, PSBTs or BIP 322"
 	if v.Birthday != nil {
 		name = v.Name + " on " + v.Network
 		holds = fmt.Sprintf("the members read the chain after block %d", *v.Birthday)
-	} else if v.Network != bitcoin.Mainnet.String() {
-		name = v.Name + " on " + v.Network + ", which only signs"
+	} else if v.Network != "" {
+		name, holds = v.Name+" on "+v.Network+", which only signs", ""
 	}
 	rows := [][2]string{
 		{"federation", name},

@@ -50,7 +50,7 @@ function overview() {
     <header class="top">
       <img src="favicon.svg" alt="frostfed"><b>${foreign(federationDisplayName)}</b>
       <span class="soft">${foreign(self.displayName)}</span>
-      ${network !== 'mainnet' ? html`<span class="tag">${network}</span>` : ''}
+      ${network && network !== 'mainnet' ? html`<span class="tag">${network}</span>` : ''}
       ${may('RIGHT_PROPOSE') ? '' : badge('read-only')}
       <span class="tip soft num">${state.wallet ? `block ${int(state.wallet.height)}` : ''}</span>
     </header>

@@ -1,0 +1,110 @@
+package frostfed_test
+
+import (
+	"bytes"
+	"encoding/hex"
+	"encoding/json"
+	"io"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"filippo.io/age"
+	"filippo.io/age/armor"
+	"github.com/btcsuite/btcd/btcec/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/server"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// This tests rule G12 for a charter without a network.
+func TestWithoutANetworkAllThatNeedsOneFails(t *testing.T) {
+	t.Parallel()
+	configs, cards := initMembers(t, "alice", "bob")
+	ctx, founding, withFunds := patient(t), frostfed.ByCards{Name: "test", Cards: cards}, configs[0]
+	withFunds.Funds = funds.New(funds.Config{Chain: struct{ chain.Backend }{}})
+	wantError(t, "Found with funds", frostfed.Found(ctx, withFunds, founding), frostfed.ErrNoNetwork)
+	for _, cfg := range configs {
+		var log strings.Builder
+		cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		must(t, "Found", frostfed.Found(ctx, cfg, founding))
+		if !strings.Contains(log.String(), "no Bitcoin network") {
+			t.Errorf("Found logs %q, want to read that there is no network", &log)
+		}
+	}
+	alice := open(t, configs[0])
+	key := makeKey(t, "k", alice, open(t, configs[1], alice))
+	signAndVerify(t, key, key.PublicKey(), "a hash needs no network")
+	must(t, "Backup", frostfed.Backup(configs[0], filepath.Join(t.TempDir(), "backup")))
+
+	s, err := server.Start(alice, server.Config{})
+	must(t, "start the server", err)
+	errorOf := func(_ any, err error) error { return err }
+	request := func(r *pb.SigningRequest) error {
+		r.Key = "keys/k"
+		return errorOf(s.Client().CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{SigningRequest: r}))
+	}
+	packet, _ := newSpend(t, key.PublicKey())
+	raw, err := bitcoin.EncodePSBT(packet)
+	must(t, "encode the PSBT", err)
+	psbt := &pb.SigningRequest{Payload: &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: raw}}}
+	message := &pb.SigningRequest{Payload: &pb.SigningRequest_Bip322_{Bip322: &pb.SigningRequest_Bip322{}}}
+	addresses := &pb.ListAddressesRequest{Parent: "keys/k"}
+	for what, got := range map[string]struct{ library, api error }{
+		"an address": {errorOf(key.Address(0)), errorOf(s.Client().ListAddresses(ctx, addresses))},
+		"a PSBT":     {errorOf(key.SignPSBT(ctx, packet)), request(psbt)},
+		"BIP 322":    {errorOf(key.SignMessage(ctx, 0, nil)), request(message)},
+	} {
+		wantError(t, what, got.library, frostfed.ErrNoNetwork)
+		if client.ErrorInfo(got.api).GetReason() != pb.ErrorInfo_REASON_NOT_IN_CHARTER {
+			t.Errorf("%s through the API: error = %v, want REASON_NOT_IN_CHARTER", what, got.api)
+		}
+	}
+	wantError(t, "Descriptor", errorOf(key.Descriptor()), frostfed.ErrNoNetwork)
+	shown, err := s.Client().GetKey(ctx, &pb.GetKeyRequest{Name: "keys/k"})
+	if err != nil || shown.OutputDescriptor != "" {
+		t.Errorf("GetKey = {%v}, %v; want a key without a descriptor", shown, err)
+	}
+
+	t.Run("the key can be recovered without frostfed", func(t *testing.T) {
+		level.Need(t, level.CI)
+		script := exec.Command("python3", "docs/run/recover_keys.py", filepath.Join(configs[0].Dir, "recovery.json"))
+		for _, cfg := range configs {
+			script.Args = append(script.Args, decryptSeed(t, cfg))
+		}
+		output, err := script.Output()
+		must(t, "recover_keys.py", err)
+		var recovered []map[string]string
+		must(t, "parse its output", json.Unmarshal(output, &recovered))
+		secret, err := hex.DecodeString(recovered[len(recovered)-1]["secret_key"])
+		must(t, "parse the newest key", err)
+		_, public := btcec.PrivKeyFromBytes(secret)
+		if !bytes.Equal(public.SerializeCompressed()[1:], key.PublicKey()) {
+			t.Errorf("the script prints %s, want the secret of %x last", output, key.PublicKey())
+		}
+	})
+}
+
+// decryptSeed returns the path of a new file with a member's secret seed.
+func decryptSeed(t *testing.T, cfg frostfed.Config) string {
+	encrypted, err := os.ReadFile(filepath.Join(cfg.Dir, "keys", "seed.age"))
+	must(t, "read the seed", err)
+	identity, err := age.NewScryptIdentity(string(cfg.Passphrase))
+	must(t, "use the passphrase", err)
+	reader, err := age.Decrypt(armor.NewReader(bytes.NewReader(encrypted)), identity)
+	must(t, "open the seed", err)
+	seed, err := io.ReadAll(reader)
+	must(t, "decrypt the seed", err)
+	path := filepath.Join(t.TempDir(), "seed.txt")
+	must(t, "write the seed", os.WriteFile(path, seed, 0o600))
+	return path
+}
