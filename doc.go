@@ -15,6 +15,8 @@
 //	key, err := m.EnsureKey(ctx, "bridge") // the members generate the key if there is none
 //	signed, err := key.SignPSBT(ctx, packet, frostfed.WithContextData(order))
 //
+// This package is stable, except for the names that are marked as experimental.
+//
 // # Getting started
 //
 // [Init] makes a data folder, once. The new member then either founds a federation with [Found], or prepares to enter

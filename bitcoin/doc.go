@@ -2,6 +2,8 @@
 // from a threshold key, payout lists, PSBTs, and the verification of signed transactions. It handles only public data
 // and is deterministic, so two members with the same inputs compute the same bytes.
 //
+// This package is experimental: its API may change until it has been audited.
+//
 // # Addresses
 //
 // A [Key] is a 33-byte threshold public key with a chain code. It is a synthetic extended public key as in BIP 328,

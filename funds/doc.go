@@ -21,4 +21,6 @@
 // for spends and from signing them. Only the signatures that protect the funds continue, such as the renewal of bonds.
 //
 // The guide is docs/library/money.md.
+//
+// This package is experimental: its API may change until it has been audited.
 package funds

@@ -9,6 +9,8 @@
 // that the caller has listed in [Config.Members] or with [Host.SetMembers]. A member is up while it is connected and
 // has shown that it lists this node too. docs/spec/transport.md specifies this layer and those above it.
 //
+// This package is a building block of package frostfed, and its API may change.
+//
 // # Goroutines
 //
 //   - Each member has a supervisor. It dials with back-off while the member is disconnected, and sends heartbeats

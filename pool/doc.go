@@ -5,6 +5,8 @@
 // owners that adds up to its value, and can be spent only once. So no balance is paid twice, and the miners' balances
 // always add up to the pool's UTXOs.
 //
+// This package is experimental: its API may change until it has been audited.
+//
 // # Terms
 //
 //   - A payday pays the miners in two steps. Its fan-out creates the pages and the carry, and then each page is paid.

@@ -8,6 +8,8 @@
 // Machines name their entry points alike: New(Config) creates a machine, Restore(Config, records) recreates it from its
 // durable records, Step(now, from, msg) handles a message, Tick(now) handles time-outs, and Deadline() returns the time
 // of the next Tick.
+//
+// This package is a building block of package frostfed, and its API may change.
 package protocols
 
 import (

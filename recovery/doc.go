@@ -8,6 +8,8 @@
 //
 // The package imports neither the log nor any module, so a rescue does not depend on the code that may have failed.
 //
+// This package is a building block of package frostfed, and its API may change.
+//
 // # What Parse cannot verify
 //
 // Every holder of a key has signed the key's record, but nobody signs the file as a whole. A forger can therefore

@@ -5,6 +5,8 @@
 //	proposals, err := s.Client().ListProposals(ctx, &pb.ListProposalsRequest{})
 //
 // docs/library/api.md states the rules of the API, and explains tokens and rights.
+//
+// This package is stable.
 package server
 
 import (

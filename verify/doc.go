@@ -6,4 +6,6 @@
 //   - [Signature] and [Message] check the signatures of a signer key.
 //
 // Package pool has the checks for a miner's balance.
+//
+// This package is experimental: its API may change until it has been audited.
 package verify

@@ -1,5 +1,7 @@
 // Package client calls a member's API from another process. Inside the member's own process, use
 // server.Server.Client. docs/library/api.md states the rules.
+//
+// This package is stable, except for the names that are marked as experimental.
 package client
 
 import (

@@ -2,4 +2,6 @@
 //
 // server.Server.Client returns a client inside the member's process, and package client connects from another
 // process. docs/library/api.md states the rules.
+//
+// This package is stable, except for the names that are marked as experimental.
 package frostfedv1

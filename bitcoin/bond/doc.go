@@ -2,6 +2,8 @@
 // bonds, lets an owner withdraw a bond without the federation, and lets anybody verify the federation's history from
 // block headers. It is deterministic and does no I/O. The rules that decide who joins are in internal/modules/bonds.
 //
+// This package is experimental: its API may change until it has been audited.
+//
 // # Transitions
 //
 // Each member locks a bond. The federation's treasury key can spend the bond at any time, and the member can spend it

@@ -8,6 +8,8 @@
 //
 // Package chaintest holds the conformance tests that every backend must pass.
 //
+// This package is experimental: its API may change until it has been audited.
+//
 // # Trust
 //
 // A backend's answers are untrusted input. [Verified] accepts only headers that descend from a checkpoint and follow

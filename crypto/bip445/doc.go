@@ -16,6 +16,8 @@
 // coefficients for one choice of signers, a [TweakCtx] is one tweaked key, and a [PubNonce] is a decoded pair of
 // points. With an existing SignerSet, a new session costs one point multiplication, however many signers there are.
 //
+// This package is a building block of package frostfed, and its API may change.
+//
 // # Errors
 //
 // [ErrPrecondition] means that the caller's own configuration or key material is wrong, and blames no other party. A

@@ -1,6 +1,8 @@
 // Package chilldkg implements ChillDKG (draft 0.3.0), a distributed key generation for FROST, with additions that let
 // it run without a coordinator. The package does no I/O and stores nothing.
 //
+// This package is a building block of package frostfed, and its API may change.
+//
 // # The draft
 //
 // n participants, who know each other's host public keys, generate a threshold key. Any t participants can sign with

@@ -1,5 +1,7 @@
 // Package curvebench exposes operations of crypto/internal/secp to the benchmarks in test/bench, which cannot import
 // that internal package. It is not meant for any other use.
+//
+// This package is a building block of package frostfed, and its API may change.
 package curvebench
 
 import "github.com/frostfed/frostfed/crypto/internal/secp"

@@ -9,6 +9,8 @@
 //   - The bond key (secp256k1, x-only) appears in the scripts of the member's bond.
 //
 // A member's card is the signed document that binds the public keys together.
+//
+// This package is a building block of package frostfed, and its API may change.
 package memberkey
 
 import (

@@ -17,6 +17,8 @@
 // give all members the same dealings, and never use the same [Params.Ceremony] twice. docs/spec/resharing.md has the
 // formulas and the rules.
 //
+// This package is a building block of package frostfed, and its API may change.
+//
 // # What is not guaranteed
 //
 //   - Old shares stay valid. An attacker with the threshold of any one committee has the key for ever.

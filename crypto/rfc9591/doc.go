@@ -1,6 +1,8 @@
 // Package rfc9591 generates threshold keys and signs with them in the FROST ciphersuites of RFC 9591: Ed25519,
 // ristretto255, P-256 and secp256k1. The package does no I/O and stores nothing.
 //
+// This package is a building block of package frostfed, and its API may change.
+//
 // # Key generation
 //
 // RFC 9591 specifies no distributed key generation, and ChillDKG supports only BIP 445. This package therefore uses the

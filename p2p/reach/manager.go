@@ -10,6 +10,8 @@
 //   - slots.go keeps reservations on relays while this node cannot be dialed.
 //   - public.go learns from AutoNAT whether this node can be dialed.
 //   - relay.go runs the relay service, with large limits for members and small limits for other peers.
+//
+// This package is a building block of package frostfed, and its API may change.
 package reach
 
 import (

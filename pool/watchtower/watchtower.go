@@ -8,6 +8,8 @@
 //
 // Package pool holds the rules, and this package adds HTTP, the disk and the clock. A miner's program can use
 // [HTTPMirror] and [Node] with [pool.Check].
+//
+// This package is experimental: its API may change until it has been audited.
 package watchtower
 
 import (

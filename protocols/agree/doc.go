@@ -5,6 +5,8 @@
 // The package keeps only the open slot and the last decision. Its caller stores the log, fetches missing entries when
 // the machine reports [Ahead], and starts a new [Machine] for each committee.
 //
+// This package is a building block of package frostfed, and its API may change.
+//
 // # Model
 //
 // Of n members at most f = (n-1)/3 are faulty. A quorum is t = ⌈2n/3⌉ members, so any two quorums share an honest

@@ -7,6 +7,8 @@
 // [Machine.Step] and time-outs with [Machine.Tick], and carries out the [Effects] that these return.
 // docs/spec/broadcast.md specifies the protocol.
 //
+// This package is a building block of package frostfed, and its API may change.
+//
 // # Model
 //
 // Of n members at most f = (n-1)/3 are faulty. Channels are authenticated, and delays have no bound. Messages between

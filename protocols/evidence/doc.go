@@ -11,6 +11,8 @@
 //
 // There is no evidence against a member that fails to respond, or that sends an invalid message without signing it.
 //
+// This package is a building block of package frostfed, and its API may change.
+//
 // # Why an honest member cannot be framed
 //
 // A file describes its own scope: a committee, a ceremony or a resharing session. Anybody can invent a scope, so the

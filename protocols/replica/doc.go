@@ -15,6 +15,8 @@
 // A replica keeps only recent entries. It restarts from a snapshot of the state, and so does a node that is too far
 // behind. A snapshot is a tree of blobs whose root hash is part of the next entry, so each blob is verified on arrival.
 //
+// This package is a building block of package frostfed, and its API may change.
+//
 // # Terms
 //
 //   - A proof is an entry together with its certificate; see [agree.VerifyProof].

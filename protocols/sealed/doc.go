@@ -1,6 +1,8 @@
 // Package sealed gives two members a confidential, authenticated channel when other members forward their packets. It
 // runs Noise KK sessions between the members' overlay keys, which are the X25519 keys in their cards.
 //
+// This package is a building block of package frostfed, and its API may change.
+//
 // # Model
 //
 // A forwarder may read, drop, delay, replay, reorder, modify and forge packets, and may be a member itself. Both ends

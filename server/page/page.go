@@ -2,6 +2,8 @@
 // program links the page's files only if it asks for them:
 //
 //	server.Start(m, server.Config{Socket: true, PageFiles: page.Handler()})
+//
+// This package is stable.
 package page
 
 import (

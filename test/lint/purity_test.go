@@ -62,7 +62,7 @@ var parseSources = sync.OnceValues(func() (files []sourceFile, err error) {
 		if err != nil {
 			return err
 		}
-		file, err := parser.ParseFile(fileSet, path, nil, parser.SkipObjectResolution)
+		file, err := parser.ParseFile(fileSet, path, nil, parser.SkipObjectResolution|parser.ParseComments)
 		if err != nil {
 			return err
 		}

@@ -58,6 +58,23 @@ func isPublic(dir string, file *ast.File) bool {
 	return file.Name.Name != "main" && !isInternal(dir) && !isBelow(dir, []string{"test"})
 }
 
+func TestEachPublicPackageGivesItsTier(t *testing.T) {
+	comments := make(map[string]string)
+	sources(t, func(dir string, _ *token.FileSet, file *ast.File) {
+		if isPublic(dir, file) {
+			comments[dir] += file.Doc.Text()
+		}
+	})
+	sentence := regexp.MustCompile(`This package is (?:a )?(stable|experimental|building block)`)
+	for dir, comment := range comments {
+		if found := sentence.FindAllStringSubmatch(comment, -1); len(found) != 1 {
+			t.Errorf("the comment of %s must match %q once", dir, sentence)
+		} else if !isInTier(t, dir, found[0][1]) {
+			t.Errorf("%s says %q, but %s does not", dir, found[0][0], promisePage)
+		}
+	}
+}
+
 // loadPublic returns the types of the public packages, by folder. It compiles those that are not in the build cache.
 func loadPublic(t *testing.T) map[string]*types.Package {
 	packages := make(map[string]*types.Package)

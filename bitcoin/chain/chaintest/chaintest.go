@@ -1,5 +1,7 @@
 // Package chaintest holds the conformance tests for implementations of chain.Backend. The tests of each backend start a
 // regtest node and pass it to [Run].
+//
+// This package is experimental: its API may change until it has been audited.
 package chaintest
 
 import (

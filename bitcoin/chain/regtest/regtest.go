@@ -5,6 +5,8 @@
 // A [Chain] is deterministic. Its clock advances only when a block is mined, so the same calls on a new chain produce
 // the same block hashes.
 //
+// This package is experimental: its API may change until it has been audited.
+//
 // # Relay policy
 //
 // The mempool follows Bitcoin Core 28. It accepts version 3 transactions within the limits of TRUC (BIP 431), and

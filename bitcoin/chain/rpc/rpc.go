@@ -5,6 +5,8 @@
 // headers in serialized form, because the JSON forms of the two nodes differ.
 //
 // A [Client] does not verify headers. Wrap it with chain.Verify for that.
+//
+// This package is experimental: its API may change until it has been audited.
 package rpc
 
 import (

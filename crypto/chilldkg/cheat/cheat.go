@@ -1,5 +1,7 @@
 // Package cheat makes ChillDKG dealings with invalid shares, so that tests and demonstrations can show how honest
 // participants detect them. The code of an honest member never calls it.
+//
+// This package is a building block of package frostfed, and its API may change.
 package cheat
 
 import (

@@ -1,5 +1,7 @@
 // Package cheat makes resharing dealings with an invalid share, so that tests and demonstrations can show how honest
 // members detect them. The code of an honest member never calls it.
+//
+// This package is a building block of package frostfed, and its API may change.
 package cheat
 
 import (

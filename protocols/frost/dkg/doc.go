@@ -13,6 +13,8 @@
 // convicted, which means that the machine reports a fault against it. A node that is not a participant can run the
 // machine as an observer, and reaches the same verdicts.
 //
+// This package is a building block of package frostfed, and its API may change.
+//
 // # Protocol
 //
 // Each participant makes two broadcasts:

@@ -18,4 +18,6 @@
 //
 // Meeting and Founder are pure state machines. The caller carries their messages over connections that authenticate
 // the peer IDs of both ends.
+//
+// This package is a building block of package frostfed, and its API may change.
 package founding
