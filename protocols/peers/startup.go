@@ -1,0 +1,45 @@
+package peers
+
+import "github.com/frostfed/frostfed/protocols"
+
+// maxStartup limits the startup, in milliseconds, because faulty peers can prolong it by connecting one at a time.
+const maxStartup = 180_000
+
+// A startup is the time in which a node that has just started is still gaining links. No link joins the overlay
+// meanwhile. When n nodes start together and have half of their links, one link state costs about n²/4 frames, and the
+// other pairs open sessions that they soon abandon. That work would delay the very links that make it unnecessary.
+//
+// The methods take the size n of the roster, and ignore everything after the end.
+type startup struct {
+	endsAt, limit protocols.Time // both are 0 before the first link
+
+	linked     map[protocols.NodeID]bool // the peers that have had a link
+	forwarding map[protocols.NodeID]bool // the neighbours that have sent a frame of the overlay
+}
+
+// noteLink ends the startup if no link is missing. Otherwise the first link to a peer prolongs it, in proportion to the
+// cost of ending too early: by 0.9 s with 16 nodes, and by 39 s with 100.
+func (s *startup) noteLink(now protocols.Time, id protocols.NodeID, n int) {
+	if s.limit == 0 {
+		s.limit = now + maxStartup
+		s.linked, s.forwarding = make(map[protocols.NodeID]bool), make(map[protocols.NodeID]bool)
+	} else if now >= s.endsAt || s.linked[id] {
+		return
+	}
+	s.linked[id], s.endsAt = true, now
+	if others := n - 1; len(s.linked) < others {
+		s.endsAt = min(now+protocols.Time(4*others*others), s.limit)
+	}
+}
+
+// noteOverlayFrame ends the startup once an honest neighbour is known to have ended its own. So a node that restarts
+// in a running federation does not wait.
+func (s *startup) noteOverlayFrame(now protocols.Time, from protocols.NodeID, n int) {
+	if now >= s.endsAt {
+		return
+	}
+	s.forwarding[from] = true
+	if len(s.forwarding) > protocols.MaxFaulty(n) {
+		s.endsAt = now
+	}
+}
