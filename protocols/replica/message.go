@@ -145,9 +145,11 @@ func (t peerTable) get(id module.MemberID) *peer {
 
 // reachable returns the peers that are up and match a condition, in ascending order.
 func (t peerTable) reachable(matches func(module.MemberID) bool) []module.MemberID {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(t)), func(id module.MemberID) bool {
+	ids := slices.DeleteFunc(slices.Collect(maps.Keys(t)), func(id module.MemberID) bool {
 		return !t[id].isUp || !matches(id)
 	})
+	slices.Sort(ids) // last, because each Tick gets here, and usually no peer matches
+	return ids
 }
 
 // mayOffer reports whether it is worth asking a known peer for a snapshot.

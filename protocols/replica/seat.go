@@ -229,7 +229,7 @@ func (h host) nextEntryTime(now protocols.Time) protocols.Time {
 	}
 	batch := r.mempool.batch(now)
 	decides := len(r.state.decisions(batch)) > 0 || r.state.proposals.endsAny(batch, r.state.committee)
-	gatherVotes := max(r.cfg.Estimate.Pace(r.cfg.Self, r.state.committee.Members).Bound/3, voteDelay)
+	var gatherVotes protocols.Time // computed only if needed, because it visits every member
 	return r.mempool.readyAt(func(cmd *Command) protocols.Time {
 		switch {
 		case decides:
@@ -237,6 +237,9 @@ func (h host) nextEntryTime(now protocols.Time) protocols.Time {
 		case cmd.hasOnlyObservations():
 			return r.cfg.ObservationDelay
 		case cmd.hasOnlyVotes():
+			if gatherVotes == 0 {
+				gatherVotes = max(r.cfg.Estimate.Pace(r.cfg.Self, r.state.committee.Members).Bound/3, voteDelay)
+			}
 			return gatherVotes
 		}
 		return 0
