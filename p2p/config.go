@@ -36,7 +36,7 @@ var (
 // Config configures a Host. Only Identity and Members are required.
 type Config struct {
 	Identity crypto.PrivKey // this node's Ed25519 key
-	Agent    string         // name and version shown to peers, e.g. "frostfed/0.2.0-rc.1"
+	Agent    string         // name and version shown to peers, e.g. "frostfed/0.2.0"
 
 	// Host is the application's own libp2p host, whose key must be Identity. If it is nil, New creates a host. The
 	// package documentation lists what an application with its own host must provide itself.
