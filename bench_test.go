@@ -18,7 +18,7 @@ import (
 // BenchmarkSign measures Key.Sign in real time. Four members run in this process, with TCP and their own databases.
 // Package test/sim/speed counts round trips instead.
 func BenchmarkSign(b *testing.B) {
-	key := frostfedtest.NewCluster(b, 4).Key("benchmark")
+	key := frostfedtest.NewCluster(b, 4).EnsureKey("benchmark")
 	message := make([]byte, 32) // Each call is a new request, and gets a new signature.
 	sign := func(b *testing.B) {
 		if _, err := key.Sign(b.Context(), message); err != nil {
@@ -45,7 +45,7 @@ func BenchmarkSign(b *testing.B) {
 // full after about 1,000 signatures, so run it with -benchtime 20000x or more. The rate is per processor second of all
 // members together.
 func BenchmarkFlood(b *testing.B) {
-	key := frostfedtest.NewCluster(b, 4).Key("benchmark")
+	key := frostfedtest.NewCluster(b, 4).EnsureKey("benchmark")
 	flood := func(count int, unit string) {
 		var started atomic.Int64
 		var callers sync.WaitGroup

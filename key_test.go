@@ -59,7 +59,7 @@ func TestKeys(t *testing.T) {
 		return r.(frostfed.Request)
 	}
 	ctx, m := patient(t), c.Member("member1")
-	key, edKey := c.Key("bridge"), c.Key("ca", frostfed.WithSuite(frostfed.Ed25519))
+	key, edKey := c.EnsureKey("bridge"), c.EnsureKey("ca", frostfed.WithSuite(frostfed.Ed25519))
 
 	t.Run("the validator sees the hash, the proposer and the context", func(t *testing.T) {
 		deadline := time.Now().Add(time.Hour).Truncate(time.Millisecond)
@@ -217,7 +217,7 @@ func TestValidators(t *testing.T) {
 			return nil
 		}
 	}))
-	key := c.Key("orders")
+	key := c.EnsureKey("orders")
 	order := func(text string) frostfed.SignOption { return frostfed.WithContextData([]byte(text)) }
 
 	t.Run("one member cannot stop a signature", func(t *testing.T) {
@@ -287,7 +287,7 @@ func TestKeysAndResultsSurviveARestartOfAllMembers(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 4)
-	public := c.Key("orders").PublicKey()
+	public := c.EnsureKey("orders").PublicKey()
 	once := frostfed.WithIdempotencyKey("order 1")
 	first := signAndVerify(t, keyAt(t, c.Member("member1"), "orders"), public, "before", once)
 
@@ -317,7 +317,7 @@ func TestRacingOrdersAreEachSignedOnce(t *testing.T) {
 		}
 		return nil
 	}))
-	public, names, ctx := c.Key("orders", frostfed.WithOnce()).PublicKey(), c.Names(), patient(t)
+	public, names, ctx := c.EnsureKey("orders", frostfed.WithOnce()).PublicKey(), c.Names(), patient(t)
 	keys := []*frostfed.Key{keyAt(t, c.Member(names[0]), "orders"), keyAt(t, c.Member(names[1]), "orders")}
 	var signed [orders][2][]byte
 	must(t, "sign", errors.Join(together(2*orders, func(i int) error {
@@ -344,7 +344,7 @@ func TestKeyTellsItsOptions(t *testing.T) {
 	for name, opt := range map[string]frostfed.KeyOption{
 		"majority": frostfed.WithMajority(), "once": frostfed.WithOnce(), "p256": frostfed.WithSuite(frostfed.P256),
 	} {
-		c.Key(name, opt)
+		c.EnsureKey(name, opt)
 		key := keyAt(t, c.Member("member2"), name)
 		got := [...]bool{key.Majority(), key.Once(), key.Suite() == frostfed.P256}
 		if want := [...]bool{name == "majority", name == "once", name == "p256"}; got != want {

@@ -69,7 +69,7 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 4)
-	earlier := c.Key("earlier")
+	earlier := c.EnsureKey("earlier")
 	for _, name := range c.Names() {
 		c.Stop(name)
 	}
@@ -86,14 +86,14 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 	c.Settle()
 	// This decision ends the restore of t members. They must not echo in a ceremony that begins before that (K2).
 	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Retire(ctx, earlier) })
-	c.Key("later")
+	c.EnsureKey("later")
 }
 
 func TestMemberSignsAgainFromTheLibrarysBackup(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 4)
-	public := c.Key("k").PublicKey()
+	public := c.EnsureKey("k").PublicKey()
 	cfg, path := c.Config("member4"), filepath.Join(t.TempDir(), "backup")
 	must(t, "Backup", frostfed.Backup(cfg, path))
 	wantError(t, "Backup to the same file", frostfed.Backup(cfg, path), backup.ErrExists)

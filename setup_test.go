@@ -247,7 +247,7 @@ func TestRelativePathsSurviveChdir(t *testing.T) {
 		cfg.Dir, cfg.RecoveryCopy = name, name+".json"
 	}))
 	t.Chdir(t.TempDir())
-	c.Key("orders")
+	c.EnsureKey("orders")
 	c.Stop("member1") // waits for the files
 	if files, err := os.ReadDir("."); err != nil || len(files) > 0 {
 		t.Errorf("files in the new working directory = %v, %v; want none", files, err)

@@ -14,7 +14,7 @@ import (
 func ExampleRun() {
 	ctx := context.Background()
 	err := frostfedtest.Run(ctx, 2, func(c *frostfedtest.Cluster) error {
-		key := c.Key("releases", frostfed.WithSuite(frostfed.Ed25519))
+		key := c.EnsureKey("releases", frostfed.WithSuite(frostfed.Ed25519))
 		message := []byte("version 1.0")
 		signature, err := key.Sign(ctx, message)
 		if err != nil {

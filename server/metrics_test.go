@@ -67,7 +67,7 @@ func TestMetricsShowTheFederation(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, withMetrics, frostfedtest.WithPool(funds.DefaultPoolTerms()))
 	c.Fund(123_456)
-	c.Key("login")
+	c.EnsureKey("login")
 	c.Restart("member1") // so that the first sample is fresh
 	s := c.Server("member1")
 	status, err := s.Client().GetStatus(t.Context(), new(pb.GetStatusRequest))

@@ -28,7 +28,7 @@ func TestRevocationTakesBackEachKindOfApproval(t *testing.T) {
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithDir(dir),
 		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.Validator = nil }),
 		frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true }))
-	c.Key("k")
+	c.EnsureKey("k")
 	check := func(err error) {
 		t.Helper()
 		if err != nil {

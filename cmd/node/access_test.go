@@ -155,7 +155,7 @@ func checkProposeRight(t *testing.T, c *frostfedtest.Cluster, shop, other *clien
 		}
 	}
 
-	c.Key("orders")
+	c.EnsureKey("orders")
 	payload := &pb.SigningRequest_Bip340_{Bip340: &pb.SigningRequest_Bip340{Message: make([]byte, 32)}}
 	signing, err := shop.CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{
 		SigningRequest: &pb.SigningRequest{Key: "keys/orders", Payload: payload},

@@ -152,7 +152,7 @@ func TestCommandsSignAndListExactlyWhatHasConsent(t *testing.T) {
 	level.Need(t, level.CI)
 	// Carol never answers, so that Bob's rejection alone does not end a request.
 	c := newCluster(t, 3, frostfedtest.WithValidator(nil), frostfedtest.WithNames("alice", "bob", "carol"))
-	c.Key("k", frostfed.WithSuite(frostfed.Ed25519))
+	c.EnsureKey("k", frostfed.WithSuite(frostfed.Ed25519))
 	all := terminalsOf(t, c)
 	w := &consentWalk{t: t, cluster: c, rng: rand.New(rand.NewPCG(1, 0)), alice: all[0], bob: all[1]}
 	asProposer := " --token-file " + w.alice.file(w.alice.run("admin token new a --right propose", cli.ExitOK).stdout)

@@ -94,7 +94,7 @@ func usedFolder(t *testing.T) (files map[string][]byte, phrase string) {
 	name := c.Add()
 	cfg := c.Config(name)
 	term := terminal{t, cfg.Dir}
-	c.Key("notary")
+	c.EnsureKey("notary")
 	term.run("sign message hello --key notary", cli.ExitOK)
 	c.MineReward(map[string]uint64{annTheMiner: 1})
 	term.until("pool miner "+annTheMiner, "^provisional +[1-9]")

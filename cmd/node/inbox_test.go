@@ -23,7 +23,7 @@ import (
 func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 2, frostfedtest.WithValidator(nil))
-	c.Key("bridge")
+	c.EnsureKey("bridge")
 	all := terminalsOf(t, c)
 	alice, bob := all[0], all[1]
 	check := func(err error) {
@@ -95,7 +95,7 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	alice.run("proposal reject "+id, cli.ExitOK, "too late")
 	bob.run("sign list", cli.ExitOK, "APPROVED$", "^"+id[:12]+" +bridge +member1 ") // from the record (G19)
 
-	c.Key("orders", frostfed.WithOnce())
+	c.EnsureKey("orders", frostfed.WithOnce())
 	order := "sign message paid --key orders --reference 7/order"
 	id = open(order + " --request-id order")
 	alice.run("sign list", cli.ExitOK, "^"+id[:12]+" +orders .* 7/order +counts until")

@@ -104,7 +104,7 @@ func (w lostFederation) start(line, pattern string) func(interrupt bool) outcome
 func newLostFederation(t *testing.T) (lostFederation, *wire.TxOut) {
 	w := lostFederation{t: t, dir: t.TempDir()}
 	c := newCluster(t, 3, frostfedtest.WithBitcoin(), frostfedtest.WithNames("alice", "bob", "carol"))
-	w.ca = c.Key("ca", frostfed.WithSuite(frostfed.Ed25519)).PublicKey()
+	w.ca = c.EnsureKey("ca", frostfed.WithSuite(frostfed.Ed25519)).PublicKey()
 	for _, name := range c.Names() {
 		cfg := c.Config(name)
 		kit.Eventually(t, name+" writes the recovery file", func(context.Context) error {

@@ -58,7 +58,7 @@ func newSignerRig(t *testing.T) *signerRig {
 			cfg.Listen = address
 		}
 	}))
-	r.Key("shop")
+	r.EnsureKey("shop")
 	token := execute(t, r.Config("member1").Dir, "",
 		"admin", "token", "new", "core", "--right", "propose", "--key", "shop").want(t, 0)
 	tokenFile := filepath.Join(t.TempDir(), "token")

@@ -22,7 +22,7 @@ func BenchmarkSignFile(b *testing.B) {
 	c := frostfedtest.NewCluster(b, 2,
 		frostfedtest.WithValidator(func(context.Context, frostfed.Request) error { return nil }),
 		frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true }))
-	c.Key("k", frostfed.WithSuite(frostfed.Ed25519))
+	c.EnsureKey("k", frostfed.WithSuite(frostfed.Ed25519))
 	f, err := os.Create(filepath.Join(b.TempDir(), "image"))
 	if err := errors.Join(err, f.Truncate(4e9)); err != nil {
 		b.Fatal(err)

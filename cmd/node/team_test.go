@@ -53,8 +53,8 @@ func inBackground(t *testing.T, args ...string) (await func(pattern string)) {
 func TestTeamSignsTwelveFiles(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 3, frostfedtest.WithValidator(nil), frostfedtest.WithNames("alice", "bob", "carol"))
-	c.Key("k", frostfed.WithSuite(frostfed.Ed25519))
-	c.Key("other", frostfed.WithSuite(frostfed.Ed25519))
+	c.EnsureKey("k", frostfed.WithSuite(frostfed.Ed25519))
+	c.EnsureKey("other", frostfed.WithSuite(frostfed.Ed25519))
 	all := terminalsOf(t, c)
 	alice, bob, carol := all[0], all[1], all[2]
 	write := func(path, content string) {

@@ -88,7 +88,7 @@ func TestOutsiderVerifiesEvidenceAndSignaturesWithoutADaemon(t *testing.T) {
 	outside("", "evidence", file, "--charter", charter, "--peer", outsiderID).
 		want(t, cli.ExitError, "and not "+outsiderID)
 
-	key := c.Key("reserves")
+	key := c.EnsureKey("reserves")
 	address, err := key.Address(0)
 	check(err)
 	signature, err := key.SignMessage(t.Context(), 0, []byte("week 47"))

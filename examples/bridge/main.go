@@ -86,7 +86,7 @@ func run(ctx context.Context, out io.Writer, node *bitcoind) error {
 	report := log.New(out, "", 0).Printf
 	var books books
 	return frostfedtest.Run(ctx, 4, func(c *frostfedtest.Cluster) error {
-		key := c.Key("bridge", frostfed.WithOnce())
+		key := c.EnsureKey("bridge", frostfed.WithOnce())
 		user, err := btcec.NewPrivateKey()
 		if err != nil {
 			return err

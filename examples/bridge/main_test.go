@@ -84,7 +84,7 @@ func TestValidators(t *testing.T) {
 			return err
 		}
 	}))
-	key := c.Key("bridge", frostfed.WithOnce())
+	key := c.EnsureKey("bridge", frostfed.WithOnce())
 	tree := must(newTree(key.PublicKey(), schnorr.SerializePubKey(unspendable)))
 	d := deposit{tree: tree, outpoint: wire.OutPoint{Index: 1}, output: wire.NewTxOut(50_000, scriptOf(tree))}
 	payment := func() *wire.TxOut { return wire.NewTxOut(49_000, payTo("customer")) }
@@ -129,7 +129,7 @@ func TestValidators(t *testing.T) {
 	t.Run("a successor key signs only new orders", func(t *testing.T) {
 		books.add("9", order{d, payment()}, c.Names()...)
 		must(withdraw(t.Context(), key, d.spend(0, payment()), "9"))
-		successor := c.Key("bridge/2", frostfed.WithOnce())
+		successor := c.EnsureKey("bridge/2", frostfed.WithOnce())
 		tree := must(newTree(successor.PublicKey(), schnorr.SerializePubKey(unspendable)))
 		moved := deposit{tree: tree, outpoint: wire.OutPoint{Index: 2}, output: wire.NewTxOut(50_000, scriptOf(tree))}
 		books.add("9", order{moved, payment()}, c.Names()...)

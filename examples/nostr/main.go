@@ -101,7 +101,7 @@ func sign(ctx context.Context, key *frostfed.Key, e, shown event) ([]byte, error
 func run(ctx context.Context, out io.Writer) error {
 	report := log.New(out, "", 0).Printf
 	return frostfedtest.Run(ctx, 4, func(c *frostfedtest.Cluster) error {
-		key := c.Key("nostr")
+		key := c.EnsureKey("nostr")
 		report("Four members have generated the account %x.", key.PublicKey())
 
 		note := newNote(key, "Hello from three of four!", []string{"t", "frost"})

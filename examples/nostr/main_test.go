@@ -41,7 +41,7 @@ func TestProgramPrintsAValidNoteAndARefusal(t *testing.T) {
 }
 
 func TestValidators(t *testing.T) {
-	key := frostfedtest.NewCluster(t, 4, frostfedtest.WithValidator(validate)).Key("nostr")
+	key := frostfedtest.NewCluster(t, 4, frostfedtest.WithValidator(validate)).EnsureKey("nostr")
 
 	t.Run("special characters give the same ID as in another implementation", func(t *testing.T) {
 		const text = "\"a\" \\ \n\r\t\b\f <b>&\u2028 é 🧊"

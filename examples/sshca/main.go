@@ -110,7 +110,7 @@ func run(ctx context.Context, out io.Writer, user, keyFile string) error {
 	}
 	cert := newCertificate(user, userKey)
 	err = frostfedtest.Run(ctx, 5, func(c *frostfedtest.Cluster) error {
-		key := c.Key(keyName, frostfed.WithSuite(frostfed.Ed25519), frostfed.WithMajority())
+		key := c.EnsureKey(keyName, frostfed.WithSuite(frostfed.Ed25519), frostfed.WithMajority())
 		c.Stop("member4")
 		c.Stop("member5")
 		return sign(ctx, key, cert)

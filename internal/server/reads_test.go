@@ -38,7 +38,7 @@ func TestReadsChangeNothing(t *testing.T) {
 	t.Parallel()
 	f := federation{frostfedtest.NewCluster(t, 2, frostfedtest.WithValidator(nil),
 		frostfedtest.WithBonds(funds.DefaultBondTerms(bondAmount)), frostfedtest.WithPool(funds.DefaultPoolTerms()))}
-	m, key, other := f.Member("member1"), f.Key("made"), f.client("member2")
+	m, key, other := f.Member("member1"), f.EnsureKey("made"), f.client("member2")
 	proposal := call(t, other.Approve, &pb.ApproveRequest{Proposal: newKey("proposed", pb.Suite_SUITE_BITCOIN)})
 	hash := &pb.SigningRequest_Bip340_{Bip340: &pb.SigningRequest_Bip340{Message: make([]byte, 32)}}
 	request := call(t, other.CreateSigningRequest, &pb.CreateSigningRequestRequest{

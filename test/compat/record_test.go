@@ -74,7 +74,7 @@ func runFederation(t *testing.T, dir string) facts {
 	must(t, "open the chain", err)
 	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithDir(dir), frostfedtest.WithChain(sharedNode{node}),
 		frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)), frostfedtest.WithPool(funds.DefaultPoolTerms()))
-	signerKey := c.Key(keyName, frostfed.WithSuite(frostfed.Ed25519)).PublicKey()
+	signerKey := c.EnsureKey(keyName, frostfed.WithSuite(frostfed.Ed25519)).PublicKey()
 	c.Replace("member1")
 	for range 3 {
 		c.Fund(10_000_000)

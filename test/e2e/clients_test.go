@@ -60,7 +60,7 @@ func TestClientsWorkAsWritten(t *testing.T) {
 	})
 	t.Run("TypeScript", func(t *testing.T) { r.wantPaid(t, "week 49", r.follow(t, section(t, "In TypeScript"))) })
 
-	r.cluster.Key("releases", frostfed.WithSuite(frostfed.Ed25519))
+	r.cluster.EnsureKey("releases", frostfed.WithSuite(frostfed.Ed25519))
 	for _, heading := range []string{"A validator in Python", "A validator in TypeScript"} {
 		t.Run(heading, func(t *testing.T) {
 			if output := r.follow(t, section(t, heading)); !signedAndRefused.MatchString(output) {

@@ -120,7 +120,7 @@ func TestCheatingMemberIsFined(t *testing.T) {
 	})
 	w := newWorld(newMarket(t), 5, frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolTerms), attach)
 	l := &life{miners: newMiners(w, map[string]uint64{unpayable: 1}), terms: terms, everybody: w.Names()}
-	key, cfg := w.Key("notary", frostfed.WithSuite(frostfed.Ed25519)), w.Config(name)
+	key, cfg := w.EnsureKey("notary", frostfed.WithSuite(frostfed.Ed25519)), w.Config(name)
 	mallory.SignBadly(must(datadir.Dir(cfg.Dir).Keys(cfg.Passphrase)))
 	for i := range 200 {
 		if status := must(w.Members()[0].Status(t.Context())); status.Changing || len(status.Members) == 4 {

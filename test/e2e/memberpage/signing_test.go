@@ -27,8 +27,8 @@ func TestOperatorAnswersRequestsToSign(t *testing.T) {
 	}))
 	ctx, cancel := context.WithTimeout(t.Context(), 3*kit.Patience)
 	defer cancel()
-	p.cluster.Key("bridge")
-	p.cluster.Key("releases", frostfed.WithSuite(frostfed.Ed25519))
+	p.cluster.EnsureKey("bridge")
+	p.cluster.EnsureKey("releases", frostfed.WithSuite(frostfed.Ed25519))
 	if missing, err := p.cluster.Member("dave").Pause(ctx, "audit"); missing != 1 {
 		t.Fatalf("Pause = %d, %v; want one more pause missing", missing, err)
 	}

@@ -29,7 +29,7 @@ func TestLinkWorksOnceAndLeavesNoSecretBehind(t *testing.T) {
 
 func TestPageIsHealthyOnlyWhileTheLogAdvances(t *testing.T) {
 	p := newPage(t)
-	p.cluster.Key("orders")
+	p.cluster.EnsureKey("orders")
 	p.logIn("alice", pb.Right_RIGHT_ADMIN)
 	p.AwaitText("Healthy.", "4 of 4 online", "orders", "Recovery file", "regtest")
 	p.WantNoText("Balance", "Ledger", "Payouts", "treasury/") // this federation holds no bitcoin
@@ -245,7 +245,7 @@ func parseProposal(t *testing.T, fields string) *pb.Proposal {
 // This tests how rule K11 is shown.
 func TestPageSaysFirstThatAMajorityStillSigns(t *testing.T) {
 	p := newPageOf(t, []string{"alice", "bob", "carol", "dave", "erin"})
-	p.cluster.Key("releases", frostfed.WithSuite(frostfed.Ed25519), frostfed.WithMajority())
+	p.cluster.EnsureKey("releases", frostfed.WithSuite(frostfed.Ed25519), frostfed.WithMajority())
 	p.logIn("alice", pb.Right_RIGHT_ADMIN)
 	rotate := &pb.Proposal_RotateShares_{RotateShares: &pb.Proposal_RotateShares{Committee: 1}}
 	p.approve(p.propose("bob", &pb.Proposal{Change: rotate}), "carol")

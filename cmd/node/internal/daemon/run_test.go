@@ -26,7 +26,7 @@ func TestProgramOfTheFileDecidesRequestsAndSpends(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithDir(dir), frostfedtest.WithBitcoin())
-	key := c.Key("k")
+	key := c.EnsureKey("k")
 	c.Stop("member2")
 	cfg, f := c.Config("member2"), config.Default("regtest")
 	f.Listen, f.Seeds, f.Chain.URL = cfg.Listen, cfg.Seeds, chaintest.Serve(t, c.Regtest())

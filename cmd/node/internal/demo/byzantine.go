@@ -45,7 +45,7 @@ func Byzantine(ctx context.Context, options Options) error {
 }
 
 func (b *byzantine) makeKey() error {
-	b.key = b.Key("notary", frostfed.WithSuite(frostfed.Ed25519))
+	b.key = b.EnsureKey("notary", frostfed.WithSuite(frostfed.Ed25519))
 	status, err := b.status()
 	if err != nil {
 		return err
@@ -139,7 +139,7 @@ func (s *stage) cheatInKeyGeneration(
 	if err := s.reportDeparture(name, "is expelled without any operator"); err != nil {
 		return err
 	}
-	key := s.Key(keyName)
+	key := s.EnsureKey(keyName)
 	if err := s.signBIP340(key); err != nil {
 		return err
 	}

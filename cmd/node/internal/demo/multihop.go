@@ -146,7 +146,7 @@ func (l *line) checkRoutes() error {
 }
 
 func (l *line) sign() error {
-	key := l.Key("notary", frostfed.WithSuite(frostfed.Ed25519))
+	key := l.EnsureKey("notary", frostfed.WithSuite(frostfed.Ed25519))
 	if err := l.await(l.checkRoutes); err != nil {
 		return err
 	}

@@ -89,7 +89,7 @@ func (l *layers) meet() error {
 
 func (l *layers) useRelay() error {
 	before := l.seed.relayed()
-	l.key = l.Key("notary", frostfed.WithSuite(frostfed.Ed25519))
+	l.key = l.EnsureKey("notary", frostfed.WithSuite(frostfed.Ed25519))
 	if err := l.await(func() error {
 		erin, err := l.view("dave", "erin")
 		connection := erin.GetConnection()

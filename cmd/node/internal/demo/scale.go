@@ -109,7 +109,7 @@ func (c *crowd) endFounding() error {
 
 func (c *crowd) generate() error {
 	c.begin("They vote for a signer key, and generate it")
-	c.key = c.Key("notary")
+	c.key = c.EnsureKey("notary")
 	c.finish("all members have the key %x...", c.key.PublicKey()[:8])
 	return nil
 }

@@ -80,7 +80,7 @@ func (t *tour) found() error {
 		return err
 	}
 	t.fact("Taproot, %s: %s", committee(status), t.address)
-	t.key = t.Key("notary", frostfed.WithSuite(frostfed.Ed25519))
+	t.key = t.EnsureKey("notary", frostfed.WithSuite(frostfed.Ed25519))
 	t.fact("Ed25519, %s: %x", committee(status), t.key.PublicKey())
 
 	t.step("Each member locks a bond on a regtest chain, and a customer pays the address")
