@@ -33,12 +33,13 @@ type Config struct {
 	// any process that can open it has all rights of the member. Go programs connect with package api/client.
 	Socket bool
 
-	// Listen is a TCP address for callers with a token, such as "127.0.0.1:9472". It uses TLS, unless it is a loopback
-	// address and CertFile is empty. Tokens are created over the operator's socket.
+	// Listen is a TCP address for callers with a token, such as "127.0.0.1:9472". It always uses TLS.
+	// Tokens are created over the operator's socket.
 	Listen string
 
-	// Page is the TCP address of the member's page, with TLS as for Listen. Empty means a free port of 127.0.0.1.
-	// Nothing listens there until the first session is created over the operator's socket.
+	// Page is the TCP address of the member's page. It uses TLS, unless it is a loopback address and CertFile is empty.
+	// Empty means a free port of 127.0.0.1. Nothing listens there until the first session is created over the
+	// operator's socket.
 	Page string
 
 	// PageFiles serves the files of that page; use Handler of package server/page. If it is nil, there is no page.

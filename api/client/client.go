@@ -28,7 +28,7 @@ type Client struct {
 // New returns a client of a target. It connects for each call, so there is nothing to close. If the member is not
 // running, New succeeds, and calls fail with the code UNAVAILABLE.
 //
-// The client sends the token only over a socket, over loopback or over TLS, uses no proxy, and follows no redirect.
+// The client sends the token only over a socket or over TLS, uses no proxy, and follows no redirect.
 // While 100 calls or streams are in progress, further calls wait until their contexts end or there is room.
 func New(t Target, options ...connect.ClientOption) (*Client, error) {
 	c, url, err := t.httpClient()

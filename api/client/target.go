@@ -17,7 +17,7 @@ import (
 // Errors of [New].
 var (
 	ErrAddress     = errors.New("the address is neither the absolute path of a socket nor a URL of a host")
-	ErrPlainHTTP   = errors.New("without TLS, anybody on the way to another machine could read the token")
+	ErrPlainHTTP   = errors.New("without TLS, anybody on the way, or another user who takes the port, gets the token")
 	ErrCertificate = errors.New("the file holds no certificate")
 )
 
@@ -54,7 +54,7 @@ func (t Target) httpClient() (*http.Client, string, error) {
 	case filepath.IsAbs(t.Address):
 		transport, base = socketTransport(t.Address), socketURL
 	default:
-		if err := checkURL(t.Address); err != nil {
+		if err := t.checkURL(); err != nil {
 			return nil, "", err
 		}
 	}
@@ -78,13 +78,14 @@ func (t Target) httpClient() (*http.Client, string, error) {
 }
 
 // checkURL leaves the address out of its errors, because somebody may have put a secret into it.
-func checkURL(address string) error {
-	u, err := url.Parse(address)
+func (t Target) checkURL() error {
+	u, err := url.Parse(t.Address)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil ||
-		strings.ContainsAny(address, "?#") || strings.Trim(u.Path, "/") != "" {
+		strings.ContainsAny(t.Address, "?#") || strings.Trim(u.Path, "/") != "" {
 		return ErrAddress
 	}
-	if u.Scheme == "http" && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback() {
+	isLocal := u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
+	if u.Scheme == "http" && (t.Token != "" || !isLocal) {
 		return ErrPlainHTTP
 	}
 	return nil

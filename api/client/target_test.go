@@ -1,9 +1,12 @@
 package client
 
 import (
+	"encoding/pem"
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -13,8 +16,8 @@ import (
 func TestNewRefusesAddressesThatWouldExposeTheToken(t *testing.T) {
 	for address, want := range map[string]error{
 		"/run/api.sock":              nil,
-		"http://localhost:9472":      nil,
-		"http://[::1]:9472/":         nil,
+		"http://localhost:9472":      ErrPlainHTTP,
+		"http://[::1]:9472/":         ErrPlainHTTP,
 		"https://192.0.2.1:9472":     nil,
 		"http://192.0.2.1:9472":      ErrPlainHTTP,
 		"http://localhost.example":   ErrPlainHTTP,
@@ -24,7 +27,7 @@ func TestNewRefusesAddressesThatWouldExposeTheToken(t *testing.T) {
 		"https://example/#t=secret":  ErrAddress,
 		"https://example/the/secret": ErrAddress,
 	} {
-		_, err := New(Target{Address: address})
+		_, err := New(Target{Address: address, Token: "secret"})
 		if !errors.Is(err, want) || err != nil && strings.Contains(err.Error(), "secret") {
 			t.Errorf("New(%q) = %v, want %v without the address", address, err, want)
 		}
@@ -44,9 +47,14 @@ func TestTokenDoesNotFollowARedirect(t *testing.T) {
 		t.Errorf("another server got the header %q, want no request", r.Header.Get("Authorization"))
 	}))
 	defer other.Close()
-	member := httptest.NewServer(http.RedirectHandler(other.URL, http.StatusTemporaryRedirect))
+	member := httptest.NewTLSServer(http.RedirectHandler(other.URL, http.StatusTemporaryRedirect))
 	defer member.Close()
-	c, err := New(Target{Address: member.URL, Token: "secret"})
+	file := filepath.Join(t.TempDir(), "api.crt")
+	cert := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: member.Certificate().Raw})
+	if err := os.WriteFile(file, cert, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c, err := New(Target{Address: member.URL, Token: "secret", CertFile: file})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -63,7 +63,10 @@ func newSignerRig(t *testing.T) *signerRig {
 		"admin", "token", "new", "core", "--right", "propose", "--key", "shop").want(t, 0)
 	tokenFile := filepath.Join(t.TempDir(), "token")
 	r.check(os.WriteFile(tokenFile, []byte(token.stdout), 0o600))
-	r.flags = []string{"--api", "http://" + address, "--token-file", tokenFile, "sign", "bitcoind", "--key", "shop"}
+	r.flags = []string{
+		"--api", address, "--api-cert", filepath.Join(r.Config("member1").Dir, "api.crt"), "--token-file", tokenFile,
+		"sign", "bitcoind", "--key", "shop",
+	}
 	return r
 }
 

@@ -103,7 +103,7 @@ func newReader(t *testing.T) *reader {
 		frostfedtest.WithServer(func(name string, cfg *server.Config) {
 			cfg.Socket = true
 			if name == "alice" {
-				cfg.Listen = "0.0.0.0:" + port // on a loopback address it would have no TLS
+				cfg.Listen = "127.0.0.1:" + port
 			}
 		}))
 	for range 4 {

@@ -47,10 +47,11 @@ build$ echo evil > ~/evil; for m in alice bob carol; do frostfed sign file ~/evi
 permission denied … permission denied … permission denied
 build$ ! head alice/git.token && ! head person/git.token && ! ls alice/app && ! touch alice/app/.git/hooks/pre-push
 Permission denied … Permission denied … Permission denied … Permission denied
-build$ ! frostfed sign file ~/evil --key releases --no-wait --api 127.0.0.1:9472
+build$ ! frostfed sign file ~/evil --key releases --no-wait --api 127.0.0.1:9472 --api-cert api.crt
 token
-build$ frostfed sign file ~/evil --key releases --no-wait --api 127.0.0.1:9472 --token-file ~/ci.token
-build$ ! frostfed proposal approve REQUEST --api 127.0.0.1:9472 --token-file ~/ci.token
+build$ frostfed sign file ~/evil --key releases --no-wait --api 127.0.0.1:9472 --api-cert api.crt \
+    --token-file ~/ci.token
+build$ ! frostfed proposal approve REQUEST --api 127.0.0.1:9472 --api-cert api.crt --token-file ~/ci.token
 error: … right
 alice,bob,carol$ frostfed proposal list
 releases alice - … "evil" (alice)
@@ -60,7 +61,7 @@ releases alice bob, carol … "evil" (alice)
 alice$ frostfed sign cancel REQUEST
 state cancelled
 person$ cd; git init; git config user.name A; git config user.email a@example.org; git commit --allow-empty -m a
-person$ cd; FROSTFED_API=127.0.0.1:9472 FROSTFED_TOKEN_FILE=~/git.token \
+person$ cp api.crt ~; cd; FROSTFED_API=127.0.0.1:9472 FROSTFED_API_CERT=~/api.crt FROSTFED_TOKEN_FILE=~/git.token \
     git -c gpg.format=ssh -c gpg.ssh.program=frostfed tag -u releases -m v3 v3 &
 bob,carol$ frostfed proposal list
 "v3"

@@ -3,6 +3,7 @@ package access
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"log/slog"
@@ -177,7 +178,7 @@ func (f *fixture) dial(target client.Target, options ...connect.ClientOption) *c
 
 // remote returns a client of the TCP listener.
 func (f *fixture) remote(token string, options ...connect.ClientOption) *client.Client {
-	return f.dial(client.Target{Address: f.apiURL, Token: token}, options...)
+	return f.dial(client.Target{Address: f.apiURL, Token: token, CertFile: f.cfg.path(CertFile)}, options...)
 }
 
 func (f *fixture) token(name string, right pb.Right, keys ...string) string {
@@ -211,7 +212,7 @@ func (f *fixture) post(url, body string, headers ...string) (status int, respons
 		r.Header.Set(headers[i], headers[i+1])
 	}
 	r.Host, r.Close = r.Header.Get("Host"), true
-	res, err := http.DefaultClient.Do(r)
+	res, err := (&http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}).RoundTrip(r)
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -37,8 +37,8 @@ func (f *fixture) startNginx(pageURL string) (address string) {
 	dir, address := t.TempDir(), kit.FreeAddress(t)
 	servers := strings.NewReplacer(
 		"```nginx", "", "```", "", "/etc/ssl/example.org.crt", cert.certFile, "/etc/ssl/example.org.key", cert.keyFile,
-		"example.org", "localhost", "443", address,
-		"http://127.0.0.1:9472", f.apiURL, "http://127.0.0.1:9473", strings.TrimSuffix(pageURL, "/"),
+		"example.org", "localhost", "443", address, "/etc/ssl/frostfed.crt", f.cfg.path(CertFile),
+		"https://127.0.0.1:9472", f.apiURL, "http://127.0.0.1:9473", strings.TrimSuffix(pageURL, "/"),
 	).Replace(docblock.Read(t, "../../../docs/run/service.md", "nginx"))
 	// The rest of the configuration only keeps nginx in one process, and its files in one folder.
 	config := "daemon off; master_process off; pid pid; error_log stderr; events {} http { access_log off;\n"
@@ -69,7 +69,7 @@ func (b browser) Do(r *http.Request) (*http.Response, error) {
 	r.Header.Set("Authorization", "Bearer "+b.token)
 	r.Header.Set("Origin", b.origin)
 	r.Header.Set("Sec-Fetch-Site", "cross-site")
-	if b.origin == "https://"+r.URL.Host {
+	if b.origin == r.URL.Scheme+"://"+r.URL.Host {
 		r.Header.Set("Sec-Fetch-Site", "same-origin")
 	}
 	return (&http.Transport{

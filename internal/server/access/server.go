@@ -160,8 +160,8 @@ func (s *Server) Start(h Handlers) error {
 		return err
 	}
 	if s.cfg.Listen != "" {
-		server := s.budgeted("api")
-		if s.apiURL, err = s.serveTCP(server, s.cfg.Listen, s.cfg.CertFile != ""); err != nil {
+		// Loopback needs TLS too: any local user can take the port during a restart, and tokens outlast a restart.
+		if s.apiURL, err = s.serveTCP(s.budgeted("api"), s.cfg.Listen, true); err != nil {
 			return err
 		}
 	}

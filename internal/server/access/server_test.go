@@ -96,8 +96,8 @@ func TestCheckRefusesTokensThatOthersCanChangeAndAKeyThatOthersCanRead(t *testin
 	}
 }
 
-func TestListenerForOtherMachinesUsesTLS(t *testing.T) {
-	f := start(t, func(c *Config) { c.Listen = "0.0.0.0:0" })
+func TestAPIListenerUsesTLSEvenOnLoopback(t *testing.T) {
+	f := start(t)
 	target := client.Target{Address: f.apiURL, Token: f.token("reader", read)}
 	if err := status(t, f.dial(target)); !errors.As(err, new(x509.UnknownAuthorityError)) {
 		t.Errorf("a call to %s without the certificate: %v, want an unknown authority", f.apiURL, err)
@@ -178,7 +178,7 @@ func TestMemberWithoutAPageOpensNoSession(t *testing.T) {
 
 func TestPageAtATakenAddressOpensNoSession(t *testing.T) {
 	f, _ := newFixture(t, Config{Dir: t.TempDir()})
-	f.cfg.Page = strings.TrimPrefix(start(t).apiURL, "http://")
+	f.cfg.Page = strings.TrimPrefix(start(t).apiURL, "https://")
 	_, err := adminService{f.Server}.CreateSession(t.Context(), &pb.CreateSessionRequest{Right: read})
 	wantRefusal(t, "a session", toStatus(err), pb.ErrorInfo_REASON_REJECTED, f.cfg.Page)
 }

@@ -16,7 +16,9 @@ import (
 func acceptShortForm(f *pflag.Flag) {
 	if f.Value.Type() == "duration" {
 		f.Value = durationValue{f.Value}
-	} else if slices.Contains([]string{"api", "chain-url", "mirror", "url"}, f.Name) {
+	} else if f.Name == "api" {
+		f.Value = httpsValue{f.Value}
+	} else if slices.Contains([]string{"chain-url", "mirror", "url"}, f.Name) {
 		f.Value = urlValue{f.Value}
 	} else {
 		return
@@ -29,6 +31,16 @@ func acceptShortForm(f *pflag.Flag) {
 type urlValue struct{ pflag.Value }
 
 func (v urlValue) Set(text string) error { return v.Value.Set(config.ExpandURL(text)) }
+
+// An httpsValue is a urlValue for which HOST:PORT means https on loopback too.
+type httpsValue struct{ pflag.Value }
+
+func (v httpsValue) Set(text string) error {
+	if config.ExpandURL(text) != text {
+		text = "https://" + text
+	}
+	return v.Value.Set(text)
+}
 
 type durationValue struct{ pflag.Value }
 
