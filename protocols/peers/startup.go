@@ -2,8 +2,9 @@ package peers
 
 import "github.com/frostfed/frostfed/protocols"
 
-// maxStartup limits the startup, in milliseconds, because faulty peers can prolong it by connecting one at a time.
-const maxStartup = 180_000
+// startupPauses limits the startup to so many of its longest pauses, because faulty peers can prolong it by connecting
+// one at a time.
+const startupPauses = 10
 
 // A startup is the time in which a node that has just started is still gaining links. No link joins the overlay
 // meanwhile. When n nodes start together and have half of their links, one link state costs about n²/4 frames, and the
@@ -20,15 +21,16 @@ type startup struct {
 // noteLink ends the startup if no link is missing. Otherwise the first link to a peer prolongs it, in proportion to the
 // cost of ending too early: by 0.9 s with 16 nodes, and by 39 s with 100.
 func (s *startup) noteLink(now protocols.Time, id protocols.NodeID, n int) {
+	pause := protocols.Time(4 * (n - 1) * (n - 1))
 	if s.limit == 0 {
-		s.limit = now + maxStartup
+		s.limit = now + startupPauses*pause
 		s.linked, s.forwarding = make(map[protocols.NodeID]bool), make(map[protocols.NodeID]bool)
 	} else if now >= s.endsAt || s.linked[id] {
 		return
 	}
 	s.linked[id], s.endsAt = true, now
-	if others := n - 1; len(s.linked) < others {
-		s.endsAt = min(now+protocols.Time(4*others*others), s.limit)
+	if len(s.linked) < n-1 {
+		s.endsAt = min(now+pause, s.limit)
 	}
 }
 

@@ -29,7 +29,7 @@ func TestStartupDelaysForwarding(t *testing.T) {
 		{"all links come", func(w *network) { link(w, n-2, 20) }, (n - 2) * 20},
 		{"one link is missing", func(w *network) { link(w, n-3, 20) }, (n-3)*20 + quiet},
 		{"a peer reconnects", func(w *network) { link(w, 1, 0); link(w, 1, quiet/2) }, quiet},
-		{"peers connect one at a time", func(w *network) { link(w, 6, quiet-1) }, maxStartup},
+		{"peers connect one at a time", func(w *network) { link(w, 12, quiet-1) }, 10 * quiet},
 		{"f neighbours forward", func(w *network) { forward(w, f) }, quiet},
 		{"f+1 neighbours forward", func(w *network) { forward(w, f+1) }, joinDelay},
 		{"a link comes after the end", func(w *network) { forward(w, f+1); w.link(0, n-1) }, joinDelay},
