@@ -37,9 +37,8 @@ type Config struct {
 	// Tokens are created over the operator's socket.
 	Listen string
 
-	// Page is the TCP address of the member's page. It uses TLS, unless it is a loopback address and CertFile is empty.
-	// Empty means a free port of 127.0.0.1. Nothing listens there until the first session is created over the
-	// operator's socket.
+	// Page is the TCP address of the member's page, which uses TLS. Empty means a free port of 127.0.0.1, without TLS.
+	// Nothing listens there until the first session is created over the operator's socket.
 	Page string
 
 	// PageFiles serves the files of that page; use Handler of package server/page. If it is nil, there is no page.

@@ -38,7 +38,7 @@ func (f *fixture) startNginx(pageURL string) (address string) {
 	servers := strings.NewReplacer(
 		"```nginx", "", "```", "", "/etc/ssl/example.org.crt", cert.certFile, "/etc/ssl/example.org.key", cert.keyFile,
 		"example.org", "localhost", "443", address, "/etc/ssl/frostfed.crt", f.cfg.path(CertFile),
-		"https://127.0.0.1:9472", f.apiURL, "http://127.0.0.1:9473", strings.TrimSuffix(pageURL, "/"),
+		"https://127.0.0.1:9472", f.apiURL, "https://127.0.0.1:9473", strings.TrimSuffix(pageURL, "/"),
 	).Replace(docblock.Read(t, "../../../docs/run/service.md", "nginx"))
 	// The rest of the configuration only keeps nginx in one process, and its files in one folder.
 	config := "daemon off; master_process off; pid pid; error_log stderr; events {} http { access_log off;\n"
@@ -89,7 +89,7 @@ func (b browser) client(url string) *client.Client {
 func TestPageAndAPIWorkBehindNginx(t *testing.T) {
 	level.Need(t, level.CI)
 	const page, api = "https://member.localhost", "https://api.localhost"
-	f := start(t)
+	f := start(t, func(c *Config) { c.Page = "127.0.0.1:0" })
 	opened := f.session(admin)
 	address := f.startNginx(opened.PageUrl)
 	trade := &pb.TradeSessionRequest{Secret: opened.Secret}

@@ -220,8 +220,8 @@ func (s *Server) pageURL() (url string, err error) {
 	if s.page != "" {
 		return s.page, nil
 	}
-	forceTLS := s.cfg.Page != "" && s.cfg.CertFile != ""
-	if url, err = s.serveTCP(s.pageServer(), cmp.Or(s.cfg.Page, "127.0.0.1:0"), forceTLS); err != nil {
+	useTLS := s.cfg.Page != "" // Another user can take a known port while the member does not listen on it.
+	if url, err = s.serveTCP(s.pageServer(), cmp.Or(s.cfg.Page, "127.0.0.1:0"), useTLS); err != nil {
 		return "", err
 	}
 	s.page = url + "/"
@@ -241,15 +241,14 @@ func (s *Server) pageServer() httpd.Server {
 	return server
 }
 
-// serveTCP serves callers with a token, and returns its URL. It uses TLS if other machines can reach the address, or
-// if forceTLS is true.
-func (s *Server) serveTCP(server httpd.Server, address string, forceTLS bool) (url string, err error) {
+// serveTCP serves callers with a token, and returns its URL.
+func (s *Server) serveTCP(server httpd.Server, address string, useTLS bool) (url string, err error) {
 	listener, at, err := listenTCP(server.Name, address)
 	if err != nil {
 		return "", err
 	}
 	url, attrs := localURL("http", at), []any{"listener", server.Name, "address", at.String()}
-	if forceTLS || !at.Addr().IsLoopback() {
+	if useTLS {
 		cert := s.newCertificate(server.Name, at.Addr())
 		if server.TLS, err = cert.load(); err != nil {
 			return "", errors.Join(err, listener.Close())

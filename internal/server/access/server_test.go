@@ -119,6 +119,13 @@ func TestAPIListenerUsesTLSEvenOnLoopback(t *testing.T) {
 	start(t, func(c *Config) { *c = cfg })
 }
 
+func TestPageAtAChosenAddressUsesTLS(t *testing.T) {
+	f := start(t, func(c *Config) { c.Page = "127.0.0.1:0" })
+	if url := f.session(read).PageUrl; !strings.HasPrefix(url, "https://") {
+		t.Errorf("the page is at %s, want https", url)
+	}
+}
+
 func TestCertificateFollowsItsFiles(t *testing.T) {
 	f, _ := newFixture(t, Config{Dir: t.TempDir(), Settings: Settings{CertFile: "own.crt", KeyFile: "own.key"}})
 	c := f.newCertificate("api", netip.IPv6Loopback())

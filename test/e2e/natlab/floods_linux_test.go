@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -58,7 +59,7 @@ func (s *strangers) openStreams(from *Node, every time.Duration, id protocol.ID,
 }
 
 // holdRequests keeps 400 HTTP connections open, with requests that inflate to 6 MiB, are complete, or never end.
-func (s *strangers) holdRequests(from *Node, address string) {
+func (s *strangers) holdRequests(from *Node, address string, useTLS bool) {
 	const size = 6<<20 - 16
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)
@@ -79,6 +80,9 @@ func (s *strangers) holdRequests(from *Node, address string) {
 					return
 				}
 				s.requests.Add(1)
+				if c.SetDeadline(time.Now().Add(8 * time.Second)); useTLS {
+					c = tls.Client(c, &tls.Config{InsecureSkipVerify: true})
+				}
 				io.WriteString(c, requests[i%len(requests)])
 				repeat.Pause(s.ctx, 8*time.Second)
 				c.Close()
@@ -116,8 +120,8 @@ func TestDaemonPaysUnderFloodsOfStrangers(t *testing.T) {
 	s.openStreams(f.lab.Host("s2"), 200*time.Millisecond, proto.ProtoIDv2Hop, nil)
 	s.openStreams(f.lab.Host("s3"), 2*time.Second, find.Protocol, hugeRequest)
 	s.openStreams(f.lab.Host("s4"), 260*time.Millisecond, "/frostfed/history/1", []byte{0, 0, 0, 1, 0})
-	for _, address := range ports {
-		s.holdRequests(f.lab.Host("alice"), address)
+	for key, address := range ports {
+		s.holdRequests(f.lab.Host("alice"), address, key != "metrics")
 	}
 	kit.Eventually(t, "the floods have filled the limits", func(context.Context) error {
 		if streams, requests := s.streams.Load(), s.requests.Load(); min(streams, requests) < 2_500 {
@@ -131,8 +135,9 @@ func TestDaemonPaysUnderFloodsOfStrangers(t *testing.T) {
 	f.step("bob restarts", f.AwaitHealth)
 	f.step("payout", func() { f.Pay("during") })
 	transport := &http.Transport{DialContext: f.lab.Host("alice").DialContext, DisableKeepAlives: true}
-	for _, url := range []string{ports["metrics"] + "/readyz", ports["api.page"]} {
-		answer, err := (&http.Client{Transport: transport, Timeout: kit.Patience}).Get("http://" + url)
+	transport.TLSClientConfig = &tls.Config{InsecureSkipVerify: true}
+	for _, url := range []string{"http://" + ports["metrics"] + "/readyz", "https://" + ports["api.page"]} {
+		answer, err := (&http.Client{Transport: transport, Timeout: kit.Patience}).Get(url)
 		f.must(err)
 		if answer.Body.Close(); answer.StatusCode != http.StatusOK {
 			t.Errorf("%s answers %s, want OK", url, answer.Status)

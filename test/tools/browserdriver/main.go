@@ -32,7 +32,8 @@ func main() {
 
 func run(chromium, profile string) (err error) {
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath(chromium), chromedp.UserDataDir(profile))
+		chromedp.ExecPath(chromium), chromedp.UserDataDir(profile),
+		chromedp.IgnoreCertErrors) // members sign their own certificates
 	if os.Geteuid() == 0 {
 		options = append(options, chromedp.NoSandbox) // Chromium refuses to run its sandbox as root
 	}
