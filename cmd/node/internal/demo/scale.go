@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+	"github.com/libp2p/go-libp2p/core/host"
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
@@ -24,8 +25,8 @@ const (
 	MaxMembers = 100
 )
 
-// Above largeFederation members, [Scale] first says what it needs. memberMB is a daemon's peak memory, from
-// docs/trust/performance.md, with a margin for more connections.
+// Above largeFederation members, [Scale] first says what it needs, and connects the founders before they start.
+// memberMB is a daemon's peak memory, from docs/trust/performance.md, with a margin for more connections.
 const (
 	largeFederation = 31
 	memberMB        = 120
@@ -64,10 +65,24 @@ func Scale(ctx context.Context, options Options, members int) error {
 }
 
 func (c *crowd) configure(name string, cfg *frostfed.Config) {
+	before := len(c.hosts.byName)
 	c.hosts.attach(name, cfg, func(_ protocols.NodeID, _ protocols.Protocol, frame []byte) bool {
 		c.sent.Add(int64(len(frame)))
 		return true
 	}, nil)
+	if isNewFounder := before < len(c.hosts.byName) && before < c.size; isNewFounder && c.size > largeFederation {
+		c.connect(cfg.Host)
+	}
+}
+
+// connect connects a founder's host to the earlier hosts, one at a time. Running members would dial all at once, and
+// thousands of handshakes on one machine time out before they get their share of the processor.
+func (c *crowd) connect(newest host.Host) {
+	for _, other := range c.hosts.byName {
+		if other.ID() != newest.ID() && c.hosts.err == nil {
+			c.hosts.err = newest.Connect(c.lifetime, *host.InfoFromHost(other))
+		}
+	}
 }
 
 // begin begins a step, and reports its progress until finish is called.
