@@ -145,7 +145,7 @@ func TestLargestRosterStillForwards(t *testing.T) {
 	for i, nd := range w.nodes {
 		w.handle(i, nd.SetRoster(w.now, roster))
 	}
-	w.link(0, 1, 2).run(180*second).wantConnected(second, 0, 1, 2)
+	w.link(0, 1, 2).run(maxPause+3*second).wantConnected(second, 0, 1, 2)
 
 	roster = append(roster, Peer{ID: "one too many"})
 	for i, nd := range w.nodes {

@@ -2,9 +2,13 @@ package peers
 
 import "github.com/frostfed/frostfed/protocols"
 
-// startupPauses limits the startup to so many of its longest pauses, because faulty peers can prolong it by connecting
-// one at a time.
-const startupPauses = 10
+const (
+	// maxPause is the longest time in milliseconds for which any startup waits for its next link.
+	maxPause = 40_000
+
+	// startupPauses limits a startup to so many pauses, because faulty peers can connect one at a time.
+	startupPauses = 10
+)
 
 // A startup is the time in which a node that has just started is still gaining links. No link joins the overlay
 // meanwhile. When n nodes start together and have half of their links, one link state costs about n²/4 frames, and the
@@ -21,7 +25,7 @@ type startup struct {
 // noteLink ends the startup if no link is missing. Otherwise the first link to a peer prolongs it, in proportion to the
 // cost of ending too early: by 0.9 s with 16 nodes, and by 39 s with 100.
 func (s *startup) noteLink(now protocols.Time, id protocols.NodeID, n int) {
-	pause := protocols.Time(4 * (n - 1) * (n - 1))
+	pause := min(protocols.Time(4*(n-1)*(n-1)), maxPause)
 	if s.limit == 0 {
 		s.limit = now + startupPauses*pause
 		s.linked, s.forwarding = make(map[protocols.NodeID]bool), make(map[protocols.NodeID]bool)
