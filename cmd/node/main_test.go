@@ -287,6 +287,8 @@ func TestEachFlagTakesDaysOrHostAndPort(t *testing.T) {
 				cases = map[string]string{
 					"2d": "48h0m0s", "0.5d30m": "12h30m0s", "90s": "1m30s", "7": refusal, "999999d": refusal,
 				}
+			} else if f.Name == "api" {
+				cases = map[string]string{"localhost:9": "https://localhost:9", "a.org:9": "https://a.org:9"}
 			} else if isURL.MatchString(f.Usage) {
 				cases = map[string]string{"localhost:9": "http://localhost:9", "a.org:9": "https://a.org:9"}
 			}
