@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -98,7 +99,7 @@ func TestDaemonPaysUnderFloodsOfStrangers(t *testing.T) {
 	f.initDefault()
 	alice, bob := f.member("alice"), f.member("bob")
 	ports := map[string]string{
-		"metrics": "127.0.0.1:9471", "api.listen": "127.0.0.1:9472", "api.page": "127.0.0.1:9473",
+		"metrics": "127.0.0.1:9471", "api.listen": "127.0.0.1:9472", "api.page": "0.0.0.0:9473",
 	}
 	for key, address := range ports {
 		alice.Configure(key, "'"+address+"'")
@@ -136,7 +137,9 @@ func TestDaemonPaysUnderFloodsOfStrangers(t *testing.T) {
 	f.step("payout", func() { f.Pay("during") })
 	transport := &http.Transport{DialContext: f.lab.Host("alice").DialContext, DisableKeepAlives: true}
 	transport.TLSClientConfig = &tls.Config{InsecureSkipVerify: true}
-	for _, url := range []string{"http://" + ports["metrics"] + "/readyz", "https://" + ports["api.page"]} {
+	// TLS handshakes are rationed by the client's address, so this client does not use that of the flood.
+	page := "https://" + strings.Split(at, "/")[2] + ":9473"
+	for _, url := range []string{"http://" + ports["metrics"] + "/readyz", page} {
 		answer, err := (&http.Client{Transport: transport, Timeout: kit.Patience}).Get(url)
 		f.must(err)
 		if answer.Body.Close(); answer.StatusCode != http.StatusOK {
