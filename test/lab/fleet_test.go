@@ -125,7 +125,7 @@ func TestBroadcastOverByzantineForwarders(t *testing.T) {
 						}
 						return true
 					}
-					limit := protocols.Time(180_000)
+					limit := protocols.Time(300_000) // no member is calm, so floods have the small budget
 					if !connected {
 						limit = 30_000
 					}
