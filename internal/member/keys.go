@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Keys returns the live keys, oldest first. On a new member the list is empty until the member has verified the
+// Keys returns the live keys, oldest first. A new or restored member returns ErrUnverified until it has verified the
 // federation's history. After a start, Keys waits while the member catches up.
 func (m *Member) Keys(ctx context.Context) ([]keys.Key, error) {
 	if err := m.catchUp(ctx); err != nil {
@@ -20,7 +20,7 @@ func (m *Member) Keys(ctx context.Context) ([]keys.Key, error) {
 	}
 	return query(ctx, m, func(t Turn) ([]keys.Key, error) {
 		if !t.IsTrusted() {
-			return nil, nil
+			return nil, ErrUnverified
 		}
 		return t.Keys.Keys(), nil
 	})
@@ -38,8 +38,11 @@ func (m *Member) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
 		return nil, err
 	}
 	return query(ctx, m, func(t Turn) ([]keys.Key, error) {
-		if t.role() == RoleOutsider {
-			return nil, nil
+		switch isOutsider := t.role() == RoleOutsider; {
+		case isOutsider && !t.IsTrusted():
+			return nil, ErrUnverified
+		case isOutsider:
+			return nil, ErrNotMember
 		}
 		all := t.Keys.Keys()
 		for _, order := range t.Keys.Queued() {

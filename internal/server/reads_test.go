@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 
+	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
@@ -86,6 +87,20 @@ func TestReadsChangeNothing(t *testing.T) {
 		}
 	}
 	wantUnchanged("the API")
+}
+
+// wantNothingDenied checks a node that has not verified the history. It cannot know that a key or a proposal is
+// missing.
+func wantNothingDenied(t *testing.T, c *client.Client) {
+	resources := []string{"keys/missing", "proposals/999"}
+	for _, name := range readRPCs() {
+		read := reflect.ValueOf(c).MethodByName(name)
+		for _, request := range requestsFor(t, read, resources) {
+			if err := callBriefly(t, read, request); connect.CodeOf(err) == connect.CodeNotFound {
+				t.Errorf("%s{%v} = %v at a node that lacks the log", name, request, err)
+			}
+		}
+	}
 }
 
 // snapshot returns what calls can change at member1, once the log holds all that this member has submitted.

@@ -227,6 +227,7 @@ func testMembership(t *testing.T, f federation) {
 		t.Errorf("CheckHealth before the admission = {%v}, want an outsider that waits for it", health)
 	}
 	refusePrecondition(t, newcomer.CreateProposal, keyRequest("x", ""), pb.ErrorInfo_REASON_NOT_MEMBER)
+	wantNothingDenied(t, newcomer)
 
 	// A change of members must name its committee, which the preview fills in (M2).
 	previewed := func(p *pb.Proposal) *pb.Proposal {
