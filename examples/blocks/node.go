@@ -92,12 +92,12 @@ func newNode(ctx context.Context, g group, secrets *memberkey.Keys, h host.Host)
 		return nil, err
 	}
 	if n.broadcast, err = echo.New(echo.Config{
-		Federation: g.id, Self: self, Members: n.parties, Sign: attest, Verify: verify, Admit: n.keygen.Admits,
+		Ceremony: g.id, Self: self, Members: n.parties, Sign: attest, Verify: verify, Admit: n.keygen.Admits,
 	}); err != nil {
 		return nil, err
 	}
 	if n.signer, err = sign.New(sign.Config{
-		Federation: g.id, Self: self, Members: n.parties, Sign: attest, Verify: verify, Rand: rand.Reader,
+		Committee: g.id, Self: self, Members: n.parties, Sign: attest, Verify: verify, Rand: rand.Reader,
 	}); err != nil {
 		return nil, err
 	}

@@ -8,13 +8,13 @@ import (
 	"github.com/frostfed/frostfed/test/sim/drivetest"
 )
 
-var federation = [32]byte{1, 2, 3}
+var ceremony = [32]byte{1, 2, 3}
 
 var sign, verify = drivetest.Sign, drivetest.Verify
 
 func signedBy(sender protocols.NodeID, topic, payload string) signed {
 	h := HashPayload([]byte(payload))
-	return signed{h, [SignatureSize]byte(sign(sender, preimage(federation, sender, topic, h)))}
+	return signed{h, [SignatureSize]byte(sign(sender, preimage(ceremony, sender, topic, h)))}
 }
 
 func proofOf(sender protocols.NodeID, topic, a, b string) []byte {
@@ -47,7 +47,7 @@ type cluster struct {
 
 func config(n int, self protocols.NodeID) Config {
 	return Config{
-		Federation: federation, Self: self, Members: names[:n],
+		Ceremony: ceremony, Self: self, Members: names[:n],
 		Sign:   func(p []byte) ([64]byte, error) { return [64]byte(sign(self, p)), nil },
 		Verify: verify,
 	}

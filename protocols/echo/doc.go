@@ -29,7 +29,7 @@
 //
 // # Messages
 //
-//	SEND     the payload, with the sender's signature on [Config.Federation], the sender, the topic and the hash
+//	SEND     the payload, with the sender's signature on [Config.Ceremony], the sender, the topic and the hash
 //	ECHO     a vote for a hash: "the sender has sent me this payload, and I store it"
 //	READY    a vote for a hash: "no honest member will deliver another payload"
 //	PULL     asks for a payload

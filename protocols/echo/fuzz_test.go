@@ -17,7 +17,7 @@ import (
 func samples() []message {
 	payload := []byte("payload")
 	hash := HashPayload(payload)
-	sig := [SignatureSize]byte(sign("alice", preimage(federation, "alice", "topic", hash)))
+	sig := [SignatureSize]byte(sign("alice", preimage(ceremony, "alice", "topic", hash)))
 	return []message{
 		{kind: kindSend, topic: "topic", sig: sig, payload: payload},
 		{kind: kindEcho, sender: "alice", topic: "topic", hash: hash, sig: sig},
@@ -46,7 +46,7 @@ func FuzzVerifyEquivocation(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var eq Equivocation
 		var err error
-		alloc.Limit(t, len(b), 16, 0, func() { eq, err = VerifyEquivocation(federation, b, verify) })
+		alloc.Limit(t, len(b), 16, 0, func() { eq, err = VerifyEquivocation(ceremony, b, verify) })
 		if err != nil {
 			if !errors.Is(err, ErrProof) {
 				t.Fatalf("untyped error %v", err)

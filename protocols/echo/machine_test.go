@@ -183,7 +183,7 @@ func TestFaults(t *testing.T) {
 			if f.Culprit != r.culprit {
 				t.Errorf("%s: blames %s", r.name, f.Culprit)
 			}
-			_, gotErr := VerifyEquivocation(federation, f.Proof, verify)
+			_, gotErr := VerifyEquivocation(ceremony, f.Proof, verify)
 			if (gotErr == nil) != (f.Kind == FaultEquivocation) {
 				t.Errorf("%s: proof: %v", r.name, gotErr)
 			}
@@ -215,7 +215,7 @@ func TestConflictingVotes(t *testing.T) {
 
 func TestVerifyEquivocation(t *testing.T) {
 	good := proofOf("alice", "t", "a", "b")
-	eq, err := VerifyEquivocation(federation, good, verify)
+	eq, err := VerifyEquivocation(ceremony, good, verify)
 	if err != nil || eq.Sender != "alice" || eq.Topic != "t" || eq.Hashes[0] == eq.Hashes[1] {
 		t.Fatalf("verified equivocation = %+v, %v; want two different hashes of alice on topic t", eq, err)
 	}
@@ -228,7 +228,7 @@ func TestVerifyEquivocation(t *testing.T) {
 	for i := range good {
 		bad := bytes.Clone(good)
 		bad[i] ^= 1
-		if _, err := VerifyEquivocation(federation, bad, verify); !errors.Is(err, ErrProof) {
+		if _, err := VerifyEquivocation(ceremony, bad, verify); !errors.Is(err, ErrProof) {
 			t.Errorf("byte %d changed: %v", i, err)
 		}
 	}
@@ -236,11 +236,11 @@ func TestVerifyEquivocation(t *testing.T) {
 		"empty": nil, "short": good[:len(good)-1], "long": append(bytes.Clone(good), 0), "unsorted": swapped,
 		"one value": same,
 	} {
-		if _, err := VerifyEquivocation(federation, bad, verify); !errors.Is(err, ErrProof) {
+		if _, err := VerifyEquivocation(ceremony, bad, verify); !errors.Is(err, ErrProof) {
 			t.Errorf("verifying a bad proof (%s): error %v, want ErrProof", name, err)
 		}
 	}
 	if _, err := VerifyEquivocation([32]byte{9}, good, verify); !errors.Is(err, ErrProof) {
-		t.Errorf("verifying the proof in another federation: %v, want ErrProof", err)
+		t.Errorf("verifying the proof in another ceremony: %v, want ErrProof", err)
 	}
 }

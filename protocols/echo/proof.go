@@ -20,13 +20,13 @@ type Equivocation struct {
 }
 
 // VerifyBroadcast reports whether sig is sender's signature on the payload with this hash, for this topic and
-// federation. [Delivered] supplies the hash and the signature. A valid signature does not show that any member has
+// ceremony. [Delivered] supplies the hash and the signature. A valid signature does not show that any member has
 // delivered the payload.
 func VerifyBroadcast(
-	federation [32]byte, sender protocols.NodeID, topic string, hash Hash, sig []byte, verify protocols.Verify,
+	ceremony [32]byte, sender protocols.NodeID, topic string, hash Hash, sig []byte, verify protocols.Verify,
 ) bool {
 	return len(sender) > 0 && len(sender) <= protocols.MaxNodeID && len(topic) > 0 && len(topic) <= MaxTopic &&
-		len(sig) == SignatureSize && verify(sender, preimage(federation, sender, topic, hash), sig)
+		len(sig) == SignatureSize && verify(sender, preimage(ceremony, sender, topic, hash), sig)
 }
 
 // A proof of equivocation:
@@ -60,8 +60,8 @@ func encodeProof(sender protocols.NodeID, topic string, a, b signed) []byte {
 
 // VerifyEquivocation checks the Proof of a [FaultEquivocation]. It needs only a way to verify the members' signatures.
 // Its error wraps [ErrProof] if the proof is malformed, or does not show two payloads that one member has signed for
-// one topic of this federation.
-func VerifyEquivocation(federation [32]byte, proof []byte, verify protocols.Verify) (Equivocation, error) {
+// one topic of this ceremony.
+func VerifyEquivocation(ceremony [32]byte, proof []byte, verify protocols.Verify) (Equivocation, error) {
 	var eq Equivocation
 	var v [2]signed
 	if !codec.Read(proof, func(c *codec.Codec) { formProof(c, &eq.Sender, &eq.Topic, &v[0], &v[1]) }) {
@@ -71,7 +71,7 @@ func VerifyEquivocation(federation [32]byte, proof []byte, verify protocols.Veri
 		return Equivocation{}, fmt.Errorf("%w: hashes not ascending", ErrProof)
 	}
 	for i := range v {
-		if !verify(eq.Sender, preimage(federation, eq.Sender, eq.Topic, v[i].hash), v[i].sig[:]) {
+		if !verify(eq.Sender, preimage(ceremony, eq.Sender, eq.Topic, v[i].hash), v[i].sig[:]) {
 			return Equivocation{}, fmt.Errorf("%w: signature %d", ErrProof, i)
 		}
 		eq.Hashes[i] = v[i].hash

@@ -21,7 +21,7 @@ func TestDeliveredProvesItself(t *testing.T) {
 	}
 	for _, d := range all {
 		holds := func() bool {
-			return VerifyBroadcast(federation, d.Sender, d.Topic, d.Hash, d.Signature[:], verify)
+			return VerifyBroadcast(ceremony, d.Sender, d.Topic, d.Hash, d.Signature[:], verify)
 		}
 		if d.Hash != HashPayload(d.Payload) || !holds() {
 			t.Fatalf("delivered %+v, want the hash of its payload and a valid signature", d)
@@ -44,9 +44,9 @@ func TestDeliveredProvesItself(t *testing.T) {
 			d = kept
 		}
 		if VerifyBroadcast([32]byte{9}, d.Sender, d.Topic, d.Hash, d.Signature[:], verify) {
-			t.Error("the signature verifies in another federation")
+			t.Error("the signature verifies in another ceremony")
 		}
-		if VerifyBroadcast(federation, d.Sender, d.Topic, d.Hash, d.Signature[:63], verify) {
+		if VerifyBroadcast(ceremony, d.Sender, d.Topic, d.Hash, d.Signature[:63], verify) {
 			t.Error("a truncated signature verifies")
 		}
 	}

@@ -118,11 +118,11 @@ func TestFirstPayloadIsFinal(t *testing.T) {
 	}
 }
 
-// Signatures for another federation or another topic are rejected.
+// Signatures for another ceremony or another topic are rejected.
 func TestReplayFromAnotherFederation(t *testing.T) {
 	elsewhere := newCluster(t, 4)
 	for _, m := range elsewhere.machines {
-		m.cfg.Federation = [32]byte{9}
+		m.cfg.Ceremony = [32]byte{9}
 	}
 	var all []drivetest.Event
 	send := elsewhere.Send

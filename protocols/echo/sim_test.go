@@ -52,7 +52,7 @@ func newWorld(t *testing.T, seed uint64, n, honest int, guests ...protocols.Node
 			w.Fatalf("%s blames %s: %+v", names[i], f.Culprit, f)
 		}
 		if f.Kind == FaultEquivocation {
-			if eq, err := VerifyEquivocation(federation, f.Proof, verify); err != nil || eq.Sender != f.Culprit {
+			if eq, err := VerifyEquivocation(ceremony, f.Proof, verify); err != nil || eq.Sender != f.Culprit {
 				w.Fatalf("proof of %s: %v", f.Culprit, err)
 			}
 		}

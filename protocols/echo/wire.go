@@ -46,7 +46,7 @@ const (
 // to 128 for topic, 0 to 32768 for payload. The sender of a SEND is the peer it
 // came from. sig is the sender's signature over
 //
-//	tag u8+bytes | federation [32] | sender u8+bytes | topic u8+bytes | hash [32]
+//	tag u8+bytes | ceremony [32] | sender u8+bytes | topic u8+bytes | hash [32]
 //
 // with tag "frostfed/v1/echo send", and hash is the tagged hash (BIP 340) of the
 // payload with tag "frostfed/v1/echo payload". In a BUNDLE it is the hash, with
@@ -94,13 +94,13 @@ const (
 // HashPayload returns the hash that a sender signs for a payload.
 func HashPayload(payload []byte) Hash { return memberkey.Hash(tagPayload, payload) }
 
-// preimage returns the bytes that a sender signs. They include the federation, the sender and the topic, so the
+// preimage returns the bytes that a sender signs. They include the ceremony, the sender and the topic, so the
 // signature is not valid for any other broadcast.
-func preimage(federation [32]byte, sender protocols.NodeID, topic string, hash Hash) []byte {
+func preimage(ceremony [32]byte, sender protocols.NodeID, topic string, hash Hash) []byte {
 	tag := tagSend
 	return codec.Write(func(c *codec.Codec) {
 		codec.Bytes(c, 1, &tag)
-		c.Fixed(federation[:])
+		c.Fixed(ceremony[:])
 		formInstance(c, &sender, &topic)
 		c.Fixed(hash[:])
 	})

@@ -26,7 +26,7 @@ type Ceremony struct {
 	Participants []Participant
 }
 
-// ID returns the hash of all fields. Use it as echo.Config.Federation, so that every broadcast signs it.
+// ID returns the hash of all fields. Use it as echo.Config.Ceremony, so that every broadcast signs it.
 func (c Ceremony) ID() module.Hash {
 	return module.Sum(tagCeremony, codec.Write(c.form))
 }

@@ -28,11 +28,11 @@ func Example() {
 	alice, mallory := addParticipant(), addParticipant()
 	newMachine := func(id protocols.NodeID) *echo.Machine {
 		return must(echo.New(echo.Config{
-			Federation: ceremony.ID(),
-			Self:       id,
-			Members:    []protocols.NodeID{alice, mallory},
-			Sign:       func(b []byte) ([64]byte, error) { return [64]byte(ed25519.Sign(secrets[id], b)), nil },
-			Verify:     protocols.VerifyIdentity,
+			Ceremony: ceremony.ID(),
+			Self:     id,
+			Members:  []protocols.NodeID{alice, mallory},
+			Sign:     func(b []byte) ([64]byte, error) { return [64]byte(ed25519.Sign(secrets[id], b)), nil },
+			Verify:   protocols.VerifyIdentity,
 		}))
 	}
 

@@ -134,7 +134,7 @@ func badPartialSignature() protocols.Fault {
 	machines := make([]*sign.Machine, threshold) // exactly t members are online, so the culprit must sign
 	for i, m := range members[:threshold] {
 		machines[i] = must(sign.New(sign.Config{
-			Self: m.ID, Members: ids, Federation: committee.ID, Rand: rand.NewChaCha8([32]byte{byte(i)}),
+			Self: m.ID, Members: ids, Committee: committee.ID, Rand: rand.NewChaCha8([32]byte{byte(i)}),
 			Sign: m.sign, Verify: protocols.VerifyIdentity,
 		}))
 		must(0, machines[i].AddKey(sign.Key{Participants: ids, Share: sign.BitcoinShare{

@@ -53,7 +53,7 @@ func (m member) sign(preimage []byte) ([64]byte, error) {
 // echo returns a broadcast machine of this member in the ceremony.
 func (m member) echo(among ...module.MemberID) *echo.Machine {
 	return must(echo.New(echo.Config{
-		Federation: ceremony.ID(), Self: m.ID, Members: among, Sign: m.sign, Verify: protocols.VerifyIdentity,
+		Ceremony: ceremony.ID(), Self: m.ID, Members: among, Sign: m.sign, Verify: protocols.VerifyIdentity,
 		Admit: func(protocols.NodeID, string) bool { return true },
 	}))
 }

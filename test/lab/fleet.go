@@ -89,7 +89,7 @@ func newFleet(g graph, seed uint64, faulty int) *fleet {
 		}
 		var err error
 		node.echo, err = echo.New(echo.Config{
-			Federation: [32]byte{1}, Self: memberID(i), Members: ids,
+			Ceremony: [32]byte{1}, Self: memberID(i), Members: ids,
 			Sign: func(b []byte) ([64]byte, error) { return [64]byte(ed25519.Sign(p.identity, b)), nil },
 			Verify: func(member protocols.NodeID, preimage, sig []byte) bool {
 				return ed25519.Verify(f.people[indexOf(member)].card.identity[:], preimage, sig)

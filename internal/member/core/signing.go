@@ -209,7 +209,7 @@ func (c *Core) updateSessions(now protocols.Time, out *Effects) {
 
 func (c *Core) openSessions(now protocols.Time, committee module.Committee, out *Effects) {
 	machine, err := sign.New(sign.Config{
-		Self: c.self, Members: committee.Members, Federation: committee.ID,
+		Self: c.self, Members: committee.Members, Committee: committee.ID,
 		Rand: c.cfg.Rand, Sign: c.sign, Verify: c.cfg.Tuning.Verify, Estimate: c.estimate,
 	})
 	if err != nil {

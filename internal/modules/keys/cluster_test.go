@@ -320,7 +320,7 @@ func (c *cluster) signWith(public, message []byte, signers []*node) (signature [
 	for _, n := range signers {
 		committee := n.replica.Committee()
 		machine, err := sign.New(sign.Config{
-			Self: n.id, Members: committee.Members, Federation: committee.ID, Sign: n.sign, Verify: drivetest.Verify,
+			Self: n.id, Members: committee.Members, Committee: committee.ID, Sign: n.sign, Verify: drivetest.Verify,
 			Rand: rand.NewChaCha8(module.Sum("test nonces", fmt.Append(nil, c.Rand.Uint64()))),
 		})
 		key, ok := n.reactor.Share(public)

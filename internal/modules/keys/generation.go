@@ -88,7 +88,7 @@ func (r *Reactor) openGeneration(local module.Local, out *module.Effects) (*gene
 	guests := slices.DeleteFunc(c.participantIDs(), committee.Has)
 	nodes := slices.Concat(committee.Members, guests)
 	broadcast, restored, err := echo.Restore(echo.Config{
-		Federation: g.context.ID(), Self: local.Self(), Members: nodes, Guests: guests, Bundle: true,
+		Ceremony: g.context.ID(), Self: local.Self(), Members: nodes, Guests: guests, Bundle: true,
 		Sign: r.cfg.Sign, Verify: verify, Admit: machine.Admits, Estimate: r.cfg.Estimate,
 		Forgetful: g.isForgetful,
 	}, r.journal.records(c.number))

@@ -147,7 +147,7 @@ func (n *node) switchTo(committee module.Committee) {
 	n.committee, n.machine, n.tasks = committee, nil, nil
 	if committee.Has(n.id) {
 		machine, err := sign.New(sign.Config{
-			Self: n.id, Members: committee.Members, Federation: committee.ID, Rand: n.cluster.random,
+			Self: n.id, Members: committee.Members, Committee: committee.ID, Rand: n.cluster.random,
 			Sign:   func(preimage []byte) ([64]byte, error) { return [64]byte(drivetest.Sign(n.id, preimage)), nil },
 			Verify: drivetest.Verify,
 		})

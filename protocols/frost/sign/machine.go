@@ -13,10 +13,10 @@ import (
 
 // Config configures a [Machine].
 type Config struct {
-	Self       protocols.NodeID
-	Members    []protocols.NodeID // including Self, in the same order at every member
-	Federation [32]byte           // the ID of the committee; every signed statement includes it
-	Rand       io.Reader          // a cryptographic source of randomness for nonces
+	Self      protocols.NodeID
+	Members   []protocols.NodeID // including Self, in the same order at every member
+	Committee [32]byte           // the ID of the committee; every signed statement includes it
+	Rand      io.Reader          // a cryptographic source of randomness for nonces
 
 	// Sign signs preimage with this member's identity key, and Verify checks such a signature of any member. These
 	// signatures make a wrong partial signature provable to outsiders.

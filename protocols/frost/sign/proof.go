@@ -29,19 +29,19 @@ type Conviction struct {
 
 // A statement is the data that a signer attests to. In a proof it is encoded as follows, with lengths in bytes:
 //
-//	federation 32 | signer 1+len | group 32 | batch | u 1 | u * signer ID 1 | k 1 |
+//	committee 32 | signer 1+len | group 32 | batch | u 1 | u * signer ID 1 | k 1 |
 //	k * (message 3+len | v 1 | v * (tweak 32, mode 1) | aggregate nonce 2+len | public nonce 1+len | psig 32)
 //
 // signer is the node ID of the attesting member. group is the hash of the public part of the key:
 //
 //	key ID 32 | n 1 | n * member 1+len | the key, as its scheme encodes it
 type statement struct {
-	federation [32]byte
-	signer     protocols.NodeID
-	group      [32]byte
-	batch      batchID
-	signerIDs  []int
-	items      []signedItem
+	committee [32]byte
+	signer    protocols.NodeID
+	group     [32]byte
+	batch     batchID
+	signerIDs []int
+	items     []signedItem
 }
 
 // A signedItem is one item of a batch, with the nonces and the partial signature of the statement's signer.
@@ -77,7 +77,7 @@ func (s *statement) preimage() []byte {
 	nonces := protocols.Map(s.items, func(p signedItem) []byte { return p.nonce })
 	psigs := protocols.Map(s.items, func(p signedItem) []byte { return p.psig })
 	ask := message{kind: kindSign, batch: s.batch, ref: noncesHash(nonces), signers: s.signerIDs, list: aggNonces}
-	return attestationPreimage(s.signer, digestItems(s.federation, s.batch.request, s.group, items), ask.hash(), psigs)
+	return attestationPreimage(s.signer, digestItems(s.committee, s.batch.request, s.group, items), ask.hash(), psigs)
 }
 
 // encode cannot fail, because all lengths are bounded: node IDs by New, messages by the caller of Approve, and the rest
@@ -85,7 +85,7 @@ func (s *statement) preimage() []byte {
 func (s *statement) encode() []byte { return codec.Write(s.form) }
 
 func (s *statement) form(c *codec.Codec) {
-	c.Fixed(s.federation[:])
+	c.Fixed(s.committee[:])
 	codec.Bytes(c, 1, &s.signer)
 	c.Fixed(s.group[:])
 	s.batch.form(c)
@@ -153,10 +153,10 @@ func formProof(c *codec.Codec, info, statement *[]byte, sig *[64]byte) {
 	c.Rest(statement)
 }
 
-// VerifyProof checks the Proof of a [FaultBadPartial]. It needs only a way to verify the signatures of the federation's
+// VerifyProof checks the Proof of a [FaultBadPartial]. It needs only a way to verify the signatures of the committee's
 // members, because the proof contains the public part of the key, signed by the culprit. Errors wrap [ErrProof]. A
 // proof whose partial signatures are valid is an error too.
-func VerifyProof(federation [32]byte, proof []byte, verify protocols.Verify) (Conviction, error) {
+func VerifyProof(committee [32]byte, proof []byte, verify protocols.Verify) (Conviction, error) {
 	fail := func(why any) (Conviction, error) { return Conviction{}, fmt.Errorf("%w: %v", ErrProof, why) }
 	var info, body []byte
 	var sig [64]byte
@@ -167,7 +167,7 @@ func VerifyProof(federation [32]byte, proof []byte, verify protocols.Verify) (Co
 	switch {
 	case !codec.Read(body, st.form):
 		return fail(malformed("statement"))
-	case st.federation != federation:
+	case st.committee != committee:
 		return fail("it belongs to another committee")
 	case st.group != memberkey.Hash(groupTag, info):
 		return fail("the key does not match the statement")
@@ -226,7 +226,7 @@ func (s *statement) firstInvalid(participants []protocols.NodeID, key scheme) (i
 // statement returns the statement that belongs to a participant's partial signatures of a batch.
 func (m *Machine) statement(b *batch, signerID int, signers []int, aggNonces, nonces, psigs [][]byte) *statement {
 	st := &statement{
-		federation: m.cfg.Federation, signer: m.peers[b.key.members[signerID]].id,
+		committee: m.cfg.Committee, signer: m.peers[b.key.members[signerID]].id,
 		group: b.key.group, batch: b.name, signerIDs: signers,
 	}
 	for i, it := range b.items[b.name.first:b.end] {

@@ -92,7 +92,7 @@ func index(member protocols.NodeID) (i int) {
 }
 
 func (w *world) config(i int) Config {
-	cfg := Config{Self: name(i), Rand: w.rng, Federation: [32]byte{1}, Verify: verifyHost,
+	cfg := Config{Self: name(i), Rand: w.rng, Committee: [32]byte{1}, Verify: verifyHost,
 		Sign: func(p []byte) ([64]byte, error) { return [64]byte(hostSign(name(i), p)), nil }}
 	for j := range w.keys {
 		cfg.Members = append(cfg.Members, name(j))
@@ -228,7 +228,7 @@ func (w *world) statement(signer int, msg *message) *statement {
 	}
 	key := w.nodes[signer].M.keys[w.keys[signer].ID]
 	st := &statement{
-		federation: [32]byte{1}, signer: name(signer), group: key.group, batch: msg.batch, signerIDs: sign.signers,
+		committee: [32]byte{1}, signer: name(signer), group: key.group, batch: msg.batch, signerIDs: sign.signers,
 	}
 	for i := range min(len(msg.list), len(sign.list)) {
 		st.items = append(st.items,
