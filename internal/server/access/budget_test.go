@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/netip"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -78,7 +77,7 @@ func startTarget(t *testing.T, page, secure bool) *target {
 		server = f.pageServer()
 	}
 	if secure {
-		server.TLS, err = f.newCertificate("api", netip.IPv6Loopback()).load()
+		server.TLS, err = f.newCertificate("api").load()
 		wantOK(t, "creating a certificate", err)
 	}
 	l := httpdtest.Start(t, server.Serve)

@@ -16,7 +16,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"net"
-	"net/netip"
 	"os"
 	"slices"
 	"sync"
@@ -59,20 +58,25 @@ type certificate struct {
 	reported map[string]time.Time // when the log last had each message; only load and watch use it
 }
 
-func (s *Server) newCertificate(listener string, ip netip.Addr) *certificate {
+func (s *Server) newCertificate(listener string) *certificate {
 	c := &certificate{hosts: s.cfg.Hosts, log: s.cfg.Log, expiry: s.expiry.WithLabelValues(listener)}
 	if s.cfg.CertFile != "" {
 		c.certFile, c.keyFile = s.cfg.path(s.cfg.CertFile), s.cfg.path(s.cfg.KeyFile)
 	} else {
-		c.certFile, c.keyFile, c.isSelfSigned, c.ips = s.cfg.path(CertFile), s.cfg.path(KeyFile), true, reachedAt(ip)
+		c.certFile, c.keyFile, c.isSelfSigned = s.cfg.path(CertFile), s.cfg.path(KeyFile), true
+		c.ips = append(reachedAt(s.cfg.Listen), reachedAt(s.cfg.Page)...) // both listeners use these files
 	}
 	return c
 }
 
-// reachedAt returns the addresses at which callers reach a listener.
-func reachedAt(ip netip.Addr) (all []net.IP) {
-	if !ip.IsUnspecified() {
-		return []net.IP{ip.AsSlice()}
+// reachedAt returns the IP addresses at which callers reach a listener with a configured address, which may be empty.
+func reachedAt(address string) (all []net.IP) {
+	at, err := net.ResolveTCPAddr("tcp", address)
+	if address == "" || err != nil { // listening reports the error
+		return nil
+	}
+	if at.IP != nil && !at.IP.IsUnspecified() {
+		return []net.IP{at.IP}
 	}
 	addrs, _ := net.InterfaceAddrs() // without them the certificate is still valid for names
 	for _, a := range addrs {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,7 +31,7 @@ func (f *fixture) startNginx(pageURL string) (address string) {
 	if err != nil {
 		program = "/usr/sbin/nginx"
 	}
-	cert := f.newCertificate("nginx", netip.IPv6Loopback())
+	cert := f.newCertificate("nginx")
 	wantOK(t, "creating a certificate", errorOf(cert.load()))
 	dir, address := t.TempDir(), kit.FreeAddress(t)
 	servers := strings.NewReplacer(

@@ -249,7 +249,7 @@ func (s *Server) serveTCP(server httpd.Server, address string, useTLS bool) (url
 	}
 	url, attrs := localURL("http", at), []any{"listener", server.Name, "address", at.String()}
 	if useTLS {
-		cert := s.newCertificate(server.Name, at.Addr())
+		cert := s.newCertificate(server.Name)
 		if server.TLS, err = cert.load(); err != nil {
 			return "", errors.Join(err, listener.Close())
 		}

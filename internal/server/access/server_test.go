@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io/fs"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -126,9 +125,25 @@ func TestPageAtAChosenAddressUsesTLS(t *testing.T) {
 	}
 }
 
+func TestSelfSignedCertificateCoversBothListeners(t *testing.T) {
+	for _, c := range []struct{ listen, page string }{
+		{"127.0.0.1:1", "192.0.2.1:2"}, {"192.0.2.1:1", "127.0.0.1:2"},
+		{"192.0.2.1:1", "0.0.0.0:2"}, {":1", "192.0.2.1:2"},
+	} {
+		f, _ := newFixture(t, Config{Dir: t.TempDir(), Settings: Settings{Listen: c.listen, Page: c.page}})
+		cert, err := f.newCertificate("api").read()
+		wantOK(t, "creating", err)
+		for _, host := range []string{"127.0.0.1", "192.0.2.1"} {
+			if err := cert.Leaf.VerifyHostname(host); err != nil {
+				t.Errorf("%+v: %v", c, err)
+			}
+		}
+	}
+}
+
 func TestCertificateFollowsItsFiles(t *testing.T) {
 	f, _ := newFixture(t, Config{Dir: t.TempDir(), Settings: Settings{CertFile: "own.crt", KeyFile: "own.key"}})
-	c := f.newCertificate("api", netip.IPv6Loopback())
+	c := f.newCertificate("api")
 	wantOK(t, "writing", c.selfSign(time.Now().Add(-time.Minute)))
 	wantOK(t, "loading an expired certificate", errorOf(c.load()))
 	c.checkExpiry(t.Context())
@@ -150,7 +165,7 @@ func TestCertificateFollowsItsFiles(t *testing.T) {
 
 func TestSelfSignedCertificateIsValidByAnyClock(t *testing.T) {
 	f, _ := newFixture(t, Config{Dir: t.TempDir()})
-	cert, err := f.newCertificate("api", netip.IPv6Loopback()).read()
+	cert, err := f.newCertificate("api").read()
 	wantOK(t, "creating", err)
 	if from, to := cert.Leaf.NotBefore.Year(), cert.Leaf.NotAfter.Year(); from != 1970 || to != 9999 {
 		t.Errorf("the certificate is valid from %d to %d, want from 1970 to 9999", from, to)
