@@ -133,12 +133,18 @@ func TestSeedByNameFails(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cfg := config(t, "alice", nil, "/dnsaddr/gone.example")
+		cfg := config(t, "alice", nil, "/dnsaddr/gone.example",
+			"/dnsaddr/two.example/p2p/"+numbered(t, 1).String(), "/dnsaddr/two.example/p2p/"+numbered(t, 2).String())
 		cfg.resolver = resolver
 		alice := start(t, cfg)
 		eventually(t, "the reason is shown", func() bool {
 			return strings.Contains(alice.Seeds()[0].LastError, "has no record")
 		})
+		const want = "\n/dnsaddr/two.example: the name does not resolve"
+		got := alice.AwaitDHT(deadline(t)).Error()
+		if strings.Count(got, "\n") != 2 || !strings.Contains(got, want) {
+			t.Errorf("AwaitDHT = %q, want one line for each name, including %q", got, want)
+		}
 	})
 }
 

@@ -1,6 +1,7 @@
 package p2p
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,7 +49,7 @@ func SeedsOf(configured []string, publicNetwork bool) ([]string, error) {
 
 // AwaitDHT waits until this host knows a server of the DHT. A host with Config.Findable also waits for an address that
 // it can announce. AwaitDHT fails when ctx ends, or if every seed node answers but serves another DHT. The error is
-// ErrNoRelay, or ErrNoDHT with the cause for each seed node.
+// ErrNoRelay, or ErrNoDHT with a line for the cause at each seed address.
 func (h *Host) AwaitDHT(ctx context.Context) error {
 	for {
 		seeds, entered := h.Seeds(), h.find.Servers() > 0
@@ -62,15 +63,14 @@ func (h *Host) AwaitDHT(ctx context.Context) error {
 		if entered {
 			return ErrNoRelay
 		}
-		return fmt.Errorf("%w: %s", ErrNoDHT, strings.Join(protocols.Map(seeds, describeSeed), "; "))
+		return fmt.Errorf("%w:\n%s", ErrNoDHT, strings.Join(slices.Compact(protocols.Map(seeds, describeSeed)), "\n"))
 	}
 }
 
+// describeSeed leaves out the peer ID, so that the bootstrap peers of IPFS, which share a DNS name, can share a line.
 func describeSeed(s SeedInfo) string {
-	if s.LastError == "" {
-		return s.Addrs[0] + ": no answer yet"
-	}
-	return s.Addrs[0] + ": " + s.LastError
+	address, _, _ := strings.Cut(s.Addrs[0], "/p2p/")
+	return address + ": " + cmp.Or(s.LastError, "no answer yet")
 }
 
 // canDial reports whether a network has a transport for an address. For a circuit, that is the address of the relay.
