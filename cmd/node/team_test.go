@@ -133,6 +133,24 @@ func TestWaitingLineNamesWhoMustActAndWhoIsOffline(t *testing.T) {
 	}
 }
 
+func TestNewRequestDoesNotAwaitTheOperatorWhoApprovedIt(t *testing.T) {
+	alice, bob := &pb.MemberRef{Name: "a", DisplayName: "alice"}, &pb.MemberRef{Name: "b", DisplayName: "bob"}
+	for _, c := range []struct {
+		isApproved bool
+		verdicts   []*pb.Verdict
+		want       string
+	}{
+		{true, nil, "bob"},
+		{false, nil, "alice, bob"},
+		{true, []*pb.Verdict{{Member: bob, Answer: pb.Verdict_ANSWER_LATER}}, "alice"}, // her member is slow
+	} {
+		responses{"CreateSigningRequest": &pb.SigningRequest{
+			Proposer: alice, OperatorApproved: c.isApproved, Verdicts: c.verdicts,
+			Wait: &pb.Wait{Reason: pb.Wait_REASON_SIGNER_APPROVALS, Members: []*pb.MemberRef{alice, bob}},
+		}}.execute(t, "", "sign message hi --key k --no-wait").want(t, cli.ExitOK, "no answer from "+c.want+"$")
+	}
+}
+
 type listsMembers struct {
 	frostfedv1connect.MemberServiceClient
 	members *pb.ListMembersResponse
