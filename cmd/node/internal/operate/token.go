@@ -29,7 +29,7 @@ func tokenNewCmd(a *cli.App) *cobra.Command {
 		Long: `Create a token for a program that calls this member's API at the address api.listen. The
 token is shown only once, and the member stores only its hash. Programs send it in the
 HTTP header "Authorization: Bearer TOKEN". To use a token with frostfed commands, pass
---api and --token-file.
+--api and --token-file, and the member's api.crt as --api-cert.
 
 Each right includes the rights before it:
 
