@@ -6,7 +6,6 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -30,6 +29,8 @@ type downloader struct {
 	peers    peerTable
 	timeout  func() protocols.Time      // Replica.fetchTimeout
 	isSource func(module.MemberID) bool // Replica.isSource
+
+	blame func(from module.MemberID, detail string, out *Effects) // Replica.blameCertificate
 
 	// These fields serve a newcomer; see newcomer.go.
 	isNewcomer func() bool                  // Replica.isNewcomer
@@ -152,7 +153,7 @@ func (d *downloader) handleOffer(now protocols.Time, from module.MemberID, m mes
 	p.hasNoOffer = p.first > 0 && p.first == p.length && len(o.successions) == 0
 	for _, s := range o.successions[min(known-m.number, uint64(len(o.successions))):] {
 		if !l.continues(s) {
-			out.Blame(from, agree.FaultBadCertificate, "closing entry")
+			d.blame(from, "closing entry", out)
 			return true
 		}
 		switch {
@@ -172,7 +173,7 @@ func (d *downloader) handleOffer(now protocols.Time, from module.MemberID, m mes
 	}
 	entry := l.certified(o.slot, o.proof)
 	if entry == nil {
-		out.Blame(from, agree.FaultBadCertificate, "snapshot")
+		d.blame(from, "snapshot", out)
 		return true
 	}
 	dl := &download{from: from, slot: o.slot, proof: o.proof, root: entry.PrevState, lineage: l, stuckSlot: slot}

@@ -120,7 +120,11 @@ func TestSnapshotMustConfirmItsClosingEntries(t *testing.T) {
 			c.stepWith(r, 0, message{kind: msgSnapshot, body: codec.Write(o.form)})
 			out := c.stepWith(r, 0, message{kind: msgBlobs, body: codec.Write(blobs.form)})
 			want := name == "genuine"
-			if r.IsTrusted() != want || (len(out.Faults) == 0) != want || (len(out.Persist) > 0) != want {
+			isRefused := len(out.Faults) > 0
+			if node != newcomer { // It has stored the closing entries, and does not remember their sender.
+				isRefused = len(eventsOf[Diverged](out.Out)) > 0
+			}
+			if r.IsTrusted() != want || isRefused == want || (len(out.Persist) > 0) != want {
 				t.Errorf("%s: node %d has trusted = %t, faults %v and %d new records",
 					name, node, r.IsTrusted(), out.Faults, len(out.Persist))
 			}
