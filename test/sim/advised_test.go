@@ -232,7 +232,7 @@ func (a *advised) rejoin(n *Node) bool {
 	if !issuer.canInvite() {
 		return startAll(a.Members()) || a.rescue()
 	}
-	if n.Stop(); a.screens[n].Log.Committed > 0 {
+	if n.Stop(); a.screens[n].IsRestored || a.screens[n].Log.Committed > 0 {
 		n.disk, n.isRestored = drive.Disk{}, true
 	}
 	n.invitation = issuer.invite()
