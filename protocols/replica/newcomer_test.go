@@ -179,3 +179,50 @@ func isEvent[T any](event module.Event) bool {
 	_, is := event.(T)
 	return is
 }
+
+// TestClosingEntryOvertakesASnapshot checks rule R9. Committee 1 certifies a snapshot for a slot after its time, and
+// the node learns of committee 2 during the download.
+func TestClosingEntryOvertakesASnapshot(t *testing.T) {
+	const slot = 99
+	c := newCluster(t, 4, 1)
+	newcomer := c.addNode()
+	chain := &lineage{committees: []module.Committee{c.founders}}
+	for closing := range uint64(2) {
+		s := succession{slot: closing, members: c.founders.Members}
+		s.proof = certify(t, chain.newest(), closing, &Entry{NextCommittee: chain.successor(s).ID})
+		chain.append(s)
+	}
+	c.configure = func(_ int, cfg *Config) { cfg.Recent = chain.committees[1] }
+	for name, test := range map[string]struct {
+		node, named int // named is the number of the committee in the snapshot
+		isOvertaken bool
+	}{
+		"not overtaken":           {newcomer, 1, false},
+		"it names its certifiers": {newcomer, 1, true},
+		"it names the successor":  {3, 2, true},
+	} {
+		forger, _ := c.newReplica(0, nil)
+		for i, s := range chain.successions[:test.named] {
+			forger.state.install(chain.committees[i+1], s.slot+1)
+		}
+		forger.state.slot = slot
+		forger.state.seal()
+		blobs := byteList(slices.Collect(maps.Values(forger.state.snapshot())))
+		o := offer{slot: slot, proof: certify(t, chain.committees[1], slot, &Entry{PrevState: forger.state.hash})}
+
+		r, _ := c.newReplica(test.node, nil)
+		r.lineage.append(chain.successions[0])
+		for peer := range 2 {
+			r.PeerUp(c.Now, idOf(peer))
+			c.stepWith(r, peer, message{kind: msgExtent, body: codec.Write((&extent{slot, slot + 1}).form)})
+		}
+		c.stepWith(r, 0, message{kind: msgSnapshot, number: 1, body: codec.Write(o.form)})
+		if test.isOvertaken {
+			r.LearnSuccessions(codec.Write((&offer{successions: chain.successions[1:]}).form))
+		}
+		c.stepWith(r, 0, message{kind: msgBlobs, body: codec.Write(blobs.form)})
+		if isRefused := r.Slot() == 0; isRefused != test.isOvertaken || r.stopped != nil {
+			t.Errorf("%s: refused = %t, stopped by %v; want %t and nil", name, isRefused, r.stopped, test.isOvertaken)
+		}
+	}
+}
