@@ -222,7 +222,7 @@ func unknownBodies(t *testing.T, request protoreflect.MessageDescriptor) (bodies
 		}
 		bodies = append(bodies, fixedBody{"proto", string(binary)}, fixedBody{"json", text})
 	}
-	return bodies
+	return append(bodies, fixedBody{"json; charset=utf-8", bodies[1].bytes}) // This type has its own codec.
 }
 
 const unknownNumber = 9999
