@@ -29,14 +29,15 @@ func TestStartupDelaysForwarding(t *testing.T) {
 		{"all links come", func(w *network) { link(w, n-2, 20) }, (n - 2) * 20},
 		{"one link is missing", func(w *network) { link(w, n-3, 20) }, (n-3)*20 + quiet},
 		{"a peer reconnects", func(w *network) { link(w, 1, 0); link(w, 1, quiet/2) }, quiet},
+		{"a node outside the roster connects", func(w *network) { w.run(quiet/2).link(0, n) }, quiet},
 		{"peers connect one at a time", func(w *network) { link(w, 12, quiet-1) }, 10 * quiet},
 		{"f neighbours forward", func(w *network) { forward(w, f) }, quiet},
 		{"f+1 neighbours forward", func(w *network) { forward(w, f+1) }, joinDelay},
 		{"a link comes after the end", func(w *network) { forward(w, f+1); w.link(0, n-1) }, joinDelay},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := newNetwork(t, n, nil, upTo(n))
-			for i := 2; i < n; i++ {
+			w := newNetwork(t, n+1, nil, upTo(n))
+			for i := 2; i <= n; i++ {
 				w.kill(i)
 			}
 			w.advance(0, 1)
