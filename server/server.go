@@ -37,7 +37,7 @@ type Config struct {
 	// Tokens are created over the operator's socket.
 	Listen string
 
-	// Page is the TCP address of the member's page, which uses TLS. Empty means a free port of 127.0.0.1, without TLS.
+	// Page is the TCP address of the member's page, which uses TLS. Empty means a free port on loopback, without TLS.
 	// Nothing listens there until the first session is created over the operator's socket.
 	Page string
 

@@ -88,7 +88,7 @@ func TestTokensAndSessions(t *testing.T) {
 	})
 
 	t.Run("open keeps the secret out of arguments", func(t *testing.T) {
-		execute(t, dir, "", "open", "--print").want(t, cli.ExitOK, `^http://127.0.0.1:\d+/#t=\w{26}$`)
+		execute(t, dir, "", "open", "--print").want(t, cli.ExitOK, `^http://\w{10}\.localhost:\d+/#t=\w{26}$`)
 		execute(t, dir, "", "open", "--print", "--url", "https://a.example").
 			want(t, cli.ExitOK, `^https://a.example/#t=`)
 		checkBrowse(t, dir)

@@ -258,7 +258,7 @@ func TestTokenHoldersAreNotPaced(t *testing.T) {
 // TestWorkOfOneConnection measures, over real TCP, the work that no queue paces.
 func TestWorkOfOneConnection(t *testing.T) {
 	level.Need(t, level.CI)
-	address := strings.Trim(strings.TrimPrefix(start(t).session(read).PageUrl, "http:"), "/")
+	_, port := splitPageURL(t, start(t).session(read).PageUrl)
 	for name, request := range map[string]string{
 		"refused call": "POST " + rpc.MemberServiceLeaveProcedure + " HTTP/1.1\r\nHost: localhost\r\n\r\n",
 		"wrong secret": "POST " + tradePath + " HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n" +
@@ -269,7 +269,7 @@ func TestWorkOfOneConnection(t *testing.T) {
 		const count = 200
 		before := processorTime(t)
 		for range count {
-			c, err := net.Dial("tcp", address)
+			c, err := net.Dial("tcp", "127.0.0.1:"+port)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -55,8 +55,9 @@ func (s *Server) operatorEntrance() entrance {
 func (s *Server) tokenEntrance() entrance {
 	return entrance{func(host string) error {
 		isHost := func(name string) bool { return strings.EqualFold(name, host) }
-		// DNS rebinding needs a name that the attacker controls, and an IP address is no such name.
-		if host == "localhost" || net.ParseIP(host) != nil || slices.ContainsFunc(s.cfg.Hosts, isHost) {
+		// DNS rebinding needs a name that the attacker controls, unlike an IP address or a name under "localhost".
+		isLocal := host == "localhost" || strings.HasSuffix(host, ".localhost")
+		if isLocal || net.ParseIP(host) != nil || slices.ContainsFunc(s.cfg.Hosts, isHost) {
 			return nil
 		}
 		return errHost(host, "if that is a name of the member, add it to the hosts of its API")

@@ -208,6 +208,8 @@ func TestOtherSitesAndNamesAreRefused(t *testing.T) {
 		{"Host", "[::1]:1", http.StatusOK},
 		{"Host", "Member.Example.org", http.StatusOK},
 		{"Host", "evil.example.org", http.StatusForbidden},
+		{"Host", "abc.localhost:1", http.StatusOK},
+		{"Host", "evillocalhost", http.StatusForbidden},
 		{"Host", "localhost.evil.example.org", http.StatusForbidden},
 		{"Origin", f.apiURL, http.StatusOK},
 		{"Origin", "https://evil.example.org", http.StatusForbidden},

@@ -161,7 +161,7 @@ func (s *Server) Start(h Handlers) error {
 	}
 	if s.cfg.Listen != "" {
 		// Loopback needs TLS too: any local user can take the port during a restart, and tokens outlast a restart.
-		if s.apiURL, err = s.serveTCP(s.budgeted("api"), s.cfg.Listen, true); err != nil {
+		if s.apiURL, err = s.serveTLS(s.budgeted("api"), s.cfg.Listen); err != nil {
 			return err
 		}
 	}
@@ -213,52 +213,21 @@ func (s *Server) serve(ctx context.Context, server httpd.Server, listener net.Li
 	}
 }
 
-// pageURL returns the URL of the member's page. Nothing listens for the page until somebody asks for it.
-func (s *Server) pageURL() (url string, err error) {
-	s.pageMu.Lock()
-	defer s.pageMu.Unlock()
-	if s.page != "" {
-		return s.page, nil
-	}
-	useTLS := s.cfg.Page != "" // Another user can take a known port while the member does not listen on it.
-	if url, err = s.serveTCP(s.pageServer(), cmp.Or(s.cfg.Page, "127.0.0.1:0"), useTLS); err != nil {
-		return "", err
-	}
-	s.page = url + "/"
-	return s.page, nil
-}
-
-// pageServer serves the page's files to everybody, and the API to callers with a token.
-func (s *Server) pageServer() httpd.Server {
-	server := s.budgeted("page")
-	mux := http.NewServeMux()
-	mux.Handle("/"+rpc.MemberServiceName+"/", server.Handler)
-	mux.Handle("/"+rpc.FundsServiceName+"/", server.Handler)
-	mux.Handle("/"+rpc.AdminServiceName+"/", server.Handler)
-	mux.Handle("/", s.cfg.PageFiles)
-	// A browser asks for all files at once and without a token, which an anonymous HTTP/2 connection may not do.
-	server.Handler, server.HTTP2 = mux, false
-	return server
-}
-
-// serveTCP serves callers with a token, and returns its URL.
-func (s *Server) serveTCP(server httpd.Server, address string, useTLS bool) (url string, err error) {
+// serveTLS serves callers with a token, and returns its URL.
+func (s *Server) serveTLS(server httpd.Server, address string) (url string, err error) {
 	listener, at, err := listenTCP(server.Name, address)
 	if err != nil {
 		return "", err
 	}
-	url, attrs := localURL("http", at), []any{"listener", server.Name, "address", at.String()}
-	if useTLS {
-		cert := s.newCertificate(server.Name)
-		if server.TLS, err = cert.load(); err != nil {
-			return "", errors.Join(err, listener.Close())
-		}
-		s.wg.Go(func() { cert.watch(s.ctx) })
-		url, attrs = localURL("https", at), append(attrs, "certificate", cert.certFile, "sha256", cert.fingerprint())
+	cert := s.newCertificate(server.Name)
+	if server.TLS, err = cert.load(); err != nil {
+		return "", errors.Join(err, listener.Close())
 	}
-	s.cfg.Log.Info("serving the API to callers with a token", attrs...)
+	s.wg.Go(func() { cert.watch(s.ctx) })
+	s.cfg.Log.Info("serving the API to callers with a token", "listener", server.Name, "address", at.String(),
+		"certificate", cert.certFile, "sha256", cert.fingerprint())
 	s.wg.Go(func() { s.serve(s.ctx, server, listener) })
-	return url, nil
+	return localURL("https", at), nil
 }
 
 // serveMetrics serves a handler to all who can connect.

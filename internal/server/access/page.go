@@ -1,0 +1,84 @@
+package access
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"syscall"
+
+	rpc "github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/server/httpd"
+)
+
+// pageURL returns the URL of the member's page. Nothing listens for the page until somebody asks for it.
+func (s *Server) pageURL() (url string, err error) {
+	s.pageMu.Lock()
+	defer s.pageMu.Unlock()
+	switch {
+	case s.page != "":
+		return s.page, nil
+	case s.cfg.Page != "": // Another user can take a known port while the member does not listen on it.
+		url, err = s.serveTLS(s.pageServer(), s.cfg.Page)
+	default:
+		url, err = s.serveAtNewOrigin(s.pageServer())
+	}
+	if err != nil {
+		return "", err
+	}
+	s.page = url + "/"
+	return s.page, nil
+}
+
+// pageServer serves the page's files to everybody, and the API to callers with a token.
+func (s *Server) pageServer() httpd.Server {
+	server := s.budgeted("page")
+	mux := http.NewServeMux()
+	mux.Handle("/"+rpc.MemberServiceName+"/", server.Handler)
+	mux.Handle("/"+rpc.FundsServiceName+"/", server.Handler)
+	mux.Handle("/"+rpc.AdminServiceName+"/", server.Handler)
+	mux.Handle("/", s.cfg.PageFiles)
+	// A browser asks for all files at once and without a token, which an anonymous HTTP/2 connection may not do.
+	server.Handler, server.HTTP2 = mux, false
+	return server
+}
+
+// serveAtNewOrigin serves plain HTTP on loopback, and returns a URL with a random name under "localhost" (RFC 6761,
+// section 6.3).
+//
+// A free port is not enough. Another user of the machine can serve a port first, leave a service worker for it in the
+// operator's browser, and then occupy all other ports. That worker would read the secret of the next session.
+func (s *Server) serveAtNewOrigin(server httpd.Server) (url string, err error) {
+	listeners, err := listenOnLoopback(net.Listen)
+	if err != nil {
+		return "", fmt.Errorf("the listener %q: %w", server.Name, err)
+	}
+	for _, l := range listeners {
+		s.cfg.Log.Info("serving the API to callers with a token", "listener", server.Name, "address", l.Addr().String())
+		s.wg.Go(func() { s.serve(s.ctx, server, l) })
+	}
+	name := strings.ToLower(rand.Text()[:10]) // 50 bits
+	return fmt.Sprintf("http://%s.localhost:%d", name, portOf(listeners[0])), nil
+}
+
+// listenOnLoopback takes one free port on both 127.0.0.1 and ::1, because a browser may connect to either.
+func listenOnLoopback(listen func(network, address string) (net.Listener, error)) (_ []net.Listener, err error) {
+	for range 3 {
+		var v4, v6 net.Listener
+		if v4, err = listen("tcp4", "127.0.0.1:0"); err != nil {
+			return nil, err
+		}
+		switch v6, err = listen("tcp6", fmt.Sprint("[::1]:", portOf(v4))); {
+		case err == nil:
+			return []net.Listener{v4, v6}, nil
+		case errors.Is(err, syscall.EADDRNOTAVAIL), errors.Is(err, syscall.EAFNOSUPPORT): // The machine has no IPv6.
+			return []net.Listener{v4}, nil
+		}
+		err = errors.Join(err, v4.Close())
+	}
+	return nil, err
+}
+
+func portOf(l net.Listener) int { return l.Addr().(*net.TCPAddr).Port }

@@ -1,0 +1,52 @@
+package access
+
+import (
+	"errors"
+	"net"
+	"net/url"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// splitPageURL returns the name and the port in the URL of a page. Unlike a browser, Go does not resolve that name.
+func splitPageURL(t *testing.T, text string) (name, port string) {
+	u, err := url.Parse(text)
+	wantOK(t, "parsing the page's URL", err)
+	return u.Hostname(), u.Port()
+}
+
+func TestNoOtherUserCanServeTheOriginOfThePage(t *testing.T) {
+	f := start(t)
+	old, _ := splitPageURL(t, f.session(read).PageUrl)
+	name, port := splitPageURL(t, f.restart().session(read).PageUrl)
+	if name == old || !strings.HasSuffix(name, ".localhost") {
+		t.Errorf("the page is at %s after %s, want a new name under localhost", name, old)
+	}
+	for _, ip := range []string{"127.0.0.1", "::1"} {
+		if l, err := net.Listen("tcp", net.JoinHostPort(ip, port)); err == nil {
+			_ = l.Close()
+			t.Errorf("another program can take the page's port on %s", ip)
+		}
+	}
+}
+
+func TestPageNeedsEachLoopbackAddressOfTheMachine(t *testing.T) {
+	for failure, want := range map[error]error{
+		syscall.EADDRINUSE: syscall.EADDRINUSE, syscall.EMFILE: syscall.EMFILE,
+		syscall.EADDRNOTAVAIL: nil, syscall.EAFNOSUPPORT: nil,
+	} {
+		listeners, err := listenOnLoopback(func(network, address string) (net.Listener, error) {
+			if network == "tcp6" {
+				return nil, failure
+			}
+			return net.Listen(network, address)
+		})
+		if !errors.Is(err, want) {
+			t.Errorf("IPv6 fails with %q: error = %v, want %v", failure, err, want)
+		}
+		for _, l := range listeners {
+			_ = l.Close()
+		}
+	}
+}
