@@ -41,6 +41,7 @@ func TestGlobalFlagsAreNeverIgnored(t *testing.T) {
 	} {
 		term.run(line, cli.ExitUsage, "has no effect")
 	}
+	term.run("status --api http://127.0.0.1:1 --api-cert x", cli.ExitUsage, "give --api https://")
 	term.run("pool watchtower folder --once --mirror m --dir x --federation "+strings.Repeat("ab", 32),
 		cli.ExitUsage, "names no Bitcoin node on mainnet")
 	for _, flag := range []string{"--dir", "--api", "--token-file", "--api-cert"} {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,7 +29,7 @@ func (a *App) CheckGlobalFlags(cmd *cobra.Command) error {
 		}
 	}
 	if a.remote.certFile != "" && !strings.HasPrefix(strings.ToLower(a.remote.address), "https://") {
-		return RefuseFlags(cmd, "unless --api is an https URL", "api-cert")
+		return Usage(errors.New("--api-cert has no effect unless --api is an https URL"), "give --api https://…")
 	}
 	if a.remote.address != "" {
 		return RefuseFlags(cmd, "with --api", "dir")
