@@ -38,10 +38,10 @@ func (m *Member) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
 		return nil, err
 	}
 	return query(ctx, m, func(t Turn) ([]keys.Key, error) {
-		switch isOutsider := t.role() == RoleOutsider; {
-		case isOutsider && !t.IsTrusted():
+		switch {
+		case !t.IsTrusted():
 			return nil, ErrUnverified
-		case isOutsider:
+		case t.role() == RoleOutsider:
 			return nil, ErrNotMember
 		}
 		all := t.Keys.Keys()
