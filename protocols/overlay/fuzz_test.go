@@ -143,18 +143,30 @@ func FuzzStep(f *testing.F) {
 		w := newWorld(t, 1, 4).line(4)
 		n := w.nodes[1]
 		for i, raw := range [][]byte{a, b, a} {
-			if at := len(raw) - 64; sign && at > 16 {
-				if src := int(raw[15]) % 4; src != 1 { // the member would recognize its own frames
-					raw = w.signed(src, bytes.Clone(raw[:at]))
-				}
+			fr, err := decode(raw)
+			if sign && err == nil && (fr.src == 0 || fr.src == 2) { // members 1 and 3 are honest
+				raw = w.signed(int(fr.src), bytes.Clone(raw[:len(raw)-64]))
+			}
+			to, body := id(2), raw
+			switch {
+			case err != nil || n.outOfRange(fr.src):
+				body = nil
+			case fr.incarnation < n.sources[fr.src].incarnation: // see remind
+				to, body = id(0), n.sources[fr.src].newest
+			case fr.dst == 0 && (fr.kind == kindShortFlood || fr.kind == kindShortReply):
+				to = id(0)
 			}
 			w.Now += protocols.Time(i)
 			e := n.Step(w.Now, id(0), bytes.Clone(raw))
-			if len(e.Send) > 1 || len(e.Send) == 1 && (e.Send[0].To != id(2) || !bytes.Equal(e.Send[0].Body, raw)) {
-				t.Fatalf("sends %+v", e.Send)
+			if len(e.Send) > 1 || len(e.Send) == 1 && (e.Send[0].To != to || !bytes.Equal(e.Send[0].Body, body)) {
+				t.Fatalf("sends %+v, want at most %x to %s", e.Send, body, to)
 			}
-			if len(e.Persist)+len(e.Work) != 0 || len(e.Out) > 1 || len(e.Faults) > 1 {
-				t.Fatalf("effects of a frame = %+v, want no records or work, and at most one event and one fault", e)
+			events := 1
+			if fr.kind == kindLinkState {
+				events = 2 // members 2 and 3 can become unreachable together
+			}
+			if len(e.Persist)+len(e.Work) != 0 || len(e.Out) > events || len(e.Faults) > 1 {
+				t.Fatalf("effects = %+v, want no records or work, and at most %d events and one fault", e, events)
 			}
 			for _, s := range n.sources {
 				if s.queue.bytes > maxQueued || len(s.links) >= len(w.members) {
