@@ -135,3 +135,23 @@ func TestApprovalLastsNoLongerThanAsked(t *testing.T) {
 		}
 	}
 }
+
+// TestRevokedApprovalDoesNotProlongAnother checks rule G18 for a member that is behind, and so does not advance.
+func TestRevokedApprovalDoesNotProlongAnother(t *testing.T) {
+	c, p := newManualCluster(t), hashRequest("a")
+	n := c.nodes[0]
+	p.IdempotencyKey, p.Approve = "a", true
+	p.Credential, p.Deadline = "long", n.Date()+hour
+	n.propose(p)
+	p.Credential, p.Deadline = "short", n.Date()+minute
+	n.propose(p)
+	c.run(second)
+	n.reactor.Revoke("long")
+	if got := len(n.reactor.Signing(n)); got != 1 {
+		t.Fatalf("the member has %d signing tasks during the short approval, want 1", got)
+	}
+	n.skew += minute
+	if got := len(n.reactor.Signing(n)); got != 0 {
+		t.Errorf("the member has %d signing tasks after the short approval, want 0", got)
+	}
+}

@@ -172,13 +172,16 @@ func TestDustIsConsolidatedWhenFeesAreLow(t *testing.T) {
 // TestNoPayoutPaysARetiredKey checks rule T1: former members could take the money.
 func TestNoPayoutPaysARetiredKey(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
-	must(w.reserve(w.Members[0]))
-	scripts := [][]byte{scriptOf(must(w.reserve(w.Members[1]))), w.script(bitcoin.Pool, 0)}
-	w.Rotate()
-	w.retire(1)
-	for _, script := range scripts {
-		l := list("own", 50_000)
-		l.Payees[0].Script = script
-		w.wantRefusal(proposal(l), treasury.ErrPayee)
+	var scripts [][]byte
+	for committee := 1; committee <= 2; committee++ { // The second retirement finds the scripts of the first cached.
+		must(w.reserve(w.Members[0]))
+		scripts = append(scripts, scriptOf(must(w.reserve(w.Members[1]))), w.script(bitcoin.Pool, 0))
+		w.Rotate()
+		w.retire(committee)
+		for _, script := range scripts {
+			l := list("own", 50_000)
+			l.Payees[0].Script = script
+			w.wantRefusal(proposal(l), treasury.ErrPayee)
+		}
 	}
 }

@@ -26,6 +26,13 @@ func TestEveryLimitOfTheFileReachesTheLibrary(t *testing.T) {
 	}
 }
 
+func TestRecoveryCopyReachesTheLibrary(t *testing.T) {
+	const want = "/safe/recovery.json"
+	if got := Config("", config.File{RecoveryCopy: want}).RecoveryCopy; got != want {
+		t.Errorf("Config.RecoveryCopy = %q, want %q", got, want)
+	}
+}
+
 func TestEveryFieldOfPeeringReachesTheLibrary(t *testing.T) {
 	for _, peering := range kit.EachField[p2p.Peering]() {
 		f := config.File{Peering: peering}
