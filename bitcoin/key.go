@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/btcsuite/btcd/address/v2"
-	"github.com/btcsuite/btcd/address/v2/base58"
+	"github.com/btcsuite/btcd/btcutil/v2/hdkeychain"
 	"github.com/btcsuite/btcd/chainhash/v2"
 )
 
@@ -110,14 +110,9 @@ func (k Key) PublicKey() [33]byte { return k.root.point.bytes() }
 
 // Xpub returns the BIP 32 serialization of the key. Its depth, parent fingerprint and child number are 0 (BIP 328).
 func (k Key) Xpub() string {
-	// version 4 + depth 1 + fingerprint 4 + child 4 + chain code 32 + key 33 = 78
-	b := make([]byte, 0, 78+4)
-	b = append(b, k.network.Params().HDPublicKeyID[:]...)
-	b = append(b, make([]byte, 1+4+4)...)
-	b = append(b, k.root.chain[:]...)
 	pub := k.PublicKey()
-	b = append(b, pub[:]...)
-	return base58.Encode(append(b, chainhash.DoubleHashB(b)[:4]...))
+	version := k.network.Params().HDPublicKeyID
+	return hdkeychain.NewExtendedKey(version[:], pub[:], k.root.chain[:], make([]byte, 4), 0, 0, false).String()
 }
 
 // Fingerprint returns the first 4 bytes of the key's HASH160, by which wallets identify the key (BIP 32).

@@ -2,6 +2,7 @@ package bitcoin
 
 import (
 	"fmt"
+	"math/big"
 	"strconv"
 )
 
@@ -15,6 +16,9 @@ const MaxMoney Sat = 21_000_000 * 100_000_000
 func (s Sat) Valid() bool { return s > 0 && s <= MaxMoney }
 
 func (s Sat) String() string { return strconv.FormatInt(int64(s), 10) + " sat" }
+
+// BTC formats the amount in bitcoin, with eight decimals and without the unit.
+func (s Sat) BTC() string { return big.NewRat(int64(s), 1e8).FloatString(8) }
 
 // Height is a block height; the genesis block has 0.
 type Height uint32

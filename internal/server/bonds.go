@@ -80,7 +80,7 @@ func newBond(b bonds.Status, deposit bitcoin.Sat) *pb.Bond {
 		DepositAddress: b.DepositAddress,
 	}
 	if b.DepositAddress != "" {
-		out.DepositUri = fmt.Sprintf("bitcoin:%s?amount=%d.%08d", b.DepositAddress, deposit/1e8, deposit%1e8)
+		out.DepositUri = fmt.Sprintf("bitcoin:%s?amount=%s", b.DepositAddress, deposit.BTC())
 	}
 	return out
 }

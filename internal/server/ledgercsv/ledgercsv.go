@@ -3,7 +3,6 @@ package ledgercsv
 
 import (
 	"encoding/csv"
-	"fmt"
 	"io"
 	"strconv"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"unicode"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
 )
 
 var header = []string{
@@ -64,10 +64,4 @@ func text(cell string) string {
 	return b.String()
 }
 
-func btc(sat int64) string {
-	sign := ""
-	if sat < 0 {
-		sign, sat = "-", -sat
-	}
-	return fmt.Sprintf("%s%d.%08d", sign, sat/1e8, sat%1e8)
-}
+func btc(sat int64) string { return bitcoin.Sat(sat).BTC() }

@@ -2,7 +2,6 @@ package demo
 
 import (
 	"crypto/sha256"
-	"fmt"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/txscript/v2"
@@ -84,7 +83,4 @@ func addressOf(person string) string {
 	return address
 }
 
-// btc formats an amount that is not negative.
-func btc(amount bitcoin.Sat) string {
-	return fmt.Sprintf("%d.%08d BTC", int64(amount/oneBTC), int64(amount%oneBTC))
-}
+func btc(amount bitcoin.Sat) string { return amount.BTC() + " BTC" }

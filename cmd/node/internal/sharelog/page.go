@@ -59,7 +59,7 @@ func (p *page) addMiner(v view) {
 		A block that has left the chain pays nothing.</p><dl class="sums">`, percentText(v.Percent), len(v.Rewards))
 	for _, r := range v.Rewards {
 		p.add(`<div><dt>Block %v<span class="mono">…%v</span></dt><dd class="amt">%v BTC</dd></div>`,
-			r.Height, r.Block.String()[48:], fmt.Sprintf("%d.%08d", r.Amount/1e8, r.Amount%1e8))
+			r.Height, r.Block.String()[48:], r.Amount.BTC())
 	}
 	p.add(`</dl></section>`)
 }
