@@ -81,7 +81,7 @@ func TestInvalidCharterFileIsExplained(t *testing.T) {
 		"line 6, column":                    edit("'regtest'", ""),
 		`"moonnet" is not one of`:           edit("regtest", "moonnet"),
 		"it has version 1,":                 edit("version = 7", "version = 1\nthreshold = 2"),
-		"it has version 0,":                 edit("version = 7", ""),
+		"it has no version":                 edit("version = 7", ""),
 		"card 1: a signature":               edit(first, unsigned.String()),
 		"card 2: not a member card":         edit(second, second[:100]),
 		"the same identity key":             edit(first, second),

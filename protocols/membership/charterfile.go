@@ -47,21 +47,40 @@ func (c *Charter) Text() ([]byte, error) {
 	return fmt.Appendf(nil, layout, c.Name, c.ID(), body), nil
 }
 
-// ParseCharter reads a charter from a TOML file and verifies every card. It refuses unknown keys. An error wraps
-// [ErrCharter] or [ErrWithdrawnVersion].
-func ParseCharter(text []byte) (*Charter, error) { return parseCharter(text, charterVersion) }
+// ErrOtherVersion means that a charter file or an invitation has a format that this release does not read.
+var ErrOtherVersion = errors.New("another release of frostfed wrote it")
 
-func parseCharter(text []byte, version int) (*Charter, error) {
+// CheckVersion returns an error that wraps [ErrOtherVersion] if a charter file states another version. It ignores all
+// other problems.
+func CheckVersion(text []byte) error {
+	var file charterFile
+	_ = toml.Unmarshal(text, &file) // other versions have other keys
+	if file.Version == 0 || file.Version == charterVersion {
+		return nil
+	}
+	return otherVersion(file.Version)
+}
+
+func otherVersion(version int) error {
+	return charterErrorf("%w: it has version %d, and this program reads version %d",
+		ErrOtherVersion, version, charterVersion)
+}
+
+// ParseCharter reads a charter from a TOML file and verifies every card. It refuses unknown keys. An error wraps
+// [ErrCharter], and may also wrap [ErrOtherVersion].
+func ParseCharter(text []byte) (*Charter, error) {
 	if len(text) > maxCharterFileSize {
 		return nil, charterErrorf("the file has more than %d bytes", maxCharterFileSize)
 	}
 	var file charterFile
 	err := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(&file)
 	switch {
-	case file.Version != version && (err == nil || file.Version != 0): // other versions have other keys
+	case file.Version != 0 && file.Version != charterVersion: // before err, because other versions have other keys
 		return nil, otherVersion(file.Version)
 	case err != nil:
 		return nil, charterErrorf("%w", withPosition(err))
+	case file.Version == 0:
+		return nil, charterErrorf("it has no version")
 	case len(file.Founders) > protocols.MaxMembers:
 		return nil, charterErrorf("it has more than %d founders", protocols.MaxMembers)
 	}

@@ -80,7 +80,7 @@ func FuzzParseInvitation(f *testing.F) {
 		text := invitationPrefix + base64.RawURLEncoding.EncodeToString(slices.Concat(body, checksum(body)))
 		invitation, err := ParseInvitation(text)
 		if err != nil {
-			if !errors.Is(err, ErrInvitation) && !errors.Is(err, ErrWithdrawnVersion) {
+			if !errors.Is(err, ErrInvitation) && !errors.Is(err, ErrOtherVersion) {
 				t.Errorf("ParseInvitation: error %v, want ErrInvitation", err)
 			}
 			return

@@ -55,11 +55,11 @@ type Dir string
 
 func (d Dir) path(name string) string { return filepath.Join(string(d), name) }
 
-// CheckVersion returns an error that wraps membership.ErrWithdrawnVersion for a folder of a withdrawn release, and
+// CheckVersion returns an error that wraps membership.ErrOtherVersion for a folder of another format, and
 // ignores every other problem. Init, Keys and Card call it, so the library refuses such a folder before it writes.
 func (d Dir) CheckVersion() error {
 	text, _ := d.read(charterFile, ErrNoFederation) // Charter reports a file that cannot be read.
-	if err := membership.CheckRelease(text); err != nil {
+	if err := membership.CheckVersion(text); err != nil {
 		return fmt.Errorf("data folder %s: %w", d, err)
 	}
 	return nil

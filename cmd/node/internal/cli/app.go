@@ -30,7 +30,7 @@ type App struct {
 }
 
 // Dir returns the data folder. It is absolute, so that hints work from anywhere. Commands get the folder only here,
-// so none of them touches a folder of a withdrawn release, or calls the daemon that runs on it.
+// so none of them touches a folder of another format, or calls the daemon that runs on it.
 func (a *App) Dir() (string, error) {
 	folder := a.Folder
 	if folder == "" {

@@ -47,7 +47,7 @@ func federationOf(a *cli.App, f federationFlags) (id [32]byte, charter *membersh
 	if err == nil {
 		charter, err = datadir.Dir(dir).Charter()
 	}
-	if errors.Is(err, membership.ErrWithdrawnVersion) {
+	if errors.Is(err, membership.ErrOtherVersion) {
 		return id, nil, err
 	}
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
-	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/recovery"
 )
 
@@ -66,11 +65,8 @@ func Create(dir, path string, passphrase []byte, workFactor int) (*Backup, error
 }
 
 // Restore makes a data folder from the backup, with a [StartedFile]. The folder must be empty or absent. The seed
-// is encrypted with the passphrase at the scrypt cost 2^workFactor. It refuses a backup of a withdrawn release.
+// is encrypted with the passphrase at the scrypt cost 2^workFactor.
 func (b *Backup) Restore(dir string, passphrase []byte, workFactor int) error {
-	if err := membership.CheckRelease(b.files[charterFile]); err != nil {
-		return err
-	}
 	if err := CheckEmpty(dir); err != nil {
 		return err
 	}
