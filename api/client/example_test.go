@@ -26,7 +26,7 @@ func ExampleNew() {
 			return err
 		}
 		fmt.Println("network:", status.GetNetwork())
-		fmt.Println("ready:", status.GetReady())
+		fmt.Println("caught up:", status.GetCaughtUp())
 		return nil
 	}, serveAPI)
 	if err != nil {
@@ -34,5 +34,5 @@ func ExampleNew() {
 	}
 	// Output:
 	// network: regtest
-	// ready: true
+	// caught up: true
 }

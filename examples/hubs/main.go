@@ -88,7 +88,7 @@ func run(ctx context.Context, cfg frostfed.Config) error {
 	defer m.Close()
 
 	for done := uint32(0); ; {
-		s, err := m.Await(ctx, func(s frostfed.Status) bool { return s.Ready && s.Committee > done })
+		s, err := m.Await(ctx, func(s frostfed.Status) bool { return s.CaughtUp && s.Committee > done })
 		if err != nil {
 			return err
 		}

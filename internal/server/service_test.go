@@ -57,7 +57,7 @@ func testStatus(t *testing.T, f federation) {
 	c := f.client("member1")
 	f.catchUp(t, "member1")
 	s := call(t, c.GetStatus, &pb.GetStatusRequest{})
-	if s.Self.DisplayName != "member1" || s.Role != pb.Role_ROLE_MEMBER || !s.Ready || s.Network != "regtest" ||
+	if s.Self.DisplayName != "member1" || s.Role != pb.Role_ROLE_MEMBER || !s.CaughtUp || s.Network != "regtest" ||
 		s.Committee.Threshold != 3 || displayNames(s.Committee.Members) != "member1 member2 member3 member4" ||
 		s.Log.AppliedCount == 0 || s.Log.LastCommandTime == nil {
 		t.Errorf("GetStatus = {%v}, want member1, ready in a committee of four", s)

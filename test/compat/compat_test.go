@@ -41,7 +41,7 @@ func TestDataFoldersOfEveryReleaseKeepSigningAndPaying(t *testing.T) {
 
 		members := start(t, dir, want.Members, node)
 		for _, m := range members {
-			status, err := m.Await(ctx, func(s frostfed.Status) bool { return s.Ready })
+			status, err := m.Await(ctx, func(s frostfed.Status) bool { return s.CaughtUp })
 			must(t, "wait until a member is ready", err)
 			if status.Federation.String() != want.Federation {
 				t.Fatalf("federation = %s, want %s", status.Federation.String(), want.Federation)

@@ -179,7 +179,7 @@ func (h *hubs) change(next string) {
 	h.workUntil(next+" are seated", func() bool {
 		return !strings.ContainsFunc(next, func(name rune) bool {
 			status := h.status(h.nodes[name])
-			return !status.Ready || letters(status.Committee.Members) != next
+			return !status.CaughtUp || letters(status.Committee.Members) != next
 		})
 	})
 	for name, m := range h.nodes {

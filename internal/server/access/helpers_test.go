@@ -41,7 +41,7 @@ func (m *fakeMember) revoke(_ context.Context, credential string) error {
 }
 
 func (m *fakeMember) GetStatus(context.Context, *pb.GetStatusRequest) (*pb.Status, error) {
-	return &pb.Status{Ready: true, Healthy: !m.isStalled.Load()}, nil
+	return &pb.Status{CaughtUp: true, Healthy: !m.isStalled.Load()}, nil
 }
 
 func (m *fakeMember) CheckHealth(context.Context, *pb.CheckHealthRequest) (*pb.CheckHealthResponse, error) {
