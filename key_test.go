@@ -173,7 +173,7 @@ func TestKeys(t *testing.T) {
 	})
 
 	t.Run("a retired key does not sign, and its name is not used again", func(t *testing.T) {
-		c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Retire(ctx, key) })
+		c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Retire(ctx, key.Name()) })
 		_, err := key.Sign(ctx, hash("retired"))
 		wantError(t, "Sign after Retire", err, frostfed.ErrUnknownKey)
 		_, err = key.Address(5)
@@ -184,7 +184,10 @@ func TestKeys(t *testing.T) {
 		wantError(t, "EnsureKey after Retire", err, frostfed.ErrUnknownKey)
 		_, err = m.Key(ctx, "bridge")
 		wantError(t, "Key after Retire", err, frostfed.ErrUnknownKey)
-		must(t, "Retire the old key again", m.Retire(ctx, key))
+		must(t, "Retire the old key again", m.Retire(ctx, "bridge"))
+		for _, name := range []string{"", "never-made", "treasury/1"} {
+			wantError(t, "Retire "+name, m.Retire(ctx, name), frostfed.ErrUnknownKey)
+		}
 		keys, err := m.Keys(ctx)
 		if err != nil || len(keys) != 1 || keys[0].Name() != "ca" {
 			t.Errorf("Keys = %v, %v; want only ca", keys, err)
