@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/barehost"
+	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -189,6 +190,9 @@ func TestMemberRunsOnTheApplicationsOwnHost(t *testing.T) {
 	identity, err := frostfed.Identity(cfg)
 	must(t, "Identity", err)
 	cfg.Host = newHost(identity)
+	_, err = frostfed.Init(cfg, "alice")
+	wantError(t, "Init again, as a program may do at each start", err, frostfed.ErrInitialized)
+	must(t, "Found again, with the host", frostfed.Found(t.Context(), cfg, byCards(cards...)))
 	alice := open(t, cfg)
 	bob := open(t, configs[1], alice)
 	key := makeKey(t, "first", alice, bob)
@@ -221,13 +225,15 @@ func TestLostDatabaseNeedsARejoinThatOutlastsAFailedOpen(t *testing.T) {
 	}
 	must(t, "Rejoin", frostfed.Rejoin(cfg, invitation))
 
-	// The host is checked after the new database has been created.
-	failing := cfg
-	failing.Host, err = barehost.New(barehost.Config{})
+	// The member listens only after the new database has been created.
+	squatter, err := barehost.New(barehost.Config{Listen: true})
 	must(t, "start a host", err)
-	defer failing.Host.Close()
-	_, err = frostfed.Open(t.Context(), failing)
-	wantError(t, "Open on a host with another identity", err, frostfed.ErrHost)
+	defer squatter.Close()
+	failing := cfg
+	failing.Listen = []string{squatter.Addrs()[0].String()}
+	if _, err = frostfed.Open(t.Context(), failing); !errno.IsInUse(err) {
+		t.Fatalf("Open on a port that is taken: error = %v, want that it is in use", err)
+	}
 	if _, err := os.Stat(filepath.Join(cfg.Dir, "restored.txt")); err != nil {
 		t.Errorf("the folder is not marked as restored after the failed Open: %v", err)
 	}

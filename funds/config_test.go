@@ -84,6 +84,48 @@ func TestFederationWithBitcoinNeedsAChainAndSoundTerms(t *testing.T) {
 	must(t, "Close", m.Close())
 }
 
+func TestWrongSettingsAreRefusedBeforeTheCharterIsStored(t *testing.T) {
+	t.Parallel()
+	ctx := patient(t)
+	node := newChain(t, 0)
+	terms := funds.Terms{Birthday: 1}
+	alice, aliceCard := newMember(t, "alice", "")
+	bob, bobCard := newMember(t, "bob", "")
+	founding := frostfed.ByCards{Name: "test", Network: "regtest", Cards: []frostfed.Card{aliceCard, bobCard}}
+
+	alice = withFunds(alice, funds.Config{Chain: node, Terms: terms})
+	must(t, "Found", frostfed.Found(ctx, alice, founding))
+	m, err := frostfed.Open(ctx, alice)
+	must(t, "Open", err)
+	invitation, err := m.Invite(ctx)
+	must(t, "Invite", err)
+	must(t, "Close", m.Close())
+
+	mistakes := map[string]funds.Config{ // by what the error must name
+		"poll interval": {ChainPoll: -1},
+		"fee rate":      {FeeMax: 1},
+		"a limit":       {Limits: funds.Limits{Daily: -1}},
+		"allowed payee": {Limits: funds.Limits{Allowed: []string{"no address"}}},
+		"MaxAccounts":   {Pool: funds.PoolConfig{MaxAccounts: -1}},
+		"PublishDelay":  {Pool: funds.PoolConfig{PublishDelay: -1}},
+	}
+	for cause, settings := range mistakes {
+		settings.Chain = node
+		settings.Terms = terms
+		cfg := withFunds(bob, settings)
+
+		results := map[string]error{"Found": frostfed.Found(ctx, cfg, founding), "Join": frostfed.Join(cfg, invitation)}
+		for call, err := range results {
+			if err == nil || !strings.Contains(err.Error(), cause) {
+				t.Errorf("%s = %v, want an error about %q", call, err, cause)
+			}
+		}
+	}
+
+	_, err = frostfed.Open(ctx, bob)
+	wantError(t, "Open after the refusals", err, frostfed.ErrNoFederation)
+}
+
 type panickingChain struct{ *regtest.Chain }
 
 func (panickingChain) Subscribe() (<-chan struct{}, func()) { panic("a bug") }

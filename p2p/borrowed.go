@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
 
+	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/p2p/find"
 )
 
@@ -24,20 +25,34 @@ type borrowed struct {
 	network *borrowedNetwork
 }
 
-// borrow wraps Config.Host. It returns ErrHost if the host's peer ID is not self, or if cfg has settings that need
-// control of the host.
-func borrow(cfg Config, self peer.ID) (*borrowed, error) {
-	switch {
-	case cfg.Host.ID() != self:
-		return nil, fmt.Errorf("%w: its identity is %s, and the member's is %s", ErrHost, cfg.Host.ID(), self)
-	case slices.Contains(cfg.Host.Mux().Protocols(), heartbeatID):
+// borrow wraps Config.Host, which [checkBorrowed] has accepted. It returns ErrHost if the host is in use.
+func borrow(cfg Config) (*borrowed, error) {
+	if slices.Contains(cfg.Host.Mux().Protocols(), heartbeatID) {
 		return nil, fmt.Errorf("%w: a member already runs on it", ErrHost)
-	case len(cfg.Listen)+len(cfg.Announce) > 0 || cfg.QUIC || cfg.PortMapping || cfg.Certificate != (Certificate{}):
-		return nil, fmt.Errorf("%w: addresses and transports must be configured on that host", ErrHost)
-	case cfg.Lobby || cfg.Seed || cfg.Neighbours != nil:
-		return nil, fmt.Errorf("%w: lobbies and lists of neighbours need control of its connections", ErrHost)
 	}
 	return &borrowed{Host: cfg.Host, network: &borrowedNetwork{Network: cfg.Host.Network()}}, nil
+}
+
+// checkBorrowed returns ErrHost if Config.Host has another peer ID than self, or if cfg has settings that need control
+// of that host.
+func checkBorrowed(cfg Config, self peer.ID) error {
+	if cfg.Host == nil {
+		return nil
+	}
+	if cfg.Host.ID() != self {
+		err := fmt.Errorf("%w: its identity is %s, and the member's is %s", ErrHost, cfg.Host.ID(), self)
+		return hint.Add(err, "make the host with the member's identity key, or leave out Host to run a second host")
+	}
+
+	hasAddresses := len(cfg.Listen)+len(cfg.Announce) > 0
+	if hasAddresses || cfg.QUIC || cfg.PortMapping || cfg.Certificate != (Certificate{}) {
+		err := fmt.Errorf("%w: addresses and transports must be configured on that host", ErrHost)
+		return hint.Add(err, "leave out Listen, QUIC, PortMapping and Certificate")
+	}
+	if cfg.Lobby || cfg.Seed || cfg.Neighbours != nil {
+		return fmt.Errorf("%w: lobbies and lists of neighbours need control of its connections", ErrHost)
+	}
+	return nil
 }
 
 // Network implements host.Host.

@@ -80,6 +80,50 @@ type Config struct {
 	timing timing // zero means defaultTiming; tests shorten it
 }
 
+// Check returns the mistakes in the fields Peering and Host that would keep the node self from working on any machine.
+// It reads no file, opens no socket and needs no Identity, so a caller can use it before a step that cannot be undone.
+// [New] calls it too. The error wraps [ErrProxy], [ErrHost], [ErrReachability] or [ErrAddress].
+func (cfg Config) Check(self peer.ID) error {
+	if err := checkProxy(cfg); err != nil {
+		return err
+	}
+	if err := checkBorrowed(cfg, self); err != nil {
+		return err
+	}
+	if _, err := cfg.reachability(); err != nil {
+		return err
+	}
+	return hint.Wrap(cfg.checkAddresses(), func(err error) error { return fmt.Errorf("%w: %w", ErrAddress, err) })
+}
+
+// checkAddresses returns the problems of Listen, Announce and Seeds, joined by hint.Join.
+func (cfg Config) checkAddresses() error {
+	var problems []error
+	report := func(kind string, err error) {
+		if err != nil {
+			problems = append(problems, fmt.Errorf("%s %w", kind, err))
+		}
+	}
+
+	hasCertificate := cfg.Certificate.CertFile != "" && cfg.Certificate.KeyFile != ""
+	for _, text := range cfg.Listen {
+		report("listen", CheckListen(text, cfg.QUIC))
+		if NeedsCertificate(text) && !hasCertificate {
+			report("listen", hint.Add(fmt.Errorf("%q needs a certificate", text), "give both files of Certificate"))
+		}
+	}
+	for _, text := range cfg.Announce {
+		report("announce", CheckAnnounce(text, cfg.QUIC))
+	}
+	for _, text := range cfg.Seeds {
+		// A seed node may also be listed with transports that this node lacks, as the bootstrap peers of IPFS are.
+		if _, err := peer.AddrInfoFromString(text); err != nil {
+			report("seed", CheckSeed(text, cfg.QUIC))
+		}
+	}
+	return hint.Join(problems...)
+}
+
 // addresses holds the parsed multiaddrs of a Config.
 type addresses struct {
 	listen   []ma.Multiaddr

@@ -55,15 +55,24 @@ func (p Proxy) Check() error {
 	return err
 }
 
-func (p Proxy) dialer() (proxy.ContextDialer, error) {
+// checkFields is the part of [Proxy.Check] that reads no file.
+func (p Proxy) checkFields() error {
 	if addr, err := netip.ParseAddrPort(p.Address); err != nil || addr.Port() == 0 {
-		return nil, hint.Add(fmt.Errorf("%w: its address is not an IP address and a port", ErrProxy),
+		return hint.Add(fmt.Errorf("%w: its address is not an IP address and a port", ErrProxy),
 			"write 127.0.0.1:9050, without socks5://; a login belongs in the proxy's user and password file")
 	}
 	if (p.User == "") != (p.PasswordFile == "") {
-		return nil, hint.Add(fmt.Errorf("%w: only one of its user and its password file is set", ErrProxy),
+		return hint.Add(fmt.Errorf("%w: only one of its user and its password file is set", ErrProxy),
 			"give both or neither")
 	}
+	return nil
+}
+
+func (p Proxy) dialer() (proxy.ContextDialer, error) {
+	if err := p.checkFields(); err != nil {
+		return nil, err
+	}
+
 	var login *proxy.Auth
 	if p.User != "" {
 		text, err := textfile.Read(p.PasswordFile, maxPasswordFile)
@@ -100,9 +109,9 @@ func checkProxy(cfg Config) error {
 	case slices.ContainsFunc(cfg.Seeds, NeedsDNS):
 		conflict = "a /dnsaddr seed node, which needs a DNS look-up"
 	default:
-		return nil
+		return cfg.Proxy.checkFields()
 	}
-	return fmt.Errorf("%w together with %s", ErrProxy, conflict)
+	return hint.Add(fmt.Errorf("%w together with %s", ErrProxy, conflict), "leave out one of the two")
 }
 
 // NeedsDNS reports whether the multiaddr text is a /dnsaddr name. A proxy cannot resolve such a name, because SOCKS5

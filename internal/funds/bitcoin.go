@@ -3,7 +3,6 @@ package funds
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -31,9 +30,8 @@ func (c Config) Extend(ctx context.Context, base member.Config, charter *members
 	if err != nil {
 		return nil, err
 	}
-	if c.ChainPoll < 0 || c.FeeMax != 0 && (c.FeeMax < bitcoin.LowestFeeRate || c.FeeMax > bitcoin.MaxFeeRate) {
-		return nil, fmt.Errorf("the poll interval %v or the highest fee rate %v is out of range",
-			c.ChainPoll, c.FeeMax)
+	if err := c.CheckSettings(charter.Network); err != nil {
+		return nil, err
 	}
 	limits, err := c.Limits.parse(network)
 	if err != nil {

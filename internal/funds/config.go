@@ -2,6 +2,7 @@ package funds
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -23,6 +24,30 @@ type Config struct {
 	ChainPoll      time.Duration
 	FeeMax         bitcoin.SatPerKWU
 	Pool           PoolConfig
+}
+
+// CheckSettings implements [member.Funds].
+func (c Config) CheckSettings(networkName string) error {
+	network, err := bitcoin.ParseNetwork(networkName)
+	if err != nil {
+		return err
+	}
+	if c.ChainPoll < 0 {
+		return fmt.Errorf("the poll interval %v must not be negative", c.ChainPoll)
+	}
+	if c.FeeMax != 0 && (c.FeeMax < bitcoin.LowestFeeRate || c.FeeMax > bitcoin.MaxFeeRate) {
+		return fmt.Errorf("the highest fee rate %v is not between %v and %v",
+			c.FeeMax, bitcoin.LowestFeeRate, bitcoin.MaxFeeRate)
+	}
+	if c.Pool.MaxAccounts < 0 || c.Pool.PublishDelay < 0 {
+		return errors.New("the pool's MaxAccounts and PublishDelay must not be negative")
+	}
+
+	limits, err := c.Limits.parse(network)
+	if err != nil {
+		return err
+	}
+	return limits.Validate()
 }
 
 // A SpendValidator decides about a spend of the federation's UTXOs. proposer is empty for a draft.

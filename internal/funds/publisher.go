@@ -37,9 +37,6 @@ const (
 
 // config returns the settings in the core's terms. The requests to the pool node end with ctx.
 func (p PoolConfig) config(ctx context.Context, dir datadir.Dir, log *slog.Logger) (wiring.PoolConfig, error) {
-	if p.MaxAccounts < 0 || p.PublishDelay < 0 {
-		return wiring.PoolConfig{}, errors.New("the pool's MaxAccounts and PublishDelay must not be negative")
-	}
 	folder, err := filepath.Abs(cmp.Or(p.Folder, dir.PublicPath())) // the working directory may change later
 	if err == nil {
 		err = os.MkdirAll(folder, 0o755)

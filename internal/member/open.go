@@ -66,6 +66,9 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 	if r.Card, err = cfg.Dir.Card(); err != nil {
 		return nil, err
 	}
+	if err := cfg.Network.Check(r.Card.NodeID()); err != nil {
+		return nil, err
+	}
 	if err := cfg.CheckModules(r.Charter.Modules); err != nil {
 		return nil, err
 	}

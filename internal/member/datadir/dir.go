@@ -2,6 +2,7 @@ package datadir
 
 import (
 	"cmp"
+	"crypto/ed25519"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -17,6 +18,8 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/peering"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -173,6 +176,15 @@ func (d Dir) PublicPath() string { return d.path(publicDir) }
 func (d Dir) UnneededPath() string { return d.path(unneededFile) }
 
 func newCard(keys *memberkey.Keys, name, refund string, network peering.Network) (*membership.Card, error) {
+	if network.Host != nil {
+		err := fmt.Errorf("%w: a new member gets a new peer ID, which no existing host has", p2p.ErrHost)
+		return nil, hint.Add(err, "call Init without Host; then make the host with the key that Identity returns, "+
+			"or leave out Host to run a second host")
+	}
+	if err := network.Check(protocols.IDOf(keys.Identity.Public().(ed25519.PublicKey))); err != nil {
+		return nil, err
+	}
+
 	addrs, err := network.CardAddrs()
 	if err != nil {
 		return nil, err

@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -54,6 +55,20 @@ func (n Network) ownAddrs() ([]ma.Multiaddr, error) {
 		return n.Host.Addrs(), nil
 	}
 	return ParseAddrs(n.listenAddrs())
+}
+
+// Check returns the mistakes that would keep the node self from running on any machine. It changes nothing.
+func (n Network) Check(self protocols.NodeID) error {
+	cfg := p2p.Config{Peering: n.Peering, Host: n.Host}
+	if n.Host == nil {
+		listen, _ := ParseAddrs(n.Listen) // cfg.Check reports a malformed address
+		cfg.QUIC = n.QUIC || slices.ContainsFunc(listen, isQUIC)
+		return cfg.Check(peer.ID(self))
+	}
+
+	// The application's host publishes its own addresses, so Announce is only for the card.
+	cfg.Announce = nil
+	return cfg.Check(peer.ID(self))
 }
 
 // HostConfig returns the part of a host's configuration that follows from the network.

@@ -4,7 +4,6 @@ package setup
 import (
 	"context"
 
-	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -55,8 +54,8 @@ func Join(c member.Config, invitation *membership.Invitation) error {
 		return err
 	}
 	if c.Funds != nil {
-		if invitation.Charter.Network == "" {
-			return bitcoin.ErrNoNetwork
+		if err := c.Funds.CheckSettings(invitation.Charter.Network); err != nil {
+			return err
 		}
 		if err := c.Funds.CheckCards(invitation.Charter.Plan(), card); err != nil {
 			return err
@@ -74,6 +73,9 @@ func Join(c member.Config, invitation *membership.Invitation) error {
 // checkPlan returns an error unless this member can found the federation with the owners of these cards.
 func checkPlan(ctx context.Context, c member.Config, plan membership.Plan, cards ...*membership.Card) error {
 	if err := c.CheckModules(plan.Modules); err != nil || c.Funds == nil {
+		return err
+	}
+	if err := c.Funds.CheckSettings(plan.Network); err != nil {
 		return err
 	}
 	if err := c.Funds.CheckBirthday(ctx, plan); err != nil {

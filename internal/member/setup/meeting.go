@@ -341,11 +341,11 @@ func (f Founder) takeStep(ctx context.Context, founder *founding.Founder, card *
 func (f Founder) meetingNetwork(isStarter bool) peering.Network {
 	n := f.Network
 	if n.Host != nil {
-		n.Host, n.Announce = nil, nil
-		if n.Listen == nil && isStarter {
+		n.Host = nil
+		n.Announce = nil
+		n.Listen = []string{}
+		if isStarter {
 			n.Listen = []string{"/ip4/0.0.0.0/tcp/0"}
-		} else if n.Listen == nil {
-			n.Listen = []string{}
 		}
 	}
 	return n

@@ -1,0 +1,120 @@
+package frostfed_test
+
+import (
+	"context"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/internal/base/barehost"
+	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/p2p"
+)
+
+// A card and a charter cannot be changed once the other members have them. So each call that stores something must
+// refuse a configuration with which the member could never run.
+func TestWrongConfigIsRefusedBeforeAnythingIsStored(t *testing.T) {
+	t.Parallel()
+	ctx := patient(t)
+
+	// Alice has run, bob has founded but never run, and carol has only a card.
+	configs, cards := initMembers(t, "alice", "bob", "carol")
+	alice, bob, carol := configs[0], configs[1], configs[2]
+	must(t, "Found as alice", frostfed.Found(ctx, alice, byCards(cards...)))
+	must(t, "Found as bob", frostfed.Found(ctx, bob, byCards(cards...)))
+	m := open(t, alice)
+	invitation, err := m.Invite(ctx)
+	must(t, "Invite", err)
+	must(t, "Close", m.Close())
+	charter, err := os.ReadFile(filepath.Join(alice.Dir, "charter.toml"))
+	must(t, "read the charter", err)
+
+	found := func(how frostfed.Founding) func(frostfed.Config) error {
+		return func(cfg frostfed.Config) error { return frostfed.Found(ctx, cfg, how) }
+	}
+	confirm := func(context.Context, frostfed.Summary) (bool, error) { return true, nil }
+	show := func(string) { t.Fatal("a founding has begun, want it refused") }
+	calls := []struct {
+		name   string
+		member frostfed.Config
+		call   func(frostfed.Config) error
+	}{
+		{"Init", newConfig(t), func(cfg frostfed.Config) error {
+			_, err := frostfed.Init(cfg, "dave")
+			return err
+		}},
+		{"ByCards", carol, found(byCards(cards...))},
+		{"ByCharter", carol, found(frostfed.ByCharter{Text: charter})},
+		{"NewCode", carol, found(frostfed.NewCode{Name: "test", Founders: 2, Show: show, Confirm: confirm})},
+		{"ByCode", carol, found(frostfed.ByCode{Confirm: confirm})},
+		{"Join", carol, func(cfg frostfed.Config) error { return frostfed.Join(cfg, invitation) }},
+		{"Rejoin", alice, func(cfg frostfed.Config) error { return frostfed.Rejoin(cfg, invitation) }},
+		{"Open", bob, func(cfg frostfed.Config) error {
+			_, err := frostfed.Open(ctx, cfg)
+			return err
+		}},
+	}
+
+	stranger, err := barehost.New(barehost.Config{})
+	must(t, "start a host", err)
+	defer stranger.Close()
+	tor := p2p.Proxy{Address: "127.0.0.1:9050"}
+	mistakes := []struct {
+		name string
+		cfg  frostfed.Config
+		want error
+	}{
+		{"a host with another identity", frostfed.Config{Host: stranger}, frostfed.ErrHost},
+		{"no multiaddr", frostfed.Config{Listen: []string{"127.0.0.1:9470"}}, p2p.ErrAddress},
+		{"listening on a name", frostfed.Config{Listen: []string{"/dns4/localhost/tcp/9470"}}, p2p.ErrAddress},
+		{"no certificate", frostfed.Config{Listen: []string{"/ip4/127.0.0.1/tcp/0/tls/ws"}}, p2p.ErrAddress},
+		{"announcing a wildcard", frostfed.Config{Announce: []string{"/ip4/0.0.0.0/tcp/9470"}}, p2p.ErrAddress},
+		{"announcing no port", frostfed.Config{Announce: []string{"/ip4/127.0.0.1"}}, p2p.ErrAddress},
+		{"a seed without an ID", frostfed.Config{Seeds: []string{"/ip4/127.0.0.1/tcp/9470"}}, p2p.ErrAddress},
+		{"an unknown reachability", frostfed.Config{Reachability: "maybe"}, p2p.ErrReachability},
+		{"a proxy's URL", frostfed.Config{Proxy: p2p.Proxy{Address: "socks5://" + tor.Address}}, p2p.ErrProxy},
+		{"bypassing the proxy", frostfed.Config{Proxy: tor, QUIC: true}, p2p.ErrProxy},
+	}
+
+	for _, c := range calls {
+		for _, mistake := range mistakes {
+			action := c.name + " with " + mistake.name
+			cfg := mistake.cfg
+			cfg.Dir = c.member.Dir
+			cfg.Passphrase = c.member.Passphrase
+			cfg.WorkFactor = c.member.WorkFactor
+			before := readTree(t, filepath.Dir(cfg.Dir))
+
+			err := c.call(cfg)
+
+			wantError(t, action, err, mistake.want)
+			if advice := hint.Of(err); advice == "" || !strings.Contains(err.Error(), advice) {
+				t.Errorf("%s: error = %v, want advice in its text", action, err)
+			}
+			if !maps.Equal(before, readTree(t, filepath.Dir(cfg.Dir))) {
+				t.Fatalf("%s has changed the data folder", action)
+			}
+		}
+	}
+}
+
+// readTree returns the content of each file below a folder, by path. A folder has empty content.
+func readTree(t *testing.T, root string) map[string]string {
+	t.Helper()
+	tree := make(map[string]string)
+	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			tree[path] = ""
+			return err
+		}
+		content, err := os.ReadFile(path)
+		tree[path] = string(content)
+		return err
+	})
+	must(t, "read "+root, err)
+	return tree
+}
