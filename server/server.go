@@ -44,7 +44,8 @@ type Config struct {
 	// PageFiles serves the files of that page; use Handler of package server/page. If it is nil, there is no page.
 	PageFiles http.Handler
 
-	// Hosts holds the DNS names by which callers reach Listen and Page. IP addresses and "localhost" always work.
+	// Hosts holds the DNS names, and forwarded IP addresses, by which callers reach Listen and Page. This machine's own
+	// addresses and "localhost" need no entry.
 	Hosts []string
 
 	// CertFile and KeyFile hold the TLS certificate in PEM, and are read again every ten seconds. Without them the

@@ -17,6 +17,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -45,7 +46,7 @@ var selfSigning sync.Mutex
 // A certificate is the TLS certificate of a listener. It follows its files, so a renewal needs no restart.
 type certificate struct {
 	certFile, keyFile string   // in PEM
-	hosts             []string // names for which the certificate must be valid
+	hosts             []string // names and IP addresses for which the certificate must be valid
 
 	// If isSelfSigned is true, the member writes the files, for hosts and ips, when they are missing.
 	isSelfSigned bool
@@ -67,6 +68,18 @@ func (s *Server) newCertificate(listener string) *certificate {
 		c.ips = append(reachedAt(s.cfg.Listen), reachedAt(s.cfg.Page)...) // both listeners use these files
 	}
 	return c
+}
+
+// dnsName matches the names for which package x509 can verify a certificate.
+var dnsName = regexp.MustCompile(`^\w[\w-]*(\.\w[\w-]*)*$`)
+
+// CheckHost returns an error unless a certificate can be made for an item of Settings.Hosts.
+func CheckHost(host string) error {
+	if net.ParseIP(host) != nil || dnsName.MatchString(host) {
+		return nil
+	}
+	return hint.Add(fmt.Errorf("%q is not a host name or an IP address", host),
+		"write it like member.example.org, 192.0.2.1 or 2001:db8::1, in ASCII and without a port")
 }
 
 // reachedAt returns the IP addresses at which callers reach a listener with a configured address, which may be empty.
@@ -190,14 +203,22 @@ func (c *certificate) selfSign(expires time.Time) error {
 		return err
 	}
 	template := &x509.Certificate{
-		Subject:               pkix.Name{CommonName: "frostfed"},
-		DNSNames:              append([]string{"localhost"}, c.hosts...),
-		IPAddresses:           c.ips,
+		// Node.js tries only the first trusted certificate with a given subject.
+		Subject:               pkix.Name{CommonName: "frostfed " + rand.Text()},
+		DNSNames:              []string{"localhost"},
+		IPAddresses:           slices.Clone(c.ips),
 		NotBefore:             time.Unix(0, 0),
 		NotAfter:              expires,
 		KeyUsage:              x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 		BasicConstraintsValid: true,
+	}
+	for _, host := range c.hosts {
+		if ip := net.ParseIP(host); ip != nil {
+			template.IPAddresses = append(template.IPAddresses, ip)
+		} else {
+			template.DNSNames = append(template.DNSNames, host)
+		}
 	}
 	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {

@@ -19,7 +19,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 
 	"connectrpc.com/connect"
@@ -56,9 +55,7 @@ func (c Config) Check() error {
 	// The file of tokens holds only hashes, but a user who can change it can add a token with the right admin.
 	problems := []error{filemode.CheckWriters(c.path(TokenFile)), filemode.CheckPrivate(c.path(KeyFile))}
 	for _, host := range c.Hosts {
-		if host == "" || strings.ContainsAny(host, ":/ *") {
-			problems = append(problems, fmt.Errorf("%q is not a host name, such as member.example.org", host))
-		}
+		problems = append(problems, CheckHost(host))
 	}
 	if (c.CertFile == "") != (c.KeyFile == "") {
 		problems = append(problems, hint.New("a TLS certificate and its key belong together", "give both or neither"))

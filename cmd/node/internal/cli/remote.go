@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
+	"net/http"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -68,9 +71,17 @@ func (a *App) readToken(path string) (string, error) {
 func (a *App) explainConnection(err error) (code int, hint string) {
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return ExitError, "copy api.crt from the member's data folder, and give it as --api-cert"
+		return ExitError, "copy api.crt from the member's data folder, or its api.cert_file if that is set, " +
+			"and give it as --api-cert"
 	case errors.As(err, new(x509.HostnameError)):
-		return ExitError, "call the member by a name in its certificate, or add this name to its api.hosts"
+		return ExitError, "call the member by a name in its certificate; or stop it, add this name or address to " +
+			"its api.hosts, delete its api.crt, start it, and copy the new api.crt"
+	case errors.As(err, new(x509.CertificateInvalidError)):
+		return ExitError, "check this machine's clock; if it is right, the member's operator must renew api.cert_file"
+	case errors.As(err, new(*net.DNSError)):
+		return ExitError, "check the host's name in --api, and this machine's DNS"
+	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, new(tls.RecordHeaderError)):
+		return ExitError, "that port does not speak TLS; give the port of the member's api.listen in --api"
 	case errors.Is(err, syscall.EACCES):
 		return ExitError, "run this as the user who runs the daemon"
 	case a.remote.address != "" && errno.IsNobodyListening(err):

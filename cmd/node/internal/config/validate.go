@@ -112,9 +112,7 @@ func (f File) checkPaths() error {
 func checkAPI(a access.Settings) error {
 	var problems []error
 	for _, host := range a.Hosts {
-		if host == "" || strings.ContainsAny(host, ":/ *") {
-			problems = append(problems, fmt.Errorf("api.hosts: %q is not a host name, such as pool.example.org", host))
-		}
+		problems = append(problems, about("api.hosts", access.CheckHost(host)))
 	}
 	if (a.CertFile == "") != (a.KeyFile == "") {
 		problems = append(problems, hint.New("api.cert_file and api.key_file belong together", "give both or neither"))

@@ -1,0 +1,44 @@
+package access
+
+import (
+	"crypto/x509"
+	"path/filepath"
+	"testing"
+)
+
+func selfSignedFor(t *testing.T, hosts ...string) *x509.Certificate {
+	t.Helper()
+	dir := t.TempDir()
+	c := certificate{
+		certFile:     filepath.Join(dir, CertFile),
+		keyFile:      filepath.Join(dir, KeyFile),
+		hosts:        hosts,
+		isSelfSigned: true,
+	}
+	cert, err := c.read()
+	if err != nil {
+		t.Fatalf("the member refuses the certificate that it has just made: %v", err)
+	}
+	return cert.Leaf
+}
+
+func TestHostIsEitherRefusedOrCoveredByTheCertificate(t *testing.T) {
+	for _, host := range []string{"member.example.org", "Member-1", "a_b.example", "203.0.113.7", "2001:db8::7"} {
+		wantOK(t, "check "+host, CheckHost(host))
+		wantOK(t, "verify "+host, selfSignedFor(t, host).VerifyHostname(host))
+	}
+
+	for _, host := range []string{"", "*.example", "example:9472", "[2001:db8::7]", "bücher.example", "a..b", "a."} {
+		if CheckHost(host) == nil {
+			t.Errorf("CheckHost(%q) succeeded, want an error", host)
+		}
+	}
+}
+
+func TestSelfSignedSubjectsDiffer(t *testing.T) {
+	first := selfSignedFor(t).Subject.String()
+	second := selfSignedFor(t).Subject.String()
+	if first == second {
+		t.Errorf("two members have the subject %q, so Node.js trusts only one of them at a time", first)
+	}
+}
