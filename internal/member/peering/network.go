@@ -157,7 +157,7 @@ func tryListen(a ma.Multiaddr) error {
 		listener, err = net.Listen(network, address)
 	}
 	if err != nil {
-		return err
+		return errno.ExplainListen(err)
 	}
 	return listener.Close()
 }

@@ -26,6 +26,7 @@ import (
 
 	"github.com/frostfed/frostfed/api/client"
 	rpc "github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/filemode"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/server/httpd"
@@ -256,7 +257,7 @@ func againstRebinding(next http.Handler) http.Handler {
 func listenTCP(name, address string) (net.Listener, netip.AddrPort, error) {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
-		return nil, netip.AddrPort{}, hint.Add(fmt.Errorf("the listener %q: %w", name, err), "give it another address")
+		return nil, netip.AddrPort{}, fmt.Errorf("the listener %q: %w", name, errno.ExplainListen(err))
 	}
 	at := listener.Addr().(*net.TCPAddr).AddrPort()
 	return listener, netip.AddrPortFrom(at.Addr().Unmap(), at.Port()), nil

@@ -289,6 +289,26 @@ func TestBusyPortIsAProblemUnlessTheDaemonRuns(t *testing.T) {
 	}
 }
 
+func TestEveryListenerExplainsAnAbsentAddress(t *testing.T) {
+	const absent = "192.0.2.77:9470"
+	f := File{Peering: p2p.Peering{Listen: []string{"/ip4/192.0.2.77/tcp/9470", "/ip4/192.0.2.77/udp/9470/quic-v1"}}}
+	f.API.Metrics = absent
+	f.API.Listen = absent
+	f.API.Page = absent
+	f.Pool.Public = absent
+
+	problems := hint.Split(f.CheckPorts(false))
+
+	if len(problems) != len(f.listeners()) {
+		t.Errorf("CheckPorts finds %v, want a problem for each of %v", problems, f.listeners())
+	}
+	for _, problem := range problems {
+		if advice := hint.Of(problem); !strings.Contains(advice, "does not have that address") {
+			t.Errorf("%v: the hint is %q, want it to say that the address is absent", problem, advice)
+		}
+	}
+}
+
 func TestAmountsNeedAUnitAndWholeSatoshi(t *testing.T) {
 	valid := map[Amount]bitcoin.Sat{"": 0, "0.5btc": 5e7, "2000 sat": 2000, "0.00000001BTC": 1, "010sat": 10}
 	for a, want := range valid {

@@ -83,7 +83,7 @@ func (l listener) bind() (err error) {
 		socket, err = net.Listen(l.network, l.addr.String())
 	}
 	if err != nil {
-		return err
+		return errno.ExplainListen(err)
 	}
 	return socket.Close()
 }
@@ -103,11 +103,9 @@ func (f File) CheckPorts(isRunning bool) error {
 		case lacksVersion && l.key == "listen" && l.addr.Addr().IsUnspecified():
 			unsupported = append(unsupported, fmt.Errorf("%s: %q: %w", l.key, l.text, err))
 		case errors.Is(err, fs.ErrPermission):
-			problems = append(problems, hint.Add(fmt.Errorf("%s: %q: %w", l.key, l.text, err),
-				"use a port from 1024 on, or grant the capability CAP_NET_BIND_SERVICE"))
+			problems = append(problems, fmt.Errorf("%s: %q: %w", l.key, l.text, err))
 		default:
-			problems = append(problems, hint.Add(fmt.Errorf("%s: %q: %w: %w", l.key, l.text, ErrUnavailable, err),
-				"choose another port in %s, or stop the process that has this port ('ss -ltnp' shows it)", Name))
+			problems = append(problems, fmt.Errorf("%s: %q: %w: %w", l.key, l.text, ErrUnavailable, err))
 		}
 	}
 	if len(unsupported) == len(f.Listen) { // either IPv4 or IPv6 is enough

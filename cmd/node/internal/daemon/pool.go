@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/internal/server/httpd"
 	"github.com/frostfed/frostfed/internal/server/poolsite"
@@ -41,7 +42,7 @@ func PublishPool(ctx context.Context, m *frostfed.Member, o Options, log *slog.L
 	if p.Public != "" {
 		var err error
 		if listener, err = new(net.ListenConfig).Listen(ctx, "tcp", p.Public); err != nil {
-			return nil, fmt.Errorf("pool.public: %w: %w", config.ErrUnavailable, err)
+			return nil, fmt.Errorf("pool.public: %w: %w", config.ErrUnavailable, errno.ExplainListen(err))
 		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
