@@ -14,15 +14,13 @@ const refundAddressHint = "the card's owner runs 'frostfed admin card --refund-a
 	"their own wallet; then repeat this with the new card"
 
 // reasonHints maps the API's error reasons to hints. They replace the API's own hints, which refer to API calls instead
-// of commands.
+// of commands. A reason whose errors have different cures must not be listed, because only the member knows which cure
+// fits.
 var reasonHints = map[pb.ErrorInfo_Reason]string{
 	pb.ErrorInfo_REASON_OUTCOME_UNKNOWN: "this may still take effect; see 'frostfed status', and repeat the command",
 	pb.ErrorInfo_REASON_NOT_MEMBER:      "'frostfed status' shows this node's role, and what it waits for",
 	pb.ErrorInfo_REASON_ENDED:           "'frostfed proposal list --all' shows how it has ended",
 	pb.ErrorInfo_REASON_WRONG_KEY:       "choose a usable signer key of the right suite from 'frostfed key list'",
-	pb.ErrorInfo_REASON_REJECTED:        "this cannot be done in the present state, which 'frostfed status' shows",
-	pb.ErrorInfo_REASON_LIMIT_REACHED:   "'frostfed status' shows the limits that are nearly used up; try again later",
-	pb.ErrorInfo_REASON_STOPPED:         "start the member with 'frostfed run'",
 	pb.ErrorInfo_REASON_TIMEOUT:         "'frostfed status' shows what this member waits for",
 	pb.ErrorInfo_REASON_PAYOUT_ID_USED:  "'frostfed payout list' shows that payout; a further payment needs a new ID",
 	pb.ErrorInfo_REASON_POLICY:          "check the spend against 'frostfed wallet limits' and the validator",
@@ -33,9 +31,21 @@ var reasonHints = map[pb.ErrorInfo_Reason]string{
 	pb.ErrorInfo_REASON_REQUEST_ID_REUSED: "give a new --request-id for new content",
 	pb.ErrorInfo_REASON_LEDGER_INCOMPLETE: "try again later; 'frostfed doctor' shows how many rows are missing",
 
+	pb.ErrorInfo_REASON_MALFORMED_REFERENCE: "give --reference NUMBER for a key that signs once, and for no other key",
+
 	pb.ErrorInfo_REASON_BAD_TOKEN: "create a token with 'frostfed admin token new' on the member's machine, " +
 		"and give its file as --token-file",
 }
+
+// commandTerms turns the API's terms in the member's own hints into those of the command line.
+var commandTerms = strings.NewReplacer(
+	"GetStatus", "'frostfed status'",
+	"set weaken", "give --weaken",
+	"approve that ID with an override", "lift that with 'frostfed proposal approve --override ID'",
+	"end the pause", "end the pause with 'frostfed admin resume'",
+	"reject it instead", "reject it with 'frostfed proposal reject ID' instead",
+	"start the member,", "start the member with 'frostfed run',",
+)
 
 // listedNouns are the top-level commands whose subcommand "list" shows the names that their other subcommands take.
 var listedNouns = []string{"proposal", "payout", "key", "sign", "member"}
@@ -43,14 +53,19 @@ var listedNouns = []string{"proposal", "payout", "key", "sign", "member"}
 // HintFor returns the next step after an error of the API.
 func (a *App) HintFor(info *pb.ErrorInfo) string {
 	noun, _, _ := strings.Cut(strings.TrimPrefix(a.command, "frostfed "), " ")
-	switch reason := info.GetReason(); {
+	hasList := slices.Contains(listedNouns, noun)
+	seeList := "see " + QuoteCommand("frostfed", noun, "list")
+
+	reason := info.GetReason()
+	switch {
 	case reason == pb.ErrorInfo_REASON_INVALID_ARGUMENT:
 		return fmt.Sprintf("run '%s --help'", a.command)
-	case (reason == pb.ErrorInfo_REASON_NOT_FOUND || reason == pb.ErrorInfo_REASON_NAME_TAKEN) &&
-		slices.Contains(listedNouns, noun):
-		return "see " + QuoteCommand("frostfed", noun, "list")
+	case reason == pb.ErrorInfo_REASON_NOT_FOUND && hasList:
+		return seeList
+	case reason == pb.ErrorInfo_REASON_NAME_TAKEN && hasList:
+		return info.GetHint() + "; " + seeList
 	}
-	return cmp.Or(reasonHints[info.GetReason()], info.GetHint())
+	return cmp.Or(reasonHints[reason], commandTerms.Replace(info.GetHint()))
 }
 
 // revokingCommands take back an approval, and need a running daemon.

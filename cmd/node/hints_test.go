@@ -1,0 +1,46 @@
+package main
+
+import (
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// Each subtest makes a mistake, and then does what the hint says. testdata/hints.txt has those that need a daemon.
+func TestHintsLeadToSuccess(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 2, frostfedtest.WithValidator(nil), frostfedtest.WithNames("alice", "bob"))
+	c.EnsureKey("releases", frostfed.WithSuite(frostfed.Ed25519))
+	c.EnsureKey("orders", frostfed.WithSuite(frostfed.Ed25519), frostfed.WithOnce())
+
+	t.Run("approving during a pause", func(t *testing.T) {
+		alice := terminalsOf(t, c)[0]
+		const sign = "sign message paused --key releases --no-wait"
+		alice.run("admin pause", cli.ExitOK)
+
+		refused := alice.run(sign, cli.ExitError)
+		alice.exec("yes\n", alice.hintOf(refused)).want(t, cli.ExitOK)
+		alice.run(sign, cli.ExitOK)
+	})
+
+	t.Run("a missing reference", func(t *testing.T) {
+		alice := terminalsOf(t, c)[0]
+		const sign = "sign message order --key orders --no-wait"
+
+		alice.run(sign, cli.ExitError, "hint: give --reference NUMBER")
+		alice.run(sign+" --reference 1", cli.ExitOK)
+	})
+
+	t.Run("a token's name is taken", func(t *testing.T) {
+		alice := terminalsOf(t, c)[0]
+		const create = "admin token new shop --right read"
+		alice.run(create, cli.ExitOK)
+
+		alice.run(create, cli.ExitError, "hint: .*revoke that token")
+		alice.run("admin token revoke shop", cli.ExitOK)
+		alice.run(create, cli.ExitOK)
+	})
+}
