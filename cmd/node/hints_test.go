@@ -1,6 +1,8 @@
 package main
 
 import (
+	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed"
@@ -32,6 +34,22 @@ func TestHintsLeadToSuccess(t *testing.T) {
 
 		alice.run(sign, cli.ExitError, "hint: give --reference NUMBER")
 		alice.run(sign+" --reference 1", cli.ExitOK)
+	})
+
+	t.Run("git is given a key that signs once", func(t *testing.T) {
+		all := terminalsOf(t, c)
+		alice := all[0]
+		tag := alice.file("object 1")
+
+		refused := alice.run("-Y sign -n git -f orders "+tag, cli.ExitError, "git cannot give one")
+		together(all, strings.Replace(alice.hintOf(refused), "NAME", "tags", 1)+" --wait")
+		together(all, "-Y sign -n git -f tags "+tag)
+	})
+
+	t.Run("git is told of variables instead of flags", func(t *testing.T) {
+		missing := filepath.Join(t.TempDir(), "missing")
+		execute(t, missing, "", "-Y", "sign", "-n", "git", "-f", "tags", "tag").
+			want(t, cli.ExitNotReady, `hint: .*with \$FROSTFED_DIR`)
 	})
 
 	t.Run("a token's name is taken", func(t *testing.T) {

@@ -25,6 +25,9 @@ type App struct {
 	JSON   bool
 	remote remoteFlags
 
+	// HintTerms, unless it is nil, rewords each hint for a user who cannot give flags. The entry point for git sets it.
+	HintTerms *strings.Replacer
+
 	command string // the path of the running command, such as "frostfed payout add"
 	begun   bool   // whether the command line has been accepted
 }
