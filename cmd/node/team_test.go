@@ -24,6 +24,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/base/signedfile"
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -101,6 +102,46 @@ func TestTeamSignsTwelveFiles(t *testing.T) {
 		`\A(Wrote .*[af]\.sig\n){2}(.* is already signed\n){10}`)
 	alice.run(sign(hers...)+" --key other", cli.ExitError, "a.sig exists")
 	bob.run("sign list", cli.ExitOK, `\ARequests to sign:`, `approved:\n.*APPROVED\n(.* counts until .*\n){12}\n`)
+}
+
+// A hotfix follows a release on the same day, and both have a SHA256SUMS.
+func TestFinishedReleaseIsNoRivalOfItsHotfix(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 2, frostfedtest.WithValidator(nil), frostfedtest.WithNames("alice", "bob"))
+	c.EnsureKey("releases", frostfed.WithSuite(frostfed.Ed25519))
+	all := terminalsOf(t, c)
+	alice, bob := all[0], all[1]
+	signSums := func(content string) string {
+		path := filepath.Join(t.TempDir(), "SHA256SUMS")
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return `sign file --key releases "` + path + `"`
+	}
+	wantNoWarning := func(o outcome) {
+		t.Helper()
+		if strings.Contains(o.stderr, "WARNING") {
+			t.Errorf("the hotfix causes a warning:\n%s", o.stderr)
+		}
+	}
+
+	alice.run(signSums("1.4")+" --no-wait", cli.ExitOK)
+	bob.run(signSums("1.4"), cli.ExitOK)
+	alice.run(signSums("1.4"), cli.ExitOK)
+	for _, operator := range all { // Each learns that the other's request has ended.
+		kit.Eventually(t, "the release is finished", func(context.Context) error {
+			if list := operator.run("sign list --json", cli.ExitOK).stdout; strings.Contains(list, "STATE_OPEN") {
+				return fmt.Errorf("the requests are %s", list)
+			}
+			return nil
+		})
+	}
+
+	// Alice has chosen the new file herself. Bob has yet to decide, so his preview tells of the earlier version.
+	wantNoWarning(alice.timesOut(signSums("1.4.1"), "ask bob to run"))
+	request := bob.capture(bob.run("sign list", cli.ExitOK).stdout, `^(\w+) +open `)
+	bob.run("proposal show "+request, cli.ExitOK, "Another hash was signed under the name")
+	wantNoWarning(bob.run(signSums("1.4.1"), cli.ExitOK))
 }
 
 func TestWaitingLineNamesWhoMustActAndWhoIsOffline(t *testing.T) {
