@@ -161,7 +161,10 @@ func (f Founder) addressOf(host *p2p.Host) (scheme, address string, _ error) {
 		return "", "", err
 	}
 	announced, err := peering.ParseAddrs(f.meetingNetwork(true).Announce)
-	scheme, address = meetingAddress(append(announced, listening...), len(f.Network.Seeds) > 0)
+
+	// In one private network the founders can dial a private address, so they need no seed node to meet.
+	needsSeeds := len(f.Network.Seeds) > 0 && !f.Network.LAN
+	scheme, address = meetingAddress(append(announced, listening...), needsSeeds)
 	return scheme, address, err
 }
 

@@ -33,3 +33,24 @@ func TestFounderLearnsThatTheMeetingHasAnotherRelease(t *testing.T) {
 		t.Errorf("Enter = %v, want %v", err, errOtherRelease)
 	}
 }
+
+func TestCodeHasAPrivateAddressOnlyIfAllFoundersCanDialIt(t *testing.T) {
+	var f Founder
+	f.Network.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
+	host, err := f.listen(t.Context(), ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer host.Close()
+
+	// The host runs already, so it neither publishes nor dials these addresses.
+	f.Network.Announce = []string{"/ip4/10.9.0.2/tcp/9470"}
+	f.Network.Seeds = []string{"/dnsaddr/relay.example"}
+
+	for isLAN, want := range map[bool]string{true: "10.9.0.2:9470", false: ""} {
+		f.Network.LAN = isLAN
+		if _, address, err := f.addressOf(host); address != want || err != nil {
+			t.Errorf("with LAN = %t, the code has the address %q, %v; want %q", isLAN, address, err, want)
+		}
+	}
+}
