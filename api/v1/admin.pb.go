@@ -552,9 +552,11 @@ type CreateSessionResponse struct {
 	// The URL of the web page on the member's machine. To log in, append "#t=" and the secret.
 	PageUrl string `protobuf:"bytes,2,opt,name=page_url,json=pageUrl,proto3" json:"page_url,omitempty"`
 	// The secret for TradeSession.
-	Secret        string `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Secret string `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"`
+	// The SHA-256 fingerprint of the page's TLS certificate, in hexadecimal. It is empty if the page does not use TLS.
+	CertificateFingerprint string `protobuf:"bytes,4,opt,name=certificate_fingerprint,json=certificateFingerprint,proto3" json:"certificate_fingerprint,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *CreateSessionResponse) Reset() {
@@ -604,6 +606,13 @@ func (x *CreateSessionResponse) GetPageUrl() string {
 func (x *CreateSessionResponse) GetSecret() string {
 	if x != nil {
 		return x.Secret
+	}
+	return ""
+}
+
+func (x *CreateSessionResponse) GetCertificateFingerprint() string {
+	if x != nil {
+		return x.CertificateFingerprint
 	}
 	return ""
 }
@@ -910,11 +919,12 @@ const file_frostfed_v1_admin_proto_rawDesc = "" +
 	"\x12RevokeTokenRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"@\n" +
 	"\x14CreateSessionRequest\x12(\n" +
-	"\x05right\x18\x01 \x01(\x0e2\x12.frostfed.v1.RightR\x05right\"^\n" +
+	"\x05right\x18\x01 \x01(\x0e2\x12.frostfed.v1.RightR\x05right\"\x97\x01\n" +
 	"\x15CreateSessionResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\bpage_url\x18\x02 \x01(\tR\apageUrl\x12\x16\n" +
-	"\x06secret\x18\x03 \x01(\tR\x06secret\"-\n" +
+	"\x06secret\x18\x03 \x01(\tR\x06secret\x127\n" +
+	"\x17certificate_fingerprint\x18\x04 \x01(\tR\x16certificateFingerprint\"-\n" +
 	"\x13TradeSessionRequest\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\tR\x06secret\"Z\n" +
 	"\x14TradeSessionResponse\x12\x14\n" +

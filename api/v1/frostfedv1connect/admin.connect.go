@@ -69,7 +69,8 @@ type AdminServiceClient interface {
 	// Starts serving the member's web page, and returns a one-time secret for TradeSession. Like CreateToken, the call is
 	// allowed only on the operator's Unix socket.
 	CreateSession(context.Context, *v1.CreateSessionRequest) (*v1.CreateSessionResponse, error)
-	// Exchanges the secret of CreateSession for a token. A secret works once, within a minute. The call needs no token.
+	// Exchanges the secret of CreateSession for a token. A secret works once, within five minutes. The call needs no
+	// token.
 	TradeSession(context.Context, *v1.TradeSessionRequest) (*v1.TradeSessionResponse, error)
 	// Makes the program reload its configuration. If the call fails, the old configuration stays in effect.
 	Reload(context.Context, *v1.ReloadRequest) (*v1.ReloadResponse, error)
@@ -227,7 +228,8 @@ type AdminServiceHandler interface {
 	// Starts serving the member's web page, and returns a one-time secret for TradeSession. Like CreateToken, the call is
 	// allowed only on the operator's Unix socket.
 	CreateSession(context.Context, *v1.CreateSessionRequest) (*v1.CreateSessionResponse, error)
-	// Exchanges the secret of CreateSession for a token. A secret works once, within a minute. The call needs no token.
+	// Exchanges the secret of CreateSession for a token. A secret works once, within five minutes. The call needs no
+	// token.
 	TradeSession(context.Context, *v1.TradeSessionRequest) (*v1.TradeSessionResponse, error)
 	// Makes the program reload its configuration. If the call fails, the old configuration stays in effect.
 	Reload(context.Context, *v1.ReloadRequest) (*v1.ReloadResponse, error)

@@ -85,12 +85,12 @@ func (s adminService) CreateSession(_ context.Context, r *pb.CreateSessionReques
 	if s.cfg.PageFiles == nil {
 		return nil, rejected(errors.New("this member has no page"), "set PageFiles; see package server/page")
 	}
-	url, err := s.pageURL()
+	url, fingerprint, err := s.openPage()
 	if err != nil {
 		return nil, rejected(err, "check the page's address in the member's configuration")
 	}
 	name, secret := s.tokens.openSession(r.Right)
-	return &pb.CreateSessionResponse{Name: name, PageUrl: url, Secret: secret}, nil
+	return &pb.CreateSessionResponse{Name: name, PageUrl: url, Secret: secret, CertificateFingerprint: fingerprint}, nil
 }
 
 func (s adminService) TradeSession(ctx context.Context, r *pb.TradeSessionRequest) (*pb.TradeSessionResponse, error) {

@@ -43,7 +43,7 @@ var (
 	errExpired = refuse(badToken, askOperator, "the token has expired")
 	errRevoked = refuse(badToken, askOperator, "the token was revoked")
 	errSecret  = refuse(badToken, "create another session, and use it at once",
-		"the secret was already used, or is older than a minute")
+		"the secret was already used, or is older than five minutes")
 	errOrigin = refuse(wrongSite, "serve the page from the address that it calls; a proxy must pass on the header Host",
 		"a page of another site has made this call")
 	errAudit = refuse(pb.ErrorInfo_REASON_INTERNAL,

@@ -13,23 +13,33 @@ import (
 	"github.com/frostfed/frostfed/internal/server/httpd"
 )
 
-// pageURL returns the URL of the member's page. Nothing listens for the page until somebody asks for it.
-func (s *Server) pageURL() (url string, err error) {
+// openPage returns the URL of the member's page, and the fingerprint of its certificate if it uses TLS. Nothing listens
+// for the page until somebody asks for it.
+func (s *Server) openPage() (url, fingerprint string, err error) {
 	s.pageMu.Lock()
 	defer s.pageMu.Unlock()
-	switch {
-	case s.page != "":
-		return s.page, nil
-	case s.cfg.Page != "": // Another user can take a known port while the member does not listen on it.
-		url, err = s.serveTLS(s.pageServer(), s.cfg.Page)
-	default:
-		url, err = s.serveAtNewOrigin(s.pageServer())
+	if s.page == "" {
+		if s.page, err = s.servePage(); err != nil {
+			return "", "", err
+		}
 	}
-	if err != nil {
-		return "", err
+
+	if s.pageCert != nil {
+		fingerprint = s.pageCert.fingerprint()
 	}
-	s.page = url + "/"
-	return s.page, nil
+	return s.page + "/", fingerprint, nil
+}
+
+// servePage starts the page's listener. The caller holds pageMu.
+func (s *Server) servePage() (url string, err error) {
+	server := s.pageServer()
+	if s.cfg.Page == "" {
+		return s.serveAtNewOrigin(server)
+	}
+
+	// A known port needs TLS, because another user can take it while the member does not listen on it.
+	s.pageCert = s.newCertificate(server.Name)
+	return s.serveTLS(server, s.cfg.Page, s.pageCert)
 }
 
 // pageServer serves the page's files to everybody, and the API to callers with a token.

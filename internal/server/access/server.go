@@ -123,8 +123,9 @@ type Server struct {
 
 	tests logTests
 
-	pageMu sync.Mutex
-	page   string // the URL of the page, once it is served
+	pageMu   sync.Mutex
+	page     string       // the URL of the page, once it is served
+	pageCert *certificate // its certificate; nil without TLS
 }
 
 // New returns a server without listeners. The caller must call Close.
@@ -159,7 +160,7 @@ func (s *Server) Start(h Handlers) error {
 	}
 	if s.cfg.Listen != "" {
 		// Loopback needs TLS too: any local user can take the port during a restart, and tokens outlast a restart.
-		if s.apiURL, err = s.serveTLS(s.budgeted("api"), s.cfg.Listen); err != nil {
+		if s.apiURL, err = s.serveTLS(s.budgeted("api"), s.cfg.Listen, s.newCertificate("api")); err != nil {
 			return err
 		}
 	}
@@ -212,12 +213,11 @@ func (s *Server) serve(ctx context.Context, server httpd.Server, listener net.Li
 }
 
 // serveTLS serves callers with a token, and returns its URL.
-func (s *Server) serveTLS(server httpd.Server, address string) (url string, err error) {
+func (s *Server) serveTLS(server httpd.Server, address string, cert *certificate) (url string, err error) {
 	listener, at, err := listenTCP(server.Name, address)
 	if err != nil {
 		return "", err
 	}
-	cert := s.newCertificate(server.Name)
 	if server.TLS, err = cert.load(); err != nil {
 		return "", errors.Join(err, listener.Close())
 	}

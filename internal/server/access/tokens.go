@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	secretLifetime   = time.Minute
+	secretLifetime   = 5 * time.Minute // leaves time to set up a tunnel, or to compare a fingerprint
 	sessionLifetime  = 12 * time.Hour
 	maxTokenLifetime = 10 * 365 * 24 * time.Hour
 

@@ -25,7 +25,7 @@ func printLinks(w io.Writer, entries []entry) {
 		rows = append(rows, []string{e.Name, fmt.Sprint(e.PID), e.Page})
 	}
 	cli.Table(w, "NAME PROCESS PAGE", rows)
-	fmt.Fprintln(w, "\nA link logs in once, within a minute. Press Enter for new links.")
+	fmt.Fprintln(w, "\nA link logs in once, within five minutes. Press Enter for new links.")
 }
 
 func (f *federation) printFreshLinks(ctx context.Context) {

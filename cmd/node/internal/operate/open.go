@@ -31,8 +31,8 @@ func OpenCmd(a *cli.App) *cobra.Command {
 		Long: `Open the member's web page in a browser on this machine. The page shows the member's
 health, the ledger, and the proposals that need your vote.
 
-The login link can be used once, and expires after a minute. The session lasts for 12
-hours, or until the daemon stops or you revoke the session with
+The login link can be used once, and expires after five minutes. The session lasts for
+12 hours, or until the daemon stops or you revoke the session with
 'frostfed admin token revoke'.
 
 By default, only this machine can reach the page; the setting api.page changes that.
@@ -66,7 +66,15 @@ JSON: CreateSessionResponse of the API.`,
 			}
 			if publicURL != "" {
 				res.PageUrl = strings.TrimSuffix(publicURL, "/") + "/" // the page's files are relative to this folder
+
+				// The browser sees the proxy's certificate instead of the member's.
+				res.CertificateFingerprint = ""
 			}
+			if res.CertificateFingerprint != "" && !a.JSON {
+				fmt.Fprintf(a.Err, "If the browser warns, compare the certificate's SHA-256 fingerprint:\n%s\n",
+					cli.Clean(res.CertificateFingerprint))
+			}
+
 			address := res.PageUrl + "#t=" + res.Secret // a browser sends no fragment to any server
 			if browser != "" {
 				return browse(a, browser, address)
@@ -113,6 +121,13 @@ func browse(a *cli.App, browser, address string) error {
 	if err := program.Start(); err != nil {
 		return err
 	}
-	fmt.Fprintln(a.Err, "The page opens in your browser. If it does not, run 'frostfed open --print'.")
+
+	// A confined browser, such as a snap, cannot read the data folder, so the user gets the link too. Any output but a
+	// terminal may end in a log, which must hold no secret.
+	if _, isTerminal := cli.TerminalOf(a.Err); isTerminal {
+		fmt.Fprintf(a.Err, "The page opens in your browser. If it does not, open this link:\n%s\n", cli.Clean(address))
+	} else {
+		fmt.Fprintln(a.Err, "The page opens in your browser. If it does not, run 'frostfed open --print'.")
+	}
 	return program.Process.Release() // the program may run as long as the browser
 }
