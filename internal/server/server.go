@@ -6,6 +6,7 @@ package server
 
 import (
 	"context"
+	"math"
 	"net/http"
 	"time"
 
@@ -23,6 +24,9 @@ import (
 const (
 	// maxRequestSize holds the largest proposal, and a table of 100,000 miners, also in JSON.
 	maxRequestSize = 8 * replica.MaxOpenBytes
+
+	// maxReflectionSize bounds a question of gRPC reflection in bytes. It holds only a name.
+	maxReflectionSize = 4 << 10
 
 	// maxMargin is the longest time by which a handler gives up before its caller does; see withMargin.
 	maxMargin = time.Second
@@ -47,8 +51,12 @@ func New(m *member.Member, outer connect.Interceptor) *Server {
 	mux.Handle(newFundsHandler(m, options))
 	reflector := grpcreflect.NewStaticReflector(
 		frostfedv1connect.MemberServiceName, frostfedv1connect.FundsServiceName, frostfedv1connect.AdminServiceName)
-	mux.Handle(grpcreflect.NewHandlerV1(reflector))
-	mux.Handle(grpcreflect.NewHandlerV1Alpha(reflector))
+	limits := connect.WithHandlerOptions(
+		connect.WithReadMaxBytes(maxReflectionSize),
+		connect.WithCompressMinBytes(math.MaxInt), // Short questions have long answers, which are costly to compress.
+	)
+	mux.Handle(grpcreflect.NewHandlerV1(reflector, limits))
+	mux.Handle(grpcreflect.NewHandlerV1Alpha(reflector, limits))
 	return &Server{handler: mux}
 }
 

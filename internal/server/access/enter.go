@@ -138,6 +138,11 @@ func (s *Server) enter(e entrance) http.Handler {
 		w.Header().Set("X-Accel-Buffering", "no") // or nginx would hold back the messages of a stream
 		ctx, cancel := g.during(r.Context())
 		defer cancel()
+		if isDuplex(r) {
+			// The handler waits for the body and ignores ctx, but the call must end with its token or the server.
+			stop := context.AfterFunc(ctx, func() { _ = r.Body.Close() }) // closing only wakes the reader
+			defer stop()
+		}
 		s.services.ServeHTTP(w, r.WithContext(context.WithValue(ctx, callerKey{}, caller{g, r})))
 	})
 }
@@ -148,7 +153,7 @@ func (e entrance) budget(r *http.Request) httpd.Caller {
 	if err != nil {
 		g = anonymousGrant
 	}
-	return httpd.Caller{Name: g.Name, MaxBody: maxBody(g.Right, r.URL.Path)}
+	return httpd.Caller{Name: g.Name, MaxBody: maxBody(g.Right, r.URL.Path), Duplex: isDuplex(r)}
 }
 
 // writeLimit reports a limit of package httpd in the protocol of the call.

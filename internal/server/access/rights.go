@@ -23,11 +23,25 @@ const (
 	issue = admin + 1
 )
 
+// The methods of gRPC reflection, with which tools such as grpcurl learn the API.
+const (
+	reflectionV1      = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo"
+	reflectionV1Alpha = "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"
+)
+
+// isDuplex reports whether a call streams in both directions. Only reflection does, and it needs HTTP/2.
+func isDuplex(r *http.Request) bool {
+	return r.ProtoMajor == 2 && (r.URL.Path == reflectionV1 || r.URL.Path == reflectionV1Alpha)
+}
+
 // needs is the only table of the right that each method requires. A method that is missing here requires admin, and
 // fails a test. Every method that casts this member's vote requires at least approve. guard.restrict holds the rules
 // about the content of requests.
 var needs = map[string]pb.Right{
 	rpc.AdminServiceTradeSessionProcedure: anybody,
+
+	reflectionV1:      read,
+	reflectionV1Alpha: read,
 
 	rpc.MemberServiceCheckHealthProcedure:           read,
 	rpc.MemberServiceGetEvidenceProcedure:           read,

@@ -46,6 +46,10 @@ func (l *listener) serve(out *response, r *http.Request, caller Caller) {
 	limit := l.reserve(caller.Name, usage{calls: 1})
 	if limit == nil {
 		defer l.free(caller.Name, usage{calls: 1})
+		if caller.Duplex && r.ProtoMajor == 2 {
+			l.serveDuplex(out, r, caller)
+			return
+		}
 		limit = l.readBody(out, r, caller)
 	} else {
 		out.ignoreBody(r)
@@ -55,6 +59,19 @@ func (l *listener) serve(out *response, r *http.Request, caller Caller) {
 		return
 	}
 	defer l.free(caller.Name, usage{upload: r.ContentLength})
+	out.caller = caller.Name
+	l.Handler.ServeHTTP(out, r)
+}
+
+// serveDuplex calls the handler before the body has arrived.
+func (l *listener) serveDuplex(out *response, r *http.Request, caller Caller) {
+	in := &upload{body: r.Body, listener: l, caller: caller}
+	defer func() { l.free(caller.Name, usage{upload: in.size}) }()
+
+	r.Body = struct {
+		io.Reader
+		io.Closer
+	}{in, r.Body}
 	out.caller = caller.Name
 	l.Handler.ServeHTTP(out, r)
 }

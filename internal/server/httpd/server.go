@@ -44,6 +44,9 @@ type Caller struct {
 	// MaxBody is the largest body in bytes. The server reads the whole body before it calls the handler. If MaxBody
 	// is 0, the handler gets an empty body, whatever the client sends.
 	MaxBody int64
+	// Duplex lets the handler read the body as it arrives, for a call whose client waits for answers before it ends the
+	// body. MaxBody and the time-out for bodies still hold. It has no effect without HTTP/2 and a Name.
+	Duplex bool
 }
 
 // Serve serves l until ctx ends, and closes l. When ctx ends, the contexts of all requests end, and their handlers get

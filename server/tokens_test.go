@@ -1,0 +1,85 @@
+package server_test
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"connectrpc.com/connect"
+	"connectrpc.com/grpcreflect"
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/server"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+)
+
+// startWithToken returns a federation whose member1 has the token "reader", and a client of that member's operator.
+func startWithToken(t *testing.T) (c *frostfedtest.Cluster, operator *client.Client, secret string) {
+	c = frostfedtest.NewCluster(t, 2, frostfedtest.WithServer(func(_ string, cfg *server.Config) {
+		cfg.Socket = true
+		cfg.Listen = "127.0.0.1:0"
+	}))
+	operator, err := client.New(client.Target{Dir: c.Config("member1").Dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	request := &pb.CreateTokenRequest{Name: "reader", Right: pb.Right_RIGHT_READ, Ttl: durationpb.New(time.Hour)}
+	token, err := operator.CreateToken(t.Context(), request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c, operator, token.Secret
+}
+
+func TestReflectionNeedsOnlyTheRightToRead(t *testing.T) {
+	t.Parallel()
+	c, operator, secret := startWithToken(t)
+	url, _ := c.Server("member1").URLs()
+	transport := &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	defer transport.CloseIdleConnections()
+	reflection := grpcreflect.NewClient(&http.Client{Transport: transport}, url, connect.WithGRPC())
+	withToken := grpcreflect.WithRequestHeaders(http.Header{"Authorization": {"Bearer " + secret}})
+
+	if _, err := reflection.NewStream(t.Context()).ListServices(); err == nil {
+		t.Error("reflection works without a token, want a refusal")
+	}
+
+	// Like grpcurl, this client waits for each answer before it asks the next question.
+	stream := reflection.NewStream(t.Context(), withToken)
+	if services, err := stream.ListServices(); len(services) != 3 {
+		t.Fatalf("ListServices = %v, %v; want three services", services, err)
+	}
+	if _, err := stream.FileContainingSymbol(frostfedv1connect.MemberServiceName); err != nil {
+		t.Errorf("a second question fails: %v", err)
+	}
+
+	// The limit on a request's size holds for all questions of a stream together.
+	greedy := reflection.NewStream(t.Context(), withToken)
+	longName := strings.Repeat("a", 3<<10)
+	var err error
+	for range 6 {
+		_, err = greedy.FileByFilename(longName)
+	}
+	if !grpcreflect.IsReflectionStreamBroken(err) {
+		t.Errorf("after 18 KiB of questions the error is %.200v, want a broken stream", err)
+	}
+
+	if _, err := operator.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Name: "reader"}); err != nil {
+		t.Fatal(err)
+	}
+	kit.Eventually(t, "the stream ends with its token", func(context.Context) error {
+		if _, err := stream.ListServices(); err == nil {
+			return errors.New("it still answers")
+		}
+		return nil
+	})
+}
