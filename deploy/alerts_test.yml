@@ -178,6 +178,16 @@ tests:
             exp_annotations: {summary: 'A reward of the pool of a has had no table for 73 blocks'}
   - interval: 1m
     input_series:
+      - {series: 'frostfed_diagnosis{instance="a", kind="token_expiry"}', values: '1x5'}
+      - {series: 'frostfed_diagnosis{instance="b", kind="recovery_copy"}', values: '1x5'}
+    alert_rule_test:
+      - eval_time: 2m
+        alertname: FrostfedTokenExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: 'A token of a expires within 14 days'}
+  - interval: 1m
+    input_series:
       - {series: 'frostfed_waits{instance="a", reason="wills"}', values: '1x90'}
       - {series: 'frostfed_waits{instance="a", reason="immature"}', values: '1x90'}
     alert_rule_test:

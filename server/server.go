@@ -101,7 +101,7 @@ func (s *Server) start(m *member.Member, cfg Config) error {
 		}
 	}
 	s.access = access.New(listeners)
-	s.api = server.New(m, s.access.Interceptor())
+	s.api = server.New(m, s.access)
 	handlers := access.Handlers{API: s.api.Handler(), Member: s.Client(), Options: server.Encoding(), Revoke: m.Revoke}
 	if cfg.Metrics != "" {
 		s.metrics = metrics.Start(s.Client(), registry)

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,9 +22,9 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
-// startWithToken returns a federation whose member1 has the token "reader", and a client of that member's operator.
-func startWithToken(t *testing.T) (c *frostfedtest.Cluster, operator *client.Client, secret string) {
-	c = frostfedtest.NewCluster(t, 2, frostfedtest.WithServer(func(_ string, cfg *server.Config) {
+// startWithToken returns a federation, a client of member1's operator, and the secret of its token "reader".
+func startWithToken(t *testing.T, lifetime time.Duration) (*frostfedtest.Cluster, *client.Client, string) {
+	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithServer(func(_ string, cfg *server.Config) {
 		cfg.Socket = true
 		cfg.Listen = "127.0.0.1:0"
 	}))
@@ -32,7 +33,7 @@ func startWithToken(t *testing.T) (c *frostfedtest.Cluster, operator *client.Cli
 		t.Fatal(err)
 	}
 
-	request := &pb.CreateTokenRequest{Name: "reader", Right: pb.Right_RIGHT_READ, Ttl: durationpb.New(time.Hour)}
+	request := &pb.CreateTokenRequest{Name: "reader", Right: pb.Right_RIGHT_READ, Ttl: durationpb.New(lifetime)}
 	token, err := operator.CreateToken(t.Context(), request)
 	if err != nil {
 		t.Fatal(err)
@@ -42,7 +43,7 @@ func startWithToken(t *testing.T) (c *frostfedtest.Cluster, operator *client.Cli
 
 func TestReflectionNeedsOnlyTheRightToRead(t *testing.T) {
 	t.Parallel()
-	c, operator, secret := startWithToken(t)
+	c, operator, secret := startWithToken(t, time.Hour)
 	url, _ := c.Server("member1").URLs()
 	transport := &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
 	defer transport.CloseIdleConnections()
@@ -82,4 +83,26 @@ func TestReflectionNeedsOnlyTheRightToRead(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestStatusWarnsOfATokenUntilItIsRevoked(t *testing.T) {
+	t.Parallel()
+	_, operator, _ := startWithToken(t, 14*24*time.Hour+time.Nanosecond)
+	warns := func() bool {
+		status, err := operator.GetStatus(t.Context(), new(pb.GetStatusRequest))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return slices.ContainsFunc(status.Diagnoses, func(d *pb.Diagnosis) bool { return d.Kind == "token_expiry" })
+	}
+
+	if !warns() {
+		t.Error("the status does not warn of a token that has 14 days left")
+	}
+	if _, err := operator.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Name: "reader"}); err != nil {
+		t.Fatal(err)
+	}
+	if warns() {
+		t.Error("the status still warns after the revocation")
+	}
 }

@@ -10,6 +10,6 @@ import (
 // NewForLoop returns MemberService for a member from [member.StartLoop], which lacks what FundsService needs.
 func NewForLoop(m *member.Member) *Server {
 	options := connect.WithInterceptors(connect.UnaryInterceptorFunc(intercept))
-	_, handler := frostfedv1connect.NewMemberServiceHandler(&service{m}, options)
+	_, handler := frostfedv1connect.NewMemberServiceHandler(&service{member: m}, options)
 	return &Server{handler: handler}
 }

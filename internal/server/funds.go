@@ -24,7 +24,7 @@ func newFundsHandler(m *member.Member, options ...connect.HandlerOption) (string
 	if f.Err() != nil {
 		options = append(options, connect.WithInterceptors(onlySigns{}))
 	}
-	return frostfedv1connect.NewFundsServiceHandler(&fundsService{service{m}, f}, options...)
+	return frostfedv1connect.NewFundsServiceHandler(&fundsService{service{member: m}, f}, options...)
 }
 
 // onlySigns is an interceptor that refuses every call, whatever its arguments are.

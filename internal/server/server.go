@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -36,18 +37,21 @@ const (
 type Server struct{ handler http.Handler }
 
 // service implements MemberService. Its methods may return any error; see toStatus.
-type service struct{ member *member.Member }
+type service struct {
+	member *member.Member
+	access *access.Server // nil unless the service serves the status of a member with listeners
+}
 
 func (s *service) self() module.MemberID { return s.member.Card.NodeID() }
 
-// New returns the API of a running member. f is not used if the federation only signs. outer runs around every call.
-func New(m *member.Member, outer connect.Interceptor) *Server {
+// New returns the API of a running member. Every call first passes the interceptor of listeners.
+func New(m *member.Member, listeners *access.Server) *Server {
 	mux := http.NewServeMux()
 	options := connect.WithHandlerOptions(
-		connect.WithInterceptors(outer, connect.UnaryInterceptorFunc(intercept)),
+		connect.WithInterceptors(listeners.Interceptor(), connect.UnaryInterceptorFunc(intercept)),
 		connect.WithHandlerOptions(Encoding()...),
 	)
-	mux.Handle(frostfedv1connect.NewMemberServiceHandler(&service{m}, options))
+	mux.Handle(frostfedv1connect.NewMemberServiceHandler(&service{member: m, access: listeners}, options))
 	mux.Handle(newFundsHandler(m, options))
 	reflector := grpcreflect.NewStaticReflector(
 		frostfedv1connect.MemberServiceName, frostfedv1connect.FundsServiceName, frostfedv1connect.AdminServiceName)

@@ -20,6 +20,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"connectrpc.com/connect"
 	"github.com/prometheus/client_golang/prometheus"
@@ -113,8 +114,9 @@ type Server struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	// Start sets these fields before it opens a listener. The first two stay zero if only metrics are served.
-	tokens             *tokens
+	tokens *tokens // empty until Start has read them
+
+	// Start sets these fields before it opens a listener. They stay zero for the listeners that are off.
 	audit              auditor
 	member             rpc.MemberServiceClient
 	revoke             func(context.Context, string) error
@@ -139,6 +141,7 @@ func New(cfg Config) *Server {
 	if cfg.Registerer != nil {
 		cfg.Registerer.MustRegister(s.limits, s.expiry)
 	}
+	s.tokens = &tokens{path: cfg.path(TokenFile), now: time.Now}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -174,8 +177,8 @@ func (s *Server) Start(h Handlers) error {
 }
 
 // open reads the tokens and assembles the services.
-func (s *Server) open(h Handlers) (err error) {
-	if s.tokens, err = openTokens(s.cfg.path(TokenFile)); err != nil {
+func (s *Server) open(h Handlers) error {
+	if err := s.tokens.load(); err != nil {
 		return err
 	}
 	s.audit = auditor{&auditFiles{dir: s.cfg.path(AuditDir), limit: maxAuditBytes}, s.cfg.Log}
@@ -189,6 +192,9 @@ func (s *Server) open(h Handlers) (err error) {
 
 // URLs returns where this machine reaches Config.Listen and Config.Metrics. A URL is empty if its listener is off.
 func (s *Server) URLs() (api, metrics string) { return s.apiURL, s.metricsURL }
+
+// TokenExpiresSoon reports whether the operator must soon replace a token.
+func (s *Server) TokenExpiresSoon() bool { return s.tokens.expiresSoon() }
 
 // Close ends all calls, and removes the socket. It may be called more than once.
 func (s *Server) Close() error {

@@ -28,6 +28,9 @@ const (
 	sessionLifetime  = 12 * time.Hour
 	maxTokenLifetime = 10 * 365 * 24 * time.Hour
 
+	// tokenWarning is how long before a token expires the status begins to warn.
+	tokenWarning = 14 * 24 * time.Hour
+
 	// maxSessions bounds the pending sessions, and separately the traded sessions. Beyond it the oldest ends.
 	maxSessions  = 64
 	maxTokens    = 256
@@ -131,17 +134,23 @@ type tokens struct {
 // openTokens reads the file of tokens, if it exists.
 func openTokens(path string) (*tokens, error) {
 	t := &tokens{path: path, now: time.Now}
-	file, err := durable.Read(path, maxTokenFile)
+	return t, t.load()
+}
+
+func (t *tokens) load() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	file, err := durable.Read(t.path, maxTokenFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		return t, nil
+		return nil
 	}
 	if err == nil {
 		t.saved, err = parseTokens(file)
 	}
 	if err != nil {
-		return nil, hint.Add(fmt.Errorf("read %s: %w", path, err), "delete the file, and create the tokens again")
+		return hint.Add(fmt.Errorf("read %s: %w", t.path, err), "delete the file, and create the tokens again")
 	}
-	return t, nil
+	return nil
 }
 
 // A tokenFile has a checksum, because one flipped bit could otherwise undo a revocation or widen a right.
@@ -303,6 +312,18 @@ func (t *tokens) list() (list []*pb.Token) {
 		list = append(list, t.describe(g))
 	}
 	return list
+}
+
+// expiresSoon reports whether a valid token expires within tokenWarning. It ignores a token that was made for less
+// time than that, because its creator meant it to end soon.
+func (t *tokens) expiresSoon() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := t.now()
+	return slices.ContainsFunc(t.saved, func(g *grant) bool {
+		warnFrom := g.Expires.Add(-tokenWarning)
+		return g.check(now) == nil && g.Created.Before(warnFrom) && now.After(warnFrom)
+	})
 }
 
 // describe converts a grant. The caller holds the lock.
