@@ -68,6 +68,7 @@ func TestClientsWorkAsWritten(t *testing.T) {
 			}
 		})
 	}
+	t.Run("the validators notice a power cut", r.testPowerCut)
 }
 
 var signedAndRefused = regexp.MustCompile(`(?ms)^[0-9a-f]{128}$.*^exit code 4$`)

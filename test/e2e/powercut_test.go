@@ -1,0 +1,100 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// testPowerCut checks that the guide's validators end when their connection dies silently, so that a service manager
+// restarts them. It needs the programs that the reader has saved.
+func (r *reader) testPowerCut(t *testing.T) {
+	level.Need(t, level.Long)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+	defer cancel()
+	member := r.names.Replace("192.0.2.1:9472")
+
+	var validators []*exec.Cmd
+	for file, interpreter := range map[string]string{"validator.py": "python3", "validator.mts": "node --import tsx"} {
+		link := newCable(t, member)
+		path := filepath.Join(r.folder, file)
+		program := bytes.ReplaceAll(readFile(t, path), []byte(member), []byte(link.address))
+		noError(t, os.WriteFile(path, program, 0o600))
+
+		validator := exec.CommandContext(ctx, "bash", "-c", "exec "+interpreter+" "+file)
+		validator.Dir = r.folder
+		validator.Env = r.env
+		validator.Stderr = t.Output()
+		noError(t, validator.Start())
+		validators = append(validators, validator)
+
+		// The signature needs this validator's approval, and so shows that its stream is open.
+		r.run(t, "frostfed sign message 'release "+file+"' --key releases --token-file shop.token")
+		link.isCut.Store(true)
+	}
+
+	for _, validator := range validators {
+		if err := validator.Wait(); err == nil || ctx.Err() != nil {
+			t.Errorf("%v ends with %v, want it to fail by itself", validator, err)
+		}
+	}
+}
+
+// A cable forwards TCP connections. Once it is cut, it drops all data, but closes nothing.
+type cable struct {
+	address string
+	isCut   atomic.Bool
+}
+
+func newCable(t *testing.T, target string) *cable {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	noError(t, err)
+	t.Cleanup(func() { noError(t, listener.Close()) })
+
+	c := &cable{address: listener.Addr().String()}
+	go func() {
+		for {
+			client, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			go c.connect(client, target)
+		}
+	}()
+	return c
+}
+
+// connect joins a client to the target until the client hangs up.
+func (c *cable) connect(client net.Conn, target string) {
+	defer client.Close()
+	server, err := net.Dial("tcp", target)
+	if err != nil {
+		return
+	}
+	defer server.Close()
+
+	go c.forward(client, server)
+	c.forward(server, client)
+}
+
+func (c *cable) forward(to io.Writer, from io.Reader) {
+	buffer := make([]byte, 32<<10)
+	for {
+		n, err := from.Read(buffer)
+		if err != nil {
+			return
+		}
+		if !c.isCut.Load() {
+			_, _ = to.Write(buffer[:n]) // The other direction notices a closed connection.
+		}
+	}
+}
