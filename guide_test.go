@@ -10,12 +10,21 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/docblock"
 )
 
-var updateGuide = flag.Bool("update", false, "write the examples into the guides in docs/library")
+var updateGuide = flag.Bool("update", false, "write the examples into README.md and the guides in docs/library")
 
 // TestGuideShowsTheExamples keeps the code in the guide equal to the examples, which the compiler checks.
 func TestGuideShowsTheExamples(t *testing.T) {
 	checkGuide(t, "docs/library/README.md", "example_test.go")
 	checkGuide(t, "docs/library/money.md", "funds/example_test.go")
+}
+
+func TestReadmeShowsCodeThatCompiles(t *testing.T) {
+	source, err := os.ReadFile("readme_test.go")
+	must(t, "read the code", err)
+
+	body := regexp.MustCompile(`(?s)error\) \{(\n.*\n)\}\n$`).FindSubmatch(source)[1]
+	code := strings.ReplaceAll(string(body), "\n\t", "\n")
+	docblock.Check(t, "README.md", "signWithdrawal", "```go"+code+"```", *updateGuide)
 }
 
 func checkGuide(t *testing.T, page, file string) {
