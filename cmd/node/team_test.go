@@ -107,16 +107,26 @@ func TestTeamSignsTwelveFiles(t *testing.T) {
 // A hotfix follows a release on the same day, and both have a SHA256SUMS.
 func TestFinishedReleaseIsNoRivalOfItsHotfix(t *testing.T) {
 	level.Need(t, level.CI)
-	c := newCluster(t, 2, frostfedtest.WithValidator(nil), frostfedtest.WithNames("alice", "bob"))
+	c := newCluster(t, 3, frostfedtest.WithValidator(nil), frostfedtest.WithNames("alice", "bob", "carol"))
 	c.EnsureKey("releases", frostfed.WithSuite(frostfed.Ed25519))
 	all := terminalsOf(t, c)
-	alice, bob := all[0], all[1]
+	alice, bob, carol := all[0], all[1], all[2]
 	signSums := func(content string) string {
 		path := filepath.Join(t.TempDir(), "SHA256SUMS")
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		return `sign file --key releases "` + path + `"`
+	}
+	awaitFinished := func() {
+		kit.Eventually(t, "no member has an open request", func(context.Context) error {
+			for _, operator := range all {
+				if list := operator.run("sign list --json", cli.ExitOK).stdout; strings.Contains(list, "STATE_OPEN") {
+					return fmt.Errorf("the requests are %s", list)
+				}
+			}
+			return nil
+		})
 	}
 	wantNoWarning := func(o outcome) {
 		t.Helper()
@@ -127,21 +137,18 @@ func TestFinishedReleaseIsNoRivalOfItsHotfix(t *testing.T) {
 
 	alice.run(signSums("1.4")+" --no-wait", cli.ExitOK)
 	bob.run(signSums("1.4"), cli.ExitOK)
-	alice.run(signSums("1.4"), cli.ExitOK)
-	for _, operator := range all { // Each learns that the other's request has ended.
-		kit.Eventually(t, "the release is finished", func(context.Context) error {
-			if list := operator.run("sign list --json", cli.ExitOK).stdout; strings.Contains(list, "STATE_OPEN") {
-				return fmt.Errorf("the requests are %s", list)
-			}
-			return nil
-		})
-	}
+	carol.run(signSums("1.4"), cli.ExitOK)
+	awaitFinished()
 
 	// Alice has chosen the new file herself. Bob has yet to decide, so his preview tells of the earlier version.
-	wantNoWarning(alice.timesOut(signSums("1.4.1"), "ask bob to run"))
+	wantNoWarning(alice.timesOut(signSums("1.4.1"), "ask bob, carol to run"))
 	request := bob.capture(bob.run("sign list", cli.ExitOK).stdout, `^(\w+) +open `)
 	bob.run("proposal show "+request, cli.ExitOK, "Another hash was signed under the name")
 	wantNoWarning(bob.run(signSums("1.4.1"), cli.ExitOK))
+	awaitFinished()
+
+	// Carol comes late, with a tampered copy. The release that she knows does not explain the others' approvals.
+	carol.timesOut(signSums("1.4.1, tampered"), "has approved another hash")
 }
 
 func TestWaitingLineNamesWhoMustActAndWhoIsOffline(t *testing.T) {

@@ -116,7 +116,12 @@ func (r *Reactor) saveAnswer(fx *module.Effects, a Answer) {
 }
 
 func (r *Reactor) addAnswer(a Answer) {
-	r.labels[labelUse{a.label, a.pauseSerial}]++
+	use := labelUse{a.label, a.pauseSerial}
+	if r.labels[use] == nil {
+		r.labels[use] = make(map[module.Hash]int)
+	}
+	r.labels[use][a.Digest]++
+
 	r.answers[a.Subject], r.answersEnd = append(r.answers[a.Subject], a), min(r.answersEnd, a.Deadline)
 }
 
@@ -172,7 +177,11 @@ func (r *Reactor) deleteAnswers(fx *module.Effects, s Subject, matches func(Answ
 		write(fx, a.recordKey(), nil)
 		hasDeleted = true
 		use := labelUse{a.label, a.pauseSerial}
-		if r.labels[use]--; r.labels[use] == 0 {
+		r.labels[use][a.Digest]--
+		if r.labels[use][a.Digest] == 0 {
+			delete(r.labels[use], a.Digest)
+		}
+		if len(r.labels[use]) == 0 {
 			delete(r.labels, use)
 		}
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// The reasons of the verdict Later while a member waits for its operator (G18, G21).
+// The reasons of the verdict Later while a member waits for its operator (G18, G21). Digests can follow ReasonRival;
+// see [NamesRival].
 const (
 	ReasonOperator = "waiting for the operator"
 	ReasonRival    = ReasonOperator + ", who has approved another payload with this context"
@@ -172,8 +173,9 @@ func (r *Reactor) askOperator(fx *module.Effects, e *entry) {
 		fx.Out = append(fx.Out, Asked{Status{Request: request, State: Open}})
 	}
 	reason := ReasonOperator
-	if len(e.Context) > 0 && r.labels[labelUse{e.review.label, r.cfg.pauseSerial()}] > 0 {
-		reason = ReasonRival // a standing approval of the same payload would have answered the request
+	approved := r.labels[labelUse{e.review.label, r.cfg.pauseSerial()}]
+	if len(e.Context) > 0 && len(approved) > 0 {
+		reason = rivalReason(approved) // a standing approval of the same payload would have answered the request
 	}
 	answer(fx, e, Verdict{Later, reason})
 }

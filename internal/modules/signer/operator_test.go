@@ -195,7 +195,9 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 			later := []module.Hash{peer.propose(p), peer.propose(reference), peer.propose(payload)}
 			reference.Context, payload.Context = first.Context, first.Context
 			rival, unrelated := peer.propose(payload), []module.Hash{later[2], peer.propose(reference)}
-			isTold := func(id module.Hash) bool { return verdictOf(peer.wantState(id, Open), n).Reason == ReasonRival }
+			isTold := func(id module.Hash) bool {
+				return NamesRival(verdictOf(peer.wantState(id, Open), n).Reason, nil)
+			}
 			c.run(2 * hop)
 			vote := func(id module.Hash) Vote { return verdictOf(n.wantState(id, Open), n).Vote }
 			for _, want := range []Vote{row.want, row.wantLater} {

@@ -68,8 +68,8 @@ type Reactor struct {
 	answers    map[Subject][]Answer
 	answersEnd int64
 
-	// labels counts the elements of answers, so that Advance need not search them for each request.
-	labels map[labelUse]int
+	// labels counts the elements of answers by digest, so that Advance need not search them for each request.
+	labels map[labelUse]map[module.Hash]int
 
 	// lastQuestion is the highest review.question so far.
 	lastQuestion uint64
@@ -132,7 +132,7 @@ func NewReactor(cfg Config) *Reactor {
 		quotas:    make(map[module.MemberID]quotaUse),
 		keyQuotas: make(map[proposerKey]quotaUse),
 		answers:   make(map[Subject][]Answer),
-		labels:    make(map[labelUse]int),
+		labels:    make(map[labelUse]map[module.Hash]int),
 		tickets:   make(map[Ticket]*entry),
 		jobs:      make(map[string]func(module.Local, *module.Effects, any)),
 		store:     store{shelf: cfg.Shelf, byIdempotencyKey: make(map[string]*entry)},
