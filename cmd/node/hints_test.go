@@ -1,6 +1,10 @@
 package main
 
 import (
+	"encoding/pem"
+	"net/http"
+	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -47,9 +51,13 @@ func TestHintsLeadToSuccess(t *testing.T) {
 	})
 
 	t.Run("git is told of variables instead of flags", func(t *testing.T) {
-		missing := filepath.Join(t.TempDir(), "missing")
-		execute(t, missing, "", "-Y", "sign", "-n", "git", "-f", "tags", "tag").
-			want(t, cli.ExitNotReady, `hint: .*with \$FROSTFED_DIR`)
+		all := terminalsOf(t, c)
+		sign := "-Y sign -n git -f releases " + all[0].file("object 2")
+		lost := all[0]
+		lost.dir = filepath.Join(t.TempDir(), "missing")
+
+		lost.run(sign, cli.ExitNotReady, `hint: .*with \$FROSTFED_DIR`)
+		together(all, sign) // These terminals have the right folders in that variable.
 	})
 
 	t.Run("a token's name is taken", func(t *testing.T) {
@@ -61,4 +69,24 @@ func TestHintsLeadToSuccess(t *testing.T) {
 		alice.run("admin token revoke shop", cli.ExitOK)
 		alice.run(create, cli.ExitOK)
 	})
+}
+
+// With a certificate of the operator's own, a further name in api.hosts would keep the member from starting.
+func TestOperatorsOwnCertificateIsNotToBeMadeAnew(t *testing.T) {
+	member := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/proto")
+	}))
+	defer member.Close()
+	file := filepath.Join(t.TempDir(), "own.crt")
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: member.Certificate().Raw})
+	if err := os.WriteFile(file, certificate, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	call := func(url string) outcome {
+		return execute(t, "", "", "admin", "token", "list", "--api", url, "--api-cert", file)
+	}
+
+	otherName := strings.Replace(member.URL, "127.0.0.1", "localhost", 1)
+	call(otherName).want(t, cli.ExitError, "hint: call the member by a name in its certificate, or have its operator")
+	call(member.URL).want(t, cli.ExitOK)
 }

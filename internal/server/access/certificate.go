@@ -36,6 +36,9 @@ const (
 	certReminder      = 24 * time.Hour      // how often the log repeats a problem
 )
 
+// SubjectPrefix begins the common name of each certificate that a member has made for itself.
+const SubjectPrefix = "frostfed "
+
 // noExpiry marks a certificate that does not expire (RFC 5280, section 4.1.2.5). Clients pin a self-signed certificate,
 // so dates from a wrong clock, or a renewal that such a clock causes, would lock them out.
 var noExpiry = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
@@ -204,7 +207,7 @@ func (c *certificate) selfSign(expires time.Time) error {
 	}
 	template := &x509.Certificate{
 		// Node.js tries only the first trusted certificate with a given subject.
-		Subject:               pkix.Name{CommonName: "frostfed " + rand.Text()},
+		Subject:               pkix.Name{CommonName: SubjectPrefix + rand.Text()},
 		DNSNames:              []string{"localhost"},
 		IPAddresses:           slices.Clone(c.ips),
 		NotBefore:             time.Unix(0, 0),

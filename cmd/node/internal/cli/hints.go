@@ -63,7 +63,7 @@ func (a *App) HintFor(info *pb.ErrorInfo) string {
 	case reason == pb.ErrorInfo_REASON_NOT_FOUND && hasList:
 		return seeList
 	case reason == pb.ErrorInfo_REASON_NAME_TAKEN && hasList:
-		return info.GetHint() + "; " + seeList
+		return commandTerms.Replace(info.GetHint()) + "; " + seeList
 	}
 	return cmp.Or(reasonHints[reason], commandTerms.Replace(info.GetHint()))
 }

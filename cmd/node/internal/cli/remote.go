@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/http"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/internal/server/access"
 )
 
 // remoteFlags are the global flags for reaching the member other than through the socket in its data folder.
@@ -69,11 +71,15 @@ func (a *App) readToken(path string) (string, error) {
 // explainConnection returns the exit code and the hint for a call that has not reached the member. The hint is empty
 // for all other errors, and for a data folder on which no daemon runs.
 func (a *App) explainConnection(err error) (code int, hint string) {
+	wrongName, isWrongName := errors.AsType[x509.HostnameError](err)
+	lacksPort := a.remote.address != "" && !strings.ContainsAny(a.remote.address, `:/\`)
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return ExitError, "copy api.crt from the member's data folder, or its api.cert_file if that is set, " +
 			"and give it as --api-cert"
-	case errors.As(err, new(x509.HostnameError)):
+	case isWrongName && !strings.HasPrefix(wrongName.Certificate.Subject.CommonName, access.SubjectPrefix):
+		return ExitError, "call the member by a name in its certificate, or have its operator get one for this name"
+	case isWrongName:
 		return ExitError, "call the member by a name in its certificate; or stop it, add this name or address to " +
 			"its api.hosts, delete its api.crt, start it, and copy the new api.crt"
 	case errors.As(err, new(x509.CertificateInvalidError)):
@@ -84,6 +90,8 @@ func (a *App) explainConnection(err error) (code int, hint string) {
 		return ExitError, "that port does not speak TLS; give the port of the member's api.listen in --api"
 	case errors.Is(err, syscall.EACCES):
 		return ExitError, "run this as the user who runs the daemon"
+	case lacksPort && errors.Is(err, fs.ErrNotExist):
+		return ExitNotReady, "no socket has that name; if --api names a host, add the port of its api.listen"
 	case a.remote.address != "" && errno.IsNobodyListening(err):
 		return ExitNotReady, "check that the member runs, and that --api is its api.listen or one of its sockets"
 	}
