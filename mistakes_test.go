@@ -62,6 +62,7 @@ func TestWrongConfigIsRefusedBeforeAnythingIsStored(t *testing.T) {
 	stranger, err := barehost.New(barehost.Config{})
 	must(t, "start a host", err)
 	defer stranger.Close()
+	strangerID := "/p2p/" + stranger.ID().String()
 	tor := p2p.Proxy{Address: "127.0.0.1:9050"}
 	mistakes := []struct {
 		name string
@@ -75,6 +76,10 @@ func TestWrongConfigIsRefusedBeforeAnythingIsStored(t *testing.T) {
 		{"announcing a wildcard", frostfed.Config{Announce: []string{"/ip4/0.0.0.0/tcp/9470"}}, p2p.ErrAddress},
 		{"announcing no port", frostfed.Config{Announce: []string{"/ip4/127.0.0.1"}}, p2p.ErrAddress},
 		{"a seed without an ID", frostfed.Config{Seeds: []string{"/ip4/127.0.0.1/tcp/9470"}}, p2p.ErrAddress},
+		{"a seed without an address", frostfed.Config{Seeds: []string{strangerID}}, p2p.ErrAddress},
+		{"announcing another", frostfed.Config{Announce: []string{"/ip6/::1/tcp/1" + strangerID}}, p2p.ErrAddress},
+		{"an absent address", frostfed.Config{Listen: []string{"/ip4/192.0.2.77/tcp/9470"}}, p2p.ErrAddress},
+		{"half a certificate", frostfed.Config{Certificate: p2p.Certificate{CertFile: "a.pem"}}, p2p.ErrAddress},
 		{"an unknown reachability", frostfed.Config{Reachability: "maybe"}, p2p.ErrReachability},
 		{"a proxy's URL", frostfed.Config{Proxy: p2p.Proxy{Address: "socks5://" + tor.Address}}, p2p.ErrProxy},
 		{"bypassing the proxy", frostfed.Config{Proxy: tor, QUIC: true}, p2p.ErrProxy},
@@ -100,6 +105,10 @@ func TestWrongConfigIsRefusedBeforeAnythingIsStored(t *testing.T) {
 			}
 		}
 	}
+
+	carol.Passphrase = []byte("a wrong guess")
+	wantError(t, "Found with a wrong passphrase", frostfed.Found(ctx, carol, byCards(cards...)), frostfed.ErrPassphrase)
+	wantError(t, "Join with a wrong passphrase", frostfed.Join(carol, invitation), frostfed.ErrPassphrase)
 }
 
 // readTree returns the content of each file below a folder, by path. A folder has empty content.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/crypto"
@@ -93,11 +94,11 @@ func (cfg Config) Check(self peer.ID) error {
 	if _, err := cfg.reachability(); err != nil {
 		return err
 	}
-	return hint.Wrap(cfg.checkAddresses(), func(err error) error { return fmt.Errorf("%w: %w", ErrAddress, err) })
+	return hint.Wrap(cfg.checkAddresses(self), func(err error) error { return fmt.Errorf("%w: %w", ErrAddress, err) })
 }
 
 // checkAddresses returns the problems of Listen, Announce and Seeds, joined by hint.Join.
-func (cfg Config) checkAddresses() error {
+func (cfg Config) checkAddresses(self peer.ID) error {
 	var problems []error
 	report := func(kind string, err error) {
 		if err != nil {
@@ -106,6 +107,9 @@ func (cfg Config) checkAddresses() error {
 	}
 
 	hasCertificate := cfg.Certificate.CertFile != "" && cfg.Certificate.KeyFile != ""
+	if !hasCertificate && cfg.Certificate != (Certificate{}) {
+		report("listen", hint.New("has only one of a certificate's two files", "give both or neither"))
+	}
 	for _, text := range cfg.Listen {
 		report("listen", CheckListen(text, cfg.QUIC))
 		if NeedsCertificate(text) && !hasCertificate {
@@ -114,10 +118,14 @@ func (cfg Config) checkAddresses() error {
 	}
 	for _, text := range cfg.Announce {
 		report("announce", CheckAnnounce(text, cfg.QUIC))
+		if info, err := peer.AddrInfoFromString(text); err == nil && info.ID != self {
+			report("announce", hint.Add(fmt.Errorf("%q names another node", text), "leave out the last /p2p/ID"))
+		}
 	}
 	for _, text := range cfg.Seeds {
 		// A seed node may also be listed with transports that this node lacks, as the bootstrap peers of IPFS are.
-		if _, err := peer.AddrInfoFromString(text); err != nil {
+		hasPort := strings.Contains(text, "/tcp/") || strings.Contains(text, "/udp/")
+		if _, err := peer.AddrInfoFromString(text); err != nil || !hasPort {
 			report("seed", CheckSeed(text, cfg.QUIC))
 		}
 	}

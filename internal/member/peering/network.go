@@ -57,18 +57,35 @@ func (n Network) ownAddrs() ([]ma.Multiaddr, error) {
 	return ParseAddrs(n.listenAddrs())
 }
 
-// Check returns the mistakes that would keep the node self from running on any machine. It changes nothing.
+// Check returns the mistakes that would keep the node self from running on this machine. It changes nothing.
 func (n Network) Check(self protocols.NodeID) error {
 	cfg := p2p.Config{Peering: n.Peering, Host: n.Host}
 	if n.Host == nil {
 		listen, _ := ParseAddrs(n.Listen) // cfg.Check reports a malformed address
 		cfg.QUIC = n.QUIC || slices.ContainsFunc(listen, isQUIC)
-		return cfg.Check(peer.ID(self))
+		if err := cfg.Check(peer.ID(self)); err != nil {
+			return err
+		}
+		return checkPresent(listen)
 	}
 
 	// The application's host publishes its own addresses, so Announce is only for the card.
 	cfg.Announce = nil
 	return cfg.Check(peer.ID(self))
+}
+
+// checkPresent refuses IP addresses that this machine lacks, because a mistyped one would stay on the card for ever.
+// It ignores busy ports, which the member itself may hold.
+func checkPresent(listen []ma.Multiaddr) error {
+	for _, a := range listen {
+		if manet.IsIPUnspecified(a) || manet.IsIPLoopback(a) {
+			continue
+		}
+		if err := tryListen(a); errno.IsUnavailable(err) {
+			return fmt.Errorf("%w: %w", p2p.ErrAddress, err)
+		}
+	}
+	return nil
 }
 
 // HostConfig returns the part of a host's configuration that follows from the network.

@@ -41,6 +41,9 @@ func Adopt(ctx context.Context, c member.Config, charter *membership.Charter) er
 	if err := checkAddresses(c, charter.Founders); err != nil {
 		return err
 	}
+	if err := checkPassphrase(c); err != nil {
+		return err
+	}
 	return c.Dir.Found(charter)
 }
 
@@ -67,7 +70,20 @@ func Join(c member.Config, invitation *membership.Invitation) error {
 	if err := c.Dir.CheckFresh(invitation, c.RecoveryCopy); err != nil {
 		return err
 	}
+	if err := checkPassphrase(c); err != nil {
+		return err
+	}
 	return c.Dir.Join(invitation)
+}
+
+// checkPassphrase tries the passphrase if the caller has given one. Storing a charter needs no key, but the others
+// would wait in vain for a member that cannot open its seed.
+func checkPassphrase(c member.Config) error {
+	if len(c.Passphrase) == 0 {
+		return nil
+	}
+	_, err := c.Dir.Keys(c.Passphrase)
+	return err
 }
 
 // checkPlan returns an error unless this member can found the federation with the owners of these cards.
