@@ -172,6 +172,12 @@ func TestKeys(t *testing.T) {
 		}
 	})
 
+	t.Run("zero options change nothing", func(t *testing.T) {
+		same, err := m.EnsureKey(ctx, "bridge", frostfed.KeyOption{})
+		must(t, "EnsureKey", err)
+		signAndVerify(t, same, key.PublicKey(), "no options", frostfed.SignOption{})
+	})
+
 	t.Run("a retired key does not sign, and its name is not used again", func(t *testing.T) {
 		c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Retire(ctx, key.Name()) })
 		_, err := key.Sign(ctx, hash("retired"))
