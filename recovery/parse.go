@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/internal/base/hint"
 )
 
 // MaxSize is the size in bytes of the largest file that [Parse] reads.
@@ -80,7 +81,8 @@ func decode(text []byte) (j fileJSON, err error) {
 	case head.Format != formatName:
 		return j, errors.New("it is not a recovery file of frostfed")
 	case head.Version != formatVersion:
-		return j, fmt.Errorf("it has version %d, and this program reads version %d", head.Version, formatVersion)
+		err := fmt.Errorf("it has version %d, and this program reads version %d", head.Version, formatVersion)
+		return j, hint.Add(err, "keep the file, and use the release that wrote it")
 	}
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.DisallowUnknownFields()
