@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -219,7 +218,7 @@ func MachineAddrs(listen []ma.Multiaddr) ([]ma.Multiaddr, error) {
 	}
 
 	const public, outbound, private, local = 0, 1, 2, 3
-	source := defaultSource()
+	source := SourceFor(net.IPv4(192, 0, 2, 1)) // any address that the default route serves
 	rank := func(a ma.Multiaddr) int {
 		ip, _ := manet.ToIP(a)
 		switch {
@@ -239,9 +238,9 @@ func MachineAddrs(listen []ma.Multiaddr) ([]ma.Multiaddr, error) {
 	return addrs, nil
 }
 
-// defaultSource returns the address from which this machine's packets leave, or nil. It sends nothing.
-func defaultSource() net.IP {
-	conn, err := net.DialUDP("udp4", nil, net.UDPAddrFromAddrPort(netip.MustParseAddrPort("192.0.2.1:9")))
+// SourceFor returns the address from which this machine's packets leave for a destination, or nil. It sends nothing.
+func SourceFor(destination net.IP) net.IP {
+	conn, err := net.DialUDP("udp", nil, &net.UDPAddr{IP: destination, Port: 9})
 	if err != nil {
 		return nil
 	}

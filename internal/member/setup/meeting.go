@@ -7,11 +7,13 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/errno"
@@ -164,8 +166,29 @@ func (f Founder) addressOf(host *p2p.Host) (scheme, address string, _ error) {
 
 	// In one private network the founders can dial a private address, so they need no seed node to meet.
 	needsSeeds := len(f.Network.Seeds) > 0 && !f.Network.LAN
-	scheme, address = meetingAddress(append(announced, listening...), needsSeeds)
+	scheme, address = meetingAddress(slices.Concat(announced, f.facingSeeds(listening), listening), needsSeeds)
 	return scheme, address, err
+}
+
+// facingSeeds returns those of this machine's addresses from which it reaches a seed node in a private network. The
+// other founders reach that node too, so they share its network, such as a VPN, rather than that of the default route.
+func (f Founder) facingSeeds(own []ma.Multiaddr) []ma.Multiaddr {
+	seeds, _ := peering.ParseAddrs(f.Network.Seeds) // The meeting's host has accepted them.
+	var facing []ma.Multiaddr
+	for _, seed := range seeds {
+		seedIP, err := manet.ToIP(seed)
+		if err != nil || !manet.IsPrivateAddr(seed) {
+			continue
+		}
+
+		source := peering.SourceFor(seedIP)
+		for _, a := range own {
+			if ip, err := manet.ToIP(a); err == nil && ip.Equal(source) {
+				facing = append(facing, a)
+			}
+		}
+	}
+	return facing
 }
 
 // Enter finds the meeting of a code, and takes part until this founder has stored the charter.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
 )
@@ -52,5 +53,18 @@ func TestCodeHasAPrivateAddressOnlyIfAllFoundersCanDialIt(t *testing.T) {
 		if _, address, err := f.addressOf(host); address != want || err != nil {
 			t.Errorf("with LAN = %t, the code has the address %q, %v; want %q", isLAN, address, err, want)
 		}
+	}
+}
+
+func TestCodePrefersTheAddressThatFacesTheSeedNode(t *testing.T) {
+	var f Founder
+	f.Network.Seeds = []string{"/ip4/127.0.0.1/tcp/9470"}
+	own, err := peering.ParseAddrs([]string{"/ip4/192.168.1.5/tcp/9470", "/ip4/127.0.0.1/tcp/9471"})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if got := f.facingSeeds(own); len(got) != 1 || !got[0].Equal(own[1]) {
+		t.Errorf("facingSeeds = %v, want only %v", got, own[1])
 	}
 }
