@@ -38,14 +38,18 @@ func CheckAnnounce(text string, quic bool) error { return checkAddress(text, qui
 
 // CheckSeed returns an error if a Host cannot use the multiaddr text as the address of a seed node.
 func CheckSeed(text string, quic bool) error {
+	const copyIt = "copy the whole address that 'frostfed relay' prints, or that a member logs when it starts"
+	if _, err := ma.NewMultiaddr(text); err != nil {
+		return hint.Add(fmt.Errorf("%q is not a multiaddr", text), copyIt)
+	}
+
 	return checkAddress(text, quic, func(a ma.Multiaddr) error {
 		if isDNSAddr(a) {
 			return nil
 		}
 		_, id := peer.SplitAddr(a)
 		if id == "" {
-			return hint.New("must end in /p2p/ and the peer ID, or be /dnsaddr/NAME",
-				"'frostfed status' of that node prints it")
+			return hint.New("must end in /p2p/ and the peer ID, or be /dnsaddr/NAME", copyIt)
 		}
 		return checkDial(a)
 	})

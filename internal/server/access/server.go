@@ -73,6 +73,9 @@ func (c Config) Check() error {
 // CheckFiles reads the tokens and the certificate as a start would, and returns their problems, joined by hint.Join.
 func (c Config) CheckFiles() error {
 	_, tokensErr := openTokens(c.path(TokenFile))
+
+	// Check reports a malformed host, and no new certificate would cure that.
+	c.Hosts = slices.DeleteFunc(slices.Clone(c.Hosts), func(host string) bool { return CheckHost(host) != nil })
 	var err error
 	if c.CertFile != "" && c.KeyFile != "" {
 		_, err = loadCertificate(c.path(c.CertFile), c.path(c.KeyFile), c.Hosts)

@@ -29,7 +29,8 @@ func (a *App) CheckGlobalFlags(cmd *cobra.Command) error {
 		}
 	}
 	if a.remote.certFile != "" && !strings.HasPrefix(strings.ToLower(a.remote.address), "https://") {
-		return Usage(errors.New("--api-cert has no effect unless --api is an https URL"), "give --api https://…")
+		return Usage(errors.New("--api-cert has no effect unless --api is an https URL"),
+			"give --api https://HOST:PORT, with the port of the member's api.listen")
 	}
 	if a.remote.address != "" {
 		return RefuseFlags(cmd, "with --api", "dir")

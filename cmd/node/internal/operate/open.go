@@ -66,12 +66,9 @@ JSON: CreateSessionResponse of the API.`,
 			}
 			if publicURL != "" {
 				res.PageUrl = strings.TrimSuffix(publicURL, "/") + "/" // the page's files are relative to this folder
-
-				// The browser sees the proxy's certificate instead of the member's.
-				res.CertificateFingerprint = ""
 			}
 			if res.CertificateFingerprint != "" && !a.JSON {
-				fmt.Fprintf(a.Err, "If the browser warns, compare the certificate's SHA-256 fingerprint:\n%s\n",
+				fmt.Fprintf(a.Err, "The member's certificate has this SHA-256 fingerprint:\n%s\n",
 					cli.Clean(res.CertificateFingerprint))
 			}
 
@@ -83,7 +80,7 @@ JSON: CreateSessionResponse of the API.`,
 		},
 	}
 	cmd.Flags().BoolVar(&printsOnly, "print", false, "print the address instead of starting a browser")
-	cmd.Flags().StringVar(&publicURL, "url", "", "`URL` at which a reverse proxy serves the page")
+	cmd.Flags().StringVar(&publicURL, "url", "", "`URL` at which a reverse proxy or a forwarded port serves the page")
 	cmd.Flags().StringVar(&right, "right", "admin", "the session's `RIGHT`: read, propose, approve or admin")
 	return cmd
 }
