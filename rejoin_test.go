@@ -81,7 +81,7 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 		c.Start(name)
 	}
 	for _, name := range c.Names()[:3] {
-		must(t, "Vouch", c.Member(name).Vouch(patient(t)))
+		must(t, "ForceVoting", c.Member(name).ForceVoting(patient(t)))
 	}
 	c.Settle()
 	// This decision ends the restore of t members. They must not echo in a ceremony that begins before that (K2).

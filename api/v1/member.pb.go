@@ -981,8 +981,8 @@ func (x *Preview) GetWeakens() bool {
 	return false
 }
 
-// The request of Vouch.
-type VouchRequest struct {
+// The request of ForceVoting.
+type ForceVotingRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Required: this member's own name, as in Status.self. It guards against calling the wrong member.
 	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -990,20 +990,20 @@ type VouchRequest struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *VouchRequest) Reset() {
-	*x = VouchRequest{}
+func (x *ForceVotingRequest) Reset() {
+	*x = ForceVotingRequest{}
 	mi := &file_frostfed_v1_member_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *VouchRequest) String() string {
+func (x *ForceVotingRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*VouchRequest) ProtoMessage() {}
+func (*ForceVotingRequest) ProtoMessage() {}
 
-func (x *VouchRequest) ProtoReflect() protoreflect.Message {
+func (x *ForceVotingRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_frostfed_v1_member_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1015,39 +1015,39 @@ func (x *VouchRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use VouchRequest.ProtoReflect.Descriptor instead.
-func (*VouchRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use ForceVotingRequest.ProtoReflect.Descriptor instead.
+func (*ForceVotingRequest) Descriptor() ([]byte, []int) {
 	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{11}
 }
 
-func (x *VouchRequest) GetName() string {
+func (x *ForceVotingRequest) GetName() string {
 	if x != nil {
 		return x.Name
 	}
 	return ""
 }
 
-// The response of Vouch.
-type VouchResponse struct {
+// The response of ForceVoting.
+type ForceVotingResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *VouchResponse) Reset() {
-	*x = VouchResponse{}
+func (x *ForceVotingResponse) Reset() {
+	*x = ForceVotingResponse{}
 	mi := &file_frostfed_v1_member_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *VouchResponse) String() string {
+func (x *ForceVotingResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*VouchResponse) ProtoMessage() {}
+func (*ForceVotingResponse) ProtoMessage() {}
 
-func (x *VouchResponse) ProtoReflect() protoreflect.Message {
+func (x *ForceVotingResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_frostfed_v1_member_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1059,8 +1059,8 @@ func (x *VouchResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use VouchResponse.ProtoReflect.Descriptor instead.
-func (*VouchResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use ForceVotingResponse.ProtoReflect.Descriptor instead.
+func (*ForceVotingResponse) Descriptor() ([]byte, []int) {
 	return file_frostfed_v1_member_proto_rawDescGZIP(), []int{12}
 }
 
@@ -1202,10 +1202,10 @@ const file_frostfed_v1_member_proto_rawDesc = "" +
 	"\aweakens\x18\x03 \x01(\bR\aweakens\x1a0\n" +
 	"\x04Fact\x12\x14\n" +
 	"\x05label\x18\x01 \x01(\tR\x05label\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\tR\x04text\"\"\n" +
-	"\fVouchRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x0f\n" +
-	"\rVouchResponse*y\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"(\n" +
+	"\x12ForceVotingRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x15\n" +
+	"\x13ForceVotingResponse*y\n" +
 	"\x04Role\x12\x14\n" +
 	"\x10ROLE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rROLE_OUTSIDER\x10\x01\x12\x12\n" +
@@ -1244,8 +1244,8 @@ var file_frostfed_v1_member_proto_goTypes = []any{
 	(*LeaveRequest)(nil),          // 12: frostfed.v1.LeaveRequest
 	(*LeaveResponse)(nil),         // 13: frostfed.v1.LeaveResponse
 	(*Preview)(nil),               // 14: frostfed.v1.Preview
-	(*VouchRequest)(nil),          // 15: frostfed.v1.VouchRequest
-	(*VouchResponse)(nil),         // 16: frostfed.v1.VouchResponse
+	(*ForceVotingRequest)(nil),    // 15: frostfed.v1.ForceVotingRequest
+	(*ForceVotingResponse)(nil),   // 16: frostfed.v1.ForceVotingResponse
 	(*Preview_Fact)(nil),          // 17: frostfed.v1.Preview.Fact
 	(*durationpb.Duration)(nil),   // 18: google.protobuf.Duration
 	(*timestamppb.Timestamp)(nil), // 19: google.protobuf.Timestamp

@@ -24,7 +24,7 @@ var File_frostfed_v1_service_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\n" +
-	"\x19frostfed/v1/service.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x17frostfed/v1/event.proto\x1a\x1afrostfed/v1/evidence.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/ledger.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x1cfrostfed/v1/payoutlist.proto\x1a\x16frostfed/v1/pool.proto\x1a\x1afrostfed/v1/proposal.proto\x1a\x19frostfed/v1/signing.proto\x1a\x18frostfed/v1/status.proto\x1a\x18frostfed/v1/wallet.proto2\xe7\x13\n" +
+	"\x19frostfed/v1/service.proto\x12\vfrostfed.v1\x1a\x16frostfed/v1/bond.proto\x1a\x17frostfed/v1/event.proto\x1a\x1afrostfed/v1/evidence.proto\x1a\x15frostfed/v1/key.proto\x1a\x18frostfed/v1/ledger.proto\x1a\x18frostfed/v1/member.proto\x1a\x18frostfed/v1/payout.proto\x1a\x1cfrostfed/v1/payoutlist.proto\x1a\x16frostfed/v1/pool.proto\x1a\x1afrostfed/v1/proposal.proto\x1a\x19frostfed/v1/signing.proto\x1a\x18frostfed/v1/status.proto\x1a\x18frostfed/v1/wallet.proto2\xf9\x13\n" +
 	"\rMemberService\x12D\n" +
 	"\tGetStatus\x12\x1d.frostfed.v1.GetStatusRequest\x1a\x13.frostfed.v1.Status\"\x03\x90\x02\x01\x12U\n" +
 	"\vCheckHealth\x12\x1f.frostfed.v1.CheckHealthRequest\x1a .frostfed.v1.CheckHealthResponse\"\x03\x90\x02\x02\x12D\n" +
@@ -32,8 +32,8 @@ const file_frostfed_v1_service_proto_rawDesc = "" +
 	"\vListMembers\x12\x1f.frostfed.v1.ListMembersRequest\x1a .frostfed.v1.ListMembersResponse\"\x03\x90\x02\x01\x12^\n" +
 	"\x0eListCommittees\x12\".frostfed.v1.ListCommitteesRequest\x1a#.frostfed.v1.ListCommitteesResponse\"\x03\x90\x02\x01\x12P\n" +
 	"\rGetInvitation\x12!.frostfed.v1.GetInvitationRequest\x1a\x17.frostfed.v1.Invitation\"\x03\x90\x02\x01\x12C\n" +
-	"\x05Leave\x12\x19.frostfed.v1.LeaveRequest\x1a\x1a.frostfed.v1.LeaveResponse\"\x03\x90\x02\x02\x12C\n" +
-	"\x05Vouch\x12\x19.frostfed.v1.VouchRequest\x1a\x1a.frostfed.v1.VouchResponse\"\x03\x90\x02\x02\x12B\n" +
+	"\x05Leave\x12\x19.frostfed.v1.LeaveRequest\x1a\x1a.frostfed.v1.LeaveResponse\"\x03\x90\x02\x02\x12U\n" +
+	"\vForceVoting\x12\x1f.frostfed.v1.ForceVotingRequest\x1a .frostfed.v1.ForceVotingResponse\"\x03\x90\x02\x02\x12B\n" +
 	"\aApprove\x12\x1b.frostfed.v1.ApproveRequest\x1a\x15.frostfed.v1.Proposal\"\x03\x90\x02\x02\x12K\n" +
 	"\x0eCreateProposal\x12\".frostfed.v1.CreateProposalRequest\x1a\x15.frostfed.v1.Proposal\x12J\n" +
 	"\vGetProposal\x12\x1f.frostfed.v1.GetProposalRequest\x1a\x15.frostfed.v1.Proposal\"\x03\x90\x02\x01\x12[\n" +
@@ -96,7 +96,7 @@ var file_frostfed_v1_service_proto_goTypes = []any{
 	(*ListCommitteesRequest)(nil),          // 4: frostfed.v1.ListCommitteesRequest
 	(*GetInvitationRequest)(nil),           // 5: frostfed.v1.GetInvitationRequest
 	(*LeaveRequest)(nil),                   // 6: frostfed.v1.LeaveRequest
-	(*VouchRequest)(nil),                   // 7: frostfed.v1.VouchRequest
+	(*ForceVotingRequest)(nil),             // 7: frostfed.v1.ForceVotingRequest
 	(*ApproveRequest)(nil),                 // 8: frostfed.v1.ApproveRequest
 	(*CreateProposalRequest)(nil),          // 9: frostfed.v1.CreateProposalRequest
 	(*GetProposalRequest)(nil),             // 10: frostfed.v1.GetProposalRequest
@@ -153,7 +153,7 @@ var file_frostfed_v1_service_proto_goTypes = []any{
 	(*ListCommitteesResponse)(nil),         // 61: frostfed.v1.ListCommitteesResponse
 	(*Invitation)(nil),                     // 62: frostfed.v1.Invitation
 	(*LeaveResponse)(nil),                  // 63: frostfed.v1.LeaveResponse
-	(*VouchResponse)(nil),                  // 64: frostfed.v1.VouchResponse
+	(*ForceVotingResponse)(nil),            // 64: frostfed.v1.ForceVotingResponse
 	(*Proposal)(nil),                       // 65: frostfed.v1.Proposal
 	(*ListProposalsResponse)(nil),          // 66: frostfed.v1.ListProposalsResponse
 	(*Key)(nil),                            // 67: frostfed.v1.Key
@@ -202,7 +202,7 @@ var file_frostfed_v1_service_proto_depIdxs = []int32{
 	4,   // 4: frostfed.v1.MemberService.ListCommittees:input_type -> frostfed.v1.ListCommitteesRequest
 	5,   // 5: frostfed.v1.MemberService.GetInvitation:input_type -> frostfed.v1.GetInvitationRequest
 	6,   // 6: frostfed.v1.MemberService.Leave:input_type -> frostfed.v1.LeaveRequest
-	7,   // 7: frostfed.v1.MemberService.Vouch:input_type -> frostfed.v1.VouchRequest
+	7,   // 7: frostfed.v1.MemberService.ForceVoting:input_type -> frostfed.v1.ForceVotingRequest
 	8,   // 8: frostfed.v1.MemberService.Approve:input_type -> frostfed.v1.ApproveRequest
 	9,   // 9: frostfed.v1.MemberService.CreateProposal:input_type -> frostfed.v1.CreateProposalRequest
 	10,  // 10: frostfed.v1.MemberService.GetProposal:input_type -> frostfed.v1.GetProposalRequest
@@ -259,7 +259,7 @@ var file_frostfed_v1_service_proto_depIdxs = []int32{
 	61,  // 61: frostfed.v1.MemberService.ListCommittees:output_type -> frostfed.v1.ListCommitteesResponse
 	62,  // 62: frostfed.v1.MemberService.GetInvitation:output_type -> frostfed.v1.Invitation
 	63,  // 63: frostfed.v1.MemberService.Leave:output_type -> frostfed.v1.LeaveResponse
-	64,  // 64: frostfed.v1.MemberService.Vouch:output_type -> frostfed.v1.VouchResponse
+	64,  // 64: frostfed.v1.MemberService.ForceVoting:output_type -> frostfed.v1.ForceVotingResponse
 	65,  // 65: frostfed.v1.MemberService.Approve:output_type -> frostfed.v1.Proposal
 	65,  // 66: frostfed.v1.MemberService.CreateProposal:output_type -> frostfed.v1.Proposal
 	65,  // 67: frostfed.v1.MemberService.GetProposal:output_type -> frostfed.v1.Proposal

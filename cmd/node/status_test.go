@@ -53,27 +53,27 @@ func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
 	c.Start("member3")
 	alice.until("status --timeout 300ms", "^health +NOT OK: .*with member3 online but not").want(t, cli.ExitNotReady)
 	alice.until("doctor", "^problem +health: .*with member3 online but not voting")
-	carol.until("status --timeout 300ms", "frostfed admin vouch").want(t, cli.ExitNotReady, "does not vote")
+	carol.until("status --timeout 300ms", "frostfed admin force-voting").want(t, cli.ExitNotReady, "does not vote")
 
 	c.Stop("member2")
 	carol.until("status --timeout 300ms", "too few members are online")
 	c.Start("member2")
 
-	carol.run("admin vouch", cli.ExitError, `(?s)fork the log.*signs once.*member4.*\[y/N\]`, "not confirmed")
-	if said := carol.run("admin vouch --yes", cli.ExitOK).stderr; !strings.Contains(said, cli.RollbackWarning) {
+	carol.run("admin force-voting", cli.ExitError, `(?s)fork the log.*signs once.*member4.*\[y/N\]`, "not confirmed")
+	if said := carol.run("admin force-voting --yes", cli.ExitOK).stderr; !strings.Contains(said, cli.RollbackWarning) {
 		t.Errorf("with --yes, the warning is missing from %q", said)
 	}
-	carol.until("status --timeout 300ms", "after the vouch, this member sits out some rounds")
+	carol.until("status --timeout 300ms", "this member was forced to vote, and first sits out some rounds")
 	c.Start("member4") // These rounds would take over a minute.
 	alice.run("status --timeout 1m", cli.ExitOK)
 }
 
-func TestVouchNamesTheUnreachableMembers(t *testing.T) {
+func TestForceVotingNamesTheUnreachableMembers(t *testing.T) {
 	for value := range pb.Member_Reachability_name {
 		reach := pb.Member_Reachability(value)
 		r := responses{
-			"GetStatus": &pb.Status{},
-			"Vouch":     &pb.VouchResponse{},
+			"GetStatus":   &pb.Status{},
+			"ForceVoting": &pb.ForceVotingResponse{},
 			"ListMembers": &pb.ListMembersResponse{Members: []*pb.Member{
 				{DisplayName: "bob", Role: pb.Role_ROLE_MEMBER, Reachability: reach},
 				{DisplayName: "carol", Role: pb.Role_ROLE_DEPARTED, Reachability: reach},
@@ -84,8 +84,8 @@ func TestVouchNamesTheUnreachableMembers(t *testing.T) {
 		if reach == pb.Member_REACHABILITY_SILENT || reach == pb.Member_REACHABILITY_UNREACHABLE {
 			question, warning = "accept the risk of a fork without bob, dave,", "cannot reach bob, dave."
 		}
-		r.execute(t, "n\n", "admin vouch").want(t, cli.ExitError, question, "not confirmed")
-		r.execute(t, "", "admin vouch --yes").want(t, cli.ExitOK, warning, "some rounds")
+		r.execute(t, "n\n", "admin force-voting").want(t, cli.ExitError, question, "not confirmed")
+		r.execute(t, "", "admin force-voting --yes").want(t, cli.ExitOK, warning, "some rounds")
 	}
 }
 

@@ -27,7 +27,7 @@ func (f *federation) wantDiagnoses(t *testing.T, node int, want string) {
 	for _, d := range diagnosis.Of(r) {
 		lines = append(lines, strings.TrimPrefix(fmt.Sprintf("%v %s: %s", d.Level, d.Cause, d.Action), "LEVEL_"))
 	}
-	got, forbidden := strings.Join(lines, "\n"), regexp.MustCompile("private|vouch|member remove")
+	got, forbidden := strings.Join(lines, "\n"), regexp.MustCompile("private|force-voting|member remove")
 	if !regexp.MustCompile("^"+want+".*$").MatchString(got) || forbidden.MatchString(got) {
 		t.Errorf("the diagnoses are\n%s\nwant\n%s", got, want)
 	}

@@ -175,17 +175,17 @@ func (m *Member) noteFault(fault protocols.Fault) {
 	}
 }
 
-// Vouch records that the operator has made sure that no other process runs with this member's identity, and accepts
-// that a lost disk may have cast votes. A member that has abstained for these reasons then votes again.
-func (m *Member) Vouch(ctx context.Context) error {
-	var hasVouched bool
+// ForceVoting records that the operator has made sure that no other process runs with this member's identity, and
+// accepts that a lost disk may have cast votes. A member that has abstained for these reasons then votes again.
+func (m *Member) ForceVoting(ctx context.Context) error {
+	var hasForced bool
 	err := m.do(ctx, func(t Turn) error {
-		effects, err := t.Vouch(t.Now)
+		effects, err := t.ForceVoting(t.Now)
 		t.Effects.Append(effects)
-		hasVouched = err == nil
+		hasForced = err == nil
 		return err
 	})
-	if err != nil && hasVouched {
+	if err != nil && hasForced {
 		return unknownOutcome(0, err)
 	}
 	return err

@@ -169,11 +169,13 @@ func (s *service) Leave(ctx context.Context, request *pb.LeaveRequest) (*pb.Leav
 	return new(pb.LeaveResponse), nil
 }
 
-func (s *service) Vouch(ctx context.Context, request *pb.VouchRequest) (*pb.VouchResponse, error) {
+func (s *service) ForceVoting(
+	ctx context.Context, request *pb.ForceVotingRequest,
+) (*pb.ForceVotingResponse, error) {
 	if err := s.checkSelf(request.GetName()); err != nil {
 		return nil, err
 	}
-	return new(pb.VouchResponse), explainOutcome(s.member.Vouch(ctx), "", "")
+	return new(pb.ForceVotingResponse), explainOutcome(s.member.ForceVoting(ctx), "", "")
 }
 
 func (s *service) checkSelf(name string) error {

@@ -80,8 +80,9 @@ func testStatus(t *testing.T, f federation) {
 		t.Errorf("GetMember of this member = {%v}, want REACHABILITY_SELF", m)
 	}
 	refuseInvalid(t, c.GetMember, &pb.GetMemberRequest{Name: "member1"})
-	refuseInvalid(t, c.Vouch, &pb.VouchRequest{Name: "members/other"})
-	until(t, c.Vouch, &pb.VouchRequest{Name: s.Self.Name}, func(*pb.VouchResponse) bool { return true })
+	refuseInvalid(t, c.ForceVoting, &pb.ForceVotingRequest{Name: "members/other"})
+	until(t, c.ForceVoting, &pb.ForceVotingRequest{Name: s.Self.Name},
+		func(*pb.ForceVotingResponse) bool { return true })
 	until(t, c.GetStatus, new(pb.GetStatusRequest), (*pb.Status).GetHealthy)
 }
 

@@ -26,7 +26,7 @@ type Config struct {
 	Estimate protocols.Estimator
 
 	// Restored must be true if the operator has restored an older database, which may lack votes that this member has
-	// cast. The member then abstains, even after restarts, until the caller calls [Machine.Recovered] or Vouch. A
+	// cast. The member then abstains, even after restarts, until the caller calls [Machine.Recovered] or ForceVoting. A
 	// caller that starts the machine of a later committee before that must set Restored again (A11).
 	Restored bool
 }

@@ -27,7 +27,7 @@ type Ahead struct {
 
 // Older reports that a peer holds a vote of this member that is not in this member's records. If Copied is false, the
 // database is probably an older copy, and the member abstains until Slot is decided. If Copied is true, a second
-// process runs with the same identity, and the member abstains until [Machine.Vouch].
+// process runs with the same identity, and the member abstains until [Machine.ForceVoting].
 type Older struct {
 	Slot   uint64 // of the vote
 	Copied bool

@@ -112,14 +112,14 @@ func TestForkStopsVotingForEver(t *testing.T) {
 	if got := eventsOf[Forked](n.events); !slices.Equal(got, []Forked{{Slot: 0}}) {
 		t.Errorf("events = %+v, want Forked in slot 0", got)
 	}
-	n.do(n.M.Vouch(w.Now))
+	n.do(n.M.ForceVoting(w.Now))
 	n.stop()
 	n.start()
 	clear(n.sent)
 	w.decide(1, 10_000)
 	w.wantAllApplied()
 	if err := n.M.View().Abstains; !errors.Is(err, ErrForked) || len(n.sent) > 0 {
-		t.Errorf("after Vouch and a restart: %d votes, reason %v; want none and %v", len(n.sent), err, ErrForked)
+		t.Errorf("after ForceVoting and a restart: %d votes, reason %v; want none and %v", len(n.sent), err, ErrForked)
 	}
 }
 

@@ -60,11 +60,11 @@ var mutants = []mutant.Case{
 		"if m.remembers(&v) ||", "if true ||"},
 	{"a restored member believes its peers", "TestRestoredMemberTrustsNoGreeting", "another member", "guard.go",
 		"case m.guard.restored &&", "case m.guard.restored && m.slot < m.firstUnopened() &&"},
-	{"a vouched member votes at once", "TestVouchKeepsAHiddenDecision", "another member", "round.go",
+	{"a forced member votes at once", "TestForceVotingKeepsAHiddenDecision", "another member", "round.go",
 		"!m.sitsOut() &&", ""},
-	{"a vouched member inherits no lock", "TestVouchKeepsAHiddenDecision", "another member", "round.go",
+	{"a forced member inherits no lock", "TestForceVotingKeepsAHiddenDecision", "another member", "round.go",
 		"!m.breaksInheritedLock(x) &&", ""},
-	{"rounds before the vouch count", "TestVouchKeepsAHiddenDecision", "another member", "vouch.go",
+	{"rounds before ForceVoting count", "TestForceVotingKeepsAHiddenDecision", "another member", "forced.go",
 		"m.ballots[0][i].lockReport = 0", "_ = i"},
 }
 

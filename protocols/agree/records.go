@@ -14,7 +14,7 @@ import (
 //
 //	ballot           this member's messages in a slot: slot u64 | requested round u32 | up to two votes
 //	prepared         the entry of this member's lock, with its prevotes: slot u64 | entry
-//	guard            abstain below u64 | vouched below u64 | restored u8 | copied u8 | forked u8
+//	guard            abstain below u64 | forced below u64 | restored u8 | copied u8 | forked u8
 //	latest/<member>  a peer's latest vote: vote
 //	double/<member>  a peer's first double vote: vote | vote
 //
@@ -70,7 +70,7 @@ func (m *Machine) saveGuard(out *Effects) {
 }
 
 func (g *guard) form(c *codec.Codec) {
-	codec.Int(c, 8, &g.abstainBelow, &g.vouchedBelow)
+	codec.Int(c, 8, &g.abstainBelow, &g.forcedBelow)
 	c.Bool(&g.restored)
 	c.Bool(&g.copied)
 	c.Bool(&g.forked)

@@ -190,7 +190,7 @@ func TestRoundChangeIsRepeatedForOlderDisk(t *testing.T) {
 	w.filter = nil
 	w.nodes[3].start()
 	w.Run(20_000)
-	w.nodes[3].do(w.nodes[3].M.Vouch(w.Now))
+	w.nodes[3].do(w.nodes[3].M.ForceVoting(w.Now))
 	w.Run(60_000)
 	w.wantAllApplied()
 }

@@ -16,7 +16,7 @@ type ballot struct {
 	distrusted  bool     // the member was caught in a fault, so its certificates and second votes are ignored
 
 	// lockReport is the first round led by this member for which the peer's ROUND-CHANGE, and thus its lock, arrived
-	// while the slot was open, or 0. handleRoundChange sets it, and Vouch clears it (A11).
+	// while the slot was open, or 0. handleRoundChange sets it, and ForceVoting clears it (A11).
 	lockReport uint32
 }
 

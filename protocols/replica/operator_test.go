@@ -265,9 +265,9 @@ func TestStatusExplainsStalledLog(t *testing.T) {
 	}
 }
 
-// TestVouchLetsRestoredMemberVote checks rule M6: a restored member abstains across restarts until its command is
-// applied. If the log cannot move without it, its operator can vouch for it.
-func TestVouchLetsRestoredMemberVote(t *testing.T) {
+// TestForceVotingLetsRestoredMemberVote checks rule M6: a restored member abstains across restarts until its command is
+// applied. If the log cannot move without it, its operator can force it to vote.
+func TestForceVotingLetsRestoredMemberVote(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
 	c.stop(3)
@@ -277,9 +277,9 @@ func TestVouchLetsRestoredMemberVote(t *testing.T) {
 	if got := c.status(0).NotVoting; !errors.Is(got, agree.ErrRestored) {
 		t.Fatalf("NotVoting = %v, want %v", got, agree.ErrRestored)
 	}
-	effects, err := c.Nodes[0].M.Vouch(c.Now)
+	effects, err := c.Nodes[0].M.ForceVoting(c.Now)
 	if err != nil {
-		t.Fatalf("Vouch: %v", err)
+		t.Fatalf("ForceVoting: %v", err)
 	}
 	c.Do(0, effects)
 	c.pay(0, "rent", 100)

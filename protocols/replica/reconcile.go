@@ -207,7 +207,7 @@ func (r *Replica) observe(now protocols.Time, author module.MemberID, cmd *Comma
 // endRestored records that the votes of a lost disk can no longer count.
 func (r *Replica) endRestored(out *Effects) {
 	if r.isRestored {
-		r.isRestored, r.isVouched = false, false
+		r.isRestored, r.isForced = false, false
 		save(out, restoredKey, nil)
 	}
 }

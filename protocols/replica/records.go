@@ -26,7 +26,7 @@ const (
 // The values of the record restoredKey.
 const (
 	markRestored = 1
-	markVouched  = 2
+	markForced   = 2
 )
 
 func numberedKey(kind string, number uint64) string { return fmt.Sprintf("%s/%016x", kind, number) }
@@ -59,7 +59,7 @@ func (r *Replica) loadRecord(record protocols.Record) bool {
 		return true // checkStoredVersions has read it.
 	}
 	if record.Key == restoredKey {
-		r.isRestored, r.isVouched = true, slices.Equal(record.Value, []byte{markVouched})
+		r.isRestored, r.isForced = true, slices.Equal(record.Value, []byte{markForced})
 		return true
 	}
 	kind, rest, _ := strings.Cut(record.Key, "/")

@@ -93,7 +93,7 @@ func (r *Replica) takeSeat(now protocols.Time, out *Effects) error {
 		Verify:   r.cfg.Verify,
 		Host:     host{r},
 		Estimate: r.cfg.Estimate,
-		Restored: r.isRestored && !r.isVouched,
+		Restored: r.isRestored && !r.isForced,
 	}
 	var last []byte
 	if r.state.slot > r.state.firstSlot {

@@ -20,7 +20,7 @@
  *     an abstaining member for present. Timing is tested on the real code, in protocols/agree.
  *   - A vote and its record are one step, so a crash with an intact disk changes nothing and is left out.
  *   - Only Alice's disk is restored, once, to the beginning of any slot that she has reached. Two processes with one
- *     identity, Vouch, and the exchange of greetings are left out.
+ *     identity, ForceVoting, and the exchange of greetings are left out.
  *   - Signatures cannot be forged. There are at most three different entries for a slot, and all of them are valid.
  *     The closing entry may come in any slot; the ceremony before it is left out.
  *   - The model is written by hand. Nothing but a test of the quorum ties it to the code.

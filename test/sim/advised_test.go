@@ -32,7 +32,7 @@ type advised struct {
 	monitors      map[*process]*member.Monitor
 	screens, last map[*Node]screen // of the running nodes, at this look and at the one before
 
-	// looksLeft is their remaining patience. Each look lowers it, and a vouch raises it.
+	// looksLeft is their remaining patience. Each look lowers it, and forced voting raises it.
 	looksLeft int
 
 	// firstProposal is the index in World.proposals from which on the proposals are theirs. followAdvice sets it.
@@ -168,7 +168,7 @@ func (a *advised) follow(n *Node, kind string, named []*Node) bool {
 		return startAll(named) || n.IsMember() && c.ID == a.Committee().ID &&
 			len(c.Members)-len(lost) < c.Threshold() && a.rescue()
 	case "deadlock":
-		return startAll(named) || a.vouch(n)
+		return startAll(named) || a.forceVoting(n)
 	case "issuer":
 		return !a.ledger.hasLeft(n) && (startAll(named) || a.rejoin(n))
 	case "echoes":
@@ -197,12 +197,12 @@ func (a *advised) rescue() bool {
 	return true
 }
 
-// vouch vouches for a member if all members that were not restored stand still at its entry, and no earlier vouch
-// has yet to take effect.
-func (a *advised) vouch(n *Node) bool {
+// forceVoting forces a member to vote if all members that were not restored stand still at its entry, and no forced
+// member has yet to take effect.
+func (a *advised) forceVoting(n *Node) bool {
 	sitsOut := func(m *Node) bool {
 		reasons := errors.Join(a.last[m].Log.NotVoting, a.screens[m].Log.NotVoting)
-		return m.IsHonest() && errors.Is(reasons, agree.ErrVouched)
+		return m.IsHonest() && errors.Is(reasons, agree.ErrForced)
 	}
 	if slices.ContainsFunc(a.Members(), sitsOut) {
 		return false
@@ -221,7 +221,7 @@ func (a *advised) vouch(n *Node) bool {
 		}
 	}
 	n.hadOldDisk = true // A11 accepts one double vote, but no fork and no conviction.
-	n.vouch()
+	n.forceVoting()
 	a.looksLeft += len(own.Committee.Members) * int(Minute/lookEvery) // as its status says
 	return true
 }

@@ -53,8 +53,9 @@ const (
 	MemberServiceGetInvitationProcedure = "/frostfed.v1.MemberService/GetInvitation"
 	// MemberServiceLeaveProcedure is the fully-qualified name of the MemberService's Leave RPC.
 	MemberServiceLeaveProcedure = "/frostfed.v1.MemberService/Leave"
-	// MemberServiceVouchProcedure is the fully-qualified name of the MemberService's Vouch RPC.
-	MemberServiceVouchProcedure = "/frostfed.v1.MemberService/Vouch"
+	// MemberServiceForceVotingProcedure is the fully-qualified name of the MemberService's ForceVoting
+	// RPC.
+	MemberServiceForceVotingProcedure = "/frostfed.v1.MemberService/ForceVoting"
 	// MemberServiceApproveProcedure is the fully-qualified name of the MemberService's Approve RPC.
 	MemberServiceApproveProcedure = "/frostfed.v1.MemberService/Approve"
 	// MemberServiceCreateProposalProcedure is the fully-qualified name of the MemberService's
@@ -214,10 +215,10 @@ type MemberServiceClient interface {
 	Leave(context.Context, *v1.LeaveRequest) (*v1.LeaveResponse, error)
 	// Makes this member cast consensus votes again, unless the log has forked. A member stops voting after it was
 	// restored from a backup, or when it sees a vote of its own of which it has no record, for example from another
-	// running copy of itself. Call Vouch only if the log cannot advance without this member, and you are sure that no
-	// other copy is running. The member may cast a vote that conflicts with an earlier vote of which it has no record, so
-	// it counts as one of the f faulty members that the federation tolerates.
-	Vouch(context.Context, *v1.VouchRequest) (*v1.VouchResponse, error)
+	// running copy of itself. Call ForceVoting only if the log cannot advance without this member, and you are sure that
+	// no other copy is running. The member may cast a vote that conflicts with an earlier vote of which it has no record,
+	// so it counts as one of the f faulty members that the federation tolerates.
+	ForceVoting(context.Context, *v1.ForceVotingRequest) (*v1.ForceVotingResponse, error)
 	// Gives the operator's approval to a change or to a proposal, and returns the proposal when the approval is committed
 	// to the log. Approvals of the same change meet in one proposal, which the first of them opens, and which no other
 	// member can withdraw. If the members have decided the change before, the result has STATE_APPROVED and no name.
@@ -345,10 +346,10 @@ func NewMemberServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithIdempotency(connect.IdempotencyIdempotent),
 			connect.WithClientOptions(opts...),
 		),
-		vouch: connect.NewClient[v1.VouchRequest, v1.VouchResponse](
+		forceVoting: connect.NewClient[v1.ForceVotingRequest, v1.ForceVotingResponse](
 			httpClient,
-			baseURL+MemberServiceVouchProcedure,
-			connect.WithSchema(memberServiceMethods.ByName("Vouch")),
+			baseURL+MemberServiceForceVotingProcedure,
+			connect.WithSchema(memberServiceMethods.ByName("ForceVoting")),
 			connect.WithIdempotency(connect.IdempotencyIdempotent),
 			connect.WithClientOptions(opts...),
 		),
@@ -516,7 +517,7 @@ type memberServiceClient struct {
 	listCommittees        *connect.Client[v1.ListCommitteesRequest, v1.ListCommitteesResponse]
 	getInvitation         *connect.Client[v1.GetInvitationRequest, v1.Invitation]
 	leave                 *connect.Client[v1.LeaveRequest, v1.LeaveResponse]
-	vouch                 *connect.Client[v1.VouchRequest, v1.VouchResponse]
+	forceVoting           *connect.Client[v1.ForceVotingRequest, v1.ForceVotingResponse]
 	approve               *connect.Client[v1.ApproveRequest, v1.Proposal]
 	createProposal        *connect.Client[v1.CreateProposalRequest, v1.Proposal]
 	getProposal           *connect.Client[v1.GetProposalRequest, v1.Proposal]
@@ -604,9 +605,9 @@ func (c *memberServiceClient) Leave(ctx context.Context, req *v1.LeaveRequest) (
 	return nil, err
 }
 
-// Vouch calls frostfed.v1.MemberService.Vouch.
-func (c *memberServiceClient) Vouch(ctx context.Context, req *v1.VouchRequest) (*v1.VouchResponse, error) {
-	response, err := c.vouch.CallUnary(ctx, connect.NewRequest(req))
+// ForceVoting calls frostfed.v1.MemberService.ForceVoting.
+func (c *memberServiceClient) ForceVoting(ctx context.Context, req *v1.ForceVotingRequest) (*v1.ForceVotingResponse, error) {
+	response, err := c.forceVoting.CallUnary(ctx, connect.NewRequest(req))
 	if response != nil {
 		return response.Msg, err
 	}
@@ -827,10 +828,10 @@ type MemberServiceHandler interface {
 	Leave(context.Context, *v1.LeaveRequest) (*v1.LeaveResponse, error)
 	// Makes this member cast consensus votes again, unless the log has forked. A member stops voting after it was
 	// restored from a backup, or when it sees a vote of its own of which it has no record, for example from another
-	// running copy of itself. Call Vouch only if the log cannot advance without this member, and you are sure that no
-	// other copy is running. The member may cast a vote that conflicts with an earlier vote of which it has no record, so
-	// it counts as one of the f faulty members that the federation tolerates.
-	Vouch(context.Context, *v1.VouchRequest) (*v1.VouchResponse, error)
+	// running copy of itself. Call ForceVoting only if the log cannot advance without this member, and you are sure that
+	// no other copy is running. The member may cast a vote that conflicts with an earlier vote of which it has no record,
+	// so it counts as one of the f faulty members that the federation tolerates.
+	ForceVoting(context.Context, *v1.ForceVotingRequest) (*v1.ForceVotingResponse, error)
 	// Gives the operator's approval to a change or to a proposal, and returns the proposal when the approval is committed
 	// to the log. Approvals of the same change meet in one proposal, which the first of them opens, and which no other
 	// member can withdraw. If the members have decided the change before, the result has STATE_APPROVED and no name.
@@ -954,10 +955,10 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 		connect.WithIdempotency(connect.IdempotencyIdempotent),
 		connect.WithHandlerOptions(opts...),
 	)
-	memberServiceVouchHandler := connect.NewUnaryHandlerSimple(
-		MemberServiceVouchProcedure,
-		svc.Vouch,
-		connect.WithSchema(memberServiceMethods.ByName("Vouch")),
+	memberServiceForceVotingHandler := connect.NewUnaryHandlerSimple(
+		MemberServiceForceVotingProcedure,
+		svc.ForceVoting,
+		connect.WithSchema(memberServiceMethods.ByName("ForceVoting")),
 		connect.WithIdempotency(connect.IdempotencyIdempotent),
 		connect.WithHandlerOptions(opts...),
 	)
@@ -1129,8 +1130,8 @@ func NewMemberServiceHandler(svc MemberServiceHandler, opts ...connect.HandlerOp
 			memberServiceGetInvitationHandler.ServeHTTP(w, r)
 		case MemberServiceLeaveProcedure:
 			memberServiceLeaveHandler.ServeHTTP(w, r)
-		case MemberServiceVouchProcedure:
-			memberServiceVouchHandler.ServeHTTP(w, r)
+		case MemberServiceForceVotingProcedure:
+			memberServiceForceVotingHandler.ServeHTTP(w, r)
 		case MemberServiceApproveProcedure:
 			memberServiceApproveHandler.ServeHTTP(w, r)
 		case MemberServiceCreateProposalProcedure:
@@ -1212,8 +1213,8 @@ func (UnimplementedMemberServiceHandler) Leave(context.Context, *v1.LeaveRequest
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.Leave is not implemented"))
 }
 
-func (UnimplementedMemberServiceHandler) Vouch(context.Context, *v1.VouchRequest) (*v1.VouchResponse, error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.Vouch is not implemented"))
+func (UnimplementedMemberServiceHandler) ForceVoting(context.Context, *v1.ForceVotingRequest) (*v1.ForceVotingResponse, error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("frostfed.v1.MemberService.ForceVoting is not implemented"))
 }
 
 func (UnimplementedMemberServiceHandler) Approve(context.Context, *v1.ApproveRequest) (*v1.Proposal, error) {

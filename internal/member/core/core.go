@@ -297,9 +297,9 @@ func (c *Core) fromReplica(now protocols.Time, fx replica.Effects, out *Effects)
 	c.reportFaults(c.Replica.Committee(), fx.Faults, out)
 }
 
-// Vouch is replica.Replica.Vouch.
-func (c *Core) Vouch(now protocols.Time) (out Effects, err error) {
-	fx, err := c.Replica.Vouch(now)
+// ForceVoting is replica.Replica.ForceVoting.
+func (c *Core) ForceVoting(now protocols.Time) (out Effects, err error) {
+	fx, err := c.Replica.ForceVoting(now)
 	c.fromReplica(now, fx, &out)
 	return out, err
 }

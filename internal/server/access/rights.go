@@ -99,13 +99,13 @@ var needs = map[string]pb.Right{
 	rpc.MemberServiceAnswerSigningRequestProcedure:  approve,
 	rpc.MemberServiceStreamSigningRequestsProcedure: approve,
 
-	rpc.AdminServiceListTokensProcedure:  admin,
-	rpc.AdminServiceReloadProcedure:      admin,
-	rpc.AdminServiceRevokeTokenProcedure: admin,
-	rpc.AdminServiceStopProcedure:        admin,
-	rpc.MemberServiceLeaveProcedure:      admin,
-	rpc.MemberServiceVouchProcedure:      admin,
-	rpc.MemberServiceResumeProcedure:     admin, // a pause is also the answer to a stolen token
+	rpc.AdminServiceListTokensProcedure:   admin,
+	rpc.AdminServiceReloadProcedure:       admin,
+	rpc.AdminServiceRevokeTokenProcedure:  admin,
+	rpc.AdminServiceStopProcedure:         admin,
+	rpc.MemberServiceLeaveProcedure:       admin,
+	rpc.MemberServiceForceVotingProcedure: admin,
+	rpc.MemberServiceResumeProcedure:      admin, // a pause is also the answer to a stolen token
 
 	rpc.FundsServiceCorrectRewardProcedure:      admin, // a vote on who owns a reward
 	rpc.FundsServiceWithdrawCorrectionProcedure: admin, // the member then votes for its own table again

@@ -13,7 +13,7 @@ func AdminCmd(a *cli.App) *cobra.Command {
 		pauseCmd(a),
 		resumeCmd(a),
 		eventsCmd(a),
-		vouchCmd(a),
+		forceVotingCmd(a),
 		stopCmd(a),
 		reloadCmd(a),
 		adminConfigCmd(a),

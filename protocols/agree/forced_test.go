@@ -81,17 +81,17 @@ func (a *ambush) pass(rounds int) {
 	a.Until(protocols.Time(rounds+1)*maxTimeout, func() bool { return m.round >= end || m.slot > 0 })
 }
 
-func (n *node) vouch() { n.do(n.M.Vouch(n.w.Now)) }
+func (n *node) forceVoting() { n.do(n.M.ForceVoting(n.w.Now)) }
 
-// vouchStories lead from the restore to the vouch, with a delay of some rounds. After each story the honest members
+// forcedStories lead from the restore to ForceVoting, with a delay of some rounds. After each story the honest members
 // hear each other in time.
-var vouchStories = map[string]func(a *ambush, delay int){
-	"vouch": func(a *ambush, delay int) {
+var forcedStories = map[string]func(a *ambush, delay int){
+	"force voting": func(a *ambush, delay int) {
 		a.pass(delay)
-		a.victim.vouch()
+		a.victim.forceVoting()
 	},
-	"restart after the vouch": func(a *ambush, delay int) {
-		a.victim.vouch()
+	"restart after ForceVoting": func(a *ambush, delay int) {
+		a.victim.forceVoting()
 		a.pass(delay)
 		a.victim.kill()
 		a.Run(maxTimeout)
@@ -105,7 +105,7 @@ var vouchStories = map[string]func(a *ambush, delay int){
 		for _, n := range a.locked {
 			a.healLink(n, a.victim)
 		}
-		a.victim.vouch()
+		a.victim.forceVoting()
 	},
 	"the locked members were off": func(a *ambush, delay int) {
 		for _, n := range a.locked {
@@ -115,19 +115,20 @@ var vouchStories = map[string]func(a *ambush, delay int){
 		for _, n := range a.locked {
 			a.startBesideFaulty(n, false)
 		}
-		a.victim.vouch()
+		a.victim.forceVoting()
 	},
 	"two restores": func(a *ambush, delay int) {
 		a.restore(a.other)
-		a.other.vouch()
+		a.other.forceVoting()
 		a.pass(delay)
-		a.victim.vouch()
+		a.victim.forceVoting()
 	},
 }
 
-// TestVouchKeepsAHiddenDecision checks rule A11. The honest members must decide the hidden entry, and then another one.
-func TestVouchKeepsAHiddenDecision(t *testing.T) {
-	for story, play := range vouchStories {
+// TestForceVotingKeepsAHiddenDecision checks rule A11. The honest members must decide the hidden entry, and then
+// another one.
+func TestForceVotingKeepsAHiddenDecision(t *testing.T) {
+	for story, play := range forcedStories {
 		for n := 4; n <= level.Pick(5, 7, 10); n++ {
 			for delay := range 3 * n {
 				t.Run(fmt.Sprintf("%s/n=%d/delay=%d", story, n, delay), func(t *testing.T) {
@@ -142,8 +143,8 @@ func TestVouchKeepsAHiddenDecision(t *testing.T) {
 	}
 }
 
-// TestRoundsThatAVouchedMemberSitsOut checks rule A11 for member 1 of four, which leads the rounds 1, 5, 9 and so on.
-func TestRoundsThatAVouchedMemberSitsOut(t *testing.T) {
+// TestRoundsThatAForcedMemberSitsOut checks rule A11 for member 1 of four, which leads the rounds 1, 5, 9 and so on.
+func TestRoundsThatAForcedMemberSitsOut(t *testing.T) {
 	ask := func(n *node, round uint32, peers ...int) {
 		for _, i := range peers {
 			n.receive(i, roundChange(n.M.slot, round, nil))
@@ -157,11 +158,11 @@ func TestRoundsThatAVouchedMemberSitsOut(t *testing.T) {
 		play func(*node)
 		want uint32 // the first round with its prevote, if from then on members 0 and 3 ask for each round
 	}{
-		"all peers report":  {func(n *node) { ask(n, 1, 0, 2, 3) }, 2},
-		"a peer is silent":  {func(*node) {}, 6},
-		"a peer skips it":   {func(n *node) { ask(n, 2, 2) }, 6},
-		"all peers skip it": {func(n *node) { ask(n, 2, 0, 2, 3) }, 10},
-		"a repeated vouch":  {func(n *node) { ask(n, 1, 0, 2, 3); n.vouch() }, 2},
+		"all peers report":     {func(n *node) { ask(n, 1, 0, 2, 3) }, 2},
+		"a peer is silent":     {func(*node) {}, 6},
+		"a peer skips it":      {func(n *node) { ask(n, 2, 2) }, 6},
+		"all peers skip it":    {func(n *node) { ask(n, 2, 0, 2, 3) }, 10},
+		"forced a second time": {func(n *node) { ask(n, 1, 0, 2, 3); n.forceVoting() }, 2},
 		"a faulty peer leads it through past rounds": {func(n *node) {
 			ask(n, 10, 3)
 			for round := range uint32(10) {
@@ -174,16 +175,16 @@ func TestRoundsThatAVouchedMemberSitsOut(t *testing.T) {
 		}, 6},
 		"the next slot":       {decide, 1},
 		"the slot after that": {func(n *node) { decide(n); decide(n) }, 0},
-		"a vouch for two slots": {func(n *node) {
+		"forced for two slots": {func(n *node) {
 			n.receive(2, greeting(0, hash{}, signed(1, kindPrevote, 1, 0, entryA.hash)))
-			n.vouch()
+			n.forceVoting()
 			ask(n, 1, 0, 2, 3)
 			n.receive(2, roundChange(1, 4, nil)) // A certificate would be dropped, because the slot is not open.
 			decide(n)
 		}, 9},
 	} {
 		n := alone(t)
-		n.vouch()
+		n.forceVoting()
 		test.play(n)
 		m := n.M
 		for m.round < 20 {
@@ -199,11 +200,11 @@ func TestRoundsThatAVouchedMemberSitsOut(t *testing.T) {
 	}
 }
 
-// TestVouchDoesNotCoverALaterVote checks rule A10 for a member that was behind when its operator vouched.
-func TestVouchDoesNotCoverALaterVote(t *testing.T) {
+// TestForceVotingDoesNotCoverALaterVote checks rule A10 for a member that was behind when its operator forced it.
+func TestForceVotingDoesNotCoverALaterVote(t *testing.T) {
 	n := newWorld(t, 1, 4).nodes[1]
 	n.startAs(true)
-	n.vouch()
+	n.forceVoting()
 	n.receive(0, greeting(0, hash{}, vote{}))
 	n.receive(2, greeting(4, hash{}, signed(1, kindPrecommit, 3, 0, entryA.hash)))
 	wantAbstains(t, n, "after a peer has shown its vote in slot 3", ErrOlder)

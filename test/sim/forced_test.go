@@ -129,7 +129,7 @@ func TestAdviceAfterARestoreDoesNotForkTheLog(t *testing.T) {
 			}
 			a.Run(i * 37 * Second)
 			if !a.bringBack() || !slices.Contains(a.steps, "deadlock") {
-				t.Fatalf("the operators have followed %q, want a vouch and no rescue", a.steps)
+				t.Fatalf("the operators have followed %q, want forced voting and no rescue", a.steps)
 			}
 			if !slices.Equal(a.ledger.entries[x.at.slot].encode(), x.hidden) {
 				t.Fatal("the members have decided another entry than the hidden one")
@@ -149,7 +149,7 @@ func (t forkTolerant) Fatalf(format string, args ...any) {
 }
 
 // TestWaysBackFromAFork follows "If the log has forked" in docs/run/recover.md. The fork is the limit of rule A11: an
-// operator vouches while the locked member is off.
+// operator forces voting while the locked member is off.
 func TestWaysBackFromAFork(t *testing.T) {
 	level.Need(t, level.CI)
 	hasStopped := func(n *Node) bool { return n.Core.Replica.Status(n.Now()).NotVoting != nil }
@@ -160,7 +160,7 @@ func TestWaysBackFromAFork(t *testing.T) {
 			x := newAmbush(w)
 			x.locked.Stop()
 			w.Run(decisionTime)
-			x.victim.vouch()
+			x.victim.forceVoting()
 			w.Until("the rival is decided", 5*Minute, x.isDecided)
 
 			w.t = forkTolerant{t}
@@ -190,7 +190,7 @@ func TestWaysBackFromAFork(t *testing.T) {
 				loseDatabase(x.other, x.locked)
 				w.Run(Minute)
 				for _, n := range []*Node{x.victim, x.locked, x.other} {
-					n.vouch()
+					n.forceVoting()
 				}
 			}
 			w.Until("the restore ends", 10*Minute, func() bool { return !x.locked.Core.Replica.IsRestored() })
@@ -199,10 +199,10 @@ func TestWaysBackFromAFork(t *testing.T) {
 	}
 }
 
-// TestSixMembersNeedNoVouch checks what docs/run/recover.md says about one restore beside one absent member.
-func TestSixMembersNeedNoVouch(t *testing.T) {
+// TestSixMembersNeedNoForcedVoting checks what docs/run/recover.md says about one restore beside one absent member.
+func TestSixMembersNeedNoForcedVoting(t *testing.T) {
 	level.Need(t, level.CI)
-	for members, needsVouch := range map[int]bool{5: true, 6: false} {
+	for members, needsForce := range map[int]bool{5: true, 6: false} {
 		t.Run(fmt.Sprint(members), func(t *testing.T) {
 			w := found(t, Config{Founders: members, IgnoreAlerts: true})
 			w.checkOnlySafety()
@@ -210,8 +210,8 @@ func TestSixMembersNeedNoVouch(t *testing.T) {
 			n := w.Nodes[1]
 			loseDatabase(n, w.Nodes[2])
 			w.Run(Minute)
-			if err := n.Core.Replica.Status(n.Now()).NotVoting; (err != nil) != needsVouch {
-				t.Errorf("reason to abstain = %v, want one: %t", err, needsVouch)
+			if err := n.Core.Replica.Status(n.Now()).NotVoting; (err != nil) != needsForce {
+				t.Errorf("reason to abstain = %v, want one: %t", err, needsForce)
 			}
 		})
 	}

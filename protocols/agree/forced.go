@@ -2,15 +2,16 @@ package agree
 
 import "github.com/frostfed/frostfed/protocols"
 
-// A member for which the operator has vouched may have forgotten a precommit, with which faulty members hold a decision
-// that they show to nobody. Another honest member is then locked on that entry, and sends its certificate to the leader
-// of each round that it asks for (A5). So the member waits for its turn as leader, and inherits that lock (A11).
+// A member that the operator has forced to vote may have forgotten a precommit, with which faulty members hold a
+// decision that they show to nobody. Another honest member is then locked on that entry, and sends its certificate to
+// the leader of each round that it asks for (A5). So the member waits for its turn as leader, and inherits that lock
+// (A11).
 
-// Vouch records that the operator has made sure that no other process runs with this identity, and accepts the risk of
-// forgotten votes. The member votes again after some rounds, unless the log has forked.
-func (m *Machine) Vouch(now protocols.Time) Effects {
+// ForceVoting records that the operator has made sure that no other process runs with this identity, and accepts the
+// risk of forgotten votes. The member votes again after some rounds, unless the log has forked.
+func (m *Machine) ForceVoting(now protocols.Time) Effects {
 	m.now, m.wake = now, now
-	g := guard{vouchedBelow: max(m.guard.abstainBelow, m.guard.vouchedBelow, m.slot+1), forked: m.guard.forked}
+	g := guard{forcedBelow: max(m.guard.abstainBelow, m.guard.forcedBelow, m.slot+1), forked: m.guard.forked}
 	var out Effects
 	if g == m.guard {
 		return out // A repeated call must not prolong the wait.
@@ -24,9 +25,9 @@ func (m *Machine) Vouch(now protocols.Time) Effects {
 	return out
 }
 
-// sitsOut reports whether a vouch keeps this member from voting in the present round.
+// sitsOut reports whether forced voting keeps this member from voting in the present round.
 func (m *Machine) sitsOut() bool {
-	switch below := m.guard.vouchedBelow; {
+	switch below := m.guard.forcedBelow; {
 	case below == 0 || m.slot > below:
 		return false
 	case m.slot == below:
@@ -51,5 +52,5 @@ func (m *Machine) sitsOut() bool {
 
 // breaksInheritedLock reports whether a prevote for x could contradict a precommit that this member has forgotten.
 func (m *Machine) breaksInheritedLock(x *entry) bool {
-	return m.slot < m.guard.vouchedBelow && m.prepared != nil && m.prepared.hash != x.hash
+	return m.slot < m.guard.forcedBelow && m.prepared != nil && m.prepared.hash != x.hash
 }
