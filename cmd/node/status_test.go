@@ -54,6 +54,8 @@ func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
 	alice.until("status --timeout 300ms", "^health +NOT OK: .*with member3 online but not").want(t, cli.ExitNotReady)
 	alice.until("doctor", "^problem +health: .*with member3 online but not voting")
 	carol.until("status --timeout 300ms", "frostfed admin force-voting").want(t, cli.ExitNotReady, "does not vote")
+	carol.until("status --timeout 300ms", `^ +1\. the operator of member4 must start.*\n +2\. `)
+	carol.until("doctor", `^ +-> 1\. the operator of member4 must start.*\n +-> 2\. `)
 
 	c.Stop("member2")
 	carol.until("status --timeout 300ms", "too few members are online")
@@ -85,7 +87,8 @@ func TestForceVotingNamesTheUnreachableMembers(t *testing.T) {
 			question, warning = "accept the risk of a fork without bob, dave,", "cannot reach bob, dave."
 		}
 		r.execute(t, "n\n", "admin force-voting").want(t, cli.ExitError, question, "not confirmed")
-		r.execute(t, "", "admin force-voting --yes").want(t, cli.ExitOK, warning, "some rounds")
+		r.execute(t, "", "admin force-voting --yes").want(t, cli.ExitOK, warning, "some rounds",
+			`restored, absent, slow and\s+dishonest`, `validators\s+refuse`)
 	}
 }
 
@@ -159,6 +162,13 @@ func TestStatusDoesNotCallAProblemOK(t *testing.T) {
 	health := &pb.CheckHealthResponse{Healthy: true, Status: &pb.Status{Healthy: true}}
 	health.Status.Diagnoses = []*pb.Diagnosis{theft}
 	responses{"CheckHealth": health}.execute(t, "", "status").want(t, cli.ExitOK, "^health +PROBLEM: a theft\ufffd")
+}
+
+func TestStatusShowsEachStepOnItsOwnLine(t *testing.T) {
+	stall := &pb.Diagnosis{Level: pb.Diagnosis_LEVEL_PROBLEM, Cause: "a stall", Steps: []string{"ask", "act\x1b"}}
+	r := responses{"CheckHealth": &pb.CheckHealthResponse{Status: &pb.Status{Diagnoses: []*pb.Diagnosis{stall}}}}
+
+	r.execute(t, "", "status").want(t, cli.ExitNotReady, "^health +NOT OK: a stall:\n +1. ask\n +2. act\ufffd\n")
 }
 
 func TestACappedFeeRateIsMarked(t *testing.T) {

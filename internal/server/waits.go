@@ -31,7 +31,7 @@ func (r roster) wait(w module.Wait) *pb.Wait {
 
 func (r roster) diagnosis(d diagnosis.Diagnosis) *pb.Diagnosis {
 	return &pb.Diagnosis{
-		Level: d.Level, Kind: d.Kind, Cause: d.Cause, Action: d.Action, Detail: d.Detail,
+		Level: d.Level, Kind: d.Kind, Cause: d.Cause, Action: d.Action, Steps: d.Steps, Detail: d.Detail,
 		Members: protocols.Map(d.Members, r.ref),
 	}
 }

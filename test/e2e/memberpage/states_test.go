@@ -213,8 +213,9 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 		UnknownSpends: []*pb.WalletStatus_UnknownSpend{{Txid: txid, Height: 101}},
 	})
 	p.overlay("ListProposals", &pb.ListProposalsResponse{Proposals: all[8:9]})
+	twoSteps := []string{"run 'frostfed " + markup + "'", "call the others"}
 	p.overlay("GetStatus", &pb.Status{Diagnoses: []*pb.Diagnosis{
-		{Level: pb.Diagnosis_LEVEL_PROBLEM, Cause: "a theft by " + markup, Action: "run 'frostfed " + markup + "'"},
+		{Level: pb.Diagnosis_LEVEL_PROBLEM, Cause: "a theft by " + markup, Action: "act", Steps: twoSteps},
 		{Level: pb.Diagnosis_LEVEL_WARNING, Cause: "the Bitcoin node is not ready", Action: markup},
 		{Level: pb.Diagnosis_LEVEL_OK, Cause: "a key ceremony waits for " + hostile.DisplayName, Action: markup},
 	}, Pauses: []*pb.Status_Pause{{Member: hostile, Reason: markup}}})
@@ -226,6 +227,7 @@ func TestEveryKindOfProposalIsDescribedAndHostileTextStaysText(t *testing.T) {
 	p.AwaitText("A theft by", "Unknown transactions", "The Bitcoin node is not ready", "A key ceremony waits",
 		"21,000,000.00000000", "−3.12500000")
 	p.WantNoText("Healthy.")
+	p.await(`document.querySelector('.lead ol li:nth-child(2)')?.textContent === 'Call the others.'`)
 	p.CheckLayout("problems")
 	if browser.Eval[bool](p.Browser, `'hacked' in window || document.querySelector('main img') !== null`) {
 		t.Error("text from another member has become markup")

@@ -82,6 +82,7 @@ func (e *exam) checkHealth(ctx context.Context) []Check {
 func rateDiagnosis(d *pb.Diagnosis) Check {
 	c := Check{Name: "health", Verdict: Verdict(enumText(d.Level, "LEVEL_")), Seen: d.Cause, Action: d.Action}
 	c.Detail = d.Detail
+	c.Steps = d.Steps
 	if d.Kind == member.WaitOwnClock {
 		c.Name = "clock" // for settleClock
 	}

@@ -40,6 +40,8 @@ type Check struct {
 	Seen    string  `json:"seen"`
 	Action  string  `json:"action,omitempty"` // the next step; every warning and problem has one
 	Detail  string  `json:"detail,omitempty"` // what exactly the member waits for
+
+	Steps []string `json:"-"` // the steps of Action, if it has several
 }
 
 // Title returns the name with the subject.

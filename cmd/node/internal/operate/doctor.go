@@ -117,7 +117,10 @@ func showReport(a *cli.App, report doctor.Report) error {
 	err := a.Show(result, func(w io.Writer) {
 		for _, c := range report.Checks {
 			fmt.Fprintf(w, "%-8s %s: %s\n", c.Verdict, cli.Clean(c.Title()), cli.Clean(c.Seen))
-			if c.Action != "" {
+			for i, step := range c.Steps {
+				fmt.Fprintf(w, "%-8s -> %d. %s\n", "", i+1, cli.Clean(step))
+			}
+			if c.Action != "" && len(c.Steps) == 0 {
 				fmt.Fprintf(w, "%-8s -> %s\n", "", cli.Clean(c.Action))
 			}
 			if c.Detail != "" {
@@ -128,6 +131,8 @@ func showReport(a *cli.App, report doctor.Report) error {
 	switch {
 	case err != nil || result.OK:
 		return err
+	case len(problems) == 1 && len(problems[0].Steps) > 0 && !a.JSON:
+		return cli.Hinted(fmt.Errorf("there is a problem: %s", problems[0].Title()), "follow its numbered steps")
 	case len(problems) == 1:
 		return cli.Hinted(fmt.Errorf("there is a problem: %s", problems[0].Title()), "%s", problems[0].Action)
 	}

@@ -31,7 +31,7 @@ function headline() {
     : notices().length ? html`<span class="act">A notice waits for you.</span>`
       : html`<span class="soft">No proposal waits for you.</span>`;
   return html`<h1 aria-live="polite"><span class=${tone}>${text}</span></h1>
-    <p class="lead">${why}</p>${isMember() ? html`<p class="due" aria-live="polite">${yours}</p>` : ''}`;
+    <div class="lead">${why}</div>${isMember() ? html`<p class="due" aria-live="polite">${yours}</p>` : ''}`;
 }
 
 /** Explains why buttons are missing. */

@@ -6,8 +6,14 @@ import { enumText, foreign, mono, quoted } from './parts.js';
 
 const TONES = { LEVEL_OK: 'good', LEVEL_WARNING: 'warn', LEVEL_PROBLEM: 'bad' };
 
-/** Shows who must do what, with the quoted commands as code. */
-const action = d => sentence(d.action).split(/'(frostfed [^']+)'/).map((s, i) => i % 2 ? html`<code>${s}</code>` : s);
+/** Shows a sentence, with the quoted commands as code. */
+const withCode = text => sentence(text).split(/'(frostfed [^']+)'/).map((s, i) => i % 2 ? html`<code>${s}</code>` : s);
+
+/** Shows who must do what: one sentence, or a numbered list of steps. */
+function action(d) {
+  if (!d.steps?.length) return withCode(d.action);
+  return html`<ol class="advice">${d.steps.map(step => html`<li>${withCode(step)}</li>`)}</ol>`;
+}
 
 /** Returns the first line of the page: its tone, its text, and the explanation below it. */
 export function verdict() {
@@ -25,7 +31,7 @@ const pause = ({ member, reason }) => note('warn',
   member.name === state.status.self.name ? 'You have paused signing' : html`${foreign(member.displayName)} has paused`,
   html`<p>${reason ? quoted(reason) : 'No reason was given.'}</p>`);
 
-const problem = d => note(TONES[d.level], foreign(sentence(d.cause)), html`<p>${action(d)}</p>`);
+const problem = d => note(TONES[d.level], foreign(sentence(d.cause)), html`<div>${action(d)}</div>`);
 
 const limit = usage => note('warn', `A limit is reached: ${enumText(usage.bound)}`,
   html`<p>${int(usage.used)} of ${int(usage.limit)} are in use.</p>`);
