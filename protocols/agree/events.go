@@ -36,8 +36,8 @@ type Older struct {
 	Restored bool
 }
 
-// Forked reports that two entries were decided for Slot, so more than f members are faulty. The member never votes in
-// this committee again.
+// Forked reports that two entries were decided for Slot, so more than f members are faulty or have contradicted
+// forgotten votes. The member never votes in this committee again.
 type Forked struct{ Slot uint64 }
 
 func (Decided) event() {}

@@ -1,6 +1,7 @@
 package agree
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
 
@@ -139,6 +140,26 @@ func TestForceVotingKeepsAHiddenDecision(t *testing.T) {
 					a.wantAllApplied()
 				})
 			}
+		}
+	}
+}
+
+// TestFiveMembersSurviveOneForcedMember checks the bound of rule A11. One member is Byzantine, one is forced to vote,
+// and one that is locked on the hidden entry is off.
+func TestFiveMembersSurviveOneForcedMember(t *testing.T) {
+	for members, wantFork := range map[int]bool{4: true, 5: false} {
+		a := newAmbush(t, members)
+		hidden := a.decided[0]
+		delete(a.decided, 0) // so that the world tolerates a fork
+
+		a.locked[0].kill()
+		a.victim.forceVoting()
+		a.pass(5 * members)
+		wantAbstains(t, a.victim, "after the rounds that it sits out", nil)
+
+		decided := a.decided[0]
+		if hasForked := decided != nil && !bytes.Equal(decided, hidden); hasForked != wantFork {
+			t.Errorf("%d members: forked = %t, want %t", members, hasForked, wantFork)
 		}
 	}
 }

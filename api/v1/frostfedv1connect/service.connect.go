@@ -218,6 +218,10 @@ type MemberServiceClient interface {
 	// running copy of itself. Call ForceVoting only if the log cannot advance without this member, and you are sure that
 	// no other copy is running. The member may cast a vote that conflicts with an earlier vote of which it has no record,
 	// so it counts as one of the f faulty members that the federation tolerates.
+	//
+	// The log can fork if the restored, absent, slow and dishonest members together reach the threshold, even if nobody
+	// is dishonest. A key that signs once can then sign twice, and a payout can be paid twice. So first bring back every
+	// member that you can, stop the applications, and make the validators refuse every order that may have been signed.
 	ForceVoting(context.Context, *v1.ForceVotingRequest) (*v1.ForceVotingResponse, error)
 	// Gives the operator's approval to a change or to a proposal, and returns the proposal when the approval is committed
 	// to the log. Approvals of the same change meet in one proposal, which the first of them opens, and which no other
@@ -831,6 +835,10 @@ type MemberServiceHandler interface {
 	// running copy of itself. Call ForceVoting only if the log cannot advance without this member, and you are sure that
 	// no other copy is running. The member may cast a vote that conflicts with an earlier vote of which it has no record,
 	// so it counts as one of the f faulty members that the federation tolerates.
+	//
+	// The log can fork if the restored, absent, slow and dishonest members together reach the threshold, even if nobody
+	// is dishonest. A key that signs once can then sign twice, and a payout can be paid twice. So first bring back every
+	// member that you can, stop the applications, and make the validators refuse every order that may have been signed.
 	ForceVoting(context.Context, *v1.ForceVotingRequest) (*v1.ForceVotingResponse, error)
 	// Gives the operator's approval to a change or to a proposal, and returns the proposal when the approval is committed
 	// to the log. Approvals of the same change meet in one proposal, which the first of them opens, and which no other
