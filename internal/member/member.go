@@ -99,6 +99,9 @@ type LoopConfig struct {
 	PauseMark     datadir.PauseMark
 	SavePauseMark func(datadir.PauseMark) error
 
+	// MarkRolledBack durably records that the database is an old copy, with which the member must not start again.
+	MarkRolledBack func() error
+
 	// SaveApprovals durably appends lines to the record of approvals.
 	SaveApprovals func(lines []byte) error
 
@@ -204,7 +207,9 @@ func restore(cfg LoopConfig) (*Member, error) {
 	}
 	m.cfg.Records = nil
 	m.renewPause()
-	m.revokeRestored()
+	if cfg.Core.Restored {
+		m.voidApprovals()
+	}
 	m.batch.Append(m.core.Tick(m.now())) // applies the stored entries
 	m.ctx, m.stop = context.WithCancelCause(context.Background())
 	return m, nil
@@ -296,6 +301,11 @@ func (m *Member) finishBatch() {
 		m.fail(err)
 		return
 	}
+	if err := m.checkRollback(); err != nil {
+		m.fail(err)
+		return
+	}
+
 	events, err := m.settle()
 	if err != nil {
 		m.fail(fmt.Errorf("%w: %w", ErrDisk, err))

@@ -9,7 +9,7 @@ import (
 // An event of the type "problem" fires a critical alert, which a correct restore must not do.
 func TestForgottenVoteIsAProblemUnlessTheMemberWasRestored(t *testing.T) {
 	for event, want := range map[agree.Older]string{
-		{}: "problem", {Copied: true}: "problem", {Restored: true}: logOnly,
+		{Forced: true}: "problem", {Copied: true}: "problem", {Restored: true}: logOnly,
 	} {
 		if got := noticeOf(event, nil); got.Type != want || got.Text == "" {
 			t.Errorf("the notice of %+v is %+v, want the type %q and a text", event, got, want)

@@ -55,6 +55,9 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 	if err := cfg.Dir.CheckWriters(); err != nil {
 		return nil, err
 	}
+	if cfg.Dir.IsRolledBack() {
+		return nil, errRolledBack
+	}
 	keys, err := cfg.Dir.Keys(cfg.Passphrase)
 	if err != nil {
 		return nil, err
@@ -159,6 +162,8 @@ func (r *resources) newMember(
 		SaveApprovals: cfg.Dir.SaveApprovals,
 		IsDiskFull:    cfg.Dir.IsNearlyFull,
 		IsOverShare:   cfg.Dir.IsOverShare,
+
+		MarkRolledBack: cfg.Dir.MarkRolledBack,
 	}
 	if cfg.Funds != nil {
 		if r.extension, err = cfg.Funds.Extend(lifetime, cfg, r.Charter); err != nil {

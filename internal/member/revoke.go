@@ -55,11 +55,8 @@ func (m *Member) Revoke(ctx context.Context, credential string) error {
 	}
 }
 
-// revokeRestored voids the approvals of requests to sign that a restore has brought back (G18).
-func (m *Member) revokeRestored() {
-	if !m.cfg.Core.Restored {
-		return
-	}
+// voidApprovals voids all approvals of requests to sign, because an old database may have brought them back (G18).
+func (m *Member) voidApprovals() {
 	// Call fails only if the core has stopped, which then signs nothing.
 	effects, _ := m.core.Call(m.now(), signer.Name, func(module.Local) (module.Effects, error) {
 		return m.core.Signer.RevokeAll(), nil

@@ -34,7 +34,14 @@ type Older struct {
 
 	// Restored is true if the member is still recovering from a restore (A11), so that forgotten votes are expected.
 	Restored bool
+
+	// Forced is true if the member was forced to vote in this committee. The log may then have lost a branch, and a
+	// faulty peer can show the member's votes from that branch at any time.
+	Forced bool
 }
+
+// ProvesRollback reports whether the vote shows that the database is an old copy, which no operator has declared (A10).
+func (e Older) ProvesRollback() bool { return !e.Copied && !e.Restored && !e.Forced }
 
 // Forked reports that two entries were decided for Slot, so more than f members are faulty or have contradicted
 // forgotten votes. The member never votes in this committee again.

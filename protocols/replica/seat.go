@@ -204,6 +204,10 @@ func (r *Replica) handleAgreement(effects agree.Effects, out *Effects) {
 		case agree.Ahead:
 			p := r.peers.get(event.Peer)
 			p.length = max(p.length, event.Slot)
+		case agree.Older:
+			// Forced voting ends a restore only for the agreement, which in a later committee knows of neither.
+			event.Restored = event.Restored || r.isRestored
+			out.Out = append(out.Out, event)
 		default:
 			out.Out = append(out.Out, event)
 		}

@@ -105,6 +105,16 @@ func TestTwoCopiesOfAFolderHaltButRestartsDoNot(t *testing.T) {
 		f.AwaitHealth()
 	}
 
+	// If a peer's first greeting showed a vote of the clone, dave would halt as an old copy instead (A10).
+	f.Await("the member reaches all others", func(ctx context.Context, m *daemons.Member) error {
+		status, err := m.API.GetStatus(ctx, new(pb.GetStatusRequest))
+		if err == nil && int(status.Committee.ReachableCount) < len(f.Members) {
+			return fmt.Errorf("it reaches %d members", status.Committee.ReachableCount)
+		}
+		return err
+	})
+	f.AwaitHealth()
+
 	if err := dave.Process.Cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@
 //	backup.txt       the date of the last backup
 //	recovery.json    the recovery file, which a rescue needs beside the seeds; it holds no secret
 //	state/state.db   the log, the member's votes and requests, and the addresses of peers; it holds no secret key
+//	state/old.txt    a mark that the database is an old copy; the member does not start until it has rejoined
 //	state/ledger.bin  the rows of the ledger, which are the same at all members
 //	approvals.jsonl  one line for each request to sign that the member has approved
 //	validator.err    the last failure of a daemon's validator, with its standard error, which may hold secrets

@@ -29,6 +29,9 @@ func clearHalt(dir string) { _ = os.Remove(filepath.Join(dir, haltFile)) }
 // WhyDown explains why the daemon of a folder is stopped, if the member has halted or has lost its database. The error
 // has a hint. It is nil if the operator only needs to start the daemon.
 func WhyDown(dir string) error {
+	if datadir.Dir(dir).IsRolledBack() {
+		return fmt.Errorf("the member has halted, because %w", datadir.ErrRolledBack)
+	}
 	if datadir.Dir(dir).IsRestored() {
 		return nil // the operator has acted
 	}

@@ -1,0 +1,44 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/frostfed/frostfed/internal/base/durable"
+	"github.com/frostfed/frostfed/internal/base/hint"
+)
+
+// ErrRolledBack means that a peer has shown a vote of this member that its database lacks (A10).
+var ErrRolledBack = hint.New("its database is an old copy, so it must rejoin",
+	"make sure that no other copy runs, and run 'frostfed join --restored': "+
+		"see step 3 of Restore in docs/run/recover.md")
+
+// rollbackMark returns the path of the mark. It lies beside the database, so that it does not hold up an operator who
+// puts the right state/ back.
+func (d Dir) rollbackMark() string { return filepath.Join(d.path(stateDir), "old.txt") }
+
+// MarkRolledBack durably records that the database is an old copy. Only Rejoin removes the mark.
+func (d Dir) MarkRolledBack() error {
+	const text = "This database is an old copy, so the member must rejoin. Do not delete this file.\n"
+	return durable.Replace(d.rollbackMark(), []byte(text), 0o600)
+}
+
+// IsRolledBack reports whether the database is marked as an old copy.
+func (d Dir) IsRolledBack() bool {
+	_, err := os.Lstat(d.rollbackMark())
+	return err == nil
+}
+
+func (d Dir) clearRolledBack() error {
+	err := os.Remove(d.rollbackMark())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("remove the mark of an old database: %w", err)
+	}
+	return durable.SyncDir(d.path(stateDir))
+}

@@ -1,0 +1,33 @@
+package member
+
+import (
+	"fmt"
+
+	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/protocols/agree"
+)
+
+var errRolledBack = fmt.Errorf("%w: %w", ErrHalted, datadir.ErrRolledBack)
+
+// checkRollback returns an error if the batch proves that the database is an old copy (A10). Such a copy may hold
+// approvals and tokens that were taken back since, so the caller must neither write nor send the batch.
+func (m *Member) checkRollback() error {
+	for _, event := range m.batch.Out {
+		older, ok := event.(agree.Older)
+		if !ok || older.Restored {
+			continue
+		}
+		if !older.ProvesRollback() {
+			// The vote has another explanation, but the database may still be old.
+			m.voidApprovals()
+			continue
+		}
+
+		// The next start may get no proof, because peers keep only the votes of the current committee.
+		if err := m.cfg.MarkRolledBack(); err != nil {
+			return fmt.Errorf("%w; marking it has failed: %w", errRolledBack, err)
+		}
+		return errRolledBack
+	}
+	return nil
+}

@@ -1,0 +1,60 @@
+package member
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/agree"
+)
+
+// TestForgottenVoteEndsOldConsent checks rule A10 for each explanation of a vote that the database lacks.
+func TestForgottenVoteEndsOldConsent(t *testing.T) {
+	configure := func(cfg *LoopConfig) {
+		cfg.Core.HasValidator = false
+		cfg.Validator = nil
+		cfg.MarkRolledBack = func() error { return errors.New("the disk is full") }
+	}
+	tests := []struct {
+		event        agree.Older
+		wantErr      error
+		wantApproval bool
+	}{
+		{event: agree.Older{Restored: true}, wantApproval: true}, // The operator has given it since the restore.
+		{event: agree.Older{Forced: true}},
+		{event: agree.Older{Copied: true}},
+		{event: agree.Older{}, wantErr: ErrHalted},
+	}
+	inFederationWith(t, nil, configure, func(t *testing.T, f *federation) {
+		request := f.messageRequest(nil)
+		request.Approve = true
+		for i, test := range tests {
+			n := f.nodes[i]
+			request.Payload.Data = []byte(n.Card.Name)
+			_, err := n.RequestSigning(f.context(), request)
+			f.must(err)
+
+			_ = n.do(f.context(), func(t Turn) error { // The next call reports a halt.
+				t.Effects.Out = append(t.Effects.Out, test.event)
+				t.Effects.Persist = append(t.Effects.Persist, protocols.Record{Key: "batch", Value: []byte{1}})
+				return nil
+			})
+
+			approvals, err := query(f.context(), n.Member, func(t Turn) ([]signer.Answer, error) {
+				return t.Signer.Approvals(), nil
+			})
+			if !errors.Is(err, test.wantErr) {
+				t.Errorf("%+v: error = %v, want %v", test.event, err, test.wantErr)
+			}
+			if got := len(approvals) > 0; got != test.wantApproval {
+				t.Errorf("%+v: the approval counts: %t, want %t", test.event, got, test.wantApproval)
+			}
+			n.Set(func() {
+				if test.wantErr != nil && n.Disk["batch"] != nil {
+					t.Error("the batch was written in spite of the halt")
+				}
+			})
+		}
+	})
+}
