@@ -86,6 +86,7 @@ func Start(m *frostfed.Member, cfg Config) (*Server, error) {
 func (s *Server) start(m *member.Member, cfg Config) error {
 	listeners := access.Config{
 		Settings: access.Settings(cfg), Dir: string(m.Dir), Stopped: member.ErrClosed, Log: m.Log,
+		SetProblem: m.SetProblem,
 	}
 	if err := listeners.Check(); err != nil {
 		return err

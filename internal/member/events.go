@@ -58,6 +58,7 @@ func (m *Member) saveEvidence(e *evidence.Evidence) {
 		}
 		if err != nil {
 			m.cfg.Log.Error("cannot save a proof of cheating", "err", err)
+			m.SetProblem("the operator repairs evidence/, which lacks a proof of cheating, and restarts", err)
 			return
 		}
 		_ = m.do(m.ctx, func(Turn) error { // fails only if the member has stopped

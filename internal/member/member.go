@@ -136,6 +136,8 @@ type Member struct {
 	feed  feed
 	disk  disk
 
+	problems problems
+
 	// After runOn, only the loop uses the fields below.
 	network     Network
 	core        *core.Core
@@ -199,7 +201,7 @@ func restore(cfg LoopConfig) (*Member, error) {
 	}
 	m.view = view{
 		Core: m.core, Self: m.self, ownName: cfg.Name, roster: &m.roster, clock: &m.clock, invited: cfg.Core.Recent(),
-		ext: cfg.Extension, lines: newLines(), disk: &m.disk, inbox: m.inbox,
+		ext: cfg.Extension, lines: newLines(), disk: &m.disk, inbox: m.inbox, problems: &m.problems,
 	}
 	memory := archive.Config{Self: m.self, Log: m.core.Replica, Name: m.view.Name, ConfirmedDate: m.clock.confirmedDate}
 	if m.archive, err = archive.Restore(memory, cfg.Records); err != nil {

@@ -21,6 +21,7 @@ func NewMonitor(c *core.Core, cfg core.Config, now func() protocols.Time) *Monit
 	return &Monitor{view: view{
 		Core: c, Self: selfOf(cfg), invited: cfg.Recent(), ext: noExtension{},
 		roster: new(roster), clock: &clock{wall: cfg.Date, now: now}, disk: new(disk), inbox: newInbox(),
+		problems: new(problems),
 	}}
 }
 

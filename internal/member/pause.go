@@ -68,7 +68,9 @@ func (m *Member) savePauseMark() {
 		return
 	}
 	m.pauseMark = mark
-	if err := m.cfg.SavePauseMark(mark); err != nil {
+	err := m.cfg.SavePauseMark(mark)
+	m.SetProblem("the operator makes paused.txt writable, and restarts", err)
+	if err != nil {
 		m.cfg.Log.Error("cannot update the mark of the pause; check the disk", "paused", mark.Paused, "err", err)
 	}
 }

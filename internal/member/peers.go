@@ -85,7 +85,9 @@ func (m *Member) updateLinks() {
 		m.cfg.Log.Warn("too many peers; leaving out former members", "peers", len(members), "limit", maxLinks)
 		members = members[:maxLinks]
 	}
-	if err := m.network.SetMembers(members); err != nil {
+	err := m.network.SetMembers(members)
+	m.SetProblem("the operator restarts this member, which cannot connect to the new members", err)
+	if err != nil {
 		m.cfg.Log.Error("cannot connect to the new members", "err", err)
 		return
 	}

@@ -37,8 +37,9 @@ const maxSubject = 128
 // An auditor records the calls that can change something: in the audit log before they run, and with their results in
 // the member's log.
 type auditor struct {
-	files *auditFiles
-	log   *slog.Logger
+	files      *auditFiles
+	log        *slog.Logger
+	setProblem func(cure string, err error) // Config.SetProblem
 }
 
 // An entry describes one call. All its texts are printable.
@@ -78,7 +79,9 @@ func (a auditor) begin(e entry) error {
 	fields := []string{
 		time.Now().UTC().Format(time.RFC3339), pair("caller", e.caller), pair("peer", e.peer), pair("method", e.method),
 	}
-	if err := a.files.append(e.caller, strings.Join(append(fields, e.subjects...), " ")); err != nil {
+	err := a.files.append(e.caller, strings.Join(append(fields, e.subjects...), " "))
+	a.setProblem("the operator makes audit/ writable, and the next call is recorded there", err)
+	if err != nil {
 		a.log.Error("the audit log cannot be written, so tokens can only read and stop things", "err", err)
 		return errAudit
 	}

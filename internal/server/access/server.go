@@ -50,6 +50,9 @@ type Config struct {
 	Stopped    error                 // the error of calls that Close ends
 	Log        *slog.Logger          // nil: no log
 	Registerer prometheus.Registerer // nil: no metrics
+
+	// SetProblem shows a failure in the member's status, or ends it if err is nil. The function may be nil.
+	SetProblem func(cure string, err error)
 }
 
 // Check returns the problems of a configuration and of the file modes, joined by hint.Join.
@@ -136,6 +139,9 @@ type Server struct {
 // New returns a server without listeners. The caller must call Close.
 func New(cfg Config) *Server {
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
+	if cfg.SetProblem == nil {
+		cfg.SetProblem = func(string, error) {}
+	}
 	cfg.Hosts = slices.Clone(cfg.Hosts)
 	s := &Server{cfg: cfg, limits: httpd.NewMetrics(), expiry: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "frostfed_tls_expiry_timestamp_seconds",
@@ -184,7 +190,11 @@ func (s *Server) open(h Handlers) error {
 	if err := s.tokens.load(); err != nil {
 		return err
 	}
-	s.audit = auditor{&auditFiles{dir: s.cfg.path(AuditDir), limit: maxAuditBytes}, s.cfg.Log}
+	s.audit = auditor{
+		files:      &auditFiles{dir: s.cfg.path(AuditDir), limit: maxAuditBytes},
+		log:        s.cfg.Log,
+		setProblem: s.cfg.SetProblem,
+	}
 	mux := http.NewServeMux()
 	mux.Handle("/", h.API)
 	mux.Handle(rpc.NewAdminServiceHandler(adminService{s},
@@ -218,6 +228,7 @@ func (s *Server) budgeted(name string) httpd.Server {
 func (s *Server) serve(ctx context.Context, server httpd.Server, listener net.Listener) {
 	if err := server.Serve(ctx, listener); err != nil {
 		s.cfg.Log.Error("a listener has failed", "listener", server.Name, "err", err)
+		s.cfg.SetProblem("the operator restarts this member, whose listener "+server.Name+" has failed", err)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/base/errno"
+	"github.com/frostfed/frostfed/internal/base/opaque"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/internal/server/httpd"
 	"github.com/frostfed/frostfed/internal/server/poolsite"
@@ -53,6 +54,7 @@ func PublishPool(ctx context.Context, m *frostfed.Member, o Options, log *slog.L
 		running.Go(func() {
 			if err := (httpd.Server{Name: "pool.public", Handler: site, Log: log}).Serve(ctx, listener); err != nil {
 				log.Error("the pool's files are no longer served", "err", err)
+				opaque.Unwrap(m).SetProblem("the operator restarts this member, to serve pool.public again", err)
 			}
 		})
 	}
@@ -69,6 +71,7 @@ func keepAddressFile(ctx context.Context, m *frostfed.Member, path, network stri
 		address, err := funds.PoolOf(m).Address(ctx)
 		if err == nil {
 			err = writeAddressFile(path, network, address)
+			opaque.Unwrap(m).SetProblem("the operator makes pool.address_file writable", err)
 		}
 		switch {
 		case err == nil || ctx.Err() != nil:

@@ -139,10 +139,18 @@ func (w *Writer) Save(file *recovery.File) error {
 	return nil
 }
 
+const replacedPrefix = "recovery-replaced-"
+
+// Replaced returns the names of the damaged or foreign files that a Writer has set aside in a data folder.
+func Replaced(dir string) []string {
+	names, _ := fs.Glob(os.DirFS(dir), replacedPrefix+"*.json") // fails only for a malformed pattern
+	return names
+}
+
 // replaceForeign writes the file in place of a damaged or foreign file, which it keeps under another name.
 func (w *Writer) replaceForeign(path string, foreign, text []byte) error {
 	hash := sha256.Sum256(foreign)
-	aside := filepath.Join(w.dir, fmt.Sprintf("recovery-replaced-%x.json", hash[:8]))
+	aside := filepath.Join(w.dir, fmt.Sprintf("%s%x.json", replacedPrefix, hash[:8]))
 	if err := durable.Replace(aside, foreign, 0o600); err != nil {
 		return err
 	}

@@ -1,0 +1,39 @@
+package member
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/protocols/evidence"
+)
+
+// A rigidNetwork cannot change its members.
+type rigidNetwork struct{ Network }
+
+func (rigidNetwork) SetMembers([]p2p.Member) error { return errors.New("no room") }
+
+// TestFailuresOfTheLoopShowInTheStatus checks rule R10.
+func TestFailuresOfTheLoopShowInTheStatus(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		n := f.nodes[0]
+
+		f.must(n.do(f.context(), func(Turn) error {
+			n.saveEvidence(new(evidence.Evidence))
+			n.network = rigidNetwork{n.network}
+			n.roster.isStale = true
+			return nil
+		}))
+		f.pass()
+
+		status, err := n.Status(f.context())
+		f.must(err)
+		for _, want := range []string{"lacks a proof of cheating", "new members: no room"} {
+			if !strings.Contains(fmt.Sprint(status.Waits), want) {
+				t.Errorf("the waits are %v, want %q", status.Waits, want)
+			}
+		}
+	})
+}
