@@ -22,8 +22,8 @@ func (l *line) first() *call {
 
 // lines holds all lines of a member. Only the loop uses them.
 type lines struct {
-	// requests holds the calls that wait for room in this member's quota of requests to sign, by key (G6).
-	requests map[string]*line
+	// requests holds the calls that wait for room in this member's quota of requests to sign (G6).
+	requests map[requestClass]*line
 
 	// These calls wait for room in this member's quota of proposals, and in the queue of acts for the log. A vote or a
 	// withdrawal frees quota, so it must not wait behind a proposal.
@@ -33,16 +33,24 @@ type lines struct {
 	outcomes map[module.Hash]*line
 }
 
-func newLines() *lines {
-	return &lines{requests: make(map[string]*line), outcomes: make(map[module.Hash]*line)}
+// A requestClass names the requests to sign that wait in one line. Those with the operator's approval may use a reserve
+// of the quota, so they must not wait behind the others (G6).
+type requestClass struct {
+	key        string
+	isApproved bool
 }
 
-// forKey returns the line for requests to sign with a key. serveLines deletes it once it is empty.
-func (l *lines) forKey(name string) *line {
-	if l.requests[name] == nil {
-		l.requests[name] = new(line)
+func newLines() *lines {
+	return &lines{requests: make(map[requestClass]*line), outcomes: make(map[module.Hash]*line)}
+}
+
+// forRequest returns the line for a request to sign. serveLines deletes it once it is empty.
+func (l *lines) forRequest(p signer.RequestParams) *line {
+	class := requestClass{key: p.Key, isApproved: p.Approve}
+	if l.requests[class] == nil {
+		l.requests[class] = new(line)
 	}
-	return l.requests[name]
+	return l.requests[class]
 }
 
 // isNext reports whether no other call is ahead of this one in a line.
@@ -66,9 +74,9 @@ func (c *call) move() {
 
 // serveLines gives a turn to the calls in lines that may be able to go on after a batch.
 func (m *Member) serveLines(t Turn) {
-	for key, l := range t.lines.requests { // The order is random, so no key is always last.
+	for class, l := range t.lines.requests { // The order is random, so no key is always last.
 		if m.serve(l, t); l.Len() == 0 {
-			delete(t.lines.requests, key)
+			delete(t.lines.requests, class)
 		}
 	}
 	for _, l := range []*line{&t.lines.proposals, &t.lines.acts} {

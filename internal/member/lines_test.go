@@ -61,8 +61,9 @@ func TestRequestsWaitInOrder(t *testing.T) {
 		}
 		status, err := n.RequestSigning(f.context(), keyed)
 		f.must(err)
-		if synctest.Wait(); len(first)+len(last) > 0 || n.view.lines.requests["key"].Len() != 2 {
-			t.Fatalf("%d calls are in line, want 2", n.view.lines.requests["key"].Len())
+		synctest.Wait()
+		if waiting := n.view.lines.requests[requestClass{key: "key"}].Len(); len(first)+len(last) > 0 || waiting != 2 {
+			t.Fatalf("%d calls are in line, want 2", waiting)
 		}
 		f.must(<-request(f.context(), signer.RequestParams{Key: "other", Payload: small.Payload}))
 		_, err = n.CancelSigning(f.context(), status.ID)

@@ -116,6 +116,9 @@ Its approvals of requests to sign become void, and this member rejects the open 
 that it has approved, except cancellations. What the members have decided stays valid;
 audit/NAME.log in the data folder lists its calls.
 
+Its open requests to sign stay open, and can block yours by filling this member's quota.
+Find them with 'frostfed sign list', and end them with 'frostfed sign cancel'.
+
 JSON: Token of the API.`,
 		Example: "  frostfed admin token revoke dashboard\n  frostfed admin token revoke session:k3v7qd2m",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -128,6 +131,7 @@ JSON: Token of the API.`,
 				fmt.Fprintf(w, "%s is revoked\nIn force: it makes no more calls, and its approvals are taken back.\n"+
 					"See 'frostfed proposal list', 'frostfed sign list' and 'frostfed payout list' "+
 					"for what it has opened, and what was decided before.\n"+
+					"Its open requests to sign can block yours, until you end them with 'frostfed sign cancel'.\n"+
 					"Its other acts stand, such as rejections and corrections of rewards; "+
 					"audit/ in the data folder lists them.\n"+
 					"To lift a rejection, run 'frostfed proposal approve --override ID'.\n",

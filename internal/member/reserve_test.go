@@ -1,0 +1,56 @@
+package member
+
+import (
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/modules/signer"
+)
+
+// TestOperatorWaitsBehindNoToken checks rule G6, also for an operator that has had to wait for its own reserve.
+func TestOperatorWaitsBehindNoToken(t *testing.T) {
+	approveByHand := func(cfg *LoopConfig) {
+		cfg.Core.HasValidator = false
+		cfg.Validator = nil
+	}
+	inFederationWith(t, nil, approveByHand, func(t *testing.T, f *federation) {
+		n := f.nodes[0]
+		request := func(p signer.RequestParams) chan error {
+			ctx := f.context()
+			return inBackground(func() error {
+				_, err := n.RequestSigning(ctx, p)
+				return err
+			})
+		}
+
+		// A token fills the shared part of the quota, and its next call waits.
+		byToken := f.messageRequest(make([]byte, signer.MaxPayload-1))
+		for range 3 {
+			f.must(<-request(byToken))
+		}
+		waiting := request(byToken)
+
+		// The operator passes that call, and fills the reserve.
+		byOperator := byToken
+		byOperator.Approve = true
+		byOperator.Payload.Data = make([]byte, signer.MaxPayload-2)
+		first, err := n.RequestSigning(f.context(), byOperator)
+		f.must(err)
+
+		byOperator.Payload.Data = make([]byte, 1000)
+		second := request(byOperator)
+		if len(second) > 0 {
+			t.Fatal("the operator's second call has returned, although the quota is full")
+		}
+
+		_, err = n.CancelSigning(f.context(), first.ID)
+		f.must(err)
+		f.pass()
+		if len(second) == 0 {
+			t.Fatal("the operator still waits, although its reserve is free")
+		}
+		f.must(<-second)
+		if len(waiting) > 0 {
+			t.Error("the token's call has returned, although only the reserve was free")
+		}
+	})
+}
