@@ -20,30 +20,48 @@ func TestVotingRulesAreProvedSafe(t *testing.T) {
 // TestVotingProofCatchesMutants checks that the proof is not vacuous, and that each rule of the model has a mutant.
 func TestVotingProofCatchesMutants(t *testing.T) {
 	want := []string{"a run takes every step, unlocks and decides"}
-	for _, rule := range namesInModel(t, "rule") {
+	for _, rule := range namesInModel(t, "voting_rules.py", "rule") {
 		want = append(want, "without '"+rule+"' a run violates the theorem")
 	}
 	wantChecks(t, "voting_checks.py", want...)
 }
 
-// The specification's table quotes the code from which each step was written. This test does not show that model and
+// TestLogIsProvedSafe checks rules A11, M6, R9 and R11 in the model of the log, and that each of its rules is needed.
+func TestLogIsProvedSafe(t *testing.T) {
+	want := []string{"start", "one log", "a run takes every step"}
+	for _, rule := range namesInModel(t, "log_rules.py", "rule") {
+		want = append(want, "without '"+rule+"' the log forks")
+	}
+	wantChecks(t, "log_proof.py", want...)
+}
+
+const spec = "../../docs/spec/agreement.md"
+
+// The specification's tables quote the code from which each step was written. This test does not show that models and
 // code agree. It makes whoever changes a quoted condition compare them again.
-func TestVotingRulesAreMappedToTheCode(t *testing.T) {
-	const spec = "../../docs/spec/agreement.md"
-	tableRow := regexp.MustCompile("(?m)^\\| (.+) \\| A\\d+ \\| .+ \\| `(\\S+\\.go)`, `(\\w+)` \\| `(.+)` \\|$")
+func TestModelsAreMappedToTheCode(t *testing.T) {
+	ofSlot, ofLog, _ := strings.Cut(readFile(t, spec), "### The proof of the log")
+	wantMapped(t, "voting_rules.py", ofSlot, "../../protocols/agree/")
+	wantMapped(t, "log_rules.py", ofLog, "../../")
+}
+
+// wantMapped checks that the table in a text has every step of a model, and quotes the code in a folder correctly.
+func wantMapped(t *testing.T, model, text, folder string) {
+	tableRow := regexp.MustCompile("(?m)^\\| (.+) \\| [AR]\\d+ \\| .+ \\| `(\\S+\\.go)`, `(\\w+)` \\| `(.+)` \\|$")
 	mapped := make(map[string]bool)
-	for _, cells := range tableRow.FindAllStringSubmatch(readFile(t, spec), -1) {
+	for _, cells := range tableRow.FindAllStringSubmatch(text, -1) {
 		file, function, quote := cells[2], cells[3], strings.ReplaceAll(cells[4], `\|`, "|")
 		declaration := regexp.MustCompile(`(?ms)^func (\([^)]*\) )?` + function + `\(.*?^}`)
-		if !strings.Contains(declaration.FindString(readFile(t, "../../protocols/agree/"+file)), quote) {
-			t.Errorf("%s in %s does not contain %q: compare it with voting_rules.py, and update %s",
-				function, file, quote, spec)
+		if !strings.Contains(declaration.FindString(readFile(t, folder+file)), quote) {
+			t.Errorf("%s in %s does not contain %q: compare it with %s, and update %s",
+				function, file, quote, model, spec)
 		}
 		if step, ok := strings.CutPrefix(cells[1], "`"); ok {
 			mapped[strings.TrimSuffix(step, "`")] = true
 		}
 	}
-	if got, want := slices.Sorted(maps.Keys(mapped)), namesInModel(t, "step"); !slices.Equal(got, want) {
+
+	if got, want := slices.Sorted(maps.Keys(mapped)), namesInModel(t, model, "step"); !slices.Equal(got, want) {
 		t.Errorf("%s maps the steps %q, want %q", spec, got, want)
 	}
 }
@@ -58,14 +76,14 @@ func TestVotingProofHasTheQuorumOfTheCode(t *testing.T) {
 	}
 }
 
-// namesInModel returns the sorted names with which voting_rules.py calls a function.
-func namesInModel(t *testing.T, function string) (names []string) {
+// namesInModel returns the sorted names with which a model calls a function.
+func namesInModel(t *testing.T, model, function string) (names []string) {
 	call := regexp.MustCompile(`\b` + function + `\("([^"]+)"`)
-	for _, match := range call.FindAllStringSubmatch(readFile(t, "voting_rules.py"), -1) {
+	for _, match := range call.FindAllStringSubmatch(readFile(t, model), -1) {
 		names = append(names, match[1])
 	}
 	if len(names) == 0 {
-		t.Fatalf("voting_rules.py has no call of %s", function)
+		t.Fatalf("%s has no call of %s", model, function)
 	}
 	slices.Sort(names)
 	return names
