@@ -168,6 +168,16 @@ tests:
             exp_annotations: {summary: 'A policy holds back payments at a: payday_limit'}
   - interval: 1m
     input_series:
+      - {series: 'frostfed_waits{instance="a", reason="changes_held"}', values: '1x90'}
+      - {series: 'frostfed_waits{instance="b", reason="changes_held"}', values: '0x60 1x30'}
+    alert_rule_test:
+      - eval_time: 70m
+        alertname: FrostfedChangesHeld
+        exp_alerts:
+          - exp_labels: {severity: warning, reason: changes_held, instance: a}
+            exp_annotations: {summary: 'An automatic change of members waits at a, because the funds cannot follow'}
+  - interval: 1m
+    input_series:
       - {series: 'frostfed_pool_undecided_reward_age_blocks{instance="a"}', values: '73x5'}
       - {series: 'frostfed_pool_undecided_reward_age_blocks{instance="b"}', values: '3x5'}
     alert_rule_test:

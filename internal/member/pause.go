@@ -31,7 +31,6 @@ func (m *Member) orderPause(ctx context.Context, order func(Turn, module.Local) 
 	err := m.do(ctx, func(t Turn) error {
 		effects, err := t.Call(t.Now, pause.Name, func(l module.Local) (module.Effects, error) { return order(t, l) })
 		t.Effects.Append(effects)
-		t.unselectIfPaused()
 		isOrdered = err == nil
 		return err
 	})

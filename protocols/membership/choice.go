@@ -61,6 +61,9 @@ type Selection struct {
 // Selection returns the progress of the selection. The caller must not modify the result.
 func (r *Reactor) Selection(view module.View) Selection {
 	m, c := r.state, r.choice
+	if r.isPaused() {
+		c = choice{}
+	}
 	s := Selection{Decided: m.selection, Err: c.err}
 	for _, id := range m.selection {
 		if n := m.active(id); n == nil || n.Departing {
@@ -83,6 +86,8 @@ func (r *Reactor) Selection(view module.View) Selection {
 // selectionWaits returns what the selection waits for, other than the gate and a ceremony.
 func (r *Reactor) selectionWaits(view module.View) []module.Wait {
 	switch s := r.Selection(view); {
+	case errors.Is(s.Err, ErrHeld):
+		return []module.Wait{heldWait(s.Err)}
 	case s.Err != nil:
 		until := "the application selects a valid next committee: " + s.Err.Error()
 		return []module.Wait{{Reason: WaitSelection, Until: until}}

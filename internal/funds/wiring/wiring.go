@@ -137,6 +137,7 @@ func (b *Bitcoin) Modules(c core.Base) ([]module.Instance, error) {
 		Network: network, Wallet: b.Wallet, Guard: b.WalletReactor, Limits: cfg.Limits, HasValidator: cfg.HasValidator,
 	})
 	b.Treasury = treasury.New(b.Chain, b.Wallet)
+	c.Membership.SetHold(b.Treasury.CheckSweeps)
 	b.TreasuryReactor = treasury.NewReactor(b.Treasury, treasury.ReactorConfig{
 		Policy: b.Policy, Wallet: b.WalletReactor,
 	})

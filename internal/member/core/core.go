@@ -168,6 +168,7 @@ func (c *Core) builtinModules() []module.Instance {
 	c.MembershipReactor = membership.NewReactor(c.Membership, membership.ReactorConfig{
 		Owing:    c.keysReactor.Owing,
 		IsSynced: c.cfg.Extension.IsSynced,
+		IsPaused: c.isPaused,
 		Voters:   func(observation []byte) []module.MemberID { return c.Replica.Voters(membership.Name, observation) },
 		Timeouts: c.cfg.Tuning.Timeouts,
 	})

@@ -7,9 +7,14 @@ import (
 // isHeld reports whether this member's pause forbids a signing task (G17). Every task passes this check before it
 // reaches the key shares.
 func (c *Core) isHeld(r *reactor, task module.SigningTask) bool {
-	if _, isPaused := c.Pauses.Of(c.self); !isPaused {
+	if !c.isPaused() {
 		return false
 	}
 	// The reactor of the keys signs the proofs of new keys (K6).
 	return r.signer != c.keysReactor && !c.cfg.Extension.IsExempt(r.signer, task)
+}
+
+func (c *Core) isPaused() bool {
+	_, isPaused := c.Pauses.Of(c.self)
+	return isPaused
 }

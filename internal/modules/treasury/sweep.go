@@ -39,6 +39,33 @@ type sweepState struct {
 
 func (s *sweepState) forgetDraft() { s.draft, s.utxos, s.isNeeded = 0, nil, false }
 
+// CheckSweeps returns why funds would now stay behind at an old key, or nil. Automatic changes of members wait while it
+// returns an error (M10). It reads only replicated state.
+func (m *Module) CheckSweeps() error {
+	if len(m.wallet.UnknownSpends()) > 0 {
+		return wallet.ErrUnknownSpend
+	}
+
+	// A draft counts before it has expired. Each member measures the expiry from when it first saw the draft, so a
+	// draft would never expire if the members changed fast enough.
+	if m.sweep.draft != 0 {
+		return fmt.Errorf("the sweep in proposal %d lacks votes", m.sweep.draft)
+	}
+
+	// No draft can name the inputs of a cancelled sweep until its payment has ended.
+	for p := range m.wallet.Payments() {
+		if isCancelledSweep(p) && p.Cancellation() != wallet.CancellationFailed {
+			return fmt.Errorf("the cancellation of the sweep in payment %d has fewer than %d confirmations",
+				p.ID, wallet.FinalDepth)
+		}
+	}
+	return nil
+}
+
+func isCancelledSweep(p wallet.Payment) bool {
+	return p.Owner == Name && p.Cancellation() != wallet.NotCancelled && isSweep(p)
+}
+
 // prepareSweep checks a sweep proposal. Only the module itself may open such a proposal, because members may approve
 // sweeps without asking their operators.
 func (m *Module) prepareSweep(p module.Motion, named []wire.OutPoint) (effect, error) {
@@ -65,7 +92,7 @@ func (m *Module) prepareSweep(p module.Motion, named []wire.OutPoint) (effect, e
 // hasMoreToSweep reports whether a further sweep is due, or can become due when a cancelled sweep has ended.
 func (m *Module) hasMoreToSweep() bool {
 	for p := range m.wallet.Payments() {
-		if p.Owner == Name && p.Cancellation() != wallet.NotCancelled && isSweep(p) {
+		if isCancelledSweep(p) {
 			return true
 		}
 	}

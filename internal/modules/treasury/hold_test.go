@@ -1,0 +1,73 @@
+package treasury_test
+
+import (
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/internal/modules/policy"
+	"github.com/frostfed/frostfed/internal/modules/treasury"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/test/sim/moduletest"
+)
+
+// TestEachObstacleToASweepHoldsChangesUntilItIsCured checks rule M10.
+func TestEachObstacleToASweepHoldsChangesUntilItIsCured(t *testing.T) {
+	rotate := func(w *world) { w.Rotate() }
+	approve := func(w *world) { w.Approve(w.Drafts(treasury.Name)[0]) }
+	obstacles := map[string]struct {
+		options     options
+		cause, cure func(*world)
+	}{
+		"validators postpone it": {options: options{validate: always(policy.Later)}, cause: rotate, cure: approve},
+		"validators refuse it":   {options: options{validate: always(policy.Refuse)}, cause: rotate, cure: approve},
+		"it exceeds a limit":     {options: options{limits: policy.Limits{Spend: 1}}, cause: rotate, cure: approve},
+		"it expires during a pause": {
+			cause: func(w *world) {
+				w.Members[2].Pause("")
+				w.Members[3].Pause("")
+				w.Rotate()
+				w.Run(8 * moduletest.Day)
+				w.Members[2].Resume()
+				w.Members[3].Resume()
+				w.wantReported(policy.WaitRefused, true)
+			},
+			cure: approve,
+		},
+		"operators cancel it": {
+			cause: func(w *world) {
+				w.Rotate()
+				w.MustDecide(wallet.Name, wallet.CancelProposal(1))
+			},
+			cure: func(w *world) {
+				w.mine(wallet.FinalDepth)
+				approve(w)
+			},
+		},
+		"an unknown spend": {
+			cause: func(w *world) { w.steal(wire.OutPoint{Hash: w.fund(btc).TxHash()}) },
+			cure: func(w *world) {
+				w.MustDecide(wallet.Name, wallet.ResumeProposal(w.node().wallet.UnknownSpends()[0].TxID))
+			},
+		},
+	}
+	for name, obstacle := range obstacles {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, obstacle.options)
+			w.fund(btc, btc)
+
+			obstacle.cause(w)
+			for blocks := range 2 {
+				if w.node().treasury.CheckSweeps() == nil {
+					t.Fatalf("after %d blocks nothing holds the changes", blocks)
+				}
+				w.step(1)
+			}
+
+			obstacle.cure(w)
+			if err := w.node().treasury.CheckSweeps(); err != nil {
+				t.Errorf("after the cure: %v, want no hold", err)
+			}
+		})
+	}
+}
