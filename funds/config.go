@@ -68,7 +68,6 @@ type Limits struct {
 	Payee bitcoin.Sat // for one address in one spend
 	Spend bitcoin.Sat // for one spend
 	Daily bitcoin.Sat // for all spends within 144 blocks, including their fees
-	Fee   bitcoin.Sat // for the fee of a sweep
 
 	// Allowed lists the only addresses that payouts may pay. If it is empty, all addresses are allowed.
 	Allowed []string

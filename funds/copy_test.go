@@ -83,7 +83,7 @@ func TestConfigKeepsEveryField(t *testing.T) {
 	cfg := Config{
 		Chain: new(regtest.Chain), Terms: outer, RefundAddress: "refund", ChainPoll: 1, FeeMax: 2,
 		Validator: func(context.Context, Spend) error { return nil },
-		Limits:    Limits{Payee: 3, Spend: 4, Daily: 5, Fee: 6, Allowed: []string{"ann", "ben"}},
+		Limits:    Limits{Payee: 3, Spend: 4, Daily: 5, Allowed: []string{"ann", "ben"}},
 		Pool:      PoolConfig{Folder: "public", MaxAccounts: 7, PublishDelay: 8},
 	}
 	cfg.Pool.Shares = func(context.Context, chainhash.Hash) (pool.Shares, error) { return pool.Shares{}, nil }
@@ -94,7 +94,7 @@ func TestConfigKeepsEveryField(t *testing.T) {
 	got.SpendValidator, got.Pool.Shares = nil, nil // functions cannot be compared
 	want := funds.Config{
 		Chain: cfg.Chain, Terms: inner, Refund: "refund", ChainPoll: 1, FeeMax: 2,
-		Limits: funds.Limits{Payee: 3, Spend: 4, Daily: 5, Fee: 6, Allowed: []string{"ann", "ben"}},
+		Limits: funds.Limits{Payee: 3, Spend: 4, Daily: 5, Allowed: []string{"ann", "ben"}},
 		Pool:   funds.PoolConfig{Folder: "public", MaxAccounts: 7, PublishDelay: 8},
 	}
 	if !reflect.DeepEqual(got, want) {

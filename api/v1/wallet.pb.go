@@ -412,8 +412,6 @@ type Limits struct {
 	// The most that all spends within 144 blocks may pay, including their fees. Bond transitions and the renewals of a
 	// pool's UTXOs do not count.
 	DailySat int64 `protobuf:"varint,3,opt,name=daily_sat,json=dailySat,proto3" json:"daily_sat,omitempty"`
-	// The highest fee of a sweep.
-	FeeSat int64 `protobuf:"varint,4,opt,name=fee_sat,json=feeSat,proto3" json:"fee_sat,omitempty"`
 	// The only addresses that payouts may pay. If it is empty, all addresses are allowed.
 	AllowedAddresses []string `protobuf:"bytes,5,rep,name=allowed_addresses,json=allowedAddresses,proto3" json:"allowed_addresses,omitempty"`
 	// The amount that counts against daily_sat at present.
@@ -469,13 +467,6 @@ func (x *Limits) GetSpendSat() int64 {
 func (x *Limits) GetDailySat() int64 {
 	if x != nil {
 		return x.DailySat
-	}
-	return 0
-}
-
-func (x *Limits) GetFeeSat() int64 {
-	if x != nil {
-		return x.FeeSat
 	}
 	return 0
 }
@@ -1510,12 +1501,11 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\x11HOLD_CHAIN_BEHIND\x10\x04\"C\n" +
 	"\fAddressQuota\x12\x1b\n" +
 	"\tgap_limit\x18\x01 \x01(\x05R\bgapLimit\x12\x16\n" +
-	"\x06unpaid\x18\x02 \x01(\x05R\x06unpaid\"\xcb\x01\n" +
+	"\x06unpaid\x18\x02 \x01(\x05R\x06unpaid\"\xb2\x01\n" +
 	"\x06Limits\x12\x1b\n" +
 	"\tpayee_sat\x18\x01 \x01(\x03R\bpayeeSat\x12\x1b\n" +
 	"\tspend_sat\x18\x02 \x01(\x03R\bspendSat\x12\x1b\n" +
-	"\tdaily_sat\x18\x03 \x01(\x03R\bdailySat\x12\x17\n" +
-	"\afee_sat\x18\x04 \x01(\x03R\x06feeSat\x12+\n" +
+	"\tdaily_sat\x18\x03 \x01(\x03R\bdailySat\x12+\n" +
 	"\x11allowed_addresses\x18\x05 \x03(\tR\x10allowedAddresses\x12$\n" +
 	"\x0edaily_used_sat\x18\x06 \x01(\x03R\fdailyUsedSat\"\xab\x02\n" +
 	"\x10ReceivingAddress\x12\x12\n" +

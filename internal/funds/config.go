@@ -55,13 +55,13 @@ type SpendValidator func(ctx context.Context, v policy.Validate, proposer string
 
 // Limits are this member's spending limits. The public package documents the fields.
 type Limits struct {
-	Payee, Spend, Daily, Fee bitcoin.Sat
-	Allowed                  []string
+	Payee, Spend, Daily bitcoin.Sat
+	Allowed             []string
 }
 
 // parse returns the limits with the scripts of the allowed addresses.
 func (l Limits) parse(network bitcoin.Network) (policy.Limits, error) {
-	parsed := policy.Limits{Payee: l.Payee, Spend: l.Spend, Daily: l.Daily, Fee: l.Fee}
+	parsed := policy.Limits{Payee: l.Payee, Spend: l.Spend, Daily: l.Daily}
 	for _, address := range l.Allowed {
 		script, err := bitcoin.ParseAddress(network, address)
 		if err != nil {

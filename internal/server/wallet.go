@@ -223,7 +223,6 @@ func (s *fundsService) GetLimits(ctx context.Context, _ *pb.GetLimitsRequest) (*
 		PayeeSat:         int64(l.Payee),
 		SpendSat:         int64(l.Spend),
 		DailySat:         int64(l.Daily),
-		FeeSat:           int64(l.Fee),
 		AllowedAddresses: protocols.Map(l.Allowed, r.address),
 		DailyUsedSat:     int64(l.Used),
 	}, nil

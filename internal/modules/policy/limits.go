@@ -14,7 +14,6 @@ var (
 	ErrPayeeLimit = errors.New("above this member's limit for one payee")
 	ErrSpendLimit = errors.New("above this member's limit for one spend")
 	ErrDailyLimit = errors.New("above this member's limit for 144 blocks")
-	ErrFeeLimit   = errors.New("above this member's limit for a fee")
 	ErrNotAllowed = errors.New("not among this member's allowed payees")
 	ErrValidator  = errors.New("refused by this member's validator")
 )
@@ -31,9 +30,6 @@ type Limits struct {
 	// Daily is the largest amount that all modules together may spend within 144 blocks, including fees (V3).
 	Daily bitcoin.Sat
 
-	// Fee is the largest fee that one spend may pay; see [Spend.Fee]. The limit does not apply to fee bumps.
-	Fee bitcoin.Sat
-
 	// Allowed lists the scriptPubKeys that a member's proposal may pay. If it is empty, all scripts are allowed. It
 	// does not apply to a payday, whose payees follow from the pool's accounts.
 	Allowed [][]byte
@@ -41,7 +37,7 @@ type Limits struct {
 
 // Validate returns an error if an amount is negative or exceeds bitcoin.MaxMoney.
 func (l Limits) Validate() error {
-	for _, amount := range []bitcoin.Sat{l.Payee, l.Spend, l.Daily, l.Fee} {
+	for _, amount := range []bitcoin.Sat{l.Payee, l.Spend, l.Daily} {
 		if amount != 0 && !amount.Valid() {
 			return fmt.Errorf("policy: %w: a limit of %v", bitcoin.ErrAmount, amount)
 		}
@@ -62,9 +58,6 @@ func (l Limits) sorted() Limits {
 
 // check returns an error if the spend exceeds a limit by itself, regardless of other spends. l must be sorted.
 func (l Limits) check(network bitcoin.Network, s Spend) error {
-	if exceeds(s.Fee, l.Fee) {
-		return fmt.Errorf("the fee of %v is %w, %v", s.Fee, ErrFeeLimit, l.Fee)
-	}
 	if err := l.checkPayees(network, s); err != nil {
 		return err
 	}

@@ -167,15 +167,14 @@ func TestEachLimitRefusesWhatExceedsIt(t *testing.T) {
 		want   error
 	}{
 		{policy.Limits{}, spend, nil},
-		{policy.Limits{Payee: 100, Spend: 180, Daily: 180, Fee: 10, Allowed: [][]byte{bob, alice}}, spend, nil},
+		{policy.Limits{Payee: 100, Spend: 180, Daily: 180, Allowed: [][]byte{bob, alice}}, spend, nil},
 		{policy.Limits{Payee: 99}, spend, policy.ErrPayeeLimit},
 		{policy.Limits{Spend: 179}, spend, policy.ErrSpendLimit},
 		{policy.Limits{Daily: 179}, spend, policy.ErrDailyLimit},
-		{policy.Limits{Fee: 9}, spend, policy.ErrFeeLimit},
 		{policy.Limits{Allowed: [][]byte{alice}}, spend, policy.ErrNotAllowed},
 		{policy.Limits{Allowed: [][]byte{alice}}, payday, nil},
 		{policy.Limits{Daily: 179}, payday, policy.ErrDailyLimit},
-		{policy.Limits{Fee: 1, Allowed: [][]byte{bob}}, rest, nil},
+		{policy.Limits{Allowed: [][]byte{bob}}, rest, nil},
 		{policy.Limits{Allowed: [][]byte{alice}}, rest, policy.ErrNotAllowed},
 		{policy.Limits{Payee: bitcoin.MaxMoney}, rest, policy.ErrPayeeLimit},
 		{policy.Limits{Spend: bitcoin.MaxMoney}, rest, policy.ErrSpendLimit},
@@ -190,8 +189,8 @@ func TestEachLimitRefusesWhatExceedsIt(t *testing.T) {
 
 func TestInvalidLimitsChangeNothing(t *testing.T) {
 	reactor := policy.NewReactor(policy.ReactorConfig{Limits: policy.Limits{Daily: 5}})
-	if err := reactor.SetLimits(policy.Limits{Fee: -1}); err == nil || reactor.Limits().Daily != 5 {
-		t.Errorf("SetLimits with a negative fee = %v and leaves %+v, want an error and the old limits",
+	if err := reactor.SetLimits(policy.Limits{Spend: -1}); err == nil || reactor.Limits().Daily != 5 {
+		t.Errorf("SetLimits with a negative limit = %v and leaves %+v, want an error and the old limits",
 			err, reactor.Limits())
 	}
 }

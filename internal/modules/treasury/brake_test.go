@@ -138,7 +138,7 @@ func (w *incident) apply(brake moduletest.Brake) {
 	case moduletest.Limit:
 		limits := policy.Limits{Payee: 50_000}
 		if w.kind == "sweep" {
-			limits.Fee = 1
+			limits.Spend = 1
 		}
 		for _, m := range w.Members {
 			if err := m.App.policy.SetLimits(limits); err != nil {

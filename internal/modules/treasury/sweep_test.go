@@ -134,8 +134,8 @@ func TestRefusedSweepWaitsOnlyForTheOperators(t *testing.T) {
 	}
 }
 
-// TestFeeLimitOnlyDelaysASweep checks rule V2: neither a stranger's dust nor a spike causes an objection.
-func TestFeeLimitOnlyDelaysASweep(t *testing.T) {
+// TestLimitOnlyDelaysASweep checks rule V2: neither a stranger's dust nor a spike causes an objection.
+func TestLimitOnlyDelaysASweep(t *testing.T) {
 	liftLimits := func(w *world) {
 		for _, m := range w.Members {
 			if err := m.App.policy.SetLimits(policy.Limits{}); err != nil {
@@ -149,7 +149,7 @@ func TestFeeLimitOnlyDelaysASweep(t *testing.T) {
 		"spike": {func(w *world) { w.setRate(100) }, func(w *world) { w.setRate(2) }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, options{founders: 2, limits: policy.Limits{Fee: 1000}})
+			w := newWorld(t, options{founders: 2, limits: policy.Limits{Spend: 1000}})
 			w.fund(btc)
 			c.cause(w)
 			w.Rotate()
@@ -164,7 +164,7 @@ func TestFeeLimitOnlyDelaysASweep(t *testing.T) {
 
 // TestSmallDraftHoldsUpNoLargeSweep checks rule T11: a stranger's dust at an old key cannot occupy the only draft.
 func TestSmallDraftHoldsUpNoLargeSweep(t *testing.T) {
-	w := newWorld(t, options{founders: 2, limits: policy.Limits{Fee: 1000}})
+	w := newWorld(t, options{founders: 2, limits: policy.Limits{Spend: 1000}})
 	old := w.script(bitcoin.Receive, 0)
 	w.Rotate()
 	w.fundAt(old, repeat(1200, 10)...)

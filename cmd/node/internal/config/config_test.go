@@ -47,7 +47,7 @@ func TestEveryFieldHasOneSetting(t *testing.T) {
 	m := &f.Funds
 	for _, setByDaemon := range []any{
 		&f.Peering.PublicNetwork, &f.API.PageFiles, &f.API.Reload, &f.API.Stop, &m.Pool.Shares, &m.Pool.PublishDelay,
-		&m.ChainPoll, &m.FeeMax, &m.Limits.Payee, &m.Limits.Spend, &m.Limits.Daily, &m.Limits.Fee,
+		&m.ChainPoll, &m.FeeMax, &m.Limits.Payee, &m.Limits.Spend, &m.Limits.Daily,
 		&f.API.Socket, &m.Chain, &m.Validator, &m.RefundAddress,
 		&m.Terms.Birthday, &m.Terms.GapLimit, &m.Terms.Bonds, &m.Terms.Pool,
 	} {
@@ -130,7 +130,7 @@ func TestLostLinesLiftNoSafeguard(t *testing.T) {
 	for _, network := range []string{"", "regtest"} {
 		want := Default(network)
 		if network != "" {
-			want.Policy = Policy{9, "1btc", "2btc", "3btc", "4btc", nil, true, want.Policy.ExternalTimeout}
+			want.Policy = Policy{9, "1btc", "2btc", "3btc", nil, true, want.Policy.ExternalTimeout}
 			want.Funds.Limits.Allowed = []string{"bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"}
 		}
 		want.Policy.External = []string{"/bin/check"}

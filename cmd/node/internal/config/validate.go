@@ -144,7 +144,6 @@ func (p Policy) check(network bitcoin.Network, allowed []string) error {
 		amount("policy.payee_limit", p.PayeeLimit),
 		amount("policy.spend_limit", p.SpendLimit),
 		amount("policy.daily_limit", p.DailyLimit),
-		amount("policy.fee_limit", p.FeeLimit),
 		within("policy.allow_list: the number of addresses", len(allowed), 0, maxAllowList),
 		within("policy.external_timeout", p.ExternalTimeout, 1, 600),
 	}

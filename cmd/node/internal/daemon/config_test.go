@@ -16,11 +16,11 @@ func TestEveryLimitOfTheFileReachesTheLibrary(t *testing.T) {
 	allowed := []string{"bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"}
 	f := config.Default("regtest")
 	f.Policy.PayeeLimit, f.Policy.SpendLimit = "1000sat", "2000sat"
-	f.Policy.DailyLimit, f.Policy.FeeLimit = "3000sat", "4000sat"
+	f.Policy.DailyLimit = "3000sat"
 	f.Policy.FeeMax, f.Funds.Limits.Allowed = 5, allowed
 
 	got, err := FundsConfig(t.TempDir(), f)
-	want := funds.Limits{Payee: 1000, Spend: 2000, Daily: 3000, Fee: 4000, Allowed: allowed}
+	want := funds.Limits{Payee: 1000, Spend: 2000, Daily: 3000, Allowed: allowed}
 	if err != nil || !reflect.DeepEqual(got.Limits, want) || got.FeeMax != bitcoin.PerVByte(5) {
 		t.Errorf("FundsConfig = %+v, %v, %v; want %+v and 5 sat/vB", got.Limits, got.FeeMax, err, want)
 	}

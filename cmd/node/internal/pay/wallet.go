@@ -231,7 +231,7 @@ JSON: Limits of the API.`,
 			}
 			return cli.Ask(cmd, a, cli.MemberClient.GetLimits, &pb.GetLimitsRequest{}, func(w io.Writer, l *pb.Limits) {
 				rows := [][2]string{
-					{"one address", limit(l.PayeeSat)}, {"one spend", limit(l.SpendSat)}, {"one fee", limit(l.FeeSat)},
+					{"one address", limit(l.PayeeSat)}, {"one spend", limit(l.SpendSat)},
 					{"144 blocks", limit(l.DailySat) + "; used: " + cli.Amount(l.DailyUsedSat)},
 				}
 				for _, address := range l.AllowedAddresses {
