@@ -73,9 +73,10 @@ func (w Wallet) SetLimits(ctx context.Context, limits Limits) error {
 	return w.funds.Policy().SetLimits(ctx, funds.Limits(limits))
 }
 
-// RetireKey votes to retire the treasury key of the past committee with the given number, and waits for the decision.
-// Former members who have kept their shares of that key can then neither pause nor delay the federation's payments. Its
-// addresses are no longer offered, but payments to them are still booked and moved to the current key.
+// RetireKey votes to retire the treasury keys of the past committee with the given number and of all earlier ones, and
+// waits for the decision. Former members who have kept their shares can then neither pause nor delay the federation's
+// payments. The keys' addresses are no longer offered, but payments to them are still booked and moved to the current
+// key. Former members can take back a deposit until it has moved, so first take back any credit for such a deposit.
 //
 // The error wraps [frostfed.ErrUnknownKey] unless the number is at least 1 and below [frostfed.Status.Committee].
 func (w Wallet) RetireKey(ctx context.Context, committee uint32) error {

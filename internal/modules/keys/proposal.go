@@ -171,8 +171,7 @@ func (m *Module) decideProposal(env module.Env, p module.Motion) error {
 		m.queue = append(m.queue, r.order(p.ID))
 	case Retire:
 		i := m.indexOfName(r.Name)
-		m.keys[i].Retired = true
-		env.Emit(KeyRetired{Key: m.keys[i]})
+		MarkRetired(env, m.keys, i)
 		if m.keys[i].Kind == Signer {
 			m.retire(i)
 			if m.running != nil && m.running.isReconfiguration() {
@@ -181,4 +180,19 @@ func (m *Module) decideProposal(env module.Env, p module.Motion) error {
 		}
 	}
 	return nil
+}
+
+// MarkRetired marks live[index] as retired, and emits [KeyRetired] for each key that it marks. live must be sorted from
+// oldest to newest. A treasury key takes all older treasury keys with it, because each committee that has held it has
+// inherited them too (K8).
+func MarkRetired(env module.Env, live []Key, index int) {
+	isTreasury := live[index].Kind == Treasury
+	for i := range live[:index+1] {
+		key := &live[i]
+		isIncluded := i == index || isTreasury && key.Kind == Treasury
+		if isIncluded && !key.Retired {
+			key.Retired = true
+			env.Emit(KeyRetired{Key: key.clone()})
+		}
+	}
 }

@@ -240,7 +240,7 @@ func (r *Reactor) Describe(body []byte) string {
 	case proposal.Action == NewKey:
 		return "make " + proposal.order(0).Describe()
 	case strings.HasPrefix(proposal.Name, TreasuryPrefix):
-		return fmt.Sprintf("retire the key %q, so that unknown spends from it pause nobody", proposal.Name)
+		return fmt.Sprintf("retire the key %q and older ones, so that thefts from them pause nobody", proposal.Name)
 	}
 	return fmt.Sprintf("retire the key %q, which later committees will be unable to use", proposal.Name)
 }

@@ -99,8 +99,7 @@ func (k keysModule) Decide(env module.Env, p module.Motion) error {
 	}
 	proposal, _ := keys.ParseProposal(p.Body)
 	i := slices.IndexFunc(k.live, func(key keys.Key) bool { return key.Name == proposal.Name })
-	k.live[i].Retired = true
-	env.Emit(keys.KeyRetired{Key: k.live[i]})
+	keys.MarkRetired(env, k.live, i)
 	return nil
 }
 

@@ -1,0 +1,181 @@
+package treasury_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/modules/policy"
+	"github.com/frostfed/frostfed/internal/modules/treasury"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/sim/moduletest"
+)
+
+// These tests state what a rule for old keys must not give up.
+
+// replaceOldest gives the seat of the oldest member to a newcomer.
+func (w *world) replaceOldest() {
+	old := w.Voters()[0]
+	w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, w.NewNode().Card, old.ID))
+	old.Stop()
+	w.step(2)
+}
+
+// TestOldKeyMintsNoCredit checks rules K8 and W10. Former members pay their own address as a customer, take the payment
+// back, and withdraw what the application has credited.
+func TestOldKeyMintsNoCredit(t *testing.T) {
+	w := newWorld(t, options{})
+	old := scriptOf(must(w.reserve(w.Members[0])))
+	for range 3 {
+		w.replaceOldest()
+	}
+	w.fund(10 * btc)
+
+	for round := range 3 {
+		deposit := w.market.Pay(old, 3*btc)
+		w.mine(1)
+		w.steal(deposit)
+		w.mine(wallet.DepositDepth)
+		if rows := w.ledger(wallet.KindDeposit); rows[len(rows)-1].In != 3*btc {
+			t.Fatal("the ledger lacks the deposit")
+		}
+		w.pay(list(fmt.Sprint("withdrawal ", round), 3*btc))
+		w.step(2)
+	}
+
+	if left := w.node().wallet.Balance(treasury.Name); left < 10*btc {
+		t.Errorf("%v of 10 BTC are left at the current key", left)
+	}
+}
+
+// TestOldKeyStillPaysAfterRotations checks rule K8: nobody has left, and the sweep waits.
+func TestOldKeyStillPaysAfterRotations(t *testing.T) {
+	w := newWorld(t, options{validate: always(policy.Later)})
+	w.fund(btc)
+	for range 3 {
+		w.Rotate()
+	}
+
+	wages := w.pay(list("wages", btc/2))
+	w.step(3)
+	w.wantPaid(wages)
+}
+
+// TestOldKeyPaysNobodyTwice checks rule W10: a transaction that the log has lost pays from the key before a change.
+func TestOldKeyPaysNobodyTwice(t *testing.T) {
+	for _, rotations := range []int{1, 3} {
+		t.Run(fmt.Sprint(rotations), func(t *testing.T) {
+			w := newWorld(t, options{validate: always(policy.Later)})
+			utxo := wire.OutPoint{Hash: w.fund(btc).TxHash()}
+			for range rotations {
+				w.Rotate()
+			}
+			w.fund(btc)
+
+			wages := list("wages", btc/2)
+			w.mineTx(w.market.Spend([]wire.OutPoint{utxo}, market.Output(wages.Payees[0].Script, btc/2)))
+			w.pay(wages)
+			w.step(2)
+			w.wantPaid(wages)
+		})
+	}
+}
+
+// TestOldKeyWithAStuckSweepIsReported checks rule V2. One operator rejects a sweep, and one member never votes.
+func TestOldKeyWithAStuckSweepIsReported(t *testing.T) {
+	w := newWorld(t, options{})
+	w.fund(btc)
+	w.Members[2].Pause("to look at the sweep")
+	w.Members[3].Pause("stands in for a member that withholds its vote")
+	w.Rotate()
+
+	w.Members[2].Vote(w.Drafts(treasury.Name)[0], false)
+	w.Members[2].Resume()
+	w.Run(30 * moduletest.Day)
+	w.step(1)
+	w.wantReported(policy.WaitRefused, true)
+
+	w.Approve(w.Drafts(treasury.Name)[0])
+	w.wantReported(policy.WaitRefused, false)
+}
+
+// TestOldKeyStaysAfterAnObjection checks rule V4: neither time nor new members undo an objection.
+func TestOldKeyStaysAfterAnObjection(t *testing.T) {
+	w := newWorld(t, options{})
+	w.fund(btc)
+	for _, m := range w.Members {
+		m.Pause("to look at the sweep")
+	}
+	w.Rotate()
+
+	w.Refuse(w.Drafts(treasury.Name)[0])
+	for _, m := range w.Members {
+		m.Resume()
+	}
+	w.Run(30 * moduletest.Day)
+	w.replaceOldest()
+
+	if len(w.ledger(treasury.KindSweep)) > 0 {
+		t.Error("the members have swept without their operators")
+	}
+}
+
+// TestOldKeyAnswersARetry checks rule T9: a request ID names one address, also across a change of members.
+func TestOldKeyAnswersARetry(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	first := must(w.reserve(w.Members[0]))
+	w.Rotate()
+
+	w.requestIDs--
+	if again := must(w.reserve(w.Members[1])); again.Text != first.Text {
+		t.Errorf("the retry gets %s, want %s", again.Text, first.Text)
+	}
+}
+
+// TestOldKeyIsLeftDespiteDust checks rule T11 for a treasury of small deposits.
+func TestOldKeyIsLeftDespiteDust(t *testing.T) {
+	w := newWorld(t, options{limits: policy.Limits{Spend: btc / 100}})
+	w.fund(slices.Concat(repeat(btc/100, 20), repeat(1200, 90))...)
+	w.Rotate()
+	w.step(5)
+
+	var left bitcoin.Sat
+	for _, utxo := range w.utxos() {
+		if utxo.Key != must(currentKey(w)) {
+			left += utxo.Value
+		}
+	}
+	if left > 0 {
+		t.Errorf("%v are still at the old key", left)
+	}
+}
+
+// TestOldKeysRetireTogether checks rule K8: one vote ends the power of a committee over all keys that it has held.
+func TestOldKeysRetireTogether(t *testing.T) {
+	w, oldest := rotatedWorld(t, options{})
+	w.Rotate()
+	w.retire(2)
+
+	w.steal(wire.OutPoint{Hash: w.fundAt(oldest, 330).TxHash()})
+	wages := w.pay(list("wages", btc/2))
+	w.step(2)
+	w.wantPaid(wages)
+}
+
+// TestNewerKeyOutlastsARetirement checks rules K8 and W10 at the boundary.
+func TestNewerKeyOutlastsARetirement(t *testing.T) {
+	w, _ := rotatedWorld(t, options{})
+	second := w.script(bitcoin.Receive, 0)
+	w.Rotate()
+	w.retire(1)
+
+	w.steal(wire.OutPoint{Hash: w.fundAt(second, 330).TxHash()})
+	if len(w.node().wallet.UnknownSpends()) == 0 {
+		t.Error("a theft from the second key pauses nobody, although only the first is retired")
+	}
+}
