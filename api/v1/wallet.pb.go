@@ -485,7 +485,8 @@ func (x *Limits) GetDailyUsedSat() int64 {
 	return 0
 }
 
-// An address of the treasury. It keeps working through all changes of members.
+// An address of the treasury. The members watch it for ever, but after changes of members the former ones may be able
+// to spend what it receives. So give out only addresses of the current key.
 type ReceivingAddress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "receivingAddresses/{number}". The number is the same at all members.
@@ -858,7 +859,8 @@ type CreateReceivingAddressRequest struct {
 	ReceivingAddress *ReceivingAddress `protobuf:"bytes,1,opt,name=receiving_address,json=receivingAddress,proto3" json:"receiving_address,omitempty"`
 	// An idempotency key of up to 64 bytes, such as the number of an invoice. The log keeps it for ever, and all members
 	// can read it. The same label and request_id give the same address at all members, until its key is retired. If both
-	// are empty, the member generates a request_id.
+	// are empty, the member generates a request_id. Leave it empty for a customer who pays repeatedly: a label alone gets
+	// a new address whenever the committee changes.
 	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -23,8 +23,8 @@ type Wallet struct{ f *Funds }
 func (f *Funds) Wallet() Wallet { return Wallet{f} }
 
 // NewAddress reserves a receiving address, and returns it once the reservation is committed. It first waits until
-// this member is ready. A request ID and a label give one address at all members until its key is retired. If both are
-// empty, the address is new. The errors are those of [treasury.ReserveStatement], treasury.ErrQuota, and
+// this member is ready. A request ID and a label give one address at all members; see [treasury.Module.Reservation].
+// If both are empty, the address is new. The errors are those of [treasury.ReserveStatement], treasury.ErrQuota, and
 // [bonds.ErrClosed] once the operators have decided to close the federation.
 func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasury.Address, error) {
 	if requestID == "" && label == "" {
@@ -37,8 +37,9 @@ func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasu
 	if err := w.f.readyForMoney(ctx); err != nil {
 		return treasury.Address{}, err
 	}
+
 	var address treasury.Address
-	err = w.f.loop.SubmitUntil(ctx, treasury.Name, statement, func(isSent bool) (ok bool, _ error) {
+	isReserved := func(isSent bool) (ok bool, _ error) {
 		if w.f.hasBonds() && !isSent { // no error may follow the submission
 			if reserveTo, _ := w.f.b.Bonds.Closing(); reserveTo != "" {
 				return true, fmt.Errorf("%w, so it hands out no address", bonds.ErrClosed)
@@ -46,9 +47,13 @@ func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasu
 		}
 		address, ok = w.f.b.Treasury.Reservation(requestID, label)
 		return ok, nil
-	})
-	if err != nil {
-		return treasury.Address{}, err
+	}
+
+	// The entry that reserves a label's address can also make a newer key current. The label then needs another one.
+	for address.Text == "" {
+		if err := w.f.loop.SubmitUntil(ctx, treasury.Name, statement, isReserved); err != nil {
+			return treasury.Address{}, err
+		}
 	}
 	return address, nil
 }

@@ -84,8 +84,8 @@ func (r *reservation) check() error {
 // ReserveStatement encodes the statement with which a member reserves an address. Submit it to the log, and then call
 // [Module.Reservation] with the same arguments.
 //
-// The request ID and the label together name one address, whichever member submits them and however often, until its
-// key is retired. One of the two may be empty. All members can read both.
+// The request ID and the label together name one address, whichever member submits them and however often; see
+// [Module.Reservation] for how long. One of the two may be empty. All members can read both.
 func ReserveStatement(requestID, label string) ([]byte, error) {
 	r := reservation{requestID, label}
 	if err := r.check(); err != nil {
@@ -95,13 +95,21 @@ func ReserveStatement(requestID, label string) ([]byte, error) {
 }
 
 // Reservation returns the address for a request ID and a label. It returns false if there is none, or if its key is
-// retired; the same statement then reserves a new address (T9).
+// retired. A label without a request ID also ends when a newer key is current. The same statement then reserves a new
+// address (T9).
 func (m *Module) Reservation(requestID, label string) (Address, bool) {
 	number, ok := m.byReservation[reservation{requestID, label}]
-	if address, _ := m.Address(number); ok && !address.Retired {
-		return address, true
+	if !ok {
+		return Address{}, false
 	}
-	return Address{}, false
+
+	// A request ID marks a retry, which must get its first answer. A label alone asks where to pay now.
+	address, _ := m.Address(number)
+	isOutdated := requestID == "" && address.Key != m.conditions().key
+	if address.Retired || isOutdated {
+		return Address{}, false
+	}
+	return address, true
 }
 
 // Address returns the reserved address with a number.

@@ -48,8 +48,8 @@ func TestConcurrentCallersEachLearnTheirAddress(t *testing.T) {
 	}
 }
 
-// TestLabelHasOneAddressUntilItsKeyIsRetired checks rule T9.
-func TestLabelHasOneAddressUntilItsKeyIsRetired(t *testing.T) {
+// TestLabelHasOneAddressForEachKey checks rule T9.
+func TestLabelHasOneAddressForEachKey(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	ask := func(m *member) treasury.Address {
 		if err := m.Submit(treasury.Name, must(treasury.ReserveStatement("", "shop"))); err != nil {
@@ -59,12 +59,12 @@ func TestLabelHasOneAddressUntilItsKeyIsRetired(t *testing.T) {
 		return address
 	}
 	first := ask(w.Members[0])
-	w.Rotate()
 	if got := ask(w.Members[1]); got != first {
 		t.Errorf("another member gets %+v, want %+v", got, first)
 	}
-	w.retire(1)
+	w.Rotate()
 	second := ask(w.Members[0])
+	w.retire(1)
 	w.Members[1].LoseDisk()
 	if got := ask(w.Members[1]); got != second || !slices.Equal(scriptOf(got), w.script(bitcoin.Receive, 0)) {
 		t.Errorf("after the retirement the members get %+v and %+v, want the new key's first address", second, got)

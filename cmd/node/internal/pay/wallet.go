@@ -71,9 +71,12 @@ func walletAddressCmd(a *cli.App) *cobra.Command {
 		Use:   "address",
 		Short: "Get a new receiving address, or list the reserved addresses",
 		Long: `Reserve a receiving address of the treasury, and print it. Without flags, each call prints
-a new address. The same --label and --request-id give the same address at every member,
-until the operators retire its key. The ledger shows the label next to each payment to
-the address. The members watch every address for ever.
+a new address. The same --label gives the same address at every member until the committee
+changes. With --request-id, it does so until the operators retire the address's key. The
+ledger shows the label next to each payment to the address.
+
+Get a new address after each change of members. The members watch an old address for ever,
+but former members may be able to spend what it receives.
 
 --list reserves nothing. It shows the addresses that any member has reserved, each with the
 block in which it was first paid.

@@ -95,7 +95,7 @@ const CHANGES = {
   rotateShares: () => ({
     title: 'Rotate all key shares',
     body: html`<p>The same members get new shares of all keys.
-      ${state.wallet ? 'They generate a new treasury key, and existing addresses keep working.' : ''}</p>`,
+      ${state.wallet ? 'They generate a new treasury key, so give payers new addresses.' : ''}</p>`,
   }),
   createKey: c => ({
     title: html`Create the key ${quoted(c.keyId)}`,
