@@ -121,7 +121,7 @@ func TestSpendKeepsEveryField(t *testing.T) {
 }
 
 func TestLedgerEntryKeepsEveryField(t *testing.T) {
-	row := funds.LedgerRow{Address: "address", Label: "label"}
+	row := funds.LedgerRow{Address: "address", Label: "label", Retired: true}
 	row.Number, row.IsReversal, row.Names = 1, true, []string{"ann", "ben"}
 	row.Entry = wallet.Entry{
 		Account: hub.Name, Kind: hub.KindWill, In: 2, Out: 3, Fee: 4,
@@ -130,7 +130,7 @@ func TestLedgerEntryKeepsEveryField(t *testing.T) {
 	wantCopy(t, newLedgerEntry(row), LedgerEntry{
 		Address: "address", Label: "label", Number: 1, Reversal: true, Approvers: []string{"ann", "ben"},
 		Account: AccountPool, Kind: EntryWill, In: -2, Out: -3, Fee: -4,
-		TxID: chainhash.Hash{5}, Height: 6, Time: time.Unix(7, 0), Reference: "may",
+		TxID: chainhash.Hash{5}, Height: 6, Time: time.Unix(7, 0), Reference: "may", Retired: true,
 	})
 }
 

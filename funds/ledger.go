@@ -2,6 +2,7 @@ package funds
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -31,6 +32,10 @@ type LedgerEntry struct {
 	Label     string   // of that address
 	Reference string   // such as the ID of a payout, or "payday/N"
 	Approvers []string // names of the members that have voted for a spend
+
+	// Retired is true if the key of Address is retired by now, so that former members can take the deposit back until
+	// it is swept. An address that was never reserved may lack this mark, unless Kind is EntryRetiredDeposit.
+	Retired bool
 }
 
 // An Account is a part of the federation's funds that has its own UTXOs.
@@ -49,6 +54,7 @@ type EntryKind string
 // The kinds of ledger entries.
 const (
 	EntryDeposit        EntryKind = "deposit"         // an output that pays the federation and is not change
+	EntryRetiredDeposit EntryKind = "retired_deposit" // a deposit to a key that was already retired; never credit it
 	EntryMiningReward   EntryKind = "mining_reward"   // an output of a coinbase
 	EntryPayout         EntryKind = "payout"          // an order, or a part of it
 	EntrySweep          EntryKind = "sweep"           // the fee for moving or consolidating UTXOs
@@ -66,17 +72,38 @@ const (
 
 // History returns up to 1,000 rows of the ledger that follow the row with the given number, oldest first.
 // Begin with 0, and continue with the last [LedgerEntry.Number] until the result is empty. A member that has joined or
-// was away fetches the rows that it has missed, and History waits for them.
+// was away fetches the rows that it has missed, and History waits for them. To credit customers, use
+// [Wallet.Deposits] instead.
 func (w Wallet) History(ctx context.Context, after uint64) ([]LedgerEntry, error) {
 	page, err := w.funds.Ledger().Rows(ctx, funds.LedgerQuery{Query: ledger.Query{After: after}})
 	return protocols.Map(page.Items, newLedgerEntry), err
+}
+
+// Deposits returns the rows of [Wallet.History] for which a program may credit its customers: deposits to the treasury
+// that have at least the given number of confirmations, which must be positive. Use after as in History.
+//
+// It omits deposits that a reorganisation has reversed, and those at retired keys, which former members can take back.
+// It returns nothing while the members pause after an unknown spend, because that spend may have taken a deposit.
+//
+// A reorganisation that is deeper than confirmations shows only in History, as a reversal. The program must then take
+// back the credit, because Deposits returns the same payment again if it confirms again.
+func (w Wallet) Deposits(ctx context.Context, after uint64, confirmations int) ([]LedgerEntry, error) {
+	if err := w.funds.Err(); err != nil {
+		return nil, err
+	}
+	if confirmations < 1 {
+		return nil, fmt.Errorf("a deposit needs at least 1 confirmation, not %d", confirmations)
+	}
+
+	rows, err := w.funds.Ledger().Deposits(ctx, after, confirmations)
+	return protocols.Map(rows, newLedgerEntry), err
 }
 
 func newLedgerEntry(r funds.LedgerRow) LedgerEntry {
 	e := LedgerEntry{
 		Number: r.Number, Account: Account(r.Account), Kind: EntryKind(r.Kind), In: r.In, Out: r.Out, Fee: r.Fee,
 		Reversal: r.IsReversal, TxID: r.TxID, Height: r.Height, Address: r.Address,
-		Reference: r.Reference, Label: r.Label, Approvers: slices.Clone(r.Names),
+		Reference: r.Reference, Label: r.Label, Approvers: slices.Clone(r.Names), Retired: r.Retired,
 	}
 	if r.IsReversal {
 		e.In, e.Out, e.Fee = -e.In, -e.Out, -e.Fee

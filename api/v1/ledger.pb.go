@@ -60,6 +60,8 @@ const (
 	LedgerEntry_KIND_RENEWAL LedgerEntry_Kind = 16
 	// A transaction of a last will.
 	LedgerEntry_KIND_WILL LedgerEntry_Kind = 17
+	// A deposit to a key that was already retired. Credit nobody for it: former members can take it back.
+	LedgerEntry_KIND_RETIRED_DEPOSIT LedgerEntry_Kind = 18
 )
 
 // Enum value maps for LedgerEntry_Kind.
@@ -80,6 +82,7 @@ var (
 		15: "KIND_PAYDAY",
 		16: "KIND_RENEWAL",
 		17: "KIND_WILL",
+		18: "KIND_RETIRED_DEPOSIT",
 	}
 	LedgerEntry_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":     0,
@@ -97,6 +100,7 @@ var (
 		"KIND_PAYDAY":          15,
 		"KIND_RENEWAL":         16,
 		"KIND_WILL":            17,
+		"KIND_RETIRED_DEPOSIT": 18,
 	}
 )
 
@@ -169,9 +173,12 @@ type LedgerEntry struct {
 	Reversal bool `protobuf:"varint,17,opt,name=reversal,proto3" json:"reversal,omitempty"`
 	// The number of the entry that this entry reverses, or 0.
 	Reverses int64 `protobuf:"varint,18,opt,name=reverses,proto3" json:"reverses,omitempty"`
-	// The number of the entry that has reversed this entry, or 0. No other field can change, except that label appears if
-	// the address is reserved after the deposit.
-	ReversedBy    int64 `protobuf:"varint,19,opt,name=reversed_by,json=reversedBy,proto3" json:"reversed_by,omitempty"`
+	// The number of the entry that has reversed this entry, or 0. Only this field and retired can change, except that
+	// label appears if the address is reserved after the deposit.
+	ReversedBy int64 `protobuf:"varint,19,opt,name=reversed_by,json=reversedBy,proto3" json:"reversed_by,omitempty"`
+	// Whether the key of address is retired by now. Give no new credit for such a deposit. An address that was never
+	// reserved may lack this mark, unless the kind is KIND_RETIRED_DEPOSIT.
+	Retired       bool `protobuf:"varint,20,opt,name=retired,proto3" json:"retired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -330,6 +337,13 @@ func (x *LedgerEntry) GetReversedBy() int64 {
 		return x.ReversedBy
 	}
 	return 0
+}
+
+func (x *LedgerEntry) GetRetired() bool {
+	if x != nil {
+		return x.Retired
+	}
+	return false
 }
 
 // The request of ListLedgerEntries.
@@ -574,7 +588,7 @@ var File_frostfed_v1_ledger_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/ledger.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xef\x06\n" +
+	"\x18frostfed/v1/ledger.proto\x12\vfrostfed.v1\x1a\x18frostfed/v1/member.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa3\a\n" +
 	"\vLedgerEntry\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x03R\x06number\x12\x18\n" +
 	"\aaccount\x18\x02 \x01(\tR\aaccount\x121\n" +
@@ -596,7 +610,8 @@ const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\breversal\x18\x11 \x01(\bR\breversal\x12\x1a\n" +
 	"\breverses\x18\x12 \x01(\x03R\breverses\x12\x1f\n" +
 	"\vreversed_by\x18\x13 \x01(\x03R\n" +
-	"reversedBy\"\xb7\x02\n" +
+	"reversedBy\x12\x18\n" +
+	"\aretired\x18\x14 \x01(\bR\aretired\"\xd1\x02\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fKIND_DEPOSIT\x10\x03\x12\x16\n" +
@@ -613,7 +628,8 @@ const file_frostfed_v1_ledger_proto_rawDesc = "" +
 	"\x13KIND_PAYDAY_FAN_OUT\x10\x0e\x12\x0f\n" +
 	"\vKIND_PAYDAY\x10\x0f\x12\x10\n" +
 	"\fKIND_RENEWAL\x10\x10\x12\r\n" +
-	"\tKIND_WILL\x10\x11\"\xb6\x01\n" +
+	"\tKIND_WILL\x10\x11\x12\x18\n" +
+	"\x14KIND_RETIRED_DEPOSIT\x10\x12\"\xb6\x01\n" +
 	"\x18ListLedgerEntriesRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +

@@ -1,5 +1,6 @@
 // Command ledger keeps the books of a federation from one member's API. It stores the balances together with its
 // position in the ledger, and so counts each entry exactly once, even if this program or the member is restarted.
+// It adds up the federation's own accounts. Crediting customers takes further checks; see docs/library/api.md.
 //
 //	go run ./examples/ledger -dir ~/.frostfed -books books.json
 package main

@@ -11,6 +11,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/ledger"
 	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/modules/treasury"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -39,6 +41,9 @@ type LedgerRow struct {
 
 	// Address is empty unless the row is a deposit. Label is that of a reserved address of the treasury.
 	Address, Label string
+
+	// Retired is true if the key of Address is retired by now (W18).
+	Retired bool
 }
 
 // Rows returns a page of the ledger. It waits for the rows that this member lacks, and returns ledger.ErrIncomplete
@@ -65,9 +70,47 @@ func (l Ledger) Rows(ctx context.Context, q LedgerQuery) (member.Page[LedgerRow]
 				}
 			}
 			address, _ := bitcoin.EncodeAddress(t.Bitcoin.Chain.Network(), row.Script) // a spend has no script
-			return LedgerRow{Row: row, Address: address, Label: l.f.labels.labels[address]}
+			return LedgerRow{
+				Row:     row,
+				Address: address,
+				Label:   l.f.labels.labels[address],
+				Retired: row.Kind == wallet.KindRetiredDeposit || t.Bitcoin.Treasury.IsRetired(row.Script),
+			}
 		})}, nil
 	})
+}
+
+// Deposits returns the next deposits to the treasury that an application may credit (W18). They follow the row with the
+// number after, and have at least the given number of confirmations.
+func (l Ledger) Deposits(ctx context.Context, after uint64, confirmations int) ([]LedgerRow, error) {
+	// The tip and the pause are read before the rows. So a theft up to that tip shows either as the pause, or in the
+	// marks of the rows if the operators have already retired the key and resumed.
+	status, err := l.f.Wallet().ChainStatus(ctx)
+	if err != nil || len(status.UnknownSpends) > 0 {
+		return nil, err
+	}
+
+	query := ledger.Query{After: after, Account: treasury.Name, Kind: wallet.KindDeposit, HideReversed: true}
+	var deposits []LedgerRow
+	for {
+		page, err := l.Rows(ctx, LedgerQuery{Query: query})
+		if err != nil {
+			return nil, err
+		}
+
+		for _, row := range page.Items {
+			if int(status.Height)-int(row.Height)+1 < confirmations {
+				return deposits, nil // A later row may be a deeper import, but the caller would then skip this one.
+			}
+			if !row.Retired {
+				deposits = append(deposits, row)
+			}
+			query.After = row.Number
+		}
+		if len(deposits) > 0 || !page.More {
+			return deposits, nil
+		}
+	}
 }
 
 // read runs a query beside the loop, and repeats it while the journal gains the rows that it needs.

@@ -111,6 +111,7 @@ func ledgerEntry(row funds.LedgerRow) *pb.LedgerEntry {
 		Reversal:   row.IsReversal,
 		Reverses:   int64(row.Reverses),
 		ReversedBy: int64(row.ReversedBy),
+		Retired:    row.Retired,
 	}
 	for i, id := range row.Approvers {
 		e.Approvers = append(e.Approvers, archivedRef(archive.Node{ID: id, Name: row.Names[i]}))

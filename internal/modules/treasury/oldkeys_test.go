@@ -2,6 +2,7 @@ package treasury_test
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 
@@ -177,5 +178,41 @@ func TestNewerKeyOutlastsARetirement(t *testing.T) {
 	w.steal(wire.OutPoint{Hash: w.fundAt(second, 330).TxHash()})
 	if len(w.node().wallet.UnknownSpends()) == 0 {
 		t.Error("a theft from the second key pauses nobody, although only the first is retired")
+	}
+}
+
+// TestDepositToARetiredKeyHasItsOwnKind checks rule W18 for an address that nobody has reserved. A reversal must have
+// the kind of its deposit, or a program that selects rows by kind would see only one of them.
+func TestDepositToARetiredKeyHasItsOwnKind(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	old := w.script(bitcoin.Receive, 3)
+	w.Rotate()
+	current := w.script(bitcoin.Receive, 3)
+
+	w.market.Pay(old, 1000)
+	w.mine(1)
+	w.retire(1)
+	w.market.PayMany(market.Output(old, 2000), market.Output(current, 3000))
+	w.mine(1)
+	if err := w.market.Reorg(2); err != nil {
+		t.Fatal(err)
+	}
+	w.sync()
+
+	booked := make(map[bitcoin.Sat]string)
+	for _, event := range moduletest.Only[wallet.Booked](w.Events) {
+		booked[event.Entry.In] = event.Entry.Kind
+	}
+	want := map[bitcoin.Sat]string{1000: wallet.KindDeposit, 2000: wallet.KindRetiredDeposit, 3000: wallet.KindDeposit}
+	if !maps.Equal(booked, want) {
+		t.Errorf("the deposits are %v, want %v", booked, want)
+	}
+
+	reversed := make(map[bitcoin.Sat]string)
+	for _, event := range moduletest.Only[wallet.Unbooked](w.Events) {
+		reversed[event.Entry.In] = event.Entry.Kind
+	}
+	if !maps.Equal(reversed, want) {
+		t.Errorf("the reversals are %v, want %v", reversed, want)
 	}
 }

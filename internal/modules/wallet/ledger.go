@@ -19,6 +19,10 @@ const (
 	KindMiningReward = "mining_reward" // an output of a coinbase
 	KindPayment      = "payment"       // an attempt that its owner does not describe
 	KindUnknown      = "unknown_spend" // a spend that nobody expected
+
+	// KindRetiredDeposit replaces KindDeposit at a retired key. Former members can take such a deposit back without
+	// causing a pause, so a program that credits deposits must not mistake it for one (W18).
+	KindRetiredDeposit = "retired_deposit"
 )
 
 // OutflowBlocks is the number of blocks for which a confirmed payment is part of the Outflow: about a day.
@@ -106,20 +110,29 @@ func (m *Module) book(env module.Env, b *chain.Block, tx chain.Tx, spends []spen
 	for _, utxo := range tx.Spends {
 		net[utxo.Owner] += utxo.Value
 	}
+
+	// unbook can recompute plain deposits, but it cannot tell whether a key was retired before their block.
+	mustStore := len(spends) > 0
 	var deposits, entries []Entry
 	for _, utxo := range tx.Creates {
 		hasAsChange := func(s spend) bool { return s.account == utxo.Owner && s.isChange(utxo.Script) }
 		if slices.ContainsFunc(spends, hasAsChange) {
 			net[utxo.Owner] -= utxo.Value
 		} else if m.owners[utxo.Owner] != nil {
-			deposits = append(deposits, m.deposit(utxo, b.Time))
+			entry := m.deposit(utxo, b.Time)
+			if entry.Kind == KindDeposit && m.chain.IsRetired(utxo.Key) {
+				entry.Kind = KindRetiredDeposit
+				mustStore = true
+			}
+			deposits = append(deposits, entry)
 		}
 	}
+
 	for _, s := range spends {
 		entries = append(entries, s.entries(b, tx.ID, net[s.account])...)
 	}
 	for i, entry := range append(entries, deposits...) {
-		if len(spends) > 0 {
+		if mustStore {
 			m.booked.Set(entryKey(b.Height, tx.ID, i), entry)
 		}
 		m.addRow(env, Row{Entry: entry})
@@ -151,8 +164,8 @@ func (s spend) entries(b *chain.Block, txid chainhash.Hash, net bitcoin.Sat) []E
 
 func cut(text string) string { return text[:min(len(text), maxText)] }
 
-// unbook removes the ledger entries of tx. If tx spends no UTXO of the federation, its entries are recomputed from its
-// outputs. Such entries are not stored, so a flood of deposits does not grow the wallet's state.
+// unbook removes the ledger entries of tx. If tx has only plain deposits, its entries are recomputed from its outputs.
+// Such entries are not stored, so a flood of them does not grow the wallet's state.
 func (m *Module) unbook(env module.Env, b *chain.Block, tx chain.Tx) {
 	var entries []Entry
 	for key, entry := range m.booked.Prefix(heightKey(b.Height) + string(tx.ID[:])) {

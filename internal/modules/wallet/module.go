@@ -31,8 +31,8 @@ type Module struct {
 	payments *blobmap.Map[*Payment]
 	attempts *blobmap.Map[Attempt]
 
-	// booked holds the ledger entries for the spends of the last FinalDepth blocks, by entryKey, so that a
-	// reorganisation removes exactly the entries that were added.
+	// booked holds the ledger entries for the spends and the deposits to retired keys of the last FinalDepth blocks, by
+	// entryKey, so that a reorganisation removes exactly the entries that were added.
 	booked *blobmap.Map[Entry]
 }
 

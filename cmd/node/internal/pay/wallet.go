@@ -197,6 +197,9 @@ func printLedger(w io.Writer, entries []*pb.LedgerEntry) {
 	var in, out, fee int64
 	for _, e := range entries {
 		kind, date := strings.ReplaceAll(ledgercsv.Kind(e), "_", " "), ""
+		if e.Retired && e.Kind != pb.LedgerEntry_KIND_RETIRED_DEPOSIT {
+			kind += " (retired key)"
+		}
 		if e.Reversal {
 			kind += " (reversed)"
 		}

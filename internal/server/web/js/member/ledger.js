@@ -17,6 +17,7 @@ function row(e) {
     <th scope="row"><b class=${e.kind === 'KIND_UNKNOWN_SPEND' ? 'bad' : ''}>${capital(kind)}</b>
       ${name ? quoted(name) : ''}
       ${e.account === 'treasury' ? '' : badge(ACCOUNTS[e.account] ?? e.account)}
+      ${e.retired ? badge('retired key', 'warn') : ''}
       ${e.reversal ? badge('reversed by a reorganisation', 'warn') : ''}
       <small>${e.blockTime ? `${dateTime(e.blockTime)}, ` : ''}block ${int(e.height)}
         ${e.txid ? html`· ${short(e.txid, 8, 4)}` : ''}</small>
