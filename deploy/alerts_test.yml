@@ -82,7 +82,9 @@ tests:
         alertname: FrostfedUnknownSpend
         exp_alerts:
           - exp_labels: {severity: critical, hold: unknown_spend, instance: a}
-            exp_annotations: {summary: 'a has seen a spend that the members never approved'}
+            exp_annotations:
+              summary: 'a has seen a spend that the members never approved'
+              description: "Assume a stolen key, and at once follow 'FrostfedUnknownSpend' in docs/run/monitoring.md"
   - interval: 1m
     input_series:
       - {series: 'frostfed_chain_height{instance="a"}', values: '7x300'}

@@ -1319,7 +1319,9 @@ type WalletStatus_UnknownSpend struct {
 	// The transaction.
 	Txid string `protobuf:"bytes,1,opt,name=txid,proto3" json:"txid,omitempty"`
 	// Its block.
-	Height        int32 `protobuf:"varint,2,opt,name=height,proto3" json:"height,omitempty"`
+	Height int32 `protobuf:"varint,2,opt,name=height,proto3" json:"height,omitempty"`
+	// "keys/treasury/{committee}" of the newest key from which it spends. Earlier committees cannot have signed it.
+	Key           string `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1366,6 +1368,13 @@ func (x *WalletStatus_UnknownSpend) GetHeight() int32 {
 		return x.Height
 	}
 	return 0
+}
+
+func (x *WalletStatus_UnknownSpend) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
 }
 
 // A key that can hold UTXOs.
@@ -1459,7 +1468,7 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\baccounts\x18\a \x03(\v2\x1c.frostfed.v1.Balance.AccountR\baccounts\x1a@\n" +
 	"\aAccount\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\tR\aaccount\x12\x1b\n" +
-	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\"\xbd\t\n" +
+	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\"\xcf\t\n" +
 	"\fWalletStatus\x12\x16\n" +
 	"\x06height\x18\x01 \x01(\x05R\x06height\x12\x1d\n" +
 	"\n" +
@@ -1485,10 +1494,11 @@ const file_frostfed_v1_wallet_proto_rawDesc = "" +
 	"\bprogress\x18\x05 \x01(\tR\bprogress\x12\x1f\n" +
 	"\vrelays_truc\x18\x06 \x01(\bR\n" +
 	"relaysTruc\x12.\n" +
-	"\x14fee_rate_sat_per_kvb\x18\a \x01(\x03R\x10feeRateSatPerKvb\x1a:\n" +
+	"\x14fee_rate_sat_per_kvb\x18\a \x01(\x03R\x10feeRateSatPerKvb\x1aL\n" +
 	"\fUnknownSpend\x12\x12\n" +
 	"\x04txid\x18\x01 \x01(\tR\x04txid\x12\x16\n" +
-	"\x06height\x18\x02 \x01(\x05R\x06height\x1a\xad\x01\n" +
+	"\x06height\x18\x02 \x01(\x05R\x06height\x12\x10\n" +
+	"\x03key\x18\x03 \x01(\tR\x03key\x1a\xad\x01\n" +
 	"\vTreasuryKey\x12\x1d\n" +
 	"\n" +
 	"public_key\x18\x01 \x01(\fR\tpublicKey\x12+\n" +

@@ -45,7 +45,8 @@ func (hooks) Describe(event module.Event) member.Notice {
 		return info("payment_changed", e.Payment.ID, "payment %d is %v", e.Payment.ID, e.Payment.State)
 	case wallet.UnknownSpendSeen:
 		return alarm("unknown_spend", nil,
-			"the unknown transaction %v has spent UTXOs, so all members pause", e.Spend.TxID)
+			"the unknown transaction %v has spent UTXOs, so all members pause; it spends from %s, so assume a stolen "+
+				"key, and follow 'FrostfedUnknownSpend' in docs/run/monitoring.md", e.Spend.TxID, e.Spend.Key)
 	case chain.RetiredKeyPaid:
 		return alarm("retired_key_used", nil,
 			"retired keys have received %v, including %v for the account %s; give the payer a current address",

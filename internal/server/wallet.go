@@ -62,7 +62,11 @@ func (s *fundsService) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatu
 		HoldDescription: errorText(c.Held),
 		ChainBehind:     c.IsBehind,
 		UnknownSpends: protocols.Map(c.UnknownSpends, func(u wallet.UnknownSpend) *pb.WalletStatus_UnknownSpend {
-			return &pb.WalletStatus_UnknownSpend{Txid: u.TxID.String(), Height: int32(u.Height)}
+			return &pb.WalletStatus_UnknownSpend{
+				Txid:   u.TxID.String(),
+				Height: int32(u.Height),
+				Key:    keyCollection + u.Key,
+			}
 		}),
 		AddressQuota:        newQuota(c.Quota),
 		WatchedAddressCount: clamp(c.Watched),

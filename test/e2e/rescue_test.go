@@ -48,7 +48,7 @@ func TestRescueRecoversEverySatoshiFromFirstBackups(t *testing.T) {
 		t.Skip("needs python3")
 	}
 	f := newFederation(t)
-	d := &drill{federation: f, tracker: newTracker(t, f.Node), safe: t.TempDir()}
+	d := &drill{federation: f, tracker: newTracker(t, f.Node), safe: t.TempDir(), destination: "treasury"}
 	d.found()
 	d.changeMembers()
 	d.admit("grace", rescuers)
@@ -191,7 +191,7 @@ func (d *drill) refundBonds(withheld string) {
 }
 
 func (d *drill) planCommand(g *guide, pattern string) string {
-	return g.command(pattern, "--to", daemons.Payee("treasury"), "--fee-rate", strconv.Itoa(rescueFeeRate),
+	return g.command(pattern, "--to", daemons.Payee(d.destination), "--fee-rate", strconv.Itoa(rescueFeeRate),
 		"--signers", strings.Join(rescuers, ","))
 }
 
@@ -200,7 +200,7 @@ func (d *drill) sign(g *guide, pattern string) {
 	errs := make([]error, len(rescuers))
 	var signers sync.WaitGroup
 	for i, name := range rescuers {
-		command := g.command(pattern, "--backup", name+".backup", "--to", daemons.Payee("treasury")) + " --yes"
+		command := g.command(pattern, "--backup", name+".backup", "--to", daemons.Payee(d.destination)) + " --yes"
 		signers.Go(func() { _, errs[i] = g.try(command) })
 	}
 	signers.Wait()

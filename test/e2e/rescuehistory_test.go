@@ -35,6 +35,9 @@ type drill struct {
 	// safe is the folder that survives the disaster.
 	safe string
 
+	// destination names the payee of a rescue.
+	destination string
+
 	// firstAddress and firstPool are a receiving address and the pool's address of the first key.
 	firstAddress, firstPool string
 

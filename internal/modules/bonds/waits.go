@@ -60,7 +60,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	case errors.Is(err, errShallow):
 		add(WaitTransition, nil, "the last transition has %d confirmations", bond.Confirmations)
 	case errors.Is(err, errStateSpent):
-		add(WaitStateSpent, nil, "a reorganisation undoes the spend of %v; otherwise each member must exit",
+		add(WaitStateSpent, nil, "a reorganisation undoes the spend of %v; otherwise the operators rescue the bonds",
 			m.last().OutPoint())
 	case errors.Is(err, errReserve):
 		add(WaitReserve, nil, "fees fall or somebody donates to %s (%v)", m.donationAddress(), err)

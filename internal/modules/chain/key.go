@@ -93,6 +93,17 @@ func (m *Module) IsRetired(public [33]byte) bool {
 	return key != nil && key.isRetired
 }
 
+// NewestKeyOf returns the name of the newest treasury key that holds one of the outputs, or "" if none does.
+func (m *Module) NewestKeyOf(outputs []Output) string {
+	for _, key := range slices.Backward(m.keys.Keys()) {
+		isAtKey := func(output Output) bool { return slices.Equal(output.Key[:], key.Public) }
+		if slices.ContainsFunc(outputs, isAtKey) {
+			return key.Name
+		}
+	}
+	return ""
+}
+
 // followKeys updates m.treasury to the usable treasury keys of the keys module. They can become usable out of order.
 func (m *Module) followKeys() {
 	i := 0

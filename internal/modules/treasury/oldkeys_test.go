@@ -216,3 +216,20 @@ func TestDepositToARetiredKeyHasItsOwnKind(t *testing.T) {
 		t.Errorf("the reversals are %v, want %v", reversed, want)
 	}
 }
+
+// TestUnknownSpendNamesItsNewestKey checks rule W10. An older key would wrongly point to former members.
+func TestUnknownSpendNamesItsNewestKey(t *testing.T) {
+	w, old := rotatedWorld(t, options{})
+	dust := w.fundAt(old, 330, 330, 330).TxHash()
+	current := w.fund(btc).TxHash()
+
+	w.steal(wire.OutPoint{Hash: dust})
+	mixed := []wire.OutPoint{{Hash: dust, Index: 1}, {Hash: current}, {Hash: dust, Index: 2}}
+	w.mineTx(w.market.Spend(mixed, market.Output(market.Script("thief"), btc)))
+	w.Members[0].LoseDisk()
+
+	spends := w.Members[0].App.wallet.UnknownSpends()
+	if len(spends) != 2 || spends[0].Key != "treasury/1" || spends[1].Key != "treasury/2" {
+		t.Errorf("the unknown spends are %v, want one from treasury/1 and one from treasury/2", spends)
+	}
+}

@@ -27,6 +27,9 @@ var (
 type UnknownSpend struct {
 	TxID   chainhash.Hash
 	Height bitcoin.Height
+
+	// Key is the name of the newest treasury key from which it spends. That tells the operators who can have signed it.
+	Key string
 }
 
 // UnknownSpends returns the newest unknown spends since the last Resume, oldest first. While the list is not empty, all
@@ -43,7 +46,7 @@ func (m *Module) checkUnknownSpends() error {
 // noteUnknownSpend pauses all members, unless tx spends only from retired keys. Former members can pay such a key and
 // spend from it in every block (W10).
 func (m *Module) noteUnknownSpend(env module.Env, tx chain.Tx, height bitcoin.Height) {
-	spend := UnknownSpend{tx.ID, height}
+	spend := UnknownSpend{TxID: tx.ID, Height: height, Key: m.chain.NewestKeyOf(tx.Spends)}
 	if !slices.ContainsFunc(tx.Spends, m.isAtTrustedKey) {
 		env.Emit(RetiredKeySpent{Spend: spend})
 		return

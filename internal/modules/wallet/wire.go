@@ -30,6 +30,7 @@ func (s *snapshot) form(c *codec.Codec) {
 	codec.List(c, 1, &s.unknown, func(spend *UnknownSpend) {
 		c.Fixed(spend.TxID[:])
 		codec.Int(c, 4, &spend.Height)
+		codec.Bytes(c, 1, &spend.Key)
 	})
 	codec.List(c, 2, &s.outflow, func(block *blockOutflow) {
 		codec.Int(c, 4, &block.height)

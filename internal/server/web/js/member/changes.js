@@ -132,7 +132,8 @@ const CHANGES = {
   resumeSpending: c => ({
     title: 'Resume spending after an unknown spend',
     body: html`${facts(['Transaction', mono(c.txid)])}
-      <p class="warn">Approve only if you know who has signed this transaction, and why.</p>`,
+      <p class="warn">Approve only if you know who has signed this transaction, and why. Otherwise rescue the funds
+        at once; see “If the keys are stolen” in docs/run/rescue.md.</p>`,
   }),
   abandonPayment: c => ({
     title: `Abandon payment ${idOf(c.payment)}`,

@@ -25,7 +25,8 @@ export function verdict() {
 const note = (tone, title, body) => html`<li class="note ${tone}-box"><h2>${title}</h2>${body}</li>`;
 
 const unknownSpends = spends => note('bad', 'Unknown transactions', html`
-  <ul>${spends.map(s => html`<li>${mono(s.txid)} in block ${int(s.height)}</li>`)}</ul>`);
+  <ul>${spends.map(s => html`<li>${mono(s.txid)} in block ${int(s.height)},
+    from ${mono(s.key.replace('keys/', ''))}</li>`)}</ul>`);
 
 const pause = ({ member, reason }) => note('warn',
   member.name === state.status.self.name ? 'You have paused signing' : html`${foreign(member.displayName)} has paused`,
