@@ -40,6 +40,9 @@ func (t *attempt) onlyDropsPayees() bool {
 // followUpCancellations lets the operators find that a refused or cancelled draft was right after all. They give the
 // rewards their tables back, and approve the drafts that wait for them (P21, T11).
 func (e *economy) followUpCancellations() {
+	if e.world.cfg.IgnoreAlerts {
+		return
+	}
 	for _, n := range filter(e.world.Members(), func(n *Node) bool { return n.isCorrect() && n.isCaughtUp() }) {
 		b := wiring.Of(n.Core)
 		for _, p := range slices.Clone(e.world.ledger.open) {

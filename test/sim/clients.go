@@ -47,6 +47,9 @@ type clients struct {
 	// resumed holds the members whose last order was to resume. That order acts before the log shows it.
 	resumed map[*Node]bool
 
+	// areValidatorsSilent keeps all validators of spends from answering. Scenarios set it.
+	areValidatorsSilent bool
+
 	// abandoning holds the operators' newest proposal to abandon each payment.
 	abandoning map[*payment]*Proposal
 }
@@ -318,6 +321,11 @@ func (c *clients) hasApproved(n *Node, proposal module.ProposalID) bool {
 // requested. The validator of a faulty node approves everything.
 func (n *Node) validateSpend(event policy.Validate) {
 	w, c := n.world, &n.world.economy.clients
+	if c.areValidatorsSilent {
+		n.after(retryDelay, func() { n.validateSpend(event) })
+		return
+	}
+
 	n.after(n.slowness(w.cfg.Validators), func() {
 		isSame := func(a, b bitcoin.Payee) bool { return a.Amount == b.Amount && bytes.Equal(a.Script, b.Script) }
 		p := c.payout(event.Spend.Reference)

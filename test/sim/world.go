@@ -63,7 +63,7 @@ type Config struct {
 	// vote of an operator take.
 	Jobs, Validators, Operators Range
 
-	// IgnoreAlerts keeps the operators from replacing faulty members of their own accord.
+	// IgnoreAlerts keeps the operators from replacing faulty members or approving drafts of their own accord.
 	IgnoreAlerts bool
 
 	Tuning core.Tuning

@@ -1,0 +1,314 @@
+package sim
+
+import (
+	"cmp"
+	"flag"
+	"os"
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/funds/wiring"
+	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/modules/policy"
+	"github.com/frostfed/frostfed/internal/modules/treasury"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+var weeks = flag.Int("weeks", 0, "the number of weeks in TestYears; 0 for as many as fit into five minutes")
+
+const (
+	// quarter is the number of weeks after which the troubles repeat.
+	quarter = 13
+
+	// draftLifetime stands for the week after which a proposal expires. A real week of pings is too slow to simulate.
+	draftLifetime = 16 * blockInterval
+
+	// operatorDelay is how long the operators take to follow an alert. A selection that nothing holds needs seconds.
+	operatorDelay = 4 * blockInterval
+
+	// yearsFeeRate is so low that some of a stranger's dust is worth sweeping.
+	yearsFeeRate = bitcoin.MinFeeRate
+)
+
+// TestYears checks rules K8, M10, T11 and W10 in a federation whose applications replace the oldest of five bonded
+// members each week. The operators act only on alerts. With -v it prints the figures of docs/trust/performance.md.
+func TestYears(t *testing.T) {
+	level.Need(t, level.Long)
+	total := cmp.Or(*weeks, 7*quarter)
+	if hasRealCurve {
+		total = cmp.Or(*weeks, quarter)
+	}
+
+	y := newYears(t)
+	for y.week() < total {
+		switch y.week() % quarter {
+		case 1, 9:
+			y.silenceValidators()
+		case 3, 8:
+			y.SendDust(100)
+		case 5:
+			y.stealFromOldKey()
+		case 6:
+			y.stealFromRetiredKey()
+		case 7:
+			y.pauseTwoMembers()
+		}
+		y.changeMembers()
+		y.doBusiness()
+
+		if y.week()%quarter == 0 {
+			t.Logf("week %d: %d entries; in bytes: %v", y.week(), y.Entries(), y.sizes())
+			y.seated[1].Stop()
+			y.seated[1].Start()
+			y.Settle()
+		}
+	}
+
+	y.checkDelays()
+	y.PayEveryAddress()
+	y.StopForEver()
+}
+
+// TestChangesWaitForAnExpiredSweep checks rule M10 with two weeks of TestYears.
+func TestChangesWaitForAnExpiredSweep(t *testing.T) {
+	level.Need(t, level.CI)
+	y := newYears(t)
+	y.silenceValidators()
+	y.changeMembers()
+	wantSwept(t, y.World)
+}
+
+// years is the world of TestYears.
+type years struct {
+	*advised
+
+	// seated holds the members, oldest first. newcomer is the node that the applications want next, or nil.
+	seated   []*Node
+	newcomer *Node
+
+	// outdatedAt holds for each past treasury key the height at which its committee ended. changeMembers appends to it.
+	outdatedAt []bitcoin.Height
+
+	// handoverBytes is what all nodes have sent during the last ceremony.
+	handoverBytes int
+}
+
+func newYears(t *testing.T) *years {
+	// A real week has a thousand blocks, so members keep only about two weeks of entries, and newcomers need snapshots.
+	tuning := core.Tuning{ProposalLifetime: draftLifetime, KeepEntries: 120, KeepTime: Minute}
+	w := funded(t, Config{Founders: 5, IgnoreAlerts: true, Tuning: tuning}, Money{Bonds: true})
+	w.SetFeeRate(yearsFeeRate)
+	w.NewKey("a", keys.Bitcoin, keys.Options{})
+	w.NewKey("b", keys.Bitcoin, keys.Options{Once: true})
+	w.NewKey("c", rfc9591.Ed25519, keys.Options{Majority: true})
+	w.Settle()
+	return &years{advised: advise(w), seated: w.Members()}
+}
+
+// week returns the number of changes so far, which is also the index of the current treasury key.
+func (y *years) week() int { return len(y.outdatedAt) }
+
+// selectNewcomer lets the applications replace the oldest member, unless they already want that.
+func (y *years) selectNewcomer() {
+	if y.newcomer == nil {
+		y.newcomer = y.Candidate()
+		y.Select(y.Members(), append(slices.Clone(y.seated[1:]), y.newcomer))
+	}
+}
+
+func (y *years) changeMembers() {
+	y.selectNewcomer()
+	y.Until("the ceremony begins", Hour, func() bool { return y.ledger.target != nil })
+	before := y.Bytes
+	y.Until("the newcomer has a seat", Hour, y.newcomer.IsMember)
+
+	y.handoverBytes = y.Bytes - before
+	y.outdatedAt = append(y.outdatedAt, y.Market().Height())
+	y.seated = append(y.seated[1:], y.newcomer)
+	y.newcomer = nil
+}
+
+// doBusiness waits for the sweeps, and then plays a deposit, a signature and seven payouts until they are final.
+func (y *years) doBusiness() {
+	y.Settle()
+	audit := &y.economy.audit
+	isLeftBehind := func(utxo market.TXO) bool {
+		return isWorthASweep(utxo) && audit.scripts[string(utxo.Script)].key < y.week()
+	}
+	isSwept := false
+	y.economy.require("the newest key holds all that is worth a sweep", paymentLimit, func() bool {
+		isSwept = isSwept || !slices.ContainsFunc(audit.unspent(treasury.Name), isLeftBehind)
+		return isSwept
+	})
+
+	y.DepositToNewAddress(y.Author(), BTC/10)
+	y.Sign(y.Author(), []string{"a", "b", "c"}[y.week()%3])
+	for range 7 {
+		y.Pay(2, BTC/200)
+	}
+	y.Settle()
+	y.Mine(chain.FinalDepth)
+	y.Settle()
+
+	for _, n := range y.Members() {
+		if n.waitsFor(membership.WaitHeld, policy.WaitRefused, wallet.WaitUnknownSpend) {
+			y.failf("%v still raises an alert at the end of week %d", n, y.week())
+		}
+	}
+}
+
+func isWorthASweep(utxo market.TXO) bool {
+	return utxo.Value >= treasury.SweepFactor*bitcoin.InputFee(yearsFeeRate)
+}
+
+// silenceValidators plays a week in which the members change, and the sweep of the whole treasury expires.
+func (y *years) silenceValidators() {
+	y.economy.clients.areValidatorsSilent = true
+	y.changeMembers()
+	y.Until("a sweep is drafted", Hour, func() bool { return len(y.ledger.open) > 0 })
+	draft := y.ledger.open[0].ID
+	y.wantNoChange()
+	y.wantAlerts(membership.WaitHeld)
+
+	y.Until("the draft expires", draftLifetime, func() bool { return !y.ledger.isOpen(draft) })
+	y.economy.clients.areValidatorsSilent = false // That alone must not end the hold.
+	y.wantNoChange()
+	y.wantAlerts(membership.WaitHeld, policy.WaitRefused)
+
+	draft = y.ledger.open[0].ID
+	for _, n := range y.Members() {
+		n.try(func() (replica.Ticket, error) { return n.Core.Replica.Back(n.Now(), draft, replica.Back) })
+	}
+}
+
+// exposedKey returns the index of the newest key of which former members hold t shares.
+func (y *years) exposedKey() int { return y.week() - y.Committee().Threshold() }
+
+// payAndSteal lets two customers pay an old key, and former members take one of the payments.
+func (y *years) payAndSteal(key int) {
+	y.Deposit(y.addressOf(key), BTC/100)
+	loot := y.Deposit(y.addressOf(key), BTC/100)
+	y.Settle()
+
+	y.economy.outsiders.steal(key, loot)
+	if y.economy.isUnspent(loot) {
+		y.failf("the theft of %v has failed", loot)
+	}
+	y.Until("the state has read the theft", Hour, y.economy.audit.isAtTip)
+}
+
+func (y *years) stealFromOldKey() {
+	key := y.exposedKey()
+	y.payAndSteal(key)
+	y.wantNoChange()
+	y.wantAlerts(membership.WaitHeld, wallet.WaitUnknownSpend)
+
+	o := &y.economy.outsiders
+	y.insist(keys.Name, keys.RetireProposal(o.names[key]), func() bool { return o.retiredIn[key] > 0 })
+	y.wantNoChange()
+	y.insist(wallet.Name, wallet.ResumeProposal(o.pausedBy), func() bool { return o.pausedBy == chainhash.Hash{} })
+}
+
+// stealFromRetiredKey robs the key before the one that last week's vote has named. No operator needs to act.
+func (y *years) stealFromRetiredKey() {
+	y.payAndSteal(y.exposedKey() - 2)
+	y.wantWarnings(chain.WaitRetired)
+}
+
+func (y *years) pauseTwoMembers() {
+	for _, n := range y.seated[:2] {
+		y.Pause(n, 2*operatorDelay)
+	}
+	y.wantNoChange()
+	y.wantWarnings("paused")
+}
+
+// wantNoChange checks that the log does not decide the selection that all applications want.
+func (y *years) wantNoChange() {
+	y.t.Helper()
+	y.selectNewcomer()
+	y.Run(operatorDelay)
+	if y.newcomer.isAdmitted {
+		y.failf("M10: %v is selected in week %d, before the operators have acted", y.newcomer, y.week())
+	}
+}
+
+// wantWarnings checks that the status of every member warns of each kind.
+func (y *years) wantWarnings(kinds ...string) {
+	y.t.Helper()
+	y.look()
+	for _, n := range y.Members() {
+		for _, kind := range kinds {
+			if !y.screens[n].shows(kind) {
+				y.failf("%v shows %v, want a warning of %s", n, y.screens[n].diagnoses, kind)
+			}
+		}
+	}
+}
+
+// wantAlerts is wantWarnings for waits that an alert of Prometheus must select too.
+func (y *years) wantAlerts(reasons ...string) {
+	y.t.Helper()
+	y.wantWarnings(reasons...)
+
+	rules := must(os.ReadFile("../../deploy/alerts.yml"))
+	for _, reason := range reasons {
+		if !regexp.MustCompile(`expr: .*["|]` + reason + `["|]`).Match(rules) {
+			y.failf("no alert selects %s", reason)
+		}
+	}
+}
+
+// checkDelays reports the longest time for which unstolen funds have stayed at an old key. It checks that none have
+// stayed there for so long that the members changed twice.
+func (y *years) checkDelays() {
+	e := y.economy
+	var longest bitcoin.Height
+	for _, address := range filter(e.audit.ours, func(a address) bool { return a.key < y.week() }) {
+		for _, utxo := range filter(e.outputsTo(address.script), isWorthASweep) {
+			if _, isStolen := e.outsiders.thefts[utxo.SpentBy]; isStolen {
+				continue
+			}
+
+			since := max(utxo.Height, y.outdatedAt[address.key])
+			isMeanwhile := func(change bitcoin.Height) bool { return since <= change && change < utxo.SpentAt }
+			if utxo.SpentAt == 0 || protocols.Count(y.outdatedAt, isMeanwhile) > 1 {
+				y.t.Errorf("%v were at an old key from block %d to %d", utxo.Value, since, utxo.SpentAt)
+			}
+			if utxo.SpentAt > since {
+				longest = max(longest, utxo.SpentAt-since)
+			}
+		}
+	}
+	y.t.Logf("the longest delay was %d blocks; a draft expires after %d", longest, draftLifetime/blockInterval)
+}
+
+// sizes measures what can grow with the changes, in bytes at the oldest member.
+func (y *years) sizes() map[string]int {
+	n := y.seated[0]
+	b := wiring.Of(n.Core)
+	snapshots := slices.Concat(n.Core.Keys.Snapshot(), n.Core.Membership.Snapshot(),
+		b.Chain.Snapshot(), b.Wallet.Snapshot(), b.Treasury.Snapshot(), b.Bonds.Snapshot())
+	sizes := map[string]int{
+		"snapshots":     len(snapshots),
+		"recovery file": len(must(must(n.Core.Recovery(n.Now())).Encode())),
+		"invitation":    len(n.invite().String()),
+		"handover":      y.handoverBytes,
+	}
+	for _, value := range n.disk {
+		sizes["database"] += len(value)
+	}
+	return sizes
+}
