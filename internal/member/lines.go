@@ -36,8 +36,8 @@ type lines struct {
 // A requestClass names the requests to sign that wait in one line. Those with the operator's approval may use a reserve
 // of the quota, so they must not wait behind the others (G6).
 type requestClass struct {
-	key        string
-	isApproved bool
+	key          string
+	isByOperator bool
 }
 
 func newLines() *lines {
@@ -46,7 +46,7 @@ func newLines() *lines {
 
 // forRequest returns the line for a request to sign. serveLines deletes it once it is empty.
 func (l *lines) forRequest(p signer.RequestParams) *line {
-	class := requestClass{key: p.Key, isApproved: p.Approve}
+	class := requestClass{key: p.Key, isByOperator: p.IsByOperator()}
 	if l.requests[class] == nil {
 		l.requests[class] = new(line)
 	}

@@ -8,6 +8,11 @@ import (
 
 // TestOperatorWaitsBehindNoToken checks rule G6, also for an operator that has had to wait for its own reserve.
 func TestOperatorWaitsBehindNoToken(t *testing.T) {
+	t.Run("the token proposes", func(t *testing.T) { testOperatorPassesToken(t, false) })
+	t.Run("the token approves", func(t *testing.T) { testOperatorPassesToken(t, true) })
+}
+
+func testOperatorPassesToken(t *testing.T, tokenApproves bool) {
 	approveByHand := func(cfg *LoopConfig) {
 		cfg.Core.HasValidator = false
 		cfg.Validator = nil
@@ -24,6 +29,8 @@ func TestOperatorWaitsBehindNoToken(t *testing.T) {
 
 		// A token fills the shared part of the quota, and its next call waits.
 		byToken := f.messageRequest(make([]byte, signer.MaxPayload-1))
+		byToken.Credential = "builder"
+		byToken.Approve = tokenApproves
 		for range 3 {
 			f.must(<-request(byToken))
 		}
@@ -31,6 +38,7 @@ func TestOperatorWaitsBehindNoToken(t *testing.T) {
 
 		// The operator passes that call, and fills the reserve.
 		byOperator := byToken
+		byOperator.Credential = ""
 		byOperator.Approve = true
 		byOperator.Payload.Data = make([]byte, signer.MaxPayload-2)
 		first, err := n.RequestSigning(f.context(), byOperator)

@@ -42,6 +42,10 @@ type RequestParams struct {
 	prepared *preparation // set by Prepare
 }
 
+// IsByOperator reports whether the request comes with an approval that no token or session has given. Such a request
+// may always use the reserve of the quota (G6).
+func (p *RequestParams) IsByOperator() bool { return p.Approve && p.Credential == "" }
+
 // A preparation is the result of newPlan for the key with a public key.
 type preparation struct {
 	public []byte
@@ -136,14 +140,14 @@ func (r *Reactor) Request(local module.Local, p RequestParams) (status Status, f
 // HasQuota reports whether [Reactor.Request] can answer p now, and not with ErrLimit.
 func (r *Reactor) HasQuota(local module.Local, p RequestParams) bool {
 	request := Request{Proposer: local.Self(), Key: p.Key, Payload: p.Payload, Context: p.Context}
-	return p.check() != nil || r.checkOwnQuota(&request, p.Approve) == nil
+	return p.check() != nil || r.checkOwnQuota(&request, p.IsByOperator()) == nil
 }
 
 // checkOwnQuota is checkQuota with the reserve for other keys and the operator (G6). Receivers do not check the
 // reserve, because it protects only the proposer.
-func (r *Reactor) checkOwnQuota(request *Request, isApproved bool) error {
+func (r *Reactor) checkOwnQuota(request *Request, isByOperator bool) error {
 	used, isBusy := r.quotas[request.Proposer], r.keyQuotas[proposerKey{request.Proposer, request.Key}].open > 0
-	if isBusy && !isApproved && (used.open >= SharedOpen || used.bytes+request.size() > SharedBytes) {
+	if isBusy && !isByOperator && (used.open >= SharedOpen || used.bytes+request.size() > SharedBytes) {
 		return fmt.Errorf("%w: the rest of this member's quota is reserved for other keys", ErrLimit)
 	}
 	return r.checkQuota(request)
@@ -223,7 +227,7 @@ func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) 
 		Proposer: local.Self(), Key: key.Name, PublicKey: key.Public, Payload: p.Payload, Context: p.Context,
 		Reference: p.Reference, Deadline: min(deadline, latestDate(local)+MaxLifetime), serial: r.position + 1,
 	}
-	if err := r.checkOwnQuota(&request, p.Approve); err != nil {
+	if err := r.checkOwnQuota(&request, p.IsByOperator()); err != nil {
 		return nil, err
 	}
 	request = request.clone()
