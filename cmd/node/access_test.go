@@ -68,7 +68,7 @@ func TestTokensAndSessions(t *testing.T) {
 		execute(t, "", "", list...).want(t, cli.ExitOK, `^root +valid +admin `)
 
 		execute(t, dir, "", "admin", "token", "revoke", "root").
-			want(t, cli.ExitOK, "^root is revoked(?s:.*)can block yours.*sign cancel(?s:.*)lift a rejection")
+			want(t, cli.ExitOK, "(?s)^root is revoked.*can block yours.*sign cancel.*withdraw.*lift a rejection")
 		execute(t, "", "", list...).want(t, cli.ExitError, "the token was revoked")
 		if err := os.Chmod(file, 0o644); err != nil {
 			t.Fatal(err)

@@ -117,7 +117,8 @@ that it has approved, except cancellations. What the members have decided stays 
 audit/NAME.log in the data folder lists its calls.
 
 Its open requests to sign stay open, and can block yours by filling this member's quota.
-Find them with 'frostfed sign list', and end them with 'frostfed sign cancel'.
+Find them with 'frostfed sign list', and end them with 'frostfed sign cancel'. The same holds
+for its proposals, which 'frostfed proposal withdraw' ends.
 
 JSON: Token of the API.`,
 		Example: "  frostfed admin token revoke dashboard\n  frostfed admin token revoke session:k3v7qd2m",
@@ -132,6 +133,7 @@ JSON: Token of the API.`,
 					"See 'frostfed proposal list', 'frostfed sign list' and 'frostfed payout list' "+
 					"for what it has opened, and what was decided before.\n"+
 					"Its open requests to sign can block yours, until you end them with 'frostfed sign cancel'.\n"+
+					"So can its proposals, until you end them with 'frostfed proposal withdraw'.\n"+
 					"Its other acts stand, such as rejections and corrections of rewards; "+
 					"audit/ in the data folder lists them.\n"+
 					"To lift a rejection, run 'frostfed proposal approve --override ID'.\n",
