@@ -8,19 +8,22 @@ import "github.com/frostfed/frostfed/protocols"
 // (A11).
 
 // ForceVoting records that the operator has made sure that no other process runs with this identity, and accepts the
-// risk of forgotten votes. The member votes again after some rounds, unless the log has forked.
+// risk of forgotten votes. The member votes again after some rounds, unless the log has forked. The call does
+// nothing unless a restore, a second process or a forgotten vote keeps the member from voting.
 func (m *Machine) ForceVoting(now protocols.Time) Effects {
 	m.now, m.wake = now, now
-	g := guard{forcedBelow: max(m.guard.abstainBelow, m.guard.forcedBelow, m.slot+1), forked: m.guard.forked}
 	var out Effects
-	if g == m.guard {
-		return out // A repeated call must not prolong the wait.
+	g := m.guard
+	if !g.restored && !g.copied && m.slot >= g.abstainBelow {
+		// A repeated or mistaken call must neither make the member sit out rounds, nor excuse a later rollback (A10).
+		return out
 	}
+
 	// Earlier rounds do not count, because the operators may only just have brought back the locked member.
 	for i := range m.ballots[0] {
 		m.ballots[0][i].lockReport = 0
 	}
-	m.guard = g
+	m.guard = guard{forcedBelow: max(g.abstainBelow, g.forcedBelow, m.slot+1), forked: g.forked}
 	m.saveGuard(&out)
 	return out
 }

@@ -196,6 +196,7 @@ func TestRoundsThatAForcedMemberSitsOut(t *testing.T) {
 		}, 6},
 		"the next slot":       {decide, 1},
 		"the slot after that": {func(n *node) { decide(n); decide(n) }, 0},
+		"a late retry":        {func(n *node) { decide(n); decide(n); n.forceVoting() }, 0},
 		"forced for two slots": {func(n *node) {
 			n.receive(2, greeting(0, hash{}, signed(1, kindPrevote, 1, 0, entryA.hash)))
 			n.forceVoting()
@@ -205,6 +206,7 @@ func TestRoundsThatAForcedMemberSitsOut(t *testing.T) {
 		}, 9},
 	} {
 		n := alone(t)
+		n.M.guard.restored = true
 		n.forceVoting()
 		test.play(n)
 		m := n.M

@@ -38,6 +38,11 @@ func TestOnlyAnUndeclaredRollbackIsProved(t *testing.T) {
 			n.startAs(true)
 			n.forceVoting()
 		}},
+		"a rollback after needless forcing": {wantProof: true, play: func(n *node, backup map[string][]byte) {
+			n.rollBack(backup)
+			n.start()
+			n.forceVoting()
+		}},
 		"an undeclared rollback": {wantProof: true, play: func(n *node, backup map[string][]byte) {
 			n.rollBack(backup)
 			n.start()
