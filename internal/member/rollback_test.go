@@ -2,6 +2,8 @@ package member
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/modules/signer"
@@ -55,6 +57,25 @@ func TestForgottenVoteEndsOldConsent(t *testing.T) {
 					t.Error("the batch was written in spite of the halt")
 				}
 			})
+		}
+	})
+}
+
+// TestForcedMemberShowsAForgottenVoteInItsStatus checks rule A10 for a member that does not halt.
+func TestForcedMemberShowsAForgottenVoteInItsStatus(t *testing.T) {
+	inFederation(t, func(t *testing.T, f *federation) {
+		n := f.nodes[0]
+
+		f.must(n.do(f.context(), func(t Turn) error {
+			t.Effects.Out = append(t.Effects.Out, agree.Older{Forced: true})
+			return nil
+		}))
+		f.pass()
+
+		status, err := n.Status(f.context())
+		f.must(err)
+		if want := "old copy"; !strings.Contains(fmt.Sprint(status.Waits), want) {
+			t.Errorf("the waits are %v, want %q", status.Waits, want)
 		}
 	})
 }
