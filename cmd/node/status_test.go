@@ -87,7 +87,7 @@ func TestForceVotingNamesTheUnreachableMembers(t *testing.T) {
 			question, warning = "accept the risk of a fork without bob, dave,", "cannot reach bob, dave."
 		}
 		r.execute(t, "n\n", "admin force-voting").want(t, cli.ExitError, question, "not confirmed")
-		r.execute(t, "", "admin force-voting --yes").want(t, cli.ExitOK, warning, "some rounds",
+		r.execute(t, "", "admin force-voting --yes").want(t, cli.ExitOK, warning, "some rounds", "key rotate",
 			`restored, absent, slow and\s+dishonest`, `validators\s+refuse`)
 	}
 }
