@@ -40,5 +40,6 @@ type Pool struct{ inner funds.Pool }
 func PoolOf(m *frostfed.Member) Pool { return Pool{funds.Of(opaque.Unwrap(m)).Pool()} }
 
 // Address returns the address that the pool's coinbases should pay. It waits until the founding is complete. Each
-// change of members brings a new address, and older addresses keep working.
+// change of members brings a new address, so call Address for each block template. The members watch an older address
+// for ever, but former members may be able to spend what it receives.
 func (p Pool) Address(ctx context.Context) (string, error) { return p.inner.Address(ctx) }

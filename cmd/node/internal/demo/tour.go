@@ -318,7 +318,7 @@ func (t *tour) receiveAgain() error {
 	if tx == nil {
 		return fmt.Errorf("no block spends the payment %v", output)
 	}
-	t.fact("the address still works after both changes: %s spend the %s", list(t.Names()), btc(amount))
+	t.fact("old addresses are less safe, but stay watched: %s spend the %s", list(t.Names()), btc(amount))
 	t.fact("txid %v", tx.TxHash())
 	return nil
 }
