@@ -121,6 +121,11 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	alice.run("wallet import --index 3 "+txid+":0", cli.ExitOK, "^state +open")
 	alice.run(alice.hintOf(alice.run("wallet abandon -y 1", cli.ExitError, "not orphaned"))+" --timeout 1m", cli.ExitOK)
 	alice.run("admin resume --after "+txid, cli.ExitError, "not the newest unknown spend")
+
+	// The change stays at the old key until its sweep confirms.
+	alice.run("wallet utxos", cli.ExitOK, ` 1 +current `)
+	together(all[:3], "key rotate --wait", "have new shares")
+	alice.until("wallet utxos", ` 1 +old `)
 }
 
 // A fullMempool refuses the first transaction that any member sends.

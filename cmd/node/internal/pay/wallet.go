@@ -132,7 +132,8 @@ func walletUTXOsCmd(a *cli.App) *cobra.Command {
 		Use:   "utxos",
 		Short: "List the unspent outputs",
 		Long: `List the confirmed UTXOs of an account. If an unconfirmed payment is spending a UTXO, the
-column PAYMENT shows that payment.
+column PAYMENT shows that payment. The column KEY shows whether the UTXO is at the current
+treasury key, or at an old one, of which former members may hold shares.
 
 JSON: ListUtxosResponse of the API.`,
 		Example: "  frostfed wallet utxos\n  frostfed wallet utxos --account bonds",
@@ -141,16 +142,35 @@ JSON: ListUtxosResponse of the API.`,
 			if err != nil {
 				return err
 			}
-			var rows [][]string
-			for _, u := range res.Utxos {
-				rows = append(rows,
-					[]string{u.Outpoint, cli.BTC(u.ValueSat), cli.Count(u.Confirmations), u.Path, cli.IDOf(u.Payment)})
+			status, err := c.GetWalletStatus(ctx, &pb.GetWalletStatusRequest{})
+			if err != nil {
+				return err
 			}
-			return a.Show(res, func(w io.Writer) { cli.Table(w, "OUTPOINT BTC CONFIRMATIONS PATH PAYMENT", rows) })
+			return a.Show(res, func(w io.Writer) { printUTXOs(w, res.Utxos, status.TreasuryKeys) })
 		}),
 	}
 	cmd.Flags().StringVar(&account, "account", "treasury", "treasury, bonds or hub")
 	return cmd
+}
+
+func printUTXOs(w io.Writer, utxos []*pb.Utxo, keys []*pb.WalletStatus_TreasuryKey) {
+	var current []byte
+	for _, key := range keys {
+		if key.Current {
+			current = key.PublicKey
+		}
+	}
+
+	var rows [][]string
+	for _, u := range utxos {
+		key := "old"
+		if slices.Equal(u.TreasuryKey, current) {
+			key = "current"
+		}
+		rows = append(rows,
+			[]string{u.Outpoint, cli.BTC(u.ValueSat), cli.Count(u.Confirmations), key, u.Path, cli.IDOf(u.Payment)})
+	}
+	cli.Table(w, "OUTPOINT BTC CONFIRMATIONS KEY PATH PAYMENT", rows)
 }
 
 func walletHistoryCmd(a *cli.App) *cobra.Command {
