@@ -388,6 +388,9 @@ func TestOperatorsResumeAfterAnUnknownSpend(t *testing.T) {
 			b.must(err)
 		})
 		b.wantWait(b.nodes[0], wallet.WaitUnknownSpend)
+		if _, err := b.nodes[0].Wallet().NewAddress(t.Context(), "", "shop"); !errors.Is(err, wallet.ErrUnknownSpend) {
+			t.Errorf("NewAddress at a key that may be stolen = %v, want %v", err, wallet.ErrUnknownSpend)
+		}
 		if err := b.refusal(wallet.Name, wallet.ResumeProposal(chainhash.Hash{1})); !errors.Is(err, wallet.ErrStale) {
 			t.Errorf("Resume after another transaction = %v, want ErrStale", err)
 		}
@@ -395,6 +398,8 @@ func TestOperatorsResumeAfterAnUnknownSpend(t *testing.T) {
 		if status, err := b.nodes[0].Wallet().ChainStatus(b.context()); err != nil || status.Held != nil {
 			t.Errorf("ChainStatus after Resume = %+v, %v; want nothing held", status, err)
 		}
+		_, err := b.nodes[0].Wallet().NewAddress(b.context(), "", "shop")
+		b.must(err)
 		b.wantBalancedLedger(b.nodes[0])
 	})
 }

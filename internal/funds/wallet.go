@@ -24,8 +24,8 @@ func (f *Funds) Wallet() Wallet { return Wallet{f} }
 
 // NewAddress reserves a receiving address, and returns it once the reservation is committed. It first waits until
 // this member is ready. A request ID and a label give one address at all members; see [treasury.Module.Reservation].
-// If both are empty, the address is new. The errors are those of [treasury.ReserveStatement], treasury.ErrQuota, and
-// [bonds.ErrClosed] once the operators have decided to close the federation.
+// If both are empty, the address is new. The errors are those of [treasury.ReserveStatement], treasury.ErrQuota,
+// [wallet.ErrUnknownSpend], and [bonds.ErrClosed] once the operators have decided to close the federation.
 func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasury.Address, error) {
 	if requestID == "" && label == "" {
 		requestID = rand.Text()
@@ -40,9 +40,9 @@ func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasu
 
 	var address treasury.Address
 	isReserved := func(isSent bool) (ok bool, _ error) {
-		if w.f.hasBonds() && !isSent { // no error may follow the submission
-			if reserveTo, _ := w.f.b.Bonds.Closing(); reserveTo != "" {
-				return true, fmt.Errorf("%w, so it hands out no address", bonds.ErrClosed)
+		if !isSent { // no error may follow the submission
+			if err := w.checkReceiving(); err != nil {
+				return true, fmt.Errorf("%w, so this member hands out no address", err)
 			}
 		}
 		address, ok = w.f.b.Treasury.Reservation(requestID, label)
@@ -56,6 +56,16 @@ func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasu
 		}
 	}
 	return address, nil
+}
+
+// checkReceiving returns why nobody should pay the federation now, or nil. It must run on the event loop.
+func (w Wallet) checkReceiving() error {
+	if w.f.hasBonds() {
+		if reserveTo, _ := w.f.b.Bonds.Closing(); reserveTo != "" {
+			return bonds.ErrClosed
+		}
+	}
+	return w.f.b.Wallet.CheckCurrentKey()
 }
 
 // Addresses returns the reserved addresses of all members from a number on, in ascending order.

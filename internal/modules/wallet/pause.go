@@ -36,6 +36,16 @@ type UnknownSpend struct {
 // members treat spends as if they were paused.
 func (m *Module) UnknownSpends() []UnknownSpend { return slices.Clone(m.unknown) }
 
+// CheckCurrentKey returns an error that wraps [ErrUnknownSpend] while an unknown spend from the current key awaits the
+// operators. Nobody should be asked to pay that key, because a thief may hold it (W10).
+func (m *Module) CheckCurrentKey() error {
+	name := m.chain.CurrentKeyName()
+	if slices.ContainsFunc(m.unknown, func(spend UnknownSpend) bool { return spend.Key == name }) {
+		return fmt.Errorf("%w of the current key, which may be stolen", ErrUnknownSpend)
+	}
+	return nil
+}
+
 func (m *Module) checkUnknownSpends() error {
 	if len(m.unknown) == 0 {
 		return nil
