@@ -858,9 +858,9 @@ type CreateReceivingAddressRequest struct {
 	// Only its label is read.
 	ReceivingAddress *ReceivingAddress `protobuf:"bytes,1,opt,name=receiving_address,json=receivingAddress,proto3" json:"receiving_address,omitempty"`
 	// An idempotency key of up to 64 bytes, such as the number of an invoice. The log keeps it for ever, and all members
-	// can read it. The same label and request_id give the same address at all members, until its key is retired. If both
-	// are empty, the member generates a request_id. Leave it empty for a customer who pays repeatedly: a label alone gets
-	// a new address whenever the committee changes.
+	// can read it. The same label and request_id give the same address at all members, until its key is retired or the
+	// committee has changed twice. If both are empty, the member generates a request_id. Leave it empty for a customer
+	// who pays repeatedly: a label alone gets a new address whenever the committee changes.
 	RequestId     string `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

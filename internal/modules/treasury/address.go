@@ -3,6 +3,7 @@ package treasury
 import (
 	"fmt"
 	"iter"
+	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
@@ -95,17 +96,21 @@ func ReserveStatement(requestID, label string) ([]byte, error) {
 }
 
 // Reservation returns the address for a request ID and a label. It returns false if there is none, or if its key is
-// retired. A label without a request ID also ends when a newer key is current. The same statement then reserves a new
-// address (T9).
+// retired or too old: a label alone ends with the next key, and a request ID with the key after that. The same
+// statement then reserves a new address (T9).
 func (m *Module) Reservation(requestID, label string) (Address, bool) {
 	number, ok := m.byReservation[reservation{requestID, label}]
 	if !ok {
 		return Address{}, false
 	}
 
-	// A request ID marks a retry, which must get its first answer. A label alone asks where to pay now.
 	address, _ := m.Address(number)
-	isOutdated := requestID == "" && address.Key != m.conditions().key
+	keys := m.chain.TreasuryKeys()
+	newerKeys := len(keys) - 1 - slices.Index(keys, address.Key)
+
+	// A label alone asks where to pay now. A request ID marks a retry, which gets its first answer across one change.
+	// If it lasted longer, a faulty member could reserve future invoices at a key that former members will hold.
+	isOutdated := newerKeys > 1 || newerKeys == 1 && requestID == ""
 	if address.Retired || isOutdated {
 		return Address{}, false
 	}

@@ -138,6 +138,21 @@ func TestOldKeyAnswersARetry(t *testing.T) {
 	}
 }
 
+// TestOldKeyAnswersNoLaterInvoice checks rule T9. A faulty member reserves the ID of a future invoice, so that its
+// payer gets an address of a key that former members hold by then.
+func TestOldKeyAnswersNoLaterInvoice(t *testing.T) {
+	w := newWorld(t, options{founders: 2})
+	mallory, shop := w.Members[0], w.Members[1]
+	must(w.reserve(mallory))
+	w.Rotate()
+	w.Rotate()
+
+	w.requestIDs--
+	if address := must(w.reserve(shop)); address.Key != must(currentKey(w)) {
+		t.Errorf("the invoice gets %s, want an address of the current key", address.Text)
+	}
+}
+
 // TestOldKeyIsLeftDespiteDust checks rule T11 for a treasury of small deposits.
 func TestOldKeyIsLeftDespiteDust(t *testing.T) {
 	w := newWorld(t, options{limits: policy.Limits{Spend: btc / 100}})

@@ -72,8 +72,8 @@ func walletAddressCmd(a *cli.App) *cobra.Command {
 		Short: "Get a new receiving address, or list the reserved addresses",
 		Long: `Reserve a receiving address of the treasury, and print it. Without flags, each call prints
 a new address. The same --label gives the same address at every member until the committee
-changes. With --request-id, it does so until the operators retire the address's key. The
-ledger shows the label next to each payment to the address.
+changes. With --request-id, it does so until the second change, or until its key is retired.
+The ledger shows the label next to each payment to the address.
 
 Get a new address after each change of members. The members watch an old address for ever,
 but former members may be able to spend what it receives.
