@@ -65,6 +65,9 @@ func TestFormerMembersGetNoCredit(t *testing.T) {
 	wantCredits("before the theft", 10_000)
 
 	// The first theft pauses spending, credits and selection. The thieves leave a second deposit for later.
+	// A third goes to an address that nobody has reserved, as a watch-only wallet gives them out.
+	unreserved := must(thieves.root.Derive(bitcoin.Path{Branch: bitcoin.Receive, Index: 3})).Address
+	c.Send(unreserved, 5_000)
 	kept := c.Send(old, 30_000)
 	theft := thieves.takeBack(t, c.Send(old, 20_000), 20_000)
 	wantCredits("during the pause")
@@ -104,7 +107,7 @@ func TestFormerMembersGetNoCredit(t *testing.T) {
 
 	entries := must(c.Server("member4").Client().ListLedgerEntries(ctx, &pb.ListLedgerEntriesRequest{}))
 	for _, entry := range entries.LedgerEntries {
-		if want := entry.Address == old; entry.Retired != want {
+		if want := entry.Address == old || entry.Address == unreserved; entry.Retired != want {
 			t.Errorf("the API has the entry {%v}, want retired = %t", entry, want)
 		}
 		if entry.InSat == 40_000 && entry.Kind != pb.LedgerEntry_KIND_RETIRED_DEPOSIT {

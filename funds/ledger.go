@@ -34,7 +34,7 @@ type LedgerEntry struct {
 	Approvers []string // names of the members that have voted for a spend
 
 	// Retired is true if the key of Address is retired by now, so that former members can take the deposit back until
-	// it is swept. An address that was never reserved may lack this mark, unless Kind is EntryRetiredDeposit.
+	// it is swept.
 	Retired bool
 }
 

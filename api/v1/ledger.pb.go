@@ -176,8 +176,7 @@ type LedgerEntry struct {
 	// The number of the entry that has reversed this entry, or 0. Only this field and retired can change, except that
 	// label appears if the address is reserved after the deposit.
 	ReversedBy int64 `protobuf:"varint,19,opt,name=reversed_by,json=reversedBy,proto3" json:"reversed_by,omitempty"`
-	// Whether the key of address is retired by now. Give no new credit for such a deposit. An address that was never
-	// reserved may lack this mark, unless the kind is KIND_RETIRED_DEPOSIT.
+	// Whether the key of address is retired by now. Give no new credit for such a deposit.
 	Retired       bool `protobuf:"varint,20,opt,name=retired,proto3" json:"retired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

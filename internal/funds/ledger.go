@@ -74,7 +74,7 @@ func (l Ledger) Rows(ctx context.Context, q LedgerQuery) (member.Page[LedgerRow]
 				Row:     row,
 				Address: address,
 				Label:   l.f.labels.labels[address],
-				Retired: row.Kind == wallet.KindRetiredDeposit || t.Bitcoin.Treasury.IsRetired(row.Script),
+				Retired: t.Bitcoin.Chain.IsRetired(row.Key),
 			}
 		})}, nil
 	})

@@ -51,8 +51,9 @@ type Entry struct {
 	// In, Out and Fee are never negative. If a transaction has several entries, the first entry carries the entire fee.
 	In, Out, Fee bitcoin.Sat
 
-	// Script is the scriptPubKey that a deposit paid.
+	// Script is the scriptPubKey that a deposit paid, and Key is that script's treasury key. A spend has neither.
 	Script []byte
+	Key    [33]byte
 
 	// Payment is 0 unless the transaction is an attempt. The other fields are from the owner's Memo or DepositNamer.
 	Payment   PaymentID
@@ -88,7 +89,7 @@ func (m *Module) deposit(utxo chain.Output, time int64) Entry {
 	}
 	return Entry{
 		ID: utxo.OutPoint.String(), TxID: utxo.OutPoint.Hash, Height: utxo.Height, Time: time,
-		Account: utxo.Owner, Kind: kind, In: utxo.Value, Script: utxo.Script, Reference: reference,
+		Account: utxo.Owner, Kind: kind, In: utxo.Value, Script: utxo.Script, Key: utxo.Key, Reference: reference,
 	}
 }
 

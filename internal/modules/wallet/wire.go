@@ -131,6 +131,9 @@ func (e *Entry) form(c *codec.Codec) {
 	codec.Bytes(c, 1, &e.Kind)
 	codec.Int(c, 8, &e.In, &e.Out, &e.Fee)
 	codec.Bytes(c, 2, &e.Script)
+	if len(e.Script) > 0 {
+		c.Fixed(e.Key[:])
+	}
 	codec.Int(c, 8, &e.Payment)
 	codec.Bytes(c, 1, &e.Reference)
 	codec.Int(c, 8, &e.Proposal)
