@@ -58,8 +58,11 @@ func TestEachObstacleToASweepHoldsChangesUntilItIsCured(t *testing.T) {
 
 			obstacle.cause(w)
 			for blocks := range 2 {
-				if w.node().treasury.CheckSweeps() == nil {
-					t.Fatalf("after %d blocks nothing holds the changes", blocks)
+				w.Members[0].LoseDisk() // It must find the same hold in a snapshot.
+				for _, m := range w.Members {
+					if m.App.treasury.CheckSweeps() == nil {
+						t.Fatalf("after %d blocks nothing holds the changes at %v", blocks, m)
+					}
 				}
 				w.step(1)
 			}
@@ -69,5 +72,27 @@ func TestEachObstacleToASweepHoldsChangesUntilItIsCured(t *testing.T) {
 				t.Errorf("after the cure: %v, want no hold", err)
 			}
 		})
+	}
+}
+
+// TestWaitingPayoutDoesNotEndAHold checks rules M10 and T11. No draft replaces a refused or expired one while a payout
+// waits for change, which any customer can cause.
+func TestWaitingPayoutDoesNotEndAHold(t *testing.T) {
+	w, old := rotatedWorld(t, options{validate: always(policy.Later)})
+	w.fundAt(old, repeat(btc/1000, 21)...) // one more than a payout takes along
+	w.pay(list("first", btc/2))
+	w.pay(list("second", btc/4))
+
+	w.Refuse(w.Drafts(treasury.Name)[0])
+	if drafts := w.Drafts(treasury.Name); len(drafts) > 0 {
+		t.Fatalf("the drafts are %v, want none", drafts)
+	}
+	if w.node().treasury.CheckSweeps() == nil {
+		t.Error("nothing holds the changes")
+	}
+
+	w.step(2)
+	if err := w.node().treasury.CheckSweeps(); err != nil {
+		t.Errorf("after the payouts have moved the funds: %v, want no hold", err)
 	}
 }

@@ -1,7 +1,9 @@
 package treasury
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -52,6 +54,11 @@ func (m *Module) CheckSweeps() error {
 		return fmt.Errorf("the sweep in proposal %d lacks votes", m.sweep.draft)
 	}
 
+	// A payout that waits for change delays the draft that replaces a refused or expired one.
+	if m.sweep.hasObjection && m.hasOlderKeyToSweep() {
+		return errors.New("a sweep was refused, and the next one waits for unconfirmed payments")
+	}
+
 	// No draft can name the inputs of a cancelled sweep until its payment has ended.
 	for p := range m.wallet.Payments() {
 		if isCancelledSweep(p) && p.Cancellation() != wallet.CancellationFailed {
@@ -60,6 +67,15 @@ func (m *Module) CheckSweeps() error {
 		}
 	}
 	return nil
+}
+
+// hasOlderKeyToSweep reports whether the free UTXOs of an older key are worth a sweep, even if none can be drafted now.
+func (m *Module) hasOlderKeyToSweep() bool {
+	rate, _ := m.chain.FeeRate()
+	current := m.conditions().key
+	return slices.ContainsFunc(m.chain.TreasuryKeys(), func(key [33]byte) bool {
+		return key != current && isWorthSweeping(m.worthMoving(key), rate)
+	})
 }
 
 func isCancelledSweep(p wallet.Payment) bool {
