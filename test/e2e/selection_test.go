@@ -149,10 +149,31 @@ func (h *hubs) list(next string) {
 		}
 	}
 	h.front = h.Members[len(h.Members)-1]
+	h.mineUntilSwept()
+
 	text := must(json.Marshal(map[string]any{"after": h.status(h.front).Committee.Number, "cards": cards}))
 	for _, name := range h.seated + next {
 		h.check("write the list", durable.Replace(filepath.Join(h.nodes[name].Dir, "next.json"), text, 0o600))
 	}
+}
+
+// mineUntilSwept mines until the treasury is at the current key, because the next selection waits for that.
+func (h *hubs) mineUntilSwept() {
+	kit.Eventually(h.T, "the treasury is at the current key", func(ctx context.Context) error {
+		status, err := h.front.API.GetWalletStatus(ctx, new(pb.GetWalletStatusRequest))
+		h.check("read the wallet's status", err)
+		listed, err := h.front.API.ListUtxos(ctx, new(pb.ListUtxosRequest))
+		h.check("list the UTXOs", err)
+
+		current := status.TreasuryKeys[len(status.TreasuryKeys)-1].PublicKey
+		for _, utxo := range listed.Utxos {
+			if !slices.Equal(utxo.TreasuryKey, current) {
+				h.Mine(1)
+				return fmt.Errorf("%s is at an older key", utxo.Outpoint)
+			}
+		}
+		return nil
+	})
 }
 
 func (h *hubs) arrive(name rune) {

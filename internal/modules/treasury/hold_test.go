@@ -5,6 +5,7 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
@@ -18,6 +19,8 @@ func TestEachObstacleToASweepHoldsChangesUntilItIsCured(t *testing.T) {
 	obstacles := map[string]struct {
 		options     options
 		cause, cure func(*world)
+
+		needsMajority bool
 	}{
 		"validators postpone it": {options: options{validate: always(policy.Later)}, cause: rotate, cure: approve},
 		"validators refuse it":   {options: options{validate: always(policy.Refuse)}, cause: rotate, cure: approve},
@@ -44,6 +47,16 @@ func TestEachObstacleToASweepHoldsChangesUntilItIsCured(t *testing.T) {
 				approve(w)
 			},
 		},
+		"a faulty member decides it and does not sign": {
+			cause: func(w *world) {
+				w.Members[2].Pause("")
+				w.Members[3].Pause("stands in for a member that withholds its signature")
+				w.Rotate()
+				w.Members[3].Vote(w.Drafts(treasury.Name)[0], true)
+			},
+			cure:          func(w *world) { w.Members[2].Resume() },
+			needsMajority: true,
+		},
 		"an unknown spend": {
 			cause: func(w *world) { w.steal(wire.OutPoint{Hash: w.fund(btc).TxHash()}) },
 			cure: func(w *world) {
@@ -57,6 +70,9 @@ func TestEachObstacleToASweepHoldsChangesUntilItIsCured(t *testing.T) {
 			w.fund(btc, btc)
 
 			obstacle.cause(w)
+			if !obstacle.needsMajority {
+				w.fund(3 * btc) // The obstacle must hold the changes although most funds are at the current key.
+			}
 			for blocks := range 2 {
 				w.Members[0].LoseDisk() // It must find the same hold in a snapshot.
 				for _, m := range w.Members {
@@ -68,6 +84,8 @@ func TestEachObstacleToASweepHoldsChangesUntilItIsCured(t *testing.T) {
 			}
 
 			obstacle.cure(w)
+			w.Settle()
+			w.step(1)
 			if err := w.node().treasury.CheckSweeps(); err != nil {
 				t.Errorf("after the cure: %v, want no hold", err)
 			}
@@ -94,5 +112,42 @@ func TestWaitingPayoutDoesNotEndAHold(t *testing.T) {
 	w.step(2)
 	if err := w.node().treasury.CheckSweeps(); err != nil {
 		t.Errorf("after the payouts have moved the funds: %v, want no hold", err)
+	}
+}
+
+// TestOnlyMostOfTheTreasuryHoldsChangesUntilItHasMoved checks rule M10 before the block that confirms a sweep.
+func TestOnlyMostOfTheTreasuryHoldsChangesUntilItHasMoved(t *testing.T) {
+	tests := map[string]struct {
+		old, current      bitcoin.Sat
+		isRetired, isHeld bool
+	}{
+		"all":                   {old: btc, isHeld: true},
+		"more than half":        {old: btc + 1, current: btc, isHeld: true},
+		"half":                  {old: btc, current: btc},
+		"all, at a retired key": {old: btc, isRetired: true},
+		"all, but only as dust": {old: 330},
+	}
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, options{founders: 2})
+			old := w.script(bitcoin.Receive, 0)
+			w.Rotate()
+			if test.isRetired {
+				w.retire(1)
+			}
+			if test.current > 0 {
+				w.fund(test.current)
+			}
+
+			w.fundAt(old, test.old)
+			if err := w.node().treasury.CheckSweeps(); (err != nil) != test.isHeld {
+				t.Errorf("the hold is %v, want held = %t", err, test.isHeld)
+			}
+
+			w.step(1)
+			if err := w.node().treasury.CheckSweeps(); err != nil {
+				t.Errorf("after a block: %v, want no hold", err)
+			}
+		})
 	}
 }

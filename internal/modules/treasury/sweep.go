@@ -66,7 +66,33 @@ func (m *Module) CheckSweeps() error {
 				p.ID, wallet.FinalDepth)
 		}
 	}
+
+	if m.isMostlyAtOlderKeys() {
+		return errors.New("most of the treasury is still at older keys")
+	}
 	return nil
+}
+
+// isMostlyAtOlderKeys reports whether older keys hold more that is worth a sweep than the current key holds in all.
+// That covers every cause of a delay, such as a sweep that is decided but never signed. An outsider can cause it only
+// by doubling the treasury. Retired keys do not count, because former members could take such a payment back.
+func (m *Module) isMostlyAtOlderKeys() bool {
+	rate, _ := m.chain.FeeRate()
+	current := m.conditions().key
+
+	var behind bitcoin.Sat
+	for _, key := range m.chain.TreasuryKeys() {
+		if key == current || m.chain.IsRetired(key) {
+			continue
+		}
+		count, sum := m.chain.Total(Name, key, SweepFactor*bitcoin.InputFee(rate))
+		if isWithinSweepBudget(sum, rate.Fee(txWeight(count, changeWeight))) {
+			behind += sum
+		}
+	}
+
+	_, arrived := m.chain.Total(Name, current, 0)
+	return behind > arrived
 }
 
 // hasOlderKeyToSweep reports whether the free UTXOs of an older key are worth a sweep, even if none can be drafted now.
@@ -149,7 +175,10 @@ func isWorthwhile(utxo chain.Output, rate bitcoin.SatPerKWU) bool {
 
 // isWorthSweeping reports whether a sweep of UTXOs can pay the market's rate within its budget.
 func isWorthSweeping(utxos []chain.Output, rate bitcoin.SatPerKWU) bool {
-	moved, fee := value(utxos), sweepFee(utxos, rate)
+	return isWithinSweepBudget(value(utxos), sweepFee(utxos, rate))
+}
+
+func isWithinSweepBudget(moved, fee bitcoin.Sat) bool {
 	return fee <= moved/sweepBudgetDivisor && moved-fee >= bitcoin.P2TR.Dust()
 }
 
