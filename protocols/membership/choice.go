@@ -1,7 +1,9 @@
 package membership
 
 import (
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -54,6 +56,11 @@ type Selection struct {
 	Proposed   []*Card
 	Supporters []module.MemberID
 
+	// NewCards has a line such as "erin 5d41402abc4b2a76b9719d91" for each newcomer in Proposed, sorted by name. The
+	// digits are a checksum of the whole card. Two valid cards of one node split the votes, although they have the same
+	// name and fingerprint.
+	NewCards []string
+
 	// Err is the application's failure, or the reason for which the log would refuse Proposed.
 	Err error
 }
@@ -80,7 +87,21 @@ func (r *Reactor) Selection(view module.View) Selection {
 	} else if !errors.Is(err, module.ErrDecided) {
 		s.Proposed, s.Err = c.cards, err
 	}
+	s.NewCards = m.describeNewCards(s.Proposed)
 	return s
+}
+
+// describeNewCards returns Selection.NewCards for a list.
+func (m *Module) describeNewCards(list []*Card) []string {
+	var lines []string
+	for _, card := range list {
+		if m.members.find(card.NodeID()) == nil {
+			sum := sha256.Sum256([]byte(card.String()))
+			lines = append(lines, fmt.Sprintf("%s %x", card.Name, sum[:12]))
+		}
+	}
+	slices.Sort(lines)
+	return lines
 }
 
 // selectionWaits returns what the selection waits for, other than the gate and a ceremony.

@@ -2,6 +2,8 @@ package memberpage
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"reflect"
 	"sync"
 	"testing"
@@ -57,10 +59,12 @@ func TestPageAndLibraryShowTheSelection(t *testing.T) {
 	p.cluster.Stop("dave")
 	added.Store("alice", cards[2:])
 	added.Store("bob", cards[2:])
+	checksum := sha256.Sum256([]byte(cards[2]))
 	want := frostfed.Selection{
 		Decided: []string{"alice", "bob", "carol", "dave", "erin", "frank"},
 		Absent:  []string{"dave", "erin"}, Unpaid: []string{"erin"}, Lost: []string{"frank"},
 		Proposed: []string{"alice", "bob", "carol", "dave", "grace"}, Supporters: []string{"alice", "bob"},
+		NewCards: []string{fmt.Sprintf("grace %x", checksum[:12])},
 	}
 	status, err := alice.Await(ctx, func(s frostfed.Status) bool { return reflect.DeepEqual(s.Selection, want) })
 	if err != nil {
@@ -70,6 +74,6 @@ func TestPageAndLibraryShowTheSelection(t *testing.T) {
 	p.propose("bob", &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})
 	p.AwaitText("Selected alice, bob, carol, dave, erin and frank", "Not reachable dave and erin", "No deposit erin",
 		"Dropped out frank", "Your list alice, bob, carol, dave and grace", "Supported by alice and bob",
-		"This cancels the selected committee")
+		"New cards "+want.NewCards[0], "This cancels the selected committee")
 	p.CheckLayout("selection")
 }
