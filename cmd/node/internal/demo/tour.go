@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync/atomic"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -14,7 +13,6 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/cheat"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -28,12 +26,9 @@ type tour struct {
 
 	address string        // the federation's first address
 	key     *frostfed.Key // the Ed25519 key, as a key of alice
-
-	// selection is the list that all members' programs name while dave joins, and nil otherwise.
-	selection atomic.Pointer[[]frostfed.Card]
 }
 
-// Tour runs the main demo. Its members find each other, generate keys, refuse a tampered payout, make a payment, select
+// Tour runs the main demo. Its members find each other, generate keys, refuse a tampered payout, make a payment, admit
 // a new member, expel a cheating member, are paid at their first address again, and make an Ed25519 signature.
 func Tour(ctx context.Context, options Options) (err error) {
 	t := &tour{stage: newStage(ctx, options)}
@@ -53,13 +48,8 @@ func Tour(ctx context.Context, options Options) (err error) {
 }
 
 func (t *tour) configure(name string, cfg *frostfed.Config) {
-	cfg.NextCommittee = func(context.Context, frostfed.Status) ([]frostfed.Card, error) {
-		if cards := t.selection.Load(); cards != nil {
-			return *cards, nil
-		}
-		return nil, nil
-	}
-	if cfg.Seeds = t.seeds; name == "mallory" {
+	cfg.Seeds = t.seeds
+	if name == "mallory" {
 		t.hosts.attach(name, cfg, t.mallory.Tap, nil)
 	}
 }
@@ -244,22 +234,14 @@ func (t *tour) payOrder(order funds.Order) (*wire.MsgTx, error) {
 }
 
 func (t *tour) admit() error {
-	t.step("The members' programs select dave, and he joins by a Bitcoin transaction")
-	status, err := t.status()
-	if err != nil {
-		return err
-	}
-	name := t.AddSelected(func(dave frostfed.Card) []frostfed.Card {
-		cards := append(protocols.Map(status.Members, func(p frostfed.Peer) frostfed.Card { return p.Card }), dave)
-		t.selection.Store(&cards)
-		return cards
-	})
-	t.selection.Store(nil)
+	t.step("The members vote to admit dave, and he joins by a Bitcoin transaction")
+	name := t.Add()
 	tx, bond, err := t.lockOf(name)
 	if err != nil {
 		return err
 	}
-	if status, err = t.status(); err != nil {
+	status, err := t.status()
+	if err != nil {
 		return err
 	}
 	input := slices.IndexFunc(tx.TxIn, func(in *wire.TxIn) bool { return in.PreviousOutPoint == t.Deposit(name) })
