@@ -84,7 +84,7 @@ func (m *Module) unreplaced() nodes {
 	if len(m.applicants) == 0 && m.selection == nil || m.isFoundingWithBonds() {
 		return m.staying()
 	}
-	next := m.chooseTarget(m.applicants)
+	next := m.chooseTarget(m.entering())
 	return m.members.filter(func(n *Node) bool { return slices.Contains(next, n.ID) })
 }
 

@@ -18,7 +18,8 @@ const (
 // votes to drop an applicant (M3). A zero field means the default, which suits mainnet, and protocols.Never turns a
 // time-out off. Members need not use the same values.
 type Timeouts struct {
-	// Silence is how long a member may send nothing. The default is three days.
+	// Silence is how long a member may send neither commands nor messages of the agreement. A spare may then take its
+	// seat (M12). The default is three days.
 	Silence protocols.Time
 
 	// MemberSteps is the total time for which key ceremonies may wait for the messages (steps) of one member, during

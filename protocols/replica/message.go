@@ -51,6 +51,12 @@ const (
 	msgHold      messageKind = 12 // the body is a holdNotice
 )
 
+// TakesPart reports whether a message is a command or belongs to the agreement. A node that has stopped (R10) sends
+// neither, although it still greets its peers and serves entries.
+func TakesPart(data []byte) bool {
+	return len(data) > 0 && (messageKind(data[0]) == msgAgreement || messageKind(data[0]) == msgCommand)
+}
+
 // Messages between any two nodes.
 const (
 	msgRelay           messageKind = 4  // the number is the sender's next slot, and the body its guestStatement

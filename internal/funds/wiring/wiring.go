@@ -225,6 +225,9 @@ func (b *Bitcoin) Services() []core.Service {
 // IsSynced implements [core.Extension].
 func (b *Bitcoin) IsSynced() bool { return b.ChainReactor.Ready() == nil }
 
+// LacksBlocks implements [core.Extension].
+func (b *Bitcoin) LacksBlocks() bool { return b.ChainReactor.LacksBlocks() }
+
 // IsExempt implements [core.Extension].
 func (b *Bitcoin) IsExempt(signer module.Signer, task module.SigningTask) bool {
 	switch signer {

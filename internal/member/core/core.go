@@ -166,11 +166,12 @@ func (c *Core) builtinModules() []module.Instance {
 		IsRestored: func() bool { return c.Replica.IsRestored() },
 	})
 	c.MembershipReactor = membership.NewReactor(c.Membership, membership.ReactorConfig{
-		Owing:    c.keysReactor.Owing,
-		IsSynced: c.cfg.Extension.IsSynced,
-		IsPaused: c.isPaused,
-		Voters:   func(observation []byte) []module.MemberID { return c.Replica.Voters(membership.Name, observation) },
-		Timeouts: c.cfg.Tuning.Timeouts,
+		Owing:     c.keysReactor.Owing,
+		IsSynced:  c.cfg.Extension.IsSynced,
+		IsPaused:  c.isPaused,
+		Condition: c.condition,
+		Voters:    func(observation []byte) []module.MemberID { return c.Replica.Voters(membership.Name, observation) },
+		Timeouts:  c.cfg.Tuning.Timeouts,
 	})
 	pauses := pause.New()
 	c.Pauses = pause.NewReactor(pauses, c.self)
@@ -185,6 +186,14 @@ func (c *Core) builtinModules() []module.Instance {
 		{Module: c.Keys, Reactor: c.keysReactor},
 		{Module: pauses, Reactor: c.Pauses},
 		{Module: bindings, Reactor: c.Signer},
+	}
+}
+
+func (c *Core) condition() membership.Condition {
+	return membership.Condition{
+		Entries:     c.Replica.Slot(),
+		IsRestored:  c.Replica.IsRestored(),
+		LacksBlocks: c.cfg.Extension.LacksBlocks(),
 	}
 }
 

@@ -18,6 +18,9 @@ type Extension interface {
 	// IsSynced is described in membership.ReactorConfig.
 	IsSynced() bool
 
+	// LacksBlocks is described in membership.Condition.
+	LacksBlocks() bool
+
 	// IsExempt reports whether a paused member still signs a task (G17).
 	IsExempt(module.Signer, module.SigningTask) bool
 
@@ -51,6 +54,7 @@ type noExtension struct{}
 func (noExtension) Modules(Base) ([]module.Instance, error)         { return nil, nil }
 func (noExtension) Services() []Service                             { return nil }
 func (noExtension) IsSynced() bool                                  { return true }
+func (noExtension) LacksBlocks() bool                               { return false }
 func (noExtension) IsExempt(module.Signer, module.SigningTask) bool { return false }
 func (noExtension) RecoveryRevision() uint64                        { return 0 }
 func (noExtension) AddToRecovery(*recovery.File)                    {}

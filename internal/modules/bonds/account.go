@@ -22,7 +22,7 @@ type account struct {
 	holder    bond.Holder
 	refund    memberkey.RefundAddress
 	admission uint64          // see membership.Node.Admission
-	replaces  module.MemberID // the member whose place the node was admitted to take, or empty
+	replaces  module.MemberID // the member whose place the node was admitted or called to take, or empty
 
 	// These fields record the reports of the membership module. Once set, they are never reset.
 	hasCause bool           // the node is being removed, or will be as soon as there is room
@@ -107,6 +107,9 @@ func (m escrow) CheckApplicant(card *membership.Card) error {
 	}
 	return CheckCard(m.federation.Network, card)
 }
+
+// Called notes whom a spare replaces, because the first transition does not wait for that member (B3).
+func (m escrow) Called(n membership.Node) { m.active(n.ID).replaces = n.Replaces }
 
 // Admitted opens an account.
 func (m escrow) Admitted(n membership.Node) {

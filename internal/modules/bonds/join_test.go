@@ -125,6 +125,23 @@ func TestFounderThatNeverPaysIsRemovedOrReplaced(t *testing.T) {
 	}
 }
 
+// TestSpareReplacesAFounderThatNeverPays checks rules B3 and M12: a call by hand counts like any replacement.
+func TestSpareReplacesAFounderThatNeverPays(t *testing.T) {
+	w := newWorld(t, 4)
+	miser, spare := w.Members[3], w.NewNode()
+	w.MustDecide(membership.Name, membership.SpareProposal(w.Committee().Number, spare.Card))
+	for _, m := range append(w.Members[:3:3], spare) {
+		w.deposit(m)
+	}
+	w.mine(6)
+	w.wantNoTransition("while a founder has not paid")
+
+	serial := miser.Membership.SpareSerial(spare.ID)
+	w.MustDecide(membership.Name, membership.CallProposal(w.Committee().Number, spare.Card, miser.ID, serial))
+	w.mine(6)
+	w.wantMember(spare, true, "after its call")
+}
+
 // TestNewcomerHasAnInputAndAnOutput checks rules B2 and B4: an applicant enters only when the transition that spends
 // its deposit and creates its bond has six confirmations, and a second transition then moves to the new key.
 func TestNewcomerHasAnInputAndAnOutput(t *testing.T) {

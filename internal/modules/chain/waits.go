@@ -42,6 +42,11 @@ func (r *Reactor) Ready() error {
 // AtTip reports whether the node is synced and has the same tip as the state.
 func (r *Reactor) AtTip() bool { return r.isNodeUsable() && r.node.Hash == r.state.tip().hash }
 
+// LacksBlocks reports whether the node is unusable, or lacks a block of the state. A node that is ahead lacks none.
+func (r *Reactor) LacksBlocks() bool {
+	return !r.isNodeUsable() || r.fork() != nil || r.node.Height < r.state.tip().height
+}
+
 // NodeStatus returns the node's answer to the last poll.
 func (r *Reactor) NodeStatus() (NodeStatus, error) { return r.node.NodeStatus, r.node.err }
 

@@ -1,0 +1,84 @@
+package membership
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// maxPairing limits the spares and the seats that a member pairs in its votes, because a command has room for only 256
+// observations (rule R3 in docs/spec/replica.md).
+const maxPairing = 10
+
+// dueCalls returns a call for every pair of a ready spare and a seat that needs one (M12). Faulty nodes can add
+// different pairs at different members, but that takes away no pair that all honest members see.
+func (r *Reactor) dueCalls(local module.Local) []message {
+	if len(r.readiness.validUntil) == 0 || !local.Committee().Has(local.Self()) {
+		return nil
+	}
+	seats := r.vacantSeats()
+	if len(seats) == 0 {
+		return nil
+	}
+	unwanted := slices.Concat(r.PassedOver(local), votedOut(local))
+	spares := r.state.spares().filter(func(n *Node) bool {
+		return !slices.Contains(unwanted, n.ID) && r.state.checkOpenTo(n.Card) == nil
+	})
+
+	var calls []message
+	for _, seat := range seats[:min(len(seats), maxPairing)] {
+		for _, spare := range spares[:min(len(spares), maxPairing)] {
+			calls = append(calls, message{op: opCall, node: spare.ID, admission: spare.Admission, seat: seat.ID})
+		}
+	}
+	return calls
+}
+
+// votedOut returns the nodes for whose open removal this member has voted. An accomplice of a distrusted spare could
+// otherwise leave, and so have it seated before the last operator has voted.
+func votedOut(local module.Local) []module.MemberID {
+	var ids []module.MemberID
+	for _, p := range local.Proposals() {
+		if !slices.Contains(p.Yes, local.Self()) {
+			continue
+		}
+		if msg, err := decodeMessage(p.Body); err == nil && msg.op == opRemove {
+			ids = append(ids, msg.node)
+		}
+	}
+	return ids
+}
+
+// vacantSeats returns the members that need a successor and have none. The silent ones come first, because they hold up
+// the ceremony. Owed steps cost no seat, because faulty members can keep an honest member's broadcasts from being
+// delivered.
+func (r *Reactor) vacantSeats() nodes {
+	overdue := r.watchdog.overdue()
+	silent := r.state.unreplaced().filter(func(n *Node) bool {
+		return slices.Contains(overdue, timerID{node: n.ID, admission: n.Admission, reason: Silent})
+	})
+	waiting := r.state.stuck().filter(func(n *Node) bool { return silent.find(n.ID) == nil })
+	return slices.Concat(silent, waiting)
+}
+
+// callVotes returns the observations with which this member votes for the calls that are due.
+func (r *Reactor) callVotes(local module.Local) [][]byte {
+	var observations [][]byte
+	for _, call := range r.dueCalls(local) {
+		if !r.isPaused() && r.state.checkCall(call.node, call.admission, call.seat) == nil {
+			observations = append(observations, call.encode())
+		}
+	}
+	return observations
+}
+
+// callWaits returns a wait if a call is due while automatic changes are on hold.
+func (r *Reactor) callWaits(local module.Local) []module.Wait {
+	if len(r.dueCalls(local)) == 0 {
+		return nil
+	}
+	if err := r.state.checkHold(); err != nil {
+		return []module.Wait{heldWait(err)}
+	}
+	return nil
+}

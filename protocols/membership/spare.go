@@ -1,0 +1,119 @@
+package membership
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// This file holds the log's rules for spares (M12). Each node's own part is in readiness.go and calls.go.
+
+func (n *Node) isAdmittedAsSpare() bool { return n.SpareSerial != 0 }
+
+// spares returns the applicants that wait for a call.
+func (s *state) spares() nodes { return s.applicants.filter(func(n *Node) bool { return n.Spare }) }
+
+// entering returns the applicants that enter once they have passed the gate.
+func (s *state) entering() nodes { return s.applicants.filter(func(n *Node) bool { return !n.Spare }) }
+
+// spareOf returns the applicant that a card describes if it was admitted as a spare, and otherwise nil. The card may
+// have newer addresses than the stored one, but must show the operators the same name and fingerprint.
+func (s *state) spareOf(card *Card) *Node {
+	n := s.applicants.find(card.NodeID())
+	if n == nil || !n.isAdmittedAsSpare() {
+		return nil
+	}
+	if n.Card.Name != card.Name || n.Card.Fingerprint() != card.Fingerprint() {
+		return nil
+	}
+	return n
+}
+
+// isCallByHand reports whether an Admit calls a waiting spare, or redirects a called spare to another member's seat.
+func (s *state) isCallByHand(admit message) bool {
+	n := s.spareOf(admit.card)
+	if n == nil || admit.spare {
+		return false
+	}
+	namesOtherSeat := admit.node != "" && admit.node != n.Replaces
+	return n.Spare || namesOtherSeat
+}
+
+// SpareSerial returns the Node.SpareSerial of an applicant, and 0 for any other node.
+func (m *Module) SpareSerial(id module.MemberID) uint64 {
+	if n := m.applicants.find(id); n != nil {
+		return n.SpareSerial
+	}
+	return 0
+}
+
+// renumber voids all open proposals to admit or call a spare.
+func (s *state) renumber(spare *Node) {
+	s.spareSerial++
+	spare.SpareSerial = s.spareSerial
+}
+
+// An overtakenError refuses an Admit with an old serial number. It matches ErrLapsed, because the cure is the same.
+type overtakenError struct{ spare string }
+
+func (e overtakenError) Error() string {
+	return fmt.Sprintf("the spare %s was admitted, called or dropped after the preview", e.spare)
+}
+
+func (overtakenError) Unwrap() error { return ErrLapsed }
+
+// checkCall checks the observation that a spare should take a member's seat.
+func (m *Module) checkCall(id module.MemberID, admission uint64, seat module.MemberID) error {
+	n, err := m.admitted(id, admission)
+	if err != nil {
+		return err
+	}
+	if !n.Spare {
+		return fmt.Errorf("%w: %s is not a spare", ErrOutdated, n.Card.Name)
+	}
+	if m.unreplaced().find(seat) == nil {
+		return fmt.Errorf("%w: the seat needs no successor", ErrOutdated)
+	}
+	if !m.mayEnter(id) {
+		return fmt.Errorf("%w: %s has not passed the gate", ErrOutdated, n.Card.Name)
+	}
+	if err := m.checkOpenTo(n.Card); err != nil {
+		return err
+	}
+	return m.checkHold()
+}
+
+// checkOpenTo returns the escrow's objection to a newcomer. Once a card is admitted, only a closing causes one (B14).
+func (m *Module) checkOpenTo(card *Card) error {
+	if m.escrow == nil {
+		return nil
+	}
+	return m.escrow.CheckApplicant(card)
+}
+
+// call lets a spare enter in place of a member, or beside all members if seat is empty. The spare keeps its admission,
+// and therefore its bond.
+func (m *Module) call(env module.Env, n *Node, seat module.MemberID) {
+	n.Spare = false
+	n.Replaces = seat
+	m.renumber(n)
+	if m.escrow != nil {
+		m.escrow.Called(n.clone())
+	}
+	env.Emit(Called{Card: n.Card, Replaces: seat})
+}
+
+// isAtGate reports whether an applicant has yet to meet the condition of the Gate. After a closing a spare has no bond,
+// and does not wait for one either.
+func (m *Module) isAtGate(n *Node) bool {
+	if n.Spare {
+		return !m.mayEnter(n.ID) && m.checkOpenTo(n.Card) == nil
+	}
+	return !n.passedGate
+}
+
+// stuck returns the waiting members that no applicant will release.
+func (m *Module) stuck() nodes {
+	return m.unreplaced().filter(func(n *Node) bool { return slices.Contains(m.waiting, n.ID) })
+}

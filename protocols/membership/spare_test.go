@@ -1,0 +1,298 @@
+package membership
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The spares of these tests, as numbers of test nodes.
+const erin, frank = 8, 9
+
+func (b *bench) admitSpare(node int) module.Motion {
+	return proposal(SpareProposal(b.committee.Number, cardOf(node)))
+}
+
+func (b *bench) call(spare, seat int) module.Motion {
+	call := message{op: opCall, node: idOf(spare), admission: b.m.active(idOf(spare)).Admission, seat: idOf(seat)}
+	return module.Motion{Kind: module.Observation, Body: call.encode()}
+}
+
+// newBenchWithSpares returns a federation with bonds, four members, and the spares erin and frank.
+func newBenchWithSpares(t *testing.T) (*bench, *fakeEscrow) {
+	b, escrow := newBench(t, 4), new(fakeEscrow)
+	b.m.SetGate(escrow)
+	b.decide(b.admitSpare(erin), b.admitSpare(frank))
+	return b, escrow
+}
+
+func (b *bench) holdChanges() { b.m.SetHold(func() error { return errors.New("a sweep waits") }) }
+
+// TestSpareEntersOnlyWhenItIsCalled checks rule M12.
+func TestSpareEntersOnlyWhenItIsCalled(t *testing.T) {
+	b, escrow := newBenchWithSpares(t)
+	b.wantTarget()
+	b.decide(b.rotate())
+	b.wantTarget(0, 1, 2, 3)
+	b.complete()
+
+	b.decide(b.call(frank, 1))
+	b.holdChanges() // A decided call proceeds.
+	b.endEntry()
+	b.wantTarget(0, 2, 3, frank)
+	b.complete()
+
+	want := []string{"admitted node8", "admitted node9", "called node9", "removing node1 [replaced] true"}
+	if !slices.Equal(escrow.calls, want) {
+		t.Errorf("the escrow was told %q, want %q", escrow.calls, want)
+	}
+	b.wantRefusal("a late vote for the seated spare", b.admitSpare(frank), module.ErrDecided)
+}
+
+// TestLateCallChangesNothing checks rule M12. In each case, something overtakes the call of erin to the seat of node 1.
+func TestLateCallChangesNothing(t *testing.T) {
+	readmit := func(b *bench, _ *fakeEscrow) { b.decide(b.remove(erin), b.admitSpare(erin)) }
+	cases := map[string]struct {
+		overtake func(*bench, *fakeEscrow)
+		want     error
+	}{
+		"the same call":          {func(b *bench, _ *fakeEscrow) { b.decide(b.call(erin, 1)) }, ErrOutdated},
+		"a call to another seat": {func(b *bench, _ *fakeEscrow) { b.decide(b.call(erin, 2)) }, ErrOutdated},
+		"another spare":          {func(b *bench, _ *fakeEscrow) { b.decide(b.call(frank, 1)) }, ErrOutdated},
+		"a replacement":          {func(b *bench, _ *fakeEscrow) { b.decide(b.replace(1, 4)) }, ErrOutdated},
+		"the member's removal":   {func(b *bench, _ *fakeEscrow) { b.decide(b.remove(1)) }, ErrOutdated},
+		"the spare's leave":      {func(b *bench, _ *fakeEscrow) { b.leave(erin) }, ErrUnknownNode},
+		"a new admission":        {readmit, ErrOutdated},
+		"the loss of the bond":   {func(b *bench, e *fakeEscrow) { e.unbonded = b.m.spares().ids() }, ErrOutdated},
+		"a closing":              {func(_ *bench, e *fakeEscrow) { e.isClosed = true }, errBadApplicant},
+		"a hold":                 {func(b *bench, _ *fakeEscrow) { b.holdChanges() }, ErrHeld},
+	}
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			b, escrow := newBenchWithSpares(t)
+			call := b.call(erin, 1)
+			c.overtake(b, escrow)
+			b.wantRefusal("the call", call, c.want)
+		})
+	}
+}
+
+// TestLateVoteKeepsItsMeaning checks rule M12: a faulty member gains nothing by holding back the last vote.
+func TestLateVoteKeepsItsMeaning(t *testing.T) {
+	b := newBench(t, 4)
+	admission := b.admit(erin)
+	b.decide(b.admitSpare(erin))
+	b.wantRefusal("an admission that would now be a call", admission, ErrLapsed)
+
+	toFirst, toSecond := b.replace(1, erin), b.replace(2, erin)
+	b.decide(b.call(erin, 2))
+	b.wantRefusal("a call that would now be a redirection", toFirst, ErrLapsed)
+	b.wantRefusal("a call that has happened", toSecond, module.ErrDecided)
+
+	b.decide(b.overdue(erin, Stalled))
+	b.wantRefusal("a call that would now be a second admission", toFirst, ErrLapsed)
+
+	b.decide(b.admitSpare(erin))
+	b.wantRefusal("a call from the first admission", toFirst, ErrLapsed)
+}
+
+// TestOperatorsCallAndRedirectSpares checks rule M12, during a hold.
+func TestOperatorsCallAndRedirectSpares(t *testing.T) {
+	b, _ := newBenchWithSpares(t)
+	b.holdChanges()
+	b.wantRefusal("a second admission as a spare", b.admitSpare(erin), module.ErrDecided)
+	b.wantRefusal("a member as a spare", b.admitSpare(0), ErrAdmitted)
+	renamed := CallProposal(1, namedCard(erin, "zoe"), "", b.m.SpareSerial(idOf(erin)))
+	if err := b.m.Check(b, proposal(renamed)); err == nil {
+		t.Error("a spare can be called under another name")
+	}
+
+	b.decide(b.replace(1, erin))
+	b.wantTarget(0, 2, 3, erin)
+	b.wantRefusal("the same call", b.replace(1, erin), module.ErrDecided)
+	b.wantRefusal("a plain admission of a called spare", b.admit(erin), module.ErrDecided)
+
+	b.decide(b.replace(2, erin))
+	b.wantTarget(0, 1, 3, erin)
+
+	b.decide(b.admit(frank))
+	b.wantTarget(0, 1, 3, erin, frank)
+	b.wantRefusal("a redirection to a seat with a successor", b.replace(2, frank), ErrAdmitted)
+
+	b.complete()
+	b.wantRefusal("a redirection after the handover", b.replace(3, erin), ErrAdmitted)
+	if b.m.admissions != 2 {
+		t.Errorf("two spares have had %d admissions, each of which costs an entry fee", b.m.admissions)
+	}
+}
+
+// TestSparesAndSelectionsExcludeEachOther checks rules M8, M10 and M12.
+func TestSparesAndSelectionsExcludeEachOther(t *testing.T) {
+	b := newBench(t, 4)
+	b.decide(b.choose(0, 1, 2, 4))
+	if p, err := b.m.Preview(b.admitSpare(erin)); err != nil || !p.CancelsSelection {
+		t.Errorf("the preview has CancelsSelection = %t and the error %v, want a warning", p.CancelsSelection, err)
+	}
+
+	b.decide(b.admitSpare(erin))
+	b.wantTarget(0, 1, 2, 3)
+	b.wantRefusal("a selection beside a spare", b.choose(0, 1, 2, erin), ErrByHand)
+}
+
+// hearReport delivers the report of a spare that has applied a number of entries.
+func (o *observer) hearReport(spare int, entries uint64) {
+	o.reactor.Handle(o, module.Message{From: idOf(spare), Body: binary.BigEndian.AppendUint64(nil, entries)})
+	o.advance()
+}
+
+// wantCalls fails unless the observer votes for these calls in this order, such as "node8 for node1".
+func (o *observer) wantCalls(when string, want ...string) {
+	o.t.Helper()
+	_, observations := o.reactor.Desired(o)
+	got := protocols.Map(observations, func(body []byte) string {
+		call, _ := decodeMessage(body) // a malformed call has no names
+		return fmt.Sprintf("%s for %s", o.reactor.names(call.node), o.reactor.names(call.seat))
+	})
+	if !slices.Equal(got, want) {
+		o.t.Errorf("the calls %s are %q, want %q", when, got, want)
+	}
+}
+
+func hasWait(waits []module.Wait, reason string) bool {
+	return slices.ContainsFunc(waits, func(w module.Wait) bool { return w.Reason == reason })
+}
+
+// TestMemberPairsSparesWithSilentAndWaitingMembers checks rule M12. Node 1 leaves, 2 stalls, and 3 is silent.
+func TestMemberPairsSparesWithSilentAndWaitingMembers(t *testing.T) {
+	b, _ := newBenchWithSpares(t)
+	o := newObserver(b, 1, 2)
+	o.owing = []module.MemberID{idOf(2)}
+	o.wait(3*day - 1)
+	o.hearReport(erin, 0)
+	o.hearReport(frank, 0)
+	o.wantCalls("just before the time-out")
+
+	o.wait(1)
+	o.leave(1)
+	o.wantCalls("at the time-out", "node8 for node3", "node9 for node3", "node8 for node1", "node9 for node1")
+
+	o.reactor.NoteMessage(o.now, idOf(3))
+	o.wantCalls("after the silence", "node8 for node1", "node9 for node1")
+
+	o.open = []module.OpenProposal{
+		{Motion: o.remove(erin), Yes: []module.MemberID{o.Self()}},
+		{Motion: o.remove(frank), Yes: []module.MemberID{idOf(2)}},
+	}
+	o.wantCalls("after the operator's vote against erin", "node9 for node1")
+
+	o.reactor.isPaused = func() bool { return true }
+	o.wantCalls("during a pause")
+}
+
+// TestMemberCallsOnlyAReadySpare checks rules M12 and R10.
+func TestMemberCallsOnlyAReadySpare(t *testing.T) {
+	const entries = 1000
+	disconnect := func(o *observer) { o.reactor.Handle(o, module.PeerDown{Peer: idOf(erin)}) }
+	cases := map[string]struct {
+		reported uint64
+		then     func(*observer)
+		wait     string // why erin is not called, or empty if she is
+	}{
+		"ahead":           {reported: 1<<64 - 1},
+		"slightly behind": {reported: entries - maxLag},
+		"behind":          {reported: entries - maxLag - 1, wait: WaitSpare},
+		"nearly expired":  {reported: entries, then: func(o *observer) { o.wait(reportLifetime - 1) }},
+		"expired":         {reported: entries, then: func(o *observer) { o.wait(reportLifetime) }, wait: WaitSpare},
+		"unreachable":     {reported: entries, then: disconnect, wait: WaitSpare},
+		"unpaid":          {reported: entries, then: func(o *observer) { o.m.SetGate(listGate{}) }, wait: WaitGate},
+		"on hold":         {reported: entries, then: (*observer).holdChanges, wait: WaitHeld},
+	}
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			o := newObserver(newBench(t, 4), 1, 2, 3)
+			o.reactor.condition = func() Condition { return Condition{Entries: entries} }
+			o.decide(o.admitSpare(erin))
+			o.leave(1)
+
+			o.hearReport(erin, c.reported)
+			if c.then != nil {
+				c.then(o)
+			}
+
+			if c.wait == "" {
+				o.wantCalls("of a ready spare", "node8 for node1")
+				return
+			}
+			o.wantCalls("of this spare")
+			if waits := o.reactor.Waits(o); !hasWait(waits, c.wait) {
+				t.Errorf("the waits are %v, want %s", waits, c.wait)
+			}
+		})
+	}
+}
+
+func TestMalformedReportIsAFault(t *testing.T) {
+	b, _ := newBenchWithSpares(t)
+	o := newObserver(b)
+	for _, size := range []int{0, reportSize - 1, reportSize + 1} {
+		effects := o.reactor.Handle(o, module.Message{From: idOf(erin), Body: make([]byte, size)})
+		if len(effects.Faults) != 1 {
+			t.Errorf("a report of %d bytes gives the faults %v, want one", size, effects.Faults)
+		}
+	}
+	wantNodes(t, "the spares that are passed over", o.reactor.PassedOver(o), erin, frank)
+}
+
+// asErin is the module.Local of the spare erin.
+type asErin struct{ *observer }
+
+func (asErin) Self() module.MemberID { return idOf(erin) }
+
+// TestSpareReportsOnlyWhileItCouldServe checks rules M12 and R10.
+func TestSpareReportsOnlyWhileItCouldServe(t *testing.T) {
+	cases := map[string]struct {
+		condition Condition
+		isPaused  bool
+		reports   int
+		wait      string
+	}{
+		"fit":             {reports: 2},
+		"paused":          {isPaused: true, wait: WaitSpare},
+		"no Bitcoin node": {condition: Condition{LacksBlocks: true}, wait: WaitSpare},
+		"restored":        {condition: Condition{IsRestored: true}, wait: WaitSpareRestored},
+	}
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			b, _ := newBenchWithSpares(t)
+			local := asErin{newObserver(b)}
+			r := local.reactor
+			r.condition = func() Condition { return c.condition }
+			r.isPaused = func() bool { return c.isPaused }
+			r.Handle(local, module.PeerUp{Peer: idOf(0)})
+			r.Handle(local, module.PeerUp{Peer: idOf(frank)})
+
+			reports := 0
+			for _, step := range []protocols.Time{0, reportInterval - 1, 1} {
+				local.now += step
+				effects, _, _ := r.Advance(local)
+				reports += len(effects.Send)
+			}
+
+			if reports != c.reports {
+				t.Errorf("erin has sent %d reports, want %d to the one reachable member", reports, c.reports)
+			}
+			var reasons string
+			for _, wait := range r.Waits(local) {
+				reasons += wait.Reason
+			}
+			if reasons != c.wait {
+				t.Errorf("erin waits for %q, want %q", reasons, c.wait)
+			}
+		})
+	}
+}
