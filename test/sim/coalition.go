@@ -34,7 +34,7 @@ func (w *World) checkSeats(target []*Node) {
 	switch {
 	case len(faulty) >= t:
 		power = "can sign"
-	case !w.isSafetyOnly:
+	case !w.isSafetyOnly && !w.cfg.OnlySpares:
 		return // To test deadlines, the operators admit more than f faulty applicants, which never get a seat.
 	case len(faulty) >= 2*t-n:
 		power = "can fork"

@@ -63,6 +63,10 @@ type Config struct {
 	// vote of an operator take.
 	Jobs, Validators, Operators Range
 
+	// OnlySpares keeps the operators from admitting replacements of their own accord. The scenario must then keep
+	// the faulty members and applicants within f, and the world checks each target for that (M12).
+	OnlySpares bool
+
 	// IgnoreAlerts keeps the operators from replacing faulty members or approving drafts of their own accord.
 	IgnoreAlerts bool
 

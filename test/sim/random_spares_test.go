@@ -1,0 +1,181 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// TestRandomWorldsWithSpares checks rules M12, B4 and B5. The world checks every target against f, and that no call
+// takes the seat of an honest member that has kept running.
+func TestRandomWorldsWithSpares(t *testing.T) {
+	for _, founders := range []int{4, 7} {
+		t.Run(fmt.Sprint("n=", founders), func(t *testing.T) {
+			if founders > 4 {
+				level.Need(t, level.Long)
+			}
+			forCostlySeeds(t, func(t *testing.T, seed uint64) {
+				cfg := randomBondedConfig(seed)
+				cfg.Founders = founders
+				cfg.OnlySpares = true
+				cfg.Money.Limits.Spend = 0 // A sweep beyond a limit would put the calls on hold.
+				cfg.Money.Limits.Daily = 0
+				cfg.Tuning.Timeouts.Silence = 8 * Minute
+				s := &spareScenario{moneyScenario: newMoneyScenario(t, cfg)}
+				s.play()
+				t.Logf("%d committees, %d faulty spares, losses %q", s.Committee().Number, s.faultySpares, s.losses)
+			})
+		})
+	}
+}
+
+// A spareScenario is a scenario in which the operators admit only spares.
+type spareScenario struct {
+	*moneyScenario
+	lost []*Node // the members that must lose their seats
+
+	// These record what has happened, for the test's log.
+	losses       []string
+	faultySpares int
+}
+
+// play first loses members within the fault model, with all deadlines, and then lays siege to the federation.
+func (s *spareScenario) play() {
+	if !s.chance(3) {
+		s.cast()
+	}
+	s.OnEvent = s.disturbAtEvent
+	s.Settle()
+	s.Fund()
+
+	episodes := []func(){s.pay, s.jam, s.reorganise, s.pause, s.failNode, s.rotate, s.disturb, s.disturb, s.restore}
+	for range 3 {
+		s.restock()
+		pick(s.World, []func(){s.loseByFault, s.loseByFault, s.loseByVote})()
+		if s.chance(2) {
+			s.loseByLeave()
+		}
+		for range 3 {
+			s.Run(s.draw(Range{0, 8 * blockInterval}))
+			pick(s.World, episodes)()
+		}
+		s.Run(2 * blockInterval)
+		s.Mine(chain.SafeDepth) // A reorganisation may have made the bonds shallow again.
+		s.Until(fmt.Sprint(s.lost, " have gone"), Time(unfairLimit)*blockInterval, func() bool {
+			return !slices.ContainsFunc(s.lost, (*Node).IsMember)
+		})
+		s.Settle()
+	}
+
+	s.restock()
+	s.pay()
+	s.Settle()
+	s.Run(s.cfg.Tuning.Timeouts.Silence * 5 / 4) // All are quiet, and nobody may lose a seat for that.
+	s.besiege()
+}
+
+func (s *spareScenario) stock() []*Node {
+	return filter(s.Nodes, func(n *Node) bool { return n.isSpare && !n.isGone && !s.ledger.hasLeft(n) })
+}
+
+// restock admits spares until two wait. The adversary gets some, as far as the promise allows.
+func (s *spareScenario) restock() {
+	for len(s.stock()) < 2 {
+		spare := s.Spare()
+		if s.faults()+len(colluders(s.stock())) < s.Committee().MaxFaulty() && s.chance(2) {
+			s.Corrupt(spare, s.patientTactics()...)
+			s.faultySpares++
+		}
+		s.Settle()
+	}
+	s.Mine(chain.SafeDepth) // The world mines only while something is owed, and the spares need deep bonds.
+}
+
+func (s *spareScenario) noteLoss(n *Node, how string) {
+	s.lost = append(s.lost, n)
+	s.losses = append(s.losses, how)
+}
+
+// loseByFault lets a member die if the federation tolerates another fault, and otherwise lets a faulty member attack.
+func (s *spareScenario) loseByFault() {
+	if s.faults() < s.Committee().MaxFaulty() {
+		n := pick(s.World, filter(s.authors(), func(n *Node) bool { return n != s.fragile }))
+		n.SwitchOff()
+		s.noteLoss(n, "death")
+		return
+	}
+	n := protocols.Find(s.Members(), func(n *Node) bool { return !n.IsHonest() })
+	if n == nil {
+		s.loseByLeave()
+		return
+	}
+
+	tactic := pick(s.World, []Tactic{NeverAcknowledge, BroadcastToFew, CheatInKeyGeneration, CheatInKeyGeneration})
+	s.Corrupt(n, append(s.patientTactics(), tactic)...)
+	s.Rotate()
+	s.noteLoss(n, tactic.Name)
+	if tactic.Name != CheatInKeyGeneration.Name { // A member that stalls but answers needs a vote.
+		s.insistOnCall(n)
+	}
+}
+
+func (s *spareScenario) loseByVote() {
+	n := pick(s.World, s.Members())
+	s.noteLoss(n, "vote")
+	s.insistOnCall(n)
+}
+
+// insistOnCall repeats a call by hand while the member has no successor, because a vote lapses with its committee.
+func (s *spareScenario) insistOnCall(n *Node) {
+	if !n.IsMember() {
+		return
+	}
+	isGoing := s.ledger.target != nil && !slices.Contains(s.ledger.target, n)
+	if stock := s.stock(); len(stock) > 0 && !isGoing {
+		s.CallByHand(pick(s.World, stock), n)
+	}
+	s.After(logLimit, func() { s.insistOnCall(n) })
+}
+
+func (s *spareScenario) loseByLeave() {
+	n := s.Author()
+	s.Leave(n)
+	s.noteLoss(n, "leave")
+}
+
+// besiege cuts off one honest member after another for longer than the time-out, and more often than there are spares.
+func (s *spareScenario) besiege() {
+	s.checkOnlySafety()
+
+	// The attacker wants the calls, so its nodes end their tactics and their pauses.
+	for _, n := range colluders(slices.Concat(s.Members(), s.stock())) {
+		s.Corrupt(n)
+		s.Pause(n, 0)
+	}
+
+	untouched := s.Members()
+	outage := s.cfg.Tuning.Timeouts.Silence * 5 / 4
+	for range 3 {
+		victim := s.Author()
+		untouched = filter(untouched, func(n *Node) bool { return n != victim })
+		s.Partition([]*Node{victim}, outage)
+		s.Run(outage + recoveryTime)
+		if !victim.IsMember() {
+			s.noteLoss(victim, "siege")
+		}
+	}
+
+	if !slices.Contains(s.losses, "siege") {
+		s.failf("the siege has taken no seat, so it has tested nothing")
+	}
+	if wronged := filter(untouched, isOutsider); len(wronged) > 0 {
+		s.t.Errorf("%v have kept running, and have lost their seats", wronged)
+	}
+	if len(s.Members()) != s.cfg.Founders {
+		s.t.Errorf("the members are %v, want %d as at the founding", s.Members(), s.cfg.Founders)
+	}
+}

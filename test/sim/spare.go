@@ -1,0 +1,54 @@
+package sim
+
+import (
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// Spare starts an honest node and asks to admit it as a spare.
+func (w *World) Spare() *Node {
+	n := w.addNode()
+	n.isSpare = true
+	return w.admit(n, nil)
+}
+
+// CallByHand asks to give a member's seat to a spare.
+func (w *World) CallByHand(spare, replaced *Node) *Proposal {
+	w.logf("the operators want to call %v in place of %v", spare, replaced)
+	replaced.isReplaced = true
+	proposal := membership.CallProposal(w.Committee().Number, spare.Card, replaced.ID, spare.spareSerial)
+	return w.Propose(w.Author(), membership.Name, proposal)
+}
+
+// renumber follows membership.Node.SpareSerial.
+func (l *ledger) renumber(spare *Node) {
+	l.spareSerial++
+	spare.spareSerial = l.spareSerial
+}
+
+// recordCall checks that a spare replaces an honest member only after a real absence, or as the operators want (S6).
+func (w *World) recordCall(spare, replaced *Node) {
+	w.logf("slot %d: %v is called in place of %v", w.Entries()-1, spare, replaced)
+	spare.isSpare = false
+	w.ledger.renumber(spare)
+	if replaced == nil || !replaced.IsHonest() || replaced.isReplaced || w.ledger.hasCause[replaced] {
+		return
+	}
+	if replaced.process != nil && replaced.waitsFor(replica.WaitStopped) {
+		return
+	}
+
+	// A silence begins with the last message, which an idle member may have sent a heartbeat before its absence.
+	tuning := w.cfg.Tuning
+	if absence := w.absenceOf(replaced); absence+tuning.Heartbeat+absenceSlack < tuning.Timeouts.Silence {
+		w.failf("S6: %v is honest and was absent for %v, but a spare replaces it", replaced, duration(absence))
+	}
+}
+
+// checkSpares checks that no spare gets shares before it is called (M12).
+func (w *World) checkSpares(target []*Node) {
+	if n := protocols.Find(target, func(n *Node) bool { return n.isSpare }); n != nil {
+		w.failf("M12: the spare %v is in the target %v", n, target)
+	}
+}
