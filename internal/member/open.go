@@ -69,7 +69,7 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 	if r.Card, err = cfg.Dir.Card(); err != nil {
 		return nil, err
 	}
-	if err := cfg.Network.Check(r.Card.NodeID()); err != nil {
+	if err := cfg.CheckSettings(); err != nil {
 		return nil, err
 	}
 	if err := cfg.CheckModules(r.Charter.Modules); err != nil {
@@ -147,6 +147,7 @@ func (r *resources) newMember(
 			Rand:         rand.Reader,
 			Date:         func() int64 { return time.Now().UnixMilli() },
 			Restored:     cfg.Dir.IsRestored(),
+			Tuning:       cfg.tuning(),
 		},
 		Records:      records,
 		Store:        r.db,

@@ -1,11 +1,7 @@
 package cli
 
 import (
-	"errors"
-	"regexp"
 	"slices"
-	"strconv"
-	"time"
 
 	"github.com/spf13/pflag"
 
@@ -44,15 +40,10 @@ func (v httpsValue) Set(text string) error {
 
 type durationValue struct{ pflag.Value }
 
-var leadingDays = regexp.MustCompile(`^(\d+(?:\.\d+)?)d(.*)$`)
-
 func (v durationValue) Set(text string) error {
-	if m := leadingDays.FindStringSubmatch(text); m != nil {
-		days, _ := strconv.ParseFloat(m[1], 64) // too many digits give Inf, which is refused below
-		text = strconv.FormatFloat(24*days, 'f', -1, 64) + "h" + m[2]
+	d, err := config.ParseDuration(text)
+	if err != nil {
+		return err
 	}
-	if _, err := time.ParseDuration(text); err != nil {
-		return errors.New("not a duration such as 90s, 10m, 12h or 7d")
-	}
-	return v.Value.Set(text)
+	return v.Value.Set(d.String())
 }

@@ -29,6 +29,7 @@ func (f File) Validate() error {
 		checkAPI(access.Settings(f.API)),
 		f.Pool.check(f.Funds.Pool),
 		f.checkPaths(),
+		about("member_timeout", f.checkTimeout()),
 	}
 	if network, err := bitcoin.ParseNetwork(f.Network); isNetwork && err == nil {
 		problems = append(problems, f.Chain.Validate(), f.Policy.check(network, f.Funds.Limits.Allowed))

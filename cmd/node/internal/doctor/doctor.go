@@ -82,6 +82,7 @@ func Examine(ctx context.Context, o Options) Report {
 	probes := []probe{
 		{"files", e.checkFiles}, {"disk", e.checkSpace}, {"disk speed", e.checkSpeed}, {"bitcoin", e.checkBitcoin},
 		{"recovery file", e.checkRecovery}, {"backup", e.checkBackup}, {"pool node", e.askPoolNode},
+		{"member_timeout", e.checkTimeout},
 	}
 	if e.status == nil {
 		probes = append(probes, probe{"listen", e.checkPorts}, probe{"members", e.dialMembers})
