@@ -223,3 +223,30 @@ tests:
             exp_annotations: {summary: 'Over 10% of the requests of a for the key rare fail'}
       - eval_time: 30m
         alertname: FrostfedSigningFails
+  - interval: 1m
+    input_series:
+      - {series: 'frostfed_spare_ready{instance="a", member="erin"}', values: '0x200'}
+      - {series: 'frostfed_spare_ready{instance="a", member="frank"}', values: '0x120 1x80'}
+      - {series: 'frostfed_spares{instance="a"}', values: '3x10 2x190'}
+      - {series: 'frostfed_spares{instance="b"}', values: '1x10 0x190'}
+      - {series: 'frostfed_events_total{instance="a", type="spare_dropped"}', values: '0x10 1x190'}
+      - {series: 'frostfed_events_total{instance="b", type="spare_seated"}', values: '0x10 1x190'}
+    alert_rule_test:
+      - eval_time: 190m
+        alertname: FrostfedSpareNotReady
+        exp_alerts:
+          - exp_labels: {severity: warning, member: erin, instance: a}
+            exp_annotations: {summary: 'a could not call the spare erin'}
+      - eval_time: 20m
+        alertname: FrostfedSpareDropped
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: 'The federation of a has dropped a spare, and has 2 left'}
+      - eval_time: 20m
+        alertname: FrostfedSpareSeated
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: b}
+            exp_annotations:
+              summary: >-
+                The federation of b has seated a spare, and has 0 left. Old shares stay valid, so replace any signer
+                keys that the log names in the event spare_seated

@@ -17,6 +17,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
@@ -132,6 +133,22 @@ func TestMetricsShowTheBonds(t *testing.T) {
 	c := frostfedtest.NewCluster(t, 4, withMetrics, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)))
 	await(t, c.Server("member1"), "/metrics", http.StatusOK,
 		"frostfed_bonds_reserve_sat ", "frostfed_bonds_renewal_overdue_blocks 0\n")
+}
+
+func TestMetricsShowASpareThatIsNotReady(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := frostfedtest.NewCluster(t, 2, withMetrics)
+	card, err := frostfed.Init(c.Config("erin"), "erin")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.AdmitSpare(ctx, 1, card) })
+	c.Restart("member1") // so that the first sample is fresh
+
+	await(t, c.Server("member1"), "/metrics", http.StatusOK, "frostfed_spares 1\n",
+		`frostfed_spare_ready{member="erin"} 0`, `frostfed_events_total{type="spare_seated"} 0`)
 }
 
 func TestMemberWithoutBitcoinIsReady(t *testing.T) {

@@ -103,6 +103,13 @@ const (
 	Event_TYPE_RETIRED_KEY_USED Event_Type = 35
 	// A signing request has begun to wait for this member's operator.
 	Event_TYPE_SIGNING_REQUEST_WAITING Event_Type = 36
+	// A spare was called to a seat, or redirected to another.
+	Event_TYPE_SPARE_CALLED Event_Type = 50
+	// A spare has become a member. This follows TYPE_MEMBER_JOINED. The description says how many spares are left, and
+	// names the signer keys that former members could help to use.
+	Event_TYPE_SPARE_SEATED Event_Type = 51
+	// A spare was removed before it became a member. This follows TYPE_APPLICANT_DROPPED.
+	Event_TYPE_SPARE_DROPPED Event_Type = 52
 )
 
 // Enum value maps for Event_Type.
@@ -145,6 +152,9 @@ var (
 		34: "TYPE_WILL_EXECUTED",
 		35: "TYPE_RETIRED_KEY_USED",
 		36: "TYPE_SIGNING_REQUEST_WAITING",
+		50: "TYPE_SPARE_CALLED",
+		51: "TYPE_SPARE_SEATED",
+		52: "TYPE_SPARE_DROPPED",
 	}
 	Event_Type_value = map[string]int32{
 		"TYPE_UNSPECIFIED":             0,
@@ -184,6 +194,9 @@ var (
 		"TYPE_WILL_EXECUTED":           34,
 		"TYPE_RETIRED_KEY_USED":        35,
 		"TYPE_SIGNING_REQUEST_WAITING": 36,
+		"TYPE_SPARE_CALLED":            50,
+		"TYPE_SPARE_SEATED":            51,
+		"TYPE_SPARE_DROPPED":           52,
 	}
 )
 
@@ -338,13 +351,13 @@ var File_frostfed_v1_event_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_event_proto_rawDesc = "" +
 	"\n" +
-	"\x17frostfed/v1/event.proto\x12\vfrostfed.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xca\b\n" +
+	"\x17frostfed/v1/event.proto\x12\vfrostfed.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x90\t\n" +
 	"\x05Event\x12+\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x17.frostfed.v1.Event.TypeR\x04type\x12\x1a\n" +
 	"\bresource\x18\x02 \x01(\tR\bresource\x12 \n" +
 	"\vdescription\x18\x03 \x01(\tR\vdescription\x129\n" +
 	"\n" +
-	"event_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\teventTime\"\x9a\a\n" +
+	"event_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\teventTime\"\xe0\a\n" +
 	"\x04Type\x12\x14\n" +
 	"\x10TYPE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fTYPE_STARTED\x10\x01\x12\x0f\n" +
@@ -383,7 +396,10 @@ const file_frostfed_v1_event_proto_rawDesc = "" +
 	"\x11TYPE_POOL_CHANGED\x10!\x12\x16\n" +
 	"\x12TYPE_WILL_EXECUTED\x10\"\x12\x19\n" +
 	"\x15TYPE_RETIRED_KEY_USED\x10#\x12 \n" +
-	"\x1cTYPE_SIGNING_REQUEST_WAITING\x10$\"-\n" +
+	"\x1cTYPE_SIGNING_REQUEST_WAITING\x10$\x12\x15\n" +
+	"\x11TYPE_SPARE_CALLED\x102\x12\x15\n" +
+	"\x11TYPE_SPARE_SEATED\x103\x12\x16\n" +
+	"\x12TYPE_SPARE_DROPPED\x104\"-\n" +
 	"\x13StreamEventsRequest\x12\x16\n" +
 	"\x06filter\x18\x01 \x01(\tR\x06filterB0Z.github.com/frostfed/frostfed/api/v1;frostfedv1b\x06proto3"
 

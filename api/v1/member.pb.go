@@ -307,7 +307,12 @@ type Member struct {
 	// The mean round-trip time, if it is known.
 	RoundTrip *durationpb.Duration `protobuf:"bytes,9,opt,name=round_trip,json=roundTrip,proto3" json:"round_trip,omitempty"`
 	// The state of the libp2p connection. It is unset for this node, and for a node that is not dialed.
-	Connection    *Connection `protobuf:"bytes,10,opt,name=connection,proto3" json:"connection,omitempty"`
+	Connection *Connection `protobuf:"bytes,10,opt,name=connection,proto3" json:"connection,omitempty"`
+	// Experimental: whether it is an applicant that enters only when it is called to a seat.
+	Spare bool `protobuf:"varint,11,opt,name=spare,proto3" json:"spare,omitempty"`
+	// Experimental: whether it is a spare that is not ready, and so would not be called. Only the members and that spare
+	// know all causes.
+	PassedOver    bool `protobuf:"varint,12,opt,name=passed_over,json=passedOver,proto3" json:"passed_over,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -410,6 +415,20 @@ func (x *Member) GetConnection() *Connection {
 		return x.Connection
 	}
 	return nil
+}
+
+func (x *Member) GetSpare() bool {
+	if x != nil {
+		return x.Spare
+	}
+	return false
+}
+
+func (x *Member) GetPassedOver() bool {
+	if x != nil {
+		return x.PassedOver
+	}
+	return false
 }
 
 // A libp2p connection to another node.
@@ -1123,7 +1142,7 @@ var File_frostfed_v1_member_proto protoreflect.FileDescriptor
 
 const file_frostfed_v1_member_proto_rawDesc = "" +
 	"\n" +
-	"\x18frostfed/v1/member.proto\x12\vfrostfed.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xaa\x06\n" +
+	"\x18frostfed/v1/member.proto\x12\vfrostfed.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xe1\x06\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12%\n" +
@@ -1140,7 +1159,10 @@ const file_frostfed_v1_member_proto_rawDesc = "" +
 	"\n" +
 	"connection\x18\n" +
 	" \x01(\v2\x17.frostfed.v1.ConnectionR\n" +
-	"connection\"\xaf\x01\n" +
+	"connection\x12\x14\n" +
+	"\x05spare\x18\v \x01(\bR\x05spare\x12\x1f\n" +
+	"\vpassed_over\x18\f \x01(\bR\n" +
+	"passedOver\"\xaf\x01\n" +
 	"\fReachability\x12\x1c\n" +
 	"\x18REACHABILITY_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11REACHABILITY_SELF\x10\x01\x12\x17\n" +

@@ -22,6 +22,7 @@ func (h hooks) Preview(moduleName string) *member.Preview {
 
 func (h hooks) Facts() member.Facts {
 	f := member.Facts{Network: h.b.Chain.Network(), HasBonds: h.hasBonds()}
+	f.ValidatesSpends = h.cfg.SpendValidator != nil
 	if f.HasBonds {
 		f.FinePoints = h.b.Bonds.Params().Fines.Silence
 	}

@@ -86,4 +86,7 @@ func (m *Member) announce(event module.Event) {
 		return
 	}
 	m.feed.publish(event, notice)
+	if gone, ok := m.view.spareGoneBy(event); ok {
+		m.announce(gone)
+	}
 }

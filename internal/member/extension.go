@@ -55,6 +55,8 @@ type Facts struct {
 	Network    bitcoin.Network
 	HasBonds   bool
 	FinePoints uint16 // the fine for silence, in basis points of a bond
+
+	ValidatesSpends bool // whether this member has a validator for spends
 }
 
 // noExtension is the extension of a member that only signs.

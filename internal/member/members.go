@@ -10,16 +10,18 @@ import (
 // Admit votes to admit the node that a card describes, and waits for the decision. If replaces is not empty, the
 // applicant takes the place of the member with that name.
 func (m *Member) Admit(ctx context.Context, committee uint32, card *membership.Card, replaces string) error {
-	replaced, err := query(ctx, m, func(t Turn) (membership.Node, error) {
+	proposal, err := query(ctx, m, func(t Turn) ([]byte, error) {
+		serial := t.Membership.SpareSerial(card.NodeID())
 		if replaces == "" {
-			return membership.Node{}, nil
+			return membership.CallProposal(committee, card, "", serial), nil
 		}
-		return t.nodeNamed(replaces)
+		replaced, err := t.nodeNamed(replaces)
+		return membership.CallProposal(committee, card, replaced.ID, serial), err
 	})
 	if err != nil {
 		return err
 	}
-	return m.Decide(ctx, membership.Name, membership.AdmitProposal(committee, card, replaced.ID))
+	return m.Decide(ctx, membership.Name, proposal)
 }
 
 // Remove approves the removal of a member or an applicant, and waits for the decision. If fine is true, the member

@@ -3,7 +3,9 @@ package member
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -24,6 +26,7 @@ type Preview struct {
 	Silence    time.Duration     // of the member that is removed or replaced; see membership.Reactor.Silence
 	FinePoints uint16            // the fine of a removal, in basis points of the bond
 	HasBonds   bool
+	PassedOver []module.MemberID // the spares that are not ready (M12)
 
 	// HasMajorityKeys is true if a live key has the threshold of a majority. Exposed names the signer keys with
 	// which former members could sign after the change, at most helped by as many members as may be faulty.
@@ -69,18 +72,19 @@ func (m *Member) PreviewLeave(ctx context.Context) (*Preview, error) {
 }
 
 // preview returns the preview of a proposal, or nil if its module has none. id is 0 unless the proposal is open.
-func (v view) preview(moduleName string, id module.ProposalID, proposal []byte) *Preview {
+func (t Turn) preview(moduleName string, id module.ProposalID, proposal []byte) *Preview {
 	if moduleName != membership.Name {
-		return v.ext.Preview(moduleName)
+		return t.ext.Preview(moduleName)
 	}
-	change, err := v.Membership.Preview(module.Motion{Kind: module.Proposal, ID: id, Body: proposal})
+	change, err := t.Membership.Preview(module.Motion{Kind: module.Proposal, ID: id, Body: proposal})
 	if err != nil {
 		return &Preview{Err: err}
 	}
-	p := v.newPreview(change)
-	p.Silence = time.Duration(v.MembershipReactor.Silence(change.Remove)) * time.Millisecond
+	p := t.newPreview(change)
+	p.Silence = time.Duration(t.MembershipReactor.Silence(change.Remove)) * time.Millisecond
+	p.PassedOver = t.passedOver()
 	if change.Fine { // the module accepts a fine only with bonds
-		p.FinePoints = v.ext.Facts().FinePoints
+		p.FinePoints = t.ext.Facts().FinePoints
 	}
 	return p
 }
@@ -88,14 +92,30 @@ func (v view) preview(moduleName string, id module.ProposalID, proposal []byte) 
 func (v view) newPreview(change membership.Preview) *Preview {
 	p := &Preview{Preview: change, Absent: v.absent()}
 	p.HasBonds = v.ext.Facts().HasBonds
-	after := protocols.Map(change.After, (*membership.Card).NodeID)
+	p.HasMajorityKeys = slices.ContainsFunc(v.Keys.Keys(), func(key keys.Key) bool { return key.Majority })
+	p.Exposed = v.exposedKeys(protocols.Map(change.After, (*membership.Card).NodeID))
+	return p
+}
+
+// exposedKeys returns Preview.Exposed for a committee of these members.
+func (v view) exposedKeys(members []module.MemberID) []string {
+	var names []string
 	for _, key := range v.Keys.Keys() {
-		p.HasMajorityKeys = p.HasMajorityKeys || key.Majority
-		if isExposed(key, v.Replica.Committees(), after) {
-			p.Exposed = append(p.Exposed, key.Name)
+		if isExposed(key, v.Replica.Committees(), members) {
+			names = append(names, key.Name)
 		}
 	}
-	return p
+	return names
+}
+
+// ExposureWarning words Preview.Exposed for a committee of n members (M8). It returns "" if no key is exposed.
+func ExposureWarning(exposed []string, n int) string {
+	if len(exposed) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Old shares stay valid. All former members and %d of the new committee could together sign "+
+		"with these signer keys: %s. Move to new keys after the change.",
+		protocols.MaxFaulty(n), strings.Join(exposed, ", "))
 }
 
 // isExposed reports whether a committee that has held a signer key reaches its threshold with only its former

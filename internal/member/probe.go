@@ -67,6 +67,8 @@ func (p *prober) healthWait(t Turn, waits []Wait) module.Wait {
 		return wait.Wait
 	}
 	switch {
+	case t.isSpare():
+		return t.spareHealthWait(waits)
 	case !t.isSeated() && len(waits) > 0:
 		return waits[0].Wait
 	case !t.isSeated():

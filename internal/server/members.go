@@ -84,6 +84,7 @@ func (s *service) members(ctx context.Context) (members []*pb.Member, err error)
 		for _, n := range nodes {
 			m := s.memberMessage(newRoster(all.Directory), all.Links, role, n)
 			m.Connection = connections[n.ID]
+			m.PassedOver = slices.Contains(all.PassedOver, n.ID)
 			members = append(members, m)
 		}
 	}
@@ -115,7 +116,7 @@ func (s *service) connections() map[module.MemberID]*pb.Connection {
 func (s *service) memberMessage(r roster, links []peers.Status, role pb.Role, n membership.Node) *pb.Member {
 	m := &pb.Member{
 		Name: memberName(n.ID), DisplayName: n.Card.Name, Role: role, Card: n.Card.String(),
-		Replaces: r.ref(n.Replaces),
+		Replaces: r.ref(n.Replaces), Spare: n.Spare,
 	}
 	if role == pb.Role_ROLE_MEMBER && n.Departing {
 		m.Role = pb.Role_ROLE_LEAVING

@@ -35,6 +35,13 @@ func (r roster) notice(n membership.Notice) *pb.Notice {
 		},
 		admit,
 	}
+	if n.HasSpare {
+		out.Steps[0] = &pb.Notice_Step{
+			Text:    "To replace it now, which keeps the threshold, look up the card of a spare",
+			Command: "frostfed member list --json",
+		}
+		admit.Text = fmt.Sprintf("Then %d operators call that spare", t)
+	}
 	if n.Irreplaceable {
 		out.Text += " It cannot be replaced, because a newcomer cannot pay its deposit before the first key exists."
 		out.Steps, remove.Text = nil, fmt.Sprintf("%d operators can remove it, which weakens the federation", t)

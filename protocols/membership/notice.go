@@ -26,6 +26,9 @@ type Notice struct {
 	// there is no address for its deposit.
 	Irreplaceable bool
 
+	// HasSpare is true if the operators could call or redirect a spare to this seat (M12).
+	HasSpare bool
+
 	// RemoveAfter is the member whose removal should be decided first. It is nil in the most urgent notice, and only
 	// that notice offers a removal. If two removals were open together, the first to be decided would void the second
 	// (M2).
@@ -47,6 +50,7 @@ func (r *Reactor) Notices(absent []module.MemberID) (notices []Notice) {
 	overdue, owing, culprits := r.watchdog.overdue(), r.owing(), r.oversizedProofCulprits()
 	for _, n := range r.state.unreplaced() {
 		notice := Notice{Member: n.Card, Due: true, Irreplaceable: r.state.isFoundingWithBonds()}
+		notice.HasSpare = slices.ContainsFunc(r.state.applicants, (*Node).isAdmittedAsSpare)
 		i := slices.IndexFunc(overdue, func(id timerID) bool { return id.node == n.ID })
 		isCheat := slices.ContainsFunc(n.Causes, func(c Cause) bool { return c.Reason == Cheated })
 		switch {

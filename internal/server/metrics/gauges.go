@@ -36,6 +36,9 @@ var (
 	reachable = gauge("committee_reachable", "Members that answer, including this member.")
 	memberUp  = gauge("member_up", "1 if a member answers, directly or through other members.", "member")
 
+	spares     = gauge("spares", "Spares that wait for a seat.")
+	spareReady = gauge("spare_ready", "1 if a spare could be called, as far as this node knows.", "member")
+
 	applied     = gauge("log_applied_entries", "Entries that this member has applied.")
 	committed   = gauge("log_committed_entries", "Entries that this member knows to be decided.")
 	lastCommand = gauge("log_last_command_timestamp_seconds", "Unix time of this member's last command in the log.")
@@ -88,6 +91,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	if s.status != nil {
 		s.collectStatus(ch)
 		s.collectMembers(ch)
+		s.collectSpares(ch)
 	}
 	if s.wallet != nil {
 		s.collectWallet(ch)
@@ -152,6 +156,17 @@ func (s *sample) collectMembers(ch chan<- prometheus.Metric) {
 			setFlag(ch, memberUp, isUp, m.DisplayName)
 		}
 	}
+}
+
+func (s *sample) collectSpares(ch chan<- prometheus.Metric) {
+	count := 0
+	for _, m := range s.members.GetMembers() {
+		if m.Spare {
+			count++
+			setFlag(ch, spareReady, !m.PassedOver, m.DisplayName)
+		}
+	}
+	set(ch, spares, count)
 }
 
 func (s *sample) collectWallet(ch chan<- prometheus.Metric) {

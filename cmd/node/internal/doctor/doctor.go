@@ -88,7 +88,7 @@ func Examine(ctx context.Context, o Options) Report {
 		probes = append(probes, probe{"listen", e.checkPorts}, probe{"members", e.dialMembers})
 	} else {
 		probes = append(probes, probe{"members", e.askMembers}, probe{"health", e.checkHealth},
-			probe{"evidence", e.checkEvidence}, probe{"limits", e.checkLimits})
+			probe{"evidence", e.checkEvidence}, probe{"limits", e.checkLimits}, probe{"spare", e.checkSpare})
 	}
 	report.Checks = append(report.Checks, settleClock(runAll(ctx, o.Timeout, probes))...)
 	return report

@@ -3,7 +3,9 @@ package doctor
 import (
 	"context"
 
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 func (e *exam) checkTimeout(context.Context) []Check {
@@ -12,4 +14,13 @@ func (e *exam) checkTimeout(context.Context) []Check {
 	}
 	seen := "it is " + e.config.MemberTimeout + ", so an ordinary outage can give a member's seat to a spare"
 	return []Check{warning("member_timeout", seen, "agree on at least 1d with the other operators, and restart")}
+}
+
+// checkSpare shows how a spare will approve once it has a seat. It may well be meant to have no validator.
+func (e *exam) checkSpare(ctx context.Context) []Check {
+	rows, err := cli.SparePolicy(ctx, e.Member, e.status.Spare)
+	if err != nil {
+		return failed("spare", err, readLog)
+	}
+	return protocols.Map(rows, func(row [2]string) Check { return ok(row[0], "%s", row[1]) })
 }

@@ -71,8 +71,10 @@ function payout({ payoutId, order = {} }, p) {
 const CHANGES = {
   createPayout: payout,
   admitMember: (c, p) => ({
-    title: c.replaces ? html`Replace ${member(c.replaces)} with a new member` : 'Admit a new member',
-    effect: 'The newcomer gets a share of every key, and a vote.',
+    title: c.replaces ? html`Replace ${member(c.replaces)} with a new member`
+      : c.spare ? 'Admit a spare' : 'Admit a new member',
+    effect: c.spare ? 'When a member fails, the spare gets its vote and a share of every key.'
+      : 'The newcomer gets a share of every key, and a vote.',
     body: html`<p><b>${foreign(capital(p.description))}</b></p>
       <p class="soft">Anybody can choose any name. Have the newcomer read you the fingerprint that
         <code>frostfed admin card</code> prints, over a channel that you trust.</p>

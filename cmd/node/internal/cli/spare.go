@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+)
+
+// RoleText names a node's role, and tells spares from other applicants.
+func RoleText(m *pb.Member) string {
+	switch {
+	case m.PassedOver:
+		return "spare, not ready"
+	case m.Spare:
+		return "spare"
+	}
+	return EnumText(m.Role, "ROLE_")
+}
+
+// SparePolicy returns rows that describe a spare's validator and limits, or nil if spare is nil. Nothing uses these
+// settings before the spare has its seat, so a mistake in them would otherwise show only then.
+func SparePolicy(ctx context.Context, c MemberClient, spare *pb.Spare) ([][2]string, error) {
+	if spare == nil {
+		return nil, nil
+	}
+	rows := [][2]string{{"validator", validatorText(spare.ValidatesSigning, "request to sign")}}
+
+	limits, err := c.GetLimits(ctx, new(pb.GetLimitsRequest))
+	if HasReason(err, pb.ErrorInfo_REASON_NOT_IN_CHARTER) {
+		return rows, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	rows = append(rows, [2]string{"spend validator", validatorText(spare.ValidatesSpends, "payout")})
+	return append(rows, [2]string{"spend limits", limitsText(limits)}), nil
+}
+
+func validatorText(isSet bool, subject string) string {
+	if isSet {
+		return "set; once seated, this node asks it about each " + subject
+	}
+	return "NONE; once seated, this node approves no " + subject + " by itself"
+}
+
+func limitsText(limits *pb.Limits) string {
+	var parts []string
+	add := func(sat int64, scope string) {
+		if sat > 0 {
+			parts = append(parts, Amount(sat)+" "+scope)
+		}
+	}
+	add(limits.PayeeSat, "to one address")
+	add(limits.SpendSat, "in one spend")
+	add(limits.DailySat, "in 144 blocks")
+	if count := len(limits.AllowedAddresses); count > 0 {
+		parts = append(parts, fmt.Sprintf("allowed addresses: %d", count))
+	}
+	return cmp.Or(strings.Join(parts, "; "), "none")
+}

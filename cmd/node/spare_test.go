@@ -1,0 +1,127 @@
+package main
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// admitSpare starts a newcomer, and has the voters admit it as a spare. It returns the spare's terminal and card.
+func admitSpare(c *frostfedtest.Cluster, voters []terminal, name string) (terminal, string) {
+	_, card := voters[0].invite(c, name)
+	together(voters, "member admit --spare --yes --wait "+card, name+" is admitted as a spare")
+	return terminal{voters[0].t, c.Config(name).Dir}, card
+}
+
+// TestSparesAreSeatedAndReported checks rules M8 and M12.
+func TestSparesAreSeatedAndReported(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 4)
+	c.EnsureKey("orders")
+	all := terminalsOf(t, c)
+	alice, voters := all[0], all[:3]
+	events, err := c.Server("member1").Client().StreamEvents(t.Context(), new(pb.StreamEventsRequest))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer events.Close()
+	wantEvent := func(kind pb.Event_Type, text string) {
+		t.Helper()
+		for events.Receive() {
+			if events.Msg().Type == kind {
+				break
+			}
+		}
+		if got := events.Msg().GetDescription(); !strings.Contains(got, text) {
+			t.Errorf("the event %v says %q, want %q", kind, got, text)
+		}
+	}
+	wantEvent(pb.Event_TYPE_STARTED, "")
+
+	// A spare waits, and is healthy.
+	erin, _ := admitSpare(c, voters, "erin")
+	erin.until("status", "^health +ok: this node is a spare").want(t, cli.ExitOK, `erin \(spare\)`, "^validator ")
+	alice.until("member list", "^erin +spare  ")
+	alice.until("status", "^health +ok: ").want(t, cli.ExitOK, "3 of 4 must approve")
+
+	// It takes the seat of a leaver.
+	all[3].run("member leave --yes --wait", cli.ExitOK, "spares +erin", "may be switched off")
+	wantEvent(pb.Event_TYPE_SPARE_SEATED, "erin has taken a seat; spares left: 0")
+	for _, voter := range voters {
+		voter.until("member list", "^erin +member")
+	}
+
+	// Another spare pauses, and leaves.
+	_, card := admitSpare(c, voters, "frank")
+	grace, _ := admitSpare(c, voters, "grace")
+	grace.until("status", "^health +ok")
+	grace.run("admin pause", cli.ExitOK)
+	grace.run("status", cli.ExitNotReady, "^health +NOT OK: this spare is paused")
+	grace.run("member leave --yes --wait", cli.ExitOK, "may be switched off")
+	wantEvent(pb.Event_TYPE_SPARE_DROPPED, "grace is no longer a spare; spares left: 1")
+
+	// A second replacement, by hand, exposes the key.
+	c.Stop("member3")
+	alice.until("status", "(?s)card of a spare.*admit CARD --replace member3")
+	together([]terminal{alice, all[1], erin}, "member admit --yes --wait --replace member3 "+card, "frank is a member")
+	wantEvent(pb.Event_TYPE_SPARE_SEATED, "these signer keys: orders")
+}
+
+// TestPreviewsAndStatusOfAnUnpaidSpare checks rules M8 and M12.
+func TestPreviewsAndStatusOfAnUnpaidSpare(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 2,
+		frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)),
+		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.Validator = nil }),
+		frostfedtest.WithFunds(func(_ string, cfg *funds.Config) { cfg.Limits.Daily = 50_000_000 }))
+	all := terminalsOf(t, c)
+	alice := all[0]
+	_, card := alice.invite(c, "erin")
+	erin := terminal{t, c.Config("erin").Dir}
+
+	alice.run("member admit --spare --replace member2 "+card, cli.ExitUsage, "--replace")
+	alice.run("member admit --spare "+card, cli.ExitError, `2 of 2 can sign \(now 2 of 2\)`, "spares +erin",
+		"Trust a spare as you trust a member", "Once spares have taken 2 seats", "not confirmed")
+	together(all, "member admit --spare --yes --wait "+card, "its operator pays the deposit")
+
+	policy := []string{"validator:? +NONE", `spend limits:? +0\.50000000 BTC in 144 blocks`}
+	erin.until("status", "no block holds the deposit of erin").want(t, cli.ExitNotReady, policy...)
+	for _, line := range policy {
+		erin.until("doctor", line)
+	}
+	alice.run("member list", cli.ExitOK, "^erin +spare, not ready")
+	alice.run("member admit --replace member2 "+card, cli.ExitError, "no second deposit", "spare erin is not ready")
+}
+
+// TestRestoredSpareIsToldToStartAfresh checks rule M12, and follows the advice.
+func TestRestoredSpareIsToldToStartAfresh(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 3)
+	all := terminalsOf(t, c)
+	alice, erin := all[0], terminal{t, c.Config("erin").Dir}
+	spare, card := alice.invite(c, "erin")
+	together(all, "member admit --spare --yes --wait "+card, "erin is admitted")
+	erin.until("status", "^health +ok")
+
+	invitation := frostfed.Invitation(alice.run("member invite", cli.ExitOK).stdout)
+	if err := errors.Join(spare.Close(), frostfed.Rejoin(c.Config("erin"), invitation)); err != nil {
+		t.Fatal(err)
+	}
+	c.Start("erin")
+
+	status := erin.until("status", "^health +NOT OK: this spare was restored").want(t, cli.ExitNotReady, "new identity")
+	if strings.Contains(status.stdout, "force-voting") {
+		t.Errorf("the status advises forced voting:\n%s", status.stdout)
+	}
+
+	together(all, "member remove --yes --wait erin", "erin has departed")
+	successor, _ := admitSpare(c, all, "frank")
+	successor.until("status", "^health +ok")
+}

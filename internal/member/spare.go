@@ -1,0 +1,66 @@
+package member
+
+import (
+	"context"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// AsSpare returns this node if it is a spare that waits for its call (M12).
+func (r Report) AsSpare() (Peer, bool) {
+	self := protocols.Find(r.Applicants, func(p Peer) bool { return p.ID == r.Self })
+	return self, self.Spare && r.Role == RoleApplicant
+}
+
+// SpareSerial is [membership.Module.SpareSerial].
+func (m *Member) SpareSerial(ctx context.Context, id module.MemberID) (uint64, error) {
+	return query(ctx, m, func(t Turn) (uint64, error) { return t.Membership.SpareSerial(id), nil })
+}
+
+func (t Turn) passedOver() []module.MemberID {
+	return t.MembershipReactor.PassedOver(t.Local(membership.Name))
+}
+
+func (v view) isSpare() bool {
+	self, _ := v.activeNode(v.Self)
+	return self.Spare && v.role() == RoleApplicant
+}
+
+// spareHealthWait returns why this node, a spare, would not be called, or the zero value.
+func (t Turn) spareHealthWait(waits []Wait) module.Wait {
+	if !slices.Contains(t.passedOver(), t.Self) {
+		return module.Wait{}
+	}
+	if wait, ok := findWait(waits, membership.WaitSpareRestored, membership.WaitSpare); ok {
+		return wait.Wait
+	}
+	return module.Wait{Reason: membership.WaitGate, Until: "this spare has a locked bond"}
+}
+
+// A spareGone is the event that a spare has taken a seat or was dropped. Nobody may have been watching, so it holds
+// what the preview of a vote would have shown.
+type spareGone struct {
+	card     *membership.Card
+	isSeated bool
+	left     int    // how many spares still wait
+	exposure string // the result of ExposureWarning
+}
+
+// spareGoneBy returns the spareGone that follows from an event of the log, if there is one.
+func (v view) spareGoneBy(event module.Event) (spareGone, bool) {
+	var gone spareGone
+	if joined, ok := event.(membership.Joined); ok && joined.WasSpare {
+		members := v.Replica.Committee().Members
+		exposure := ExposureWarning(v.exposedKeys(members), len(members))
+		gone = spareGone{card: joined.Card, isSeated: true, exposure: exposure}
+	} else if dropped, ok := event.(membership.Dropped); ok && dropped.WasSpare {
+		gone = spareGone{card: dropped.Card}
+	} else {
+		return spareGone{}, false
+	}
+	gone.left = protocols.Count(v.Membership.Applicants(), func(n membership.Node) bool { return n.Spare })
+	return gone, true
+}

@@ -1,0 +1,31 @@
+package memberpage
+
+import (
+	"context"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+)
+
+// TestPageAndLibraryShowASpare checks rules M8 and M12, with a spare that never starts.
+func TestPageAndLibraryShowASpare(t *testing.T) {
+	p := newPage(t)
+	card, err := frostfed.Init(p.cluster.Config("erin"), "erin")
+	p.check("init", err)
+	p.logIn("alice", pb.Right_RIGHT_ADMIN)
+
+	admit := &pb.Proposal_AdmitMember{Card: string(card), Committee: 1, Spare: true}
+	p.propose("bob", &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})
+	p.AwaitText("Admit a spare", "Trust a spare as you trust a member")
+
+	p.cluster.Each(func(ctx context.Context, m *frostfed.Member) error { return m.AdmitSpare(ctx, 1, card) })
+	p.AwaitText("erin Spare not ready")
+	p.CheckLayout("spare")
+
+	status, err := p.cluster.Member("alice").Status(t.Context())
+	p.check("status", err)
+	if erin := status.Applicants[0]; !erin.Spare || !erin.PassedOver {
+		t.Errorf("the applicant is %+v, want a spare that is passed over", erin)
+	}
+}
