@@ -1,0 +1,119 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/frostfed/frostfed"
+)
+
+const keyName = "orders"
+
+// A hub is one party's service. The files in its folder stand for a real service's database and its API.
+type hub struct{ folder string }
+
+func (h *hub) path(name string) string { return filepath.Join(h.folder, name) }
+
+// validate approves only the orders in this hub's own records. It believes nothing that the proposer says.
+func (h *hub) validate(_ context.Context, r frostfed.Request) error {
+	if r.Key != keyName || r.Kind != frostfed.KindRaw {
+		return errors.New("this hub signs only orders")
+	}
+	orders, err := os.ReadFile(h.path("orders"))
+	if err != nil {
+		log.Print(err) // The other hubs read a refusal, so it should not name local files.
+		return errors.New("this hub cannot read its orders")
+	}
+	if len(r.Message) == 0 || !slices.Contains(strings.Split(string(orders), "\n"), string(r.Message)) {
+		return errors.New("this hub does not know the order")
+	}
+	return nil
+}
+
+// serve does the operator's jobs until ctx ends or the member stops.
+func (h *hub) serve(ctx context.Context, m *frostfed.Member) error {
+	// A spare waits here until it has a seat, and then finds the key that the founders have made.
+	if err := m.Ready(ctx); err != nil {
+		return err
+	}
+	key, err := m.EnsureKey(ctx, keyName, frostfed.WithSuite(frostfed.Ed25519))
+	if err != nil {
+		return err
+	}
+	fmt.Printf("%s signs with the key %x\n", h.folder, key.PublicKey())
+
+	go h.watch(ctx, "sign", func(order string) error { return sign(ctx, key, order) })
+	go h.watch(ctx, "spare", func(card string) error { return h.admitSpare(ctx, m, frostfed.Card(card)) })
+
+	_, err = m.Await(ctx, func(s frostfed.Status) bool { return s.Role == frostfed.RoleDeparted })
+	if err != nil {
+		return err
+	}
+	return errors.New("this hub has lost its seat")
+}
+
+// watch runs a job with the text of a file, whenever the operator has written that file. It deletes the file first. A
+// restart would otherwise repeat an old vote, and could admit a spare again that the members have dropped since.
+func (h *hub) watch(ctx context.Context, name string, job func(text string) error) {
+	for range time.Tick(200 * time.Millisecond) {
+		if ctx.Err() != nil {
+			return
+		}
+		text, err := os.ReadFile(h.path(name))
+		isUnfinished := err == nil && !strings.HasSuffix(string(text), "\n")
+		if errors.Is(err, fs.ErrNotExist) || isUnfinished {
+			continue
+		}
+
+		if err == nil {
+			err = os.Remove(h.path(name))
+		}
+		if err == nil {
+			err = job(strings.TrimSpace(string(text)))
+		}
+		if err != nil {
+			fmt.Printf("%s has failed: %v\n", h.path(name), err)
+		}
+	}
+}
+
+func sign(ctx context.Context, key *frostfed.Key, order string) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	signature, err := key.Sign(ctx, []byte(order))
+	if err != nil {
+		return err
+	}
+	fmt.Printf("%q has the signature %x\n", order, signature)
+	return nil
+}
+
+// admitSpare votes for a spare, waits for the other operators, and writes an invitation. The card must come from the
+// operator, never from the network, because a spare is trusted like a member.
+func (h *hub) admitSpare(ctx context.Context, m *frostfed.Member, card frostfed.Card) error {
+	status, err := m.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if err := m.AdmitSpare(ctx, status.Committee, card); err != nil {
+		return err
+	}
+
+	invitation, err := m.Invite(ctx)
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(h.path("invitation"), []byte(invitation), 0o600); err != nil {
+		return err
+	}
+	fmt.Printf("the spare is admitted; send it %s\n", h.path("invitation"))
+	return nil
+}
