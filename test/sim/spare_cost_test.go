@@ -1,0 +1,71 @@
+package sim
+
+import (
+	"testing"
+
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// idleCost is what a whole federation spends while nothing happens.
+type idleCost struct{ entries, frames, bytes int }
+
+func measureIdle(w *World, span Time) idleCost {
+	w.Run(10 * Minute)
+	entries, frames, bytes := w.Entries(), w.Frames, w.Bytes
+	w.Run(span)
+	return idleCost{entries: w.Entries() - entries, frames: w.Frames - frames, bytes: w.Bytes - bytes}
+}
+
+// TestSparesCostNoEntryAndDelayNothing checks rule M12, with one spare that runs and one that is off.
+func TestSparesCostNoEntryAndDelayNothing(t *testing.T) {
+	level.Need(t, level.CI)
+	const latency = 50
+	w := New(t, Config{Seed: *start, Founders: 4, Latency: Range{latency, latency}})
+	w.Settle()
+	makeAndUseKey := func(name string) Time {
+		w.Run(Minute)
+		w.NewKey(name, keys.Bitcoin, keys.Options{})
+		w.Until("the ceremony begins", Hour, func() bool { return w.ledger.ceremony.Key.Name == name })
+		since := w.Now()
+		w.Settle()
+		wantSignature(t, w.Nodes[0], name)
+		return w.Now() - since
+	}
+	without := makeAndUseKey("first")
+
+	w.Spare()
+	off := w.Spare()
+	w.Settle()
+	off.SwitchOff()
+
+	if cost := measureIdle(w, 30*Minute); cost.entries > 0 {
+		t.Errorf("the idle log has grown by %d entries, want none", cost.entries)
+	}
+	// Another leader can cost a round trip.
+	if with := makeAndUseKey("second"); with > without+2*latency {
+		t.Errorf("a key and a signature take %v with spares, and %v without", duration(with), duration(without))
+	}
+}
+
+// BenchmarkIdleSpare reports what one waiting spare adds to the traffic of five idle members, for all nodes together.
+// The bytes leave out the headers and heartbeats of package p2p.
+func BenchmarkIdleSpare(b *testing.B) {
+	const span = 4 * Hour // shorter than the members' heartbeat
+	for b.Loop() {
+		w := New(b, Config{Seed: *start, Founders: 5})
+		w.Settle()
+		without := measureIdle(w, span)
+
+		w = New(b, Config{Seed: *start, Founders: 5})
+		w.Settle()
+		w.Spare()
+		w.Settle()
+		with := measureIdle(w, span)
+
+		const perDay = float64(Day / span)
+		b.ReportMetric(perDay*float64(with.entries-without.entries), "entries/day")
+		b.ReportMetric(perDay*float64(with.frames-without.frames), "frames/day")
+		b.ReportMetric(perDay*float64(with.bytes-without.bytes)/1e6, "MB/day")
+	}
+}
