@@ -26,8 +26,8 @@ import (
 // The terms of the hubs' bonds, in satoshi.
 const hubBond, hubEntryFee = 1_000_000, 50_000
 
-// hubs is a federation with bonds that changes only by selection. Each node's name is one letter, so a sorted string is
-// a list of nodes.
+// hubs is a federation with bonds whose members change unattended. Each node's name is one letter, so a sorted string
+// is a list of nodes.
 type hubs struct {
 	*federation
 	nodes map[rune]*daemons.Member
@@ -46,7 +46,7 @@ type hubs struct {
 func TestSelectionReplacesAllFoundersUnattended(t *testing.T) {
 	level.Need(t, level.Long)
 	t.Parallel()
-	h := foundHubs(t, "abcd", "efghijklx")
+	h := foundHubs(t, "abcd", "efghijklx", map[string]string{"next_committee": `"next.json"`})
 	h.newKey("first")
 	h.change("abcde")
 
@@ -91,7 +91,8 @@ func TestSelectionReplacesAllFoundersUnattended(t *testing.T) {
 	h.auditBonds()
 }
 
-func foundHubs(t *testing.T, founders, spares string) *hubs {
+// foundHubs starts the founders, and prepares the newcomers. All get a validator, and the settings in TOML.
+func foundHubs(t *testing.T, founders, newcomers string, settings map[string]string) *hubs {
 	r := newReading(t)
 	r.startNode() // its wallet pays the deposits
 	h := &hubs{
@@ -100,12 +101,14 @@ func foundHubs(t *testing.T, founders, spares string) *hubs {
 	}
 	h.add(strings.Split(founders, "")...)
 	h.FoundByFiles("--bonds", "0.01btc")
-	h.add(strings.Split(spares, "")...)
+	h.add(strings.Split(newcomers, "")...)
 	approveAll := h.write("approve.sh", `echo '{"allow":true}'`)
 	for _, m := range h.Members {
 		h.nodes[rune(m.Name[0])] = m
 		m.Configure("policy.external", fmt.Sprintf("['/bin/sh', %q]", approveAll))
-		m.Configure("next_committee", `"next.json"`)
+		for key, value := range settings {
+			m.Configure(key, value)
+		}
 	}
 	h.Members, h.front = h.Members[:len(founders)], h.Members[0]
 	h.Start()
@@ -187,9 +190,8 @@ func (h *hubs) deposit(name rune) {
 	h.deposits[string(must(bitcoin.ParseAddress(bitcoin.Regtest, address)))] = name
 }
 
-// change seats a list, and then switches off the members that it omits.
+// change seats a list.
 func (h *hubs) change(next string) {
-	start := time.Now()
 	h.list(next)
 	for _, name := range next {
 		if h.nodes[name].Process == nil {
@@ -197,14 +199,20 @@ func (h *hubs) change(next string) {
 			h.deposit(name)
 		}
 	}
+	h.awaitSeats(next)
+}
+
+// awaitSeats works until the nodes are the committee, and then switches off the former members.
+func (h *hubs) awaitSeats(next string) {
+	start := time.Now()
 	h.workUntil(next+" are seated", func() bool {
 		return !strings.ContainsFunc(next, func(name rune) bool {
 			status := h.status(h.nodes[name])
 			return !status.CaughtUp || letters(status.Committee.Members) != next
 		})
 	})
-	for name, m := range h.nodes {
-		if m.Process != nil && !strings.ContainsRune(next, name) {
+	for _, name := range h.seated {
+		if m := h.nodes[name]; m.Process != nil && !strings.ContainsRune(next, name) {
 			m.Kill()
 		}
 	}

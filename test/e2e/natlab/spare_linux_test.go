@@ -1,0 +1,54 @@
+package natlab
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// TestSpareBehindANATTakesTheSeatOfADeadMember checks rule M12. No hole can be punched through the spare's NAT, so its
+// reports and its key ceremony pass through a relay.
+func TestSpareBehindANATTakesTheSeatOfADeadMember(t *testing.T) {
+	t.Parallel()
+	level.Need(t, level.Long)
+	f := newFederation(t, "spare", false, map[string]Access{
+		"alice": Symmetric, "bob": Remapping, "carol": Symmetric, "dave": Symmetric, "erin": Symmetric,
+		relaySite: Public,
+	})
+	f.init(f.startRelay())
+	all := f.Members
+	alice, bob, dave, erin := f.member("alice"), f.member("bob"), f.member("dave"), f.member("erin")
+	for _, m := range all {
+		m.Configure("member_timeout", `"30s"`)
+	}
+	f.Members = all[:4]
+	f.FoundByFiles()
+	f.Start()
+	f.AwaitHealth()
+
+	f.step("the spare is ready", func() {
+		erin.Run("join", strings.TrimSpace(alice.Run("member", "invite")))
+		erin.Start()
+		for _, m := range f.Members {
+			m.Run("member", "admit", "--spare", "--yes", erin.Card().String())
+		}
+		alice.Await(`^erin +spare +relayed`, "member", "list")
+		erin.Await(`erin \(spare\)`, "status")
+	})
+
+	f.Members = all
+	f.step("it takes the seat", func() {
+		dave.Kill()
+		erin.Await(`erin \(member\)`, "status")
+		alice.Await(`^dave +departed, replaced`, "member", "list")
+		alice.Await(`^treasury/2 .*usable`, "key", "list")
+	})
+
+	f.step("it signs a payout that needs it", func() {
+		bob.Kill()
+		f.AwaitHealth()
+		f.Fund(1)
+		f.Pay("after the call")
+	})
+}

@@ -1,0 +1,73 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// TestSparesCarryAFederationThroughADeathAndThreeLeaves checks rule M12. After the admissions no operator votes: one
+// member proposes the payouts, and the validators approve them.
+func TestSparesCarryAFederationThroughADeathAndThreeLeaves(t *testing.T) {
+	level.Need(t, level.Long)
+	t.Parallel()
+	h := foundHubs(t, "abcde", "xyz", map[string]string{"member_timeout": `"30s"`, "policy.external_spends": "true"})
+	h.front = h.nodes['e']
+	h.newKey("first")
+	for _, name := range "xyz" {
+		h.admitSpare(name)
+	}
+	h.Members = h.Members[4:] // only e
+	h.workUntil("the spares are ready", func() bool { return h.readySpares() == 3 })
+
+	h.nodes['a'].Kill()
+	h.awaitSuccessor('a')
+
+	h.nodes['b'].Run("member", "leave", "--yes")
+	h.awaitSeats(strings.ReplaceAll(h.seated, "b", "")) // Four members need no spare.
+	h.workUntil("two spares still wait", func() bool { return h.readySpares() == 2 })
+
+	for _, leaver := range "cd" {
+		h.nodes[leaver].Run("member", "leave", "--yes")
+		h.awaitSuccessor(leaver)
+	}
+
+	if c := h.status(h.front).Committee; h.seated != "exyz" || c.Number != 5 {
+		t.Errorf("committee %d is %s, want exyz as committee 5", c.Number, h.seated)
+	}
+	h.mineUntilSettled()
+	h.WantPaidOnce(h.payouts...)
+	h.auditBonds()
+}
+
+func (h *hubs) admitSpare(name rune) {
+	spare := h.nodes[name]
+	spare.Run("join", strings.TrimSpace(h.front.Run("member", "invite")))
+	spare.Start()
+	for _, m := range h.Members {
+		m.Run("member", "admit", "--spare", "--yes", spare.Card().String())
+	}
+	h.deposit(name)
+}
+
+func (h *hubs) readySpares() int {
+	list, err := h.front.API.ListMembers(h.T.Context(), new(pb.ListMembersRequest))
+	h.check("list the members", err)
+	return protocols.Count(list.Members, func(m *pb.Member) bool { return m.Spare && !m.PassedOver })
+}
+
+// awaitSuccessor works until any spare has the seat of a member.
+func (h *hubs) awaitSuccessor(lost rune) {
+	var next string
+	h.workUntil(string(lost)+" is replaced", func() bool {
+		next = letters(h.status(h.front).Committee.Members)
+		return !strings.ContainsRune(next, lost)
+	})
+	if len(next) != len(h.seated) {
+		h.T.Fatalf("%s have succeeded %s, want one spare in place of %c", next, h.seated, lost)
+	}
+	h.awaitSeats(next)
+}
