@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/frostfed/frostfed/protocols/module"
@@ -20,7 +21,7 @@ func (r *Reactor) dueCalls(local module.Local) []message {
 	if len(seats) == 0 {
 		return nil
 	}
-	unwanted := slices.Concat(r.PassedOver(local), votedOut(local))
+	unwanted := slices.Concat(r.PassedOver(local), votedToRemove(local))
 	spares := r.state.spares().filter(func(n *Node) bool {
 		return !slices.Contains(unwanted, n.ID) && r.state.checkOpenTo(n.Card) == nil
 	})
@@ -34,9 +35,9 @@ func (r *Reactor) dueCalls(local module.Local) []message {
 	return calls
 }
 
-// votedOut returns the nodes for whose open removal this member has voted. An accomplice of a distrusted spare could
-// otherwise leave, and so have it seated before the last operator has voted.
-func votedOut(local module.Local) []module.MemberID {
+// votedToRemove returns the nodes for whose open removal this member has voted. An accomplice of a distrusted spare
+// could otherwise leave, and so have it seated before the last operator has voted.
+func votedToRemove(local module.Local) []module.MemberID {
 	var ids []module.MemberID
 	for _, p := range local.Proposals() {
 		if !slices.Contains(p.Yes, local.Self()) {
@@ -72,13 +73,23 @@ func (r *Reactor) callVotes(local module.Local) [][]byte {
 	return observations
 }
 
-// callWaits returns a wait if a call is due while automatic changes are on hold.
+// callWaits explains why a call that is due has not been decided.
 func (r *Reactor) callWaits(local module.Local) []module.Wait {
-	if len(r.dueCalls(local)) == 0 {
+	calls := r.dueCalls(local)
+	if len(calls) == 0 {
 		return nil
 	}
 	if err := r.state.checkHold(); err != nil {
 		return []module.Wait{heldWait(err)}
 	}
-	return nil
+
+	// One decided call is progress, so the first stands for all. Nobody expects the vote of the member to be replaced.
+	call := calls[0]
+	voters := r.voters(call.encode())
+	missing := slices.DeleteFunc(slices.Clone(local.Committee().Members), func(id module.MemberID) bool {
+		return id == call.seat || slices.Contains(voters, id)
+	})
+	until := fmt.Sprintf("%d members vote to call %s to the seat of %s",
+		local.Committee().Threshold(), r.names(call.node), r.names(call.seat))
+	return []module.Wait{{Reason: WaitCallVotes, Until: until, Members: missing}}
 }

@@ -226,6 +226,10 @@ func TestMemberCallsOnlyAReadySpare(t *testing.T) {
 
 			if c.wait == "" {
 				o.wantCalls("of a ready spare", "node8 for node1")
+				waits := o.reactor.callWaits(o)
+				if len(waits) != 1 || waits[0].Reason != WaitCallVotes || len(waits[0].Members) != 2 {
+					t.Errorf("the waits are %v, want one for the votes of nodes 2 and 3", waits)
+				}
 				return
 			}
 			o.wantCalls("of this spare")

@@ -198,7 +198,7 @@ type MemberServiceClient interface {
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.Status, error)
 	// Tests whether consensus makes progress. The member submits a no-op to the log, and is healthy if the no-op is
 	// committed before the timeout and Status.healthy is true. A commit needs the votes of t members. Concurrent calls
-	// share no-ops.
+	// share no-ops. A spare submits none.
 	CheckHealth(context.Context, *v1.CheckHealthRequest) (*v1.CheckHealthResponse, error)
 	// Returns a member, an applicant, or a node that has left recently.
 	GetMember(context.Context, *v1.GetMemberRequest) (*v1.Member, error)
@@ -815,7 +815,7 @@ type MemberServiceHandler interface {
 	GetStatus(context.Context, *v1.GetStatusRequest) (*v1.Status, error)
 	// Tests whether consensus makes progress. The member submits a no-op to the log, and is healthy if the no-op is
 	// committed before the timeout and Status.healthy is true. A commit needs the votes of t members. Concurrent calls
-	// share no-ops.
+	// share no-ops. A spare submits none.
 	CheckHealth(context.Context, *v1.CheckHealthRequest) (*v1.CheckHealthResponse, error)
 	// Returns a member, an applicant, or a node that has left recently.
 	GetMember(context.Context, *v1.GetMemberRequest) (*v1.Member, error)
