@@ -40,9 +40,9 @@ func (s *state) isCallByHand(admit message) bool {
 	return n.Spare || namesOtherSeat
 }
 
-// SpareSerial returns the Node.SpareSerial of an applicant, and 0 for any other node.
+// SpareSerial returns the Node.SpareSerial of an applicant or a dropped spare, and 0 for any other node.
 func (m *Module) SpareSerial(id module.MemberID) uint64 {
-	if n := m.applicants.find(id); n != nil {
+	if n := slices.Concat(m.applicants, m.former).find(id); n != nil {
 		return n.SpareSerial
 	}
 	return 0

@@ -101,6 +101,32 @@ func TestLateVoteKeepsItsMeaning(t *testing.T) {
 	b.wantRefusal("a call from the first admission", toFirst, ErrLapsed)
 }
 
+// TestLateVoteBringsNoDroppedSpareBack checks rule M12. Two operators have voted for an ordinary admission, before they
+// all made the node a spare. A faulty member casts the third vote once that spare has gone.
+func TestLateVoteBringsNoDroppedSpareBack(t *testing.T) {
+	drops := map[string]func(*bench){
+		"left":      func(b *bench) { b.leave(erin) },
+		"voted out": func(b *bench) { b.decide(b.remove(erin)) },
+		"cheated":   func(b *bench) { b.m.Convict(b, idOf(erin), "an offence") },
+		"stalled":   func(b *bench) { b.decide(b.call(erin, 1), b.overdue(erin, Stalled)) },
+	}
+	for name, drop := range drops {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, 4)
+			admission := b.admit(erin)
+			b.decide(b.admitSpare(erin))
+			call := b.admit(erin)
+
+			drop(b)
+
+			b.wantRefusal("the old admission", admission, ErrLapsed)
+			b.wantRefusal("the old call", call, ErrLapsed)
+			b.decide(b.admit(erin))
+			b.wantTarget(0, 1, 2, 3, erin)
+		})
+	}
+}
+
 // TestOperatorsCallAndRedirectSpares checks rule M12, during a hold.
 func TestOperatorsCallAndRedirectSpares(t *testing.T) {
 	b, _ := newBenchWithSpares(t)
