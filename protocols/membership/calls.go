@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -17,7 +18,7 @@ func (r *Reactor) dueCalls(local module.Local) []message {
 	if len(r.readiness.validUntil) == 0 || !local.Committee().Has(local.Self()) {
 		return nil
 	}
-	seats := r.vacantSeats()
+	seats := r.vacantSeats(local.Self())
 	if len(seats) == 0 {
 		return nil
 	}
@@ -50,15 +51,21 @@ func votedToRemove(local module.Local) []module.MemberID {
 	return ids
 }
 
-// vacantSeats returns the members that need a successor and have none. The silent ones come first, because they hold up
-// the ceremony. Owed steps cost no seat, because faulty members can keep an honest member's broadcasts from being
-// delivered.
-func (r *Reactor) vacantSeats() nodes {
+// vacantSeats returns the members that need a successor and have none. Those that would hold up the ceremony come
+// first, because the spares may not suffice for all. Owed steps cost no seat, because faulty members can keep an honest
+// member's broadcasts from being delivered.
+func (r *Reactor) vacantSeats(self module.MemberID) nodes {
 	overdue := r.watchdog.overdue()
 	silent := r.state.unreplaced().filter(func(n *Node) bool {
 		return slices.Contains(overdue, timerID{node: n.ID, admission: n.Admission, reason: Silent})
 	})
+
+	blocks := func(n *Node) bool {
+		_, isReachable := r.readiness.sendAt[n.ID]
+		return n.hasCheated() || !isReachable && n.ID != self
+	}
 	waiting := r.state.stuck().filter(func(n *Node) bool { return silent.find(n.ID) == nil })
+	slices.SortStableFunc(waiting, func(a, b *Node) int { return protocols.TrueFirst(blocks(a), blocks(b)) })
 	return slices.Concat(silent, waiting)
 }
 

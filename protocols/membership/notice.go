@@ -52,9 +52,8 @@ func (r *Reactor) Notices(absent []module.MemberID) (notices []Notice) {
 		notice := Notice{Member: n.Card, Due: true, Irreplaceable: r.state.isFoundingWithBonds()}
 		notice.HasSpare = slices.ContainsFunc(r.state.applicants, (*Node).isAdmittedAsSpare)
 		i := slices.IndexFunc(overdue, func(id timerID) bool { return id.node == n.ID })
-		isCheat := slices.ContainsFunc(n.Causes, func(c Cause) bool { return c.Reason == Cheated })
 		switch {
-		case isCheat:
+		case n.hasCheated():
 			notice.Problem, notice.Proved = problems[Cheated], true
 		case slices.Contains(culprits, n.ID):
 			notice.Problem, notice.Proved = "has provably cheated, but the evidence is too large for the log", true

@@ -220,6 +220,32 @@ func TestMemberPairsSparesWithSilentAndWaitingMembers(t *testing.T) {
 	o.wantCalls("during a pause")
 }
 
+// TestLastSpareGoesToTheWaitingMemberThatBlocks checks rule M12. Nodes 0 and 1 have left, and keep running.
+func TestLastSpareGoesToTheWaitingMemberThatBlocks(t *testing.T) {
+	cases := map[string]func(*observer){
+		"a cheat": func(o *observer) { o.m.Convict(o.bench, idOf(2), "an offence") },
+		"a leaver that is off": func(o *observer) {
+			o.leave(2)
+			o.reactor.Handle(o, module.PeerDown{Peer: idOf(2)})
+		},
+	}
+	for name, lose := range cases {
+		t.Run(name, func(t *testing.T) {
+			b, _ := newBenchWithSpares(t)
+			o := newObserver(b, 1, 2, 3)
+			o.reactor.Handle(o, module.PeerUp{Peer: idOf(1)})
+			o.reactor.Handle(o, module.PeerUp{Peer: idOf(2)})
+			o.leave(0)
+			o.leave(1)
+			lose(o)
+
+			o.hearReport(erin, 0)
+
+			o.wantCalls("of the only ready spare", "node8 for node2", "node8 for node0", "node8 for node1")
+		})
+	}
+}
+
 // TestMemberCallsOnlyAReadySpare checks rules M12 and R10.
 func TestMemberCallsOnlyAReadySpare(t *testing.T) {
 	const entries = 1000
