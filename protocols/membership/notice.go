@@ -26,7 +26,7 @@ type Notice struct {
 	// there is no address for its deposit.
 	Irreplaceable bool
 
-	// HasSpare is true if the operators could call or redirect a spare to this seat (M12).
+	// HasSpare is true if it would help to call or redirect a spare to this seat (M12).
 	HasSpare bool
 
 	// RemoveAfter is the member whose removal should be decided first. It is nil in the most urgent notice, and only
@@ -50,7 +50,7 @@ func (r *Reactor) Notices(absent []module.MemberID) (notices []Notice) {
 	overdue, owing, culprits := r.watchdog.overdue(), r.owing(), r.oversizedProofCulprits()
 	for _, n := range r.state.unreplaced() {
 		notice := Notice{Member: n.Card, Due: true, Irreplaceable: r.state.isFoundingWithBonds()}
-		notice.HasSpare = slices.ContainsFunc(r.state.applicants, (*Node).isAdmittedAsSpare)
+		notice.HasSpare = r.hasSpareFor(n, slices.Concat(absent, owing))
 		i := slices.IndexFunc(overdue, func(id timerID) bool { return id.node == n.ID })
 		switch {
 		case n.hasCheated():
@@ -76,6 +76,23 @@ func (r *Reactor) Notices(absent []module.MemberID) (notices []Notice) {
 		}
 	}
 	return notices
+}
+
+// hasSpareFor reports whether a spare is ready for a seat, or would free the ceremony if it were redirected there.
+// missing lists the nodes that do not answer or owe steps.
+func (r *Reactor) hasSpareFor(seat *Node, missing []module.MemberID) bool {
+	m := r.state
+	blocks := func(n *Node) bool { return n != nil && (n.hasCheated() || slices.Contains(missing, n.ID)) }
+	return slices.ContainsFunc(m.applicants, func(n *Node) bool {
+		if !n.isAdmittedAsSpare() || !m.mayEnter(n.ID) || m.checkOpenTo(n.Card) != nil {
+			return false
+		}
+		if n.Spare {
+			_, hasReported := r.readiness.validUntil[n.ID]
+			return hasReported
+		}
+		return blocks(seat) && !blocks(m.staying().find(n.Replaces))
+	})
 }
 
 func byUrgency(a, b Notice) int {

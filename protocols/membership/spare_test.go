@@ -292,6 +292,42 @@ func TestMemberCallsOnlyAReadySpare(t *testing.T) {
 	}
 }
 
+// TestNoticeOffersOnlyASpareThatHelps checks rules M9 and M12 with the notice of node 1, which has left.
+func TestNoticeOffersOnlyASpareThatHelps(t *testing.T) {
+	report := func(o *observer) { o.hearReport(erin, 0) }
+	call := func(o *observer) { o.decide(o.call(erin, 2)) }
+	cases := map[string]struct {
+		then   func(*observer)
+		escrow fakeEscrow
+		absent []int
+		want   bool
+	}{
+		"ready":                          {then: report, want: true},
+		"off or restored":                {then: func(*observer) {}},
+		"unpaid":                         {then: report, escrow: fakeEscrow{unbonded: []module.MemberID{idOf(erin)}}},
+		"after a closing":                {then: report, escrow: fakeEscrow{isClosed: true}},
+		"called, and this seat blocks":   {then: call, absent: []int{1}, want: true},
+		"called, and that seat blocks":   {then: call, absent: []int{2}},
+		"called, and both seats block":   {then: call, absent: []int{1, 2}},
+		"called, and neither one blocks": {then: call},
+	}
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			b, escrow := newBenchWithSpares(t)
+			*escrow = c.escrow
+			o := newObserver(b, 1, 2, 3)
+			o.leave(1)
+			c.then(o)
+
+			notices := o.reactor.Notices(protocols.Map(c.absent, idOf))
+
+			if len(notices) != 1 || notices[0].HasSpare != c.want {
+				t.Errorf("the notices are %+v, want one with HasSpare = %t", notices, c.want)
+			}
+		})
+	}
+}
+
 func TestMalformedReportIsAFault(t *testing.T) {
 	b, _ := newBenchWithSpares(t)
 	o := newObserver(b)
