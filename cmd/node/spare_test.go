@@ -51,8 +51,9 @@ func TestSparesAreSeatedAndReported(t *testing.T) {
 	alice.until("member list", "^erin +spare  ")
 	alice.until("status", "^health +ok: ").want(t, cli.ExitOK, "3 of 4 must approve")
 
-	// It takes the seat of a leaver.
-	all[3].run("member leave --yes --wait", cli.ExitOK, "spares +erin", "may be switched off")
+	// It takes the seat of a leaver, but not that of a removed member.
+	alice.run("member remove member4", cli.ExitUsage, "No spare takes the seat")
+	all[3].run("member leave --yes --wait", cli.ExitOK, "spares +erin", "until a ready spare", "may be switched off")
 	wantEvent(pb.Event_TYPE_SPARE_SEATED, "erin has taken a seat; spares left: 0")
 	for _, voter := range voters {
 		voter.until("member list", "^erin +member")
@@ -64,7 +65,7 @@ func TestSparesAreSeatedAndReported(t *testing.T) {
 	grace.until("status", "^health +ok")
 	grace.run("admin pause", cli.ExitOK)
 	grace.run("status", cli.ExitNotReady, "^health +NOT OK: this spare is paused")
-	grace.run("member leave --yes --wait", cli.ExitOK, "may be switched off")
+	grace.run("member leave --yes --wait", cli.ExitOK, `spares +frank\n`, "may be switched off")
 	wantEvent(pb.Event_TYPE_SPARE_DROPPED, "grace is no longer a spare; spares left: 1")
 
 	// A second replacement, by hand, exposes the key.
@@ -88,7 +89,7 @@ func TestPreviewsAndStatusOfAnUnpaidSpare(t *testing.T) {
 
 	alice.run("member admit --spare --replace member2 "+card, cli.ExitUsage, "--replace")
 	alice.run("member admit --spare "+card, cli.ExitError, `2 of 2 can sign \(now 2 of 2\)`, "spares +erin",
-		"Trust a spare as you trust a member", "Once spares have taken 2 seats", "not confirmed")
+		"Trust a spare as you trust a member", "Once 2 members of one committee", "not confirmed")
 	together(all, "member admit --spare --yes --wait "+card, "its operator pays the deposit")
 
 	policy := []string{"validator:? +NONE", `spend limits:? +0\.50000000 BTC in 144 blocks`}
