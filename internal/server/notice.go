@@ -2,27 +2,37 @@ package server
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
+func (r roster) notices(report member.Report) []*pb.Notice {
+	return protocols.Map(report.Notices, func(n membership.Notice) *pb.Notice { return r.notice(n, report.Applicants) })
+}
+
 // notice words a notice, and adds the commands that resolve it (M9).
-func (r roster) notice(n membership.Notice) *pb.Notice {
+func (r roster) notice(n membership.Notice, applicants []member.Peer) *pb.Notice {
 	out := &pb.Notice{Member: r.ref(n.Member.NodeID()), Text: n.Member.Name + " " + n.Problem + ".", Due: n.Due}
 	if !n.Proved {
 		out.Text += " " + looksDead
 	}
-	member, t := r.argument(n.Member), r.committee.Threshold()
+	out.Text += sparesText(applicants)
+
+	name, t := r.argument(n.Member), r.committee.Threshold()
 	admit := &pb.Notice_Step{
 		Text:    fmt.Sprintf("Then %d operators admit the newcomer's card", t),
-		Command: "frostfed member admit CARD --replace " + member,
+		Command: "frostfed member admit CARD --replace " + name,
 	}
 	remove := &pb.Notice_Step{
 		Text:    fmt.Sprintf("Or %d operators remove it, which weakens the federation", t),
-		Command: "frostfed member remove " + member + " --weaken",
+		Command: "frostfed member remove " + name + " --weaken",
 	}
 	if r.hasBonds {
 		remove.Text += " (if they all add --fine, it pays the fine for silence)"
@@ -54,6 +64,25 @@ func (r roster) notice(n membership.Notice) *pb.Notice {
 		out.Steps = append(out.Steps, remove)
 	}
 	return out
+}
+
+// sparesText continues a notice with what the spares do without the operators. It is empty if no spare waits.
+func sparesText(applicants []member.Peer) string {
+	if !slices.ContainsFunc(applicants, func(p member.Peer) bool { return p.Spare }) {
+		return ""
+	}
+
+	var ready []string
+	for _, p := range applicants {
+		if p.Spare && !p.PassedOver {
+			ready = append(ready, p.Card.Name)
+		}
+	}
+	const rule = " A spare needs no vote to replace a member that waits to depart, or is silent for member_timeout."
+	if len(ready) == 0 {
+		return rule + " No spare is ready."
+	}
+	return rule + " Ready spares: " + strings.Join(ready, ", ") + "."
 }
 
 // argument identifies a node in a command. The peer ID stands in for a name that another node has too.

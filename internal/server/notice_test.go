@@ -16,7 +16,7 @@ func TestCommandsOfANoticeHoldNoAmbiguousName(t *testing.T) {
 	peerID := peer.ID(id).String()
 	for name, want := range map[string]string{"dave-2": "dave-2", "reused": peerID} {
 		r := roster{names: map[module.MemberID]string{id: name, "former": "reused"}}
-		got := r.notice(membership.Notice{Member: &membership.Card{Name: name}}).Steps[1].Command
+		got := r.notice(membership.Notice{Member: &membership.Card{Name: name}}, nil).Steps[1].Command
 		if want = "frostfed member admit CARD --replace " + want; got != want {
 			t.Errorf("command for %q = %q, want %q", name, got, want)
 		}
@@ -25,7 +25,7 @@ func TestCommandsOfANoticeHoldNoAmbiguousName(t *testing.T) {
 
 func TestNoticeOffersNoReplacementThatCannotEnter(t *testing.T) {
 	r := roster{staying: make([]module.MemberID, 4)}
-	steps := r.notice(membership.Notice{Member: &membership.Card{Name: "dave"}, Irreplaceable: true}).Steps
+	steps := r.notice(membership.Notice{Member: &membership.Card{Name: "dave"}, Irreplaceable: true}, nil).Steps
 	if len(steps) != 1 || steps[0].Command != "frostfed member remove dave --weaken" {
 		t.Errorf("steps = %v, want only the removal", steps)
 	}
@@ -33,7 +33,7 @@ func TestNoticeOffersNoReplacementThatCannotEnter(t *testing.T) {
 
 func TestNoticeOffersNoRemovalThatAnotherWouldVoid(t *testing.T) {
 	r := roster{staying: make([]module.MemberID, 7)}
-	n := r.notice(membership.Notice{Member: new(membership.Card), RemoveAfter: &membership.Card{Name: "dave"}})
+	n := r.notice(membership.Notice{Member: new(membership.Card), RemoveAfter: &membership.Card{Name: "dave"}}, nil)
 	if strings.Contains(n.String(), "member remove") || !strings.Contains(n.Text, "decide about dave first") {
 		t.Errorf("notice = %v, want the removal put off", n)
 	}
@@ -47,6 +47,32 @@ func TestPreviewWarnsOfANewcomerAtTheAddressOfAStayingMember(t *testing.T) {
 		p.Admit, p.Before, p.After = newcomer, []*membership.Card{old}, after
 		if got := strings.Join(membersPreview(&p).Warnings, " "); strings.Contains(got, "same address") != want {
 			t.Errorf("warnings = %q, want one about the address: %t", got, want)
+		}
+	}
+}
+
+func TestNoticeSaysWhatTheSparesWillDo(t *testing.T) {
+	card := &membership.Card{Name: "erin"}
+	spare := membership.Node{Card: card, Spare: true, SpareSerial: 1}
+	const invite, list = "frostfed member invite", "frostfed member list --json"
+	cases := map[string]struct {
+		applicant       member.Peer
+		ending, command string
+	}{
+		"a newcomer":     {member.Peer{Node: membership.Node{Card: card}}, looksDead, invite},
+		"a ready spare":  {member.Peer{Node: spare}, "member_timeout. Ready spares: erin.", list},
+		"an unfit spare": {member.Peer{Node: spare, PassedOver: true}, "No spare is ready.", invite},
+		"a called spare": {member.Peer{Node: membership.Node{Card: card, SpareSerial: 1}}, looksDead, list},
+	}
+
+	for name, c := range cases {
+		notice := membership.Notice{Member: new(membership.Card), HasSpare: c.command == list}
+		n := roster{}.notice(notice, []member.Peer{c.applicant})
+		if !strings.HasSuffix(n.Text, c.ending) {
+			t.Errorf("with %s the notice is %q, want the ending %q", name, n.Text, c.ending)
+		}
+		if got := n.Steps[0].Command; got != c.command {
+			t.Errorf("with %s the first command is %q, want %q", name, got, c.command)
 		}
 	}
 }
