@@ -97,6 +97,7 @@ func TestPreviewsAndStatusOfAnUnpaidSpare(t *testing.T) {
 	for _, line := range policy {
 		erin.until("doctor", line)
 	}
+	erin.run("wallet address", cli.ExitError, "it is a spare")
 	alice.run("member list", cli.ExitOK, "^erin +spare, not ready")
 	alice.run("member admit --replace member2 "+card, cli.ExitError, "no second deposit", "spare erin is not ready")
 }
