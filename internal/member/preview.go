@@ -113,8 +113,8 @@ func ExposureWarning(exposed []string, n int) string {
 	if len(exposed) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Old shares stay valid. All former members and %d of the new committee could together sign "+
-		"with these signer keys: %s. Move to new keys after the change.",
+	return fmt.Sprintf("Old shares stay valid. Former members, alone or with up to %d of the new committee, could "+
+		"sign with these signer keys: %s. Have the new committee make new keys, and move to them.",
 		protocols.MaxFaulty(n), strings.Join(exposed, ", "))
 }
 
