@@ -78,7 +78,6 @@ func TestWrongConfigIsRefusedBeforeAnythingIsStored(t *testing.T) {
 		{"a seed without an ID", frostfed.Config{Seeds: []string{"/ip4/127.0.0.1/tcp/9470"}}, p2p.ErrAddress},
 		{"a seed without an address", frostfed.Config{Seeds: []string{strangerID}}, p2p.ErrAddress},
 		{"announcing another", frostfed.Config{Announce: []string{"/ip6/::1/tcp/1" + strangerID}}, p2p.ErrAddress},
-		{"an absent address", frostfed.Config{Listen: []string{"/ip4/192.0.2.77/tcp/9470"}}, p2p.ErrAddress},
 		{"half a certificate", frostfed.Config{Certificate: p2p.Certificate{CertFile: "a.pem"}}, p2p.ErrAddress},
 		{"an unknown reachability", frostfed.Config{Reachability: "maybe"}, p2p.ErrReachability},
 		{"a proxy's URL", frostfed.Config{Proxy: p2p.Proxy{Address: "socks5://" + tor.Address}}, p2p.ErrProxy},
@@ -109,6 +108,17 @@ func TestWrongConfigIsRefusedBeforeAnythingIsStored(t *testing.T) {
 	carol.Passphrase = []byte("a wrong guess")
 	wantError(t, "Found with a wrong passphrase", frostfed.Found(ctx, carol, byCards(cards...)), frostfed.ErrPassphrase)
 	wantError(t, "Join with a wrong passphrase", frostfed.Join(carol, invitation), frostfed.ErrPassphrase)
+}
+
+func TestCardGetsAnAbsentAddressOnlyIfItIsAnnounced(t *testing.T) {
+	cfg := newConfig(t)
+	cfg.Listen = []string{"/ip4/192.0.2.77/tcp/9470"}
+	_, err := frostfed.Init(cfg, "alice")
+	wantError(t, "Init with an address that this machine lacks", err, p2p.ErrAddress)
+
+	cfg.Announce = cfg.Listen
+	_, err = frostfed.Init(cfg, "alice")
+	must(t, "Init for another machine", err)
 }
 
 // readTree returns the content of each file below a folder, by path. A folder has empty content.

@@ -93,6 +93,9 @@ func (d Dir) Init(
 	if err != nil {
 		return nil, err
 	}
+	if err := network.CheckPresent(); err != nil {
+		return nil, err
+	}
 
 	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return nil, fmt.Errorf("make the data folder: %w", err)
@@ -154,7 +157,7 @@ func (d Dir) CheckInit(name string, network peering.Network) error {
 	if err == nil {
 		_, err = newCard(keys, name, "", network)
 	}
-	return hint.Join(err, d.CheckWriters())
+	return hint.Join(err, network.CheckPresent(), d.CheckWriters())
 }
 
 // ChangePassphrase encrypts the seed with a new passphrase. It is safe beside a running member.

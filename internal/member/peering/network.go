@@ -56,16 +56,13 @@ func (n Network) ownAddrs() ([]ma.Multiaddr, error) {
 	return ParseAddrs(n.listenAddrs())
 }
 
-// Check returns the mistakes that would keep the node self from running on this machine. It changes nothing.
+// Check returns the mistakes that would keep the node self from running on any machine. It changes nothing.
 func (n Network) Check(self protocols.NodeID) error {
 	cfg := p2p.Config{Peering: n.Peering, Host: n.Host}
 	if n.Host == nil {
 		listen, _ := ParseAddrs(n.Listen) // cfg.Check reports a malformed address
 		cfg.QUIC = n.QUIC || slices.ContainsFunc(listen, isQUIC)
-		if err := cfg.Check(peer.ID(self)); err != nil {
-			return err
-		}
-		return checkPresent(listen)
+		return cfg.Check(peer.ID(self))
 	}
 
 	// The application's host publishes its own addresses, so Announce is only for the card.
@@ -73,9 +70,14 @@ func (n Network) Check(self protocols.NodeID) error {
 	return cfg.Check(peer.ID(self))
 }
 
-// checkPresent refuses IP addresses that this machine lacks, because a mistyped one would stay on the card for ever.
-// It ignores busy ports, which the member itself may hold.
-func checkPresent(listen []ma.Multiaddr) error {
+// CheckPresent refuses an address for a new card that this machine lacks, because it is probably mistyped. With
+// Announce, the card gets other addresses, so a folder can still be prepared for another machine.
+func (n Network) CheckPresent() error {
+	if len(n.Announce) > 0 {
+		return nil
+	}
+
+	listen, _ := ParseAddrs(n.Listen) // Check reports a malformed address.
 	for _, a := range listen {
 		if manet.IsIPUnspecified(a) || manet.IsIPLoopback(a) {
 			continue

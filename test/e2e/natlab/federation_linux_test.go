@@ -117,10 +117,14 @@ func (f *federation) init(seeds ...string) {
 		for _, seed := range seeds {
 			args = append(args, "--seed", seed)
 		}
-		if m.Init(f.Node, f.rpc, args...); isPublic {
-			m.Configure("reachability", "'public'")
-			seeds = append(seeds, listen+"/p2p/"+m.PeerID().String())
+		if !isPublic {
+			m.Init(f.Node, f.rpc, args...)
+			continue
 		}
+
+		f.initInside(m, args...)
+		m.Configure("reachability", "'public'")
+		seeds = append(seeds, listen+"/p2p/"+m.PeerID().String())
 	}
 }
 

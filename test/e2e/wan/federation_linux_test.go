@@ -89,7 +89,8 @@ func (f *federation) enrol(name string) *daemons.Member {
 	program := filepath.Join(os.Getenv(scratchEnv), "frostfed")
 	m, host := daemons.NewMember(f.T, program, name, filepath.Join(f.scratch, name)), f.lab.Host(name)
 	m.StartBy = func(cmd *exec.Cmd) error { return startOrdinary(host, cmd) }
-	m.Init(f.Node, f.rpc, "--listen", fmt.Sprintf("/ip4/%s/tcp/9470", host.V4))
+	address := fmt.Sprintf("/ip4/%s/tcp/9470", host.V4)
+	m.Init(f.Node, f.rpc, "--listen", address, "--announce", address) // This runs outside the member's namespace.
 	m.Configure("policy.external", fmt.Sprintf(`['%s', '{"allow":true}']`, echo))
 	return m
 }
