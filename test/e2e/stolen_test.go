@@ -15,7 +15,7 @@ import (
 // TestOperatorsSaveTheRestFromAThief checks rule W10. A thief with t backups spends from the current key. The status
 // leads the operators to the rescue, which saves the rest of the treasury and all bonds.
 func TestOperatorsSaveTheRestFromAThief(t *testing.T) {
-	level.Need(t, level.CI)
+	level.Need(t, level.Long)
 	if _, err := kit.FindBitcoind(); err != nil {
 		t.Skip(err)
 	}

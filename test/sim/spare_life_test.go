@@ -8,6 +8,7 @@ import (
 
 // TestSparesStillServeAfterALongWait checks rule M12. After each story a member dies, and the spare must replace it.
 func TestSparesStillServeAfterALongWait(t *testing.T) {
+	needFastGroup(t)
 	stories := map[string]struct {
 		money *Money
 		play  func(u *unattended, spare *Node)
