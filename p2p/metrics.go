@@ -171,7 +171,7 @@ func (c linkCollector) Collect(ch chan<- prometheus.Metric) {
 		}
 	}
 	ch <- prometheus.MustNewConstMetric(membersDesc, prometheus.GaugeValue, members)
-	ch <- prometheus.MustNewConstMetric(slotsDesc, prometheus.GaugeValue, float64(len(c.h.paths.Slots())))
+	ch <- prometheus.MustNewConstMetric(slotsDesc, prometheus.GaugeValue, float64(len(c.h.paths.Reservations())))
 	ch <- prometheus.MustNewConstMetric(publicDesc, prometheus.GaugeValue, boolToFloat(c.h.paths.Public()))
 }
 

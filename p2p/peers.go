@@ -116,5 +116,5 @@ type ReachInfo struct {
 func (h *Host) Reach() ReachInfo {
 	return ReachInfo{Public: h.paths.Public(),
 		PublicNetwork: h.find.IsPublic(), DHTServers: h.find.Servers(),
-		Relays: protocols.Map(h.paths.Slots(), func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) })}
+		Relays: protocols.Map(h.paths.Reservations(), func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) })}
 }

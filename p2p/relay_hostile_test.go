@@ -40,6 +40,9 @@ type hostileRelay struct {
 	addr      string
 	behaviour atomic.Int32
 	busy      sync.WaitGroup
+
+	clockError atomic.Int64 // how far its clock is ahead, as a time.Duration
+	reservedAt sync.Map     // the true time.Time of each peer's last reservation
 }
 
 func newHostileRelay(t *testing.T, i int) *hostileRelay {
@@ -56,7 +59,9 @@ func newHostileRelay(t *testing.T, i int) *hostileRelay {
 			return
 		}
 		if request.GetType() == pbv2.HopMessage_RESERVE {
-			expires := uint64(time.Now().Add(time.Hour).Unix())
+			m.reservedAt.Store(s.Conn().RemotePeer(), time.Now())
+			clock := time.Now().Add(time.Duration(m.clockError.Load()))
+			expires := uint64(clock.Add(time.Hour).Unix())
 			slot := &pbv2.Reservation{Expire: &expires, Addrs: [][]byte{ma.StringCast(m.addr).Bytes()}}
 			util.NewDelimitedWriter(s).WriteMsg(&pbv2.HopMessage{
 				Type: pbv2.HopMessage_STATUS.Enum(), Status: pbv2.Status_OK.Enum(), Reservation: slot,

@@ -8,6 +8,7 @@
 //   - admit.go limits inbound circuits, separately for each member and for non-members.
 //   - renew.go replaces a circuit before its relay ends it; meter.go and direction.go adapt libp2p to that.
 //   - slots.go keeps reservations on relays while this node cannot be dialed.
+//   - reserve.go renews them whatever the relay's clock says, and adds one on each seed node.
 //   - public.go learns from AutoNAT whether this node can be dialed.
 //   - relay.go runs the relay service, with large limits for members and small limits for other peers.
 //
@@ -60,7 +61,7 @@ type Config struct {
 
 	Members  int                // the most members that there will be
 	IsMember func(peer.ID) bool // members get larger limits on this node's relay
-	Relays   func() []peer.ID   // returns the peers that this node may use as relays
+	Relays   func() []peer.ID   // returns a new list of the members and seed nodes, which may serve as relays
 	NoRelay  bool               // do not act as a relay, even if this node is public
 	Local    bool               // offer the relay at addresses that are not public too
 
@@ -120,6 +121,10 @@ type Manager struct {
 	punched    map[peer.ID]time.Time  // when a hole was punched to each connected peer
 	faults     map[circuit]faults     // recent failures, by relay and member
 	allowances map[circuit]*allowance // by relay and member; the member is empty for non-members
+
+	// renewals is written by updateRenewals. The key is the connection to the relay, because a relay forgets a
+	// reservation when the connection ends.
+	renewals map[network.Conn]*renewal
 }
 
 // New returns a Manager, which does nothing until Start is called.
@@ -132,6 +137,7 @@ func New(cfg Config) *Manager {
 		},
 		punched: make(map[peer.ID]time.Time), faults: make(map[circuit]faults),
 		allowances: make(map[circuit]*allowance),
+		renewals:   make(map[network.Conn]*renewal),
 	}
 }
 

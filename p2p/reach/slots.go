@@ -43,24 +43,9 @@ func (m *Manager) startSlots(ctx context.Context) error {
 	}
 	m.cfg.Go(func() {
 		defer sub.Close()
-		for {
-			select {
-			case e := <-sub.Out():
-				if e, ok := e.(event.EvtAutoRelayAddrsUpdated); ok {
-					m.mu.Lock()
-					m.relays = relaysOf(e.RelayAddrs)
-					m.mu.Unlock()
-					continue
-				}
-				select { // a peer was identified, and may be a relay
-				case m.news <- struct{}{}:
-				default:
-				}
-			case <-ctx.Done():
-				return
-			}
-		}
+		m.watchRelays(ctx, sub)
 	})
+
 	own := stoppingHost{m.cfg.Own, ctx}
 	wanted, node := wantedSlots, host.Host(own)
 	if m.cfg.PublicRelays {
@@ -81,6 +66,34 @@ func (m *Manager) startSlots(ctx context.Context) error {
 	}
 	m.slots.Start()
 	return nil
+}
+
+// watchRelays follows the events about relays and reservations, until ctx ends.
+func (m *Manager) watchRelays(ctx context.Context, sub event.Subscription) {
+	for {
+		select {
+		case e := <-sub.Out():
+			m.noteRelayEvent(e)
+			m.updateRenewals(ctx)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// noteRelayEvent records AutoRelay's reservations, or tells AutoRelay's peer source to look at the peers again.
+func (m *Manager) noteRelayEvent(e any) {
+	if e, ok := e.(event.EvtAutoRelayAddrsUpdated); ok {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.relays = relaysOf(e.RelayAddrs)
+		return
+	}
+
+	select { // a peer was identified, and may be a relay
+	case m.news <- struct{}{}:
+	default:
+	}
 }
 
 // A slotHost shows libp2p only a few addresses of each relay. libp2p announces at most 100 circuit addresses, so a
@@ -226,7 +239,7 @@ func (m *Manager) leaveBadSlots() {
 	m.cfg.Host.Network().ClosePeer(ours[0])
 }
 
-// Slots returns the relays on which this node has a reservation.
+// Slots returns the relays on which AutoRelay has a reservation. This node's addresses name them.
 func (m *Manager) Slots() []peer.ID {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -38,19 +38,30 @@ type federation struct {
 // newFederation makes a member at each site of access. The servers are further sites, with public IPv4 addresses.
 func newFederation(t *testing.T, name string, v6 bool, access map[string]Access, servers ...string) *federation {
 	t.Helper()
-	level.Need(t, level.CI)
 	var sites []Site
-	names := slices.Sorted(maps.Keys(access))
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(access)) {
 		if v6 {
 			sites = append(sites, Site{Name: name, V6: access[name]})
 		} else {
 			sites = append(sites, Site{Name: name, V4: access[name]})
 		}
 	}
+	return newFederationAt(t, name, v6, sites, servers...)
+}
+
+// newFederationAt is newFederation for sites that differ in their address families. v6 selects the family in which
+// the members reach their Bitcoin node.
+func newFederationAt(t *testing.T, name string, v6 bool, sites []Site, servers ...string) *federation {
+	t.Helper()
+	level.Need(t, level.CI)
+	var names []string
+	for _, site := range sites {
+		names = append(names, site.Name)
+	}
 	for _, name := range servers {
 		sites = append(sites, Site{Name: name, V4: Public})
 	}
+
 	f := &federation{Federation: &daemons.Federation{T: t}, lab: newLab(t, name, oneWay, sites...), v6: v6}
 	scratch, err := os.MkdirTemp(os.Getenv(scratchEnv), name) // it is kept after a failure
 	f.must(err)
