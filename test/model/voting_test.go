@@ -19,6 +19,7 @@ func TestVotingRulesAreProvedSafe(t *testing.T) {
 
 // TestVotingProofCatchesMutants checks that the proof is not vacuous, and that each rule of the model has a mutant.
 func TestVotingProofCatchesMutants(t *testing.T) {
+	level.Need(t, level.Long)
 	want := []string{"a run takes every step, unlocks and decides"}
 	for _, rule := range namesInModel(t, "voting_rules.py", "rule") {
 		want = append(want, "without '"+rule+"' a run violates the theorem")

@@ -10,7 +10,6 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // violations lets a world go on after it has violated a safety property, so that a test can count what a fork costs.
@@ -33,7 +32,7 @@ func (v violations) Fatalf(format string, args ...any) {
 // TestForcedVotingForksTheLogOfHonestMembers shows the limit of rule A11, of which the warnings speak. No member is
 // faulty, but the operators leave out the step that makes their validators refuse old orders.
 func TestForcedVotingForksTheLogOfHonestMembers(t *testing.T) {
-	level.Need(t, level.CI)
+	needFastGroup(t)
 	for _, members := range []int{3, 4} {
 		t.Run(fmt.Sprint(members), func(t *testing.T) { forkHonestMembers(t, members) })
 	}

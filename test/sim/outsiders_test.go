@@ -2,13 +2,11 @@ package sim
 
 import (
 	"testing"
-
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestFormerMembersAndAFloodLeaveNoTrace checks rules C8, C10, T3, T9, W10 and W21.
 func TestFormerMembersAndAFloodLeaveNoTrace(t *testing.T) {
-	level.Need(t, level.CI)
+	needFastGroup(t)
 	w := funded(t, Config{Founders: 4}, Money{Pool: true})
 	for range gapLimit + 1 {
 		w.DepositToNewAddress(w.Author(), 1000)

@@ -25,7 +25,6 @@ func TestRandomWorldsWithSelectionsAndBonds(t *testing.T) {
 
 // forCostlySeeds plays a tenth of the worlds that -seeds asks for, and at least one.
 func forCostlySeeds(t *testing.T, play func(t *testing.T, seed uint64)) {
-	level.Need(t, level.CI)
 	needFastGroup(t)
 	for i := range max(1, *seeds/10) {
 		t.Run(fmt.Sprint(*start+i), func(t *testing.T) {
@@ -35,9 +34,11 @@ func forCostlySeeds(t *testing.T, play func(t *testing.T, seed uint64)) {
 	}
 }
 
-// needFastGroup skips a costly test on the real curve below level long. CI runs it with the tag exponents instead.
+// needFastGroup marks a test of level ci that runs there only under the tag exponents. The real curve would repeat it
+// at several times the cost.
 func needFastGroup(t *testing.T) {
 	t.Helper()
+	level.Need(t, level.CI)
 	if hasRealCurve && !level.AtLeast(level.Long) {
 		t.Skip("needs -tags exponents, or " + level.Long.Env())
 	}

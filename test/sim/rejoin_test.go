@@ -10,13 +10,12 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/replica"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestRestoredMemberCompletesAKeyGeneration checks that a ceremony ends without the echoes of a restored member, also
 // if that member restarts meanwhile.
 func TestRestoredMemberCompletesAKeyGeneration(t *testing.T) {
-	level.Need(t, level.CI)
+	needFastGroup(t)
 	for _, size := range []int{4, 7} {
 		t.Run(fmt.Sprint(size), func(t *testing.T) {
 			w := found(t, Config{Founders: size, Jobs: Range{3 * Second, 3 * Second}})
@@ -40,7 +39,7 @@ func TestRestoredMemberCompletesAKeyGeneration(t *testing.T) {
 
 // TestExpelledMemberStopsReadingTheLog checks that a member that was voted out does not see proposals weeks later.
 func TestExpelledMemberStopsReadingTheLog(t *testing.T) {
-	level.Need(t, level.CI)
+	needFastGroup(t)
 	_, day, tuning := timeouts()
 	w := found(t, Config{Founders: 5, Tuning: tuning})
 	expelled := w.Nodes[4]
@@ -62,7 +61,7 @@ func TestExpelledMemberStopsReadingTheLog(t *testing.T) {
 // TestSwitchDuringAOneWayDelay checks that the log goes on after a switch at which one member took another for down,
 // but not the other way round. The faulty member times the switch, and is silent afterwards.
 func TestSwitchDuringAOneWayDelay(t *testing.T) {
-	level.Need(t, level.CI)
+	needFastGroup(t)
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := found(t, Config{Founders: 4, Seed: seed})

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/modules/keys"
-	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // idleCost is what a whole federation spends while nothing happens.
@@ -19,7 +18,7 @@ func measureIdle(w *World, span Time) idleCost {
 
 // TestSparesCostNoEntryAndDelayNothing checks rule M12, with one spare that runs and one that is off.
 func TestSparesCostNoEntryAndDelayNothing(t *testing.T) {
-	level.Need(t, level.CI)
+	needFastGroup(t)
 	const latency = 50
 	w := New(t, Config{Seed: *start, Founders: 4, Latency: Range{latency, latency}})
 	w.Settle()

@@ -19,6 +19,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // circuitLifetime is the time after which a stock relay ends a circuit. It also ends a circuit after 128 KiB.
@@ -218,6 +219,7 @@ func startPair(t *testing.T, name string, alice, bob Access) *federation {
 
 // The two members have only circuits between them, and no third member that could forward their messages.
 func TestMembersStayConnectedBeyondTheLifetimeOfAStockCircuit(t *testing.T) {
+	level.Need(t, level.Long)
 	t.Parallel()
 	f := startPair(t, "circuit", Symmetric, Symmetric)
 	f.await("both are connected through the relay", func(l link) bool { return l.isUp() && l.isRelayed() })
