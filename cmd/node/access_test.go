@@ -20,9 +20,11 @@ import (
 	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/server/page"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 func TestTokensAndSessions(t *testing.T) {
+	level.Need(t, level.CI)
 	stop := make(chan struct{})
 	serve := frostfedtest.WithServer(func(_ string, cfg *server.Config) {
 		cfg.Listen, cfg.Stop = "0.0.0.0:0", func() { close(stop) }

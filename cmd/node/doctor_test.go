@@ -19,9 +19,11 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	check := func(err error) {
 		t.Helper()

@@ -115,6 +115,7 @@ func TestAdmissionThatForgetsToReplaceADeadMemberIsRepaired(t *testing.T) {
 }
 
 func TestAccompliceCannotWithdrawTheVotesForARemoval(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	all := terminalsOf(t, newCluster(t, 3))
 	alice, mallory := all[0], all[1]

@@ -142,6 +142,7 @@ func (m fullMempool) Submit(ctx context.Context, tx *wire.MsgTx) error {
 }
 
 func TestARefusedTransactionFailsTheWaitAndABumpEndsWithTheNewTxid(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	refused := new(sync.Map)
 	c := newCluster(t, 2, frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {

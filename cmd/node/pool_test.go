@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/internal/server/poolsite"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
@@ -34,6 +35,7 @@ func awaitPool(t *testing.T, dir, pattern string, args ...string) (o outcome) {
 }
 
 func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := newCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()))
 	one, two := c.Config("member1").Dir, c.Config("member2").Dir

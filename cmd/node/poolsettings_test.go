@@ -21,10 +21,12 @@ import (
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
 func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	must := func(err error) {
 		t.Helper()

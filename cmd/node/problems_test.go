@@ -11,10 +11,12 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestFailedWritesAreNotOnlyLogged checks rule R10 for files without which the member keeps running.
 func TestFailedWritesAreNotOnlyLogged(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	must := func(err error) {
 		t.Helper()

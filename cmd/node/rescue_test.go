@@ -24,6 +24,7 @@ import (
 	"github.com/frostfed/frostfed/internal/rescue"
 	"github.com/frostfed/frostfed/recovery"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 const (
@@ -140,6 +141,7 @@ func newLostFederation(t *testing.T) (lostFederation, *wire.TxOut) {
 }
 
 func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	w, prevout := newLostFederation(t)
 	w.run("", "descriptors").want(t, cli.ExitOK, `tpub\w+/5/\*`, `^treasury/1 +2 of `, "misses the funds")
@@ -208,6 +210,7 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 }
 
 func TestForgedRecoveryFileIsNoticedAndCannotLockABackup(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	w, _ := newLostFederation(t)
 	w.run("", "descriptors --own @recovery.json").want(t, cli.ExitOK, `^checksum +\w{32}`)

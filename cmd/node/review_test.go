@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // forgery has each way to draw empty space or to cover a row, after a "<" by which the test finds it.
@@ -55,6 +56,7 @@ func forge[M proto.Message](message M, text string, choice int) M {
 
 // TestNoFieldDrawsOnAScreen checks rule G13 for each field of each kind of proposal and of request to sign.
 func TestNoFieldDrawsOnAScreen(t *testing.T) {
+	level.Need(t, level.CI)
 	id, dave := strings.Repeat("a", 64), &pb.MemberRef{DisplayName: "dave"}
 	const header = `\nkey +releases\nfrom +dave\n`
 	for choice := range new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change").Fields().Len() {

@@ -11,10 +11,12 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestOldDatabaseHaltsTheMemberUntilItRejoins checks rule A10.
 func TestOldDatabaseHaltsTheMemberUntilItRejoins(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	must := func(err error) {
 		t.Helper()

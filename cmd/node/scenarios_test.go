@@ -59,6 +59,7 @@ func TestAKeySignsBeforeAndAfterAReplacement(t *testing.T) {
 }
 
 func TestAnInterruptedDemoReportsOnlyTheInterruption(t *testing.T) {
+	level.Need(t, level.CI)
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	err := demo.Tour(ctx, demo.Options{Report: func(e demo.Event) {

@@ -23,9 +23,11 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	c := newCluster(t, 2, frostfedtest.WithValidator(func(_ context.Context, r frostfed.Request) error {
 		switch string(r.Context) {

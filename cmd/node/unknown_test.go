@@ -39,10 +39,12 @@ import (
 	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
 func TestUnknownInputIsRefused(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	dir := newCluster(t, 2, frostfedtest.WithBitcoin()).Config("member1").Dir
 	t.Run("files", func(t *testing.T) { testUnknownInFiles(t, dir) })

@@ -20,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // doubleVotes returns a file with the proof that the owner of a key has voted twice in two slots of a federation.
@@ -41,6 +42,7 @@ func doubleVotes(federation module.Hash, key ed25519.PrivateKey) []byte {
 }
 
 func TestOutsiderVerifiesEvidenceAndSignaturesWithoutADaemon(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	check := func(err error) {
 		t.Helper()

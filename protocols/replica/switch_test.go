@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/agree"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/drivetest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // addApplicant starts a new node with an empty disk, whose Bitcoin node has the same blocks as that of another member.
@@ -234,6 +235,7 @@ func TestProposalsSurviveSwitch(t *testing.T) {
 // TestSwitchUnderAttack checks rule M6: the switch happens while faulty members attack the log. The faulty members keep
 // attacking and never acknowledge the ceremony. They must be voted out without any operator.
 func TestSwitchUnderAttack(t *testing.T) {
+	level.Need(t, level.CI)
 	for _, attack := range attacks {
 		t.Run(attack.name, func(t *testing.T) {
 			c := newCluster(t, 7, 1)

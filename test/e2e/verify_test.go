@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/verify"
 )
 
@@ -35,6 +36,7 @@ func (brokenNode) BlockHashAt(context.Context, int32) (chainhash.Hash, error) {
 }
 
 func TestOnlyTheTrueAndCompleteHistoryVerifies(t *testing.T) {
+	level.Need(t, level.CI)
 	t.Parallel()
 	ctx := t.Context()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)))

@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/bonds"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // choose decides a selection of the first founders and of newcomers.
@@ -26,6 +27,7 @@ func (w *world) mineRounds(rounds int) {
 // TestSelectedPayerWaitsForTheOther checks rules M10 and B5. A selection omits a member and adds two newcomers, of
 // which only one pays. Whatever follows, that one is seated with its first bond or gets the bond back.
 func TestSelectedPayerWaitsForTheOther(t *testing.T) {
+	level.Need(t, level.CI)
 	for _, end := range []string{"paid", "omitted leaves", "time-out", "cancelled", "payer leaves", "by hand"} {
 		t.Run(end, func(t *testing.T) {
 			w := newBonded(t, 5)

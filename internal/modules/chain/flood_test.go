@@ -8,6 +8,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // fullBlockOutputs is the number of Taproot outputs that fill a block.
@@ -78,6 +79,7 @@ func TestBatchEndsWhereAnObservationIsFull(t *testing.T) {
 
 // TestFloodRaisesTheMinimumButNotForOwnChangeOrImports checks rule C8.
 func TestFloodRaisesTheMinimumButNotForOwnChangeOrImports(t *testing.T) {
+	level.Need(t, level.CI)
 	c := newCluster(t)
 	own := payTx(c.to(0, 100_000), c.to(0, DustLimit-1))
 	c.ExemptFromMinimum(func(tx Tx, _ wire.OutPoint) bool { return len(tx.Spends) > 0 })

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestSessionsHoldThirtyTwoKeysOfOneSuite checks rules K3 and K10. Among four members both thresholds are 3, but they
@@ -65,6 +66,7 @@ func TestLargestSessionFitsTheLog(t *testing.T) {
 
 // TestKeysBeyondOneSessionAreInherited checks rule K3: 33 Bitcoin keys go through two sessions, twice.
 func TestKeysBeyondOneSessionAreInherited(t *testing.T) {
+	level.Need(t, level.CI)
 	c := found(t, 2)
 	for i := range keysPerSession {
 		c.decide(Name, NewKeyProposal(fmt.Sprint("key", i), Bitcoin, Options{}))
@@ -89,6 +91,7 @@ func TestKeysBeyondOneSessionAreInherited(t *testing.T) {
 // TestMajorityKeyKeepsItsThreshold checks rule K10, from key generation through resharing: 3 of 5 sign, then 4 of 6,
 // then 4 of 7.
 func TestMajorityKeyKeepsItsThreshold(t *testing.T) {
+	level.Need(t, level.CI)
 	c := found(t, 5)
 	c.decide(Name, NewKeyProposal("a", Bitcoin, Options{Majority: true}))
 	c.decide(Name, NewKeyProposal("b", rfc9591.Ed25519, Options{Majority: true}))

@@ -10,10 +10,12 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 // TestEachObstacleToASweepHoldsChangesUntilItIsCured checks rule M10.
 func TestEachObstacleToASweepHoldsChangesUntilItIsCured(t *testing.T) {
+	level.Need(t, level.CI)
 	rotate := func(w *world) { w.Rotate() }
 	approve := func(w *world) { w.Approve(w.Drafts(treasury.Name)[0]) }
 	obstacles := map[string]struct {
