@@ -13,10 +13,10 @@ func (m *Member) Admit(ctx context.Context, committee uint32, card *membership.C
 	proposal, err := query(ctx, m, func(t Turn) ([]byte, error) {
 		serial := t.Membership.SpareSerial(card.NodeID())
 		if replaces == "" {
-			return membership.CallProposal(committee, card, "", serial), nil
+			return membership.AdmitProposal(committee, card, "", serial), nil
 		}
 		replaced, err := t.nodeNamed(replaces)
-		return membership.CallProposal(committee, card, replaced.ID, serial), err
+		return membership.AdmitProposal(committee, card, replaced.ID, serial), err
 	})
 	if err != nil {
 		return err

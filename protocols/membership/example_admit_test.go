@@ -30,7 +30,7 @@ func Example_admit() {
 	show(members, env)
 
 	// Two of the three have voted for dave's card, so the log tells the module to decide the proposal.
-	admit := membership.AdmitProposal(env.committee.Number, newCard("dave"), "")
+	admit := membership.AdmitProposal(env.committee.Number, newCard("dave"), "", 0)
 	if err := members.Decide(env, module.Motion{Kind: module.Proposal, Body: admit}); err != nil {
 		log.Fatal(err)
 	}

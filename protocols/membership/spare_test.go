@@ -133,7 +133,7 @@ func TestOperatorsCallAndRedirectSpares(t *testing.T) {
 	b.holdChanges()
 	b.wantRefusal("a second admission as a spare", b.admitSpare(erin), module.ErrDecided)
 	b.wantRefusal("a member as a spare", b.admitSpare(0), ErrAdmitted)
-	renamed := CallProposal(1, namedCard(erin, "zoe"), "", b.m.SpareSerial(idOf(erin)))
+	renamed := AdmitProposal(1, namedCard(erin, "zoe"), "", b.m.SpareSerial(idOf(erin)))
 	if err := b.m.Check(b, proposal(renamed)); err == nil {
 		t.Error("a spare can be called under another name")
 	}

@@ -19,8 +19,8 @@ func TestOneVacancyGivesOneSeat(t *testing.T) {
 // TestVoteHoldsForOneCommittee checks rule M2. Each removal keeps f among six members, and would lower it among seven.
 func TestVoteHoldsForOneCommittee(t *testing.T) {
 	for name, change := range map[string]func(committee uint32) []byte{
-		"admit":   func(c uint32) []byte { return AdmitProposal(c, cardOf(7), "") },
-		"replace": func(c uint32) []byte { return AdmitProposal(c, cardOf(7), idOf(0)) },
+		"admit":   func(c uint32) []byte { return AdmitProposal(c, cardOf(7), "", 0) },
+		"replace": func(c uint32) []byte { return AdmitProposal(c, cardOf(7), idOf(0), 0) },
 		"remove":  func(c uint32) []byte { return RemoveProposal(c, idOf(0), 5) },
 		"fine":    func(c uint32) []byte { return RemoveProposalWithFine(c, idOf(0), 5) },
 	} {

@@ -17,7 +17,7 @@ func (w *World) Spare() *Node {
 func (w *World) CallByHand(spare, replaced *Node) *Proposal {
 	w.logf("the operators want to call %v in place of %v", spare, replaced)
 	replaced.isReplaced = true
-	proposal := membership.CallProposal(w.Committee().Number, spare.Card, replaced.ID, spare.spareSerial)
+	proposal := membership.AdmitProposal(w.Committee().Number, spare.Card, replaced.ID, spare.spareSerial)
 	return w.Propose(w.Author(), membership.Name, proposal)
 }
 

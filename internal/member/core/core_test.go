@@ -230,7 +230,7 @@ func TestServiceGetsTheMessagesThatArrivedBeforeItRan(t *testing.T) {
 func TestRemovedApplicantReadsItsRemovalAndNothingLater(t *testing.T) {
 	f := newFederation(t, 2)
 	f.Run(30_000)
-	f.approve(membership.Name, membership.AdmitProposal(1, f.newcomer, ""))
+	f.approve(membership.Name, membership.AdmitProposal(1, f.newcomer, "", 0))
 	f.approve(membership.Name, membership.RemoveProposal(1, f.newcomer.NodeID(), 2))
 	f.approve(keys.Name, keys.NewKeyProposal("later", keys.Bitcoin, keys.Options{}))
 	f.Join(f.newcomer.NodeID())

@@ -110,7 +110,7 @@ func TestNewAdmissionDoesNotShieldTheOldBond(t *testing.T) {
 	cheat := w.Members[4]
 	w.Holds.KeyProofs = true
 	w.leave(cheat)
-	w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, cheat.Card, ""))
+	w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, cheat.Card, "", 0))
 	w.convict(cheat, evidence.KindBadDealing)
 	w.Holds.KeyProofs = false
 	w.Settle()

@@ -92,7 +92,7 @@ func TestClosingBeforeTheFirstTransition(t *testing.T) {
 	w.wantClosed()
 	for name, proposal := range map[string][]byte{
 		bonds.Name:      w.closeProposal("thief"),
-		membership.Name: membership.AdmitProposal(w.Committee().Number, w.NewNode().Card, ""),
+		membership.Name: membership.AdmitProposal(w.Committee().Number, w.NewNode().Card, "", 0),
 	} {
 		err := w.Members[0].Check(name, module.Proposal, proposal)
 		if !errors.Is(err, bonds.ErrClosed) || errors.Is(err, module.ErrDecided) {
@@ -173,7 +173,7 @@ func TestNoReturnPaysADepositAddress(t *testing.T) {
 	address := w.address(node)
 	card, err := node.Card.WithRefundAddress(node.Secrets, address.Address, func() [32]byte { return [32]byte{} })
 	w.must(err)
-	w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, card, ""))
+	w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, card, "", 0))
 	w.Remove(node)
 	at := w.market.Pay(address.Script, amount)
 	w.MustDecide(bonds.Name, w.closeProposal("heir"))

@@ -109,7 +109,7 @@ func TestFounderThatNeverPaysIsRemovedOrReplaced(t *testing.T) {
 		if isReplaced {
 			replacement := w.NewNode()
 			w.MustDecide(membership.Name,
-				membership.AdmitProposal(w.Committee().Number, replacement.Card, w.Members[3].ID))
+				membership.AdmitProposal(w.Committee().Number, replacement.Card, w.Members[3].ID, 0))
 			w.deposit(replacement)
 			want++
 		} else {
@@ -137,7 +137,7 @@ func TestSpareReplacesAFounderThatNeverPays(t *testing.T) {
 	w.wantNoTransition("while a founder has not paid")
 
 	serial := miser.Membership.SpareSerial(spare.ID)
-	w.MustDecide(membership.Name, membership.CallProposal(w.Committee().Number, spare.Card, miser.ID, serial))
+	w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, spare.Card, miser.ID, serial))
 	w.mine(6)
 	w.wantMember(spare, true, "after its call")
 }

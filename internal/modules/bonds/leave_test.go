@@ -158,7 +158,7 @@ func TestDroppedApplicantIsRefundedAndNeedsANewBond(t *testing.T) {
 	applicant, _ := w.apply()
 	w.mine(1)
 	w.Remove(applicant)
-	w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, applicant.Card, ""))
+	w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, applicant.Card, "", 0))
 	w.deposit(applicant)
 	w.mine(6)
 	w.wantMember(applicant, false, "with the bond of its first admission")

@@ -80,7 +80,7 @@ func TestLateDepositIsReturned(t *testing.T) {
 	at := w.market.Pay(address.Script, w.params.Deposit())
 	w.mine(6)
 	w.wantReturn(at, "no longer needed", w.bump(5).TxID())
-	w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, late.Card, ""))
+	w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, late.Card, "", 0))
 	w.wantStage(late, bonds.Missing, "while its deposit is being returned")
 	w.wantRefunded(late, w.params.Deposit())
 	w.verify(2)
@@ -144,7 +144,7 @@ func TestAdmissionNeedsARefundAddress(t *testing.T) {
 		w.must(err)
 		card, err = card.WithRefundAddress(secrets, address, aux)
 		w.must(err)
-		err = w.Members[0].Check(membership.Name, module.Proposal, membership.AdmitProposal(1, card, ""))
+		err = w.Members[0].Check(membership.Name, module.Proposal, membership.AdmitProposal(1, card, "", 0))
 		if !errors.Is(err, bonds.ErrRefundAddress) {
 			t.Errorf("admission with the refund address %q: error %v, want %v", address, err, bonds.ErrRefundAddress)
 		}

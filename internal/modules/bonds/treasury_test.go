@@ -84,7 +84,7 @@ func TestFirstAddressOutlivesRenewalsAndReplacements(t *testing.T) {
 	}
 	for _, founder := range replaced {
 		successor := w.NewNode()
-		w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, successor.Card, founder.ID))
+		w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, successor.Card, founder.ID, 0))
 		w.deposit(successor)
 		for range 3 { // the deposit, the bond, and the refund
 			w.mine(6)

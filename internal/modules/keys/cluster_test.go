@@ -274,7 +274,7 @@ func (c *cluster) addNode() int {
 func (c *cluster) admit(i int, replaces module.MemberID) {
 	c.Helper()
 	committee := c.witness().replica.Committee().Number
-	c.decide(membership.Name, membership.AdmitProposal(committee, c.members[i].card, replaces))
+	c.decide(membership.Name, membership.AdmitProposal(committee, c.members[i].card, replaces, 0))
 }
 
 // join starts a new node, admits it, and waits for the committee that has it.

@@ -22,7 +22,7 @@ import (
 // replaceOldest gives the seat of the oldest member to a newcomer.
 func (w *world) replaceOldest() {
 	old := w.Voters()[0]
-	w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, w.NewNode().Card, old.ID))
+	w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, w.NewNode().Card, old.ID, 0))
 	old.Stop()
 	w.step(2)
 }
