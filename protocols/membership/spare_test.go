@@ -15,7 +15,7 @@ import (
 const erin, frank = 8, 9
 
 func (b *bench) admitSpare(node int) module.Motion {
-	return proposal(SpareProposal(b.committee.Number, cardOf(node)))
+	return proposal(SpareProposal(b.committee.Number, cardOf(node), b.m.SpareSerial(idOf(node))))
 }
 
 func (b *bench) call(spare, seat int) module.Motion {
@@ -56,7 +56,10 @@ func TestSpareEntersOnlyWhenItIsCalled(t *testing.T) {
 
 // TestLateCallChangesNothing checks rule M12. In each case, something overtakes the call of erin to the seat of node 1.
 func TestLateCallChangesNothing(t *testing.T) {
-	readmit := func(b *bench, _ *fakeEscrow) { b.decide(b.remove(erin), b.admitSpare(erin)) }
+	readmit := func(b *bench, _ *fakeEscrow) {
+		b.decide(b.remove(erin))
+		b.decide(b.admitSpare(erin))
+	}
 	cases := map[string]struct {
 		overtake func(*bench, *fakeEscrow)
 		want     error
@@ -101,8 +104,8 @@ func TestLateVoteKeepsItsMeaning(t *testing.T) {
 	b.wantRefusal("a call from the first admission", toFirst, ErrLapsed)
 }
 
-// TestLateVoteBringsNoDroppedSpareBack checks rule M12. Two operators have voted for an ordinary admission, before they
-// all made the node a spare. A faulty member casts the third vote once that spare has gone.
+// TestLateVoteBringsNoDroppedSpareBack checks rule M12. Two operators have voted for a further proposal to admit a
+// node that becomes a spare. A faulty member casts the third vote once that spare has gone.
 func TestLateVoteBringsNoDroppedSpareBack(t *testing.T) {
 	drops := map[string]func(*bench){
 		"left":      func(b *bench) { b.leave(erin) },
@@ -114,12 +117,14 @@ func TestLateVoteBringsNoDroppedSpareBack(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, 4)
 			admission := b.admit(erin)
-			b.decide(b.admitSpare(erin))
+			asSpare := b.admitSpare(erin)
+			b.decide(asSpare)
 			call := b.admit(erin)
 
 			drop(b)
 
 			b.wantRefusal("the old admission", admission, ErrLapsed)
+			b.wantRefusal("the old admission as a spare", asSpare, ErrLapsed)
 			b.wantRefusal("the old call", call, ErrLapsed)
 			b.decide(b.admit(erin))
 			b.wantTarget(0, 1, 2, 3, erin)

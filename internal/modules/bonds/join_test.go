@@ -129,7 +129,7 @@ func TestFounderThatNeverPaysIsRemovedOrReplaced(t *testing.T) {
 func TestSpareReplacesAFounderThatNeverPays(t *testing.T) {
 	w := newWorld(t, 4)
 	miser, spare := w.Members[3], w.NewNode()
-	w.MustDecide(membership.Name, membership.SpareProposal(w.Committee().Number, spare.Card))
+	w.MustDecide(membership.Name, membership.SpareProposal(w.Committee().Number, spare.Card, 0))
 	for _, m := range append(w.Members[:3:3], spare) {
 		w.deposit(m)
 	}
