@@ -127,3 +127,29 @@ func TestRestoredSpareIsToldToStartAfresh(t *testing.T) {
 	successor, _ := admitSpare(c, all, "frank")
 	successor.until("status", "^health +ok")
 }
+
+// TestSeatedRestoredSparesAreNotToldToForceVoting checks rule M12. The operators ignore the previews' warnings, and
+// give two of three seats to restored spares, which stops the log.
+func TestSeatedRestoredSparesAreNotToldToForceVoting(t *testing.T) {
+	level.Need(t, level.Long)
+	c := newCluster(t, 3)
+	all := terminalsOf(t, c)
+	alice := all[0]
+	seats := map[string]string{"erin": "member2", "frank": "member3"}
+	for name, seat := range seats {
+		spare, card := alice.invite(c, name)
+		together(all, "member admit --spare --yes --wait "+card, name+" is admitted")
+		invitation := frostfed.Invitation(alice.run("member invite", cli.ExitOK).stdout)
+		if err := errors.Join(spare.Close(), frostfed.Rejoin(c.Config(name), invitation)); err != nil {
+			t.Fatal(err)
+		}
+		together(all, "member admit --yes --replace "+seat+" "+card, "")
+	}
+
+	for name := range seats {
+		c.Start(name)
+	}
+
+	erin := terminal{t, c.Config("erin").Dir}
+	erin.until("status --timeout 300ms", "^health +NOT OK: this member was restored as a spare")
+}

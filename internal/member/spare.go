@@ -29,6 +29,12 @@ func (v view) isSpare() bool {
 	return self.Spare && v.role() == RoleApplicant
 }
 
+// isRestoredSpare returns Report.IsRestoredSpare. A restore needs a fresh invitation, which shows who had a seat then.
+func (v view) isRestoredSpare() bool {
+	self, _ := v.activeNode(v.Self)
+	return v.Replica.IsRestored() && self.SpareSerial != 0 && !v.invited.Has(v.Self)
+}
+
 // spareHealthWait returns why this node, a spare, would not be called, or the zero value.
 func (t Turn) spareHealthWait(waits []Wait) module.Wait {
 	if !slices.Contains(t.passedOver(), t.Self) {
