@@ -231,6 +231,8 @@ tests:
       - {series: 'frostfed_spares{instance="b"}', values: '1x10 0x190'}
       - {series: 'frostfed_events_total{instance="a", type="spare_dropped"}', values: '0x10 1x190'}
       - {series: 'frostfed_events_total{instance="b", type="spare_seated"}', values: '0x10 1x190'}
+      - {series: 'frostfed_events_total{instance="a", type="spare_seated"}', values: '0x10 1x190'}
+      - {series: 'frostfed_diagnosis{instance="b", kind="exposed_keys", text="keys are exposed"}', values: '1x200'}
     alert_rule_test:
       - eval_time: 190m
         alertname: FrostfedSpareNotReady
@@ -247,6 +249,6 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: b}
             exp_annotations:
-              summary: >-
-                The federation of b has seated a spare, and has 0 left. Old shares stay valid, so replace any signer
-                keys that the log names in the event spare_seated
+              summary: 'The federation of b has seated a spare, and has 0 left. Also, keys are exposed'
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: 'The federation of a has seated a spare, and has 2 left.'}

@@ -73,6 +73,9 @@ func TestSparesAreSeatedAndReported(t *testing.T) {
 	alice.until("status", "(?s)card of a spare.*admit CARD --replace member3")
 	together([]terminal{alice, all[1], erin}, "member admit --yes --wait --replace member3 "+card, "frank is a member")
 	wantEvent(pb.Event_TYPE_SPARE_SEATED, "these signer keys: orders")
+	alice.until("status", "old shares endanger signer keys: orders")
+	together([]terminal{alice, all[1], erin}, "key retire --yes --wait orders", "")
+	alice.until("status", "^health +ok: ")
 }
 
 // TestPreviewsAndStatusOfAnUnpaidSpare checks rules M8 and M12.

@@ -46,6 +46,15 @@ func (t Turn) spareHealthWait(waits []Wait) module.Wait {
 	return module.Wait{Reason: membership.WaitGate, Until: "this spare has a locked bond"}
 }
 
+// exposedBySpares returns Report.Exposed.
+func (v view) exposedBySpares() []string {
+	wasSpare := func(n membership.Node) bool { return n.SpareSerial != 0 }
+	if !slices.ContainsFunc(v.Membership.Members(), wasSpare) {
+		return nil
+	}
+	return v.exposedKeys(v.Replica.Committee().Members)
+}
+
 // A spareGone is the event that a spare has taken a seat or was dropped. Nobody may have been watching, so it holds
 // what the preview of a vote would have shown.
 type spareGone struct {
