@@ -61,12 +61,31 @@ func TestSparesAreSeatedAndReported(t *testing.T) {
 
 	// Another spare pauses, and leaves.
 	_, card := admitSpare(c, voters, "frank")
-	grace, _ := admitSpare(c, voters, "grace")
+	graceNode, graceCard := alice.invite(c, "grace")
+	grace := terminal{t, c.Config("grace").Dir}
+	together(voters, "member admit --spare --yes --wait "+graceCard, "grace is admitted as a spare")
 	grace.until("status", "^health +ok")
 	grace.run("admin pause", cli.ExitOK)
 	grace.run("status", cli.ExitNotReady, "^health +NOT OK: this spare is paused")
 	grace.run("member leave --yes --wait", cli.ExitOK, `spares +frank\n`, "may be switched off")
 	wantEvent(pb.Event_TYPE_SPARE_DROPPED, "grace is no longer a spare; spares left: 1")
+	grace.until("status", "this node has left the federation")
+	if err := graceNode.Ready(t.Context()); !errors.Is(err, frostfed.ErrNotMember) {
+		t.Errorf("Ready at a dropped spare returns %v, want ErrNotMember", err)
+	}
+
+	// A new vote brings it back while it is off. Its old state must not make it give up.
+	if err := graceNode.Close(); err != nil {
+		t.Fatal(err)
+	}
+	for _, voter := range voters {
+		voter.until("member list", "^grace +departed")
+	}
+	together(voters, "member admit --spare --yes --wait "+graceCard, "grace is admitted as a spare")
+	knowsRole := func(s frostfed.Status) bool { return s.Role != frostfed.RoleOutsider }
+	if s, err := c.Start("grace").Await(t.Context(), knowsRole); err != nil || s.Role != frostfed.RoleApplicant {
+		t.Errorf("the readmitted spare has the role %q and the error %v, want an applicant", s.Role, err)
+	}
 
 	// A second replacement, by hand, exposes the key.
 	c.Stop("member3")
