@@ -135,10 +135,10 @@ func TestMetricsShowTheBonds(t *testing.T) {
 		"frostfed_bonds_reserve_sat ", "frostfed_bonds_renewal_overdue_blocks 0\n")
 }
 
-func TestMetricsShowASpareThatIsNotReady(t *testing.T) {
+func TestMetricsShowASpareThatIsNotReadyUntilTheClosing(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	c := frostfedtest.NewCluster(t, 2, withMetrics)
+	c := frostfedtest.NewCluster(t, 2, withMetrics, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)))
 	card, err := frostfed.Init(c.Config("erin"), "erin")
 	if err != nil {
 		t.Fatal(err)
@@ -149,6 +149,13 @@ func TestMetricsShowASpareThatIsNotReady(t *testing.T) {
 
 	await(t, c.Server("member1"), "/metrics", http.StatusOK, "frostfed_spares 1\n",
 		`frostfed_spare_ready{member="erin"} 0`, `frostfed_events_total{type="spare_seated"} 0`)
+
+	c.Each(func(ctx context.Context, m *frostfed.Member) error {
+		return funds.BondsOf(m).CloseFederation(ctx, "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080")
+	})
+	c.Restart("member1")
+
+	await(t, c.Server("member1"), "/metrics", http.StatusOK, "frostfed_spares 0\n", `{reason="spare_not_ready"} 0`)
 }
 
 func TestMemberWithoutBitcoinIsReady(t *testing.T) {

@@ -65,6 +65,7 @@ func TestSparesAreSeatedAndReported(t *testing.T) {
 	grace := terminal{t, c.Config("grace").Dir}
 	together(voters, "member admit --spare --yes --wait "+graceCard, "grace is admitted as a spare")
 	grace.until("status", "^health +ok")
+	grace.until("member list", "^frank +spare  ")
 	grace.run("admin pause", cli.ExitOK)
 	grace.run("status", cli.ExitNotReady, "^health +NOT OK: this spare is paused")
 	grace.run("member leave --yes --wait", cli.ExitOK, `spares +frank\n`, "may be switched off")

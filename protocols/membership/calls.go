@@ -24,7 +24,7 @@ func (r *Reactor) dueCalls(local module.Local) []message {
 	}
 	unwanted := slices.Concat(r.PassedOver(local), votedToRemove(local))
 	spares := r.state.spares().filter(func(n *Node) bool {
-		return !slices.Contains(unwanted, n.ID) && r.state.checkOpenTo(n.Card) == nil
+		return !slices.Contains(unwanted, n.ID) && !r.state.isLeftOver(n.ID)
 	})
 
 	var calls []message

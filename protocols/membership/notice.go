@@ -84,7 +84,7 @@ func (r *Reactor) hasSpareFor(seat *Node, missing []module.MemberID) bool {
 	m := r.state
 	blocks := func(n *Node) bool { return n != nil && (n.hasCheated() || slices.Contains(missing, n.ID)) }
 	return slices.ContainsFunc(m.applicants, func(n *Node) bool {
-		if !n.isAdmittedAsSpare() || !m.mayEnter(n.ID) || m.checkOpenTo(n.Card) != nil {
+		if !n.isAdmittedAsSpare() || !m.mayEnter(n.ID) || m.isLeftOver(n.ID) {
 			return false
 		}
 		if n.Spare {

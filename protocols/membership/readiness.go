@@ -26,6 +26,7 @@ const (
 // A Condition describes this node, as far as that decides whether a spare is ready (M12).
 type Condition struct {
 	Entries     uint64 // how many entries of the log it has applied
+	Lag         uint64 // how many further entries the members are known to have
 	IsRestored  bool   // whether it would abstain from the agreement after a restore (A11)
 	LacksBlocks bool   // whether it needs a Bitcoin node, and that node is unusable or behind the state
 }
@@ -118,9 +119,13 @@ func (r *Reactor) sendReports(local module.Local, out *module.Effects) protocols
 func (r *Reactor) unfitWait(self module.MemberID) (module.Wait, bool) {
 	wait := module.Wait{Reason: WaitSpare, Members: []module.MemberID{self}}
 	switch condition := r.condition(); {
+	case r.state.isLeftOver(self):
+		wait.Until = "this spare is switched off, because none is called after the closing of the federation"
 	case condition.IsRestored:
 		wait.Reason = WaitSpareRestored
 		wait.Until = "the operators remove this restored spare, and admit a new identity"
+	case condition.Lag > maxLag:
+		wait.Until = "this spare has caught up with the log"
 	case condition.LacksBlocks:
 		wait.Until = "this spare's Bitcoin node has synced"
 	case r.isPaused():
@@ -131,13 +136,18 @@ func (r *Reactor) unfitWait(self module.MemberID) (module.Wait, bool) {
 	return wait, true
 }
 
-// lacksReport reports whether this node knows that a spare does not report. Only members get the reports of others.
+// lacksReport reports whether this node knows that a spare does not report. Only members get the reports of others,
+// so any other node goes by whether it reaches the spare.
 func (r *Reactor) lacksReport(local module.Local, spare module.MemberID) bool {
 	if spare == local.Self() {
 		_, isUnfit := r.unfitWait(spare)
 		return isUnfit
 	}
-	return local.Committee().Has(local.Self()) && r.readiness.validUntil[spare] <= local.Now()
+	if !local.Committee().Has(local.Self()) {
+		_, isReachable := r.readiness.sendAt[spare]
+		return !isReachable
+	}
+	return r.readiness.validUntil[spare] <= local.Now()
 }
 
 // PassedOver returns the spares that are not ready, as far as this node knows (M12).
@@ -150,12 +160,14 @@ func (r *Reactor) PassedOver(local module.Local) []module.MemberID {
 // readinessWaits returns a wait if spares do not report. WaitGate covers the spares that have no bond.
 func (r *Reactor) readinessWaits(local module.Local) []module.Wait {
 	missing := r.state.spares().filter(func(n *Node) bool { return r.lacksReport(local, n.ID) })
-	if len(missing) == 0 {
-		return nil
-	}
 	if missing.find(local.Self()) != nil {
 		wait, _ := r.unfitWait(local.Self())
 		return []module.Wait{wait}
+	}
+
+	missing = missing.filter(func(n *Node) bool { return !r.state.isLeftOver(n.ID) })
+	if len(missing) == 0 || !local.Committee().Has(local.Self()) {
+		return nil
 	}
 	return []module.Wait{{Reason: WaitSpare, Until: "these spares report that they are ready", Members: missing.ids()}}
 }

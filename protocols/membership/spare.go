@@ -92,6 +92,9 @@ func (m *Module) checkOpenTo(card *Card) error {
 	return m.escrow.CheckApplicant(card)
 }
 
+// isLeftOver reports whether a spare will never be called, because the federation is closing or closed.
+func (m *Module) isLeftOver(spare module.MemberID) bool { return m.checkOpenTo(m.Card(spare)) != nil }
+
 // call lets a spare enter in place of a member, or beside all members if seat is empty. The spare keeps its admission,
 // and therefore its bond.
 func (m *Module) call(env module.Env, n *Node, seat module.MemberID) {
@@ -108,7 +111,7 @@ func (m *Module) call(env module.Env, n *Node, seat module.MemberID) {
 // and does not wait for one either.
 func (m *Module) isAtGate(n *Node) bool {
 	if n.Spare {
-		return !m.mayEnter(n.ID) && m.checkOpenTo(n.Card) == nil
+		return !m.mayEnter(n.ID) && !m.isLeftOver(n.ID)
 	}
 	return !n.passedGate
 }

@@ -355,17 +355,22 @@ func TestSpareReportsOnlyWhileItCouldServe(t *testing.T) {
 	cases := map[string]struct {
 		condition Condition
 		isPaused  bool
+		isClosed  bool
 		reports   int
 		wait      string
 	}{
 		"fit":             {reports: 2},
 		"paused":          {isPaused: true, wait: WaitSpare},
+		"slightly behind": {condition: Condition{Lag: maxLag}, reports: 2},
+		"behind":          {condition: Condition{Lag: maxLag + 1}, wait: WaitSpare},
+		"after a closing": {isClosed: true, wait: WaitSpare},
 		"no Bitcoin node": {condition: Condition{LacksBlocks: true}, wait: WaitSpare},
 		"restored":        {condition: Condition{IsRestored: true}, wait: WaitSpareRestored},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			b, _ := newBenchWithSpares(t)
+			b, escrow := newBenchWithSpares(t)
+			escrow.isClosed = c.isClosed
 			local := asErin{newObserver(b)}
 			r := local.reactor
 			r.condition = func() Condition { return c.condition }
@@ -392,4 +397,13 @@ func TestSpareReportsOnlyWhileItCouldServe(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestSpareKnowsThatAnotherSpareIsOff(t *testing.T) {
+	b, _ := newBenchWithSpares(t)
+	local := asErin{newObserver(b)}
+	wantNodes(t, "passed over while frank is off", local.reactor.PassedOver(local), frank)
+
+	local.reactor.Handle(local, module.PeerUp{Peer: idOf(frank)})
+	wantNodes(t, "passed over while frank runs", local.reactor.PassedOver(local))
 }

@@ -73,3 +73,19 @@ func TestFaultyMemberCannotReleaseAFormerMember(t *testing.T) {
 		}
 	}
 }
+
+func TestFaultyMembersCannotMakeANodeBelieveThatItLags(t *testing.T) {
+	for _, q := range quorums {
+		c := newCluster(t, q.n, 1)
+		r, _ := c.newReplica(q.n-1, nil)
+		for member := range q.f + 1 {
+			if got := r.Lag(); got != 0 {
+				t.Errorf("the lag after %d of %d reports is %d, want 0", member, q.n, got)
+			}
+			c.stepWith(r, member, message{kind: msgExtent, body: codec.Write((&extent{0, 100}).form)})
+		}
+		if got := r.Lag(); got != 100 {
+			t.Errorf("the lag after f+1 of %d reports is %d, want 100", q.n, got)
+		}
+	}
+}

@@ -192,6 +192,7 @@ func (c *Core) builtinModules() []module.Instance {
 func (c *Core) condition() membership.Condition {
 	return membership.Condition{
 		Entries:     c.Replica.Slot(),
+		Lag:         c.Replica.Lag(),
 		IsRestored:  c.Replica.IsRestored(),
 		LacksBlocks: c.cfg.Extension.LacksBlocks(),
 	}

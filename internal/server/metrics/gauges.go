@@ -159,9 +159,10 @@ func (s *sample) collectMembers(ch chan<- prometheus.Metric) {
 }
 
 func (s *sample) collectSpares(ch chan<- prometheus.Metric) {
+	isOpen := s.bonds.GetClosingAddress() == "" // After a closing no spare waits for a seat (B14).
 	count := 0
 	for _, m := range s.members.GetMembers() {
-		if m.Spare {
+		if m.Spare && isOpen {
 			count++
 			setFlag(ch, spareReady, !m.PassedOver, m.DisplayName)
 		}
