@@ -123,6 +123,7 @@ func TestPreviewsAndStatusOfAnUnpaidSpare(t *testing.T) {
 	erin.run("wallet address", cli.ExitError, "it is a spare")
 	alice.run("member list", cli.ExitOK, "^erin +spare, not ready")
 	alice.run("member admit --replace member2 "+card, cli.ExitError, "no second deposit", "spare erin is not ready")
+	alice.run("member admit --replace erin "+card, cli.ExitError, "erin cannot be replaced: .* has no seat")
 }
 
 // TestRestoredSpareIsToldToStartAfresh checks rule M12, and follows the advice.
