@@ -120,6 +120,8 @@ func TestPreviewsAndStatusOfAnUnpaidSpare(t *testing.T) {
 	for _, line := range policy {
 		erin.until("doctor", line)
 	}
+	erin.until("doctor", "(?i)^warning +validator")
+	alice.until("doctor", "^ok +spare erin")
 	erin.run("wallet address", cli.ExitError, "it is a spare")
 	alice.run("member list", cli.ExitOK, "^erin +spare, not ready")
 	alice.run("member admit --replace member2 "+card, cli.ExitError, "no second deposit", "spare erin is not ready")

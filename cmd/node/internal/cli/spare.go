@@ -39,11 +39,14 @@ func SparePolicy(ctx context.Context, c MemberClient, spare *pb.Spare) ([][2]str
 	return append(rows, [2]string{"spend limits", limitsText(limits)}), nil
 }
 
+// NoValidator begins the text of a row of [SparePolicy] about a validator that is missing.
+const NoValidator = "NONE"
+
 func validatorText(isSet bool, subject string) string {
 	if isSet {
 		return "set; once seated, this node asks it about each " + subject
 	}
-	return "NONE; once seated, this node approves no " + subject + " by itself"
+	return NoValidator + "; once seated, this node approves no " + subject + " by itself"
 }
 
 func limitsText(limits *pb.Limits) string {

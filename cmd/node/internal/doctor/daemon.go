@@ -46,7 +46,11 @@ func (e *exam) askMembers(ctx context.Context) []Check {
 }
 
 func rateMember(m *pb.Member) Check {
-	const name = "member"
+	name := "member"
+	if m.Spare {
+		name = "spare"
+	}
+
 	switch m.Reachability {
 	case pb.Member_REACHABILITY_DIRECT:
 		return ok(name, "it answers within %v", round(m.RoundTrip.AsDuration()))

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"strings"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/member"
@@ -16,11 +17,17 @@ func (e *exam) checkTimeout(context.Context) []Check {
 	return []Check{warning("member_timeout", seen, "agree on at least 1d with the other operators, and restart")}
 }
 
-// checkSpare shows how a spare will approve once it has a seat. It may well be meant to have no validator.
+// checkSpare shows how a spare will approve once it has a seat.
 func (e *exam) checkSpare(ctx context.Context) []Check {
 	rows, err := cli.SparePolicy(ctx, e.Member, e.status.Spare)
 	if err != nil {
 		return failed("spare", err, readLog)
 	}
-	return protocols.Map(rows, func(row [2]string) Check { return ok(row[0], "%s", row[1]) })
+	return protocols.Map(rows, func(row [2]string) Check {
+		name, seen := row[0], row[1]
+		if strings.HasPrefix(seen, cli.NoValidator) {
+			return warning(name, seen, "unless you will approve by hand, copy the members' policy.external settings")
+		}
+		return ok(name, "%s", seen)
+	})
 }
