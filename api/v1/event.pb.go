@@ -103,12 +103,12 @@ const (
 	Event_TYPE_RETIRED_KEY_USED Event_Type = 35
 	// A signing request has begun to wait for this member's operator.
 	Event_TYPE_SIGNING_REQUEST_WAITING Event_Type = 36
-	// A spare was called to a seat, or redirected to another.
+	// Experimental: a spare was called to a seat, or redirected to another.
 	Event_TYPE_SPARE_CALLED Event_Type = 50
-	// A spare has become a member. This follows TYPE_MEMBER_JOINED. The description says how many spares are left, and
-	// names the signer keys that former members could help to use.
+	// Experimental: a spare has become a member. This follows TYPE_MEMBER_JOINED. The description says how many
+	// spares are left, and names the signer keys that former members could help to use.
 	Event_TYPE_SPARE_SEATED Event_Type = 51
-	// A spare was removed before it became a member. This follows TYPE_APPLICANT_DROPPED.
+	// Experimental: a spare was removed before it became a member. This follows TYPE_APPLICANT_DROPPED.
 	Event_TYPE_SPARE_DROPPED Event_Type = 52
 )
 

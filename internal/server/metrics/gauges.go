@@ -36,8 +36,8 @@ var (
 	reachable = gauge("committee_reachable", "Members that answer, including this member.")
 	memberUp  = gauge("member_up", "1 if a member answers, directly or through other members.", "member")
 
-	spares     = gauge("spares", "Spares that wait for a seat.")
-	spareReady = gauge("spare_ready", "1 if a spare could be called, as far as this node knows.", "member")
+	spares     = gauge("spares", "Spares that wait for a seat. Experimental.")
+	spareReady = gauge("spare_ready", "1 if a spare is ready, as far as this node knows. Experimental.", "member")
 
 	applied     = gauge("log_applied_entries", "Entries that this member has applied.")
 	committed   = gauge("log_committed_entries", "Entries that this member knows to be decided.")
