@@ -183,7 +183,7 @@ func (d *drill) refundBonds(withheld string) {
 		}
 	}
 	slices.Sort(owners)
-	if want := []string{"", "alice", "bob", "erin", "frank", "grace"}; !slices.Equal(owners, want) {
+	if want := []string{"", "alice", "bob", "erin", "frank", "grace", "heidi"}; !slices.Equal(owners, want) {
 		d.t.Errorf("the plans have the owners %q, want the state output and %q", owners, want[1:])
 	}
 	g.follow("bonds-1/.*sendrawtransaction")

@@ -174,7 +174,7 @@ func (d *drill) findBlock(address string) {
 	d.Members[0].Await(`^undecided +0\.00000000 BTC`, "pool", "status")
 }
 
-// changeMembers takes the federation through a join, a departure and a replacement.
+// changeMembers takes the federation through a join, a departure and a replacement. It leaves a bonded spare.
 func (d *drill) changeMembers() {
 	d.deposit(d.admit("erin", []string{"alice", "bob", "carol"}))
 	d.awaitBonds("alice", "bob", "carol", "dave", "erin")
@@ -183,8 +183,9 @@ func (d *drill) changeMembers() {
 	d.awaitBonds("alice", "bob", "carol", "erin")
 	d.member("dave").Kill()
 
+	d.deposit(d.admit("heidi", []string{"alice", "bob", "erin"}, "--spare"))
 	d.deposit(d.admit("frank", []string{"alice", "bob", "erin"}, "--replace", "carol"))
-	d.awaitBonds("alice", "bob", "erin", "frank")
+	d.awaitBonds("alice", "bob", "erin", "frank", "heidi")
 	d.member("carol").Kill()
 	d.mineWhileShown("returning")
 }
