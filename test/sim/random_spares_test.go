@@ -10,8 +10,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// TestRandomWorldsWithSpares checks rules M12, B4 and B5. The world checks every target against f, and that no call
-// takes the seat of an honest member that has kept running.
+// TestRandomWorldsWithSpares checks rules M12, B4 and B5. The world checks that every target swaps one for one, and
+// that no call takes the seat of an honest member that has kept running.
 func TestRandomWorldsWithSpares(t *testing.T) {
 	for _, founders := range []int{4, 7} {
 		t.Run(fmt.Sprint("n=", founders), func(t *testing.T) {
@@ -76,6 +76,7 @@ func (s *spareScenario) play() {
 	s.Settle()
 	s.Run(s.cfg.Tuning.Timeouts.Silence * 5 / 4) // All are quiet, and nobody may lose a seat for that.
 	s.besiege()
+	s.finish()
 }
 
 func (s *spareScenario) stock() []*Node {

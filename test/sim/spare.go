@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -31,6 +33,7 @@ func (l *ledger) renumber(spare *Node) {
 func (w *World) recordCall(spare, replaced *Node) {
 	w.logf("slot %d: %v is called in place of %v", w.Entries()-1, spare, replaced)
 	spare.isSpare = false
+	spare.calledFor = replaced
 	w.ledger.renumber(spare)
 	if replaced == nil || !replaced.IsHonest() || replaced.isReplaced || w.ledger.hasCause[replaced] {
 		return
@@ -46,9 +49,26 @@ func (w *World) recordCall(spare, replaced *Node) {
 	}
 }
 
-// checkSpares checks that no spare gets shares before it is called (M12).
+// checkSpares checks that no spare gets shares before it is called (M12). If only spares enter, it also checks that
+// each takes exactly the seat of its call. The promise rests on that, and counting faulty seats cannot show it in a
+// world that has only f faulty nodes.
 func (w *World) checkSpares(target []*Node) {
 	if n := protocols.Find(target, func(n *Node) bool { return n.isSpare }); n != nil {
 		w.failf("M12: the spare %v is in the target %v", n, target)
+	}
+	if !w.cfg.OnlySpares {
+		return
+	}
+
+	want := filter(w.Members(), func(n *Node) bool { return !w.ledger.isDeparting[n] })
+	for _, n := range filter(target, func(n *Node) bool { return !slices.Contains(w.Members(), n) }) {
+		seat := slices.Index(want, n.calledFor)
+		if seat < 0 {
+			w.failf("M12: %v is in the target %v without a call to a seat of its own", n, target)
+		}
+		want[seat] = n
+	}
+	if !sameNodes(target, want) {
+		w.failf("M12: the target is %v, but the calls give %v", target, want)
 	}
 }
