@@ -108,7 +108,7 @@ func config(tb testing.TB, name string, members []peer.ID, seeds ...string) Conf
 		timing:        fast,
 	}
 	if n := internetOf(tb); n != nil {
-		cfg.transport = n.transport()
+		cfg.transport = n.Transport()
 	}
 	return cfg
 }
@@ -242,7 +242,7 @@ func nonMember(tb testing.TB, name string) host.Host {
 func bareHost(tb testing.TB, cfg barehost.Config) host.Host {
 	tb.Helper()
 	if n := internetOf(tb); n != nil {
-		cfg.Transport = n.transport()
+		cfg.Transport = n.Transport()
 	}
 	h, err := barehost.New(cfg)
 	if err != nil {

@@ -16,7 +16,6 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
 	"github.com/libp2p/go-libp2p/core/protocol"
-	"github.com/libp2p/go-libp2p/core/transport"
 	libp2ptls "github.com/libp2p/go-libp2p/p2p/security/tls"
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
@@ -220,11 +219,7 @@ func testHalfOpenFloodAndNAT(t *testing.T, seed bool) {
 	alice := start(t, alices)
 	bobs := config(t, "bob", ids, alice.Addrs()[0])
 	bobs.Listen = nil
-	bobs.transport = func(u transport.Upgrader, limits network.ResourceManager) (transport.Transport, error) {
-		return &virtualTCP{
-			net: internetOf(t), upgrader: u, limits: limits, from: netip.AddrFrom4([4]byte{127, 7, 7, 7}),
-		}, nil
-	}
+	bobs.transport = internetOf(t).TransportAt(netip.AddrFrom4([4]byte{127, 7, 7, 7}))
 	bob := start(t, bobs)
 	connected := func() bool { return bob.paths.Connected(alice.self) && alice.paths.Connected(bob.self) }
 	eventually(t, "they meet", connected)

@@ -29,8 +29,8 @@ type wideArea struct {
 func newWideArea(t *testing.T, n int) *wideArea {
 	w := &wideArea{t: t, nodes: make([]*node, n), switched: make([]atomic.Bool, n)}
 	net := internetOf(t)
-	net.delay = 50 * time.Millisecond
-	net.hole = func(to netip.AddrPort) bool { return w.switched[to.Addr().As4()[1]].Load() }
+	net.Delay = 50 * time.Millisecond
+	net.Hole = func(to netip.AddrPort) bool { return w.switched[to.Addr().As4()[1]].Load() }
 	addrs := make(map[peer.ID][]string)
 	for i := range n {
 		_, id := key(t, fmt.Sprint("member", i))
@@ -64,14 +64,14 @@ func (w *wideArea) switchOff(i int) {
 // all of them make.
 func (w *wideArea) idle(span time.Duration) (bytesADay, lookups int) {
 	net, running := internetOf(w.t), 0
-	before, lookupsBefore := net.sent.Load(), w.lookups()
+	before, lookupsBefore := net.Sent(), w.lookups()
 	<-time.After(span)
 	for i := range w.nodes {
 		if !w.switched[i].Load() {
 			running++
 		}
 	}
-	each := float64(net.sent.Load()-before) / float64(running)
+	each := float64(net.Sent()-before) / float64(running)
 	return int(each * float64(24*time.Hour) / float64(span)), w.lookups() - lookupsBefore
 }
 
@@ -199,7 +199,7 @@ func TestLostPathIsNoticedSoonerWithWork(t *testing.T) {
 				w := newWideArea(t, 2)
 				alice, bob := w.nodes[0], w.nodes[1]
 				w.idle(time.Minute + 2*time.Second) // until just after a heartbeat
-				internetOf(t).forget()
+				internetOf(t).Forget()
 				w.switchOff(1)
 				if c.sends {
 					alice.Send(bob.ID(), protocols.Sign, []byte("work"))
@@ -244,7 +244,7 @@ func TestMemberThatAnswersLateKeepsItsConnectionWhileItSends(t *testing.T) {
 			t.Error("alice has closed the connection, although bob's frames arrive")
 		}
 		// Bob must really fall silent, because his own pings are signs of life too.
-		internetOf(t).forget()
+		internetOf(t).Forget()
 		w.switchOff(1)
 		within(t, 16*time.Second, "alice gives up the silent connection", func() bool { return !alice.Peers()[0].Up })
 	})

@@ -13,7 +13,6 @@ import (
 	kadpb "github.com/libp2p/go-libp2p-kad-dht/pb"
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-libp2p/core/peer"
-	"github.com/libp2p/go-libp2p/core/transport"
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/client"
 	"github.com/libp2p/go-msgio/pbio"
 	ma "github.com/multiformats/go-multiaddr"
@@ -25,6 +24,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/rawpeer"
+	"github.com/frostfed/frostfed/test/testutil/virtualnet"
 )
 
 const password = "the code"
@@ -40,9 +40,7 @@ func founderConfig(t *testing.T, i int, seeds ...string) Config {
 // moveTo has a node listen at an address, and dial from it also when it probes.
 func moveTo(t *testing.T, cfg *Config, at netip.Addr) {
 	cfg.Listen = []string{fmt.Sprintf("/ip4/%s/tcp/0", at)}
-	cfg.transport = func(u transport.Upgrader, limits network.ResourceManager) (transport.Transport, error) {
-		return &virtualTCP{net: internetOf(t), upgrader: u, limits: limits, from: at}, nil
-	}
+	cfg.transport = internetOf(t).TransportAt(at)
 }
 
 // hostMeeting starts a node that answers and admits the peers that know the password.
@@ -84,7 +82,7 @@ func newCrowd(t *testing.T) *crowd {
 
 // add starts count attackers, spread over the given number of networks. Each repeats its attack 100 ms after the attack
 // has ended.
-func (c *crowd) add(count, networks int, attack func(virtualDialer)) {
+func (c *crowd) add(count, networks int, attack func(virtualnet.Dialer)) {
 	for i := range count {
 		dialer := from(c.t, netip.AddrFrom4([4]byte{127, 9, byte(i % networks), 1}))
 		c.wg.Go(func() {
@@ -96,8 +94,8 @@ func (c *crowd) add(count, networks int, attack func(virtualDialer)) {
 }
 
 // halfOpen connects and never begins the handshake.
-func (c *crowd) halfOpen(to peer.AddrInfo) func(virtualDialer) {
-	return func(d virtualDialer) {
+func (c *crowd) halfOpen(to peer.AddrInfo) func(virtualnet.Dialer) {
+	return func(d virtualnet.Dialer) {
 		_, address, _ := manet.DialArgs(to.Addrs[0])
 		if conn, err := d.DialContext(c.ctx, "tcp", address); err == nil {
 			defer context.AfterFunc(c.ctx, func() { _ = conn.Close() })()
@@ -108,8 +106,8 @@ func (c *crowd) halfOpen(to peer.AddrInfo) func(virtualDialer) {
 }
 
 // connected completes the handshake with a new identity, calls act, and stays for as long as it may.
-func (c *crowd) connected(to peer.AddrInfo, act func(*rawpeer.Conn)) func(virtualDialer) {
-	return func(d virtualDialer) {
+func (c *crowd) connected(to peer.AddrInfo, act func(*rawpeer.Conn)) func(virtualnet.Dialer) {
+	return func(d virtualnet.Dialer) {
 		conn, err := rawpeer.Dial(c.ctx, to, rawpeer.Options{Dialer: d})
 		if err != nil {
 			return
@@ -279,7 +277,7 @@ func fingerprintKey(id protocols.NodeID) []byte {
 func TestNonMembersCannotHideTheMeetingInTheDHT(t *testing.T) {
 	level.Need(t, level.CI)
 	virtually(t, func(t *testing.T) {
-		internetOf(t).hole = func(to netip.AddrPort) bool { return to.Addr().As4()[1] == 66 }
+		internetOf(t).Hole = func(to netip.AddrPort) bool { return to.Addr().As4()[1] == 66 }
 		seedConfig := config(t, "seed", nil)
 		seedConfig.Capacity, seedConfig.timing = protocols.MaxMembers, defaultTiming
 		seed := start(t, seedConfig)

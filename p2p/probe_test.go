@@ -11,7 +11,7 @@ import (
 
 func prober(t *testing.T) *Prober {
 	t.Helper()
-	p, err := newProber(Config{Agent: "frostfed-test/prober", transport: internetOf(t).transport()})
+	p, err := newProber(Config{Agent: "frostfed-test/prober", transport: internetOf(t).Transport()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func TestProbeFindsAnotherPeer(t *testing.T) {
 func TestProbeFails(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		// The listener is not a libp2p node, and closes the connection.
-		l, err := internetOf(t).listen(netip.MustParseAddrPort("127.0.0.1:7000"))
+		l, err := internetOf(t).Listen(netip.MustParseAddrPort("127.0.0.1:7000"))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -100,7 +100,7 @@ func TestPowerFails(t *testing.T) {
 			alice.Send(bob.ID(), p, []byte("hello"))
 			bob.awaitEvent(Frame{From: alice.ID(), Protocol: p, Body: []byte("hello")})
 		}
-		internetOf(t).forget()
+		internetOf(t).Forget()
 		bob.stop()
 
 		bob = start(t, cfg)

@@ -36,7 +36,10 @@ func TestClosedConnectionsReleaseTheirResources(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		tr := &virtualTCP{net: internetOf(t), upgrader: up, limits: rm}
+		tr, err := internetOf(t).Transport()(up, rm)
+		if err != nil {
+			t.Fatal(err)
+		}
 		l, err := tr.Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0"))
 		if err != nil {
 			t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 func TestPublicMembersThatCannotDialEachOtherUseTheirSeed(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		names, ids := roster(t, 2)
-		internetOf(t).hole = func(to netip.AddrPort) bool { return to.Port() != 7000 }
+		internetOf(t).Hole = func(to netip.AddrPort) bool { return to.Port() != 7000 }
 		t.Cleanup(func() { pass(time.Minute) }) // AutoNAT's dials into the hole outlive their hosts.
 
 		seedConfig := config(t, "seed", nil)

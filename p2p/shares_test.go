@@ -111,7 +111,7 @@ func TestNonMembersCannotUseUpQuestions(t *testing.T) {
 func TestNonMembersCannotUseUpDHTRequests(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		const burst = 400
-		internetOf(t).delay = time.Microsecond // so that the limit hardly refills
+		internetOf(t).Delay = time.Microsecond // so that the limit hardly refills
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		for _, name := range []string{"mallory", "bob"} {

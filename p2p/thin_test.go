@@ -56,7 +56,7 @@ func overfillThinCircuit(t *testing.T) {
 			if now > end {
 				t.Fatalf("%d and %d messages have arrived, want %d", alice.received, bob.received, want)
 			}
-			internetOf(t).throttle(rate) // new connections too
+			internetOf(t).Throttle(rate) // new connections too
 			time.Sleep(250 * time.Millisecond)
 			downs += alice.downs(bob.node)
 			alice.step(now)
@@ -64,7 +64,7 @@ func overfillThinCircuit(t *testing.T) {
 		}
 	}
 	t.Logf("all messages have arrived after %d s and %d drops", now/1000, downs)
-	internetOf(t).forget()
+	internetOf(t).Forget()
 }
 
 func fillThinLine(t *testing.T, isRelayed, isMutual bool) {
@@ -89,7 +89,7 @@ func fillThinLine(t *testing.T, isRelayed, isMutual bool) {
 		}
 		bob := run(private(t, "bob", ids, seed.Addrs()[0]))
 		time.Sleep(time.Minute)
-		internetOf(t).throttle(rate) // only now, so that the time-outs are those of a fast line
+		internetOf(t).Throttle(rate) // only now, so that the time-outs are those of a fast line
 		body, receivers := make([]byte, 16_000), []*node{bob}
 		if isMutual {
 			receivers = append(receivers, alice)
@@ -111,7 +111,7 @@ func fillThinLine(t *testing.T, isRelayed, isMutual bool) {
 				t.Errorf("%d frames have arrived, want %d", got, bursts*frames)
 			}
 		}
-		internetOf(t).forget()
+		internetOf(t).Forget()
 		alice.Send(bob.ID(), protocols.Log, body)
 		if time.Sleep(20 * time.Second); alice.downs(bob) == 0 {
 			t.Error("a dead line is still up")

@@ -1,0 +1,426 @@
+// Package virtualnet replaces TCP between the hosts of a test that runs in the virtual time of testing/synctest.
+// Complete libp2p hosts with Noise and yamux run over it unchanged, and timing does not depend on the machine's load.
+package virtualnet
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/peer"
+	"github.com/libp2p/go-libp2p/core/transport"
+	ma "github.com/multiformats/go-multiaddr"
+	mafmt "github.com/multiformats/go-multiaddr-fmt"
+	manet "github.com/multiformats/go-multiaddr/net"
+
+	"github.com/frostfed/frostfed/internal/base/tcphook"
+)
+
+// An Internet connects hosts. A dial to an address without a listener is refused. Set the exported fields before the
+// dials that they should affect.
+type Internet struct {
+	Delay time.Duration             // of each packet, one way
+	Hole  func(netip.AddrPort) bool // reports whether packets to an address are lost; may be nil
+
+	sent    atomic.Int64 // see Sent
+	payload atomic.Int64 // see Payload
+
+	mu        sync.Mutex
+	listeners map[netip.AddrPort]*virtualListener
+	port      uint16 // the last port that was assigned
+	pipes     []*pipe
+}
+
+// New returns a network without hosts, in which each packet takes delay.
+func New(delay time.Duration) *Internet {
+	return &Internet{Delay: delay, listeners: make(map[netip.AddrPort]*virtualListener), port: 40_000}
+}
+
+// Sent returns an upper bound of the bytes that all hosts would have sent so far, with the headers of TCP and IPv4.
+func (n *Internet) Sent() int64 { return n.sent.Load() }
+
+// Payload returns the bytes that all hosts have written to their connections so far.
+func (n *Internet) Payload() int64 { return n.payload.Load() }
+
+// Transport returns the TCP of hosts that are at 127.0.0.1 until they listen.
+func (n *Internet) Transport() tcphook.NewTransport {
+	return n.TransportAt(netip.AddrFrom4([4]byte{127, 0, 0, 1}))
+}
+
+// TransportAt returns the TCP of hosts that are at an address until they listen.
+func (n *Internet) TransportAt(at netip.Addr) tcphook.NewTransport {
+	return func(u transport.Upgrader, limits network.ResourceManager) (transport.Transport, error) {
+		return &virtualTCP{net: n, upgrader: u, limits: limits, from: at}, nil
+	}
+}
+
+// virtualTCP is the TCP of one host.
+type virtualTCP struct {
+	net      *Internet
+	upgrader transport.Upgrader
+	limits   network.ResourceManager
+
+	mu   sync.Mutex
+	from netip.Addr // where the host is
+	port uint16     // that it listens at, and dials from; 0 if it does not listen
+}
+
+var tcpAddrs = mafmt.And(mafmt.IP, mafmt.Base(ma.P_TCP))
+
+func (*virtualTCP) CanDial(a ma.Multiaddr) bool { return tcpAddrs.Matches(a) }
+func (*virtualTCP) Protocols() []int            { return []int{ma.P_TCP} }
+func (*virtualTCP) Proxy() bool                 { return false }
+
+func (v *virtualTCP) Listen(at ma.Multiaddr) (transport.Listener, error) {
+	to, err := addrPort(at)
+	if err != nil {
+		return nil, err
+	}
+	l, err := v.net.listen(to)
+	if err != nil {
+		return nil, err
+	}
+	v.mu.Lock()
+	v.from, v.port = l.at.Addr(), l.at.Port()
+	v.mu.Unlock()
+	wrapped, err := manet.WrapNetListener(l)
+	if err != nil {
+		return nil, err
+	}
+	return v.upgrader.UpgradeGatedMaListener(v, v.upgrader.GateMaListener(wrapped)), nil
+}
+
+func (v *virtualTCP) Dial(ctx context.Context, at ma.Multiaddr, id peer.ID) (transport.CapableConn, error) {
+	scope, err := v.limits.OpenConnection(network.DirOutbound, true, at)
+	if err != nil {
+		return nil, err
+	}
+	c, err := v.dial(ctx, at, id, scope)
+	if err != nil {
+		scope.Done()
+	}
+	return c, err
+}
+
+func (v *virtualTCP) dial(
+	ctx context.Context, at ma.Multiaddr, id peer.ID, scope network.ConnManagementScope,
+) (transport.CapableConn, error) {
+	if err := scope.SetPeer(id); err != nil {
+		return nil, err
+	}
+	to, err := addrPort(at)
+	if err != nil {
+		return nil, err
+	}
+	v.mu.Lock()
+	from := netip.AddrPortFrom(v.from, v.port)
+	v.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // as libp2p's
+	defer cancel()
+	c, err := v.net.dial(ctx, from, to)
+	if err != nil {
+		return nil, err
+	}
+	wrapped, err := manet.WrapNetConn(c)
+	if err != nil {
+		return nil, err
+	}
+	direction := network.DirOutbound
+	if simultaneous, client, _ := network.GetSimultaneousConnect(ctx); simultaneous && !client {
+		direction = network.DirInbound
+	}
+	return v.upgrader.Upgrade(ctx, v, wrapped, direction, id, scope)
+}
+
+func addrPort(a ma.Multiaddr) (netip.AddrPort, error) {
+	to, err := manet.ToNetAddr(a)
+	if err != nil {
+		return netip.AddrPort{}, err
+	}
+	tcp, ok := to.(*net.TCPAddr)
+	if !ok {
+		return netip.AddrPort{}, fmt.Errorf("%v is not TCP", a)
+	}
+	return netip.AddrPortFrom(tcp.AddrPort().Addr().Unmap(), tcp.AddrPort().Port()), nil
+}
+
+func (n *Internet) freePort() uint16 {
+	n.port++
+	return n.port
+}
+
+// Forget makes all existing connections lose every packet, including the packets that close them, as when a NAT has
+// dropped its mappings.
+func (n *Internet) Forget() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, p := range n.pipes {
+		p.forgotten.Store(true)
+	}
+}
+
+// Throttle limits each direction of all existing connections to rate bytes per second.
+func (n *Internet) Throttle(rate int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, p := range n.pipes {
+		p.mu.Lock()
+		p.rate = rate
+		p.mu.Unlock()
+	}
+}
+
+// Listen accepts plain connections at an address. Port 0 stands for a free port.
+func (n *Internet) Listen(at netip.AddrPort) (net.Listener, error) {
+	l, err := n.listen(at)
+	if err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+func (n *Internet) listen(at netip.AddrPort) (*virtualListener, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if at.Port() == 0 {
+		at = netip.AddrPortFrom(at.Addr(), n.freePort())
+	}
+	if n.listeners[at] != nil {
+		return nil, syscall.EADDRINUSE
+	}
+	l := &virtualListener{net: n, at: at, waiting: make(chan net.Conn, 4096), closed: make(chan struct{})}
+	n.listeners[at] = l
+	return l, nil
+}
+
+func (n *Internet) dial(ctx context.Context, from, to netip.AddrPort) (net.Conn, error) {
+	n.sent.Add(5 * synSize) // a handshake, or the repeated SYN of a dial that nobody answers
+	if n.Hole != nil && n.Hole(to) {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	select {
+	case <-time.After(2 * n.Delay):
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if from.Port() == 0 {
+		from = netip.AddrPortFrom(from.Addr(), n.freePort())
+	}
+	l := n.listeners[to]
+	if l == nil {
+		return nil, syscall.ECONNREFUSED
+	}
+	one, other := n.newPipe(), n.newPipe()
+	n.pipes = append(n.pipes, one, other)
+	select {
+	case l.waiting <- &virtualConn{in: other, out: one, local: to, remote: from}:
+		return &virtualConn{in: one, out: other, local: from, remote: to}, nil
+	default:
+		return nil, syscall.ECONNREFUSED
+	}
+}
+
+// From returns a dialer of plain connections that come from an address.
+func (n *Internet) From(at netip.Addr) Dialer { return Dialer{n, at} }
+
+// A Dialer takes the place of a net.Dialer.
+type Dialer struct {
+	net *Internet
+	at  netip.Addr
+}
+
+// DialContext connects to an address such as "127.0.0.1:9470".
+func (d Dialer) DialContext(ctx context.Context, _, address string) (net.Conn, error) {
+	to, err := netip.ParseAddrPort(address)
+	if err != nil {
+		return nil, err
+	}
+	return d.net.dial(ctx, netip.AddrPortFrom(d.at, 0), to)
+}
+
+type virtualListener struct {
+	net     *Internet
+	at      netip.AddrPort
+	waiting chan net.Conn
+	once    sync.Once
+	closed  chan struct{}
+}
+
+func (l *virtualListener) Addr() net.Addr { return net.TCPAddrFromAddrPort(l.at) }
+
+func (l *virtualListener) Accept() (net.Conn, error) {
+	select {
+	case c := <-l.waiting:
+		return c, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *virtualListener) Close() error {
+	l.once.Do(func() {
+		l.net.mu.Lock()
+		delete(l.net.listeners, l.at)
+		l.net.mu.Unlock()
+		close(l.closed)
+		for {
+			select {
+			case c := <-l.waiting:
+				c.Close()
+			default:
+				return
+			}
+		}
+	})
+	return nil
+}
+
+// virtualConn is one end of a connection.
+type virtualConn struct {
+	in, out       *pipe
+	local, remote netip.AddrPort
+}
+
+func (c *virtualConn) Read(p []byte) (int, error)  { return c.in.read(p) }
+func (c *virtualConn) Write(p []byte) (int, error) { return c.out.write(p) }
+func (c *virtualConn) LocalAddr() net.Addr         { return net.TCPAddrFromAddrPort(c.local) }
+func (c *virtualConn) RemoteAddr() net.Addr        { return net.TCPAddrFromAddrPort(c.remote) }
+
+func (c *virtualConn) Close() error {
+	c.in.end(net.ErrClosed, true)
+	c.out.end(io.EOF, false)
+	return nil
+}
+
+func (c *virtualConn) SetDeadline(t time.Time) error {
+	return errors.Join(c.SetReadDeadline(t), c.SetWriteDeadline(t))
+}
+
+func (c *virtualConn) SetReadDeadline(t time.Time) error {
+	c.in.mu.Lock()
+	defer c.in.mu.Unlock()
+	c.in.deadline = t
+	c.in.wakeAt(t)
+	return nil
+}
+
+func (c *virtualConn) SetWriteDeadline(time.Time) error { return nil } // a write never waits
+
+// pipe is one direction of a connection.
+type pipe struct {
+	delay     time.Duration
+	forgotten atomic.Bool
+	net       *Internet // counts the bytes
+
+	mu       sync.Mutex
+	changed  *sync.Cond
+	packets  []packet
+	err      error // after the last packet
+	deadline time.Time
+	rate     int       // bytes per second; 0 means no limit
+	freeAt   time.Time // when the line has carried all earlier packets
+}
+
+type packet struct {
+	due  time.Time
+	data []byte // none: the end
+}
+
+func (n *Internet) newPipe() *pipe {
+	p := &pipe{delay: n.Delay, net: n}
+	p.changed = sync.NewCond(&p.mu)
+	return p
+}
+
+func (p *pipe) wakeAt(t time.Time) {
+	p.changed.Broadcast()
+	if !t.IsZero() {
+		time.AfterFunc(time.Until(t), func() {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.changed.Broadcast()
+		})
+	}
+}
+
+// Sizes of packets in bytes, with the TCP timestamps that Linux sends.
+const synSize, tcpHeaders, tcpSegment = 60, 52, 1448
+
+// wireSize is an upper bound of what a write costs: every segment travels alone, and has its own acknowledgement.
+func wireSize(payload int) int64 { return int64(payload + 2*tcpHeaders*(1+payload/tcpSegment)) }
+
+func (p *pipe) write(b []byte) (int, error) {
+	p.net.sent.Add(wireSize(len(b)))
+	p.net.payload.Add(int64(len(b)))
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.err != nil {
+		return 0, syscall.EPIPE
+	}
+	p.freeAt = time.Now().Add(max(0, time.Until(p.freeAt)))
+	if p.rate > 0 {
+		p.freeAt = p.freeAt.Add(time.Duration(len(b)) * time.Second / time.Duration(p.rate))
+	}
+	if due := p.freeAt.Add(p.delay); !p.forgotten.Load() {
+		p.packets = append(p.packets, packet{due, bytes.Clone(b)})
+		p.wakeAt(due)
+	}
+	return len(b), nil
+}
+
+// end closes the pipe. The reader sees the end at once if now is true, and otherwise after the packets in flight.
+func (p *pipe) end(err error, now bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if now {
+		p.packets = nil
+	}
+	if p.err == nil && !p.forgotten.Load() || now {
+		p.err = err
+		due := time.Now()
+		if !now {
+			due = due.Add(p.delay)
+		}
+		p.packets = append(p.packets, packet{due: due})
+		p.wakeAt(due)
+	}
+}
+
+func (p *pipe) read(b []byte) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for {
+		now := time.Now()
+		if !p.deadline.IsZero() && !now.Before(p.deadline) {
+			return 0, os.ErrDeadlineExceeded
+		}
+		if len(p.packets) > 0 && !now.Before(p.packets[0].due) {
+			next := &p.packets[0]
+			if next.data == nil {
+				return 0, p.err
+			}
+			n := copy(b, next.data)
+			next.data = next.data[n:]
+			if len(next.data) == 0 {
+				next.data = nil // or the array of packets would keep the bytes alive
+				p.packets = p.packets[1:]
+			}
+			return n, nil
+		}
+		p.changed.Wait()
+	}
+}
