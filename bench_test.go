@@ -61,11 +61,7 @@ func BenchmarkFlood(b *testing.B) {
 			})
 		}
 		callers.Wait()
-		var stats runtime.MemStats
-		runtime.GC()
-		runtime.GC() // A sync.Pool keeps its buffers for one more cycle.
-		runtime.ReadMemStats(&stats)
-		b.ReportMetric(float64(stats.HeapAlloc)/(1<<20), unit)
+		b.ReportMetric(float64(liveMemory().HeapAlloc)/(1<<20), unit)
 	}
 	b.ResetTimer()
 	start := processorTime(b)
@@ -74,11 +70,20 @@ func BenchmarkFlood(b *testing.B) {
 	b.ReportMetric(float64(b.N)/(processorTime(b)-start).Seconds(), "signatures/cpu-s")
 }
 
+// liveMemory collects all garbage, and describes what remains.
+func liveMemory() runtime.MemStats {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.GC() // A sync.Pool keeps its buffers for one more cycle.
+	runtime.ReadMemStats(&stats)
+	return stats
+}
+
 // processorTime returns the time that this process has computed.
-func processorTime(b *testing.B) time.Duration {
+func processorTime(tb testing.TB) time.Duration {
 	var usage syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
-		b.Fatal(err)
+		tb.Fatal(err)
 	}
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/logging"
+	"github.com/frostfed/frostfed/internal/base/tcphook"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
@@ -108,7 +109,7 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 			err = errors.Join(err, m.Close())
 		}
 	}()
-	if r.Host, err = r.newHost(cfg, keys, invitation, m.firstPeers()); err != nil {
+	if r.Host, err = r.newHost(ctx, cfg, keys, invitation, m.firstPeers()); err != nil {
 		return nil, err
 	}
 	if err := m.runOn(r.Host); err != nil {
@@ -176,7 +177,7 @@ func (r *resources) newMember(
 }
 
 func (r *resources) newHost(
-	cfg Config, keys *memberkey.Keys, invitation *membership.Invitation, peers []*membership.Card,
+	ctx context.Context, cfg Config, keys *memberkey.Keys, invitation *membership.Invitation, peers []*membership.Card,
 ) (*p2p.Host, error) {
 	pc, err := cfg.Network.HostConfig(keys.Identity)
 	if err != nil {
@@ -209,7 +210,9 @@ func (r *resources) newHost(
 			}
 		}
 	}
-	return p2p.New(context.Background(), pc)
+
+	// The host outlives ctx. It must not inherit the application's values either, which libp2p reads as dial options.
+	return p2p.New(tcphook.With(context.Background(), tcphook.From(ctx)), pc)
 }
 
 // isUnusable reports whether an address on a card does not parse. Another member has chosen it, so it must not keep
