@@ -46,6 +46,17 @@ func (m *Machine) Estimate(id protocols.NodeID) protocols.Estimate {
 	return stats.Estimate
 }
 
+// Reachable returns the set of peers that are up. Unlike [Machine.Status], it computes no routes.
+func (m *Machine) Reachable() map[protocols.NodeID]bool {
+	up := make(map[protocols.NodeID]bool, len(m.peers))
+	for _, p := range m.peers {
+		if p.up {
+			up[p.id] = true
+		}
+	}
+	return up
+}
+
 // Status describes every other node that is in the roster or has a link, sorted by ID.
 func (m *Machine) Status() []Status {
 	return protocols.Map(m.peers, func(p *peer) Status {
