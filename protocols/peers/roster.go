@@ -115,7 +115,8 @@ func (m *Machine) receiveAnnouncement(now protocols.Time, p *peer, body []byte, 
 	case a == before:
 	case before.roster == m.announcement.roster && a.roster != before.roster:
 		p.leaveAt = now + overlap // the peer is ahead, and keeps this roster's mesh for so long
-	case a.roster == m.announcement.roster:
-		m.leaveOverlay(now, p, e) // when the link joins again, the overlay sends the peer its link states
+	case a.roster == m.announcement.roster && m.mesh != nil:
+		p.leaveAt = protocols.Never
+		m.mesh.overlay.Resync(p.id)
 	}
 }
