@@ -70,7 +70,8 @@ func (estimate Estimator) Pace(self NodeID, members []NodeID) Pace {
 
 // PaceOf is [Estimator.Pace] for a quorum of t members, such as the signers of a key with the threshold t.
 func (estimate Estimator) PaceOf(t int, self NodeID, members []NodeID) Pace {
-	var rtts, bounds []Time
+	rtts := make([]Time, 0, len(members))
+	bounds := make([]Time, 0, len(members))
 	for _, id := range members {
 		if id == self {
 			rtts, bounds = append(rtts, 0), append(bounds, MinBound)

@@ -93,21 +93,16 @@ type watchdog struct {
 // update brings the timers up to date with the clock and the state. owing lists the nodes for which the running key
 // ceremony is waiting.
 func (w *watchdog) update(local module.Local, state *Module, owing []module.MemberID) {
-	previous := make(map[timerID]*timer, len(w.timers))
-	for _, t := range w.timers {
-		previous[t.timerID] = t
-	}
+	previous := w.timers
 	isConfirmed := local.LastCommand() != w.lastCommand
-	w.timers, w.lastCommand = nil, local.LastCommand()
+	w.timers = make([]*timer, 0, len(previous))
+	w.lastCommand = local.LastCommand()
 	if !local.Committee().Has(local.Self()) {
 		return // only members vote
 	}
 
 	keep := func(id timerID, timeout protocols.Time, run bool) *timer {
-		t := previous[id]
-		if t == nil {
-			t = &timer{timerID: id}
-		}
+		t := timerFor(id, previous, len(w.timers))
 		t.timeout = timeout
 		t.update(local.Now(), timeout, run)
 		if isConfirmed {
@@ -145,6 +140,18 @@ func (w *watchdog) update(local module.Local, state *Module, owing []module.Memb
 		keepSteps(n, w.timeouts.ApplicantSteps)
 		keepDeposit(n, w.timeouts.ApplicantDeposit)
 	}
+}
+
+// timerFor returns the timer with an ID, or a new one. It first tries the expected position, because update runs after
+// each input, and the timers change only with the state.
+func timerFor(id timerID, timers []*timer, expected int) *timer {
+	if expected < len(timers) && timers[expected].timerID == id {
+		return timers[expected]
+	}
+	if t := protocols.Find(timers, func(t *timer) bool { return t.timerID == id }); t != nil {
+		return t
+	}
+	return &timer{timerID: id}
 }
 
 // resetSilence resets the silence timer of a node.

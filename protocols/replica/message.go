@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
@@ -151,9 +150,12 @@ func (t peerTable) get(id module.MemberID) *peer {
 
 // reachable returns the peers that are up and match a condition, in ascending order.
 func (t peerTable) reachable(matches func(module.MemberID) bool) []module.MemberID {
-	ids := slices.DeleteFunc(slices.Collect(maps.Keys(t)), func(id module.MemberID) bool {
-		return !t[id].isUp || !matches(id)
-	})
+	var ids []module.MemberID
+	for id, p := range t {
+		if p.isUp && matches(id) {
+			ids = append(ids, id)
+		}
+	}
 	slices.Sort(ids) // last, because each Tick gets here, and usually no peer matches
 	return ids
 }
