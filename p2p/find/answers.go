@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	kadpb "github.com/libp2p/go-libp2p-kad-dht/pb"
@@ -66,12 +67,50 @@ type requestSender struct {
 	anyKey     bool          // peers need not have Ed25519 keys
 	limit      time.Duration // time-out of one request
 	badAnswers func()        // counts answers that exceed a bound
+
+	checks sync.Map // the checks that are in flight: peer.ID to *serverCheck
+}
+
+// A serverCheck asks a server for its own ID, which the library does before it adds the server to its routing table.
+type serverCheck struct {
+	done   chan struct{}
+	answer *kadpb.Message // set before done is closed; nil after a failure
 }
 
 var errAnswer = errors.New("the DHT response exceeds a limit")
 
 // SendRequest implements the DHT's MessageSender.
+//
+// Concurrent checks of one server share an answer. While its table is small, the library checks all connected peers
+// again whenever it has added one, so a member would ask each other member up to ten times at its start.
 func (s *requestSender) SendRequest(ctx context.Context, to peer.ID, m *kadpb.Message) (*kadpb.Message, error) {
+	if m.Type != kadpb.Message_FIND_NODE || peer.ID(m.Key) != to {
+		return s.request(ctx, to, m)
+	}
+
+	entry, isRunning := s.checks.LoadOrStore(to, &serverCheck{done: make(chan struct{})})
+	check := entry.(*serverCheck)
+	if !isRunning {
+		defer close(check.done)
+		defer s.checks.Delete(to)
+		var err error
+		check.answer, err = s.request(ctx, to, m)
+		return check.answer, err
+	}
+
+	select {
+	case <-check.done:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if check.answer == nil {
+		return s.request(ctx, to, m) // The first caller may only have given up.
+	}
+	return check.answer, nil
+}
+
+// request sends one request, and returns its filtered answer.
+func (s *requestSender) request(ctx context.Context, to peer.ID, m *kadpb.Message) (*kadpb.Message, error) {
 	answer := new(kadpb.Message)
 	err := s.exchange(ctx, to, m, answer)
 	if err != nil {

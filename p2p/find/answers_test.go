@@ -1,15 +1,80 @@
 package find
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	kadpb "github.com/libp2p/go-libp2p-kad-dht/pb"
+	"github.com/libp2p/go-libp2p/core/host"
+	"github.com/libp2p/go-libp2p/core/network"
+	"github.com/libp2p/go-libp2p/core/protocol"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/frostfed/frostfed/internal/base/barehost"
+	"github.com/frostfed/frostfed/test/testutil/virtualnet"
 )
+
+func TestConcurrentChecksOfAServerShareAnAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		internet := virtualnet.New(10 * time.Millisecond)
+		newHost := func() host.Host {
+			h, err := barehost.New(barehost.Config{Listen: true, Transport: internet.Transport()})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { h.Close() })
+			return h
+		}
+		alice, bob := newHost(), newHost()
+		var requests atomic.Int64
+		bob.SetStreamHandler(Protocol, func(s network.Stream) {
+			defer s.Close()
+			requests.Add(1)
+			s.Write([]byte{2, 8, byte(kadpb.Message_FIND_NODE)}) // an answer without peers
+		})
+		if err := alice.Connect(t.Context(), *host.InfoFromHost(bob)); err != nil {
+			t.Fatal(err)
+		}
+		sender := &requestSender{host: alice, protos: []protocol.ID{Protocol}, limit: time.Second}
+		check := kadpb.NewMessage(kadpb.Message_FIND_NODE, []byte(bob.ID()), 0)
+		sendTen := func(m *kadpb.Message) int64 {
+			var wg sync.WaitGroup
+			for range 10 {
+				wg.Go(func() {
+					if answer, err := sender.SendRequest(t.Context(), bob.ID(), m); answer == nil {
+						t.Errorf("got no answer: %v", err)
+					}
+				})
+			}
+			wg.Wait()
+			return requests.Swap(0)
+		}
+
+		for round := range 2 {
+			if got := sendTen(check); got != 1 {
+				t.Errorf("ten checks in round %d cost %d requests, want 1", round, got)
+			}
+		}
+		if got := sendTen(kadpb.NewMessage(kadpb.Message_FIND_NODE, []byte("key"), 0)); got != 10 {
+			t.Errorf("ten searches cost %d requests, want 10", got)
+		}
+
+		// A caller that gives up does not make the others fail.
+		impatient, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+		defer cancel()
+		go sender.SendRequest(impatient, bob.ID(), check)
+		synctest.Wait()
+		sendTen(check)
+	})
+}
 
 // A DHT answer is filtered or rejected if it exceeds the limits.
 func TestAnswersAreChecked(t *testing.T) {
