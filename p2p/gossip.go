@@ -13,7 +13,7 @@ import (
 // of one item each, and then ends.
 const gossipID = Prefix + "addresses/1"
 
-// sendGossip sends items to a member if it is up. A member that is down receives all items when it reconnects.
+// sendGossip sends items to a member if it is up. A member that is down asks for what it lacks when it reconnects.
 func (h *Host) sendGossip(id peer.ID, items [][]byte) {
 	l := h.link(id)
 	if l == nil || !l.isUp() {

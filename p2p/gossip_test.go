@@ -58,7 +58,7 @@ func recordItem(record string) []byte { return append([]byte{2}, record...) }
 
 // recordOf returns the timestamp and the addresses of the newest address record of a member that n would gossip.
 func (n *node) recordOf(id peer.ID) (issued uint64, addrs []string) {
-	for _, item := range n.find.Items() {
+	for _, item := range n.find.Items(id) {
 		of, at, list, err := testRecords{}.Read(string(item[1:]))
 		if err == nil && peer.ID(of) == id && at >= issued {
 			issued, addrs = at, list
@@ -100,6 +100,63 @@ func TestMemberIntroducesMembers(t *testing.T) {
 			return slices.Contains(addrs, moved.host.Addrs()[0].String())
 		})
 	})
+}
+
+// Each member learns the address record of every other, also if it cannot connect to it. A full mesh passes none on.
+func TestAddressRecordsReachAllMembers(t *testing.T) {
+	names := []string{"alice", "bob", "carol", "dave", "erin"}
+	layouts := []struct {
+		name     string
+		isLinked func(a, b int) bool
+		copies   int // how many times a member may receive each address record, on average
+	}{
+		{"full mesh", func(int, int) bool { return true }, 2},
+		{"star", func(a, b int) bool { return a == 2 || b == 2 }, 6},
+		{"chain", func(a, b int) bool { return a == b+1 || b == a+1 }, 6},
+	}
+	var ids []peer.ID
+	for _, name := range names {
+		_, id := key(t, name)
+		ids = append(ids, id)
+	}
+	address := func(i int) []string { return []string{fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", 9000+i)} }
+
+	for _, layout := range layouts {
+		for _, pause := range []time.Duration{0, 5 * time.Second} {
+			run := func(t *testing.T) {
+				var nodes []*node
+				for i, name := range names {
+					cfg := gossiping(t, name, ids)
+					cfg.timing = defaultTiming
+					cfg.Listen = address(i)
+					cfg.MemberAddrs = make(map[peer.ID][]string)
+					for j, id := range ids {
+						if layout.isLinked(i, j) {
+							cfg.Neighbours = append(cfg.Neighbours, id)
+							cfg.MemberAddrs[id] = address(j)
+						}
+					}
+					nodes = append(nodes, start(t, cfg))
+					<-time.After(pause)
+				}
+				<-time.After(15 * time.Second)
+
+				for i, n := range nodes {
+					for j, id := range ids {
+						if issued, _ := n.recordOf(id); issued == 0 {
+							t.Errorf("%s has no address record of %s", names[i], names[j])
+						}
+					}
+					got := counter(t, n.metrics.addrRecords.WithLabelValues("new")) +
+						counter(t, n.metrics.addrRecords.WithLabelValues("known"))
+					if want := layout.copies * (len(ids) - 1); int(got) > want {
+						t.Errorf("%s has received %v address records, want at most %d", names[i], got, want)
+					}
+				}
+			}
+			t.Run(fmt.Sprintf("%s, %v apart", layout.name, pause), func(t *testing.T) { virtually(t, run) })
+		}
+	}
 }
 
 // Every member forwards a new address record to all members. A member that keeps signing new address records must not

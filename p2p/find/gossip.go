@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -20,18 +19,25 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// Members gossip their own addresses, including private addresses, and the newest address record of every member. They
-// do so when they connect and when something changes. One reachable member therefore supplies the addresses of all
-// members, and a member that has been connected before rarely needs the DHT.
+// Members gossip their own addresses, including private addresses, and their own address records. They do so when they
+// connect and when something changes. They also name the members to which they have no link, and the receiver
+// introduces the two by sending each the other's address record. One reachable member therefore supplies the addresses
+// of all members, and a member that has been connected before rarely needs the DHT.
 //
 // Gossip consists of items:
 //
 //	kind (1 byte: 1) || { length (1 byte) || multiaddr }*    own addresses, at most maxLearned
 //	kind (1 byte: 2) || record (text, at most maxRecordText)
+//	kind (1 byte: 3) || { tag (4 bytes) }*                   absent members, at most maxAbsent
 const (
 	itemAddrs     = 1
 	itemRecord    = 2
+	itemAbsent    = 3
 	maxRecordText = 4 << 10
+	maxAbsent     = 1024
+
+	// A tag is the end of a peer ID. If two members share a tag, that costs only a needless introduction.
+	tagSize = 4
 
 	// recordBurst is the number of address records that one member can make this node verify at once: two for every
 	// member. After that the limit is one address record per second.
@@ -39,7 +45,7 @@ const (
 
 	// forwardBurst is how many new address records of one member are passed on at once. After that the limit is one a
 	// minute, because every member sends each new address record to every other member. A member sends its own address
-	// record to each member that it connects to.
+	// record to each member that it connects to. The introductions of one member to others have the same limit.
 	forwardBurst = 8
 )
 
@@ -87,21 +93,24 @@ type gossipState struct {
 
 	mu     sync.Mutex
 	own    addrRecord
-	after  uint64             // this node's next address record must be issued later than this
-	due    map[peer.ID]bool   // members that get all items in the next round
-	fresh  map[peer.ID]string // new address records, by owner, that all other members get in the next round
+	after  uint64                       // this node's next address record must be issued later than this
+	due    map[peer.ID]bool             // members that get Finder.Items in the next round
+	owed   map[peer.ID]map[peer.ID]bool // by receiver, the members whose address records it gets in the next round
 	limits map[peer.ID]limits
 }
 
 // limits holds the rate limits of one member. They outlive its connections.
 type limits struct {
-	gossiped *rate.Limiter // limits the address records that the member sends
-	renewed  *rate.Limiter // limits the member's own new address records that this node forwards
+	gossiped   *rate.Limiter // limits the address records that the member sends
+	renewed    *rate.Limiter // limits the member's own new address records that this node forwards
+	introduced *rate.Limiter // limits how often this node introduces the member to others
 }
 
 func newGossipState() gossipState {
 	return gossipState{
-		news: make(chan struct{}, 1), due: make(map[peer.ID]bool), fresh: make(map[peer.ID]string),
+		news:   make(chan struct{}, 1),
+		due:    make(map[peer.ID]bool),
+		owed:   make(map[peer.ID]map[peer.ID]bool),
 		limits: make(map[peer.ID]limits),
 	}
 }
@@ -111,7 +120,11 @@ func (g *gossipState) limitsOf(id peer.ID) limits {
 	defer g.mu.Unlock()
 	l, ok := g.limits[id]
 	if !ok {
-		l = limits{rate.NewLimiter(1, recordBurst), rate.NewLimiter(rate.Every(time.Minute), forwardBurst)}
+		l = limits{
+			gossiped:   rate.NewLimiter(1, recordBurst),
+			renewed:    rate.NewLimiter(rate.Every(time.Minute), forwardBurst),
+			introduced: rate.NewLimiter(rate.Every(time.Minute), forwardBurst),
+		}
 		g.limits[id] = l
 	}
 	return l
@@ -153,34 +166,79 @@ func (f *Finder) startGossip(ctx context.Context) error {
 	return nil
 }
 
-// gossip sends all addresses and address records to the members in gossipState.due, and only the new address records to
-// the other members.
+// gossip sends each member what has become due since the last round.
 func (f *Finder) gossip() {
 	c := &f.gossipState
 	c.mu.Lock()
-	due, fresh := c.due, c.fresh
-	c.due, c.fresh = make(map[peer.ID]bool), make(map[peer.ID]string)
+	due, owed := c.due, c.owed
+	c.due = make(map[peer.ID]bool)
+	c.owed = make(map[peer.ID]map[peer.ID]bool)
 	c.mu.Unlock()
-	all, news := f.Items(), protocols.Map(slices.Collect(maps.Values(fresh)), encodeRecord)
+
 	for _, id := range f.cfg.Members() {
+		var items [][]byte
 		if due[id] {
-			f.cfg.SendItems(id, all)
-		} else if len(news) > 0 {
-			f.cfg.SendItems(id, news)
+			items = f.Items(id)
+		}
+		for owner := range owed[id] {
+			if text := f.book.recordOf(owner).text; text != "" {
+				items = append(items, encodeRecord(text))
+			}
+		}
+		if len(items) > 0 {
+			f.cfg.SendItems(id, items)
 		}
 	}
 }
 
-// passOn queues a new address record for the next gossip to all members.
-func (g *gossipState) passOn(fresh addrRecord) {
+// passOn queues the address record of owner for the next gossip to some members.
+func (g *gossipState) passOn(owner peer.ID, to ...peer.ID) {
 	g.mu.Lock()
-	g.fresh[fresh.of] = fresh.text
+	for _, id := range to {
+		if g.owed[id] == nil {
+			g.owed[id] = make(map[peer.ID]bool)
+		}
+		g.owed[id][owner] = true
+	}
 	g.mu.Unlock()
 	g.wake()
 }
 
-// holds reports whether the book has this address record. Every member repeats every address record, and verifying the
-// copies would cost a federation of n members n³ signature checks at its start.
+// introduce passes on address records between a member and the members that it has named as absent.
+func (f *Finder) introduce(member peer.ID, tags []byte) {
+	isNamed := make(map[string]bool)
+	for tag := range slices.Chunk(tags, tagSize) {
+		isNamed[string(tag)] = true
+	}
+
+	var reachable []peer.ID
+	for _, id := range f.cfg.Members() {
+		if !isNamed[tagOf(id)] {
+			continue
+		}
+		f.gossipState.passOn(id, member)
+		if f.cfg.IsUp(id) {
+			reachable = append(reachable, id)
+		}
+	}
+
+	// Without the limit, one small item in each round would make this node send to all members.
+	if len(reachable) > 0 && f.gossipState.limitsOf(member).introduced.Allow() {
+		f.gossipState.passOn(member, reachable...)
+	}
+}
+
+func tagOf(id peer.ID) string { return string(id[max(0, len(id)-tagSize):]) }
+
+// recordOf returns the newest address record of a member, or the zero value.
+func (b *book) recordOf(id peer.ID) addrRecord {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.signed[id]
+}
+
+// holds reports whether the book has this address record. Every member may pass on the same address record, and only
+// the first copy is worth verifying.
 func (b *book) holds(text string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -192,7 +250,7 @@ func (b *book) holds(text string) bool {
 	return false
 }
 
-// Refresh schedules sending all addresses and address records to the given members.
+// Refresh schedules sending [Finder.Items] to the given members.
 func (f *Finder) Refresh(ids ...peer.ID) {
 	f.gossipState.mu.Lock()
 	for _, id := range ids {
@@ -257,8 +315,9 @@ func (g *gossipState) handleOwnRecord(echoed addrRecord) {
 	}
 }
 
-// Items returns all gossip items: this node's addresses, and the newest address record of every member.
-func (f *Finder) Items() [][]byte {
+// Items returns the gossip for a member that has just connected: this node's addresses and address record, the member's
+// own newest address record, and the list of absent members.
+func (f *Finder) Items(to peer.ID) [][]byte {
 	out := [][]byte{encodeAddrs(f.usableElsewhere(f.host.Addrs()))}
 	f.gossipState.mu.Lock()
 	own := f.gossipState.own.text
@@ -266,12 +325,18 @@ func (f *Finder) Items() [][]byte {
 	if own != "" {
 		out = append(out, encodeRecord(own))
 	}
-	f.book.mu.Lock()
-	defer f.book.mu.Unlock()
-	for c := range maps.Values(f.book.signed) {
-		out = append(out, encodeRecord(c.text))
+	if text := f.book.recordOf(to).text; text != "" {
+		out = append(out, encodeRecord(text)) // see handleOwnRecord
 	}
-	return out
+	return append(out, encodeAbsent(slices.DeleteFunc(slices.Clone(f.cfg.Members()), f.cfg.IsUp)))
+}
+
+func encodeAbsent(ids []peer.ID) []byte {
+	item := []byte{itemAbsent}
+	for _, id := range ids[:min(len(ids), maxAbsent)] {
+		item = append(item, tagOf(id)...)
+	}
+	return item
 }
 
 func encodeAddrs(addrs []ma.Multiaddr) []byte {
@@ -298,6 +363,11 @@ func (f *Finder) HandleItem(from peer.ID, item []byte) bool {
 			f.book.setGossiped(from, f.usableElsewhere(addrs))
 		}
 		return ok
+	case itemAbsent:
+		if len(item)%tagSize != 0 || len(item) > maxAbsent*tagSize {
+			return false
+		}
+		f.introduce(from, item)
 	case itemRecord:
 		if f.book.holds(string(item)) {
 			count("known")
@@ -317,14 +387,22 @@ func (f *Finder) HandleItem(from peer.ID, item []byte) bool {
 		if c.of == f.cfg.Self {
 			f.gossipState.handleOwnRecord(c)
 		}
+		before := f.book.recordOf(c.of)
 		if !f.cfg.IsMember(c.of) || !f.storeIfNewer(c) {
 			count("known")
 			return true
 		}
 		count("new")
-		if f.gossipState.limitsOf(c.of).renewed.Allow() {
-			f.cfg.Found(c.of)
-			f.gossipState.passOn(c)
+		if !f.gossipState.limitsOf(c.of).renewed.Allow() {
+			return true
+		}
+		f.cfg.Found(c.of)
+
+		// The owner has sent its record to all members that it does not name as absent. Passing it on to them would
+		// cost each of n starting members n² records. But an owner that has moved may not know yet which links it lost.
+		hasMoved := before.text != "" && !slices.EqualFunc(before.addrs, c.addrs, ma.Multiaddr.Equal)
+		if from != c.of || hasMoved {
+			f.gossipState.passOn(c.of, f.cfg.Members()...)
 		}
 	}
 	return true // unknown kinds are ignored, because a later version may add kinds

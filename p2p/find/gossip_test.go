@@ -41,6 +41,7 @@ func finder(t *testing.T, store Store, members ...peer.ID) *Finder {
 		Self: members[0], Log: slog.New(slog.DiscardHandler), Store: store, AddrRecords: unsigned{},
 		Members:  func() []peer.ID { return members[1:] },
 		IsMember: func(id peer.ID) bool { return slices.Contains(members[1:], id) },
+		IsUp:     func(peer.ID) bool { return true },
 		Found:    func(peer.ID) {},
 		Metrics: Metrics{
 			AddrRecords: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "records"}, []string{"outcome"}),
@@ -101,6 +102,8 @@ func TestGossipIsChecked(t *testing.T) {
 		{"garbage among them", item(carol, 13, "nowhere", addr(7)), true, 7, 1},
 		{"of a later version", []byte{77, 1, 2, 3}, true, 7, 1},
 		{"no address", []byte{itemAddrs, 0}, false, 7, 1},
+		{"half a tag", []byte{itemAbsent, 1, 2}, false, 7, 1},
+		{"too many tags", append([]byte{itemAbsent}, make([]byte, (maxAbsent+1)*tagSize)...), false, 7, 1},
 		{"cut off", []byte{itemAddrs, 9, 1}, false, 7, 1},
 		{"garbage address", []byte{itemAddrs, 1, 255}, false, 7, 1},
 		{
@@ -129,6 +132,50 @@ func TestGossipIsChecked(t *testing.T) {
 	}
 	if n := limited.GetCounter().GetValue(); n < 700 {
 		t.Errorf("%v address records of 1000 were not looked at", n)
+	}
+}
+
+// Alice passes Bob's address record on to Carol only if Carol may lack it, and not as often as Bob likes.
+func TestWhichAddressRecordsArePassedOn(t *testing.T) {
+	alice, bob, carol, dave := someone(t), someone(t), someone(t), someone(t)
+	f := finder(t, nil, alice, bob, carol, dave)
+	record := func(issued uint64, port int) []byte {
+		addrs := []string{fmt.Sprint("/ip4/51.15.1.2/tcp/", port)}
+		text, err := json.Marshal(unsigned{Of: bob, Issued: issued, Addrs: addrs})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return encodeRecord(string(text))
+	}
+	steps := []struct {
+		name string
+		from peer.ID
+		item []byte
+		want int // records for Carol, if the item arrives in each of 20 rounds
+	}{
+		{"Bob's first record", bob, record(1, 1), 0},
+		{"Bob has restarted", bob, record(2, 1), 0},
+		{"Bob has moved", bob, record(3, 2), 1},
+		{"Dave passes it on", dave, record(4, 2), 1},
+		{"Bob lacks Dave", bob, encodeAbsent([]peer.ID{dave}), 0},
+		{"Bob has used up his introductions", bob, encodeAbsent([]peer.ID{carol}), 0},
+		{"Carol lacks Bob", carol, encodeAbsent([]peer.ID{bob}), 20},
+	}
+
+	for _, step := range steps {
+		got := 0
+		f.cfg.SendItems = func(to peer.ID, items [][]byte) {
+			if to == carol {
+				got += len(items)
+			}
+		}
+		for range 20 {
+			f.HandleItem(step.from, step.item)
+			f.gossip()
+		}
+		if got != step.want {
+			t.Errorf("%s: Carol gets %d records, want %d", step.name, got, step.want)
+		}
 	}
 }
 

@@ -17,7 +17,12 @@ func TestWireForm(t *testing.T) {
 	addr := ma.StringCast("/ip4/192.0.2.1/tcp/9470")
 	t.Run("addresses", func(t *testing.T) {
 		var frames [][]byte
-		for _, item := range [][]byte{encodeAddrs([]ma.Multiaddr{addr, addr}), encodeRecord("card")} {
+		items := [][]byte{
+			encodeAddrs([]ma.Multiaddr{addr, addr}),
+			encodeRecord("card"),
+			encodeAbsent([]peer.ID{"alice", "carol"}),
+		}
+		for _, item := range items {
 			frames = append(frames, append(binary.BigEndian.AppendUint32(nil, uint32(len(item))), item...))
 		}
 		wireform.Hold(t, frames, "addresses/1")
