@@ -24,6 +24,9 @@ type holding struct {
 
 	// current encodes cmd. previous is the version before it, which a proposal on its way may still name.
 	current, previous encodedCommand
+
+	// holders is the number of members that hold cmd. countHolders updates it when cmd or a notice changes.
+	holders int
 }
 
 // A holdNotice says which command of an author its sender holds.
@@ -48,16 +51,22 @@ func (p mempool) proposable(author int) *Command {
 	if !q.cmd.isLarge() {
 		return q.cmd
 	}
-	holders := 1 // the author
-	for member, hash := range q.notices {
-		if member != author && hash == q.held.current.hash {
-			holders++
-		}
-	}
-	if holders < protocols.Threshold(len(p)) {
+	if q.held.holders < protocols.Threshold(len(p)) {
 		return nil
 	}
 	return q.held.cmd
+}
+
+// countHolders counts the members that hold the same command of an author as this member. If proposable counted them,
+// each Tick would visit n² notices while all members deal.
+func (p mempool) countHolders(author int) {
+	q := &p[author]
+	q.held.holders = 1 // the author
+	for member, hash := range q.notices {
+		if member != author && hash == q.held.current.hash {
+			q.held.holders++
+		}
+	}
 }
 
 // holdCommands takes hold of new large commands, and tells the members. It returns when it must be called again.
@@ -73,6 +82,7 @@ func (r *Replica) holdCommands(now protocols.Time, out *Effects) protocols.Time 
 			current := encodedCommand{seq: q.cmd.Seq, hash: agree.HashPart(data), data: data}
 			q.held = holding{cmd: q.cmd, until: now + holdFor, current: current, previous: q.held.current}
 			q.notices[r.seat.self] = current.hash
+			r.mempool.countHolders(author)
 			r.sendNotice(author, out, r.peers.reachable(r.seat.committee.Has)...)
 		}
 	}
@@ -94,4 +104,5 @@ func (r *Replica) handleNotice(from module.MemberID, body []byte, out *Effects) 
 		return
 	}
 	r.mempool[notice.author].notices[slices.Index(r.seat.committee.Members, from)] = notice.hash
+	r.mempool.countHolders(notice.author)
 }

@@ -42,7 +42,7 @@ func TestLeaderTakesLongestWaitingAuthors(t *testing.T) {
 				now++
 				pool.add(now, cmd, true)
 				q := &pool[cmd.Author]
-				q.held.cmd, q.notices = cmd, map[int][32]byte{0: {}, 1: {}, 2: {}, 3: {}} // Everybody holds it.
+				q.held = holding{cmd: cmd, holders: 4} // Everybody holds it.
 			}
 			got := protocols.Map(pool.batch(now), func(cmd Command) int { return cmd.Author })
 			if !slices.Equal(got, tt.want) {
