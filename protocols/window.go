@@ -4,17 +4,18 @@ package protocols
 // treats all earlier numbers as too old. It thereby distinguishes duplicates from reordered messages. As in RFC 6479,
 // it is a ring of words in which the oldest words are cleared as the window moves.
 type Window struct {
-	next  uint64 // one more than the greatest number seen
-	words []uint64
+	next  uint64   // one more than the greatest number seen
+	ring  uint64   // the number of words in the full ring
+	words []uint64 // Mark grows it up to that number, because most senders use few sequence numbers
 }
 
 // NewWindow returns a window that covers size numbers. size must be a multiple of 64.
 func NewWindow(size int) Window {
 	// One extra word is needed, because the word that contains next may be only partly used.
-	return Window{words: make([]uint64, size/64+1)}
+	return Window{ring: uint64(size/64 + 1)}
 }
 
-func (w *Window) size() uint64 { return uint64(len(w.words)-1) * 64 }
+func (w *Window) size() uint64 { return (w.ring - 1) * 64 }
 
 // Next returns one more than the greatest number seen, or 0 if no number was seen.
 func (w *Window) Next() uint64 { return w.next }
@@ -27,13 +28,16 @@ func (w *Window) Fresh(n uint64) bool {
 	case w.next-n > w.size():
 		return false
 	}
-	return w.words[n/64%uint64(len(w.words))]&(1<<(n%64)) == 0
+	return w.words[n/64%w.ring]&(1<<(n%64)) == 0
 }
 
 // Mark records that n was seen. Call it only after the message with n has been authenticated, so that a forgery cannot
 // move the window.
 func (w *Window) Mark(n uint64) {
-	words := uint64(len(w.words))
+	if missing := int(min(n/64+1, w.ring)) - len(w.words); missing > 0 {
+		w.words = append(w.words, make([]uint64, missing)...)
+	}
+
 	if n >= w.next {
 		// Clear the words after the word of the greatest number so far, up to and including the word of n. No word is
 		// cleared twice.
@@ -41,11 +45,11 @@ func (w *Window) Mark(n uint64) {
 		if w.next > 0 {
 			first = (w.next-1)/64 + 1
 		}
-		first = max(first, last+1-min(last+1, words))
+		first = max(first, last+1-min(last+1, w.ring))
 		for i := first; i <= last; i++ {
-			w.words[i%words] = 0
+			w.words[i%w.ring] = 0
 		}
 		w.next = n + 1
 	}
-	w.words[n/64%words] |= 1 << (n % 64)
+	w.words[n/64%w.ring] |= 1 << (n % 64)
 }
