@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -58,11 +59,19 @@ func Scale(ctx context.Context, options Options, members int) error {
 		c.step("For %d members, allow over %d open files, %d GB of memory, and many minutes",
 			members, members*members, (members*memberMB+999)/1000)
 	}
+	if most := capacity(runtime.GOMAXPROCS(0)); members > most {
+		c.step("This machine can carry about %d members in real time. With %d, links will time out, and the demo "+
+			"may not finish. Use --members %d, or more cores", most, members, most)
+	}
 	c.begin("%d members start on %d shared cores, connect, and generate their first key", members, runtime.NumCPU())
 	defer func() { c.stopProgress() }()
 	steps := []func() error{c.endFounding, c.generate, c.sign, c.replace, c.sign}
 	return c.play(members, nil, steps, frostfedtest.WithConfig(c.configure))
 }
+
+// capacity estimates how many members can share some cores without losing their links. Two cores were seen to carry 70
+// members but not 100, and the work that must fit into a time-out grows with the number of pairs.
+func capacity(cores int) int { return int(50 * math.Sqrt(float64(cores))) }
 
 func (c *crowd) configure(name string, cfg *frostfed.Config) {
 	before := len(c.hosts.byName)
