@@ -24,12 +24,13 @@ import (
 const (
 	performancePage = "trust/performance.md"
 	scaleFigure     = "trust/performance/scale.svg"
-	scaleOutput     = "trust/performance/scale.txt" // of BenchmarkScale in test/sim
-	kindsOutput     = "trust/performance/kinds.txt" // of BenchmarkKinds in test/sim
-	peersOutput     = "trust/performance/peers.txt" // of test/bench/cmd/compare
+	scaleOutput     = "trust/performance/scale.txt"   // of BenchmarkScale in test/sim
+	membersOutput   = "trust/performance/members.txt" // of TestScale in the root package
+	kindsOutput     = "trust/performance/kinds.txt"   // of BenchmarkKinds in test/sim
+	peersOutput     = "trust/performance/peers.txt"   // of test/bench/cmd/compare
 )
 
-// results holds the metrics of BenchmarkScale by the number of members, and then by step and unit, as in "key sent-B".
+// results holds the metrics of a benchmark by the number of members, and then by step and unit, as in "key sent-B".
 type results map[int]map[string]float64
 
 func parseResults(output string) (results, error) {
@@ -61,7 +62,7 @@ func (r results) sizes() []int { return slices.Sorted(maps.Keys(r)) }
 // renderPerformance returns the figure, and the page with new tables, by their paths below docs.
 func renderPerformance(docs string) (map[string][]byte, error) {
 	texts := make(map[string]string)
-	for _, name := range []string{performancePage, scaleOutput, kindsOutput, peersOutput} {
+	for _, name := range []string{performancePage, scaleOutput, membersOutput, kindsOutput, peersOutput} {
 		text, err := os.ReadFile(filepath.Join(docs, name))
 		if err != nil {
 			return nil, err
@@ -80,8 +81,12 @@ func renderPerformance(docs string) (map[string][]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", kindsOutput, err)
 	}
+	members, err := r.membersTable(texts[membersOutput])
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", membersOutput, err)
+	}
 	page := texts[performancePage]
-	for name, content := range map[string]string{"peers": table, "kinds": kinds} {
+	for name, content := range map[string]string{"peers": table, "kinds": kinds, "members": members} {
 		block := regexp.MustCompile(`(?s)(<!-- begin ` + name + ` -->\n).*?(<!-- end )`)
 		page = block.ReplaceAllString(page, "${1}"+content+"${2}")
 	}
@@ -113,6 +118,41 @@ func kindsTable(output string) (string, error) {
 		fmt.Fprintf(&b, "| %s | %s | %.1f | %.0f | %.1f ms | %.1f ms |\n",
 			key, line[3], seconds/roundTrip, frames, alone, burst)
 	}
+	return b.String(), nil
+}
+
+// membersTable has a row for each size and step of TestScale, with the simulator's processor time from r.
+func (r results) membersTable(output string) (string, error) {
+	complete, err := parseResults(output)
+	if err != nil {
+		return "", err
+	}
+	steps := []struct{ name, label string }{
+		{"founding", "create the federation"},
+		{"key", "generate a key"},
+		{"replacement", "replace a member"},
+		{"signature", "sign"},
+	}
+
+	var b strings.Builder
+	b.WriteString("| members | step | virtual time | processor time | in the simulator | sent | with TCP/IP | heap |\n")
+	b.WriteString("|--:|---|--:|--:|--:|--:|--:|--:|\n")
+	for _, n := range complete.sizes() {
+		for _, step := range steps {
+			metric := func(unit string) float64 { return complete[n][step.name+" "+unit] }
+			simulated := r[n][step.name+" cpu-s"]
+			if metric("cpu-s") == 0 || simulated == 0 {
+				return "", fmt.Errorf("this file or %s lacks the %s of %d members", scaleOutput, step.name, n)
+			}
+			fmt.Fprintf(&b, "| %d | %s | %.1f s | %.0f ms | %.0f ms | %.0f kB | %.0f kB | %.1f MB |\n",
+				n, step.label, metric("virtual-s"), 1000*metric("cpu-s"), 1000*simulated,
+				metric("payload-B")/1e3, metric("sent-B")/1e3, metric("heap-B")/1e6)
+		}
+	}
+
+	largest := slices.Max(complete.sizes())
+	fmt.Fprintf(&b, "\nThe process with all %d members had at most %.1f GB resident.\n",
+		largest, complete[largest]["signature peak-B"]/1e9)
 	return b.String(), nil
 }
 
