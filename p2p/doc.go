@@ -15,9 +15,9 @@
 //
 //   - Each member has a supervisor. It dials with back-off while the member is disconnected, and sends heartbeats
 //     while the member is connected (supervisor.go, absence.go, heartbeat.go).
-//   - Each member and protocol has a writer, with a bounded queue and one long-lived outbound stream, and a reader on
-//     the stream that the member opened (writer.go, reader.go). Streams carry frames in one direction only, so two
-//     members that open streams at the same time need no tie-break.
+//   - Each member and protocol has a bounded queue with one long-lived outbound stream, a writer while frames are
+//     queued, and a reader on the stream that the member opened (writer.go, reader.go). Streams carry frames in one
+//     direction only, so two members that open streams at the same time need no tie-break.
 //   - One dispatcher delivers the members' events round-robin, so that a member that floods this node delays only
 //     its own events (events.go).
 //

@@ -62,23 +62,27 @@ func FuzzReadFrame(f *testing.F) {
 }
 
 func TestQueueBounds(t *testing.T) {
-	q := &queue{frames: make(chan []byte, maxQueueFrames)}
+	q := new(queue)
+	fits := func(size int) bool {
+		ok, _ := q.push(make([]byte, size))
+		return ok
+	}
 	n := 0
-	for q.push([]byte{1}) {
+	for fits(1) {
 		n++
 	}
 	if n != maxQueueFrames {
 		t.Errorf("%d small frames fit, want %d", n, maxQueueFrames)
 	}
-	q = &queue{frames: make(chan []byte, maxQueueFrames)}
+	q = new(queue)
 	n = 0
-	for q.push(make([]byte, MaxFrame)) {
+	for fits(MaxFrame) {
 		n++
 	}
 	if n != maxQueueBytes/MaxFrame {
 		t.Errorf("%d large frames fit, want %d", n, maxQueueBytes/MaxFrame)
 	}
-	if !q.push(make([]byte, maxQueueBytes%MaxFrame)) {
+	if !fits(maxQueueBytes % MaxFrame) {
 		t.Error("a refused frame keeps its share of the queue")
 	}
 }

@@ -2,6 +2,7 @@ package p2p
 
 import (
 	"cmp"
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,6 +24,10 @@ type link struct {
 	inbox   chan Event
 	gone    chan struct{} // closed when the peer is no longer a member
 	changed chan struct{} // wakes the supervisor when the state of the link may have changed
+
+	// ctx ends when the member is removed or the host stops. Host.serve sets both fields.
+	ctx    context.Context
+	cancel context.CancelFunc
 
 	// inbound limits the bytes that the member sends. It outlives connections, so that reconnecting does not refill the
 	// bucket.
@@ -67,7 +72,7 @@ func newLink(id peer.ID, protos []protocols.Protocol) *link {
 		questions: rate.NewLimiter(rate.Limit(addressQuestionRate.RPS), addressQuestionRate.Burst),
 	}
 	for _, p := range protos {
-		l.queues[p] = &queue{frames: make(chan []byte, maxQueueFrames)}
+		l.queues[p] = new(queue)
 	}
 	return l
 }

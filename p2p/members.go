@@ -121,6 +121,7 @@ func (h *Host) SetMembers(members []Member) error {
 	for _, l := range old.order {
 		if now.links[l.id] == nil {
 			close(l.gone)
+			l.cancel()
 			h.host.ConnManager().Unprotect(l.id, memberTag)
 			h.wg.Go(func() { h.disconnect(l.id) }) // this may wait for a last write
 		}
@@ -137,19 +138,9 @@ func (h *Host) disconnect(id peer.ID) {
 	h.host.Network().ClosePeer(id)
 }
 
-// serve starts the supervisor and the writers of a member. They run until the member is removed or the host stops. The
-// first dial happens after wait.
+// serve starts the supervisor of a member. It runs until the member is removed or the host stops. The first dial
+// happens after wait.
 func (h *Host) serve(l *link, wait time.Duration) {
-	ctx, cancel := context.WithCancel(h.running)
-	h.wg.Go(func() {
-		defer cancel()
-		select {
-		case <-l.gone:
-		case <-h.running.Done():
-		}
-	})
-	h.wg.Go(func() { h.supervise(ctx, l, wait) })
-	for _, p := range h.protocols {
-		h.wg.Go(func() { h.write(ctx, l, p) })
-	}
+	l.ctx, l.cancel = context.WithCancel(h.running)
+	h.wg.Go(func() { h.supervise(l.ctx, l, wait) })
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
@@ -21,27 +20,6 @@ import (
 
 // errRefused means that a peer does not have this node on its member list.
 var errRefused = errors.New("the peer does not list us as a member")
-
-// A queue holds frames for one member on one protocol.
-type queue struct {
-	frames chan []byte
-	bytes  atomic.Int64 // queued or being written
-}
-
-func (q *queue) push(body []byte) bool {
-	n := int64(len(body))
-	if q.bytes.Add(n) > maxQueueBytes {
-		q.bytes.Add(-n)
-		return false
-	}
-	select {
-	case q.frames <- body:
-		return true
-	default:
-		q.bytes.Add(-n)
-		return false
-	}
-}
 
 // Send queues body, of 1 to MaxFrame bytes, for a member. It never blocks. It drops the frame and returns false if the
 // member or protocol is unknown, the size is out of range, the member is not up, its queue is full, or the host is
@@ -65,56 +43,62 @@ func (h *Host) send(to protocols.NodeID, p protocols.Protocol, body []byte) (rea
 		return dropClosing
 	case !l.isUp():
 		return dropDown
-	case !l.queues[p].push(body):
+	}
+
+	ok, needsWriter := l.queues[p].push(body)
+	if !ok {
 		return dropFull
+	}
+	if needsWriter {
+		go h.write(l, p)
 	}
 	return ""
 }
-
-// batchSize is the size at which a writer stops joining queued frames into one write. Larger batches gain little
-// throughput, and would delay heartbeats.
-const batchSize = 8 << 10
 
 // buffers is shared by all writers. With 128 members, a buffer of 80 KiB for each member and protocol would cost about
 // 60 MiB.
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
-// write is the only goroutine that writes frames to a member on protocol p.
-func (h *Host) write(ctx context.Context, l *link, p protocols.Protocol) {
+// write empties the queue of a member for protocol p. The stream stays open for the next writer, until the member is
+// disconnected or the host closes.
+func (h *Host) write(l *link, p protocols.Protocol) {
+	if !h.enter() { // This also waits until SetMembers has set l.ctx.
+		return
+	}
+	defer h.wg.Done()
+
 	q := l.queues[p]
-	out := outbound{h: h, l: l, id: wireID(p)}
-	defer out.reset()
-	for {
-		var body []byte
-		select {
-		case body = <-q.frames:
-		case <-ctx.Done():
+	if q.out.h == nil {
+		q.out = outbound{h: h, l: l, id: wireID(p)}
+	}
+	for l.ctx.Err() == nil {
+		frames := q.take()
+		if len(frames) == 0 {
 			return
 		}
-		buf := buffers.Get().(*[]byte)
-		batch, frames, size := appendFrame((*buf)[:0], body), 1, len(body)
-	join:
-		for len(batch) < batchSize {
-			select {
-			case body = <-q.frames:
-				batch, frames, size = appendFrame(batch, body), frames+1, size+len(body)
-			default:
-				break join
-			}
-		}
-		if err := out.send(ctx, batch); err == nil {
-			h.metrics.sent(p, frames, size)
-			l.setBusy()
-		} else {
-			h.metrics.drops.WithLabelValues(dropStream).Add(float64(frames))
-			if ctx.Err() == nil && h.paths.Connected(l.id) {
-				l.noteError(err)
-			}
-		}
-		*buf = batch
-		buffers.Put(buf)
-		q.bytes.Add(-int64(size))
+		h.writeBatch(l.ctx, l, p, frames)
 	}
+	q.out.reset()
+}
+
+// writeBatch joins frames into one write.
+func (h *Host) writeBatch(ctx context.Context, l *link, p protocols.Protocol, frames [][]byte) {
+	batch := buffers.Get().(*[]byte)
+	defer buffers.Put(batch)
+	*batch = (*batch)[:0]
+	for _, body := range frames {
+		*batch = appendFrame(*batch, body)
+	}
+
+	if err := l.queues[p].out.send(ctx, *batch); err != nil {
+		h.metrics.drops.WithLabelValues(dropStream).Add(float64(len(frames)))
+		if ctx.Err() == nil && h.paths.Connected(l.id) {
+			l.noteError(err)
+		}
+		return
+	}
+	h.metrics.sent(p, len(frames), len(*batch)-len(frames)*headerSize)
+	l.setBusy()
 }
 
 func appendFrame(b, body []byte) []byte {
@@ -250,7 +234,7 @@ func (h *Host) drain() {
 func (h *Host) flush(ctx context.Context, l *link) {
 	ticker := time.NewTicker(time.Millisecond)
 	defer ticker.Stop()
-	for l.queued() > 0 {
+	for l.isWriting() {
 		select {
 		case <-ticker.C:
 		case <-h.running.Done(): // the writers have stopped
@@ -266,10 +250,12 @@ func (h *Host) flush(ctx context.Context, l *link) {
 	}
 }
 
-func (l *link) queued() int64 {
-	var n int64
+// isWriting reports whether frames for the member are queued or being written.
+func (l *link) isWriting() bool {
 	for _, q := range l.queues {
-		n += q.bytes.Load()
+		if q.isBusy() {
+			return true
+		}
 	}
-	return n
+	return false
 }
