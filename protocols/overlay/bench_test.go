@@ -20,7 +20,7 @@ func BenchmarkRoutes(b *testing.B) {
 				}
 			}
 			for b.Loop() {
-				if len(g.disjoint(0, 2, maxDisjoint)) != maxDisjoint {
+				if len(g.disjoint(0, 2, fewRoutes)) != fewRoutes {
 					b.Fatal("too few routes")
 				}
 			}
