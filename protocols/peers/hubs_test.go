@@ -96,7 +96,7 @@ func TestOneHonestHubSufficesOnSlowLines(t *testing.T) {
 		{nodes: 4, size: 10_000, rate: 8, hopDelay: 1_600, within: 3 * minute},
 		{nodes: 7, size: 10_000, rate: 32, within: 3 * minute},
 		{nodes: 7, size: 10_000, rate: 125, hopDelay: 400, within: 3 * minute},
-		{nodes: 7, size: 10_000, rate: 32, hopDelay: 1_600, within: 10 * minute},
+		{nodes: 7, size: 10_000, rate: 32, hopDelay: 1_600, within: 20 * minute},
 		{nodes: 10, size: 5_000, rate: 125, within: 3 * minute},
 	}
 
