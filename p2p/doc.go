@@ -18,6 +18,8 @@
 //   - Each member and protocol has a bounded queue with one long-lived outbound stream, a writer while frames are
 //     queued, and a reader on the stream that the member opened (writer.go, reader.go). Streams carry frames in one
 //     direction only, so two members that open streams at the same time need no tie-break.
+//   - The overlay's writer lets the sources of its frames take turns, and keeps those frames from filling the
+//     connection's buffers (forward.go).
 //   - One dispatcher delivers the members' events round-robin, so that a member that floods this node delays only
 //     its own events (events.go).
 //

@@ -62,11 +62,8 @@ func FuzzReadFrame(f *testing.F) {
 }
 
 func TestQueueBounds(t *testing.T) {
-	q := new(queue)
-	fits := func(size int) bool {
-		ok, _ := q.push(make([]byte, size))
-		return ok
-	}
+	q := new(fifo)
+	fits := func(size int) bool { return q.Push(0, make([]byte, size)) == 0 }
 	n := 0
 	for fits(1) {
 		n++
@@ -74,7 +71,7 @@ func TestQueueBounds(t *testing.T) {
 	if n != maxQueueFrames {
 		t.Errorf("%d small frames fit, want %d", n, maxQueueFrames)
 	}
-	q = new(queue)
+	q = new(fifo)
 	n = 0
 	for fits(MaxFrame) {
 		n++

@@ -158,6 +158,10 @@ func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64) err
 	h.noteAlive(l)
 	l.mu.Lock()
 	l.rtt = time.Since(start)
+	if conn := out.s.Conn().ID(); conn != l.rttConn || l.rtt < l.leastRTT {
+		l.leastRTT = l.rtt
+		l.rttConn = conn
+	}
 	l.lastError = ""
 	news := status == statusCloned && !l.cloned
 	l.cloned = status == statusCloned

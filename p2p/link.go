@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 	"github.com/frostfed/frostfed/p2p/reach"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/overlay"
 )
 
 // A link holds the state and the queues for one member, whether or not it is connected.
@@ -35,6 +36,8 @@ type link struct {
 
 	questions *rate.Limiter // limits the member's questions; see Host.HandleQuestions
 
+	pacer overlay.Pacer // only Host.forward uses it
+
 	busy  atomic.Bool // set by setBusy, and cleared by the supervisor at each heartbeat
 	moved atomic.Bool // set when the member has a new address record, and cleared by the supervisor before it dials
 
@@ -45,8 +48,10 @@ type link struct {
 	epoch         uint64 // counts the times up became true
 	reported      uint64 // epoch of the last PeerUp event not followed by PeerDown; 0 for none
 	rtt           time.Duration
-	lastSeen      time.Time // of the last frame or heartbeat
-	lastRead      time.Time // of the last bytes on a socket; zero with QUIC or Config.Host
+	leastRTT      time.Duration // of the heartbeats on rttConn
+	rttConn       string        // ID of the connection of the last answered heartbeat
+	lastSeen      time.Time     // of the last frame or heartbeat
+	lastRead      time.Time     // of the last bytes on a socket; zero with QUIC or Config.Host
 	lastError     string
 	instances     instances
 	heartbeatConn network.Conn // the connection of the last heartbeat received
@@ -72,7 +77,7 @@ func newLink(id peer.ID, protos []protocols.Protocol) *link {
 		questions: rate.NewLimiter(rate.Limit(addressQuestionRate.RPS), addressQuestionRate.Burst),
 	}
 	for _, p := range protos {
-		l.queues[p] = new(queue)
+		l.queues[p] = newQueue(p)
 	}
 	return l
 }

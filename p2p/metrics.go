@@ -181,3 +181,9 @@ func boolToFloat(yes bool) float64 {
 	}
 	return 0
 }
+
+func (m *metrics) dropped(reason string, frames int) {
+	if frames > 0 {
+		m.drops.WithLabelValues(reason).Add(float64(frames))
+	}
+}

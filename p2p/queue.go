@@ -1,6 +1,11 @@
 package p2p
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/overlay"
+)
 
 // batchSize is the size at which a writer stops joining queued frames into one write. Larger batches gain little
 // throughput, and would delay heartbeats.
@@ -11,46 +16,54 @@ const batchSize = 8 << 10
 type queue struct {
 	out outbound // only the running writer uses it
 
+	pushed chan struct{} // wakes the overlay's writer between two windows; nil for other protocols
+
 	mu        sync.Mutex
-	frames    [][]byte
-	bytes     int  // of frames
+	frames    discipline
 	hasWriter bool // set by push, and cleared by the take that finds nothing
 }
 
-// push adds a frame if there is room. If needsWriter is true, the caller must start the queue's writer.
-func (q *queue) push(body []byte) (ok, needsWriter bool) {
+// A discipline decides which frames are written next, and which are dropped. It is a fifo or an [overlay.Queue].
+type discipline interface {
+	Push(now protocols.Time, body []byte) (dropped int)
+	Pop(now protocols.Time) (batch [][]byte, dropped int)
+}
+
+func newQueue(p protocols.Protocol) *queue {
+	if p == protocols.Overlay {
+		return &queue{frames: new(overlay.Queue), pushed: make(chan struct{}, 1)}
+	}
+	return &queue{frames: new(fifo)}
+}
+
+// push adds a frame. If needsWriter is true, the caller must start the queue's writer.
+func (q *queue) push(now protocols.Time, body []byte) (dropped int, needsWriter bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.frames) == maxQueueFrames || q.bytes+len(body) > maxQueueBytes {
-		return false, false
+	select {
+	case q.pushed <- struct{}{}:
+	default:
 	}
 
-	q.frames = append(q.frames, body)
-	q.bytes += len(body)
 	needsWriter = !q.hasWriter
 	q.hasWriter = true
-	return true, needsWriter
+	return q.frames.Push(now, body), needsWriter
 }
 
 // take removes the frames for the next write. If there are none, the writer must end.
-func (q *queue) take() [][]byte {
+func (q *queue) take(now protocols.Time) (batch [][]byte, dropped int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-
-	var batch [][]byte
-	for size := 0; size < batchSize && len(q.frames) > 0; {
-		body := q.frames[0]
-		q.frames[0] = nil
-		q.frames = q.frames[1:]
-		q.bytes -= len(body)
-		batch = append(batch, body)
-		size += headerSize + len(body)
-	}
-	if len(q.frames) == 0 {
-		q.frames = nil
-	}
+	batch, dropped = q.frames.Pop(now)
 	q.hasWriter = len(batch) > 0
-	return batch
+	return batch, dropped
+}
+
+// takeSmall is [overlay.Queue.PopSmall], for the overlay's queue only.
+func (q *queue) takeSmall(allowance int) (batch [][]byte, left int) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.frames.(*overlay.Queue).PopSmall(allowance)
 }
 
 // isBusy reports whether frames are queued or being written.
@@ -58,4 +71,36 @@ func (q *queue) isBusy() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.hasWriter
+}
+
+// A fifo keeps frames in order, and refuses new ones while it is full.
+type fifo struct {
+	frames [][]byte
+	bytes  int // of frames
+}
+
+// Push implements discipline.
+func (f *fifo) Push(_ protocols.Time, body []byte) (dropped int) {
+	if len(f.frames) == maxQueueFrames || f.bytes+len(body) > maxQueueBytes {
+		return 1
+	}
+	f.frames = append(f.frames, body)
+	f.bytes += len(body)
+	return 0
+}
+
+// Pop implements discipline.
+func (f *fifo) Pop(protocols.Time) (batch [][]byte, dropped int) {
+	for size := 0; size < batchSize && len(f.frames) > 0; {
+		body := f.frames[0]
+		f.frames[0] = nil
+		f.frames = f.frames[1:]
+		f.bytes -= len(body)
+		batch = append(batch, body)
+		size += headerSize + len(body)
+	}
+	if len(f.frames) == 0 {
+		f.frames = nil
+	}
+	return batch, 0
 }

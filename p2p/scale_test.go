@@ -41,9 +41,9 @@ const (
 	numAttacks
 )
 
-// overlay is a DHT in one process. Nodes have addresses of their own, as limits are
+// testDHT is a DHT in one process. Nodes have addresses of their own, as limits are
 // per address.
-type overlay struct {
+type testDHT struct {
 	testing.TB
 	honest  []*node
 	hostile []peer.AddrInfo
@@ -61,12 +61,12 @@ func meetingPoint(id [32]byte) []byte {
 // allAttacks lists the attacks. Each is run by the same number of servers.
 var allAttacks = []attack{eclipse, poison, garbage, silence}
 
-// newOverlay starts honest and malicious nodes, and assigns the attacks in turn. The eclipse attackers have the
+// newTestDHT starts honest and malicious nodes, and assigns the attacks in turn. The eclipse attackers have the
 // identities closest to the meeting point, out of thousands of candidates. The malicious nodes connect to the seed
 // nodes and to some other nodes, from which they spread through the routing tables.
-func newOverlay(tb testing.TB, honest, hostile int, attacks []attack) *overlay {
+func newTestDHT(tb testing.TB, honest, hostile int, attacks []attack) *testDHT {
 	tb.Helper()
-	o := &overlay{TB: tb}
+	o := &testDHT{TB: tb}
 	for i := range honest {
 		cfg := o.config(fmt.Sprint("node-", i), i, nil)
 		if i < 2 {
@@ -113,7 +113,7 @@ func newOverlay(tb testing.TB, honest, hostile int, attacks []attack) *overlay {
 }
 
 // config returns the configuration of a node with its own address, 127.1.0.i+1.
-func (o *overlay) config(name string, i int, members []peer.ID) Config {
+func (o *testDHT) config(name string, i int, members []peer.ID) Config {
 	cfg := config(o.TB, name, members, o.seeds...)
 	cfg.timing = defaultTiming
 	cfg.Listen = []string{fmt.Sprintf("/ip4/127.1.0.%d/tcp/0", i+1)}
@@ -152,7 +152,7 @@ func nearest(tb testing.TB, target []byte, tried, wanted int) []crypto.PrivKey {
 }
 
 // answer serves one stream of DHT requests with an attack.
-func (o *overlay) answer(s network.Stream, l attack) {
+func (o *testDHT) answer(s network.Stream, l attack) {
 	defer s.Reset()
 	r, w := pbio.NewDelimitedReader(s, 1<<20), pbio.NewDelimitedWriter(s)
 	for {
@@ -208,7 +208,7 @@ func wire(infos []peer.AddrInfo) (out []*kadpb.Message_Peer) {
 var federation = [32]byte{5}
 
 // join starts the five members of a federation, which know each other's IDs and the seed nodes.
-func (o *overlay) join() (members []*node, ids []peer.ID) {
+func (o *testDHT) join() (members []*node, ids []peer.ID) {
 	o.Helper()
 	names, ids := roster(o, 5)
 	for i, name := range names {
@@ -225,7 +225,7 @@ func (o *overlay) join() (members []*node, ids []peer.ID) {
 }
 
 // search starts a new node that knows the members' IDs, and returns how long it takes to connect to all of them.
-func (o *overlay) search(name string, i int, ids []peer.ID) time.Duration {
+func (o *testDHT) search(name string, i int, ids []peer.ID) time.Duration {
 	o.Helper()
 	begin, cfg := time.Now(), o.config(name, i, ids)
 	cfg.Federation = federation
@@ -253,7 +253,7 @@ func TestEclipsedFederation(t *testing.T) {
 
 func testLookup(t *testing.T, honest, hostile int, attacks []attack) {
 	begin := time.Now()
-	o := newOverlay(t, honest, hostile, attacks)
+	o := newTestDHT(t, honest, hostile, attacks)
 	t.Logf("%d nodes up after %v", honest+hostile, time.Since(begin))
 	begin = time.Now()
 	_, ids := o.join()

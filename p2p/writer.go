@@ -24,16 +24,25 @@ var errRefused = errors.New("the peer does not list us as a member")
 // Send queues body, of 1 to MaxFrame bytes, for a member. It never blocks. It drops the frame and returns false if the
 // member or protocol is unknown, the size is out of range, the member is not up, its queue is full, or the host is
 // closing. A result of true does not guarantee delivery. The caller must not change body afterwards.
+//
+// Frames on [protocols.Overlay] take turns by their source, and a full queue drops earlier frames in place of this one.
 func (h *Host) Send(to protocols.NodeID, p protocols.Protocol, body []byte) bool {
-	reason := h.send(to, p, body)
-	if reason != "" {
-		h.metrics.drops.WithLabelValues(reason).Inc()
+	l := h.link(peer.ID(to))
+	if reason := h.refusal(l, p, body); reason != "" {
+		h.metrics.dropped(reason, 1)
+		return false
 	}
-	return reason == ""
+
+	dropped, needsWriter := l.queues[p].push(h.now(), body)
+	if needsWriter {
+		go h.write(l, p)
+	}
+	h.metrics.dropped(dropFull, dropped)
+	return dropped == 0
 }
 
-func (h *Host) send(to protocols.NodeID, p protocols.Protocol, body []byte) (reason string) {
-	l := h.link(peer.ID(to))
+// refusal returns why a frame cannot be queued for a link, which may be nil. It returns "" if the frame can be queued.
+func (h *Host) refusal(l *link, p protocols.Protocol, body []byte) string {
 	switch {
 	case l == nil || l.queues[p] == nil:
 		return dropUnknown
@@ -43,14 +52,6 @@ func (h *Host) send(to protocols.NodeID, p protocols.Protocol, body []byte) (rea
 		return dropClosing
 	case !l.isUp():
 		return dropDown
-	}
-
-	ok, needsWriter := l.queues[p].push(body)
-	if !ok {
-		return dropFull
-	}
-	if needsWriter {
-		go h.write(l, p)
 	}
 	return ""
 }
@@ -72,17 +73,22 @@ func (h *Host) write(l *link, p protocols.Protocol) {
 		q.out = outbound{h: h, l: l, id: wireID(p)}
 	}
 	for l.ctx.Err() == nil {
-		frames := q.take()
+		frames, dropped := q.take(h.now())
+		h.metrics.dropped(dropFull, dropped)
 		if len(frames) == 0 {
 			return
 		}
-		h.writeBatch(l.ctx, l, p, frames)
+		if p == protocols.Overlay {
+			h.forward(l.ctx, l, frames)
+		} else {
+			h.writeBatch(l.ctx, l, p, frames)
+		}
 	}
 	q.out.reset()
 }
 
-// writeBatch joins frames into one write.
-func (h *Host) writeBatch(ctx context.Context, l *link, p protocols.Protocol, frames [][]byte) {
+// writeBatch joins frames into one write, and returns the bytes that it has written.
+func (h *Host) writeBatch(ctx context.Context, l *link, p protocols.Protocol, frames [][]byte) int {
 	batch := buffers.Get().(*[]byte)
 	defer buffers.Put(batch)
 	*batch = (*batch)[:0]
@@ -91,14 +97,15 @@ func (h *Host) writeBatch(ctx context.Context, l *link, p protocols.Protocol, fr
 	}
 
 	if err := l.queues[p].out.send(ctx, *batch); err != nil {
-		h.metrics.drops.WithLabelValues(dropStream).Add(float64(len(frames)))
+		h.metrics.dropped(dropStream, len(frames))
 		if ctx.Err() == nil && h.paths.Connected(l.id) {
 			l.noteError(err)
 		}
-		return
+		return 0
 	}
 	h.metrics.sent(p, len(frames), len(*batch)-len(frames)*headerSize)
 	l.setBusy()
+	return len(*batch)
 }
 
 func appendFrame(b, body []byte) []byte {
@@ -243,11 +250,7 @@ func (h *Host) flush(ctx context.Context, l *link) {
 			return
 		}
 	}
-	out := outbound{h: h, l: l, id: heartbeatID}
-	defer out.reset()
-	if deadline, _ := ctx.Deadline(); out.open(ctx) == nil && out.s.SetDeadline(deadline) == nil {
-		_, _, _ = out.ping(1) // the host is closing, so an error cannot be handled
-	}
+	_ = h.awaitRoundTrip(ctx, l) // the host is closing, so an error cannot be handled
 }
 
 // isWriting reports whether frames for the member are queued or being written.

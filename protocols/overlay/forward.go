@@ -57,8 +57,7 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 	s := &m.sources[f.src]
 	if f.incarnation < s.incarnation || f.incarnation == s.incarnation && !s.window.Fresh(f.seq) {
 		if f.incarnation < s.incarnation {
-			m.remind(now, at, f.src)
-			m.drain(now, &e)
+			m.remind(now, at, f.src, &e)
 		}
 		return e
 	}
@@ -94,18 +93,17 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 	case isShort && m.neighbours[f.dst].up:
 		// This member's own link completes every honest path that leads here, so no other neighbour needs a copy.
 		m.stats.Forwarded++
-		m.enqueue(f.src, raw, f.dst)
+		m.send(&e, raw, f.dst)
 	case isShort: // the source's neighbours have the frame from the source
 		m.stats.Forwarded++
-		m.enqueue(f.src, raw, slices.DeleteFunc(m.upExcept(at), s.claims)...)
+		m.send(&e, raw, slices.DeleteFunc(m.upExcept(at), s.claims)...)
 	case f.kind != kindRouted:
 		m.stats.Forwarded++
-		m.enqueue(f.src, raw, m.upExcept(at)...)
+		m.send(&e, raw, m.upExcept(at)...)
 	default:
 		m.stats.Forwarded++
-		m.enqueue(f.src, raw, f.route[next])
+		m.send(&e, raw, f.route[next])
 	}
-	m.drain(now, &e)
 	m.reportReach(&e)
 	return e
 }

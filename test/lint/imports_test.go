@@ -74,7 +74,7 @@ var layers = map[string]layer{
 	"internal/modules/signer": {pure: true, imports: application + modules("blobmap keys") +
 		"bitcoin internal/base/signedfile"},
 
-	"p2p": {imports: "p2p/... protocols"},
+	"p2p": {imports: "p2p/... protocols protocols/overlay"},
 	"api": {imports: "api/..."},
 	"verify": {imports: "bitcoin bitcoin/bond bitcoin/chain crypto/rfc9591 internal/modules/bonds " +
 		"protocols protocols/evidence protocols/membership"},

@@ -1,0 +1,84 @@
+package p2p
+
+import (
+	"context"
+	"time"
+
+	"github.com/frostfed/frostfed/internal/base/repeat"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/overlay"
+)
+
+// now returns the milliseconds since the host was made. It is the clock of the overlay's queues and pacers.
+func (h *Host) now() protocols.Time { return protocols.Time(time.Since(h.madeAt).Milliseconds()) }
+
+// forward writes frames of the overlay, and returns when the link has room for more. Other members decide how many such
+// frames there are, so they must not fill the buffers of yamux and TCP; see [overlay.Pacer].
+func (h *Host) forward(ctx context.Context, l *link, frames [][]byte) {
+	isFull := l.pacer.Spend(h.now(), frames)
+	written := h.writeBatch(ctx, l, protocols.Overlay, frames)
+	if h.forwarding.WaitN(ctx, written) != nil || !isFull {
+		return
+	}
+
+	hasRoom := make(chan struct{})
+	go func() {
+		defer close(hasRoom)
+		h.awaitWindow(ctx, l)
+	}()
+
+	q, allowance := l.queues[protocols.Overlay], overlay.Allowance
+	for {
+		frames, allowance = q.takeSmall(allowance)
+		if len(frames) > 0 {
+			h.writeBatch(ctx, l, protocols.Overlay, frames)
+		}
+		select {
+		case <-q.pushed:
+		case <-hasRoom:
+			return
+		}
+	}
+}
+
+// awaitWindow waits until the link's pacer allows the next window.
+func (h *Host) awaitWindow(ctx context.Context, l *link) {
+	if err := h.awaitRoundTrip(ctx, l); err != nil {
+		l.pacer = overlay.Pacer{} // the heartbeats deal with the connection, and the next one may be thinner
+		return
+	}
+	l.mu.Lock()
+	idleRTT := l.leastRTT
+	l.mu.Unlock()
+	rest := l.pacer.Resume(h.now(), protocols.Time(idleRTT.Milliseconds()))
+	repeat.Pause(ctx, time.Duration(rest)*time.Millisecond)
+}
+
+// awaitRoundTrip pings a member. The answer shows that the bytes written before have left this node's buffers. The wait
+// also ends with ctx, after maxPongWait, and when there is a better connection.
+func (h *Host) awaitRoundTrip(ctx context.Context, l *link) error {
+	out := outbound{h: h, l: l, id: heartbeatID}
+	defer out.reset()
+	if err := out.open(ctx); err != nil {
+		return err
+	}
+	if err := out.s.SetDeadline(time.Now().Add(maxPongWait)); err != nil {
+		return err
+	}
+
+	result := make(chan error, 1)
+	go func() {
+		_, _, err := out.ping(1)
+		result <- err
+	}()
+	for ctx.Err() == nil && !h.paths.Replaced(out.s.Conn()) {
+		select {
+		case err := <-result:
+			return err
+		case <-ctx.Done():
+		case <-time.After(h.timing.answer):
+		}
+	}
+	_ = out.s.SetDeadline(time.Now()) // fails only if the stream has ended, which also ends the ping
+	return <-result
+}

@@ -1,0 +1,173 @@
+package overlay
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+const (
+	// maxQueued bounds the bytes in a Queue. It allows for an honest source's burst, which a fast link soon carries.
+	maxQueued = 4 << 20
+
+	// When a frame has waited for maxWait milliseconds, its source's backlog is cut to shortBacklog bytes. Each
+	// forwarded flood is flooded again, so long backlogs would keep the links full long after their source has stopped.
+	// What remains holds all pieces of a frame of package acked, so even the slowest link makes progress.
+	maxWait      = 10_000
+	shortBacklog = 3 * MaxFrame
+)
+
+const _ = uint(maxQueued/protocols.MaxRoster - MaxFrame) // an equal share holds the largest frame
+
+// A Queue holds the frames that wait for the link to one neighbour. The driver of a [Machine] keeps one for each link,
+// because only the driver knows when the link has room; see [Pacer].
+//
+// The sources take turns, so a faulty source delays mostly its own frames. Within a source the destinations take turns,
+// so the replies that a faulty member draws from an honest source displace only each other.
+//
+// The zero value is empty. A Queue is not safe for concurrent use.
+type Queue struct {
+	backlogs []*backlog // in the order of their turns; none is empty
+	bytes    int        // of all backlogs
+}
+
+// A backlog holds the waiting frames of one source. Its position in a roster identifies the source.
+type backlog struct {
+	roster [rosterSize]byte
+	src    uint16
+	lanes  []*lane // in the order of their turns; none is empty
+	newest *lane   // Push sets it to the lane of the last frame that is not a link state
+	bytes  int     // of all lanes
+
+	hadTurn bool // Pop has served this backlog last; it is then the first
+}
+
+// A lane holds a source's frames for one destination, oldest first. The lane for everybody holds one link state.
+type lane struct {
+	dst    uint16
+	frames []waitingFrame
+	bytes  int
+}
+
+type waitingFrame struct {
+	raw   []byte
+	since protocols.Time
+}
+
+// Push adds a frame that a Machine has sent, and whose source is therefore verified. A link state replaces an earlier
+// one of its source. If the queue is full, the source that holds the most loses frames, and Push returns their number.
+func (q *Queue) Push(now protocols.Time, raw []byte) (dropped int) {
+	f, _ := decode(raw) // a Machine sends only frames that decode
+	b := protocols.Find(q.backlogs, func(b *backlog) bool { return b.src == f.src && b.roster == f.roster })
+	if b == nil {
+		b = &backlog{roster: f.roster, src: f.src}
+		q.backlogs = append(q.backlogs, b)
+	}
+	l := protocols.Find(b.lanes, func(l *lane) bool { return l.dst == f.dst })
+	if l == nil {
+		l = &lane{dst: f.dst}
+		b.lanes = append(b.lanes, l)
+	}
+
+	l.frames = append(l.frames, waitingFrame{raw, now})
+	q.resize(b, l, len(raw))
+	if l.dst != everybody {
+		b.newest = l
+	} else if len(l.frames) > 1 {
+		q.removeOldest(b, l)
+	}
+
+	for ; q.bytes > maxQueued; dropped++ {
+		q.shed(slices.MaxFunc(q.backlogs, func(a, b *backlog) int { return a.bytes - b.bytes }))
+	}
+	return dropped
+}
+
+// Pop removes the frames of the next source's turn: as many as fit into MaxFrame bytes, and none only if the queue is
+// empty. It also returns how many frames that source has lost because they have waited too long.
+func (q *Queue) Pop(now protocols.Time) (frames [][]byte, dropped int) {
+	if len(q.backlogs) == 0 {
+		return nil, 0
+	}
+
+	// The last source goes to the end only now, so that a frame that has arrived during its turn need not wait for two.
+	if q.backlogs[0].hadTurn {
+		rotate(q.backlogs).hadTurn = false
+	}
+	b := q.backlogs[0]
+	b.hadTurn = true
+
+	if slices.ContainsFunc(b.lanes, func(l *lane) bool { return now >= l.frames[0].since+maxWait }) {
+		for ; b.bytes > shortBacklog && b.hasSeveralFrames(); dropped++ {
+			q.shed(b)
+		}
+	}
+
+	for size := 0; len(b.lanes) > 0; {
+		size += len(b.lanes[0].frames[0].raw)
+		if size > MaxFrame && len(frames) > 0 {
+			break
+		}
+		frames = append(frames, q.removeOldest(b, rotate(b.lanes)))
+	}
+	return frames, dropped
+}
+
+// PopSmall removes whole backlogs that together have at most allowance bytes, and returns what is left of that. The
+// driver calls it while its Pacer waits; see [Allowance].
+func (q *Queue) PopSmall(allowance int) (frames [][]byte, left int) {
+	for {
+		b := protocols.Find(q.backlogs, func(b *backlog) bool { return b.bytes <= allowance })
+		if b == nil {
+			return frames, allowance
+		}
+		allowance -= b.bytes
+		for len(b.lanes) > 0 {
+			frames = append(frames, q.removeOldest(b, b.lanes[0]))
+		}
+	}
+}
+
+func (b *backlog) hasSeveralFrames() bool { return len(b.lanes) > 1 || len(b.lanes[0].frames) > 1 }
+
+// shed drops the oldest frame of a backlog's longest lane. The link state and the newest frame come last. Those two fit
+// into shortBacklog, and into an equal share of the queue for each member of a roster.
+func (q *Queue) shed(b *backlog) {
+	expendable := func(l *lane) int {
+		if l.dst == everybody || l == b.newest && len(l.frames) == 1 {
+			return 0
+		}
+		return l.bytes
+	}
+	q.removeOldest(b, slices.MaxFunc(b.lanes, func(x, y *lane) int { return expendable(x) - expendable(y) }))
+}
+
+// removeOldest takes the first frame from a lane. A lane or backlog that is then empty gets no more turns.
+func (q *Queue) removeOldest(b *backlog, l *lane) []byte {
+	raw := l.frames[0].raw
+	l.frames[0] = waitingFrame{}
+	l.frames = l.frames[1:]
+	q.resize(b, l, -len(raw))
+
+	if len(l.frames) == 0 {
+		b.lanes = slices.DeleteFunc(b.lanes, func(other *lane) bool { return other == l })
+	}
+	if len(b.lanes) == 0 {
+		q.backlogs = slices.DeleteFunc(q.backlogs, func(other *backlog) bool { return other == b })
+	}
+	return raw
+}
+
+func (q *Queue) resize(b *backlog, l *lane, change int) {
+	q.bytes += change
+	b.bytes += change
+	l.bytes += change
+}
+
+// rotate moves the first element to the end, and returns it.
+func rotate[T any](turns []T) T {
+	first := turns[0]
+	copy(turns, turns[1:])
+	turns[len(turns)-1] = first
+	return first
+}

@@ -1,0 +1,128 @@
+package overlay
+
+import (
+	"crypto/ed25519"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// unsigned returns a flood, or a link state if it is for everybody. A Queue checks no signatures.
+func unsigned(src, dst uint16, seq uint64, size int) []byte {
+	f := frame{kind: kindFlood, src: src, dst: dst, incarnation: 1, seq: seq, body: make([]byte, size)}
+	if dst == everybody {
+		f.kind = kindLinkState
+	}
+	return append(f.encode(), make([]byte, ed25519.SignatureSize)...)
+}
+
+// popAll empties a queue, and returns the sequence numbers of its frames.
+func popAll(q *Queue, now protocols.Time) (seqs []uint64) {
+	for {
+		frames, _ := q.Pop(now)
+		if len(frames) == 0 {
+			return seqs
+		}
+		for _, raw := range frames {
+			f, _ := decode(raw)
+			seqs = append(seqs, f.seq)
+		}
+	}
+}
+
+// Mallory overfills a queue, in the middle of which alice's frames for bob wait. They leave early, and none is lost.
+func TestQueueKeepsAFloodFromOtherFrames(t *testing.T) {
+	const alice, bob, mallory, junk, count = 0, 1, 2, 1_000, 2 * maxQueued / MaxBody
+	attacks := map[string]func(i uint16) []byte{
+		"her own frames":    func(uint16) []byte { return unsigned(mallory, bob, junk, MaxBody) },
+		"many destinations": func(i uint16) []byte { return unsigned(mallory, 3+i%100, junk, MaxBody) },
+		"alice's replies":   func(uint16) []byte { return unsigned(alice, mallory, junk, MaxBody) },
+	}
+
+	for name, attack := range attacks {
+		for waited, mostBytes := range map[protocols.Time]int{maxWait - 1: maxQueued, maxWait: shortBacklog} {
+			var q Queue
+			for i := range uint16(count) {
+				if i == 10 {
+					q.Push(0, unsigned(alice, bob, 1, 4_000))
+					q.Push(0, unsigned(alice, bob, 2, 4_000))
+				}
+				q.Push(0, attack(i))
+			}
+
+			got := popAll(&q, waited)
+			if first, second := slices.Index(got, 1), slices.Index(got, 2); first < 0 || second < first || second > 3 {
+				t.Errorf("%s, %d ms: alice's frames leave at %d and %d, want 0 to 3", name, waited, first, second)
+			}
+			if kept := (len(got) - 2) * MaxBody; kept > mostBytes || kept < mostBytes/2 {
+				t.Errorf("%s, %d ms: %d bytes of the flood leave, want nearly %d", name, waited, kept, mostBytes)
+			}
+			if q.bytes != 0 {
+				t.Errorf("%s, %d ms: the empty queue counts %d bytes", name, waited, q.bytes)
+			}
+		}
+	}
+}
+
+// The newest frame and the link state are the largest of a backlog that is cut, and so would be the first to go.
+func TestQueueKeepsTheNewestFrameAndLinkState(t *testing.T) {
+	const oldLinks, newest, newLinks, otherRoster, small = 1, 2, 3, 4, 5
+	var q Queue
+	q.Push(0, unsigned(0, everybody, oldLinks, 700))
+	for dst := range uint16(200) {
+		q.Push(0, unsigned(0, 2+dst, small, 300))
+	}
+	q.Push(0, unsigned(0, 1, newest, MaxBody))
+	q.Push(0, unsigned(0, everybody, newLinks, 700))
+	other := unsigned(0, everybody, otherRoster, 700)
+	other[2]++
+	q.Push(0, other)
+
+	got := popAll(&q, maxWait)
+	if len(got) > 100 {
+		t.Errorf("%d frames leave, want the backlog cut", len(got))
+	}
+	slices.Sort(got)
+	got = slices.Compact(got)
+	if want := []uint64{newest, newLinks, otherRoster, small}; !slices.Equal(got, want) {
+		t.Errorf("frames %v leave, want %v", got, want)
+	}
+}
+
+func TestSmallFramesShareATurn(t *testing.T) {
+	var q Queue
+	for range 3 {
+		q.Push(0, unsigned(0, 2, 1, MaxBody))
+		q.Push(0, unsigned(1, 2, 2, 300))
+	}
+	if got, want := popAll(&q, 0), []uint64{1, 2, 2, 2, 1, 1}; !slices.Equal(got, want) {
+		t.Errorf("the frames leave in the order %v, want %v", got, want)
+	}
+}
+
+func TestNewSourceFollowsThePresentTurn(t *testing.T) {
+	var q Queue
+	q.Push(0, unsigned(0, 2, 1, MaxBody))
+	q.Push(0, unsigned(0, 2, 1, MaxBody))
+	q.Pop(0)
+	q.Push(0, unsigned(1, 2, 2, 300))
+	if got, want := popAll(&q, 0), []uint64{2, 1}; !slices.Equal(got, want) {
+		t.Errorf("the frames leave in the order %v, want %v", got, want)
+	}
+}
+
+func TestOnlySmallBacklogsPassBetweenWindows(t *testing.T) {
+	var q Queue
+	for range 20 {
+		q.Push(0, unsigned(0, 9, 1, 300))
+	}
+	first := unsigned(1, 9, 2, Allowance/2)
+	q.Push(0, first)
+	q.Push(0, unsigned(2, 9, 3, Allowance/2))
+
+	frames, left := q.PopSmall(Allowance)
+	if len(frames) != 1 || !slices.Equal(frames[0], first) || left != Allowance-len(first) {
+		t.Errorf("%d frames pass and leave %d bytes, want only that of source 1", len(frames), left)
+	}
+}
