@@ -37,6 +37,8 @@ type connection struct {
 	processes [2]*process
 	isOpen    bool // both ends have been told of it
 	isCut     bool // the frames in flight are lost
+
+	forwarders [2]*forwarder // for the frames to each end; nil until the first frame of the overlay
 }
 
 func (net *network) link(a, b *Node) *link {
@@ -167,13 +169,29 @@ func (net *network) send(from *Node, frame protocols.Envelope) {
 	}
 	w.Frames++
 	w.Bytes += len(frame.Body)
-	body := bytes.Clone(frame.Body)
+	frame.Body = bytes.Clone(frame.Body)
+	if frame.Protocol != protocols.Overlay || w.cfg.Uplink == 0 {
+		net.carry(from, to, frame)
+		return
+	}
+
+	end := slices.Index(l.ends[:], to)
+	if c.forwarders[end] == nil {
+		c.forwarders[end] = &forwarder{from: from, to: to, connection: c}
+	}
+	c.forwarders[end].push(frame.Body)
+}
+
+// carry takes a frame through the sender's uplink, and over an open connection.
+func (net *network) carry(from, to *Node, frame protocols.Envelope) {
+	w, l := net.world, net.link(from, to)
+	c := l.connection
 	from.transmit(l, frame, func() {
 		net.deliver(l, slices.Index(l.ends[:], to), w.draw(w.cfg.Latency), func(m machine) core.Effects {
 			if c.isCut {
 				return core.Effects{}
 			}
-			return m.Step(to.Now(), from.ID, frame.Protocol, body)
+			return m.Step(to.Now(), from.ID, frame.Protocol, frame.Body)
 		})
 	})
 }

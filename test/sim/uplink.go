@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/overlay"
 )
 
 // Mbit is the unit of [Config.Uplink]: a million bits per second.
@@ -99,4 +100,76 @@ func (u *uplink) drain(w *World) {
 			u.flows = append(u.flows, f)
 		}
 	}
+}
+
+// A forwarder holds back the overlay's frames in one direction of a connection, as package p2p does.
+type forwarder struct {
+	from, to   *Node
+	connection *connection
+	queue      overlay.Queue
+	pacer      overlay.Pacer
+	isWaiting  bool // from a full window until the end of its rest
+	allowance  int  // what may still pass during that wait
+}
+
+func (f *forwarder) push(body []byte) {
+	f.queue.Push(f.from.world.Now(), body)
+	f.write()
+}
+
+// write passes frames to the uplink until the window is full, and continues after a round trip.
+func (f *forwarder) write() {
+	w := f.from.world
+	for !f.isWaiting {
+		frames, _ := f.queue.Pop(w.Now())
+		if len(frames) == 0 {
+			return
+		}
+		f.carry(frames)
+
+		f.isWaiting = f.pacer.Spend(w.Now(), frames)
+		if f.isWaiting {
+			f.allowance = overlay.Allowance
+			f.signal(f.from, func() { f.signal(f.to, f.resume) })
+		}
+	}
+
+	small, left := f.queue.PopSmall(f.allowance)
+	f.allowance = left
+	f.carry(small)
+}
+
+func (f *forwarder) carry(frames [][]byte) {
+	for _, body := range frames {
+		f.from.world.network.carry(f.from, f.to, protocols.Envelope{Protocol: protocols.Overlay, Body: body})
+	}
+}
+
+func (f *forwarder) resume() {
+	w := f.from.world
+	rest := f.pacer.Resume(w.Now(), 2*w.cfg.Latency.Min)
+	f.after(rest, func() {
+		f.isWaiting = false
+		f.write()
+	})
+}
+
+// signal sends a ping or its answer behind the sender's earlier frames.
+func (f *forwarder) signal(sender *Node, arrive func()) {
+	const size = 80 // with the opening of its stream
+	w := sender.world
+	l := w.network.link(f.from, f.to)
+	sender.transmit(l, protocols.Envelope{Protocol: protocols.Overlay, Body: make([]byte, size)}, func() {
+		f.after(w.cfg.Latency.Min, arrive)
+	})
+}
+
+// after calls then after a delay, unless the connection has ended.
+func (f *forwarder) after(delay Time, then func()) {
+	w := f.from.world
+	w.After(delay, func() {
+		if w.network.link(f.from, f.to).connection == f.connection {
+			then()
+		}
+	})
 }

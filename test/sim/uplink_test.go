@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/flood"
+	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
 func TestConnectionsShareAnUplink(t *testing.T) {
@@ -25,5 +27,65 @@ func TestConnectionsShareAnUplink(t *testing.T) {
 	w.Run(Minute)
 	if want := (map[string]Time{"beside it": 40, "large": 1020, "behind it": 1030}); !maps.Equal(got, want) {
 		t.Errorf("the frames left at %v, want %v", got, want)
+	}
+}
+
+// Mallory sends as many valid frames as forwarders grant her, and signs nothing. Bob and carol have no link, and each
+// signature needs both. The world fails if an honest member is blamed. The NAT laboratory has the same trial.
+func TestFloodingMemberDoesLittleHarm(t *testing.T) {
+	w := found(t, Config{Founders: 5, Uplink: Mbit})
+	alice, bob, carol, mallory := w.Nodes[0], w.Nodes[1], w.Nodes[2], w.Nodes[4]
+	source := flood.Source{Identity: mallory.keys.Identity, Members: w.Committee().Members}
+	w.Corrupt(mallory, Tactic{
+		Name: "flood",
+		send: func(_ *agent, m *message) { m.body = nil },
+		frame: func(_ *agent, f *protocols.Envelope) {
+			if f.Protocol == protocols.Overlay {
+				source.Roster = flood.RosterOf(f.Body)
+				f.Body = nil
+			}
+		},
+	})
+	w.Cut(bob, carol, Day)
+	w.Run(20 * Second)
+
+	var kind flood.Kind
+	var attack func()
+	attack = func() {
+		if kind != "" {
+			w.network.send(mallory, source.Next(kind))
+		}
+		w.After(flood.Interval, attack)
+	}
+	attack()
+
+	rateOfAlice := func(window Time) int { // in bytes per second
+		before := alice.uplink.sent
+		w.Run(window)
+		return (alice.uplink.sent - before) / int(window/Second)
+	}
+	wantSignatureWithin := func(proposer *Node, limit Time) {
+		start := w.Now()
+		wantSignature(t, proposer, "k")
+		t.Logf("%s: a signature of %v takes %d ms", kind, proposer, w.Now()-start)
+		if w.Now()-start > limit {
+			t.Errorf("want at most %d ms", limit)
+		}
+	}
+
+	for _, next := range flood.Kinds() {
+		kind = next
+		during := rateOfAlice(level.Pick(8*Second, Minute, 5*Minute))
+		if kind != flood.LinkStates && during < 30_000 {
+			t.Errorf("%s: alice sends %d bytes a second, want her to forward the flood", kind, during)
+		}
+		wantSignatureWithin(alice, 3*Second)
+		wantSignatureWithin(bob, 5*Second)
+
+		kind = ""
+		w.Run(40 * Second)
+		if after := rateOfAlice(10 * Second); after > 6_000 {
+			t.Errorf("%s: alice still sends %d bytes a second after the flood, want at most 6,000", next, after)
+		}
 	}
 }
