@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -24,6 +25,13 @@ const (
 )
 
 func TestMain(m *testing.M) {
+	if dir := os.Getenv(flooderEnv); dir != "" {
+		if err := runFlooder(datadir.Dir(dir)); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		return
+	}
 	if Inside() {
 		if err := Prepare(); err != nil {
 			fmt.Fprintln(os.Stderr, err)

@@ -60,15 +60,33 @@ func newCrowd(t *testing.T, name string) *federation {
 
 // startCrowd founds a federation without funds, makes a key, and then limits the uplinks.
 func (f *federation) startCrowd(flags ...string) {
-	echo, err := exec.LookPath("echo")
-	f.must(err)
+	f.initSigners(flags...)
+	f.startSigners()
+	for _, m := range f.Members {
+		f.shape(m.Name, "256kbit")
+	}
+	f.awaitNormalTraffic("the founding")
+}
+
+// initSigners makes the data folders of members that have no funds, and approve every request.
+func (f *federation) initSigners(flags ...string) {
 	for _, m := range f.Members {
 		m.Launch(m.Command(append([]string{"init", "--name", m.Name, "--work-factor", "10"}, flags...)...))
 		if exit, log := m.Ended(); exit != 0 {
 			f.T.Fatalf("%s: init has exit code %d, want 0:\n%s", m.Name, exit, log)
 		}
-		m.Configure("policy.external", fmt.Sprintf(`['%s', '{"allow":true}']`, echo))
+		f.setValidator(m, true)
 	}
+}
+
+func (f *federation) setValidator(m *daemons.Member, allows bool) {
+	echo, err := exec.LookPath("echo")
+	f.must(err)
+	m.Configure("policy.external", fmt.Sprintf(`['%s', '{"allow":%t}']`, echo, allows))
+}
+
+// startSigners founds and starts the federation, and makes a key.
+func (f *federation) startSigners() {
 	f.FoundByFiles("--network", "regtest")
 	f.Start()
 	f.awaitAnswers()
@@ -76,10 +94,6 @@ func (f *federation) startCrowd(flags ...string) {
 		m.Await("", "key", "new", "k")
 	}
 	f.awaitSignature()
-	for _, m := range f.Members {
-		f.shape(m.Name, "256kbit")
-	}
-	f.awaitNormalTraffic("the founding")
 }
 
 // awaitAnswers waits until all members answer each other. A stock relay has few circuits, so forwarding counts.
@@ -157,17 +171,20 @@ func (f *federation) mustRequest(m *daemons.Member, size int) {
 
 func (f *federation) awaitSignature() {
 	f.step("they sign", func() {
-		kit.Eventually(f.T, "the members sign", func(ctx context.Context) error {
-			r, err := request(ctx, f.Members[0], 0)
-			for err == nil && r.State == pb.SigningRequest_STATE_OPEN {
-				r, err = f.Members[0].API.WaitSigningRequest(ctx, &pb.WaitSigningRequestRequest{Name: r.Name})
-			}
-			if err == nil && len(r.Result) == 0 {
-				err = fmt.Errorf("the request has ended in %v", r.State)
-			}
-			return err
-		})
+		kit.Eventually(f.T, "the members sign", func(ctx context.Context) error { return sign(ctx, f.Members[0]) })
 	})
+}
+
+// sign asks a member for a signature, and waits for it.
+func sign(ctx context.Context, m *daemons.Member) error {
+	r, err := request(ctx, m, 0)
+	for err == nil && r.State == pb.SigningRequest_STATE_OPEN {
+		r, err = m.API.WaitSigningRequest(ctx, &pb.WaitSigningRequestRequest{Name: r.Name})
+	}
+	if err == nil && len(r.Result) == 0 {
+		err = fmt.Errorf("the request has ended in %v", r.State)
+	}
+	return err
 }
 
 // awaitNormalTraffic waits until the relay sends little. Members that have given up send little too, so they must then
