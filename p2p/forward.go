@@ -21,6 +21,7 @@ func (h *Host) forward(ctx context.Context, l *link, frames [][]byte) {
 		return
 	}
 
+	// The wait has its own goroutine, so that this one can still write small backlogs; see [overlay.Allowance].
 	hasRoom := make(chan struct{})
 	go func() {
 		defer close(hasRoom)

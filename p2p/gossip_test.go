@@ -159,8 +159,8 @@ func TestAddressRecordsReachAllMembers(t *testing.T) {
 	}
 }
 
-// Every member forwards a new address record to all members. A member that keeps signing new address records must not
-// be able to cause unlimited gossip.
+// A new address record that does not come from its owner is forwarded to all members. A member that keeps signing new
+// address records must not be able to cause unlimited gossip.
 func TestManyAddressRecordsOfOneMember(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 4)

@@ -26,6 +26,7 @@ var errRefused = errors.New("the peer does not list us as a member")
 // closing. A result of true does not guarantee delivery. The caller must not change body afterwards.
 //
 // Frames on [protocols.Overlay] take turns by their source, and a full queue drops earlier frames in place of this one.
+// Send then returns false too, although this frame is queued.
 func (h *Host) Send(to protocols.NodeID, p protocols.Protocol, body []byte) bool {
 	l := h.link(peer.ID(to))
 	if reason := h.refusal(l, p, body); reason != "" {

@@ -44,8 +44,8 @@ const (
 	recordBurst = 2 * protocols.MaxMembers
 
 	// forwardBurst is how many new address records of one member are passed on at once. After that the limit is one a
-	// minute, because every member sends each new address record to every other member. A member sends its own address
-	// record to each member that it connects to. The introductions of one member to others have the same limit.
+	// minute, because every member sends the record of a member that has moved to every other member. The introductions
+	// of one member to others have the same limit.
 	forwardBurst = 8
 )
 
@@ -315,8 +315,8 @@ func (g *gossipState) handleOwnRecord(echoed addrRecord) {
 	}
 }
 
-// Items returns the gossip for a member that has just connected: this node's addresses and address record, the member's
-// own newest address record, and the list of absent members.
+// Items returns the gossip that a member gets when it connects, and when this node's addresses change: those addresses,
+// this node's address record, the member's own newest address record, and the list of absent members.
 func (f *Finder) Items(to peer.ID) [][]byte {
 	out := [][]byte{encodeAddrs(f.usableElsewhere(f.host.Addrs()))}
 	f.gossipState.mu.Lock()

@@ -7,7 +7,7 @@ import (
 )
 
 // windowSize is the number of later frames of a source that may overtake a frame before that frame is treated as a
-// replay. The window needs 8 KiB for each source, or 1 MiB for 128 sources.
+// replay. The window grows to 8 KiB for each source, or 1 MiB for 128 sources.
 const windowSize = 1 << 16
 
 // Step processes a frame from a neighbour, and takes ownership of raw.

@@ -128,6 +128,8 @@ func (q *Queue) PopSmall(allowance int) (frames [][]byte, left int) {
 	}
 }
 
+// hasSeveralFrames keeps Pop from shedding the last frame. It matters only for a frame above shortBacklog, which no
+// Machine sends, but which package p2p accepts from its caller.
 func (b *backlog) hasSeveralFrames() bool { return len(b.lanes) > 1 || len(b.lanes[0].frames) > 1 }
 
 // shed drops the oldest frame of a backlog's longest lane. The link state and the newest frame come last. Those two fit
