@@ -105,7 +105,7 @@ func BenchmarkRawStream(b *testing.B) {
 // BenchmarkFind measures how long a node with two seed nodes and the members' IDs needs to find the five members. The
 // level of the tests sets the size of the DHT.
 func BenchmarkFind(b *testing.B) {
-	o := newTestDHT(b, overlayNodes()*4/5, overlayNodes()/5, allAttacks)
+	o := newTestDHT(b, dhtServers()*4/5, dhtServers()/5, allAttacks)
 	_, ids := o.join()
 	var all []time.Duration
 	for i := 0; b.Loop(); i++ {

@@ -27,8 +27,8 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// overlayNodes returns the number of servers in a hostile DHT. A fifth of them are malicious.
-func overlayNodes() int { return level.Pick(30, 30, 100) }
+// dhtServers returns the number of servers in a hostile DHT. A fifth of them are malicious.
+func dhtServers() int { return level.Pick(30, 30, 100) }
 
 // An attack is a way in which malicious DHT servers answer.
 type attack int
@@ -241,8 +241,8 @@ func (o *testDHT) search(name string, i int, ids []peer.ID) time.Duration {
 // their IDs finds them in seconds.
 func TestHostileDHT(t *testing.T) {
 	level.Need(t, level.CI)
-	hostile := overlayNodes() / 5
-	virtually(t, func(t *testing.T) { testLookup(t, overlayNodes()-hostile, hostile, allAttacks) })
+	hostile := dhtServers() / 5
+	virtually(t, func(t *testing.T) { testLookup(t, dhtServers()-hostile, hostile, allAttacks) })
 }
 
 // An attacker that hides the federation controls all the servers closest to the meeting point.
