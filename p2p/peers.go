@@ -114,7 +114,11 @@ type ReachInfo struct {
 
 // Reach returns the state of this node's reachability.
 func (h *Host) Reach() ReachInfo {
-	return ReachInfo{Public: h.paths.Public(),
-		PublicNetwork: h.find.IsPublic(), DHTServers: h.find.Servers(),
-		Relays: protocols.Map(h.paths.Reservations(), func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) })}
+	nodeID := func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) }
+	return ReachInfo{
+		Public:        h.paths.Public(),
+		PublicNetwork: h.find.IsPublic(),
+		DHTServers:    h.find.Servers(),
+		Relays:        protocols.Map(h.paths.Reservations(), nodeID),
+	}
 }
