@@ -13,6 +13,9 @@ import (
 type network struct {
 	world *World
 	links map[[2]*Node]*link // under both orders of the two nodes
+
+	// observe sees each frame that a node sends over an open connection. A test may set it.
+	observe func(from *Node, frame protocols.Envelope)
 }
 
 // A link is the place for a connection between two nodes.
@@ -167,6 +170,10 @@ func (net *network) send(from *Node, frame protocols.Envelope) {
 	if c == nil || !c.isOpen {
 		return
 	}
+	if net.observe != nil {
+		net.observe(from, frame)
+	}
+
 	w.Frames++
 	w.Bytes += len(frame.Body)
 	frame.Body = bytes.Clone(frame.Body)

@@ -49,11 +49,21 @@ func TestFloodingMemberDoesLittleHarm(t *testing.T) {
 	w.Cut(bob, carol, Day)
 	w.Run(20 * Second)
 
+	kindOf := make(map[string]flood.Kind) // of mallory's frames
+	forwarded := make(map[flood.Kind]int)
+	w.network.observe = func(from *Node, frame protocols.Envelope) {
+		if from == alice {
+			forwarded[kindOf[string(frame.Body)]]++
+		}
+	}
+
 	var kind flood.Kind
 	var attack func()
 	attack = func() {
 		if kind != "" {
-			w.network.send(mallory, source.Next(kind))
+			frame := source.Next(kind)
+			kindOf[string(frame.Body)] = kind
+			w.network.send(mallory, frame)
 		}
 		w.After(flood.Interval, attack)
 	}
@@ -76,7 +86,10 @@ func TestFloodingMemberDoesLittleHarm(t *testing.T) {
 	for _, next := range flood.Kinds() {
 		kind = next
 		during := rateOfAlice(level.Pick(8*Second, Minute, 5*Minute))
-		if kind != flood.LinkStates && during < 30_000 {
+		if forwarded[kind] == 0 {
+			t.Errorf("%s: alice forwards none of mallory's frames, want them to be valid", kind)
+		}
+		if kind != flood.LinkStates && during < 30_000 { // few link states fit their source's budget
 			t.Errorf("%s: alice sends %d bytes a second, want her to forward the flood", kind, during)
 		}
 		wantSignatureWithin(alice, 3*Second)
