@@ -1,0 +1,38 @@
+package keys
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// TestObsoleteSharesAreWiped tries both ways in which a record stops being live.
+func TestObsoleteSharesAreWiped(t *testing.T) {
+	stories := map[string]func(*cluster){
+		"retired": func(c *cluster) {
+			c.decide(Name, RetireProposal("a"))
+			c.Run(second)
+		},
+		"reshared": func(c *cluster) {
+			c.decide(membership.Name, membership.RotateProposal(1))
+			c.waitUsable("treasury/2")
+		},
+	}
+	for name, story := range stories {
+		t.Run(name, func(t *testing.T) {
+			c := found(t, 2)
+			key := c.newKey("a", Bitcoin)
+			share := c.witness().reactor.holding(key).secrets[key.Position]
+			if slices.Max(share) == 0 {
+				t.Fatal("the share of a live key is zero")
+			}
+
+			story(c)
+
+			if slices.Max(share) != 0 {
+				t.Error("the old share is still in memory, want it wiped")
+			}
+		})
+	}
+}
