@@ -10,7 +10,7 @@ const (
 	// maxQueued bounds the bytes in a Queue. It allows for an honest source's burst, which a fast link soon carries.
 	maxQueued = 4 << 20
 
-	// When a frame has waited for maxWait milliseconds, its source's backlog is cut to shortBacklog bytes. Each
+	// A source's lanes in which a frame has waited for maxWait milliseconds are cut to shortBacklog bytes in all. Each
 	// forwarded flood is flooded again, so long backlogs would keep the links full long after their source has stopped.
 	// What remains holds all pieces of a frame of package acked, so even the slowest link makes progress.
 	maxWait      = 10_000
@@ -78,7 +78,8 @@ func (q *Queue) Push(now protocols.Time, raw []byte) (dropped int) {
 	}
 
 	for ; q.bytes > maxQueued; dropped++ {
-		q.shed(slices.MaxFunc(q.backlogs, func(a, b *backlog) int { return a.bytes - b.bytes }))
+		longest := slices.MaxFunc(q.backlogs, func(a, b *backlog) int { return a.bytes - b.bytes })
+		q.shed(longest, longest.lanes)
 	}
 	return dropped
 }
@@ -96,12 +97,7 @@ func (q *Queue) Pop(now protocols.Time) (frames [][]byte, dropped int) {
 	}
 	b := q.backlogs[0]
 	b.hadTurn = true
-
-	if slices.ContainsFunc(b.lanes, func(l *lane) bool { return now >= l.frames[0].since+maxWait }) {
-		for ; b.bytes > shortBacklog && b.hasSeveralFrames(); dropped++ {
-			q.shed(b)
-		}
-	}
+	dropped = q.cutOverdue(now, b)
 
 	for size := 0; len(b.lanes) > 0; {
 		size += len(b.lanes[0].frames[0].raw)
@@ -128,20 +124,36 @@ func (q *Queue) PopSmall(allowance int) (frames [][]byte, left int) {
 	}
 }
 
-// hasSeveralFrames keeps Pop from shedding the last frame. It matters only for a frame above shortBacklog, which no
-// Machine sends, but which package p2p accepts from its caller.
+// cutOverdue shortens the lanes in which a frame has waited too long, and returns the number of dropped frames. It
+// spares the other lanes, because a faulty destination can make its own lane overdue by drawing replies.
+func (q *Queue) cutOverdue(now protocols.Time, b *backlog) (dropped int) {
+	var overdue []*lane
+	bytes := 0
+	for _, l := range b.lanes {
+		if now >= l.frames[0].since+maxWait {
+			overdue = append(overdue, l)
+			bytes += l.bytes
+		}
+	}
+
+	for ; bytes > shortBacklog && b.hasSeveralFrames(); dropped++ {
+		bytes -= len(q.shed(b, overdue))
+	}
+	return dropped
+}
+
 func (b *backlog) hasSeveralFrames() bool { return len(b.lanes) > 1 || len(b.lanes[0].frames) > 1 }
 
-// shed drops the oldest frame of a backlog's longest lane. The link state and the newest frame come last. Those two fit
-// into shortBacklog, and into an equal share of the queue for each member of a roster.
-func (q *Queue) shed(b *backlog) {
+// shed removes the oldest frame from the longest of some lanes of b. The link state and the newest frame come last.
+// Those two fit into shortBacklog, and into an equal share of the queue for each member of a roster.
+func (q *Queue) shed(b *backlog, lanes []*lane) []byte {
 	expendable := func(l *lane) int {
 		if l.dst == everybody || l == b.newest && len(l.frames) == 1 {
 			return 0
 		}
 		return l.bytes
 	}
-	q.removeOldest(b, slices.MaxFunc(b.lanes, func(x, y *lane) int { return expendable(x) - expendable(y) }))
+	return q.removeOldest(b, slices.MaxFunc(lanes, func(x, y *lane) int { return expendable(x) - expendable(y) }))
 }
 
 // removeOldest takes the first frame from a lane. A lane or backlog that is then empty gets no more turns.

@@ -65,6 +65,29 @@ func TestQueueKeepsAFloodFromOtherFrames(t *testing.T) {
 	}
 }
 
+// The replies that mallory has drawn from alice are overdue. That must not cost alice her fresh burst for bob.
+func TestOverdueRepliesDisplaceOnlyEachOther(t *testing.T) {
+	const alice, bob, mallory, reply, burst, count = 0, 1, 2, 1, 2, 10
+	var q Queue
+	for range count {
+		q.Push(0, unsigned(alice, mallory, reply, MaxBody))
+	}
+	for range count {
+		q.Push(maxWait-1, unsigned(alice, bob, burst, MaxBody))
+	}
+
+	left := make(map[uint64]int)
+	for _, seq := range popAll(&q, maxWait) {
+		left[seq]++
+	}
+	if left[burst] != count {
+		t.Errorf("%d frames leave for bob, want all %d", left[burst], count)
+	}
+	if want := shortBacklog / MaxFrame; left[reply] != want {
+		t.Errorf("%d frames leave for mallory, want %d", left[reply], want)
+	}
+}
+
 // The newest frame and the link state are the largest of a backlog that is cut, and so would be the first to go.
 func TestQueueKeepsTheNewestFrameAndLinkState(t *testing.T) {
 	const oldLinks, newest, newLinks, otherRoster, small = 1, 2, 3, 4, 5
