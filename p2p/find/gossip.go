@@ -96,6 +96,7 @@ type gossipState struct {
 	after  uint64                       // this node's next address record must be issued later than this
 	due    map[peer.ID]bool             // members that get Finder.Items in the next round
 	owed   map[peer.ID]map[peer.ID]bool // by receiver, the members whose address records it gets in the next round
+	absent map[peer.ID][]byte           // by member, the tags that it has last named, until takeAbsent removes them
 	limits map[peer.ID]limits
 }
 
@@ -111,6 +112,7 @@ func newGossipState() gossipState {
 		news:   make(chan struct{}, 1),
 		due:    make(map[peer.ID]bool),
 		owed:   make(map[peer.ID]map[peer.ID]bool),
+		absent: make(map[peer.ID][]byte),
 		limits: make(map[peer.ID]limits),
 	}
 }
@@ -169,6 +171,12 @@ func (f *Finder) startGossip(ctx context.Context) error {
 // gossip sends each member what has become due since the last round.
 func (f *Finder) gossip() {
 	c := &f.gossipState
+	for _, id := range f.cfg.Members() {
+		if tags := c.takeAbsent(id); tags != nil {
+			f.introduce(id, tags)
+		}
+	}
+
 	c.mu.Lock()
 	due, owed := c.due, c.owed
 	c.due = make(map[peer.ID]bool)
@@ -204,6 +212,33 @@ func (g *gossipState) passOn(owner peer.ID, to ...peer.ID) {
 	g.wake()
 }
 
+// noteAbsent keeps a member's list of absent members for the next round, in place of an earlier list.
+func (g *gossipState) noteAbsent(member peer.ID, tags []byte) {
+	g.mu.Lock()
+	g.absent[member] = slices.Clone(tags)
+	g.mu.Unlock()
+	g.wake()
+}
+
+// takeAbsent removes and returns a member's list of absent members, or nil. A list above the member's limit waits for a
+// later round. Without the limit, one small item would draw 2n address records in each round.
+func (g *gossipState) takeAbsent(member peer.ID) []byte {
+	limit := g.limitsOf(member).introduced
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	tags := g.absent[member]
+	if len(tags) == 0 {
+		return nil
+	}
+	if !limit.Allow() {
+		g.wake()
+		return nil
+	}
+	delete(g.absent, member)
+	return tags
+}
+
 // introduce passes on address records between a member and the members that it has named as absent.
 func (f *Finder) introduce(member peer.ID, tags []byte) {
 	isNamed := make(map[string]bool)
@@ -211,20 +246,11 @@ func (f *Finder) introduce(member peer.ID, tags []byte) {
 		isNamed[string(tag)] = true
 	}
 
-	var reachable []peer.ID
 	for _, id := range f.cfg.Members() {
-		if !isNamed[tagOf(id)] {
-			continue
+		if isNamed[tagOf(id)] {
+			f.gossipState.passOn(id, member)
+			f.gossipState.passOn(member, id)
 		}
-		f.gossipState.passOn(id, member)
-		if f.cfg.IsUp(id) {
-			reachable = append(reachable, id)
-		}
-	}
-
-	// Without the limit, one small item in each round would make this node send to all members.
-	if len(reachable) > 0 && f.gossipState.limitsOf(member).introduced.Allow() {
-		f.gossipState.passOn(member, reachable...)
 	}
 }
 
@@ -367,7 +393,7 @@ func (f *Finder) HandleItem(from peer.ID, item []byte) bool {
 		if len(item)%tagSize != 0 || len(item) > maxAbsent*tagSize {
 			return false
 		}
-		f.introduce(from, item)
+		f.gossipState.noteAbsent(from, item)
 	case itemRecord:
 		if f.book.holds(string(item)) {
 			count("known")

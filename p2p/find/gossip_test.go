@@ -159,7 +159,7 @@ func TestWhichAddressRecordsArePassedOn(t *testing.T) {
 		{"Dave passes it on", dave, record(4, 2), 1},
 		{"Bob lacks Dave", bob, encodeAbsent([]peer.ID{dave}), 0},
 		{"Bob has used up his introductions", bob, encodeAbsent([]peer.ID{carol}), 0},
-		{"Carol lacks Bob", carol, encodeAbsent([]peer.ID{bob}), 20},
+		{"Carol lacks Bob", carol, encodeAbsent([]peer.ID{bob}), forwardBurst},
 	}
 
 	for _, step := range steps {
@@ -176,6 +176,15 @@ func TestWhichAddressRecordsArePassedOn(t *testing.T) {
 		if got != step.want {
 			t.Errorf("%s: Carol gets %d records, want %d", step.name, got, step.want)
 		}
+	}
+
+	// An honest member names its absent members only once, so an introduction above the limit must follow later.
+	var receivers []peer.ID
+	f.cfg.SendItems = func(to peer.ID, _ [][]byte) { receivers = append(receivers, to) }
+	delete(f.gossipState.limits, bob) // as if time had passed
+	f.gossip()
+	if !slices.Equal(receivers, []peer.ID{carol}) {
+		t.Errorf("Bob is later introduced to %v, want Carol", receivers)
 	}
 }
 
