@@ -69,7 +69,7 @@ func (h *Host) awaitRoundTrip(ctx context.Context, l *link) error {
 
 	result := make(chan error, 1)
 	go func() {
-		_, _, err := out.ping(1)
+		_, _, err := out.ping(roundTripSequence)
 		result <- err
 	}()
 	for ctx.Err() == nil && !h.paths.Replaced(out.s.Conn()) {

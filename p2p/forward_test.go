@@ -99,3 +99,30 @@ func TestForwardedFramesCrowdNobodyOut(t *testing.T) {
 		})
 	}
 }
+
+// Bob has seen two processes with alice's identity. The many pings that pace a flood must not pass for a long time in
+// which only one process ran, or he would withdraw his warning before a heartbeat has fetched it.
+func TestFloodDoesNotHideASecondProcess(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		_, ids := roster(t, 2)
+		cfg := config(t, "alice", ids)
+		cfg.timing = defaultTiming
+		alice := start(t, cfg)
+		bob := start(t, private(t, "bob", ids, alice.Addrs()[0]))
+		alice.awaitUp(ids...)
+		time.Sleep(time.Second)
+
+		witness := bob.link(alice.self)
+		for range cloneReturns {
+			witness.observe([instanceSize]byte{1})
+			witness.observe(alice.instance)
+		}
+		for range stableRun {
+			alice.awaitWindow(t.Context(), alice.link(bob.self))
+		}
+
+		if status, _ := witness.observe(alice.instance); status != statusCloned {
+			t.Error("bob no longer warns of the second process")
+		}
+	})
+}

@@ -39,6 +39,10 @@ const (
 	// dateMask keeps a faulty member's date so small that no arithmetic with it overflows.
 	dateMask = 1<<48 - 1
 
+	// roundTripSequence marks a ping that is no heartbeat; see Host.awaitRoundTrip. Many can arrive in a second,
+	// so they must not count towards stableRun.
+	roundTripSequence = 1<<64 - 1
+
 	statusOK     = 0
 	statusCloned = 1
 
@@ -266,22 +270,32 @@ func (h *Host) answerHeartbeat(ctx context.Context, l *link, s network.Stream) {
 			return
 		}
 		h.noteAlive(l)
-		if binary.BigEndian.Uint64(ping[instanceSize:]) == 0 {
+		seq := binary.BigEndian.Uint64(ping[instanceSize:])
+		if seq == 0 {
 			continue
 		}
-		instance := [instanceSize]byte(ping[:instanceSize])
-		if dead := l.replaces(instance, s.Conn()); dead != nil {
-			dead.Close()
-		}
-		status, news := l.observe(instance)
-		if news {
-			h.log.Warn("two processes use the identity of a member", "member", l.id)
-			h.fault(ctx, l, FaultCloned, "two processes send heartbeats alternately")
+
+		status := byte(statusOK)
+		if seq != roundTripSequence {
+			status = h.noteInstance(ctx, l, [instanceSize]byte(ping[:instanceSize]), s.Conn())
 		}
 		if _, err := s.Write(encodePong(ping, status, time.Now())); err != nil {
 			return
 		}
 	}
+}
+
+// noteInstance records which process of a member has sent a heartbeat, and returns the status to answer with.
+func (h *Host) noteInstance(ctx context.Context, l *link, instance [instanceSize]byte, c network.Conn) byte {
+	if dead := l.replaces(instance, c); dead != nil {
+		dead.Close()
+	}
+	status, news := l.observe(instance)
+	if news {
+		h.log.Warn("two processes use the identity of a member", "member", l.id)
+		h.fault(ctx, l, FaultCloned, "two processes send heartbeats alternately")
+	}
+	return status
 }
 
 // replaces records the connection on which a process of the member sent a heartbeat. If the process is new, it returns
