@@ -49,6 +49,13 @@ type lane struct {
 	bytes  int
 }
 
+// startsWithPair reports whether a full frame and a shorter one come first. Package sealed splits a large message in
+// that way, and either piece is useless alone. So they leave in a row, or are dropped together. Otherwise the short
+// pieces would fill a thin link's backlog, and no message would arrive whole.
+func (l *lane) startsWithPair() bool {
+	return len(l.frames) > 1 && len(l.frames[0].raw) > MaxBody && len(l.frames[1].raw) <= MaxBody
+}
+
 type waitingFrame struct {
 	raw   []byte
 	since protocols.Time
@@ -77,9 +84,9 @@ func (q *Queue) Push(now protocols.Time, raw []byte) (dropped int) {
 		q.removeOldest(b, l)
 	}
 
-	for ; q.bytes > maxQueued; dropped++ {
+	for q.bytes > maxQueued {
 		longest := slices.MaxFunc(q.backlogs, func(a, b *backlog) int { return a.bytes - b.bytes })
-		q.shed(longest, longest.lanes)
+		dropped += q.shed(longest, longest.lanes)
 	}
 	return dropped
 }
@@ -100,11 +107,15 @@ func (q *Queue) Pop(now protocols.Time) (frames [][]byte, dropped int) {
 	dropped = q.cutOverdue(now, b)
 
 	for size := 0; len(b.lanes) > 0; {
-		size += len(b.lanes[0].frames[0].raw)
+		l := b.lanes[0]
+		size += len(l.frames[0].raw)
 		if size > MaxFrame && len(frames) > 0 {
 			break
 		}
-		frames = append(frames, q.removeOldest(b, rotate(b.lanes)))
+		if !l.startsWithPair() {
+			rotate(b.lanes)
+		}
+		frames = append(frames, q.removeOldest(b, l))
 	}
 	return frames, dropped
 }
@@ -128,16 +139,16 @@ func (q *Queue) PopSmall(allowance int) (frames [][]byte, left int) {
 // spares the other lanes, because a faulty destination can make its own lane overdue by drawing replies.
 func (q *Queue) cutOverdue(now protocols.Time, b *backlog) (dropped int) {
 	var overdue []*lane
-	bytes := 0
+	spared := b.bytes
 	for _, l := range b.lanes {
 		if now >= l.frames[0].since+maxWait {
 			overdue = append(overdue, l)
-			bytes += l.bytes
+			spared -= l.bytes
 		}
 	}
 
-	for ; bytes > shortBacklog && b.hasSeveralFrames(); dropped++ {
-		bytes -= len(q.shed(b, overdue))
+	for b.bytes-spared > shortBacklog && b.hasSeveralFrames() {
+		dropped += q.shed(b, overdue)
 	}
 	return dropped
 }
@@ -146,14 +157,22 @@ func (b *backlog) hasSeveralFrames() bool { return len(b.lanes) > 1 || len(b.lan
 
 // shed removes the oldest frame from the longest of some lanes of b. The link state and the newest frame come last.
 // Those two fit into shortBacklog, and into an equal share of the queue for each member of a roster.
-func (q *Queue) shed(b *backlog, lanes []*lane) []byte {
+func (q *Queue) shed(b *backlog, lanes []*lane) (dropped int) {
 	expendable := func(l *lane) int {
 		if l.dst == everybody || l == b.newest && len(l.frames) == 1 {
 			return 0
 		}
 		return l.bytes
 	}
-	return q.removeOldest(b, slices.MaxFunc(lanes, func(x, y *lane) int { return expendable(x) - expendable(y) }))
+	l := slices.MaxFunc(lanes, func(x, y *lane) int { return expendable(x) - expendable(y) })
+
+	isPair := l.startsWithPair()
+	q.removeOldest(b, l)
+	if isPair && expendable(l) > 0 {
+		q.removeOldest(b, l)
+		return 2
+	}
+	return 1
 }
 
 // removeOldest takes the first frame from a lane. A lane or backlog that is then empty gets no more turns.

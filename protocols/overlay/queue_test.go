@@ -88,6 +88,41 @@ func TestOverdueRepliesDisplaceOnlyEachOther(t *testing.T) {
 	}
 }
 
+// A source repeats a packet of two pieces for each of ten destinations, until both pieces of one copy have left.
+func TestThinLinkCompletesLargePackets(t *testing.T) {
+	const source, destinations, repeatEvery = 99, 10, 30_000
+	for _, turnEvery := range []protocols.Time{1_000, 6_000, 12_000} {
+		var q Queue
+		pieces := make(map[[2]uint64]int) // by destination and copy
+		isComplete := make(map[uint16]bool)
+
+		for now := protocols.Time(0); now < 20*repeatEvery; now += 1_000 {
+			for dst := range uint16(destinations) {
+				if now%repeatEvery == 0 && !isComplete[dst] {
+					q.Push(now, unsigned(source, dst, uint64(now+1), MaxBody))
+					q.Push(now, unsigned(source, dst, uint64(now+1), 4_200))
+				}
+			}
+			if now%turnEvery != 0 {
+				continue
+			}
+			frames, _ := q.Pop(now)
+			for _, raw := range frames {
+				f, _ := decode(raw)
+				packet := [2]uint64{uint64(f.dst), f.seq}
+				pieces[packet]++
+				if pieces[packet] == 2 {
+					isComplete[f.dst] = true
+				}
+			}
+		}
+
+		if got := len(isComplete); got != destinations {
+			t.Errorf("a turn every %d ms completes %d packets, want %d", turnEvery, got, destinations)
+		}
+	}
+}
+
 // The newest frame and the link state are the largest of a backlog that is cut, and so would be the first to go.
 func TestQueueKeepsTheNewestFrameAndLinkState(t *testing.T) {
 	const oldLinks, newest, newLinks, otherRoster, small = 1, 2, 3, 4, 5
