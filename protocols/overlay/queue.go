@@ -153,6 +153,8 @@ func (q *Queue) cutOverdue(now protocols.Time, b *backlog) (dropped int) {
 	return dropped
 }
 
+// hasSeveralFrames keeps cutOverdue from shedding the last frame. It matters only for a frame above shortBacklog, which
+// no Machine sends, but which package p2p accepts from its caller.
 func (b *backlog) hasSeveralFrames() bool { return len(b.lanes) > 1 || len(b.lanes[0].frames) > 1 }
 
 // shed removes the oldest frame from the longest of some lanes of b. The link state and the newest frame come last.
