@@ -277,9 +277,10 @@ func locate(ctx context.Context, host *p2p.Host, code meetingCode) (protocols.No
 	return id, []ma.Multiaddr{addr}, err
 }
 
-// isWrongAddress reports whether an error shows that the meeting is not at the address that was dialed.
+// isWrongAddress reports whether an error shows that the meeting cannot be reached at the dialed address.
 func isWrongAddress(err error) bool {
-	return errors.Is(err, p2p.ErrFingerprint) || errors.Is(err, p2p.ErrAddress) || errno.IsNobodyListening(err)
+	return errors.Is(err, p2p.ErrFingerprint) || errors.Is(err, p2p.ErrAddress) ||
+		errno.IsNobodyListening(err) || errno.IsNoRoute(err)
 }
 
 // takePart polls the meeting until this founder has stored the charter, and then reports the outcome to the meeting.

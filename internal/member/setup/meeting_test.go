@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
+	"net"
+	"syscall"
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/member/datadir"
@@ -66,5 +68,19 @@ func TestCodePrefersTheAddressThatFacesTheSeedNode(t *testing.T) {
 
 	if got := f.facingSeeds(own); len(got) != 1 || !got[0].Equal(own[1]) {
 		t.Errorf("facingSeeds = %v, want only %v", got, own[1])
+	}
+}
+
+func TestFounderRepeatsOnlyADialThatMaySucceed(t *testing.T) {
+	givesUp := map[syscall.Errno]bool{
+		syscall.ECONNREFUSED: true,
+		syscall.ENETUNREACH:  true,  // the code has an address of the other IP version
+		syscall.ECONNRESET:   false, // the lobby is full
+		syscall.ETIMEDOUT:    false,
+	}
+	for cause, want := range givesUp {
+		if got := isWrongAddress(&net.OpError{Op: "dial", Err: cause}); got != want {
+			t.Errorf("isWrongAddress(%v) = %t, want %t", cause, got, want)
+		}
 	}
 }
