@@ -66,8 +66,14 @@ func rateMember(m *pb.Member) Check {
 	if card, err := membership.ParseCard(m.Card); err == nil && len(card.Addrs) > 0 {
 		seen += "; its card has the address " + strings.Join(card.Addrs, " ")
 	}
-	return warning(name, seen, "ask its operator whether the daemon runs and listens there; if it has moved, add "+
-		"ADDRESS/p2p/"+cli.IDOf(m.Name)+" to the setting seeds")
+
+	action := "ask its operator whether the daemon runs and listens there; if it has moved, add " +
+		"ADDRESS/p2p/" + cli.IDOf(m.Name) + " to the setting seeds"
+	if cause := m.Connection.GetLastError(); cause != "" {
+		seen += "; last error: " + cause
+		action = "look up the error in docs/run/network.md, or " + action
+	}
+	return warning(name, seen, action)
 }
 
 // checkHealth reports the member's own diagnoses. A member that seems healthy tests the log first.

@@ -69,3 +69,14 @@ func TestDoctorWarnsOfASeedNodeThatAnswersWithoutOurDHT(t *testing.T) {
 		t.Errorf("findings %+v, want one warning with the cause", checks)
 	}
 }
+
+func TestDoctorSaysWhyAMemberIsUnreachable(t *testing.T) {
+	const cause = "connect: network is unreachable"
+	check := rateMember(&pb.Member{
+		Reachability: pb.Member_REACHABILITY_UNREACHABLE,
+		Connection:   &pb.Connection{LastError: cause},
+	})
+	if !strings.Contains(check.Seen, cause) {
+		t.Errorf("finding %q, want the cause %q in it", check.Seen, cause)
+	}
+}
