@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 
+	ma "github.com/multiformats/go-multiaddr"
+	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
@@ -57,7 +60,7 @@ func RunRelay(ctx context.Context, env Env, o RelayOptions) (err error) {
 		go func() { failed <- httpd.Server{Name: "metrics", Handler: mux, Log: env.Log}.Serve(ctx, listener) }()
 	}
 	env.Log.Info("the relay runs", "listen", relay.Host.Addrs())
-	go o.Started(relay.Host.Addrs())
+	go o.Started(seedAddrs(relay.Host.Addrs()))
 	env.Systemd.Notify("READY=1")
 	go env.Systemd.Watchdog(ctx, func(context.Context) error { return nil })
 	defer env.announceStop()
@@ -71,4 +74,17 @@ func RunRelay(ctx context.Context, env Env, o RelayOptions) (err error) {
 			return nil
 		}
 	}
+}
+
+// seedAddrs leaves out the loopback addresses of a relay that has others, because operators copy the whole list to
+// other machines.
+func seedAddrs(all []string) []string {
+	remote := slices.DeleteFunc(slices.Clone(all), func(text string) bool {
+		a, err := ma.NewMultiaddr(text)
+		return err == nil && manet.IsIPLoopback(a)
+	})
+	if len(remote) == 0 {
+		return all
+	}
+	return remote
 }
