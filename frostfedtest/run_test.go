@@ -1,6 +1,7 @@
 package frostfedtest_test
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
@@ -38,4 +39,30 @@ func TestRunPassesOnAPanicOfTheProgram(t *testing.T) {
 		}
 	}()
 	_ = frostfedtest.Run(t.Context(), 2, func(*frostfedtest.Cluster) error { panic("a bug") })
+}
+
+func TestRunPreparesNoFurtherFounderAfterAnInterrupt(t *testing.T) {
+	const founders = 2
+
+	// Each founder is configured once for its creation, and then once for the founding.
+	for _, interruptAt := range []int{1, founders + 1} {
+		ctx, interrupt := context.WithCancel(t.Context())
+		steps := 0
+		count := frostfedtest.WithConfig(func(string, *frostfed.Config) {
+			steps++
+			if steps == interruptAt {
+				interrupt()
+			}
+		})
+
+		err := frostfedtest.Run(ctx, founders, func(*frostfedtest.Cluster) error { return nil }, count)
+		interrupt()
+
+		if err == nil {
+			t.Errorf("Run succeeded after an interrupt in step %d, want an error", interruptAt)
+		}
+		if steps != interruptAt {
+			t.Errorf("Run took %d steps, want it to end in step %d", steps, interruptAt)
+		}
+	}
 }
