@@ -45,6 +45,33 @@ func TestPublicMembersThatCannotDialEachOtherUseTheirSeed(t *testing.T) {
 	})
 }
 
+// The only relay that reaches bob fails for a while. Alice also knows a relay on which bob has no reservation.
+func TestFailedRelayIsUsedAgainIfNoOtherReachesTheMember(t *testing.T) {
+	virtually(t, func(t *testing.T) {
+		names, ids := roster(t, 2)
+		shared := newHostileRelay(t, 1)
+		var configs []Config
+		for _, name := range names {
+			own := start(t, config(t, "relay of "+name, nil))
+			cfg := private(t, name, ids, shared.addr, own.Addrs()[0])
+			cfg.timing = defaultTiming
+			configs = append(configs, cfg)
+		}
+		members := startAll(t, configs)
+		alice, bob := members[0], members[1]
+		alice.awaitPath(bob.self, PathRelayed, shared.ID())
+
+		shared.behaviour.Store(int32(drops))
+		pass(2 * time.Minute)
+		if alice.Peers()[0].Up {
+			t.Fatal("alice reaches bob, want them to depend on the shared relay")
+		}
+
+		shared.behaviour.Store(int32(carries))
+		awaitMesh(t, members)
+	})
+}
+
 func TestReservationsOutlastAWrongClockOfTheRelay(t *testing.T) {
 	level.Need(t, level.CI)
 	tests := map[string]struct {

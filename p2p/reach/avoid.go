@@ -12,6 +12,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/p2p/internal/peers"
+	"github.com/frostfed/frostfed/protocols"
 )
 
 // These are the ways in which a relay can fail. A relay cannot read or forge the traffic that it carries, but it can
@@ -71,7 +72,7 @@ func (m *Manager) avoided() map[circuit]bool {
 // rounds groups the addresses of a member into successive dials. The first round has the direct addresses and the
 // circuits of one relay. Each later round has the circuits of one more relay, and connected relays come first. Given
 // all addresses at once, libp2p would not try a second relay while the first hangs, and would not report which relay
-// hung. Avoided relays are left out, unless no other relay remains.
+// hung. Avoided relays come last. They are not left out, because the member may have no reservation on any other.
 func (m *Manager) rounds(member peer.ID, addrs []ma.Multiaddr) [][]ma.Multiaddr {
 	out := [][]ma.Multiaddr{nil}
 	circuits := make(map[peer.ID][]ma.Multiaddr)
@@ -90,10 +91,8 @@ func (m *Manager) rounds(member peer.ID, addrs []ma.Multiaddr) [][]ma.Multiaddr 
 	}
 	relays := slices.SortedFunc(maps.Keys(circuits), func(x, y peer.ID) int { return away(x) - away(y) })
 	bad := m.avoided()
-	good := slices.DeleteFunc(slices.Clone(relays), func(relay peer.ID) bool { return bad[circuit{relay, member}] })
-	if len(good) > 0 {
-		relays = good
-	}
+	isGood := func(relay peer.ID) bool { return !bad[circuit{relay, member}] }
+	slices.SortStableFunc(relays, func(x, y peer.ID) int { return protocols.TrueFirst(isGood(x), isGood(y)) })
 	for i, relay := range relays {
 		if i > 0 {
 			out = append(out, nil)
