@@ -71,10 +71,10 @@ func (m *Manager) reservedConns() []network.Conn {
 // Reservations returns the relays through which members can dial this node: those of [Manager.Slots], and the seed
 // nodes that have granted a reservation.
 func (m *Manager) Reservations() []peer.ID {
+	relays := m.Slots()
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
-
-	relays := slices.Clone(m.relays)
 	for conn, r := range m.renewals {
 		if r.granted.Load() && !conn.IsClosed() {
 			relays = append(relays, conn.RemotePeer())

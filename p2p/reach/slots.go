@@ -243,15 +243,14 @@ func (m *Manager) leaveBadSlots() {
 func (m *Manager) Slots() []peer.ID {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.public {
+		return nil // AutoRelay has stopped, and no longer reports the loss of its relays
+	}
 	return slices.Clone(m.relays)
 }
 
-// HasSlot reports whether this node has a reservation on a relay.
-func (m *Manager) HasSlot(relay peer.ID) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return slices.Contains(m.relays, relay)
-}
+// HasSlot reports whether a relay is among [Manager.Slots].
+func (m *Manager) HasSlot(relay peer.ID) bool { return slices.Contains(m.Slots(), relay) }
 
 // relaysOf returns the relays of circuit addresses, each once.
 func relaysOf(addrs []ma.Multiaddr) (out []peer.ID) {
