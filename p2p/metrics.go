@@ -52,7 +52,7 @@ func newMetrics(h *Host) *metrics {
 			"Bytes in the bodies of frames sent to and received from members.", "direction", "protocol"),
 		drops: counters("drops_total",
 			"Outgoing frames dropped: unknown, size, down, full, stream or closing. down is normal; full means a "+
-				"slow member.", "reason"),
+				"slow member or a flood.", "reason"),
 		faults: counters("faults_total",
 			"Protocol violations by members: frame_size, gossip, heartbeat or cloned.", "kind"),
 		refused: prometheus.NewCounter(opts("refused_streams_total",
