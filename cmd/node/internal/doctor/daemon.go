@@ -55,7 +55,12 @@ func rateMember(m *pb.Member) Check {
 	case pb.Member_REACHABILITY_DIRECT:
 		return ok(name, "it answers within %v", round(m.RoundTrip.AsDuration()))
 	case pb.Member_REACHABILITY_FORWARDED:
-		return warning(name, "it answers only through "+names(m.Forwarders),
+		seen := "it answers only through " + names(m.Forwarders)
+		if m.Connection.GetPath() == pb.Connection_PATH_RELAYED {
+			return warning(name, seen+", because its relayed connection has lately stalled",
+				"if this lasts well over ten minutes, add another seed node that runs 'frostfed relay'")
+		}
+		return warning(name, seen,
 			"open the port in its firewall or yours and set announce, or add a seed node that runs 'frostfed relay'")
 	case pb.Member_REACHABILITY_SILENT:
 		return warning(name, "there is a connection or a route, but it does not answer",

@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -78,5 +79,17 @@ func TestDoctorSaysWhyAMemberIsUnreachable(t *testing.T) {
 	})
 	if !strings.Contains(check.Seen, cause) {
 		t.Errorf("finding %q, want the cause %q in it", check.Seen, cause)
+	}
+}
+
+func TestBypassedCircuitIsNotMistakenForAMissingRelay(t *testing.T) {
+	for _, path := range []pb.Connection_Path{pb.Connection_PATH_UNSPECIFIED, pb.Connection_PATH_RELAYED} {
+		member := &pb.Member{Reachability: pb.Member_REACHABILITY_FORWARDED, Connection: &pb.Connection{Path: path}}
+
+		check := fmt.Sprint(rateMember(member))
+
+		if want := path == pb.Connection_PATH_RELAYED; strings.Contains(check, "stalled") != want {
+			t.Errorf("%v: the check is %s; want a stall named: %t", path, check, want)
+		}
 	}
 }
