@@ -199,7 +199,7 @@ func TestFiveMembersAtHomeNeedOnlyStockKubo(t *testing.T) {
 
 func TestMembersPunchAHoleThroughAStockRelay(t *testing.T) {
 	t.Parallel()
-	f := startPair(t, "punch", Preserving, Remapping)
+	f := startPair(t, "hole", Preserving, Remapping)
 	f.await("both are connected directly", f.isBest)
 }
 
