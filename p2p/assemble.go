@@ -35,7 +35,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 	"github.com/quic-go/quic-go"
 
-	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/p2p/reach"
 )
 
@@ -111,7 +111,7 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	}
 	a.closers = append(a.closers, conns.Close)
 	isMember := func(id peer.ID) bool {
-		return conns.IsProtected(id, memberTag) || conns.IsProtected(id, find.SeedTag) || h.paths.HasSlot(id)
+		return conns.IsProtected(id, memberTag) || conns.IsProtected(id, discovery.SeedTag) || h.paths.HasSlot(id)
 	}
 	limits, err := newQuotas(h.capacity+len(cfg.RelayFor), h.protocols, cfg.Registerer != nil, isMember,
 		h.find.IsKnownSubnet)

@@ -13,7 +13,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/protocol"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/discovery"
 )
 
 // ErrHost means that Config.Host cannot be used. The error that wraps it gives the reason.
@@ -112,6 +112,6 @@ func (n *borrowedNetwork) stopNotifying() {
 func (h *Host) unprotect() {
 	for _, id := range slices.Concat(h.host.Peerstore().Peers(), h.memberIDs()) {
 		h.host.ConnManager().Unprotect(id, memberTag)
-		h.host.ConnManager().Unprotect(id, find.SeedTag)
+		h.host.ConnManager().Unprotect(id, discovery.SeedTag)
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 	"github.com/frostfed/frostfed/p2p/reach"
 )
@@ -49,7 +49,7 @@ type Config struct {
 	Neighbours  []peer.ID             // if not nil, connections to all other peers are refused
 	MemberAddrs map[peer.ID][]string  // multiaddrs from the members' cards
 	Capacity    int                   // the most members that SetMembers will pass; 0 means len(Members)
-	AddrBook    find.Store            // persists peer addresses; may be nil
+	AddrBook    discovery.Store       // persists peer addresses; may be nil
 	Logger      *slog.Logger          // nil disables logging
 	Registerer  prometheus.Registerer // nil disables metrics
 
@@ -57,8 +57,8 @@ type Config struct {
 	// other federations such addresses only make members dial themselves.
 	AllowLoopback bool
 
-	Federation  [32]byte         // ID under which the node announces itself in the DHT; zero disables that
-	AddrRecords find.AddrRecords // signs and verifies address records; nil disables their exchange
+	Federation  [32]byte              // ID under which the node announces itself in the DHT; zero disables that
+	AddrRecords discovery.AddrRecords // signs and verifies address records; nil disables their exchange
 
 	// Findable announces this node in the DHT under the fingerprint of its peer ID, for Host.Locate. It replaces
 	// Federation.
@@ -230,7 +230,7 @@ type timing struct {
 	yield    time.Duration // how long the member with the higher ID waits for the other to dial
 	forget   time.Duration // between two purges of the addresses of disconnected non-members
 
-	find  find.Timing
+	find  discovery.Timing
 	reach reach.Timing
 }
 
@@ -254,6 +254,6 @@ var defaultTiming = timing{
 	searchSpacing: time.Second,
 	guessSpacing:  time.Second / 4,
 
-	find:  find.DefaultTiming,
+	find:  discovery.DefaultTiming,
 	reach: reach.DefaultTiming,
 }

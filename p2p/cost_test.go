@@ -15,7 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 	"github.com/libp2p/go-msgio/pbio"
 
-	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/bounds"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -96,13 +96,13 @@ func TestWorkOfNonMembers(t *testing.T) {
 		}
 		s.Close()
 	})
-	measure("requests to the DHT", conns*find.RequestRate, 100, func() {
-		s, err := c.Open(t.Context(), find.Protocol)
+	measure("requests to the DHT", conns*discovery.RequestRate, 100, func() {
+		s, err := c.Open(t.Context(), discovery.Protocol)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer s.Reset()
-		r, err := rawpeer.Agreed(s, find.Protocol)
+		r, err := rawpeer.Agreed(s, discovery.Protocol)
 		if err != nil {
 			t.Fatal(err)
 		}

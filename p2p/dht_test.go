@@ -17,7 +17,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	madns "github.com/multiformats/go-multiaddr-dns"
 
-	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -38,7 +38,7 @@ func federationConfig(tb testing.TB, name string, members []peer.ID, seeds ...st
 func attacker(t testing.TB, name string, answer func(*kadpb.Message) *kadpb.Message) (host.Host, string) {
 	t.Helper()
 	h := nonMember(t, name)
-	h.SetStreamHandler(find.Protocol, func(s network.Stream) {
+	h.SetStreamHandler(discovery.Protocol, func(s network.Stream) {
 		defer s.Close()
 		r, w := pbio.NewDelimitedReader(s, 1<<20), pbio.NewDelimitedWriter(s)
 		for {
@@ -198,7 +198,7 @@ func TestHugeRequestToDHT(t *testing.T) {
 		mallory := nonMember(t, "mallory")
 		ping := []byte{2, 0x08, 0x05}
 		for _, huge := range []uint64{16<<10 + 1, network.MessageSizeMax, 1 << 62} {
-			s := open(t, mallory, alice, find.Protocol, ping)
+			s := open(t, mallory, alice, discovery.Protocol, ping)
 			var answer [3]byte
 			if _, err := io.ReadFull(s, answer[:]); err != nil || !bytes.Equal(answer[:], ping) {
 				t.Errorf("answer to a ping: %x, %v", answer, err)

@@ -17,7 +17,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/discovery"
 )
 
 // silentListener returns a socket at which connections open and get no answer, and its address.
@@ -109,7 +109,7 @@ func TestUnresponsiveFalseAddressesDoNotCrowdOutTheTrueAddress(t *testing.T) {
 
 // answerProviders makes a server of the public DHT return a provider for every key, after a delay.
 func answerProviders(server *ipfsNode, delay time.Duration, id peer.ID, addr ma.Multiaddr) {
-	server.SetStreamHandler(find.PublicProtocol, func(s network.Stream) {
+	server.SetStreamHandler(discovery.PublicProtocol, func(s network.Stream) {
 		defer s.Close()
 		var m kadpb.Message
 		if pbio.NewDelimitedReader(s, 1<<16).ReadMsg(&m) != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// gossipID is the protocol on which members exchange addresses; see package find. A stream carries frames (see doc.go)
+// gossipID is the protocol on which members exchange addresses; see package discovery. A stream carries frames (see doc.go)
 // of one item each, and then ends.
 const gossipID = Prefix + "addresses/1"
 

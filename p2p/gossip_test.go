@@ -14,7 +14,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -187,7 +187,7 @@ func TestManyAddressRecordsOfOneMember(t *testing.T) {
 
 // leavingBook removes a member while its address record is being saved.
 type leavingBook struct {
-	find.Store
+	discovery.Store
 	leave func()
 }
 

@@ -17,7 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/frostfed/frostfed/internal/base/barehost"
-	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/p2p/reach"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -37,7 +37,7 @@ var fast = timing{
 	yield:     20 * time.Millisecond,
 	forget:    50 * time.Millisecond,
 
-	find: find.Timing{
+	find: discovery.Timing{
 		Gossip:    20 * time.Millisecond,
 		Resolve:   2 * time.Second,
 		Lookup:    2 * time.Second,

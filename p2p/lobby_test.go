@@ -19,7 +19,7 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/frostfed/frostfed/internal/base/repeat"
-	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/p2p/reach"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -295,7 +295,7 @@ func TestNonMembersCannotHideTheMeetingInTheDHT(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			s, err := conn.Open(t.Context(), find.Protocol)
+			s, err := conn.Open(t.Context(), discovery.Protocol)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -311,7 +311,7 @@ func TestNonMembersCannotHideTheMeetingInTheDHT(t *testing.T) {
 		founder := start(t, founderConfig(t, 1, seed.Addrs()[0]))
 		for i := range 8 {
 			attacker := nonMember(t, fmt.Sprint("attacker-", i))
-			attacker.SetStreamHandler(find.Protocol, func(s network.Stream) {
+			attacker.SetStreamHandler(discovery.Protocol, func(s network.Stream) {
 				var m kadpb.Message
 				if pbio.NewDelimitedReader(s, 1<<16).ReadMsg(&m) == nil {
 					m.CloserPeers = kadpb.RawPeerInfosToPBPeers([]peer.AddrInfo{{ID: seed.self, Addrs: where(t, seed)}})

@@ -8,7 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	manet "github.com/multiformats/go-multiaddr/net"
 
-	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -24,7 +24,7 @@ const (
 )
 
 // SeedInfo is the state of the connection to one seed node.
-type SeedInfo = find.SeedInfo
+type SeedInfo = discovery.SeedInfo
 
 // PeerInfo is the state of the connection to one member.
 type PeerInfo struct {

@@ -18,7 +18,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/net/swarm"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 	"github.com/frostfed/frostfed/p2p/reach"
 	"github.com/frostfed/frostfed/protocols"
@@ -62,7 +62,7 @@ func (p *Prober) Close() error { return p.host.Close() }
 // ResolveSeed returns the nodes that an entry of Config.Seeds refers to: the node at that address, or the nodes listed
 // under a /dnsaddr name.
 func ResolveSeed(ctx context.Context, text string) ([]peer.AddrInfo, error) {
-	return find.Resolve(ctx, text)
+	return discovery.Resolve(ctx, text)
 }
 
 // Reached describes a peer that a Prober has connected to.
@@ -75,7 +75,9 @@ type Reached struct {
 }
 
 // CheckDHT returns an error unless the peer serves the DHT that a host with this Config.PublicNetwork uses.
-func (r Reached) CheckDHT(publicNetwork bool) error { return find.CheckDHT(r.supported, publicNetwork) }
+func (r Reached) CheckDHT(publicNetwork bool) error {
+	return discovery.CheckDHT(r.supported, publicNetwork)
+}
 
 // WrongPeerError means that a different peer answered at an address.
 type WrongPeerError struct {

@@ -22,7 +22,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/frostfed/frostfed/internal/base/barehost"
-	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -90,7 +90,7 @@ func newTestDHT(tb testing.TB, honest, hostile int, attacks []attack) *testDHT {
 		if err := h.Network().Listen(ma.StringCast(fmt.Sprintf("/ip4/127.2.0.%d/tcp/0", 1+i))); err != nil {
 			tb.Fatal(err)
 		}
-		h.SetStreamHandler(find.Protocol, func(s network.Stream) { o.answer(s, l) })
+		h.SetStreamHandler(discovery.Protocol, func(s network.Stream) { o.answer(s, l) })
 		hosts = append(hosts, h)
 		o.hostile = append(o.hostile, peer.AddrInfo{ID: h.ID(), Addrs: h.Addrs()})
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/libp2p/go-msgio/pbio"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/rawpeer"
@@ -30,7 +30,7 @@ func configOfSeed(t *testing.T) Config {
 // holdDHTStreams opens as many DHT streams as a non-member may, and sends no request.
 func (c *crowd) holdDHTStreams(conn *rawpeer.Conn) {
 	for range nonMemberStreams - 1 { // the seed opens a stream too
-		_, _ = conn.Open(c.ctx, find.Protocol)
+		_, _ = conn.Open(c.ctx, discovery.Protocol)
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/util"
 	ma "github.com/multiformats/go-multiaddr"
 
-	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -115,7 +115,7 @@ func TestNonMembersCannotUseUpDHTRequests(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		for _, name := range []string{"mallory", "bob"} {
-			s := open(t, nonMember(t, name), alice, find.Protocol, nil)
+			s := open(t, nonMember(t, name), alice, discovery.Protocol, nil)
 			r, w := util.NewDelimitedReader(s, 4<<10), util.NewDelimitedWriter(s)
 			request, answers := kadpb.NewMessage(kadpb.Message_FIND_NODE, []byte{1}, 0), 0
 			for answers < 2*burst && w.WriteMsg(request) == nil && r.ReadMsg(new(kadpb.Message)) == nil {

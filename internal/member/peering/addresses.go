@@ -16,10 +16,10 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// AddrBook implements find.Store, and keeps the addresses of peers in the database. No line contains a space.
+// AddrBook implements discovery.Store, and keeps the addresses of peers in the database. No line contains a space.
 type AddrBook struct{ DB *store.Store }
 
-// Load implements find.Store.
+// Load implements discovery.Store.
 func (b AddrBook) Load() (map[protocols.NodeID][]string, error) {
 	stored, err := b.DB.LoadPeers()
 	lines := make(map[protocols.NodeID][]string, len(stored))
@@ -29,12 +29,12 @@ func (b AddrBook) Load() (map[protocols.NodeID][]string, error) {
 	return lines, err
 }
 
-// Save implements find.Store.
+// Save implements discovery.Store.
 func (b AddrBook) Save(id protocols.NodeID, lines []string) error {
 	return b.DB.SavePeer(id, []byte(strings.Join(lines, " ")))
 }
 
-// AddrRecords implements find.AddrRecords with libp2p's signed peer records. Members pass these records on to each
+// AddrRecords implements discovery.AddrRecords with libp2p's signed peer records. Members pass these records on to each
 // other, so a member whose address has changed needs no new card in the log.
 type AddrRecords struct{ Identity crypto.PrivKey }
 
@@ -48,7 +48,7 @@ type addrRecord struct{ peer.PeerRecord }
 // Domain implements record.Record.
 func (*addrRecord) Domain() string { return "frostfed/v1/address record" }
 
-// Own implements find.AddrRecords.
+// Own implements discovery.AddrRecords.
 func (a AddrRecords) Own(addrs []string, after uint64) (text string, issued uint64, err error) {
 	self, err := peer.IDFromPrivateKey(a.Identity)
 	if err != nil {
@@ -68,7 +68,7 @@ func (a AddrRecords) Own(addrs []string, after uint64) (text string, issued uint
 	return base64.RawURLEncoding.EncodeToString(raw), r.Seq, err
 }
 
-// Read implements find.AddrRecords.
+// Read implements discovery.AddrRecords.
 func (AddrRecords) Read(text string) (id protocols.NodeID, issued uint64, addrs []string, err error) {
 	raw, err := base64.RawURLEncoding.DecodeString(text)
 	if err != nil {

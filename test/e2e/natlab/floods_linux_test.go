@@ -20,7 +20,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 
 	"github.com/frostfed/frostfed/internal/base/repeat"
-	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/rawpeer"
@@ -119,7 +119,7 @@ func TestDaemonPaysUnderFloodsOfStrangers(t *testing.T) {
 	hugeRequest := append(binary.AppendUvarint(nil, 4<<20-1), make([]byte, 100<<10)...)
 	s.openStreams(f.lab.Host("s1"), 200*time.Millisecond, "/x", nil)
 	s.openStreams(f.lab.Host("s2"), 200*time.Millisecond, proto.ProtoIDv2Hop, nil)
-	s.openStreams(f.lab.Host("s3"), 2*time.Second, find.Protocol, hugeRequest)
+	s.openStreams(f.lab.Host("s3"), 2*time.Second, discovery.Protocol, hugeRequest)
 	s.openStreams(f.lab.Host("s4"), 260*time.Millisecond, "/frostfed/history/1", []byte{0, 0, 0, 1, 0})
 	for key, address := range ports {
 		s.holdRequests(f.lab.Host("alice"), address, key != "metrics")

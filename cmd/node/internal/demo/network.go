@@ -15,7 +15,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/cheat"
-	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -77,7 +77,7 @@ func (l *layers) meet() error {
 	if err := l.meetWithoutAddresses(); err != nil {
 		return err
 	}
-	n, queries := len(l.names), l.seed.received(find.Protocol)
+	n, queries := len(l.names), l.seed.received(discovery.Protocol)
 	if queries == 0 {
 		return errors.New("the seed node has received no DHT query")
 	}

@@ -1,4 +1,4 @@
-package find
+package discovery
 
 import (
 	"github.com/libp2p/go-libp2p-kbucket/peerdiversity"

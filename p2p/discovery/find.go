@@ -1,4 +1,4 @@
-// Package find discovers the addresses of peers. A member learns the addresses of other members from its configuration,
+// Package discovery discovers the addresses of peers. A member learns the addresses of other members from its configuration,
 // from earlier connections, and from the signed address records that members gossip. A node that knows only a seed
 // node queries a Kademlia DHT. Every address is only a hint: the Noise handshake proves which peer answers there.
 //
@@ -14,7 +14,7 @@
 //   - records.go stores provider records for other nodes.
 //
 // This package is a building block of package frostfed, and its API may change.
-package find
+package discovery
 
 import (
 	"context"

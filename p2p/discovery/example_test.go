@@ -1,18 +1,18 @@
-package find_test
+package discovery_test
 
 import (
 	"fmt"
 
 	"github.com/libp2p/go-libp2p/core/protocol"
 
-	"github.com/frostfed/frostfed/p2p/find"
+	"github.com/frostfed/frostfed/p2p/discovery"
 )
 
 // An IPFS node can be a seed node only for a node that uses the public DHT.
 func ExampleCheckDHT() {
-	supported := []protocol.ID{find.PublicProtocol} // as libp2p's identify reports them
-	fmt.Println(find.CheckDHT(supported, true))
-	fmt.Println(find.CheckDHT(supported, false))
+	supported := []protocol.ID{discovery.PublicProtocol} // as libp2p's identify reports them
+	fmt.Println(discovery.CheckDHT(supported, true))
+	fmt.Println(discovery.CheckDHT(supported, false))
 	// Output:
 	// <nil>
 	// it serves only the public IPFS DHT, and the public network is switched off here
