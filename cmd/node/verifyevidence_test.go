@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -37,7 +37,7 @@ func doubleVotes(federation module.Hash, key ed25519.PrivateKey) []byte {
 			proof = slices.Concat(proof, vote, ed25519.Sign(key, slices.Concat(prefix, vote)))
 		}
 	}
-	e, _ := evidence.FromCommittee(committee, protocols.Fault{Kind: agree.FaultDoubleVotes, Proof: proof})
+	e, _ := evidence.FromCommittee(committee, protocols.Fault{Kind: consensus.FaultDoubleVotes, Proof: proof})
 	return e.PEM()
 }
 

@@ -3,12 +3,12 @@ package member
 import (
 	"testing"
 
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 )
 
 // An event of the type "problem" fires a critical alert, which a correct restore must not do.
 func TestForgottenVoteIsAProblemUnlessTheMemberWasRestored(t *testing.T) {
-	for event, want := range map[agree.Older]string{
+	for event, want := range map[consensus.Older]string{
 		{Forced: true}: "problem", {Copied: true}: "problem", {Restored: true}: logOnly,
 	} {
 		if got := noticeOf(event, nil); got.Type != want || got.Text == "" {

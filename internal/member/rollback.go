@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/frostfed/frostfed/internal/member/datadir"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 )
 
 var errRolledBack = fmt.Errorf("%w: %w", ErrHalted, datadir.ErrRolledBack)
@@ -19,7 +19,7 @@ const cureForgottenVote = "the operator stops this member and runs 'frostfed joi
 // approvals and tokens that were taken back since, so the caller must neither write nor send the batch.
 func (m *Member) checkRollback() error {
 	for _, event := range m.batch.Out {
-		older, ok := event.(agree.Older)
+		older, ok := event.(consensus.Older)
 		if !ok || older.Restored {
 			continue
 		}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 )
 
 // TestForgottenVoteEndsOldConsent checks rule A10 for each explanation of a vote that the database lacks.
@@ -19,14 +19,14 @@ func TestForgottenVoteEndsOldConsent(t *testing.T) {
 		cfg.MarkRolledBack = func() error { return errors.New("the disk is full") }
 	}
 	tests := []struct {
-		event        agree.Older
+		event        consensus.Older
 		wantErr      error
 		wantApproval bool
 	}{
-		{event: agree.Older{Restored: true}, wantApproval: true}, // The operator has given it since the restore.
-		{event: agree.Older{Forced: true}},
-		{event: agree.Older{Copied: true}},
-		{event: agree.Older{}, wantErr: ErrHalted},
+		{event: consensus.Older{Restored: true}, wantApproval: true}, // The operator has given it since the restore.
+		{event: consensus.Older{Forced: true}},
+		{event: consensus.Older{Copied: true}},
+		{event: consensus.Older{}, wantErr: ErrHalted},
 	}
 	inFederationWith(t, nil, configure, func(t *testing.T, f *federation) {
 		request := f.messageRequest(nil)
@@ -67,7 +67,7 @@ func TestForcedMemberShowsAForgottenVoteInItsStatus(t *testing.T) {
 		n := f.nodes[0]
 
 		f.must(n.do(f.context(), func(t Turn) error {
-			t.Effects.Out = append(t.Effects.Out, agree.Older{Forced: true})
+			t.Effects.Out = append(t.Effects.Out, consensus.Older{Forced: true})
 			return nil
 		}))
 		f.pass()

@@ -14,7 +14,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -37,7 +37,7 @@ func doubleVotes(federation module.Hash) []byte {
 			proof = slices.Concat(proof, vote, ed25519.Sign(key, slices.Concat(prefix, vote)))
 		}
 	}
-	e, _ := evidence.FromCommittee(committee, protocols.Fault{Kind: agree.FaultDoubleVotes, Proof: proof})
+	e, _ := evidence.FromCommittee(committee, protocols.Fault{Kind: consensus.FaultDoubleVotes, Proof: proof})
 	return e.PEM()
 }
 
@@ -65,7 +65,7 @@ func testEvidence(t *testing.T, f federation) {
 	}
 	second := call(t, c.ListEvidence, &pb.ListEvidenceRequest{PageToken: first.NextPageToken})
 	e := second.Evidence
-	if len(e) != 1 || e[0].Offence != agree.FaultDoubleVotes || e[0].Culprit == nil || e[0].Pem != nil {
+	if len(e) != 1 || e[0].Offence != consensus.FaultDoubleVotes || e[0].Culprit == nil || e[0].Pem != nil {
 		t.Errorf("second page = {%v}, want double votes without the file", second)
 	}
 	if e := call(t, c.GetEvidence, &pb.GetEvidenceRequest{Name: name(2)}); !bytes.Equal(e.Pem, files[2]) {

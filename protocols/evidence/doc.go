@@ -6,7 +6,7 @@
 //   - two different broadcasts under one topic (package echo);
 //   - a bad dealing or a false complaint in a key generation (package dkg);
 //   - an invalid partial signature (package sign);
-//   - conflicting votes in two slots of the log (package agree);
+//   - conflicting votes in two slots of the log (package consensus);
 //   - a bad share in a resharing (package reshare).
 //
 // There is no evidence against a member that fails to respond, or that sends an invalid message without signing it.

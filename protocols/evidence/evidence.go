@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
@@ -62,7 +62,7 @@ func FromCommittee(committee module.Committee, fault protocols.Fault) (*Evidence
 	switch fault.Kind {
 	case sign.FaultBadPartial:
 		return e.withProof(sourceSign, fault.Proof)
-	case agree.FaultDoubleVotes:
+	case consensus.FaultDoubleVotes:
 		return e.withProof(sourceAgree, fault.Proof)
 	}
 	return nil, false

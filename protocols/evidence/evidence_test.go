@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
@@ -19,7 +19,7 @@ import (
 
 var kinds = []string{
 	echo.FaultEquivocation, dkg.FaultDealing, dkg.FaultShare, dkg.FaultComplaint, dkg.FaultSigned,
-	sign.FaultBadPartial, agree.FaultDoubleVotes, KindBadDealing,
+	sign.FaultBadPartial, consensus.FaultDoubleVotes, KindBadDealing,
 }
 
 func eachKind(t *testing.T, test func(t *testing.T, kind string, e *Evidence)) {
@@ -163,7 +163,7 @@ func TestProofsOfOneOffenceHaveOneID(t *testing.T) {
 
 func TestSuspicionIsNoEvidence(t *testing.T) {
 	for _, fault := range []protocols.Fault{
-		{Kind: dkg.FaultComplaint}, {Kind: sign.FaultBadPartial}, {Kind: agree.FaultTwoVotes, Proof: []byte{1}},
+		{Kind: dkg.FaultComplaint}, {Kind: sign.FaultBadPartial}, {Kind: consensus.FaultTwoVotes, Proof: []byte{1}},
 	} {
 		_, inCeremony := FromCeremony(ceremony, fault)
 		_, inCommittee := FromCommittee(committee, fault)

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/crypto/reshare/cheat"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -190,7 +190,7 @@ func (f *partialForger) tamper(msg []byte) []byte {
 	return msg
 }
 
-// doubleVotes returns two conflicting prevotes of signer in each of two slots, in the wire format of package agree.
+// doubleVotes returns two conflicting prevotes of signer in each of two slots, in the wire format of package consensus.
 func doubleVotes(signer member, scope module.Committee, slots ...uint64) protocols.Fault {
 	proof := sized(string(signer.ID))
 	for _, slot := range slots {
@@ -201,7 +201,7 @@ func doubleVotes(signer member, scope module.Committee, slots ...uint64) protoco
 			proof = slices.Concat(proof, vote, sig[:])
 		}
 	}
-	return protocols.Fault{Culprit: signer.ID, Kind: agree.FaultDoubleVotes, Proof: proof}
+	return protocols.Fault{Culprit: signer.ID, Kind: consensus.FaultDoubleVotes, Proof: proof}
 }
 
 func sized(s string) []byte { return append([]byte{byte(len(s))}, s...) }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
@@ -107,11 +107,11 @@ func (e *Evidence) verifyPartialSignature(verify protocols.Verify) (Verdict, err
 }
 
 func (e *Evidence) verifyDoubleVotes(verify protocols.Verify) (Verdict, error) {
-	culprit, err := agree.VerifyDoubleVotes(e.committee.ID, e.proof, verify)
+	culprit, err := consensus.VerifyDoubleVotes(e.committee.ID, e.proof, verify)
 	if err != nil {
 		return Verdict{}, err
 	}
-	return e.committeeVerdict(culprit, agree.FaultDoubleVotes, "signed conflicting votes in two slots of the log")
+	return e.committeeVerdict(culprit, consensus.FaultDoubleVotes, "signed conflicting votes in two slots of the log")
 }
 
 func (e *Evidence) committeeVerdict(culprit module.MemberID, kind, offence string) (Verdict, error) {

@@ -1,6 +1,6 @@
 // Package replica runs modules on a Byzantine fault tolerant log.
 //
-// Members sign commands, and package agree orders them into entries. A command lists its author's present observations,
+// Members sign commands, and package consensus orders them into entries. A command lists its author's present observations,
 // and operations: statements, new proposals, votes on proposals, and withdrawals. A proposal is written into the log,
 // gets a number there and ends once. An observation is named by its hash; its content is a blob, which each voter
 // has computed.
@@ -19,7 +19,7 @@
 //
 // # Terms
 //
-//   - A proof is an entry together with its certificate; see [agree.VerifyProof].
+//   - A proof is an entry together with its certificate; see [consensus.VerifyProof].
 //   - An act is one call of the operator, such as [Replica.Vote]. It becomes one or more operations of a command.
 //   - A seat is a member's part in the agreement of the current committee.
 //   - The history is the recent part of the log that a node keeps. A checkpoint is a snapshot in the history.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -45,7 +45,7 @@ const (
 	tagLineage = "frostfed/v1/replica/lineage"
 )
 
-type signature = [agree.SignatureSize]byte
+type signature = [consensus.SignatureSize]byte
 
 // An Entry is the content of one slot of the log (R1).
 type Entry struct {

@@ -42,7 +42,7 @@ var (
 	ErrResultUnknown = errors.New("it is unknown whether the operation has entered the log")
 )
 
-// Reasons why a member casts no votes in the agreement, in addition to those of package agree (R10).
+// Reasons why a member casts no votes in the agreement, in addition to those of package consensus (R10).
 var (
 	ErrBehind   = errors.New("this node has not applied all committed entries")
 	ErrDiverged = errors.New("the state of this node differs from the state of the federation")

@@ -11,7 +11,7 @@ import (
 // [Switched] and [Upgraded]. They are adjacent, and [Applied] follows them. A restart repeats those of recent entries.
 //
 // Local events are never repeated: [Confirmed], [Objected], [Failed], [Gap], [Released], [Diverged], [Halted],
-// [agree.Older] and [agree.Forked].
+// [consensus.Older] and [consensus.Forked].
 //
 // The receiver must not modify the slices in an event.
 type Effects = protocols.Effects[module.Event]
@@ -105,7 +105,7 @@ type Halted struct {
 	Err  error
 }
 
-// Faults that a Replica reports, in addition to those of package agree.
+// Faults that a Replica reports, in addition to those of package consensus.
 const (
 	FaultBadMessage = "bad_message" // the message does not decode
 	FaultBadCommand = "bad_command" // the command is too large or has an invalid signature

@@ -5,7 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -60,7 +60,7 @@ func newHistory() *history { return &history{recent: make(pinSet), blobs: newBlo
 // decodeProof returns the entry in a proof without checking its certificate, or nil if it does not decode.
 func decodeProof(proof []byte) *Entry {
 	entry := new(Entry)
-	if data, ok := agree.ProofEntry(proof); !ok || !codec.Read(data, entry.form) {
+	if data, ok := consensus.ProofEntry(proof); !ok || !codec.Read(data, entry.form) {
 		return nil
 	}
 	return entry

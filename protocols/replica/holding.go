@@ -5,7 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -32,7 +32,7 @@ type holding struct {
 // A holdNotice says which command of an author its sender holds.
 type holdNotice struct {
 	author int
-	hash   [32]byte // agree.HashPart of the command
+	hash   [32]byte // consensus.HashPart of the command
 }
 
 func (h *holdNotice) form(c *codec.Codec) {
@@ -79,7 +79,7 @@ func (r *Replica) holdCommands(now protocols.Time, out *Effects) protocols.Time 
 			deadline = min(deadline, q.held.until)
 		default:
 			data := codec.Write(q.cmd.form)
-			current := encodedCommand{seq: q.cmd.Seq, hash: agree.HashPart(data), data: data}
+			current := encodedCommand{seq: q.cmd.Seq, hash: consensus.HashPart(data), data: data}
 			q.held = holding{cmd: q.cmd, until: now + holdFor, current: current, previous: q.held.current}
 			q.notices[r.seat.self] = current.hash
 			r.mempool.countHolders(author)

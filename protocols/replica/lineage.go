@@ -7,7 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -50,7 +50,7 @@ func (l *lineage) at(slot uint64) module.Committee {
 // certified returns the entry in a proof if the committee of that slot has decided it, and otherwise nil.
 func (l *lineage) certified(slot uint64, proof []byte) *Entry {
 	committee := l.at(slot)
-	if _, ok := agree.VerifyProof(committee.ID, committee.Members, l.verify, slot, proof); !ok {
+	if _, ok := consensus.VerifyProof(committee.ID, committee.Members, l.verify, slot, proof); !ok {
 		return nil
 	}
 	return decodeProof(proof)

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 )
 
 // The rate limit for each author (R8), in bytes.
@@ -57,16 +57,16 @@ type authorQueue struct {
 // An encodedCommand is a command as a part of an entry.
 type encodedCommand struct {
 	seq  uint64
-	hash [32]byte // agree.HashPart of data
+	hash [32]byte // consensus.HashPart of data
 	data []byte
 }
 
 // remember keeps the encoding of a command, and drops the oldest ones beyond the limits.
 func (q *authorQueue) remember(seq uint64, data []byte) {
-	if seq <= q.applied || len(data) < agree.MinNamedPart {
+	if seq <= q.applied || len(data) < consensus.MinNamedPart {
 		return
 	}
-	q.recent = append(q.recent, encodedCommand{seq: seq, hash: agree.HashPart(data), data: data})
+	q.recent = append(q.recent, encodedCommand{seq: seq, hash: consensus.HashPart(data), data: data})
 	size := 0
 	for i, c := range slices.Backward(q.recent) {
 		if size += len(c.data); size > keptVersionBytes || len(q.recent)-i > keptVersions {
@@ -135,7 +135,7 @@ func (p mempool) batch(now protocols.Time) []Command {
 	slices.SortStableFunc(waiting, func(a, b *Command) int { return cmp.Compare(p[a.Author].since, p[b.Author].since) })
 
 	var batch []Command
-	space := agree.MaxEntry - entryOverhead
+	space := consensus.MaxEntry - entryOverhead
 	for _, cmd := range waiting {
 		size := cmd.size()
 		if size <= space {

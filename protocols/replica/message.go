@@ -44,7 +44,7 @@ type messageKind uint8
 
 // Messages within a committee. Their number is that of the committee.
 const (
-	msgAgreement messageKind = 1  // the body is a message of package agree
+	msgAgreement messageKind = 1  // the body is a message of package consensus
 	msgCommand   messageKind = 2  // the body is a Command
 	msgJoined    messageKind = 3  // the sender has started its agreement, and has dropped earlier messages (M6)
 	msgHold      messageKind = 12 // the body is a holdNotice

@@ -10,7 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/drivetest"
 )
@@ -255,8 +255,8 @@ func TestStatusExplainsStalledLog(t *testing.T) {
 	}
 	c.wantWait(0, WaitCommand)
 	c.wantWait(0, WaitVoting)
-	if got := c.status(0).NotVoting; !errors.Is(got, agree.ErrListening) {
-		t.Errorf("NotVoting = %v, want %v", got, agree.ErrListening)
+	if got := c.status(0).NotVoting; !errors.Is(got, consensus.ErrListening) {
+		t.Errorf("NotVoting = %v, want %v", got, consensus.ErrListening)
 	}
 	c.start(2)
 	c.waitIdle()
@@ -274,8 +274,8 @@ func TestForceVotingLetsRestoredMemberVote(t *testing.T) {
 	c.restore(0, maps.Clone(c.Nodes[0].Disk))
 	c.start(0)
 	c.Run(minute)
-	if got := c.status(0).NotVoting; !errors.Is(got, agree.ErrRestored) {
-		t.Fatalf("NotVoting = %v, want %v", got, agree.ErrRestored)
+	if got := c.status(0).NotVoting; !errors.Is(got, consensus.ErrRestored) {
+		t.Fatalf("NotVoting = %v, want %v", got, consensus.ErrRestored)
 	}
 	effects, err := c.Nodes[0].M.ForceVoting(c.Now)
 	if err != nil {
@@ -409,7 +409,7 @@ func TestBadMessagesAreFaults(t *testing.T) {
 		{"malformed command", 1, encode(r.seat.message(msgCommand, nil)), FaultBadMessage},
 		{"altered command", 1, command(altered), FaultBadCommand},
 		{"large command", 1, command(c.forge(1, nil, Op{Body: strings.Repeat("x", MaxCommandSize)})), FaultBadCommand},
-		{"command from an outsider", 9, command(c.forge(1, nil)), agree.FaultNotMember},
+		{"command from an outsider", 9, command(c.forge(1, nil)), consensus.FaultNotMember},
 		{"another guest's statement", 1, encode(message{msgRelay, 0, codec.Write(others.form)}), FaultBadMessage},
 	}
 	for _, tt := range tests {

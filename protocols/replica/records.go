@@ -12,7 +12,7 @@ import (
 // The kinds of records that a Replica writes. A key is the kind, a slash, and what the comment says. Numbers have 16
 // hexadecimal digits, so that keys sort like them.
 const (
-	recordAgreement  = "agree"    // the number of a committee, a slash, and a key of package agree
+	recordAgreement  = "agree"    // the number of a committee, a slash, and a key of package consensus
 	recordBlob       = "blob"     // the hash of the blob in hexadecimal
 	recordCheckpoint = "snapshot" // the slot that follows the snapshot
 	recordEntry      = "entry"    // the slot

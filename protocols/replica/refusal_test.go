@@ -8,7 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/member/drive"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/module"
 	reasons "github.com/frostfed/frostfed/test/testutil/refusal"
 )
@@ -205,7 +205,7 @@ func TestVotesAreMissingOnlyForAValidObservationOfTheModule(t *testing.T) {
 func TestUndecodableDecisionStopsTheMember(t *testing.T) {
 	r := newSeated(t)
 	var out Effects
-	r.handleAgreement(agree.Effects{Out: []agree.Event{agree.Decided{Proof: []byte{1}}}}, &out)
+	r.handleAgreement(consensus.Effects{Out: []consensus.Event{consensus.Decided{Proof: []byte{1}}}}, &out)
 	if r.applyEntries(0, &out); !errors.Is(r.stopped, ErrDiverged) || r.history.length() != 0 {
 		t.Errorf("stopped by %v with %d entries, want %v and none", r.stopped, r.history.length(), ErrDiverged)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -17,7 +17,7 @@ type seat struct {
 	self      int // index in the committee
 
 	// agreement is the consensus instance. Its open slot is the slot after the last committed entry.
-	agreement *agree.Machine
+	agreement *consensus.Machine
 
 	// pending is the newest command that this process has signed, or nil if its sequence number has been used.
 	pending *Command
@@ -85,7 +85,7 @@ func (v voteRecords) deleteBefore(committee uint64, out *Effects) {
 // takeSeat starts the agreement of the current committee. This member must be in it and be up to date.
 func (r *Replica) takeSeat(now protocols.Time, out *Effects) error {
 	committee := r.state.committee
-	cfg := agree.Config{
+	cfg := consensus.Config{
 		Self:     r.cfg.Self,
 		Members:  committee.Members,
 		Log:      committee.ID,
@@ -99,7 +99,7 @@ func (r *Replica) takeSeat(now protocols.Time, out *Effects) error {
 	if r.state.slot > r.state.firstSlot {
 		last = r.history.proof(r.state.slot - 1)
 	}
-	agreement, effects, err := agree.New(cfg, r.state.slot, last, r.voteRecords.of(uint64(committee.Number)))
+	agreement, effects, err := consensus.New(cfg, r.state.slot, last, r.voteRecords.of(uint64(committee.Number)))
 	if err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (r *Replica) handleCommitteeMessage(now protocols.Time, from module.MemberI
 		return
 	}
 	if !s.committee.Has(from) {
-		out.Blame(from, agree.FaultNotMember, "")
+		out.Blame(from, consensus.FaultNotMember, "")
 		return
 	}
 	s.joined[from] = true
@@ -177,7 +177,7 @@ func (r *Replica) handleCommand(now protocols.Time, from module.MemberID, body [
 }
 
 // handleAgreement adds the effects of the agreement to out and commits the entry that it has decided.
-func (r *Replica) handleAgreement(effects agree.Effects, out *Effects) {
+func (r *Replica) handleAgreement(effects consensus.Effects, out *Effects) {
 	number := uint64(r.seat.committee.Number)
 	for _, record := range effects.Persist {
 		r.voteRecords.set(number, record)
@@ -192,7 +192,7 @@ func (r *Replica) handleAgreement(effects agree.Effects, out *Effects) {
 	out.Faults = append(out.Faults, effects.Faults...)
 	for _, event := range effects.Out {
 		switch event := event.(type) {
-		case agree.Decided:
+		case consensus.Decided:
 			entry := decodeProof(event.Proof)
 			if entry == nil {
 				// More than f members are faulty. The zero entry matches no state, so this member stops when it reaches
@@ -201,10 +201,10 @@ func (r *Replica) handleAgreement(effects agree.Effects, out *Effects) {
 				continue
 			}
 			r.commit(entry, event.Proof, out)
-		case agree.Ahead:
+		case consensus.Ahead:
 			p := r.peers.get(event.Peer)
 			p.length = max(p.length, event.Slot)
-		case agree.Older:
+		case consensus.Older:
 			// Forced voting ends a restore only for the agreement, which in a later committee knows of neither.
 			event.Restored = event.Restored || r.isRestored
 			out.Out = append(out.Out, event)
@@ -219,7 +219,7 @@ func (r *Replica) handleAgreement(effects agree.Effects, out *Effects) {
 // share one entry. The delay is short because an operator's call blocks until its vote is in the log.
 const voteDelay protocols.Time = 200
 
-// host implements agree.Host. It is a separate type to keep these methods out of the API of Replica.
+// host implements consensus.Host. It is a separate type to keep these methods out of the API of Replica.
 type host struct{ r *Replica }
 
 // nextEntryTime returns when the next entry should be proposed, or protocols.Never if there is nothing to propose.
@@ -265,15 +265,15 @@ func (h host) Propose(now protocols.Time) []byte {
 
 // Valid validates a proposed entry against the state. Applying a closing entry ends the agreement, so no honest member
 // ever votes for an entry after it.
-func (h host) Valid(_ protocols.Time, data []byte) agree.Validity {
+func (h host) Valid(_ protocols.Time, data []byte) consensus.Validity {
 	if !h.r.UpToDate() {
-		return agree.NotYet
+		return consensus.NotYet
 	}
 	var entry Entry
 	if !codec.Read(data, entry.form) || h.r.state.validate(&entry) != nil {
-		return agree.Never
+		return consensus.Never
 	}
-	return agree.Yes
+	return consensus.Yes
 }
 
 // Split cuts an entry into its header and its commands, which their authors have sent to all members.

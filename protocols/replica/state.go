@@ -157,7 +157,7 @@ func (s *state) precedes(entry *Entry) bool {
 }
 
 // validate checks whether entry can be the next entry of the log (R2). It does not look at observations or operations.
-// Package agree enforces the size limit.
+// Package consensus enforces the size limit.
 func (s *state) validate(entry *Entry) error {
 	if !s.precedes(entry) {
 		return errWrongHash

@@ -10,7 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/drivetest"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -128,7 +128,7 @@ func (c *cluster) crashOnce(candidates []int) {
 // certificate.
 func TestClosingCertificateShownToLeaverOnly(t *testing.T) {
 	const leaver, bad, informed, cutOff = 0, 1, 2, 3
-	const agreePrevote, agreeRoundChange = 1, 3 // the first bytes of these messages of package agree
+	const agreePrevote, agreeRoundChange = 1, 3 // the first bytes of these messages of package consensus
 	tests := []struct {
 		name          string
 		stopsAtSwitch bool
@@ -322,8 +322,8 @@ func TestFollowerChecksCertificates(t *testing.T) {
 	proofs := byteList{forged}
 	answer := message{kind: msgEntries, body: codec.Write(proofs.form)}
 	effects := c.Nodes[follower].M.Step(c.Now, idOf(bad), encode(answer))
-	if got := effects.Faults; len(got) != 1 || got[0].Kind != agree.FaultBadCertificate {
-		t.Errorf("faults = %v, want %s", got, agree.FaultBadCertificate)
+	if got := effects.Faults; len(got) != 1 || got[0].Kind != consensus.FaultBadCertificate {
+		t.Errorf("faults = %v, want %s", got, consensus.FaultBadCertificate)
 	}
 	if got := c.Nodes[follower].M.history.length(); got != 0 {
 		t.Errorf("length of the log = %d, want 0", got)

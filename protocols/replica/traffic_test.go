@@ -22,7 +22,7 @@ func (c *cluster) submitPadded(i, size int) Ticket {
 	return c.must(c.Nodes[i].M.Submit(c.Now, vaultName, []byte(vaultClear+strings.Repeat("x", size))))
 }
 
-// isPart reports whether a message is a PART of package agree.
+// isPart reports whether a message is a PART of package consensus.
 func isPart(m message) bool { return m.kind == msgAgreement && m.body[0] == 7 }
 
 // TestCommandsCrossEachLinkOnce checks rules A15 and R6, also when rounds fail and authors have more to say.

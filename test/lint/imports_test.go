@@ -54,8 +54,8 @@ var layers = map[string]layer{
 	// The basic protocols do not import each other. A protocol that composes other protocols lists them.
 	"protocols":            {pure: true, imports: machine},
 	"protocols/peers":      {pure: true, imports: machine + "protocols/acked protocols/overlay protocols/sealed"},
-	"protocols/evidence":   {pure: true, imports: application + "protocols/agree protocols/echo protocols/frost/..."},
-	"protocols/replica":    {pure: true, imports: application + "protocols/agree"},
+	"protocols/evidence":   {pure: true, imports: application + "protocols/consensus protocols/echo protocols/frost/..."},
+	"protocols/replica":    {pure: true, imports: application + "protocols/consensus"},
 	"protocols/membership": {pure: true, imports: application + "protocols/evidence protocols/membership"},
 
 	"internal/modules/blobmap": {pure: true, imports: application},
@@ -68,7 +68,7 @@ var layers = map[string]layer{
 	"internal/modules/treasury": {pure: true, imports: application + modules("blobmap chain policy wallet") +
 		"bitcoin"},
 	"internal/modules/bonds": {pure: true, imports: application + modules("blobmap chain keys wallet") +
-		"bitcoin bitcoin/bond protocols/agree protocols/echo protocols/membership"},
+		"bitcoin bitcoin/bond protocols/consensus protocols/echo protocols/membership"},
 	"internal/modules/hub": {pure: true, imports: application + modules("blobmap chain keys policy wallet") +
 		"bitcoin pool"},
 	"internal/modules/signer": {pure: true, imports: application + modules("blobmap keys") +

@@ -1,5 +1,5 @@
 /*
- * The agreement of protocols/agree with one Byzantine member of four: rounds and locks, restored disks, and the switch
+ * The agreement of protocols/consensus with one Byzantine member of four: rounds and locks, restored disks, and the switch
  * from one committee to the next. Rules A1... are in docs/spec/agreement.md, and M6 and M7 in docs/spec/membership.md.
  *
  * The old committee is {Alice, Bob, Leaver, Byzantine}, and the new one {Alice, Bob, Newcomer, Byzantine}.
@@ -17,7 +17,7 @@
  *   - There are no leaders, timers or ROUND-CHANGE messages. A member may be shown any proposal with any certificate
  *     that exists, and may go to the next round at any time. This covers time-outs and the skipping of dead leaders.
  *   - So the model says NOTHING about whether rounds terminate. "progress" only counts who is still there, and takes
- *     an abstaining member for present. Timing is tested on the real code, in protocols/agree.
+ *     an abstaining member for present. Timing is tested on the real code, in protocols/consensus.
  *   - A vote and its record are one step, so a crash with an intact disk changes nothing and is left out.
  *   - Only Alice's disk is restored, once, to the beginning of any slot that she has reached. Two processes with one
  *     identity, ForceVoting, and the exchange of greetings are left out.

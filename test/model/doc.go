@@ -11,6 +11,6 @@
 //
 // The package also holds the proof of the agreement's voting rules, which needs Z3 for Python (Debian: python3-z3).
 // Read voting_rules.py for the model, voting_proof.py for the proof, and voting_checks.py for its mutants.
-// The tests of protocols/agree use voting_replay.py to compare the code with that model.
+// The tests of protocols/consensus use voting_replay.py to compare the code with that model.
 // log_rules.py and log_proof.py extend the proof from one slot to the log.
 package model

@@ -1,4 +1,4 @@
-"""The voting rules of protocols/agree, as a model of one slot of one committee. voting_proof.py proves it safe.
+"""The voting rules of protocols/consensus, as a model of one slot of one committee. voting_proof.py proves it safe.
 
 The model was written from the Go code by hand, so change the two together. The section "The proof" of
 docs/spec/agreement.md maps each step to the code, and says what is assumed and what is left out.

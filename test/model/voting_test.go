@@ -42,7 +42,7 @@ const spec = "../../docs/spec/agreement.md"
 // code agree. It makes whoever changes a quoted condition compare them again.
 func TestModelsAreMappedToTheCode(t *testing.T) {
 	ofSlot, ofLog, _ := strings.Cut(readFile(t, spec), "### The proof of the log")
-	wantMapped(t, "voting_rules.py", ofSlot, "../../protocols/agree/")
+	wantMapped(t, "voting_rules.py", ofSlot, "../../protocols/consensus/")
 	wantMapped(t, "log_rules.py", ofLog, "../../")
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/server/diagnosis"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -202,7 +202,7 @@ func (a *advised) rescue() bool {
 func (a *advised) forceVoting(n *Node) bool {
 	sitsOut := func(m *Node) bool {
 		reasons := errors.Join(a.last[m].Log.NotVoting, a.screens[m].Log.NotVoting)
-		return m.IsHonest() && errors.Is(reasons, agree.ErrForced)
+		return m.IsHonest() && errors.Is(reasons, consensus.ErrForced)
 	}
 	if slices.ContainsFunc(a.Members(), sitsOut) {
 		return false

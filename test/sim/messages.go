@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -137,7 +137,7 @@ func parseKeysStatement(op replica.Op) (s keysStatement, ok bool) {
 	return s, ok
 }
 
-// Kinds of messages of package agree.
+// Kinds of messages of package consensus.
 const (
 	prevote         = 1
 	precommit       = 2
@@ -148,7 +148,7 @@ const (
 )
 
 const (
-	maxEntry = agree.MaxEntry
+	maxEntry = consensus.MaxEntry
 
 	// largeCommand is the size of operations in bytes above which members announce that they hold a command (R8).
 	largeCommand = 16 << 10

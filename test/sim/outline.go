@@ -5,7 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/peers"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -28,7 +28,7 @@ type entryPart struct {
 func (o *outline) certificateForm(c *codec.Codec) {
 	codec.Int(c, 4, &o.round)
 	c.Fixed(o.signers[:])
-	c.Next(agree.SignatureSize*o.signers.Len(), &o.sigs)
+	c.Next(consensus.SignatureSize*o.signers.Len(), &o.sigs)
 }
 
 func (o *outline) form(c *codec.Codec) {
@@ -36,7 +36,7 @@ func (o *outline) form(c *codec.Codec) {
 	c.Const(1)
 	c.Fixed(o.entry[:])
 	codec.List(c, 1, &o.parts, func(p *entryPart) {
-		if codec.Int(c, 3, &p.size); p.size >= agree.MinNamedPart {
+		if codec.Int(c, 3, &p.size); p.size >= consensus.MinNamedPart {
 			c.Fixed(p.hash[:])
 		} else {
 			c.Next(p.size, &p.data)
@@ -71,8 +71,8 @@ func (a *agent) rememberPart(p protocols.Protocol, raw []byte) {
 	if m, isCommand := parseLog(p, raw, logCommand); isCommand {
 		part, ok = m.body, true
 	}
-	if ok && len(part) >= agree.MinNamedPart {
-		a.parts[agree.HashPart(part)] = part
+	if ok && len(part) >= consensus.MinNamedPart {
+		a.parts[consensus.HashPart(part)] = part
 	}
 }
 
@@ -95,7 +95,7 @@ func (a *agent) expand(v vote, o outline) []byte {
 // VaryCommands gives each member another large version of each command, so that nobody has what a leader names.
 var VaryCommands = Tactic{Name: "vary commands", command: func(a *agent, cmd *command) {
 	if cmd.size() < replica.MaxStatementSize {
-		cmd.Ops = append(cmd.Ops, replica.Op{Body: string(a.world.randomBytes(agree.MinNamedPart))})
+		cmd.Ops = append(cmd.Ops, replica.Op{Body: string(a.world.randomBytes(consensus.MinNamedPart))})
 	}
 }}
 
@@ -108,10 +108,10 @@ var WithholdParts = Tactic{Name: "withhold parts", send: func(a *agent, m *messa
 	}
 	v, ok := parseVote(m.protocol, m.body)
 	part := slices.Clone(v.newEntry())
-	if !ok || len(part) < agree.MinNamedPart {
+	if !ok || len(part) < consensus.MinNamedPart {
 		return
 	}
-	o := outline{entry: v.hash, parts: []entryPart{{size: len(part), hash: agree.HashPart(part)}}}
+	o := outline{entry: v.hash, parts: []entryPart{{size: len(part), hash: consensus.HashPart(part)}}}
 	v.proposal = codec.Write(o.form)
 	m.body = v.encode()
 	if w.chance(4) {

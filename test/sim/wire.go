@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -46,7 +46,7 @@ func parseEntryRecord(record protocols.Record) (slot int, raw []byte, ok bool) {
 	if !isEntry || record.Value == nil {
 		return 0, nil, false
 	}
-	raw, ok = agree.ProofEntry(record.Value)
+	raw, ok = consensus.ProofEntry(record.Value)
 	return int(must(strconv.ParseInt(digits, 16, 64))), raw, ok
 }
 

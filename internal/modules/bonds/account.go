@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/agree"
+	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -165,7 +165,7 @@ func offenceOf(cause membership.Cause) bond.Offence {
 		return bond.Silence
 	case cause.Reason != membership.Cheated:
 		return bond.NoOffence
-	case cause.Offence == echo.FaultEquivocation || cause.Offence == agree.FaultDoubleVotes:
+	case cause.Offence == echo.FaultEquivocation || cause.Offence == consensus.FaultDoubleVotes:
 		return bond.Equivocation
 	}
 	return bond.Fault

@@ -1,0 +1,175 @@
+package consensus
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// This file checks rule A15. A node of [alone] finds largeEntry valid, but lacks its part.
+
+var largeEntry = new(state).largeEntry(0, 1)
+
+// largeMessages returns each kind of message that carries largeEntry from member 0 to member 1.
+func largeMessages() map[kind]*message {
+	return map[kind]*message{
+		kindPrevote:     proposal(0, 0, 0, largeEntry),
+		kindRoundChange: roundChange(0, 1, withCertificate(largeEntry, kindPrevote, 0, 0, 0, 2, 3)),
+		kindDecision:    decision(0, withCertificate(largeEntry, kindPrecommit, 0, 0, 0, 2, 3)),
+	}
+}
+
+func outlined(msg *message) *message { return (&Machine{cfg: Config{Host: new(node)}}).outlined(msg) }
+
+// receivers returns to whom the effects send a message of one kind.
+func receivers(out Effects, k kind) (ids []protocols.NodeID) {
+	for _, e := range out.Send {
+		if kind(e.Body[0]) == k {
+			ids = append(ids, e.To)
+		}
+	}
+	return ids
+}
+
+// A member that voted for a mere outline could help to decide an entry that nobody can supply.
+func TestNoVoteWithoutTheWholeEntry(t *testing.T) {
+	n := alone(t)
+	out := n.receive(0, outlined(proposal(0, 0, 0, largeEntry)))
+	for _, i := range []int{0, 2, 3} {
+		out.Append(n.receive(i, voteMessage(i, kindPrevote, 0, 0, largeEntry)))
+		out.Append(n.receive(i, voteMessage(i, kindPrecommit, 0, 0, largeEntry)))
+	}
+	out.Append(n.receive(0, partMessage(largeCommand(2))))
+	if len(out.Send) > 0 || n.M.slot > 0 {
+		t.Fatalf("without the part: sent %v in slot %d, want nothing in slot 0", sentKinds(out), n.M.slot)
+	}
+	n.M.Supply(0, largeCommand(1))
+	if got := eventsOf[Decided](n.M.Tick(0).Out); len(got) != 1 || !slices.Equal(got[0].Entry, largeEntry.data) {
+		t.Errorf("with the part: decided %x, want the entry", got)
+	}
+}
+
+func TestOutlineOfAnotherEntryIsAFault(t *testing.T) {
+	messages := largeMessages()
+	for _, k := range slices.Sorted(maps.Keys(messages)) { // so that a mutant always fails in the same way
+		n, msg := alone(t), messages[k]
+		msg.outline = n.M.outlineOf(new(state).largeEntry(7, 1).data)
+		n.receive(0, msg)
+		out := n.receive(2, partMessage(largeCommand(1)))
+		if len(out.Faults) != 1 || out.Faults[0].Culprit != name(0) || len(out.Send) > 0 || n.M.slot > 0 {
+			t.Errorf("kind %d: %+v, sent %v; want one fault of member 0, and no step", k, out.Faults, sentKinds(out))
+		}
+	}
+}
+
+// Each outline names the wrong entry, so a fault shows that the member has hashed the parts.
+func TestRepeatedOutlinesCostTheirSenderTheParts(t *testing.T) {
+	for k, msg := range largeMessages() {
+		n, command := alone(t), largeCommand(1)
+		n.parts = map[hash][]byte{HashPart(command): command}
+		msg.outline = n.M.outlineOf(new(state).largeEntry(7, 1, 1).data)
+		wantHashed := func(when string, msg *message, times, want int) {
+			got := 0
+			for range times {
+				got += len(n.receive(0, msg).Faults)
+			}
+			if got != want {
+				t.Errorf("kind %d, %s: hashed %d entries, want %d", k, when, got, want)
+			}
+		}
+		wantHashed("outlines alone", msg, 20, maxLookups)
+		wantHashed("one of two equal parts", partMessage(command), 1, 0)
+		wantHashed("the other part", partMessage(command), 20, 1)
+		n.enter(2)
+		wantHashed("in a later round", msg, 20, maxLookups)
+	}
+}
+
+func TestWantIsAnsweredOnce(t *testing.T) {
+	n, h := alone(t), HashPart(largeCommand(1))
+	n.known = nil
+	n.receive(2, largeMessages()[kindDecision])
+	var out Effects
+	for range 10 {
+		n.receive(0, greeting(0, hash{}, vote{}))
+		out.Append(n.receive(0, wantMessage(largeEntry, h, h, h)))
+		out.Append(n.receive(3, wantMessage(largeEntry, h))) // It was sent no outline.
+	}
+	if got := receivers(out, kindPart); !slices.Equal(got, fourMembers[:1]) {
+		t.Errorf("parts went to %q, want one part to member 0", got)
+	}
+}
+
+// The faulty member is the first to send the decision, and repeats it. Only the parts do not come.
+func TestWithheldDecisionComesFromAnotherPeer(t *testing.T) {
+	n, msg := alone(t), outlined(largeMessages()[kindDecision])
+	n.known = nil
+	var out Effects
+	for _, i := range []int{0, 2, 3} {
+		out.Append(n.receive(i, msg))
+	}
+	for n.w.Now < 3*protocols.InitialBound/2 {
+		n.w.Now += 50
+		out.Append(n.receive(0, msg))
+	}
+	out.Append(n.receive(2, partMessage(largeCommand(1))))
+	out.Append(n.M.Tick(maxTimeout))
+	if got, want := receivers(out, kindWant), []protocols.NodeID{name(0), name(2)}; !slices.Equal(got, want) {
+		t.Errorf("asked %q, want %q", got, want)
+	}
+	n.w.require(n.M.slot == 1, "a decision")
+}
+
+// The leader waits for the entry of a certificate, but a member that withholds the entry cannot spoil the round.
+func TestLeaderFetchesTheEntryOfALock(t *testing.T) {
+	for _, isServed := range []bool{true, false} {
+		n := alone(t)
+		n.receive(0, outlined(largeMessages()[kindRoundChange]))
+		n.enter(1)
+		if isServed {
+			n.receive(0, partMessage(largeCommand(1)))
+		} else {
+			n.M.Tick(n.M.timeout() / 4)
+		}
+		if x := n.M.proposal(); x == nil || (x.hash == largeEntry.hash) != isServed {
+			t.Errorf("served = %v: the leader proposes %x, want the lock if served, or else its own entry", isServed, x)
+		}
+	}
+}
+
+func TestLeaderKeepsToItsEntry(t *testing.T) {
+	n := alone(t)
+	var proposed []hash
+	for _, round := range []uint32{1, 5} {
+		n.known = append(n.known, 1+round)
+		n.receive(0, roundChange(0, round, nil))
+		n.enter(round)
+		proposed = append(proposed, n.M.proposal().hash)
+	}
+	if proposed[0] != proposed[1] {
+		t.Errorf("the leader proposes %x, want the same entry twice", proposed)
+	}
+}
+
+// One member is locked when all restart. The entry's part is then nowhere but in that member's records.
+func TestLockedEntryOutlastsItsParts(t *testing.T) {
+	w := newWorld(t, 1, 4).start()
+	w.hasParts = true
+	w.filter = func(_, to int, msg *message) bool { return to == 2 || msg.kind != kindPrevote || msg.entry != nil }
+	w.decide(1, 500)
+	locked := w.nodes[2].M.prepared
+	w.require(locked != nil && w.nodes[1].M.prepared == nil && w.nodes[3].M.prepared == nil, "a single lock")
+	w.filter, w.hasParts = nil, false
+	for _, n := range w.nodes {
+		n.stop()
+	}
+	for _, n := range w.nodes[1:] {
+		n.start()
+	}
+	w.Run(1000)
+	if !slices.Equal(w.decided[0], locked.data) {
+		t.Errorf("decided %x, want the locked entry", w.decided[0])
+	}
+}

@@ -1,0 +1,173 @@
+package consensus
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// The records of a machine (A9). Each value begins with recordVersion. The notation is that of [message].
+//
+//	ballot           this member's messages in a slot: slot u64 | requested round u32 | up to two votes
+//	prepared         the entry of this member's lock, with its prevotes: slot u64 | entry
+//	guard            abstain below u64 | forced below u64 | restored u8 | copied u8 | forked u8
+//	latest/<member>  a peer's latest vote: vote
+//	double/<member>  a peer's first double vote: vote | vote
+//
+// The first two records are ignored once their slot is decided, and stay until they are overwritten. The last two are
+// deferred, because they bind this member to nothing.
+const (
+	keyBallot   = "ballot"
+	keyPrepared = "prepared"
+	keyGuard    = "guard"
+	keyLatest   = "latest"
+	keyDouble   = "double"
+
+	recordVersion = 1
+)
+
+// ErrRecord means that a record given to [New] is corrupt, or does not fit the other records or the open slot.
+var ErrRecord = errors.New("corrupt record")
+
+func peerKey(name string, member int) string { return name + "/" + strconv.Itoa(member) }
+
+func record(key string, form func(*codec.Codec)) protocols.Record {
+	return protocols.Record{Key: key, Value: codec.Append([]byte{recordVersion}, form)}
+}
+
+func deferredRecord(key string, form func(*codec.Codec)) protocols.Record {
+	r := record(key, form)
+	r.Deferred = true
+	return r
+}
+
+func (m *Machine) saveBallot(out *Effects) {
+	own := m.own()
+	out.Persist = append(out.Persist, record(keyBallot, func(c *codec.Codec) {
+		codec.Int(c, 8, &m.slot)
+		codec.Int(c, 4, &own.roundChange)
+		for _, v := range []heldVote{own.prevote, own.precommit} {
+			if v.exists() {
+				v.form(c)
+			}
+		}
+	}))
+}
+
+func (m *Machine) savePrepared(out *Effects) {
+	out.Persist = append(out.Persist, record(keyPrepared, func(c *codec.Codec) {
+		codec.Int(c, 8, &m.slot)
+		m.prepared.form(c)
+	}))
+}
+
+func (m *Machine) saveGuard(out *Effects) {
+	out.Persist = append(out.Persist, record(keyGuard, m.guard.form))
+}
+
+func (g *guard) form(c *codec.Codec) {
+	codec.Int(c, 8, &g.abstainBelow, &g.forcedBelow)
+	c.Bool(&g.restored)
+	c.Bool(&g.copied)
+	c.Bool(&g.forked)
+}
+
+func (m *Machine) saveDoubleVote(member int, out *Effects) {
+	out.Persist = append(out.Persist, deferredRecord(peerKey(keyDouble, member), m.peers[member].doubleVote.form))
+}
+
+// saveLatestVotes adds the peers' latest votes to effects that write something anyway, so that a received vote alone
+// causes no write. A crash can lose some of these votes, but none that this member has acted on.
+func (m *Machine) saveLatestVotes(out *Effects) {
+	isDecided := func(e Event) bool { _, ok := e.(Decided); return ok }
+	if len(out.Persist) == 0 && protocols.Count(out.Out, isDecided) == 0 {
+		return
+	}
+	for i := range m.peers {
+		if p := &m.peers[i]; p.latest.exists() && !p.latestStored {
+			p.latestStored = true
+			out.Persist = append(out.Persist, deferredRecord(peerKey(keyLatest, i), p.latest.form))
+		}
+	}
+}
+
+// restore loads the records into a new machine. Stored votes count as if they had just been cast.
+func (m *Machine) restore(records []protocols.Record) error {
+	for _, r := range records {
+		ok := codec.Read(r.Value, func(c *codec.Codec) {
+			c.Const(recordVersion)
+			m.load(r.Key, c)
+		})
+		if !ok {
+			return fmt.Errorf("%w %q in slot %d", ErrRecord, r.Key, m.slot)
+		}
+	}
+	own := m.own()
+	if own.precommit.exists() && (m.prepared == nil || m.prepared.round < own.precommit.round) {
+		return fmt.Errorf("%w: a precommit without its certificate", ErrRecord)
+	}
+	m.round = max(own.prevote.round, own.precommit.round)
+	return nil
+}
+
+// load reads one record.
+func (m *Machine) load(key string, c *codec.Codec) {
+	switch key {
+	case keyGuard:
+		m.guard.form(c)
+	case keyBallot:
+		if m.loadSlot(c) {
+			m.loadBallot(c)
+		}
+	case keyPrepared:
+		if m.loadSlot(c) {
+			codec.New(c, &m.prepared).form(c)
+			c.Check(m.prepared.certified())
+		}
+	default:
+		m.loadPeer(key, c)
+	}
+}
+
+// loadSlot reads the slot of a record and reports whether it is the open slot. It skips the record of a decided slot.
+// It refuses the record of a later slot, because voting in the open slot would overwrite that record.
+func (m *Machine) loadSlot(c *codec.Codec) bool {
+	var slot uint64
+	codec.Int(c, 8, &slot)
+	c.Check(slot <= m.slot)
+	if slot != m.slot {
+		c.Rest(new([]byte))
+	}
+	return slot == m.slot
+}
+
+func (m *Machine) loadBallot(c *codec.Codec) {
+	own := m.own()
+	codec.Int(c, 4, &own.roundChange)
+	var votes []vote
+	codec.Items(c, &votes, func(v *vote) { v.form(c) })
+	for _, v := range votes {
+		c.Check(v.slot == m.slot)
+		*own.vote(v.kind) = heldVote{vote: v, verified: true}
+	}
+}
+
+func (m *Machine) loadPeer(key string, c *codec.Codec) {
+	_, number, _ := strings.Cut(key, "/")
+	i, err := strconv.Atoi(number)
+	switch {
+	case err != nil || i < 0 || i >= len(m.peers) || i == m.self:
+		c.Check(false)
+	case key == peerKey(keyLatest, i):
+		m.peers[i].latest.form(c)
+		m.peers[i].latestStored = true
+	case key == peerKey(keyDouble, i):
+		codec.New(c, &m.peers[i].doubleVote).form(c)
+	default:
+		c.Check(false)
+	}
+}

@@ -1,0 +1,165 @@
+package consensus
+
+import (
+	"math"
+	"slices"
+
+	"github.com/frostfed/frostfed/protocols"
+)
+
+// watchLeader runs the timer of the round while there is something to decide. It leaves the round when the timer
+// expires or the leader is skipped, and reports whether it did.
+func (m *Machine) watchLeader(out *Effects) bool {
+	if m.roundEnd == protocols.Never && !m.hasWork() {
+		return false // Most calls end here, which matters because skipFrom visits every member.
+	}
+
+	skipAt := protocols.Never
+	if m.proposal() == nil {
+		skipAt = m.skipFrom(m.leader(m.slot, m.round))
+	}
+	skip := skipAt <= m.now
+	switch {
+	case !skip && m.roundEnd != protocols.Never && m.now < m.roundEnd:
+		// The timer is running.
+	case !m.hasWork() || m.round == math.MaxUint32: // Only more than f faulty members can cause the last round.
+		m.roundEnd = protocols.Never
+	case !skip && m.roundEnd == protocols.Never:
+		m.roundEnd = m.now + m.timeout()
+	default:
+		m.requestRound(m.nextLiveRound(), out)
+		return true
+	}
+	if m.roundEnd != protocols.Never {
+		m.wakeAt(min(m.roundEnd, skipAt))
+	}
+	return false
+}
+
+// hasWork reports whether there is something to decide: a certified entry, a proposal, an entry that an honest member
+// has precommitted, or work of the host.
+func (m *Machine) hasWork() bool {
+	precommits := protocols.Count(m.ballots[0], func(b ballot) bool { return b.precommit.exists() })
+	return m.prepared != nil || m.proposal() != nil || precommits > m.maxFaulty || m.cfg.Host.Propose(m.now) != nil
+}
+
+// nextLiveRound returns the first round after the present round whose leader is not skipped.
+func (m *Machine) nextLiveRound() uint32 {
+	round := m.round + 1
+	for round < math.MaxUint32 && m.isSkipped(m.leader(m.slot, round)) {
+		round++
+	}
+	return round
+}
+
+// followRoundChanges joins a round change or enters a round if enough members ask for it, and reports whether it did.
+func (m *Machine) followRoundChanges(out *Effects) bool {
+	// At least one of f+1 members is honest, and has a reason to leave the round. This member sends its own
+	// ROUND-CHANGE before it enters the new round, because its peers may need that message for their quorum.
+	if round := m.roundRequestedBy(m.maxFaulty + 1); round > max(m.round, m.own().roundChange) {
+		m.requestRound(round, out)
+		return true
+	}
+	if round := m.roundRequestedBy(m.quorum); round > m.round {
+		m.noteFailedLeaders(round)
+		m.round, m.roundStart, m.roundEnd = round, m.now, protocols.Never
+		for i := range m.peers {
+			m.peers[i].lookups = 0
+		}
+		return true
+	}
+	return false
+}
+
+// roundRequestedBy returns the latest round r such that count members have asked for r or a later round.
+func (m *Machine) roundRequestedBy(count int) uint32 {
+	if protocols.Count(m.ballots[0], func(b ballot) bool { return b.roundChange > 0 }) < count {
+		return 0
+	}
+	rounds := protocols.Map(m.ballots[0], func(b ballot) uint32 { return b.roundChange })
+	slices.Sort(rounds)
+	return rounds[len(rounds)-count]
+}
+
+// requestRound ends this member's participation in all rounds before round, and sends its ROUND-CHANGE to its peers.
+func (m *Machine) requestRound(round uint32, out *Effects) {
+	if m.roundEnd != protocols.Never && !m.isSkipped(m.leader(m.slot, m.round)) {
+		m.failedRounds++
+		m.roundFailedAt = m.now
+	}
+	m.own().roundChange, m.roundEnd = round, protocols.Never
+	m.saveBallot(out)
+	for i := range m.peers {
+		m.sendRoundChange(i, out)
+	}
+}
+
+// sendRoundChange sends this member's ROUND-CHANGE. The leader of the requested round also gets the latest certificate.
+func (m *Machine) sendRoundChange(to int, out *Effects) {
+	round := m.own().roundChange
+	msg := &message{vote: vote{kind: kindRoundChange, slot: m.slot, round: round}}
+	if m.leader(m.slot, round) == to && m.prepared != nil && m.prepared.round < round {
+		msg.entry = m.prepared
+	}
+	m.send(to, msg, out)
+}
+
+// mayMissLock reports whether a ROUND-CHANGE with a later certificate than the prepared entry's may be on its way to
+// this leader. A member that is locked on such an entry would refuse the proposal.
+func (m *Machine) mayMissLock() bool {
+	if m.round == 0 || m.prepared != nil && m.prepared.round+1 >= m.round {
+		return false
+	}
+	for i, b := range m.ballots[0] {
+		if m.peers[i].up && b.roundChange < m.round && !m.isSkipped(i) {
+			return true
+		}
+	}
+	return m.isFetchingLock()
+}
+
+// isFetchingLock reports whether a ROUND-CHANGE with a later certificate than the prepared entry's still lacks parts.
+func (m *Machine) isFetchingLock() bool {
+	for _, a := range m.assemblies {
+		if a.msg.kind == kindRoundChange && !a.isDone && m.needsEntry(a.msg) {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *Machine) handleRoundChange(from int, msg *message, out *Effects) {
+	if msg.entry != nil && (msg.entry.round >= msg.round || m.leader(msg.slot, msg.round) != m.self) {
+		out.Blame(m.cfg.Members[from], FaultMalformed, "misplaced certificate in a round change")
+		return
+	}
+	m.noteSlot(from, msg.slot, out)
+	if msg.slot < m.slot {
+		m.greet(from, out) // The peer waits in a slot that is decided.
+		return
+	}
+	b, p := m.ballot(from, msg.slot), &m.peers[from]
+	if msg.slot != p.leftSlot || msg.round > p.leftRound {
+		p.leftSlot, p.leftRound = msg.slot, msg.round
+	}
+	if b == nil {
+		return
+	}
+	isNew := msg.round > b.roundChange
+	b.roundChange = max(b.roundChange, msg.round)
+	if msg.slot > m.slot {
+		return
+	}
+	if b.lockReport == 0 && m.leader(m.slot, msg.round) == m.self {
+		b.lockReport = msg.round
+	}
+	// The peer may have been too far behind to keep this member's ROUND-CHANGE. If it has gone back to an older
+	// database, its own ROUND-CHANGE need not be new.
+	if msg.round < m.own().roundChange && (isNew || !p.resentRoundChange) {
+		p.resentRoundChange = true
+		m.sendRoundChange(from, out)
+	}
+	if msg.entry != nil && (m.prepared == nil || msg.entry.round > m.prepared.round) {
+		m.adoptCertificate(from, msg.entry, out)
+	}
+}
