@@ -9,15 +9,15 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/peers"
+	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/protocols/sealed"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// A talker runs package peers on a host, as a member does.
+// A talker runs package channels on a host, as a member does.
 type talker struct {
 	*node
-	machine  *peers.Machine
+	machine  *channels.Machine
 	received int // messages
 }
 
@@ -30,16 +30,16 @@ func newTalker(t *testing.T, cfg Config) *talker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.machine, _, err = peers.New(0, peers.Config{
+	n.machine, _, err = channels.New(0, channels.Config{
 		Self: n.ID(), Identity: identity, Rand: rand.Reader,
 		OverlaySecret: func() [32]byte { return overlaySecret(n.self) },
 	}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.machine.SetRoster(0, protocols.Map(cfg.Members, func(id peer.ID) peers.Peer {
+	n.machine.SetRoster(0, protocols.Map(cfg.Members, func(id peer.ID) channels.Peer {
 		secret := overlaySecret(id)
-		return peers.Peer{ID: protocols.NodeID(id), Overlay: sealed.PublicKey(&secret)}
+		return channels.Peer{ID: protocols.NodeID(id), Overlay: sealed.PublicKey(&secret)}
 	}))
 	return n
 }
@@ -50,7 +50,7 @@ func (n *talker) step(now protocols.Time) {
 	events := n.seen
 	n.seen = nil
 	n.mu.Unlock()
-	var fx peers.Effects
+	var fx channels.Effects
 	for _, event := range events {
 		switch event := event.(type) {
 		case Frame:
@@ -68,7 +68,7 @@ func (n *talker) step(now protocols.Time) {
 		n.Send(frame.To, frame.Protocol, frame.Body)
 	}
 	for _, event := range fx.Out {
-		if _, ok := event.(peers.Received); ok {
+		if _, ok := event.(channels.Received); ok {
 			n.received++
 		}
 	}

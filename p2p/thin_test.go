@@ -34,7 +34,7 @@ func TestThinLineLosesNothing(t *testing.T) {
 	})
 }
 
-// A circuit that is overfull in both directions is dropped and reopened, and package peers sends again what was in it.
+// A circuit that is overfull in both directions is dropped and reopened, and package channels sends again what was in it.
 func overfillThinCircuit(t *testing.T) {
 	const rate, messages, size = 1_000, 20, 16_000
 	bursts := level.Pick(1, 1, 3)

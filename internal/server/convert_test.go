@@ -33,8 +33,8 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/internal/server/diagnosis"
 	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/protocols/membership"
-	"github.com/frostfed/frostfed/protocols/peers"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
@@ -142,7 +142,7 @@ func TestEveryStateHasAnEnumValue(t *testing.T) {
 			t.Errorf("the cause %q has no enum value", reason)
 		}
 	}
-	for _, path := range []peers.Path{peers.Unreachable, peers.Direct, peers.Forwarded} {
+	for _, path := range []channels.Path{channels.Unreachable, channels.Direct, channels.Forwarded} {
 		if enumOf[pb.Member_Reachability]("REACHABILITY_", path.String()) == 0 {
 			t.Errorf("the path %q has no enum value", path)
 		}

@@ -17,9 +17,9 @@ import (
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/peers"
 )
 
 // A roster is a copy of who belongs to the federation.
@@ -113,7 +113,7 @@ func (s *service) connections() map[module.MemberID]*pb.Connection {
 	return all
 }
 
-func (s *service) memberMessage(r roster, links []peers.Status, role pb.Role, n membership.Node) *pb.Member {
+func (s *service) memberMessage(r roster, links []channels.Status, role pb.Role, n membership.Node) *pb.Member {
 	m := &pb.Member{
 		Name: memberName(n.ID), DisplayName: n.Card.Name, Role: role, Card: n.Card.String(),
 		Replaces: r.ref(n.Replaces), Spare: n.Spare,
@@ -126,8 +126,8 @@ func (s *service) memberMessage(r roster, links []peers.Status, role pb.Role, n 
 	}
 	m.Causes = slices.Compact(m.Causes) // one for each offence
 
-	var link peers.Status
-	if i := slices.IndexFunc(links, func(link peers.Status) bool { return link.Peer == n.ID }); i >= 0 {
+	var link channels.Status
+	if i := slices.IndexFunc(links, func(link channels.Status) bool { return link.Peer == n.ID }); i >= 0 {
 		link = links[i]
 	}
 	m.Forwarders = protocols.Map(link.Via, r.ref)

@@ -53,7 +53,7 @@ var layers = map[string]layer{
 
 	// The basic protocols do not import each other. A protocol that composes other protocols lists them.
 	"protocols":            {pure: true, imports: machine},
-	"protocols/peers":      {pure: true, imports: machine + "protocols/acked protocols/overlay protocols/sealed"},
+	"protocols/channels":   {pure: true, imports: machine + "protocols/acked protocols/overlay protocols/sealed"},
 	"protocols/evidence":   {pure: true, imports: application + "protocols/consensus protocols/echo protocols/frost/..."},
 	"protocols/replica":    {pure: true, imports: application + "protocols/consensus"},
 	"protocols/membership": {pure: true, imports: application + "protocols/evidence protocols/membership"},

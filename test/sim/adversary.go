@@ -10,9 +10,9 @@ import (
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/peers"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
@@ -49,7 +49,7 @@ type Tactic struct {
 	send func(a *agent, m *message)
 
 	// receive sees each message of another node.
-	receive func(a *agent, m peers.Received)
+	receive func(a *agent, m channels.Received)
 
 	// watchMempool is called when the mempool or the fees may have changed, and mine is called before each block.
 	watchMempool, mine func(a *agent)
@@ -84,7 +84,7 @@ type agent struct {
 
 	// received holds messages of other nodes, firstCommands the oldest version of each of their commands, and relays
 	// the statements of guests.
-	received      []peers.Received
+	received      []channels.Received
 	firstCommands map[commandName]command
 	relays        []replica.Op
 
@@ -92,7 +92,7 @@ type agent struct {
 	parts map[[32]byte][]byte
 
 	// lastOutline is the newest proposal of another node that has an outline.
-	lastOutline peers.Received
+	lastOutline channels.Received
 
 	// digests maps each batch of signatures to the digest that the node sent in its READY message for that batch.
 	digests map[string][]byte
@@ -177,7 +177,7 @@ func (a *agent) move() {
 }
 
 // remember keeps a message of another node for later replay, and shows it to the tactics.
-func (a *agent) remember(m peers.Received) {
+func (a *agent) remember(m channels.Received) {
 	const memory = 2000
 	m.Body = bytes.Clone(m.Body)
 	for _, t := range a.tactics {

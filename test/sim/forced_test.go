@@ -8,7 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/peers"
+	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -52,7 +52,7 @@ func (x *ambush) withhold(_ *agent, m *message) {
 	}
 }
 
-func (x *ambush) receive(_ *agent, m peers.Received) {
+func (x *ambush) receive(_ *agent, m channels.Received) {
 	l, ok := parseLog(m.Protocol, m.Body, logAgreement)
 	if !ok || !x.isActive || x.isDecided() {
 		return

@@ -5,8 +5,8 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/protocols/consensus"
-	"github.com/frostfed/frostfed/protocols/peers"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
@@ -183,7 +183,7 @@ var SplitHolders = Tactic{
 			cmd.Ops = append(cmd.Ops, replica.Op{Body: string(a.world.randomBytes(largeCommand))})
 		}
 	},
-	receive: func(a *agent, m peers.Received) {
+	receive: func(a *agent, m channels.Received) {
 		if _, ok := parseLog(m.Protocol, m.Body, logHold); ok && a.world.byID[m.From].IsHonest() {
 			a.transmit(message{to: a.world.byID[m.From], protocol: m.Protocol, body: m.Body})
 		}

@@ -8,9 +8,9 @@ import (
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/acked"
+	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/peers"
 )
 
 // A proxy is the process of a faulty node. It runs a real Core, and stands between that Core and the network, where
@@ -25,13 +25,13 @@ type proxy struct {
 	inner map[module.MemberID]*acked.Machine
 
 	// outer is this node's transport, as the other nodes see it.
-	outer *peers.Machine
+	outer *channels.Machine
 }
 
 // newProxy wraps a Core, and translates the effects of its start.
 func newProxy(a *agent, c *core.Core, started core.Effects) (*proxy, core.Effects) {
 	n, w := a.node, a.world
-	outer, _, err := peers.New(0, peers.Config{
+	outer, _, err := channels.New(0, channels.Config{
 		Self: n.ID, Federation: w.Charter.ID(), Identity: n.keys.Identity, OverlaySecret: n.keys.OverlaySecret,
 		Rand: rand.NewChaCha8([32]byte(w.randomBytes(32))),
 	}, a.transportDisk.Records())
@@ -83,22 +83,22 @@ func (p *proxy) Deadline() Time {
 }
 
 // fromOuter passes on to the Core what the network brings.
-func (p *proxy) fromOuter(now Time, effects peers.Effects, out *core.Effects) {
+func (p *proxy) fromOuter(now Time, effects channels.Effects, out *core.Effects) {
 	w, self := p.agent.world, p.agent.node.ID
 	_ = p.agent.transportDisk.Commit(effects.Persist) // A virtual disk never fails.
 	out.Send = append(out.Send, p.agent.editFrames(effects.Send)...)
 	for _, event := range effects.Out {
 		switch event := event.(type) {
-		case peers.Up:
+		case channels.Up:
 			// To the Core a new machine looks like a restart of the peer, so it repeats what that peer needs.
 			cfg := acked.Config{Self: event.Peer, Peers: []module.MemberID{self}, Incarnation: w.random.Uint64() | 1}
 			p.inner[event.Peer] = must(acked.New(cfg))
 			p.inner[event.Peer].PeerUp(now, self)
 			p.fromCore(now, p.core.LinkUp(now, event.Peer), out)
-		case peers.Down:
+		case channels.Down:
 			p.inner[event.Peer].PeerDown(now, self)
 			p.fromCore(now, p.core.LinkDown(now, event.Peer), out)
-		case peers.Received:
+		case channels.Received:
 			if inner := p.inner[event.From]; inner != nil {
 				p.agent.remember(event)
 				inner.Send(now, self, event.Protocol, event.Body)
@@ -135,8 +135,8 @@ func (p *proxy) fromCore(now Time, effects core.Effects, out *core.Effects) {
 }
 
 func (p *proxy) setRoster(now Time, cards []*membership.Card, out *core.Effects) {
-	roster := protocols.Map(cards, func(card *membership.Card) peers.Peer {
-		return peers.Peer{ID: card.NodeID(), Overlay: card.Overlay}
+	roster := protocols.Map(cards, func(card *membership.Card) channels.Peer {
+		return channels.Peer{ID: card.NodeID(), Overlay: card.Overlay}
 	})
 	p.fromOuter(now, p.outer.SetRoster(now, roster), out)
 }

@@ -13,10 +13,10 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/pause"
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/peers"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
@@ -39,7 +39,7 @@ var ErrStopped = errors.New("this member has stopped applying the log")
 // The exported fields are for reading, and for the operator's calls such as Replica.Vote. They never change.
 type Core struct {
 	Replica           *replica.Replica
-	Peers             *peers.Machine
+	Peers             *channels.Machine
 	Membership        *membership.Module
 	MembershipReactor *membership.Reactor
 	Keys              *keys.Module
@@ -123,7 +123,7 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 	if err != nil {
 		return nil, Effects{}, err
 	}
-	network, networkEffects, err := peers.New(now, peers.Config{
+	network, networkEffects, err := channels.New(now, channels.Config{
 		Self:          c.self,
 		Federation:    cfg.Charter.ID(),
 		Identity:      cfg.Keys.Identity,

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/protocols/module"
-	"github.com/frostfed/frostfed/protocols/peers"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
@@ -142,7 +142,7 @@ func (c *Core) fromReactor(now protocols.Time, r *reactor, fx module.Effects, ou
 			message.Protocol = protocols.Module
 		}
 		message.Body = slices.Concat(r.header, message.Body)
-		if len(message.Body) > peers.MaxMessage {
+		if len(message.Body) > channels.MaxMessage {
 			err := fmt.Errorf("module %q: a message of %d bytes is %w", r.name, len(message.Body), replica.ErrTooLarge)
 			c.emit(replica.Failed{Err: err}, out)
 			continue

@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/peers"
+	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/flood"
 )
@@ -40,7 +40,7 @@ func (f *federation) startFlooder(m *daemons.Member) (order func(flood.Kind)) {
 // A flooder is a faulty member. It acknowledges the messages of the others, but signs and forwards nothing.
 type flooder struct {
 	host    *p2p.Host
-	machine *peers.Machine
+	machine *channels.Machine
 	source  flood.Source
 }
 
@@ -57,11 +57,11 @@ func runFlooder(dir datadir.Dir) error {
 
 	x := &flooder{source: flood.Source{Identity: keys.Identity}}
 	cfg := p2p.Config{Peering: p2p.Peering{Listen: []string{"/ip4/0.0.0.0/tcp/9470"}, NoRelay: true}}
-	var roster []peers.Peer
+	var roster []channels.Peer
 	for _, card := range charter.Founders {
 		cfg.Members = append(cfg.Members, peer.ID(card.NodeID()))
 		x.source.Members = append(x.source.Members, card.NodeID())
-		roster = append(roster, peers.Peer{ID: card.NodeID(), Overlay: card.Overlay})
+		roster = append(roster, channels.Peer{ID: card.NodeID(), Overlay: card.Overlay})
 	}
 	if cfg.Identity, err = crypto.UnmarshalEd25519PrivateKey(keys.Identity); err != nil {
 		return err
@@ -71,7 +71,7 @@ func runFlooder(dir datadir.Dir) error {
 	}
 	defer x.host.Close()
 
-	x.machine, _, err = peers.New(0, peers.Config{
+	x.machine, _, err = channels.New(0, channels.Config{
 		Self:          x.host.ID(),
 		Federation:    charter.ID(),
 		Identity:      keys.Identity,

@@ -1,4 +1,4 @@
-package peers
+package channels
 
 import (
 	"cmp"
@@ -106,7 +106,7 @@ func (m *Machine) addPeer(id protocols.NodeID) *peer {
 func (m *Machine) startConversation(p *peer) {
 	m.acked.Remove(p.id)
 	if err := m.acked.Add(p.id, m.nonce()); err != nil {
-		panic(fmt.Sprintf("peers: %v", err)) // the peer is new and is not this node
+		panic(fmt.Sprintf("channels: %v", err)) // the peer is new and is not this node
 	}
 	p.path, p.received, p.stalled, p.discarded, p.intact = Unreachable, false, false, false, false
 }

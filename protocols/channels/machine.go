@@ -1,4 +1,4 @@
-package peers
+package channels
 
 import (
 	"crypto/ed25519"
@@ -101,17 +101,17 @@ type Machine struct {
 // The error wraps [ErrConfig] or overlay.ErrRecord.
 func New(_ protocols.Time, cfg Config, records []protocols.Record) (*Machine, Effects, error) {
 	if len(cfg.Identity) != ed25519.PrivateKeySize || cfg.OverlaySecret == nil || cfg.Rand == nil {
-		return nil, Effects{}, fmt.Errorf("peers: %w: keys and randomness are required", ErrConfig)
+		return nil, Effects{}, fmt.Errorf("channels: %w: keys and randomness are required", ErrConfig)
 	}
 	if protocols.IDOf(cfg.Identity.Public().(ed25519.PublicKey)) != cfg.Self {
-		return nil, Effects{}, fmt.Errorf("peers: %w: the identity key does not belong to this node", ErrConfig)
+		return nil, Effects{}, fmt.Errorf("channels: %w: the identity key does not belong to this node", ErrConfig)
 	}
 	if err := overlay.CheckRecords(records); err != nil {
-		return nil, Effects{}, fmt.Errorf("peers: %w", err)
+		return nil, Effects{}, fmt.Errorf("channels: %w", err)
 	}
 	conversations, err := acked.New(acked.Config{Self: cfg.Self})
 	if err != nil {
-		return nil, Effects{}, fmt.Errorf("peers: %w", err)
+		return nil, Effects{}, fmt.Errorf("channels: %w", err)
 	}
 	return &Machine{cfg: cfg, acked: conversations, records: slices.Clone(records)}, Effects{}, nil
 }
@@ -125,7 +125,7 @@ func New(_ protocols.Time, cfg Config, records []protocols.Record) (*Machine, Ef
 func (m *Machine) Send(now protocols.Time, message protocols.Envelope) Effects {
 	switch {
 	case message.Protocol == announcements:
-		panic("peers: the protocol of announcements is reserved")
+		panic("channels: the protocol of announcements is reserved")
 	case m.peer(message.To) == nil:
 	case message.Quiet:
 		m.acked.SendQuietly(now, message.To, message.Protocol, message.Body)
@@ -291,7 +291,7 @@ func (m *Machine) Deadline() protocols.Time {
 func (m *Machine) nonce() uint64 {
 	var b [8]byte
 	if _, err := io.ReadFull(m.cfg.Rand, b[:]); err != nil {
-		panic(fmt.Sprintf("peers: read randomness: %v", err))
+		panic(fmt.Sprintf("channels: read randomness: %v", err))
 	}
 	return max(1, binary.BigEndian.Uint64(b[:]))
 }

@@ -1,4 +1,4 @@
-package peers
+package channels
 
 import (
 	"fmt"
@@ -78,12 +78,12 @@ func (m *Machine) buildMesh(now protocols.Time, roster []Peer, e *Effects) {
 	}
 	overlayMachine, overlayEffects, err := overlay.Restore(forwarding, m.records)
 	if err != nil {
-		panic(fmt.Sprintf("peers: %v", err)) // New has checked the records, and the roster is canonical
+		panic(fmt.Sprintf("channels: %v", err)) // New has checked the records, and the roster is canonical
 	}
 	sealing.Incarnation = overlayMachine.Incarnation()
 	sealedMachine, sealedEffects, err := sealed.New(sealing)
 	if err != nil {
-		panic(fmt.Sprintf("peers: %v", err)) // a canonical roster names this node with its own key
+		panic(fmt.Sprintf("channels: %v", err)) // a canonical roster names this node with its own key
 	}
 	m.mesh = &mesh{
 		overlay: overlayMachine, sealed: sealedMachine,

@@ -1,4 +1,4 @@
-package peers_test
+package channels_test
 
 import (
 	"crypto/ecdh"
@@ -8,14 +8,14 @@ import (
 	"log"
 
 	"github.com/frostfed/frostfed/protocols"
-	"github.com/frostfed/frostfed/protocols/peers"
+	"github.com/frostfed/frostfed/protocols/channels"
 )
 
 // Alice sends Bob a message over a direct link. The link loses the first transmission, and Alice's machine repeats it.
 // A real driver writes Effects.Persist to disk before it sends any frame.
 func Example() {
-	var roster []peers.Peer
-	machines := make(map[protocols.NodeID]*peers.Machine)
+	var roster []channels.Peer
+	machines := make(map[protocols.NodeID]*channels.Machine)
 	for range 2 {
 		public, identity, err := ed25519.GenerateKey(nil)
 		if err != nil {
@@ -26,7 +26,7 @@ func Example() {
 			log.Fatal(err)
 		}
 		id := protocols.IDOf(public)
-		machines[id], _, err = peers.New(0, peers.Config{
+		machines[id], _, err = channels.New(0, channels.Config{
 			Self:          id,
 			Federation:    [32]byte{1},
 			Identity:      identity,
@@ -36,15 +36,15 @@ func Example() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		roster = append(roster, peers.Peer{ID: id, Overlay: [32]byte(overlayKey.PublicKey().Bytes())})
+		roster = append(roster, channels.Peer{ID: id, Overlay: [32]byte(overlayKey.PublicKey().Bytes())})
 	}
 	alice, bob := roster[0].ID, roster[1].ID
 
 	var now protocols.Time
-	var apply func(node protocols.NodeID, effects peers.Effects)
-	apply = func(node protocols.NodeID, effects peers.Effects) {
+	var apply func(node protocols.NodeID, effects channels.Effects)
+	apply = func(node protocols.NodeID, effects channels.Effects) {
 		for _, event := range effects.Out {
-			if received, ok := event.(peers.Received); ok {
+			if received, ok := event.(channels.Received); ok {
 				fmt.Printf("received %q\n", received.Body)
 			}
 		}

@@ -1,4 +1,4 @@
-// Package peers delivers messages reliably among the nodes of a federation, while the list of those nodes changes.
+// Package channels delivers messages reliably among the nodes of a federation, while the list of those nodes changes.
 //
 // Package acked orders, acknowledges and repeats the messages. Its frames take a direct link if there is one. Otherwise
 // package sealed encrypts them end to end, and other nodes forward them by package overlay:
@@ -50,4 +50,4 @@
 //
 // The only record is the incarnation number of the overlay, which lets other nodes reject replayed frames. It increases
 // with each overlay that this node builds, whatever the roster, because an earlier roster can recur.
-package peers
+package channels
