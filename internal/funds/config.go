@@ -9,14 +9,14 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	backend "github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/pool"
 )
 
 // Config describes a member that holds bitcoin, and implements [member.Funds]. The public package documents the fields.
 type Config struct {
-	Chain          backend.Backend
+	Chain          chain.Backend
 	Terms          Terms
 	Refund         string
 	SpendValidator SpendValidator

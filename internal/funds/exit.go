@@ -18,7 +18,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 )
 
 // An ExitOrder says where a member's bond goes. The public package documents the fields.
@@ -71,7 +71,7 @@ func Exit(ctx context.Context, c member.Config, order ExitOrder) ([]ExitTx, erro
 	if err != nil {
 		return nil, err
 	}
-	params, err := wiring.ParamsOf(charter.Modules, chain.Name, chain.DecodeParams)
+	params, err := wiring.ParamsOf(charter.Modules, chainstate.Name, chainstate.DecodeParams)
 	if err != nil {
 		return nil, err
 	}
@@ -119,12 +119,12 @@ func Exit(ctx context.Context, c member.Config, order ExitOrder) ([]ExitTx, erro
 
 // A claimSearch finds the unspent outputs that a member can spend alone.
 type claimSearch struct {
-	node       chain.Node
+	node       chainstate.Node
 	federation *bond.Federation
 	owner      [32]byte
 	birthday   bitcoin.Height // where the search begins if the folder has no claims, as after a restore
 
-	status chain.NodeStatus
+	status chainstate.NodeStatus
 	found  []unspentClaim
 }
 
@@ -153,7 +153,7 @@ func (s *claimSearch) run(dir datadir.Dir, order ExitOrder) (err error) {
 	// Only a bond or a deposit of the full amount ends the search, so dust from a third party cannot hide the bond.
 	isFull := func(c unspentClaim) bool { return c.Value >= s.federation.Terms.Amount }
 	if !slices.ContainsFunc(s.found, isFull) {
-		if err := s.scan(dir, max(s.birthday, lastSeen-min(lastSeen, chain.FinalDepth))); err != nil {
+		if err := s.scan(dir, max(s.birthday, lastSeen-min(lastSeen, chainstate.FinalDepth))); err != nil {
 			return err
 		}
 	}

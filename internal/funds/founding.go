@@ -6,11 +6,11 @@ import (
 	"fmt"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	backend "github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/funds/chainnode"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -44,8 +44,8 @@ func (c Config) Modules(ctx context.Context, network string) ([]membership.Modul
 
 // chainParams returns the settings of module chain, with the birthday that this member's node has at that height. The
 // state can never disconnect its birthday, so the block must be final.
-func chainParams(ctx context.Context, b backend.Backend, networkName string, terms Terms) (chain.Params, error) {
-	params := chain.Params{Birthday: terms.Birthday, GapLimit: terms.GapLimit}
+func chainParams(ctx context.Context, b chain.Backend, networkName string, terms Terms) (chainstate.Params, error) {
+	params := chainstate.Params{Birthday: terms.Birthday, GapLimit: terms.GapLimit}
 	if b == nil {
 		return params, ErrNoChain
 	}
@@ -64,13 +64,13 @@ func chainParams(ctx context.Context, b backend.Backend, networkName string, ter
 	if err != nil {
 		return params, fmt.Errorf("ask the Bitcoin node: %w", err)
 	}
-	newest := status.Height - min(status.Height, chain.FinalDepth-1)
+	newest := status.Height - min(status.Height, chainstate.FinalDepth-1)
 	switch {
 	case !status.Synced:
 		return params, fmt.Errorf("the Bitcoin node is still syncing, at block %d", status.Height)
 	case terms.Birthday > newest:
 		return params, fmt.Errorf("%w: block %d needs %d confirmations; the newest such block is %d",
-			ErrBirthday, terms.Birthday, chain.FinalDepth, newest)
+			ErrBirthday, terms.Birthday, chainstate.FinalDepth, newest)
 	case terms.Birthday == 0 && network != bitcoin.Regtest:
 		return params, fmt.Errorf("%w: the members would read the whole chain; choose block %d", ErrBirthday, newest)
 	}
@@ -82,7 +82,7 @@ func chainParams(ctx context.Context, b backend.Backend, networkName string, ter
 
 // CheckBirthday implements [member.Funds].
 func (c Config) CheckBirthday(ctx context.Context, plan membership.Plan) error {
-	chosen, err := wiring.ParamsOf(plan.Modules, chain.Name, chain.DecodeParams)
+	chosen, err := wiring.ParamsOf(plan.Modules, chainstate.Name, chainstate.DecodeParams)
 	if chosen == nil {
 		return err
 	}

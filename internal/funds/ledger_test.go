@@ -11,7 +11,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/funds/ledger"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/sim/market"
@@ -30,7 +30,7 @@ func BenchmarkLedger(b *testing.B) {
 	const rows, maxMegabytes = 1_000_000, 4
 	node := &bank{node: market.New(market.Config{}).NewNode()}
 	_, genesis := node.node.Market.Tip()
-	modules := wiring.BitcoinModules(chain.Params{BirthdayHash: genesis, GapLimit: 20})
+	modules := wiring.BitcoinModules(chainstate.Params{BirthdayHash: genesis, GapLimit: 20})
 	f := newFederation(b, modules, func(cfg *nodeConfig) {
 		cfg.wiring = &wiring.BitcoinConfig{Node: node, Poll: protocols.Never}
 	})

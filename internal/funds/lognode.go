@@ -5,12 +5,12 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 )
 
 // A loggedNode is a Bitcoin node that logs each change between being usable, syncing and failing.
 type loggedNode struct {
-	chain.Node
+	chainstate.Node
 	lifetime context.Context // a failure after its end is not the node's fault
 	log      *slog.Logger
 
@@ -18,8 +18,8 @@ type loggedNode struct {
 	last string // the newest message in the log
 }
 
-// Status implements [chain.Node].
-func (n *loggedNode) Status() (chain.NodeStatus, error) {
+// Status implements [chainstate.Node].
+func (n *loggedNode) Status() (chainstate.NodeStatus, error) {
 	status, err := n.Node.Status()
 	switch {
 	case n.lifetime.Err() != nil:

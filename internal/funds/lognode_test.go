@@ -8,18 +8,18 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 )
 
 // A settableNode answers Status with its fields.
 type settableNode struct {
-	chain.Node
+	chainstate.Node
 	isSynced bool
 	err      error
 }
 
-func (n *settableNode) Status() (chain.NodeStatus, error) {
-	return chain.NodeStatus{Synced: n.isSynced}, n.err
+func (n *settableNode) Status() (chainstate.NodeStatus, error) {
+	return chainstate.NodeStatus{Synced: n.isSynced}, n.err
 }
 
 func TestLogReportsOnceWhenTheBitcoinNodeFailsAndReturns(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -73,7 +73,7 @@ func (f *Funds) followTips() {
 			return
 		}
 		_ = f.await(context.Background(), func(t turn) (bool, error) { // fails only if the member has stopped
-			effects, err := t.Call(t.Now, chain.Name, func(module.Local) (module.Effects, error) {
+			effects, err := t.Call(t.Now, chainstate.Name, func(module.Local) (module.Effects, error) {
 				t.Bitcoin.ChainReactor.Wake()
 				return module.Effects{}, nil
 			})

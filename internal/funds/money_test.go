@@ -23,7 +23,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
@@ -51,7 +51,7 @@ func inBank(t *testing.T, modules []membership.ModuleSpec, configure func(*nodeC
 	b := &bank{market: market.New(market.Config{})}
 	b.node = b.market.NewNode()
 	_, genesis := b.market.Tip()
-	modules = append(wiring.BitcoinModules(chain.Params{BirthdayHash: genesis, GapLimit: 20}), modules...)
+	modules = append(wiring.BitcoinModules(chainstate.Params{BirthdayHash: genesis, GapLimit: 20}), modules...)
 	inFederation(t, modules, func(cfg *nodeConfig) {
 		newTips := make(chan struct{}, 1)
 		b.newTips, cfg.newTips = append(b.newTips, newTips), newTips
@@ -72,7 +72,7 @@ func (b *bank) lock() (unlock func()) {
 	return b.mu.Unlock
 }
 
-func (b *bank) Status() (chain.NodeStatus, error) {
+func (b *bank) Status() (chainstate.NodeStatus, error) {
 	defer b.lock()()
 	return b.node.Status()
 }
@@ -87,7 +87,7 @@ func (b *bank) Block(hash chainhash.Hash) (*wire.MsgBlock, error) {
 	return b.node.Block(hash)
 }
 
-func (b *bank) Unspent(op wire.OutPoint) (chain.UTXO, bool, error) {
+func (b *bank) Unspent(op wire.OutPoint) (chainstate.UTXO, bool, error) {
 	defer b.lock()()
 	return b.node.Unspent(op)
 }
@@ -135,7 +135,7 @@ func (b *bank) fund(amount bitcoin.Sat) (utxo wire.OutPoint) {
 	b.must(err)
 	b.change(func(m *market.Market) {
 		utxo = m.Pay(b.script(address.Text), amount)
-		m.Mine(chain.SafeDepth)
+		m.Mine(chainstate.SafeDepth)
 	})
 	return utxo
 }
@@ -350,8 +350,8 @@ func TestAddressBeyondTheGapLimitIsImportedOrWatched(t *testing.T) {
 			key, _ = t.Bitcoin.Chain.CurrentKey()
 			return true, nil
 		}))
-		pay := func(index uint32) chain.Import {
-			i := chain.Import{Key: key.PublicKey(), Path: bitcoin.Path{Branch: bitcoin.Receive, Index: index}}
+		pay := func(index uint32) chainstate.Import {
+			i := chainstate.Import{Key: key.PublicKey(), Path: bitcoin.Path{Branch: bitcoin.Receive, Index: index}}
 			derived, err := key.Derive(i.Path)
 			b.must(err)
 			b.change(func(m *market.Market) {
@@ -363,7 +363,7 @@ func TestAddressBeyondTheGapLimitIsImportedOrWatched(t *testing.T) {
 		missed := pay(30)
 		absent := missed
 		absent.OutPoint.Index = 99
-		b.decide(chain.Name, chain.ImportProposal([]chain.Import{missed, absent}))
+		b.decide(chainstate.Name, chainstate.ImportProposal([]chainstate.Import{missed, absent}))
 		if rows := b.wantBalancedLedger(b.nodes[2]); len(rows) != 1 {
 			t.Errorf("ledger after the import = %+v, want only the output that exists", rows)
 		}
@@ -409,7 +409,7 @@ func TestAbandonedPaymentIsPaidFromOtherUTXOs(t *testing.T) {
 		utxo := b.fund(500_000)
 		b.payByAll(b.list("rent", 100_000))
 		payment := b.wantPayout("rent", treasury.Paying, 0).Parts[0].Payment
-		b.change(func(m *market.Market) { b.must(m.Reorg(chain.SafeDepth, m.DoubleSpend(utxo.Hash))) })
+		b.change(func(m *market.Market) { b.must(m.Reorg(chainstate.SafeDepth, m.DoubleSpend(utxo.Hash))) })
 		b.fund(400_000)
 		b.wantWait(b.nodes[0], wallet.WaitReorganised)
 
@@ -571,7 +571,7 @@ func TestOperatorsGiveARewardItsTable(t *testing.T) {
 
 func TestPanicInALookUpFailsOnlyThatCall(t *testing.T) {
 	f := &Funds{log: slog.New(slog.DiscardHandler), wiring: new(wiring.BitcoinConfig)}
-	_, err := callNode(t.Context(), f, func(chain.Node) (int, error) { panic("a bug") })
+	_, err := callNode(t.Context(), f, func(chainstate.Node) (int, error) { panic("a bug") })
 	if err == nil || !strings.Contains(err.Error(), "a bug") {
 		t.Errorf("callNode = %v, want an error that reports the panic", err)
 	}

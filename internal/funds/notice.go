@@ -5,7 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
@@ -17,17 +17,17 @@ var warning, alarm = member.NoticeAt(slog.LevelWarn), member.NoticeAt(slog.Level
 
 func (hooks) Describe(event module.Event) member.Notice {
 	switch e := event.(type) {
-	case chain.Extended:
+	case chainstate.Extended:
 		return detail("blocks_read", nil, "the tip is block %d, %v", e.Height, e.Hash)
-	case chain.Rewound:
+	case chainstate.Rewound:
 		return warning("chain_reorganised", nil,
 			"a reorganisation has removed the blocks %d to %d", e.Height+1, e.From)
-	case chain.ImportEnded:
+	case chainstate.ImportEnded:
 		if !e.Found {
 			return info("import_ended", e.Proposal, "%v is spent, or does not pay that address", e.OutPoint)
 		}
 		return info("import_ended", e.Proposal, "%v has been imported", e.OutPoint)
-	case chain.OutputsIgnored:
+	case chainstate.OutputsIgnored:
 		return warning("outputs_ignored", nil,
 			"ignored %d small payments, %v in total, in block %d during a flood", e.Count, e.Total, e.Height)
 	case wallet.Booked:
@@ -47,7 +47,7 @@ func (hooks) Describe(event module.Event) member.Notice {
 		return alarm("unknown_spend", nil,
 			"the unknown transaction %v has spent UTXOs, so all members pause; it spends from %s, so assume a stolen "+
 				"key, and follow 'FrostfedUnknownSpend' in docs/run/monitoring.md", e.Spend.TxID, e.Spend.Key)
-	case chain.RetiredKeyPaid:
+	case chainstate.RetiredKeyPaid:
 		return alarm("retired_key_used", nil,
 			"retired keys have received %v, including %v for the account %s; give the payer a current address",
 			e.Total, e.Largest.OutPoint, e.Largest.Owner)

@@ -5,7 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
@@ -37,12 +37,12 @@ func (h hooks) PendingSteps(t member.Turn, waits []member.Wait) (steps []member.
 	for _, w := range waits {
 		step, members := member.PendingStep{Reason: w.Reason}, w.Members
 		switch w.Reason {
-		case chain.WaitBehind, chain.WaitImport:
-			members = t.Replica.MissingVoters(chain.Name)
+		case chainstate.WaitBehind, chainstate.WaitImport:
+			members = t.Replica.MissingVoters(chainstate.Name)
 			step.Height, _ = h.b.Chain.Tip()
-		case chain.WaitNodeBehind, chain.WaitFork:
+		case chainstate.WaitNodeBehind, chainstate.WaitFork:
 			members = []module.MemberID{t.Self}
-		case chain.WaitFees:
+		case chainstate.WaitFees:
 		default:
 			continue
 		}

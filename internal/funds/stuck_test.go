@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/server/diagnosis"
@@ -141,9 +141,9 @@ type failingNode struct {
 	isDown *atomic.Bool
 }
 
-func (n failingNode) Status() (chain.NodeStatus, error) {
+func (n failingNode) Status() (chainstate.NodeStatus, error) {
 	if n.isDown.Load() {
-		return chain.NodeStatus{}, errors.New("private")
+		return chainstate.NodeStatus{}, errors.New("private")
 	}
 	return n.bank.Status()
 }

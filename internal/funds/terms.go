@@ -6,7 +6,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
@@ -16,7 +16,7 @@ import (
 
 // HasModule implements [member.Funds].
 func (Config) HasModule(name string) bool {
-	return slices.Contains([]string{chain.Name, wallet.Name, policy.Name, treasury.Name, bonds.Name, hub.Name}, name)
+	return slices.Contains([]string{chainstate.Name, wallet.Name, policy.Name, treasury.Name, bonds.Name, hub.Name}, name)
 }
 
 // Terms are what the founders of a federation that holds bitcoin agree on. The public package documents the fields.
@@ -29,7 +29,7 @@ type Terms struct {
 
 // TermsOf returns the terms in a charter's list of modules, or nil if the federation holds no bitcoin.
 func TermsOf(specs []membership.ModuleSpec) (*Terms, error) {
-	params, err := wiring.ParamsOf(specs, chain.Name, chain.DecodeParams)
+	params, err := wiring.ParamsOf(specs, chainstate.Name, chainstate.DecodeParams)
 	if params == nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 )
@@ -98,7 +98,7 @@ func (w Wallet) Balance(ctx context.Context) (Balance, error) {
 
 // A UTXO is an unspent output of the federation. The caller must not modify its script.
 type UTXO struct {
-	chain.Output
+	chainstate.Output
 	Depth int
 
 	// Payment is the open payment that holds the output, or 0.
@@ -109,14 +109,14 @@ type UTXO struct {
 // selects the first page.
 func (w Wallet) UTXOs(ctx context.Context, account string, after wire.OutPoint, limit int) (member.Page[UTXO], error) {
 	return queryMoney(ctx, w.f, func(t turn) (member.Page[UTXO], error) {
-		later := func(yield func(chain.Output) bool) {
+		later := func(yield func(chainstate.Output) bool) {
 			for output := range t.Bitcoin.Chain.Unspent(account) {
 				if bitcoin.CompareOutPoints(output.OutPoint, after) > 0 && !yield(output) {
 					return
 				}
 			}
 		}
-		return member.PageOf(later, limit, func(output chain.Output) UTXO {
+		return member.PageOf(later, limit, func(output chainstate.Output) UTXO {
 			payment, _ := t.Bitcoin.Wallet.ReservedBy(output.OutPoint)
 			return UTXO{Output: output, Depth: t.Bitcoin.Chain.Depth(output.Height), Payment: payment.ID}
 		}), nil
@@ -175,7 +175,7 @@ type ChainStatus struct {
 	RelaysTRUC      bool
 
 	// Node and NodeErr are the answer of this member's node to the last poll.
-	Node    chain.NodeStatus
+	Node    chainstate.NodeStatus
 	NodeErr error
 
 	// Held reports why this member spends nothing at present, and is nil if it may spend.
@@ -191,7 +191,7 @@ type ChainStatus struct {
 	Quota   treasury.Quota
 	Watched uint32
 
-	// Extents is the result of chain.Module.Extents.
+	// Extents is the result of chainstate.Module.Extents.
 	Extents [bitcoin.Branches]uint32
 
 	// Keys holds the live treasury keys, oldest first. CurrentKey is zero until the founding is complete.

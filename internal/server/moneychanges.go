@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
@@ -63,16 +63,16 @@ func (r roster) encodeMoneyChange(p *pb.Proposal) (moduleName string, body []byt
 		return hub.Name, hub.CloseProposal(), nil
 	case *pb.Proposal_ImportOutputs_:
 		body, err = encodeImports(change.ImportOutputs.GetOutputs())
-		return chain.Name, body, err
+		return chainstate.Name, body, err
 	}
 	return "", nil, invalid("only the federation itself proposes sweeps and paydays")
 }
 
 func encodeImports(outputs []*pb.Proposal_ImportOutputs_Output) (_ []byte, err error) {
-	if len(outputs) == 0 || len(outputs) > chain.MaxImports {
-		return nil, invalid("an import has 1 to %d outputs", chain.MaxImports)
+	if len(outputs) == 0 || len(outputs) > chainstate.MaxImports {
+		return nil, invalid("an import has 1 to %d outputs", chainstate.MaxImports)
 	}
-	imports := make([]chain.Import, len(outputs))
+	imports := make([]chainstate.Import, len(outputs))
 	for i, o := range outputs {
 		if imports[i].OutPoint, err = parseOutPoint(o.GetOutpoint()); err != nil {
 			return nil, err
@@ -85,7 +85,7 @@ func encodeImports(outputs []*pb.Proposal_ImportOutputs_Output) (_ []byte, err e
 		}
 		imports[i].Path = bitcoin.Path{Branch: bitcoin.Branch(o.Branch), Index: uint32(o.Index)}
 	}
-	return chain.ImportProposal(imports), nil
+	return chainstate.ImportProposal(imports), nil
 }
 
 // setMoneyChange is setChange for the modules for money.
@@ -99,8 +99,8 @@ func (r roster) setMoneyChange(p *pb.Proposal, moduleName string, body []byte) {
 		if parsed, err := wallet.ParseProposal(body); err == nil {
 			setWalletChange(p, parsed)
 		}
-	case chain.Name:
-		if imports, err := chain.ParseProposal(body); err == nil {
+	case chainstate.Name:
+		if imports, err := chainstate.ParseProposal(body); err == nil {
 			change := &pb.Proposal_ImportOutputs{Outputs: protocols.Map(imports, newImport)}
 			p.Change = &pb.Proposal_ImportOutputs_{ImportOutputs: change}
 		}
@@ -151,7 +151,7 @@ func setWalletChange(p *pb.Proposal, parsed wallet.Proposal) {
 	}
 }
 
-func newImport(i chain.Import) *pb.Proposal_ImportOutputs_Output {
+func newImport(i chainstate.Import) *pb.Proposal_ImportOutputs_Output {
 	return &pb.Proposal_ImportOutputs_Output{
 		Outpoint: i.OutPoint.String(), TreasuryKey: i.Key[:], Branch: clamp(i.Path.Branch), Index: clamp(i.Path.Index),
 	}

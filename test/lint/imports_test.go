@@ -62,14 +62,14 @@ var layers = map[string]layer{
 	"internal/modules/pause":   {pure: true, imports: application},
 	"internal/modules/keys": {pure: true, imports: application +
 		"bitcoin protocols/echo protocols/evidence protocols/frost/... protocols/membership"},
-	"internal/modules/chain":  {pure: true, imports: application + modules("blobmap keys") + "bitcoin"},
-	"internal/modules/wallet": {pure: true, imports: application + modules("blobmap chain keys pause") + "bitcoin"},
-	"internal/modules/policy": {pure: true, imports: application + "bitcoin"},
-	"internal/modules/treasury": {pure: true, imports: application + modules("blobmap chain policy wallet") +
+	"internal/modules/chainstate": {pure: true, imports: application + modules("blobmap keys") + "bitcoin"},
+	"internal/modules/wallet":     {pure: true, imports: application + modules("blobmap chainstate keys pause") + "bitcoin"},
+	"internal/modules/policy":     {pure: true, imports: application + "bitcoin"},
+	"internal/modules/treasury": {pure: true, imports: application + modules("blobmap chainstate policy wallet") +
 		"bitcoin"},
-	"internal/modules/bonds": {pure: true, imports: application + modules("blobmap chain keys wallet") +
+	"internal/modules/bonds": {pure: true, imports: application + modules("blobmap chainstate keys wallet") +
 		"bitcoin bitcoin/bond protocols/consensus protocols/echo protocols/membership"},
-	"internal/modules/hub": {pure: true, imports: application + modules("blobmap chain keys policy wallet") +
+	"internal/modules/hub": {pure: true, imports: application + modules("blobmap chainstate keys policy wallet") +
 		"bitcoin pool"},
 	"internal/modules/signer": {pure: true, imports: application + modules("blobmap keys") +
 		"bitcoin internal/base/signedfile"},

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
@@ -84,13 +84,13 @@ func (a *audit) record(event module.Event) {
 		if event.Key.Kind == keys.Treasury {
 			a.addKey(event.Key)
 		}
-	case chain.Extended:
+	case chainstate.Extended:
 		if !a.blocks[event.Hash] {
 			w.failf("S2: the state has connected block %d, which no honest node has seen", event.Height)
 		}
 		a.tip = event.Hash
 		a.boundRate()
-	case chain.Rewound:
+	case chainstate.Rewound:
 		a.tip = event.Hash
 	case wallet.Booked:
 		a.booked[event.Entry.Account] += event.Entry.Net()
@@ -138,7 +138,7 @@ func (a *audit) unspent(account string) (utxos []market.TXO) {
 			}
 		}
 	}
-	return filter(utxos, func(utxo market.TXO) bool { return utxo.SpentAt == 0 && utxo.Value >= chain.DustLimit })
+	return filter(utxos, func(utxo market.TXO) bool { return utxo.SpentAt == 0 && utxo.Value >= chainstate.DustLimit })
 }
 
 // ownerOf returns the account of an output to an address.
@@ -185,7 +185,7 @@ func (r *feeReport) form(c *codec.Codec) {
 // recordOp takes an operation of the newest entry, before its events.
 func (a *audit) recordOp(author *Node, op replica.Op) {
 	var r feeReport
-	if raw, ok := statementOf(op, chain.Name); ok && author.IsHonest() && codec.Read(raw, r.form) {
+	if raw, ok := statementOf(op, chainstate.Name); ok && author.IsHonest() && codec.Read(raw, r.form) {
 		a.reports[author] = r.rate
 		if a.tip == a.market.BlockAt(0).BlockHash() {
 			a.boundRate() // The first rate does not wait for a block.
@@ -256,7 +256,7 @@ func (a *audit) blocksToFinality() (blocks int) {
 			if p.state == wallet.Conflicted && p.height <= a.market.Height() {
 				depth = min(depth, int(a.market.Height()-p.height)+1)
 			}
-			blocks = max(blocks, chain.FinalDepth-depth)
+			blocks = max(blocks, chainstate.FinalDepth-depth)
 		}
 	}
 	return blocks

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/pause"
 	"github.com/frostfed/frostfed/internal/modules/policy"
@@ -270,7 +270,7 @@ func (c *clients) tend() {
 	}
 	for _, p := range c.audit.payments {
 		last := c.abandoning[p]
-		if p.state == wallet.Orphaned && p.conflictDepth() >= chain.FinalDepth && (last == nil || last.IsDone()) {
+		if p.state == wallet.Orphaned && p.conflictDepth() >= chainstate.FinalDepth && (last == nil || last.IsDone()) {
 			c.abandoning[p] = c.world.Propose(c.world.Author(), wallet.Name, wallet.AbandonProposal(p.id))
 		}
 	}

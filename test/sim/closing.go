@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/test/sim/market"
 )
@@ -49,7 +49,7 @@ func (w *World) Close() {
 		}
 	}
 	if w.Settle(); !isClosed() {
-		w.Mine(chain.FinalDepth)
+		w.Mine(chainstate.FinalDepth)
 		e.require("the federation is closed", paydayEvery+paymentLimit, isClosed)
 		w.Settle()
 	}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -28,7 +28,7 @@ func TestLimitsAndACancellationOnlyDelayMiners(t *testing.T) {
 	w.CancelNextDraft()
 	miner := w.MineReward()
 	w.Settle()
-	w.Mine(chain.FinalDepth)
+	w.Mine(chainstate.FinalDepth)
 	w.Settle()
 	if first := w.economy.audit.payments[0]; !first.mined().cancels || w.economy.received(miner) == 0 {
 		t.Errorf("the miner has %v, want a cancelled payday and then its money", w.economy.received(miner))

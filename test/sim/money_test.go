@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
@@ -93,12 +93,12 @@ func TestOlderAttemptInADeepReorganisationVoidsAChildWithoutPayingTwice(t *testi
 	wantPaid(t, w, parent)
 	child := w.Pay(1, BTC/10)
 	wantPaid(t, w, child)
-	w.Mine(chain.FinalDepth - 5)
+	w.Mine(chainstate.FinalDepth - 5)
 	w.Settle()
 	if !w.SwapAttempt() || child.IsPaid() {
 		t.Fatal("the older attempt has not voided the child")
 	}
-	if blocks := wantPaid(t, w, child); blocks > chain.SafeDepth {
+	if blocks := wantPaid(t, w, child); blocks > chainstate.SafeDepth {
 		t.Errorf("the child took %d more blocks, want it paid once the conflict is final", blocks)
 	}
 }
@@ -108,7 +108,7 @@ func TestOlderAttemptInADeepReorganisationVoidsAChildWithoutPayingTwice(t *testi
 func TestDoubleSpentDepositDelaysAPayoutUntilOperatorsAbandonIt(t *testing.T) {
 	w := funded(t, Config{Founders: 4}, Money{})
 	deposit := w.Deposit(w.Address(), 5*BTC)
-	w.Mine(chain.SafeDepth)
+	w.Mine(chainstate.SafeDepth)
 	w.Settle()
 	payout := w.Pay(1, BTC)
 	wantPaid(t, w, payout)
@@ -144,8 +144,8 @@ func TestAbsurdOperationsHaltNeitherTheLogNorAPayout(t *testing.T) {
 	w.Corrupt(w.Nodes[0], unknownKeys, steal, Embezzle, MisreportFees, GrabAddresses, FlipVotes, KeepBusy)
 	w.DepositToNewAddress(w.Nodes[1], BTC)
 	for range 10 {
-		if blocks := wantPaid(t, w, w.Pay(2, BTC/10), w.Pay(1, BTC/10)); blocks > chain.SafeDepth {
-			t.Errorf("two lists took %d blocks, want at most %d", blocks, chain.SafeDepth)
+		if blocks := wantPaid(t, w, w.Pay(2, BTC/10), w.Pay(1, BTC/10)); blocks > chainstate.SafeDepth {
+			t.Errorf("two lists took %d blocks, want at most %d", blocks, chainstate.SafeDepth)
 		}
 	}
 	if len(*skipped) == 0 || len(*reserved) < 3 {
@@ -289,10 +289,10 @@ func TestWatchtowerPaysTheMinersWheneverAllMembersDie(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := funded(t, Config{Founders: 4}, Money{Bonds: true, Pool: true})
 			w.MineReward()
-			w.Mine(chain.FinalDepth / 2)
+			w.Mine(chainstate.FinalDepth / 2)
 			w.MineReward()
 			w.Settle()
-			w.Mine(chain.FinalDepth / 2)
+			w.Mine(chainstate.FinalDepth / 2)
 			w.Until(name, Hour, func() bool { return isReached(w) })
 			w.StopForEver()
 		})
@@ -368,7 +368,7 @@ func TestFaultyAndLaggingBitcoinNodesMoveNoMoney(t *testing.T) {
 	w.Mislead(w.Nodes[0], Hour)
 	w.SendDust(50)
 	payout := w.Pay(1, BTC)
-	if blocks := wantPaid(t, w, payout); blocks > 3 || !w.Nodes[0].waitsFor(chain.WaitFork, chain.WaitBehind) {
+	if blocks := wantPaid(t, w, payout); blocks > 3 || !w.Nodes[0].waitsFor(chainstate.WaitFork, chainstate.WaitBehind) {
 		t.Errorf("the payout took %d blocks, and %s; want at most 3, and a wait", blocks, w.Nodes[0].describe())
 	}
 	w.Settle()

@@ -10,7 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
@@ -143,10 +143,10 @@ func (a *audit) checkInput(t *attempt, outpoint wire.OutPoint) bitcoin.Sat {
 	if source == nil {
 		w.failf("I2: attempt %v spends %v, which has never been in a block", t.id, outpoint)
 	}
-	needed := chain.SafeDepth
+	needed := chainstate.SafeDepth
 	switch {
 	case blockchain.IsCoinBaseTx(source.tx):
-		needed = chain.FinalDepth
+		needed = chainstate.FinalDepth
 	case a.attempts[outpoint.Hash] != nil:
 		needed = 1
 	}
@@ -172,7 +172,9 @@ func (a *audit) checkPayee(t *attempt, out *wire.TxOut) {
 	}
 	for _, other := range r.attempts {
 		isShared := func(in *wire.TxIn) bool { return spends(t.tx, in.PreviousOutPoint) }
-		isLost := func(in *wire.TxIn) bool { return a.conflictDepth(in.PreviousOutPoint, other.id) >= chain.FinalDepth }
+		isLost := func(in *wire.TxIn) bool {
+			return a.conflictDepth(in.PreviousOutPoint, other.id) >= chainstate.FinalDepth
+		}
 		if !slices.ContainsFunc(other.tx.TxIn, isShared) && !slices.ContainsFunc(other.tx.TxIn, isLost) {
 			w.failf("I1: the attempts %v and %v pay the same row of %q, and both can confirm",
 				other.id, t.id, r.payout.ID)
@@ -201,7 +203,7 @@ func (a *audit) checkFee(t *attempt) {
 	}
 	// Change that would be dust goes to the fee, and so does the fee that its output would have cost.
 	slack := bitcoin.P2TR.Dust() + feeFor(a.highRate, 2*43)
-	if limit = p.outbid + min(limit, feeFor(chain.DefaultFeeMax, size)); t.fee > limit+slack {
+	if limit = p.outbid + min(limit, feeFor(chainstate.DefaultFeeMax, size)); t.fee > limit+slack {
 		a.world.failf("I4: attempt %v of %v pays %v, and the limit is %v", t.id, p, t.fee, limit)
 	}
 }

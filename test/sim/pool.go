@@ -13,7 +13,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
@@ -98,7 +98,7 @@ func (w *World) MineReward() []byte {
 	p.announce(1)
 	w.logf("block %d pays %v to the pool", p.market.Height(), value)
 	d := p.require(fmt.Sprintf("the %s is paid", own), paydayEvery+paymentLimit, func() bool {
-		return p.market.Depth(r.outpoint.Hash) < chain.FinalDepth || p.received(market.Script(own)) > 0
+		return p.market.Depth(r.outpoint.Hash) < chainstate.FinalDepth || p.received(market.Script(own)) > 0
 	})
 	d.isStanding = true // It holds for long before the reward is mature.
 	return market.Script(own)
@@ -151,7 +151,7 @@ func (p *miningPool) record(event module.Event) {
 		return
 	}
 	switch event := event.(type) {
-	case chain.Extended:
+	case chainstate.Extended:
 		p.height = max(p.height, event.Height)
 	case hub.TableDecided:
 		r := protocols.Find(p.rewards, func(r *reward) bool { return r.outpoint == event.Reward })

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -60,7 +60,7 @@ func newMoneyScenario(t *testing.T, cfg Config) *moneyScenario {
 func (s *moneyScenario) finish() {
 	s.pay()
 	s.Settle()
-	s.Mine(chain.FinalDepth)
+	s.Mine(chainstate.FinalDepth)
 	s.Run(3 * blockInterval)
 	s.StopForEver()
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -37,7 +37,7 @@ func (w *World) Fund() {
 		w.Deposit(w.Address(), 4*BTC)
 	}
 	w.economy.escrow.tend()
-	w.Mine(chain.FinalDepth)
+	w.Mine(chainstate.FinalDepth)
 	w.Settle()
 }
 
@@ -67,7 +67,7 @@ func PlayMoney(t testing.TB, cfg Config, episodes int) *World {
 			s.Close()
 		}
 	}
-	s.Mine(chain.FinalDepth)
+	s.Mine(chainstate.FinalDepth)
 	s.Run(s.draw(Range{0, 3 * blockInterval}))
 	s.StopForEver()
 	return s.World
@@ -123,7 +123,7 @@ func (s *moneyScenario) deposit() {
 	}
 	s.deposits = append(s.deposits, s.Deposit(s.addressOf(s.random.IntN(len(s.economy.audit.keys))), amount))
 	if s.chance(2) {
-		s.Mine(chain.SafeDepth)
+		s.Mine(chainstate.SafeDepth)
 	}
 }
 
@@ -182,7 +182,7 @@ func (s *moneyScenario) reorganise() {
 	case s.chance(2) && s.SwapAttempt():
 	case s.chance(2) && len(victims) > 0 && s.DoubleSpend(pick(s.World, victims)):
 	default:
-		s.Reorg(pick(s.World, []int{1, 2, 7, 1 + s.random.IntN(chain.FinalDepth-1), chain.FinalDepth - 1}))
+		s.Reorg(pick(s.World, []int{1, 2, 7, 1 + s.random.IntN(chainstate.FinalDepth-1), chainstate.FinalDepth - 1}))
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -64,7 +64,7 @@ func (s *spareScenario) play() {
 			pick(s.World, episodes)()
 		}
 		s.Run(2 * blockInterval)
-		s.Mine(chain.SafeDepth) // A reorganisation may have made the bonds shallow again.
+		s.Mine(chainstate.SafeDepth) // A reorganisation may have made the bonds shallow again.
 		s.Until(fmt.Sprint(s.lost, " have gone"), Time(unfairLimit)*blockInterval, func() bool {
 			return !slices.ContainsFunc(s.lost, (*Node).IsMember)
 		})
@@ -93,7 +93,7 @@ func (s *spareScenario) restock() {
 		}
 		s.Settle()
 	}
-	s.Mine(chain.SafeDepth) // The world mines only while something is owed, and the spares need deep bonds.
+	s.Mine(chainstate.SafeDepth) // The world mines only while something is owed, and the spares need deep bonds.
 }
 
 func (s *spareScenario) noteLoss(n *Node, how string) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 )
 
 // The deadlines of money, in fair blocks; see economy.isFair.
@@ -16,7 +16,7 @@ const (
 	confirmationLimit = 16
 
 	// paymentLimit is for something that may first need a deep deposit and the change of two earlier payments.
-	paymentLimit = chain.SafeDepth + 3*confirmationLimit
+	paymentLimit = chainstate.SafeDepth + 3*confirmationLimit
 )
 
 // unfairLimit is the number of blocks of any kind after which a requirement fails, so that no excuse lasts for ever.
@@ -88,7 +88,7 @@ func (e *economy) checkRequirements() bool {
 		}
 	}
 	e.requirements.open = slices.DeleteFunc(e.requirements.open, func(d *requirement) bool {
-		return !d.isStanding && height > d.owedAt+2*chain.FinalDepth
+		return !d.isStanding && height > d.owedAt+2*chainstate.FinalDepth
 	})
 	return len(owed) > 0
 }
@@ -104,7 +104,7 @@ func (e *economy) checkRequirements() bool {
 func (e *economy) isFair() bool {
 	w, clearing := e.world, e.market.Fees().Clearing
 	if w.Now()-max(w.goals.calmSince, e.requirements.disturbedAt) < blockInterval ||
-		max(clearing, e.audit.highRate) > chain.DefaultFeeMax || e.isSpike() {
+		max(clearing, e.audit.highRate) > chainstate.DefaultFeeMax || e.isSpike() {
 		return false
 	}
 	return clearing <= max(e.audit.lowRate, e.market.Fees().Floor) && e.audit.blocksToFinality() == 0

@@ -3,7 +3,7 @@ package sim
 import (
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 )
 
 // TestSparesStillServeAfterALongWait checks rule M12. After each story a member dies, and the spare must replace it.
@@ -52,8 +52,8 @@ func TestSparesStillServeAfterALongWait(t *testing.T) {
 		"its pause has ended": {new(Money), func(u *unattended, spare *Node) { u.Pause(spare, shortDay) }},
 		"its bond was renewed while it was off": {&Money{Bonds: true}, func(u *unattended, spare *Node) {
 			spare.Stop()
-			for range lockTime/chain.SafeDepth + 1 {
-				u.Mine(chain.SafeDepth)
+			for range lockTime/chainstate.SafeDepth + 1 {
+				u.Mine(chainstate.SafeDepth)
 			}
 			spare.Start()
 		}},

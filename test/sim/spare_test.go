@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -48,7 +48,7 @@ func newUnattended(t testing.TB, founders, spares int, money *Money) *unattended
 		u.Settle()
 	}
 	if money != nil {
-		u.Mine(chain.SafeDepth)
+		u.Mine(chainstate.SafeDepth)
 	}
 	u.checkOnlySafety() // Each story states its own goal.
 	u.Run(6 * shortHour)
@@ -279,7 +279,7 @@ func TestSparesWaitAfterAnUnknownSpendUnlessCalledByHand(t *testing.T) {
 	u := newUnattended(t, 4, 1, new(Money))
 	leaver := u.founders[0]
 	bait := u.Deposit(u.Address(), BTC)
-	u.Mine(chain.SafeDepth)
+	u.Mine(chainstate.SafeDepth)
 	u.economy.outsiders.steal(0, bait)
 	u.Until("the state has read the theft", shortDay, u.economy.audit.isAtTip)
 

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/pause"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
@@ -78,11 +78,11 @@ var Pin = Tactic{Name: "pin", watchMempool: func(a *agent) {
 }}
 
 // MisreportFees sends an extreme estimate and fee limit with each command, and denies that its node relays TRUC.
-var MisreportFees = Tactic{Name: "misreport fees", silences: chain.Name, command: func(a *agent, cmd *command) {
+var MisreportFees = Tactic{Name: "misreport fees", silences: chainstate.Name, command: func(a *agent, cmd *command) {
 	w := a.world
 	extremes := []bitcoin.SatPerKWU{bitcoin.LowestFeeRate, bitcoin.MaxFeeRate}
 	report := feeReport{rate: pick(w, append(extremes, 0)), feeMax: pick(w, extremes)}
-	cmd.Ops = append(cmd.Ops, statementOp(chain.Name, codec.Write(report.form)))
+	cmd.Ops = append(cmd.Ops, statementOp(chainstate.Name, codec.Write(report.form)))
 }}
 
 // GrabAddresses reserves more addresses than its quota allows with each command, and pauses and resumes at random.
@@ -172,7 +172,7 @@ func (w *World) SendDust(count int) {
 // for example because the payment is final.
 func (w *World) DoubleSpend(deposit wire.OutPoint) bool {
 	depth := w.Market().Depth(deposit.Hash)
-	return depth > 0 && depth < chain.FinalDepth && w.Reorg(depth, w.Market().DoubleSpend(deposit.Hash))
+	return depth > 0 && depth < chainstate.FinalDepth && w.Reorg(depth, w.Market().DoubleSpend(deposit.Hash))
 }
 
 // SwapAttempt reorganises the chain so that another signed attempt of a confirmed payment takes the place of the
@@ -184,7 +184,7 @@ func (w *World) SwapAttempt() bool {
 			if mined == nil || t == mined || t.signed == nil {
 				continue
 			}
-			if depth := w.Market().Depth(mined.id); depth < chain.FinalDepth && w.Reorg(depth, t.signed) {
+			if depth := w.Market().Depth(mined.id); depth < chainstate.FinalDepth && w.Reorg(depth, t.signed) {
 				return true
 			}
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/core"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
@@ -159,7 +159,7 @@ func (y *years) doBusiness() {
 		y.Pay(2, BTC/200)
 	}
 	y.Settle()
-	y.Mine(chain.FinalDepth)
+	y.Mine(chainstate.FinalDepth)
 	y.Settle()
 
 	for _, n := range y.Members() {
@@ -224,7 +224,7 @@ func (y *years) stealFromOldKey() {
 // stealFromRetiredKey robs the key before the one that last week's vote has named. No operator needs to act.
 func (y *years) stealFromRetiredKey() {
 	y.payAndSteal(y.exposedKey() - 2)
-	y.wantWarnings(chain.WaitRetired)
+	y.wantWarnings(chainstate.WaitRetired)
 }
 
 func (y *years) pauseTwoMembers() {

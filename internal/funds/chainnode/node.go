@@ -1,6 +1,6 @@
 // Package chainnode connects the modules' reactors to a Bitcoin backend.
 //
-// Modules are pure, so they know a node only as the interface [chain.Node], which has no contexts. A [Node] adds what
+// Modules are pure, so they know a node only as the interface [chainstate.Node], which has no contexts. A [Node] adds what
 // that interface leaves to the shell: it bounds each call, verifies the headers of a full node from a checkpoint, and
 // checks each block against its hash.
 package chainnode
@@ -14,8 +14,8 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	backend "github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 )
 
 const (
@@ -29,68 +29,68 @@ const (
 	lookUpTries = 3
 )
 
-// A Node is a [chain.Node]. It is safe for concurrent use.
+// A Node is a [chainstate.Node]. It is safe for concurrent use.
 type Node struct {
 	// lifetime ends all calls when the member stops.
 	lifetime context.Context
 
 	// verified names only blocks whose headers are valid. raw is the same backend without that check.
-	verified, raw backend.Backend
+	verified, raw chain.Backend
 }
 
-var _ chain.Node = (*Node)(nil)
+var _ chainstate.Node = (*Node)(nil)
 
 // New returns the node of a backend, which it does not contact yet and never closes. All calls end when ctx ends.
 //
 // Pass the backend itself rather than a wrapper, because New looks for its optional interfaces. It verifies the headers
 // of a HeaderSource. The embedded chain applies the same rules itself.
-func New(ctx context.Context, b backend.Backend, network bitcoin.Network) *Node {
+func New(ctx context.Context, b chain.Backend, network bitcoin.Network) *Node {
 	n := &Node{lifetime: ctx, verified: b, raw: b}
-	if source, ok := b.(backend.HeaderSource); ok {
-		cfg := backend.VerifyConfig{Params: network.Params(), Checkpoint: backend.Checkpoint(network.Params())}
+	if source, ok := b.(chain.HeaderSource); ok {
+		cfg := chain.VerifyConfig{Params: network.Params(), Checkpoint: chain.Checkpoint(network.Params())}
 		if network != bitcoin.Regtest { // regtest nodes often run on a mock time
 			cfg.Now = time.Now
 		}
-		n.verified = backend.Verify(source, cfg)
+		n.verified = chain.Verify(source, cfg)
 	}
 	return n
 }
 
 // Subscribe returns a channel that receives a value soon after the tip changes, and a function that releases it. The
-// driver then calls [chain.Reactor.Wake]. The channel is nil if the backend must be polled.
+// driver then calls [chainstate.Reactor.Wake]. The channel is nil if the backend must be polled.
 func (n *Node) Subscribe() (changed <-chan struct{}, stop func()) {
-	if notifier, ok := n.raw.(backend.Notifier); ok {
+	if notifier, ok := n.raw.(chain.Notifier); ok {
 		return notifier.Subscribe()
 	}
 	return nil, func() {}
 }
 
-// Status implements [chain.Node]. It returns a *NotReadyError of package bitcoin/chain for a node that cannot be used
+// Status implements [chainstate.Node]. It returns a *NotReadyError of package bitcoin/chain for a node that cannot be used
 // for any other reason than that it is syncing.
-func (n *Node) Status() (chain.NodeStatus, error) {
+func (n *Node) Status() (chainstate.NodeStatus, error) {
 	ctx, cancel := context.WithTimeout(n.lifetime, timeout)
 	defer cancel()
 	err := n.verified.Ready(ctx)
-	var notReady *backend.NotReadyError
-	if errors.As(err, &notReady) && notReady.Kind == backend.Syncing {
+	var notReady *chain.NotReadyError
+	if errors.As(err, &notReady) && notReady.Kind == chain.Syncing {
 		// The height is only shown to the operator. A node that is starting reports no height.
 		tip, _ := n.raw.Tip(ctx)
-		return chain.NodeStatus{Height: bitcoin.Height(tip.Height), Progress: notReady.Detail}, nil
+		return chainstate.NodeStatus{Height: bitcoin.Height(tip.Height), Progress: notReady.Detail}, nil
 	}
 	if err != nil {
-		return chain.NodeStatus{}, err
+		return chainstate.NodeStatus{}, err
 	}
-	var policy backend.RelayPolicy
-	if relayer, ok := n.raw.(backend.Relayer); ok {
+	var policy chain.RelayPolicy
+	if relayer, ok := n.raw.(chain.Relayer); ok {
 		if policy, err = relayer.RelayPolicy(ctx, feeTarget); err != nil {
-			return chain.NodeStatus{}, err
+			return chainstate.NodeStatus{}, err
 		}
 	}
 	tip, err := n.verified.Tip(ctx)
 	if err != nil {
-		return chain.NodeStatus{}, err
+		return chainstate.NodeStatus{}, err
 	}
-	return chain.NodeStatus{
+	return chainstate.NodeStatus{
 		Height:     bitcoin.Height(tip.Height),
 		Hash:       tip.Hash,
 		Synced:     true,
@@ -99,14 +99,14 @@ func (n *Node) Status() (chain.NodeStatus, error) {
 	}, nil
 }
 
-// BlockHash implements [chain.Node].
+// BlockHash implements [chainstate.Node].
 func (n *Node) BlockHash(height bitcoin.Height) (chainhash.Hash, error) {
 	ctx, cancel := context.WithTimeout(n.lifetime, timeout)
 	defer cancel()
 	return n.verified.BlockHashAt(ctx, int32(height))
 }
 
-// Block implements [chain.Node]. A pruned node fetches a block that it has deleted from its peers.
+// Block implements [chainstate.Node]. A pruned node fetches a block that it has deleted from its peers.
 func (n *Node) Block(hash chainhash.Hash) (*wire.MsgBlock, error) {
 	ctx, cancel := context.WithTimeout(n.lifetime, timeout)
 	defer cancel()
@@ -114,43 +114,43 @@ func (n *Node) Block(hash chainhash.Hash) (*wire.MsgBlock, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := backend.CheckBlock(hash, block); err != nil {
+	if err := chain.CheckBlock(hash, block); err != nil {
 		return nil, err
 	}
 	return block, nil
 }
 
-// Unspent implements [chain.Node].
-func (n *Node) Unspent(op wire.OutPoint) (chain.UTXO, bool, error) {
+// Unspent implements [chainstate.Node].
+func (n *Node) Unspent(op wire.OutPoint) (chainstate.UTXO, bool, error) {
 	ctx, cancel := context.WithTimeout(n.lifetime, timeout)
 	defer cancel()
 	for range lookUpTries {
 		out, err := n.raw.Output(ctx, op)
-		if errors.Is(err, backend.ErrNotFound) {
-			return chain.UTXO{}, false, nil
+		if errors.Is(err, chain.ErrNotFound) {
+			return chainstate.UTXO{}, false, nil
 		} else if err != nil {
-			return chain.UTXO{}, false, err
+			return chainstate.UTXO{}, false, err
 		}
 		tip, err := n.verified.Tip(ctx)
 		switch {
 		case err != nil:
-			return chain.UTXO{}, false, err
+			return chainstate.UTXO{}, false, err
 		case tip.Hash != out.AsOf:
 			continue
 		case out.Confirmations < 1 || out.Confirmations > tip.Height:
-			return chain.UTXO{}, false, errors.New("the node reports an impossible number of confirmations")
+			return chainstate.UTXO{}, false, errors.New("the node reports an impossible number of confirmations")
 		}
-		return chain.UTXO{
+		return chainstate.UTXO{
 			Value:    bitcoin.Sat(out.Value),
 			Script:   out.PkScript,
 			Height:   bitcoin.Height(tip.Height - out.Confirmations + 1),
 			Coinbase: out.Coinbase,
 		}, true, nil
 	}
-	return chain.UTXO{}, false, errors.New("the node's tip keeps changing")
+	return chainstate.UTXO{}, false, errors.New("the node's tip keeps changing")
 }
 
-// Submit implements [chain.Node]. A refusal is a *RejectedError of package bitcoin/chain.
+// Submit implements [chainstate.Node]. A refusal is a *RejectedError of package bitcoin/chain.
 func (n *Node) Submit(tx *wire.MsgTx) error {
 	ctx, cancel := context.WithTimeout(n.lifetime, timeout)
 	defer cancel()

@@ -10,10 +10,10 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	backend "github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 )
 
 // openChain returns an embedded chain with three blocks, and their hashes.
@@ -34,7 +34,7 @@ func openChain(t *testing.T) (*regtest.Chain, []chainhash.Hash) {
 func TestNodeShowsItsBackend(t *testing.T) {
 	c, hashes := openChain(t)
 	node := New(t.Context(), c, bitcoin.Regtest)
-	want := chain.NodeStatus{Height: 3, Hash: hashes[2], Synced: true, RelaysTRUC: true, FeeRate: bitcoin.MinFeeRate}
+	want := chainstate.NodeStatus{Height: 3, Hash: hashes[2], Synced: true, RelaysTRUC: true, FeeRate: bitcoin.MinFeeRate}
 	if got, err := node.Status(); err != nil || got != want {
 		t.Errorf("Status = %+v, %v, want %+v", got, err, want)
 	}
@@ -53,7 +53,7 @@ func TestNodeShowsItsBackend(t *testing.T) {
 	if _, ok, err := node.Unspent(wire.OutPoint{Index: 7}); ok || err != nil {
 		t.Errorf("Unspent of an unknown output = %v, %v, want false and no error", ok, err)
 	}
-	var rejected *backend.RejectedError
+	var rejected *chain.RejectedError
 	if err := node.Submit(block.Transactions[0]); !errors.As(err, &rejected) {
 		t.Errorf("Submit of a coinbase = %v, want a rejection", err)
 	}
@@ -61,7 +61,7 @@ func TestNodeShowsItsBackend(t *testing.T) {
 
 // A faultyBackend is a backend without optional interfaces, whose answers a test can change.
 type faultyBackend struct {
-	backend.Backend
+	chain.Backend
 	notReady    error
 	editBlock   func(*wire.MsgBlock)
 	afterOutput func()
@@ -77,7 +77,7 @@ func (l *faultyBackend) Block(ctx context.Context, hash chainhash.Hash) (*wire.M
 	return block, err
 }
 
-func (l *faultyBackend) Output(ctx context.Context, op wire.OutPoint) (backend.Output, error) {
+func (l *faultyBackend) Output(ctx context.Context, op wire.OutPoint) (chain.Output, error) {
 	defer l.afterOutput()
 	return l.Backend.Output(ctx, op)
 }
@@ -93,8 +93,8 @@ func TestBlockThatDoesNotMatchItsHashIsRefused(t *testing.T) {
 		"another valid block": func(b *wire.MsgBlock) { *b = *other },
 	} {
 		_, err := New(t.Context(), &faultyBackend{Backend: c, editBlock: edit}, bitcoin.Regtest).Block(hashes[0])
-		if !errors.Is(err, backend.ErrCorrupt) {
-			t.Errorf("Block with %s = %v, want %v", what, err, backend.ErrCorrupt)
+		if !errors.Is(err, chain.ErrCorrupt) {
+			t.Errorf("Block with %s = %v, want %v", what, err, chain.ErrCorrupt)
 		}
 	}
 }
@@ -121,14 +121,14 @@ func TestSyncingIsAStatusAndOtherTroubleIsAnError(t *testing.T) {
 	c, hashes := openChain(t)
 	b := &faultyBackend{Backend: c}
 	node := New(t.Context(), b, bitcoin.Regtest)
-	if got, err := node.Status(); err != nil || got != (chain.NodeStatus{Height: 3, Hash: hashes[2], Synced: true}) {
+	if got, err := node.Status(); err != nil || got != (chainstate.NodeStatus{Height: 3, Hash: hashes[2], Synced: true}) {
 		t.Errorf("Status without a mempool = %+v, %v, want no estimate and no TRUC", got, err)
 	}
-	b.notReady = &backend.NotReadyError{Kind: backend.Syncing, Detail: "block 3 of 9"}
-	if got, err := node.Status(); err != nil || got != (chain.NodeStatus{Height: 3, Progress: "block 3 of 9"}) {
+	b.notReady = &chain.NotReadyError{Kind: chain.Syncing, Detail: "block 3 of 9"}
+	if got, err := node.Status(); err != nil || got != (chainstate.NodeStatus{Height: 3, Progress: "block 3 of 9"}) {
 		t.Errorf("Status while syncing = %+v, %v, want the height and the progress", got, err)
 	}
-	b.notReady = &backend.NotReadyError{Kind: backend.WrongNetwork}
+	b.notReady = &chain.NotReadyError{Kind: chain.WrongNetwork}
 	if _, err := node.Status(); !errors.Is(err, b.notReady) {
 		t.Errorf("Status on another network = %v, want %v", err, b.notReady)
 	}
@@ -140,10 +140,10 @@ type fullNode struct {
 	forged *wire.BlockHeader
 }
 
-func (f *fullNode) Tip(ctx context.Context) (backend.BlockID, error) {
+func (f *fullNode) Tip(ctx context.Context) (chain.BlockID, error) {
 	tip, err := f.Chain.Tip(ctx)
 	if f.forged != nil {
-		tip = backend.BlockID{Height: tip.Height + 1, Hash: f.forged.BlockHash()}
+		tip = chain.BlockID{Height: tip.Height + 1, Hash: f.forged.BlockHash()}
 	}
 	return tip, err
 }
@@ -172,8 +172,8 @@ func TestFullNodeWithAnInvalidHeaderIsNotUsed(t *testing.T) {
 		t.Fatalf("Status of an honest node = %+v, %v; want height 3", status, err)
 	}
 	b.forged = &wire.BlockHeader{Version: 4, PrevBlock: hashes[2], Bits: 0x1d00ffff}
-	var notReady *backend.NotReadyError
-	if _, err := node.Status(); !errors.As(err, &notReady) || notReady.Kind != backend.InvalidChain {
+	var notReady *chain.NotReadyError
+	if _, err := node.Status(); !errors.As(err, &notReady) || notReady.Kind != chain.InvalidChain {
 		t.Errorf("Status with a header that lacks its work = %v, want an invalid chain", err)
 	}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/pause"
@@ -39,8 +39,8 @@ var (
 
 // BitcoinConfig holds one member's own settings for a federation that holds bitcoin.
 type BitcoinConfig struct {
-	// Node, FeeMax and Poll are described in chain.ReactorConfig.
-	Node   chain.Node
+	// Node, FeeMax and Poll are described in chainstate.ReactorConfig.
+	Node   chainstate.Node
 	FeeMax bitcoin.SatPerKWU
 	Poll   protocols.Time
 
@@ -68,8 +68,8 @@ type PoolConfig struct {
 type Bitcoin struct {
 	cfg *BitcoinConfig
 
-	Chain        *chain.Module
-	ChainReactor *chain.Reactor
+	Chain        *chainstate.Module
+	ChainReactor *chainstate.Reactor
 
 	Wallet        *wallet.Module
 	WalletReactor *wallet.Reactor
@@ -90,9 +90,9 @@ type Bitcoin struct {
 
 // BitcoinModules returns the modules that the charter of a federation with bitcoin lists after [core.BuiltinModules].
 // Bonds and the hub may follow, in that order.
-func BitcoinModules(params chain.Params) []membership.ModuleSpec {
+func BitcoinModules(params chainstate.Params) []membership.ModuleSpec {
 	return []membership.ModuleSpec{
-		{Name: chain.Name, Version: 1, Params: params.Encode()},
+		{Name: chainstate.Name, Version: 1, Params: params.Encode()},
 		{Name: wallet.Name, Version: 1},
 		{Name: policy.Name, Version: 1},
 		{Name: treasury.Name, Version: 1},
@@ -110,7 +110,7 @@ func Of(c *core.Core) *Bitcoin {
 
 // Modules implements [core.Extension].
 func (b *Bitcoin) Modules(c core.Base) ([]module.Instance, error) {
-	params, err := ParamsOf(c.Charter.Modules, chain.Name, chain.DecodeParams)
+	params, err := ParamsOf(c.Charter.Modules, chainstate.Name, chainstate.DecodeParams)
 	if params == nil {
 		return nil, cmp.Or(err, errors.New("the charter lists no module for money"))
 	}
@@ -126,8 +126,8 @@ func (b *Bitcoin) Modules(c core.Base) ([]module.Instance, error) {
 		return nil, err
 	}
 
-	b.Chain = chain.New(c.Keys, network, *params)
-	b.ChainReactor = chain.NewReactor(b.Chain, chain.ReactorConfig{Node: cfg.Node, FeeMax: cfg.FeeMax, Poll: cfg.Poll})
+	b.Chain = chainstate.New(c.Keys, network, *params)
+	b.ChainReactor = chainstate.NewReactor(b.Chain, chainstate.ReactorConfig{Node: cfg.Node, FeeMax: cfg.FeeMax, Poll: cfg.Poll})
 	b.Wallet = wallet.New(b.Chain)
 	b.Wallet.SetNames(c.Name)
 	b.WalletReactor = wallet.NewReactor(b.Wallet, wallet.ReactorConfig{
@@ -266,7 +266,7 @@ func (b *Bitcoin) AddToRecovery(f *recovery.File) {
 // CompareVersions returns, for each version in force, the versions of that module which this program can run.
 func CompareVersions(inForce []replica.ModuleVersion) ([]replica.VersionStatus, error) {
 	return replica.CompareVersions(inForce, []module.Module{
-		new(membership.Module), new(keys.Module), new(signer.Module), new(chain.Module), new(wallet.Module),
+		new(membership.Module), new(keys.Module), new(signer.Module), new(chainstate.Module), new(wallet.Module),
 		new(pause.Module), policy.Module{}, new(treasury.Module), new(bonds.Module), new(hub.Module),
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/sim/market"
@@ -21,7 +21,7 @@ import (
 func (w *world) dust(m *member, count int) []*wire.TxOut {
 	w.t.Helper()
 	address := w.address(m)
-	return slices.Repeat([]*wire.TxOut{market.Output(address.Script, chain.DustLimit)}, count)
+	return slices.Repeat([]*wire.TxOut{market.Output(address.Script, chainstate.DustLimit)}, count)
 }
 
 // TestExitIsNotExemptFromTheMinimum checks rule C8: a member can spend its own deposit alone, and must not thereby add
@@ -37,8 +37,8 @@ func TestExitIsNotExemptFromTheMinimum(t *testing.T) {
 		utxo := w.market.Fund(bitcoin.Sat(count) * 400)
 		w.mineTx(w.market.Spend([]wire.OutPoint{utxo.OutPoint}, w.dust(faulty, count)...))
 	}
-	if got := w.app().chain.MinValue(); got != 2*chain.DustLimit {
-		t.Fatalf("minimum after the flood = %v, want %v", got, 2*chain.DustLimit)
+	if got := w.app().chain.MinValue(); got != 2*chainstate.DustLimit {
+		t.Fatalf("minimum after the flood = %v, want %v", got, 2*chainstate.DustLimit)
 	}
 	exit := w.market.Spend([]wire.OutPoint{second}, w.dust(faulty, 10)...)
 	w.mineTx(exit)

@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
@@ -34,8 +34,8 @@ func testParams() bonds.Params {
 
 // An app holds one member's modules.
 type app struct {
-	chain    *chain.Module
-	watcher  *chain.Reactor
+	chain    *chainstate.Module
+	watcher  *chainstate.Reactor
 	wallet   *wallet.Module
 	signer   *wallet.Reactor
 	treasury *treasury.Module
@@ -67,8 +67,8 @@ func newWorld(t testing.TB, founders int, change ...func(*bonds.Params)) *world 
 		RefundAddress: func(name string) string { return market.Address("wallet of " + name) },
 	}
 	w.Cluster = moduletest.New(t, cfg, func(base *moduletest.Base) (*app, []module.Instance) {
-		a := &app{chain: chain.New(base.Keys, bitcoin.Regtest, chain.Params{BirthdayHash: genesis, GapLimit: 1})}
-		a.watcher = chain.NewReactor(a.chain, chain.ReactorConfig{Node: w.node, Poll: protocols.Never})
+		a := &app{chain: chainstate.New(base.Keys, bitcoin.Regtest, chainstate.Params{BirthdayHash: genesis, GapLimit: 1})}
+		a.watcher = chainstate.NewReactor(a.chain, chainstate.ReactorConfig{Node: w.node, Poll: protocols.Never})
 		a.wallet = wallet.New(a.chain)
 		a.signer = wallet.NewReactor(a.wallet, wallet.ReactorConfig{
 			Chain: a.watcher, Node: w.node, Pauses: base.Pauses,

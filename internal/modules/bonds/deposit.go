@@ -8,7 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 )
 
 // maxSurplus is the number of a node's unusable deposits that are shown and returned at a time. The limit is needed
@@ -25,7 +25,7 @@ func (m *Module) offerAddresses() {
 			continue
 		}
 		if address, err := m.federation.DepositLock(m.key, a.holder.BondKey).Output(); err == nil {
-			m.chain.WatchScript(chain.Watch{Script: address.Script, Owner: Name, Key: m.key, Path: bond.DepositPath})
+			m.chain.WatchScript(chainstate.Watch{Script: address.Script, Owner: Name, Key: m.key, Path: bond.DepositPath})
 			a.addresses, a.key = append(a.addresses, address.Script), m.key
 		}
 	}
@@ -69,7 +69,7 @@ func (m *Module) scan() {
 }
 
 // considerDeposit keeps the usable output with the most confirmations as the deposit of a. All others are surplus.
-func (m *Module) considerDeposit(a *account, output chain.Output) {
+func (m *Module) considerDeposit(a *account, output chainstate.Output) {
 	if !m.isUsable(output) || !m.needsBond(a) {
 		m.considerSurplus(a, output)
 		return
@@ -86,7 +86,7 @@ func (m *Module) considerDeposit(a *account, output chain.Output) {
 }
 
 // isUsable reports whether a deposit can become a bond. It does not expire while a transition is spending it.
-func (m *Module) isUsable(output chain.Output) bool {
+func (m *Module) isUsable(output chainstate.Output) bool {
 	if output.Value < m.params.Deposit() {
 		return false
 	}
@@ -97,7 +97,7 @@ func (m *Module) isUsable(output chain.Output) bool {
 }
 
 // considerSurplus keeps the largest outputs that a return may spend.
-func (m *Module) considerSurplus(a *account, output chain.Output) {
+func (m *Module) considerSurplus(a *account, output chainstate.Output) {
 	if p, isReserved := m.wallet.ReservedBy(output.OutPoint); isReserved && m.isTransition(p) {
 		return
 	}
@@ -111,7 +111,7 @@ func (m *Module) considerSurplus(a *account, output chain.Output) {
 }
 
 // considerDonation keeps the largest donations that are worth their fee. It reports whether a smaller one can matter.
-func (m *Module) considerDonation(output chain.Output) bool {
+func (m *Module) considerDonation(output chainstate.Output) bool {
 	rate, _ := m.chain.FeeRate()
 	isFull := len(m.donations) == bond.MaxDonations
 	if output.Value <= bitcoin.InputFee(rate) || isFull && output.Value <= m.donations[bond.MaxDonations-1].Value {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -65,11 +65,11 @@ func TestDepositIsCheckedAgainWithinAnEntry(t *testing.T) {
 		w.mine(5)
 		m.Muted = true // stops the log
 		w.mine(test.blocks)
-		_, updates := m.App.watcher.Desired(m.Local(chain.Name))
+		_, updates := m.App.watcher.Desired(m.Local(chainstate.Name))
 		m.Muted = false
 		w.Together(func() { // The results are pending until the entry ends.
 			for _, update := range updates {
-				_ = w.Observe(chain.Name, update)
+				_ = w.Observe(chainstate.Name, update)
 			}
 			if test.leaves {
 				statement, err := m.Membership.LeaveStatement(m.ID)

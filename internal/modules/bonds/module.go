@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/modules/blobmap"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -47,7 +47,7 @@ type Module struct {
 	builder    *bond.Builder
 
 	keys     Keys
-	chain    *chain.Module
+	chain    *chainstate.Module
 	wallet   *wallet.Module
 	treasury Treasury
 
@@ -111,7 +111,7 @@ type state struct {
 
 // New returns the module of a federation without transitions, and registers it with the modules below. The params must
 // have passed [Params.Check].
-func New(charter *membership.Charter, members Membership, keys Keys, chain *chain.Module, wallet *wallet.Module,
+func New(charter *membership.Charter, members Membership, keys Keys, chain *chainstate.Module, wallet *wallet.Module,
 	treasury Treasury, params Params) *Module {
 	m := &Module{
 		federation: newFederation(charter, chain.Network(), params.Terms), founders: charter.Committee().Members,

@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -69,7 +69,7 @@ func (m *Module) attempt(t bond.Transition, quote wallet.Quote) (wallet.Attempt,
 		a.Inputs = append(a.Inputs, inputOf(in, scripts[i]))
 	}
 	for i, out := range m.federation.Outputs(&bond.State{Descriptor: t.Descriptor}) {
-		watch := chain.Watch{Script: tx.TxOut[i].PkScript, Owner: Name, Key: out.Lock.Key, Path: out.Lock.Path}
+		watch := chainstate.Watch{Script: tx.TxOut[i].PkScript, Owner: Name, Key: out.Lock.Key, Path: out.Lock.Path}
 		a.Change = append(a.Change, watch)
 	}
 	return a, nil
@@ -217,9 +217,9 @@ func (m owner) Depositor(script []byte) string {
 // Spent accepts a transaction that spends bonds and deposits whose time locks have ended, because their owners may
 // withdraw them. Only the treasury key can have signed any other spend, so Spent rejects it, and the wallet pauses all
 // members (B6).
-func (m owner) Spent(env module.Env, block *chain.Block, tx chain.Tx) (wallet.Explanation, bool) {
+func (m owner) Spent(env module.Env, block *chainstate.Block, tx chainstate.Tx) (wallet.Explanation, bool) {
 	delays := map[bitcoin.Path]uint16{bond.BondPath: m.params.Delay, bond.DepositPath: m.params.DepositDelay}
-	spends := slices.DeleteFunc(slices.Clone(tx.Spends), func(o chain.Output) bool { return o.Owner != Name })
+	spends := slices.DeleteFunc(slices.Clone(tx.Spends), func(o chainstate.Output) bool { return o.Owner != Name })
 	for _, output := range spends {
 		if delay, hasOwner := delays[output.Path]; !hasOwner || block.Height-output.Height < bitcoin.Height(delay) {
 			return wallet.Explanation{}, false

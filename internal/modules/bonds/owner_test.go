@@ -8,7 +8,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/modules/blobmap"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 )
 
 // TestAnExitExcusesNoOtherInput checks rule W10. Thieves of the key could otherwise avoid the pause, by adding an
@@ -16,18 +16,18 @@ import (
 func TestAnExitExcusesNoOtherInput(t *testing.T) {
 	m := &Module{history: blobmap.WithForm(func(**record, *codec.Codec) {})}
 	m.params.Delay, m.params.DepositDelay = 100, 10
-	output := func(path bitcoin.Path, height bitcoin.Height) chain.Output {
-		return chain.Output{Watch: chain.Watch{Owner: Name, Path: path}, Height: height}
+	output := func(path bitcoin.Path, height bitcoin.Height) chainstate.Output {
+		return chainstate.Output{Watch: chainstate.Watch{Owner: Name, Path: path}, Height: height}
 	}
-	for what, stolen := range map[string]chain.Output{
+	for what, stolen := range map[string]chainstate.Output{
 		"a locked bond":    output(bond.BondPath, 101),
 		"a locked deposit": output(bond.DepositPath, 191),
 		"the state output": output(bond.StatePath, 1),
 	} {
 		for i := range 3 {
-			spends := slices.Repeat([]chain.Output{output(bond.BondPath, 100)}, 3)
+			spends := slices.Repeat([]chainstate.Output{output(bond.BondPath, 100)}, 3)
 			spends[i] = stolen
-			if _, ok := (owner{m}).Spent(nil, &chain.Block{Height: 200}, chain.Tx{Spends: spends}); ok {
+			if _, ok := (owner{m}).Spent(nil, &chainstate.Block{Height: 200}, chainstate.Tx{Spends: spends}); ok {
 				t.Errorf("a transaction with %s as input %d counts as an exit", what, i)
 			}
 		}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -62,7 +62,7 @@ func (m *Module) Returns() []Return {
 	returns := m.dueReturns()
 	for i, r := range returns {
 		if p, isReserved := m.wallet.ReservedBy(r.OutPoint); isReserved && !p.State.IsUnconfirmed() {
-			returns[i].Until = fmt.Sprintf("block %d makes payment %d final", p.Height+chain.FinalDepth-1, p.ID)
+			returns[i].Until = fmt.Sprintf("block %d makes payment %d final", p.Height+chainstate.FinalDepth-1, p.ID)
 		} else if isReserved {
 			returns[i].Until = fmt.Sprintf("transaction %v confirms", p.Newest().TxID)
 		} else if _, returns[i].Until = m.planReturn(r); returns[i].Until == "" {
@@ -105,7 +105,7 @@ func (m *Module) dueReturns() (returns []Return) {
 }
 
 // whySurplus returns why an output at a node's deposit address does not become its bond.
-func (m *Module) whySurplus(a *account, output chain.Output) string {
+func (m *Module) whySurplus(a *account, output chainstate.Output) string {
 	switch {
 	case !m.needsBond(a):
 		return "deposit that is no longer needed"
@@ -234,7 +234,7 @@ func (m *Module) forgetRefunds() {
 	var open []uint32
 	for _, r := range m.refunds() {
 		_, isTracked := m.chain.Output(r.output.OutPoint) // a spent output is tracked until the spend is final
-		if isTracked || m.chain.Depth(r.transition.Height) < chain.FinalDepth {
+		if isTracked || m.chain.Depth(r.transition.Height) < chainstate.FinalDepth {
 			open = append(open, r.transition.Descriptor.Number)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -19,13 +19,13 @@ const maxRewards = 4
 
 // claims returns the outputs of tx that belong to the miners: the rewards in a coinbase, and the outputs that a payment
 // of the pool or a will keeps for them (P1).
-func (m *Module) claims(tx chain.Tx) (claimed []wire.OutPoint) {
+func (m *Module) claims(tx chainstate.Tx) (claimed []wire.OutPoint) {
 	if len(tx.Spends) == 1 && tx.Spends[0].Owner == Name && !m.isAttempt(tx) {
 		r, _ := m.record(tx.Spends[0].OutPoint)
 		m.recognise(r, tx.ID) // The outputs of a will get their records only now.
 	}
-	outputs := slices.DeleteFunc(slices.Clone(tx.Creates), func(o chain.Output) bool { return o.Owner != Name })
-	slices.SortStableFunc(outputs, func(a, b chain.Output) int { return cmp.Compare(b.Value, a.Value) })
+	outputs := slices.DeleteFunc(slices.Clone(tx.Creates), func(o chainstate.Output) bool { return o.Owner != Name })
+	slices.SortStableFunc(outputs, func(a, b chainstate.Output) int { return cmp.Compare(b.Value, a.Value) })
 	for i, output := range outputs {
 		if _, known := m.record(output.OutPoint); known || tx.Coinbase && i < maxRewards {
 			claimed = append(claimed, output.OutPoint)
@@ -35,16 +35,16 @@ func (m *Module) claims(tx chain.Tx) (claimed []wire.OutPoint) {
 }
 
 // isAttempt reports whether tx belongs to the payment that has reserved its first input.
-func (m *Module) isAttempt(tx chain.Tx) bool {
+func (m *Module) isAttempt(tx chainstate.Tx) bool {
 	p, _ := m.wallet.ReservedBy(tx.Spends[0].OutPoint)
 	return slices.ContainsFunc(p.Attempts, func(a wallet.Attempt) bool { return a.TxID == tx.ID })
 }
 
-// An observer adapts the module to chain.Observer.
+// An observer adapts the module to chainstate.Observer.
 type observer struct{ *Module }
 
 // Connected records the block's rewards.
-func (m observer) Connected(_ module.Env, b *chain.Block) {
+func (m observer) Connected(_ module.Env, b *chainstate.Block) {
 	for _, tx := range b.Txs {
 		for _, output := range tx.Creates {
 			m.receive(output, b.Hash)
@@ -55,11 +55,11 @@ func (m observer) Connected(_ module.Env, b *chain.Block) {
 }
 
 // Disconnected keeps the records of the block's outputs for as long as another reorganisation can bring them back.
-func (m observer) Disconnected(_ module.Env, b *chain.Block) {
+func (m observer) Disconnected(_ module.Env, b *chainstate.Block) {
 	for _, tx := range b.Txs {
 		for _, output := range tx.Creates {
 			if r, known := m.record(output.OutPoint); known {
-				r.keepUntil = m.chain.MaxHeight() + chain.FinalDepth
+				r.keepUntil = m.chain.MaxHeight() + chainstate.FinalDepth
 				m.putRecord(r)
 			}
 		}
@@ -69,10 +69,12 @@ func (m observer) Disconnected(_ module.Env, b *chain.Block) {
 
 // Imported records a reward from an earlier block. Only operators can give it a table, because the state lacks the
 // block's hash.
-func (m observer) Imported(_ module.Env, output chain.Output) { m.receive(output, chainhash.Hash{}) }
+func (m observer) Imported(_ module.Env, output chainstate.Output) {
+	m.receive(output, chainhash.Hash{})
+}
 
 // Spent recognises the transactions of wills (P16).
-func (m owner) Spent(env module.Env, _ *chain.Block, tx chain.Tx) (wallet.Explanation, bool) {
+func (m owner) Spent(env module.Env, _ *chainstate.Block, tx chainstate.Tx) (wallet.Explanation, bool) {
 	if len(tx.Spends) != 1 {
 		return wallet.Explanation{}, false
 	}

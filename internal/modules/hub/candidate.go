@@ -9,7 +9,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -111,7 +111,7 @@ func (r *Reactor) updateCandidates(now protocols.Time, isNewBlock bool) {
 		switch c := r.candidates[i]; {
 		case !w.isAutomatic(): // The candidate only retracts the report of an earlier process.
 		case found && !isNewBlock:
-		case r.state.chain.Depth(w.height) < chain.FinalDepth:
+		case r.state.chain.Depth(w.height) < chainstate.FinalDepth:
 			c.askAt, c.retries = now, 0
 		default:
 			old = append(old, oldReward{c, w.value})

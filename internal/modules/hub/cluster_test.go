@@ -14,7 +14,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
@@ -41,11 +41,11 @@ func must[T any](value T, err error) T {
 
 // An app is what a test keeps of one member.
 type app struct {
-	chain   *chain.Module
+	chain   *chainstate.Module
 	wallet  *wallet.Module
 	hub     *hub.Module
 	reactor *hub.Reactor
-	reader  *chain.Reactor
+	reader  *chainstate.Reactor
 	payer   *wallet.Reactor
 	policy  *policy.Reactor
 }
@@ -150,11 +150,11 @@ func newWorld(t testing.TB, s setup) *world {
 	_, genesis := w.market.Tip()
 	build := func(base *moduletest.Base) (*app, []module.Instance) {
 		site, a := w.site(base.Index), new(app)
-		a.chain = chain.New(base.Keys, bitcoin.Regtest, chain.Params{BirthdayHash: genesis})
+		a.chain = chainstate.New(base.Keys, bitcoin.Regtest, chainstate.Params{BirthdayHash: genesis})
 		a.wallet = wallet.New(a.chain)
 		a.chain.WatchBranch("treasury", bitcoin.Receive, 1)
 		a.hub = hub.New(base.Charter, a.chain, a.wallet, s.params)
-		reader := chain.NewReactor(a.chain, chain.ReactorConfig{Node: site.node, Poll: protocols.Never})
+		reader := chainstate.NewReactor(a.chain, chainstate.ReactorConfig{Node: site.node, Poll: protocols.Never})
 		a.payer = wallet.NewReactor(a.wallet, wallet.ReactorConfig{
 			Chain: reader, Node: site.node, Pauses: base.Pauses,
 		})

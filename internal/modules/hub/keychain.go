@@ -8,7 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -125,7 +125,7 @@ func (m *Module) Address() (string, bool) {
 const oldAddressBlocks = 1008
 
 // noteAddress updates state.oldAddressPaidAt for a new output.
-func (m *Module) noteAddress(output chain.Output) {
+func (m *Module) noteAddress(output chainstate.Output) {
 	if output.Owner != Name || !output.Coinbase {
 		return
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/modules/blobmap"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -27,7 +27,7 @@ type Module struct {
 	params   Params
 	charter  []byte
 	founders module.Committee
-	chain    *chain.Module
+	chain    *chainstate.Module
 	wallet   *wallet.Module
 
 	state
@@ -111,7 +111,7 @@ func (s *state) form(c *codec.Codec) {
 
 // New returns the module of a pool that has received no reward yet, and registers it with the chain and wallet
 // modules. params must pass [Params.Validate].
-func New(charter Charter, chain *chain.Module, wallet *wallet.Module, params Params) *Module {
+func New(charter Charter, chain *chainstate.Module, wallet *wallet.Module, params Params) *Module {
 	m := &Module{
 		params: params, charter: charter.Bytes(), founders: charter.Committee(), chain: chain, wallet: wallet,
 		records: blobmap.WithForm((*record).form), rewards: blobmap.WithForm((*reward).form),

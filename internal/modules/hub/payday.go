@@ -12,7 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -127,7 +127,7 @@ func (m *Module) draftPayday(env module.Env) {
 // instead, many small rewards could fill every payday, and later rewards would never be paid.
 func (m *Module) paydayInputs() (inputs []record) {
 	utxos := m.wallet.Spendable(Name)
-	slices.SortStableFunc(utxos, func(a, b chain.Output) int {
+	slices.SortStableFunc(utxos, func(a, b chainstate.Output) int {
 		return cmp.Or(cmp.Compare(b.Value, a.Value), cmp.Compare(a.Height, b.Height))
 	})
 	for _, utxo := range utxos {
@@ -241,7 +241,7 @@ func (m *Module) payPages(env module.Env) {
 }
 
 // pageAttempt returns the first attempt to pay a page, or why the page must wait.
-func (m *Module) pageAttempt(r record, utxo chain.Output) (wallet.Attempt, error) {
+func (m *Module) pageAttempt(r record, utxo chainstate.Output) (wallet.Attempt, error) {
 	if !m.wallet.IsMature(utxo) {
 		return wallet.Attempt{}, wallet.ErrImmature
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -114,7 +114,7 @@ func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wa
 		a.Inputs = append(a.Inputs, in)
 	}
 	if n.kind != page {
-		a.Change = []chain.Watch{{Script: current.script(), Owner: Name, Key: current.treasury, Path: poolPath}}
+		a.Change = []chainstate.Watch{{Script: current.script(), Owner: Name, Key: current.treasury, Path: poolPath}}
 	}
 	return a, nil
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -95,7 +95,7 @@ func (m *Module) putRecord(r record) {
 }
 
 // unspent returns an output if a block has created it and no block has spent it.
-func (m *Module) unspent(op wire.OutPoint) (chain.Output, bool) {
+func (m *Module) unspent(op wire.OutPoint) (chainstate.Output, bool) {
 	output, ok := m.chain.Output(op)
 	return output, ok && !output.IsSpent()
 }

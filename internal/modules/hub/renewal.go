@@ -7,7 +7,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -24,7 +24,7 @@ func (m *Module) isDue(r record, hasWill bool) bool {
 	return len(r.replaced) > 0 || r.isLate || m.chain.IsRetired(r.key) || m.isOld(utxo) && (hasWill || isAtOlderKey)
 }
 
-func (m *Module) isOld(utxo chain.Output) bool {
+func (m *Module) isOld(utxo chainstate.Output) bool {
 	return m.chain.MaxHeight() >= utxo.Height+bitcoin.Height(m.params.RenewAfter)
 }
 

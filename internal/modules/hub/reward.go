@@ -10,7 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -116,7 +116,7 @@ func (m *Module) putReward(w reward) { m.rewards.Set(keyOf(w.outPoint), w) }
 
 // receive records output as a reward without a table, unless the output already has a record (P1). block is the hash of
 // the block whose coinbase created the output, or zero for an import.
-func (m *Module) receive(output chain.Output, block chainhash.Hash) {
+func (m *Module) receive(output chainstate.Output, block chainhash.Hash) {
 	op := output.OutPoint
 	if output.Owner != Name {
 		return

@@ -7,7 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -74,7 +74,7 @@ func (m *Module) updateHeader() {
 	h := m.header
 	tip, block := m.chain.Tip()
 	hash, _, isRecent := m.chain.Header(h.height)
-	isRemoved := hash != h.block && (isRecent || m.chain.Depth(h.height) < chain.FinalDepth)
+	isRemoved := hash != h.block && (isRecent || m.chain.Depth(h.height) < chainstate.FinalDepth)
 	if digest != h.digest || isRemoved || tip >= h.height+bitcoin.Height(m.params.PaydayEvery) {
 		_, time, _ := m.chain.Header(tip)
 		m.header = header{number: h.number + 1, height: tip, block: block, time: time, digest: digest}

@@ -10,7 +10,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
@@ -516,8 +516,8 @@ func TestOldAddressWorksAndCertifiesTheNext(t *testing.T) {
 	w.skip(99)
 	w.mine(3)
 	w.wantPaid("alice", btc, 1)
-	w.wantWait(0, chain.WaitRetired)
-	if alerts, n := count[chain.RetiredKeyPaid](w), count[hub.RenewalBegun](w); alerts != 1 || n != 1 {
+	w.wantWait(0, chainstate.WaitRetired)
+	if alerts, n := count[chainstate.RetiredKeyPaid](w), count[hub.RenewalBegun](w); alerts != 1 || n != 1 {
 		t.Errorf("the reward at a retired key has caused %d alerts and %d renewals, want one of each", alerts, n)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -176,7 +176,7 @@ func TestUnpaidAddressesDoNotRefillWithTime(t *testing.T) {
 	w.MustDecide(treasury.Name, watch(treasury.Quota{GapLimit: 100, Unpaid: treasury.DefaultUnpaid + 1}))
 	wantQuota("after Watch", nil)
 
-	if _, err := treasury.WatchProposal(treasury.Quota{GapLimit: chain.MaxGapLimit + 1}); err == nil {
+	if _, err := treasury.WatchProposal(treasury.Quota{GapLimit: chainstate.MaxGapLimit + 1}); err == nil {
 		t.Error("WatchProposal accepts a gap limit above the chain's limit")
 	}
 }

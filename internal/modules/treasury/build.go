@@ -12,7 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -36,7 +36,7 @@ type builder struct {
 	rest   []byte
 
 	// change holds one change address at the current key, or two addresses if note.split is set.
-	change []chain.Watch
+	change []chainstate.Watch
 }
 
 func (m *Module) newBuilder(n note, inputs []wallet.Input, quote wallet.Quote) (*builder, error) {
@@ -63,8 +63,8 @@ func (m *Module) newBuilder(n note, inputs []wallet.Input, quote wallet.Quote) (
 }
 
 // firstAttempt returns the attempt that spends exactly these UTXOs.
-func (m *Module) firstAttempt(n note, utxos []chain.Output) (wallet.Attempt, error) {
-	quote, err := m.wallet.Quote(protocols.Map(utxos, func(o chain.Output) wire.OutPoint { return o.OutPoint })...)
+func (m *Module) firstAttempt(n note, utxos []chainstate.Output) (wallet.Attempt, error) {
+	quote, err := m.wallet.Quote(protocols.Map(utxos, func(o chainstate.Output) wire.OutPoint { return o.OutPoint })...)
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
@@ -78,7 +78,7 @@ func (m *Module) firstAttempt(n note, utxos []chain.Output) (wallet.Attempt, err
 			return wallet.Attempt{}, err
 		}
 	}
-	return b.build(func() []chain.Output { return nil })
+	return b.build(func() []chainstate.Output { return nil })
 }
 
 // nextAttempt returns an attempt that pays the same rows as the newest attempt of p, except the rows of cancelled
@@ -105,7 +105,7 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 	rate, first := m.chain.MarketRate(), p.Attempts[0]
 	fewest := races && rate > wallet.CheapRate && rate.Fee(first.Weight()) > 2*first.Fee()
 	b.dropInputs(p.Conflict, func(in wallet.Input) bool { return fewest && !m.chain.IsRetired(in.Key) })
-	return b.build(func() []chain.Output { return largestFirst(append(m.funds().utxos, m.dropped(p)...)) })
+	return b.build(func() []chainstate.Output { return largestFirst(append(m.funds().utxos, m.dropped(p)...)) })
 }
 
 // dropInputs removes the inputs that add more to the fee than they hold, smallest first. It also removes the
@@ -130,7 +130,7 @@ func (b *builder) dropInputs(conflict wire.OutPoint, isOptional func(wallet.Inpu
 }
 
 // dropped returns the first inputs of a payment that its newest attempt lacks, and that are worth their fee.
-func (m *Module) dropped(p wallet.Payment) (utxos []chain.Output) {
+func (m *Module) dropped(p wallet.Payment) (utxos []chainstate.Output) {
 	rate, _ := m.chain.FeeRate()
 	for _, in := range m.wallet.Remaining(p.Attempts[0]) {
 		if !p.Newest().Spends(in.OutPoint) && in.Value > bitcoin.InputFee(rate) {
@@ -158,7 +158,7 @@ func (m *Module) delaysPayout(sweep wallet.Payment) bool {
 		!slices.ContainsFunc(m.wallet.Unconfirmed(Name), returnsChange)
 }
 
-func (b *builder) addInput(utxo chain.Output) error {
+func (b *builder) addInput(utxo chainstate.Output) error {
 	input, err := b.wallet.Input(utxo)
 	if err == nil {
 		b.inputs = append(b.inputs, input)
@@ -178,7 +178,7 @@ func (b *builder) spare() bitcoin.Sat {
 
 // build returns the attempt. moreUTXOs returns the UTXOs that build may add as inputs, largest first. It is called only
 // if the present inputs are not enough.
-func (b *builder) build(moreUTXOs func() []chain.Output) (wallet.Attempt, error) {
+func (b *builder) build(moreUTXOs func() []chainstate.Output) (wallet.Attempt, error) {
 	switch {
 	case b.rest != nil:
 		b.payees = []bitcoin.Payee{{Script: b.rest}}
@@ -213,7 +213,7 @@ func (b *builder) build(moreUTXOs func() []chain.Output) (wallet.Attempt, error)
 
 // chooseUTXO returns the index of the smallest UTXO that covers the payees and twice the fee, or else of the largest
 // UTXO. An added UTXO stays reserved until the payment ends, even if an earlier attempt confirms.
-func (b *builder) chooseUTXO(largestFirst []chain.Output) int {
+func (b *builder) chooseUTXO(largestFirst []chainstate.Output) int {
 	fee, _ := b.fee(1, bitcoin.MaxMoney) // atQuote has just computed this fee without an error
 	needed := 2*fee + bitcoin.P2TR.Dust() - b.spare()
 	return max(0, sort.Search(len(largestFirst), func(i int) bool { return largestFirst[i].Value < needed })-1)
@@ -282,7 +282,7 @@ func (b *builder) attempt(change ...bitcoin.Sat) wallet.Attempt {
 	for _, payee := range b.payees {
 		outputs = append(outputs, wire.NewTxOut(int64(payee.Amount), payee.Script))
 	}
-	var watches []chain.Watch
+	var watches []chainstate.Watch
 	for i, amount := range change {
 		outputs = append(outputs, wire.NewTxOut(int64(amount), b.change[i].Script))
 		watches = append(watches, b.change[i])

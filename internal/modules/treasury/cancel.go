@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -127,7 +127,7 @@ func (o owner) Cancel(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, err
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
-	var others []chain.Output
+	var others []chainstate.Output
 	for _, in := range o.m.wallet.Remaining(sweep) {
 		if utxo, _ := o.m.chain.Output(in.OutPoint); in.OutPoint != p.Conflict {
 			others = append(others, utxo)
@@ -135,5 +135,5 @@ func (o owner) Cancel(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, err
 			b.inputs = append(b.inputs, in)
 		}
 	}
-	return b.build(func() []chain.Output { return largestFirst(others) })
+	return b.build(func() []chainstate.Output { return largestFirst(others) })
 }

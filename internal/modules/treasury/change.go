@@ -2,7 +2,7 @@ package treasury
 
 import (
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 )
 
 // ChangeAddresses is the number of change addresses of each key, which the treasury uses in rotation. The number of
@@ -17,13 +17,13 @@ type changeCache struct {
 }
 
 // changeAddress returns a change address of the current key.
-func (m *Module) changeAddress(index uint32) (chain.Watch, error) {
+func (m *Module) changeAddress(index uint32) (chainstate.Watch, error) {
 	key, ok := m.chain.CurrentKey()
 	if !ok {
-		return chain.Watch{}, ErrNoKey
+		return chainstate.Watch{}, ErrNoKey
 	}
 	derived, err := key.Derive(bitcoin.Path{Branch: bitcoin.Change, Index: index})
-	return chain.Watch{Script: derived.Script, Owner: Name, Key: key.PublicKey(), Path: derived.Path}, err
+	return chainstate.Watch{Script: derived.Script, Owner: Name, Key: key.PublicKey(), Path: derived.Path}, err
 }
 
 // isChange reports whether script belongs to a change address of the current key.

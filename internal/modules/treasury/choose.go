@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 )
 
@@ -22,9 +22,9 @@ const (
 )
 
 // chooseSweep returns the UTXOs of the most urgent sweep that is worth its fee, or nil.
-func (m *Module) chooseSweep(s *pass) []chain.Output {
+func (m *Module) chooseSweep(s *pass) []chainstate.Output {
 	rate, _ := m.chain.FeeRate()
-	var candidates [][]chain.Output
+	var candidates [][]chainstate.Output
 	if s.wantsSweep && s.funds.count > MaxInputs { // In a spike, a sweep may lack the UTXOs that the payout waits for.
 		candidates = append(candidates, s.funds.largestFirst())
 	}
@@ -42,19 +42,19 @@ func (m *Module) chooseSweep(s *pass) []chain.Output {
 }
 
 // atOlderKeys returns a set of UTXOs for each older key that no waiting payout needs, the most valuable set first.
-func (m *Module) atOlderKeys() (sets [][]chain.Output) {
+func (m *Module) atOlderKeys() (sets [][]chainstate.Output) {
 	current := m.conditions().key
 	for _, key := range m.chain.TreasuryKeys() {
 		if key != current && (m.blocker == 0 || m.chain.IsRetired(key)) {
 			sets = append(sets, m.worthMoving(key))
 		}
 	}
-	slices.SortStableFunc(sets, func(a, b []chain.Output) int { return cmp.Compare(value(b), value(a)) })
+	slices.SortStableFunc(sets, func(a, b []chainstate.Output) int { return cmp.Compare(value(b), value(a)) })
 	return sets
 }
 
 // worthMoving returns the largest free UTXOs at a key that are worth sweeping and fit into one sweep.
-func (m *Module) worthMoving(key [33]byte) (utxos []chain.Output) {
+func (m *Module) worthMoving(key [33]byte) (utxos []chainstate.Output) {
 	rate, _ := m.chain.FeeRate()
 	for utxo := range m.wallet.Free(Name, key, SweepFactor*bitcoin.InputFee(rate)) {
 		if utxos = append(utxos, utxo); len(utxos) == MaxInputs {
@@ -66,10 +66,10 @@ func (m *Module) worthMoving(key [33]byte) (utxos []chain.Output) {
 
 // consolidations returns the smallest UTXOs of each key that has too many. They include dust if a sweep of nothing but
 // dust stays within its budget, so that the state shrinks again after a flood.
-func (m *Module) consolidations(rate bitcoin.SatPerKWU) (sets [][]chain.Output) {
+func (m *Module) consolidations(rate bitcoin.SatPerKWU) (sets [][]chainstate.Output) {
 	least := SweepFactor * bitcoin.InputFee(rate)
-	if rate.Fee(txWeight(MaxInputs, changeWeight)) <= MaxInputs*chain.DustLimit/sweepBudgetDivisor {
-		least = chain.DustLimit
+	if rate.Fee(txWeight(MaxInputs, changeWeight)) <= MaxInputs*chainstate.DustLimit/sweepBudgetDivisor {
+		least = chainstate.DustLimit
 	}
 	for _, key := range m.chain.TreasuryKeys() {
 		if utxos := slices.Collect(m.wallet.Free(Name, key, least)); len(utxos) > ManyUTXOs {
@@ -92,9 +92,9 @@ func (m *Module) hasRoomForSweep(moved bitcoin.Sat) bool {
 
 // mixesRetiredKey reports whether utxos combine a retired key with another key. Former members could then tie up the
 // other key's UTXOs for 100 blocks, by spending the conflict input.
-func (m *Module) mixesRetiredKey(utxos []chain.Output) bool {
-	return slices.ContainsFunc(utxos, func(utxo chain.Output) bool { return m.chain.IsRetired(utxo.Key) }) &&
-		slices.ContainsFunc(utxos, func(utxo chain.Output) bool { return utxo.Key != utxos[0].Key })
+func (m *Module) mixesRetiredKey(utxos []chainstate.Output) bool {
+	return slices.ContainsFunc(utxos, func(utxo chainstate.Output) bool { return m.chain.IsRetired(utxo.Key) }) &&
+		slices.ContainsFunc(utxos, func(utxo chainstate.Output) bool { return utxo.Key != utxos[0].Key })
 }
 
 // isUnreliableSweep reports whether p is a sweep that may never confirm, so that no payout waits for it: former members

@@ -10,7 +10,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
@@ -26,11 +26,11 @@ const gapLimit = 8
 
 // A node holds the modules and reactors of one member.
 type node struct {
-	chain    *chain.Module
+	chain    *chainstate.Module
 	wallet   *wallet.Module
 	treasury *treasury.Module
 
-	chainReactor  *chain.Reactor
+	chainReactor  *chainstate.Reactor
 	walletReactor *wallet.Reactor
 	policy        *policy.Reactor
 	reactor       *treasury.Reactor
@@ -63,10 +63,10 @@ func newWorld(t testing.TB, o options) *world {
 	_, genesis := w.market.Tip()
 	build := func(base *moduletest.Base) (*node, []module.Instance) {
 		n, source := new(node), w.market.NewNode()
-		n.chain = chain.New(base.Keys, bitcoin.Regtest, chain.Params{BirthdayHash: genesis, GapLimit: gapLimit})
+		n.chain = chainstate.New(base.Keys, bitcoin.Regtest, chainstate.Params{BirthdayHash: genesis, GapLimit: gapLimit})
 		n.wallet = wallet.New(n.chain)
 		n.treasury = treasury.New(n.chain, n.wallet)
-		n.chainReactor = chain.NewReactor(n.chain, chain.ReactorConfig{Node: source, Poll: protocols.Never})
+		n.chainReactor = chainstate.NewReactor(n.chain, chainstate.ReactorConfig{Node: source, Poll: protocols.Never})
 		n.walletReactor = wallet.NewReactor(n.wallet, wallet.ReactorConfig{
 			Chain: n.chainReactor, Node: source, Pauses: base.Pauses,
 		})
@@ -285,7 +285,9 @@ func (w *world) stepUntilConfirmed(id string, limit int) (blocks int) {
 	return blocks
 }
 
-func (w *world) utxos() []chain.Output { return slices.Collect(w.node().chain.Unspent(treasury.Name)) }
+func (w *world) utxos() []chainstate.Output {
+	return slices.Collect(w.node().chain.Unspent(treasury.Name))
+}
 
 // ledger returns the booked entries of a kind.
 func (w *world) ledger(kind string) (entries []wallet.Entry) {
@@ -311,6 +313,6 @@ func scriptOf(address treasury.Address) []byte {
 	return must(bitcoin.ParseAddress(bitcoin.Regtest, address.Text))
 }
 
-func outpoints(utxos []chain.Output) []wire.OutPoint {
-	return protocols.Map(utxos, func(utxo chain.Output) wire.OutPoint { return utxo.OutPoint })
+func outpoints(utxos []chainstate.Output) []wire.OutPoint {
+	return protocols.Map(utxos, func(utxo chainstate.Output) wire.OutPoint { return utxo.OutPoint })
 }

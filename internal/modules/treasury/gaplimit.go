@@ -2,7 +2,7 @@ package treasury
 
 import (
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -20,7 +20,7 @@ type paidAddress struct {
 }
 
 // noteFarthest updates state.farthest for a new output. It ignores older keys, whose ranges cannot grow.
-func (m *Module) noteFarthest(o chain.Output) {
+func (m *Module) noteFarthest(o chainstate.Output) {
 	if o.Owner == Name && o.Path.Branch == bitcoin.Receive && o.Value >= largePayment && o.Key == m.conditions().key &&
 		(o.Key != m.farthest.key || o.Path.Index > m.farthest.index) {
 		m.farthest = paidAddress{o.Key, o.Path.Index}
@@ -35,9 +35,9 @@ func (m *Module) gapLimitWaits() []module.Wait {
 		return nil
 	}
 	const cause = "; address %d was paid, and payments from address %d on are missed"
-	if distance := index - reserved + 1; distance <= chain.MaxGapLimit/2 {
+	if distance := index - reserved + 1; distance <= chainstate.MaxGapLimit/2 {
 		return []module.Wait{waitUntil(WaitGapLimit, "operators raise the gap limit to %d"+cause,
-			min(4*distance, chain.MaxGapLimit), index, watched)}
+			min(4*distance, chainstate.MaxGapLimit), index, watched)}
 	}
 	return []module.Wait{waitUntil(WaitGapLimit, "a rotation makes a new key, as no gap limit is large enough"+cause,
 		index, watched)}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/modules/blobmap"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -18,7 +18,7 @@ const Name = "treasury"
 
 // Module is the replicated state of the treasury. It must come after the wallet in the list of modules.
 type Module struct {
-	chain  *chain.Module
+	chain  *chainstate.Module
 	wallet *wallet.Module
 
 	state
@@ -93,7 +93,7 @@ type entryNotes struct {
 }
 
 // New returns an empty treasury, and registers it with the chain and the wallet.
-func New(chain *chain.Module, wallet *wallet.Module) *Module {
+func New(chain *chainstate.Module, wallet *wallet.Module) *Module {
 	m := &Module{
 		chain: chain, wallet: wallet,
 		state:         state{quota: Quota{GapLimit: chain.GapLimit(), Unpaid: DefaultUnpaid}},

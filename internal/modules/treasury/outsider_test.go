@@ -7,7 +7,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
@@ -127,7 +127,7 @@ func TestRestWaitsForAValuableSweep(t *testing.T) {
 
 // TestSmallUTXOsDoNotDelayTheRest checks rule T3, for UTXOs that are not worth a sweep and for a negligible sum.
 func TestSmallUTXOsDoNotDelayTheRest(t *testing.T) {
-	for _, small := range [][]bitcoin.Sat{repeat(chain.DustLimit, 600), repeat(2000, 160)} {
+	for _, small := range [][]bitcoin.Sat{repeat(chainstate.DustLimit, 600), repeat(2000, 160)} {
 		w := newWorld(t, options{founders: 2})
 		w.Unchecked = true
 		w.fund(append(small, btc)...)
@@ -158,7 +158,7 @@ func TestDustIsConsolidatedWhenFeesAreLow(t *testing.T) {
 	w.retire(1)
 	w.setRate(3)
 	w.fund(repeat(300_000, treasury.ManyUTXOs)...)
-	w.fundAt(old, repeat(chain.DustLimit, treasury.ManyUTXOs+1)...)
+	w.fundAt(old, repeat(chainstate.DustLimit, treasury.ManyUTXOs+1)...)
 	if drafts := w.Proposals(treasury.Name); len(drafts) > 0 {
 		t.Fatalf("%d sweeps were drafted at 3 sat/vB, want none", len(drafts))
 	}

@@ -3,7 +3,7 @@ package treasury
 import (
 	"slices"
 
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -98,6 +98,6 @@ func (o owner) Describe(payment wallet.Payment) (memos []wallet.Memo) {
 }
 
 // Spent reports that the treasury expects no spend other than its attempts.
-func (o owner) Spent(module.Env, *chain.Block, chain.Tx) (wallet.Explanation, bool) {
+func (o owner) Spent(module.Env, *chainstate.Block, chainstate.Tx) (wallet.Explanation, bool) {
 	return wallet.Explanation{}, false
 }

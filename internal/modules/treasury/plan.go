@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 )
 
@@ -23,7 +23,7 @@ type funds struct {
 	rate bitcoin.SatPerKWU
 
 	// utxos holds the largest spendable UTXOs of each key, in the order in which they are spent (T4).
-	utxos []chain.Output
+	utxos []chainstate.Output
 
 	// count and value cover all spendable UTXOs.
 	count int
@@ -32,7 +32,7 @@ type funds struct {
 	pending pendingChange
 
 	// sorted holds the same UTXOs by descending value. It is nil until that order is first needed.
-	sorted []chain.Output
+	sorted []chainstate.Output
 }
 
 func (m *Module) funds() *funds {
@@ -44,7 +44,7 @@ func (m *Module) funds() *funds {
 func (m *Module) fundsAt(rate bitcoin.SatPerKWU, perKey int) *funds {
 	f := &funds{rate: rate, pending: m.pendingChange()}
 	current, least := m.conditions().key, bitcoin.InputFee(rate)+1
-	var others []chain.Output
+	var others []chainstate.Output
 	for _, key := range slices.DeleteFunc(m.chain.TreasuryKeys(), m.chain.IsRetired) {
 		count, sum := 0, bitcoin.Sat(0)
 		for utxo := range m.wallet.Free(Name, key, least) {
@@ -65,7 +65,7 @@ func (m *Module) fundsAt(rate bitcoin.SatPerKWU, perKey int) *funds {
 	return f
 }
 
-func (f *funds) largestFirst() []chain.Output {
+func (f *funds) largestFirst() []chainstate.Output {
 	if f.sorted == nil {
 		f.sorted = largestFirst(f.utxos)
 	}
@@ -129,7 +129,7 @@ func (f *funds) admit(p *payout, before selection) obstacle {
 
 // cut returns how many of payees fit into a transaction that pays no other payout, and the UTXOs that this transaction
 // spends (T3).
-func (f *funds) cut(payees []bitcoin.Payee) (int, []chain.Output, obstacle) {
+func (f *funds) cut(payees []bitcoin.Payee) (int, []chainstate.Output, obstacle) {
 	utxos := f.utxos
 	s, count, stop := selection{}.add(payees, utxos, f.rate)
 	if count == 0 && stop == sizeLimit {
@@ -156,7 +156,7 @@ func (f *funds) cut(payees []bitcoin.Payee) (int, []chain.Output, obstacle) {
 func (f *funds) restMissing() bitcoin.Sat { return f.missing(bitcoin.P2PKH.Dust(), changeWeight) }
 
 // restInputs returns the UTXOs that a row for the remaining balance spends.
-func (f *funds) restInputs() []chain.Output { return firstInputs(f.largestFirst()) }
+func (f *funds) restInputs() []chainstate.Output { return firstInputs(f.largestFirst()) }
 
 // restNeedsSweep reports whether the UTXOs that do not fit into one transaction are worth waiting for. Anybody can add
 // such UTXOs in every block, so delaying the row must cost a share of the balance.

@@ -1,7 +1,7 @@
 package treasury
 
 import (
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -134,7 +134,7 @@ func (s *pass) flush() {
 
 // begin makes a payment, and reports whether the wallet has accepted it. The wallet refuses it if too many payments are
 // unconfirmed.
-func (s *pass) begin(shares []share, utxos []chain.Output) bool {
+func (s *pass) begin(shares []share, utxos []chainstate.Output) bool {
 	m, f := s.m, s.funds
 	if m.canBegin() != nil {
 		return false

@@ -7,7 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -22,8 +22,8 @@ const (
 // A Quota limits the addresses that members reserve (T10).
 type Quota struct {
 	// GapLimit is the least number of addresses that are watched beyond the reserved addresses. Each of n members can
-	// reserve GapLimit/n addresses between two blocks. It starts at the charter's value (chain.Params.GapLimit),
-	// and is at most chain.MaxGapLimit.
+	// reserve GapLimit/n addresses between two blocks. It starts at the charter's value (chainstate.Params.GapLimit),
+	// and is at most chainstate.MaxGapLimit.
 	GapLimit uint32
 
 	// Unpaid is the largest number of unpaid addresses that one member may have reserved at the current key.
@@ -33,9 +33,9 @@ type Quota struct {
 func (q *Quota) form(c *codec.Codec) { codec.Int(c, 4, &q.GapLimit, &q.Unpaid) }
 
 func (q *Quota) check() error {
-	if q.GapLimit > chain.MaxGapLimit || q.Unpaid > MaxUnpaid {
+	if q.GapLimit > chainstate.MaxGapLimit || q.Unpaid > MaxUnpaid {
 		return fmt.Errorf("%w: the gap limit is at most %d, and the limit of unpaid addresses is at most %d",
-			ErrWatch, chain.MaxGapLimit, MaxUnpaid)
+			ErrWatch, chainstate.MaxGapLimit, MaxUnpaid)
 	}
 	return nil
 }
@@ -171,10 +171,10 @@ func (m *Module) watchAddresses() {
 	m.chain.ExtendBranch(bitcoin.Receive, steps*step+m.quota.GapLimit)
 }
 
-// observer implements chain.Observer.
+// observer implements chainstate.Observer.
 type observer struct{ m *Module }
 
-func (o observer) Connected(_ module.Env, b *chain.Block) {
+func (o observer) Connected(_ module.Env, b *chainstate.Block) {
 	for i := range o.m.allowances {
 		o.m.allowances[i].inBlock = 0
 	}
@@ -187,13 +187,13 @@ func (o observer) Connected(_ module.Env, b *chain.Block) {
 	}
 }
 
-func (o observer) Disconnected(_ module.Env, b *chain.Block) { o.m.movePaidAt(b, b.Height, 0) }
+func (o observer) Disconnected(_ module.Env, b *chainstate.Block) { o.m.movePaidAt(b, b.Height, 0) }
 
 // Imported leaves PaidAt alone: an import is no proof that a reserved address is in use.
-func (o observer) Imported(_ module.Env, output chain.Output) { o.m.noteFarthest(output) }
+func (o observer) Imported(_ module.Env, output chainstate.Output) { o.m.noteFarthest(output) }
 
 // movePaidAt changes PaidAt from one height to another, for the reserved addresses that a block pays.
-func (m *Module) movePaidAt(b *chain.Block, from, to bitcoin.Height) {
+func (m *Module) movePaidAt(b *chainstate.Block, from, to bitcoin.Height) {
 	for _, tx := range b.Txs {
 		for _, utxo := range tx.Creates {
 			numbers := m.byKey[utxo.Key]

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -207,7 +207,7 @@ func BenchmarkAfterDust(b *testing.B) {
 		w.Unchecked = true
 		w.fund(btc)
 		for range count / 1000 {
-			w.fund(repeat(chain.DustLimit, 1000)...)
+			w.fund(repeat(chainstate.DustLimit, 1000)...)
 		}
 		if w.mine(wallet.FinalDepth); len(w.utxos()) != count+1 {
 			b.Fatalf("the treasury has %d UTXOs, want %d", len(w.utxos()), count+1)
@@ -226,10 +226,10 @@ func BenchmarkAfterDust(b *testing.B) {
 // BenchmarkStart measures a member with 100,000 reserved addresses at 20 keys, from its start until it has read a
 // block. Each key has the default gap limit. Reserving the addresses takes over a minute; use -benchtime 1x.
 func BenchmarkStart(b *testing.B) {
-	const keyCount, perKey, perBlock = 20, 5000, chain.DefaultGapLimit / 2
+	const keyCount, perKey, perBlock = 20, 5000, chainstate.DefaultGapLimit / 2
 	w := newWorld(b, options{founders: 2})
 	w.Unchecked = true
-	quota := treasury.Quota{GapLimit: chain.DefaultGapLimit, Unpaid: perKey}
+	quota := treasury.Quota{GapLimit: chainstate.DefaultGapLimit, Unpaid: perKey}
 	w.MustDecide(treasury.Name, must(treasury.WatchProposal(quota)))
 	for reserved := 0; reserved < keyCount*perKey; reserved += perBlock {
 		if reserved > 0 && reserved%perKey == 0 {

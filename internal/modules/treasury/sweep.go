@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -143,7 +143,7 @@ func (m *Module) hasMoreToSweep() bool {
 
 // sweepable returns the UTXOs in named that are free and worth more than the fee for spending them. It returns an error
 // if sweeping these UTXOs would cost too much of their value.
-func (m *Module) sweepable(named []wire.OutPoint) (utxos []chain.Output, err error) {
+func (m *Module) sweepable(named []wire.OutPoint) (utxos []chainstate.Output, err error) {
 	if err := m.canBegin(); err != nil {
 		return nil, err
 	}
@@ -164,17 +164,17 @@ func (m *Module) sweepable(named []wire.OutPoint) (utxos []chain.Output, err err
 // isSweepNeeded reports whether a payout may be waiting for the draft.
 func (m *Module) isSweepNeeded() bool { return m.sweep.isNeeded && len(m.book.queue()) > 0 }
 
-func sweepFee(utxos []chain.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
+func sweepFee(utxos []chainstate.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
 	return rate.Fee(txWeight(len(utxos), changeWeight))
 }
 
 // isWorthwhile reports whether a UTXO is worth spending although no payout needs it.
-func isWorthwhile(utxo chain.Output, rate bitcoin.SatPerKWU) bool {
+func isWorthwhile(utxo chainstate.Output, rate bitcoin.SatPerKWU) bool {
 	return utxo.Value >= SweepFactor*bitcoin.InputFee(rate)
 }
 
 // isWorthSweeping reports whether a sweep of UTXOs can pay the market's rate within its budget.
-func isWorthSweeping(utxos []chain.Output, rate bitcoin.SatPerKWU) bool {
+func isWorthSweeping(utxos []chainstate.Output, rate bitcoin.SatPerKWU) bool {
 	return isWithinSweepBudget(value(utxos), sweepFee(utxos, rate))
 }
 
@@ -220,6 +220,6 @@ func (m *Module) updateSweep(env module.Env, s *pass) {
 
 // isOutweighed reports whether a sweep of more than twice the value of the drafted UTXOs is due. A draft of dust can
 // wait for votes without end, and must not hold that sweep up. The factor keeps small payments from erasing votes.
-func (m *Module) isOutweighed(drafted []chain.Output, s *pass) bool {
+func (m *Module) isOutweighed(drafted []chainstate.Output, s *pass) bool {
 	return s != nil && value(m.chooseSweep(s)) > 2*value(drafted)
 }

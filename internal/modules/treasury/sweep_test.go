@@ -8,7 +8,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -20,7 +20,7 @@ import (
 func (w *world) wantAllAtCurrentKey(count int) {
 	w.t.Helper()
 	key, utxos := must(currentKey(w)), w.utxos()
-	if len(utxos) != count || slices.ContainsFunc(utxos, func(utxo chain.Output) bool { return utxo.Key != key }) {
+	if len(utxos) != count || slices.ContainsFunc(utxos, func(utxo chainstate.Output) bool { return utxo.Key != key }) {
 		w.t.Fatalf("the treasury has the UTXOs %+v, want %d, all at the current key", utxos, count)
 	}
 }
@@ -287,7 +287,7 @@ func TestSmallestOfManyUTXOsAreConsolidated(t *testing.T) {
 	w.step(3)
 	utxos := w.utxos()
 	if want := treasury.ManyUTXOs + 2 - treasury.MaxInputs; len(utxos) != want ||
-		!slices.ContainsFunc(utxos, func(utxo chain.Output) bool { return utxo.OutPoint.Hash == large.TxHash() }) {
+		!slices.ContainsFunc(utxos, func(utxo chainstate.Output) bool { return utxo.OutPoint.Hash == large.TxHash() }) {
 		t.Errorf("%d UTXOs are left, want %d with the large UTXO among them", len(utxos), want)
 	}
 }

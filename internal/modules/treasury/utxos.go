@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 )
 
@@ -37,7 +37,7 @@ func txWeight(inputs int, outputs bitcoin.Weight) bitcoin.Weight {
 	return overheadWeight + bitcoin.Weight(inputs)*inputWeight + outputs
 }
 
-func value(utxos []chain.Output) (sum bitcoin.Sat) {
+func value(utxos []chainstate.Output) (sum bitcoin.Sat) {
 	for _, utxo := range utxos {
 		sum += utxo.Value
 	}
@@ -45,19 +45,21 @@ func value(utxos []chain.Output) (sum bitcoin.Sat) {
 }
 
 // netValue returns the total value of the UTXOs minus the fee for spending them at rate.
-func netValue(utxos []chain.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
+func netValue(utxos []chainstate.Output, rate bitcoin.SatPerKWU) bitcoin.Sat {
 	return value(utxos) - rate.Fee(bitcoin.Weight(len(utxos))*inputWeight)
 }
 
 // largestFirst returns a sorted copy. UTXOs of equal value keep their order.
-func largestFirst(utxos []chain.Output) []chain.Output {
-	return slices.SortedStableFunc(slices.Values(utxos), func(a, b chain.Output) int {
+func largestFirst(utxos []chainstate.Output) []chainstate.Output {
+	return slices.SortedStableFunc(slices.Values(utxos), func(a, b chainstate.Output) int {
 		return cmp.Compare(b.Value, a.Value)
 	})
 }
 
 // firstInputs returns the first MaxInputs UTXOs.
-func firstInputs(utxos []chain.Output) []chain.Output { return utxos[:min(len(utxos), MaxInputs)] }
+func firstInputs(utxos []chainstate.Output) []chainstate.Output {
+	return utxos[:min(len(utxos), MaxInputs)]
+}
 
 // A selection is the outputs of a transaction, and the UTXOs that pay for them.
 type selection struct {
@@ -80,7 +82,7 @@ const (
 
 // add appends payees in order for as long as the UTXOs cover them and the transaction is small enough. It returns the
 // new selection, the number of payees that it has added, and the limit that stopped it.
-func (s selection) add(payees []bitcoin.Payee, utxos []chain.Output, rate bitcoin.SatPerKWU) (selection, int, limit) {
+func (s selection) add(payees []bitcoin.Payee, utxos []chainstate.Output, rate bitcoin.SatPerKWU) (selection, int, limit) {
 	for i := range payees {
 		next := s
 		amount, weight := measure(payees[i : i+1])

@@ -10,7 +10,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
@@ -32,7 +32,7 @@ func addInput(a *wallet.Attempt, in wallet.Input) {
 // TestBadAttemptsAreRefused checks rules W2, W3 and W12: no mistake of an owner reaches the state.
 func TestBadAttemptsAreRefused(t *testing.T) {
 	w := newWorld(t)
-	lost := chain.Watch{Script: market.Script("lost"), Owner: shop, Key: [33]byte{2}}
+	lost := chainstate.Watch{Script: market.Script("lost"), Owner: shop, Key: [33]byte{2}}
 	if err := w.decide(func(t *toy, env module.Env) error {
 		if _, ok := env.(dryRun); !ok {
 			t.chain.WatchScript(lost)
@@ -82,7 +82,7 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 		return toy.wallet.Check(nil, module.Motion{Kind: module.Proposal, Body: body})
 	}
 	blank := func() *wallet.Module {
-		return wallet.New(chain.New(w.Members[0].Keys, bitcoin.Regtest, chain.Params{}))
+		return wallet.New(chainstate.New(w.Members[0].Keys, bitcoin.Regtest, chainstate.Params{}))
 	}
 	load := func(owner string, snapshot []byte) error {
 		m := blank()
@@ -149,8 +149,8 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 		{"a bump of no payment", propose(wallet.BumpProposal(99, 1000)), wallet.ErrUnknownPayment.Error()},
 		{"a cancellation of no payment", propose(wallet.CancelProposal(99)), wallet.ErrUnknownPayment.Error()},
 		{"an owner that cannot cancel", propose(wallet.CancelProposal(open)), wallet.ErrCannotCancel.Error()},
-		{"a UTXO of an unknown key", refusal.Of(toy.wallet.Input(chain.Output{})), "not at a live key"},
-		{"a UTXO off its path", refusal.Of(toy.wallet.Input(chain.Output{Watch: chain.Watch{Key: unused.Key}})),
+		{"a UTXO of an unknown key", refusal.Of(toy.wallet.Input(chainstate.Output{})), "not at a live key"},
+		{"a UTXO off its path", refusal.Of(toy.wallet.Input(chainstate.Output{Watch: chainstate.Watch{Key: unused.Key}})),
 			"does not follow from its path"},
 		{"a quote without a fee rate", refusal.Of(blank().Quote()), wallet.ErrNoFeeRate.Error()},
 		{"a snapshot of another owner", load(bank, toy.wallet.Snapshot()), "or its owner"},
@@ -248,7 +248,7 @@ func TestChangeAtANewScriptIsWatched(t *testing.T) {
 	w.fund(shop, 1_000_000)
 	err := w.decide(func(t *toy, env module.Env) error {
 		a := must(t.build(order{payee: "alice", amount: 300_000}, nil, must(t.wallet.Quote())))
-		a.Change = []chain.Watch{t.watch(bitcoin.Path{Branch: bitcoin.Bond, Index: 77})}
+		a.Change = []chainstate.Watch{t.watch(bitcoin.Path{Branch: bitcoin.Bond, Index: 77})}
 		a.Tx.TxOut[1].PkScript = a.Change[0].Script
 		return t.begin(env, wallet.Terms{Owner: shop}, a)
 	})

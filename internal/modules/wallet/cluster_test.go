@@ -10,7 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -76,7 +76,7 @@ type hook struct {
 type toy struct {
 	name   string
 	change bitcoin.Branch
-	chain  *chain.Module
+	chain  *chainstate.Module
 	wallet *wallet.Module
 	script *script
 }
@@ -129,9 +129,9 @@ func (t *toy) addAttempt(env module.Env, id wallet.PaymentID, next wallet.Attemp
 	return t.wallet.AddAttempt(env, t.name, id, next)
 }
 
-func (t *toy) watch(path bitcoin.Path) chain.Watch {
+func (t *toy) watch(path bitcoin.Path) chainstate.Watch {
 	key, _ := t.chain.CurrentKey()
-	return chain.Watch{Script: must(key.Derive(path)).Script, Owner: t.name, Key: key.PublicKey(), Path: path}
+	return chainstate.Watch{Script: must(key.Derive(path)).Script, Owner: t.name, Key: key.PublicKey(), Path: path}
 }
 
 // build pays an order from the given inputs, and from as many free UTXOs as it needs. If the UTXOs run out, the fee
@@ -141,8 +141,8 @@ func (t *toy) build(o order, inputs []wallet.Input, quote wallet.Quote) (wallet.
 	for inputs = slices.Clone(inputs); ; free = free[1:] {
 		outputs := []*wire.TxOut{market.Output(market.Script(o.payee), o.amount), market.Output(change.Script, 0)}
 		a := t.wallet.NewAttempt(inputs, outputs)
-		a.Change, a.Note = []chain.Watch{change}, codec.Write(o.form)
-		spare, budget := a.Fee()-chain.DustLimit, bitcoin.MaxMoney
+		a.Change, a.Note = []chainstate.Watch{change}, codec.Write(o.form)
+		spare, budget := a.Fee()-chainstate.DustLimit, bitcoin.MaxMoney
 		if len(free) == 0 {
 			budget = spare
 		}
@@ -187,7 +187,7 @@ func (t *toy) Describe(p wallet.Payment) []wallet.Memo {
 	return []wallet.Memo{{Kind: "order", Reference: o.payee, Proposal: o.proposal, Approvers: o.voters}}
 }
 
-func (t *toy) Spent(module.Env, *chain.Block, chain.Tx) (wallet.Explanation, bool) {
+func (t *toy) Spent(module.Env, *chainstate.Block, chainstate.Tx) (wallet.Explanation, bool) {
 	return wallet.Explanation{Memo: wallet.Memo{Kind: "will"}, Fee: 500}, t.script.expectsSpends
 }
 
@@ -200,8 +200,8 @@ func must[T any](value T, err error) T {
 
 // An app is the modules and reactors of one member.
 type app struct {
-	chain        *chain.Module
-	chainReactor *chain.Reactor
+	chain        *chainstate.Module
+	chainReactor *chainstate.Reactor
 	wallet       *wallet.Module
 	reactor      *wallet.Reactor
 	shop, bank   *toy
@@ -233,9 +233,9 @@ func newWorldWith(t testing.TB, cfg moduletest.Config, verifyScripts bool) *worl
 	_, genesis := w.market.Tip()
 	w.Cluster = moduletest.New(t, cfg, func(base *moduletest.Base) (*app, []module.Instance) {
 		a, node := new(app), w.nodes[base.Index]
-		a.chain = chain.New(base.Keys, bitcoin.Regtest, chain.Params{BirthdayHash: genesis})
-		own := chain.ReactorConfig{Node: node, FeeMax: feeMax, Poll: protocols.Never}
-		a.chainReactor = chain.NewReactor(a.chain, own)
+		a.chain = chainstate.New(base.Keys, bitcoin.Regtest, chainstate.Params{BirthdayHash: genesis})
+		own := chainstate.ReactorConfig{Node: node, FeeMax: feeMax, Poll: protocols.Never}
+		a.chainReactor = chainstate.NewReactor(a.chain, own)
 		a.wallet = wallet.New(a.chain)
 		a.reactor = wallet.NewReactor(a.wallet, wallet.ReactorConfig{
 			Chain: a.chainReactor, Node: node, Pauses: base.Pauses,

@@ -6,7 +6,7 @@ import (
 
 	"github.com/btcsuite/btcd/wire/v2"
 
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
@@ -30,7 +30,7 @@ func TestFloodSparesPaymentsAndNothingElse(t *testing.T) {
 
 	w.Unchecked = true
 	w.reorg(2 * wallet.DepositDepth)
-	dust := market.Output(w.address(bank), chain.DustLimit)
+	dust := market.Output(w.address(bank), chainstate.DustLimit)
 	for range 3 {
 		w.force(w.market.PayMany(slices.Repeat([]*wire.TxOut{dust}, 17_000)...))
 	}

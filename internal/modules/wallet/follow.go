@@ -7,7 +7,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -23,12 +23,12 @@ type link struct {
 	spender  chainhash.Hash
 }
 
-// An observer is the wallet as a chain.Observer. It keeps these methods out of the wallet's API.
+// An observer is the wallet as a chainstate.Observer. It keeps these methods out of the wallet's API.
 type observer struct{ *Module }
 
 // Connected adds a block's transactions to the ledger, and updates the payments that the block affects. Its running
 // time depends only on the block and on the number of unconfirmed payments.
-func (m observer) Connected(env module.Env, b *chain.Block) {
+func (m observer) Connected(env module.Env, b *chainstate.Block) {
 	m.recent.record(b.Height, m.chain.MarketRate())
 	for _, tx := range b.Txs {
 		m.connect(env, b, tx)
@@ -43,7 +43,7 @@ func (m observer) Connected(env module.Env, b *chain.Block) {
 }
 
 // connect classifies tx for each account that it spends from, and adds it to the ledger.
-func (m *Module) connect(env module.Env, b *chain.Block, tx chain.Tx) {
+func (m *Module) connect(env module.Env, b *chainstate.Block, tx chainstate.Tx) {
 	var spends []spend
 	isUnknown := false
 	for _, utxo := range tx.Spends {
@@ -71,7 +71,7 @@ func (m *Module) connect(env module.Env, b *chain.Block, tx chain.Tx) {
 }
 
 // findAttempt returns the payment of owner of which tx is an attempt, with MinedIndex set to that attempt.
-func (m *Module) findAttempt(owner string, tx chain.Tx) (Payment, bool) {
+func (m *Module) findAttempt(owner string, tx chainstate.Tx) (Payment, bool) {
 	for _, utxo := range tx.Spends {
 		if p, ok := m.ReservedBy(utxo.OutPoint); ok && p.Conflict == utxo.OutPoint && p.Owner == owner {
 			for i, a := range slices.Backward(p.Attempts) {
@@ -88,7 +88,7 @@ func (m *Module) findAttempt(owner string, tx chain.Tx) (Payment, bool) {
 // concernsPayment reports whether output was created by an attempt, or is an attempt's input that confirms again after
 // a reorganisation. The chain module must track such outputs even while it ignores small outputs, or the wallet would
 // miss change and confirmed attempts (C8).
-func (m *Module) concernsPayment(tx chain.Tx, output wire.OutPoint) bool {
+func (m *Module) concernsPayment(tx chainstate.Tx, output wire.OutPoint) bool {
 	if len(m.reserved[output]) > 0 {
 		return true
 	}
@@ -147,7 +147,7 @@ func (m *Module) end(env module.Env, p Payment, result State) {
 }
 
 // Disconnected undoes Connected, except that an unknown spend is not forgotten: its signatures still exist (W10).
-func (m observer) Disconnected(env module.Env, b *chain.Block) {
+func (m observer) Disconnected(env module.Env, b *chainstate.Block) {
 	for _, id := range slices.Backward(slices.Clone(m.inBlock[b.Height])) {
 		was, _ := m.Payment(id)
 		p := was
@@ -175,7 +175,7 @@ func (m observer) Disconnected(env module.Env, b *chain.Block) {
 
 // traceAncestry looks for ancestors of the payment's conflict input in the disconnected block b, and adds their inputs
 // to p.ancestry.
-func (m *Module) traceAncestry(p Payment, b *chain.Block) {
+func (m *Module) traceAncestry(p Payment, b *chainstate.Block) {
 	ancestors := map[chainhash.Hash]bool{p.Conflict.Hash: true}
 	traced := make(map[chainhash.Hash]bool)
 	for _, l := range p.ancestry {
@@ -196,7 +196,7 @@ func (m *Module) traceAncestry(p Payment, b *chain.Block) {
 }
 
 // Imported books an output of an earlier block as a deposit.
-func (m observer) Imported(env module.Env, utxo chain.Output) {
+func (m observer) Imported(env module.Env, utxo chainstate.Output) {
 	if m.owners[utxo.Owner] != nil {
 		entry := m.deposit(utxo, 0)
 		if n := m.countStored(utxo); n > 0 {

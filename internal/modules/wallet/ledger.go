@@ -8,7 +8,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -78,7 +78,7 @@ func (m *Module) Balances() map[string]bitcoin.Sat {
 }
 
 // deposit returns the entry for an output that is not change.
-func (m *Module) deposit(utxo chain.Output, time int64) Entry {
+func (m *Module) deposit(utxo chainstate.Output, time int64) Entry {
 	kind := KindDeposit
 	if utxo.Coinbase {
 		kind = KindMiningReward
@@ -106,7 +106,7 @@ type spend struct {
 }
 
 // book emits the ledger entries of tx, given a spend for each account from which tx spends.
-func (m *Module) book(env module.Env, b *chain.Block, tx chain.Tx, spends []spend) {
+func (m *Module) book(env module.Env, b *chainstate.Block, tx chainstate.Tx, spends []spend) {
 	net := make(map[string]bitcoin.Sat, len(spends))
 	for _, utxo := range tx.Spends {
 		net[utxo.Owner] += utxo.Value
@@ -142,7 +142,7 @@ func (m *Module) book(env module.Env, b *chain.Block, tx chain.Tx, spends []spen
 
 // entries returns one ledger entry for each memo. The entries always add up to net, even if the amounts in the memos do
 // not.
-func (s spend) entries(b *chain.Block, txid chainhash.Hash, net bitcoin.Sat) []Entry {
+func (s spend) entries(b *chainstate.Block, txid chainhash.Hash, net bitcoin.Sat) []Entry {
 	entries := make([]Entry, len(s.memos))
 	for i, memo := range s.memos {
 		approvers := memo.Approvers[:min(len(memo.Approvers), protocols.MaxMembers)]
@@ -167,7 +167,7 @@ func cut(text string) string { return text[:min(len(text), maxText)] }
 
 // unbook removes the ledger entries of tx. If tx has only plain deposits, its entries are recomputed from its outputs.
 // Such entries are not stored, so a flood of them does not grow the wallet's state.
-func (m *Module) unbook(env module.Env, b *chain.Block, tx chain.Tx) {
+func (m *Module) unbook(env module.Env, b *chainstate.Block, tx chainstate.Tx) {
 	var entries []Entry
 	for key, entry := range m.booked.Prefix(heightKey(b.Height) + string(tx.ID[:])) {
 		entries = append(entries, entry)
@@ -186,7 +186,7 @@ func (m *Module) unbook(env module.Env, b *chain.Block, tx chain.Tx) {
 }
 
 // countStored returns the number of entries that are stored for the transaction that created a UTXO.
-func (m *Module) countStored(utxo chain.Output) (n int) {
+func (m *Module) countStored(utxo chainstate.Output) (n int) {
 	for range m.booked.Prefix(heightKey(utxo.Height) + string(utxo.OutPoint.Hash[:])) {
 		n++
 	}

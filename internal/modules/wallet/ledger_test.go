@@ -10,7 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -117,8 +117,8 @@ func TestImportedOutputIsUnbookedWithItsBlock(t *testing.T) {
 	watch := w.app().shop.watch(bitcoin.Path{Branch: bitcoin.Receive, Index: 5000})
 	will := w.market.Spend(w.fund(shop, 30_000), market.Output(watch.Script, 29_500))
 	w.force(will)
-	missed := chain.Import{OutPoint: wire.OutPoint{Hash: will.TxHash()}, Key: watch.Key, Path: watch.Path}
-	w.MustDecide(chain.Name, chain.ImportProposal([]chain.Import{missed}))
+	missed := chainstate.Import{OutPoint: wire.OutPoint{Hash: will.TxHash()}, Key: watch.Key, Path: watch.Path}
+	w.MustDecide(chainstate.Name, chainstate.ImportProposal([]chainstate.Import{missed}))
 	if balance := w.wallet().Balance(shop); balance != 29_500 {
 		t.Fatalf("after the import the balance is %v, want 29500 sat", balance)
 	}

@@ -12,14 +12,14 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/modules/blobmap"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // Module is the replicated state of the wallet. It must come after the chain in the list of modules, and before its
 // owners.
 type Module struct {
-	chain  *chain.Module
+	chain  *chainstate.Module
 	owners map[string]Owner
 	name   func(module.MemberID) string // see SetNames
 
@@ -93,7 +93,7 @@ func newIndex() index {
 }
 
 // New returns a wallet without payments, and registers it with the chain.
-func New(chain *chain.Module) *Module {
+func New(chain *chainstate.Module) *Module {
 	m := &Module{
 		chain: chain, owners: make(map[string]Owner), index: newIndex(),
 		name:     func(module.MemberID) string { return "" },

@@ -2,11 +2,11 @@ package wallet
 
 import (
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// An Owner is a module that holds funds. Its UTXOs are the outputs whose chain.Watch names it, and they make up its
+// An Owner is a module that holds funds. Its UTXOs are the outputs whose chainstate.Watch names it, and they make up its
 // account in the ledger.
 //
 // The methods are part of the replicated state machine. They may read the wallet, but an owner calls [Module.Begin] and
@@ -14,7 +14,7 @@ import (
 // Emit and Committee.
 //
 // When a block is connected, the chain's state already includes it. The wallet then calls Confirmed and Spent in the
-// order of the block's transactions, before the owner's own chain.Observer sees the block.
+// order of the block's transactions, before the owner's own chainstate.Observer sees the block.
 type Owner interface {
 	// Bump returns the next attempt of a pending payment. It has the payees of p.Newest() and the fee that quote.Fee
 	// gives for its weight and the owner's budget, and it may add or drop inputs. Bump must not change any state. An
@@ -45,9 +45,9 @@ type Owner interface {
 
 	// Spent reports a transaction that spends UTXOs of the owner and is not an attempt, such as a last will or a
 	// member's withdrawal of its bond. If the owner does not expect the transaction, it returns false, and all members
-	// pause spending. If the owner records the spend, it must undo that record in its own chain.Observer after a
+	// pause spending. If the owner records the spend, it must undo that record in its own chainstate.Observer after a
 	// reorganisation.
-	Spent(env module.Env, block *chain.Block, tx chain.Tx) (Explanation, bool)
+	Spent(env module.Env, block *chainstate.Block, tx chainstate.Tx) (Explanation, bool)
 }
 
 // A DepositNamer is an Owner that knows whose deposits an address receives.

@@ -9,7 +9,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/pause"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -55,7 +55,7 @@ func (m *Module) checkUnknownSpends() error {
 
 // noteUnknownSpend pauses all members, unless tx spends only from retired keys. Former members can pay such a key and
 // spend from it in every block (W10).
-func (m *Module) noteUnknownSpend(env module.Env, tx chain.Tx, height bitcoin.Height) {
+func (m *Module) noteUnknownSpend(env module.Env, tx chainstate.Tx, height bitcoin.Height) {
 	spend := UnknownSpend{TxID: tx.ID, Height: height, Key: m.chain.NewestKeyOf(tx.Spends)}
 	if !slices.ContainsFunc(tx.Spends, m.isAtTrustedKey) {
 		env.Emit(RetiredKeySpent{Spend: spend})
@@ -66,7 +66,7 @@ func (m *Module) noteUnknownSpend(env module.Env, tx chain.Tx, height bitcoin.He
 }
 
 // isAtTrustedKey reports whether utxo is at a treasury key that is not retired.
-func (m *Module) isAtTrustedKey(utxo chain.Output) bool {
+func (m *Module) isAtTrustedKey(utxo chainstate.Output) bool {
 	_, isOurs := m.chain.Key(utxo.Key)
 	return isOurs && !m.chain.IsRetired(utxo.Key)
 }
@@ -85,7 +85,7 @@ func (r *Reactor) DescribePause(member module.MemberID) (string, bool) {
 }
 
 // MaySpend returns why this member must neither vote for a spend nor sign one now, or nil. The error wraps
-// ErrUnknownSpend, ErrPaused or [chain.ErrNotReady]. Only local.Self is used, so any reactor may pass its Local.
+// ErrUnknownSpend, ErrPaused or [chainstate.ErrNotReady]. Only local.Self is used, so any reactor may pass its Local.
 func (r *Reactor) MaySpend(local module.Local) error {
 	if err := r.module.checkUnknownSpends(); err != nil {
 		return err
@@ -97,7 +97,7 @@ func (r *Reactor) MaySpend(local module.Local) error {
 }
 
 // MaySpendExempt is like MaySpend, but for a payment with Terms.Exempt, to which pauses do not apply. The error wraps
-// [chain.ErrNotReady].
+// [chainstate.ErrNotReady].
 func (r *Reactor) MaySpendExempt() error { return r.cfg.Chain.Ready() }
 
 func (r *Reactor) maySign(local module.Local, p Payment) error {

@@ -9,7 +9,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 )
 
 // A PaymentID is the number of a payment. Numbers start at 1 and are never reused.
@@ -105,7 +105,7 @@ type Attempt struct {
 
 	// Change lists the scripts of the outputs that stay with the owner. The wallet watches these scripts from now on,
 	// unless they are watched already. Every other output is a payee's, even if the federation watches its script.
-	Change []chain.Watch
+	Change []chainstate.Watch
 
 	// Note is the owner's own record of the attempt, with at most MaxNoteSize bytes.
 	Note []byte
@@ -164,7 +164,7 @@ func (a Attempt) Weight() bitcoin.Weight { return bitcoin.SignedWeight(a.Tx) }
 
 // IsChange reports whether Change lists a script.
 func (a Attempt) IsChange(script []byte) bool {
-	return slices.ContainsFunc(a.Change, func(w chain.Watch) bool { return bytes.Equal(w.Script, script) })
+	return slices.ContainsFunc(a.Change, func(w chainstate.Watch) bool { return bytes.Equal(w.Script, script) })
 }
 
 // Spends reports whether outpoint is an input of the attempt.

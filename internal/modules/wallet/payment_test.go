@@ -8,7 +8,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
@@ -139,7 +139,7 @@ func TestSpendableUTXOsAreMatureAndOrdered(t *testing.T) {
 	w := newWorld(t)
 	want := func(when string, values ...bitcoin.Sat) {
 		t.Helper()
-		got := protocols.Map(w.wallet().Spendable(shop), func(utxo chain.Output) bitcoin.Sat { return utxo.Value })
+		got := protocols.Map(w.wallet().Spendable(shop), func(utxo chainstate.Output) bitcoin.Sat { return utxo.Value })
 		if !slices.Equal(got, values) {
 			t.Fatalf("%s: the spendable UTXOs are %v, want %v", when, got, values)
 		}

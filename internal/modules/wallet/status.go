@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -147,7 +147,7 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 	case refusal != nil:
 		return r.refusalWait(local, refusal)
 	case !r.cfg.Chain.AtTip():
-		return r.refusalWait(local, chain.ErrNotReady)
+		return r.refusalWait(local, chainstate.ErrNotReady)
 	default:
 		until += fmt.Sprintf(", or %d members vote for the fee bump", local.Committee().Threshold())
 		return r.membersWait(local, WaitUnconfirmed, until, r.IgnoresPauses(p))

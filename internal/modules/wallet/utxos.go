@@ -8,22 +8,22 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 )
 
 const (
 	// DepositDepth is the depth in blocks from which the wallet spends a UTXO that a third party has created.
-	DepositDepth = chain.SafeDepth
+	DepositDepth = chainstate.SafeDepth
 
 	// FinalDepth is the number of confirmations from which the wallet assumes that no reorganisation removes a block. A
 	// coinbase output also becomes spendable at this depth.
-	FinalDepth = chain.FinalDepth
+	FinalDepth = chainstate.FinalDepth
 )
 
 // Spendable returns the UTXOs of an owner that a new attempt may spend and whose value exceeds the fee for spending
 // them. It leaves out retired keys. UTXOs at older keys come first, then larger UTXOs (W3). Its running time grows
 // with the result, so call it only when there is something to pay and [Module.Revision] has changed.
-func (m *Module) Spendable(owner string) (utxos []chain.Output) {
+func (m *Module) Spendable(owner string) (utxos []chainstate.Output) {
 	rate, _ := m.chain.FeeRate()
 	for _, key := range m.chain.TreasuryKeys() {
 		if !m.chain.IsRetired(key) {
@@ -35,8 +35,8 @@ func (m *Module) Spendable(owner string) (utxos []chain.Output) {
 
 // Free returns the free UTXOs of an owner at one key that have at least the value least, largest first. Smaller UTXOs
 // cost no time.
-func (m *Module) Free(owner string, key [33]byte, least bitcoin.Sat) iter.Seq[chain.Output] {
-	return func(yield func(chain.Output) bool) {
+func (m *Module) Free(owner string, key [33]byte, least bitcoin.Sat) iter.Seq[chainstate.Output] {
+	return func(yield func(chainstate.Output) bool) {
 		for utxo := range m.chain.Largest(owner, key) {
 			if utxo.Value < least || m.IsFree(utxo) && !yield(utxo) {
 				return
@@ -48,7 +48,7 @@ func (m *Module) Free(owner string, key [33]byte, least bitcoin.Sat) iter.Seq[ch
 // FreeTotal returns the number and the sum of the UTXOs in Free. It visits only the reserved and the recent UTXOs.
 func (m *Module) FreeTotal(owner string, key [33]byte, least bitcoin.Sat) (count int, sum bitcoin.Sat) {
 	count, sum = m.chain.Total(owner, key, least)
-	subtract := func(utxo chain.Output) {
+	subtract := func(utxo chainstate.Output) {
 		if utxo.Key == key && utxo.Value >= least {
 			count, sum = count-1, sum-utxo.Value
 		}
@@ -67,8 +67,8 @@ func (m *Module) FreeTotal(owner string, key [33]byte, least bitcoin.Sat) (count
 }
 
 // Reserved returns the unspent outputs that an owner's payments reserve, each with its payment, oldest payment first.
-func (m *Module) Reserved(owner string) iter.Seq2[chain.Output, Payment] {
-	return func(yield func(chain.Output, Payment) bool) {
+func (m *Module) Reserved(owner string) iter.Seq2[chainstate.Output, Payment] {
+	return func(yield func(chainstate.Output, Payment) bool) {
 		seen := make(map[wire.OutPoint]bool)
 		for p := range m.Payments() {
 			for i, a := range p.Attempts {
@@ -91,11 +91,11 @@ func (m *Module) Reserved(owner string) iter.Seq2[chain.Output, Payment] {
 }
 
 // IsFree reports whether an output is unspent, unreserved and mature.
-func (m *Module) IsFree(utxo chain.Output) bool {
+func (m *Module) IsFree(utxo chainstate.Output) bool {
 	return utxo.SpentAt == 0 && !m.isReserved(utxo) && m.IsMature(utxo)
 }
 
-func (m *Module) isReserved(utxo chain.Output) bool {
+func (m *Module) isReserved(utxo chainstate.Output) bool {
 	return slices.ContainsFunc(m.reserved[utxo.OutPoint], func(id PaymentID) bool {
 		p, _ := m.Payment(id)
 		return !m.yields(p, utxo)
@@ -104,13 +104,13 @@ func (m *Module) isReserved(utxo chain.Output) bool {
 
 // yields reports whether p leaves an unspent input to a new payment, because former members could take it before p has
 // ended (W2).
-func (m *Module) yields(p Payment, utxo chain.Output) bool {
+func (m *Module) yields(p Payment, utxo chainstate.Output) bool {
 	return !p.State.IsUnconfirmed() && !p.Exempt && m.chain.IsRetired(utxo.Key)
 }
 
 // IsMature reports whether a UTXO has enough confirmations to be spent. A coinbase output needs FinalDepth. An output
 // of one of the wallet's own transactions needs one confirmation. Every other output needs DepositDepth.
-func (m *Module) IsMature(utxo chain.Output) bool {
+func (m *Module) IsMature(utxo chainstate.Output) bool {
 	depth := m.chain.Depth(utxo.Height)
 	if utxo.Coinbase {
 		return depth >= FinalDepth
@@ -132,7 +132,7 @@ func (m *Module) ReservedBy(outpoint wire.OutPoint) (Payment, bool) {
 
 // Input returns the input that spends a UTXO whose script follows from its key and path alone (BIP 86). The owner of a
 // UTXO with a script path fills in the tweaks itself. The error wraps ErrInput.
-func (m *Module) Input(utxo chain.Output) (Input, error) {
+func (m *Module) Input(utxo chainstate.Output) (Input, error) {
 	key, ok := m.chain.Key(utxo.Key)
 	if !ok {
 		return Input{}, fmt.Errorf("%w: %v is not at a live key", ErrInput, utxo.OutPoint)

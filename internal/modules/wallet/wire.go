@@ -9,7 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -80,7 +80,7 @@ func (a *Attempt) form(c *codec.Codec) {
 		codec.Bytes(c, 1, &out.PkScript)
 	})
 	codec.Repeat(c, len(tx.TxIn), &a.Inputs, func(in *Input) { in.form(c) })
-	codec.List(c, 4, &a.Change, func(w *chain.Watch) {
+	codec.List(c, 4, &a.Change, func(w *chainstate.Watch) {
 		codec.Bytes(c, 1, &w.Script)
 		codec.Bytes(c, 1, &w.Owner)
 		c.Fixed(w.Key[:])

@@ -9,7 +9,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 )
 
 // Errors of a [Node] itself.
@@ -50,7 +50,7 @@ type Node struct {
 	Calls, Downloads int
 }
 
-var _ chain.Node = (*Node)(nil)
+var _ chainstate.Node = (*Node)(nil)
 
 // NewNode returns an honest node that follows the market.
 func (m *Market) NewNode() *Node { return &Node{Market: m} }
@@ -65,12 +65,12 @@ func (n *Node) call() error {
 
 func (n *Node) height() bitcoin.Height { return bitcoin.Height(max(0, int(n.Market.Height())-n.Lag)) }
 
-// Status implements [chain.Node].
-func (n *Node) Status() (chain.NodeStatus, error) {
+// Status implements [chainstate.Node].
+func (n *Node) Status() (chainstate.NodeStatus, error) {
 	if err := n.call(); err != nil {
-		return chain.NodeStatus{}, err
+		return chainstate.NodeStatus{}, err
 	}
-	status := chain.NodeStatus{
+	status := chainstate.NodeStatus{
 		Height: n.height(), Hash: n.Market.chain[n.height()].hash, Synced: !n.Syncing, RelaysTRUC: !n.NoTRUC,
 	}
 	if fees := n.Market.fees; !n.NoEstimate {
@@ -79,7 +79,7 @@ func (n *Node) Status() (chain.NodeStatus, error) {
 	return status, nil
 }
 
-// BlockHash implements [chain.Node].
+// BlockHash implements [chainstate.Node].
 func (n *Node) BlockHash(height bitcoin.Height) (chainhash.Hash, error) {
 	if err := n.call(); err != nil {
 		return chainhash.Hash{}, err
@@ -90,7 +90,7 @@ func (n *Node) BlockHash(height bitcoin.Height) (chainhash.Hash, error) {
 	return n.Market.chain[height].hash, nil
 }
 
-// Block implements [chain.Node]. It also returns blocks that have left the best chain.
+// Block implements [chainstate.Node]. It also returns blocks that have left the best chain.
 func (n *Node) Block(hash chainhash.Hash) (*wire.MsgBlock, error) {
 	if err := n.call(); err != nil {
 		return nil, err
@@ -108,19 +108,19 @@ func (n *Node) Block(hash chainhash.Hash) (*wire.MsgBlock, error) {
 	return tampered, nil
 }
 
-// Unspent implements [chain.Node].
-func (n *Node) Unspent(outpoint wire.OutPoint) (chain.UTXO, bool, error) {
+// Unspent implements [chainstate.Node].
+func (n *Node) Unspent(outpoint wire.OutPoint) (chainstate.UTXO, bool, error) {
 	if err := n.call(); err != nil {
-		return chain.UTXO{}, false, err
+		return chainstate.UTXO{}, false, err
 	}
 	txo, ok := n.Market.txos[outpoint]
 	if !ok || txo.Height > n.height() || txo.SpentAt != 0 && txo.SpentAt <= n.height() {
-		return chain.UTXO{}, false, nil
+		return chainstate.UTXO{}, false, nil
 	}
-	return chain.UTXO{Value: txo.Value, Script: txo.Script, Height: txo.Height, Coinbase: txo.Coinbase}, true, nil
+	return chainstate.UTXO{Value: txo.Value, Script: txo.Script, Height: txo.Height, Coinbase: txo.Coinbase}, true, nil
 }
 
-// Submit implements [chain.Node]. See [Market.Submit].
+// Submit implements [chainstate.Node]. See [Market.Submit].
 func (n *Node) Submit(tx *wire.MsgTx) error {
 	err := n.call()
 	switch {

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/drive"
-	"github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/protocols"
@@ -31,7 +31,7 @@ func (b *bank) modules() []membership.ModuleSpec {
 		return nil
 	}
 	height, hash := b.Tip()
-	return wiring.BitcoinModules(chain.Params{Birthday: height, BirthdayHash: hash, GapLimit: 2})
+	return wiring.BitcoinModules(chainstate.Params{Birthday: height, BirthdayHash: hash, GapLimit: 2})
 }
 
 func (b *bank) config() core.Extension {

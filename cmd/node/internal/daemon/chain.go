@@ -12,7 +12,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/internal/base/repeat"
-	chainmodule "github.com/frostfed/frostfed/internal/modules/chain"
+	"github.com/frostfed/frostfed/internal/modules/chainstate"
 )
 
 const (
@@ -71,7 +71,7 @@ func Birthday(ctx context.Context, backend chain.Backend) (bitcoin.Height, error
 		return 0, err
 	}
 	tip, err := backend.Tip(ctx)
-	return bitcoin.Height(max(0, tip.Height-(chainmodule.FinalDepth-1)-birthdayMargin)), err
+	return bitcoin.Height(max(0, tip.Height-(chainstate.FinalDepth-1)-birthdayMargin)), err
 }
 
 // UsualCookie returns the cookie file of a Bitcoin Core whose data folder is in its usual place below home, or "". The

@@ -1,0 +1,351 @@
+package chainstate
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/btcsuite/btcd/btcec/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+const (
+	owner        = "treasury"
+	testGapLimit = 5
+)
+
+// fakeKeys stands for the keys module.
+type fakeKeys struct {
+	live []keys.Key
+	made byte
+}
+
+func (k *fakeKeys) Keys() []keys.Key { return k.live }
+
+// add makes a usable treasury key.
+func (k *fakeKeys) add() keys.Key {
+	k.made++
+	_, public := btcec.PrivKeyFromBytes([]byte{k.made})
+	key := keys.Key{Kind: keys.Treasury, Public: public.SerializeCompressed(), Usable: true}
+	k.live = append(k.live, key)
+	return key
+}
+
+// A fakeEnv is a module.Env and a module.Local.
+type fakeEnv struct {
+	committee module.Committee
+	self      module.MemberID
+	now       protocols.Time
+	blobs     map[module.Hash][]byte
+	events    []module.Event
+}
+
+func (e *fakeEnv) Committee() module.Committee      { return e.committee }
+func (e *fakeEnv) Version() uint32                  { return 1 }
+func (e *fakeEnv) IsOpen(module.ProposalID) bool    { return false }
+func (e *fakeEnv) Blob(hash module.Hash) []byte     { return e.blobs[hash] }
+func (e *fakeEnv) Emit(event module.Event)          { e.events = append(e.events, event) }
+func (e *fakeEnv) Draft([]byte) module.ProposalID   { panic("the chain module drafts nothing") }
+func (e *fakeEnv) Slot() uint64                     { panic("the chain module reads no slot") }
+func (e *fakeEnv) Withdraw(module.ProposalID)       { panic("the chain module drafts nothing") }
+func (e *fakeEnv) Self() module.MemberID            { return e.self }
+func (e *fakeEnv) Now() protocols.Time              { return e.now }
+func (e *fakeEnv) Date() int64                      { return 0 }
+func (e *fakeEnv) ConfirmedDate() int64             { return 0 }
+func (e *fakeEnv) LastCommand() protocols.Time      { return e.now }
+func (e *fakeEnv) Proposals() []module.OpenProposal { return nil }
+
+func (e *fakeEnv) PutBlob(content []byte) module.Hash {
+	if len(content) > module.MaxBlobSize {
+		panic(fmt.Sprintf("a blob of %d bytes", len(content)))
+	}
+	hash := module.Sum("blob", content)
+	e.blobs[hash] = content
+	return hash
+}
+
+// A ledger is an Observer that keeps its own UTXO set from the calls alone.
+type ledger struct {
+	unspent                 map[wire.OutPoint]bitcoin.Sat
+	connected, disconnected []*Block
+	onConnected             func(*Block)
+}
+
+func (l *ledger) Connected(_ module.Env, b *Block) {
+	l.connected = append(l.connected, b)
+	for _, tx := range b.Txs {
+		l.move(tx.Spends, tx.Creates)
+	}
+	if l.onConnected != nil {
+		l.onConnected(b)
+	}
+}
+
+func (l *ledger) Disconnected(_ module.Env, b *Block) {
+	l.disconnected = append(l.disconnected, b)
+	for _, tx := range slices.Backward(b.Txs) {
+		l.move(tx.Creates, tx.Spends)
+	}
+}
+
+func (l *ledger) Imported(_ module.Env, output Output) { l.move(nil, []Output{output}) }
+
+func (l *ledger) move(remove, add []Output) {
+	for _, o := range remove {
+		if l.unspent[o.OutPoint] != o.Value {
+			panic(fmt.Sprintf("the observer was asked to remove %v, which it does not have", o.OutPoint))
+		}
+		delete(l.unspent, o.OutPoint)
+	}
+	for _, o := range add {
+		l.unspent[o.OutPoint] = o.Value
+	}
+}
+
+// A member is a node with its reactor.
+type member struct {
+	*fakeNode
+	*Reactor
+	env *fakeEnv
+}
+
+// A cluster is a committee of four whose reactors read one copy of the state.
+type cluster struct {
+	t testing.TB
+	*Module
+	env     *fakeEnv
+	keys    *fakeKeys
+	ledger  *ledger
+	members []*member
+
+	// chain is what show has last given to all nodes.
+	chain fakeChain
+
+	// decided holds all observations that were decided.
+	decided [][]byte
+
+	// skipsRestore turns off the check that the state survives a snapshot after each entry.
+	skipsRestore bool
+}
+
+// newCluster returns a federation with one key, which watches testGapLimit receiving addresses.
+func newCluster(t testing.TB) *cluster {
+	c := newKeylessCluster(t)
+	c.keys.add()
+	c.show(genesis)
+	return c
+}
+
+func newKeylessCluster(t testing.TB) *cluster {
+	c := &cluster{t: t, keys: new(fakeKeys), ledger: &ledger{unspent: make(map[wire.OutPoint]bitcoin.Sat)}}
+	ids := []module.MemberID{"alice", "bob", "carol", "dave"}
+	c.env = &fakeEnv{committee: module.NewCommittee(module.Hash{}, 0, ids), blobs: make(map[module.Hash][]byte)}
+	c.Module = c.newModule()
+	c.AddObserver(c.ledger)
+	c.WatchBranch(owner, bitcoin.Receive, c.GapLimit())
+	for _, id := range ids {
+		c.members = append(c.members, c.newMember(c.Module, id))
+	}
+	return c
+}
+
+func (c *cluster) newModule() *Module {
+	return New(c.keys, bitcoin.Regtest, Params{BirthdayHash: genesis[0].hash, GapLimit: testGapLimit})
+}
+
+func (c *cluster) newMember(state *Module, id module.MemberID) *member {
+	node := &fakeNode{chain: genesis, rate: bitcoin.PerVByte(2), relaysTRUC: true}
+	reactor := NewReactor(state, ReactorConfig{Node: node, Poll: protocols.Never})
+	return &member{fakeNode: node, Reactor: reactor, env: &fakeEnv{committee: c.env.committee, self: id}}
+}
+
+// work runs the jobs of the module's reactor until it is idle.
+func (m *member) work() {
+	for {
+		effects, _, _ := m.Advance(m.env)
+		if len(effects.Work) == 0 {
+			return
+		}
+		for _, job := range effects.Work {
+			m.Handle(m.env, module.JobDone{ID: job.ID, Result: job.Run()})
+		}
+	}
+}
+
+func (m *member) observations() [][]byte {
+	m.work()
+	_, observations := m.Desired(m.env)
+	return observations
+}
+
+// waitsFor returns the member's wait with a reason.
+func (m *member) waitsFor(reason string) (module.Wait, bool) {
+	for _, wait := range m.Waits(m.env) {
+		if wait.Reason == reason {
+			return wait, true
+		}
+	}
+	return module.Wait{}, false
+}
+
+func (c *cluster) wantWait(m *member, reason string) module.Wait {
+	c.t.Helper()
+	wait, ok := m.waitsFor(reason)
+	if !ok {
+		c.t.Fatalf("%s waits for %v, want the reason %q", string(m.env.self), m.Waits(m.env), reason)
+	}
+	return wait
+}
+
+// show gives a chain to all nodes, and runs the log until it is idle.
+func (c *cluster) show(chain fakeChain) {
+	c.t.Helper()
+	c.chain = chain
+	c.showEach(chain, chain, chain, chain)
+}
+
+// showEach gives each node its own chain, and runs the log until it is idle.
+func (c *cluster) showEach(chains ...fakeChain) {
+	c.t.Helper()
+	for i, chain := range chains {
+		c.members[i].chain = chain
+		c.members[i].Wake()
+	}
+	c.settle()
+}
+
+func (c *cluster) mine(txs ...*wire.MsgTx) {
+	c.t.Helper()
+	c.show(c.chain.mine(txs...))
+}
+
+func (c *cluster) settle() {
+	c.t.Helper()
+	c.endEntry()
+	for range 1000 {
+		if !c.step() {
+			return
+		}
+	}
+	c.t.Fatal("the log is still busy after 1000 entries")
+}
+
+// step applies an entry with a command of each member, and reports whether anything has changed.
+func (c *cluster) step() (changed bool) {
+	c.t.Helper()
+	var observations [][]byte
+	votes := make(map[string]int)
+	for _, m := range c.members {
+		m.work()
+		statements, desired := m.Desired(m.env)
+		for _, statement := range statements {
+			if err := c.Apply(c.env, m.env.self, statement); err != nil {
+				c.t.Fatalf("a statement of %s was refused: %v", string(m.env.self), err)
+			}
+			changed = true
+		}
+		for _, body := range desired {
+			if err := c.Check(c.env, asObservation(body)); err != nil || len(body) > module.MaxBlobSize-256 {
+				c.t.Fatalf("%s lists an observation of %d bytes that fails with: %v",
+					string(m.env.self), len(body), err)
+			}
+			if votes[string(body)]++; votes[string(body)] == c.env.committee.Threshold() {
+				observations = append(observations, body)
+			}
+		}
+	}
+	for _, body := range observations {
+		if c.Decide(c.env, asObservation(body)) == nil {
+			c.decided, changed = append(c.decided, body), true
+		}
+	}
+	c.endEntry()
+	return changed
+}
+
+func asObservation(body []byte) module.Motion {
+	return module.Motion{Kind: module.Observation, Body: body}
+}
+
+// endEntry ends an entry, and checks that the observer and a restored copy have the same state.
+func (c *cluster) endEntry() {
+	c.t.Helper()
+	c.EndEntry(c.env)
+	c.Store(c.env)
+	kept := make(map[module.Hash][]byte)
+	for _, hash := range c.Blobs() {
+		kept[hash] = c.env.blobs[hash]
+	}
+	c.env.blobs = kept
+	if c.skipsRestore {
+		return
+	}
+	restored, unspent := c.restored(), make(map[wire.OutPoint]bitcoin.Sat)
+	for _, r := range restored.outputs.All() {
+		if !r.IsSpent() {
+			unspent[r.OutPoint] = r.Value
+		}
+	}
+	if !bytes.Equal(restored.Snapshot(), c.Snapshot()) || restored.outputs.Len() != c.outputs.Len() {
+		c.t.Fatal("the restored state differs from the original")
+	}
+	if !maps.Equal(unspent, c.ledger.unspent) {
+		c.t.Fatalf("the state has the UTXOs %v, but the observer has %v", unspent, c.ledger.unspent)
+	}
+}
+
+// restored returns a module that has started from a snapshot.
+func (c *cluster) restored() *Module {
+	c.t.Helper()
+	m := c.newModule()
+	if err := m.Restore(c.Snapshot()); err != nil {
+		c.t.Fatal(err)
+	}
+	if err := m.Load(c.env); err != nil {
+		c.t.Fatal(err)
+	}
+	return m
+}
+
+// to returns an output to a receiving address of the current key.
+func (c *cluster) to(index uint32, value bitcoin.Sat) *wire.TxOut {
+	key, _ := c.CurrentKey()
+	script := c.scriptAt(key.PublicKey(), bitcoin.Path{Branch: bitcoin.Receive, Index: index})
+	return wire.NewTxOut(int64(value), script)
+}
+
+func (c *cluster) wantBalance(want bitcoin.Sat) {
+	c.t.Helper()
+	var got bitcoin.Sat
+	for output := range c.Unspent(owner) {
+		got += output.Value
+	}
+	if got != want || c.Balance(owner) != want {
+		c.t.Fatalf("UTXOs at block %d = %v, balance = %v, want %v", c.tip().height, got, c.Balance(owner), want)
+	}
+}
+
+// wantTip checks that the state has read a chain to its end.
+func (c *cluster) wantTip(chain fakeChain) {
+	c.t.Helper()
+	if height, hash := c.Tip(); height != chain.height() || hash != chain[height].hash {
+		c.t.Fatalf("tip = block %d (%v), want block %d (%v)", height, hash, chain.height(), chain[len(chain)-1].hash)
+	}
+}
+
+// eventsOf returns the events of one type.
+func eventsOf[E any](c *cluster) (events []E) {
+	for _, event := range c.env.events {
+		if e, ok := event.(E); ok {
+			events = append(events, e)
+		}
+	}
+	return events
+}

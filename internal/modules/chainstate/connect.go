@@ -1,0 +1,162 @@
+package chainstate
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// prepareBlocks decodes the next blocks (C2).
+func (m *Module) prepareBlocks(encoded []byte) (action, error) {
+	var blocks []filteredBlock
+	ok := codec.Read(encoded, func(c *codec.Codec) {
+		codec.Items(c, &blocks, func(b *filteredBlock) { b.form(c) })
+	})
+	if !ok || len(blocks) == 0 || len(blocks) > maxBatch {
+		return nil, ErrMalformed
+	}
+	return func(env module.Env) { m.extend(env, blocks) }, nil
+}
+
+// A partialBlock holds the parts that have been decided so far of a filtered block that is too large for one
+// observation. It is zero if no such block is in progress.
+type partialBlock struct {
+	hash  chainhash.Hash
+	parts []module.Hash // blobs of maxPayload bytes each
+}
+
+func (p *partialBlock) form(c *codec.Codec) {
+	c.Fixed(p.hash[:])
+	formHashes(c, &p.parts)
+}
+
+// partsOf returns the decided parts of a block.
+func (p *partialBlock) partsOf(block chainhash.Hash) []module.Hash {
+	if p.hash != block {
+		return nil
+	}
+	return p.parts
+}
+
+// preparePart checks the next part of a large block (C9). The first part of a competing block replaces all parts.
+func (m *Module) preparePart(view module.View, o observation) (action, error) {
+	parts := m.partial.partsOf(o.block)
+	if o.part != len(parts) {
+		return nil, ErrStale
+	}
+	if !o.isLast {
+		return func(env module.Env) {
+			m.partial = partialBlock{hash: o.block, parts: append(parts, env.PutBlob(bytes.Clone(o.blocks)))}
+		}, nil
+	}
+	var encoded []byte
+	for _, part := range parts {
+		encoded = append(encoded, view.Blob(part)...)
+	}
+	return m.prepareBlocks(append(encoded, o.blocks...))
+}
+
+// extend connects blocks. It stops after a block that has changed the filter, because the later blocks may lack
+// transactions that the new filter matches.
+func (m *Module) extend(env module.Env, blocks []filteredBlock) {
+	m.prune()
+	m.partial = partialBlock{}
+	m.setFees(env.Committee())
+	filter := m.filter
+	for i := 0; i < len(blocks) && m.filter == filter; i++ {
+		block := m.connect(env, &blocks[i])
+		m.reportRetired(env, block)
+		for _, observer := range m.observers {
+			observer.Connected(env, block)
+		}
+	}
+	env.Emit(Extended{Height: m.tip().height, Hash: m.tip().hash})
+}
+
+// prune drops the outputs whose spend is final. It runs before new blocks are connected, so other modules can still
+// read an output during the whole entry in which its spend becomes final.
+func (m *Module) prune() {
+	for height, keys := range m.spent {
+		if height <= m.headers[0].height {
+			for _, key := range keys {
+				m.dropOutput(key)
+			}
+			delete(m.spent, height)
+		}
+	}
+}
+
+// connect appends a block to the chain, and updates the tracked outputs.
+func (m *Module) connect(env module.Env, filtered *filteredBlock) *Block {
+	block := &Block{Height: m.tip().height + 1, Hash: filtered.hash, Time: filtered.time}
+	m.headers = append(m.headers, header{height: block.Height, hash: block.Hash, time: block.Time})
+	if len(m.headers) > FinalDepth {
+		m.headers = slices.Delete(m.headers, 0, 1)
+	}
+	m.maxHeight = max(m.maxHeight, block.Height)
+	m.revision++
+
+	ignored := OutputsIgnored{Height: block.Height}
+	for _, ftx := range filtered.txs {
+		tx := Tx{ID: ftx.id, Coinbase: ftx.position == 0, Spends: m.spend(ftx)}
+		for _, o := range ftx.creates {
+			outPoint := wire.OutPoint{Hash: tx.ID, Index: o.index}
+			if o.value < m.MinValue() && (m.isExempt == nil || !m.isExempt(tx, outPoint)) {
+				ignored.Count++
+				ignored.Total += o.value
+				continue
+			}
+			output := Output{
+				OutPoint: outPoint,
+				Value:    o.value,
+				Watch:    filtered.watches[o.watch],
+				Height:   block.Height,
+				Coinbase: tx.Coinbase,
+			}
+			if m.track(record{Output: output, createdBy: ftx.position}) {
+				tx.Creates = append(tx.Creates, output)
+			}
+		}
+		m.divert(&tx)
+		if len(tx.Spends)+len(tx.Creates) > 0 {
+			block.Txs = append(block.Txs, tx)
+		}
+	}
+	if ignored.Count > 0 {
+		m.changeFilter() // members have filtered later blocks as if the ignored outputs were tracked
+		env.Emit(ignored)
+	}
+	return block
+}
+
+// track adds an output, unless it is tracked already.
+func (m *Module) track(r record) (isNew bool) {
+	key := outputKey(r.OutPoint)
+	if _, ok := m.outputs.Get(key); ok {
+		return false
+	}
+	m.putOutput(key, r)
+	return true
+}
+
+// spend marks the tracked outputs that tx spends as spent in the tip block, and returns them.
+func (m *Module) spend(tx filteredTx) []Output {
+	var spends []Output
+	for _, op := range tx.spends {
+		key := outputKey(op)
+		r, ok := m.outputs.Get(key)
+		if !ok || r.IsSpent() {
+			continue // the input spends an output of the same block that was too small to be tracked
+		}
+		r.SpentBy, r.SpentAt, r.spentBy = tx.id, m.tip().height, tx.position
+		m.putOutput(key, r)
+		m.spent[r.SpentAt] = append(m.spent[r.SpentAt], key)
+		spends = append(spends, r.Output)
+	}
+	return spends
+}

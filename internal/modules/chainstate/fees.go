@@ -1,0 +1,114 @@
+package chainstate
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// A report is this module's only statement. It holds one member's fee estimate, fee limit and relay policy. The state
+// stores the values that it derives from all reports in the same type.
+type report struct {
+	rate       bitcoin.SatPerKWU // 0 if the member's node has no estimate
+	feeMax     bitcoin.SatPerKWU
+	relaysTRUC bool
+}
+
+func (r *report) form(c *codec.Codec) {
+	codec.Int(c, 4, &r.rate, &r.feeMax)
+	c.Bool(&r.relaysTRUC)
+}
+
+func (r *report) isValid() bool {
+	return (r.rate == 0 || r.rate == clampRate(r.rate)) && r.feeMax == clampRate(r.feeMax)
+}
+
+func clampRate(rate bitcoin.SatPerKWU) bitcoin.SatPerKWU {
+	return min(max(rate, bitcoin.LowestFeeRate), bitcoin.MaxFeeRate)
+}
+
+type memberReport struct {
+	member module.MemberID
+	report
+}
+
+func (r *memberReport) form(c *codec.Codec) {
+	codec.Bytes(c, 1, &r.member)
+	r.report.form(c)
+}
+
+// findReport returns the index that a member's report has or would have in s.reports.
+func (s *state) findReport(member module.MemberID) (int, bool) {
+	return slices.BinarySearchFunc(s.reports, member, func(r memberReport, id module.MemberID) int {
+		return cmp.Compare(r.member, id)
+	})
+}
+
+// FeeRate returns the market's fee rate, which is at most FeeMax. It returns false until a threshold of members have
+// reported. From then on it changes only with a block (C5).
+func (m *Module) FeeRate() (bitcoin.SatPerKWU, bool) {
+	return min(m.fees.rate, m.fees.feeMax), m.fees.rate != 0
+}
+
+// MarketRate is like FeeRate, but FeeMax does not cap it. It is 0 while FeeRate returns false.
+func (m *Module) MarketRate() bitcoin.SatPerKWU { return m.fees.rate }
+
+// FeeMax returns the highest fee rate that a threshold of members allow. It is 0 while FeeRate returns false.
+func (m *Module) FeeMax() bitcoin.SatPerKWU { return m.fees.feeMax }
+
+// RelaysTRUC reports whether more than f members have a node that relays transactions of version 3 (C7).
+func (m *Module) RelaysTRUC() bool { return m.fees.relaysTRUC }
+
+// Apply stores a member's report about fees.
+func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) error {
+	var r report
+	if !codec.Read(statement, r.form) || !r.isValid() {
+		return ErrMalformed
+	}
+	if i, ok := m.findReport(from); ok {
+		m.reports[i].report = r
+	} else {
+		m.reports = slices.Insert(m.reports, i, memberReport{member: from, report: r})
+	}
+	if _, ok := m.FeeRate(); !ok {
+		m.setFees(env.Committee())
+	}
+	return nil
+}
+
+// Switch forgets the reports of departed members.
+func (m *Module) Switch(env module.Env) {
+	m.reports = slices.DeleteFunc(m.reports, func(r memberReport) bool { return !env.Committee().Has(r.member) })
+}
+
+// setFees derives the federation's fee rate, fee limit and relay policy from the members' reports. It does nothing
+// until a threshold of members have reported (C5, C7).
+func (s *state) setFees(committee module.Committee) {
+	t := committee.Threshold()
+	if len(s.reports) < t {
+		return
+	}
+	var rates, limits []bitcoin.SatPerKWU
+	relays := 0
+	for _, r := range s.reports {
+		limits = append(limits, r.feeMax)
+		if r.rate != 0 {
+			rates = append(rates, r.rate)
+		}
+		if r.relaysTRUC {
+			relays++
+		}
+	}
+	// Faulty members would control the median of fewer than t values.
+	for len(rates) < t {
+		rates = append(rates, bitcoin.MinFeeRate)
+	}
+	slices.Sort(rates)
+	slices.Sort(limits)
+	median, feeMax := rates[(len(rates)-1)/2], limits[len(limits)-t]
+	s.fees = report{rate: median, feeMax: feeMax, relaysTRUC: relays > committee.MaxFaulty()}
+	s.revision++
+}

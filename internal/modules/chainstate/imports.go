@@ -1,0 +1,146 @@
+package chainstate
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// MaxImports is the largest number of outputs whose import can be pending at a time.
+const MaxImports = 100
+
+// An Import identifies an output that the state has missed, and the address that it pays.
+type Import struct {
+	OutPoint wire.OutPoint
+
+	// Key is a treasury key, and Path leads from it to a key-path-only address on a watched branch. The index may lie
+	// beyond the watched range.
+	Key  [33]byte
+	Path bitcoin.Path
+}
+
+func formImports(c *codec.Codec, imports *[]Import) {
+	codec.Items(c, imports, func(i *Import) {
+		bitcoin.FormOutPoint(c, &i.OutPoint)
+		c.Fixed(i.Key[:])
+		formPath(c, &i.Path)
+		c.Check(i.Path.Index < 1<<31)
+	})
+	c.Check(len(*imports) > 0)
+}
+
+// ImportProposal encodes this module's only proposal: to track 1 to MaxImports outputs of earlier blocks (C4).
+func ImportProposal(imports []Import) []byte {
+	return codec.Write(func(c *codec.Codec) { formImports(c, &imports) })
+}
+
+// ParseProposal decodes a proposal, or returns ErrMalformed.
+func ParseProposal(body []byte) ([]Import, error) {
+	var imports []Import
+	if !codec.Read(body, func(c *codec.Codec) { formImports(c, &imports) }) {
+		return nil, ErrMalformed
+	}
+	return imports, nil
+}
+
+// A pendingImport is an output that the members have yet to look up in their nodes.
+type pendingImport struct {
+	number   uint64
+	proposal module.ProposalID
+	outPoint wire.OutPoint
+	watch    Watch
+}
+
+func (p *pendingImport) form(c *codec.Codec) {
+	codec.Int(c, 8, &p.number)
+	codec.Int(c, 8, &p.proposal)
+	bitcoin.FormOutPoint(c, &p.outPoint)
+	p.watch.form(c)
+}
+
+func (m *Module) beginImport(p pendingImport) {
+	m.lastImport++
+	p.number = m.lastImport
+	m.imports = append(m.imports, p)
+}
+
+func (m *Module) endImport(env module.Env, p pendingImport, found bool) {
+	m.imports = slices.DeleteFunc(m.imports, func(other pendingImport) bool { return other.number == p.number })
+	env.Emit(ImportEnded{OutPoint: p.outPoint, Proposal: p.proposal, Found: found})
+}
+
+// prepareImport checks an operator's proposal.
+func (m *Module) prepareImport(p module.Motion) (action, error) {
+	imports, err := ParseProposal(p.Body)
+	if err != nil {
+		return nil, err
+	}
+	if len(imports)+len(m.imports) > MaxImports {
+		return nil, fmt.Errorf("%w: at most %d outputs can be imported at a time", ErrLimit, MaxImports)
+	}
+	for _, i := range imports {
+		if m.watchedKey(i.Key) == nil || findBranch(m.branches, i.Path.Branch).owner == "" {
+			return nil, fmt.Errorf("%w: %x%v", ErrUnknown, i.Key, i.Path)
+		}
+	}
+	if !slices.ContainsFunc(imports, m.isMissed) {
+		return nil, module.ErrDecided
+	}
+	return func(module.Env) {
+		for _, i := range imports {
+			owner := findBranch(m.branches, i.Path.Branch).owner
+			w := Watch{Script: m.scriptAt(i.Key, i.Path), Owner: owner, Key: i.Key, Path: i.Path}
+			m.beginImport(pendingImport{proposal: p.ID, outPoint: i.OutPoint, watch: w})
+		}
+	}, nil
+}
+
+// isMissed reports whether the output of i is neither tracked nor being looked up.
+func (m *Module) isMissed(i Import) bool {
+	_, isTracked := m.Output(i.OutPoint)
+	return !isTracked && !slices.ContainsFunc(m.imports, func(p pendingImport) bool {
+		return p.outPoint == i.OutPoint && p.watch.Key == i.Key && p.watch.Path == i.Path
+	})
+}
+
+// prepareFound checks the answer to an import. The answer must describe the output as of the state's tip, so that the
+// state cannot miss a spend of the output.
+func (m *Module) prepareFound(o observation) (action, error) {
+	i := slices.IndexFunc(m.imports, func(p pendingImport) bool { return p.number == o.number })
+	switch {
+	case i < 0:
+		return nil, ErrStale
+	case o.utxo != nil && o.utxo.Height > m.tip().height:
+		return nil, ErrMalformed
+	}
+	p := m.imports[i]
+	return func(env module.Env) {
+		m.endImport(env, p, o.utxo != nil)
+		m.WatchScript(p.watch)
+		if o.utxo == nil {
+			return
+		}
+		output := Output{
+			OutPoint: p.outPoint,
+			Value:    o.utxo.Value,
+			Watch:    p.watch,
+			Height:   o.utxo.Height,
+			Coinbase: o.utxo.Coinbase,
+		}
+		if !m.track(record{Output: output}) {
+			return
+		}
+		tx := Tx{ID: output.OutPoint.Hash, Coinbase: output.Coinbase, Creates: []Output{output}}
+		m.divert(&tx)
+		m.revision++
+		m.changeFilter()
+		for _, observer := range m.observers {
+			observer.Imported(env, tx.Creates[0])
+		}
+	}, nil
+}

@@ -1,0 +1,141 @@
+package chainstate
+
+import (
+	"encoding/binary"
+	"iter"
+	"strings"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/modules/blobmap"
+)
+
+// An index orders the UTXOs in several ways. Anybody can add thousands of small UTXOs, so the work for a block or a
+// status must not visit them all (C8).
+type index struct {
+	// Each map holds every UTXO, under the key that indexKeys returns. The maps are never stored.
+	byOutPoint, byValue, byMaturity, byAddress *blobmap.Map[*Output]
+
+	// balances holds the sum of the UTXOs of each owner.
+	balances map[string]bitcoin.Sat
+
+	// counts holds the number of UTXOs of each value.
+	counts map[holder]map[bitcoin.Sat]int
+}
+
+// A holder is a module with one of the treasury keys.
+type holder struct {
+	owner string
+	key   [33]byte
+}
+
+func newIndex() index {
+	ordered := func() *blobmap.Map[*Output] { return blobmap.New(func(*Output) []byte { return nil }, nil) }
+	return index{
+		ordered(), ordered(), ordered(), ordered(), make(map[string]bitcoin.Sat), make(map[holder]map[bitcoin.Sat]int),
+	}
+}
+
+// ownerKey returns the prefix of an owner's keys in an index. The prefix is a hash of the owner's name, because the
+// name alone can be as long as the longest key.
+func ownerKey(owner string) string { return string(chainhash.HashB([]byte(owner))) }
+
+func numberKey(n uint64) string { return string(binary.BigEndian.AppendUint64(nil, n)) }
+
+func addressKey(o Output) string { return string(chainhash.HashB(o.Script)) }
+
+func indexKeys(o Output) (byOutPoint, byValue, byMaturity, byAddress string) {
+	owner, outPoint, matureAt := ownerKey(o.Owner), outputKey(o.OutPoint), o.Height+SafeDepth-1
+	if o.Coinbase {
+		matureAt = o.Height + FinalDepth - 1
+	}
+	return owner + outPoint,
+		owner + string(o.Key[:]) + numberKey(^uint64(o.Value)) + outPoint,
+		owner + numberKey(uint64(matureAt)) + outPoint,
+		owner + addressKey(o) + numberKey(^uint64(o.Value)) + outPoint
+}
+
+func (x *index) add(o Output) {
+	byOutPoint, byValue, byMaturity, byAddress := indexKeys(o)
+	x.byOutPoint.Set(byOutPoint, &o)
+	x.byValue.Set(byValue, &o)
+	x.byMaturity.Set(byMaturity, &o)
+	x.byAddress.Set(byAddress, &o)
+	x.balances[o.Owner] += o.Value
+	h := holder{o.Owner, o.Key}
+	if x.counts[h] == nil {
+		x.counts[h] = make(map[bitcoin.Sat]int)
+	}
+	x.counts[h][o.Value]++
+}
+
+func (x *index) remove(o Output) {
+	byOutPoint, byValue, byMaturity, byAddress := indexKeys(o)
+	x.byOutPoint.Delete(byOutPoint)
+	x.byValue.Delete(byValue)
+	x.byMaturity.Delete(byMaturity)
+	x.byAddress.Delete(byAddress)
+	x.balances[o.Owner] -= o.Value
+	counts := x.counts[holder{o.Owner, o.Key}]
+	if counts[o.Value]--; counts[o.Value] == 0 {
+		delete(counts, o.Value)
+	}
+}
+
+// outputsFrom returns the outputs whose keys begin with prefix, from the key prefix+first on.
+func outputsFrom(ordered *blobmap.Map[*Output], prefix, first string) iter.Seq[Output] {
+	return func(yield func(Output) bool) {
+		for key, output := range ordered.From(prefix + first) {
+			if !strings.HasPrefix(key, prefix) || !yield(*output) {
+				return
+			}
+		}
+	}
+}
+
+// Unspent returns the UTXOs of one module, ordered by outpoint. There can be many thousands, so do not read them all
+// for each block.
+func (m *Module) Unspent(owner string) iter.Seq[Output] {
+	return outputsFrom(m.unspent.byOutPoint, ownerKey(owner), "")
+}
+
+// Largest returns the UTXOs of one module at one treasury key, by descending value and then by outpoint.
+func (m *Module) Largest(owner string, key [33]byte) iter.Seq[Output] {
+	return outputsFrom(m.unspent.byValue, ownerKey(owner)+string(key[:]), "")
+}
+
+// Total returns the number and the sum of those UTXOs in Largest that have at least the value least. It reads no UTXO,
+// but one counter for each distinct value.
+func (m *Module) Total(owner string, key [33]byte, least bitcoin.Sat) (count int, sum bitcoin.Sat) {
+	for value, n := range m.unspent.counts[holder{owner, key}] {
+		if value >= least {
+			count, sum = count+n, sum+bitcoin.Sat(n)*value
+		}
+	}
+	return count, sum
+}
+
+// ByAddress returns the UTXOs of one module for each address that has any, by descending value and then by outpoint.
+// The UTXOs of an address that the caller does not read cost no time.
+func (m *Module) ByAddress(owner string) iter.Seq[iter.Seq[Output]] {
+	return func(yield func(iter.Seq[Output]) bool) {
+		ordered, prefix := m.unspent.byAddress, ownerKey(owner)
+		for from, more := "", true; more; {
+			more = false
+			for largest := range outputsFrom(ordered, prefix, from) {
+				more = yield(outputsFrom(ordered, prefix+addressKey(largest), ""))
+				from = addressKey(largest) + numberKey(^uint64(0)) // no UTXO has the value 0
+				break
+			}
+		}
+	}
+}
+
+// Recent returns the UTXOs of one module that are less than SafeDepth deep, or FinalDepth if a coinbase created them.
+func (m *Module) Recent(owner string) iter.Seq[Output] {
+	return outputsFrom(m.unspent.byMaturity, ownerKey(owner), numberKey(uint64(m.tip().height)+1))
+}
+
+// Balance returns the sum of the UTXOs of one module, in constant time.
+func (m *Module) Balance(owner string) bitcoin.Sat { return m.unspent.balances[owner] }

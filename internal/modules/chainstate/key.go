@@ -1,0 +1,142 @@
+package chainstate
+
+import (
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/modules/keys"
+)
+
+// A watchedKey is a usable treasury key with its watched addresses.
+type watchedKey struct {
+	public    [33]byte
+	chainCode [32]byte
+
+	// isRetired is a copy of keys.Key.Retired.
+	isRetired bool
+
+	// branches is replaced and never modified, so jobs can share it.
+	branches []branch
+
+	// root caches the result of Module.Key. It is not part of the snapshot.
+	root *bitcoin.Key
+
+	// receiving holds the scripts from Module.CacheAddress, by index. It only grows, so jobs can share it. It is not
+	// part of the snapshot.
+	receiving [][]byte
+}
+
+func (k *watchedKey) form(c *codec.Codec) {
+	c.Fixed(k.public[:], k.chainCode[:])
+	c.Bool(&k.isRetired)
+	codec.List(c, 1, &k.branches, func(b *branch) { b.form(c) })
+}
+
+// watchedKey returns the usable treasury key with a public key, or nil.
+func (s *state) watchedKey(public [33]byte) *watchedKey {
+	for _, key := range s.treasury {
+		if key.public == public {
+			return key
+		}
+	}
+	return nil
+}
+
+// Key returns the BIP 32 root of the treasury key with this public key. It returns false unless the key is usable.
+// Jobs may use the result.
+func (m *Module) Key(public [33]byte) (bitcoin.Key, bool) {
+	key := m.watchedKey(public)
+	if key == nil {
+		return bitcoin.Key{}, false
+	}
+	if key.root == nil {
+		root, err := bitcoin.NewKey(m.network, key.public, key.chainCode)
+		if err != nil {
+			return bitcoin.Key{}, false
+		}
+		key.root = &root
+	}
+	return *key.root, true
+}
+
+// CurrentKey returns the newest usable treasury key, or false until the founding is complete. It changes only in this
+// module's EndEntry, so the addresses of the result are always watched.
+func (m *Module) CurrentKey() (bitcoin.Key, bool) {
+	if len(m.treasury) == 0 {
+		return bitcoin.Key{}, false
+	}
+	return m.Key(m.treasury[len(m.treasury)-1].public)
+}
+
+// TreasuryKeys returns the public keys of the usable treasury keys, retired or not, oldest first.
+func (m *Module) TreasuryKeys() [][33]byte {
+	publics := make([][33]byte, len(m.treasury))
+	for i, key := range m.treasury {
+		publics[i] = key.public
+	}
+	return publics
+}
+
+// CacheAddress supplies the script of a key's receiving address, in the order of the indexes. It does not change the
+// state, but saves deriving the address after a start, which takes far longer than loading it.
+func (m *Module) CacheAddress(public [33]byte, index uint32, script []byte) {
+	if key := m.watchedKey(public); key != nil && index == uint32(len(key.receiving)) {
+		key.receiving = append(key.receiving, script)
+	}
+}
+
+// IsRetired reports whether operators have retired a treasury key. Former members may spend its UTXOs at any time, so a
+// new payment must not combine them with the UTXOs of another key (C10).
+func (m *Module) IsRetired(public [33]byte) bool {
+	key := m.watchedKey(public)
+	return key != nil && key.isRetired
+}
+
+// CurrentKeyName returns the name of [Module.CurrentKey], or "" if there is none.
+func (m *Module) CurrentKeyName() string {
+	current, ok := m.CurrentKey()
+	if !ok {
+		return ""
+	}
+
+	public := current.PublicKey()
+	for _, key := range m.keys.Keys() {
+		if slices.Equal(key.Public, public[:]) {
+			return key.Name
+		}
+	}
+	return ""
+}
+
+// NewestKeyOf returns the name of the newest treasury key that holds one of the outputs, or "" if none does.
+func (m *Module) NewestKeyOf(outputs []Output) string {
+	for _, key := range slices.Backward(m.keys.Keys()) {
+		isAtKey := func(output Output) bool { return slices.Equal(output.Key[:], key.Public) }
+		if slices.ContainsFunc(outputs, isAtKey) {
+			return key.Name
+		}
+	}
+	return ""
+}
+
+// followKeys updates m.treasury to the usable treasury keys of the keys module. They can become usable out of order.
+func (m *Module) followKeys() {
+	i := 0
+	for _, key := range m.keys.Keys() {
+		if key.Kind != keys.Treasury || !key.Usable {
+			continue
+		}
+		if public := [33]byte(key.Public); i == len(m.treasury) || m.treasury[i].public != public {
+			added := &watchedKey{public: public, chainCode: key.ChainCode, branches: m.branches}
+			m.treasury = slices.Insert(m.treasury, i, added)
+			m.revision++
+			m.changeFilter()
+		}
+		if m.treasury[i].isRetired != key.Retired {
+			m.treasury[i].isRetired = key.Retired
+			m.revision++
+		}
+		i++
+	}
+}

@@ -1,0 +1,292 @@
+package chainstate
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/modules/blobmap"
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Errors for statements and motions that the module refuses.
+var (
+	ErrMalformed = errors.New("chain: malformed statement or motion")
+	ErrStale     = errors.New("chain: the observation is out of date")
+	ErrUnknown   = errors.New("chain: unknown key or branch")
+	ErrLimit     = errors.New("chain: too many imports")
+)
+
+// Keys is the interface through which this module uses the keys module. *keys.Module implements it.
+type Keys interface {
+	// Keys returns the live keys, oldest first.
+	Keys() []keys.Key
+}
+
+// Module is the replicated view of Bitcoin. It must come after the keys in the list of modules.
+type Module struct {
+	keys      Keys
+	network   bitcoin.Network
+	params    Params
+	observers []Observer
+	isExempt  func(tx Tx, output wire.OutPoint) bool // see ExemptFromMinimum
+
+	restrictions []restriction // see Restrict
+
+	state
+
+	// outputs holds the tracked outputs by outputKey. Only putOutput and dropOutput change it.
+	outputs *blobmap.Map[record]
+
+	// unspent indexes the unspent elements of outputs. It follows from outputs.
+	unspent index
+
+	// scripts holds the watches that WatchScript has added, by script.
+	scripts *blobmap.Map[Watch]
+
+	// spent lists the keys of the spent outputs by the height of their spend. It follows from outputs.
+	spent map[bitcoin.Height][]string
+}
+
+var _ interface {
+	module.Module
+	module.Switcher
+	module.BlobCache
+} = (*Module)(nil)
+
+// state is the part of a Module that a snapshot holds directly.
+type state struct {
+	// headers holds the last final block and the blocks above it, oldest first. The last header is the tip. The block
+	// at Params.Birthday counts as final.
+	headers []header
+
+	// maxHeight is the greatest height that the tip has had.
+	maxHeight bitcoin.Height
+
+	// revision increases with each change of the tip, the outputs, the keys or the fees in force.
+	revision uint64
+
+	// filter is the version of the block filter. It increases whenever the watched scripts change, and whenever the
+	// UTXO set changes in a way that the filtered blocks do not predict. Members must then filter the pending blocks
+	// again.
+	filter uint64
+
+	// branches holds the address ranges with which each new key begins, in the order of the calls to WatchBranch.
+	branches []branch
+
+	// outliers holds, for each branch, 1 more than the highest index of an address that WatchScript has added. It
+	// never decreases.
+	outliers [bitcoin.Branches]uint32
+
+	// treasury holds the usable treasury keys, oldest first.
+	treasury []*watchedKey
+
+	// stray is the payment to a retired key that the status names, or zero. Only reportRetired changes it.
+	stray strayPayment
+
+	// partial holds the decided parts of a next block that does not fit into one observation.
+	partial partialBlock
+
+	// imports holds the imports that wait for an answer, oldest first. lastImport is the highest number so far.
+	imports    []pendingImport
+	lastImport uint64
+
+	// reports holds the last report of each member of the committee that has sent any, ordered by member.
+	reports []memberReport
+
+	// fees holds the values that setFees has derived from the reports. It is zero until a threshold of members have
+	// reported.
+	fees report
+}
+
+// A header holds the data that the state keeps about a block.
+type header struct {
+	height bitcoin.Height
+	hash   chainhash.Hash
+	time   int64 // 0 for the birthday
+}
+
+func (s *state) form(c *codec.Codec) {
+	codec.List(c, 1, &s.headers, func(h *header) {
+		codec.Int(c, 4, &h.height)
+		c.Fixed(h.hash[:])
+		codec.Int(c, 4, &h.time)
+	})
+	c.Check(len(s.headers) > 0)
+	for i, h := range s.headers {
+		c.Check(h.height == s.headers[0].height+bitcoin.Height(i))
+	}
+	codec.Int(c, 4, &s.maxHeight)
+	codec.Int(c, 8, &s.revision, &s.filter, &s.lastImport)
+	codec.List(c, 1, &s.branches, func(b *branch) { b.form(c) })
+	for i := range s.outliers {
+		codec.Number(c, &s.outliers[i])
+	}
+	codec.List(c, 4, &s.treasury, func(k **watchedKey) { codec.New(c, k).form(c) })
+	s.stray.form(c)
+	s.partial.form(c)
+	codec.List(c, 4, &s.imports, func(p *pendingImport) { p.form(c) })
+	codec.List(c, 1, &s.reports, func(r *memberReport) { r.form(c) })
+	s.fees.form(c)
+}
+
+// New returns the module of a federation that has read no block yet. network must be valid.
+func New(keys Keys, network bitcoin.Network, params Params) *Module {
+	params.GapLimit = cmp.Or(params.GapLimit, DefaultGapLimit)
+	m := &Module{
+		keys:    keys,
+		network: network,
+		params:  params,
+		outputs: blobmap.WithForm((*record).form),
+		unspent: newIndex(),
+		scripts: blobmap.WithForm((*Watch).form),
+		spent:   make(map[bitcoin.Height][]string),
+	}
+	m.headers = []header{{height: params.Birthday, hash: params.BirthdayHash}}
+	m.maxHeight = params.Birthday
+	return m
+}
+
+// Name returns "chain".
+func (m *Module) Name() string { return Name }
+
+// Network returns the federation's network.
+func (m *Module) Network() bitcoin.Network { return m.network }
+
+// Tip returns the newest block of the state.
+func (m *Module) Tip() (bitcoin.Height, chainhash.Hash) { return m.tip().height, m.tip().hash }
+
+func (s *state) tip() header { return s.headers[len(s.headers)-1] }
+
+// MaxHeight returns the greatest height that the tip has had. Modules measure the age of things by this height, because
+// a reorganisation does not decrease it (C1).
+func (m *Module) MaxHeight() bitcoin.Height { return m.maxHeight }
+
+// Depth returns the number of confirmations of the block at a height: 1 for the tip, and 0 above the tip.
+func (m *Module) Depth(height bitcoin.Height) int { return max(0, int(m.tip().height)-int(height)+1) }
+
+// Header returns the hash and the timestamp, in Unix seconds, of the block at height. It returns false above the tip,
+// and for a block that has ever been more than FinalDepth deep. The block at Params.Birthday has the timestamp 0.
+func (m *Module) Header(height bitcoin.Height) (hash chainhash.Hash, time int64, ok bool) {
+	if height < m.headers[0].height || height > m.tip().height {
+		return hash, 0, false
+	}
+	h := m.headers[height-m.headers[0].height]
+	return h.hash, h.time, true
+}
+
+// Revision returns a number that increases with each change of the tip, the outputs, the keys or the fees in force.
+// A result that another module has computed from these stays valid while the number is the same.
+func (m *Module) Revision() uint64 { return m.revision }
+
+// Check returns an error if a motion cannot take effect now.
+func (m *Module) Check(view module.View, p module.Motion) error {
+	_, err := m.prepare(view, p)
+	return err
+}
+
+// Decide connects or disconnects blocks, begins an import, or ends an import.
+func (m *Module) Decide(env module.Env, p module.Motion) error {
+	execute, err := m.prepare(env, p)
+	if err == nil {
+		execute(env)
+	}
+	return err
+}
+
+// An action executes a motion that has been checked. It cannot fail.
+type action func(env module.Env)
+
+// prepare checks a motion without changing the state.
+func (m *Module) prepare(view module.View, p module.Motion) (action, error) {
+	if p.Kind == module.Proposal {
+		return m.prepareImport(p)
+	}
+	var o observation
+	switch {
+	case p.Kind != module.Observation || !codec.Read(p.Body, o.form):
+		return nil, ErrMalformed
+	case o.tip != m.tip().hash:
+		return nil, ErrStale
+	case o.kind == kindFound:
+		return m.prepareFound(o)
+	case o.filter != m.filter:
+		return nil, ErrStale
+	case o.kind == kindBlocks:
+		return m.prepareBlocks(o.blocks)
+	case o.kind == kindPart:
+		return m.preparePart(view, o)
+	}
+	return m.prepareRewind(o.fork)
+}
+
+// EndEntry begins to watch a new treasury key, and notes that a key is retired.
+func (m *Module) EndEntry(module.Env) { m.followKeys() }
+
+// Blobs returns the blobs that hold the outputs, the watched scripts and the parts of a large block.
+func (m *Module) Blobs() []module.Hash {
+	return slices.Concat(m.outputs.Blobs(), m.scripts.Blobs(), m.partial.parts)
+}
+
+// Store writes the outputs and scripts that have changed into blobs.
+func (m *Module) Store(env module.Env) {
+	m.outputs.Store(env)
+	m.scripts.Store(env)
+}
+
+// Load reads the outputs and scripts from their blobs.
+func (m *Module) Load(view module.View) error {
+	if err := errors.Join(m.outputs.Load(view), m.scripts.Load(view)); err != nil {
+		return fmt.Errorf("chain: %w", err)
+	}
+	clear(m.spent)
+	m.unspent = newIndex()
+	for key, r := range m.outputs.All() {
+		if r.IsSpent() {
+			m.spent[r.SpentAt] = append(m.spent[r.SpentAt], key)
+		} else {
+			m.unspent.add(r.Output)
+		}
+	}
+	return nil
+}
+
+// A snapshot is the state together with the blobs of the two maps.
+type snapshot struct {
+	state
+	outputs, scripts []module.Hash
+}
+
+func (s *snapshot) form(c *codec.Codec) {
+	s.state.form(c)
+	formHashes(c, &s.outputs)
+	formHashes(c, &s.scripts)
+}
+
+func formHashes(c *codec.Codec, hashes *[]module.Hash) {
+	codec.List(c, 4, hashes, func(h *module.Hash) { c.Fixed(h[:]) })
+}
+
+// Snapshot returns the state without the content of its blobs. It has about 5 kB.
+func (m *Module) Snapshot() []byte {
+	return codec.Write((&snapshot{m.state, m.outputs.Blobs(), m.scripts.Blobs()}).form)
+}
+
+// Restore replaces the state by a snapshot. Load must follow.
+func (m *Module) Restore(raw []byte) error {
+	var s snapshot
+	if err := codec.Parse(raw, s.form); err != nil {
+		return fmt.Errorf("chain: snapshot: %w", err)
+	}
+	m.state = s.state
+	m.outputs.Restore(s.outputs)
+	m.scripts.Restore(s.scripts)
+	return nil
+}

@@ -1,0 +1,267 @@
+package chainstate
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The defaults of a [ReactorConfig].
+const (
+	DefaultFeeMax bitcoin.SatPerKWU = 500 * bitcoin.MinFeeRate
+	DefaultPoll   protocols.Time    = 5000
+)
+
+// maxLookUps is the largest number of imported outputs that one job looks up in the node.
+const maxLookUps = 32
+
+// ReactorConfig holds one member's own settings.
+type ReactorConfig struct {
+	// Node is the member's Bitcoin node.
+	Node Node
+
+	// FeeMax is the highest fee rate that the member allows. Zero means DefaultFeeMax.
+	FeeMax bitcoin.SatPerKWU
+
+	// Poll is the time between two polls of the node. Zero means DefaultPoll. With protocols.Never the reactor polls
+	// only at its start, after [Reactor.Wake], and when the state has a tip that the node has not shown.
+	Poll protocols.Time
+}
+
+// A Reactor compares one member's Bitcoin node with the state, and votes for the blocks, reorganisations and imported
+// outputs that the node reports. It runs one job at a time, and stores nothing.
+type Reactor struct {
+	state *Module
+	cfg   ReactorConfig
+	book  *addressBook
+
+	// isBusy is true while a job runs.
+	isBusy bool
+
+	// node is the result of the last poll, and nextPoll is when the next poll is due.
+	node     nodeView
+	nextPoll protocols.Time
+
+	// isWoken is true if Wake was called since the last poll began.
+	isWoken bool
+
+	// comparedTip is the last tip of the state that was compared with the node's chain.
+	comparedTip chainhash.Hash
+
+	// ahead holds the blocks above the state's tip that this member has filtered, or is nil.
+	ahead *lookahead
+
+	// answers holds the result of the last look-up of imports.
+	answers []observation
+
+	// failure is the error of the last scan or look-up. isRetryDue is true if a poll has succeeded since then.
+	failure    error
+	isRetryDue bool
+
+	// changed is true if a job has ended since the last Advance.
+	changed bool
+}
+
+var _ interface {
+	module.Reactor
+	module.Service
+	module.Waiter
+	module.Describer
+} = (*Reactor)(nil)
+
+// A lookahead holds consecutive blocks above the state's tip that this member has filtered in advance.
+type lookahead struct {
+	// version is the state's version of the filter.
+	version uint64
+
+	// base is the parent of the first block. It is or was the state's tip.
+	base   header
+	blocks []scannedBlock
+
+	// filter is ready for the block that follows the last. Only the running job may touch it.
+	filter *filter
+}
+
+func (l *lookahead) last() header {
+	if len(l.blocks) == 0 {
+		return l.base
+	}
+	return l.blocks[len(l.blocks)-1].header
+}
+
+// NewReactor returns one member's reactor for a module.
+func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
+	cfg.FeeMax = clampRate(cmp.Or(cfg.FeeMax, DefaultFeeMax))
+	cfg.Poll = cmp.Or(cfg.Poll, DefaultPoll)
+	return &Reactor{state: state, cfg: cfg, book: newAddressBook(), node: nodeView{err: errNotPolled}, isWoken: true}
+}
+
+var errNotPolled = errors.New("it has not answered yet")
+
+// Start does nothing, because the module's reactor has no records.
+func (r *Reactor) Start([]protocols.Record) error { return nil }
+
+// Wake makes the next Advance poll the node. The driver calls it when the node has a new tip.
+func (r *Reactor) Wake() { r.isWoken = true }
+
+// A jobResult stores the result of a job in the module's reactor.
+type jobResult func(now protocols.Time)
+
+func (r *Reactor) startJob(id string, run func() jobResult) module.Effects {
+	r.isBusy = true
+	return module.Effects{Work: []protocols.Job{{ID: id, Run: func() any { return run() }}}}
+}
+
+// Handle processes the result of a job. The module's reactor exchanges no messages.
+func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects {
+	if done, ok := input.(module.JobDone); ok {
+		r.isBusy, r.changed = false, true
+		done.Result.(jobResult)(local.Now())
+	}
+	return module.Effects{}
+}
+
+// Advance starts the next job: it polls the node, filters blocks, or looks up imports.
+func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool, deadline protocols.Time) {
+	r.align()
+	changed, r.changed = r.changed, false
+	mayRead := local.Committee().Has(local.Self()) && r.isNodeUsable() && (r.failure == nil || r.isRetryDue)
+	switch {
+	case r.isBusy:
+	case r.isWoken || local.Now() >= r.nextPoll || r.comparedTip != r.state.tip().hash:
+		out = r.startPoll()
+	case mayRead && r.fork() == nil && r.needsBlocks():
+		out = r.startScan()
+	case mayRead && r.AtTip() && len(r.state.imports) > 0 && len(r.currentAnswers()) == 0:
+		out = r.startLookUp()
+	default:
+		return out, changed, r.nextPoll
+	}
+	return out, changed, protocols.Never
+}
+
+// align drops the filtered blocks that the state has connected, or that are no longer of use.
+func (r *Reactor) align() {
+	tip := r.state.tip()
+	if tip.hash == r.node.Hash {
+		r.comparedTip = tip.hash
+	}
+	l := r.ahead
+	if l == nil {
+		return
+	}
+	if i := slices.IndexFunc(l.blocks, func(b scannedBlock) bool { return b.hash == tip.hash }); i >= 0 {
+		l.base, l.blocks = tip, slices.Delete(l.blocks, 0, i+1)
+		r.comparedTip = tip.hash
+	}
+	if l.base.hash != tip.hash || l.version != r.state.filter {
+		r.ahead = nil
+	}
+}
+
+func (r *Reactor) startPoll() module.Effects {
+	node, blocks := r.cfg.Node, slices.Clone(r.state.headers)
+	if r.ahead != nil {
+		for _, b := range r.ahead.blocks {
+			blocks = append(blocks, b.header)
+		}
+	}
+	r.isWoken, r.comparedTip = false, r.state.tip().hash
+	return r.startJob("poll", func() jobResult {
+		view := poll(node, blocks)
+		return func(now protocols.Time) { r.endPoll(now, view) }
+	})
+}
+
+func (r *Reactor) endPoll(now protocols.Time, view nodeView) {
+	if view.Hash != r.node.Hash {
+		r.answers = nil
+	}
+	r.node, r.isRetryDue = view, true
+	r.nextPoll = now + min(r.cfg.Poll, protocols.Never-now)
+	if r.isNodeUsable() && r.ahead != nil && (view.replaced != nil || view.Height < r.ahead.last().height) {
+		r.ahead = nil
+	}
+}
+
+func (r *Reactor) isNodeUsable() bool { return r.node.err == nil && r.node.Synced }
+
+// fork returns the lowest block of the state that the node has replaced, or nil.
+func (r *Reactor) fork() *header {
+	replaced := r.node.replaced
+	if replaced == nil {
+		return nil
+	}
+	if hash, _, ok := r.state.Header(replaced.height); !ok || hash != replaced.hash {
+		return nil
+	}
+	return replaced
+}
+
+// needsBlocks reports whether the node has a block that belongs into the next observation and has not been filtered.
+func (r *Reactor) needsBlocks() bool {
+	if r.ahead == nil {
+		return r.node.Height > r.state.tip().height
+	}
+	_, isFull := r.ahead.batch()
+	return !isFull && r.node.Height > r.ahead.last().height
+}
+
+// batch returns as many of the first blocks as fit into one observation. isFull is true if no further block would fit.
+func (l *lookahead) batch() (blocks []scannedBlock, isFull bool) {
+	size := 0
+	for i, b := range l.blocks {
+		size += len(b.encoded)
+		if size > maxPayload {
+			return l.blocks[:i], true
+		}
+	}
+	return l.blocks, len(l.blocks) == maxBatch
+}
+
+func (r *Reactor) startScan() module.Effects {
+	tip := r.state.tip()
+	if r.ahead == nil {
+		r.ahead = &lookahead{version: r.state.filter, base: tip, filter: r.state.newFilter(r.book)}
+	}
+	l := r.ahead
+	node, f, last, until := r.cfg.Node, l.filter, l.last(), min(r.node.Height, tip.height+maxBatch)
+	return r.startJob("scan", func() jobResult {
+		blocks, err := scan(node, f, last, until)
+		return func(protocols.Time) {
+			l.blocks = append(l.blocks, blocks...)
+			r.failure, r.isRetryDue = err, false
+		}
+	})
+}
+
+func (r *Reactor) startLookUp() module.Effects {
+	node, tip := r.cfg.Node, r.state.tip().hash
+	imports := slices.Clone(r.state.imports[:min(len(r.state.imports), maxLookUps)])
+	return r.startJob("imports", func() jobResult {
+		answers, err := lookUp(node, tip, imports)
+		return func(protocols.Time) { r.answers, r.failure, r.isRetryDue = answers, err, false }
+	})
+}
+
+// Review leaves every import to the operator.
+func (r *Reactor) Review(module.Local, module.Motion) error { return module.ErrUndecided }
+
+// Describe returns one line about a proposal.
+func (r *Reactor) Describe(body []byte) string {
+	imports, err := ParseProposal(body)
+	switch {
+	case err != nil:
+		return "malformed import"
+	case len(imports) == 1:
+		return fmt.Sprintf("import the output %v", imports[0].OutPoint)
+	}
+	return fmt.Sprintf("import the output %v and %d more", imports[0].OutPoint, len(imports)-1)
+}

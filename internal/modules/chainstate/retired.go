@@ -1,0 +1,66 @@
+package chainstate
+
+import (
+	"fmt"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// The status names a payment to a retired key for a week. On its first day no smaller payment takes its place, so dust
+// cannot hide it. In blocks.
+const (
+	strayWeek = 1008
+	strayDay  = 144
+)
+
+// A strayPayment is a payment to a retired key. It outlasts a sweep and a reorganisation, because the payer still has
+// the old address.
+type strayPayment struct {
+	outPoint wire.OutPoint
+	value    bitcoin.Sat
+	height   bitcoin.Height
+}
+
+func (p *strayPayment) form(c *codec.Codec) {
+	bitcoin.FormOutPoint(c, &p.outPoint)
+	codec.Int(c, 8, &p.value)
+	codec.Int(c, 4, &p.height)
+}
+
+// reportRetired emits RetiredKeyPaid if a third party pays a retired key in block (C10).
+func (m *Module) reportRetired(env module.Env, block *Block) {
+	var paid RetiredKeyPaid
+	for _, tx := range block.Txs {
+		for _, output := range tx.Creates {
+			if len(tx.Spends) > 0 || !m.IsRetired(output.Key) {
+				continue
+			}
+			paid.Total += output.Value
+			if output.Value > paid.Largest.Value {
+				paid.Largest = output
+			}
+		}
+	}
+	if paid.Total == 0 {
+		return
+	}
+	env.Emit(paid)
+	if paid.Largest.Value >= m.stray.value || block.Height >= m.stray.height+strayDay {
+		m.stray = strayPayment{paid.Largest.OutPoint, paid.Largest.Value, block.Height}
+	}
+}
+
+// retiredWaits returns a wait if a retired key was paid in the last week.
+func (s *state) retiredWaits() []module.Wait {
+	end := s.stray.height + strayWeek
+	if s.stray.value == 0 || s.maxHeight >= end {
+		return nil
+	}
+	until := fmt.Sprintf("block %d, if the operators give the payer a current address: %v has paid %v to a retired key",
+		end, s.stray.outPoint, s.stray.value)
+	return []module.Wait{{Reason: WaitRetired, Until: until}}
+}

@@ -1,0 +1,110 @@
+package chainstate
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// Desired returns this member's fee report if the state does not have it yet, and the observations that follow from
+// this member's Bitcoin node.
+func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte) {
+	if !local.Committee().Has(local.Self()) {
+		return nil, nil
+	}
+	if report, isDue := r.report(local.Self()); isDue {
+		statements = [][]byte{codec.Write(report.form)}
+	}
+	if !r.isNodeUsable() {
+		return statements, nil
+	}
+	r.align()
+	for _, o := range slices.Concat(r.rewinds(), r.nextBlocks(), r.currentAnswers()) {
+		observations = append(observations, o.encode())
+	}
+	return statements, observations
+}
+
+// report returns this member's current fee report, and whether the member should submit it to the log.
+func (r *Reactor) report(self module.MemberID) (next report, isDue bool) {
+	if errors.Is(r.node.err, errNotPolled) {
+		return report{}, false
+	}
+	var last report
+	if i, ok := r.state.findReport(self); ok {
+		last = r.state.reports[i].report
+	}
+	next = last // the last report stays valid while the node is down
+	next.feeMax = r.cfg.FeeMax
+	if r.isNodeUsable() {
+		next.relaysTRUC = r.node.RelaysTRUC
+		rate := r.node.FeeRate
+		if rate != 0 {
+			rate = clampRate(rate)
+		}
+		// A mempool's minimum fee rate drifts all the time. A small change is therefore reported only with the next
+		// block, for which the member must send a command anyway.
+		isLarge := max(rate-last.rate, last.rate-rate) > last.rate/8
+		if isLarge || r.node.Height > r.state.tip().height {
+			next.rate = rate
+		}
+	}
+	return next, next != last
+}
+
+// rewinds returns the votes to disconnect blocks that the node has replaced (C11). The first vote removes all replaced
+// blocks, and the second vote removes only the tip. Members agree on the second vote even if their nodes fork from the
+// state's chain at different heights.
+func (r *Reactor) rewinds() []observation {
+	fork, tip := r.fork(), r.state.tip()
+	if fork == nil || fork.height == r.state.headers[0].height {
+		return nil
+	}
+	rewind := observation{kind: kindRewind, tip: tip.hash, filter: r.state.filter, fork: fork.height - 1}
+	observations := []observation{rewind}
+	if fork.height < tip.height {
+		rewind.fork = tip.height - 1
+		observations = append(observations, rewind)
+	}
+	return observations
+}
+
+// nextBlocks returns the votes for the blocks above the tip (C2, C9): first a vote for a batch of blocks, then a vote
+// for the next block alone. The first of them to be decided invalidates the other vote. Members agree on the single
+// block even if their nodes have different tips.
+func (r *Reactor) nextBlocks() []observation {
+	if r.ahead == nil || len(r.ahead.blocks) == 0 {
+		return nil
+	}
+	next := r.ahead.blocks[0]
+	single := observation{kind: kindBlocks, tip: r.ahead.base.hash, filter: r.ahead.version, blocks: next.encoded}
+	if len(next.encoded) > maxPayload {
+		single.kind, single.block, single.part = kindPart, next.hash, len(r.state.partial.partsOf(next.hash))
+		rest := next.encoded[min(single.part*maxPayload, len(next.encoded)):]
+		single.blocks, single.isLast = rest[:min(len(rest), maxPayload)], len(rest) <= maxPayload
+		return []observation{single}
+	}
+	blocks, _ := r.ahead.batch()
+	if len(blocks) == 1 || r.needsBlocks() {
+		return []observation{single}
+	}
+	batch := single
+	batch.blocks = nil
+	for _, b := range blocks {
+		batch.blocks = append(batch.blocks, b.encoded...)
+	}
+	return []observation{batch, single}
+}
+
+// currentAnswers returns the answers to imports that the state still waits for (C4).
+func (r *Reactor) currentAnswers() []observation {
+	var current []observation
+	for _, answer := range r.answers {
+		if _, err := r.state.prepareFound(answer); err == nil && answer.tip == r.state.tip().hash {
+			current = append(current, answer)
+		}
+	}
+	return current
+}

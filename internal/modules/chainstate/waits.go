@@ -1,0 +1,114 @@
+package chainstate
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/frostfed/frostfed/protocols/module"
+)
+
+// maxLead is the number of blocks by which a member's node may be ahead of the state before the member stops voting for
+// spends and signing them (C6).
+const maxLead = 2
+
+// The reasons for which this module waits.
+const (
+	WaitNode       = "bitcoin_node"        // the member's node does not answer, or is syncing
+	WaitBehind     = "chain_behind"        // the node has blocks that the state lacks
+	WaitNodeBehind = "node_behind"         // the state has blocks that the node lacks
+	WaitFork       = "chain_fork"          // the node has replaced blocks of the state
+	WaitDeepFork   = "deep_reorganisation" // the node has replaced a final block
+	WaitFees       = "fee_reports"         // too few members have reported fees
+	WaitImport     = "import"              // members must look up an output
+	WaitFlood      = "dust_flood"          // small payments are ignored
+	WaitRetired    = "retired_key_paid"    // a payer still uses an address of a retired key
+)
+
+// ErrNotReady is wrapped by the errors of [Reactor.Ready].
+var ErrNotReady = errors.New("the chain is not up to date")
+
+// Ready returns nil if this member may vote for spends and sign them. That requires that its node is synced, has
+// replaced no block of the state, and is at most two blocks ahead of the state (C6). Otherwise the error describes the
+// condition that is not met.
+func (r *Reactor) Ready() error {
+	if r.isNodeUsable() && r.fork() == nil && r.node.Height <= r.state.tip().height+maxLead {
+		return nil
+	}
+	wait, _ := r.nodeWait()
+	return fmt.Errorf("%w: waiting until %s", ErrNotReady, wait.Until)
+}
+
+// AtTip reports whether the node is synced and has the same tip as the state.
+func (r *Reactor) AtTip() bool { return r.isNodeUsable() && r.node.Hash == r.state.tip().hash }
+
+// LacksBlocks reports whether the node is unusable, or lacks a block of the state. A node that is ahead lacks none.
+func (r *Reactor) LacksBlocks() bool {
+	return !r.isNodeUsable() || r.fork() != nil || r.node.Height < r.state.tip().height
+}
+
+// NodeStatus returns the node's answer to the last poll.
+func (r *Reactor) NodeStatus() (NodeStatus, error) { return r.node.NodeStatus, r.node.err }
+
+// nodeWait explains why the node and the state do not have the same tip. It returns false if they do.
+func (r *Reactor) nodeWait() (module.Wait, bool) {
+	wait := func(reason, format string, args ...any) (module.Wait, bool) {
+		return module.Wait{Reason: reason, Until: fmt.Sprintf(format, args...)}, true
+	}
+	tip, fork := r.state.tip(), r.fork()
+	switch {
+	case r.node.err != nil:
+		return wait(WaitNode, "this member's Bitcoin node can be used: %v", r.node.err)
+	case !r.node.Synced:
+		progress := cmp.Or(r.node.Progress, fmt.Sprintf("it is at block %d", r.node.Height))
+		return wait(WaitNode, "this member's Bitcoin node has synced: %s", progress)
+	case fork != nil && fork.height == r.state.headers[0].height:
+		return wait(WaitDeepFork, "this member's Bitcoin node has the final block %v at height %d again",
+			fork.hash, fork.height)
+	case fork != nil:
+		return wait(WaitFork, "enough members' Bitcoin nodes agree on block %d, which this member's node has replaced",
+			fork.height)
+	case r.node.Height > tip.height && r.failure != nil:
+		return wait(WaitNode, "this member's Bitcoin node delivers the next block: %v", r.failure)
+	case r.node.Height > tip.height:
+		return wait(WaitBehind, "enough members have read block %d; this member's Bitcoin node is at block %d",
+			tip.height+1, r.node.Height)
+	case r.node.Hash != tip.hash:
+		return wait(WaitNodeBehind, "this member's Bitcoin node has block %d; it is at block %d",
+			tip.height, r.node.Height)
+	}
+	return module.Wait{}, false
+}
+
+// Waits explains why the state's tip differs from the node's tip, why there is no fee rate, which imports are pending,
+// and whether small payments are being ignored (C12).
+func (r *Reactor) Waits(local module.Local) []module.Wait {
+	var waits []module.Wait
+	if wait, ok := r.nodeWait(); ok {
+		waits = append(waits, wait)
+	}
+	committee := local.Committee()
+	if _, ok := r.state.FeeRate(); !ok {
+		wait := module.Wait{Reason: WaitFees, Until: fmt.Sprintf("%d members report fees", committee.Threshold())}
+		for _, member := range committee.Members {
+			if _, hasReported := r.state.findReport(member); !hasReported {
+				wait.Members = append(wait.Members, member)
+			}
+		}
+		waits = append(waits, wait)
+	}
+	if len(r.state.imports) > 0 {
+		until := fmt.Sprintf("%d members look up the output %v at block %d",
+			committee.Threshold(), r.state.imports[0].outPoint, r.state.tip().height)
+		if r.failure != nil && r.AtTip() {
+			until += fmt.Sprintf("; this member cannot: %v", r.failure)
+		}
+		waits = append(waits, module.Wait{Reason: WaitImport, Until: until})
+	}
+	if minimum := r.state.MinValue(); minimum > DustLimit {
+		until := fmt.Sprintf("sweeps leave fewer than %d of the %d tracked outputs; a payment below %v needs an import",
+			floodStart, r.state.outputs.Len(), minimum)
+		waits = append(waits, module.Wait{Reason: WaitFlood, Until: until})
+	}
+	return append(waits, r.state.retiredWaits()...)
+}

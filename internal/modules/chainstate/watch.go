@@ -1,0 +1,180 @@
+package chainstate
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/codec"
+)
+
+// MaxScriptSize is the size in bytes of the longest script that can be watched. Every address has a shorter script.
+const MaxScriptSize = 64
+
+// A Watch specifies a script whose outputs the state tracks, and the module that owns these outputs.
+type Watch struct {
+	// Script is the scriptPubKey.
+	Script []byte
+
+	// Owner is the name of the module that the outputs belong to.
+	Owner string
+
+	// Key is the treasury key that can spend the outputs, and Path leads from it to the script's internal key. Both are
+	// zero for a third party's script.
+	Key  [33]byte
+	Path bitcoin.Path
+}
+
+func (w *Watch) form(c *codec.Codec) {
+	codec.Bytes(c, 1, &w.Script)
+	codec.Bytes(c, 1, &w.Owner)
+	c.Fixed(w.Key[:])
+	formPath(c, &w.Path)
+}
+
+func formPath(c *codec.Codec, p *bitcoin.Path) {
+	codec.Number(c, &p.Branch)
+	codec.Number(c, &p.Index)
+}
+
+// A branch is a range of addresses of a key: those with the indexes 0 to count-1 on one branch of its derivation.
+type branch struct {
+	number bitcoin.Branch
+	owner  string
+	count  uint32
+}
+
+func (b *branch) form(c *codec.Codec) {
+	codec.Int(c, 1, &b.number)
+	codec.Bytes(c, 1, &b.owner)
+	codec.Int(c, 4, &b.count)
+}
+
+// findBranch returns the branch with a number, or the zero branch.
+func findBranch(branches []branch, number bitcoin.Branch) branch {
+	for _, b := range branches {
+		if b.number == number {
+			return b
+		}
+	}
+	return branch{}
+}
+
+// GapLimit returns the number of unused addresses that a module should watch beyond the last address that it has given
+// out. The charter sets it.
+func (m *Module) GapLimit() uint32 { return m.params.GapLimit }
+
+// WatchBranch watches the key-path-only addresses with the indexes 0 to count-1 on a branch of the current treasury key
+// and of each future key. Older keys keep their ranges, and a range never shrinks. A branch belongs to the first owner
+// that watches it (C3).
+//
+// Widening a range invalidates the members' votes for the next block. So call this method only in a constructor, in an
+// [Observer] or after a decision. If one member's statement could cause a call, that member could stall the chain. The
+// same holds for ExtendBranch, WatchScript and UnwatchScript.
+func (m *Module) WatchBranch(owner string, number bitcoin.Branch, count uint32) {
+	m.branches = widened(m.branches, branch{number: number, owner: owner, count: count})
+	m.ExtendBranch(number, count)
+}
+
+// ExtendBranch widens a range of WatchBranch for the current key alone. So the addresses that one key has given out
+// cost later keys nothing.
+func (m *Module) ExtendBranch(number bitcoin.Branch, count uint32) {
+	b := findBranch(m.branches, number)
+	if len(m.treasury) == 0 || b.owner == "" || count <= m.Watched(number) {
+		return
+	}
+	b.count = count
+	current := m.treasury[len(m.treasury)-1]
+	current.branches = widened(current.branches, b)
+	m.changeFilter()
+}
+
+// widened returns a copy of branches that covers the range b.
+func widened(branches []branch, b branch) []branch {
+	branches = slices.Clone(branches)
+	i := slices.IndexFunc(branches, func(other branch) bool { return other.number == b.number })
+	if i < 0 {
+		return append(branches, b)
+	}
+	branches[i].count = max(branches[i].count, b.count)
+	return branches
+}
+
+// Watched returns the number of addresses that are watched on a branch of the current key, or 0 if there is no key.
+func (m *Module) Watched(number bitcoin.Branch) uint32 {
+	if len(m.treasury) == 0 {
+		return 0
+	}
+	return findBranch(m.treasury[len(m.treasury)-1].branches, number).count
+}
+
+// Extents returns a count for each branch. Every key-path-only address of a treasury key that the state has ever
+// watched has an index below the count of its branch. No count ever decreases.
+func (m *Module) Extents() [bitcoin.Branches]uint32 {
+	extents := m.outliers
+	cover := func(branches []branch) {
+		for _, b := range branches {
+			if b.number < bitcoin.Branches {
+				extents[b.number] = max(extents[b.number], b.count)
+			}
+		}
+	}
+	cover(m.branches)
+	for _, key := range m.treasury {
+		cover(key.branches)
+	}
+	return extents
+}
+
+// WatchScript tracks the outputs that pay a script, from the next block on. It does nothing if the script is watched
+// already, or is longer than MaxScriptSize. If the script is also an address on a watched branch, its outputs belong
+// to the owner of that branch (C3).
+func (m *Module) WatchScript(w Watch) {
+	if len(w.Script) > MaxScriptSize {
+		return
+	}
+	if _, isWatched := m.scripts.Get(string(w.Script)); isWatched || m.isOnBranch(w) {
+		return
+	}
+	if script := m.scriptAt(w.Key, w.Path); script != nil && bytes.Equal(script, w.Script) {
+		m.outliers[w.Path.Branch] = max(m.outliers[w.Path.Branch], w.Path.Index+1)
+	}
+	w.Script = bytes.Clone(w.Script)
+	m.scripts.Set(string(w.Script), w)
+	m.changeFilter()
+}
+
+// UnwatchScript undoes WatchScript. Outputs that are tracked already stay tracked, and so do their spends. But
+// if a reorganisation moves such an output to another block, the state misses it there.
+func (m *Module) UnwatchScript(script []byte) {
+	if _, isWatched := m.scripts.Get(string(script)); isWatched {
+		m.scripts.Delete(string(script))
+		m.changeFilter()
+	}
+}
+
+// isOnBranch reports whether a watched range contains the script of w at the path of w.
+func (m *Module) isOnBranch(w Watch) bool {
+	key := m.watchedKey(w.Key)
+	return key != nil && w.Path.Index < findBranch(key.branches, w.Path.Branch).count &&
+		bytes.Equal(m.scriptAt(w.Key, w.Path), w.Script)
+}
+
+// scriptAt returns the script of a treasury key's address, or nil if there is no such address.
+func (m *Module) scriptAt(public [33]byte, path bitcoin.Path) []byte {
+	key, ok := m.Key(public)
+	if !ok {
+		return nil
+	}
+	derived, err := key.Derive(path)
+	if err != nil {
+		return nil
+	}
+	return derived.Script
+}
+
+// changeFilter invalidates all blocks that members have filtered and that are not connected yet.
+func (s *state) changeFilter() {
+	s.filter++
+	s.partial = partialBlock{}
+}
