@@ -23,8 +23,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -231,7 +231,7 @@ func TestEveryCallForMoneySaysThatTheFederationOnlySigns(t *testing.T) {
 	m := frostfedtest.NewCluster(t, 2).Member("member1")
 	for _, part := range []any{funds.WalletOf(m), funds.BondsOf(m), funds.PoolOf(m)} {
 		for method, call := range reflect.ValueOf(part).Methods() {
-			args := protocols.Map(slices.Collect(call.Type().Ins()), reflect.Zero)
+			args := xslices.Map(slices.Collect(call.Type().Ins()), reflect.Zero)
 			args[0] = reflect.ValueOf(patient(t))
 			results := call.Call(args)
 			err, _ := results[len(results)-1].Interface().(error)

@@ -9,9 +9,9 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/funds/ledger"
-	"github.com/frostfed/frostfed/protocols"
 )
 
 // A LedgerEntry is one row of the ledger. Rows are only ever appended: a reorganisation adds a row with the opposite
@@ -76,7 +76,7 @@ const (
 // [Wallet.Deposits] instead.
 func (w Wallet) History(ctx context.Context, after uint64) ([]LedgerEntry, error) {
 	page, err := w.funds.Ledger().Rows(ctx, funds.LedgerQuery{Query: ledger.Query{After: after}})
-	return protocols.Map(page.Items, newLedgerEntry), err
+	return xslices.Map(page.Items, newLedgerEntry), err
 }
 
 // Deposits returns the rows of [Wallet.History] for which a program may credit its customers: deposits to the treasury
@@ -96,7 +96,7 @@ func (w Wallet) Deposits(ctx context.Context, after uint64, confirmations int) (
 	}
 
 	rows, err := w.funds.Ledger().Deposits(ctx, after, confirmations)
-	return protocols.Map(rows, newLedgerEntry), err
+	return xslices.Map(rows, newLedgerEntry), err
 }
 
 func newLedgerEntry(r funds.LedgerRow) LedgerEntry {

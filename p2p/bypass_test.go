@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/protocols/sealed"
@@ -37,7 +38,7 @@ func newTalker(t *testing.T, cfg Config) *talker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.machine.SetRoster(0, protocols.Map(cfg.Members, func(id peer.ID) channels.Peer {
+	n.machine.SetRoster(0, xslices.Map(cfg.Members, func(id peer.ID) channels.Peer {
 		secret := overlaySecret(id)
 		return channels.Peer{ID: protocols.NodeID(id), Overlay: sealed.PublicKey(&secret)}
 	}))

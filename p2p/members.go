@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -62,7 +63,7 @@ func (h *Host) link(id peer.ID) *link { return h.roster.Load().links[id] }
 func (h *Host) members() []*link { return h.roster.Load().order }
 
 func (h *Host) memberIDs() []peer.ID {
-	return protocols.Map(h.members(), func(l *link) peer.ID { return l.id })
+	return xslices.Map(h.members(), func(l *link) peer.ID { return l.id })
 }
 
 // SetMembers replaces the set of members. It ignores this node's own ID and addresses that do not parse.

@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 	"github.com/frostfed/frostfed/protocols"
@@ -83,7 +84,7 @@ func (h *Host) peerInfo(l *link) PeerInfo {
 		if relay != "" && !slices.Contains(relays, relay) {
 			relays = append(relays, relay)
 		}
-		info.Relays = protocols.Map(relays, func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) })
+		info.Relays = xslices.Map(relays, func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) })
 	}
 	if agent, err := h.host.Peerstore().Get(l.id, "AgentVersion"); err == nil {
 		text, _ := agent.(string)
@@ -119,6 +120,6 @@ func (h *Host) Reach() ReachInfo {
 		Public:        h.paths.Public(),
 		PublicNetwork: h.find.IsPublic(),
 		DHTServers:    h.find.Servers(),
-		Relays:        protocols.Map(h.paths.Reservations(), nodeID),
+		Relays:        xslices.Map(h.paths.Reservations(), nodeID),
 	}
 }

@@ -16,8 +16,8 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/internal/base/repeat"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/p2p/internal/peers"
-	"github.com/frostfed/frostfed/protocols"
 )
 
 // NoDefaultSeeds is the name of an environment variable. If the variable is not empty, the bootstrap peers of IPFS are
@@ -44,7 +44,7 @@ func SeedsOf(configured []string, publicNetwork bool) ([]string, error) {
 		return nil, fmt.Errorf("%w: the public network needs configured seed nodes in a test, or if %s is set",
 			ErrAddress, NoDefaultSeeds)
 	}
-	return protocols.Map(dht.DefaultBootstrapPeers, ma.Multiaddr.String), nil
+	return xslices.Map(dht.DefaultBootstrapPeers, ma.Multiaddr.String), nil
 }
 
 // AwaitDHT waits until this host knows a server of the DHT. A host with Config.Findable also waits for an address that
@@ -63,7 +63,7 @@ func (h *Host) AwaitDHT(ctx context.Context) error {
 		if entered {
 			return ErrNoRelay
 		}
-		return fmt.Errorf("%w:\n%s", ErrNoDHT, strings.Join(slices.Compact(protocols.Map(seeds, describeSeed)), "\n"))
+		return fmt.Errorf("%w:\n%s", ErrNoDHT, strings.Join(slices.Compact(xslices.Map(seeds, describeSeed)), "\n"))
 	}
 }
 

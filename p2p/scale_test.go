@@ -22,6 +22,7 @@ import (
 	"github.com/multiformats/go-multihash"
 
 	"github.com/frostfed/frostfed/internal/base/barehost"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -232,7 +233,7 @@ func (o *testDHT) search(name string, i int, ids []peer.ID) time.Duration {
 	eve := start(o, cfg)
 	defer eve.stop()
 	within(o, time.Minute, "the members are found", func() bool {
-		return protocols.Count(eve.Peers(), func(p PeerInfo) bool { return p.Connected }) == len(ids)
+		return xslices.Count(eve.Peers(), func(p PeerInfo) bool { return p.Connected }) == len(ids)
 	})
 	return time.Since(begin)
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"math/bits"
+
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // All quorum sizes and thresholds are computed in this file, with integer arithmetic.
@@ -82,7 +84,9 @@ func Index(members []NodeID, self NodeID) (index map[NodeID]int, at int, err err
 }
 
 // EncodeSet encodes the indices of members or participants, as one byte each.
-func EncodeSet(places []int) []byte { return Map(places, func(place int) byte { return byte(place) }) }
+func EncodeSet(places []int) []byte {
+	return xslices.Map(places, func(place int) byte { return byte(place) })
+}
 
 // DecodeSet decodes the result of EncodeSet. It returns false unless the indices are strictly ascending and below n.
 func DecodeSet(raw []byte, n int) (places []int, ok bool) {

@@ -14,7 +14,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/test/testutil/consent"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -102,9 +102,9 @@ var countingApproval = regexp.MustCompile(`(?m)^\w+ .* counts until`)
 
 func (w *consentWalk) checkList() {
 	list := w.bob.run("sign list", cli.ExitOK).stdout
-	got := protocols.Map(countingApproval.FindAllString(list, -1), cli.Short)
+	got := xslices.Map(countingApproval.FindAllString(list, -1), cli.Short)
 	slices.Sort(got)
-	if want := protocols.Map(w.model.IDs(), cli.Short); !slices.Equal(got, want) {
+	if want := xslices.Map(w.model.IDs(), cli.Short); !slices.Equal(got, want) {
 		w.t.Fatalf("the approvals %v count, want %v:\n%s", got, want, list)
 	}
 }

@@ -17,6 +17,7 @@ import (
 	dkgcheat "github.com/frostfed/frostfed/crypto/chilldkg/cheat"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/acked"
@@ -89,7 +90,7 @@ func (m *Member) SignBadly(own *memberkey.Keys) {
 // DealBadShare makes the member deal a wrong share to a victim in the next generation of a Bitcoin key. The dealing is
 // correct otherwise, and only the victim can decrypt the share. The number of the ceremony is ignored.
 func (m *Member) DealBadShare(own *memberkey.Keys, ceremony evidence.Ceremony, victim protocols.NodeID) error {
-	hostKeys := protocols.Map(ceremony.Participants, func(p evidence.Participant) []byte { return p.HostKey[:] })
+	hostKeys := xslices.Map(ceremony.Participants, func(p evidence.Participant) []byte { return p.HostKey[:] })
 	params, err := chilldkg.NewSessionParams(hostKeys, protocols.Threshold(len(hostKeys)))
 	if err != nil {
 		return err

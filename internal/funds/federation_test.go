@@ -11,12 +11,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/p2p"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/membertest"
@@ -154,5 +154,5 @@ func (f *federation) pass() {
 
 func (n *testNode) allProposals(ctx context.Context) ([]archive.Proposal, error) {
 	page, err := n.Proposals(ctx, archive.ProposalQuery{}, 0)
-	return protocols.Map(page.Items, func(p member.Proposal) archive.Proposal { return p.Proposal }), err
+	return xslices.Map(page.Items, func(p member.Proposal) archive.Proposal { return p.Proposal }), err
 }

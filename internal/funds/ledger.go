@@ -9,11 +9,11 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/ledger"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -63,7 +63,7 @@ func (l Ledger) Rows(ctx context.Context, q LedgerQuery) (member.Page[LedgerRow]
 	}
 	return queryMoney(ctx, l.f, func(t turn) (member.Page[LedgerRow], error) {
 		l.f.labels.update(t)
-		return member.Page[LedgerRow]{More: more, Items: protocols.Map(rows, func(row ledger.Row) LedgerRow {
+		return member.Page[LedgerRow]{More: more, Items: xslices.Map(rows, func(row ledger.Row) LedgerRow {
 			for i, id := range row.Approvers {
 				if row.Names[i] == "" {
 					row.Names[i] = peer.ID(id).String()

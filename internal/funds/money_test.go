@@ -17,6 +17,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/ledger"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member"
@@ -285,7 +286,7 @@ func TestPauseSurvivesARestartAndHoldsBackAPayout(t *testing.T) {
 		}
 		b.wantWait(b.nodes[3], policy.WaitHeld)
 		status, err := b.nodes[0].Status(b.context())
-		paused := protocols.Count(status.Members, func(p member.Peer) bool { return p.Paused })
+		paused := xslices.Count(status.Members, func(p member.Peer) bool { return p.Paused })
 		if err != nil || paused != 2 {
 			t.Errorf("Status shows %d paused members and the error %v, want 2", paused, err)
 		}

@@ -8,11 +8,11 @@ import (
 	"reflect"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -155,7 +155,7 @@ func (t turn) payout(p treasury.Payout) Payout {
 		return payout
 	}
 	b := t.Bitcoin
-	payout.Waits = protocols.Map(b.TreasuryReactor.PayoutWaits(t.Local(treasury.Name), p.ID), t.NameWait)
+	payout.Waits = xslices.Map(b.TreasuryReactor.PayoutWaits(t.Local(treasury.Name), p.ID), t.NameWait)
 	if list, ok := b.Treasury.List(p.ID); ok {
 		payout.List = &list
 	}

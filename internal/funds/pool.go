@@ -9,10 +9,10 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -102,7 +102,7 @@ type Reward struct {
 // Rewards returns the rewards whose tables can still change, ordered by outpoint.
 func (pl Pool) Rewards(ctx context.Context) ([]Reward, error) {
 	return queryPool(ctx, pl.f, func(t turn, m *hub.Module) ([]Reward, error) {
-		return protocols.Map(m.Rewards(), func(r hub.Reward) Reward {
+		return xslices.Map(m.Rewards(), func(r hub.Reward) Reward {
 			return Reward{Reward: r, Problem: t.Bitcoin.HubReactor.Problem(r.OutPoint)}
 		}), nil
 	})

@@ -3,13 +3,13 @@ package funds
 import (
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -30,7 +30,7 @@ func (h hooks) Facts() member.Facts {
 }
 
 func (h hooks) Waits(t member.Turn) []member.Wait {
-	return protocols.Map(append(h.fetcher.Waits(t.Local(wallet.Name)), h.refundWaits(t)...), t.NameWait)
+	return xslices.Map(append(h.fetcher.Waits(t.Local(wallet.Name)), h.refundWaits(t)...), t.NameWait)
 }
 
 func (h hooks) PendingSteps(t member.Turn, waits []member.Wait) (steps []member.PendingStep) {
@@ -58,7 +58,7 @@ func (h hooks) PendingSteps(t member.Turn, waits []member.Wait) (steps []member.
 func (h hooks) pendingPaymentSteps(t member.Turn) []member.PendingStep {
 	isPaused := func(id module.MemberID) bool { _, ok := t.Pauses.Of(id); return ok }
 	c := t.Replica.Committee()
-	tooFew := len(c.Members)-protocols.Count(c.Members, isPaused) < c.Threshold()
+	tooFew := len(c.Members)-xslices.Count(c.Members, isPaused) < c.Threshold()
 	steps := t.PendingSigningSteps(wallet.WaitSignature, wallet.Name)
 	return slices.DeleteFunc(steps, func(step member.PendingStep) bool {
 		return (tooFew || isPaused(step.Member)) && !h.b.IsExempt(h.b.WalletReactor, module.SigningTask{ID: step.Task})

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/archive"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
@@ -40,5 +40,5 @@ func TestRepeatedOpeningFindsAProposalThatEndedWhileItsAuthorWasAway(t *testing.
 
 func (n *testNode) allProposals(ctx context.Context) ([]archive.Proposal, error) {
 	page, err := n.Proposals(ctx, archive.ProposalQuery{}, 0)
-	return protocols.Map(page.Items, func(p Proposal) archive.Proposal { return p.Proposal }), err
+	return xslices.Map(page.Items, func(p Proposal) archive.Proposal { return p.Proposal }), err
 }

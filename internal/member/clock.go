@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -80,7 +81,7 @@ func (c *clock) confirm(committee module.Committee) bool {
 	if c.now() < connectTime {
 		needed += committee.MaxFaulty()
 	}
-	if distance(own, c.confirmed) <= maxDrift || protocols.Count(committee.Members, agrees) < needed ||
+	if distance(own, c.confirmed) <= maxDrift || xslices.Count(committee.Members, agrees) < needed ||
 		skew(own, c.origins(committee, own), committee.MaxFaulty()) != 0 {
 		return false
 	}
@@ -158,7 +159,7 @@ func (m *Member) confirmClock() {
 
 // clockWaits returns the waits for wrong clocks.
 func (v view) clockWaits() []Wait {
-	return protocols.Map(v.clock.waits(v.newestCommittee()), v.NameWait)
+	return xslices.Map(v.clock.waits(v.newestCommittee()), v.NameWait)
 }
 
 // withClocks adds the wrong clocks to an error that a deadline may have caused, and leaves others unchanged.

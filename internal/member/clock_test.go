@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -71,7 +72,7 @@ func TestWhichClocksAreConfirmedAndNamed(t *testing.T) {
 		c.confirm(committee)
 		var waits strings.Builder
 		for _, w := range c.waits(committee) {
-			names := protocols.Map(w.Members, func(id module.MemberID) string { return string(id) })
+			names := xslices.Map(w.Members, func(id module.MemberID) string { return string(id) })
 			fmt.Fprint(&waits, w.Reason, names)
 		}
 		if got := c.confirmedDate() != 0; got != test.isConfirmed || waits.String() != test.waits {

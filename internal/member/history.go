@@ -10,6 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/repeat"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -38,7 +39,7 @@ type history struct{ m *Member }
 func (h history) wanted(ctx context.Context) (committee uint32, wanted bool, err error) {
 	err = h.m.do(ctx, func(t Turn) error {
 		newest, reachable := t.newestCommittee(), t.reachable()
-		count := protocols.Count(newest.Members, func(id module.MemberID) bool { return reachable[id] })
+		count := xslices.Count(newest.Members, func(id module.MemberID) bool { return reachable[id] })
 		committee, wanted = newest.Number, count < newest.Threshold() && t.role() != RoleDeparted
 		return nil
 	})

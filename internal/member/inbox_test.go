@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -201,7 +202,7 @@ func TestLoopNamesAndDelaysOnlyThePeerOverItsShare(t *testing.T) {
 		}
 		status, err := n.Status(f.context())
 		f.must(err)
-		wait := protocols.Find(status.Waits, func(w Wait) bool { return w.Reason == WaitOverShare })
+		wait := xslices.Find(status.Waits, func(w Wait) bool { return w.Reason == WaitOverShare })
 		if !slices.Equal(wait.Names, []string{over.Card.Name}) {
 			t.Errorf("the waits are %v, want one for %s", status.Waits, over.Card.Name)
 		}

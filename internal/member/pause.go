@@ -4,10 +4,10 @@ import (
 	"context"
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/pause"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -81,7 +81,7 @@ func (m *Member) MissingPauses(ctx context.Context) (int, error) {
 
 func (v view) missingPauses() int {
 	members := v.Replica.Committee().Members
-	signing := protocols.Count(members, func(id module.MemberID) bool {
+	signing := xslices.Count(members, func(id module.MemberID) bool {
 		_, isPaused := v.Pauses.Of(id)
 		return !isPaused
 	})

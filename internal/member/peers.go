@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -36,7 +37,7 @@ func newRoster() roster {
 
 // card returns the card of a node, or nil.
 func (r *roster) card(id module.MemberID) *membership.Card {
-	return protocols.Find(r.cards, func(card *membership.Card) bool { return card.NodeID() == id })
+	return xslices.Find(r.cards, func(card *membership.Card) bool { return card.NodeID() == id })
 }
 
 func selfOf(cfg core.Config) module.MemberID {
@@ -153,7 +154,7 @@ func (m *Member) noteWitness(id module.MemberID) {
 		committee = m.view.invited
 	}
 	isWitness := func(id module.MemberID) bool { return m.roster.witnesses[id] }
-	if protocols.Count(committee.Members, isWitness) > committee.MaxFaulty() {
+	if xslices.Count(committee.Members, isWitness) > committee.MaxFaulty() {
 		m.fail(ErrCloned)
 	}
 }

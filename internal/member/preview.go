@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -93,7 +94,7 @@ func (v view) newPreview(change membership.Preview) *Preview {
 	p := &Preview{Preview: change, Absent: v.absent()}
 	p.HasBonds = v.ext.Facts().HasBonds
 	p.HasMajorityKeys = slices.ContainsFunc(v.Keys.Keys(), func(key keys.Key) bool { return key.Majority })
-	p.Exposed = v.exposedKeys(protocols.Map(change.After, (*membership.Card).NodeID))
+	p.Exposed = v.exposedKeys(xslices.Map(change.After, (*membership.Card).NodeID))
 	return p
 }
 
@@ -122,7 +123,7 @@ func ExposureWarning(exposed []string, n int) string {
 // members and f of members. Old shares stay valid for ever.
 func isExposed(key keys.Key, committees []module.Committee, members []module.MemberID) bool {
 	return key.Kind == keys.Signer && slices.ContainsFunc(committees, func(c module.Committee) bool {
-		former := len(c.Members) - protocols.Count(members, c.Has)
+		former := len(c.Members) - xslices.Count(members, c.Has)
 		return c.Number >= key.Committee && former+protocols.MaxFaulty(len(members)) >= key.Threshold(len(c.Members))
 	})
 }

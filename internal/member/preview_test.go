@@ -4,15 +4,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // TestOldMajoritiesExposeAKey checks rule M8. Each letter is a member.
 func TestOldMajoritiesExposeAKey(t *testing.T) {
 	ids := func(letters string) []module.MemberID {
-		return protocols.Map(strings.Split(letters, ""), func(s string) module.MemberID { return module.MemberID(s) })
+		return xslices.Map(strings.Split(letters, ""), func(s string) module.MemberID { return module.MemberID(s) })
 	}
 	committees := []module.Committee{{Number: 1, Members: ids("abcde")}, {Number: 2, Members: ids("bcdef")}}
 	for _, c := range []struct {

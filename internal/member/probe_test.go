@@ -8,10 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/p2p"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
@@ -61,7 +61,7 @@ func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
 		f.pass() // a peer that still owes an acknowledgement would count as silent
 		mute(true)
 		r := report("while two connected members do not vote", replica.WaitCommand)
-		if connected := protocols.Count(r.Members, func(p Peer) bool { return p.Connected }); connected != 4 {
+		if connected := xslices.Count(r.Members, func(p Peer) bool { return p.Connected }); connected != 4 {
 			t.Fatalf("%d members are connected, want 4", connected)
 		}
 		for i, n := range f.nodes[:4] {

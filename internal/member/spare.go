@@ -4,14 +4,14 @@ import (
 	"context"
 	"slices"
 
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
 // AsSpare returns this node if it is a spare that waits for its call (M12).
 func (r Report) AsSpare() (Peer, bool) {
-	self := protocols.Find(r.Applicants, func(p Peer) bool { return p.ID == r.Self })
+	self := xslices.Find(r.Applicants, func(p Peer) bool { return p.ID == r.Self })
 	return self, self.Spare && r.Role == RoleApplicant
 }
 
@@ -76,6 +76,6 @@ func (v view) spareGoneBy(event module.Event) (spareGone, bool) {
 	} else {
 		return spareGone{}, false
 	}
-	gone.left = protocols.Count(v.Membership.Applicants(), func(n membership.Node) bool { return n.Spare })
+	gone.left = xslices.Count(v.Membership.Applicants(), func(n membership.Node) bool { return n.Spare })
 	return gone, true
 }

@@ -7,9 +7,9 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/protocols"
 )
 
 func (s *fundsService) GetBondStatus(ctx context.Context, _ *pb.GetBondStatusRequest) (*pb.BondStatus, error) {
@@ -35,7 +35,7 @@ func (s *fundsService) GetBondStatus(ctx context.Context, _ *pb.GetBondStatusReq
 		RenewalFeeSat:       int64(reserve.RenewalFee),
 		RenewalHeight:       int32(reserve.RenewalHeight),
 		TransitionCount:     int32(b.Transitions),
-		Returns:             protocols.Map(b.Returns, newReturn),
+		Returns:             xslices.Map(b.Returns, newReturn),
 		ClosingAddress:      b.ReserveTo,
 		Closed:              b.IsClosed,
 	}, nil
@@ -59,7 +59,7 @@ func (s *fundsService) ListBonds(ctx context.Context, request *pb.ListBondsReque
 	}
 	// A node can be admitted again while its old bond awaits its refund, so the name alone is no cursor.
 	cursor := func(b *pb.Bond) string { return b.Member.Name + b.Outpoint }
-	p.addByName(protocols.Map(b.Nodes, func(n bonds.Status) *pb.Bond { return newBond(n, b.Params.Deposit()) }), cursor)
+	p.addByName(xslices.Map(b.Nodes, func(n bonds.Status) *pb.Bond { return newBond(n, b.Params.Deposit()) }), cursor)
 	return &pb.ListBondsResponse{Bonds: p.items, NextPageToken: p.next}, nil
 }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // A shop is a bank without bonds and a pool, whose Bitcoin nodes can be made to refuse all transactions.
@@ -96,7 +96,7 @@ func (s *shop) wantStreamBalanced(t *testing.T) {
 func wantInbox(t *testing.T, c *client.Client, want ...*pb.Proposal) {
 	t.Helper()
 	inbox := call(t, c.ListProposals, &pb.ListProposalsRequest{Filter: "awaits_operator = true"}).Proposals
-	names := func(list []*pb.Proposal) []string { return protocols.Map(list, (*pb.Proposal).GetName) }
+	names := func(list []*pb.Proposal) []string { return xslices.Map(list, (*pb.Proposal).GetName) }
 	lacksReason := func(p *pb.Proposal) bool { return p.OwnWait == nil || p.OwnVote != pb.Vote_VOTE_UNSPECIFIED }
 	if !slices.Equal(names(inbox), names(want)) || slices.ContainsFunc(inbox, lacksReason) {
 		t.Errorf("the inbox = %v, want %v, each with an own_wait and no own_vote", inbox, names(want))

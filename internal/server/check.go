@@ -10,10 +10,10 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
-	"github.com/frostfed/frostfed/protocols"
 )
 
 // A faulty member can open many orders under one payout ID, and each can differ in thousands of rows.
@@ -47,7 +47,7 @@ func (s *fundsService) CheckPayout(
 	}
 
 	out := &pb.CheckPayoutResponse{
-		Payees: protocols.Map(f.Spend.Payees, r.payee), AmountSat: int64(f.Spend.Leaving() - f.Spend.Fee),
+		Payees: xslices.Map(f.Spend.Payees, r.payee), AmountSat: int64(f.Spend.Leaving() - f.Spend.Fee),
 		FeeSat: int64(f.Spend.Fee), MissingSat: int64(f.Missing), OwnWait: r.wait(f.Hold),
 	}
 	if f.Refusal != nil {

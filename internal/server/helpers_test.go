@@ -18,7 +18,7 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/server"
 )
 
@@ -192,7 +192,7 @@ func stream(t *testing.T, c *client.Client, filter string) func(pb.Event_Type) *
 }
 
 func displayNames(refs []*pb.MemberRef) string {
-	return strings.Join(slices.Sorted(slices.Values(protocols.Map(refs, (*pb.MemberRef).GetDisplayName))), " ")
+	return strings.Join(slices.Sorted(slices.Values(xslices.Map(refs, (*pb.MemberRef).GetDisplayName))), " ")
 }
 
 func wantEqual(t *testing.T, what string, got, want proto.Message) {

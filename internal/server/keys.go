@@ -9,9 +9,9 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/modules/keys"
-	"github.com/frostfed/frostfed/protocols"
 )
 
 var suites = map[keys.Suite]pb.Suite{
@@ -61,7 +61,7 @@ func (s *service) ListKeys(ctx context.Context, request *pb.ListKeysRequest) (*p
 		return nil, err
 	}
 	convert := func(key keys.Key) *pb.Key { return s.newKey(key, watermarks[key.Name]) }
-	p.addByName(protocols.Map(all, convert), (*pb.Key).GetName)
+	p.addByName(xslices.Map(all, convert), (*pb.Key).GetName)
 	return &pb.ListKeysResponse{Keys: p.items, NextPageToken: p.next}, nil
 }
 

@@ -13,10 +13,10 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/p2p"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -58,7 +58,7 @@ func (s *service) GetMember(ctx context.Context, request *pb.GetMemberRequest) (
 	if err != nil {
 		return nil, err
 	}
-	if m := protocols.Find(members, func(m *pb.Member) bool { return m.Name == memberName(id) }); m != nil {
+	if m := xslices.Find(members, func(m *pb.Member) bool { return m.Name == memberName(id) }); m != nil {
 		return m, nil
 	}
 	return nil, fmt.Errorf("%s: %w", request.GetName(), errNotFound)
@@ -104,7 +104,7 @@ func (s *service) connections() map[module.MemberID]*pb.Connection {
 	all := make(map[module.MemberID]*pb.Connection)
 	for _, info := range s.member.Host.Peers() {
 		c := &pb.Connection{Path: connectionPaths[info.Path], Address: info.Addr, LastError: info.LastError}
-		c.NeedsRelay, c.Relays = info.NeedsRelay, protocols.Map(info.Relays, peerText)
+		c.NeedsRelay, c.Relays = info.NeedsRelay, xslices.Map(info.Relays, peerText)
 		if !info.LastSeen.IsZero() {
 			c.LastSeenTime = timestamppb.New(info.LastSeen)
 		}
@@ -130,7 +130,7 @@ func (s *service) memberMessage(r roster, links []channels.Status, role pb.Role,
 	if i := slices.IndexFunc(links, func(link channels.Status) bool { return link.Peer == n.ID }); i >= 0 {
 		link = links[i]
 	}
-	m.Forwarders = protocols.Map(link.Via, r.ref)
+	m.Forwarders = xslices.Map(link.Via, r.ref)
 	if link.RTT > 0 {
 		m.RoundTrip = durationpb.New(time.Duration(link.RTT) * time.Millisecond)
 	}
@@ -204,7 +204,7 @@ func (s *service) ListCommittees(
 	var previous []archive.Node
 	for _, c := range committees {
 		item := &pb.Committee{
-			Number: int64(c.Number), Threshold: int32(c.Threshold), Members: protocols.Map(c.Members, archivedRef),
+			Number: int64(c.Number), Threshold: int32(c.Threshold), Members: xslices.Map(c.Members, archivedRef),
 			JoinedMembers: refsWithout(c.Members, previous), DepartedMembers: refsWithout(previous, c.Members),
 			StartTime: timestamp(c.Start),
 		}

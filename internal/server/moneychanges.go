@@ -7,13 +7,13 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 )
 
 // encodeMoneyChange is encodeChange for the modules for money.
@@ -101,7 +101,7 @@ func (r roster) setMoneyChange(p *pb.Proposal, moduleName string, body []byte) {
 		}
 	case chainstate.Name:
 		if imports, err := chainstate.ParseProposal(body); err == nil {
-			change := &pb.Proposal_ImportOutputs{Outputs: protocols.Map(imports, newImport)}
+			change := &pb.Proposal_ImportOutputs{Outputs: xslices.Map(imports, newImport)}
 			p.Change = &pb.Proposal_ImportOutputs_{ImportOutputs: change}
 		}
 	case hub.Name:
@@ -130,7 +130,7 @@ func (r roster) setTreasuryChange(p *pb.Proposal, parsed treasury.Proposal) {
 	case treasury.Watch:
 		p.Change = &pb.Proposal_RaiseAddressQuota{RaiseAddressQuota: newQuota(parsed.Quota)}
 	case treasury.Sweep:
-		change := &pb.Proposal_Sweep{Outpoints: protocols.Map(parsed.UTXOs, wire.OutPoint.String)}
+		change := &pb.Proposal_Sweep{Outpoints: xslices.Map(parsed.UTXOs, wire.OutPoint.String)}
 		p.Change = &pb.Proposal_Sweep_{Sweep: change}
 	}
 }

@@ -8,13 +8,13 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
 func (r roster) notices(report member.Report) []*pb.Notice {
-	return protocols.Map(report.Notices, func(n membership.Notice) *pb.Notice { return r.notice(n, report.Applicants) })
+	return xslices.Map(report.Notices, func(n membership.Notice) *pb.Notice { return r.notice(n, report.Applicants) })
 }
 
 // notice words a notice, and adds the commands that resolve it (M9).

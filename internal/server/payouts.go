@@ -12,11 +12,11 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 )
 
 // encodeOrder returns the proposal to the treasury that pays an order.
@@ -58,7 +58,7 @@ func (r roster) parseList(id string, o *pb.Order) (list bitcoin.PayoutList, err 
 }
 
 func (r roster) order(list bitcoin.PayoutList) *pb.Order {
-	return &pb.Order{Payees: protocols.Map(list.Payees, r.payee), RestAddress: r.address(list.Rest)}
+	return &pb.Order{Payees: xslices.Map(list.Payees, r.payee), RestAddress: r.address(list.Rest)}
 }
 
 func (s *fundsService) GetPayout(ctx context.Context, request *pb.GetPayoutRequest) (*pb.Payout, error) {
@@ -150,7 +150,7 @@ func (r roster) payout(p funds.Payout) *pb.Payout {
 		Cancellation: cancellation(p.Cancellation),
 		Proposal:     proposalName(p.Proposal),
 		Author:       r.ref(p.Author),
-		Waits:        protocols.Map(p.Waits, func(w member.Wait) *pb.Wait { return r.wait(w.Wait) }),
+		Waits:        xslices.Map(p.Waits, func(w member.Wait) *pb.Wait { return r.wait(w.Wait) }),
 	}
 	if p.List != nil {
 		out.Order = r.order(*p.List)
@@ -247,7 +247,7 @@ func (r roster) payment(p funds.Payment) *pb.Payment {
 		Name:    paymentName(p.ID),
 		Account: p.Owner,
 		State:   enumOf[pb.Payment_State]("STATE_", p.State.String()),
-		Attempts: protocols.Map(p.Attempts, func(a wallet.Attempt) *pb.Payment_Attempt {
+		Attempts: xslices.Map(p.Attempts, func(a wallet.Attempt) *pb.Payment_Attempt {
 			return &pb.Payment_Attempt{
 				Txid: a.TxID.String(), FeeSat: int64(a.Fee()), Weight: int32(a.Weight()), StartHeight: int32(a.Since),
 			}

@@ -4,6 +4,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -14,8 +15,8 @@ func (s *service) peering() *pb.Peering {
 	reach := s.member.Host.Reach()
 	return &pb.Peering{
 		PublicNetwork: reach.PublicNetwork, Dialable: reach.Public, DhtServerCount: int32(reach.DHTServers),
-		Relays: protocols.Map(reach.Relays, peerText),
-		Seeds: protocols.Map(s.member.Host.Seeds(), func(seed p2p.SeedInfo) *pb.Seed {
+		Relays: xslices.Map(reach.Relays, peerText),
+		Seeds: xslices.Map(s.member.Host.Seeds(), func(seed p2p.SeedInfo) *pb.Seed {
 			return &pb.Seed{
 				Address: seed.Addrs[0], PeerId: peerText(seed.ID), Connected: seed.Connected, Problem: seed.LastError,
 			}

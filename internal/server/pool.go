@@ -11,10 +11,10 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/protocols"
 )
 
 func (s *fundsService) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.Pool, error) {
@@ -96,7 +96,7 @@ func (s *fundsService) ListPoolUtxos(
 	if err != nil {
 		return nil, err
 	}
-	p.addByName(protocols.Map(utxos, r.poolUTXO), (*pb.PoolUtxo).GetName)
+	p.addByName(xslices.Map(utxos, r.poolUTXO), (*pb.PoolUtxo).GetName)
 	return &pb.ListPoolUtxosResponse{PoolUtxos: p.items, NextPageToken: p.next}, nil
 }
 
@@ -147,7 +147,7 @@ func (s *fundsService) ListRewards(
 	if err != nil {
 		return nil, err
 	}
-	p.addByName(protocols.Map(rewards, r.reward), (*pb.Reward).GetName)
+	p.addByName(xslices.Map(rewards, r.reward), (*pb.Reward).GetName)
 	return &pb.ListRewardsResponse{Rewards: p.items, NextPageToken: p.next}, nil
 }
 
@@ -170,7 +170,7 @@ func (r roster) reward(w funds.Reward) *pb.Reward {
 		Decided:   optional(w.Table) != "",
 		TableId:   optional(w.Table),
 		Revision:  int32(w.Revision),
-		Reports: protocols.Map(w.Reports, func(report hub.Report) *pb.Reward_Report {
+		Reports: xslices.Map(w.Reports, func(report hub.Report) *pb.Reward_Report {
 			return &pb.Reward_Report{
 				Member: r.ref(report.Member), Problem: problems[report.Problem], TableId: optional(report.Table),
 			}

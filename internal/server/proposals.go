@@ -10,10 +10,10 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/internal/server/access"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -218,8 +218,8 @@ func (r roster) proposal(p member.Proposal, self module.MemberID) *pb.Proposal {
 		Module:         p.Module,
 		Description:    p.Description,
 		Author:         archivedRef(p.Author),
-		YesVoters:      protocols.Map(p.Yes, archivedRef),
-		NoVoters:       protocols.Map(p.No, archivedRef),
+		YesVoters:      xslices.Map(p.Yes, archivedRef),
+		NoVoters:       xslices.Map(p.No, archivedRef),
 		Failure:        p.Failure,
 		RequestId:      p.RequestID,
 		CreateTime:     timestamp(p.Created),

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 func testVotes(t *testing.T, f federation) {
@@ -135,7 +135,7 @@ func testProposalPages(t *testing.T, f federation) {
 		if len(page.Proposals) == 0 || len(page.Proposals) > 2 {
 			t.Errorf("a page has %d proposals, want 1 or 2", len(page.Proposals))
 		}
-		got = append(got, protocols.Map(page.Proposals, (*pb.Proposal).GetName)...)
+		got = append(got, xslices.Map(page.Proposals, (*pb.Proposal).GetName)...)
 		if request.PageToken = page.NextPageToken; request.PageToken == "" {
 			break
 		}

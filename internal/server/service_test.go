@@ -22,7 +22,7 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // TestService runs all tests that need a federation on one cluster. Each leaves four members running, except the last.
@@ -186,7 +186,7 @@ func testOutage(t *testing.T, f federation) {
 	}
 
 	health := call(t, c.CheckHealth, &pb.CheckHealthRequest{Timeout: durationpb.New(50 * time.Millisecond)})
-	quorum := protocols.Find(health.Status.Waits, func(w *pb.Wait) bool { return w.Reason == pb.Wait_REASON_QUORUM })
+	quorum := xslices.Find(health.Status.Waits, func(w *pb.Wait) bool { return w.Reason == pb.Wait_REASON_QUORUM })
 	if health.Healthy || health.Status.Healthy || !proto.Equal(health.Status.HealthWait, quorum) ||
 		displayNames(quorum.GetMembers()) != "member3 member4" || quorum.GetEndingEvent() == "" {
 		t.Errorf("CheckHealth without a quorum = {%v}, want unhealthy and a wait for member3 and member4", health)
@@ -207,7 +207,7 @@ func testOutage(t *testing.T, f federation) {
 	f.catchUp(t, "member1")
 	all := call(t, c.ListProposals, &pb.ListProposalsRequest{PageSize: 500}).Proposals
 	isOnce := func(p *pb.Proposal) bool { return p.GetCreateKey().GetKeyId() == "once" }
-	if n := protocols.Count(all, isOnce); n != 1 {
+	if n := xslices.Count(all, isOnce); n != 1 {
 		t.Errorf("the repeated call has left %d proposals, want 1", n)
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 var hash = bytes.Repeat([]byte{7}, 32)
@@ -75,7 +75,7 @@ func testKeys(t *testing.T, f federation) {
 	f.decide(t, retireKey("keys/old"))
 	refuseNotFound(t, c.GetKey, &pb.GetKeyRequest{Name: "keys/old"})
 	signers := call(t, c.ListKeys, &pb.ListKeysRequest{Filter: "kind = KIND_SIGNER AND state = STATE_USABLE"}).Keys
-	if got := protocols.Map(signers, (*pb.Key).GetName); !slices.Equal(got, []string{"keys/btc", "keys/ca/ed"}) {
+	if got := xslices.Map(signers, (*pb.Key).GetName); !slices.Equal(got, []string{"keys/btc", "keys/ca/ed"}) {
 		t.Fatalf("signer keys = %v, want btc and ca/ed", got)
 	}
 

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/server/diagnosis"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -25,14 +25,14 @@ func (r roster) wait(w module.Wait) *pb.Wait {
 	}
 	return &pb.Wait{
 		Reason: diagnosis.WaitReason(w.Reason), Subject: w.Subject, EndingEvent: w.Until,
-		Members: protocols.Map(w.Members, r.ref),
+		Members: xslices.Map(w.Members, r.ref),
 	}
 }
 
 func (r roster) diagnosis(d diagnosis.Diagnosis) *pb.Diagnosis {
 	return &pb.Diagnosis{
 		Level: d.Level, Kind: d.Kind, Cause: d.Cause, Action: d.Action, Steps: d.Steps, Detail: d.Detail,
-		Members: protocols.Map(d.Members, r.ref),
+		Members: xslices.Map(d.Members, r.ref),
 	}
 }
 

@@ -12,11 +12,11 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 )
 
 func (s *fundsService) GetBalance(ctx context.Context, _ *pb.GetBalanceRequest) (*pb.Balance, error) {
@@ -61,7 +61,7 @@ func (s *fundsService) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatu
 		Hold:            holdOf(c.Held),
 		HoldDescription: errorText(c.Held),
 		ChainBehind:     c.IsBehind,
-		UnknownSpends: protocols.Map(c.UnknownSpends, func(u wallet.UnknownSpend) *pb.WalletStatus_UnknownSpend {
+		UnknownSpends: xslices.Map(c.UnknownSpends, func(u wallet.UnknownSpend) *pb.WalletStatus_UnknownSpend {
 			return &pb.WalletStatus_UnknownSpend{
 				Txid:   u.TxID.String(),
 				Height: int32(u.Height),
@@ -70,7 +70,7 @@ func (s *fundsService) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatu
 		}),
 		AddressQuota:        newQuota(c.Quota),
 		WatchedAddressCount: clamp(c.Watched),
-		TreasuryKeys: protocols.Map(c.Keys, func(key bitcoin.Key) *pb.WalletStatus_TreasuryKey {
+		TreasuryKeys: xslices.Map(c.Keys, func(key bitcoin.Key) *pb.WalletStatus_TreasuryKey {
 			public := key.PublicKey()
 			return &pb.WalletStatus_TreasuryKey{
 				PublicKey: public[:], OutputDescriptor: key.Descriptor(), Current: public == c.CurrentKey,
@@ -227,7 +227,7 @@ func (s *fundsService) GetLimits(ctx context.Context, _ *pb.GetLimitsRequest) (*
 		PayeeSat:         int64(l.Payee),
 		SpendSat:         int64(l.Spend),
 		DailySat:         int64(l.Daily),
-		AllowedAddresses: protocols.Map(l.Allowed, r.address),
+		AllowedAddresses: xslices.Map(l.Allowed, r.address),
 		DailyUsedSat:     int64(l.Used),
 	}, nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/host/eventbus"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/p2p/internal/peers"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -317,7 +318,7 @@ func (f *Finder) save(id peer.ID) {
 	b.saving.Lock()
 	defer b.saving.Unlock()
 	b.mu.Lock()
-	lines := protocols.Map(slices.Concat(b.learned[id], b.served[id]), ma.Multiaddr.String)
+	lines := xslices.Map(slices.Concat(b.learned[id], b.served[id]), ma.Multiaddr.String)
 	if from := b.came[id]; from.IsValid() {
 		lines = append(lines, cameFrom+from.String())
 	}

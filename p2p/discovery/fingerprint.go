@@ -10,6 +10,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/multiformats/go-multihash"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -68,7 +69,7 @@ func (f *Finder) Locate(ctx context.Context, fp protocols.Fingerprint) iter.Seq[
 			if len(addrs) == 0 || protocols.NodeID(id).Fingerprint() != fp {
 				return true
 			}
-			return yield(Hint{protocols.NodeID(id), protocols.Map(addrs, ma.Multiaddr.String), servers})
+			return yield(Hint{protocols.NodeID(id), xslices.Map(addrs, ma.Multiaddr.String), servers})
 		}
 		for _, seed := range f.connectedSeeds() {
 			named, _, err := f.messenger.GetProviders(ctx, seed, key.Hash())

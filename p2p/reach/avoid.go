@@ -11,8 +11,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/p2p/internal/peers"
-	"github.com/frostfed/frostfed/protocols"
 )
 
 // These are the ways in which a relay can fail. A relay cannot read or forge the traffic that it carries, but it can
@@ -92,7 +92,7 @@ func (m *Manager) rounds(member peer.ID, addrs []ma.Multiaddr) [][]ma.Multiaddr 
 	relays := slices.SortedFunc(maps.Keys(circuits), func(x, y peer.ID) int { return away(x) - away(y) })
 	bad := m.avoided()
 	isGood := func(relay peer.ID) bool { return !bad[circuit{relay, member}] }
-	slices.SortStableFunc(relays, func(x, y peer.ID) int { return protocols.TrueFirst(isGood(x), isGood(y)) })
+	slices.SortStableFunc(relays, func(x, y peer.ID) int { return xslices.TrueFirst(isGood(x), isGood(y)) })
 	for i, relay := range relays {
 		if i > 0 {
 			out = append(out, nil)

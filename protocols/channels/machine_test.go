@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/acked"
 	"github.com/frostfed/frostfed/protocols/overlay"
@@ -207,7 +208,7 @@ func TestByzantineForwarderCannotSeparateHonestNodes(t *testing.T) {
 
 func TestNeighbourThatKeepsChangingItsRosterDisturbsNobody(t *testing.T) {
 	w := newNetwork(t, 5, upTo(5)).link(0, 1, 2, 3, 4, 0).run(2 * second)
-	all := protocols.Map(w.nodes, func(nd *node) Peer { return nd.card })
+	all := xslices.Map(w.nodes, func(nd *node) Peer { return nd.card })
 	for k := range 100 {
 		w.handle(1, w.nodes[1].SetRoster(w.now, all[:4+k%2]))
 		w.run(50)

@@ -9,6 +9,7 @@ import (
 	"sort"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/sealed"
 )
@@ -113,7 +114,7 @@ func (w *network) kill(i int) {
 // advance moves a node to a position in the log.
 func (w *network) advance(i, position int) {
 	w.nodes[i].position = position
-	roster := protocols.Map(w.history[position], func(j int) Peer { return w.nodes[j].card })
+	roster := xslices.Map(w.history[position], func(j int) Peer { return w.nodes[j].card })
 	w.handle(i, w.nodes[i].SetRoster(w.now, roster))
 }
 
@@ -243,7 +244,7 @@ func (w *network) run(duration protocols.Time) *network {
 }
 
 func (w *network) status(i, of int) Status {
-	return protocols.Find(w.nodes[i].Status(), func(s Status) bool { return s.Peer == w.id(of) })
+	return xslices.Find(w.nodes[i].Status(), func(s Status) bool { return s.Peer == w.id(of) })
 }
 
 // wantConnected checks that the nodes are up for each other, and that a message between any two arrives in time.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -163,7 +164,7 @@ func TestNodesReconnectAfterRandomTrouble(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			w := newNetwork(t, 5, upTo(4), upTo(5), upTo(5)[1:], upTo(5)[2:], upTo(5)).link(0, 1, 2, 3, 4)
 			w.tamper = func(f frame) []frame { return []frame{f}[:min(1, random.IntN(10))] }
-			backups := protocols.Map(w.nodes, func(nd *node) []protocols.Record { return nd.disk })
+			backups := xslices.Map(w.nodes, func(nd *node) []protocols.Record { return nd.disk })
 			for range 25 {
 				i, j := random.IntN(5), random.IntN(4)
 				switch nd := w.nodes[i]; random.IntN(5) {

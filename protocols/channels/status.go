@@ -1,6 +1,9 @@
 package channels
 
-import "github.com/frostfed/frostfed/protocols"
+import (
+	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/protocols"
+)
 
 // A Path describes how a peer is reached.
 type Path uint8
@@ -59,7 +62,7 @@ func (m *Machine) Reachable() map[protocols.NodeID]bool {
 
 // Status describes every other node that is in the roster or has a link, sorted by ID.
 func (m *Machine) Status() []Status {
-	return protocols.Map(m.peers, func(p *peer) Status {
+	return xslices.Map(m.peers, func(p *peer) Status {
 		s := Status{Peer: p.id, Silent: !p.up && p.path != Unreachable}
 		s.OtherRoster = m.hasOtherRoster(p) && p.announced != announcement{}
 		if p.up {

@@ -3,6 +3,7 @@ package channels
 import (
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -25,7 +26,7 @@ func TestSlowRosterChangeInAFullMeshIsCheap(t *testing.T) {
 		}
 		return []frame{f}
 	}
-	roster := protocols.Map(w.nodes, func(nd *node) Peer { return nd.card })
+	roster := xslices.Map(w.nodes, func(nd *node) Peer { return nd.card })
 	for i := range n {
 		w.handle(i, w.nodes[i].SetRoster(w.now, roster))
 		w.run(20 * second / n)

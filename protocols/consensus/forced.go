@@ -1,6 +1,9 @@
 package consensus
 
-import "github.com/frostfed/frostfed/protocols"
+import (
+	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/protocols"
+)
 
 // A member that the operator has forced to vote may have forgotten a precommit, with which faulty members hold a
 // decision that they show to nobody. Another honest member is then locked on that entry, and sends its certificate to
@@ -40,7 +43,7 @@ func (m *Machine) sitsOut() bool {
 	}
 	// reported counts the peers that have reported their locks more than some rounds ago.
 	reported := func(rounds int) int {
-		return protocols.Count(m.ballots[0], func(b ballot) bool {
+		return xslices.Count(m.ballots[0], func(b ballot) bool {
 			return b.lockReport > 0 && int64(m.round)-int64(b.lockReport) > int64(rounds)
 		})
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -34,7 +35,7 @@ func (m *Machine) abstains() error {
 		return ErrForked
 	case m.guard.copied:
 		return ErrCopied
-	case 1+protocols.Count(m.peers, func(p peer) bool { return p.firstUnopened > 0 }) < m.quorum:
+	case 1+xslices.Count(m.peers, func(p peer) bool { return p.firstUnopened > 0 }) < m.quorum:
 		return ErrListening
 	case m.guard.restored && m.quorum < len(m.peers):
 		// A committee of one or two is exempt: it decides nothing without this member, and has no faulty member.
@@ -49,7 +50,7 @@ func (m *Machine) abstains() error {
 // claim of the peers, so faulty members alone cannot raise the estimate. It returns 0 until f+1 peers have greeted this
 // process.
 func (m *Machine) firstUnopened() uint64 {
-	slots := protocols.Map(m.peers, func(p peer) uint64 { return p.firstUnopened })
+	slots := xslices.Map(m.peers, func(p peer) uint64 { return p.firstUnopened })
 	slices.Sort(slots)
 	return slots[len(slots)-1-m.maxFaulty]
 }

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -78,7 +79,7 @@ func (w *world) disturb() {
 	r, n := w.Rand, len(w.nodes)
 	backups := make([]map[string][]byte, n)
 	mayRollBack := n > 2
-	byzantine := protocols.Count(w.nodes, func(x *node) bool { return x.byzantine != nil })
+	byzantine := xslices.Count(w.nodes, func(x *node) bool { return x.byzantine != nil })
 	for range 300 {
 		w.Run(protocols.Time(r.IntN(400)))
 		x, y := w.nodes[r.IntN(n)], w.nodes[r.IntN(n)]

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
@@ -32,7 +33,7 @@ func (n *node) receive(from int, msg *message) Effects {
 
 // sentKinds returns the kind of each message in the effects.
 func sentKinds(out Effects) []kind {
-	return protocols.Map(out.Send, func(e protocols.Envelope) kind { return kind(e.Body[0]) })
+	return xslices.Map(out.Send, func(e protocols.Envelope) kind { return kind(e.Body[0]) })
 }
 
 // TestIdleCommitteeIsSilent checks rules A1 and A7: members decide what is proposed, and then neither send nor wait.

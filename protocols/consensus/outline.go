@@ -6,6 +6,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -106,7 +107,7 @@ func (m *Machine) outlined(msg *message) *message {
 }
 
 func (m *Machine) outlineOf(entry []byte) outline {
-	return protocols.Map(m.cfg.Host.Split(entry), func(data []byte) part {
+	return xslices.Map(m.cfg.Host.Split(entry), func(data []byte) part {
 		return part{size: len(data), hash: HashPart(data), data: data}
 	})
 }
@@ -277,7 +278,7 @@ func (m *Machine) assemble(from int, a *assembly, out *Effects) {
 		return
 	}
 	x := *a.msg.entry
-	x.data = slices.Concat(protocols.Map(a.msg.outline, func(p part) []byte { return p.data })...)
+	x.data = slices.Concat(xslices.Map(a.msg.outline, func(p part) []byte { return p.data })...)
 	if hashEntry(x.data) != x.hash {
 		out.Blame(m.cfg.Members[from], FaultMalformed, "outline of another entry")
 		return

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -84,7 +85,7 @@ func (m *Machine) saveDoubleVote(member int, out *Effects) {
 // causes no write. A crash can lose some of these votes, but none that this member has acted on.
 func (m *Machine) saveLatestVotes(out *Effects) {
 	isDecided := func(e Event) bool { _, ok := e.(Decided); return ok }
-	if len(out.Persist) == 0 && protocols.Count(out.Out, isDecided) == 0 {
+	if len(out.Persist) == 0 && xslices.Count(out.Out, isDecided) == 0 {
 		return
 	}
 	for i := range m.peers {

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -39,7 +40,7 @@ func (m *Machine) watchLeader(out *Effects) bool {
 // hasWork reports whether there is something to decide: a certified entry, a proposal, an entry that an honest member
 // has precommitted, or work of the host.
 func (m *Machine) hasWork() bool {
-	precommits := protocols.Count(m.ballots[0], func(b ballot) bool { return b.precommit.exists() })
+	precommits := xslices.Count(m.ballots[0], func(b ballot) bool { return b.precommit.exists() })
 	return m.prepared != nil || m.proposal() != nil || precommits > m.maxFaulty || m.cfg.Host.Propose(m.now) != nil
 }
 
@@ -73,10 +74,10 @@ func (m *Machine) followRoundChanges(out *Effects) bool {
 
 // roundRequestedBy returns the latest round r such that count members have asked for r or a later round.
 func (m *Machine) roundRequestedBy(count int) uint32 {
-	if protocols.Count(m.ballots[0], func(b ballot) bool { return b.roundChange > 0 }) < count {
+	if xslices.Count(m.ballots[0], func(b ballot) bool { return b.roundChange > 0 }) < count {
 		return 0
 	}
-	rounds := protocols.Map(m.ballots[0], func(b ballot) uint32 { return b.roundChange })
+	rounds := xslices.Map(m.ballots[0], func(b ballot) uint32 { return b.roundChange })
 	slices.Sort(rounds)
 	return rounds[len(rounds)-count]
 }

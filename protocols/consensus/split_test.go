@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -121,7 +122,7 @@ func (s *splitter) oneIn(n int) bool { return s.Rand.IntN(n) == 0 }
 // playRound plays the latest round that an honest member has asked for, until it times out.
 func (s *splitter) playRound() {
 	honest := s.honest()
-	round := slices.Max(protocols.Map(honest, func(n *node) uint32 { return n.M.own().roundChange }))
+	round := slices.Max(xslices.Map(honest, func(n *node) uint32 { return n.M.own().roundChange }))
 	leader := honest[0].M.leader(s.slot, round)
 	s.enter(round, leader)
 	for range 2 { // A faulty leader proposes twice, in case a restart has made a member forget its vote.

@@ -1,6 +1,9 @@
 package consensus
 
-import "github.com/frostfed/frostfed/protocols"
+import (
+	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/protocols"
+)
 
 const (
 	// minTimeout and maxTimeout are the floor and the cap of a round's time-out, in milliseconds.
@@ -60,7 +63,7 @@ func (m *Machine) noteFailedLeaders(next uint32) {
 			b.failed[leader], b.failedAt = true, m.now
 		}
 	}
-	if protocols.Count(b.failed, func(failed bool) bool { return failed }) > m.maxFaulty {
+	if xslices.Count(b.failed, func(failed bool) bool { return failed }) > m.maxFaulty {
 		b.restart(m.slot, b.doublings+1)
 	}
 }

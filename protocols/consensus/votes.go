@@ -1,6 +1,6 @@
 package consensus
 
-import "github.com/frostfed/frostfed/protocols"
+import "github.com/frostfed/frostfed/internal/base/xslices"
 
 // window is the number of slots whose votes are kept: the open slot and the next two, because peers may decide a moment
 // earlier than this member.
@@ -105,7 +105,7 @@ func (m *Machine) handleVote(from int, msg *message, out *Effects) {
 
 // quorumVote returns a vote that a quorum has cast in the open slot, or nil. It checks no signatures.
 func (m *Machine) quorumVote(kind kind) *vote {
-	if protocols.Count(m.ballots[0], func(b ballot) bool { return b.voted(kind, 0) }) < m.quorum {
+	if xslices.Count(m.ballots[0], func(b ballot) bool { return b.voted(kind, 0) }) < m.quorum {
 		return nil
 	}
 	type choice struct {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/wireform"
 )
@@ -108,5 +109,5 @@ func TestLargestProofDecodes(t *testing.T) {
 }
 
 func TestWireForm(t *testing.T) {
-	wireform.Hold(t, protocols.Map(samples(), func(s sample) []byte { return s.msg.encode() }), protocols.Log)
+	wireform.Hold(t, xslices.Map(samples(), func(s sample) []byte { return s.msg.encode() }), protocols.Log)
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/sim/drivetest"
 )
@@ -164,7 +165,7 @@ func largeCommand(c uint32) []byte {
 }
 
 func (s *state) largeEntry(salt uint32, commands ...uint32) *entry {
-	return newEntry(slices.Concat(s.entry(salt).data, slices.Concat(protocols.Map(commands, largeCommand)...)))
+	return newEntry(slices.Concat(s.entry(salt).data, slices.Concat(xslices.Map(commands, largeCommand)...)))
 }
 
 func (n *node) Split(entry []byte) [][]byte {
@@ -417,7 +418,7 @@ func newNode(w *world, i int, process *drivetest.Node[*Machine]) *node {
 }
 
 func (w *world) members() []protocols.NodeID {
-	return protocols.Map(w.nodes, func(n *node) protocols.NodeID { return n.ID })
+	return xslices.Map(w.nodes, func(n *node) protocols.NodeID { return n.ID })
 }
 
 // start starts all members and lets them greet each other.

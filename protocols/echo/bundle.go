@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -42,7 +43,7 @@ func (p roundPeer) isWaiting() bool { return p.waiting[kindEcho] != nil || p.wai
 // round returns the round of a topic, and creates it if necessary. It returns nil if votes are not bundled, or if
 // nobody may use the topic.
 func (m *Machine) round(topic string) *round {
-	r := protocols.Find(m.rounds, func(r *round) bool { return r.topic == topic })
+	r := xslices.Find(m.rounds, func(r *round) bool { return r.topic == topic })
 	if r != nil || !m.cfg.Bundle {
 		return r
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -37,7 +38,7 @@ func (c *cluster) deal(n int) {
 func (c *cluster) wantRound(n int, want string) {
 	c.Helper()
 	for i := range n {
-		got := protocols.Map(c.delivered[i], func(d Delivered) byte { return d.Payload[0] })
+		got := xslices.Map(c.delivered[i], func(d Delivered) byte { return d.Payload[0] })
 		if slices.Sort(got); string(got) != want {
 			c.Errorf("%s has delivered %q, want %q", names[i], got, want)
 		}

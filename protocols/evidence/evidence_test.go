@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/echo"
@@ -104,7 +105,7 @@ func TestInventedScopeProvesNothing(t *testing.T) {
 		invented := ceremony
 		invented.Participants = slices.Clone(ceremony.Participants)
 		change(&invented)
-		inventedIDs := protocols.Map(invented.Participants, func(p Participant) module.MemberID { return p.ID })
+		inventedIDs := xslices.Map(invented.Participants, func(p Participant) module.MemberID { return p.ID })
 		inventedCommittee := module.NewCommittee(invented.Federation, uint32(invented.Number-2), inventedIDs)
 		for kind, e := range all {
 			e.ceremony, e.committee = invented, inventedCommittee

@@ -10,6 +10,7 @@ import (
 	dkgcheat "github.com/frostfed/frostfed/crypto/chilldkg/cheat"
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/crypto/reshare/cheat"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
@@ -105,7 +106,7 @@ func keyGenerationFaults() []protocols.Fault {
 		return []dkg.Broadcast{{Topic: b.Topic, Payload: b.Payload[1:]}}
 	})
 	badShare := replace(0, func(b dkg.Broadcast) []dkg.Broadcast {
-		hostKeys := protocols.Map(members, func(m member) []byte { return m.HostKey[:] })
+		hostKeys := xslices.Map(members, func(m member) []byte { return m.HostKey[:] })
 		hosts := must(chilldkg.NewSessionParams(hostKeys, threshold))
 		b.Payload = must(dkgcheat.Deal(members[culprit].hostSecret, hosts, hosts.SessionID(ceremony.ID(), 0),
 			bytes32("random"), func(id int) bool { return id == victim }))
@@ -139,7 +140,7 @@ func badPartialSignature() protocols.Fault {
 		}))
 		must(0, machines[i].AddKey(sign.Key{Participants: ids, Share: sign.BitcoinShare{
 			T: threshold, ThreshPK: [33]byte(key.Public), SecShare: m.share(),
-			PubShares: protocols.Map(key.PublicShares, func(b []byte) [33]byte { return [33]byte(b) }),
+			PubShares: xslices.Map(key.PublicShares, func(b []byte) [33]byte { return [33]byte(b) }),
 		}}))
 	}
 	var faults []protocols.Fault
@@ -218,7 +219,7 @@ func newResharing(honest bool) *resharing {
 	r := &resharing{params: reshare.Params{
 		Federation: federation, Ceremony: 8, OldThreshold: threshold, NewThreshold: threshold,
 		Keys:      []reshare.Key{{Public: key.Public, PublicShares: slices.Clone(key.PublicShares)}},
-		Receivers: protocols.Map(members, func(m member) [33]byte { return m.HostKey }),
+		Receivers: xslices.Map(members, func(m member) [33]byte { return m.HostKey }),
 	}}
 	dealer := members[culprit]
 	r.session = must(reshare.NewSession(r.params))

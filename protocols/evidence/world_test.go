@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -22,11 +23,11 @@ const (
 var (
 	federation = module.Hash(bytes32("federation"))
 	members    = newMembers()
-	ids        = protocols.Map(members, func(m member) module.MemberID { return m.ID })
+	ids        = xslices.Map(members, func(m member) module.MemberID { return m.ID })
 	committee  = module.NewCommittee(federation, 5, ids)
 	ceremony   = Ceremony{
 		Federation: federation, Number: 7,
-		Participants: protocols.Map(members, func(m member) Participant { return m.Participant }),
+		Participants: xslices.Map(members, func(m member) Participant { return m.Participant }),
 	}
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -65,7 +65,7 @@ func (r *Reactor) vacantSeats(self module.MemberID) nodes {
 		return n.hasCheated() || !isReachable && n.ID != self
 	}
 	waiting := r.state.stuck().filter(func(n *Node) bool { return silent.find(n.ID) == nil })
-	slices.SortStableFunc(waiting, func(a, b *Node) int { return protocols.TrueFirst(blocks(a), blocks(b)) })
+	slices.SortStableFunc(waiting, func(a, b *Node) int { return xslices.TrueFirst(blocks(a), blocks(b)) })
 	return slices.Concat(silent, waiting)
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -176,4 +177,4 @@ func charterErrorf(format string, args ...any) error {
 
 func compareHostKeys(a, b *Card) int { return bytes.Compare(a.Host[:], b.Host[:]) }
 
-func idsOf(cards []*Card) []module.MemberID { return protocols.Map(cards, (*Card).NodeID) }
+func idsOf(cards []*Card) []module.MemberID { return xslices.Map(cards, (*Card).NodeID) }

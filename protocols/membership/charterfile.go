@@ -8,6 +8,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -35,8 +36,8 @@ func (c *Charter) Text() ([]byte, error) {
 		Version:  charterVersion,
 		Name:     c.Name,
 		Network:  c.Network,
-		Founders: protocols.Map(c.Founders, (*Card).String),
-		Modules: protocols.Map(c.Modules, func(spec ModuleSpec) moduleTable {
+		Founders: xslices.Map(c.Founders, (*Card).String),
+		Modules: xslices.Map(c.Modules, func(spec ModuleSpec) moduleTable {
 			return moduleTable{Name: spec.Name, Version: spec.Version, Params: hex.EncodeToString(spec.Params)}
 		}),
 	})

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -96,7 +96,7 @@ func (r *Reactor) hasSpareFor(seat *Node, missing []module.MemberID) bool {
 }
 
 func byUrgency(a, b Notice) int {
-	return cmp.Or(protocols.TrueFirst(a.Proved, b.Proved), protocols.TrueFirst(a.Due, b.Due))
+	return cmp.Or(xslices.TrueFirst(a.Proved, b.Proved), xslices.TrueFirst(a.Due, b.Due))
 }
 
 // unreplaced returns the members that stay even if all applicants enter. The operators have yet to decide about them.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -185,7 +186,7 @@ func (o *observer) hearReport(spare int, entries uint64) {
 func (o *observer) wantCalls(when string, want ...string) {
 	o.t.Helper()
 	_, observations := o.reactor.Desired(o)
-	got := protocols.Map(observations, func(body []byte) string {
+	got := xslices.Map(observations, func(body []byte) string {
 		call, _ := decodeMessage(body) // a malformed call has no names
 		return fmt.Sprintf("%s for %s", o.reactor.names(call.node), o.reactor.names(call.seat))
 	})
@@ -324,7 +325,7 @@ func TestNoticeOffersOnlyASpareThatHelps(t *testing.T) {
 			o.leave(1)
 			c.then(o)
 
-			notices := o.reactor.Notices(protocols.Map(c.absent, idOf))
+			notices := o.reactor.Notices(xslices.Map(c.absent, idOf))
 
 			if len(notices) != 1 || notices[0].HasSpare != c.want {
 				t.Errorf("the notices are %+v, want one with HasSpare = %t", notices, c.want)

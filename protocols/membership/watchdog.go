@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -148,7 +149,7 @@ func timerFor(id timerID, timers []*timer, expected int) *timer {
 	if expected < len(timers) && timers[expected].timerID == id {
 		return timers[expected]
 	}
-	if t := protocols.Find(timers, func(t *timer) bool { return t.timerID == id }); t != nil {
+	if t := xslices.Find(timers, func(t *timer) bool { return t.timerID == id }); t != nil {
 		return t
 	}
 	return &timer{timerID: id}
@@ -157,7 +158,7 @@ func timerFor(id timerID, timers []*timer, expected int) *timer {
 // resetSilence resets the silence timer of a node.
 func (w *watchdog) resetSilence(now protocols.Time, id module.MemberID) {
 	isSilence := func(t *timer) bool { return t.reason == Silent && t.node == id }
-	if t := protocols.Find(w.timers, isSilence); t != nil {
+	if t := xslices.Find(w.timers, isSilence); t != nil {
 		t.reset(now)
 	}
 	if i := slices.IndexFunc(w.saved, isSilence); i >= 0 {

@@ -3,6 +3,7 @@ package overlay
 import (
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -65,12 +66,12 @@ type waitingFrame struct {
 // one of its source. If the queue is full, the source that holds the most loses frames, and Push returns their number.
 func (q *Queue) Push(now protocols.Time, raw []byte) (dropped int) {
 	f, _ := decode(raw) // a Machine sends only frames that decode
-	b := protocols.Find(q.backlogs, func(b *backlog) bool { return b.src == f.src && b.roster == f.roster })
+	b := xslices.Find(q.backlogs, func(b *backlog) bool { return b.src == f.src && b.roster == f.roster })
 	if b == nil {
 		b = &backlog{roster: f.roster, src: f.src}
 		q.backlogs = append(q.backlogs, b)
 	}
-	l := protocols.Find(b.lanes, func(l *lane) bool { return l.dst == f.dst })
+	l := xslices.Find(b.lanes, func(l *lane) bool { return l.dst == f.dst })
 	if l == nil {
 		l = &lane{dst: f.dst}
 		b.lanes = append(b.lanes, l)
@@ -124,7 +125,7 @@ func (q *Queue) Pop(now protocols.Time) (frames [][]byte, dropped int) {
 // driver calls it while its Pacer waits; see [Allowance].
 func (q *Queue) PopSmall(allowance int) (frames [][]byte, left int) {
 	for {
-		b := protocols.Find(q.backlogs, func(b *backlog) bool { return b.bytes <= allowance })
+		b := xslices.Find(q.backlogs, func(b *backlog) bool { return b.bytes <= allowance })
 		if b == nil {
 			return frames, allowance
 		}

@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -96,7 +97,7 @@ func (b *blobStore) pin(owner pinSet, hash module.Hash) {
 
 // unpin releases the blobs of an owner that are not in keep, and deletes those that no other owner has pinned.
 func (b *blobStore) unpin(owner pinSet, keep []module.Hash, out *Effects) {
-	for _, hash := range protocols.SortedIDs(owner) {
+	for _, hash := range xslices.SortedIDs(owner) {
 		if slices.Contains(keep, hash) {
 			continue
 		}

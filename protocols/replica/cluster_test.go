@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -97,7 +98,7 @@ func (n *fakeNode) Block(height int) (toyBlock, bool) {
 func idOf(i int) module.MemberID { return module.MemberID(fmt.Sprintf("member %d", i)) }
 
 func newCommittee(n int) module.Committee {
-	return module.NewCommittee(module.Hash{1}, 0, protocols.Map(indexes(0, n), idOf))
+	return module.NewCommittee(module.Hash{1}, 0, xslices.Map(indexes(0, n), idOf))
 }
 
 // newCluster returns n founders that have not started. Each direction of each link has its own delay, 10 to 150 ms.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -65,7 +66,7 @@ func CompareVersions(inForce []ModuleVersion, modules []module.Module) ([]Versio
 	for _, m := range modules {
 		ranges[m.Name()] = rangeOf(m)
 	}
-	return protocols.Map(table.inForce, func(v ModuleVersion) VersionStatus {
+	return xslices.Map(table.inForce, func(v ModuleVersion) VersionStatus {
 		return VersionStatus{v, ranges[v.Name].oldest, ranges[v.Name].newest}
 	}), nil
 }

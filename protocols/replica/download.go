@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -98,7 +99,7 @@ func (d *downloader) sources(slot uint64) []module.MemberID {
 // the entry arrives meanwhile. The wait begins with the offer, which is the first proof that the slot has been decided.
 func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) protocols.Time {
 	sources, committee := d.sources(slot), d.lineage.newest()
-	isPruned := protocols.Count(sources, committee.Has) > committee.MaxFaulty()
+	isPruned := xslices.Count(sources, committee.Has) > committee.MaxFaulty()
 	if d.isNewcomer() {
 		committee, isPruned = d.recent, true
 	}

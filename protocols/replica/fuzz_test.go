@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -113,7 +114,7 @@ func FuzzOperations(f *testing.F) {
 		}
 		s := newTestState(t)
 		visible := func() string {
-			modules := protocols.Map(s.modules(), module.Module.Snapshot)
+			modules := xslices.Map(s.modules(), module.Module.Snapshot)
 			return fmt.Sprint(modules, s.proposals.lastID, len(s.proposals.open))
 		}
 		for i, op := range cmd.Ops[:min(len(cmd.Ops), 64)] {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -45,7 +46,7 @@ type checkpoint struct {
 
 func (cp *checkpoint) form(c *codec.Codec) {
 	codec.Int(c, 8, &cp.date)
-	hashes := protocols.SortedIDs(cp.blobs)
+	hashes := xslices.SortedIDs(cp.blobs)
 	hashesForm(c, 4, &hashes)
 	if c.Reading() {
 		cp.blobs = make(pinSet)
@@ -116,7 +117,7 @@ func (h *history) newest() uint64 {
 func (h *history) addCheckpoint(slot uint64, date int64, snapshot blobSet, out *Effects) {
 	cp := checkpoint{slot: slot, date: date, blobs: h.recent}
 	h.recent = make(pinSet)
-	for _, hash := range protocols.SortedIDs(snapshot) {
+	for _, hash := range xslices.SortedIDs(snapshot) {
 		h.blobs.put(cp.blobs, hash, snapshot[hash], out)
 	}
 	h.checkpoints = append(h.checkpoints, cp)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -24,7 +24,7 @@ func TestStateHasExactlyTheListedBlobs(t *testing.T) {
 		vault.blobs = slices.DeleteFunc(vault.blobs, func(module.Hash) bool { return random.IntN(4) == 0 })
 		s.seal()
 		want := slices.Compact(slices.SortedFunc(slices.Values(vault.blobs), compareHashes))
-		if held := protocols.SortedIDs(s.blobs); !slices.Equal(s.listing.sorted, want) || !slices.Equal(held, want) {
+		if held := xslices.SortedIDs(s.blobs); !slices.Equal(s.listing.sorted, want) || !slices.Equal(held, want) {
 			t.Fatalf("the state lists %v and holds %v, want %v", s.listing.sorted, held, want)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -44,7 +45,7 @@ func TestLeaderTakesLongestWaitingAuthors(t *testing.T) {
 				q := &pool[cmd.Author]
 				q.held = holding{cmd: cmd, holders: 4} // Everybody holds it.
 			}
-			got := protocols.Map(pool.batch(now), func(cmd Command) int { return cmd.Author })
+			got := xslices.Map(pool.batch(now), func(cmd Command) int { return cmd.Author })
 			if !slices.Equal(got, tt.want) {
 				t.Errorf("authors in batch = %v, want %v", got, tt.want)
 			}

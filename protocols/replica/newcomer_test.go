@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -31,7 +31,7 @@ func TestNoPeerCanBlockANewcomer(t *testing.T) {
 	falseProof := certify(t, c.founders, 99, &Entry{PrevState: forger.state.hash})
 	falseBlobs := byteList(slices.Collect(maps.Values(forger.state.snapshot())))
 	closing := func(slot uint64, members ...int) []succession {
-		s := succession{slot: slot, members: protocols.Map(members, idOf)}
+		s := succession{slot: slot, members: xslices.Map(members, idOf)}
 		s.proof = certify(t, c.founders, slot, &Entry{NextCommittee: forger.lineage.successor(s).ID})
 		return []succession{s}
 	}

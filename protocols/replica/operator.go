@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -132,7 +133,7 @@ func (r *Replica) answer(now protocols.Time, id module.ProposalID, kinds ...OpKi
 	case kinds[0] != OpNo && r.reviewer.isLate(p):
 		return 0, ErrExpired
 	}
-	return r.act(now, protocols.Map(kinds, func(kind OpKind) Op { return proposalOp(kind, id) })...)
+	return r.act(now, xslices.Map(kinds, func(kind OpKind) Op { return proposalOp(kind, id) })...)
 }
 
 // Withdraw ends a proposal that this member has opened. It can still be approved until the log shows the withdrawal.
@@ -231,7 +232,7 @@ func (o *operator) add(ops []Op) (Ticket, error) {
 	return o.lastTicket, nil
 }
 
-func (o *operator) ops() []Op { return protocols.Map(o.queue, func(s step) Op { return s.op }) }
+func (o *operator) ops() []Op { return xslices.Map(o.queue, func(s step) Op { return s.op }) }
 
 // confirm processes an applied command of this process. That command begins with a prefix of the queue, which confirm
 // removes. An operator's call is finished with its last operation, or with the first operation that the log has

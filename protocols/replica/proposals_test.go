@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -36,7 +36,7 @@ func TestLargeProposalArrivesInParts(t *testing.T) {
 func TestPartsMustBeCompleteAndWithinQuota(t *testing.T) {
 	ops := openOps(vaultName, filler("body", 2*chunkSize+1), OpenOptions{})
 	one := func(author int, ops ...Op) []opsByAuthor {
-		return protocols.Map(ops, func(op Op) opsByAuthor { return opsByAuthor{author: {op}} })
+		return xslices.Map(ops, func(op Op) opsByAuthor { return opsByAuthor{author: {op}} })
 	}
 	short := Op{Kind: OpPart, Body: ops[0].Body[:chunkSize]}
 	nearlyFull := openOps(vaultName, filler("full", MaxOpenBytes-chunkSize+1), OpenOptions{})

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -241,7 +242,7 @@ var attacks = []attack{
 			if state.slot%2 == 0 {
 				kind, observations = OpNo, nil
 			}
-			ops := protocols.Map(state.proposals.open, func(r *proposal) Op { return proposalOp(kind, r.id) })
+			ops := xslices.Map(state.proposals.open, func(r *proposal) Op { return proposalOp(kind, r.id) })
 			return c.forge(bad, observations, ops...)
 		},
 		drop: func(c *cluster, from, _ int, m message) bool { return c.faulty[from] && m.kind == msgBlobs },

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -64,7 +65,7 @@ func (v voteRecords) set(committee uint64, record protocols.Record) {
 
 // of returns the records of one committee.
 func (v voteRecords) of(committee uint64) []protocols.Record {
-	return protocols.Map(slices.Sorted(maps.Keys(v[committee])), func(key string) protocols.Record {
+	return xslices.Map(slices.Sorted(maps.Keys(v[committee])), func(key string) protocols.Record {
 		return protocols.Record{Key: key, Value: v[committee][key]}
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -64,7 +64,7 @@ func (v *chunked) store(blobs blobSet) {
 
 // load joins the chunks, all of which must be in blobs.
 func (v *chunked) load(blobs blobSet) {
-	v.data = bytes.Join(protocols.Map(v.hashes, func(hash module.Hash) []byte { return blobs[hash] }), nil)
+	v.data = bytes.Join(xslices.Map(v.hashes, func(hash module.Hash) []byte { return blobs[hash] }), nil)
 }
 
 // An image is the middle level of a snapshot.
@@ -159,7 +159,7 @@ func (s *state) restore(hash module.Hash, blobs blobSet) error {
 		body.load(blobs)
 	}
 	s.blobs, s.put, s.listing = blobs.subset(im.blobs), im.blobs, listing{}
-	s.versions.inForce = protocols.Map(im.modules, func(m moduleImage) ModuleVersion { return m.ModuleVersion })
+	s.versions.inForce = xslices.Map(im.modules, func(m moduleImage) ModuleVersion { return m.ModuleVersion })
 	return contain(func() error {
 		for _, m := range im.modules {
 			if err := s.installed[m.Name].Restore(m.snapshot); err != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -101,7 +102,7 @@ func newState(founders module.Committee, charter []ModuleVersion, modules []modu
 
 // modules returns the modules, lower modules first.
 func (s *state) modules() []module.Module {
-	return protocols.Map(s.versions.inForce, func(v ModuleVersion) module.Module { return s.installed[v.Name] })
+	return xslices.Map(s.versions.inForce, func(v ModuleVersion) module.Module { return s.installed[v.Name] })
 }
 
 // module returns the module with a name, or ErrUnknownModule.
@@ -127,9 +128,9 @@ func (s *state) seal() {
 
 // relist drops the blobs that no module lists. It panics if a module lists a blob that it has not put.
 func (s *state) relist() {
-	added, removed := s.listing.update(slices.Concat(protocols.Map(s.modules(), blobsOf)...))
+	added, removed := s.listing.update(slices.Concat(xslices.Map(s.modules(), blobsOf)...))
 	if missing := s.blobs.missing(added); len(missing) > 0 {
-		m := protocols.Find(s.modules(), func(m module.Module) bool { return slices.Contains(blobsOf(m), missing[0]) })
+		m := xslices.Find(s.modules(), func(m module.Module) bool { return slices.Contains(blobsOf(m), missing[0]) })
 		panic(fmt.Sprintf("module %q lists blob %v, which it has not put", m.Name(), missing[0]))
 	}
 	for _, hash := range append(removed, s.put...) {

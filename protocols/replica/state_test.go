@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/drivetest"
 )
@@ -193,7 +193,7 @@ func TestProposalEndsOnce(t *testing.T) {
 			s := newTestState(t)
 			apply(t, s, opsByAuthor{3: open})
 			ended := eventsOf[Ended](apply(t, s, tt.entries...))
-			got := protocols.Map(ended, func(e Ended) Outcome { return e.Outcome })
+			got := xslices.Map(ended, func(e Ended) Outcome { return e.Outcome })
 			if !slices.Equal(got, tt.want) {
 				t.Errorf("outcomes = %q, want %q", got, tt.want)
 			}
@@ -237,7 +237,7 @@ func TestObservationsAreOrderedByMedianPosition(t *testing.T) {
 		{"first voter reverses the order", tally{{a, b}, {b, a}, {b, a}, nil}, []module.Hash{b, a}},
 	}
 	for _, tt := range tests {
-		got := protocols.Map(tt.tally.decisions(newCommittee(4)), func(d decision) module.Hash { return d.observation })
+		got := xslices.Map(tt.tally.decisions(newCommittee(4)), func(d decision) module.Hash { return d.observation })
 		if !slices.Equal(got, tt.want) {
 			t.Errorf("%s: decisions = %v, want %v", tt.name, got, tt.want)
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -48,7 +49,7 @@ func (c *cluster) leave(i int) Ticket {
 
 // hasCommittee reports whether each of the honest members sees exactly them as the committee.
 func (c *cluster) hasCommittee(members ...int) bool {
-	want := protocols.Map(members, idOf)
+	want := xslices.Map(members, idOf)
 	return !slices.ContainsFunc(members, func(i int) bool {
 		return !c.faulty[i] && !(c.Up(i) && slices.Equal(c.Nodes[i].M.state.committee.Members, want))
 	})

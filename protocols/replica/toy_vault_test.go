@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -146,7 +146,7 @@ func (c *cluster) addEntries(author, count int) {
 
 // reasons returns the reasons of a node's waits.
 func (c *cluster) reasons(i int) []string {
-	return protocols.Map(c.status(i).Waits, func(w module.Wait) string { return w.Reason })
+	return xslices.Map(c.status(i).Waits, func(w module.Wait) string { return w.Reason })
 }
 
 // wantWait fails the test unless a node reports a reason, and returns that wait.

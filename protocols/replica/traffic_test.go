@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -67,7 +68,7 @@ func TestLargeCommandIsRevisedOnlyToTakeBackAVote(t *testing.T) {
 	} {
 		c := newCluster(t, 4, 1)
 		c.startAll()
-		ids := protocols.Map([]byte("abc"), func(b byte) module.ProposalID { return c.open(1, vaultName, []byte{b}) })
+		ids := xslices.Map([]byte("abc"), func(b byte) module.ProposalID { return c.open(1, vaultName, []byte{b}) })
 		c.waitIdle()
 		versions := 0
 		c.drop = func(from, to int, m message) bool {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -46,7 +47,7 @@ func (p *peer) emit(packet []byte, try int, e *Effects) {
 }
 
 func (p *peer) session(own uint32) *session {
-	return protocols.Find(p.sessions, func(s *session) bool { return s.own == own })
+	return xslices.Find(p.sessions, func(s *session) bool { return s.own == own })
 }
 
 func (p *peer) send(now protocols.Time, message []byte, try int, e *Effects) {

@@ -18,6 +18,7 @@ import (
 	"github.com/multiformats/go-multiaddr"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/protocols"
@@ -126,7 +127,7 @@ func TestMembersOnALinePayThroughEachOther(t *testing.T) {
 	alice.Await("bob and carol forward to dave", func(ctx context.Context, m *daemons.Member) error {
 		list, err := m.API.ListMembers(ctx, new(pb.ListMembersRequest))
 		for _, other := range list.GetMembers() {
-			via := protocols.Map(other.Forwarders, (*pb.MemberRef).GetDisplayName)
+			via := xslices.Map(other.Forwarders, (*pb.MemberRef).GetDisplayName)
 			if other.DisplayName == "dave" && !slices.Equal(via, names[1:3]) {
 				return fmt.Errorf("the forwarders are %v", via)
 			}

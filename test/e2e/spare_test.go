@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -56,7 +56,7 @@ func (h *hubs) admitSpare(name rune) {
 func (h *hubs) readySpares() int {
 	list, err := h.front.API.ListMembers(h.T.Context(), new(pb.ListMembersRequest))
 	h.check("list the members", err)
-	return protocols.Count(list.Members, func(m *pb.Member) bool { return m.Spare && !m.PassedOver })
+	return xslices.Count(list.Members, func(m *pb.Member) bool { return m.Spare && !m.PassedOver })
 }
 
 // awaitSuccessor works until any spare has the seat of a member.

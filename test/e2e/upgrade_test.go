@@ -18,6 +18,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/store"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/e2e/daemons"
@@ -282,7 +283,7 @@ func (f *upgradingFederation) awaitUpgradeWaitsFor(want ...string) {
 		var got []string
 		for _, wait := range status.GetWaits() {
 			if wait.Reason == pb.Wait_REASON_UPGRADE {
-				got = append(got, protocols.Map(wait.Members, (*pb.MemberRef).GetDisplayName)...)
+				got = append(got, xslices.Map(wait.Members, (*pb.MemberRef).GetDisplayName)...)
 			}
 		}
 		if slices.Sort(got); err == nil && !slices.Equal(slices.Compact(got), want) {

@@ -15,7 +15,8 @@ type layer struct {
 }
 
 // anywhere lists the packages that even pure layers may import. The other layers may import all of internal/base.
-const anywhere = "internal/base/codec internal/base/hint internal/base/redact internal/base/release"
+const anywhere = "internal/base/codec internal/base/hint internal/base/redact internal/base/release " +
+	"internal/base/xslices"
 
 // modules lists the named packages of internal/modules.
 func modules(names string) (list string) {

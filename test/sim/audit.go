@@ -9,13 +9,13 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/market"
@@ -264,6 +264,6 @@ func (a *audit) blocksToFinality() (blocks int) {
 
 // ConfirmationWaits returns for each payment that has confirmed how many blocks it took from its first attempt.
 func (w *World) ConfirmationWaits() []int {
-	waits := protocols.Map(w.economy.audit.payments, func(p *payment) int { return p.wait })
+	waits := xslices.Map(w.economy.audit.payments, func(p *payment) int { return p.wait })
 	return filter(waits, func(wait int) bool { return wait > 0 })
 }

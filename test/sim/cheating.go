@@ -9,6 +9,7 @@ import (
 	dkgcheat "github.com/frostfed/frostfed/crypto/chilldkg/cheat"
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/crypto/reshare/cheat"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
@@ -89,7 +90,7 @@ func (a *agent) resharing() *reshare.Session {
 		Ceremony:     uint32(w.ledger.ceremony.Number),
 		OldThreshold: w.Committee().Threshold(),
 		NewThreshold: protocols.Threshold(len(receivers)),
-		Receivers:    protocols.Map(receivers, func(n *Node) [33]byte { return n.Card.Host }),
+		Receivers:    xslices.Map(receivers, func(n *Node) [33]byte { return n.Card.Host }),
 	}
 	local := c.Replica.Local(a.node.Now(), keys.Name)
 	isInFirst := func(key keys.Key) bool { return key.Suite == keys.Bitcoin && !key.Majority }
@@ -109,7 +110,7 @@ var CheatInKeyGeneration = Tactic{Name: "cheat in key generation", send: func(a 
 		m.body = nil // An echo of the Core's own dealing would prove two broadcasts instead.
 	case b.kind == echoSend && strings.HasSuffix(b.topic, "/dealing"):
 		ceremony := a.ceremony()
-		hostKeys := protocols.Map(ceremony.Participants, func(p dkg.Member) []byte { return p.HostKey[:] })
+		hostKeys := xslices.Map(ceremony.Participants, func(p dkg.Member) []byte { return p.HostKey[:] })
 		hosts := must(chilldkg.NewSessionParams(hostKeys, started.Key.Threshold(len(hostKeys))))
 		secret, id := a.node.keys.Host.Secret(), ceremony.ID()
 		victim := slices.IndexFunc(a.world.nodes(started.Participants), (*Node).IsHonest)
@@ -132,7 +133,7 @@ var BroadcastTwice = Tactic{Name: "broadcast twice", send: func(a *agent, m *mes
 
 func (a *agent) ceremony() evidence.Ceremony {
 	w := a.world
-	participants := protocols.Map(w.nodes(w.ledger.ceremony.Participants), func(n *Node) dkg.Member {
+	participants := xslices.Map(w.nodes(w.ledger.ceremony.Participants), func(n *Node) dkg.Member {
 		return dkg.Member{ID: n.ID, HostKey: n.Card.Host}
 	})
 	return evidence.Ceremony{Federation: w.Charter.ID(), Number: w.ledger.ceremony.Number, Participants: participants}

@@ -8,6 +8,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
@@ -16,7 +17,6 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/market"
@@ -206,7 +206,7 @@ func (p *Payout) submit() {
 	if p.approvers != everybody || p.State != 0 {
 		return
 	}
-	open := protocols.Find(w.ledger.open, func(r replica.Proposal) bool { return r.Key == p.ID })
+	open := xslices.Find(w.ledger.open, func(r replica.Proposal) bool { return r.Key == p.ID })
 	if n := w.byID[open.Author]; n != nil && n.IsHonest() {
 		if w.Now() > p.askedAt+patience {
 			n.try(func() (replica.Ticket, error) { return n.Core.Replica.Withdraw(n.Now(), open.ID) })
@@ -300,7 +300,7 @@ func (c *clients) record(event module.Event) {
 }
 
 func (c *clients) payout(payoutID string) *Payout {
-	return protocols.Find(c.payouts, func(p *Payout) bool { return p.ID == payoutID })
+	return xslices.Find(c.payouts, func(p *Payout) bool { return p.ID == payoutID })
 }
 
 // isSpend reports whether a proposal is for the validators rather than for the operators.

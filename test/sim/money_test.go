@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/keys"
@@ -222,7 +223,7 @@ func TestMemberThatRefusesEverythingIsVotedOutAndRefunded(t *testing.T) {
 	w := funded(t, Config{Founders: 5}, Money{Bonds: true})
 	refuser := w.Nodes[0]
 	refuse := Tactic{Name: "refuse", command: func(a *agent, cmd *command) {
-		cmd.Observations, cmd.Ops = nil, protocols.Map(w.ledger.open, func(r replica.Proposal) replica.Op {
+		cmd.Observations, cmd.Ops = nil, xslices.Map(w.ledger.open, func(r replica.Proposal) replica.Op {
 			return proposalOp(replica.OpNo, r.ID)
 		})
 	}, send: func(_ *agent, m *message) {

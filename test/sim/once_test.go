@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -92,7 +92,7 @@ func raceForReferences(w *World) {
 	}
 	for o := watermark + 1; o <= w.lastOrder; o++ {
 		late := askLate(o)
-		winner := protocols.Find(w.signings, func(s *Signing) bool { return bytes.Equal(s.Message, late.winner) })
+		winner := xslices.Find(w.signings, func(s *Signing) bool { return bytes.Equal(s.Message, late.winner) })
 		if winner == nil || winner.order != o {
 			w.failf("G15: a late rival for order %d learns the winner %x", o, late.winner)
 		}

@@ -9,12 +9,12 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/sim/market"
 )
 
@@ -70,7 +70,7 @@ func feeFor(rate bitcoin.SatPerKWU, size int64) bitcoin.Sat {
 
 // mined returns the attempt that is in the best chain, or nil.
 func (p *payment) mined() *attempt {
-	return protocols.Find(p.attempts, func(t *attempt) bool { return p.audit.market.Depth(t.id) > 0 })
+	return xslices.Find(p.attempts, func(t *attempt) bool { return p.audit.market.Depth(t.id) > 0 })
 }
 
 // conflictDepth returns the depth of the transaction that rules out all attempts of an open payment, or 0.
@@ -227,6 +227,6 @@ func (a *audit) checkSigned(tx *wire.MsgTx) {
 // mayBeSigned reports whether the members' pauses have allowed a signature at some time since the attempt was made.
 func (t *attempt) mayBeSigned() bool {
 	a := t.payment.audit
-	signers := protocols.Count(a.world.Members(), func(n *Node) bool { return !a.clients.wasPaused(n, t.entry) })
+	signers := xslices.Count(a.world.Members(), func(n *Node) bool { return !a.clients.wasPaused(n, t.entry) })
 	return signers >= a.world.Committee().Threshold() || t.payment.isExempt() || t.cancels || t.onlyDropsPayees()
 }

@@ -12,11 +12,11 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/pool"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
 )
@@ -134,7 +134,7 @@ func (p *miningPool) credit(miner string) (sum bitcoin.Sat) {
 type poolNode struct{ node *Node }
 
 func (s poolNode) Shares(block chainhash.Hash) (pool.Shares, error) {
-	r := protocols.Find(s.node.world.economy.pool.rewards, func(r *reward) bool { return r.block == block })
+	r := xslices.Find(s.node.world.economy.pool.rewards, func(r *reward) bool { return r.block == block })
 	if r == nil {
 		return pool.Shares{}, errors.New("the pool has not found this block")
 	}
@@ -154,7 +154,7 @@ func (p *miningPool) record(event module.Event) {
 	case chainstate.Extended:
 		p.height = max(p.height, event.Height)
 	case hub.TableDecided:
-		r := protocols.Find(p.rewards, func(r *reward) bool { return r.outpoint == event.Reward })
+		r := xslices.Find(p.rewards, func(r *reward) bool { return r.outpoint == event.Reward })
 		if r == nil || event.Revision > 0 && !slices.ContainsFunc(p.audit.payments, (*payment).isCancelledDraft) {
 			p.world.failf("I7: %v gets table %d, which no honest member wants", event.Reward, event.Revision)
 		}

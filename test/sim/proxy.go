@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/acked"
@@ -135,7 +136,7 @@ func (p *proxy) fromCore(now Time, effects core.Effects, out *core.Effects) {
 }
 
 func (p *proxy) setRoster(now Time, cards []*membership.Card, out *core.Effects) {
-	roster := protocols.Map(cards, func(card *membership.Card) channels.Peer {
+	roster := xslices.Map(cards, func(card *membership.Card) channels.Peer {
 		return channels.Peer{ID: card.NodeID(), Overlay: card.Overlay}
 	})
 	p.fromOuter(now, p.outer.SetRoster(now, roster), out)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/modules/keys"
@@ -215,7 +216,7 @@ func (s *scenario) join() {
 
 // hasRoom reports whether the world can afford another node.
 func (s *scenario) hasRoom() bool {
-	return protocols.Count(s.Nodes, func(n *Node) bool { return !s.ledger.hasLeft(n) }) < max(4, s.cfg.Founders)+2
+	return xslices.Count(s.Nodes, func(n *Node) bool { return !s.ledger.hasLeft(n) }) < max(4, s.cfg.Founders)+2
 }
 
 // staying returns the members that are not known to be going.
@@ -225,7 +226,7 @@ func (s *scenario) staying() []*Node {
 
 // faults returns the number of members that count among the f.
 func (s *scenario) faults() int {
-	return protocols.Count(s.Members(), func(n *Node) bool { return !n.isCorrect() || n == s.fragile })
+	return xslices.Count(s.Members(), func(n *Node) bool { return !n.isCorrect() || n == s.fragile })
 }
 
 func (s *scenario) replace() {

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -113,7 +113,7 @@ func (s *bondedSelections) repeatWish() {
 	}
 
 	isLost := func(n *Node) bool { return l.isDeparting[n] || n.isGone || !n.IsMember() && s.isExcluded(n) }
-	if slices.ContainsFunc(s.wish, isLost) || 3*protocols.Count(s.wish, isOutsider) > len(s.wish) {
+	if slices.ContainsFunc(s.wish, isLost) || 3*xslices.Count(s.wish, isOutsider) > len(s.wish) {
 		s.cancelList()
 	}
 	if sameNodes(s.wish, s.Members()) && l.target == nil && !slices.ContainsFunc(s.Nodes, isApplicant) {

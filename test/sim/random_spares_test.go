@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -109,7 +109,7 @@ func (s *spareScenario) loseByFault() {
 		s.noteLoss(n, "death")
 		return
 	}
-	n := protocols.Find(s.Members(), func(n *Node) bool { return !n.IsHonest() })
+	n := xslices.Find(s.Members(), func(n *Node) bool { return !n.IsHonest() })
 	if n == nil {
 		s.loseByLeave()
 		return

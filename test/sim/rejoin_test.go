@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -113,7 +114,7 @@ func TestDeclaredRestoreCannotConvictAnHonestMember(t *testing.T) {
 	faulty.isReplaced = true
 	a := faulty.agent
 	deal := func(variant byte, receivers ...*Node) {
-		hostKeys := protocols.Map(w.Members(), func(n *Node) []byte { return n.Card.Host[:] })
+		hostKeys := xslices.Map(w.Members(), func(n *Node) []byte { return n.Card.Host[:] })
 		hosts, secret, id := must(chilldkg.NewSessionParams(hostKeys, 3)), faulty.keys.Host.Secret(), a.ceremony().ID()
 		b := dealing
 		b.payload = must(hosts.Deal(secret[:], hosts.SessionID(id, 0), slices.Repeat([]byte{variant}, 32)))

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
@@ -34,7 +34,7 @@ func (w *World) newOrder() order {
 // attackBindings votes for every rival, and tries to keep its author from withdrawing it. It also forges the
 // member's own bindings, because honest members vote only for those of a request's proposer.
 var attackBindings = Tactic{Name: "attack bindings", command: func(a *agent, cmd *command) {
-	cmd.Ops = protocols.Map(cmd.Ops, a.forgeBinding)
+	cmd.Ops = xslices.Map(cmd.Ops, a.forgeBinding)
 	for _, p := range a.node.Core.Replica.Local(a.node.Now(), signer.Name).Proposals() {
 		cmd.Ops = append(cmd.Ops, proposalOp(replica.OpYes, p.ID), proposalOp(replica.OpBack, p.ID))
 	}
@@ -111,7 +111,7 @@ func (s *scenario) repeatOrders() {
 // and only a full window of higher orders that honest validators have approved overtakes one (G22).
 func (w *World) checkSeries(s *Signing) {
 	series := filter(w.signings, func(o *Signing) bool { return keys.Series(o.Key.Name) == keys.Series(s.Key.Name) })
-	rival := protocols.Find(series, func(o *Signing) bool {
+	rival := xslices.Find(series, func(o *Signing) bool {
 		isEqual := o.Key.Name == s.Key.Name && bytes.Equal(o.Message, s.Message)
 		return o.order == s.order && o.State == signer.Signed && !isEqual
 	})

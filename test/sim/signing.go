@@ -8,6 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer"
@@ -133,7 +134,7 @@ func (n *Node) callSigner(call func(module.Local) (module.Effects, error)) (err 
 
 // signingOf returns the Signing that a request belongs to, or nil.
 func (w *World) signingOf(request signer.Request) *Signing {
-	return protocols.Find(w.signings, func(s *Signing) bool {
+	return xslices.Find(w.signings, func(s *Signing) bool {
 		return bytes.Equal(s.Message, request.Payload.Data) && (s.order == 0 || s.proposer.ID == request.Proposer)
 	})
 }
@@ -217,5 +218,5 @@ func (w *World) haveQuorum(c module.Committee, honest []*Node) bool {
 // support counts the members of a committee that are faulty, or among some honest nodes.
 func (w *World) support(c module.Committee, honest []*Node) int {
 	agrees := func(n *Node) bool { return !n.IsHonest() || slices.Contains(honest, n) }
-	return protocols.Count(w.nodes(c.Members), agrees)
+	return xslices.Count(w.nodes(c.Members), agrees)
 }

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -53,7 +53,7 @@ func (w *World) recordCall(spare, replaced *Node) {
 // each takes exactly the seat of its call. The promise rests on that, and counting faulty seats cannot show it in a
 // world that has only f faulty nodes.
 func (w *World) checkSpares(target []*Node) {
-	if n := protocols.Find(target, func(n *Node) bool { return n.isSpare }); n != nil {
+	if n := xslices.Find(target, func(n *Node) bool { return n.isSpare }); n != nil {
 		w.failf("M12: the spare %v is in the target %v", n, target)
 	}
 	if !w.cfg.OnlySpares {

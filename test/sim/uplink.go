@@ -3,6 +3,7 @@ package sim
 import (
 	"time"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/overlay"
 )
@@ -60,7 +61,7 @@ func (n *Node) transmit(l *link, frame protocols.Envelope, depart func()) {
 	if frame.Protocol != protocols.Overlay {
 		u.frames++
 	}
-	f := protocols.Find(u.flows, func(f *flow) bool { return f.connection == l.connection })
+	f := xslices.Find(u.flows, func(f *flow) bool { return f.connection == l.connection })
 	if f == nil {
 		f = &flow{link: l, connection: l.connection}
 		u.flows = append(u.flows, f)

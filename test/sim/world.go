@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/protocols"
@@ -146,7 +147,7 @@ func New(t testing.TB, cfg Config) *World {
 	for range cfg.Founders {
 		w.addNode().isAdmitted = true
 	}
-	cards := protocols.Map(w.Nodes, func(n *Node) *membership.Card { return n.Card })
+	cards := xslices.Map(w.Nodes, func(n *Node) *membership.Card { return n.Card })
 	modules := core.BuiltinModules()
 	if cfg.Money != nil {
 		w.economy = newEconomy(w, *cfg.Money)
@@ -243,7 +244,7 @@ func (w *World) Members() []*Node { return w.nodes(w.Committee().Members) }
 func (w *World) Entries() int { return len(w.ledger.outcomes) }
 
 func (w *World) nodes(ids []module.MemberID) []*Node {
-	return protocols.Map(ids, func(id module.MemberID) *Node { return w.byID[id] })
+	return xslices.Map(ids, func(id module.MemberID) *Node { return w.byID[id] })
 }
 
 func (w *World) date() int64 { return firstDate + int64(w.Now()) }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/funds/wiring"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
@@ -19,7 +20,6 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/market"
@@ -284,7 +284,7 @@ func (y *years) checkDelays() {
 
 			since := max(utxo.Height, y.outdatedAt[address.key])
 			isMeanwhile := func(change bitcoin.Height) bool { return since <= change && change < utxo.SpentAt }
-			if utxo.SpentAt == 0 || protocols.Count(y.outdatedAt, isMeanwhile) > 1 {
+			if utxo.SpentAt == 0 || xslices.Count(y.outdatedAt, isMeanwhile) > 1 {
 				y.t.Errorf("%v were at an old key from block %d to %d", utxo.Value, since, utxo.SpentAt)
 			}
 			if utxo.SpentAt > since {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/btcsuite/btcd/chainhash/v2"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 )
 
 // MaxPage is the largest number of rows that [Journal.Rows] returns at once.
@@ -164,7 +164,7 @@ func (r *reader) findReversals(ctx context.Context, i int, rows []Row) {
 
 // findOriginals sets Reverses in some rows of segment i. A reorganisation is shallow, so the search ends soon.
 func (r *reader) findOriginals(ctx context.Context, i int, rows []Row) {
-	left := protocols.Count(rows, func(row Row) bool { return row.IsReversal })
+	left := xslices.Count(rows, func(row Row) bool { return row.IsReversal })
 	for ; left > 0 && i >= segmentOf(r.after+1); i-- {
 		for _, earlier := range r.load(ctx, i) {
 			for k := range rows {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -95,7 +96,7 @@ func (b *bench) send(requestID string, id module.ProposalID) replica.Proposal {
 
 func (b *bench) ids() []module.ProposalID {
 	all := slices.Collect(b.Archive.Proposals(ProposalQuery{}))
-	return protocols.Map(all, func(p Proposal) module.ProposalID { return p.ID })
+	return xslices.Map(all, func(p Proposal) module.ProposalID { return p.ID })
 }
 
 func TestProposalAndReceiptLastForTheRetention(t *testing.T) {

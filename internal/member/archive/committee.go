@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -26,7 +26,7 @@ func (a *Archive) Committee(number uint32) (Committee, bool) {
 }
 
 func (a *Archive) noteCommittee(date int64, committee module.Committee) {
-	c := &Committee{Number: committee.Number, Members: protocols.Map(committee.Members, a.node), Start: date}
+	c := &Committee{Number: committee.Number, Members: xslices.Map(committee.Members, a.node), Start: date}
 	a.committees[c.Number] = c
 	a.write(fmt.Sprintf("%s%08x", committeePrefix, c.Number), codec.Write(c.form))
 }

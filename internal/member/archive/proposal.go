@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -159,7 +159,7 @@ func (a *Archive) fill(p *Proposal, r replica.Proposal) {
 	if r.Author != p.Author.ID { // a backer has taken over
 		p.Author = a.node(r.Author)
 	}
-	p.Yes, p.No = protocols.Map(r.Yes, a.node), protocols.Map(r.No, a.node)
+	p.Yes, p.No = xslices.Map(r.Yes, a.node), xslices.Map(r.No, a.node)
 }
 
 func (a *Archive) node(id module.MemberID) Node {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 )
@@ -40,7 +40,7 @@ func TestProposalsAreSelectedInBothDirections(t *testing.T) {
 		{RequestID: "mine", OpenOnly: true}: nil,
 		{RequestID: "unknown"}:              nil,
 	} {
-		got := protocols.Map(slices.Collect(b.Archive.Proposals(q)), func(p Proposal) module.ProposalID { return p.ID })
+		got := xslices.Map(slices.Collect(b.Archive.Proposals(q)), func(p Proposal) module.ProposalID { return p.ID })
 		if !slices.Equal(got, want) {
 			t.Errorf("Proposals(%+v) = %v, want %v", q, got, want)
 		}

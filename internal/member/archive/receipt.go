@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -112,7 +113,7 @@ func (a *Archive) dropReceipt(r *Receipt) {
 }
 
 func (a *Archive) sortedReceipts() []*Receipt {
-	return protocols.Map(slices.Sorted(maps.Keys(a.receipts)), func(key string) *Receipt { return a.receipts[key] })
+	return xslices.Map(slices.Sorted(maps.Keys(a.receipts)), func(key string) *Receipt { return a.receipts[key] })
 }
 
 func (r Receipt) recordKey() string { return receiptPrefix + hex.EncodeToString([]byte(r.Key())) }

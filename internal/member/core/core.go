@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/pause"
 	"github.com/frostfed/frostfed/internal/modules/signer"
@@ -104,7 +105,7 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 		Founders:         cfg.Charter.Committee(),
 		Recent:           cfg.Recent(),
 		Issuer:           cfg.issuer(),
-		Charter:          protocols.Map(cfg.Charter.Modules, moduleVersion),
+		Charter:          xslices.Map(cfg.Charter.Modules, moduleVersion),
 		Modules:          instances,
 		Sign:             signatures.sign,
 		Verify:           signatures.verify,

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer"
@@ -62,7 +63,7 @@ func newFederation(t testing.TB, n int, modules ...func(i int) module.Instance) 
 	}
 	charter := must(membership.NewCharter("test", "regtest", cards[:n], specs))
 
-	ids := protocols.Map(cards, (*membership.Card).NodeID)
+	ids := xslices.Map(cards, (*membership.Card).NodeID)
 	f := &federation{World: drivetest.New[*member, module.Event](t, 1, ids[:n]...), charter: charter}
 	f.Restore = func(i int, records []protocols.Record) (*member, core.Effects) {
 		date := func() int64 { return int64(f.Now) }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -87,7 +88,7 @@ func (s *sessions) cancelUnlisted(now protocols.Time) (fx signEffects) {
 			unlisted[id] = true
 		}
 	}
-	for _, id := range protocols.SortedIDs(unlisted) {
+	for _, id := range xslices.SortedIDs(unlisted) {
 		delete(s.tasks, id)
 		fx.Append(s.machine.Cancel(now, id))
 	}
@@ -108,7 +109,7 @@ func (s *sessions) start(now protocols.Time, t *task, wanted module.SigningTask)
 		s.keyIDs[string(wanted.Key)] = key.ID
 	}
 	t.started = true
-	items := protocols.Map(wanted.Items, func(item module.SigningItem) sign.Item { return sign.Item(item) })
+	items := xslices.Map(wanted.Items, func(item module.SigningItem) sign.Item { return sign.Item(item) })
 	return s.machine.Approve(now, wanted.ID, s.keyIDs[string(wanted.Key)], items, wanted.Coordinator)
 }
 

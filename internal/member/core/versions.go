@@ -1,6 +1,7 @@
 package core
 
 import (
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/replica"
@@ -12,5 +13,5 @@ func StoredVersions(charter *membership.Charter, records []protocols.Record) ([]
 	if stored != nil || err != nil {
 		return stored, err
 	}
-	return protocols.Map(charter.Modules, moduleVersion), nil
+	return xslices.Map(charter.Modules, moduleVersion), nil
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/base/durable"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 const (
@@ -60,7 +60,7 @@ func (d Dir) SaveClaims(height bitcoin.Height, claims []bond.UTXO, log *slog.Log
 		return err
 	}
 	isSmall := func(claim bond.UTXO) bool { return claim.Value < bond.MinAmount }
-	small := protocols.Count(all, isSmall)
+	small := xslices.Count(all, isSmall)
 	for _, claim := range claims {
 		if isSmall(claim) && small >= maxSmallClaims || slices.Contains(all, claim) {
 			continue

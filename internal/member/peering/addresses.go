@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/record"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/store"
 	"github.com/frostfed/frostfed/protocols"
 )
@@ -82,5 +83,5 @@ func (AddrRecords) Read(text string) (id protocols.NodeID, issued uint64, addrs 
 	if !r.PeerID.MatchesPublicKey(envelope.PublicKey) {
 		return "", 0, nil, errors.New("the address record was signed by another peer")
 	}
-	return protocols.NodeID(r.PeerID), r.Seq, protocols.Map(r.Addrs, ma.Multiaddr.String), nil
+	return protocols.NodeID(r.PeerID), r.Seq, xslices.Map(r.Addrs, ma.Multiaddr.String), nil
 }

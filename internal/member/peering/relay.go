@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/internal/base/logging"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/store"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -66,7 +67,7 @@ func (c RelayConfig) newHost(db *store.Store) (*p2p.Host, error) {
 	}
 	pc.Agent, pc.Seed, pc.Reachability, pc.Capacity = agent+"-relay", true, p2p.ReachPublic, protocols.MaxMembers
 	pc.AddrBook, pc.Logger, pc.Registerer = AddrBook{DB: db}, logging.Limit(c.Log), c.Metrics
-	pc.RelayFor = protocols.Map(c.Members, func(card *membership.Card) peer.ID { return peer.ID(card.NodeID()) })
+	pc.RelayFor = xslices.Map(c.Members, func(card *membership.Card) peer.ID { return peer.ID(card.NodeID()) })
 	return p2p.New(context.Background(), pc)
 }
 

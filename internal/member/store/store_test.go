@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -142,7 +143,7 @@ func TestOneRecordAnywhereInABatchForcesTheCommit(t *testing.T) {
 		keys := []string{"first", "middle", "last"}
 		for _, vote := range keys {
 			dir := t.TempDir()
-			batch := protocols.Map(keys, func(key string) protocols.Record {
+			batch := xslices.Map(keys, func(key string) protocols.Record {
 				return protocols.Record{Key: key, Value: []byte("1"), Deferred: key != vote}
 			})
 			must(t, mustOpen(t, dir).Write(batch))

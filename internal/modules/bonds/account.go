@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/echo"
@@ -73,14 +74,14 @@ func (s *state) active(id module.MemberID) *account {
 	if !ok {
 		return nil
 	}
-	return protocols.Find(s.accounts, func(a *account) bool {
+	return xslices.Find(s.accounts, func(a *account) bool {
 		return !a.isFormer && string(a.holder.Identity[:]) == string(identity)
 	})
 }
 
 // ownerOf returns the account that a bond belongs to. Every bond of a transition has one.
 func (s *state) ownerOf(b bond.Bond) *account {
-	return protocols.Find(s.accounts, func(a *account) bool { return a.owns(b) })
+	return xslices.Find(s.accounts, func(a *account) bool { return a.owns(b) })
 }
 
 // escrow adapts the module to membership.Escrow.

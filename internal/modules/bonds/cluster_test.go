@@ -8,6 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
@@ -243,7 +244,7 @@ func (w *world) wantMember(m *member, want bool, when string) {
 func (w *world) wantWait(reason string, want bool, when string) module.Wait {
 	w.t.Helper()
 	waits := w.Running()[0].Waits()
-	wait := protocols.Find(waits, func(wait module.Wait) bool { return wait.Reason == reason })
+	wait := xslices.Find(waits, func(wait module.Wait) bool { return wait.Reason == reason })
 	if got := wait.Reason != ""; got != want {
 		w.t.Fatalf("wait %s %s: %t, want %t; waits: %v", reason, when, got, want, waits)
 	}
@@ -345,7 +346,7 @@ func (w *world) verify(length int) []bond.Verified {
 }
 
 func owners(list []bond.Bond) []string {
-	return protocols.Map(list, func(b bond.Bond) string { return b.Name })
+	return xslices.Map(list, func(b bond.Bond) string { return b.Name })
 }
 
 func spends(tx *wire.MsgTx, outpoint wire.OutPoint) bool {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -69,7 +69,7 @@ func TestLeaverIsRefundedAfterTheSwitch(t *testing.T) {
 		t.Errorf("an outsider sees %+v, want one transition with four members, four bonds and a refund", d)
 	}
 	isRefund := func(e wallet.Booked) bool { return e.Entry.Kind == bonds.KindRefund }
-	entry := protocols.Find(moduletest.Only[wallet.Booked](w.Events), isRefund).Entry
+	entry := xslices.Find(moduletest.Only[wallet.Booked](w.Events), isRefund).Entry
 	if entry.Out+entry.Fee != amount || entry.Reference != leaver.Card.Name {
 		t.Errorf("ledger entry of the refund = %+v, want %v for %v", entry, amount, leaver)
 	}
@@ -236,7 +236,7 @@ func TestEveryMemberExitsWhenAllAreGone(t *testing.T) {
 	w.Rotate()
 	hidden := w.pending()
 	w.bump(5)
-	saved := protocols.Map(w.Members, w.claims)
+	saved := xslices.Map(w.Members, w.claims)
 	for _, m := range w.Members {
 		m.Stop()
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -54,7 +54,7 @@ func (m *Module) nextPayment(committee module.Committee) (wallet.Terms, wallet.A
 	if err != nil {
 		return wallet.Terms{}, wallet.Attempt{}, err
 	}
-	inputs := protocols.Map(m.federation.Inputs(t), func(u bond.UTXO) wire.OutPoint { return u.OutPoint })
+	inputs := xslices.Map(m.federation.Inputs(t), func(u bond.UTXO) wire.OutPoint { return u.OutPoint })
 	quote, err := m.wallet.Quote(inputs...)
 	if err != nil {
 		return wallet.Terms{}, wallet.Attempt{}, err

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/bitcoin/bond"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // This file holds what the recovery file needs from this module.
@@ -14,7 +14,7 @@ func (m *Module) Revision() uint64 { return m.revision }
 
 // Holders returns the node of each admission, oldest first.
 func (m *Module) Holders() []bond.Owner {
-	return protocols.Map(m.accounts, func(a *account) bond.Owner {
+	return xslices.Map(m.accounts, func(a *account) bond.Owner {
 		return bond.Owner{Holder: a.holder, Refund: a.refund}
 	})
 }
@@ -23,7 +23,7 @@ func (m *Module) Holders() []bond.Owner {
 // is not final, the last final transition, and every attempt at a later transition. The caller must not modify their
 // descriptors.
 func (m *Module) States() []bond.State {
-	open := protocols.Map(m.openAttempts(), stateOf)
+	open := xslices.Map(m.openAttempts(), stateOf)
 	var final []bond.State
 	for r := m.last(); r != nil; r = m.record(int(r.Descriptor.Number) - 1) {
 		isOpen := slices.ContainsFunc(open, func(s bond.State) bool { return s.TxID == r.TxID })

@@ -10,9 +10,9 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -172,7 +172,7 @@ func (s *state) isDepositScript(script []byte) bool { return s.accountAt(script)
 // accountAt returns the account that was offered a deposit address, or nil.
 func (s *state) accountAt(script []byte) *account {
 	isSame := func(offered []byte) bool { return bytes.Equal(offered, script) }
-	return protocols.Find(s.accounts, func(a *account) bool { return slices.ContainsFunc(a.addresses, isSame) })
+	return xslices.Find(s.accounts, func(a *account) bool { return slices.ContainsFunc(a.addresses, isSame) })
 }
 
 func (r Return) isWorthItsFee(to []byte, rate bitcoin.SatPerKWU) bool {

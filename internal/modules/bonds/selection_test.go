@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
@@ -14,7 +14,7 @@ import (
 // choose decides a selection of the first founders and of newcomers.
 func (w *world) choose(founders int, newcomers ...*member) error {
 	nodes := slices.Concat(w.Members[:founders], newcomers)
-	cards := protocols.Map(nodes, func(m *member) *membership.Card { return m.Card })
+	cards := xslices.Map(nodes, func(m *member) *membership.Card { return m.Card })
 	return w.Observe(membership.Name, membership.SelectObservation(w.Committee().Number, cards))
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
@@ -145,9 +146,9 @@ func TestEndedTransitionKeepsSharedScriptsWatched(t *testing.T) {
 // no other while a reorganisation may bring back the first.
 func TestSecondFoundingWaitsForTheOperators(t *testing.T) {
 	w := newWorld(t, 4)
-	deposits := protocols.Map(w.Members, w.deposit)
+	deposits := xslices.Map(w.Members, w.deposit)
 	w.mine(6)
-	w.reorg(6, protocols.Map(deposits, func(d bond.Deposit) *wire.MsgTx {
+	w.reorg(6, xslices.Map(deposits, func(d bond.Deposit) *wire.MsgTx {
 		return w.market.DoubleSpend(d.OutPoint.Hash)
 	})...)
 	for _, m := range w.Members {

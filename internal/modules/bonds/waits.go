@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/bitcoin/bond"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -69,7 +69,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	case m.hasEnded() && m.awaitedFunds() != "":
 		add(WaitClosing, nil, "%s", m.awaitedFunds())
 	case m.hasEnded():
-		if due := protocols.Find(m.Returns(), m.delaysClosing); due.Value > 0 {
+		if due := xslices.Find(m.Returns(), m.delaysClosing); due.Value > 0 {
 			add(WaitClosing, nil, "all returns confirm; that of %v (%s) waits until %s",
 				due.Value, due.Owner, due.Until)
 		}
@@ -111,6 +111,6 @@ func (s *state) nodes(fits func(*account) bool) ([]module.MemberID, string) {
 			found = append(found, a)
 		}
 	}
-	names := protocols.Map(found, func(a *account) string { return a.holder.Name })
-	return protocols.Map(found, (*account).id), strings.Join(names, ", ")
+	names := xslices.Map(found, func(a *account) string { return a.holder.Name })
+	return xslices.Map(found, (*account).id), strings.Join(names, ", ")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
@@ -173,7 +174,7 @@ type question struct {
 func (r *Reactor) newQuestion(w reward) question {
 	return question{cfg: r.cfg, reward: w, terms: pool.Reward{
 		Network: r.state.chain.Network(), Height: w.height, Index: w.outPoint.Index,
-		Hub: protocols.Map(r.state.keys, poolKey.script), Cut: r.state.params.Cut,
+		Hub: xslices.Map(r.state.keys, poolKey.script), Cut: r.state.params.Cut,
 		MinCredit: r.state.params.MinCredit, IsOpen: r.state.openAccounts(),
 	}}
 }
@@ -268,7 +269,7 @@ func (r *Reactor) AwaitsOperators(reward wire.OutPoint, self module.MemberID, th
 	c := r.candidates[i]
 	w, ok := r.current(c)
 	return ok && slices.Contains(w.reports, Report{Member: self, Problem: NoProblem, Table: c.answer.table}) &&
-		protocols.Count(w.reports, c.answer.agrees) < threshold
+		xslices.Count(w.reports, c.answer.agrees) < threshold
 }
 
 func (a *answer) agrees(report Report) bool {
@@ -311,7 +312,7 @@ func (r *Reactor) credits(threshold int) (observations [][]byte) {
 		if !ok || c.answer == nil || c.answer.problem != NoProblem {
 			continue
 		}
-		if protocols.Count(w.reports, c.answer.agrees) < threshold {
+		if xslices.Count(w.reports, c.answer.agrees) < threshold {
 			continue
 		}
 		next := c.answer.table

@@ -14,6 +14,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/internal/modules/policy"
@@ -335,7 +336,7 @@ func (w *world) unpause() {
 }
 
 func (w *world) utxo(op wire.OutPoint) hub.UTXO {
-	return protocols.Find(w.hub().UTXOs(), func(u hub.UTXO) bool { return u.OutPoint == op })
+	return xslices.Find(w.hub().UTXOs(), func(u hub.UTXO) bool { return u.OutPoint == op })
 }
 
 func (w *world) wantState(op wire.OutPoint, want pool.State) {

@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -107,7 +108,7 @@ func (r *Reactor) statementJob(s *pool.Statement) func() error {
 		if err := publisher.Publish(files); err != nil {
 			return err
 		}
-		names := protocols.Map(files, func(f pool.File) string { return f.Name })
+		names := xslices.Map(files, func(f pool.File) string { return f.Name })
 		for _, entry := range s.Entries {
 			if entry.Index != (pool.Hash{}) {
 				names = append(names, pool.TableFolder(entry.Index))

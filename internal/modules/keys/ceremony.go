@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -68,7 +68,7 @@ func (c *ceremony) indexOf(id module.MemberID) int {
 }
 
 func (c *ceremony) participantIDs() []module.MemberID {
-	return protocols.Map(c.participants, func(p dkg.Member) module.MemberID { return p.ID })
+	return xslices.Map(c.participants, func(p dkg.Member) module.MemberID { return p.ID })
 }
 
 // context returns what identifies the ceremony in all signatures of its key generation, and in evidence.

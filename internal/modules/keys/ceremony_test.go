@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -340,7 +341,7 @@ func TestReconfigurationInterruptsNewKeys(t *testing.T) {
 
 	c.join(c.members[3].id)
 	c.mustSign(c.waitUsable("second"))
-	got := protocols.Map(eventsOf[CeremonyStarted](c.members[0]), func(e CeremonyStarted) string { return e.Key.Name })
+	got := xslices.Map(eventsOf[CeremonyStarted](c.members[0]), func(e CeremonyStarted) string { return e.Key.Name })
 	if want := []string{"treasury/1", "first", "treasury/2", "first", "second"}; !slices.Equal(got, want) {
 		t.Errorf("ceremonies were started for %q, want %q", got, want)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
@@ -87,7 +88,7 @@ func newCluster(tb testing.TB, n int, seed uint64) *cluster {
 	for i := range n {
 		c.members = append(c.members, newMember(tb, i))
 	}
-	cards := protocols.Map(c.members, func(m *member) *membership.Card { return m.card })
+	cards := xslices.Map(c.members, func(m *member) *membership.Card { return m.card })
 	modules := []membership.ModuleSpec{{Name: membership.Name, Version: 1}, {Name: Name, Version: 1}}
 	var err error
 	if c.charter, err = membership.NewCharter("test", "regtest", cards, modules); err != nil {
@@ -132,7 +133,7 @@ func (c *cluster) running() (nodes []*node) {
 
 // witness returns an honest member that runs.
 func (c *cluster) witness() *node {
-	return protocols.Find(c.running(), func(n *node) bool { return n.replica.Committee().Has(n.id) })
+	return xslices.Find(c.running(), func(n *node) bool { return n.replica.Committee().Has(n.id) })
 }
 
 func (c *cluster) record(i int, event module.Event) {
@@ -192,7 +193,7 @@ func (c *cluster) stop(i int) {
 // waitFor runs until a condition holds at all honest nodes that run, and fails the test after a time limit.
 func (c *cluster) waitFor(limit protocols.Time, what string, holds func(*node) bool) {
 	c.Helper()
-	lagging := func() *node { return protocols.Find(c.running(), func(n *node) bool { return !holds(n) }) }
+	lagging := func() *node { return xslices.Find(c.running(), func(n *node) bool { return !holds(n) }) }
 	c.Until(limit, func() bool { return lagging() == nil })
 	if n := lagging(); n != nil {
 		c.Fatalf("node %d: timed out waiting for %s; waits: %+v", n.index, what, n.replica.Status(c.Now).Waits)
@@ -301,7 +302,7 @@ func (c *cluster) offerSigning(n *node, task module.SigningTask) {
 	})
 	c.signers[task.ID] = append(signers, n.index)
 	if len(c.signers[task.ID]) >= committee.Threshold() {
-		signature := c.signWith(task.Key, task.Items[0].Message, protocols.Map(c.signers[task.ID], c.node))
+		signature := c.signWith(task.Key, task.Items[0].Message, xslices.Map(c.signers[task.ID], c.node))
 		n.reactor.Signed(n.local(Name), task.ID, [][]byte{signature})
 		n.wakeAt = 0
 		delete(c.signers, task.ID)
@@ -410,7 +411,7 @@ func interpolate(shares map[int][]byte) [32]byte {
 }
 
 func (c *cluster) ids(nodes ...int) []module.MemberID {
-	return slices.Sorted(slices.Values(protocols.Map(nodes, func(i int) module.MemberID { return c.members[i].id })))
+	return slices.Sorted(slices.Values(xslices.Map(nodes, func(i int) module.MemberID { return c.members[i].id })))
 }
 
 // waitOwing waits until all honest nodes see that exactly these nodes owe a step.
@@ -418,7 +419,7 @@ func (c *cluster) waitOwing(nodes ...int) {
 	c.Helper()
 	c.Run(20 * second)
 	for _, n := range c.running() {
-		if got := protocols.Map(n.reactor.Owing(), c.Index); !slices.Equal(n.reactor.Owing(), c.ids(nodes...)) {
+		if got := xslices.Map(n.reactor.Owing(), c.Index); !slices.Equal(n.reactor.Owing(), c.ids(nodes...)) {
 			c.Fatalf("node %d: Owing = nodes %v, want %v", n.index, got, nodes)
 		}
 	}
@@ -632,6 +633,6 @@ func (c *cluster) wantMembers(nodes ...int) {
 	c.Helper()
 	members := c.witness().replica.Committee().Members
 	if !slices.Equal(slices.Sorted(slices.Values(members)), c.ids(nodes...)) {
-		c.Fatalf("committee = nodes %v, want %v", protocols.Map(members, c.Index), nodes)
+		c.Fatalf("committee = nodes %v, want %v", xslices.Map(members, c.Index), nodes)
 	}
 }

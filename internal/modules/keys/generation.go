@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/evidence"
@@ -141,7 +142,7 @@ func (g *generation) heldUp(committee module.Committee) (senders, restored []mod
 
 // peer returns another member or participant, or nil.
 func (g *generation) peer(id module.MemberID) *peer {
-	return protocols.Find(g.peers, func(p *peer) bool { return p.id == id })
+	return xslices.Find(g.peers, func(p *peer) bool { return p.id == id })
 }
 
 // receive handles the body of a message of this ceremony.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -138,7 +138,7 @@ func (m *Module) checkNewKey(r Proposal) error {
 
 // countSignerKeys returns the number of live and queued signer keys.
 func (m *Module) countSignerKeys() int {
-	return len(m.queue) + protocols.Count(m.keys, func(key Key) bool { return key.Kind == Signer })
+	return len(m.queue) + xslices.Count(m.keys, func(key Key) bool { return key.Kind == Signer })
 }
 
 func (m *Module) checkRetire(name string) error {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -38,7 +38,7 @@ func TestNewKeyMakesOnlySignerKeysWithPlainNames(t *testing.T) {
 	s.want("NewKey for a queued name", s.proposal(9, NewKeyProposal("a", rfc9591.P256, Options{})), ErrExists)
 	s.want("NewKey as an observation", s.observe(NewKeyProposal("b", Bitcoin, Options{})), ErrMalformed)
 
-	kinds := protocols.Map(s.state.Keys(), func(key Key) string { return key.Name + ": " + key.Kind.String() })
+	kinds := xslices.Map(s.state.Keys(), func(key Key) string { return key.Name + ": " + key.Kind.String() })
 	if want := []string{"treasury/1: treasury", "ssh: signer"}; !slices.Equal(kinds, want) {
 		t.Errorf("keys = %q, want %q", kinds, want)
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -16,7 +16,7 @@ func (m *Module) Revision() uint64 { return m.revision }
 
 // Retired returns the last MaxKeys retired signer keys, in the order of their retirement. The record of each key
 // belongs to the committee that retired it (K8).
-func (m *Module) Retired() []Key { return protocols.Map(m.retired, Key.clone) }
+func (m *Module) Retired() []Key { return xslices.Map(m.retired, Key.clone) }
 
 // retire moves the live signer key with an index to the retired keys.
 func (m *Module) retire(i int) {
@@ -39,7 +39,7 @@ func RecoveryData(view module.View, key Key) (data []byte, isReshared bool, err 
 	}
 	// Strip this project's additional data from the end, so that other implementations of ChillDKG can read the
 	// recovery data.
-	hostKeys := protocols.Map(r.generation.Participants, func(p dkg.Member) []byte { return p.HostKey[:] })
+	hostKeys := xslices.Map(r.generation.Participants, func(p dkg.Member) []byte { return p.HostKey[:] })
 	params, err := chilldkg.NewSessionParams(hostKeys, r.generation.Threshold)
 	if err != nil || len(r.data) < params.RecoverySize() {
 		return nil, false, errRecord

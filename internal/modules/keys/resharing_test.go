@@ -8,6 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -26,7 +27,7 @@ func TestSessionsHoldThirtyTwoKeysOfOneSuite(t *testing.T) {
 	for i := 2; i <= 32; i++ {
 		first = append(first, i)
 	}
-	got := protocols.Map(planSessions(keys, 4), func(s *session) []int { return s.keys })
+	got := xslices.Map(planSessions(keys, 4), func(s *session) []int { return s.keys })
 	if want := [][]int{first, {1, 34}, {33, 35}, {36}}; !slices.EqualFunc(got, want, slices.Equal) {
 		t.Errorf("planSessions = %v, want %v", got, want)
 	}
@@ -133,7 +134,7 @@ func TestOnlyTheFirstValidDealingsOfMembersCount(t *testing.T) {
 	s.wantIgnored("a second dealing of one member", 1, s.badDealing(0, 1, 4).encode())
 	s.deal(0, 0)
 	s.wantIgnored("dealing number t+1", 2, s.dealing(0, 2).encode())
-	got := protocols.Map(session.dealings, func(d *dealing) int { return d.dealer })
+	got := xslices.Map(session.dealings, func(d *dealing) int { return d.dealer })
 	if want := []int{3, 1, 0}; !slices.Equal(got, want) {
 		t.Errorf("dealers = %v, want %v", got, want)
 	}

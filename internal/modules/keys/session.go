@@ -6,7 +6,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -83,7 +83,7 @@ func planSessions(keys []Key, n int) []*session {
 			first := keys[s.keys[0]]
 			return first.Suite == key.Suite && first.Majority == key.Majority && len(s.keys) < keysPerSession
 		}
-		if s := protocols.Find(sessions, hasRoom); s != nil {
+		if s := xslices.Find(sessions, hasRoom); s != nil {
 			s.keys = append(s.keys, i)
 		} else {
 			sessions = append(sessions, &session{keys: []int{i}, threshold: key.Threshold(n)})
@@ -99,7 +99,7 @@ func (s *session) needsDealings() bool { return !s.isComplete() && len(s.dealing
 
 // dealingOf returns the dealing of a member of the committee, or nil.
 func (s *session) dealingOf(dealer int) *dealing {
-	return protocols.Find(s.dealings, func(d *dealing) bool { return d.dealer == dealer })
+	return xslices.Find(s.dealings, func(d *dealing) bool { return d.dealer == dealer })
 }
 
 // hasAck reports whether a participant has acknowledged the present transcript.
@@ -143,7 +143,7 @@ func (m *Module) sessionParams(view module.View, s *session) (*reshare.Session, 
 		Ceremony:     uint32(c.number),
 		OldThreshold: s.threshold,
 		NewThreshold: first.Threshold(len(c.participants)),
-		Receivers:    protocols.Map(c.participants, func(p dkg.Member) [33]byte { return p.HostKey }),
+		Receivers:    xslices.Map(c.participants, func(p dkg.Member) [33]byte { return p.HostKey }),
 	}
 	for _, i := range s.keys {
 		key := m.keys[i]

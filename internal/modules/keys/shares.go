@@ -6,7 +6,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -53,7 +53,7 @@ func (h *holding) share(key Key) (sign.Share, error) {
 		return sign.BitcoinShare{
 			T:         key.Threshold(len(h.committee.Members)),
 			ThreshPK:  [33]byte(key.Public),
-			PubShares: protocols.Map(h.keys[key.Position].PublicShares, func(b []byte) [33]byte { return [33]byte(b) }),
+			PubShares: xslices.Map(h.keys[key.Position].PublicShares, func(b []byte) [33]byte { return [33]byte(b) }),
 			SecShare:  bytes.Clone(secret),
 		}, nil
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/protocols"
@@ -122,7 +123,7 @@ func committeeOf(number uint32, members ...*node) module.Committee {
 }
 
 func ids(nodes ...*node) []module.MemberID {
-	return protocols.Map(nodes, func(n *node) module.MemberID { return n.id })
+	return xslices.Map(nodes, func(n *node) module.MemberID { return n.id })
 }
 
 // setValidators gives the same validator to several nodes.
@@ -213,7 +214,7 @@ func (n *node) updateTasks() (added bool) {
 	n.tasks = make(map[module.Hash]bool)
 	for _, task := range tasks {
 		if n.tasks[task.ID] = true; !before[task.ID] {
-			items := protocols.Map(task.Items, func(item module.SigningItem) sign.Item { return sign.Item(item) })
+			items := xslices.Map(task.Items, func(item module.SigningItem) sign.Item { return sign.Item(item) })
 			key := sha256.Sum256(task.Key)
 			n.applySigning(n.machine.Approve(n.Now(), task.ID, key, items, task.Coordinator))
 			added = true
@@ -276,7 +277,7 @@ func (n *node) applySigning(fx protocols.Effects[sign.Event]) {
 func (n *node) send(envelopes []protocols.Envelope) {
 	c := n.cluster
 	for _, envelope := range envelopes {
-		to := protocols.Find(c.nodes, func(peer *node) bool { return peer.id == envelope.To })
+		to := xslices.Find(c.nodes, func(peer *node) bool { return peer.id == envelope.To })
 		if !n.down && !to.down && (!envelope.Quiet || !c.losesQuiet) {
 			c.queue = append(c.queue, delivery{c.now + hop, n, to, envelope})
 		}

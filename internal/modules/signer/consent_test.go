@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/consent"
@@ -156,7 +157,7 @@ func (w *walk) brake(name string, r Request, credential string) {
 		if name == "pause" || w.model.IsPaused() {
 			w.serial++
 			w.model.SetPaused(name == "pause")
-			w.cancelled = protocols.Map(w.asked, func(v Validate) Ticket { return v.Ticket })
+			w.cancelled = xslices.Map(w.asked, func(v Validate) Ticket { return v.Ticket })
 		}
 	case "revoke":
 		w.apply(w.reactor.Revoke(credential))

@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/signedfile"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -201,7 +201,7 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 			c.run(2 * hop)
 			vote := func(id module.Hash) Vote { return verdictOf(n.wantState(id, Open), n).Vote }
 			for _, want := range []Vote{row.want, row.wantLater} {
-				if got := protocols.Map(later, vote); !slices.Equal(got, []Vote{want, Later, Later}) {
+				if got := xslices.Map(later, vote); !slices.Equal(got, []Vote{want, Later, Later}) {
 					t.Errorf("an equal request, another reference and another payload get %v, want %v first", got, want)
 				}
 				if list := n.reactor.Approvals(); (len(list) == 1) != (want == Approve) {
@@ -209,7 +209,7 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 				}
 				if isTold(rival) != (want == Approve) || slices.ContainsFunc(unrelated, isTold) {
 					t.Errorf("a rival is told: %v, and unrelated requests: %v, while the vote is %v",
-						isTold(rival), protocols.Map(unrelated, isTold), want)
+						isTold(rival), xslices.Map(unrelated, isTold), want)
 				}
 				c.run(hour)
 			}

@@ -11,8 +11,8 @@ import (
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/signedfile"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -160,7 +160,7 @@ func (p *plan) verify(signatures [][]byte) bool {
 		}
 		key, err := bip445.NewTweakCtx(p.key.Public)
 		if err == nil {
-			key, err = key.ApplyAll(protocols.Map(item.Tweaks, func(t [32]byte) []byte { return t[:] }), item.XOnly)
+			key, err = key.ApplyAll(xslices.Map(item.Tweaks, func(t [32]byte) []byte { return t[:] }), item.XOnly)
 		}
 		return err == nil && key.Verify(item.Message, signature)
 	})
@@ -179,7 +179,7 @@ func (p *plan) result(signatures [][]byte) ([]byte, error) {
 
 // cloneSlots returns slots that share no memory with the plan, so that a validator cannot change what is signed.
 func (p *plan) cloneSlots() []bitcoin.Slot {
-	return protocols.Map(p.slots, func(s bitcoin.Slot) bitcoin.Slot {
+	return xslices.Map(p.slots, func(s bitcoin.Slot) bitcoin.Slot {
 		s.Spent.PkScript, s.Path, s.Leaf = bytes.Clone(s.Spent.PkScript), slices.Clone(s.Path), bytes.Clone(s.Leaf)
 		s.Key.Tweaks, s.Key.XOnly = slices.Clone(s.Key.Tweaks), slices.Clone(s.Key.XOnly)
 		return s

@@ -8,8 +8,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -349,7 +349,7 @@ func (r *Reactor) advanceOwn(local *moment, fx *module.Effects, e *entry) {
 
 // isDeadlineRefused reports whether an honest member must be among those that have refused the deadline.
 func (o *ownRequest) isDeadlineRefused(committee module.Committee) bool {
-	return protocols.Count(o.voters(committee, Refuse), func(id module.MemberID) bool {
+	return xslices.Count(o.voters(committee, Refuse), func(id module.MemberID) bool {
 		return o.verdicts[id].Reason == reasonPassed || o.verdicts[id].Reason == reasonTooFar
 	}) > committee.MaxFaulty()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -57,7 +58,7 @@ func (c *cluster) lastVerdict() Verdict {
 }
 
 func verdictOf(status Status, n *node) Verdict {
-	return protocols.Find(status.Verdicts, func(v MemberVerdict) bool { return v.Member == n.id }).Verdict
+	return xslices.Find(status.Verdicts, func(v MemberVerdict) bool { return v.Member == n.id }).Verdict
 }
 
 // TestSignatureTakesTwoRoundTrips checks rule G4: the proposer has the signature after four hops, also with f members
@@ -658,7 +659,7 @@ func TestListReturnsEachRequestOnce(t *testing.T) {
 			if query.PageSize > 0 && len(page) > query.PageSize {
 				t.Errorf("query %+v: a page of %d requests", test.query, len(page))
 			}
-			got = append(got, protocols.Map(page, func(s Status) module.Hash { return s.ID })...)
+			got = append(got, xslices.Map(page, func(s Status) module.Hash { return s.ID })...)
 		}
 		if !slices.Equal(got, test.want) {
 			t.Errorf("query %+v = %v, want %v", test.query, got, test.want)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -40,7 +40,7 @@ func NamesRival(reason string, known []module.Hash) bool {
 		return reason == ReasonRival
 	}
 
-	knownNames := protocols.Map(known, rivalName)
+	knownNames := xslices.Map(known, rivalName)
 	isUnknown := func(name string) bool { return !slices.Contains(knownNames, name) }
 	return slices.ContainsFunc(strings.Fields(list), isUnknown)
 }

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -310,7 +310,7 @@ func (r *Reactor) Usage(local module.Local) Usage {
 	own := r.quotas[local.Self()]
 	return Usage{
 		Open: own.open, OpenBytes: own.bytes,
-		Incoming: protocols.Count(r.open, func(e *entry) bool { return e.own == nil }), Validations: len(r.tickets),
+		Incoming: xslices.Count(r.open, func(e *entry) bool { return e.own == nil }), Validations: len(r.tickets),
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/wireform"
@@ -19,5 +20,5 @@ func TestWireFormChangesOnlyWithItsChannel(t *testing.T) {
 		{typ: msgVerdict, id: id, verdict: Verdict{Vote: Refuse, Reason: "no"}},
 		{typ: msgSignatures, id: id, signatures: [][]byte{make([]byte, 64)}},
 	}
-	wireform.Hold(t, protocols.Map(messages, func(m message) []byte { return codec.Write(m.form) }), protocols.Module)
+	wireform.Hold(t, xslices.Map(messages, func(m message) []byte { return codec.Write(m.form) }), protocols.Module)
 }

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 )
@@ -223,7 +223,7 @@ func TestLargePaymentNearTheEndOfTheWatchedRangeWarns(t *testing.T) {
 	} {
 		step.do()
 		isLow := func(wait module.Wait) bool { return wait.Reason == treasury.WaitGapLimit }
-		got := protocols.Find(w.Members[0].Waits(), isLow)
+		got := xslices.Find(w.Members[0].Waits(), isLow)
 		if !strings.Contains(got.Until, step.want) || step.want == "" && got.Until != "" {
 			t.Errorf("after %s the wait is %q, want %q", step.name, got.Until, step.want)
 		}

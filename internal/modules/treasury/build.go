@@ -12,9 +12,9 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 )
 
 // minSplit is the smallest value of each output when change is split into two outputs.
@@ -64,7 +64,7 @@ func (m *Module) newBuilder(n note, inputs []wallet.Input, quote wallet.Quote) (
 
 // firstAttempt returns the attempt that spends exactly these UTXOs.
 func (m *Module) firstAttempt(n note, utxos []chainstate.Output) (wallet.Attempt, error) {
-	quote, err := m.wallet.Quote(protocols.Map(utxos, func(o chainstate.Output) wire.OutPoint { return o.OutPoint })...)
+	quote, err := m.wallet.Quote(xslices.Map(utxos, func(o chainstate.Output) wire.OutPoint { return o.OutPoint })...)
 	if err != nil {
 		return wallet.Attempt{}, err
 	}

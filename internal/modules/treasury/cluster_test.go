@@ -10,6 +10,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
@@ -163,7 +164,7 @@ func (w *world) fund(values ...bitcoin.Sat) *wire.MsgTx {
 func (w *world) fundAt(script []byte, values ...bitcoin.Sat) *wire.MsgTx {
 	w.t.Helper()
 	output := func(value bitcoin.Sat) *wire.TxOut { return market.Output(script, value) }
-	tx := w.market.PayMany(protocols.Map(values, output)...)
+	tx := w.market.PayMany(xslices.Map(values, output)...)
 	w.mine(wallet.DepositDepth)
 	return tx
 }
@@ -314,5 +315,5 @@ func scriptOf(address treasury.Address) []byte {
 }
 
 func outpoints(utxos []chainstate.Output) []wire.OutPoint {
-	return protocols.Map(utxos, func(utxo chainstate.Output) wire.OutPoint { return utxo.OutPoint })
+	return xslices.Map(utxos, func(utxo chainstate.Output) wire.OutPoint { return utxo.OutPoint })
 }

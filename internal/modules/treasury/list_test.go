@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
@@ -45,7 +45,7 @@ func TestApprovedListIsPaid(t *testing.T) {
 	if !slices.Equal(p.Parts, []treasury.Part{want}) || p.Proposal != r.ID || p.Author != w.Members[2].ID {
 		t.Errorf("status = %+v, want the part %+v and proposal %d of member 2", p, want, r.ID)
 	}
-	states := protocols.Map(moduletest.Only[treasury.PayoutChanged](w.Events),
+	states := xslices.Map(moduletest.Only[treasury.PayoutChanged](w.Events),
 		func(e treasury.PayoutChanged) treasury.State { return e.Payout.State })
 	if want := []treasury.State{treasury.Paying, treasury.Confirmed, treasury.Paid}; !slices.Equal(states, want) {
 		t.Errorf("events show the states %v, want %v", states, want)

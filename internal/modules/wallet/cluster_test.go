@@ -10,6 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
@@ -405,7 +406,7 @@ func (w *world) wantWait(when string, id wallet.PaymentID, want string) module.W
 
 func (w *world) wantPaid(payee string, want ...bitcoin.Sat) {
 	w.t.Helper()
-	got := protocols.Map(w.market.Received(market.Script(payee)), func(c market.TXO) bitcoin.Sat { return c.Value })
+	got := xslices.Map(w.market.Received(market.Script(payee)), func(c market.TXO) bitcoin.Sat { return c.Value })
 	if !slices.Equal(got, want) {
 		w.t.Fatalf("%s has received %v, want %v", payee, got, want)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // BumpAge is the age in blocks at which an unconfirmed attempt is due for a fee bump.
@@ -103,7 +103,7 @@ func (m *Module) Quote(inputs ...wire.OutPoint) (Quote, error) {
 
 // quoteAgain is Quote for a payment that has begun. Once its payees have changed, it races its earlier attempts.
 func (m *Module) quoteAgain(p Payment) (Quote, error) {
-	quote, err := m.Quote(protocols.Map(p.Newest().Inputs, func(in Input) wire.OutPoint { return in.OutPoint })...)
+	quote, err := m.Quote(xslices.Map(p.Newest().Inputs, func(in Input) wire.OutPoint { return in.OutPoint })...)
 	quote.races = p.outbid != 0
 	return quote, err
 }

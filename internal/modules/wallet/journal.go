@@ -5,7 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -87,7 +87,7 @@ func (m *Module) SetNames(name func(module.MemberID) string) { m.name = name }
 
 // addRow appends a row to the ledger.
 func (m *Module) addRow(env module.Env, row Row) {
-	row.Names = protocols.Map(row.Approvers, m.name)
+	row.Names = xslices.Map(row.Approvers, m.name)
 	if encoded := m.head.Push(row); row.IsReversal {
 		env.Emit(Unbooked{row.Entry, encoded})
 	} else {

@@ -8,6 +8,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -222,7 +223,7 @@ func (m *Module) OutflowOf(owner string) (total bitcoin.Sat) {
 	}
 	for _, p := range m.Unconfirmed(owner) {
 		if !p.Exempt {
-			total += slices.Max(protocols.Map(p.Attempts, Attempt.cost))
+			total += slices.Max(xslices.Map(p.Attempts, Attempt.cost))
 		}
 	}
 	return total

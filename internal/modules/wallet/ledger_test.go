@@ -10,9 +10,9 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
@@ -42,7 +42,7 @@ func TestLedgerHasOneEntryForEachMovement(t *testing.T) {
 	w.script.expectsSpends = false
 	w.force(w.market.Spend(banks[1:], market.Output(market.Script("thief"), 19_000)))
 
-	got, want := protocols.Map(w.ledger(), summary), []string{
+	got, want := xslices.Map(w.ledger(), summary), []string{
 		`bank mining_reward "" in=50000 out=0 fee=0`,
 		`bank deposit "" in=30000 out=0 fee=0`,
 		`bank deposit "" in=20000 out=0 fee=0`,

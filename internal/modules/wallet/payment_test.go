@@ -8,10 +8,10 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
@@ -52,7 +52,7 @@ func TestWithheldSignaturesPayOnceAndBlockNothing(t *testing.T) {
 	id := w.pay("alice", 300_000)
 	w.idle(4)
 	w.wantAttempts("after four blocks", id, 3)
-	kept := protocols.Map(w.payment(id).Attempts, w.signed)
+	kept := xslices.Map(w.payment(id).Attempts, w.signed)
 	for _, node := range w.nodes {
 		node.NoRelay = false
 	}
@@ -139,7 +139,7 @@ func TestSpendableUTXOsAreMatureAndOrdered(t *testing.T) {
 	w := newWorld(t)
 	want := func(when string, values ...bitcoin.Sat) {
 		t.Helper()
-		got := protocols.Map(w.wallet().Spendable(shop), func(utxo chainstate.Output) bitcoin.Sat { return utxo.Value })
+		got := xslices.Map(w.wallet().Spendable(shop), func(utxo chainstate.Output) bitcoin.Sat { return utxo.Value })
 		if !slices.Equal(got, values) {
 			t.Fatalf("%s: the spendable UTXOs are %v, want %v", when, got, values)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -37,7 +38,7 @@ func (p Payment) tasks() []module.SigningTask {
 		spent.AddPrevOut(in.OutPoint, wire.NewTxOut(int64(in.Value), in.Script))
 	}
 	shared := txscript.NewTxSigHashes(a.Tx, spent)
-	return protocols.Map(a.keys(), func(key [33]byte) module.SigningTask {
+	return xslices.Map(a.keys(), func(key [33]byte) module.SigningTask {
 		task := module.SigningTask{ID: p.taskID(len(p.Attempts)-1, key), Key: key[:]}
 		for i, in := range a.Inputs {
 			if in.Key == key {

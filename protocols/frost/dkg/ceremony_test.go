@@ -11,6 +11,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -160,7 +161,7 @@ func (c *ceremony) sign(sender int, p part, payload []byte) broadcast {
 
 // payload returns what a participant has broadcast, or nil.
 func (c *ceremony) payload(sender int, p part) []byte {
-	return protocols.Find(c.sent, func(msg message) bool { return msg.sender == sender && msg.part == p }).payload
+	return xslices.Find(c.sent, func(msg message) bool { return msg.sender == sender && msg.part == p }).payload
 }
 
 // step performs one pending delivery or job, and reports whether there was any.
@@ -213,7 +214,7 @@ func (c *ceremony) wantRecord() []byte {
 func (c *ceremony) wantBlocked(by ...int) {
 	c.Helper()
 	for i, nd := range c.nodes {
-		if got, want := nd.Waiting(), protocols.Map(by, nodeID); !slices.Equal(got, want) || nd.Record() != nil {
+		if got, want := nd.Waiting(), xslices.Map(by, nodeID); !slices.Equal(got, want) || nd.Record() != nil {
 			c.Fatalf("node %d waits for %v (record: %t), want %v and no record", i, got, nd.Record() != nil, want)
 		}
 	}

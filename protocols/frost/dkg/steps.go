@@ -7,7 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // This file has the steps of a ceremony, in the order in which they happen.
@@ -73,7 +73,7 @@ type sum struct {
 // combine adds up the dealings once openDealing has accepted all of them, and then checks the responses that arrived
 // early.
 func (m *Machine) combine(e *Effects) {
-	dealings := protocols.Map(m.participants, func(p participant) openedDealing { return p.dealing })
+	dealings := xslices.Map(m.participants, func(p participant) openedDealing { return p.dealing })
 	if slices.Contains(dealings, nil) {
 		return
 	}
@@ -138,7 +138,7 @@ func (m *Machine) respond(e *Effects) {
 
 // dealings returns the dealings of all participants, which must have been delivered.
 func (m *Machine) dealings() []broadcast {
-	return protocols.Map(m.participants, func(p participant) broadcast { return *p.delivered[partDealing] })
+	return xslices.Map(m.participants, func(p participant) broadcast { return *p.delivered[partDealing] })
 }
 
 // checkSingleResponse convicts participant i if it has both signed and complained.

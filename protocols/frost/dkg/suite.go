@@ -6,7 +6,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // A scheme is the cryptography of one suite, for fixed host keys and a fixed threshold. Nothing outside this file
@@ -135,5 +135,5 @@ func (s rfcScheme) recover(id SessionID, record, hostSecret []byte) (Key, []byte
 
 // typed restores the type that scheme.open has returned.
 func typed[D any](dealings []openedDealing) []D {
-	return protocols.Map(dealings, func(d openedDealing) D { return d.(D) })
+	return xslices.Map(dealings, func(d openedDealing) D { return d.(D) })
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/bip445"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -111,7 +112,7 @@ func (b *bitcoin) bind(items []Item) ([]target, error) {
 		}
 		name := fmt.Sprint(it.Tweaks, it.XOnly)
 		if known[name] == nil {
-			tweaks := protocols.Map(it.Tweaks, func(tweak [32]byte) []byte { return tweak[:] })
+			tweaks := xslices.Map(it.Tweaks, func(tweak [32]byte) []byte { return tweak[:] })
 			ctx, err := b.group.TweakCtx().ApplyAll(tweaks, it.XOnly)
 			if err != nil {
 				return nil, fmt.Errorf("item %d: %w", i, err)
@@ -200,6 +201,6 @@ func (s *bitcoinSigning) check(position int, nonce, psig []byte) bool {
 }
 
 func (s *bitcoinSigning) add(psigs [][]byte) ([]byte, error) {
-	sig, err := s.PartialSigAgg(protocols.Map(psigs, func(psig []byte) [psigSize]byte { return [psigSize]byte(psig) }))
+	sig, err := s.PartialSigAgg(xslices.Map(psigs, func(psig []byte) [psigSize]byte { return [psigSize]byte(psig) }))
 	return sig[:], err
 }

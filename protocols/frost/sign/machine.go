@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -136,7 +137,7 @@ func New(cfg Config) (*Machine, error) {
 	}
 	m := &Machine{
 		cfg: cfg, self: self, index: index, inlineLimit: maxInlineCost,
-		peers: protocols.Map(cfg.Members, func(id protocols.NodeID) *peer { return &peer{id: id} }),
+		peers: xslices.Map(cfg.Members, func(id protocols.NodeID) *peer { return &peer{id: id} }),
 		keys:  make(map[[32]byte]*key), requests: make(map[requestID]*request),
 		finished: make(map[batchID]*finished),
 	}

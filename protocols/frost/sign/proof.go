@@ -7,6 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -72,10 +73,10 @@ func attestationPreimage(signer protocols.NodeID, digest, ref [32]byte, psigs []
 
 // preimage rebuilds the READY digest and the SIGN message from the statement, and returns their attestationPreimage.
 func (s *statement) preimage() []byte {
-	items := protocols.Map(s.items, func(p signedItem) Item { return p.item })
-	aggNonces := protocols.Map(s.items, func(p signedItem) []byte { return p.aggNonces })
-	nonces := protocols.Map(s.items, func(p signedItem) []byte { return p.nonce })
-	psigs := protocols.Map(s.items, func(p signedItem) []byte { return p.psig })
+	items := xslices.Map(s.items, func(p signedItem) Item { return p.item })
+	aggNonces := xslices.Map(s.items, func(p signedItem) []byte { return p.aggNonces })
+	nonces := xslices.Map(s.items, func(p signedItem) []byte { return p.nonce })
+	psigs := xslices.Map(s.items, func(p signedItem) []byte { return p.psig })
 	ask := message{kind: kindSign, batch: s.batch, ref: noncesHash(nonces), signers: s.signerIDs, list: aggNonces}
 	return attestationPreimage(s.signer, digestItems(s.committee, s.batch.request, s.group, items), ask.hash(), psigs)
 }
@@ -206,11 +207,11 @@ func (s *statement) firstInvalid(participants []protocols.NodeID, key scheme) (i
 			return 0, errors.New("a nonce has the wrong length")
 		}
 	}
-	targets, err := key.bind(protocols.Map(s.items, func(p signedItem) Item { return p.item }))
+	targets, err := key.bind(xslices.Map(s.items, func(p signedItem) Item { return p.item }))
 	if err != nil {
 		return 0, err
 	}
-	aggNonces := protocols.Map(s.items, func(p signedItem) []byte { return p.aggNonces })
+	aggNonces := xslices.Map(s.items, func(p signedItem) []byte { return p.aggNonces })
 	signings, err := key.open(s.signerIDs, targets, aggNonces)
 	if err != nil {
 		return 0, err

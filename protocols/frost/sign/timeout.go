@@ -3,6 +3,7 @@ package sign
 import (
 	"cmp"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -72,5 +73,5 @@ func (m *Machine) turnTime(b *batch) protocols.Time {
 func (m *Machine) lags(b *batch, signerID int) bool {
 	pace := m.pace(b)
 	lags := func(member int) bool { return member != m.self && pace.LagsFrom(m.peers[member].id) <= m.now }
-	return lags(b.key.members[signerID]) && protocols.Count(b.key.members, lags) <= b.key.N()-b.key.T()
+	return lags(b.key.members[signerID]) && xslices.Count(b.key.members, lags) <= b.key.N()-b.key.T()
 }

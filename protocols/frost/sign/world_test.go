@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/sim/drivetest"
 )
@@ -55,7 +56,7 @@ func newKeyWorld(tb testing.TB, seed uint64, keys []Key, tune func(*Machine)) *w
 	var s [32]byte
 	binary.BigEndian.PutUint64(s[:], seed)
 	w := &world{
-		World: drivetest.New[*Machine, Event](tb, seed, protocols.Map(all(len(keys)), name)...),
+		World: drivetest.New[*Machine, Event](tb, seed, xslices.Map(all(len(keys)), name)...),
 		rng:   rand.NewChaCha8(s), tune: tune, keys: keys,
 		asked: make(map[requestID][]Item), made: make(map[string]string), pubs: make(map[[32]byte][][]byte),
 		signs: make(map[[32]byte]*message), spent: make(map[string][32]byte), valid: make(map[string]bool),

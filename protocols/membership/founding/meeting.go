@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
@@ -77,7 +78,7 @@ func (m *Meeting) Answer(now protocols.Time, from protocols.NodeID, raw []byte) 
 	case q.roster != m.roster.hash():
 		a.roster = m.roster
 	case a.stage >= Revealed:
-		a.nonces = protocols.Map(m.seats, func(s *seat) [32]byte { return s.nonce })
+		a.nonces = xslices.Map(m.seats, func(s *seat) [32]byte { return s.nonce })
 	}
 	return m.secret.seal(route{isAnswer: true, from: m.self, to: from}, a.form)
 }
@@ -87,18 +88,18 @@ func (m *Meeting) stage() Step {
 	if m.roster == nil {
 		return Looking
 	}
-	return slices.Min(protocols.Map(m.seats, func(s *seat) Step { return s.step }))
+	return slices.Min(xslices.Map(m.seats, func(s *seat) Step { return s.step }))
 }
 
 // isSettled reports whether all founders have agreed. Some may have adopted the charter, so nothing can undo it.
 func (m *Meeting) isSettled() bool { return m.stage() >= Agreed }
 
 func (m *Meeting) seatOf(id protocols.NodeID) *seat {
-	return protocols.Find(m.seats, func(s *seat) bool { return s.card.NodeID() == id })
+	return xslices.Find(m.seats, func(s *seat) bool { return s.card.NodeID() == id })
 }
 
 func (m *Meeting) cards() []*membership.Card {
-	return protocols.Map(m.seats, func(s *seat) *membership.Card { return s.card })
+	return xslices.Map(m.seats, func(s *seat) *membership.Card { return s.card })
 }
 
 // handle applies a question. It returns a refusal that concerns only the sender; m.end concerns all founders.
@@ -165,7 +166,7 @@ func (m *Meeting) enter(now protocols.Time, from protocols.NodeID, e entry) refu
 	m.seats = append(m.seats, &seat{card: card, commitment: e.commitment, step: Entered, lastSeen: now})
 	if len(m.seats) == m.plan.Founders {
 		slices.SortFunc(m.seats, func(a, b *seat) int { return slices.Compare(a.card.Host[:], b.card.Host[:]) })
-		m.roster = protocols.Map(m.seats, func(s *seat) entry { return entry{s.card.Bytes(), s.commitment} })
+		m.roster = xslices.Map(m.seats, func(s *seat) entry { return entry{s.card.Bytes(), s.commitment} })
 	}
 	return refusal{}
 }
@@ -188,7 +189,7 @@ func (m *Meeting) vacate(gone *seat) {
 // operators may need a long time to compare it.
 func (m *Meeting) expireSeats(now protocols.Time) {
 	for m.stage() < Revealed {
-		silent := protocols.Find(m.seats, func(s *seat) bool { return now-s.lastSeen > seatTimeout })
+		silent := xslices.Find(m.seats, func(s *seat) bool { return now-s.lastSeen > seatTimeout })
 		if silent == nil {
 			return
 		}

@@ -13,7 +13,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/internal/base/repeat"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 )
 
@@ -39,7 +39,7 @@ func (s *soak) disturbances() []disturbance {
 
 // choose returns n members at random.
 func (s *soak) choose(n int) []*daemons.Member {
-	return protocols.Map(s.random.Perm(len(s.Members))[:n], func(i int) *daemons.Member { return s.Members[i] })
+	return xslices.Map(s.random.Perm(len(s.Members))[:n], func(i int) *daemons.Member { return s.Members[i] })
 }
 
 // last lets a disturbance last for up to four blocks, so that it begins and ends at any step of a payment.
@@ -97,7 +97,7 @@ func (s *soak) restoreBackup() {
 // list of neighbours at its start, so only the smaller group is restarted.
 func (s *soak) partition() {
 	group := s.choose(1 + s.random.IntN(len(s.Members)/2))
-	ids := protocols.Map(group, func(m *daemons.Member) string { return m.PeerID().String() })
+	ids := xslices.Map(group, func(m *daemons.Member) string { return m.PeerID().String() })
 	setNeighbours := func(list []string) {
 		for _, m := range group {
 			m.Kill()

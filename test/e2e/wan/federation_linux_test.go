@@ -15,6 +15,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/e2e/natlab"
@@ -76,7 +77,7 @@ func newFederation(t *testing.T, n int, results *table) *federation {
 	status, err := f.Members[0].API.GetStatus(t.Context(), new(pb.GetStatusRequest))
 	f.must(err)
 	f.threshold = int(status.Committee.Threshold)
-	f.Members = protocols.Map(status.Committee.Members, func(ref *pb.MemberRef) *daemons.Member {
+	f.Members = xslices.Map(status.Committee.Members, func(ref *pb.MemberRef) *daemons.Member {
 		return f.Members[slices.IndexFunc(f.Members, func(m *daemons.Member) bool { return m.Name == ref.DisplayName })]
 	})
 	return f

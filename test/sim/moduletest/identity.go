@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/membership"
 )
 
@@ -37,5 +37,5 @@ func identity(index int, refundAddress func(name string) string) (*memberkey.Key
 func charter(cards []*membership.Card, modules []membership.ModuleSpec) *membership.Charter {
 	return once(func() *membership.Charter {
 		return must(membership.NewCharter("moduletest", "regtest", cards, modules))
-	}, protocols.Map(cards, (*membership.Card).String), modules)
+	}, xslices.Map(cards, (*membership.Card).String), modules)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -246,7 +247,7 @@ func (c *Cluster[T]) nextEntry() bool {
 		c.commit(entry{next: slices.Clone(next)})
 		return true
 	}
-	e := entry{ops: protocols.Map(c.acts, func(a *act) op { return a.op })}
+	e := entry{ops: xslices.Map(c.acts, func(a *act) op { return a.op })}
 	isNeeded := len(e.ops) > 0
 	for _, m := range c.Running() {
 		if cmd, ok := m.nextCommand(); ok {
@@ -294,7 +295,7 @@ func (c *Cluster[T]) decideObservations() []op {
 			return slices.Contains(listed, o)
 		})
 	}
-	return protocols.Map(listed, func(o observation) op {
+	return xslices.Map(listed, func(o observation) op {
 		return op{kind: opObservation, module: o.module, body: []byte(o.body)}
 	})
 }
@@ -323,7 +324,7 @@ func (c *Cluster[T]) describeWork() string {
 }
 
 func (cmd command) String() string {
-	parts := protocols.Map(cmd.ops, func(o op) string {
+	parts := xslices.Map(cmd.ops, func(o op) string {
 		if o.kind == opStatement {
 			return fmt.Sprintf("statement %.16x of %q", o.body, o.module)
 		}

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"reflect"
 
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/modules/keys"
-	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -43,7 +43,7 @@ func (c *Cluster[T]) sign() (hasSigned bool) {
 		for _, m := range voters {
 			if t := m.process.tasks[task.ID]; t != nil && !t.isSigned {
 				instance, _ := m.process.instance(t.module)
-				signatures := protocols.Map(c.Signatures[task.ID], bytes.Clone)
+				signatures := xslices.Map(c.Signatures[task.ID], bytes.Clone)
 				m.route(t.module, instance.Reactor.(module.Signer).Signed(m.Local(t.module), task.ID, signatures))
 				t.isSigned, m.process.isDirty, hasSigned = true, true, true
 			}
@@ -108,5 +108,5 @@ func (c *Cluster[T]) signTask(task module.SigningTask) [][]byte {
 		c.t.Fatalf("signing task %v has no items, or its key %x is not live", task.ID, task.Key)
 	}
 	secret := TreasurySecret(key.Committee)
-	return protocols.Map(task.Items, func(item module.SigningItem) []byte { return Sign(secret, item) })
+	return xslices.Map(task.Items, func(item module.SigningItem) []byte { return Sign(secret, item) })
 }

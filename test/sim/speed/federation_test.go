@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/internal/modules/keys"
@@ -83,7 +84,7 @@ func newFederation(tb testing.TB, n int, seed uint64, tuning core.Tuning) *feder
 	if founded[n] == nil {
 		f := start(tb, make([]drive.Disk, n), 0, core.Tuning{}, nil)
 		f.found()
-		founded[n] = protocols.Map(f.Nodes, func(node *drivetest.Node[*member]) drive.Disk { return node.Disk })
+		founded[n] = xslices.Map(f.Nodes, func(node *drivetest.Node[*member]) drive.Disk { return node.Disk })
 	}
 	f := start(tb, founded[n], seed, tuning, nil)
 	f.Run(10 * second)

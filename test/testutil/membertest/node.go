@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/internal/member/drive"
 	"github.com/frostfed/frostfed/p2p"
@@ -97,7 +98,7 @@ func (n *Node) Send(to protocols.NodeID, p protocols.Protocol, body []byte) bool
 			n.Leaked++
 		}
 	})
-	peer := protocols.Find(n.all, func(peer *Node) bool { return peer.Card.NodeID() == to })
+	peer := xslices.Find(n.all, func(peer *Node) bool { return peer.Card.NodeID() == to })
 	peer.Set(func() {
 		if !isMute && !peer.IsCut && peer.DeafTo != n.Card.NodeID() && len(peer.Incoming) < cap(peer.Incoming) {
 			peer.Incoming <- p2p.Frame{From: n.Card.NodeID(), Protocol: p, Body: bytes.Clone(body)}

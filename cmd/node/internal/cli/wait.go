@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // PrintNotices writes the notices that ask the operator to act.
@@ -27,7 +27,7 @@ func RefNames(members []*pb.MemberRef) string {
 
 // DisplayNames returns the names of members, in the same order.
 func DisplayNames(members []*pb.MemberRef) []string {
-	return protocols.Map(members, (*pb.MemberRef).GetDisplayName)
+	return xslices.Map(members, (*pb.MemberRef).GetDisplayName)
 }
 
 // WaitText returns a wait as one line, such as "for proposal 3, until the operator approves (bob)", and "" for nil.

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // The functions in this file rewrite HOST:PORT in the form that the address's user needs. They return any other text
@@ -20,7 +20,7 @@ func (f *File) Expand() {
 		case !isList:
 			s.field.SetString(s.expand(s.field.String()))
 		case len(list) > 0:
-			s.field.Set(reflect.ValueOf(protocols.Map(list, s.expand)))
+			s.field.Set(reflect.ValueOf(xslices.Map(list, s.expand)))
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 )
 
@@ -134,7 +135,7 @@ func (l *line) checkRoutes() error {
 			if to < from {
 				slices.Reverse(want)
 			}
-			got := protocols.Map(other.Forwarders, (*pb.MemberRef).GetDisplayName)
+			got := xslices.Map(other.Forwarders, (*pb.MemberRef).GetDisplayName)
 			answers := other.Reachability == pb.Member_REACHABILITY_DIRECT ||
 				other.Reachability == pb.Member_REACHABILITY_FORWARDED
 			if !answers || !slices.Equal(got, want) {

@@ -12,6 +12,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
@@ -23,7 +24,7 @@ const maxPage = 500
 func memberName(id protocols.NodeID) string { return "members/" + peer.ID(id).String() }
 
 func names(members []*pb.MemberRef) string {
-	return strings.Join(protocols.Map(members, (*pb.MemberRef).GetDisplayName), ", ")
+	return strings.Join(xslices.Map(members, (*pb.MemberRef).GetDisplayName), ", ")
 }
 
 // askMembers reports how the daemon reaches the other members.
@@ -91,7 +92,7 @@ func (e *exam) checkHealth(ctx context.Context) []Check {
 			return failed("health", err, readLog)
 		}
 	}
-	return protocols.Map(cli.Diagnoses(health), rateDiagnosis)
+	return xslices.Map(cli.Diagnoses(health), rateDiagnosis)
 }
 
 func rateDiagnosis(d *pb.Diagnosis) Check {

@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols"
@@ -127,8 +128,8 @@ func dialAll(ctx context.Context, file *config.File, targets []*target) error {
 // rateDials reports on each target. If nobody answers, that is a problem only if this member has run before: during a
 // founding, the other members may not have started either.
 func rateDials(targets []*target, hasRun bool) (checks []Check) {
-	checks = protocols.Map(targets, (*target).check)
-	answered := protocols.Count(targets, func(t *target) bool { return t.err == nil })
+	checks = xslices.Map(targets, (*target).check)
+	answered := xslices.Count(targets, func(t *target) bool { return t.err == nil })
 	tried := slices.ContainsFunc(targets, func(t *target) bool { return !errors.Is(t.err, errNoAddress) })
 	const name, action = "members", "check that outgoing connections are allowed, then ask the other operators"
 	switch {

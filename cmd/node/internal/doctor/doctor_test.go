@@ -10,12 +10,12 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin/chain"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 func wantVerdicts(t *testing.T, what string, checks []Check, want ...Verdict) {
 	t.Helper()
-	if got := protocols.Map(checks, func(c Check) Verdict { return c.Verdict }); !slices.Equal(got, want) {
+	if got := xslices.Map(checks, func(c Check) Verdict { return c.Verdict }); !slices.Equal(got, want) {
 		t.Errorf("%s: the findings are %+v, want the verdicts %v", what, checks, want)
 	}
 	for _, c := range checks {

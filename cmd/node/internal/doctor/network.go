@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 const (
@@ -68,7 +68,7 @@ func newQuorumView(s *pb.Status, all []*pb.Member) quorumView {
 // isStranded says that no machine would help, although the present connection works.
 func (v quorumView) needs(m *pb.Member) (machines []string, isStranded bool) {
 	if m.Reachability == pb.Member_REACHABILITY_FORWARDED {
-		machines = protocols.Map(m.Forwarders, (*pb.MemberRef).GetName)
+		machines = xslices.Map(m.Forwarders, (*pb.MemberRef).GetName)
 		for _, first := range v.reached { // the route also needs the connection to its first forwarder
 			if len(machines) > 0 && first.Name == machines[0] && first.Reachability == pb.Member_REACHABILITY_DIRECT {
 				more, isStranded := v.needs(first)
@@ -141,12 +141,12 @@ func (v quorumView) moreRelays() string {
 
 // describe returns the name by which an operator knows a machine, and whether it is one of the members that answer.
 func (v quorumView) describe(machine string) (subject string, isMember bool) {
-	if m := protocols.Find(v.reached, func(m *pb.Member) bool { return m.Name == machine }); m != nil {
+	if m := xslices.Find(v.reached, func(m *pb.Member) bool { return m.Name == machine }); m != nil {
 		return "member " + m.DisplayName, true
 	}
 	id := strings.TrimPrefix(machine, "members/")
 	seeds := v.status.Peering.GetSeeds()
-	if seed := protocols.Find(seeds, func(s *pb.Seed) bool { return s.PeerId == id }); seed != nil {
+	if seed := xslices.Find(seeds, func(s *pb.Seed) bool { return s.PeerId == id }); seed != nil {
 		return "seed node " + seed.Address, false
 	}
 	return "relay " + id, false

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 func TestDoctorNamesEachMachineOnWhichTheQuorumDepends(t *testing.T) {
@@ -57,7 +57,7 @@ func TestDoctorNamesEachMachineOnWhichTheQuorumDepends(t *testing.T) {
 			status.Committee.Members = append(status.Committee.Members, &pb.MemberRef{Name: m.Name})
 		}
 		report := Report{Checks: newQuorumView(status, c.others).rateDependence()}
-		got := protocols.Map(report.With(Warning), func(c Check) string { return c.Subject })
+		got := xslices.Map(report.With(Warning), func(c Check) string { return c.Subject })
 		if !slices.Equal(got, c.want) || len(report.Checks) == 0 {
 			t.Errorf("%s: findings %+v, want warnings about %q", name, report.Checks, c.want)
 		}

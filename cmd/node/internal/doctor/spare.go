@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member"
-	"github.com/frostfed/frostfed/protocols"
 )
 
 func (e *exam) checkTimeout(context.Context) []Check {
@@ -23,7 +23,7 @@ func (e *exam) checkSpare(ctx context.Context) []Check {
 	if err != nil {
 		return failed("spare", err, readLog)
 	}
-	return protocols.Map(rows, func(row [2]string) Check {
+	return xslices.Map(rows, func(row [2]string) Check {
 		name, seen := row[0], row[1]
 		if strings.HasPrefix(seen, cli.NoValidator) {
 			return warning(name, seen, "unless you will approve by hand, copy the members' policy.external settings")

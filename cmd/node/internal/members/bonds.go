@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/base/durable"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/verify"
 )
@@ -70,7 +70,7 @@ func viewBonds(ctx context.Context, c cli.MemberClient) (v bondsView, err error)
 		return v, err
 	}
 	v.self = member.Self.GetName()
-	v.obstacle = protocols.Find(member.Waits, func(w *pb.Wait) bool {
+	v.obstacle = xslices.Find(member.Waits, func(w *pb.Wait) bool {
 		return w.Reason == pb.Wait_REASON_REFUND_ADDRESS
 	})
 	v.status, err = c.GetBondStatus(ctx, &pb.GetBondStatusRequest{})
@@ -92,7 +92,7 @@ const shownTransitions = 10
 
 // printDeposit tells the operator how to pay, and reports whether this node owes a deposit.
 func (v bondsView) printDeposit(w io.Writer) bool {
-	own := protocols.Find(v.bonds.Bonds, func(b *pb.Bond) bool {
+	own := xslices.Find(v.bonds.Bonds, func(b *pb.Bond) bool {
 		return b.Member.GetName() == v.self && b.Stage == pb.Bond_STAGE_MISSING
 	})
 	switch {

@@ -14,7 +14,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/doctor"
 	"github.com/frostfed/frostfed/internal/base/hint"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 type doctorResult struct {
@@ -136,7 +136,7 @@ func showReport(a *cli.App, report doctor.Report) error {
 	case len(problems) == 1:
 		return cli.Hinted(fmt.Errorf("there is a problem: %s", problems[0].Title()), "%s", problems[0].Action)
 	}
-	titles := strings.Join(slices.Compact(protocols.Map(problems, doctor.Check.Title)), ", ")
+	titles := strings.Join(slices.Compact(xslices.Map(problems, doctor.Check.Title)), ", ")
 	return cli.Hinted(fmt.Errorf("there are %d problems: %s", len(problems), titles),
 		"begin with the first problem, which may cause the later problems")
 }

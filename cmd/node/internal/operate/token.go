@@ -11,7 +11,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 func tokenCmd(a *cli.App) *cobra.Command {
@@ -52,7 +52,7 @@ JSON: CreateTokenResponse of the API.`,
 			if expires < time.Second {
 				return cli.Usage(fmt.Errorf("--expires %v is too short", expires), "give, for example, --expires 30d")
 			}
-			req.SigningKeys = protocols.Map(keys, func(key string) string { return "keys/" + key })
+			req.SigningKeys = xslices.Map(keys, func(key string) string { return "keys/" + key })
 			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.CreateToken, req)
 			if err != nil {
 				return err
@@ -94,14 +94,14 @@ JSON: ListTokensResponse of the API.`,
 				return err
 			}
 			row := func(t *pb.Token) []string {
-				keys := protocols.Map(t.SigningKeys, cli.IDOf)
+				keys := xslices.Map(t.SigningKeys, cli.IDOf)
 				return []string{
 					t.Name, cli.EnumText(t.State, "STATE_"), cli.EnumText(t.Right, "RIGHT_"), strings.Join(keys, ","),
 					cli.When(t.CreateTime), cli.When(t.ExpireTime),
 				}
 			}
 			return a.Show(res, func(w io.Writer) {
-				cli.Table(w, "NAME STATE RIGHT ONLY-KEYS CREATED EXPIRES", protocols.Map(res.Tokens, row))
+				cli.Table(w, "NAME STATE RIGHT ONLY-KEYS CREATED EXPIRES", xslices.Map(res.Tokens, row))
 			})
 		},
 	}

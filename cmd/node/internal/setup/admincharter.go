@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/daemon"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/datadir"
 	"github.com/frostfed/frostfed/internal/member/peering"
 	"github.com/frostfed/frostfed/protocols"
@@ -62,7 +63,7 @@ func viewCharter(c *membership.Charter) (charterView, error) {
 	}
 	view, err := viewSummary(frostfed.Summary{
 		Name: c.Name, Network: c.Network, Charter: text,
-		Founders: protocols.Map(c.Founders, func(card *membership.Card) string { return card.Name }),
+		Founders: xslices.Map(c.Founders, func(card *membership.Card) string { return card.Name }),
 	})
 	view.Federation = c.ID().String()
 	return view, err

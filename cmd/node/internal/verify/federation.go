@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/verify"
@@ -158,7 +159,7 @@ func (r historyResult) print(w io.Writer) {
 		{"locked", cli.Amount(r.LockedSat) + " in bonds, and a fee reserve of " + cli.Amount(r.ReserveSat)},
 		{"checked up to", fmt.Sprintf("block %d, %s", r.TipHeight, r.TipHash)},
 	})
-	cli.TableBelow(w, "MEMBER PEER BTC STATE SINCE EXIT-FROM", protocols.Map(r.Bonds, func(b bondResult) []string {
+	cli.TableBelow(w, "MEMBER PEER BTC STATE SINCE EXIT-FROM", xslices.Map(r.Bonds, func(b bondResult) []string {
 		return []string{
 			b.Name, b.PeerID, cli.BTC(b.ValueSat), b.State, cli.Count(b.SinceHeight), cli.Count(b.ExitHeight),
 		}

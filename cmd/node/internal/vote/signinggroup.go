@@ -8,7 +8,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
 // A Group is one row of a list: the open requests for the same signature (rule G18 in docs/spec/signer.md), or any
@@ -37,7 +37,7 @@ func GroupEqual(requests []*pb.SigningRequest) (groups []Group) {
 
 // Proposers lists the members that have asked.
 func (g Group) Proposers() string {
-	return joinNames(cli.DisplayNames(protocols.Map(g, (*pb.SigningRequest).GetProposer)))
+	return joinNames(cli.DisplayNames(xslices.Map(g, (*pb.SigningRequest).GetProposer)))
 }
 
 // Approvers lists the members whose own verdicts have reached this member. A request is no evidence of its proposer's

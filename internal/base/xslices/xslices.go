@@ -1,4 +1,5 @@
-package protocols
+// Package xslices has the few functions that package slices lacks.
+package xslices
 
 import (
 	"bytes"
