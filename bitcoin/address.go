@@ -151,7 +151,7 @@ func EncodeAddress(network Network, script []byte) (string, error) {
 		version := script[0] - (txscript.OP_1 - 1)
 		return bech32.EncodeM(network.Params().Bech32HRPSegwit, append([]byte{version}, words...))
 	}
-	if _, ok := FormOf(script); !ok {
+	if _, ok := ScriptTypeOf(script); !ok {
 		return "", fmt.Errorf("%w: script has no address", ErrAddress)
 	}
 	_, addrs, _, err := txscript.ExtractPkScriptAddrs(script, network.Params())

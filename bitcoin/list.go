@@ -143,18 +143,18 @@ func (l PayoutList) Total() Sat {
 //   - the script Rest with a 1-byte length, if it is set.
 //
 // Labels are omitted, so that each member can use its own labels.
-func (l PayoutList) Encode() []byte { return codec.Write(l.form) } // lengths were checked when the list was made
+func (l PayoutList) Encode() []byte { return codec.Write(l.layout) } // lengths were checked when the list was made
 
 // DecodePayoutList decodes the output of [PayoutList.Encode]. It rejects invalid lists and non-canonical encodings.
 func DecodePayoutList(data []byte) (PayoutList, error) {
 	var l PayoutList
-	if err := codec.Parse(data, l.form); err != nil {
+	if err := codec.Parse(data, l.layout); err != nil {
 		return PayoutList{}, fmt.Errorf("%w: payout list: %w", ErrFormat, err)
 	}
 	return l, l.check()
 }
 
-func (l *PayoutList) form(c *codec.Codec) {
+func (l *PayoutList) layout(c *codec.Codec) {
 	c.Const(1)
 	codec.Int(c, 1, &l.Network)
 	codec.Bytes(c, 1, &l.PayoutID)

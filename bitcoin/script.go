@@ -69,7 +69,7 @@ func isFutureWitness(script []byte) bool {
 	if !txscript.IsWitnessProgram(script) || script[0] == txscript.OP_0 || string(script) == anchorScript {
 		return false
 	}
-	_, defined := FormOf(script)
+	_, defined := ScriptTypeOf(script)
 	return !defined
 }
 
@@ -77,7 +77,7 @@ func isFutureWitness(script []byte) bool {
 // funds could be lost: non-standard scripts, OP_RETURN, pay-to-anchor, future witness versions, and Taproot keys that
 // are not on the curve. The scripts that it accepts have 22 to 34 bytes.
 func TypeOf(script []byte) (ScriptType, error) {
-	t, ok := FormOf(script)
+	t, ok := ScriptTypeOf(script)
 	switch {
 	case t == P2TR && !onCurve(script[2:]):
 		return 0, fmt.Errorf("%w: its Taproot key is not on the curve, so funds sent to it are lost", ErrAddress)
@@ -92,9 +92,9 @@ func TypeOf(script []byte) (ScriptType, error) {
 	return 0, fmt.Errorf("%w: not a standard payment script", ErrAddress)
 }
 
-// FormOf returns the type of a scriptPubKey, and reports whether the script has one of the five types. It is much
+// ScriptTypeOf returns the type of a scriptPubKey, and reports whether the script has one of the five types. It is much
 // faster than [TypeOf], because it does not check that a Taproot key is on the curve.
-func FormOf(script []byte) (ScriptType, bool) {
+func ScriptTypeOf(script []byte) (ScriptType, bool) {
 	t, ok := scriptTypes[txscript.GetScriptClass(script)]
 	return t, ok
 }

@@ -34,8 +34,8 @@ func CompareOutPoints(a, b wire.OutPoint) int {
 	return cmp.Or(bytes.Compare(a.Hash[:], b.Hash[:]), cmp.Compare(a.Index, b.Index))
 }
 
-// FormOutPoint reads or writes an outpoint in a record or message: the transaction hash, and the index in 4 bytes.
-func FormOutPoint(c *codec.Codec, op *wire.OutPoint) {
+// LayoutOutPoint reads or writes an outpoint in a record or message: the transaction hash, and the index in 4 bytes.
+func LayoutOutPoint(c *codec.Codec, op *wire.OutPoint) {
 	c.Fixed(op.Hash[:])
 	codec.Int(c, 4, &op.Index)
 }

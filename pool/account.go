@@ -50,7 +50,7 @@ func (id AccountID) Valid() bool { return id.dustLimit() > 0 }
 
 // dustLimit returns the smallest output that nodes relay to the account, or 0 if it has no standard script.
 func (id AccountID) dustLimit() bitcoin.Sat {
-	form, _ := bitcoin.FormOf(id.Script())
+	form, _ := bitcoin.ScriptTypeOf(id.Script())
 	return form.Dust()
 }
 

@@ -23,29 +23,29 @@ func FuzzFiles(f *testing.F) {
 	f.Add(u.Table.Encode())
 	f.Add(fed.chain.Charter)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		same := func(what string, form func(*codec.Codec)) {
-			if again := codec.Write(form); !bytes.Equal(again, data) {
+		same := func(what string, layout func(*codec.Codec)) {
+			if again := codec.Write(layout); !bytes.Equal(again, data) {
 				t.Errorf("%s is read from %x and written as %x", what, data, again)
 			}
 		}
 		if table, err := DecodeTable(data); err == nil {
-			same("a table", table.form)
+			same("a table", table.layout)
 		}
 		if s, err := DecodeStatement(data); err == nil {
-			same("a statement", s.form)
+			same("a statement", s.layout)
 		}
 		if keys, err := DecodeKeyChain(data); err == nil {
-			same("a key chain", keys.form)
+			same("a key chain", keys.layout)
 			_, _ = keys.Verify(fed.id)
 		}
 		if x, err := decodeIndex(data, u.Value); err == nil {
-			same("an index", x.form)
+			same("an index", x.layout)
 		}
 		if s, err := (index{{sum: u.Value}}).decodeShard(data, 0); err == nil {
-			same("a shard", s.form)
+			same("a shard", s.layout)
 		}
 		if p, err := decodePart(data); err == nil {
-			same("a part of a will", p.form)
+			same("a part of a will", p.layout)
 			ref := partRef{id: p.id(), spends: p.txs[0].TxIn[0].PreviousOutPoint, prevout: u.txOut(), maxLevel: 2}
 			must(ref.decode(data))
 			_ = ref.verify(p.txs[0])

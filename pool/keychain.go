@@ -153,18 +153,18 @@ func readCharter(charter []byte) (bitcoin.Network, [][32]byte, error) {
 }
 
 // File returns the chain's file, which is named after its newest key.
-func (k *KeyChain) File() File { return File{keyChainName(k.Key()), codec.Write(k.form)} }
+func (k *KeyChain) File() File { return File{keyChainName(k.Key()), codec.Write(k.layout)} }
 
 // DecodeKeyChain reads the file of a chain. It verifies nothing; see [KeyChain.Verify]. An error wraps [ErrInvalid].
 func DecodeKeyChain(data []byte) (*KeyChain, error) {
 	k := new(KeyChain)
-	if err := codec.Parse(data, k.form); err != nil {
+	if err := codec.Parse(data, k.layout); err != nil {
 		return nil, invalidf("%w", err)
 	}
 	return k, nil
 }
 
-func (k *KeyChain) form(c *codec.Codec) {
+func (k *KeyChain) layout(c *codec.Codec) {
 	c.Const(1)
 	codec.Bytes(c, 4, &k.Charter)
 	c.Fixed(k.First[:])

@@ -35,9 +35,9 @@ type row struct {
 
 type shard []row
 
-func (s *shard) form(c *codec.Codec) {
+func (s *shard) layout(c *codec.Codec) {
 	codec.Items(c, (*[]row)(s), func(r *row) {
-		r.Account.form(c)
+		r.Account.layout(c)
 		c.Fixed(r.route[:])
 	})
 }
@@ -51,7 +51,7 @@ type shardInfo struct {
 	size uint32 // in bytes; an empty shard has no file
 }
 
-func (x *index) form(c *codec.Codec) {
+func (x *index) layout(c *codec.Codec) {
 	c.Const(1)
 	codec.List(c, 2, (*[]shardInfo)(x), func(s *shardInfo) {
 		c.Fixed(s.hash[:])
@@ -104,10 +104,10 @@ func TableFiles(table Table, will *Will) (Hash, []File) {
 	}
 	contents := make([][]byte, len(x))
 	for n := range shards {
-		contents[n] = codec.Write(shards[n].form)
+		contents[n] = codec.Write(shards[n].layout)
 		x[n].hash, x[n].size = memberkey.Hash(tagShard, contents[n]), uint32(len(contents[n]))
 	}
-	data := codec.Write(x.form)
+	data := codec.Write(x.layout)
 	hash := Hash(memberkey.Hash(tagIndex, data))
 	var files []File
 	for n, content := range contents {
@@ -143,7 +143,7 @@ func fetchIndex(m Mirror, e Entry) (index, File, error) {
 
 func decodeIndex(data []byte, value bitcoin.Sat) (index, error) {
 	var x index
-	if err := codec.Parse(data, x.form); err != nil {
+	if err := codec.Parse(data, x.layout); err != nil {
 		return nil, invalidf("%w", err)
 	}
 	var sum bitcoin.Sat
@@ -171,7 +171,7 @@ func (x index) fetchShard(m Mirror, hash Hash, n int) (shard, File, error) {
 
 func (x index) decodeShard(data []byte, n int) (shard, error) {
 	var s shard
-	if err := codec.Parse(data, s.form); err != nil {
+	if err := codec.Parse(data, s.layout); err != nil {
 		return nil, invalidf("%w", err)
 	}
 	table := make(Table, len(s))

@@ -95,7 +95,7 @@ type Entry struct {
 }
 
 // ID returns the hash that the federation signs. It covers all fields but the signature.
-func (s *Statement) ID() Hash { return memberkey.Hash(tagStatement, codec.Write(s.signedForm)) }
+func (s *Statement) ID() Hash { return memberkey.Hash(tagStatement, codec.Write(s.signedLayout)) }
 
 // Validate returns an error that wraps [ErrInvalid] if readers would refuse the entries. It ignores the signature.
 func (s *Statement) Validate() error {
@@ -125,14 +125,14 @@ func (s *Statement) Validate() error {
 // Files returns the file of the signed statement, and then the file [LatestName] that points to it.
 func (s *Statement) Files() []File {
 	id := s.ID()
-	return []File{{StatementName(id), codec.Write(s.form)}, {LatestName, []byte(id.String() + "\n")}}
+	return []File{{StatementName(id), codec.Write(s.layout)}, {LatestName, []byte(id.String() + "\n")}}
 }
 
 // DecodeStatement reads and validates the file of a statement. It does not verify the signature; see
 // [FetchStatement]. An error wraps [ErrInvalid].
 func DecodeStatement(data []byte) (*Statement, error) {
 	s := new(Statement)
-	if err := codec.Parse(data, s.form); err != nil {
+	if err := codec.Parse(data, s.layout); err != nil {
 		return nil, invalidf("%w", err)
 	}
 	if err := s.Validate(); err != nil {
@@ -141,12 +141,12 @@ func DecodeStatement(data []byte) (*Statement, error) {
 	return s, nil
 }
 
-func (s *Statement) form(c *codec.Codec) {
-	s.signedForm(c)
+func (s *Statement) layout(c *codec.Codec) {
+	s.signedLayout(c)
 	c.Fixed(s.Signature[:])
 }
 
-func (s *Statement) signedForm(c *codec.Codec) {
+func (s *Statement) signedLayout(c *codec.Codec) {
 	c.Const(1)
 	c.Fixed(s.Federation[:], s.Signer[:])
 	codec.Int(c, 8, &s.Number)
@@ -154,11 +154,11 @@ func (s *Statement) signedForm(c *codec.Codec) {
 	c.Fixed(s.Block[:])
 	codec.Int(c, 8, &s.Time)
 	codec.Int(c, 8, &s.MinCredit)
-	codec.List(c, 4, &s.Entries, func(e *Entry) { e.form(c) })
+	codec.List(c, 4, &s.Entries, func(e *Entry) { e.layout(c) })
 }
 
-func (e *Entry) form(c *codec.Codec) {
-	bitcoin.FormOutPoint(c, &e.OutPoint)
+func (e *Entry) layout(c *codec.Codec) {
+	bitcoin.LayoutOutPoint(c, &e.OutPoint)
 	codec.Int(c, 8, &e.Value)
 	codec.Bytes(c, 1, &e.Script)
 	codec.Int(c, 4, &e.Height)

@@ -113,13 +113,13 @@ func (t Table) Encode() []byte {
 	for _, a := range t {
 		size += a.encodedSize()
 	}
-	return codec.Append(make([]byte, 0, size), t.form)
+	return codec.Append(make([]byte, 0, size), t.layout)
 }
 
 // DecodeTable reads the result of [Table.Encode], and validates the table. An error wraps [ErrTable].
 func DecodeTable(data []byte) (Table, error) {
 	var table Table
-	if err := codec.Parse(data, table.form); err != nil {
+	if err := codec.Parse(data, table.layout); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrTable, err)
 	}
 	if err := table.Validate(); err != nil {
@@ -131,11 +131,11 @@ func DecodeTable(data []byte) (Table, error) {
 // ID returns the tagged hash of the binary form. Two tables are equal if their IDs are.
 func (t Table) ID() Hash { return memberkey.Hash(tagTable, t.Encode()) }
 
-func (t *Table) form(c *codec.Codec) {
-	codec.Items(c, (*[]Account)(t), func(a *Account) { a.form(c) })
+func (t *Table) layout(c *codec.Codec) {
+	codec.Items(c, (*[]Account)(t), func(a *Account) { a.layout(c) })
 }
 
-func (a *Account) form(c *codec.Codec) {
+func (a *Account) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &a.ID)
 	codec.Int(c, 8, &a.Amount)
 	codec.Int(c, 4, &a.Credited)

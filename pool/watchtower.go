@@ -67,13 +67,13 @@ type keptEntry struct {
 	goneAt bitcoin.Height
 }
 
-func (s *watchtowerState) form(c *codec.Codec) {
+func (s *watchtowerState) layout(c *codec.Codec) {
 	c.Const(1)
 	c.Fixed(s.federation[:], s.latest[:], s.previous[:], s.signer[:])
 	codec.Int(c, 8, &s.number)
 	codec.Int(c, 4, &s.height)
 	codec.List(c, 4, &s.kept, func(e *keptEntry) {
-		e.Entry.form(c)
+		e.Entry.layout(c)
 		codec.Int(c, 4, &e.listedAt, &e.droppedAt, &e.goneAt)
 		c.Bool(&e.superseded)
 	})
@@ -93,7 +93,7 @@ func NewWatchtower(federation [32]byte, store Store) (*Watchtower, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := codec.Parse(data, wt.state.form); err != nil {
+	if err := codec.Parse(data, wt.state.layout); err != nil {
 		return nil, fmt.Errorf("%s is damaged: %w", watchtowerStateName, err)
 	}
 	if wt.state.federation != federation {
@@ -103,7 +103,7 @@ func NewWatchtower(federation [32]byte, store Store) (*Watchtower, error) {
 }
 
 func (wt *Watchtower) save(next watchtowerState) error {
-	if err := wt.store.Put(File{watchtowerStateName, codec.Write(next.form)}); err != nil {
+	if err := wt.store.Put(File{watchtowerStateName, codec.Write(next.layout)}); err != nil {
 		return err
 	}
 	wt.state = next

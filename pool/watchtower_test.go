@@ -250,7 +250,7 @@ func TestMirrorCannotLeaveOutTheCheapRungs(t *testing.T) {
 	f, _, _, e := keeping(t, utxoOf(1, tableOf(3, each(1e6))), Page)
 	ladder := must(decodePart(f.files[rootName(e.Will)]))
 	ladder.txs = ladder.txs[4:]
-	f.files[rootName(e.Will)] = codec.Write(ladder.form)
+	f.files[rootName(e.Will)] = codec.Write(ladder.layout)
 	if err := poll(must(NewWatchtower(f.id, folder{})), f.files); !errors.Is(err, ErrInvalid) {
 		t.Errorf("a ladder with only its highest rung: %v, want ErrInvalid", err)
 	}

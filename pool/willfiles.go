@@ -39,16 +39,16 @@ func (p *part) id() Hash {
 	}))
 }
 
-func (p *part) form(c *codec.Codec) {
+func (p *part) layout(c *codec.Codec) {
 	c.Const(1)
 	codec.Int(c, 1, &p.level)
-	codec.List(c, 1, &p.txs, func(tx **wire.MsgTx) { willTxForm(c, codec.New(c, tx)) })
+	codec.List(c, 1, &p.txs, func(tx **wire.MsgTx) { willTxLayout(c, codec.New(c, tx)) })
 	codec.List(c, 1, &p.children, func(id *Hash) { c.Fixed(id[:]) })
 }
 
-// willTxForm is Bitcoin's serialisation of the only shape that a will has: version 3, one key-path input, fewer than
+// willTxLayout is Bitcoin's serialisation of the only shape that a will has: version 3, one key-path input, fewer than
 // 253 outputs and no lock time. The general decoder would let a few hostile bytes allocate megabytes.
-func willTxForm(c *codec.Codec, tx *wire.MsgTx) {
+func willTxLayout(c *codec.Codec, tx *wire.MsgTx) {
 	if c.Reading() {
 		*tx = wire.MsgTx{Version: willVersion, TxIn: []*wire.TxIn{{Witness: wire.TxWitness{make([]byte, 64)}}}}
 	}
@@ -86,7 +86,7 @@ func littleEndian[T uint32 | int64](c *codec.Codec, size int, v *T) {
 
 func decodePart(data []byte) (*part, error) {
 	p := new(part)
-	if err := codec.Parse(data, p.form); err != nil {
+	if err := codec.Parse(data, p.layout); err != nil {
 		return nil, invalidf("%w", err)
 	}
 	ladder := p.level == 0 && len(p.txs) > 0 && len(p.txs) <= len(rungRates) && len(p.children) == 0
@@ -132,7 +132,7 @@ func (w *Will) appendFiles(files []File, node *willNode, name string, signatures
 		tx.TxIn[0].Witness = wire.TxWitness{signatures[i][:]}
 		p.txs = append(p.txs, tx)
 	}
-	return append(files, File{name, codec.Write(p.form)})
+	return append(files, File{name, codec.Write(p.layout)})
 }
 
 func rootName(will Hash) string { return WillFolder(will) + "/root" }

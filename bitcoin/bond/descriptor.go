@@ -112,41 +112,41 @@ func (d *Descriptor) Renewal() *Descriptor {
 func (d *Descriptor) Hash() [32]byte { return memberkey.Hash(tagDescriptor, d.Bytes()) }
 
 // Bytes returns the binary form, which [DecodeDescriptor] reads.
-func (d *Descriptor) Bytes() []byte { return codec.Write(d.Form) }
+func (d *Descriptor) Bytes() []byte { return codec.Write(d.Layout) }
 
 // DecodeDescriptor reads the binary form of a descriptor. It does not check the content. An error wraps
 // [ErrDescriptor].
 func DecodeDescriptor(raw []byte) (*Descriptor, error) {
 	d := new(Descriptor)
-	if err := codec.Parse(raw, d.Form); err != nil {
+	if err := codec.Parse(raw, d.Layout); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrDescriptor, err)
 	}
 	return d, nil
 }
 
-// Form reads or writes the descriptor, for packages of this module that embed it in their own encodings.
-func (d *Descriptor) Form(c *codec.Codec) {
+// Layout reads or writes the descriptor, for packages of this module that embed it in their own encodings.
+func (d *Descriptor) Layout(c *codec.Codec) {
 	c.Const(formatVersion)
 	c.Fixed(d.Federation[:], d.Previous[:], d.Key[:])
 	codec.Int(c, 4, &d.Number, &d.Committee)
-	codec.List(c, 1, &d.Members, func(h *Holder) { h.form(c) })
-	codec.List(c, 1, &d.Bonds, func(b *Bond) { b.form(c) })
+	codec.List(c, 1, &d.Members, func(h *Holder) { h.layout(c) })
+	codec.List(c, 1, &d.Bonds, func(b *Bond) { b.layout(c) })
 	codec.List(c, 1, &d.Refunds, func(r *Refund) {
-		r.form(c)
+		r.layout(c)
 		codec.Int(c, 1, &r.Offence)
 	})
 }
 
-func (h *Holder) form(c *codec.Codec) {
+func (h *Holder) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &h.Name)
 	c.Fixed(h.Identity[:], h.BondKey[:])
 }
 
-func (b *Bond) form(c *codec.Codec) {
-	b.Holder.form(c)
+func (b *Bond) layout(c *codec.Codec) {
+	b.Holder.layout(c)
 	codec.Int(c, 8, &b.Admission)
 	codec.Int(c, 8, &b.Value)
-	bitcoin.FormOutPoint(c, &b.Deposit.OutPoint)
+	bitcoin.LayoutOutPoint(c, &b.Deposit.OutPoint)
 	c.Fixed(b.Deposit.Key[:])
 }
 

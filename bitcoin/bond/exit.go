@@ -93,24 +93,24 @@ func (x *Exit) Sign(owner Signer, aux [32]byte) (*wire.MsgTx, error) {
 
 // EncodeUTXOs returns the binary form of a list of outputs, which holds no secret. With this list and its bond key, an
 // owner can exit without the federation's log.
-func EncodeUTXOs(list []UTXO) []byte { return codec.Write(utxosForm(&list)) }
+func EncodeUTXOs(list []UTXO) []byte { return codec.Write(utxosLayout(&list)) }
 
 // DecodeUTXOs reads what [EncodeUTXOs] wrote.
 func DecodeUTXOs(raw []byte) ([]UTXO, error) {
 	var list []UTXO
-	if err := codec.Parse(raw, utxosForm(&list)); err != nil {
+	if err := codec.Parse(raw, utxosLayout(&list)); err != nil {
 		return nil, fmt.Errorf("list of outputs: %w", err)
 	}
 	return list, nil
 }
 
-func utxosForm(list *[]UTXO) func(*codec.Codec) {
+func utxosLayout(list *[]UTXO) func(*codec.Codec) {
 	return func(c *codec.Codec) {
 		c.Const(formatVersion)
 		codec.List(c, 4, list, func(u *UTXO) {
-			bitcoin.FormOutPoint(c, &u.OutPoint)
+			bitcoin.LayoutOutPoint(c, &u.OutPoint)
 			codec.Int(c, 8, &u.Value)
-			u.Lock.form(c)
+			u.Lock.layout(c)
 		})
 	}
 }

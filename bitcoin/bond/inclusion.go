@@ -89,7 +89,7 @@ func (p *Inclusion) verify(headers Headers) (*wire.MsgTx, error) {
 	return tx, nil
 }
 
-func (p *Inclusion) form(c *codec.Codec) {
+func (p *Inclusion) layout(c *codec.Codec) {
 	codec.Int(c, 4, &p.Height)
 	codec.Int(c, 4, &p.Index)
 	codec.Bytes(c, 3, &p.Tx)

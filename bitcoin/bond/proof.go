@@ -54,14 +54,14 @@ func (f *Federation) IsEndorsed(descriptor [32]byte, e Endorsement) bool {
 		memberkey.Verify(f.Founders[e.Founder][:], EndorsementMessage(descriptor), e.Signature[:])
 }
 
-// Form reads or writes the endorsement, for packages of this module that embed it in their own encodings.
-func (e *Endorsement) Form(c *codec.Codec) {
+// Layout reads or writes the endorsement, for packages of this module that embed it in their own encodings.
+func (e *Endorsement) Layout(c *codec.Codec) {
 	codec.Int(c, 1, &e.Founder)
 	c.Fixed(e.Signature[:])
 }
 
 // Bytes returns the binary form of the proof, which [DecodeProof] reads.
-func (p *Proof) Bytes() []byte { return codec.Write(p.form) }
+func (p *Proof) Bytes() []byte { return codec.Write(p.layout) }
 
 // DecodeProof reads the binary form of a proof. It verifies nothing. An error wraps [ErrProof].
 func DecodeProof(raw []byte) (*Proof, error) {
@@ -69,16 +69,16 @@ func DecodeProof(raw []byte) (*Proof, error) {
 		return nil, fmt.Errorf("%w: it has more than %d bytes", ErrProof, MaxProofSize)
 	}
 	p := new(Proof)
-	if err := codec.Parse(raw, p.form); err != nil {
+	if err := codec.Parse(raw, p.layout); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrProof, err)
 	}
 	return p, nil
 }
 
-func (p *Proof) form(c *codec.Codec) {
-	codec.New(c, &p.Descriptor).Form(c)
-	codec.List(c, 1, &p.Donations, func(d *Donation) { d.Form(c) })
-	codec.New(c, &p.Inclusion).form(c)
-	codec.List(c, 1, &p.Endorsements, func(e *Endorsement) { e.Form(c) })
-	codec.List(c, 1, &p.Exits, func(exit **Inclusion) { codec.New(c, exit).form(c) })
+func (p *Proof) layout(c *codec.Codec) {
+	codec.New(c, &p.Descriptor).Layout(c)
+	codec.List(c, 1, &p.Donations, func(d *Donation) { d.Layout(c) })
+	codec.New(c, &p.Inclusion).layout(c)
+	codec.List(c, 1, &p.Endorsements, func(e *Endorsement) { e.Layout(c) })
+	codec.List(c, 1, &p.Exits, func(exit **Inclusion) { codec.New(c, exit).layout(c) })
 }

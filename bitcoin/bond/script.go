@@ -58,7 +58,7 @@ func (f *Federation) bondLock(state Lock, owner [32]byte) Lock {
 	return Lock{f.Network, state.Key, state.ChainCode, BondPath, owner, f.Terms.Delay}
 }
 
-func (l *Lock) form(c *codec.Codec) {
+func (l *Lock) layout(c *codec.Codec) {
 	codec.Int(c, 1, &l.Network)
 	c.Fixed(l.Key[:], l.ChainCode[:], l.Owner[:])
 	codec.Int(c, 1, &l.Path.Branch)

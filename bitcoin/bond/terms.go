@@ -108,8 +108,8 @@ func (t Terms) Check() error {
 	return nil
 }
 
-// Form reads or writes the terms, for packages of this module that embed them in their own encodings.
-func (t *Terms) Form(c *codec.Codec) {
+// Layout reads or writes the terms, for packages of this module that embed them in their own encodings.
+func (t *Terms) Layout(c *codec.Codec) {
 	codec.Int(c, 8, &t.Amount, &t.EntryFee)
 	codec.Int(c, 2, &t.Delay, &t.DepositDelay, &t.Fines.Silence, &t.Fines.Fault, &t.Fines.Equivocation)
 }

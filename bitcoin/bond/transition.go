@@ -44,9 +44,9 @@ type Donation struct {
 	Key [33]byte
 }
 
-// Form reads or writes the donation, for packages of this module that embed it in their own encodings.
-func (d *Donation) Form(c *codec.Codec) {
-	bitcoin.FormOutPoint(c, &d.OutPoint)
+// Layout reads or writes the donation, for packages of this module that embed it in their own encodings.
+func (d *Donation) Layout(c *codec.Codec) {
+	bitcoin.LayoutOutPoint(c, &d.OutPoint)
 	codec.Int(c, 8, &d.Value)
 	c.Fixed(d.Key[:])
 }

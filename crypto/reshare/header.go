@@ -38,8 +38,8 @@ type header struct {
 	hostPoints []secp.Point
 }
 
-// form is "FFRS" | version | suite | federation 32 | ceremony 4 | t 4 | t' 4 | n' 4 | K 4 | n' host keys.
-func (h *header) form(c *codec.Codec) {
+// layout is "FFRS" | version | suite | federation 32 | ceremony 4 | t 4 | t' 4 | n' 4 | K 4 | n' host keys.
+func (h *header) layout(c *codec.Codec) {
 	for _, b := range []byte(magic) {
 		c.Const(b)
 	}
@@ -55,7 +55,7 @@ func (h *header) form(c *codec.Codec) {
 
 // parse decodes and checks the header at the start of b, and returns the bytes after it.
 func (h *header) parse(b []byte) (rest []byte, err error) {
-	if err := codec.Parse(b, func(c *codec.Codec) { h.form(c); c.Rest(&rest) }); err != nil {
+	if err := codec.Parse(b, func(c *codec.Codec) { h.layout(c); c.Rest(&rest) }); err != nil {
 		return nil, fmt.Errorf("%w: header: %w", ErrParams, err)
 	}
 	return rest, h.init()

@@ -61,7 +61,7 @@ func ParseSession(b []byte) (*Session, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !codec.Read(rest, s.formKeys) {
+	if !codec.Read(rest, s.layoutKeys) {
 		return nil, fmt.Errorf("%w: keys of the session", ErrLength)
 	}
 	return s.complete()
@@ -86,22 +86,22 @@ func (s *Session) complete() (*Session, error) {
 	return s, nil
 }
 
-// formKeys is n 4 | for each key: public key | n public shares.
-func (s *Session) formKeys(c *codec.Codec) {
+// layoutKeys is n 4 | for each key: public key | n public shares.
+func (s *Session) layoutKeys(c *codec.Codec) {
 	var n int
 	if !c.Reading() {
 		n = s.dealerCount()
 	}
 	codec.Int(c, 4, &n)
-	formPoint := func(b *[]byte) { c.Next(s.group.pointSize(), b) }
+	layoutPoint := func(b *[]byte) { c.Next(s.group.pointSize(), b) }
 	codec.Repeat(c, s.keyCount, &s.keys, func(key *Key) {
-		formPoint(&key.Public)
-		codec.Repeat(c, n, &key.PublicShares, formPoint)
+		layoutPoint(&key.Public)
+		codec.Repeat(c, n, &key.PublicShares, layoutPoint)
 	})
 }
 
 // Bytes returns the canonical encoding of all parameters.
-func (s *Session) Bytes() []byte { return codec.Append(codec.Write(s.form), s.formKeys) }
+func (s *Session) Bytes() []byte { return codec.Append(codec.Write(s.layout), s.layoutKeys) }
 
 // ID returns the tagged hash of [Session.Bytes]. Every dealing, complaint and acknowledgement is bound to it.
 func (s *Session) ID() [32]byte { return s.id }

@@ -215,9 +215,9 @@ func TestDecodersAllowExactlyMaxMembers(t *testing.T) {
 		if r.index(); (r.err == nil) != want {
 			t.Errorf("the last index of %d members: error %v, want it accepted: %t", n, r.err, want)
 		}
-		raw := codec.Write(new(header).form)
+		raw := codec.Write(new(header).layout)
 		binary.BigEndian.PutUint32(raw[len(raw)-8:], uint32(n))
-		if got := codec.Read(append(raw, make([]byte, 33*n)...), new(header).form); got != want {
+		if got := codec.Read(append(raw, make([]byte, 33*n)...), new(header).layout); got != want {
 			t.Errorf("a header of %d members decodes: %t, want %t", n, got, want)
 		}
 	}

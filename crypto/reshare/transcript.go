@@ -85,7 +85,7 @@ func (s *Session) sum(dealings []*Dealing, weights []scalar, k int) (commitments
 }
 
 func (t *Transcript) encode() []byte {
-	b := append(codec.Write(t.form), t.session[:]...)
+	b := append(codec.Write(t.layout), t.session[:]...)
 	for i, dealer := range t.dealers {
 		nonce := t.nonces[i].Bytes()
 		b = append(append(b, b4(dealer)...), nonce[:]...)

@@ -126,7 +126,7 @@ func (m *Member) changeDealing(
 		var b broadcast
 		raw, isOfKeys := bytes.CutPrefix(message, sized(keys.Name))
 		switch {
-		case p != protocols.Echo || !isOfKeys || !codec.Read(raw, b.form):
+		case p != protocols.Echo || !isOfKeys || !codec.Read(raw, b.layout):
 		case b.kind != kindSend && b.sender == m.id():
 			message[1] = '-' // It would show the true dealing. Receivers ignore the messages of an unknown module.
 		case b.kind == kindSend && strings.HasSuffix(b.topic, "/dealing"):
@@ -136,7 +136,7 @@ func (m *Member) changeDealing(
 			hash := echo.HashPayload(b.payload)
 			signed := slices.Concat(sized(tagSend), id[:], sized(string(m.id())), sized(b.topic), hash[:])
 			b.signature = [64]byte(ed25519.Sign(m.keys.Identity, signed))
-			copy(raw, codec.Write(b.form))
+			copy(raw, codec.Write(b.layout))
 		}
 	}
 }
@@ -161,8 +161,8 @@ type broadcast struct {
 	payload   []byte
 }
 
-// form encodes or decodes the message, depending on the codec.
-func (b *broadcast) form(c *codec.Codec) {
+// layout encodes or decodes the message, depending on the codec.
+func (b *broadcast) layout(c *codec.Codec) {
 	codec.Int(c, 8, &b.ceremony)
 	codec.Int(c, 1, &b.kind)
 	if b.kind != kindSend {

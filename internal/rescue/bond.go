@@ -111,7 +111,7 @@ func (f *Federation) planRefund(scan *Scan, utxo UTXO, lock bond.Lock, reserve [
 	}
 	fee := order.FeeRate.Fee(Weight(inputs, outputs))
 	outputs[0].Amount = utxo.Amount - fee
-	if kind, _ := bitcoin.FormOf(outputs[0].Script); outputs[0].Amount < kind.Dust() {
+	if kind, _ := bitcoin.ScriptTypeOf(outputs[0].Script); outputs[0].Amount < kind.Dust() {
 		return nil, ErrDust
 	}
 	if inputs[0].hasOwner() && fee > bond.MaxReturnFee(utxo.Amount) {

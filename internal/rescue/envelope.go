@@ -30,7 +30,7 @@ type envelope struct {
 	signature [64]byte
 }
 
-func (e *envelope) form(c *codec.Codec) {
+func (e *envelope) layout(c *codec.Codec) {
 	c.Fixed(e.subject[:])
 	c.Large(4, &e.body)
 	c.Fixed(e.signature[:])
@@ -62,13 +62,13 @@ func (k kind) seal(subject [32]byte, author *memberkey.HostKey, body []byte) ([]
 		return nil, err
 	}
 	e := envelope{subject, body, signature}
-	return codec.Append([]byte(k.magic), e.form), nil
+	return codec.Append([]byte(k.magic), e.layout), nil
 }
 
 // open is the inverse of seal. The errors are ErrIncomplete, ErrDamaged, ErrForged and ErrStale.
 func (k kind) open(subject [32]byte, author [33]byte, file []byte) (*envelope, error) {
 	e := new(envelope)
-	if err := parseFile(file, k.magic, e.form); err != nil {
+	if err := parseFile(file, k.magic, e.layout); err != nil {
 		return nil, err
 	}
 	if !k.verify(e.subject, author, e.receipt()) {
@@ -82,7 +82,7 @@ func (k kind) open(subject [32]byte, author [33]byte, file []byte) (*envelope, e
 
 // parseFile reads a form after a magic string. Any proper prefix of a valid file gives ErrIncomplete, and every other
 // mistake gives ErrDamaged.
-func parseFile(file []byte, magic string, form func(*codec.Codec)) error {
+func parseFile(file []byte, magic string, layout func(*codec.Codec)) error {
 	if bytes.HasPrefix([]byte(magic), file) {
 		return ErrIncomplete
 	}
@@ -90,7 +90,7 @@ func parseFile(file []byte, magic string, form func(*codec.Codec)) error {
 	if !ok {
 		return ErrDamaged
 	}
-	switch err := codec.Parse(content, form); {
+	switch err := codec.Parse(content, layout); {
 	case errors.Is(err, codec.ErrShort):
 		return ErrIncomplete
 	case err != nil:

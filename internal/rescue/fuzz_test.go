@@ -21,15 +21,15 @@ func fixedJob() *Job {
 
 // FuzzPlan adds the checksum itself, so that changed plans reach Check.
 func FuzzPlan(f *testing.F) {
-	f.Add(codec.Write(fixedJob().Plan.form))
+	f.Add(codec.Write(fixedJob().Plan.layout))
 	f.Fuzz(func(t *testing.T, content []byte) {
 		_, _ = ParsePlan(content)
 		var p Plan
-		if !codec.Read(content, p.form) {
+		if !codec.Read(content, p.layout) {
 			return
 		}
 		parsed, err := ParsePlan(p.Bytes())
-		if err != nil || !bytes.Equal(codec.Write(parsed.form), content) {
+		if err != nil || !bytes.Equal(codec.Write(parsed.layout), content) {
 			t.Fatalf("the plan %x is not read as it was written: %v", content, err)
 		}
 		if j, err := federation().Check(parsed); err == nil && (j.Fee <= 0 || j.Fee >= j.Total) {

@@ -26,7 +26,7 @@ type Input struct {
 	Delay uint16
 }
 
-func (in *Input) form(c *codec.Codec) {
+func (in *Input) layout(c *codec.Codec) {
 	c.Fixed(in.OutPoint.Hash[:])
 	codec.Int(c, 4, &in.OutPoint.Index)
 	codec.Int(c, 8, &in.Amount)
@@ -73,7 +73,7 @@ type Output struct {
 	Amount bitcoin.Sat
 }
 
-func (out *Output) form(c *codec.Codec) {
+func (out *Output) layout(c *codec.Codec) {
 	codec.Int(c, 8, &out.Amount)
 	codec.Bytes(c, 1, &out.Script)
 }

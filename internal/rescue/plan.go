@@ -42,11 +42,11 @@ type Plan struct {
 	Message []byte
 }
 
-func (p *Plan) form(c *codec.Codec) {
+func (p *Plan) layout(c *codec.Codec) {
 	c.Fixed(p.Federation[:], p.Run[:], p.Shares[:])
 	codec.List(c, 1, &p.Signers, func(id *int) { codec.Int(c, 1, id) })
-	codec.List(c, 2, &p.Inputs, func(in *Input) { in.form(c) })
-	codec.List(c, 2, &p.Outputs, func(out *Output) { out.form(c) })
+	codec.List(c, 2, &p.Inputs, func(in *Input) { in.layout(c) })
+	codec.List(c, 2, &p.Outputs, func(out *Output) { out.layout(c) })
 	if p.IsMessage() {
 		c.Fixed(p.Key[:])
 		c.Large(4, &p.Message)
@@ -54,7 +54,7 @@ func (p *Plan) form(c *codec.Codec) {
 	c.Check(len(p.Signers) <= bip445.MaxParticipants && len(p.Inputs) <= MaxInputs)
 }
 
-func (p *Plan) content() []byte { return codec.Append([]byte(planMagic), p.form) }
+func (p *Plan) content() []byte { return codec.Append([]byte(planMagic), p.layout) }
 
 // ID returns the hash of the plan. Each nonce file and signature file for the plan contains this hash.
 func (p *Plan) ID() [32]byte { return memberkey.Hash(tagPlan, p.content()) }
@@ -70,7 +70,7 @@ func ParsePlan(file []byte) (*Plan, error) {
 	var p Plan
 	var id [32]byte
 	err := parseFile(file, planMagic, func(c *codec.Codec) {
-		p.form(c)
+		p.layout(c)
 		c.Fixed(id[:])
 	})
 	if err != nil {

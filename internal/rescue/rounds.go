@@ -59,7 +59,7 @@ func (a *attempt) sign(nonceFiles []*envelope) ([]byte, error) {
 			return nil, fmt.Errorf("sign input %d: %w", i, err)
 		}
 	}
-	return signatureFile.seal(j.id, a.operator.host, codec.Write(r.form(j)))
+	return signatureFile.seal(j.id, a.operator.host, codec.Write(r.layout(j)))
 }
 
 // parseNonces returns the public nonces by task, and within a task by signer.
@@ -90,7 +90,7 @@ type response struct {
 	partials [][32]byte // one for each task
 }
 
-func (r *response) form(j *Job) func(*codec.Codec) {
+func (r *response) layout(j *Job) func(*codec.Codec) {
 	return func(c *codec.Codec) {
 		codec.Repeat(c, len(j.Signers), &r.receipts, func(r *receipt) { c.Fixed(r.hash[:], r.signature[:]) })
 		codec.Repeat(c, len(j.tasks), &r.partials, func(partial *[32]byte) { c.Fixed(partial[:]) })
@@ -100,7 +100,7 @@ func (r *response) form(j *Job) func(*codec.Codec) {
 // parseResponse returns the partial signatures of a signer, if it has made them for these nonce files.
 func (j *Job) parseResponse(author int, body []byte, nonces []receipt) ([][32]byte, error) {
 	var r response
-	if !codec.Read(body, r.form(j)) {
+	if !codec.Read(body, r.layout(j)) {
 		return nil, j.blame(signatureFile, author, fmt.Errorf("%w: it has the wrong length", ErrCheated))
 	}
 	for signer, used := range r.receipts {

@@ -63,7 +63,7 @@ func (f *Federation) Sweep(scan *Scan, order Order) (*Sweep, error) {
 	if err != nil {
 		return nil, err
 	}
-	kind, _ := bitcoin.FormOf(destination)
+	kind, _ := bitcoin.ScriptTypeOf(destination)
 
 	s := new(Sweep)
 	for _, found := range s.choose(f, scan, order) {

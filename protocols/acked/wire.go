@@ -92,16 +92,16 @@ func incarnationsOf(from, to uint64) uint64 { return from ^ bits.RotateLeft64(to
 // decode parses a frame. Segments alias b.
 func decode(b []byte) (frame, error) {
 	var f frame
-	if len(b) > MaxFrame || !codec.Read(b, f.form) {
+	if len(b) > MaxFrame || !codec.Read(b, f.layout) {
 		return f, fmt.Errorf("%w: kind %d, %d bytes", errFrame, f.kind, len(b))
 	}
 	return f, nil
 }
 
 // encode writes a frame that decode accepts.
-func (f frame) encode() []byte { return codec.Write(f.form) }
+func (f frame) encode() []byte { return codec.Write(f.layout) }
 
-func (f *frame) form(c *codec.Codec) {
+func (f *frame) layout(c *codec.Codec) {
 	if codec.Int(c, 1, &f.kind); f.kind == kindHello {
 		codec.Int(c, 8, &f.from, &f.to, &f.ping, &f.pong)
 		c.Check(f.from != 0 && (f.pong == 0 || f.to != 0))

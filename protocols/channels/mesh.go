@@ -160,7 +160,7 @@ type forwardedFrame struct {
 	frame    []byte
 }
 
-func (f *forwardedFrame) form(c *codec.Codec) {
+func (f *forwardedFrame) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &f.protocol)
 	c.Rest(&f.frame)
 }
@@ -179,7 +179,7 @@ func (m *Machine) transmit(now protocols.Time, frames []protocols.Envelope, e *E
 		}
 		// Each time-out escalates the forwarding: from one route to disjoint routes, and then to flooding.
 		plaintext, before := forwardedFrame{frame.Protocol, frame.Body}, len(e.Send)
-		m.handleSealed(now, via, via.sealed.Send(now, frame.To, codec.Write(plaintext.form), attempts), e)
+		m.handleSealed(now, via, via.sealed.Send(now, frame.To, codec.Write(plaintext.layout), attempts), e)
 		if p := m.peer(frame.To); p.linked && len(frame.Body) > smallFrame {
 			// Flooded copies would fill the circuit, which is needed again if the bypass fails.
 			others := slices.DeleteFunc(e.Send[before:], func(f protocols.Envelope) bool { return f.To == p.id })
@@ -201,7 +201,7 @@ func (m *Machine) handleSealed(now protocols.Time, via *mesh, effects sealed.Eff
 		case sealed.Opened:
 			var plaintext forwardedFrame
 			switch {
-			case !codec.Read(event.Body, plaintext.form):
+			case !codec.Read(event.Body, plaintext.layout):
 				e.Blame(event.From, FaultMalformed, "the encrypted message holds no frame")
 			case plaintext.protocol != protocols.Overlay: // that name is reserved
 				m.follow(now, m.peer(event.From), true, e)

@@ -88,7 +88,7 @@ type announcement struct {
 	incarnation uint64
 }
 
-func (a *announcement) form(c *codec.Codec) {
+func (a *announcement) layout(c *codec.Codec) {
 	c.Const(1)
 	c.Fixed(a.roster[:])
 	codec.Int(c, 8, &a.incarnation)
@@ -100,12 +100,12 @@ func (m *Machine) hasOtherRoster(p *peer) bool {
 }
 
 func (m *Machine) announce(now protocols.Time, p *peer) {
-	m.acked.Send(now, p.id, announcements, codec.Write(m.announcement.form))
+	m.acked.Send(now, p.id, announcements, codec.Write(m.announcement.layout))
 }
 
 func (m *Machine) receiveAnnouncement(now protocols.Time, p *peer, body []byte, e *Effects) {
 	var a announcement
-	if !codec.Read(body, a.form) {
+	if !codec.Read(body, a.layout) {
 		e.Blame(p.id, FaultMalformed, "the announcement does not decode")
 		return
 	}

@@ -16,9 +16,9 @@ type doubleVote [2]vote
 
 func (d *doubleVote) slot() uint64 { return d[0].slot }
 
-func (d *doubleVote) form(c *codec.Codec) {
-	d[0].form(c)
-	d[1].form(c)
+func (d *doubleVote) layout(c *codec.Codec) {
+	d[0].layout(c)
+	d[1].layout(c)
 	c.Check(d[0].conflicts(&d[1]))
 }
 
@@ -30,10 +30,10 @@ type doubleVotes struct {
 	first, second doubleVote // in different slots
 }
 
-func (p *doubleVotes) form(c *codec.Codec) {
+func (p *doubleVotes) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &p.culprit)
-	p.first.form(c)
-	p.second.form(c)
+	p.first.layout(c)
+	p.second.layout(c)
 	c.Check(p.first.slot() != p.second.slot())
 }
 
@@ -55,7 +55,7 @@ func (m *Machine) reportDoubleVote(member int, d doubleVote, out *Effects) {
 		Culprit: id,
 		Kind:    FaultDoubleVotes,
 		Detail:  fmt.Sprintf("in slots %d and %d", proof.first.slot(), proof.second.slot()),
-		Proof:   codec.Write(proof.form),
+		Proof:   codec.Write(proof.layout),
 	})
 }
 
@@ -63,7 +63,7 @@ func (m *Machine) reportDoubleVote(member int, d doubleVote, out *Effects) {
 // returns who signed the votes. It does not check that the culprit was a member. The error wraps [ErrNoProof].
 func VerifyDoubleVotes(log [32]byte, proof []byte, verify protocols.Verify) (culprit protocols.NodeID, err error) {
 	var p doubleVotes
-	if !codec.Read(proof, p.form) {
+	if !codec.Read(proof, p.layout) {
 		return "", fmt.Errorf("%w: it does not hold conflicting votes in two slots", ErrNoProof)
 	}
 	for _, v := range []vote{p.first[0], p.first[1], p.second[0], p.second[1]} {

@@ -27,7 +27,7 @@ func FuzzDecode(f *testing.F) {
 // FuzzProofs checks that only what the members have signed is accepted as a proof.
 func FuzzProofs(f *testing.F) {
 	f.Add(encodeProof(withCertificate(entryA, kindPrecommit, 7, 2, 0, 1, 3)))
-	f.Add(codec.Write((&doubleVotes{name(3), doubleVoteOf(3, 0), doubleVoteOf(3, 1)}).form))
+	f.Add(codec.Write((&doubleVotes{name(3), doubleVoteOf(3, 0), doubleVoteOf(3, 1)}).layout))
 	f.Fuzz(func(t *testing.T, proof []byte) {
 		entry, ok := VerifyProof(logID, fourMembers, drivetest.Verify, 7, proof)
 		if ok && !bytes.Equal(entry, entryA.data) {
@@ -49,8 +49,8 @@ func FuzzRestore(f *testing.F) {
 	for _, key := range slices.Sorted(maps.Keys(n.Disk)) {
 		f.Add(key, n.Disk[key])
 	}
-	f.Add(keyGuard, record(keyGuard, new(guard).form).Value)
-	f.Add(peerKey(keyDouble, 3), record(keyDouble, double.form).Value)
+	f.Add(keyGuard, record(keyGuard, new(guard).layout).Value)
+	f.Add(peerKey(keyDouble, 3), record(keyDouble, double.layout).Value)
 	stored := machineRecords(n.Disk.Shuffled(w.Rand))
 	f.Fuzz(func(t *testing.T, key string, value []byte) {
 		records := slices.DeleteFunc(slices.Clone(stored), func(r protocols.Record) bool { return r.Key == key })

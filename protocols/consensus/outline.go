@@ -53,7 +53,7 @@ func (o outline) size() (size int) {
 	return size
 }
 
-func (o *outline) form(c *codec.Codec) {
+func (o *outline) layout(c *codec.Codec) {
 	codec.List(c, 1, (*[]part)(o), func(p *part) {
 		codec.Int(c, 3, &p.size)
 		c.Check(p.size > 0)

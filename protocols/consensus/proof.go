@@ -28,12 +28,12 @@ func ProofEntry(proof []byte) (entry []byte, ok bool) {
 	return x.data, true
 }
 
-func encodeProof(x *entry) []byte { return codec.Write(x.form) }
+func encodeProof(x *entry) []byte { return codec.Write(x.layout) }
 
 // decodeProof returns nil unless proof is an entry with a certificate.
 func decodeProof(proof []byte) *entry {
 	x := new(entry)
-	if !codec.Read(proof, x.form) || !x.certified() {
+	if !codec.Read(proof, x.layout) || !x.certified() {
 		return nil
 	}
 	return x

@@ -101,7 +101,7 @@ func TestHonestVotesAreNoProof(t *testing.T) {
 		"two kinds":             {cast, signed(3, kindPrevote, 1, 0, entryB.hash)},
 		"another member's vote": {cast, signed(2, kindPrecommit, 1, 0, entryB.hash)},
 	} {
-		proof := codec.Write((&doubleVotes{name(3), first, second}).form)
+		proof := codec.Write((&doubleVotes{name(3), first, second}).layout)
 		if _, err := VerifyDoubleVotes(logID, proof, drivetest.Verify); !errors.Is(err, ErrNoProof) {
 			t.Errorf("VerifyDoubleVotes with %s: %v, want %v", what, err, ErrNoProof)
 		}

@@ -36,12 +36,12 @@ var ErrRecord = errors.New("corrupt record")
 
 func peerKey(name string, member int) string { return name + "/" + strconv.Itoa(member) }
 
-func record(key string, form func(*codec.Codec)) protocols.Record {
-	return protocols.Record{Key: key, Value: codec.Append([]byte{recordVersion}, form)}
+func record(key string, layout func(*codec.Codec)) protocols.Record {
+	return protocols.Record{Key: key, Value: codec.Append([]byte{recordVersion}, layout)}
 }
 
-func deferredRecord(key string, form func(*codec.Codec)) protocols.Record {
-	r := record(key, form)
+func deferredRecord(key string, layout func(*codec.Codec)) protocols.Record {
+	r := record(key, layout)
 	r.Deferred = true
 	return r
 }
@@ -53,7 +53,7 @@ func (m *Machine) saveBallot(out *Effects) {
 		codec.Int(c, 4, &own.roundChange)
 		for _, v := range []heldVote{own.prevote, own.precommit} {
 			if v.exists() {
-				v.form(c)
+				v.layout(c)
 			}
 		}
 	}))
@@ -62,15 +62,15 @@ func (m *Machine) saveBallot(out *Effects) {
 func (m *Machine) savePrepared(out *Effects) {
 	out.Persist = append(out.Persist, record(keyPrepared, func(c *codec.Codec) {
 		codec.Int(c, 8, &m.slot)
-		m.prepared.form(c)
+		m.prepared.layout(c)
 	}))
 }
 
 func (m *Machine) saveGuard(out *Effects) {
-	out.Persist = append(out.Persist, record(keyGuard, m.guard.form))
+	out.Persist = append(out.Persist, record(keyGuard, m.guard.layout))
 }
 
-func (g *guard) form(c *codec.Codec) {
+func (g *guard) layout(c *codec.Codec) {
 	codec.Int(c, 8, &g.abstainBelow, &g.forcedBelow)
 	c.Bool(&g.restored)
 	c.Bool(&g.copied)
@@ -78,7 +78,7 @@ func (g *guard) form(c *codec.Codec) {
 }
 
 func (m *Machine) saveDoubleVote(member int, out *Effects) {
-	out.Persist = append(out.Persist, deferredRecord(peerKey(keyDouble, member), m.peers[member].doubleVote.form))
+	out.Persist = append(out.Persist, deferredRecord(peerKey(keyDouble, member), m.peers[member].doubleVote.layout))
 }
 
 // saveLatestVotes adds the peers' latest votes to effects that write something anyway, so that a received vote alone
@@ -91,7 +91,7 @@ func (m *Machine) saveLatestVotes(out *Effects) {
 	for i := range m.peers {
 		if p := &m.peers[i]; p.latest.exists() && !p.latestStored {
 			p.latestStored = true
-			out.Persist = append(out.Persist, deferredRecord(peerKey(keyLatest, i), p.latest.form))
+			out.Persist = append(out.Persist, deferredRecord(peerKey(keyLatest, i), p.latest.layout))
 		}
 	}
 }
@@ -119,14 +119,14 @@ func (m *Machine) restore(records []protocols.Record) error {
 func (m *Machine) load(key string, c *codec.Codec) {
 	switch key {
 	case keyGuard:
-		m.guard.form(c)
+		m.guard.layout(c)
 	case keyBallot:
 		if m.loadSlot(c) {
 			m.loadBallot(c)
 		}
 	case keyPrepared:
 		if m.loadSlot(c) {
-			codec.New(c, &m.prepared).form(c)
+			codec.New(c, &m.prepared).layout(c)
 			c.Check(m.prepared.certified())
 		}
 	default:
@@ -150,7 +150,7 @@ func (m *Machine) loadBallot(c *codec.Codec) {
 	own := m.own()
 	codec.Int(c, 4, &own.roundChange)
 	var votes []vote
-	codec.Items(c, &votes, func(v *vote) { v.form(c) })
+	codec.Items(c, &votes, func(v *vote) { v.layout(c) })
 	for _, v := range votes {
 		c.Check(v.slot == m.slot)
 		*own.vote(v.kind) = heldVote{vote: v, verified: true}
@@ -164,10 +164,10 @@ func (m *Machine) loadPeer(key string, c *codec.Codec) {
 	case err != nil || i < 0 || i >= len(m.peers) || i == m.self:
 		c.Check(false)
 	case key == peerKey(keyLatest, i):
-		m.peers[i].latest.form(c)
+		m.peers[i].latest.layout(c)
 		m.peers[i].latestStored = true
 	case key == peerKey(keyDouble, i):
-		codec.New(c, &m.peers[i].doubleVote).form(c)
+		codec.New(c, &m.peers[i].doubleVote).layout(c)
 	default:
 		c.Check(false)
 	}

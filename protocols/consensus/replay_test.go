@@ -170,7 +170,7 @@ func (r *tracer) Valid(now protocols.Time, entry []byte) Validity {
 
 func (r *tracer) sign(preimage []byte) ([SignatureSize]byte, error) {
 	var v vote
-	if !codec.Read(preimage[len(preimage)-len(codec.Write(v.signedForm)):], v.signedForm) || v.slot != r.M.slot {
+	if !codec.Read(preimage[len(preimage)-len(codec.Write(v.signedLayout)):], v.signedLayout) || v.slot != r.M.slot {
 		r.w.Fatalf("%s signs %x, want a vote of its open slot", r.ID, preimage)
 	}
 	r.next.Votes = append(r.next.Votes, [3]int{int(v.kind), int(v.round), r.trace.number(v.slot, v.hash)})

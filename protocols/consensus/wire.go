@@ -109,19 +109,19 @@ func (v *vote) preimage(log [32]byte, voter protocols.NodeID) []byte {
 		codec.Bytes(c, 1, &tag)
 		c.Fixed(log[:])
 		codec.Bytes(c, 1, &voter)
-		v.signedForm(c)
+		v.signedLayout(c)
 	})
 }
 
-func (v *vote) signedForm(c *codec.Codec) {
+func (v *vote) signedLayout(c *codec.Codec) {
 	codec.Int(c, 1, &v.kind)
 	codec.Int(c, 8, &v.slot)
 	codec.Int(c, 4, &v.round)
 	c.Fixed(v.hash[:])
 }
 
-func (v *vote) form(c *codec.Codec) {
-	v.signedForm(c)
+func (v *vote) layout(c *codec.Codec) {
+	v.signedLayout(c)
 	c.Fixed(v.sig[:])
 	c.Check(v.kind == kindPrevote || v.kind == kindPrecommit)
 }
@@ -145,20 +145,20 @@ func newEntry(data []byte) *entry { return &entry{data: data, hash: hashEntry(da
 
 func (x *entry) certified() bool { return len(x.sigs) > 0 }
 
-// form reads all remaining bytes.
-func (x *entry) form(c *codec.Codec) {
-	x.certificateForm(c)
-	x.dataForm(c)
+// layout reads all remaining bytes.
+func (x *entry) layout(c *codec.Codec) {
+	x.certificateLayout(c)
+	x.dataLayout(c)
 }
 
-func (x *entry) certificateForm(c *codec.Codec) {
+func (x *entry) certificateLayout(c *codec.Codec) {
 	codec.Int(c, 4, &x.round)
 	c.Fixed(x.signers[:])
 	c.Next(SignatureSize*x.signers.Len(), &x.sigs)
 	c.Check(x.certified() || x.round == 0)
 }
 
-func (x *entry) dataForm(c *codec.Codec) {
+func (x *entry) dataLayout(c *codec.Codec) {
 	c.Rest(&x.data)
 	c.Check(len(x.data) > 0 && len(x.data) <= MaxEntry)
 	if c.Reading() {
@@ -168,18 +168,18 @@ func (x *entry) dataForm(c *codec.Codec) {
 
 var errMessage = errors.New("malformed message")
 
-func (m *message) encode() []byte { return codec.Write(m.form) }
+func (m *message) encode() []byte { return codec.Write(m.layout) }
 
 // decode parses a message, which shares its bytes with raw.
 func decode(raw []byte) (*message, error) {
 	m := new(message)
-	if !codec.Read(raw, m.form) {
+	if !codec.Read(raw, m.layout) {
 		return nil, fmt.Errorf("%w: kind %d, %d bytes", errMessage, m.kind, len(raw))
 	}
 	return m, nil
 }
 
-func (m *message) form(c *codec.Codec) {
+func (m *message) layout(c *codec.Codec) {
 	codec.Int(c, 1, &m.kind)
 	codec.Number(c, &m.slot)
 	switch m.kind {
@@ -187,22 +187,22 @@ func (m *message) form(c *codec.Codec) {
 		codec.Number(c, &m.round)
 		c.Fixed(m.hash[:], m.sig[:])
 		if m.kind == kindPrevote && c.More(m.entry != nil) {
-			m.entryForm(c)
+			m.entryLayout(c)
 			c.Check(m.entry.hash == m.hash)
 		}
 	case kindRoundChange:
 		codec.Number(c, &m.round)
 		if c.More(m.entry != nil) {
-			m.entryForm(c)
+			m.entryLayout(c)
 			c.Check(m.entry.certified())
 		}
 	case kindGreeting:
 		c.Fixed(m.last[:])
 		if c.More(m.shown.exists()) {
-			m.shown.form(c)
+			m.shown.layout(c)
 		}
 	case kindDecision:
-		m.entryForm(c)
+		m.entryLayout(c)
 		c.Check(m.entry.certified())
 	case kindWant:
 		c.Fixed(m.hash[:])
@@ -215,15 +215,15 @@ func (m *message) form(c *codec.Codec) {
 	}
 }
 
-func (m *message) entryForm(c *codec.Codec) {
+func (m *message) entryLayout(c *codec.Codec) {
 	x := codec.New(c, &m.entry)
-	x.certificateForm(c)
+	x.certificateLayout(c)
 	isOutlined := m.outline != nil
 	c.Bool(&isOutlined)
 	if isOutlined {
 		c.Fixed(x.hash[:])
-		m.outline.form(c)
+		m.outline.layout(c)
 	} else {
-		x.dataForm(c)
+		x.dataLayout(c)
 	}
 }

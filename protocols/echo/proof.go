@@ -42,20 +42,20 @@ type signed struct {
 	sig  [SignatureSize]byte
 }
 
-func (s *signed) form(c *codec.Codec) { c.Fixed(s.hash[:], s.sig[:]) }
+func (s *signed) layout(c *codec.Codec) { c.Fixed(s.hash[:], s.sig[:]) }
 
-func formProof(c *codec.Codec, sender *protocols.NodeID, topic *string, a, b *signed) {
+func layoutProof(c *codec.Codec, sender *protocols.NodeID, topic *string, a, b *signed) {
 	c.Const(proofVersion)
-	formInstance(c, sender, topic)
-	a.form(c)
-	b.form(c)
+	layoutInstance(c, sender, topic)
+	a.layout(c)
+	b.layout(c)
 }
 
 func encodeProof(sender protocols.NodeID, topic string, a, b signed) []byte {
 	if bytes.Compare(a.hash[:], b.hash[:]) > 0 {
 		a, b = b, a
 	}
-	return codec.Write(func(c *codec.Codec) { formProof(c, &sender, &topic, &a, &b) })
+	return codec.Write(func(c *codec.Codec) { layoutProof(c, &sender, &topic, &a, &b) })
 }
 
 // VerifyEquivocation checks the Proof of a [FaultEquivocation]. It needs only a way to verify the members' signatures.
@@ -64,7 +64,7 @@ func encodeProof(sender protocols.NodeID, topic string, a, b signed) []byte {
 func VerifyEquivocation(ceremony [32]byte, proof []byte, verify protocols.Verify) (Equivocation, error) {
 	var eq Equivocation
 	var v [2]signed
-	if !codec.Read(proof, func(c *codec.Codec) { formProof(c, &eq.Sender, &eq.Topic, &v[0], &v[1]) }) {
+	if !codec.Read(proof, func(c *codec.Codec) { layoutProof(c, &eq.Sender, &eq.Topic, &v[0], &v[1]) }) {
 		return Equivocation{}, fmt.Errorf("%w: malformed", ErrProof)
 	}
 	if bytes.Compare(v[0].hash[:], v[1].hash[:]) >= 0 {

@@ -27,7 +27,7 @@ const (
 )
 
 func (k key) id() string {
-	h := sha256.Sum256(codec.Write(func(c *codec.Codec) { formInstance(c, &k.sender, &k.topic) }))
+	h := sha256.Sum256(codec.Write(func(c *codec.Codec) { layoutInstance(c, &k.sender, &k.topic) }))
 	return hex.EncodeToString(h[:])
 }
 
@@ -48,13 +48,13 @@ func (in *instance) save(self int, e *Effects) {
 			own[i] = &in.values[v].signed
 		}
 	}
-	votes := codec.Write(func(c *codec.Codec) { formVotes(c, &in.key, &own) })
+	votes := codec.Write(func(c *codec.Codec) { layoutVotes(c, &in.key, &own) })
 	e.Persist = append(e.Persist, protocols.Record{Key: recordVotes + in.id(), Value: votes})
 }
 
-func formVotes(c *codec.Codec, k *key, own *[3]*signed) {
+func layoutVotes(c *codec.Codec, k *key, own *[3]*signed) {
 	c.Const(recordVersion)
-	formInstance(c, &k.sender, &k.topic)
+	layoutInstance(c, &k.sender, &k.topic)
 	var set uint8
 	for i, v := range own {
 		if v != nil {
@@ -65,7 +65,7 @@ func formVotes(c *codec.Codec, k *key, own *[3]*signed) {
 	c.Check(set > 0 && set <= 7)
 	for i := range own {
 		if set&(1<<i) != 0 {
-			codec.New(c, &own[i]).form(c)
+			codec.New(c, &own[i]).layout(c)
 		}
 	}
 }
@@ -158,7 +158,7 @@ func (m *Machine) restoreInstance(id string, votes, stored []byte, e *Effects) e
 }
 
 func decodeVotes(b []byte) (k key, own [3]*signed, err error) {
-	if !codec.Read(b, func(c *codec.Codec) { formVotes(c, &k, &own) }) {
+	if !codec.Read(b, func(c *codec.Codec) { layoutVotes(c, &k, &own) }) {
 		return k, own, fmt.Errorf("%w: malformed votes", ErrRecord)
 	}
 	return k, own, nil

@@ -101,13 +101,13 @@ func preimage(ceremony [32]byte, sender protocols.NodeID, topic string, hash Has
 	return codec.Write(func(c *codec.Codec) {
 		codec.Bytes(c, 1, &tag)
 		c.Fixed(ceremony[:])
-		formInstance(c, &sender, &topic)
+		layoutInstance(c, &sender, &topic)
 		c.Fixed(hash[:])
 	})
 }
 
-// formInstance encodes or decodes the identifier of a broadcast: sender u8+bytes | topic u8+bytes.
-func formInstance(c *codec.Codec, sender *protocols.NodeID, topic *string) {
+// layoutInstance encodes or decodes the identifier of a broadcast: sender u8+bytes | topic u8+bytes.
+func layoutInstance(c *codec.Codec, sender *protocols.NodeID, topic *string) {
 	codec.Bytes(c, 1, sender)
 	codec.Bytes(c, 1, topic)
 	c.Check(len(*sender) > 0 && len(*sender) <= protocols.MaxNodeID && len(*topic) > 0 && len(*topic) <= MaxTopic)
@@ -118,23 +118,23 @@ var errMessage = errors.New("malformed message")
 // decode parses a message; payload aliases b.
 func decode(b []byte) (message, error) {
 	var m message
-	if !codec.Read(b, m.form) {
+	if !codec.Read(b, m.layout) {
 		return m, fmt.Errorf("%w: kind %d, %d bytes", errMessage, m.kind, len(b))
 	}
 	return m, nil
 }
 
 // encode cannot fail, because New, Broadcast and decode have checked all lengths.
-func (m message) encode() []byte { return codec.Write(m.form) }
+func (m message) encode() []byte { return codec.Write(m.layout) }
 
-func (m *message) form(c *codec.Codec) {
+func (m *message) layout(c *codec.Codec) {
 	codec.Int(c, 1, &m.kind)
 	c.Check(m.kind >= kindSend && m.kind <= kindUnbundle)
 	if !m.hasSender() {
 		codec.Bytes(c, 1, &m.topic)
 		c.Check(len(m.topic) > 0 && len(m.topic) <= MaxTopic)
 	} else {
-		formInstance(c, &m.sender, &m.topic)
+		layoutInstance(c, &m.sender, &m.topic)
 	}
 	if m.kind == kindBundle {
 		codec.Int(c, 1, &m.vote)

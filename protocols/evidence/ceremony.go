@@ -28,14 +28,14 @@ type Ceremony struct {
 
 // ID returns the hash of all fields. Use it as echo.Config.Ceremony, so that every broadcast signs it.
 func (c Ceremony) ID() module.Hash {
-	return module.Sum(tagCeremony, codec.Write(c.form))
+	return module.Sum(tagCeremony, codec.Write(c.layout))
 }
 
-func (c *Ceremony) form(f *codec.Codec) {
+func (c *Ceremony) layout(f *codec.Codec) {
 	f.Fixed(c.Federation[:])
 	codec.Int(f, 8, &c.Number)
 	codec.List(f, 1, &c.Participants, func(p *Participant) {
-		formMemberID(f, &p.ID)
+		layoutMemberID(f, &p.ID)
 		f.Fixed(p.HostKey[:])
 	})
 	f.Check(len(c.Participants) <= protocols.MaxMembers)

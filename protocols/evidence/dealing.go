@@ -32,7 +32,7 @@ func FromDealing(
 	session *reshare.Session, dealer module.MemberID, dealing []byte, sig [64]byte, complaint []byte,
 ) *Evidence {
 	proof := badDealing{dealer: dealer, sig: sig, complaint: complaint, dealing: dealing}
-	return &Evidence{source: sourceReshare, session: session.Bytes(), proof: codec.Write(proof.form)}
+	return &Evidence{source: sourceReshare, session: session.Bytes(), proof: codec.Write(proof.layout)}
 }
 
 // badDealing is the proof of KindBadDealing.
@@ -43,8 +43,8 @@ type badDealing struct {
 	dealing   []byte
 }
 
-func (p *badDealing) form(c *codec.Codec) {
-	formMemberID(c, &p.dealer)
+func (p *badDealing) layout(c *codec.Codec) {
+	layoutMemberID(c, &p.dealer)
 	c.Fixed(p.sig[:])
 	c.Next(reshare.ComplaintSize, &p.complaint)
 	c.Rest(&p.dealing)
@@ -52,7 +52,7 @@ func (p *badDealing) form(c *codec.Codec) {
 
 func (e *Evidence) verifyDealing(verify protocols.Verify) (Verdict, error) {
 	var p badDealing
-	if err := codec.Parse(e.proof, p.form); err != nil {
+	if err := codec.Parse(e.proof, p.layout); err != nil {
 		return Verdict{}, err
 	}
 	session, err := reshare.ParseSession(e.session)

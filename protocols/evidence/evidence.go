@@ -90,15 +90,15 @@ func (e *Evidence) withProof(s source, proof []byte) (*Evidence, bool) {
 	return e, true
 }
 
-// form is version u8 | source u8 | scope | proof, to the end.
-func (e *Evidence) form(c *codec.Codec) {
+// layout is version u8 | source u8 | scope | proof, to the end.
+func (e *Evidence) layout(c *codec.Codec) {
 	c.Const(version)
 	codec.Int(c, 1, &e.source)
 	switch e.source {
 	case sourceEcho, sourceDKG:
-		e.ceremony.form(c)
+		e.ceremony.layout(c)
 	case sourceSign, sourceAgree:
-		formCommittee(c, &e.committee)
+		layoutCommittee(c, &e.committee)
 	case sourceReshare:
 		c.Large(3, &e.session)
 	default:
@@ -107,26 +107,26 @@ func (e *Evidence) form(c *codec.Codec) {
 	c.Rest(&e.proof)
 }
 
-// formCommittee encodes or decodes a committee without its ID. The decoder computes the ID, so that it always matches
+// layoutCommittee encodes or decodes a committee without its ID. The decoder computes the ID, so that it always matches
 // the other fields.
-func formCommittee(c *codec.Codec, committee *module.Committee) {
+func layoutCommittee(c *codec.Codec, committee *module.Committee) {
 	c.Fixed(committee.Federation[:])
 	codec.Int(c, 4, &committee.Number)
-	codec.List(c, 1, &committee.Members, func(id *module.MemberID) { formMemberID(c, id) })
+	codec.List(c, 1, &committee.Members, func(id *module.MemberID) { layoutMemberID(c, id) })
 	c.Check(len(committee.Members) <= protocols.MaxMembers)
 	if c.Reading() {
 		*committee = module.NewCommittee(committee.Federation, committee.Number, committee.Members)
 	}
 }
 
-func formMemberID(c *codec.Codec, id *module.MemberID) {
+func layoutMemberID(c *codec.Codec, id *module.MemberID) {
 	codec.Bytes(c, 1, id)
 	c.Check(len(*id) > 0 && len(*id) <= protocols.MaxNodeID)
 }
 
 // Bytes returns the binary encoding. It can be too large for a command of the log, for example if it shows a resharing
 // of 32 keys among more than 80 members.
-func (e *Evidence) Bytes() []byte { return codec.Write(e.form) }
+func (e *Evidence) Bytes() []byte { return codec.Write(e.layout) }
 
 // Decode is the inverse of [Evidence.Bytes]. It does not verify the proof.
 func Decode(b []byte) (*Evidence, error) {
@@ -134,7 +134,7 @@ func Decode(b []byte) (*Evidence, error) {
 		return nil, fmt.Errorf("%w: it is larger than %d bytes", ErrMalformed, MaxSize)
 	}
 	e := new(Evidence)
-	if err := codec.Parse(slices.Clone(b), e.form); err != nil {
+	if err := codec.Parse(slices.Clone(b), e.layout); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
 	return e, nil

@@ -128,13 +128,13 @@ func (c *Card) sign(keys *memberkey.Keys, random func() [32]byte) (*Card, error)
 func (c *Card) NodeID() module.MemberID { return protocols.IDOf(c.Identity[:]) }
 
 // Bytes returns the binary form of the card, which [DecodeCard] reads.
-func (c *Card) Bytes() []byte { return codec.Write(c.form) }
+func (c *Card) Bytes() []byte { return codec.Write(c.layout) }
 
 // DecodeCard reads the binary form of a card and verifies its signatures. An error wraps [ErrCard] or
 // [ErrCardSignature].
 func DecodeCard(raw []byte) (*Card, error) {
 	c := new(Card)
-	if err := codec.Parse(raw, c.form); err != nil {
+	if err := codec.Parse(raw, c.layout); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCard, err)
 	}
 	if err := c.verify(); err != nil {
@@ -266,9 +266,9 @@ func hasSmallOrder(key [32]byte) bool {
 }
 
 // digest returns what the three keys sign.
-func (c *Card) digest() module.Hash { return module.Sum(tagCard, codec.Write(c.signedForm)) }
+func (c *Card) digest() module.Hash { return module.Sum(tagCard, codec.Write(c.signedLayout)) }
 
-func (c *Card) signedForm(k *codec.Codec) {
+func (c *Card) signedLayout(k *codec.Codec) {
 	kind := plainCard
 	if c.Refund.Address != "" {
 		kind = cardWithRefund
@@ -285,14 +285,14 @@ func (c *Card) signedForm(k *codec.Codec) {
 	codec.List(k, 1, &c.Addrs, func(addr *string) { codec.Bytes(k, 1, addr) })
 }
 
-// form encodes or decodes the card. Decoding does not verify it.
-func (c *Card) form(k *codec.Codec) {
-	c.signedForm(k)
+// layout encodes or decodes the card. Decoding does not verify it.
+func (c *Card) layout(k *codec.Codec) {
+	c.signedLayout(k)
 	k.Fixed(c.identitySig[:], c.hostSig[:], c.bondSig[:])
 }
 
-func cardsForm(k *codec.Codec, cards *[]*Card) {
-	codec.List(k, 1, cards, func(card **Card) { codec.New(k, card).form(k) })
+func cardsLayout(k *codec.Codec, cards *[]*Card) {
+	codec.List(k, 1, cards, func(card **Card) { codec.New(k, card).layout(k) })
 }
 
 // isMultiaddr checks only the rough syntax of an address. Package p2p parses the address, and ignores it if parsing

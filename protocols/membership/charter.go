@@ -92,7 +92,7 @@ func (c *Charter) Plan() Plan {
 }
 
 // Bytes returns the binary form of the charter, which [DecodeCharter] reads.
-func (c *Charter) Bytes() []byte { return codec.Write(c.form) }
+func (c *Charter) Bytes() []byte { return codec.Write(c.layout) }
 
 // DecodeCharter reads the binary form of a charter and verifies every card. It accepts exactly one encoding of each
 // charter. An error wraps [ErrCharter].
@@ -101,7 +101,7 @@ func DecodeCharter(raw []byte) (*Charter, error) {
 		return nil, charterErrorf("it has more than %d bytes", MaxCharterSize)
 	}
 	c := new(Charter)
-	if err := codec.Parse(raw, c.form); err != nil {
+	if err := codec.Parse(raw, c.layout); err != nil {
 		return nil, charterErrorf("%w", err)
 	}
 	if err := c.verify(); err != nil {
@@ -123,11 +123,11 @@ func (c *Charter) verify() error {
 	return nil
 }
 
-func (c *Charter) form(k *codec.Codec) {
+func (c *Charter) layout(k *codec.Codec) {
 	k.Const(charterVersion)
 	codec.Bytes(k, 1, &c.Name)
 	codec.Bytes(k, 1, &c.Network)
-	cardsForm(k, &c.Founders)
+	cardsLayout(k, &c.Founders)
 	codec.List(k, 1, &c.Modules, func(spec *ModuleSpec) {
 		codec.Bytes(k, 1, &spec.Name)
 		codec.Int(k, 4, &spec.Version)

@@ -75,7 +75,7 @@ func TestImpossibleInvitationIsRefused(t *testing.T) {
 
 // FuzzParseInvitation adds the checksum itself, because the fuzzer cannot guess it.
 func FuzzParseInvitation(f *testing.F) {
-	f.Add(codec.Write(testInvitation(f).form))
+	f.Add(codec.Write(testInvitation(f).layout))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		text := invitationPrefix + base64.RawURLEncoding.EncodeToString(slices.Concat(body, checksum(body)))
 		invitation, err := ParseInvitation(text)

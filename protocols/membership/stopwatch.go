@@ -65,7 +65,7 @@ func (s *stopwatch) deadline(timeout protocols.Time) protocols.Time {
 	return s.updatedAt + s.allowance(timeout) - s.provisional
 }
 
-func (s *stopwatch) form(c *codec.Codec) {
+func (s *stopwatch) layout(c *codec.Codec) {
 	codec.Int(c, 8, &s.confirmed, &s.provisional)
 	c.Check(s.confirmed >= 0 && s.provisional >= 0)
 }

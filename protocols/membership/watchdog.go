@@ -204,7 +204,7 @@ func (w *watchdog) checkpoint(now protocols.Time) []protocols.Record {
 		w.saved = copyStarted(w.timers)
 		w.checkpointAt = now + twelfthOf(min(w.timeouts.Silence, w.timeouts.MemberSteps, w.timeouts.ApplicantSteps))
 	}
-	record := protocols.Record{Key: timersKey, Value: codec.Write(timersForm(&w.saved)), Deferred: !w.mustSync}
+	record := protocols.Record{Key: timersKey, Value: codec.Write(timersLayout(&w.saved)), Deferred: !w.mustSync}
 	w.mustSync = false
 	return []protocols.Record{record}
 }
@@ -212,7 +212,7 @@ func (w *watchdog) checkpoint(now protocols.Time) []protocols.Record {
 // restore reads the record that checkpoint returned. The timers stand still until the next update, so the time between
 // two processes does not count.
 func (w *watchdog) restore(value []byte) error {
-	if err := codec.Parse(value, timersForm(&w.saved)); err != nil {
+	if err := codec.Parse(value, timersLayout(&w.saved)); err != nil {
 		return err
 	}
 	w.timers = copyStarted(w.saved)
@@ -229,14 +229,14 @@ func copyStarted(timers []*timer) (copies []*timer) {
 	return copies
 }
 
-func timersForm(timers *[]*timer) func(*codec.Codec) {
+func timersLayout(timers *[]*timer) func(*codec.Codec) {
 	return func(c *codec.Codec) {
 		codec.List(c, 2, timers, func(item **timer) {
 			t := codec.New(c, item)
 			codec.Bytes(c, 1, &t.node)
 			codec.Int(c, 1, &t.reason)
 			codec.Int(c, 8, &t.admission, &t.change)
-			t.stopwatch.form(c)
+			t.stopwatch.layout(c)
 		})
 	}
 }

@@ -71,7 +71,7 @@ type frame struct {
 func decode(b []byte) (frame, error) {
 	var f frame
 	if len(b) > MaxFrame || !codec.Read(b, func(c *codec.Codec) {
-		f.form(c)
+		f.layout(c)
 		c.Next(ed25519.SignatureSize, &f.signature)
 	}) {
 		return f, fmt.Errorf("%w: kind %d, %d bytes", errFrame, f.kind, len(b))
@@ -83,9 +83,9 @@ func decode(b []byte) (frame, error) {
 const maxSeq = 1 << 62
 
 // encode returns the encoding of a frame without its signature, which the caller appends.
-func (f frame) encode() []byte { return codec.Write(f.form) }
+func (f frame) encode() []byte { return codec.Write(f.layout) }
 
-func (f *frame) form(c *codec.Codec) {
+func (f *frame) layout(c *codec.Codec) {
 	c.Const(version)
 	codec.Int(c, 1, &f.kind)
 	c.Fixed(f.roster[:])
@@ -135,7 +135,7 @@ var errLinks = errors.New("malformed link state")
 
 // decodeLinks parses the body of a link state of src in a roster of n.
 func decodeLinks(b []byte, src uint16, n int) (links []link, err error) {
-	ok := codec.Read(b, func(c *codec.Codec) { formLinks(c, &links) }) && len(links) < n
+	ok := codec.Read(b, func(c *codec.Codec) { layoutLinks(c, &links) }) && len(links) < n
 	for i, l := range links {
 		ok = ok && l.to != src && int(l.to) < n && l.cost > 0 && l.cost <= maxCost && (i == 0 || l.to > links[i-1].to)
 	}
@@ -146,10 +146,10 @@ func decodeLinks(b []byte, src uint16, n int) (links []link, err error) {
 }
 
 func encodeLinks(links []link) []byte {
-	return codec.Write(func(c *codec.Codec) { formLinks(c, &links) })
+	return codec.Write(func(c *codec.Codec) { layoutLinks(c, &links) })
 }
 
-func formLinks(c *codec.Codec, links *[]link) {
+func layoutLinks(c *codec.Codec, links *[]link) {
 	codec.List(c, 1, links, func(l *link) {
 		codec.Int(c, 2, &l.to)
 		codec.Int(c, 1, &l.cost)

@@ -195,14 +195,14 @@ func (c *cluster) newReplica(i int, records []protocols.Record) (*Replica, Effec
 
 func (c *cluster) deliver(from, to int, envelope protocols.Envelope) {
 	var m message
-	if !codec.Read(envelope.Body, m.form) {
+	if !codec.Read(envelope.Body, m.layout) {
 		c.Fatalf("member %d sends a malformed message", from)
 	}
 	if c.drop != nil && c.drop(from, to, m) {
 		return
 	}
 	var cmd Command
-	if m.kind == msgCommand && !c.faulty[from] && codec.Read(m.body, cmd.form) {
+	if m.kind == msgCommand && !c.faulty[from] && codec.Read(m.body, cmd.layout) {
 		for _, observation := range cmd.Observations {
 			if !c.hasOnDisk(from, observation) {
 				c.Fatalf("member %d lists %v, which is not on its disk", from, observation)
@@ -438,7 +438,7 @@ func (c *cluster) forge(bad int, observations []module.Hash, ops ...Op) Command 
 
 // inject delivers a signed command from a faulty member to some members, which may include the faulty member itself.
 func (c *cluster) inject(bad int, cmd Command, members ...int) {
-	data := encode(c.Nodes[bad].M.seat.message(msgCommand, codec.Write(cmd.form)))
+	data := encode(c.Nodes[bad].M.seat.message(msgCommand, codec.Write(cmd.layout)))
 	for _, to := range members {
 		if to == bad {
 			c.Do(bad, c.Nodes[bad].M.Step(c.Now, idOf(bad), data))
@@ -505,7 +505,7 @@ func eventsOf[T any](events []module.Event) []T {
 	return found
 }
 
-func encode(m message) []byte { return codec.Write(m.form) }
+func encode(m message) []byte { return codec.Write(m.layout) }
 
 // openOp returns the operation that opens a small proposal.
 func openOp(name string, body []byte) Op { return openOps(name, body, OpenOptions{})[0] }

@@ -19,14 +19,14 @@ const versionsKey = "versions"
 
 type versionList []ModuleVersion
 
-func (l *versionList) form(c *codec.Codec) {
-	codec.List(c, 1, (*[]ModuleVersion)(l), func(v *ModuleVersion) { v.form(c) })
+func (l *versionList) layout(c *codec.Codec) {
+	codec.List(c, 1, (*[]ModuleVersion)(l), func(v *ModuleVersion) { v.layout(c) })
 }
 
 // saveVersions records the versions in force, after an upgrade or a peer's snapshot has changed them.
 func (s *state) saveVersions(out *Effects) {
 	list := versionList(s.versions.inForce)
-	save(out, versionsKey, codec.Write(list.form))
+	save(out, versionsKey, codec.Write(list.layout))
 }
 
 // StoredVersions returns the versions that were in force when a replica last wrote its records. It returns nil if the
@@ -34,7 +34,7 @@ func (s *state) saveVersions(out *Effects) {
 func StoredVersions(records []protocols.Record) ([]ModuleVersion, error) {
 	var list versionList
 	i := slices.IndexFunc(records, func(r protocols.Record) bool { return r.Key == versionsKey })
-	if i >= 0 && !codec.Read(records[i].Value, list.form) {
+	if i >= 0 && !codec.Read(records[i].Value, list.layout) {
 		return nil, fmt.Errorf("corrupt record %q", versionsKey)
 	}
 	return list, nil

@@ -142,7 +142,7 @@ func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) prot
 // is after slot. It returns false if the message is malformed.
 func (d *downloader) handleOffer(now protocols.Time, from module.MemberID, m message, slot uint64, out *Effects) bool {
 	var o offer
-	if !codec.Read(m.body, o.form) {
+	if !codec.Read(m.body, o.layout) {
 		return false
 	}
 	l := d.lineageOf(from)

@@ -54,10 +54,10 @@ type Entry struct {
 	Commands      []Command
 }
 
-// form describes the wire format, for both encoding and decoding; see package codec.
-func (e *Entry) form(c *codec.Codec) {
+// layout describes the wire format, for both encoding and decoding; see package codec.
+func (e *Entry) layout(c *codec.Codec) {
 	c.Fixed(e.PrevState[:], e.NextCommittee[:])
-	codec.Items(c, &e.Commands, func(cmd *Command) { cmd.form(c) })
+	codec.Items(c, &e.Commands, func(cmd *Command) { cmd.layout(c) })
 }
 
 // isClosing reports whether the entry is the last one of its committee.
@@ -73,15 +73,15 @@ type Command struct {
 	Signature    signature
 }
 
-func (cmd *Command) form(c *codec.Codec) {
-	cmd.signedForm(c)
+func (cmd *Command) layout(c *codec.Codec) {
+	cmd.signedLayout(c)
 	c.Fixed(cmd.Signature[:])
 }
 
-func (cmd *Command) signedForm(c *codec.Codec) {
+func (cmd *Command) signedLayout(c *codec.Codec) {
 	codec.Int(c, 1, &cmd.Author)
 	codec.Int(c, 8, &cmd.Seq, &cmd.Nonce)
-	hashesForm(c, 2, &cmd.Observations)
+	hashesLayout(c, 2, &cmd.Observations)
 	c.Check(len(cmd.Observations) <= MaxObservations)
 	codec.List(c, 3, &cmd.Ops, func(op *Op) {
 		codec.Int(c, 1, &op.Kind)
@@ -93,7 +93,7 @@ func (cmd *Command) signedForm(c *codec.Codec) {
 func (cmd *Command) preimage(committee module.Hash) []byte {
 	return codec.Append([]byte(tagCommand), func(c *codec.Codec) {
 		c.Fixed(committee[:])
-		cmd.signedForm(c)
+		cmd.signedLayout(c)
 	})
 }
 
@@ -133,8 +133,8 @@ const (
 	OpRetract   OpKind = 9 // the body is the number of a proposal
 )
 
-func newOp(kind OpKind, form func(*codec.Codec)) Op {
-	return Op{Kind: kind, Body: string(codec.Write(form))}
+func newOp(kind OpKind, layout func(*codec.Codec)) Op {
+	return Op{Kind: kind, Body: string(codec.Write(layout))}
 }
 
 func statementOp(name string, statement []byte) Op {
@@ -172,7 +172,7 @@ type opening struct {
 	tail  []byte // what follows these parts; at most chunkSize bytes
 }
 
-func (o *opening) form(c *codec.Codec) {
+func (o *opening) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &o.module)
 	codec.Bytes(c, 1, &o.Key)
 	codec.Int(c, 8, &o.deadline)
@@ -188,7 +188,7 @@ type part struct {
 	data  []byte // exactly chunkSize bytes
 }
 
-func (p *part) form(c *codec.Codec) {
+func (p *part) layout(c *codec.Codec) {
 	codec.Int(c, 1, &p.index)
 	c.Next(chunkSize, &p.data)
 }
@@ -198,11 +198,11 @@ func openOps(name string, body []byte, options OpenOptions) []Op {
 	var ops []Op
 	for len(body) > chunkSize {
 		p := part{index: len(ops), data: body[:chunkSize]}
-		ops = append(ops, newOp(OpPart, p.form))
+		ops = append(ops, newOp(OpPart, p.layout))
 		body = body[chunkSize:]
 	}
 	o := opening{module: name, OpenOptions: options, parts: len(ops), tail: body}
-	return append(ops, newOp(OpOpen, o.form))
+	return append(ops, newOp(OpOpen, o.layout))
 }
 
 // A guestStatement is a statement of a node outside the committee, which members relay. It is the body of OpRelay.
@@ -212,7 +212,7 @@ type guestStatement struct {
 	payload   []byte // an encoded payload
 }
 
-func (g *guestStatement) form(c *codec.Codec) {
+func (g *guestStatement) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &g.guest)
 	c.Fixed(g.signature[:])
 	c.Rest(&g.payload)
@@ -235,22 +235,22 @@ type payload struct {
 	body   []byte
 }
 
-func (p *payload) form(c *codec.Codec) {
+func (p *payload) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &p.module)
 	c.Rest(&p.body)
 }
 
 func encodePayload(name string, body []byte) []byte {
 	p := payload{module: name, body: body}
-	return codec.Write(p.form)
+	return codec.Write(p.layout)
 }
 
-// hashesForm describes a list of hashes whose length takes size bytes.
-func hashesForm(c *codec.Codec, size int, hashes *[]module.Hash) {
+// hashesLayout describes a list of hashes whose length takes size bytes.
+func hashesLayout(c *codec.Codec, size int, hashes *[]module.Hash) {
 	codec.List(c, size, hashes, func(hash *module.Hash) { c.Fixed(hash[:]) })
 }
 
-// membersForm describes a list of members.
-func membersForm(c *codec.Codec, members *[]module.MemberID) {
+// membersLayout describes a list of members.
+func membersLayout(c *codec.Codec, members *[]module.MemberID) {
 	codec.List(c, 1, members, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
 }

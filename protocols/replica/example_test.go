@@ -19,10 +19,10 @@ type registry struct {
 func (r *registry) Name() string        { return "example.com/registry" }
 func (r *registry) EndEntry(module.Env) {}
 
-func (r *registry) Snapshot() []byte              { return codec.Write(r.form) }
-func (r *registry) Restore(snapshot []byte) error { return codec.Parse(snapshot, r.form) }
+func (r *registry) Snapshot() []byte              { return codec.Write(r.layout) }
+func (r *registry) Restore(snapshot []byte) error { return codec.Parse(snapshot, r.layout) }
 
-func (r *registry) form(c *codec.Codec) {
+func (r *registry) layout(c *codec.Codec) {
 	codec.List(c, 4, &r.granted, func(name *string) { codec.Bytes(c, 3, name) })
 }
 

@@ -34,18 +34,18 @@ func TestFormerMemberReadsOnlyItsReleaseUntilItIsAdmittedAgain(t *testing.T) {
 
 	ask := func(kind messageKind, number uint64) (answer message) {
 		out := server.Step(c.Now, idOf(former), encode(message{kind: kind, number: number}))
-		codec.Read(out.Send[0].Body, answer.form)
+		codec.Read(out.Send[0].Body, answer.layout)
 		return answer
 	}
 	var proofs byteList
-	if !codec.Read(ask(msgEntryRequest, release).body, proofs.form) || len(proofs) != 1 {
+	if !codec.Read(ask(msgEntryRequest, release).body, proofs.layout) || len(proofs) != 1 {
 		t.Errorf("a request from the release on gets %d entries, want 1", len(proofs))
 	}
 	if got := ask(msgEntryRequest, release+1).kind; got != msgExtent {
 		t.Errorf("a request for later entries gets a message of kind %d, want an extent", got)
 	}
 	var o offer
-	if !codec.Read(ask(msgSnapshotRequest, 0).body, o.form) || o.slot > release {
+	if !codec.Read(ask(msgSnapshotRequest, 0).body, o.layout) || o.slot > release {
 		t.Errorf("the offered snapshot is of slot %d, want at most %d", o.slot, release)
 	}
 
@@ -66,7 +66,7 @@ func TestFaultyMemberCannotReleaseAFormerMember(t *testing.T) {
 		r, _ := c.newReplica(q.n, nil)
 		r.lineage.append(succession{slot: 10, members: c.founders.Members[:q.n]})
 		for member := range q.f + 1 {
-			c.stepWith(r, member, message{kind: msgExtent, body: codec.Write((&extent{12, 12}).form)})
+			c.stepWith(r, member, message{kind: msgExtent, body: codec.Write((&extent{12, 12}).layout)})
 			if want := member == q.f; r.IsReleased() != want {
 				t.Errorf("released after %d of %d reports = %t, want %t", member+1, q.n, r.IsReleased(), want)
 			}
@@ -82,7 +82,7 @@ func TestFaultyMembersCannotMakeANodeBelieveThatItLags(t *testing.T) {
 			if got := r.Lag(); got != 0 {
 				t.Errorf("the lag after %d of %d reports is %d, want 0", member, q.n, got)
 			}
-			c.stepWith(r, member, message{kind: msgExtent, body: codec.Write((&extent{0, 100}).form)})
+			c.stepWith(r, member, message{kind: msgExtent, body: codec.Write((&extent{0, 100}).layout)})
 		}
 		if got := r.Lag(); got != 100 {
 			t.Errorf("the lag after f+1 of %d reports is %d, want 100", q.n, got)

@@ -101,15 +101,15 @@ func FuzzOperations(f *testing.F) {
 	for _, ops := range [][]Op{
 		{openList(f, "rent", 2), proposalOp(OpYes, 1), proposalOp(OpYes, 1), proposalOp(OpYes, 1)},
 		{vaultOp(vaultDraft, "draft"), proposalOp(OpNo, 1), vaultOp(vaultWithdraw, "\x01"), vaultOp(vaultPut, "blob")},
-		{statementOp(Name, codec.Write(a.form)), openOp(Name, UpgradeProposal(ModuleVersion{vaultName, 2}))},
-		{openOp(rosterName, admitProposal(idOf(4), "")), newOp(OpRelay, g.form), proposalOp(OpWithdraw, 1)},
+		{statementOp(Name, codec.Write(a.layout)), openOp(Name, UpgradeProposal(ModuleVersion{vaultName, 2}))},
+		{openOp(rosterName, admitProposal(idOf(4), "")), newOp(OpRelay, g.layout), proposalOp(OpWithdraw, 1)},
 	} {
 		cmd := Command{Ops: ops}
-		f.Add(codec.Write(cmd.signedForm))
+		f.Add(codec.Write(cmd.signedLayout))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var cmd Command
-		if !codec.Read(data, cmd.signedForm) || cmd.size() > MaxCommandSize {
+		if !codec.Read(data, cmd.signedLayout) || cmd.size() > MaxCommandSize {
 			return
 		}
 		s := newTestState(t)

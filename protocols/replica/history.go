@@ -44,10 +44,10 @@ type checkpoint struct {
 	blobs pinSet
 }
 
-func (cp *checkpoint) form(c *codec.Codec) {
+func (cp *checkpoint) layout(c *codec.Codec) {
 	codec.Int(c, 8, &cp.date)
 	hashes := xslices.SortedIDs(cp.blobs)
-	hashesForm(c, 4, &hashes)
+	hashesLayout(c, 4, &hashes)
 	if c.Reading() {
 		cp.blobs = make(pinSet)
 		for _, hash := range hashes {
@@ -61,7 +61,7 @@ func newHistory() *history { return &history{recent: make(pinSet), blobs: newBlo
 // decodeProof returns the entry in a proof without checking its certificate, or nil if it does not decode.
 func decodeProof(proof []byte) *Entry {
 	entry := new(Entry)
-	if data, ok := consensus.ProofEntry(proof); !ok || !codec.Read(data, entry.form) {
+	if data, ok := consensus.ProofEntry(proof); !ok || !codec.Read(data, entry.layout) {
 		return nil
 	}
 	return entry
@@ -80,7 +80,7 @@ func (h *history) loadEntry(slot uint64, proof []byte) bool {
 // and blobs must have been loaded.
 func (h *history) loadCheckpoint(slot uint64, value []byte) bool {
 	cp := checkpoint{slot: slot}
-	if !codec.Read(value, cp.form) || slot < h.first || slot >= h.length() {
+	if !codec.Read(value, cp.layout) || slot < h.first || slot >= h.length() {
 		return false
 	}
 	for hash := range cp.blobs {
@@ -121,7 +121,7 @@ func (h *history) addCheckpoint(slot uint64, date int64, snapshot blobSet, out *
 		h.blobs.put(cp.blobs, hash, snapshot[hash], out)
 	}
 	h.checkpoints = append(h.checkpoints, cp)
-	saveLater(out, numberedKey(recordCheckpoint, slot), codec.Write(cp.form))
+	saveLater(out, numberedKey(recordCheckpoint, slot), codec.Write(cp.layout))
 }
 
 // prune deletes everything before the newest checkpoint that is old enough. A checkpoint is old enough if maxKeptSize

@@ -35,7 +35,7 @@ type holdNotice struct {
 	hash   [32]byte // consensus.HashPart of the command
 }
 
-func (h *holdNotice) form(c *codec.Codec) {
+func (h *holdNotice) layout(c *codec.Codec) {
 	codec.Int(c, 1, &h.author)
 	c.Fixed(h.hash[:])
 }
@@ -78,7 +78,7 @@ func (r *Replica) holdCommands(now protocols.Time, out *Effects) protocols.Time 
 		case now < q.held.until:
 			deadline = min(deadline, q.held.until)
 		default:
-			data := codec.Write(q.cmd.form)
+			data := codec.Write(q.cmd.layout)
 			current := encodedCommand{seq: q.cmd.Seq, hash: consensus.HashPart(data), data: data}
 			q.held = holding{cmd: q.cmd, until: now + holdFor, current: current, previous: q.held.current}
 			q.notices[r.seat.self] = current.hash
@@ -93,13 +93,13 @@ func (r *Replica) holdCommands(now protocols.Time, out *Effects) protocols.Time 
 func (r *Replica) sendNotice(author int, out *Effects, to ...module.MemberID) {
 	if held := &r.mempool[author].held; held.cmd != nil && author != r.seat.self {
 		notice := holdNotice{author: author, hash: held.current.hash}
-		r.seat.message(msgHold, codec.Write(notice.form)).send(out, to...)
+		r.seat.message(msgHold, codec.Write(notice.layout)).send(out, to...)
 	}
 }
 
 func (r *Replica) handleNotice(from module.MemberID, body []byte, out *Effects) {
 	var notice holdNotice
-	if !codec.Read(body, notice.form) || notice.author >= len(r.mempool) {
+	if !codec.Read(body, notice.layout) || notice.author >= len(r.mempool) {
 		out.Blame(from, FaultBadMessage, "malformed notice")
 		return
 	}

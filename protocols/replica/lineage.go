@@ -18,10 +18,10 @@ type succession struct {
 	members []module.MemberID // of the new committee
 }
 
-func (s *succession) form(c *codec.Codec) {
+func (s *succession) layout(c *codec.Codec) {
 	codec.Int(c, 8, &s.slot)
 	codec.Bytes(c, 3, &s.proof)
-	membersForm(c, &s.members)
+	membersLayout(c, &s.members)
 }
 
 // A lineage is the chain of committees from the founders on. It is never pruned, because a node that knows only the
@@ -89,7 +89,7 @@ func (l *lineage) continues(s succession) bool {
 
 // add stores a succession that continues the lineage.
 func (l *lineage) add(s succession, out *Effects) {
-	saveLater(out, numberedKey(recordSuccession, uint64(len(l.successions))), codec.Write(s.form))
+	saveLater(out, numberedKey(recordSuccession, uint64(len(l.successions))), codec.Write(s.layout))
 	l.append(s)
 }
 
@@ -101,7 +101,7 @@ func (l *lineage) append(s succession) {
 // load takes the record of the next succession, and reports whether it is well formed.
 func (l *lineage) load(number uint64, value []byte) bool {
 	var s succession
-	if !codec.Read(value, s.form) || number != uint64(len(l.successions)) {
+	if !codec.Read(value, s.layout) || number != uint64(len(l.successions)) {
 		return false
 	}
 	l.append(s)

@@ -18,7 +18,7 @@ type message struct {
 	body   []byte
 }
 
-func (m *message) form(c *codec.Codec) {
+func (m *message) layout(c *codec.Codec) {
 	codec.Int(c, 1, &m.kind)
 	codec.Number(c, &m.number)
 	c.Rest(&m.body)
@@ -33,7 +33,7 @@ func (m message) send(out *Effects, to ...module.MemberID) {
 	if len(to) == 0 {
 		return
 	}
-	body := codec.Write(m.form)
+	body := codec.Write(m.layout)
 	for _, id := range to {
 		out.Send = append(out.Send, protocols.Envelope{To: id, Protocol: protocols.Log, Body: body})
 	}
@@ -71,7 +71,7 @@ const (
 // An extent tells which entries a node keeps: those from slot first to slot length-1.
 type extent struct{ first, length uint64 }
 
-func (e *extent) form(c *codec.Codec) {
+func (e *extent) layout(c *codec.Codec) {
 	codec.Number(c, &e.first)
 	codec.Number(c, &e.length)
 }
@@ -81,20 +81,20 @@ const maxListed = 1024
 
 type hashList []module.Hash
 
-func (l *hashList) form(c *codec.Codec) {
-	hashesForm(c, 2, (*[]module.Hash)(l))
+func (l *hashList) layout(c *codec.Codec) {
+	hashesLayout(c, 2, (*[]module.Hash)(l))
 	c.Check(len(*l) <= maxListed)
 }
 
 // blobRequest returns the request for as many of the hashes as fit.
 func blobRequest(hashes hashList) message {
 	hashes = hashes[:min(len(hashes), maxListed)]
-	return message{kind: msgBlobRequest, body: codec.Write(hashes.form)}
+	return message{kind: msgBlobRequest, body: codec.Write(hashes.layout)}
 }
 
 type byteList [][]byte
 
-func (l *byteList) form(c *codec.Codec) {
+func (l *byteList) layout(c *codec.Codec) {
 	codec.List(c, 2, (*[][]byte)(l), func(item *[]byte) {
 		codec.Bytes(c, 3, item)
 		c.Check(len(*item) <= maxBlobSize)
@@ -112,8 +112,8 @@ type offer struct {
 	proof []byte
 }
 
-func (o *offer) form(c *codec.Codec) {
-	codec.List(c, 2, &o.successions, func(s *succession) { s.form(c) })
+func (o *offer) layout(c *codec.Codec) {
+	codec.List(c, 2, &o.successions, func(s *succession) { s.layout(c) })
 	codec.Int(c, 8, &o.slot)
 	codec.Bytes(c, 3, &o.proof)
 }

@@ -36,12 +36,12 @@ func TestNoPeerCanBlockANewcomer(t *testing.T) {
 		return []succession{s}
 	}
 	other := closing(0, 3, 2, 1, 0)
-	offering := func(o offer) message { return message{kind: msgSnapshot, body: codec.Write(o.form)} }
+	offering := func(o offer) message { return message{kind: msgSnapshot, body: codec.Write(o.layout)} }
 
 	c.configure = func(_ int, cfg *Config) { cfg.Recent, cfg.Issuer = recent, idOf(issuer) }
 	for name, lie := range map[string]message{
 		"nothing":                    offering(offer{}),
-		"a false entry":              {kind: msgEntries, body: codec.Write(firstEntry.form)},
+		"a false entry":              {kind: msgEntries, body: codec.Write(firstEntry.layout)},
 		"a snapshot of the founders": offering(offer{slot: 99, proof: falseProof}),
 		"a late switch": offering(offer{
 			successions: closing(999, 0, 1, 2, 3), slot: 99, proof: falseProof,
@@ -56,9 +56,9 @@ func TestNoPeerCanBlockANewcomer(t *testing.T) {
 	} {
 		r, _ := c.newReplica(newcomer, nil)
 		r.PeerUp(c.Now, idOf(issuer))
-		c.stepWith(r, issuer, message{kind: msgExtent, body: codec.Write((&extent{99, 100}).form)})
+		c.stepWith(r, issuer, message{kind: msgExtent, body: codec.Write((&extent{99, 100}).layout)})
 		out := c.stepWith(r, issuer, lie)
-		out.Append(c.stepWith(r, issuer, message{kind: msgBlobs, body: codec.Write(falseBlobs.form)}))
+		out.Append(c.stepWith(r, issuer, message{kind: msgBlobs, body: codec.Write(falseBlobs.layout)}))
 		if len(out.Persist)+len(out.Out) > 0 || r.IsTrusted() {
 			t.Errorf("%s: the newcomer stores %d records and emits %v, want nothing", name, len(out.Persist), out.Out)
 		}
@@ -115,10 +115,10 @@ func TestSnapshotMustConfirmItsClosingEntries(t *testing.T) {
 			r, _ := c.newReplica(node, nil)
 			for peer := range 3 {
 				r.PeerUp(c.Now, idOf(peer))
-				c.stepWith(r, peer, message{kind: msgExtent, body: codec.Write((&extent{slot, slot + 1}).form)})
+				c.stepWith(r, peer, message{kind: msgExtent, body: codec.Write((&extent{slot, slot + 1}).layout)})
 			}
-			c.stepWith(r, 0, message{kind: msgSnapshot, body: codec.Write(o.form)})
-			out := c.stepWith(r, 0, message{kind: msgBlobs, body: codec.Write(blobs.form)})
+			c.stepWith(r, 0, message{kind: msgSnapshot, body: codec.Write(o.layout)})
+			out := c.stepWith(r, 0, message{kind: msgBlobs, body: codec.Write(blobs.layout)})
 			want := name == "genuine"
 			isRefused := len(out.Faults) > 0
 			if node != newcomer { // It has stored the closing entries, and does not remember their sender.
@@ -214,13 +214,13 @@ func TestClosingEntryOvertakesASnapshot(t *testing.T) {
 		r.lineage.append(chain.successions[0])
 		for peer := range 2 {
 			r.PeerUp(c.Now, idOf(peer))
-			c.stepWith(r, peer, message{kind: msgExtent, body: codec.Write((&extent{slot, slot + 1}).form)})
+			c.stepWith(r, peer, message{kind: msgExtent, body: codec.Write((&extent{slot, slot + 1}).layout)})
 		}
-		c.stepWith(r, 0, message{kind: msgSnapshot, number: 1, body: codec.Write(o.form)})
+		c.stepWith(r, 0, message{kind: msgSnapshot, number: 1, body: codec.Write(o.layout)})
 		if test.isOvertaken {
-			r.LearnSuccessions(codec.Write((&offer{successions: chain.successions[1:]}).form))
+			r.LearnSuccessions(codec.Write((&offer{successions: chain.successions[1:]}).layout))
 		}
-		c.stepWith(r, 0, message{kind: msgBlobs, body: codec.Write(blobs.form)})
+		c.stepWith(r, 0, message{kind: msgBlobs, body: codec.Write(blobs.layout)})
 		if isRefused := r.Slot() == 0; isRefused != test.isOvertaken || r.stopped != nil {
 			t.Errorf("%s: refused = %t, stopped by %v; want %t and nil", name, isRefused, r.stopped, test.isOvertaken)
 		}

@@ -72,6 +72,6 @@ func (t tally) decisions(committee module.Committee) []decision {
 	return decisions
 }
 
-func (t *tally) form(c *codec.Codec) {
-	codec.List(c, 1, (*[][]module.Hash)(t), func(observations *[]module.Hash) { hashesForm(c, 2, observations) })
+func (t *tally) layout(c *codec.Codec) {
+	codec.List(c, 1, (*[][]module.Hash)(t), func(observations *[]module.Hash) { hashesLayout(c, 2, observations) })
 }

@@ -302,7 +302,7 @@ func TestGuestCannotUseUpMembersBudgets(t *testing.T) {
 		g := guestStatement{guest: idOf(noisy), payload: encodePayload(rosterName, fmt.Append(nil, c.Now))}
 		g.signature = signature(drivetest.Sign(g.guest, g.preimage(c.founders.ID)))
 		for i := range 4 {
-			c.Carry(noisy, i, encode(message{kind: msgRelay, body: codec.Write(g.form)}))
+			c.Carry(noisy, i, encode(message{kind: msgRelay, body: codec.Write(g.layout)}))
 		}
 		c.After(200, -1, flood)
 	}
@@ -391,7 +391,7 @@ func TestBadMessagesAreFaults(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
 	r := c.Nodes[0].M
-	command := func(cmd Command) []byte { return encode(r.seat.message(msgCommand, codec.Write(cmd.form))) }
+	command := func(cmd Command) []byte { return encode(r.seat.message(msgCommand, codec.Write(cmd.layout))) }
 	altered := c.forge(1, nil)
 	altered.Nonce++
 	others := guestStatement{guest: idOf(2)}
@@ -410,7 +410,7 @@ func TestBadMessagesAreFaults(t *testing.T) {
 		{"altered command", 1, command(altered), FaultBadCommand},
 		{"large command", 1, command(c.forge(1, nil, Op{Body: strings.Repeat("x", MaxCommandSize)})), FaultBadCommand},
 		{"command from an outsider", 9, command(c.forge(1, nil)), consensus.FaultNotMember},
-		{"another guest's statement", 1, encode(message{msgRelay, 0, codec.Write(others.form)}), FaultBadMessage},
+		{"another guest's statement", 1, encode(message{msgRelay, 0, codec.Write(others.layout)}), FaultBadMessage},
 	}
 	for _, tt := range tests {
 		got := r.Step(c.Now, idOf(tt.from), tt.data).Faults

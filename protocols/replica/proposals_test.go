@@ -288,7 +288,7 @@ func TestObservationStandsUntilNextCommand(t *testing.T) {
 	s := newTestState(t)
 	blobs := make(blobSet)
 	block := update{connect: []toyBlock{{Hash: module.Hash{1}}}}
-	hash := blobs.add(encodePayload("chain", codec.Write(block.form)))
+	hash := blobs.add(encodePayload("chain", codec.Write(block.layout)))
 	send := func(author int, observations ...module.Hash) []Observed {
 		entry := nextEntry(s, opsByAuthor{author: {statementOp("chain", make([]byte, 8))}})
 		entry.Commands[0].Observations = observations

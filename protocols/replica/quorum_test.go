@@ -17,7 +17,7 @@ func TestUpgradeQuorumsAtEverySize(t *testing.T) {
 	for _, q := range quorums {
 		r, _ := newCluster(t, q.n, 1).newReplica(0, nil)
 		for i := range q.n {
-			apply(t, r.state, opsByAuthor{i: {statementOp(Name, codec.Write(a.form))}})
+			apply(t, r.state, opsByAuthor{i: {statementOp(Name, codec.Write(a.layout))}})
 			for kind, needed := range map[module.Kind]int{module.Proposal: q.t, module.Observation: q.n} {
 				err := r.state.check(Name, module.Motion{Kind: kind, Body: upgrade})
 				if (err == nil) != (i+1 >= needed) {
@@ -36,10 +36,10 @@ func TestLargeCommandNeedsTHoldersAtEverySize(t *testing.T) {
 		r, _ := c.newReplica(0, nil)
 		r.Tick(c.Now)
 		cmd := sign(c.founders, Command{Author: author, Seq: 1, Ops: []Op{openOp(vaultName, make([]byte, largeSize))}})
-		c.stepWith(r, author, r.seat.message(msgCommand, codec.Write(cmd.form)))
+		c.stepWith(r, author, r.seat.message(msgCommand, codec.Write(cmd.layout)))
 		notice := holdNotice{author: author, hash: r.mempool[author].held.current.hash}
 		for i := author; i < q.n; i++ {
-			c.stepWith(r, i, r.seat.message(msgHold, codec.Write(notice.form)))
+			c.stepWith(r, i, r.seat.message(msgHold, codec.Write(notice.layout)))
 			if got, want := r.mempool.proposable(author) != nil, i+1 >= q.t; got != want {
 				t.Errorf("proposable with %d of %d holders = %t, want %t", i+1, q.n, got, want)
 			}
@@ -55,7 +55,7 @@ func TestPruningNeedsMoreThanFReportsAtEverySize(t *testing.T) {
 		r, _ := c.newReplica(0, nil)
 		for i := 1; i < q.n; i++ {
 			r.PeerUp(c.Now, idOf(i))
-			c.stepWith(r, i, message{kind: msgExtent, body: codec.Write((&extent{12, 20}).form)})
+			c.stepWith(r, i, message{kind: msgExtent, body: codec.Write((&extent{12, 20}).layout)})
 			isReported := slices.ContainsFunc(r.catchUpWaits(), isSnapshot)
 
 			dl := &download{slot: 12, missing: []module.Hash{{1}}, startAt: c.Now + second, giveUpAt: c.Now + minute}

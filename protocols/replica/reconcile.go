@@ -144,7 +144,7 @@ func (r *Replica) sendCommand(now protocols.Time, d desire, ops []Op, out *Effec
 	s.hasRevisedLarge = s.pending != nil && (s.hasRevisedLarge || s.pending.isLarge())
 	s.pending = cmd
 	r.mempool.add(now, cmd, true)
-	encoded := codec.Write(cmd.form)
+	encoded := codec.Write(cmd.layout)
 	r.mempool[s.self].remember(cmd.Seq, encoded)
 	s.message(msgCommand, encoded).send(out, r.peers.reachable(s.committee.Has)...)
 	return nil

@@ -163,7 +163,7 @@ func TestObservationsBeyondTheLimitWait(t *testing.T) {
 	var problems problemSet
 	for i := range uint64(MaxObservations + 2) {
 		next := update{connect: []toyBlock{{Received: i}}}
-		problems.add("chain", "observation", rs.addObservation(&d, "chain", codec.Write(next.form)))
+		problems.add("chain", "observation", rs.addObservation(&d, "chain", codec.Write(next.layout)))
 	}
 	if len(d.observations) != MaxObservations || len(problems.order) != 1 {
 		t.Fatalf("%d observations and the problems %v, want %d and one", len(d.observations), problems, MaxObservations)
@@ -193,7 +193,7 @@ func TestVotesAreMissingOnlyForAValidObservationOfTheModule(t *testing.T) {
 		want   int
 	}{{"chain", 0, 3}, {"chain", 1, 0}, {vaultName, 0, 0}} {
 		next := update{tip: module.Hash{test.tip}, connect: []toyBlock{{}}}
-		observation := r.history.blobs.content.add(encodePayload("chain", codec.Write(next.form)))
+		observation := r.history.blobs.content.add(encodePayload("chain", codec.Write(next.layout)))
 		r.state.observations[0] = []module.Hash{observation}
 		if got := r.MissingVoters(test.module); len(got) != test.want {
 			t.Errorf("%+v: the votes of %q are missing", test, got)

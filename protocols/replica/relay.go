@@ -31,7 +31,7 @@ type relayed struct {
 
 func newRelayed(g guestStatement, slot uint64) relayed {
 	statement := Op{OpStatement, string(g.payload)}
-	return relayed{guest: g.guest, statement: statement, op: newOp(OpRelay, g.form), slot: slot}
+	return relayed{guest: g.guest, statement: statement, op: newOp(OpRelay, g.layout), slot: slot}
 }
 
 func (w *relayed) message() message {
@@ -41,7 +41,7 @@ func (w *relayed) message() message {
 // receive takes a msgRelay, and returns false if it is malformed.
 func (rl *relay) receive(from module.MemberID, m message) bool {
 	var g guestStatement
-	if !codec.Read(m.body, g.form) || g.guest != from {
+	if !codec.Read(m.body, g.layout) || g.guest != from {
 		return false
 	}
 	rl.waiting = slices.DeleteFunc(rl.waiting, func(w relayed) bool { return w.guest == from })

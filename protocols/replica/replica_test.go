@@ -494,7 +494,7 @@ func TestOldDiskRevivesNothing(t *testing.T) {
 	var kept []Command
 	c.drop = func(from, to int, m message) bool {
 		var cmd Command
-		if from == 0 && to == bad && m.kind == msgCommand && codec.Read(m.body, cmd.form) {
+		if from == 0 && to == bad && m.kind == msgCommand && codec.Read(m.body, cmd.layout) {
 			kept = append(kept, cmd)
 		}
 		return false

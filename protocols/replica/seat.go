@@ -124,7 +124,7 @@ func (r *Replica) takeSeat(now protocols.Time, out *Effects) error {
 // votes, which may name that command.
 func (r *Replica) greet(now protocols.Time, id module.MemberID, out *Effects) {
 	if r.seat.pending != nil {
-		r.seat.message(msgCommand, codec.Write(r.seat.pending.form)).send(out, id)
+		r.seat.message(msgCommand, codec.Write(r.seat.pending.layout)).send(out, id)
 	}
 	for author := range r.mempool {
 		r.sendNotice(author, out, id)
@@ -161,7 +161,7 @@ func (r *Replica) handleCommitteeMessage(now protocols.Time, from module.MemberI
 // handleCommand adds a member's command to the mempool. The sender need not be its author.
 func (r *Replica) handleCommand(now protocols.Time, from module.MemberID, body []byte, out *Effects) {
 	var cmd Command
-	if !codec.Read(body, cmd.form) {
+	if !codec.Read(body, cmd.layout) {
 		out.Blame(from, FaultBadMessage, "malformed command")
 		return
 	}
@@ -187,7 +187,7 @@ func (r *Replica) handleAgreement(effects consensus.Effects, out *Effects) {
 	}
 	for _, envelope := range effects.Send {
 		m := r.seat.message(msgAgreement, envelope.Body)
-		envelope.Body = codec.Write(m.form)
+		envelope.Body = codec.Write(m.layout)
 		out.Send = append(out.Send, envelope)
 	}
 	out.Faults = append(out.Faults, effects.Faults...)
@@ -261,7 +261,7 @@ func (h host) Propose(now protocols.Time) []byte {
 	if !entry.isClosing() {
 		entry.Commands = r.mempool.batch(now)
 	}
-	return codec.Write(entry.form)
+	return codec.Write(entry.layout)
 }
 
 // Valid validates a proposed entry against the state. Applying a closing entry ends the agreement, so no honest member
@@ -271,7 +271,7 @@ func (h host) Valid(_ protocols.Time, data []byte) consensus.Validity {
 		return consensus.NotYet
 	}
 	var entry Entry
-	if !codec.Read(data, entry.form) || h.r.state.validate(&entry) != nil {
+	if !codec.Read(data, entry.layout) || h.r.state.validate(&entry) != nil {
 		return consensus.Never
 	}
 	return consensus.Yes
@@ -280,7 +280,7 @@ func (h host) Valid(_ protocols.Time, data []byte) consensus.Validity {
 // Split cuts an entry into its header and its commands, which their authors have sent to all members.
 func (host) Split(data []byte) [][]byte {
 	var entry Entry
-	if !codec.Read(data, entry.form) {
+	if !codec.Read(data, entry.layout) {
 		return [][]byte{data}
 	}
 	parts, rest := [][]byte{data[:entryOverhead]}, data[entryOverhead:]

@@ -48,7 +48,7 @@ func (s *server) handle(now protocols.Time, from module.MemberID, m message, out
 		answer = s.entries(from, m.number)
 	case m.kind == msgSnapshotRequest:
 		answer = s.offer(from, m.number)
-	case codec.Read(m.body, hashes.form):
+	case codec.Read(m.body, hashes.layout):
 		answer = s.blobs(from, hashes)
 	default:
 		return false
@@ -70,7 +70,7 @@ func (s *server) extent(to module.MemberID) message {
 	length := s.length(to)
 	s.peers.get(to).told = length
 	e := extent{first: min(s.history.first, length), length: length}
-	return message{kind: msgExtent, body: codec.Write(e.form)}
+	return message{kind: msgExtent, body: codec.Write(e.layout)}
 }
 
 func (s *server) entries(to module.MemberID, slot uint64) message {
@@ -79,7 +79,7 @@ func (s *server) entries(to module.MemberID, slot uint64) message {
 		return s.extent(to)
 	}
 	proofs := fitting(s.history.proofs[slot-first : length-first])
-	return message{kind: msgEntries, number: slot, body: codec.Write(proofs.form)}
+	return message{kind: msgEntries, number: slot, body: codec.Write(proofs.layout)}
 }
 
 // blobs needs no check of access, because a peer learns a hash only from an entry or a snapshot that it may read. A
@@ -95,7 +95,7 @@ func (s *server) blobs(to module.MemberID, hashes hashList) message {
 		return s.extent(to)
 	}
 	found = fitting(found)
-	return message{kind: msgBlobs, body: codec.Write(found.form)}
+	return message{kind: msgBlobs, body: codec.Write(found.layout)}
 }
 
 // fitting returns the first items, as many as go into one answer.
@@ -118,14 +118,14 @@ func (s *server) offer(to module.MemberID, committee uint64) message {
 	rest = rest[min(committee, uint64(len(rest))):]
 	for size := 0; len(rest) > 0 && size < answerSize; rest = rest[1:] {
 		o.successions = append(o.successions, rest[0])
-		size += len(codec.Write(rest[0].form))
+		size += len(codec.Write(rest[0].layout))
 	}
 	for _, cp := range s.history.checkpoints {
 		if len(rest) == 0 && cp.slot < readable {
 			o.slot, o.proof = cp.slot, s.history.proof(cp.slot)
 		}
 	}
-	return message{kind: msgSnapshot, number: committee, body: codec.Write(o.form)}
+	return message{kind: msgSnapshot, number: committee, body: codec.Write(o.layout)}
 }
 
 // announce tells peers that the history has grown, except those that learn it from the agreement.

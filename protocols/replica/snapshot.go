@@ -49,11 +49,11 @@ func (v *chunked) extend(chunk []byte) {
 	}
 }
 
-// form describes the hashes alone. After decoding, load brings the data.
-func (v *chunked) form(c *codec.Codec) { hashesForm(c, 3, &v.hashes) }
+// layout describes the hashes alone. After decoding, load brings the data.
+func (v *chunked) layout(c *codec.Codec) { hashesLayout(c, 3, &v.hashes) }
 
 // root returns the blob that lists the chunks.
-func (v *chunked) root() []byte { return codec.Write(v.form) }
+func (v *chunked) root() []byte { return codec.Write(v.layout) }
 
 // store adds the chunks to blobs.
 func (v *chunked) store(blobs blobSet) {
@@ -79,13 +79,13 @@ type moduleImage struct {
 	snapshot []byte
 }
 
-func (im *image) form(c *codec.Codec) {
-	im.logState.form(c)
+func (im *image) layout(c *codec.Codec) {
+	im.logState.layout(c)
 	codec.List(c, 1, &im.modules, func(m *moduleImage) {
-		m.form(c)
+		m.layout(c)
 		codec.Bytes(c, 4, &m.snapshot)
 	})
-	hashesForm(c, 4, &im.blobs)
+	hashesLayout(c, 4, &im.blobs)
 }
 
 // encode returns the image of the state.
@@ -94,7 +94,7 @@ func (s *state) encode() chunked {
 	for _, v := range s.versions.inForce {
 		im.modules = append(im.modules, moduleImage{v, s.installed[v.Name].Snapshot()})
 	}
-	return newChunked(codec.Write(im.form))
+	return newChunked(codec.Write(im.layout))
 }
 
 // snapshot returns all blobs of the state's snapshot.
@@ -115,7 +115,7 @@ func readSnapshot(hash module.Hash, blobs blobSet) (im *image, missing []module.
 		return nil, []module.Hash{hash}, nil
 	}
 	var encoded chunked
-	if !codec.Read(blobs[hash], encoded.form) {
+	if !codec.Read(blobs[hash], encoded.layout) {
 		return nil, nil, errBadSnapshot
 	}
 	if missing := blobs.missing(encoded.hashes); len(missing) > 0 {
@@ -123,7 +123,7 @@ func readSnapshot(hash module.Hash, blobs blobSet) (im *image, missing []module.
 	}
 	encoded.load(blobs)
 	im = new(image)
-	if !codec.Read(encoded.data, im.form) {
+	if !codec.Read(encoded.data, im.layout) {
 		return nil, nil, errBadSnapshot
 	}
 	leaves := slices.Clone(im.blobs)

@@ -44,15 +44,15 @@ type logState struct {
 	proposals    proposalTable // the open proposals
 }
 
-func (l *logState) form(c *codec.Codec) {
+func (l *logState) layout(c *codec.Codec) {
 	c.Fixed(l.committee.ID[:], l.committee.Federation[:])
 	codec.Int(c, 4, &l.committee.Number)
-	membersForm(c, &l.committee.Members)
+	membersLayout(c, &l.committee.Members)
 	c.Fixed(l.lineageHash[:])
 	codec.Int(c, 8, &l.firstSlot, &l.slot)
 	codec.List(c, 1, &l.seqs, func(seq *uint64) { codec.Int(c, 8, seq) })
-	l.observations.form(c)
-	l.proposals.form(c, l.committee)
+	l.observations.layout(c)
+	l.proposals.layout(c, l.committee)
 }
 
 // install makes a committee the current one, from firstSlot on.
@@ -207,7 +207,7 @@ func (s *state) check(name string, p module.Motion) error {
 // checkObservation is check for the blob of an observation.
 func (s *state) checkObservation(blob []byte) error {
 	var p payload
-	if !codec.Read(blob, p.form) {
+	if !codec.Read(blob, p.layout) {
 		return ErrMalformed
 	}
 	return s.check(p.module, module.Motion{Kind: module.Observation, Body: p.body})
@@ -216,7 +216,7 @@ func (s *state) checkObservation(blob []byte) error {
 // hosts reports whether the module that an encoded payload names accepts statements of a guest.
 func (s *state) hosts(guest module.MemberID, data []byte) bool {
 	var p payload
-	return codec.Read(data, p.form) && s.versions.of(p.module) > 0 && isGuest(s.installed[p.module], guest)
+	return codec.Read(data, p.layout) && s.versions.of(p.module) > 0 && isGuest(s.installed[p.module], guest)
 }
 
 // isGuest reports whether a module accepts statements of a node outside the committee.
@@ -229,7 +229,7 @@ func isGuest(m module.Module, id module.MemberID) bool {
 func (s *state) parseRelay(data []byte) (guestStatement, error) {
 	var g guestStatement
 	switch {
-	case !codec.Read(data, g.form):
+	case !codec.Read(data, g.layout):
 		return guestStatement{}, ErrMalformed
 	case !s.hosts(g.guest, g.payload):
 		return guestStatement{}, ErrNotGuest

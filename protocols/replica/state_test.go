@@ -147,7 +147,7 @@ func TestApplySkipsBadOperations(t *testing.T) {
 		{"largest statement", nil, statementOp("chain", make([]byte, MaxStatementSize)), errChainMalformed},
 		{"oversized statement", nil, statementOp("chain", make([]byte, MaxStatementSize+1)), ErrTooLarge},
 		{"proposal refused by the module", nil, openOp("chain", nil), errChainMalformed},
-		{"outsider", nil, Op{Kind: OpRelay, Body: string(codec.Write(outsider.form))}, ErrNotGuest},
+		{"outsider", nil, Op{Kind: OpRelay, Body: string(codec.Write(outsider.layout))}, ErrNotGuest},
 		{"same content", []opsByAuthor{{0: {rent}}}, rent, ErrAlreadyOpen},
 		{"another's proposal", []opsByAuthor{{1: {rent}}}, proposalOp(OpWithdraw, 1), ErrNotAuthor},
 		{"too many proposals", tooMany, rent, ErrOverQuota},
@@ -248,7 +248,7 @@ func TestObservationsAreOrderedByMedianPosition(t *testing.T) {
 func TestCommandSizeMatchesEncoding(t *testing.T) {
 	cmd := Command{Observations: []module.Hash{{}}, Ops: []Op{{}, proposalOp(OpYes, 1)}}
 	entry := Entry{Commands: []Command{cmd}}
-	if got, want := entryOverhead+cmd.size(), len(codec.Write(entry.form)); got != want {
+	if got, want := entryOverhead+cmd.size(), len(codec.Write(entry.layout)); got != want {
 		t.Errorf("computed size = %d, want %d", got, want)
 	}
 }

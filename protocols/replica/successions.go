@@ -24,9 +24,9 @@ func (r *Replica) Successions(asker module.MemberID, from uint32, maxSize int) [
 		end = min(r.lineage.at(readable-1).Number+1, r.lineage.newest().Number)
 	}
 	var o offer
-	size := len(codec.Write(o.form))
+	size := len(codec.Write(o.layout))
 	for _, s := range r.lineage.successions[min(from, end):end] {
-		if size += len(codec.Write(s.form)); size > maxSize {
+		if size += len(codec.Write(s.layout)); size > maxSize {
 			break
 		}
 		o.successions = append(o.successions, s)
@@ -34,7 +34,7 @@ func (r *Replica) Successions(asker module.MemberID, from uint32, maxSize int) [
 	if len(o.successions) == 0 {
 		return nil
 	}
-	return codec.Write(o.form)
+	return codec.Write(o.layout)
 }
 
 // LearnSuccessions extends [Replica.Committees] by what Successions has returned at any node. It stops at the first
@@ -43,7 +43,7 @@ func (r *Replica) Successions(asker module.MemberID, from uint32, maxSize int) [
 func (r *Replica) LearnSuccessions(data []byte) Effects {
 	var out Effects
 	var o offer
-	if r.lineage.newest().Number < r.cfg.Recent.Number || !codec.Read(data, o.form) {
+	if r.lineage.newest().Number < r.cfg.Recent.Number || !codec.Read(data, o.layout) {
 		return out
 	}
 	for _, s := range o.successions {

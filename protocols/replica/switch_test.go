@@ -321,7 +321,7 @@ func TestFollowerChecksCertificates(t *testing.T) {
 	forged := bytes.Clone(c.Nodes[bad].M.history.proof(0))
 	forged[len(forged)-1]++
 	proofs := byteList{forged}
-	answer := message{kind: msgEntries, body: codec.Write(proofs.form)}
+	answer := message{kind: msgEntries, body: codec.Write(proofs.layout)}
 	effects := c.Nodes[follower].M.Step(c.Now, idOf(bad), encode(answer))
 	if got := effects.Faults; len(got) != 1 || got[0].Kind != consensus.FaultBadCertificate {
 		t.Errorf("faults = %v, want %s", got, consensus.FaultBadCertificate)
@@ -343,7 +343,7 @@ func TestClosingEntryCannotBePutOff(t *testing.T) {
 	relay := func(signer int) Op {
 		g := guestStatement{guest: idOf(4), payload: []byte(ack.Body)}
 		g.signature = signature(drivetest.Sign(idOf(signer), g.preimage(s.committee.ID)))
-		return Op{Kind: OpRelay, Body: string(codec.Write(g.form))}
+		return Op{Kind: OpRelay, Body: string(codec.Write(g.layout))}
 	}
 	apply(t, s, opsByAuthor{0: {ack}, 1: {ack}, 2: {ack}, 3: {ack, relay(3), relay(4)}})
 	if got := s.next.Members; got != nil {

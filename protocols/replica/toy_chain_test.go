@@ -23,7 +23,7 @@ type toyBlock struct {
 	Received uint64 // satoshis that the block pays to the federation
 }
 
-func (b *toyBlock) form(c *codec.Codec) {
+func (b *toyBlock) layout(c *codec.Codec) {
 	c.Fixed(b.Hash[:])
 	codec.Int(c, 8, &b.Received)
 }
@@ -36,17 +36,17 @@ type update struct {
 	connect    []toyBlock  // blocks to append, oldest first
 }
 
-func (u *update) form(c *codec.Codec) {
+func (u *update) layout(c *codec.Codec) {
 	c.Fixed(u.tip[:])
 	codec.Int(c, 2, &u.disconnect)
-	codec.List(c, 1, &u.connect, func(b *toyBlock) { b.form(c) })
+	codec.List(c, 1, &u.connect, func(b *toyBlock) { b.layout(c) })
 	c.Check((u.disconnect > 0) != (len(u.connect) > 0))
 }
 
 // An estimate is the module's only statement: the fee rate that a member's node suggests, in satoshis per 1,000 vbytes.
 type estimate uint64
 
-func (e *estimate) form(c *codec.Codec) { codec.Int(c, 8, e) }
+func (e *estimate) layout(c *codec.Codec) { codec.Int(c, 8, e) }
 
 // tipChanged is the event for a decided block or rewind.
 type tipChanged struct{ Height int }
@@ -93,7 +93,7 @@ func (m *toyChain) Name() string { return "chain" }
 // Apply records a member's fee estimate.
 func (m *toyChain) Apply(_ module.Env, from module.MemberID, statement []byte) error {
 	var e estimate
-	if !codec.Read(statement, e.form) {
+	if !codec.Read(statement, e.layout) {
 		return errChainMalformed
 	}
 	m.estimates[from] = e
@@ -124,7 +124,7 @@ func (m *toyChain) Decide(env module.Env, p module.Motion) error {
 // parse decodes a proposal and checks it against the state.
 func (m *toyChain) parse(p module.Motion) (update, error) {
 	var u update
-	if p.Kind != module.Observation || !codec.Read(p.Body, u.form) || u.disconnect > m.Height() {
+	if p.Kind != module.Observation || !codec.Read(p.Body, u.layout) || u.disconnect > m.Height() {
 		return update{}, errChainMalformed
 	}
 	if u.tip != m.Tip() {
@@ -142,26 +142,26 @@ func (m *toyChain) Switch(env module.Env) {
 func (m *toyChain) EndEntry(module.Env) {}
 
 // Snapshot returns the blocks, the fee rate and the estimates.
-func (m *toyChain) Snapshot() []byte { return codec.Write(m.form) }
+func (m *toyChain) Snapshot() []byte { return codec.Write(m.layout) }
 
 // Restore replaces the state by a snapshot.
 func (m *toyChain) Restore(snapshot []byte) error {
 	restored := toyChain{estimates: make(map[module.MemberID]estimate)}
-	if err := codec.Parse(snapshot, restored.form); err != nil {
+	if err := codec.Parse(snapshot, restored.layout); err != nil {
 		return err
 	}
 	*m = restored
 	return nil
 }
 
-func (m *toyChain) form(c *codec.Codec) {
-	codec.List(c, 4, &m.blocks, func(b *toyBlock) { b.form(c) })
-	m.feeRate.form(c)
+func (m *toyChain) layout(c *codec.Codec) {
+	codec.List(c, 4, &m.blocks, func(b *toyBlock) { b.layout(c) })
+	m.feeRate.layout(c)
 	ids := slices.Sorted(maps.Keys(m.estimates))
 	codec.List(c, 1, &ids, func(id *module.MemberID) {
 		codec.Bytes(c, 1, id)
 		e := m.estimates[*id]
-		e.form(c)
+		e.layout(c)
 		if c.Reading() {
 			m.estimates[*id] = e
 		}
@@ -197,7 +197,7 @@ func newChainReactor(state *toyChain, self module.MemberID, node chainNode) *cha
 func (r *chainReactor) Desired(module.Local) (statements, observations [][]byte) {
 	current := estimate(r.node.FeeEstimate())
 	if current != r.state.estimates[r.self] {
-		statements = append(statements, codec.Write(current.form))
+		statements = append(statements, codec.Write(current.layout))
 	}
 	return statements, r.updates()
 }
@@ -248,5 +248,5 @@ func (r *chainReactor) forkHeight() int {
 // encode returns u as an observation for the current tip.
 func (r *chainReactor) encode(u update) []byte {
 	u.tip = r.state.Tip()
-	return codec.Write(u.form)
+	return codec.Write(u.layout)
 }

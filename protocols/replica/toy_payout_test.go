@@ -52,7 +52,7 @@ func (l *payoutList) Encode() ([]byte, error) {
 	if !l.isValid() {
 		return nil, errPayoutMalformed
 	}
-	return codec.Write(l.form), nil
+	return codec.Write(l.layout), nil
 }
 
 func (l *payoutList) isValid() bool {
@@ -64,7 +64,7 @@ func (l *payoutList) isValid() bool {
 	return len(l.Reference) > 0 && len(l.Reference) <= 255 && l.Total() > 0 && l.Total() <= maxAmount
 }
 
-func (l *payoutList) form(c *codec.Codec) {
+func (l *payoutList) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &l.Reference)
 	codec.Items(c, &l.Outputs, func(o *payoutOutput) {
 		codec.Bytes(c, 1, &o.Address)
@@ -120,7 +120,7 @@ func (m *toyPayouts) Decide(_ module.Env, p module.Motion) error {
 // parse decodes a proposal and checks it against the state.
 func (m *toyPayouts) parse(p module.Motion) (payoutList, error) {
 	var list payoutList
-	if p.Kind != module.Proposal || !codec.Read(p.Body, list.form) || !list.isValid() {
+	if p.Kind != module.Proposal || !codec.Read(p.Body, list.layout) || !list.isValid() {
 		return payoutList{}, errPayoutMalformed
 	}
 	if _, found := slices.BinarySearch(m.used, list.Reference); found {
@@ -140,25 +140,25 @@ func (m *toyPayouts) EndEntry(env module.Env) {
 }
 
 // Snapshot returns the used references, the queue and the total paid.
-func (m *toyPayouts) Snapshot() []byte { return codec.Write(m.form) }
+func (m *toyPayouts) Snapshot() []byte { return codec.Write(m.layout) }
 
 // Restore replaces the state by a snapshot.
 func (m *toyPayouts) Restore(snapshot []byte) error {
 	restored := toyPayouts{funds: m.funds}
-	if err := codec.Parse(snapshot, restored.form); err != nil {
+	if err := codec.Parse(snapshot, restored.layout); err != nil {
 		return err
 	}
 	*m = restored
 	return nil
 }
 
-func (m *toyPayouts) form(c *codec.Codec) {
+func (m *toyPayouts) layout(c *codec.Codec) {
 	codec.List(c, 4, &m.used, func(reference *string) { codec.Bytes(c, 1, reference) })
 	codec.List(c, 4, &m.queue, func(l *payoutList) {
 		// A list extends to the end of its input, so it needs a length prefix here.
-		raw := codec.Write(l.form)
+		raw := codec.Write(l.layout)
 		if codec.Bytes(c, 3, &raw); c.Reading() {
-			c.Check(codec.Read(raw, l.form))
+			c.Check(codec.Read(raw, l.layout))
 		}
 	})
 	codec.Int(c, 8, &m.spent)

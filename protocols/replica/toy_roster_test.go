@@ -101,7 +101,7 @@ func (m *toyRoster) isStaying(id module.MemberID) bool {
 // Apply executes an acknowledgement or a wish to leave.
 func (m *toyRoster) Apply(_ module.Env, from module.MemberID, statement []byte) error {
 	var msg rosterMessage
-	if !codec.Read(statement, msg.form) {
+	if !codec.Read(statement, msg.layout) {
 		return errRosterMalformed
 	}
 	switch {
@@ -129,7 +129,7 @@ func (m *toyRoster) Check(_ module.View, p module.Motion) error {
 func (m *toyRoster) parse(p module.Motion) (rosterMessage, error) {
 	var msg rosterMessage
 	switch {
-	case !codec.Read(p.Body, msg.form):
+	case !codec.Read(p.Body, msg.layout):
 		return rosterMessage{}, errRosterMalformed
 	case p.Kind == module.Proposal && msg.op == opAdmit:
 		return msg, m.checkAdmit(msg.node, msg.replaces)
@@ -276,20 +276,20 @@ func (m *toyRoster) Switch(env module.Env) {
 }
 
 // Snapshot returns the whole state.
-func (m *toyRoster) Snapshot() []byte { return codec.Write(m.form) }
+func (m *toyRoster) Snapshot() []byte { return codec.Write(m.layout) }
 
 // Restore replaces the state by a snapshot.
 func (m *toyRoster) Restore(snapshot []byte) error {
 	var restored toyRoster
-	if err := codec.Parse(snapshot, restored.form); err != nil {
+	if err := codec.Parse(snapshot, restored.layout); err != nil {
 		return err
 	}
 	*m = restored
 	return nil
 }
 
-// form omits isStale, which is false between entries.
-func (m *toyRoster) form(c *codec.Codec) {
+// layout omits isStale, which is false between entries.
+func (m *toyRoster) layout(c *codec.Codec) {
 	for _, ids := range []*[]module.MemberID{&m.members, &m.departing, &m.waiting, &m.target, &m.acked} {
 		codec.List(c, 1, ids, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
 	}
@@ -367,14 +367,14 @@ type rosterMessage struct {
 	occasion uint64          // the ceremony for opOverdue and opAck; the admission for opLeave, or 0 for a member
 }
 
-func (m *rosterMessage) form(c *codec.Codec) {
+func (m *rosterMessage) layout(c *codec.Codec) {
 	codec.Int(c, 1, &m.op)
 	codec.Bytes(c, 1, &m.node)
 	codec.Bytes(c, 1, &m.replaces)
 	codec.Int(c, 8, &m.occasion)
 }
 
-func (m rosterMessage) encode() []byte { return codec.Write(m.form) }
+func (m rosterMessage) encode() []byte { return codec.Write(m.layout) }
 
 // admitProposal returns the proposal to admit a node in place of a member, or in addition if replaces is empty.
 // Each ID has at most 255 bytes.

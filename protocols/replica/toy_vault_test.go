@@ -49,11 +49,11 @@ func (v *toyVault) Name() string                      { return vaultName }
 func (v *toyVault) Blobs() []module.Hash              { return v.blobs }
 func (v *toyVault) Versions() (oldest, newest uint32) { return v.oldest, v.newest }
 func (v *toyVault) Upgrade(module.Env)                { v.upgrades++ }
-func (v *toyVault) Snapshot() []byte                  { return codec.Write(v.form) }
-func (v *toyVault) Restore(snapshot []byte) error     { return codec.Parse(snapshot, v.form) }
+func (v *toyVault) Snapshot() []byte                  { return codec.Write(v.layout) }
+func (v *toyVault) Restore(snapshot []byte) error     { return codec.Parse(snapshot, v.layout) }
 
-func (v *toyVault) form(c *codec.Codec) {
-	hashesForm(c, 4, &v.blobs)
+func (v *toyVault) layout(c *codec.Codec) {
+	hashesLayout(c, 4, &v.blobs)
 	codec.Int(c, 4, &v.upgrades)
 }
 

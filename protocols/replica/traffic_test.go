@@ -124,7 +124,7 @@ func TestPeerCannotKeepTheReactorsBusy(t *testing.T) {
 	for kind := range 256 {
 		m := samples[messageKind(kind)]
 		m.kind = messageKind(kind)
-		repeat(fmt.Sprint("kind ", kind), func() { r.Step(c.Now, idOf(1), codec.Write(m.form)) })
+		repeat(fmt.Sprint("kind ", kind), func() { r.Step(c.Now, idOf(1), codec.Write(m.layout)) })
 	}
 }
 

@@ -22,7 +22,7 @@ type ModuleVersion struct {
 	Version uint32
 }
 
-func (v *ModuleVersion) form(c *codec.Codec) {
+func (v *ModuleVersion) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &v.Name)
 	codec.Int(c, 4, &v.Version)
 }
@@ -35,13 +35,13 @@ func UpgradeProposal(v ModuleVersion) []byte {
 	if !isName(v.Name) {
 		return nil
 	}
-	return codec.Write(v.form)
+	return codec.Write(v.layout)
 }
 
 // ParseUpgradeProposal is the inverse of [UpgradeProposal]. It returns ErrMalformed for other bytes.
 func ParseUpgradeProposal(body []byte) (ModuleVersion, error) {
 	var v ModuleVersion
-	if !codec.Read(body, v.form) {
+	if !codec.Read(body, v.layout) {
 		return ModuleVersion{}, ErrMalformed
 	}
 	return v, nil
@@ -82,7 +82,7 @@ func supports(installed map[string]module.Module, v ModuleVersion) error {
 // release can run.
 type announcement []versionRange
 
-func (a *announcement) form(c *codec.Codec) {
+func (a *announcement) layout(c *codec.Codec) {
 	codec.List(c, 1, (*[]versionRange)(a), func(r *versionRange) {
 		codec.Bytes(c, 1, &r.name)
 		codec.Int(c, 4, &r.oldest, &r.newest)
@@ -156,7 +156,7 @@ func (t *versionTable) EndEntry(module.Env) {}
 
 func (t *versionTable) Apply(_ module.Env, from module.MemberID, statement []byte) error {
 	var a announcement
-	if !codec.Read(statement, a.form) {
+	if !codec.Read(statement, a.layout) {
 		return ErrMalformed
 	}
 	t.announced[from] = a
@@ -202,19 +202,19 @@ func (t *versionTable) Switch(env module.Env) {
 	maps.DeleteFunc(t.announced, func(id module.MemberID, _ announcement) bool { return !env.Committee().Has(id) })
 }
 
-func (t *versionTable) Snapshot() []byte { return codec.Write(t.form) }
+func (t *versionTable) Snapshot() []byte { return codec.Write(t.layout) }
 
 func (t *versionTable) Restore(snapshot []byte) error {
 	clear(t.announced)
-	return codec.Parse(snapshot, t.form)
+	return codec.Parse(snapshot, t.layout)
 }
 
-func (t *versionTable) form(c *codec.Codec) {
+func (t *versionTable) layout(c *codec.Codec) {
 	ids := slices.Sorted(maps.Keys(t.announced))
 	codec.List(c, 1, &ids, func(id *module.MemberID) {
 		codec.Bytes(c, 1, id)
 		a := t.announced[*id]
-		a.form(c)
+		a.layout(c)
 		if c.Reading() {
 			t.announced[*id] = a
 		}
@@ -250,10 +250,10 @@ func (r *versionReactor) available() []ModuleVersion {
 // Desired announces this release and proposes its upgrades. They pass Check once all members have announced them.
 func (r *versionReactor) Desired(local module.Local) (statements, observations [][]byte) {
 	if !slices.Equal(r.table.announced[local.Self()], r.own) {
-		statements = append(statements, codec.Write(r.own.form))
+		statements = append(statements, codec.Write(r.own.layout))
 	}
 	for _, v := range r.available() {
-		observations = append(observations, codec.Write(v.form))
+		observations = append(observations, codec.Write(v.layout))
 	}
 	return statements, observations
 }
@@ -285,6 +285,6 @@ func (r *versionReactor) Waits(local module.Local) []module.Wait {
 
 func (r *versionReactor) Describe(proposal []byte) string {
 	var v ModuleVersion
-	codec.Read(proposal, v.form)
+	codec.Read(proposal, v.layout)
 	return fmt.Sprintf("run version %d of module %q", v.Version, v.Name)
 }

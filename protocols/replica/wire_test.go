@@ -15,9 +15,9 @@ func TestWireFormChangesOnlyWithItsChannel(t *testing.T) {
 	request := blobRequest(hashList{{7}})
 	wireform.Hold(t, [][]byte{
 		cmd.preimage(module.Hash{8}),
-		codec.Write(entry.form),
-		codec.Write(request.form),
-		codec.Write((&extent{first: 9, length: 300}).form),
-		codec.Write((&byteList{[]byte("blob")}).form),
+		codec.Write(entry.layout),
+		codec.Write(request.layout),
+		codec.Write((&extent{first: 9, length: 300}).layout),
+		codec.Write((&byteList{[]byte("blob")}).layout),
 	}, protocols.Log)
 }

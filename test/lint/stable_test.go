@@ -214,9 +214,9 @@ func TestPromiseNamesTheTypesThatStablePackagesTakeFromOthers(t *testing.T) {
 // A program cannot name an internal type, and go doc does not show the fields behind an alias.
 func TestPublicPackagesNeedNoInternalType(t *testing.T) {
 	level.Need(t, level.CI)
-	// Only this module calls the Form functions, to write the values into its own formats. The error is an alias
+	// Only this module calls the Layout functions, to write the values into its own formats. The error is an alias
 	// because the layers below the root create it, and its comment lists the fields.
-	exempt := regexp.MustCompile(`^(bond\.\w+\.Form|bitcoin\.Form[A-Z]\w*|frostfed\.UnknownOutcomeError)$`)
+	exempt := regexp.MustCompile(`^(bond\.\w+\.Layout|bitcoin\.Layout[A-Z]\w*|frostfed\.UnknownOutcomeError)$`)
 	for dir, pkg := range loadPublic(t) {
 		for typ, through := range surfaceOf(pkg, exempt.MatchString) {
 			if from, ours := folderOf(typ); ours && isInternal(from) {

@@ -335,7 +335,7 @@ func (a *agent) editCommand(committee module.Committee, cmd command) (command, b
 
 func (a *agent) sendCommand(to *Node, committee module.Committee, cmd command, evenIfIdle bool) {
 	if cmd, isNew := a.editCommand(committee, cmd); isNew || evenIfIdle {
-		m := logMessage{kind: logCommand, number: uint64(committee.Number), body: codec.Write(cmd.form)}
+		m := logMessage{kind: logCommand, number: uint64(committee.Number), body: codec.Write(cmd.layout)}
 		a.send(message{to: to, protocol: protocols.Log, body: m.encode()})
 	}
 }

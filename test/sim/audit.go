@@ -177,7 +177,7 @@ type feeReport struct {
 	relaysTRUC   bool
 }
 
-func (r *feeReport) form(c *codec.Codec) {
+func (r *feeReport) layout(c *codec.Codec) {
 	codec.Int(c, 4, &r.rate, &r.feeMax)
 	c.Bool(&r.relaysTRUC)
 }
@@ -185,7 +185,7 @@ func (r *feeReport) form(c *codec.Codec) {
 // recordOp takes an operation of the newest entry, before its events.
 func (a *audit) recordOp(author *Node, op replica.Op) {
 	var r feeReport
-	if raw, ok := statementOf(op, chainstate.Name); ok && author.IsHonest() && codec.Read(raw, r.form) {
+	if raw, ok := statementOf(op, chainstate.Name); ok && author.IsHonest() && codec.Read(raw, r.layout) {
 		a.reports[author] = r.rate
 		if a.tip == a.market.BlockAt(0).BlockHash() {
 			a.boundRate() // The first rate does not wait for a block.

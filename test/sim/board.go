@@ -41,7 +41,7 @@ type board struct {
 	digest module.Hash
 }
 
-func (b *board) form(c *codec.Codec) {
+func (b *board) layout(c *codec.Codec) {
 	codec.Int(c, 8, &b.height)
 	codec.List(c, 1, &b.news, func(hash *module.Hash) { c.Fixed(hash[:]) })
 	c.Fixed(b.digest[:])
@@ -56,14 +56,14 @@ func (b *board) Name() string                                    { return boardN
 func (b *board) Apply(module.Env, module.MemberID, []byte) error { return nil }
 func (b *board) EndEntry(module.Env)                             {}
 func (b *board) Blobs() []module.Hash                            { return b.news }
-func (b *board) Snapshot() []byte                                { return codec.Write(b.form) }
+func (b *board) Snapshot() []byte                                { return codec.Write(b.layout) }
 
 func (b *board) Versions() (oldest, newest uint32) { return max(1, b.release-1), b.release }
 func (b *board) Upgrade(env module.Env)            { b.absorb([]byte{byte(env.Version())}) }
 
 func (b *board) Restore(snapshot []byte) error {
 	*b = board{release: b.release}
-	return codec.Parse(snapshot, b.form)
+	return codec.Parse(snapshot, b.layout)
 }
 
 func (b *board) Check(_ module.View, p module.Motion) error {

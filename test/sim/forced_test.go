@@ -64,9 +64,9 @@ func (x *ambush) receive(_ *agent, m channels.Received) {
 		return
 	}
 	var r round
-	form := func(c *codec.Codec) { c.Const(kindRoundChange); codec.Number(c, &r.slot); codec.Number(c, &r.number) }
-	codec.Read(l.body, form) // A certificate may follow.
-	x.tell(x.agreement(codec.Write(form)), x.byID[m.From])
+	layout := func(c *codec.Codec) { c.Const(kindRoundChange); codec.Number(c, &r.slot); codec.Number(c, &r.number) }
+	codec.Read(l.body, layout) // A certificate may follow.
+	x.tell(x.agreement(codec.Write(layout)), x.byID[m.From])
 	if r.number%4 == 0 {
 		x.tell(x.vote(prevote, r.number, x.rival).encode(), x.victim, x.other)
 		x.tell(x.vote(precommit, r.number, x.rival).encode(), x.victim, x.other)

@@ -36,28 +36,28 @@ type logMessage struct {
 	body   []byte
 }
 
-func (m *logMessage) form(c *codec.Codec) {
+func (m *logMessage) layout(c *codec.Codec) {
 	codec.Int(c, 1, &m.kind)
 	codec.Number(c, &m.number)
 	c.Rest(&m.body)
 }
 
-func (m logMessage) encode() []byte { return codec.Write(m.form) }
+func (m logMessage) encode() []byte { return codec.Write(m.layout) }
 
 // parseLog decodes a message if it has one of the kinds.
 func parseLog(p protocols.Protocol, raw []byte, kinds ...uint8) (m logMessage, ok bool) {
-	ok = p == protocols.Log && codec.Read(raw, m.form) && slices.Contains(kinds, m.kind)
+	ok = p == protocols.Log && codec.Read(raw, m.layout) && slices.Contains(kinds, m.kind)
 	return m, ok
 }
 
 func parseCommand(p protocols.Protocol, raw []byte) (cmd command, committee uint64, ok bool) {
 	m, ok := parseLog(p, raw, logCommand)
-	ok = ok && codec.Read(m.body, cmd.form)
+	ok = ok && codec.Read(m.body, cmd.layout)
 	return cmd, m.number, ok
 }
 
 func (cmd *command) preimage(committee module.Hash) []byte {
-	return codec.Append(slices.Concat([]byte("frostfed/v1/replica/command"), committee[:]), cmd.signedForm)
+	return codec.Append(slices.Concat([]byte("frostfed/v1/replica/command"), committee[:]), cmd.signedLayout)
 }
 
 func (cmd *command) size() int {
@@ -118,7 +118,7 @@ type keysStatement struct {
 	body      []byte
 }
 
-func (s *keysStatement) form(c *codec.Codec) {
+func (s *keysStatement) layout(c *codec.Codec) {
 	codec.Int(c, 1, &s.kind)
 	c.Check(s.kind >= keysDealing && s.kind <= keysAck)
 	codec.Int(c, 8, &s.ceremony)
@@ -129,11 +129,11 @@ func (s *keysStatement) form(c *codec.Codec) {
 	c.Rest(&s.body)
 }
 
-func (s keysStatement) op() replica.Op { return statementOp(keys.Name, codec.Write(s.form)) }
+func (s keysStatement) op() replica.Op { return statementOp(keys.Name, codec.Write(s.layout)) }
 
 func parseKeysStatement(op replica.Op) (s keysStatement, ok bool) {
 	raw, ok := statementOf(op, keys.Name)
-	ok = ok && codec.Read(raw, s.form)
+	ok = ok && codec.Read(raw, s.layout)
 	return s, ok
 }
 
@@ -166,7 +166,7 @@ type vote struct {
 	proposal  []byte // the certificate and the entry in a leader's prevote
 }
 
-func (v *vote) form(c *codec.Codec) {
+func (v *vote) layout(c *codec.Codec) {
 	codec.Int(c, 1, &v.kind)
 	c.Check(v.kind == prevote || v.kind == precommit)
 	codec.Number(c, &v.round.slot)
@@ -176,12 +176,12 @@ func (v *vote) form(c *codec.Codec) {
 }
 
 func (v vote) encode() []byte {
-	return logMessage{kind: logAgreement, number: v.round.committee, body: codec.Write(v.form)}.encode()
+	return logMessage{kind: logAgreement, number: v.round.committee, body: codec.Write(v.layout)}.encode()
 }
 
 func parseVote(p protocols.Protocol, raw []byte) (v vote, ok bool) {
 	m, ok := parseLog(p, raw, logAgreement)
-	ok = ok && codec.Read(m.body, v.form)
+	ok = ok && codec.Read(m.body, v.layout)
 	v.round.committee = m.number
 	return v, ok
 }
@@ -235,7 +235,7 @@ type broadcast struct {
 	payload   []byte
 }
 
-func (b *broadcast) form(c *codec.Codec) {
+func (b *broadcast) layout(c *codec.Codec) {
 	codec.Int(c, 8, &b.ceremony)
 	codec.Int(c, 1, &b.kind)
 	if b.kind >= echoBundle {
@@ -253,11 +253,11 @@ func (b *broadcast) form(c *codec.Codec) {
 	codec.Bytes(c, 4, &b.payload)
 }
 
-func (b broadcast) encode() []byte { return named(keys.Name, codec.Write(b.form)) }
+func (b broadcast) encode() []byte { return named(keys.Name, codec.Write(b.layout)) }
 
 func parseBroadcast(p protocols.Protocol, raw []byte) (b broadcast, ok bool) {
 	raw, ok = bytes.CutPrefix(raw, named(keys.Name))
-	ok = ok && p == protocols.Echo && codec.Read(raw, b.form)
+	ok = ok && p == protocols.Echo && codec.Read(raw, b.layout)
 	return b, ok
 }
 

@@ -25,14 +25,14 @@ type entryPart struct {
 	data []byte
 }
 
-func (o *outline) certificateForm(c *codec.Codec) {
+func (o *outline) certificateLayout(c *codec.Codec) {
 	codec.Int(c, 4, &o.round)
 	c.Fixed(o.signers[:])
 	c.Next(consensus.SignatureSize*o.signers.Len(), &o.sigs)
 }
 
-func (o *outline) form(c *codec.Codec) {
-	o.certificateForm(c)
+func (o *outline) layout(c *codec.Codec) {
+	o.certificateLayout(c)
 	c.Const(1)
 	c.Fixed(o.entry[:])
 	codec.List(c, 1, &o.parts, func(p *entryPart) {
@@ -46,7 +46,7 @@ func (o *outline) form(c *codec.Codec) {
 
 func parseOutline(p protocols.Protocol, raw []byte) (v vote, o outline, ok bool) {
 	v, ok = parseVote(p, raw)
-	ok = ok && codec.Read(v.proposal, o.form)
+	ok = ok && codec.Read(v.proposal, o.layout)
 	return v, o, ok
 }
 
@@ -79,7 +79,7 @@ func (a *agent) rememberPart(p protocols.Protocol, raw []byte) {
 // expand returns a proposal of the Core with the whole entry, which tactics can change. It returns nil if the agent has
 // not seen a part.
 func (a *agent) expand(v vote, o outline) []byte {
-	v.proposal = append(codec.Write(o.certificateForm), 0)
+	v.proposal = append(codec.Write(o.certificateLayout), 0)
 	for _, p := range o.parts {
 		if p.data == nil {
 			p.data = a.parts[p.hash]
@@ -112,7 +112,7 @@ var WithholdParts = Tactic{Name: "withhold parts", send: func(a *agent, m *messa
 		return
 	}
 	o := outline{entry: v.hash, parts: []entryPart{{size: len(part), hash: consensus.HashPart(part)}}}
-	v.proposal = codec.Write(o.form)
+	v.proposal = codec.Write(o.layout)
 	m.body = v.encode()
 	if w.chance(4) {
 		part[0]++
@@ -148,7 +148,7 @@ var ForgeOutlines = Tactic{Name: "forge outlines", send: func(a *agent, m *messa
 	}
 	o := outline{round: v.round.number, sigs: v.signature[:], entry: v.hash, parts: []entryPart{{size: maxEntry}}}
 	o.signers.Add(0)
-	forged, next := codec.Write(o.form), v.round
+	forged, next := codec.Write(o.layout), v.round
 	next.number++
 	a.transmit(message{to: m.to, protocol: m.protocol, body: agreementMessage(kindDecision, v.round, forged)})
 	a.transmit(message{to: m.to, protocol: m.protocol, body: append(roundChange(next), forged...)})

@@ -46,7 +46,7 @@ func (a *agent) forgeBinding(op replica.Op) replica.Op {
 	const maxForgeries = 200
 	var name, proposalKey, key, reference string
 	var options, hashes, rest []byte
-	form := func(c *codec.Codec) {
+	layout := func(c *codec.Codec) {
 		codec.Bytes(c, 1, &name)
 		codec.Bytes(c, 1, &proposalKey)
 		c.Next(10, &options)
@@ -55,11 +55,11 @@ func (a *agent) forgeBinding(op replica.Op) replica.Op {
 		codec.Bytes(c, 1, &reference)
 		c.Rest(&rest)
 	}
-	isBinding := op.Kind == replica.OpOpen && codec.Read([]byte(op.Body), form) && name == signer.Name
+	isBinding := op.Kind == replica.OpOpen && codec.Read([]byte(op.Body), layout) && name == signer.Name
 	if number, isOdd := strings.CutSuffix(reference, "/b"); isBinding && isOdd && a.forgeries < maxForgeries {
 		a.forgeries++
 		reference = hugeOrder.reference() + number
-		op.Body = string(codec.Write(form))
+		op.Body = string(codec.Write(layout))
 	}
 	return op
 }

@@ -82,7 +82,7 @@ var MisreportFees = Tactic{Name: "misreport fees", silences: chainstate.Name, co
 	w := a.world
 	extremes := []bitcoin.SatPerKWU{bitcoin.LowestFeeRate, bitcoin.MaxFeeRate}
 	report := feeReport{rate: pick(w, append(extremes, 0)), feeMax: pick(w, extremes)}
-	cmd.Ops = append(cmd.Ops, statementOp(chainstate.Name, codec.Write(report.form)))
+	cmd.Ops = append(cmd.Ops, statementOp(chainstate.Name, codec.Write(report.layout)))
 }}
 
 // GrabAddresses reserves more addresses than its quota allows with each command, and pauses and resumes at random.
@@ -136,7 +136,7 @@ func (a *agent) theftOp() replica.Op {
 	case 4:
 		return openOp(wallet.Name, wallet.AbandonProposal(wallet.PaymentID(w.random.IntN(len(e.audit.payments)+1))))
 	case 5:
-		sweep := codec.Write(func(c *codec.Codec) { bitcoin.FormOutPoint(c, &utxo.OutPoint) })
+		sweep := codec.Write(func(c *codec.Codec) { bitcoin.LayoutOutPoint(c, &utxo.OutPoint) })
 		return openOp(treasury.Name, append([]byte{byte(treasury.Sweep), 1}, sweep...))
 	}
 	return openOp(treasury.Name, must(treasury.PayoutProposal(list, nil)))

@@ -24,15 +24,15 @@ type entry struct {
 	commands                 []command
 }
 
-func (e *entry) form(c *codec.Codec) {
+func (e *entry) layout(c *codec.Codec) {
 	c.Fixed(e.prevState[:], e.nextCommittee[:])
-	codec.Items(c, &e.commands, func(cmd *command) { cmd.form(c) })
+	codec.Items(c, &e.commands, func(cmd *command) { cmd.layout(c) })
 }
 
-func (e entry) encode() []byte { return codec.Write(e.form) }
+func (e entry) encode() []byte { return codec.Write(e.layout) }
 
 func decodeEntry(raw []byte) (e entry, err error) {
-	err = codec.Parse(raw, e.form)
+	err = codec.Parse(raw, e.layout)
 	return e, err
 }
 
@@ -53,12 +53,12 @@ func parseEntryRecord(record protocols.Record) (slot int, raw []byte, ok bool) {
 // A command is a replica.Command with its encoding (R3).
 type command replica.Command
 
-func (cmd *command) form(c *codec.Codec) {
-	cmd.signedForm(c)
+func (cmd *command) layout(c *codec.Codec) {
+	cmd.signedLayout(c)
 	c.Fixed(cmd.Signature[:])
 }
 
-func (cmd *command) signedForm(c *codec.Codec) {
+func (cmd *command) signedLayout(c *codec.Codec) {
 	codec.Int(c, 1, &cmd.Author)
 	codec.Int(c, 8, &cmd.Seq, &cmd.Nonce)
 	codec.List(c, 2, &cmd.Observations, func(hash *module.Hash) { c.Fixed(hash[:]) })

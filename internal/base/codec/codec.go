@@ -1,15 +1,15 @@
-// Package codec writes and reads binary formats. The encoding of a value is defined once, in a form function that lists
+// Package codec writes and reads binary formats. The encoding of a value is defined once, in a layout function that lists
 // its parts in order, and that function is used for both writing and reading. Any value that was read is therefore
 // written back as the same bytes.
 //
-//	func (p *point) form(c *codec.Codec) {
+//	func (p *point) layout(c *codec.Codec) {
 //		codec.Int(c, 2, &p.x)
 //		codec.Bytes(c, 1, &p.name)
 //		c.Check(p.x > 0)
 //	}
 //
-//	raw := codec.Write(p.form)
-//	ok := codec.Read(raw, p.form)
+//	raw := codec.Write(p.layout)
+//	ok := codec.Read(raw, p.layout)
 //
 // Integers are big-endian.
 package codec
@@ -34,24 +34,24 @@ type Codec struct {
 	err     error // the first error
 }
 
-// Write returns the encoding that the form function produces.
-func Write(form func(*Codec)) []byte { return Append(make([]byte, 0, 128), form) } // room for most messages
+// Write returns the encoding that the layout function produces.
+func Write(layout func(*Codec)) []byte { return Append(make([]byte, 0, 128), layout) } // room for most messages
 
-// Append appends the encoding that the form function produces to data. It is faster if data has enough spare capacity.
-func Append(data []byte, form func(*Codec)) []byte {
+// Append appends the encoding that the layout function produces to data. It is faster if data has enough spare capacity.
+func Append(data []byte, layout func(*Codec)) []byte {
 	c := Codec{data: data}
-	form(&c)
+	layout(&c)
 	return c.data
 }
 
-// Read decodes data with the form function, and reports whether data is exactly one valid encoding. It allocates no
+// Read decodes data with the layout function, and reports whether data is exactly one valid encoding. It allocates no
 // more memory than the size of data, apart from Go's overhead for each item of a list.
-func Read(data []byte, form func(*Codec)) bool { return Parse(data, form) == nil }
+func Read(data []byte, layout func(*Codec)) bool { return Parse(data, layout) == nil }
 
 // Parse is like Read, but returns an error that describes the problem. Use it for files that users handle.
-func Parse(data []byte, form func(*Codec)) error {
+func Parse(data []byte, layout func(*Codec)) error {
 	c := Codec{data: data, reading: true}
-	form(&c)
+	layout(&c)
 	c.end()
 	return c.err
 }

@@ -22,7 +22,7 @@ type letter struct {
 	tail   []byte
 }
 
-func (l *letter) form(c *codec.Codec) {
+func (l *letter) layout(c *codec.Codec) {
 	c.Const(7)
 	codec.Int(c, 1, &l.kind)
 	c.Check(l.kind < 3)
@@ -47,13 +47,13 @@ var (
 		"\x00\x02\x00\x00\x00\x00\x05\x06xyz"
 )
 
-func TestFormWritesAndReadsTheSameValue(t *testing.T) {
-	if got := codec.Write(full.form); string(got) != written {
+func TestLayoutWritesAndReadsTheSameValue(t *testing.T) {
+	if got := codec.Write(full.layout); string(got) != written {
 		t.Errorf("written:\n%q, want\n%q", got, written)
 	}
 	for _, want := range []letter{full, {pair: []uint8{0, 0}}} {
 		var got letter
-		if !codec.Read(codec.Write(want.form), got.form) || !reflect.DeepEqual(got, want) {
+		if !codec.Read(codec.Write(want.layout), got.layout) || !reflect.DeepEqual(got, want) {
 			t.Errorf("read %+v, want %+v", got, want)
 		}
 	}
@@ -63,15 +63,15 @@ func TestFormWritesAndReadsTheSameValue(t *testing.T) {
 func TestEncodingIsCanonical(t *testing.T) {
 	head := len(written) - len(full.tail)
 	for i := range written {
-		if codec.Read([]byte(written[:i]), new(letter).form) != (i >= head) {
+		if codec.Read([]byte(written[:i]), new(letter).layout) != (i >= head) {
 			t.Errorf("Read of the first %d bytes succeeded: %t, want %t", i, i < head, i >= head)
 		}
 		for _, flip := range []byte{1, 0x80, 0xff} {
 			raw := []byte(written)
 			raw[i] ^= flip
 			var got letter
-			if codec.Read(raw, got.form) && !bytes.Equal(codec.Write(got.form), raw) {
-				t.Errorf("%q is read and then written as %q, want the same bytes", raw, codec.Write(got.form))
+			if codec.Read(raw, got.layout) && !bytes.Equal(codec.Write(got.layout), raw) {
+				t.Errorf("%q is read and then written as %q, want the same bytes", raw, codec.Write(got.layout))
 			}
 		}
 	}
@@ -79,24 +79,24 @@ func TestEncodingIsCanonical(t *testing.T) {
 
 func TestItemsExtendToTheEndOfTheInput(t *testing.T) {
 	var got []uint16
-	form := func(c *codec.Codec) { codec.Items(c, &got, func(n *uint16) { codec.Int(c, 2, n) }) }
+	layout := func(c *codec.Codec) { codec.Items(c, &got, func(n *uint16) { codec.Int(c, 2, n) }) }
 	const raw = "\x00\x01\x00\x02"
-	if !codec.Read([]byte(raw), form) || !reflect.DeepEqual(got, []uint16{1, 2}) || string(codec.Write(form)) != raw {
-		t.Errorf("read %v and wrote %q, want [1 2] and %q", got, codec.Write(form), raw)
+	if !codec.Read([]byte(raw), layout) || !reflect.DeepEqual(got, []uint16{1, 2}) || string(codec.Write(layout)) != raw {
+		t.Errorf("read %v and wrote %q, want [1 2] and %q", got, codec.Write(layout), raw)
 	}
-	if codec.Read([]byte(raw[:3]), form) {
+	if codec.Read([]byte(raw[:3]), layout) {
 		t.Error("Read accepted half an item")
 	}
 }
 
 func TestParseReturnsTheKindOfError(t *testing.T) {
-	form := func(c *codec.Codec) {
+	layout := func(c *codec.Codec) {
 		c.Const(7)
 		codec.Bytes(c, 1, new([]byte))
 	}
 	for raw, want := range map[string]error{"\x07\x01x": nil, "": codec.ErrShort, "\x07\x01": codec.ErrShort,
 		"\x08\x01x": codec.ErrValue, "\x07\x01xy": codec.ErrLong} {
-		if err := codec.Parse([]byte(raw), form); !errors.Is(err, want) {
+		if err := codec.Parse([]byte(raw), layout); !errors.Is(err, want) {
 			t.Errorf("Parse(%q) = %v, want %v", raw, err, want)
 		}
 	}
@@ -129,16 +129,16 @@ func TestPartsAfterAnErrorAreZero(t *testing.T) {
 // Reading a huge count without its items allocates nothing, and writing a length that does not fit panics.
 func TestOversizedLengthsAreRefused(t *testing.T) {
 	raw := []byte("\xff\xff\xff\xffx")
-	for name, form := range map[string]func(*codec.Codec){
+	for name, layout := range map[string]func(*codec.Codec){
 		"list":  func(c *codec.Codec) { codec.List(c, 4, new([][1000]byte), func(v *[1000]byte) { c.Fixed(v[:]) }) },
 		"bytes": func(c *codec.Codec) { codec.Bytes(c, 4, new([]byte)) },
 	} {
-		if codec.Read(raw, form) || testing.AllocsPerRun(10, func() { codec.Read(raw, form) }) > 4 {
+		if codec.Read(raw, layout) || testing.AllocsPerRun(10, func() { codec.Read(raw, layout) }) > 4 {
 			t.Errorf("%s: Read of a count without items succeeded or allocated, want a cheap refusal", name)
 		}
 	}
 	long := []byte(strings.Repeat("x", 300))
-	for name, form := range map[string]func(*codec.Codec){
+	for name, layout := range map[string]func(*codec.Codec){
 		"bytes": func(c *codec.Codec) { codec.Bytes(c, 1, &long) },
 		"list":  func(c *codec.Codec) { codec.List(c, 1, &long, func(b *byte) { codec.Int(c, 1, b) }) },
 	} {
@@ -148,7 +148,7 @@ func TestOversizedLengthsAreRefused(t *testing.T) {
 					t.Errorf("%s: wrote 300 bytes with a length prefix of one byte, want a panic", name)
 				}
 			}()
-			codec.Write(form)
+			codec.Write(layout)
 		}()
 	}
 }

@@ -32,7 +32,7 @@ type signedData struct {
 	Hash                           []byte
 }
 
-func (d *signedData) form(c *codec.Codec) {
+func (d *signedData) layout(c *codec.Codec) {
 	c.Fixed(d.Magic[:])
 	codec.Bytes(c, 4, &d.Namespace)
 	codec.Bytes(c, 4, &d.Reserved)
@@ -56,13 +56,13 @@ type Subject struct {
 // Message returns the bytes to sign for the content with a SHA-256 hash.
 func Message(namespace string, sum []byte) []byte {
 	d := signedData{Magic: magic, Namespace: namespace, Algorithm: "sha256", Hash: sum}
-	return codec.Write(d.form)
+	return codec.Write(d.layout)
 }
 
 // Parse returns the subject of a request's message and context, or nil if the message has any other format.
 func Parse(message, context []byte) *Subject {
 	var d signedData
-	if codec.Parse(message, d.form) != nil || d.Magic != magic || d.Reserved != "" || !isName([]byte(d.Namespace)) {
+	if codec.Parse(message, d.layout) != nil || d.Magic != magic || d.Reserved != "" || !isName([]byte(d.Namespace)) {
 		return nil
 	}
 	newHash := algorithms[d.Algorithm]

@@ -36,15 +36,15 @@ type message struct {
 	rows     []byte
 }
 
-func (m *message) form(c *codec.Codec) {
+func (m *message) layout(c *codec.Codec) {
 	c.Bool(&m.isAnswer)
-	m.end.Form(c)
+	m.end.Layout(c)
 	c.Rest(&m.rows)
 	c.Check(m.end.Rows > 0 && len(m.rows) <= chunkSize && (m.isAnswer || len(m.rows) == 0))
 }
 
 func (m *message) sendTo(id module.MemberID, out *module.Effects) {
-	out.Send = append(out.Send, protocols.Envelope{To: id, Body: codec.Write(m.form)})
+	out.Send = append(out.Send, protocols.Envelope{To: id, Body: codec.Write(m.layout)})
 }
 
 // A Fetcher completes a journal from its file and from other members, and serves their fetchers (W23). It implements
@@ -142,7 +142,7 @@ func (f *Fetcher) Handle(local module.Local, input module.Input) (out module.Eff
 func (f *Fetcher) receive(now protocols.Time, p *peer, body []byte, out *module.Effects) {
 	var m message
 	switch {
-	case !codec.Read(body, m.form):
+	case !codec.Read(body, m.layout):
 		out.Blame(p.id, FaultMessage, "malformed message")
 	case !m.isAnswer:
 		p.wanted = m.end

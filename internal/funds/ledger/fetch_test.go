@@ -81,10 +81,10 @@ func (n *node) do(out module.Effects) {
 	}
 	for _, e := range out.Send {
 		var m message
-		codec.Read(e.Body, m.form)
+		codec.Read(e.Body, m.layout)
 		n.sent += len(m.rows)
 		at := net.now + net.tamper(n.id, &m)
-		net.inputs = append(net.inputs, delivery{at, e.To, module.Message{From: n.id, Body: codec.Write(m.form)}})
+		net.inputs = append(net.inputs, delivery{at, e.To, module.Message{From: n.id, Body: codec.Write(m.layout)}})
 	}
 }
 
@@ -247,7 +247,7 @@ func TestQuestionsCostOnlyTheAskersBudget(t *testing.T) {
 	net, a := newNetwork(t, newHistory(1000, 1))
 	a.Handle(a, module.PeerDown{Peer: "c"})
 	a.Handle(a, module.PeerDown{Peer: "d"})
-	b, question := net.nodes["b"], codec.Write((&message{end: net.head}).form)
+	b, question := net.nodes["b"], codec.Write((&message{end: net.head}).layout)
 	flood := func(from module.MemberID, duration protocols.Time) {
 		for range duration / tick {
 			b.do(b.Handle(b, module.Message{From: from, Body: question}))
@@ -267,8 +267,8 @@ func TestQuestionsCostOnlyTheAskersBudget(t *testing.T) {
 // FuzzMessage gives arbitrary bytes to a member that has asked for rows, and to one that has them.
 func FuzzMessage(f *testing.F) {
 	h := newHistory(3, 1)
-	f.Add(codec.Write((&message{end: h.head}).form))
-	f.Add(codec.Write((&message{isAnswer: true, end: h.head, rows: h.data}).form))
+	f.Add(codec.Write((&message{end: h.head}).layout))
+	f.Add(codec.Write((&message{isAnswer: true, end: h.head, rows: h.data}).layout))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		net, a := newNetwork(t, h)
 		net.run(2 * tick)

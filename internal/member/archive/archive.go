@@ -110,20 +110,20 @@ func Restore(cfg Config, records []protocols.Record) (*Archive, error) {
 		var err error
 		switch {
 		case record.Key == slotKey:
-			err = codec.Parse(record.Value, a.slotForm)
+			err = codec.Parse(record.Value, a.slotLayout)
 		case record.Key == skippedKey:
 			a.hasSkipped = true
 		case strings.HasPrefix(record.Key, proposalPrefix):
 			p := new(Proposal)
-			err = codec.Parse(record.Value, p.form)
+			err = codec.Parse(record.Value, p.layout)
 			a.proposals[p.ID] = p
 		case strings.HasPrefix(record.Key, receiptPrefix):
 			r := &Receipt{wasSent: true}
-			err = codec.Parse(record.Value, r.form)
+			err = codec.Parse(record.Value, r.layout)
 			a.receipts[r.Key()] = r
 		case strings.HasPrefix(record.Key, committeePrefix):
 			c := new(Committee)
-			err = codec.Parse(record.Value, c.form)
+			err = codec.Parse(record.Value, c.layout)
 			a.committees[c.Number] = c
 		}
 		if err != nil {
@@ -139,7 +139,7 @@ func Restore(cfg Config, records []protocols.Record) (*Archive, error) {
 	return a, nil
 }
 
-func (a *Archive) slotForm(c *codec.Codec) { codec.Int(c, 8, &a.slot) }
+func (a *Archive) slotLayout(c *codec.Codec) { codec.Int(c, 8, &a.slot) }
 
 // Observe takes all events of one batch, and returns records that must be written with that batch. The date is in Unix
 // milliseconds.
@@ -189,7 +189,7 @@ func (a *Archive) skip(events []module.Event) {
 	if a.slot > before {
 		a.hasSkipped = true
 		a.write(skippedKey, []byte{1})
-		a.write(slotKey, codec.Write(a.slotForm))
+		a.write(slotKey, codec.Write(a.slotLayout))
 	}
 }
 
@@ -215,7 +215,7 @@ func (a *Archive) observeEntry(date int64, slot uint64, events []module.Event) {
 	}
 	if len(a.writes) > before {
 		a.slot = slot + 1
-		a.write(slotKey, codec.Write(a.slotForm))
+		a.write(slotKey, codec.Write(a.slotLayout))
 	}
 }
 
@@ -235,7 +235,7 @@ func (a *Archive) open(date int64, r replica.Proposal) *Proposal {
 	a.proposals[p.ID] = p
 	i, _ := slices.BinarySearch(a.order, p.ID)
 	a.order = slices.Insert(a.order, i, p.ID)
-	a.write(p.key(), codec.Write(p.form))
+	a.write(p.key(), codec.Write(p.layout))
 	return p
 }
 
@@ -244,7 +244,7 @@ func (a *Archive) open(date int64, r replica.Proposal) *Proposal {
 func (a *Archive) noteObjection(e replica.Objected) {
 	if p := a.proposals[e.Proposal]; p != nil && p.Outcome == Open && p.Objection == "" {
 		p.Objection = shorten(e.Err.Error())
-		a.write(p.key(), codec.Write(p.form))
+		a.write(p.key(), codec.Write(p.layout))
 	}
 }
 
@@ -254,7 +254,7 @@ func (a *Archive) end(date int64, p *Proposal, outcome replica.Outcome) {
 		p.Body, p.HasBody = nil, false
 	}
 	p.Body = slices.Clone(p.Body) // it may be a part of a large entry
-	a.write(p.key(), codec.Write(p.form))
+	a.write(p.key(), codec.Write(p.layout))
 	a.charge(p)
 }
 
@@ -314,7 +314,7 @@ func (a *Archive) sweep(date int64) {
 	for _, id := range a.order {
 		if p := a.proposals[id]; p.Outcome != Open && p.keptFrom == 0 {
 			p.keptFrom = date
-			a.write(p.key(), codec.Write(p.form))
+			a.write(p.key(), codec.Write(p.layout))
 		}
 	}
 	for _, author := range slices.Sorted(maps.Keys(a.quotas)) {

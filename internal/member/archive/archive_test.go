@@ -223,8 +223,8 @@ func TestFullArchiveRefusesOnlyNewRequestIDs(t *testing.T) {
 
 // FuzzRestore checks that an archive either refuses a record or works with it.
 func FuzzRestore(f *testing.F) {
-	f.Add(codec.Write((&Proposal{ID: 1, Outcome: Unknown}).form))
-	f.Add(codec.Write((&Receipt{RequestID: "id", Proposal: 1}).form))
+	f.Add(codec.Write((&Proposal{ID: 1, Outcome: Unknown}).layout))
+	f.Add(codec.Write((&Receipt{RequestID: "id", Proposal: 1}).layout))
 	f.Fuzz(func(t *testing.T, value []byte) {
 		for _, key := range []string{slotKey, proposalPrefix, receiptPrefix} {
 			if a, err := Restore(newBench(t).config(), []protocols.Record{{Key: key, Value: value}}); err == nil {

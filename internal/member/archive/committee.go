@@ -28,11 +28,11 @@ func (a *Archive) Committee(number uint32) (Committee, bool) {
 func (a *Archive) noteCommittee(date int64, committee module.Committee) {
 	c := &Committee{Number: committee.Number, Members: xslices.Map(committee.Members, a.node), Start: date}
 	a.committees[c.Number] = c
-	a.write(fmt.Sprintf("%s%08x", committeePrefix, c.Number), codec.Write(c.form))
+	a.write(fmt.Sprintf("%s%08x", committeePrefix, c.Number), codec.Write(c.layout))
 }
 
-func (m *Committee) form(c *codec.Codec) {
+func (m *Committee) layout(c *codec.Codec) {
 	codec.Int(c, 4, &m.Number)
-	codec.List(c, 1, &m.Members, func(n *Node) { n.form(c) })
+	codec.List(c, 1, &m.Members, func(n *Node) { n.layout(c) })
 	codec.Int(c, 8, &m.Start)
 }

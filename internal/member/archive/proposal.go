@@ -68,7 +68,7 @@ type Node struct {
 	Name string
 }
 
-func (n *Node) form(c *codec.Codec) {
+func (n *Node) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &n.ID)
 	codec.Bytes(c, 1, &n.Name)
 }
@@ -171,10 +171,10 @@ func (a *Archive) node(id module.MemberID) Node {
 
 func (p *Proposal) key() string { return fmt.Sprintf("%s%016x", proposalPrefix, uint64(p.ID)) }
 
-func (p *Proposal) size() int { return overhead + len(codec.Write(p.form)) }
+func (p *Proposal) size() int { return overhead + len(codec.Write(p.layout)) }
 
-func (p *Proposal) form(c *codec.Codec) {
-	node := func(n *Node) { n.form(c) }
+func (p *Proposal) layout(c *codec.Codec) {
+	node := func(n *Node) { n.layout(c) }
 	codec.Int(c, 8, &p.ID)
 	codec.Bytes(c, 1, &p.Module)
 	node(&p.Author)

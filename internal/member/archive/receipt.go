@@ -89,7 +89,7 @@ func (a *Archive) Send(r Receipt, ticket replica.Ticket) protocols.Record {
 	r.Ticket, r.wasSent, r.keptFrom = ticket, true, a.cfg.ConfirmedDate()
 	a.receipts[r.Key()] = &r
 	a.sending[ticket] = &r
-	return protocols.Record{Key: r.recordKey(), Value: codec.Write(r.form)}
+	return protocols.Record{Key: r.recordKey(), Value: codec.Write(r.layout)}
 }
 
 // confirm notes the end of an act. If the log has skipped the act, the request ID becomes free again.
@@ -105,7 +105,7 @@ func (a *Archive) confirm(e replica.Confirmed) {
 	}
 }
 
-func (a *Archive) saveReceipt(r *Receipt) { a.write(r.recordKey(), codec.Write(r.form)) }
+func (a *Archive) saveReceipt(r *Receipt) { a.write(r.recordKey(), codec.Write(r.layout)) }
 
 func (a *Archive) dropReceipt(r *Receipt) {
 	delete(a.receipts, r.Key())
@@ -118,7 +118,7 @@ func (a *Archive) sortedReceipts() []*Receipt {
 
 func (r Receipt) recordKey() string { return receiptPrefix + hex.EncodeToString([]byte(r.Key())) }
 
-func (r *Receipt) form(c *codec.Codec) {
+func (r *Receipt) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &r.RequestID)
 	codec.Int(c, 8, &r.Proposal)
 	c.Bool(&r.IsLost)

@@ -62,7 +62,7 @@ func (m *Map[V]) Load(view module.View) error {
 	previous := ""
 	for _, l := range m.leaves {
 		l.items, l.size = nil, 0
-		if !codec.Read(view.Blob(l.hash), l.form) || len(l.items) == 0 {
+		if !codec.Read(view.Blob(l.hash), l.layout) || len(l.items) == 0 {
 			return fmt.Errorf("blobmap: blob %v is missing or malformed", l.hash)
 		}
 		for i := range l.items {

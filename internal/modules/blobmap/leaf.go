@@ -20,7 +20,7 @@ type item[V any] struct {
 	encoded []byte // of value; once the leaf is stored, it points into the blob, so the bytes are in memory only once
 }
 
-func (it *item[V]) form(c *codec.Codec) {
+func (it *item[V]) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &it.key)
 	c.Large(3, &it.encoded)
 }
@@ -43,7 +43,9 @@ func newLeaf[V any](items []item[V]) *leaf[V] {
 	return l
 }
 
-func (l *leaf[V]) form(c *codec.Codec) { codec.Items(c, &l.items, func(it *item[V]) { it.form(c) }) }
+func (l *leaf[V]) layout(c *codec.Codec) {
+	codec.Items(c, &l.items, func(it *item[V]) { it.layout(c) })
+}
 
 func (l *leaf[V]) insert(i int, it item[V]) {
 	l.items = slices.Insert(l.items, i, it)
@@ -71,7 +73,7 @@ func (l *leaf[V]) split() []*leaf[V] {
 
 // store encodes the leaf and stores it as a blob.
 func (l *leaf[V]) store(env module.Env) {
-	blob := codec.Append(make([]byte, 0, l.size), l.form)
+	blob := codec.Append(make([]byte, 0, l.size), l.layout)
 	end := 0
 	for i := range l.items {
 		it := &l.items[i]

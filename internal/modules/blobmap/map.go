@@ -48,11 +48,11 @@ func New[V any](encode func(V) []byte, decode func([]byte) (V, error)) *Map[V] {
 	return &Map[V]{encode: encode, decode: decode}
 }
 
-// WithForm is [New] with one function that both encodes and decodes a value.
-func WithForm[V any](form func(*V, *codec.Codec)) *Map[V] {
-	encode := func(v V) []byte { return codec.Write(func(c *codec.Codec) { form(&v, c) }) }
+// WithLayout is [New] with one function that both encodes and decodes a value.
+func WithLayout[V any](layout func(*V, *codec.Codec)) *Map[V] {
+	encode := func(v V) []byte { return codec.Write(func(c *codec.Codec) { layout(&v, c) }) }
 	return New(encode, func(raw []byte) (v V, err error) {
-		err = codec.Parse(raw, func(c *codec.Codec) { form(&v, c) })
+		err = codec.Parse(raw, func(c *codec.Codec) { layout(&v, c) })
 		return v, err
 	})
 }

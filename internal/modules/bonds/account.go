@@ -52,7 +52,7 @@ func (a *account) id() module.MemberID { return protocols.IDOf(a.holder.Identity
 // owns reports whether a bond belongs to this admission. A node that is admitted again needs a new bond.
 func (a *account) owns(b bond.Bond) bool { return b.Admission == a.admission && b.Holder == a.holder }
 
-func (a *account) form(c *codec.Codec) {
+func (a *account) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &a.holder.Name)
 	c.Fixed(a.holder.Identity[:], a.holder.BondKey[:], a.key[:], a.refund.Signature[:])
 	codec.Bytes(c, 1, &a.refund.Address)
@@ -64,8 +64,8 @@ func (a *account) form(c *codec.Codec) {
 	codec.Int(c, 4, &a.leftAt)
 	codec.Int(c, 1, &a.offence)
 	codec.List(c, 4, &a.addresses, func(script *[]byte) { codec.Bytes(c, 1, script) })
-	bitcoin.FormOutPoint(c, &a.deposit)
-	codec.List(c, 1, &a.surplus, func(at *wire.OutPoint) { bitcoin.FormOutPoint(c, at) })
+	bitcoin.LayoutOutPoint(c, &a.deposit)
+	codec.List(c, 1, &a.surplus, func(at *wire.OutPoint) { bitcoin.LayoutOutPoint(c, at) })
 }
 
 // active returns the account of a member or an applicant, or nil.

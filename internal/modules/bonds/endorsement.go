@@ -16,7 +16,7 @@ type endorsement struct {
 	signature  [64]byte
 }
 
-func (e *endorsement) form(c *codec.Codec) { c.Fixed(e.descriptor[:], e.signature[:]) }
+func (e *endorsement) layout(c *codec.Codec) { c.Fixed(e.descriptor[:], e.signature[:]) }
 
 func endorsementKey(descriptor module.Hash, founder int) string {
 	return string(append(descriptor[:], byte(founder)))
@@ -27,7 +27,7 @@ func (m *Module) Apply(_ module.Env, from module.MemberID, statement []byte) err
 	var e endorsement
 	founder := slices.Index(m.founders, from)
 	switch {
-	case !codec.Read(statement, e.form) || founder < 0:
+	case !codec.Read(statement, e.layout) || founder < 0:
 		return ErrMalformed
 	case !slices.Contains(m.firsts, e.descriptor):
 		return ErrStale

@@ -20,12 +20,12 @@ type record struct {
 	donations []bond.Donation
 }
 
-func (r *record) form(c *codec.Codec) {
-	codec.New(c, &r.Descriptor).Form(c)
+func (r *record) layout(c *codec.Codec) {
+	codec.New(c, &r.Descriptor).Layout(c)
 	c.Fixed(r.TxID[:])
 	codec.Int(c, 8, &r.Reserve)
 	codec.Int(c, 4, &r.Height)
-	codec.List(c, 1, &r.donations, func(d *bond.Donation) { d.Form(c) })
+	codec.List(c, 1, &r.donations, func(d *bond.Donation) { d.Layout(c) })
 }
 
 func recordKey(number int) string { return string(binary.BigEndian.AppendUint32(nil, uint32(number))) }

@@ -116,9 +116,9 @@ func New(charter *membership.Charter, members Membership, keys Keys, chain *chai
 	m := &Module{
 		federation: newFederation(charter, chain.Network(), params.Terms), founders: charter.Committee().Members,
 		params: params, keys: keys, chain: chain, wallet: wallet, treasury: treasury,
-		history:      blobmap.WithForm(func(r **record, c *codec.Codec) { codec.New(c, r).form(c) }),
-		exits:        blobmap.WithForm(func(height *bitcoin.Height, c *codec.Codec) { codec.Int(c, 4, height) }),
-		endorsements: blobmap.WithForm((*bond.Endorsement).Form),
+		history:      blobmap.WithLayout(func(r **record, c *codec.Codec) { codec.New(c, r).layout(c) }),
+		exits:        blobmap.WithLayout(func(height *bitcoin.Height, c *codec.Codec) { codec.Int(c, 4, height) }),
+		endorsements: blobmap.WithLayout((*bond.Endorsement).Layout),
 	}
 	m.builder = m.federation.NewBuilder()
 	for _, card := range charter.Founders {
@@ -204,13 +204,13 @@ func (m *Module) Load(view module.View) error {
 // Snapshot returns the state without the content of its blobs. It has about 350 bytes for each admission.
 func (m *Module) Snapshot() []byte {
 	s := snapshot{m.state, m.history.Blobs(), m.exits.Blobs(), m.endorsements.Blobs()}
-	return codec.Write(s.form)
+	return codec.Write(s.layout)
 }
 
 // Restore replaces the state by a snapshot. Load must follow.
 func (m *Module) Restore(raw []byte) error {
 	var s snapshot
-	if err := codec.Parse(raw, s.form); err != nil {
+	if err := codec.Parse(raw, s.layout); err != nil {
 		return fmt.Errorf("bonds: snapshot: %w", err)
 	}
 	m.state = s.state
@@ -226,10 +226,10 @@ type snapshot struct {
 	history, exits, endorsements []module.Hash
 }
 
-func (s *snapshot) form(c *codec.Codec) {
-	codec.List(c, 4, &s.accounts, func(a **account) { codec.New(c, a).form(c) })
+func (s *snapshot) layout(c *codec.Codec) {
+	codec.List(c, 4, &s.accounts, func(a **account) { codec.New(c, a).layout(c) })
 	codec.List(c, 4, &s.payments, func(id *wallet.PaymentID) { codec.Int(c, 8, id) })
-	codec.List(c, 1, &s.donations, func(d *bond.Donation) { d.Form(c) })
+	codec.List(c, 1, &s.donations, func(d *bond.Donation) { d.Layout(c) })
 	codec.List(c, 4, &s.refunding, func(number *uint32) { codec.Int(c, 4, number) })
 	codec.Bytes(c, 1, &s.reserveTo)
 	c.Fixed(s.key[:])

@@ -27,15 +27,15 @@ type note struct {
 	donations  []bond.Donation
 }
 
-func (n *note) form(c *codec.Codec) {
-	codec.New(c, &n.descriptor).Form(c)
-	codec.List(c, 1, &n.donations, func(d *bond.Donation) { d.Form(c) })
+func (n *note) layout(c *codec.Codec) {
+	codec.New(c, &n.descriptor).Layout(c)
+	codec.List(c, 1, &n.donations, func(d *bond.Donation) { d.Layout(c) })
 }
 
 // noteOf returns the note of an attempt that this module has built, so decoding cannot fail.
 func noteOf(a wallet.Attempt) note {
 	var n note
-	codec.Read(a.Note, n.form)
+	codec.Read(a.Note, n.layout)
 	return n
 }
 
@@ -64,7 +64,7 @@ func (m *Module) attempt(t bond.Transition, quote wallet.Quote) (wallet.Attempt,
 		return wallet.Attempt{}, fmt.Errorf("bonds: %w", err)
 	}
 	n := note{t.Descriptor, t.Donations}
-	a := wallet.Attempt{Tx: tx, Note: codec.Write(n.form)}
+	a := wallet.Attempt{Tx: tx, Note: codec.Write(n.layout)}
 	for i, in := range m.federation.Inputs(t) {
 		a.Inputs = append(a.Inputs, inputOf(in, scripts[i]))
 	}

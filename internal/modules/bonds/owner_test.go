@@ -14,7 +14,7 @@ import (
 // TestAnExitExcusesNoOtherInput checks rule W10. Thieves of the key could otherwise avoid the pause, by adding an
 // expired bond to their transaction.
 func TestAnExitExcusesNoOtherInput(t *testing.T) {
-	m := &Module{history: blobmap.WithForm(func(**record, *codec.Codec) {})}
+	m := &Module{history: blobmap.WithLayout(func(**record, *codec.Codec) {})}
 	m.params.Delay, m.params.DepositDelay = 100, 10
 	output := func(path bitcoin.Path, height bitcoin.Height) chainstate.Output {
 		return chainstate.Output{Watch: chainstate.Watch{Owner: Name, Path: path}, Height: height}

@@ -55,19 +55,19 @@ func (p Params) Check() error {
 }
 
 // Encode returns the value for membership.ModuleSpec.Params.
-func (p Params) Encode() []byte { return codec.Write(p.form) }
+func (p Params) Encode() []byte { return codec.Write(p.layout) }
 
 // DecodeParams reads and checks what [Params.Encode] wrote. An error wraps [bond.ErrTerms].
 func DecodeParams(raw []byte) (Params, error) {
 	var p Params
-	if err := codec.Parse(raw, p.form); err != nil {
+	if err := codec.Parse(raw, p.layout); err != nil {
 		return Params{}, fmt.Errorf("%w: %w", bond.ErrTerms, err)
 	}
 	return p, p.Check()
 }
 
-func (p *Params) form(c *codec.Codec) {
-	p.Terms.Form(c)
+func (p *Params) layout(c *codec.Codec) {
+	p.Terms.Layout(c)
 	codec.Int(c, 2, &p.Renewal, &p.LeaveTimeout)
 }
 

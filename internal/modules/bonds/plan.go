@@ -34,7 +34,7 @@ func (m *Module) observation() []byte {
 	if last := m.last(); last != nil {
 		spent = last.OutPoint()
 	}
-	return codec.Write(func(c *codec.Codec) { bitcoin.FormOutPoint(c, &spent) })
+	return codec.Write(func(c *codec.Codec) { bitcoin.LayoutOutPoint(c, &spent) })
 }
 
 // checkObservation returns the payment that a motion begins.

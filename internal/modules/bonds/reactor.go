@@ -65,7 +65,7 @@ func (r *Reactor) endorse(self module.MemberID) (statements [][]byte) {
 		// Without auxiliary randomness (BIP 340 allows that), each call returns the same statement.
 		if signature, err := r.cfg.Host.Sign(bond.EndorsementMessage(descriptor), [32]byte{}); err == nil {
 			e := endorsement{descriptor, signature}
-			statements = append(statements, codec.Write(e.form))
+			statements = append(statements, codec.Write(e.layout))
 		}
 	}
 	return statements

@@ -244,7 +244,7 @@ func TestLargestDescriptorFitsIntoANote(t *testing.T) {
 		Bonds:   slices.Repeat([]bond.Bond{b}, protocols.MaxMembers),
 		Refunds: slices.Repeat([]bond.Refund{{Bond: b}}, protocols.MaxMembers),
 	}
-	size := len(d.Bytes()) + 1 + bond.MaxDonations*len(codec.Write(new(bond.Donation).Form))
+	size := len(d.Bytes()) + 1 + bond.MaxDonations*len(codec.Write(new(bond.Donation).Layout))
 	if size > wallet.MaxNoteSize {
 		t.Errorf("the largest note has %d bytes, and the wallet takes %d", size, wallet.MaxNoteSize)
 	}

@@ -15,7 +15,7 @@ import (
 func (m *Module) prepareBlocks(encoded []byte) (action, error) {
 	var blocks []filteredBlock
 	ok := codec.Read(encoded, func(c *codec.Codec) {
-		codec.Items(c, &blocks, func(b *filteredBlock) { b.form(c) })
+		codec.Items(c, &blocks, func(b *filteredBlock) { b.layout(c) })
 	})
 	if !ok || len(blocks) == 0 || len(blocks) > maxBatch {
 		return nil, ErrMalformed
@@ -30,9 +30,9 @@ type partialBlock struct {
 	parts []module.Hash // blobs of maxPayload bytes each
 }
 
-func (p *partialBlock) form(c *codec.Codec) {
+func (p *partialBlock) layout(c *codec.Codec) {
 	c.Fixed(p.hash[:])
-	formHashes(c, &p.parts)
+	layoutHashes(c, &p.parts)
 }
 
 // partsOf returns the decided parts of a block.

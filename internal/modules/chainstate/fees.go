@@ -17,7 +17,7 @@ type report struct {
 	relaysTRUC bool
 }
 
-func (r *report) form(c *codec.Codec) {
+func (r *report) layout(c *codec.Codec) {
 	codec.Int(c, 4, &r.rate, &r.feeMax)
 	c.Bool(&r.relaysTRUC)
 }
@@ -35,9 +35,9 @@ type memberReport struct {
 	report
 }
 
-func (r *memberReport) form(c *codec.Codec) {
+func (r *memberReport) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &r.member)
-	r.report.form(c)
+	r.report.layout(c)
 }
 
 // findReport returns the index that a member's report has or would have in s.reports.
@@ -65,7 +65,7 @@ func (m *Module) RelaysTRUC() bool { return m.fees.relaysTRUC }
 // Apply stores a member's report about fees.
 func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) error {
 	var r report
-	if !codec.Read(statement, r.form) || !r.isValid() {
+	if !codec.Read(statement, r.layout) || !r.isValid() {
 		return ErrMalformed
 	}
 	if i, ok := m.findReport(from); ok {

@@ -135,7 +135,7 @@ func TestSwitchForgetsTheReportsOfDepartedMembers(t *testing.T) {
 func TestImpossibleReportIsRefused(t *testing.T) {
 	c := newCluster(t)
 	for _, r := range []report{{rate: 250}, {rate: 1, feeMax: 250}, {rate: 250, feeMax: bitcoin.MaxFeeRate + 1}} {
-		if err := c.Apply(c.env, "alice", codec.Write(r.form)); !errors.Is(err, ErrMalformed) {
+		if err := c.Apply(c.env, "alice", codec.Write(r.layout)); !errors.Is(err, ErrMalformed) {
 			t.Errorf("Apply of %+v = %v, want %v", r, err, ErrMalformed)
 		}
 	}

@@ -29,8 +29,8 @@ func FuzzModule(f *testing.F) {
 		{position: 2, id: [32]byte{2}, spends: []wire.OutPoint{{}}},
 	}}
 	for _, seed := range []observation{
-		{kind: kindBlocks, blocks: codec.Write(block.form)},
-		{kind: kindPart, blocks: codec.Write(block.form), isLast: true},
+		{kind: kindBlocks, blocks: codec.Write(block.layout)},
+		{kind: kindPart, blocks: codec.Write(block.layout), isLast: true},
 		{kind: kindPart, blocks: []byte{1}},
 		{kind: kindRewind, fork: 1},
 		{kind: kindFound, number: 1, utxo: &UTXO{Value: 1000, Height: 1}},
@@ -40,7 +40,7 @@ func FuzzModule(f *testing.F) {
 		f.Add(uint8(module.Observation), append(body[:1], body[33:]...))
 	}
 	f.Add(uint8(module.Proposal), ImportProposal([]Import{c.importOf(wire.OutPoint{}, 9)}))
-	f.Add(uint8(0), codec.Write((&report{rate: 500, feeMax: 9000}).form))
+	f.Add(uint8(0), codec.Write((&report{rate: 500, feeMax: 9000}).layout))
 
 	f.Fuzz(func(t *testing.T, kind uint8, body []byte) {
 		c := busyCluster(t)

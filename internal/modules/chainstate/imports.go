@@ -24,11 +24,11 @@ type Import struct {
 	Path bitcoin.Path
 }
 
-func formImports(c *codec.Codec, imports *[]Import) {
+func layoutImports(c *codec.Codec, imports *[]Import) {
 	codec.Items(c, imports, func(i *Import) {
-		bitcoin.FormOutPoint(c, &i.OutPoint)
+		bitcoin.LayoutOutPoint(c, &i.OutPoint)
 		c.Fixed(i.Key[:])
-		formPath(c, &i.Path)
+		layoutPath(c, &i.Path)
 		c.Check(i.Path.Index < 1<<31)
 	})
 	c.Check(len(*imports) > 0)
@@ -36,13 +36,13 @@ func formImports(c *codec.Codec, imports *[]Import) {
 
 // ImportProposal encodes this module's only proposal: to track 1 to MaxImports outputs of earlier blocks (C4).
 func ImportProposal(imports []Import) []byte {
-	return codec.Write(func(c *codec.Codec) { formImports(c, &imports) })
+	return codec.Write(func(c *codec.Codec) { layoutImports(c, &imports) })
 }
 
 // ParseProposal decodes a proposal, or returns ErrMalformed.
 func ParseProposal(body []byte) ([]Import, error) {
 	var imports []Import
-	if !codec.Read(body, func(c *codec.Codec) { formImports(c, &imports) }) {
+	if !codec.Read(body, func(c *codec.Codec) { layoutImports(c, &imports) }) {
 		return nil, ErrMalformed
 	}
 	return imports, nil
@@ -56,11 +56,11 @@ type pendingImport struct {
 	watch    Watch
 }
 
-func (p *pendingImport) form(c *codec.Codec) {
+func (p *pendingImport) layout(c *codec.Codec) {
 	codec.Int(c, 8, &p.number)
 	codec.Int(c, 8, &p.proposal)
-	bitcoin.FormOutPoint(c, &p.outPoint)
-	p.watch.form(c)
+	bitcoin.LayoutOutPoint(c, &p.outPoint)
+	p.watch.layout(c)
 }
 
 func (m *Module) beginImport(p pendingImport) {

@@ -84,7 +84,7 @@ func scan(node Node, f *filter, last header, until bitcoin.Height) ([]scannedBlo
 			return scanned, fmt.Errorf("block %d: %w", height, errTipMoved)
 		}
 		last = header{height: height, hash: hash}
-		scanned = append(scanned, scannedBlock{header: last, encoded: codec.Write(f.apply(hash, block).form)})
+		scanned = append(scanned, scannedBlock{header: last, encoded: codec.Write(f.apply(hash, block).layout)})
 		for _, tx := range block.Transactions {
 			work += len(tx.TxIn) + len(tx.TxOut)
 		}

@@ -27,10 +27,10 @@ type watchedKey struct {
 	receiving [][]byte
 }
 
-func (k *watchedKey) form(c *codec.Codec) {
+func (k *watchedKey) layout(c *codec.Codec) {
 	c.Fixed(k.public[:], k.chainCode[:])
 	c.Bool(&k.isRetired)
-	codec.List(c, 1, &k.branches, func(b *branch) { b.form(c) })
+	codec.List(c, 1, &k.branches, func(b *branch) { b.layout(c) })
 }
 
 // watchedKey returns the usable treasury key with a public key, or nil.

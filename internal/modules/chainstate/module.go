@@ -113,7 +113,7 @@ type header struct {
 	time   int64 // 0 for the birthday
 }
 
-func (s *state) form(c *codec.Codec) {
+func (s *state) layout(c *codec.Codec) {
 	codec.List(c, 1, &s.headers, func(h *header) {
 		codec.Int(c, 4, &h.height)
 		c.Fixed(h.hash[:])
@@ -125,16 +125,16 @@ func (s *state) form(c *codec.Codec) {
 	}
 	codec.Int(c, 4, &s.maxHeight)
 	codec.Int(c, 8, &s.revision, &s.filter, &s.lastImport)
-	codec.List(c, 1, &s.branches, func(b *branch) { b.form(c) })
+	codec.List(c, 1, &s.branches, func(b *branch) { b.layout(c) })
 	for i := range s.outliers {
 		codec.Number(c, &s.outliers[i])
 	}
-	codec.List(c, 4, &s.treasury, func(k **watchedKey) { codec.New(c, k).form(c) })
-	s.stray.form(c)
-	s.partial.form(c)
-	codec.List(c, 4, &s.imports, func(p *pendingImport) { p.form(c) })
-	codec.List(c, 1, &s.reports, func(r *memberReport) { r.form(c) })
-	s.fees.form(c)
+	codec.List(c, 4, &s.treasury, func(k **watchedKey) { codec.New(c, k).layout(c) })
+	s.stray.layout(c)
+	s.partial.layout(c)
+	codec.List(c, 4, &s.imports, func(p *pendingImport) { p.layout(c) })
+	codec.List(c, 1, &s.reports, func(r *memberReport) { r.layout(c) })
+	s.fees.layout(c)
 }
 
 // New returns the module of a federation that has read no block yet. network must be valid.
@@ -144,9 +144,9 @@ func New(keys Keys, network bitcoin.Network, params Params) *Module {
 		keys:    keys,
 		network: network,
 		params:  params,
-		outputs: blobmap.WithForm((*record).form),
+		outputs: blobmap.WithLayout((*record).layout),
 		unspent: newIndex(),
-		scripts: blobmap.WithForm((*Watch).form),
+		scripts: blobmap.WithLayout((*Watch).layout),
 		spent:   make(map[bitcoin.Height][]string),
 	}
 	m.headers = []header{{height: params.Birthday, hash: params.BirthdayHash}}
@@ -211,7 +211,7 @@ func (m *Module) prepare(view module.View, p module.Motion) (action, error) {
 	}
 	var o observation
 	switch {
-	case p.Kind != module.Observation || !codec.Read(p.Body, o.form):
+	case p.Kind != module.Observation || !codec.Read(p.Body, o.layout):
 		return nil, ErrMalformed
 	case o.tip != m.tip().hash:
 		return nil, ErrStale
@@ -264,25 +264,25 @@ type snapshot struct {
 	outputs, scripts []module.Hash
 }
 
-func (s *snapshot) form(c *codec.Codec) {
-	s.state.form(c)
-	formHashes(c, &s.outputs)
-	formHashes(c, &s.scripts)
+func (s *snapshot) layout(c *codec.Codec) {
+	s.state.layout(c)
+	layoutHashes(c, &s.outputs)
+	layoutHashes(c, &s.scripts)
 }
 
-func formHashes(c *codec.Codec, hashes *[]module.Hash) {
+func layoutHashes(c *codec.Codec, hashes *[]module.Hash) {
 	codec.List(c, 4, hashes, func(h *module.Hash) { c.Fixed(h[:]) })
 }
 
 // Snapshot returns the state without the content of its blobs. It has about 5 kB.
 func (m *Module) Snapshot() []byte {
-	return codec.Write((&snapshot{m.state, m.outputs.Blobs(), m.scripts.Blobs()}).form)
+	return codec.Write((&snapshot{m.state, m.outputs.Blobs(), m.scripts.Blobs()}).layout)
 }
 
 // Restore replaces the state by a snapshot. Load must follow.
 func (m *Module) Restore(raw []byte) error {
 	var s snapshot
-	if err := codec.Parse(raw, s.form); err != nil {
+	if err := codec.Parse(raw, s.layout); err != nil {
 		return fmt.Errorf("chain: snapshot: %w", err)
 	}
 	m.state = s.state

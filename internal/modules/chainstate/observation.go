@@ -56,7 +56,7 @@ type observation struct {
 	utxo   *UTXO
 }
 
-func (o *observation) form(c *codec.Codec) {
+func (o *observation) layout(c *codec.Codec) {
 	codec.Int(c, 1, &o.kind)
 	c.Fixed(o.tip[:])
 	switch o.kind {
@@ -77,7 +77,7 @@ func (o *observation) form(c *codec.Codec) {
 		codec.Int(c, 8, &o.number)
 		if c.More(o.utxo != nil) {
 			utxo := codec.New(c, &o.utxo)
-			formValue(c, &utxo.Value)
+			layoutValue(c, &utxo.Value)
 			codec.Int(c, 4, &utxo.Height)
 			c.Bool(&utxo.Coinbase)
 		}
@@ -87,7 +87,7 @@ func (o *observation) form(c *codec.Codec) {
 	c.Check(len(o.blocks) <= maxPayload)
 }
 
-func (o observation) encode() []byte { return codec.Write(o.form) }
+func (o observation) encode() []byte { return codec.Write(o.layout) }
 
 // A filteredBlock holds the parts of a block that match the filter. All members that have the same block and the same
 // version of the filter compute the same bytes.
@@ -115,17 +115,17 @@ type filteredOutput struct {
 	watch uint32 // an index into the block's watches
 }
 
-func (b *filteredBlock) form(c *codec.Codec) {
+func (b *filteredBlock) layout(c *codec.Codec) {
 	c.Fixed(b.hash[:])
 	codec.Int(c, 4, &b.time)
-	codec.List(c, 3, &b.watches, func(w *Watch) { w.form(c) })
+	codec.List(c, 3, &b.watches, func(w *Watch) { w.layout(c) })
 	codec.List(c, 3, &b.txs, func(tx *filteredTx) {
 		c.Fixed(tx.id[:])
 		codec.Number(c, &tx.position)
-		codec.List(c, 3, &tx.spends, func(op *wire.OutPoint) { bitcoin.FormOutPoint(c, op) })
+		codec.List(c, 3, &tx.spends, func(op *wire.OutPoint) { bitcoin.LayoutOutPoint(c, op) })
 		codec.List(c, 3, &tx.creates, func(o *filteredOutput) {
 			codec.Number(c, &o.index)
-			formValue(c, &o.value)
+			layoutValue(c, &o.value)
 			codec.Number(c, &o.watch)
 			c.Check(uint64(o.watch) < uint64(len(b.watches)))
 		})

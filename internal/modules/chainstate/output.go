@@ -38,10 +38,10 @@ type record struct {
 	createdBy, spentBy uint32
 }
 
-func (r *record) form(c *codec.Codec) {
-	bitcoin.FormOutPoint(c, &r.OutPoint)
-	formValue(c, &r.Value)
-	r.Watch.form(c)
+func (r *record) layout(c *codec.Codec) {
+	bitcoin.LayoutOutPoint(c, &r.OutPoint)
+	layoutValue(c, &r.Value)
+	r.Watch.layout(c)
 	codec.Number(c, &r.Height)
 	c.Bool(&r.Coinbase)
 	codec.Number(c, &r.createdBy)
@@ -52,7 +52,7 @@ func (r *record) form(c *codec.Codec) {
 	}
 }
 
-func formValue(c *codec.Codec, value *bitcoin.Sat) {
+func layoutValue(c *codec.Codec, value *bitcoin.Sat) {
 	codec.Number(c, value)
 	c.Check(value.Valid())
 }

@@ -42,7 +42,7 @@ type Params struct {
 	GapLimit uint32
 }
 
-func (p *Params) form(c *codec.Codec) {
+func (p *Params) layout(c *codec.Codec) {
 	codec.Int(c, 4, &p.Birthday)
 	c.Fixed(p.BirthdayHash[:])
 	codec.Int(c, 4, &p.GapLimit)
@@ -50,13 +50,13 @@ func (p *Params) form(c *codec.Codec) {
 }
 
 // Encode returns the 40 bytes that the charter holds.
-func (p Params) Encode() []byte { return codec.Write(p.form) }
+func (p Params) Encode() []byte { return codec.Write(p.layout) }
 
 // DecodeParams decodes the result of [Params.Encode]. It refuses an impossible height, and a gap limit
 // above MaxGapLimit.
 func DecodeParams(raw []byte) (Params, error) {
 	var p Params
-	if err := codec.Parse(raw, p.form); err != nil {
+	if err := codec.Parse(raw, p.layout); err != nil {
 		return Params{}, fmt.Errorf("chain: parameters: %w", err)
 	}
 	return p, nil

@@ -17,7 +17,7 @@ func TestObservationsAreRefusedWithTheReason(t *testing.T) {
 	if err := c.decideImport(c.importOf(wire.OutPoint{}, 0)); err != nil {
 		t.Fatal(err)
 	}
-	block, tip := codec.Write(new(filteredBlock).form), c.tip().height
+	block, tip := codec.Write(new(filteredBlock).layout), c.tip().height
 	found := func(height bitcoin.Height) observation {
 		return observation{kind: kindFound, number: c.imports[0].number, utxo: &UTXO{Value: 1000, Height: height}}
 	}

@@ -25,8 +25,8 @@ type strayPayment struct {
 	height   bitcoin.Height
 }
 
-func (p *strayPayment) form(c *codec.Codec) {
-	bitcoin.FormOutPoint(c, &p.outPoint)
+func (p *strayPayment) layout(c *codec.Codec) {
+	bitcoin.LayoutOutPoint(c, &p.outPoint)
 	codec.Int(c, 8, &p.value)
 	codec.Int(c, 4, &p.height)
 }

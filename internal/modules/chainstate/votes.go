@@ -15,7 +15,7 @@ func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte
 		return nil, nil
 	}
 	if report, isDue := r.report(local.Self()); isDue {
-		statements = [][]byte{codec.Write(report.form)}
+		statements = [][]byte{codec.Write(report.layout)}
 	}
 	if !r.isNodeUsable() {
 		return statements, nil

@@ -25,14 +25,14 @@ type Watch struct {
 	Path bitcoin.Path
 }
 
-func (w *Watch) form(c *codec.Codec) {
+func (w *Watch) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &w.Script)
 	codec.Bytes(c, 1, &w.Owner)
 	c.Fixed(w.Key[:])
-	formPath(c, &w.Path)
+	layoutPath(c, &w.Path)
 }
 
-func formPath(c *codec.Codec, p *bitcoin.Path) {
+func layoutPath(c *codec.Codec, p *bitcoin.Path) {
 	codec.Number(c, &p.Branch)
 	codec.Number(c, &p.Index)
 }
@@ -44,7 +44,7 @@ type branch struct {
 	count  uint32
 }
 
-func (b *branch) form(c *codec.Codec) {
+func (b *branch) layout(c *codec.Codec) {
 	codec.Int(c, 1, &b.number)
 	codec.Bytes(c, 1, &b.owner)
 	codec.Int(c, 4, &b.count)

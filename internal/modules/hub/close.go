@@ -10,7 +10,7 @@ import (
 // A closeProposal declares that no balance will grow any more, so that paydays stop waiting for that (P8).
 type closeProposal struct{}
 
-func (*closeProposal) form(c *codec.Codec) { c.Const(opClose) }
+func (*closeProposal) layout(c *codec.Codec) { c.Const(opClose) }
 
 // CloseProposal encodes the proposal to close the pool. All later paydays follow [pool.Terms.Closing].
 func CloseProposal() []byte { return encode(new(closeProposal)) }

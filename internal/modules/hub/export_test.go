@@ -67,13 +67,13 @@ func (m *Module) Items() int {
 // Encodings returns the encoding of each item in the state's maps.
 func (m *Module) Encodings() (all [][]byte) {
 	for _, r := range m.records.All() {
-		all = append(all, codec.Write(r.form))
+		all = append(all, codec.Write(r.layout))
 	}
 	for _, w := range m.rewards.All() {
-		all = append(all, codec.Write(w.form))
+		all = append(all, codec.Write(w.layout))
 	}
 	for _, p := range m.paydays.All() {
-		all = append(all, codec.Write(p.form))
+		all = append(all, codec.Write(p.layout))
 	}
 	for _, c := range m.tables.All() {
 		all = append(all, c.encode())
@@ -84,7 +84,7 @@ func (m *Module) Encodings() (all [][]byte) {
 // IsCanonical reports whether each decoder that accepts some bytes encodes its result to the same bytes.
 func IsCanonical(data []byte) bool {
 	for _, value := range []message{new(record), new(reward), new(payday), new(note)} {
-		if codec.Read(data, value.form) && !bytes.Equal(encode(value), data) {
+		if codec.Read(data, value.layout) && !bytes.Equal(encode(value), data) {
 			return false
 		}
 	}

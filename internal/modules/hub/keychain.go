@@ -28,7 +28,7 @@ type poolKey struct {
 	signature [64]byte
 }
 
-func (k *poolKey) form(c *codec.Codec) { c.Fixed(k.treasury[:], k.output[:], k.signature[:]) }
+func (k *poolKey) layout(c *codec.Codec) { c.Fixed(k.treasury[:], k.output[:], k.signature[:]) }
 
 func (k poolKey) script() []byte {
 	return append([]byte{txscript.OP_1, txscript.OP_DATA_32}, k.output[:]...)

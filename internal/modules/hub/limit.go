@@ -13,7 +13,7 @@ import (
 // A limitStatement announces the largest payday that its author's limits allow (P9).
 type limitStatement pool.Limit
 
-func (s *limitStatement) form(c *codec.Codec) {
+func (s *limitStatement) layout(c *codec.Codec) {
 	c.Const(opLimit)
 	codec.Int(c, 8, &s.Total, &s.Payee)
 	c.Check(min(s.Total, s.Payee) >= 0 && max(s.Total, s.Payee) <= bitcoin.MaxMoney)
@@ -24,9 +24,9 @@ type memberLimit struct {
 	limit  limitStatement
 }
 
-func (l *memberLimit) form(c *codec.Codec) {
+func (l *memberLimit) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &l.member)
-	l.limit.form(c)
+	l.limit.layout(c)
 }
 
 // limitOf returns the last statement of a member, or the zero value, which allows everything.

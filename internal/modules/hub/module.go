@@ -92,17 +92,17 @@ type state struct {
 	revision         uint64
 }
 
-func (s *state) form(c *codec.Codec) {
-	codec.List(c, 2, &s.keys, func(k *poolKey) { k.form(c) })
+func (s *state) layout(c *codec.Codec) {
+	codec.List(c, 2, &s.keys, func(k *poolKey) { k.layout(c) })
 	codec.List(c, 1, &s.endorsements, func(e *pool.Endorsement) { c.Fixed(e.Identity[:], e.Signature[:]) })
 	codec.Int(c, 8, &s.draft)
 	codec.Int(c, 4, &s.nextPayday, &s.oldAddressPaidAt)
 	c.Bool(&s.hasObjection)
 	codec.Int(c, 1, &s.skipped)
-	codec.List(c, 1, &s.limits, func(l *memberLimit) { l.form(c) })
+	codec.List(c, 1, &s.limits, func(l *memberLimit) { l.layout(c) })
 	c.Bool(&s.draftFailed)
 	codec.Int(c, 8, &s.backoff.Total, &s.backoff.Payee, &s.queued)
-	s.header.form(c)
+	s.header.layout(c)
 	c.Bool(&s.changed)
 	c.Bool(&s.blocked)
 	c.Bool(&s.closing)
@@ -114,8 +114,8 @@ func (s *state) form(c *codec.Codec) {
 func New(charter Charter, chain *chainstate.Module, wallet *wallet.Module, params Params) *Module {
 	m := &Module{
 		params: params, charter: charter.Bytes(), founders: charter.Committee(), chain: chain, wallet: wallet,
-		records: blobmap.WithForm((*record).form), rewards: blobmap.WithForm((*reward).form),
-		paydays: blobmap.WithForm((*payday).form),
+		records: blobmap.WithLayout((*record).layout), rewards: blobmap.WithLayout((*reward).layout),
+		paydays: blobmap.WithLayout((*payday).layout),
 		tables:  tableStore{blobmap.New(chunk.encode, decodeChunk)},
 		splits:  make(map[module.ProposalID]*pool.Payday),
 	}
@@ -259,10 +259,10 @@ type snapshot struct {
 	blobs [numMaps][]module.Hash
 }
 
-func (s *snapshot) form(c *codec.Codec) {
-	s.state.form(c)
+func (s *snapshot) layout(c *codec.Codec) {
+	s.state.layout(c)
 	for i := range s.blobs {
-		formHashes(c, &s.blobs[i])
+		layoutHashes(c, &s.blobs[i])
 	}
 }
 
@@ -272,13 +272,13 @@ func (m *Module) Snapshot() []byte {
 	for i, b := range m.maps() {
 		s.blobs[i] = b.Blobs()
 	}
-	return codec.Write(s.form)
+	return codec.Write(s.layout)
 }
 
 // Restore replaces the state by a snapshot. Load must follow.
 func (m *Module) Restore(raw []byte) error {
 	var s snapshot
-	if err := codec.Parse(raw, s.form); err != nil {
+	if err := codec.Parse(raw, s.layout); err != nil {
 		return fmt.Errorf("hub: snapshot: %w", err)
 	}
 	m.state = s.state

@@ -55,18 +55,18 @@ func (p Params) Validate() error {
 }
 
 // Encode returns the bytes that the charter holds.
-func (p Params) Encode() []byte { return codec.Write(p.form) }
+func (p Params) Encode() []byte { return codec.Write(p.layout) }
 
 // DecodeParams reads what Encode wrote, and validates the result.
 func DecodeParams(raw []byte) (Params, error) {
 	var p Params
-	if err := codec.Parse(raw, p.form); err != nil {
+	if err := codec.Parse(raw, p.layout); err != nil {
 		return Params{}, fmt.Errorf("hub: parameters: %w", err)
 	}
 	return p, p.Validate()
 }
 
-func (p *Params) form(c *codec.Codec) {
+func (p *Params) layout(c *codec.Codec) {
 	codec.Int(c, 2, &p.PaydayEvery, &p.RenewAfter, &p.Terms.WillDelay, &p.Terms.RungDelay, &p.Cut.BasisPoints)
 	codec.Int(c, 4, &p.Terms.IdleAfter)
 	codec.Int(c, 8, &p.MinCredit)

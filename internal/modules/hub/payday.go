@@ -37,11 +37,11 @@ type payday struct {
 	approvers []module.MemberID
 }
 
-func (p *payday) form(c *codec.Codec) {
+func (p *payday) layout(c *codec.Codec) {
 	codec.Int(c, 8, &p.proposal)
-	p.paydayDraft.form(c)
-	formOutPoints(c, &p.inputs)
-	formHashes(c, &p.tables)
+	p.paydayDraft.layout(c)
+	layoutOutPoints(c, &p.inputs)
+	layoutHashes(c, &p.tables)
 	codec.Int(c, 8, &p.payment)
 	codec.List(c, 1, &p.approvers, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
 }

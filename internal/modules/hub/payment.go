@@ -41,14 +41,14 @@ type note struct {
 	outbid bitcoin.Sat       // the fee of the fan-out that a cancellation replaces
 }
 
-func (n *note) form(c *codec.Codec) {
+func (n *note) layout(c *codec.Codec) {
 	codec.Int(c, 1, &n.kind)
 	codec.Int(c, 8, &n.payday)
 	codec.Int(c, 8, &n.outbid)
 }
 
 func noteOf(a wallet.Attempt) (n note) {
-	codec.Read(a.Note, n.form) // Only attempt writes notes.
+	codec.Read(a.Note, n.layout) // Only attempt writes notes.
 	return n
 }
 
@@ -104,7 +104,7 @@ func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wa
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
-	a := wallet.Attempt{Tx: tx.Tx, Note: codec.Write(n.form), Cancels: n.kind == cancel}
+	a := wallet.Attempt{Tx: tx.Tx, Note: codec.Write(n.layout), Cancels: n.kind == cancel}
 	for _, op := range inputs {
 		utxo, _ := m.chain.Output(op)
 		in, err := m.wallet.Input(utxo)

@@ -63,15 +63,15 @@ type willSpend struct {
 	fee  bitcoin.Sat
 }
 
-func (r *record) form(c *codec.Codec) {
+func (r *record) layout(c *codec.Codec) {
 	for _, op := range []*wire.OutPoint{&r.outPoint, &r.reward, &r.parent} {
-		bitcoin.FormOutPoint(c, op)
+		bitcoin.LayoutOutPoint(c, op)
 	}
 	codec.Int(c, 8, &r.value)
 	c.Fixed(r.key[:], r.table[:])
 	codec.Bytes(c, 1, &r.script)
 	codec.Int(c, 1, &r.state)
-	formHashes(c, &r.replaced)
+	layoutHashes(c, &r.replaced)
 	c.Bool(&r.isLate)
 	codec.List(c, 4, &r.fees, func(fee *bitcoin.Sat) { codec.Int(c, 8, fee) })
 	codec.Int(c, 4, &r.keepUntil)

@@ -92,12 +92,12 @@ type Report struct {
 	Table module.Hash
 }
 
-func (w *reward) form(c *codec.Codec) {
-	bitcoin.FormOutPoint(c, &w.outPoint)
+func (w *reward) layout(c *codec.Codec) {
+	bitcoin.LayoutOutPoint(c, &w.outPoint)
 	codec.Int(c, 8, &w.value, &w.upload.sum)
 	codec.Int(c, 4, &w.height)
 	c.Fixed(w.block[:], w.table[:], w.cancelled[:], w.upload.table[:], w.upload.next[:])
-	formOutPoints(c, &w.outputs)
+	layoutOutPoints(c, &w.outputs)
 	codec.Int(c, 4, &w.revision, &w.upload.accounts)
 	codec.Bytes(c, 1, &w.upload.last)
 	codec.List(c, 1, &w.reports, func(r *Report) {

@@ -25,7 +25,7 @@ type header struct {
 	digest module.Hash
 }
 
-func (h *header) form(c *codec.Codec) {
+func (h *header) layout(c *codec.Codec) {
 	codec.Int(c, 8, &h.number)
 	codec.Int(c, 4, &h.height)
 	codec.Int(c, 8, &h.time)
@@ -64,7 +64,7 @@ func (m *Module) updateHeader() {
 		signer := m.certified()
 		codec.Int(c, 4, &signer)
 		for _, l := range m.listing() {
-			bitcoin.FormOutPoint(c, &l.outPoint)
+			bitcoin.LayoutOutPoint(c, &l.outPoint)
 			codec.Int(c, 4, &l.height)
 			codec.Int(c, 1, &l.state)
 			c.Fixed(l.table[:])

@@ -32,9 +32,9 @@ const (
 )
 
 // A message is the body of a statement, an observation or a proposal.
-type message interface{ form(c *codec.Codec) }
+type message interface{ layout(c *codec.Codec) }
 
-func encode(m message) []byte { return codec.Write(m.form) }
+func encode(m message) []byte { return codec.Write(m.layout) }
 
 // decode returns a pointer to one of the types below, or nil if the bytes are malformed.
 func decode(raw []byte) message {
@@ -60,7 +60,7 @@ func decode(raw []byte) message {
 	case opPayday:
 		m = new(paydayDraft)
 	}
-	if m == nil || !codec.Read(raw, m.form) {
+	if m == nil || !codec.Read(raw, m.layout) {
 		return nil
 	}
 	return m
@@ -75,9 +75,9 @@ type reportStatement struct {
 	problem  Problem
 }
 
-func (s *reportStatement) form(c *codec.Codec) {
+func (s *reportStatement) layout(c *codec.Codec) {
 	c.Const(opReport)
-	bitcoin.FormOutPoint(c, &s.reward)
+	bitcoin.LayoutOutPoint(c, &s.reward)
 	codec.Int(c, 1, &s.revision)
 	c.Fixed(s.table[:])
 	codec.Int(c, 1, &s.problem)
@@ -87,7 +87,7 @@ func (s *reportStatement) form(c *codec.Codec) {
 // An endorsement is a founder's signature on the pool's first key (P19).
 type endorsement struct{ signature [64]byte }
 
-func (e *endorsement) form(c *codec.Codec) {
+func (e *endorsement) layout(c *codec.Codec) {
 	c.Const(opEndorse)
 	c.Fixed(e.signature[:])
 }
@@ -98,7 +98,7 @@ type certificate struct {
 	signature  [64]byte
 }
 
-func (s *certificate) form(c *codec.Codec) {
+func (s *certificate) layout(c *codec.Codec) {
 	c.Const(opCertify)
 	codec.Int(c, 2, &s.generation)
 	c.Fixed(s.signature[:])
@@ -113,9 +113,9 @@ type credit struct {
 	chunk    []byte
 }
 
-func (f *credit) form(c *codec.Codec) {
+func (f *credit) layout(c *codec.Codec) {
 	c.Const(opCredit)
-	bitcoin.FormOutPoint(c, &f.reward)
+	bitcoin.LayoutOutPoint(c, &f.reward)
 	codec.Int(c, 1, &f.revision)
 	c.Fixed(f.table[:])
 	c.Rest(&f.chunk)
@@ -125,9 +125,9 @@ func (f *credit) form(c *codec.Codec) {
 // A renewal is the observation that a UTXO should move to the pool's current address (P13).
 type renewal struct{ utxo wire.OutPoint }
 
-func (f *renewal) form(c *codec.Codec) {
+func (f *renewal) layout(c *codec.Codec) {
 	c.Const(opRenew)
-	bitcoin.FormOutPoint(c, &f.utxo)
+	bitcoin.LayoutOutPoint(c, &f.utxo)
 }
 
 // A Proposal is the content of a proposal to this module.
@@ -158,7 +158,7 @@ type paydayDraft struct {
 	amount bitcoin.Sat
 }
 
-func (d *paydayDraft) form(c *codec.Codec) {
+func (d *paydayDraft) layout(c *codec.Codec) {
 	c.Const(opPayday)
 	codec.Int(c, 4, &d.height)
 	c.Fixed(d.payees[:])
@@ -168,14 +168,14 @@ func (d *paydayDraft) form(c *codec.Codec) {
 
 // keyOf returns the key of an outpoint in a blobmap.Map.
 func keyOf(op wire.OutPoint) string {
-	return string(codec.Write(func(c *codec.Codec) { bitcoin.FormOutPoint(c, &op) }))
+	return string(codec.Write(func(c *codec.Codec) { bitcoin.LayoutOutPoint(c, &op) }))
 }
 
-func formOutPoints(c *codec.Codec, list *[]wire.OutPoint) {
-	codec.List(c, 4, list, func(op *wire.OutPoint) { bitcoin.FormOutPoint(c, op) })
+func layoutOutPoints(c *codec.Codec, list *[]wire.OutPoint) {
+	codec.List(c, 4, list, func(op *wire.OutPoint) { bitcoin.LayoutOutPoint(c, op) })
 }
 
-func formHashes(c *codec.Codec, list *[]module.Hash) {
+func layoutHashes(c *codec.Codec, list *[]module.Hash) {
 	codec.List(c, 4, list, func(hash *module.Hash) { c.Fixed(hash[:]) })
 }
 

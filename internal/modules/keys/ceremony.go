@@ -41,13 +41,13 @@ type ceremony struct {
 	sessions []*session
 }
 
-func (c *ceremony) form(cd *codec.Codec) {
+func (c *ceremony) layout(cd *codec.Codec) {
 	codec.Int(cd, 8, &c.number, &c.reconfiguration)
-	c.order.form(cd)
-	formParticipants(cd, &c.participants)
+	c.order.layout(cd)
+	layoutParticipants(cd, &c.participants)
 	cd.Fixed(c.record[:])
 	codec.Bytes(cd, 1, &c.public)
-	codec.List(cd, 2, &c.sessions, func(s **session) { codec.New(cd, s).form(cd) })
+	codec.List(cd, 2, &c.sessions, func(s **session) { codec.New(cd, s).layout(cd) })
 }
 
 func (c *ceremony) isReconfiguration() bool { return strings.HasPrefix(c.order.Name, TreasuryPrefix) }

@@ -139,7 +139,7 @@ func TestNodeThatOpensACeremonyLateGetsItsMessages(t *testing.T) {
 func TestNodeThatDroppedNothingAsksForNothing(t *testing.T) {
 	c := found(t, 4)
 	c.Delay = func(int, int) protocols.Time { return 50 }
-	request := ofKeys + string(codec.Write((&message{ceremony: 2}).form))
+	request := ofKeys + string(codec.Write((&message{ceremony: 2}).layout))
 	c.Send = func(from, to int, e protocols.Envelope) {
 		if string(e.Body) == request {
 			t.Errorf("node %d asks node %d to resend, want no request", from, to)
@@ -186,7 +186,7 @@ func TestRequestsToResendAreLimited(t *testing.T) {
 		}
 		c.Carry(from, to, e.Body)
 	}
-	request := module.Message{From: c.members[2].id, Body: codec.Write((&message{ceremony: 2}).form)}
+	request := module.Message{From: c.members[2].id, Body: codec.Write((&message{ceremony: 2}).layout)}
 	for range 100 {
 		c.Do(0, c.node(0).handle(request))
 		c.Run(10)

@@ -586,7 +586,7 @@ func (n *node) Tick(now protocols.Time) module.Effects {
 
 // decode returns a statement that a reactor has made.
 func decode(raw []byte) (s statement) {
-	if !codec.Read(raw, s.form) {
+	if !codec.Read(raw, s.layout) {
 		panic("a reactor desires a malformed statement")
 	}
 	return s

@@ -23,14 +23,14 @@ type forgotten struct {
 	last uint64
 }
 
-func (f *forgotten) form(c *codec.Codec) { codec.Int(c, 8, &f.last) }
+func (f *forgotten) layout(c *codec.Codec) { codec.Int(c, 8, &f.last) }
 
 // load takes its own record, and returns the others.
 func (f *forgotten) load(records []protocols.Record) (rest []protocols.Record, _ error) {
 	for _, record := range records {
 		if record.Key != forgottenKey {
 			rest = append(rest, record)
-		} else if err := codec.Parse(record.Value, f.form); err != nil {
+		} else if err := codec.Parse(record.Value, f.layout); err != nil {
 			return nil, fmt.Errorf("keys: record %q: %w", forgottenKey, err)
 		}
 	}
@@ -47,7 +47,7 @@ func (f *forgotten) update(isRestored bool, newest uint64, out *module.Effects) 
 	if isRestored {
 		f.last = allCeremonies
 	}
-	out.Persist = append(out.Persist, protocols.Record{Key: forgottenKey, Value: codec.Write(f.form)})
+	out.Persist = append(out.Persist, protocols.Record{Key: forgottenKey, Value: codec.Write(f.layout)})
 }
 
 // barsEchoes reports whether this node must echo no other sender in a ceremony. A committee that tolerates no faulty

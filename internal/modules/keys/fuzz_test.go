@@ -134,8 +134,8 @@ func (stageLocal) Proposals() []module.OpenProposal { return nil }
 // sender.
 func FuzzReactor(f *testing.F) {
 	newStage(f)
-	f.Add("2/v/old", []byte{1}, codec.Write((&message{ceremony: 3}).form))
-	f.Add("3/v/corrupt", []byte{1}, codec.Write((&message{ceremony: 3, body: []byte{1, 1, 'x'}}).form))
+	f.Add("2/v/old", []byte{1}, codec.Write((&message{ceremony: 3}).layout))
+	f.Add("3/v/corrupt", []byte{1}, codec.Write((&message{ceremony: 3, body: []byte{1, 1, 'x'}}).layout))
 	f.Fuzz(func(t *testing.T, key string, value, body []byte) {
 		s := newStage(t)
 		local, self, sender := stageLocal{s}, s.members[0], s.members[4].id

@@ -32,7 +32,7 @@ type message struct {
 // forgetfulBody says that the sender was restored, and echoes no other node in this ceremony (K2).
 const forgetfulBody = "\x00"
 
-func (m *message) form(c *codec.Codec) {
+func (m *message) layout(c *codec.Codec) {
 	codec.Int(c, 8, &m.ceremony)
 	c.Rest(&m.body)
 }
@@ -117,7 +117,7 @@ func (r *Reactor) openGeneration(local module.Local, out *module.Effects) (*gene
 
 func (g *generation) send(to module.MemberID, body []byte, out *module.Effects) {
 	m := message{ceremony: g.context.Number, body: body}
-	out.Send = append(out.Send, protocols.Envelope{To: to, Protocol: protocols.Echo, Body: codec.Write(m.form)})
+	out.Send = append(out.Send, protocols.Envelope{To: to, Protocol: protocols.Echo, Body: codec.Write(m.layout)})
 }
 
 // reportRestore tells a peer if it must expect no echoes from this node, so that it does not blame the senders.

@@ -54,7 +54,7 @@ func (o Options) Threshold(n int) int {
 	return protocols.Threshold(n)
 }
 
-func (o *Options) form(c *codec.Codec) {
+func (o *Options) layout(c *codec.Codec) {
 	c.Bool(&o.Majority)
 	c.Bool(&o.Once)
 }
@@ -93,11 +93,11 @@ type Key struct {
 	Position int
 }
 
-func (k *Key) form(c *codec.Codec) {
+func (k *Key) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &k.Name)
 	codec.Int(c, 1, &k.Kind)
 	codec.Int(c, 1, &k.Suite)
-	k.Options.form(c)
+	k.Options.layout(c)
 	codec.Bytes(c, 1, &k.Public)
 	c.Fixed(k.ChainCode[:], k.Record[:])
 	codec.Int(c, 4, &k.Committee)
@@ -155,10 +155,10 @@ type Order struct {
 	Proposal module.ProposalID
 }
 
-func (o *Order) form(c *codec.Codec) {
+func (o *Order) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &o.Name)
 	codec.Int(c, 1, &o.Suite)
-	o.Options.form(c)
+	o.Options.layout(c)
 	codec.Int(c, 8, &o.Proposal)
 }
 

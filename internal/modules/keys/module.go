@@ -78,15 +78,15 @@ type state struct {
 	convicted []module.MemberID
 }
 
-func (s *state) form(c *codec.Codec) {
-	codec.List(c, 4, &s.keys, func(key *Key) { key.form(c) })
-	codec.List(c, 4, &s.retired, func(key *Key) { key.form(c) })
-	codec.List(c, 4, &s.everRetired, func(order *Order) { order.form(c) })
-	codec.List(c, 1, &s.queue, func(order *Order) { order.form(c) })
+func (s *state) layout(c *codec.Codec) {
+	codec.List(c, 4, &s.keys, func(key *Key) { key.layout(c) })
+	codec.List(c, 4, &s.retired, func(key *Key) { key.layout(c) })
+	codec.List(c, 4, &s.everRetired, func(order *Order) { order.layout(c) })
+	codec.List(c, 1, &s.queue, func(order *Order) { order.layout(c) })
 	codec.Int(c, 8, &s.ceremonies, &s.revision)
-	formIDs(c, &s.convicted)
+	layoutIDs(c, &s.convicted)
 	if c.More(s.running != nil) {
-		codec.New(c, &s.running).form(c)
+		codec.New(c, &s.running).layout(c)
 	}
 }
 
@@ -109,7 +109,7 @@ func (m *Module) IsGuest(id module.MemberID) bool {
 func (m *Module) Apply(env module.Env, from module.MemberID, raw []byte) error {
 	var s statement
 	switch {
-	case !codec.Read(raw, s.form):
+	case !codec.Read(raw, s.layout):
 		return ErrMalformed
 	case s.op == opKeyProof:
 		return m.applyKeyProof(env, s)
@@ -212,12 +212,12 @@ func (m *Module) Blobs() []module.Hash {
 }
 
 // Snapshot returns the whole state. It has about 130 bytes for each key, and more while a ceremony runs.
-func (m *Module) Snapshot() []byte { return codec.Write(m.form) }
+func (m *Module) Snapshot() []byte { return codec.Write(m.layout) }
 
 // Restore replaces the state by a snapshot.
 func (m *Module) Restore(snapshot []byte) error {
 	var restored state
-	if err := codec.Parse(snapshot, restored.form); err != nil {
+	if err := codec.Parse(snapshot, restored.layout); err != nil {
 		return fmt.Errorf("keys: snapshot: %w", err)
 	}
 	m.state = restored

@@ -130,7 +130,7 @@ func (j responseJob) run() (r response, err error) {
 		return response{}, err
 	}
 	j.observation.record = record{keys: transcript.Keys(), data: transcript.Bytes()}.encode()
-	r = response{record: j.observation.record, observation: codec.Write(j.observation.form)}
+	r = response{record: j.observation.record, observation: codec.Write(j.observation.layout)}
 	if j.hostSecret == nil {
 		return r, nil
 	}

@@ -49,12 +49,12 @@ type Proposal struct {
 	Options       // only for NewKey
 }
 
-func (r *Proposal) form(c *codec.Codec) {
+func (r *Proposal) layout(c *codec.Codec) {
 	codec.Int(c, 1, &r.Action)
 	c.Check(r.Action == NewKey || r.Action == Retire)
 	if r.Action == NewKey {
 		codec.Int(c, 1, &r.Suite)
-		r.Options.form(c)
+		r.Options.layout(c)
 	}
 	name := []byte(r.Name)
 	c.Rest(&name)
@@ -68,18 +68,18 @@ func (r *Proposal) order(id module.ProposalID) Order {
 
 // NewKeyProposal encodes the proposal to make a signer key. See [CheckName] for valid names.
 func NewKeyProposal(name string, suite Suite, options Options) []byte {
-	return codec.Write((&Proposal{Action: NewKey, Name: name, Suite: suite, Options: options}).form)
+	return codec.Write((&Proposal{Action: NewKey, Name: name, Suite: suite, Options: options}).layout)
 }
 
 // RetireProposal encodes the proposal to retire a key.
 func RetireProposal(name string) []byte {
-	return codec.Write((&Proposal{Action: Retire, Name: name}).form)
+	return codec.Write((&Proposal{Action: Retire, Name: name}).layout)
 }
 
 // ParseProposal decodes a proposal, or returns ErrMalformed. It does not check name and suite.
 func ParseProposal(body []byte) (Proposal, error) {
 	var r Proposal
-	if !codec.Read(body, r.form) {
+	if !codec.Read(body, r.layout) {
 		return Proposal{}, ErrMalformed
 	}
 	return r, nil

@@ -125,7 +125,7 @@ func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects 
 	switch input := input.(type) {
 	case module.Message:
 		var m message
-		if !codec.Read(input.Body, m.form) {
+		if !codec.Read(input.Body, m.layout) {
 			out.Blame(input.From, FaultMalformed, "")
 		} else if g != nil && g.context.Number == m.ceremony {
 			g.receive(local.Now(), input.From, m.body, &out)

@@ -28,7 +28,7 @@ type record struct {
 	data []byte
 }
 
-func (r *record) form(c *codec.Codec) {
+func (r *record) layout(c *codec.Codec) {
 	codec.List(c, 1, &r.keys, func(key *reshare.Key) {
 		codec.Bytes(c, 1, &key.Public)
 		codec.List(c, 1, &key.PublicShares, func(share *[]byte) { c.Next(len(key.Public), share) })
@@ -40,24 +40,24 @@ func (r *record) form(c *codec.Codec) {
 		c.Fixed(params.Ceremony[:])
 		codec.Int(c, 1, &params.Suite)
 		codec.Int(c, 1, &params.Threshold)
-		formParticipants(c, &params.Participants)
+		layoutParticipants(c, &params.Participants)
 	}
 	c.Rest(&r.data)
 }
 
-func formParticipants(c *codec.Codec, participants *[]dkg.Member) {
+func layoutParticipants(c *codec.Codec, participants *[]dkg.Member) {
 	codec.List(c, 1, participants, func(p *dkg.Member) {
 		codec.Bytes(c, 1, &p.ID)
 		c.Fixed(p.HostKey[:])
 	})
 }
 
-func (r record) encode() []byte { return codec.Write(r.form) }
+func (r record) encode() []byte { return codec.Write(r.layout) }
 
 // loadRecord decodes a blob that the state lists. The result shares memory with the blob.
 func loadRecord(view module.View, hash module.Hash) (record, error) {
 	var r record
-	if !codec.Read(view.Blob(hash), r.form) || len(r.keys) == 0 {
+	if !codec.Read(view.Blob(hash), r.layout) || len(r.keys) == 0 {
 		return record{}, fmt.Errorf("%w: blob %v", errRecord, hash)
 	}
 	return r, nil

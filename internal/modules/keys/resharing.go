@@ -45,7 +45,7 @@ func (m *Module) applyDealing(env module.Env, s *session, from module.MemberID, 
 // it in a job, and each receiver computes it again before it acknowledges.
 func (m *Module) checkTranscript(raw []byte) (*session, transcriptObservation, error) {
 	var o transcriptObservation
-	if !codec.Read(raw, o.form) {
+	if !codec.Read(raw, o.layout) {
 		return nil, o, ErrMalformed
 	}
 	s, err := m.session(o.ceremony, o.session)

@@ -59,7 +59,7 @@ type ack struct {
 	signature [reshare.AckSize]byte
 }
 
-func (s *session) form(c *codec.Codec) {
+func (s *session) layout(c *codec.Codec) {
 	codec.List(c, 1, &s.keys, func(i *int) { codec.Int(c, 4, i) })
 	codec.Int(c, 1, &s.threshold)
 	codec.List(c, 1, &s.dealings, func(item **dealing) {

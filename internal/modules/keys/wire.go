@@ -38,7 +38,7 @@ type statement struct {
 	body []byte
 }
 
-func (s *statement) form(c *codec.Codec) {
+func (s *statement) layout(c *codec.Codec) {
 	codec.Int(c, 1, &s.op)
 	if s.op != opKeyProof {
 		codec.Int(c, 8, &s.ceremony)
@@ -64,7 +64,7 @@ func (s *statement) form(c *codec.Codec) {
 	}
 }
 
-func (s statement) encode() []byte { return codec.Write(s.form) }
+func (s statement) encode() []byte { return codec.Write(s.layout) }
 
 // A transcriptObservation is the module's only observation: the weighted sum of a session's dealings (K3).
 type transcriptObservation struct {
@@ -78,14 +78,14 @@ type transcriptObservation struct {
 	record []byte
 }
 
-func (o *transcriptObservation) form(c *codec.Codec) {
+func (o *transcriptObservation) layout(c *codec.Codec) {
 	codec.Int(c, 8, &o.ceremony)
 	codec.Int(c, 2, &o.session)
 	c.Fixed(o.basis[:])
 	c.Rest(&o.record)
 }
 
-// formIDs is the encoding of a list of nodes.
-func formIDs(c *codec.Codec, ids *[]module.MemberID) {
+// layoutIDs is the encoding of a list of nodes.
+func layoutIDs(c *codec.Codec, ids *[]module.MemberID) {
 	codec.List(c, 1, ids, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
 }

@@ -40,7 +40,7 @@ type order struct {
 	reason string // empty unless paused
 }
 
-func (o *order) form(c *codec.Codec) {
+func (o *order) layout(c *codec.Codec) {
 	codec.Int(c, 8, &o.serial)
 	c.Bool(&o.paused)
 	codec.Bytes(c, 1, &o.reason)
@@ -65,7 +65,7 @@ func (*Module) Name() string { return Name }
 // Apply stores the sender's order, unless the state has a newer one.
 func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) error {
 	var next order
-	if !codec.Read(statement, next.form) {
+	if !codec.Read(statement, next.layout) {
 		return ErrMalformed
 	}
 	if last := m.orders[from]; next.serial > last.serial {
@@ -91,23 +91,23 @@ func (m *Module) Switch(env module.Env) {
 	maps.DeleteFunc(m.orders, func(id module.MemberID, _ order) bool { return !env.Committee().Has(id) })
 }
 
-func (m *Module) form(c *codec.Codec) {
+func (m *Module) layout(c *codec.Codec) {
 	members := slices.Sorted(maps.Keys(m.orders))
 	codec.List(c, 1, &members, func(id *module.MemberID) {
 		codec.Bytes(c, 1, id)
 		o := m.orders[*id]
-		o.form(c)
+		o.layout(c)
 		m.orders[*id] = o
 	})
 }
 
 // Snapshot implements [module.Module].
-func (m *Module) Snapshot() []byte { return codec.Write(m.form) }
+func (m *Module) Snapshot() []byte { return codec.Write(m.layout) }
 
 // Restore implements [module.Module].
 func (m *Module) Restore(snapshot []byte) error {
 	restored := New()
-	if err := codec.Parse(snapshot, restored.form); err != nil {
+	if err := codec.Parse(snapshot, restored.layout); err != nil {
 		return fmt.Errorf("pause: snapshot: %w", err)
 	}
 	*m = *restored

@@ -31,7 +31,7 @@ func NewReactor(m *Module, self module.MemberID) *Reactor { return &Reactor{stat
 // Start loads the order that an earlier process has stored.
 func (r *Reactor) Start(records []protocols.Record) error {
 	for _, record := range records {
-		if err := codec.Parse(record.Value, r.own.form); err != nil {
+		if err := codec.Parse(record.Value, r.own.layout); err != nil {
 			return fmt.Errorf("pause: record %q: %w", record.Key, err)
 		}
 	}
@@ -81,13 +81,13 @@ func (r *Reactor) Resume(local module.Local) module.Effects { return r.store(loc
 func (r *Reactor) store(local module.Local, o order) module.Effects {
 	o.serial = max(r.own.serial, r.state.orders[r.self].serial, uint64(max(0, local.Date()))) + 1
 	r.own, r.isFresh = o, true
-	return module.Effects{Persist: []protocols.Record{{Key: "order", Value: codec.Write(o.form)}}}
+	return module.Effects{Persist: []protocols.Record{{Key: "order", Value: codec.Write(o.layout)}}}
 }
 
 // Desired returns the stored order until the log has it.
 func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte) {
 	if r.own.serial > r.state.orders[r.self].serial && local.Committee().Has(r.self) {
-		statements = append(statements, codec.Write(r.own.form))
+		statements = append(statements, codec.Write(r.own.layout))
 	}
 	return statements, nil
 }

@@ -25,7 +25,7 @@ func (e *entry) subject() Subject { return Subject{e.Key, e.Reference, e.digest}
 // isKnown is false until the payload has been decoded.
 func (s Subject) isKnown() bool { return s.Digest != module.Hash{} }
 
-func (s *Subject) form(c *codec.Codec) {
+func (s *Subject) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &s.Key)
 	codec.Bytes(c, 1, &s.Reference)
 	c.Fixed(s.Digest[:])
@@ -34,7 +34,7 @@ func (s *Subject) form(c *codec.Codec) {
 // label identifies what a request claims to be for, such as a file's name. It serves only for warnings (G21).
 func (e *entry) label() module.Hash {
 	claim := Subject{e.Key, e.Reference, module.Hash(sum(e.Context))}
-	return module.Hash(sum(codec.Write(claim.form)))
+	return module.Hash(sum(codec.Write(claim.layout)))
 }
 
 type labelUse struct {
@@ -64,20 +64,20 @@ func (r *Reactor) newAnswer(e *entry, verdict Verdict, credential string) Answer
 	}
 }
 
-func (a *Answer) form(c *codec.Codec) {
-	a.Subject.form(c)
+func (a *Answer) layout(c *codec.Codec) {
+	a.Subject.layout(c)
 	c.Fixed(a.Request[:])
 	codec.Bytes(c, 1, &a.Proposer)
 	codec.Int(c, 8, &a.Deadline)
 	codec.Bytes(c, 1, &a.Credential)
-	a.verdict.form(c)
+	a.verdict.layout(c)
 	c.Bool(&a.isStanding)
 	codec.Int(c, 8, &a.pauseSerial)
 	c.Fixed(a.label[:])
 }
 
 func (a *Answer) recordKey() string {
-	return fmt.Sprintf("%s%x", answerPrefix, sum(codec.Write(a.form)))
+	return fmt.Sprintf("%s%x", answerPrefix, sum(codec.Write(a.layout)))
 }
 
 // answerTo returns the operator's verdict on a request, or the zero value. An approval comes with its deadline.
@@ -111,7 +111,7 @@ func (r *Reactor) isLive(a Answer) bool {
 func (r *Reactor) saveAnswer(fx *module.Effects, a Answer) {
 	if !slices.Contains(r.answers[a.Subject], a) {
 		r.addAnswer(a)
-		write(fx, a.recordKey(), codec.Write(a.form))
+		write(fx, a.recordKey(), codec.Write(a.layout))
 	}
 }
 
@@ -128,7 +128,7 @@ func (r *Reactor) addAnswer(a Answer) {
 // loadAnswer reads the record of an answer.
 func (r *Reactor) loadAnswer(record protocols.Record) error {
 	var a Answer
-	if err := codec.Parse(record.Value, a.form); err != nil {
+	if err := codec.Parse(record.Value, a.layout); err != nil {
 		return fmt.Errorf("signer: record %q: %w", record.Key, err)
 	}
 	r.addAnswer(a)

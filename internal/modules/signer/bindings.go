@@ -32,7 +32,7 @@ type bindProposal struct {
 	payload         []byte // encoded
 }
 
-func (p *bindProposal) form(c *codec.Codec) {
+func (p *bindProposal) layout(c *codec.Codec) {
 	c.Fixed(p.request[:], p.digest[:])
 	codec.Bytes(c, 1, &p.key)
 	codec.Bytes(c, 1, &p.reference)
@@ -51,7 +51,7 @@ type binding struct {
 	offset uint64
 }
 
-func (b *binding) form(c *codec.Codec) {
+func (b *binding) layout(c *codec.Codec) {
 	c.Fixed(b.request[:], b.digest[:])
 	codec.Bytes(c, 1, &b.key)
 	codec.Int(c, 8, &b.offset)
@@ -66,7 +66,7 @@ type series struct {
 	watermark  string // the highest reference whose binding was dropped, or empty
 }
 
-func (s *series) form(c *codec.Codec) {
+func (s *series) layout(c *codec.Codec) {
 	codec.Int(c, 8, &s.nextOffset)
 	codec.Int(c, 4, &s.count)
 	codec.Bytes(c, 1, &s.watermark)
@@ -81,9 +81,9 @@ type bindingTable struct {
 
 func newBindingTable() bindingTable {
 	return bindingTable{
-		byReference: blobmap.WithForm((*binding).form),
-		payloads:    blobmap.WithForm(func(part *[]byte, c *codec.Codec) { c.Rest(part) }),
-		series:      blobmap.WithForm((*series).form),
+		byReference: blobmap.WithLayout((*binding).layout),
+		payloads:    blobmap.WithLayout(func(part *[]byte, c *codec.Codec) { c.Rest(part) }),
+		series:      blobmap.WithLayout((*series).layout),
 	}
 }
 
@@ -139,7 +139,7 @@ func (t bindingTable) payload(b binding) (payload Payload) {
 	for _, part := range t.payloads.Prefix(payloadPrefix(b.key, b.offset)) {
 		encoded = append(encoded, part...)
 	}
-	if !codec.Read(encoded, payload.form) {
+	if !codec.Read(encoded, payload.layout) {
 		return Payload{}
 	}
 	return payload
@@ -155,8 +155,8 @@ type storedMap interface {
 
 func (t bindingTable) maps() []storedMap { return []storedMap{t.byReference, t.payloads, t.series} }
 
-// form describes the table by the hashes of its blobs.
-func (t bindingTable) form(c *codec.Codec) {
+// layout describes the table by the hashes of its blobs.
+func (t bindingTable) layout(c *codec.Codec) {
 	for _, m := range t.maps() {
 		var blobs []module.Hash
 		if !c.Reading() {

@@ -36,9 +36,9 @@ func (e *blobEnv) PutBlob(content []byte) module.Hash {
 func bindMotion(number int, payload Payload) module.Motion {
 	p := bindProposal{
 		key: "app", publicKey: appPublic.SerializeCompressed(), reference: fmt.Sprint(number),
-		payload: codec.Write(payload.form),
+		payload: codec.Write(payload.layout),
 	}
-	return module.Motion{Kind: module.Proposal, Body: codec.Write(p.form)}
+	return module.Motion{Kind: module.Proposal, Body: codec.Write(p.layout)}
 }
 
 // TestBindingsOutliveTheirPayloads checks rules G14 and G15: a snapshot has every binding, and the newest payloads.

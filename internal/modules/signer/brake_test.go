@@ -58,7 +58,7 @@ func newDrill(t *testing.T, dc drillCase) *drill {
 		params.Approve, params.Credential = true, "token"
 		if own := n.propose(params); own != d.id { // The others refuse it, and the approval stands.
 			for _, other := range d.nodes[1:] {
-				n.receive(other, codec.Write((&message{typ: msgVerdict, id: own, verdict: Verdict{Vote: Refuse}}).form))
+				n.receive(other, codec.Write((&message{typ: msgVerdict, id: own, verdict: Verdict{Vote: Refuse}}).layout))
 			}
 		}
 	} else if dc.stage != "asked" {

@@ -56,7 +56,7 @@ func (w *walk) fatalf(format string, args ...any) {
 }
 
 func (w *walk) tell(m message) {
-	w.apply(w.reactor.Handle(w, module.Message{From: w.faulty, Body: codec.Write(m.form)}))
+	w.apply(w.reactor.Handle(w, module.Message{From: w.faulty, Body: codec.Write(m.layout)}))
 }
 
 func (w *walk) operatorSays(r Request, p AnswerParams) (Brake, bool) {

@@ -33,11 +33,11 @@ func FuzzMessage(f *testing.F) {
 	id := newCluster(f, 4, 4).nodes[0].propose(hashRequest("a"))
 	request := Request{Key: "app", PublicKey: appPublic.SerializeCompressed(), Deadline: startDate + minute}
 	for _, request.Payload = range []Payload{{Kind: PSBT, Data: data}, {Kind: BIP322, Path: []uint32{1}}} {
-		f.Add(codec.Write((&message{typ: msgRequest, request: request}).form))
+		f.Add(codec.Write((&message{typ: msgRequest, request: request}).layout))
 	}
 	for _, typ := range []messageType{msgEnd, msgInventory, msgVerdict, msgSignatures} {
 		m := message{typ: typ, id: id, verdict: Verdict{Refuse, "no"}, signatures: [][]byte{make([]byte, 64)}}
-		f.Add(codec.Write(m.form))
+		f.Add(codec.Write(m.layout))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		c := newCluster(t, 4, 4)

@@ -53,7 +53,7 @@ func (m *Module) Decide(_ module.Env, motion module.Motion) error {
 }
 
 func (m *Module) admit(motion module.Motion) (p bindProposal, err error) {
-	if motion.Kind != module.Proposal || !codec.Read(motion.Body, p.form) {
+	if motion.Kind != module.Proposal || !codec.Read(motion.Body, p.layout) {
 		return p, errNotBinding
 	}
 	key, ok := m.keys.Key(p.key)
@@ -70,12 +70,12 @@ func (m *Module) admit(motion module.Motion) (p bindProposal, err error) {
 func (*Module) EndEntry(module.Env) {}
 
 // Snapshot implements [module.Module].
-func (m *Module) Snapshot() []byte { return codec.Write(m.bindings.form) }
+func (m *Module) Snapshot() []byte { return codec.Write(m.bindings.layout) }
 
 // Restore implements [module.Module].
 func (m *Module) Restore(snapshot []byte) error {
 	restored := newBindingTable()
-	err := codec.Parse(snapshot, restored.form)
+	err := codec.Parse(snapshot, restored.layout)
 	if err == nil {
 		m.bindings = restored
 	}

@@ -105,9 +105,9 @@ func (r *Reactor) advanceBinding(local *moment, e *entry) (changed bool) {
 	if v.proposal == nil {
 		p := bindProposal{
 			request: e.ID, digest: v.plan.digest, key: e.Key, reference: e.Reference, publicKey: e.PublicKey,
-			payload: codec.Write(e.Payload.form),
+			payload: codec.Write(e.Payload.layout),
 		}
-		v.proposal = codec.Write(p.form)
+		v.proposal = codec.Write(p.layout)
 	}
 	if isApproved := local.isApproved(e); isApproved != v.votesYes {
 		v.votesYes, changed = isApproved, true
@@ -135,7 +135,7 @@ func (r *Reactor) Proposing(module.Local) (proposals []module.OwnProposal) {
 // The deadline must be that of the request, or a faulty proposer could keep the votes, and add its own days later.
 func (r *Reactor) Review(local module.Local, motion module.Motion) error {
 	var p bindProposal
-	if err := codec.Parse(motion.Body, p.form); err != nil {
+	if err := codec.Parse(motion.Body, p.layout); err != nil {
 		return err
 	}
 	e := r.byID[p.request]

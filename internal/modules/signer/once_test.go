@@ -304,10 +304,10 @@ func TestCancellingWithdrawsAtOnce(t *testing.T) {
 func TestReferenceMustFitTheKey(t *testing.T) {
 	once, plain := newOnceCluster(t, 2), newCluster(t, 2, 2)
 	long := strings.Repeat("7", MaxReference+1)
-	const form = "NUMBER/TEXT"
+	const layout = "NUMBER/TEXT"
 	for reference, reason := range map[string]string{
 		"7": "takes none", "": "give one", "7/7\n": "printable", long: "128 bytes",
-		"order 7": form, "07": form, "+7": form, "-7": form, "7 ": form, "7.0": form, "7/": form, "/7": form, "٧": form,
+		"order 7": layout, "07": layout, "+7": layout, "-7": layout, "7 ": layout, "7.0": layout, "7/": layout, "/7": layout, "٧": layout,
 	} {
 		c := once
 		if reference == "7" {
@@ -322,7 +322,7 @@ func TestReferenceMustFitTheKey(t *testing.T) {
 			Key: p.Key, PublicKey: n.keys[p.Key].Public, Payload: p.Payload, Deadline: n.Date() + minute,
 			Reference: strings.ReplaceAll(reference, "\n", "?"),
 		}}
-		if n.receive(proposer, bytes.ReplaceAll(codec.Write(m.form), []byte("7?"), []byte("7\n"))); len(n.asked) > 0 {
+		if n.receive(proposer, bytes.ReplaceAll(codec.Write(m.layout), []byte("7?"), []byte("7\n"))); len(n.asked) > 0 {
 			t.Errorf("reference %q reaches the validator", reference)
 		}
 	}

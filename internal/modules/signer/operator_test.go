@@ -121,7 +121,7 @@ func TestAProposerCannotEraseARefusal(t *testing.T) {
 			t.Run(fmt.Sprintf("%+v%v", dc, end), func(t *testing.T) {
 				d := newDrill(t, dc)
 				d.step("reject")
-				d.n.receive(d.peer, codec.Write((&message{typ: end, id: d.id}).form))
+				d.n.receive(d.peer, codec.Write((&message{typ: end, id: d.id}).layout))
 				d.n.restart()
 				d.run(2 * hop)
 				d.n.approve(d.n.hanging)
@@ -182,7 +182,7 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 			}
 			n.keys = known
 			n.settle()
-			n.receive(peer, codec.Write((&message{typ: msgEnd, id: id}).form))
+			n.receive(peer, codec.Write((&message{typ: msgEnd, id: id}).layout))
 			n.do(n.reactor.Revoke("another token"))
 			_, fx, err := n.reactor.Withdraw(n, ended)
 			if n.do(fx); !errors.Is(err, map[Vote]error{Approve: ErrApproved}[row.want]) {
@@ -229,7 +229,7 @@ func TestAForgedTagCannotBlockTheGenuineOne(t *testing.T) {
 		forged := n.wantState(id, Open).Request
 		forged.Proposer, forged.Context = forger.id, []byte(context)
 		forged.ID = forged.hash(n.committee.Federation)
-		n.receive(forger, codec.Write((&message{typ: msgRequest, request: forged}).form))
+		n.receive(forger, codec.Write((&message{typ: msgRequest, request: forged}).layout))
 		if got := verdictOf(n.wantState(forged.ID, Open), n); got.Reason != errGitObject.Error() {
 			t.Errorf("the context %q gets %+v, want %v", context, got, errGitObject)
 		}

@@ -113,7 +113,7 @@ func (p *Payload) check() error {
 // tweaked reports whether a message is signed by a Taproot output key.
 func (p *Payload) tweaked() bool { return p.Taproot || p.Kind == BIP322 }
 
-func (p *Payload) form(c *codec.Codec) {
+func (p *Payload) layout(c *codec.Codec) {
 	codec.Int(c, 1, &p.Kind)
 	codec.Bytes(c, 4, &p.Data)
 	codec.List(c, 1, &p.Path, func(index *uint32) { codec.Int(c, 4, index) })
@@ -128,5 +128,5 @@ func (p Payload) clone() Payload {
 }
 
 func (p *Payload) equal(other *Payload) bool {
-	return bytes.Equal(codec.Write(p.form), codec.Write(other.form))
+	return bytes.Equal(codec.Write(p.layout), codec.Write(other.layout))
 }

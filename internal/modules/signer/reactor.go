@@ -164,7 +164,7 @@ func (r *Reactor) Handle(local module.Local, input module.Input) (fx module.Effe
 
 func (r *Reactor) handleMessage(local module.Local, fx *module.Effects, in module.Message) {
 	var m message
-	if err := codec.Parse(in.Body, m.form); err != nil {
+	if err := codec.Parse(in.Body, m.layout); err != nil {
 		fx.Blame(in.From, FaultMalformed, err.Error())
 		return
 	}

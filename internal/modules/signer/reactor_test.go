@@ -46,12 +46,12 @@ func (n *node) receiveRequest(from *node, text string, change func(*Request)) mo
 	return request.hash(n.committee.Federation)
 }
 
-func (n *node) receiveMessage(from *node, m message) { n.receive(from, codec.Write(m.form)) }
+func (n *node) receiveMessage(from *node, m message) { n.receive(from, codec.Write(m.layout)) }
 
 // lastVerdict returns the verdict in the last message that was sent.
 func (c *cluster) lastVerdict() Verdict {
 	var m message
-	if !codec.Read(c.queue[len(c.queue)-1].Body, m.form) {
+	if !codec.Read(c.queue[len(c.queue)-1].Body, m.layout) {
 		c.Fatal("the last message does not decode")
 	}
 	return m.verdict
@@ -122,7 +122,7 @@ func TestOfferedSignaturesAreVerifiedOneAtATime(t *testing.T) {
 	n, jobs := c.nodes[0], 0
 	offer := message{typ: msgSignatures, id: n.propose(hashRequest("a")), signatures: [][]byte{make([]byte, 64)}}
 	for _, from := range c.nodes[1:] {
-		handled := n.reactor.Handle(n, module.Message{From: from.id, Body: codec.Write(offer.form)})
+		handled := n.reactor.Handle(n, module.Message{From: from.id, Body: codec.Write(offer.layout)})
 		advanced, _, _ := n.reactor.Advance(n)
 		jobs += len(handled.Work) + len(advanced.Work)
 	}
@@ -479,11 +479,11 @@ func TestOnePSBTOfAProposerIsDecodedAtATime(t *testing.T) {
 			Key: "app", PublicKey: n.keys["app"].Public, Payload: Payload{Kind: PSBT, Data: data},
 			Deadline: n.Date() + minute, serial: serial,
 		}}
-		n.reactor.Handle(n, module.Message{From: from.id, Body: codec.Write(m.form)})
+		n.reactor.Handle(n, module.Message{From: from.id, Body: codec.Write(m.layout)})
 		fx, _, _ := n.reactor.Advance(n)
 		jobs += len(fx.Work)
 		m = message{typ: msgInventory}
-		n.reactor.Handle(n, module.Message{From: from.id, Body: codec.Write(m.form)})
+		n.reactor.Handle(n, module.Message{From: from.id, Body: codec.Write(m.layout)})
 	}
 	if jobs != 2 {
 		t.Errorf("two proposers have %d jobs running, want 2", jobs)
@@ -699,7 +699,7 @@ func TestKeyNameIsPlainText(t *testing.T) {
 		m := message{typ: msgRequest, request: Request{
 			Key: "name", Payload: hashRequest("a").Payload, Deadline: n.Date() + minute,
 		}}
-		n.receive(c.nodes[1], bytes.Replace(codec.Write(m.form), []byte("name"), []byte(name), 1))
+		n.receive(c.nodes[1], bytes.Replace(codec.Write(m.layout), []byte("name"), []byte(name), 1))
 		if page, _, _ := n.reactor.List(n, Query{}); len(page) != 0 || len(n.faults) != 1 {
 			t.Errorf("key %q: %d requests and %d faults, want only a fault", name, len(page), len(n.faults))
 		}

@@ -19,7 +19,7 @@ const (
 )
 
 func (s Subject) refusalKey() string {
-	return fmt.Sprintf("%s%x", shelfRefusal, sum(codec.Write(s.form)))
+	return fmt.Sprintf("%s%x", shelfRefusal, sum(codec.Write(s.layout)))
 }
 
 // readRefusal returns a shelved refusal as it is after fx. A record that cannot be read counts as a refusal.
@@ -33,7 +33,7 @@ func (r *Reactor) readRefusal(fx *module.Effects, key string) (a Answer, ok bool
 	if err == nil && record.Value == nil {
 		return a, false
 	}
-	if err != nil || codec.Parse(record.Value, a.form) != nil {
+	if err != nil || codec.Parse(record.Value, a.layout) != nil {
 		a = Answer{verdict: Verdict{Refuse, "this member cannot read its operator's refusals"}}
 	}
 	return a, true
@@ -62,9 +62,9 @@ func (a *Answer) impose(fx *module.Effects, e *entry) {
 }
 
 func (r *Reactor) saveRefusal(fx *module.Effects, a Answer) {
-	write(fx, shelfRefusedID+a.Request.String(), codec.Write(a.form))
+	write(fx, shelfRefusedID+a.Request.String(), codec.Write(a.layout))
 	if a.isKnown() {
-		write(fx, a.refusalKey(), codec.Write(a.form))
+		write(fx, a.refusalKey(), codec.Write(a.layout))
 	}
 	r.deleteAnswers(fx, a.Subject, func(Answer) bool { return true })
 	for _, e := range r.open {

@@ -37,14 +37,14 @@ type Request struct {
 	serial uint64
 }
 
-// form encodes or decodes the request as the proposer sends it. It omits the proposer, which the receiver knows, and
+// layout encodes or decodes the request as the proposer sends it. It omits the proposer, which the receiver knows, and
 // the ID, which the receiver computes.
-func (r *Request) form(c *codec.Codec) {
+func (r *Request) layout(c *codec.Codec) {
 	codec.Int(c, 8, &r.serial)
 	codec.Int(c, 8, &r.Deadline)
 	codec.Bytes(c, 1, &r.Key)
 	codec.Bytes(c, 1, &r.PublicKey)
-	r.Payload.form(c)
+	r.Payload.layout(c)
 	codec.Bytes(c, 1, &r.Reference)
 	codec.Bytes(c, 4, &r.Context)
 	c.Check(len(r.Context) <= MaxContext && module.IsPlainText(r.Key) && module.IsPlainText(r.Reference))
@@ -55,7 +55,7 @@ func (r *Request) hash(federation module.Hash) module.Hash {
 	return module.Sum(tagRequest, codec.Write(func(c *codec.Codec) {
 		c.Fixed(federation[:])
 		codec.Bytes(c, 1, &r.Proposer)
-		r.form(c)
+		r.layout(c)
 	}))
 }
 

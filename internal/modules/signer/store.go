@@ -76,7 +76,7 @@ func write(fx *module.Effects, key string, value []byte) {
 
 // save persists a request that was just opened.
 func (s *store) save(fx *module.Effects, e *entry) {
-	write(fx, e.ID.String(), codec.Write(e.formRecord))
+	write(fx, e.ID.String(), codec.Write(e.layoutRecord))
 	write(fx, keySerial, binary.BigEndian.AppendUint64(nil, e.serial))
 	s.index(e)
 }
@@ -102,7 +102,7 @@ func (s *store) shelve(fx *module.Effects, e *entry, date, notBefore int64) {
 		}
 	}
 	write(fx, e.ID.String(), nil)
-	write(fx, keys[0], codec.Write(kept.formRecord))
+	write(fx, keys[0], codec.Write(kept.layoutRecord))
 	for _, key := range keys[1:] {
 		write(fx, key, []byte(serial))
 	}
@@ -231,20 +231,20 @@ func (r *Reactor) Start(records []protocols.Record) error {
 
 func parseRecord(record protocols.Record) (*entry, error) {
 	e := &entry{own: newOwnRequest()}
-	if err := codec.Parse(record.Value, e.formRecord); err != nil {
+	if err := codec.Parse(record.Value, e.layoutRecord); err != nil {
 		return nil, fmt.Errorf("signer: record %q: %w", record.Key, err)
 	}
 	e.position, e.own.isHashed = e.serial, e.own.state != Open && e.own.state != Signed
 	return e, nil
 }
 
-// formRecord is the record of one of this member's own requests.
-func (e *entry) formRecord(c *codec.Codec) {
+// layoutRecord is the record of one of this member's own requests.
+func (e *entry) layoutRecord(c *codec.Codec) {
 	own := e.own
 	c.Const(recordVersion)
 	c.Fixed(e.ID[:])
 	codec.Bytes(c, 1, &e.Proposer)
-	e.form(c)
+	e.layout(c)
 	c.Fixed(e.digest[:])
 	codec.Bytes(c, 1, &own.idempotencyKey)
 	codec.Int(c, 8, &own.created, &own.finished)
@@ -255,7 +255,7 @@ func (e *entry) formRecord(c *codec.Codec) {
 	codec.List(c, 1, &voters, func(id *module.MemberID) {
 		codec.Bytes(c, 1, id)
 		verdict := own.verdicts[*id]
-		verdict.form(c)
+		verdict.layout(c)
 		own.verdicts[*id] = verdict
 	})
 	codec.Bytes(c, 4, &own.result)

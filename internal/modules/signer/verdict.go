@@ -68,7 +68,7 @@ type Verdict struct {
 	Reason string
 }
 
-func (v *Verdict) form(c *codec.Codec) {
+func (v *Verdict) layout(c *codec.Codec) {
 	codec.Int(c, 1, &v.Vote)
 	codec.Bytes(c, 2, &v.Reason)
 	c.Check(v.Vote >= Approve && v.Vote <= Later && len(v.Reason) <= MaxReason)

@@ -40,11 +40,11 @@ type message struct {
 	isQuiet    bool // not encoded; see reminder
 }
 
-func (m *message) form(c *codec.Codec) {
+func (m *message) layout(c *codec.Codec) {
 	codec.Int(c, 1, &m.typ)
 	switch m.typ {
 	case msgRequest:
-		m.request.form(c)
+		m.request.layout(c)
 	case msgEnd:
 		c.Fixed(m.id[:])
 	case msgInventory:
@@ -52,17 +52,17 @@ func (m *message) form(c *codec.Codec) {
 		c.Check(len(m.open) <= MaxOpen)
 	case msgVerdict:
 		c.Fixed(m.id[:])
-		m.verdict.form(c)
+		m.verdict.layout(c)
 	case msgSignatures:
 		c.Fixed(m.id[:])
-		formSignatures(c, &m.signatures)
+		layoutSignatures(c, &m.signatures)
 		c.Check(len(m.signatures) > 0)
 	default:
 		c.Check(false)
 	}
 }
 
-func formSignatures(c *codec.Codec, signatures *[][]byte) {
+func layoutSignatures(c *codec.Codec, signatures *[][]byte) {
 	n := len(*signatures)
 	codec.Int(c, 2, &n)
 	c.Check(n <= bitcoin.MaxPSBTSignatures)
@@ -74,7 +74,7 @@ func formSignatures(c *codec.Codec, signatures *[][]byte) {
 
 // send sends a message to each of the receivers.
 func send(fx *module.Effects, m message, receivers ...module.MemberID) {
-	body := codec.Write(m.form)
+	body := codec.Write(m.layout)
 	for _, to := range receivers {
 		fx.Send = append(fx.Send, protocols.Envelope{To: to, Body: body, Quiet: m.isQuiet})
 	}

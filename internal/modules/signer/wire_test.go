@@ -20,5 +20,5 @@ func TestWireFormChangesOnlyWithItsChannel(t *testing.T) {
 		{typ: msgVerdict, id: id, verdict: Verdict{Vote: Refuse, Reason: "no"}},
 		{typ: msgSignatures, id: id, signatures: [][]byte{make([]byte, 64)}},
 	}
-	wireform.Hold(t, xslices.Map(messages, func(m message) []byte { return codec.Write(m.form) }), protocols.Module)
+	wireform.Hold(t, xslices.Map(messages, func(m message) []byte { return codec.Write(m.layout) }), protocols.Module)
 }

@@ -41,7 +41,7 @@ type Address struct {
 	PaidAt bitcoin.Height
 }
 
-func (a *Address) form(c *codec.Codec) {
+func (a *Address) layout(c *codec.Codec) {
 	codec.Int(c, 4, &a.Number, &a.Index)
 	c.Fixed(a.Key[:])
 	codec.Bytes(c, 1, &a.Text)
@@ -52,10 +52,10 @@ func (a *Address) form(c *codec.Codec) {
 	codec.Int(c, 4, &a.PaidAt)
 }
 
-func encodeAddress(a Address) []byte { return codec.Write(a.form) }
+func encodeAddress(a Address) []byte { return codec.Write(a.layout) }
 
 func decodeAddress(raw []byte) (a Address, err error) {
-	err = codec.Parse(raw, a.form)
+	err = codec.Parse(raw, a.layout)
 	return a, err
 }
 
@@ -65,7 +65,7 @@ type Reserved struct{ Address Address }
 // A reservation is the content of the module's only statement.
 type reservation struct{ requestID, label string }
 
-func (r *reservation) form(c *codec.Codec) {
+func (r *reservation) layout(c *codec.Codec) {
 	c.Const(1)
 	codec.Bytes(c, 1, &r.requestID)
 	codec.Bytes(c, 1, &r.label)
@@ -92,7 +92,7 @@ func ReserveStatement(requestID, label string) ([]byte, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	return codec.Write(r.form), nil
+	return codec.Write(r.layout), nil
 }
 
 // Reservation returns the address for a request ID and a label. It returns false if there is none, or if its key is

@@ -167,8 +167,8 @@ func (b *book) load(view module.View) error {
 	var records []*payout
 	for _, hash := range b.volumes {
 		var volume []*payout
-		form := func(c *codec.Codec) { codec.Items(c, &volume, func(p **payout) { codec.New(c, p).form(c) }) }
-		if !codec.Read(view.Blob(hash), form) || len(volume) == 0 {
+		layout := func(c *codec.Codec) { codec.Items(c, &volume, func(p **payout) { codec.New(c, p).layout(c) }) }
+		if !codec.Read(view.Blob(hash), layout) || len(volume) == 0 {
 			return fmt.Errorf("volume %v is missing or malformed", hash)
 		}
 		records = append(records, volume...)

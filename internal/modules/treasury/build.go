@@ -291,7 +291,7 @@ func (b *builder) attempt(change ...bitcoin.Sat) wallet.Attempt {
 		return cmp.Or(cmp.Compare(a.Value, b.Value), bytes.Compare(a.PkScript, b.PkScript))
 	})
 	attempt := b.wallet.NewAttempt(b.inputs, outputs)
-	attempt.Change, attempt.Note = watches, codec.Write(b.note.form)
+	attempt.Change, attempt.Note = watches, codec.Write(b.note.layout)
 	attempt.Cancels = len(b.note.shares) == 0 && !b.note.isSweep
 	return attempt
 }

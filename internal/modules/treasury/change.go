@@ -28,7 +28,7 @@ func (m *Module) changeAddress(index uint32) (chainstate.Watch, error) {
 
 // isChange reports whether script belongs to a change address of the current key.
 func (m *Module) isChange(script []byte) bool {
-	if form, _ := bitcoin.FormOf(script); form != bitcoin.P2TR {
+	if form, _ := bitcoin.ScriptTypeOf(script); form != bitcoin.P2TR {
 		return false
 	}
 	if key := m.conditions().key; key != m.change.key {

@@ -42,28 +42,28 @@ type share struct {
 // shareSize is the size in bytes of an encoded share.
 const shareSize = 8 + 2 + 2 + 8
 
-func (s *share) form(c *codec.Codec) {
+func (s *share) layout(c *codec.Codec) {
 	codec.Int(c, 8, &s.number)
-	s.span.form(c)
+	s.span.layout(c)
 	codec.Int(c, 8, &s.amount)
 }
 
-func (n *note) form(c *codec.Codec) {
-	codec.List(c, 2, &n.shares, func(s *share) { s.form(c) })
+func (n *note) layout(c *codec.Codec) {
+	codec.List(c, 2, &n.shares, func(s *share) { s.layout(c) })
 	c.Bool(&n.isSweep)
 	codec.Int(c, 4, &n.change)
 	c.Bool(&n.split)
 	codec.Number(c, &n.proposal)
-	formMembers(c, &n.approvers)
+	layoutMembers(c, &n.approvers)
 }
 
-func formMembers(c *codec.Codec, members *[]module.MemberID) {
+func layoutMembers(c *codec.Codec, members *[]module.MemberID) {
 	codec.List(c, 1, members, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
 }
 
 // noteOf returns the note of an attempt that this module has made.
 func noteOf(a wallet.Attempt) (n note) {
-	codec.Read(a.Note, n.form) // the state holds only what form has written
+	codec.Read(a.Note, n.layout) // the state holds only what form has written
 	return n
 }
 
@@ -72,7 +72,7 @@ func noteOf(a wallet.Attempt) (n note) {
 func findShare(a wallet.Attempt, number uint64, part Part) (s share, ok bool) {
 	count := int(binary.BigEndian.Uint16(a.Note))
 	for raw := range slices.Chunk(a.Note[2:][:count*shareSize], shareSize) {
-		if binary.BigEndian.Uint64(raw) == number && codec.Read(raw, s.form) && s.from == part.From {
+		if binary.BigEndian.Uint64(raw) == number && codec.Read(raw, s.layout) && s.from == part.From {
 			return s, true
 		}
 	}

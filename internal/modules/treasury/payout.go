@@ -53,24 +53,24 @@ type payout struct {
 // A span is the half-open range of rows [from, to).
 type span struct{ from, to int }
 
-func (s *span) form(c *codec.Codec) {
+func (s *span) layout(c *codec.Codec) {
 	codec.Int(c, 2, &s.from, &s.to)
 	c.Check(s.from < s.to)
 }
 
-func (p *payout) form(c *codec.Codec) {
+func (p *payout) layout(c *codec.Codec) {
 	codec.Number(c, &p.number)
 	codec.Bytes(c, 1, &p.id)
 	c.Fixed(p.hash[:])
 	codec.Number(c, &p.proposal)
 	codec.Bytes(c, 1, &p.author)
-	formMembers(c, &p.approvers)
+	layoutMembers(c, &p.approvers)
 	codec.Number(c, &p.amount)
 	codec.Int(c, 2, &p.fixedRows)
 	for _, flag := range []*bool{&p.hasRest, &p.begun, &p.cancelApproved} {
 		c.Bool(flag)
 	}
-	codec.List(c, 2, &p.queued, func(s *span) { s.form(c) })
+	codec.List(c, 2, &p.queued, func(s *span) { s.layout(c) })
 	codec.Number(c, &p.queuedAmount)
 	codec.Number(c, &p.queuedWeight)
 	codec.List(c, 2, &p.parts, func(part *Part) {
@@ -83,11 +83,11 @@ func (p *payout) form(c *codec.Codec) {
 	})
 }
 
-func encodePayout(p *payout) []byte { return codec.Write(p.form) }
+func encodePayout(p *payout) []byte { return codec.Write(p.layout) }
 
 func decodePayout(raw []byte) (*payout, error) {
 	p := new(payout)
-	return p, codec.Parse(raw, p.form)
+	return p, codec.Parse(raw, p.layout)
 }
 
 // clone returns a copy that may be changed.

@@ -43,24 +43,24 @@ type Proposal struct {
 	UTXOs []wire.OutPoint
 }
 
-func (r *Proposal) form(c *codec.Codec) {
+func (r *Proposal) layout(c *codec.Codec) {
 	codec.Int(c, 1, &r.Action)
 	switch r.Action {
 	case PayList:
 		codec.Bytes(c, 2, &r.Context)
-		r.formList(c)
+		r.layoutList(c)
 	case Cancel:
 		codec.Bytes(c, 1, &r.PayoutID)
 	case Watch:
-		r.Quota.form(c)
+		r.Quota.layout(c)
 	case Sweep:
-		codec.List(c, 1, &r.UTXOs, func(utxo *wire.OutPoint) { bitcoin.FormOutPoint(c, utxo) })
+		codec.List(c, 1, &r.UTXOs, func(utxo *wire.OutPoint) { bitcoin.LayoutOutPoint(c, utxo) })
 	default:
 		c.Check(false)
 	}
 }
 
-func (r *Proposal) formList(c *codec.Codec) {
+func (r *Proposal) layoutList(c *codec.Codec) {
 	var raw []byte
 	if !c.Reading() {
 		raw = r.List.Encode()
@@ -91,7 +91,7 @@ func (r *Proposal) encode() ([]byte, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	return codec.Write(r.form), nil
+	return codec.Write(r.layout), nil
 }
 
 // PayoutID returns the ID under which [PayoutProposal] queues list. That is list.PayoutID, or else the list's hash in
@@ -125,7 +125,7 @@ func WatchProposal(quota Quota) ([]byte, error) {
 // ParseProposal decodes a proposal. The result refers to body.
 func ParseProposal(body []byte) (Proposal, error) {
 	var r Proposal
-	if !codec.Read(body, r.form) {
+	if !codec.Read(body, r.layout) {
 		return Proposal{}, ErrMalformed
 	}
 	return r, r.check()

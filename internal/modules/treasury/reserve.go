@@ -30,7 +30,7 @@ type Quota struct {
 	Unpaid uint32
 }
 
-func (q *Quota) form(c *codec.Codec) { codec.Int(c, 4, &q.GapLimit, &q.Unpaid) }
+func (q *Quota) layout(c *codec.Codec) { codec.Int(c, 4, &q.GapLimit, &q.Unpaid) }
 
 func (q *Quota) check() error {
 	if q.GapLimit > chainstate.MaxGapLimit || q.Unpaid > MaxUnpaid {
@@ -74,7 +74,7 @@ func (m *Module) findAllowance(member module.MemberID) (int, bool) {
 // Apply executes the module's only statement, which reserves an address (T9).
 func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) error {
 	var r reservation
-	if !codec.Read(statement, r.form) {
+	if !codec.Read(statement, r.layout) {
 		return ErrMalformed
 	}
 	if err := r.check(); err != nil {

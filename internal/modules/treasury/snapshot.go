@@ -17,8 +17,8 @@ type snapshot struct {
 	payouts, lists, volumes, addresses []module.Hash
 }
 
-func (s *snapshot) form(c *codec.Codec) {
-	s.quota.form(c)
+func (s *snapshot) layout(c *codec.Codec) {
+	s.quota.layout(c)
 	codec.List(c, 1, &s.allowances, func(a *allowance) {
 		codec.Bytes(c, 1, &a.member)
 		codec.Int(c, 4, &a.inBlock, &a.unpaid)
@@ -28,7 +28,7 @@ func (s *snapshot) form(c *codec.Codec) {
 	codec.Int(c, 8, &s.plannedFor.revision, &s.blocker)
 	c.Fixed(s.plannedFor.key[:])
 	codec.Int(c, 8, &s.sweep.draft)
-	codec.List(c, 1, &s.sweep.utxos, func(utxo *wire.OutPoint) { bitcoin.FormOutPoint(c, utxo) })
+	codec.List(c, 1, &s.sweep.utxos, func(utxo *wire.OutPoint) { bitcoin.LayoutOutPoint(c, utxo) })
 	c.Bool(&s.sweep.isNeeded)
 	c.Bool(&s.sweep.hasObjection)
 	for _, hashes := range []*[]module.Hash{&s.payouts, &s.lists, &s.volumes, &s.addresses} {
@@ -39,13 +39,13 @@ func (s *snapshot) form(c *codec.Codec) {
 // Snapshot returns the state without the content of its blobs.
 func (m *Module) Snapshot() []byte {
 	s := snapshot{m.state, m.book.payouts.Blobs(), m.book.lists.Blobs(), m.book.volumes, m.addresses.Blobs()}
-	return codec.Write(s.form)
+	return codec.Write(s.layout)
 }
 
 // Restore replaces the state by a snapshot. Load must follow.
 func (m *Module) Restore(raw []byte) error {
 	var s snapshot
-	if err := codec.Parse(raw, s.form); err != nil {
+	if err := codec.Parse(raw, s.layout); err != nil {
 		return fmt.Errorf("treasury: snapshot: %w", err)
 	}
 	m.state, m.book = s.state, newBook()

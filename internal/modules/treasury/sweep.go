@@ -215,7 +215,7 @@ func (m *Module) updateSweep(env module.Env, s *pass) {
 	for _, utxo := range utxos {
 		r.UTXOs = append(r.UTXOs, utxo.OutPoint)
 	}
-	m.sweep.draft, m.sweep.utxos, m.sweep.isNeeded = env.Draft(codec.Write(r.form)), r.UTXOs, s.wantsSweep
+	m.sweep.draft, m.sweep.utxos, m.sweep.isNeeded = env.Draft(codec.Write(r.layout)), r.UTXOs, s.wantsSweep
 }
 
 // isOutweighed reports whether a sweep of more than twice the value of the drafted UTXOs is due. A draft of dust can

@@ -38,7 +38,7 @@ type order struct {
 	voters   []module.MemberID
 }
 
-func (o *order) form(c *codec.Codec) {
+func (o *order) layout(c *codec.Codec) {
 	codec.Bytes(c, 1, &o.payee)
 	codec.Int(c, 8, &o.amount)
 	c.Bool(&o.exempt)
@@ -47,7 +47,7 @@ func (o *order) form(c *codec.Codec) {
 }
 
 func orderOf(p wallet.Payment) (o order) {
-	codec.Read(p.Attempts[0].Note, o.form)
+	codec.Read(p.Attempts[0].Note, o.layout)
 	return o
 }
 
@@ -100,7 +100,7 @@ func (t *toy) Decide(env module.Env, p module.Motion) error {
 		return t.script.decide(t, env)
 	}
 	var o order
-	if !codec.Read(p.Body, o.form) {
+	if !codec.Read(p.Body, o.layout) {
 		return wallet.ErrMalformed
 	}
 	o.proposal, o.voters = p.ID, p.Voters
@@ -142,7 +142,7 @@ func (t *toy) build(o order, inputs []wallet.Input, quote wallet.Quote) (wallet.
 	for inputs = slices.Clone(inputs); ; free = free[1:] {
 		outputs := []*wire.TxOut{market.Output(market.Script(o.payee), o.amount), market.Output(change.Script, 0)}
 		a := t.wallet.NewAttempt(inputs, outputs)
-		a.Change, a.Note = []chainstate.Watch{change}, codec.Write(o.form)
+		a.Change, a.Note = []chainstate.Watch{change}, codec.Write(o.layout)
 		spare, budget := a.Fee()-chainstate.DustLimit, bitcoin.MaxMoney
 		if len(free) == 0 {
 			budget = spare
@@ -334,7 +334,7 @@ func (w *world) fund(owner string, values ...bitcoin.Sat) []wire.OutPoint {
 func (w *world) order(owner string, o order) wallet.PaymentID {
 	w.t.Helper()
 	before := len(w.Events)
-	w.MustDecide(owner, codec.Write(o.form))
+	w.MustDecide(owner, codec.Write(o.layout))
 	return moduletest.Only[wallet.AttemptAdded](w.Events[before:])[0].Payment.ID
 }
 

@@ -31,12 +31,12 @@ func (q Quote) At(height bitcoin.Height) Quote {
 
 // BumpObservation encodes the observation for the bump of a payment with that number of attempts.
 func BumpObservation(id PaymentID, attempts int) []byte {
-	return codec.Write((&bumpObservation{id, attempts}).form)
+	return codec.Write((&bumpObservation{id, attempts}).layout)
 }
 
 // SnapshotWithoutAttempts returns a snapshot that does not list the blobs of the attempts.
 func (m *Module) SnapshotWithoutAttempts() []byte {
-	return codec.Write((&snapshot{m.state, m.payments.Blobs(), nil, m.booked.Blobs()}).form)
+	return codec.Write((&snapshot{m.state, m.payments.Blobs(), nil, m.booked.Blobs()}).layout)
 }
 
 // The codecs of the values in blobs.

@@ -24,8 +24,8 @@ type Head struct {
 	Hash module.Hash // of the last row, which holds the head before it
 }
 
-// Form describes the binary form; see package codec.
-func (h *Head) Form(c *codec.Codec) {
+// Layout describes the binary form; see package codec.
+func (h *Head) Layout(c *codec.Codec) {
 	codec.Int(c, 8, &h.Rows, &h.Size)
 	c.Fixed(h.Hash[:])
 }
@@ -48,15 +48,15 @@ func (r Row) Net() bitcoin.Sat {
 	return r.Entry.Net()
 }
 
-func (r *Row) form(c *codec.Codec) {
-	r.Entry.form(c)
+func (r *Row) layout(c *codec.Codec) {
+	r.Entry.layout(c)
 	c.Bool(&r.IsReversal)
 	codec.Repeat(c, len(r.Approvers), &r.Names, func(name *string) { codec.Bytes(c, 1, name) })
 }
 
 // Push advances the head by a row, and returns the bytes that the row adds to the journal.
 func (h *Head) Push(row Row) []byte {
-	body := codec.Append(codec.Write(h.Form), row.form)
+	body := codec.Append(codec.Write(h.Layout), row.layout)
 	*h = Head{Rows: h.Rows + 1, Size: h.Size + uint64(len(body)) + lengthSize, Hash: module.Sum(tagRow, body)}
 	return binary.BigEndian.AppendUint32(body, uint32(len(body)))
 }
@@ -70,8 +70,8 @@ func (h *Head) Pop(data []byte) (row Row, rest []byte, ok bool) {
 	}
 	start := end - int(binary.BigEndian.Uint32(data[end:]))
 	var before Head
-	form := func(c *codec.Codec) { before.Form(c); row.form(c) }
-	if body := data[start:end]; module.Sum(tagRow, body) != h.Hash || !codec.Read(body, form) {
+	layout := func(c *codec.Codec) { before.Layout(c); row.layout(c) }
+	if body := data[start:end]; module.Sum(tagRow, body) != h.Hash || !codec.Read(body, layout) {
 		return Row{}, data, false
 	}
 	*h = before

@@ -97,7 +97,7 @@ func TestLedgerNamesTheApprovers(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
 	w.Members[2].Muted = true
-	proposal := w.Members[0].Open(shop, codec.Write((&order{payee: "alice", amount: 300_000}).form))
+	proposal := w.Members[0].Open(shop, codec.Write((&order{payee: "alice", amount: 300_000}).layout))
 	w.Approve(proposal)
 	w.mine(1)
 	entry, want := w.ledger()[1], []module.MemberID{w.Members[0].ID, w.Members[1].ID, w.Members[3].ID}
@@ -145,7 +145,7 @@ func TestRandomHistoriesPayOnceAndStayBalanced(t *testing.T) {
 				deposits = append(deposits, w.fund(shop, bitcoin.Sat(50_000+random.IntN(200_000)))...)
 			case 1, 2, 3:
 				o := order{payee: fmt.Sprint("payee", payments+1), amount: bitcoin.Sat(1 + random.IntN(200_000))}
-				if w.Decide(shop, codec.Write(o.form)).Err == nil {
+				if w.Decide(shop, codec.Write(o.layout)).Err == nil {
 					payments++
 				}
 			case 4:

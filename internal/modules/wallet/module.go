@@ -251,13 +251,13 @@ func (m *Module) Blobs() []module.Hash {
 // Snapshot returns the state without the content of its blobs.
 func (m *Module) Snapshot() []byte {
 	s := snapshot{m.state, m.payments.Blobs(), m.attempts.Blobs(), m.booked.Blobs()}
-	return codec.Write(s.form)
+	return codec.Write(s.layout)
 }
 
 // Restore replaces the state by a snapshot. Load must follow.
 func (m *Module) Restore(raw []byte) error {
 	var s snapshot
-	if err := codec.Parse(raw, s.form); err != nil {
+	if err := codec.Parse(raw, s.layout); err != nil {
 		return fmt.Errorf("wallet: snapshot: %w", err)
 	}
 	m.state, m.index = s.state, newIndex()

@@ -50,7 +50,7 @@ type Proposal struct {
 	TxID chainhash.Hash
 }
 
-func (r *Proposal) form(c *codec.Codec) {
+func (r *Proposal) layout(c *codec.Codec) {
 	codec.Int(c, 1, &r.Action)
 	switch r.Action {
 	case Abandon, Cancel:
@@ -68,29 +68,29 @@ func (r *Proposal) form(c *codec.Codec) {
 
 // AbandonProposal encodes the proposal to abandon a payment.
 func AbandonProposal(id PaymentID) []byte {
-	return codec.Write((&Proposal{Action: Abandon, Payment: id}).form)
+	return codec.Write((&Proposal{Action: Abandon, Payment: id}).layout)
 }
 
 // CancelProposal encodes the proposal to cancel a payment that has a [Module.Purpose].
 func CancelProposal(id PaymentID) []byte {
-	return codec.Write((&Proposal{Action: Cancel, Payment: id}).form)
+	return codec.Write((&Proposal{Action: Cancel, Payment: id}).layout)
 }
 
 // ResumeProposal encodes the proposal to resume spending. txid must be that of the last element of
 // [Module.UnknownSpends].
 func ResumeProposal(txid chainhash.Hash) []byte {
-	return codec.Write((&Proposal{Action: Resume, TxID: txid}).form)
+	return codec.Write((&Proposal{Action: Resume, TxID: txid}).layout)
 }
 
 // BumpProposal encodes the proposal to bump a payment to the fee rate rate, which must be positive.
 func BumpProposal(id PaymentID, rate bitcoin.SatPerKWU) []byte {
-	return codec.Write((&Proposal{Action: Bump, Payment: id, Rate: rate}).form)
+	return codec.Write((&Proposal{Action: Bump, Payment: id, Rate: rate}).layout)
 }
 
 // ParseProposal decodes a proposal, or returns ErrMalformed.
 func ParseProposal(body []byte) (Proposal, error) {
 	var r Proposal
-	if !codec.Read(body, r.form) {
+	if !codec.Read(body, r.layout) {
 		return Proposal{}, ErrMalformed
 	}
 	return r, nil
@@ -105,7 +105,7 @@ type bumpObservation struct {
 	attempts int
 }
 
-func (o *bumpObservation) form(c *codec.Codec) {
+func (o *bumpObservation) layout(c *codec.Codec) {
 	codec.Int(c, 8, &o.payment)
 	codec.Int(c, 2, &o.attempts)
 }
@@ -130,9 +130,9 @@ func (m *Module) prepare(p module.Motion) (func(module.Env), error) {
 	var o bumpObservation
 	var r Proposal
 	switch {
-	case p.Kind == module.Observation && codec.Read(p.Body, o.form):
+	case p.Kind == module.Observation && codec.Read(p.Body, o.layout):
 		return m.prepareBump(o)
-	case p.Kind != module.Proposal || !codec.Read(p.Body, r.form):
+	case p.Kind != module.Proposal || !codec.Read(p.Body, r.layout):
 		return nil, ErrMalformed
 	case r.Action == Abandon:
 		return m.prepareAbandon(r.Payment)

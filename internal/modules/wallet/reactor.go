@@ -134,7 +134,7 @@ func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte
 	for _, p := range r.module.Unconfirmed("") {
 		if len(observations) < maxBumpObservations && r.progressOf(p).isSigned() && r.maySign(local, p) == nil &&
 			r.checkBump(p) == nil {
-			observations = append(observations, codec.Write((&bumpObservation{p.ID, len(p.Attempts)}).form))
+			observations = append(observations, codec.Write((&bumpObservation{p.ID, len(p.Attempts)}).layout))
 		}
 	}
 	return nil, observations

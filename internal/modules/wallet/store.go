@@ -35,7 +35,7 @@ type signatureRecord struct {
 	signatures [][]byte
 }
 
-func (r *signatureRecord) form(c *codec.Codec) {
+func (r *signatureRecord) layout(c *codec.Codec) {
 	codec.Int(c, 8, &r.payment)
 	c.Fixed(r.task[:])
 	codec.List(c, 2, &r.signatures, func(signature *[]byte) { codec.Bytes(c, 1, signature) })
@@ -51,7 +51,7 @@ func newSignatureStore() signatureStore {
 func (s *signatureStore) load(records []protocols.Record) error {
 	for _, record := range records {
 		var r signatureRecord
-		if err := codec.Parse(record.Value, r.form); err != nil {
+		if err := codec.Parse(record.Value, r.layout); err != nil {
 			return fmt.Errorf("wallet: record %q: %w", record.Key, err)
 		}
 		s.add(r, 0)
@@ -68,7 +68,7 @@ func (s *signatureStore) add(r signatureRecord, tip bitcoin.Height) []protocols.
 		s.remind(reminder{tip + FinalDepth, r.payment})
 	}
 	s.byTask[r.task], s.byPayment[r.payment] = r.signatures, append(s.byPayment[r.payment], r.task)
-	return []protocols.Record{{Key: recordKey(r.task), Value: codec.Write(r.form), Deferred: true}}
+	return []protocols.Record{{Key: recordKey(r.task), Value: codec.Write(r.layout), Deferred: true}}
 }
 
 func (s *signatureStore) remind(r reminder) {

@@ -19,9 +19,9 @@ type snapshot struct {
 	payments, attempts, booked []module.Hash
 }
 
-func (s *snapshot) form(c *codec.Codec) {
+func (s *snapshot) layout(c *codec.Codec) {
 	codec.Int(c, 8, &s.lastID)
-	s.head.Form(c)
+	s.head.Layout(c)
 	codec.Int(c, 8, &s.revision, &s.rebuiltAt)
 	codec.Int(c, 8, &s.rate, &s.feeMax)
 	for i := range s.recent {
@@ -42,11 +42,11 @@ func (s *snapshot) form(c *codec.Codec) {
 	}
 }
 
-// form encodes or decodes the payment without its attempts, which are stored separately.
-func (p *Payment) form(c *codec.Codec) {
+// layout encodes or decodes the payment without its attempts, which are stored separately.
+func (p *Payment) layout(c *codec.Codec) {
 	codec.Int(c, 8, &p.ID)
 	codec.Bytes(c, 1, &p.Owner)
-	bitcoin.FormOutPoint(c, &p.Conflict)
+	bitcoin.LayoutOutPoint(c, &p.Conflict)
 	c.Bool(&p.Exempt)
 	c.Bool(&p.isCancelled)
 	codec.Int(c, 1, &p.State)
@@ -55,7 +55,7 @@ func (p *Payment) form(c *codec.Codec) {
 	codec.Int(c, 1, &p.MinedIndex)
 	codec.Int(c, 8, &p.outbid)
 	codec.List(c, 2, &p.ancestry, func(l *link) {
-		bitcoin.FormOutPoint(c, &l.outpoint)
+		bitcoin.LayoutOutPoint(c, &l.outpoint)
 		c.Fixed(l.spender[:])
 	})
 }
@@ -65,13 +65,13 @@ func attemptKey(id PaymentID, index int) string {
 	return id.key() + string(binary.BigEndian.AppendUint16(nil, uint16(index)))
 }
 
-func (a *Attempt) form(c *codec.Codec) {
+func (a *Attempt) layout(c *codec.Codec) {
 	tx := codec.New(c, &a.Tx)
 	version := uint32(tx.Version)
 	codec.Int(c, 4, &version, &tx.LockTime)
 	codec.List(c, 4, &tx.TxIn, func(item **wire.TxIn) {
 		in := codec.New(c, item)
-		bitcoin.FormOutPoint(c, &in.PreviousOutPoint)
+		bitcoin.LayoutOutPoint(c, &in.PreviousOutPoint)
 		codec.Int(c, 4, &in.Sequence)
 	})
 	codec.List(c, 4, &tx.TxOut, func(item **wire.TxOut) {
@@ -79,7 +79,7 @@ func (a *Attempt) form(c *codec.Codec) {
 		codec.Int(c, 8, &out.Value)
 		codec.Bytes(c, 1, &out.PkScript)
 	})
-	codec.Repeat(c, len(tx.TxIn), &a.Inputs, func(in *Input) { in.form(c) })
+	codec.Repeat(c, len(tx.TxIn), &a.Inputs, func(in *Input) { in.layout(c) })
 	codec.List(c, 4, &a.Change, func(w *chainstate.Watch) {
 		codec.Bytes(c, 1, &w.Script)
 		codec.Bytes(c, 1, &w.Owner)
@@ -99,8 +99,8 @@ func (a *Attempt) form(c *codec.Codec) {
 	}
 }
 
-// form encodes or decodes the input without its outpoint, which is part of the transaction.
-func (in *Input) form(c *codec.Codec) {
+// layout encodes or decodes the input without its outpoint, which is part of the transaction.
+func (in *Input) layout(c *codec.Codec) {
 	codec.Int(c, 8, &in.Value)
 	codec.Bytes(c, 1, &in.Script)
 	c.Fixed(in.Key[:])
@@ -122,7 +122,7 @@ func (a Attempt) clone() Attempt {
 	return a
 }
 
-func (e *Entry) form(c *codec.Codec) {
+func (e *Entry) layout(c *codec.Codec) {
 	codec.Bytes(c, 2, &e.ID)
 	c.Fixed(e.TxID[:])
 	codec.Int(c, 4, &e.Height)
@@ -140,24 +140,24 @@ func (e *Entry) form(c *codec.Codec) {
 	codec.List(c, 1, &e.Approvers, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
 }
 
-func encodePayment(p *Payment) []byte { return codec.Write(p.form) }
-func encodeAttempt(a Attempt) []byte  { return codec.Write(a.form) }
+func encodePayment(p *Payment) []byte { return codec.Write(p.layout) }
+func encodeAttempt(a Attempt) []byte  { return codec.Write(a.layout) }
 
 // Encode returns the entry in the form that DecodeEntry reads.
-func (e Entry) Encode() []byte { return codec.Write(e.form) }
+func (e Entry) Encode() []byte { return codec.Write(e.layout) }
 
 func decodePayment(raw []byte) (*Payment, error) {
 	p := new(Payment)
-	return p, codec.Parse(raw, p.form)
+	return p, codec.Parse(raw, p.layout)
 }
 
 func decodeAttempt(raw []byte) (a Attempt, err error) {
-	err = codec.Parse(raw, a.form)
+	err = codec.Parse(raw, a.layout)
 	return a, err
 }
 
 // DecodeEntry decodes the result of [Entry.Encode].
 func DecodeEntry(raw []byte) (e Entry, err error) {
-	err = codec.Parse(raw, e.form)
+	err = codec.Parse(raw, e.layout)
 	return e, err
 }

@@ -24,7 +24,7 @@ type accusation struct {
 	dealing [32]byte
 }
 
-func (a *accusation) form(c *codec.Codec) {
+func (a *accusation) layout(c *codec.Codec) {
 	c.Next(chilldkg.ComplaintSize, &a.body)
 	c.Fixed(a.dealing[:])
 }
@@ -36,7 +36,7 @@ func complain(r round, notary Notary, hostSecret, aux []byte, dealers []int, dea
 	for _, dealer := range dealers {
 		if body, err := r.Complain(hostSecret, dealer, aux); err == nil {
 			a := accusation{body: body, dealing: notary.Hash(dealings[dealer].payload)}
-			complaint = codec.Append(complaint, a.form)
+			complaint = codec.Append(complaint, a.layout)
 		}
 	}
 	return complaint
@@ -45,7 +45,7 @@ func complain(r round, notary Notary, hostSecret, aux []byte, dealers []int, dea
 // parseComplaint returns the accusations in a complaint, or false if no honest author would have sent it.
 func (s *session) parseComplaint(author int, complaint []byte) ([]accusation, bool) {
 	var list []accusation
-	ok := codec.Read(complaint, func(c *codec.Codec) { codec.Items(c, &list, func(a *accusation) { a.form(c) }) })
+	ok := codec.Read(complaint, func(c *codec.Codec) { codec.Items(c, &list, func(a *accusation) { a.layout(c) }) })
 	if !ok || len(list) == 0 {
 		return nil, false
 	}

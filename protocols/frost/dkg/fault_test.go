@@ -25,7 +25,7 @@ func (c *ceremony) accuse(author, accused int, dealing []byte) []byte {
 	body[3], body[7] = byte(author), byte(accused)
 	copy(body[8:], c.Participants[0].HostKey[:])
 	a := accusation{body: body, dealing: testNotary.Hash(dealing)}
-	return codec.Write(a.form)
+	return codec.Write(a.layout)
 }
 
 func TestMalformedDealingConvictsItsSender(t *testing.T) {

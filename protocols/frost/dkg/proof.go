@@ -42,7 +42,7 @@ type receipt struct {
 	sig  [signatureSize]byte
 }
 
-func (r *receipt) form(c *codec.Codec) { c.Fixed(r.hash[:], r.sig[:]) }
+func (r *receipt) layout(c *codec.Codec) { c.Fixed(r.hash[:], r.sig[:]) }
 
 func (n Notary) receipt(b broadcast) receipt { return receipt{hash: n.Hash(b.payload), sig: b.sig} }
 
@@ -80,33 +80,33 @@ const (
 	claimSigned                      // it is a complaint, and the sender has also broadcast a signature
 )
 
-func (p *proof) form(c *codec.Codec) {
+func (p *proof) layout(c *codec.Codec) {
 	c.Const(proofVersion)
 	codec.Int(c, 1, &p.claim)
 	c.Fixed(p.params.Ceremony[:])
 	codec.Int(c, 1, &p.params.Suite)
 	codec.Int(c, 1, &p.params.Threshold, &p.sender)
-	p.broadcast.form(c)
+	p.broadcast.layout(c)
 	switch p.claim {
 	case claimDealing, claimComplaint:
 	case claimAccusation:
 		codec.Int(c, 1, &p.accused)
-		p.dealing.form(c)
+		p.dealing.layout(c)
 	case claimSigned:
-		p.signature.form(c)
+		p.signature.layout(c)
 	default:
 		c.Check(false)
 	}
 }
 
-func (b *broadcast) form(c *codec.Codec) {
+func (b *broadcast) layout(c *codec.Codec) {
 	c.Fixed(b.sig[:])
 	codec.Bytes(c, 3, &b.payload) // reliable broadcast carries less than 2^24 bytes
 }
 
 func (s *session) encodeProof(p proof) []byte {
 	p.params = s.Params
-	return codec.Write(p.form)
+	return codec.Write(p.layout)
 }
 
 // A Conviction is the result of a valid proof: Culprit has broken the protocol in the given ceremony.
@@ -126,7 +126,7 @@ var errUnsigned = errors.New("a broadcast has an invalid signature")
 // order, and a notary for its broadcasts.
 func VerifyProof(participants []Member, notary Notary, encoded []byte) (Conviction, error) {
 	var p proof
-	if !codec.Read(encoded, p.form) || p.sender >= len(participants) {
+	if !codec.Read(encoded, p.layout) || p.sender >= len(participants) {
 		return Conviction{}, fmt.Errorf("%w: malformed", ErrProof)
 	}
 	p.params.Participants = participants

@@ -69,20 +69,20 @@ func (s BitcoinShare) open(self int) (scheme, error) {
 	return b, nil
 }
 
-func (b *bitcoin) Encode() []byte { return codec.Write(b.info.form) }
+func (b *bitcoin) Encode() []byte { return codec.Write(b.info.layout) }
 
 func parseBitcoin(raw []byte) (scheme, error) {
 	var info BitcoinShare
-	if !codec.Read(raw, info.form) {
+	if !codec.Read(raw, info.layout) {
 		return nil, malformed("key")
 	}
 	return newBitcoin(info)
 }
 
-// form encodes or decodes the public part of the key. The numbers are lengths in bytes:
+// layout encodes or decodes the public part of the key. The numbers are lengths in bytes:
 //
 //	0 | t 1 | n 1 | thresh_pk 33 | n * pubshare 33
-func (s *BitcoinShare) form(c *codec.Codec) {
+func (s *BitcoinShare) layout(c *codec.Codec) {
 	n := len(s.PubShares)
 	c.Const(0)
 	codec.Int(c, 1, &s.T, &n)

@@ -83,17 +83,17 @@ func (s *statement) preimage() []byte {
 
 // encode cannot fail, because all lengths are bounded: node IDs by New, messages by the caller of Approve, and the rest
 // by the limits in wire.go.
-func (s *statement) encode() []byte { return codec.Write(s.form) }
+func (s *statement) encode() []byte { return codec.Write(s.layout) }
 
-func (s *statement) form(c *codec.Codec) {
+func (s *statement) layout(c *codec.Codec) {
 	c.Fixed(s.committee[:])
 	codec.Bytes(c, 1, &s.signer)
 	c.Fixed(s.group[:])
-	s.batch.form(c)
-	formSignerIDs(c, &s.signerIDs)
+	s.batch.layout(c)
+	layoutSignerIDs(c, &s.signerIDs)
 	codec.List(c, 1, &s.items, func(p *signedItem) {
 		codec.Bytes(c, 3, &p.item.Message)
-		formTweaks(c, &p.item)
+		layoutTweaks(c, &p.item)
 		codec.Bytes(c, 2, &p.aggNonces)
 		codec.Bytes(c, 1, &p.nonce)
 		c.Next(psigSize, &p.psig)
@@ -101,8 +101,8 @@ func (s *statement) form(c *codec.Codec) {
 	c.Check(len(s.items) <= maxBatch)
 }
 
-// formTweaks encodes or decodes the tweaks of an item.
-func formTweaks(c *codec.Codec, it *Item) {
+// layoutTweaks encodes or decodes the tweaks of an item.
+func layoutTweaks(c *codec.Codec, it *Item) {
 	i := 0
 	codec.List(c, 1, &it.Tweaks, func(tweak *[32]byte) {
 		if c.Reading() {
@@ -118,12 +118,12 @@ func formTweaks(c *codec.Codec, it *Item) {
 // encodeInfo returns the public part of a key, whose hash is the group of a statement.
 func encodeInfo(id [32]byte, participants []protocols.NodeID, s scheme) []byte {
 	key := s.Encode()
-	return codec.Write(func(c *codec.Codec) { formInfo(c, &id, &participants, &key) })
+	return codec.Write(func(c *codec.Codec) { layoutInfo(c, &id, &participants, &key) })
 }
 
 func parseInfo(raw []byte) (participants []protocols.NodeID, s scheme, err error) {
 	var key []byte
-	if !codec.Read(raw, func(c *codec.Codec) { formInfo(c, new([32]byte), &participants, &key) }) {
+	if !codec.Read(raw, func(c *codec.Codec) { layoutInfo(c, new([32]byte), &participants, &key) }) {
 		return nil, nil, malformed("key")
 	}
 	if s, err = parseScheme(key); err == nil && s.N() != len(participants) {
@@ -132,7 +132,7 @@ func parseInfo(raw []byte) (participants []protocols.NodeID, s scheme, err error
 	return participants, s, err
 }
 
-func formInfo(c *codec.Codec, id *[32]byte, participants *[]protocols.NodeID, key *[]byte) {
+func layoutInfo(c *codec.Codec, id *[32]byte, participants *[]protocols.NodeID, key *[]byte) {
 	c.Fixed(id[:])
 	codec.List(c, 1, participants, func(name *protocols.NodeID) { codec.Bytes(c, 1, name) })
 	c.Check(len(*participants) <= protocols.MaxMembers)
@@ -141,13 +141,13 @@ func formInfo(c *codec.Codec, id *[32]byte, participants *[]protocols.NodeID, ke
 
 // encodeProof returns the Proof of a FaultBadPartial. It cannot fail, because info has at most 41 KiB.
 func encodeProof(info, statement []byte, sig [64]byte) []byte {
-	return codec.Write(func(c *codec.Codec) { formProof(c, &info, &statement, &sig) })
+	return codec.Write(func(c *codec.Codec) { layoutProof(c, &info, &statement, &sig) })
 }
 
-// formProof encodes or decodes a proof:
+// layoutProof encodes or decodes a proof:
 //
 //	version 1 | signature 64 | key 3+len | statement to the end
-func formProof(c *codec.Codec, info, statement *[]byte, sig *[64]byte) {
+func layoutProof(c *codec.Codec, info, statement *[]byte, sig *[64]byte) {
 	c.Const(proofVersion)
 	c.Fixed(sig[:])
 	codec.Bytes(c, 3, info)
@@ -161,12 +161,12 @@ func VerifyProof(committee [32]byte, proof []byte, verify protocols.Verify) (Con
 	fail := func(why any) (Conviction, error) { return Conviction{}, fmt.Errorf("%w: %v", ErrProof, why) }
 	var info, body []byte
 	var sig [64]byte
-	if !codec.Read(proof, func(c *codec.Codec) { formProof(c, &info, &body, &sig) }) {
+	if !codec.Read(proof, func(c *codec.Codec) { layoutProof(c, &info, &body, &sig) }) {
 		return fail("malformed")
 	}
 	var st statement
 	switch {
-	case !codec.Read(body, st.form):
+	case !codec.Read(body, st.layout):
 		return fail(malformed("statement"))
 	case st.committee != committee:
 		return fail("it belongs to another committee")

@@ -17,8 +17,8 @@ func TestSharesAndProofsAreRefusedWithTheReason(t *testing.T) {
 	forged := func(f protocols.Fault, change func(st *statement, info *[]byte)) error {
 		var info, body []byte
 		var st statement
-		if !codec.Read(f.Proof, func(c *codec.Codec) { formProof(c, &info, &body, new([64]byte)) }) ||
-			!codec.Read(body, st.form) {
+		if !codec.Read(f.Proof, func(c *codec.Codec) { layoutProof(c, &info, &body, new([64]byte)) }) ||
+			!codec.Read(body, st.layout) {
 			t.Fatal("the genuine proof does not decode")
 		}
 		change(&st, &info)

@@ -69,21 +69,21 @@ func (m *message) hasList(k, size int) bool { return len(m.list) == k && len(m.l
 func (m *message) hash() [32]byte { return sha256.Sum256(m.encode()) }
 
 // encode cannot fail, because the machine builds only messages that are within the limits.
-func (m *message) encode() []byte { return codec.Write(m.form) }
+func (m *message) encode() []byte { return codec.Write(m.layout) }
 
 // decode parses a message. The result aliases raw.
 func decode(raw []byte) (message, error) {
 	var m message
-	if !codec.Read(raw, m.form) {
+	if !codec.Read(raw, m.layout) {
 		return m, malformed(fmt.Sprintf("kind %d of %d bytes", m.kind, len(raw)))
 	}
 	return m, nil
 }
 
-func (m *message) form(c *codec.Codec) {
+func (m *message) layout(c *codec.Codec) {
 	codec.Int(c, 1, &m.kind)
 	c.Check(m.kind >= kindReady && m.kind <= kindDone)
-	m.batch.form(c)
+	m.batch.layout(c)
 	switch m.kind {
 	case kindReady:
 		c.Fixed(m.digest[:])
@@ -91,22 +91,22 @@ func (m *message) form(c *codec.Codec) {
 		return
 	case kindSign:
 		c.Fixed(m.ref[:])
-		formSignerIDs(c, &m.signers)
+		layoutSignerIDs(c, &m.signers)
 	case kindPSig:
 		c.Fixed(m.ref[:], m.attestation[:])
 	}
-	formList(c, &m.list)
+	layoutList(c, &m.list)
 	c.Check(len(m.list) > 0 || m.kind == kindReady)
 }
 
-func (b *batchID) form(c *codec.Codec) {
+func (b *batchID) layout(c *codec.Codec) {
 	c.Fixed(b.request[:])
 	codec.Int(c, 4, &b.first)
 	c.Check(b.first < maxItems && b.first%maxBatch == 0)
 }
 
-// formSignerIDs encodes or decodes a non-empty set of signer IDs.
-func formSignerIDs(c *codec.Codec, signerIDs *[]int) {
+// layoutSignerIDs encodes or decodes a non-empty set of signer IDs.
+func layoutSignerIDs(c *codec.Codec, signerIDs *[]int) {
 	raw := protocols.EncodeSet(*signerIDs)
 	if codec.Bytes(c, 1, &raw); c.Reading() {
 		var ok bool
@@ -115,8 +115,8 @@ func formSignerIDs(c *codec.Codec, signerIDs *[]int) {
 	}
 }
 
-// formList encodes or decodes a list whose elements all have the same size. An empty list has size 0.
-func formList(c *codec.Codec, list *[][]byte) {
+// layoutList encodes or decodes a list whose elements all have the same size. An empty list has size 0.
+func layoutList(c *codec.Codec, list *[][]byte) {
 	k, size := len(*list), 0
 	if k > 0 {
 		size = len((*list)[0])

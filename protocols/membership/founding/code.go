@@ -118,13 +118,13 @@ func (s Secret) mac(r route, body []byte) []byte {
 }
 
 // seal encodes a message and appends its MAC.
-func (s Secret) seal(r route, form func(*codec.Codec)) []byte {
-	body := codec.Write(form)
+func (s Secret) seal(r route, layout func(*codec.Codec)) []byte {
+	body := codec.Write(layout)
 	return append(body, s.mac(r, body)...)
 }
 
 // open decodes a message, and reports whether it is authentic and well formed.
-func (s Secret) open(r route, sealed []byte, form func(*codec.Codec)) bool {
+func (s Secret) open(r route, sealed []byte, layout func(*codec.Codec)) bool {
 	size := len(sealed) - sha256.Size
-	return size >= 0 && hmac.Equal(sealed[size:], s.mac(r, sealed[:size])) && codec.Read(sealed[:size], form)
+	return size >= 0 && hmac.Equal(sealed[size:], s.mac(r, sealed[:size])) && codec.Read(sealed[:size], layout)
 }

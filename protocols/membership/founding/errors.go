@@ -44,7 +44,7 @@ func (r refusal) err() error {
 	return fmt.Errorf("%w: %w: %s", ErrEnded, r.reason, r.who)
 }
 
-func (r *refusal) form(c *codec.Codec) {
+func (r *refusal) layout(c *codec.Codec) {
 	var number int
 	for i, reason := range wireReasons {
 		if errors.Is(r.reason, reason) {

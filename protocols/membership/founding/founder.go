@@ -55,7 +55,7 @@ func (f *Founder) Question() []byte {
 	if f.step == Entered {
 		q.entry = f.entry()
 	}
-	return f.secret.seal(route{from: f.self, to: f.host}, q.form)
+	return f.secret.seal(route{from: f.self, to: f.host}, q.layout)
 }
 
 func (f *Founder) entry() entry { return entry{f.card.Bytes(), commit(f.self, f.nonce)} }
@@ -63,7 +63,7 @@ func (f *Founder) entry() entry { return entry{f.card.Bytes(), commit(f.self, f.
 // Handle processes an answer of the meeting. An error is either [ErrAnswer] or wraps [ErrEnded].
 func (f *Founder) Handle(raw []byte) error {
 	var a answer
-	if !f.secret.open(route{isAnswer: true, from: f.host, to: f.self}, raw, a.form) {
+	if !f.secret.open(route{isAnswer: true, from: f.host, to: f.self}, raw, a.layout) {
 		return ErrAnswer
 	}
 	if a.refusal.reason != nil {
@@ -93,8 +93,8 @@ func (f *Founder) Handle(raw []byte) error {
 
 func samePlan(a, b membership.Plan) bool {
 	return bytes.Equal(
-		codec.Write(func(c *codec.Codec) { planForm(c, &a) }),
-		codec.Write(func(c *codec.Codec) { planForm(c, &b) }))
+		codec.Write(func(c *codec.Codec) { planLayout(c, &a) }),
+		codec.Write(func(c *codec.Codec) { planLayout(c, &b) }))
 }
 
 // acceptRoster makes the charter from the plan and the roster. The next question reveals the nonce.

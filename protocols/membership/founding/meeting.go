@@ -58,7 +58,7 @@ func checkPlan(plan membership.Plan) error {
 // Answer returns the answer to a peer's [Founder.Question], or nil if the peer does not know the code.
 func (m *Meeting) Answer(now protocols.Time, from protocols.NodeID, raw []byte) []byte {
 	var q question
-	if !m.secret.open(route{from: from, to: m.self}, raw, q.form) {
+	if !m.secret.open(route{from: from, to: m.self}, raw, q.layout) {
 		return nil
 	}
 	m.expireSeats(now)
@@ -80,7 +80,7 @@ func (m *Meeting) Answer(now protocols.Time, from protocols.NodeID, raw []byte) 
 	case a.stage >= Revealed:
 		a.nonces = xslices.Map(m.seats, func(s *seat) [32]byte { return s.nonce })
 	}
-	return m.secret.seal(route{isAnswer: true, from: m.self, to: from}, a.form)
+	return m.secret.seal(route{isAnswer: true, from: m.self, to: from}, a.layout)
 }
 
 // stage returns the last step that all founders have taken.

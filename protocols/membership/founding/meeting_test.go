@@ -175,7 +175,7 @@ func TestLargestAnswerFitsInto60KiB(t *testing.T) {
 		spec := membership.ModuleSpec{Name: fmt.Sprintf("%064d", i), Version: 1, Params: make([]byte, 512)}
 		a.plan.Modules = append(a.plan.Modules, spec)
 	}
-	if size := len(Secret{}.seal(route{}, a.form)); size > 60<<10 {
+	if size := len(Secret{}.seal(route{}, a.layout)); size > 60<<10 {
 		t.Errorf("the largest answer has %d bytes, want at most %d", size, 60<<10)
 	}
 }
@@ -373,11 +373,11 @@ func TestByzantineMeetingIsDetected(t *testing.T) {
 		for i := 0; i < 10 && err == nil; i++ {
 			p.mustPoll(0)
 			var a answer
-			if !p.secret.open(toVictim, p.ask(1), a.form) {
+			if !p.secret.open(toVictim, p.ask(1), a.layout) {
 				t.Fatal("the meeting's answer is invalid")
 			}
 			tamper(&a)
-			err = victim.Handle(p.secret.seal(toVictim, a.form))
+			err = victim.Handle(p.secret.seal(toVictim, a.layout))
 		}
 		if !errors.Is(err, ErrDeceived) {
 			t.Errorf("answers with %s: error %v, want ErrDeceived", name, err)
@@ -401,7 +401,7 @@ func transcript(t testing.TB) (messages [][]byte) {
 
 func TestWireFormatIsStable(t *testing.T) {
 	refused := answer{plan: planFor(2), refusal: refusal{ErrTaken, "bob"}}
-	wireform.Hold(t, append(transcript(t), Secret{}.seal(route{true, "host", "bob"}, refused.form)), "found/2")
+	wireform.Hold(t, append(transcript(t), Secret{}.seal(route{true, "host", "bob"}, refused.layout)), "found/2")
 }
 
 // FuzzMeeting sends arbitrary messages with a valid MAC, at every point of a founding.
@@ -414,9 +414,9 @@ func FuzzMeeting(f *testing.F) {
 		var a answer
 		var isQuestion, isAnswer bool
 		alloc.Limit(t, len(raw), 64, 0, func() {
-			isQuestion, isAnswer = codec.Read(raw, q.form), codec.Read(raw, a.form)
+			isQuestion, isAnswer = codec.Read(raw, q.layout), codec.Read(raw, a.layout)
 		})
-		if isQuestion && !bytes.Equal(codec.Write(q.form), raw) || isAnswer && !bytes.Equal(codec.Write(a.form), raw) {
+		if isQuestion && !bytes.Equal(codec.Write(q.layout), raw) || isAnswer && !bytes.Equal(codec.Write(a.layout), raw) {
 			t.Errorf("the message %x has a second encoding", raw)
 		}
 		if !isQuestion && !isAnswer {

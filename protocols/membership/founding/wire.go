@@ -40,7 +40,7 @@ type entry struct {
 	commitment [32]byte
 }
 
-func (e *entry) form(c *codec.Codec) {
+func (e *entry) layout(c *codec.Codec) {
 	codec.Bytes(c, 2, &e.card)
 	c.Fixed(e.commitment[:])
 }
@@ -53,11 +53,11 @@ func commit(id protocols.NodeID, nonce [32]byte) [32]byte {
 // A roster holds the entries of all founders, in the order of the charter.
 type roster []entry
 
-func (r *roster) form(c *codec.Codec) {
-	codec.List(c, 1, (*[]entry)(r), func(e *entry) { e.form(c) })
+func (r *roster) layout(c *codec.Codec) {
+	codec.List(c, 1, (*[]entry)(r), func(e *entry) { e.layout(c) })
 }
 
-func (r roster) hash() [32]byte { return memberkey.Hash(tagRoster, codec.Write(r.form)) }
+func (r roster) hash() [32]byte { return memberkey.Hash(tagRoster, codec.Write(r.layout)) }
 
 // A question is a founder's message to the meeting. Each question carries the founder's entire state, so lost and
 // repeated questions do no harm.
@@ -68,13 +68,13 @@ type question struct {
 	nonce  [32]byte // with Revealed, Agreed and Adopted
 }
 
-func (q *question) form(c *codec.Codec) {
+func (q *question) layout(c *codec.Codec) {
 	codec.Int(c, 1, &q.step)
 	c.Check(q.step <= Declined)
 	c.Fixed(q.roster[:])
 	switch q.step {
 	case Entered:
-		q.entry.form(c)
+		q.entry.layout(c)
 	case Revealed, Agreed, Adopted:
 		c.Fixed(q.nonce[:])
 	case Looking, Left, Declined:
@@ -91,17 +91,17 @@ type answer struct {
 	nonces  [][32]byte // in the order of the roster; empty until all are revealed
 }
 
-func (a *answer) form(c *codec.Codec) {
-	a.refusal.form(c)
-	planForm(c, &a.plan)
+func (a *answer) layout(c *codec.Codec) {
+	a.refusal.layout(c)
+	planLayout(c, &a.plan)
 	codec.Int(c, 1, &a.stage)
 	codec.Int(c, 4, &a.ahead)
-	a.roster.form(c)
+	a.roster.layout(c)
 	codec.List(c, 1, &a.nonces, func(nonce *[32]byte) { c.Fixed(nonce[:]) })
 	c.Check(a.stage <= Adopted && checkPlan(a.plan) == nil)
 }
 
-func planForm(c *codec.Codec, plan *membership.Plan) {
+func planLayout(c *codec.Codec, plan *membership.Plan) {
 	codec.Bytes(c, 1, &plan.Name)
 	codec.Bytes(c, 1, &plan.Network)
 	codec.Int(c, 1, &plan.Founders)

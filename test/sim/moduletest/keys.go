@@ -118,14 +118,14 @@ func treasuryKey(committee uint32, public []byte, chainCode [32]byte) keys.Key {
 	}
 }
 
-func (k keysModule) Snapshot() []byte { return codec.Write(k.form) }
+func (k keysModule) Snapshot() []byte { return codec.Write(k.layout) }
 
 func (k keysModule) Restore(snapshot []byte) error {
 	k.live = nil
-	return codec.Parse(snapshot, k.form)
+	return codec.Parse(snapshot, k.layout)
 }
 
-func (k keysModule) form(c *codec.Codec) {
+func (k keysModule) layout(c *codec.Codec) {
 	codec.List(c, 2, &k.live, func(key *keys.Key) {
 		codec.Int(c, 4, &key.Committee)
 		codec.Bytes(c, 1, &key.Public)
