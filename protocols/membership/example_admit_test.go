@@ -57,7 +57,7 @@ func handOver(members *membership.Module, env *logEnv) {
 	members.Ready(change.Number)
 
 	env.committee = module.NewCommittee(env.committee.Federation, env.committee.Number+1, members.NextMembers())
-	members.Switch(env)
+	members.OnHandover(env)
 	members.EndEntry(env)
 }
 

@@ -9,7 +9,7 @@
 //
 // A module needs only the methods of Module and Reactor. All other interfaces are optional:
 //
-//   - A module may be a [Switcher], a [Host], a [BlobOwner], a [BlobCache] or [Versioned]. Package membership is
+//   - A module may be a [HandoverObserver], a [Host], a [BlobOwner], a [BlobCache] or [Versioned]. Package membership is
 //     the [Governor].
 //   - A reactor may be a [Timer], a [Service], a [Signer], a [Describer] or a [Waiter].
 //

@@ -8,7 +8,7 @@ import (
 // Effects is what the driver must do after a call. It has two classes of events.
 //
 // The events of an entry are the same at every member: those of the modules, [Skipped], [Opened], [Ended], [Observed],
-// [Switched] and [Upgraded]. They are adjacent, and [Applied] follows them. A restart repeats those of recent entries.
+// [HandedOver] and [Upgraded]. They are adjacent, and [Applied] follows them. A restart repeats those of recent entries.
 //
 // Local events are never repeated: [Confirmed], [Objected], [Failed], [Gap], [Released], [Diverged], [Halted],
 // [consensus.Older] and [consensus.Forked].
@@ -41,9 +41,9 @@ type Observed struct {
 	Err         error // why the module refused the observation; nil if it took effect
 }
 
-// Switched is the event for a committee that has taken over (M6). A snapshot can change the committee without this
+// HandedOver is the event for a committee that has taken over (M6). A snapshot can change the committee without this
 // event, so [Replica.Committee] is the authority.
-type Switched struct{ Committee module.Committee }
+type HandedOver struct{ Committee module.Committee }
 
 // Upgraded is the event for a version that is in force from the next entry on (U2).
 type Upgraded struct{ ModuleVersion }

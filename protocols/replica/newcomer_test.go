@@ -141,7 +141,7 @@ func TestFormerMemberReturnsAsANewcomer(t *testing.T) {
 		stay    int // how many founders are left when it returns
 	}{
 		"absent at its removal":        {isEvent[Applied], 5},
-		"stopped at the closing entry": {isEvent[Switched], 5},
+		"stopped at the closing entry": {isEvent[HandedOver], 5},
 		"released":                     {isEvent[Released], 5},
 		"released two committees ago":  {isEvent[Released], 4},
 	} {

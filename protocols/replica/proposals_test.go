@@ -63,9 +63,9 @@ func TestPartsMustBeCompleteAndWithinQuota(t *testing.T) {
 	}
 }
 
-// TestLargeProposalSurvivesSwitch checks rules R4, R8 and M6: a proposal that is sent more slowly than its author would
+// TestLargeProposalSurvivesHandover checks rules R4, R8 and M6: a proposal that is sent more slowly than its author would
 // like neither delays that author's acknowledgement nor is lost at the switch.
-func TestLargeProposalSurvivesSwitch(t *testing.T) {
+func TestLargeProposalSurvivesHandover(t *testing.T) {
 	c := newCluster(t, 5, 1)
 	c.startAll()
 	body := filler("body", 11*chunkSize)

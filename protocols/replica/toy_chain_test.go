@@ -51,7 +51,7 @@ func (e *estimate) layout(c *codec.Codec) { codec.Int(c, 8, e) }
 // tipChanged is the event for a decided block or rewind.
 type tipChanged struct{ Height int }
 
-// toyChain is the replicated view of the chain. It implements [module.Module] and [module.Switcher].
+// toyChain is the replicated view of the chain. It implements [module.Module] and [module.HandoverObserver].
 type toyChain struct {
 	// blocks is indexed by height. The first element is the genesis block, which is never disconnected.
 	blocks []toyBlock
@@ -133,8 +133,8 @@ func (m *toyChain) parse(p module.Motion) (update, error) {
 	return u, nil
 }
 
-// Switch drops the estimates of departed members.
-func (m *toyChain) Switch(env module.Env) {
+// OnHandover drops the estimates of departed members.
+func (m *toyChain) OnHandover(env module.Env) {
 	maps.DeleteFunc(m.estimates, func(id module.MemberID, _ estimate) bool { return !env.Committee().Has(id) })
 }
 

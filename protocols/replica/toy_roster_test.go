@@ -44,7 +44,7 @@ type ceremonyStarted struct {
 }
 
 // toyRoster is the replicated state of the membership. It implements [module.Module], [module.Governor],
-// [module.Switcher] and [module.Host].
+// [module.HandoverObserver] and [module.Host].
 type toyRoster struct {
 	members    []module.MemberID // the acting committee
 	applicants []applicant       // in the order in which they enter; none is a member
@@ -264,8 +264,8 @@ func (m *toyRoster) NextMembers() []module.MemberID {
 	return m.target
 }
 
-// Switch ends the reconfiguration. Applicants that were not in the target keep their place in line.
-func (m *toyRoster) Switch(env module.Env) {
+// OnHandover ends the reconfiguration. Applicants that were not in the target keep their place in line.
+func (m *toyRoster) OnHandover(env module.Env) {
 	committee := env.Committee()
 	m.members = slices.Clone(committee.Members)
 	m.applicants = slices.DeleteFunc(m.applicants, func(a applicant) bool { return committee.Has(a.id) })

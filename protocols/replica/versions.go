@@ -198,7 +198,7 @@ func (t *versionTable) parse(committee module.Committee, p module.Motion) (Modul
 	return v, nil
 }
 
-func (t *versionTable) Switch(env module.Env) {
+func (t *versionTable) OnHandover(env module.Env) {
 	maps.DeleteFunc(t.announced, func(id module.MemberID, _ announcement) bool { return !env.Committee().Has(id) })
 }
 

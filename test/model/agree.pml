@@ -28,11 +28,11 @@
  * Switches
  *   SLOTS, ROUNDS  the bounds of the search
  *   RESTORE        Alice's disk may be restored
- *   SWITCH         the old committee may decide a closing entry
+ *   HANDOVER         the old committee may decide a closing entry
  *   MUTANT         the rule to break; one of the names below
  *
  * agree_test.go runs the searches. By hand:
- *   spin -DSLOTS=2 -DROUNDS=1 -DSWITCH -DRESTORE -DMUTANT=LEAVER_STOPS_EARLY -a agree.pml
+ *   spin -DSLOTS=2 -DROUNDS=1 -DHANDOVER -DRESTORE -DMUTANT=LEAVER_STOPS_EARLY -a agree.pml
  *   cc -O2 -DSAFETY -o pan pan.c && ./pan
  */
 
@@ -71,12 +71,12 @@ hidden byte bitCount[16] = {0, 1, 1, 2, 1, 2, 2, 3, 1, 2, 2, 3, 2, 3, 3, 4};
 
 #define QUORUM 3
 
-/* Entries. With SWITCH, Y is the closing entry of the old committee. FRESH holds a command with the nonce of Alice's
+/* Entries. With HANDOVER, Y is the closing entry of the old committee. FRESH holds a command with the nonce of Alice's
  * restored process, so it cannot be proposed before that process has started. */
 #define X     0
 #define Y     1
 #define FRESH 2
-#ifdef SWITCH
+#ifdef HANDOVER
 #define HONEST 4
 #define closes(c, e) ((c) == OLD && (e) == Y)
 #else
@@ -244,7 +244,7 @@ end:
 	:: restore(2, true)
 	:: restore(2, false)
 #endif
-#ifdef SWITCH
+#ifdef HANDOVER
 	:: d_step { /* M7 */
 		me == LEAVER && running & only(me) &&
 		(hasNewCertificate || mutant(LEAVER_STOPS_EARLY) && committee[me] == NEW) ->

@@ -14,20 +14,20 @@ import (
 // The bounds within which agree.pml is searched. One search with all of them would be too large, so rounds and
 // committees are searched separately. STALE_UNLOCK needs three rounds, and the rules of the switch need two slots.
 const (
-	threeRounds = "-DSLOTS=1 -DROUNDS=3"
-	twoRounds   = "-DSLOTS=1 -DROUNDS=2"
-	withRestore = "-DSLOTS=2 -DROUNDS=1 -DRESTORE"
-	withSwitch  = "-DSLOTS=2 -DROUNDS=1 -DSWITCH"
-	withBoth    = "-DSLOTS=2 -DROUNDS=1 -DSWITCH -DRESTORE"
+	threeRounds  = "-DSLOTS=1 -DROUNDS=3"
+	twoRounds    = "-DSLOTS=1 -DROUNDS=2"
+	withRestore  = "-DSLOTS=2 -DROUNDS=1 -DRESTORE"
+	withHandover = "-DSLOTS=2 -DROUNDS=1 -DHANDOVER"
+	withBoth     = "-DSLOTS=2 -DROUNDS=1 -DHANDOVER -DRESTORE"
 )
 
 // TestAgreementModelHolds checks rules A1, A3, A4, A5, A10, A11, M6 and M7 in the model: no reachable state violates a
 // property.
 func TestAgreementModelHolds(t *testing.T) {
 	needSpin(t)
-	searches := []string{twoRounds + " -DSWITCH -DRESTORE", withBoth}
+	searches := []string{twoRounds + " -DHANDOVER -DRESTORE", withBoth}
 	if level.AtLeast(level.Long) {
-		searches = append(searches, threeRounds, "-DSLOTS=3 -DROUNDS=1 -DSWITCH")
+		searches = append(searches, threeRounds, "-DSLOTS=3 -DROUNDS=1 -DHANDOVER")
 	}
 	for _, bounds := range searches {
 		t.Run(bounds, func(t *testing.T) {
@@ -52,10 +52,10 @@ func TestAgreementModelCatchesMutants(t *testing.T) {
 		{"RESTORED_VOTES", withRestore, "agreement"},
 		{"ANY_ENTRY_RECOVERS", withRestore, "agreement"},
 		{"RESTORED_NOT_CARRIED", withBoth, "agreement"},
-		{"UNBOUND_VOTES", withSwitch, "agreement"},
-		{"FORMER_MEMBER_COUNTS", withSwitch, "agreement"},
-		{"OLD_COMMITTEE_GOES_ON", withSwitch, "agreement"},
-		{"LEAVER_STOPS_EARLY", withSwitch, "progress"},
+		{"UNBOUND_VOTES", withHandover, "agreement"},
+		{"FORMER_MEMBER_COUNTS", withHandover, "agreement"},
+		{"OLD_COMMITTEE_GOES_ON", withHandover, "agreement"},
+		{"LEAVER_STOPS_EARLY", withHandover, "progress"},
 	} {
 		t.Run(mutant.name, func(t *testing.T) {
 			t.Parallel()

@@ -161,7 +161,7 @@ var VoteTwice = Tactic{Name: "vote twice", send: func(a *agent, m *message) {
 	w := a.world
 	v, ok := parseVote(m.protocol, m.body)
 	_, isChanging := a.node.Core.Membership.Reconfiguration()
-	if !ok || !isChanging && v.round.slot > w.ledger.switchSlot+3 {
+	if !ok || !isChanging && v.round.slot > w.ledger.handoverSlot+3 {
 		return
 	}
 	committee := a.committee(v.round.committee)

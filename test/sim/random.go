@@ -141,7 +141,7 @@ func (s *scenario) disturb() {
 // disturbAtEvent sometimes disturbs the world at a delicate moment.
 func (s *scenario) disturbAtEvent(n *Node, event module.Event) {
 	switch event.(type) {
-	case replica.Switched, replica.Gap, replica.Released, replica.Upgraded, keys.CeremonyStarted, keys.KeyCreated:
+	case replica.HandedOver, replica.Gap, replica.Released, replica.Upgraded, keys.CeremonyStarted, keys.KeyCreated:
 		if s.eventDisturbances < scenarioLength && n.IsHonest() && s.chance(4*len(s.Members())) {
 			s.eventDisturbances++
 			s.After(s.draw(Range{0, 4 * s.cfg.Latency.Max}), s.disturb)

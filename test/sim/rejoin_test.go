@@ -59,9 +59,9 @@ func TestExpelledMemberStopsReadingTheLog(t *testing.T) {
 	}
 }
 
-// TestSwitchDuringAOneWayDelay checks that the log goes on after a switch at which one member took another for down,
+// TestHandoverDuringAOneWayDelay checks that the log goes on after a switch at which one member took another for down,
 // but not the other way round. The faulty member times the switch, and is silent afterwards.
-func TestSwitchDuringAOneWayDelay(t *testing.T) {
+func TestHandoverDuringAOneWayDelay(t *testing.T) {
 	needFastGroup(t)
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

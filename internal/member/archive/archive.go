@@ -209,7 +209,7 @@ func (a *Archive) observeEntry(date int64, slot uint64, events []module.Event) {
 				p.Failure = shorten(e.Err.Error())
 			}
 			a.end(date, p, e.Outcome)
-		case replica.Switched:
+		case replica.HandedOver:
 			a.noteCommittee(date, e.Committee)
 		}
 	}

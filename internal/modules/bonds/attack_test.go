@@ -70,9 +70,9 @@ func TestDustDoesNotInflateTheClaims(t *testing.T) {
 	}
 }
 
-// TestDepositOutlivesManySwitches checks rule B1: while a deposit confirms, other nodes can join in any number of
+// TestDepositOutlivesManyHandovers checks rule B1: while a deposit confirms, other nodes can join in any number of
 // switches, and each switch makes a new key.
-func TestDepositOutlivesManySwitches(t *testing.T) {
+func TestDepositOutlivesManyHandovers(t *testing.T) {
 	w := newBonded(t, 4)
 	applicant := w.Admit()
 	w.deposit(applicant)

@@ -40,9 +40,9 @@ func (w *world) convict(m *member, offence string) {
 	w.must(w.Voters()[0].Submit("convicter", []byte(string(m.ID)+offence)))
 }
 
-// TestLeaverIsRefundedAfterTheSwitch checks rules B5 and B13: the refund waits for the switch and the new key, the
+// TestLeaverIsRefundedAfterTheHandover checks rules B5 and B13: the refund waits for the switch and the new key, the
 // switch does not wait for Bitcoin, and the refund reaches the wallet of a leaver that is switched off.
-func TestLeaverIsRefundedAfterTheSwitch(t *testing.T) {
+func TestLeaverIsRefundedAfterTheHandover(t *testing.T) {
 	w := newBonded(t, 5)
 	leaver := w.Members[4]
 	w.Holds = moduletest.Holds{Ceremonies: true, KeyProofs: true}

@@ -21,9 +21,9 @@ type app struct {
 	node    *market.Node
 }
 
-// TestEveryMemberHasTheMarketsUTXOsThroughForksAndSwitches checks rule C1 with real blocks, and with a state of its own
+// TestEveryMemberHasTheMarketsUTXOsThroughForksAndHandovers checks rule C1 with real blocks, and with a state of its own
 // at each member. One member's node lags, is down, or invents payments.
-func TestEveryMemberHasTheMarketsUTXOsThroughForksAndSwitches(t *testing.T) {
+func TestEveryMemberHasTheMarketsUTXOsThroughForksAndHandovers(t *testing.T) {
 	bitcoins := market.New(market.Config{})
 	var params chainstate.Params
 	params.Birthday, params.BirthdayHash = bitcoins.Tip()

@@ -79,8 +79,8 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 	return nil
 }
 
-// Switch forgets the reports of departed members.
-func (m *Module) Switch(env module.Env) {
+// OnHandover forgets the reports of departed members.
+func (m *Module) OnHandover(env module.Env) {
 	m.reports = slices.DeleteFunc(m.reports, func(r memberReport) bool { return !env.Committee().Has(r.member) })
 }
 

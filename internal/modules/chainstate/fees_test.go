@@ -121,10 +121,10 @@ func TestVersion3NeedsMoreThanFNodesThatEnforceTRUC(t *testing.T) {
 	}
 }
 
-func TestSwitchForgetsTheReportsOfDepartedMembers(t *testing.T) {
+func TestHandoverForgetsTheReportsOfDepartedMembers(t *testing.T) {
 	c := newCluster(t)
 	c.env.committee = module.NewCommittee(module.Hash{}, 1, []module.MemberID{"alice", "bob", "erin", "frank"})
-	c.Switch(c.env)
+	c.OnHandover(c.env)
 	if len(c.reports) != 2 {
 		t.Errorf("the state has %d reports, want the reports of alice and bob", len(c.reports))
 	}

@@ -57,7 +57,7 @@ type Module struct {
 
 var _ interface {
 	module.Module
-	module.Switcher
+	module.HandoverObserver
 	module.BlobCache
 } = (*Module)(nil)
 

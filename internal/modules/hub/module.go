@@ -43,7 +43,7 @@ type Module struct {
 
 var _ interface {
 	module.Module
-	module.Switcher
+	module.HandoverObserver
 	module.BlobCache
 } = (*Module)(nil)
 
@@ -213,8 +213,8 @@ func (m *Module) EndEntry(env module.Env) {
 	m.revision++
 }
 
-// Switch forgets the reports and limits of departed members.
-func (m *Module) Switch(env module.Env) {
+// OnHandover forgets the reports and limits of departed members.
+func (m *Module) OnHandover(env module.Env) {
 	m.limits = slices.DeleteFunc(m.limits, func(l memberLimit) bool { return !env.Committee().Has(l.member) })
 	hasDeparted := func(r Report) bool { return !env.Committee().Has(r.Member) }
 	for _, w := range m.rewards.All() {

@@ -254,7 +254,7 @@ func TestNewKeyIsUsableOnlyAfterItHasSigned(t *testing.T) {
 	if key, ok := s.state.Key("treasury/2"); ok {
 		t.Fatalf("key before the switch = %+v, want none", key)
 	}
-	s.switchCommittee()
+	s.handOver()
 
 	wantCurrent := func(name string, isFreshUsable bool) {
 		t.Helper()
@@ -396,7 +396,7 @@ func TestUpgradeRestartsAnIncompleteCeremony(t *testing.T) {
 	s = newStage(t)
 	s.complete()
 	s.state.Upgrade(s)
-	s.switchCommittee()
+	s.handOver()
 	if _, ok := s.state.Key("treasury/2"); !ok {
 		t.Error("an upgrade just before the switch has lost the fresh key")
 	}

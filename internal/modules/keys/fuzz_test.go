@@ -48,7 +48,7 @@ func (s *stage) play(m move) error {
 	switch {
 	case m.body == nil:
 		if s.state.EndEntry(s); s.change.Target != nil && s.ready == s.change.Number {
-			s.switchCommittee()
+			s.handOver()
 		}
 		return nil
 	case m.kind == 0:

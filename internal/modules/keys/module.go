@@ -42,7 +42,7 @@ type Module struct {
 
 var _ interface {
 	module.Module
-	module.Switcher
+	module.HandoverObserver
 	module.Host
 	module.BlobOwner
 	module.Versioned
@@ -166,8 +166,8 @@ func (m *Module) EndEntry(env module.Env) {
 	}
 }
 
-// Switch ends a reconfiguration: the live keys get their new records, and the fresh treasury key becomes live.
-func (m *Module) Switch(env module.Env) {
+// OnHandover ends a reconfiguration: the live keys get their new records, and the fresh treasury key becomes live.
+func (m *Module) OnHandover(env module.Env) {
 	for _, s := range m.running.sessions {
 		for position, i := range s.keys {
 			m.keys[i].Record, m.keys[i].Position = s.record, position

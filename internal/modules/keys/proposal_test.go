@@ -17,7 +17,7 @@ import (
 func steadyStage(tb testing.TB) *stage {
 	s := newStage(tb)
 	s.complete()
-	s.switchCommittee()
+	s.handOver()
 	return s
 }
 

@@ -236,8 +236,8 @@ func TestCompleteSessionOutlivesAConviction(t *testing.T) {
 	}
 }
 
-// TestConvictionLastsUntilTheSwitch checks rule K4: a cheat cannot delay a restarted ceremony again.
-func TestConvictionLastsUntilTheSwitch(t *testing.T) {
+// TestConvictionLastsUntilTheHandover checks rule K4: a cheat cannot delay a restarted ceremony again.
+func TestConvictionLastsUntilTheHandover(t *testing.T) {
 	s := newStage(t)
 	s.want("a bad dealing", s.apply(3, s.badDealing(0, 3, 4).encode()), nil)
 	s.deal(0, 0, 1)
@@ -250,7 +250,7 @@ func TestConvictionLastsUntilTheSwitch(t *testing.T) {
 	restarted.want("the cheat's dealing in ceremony 4", restarted.apply(3, restarted.dealing(0, 3).encode()), ErrSender)
 
 	s.complete()
-	s.switchCommittee()
+	s.handOver()
 	if len(s.state.convicted) != 0 {
 		t.Errorf("convicted after the switch = %q, want nobody", s.state.convicted)
 	}

@@ -268,11 +268,11 @@ func (s *stage) complete() {
 	s.state.EndEntry(s)
 }
 
-// switchCommittee applies the closing entry.
-func (s *stage) switchCommittee() {
+// handOver applies the closing entry.
+func (s *stage) handOver() {
 	s.committee = module.NewCommittee(s.committee.Federation, s.committee.Number+1, s.change.Target)
 	s.change.Target = nil
-	s.state.Switch(s)
+	s.state.OnHandover(s)
 	s.state.EndEntry(s)
 }
 

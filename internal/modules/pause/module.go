@@ -86,8 +86,8 @@ func (*Module) Decide(module.Env, module.Motion) error { return ErrMalformed }
 // EndEntry implements [module.Module].
 func (*Module) EndEntry(module.Env) {}
 
-// Switch forgets the orders of departed members.
-func (m *Module) Switch(env module.Env) {
+// OnHandover forgets the orders of departed members.
+func (m *Module) OnHandover(env module.Env) {
 	maps.DeleteFunc(m.orders, func(id module.MemberID, _ order) bool { return !env.Committee().Has(id) })
 }
 

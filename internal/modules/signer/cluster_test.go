@@ -140,11 +140,11 @@ func (n *node) startProcess() {
 	if err := n.reactor.Start(records); err != nil {
 		n.cluster.Fatalf("starting %s: %v", n.id, err)
 	}
-	n.switchTo(n.committee)
+	n.handOverTo(n.committee)
 }
 
-// switchTo lets the node's log reach a committee. Signing starts afresh, with new shares of the same key.
-func (n *node) switchTo(committee module.Committee) {
+// handOverTo lets the node's log reach a committee. Signing starts afresh, with new shares of the same key.
+func (n *node) handOverTo(committee module.Committee) {
 	n.committee, n.machine, n.tasks = committee, nil, nil
 	if committee.Has(n.id) {
 		machine, err := sign.New(sign.Config{

@@ -97,11 +97,11 @@ func TestARefusalIsFinal(t *testing.T) {
 func TestAWatcherMissesNoQuestion(t *testing.T) {
 	c := newManualCluster(t)
 	n, committee, cursor := c.nodes[1], c.nodes[1].committee, new(uint64)
-	n.switchTo(committeeOf(0, c.nodes[1:]...)) // its log does not show the first proposer yet
+	n.handOverTo(committeeOf(0, c.nodes[1:]...)) // its log does not show the first proposer yet
 	early, late := c.nodes[0].propose(hashRequest("a")), c.nodes[2].propose(hashRequest("b"))
 	c.run(hop)
 	got := n.questions(cursor)
-	n.switchTo(committee)
+	n.handOverTo(committee)
 	if got = append(got, n.questions(cursor)...); !slices.Equal(got, []module.Hash{late, early}) {
 		t.Errorf("the watcher has seen %v, want %v and %v", got, late, early)
 	}

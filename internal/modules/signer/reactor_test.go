@@ -195,9 +195,9 @@ func TestRequestsAreRepeatedOnlyAfterALoss(t *testing.T) {
 	}
 }
 
-// TestRequestContinuesAcrossASwitch checks rules G1 and G7: the newcomer gets the request, and the departed member's
+// TestRequestContinuesAcrossAHandover checks rules G1 and G7: the newcomer gets the request, and the departed member's
 // refusal no longer counts.
-func TestRequestContinuesAcrossASwitch(t *testing.T) {
+func TestRequestContinuesAcrossAHandover(t *testing.T) {
 	c := newCluster(t, 4, 5)
 	proposer, stays, refuses, departs, newcomer := c.nodes[0], c.nodes[1], c.nodes[2], c.nodes[3], c.nodes[4]
 	refuses.validator, departs.validator = hang, always(Refuse, "no")
@@ -207,12 +207,12 @@ func TestRequestContinuesAcrossASwitch(t *testing.T) {
 
 	next := committeeOf(2, proposer, stays, refuses, newcomer)
 	for _, n := range c.nodes[:4] {
-		n.switchTo(next)
+		n.handOverTo(next)
 	}
 	refuses.do(refuses.reactor.Verdict(refuses, refuses.hanging[0], Verdict{Refuse, "no"}))
 	c.run(2 * hop)
 	newcomer.wantWait(id, WaitMembership)
-	newcomer.switchTo(next)
+	newcomer.handOverTo(next)
 	c.run(3 * hop)
 	proposer.wantSignature(id)
 	if len(stays.asked) != 1 {
@@ -520,7 +520,7 @@ func TestRequestIsRefusedWhenAThresholdIsImpossible(t *testing.T) {
 func TestRequestFailsWithoutItsKeyOrProposer(t *testing.T) {
 	for name, change := range map[string]func(*node){
 		"key retired":       func(n *node) { delete(n.keys, "app") },
-		"proposer departed": func(n *node) { n.switchTo(committeeOf(2, n.cluster.nodes[1:]...)) },
+		"proposer departed": func(n *node) { n.handOverTo(committeeOf(2, n.cluster.nodes[1:]...)) },
 	} {
 		c := newCluster(t, 4, 4)
 		setValidators(hang, c.nodes[2:]...)

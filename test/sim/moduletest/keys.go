@@ -103,7 +103,7 @@ func (k keysModule) Decide(env module.Env, p module.Motion) error {
 	return nil
 }
 
-func (k keysModule) Switch(env module.Env) {
+func (k keysModule) OnHandover(env module.Env) {
 	committee := env.Committee()
 	public := TreasurySecret(committee.Number).PubKey().SerializeCompressed()
 	key := treasuryKey(committee.Number, public, bitcoin.ChainCode(committee.Federation, [33]byte(public)))

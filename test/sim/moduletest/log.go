@@ -192,7 +192,7 @@ func (x *execution) run(e entry) {
 		}
 	}
 	if e.next != nil {
-		x.switchTo(e.next)
+		x.handOverTo(e.next)
 	}
 	x.endProposals()
 	for _, instance := range x.instances {
@@ -334,12 +334,12 @@ func (x *execution) decideProposal(r *proposal, voters []module.MemberID) error 
 	return x.refused[r.ID]
 }
 
-func (x *execution) switchTo(members []module.MemberID) {
+func (x *execution) handOverTo(members []module.MemberID) {
 	x.committee = module.NewCommittee(x.committee.Federation, x.committee.Number+1, members)
-	x.events = append(x.events, replica.Switched{Committee: x.committee})
+	x.events = append(x.events, replica.HandedOver{Committee: x.committee})
 	for _, instance := range x.instances {
-		if switcher, ok := instance.Module.(module.Switcher); ok {
-			switcher.Switch(x.env(instance.Module))
+		if observer, ok := instance.Module.(module.HandoverObserver); ok {
+			observer.OnHandover(x.env(instance.Module))
 		}
 	}
 }

@@ -131,9 +131,9 @@ func TestClosingCertificateShownToLeaverOnly(t *testing.T) {
 	const leaver, bad, informed, cutOff = 0, 1, 2, 3
 	const agreePrevote, agreeRoundChange = 1, 3 // the first bytes of these messages of package consensus
 	tests := []struct {
-		name          string
-		stopsAtSwitch bool
-		wantProgress  bool
+		name            string
+		stopsAtHandover bool
+		wantProgress    bool
 	}{
 		{"leaver stays until it is released", false, true},
 		{"leaver stops at the switch, against M7", true, false},
@@ -144,10 +144,10 @@ func TestClosingCertificateShownToLeaverOnly(t *testing.T) {
 			c.startAll()
 			newcomer := c.addApplicant(0)
 			isClosing := func(i int) bool { return c.Up(i) && c.Nodes[i].M.state.isClosing() }
-			hasSwitched := func(i int) bool { return c.Nodes[i].M.state.committee.Number == 1 }
+			hasHandedOver := func(i int) bool { return c.Nodes[i].M.state.committee.Number == 1 }
 			c.drop = func(from, to int, m message) bool {
 				switch {
-				case hasSwitched(from):
+				case hasHandedOver(from):
 					return true // The network delays these messages, and PeerUp repeats them below.
 				case !isClosing(from) || m.kind != msgAgreement:
 					return false
@@ -157,16 +157,16 @@ func TestClosingCertificateShownToLeaverOnly(t *testing.T) {
 				return to == cutOff
 			}
 			c.change(admitProposal(idOf(newcomer), idOf(leaver)), 0, 1, 2)
-			c.Until(timeLimit, func() bool { return hasSwitched(leaver) })
+			c.Until(timeLimit, func() bool { return hasHandedOver(leaver) })
 			c.faulty[bad] = true
 			c.stop(bad)
 			c.Run(minute)
-			if !hasSwitched(leaver) || hasSwitched(informed) || hasSwitched(cutOff) || hasSwitched(newcomer) {
+			if !hasHandedOver(leaver) || hasHandedOver(informed) || hasHandedOver(cutOff) || hasHandedOver(newcomer) {
 				t.Fatal("the attack has failed: want the leaver alone to have switched")
 			}
 
 			c.drop = nil
-			if tt.stopsAtSwitch {
+			if tt.stopsAtHandover {
 				c.stop(leaver)
 			}
 			c.reconnect()
@@ -193,9 +193,9 @@ func (c *cluster) reconnect() {
 	}
 }
 
-// TestProposalsSurviveSwitch checks rule M6: open proposals are counted again under the new committee. Five members
+// TestProposalsSurviveHandover checks rule M6: open proposals are counted again under the new committee. Five members
 // become four, so the threshold drops from four to three.
-func TestProposalsSurviveSwitch(t *testing.T) {
+func TestProposalsSurviveHandover(t *testing.T) {
 	const leaver = 0
 	tests := []struct {
 		name    string
@@ -233,9 +233,9 @@ func TestProposalsSurviveSwitch(t *testing.T) {
 	}
 }
 
-// TestSwitchUnderAttack checks rule M6: the switch happens while faulty members attack the log. The faulty members keep
+// TestHandoverUnderAttack checks rule M6: the switch happens while faulty members attack the log. The faulty members keep
 // attacking and never acknowledge the ceremony. They must be voted out without any operator.
-func TestSwitchUnderAttack(t *testing.T) {
+func TestHandoverUnderAttack(t *testing.T) {
 	level.Need(t, level.CI)
 	for _, attack := range attacks {
 		t.Run(attack.name, func(t *testing.T) {
@@ -279,9 +279,9 @@ func TestGuestStatementIsRelayed(t *testing.T) {
 	}
 }
 
-// TestRestoreAcrossSwitches checks rule M6: a restored member counts as restored in each committee that it opens.
+// TestRestoreAcrossHandovers checks rule M6: a restored member counts as restored in each committee that it opens.
 // Member 3 goes back to a disk from before two switches. It must find the present committee and vote in it again.
-func TestRestoreAcrossSwitches(t *testing.T) {
+func TestRestoreAcrossHandovers(t *testing.T) {
 	for seed := range seeds(2) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			c := newCluster(t, 4, seed)
