@@ -166,7 +166,7 @@ func (r *Report) add(u UTXOReport) {
 		r.Provisional += u.Amount
 	case Carry:
 		r.Credited += u.Amount
-	case Page:
+	case Batch:
 		r.InFlight += u.Amount
 	case Undecided: // It has no table that could pass.
 	}

@@ -32,8 +32,8 @@ func TestCheckAddsUpAMinersUTXOsAndShowsWhatIsUndecided(t *testing.T) {
 	carry := utxoOf(2, tableOf(3, func(i int) bitcoin.Sat { return []bitcoin.Sat{300, 1e6, 1e6}[i] }))
 	page, expected, undecided := utxoOf(3, tableOf(2, each(20_000))), utxoOf(4, tableOf(2, each(9000))), utxoOf(5, nil)
 	undecided.Value = 777
-	f.state(10, f.add(t, reward, Provisional, 9), f.add(t, carry, Carry, 9), f.add(t, page, Page, 9),
-		f.add(t, expected, Page, 0), f.add(t, undecided, Undecided, 9))
+	f.state(10, f.add(t, reward, Provisional, 9), f.add(t, carry, Carry, 9), f.add(t, page, Batch, 9),
+		f.add(t, expected, Batch, 0), f.add(t, undecided, Undecided, 9))
 	node := newLedger(10, reward, carry, page, undecided)
 	for id, want := range map[AccountID]totals{
 		miner(0):   {50_000, 300, 20_000, 300, 777},

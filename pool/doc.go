@@ -10,7 +10,7 @@
 // # Terms
 //
 //   - A payday pays the miners in two steps. Its fan-out creates the pages and the carry, and then each page is paid.
-//   - A page is an output that belongs to at most [PageSize] payees. The carry holds the balances that are not paid
+//   - A page is an output that belongs to at most [BatchSize] payees. The carry holds the balances that are not paid
 //     yet.
 //   - A last will is a set of presigned, time-locked transactions that pay the owners of a UTXO; see [Will]. A
 //     transaction opens when its time lock ends.
@@ -20,9 +20,9 @@
 // # For members
 //
 //   - [Reward.Credit] turns the pool's weights into a table, and checks them against the coinbase.
-//   - [PlanPayday] chooses who is paid. [Payday.FanOut], [PayPage] and [Renew] each return a [Payment], which builds
+//   - [PlanPayday] chooses who is paid. [Payday.FanOut], [PayBatch] and [Renew] each return a [Payment], which builds
 //     its transaction for any fee within its budget and says who pays that fee.
-//   - [NewWill] and [NewPageWill] return the transactions that pay the owners of a UTXO if the federation disappears.
+//   - [NewWill] and [NewBatchWill] return the transactions that pay the owners of a UTXO if the federation disappears.
 //   - [TableFiles], [Will.Files], [KeyChain.File] and [Statement.Files] return the static files that members publish.
 //
 // # For miners and watchtowers

@@ -199,8 +199,8 @@ func (f *federation) add(t testing.TB, u UTXO, state State, height bitcoin.Heigh
 		return e
 	}
 	newWill := NewWill
-	if state == Page {
-		newWill = NewPageWill
+	if state == Batch {
+		newWill = NewBatchWill
 	}
 	will, err := newWill(u, testTerms)
 	if err == nil {

@@ -11,12 +11,12 @@ import (
 
 // A Payday is the plan for one daily payment. It divides the balances in some UTXOs into those that are paid and those
 // that wait for a later payday. It is paid in two steps. [Payday.FanOut] creates one output for each page (group of
-// payees) and one carry output for the unpaid balances. [PayPage] then pays each page in its own transaction.
+// payees) and one carry output for the unpaid balances. [PayBatch] then pays each page in its own transaction.
 type Payday struct {
 	Inputs []UTXO
 
-	// Pages holds the payees with their balances before any fee. The first page has the largest balances.
-	Pages []Table
+	// Batches holds the payees with their balances before any fee. The first page has the largest balances.
+	Batches []Table
 
 	// Carry holds the balances that wait for a later payday. It is either empty or large enough for an output. If its
 	// sum would be dust, part of the largest payee's balance stays in it.
@@ -70,11 +70,11 @@ func PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.Height, te
 	if err != nil {
 		return nil, err
 	}
-	if len(p.Pages) == 0 {
+	if len(p.Batches) == 0 {
 		return nil, ErrNoPayees
 	}
-	fanOut := rate.Fee(weightOf(len(inputs), len(p.Pages)+min(1, len(p.Carry))))
-	overhead := fanOut + bitcoin.Sat(len(p.Pages))*rate.Fee(weightOf(1, 0))
+	fanOut := rate.Fee(weightOf(len(inputs), len(p.Batches)+min(1, len(p.Carry))))
+	overhead := fanOut + bitcoin.Sat(len(p.Batches))*rate.Fee(weightOf(1, 0))
 	if paid := p.paid(); overhead > terms.maxOverhead(paid) {
 		return nil, fmt.Errorf("%w: %d sat for paying %d", ErrOverhead, overhead, paid)
 	}
@@ -153,7 +153,7 @@ func newPayday(inputs []UTXO, choose func(balances Table) []Account) (*Payday, e
 	}
 	// The pages must follow from the final amounts alone, because RebuildPayday knows nothing else.
 	payees = largestFirst(payees, Account.Payable)
-	return &Payday{Inputs: inputs, Pages: paginate(payees), Carry: carry}, nil
+	return &Payday{Inputs: inputs, Batches: paginate(payees), Carry: carry}, nil
 }
 
 // maxOverhead returns how much of a payday may go to fees other than those for the payees' own outputs.
@@ -195,7 +195,7 @@ func largestFirst(t Table, match func(Account) bool) []Account {
 // paginate cuts payees evenly into as few pages as possible.
 func paginate(payees []Account) []Table {
 	var pages []Table
-	for _, run := range cutEvenly(payees, PageSize) {
+	for _, run := range cutEvenly(payees, BatchSize) {
 		pages = append(pages, NewTable(run))
 	}
 	return pages
@@ -217,10 +217,10 @@ func without(t Table, accounts []Account) Table {
 }
 
 // Payees returns all payees with their balances before any fee.
-func (p *Payday) Payees() Table { return Join(p.Pages...) }
+func (p *Payday) Payees() Table { return Join(p.Batches...) }
 
 func (p *Payday) paid() (sum bitcoin.Sat) {
-	for _, page := range p.Pages {
+	for _, page := range p.Batches {
 		sum += page.Sum()
 	}
 	return sum
@@ -233,12 +233,12 @@ func (p *Payday) paid() (sum bitcoin.Sat) {
 // A rebuilt payday without pages has no payees to pay that fee, so its fan-out transaction renews all its inputs.
 func (p *Payday) FanOut(script []byte) *Payment {
 	payment := &Payment{inputs: p.Inputs, script: script, budget: percent(fanOutBudget, p.paid())}
-	if len(p.Pages) == 0 {
+	if len(p.Batches) == 0 {
 		payment.budget, payment.outputs = renewalLimit(p.Carry.Sum()), []Output{{OutputRenewed, p.Carry}}
 		return payment
 	}
-	for _, page := range p.Pages {
-		payment.outputs = append(payment.outputs, Output{OutputPage, page})
+	for _, page := range p.Batches {
+		payment.outputs = append(payment.outputs, Output{OutputBatch, page})
 	}
 	if len(p.Carry) > 0 {
 		payment.outputs = append(payment.outputs, Output{OutputCarry, p.Carry})

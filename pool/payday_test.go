@@ -88,7 +88,7 @@ func TestEverySatoshiKeepsItsOwnerThroughRandomHistories(t *testing.T) {
 				switch out.Kind {
 				case OutputPayee:
 					gone = Join(gone, out.Owners)
-				case OutputPage:
+				case OutputBatch:
 					pages = append(pages, tx.UTXO(i))
 				case OutputCarry, OutputRenewed, OutputBranch:
 					waiting = append(waiting, tx.UTXO(i))
@@ -133,12 +133,12 @@ func TestEverySatoshiKeepsItsOwnerThroughRandomHistories(t *testing.T) {
 			case len(pages) > 0:
 				page := pages[0]
 				pages = pages[1:]
-				if will, err := NewPageWill(page, testTerms); err == nil && random.IntN(2) == 0 {
+				if will, err := NewBatchWill(page, testTerms); err == nil && random.IntN(2) == 0 {
 					auditWill(t, will, page)
 					book(will.Transaction(random.IntN(len(will.Txs))))
 					seen["rung"]++
 				} else {
-					payment := must(PayPage(page))
+					payment := must(PayBatch(page))
 					book(pay(t, payment, anyFee(payment)))
 					seen["page"]++
 				}
@@ -162,7 +162,7 @@ func TestSmallestPayeeSurvivesTheHighestFeesAndLosesAtMost30Percent(t *testing.T
 	table := tableOf(5, func(i int) bitcoin.Sat { return []bitcoin.Sat{441, 495, 819, 810, 93_7500_0000}[i] })
 	p := must(RebuildPayday([]UTXO{utxoOf(1, table)}, table))
 	fanOut := p.FanOut(poolKey.script())
-	page := must(PayPage(pay(t, fanOut, fanOut.Budget()).UTXO(0)))
+	page := must(PayBatch(pay(t, fanOut, fanOut.Budget()).UTXO(0)))
 	for _, fee := range []bitcoin.Sat{0, 300, 600, 30_000, page.Budget()} {
 		tx := pay(t, page, fee)
 		if len(tx.Outputs) != len(table) {
@@ -185,7 +185,7 @@ func TestSmallestPayeeSurvivesTheHighestFeesAndLosesAtMost30Percent(t *testing.T
 
 func TestPayeePaysForItsOwnOutputUpToOnePercent(t *testing.T) {
 	small, large := Account{miner(0), 10_000, 1}, Account{miner(4), 990_000, 1} // 31 vB each, of 131 vB
-	page := must(PayPage(utxoOf(1, NewTable([]Account{small, large}))))
+	page := must(PayBatch(utxoOf(1, NewTable([]Account{small, large}))))
 	for rate, want := range map[bitcoin.Sat]bitcoin.Sat{2: 62 + 1, 100: 100 + 99} {
 		if got := pay(t, page, 131*rate).Charges.Find(small.ID).Amount; got != want {
 			t.Errorf("at %d sat/vB the small payee pays %d sat, want %d", rate, got, want)
@@ -201,11 +201,11 @@ func TestDonationToManyAddressesTakesNothingFromCreditedMiners(t *testing.T) {
 	}
 	donation := NewTable(accounts)
 	p := plan(t, 1, utxoOf(1, miners), utxoOf(2, donation))
-	if len(p.Pages) != 100 || len(p.Payees()) != MaxPaydayPayees {
-		t.Errorf("the payday has %d payees in %d pages, want 20,000 in 100", len(p.Payees()), len(p.Pages))
+	if len(p.Batches) != 100 || len(p.Payees()) != MaxPaydayPayees {
+		t.Errorf("the payday has %d payees in %d pages, want 20,000 in 100", len(p.Payees()), len(p.Batches))
 	}
 	fanOut := p.FanOut(poolKey.script())
-	carry := pay(t, fanOut, fanOut.Budget()).UTXO(len(p.Pages)).Table
+	carry := pay(t, fanOut, fanOut.Budget()).UTXO(len(p.Batches)).Table
 	for _, a := range miners {
 		if got := carry.Find(a.ID); got != a {
 			t.Fatalf("after the payday a waiting miner has %v, want %v", got, a)
@@ -219,9 +219,9 @@ func TestPaydayToTheLargestOutputsTakesUnderHalfAPercentOfADaysBlocks(t *testing
 		accounts[i] = Account{miner(4*i + 1), 9000, 1} // P2WSH
 	}
 	p := plan(t, 1, utxoOf(0, NewTable(accounts)))
-	weight := weightOf(MaxPaydayInputs, len(p.Pages)+1)
-	for _, page := range p.Pages {
-		weight += must(PayPage(utxoOf(1, page))).Weight()
+	weight := weightOf(MaxPaydayInputs, len(p.Batches)+1)
+	for _, page := range p.Batches {
+		weight += must(PayBatch(utxoOf(1, page))).Weight()
 	}
 	if limit := bitcoin.Weight(144 * 4_000_000 / 200); weight >= limit || weight < limit*99/100 {
 		t.Errorf("the payday weighs %d, want just under %d", weight, limit)
@@ -235,7 +235,7 @@ func TestLargestPaydayFitsATRUCTransaction(t *testing.T) {
 	}
 	p := plan(t, 1, inputs...)
 	pay(t, p.FanOut(poolKey.script()), 10_000)
-	if len(p.Carry) != 2 || p.Carry[0].ID != miner(0) || p.Pages[0].Find(miner(MaxPaydayPayees)).Amount == 0 {
+	if len(p.Carry) != 2 || p.Carry[0].ID != miner(0) || p.Batches[0].Find(miner(MaxPaydayPayees)).Amount == 0 {
 		t.Errorf("the carry is %v, want the smallest miner and tiny, and the largest miner on page 0", p.Carry)
 	}
 }
@@ -277,7 +277,7 @@ func TestNoPaydaySaysWhy(t *testing.T) {
 	wrong := utxoOf(1, tableOf(1, each(1e6)))
 	wrong.Value++
 	_, planErr := PlanPayday([]UTXO{wrong}, bitcoin.MinFeeRate, 10, testTerms, Limit{})
-	_, pageErr := PayPage(wrong)
+	_, pageErr := PayBatch(wrong)
 	_, renewErr := Renew(wrong, poolKey.script())
 	_, willErr := NewWill(wrong, testTerms)
 	for i, err := range []error{planErr, pageErr, renewErr, willErr} {
@@ -336,7 +336,7 @@ func TestTheThresholdIsTheSmallestBalanceThatAPaydayPays(t *testing.T) {
 
 // A restarted member rebuilds the plan, so it must get the same pages although a limit has made many amounts equal.
 func TestLimitedPaydayKeepsTheRestAndCanBeRebuilt(t *testing.T) {
-	table := tableOf(3*PageSize, each(10_000))
+	table := tableOf(3*BatchSize, each(10_000))
 	for i := range table {
 		table[i].Amount += bitcoin.Sat(i)
 	}
@@ -346,7 +346,7 @@ func TestLimitedPaydayKeepsTheRestAndCanBeRebuilt(t *testing.T) {
 		if !limit.Allows(p) || p.Carry.Sum() < poolDust || !slices.Equal(Join(p.Payees(), p.Carry), table) {
 			t.Errorf("%+v: %v are paid and %v carried, of %v", limit, p.paid(), p.Carry.Sum(), table.Sum())
 		}
-		if again := must(RebuildPayday(inputs, p.Payees())); !slices.EqualFunc(again.Pages, p.Pages, slices.Equal) {
+		if again := must(RebuildPayday(inputs, p.Payees())); !slices.EqualFunc(again.Batches, p.Batches, slices.Equal) {
 			t.Errorf("%+v: the rebuilt payday has other pages", limit)
 		}
 	}

@@ -36,10 +36,10 @@ type OutputKind uint8
 // The kinds of outputs. All but OutputPayee and OutputAnchor are UTXOs of the pool.
 const (
 	OutputPayee   OutputKind = iota + 1 // pays one account
-	OutputPage                          // holds the money of at most PageSize payees
+	OutputBatch                         // holds the money of at most BatchSize payees
 	OutputCarry                         // holds the balances that wait
 	OutputRenewed                       // takes the place of the UTXO that a renewal spends
-	OutputBranch                        // holds up to PageSize pages of a will with two levels
+	OutputBranch                        // holds up to BatchSize pages of a will with two levels
 	OutputAnchor                        // lets anybody add a fee to a will's transaction by CPFP
 )
 
@@ -124,17 +124,17 @@ const (
 // poolDust is the smallest output to the pool's own address.
 var poolDust = bitcoin.P2TR.Dust()
 
-// PayPage returns the payment that pays each owner of a page, without change. Its budget is 25 % of the page. A payee
+// PayBatch returns the payment that pays each owner of a page, without change. Its budget is 25 % of the page. A payee
 // pays for its own output, up to 1 % of its amount, and the payees share the rest of the fee by amount.
 //
-// The UTXO must be a page: an output of the kind [OutputPage], which a payday's fan-out or a last will has created. An
+// The UTXO must be a page: an output of the kind [OutputBatch], which a payday's fan-out or a last will has created. An
 // error wraps [ErrTable].
-func PayPage(page UTXO) (*Payment, error) {
+func PayBatch(page UTXO) (*Payment, error) {
 	if err := page.checkTable(); err != nil {
 		return nil, err
 	}
-	if len(page.Table) > PageSize {
-		return nil, fmt.Errorf("%w: a page has at most %d accounts, not %d", ErrTable, PageSize, len(page.Table))
+	if len(page.Table) > BatchSize {
+		return nil, fmt.Errorf("%w: a page has at most %d accounts, not %d", ErrTable, BatchSize, len(page.Table))
 	}
 	p := &Payment{inputs: []UTXO{page}, budget: percent(pageBudget, page.Value)}
 	for i, a := range page.Table {
@@ -208,7 +208,7 @@ func (p *Payment) outline(version int32, sequence uint32) *wire.MsgTx {
 			tx.TxOut[i] = wire.NewTxOut(0, out.Owners[0].ID.Script())
 		case OutputAnchor:
 			tx.TxOut[i] = wire.NewTxOut(int64(AnchorValue), []byte(anchorScript))
-		case OutputPage, OutputCarry, OutputRenewed, OutputBranch:
+		case OutputBatch, OutputCarry, OutputRenewed, OutputBranch:
 			tx.TxOut[i] = wire.NewTxOut(0, p.script)
 		}
 	}

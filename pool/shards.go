@@ -80,12 +80,12 @@ func shardName(index Hash, number int) string {
 // the [TableFolder] of that hash.
 //
 // The accounts are spread over 256 shards by their hash, so that a miner needs only the index and one shard. A table of
-// at most [PageSize] accounts has a single shard. Each row says which transaction of the UTXO's last will pays the
+// at most [BatchSize] accounts has a single shard. Each row says which transaction of the UTXO's last will pays the
 // account. Pass a nil will if the UTXO is too small to have a will. Only the will's structure is used, so it need not
 // be signed yet.
 func TableFiles(table Table, will *Will) (Hash, []File) {
 	x := make(index, 1)
-	if len(table) > PageSize {
+	if len(table) > BatchSize {
 		x = make(index, maxShards)
 	}
 	routes := make(map[AccountID]route, len(table))

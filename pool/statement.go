@@ -64,14 +64,14 @@ const (
 	Undecided   State = iota + 1 // it has no table yet
 	Provisional                  // a reward whose table operators can still correct
 	Carry                        // credited balances that wait for a payday
-	Page                         // credited balances that are being paid
+	Batch                        // credited balances that are being paid
 )
 
 func (s State) String() string {
-	if s < Undecided || s > Page {
+	if s < Undecided || s > Batch {
 		return fmt.Sprintf("state %d", uint8(s))
 	}
-	return [...]string{"undecided", "provisional", "carry", "page"}[s-Undecided]
+	return [...]string{"undecided", "provisional", "carry", "batch"}[s-Undecided]
 }
 
 // An Entry describes one UTXO in a statement.
@@ -111,7 +111,7 @@ func (s *Statement) Validate() error {
 			return invalidf("%v has an impossible value", e.OutPoint)
 		case !txscript.IsPayToTaproot(e.Script):
 			return invalidf("%v is not a Taproot output", e.OutPoint)
-		case e.State < Undecided || e.State > Page:
+		case e.State < Undecided || e.State > Batch:
 			return invalidf("%v has the unknown %v", e.OutPoint, e.State)
 		case (e.State == Undecided) != (e.Index == Hash{}), e.State == Undecided && e.Will != Hash{}:
 			return invalidf("the table or will of %v contradicts its state, which is %v", e.OutPoint, e.State)

@@ -4,9 +4,9 @@ import "errors"
 
 // Limits that all members, miners and watchtowers share.
 const (
-	// PageSize is the largest number of payees in one transaction. With it a page stays below 9,000 vB, and so within
+	// BatchSize is the largest number of payees in one transaction. With it a page stays below 9,000 vB, and so within
 	// the limit of TRUC transactions (BIP 431).
-	PageSize = 200
+	BatchSize = 200
 
 	// MaxPaydayInputs and MaxPaydayPayees bound one payday, and keep its fan-out below 9,000 vB.
 	MaxPaydayInputs = 70

@@ -92,8 +92,8 @@ func advance(t *testing.T, wt *Watchtower, l *ledger, blocks int, e Entry) (kept
 
 func TestWatchtowerSendsTheCheapestOpenRungThatMeetsTheEstimate(t *testing.T) {
 	page := utxoOf(1, tableOf(3, each(1e6)))
-	_, wt, l, _ := keeping(t, page, Page)
-	will := must(NewPageWill(page, testTerms))
+	_, wt, l, _ := keeping(t, page, Batch)
+	will := must(NewBatchWill(page, testTerms))
 	for _, c := range []struct {
 		confirmations bitcoin.Height
 		estimate      int64
@@ -156,7 +156,7 @@ func TestWatchtowerFinishesAWillWhoseTrunkSomebodyElseSent(t *testing.T) {
 
 func TestWatchtowerPaysAPageThatConfirmsAfterTheMembersAreGone(t *testing.T) {
 	f, page := newFederation(), utxoOf(1, tableOf(3, each(50_000)))
-	e := f.add(t, page, Page, 0)
+	e := f.add(t, page, Batch, 0)
 	f.state(10, e)
 	wt := must(NewWatchtower(f.id, folder{}))
 	mustPoll(t, wt, f.files)
@@ -230,7 +230,7 @@ func TestWatchtowerNeverGoesBackToAnOlderStatementOrKey(t *testing.T) {
 func TestHostileMirrorCannotSpoilWhatAnHonestMirrorDelivers(t *testing.T) {
 	f := newFederation()
 	carry, page := utxoOf(1, tableOf(3, each(50_000))), utxoOf(2, tableOf(2, each(1e6)))
-	f.state(10, f.add(t, carry, Carry, 10), f.add(t, page, Page, 10))
+	f.state(10, f.add(t, carry, Carry, 10), f.add(t, page, Batch, 10))
 	for name, data := range f.files {
 		hostile, store := maps.Clone(f.files), folder{}
 		hostile[name] = slices.Clone(data)
@@ -247,7 +247,7 @@ func TestHostileMirrorCannotSpoilWhatAnHonestMirrorDelivers(t *testing.T) {
 }
 
 func TestMirrorCannotLeaveOutTheCheapRungs(t *testing.T) {
-	f, _, _, e := keeping(t, utxoOf(1, tableOf(3, each(1e6))), Page)
+	f, _, _, e := keeping(t, utxoOf(1, tableOf(3, each(1e6))), Batch)
 	ladder := must(decodePart(f.files[rootName(e.Will)]))
 	ladder.txs = ladder.txs[4:]
 	f.files[rootName(e.Will)] = codec.Write(ladder.layout)

@@ -34,7 +34,7 @@ var ErrNoWill = errors.New("the UTXO is too small for a will")
 // federation disappears. It is computed from the UTXO, its table and the terms.
 //
 // The first transaction, called the trunk, can spend the UTXO after terms.WillDelay blocks. It creates one output for
-// each page, which is a group of payable accounts. If there are more than [PageSize] pages, the trunk's outputs are
+// each page, which is a group of payable accounts. If there are more than [BatchSize] pages, the trunk's outputs are
 // spent by branch transactions, which have no further delay and create the pages. All accounts that are not payable
 // share one carry output.
 //
@@ -90,8 +90,8 @@ func NewWill(u UTXO, terms Terms) (*Will, error) {
 	if len(payees) == 0 {
 		return nil, ErrNoWill
 	}
-	if len(payees) > PageSize*PageSize*PageSize {
-		return nil, fmt.Errorf("%w: a will pays at most %d accounts", ErrTable, PageSize*PageSize*PageSize)
+	if len(payees) > BatchSize*BatchSize*BatchSize {
+		return nil, fmt.Errorf("%w: a will pays at most %d accounts", ErrTable, BatchSize*BatchSize*BatchSize)
 	}
 	w := new(Will)
 	var err error
@@ -101,10 +101,10 @@ func NewWill(u UTXO, terms Terms) (*Will, error) {
 	return w, nil
 }
 
-// NewPageWill returns the will of an [OutputPage]. This will needs no trunk transaction, and consists only of the
+// NewBatchWill returns the will of an [OutputBatch]. This will needs no trunk transaction, and consists only of the
 // page's payment at several fee rates. The first of these transactions becomes valid after terms.WillDelay blocks. The
 // errors are those of [NewWill].
-func NewPageWill(page UTXO, terms Terms) (*Will, error) {
+func NewBatchWill(page UTXO, terms Terms) (*Will, error) {
 	if err := terms.Validate(); err != nil {
 		return nil, err
 	}
@@ -121,14 +121,14 @@ func (w *Will) addTrunk(u UTXO, pages []Table, rest Table, lock uint16, terms Te
 	p := &Payment{inputs: []UTXO{u}, script: u.Script}
 	node := &willNode{payment: p, first: len(w.Txs), level: 1}
 	var branches [][]Table
-	if len(pages) > PageSize {
-		node.level, branches = 2, cutEvenly(pages, PageSize)
+	if len(pages) > BatchSize {
+		node.level, branches = 2, cutEvenly(pages, BatchSize)
 		for _, branch := range branches {
 			p.outputs = append(p.outputs, Output{OutputBranch, Join(branch...)})
 		}
 	} else {
 		for _, page := range pages {
-			p.outputs = append(p.outputs, Output{OutputPage, page})
+			p.outputs = append(p.outputs, Output{OutputBatch, page})
 		}
 	}
 	children := len(p.outputs)
@@ -181,7 +181,7 @@ func afterFee(pages []Table, t Table) []Table {
 
 // addLadder adds the transactions that pay a page, one for each fee rate. The first has the given relative lock time.
 func (w *Will) addLadder(page UTXO, lock uint16, terms Terms) (*willNode, error) {
-	p, err := PayPage(page)
+	p, err := PayBatch(page)
 	if err != nil {
 		return nil, err
 	}

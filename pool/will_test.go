@@ -70,7 +70,7 @@ func TestLadderOpensStepByStepAsFarAsItsBudgetAllows(t *testing.T) {
 		t.Errorf("the will of a reward has the locks and rates %v, want %v", got, want)
 	}
 	want = []rung{{4032, 1}, {5040, 4}, {6048, 16}}
-	if got := ladder(must(NewPageWill(poor, DefaultTerms())), 0); !slices.Equal(got, want) {
+	if got := ladder(must(NewBatchWill(poor, DefaultTerms())), 0); !slices.Equal(got, want) {
 		t.Errorf("the will of a small page has the locks and rates %v, want %v", got, want)
 	}
 }
@@ -104,7 +104,7 @@ func TestTrunkPaysAtMostOnePercentAndLeavesTheCarryAlone(t *testing.T) {
 
 func TestWillWithMoreThan200PagesHasTwoLevels(t *testing.T) {
 	level.Need(t, level.CI)
-	const n = PageSize*PageSize + 1
+	const n = BatchSize*BatchSize + 1
 	u := utxoOf(1, tableOf(n, func(i int) bitcoin.Sat { return (3*miner(i).dustLimit() + 1) / 2 }))
 	if will := must(NewWill(u, testTerms)); will.root.level != 2 || len(will.root.children) != 2 {
 		t.Fatalf("the trunk has level %d and %d children, want two branches", will.root.level, len(will.root.children))
@@ -116,7 +116,7 @@ func TestWillWithMoreThan200PagesHasTwoLevels(t *testing.T) {
 	wt := must(NewWatchtower(f.id, folder{}))
 	mustPoll(t, wt, f.files)
 	l.tip += bitcoin.Height(testTerms.WillDelay)
-	for _, want := range []int{1, 2, PageSize + 1, 0} {
+	for _, want := range []int{1, 2, BatchSize + 1, 0} {
 		txs := due(t, wt, l, 1)
 		if len(txs) != want {
 			t.Fatalf("at height %d the watchtower sends %d transactions, want %d", l.tip, len(txs), want)
@@ -134,8 +134,8 @@ func TestWillWithMoreThan200PagesHasTwoLevels(t *testing.T) {
 
 func TestTermsMustFitRelativeLockTimes(t *testing.T) {
 	for _, terms := range []Terms{{}, {WillDelay: 65_532, RungDelay: 1, IdleAfter: 1}} {
-		if _, err := NewPageWill(utxoOf(1, tableOf(1, each(1e6))), terms); err == nil {
-			t.Errorf("NewPageWill accepts the terms %+v", terms)
+		if _, err := NewBatchWill(utxoOf(1, tableOf(1, each(1e6))), terms); err == nil {
+			t.Errorf("NewBatchWill accepts the terms %+v", terms)
 		}
 	}
 }

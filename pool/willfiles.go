@@ -72,7 +72,7 @@ func willTxLayout(c *codec.Codec, tx *wire.MsgTx) {
 	constants(1, 64) // a witness of one signature
 	c.Fixed(in.Witness[0])
 	constants(0, 0, 0, 0) // no lock time
-	c.Check(len(tx.TxOut) > 0 && len(tx.TxOut) <= PageSize+2 && in.Sequence <= 0xffff)
+	c.Check(len(tx.TxOut) > 0 && len(tx.TxOut) <= BatchSize+2 && in.Sequence <= 0xffff)
 }
 
 func littleEndian[T uint32 | int64](c *codec.Codec, size int, v *T) {

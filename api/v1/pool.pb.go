@@ -36,7 +36,7 @@ const (
 	// It holds credited balances that wait for a later payday, or that an approved payday is about to spend.
 	PoolUtxo_STATE_CARRY PoolUtxo_State = 3
 	// It holds credited balances that a payday is paying.
-	PoolUtxo_STATE_PAGE PoolUtxo_State = 4
+	PoolUtxo_STATE_BATCH PoolUtxo_State = 4
 )
 
 // Enum value maps for PoolUtxo_State.
@@ -46,14 +46,14 @@ var (
 		1: "STATE_UNDECIDED",
 		2: "STATE_PROVISIONAL",
 		3: "STATE_CARRY",
-		4: "STATE_PAGE",
+		4: "STATE_BATCH",
 	}
 	PoolUtxo_State_value = map[string]int32{
 		"STATE_UNSPECIFIED": 0,
 		"STATE_UNDECIDED":   1,
 		"STATE_PROVISIONAL": 2,
 		"STATE_CARRY":       3,
-		"STATE_PAGE":        4,
+		"STATE_BATCH":       4,
 	}
 )
 
@@ -1357,7 +1357,7 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x0fprovisional_sat\x18\x02 \x01(\x03R\x0eprovisionalSat\x12!\n" +
 	"\fcredited_sat\x18\x03 \x01(\x03R\vcreditedSat\x12\"\n" +
 	"\rin_flight_sat\x18\x04 \x01(\x03R\vinFlightSat\x12#\n" +
-	"\rundecided_sat\x18\x05 \x01(\x03R\fundecidedSat\"\xbf\x02\n" +
+	"\rundecided_sat\x18\x05 \x01(\x03R\fundecidedSat\"\xc0\x02\n" +
 	"\bPoolUtxo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\x12\x18\n" +
@@ -1365,14 +1365,13 @@ const file_frostfed_v1_pool_proto_rawDesc = "" +
 	"\x06height\x18\x04 \x01(\x05R\x06height\x121\n" +
 	"\x05state\x18\x05 \x01(\x0e2\x1b.frostfed.v1.PoolUtxo.StateR\x05state\x12\x16\n" +
 	"\x06reward\x18\x06 \x01(\tR\x06reward\x12\x18\n" +
-	"\apayment\x18\a \x01(\tR\apayment\"k\n" +
+	"\apayment\x18\a \x01(\tR\apayment\"l\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fSTATE_UNDECIDED\x10\x01\x12\x15\n" +
 	"\x11STATE_PROVISIONAL\x10\x02\x12\x0f\n" +
-	"\vSTATE_CARRY\x10\x03\x12\x0e\n" +
-	"\n" +
-	"STATE_PAGE\x10\x04\"\xea\x04\n" +
+	"\vSTATE_CARRY\x10\x03\x12\x0f\n" +
+	"\vSTATE_BATCH\x10\x04\"\xea\x04\n" +
 	"\x06Reward\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tvalue_sat\x18\x02 \x01(\x03R\bvalueSat\x12\x16\n" +

@@ -31,7 +31,7 @@ func TestVerifyBalanceReportsWhatItVerifiedAndWhatItDidNot(t *testing.T) {
 	t.Parallel()
 	f := pooltest.New(t)
 	reward := f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000, benTheMiner: 400})
-	expected := f.Add(f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000}), pool.Page)
+	expected := f.Add(f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000}), pool.Batch)
 	expected.Height = 0
 	f.Publish(f.Add(reward, pool.Provisional), expected,
 		f.Add(f.UTXO(map[string]bitcoin.Sat{annTheMiner: 70_000}), pool.Carry),

@@ -159,7 +159,7 @@ func TestEveryStateOfMoneyHasAnEnumValue(t *testing.T) {
 	wantValues[pb.Payment_State](t, "STATE_", wallet.Pending, wallet.Conflicted) // the wallet forgets ended payments
 	wantValues[pb.Bond_Stage](t, "STAGE_", bonds.Missing, bonds.None)
 	wantValues[pb.Bond_Offence](t, "OFFENCE_", bond.NoOffence, bond.Equivocation)
-	wantValues[pb.PoolUtxo_State](t, "STATE_", pool.Undecided, pool.Page)
+	wantValues[pb.PoolUtxo_State](t, "STATE_", pool.Undecided, pool.Batch)
 	for problem := hub.NoProblem; problem <= hub.ProblemTooLarge; problem++ {
 		if problems[problem] == 0 {
 			t.Errorf("the problem %q has no enum value", problem)

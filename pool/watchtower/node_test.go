@@ -25,7 +25,7 @@ func TestWillOnBitcoind(t *testing.T) {
 	for _, hash := range node.Mine(t, 2) {
 		coinbases = append(coinbases, node.Block(t, hash).Transactions[0])
 	}
-	u := reward(wire.OutPoint{Hash: coinbases[0].TxHash()}, bitcoin.Sat(coinbases[0].TxOut[0].Value), 2*pool.PageSize)
+	u := reward(wire.OutPoint{Hash: coinbases[0].TxHash()}, bitcoin.Sat(coinbases[0].TxOut[0].Value), 2*pool.BatchSize)
 	member := watchtower.Folder(t.TempDir())
 	id, will := publish(t, member, u)
 	backend := must(rpc.New(rpc.Config{
@@ -96,11 +96,11 @@ func TestWillOnBitcoind(t *testing.T) {
 	rung := signed(5)
 	child := wire.NewMsgTx(3)
 	child.AddTxIn(&wire.TxIn{PreviousOutPoint: wire.OutPoint{Hash: coinbases[1].TxHash()}})
-	child.AddTxIn(&wire.TxIn{PreviousOutPoint: wire.OutPoint{Hash: rung.TxHash(), Index: pool.PageSize}})
+	child.AddTxIn(&wire.TxIn{PreviousOutPoint: wire.OutPoint{Hash: rung.TxHash(), Index: pool.BatchSize}})
 	child.AddTxOut(wire.NewTxOut(coinbases[1].TxOut[0].Value-100_000, poolScript()))
 	fetcher := txscript.NewMultiPrevOutFetcher(map[wire.OutPoint]*wire.TxOut{
 		child.TxIn[0].PreviousOutPoint: coinbases[1].TxOut[0],
-		child.TxIn[1].PreviousOutPoint: rung.TxOut[pool.PageSize],
+		child.TxIn[1].PreviousOutPoint: rung.TxOut[pool.BatchSize],
 	})
 	hashes := txscript.NewTxSigHashes(child, fetcher)
 	signature := sign([32]byte(must(txscript.CalcTaprootSignatureHash(hashes, 0, child, 0, fetcher))))

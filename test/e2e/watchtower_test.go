@@ -218,7 +218,7 @@ func (d *watchtowerDrill) awaitMempool(count int) {
 // killAtMoment takes a second reward and the first payday through their steps, and kills all members within the step
 // that the seed chooses. It returns the time of their death.
 func (d *watchtowerDrill) killAtMoment(seed uint64) time.Time {
-	isPage := func(e pool.Entry) bool { return e.State == pool.Page }
+	isPage := func(e pool.Entry) bool { return e.State == pool.Batch }
 	mineOne := func() { d.mine(1, freeScript) }
 	steps := []struct {
 		name       string

@@ -114,8 +114,8 @@ func (m *Module) recognise(r record, txid chainhash.Hash) (spend willSpend, ok b
 
 // newWill returns the will of a UTXO in a state.
 func newWill(utxo pool.UTXO, state pool.State, terms pool.Terms) (*pool.Will, error) {
-	if state == pool.Page {
-		return pool.NewPageWill(utxo, terms)
+	if state == pool.Batch {
+		return pool.NewBatchWill(utxo, terms)
 	}
 	return pool.NewWill(utxo, terms)
 }

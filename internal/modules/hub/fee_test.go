@@ -60,7 +60,7 @@ func TestShortSpikeCostsLittle(t *testing.T) {
 		}
 	}, []spiketest.Payment[*world]{
 		{Kind: hub.KindFanOut, Size: 111, Prepare: twoBlocks},
-		{Kind: hub.KindPage, Size: 160, Prepare: func(w *world) func() {
+		{Kind: hub.KindBatch, Size: 160, Prepare: func(w *world) func() {
 			w.skip(2)
 			fanOut := w.market.Mempool()
 			return func() {

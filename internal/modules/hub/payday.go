@@ -216,7 +216,7 @@ func (m *Module) payPages(env module.Env) {
 	m.queued = 0
 	for _, r := range m.records.All() {
 		utxo, exists := m.unspent(r.outPoint)
-		if _, isReserved := m.wallet.ReservedBy(r.outPoint); r.state != pool.Page || !exists || isReserved {
+		if _, isReserved := m.wallet.ReservedBy(r.outPoint); r.state != pool.Batch || !exists || isReserved {
 			continue
 		}
 		first, err := m.pageAttempt(r, utxo)

@@ -225,7 +225,7 @@ func TestValidatorSeesThePaydaysRowsAndCanRefuse(t *testing.T) {
 	w.wantPaid("alice", btc-400, 1)
 	booked := moduletest.Only[wallet.Booked](w.Events)
 	last, proposal := booked[len(booked)-1].Entry, moduletest.Only[hub.PaydayDecided](w.Events)[0].Payday.Proposal
-	if last.Kind != hub.KindPage || last.Reference != fmt.Sprint("payday/", proposal) || len(last.Approvers) < 3 {
+	if last.Kind != hub.KindBatch || last.Reference != fmt.Sprint("payday/", proposal) || len(last.Approvers) < 3 {
 		t.Fatalf("the page's entry in the ledger = %+v, want payday %d with its approvers", last, proposal)
 	}
 }
@@ -244,7 +244,7 @@ func TestPauseStopsPaydaysAndUnsignedPages(t *testing.T) {
 	w.sync()
 	w.pause(0, 1)
 	w.mine(3)
-	w.wantState(w.hub().UTXOs()[0].OutPoint, pool.Page)
+	w.wantState(w.hub().UTXOs()[0].OutPoint, pool.Batch)
 	w.unpause()
 	w.mine(1)
 	w.wantPaid("alice", btc, 1)

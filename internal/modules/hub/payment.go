@@ -19,7 +19,7 @@ import (
 // is the number of the proposal.
 const (
 	KindFanOut  = "payday_fan_out"
-	KindPage    = "payday"
+	KindBatch   = "payday"
 	KindRenewal = "renewal"
 	KindWill    = "will"
 )
@@ -72,7 +72,7 @@ func (m *Module) plan(n note, inputs []wire.OutPoint, script []byte) (*pool.Paym
 	r, _ := m.record(inputs[0])
 	switch n.kind {
 	case page:
-		return pool.PayPage(r.withTable(m.tables.get(r.table)))
+		return pool.PayBatch(r.withTable(m.tables.get(r.table)))
 	case renew, cancel:
 		return pool.Replace(r.withTable(nil), script, n.outbid) // The transaction does not depend on the owners.
 	case fanOut:
@@ -206,7 +206,7 @@ func (m owner) Describe(p wallet.Payment) []wallet.Memo {
 	if n.kind == cancel {
 		return []wallet.Memo{{Kind: wallet.KindCancellation, Reference: reference(n.payday)}}
 	}
-	memo := wallet.Memo{Kind: map[paymentKind]string{fanOut: KindFanOut, page: KindPage, renew: KindRenewal}[n.kind]}
+	memo := wallet.Memo{Kind: map[paymentKind]string{fanOut: KindFanOut, page: KindBatch, renew: KindRenewal}[n.kind]}
 	if n.payday != 0 {
 		decided, _ := m.payday(n.payday)
 		memo.Reference, memo.Proposal, memo.Approvers = reference(n.payday), n.payday, slices.Clone(decided.approvers)

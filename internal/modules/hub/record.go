@@ -109,8 +109,8 @@ func (m *Module) addOutputs(tx *pool.Transaction, template record) {
 		switch out.Kind {
 		case pool.OutputPayee, pool.OutputAnchor:
 			continue
-		case pool.OutputPage:
-			r.state = pool.Page
+		case pool.OutputBatch:
+			r.state = pool.Batch
 		case pool.OutputCarry, pool.OutputRenewed, pool.OutputBranch:
 			r.state = pool.Carry
 		}

@@ -17,7 +17,7 @@ import (
 // small for a last will.
 func (m *Module) isDue(r record, hasWill bool) bool {
 	utxo, exists := m.chain.Output(r.outPoint)
-	if !exists || r.state == pool.Page || !m.wallet.IsFree(utxo) {
+	if !exists || r.state == pool.Batch || !m.wallet.IsFree(utxo) {
 		return false
 	}
 	isAtOlderKey := r.key != m.keys[len(m.keys)-1].treasury

@@ -108,7 +108,7 @@ func (m *Module) Balance(id pool.AccountID) (b Balance) {
 			b.Undecided += r.value
 		case r.state == pool.Provisional:
 			b.Provisional += amount
-		case r.state == pool.Page:
+		case r.state == pool.Batch:
 			b.InFlight += amount
 		default:
 			b.Credited += amount

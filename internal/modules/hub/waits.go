@@ -151,7 +151,7 @@ func (r *Reactor) outputWaits(l *waitList) {
 				depth = wallet.FinalDepth
 			}
 			l.addf(WaitImmature, nil, "block %d makes %v spendable", utxo.Height+depth-1, u.outPoint)
-		case u.state == pool.Page:
+		case u.state == pool.Batch:
 			if _, err := m.pageAttempt(u.record, utxo); err != nil {
 				l.addf(refusalReason(err), nil, "the page %v can be paid: %v", u.outPoint, err)
 			}

@@ -361,7 +361,7 @@ func TestMembersFinishAWillThatAWatchtowerHasBegun(t *testing.T) {
 func TestWillThatRanToItsEndIsBooked(t *testing.T) {
 	miners, txs := 10, 1+1
 	if level.AtLeast(level.Long) {
-		miners, txs = pool.PageSize*pool.PageSize+1, 1+2+pool.PageSize+1
+		miners, txs = pool.BatchSize*pool.BatchSize+1, 1+2+pool.BatchSize+1
 	}
 	w := newWorld(t, setup{unchecked: level.AtLeast(level.Long)})
 	w.reward(10*btc, equalMiners(miners))

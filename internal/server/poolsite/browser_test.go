@@ -45,7 +45,7 @@ func newSite(t *testing.T) *site {
 	f := pooltest.New(t)
 	f.Rotate("second")
 	owners := map[string]bitcoin.Sat{ann: 1_250_000, ben: 400, cay: 20_000}
-	for i := range 2 * pool.PageSize {
+	for i := range 2 * pool.BatchSize {
 		owners[pooltest.Miner(fmt.Sprint(i))] = 750_000
 	}
 	for _, miner := range otherMiners {
@@ -56,9 +56,9 @@ func newSite(t *testing.T) *site {
 	s := &site{Federation: f, t: t, entries: []pool.Entry{
 		f.Add(f.UTXO(owners), pool.Provisional),
 		f.Add(f.UTXO(map[string]bitcoin.Sat{ann: 31_000, ben: 20}), pool.Carry),
-		f.Add(f.UTXO(map[string]bitcoin.Sat{ann: 480_000}), pool.Page),
+		f.Add(f.UTXO(map[string]bitcoin.Sat{ann: 480_000}), pool.Batch),
 		f.Add(f.UTXO(map[string]bitcoin.Sat{cay: 118_118_677}), pool.Undecided),
-		f.Add(f.UTXO(map[string]bitcoin.Sat{ann: 1_000_000}), pool.Page),
+		f.Add(f.UTXO(map[string]bitcoin.Sat{ann: 1_000_000}), pool.Batch),
 	}}
 	s.entries[4].Height = 0
 	f.Publish(s.entries...)

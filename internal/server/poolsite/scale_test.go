@@ -94,7 +94,7 @@ func (p *largePool) day() (weight bitcoin.Weight, payees int) {
 			p.carry = append(p.carry, u)
 		} else {
 			p.pages, payees = append(p.pages, u), payees+len(u.Table)
-			weight += must(pool.PayPage(u)).Weight()
+			weight += must(pool.PayBatch(u)).Weight()
 		}
 	}
 	return weight, payees
@@ -197,7 +197,7 @@ func TestPhoneLoadsLittleForEachUTXOOf100000Miners(t *testing.T) {
 		p.day()
 	}
 	entries := []pool.Entry{
-		p.Add(p.newReward(), pool.Provisional), p.Add(p.carry[0], pool.Carry), p.Add(p.pages[0], pool.Page),
+		p.Add(p.newReward(), pool.Provisional), p.Add(p.carry[0], pool.Carry), p.Add(p.pages[0], pool.Batch),
 	}
 	p.Publish(entries...)
 

@@ -139,8 +139,8 @@ func (f *Federation) Add(u pool.UTXO, state pool.State) pool.Entry {
 		return e
 	}
 	newWill := pool.NewWill
-	if state == pool.Page {
-		newWill = pool.NewPageWill
+	if state == pool.Batch {
+		newWill = pool.NewBatchWill
 	}
 	will, err := newWill(u, Terms)
 	if err == nil {

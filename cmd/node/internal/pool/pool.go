@@ -33,7 +33,7 @@ terms.
 --utxos lists the UTXOs that hold the miners' money, with their states. An "undecided" UTXO has not
 been divided among miners yet. A "provisional" UTXO has been divided, but the operators
 can still correct the division. A "carry" UTXO holds balances that wait for a later payday
-(the daily payment to miners). A "page" UTXO holds balances that are being paid now.
+(the daily payment to miners). A "batch" UTXO holds balances that are being paid now.
 
 JSON: Pool of the API, or with --utxos ListPoolUtxosResponse, which has the amounts.`,
 		Example: "  frostfed pool status",
@@ -79,7 +79,7 @@ func printPool(w io.Writer, p *pb.Pool, utxos []*pb.PoolUtxo) {
 		{"undecided", undecided},
 		{"provisional", cli.Amount(sums[pb.PoolUtxo_STATE_PROVISIONAL])},
 		{"credited", cli.Amount(sums[pb.PoolUtxo_STATE_CARRY])},
-		{"in flight", cli.Amount(sums[pb.PoolUtxo_STATE_PAGE])},
+		{"in flight", cli.Amount(sums[pb.PoolUtxo_STATE_BATCH])},
 		{"next payday", payday},
 		{"terms", fmt.Sprintf("a payday every %d blocks, renewal after %d, wills open after %d",
 			p.PaydayBlocks, p.RenewalBlocks, p.WillDelayBlocks)},
