@@ -85,7 +85,7 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	}
 	bob.run("proposal approve --yes "+id, cli.ExitOK)
 	bob.run("admin pause", cli.ExitOK, "Too few members remain", `are void\.$`)
-	bob.run("proposal approve --yes "+id, cli.ExitError, "^brake +in force", "is paused")
+	bob.run("proposal approve --yes "+id, cli.ExitError, "^stop +in force", "is paused")
 	if bob.run("admin resume", cli.ExitOK); !stream.Receive() || cli.IDOf(stream.Msg().Name) != id {
 		t.Fatalf("after the pause the stream has {%v}, %v; want the request %s again", stream.Msg(), stream.Err(), id)
 	}

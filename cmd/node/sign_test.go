@@ -128,7 +128,7 @@ func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 	slow := "sign message hello --key releases --context slow"
 	id := alice.capture(alice.timesOut(slow, "stopped waiting").stderr, `'--request-id (\w+)'`)
 	request := alice.capture(alice.run(slow+" --no-wait --request-id "+id, cli.ExitOK).stdout, `^request +(\w{8})`)
-	alice.run("sign cancel "+request, cli.ExitOK, "^state +cancelled", "^brake +pending")
+	alice.run("sign cancel "+request, cli.ExitOK, "^state +cancelled", "^stop +pending")
 	alice.run(slow+" --request-id "+id, cli.ExitUnknown, "a signature may exist")
 	alice.run(alice.hintOf(alice.run("sign show xyz", cli.ExitError, "only its proposer")), cli.ExitOK, request)
 	alice.wantJSON("key list", "key show bridge", "key new bridge", "sign list", "sign show "+request)

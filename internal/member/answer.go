@@ -9,8 +9,8 @@ import (
 
 // AnswerSigning gives the operator's verdict on a request to sign, and returns when it is on disk (G18). The errors are
 // those of [signer.Reactor.Answer].
-func (m *Member) AnswerSigning(ctx context.Context, id module.Hash, p signer.AnswerParams) (signer.Brake, error) {
-	var brake signer.Brake
+func (m *Member) AnswerSigning(ctx context.Context, id module.Hash, p signer.AnswerParams) (signer.StopOutcome, error) {
+	var brake signer.StopOutcome
 	var isAnswered bool
 	err := m.do(ctx, func(t Turn) error {
 		return t.callSigner(func(local module.Local) (effects module.Effects, err error) {

@@ -59,7 +59,7 @@ func (w *walk) tell(m message) {
 	w.apply(w.reactor.Handle(w, module.Message{From: w.faulty, Body: codec.Write(m.layout)}))
 }
 
-func (w *walk) operatorSays(r Request, p AnswerParams) (Brake, bool) {
+func (w *walk) operatorSays(r Request, p AnswerParams) (StopOutcome, bool) {
 	brake, fx, err := w.reactor.Answer(w, r.ID, p)
 	w.apply(fx)
 	return brake, err == nil
@@ -230,7 +230,7 @@ func (w *walk) check(hasSettled bool) int {
 	for _, r := range w.known {
 		signs := slices.ContainsFunc(tasks, func(task module.SigningTask) bool { return task.ID == r.ID })
 		s, _ := w.reactor.Get(w, r.ID)
-		may := w.model.Allows(modelled(r)) && w.Date() < r.Deadline && s.Decoded != nil && s.Brake == 0
+		may := w.model.Allows(modelled(r)) && w.Date() < r.Deadline && s.Decoded != nil && s.StopOutcome == 0
 		if signs && !may || hasSettled && may && !signs {
 			w.fatalf("the member signs %.4s: %t, want %t", r.ID, signs, may)
 		}

@@ -197,7 +197,7 @@ func TestOvertakenRequestEnds(t *testing.T) {
 			n.restart()
 			got := n.wantState(n.propose(p), want)
 			if got.ID != id || got.Winner.Key != "" || (got.Reason == ErrOvertaken.Error()) != (want == Overtaken) ||
-				(got.Brake == TooLate) != (want == Cancelled) {
+				(got.StopOutcome == TooLate) != (want == Cancelled) {
 				t.Errorf("status of a retry = %+v", got)
 			}
 			for _, late := range []RequestParams{order("7", "a"), rival, order("8", "a"), order("9", "a")} {

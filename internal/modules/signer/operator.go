@@ -51,7 +51,7 @@ type AnswerParams struct {
 // validator's would, and its brake is 0. A refusal replaces any approval, and holds for all equal requests.
 //
 // Errors are ErrInvalid and ErrUnknownRequest, and for an approval also ErrHasValidator, ErrAnswered and ErrPaused.
-func (r *Reactor) Answer(local module.Local, id module.Hash, p AnswerParams) (b Brake, fx module.Effects, err error) {
+func (r *Reactor) Answer(local module.Local, id module.Hash, p AnswerParams) (b StopOutcome, fx module.Effects, err error) {
 	switch e := r.byID[id]; {
 	case p.Vote == Refuse:
 		p.Reason = cmp.Or(p.Reason, "the operator has refused")
@@ -76,7 +76,7 @@ func (r *Reactor) Answer(local module.Local, id module.Hash, p AnswerParams) (b 
 	return b, fx, err
 }
 
-func (r *Reactor) refuse(local module.Local, fx *module.Effects, id module.Hash, p AnswerParams) (Brake, error) {
+func (r *Reactor) refuse(local module.Local, fx *module.Effects, id module.Hash, p AnswerParams) (StopOutcome, error) {
 	e, err := r.findAnswerable(fx, id)
 	if err != nil {
 		return 0, err
@@ -98,7 +98,7 @@ func (r *Reactor) refuse(local module.Local, fx *module.Effects, id module.Hash,
 	if e.review == nil && e.own == nil {
 		return Pending, nil
 	}
-	return r.brake(local, e), nil
+	return r.stopOutcome(local, e), nil
 }
 
 func (r *Reactor) override(local module.Local, fx *module.Effects, id module.Hash) error {

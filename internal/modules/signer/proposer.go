@@ -270,7 +270,7 @@ func (r *Reactor) cancel(local module.Local, id module.Hash, isBrake bool) (s St
 		r.endConsent(&fx, func(other Subject) bool { return other == e.subject() })
 	}
 	s = r.status(local, e)
-	s.Brake = r.brake(local, e)
+	s.StopOutcome = r.stopOutcome(local, e)
 	return s, fx, nil
 }
 

@@ -87,9 +87,9 @@ type Status struct {
 	// IsOperatorApproved is true while an approval by this member's operator covers the request or its equals.
 	IsOperatorApproved bool
 
-	// Brake is set in the result of Cancel, for a cancelled request, and for an open request while this member is
+	// StopOutcome is set in the result of Cancel, for a cancelled request, and for an open request while this member is
 	// paused or its operator has refused.
-	Brake Brake
+	StopOutcome StopOutcome
 
 	// Decoded is set only by Get, for an open request whose payload this member has found valid.
 	Decoded *Decoded
@@ -208,8 +208,8 @@ func (r *Reactor) status(local module.Local, e *entry) Status {
 	if e.review != nil {
 		s.Wait, s.AwaitsOperator = r.wait(local, e), r.awaitsOperator(e)
 	}
-	if r.isBraked(local, e) {
-		s.Brake = r.brake(local, e)
+	if r.isStopped(local, e) {
+		s.StopOutcome = r.stopOutcome(local, e)
 	}
 	own := e.own
 	if own == nil {

@@ -60,7 +60,7 @@ func (g *grant) conceal(response any) {
 		}
 		*r = pb.SigningRequest{ // A new field stays hidden until it is listed here.
 			Name: r.Name, State: r.State, Key: r.Key, Proposer: r.Proposer, Verdicts: r.Verdicts, Wait: r.Wait,
-			Reference: r.Reference, Failure: r.Failure, AwaitsOperator: r.AwaitsOperator, Brake: r.Brake,
+			Reference: r.Reference, Failure: r.Failure, AwaitsOperator: r.AwaitsOperator, StopOutcome: r.StopOutcome,
 			CreateTime: r.CreateTime, ExpireTime: r.ExpireTime, EndTime: r.EndTime,
 		}
 	}

@@ -43,8 +43,8 @@ function approve(group) {
 }
 
 const shortfalls = {
-  BRAKE_PENDING: ['Your rejection is pending', 'This member signs no further, but the others may not know yet.'],
-  BRAKE_TOO_LATE: ['Your rejection is too late', 'The payload is signed, or has won its reference for good.'],
+  STOP_OUTCOME_PENDING: ['Your rejection is pending', 'This member signs no further, but the others may not know yet.'],
+  STOP_OUTCOME_TOO_LATE: ['Your rejection is too late', 'The payload is signed, or has won its reference for good.'],
 };
 
 const reject = r => confirm({
@@ -55,7 +55,7 @@ const reject = r => confirm({
     <p class="soft">A hostile proposer can ask again in another form, such as a transaction input by input. Pause this
     member to stop that too.</p>`,
   async change() {
-    const [heading, text] = shortfalls[(await answer(r, 'ANSWER_REFUSE')()).brake] ?? [];
+    const [heading, text] = shortfalls[(await answer(r, 'ANSWER_REFUSE')()).stopOutcome] ?? [];
     if (heading) show(heading, () => html`<p>${text}</p><div class="row">${closeButton()}</div>`);
   },
 });

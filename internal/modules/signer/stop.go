@@ -8,19 +8,19 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A Brake says what this member's pause, refusal or cancellation has achieved for a request (G20). No value proves that
+// A StopOutcome says what this member's pause, refusal or cancellation has achieved for a request (G20). No value proves that
 // a signature does not exist (G8).
-type Brake uint8
+type StopOutcome uint8
 
 // The states of a brake.
 const (
-	InForce Brake = iota + 1 // this member adds nothing more to the request
-	Pending                  // its vote for the binding may still count, or others may not know of the cancellation
-	TooLate                  // the request is signed, or its reference is bound to its payload or overtaken
+	InForce StopOutcome = iota + 1 // this member adds nothing more to the request
+	Pending                        // its vote for the binding may still count, or others may not know of the cancellation
+	TooLate                        // the request is signed, or its reference is bound to its payload or overtaken
 )
 
 // String returns the name of the state in lower case.
-func (b Brake) String() string {
+func (b StopOutcome) String() string {
 	return enumName([]string{InForce: "in_force", Pending: "pending", TooLate: "too_late"}, b)
 }
 
@@ -53,16 +53,16 @@ func (r *Reactor) voidApprovals(local *moment, fx *module.Effects) {
 	}
 }
 
-// isBraked reports whether this member has cancelled a request, or holds back an open one by a pause or a refusal.
-func (r *Reactor) isBraked(local module.Local, e *entry) bool {
+// isStopped reports whether this member has cancelled a request, or holds back an open one by a pause or a refusal.
+func (r *Reactor) isStopped(local module.Local, e *entry) bool {
 	if e.review == nil {
 		return e.own.state == Cancelled
 	}
 	return r.operatorVote(e) == Refuse || r.isPaused(local)
 }
 
-// brake returns the state of a brake on a request, which may have ended.
-func (r *Reactor) brake(local module.Local, e *entry) Brake {
+// stopOutcome returns the state of a brake on a request, which may have ended.
+func (r *Reactor) stopOutcome(local module.Local, e *entry) StopOutcome {
 	b, isBound := r.cfg.Module.bindings.get(e.Key, e.Reference)
 	switch isOpen := e.review != nil; {
 	case isBound && (b.request == e.ID || b.isOvertaken()),

@@ -94,7 +94,7 @@ func (d *drill) consent(want error) {
 }
 
 // step takes one step of the operator, and returns what it reports.
-func (d *drill) step(name string) Brake {
+func (d *drill) step(name string) StopOutcome {
 	var status Status
 	var fx module.Effects
 	var err error
@@ -105,7 +105,7 @@ func (d *drill) step(name string) Brake {
 	case "revoke":
 		fx = n.reactor.Revoke("token")
 	case "reject":
-		status.Brake, fx, err = n.reactor.Answer(n, d.id, AnswerParams{Verdict: Verdict{Vote: Refuse}})
+		status.StopOutcome, fx, err = n.reactor.Answer(n, d.id, AnswerParams{Verdict: Verdict{Vote: Refuse}})
 	case "cancel":
 		status, fx, err = n.reactor.Cancel(n, d.id)
 	}
@@ -123,7 +123,7 @@ func (d *drill) step(name string) Brake {
 		d.n.lastCommand = protocols.Never
 		d.run(2 * hop)
 	}
-	return status.Brake
+	return status.StopOutcome
 }
 
 // advanceLog applies the vote or the retraction of n. The peer always votes yes, and nobody withdraws a proposal.
@@ -168,8 +168,8 @@ func (d *drill) wantSigned(when string, want bool) {
 	}
 }
 
-// wantedBrake returns what the last of the steps must report.
-func (d *drill) wantedBrake(steps []string) Brake {
+// wantedOutcome returns what the last of the steps must report.
+func (d *drill) wantedOutcome(steps []string) StopOutcome {
 	switch {
 	case steps[len(steps)-1] == "revoke":
 		return 0 // It is not about one request.
@@ -188,7 +188,7 @@ func (d *drill) check(steps []string) {
 	n.questions(cursor)
 	running := n.hanging
 	for i, step := range steps {
-		if got, want := d.step(step), d.wantedBrake(steps[:i+1]); got != want {
+		if got, want := d.step(step), d.wantedOutcome(steps[:i+1]); got != want {
 			d.Errorf("the step %s reports %v, want %v", step, got, want)
 		}
 	}
@@ -206,7 +206,7 @@ func (d *drill) check(steps []string) {
 	if d.between != "nothing" {
 		d.wantSigned("after the steps", false)
 		isHeld := (d.isPaused || isRejected) && d.stage != "bound" && !isCancelled
-		if got := must(n.reactor.Get(n, d.id)).Brake; isHeld && got != InForce {
+		if got := must(n.reactor.Get(n, d.id)).StopOutcome; isHeld && got != InForce {
 			d.Errorf("once the log has advanced, the status reports %v, want %v", got, InForce)
 		}
 	}
