@@ -53,7 +53,7 @@ jobs:
       - run: .ci/install /usr/local # keeps the bitcoind that it finds
       - run: >-
           gotestsum --jsonfile=/tmp/events -- -timeout=30m
-          ./bitcoin/... ./cmd/node ./internal/rescue ./pool/... ./test/e2e
+          ./bitcoin/... ./cmd/node/internal/commands ./internal/rescue ./pool/... ./test/e2e
       - run: go run ./test/lint/skips .ci/skips </tmp/events
       - run: go test -C examples/bridge ./...
   govulncheck:

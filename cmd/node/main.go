@@ -2,21 +2,14 @@
 // daemon on a data folder, which holds the member's keys, settings and database. Most other commands call the daemon's
 // RPC API, by default through a socket in that folder. docs/run/commands.md describes every command.
 //
-// To read the code, begin with root.go, which lists the top-level commands. The packages below internal define them by
-// subject: internal/pay, for example, has 'frostfed payout' and 'frostfed wallet'. internal/cli holds what all commands
-// share, internal/config reads the settings, and internal/daemon runs the member through the library, package frostfed.
+// To read the code, begin with internal/commands/root.go, which lists the top-level commands. The other packages below
+// internal define them by subject: internal/pay, for example, has 'frostfed payout' and 'frostfed wallet'. internal/cli
+// holds what all commands share, internal/config reads the settings, and internal/daemon runs the member through the
+// library, package frostfed.
 package main
 
-import (
-	"context"
-	"os"
-	"os/signal"
-	"syscall"
-)
+import "github.com/frostfed/frostfed/cmd/node/internal/commands"
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	// A second signal ends the process at once.
-	context.AfterFunc(ctx, stop)
-	os.Exit(run(ctx, os.Args[1:], os.Getenv, os.Stdin, os.Stdout, os.Stderr))
+	commands.Main()
 }

@@ -131,7 +131,7 @@ func TestOnlyDemonstrationsImportCheats(t *testing.T) {
 				allowed = isBelow(dir, []string{"cmd/node/internal/demo", "test"}) ||
 					isBelow(dir, cheats) || dir == "crypto/internal/memcheck/cases"
 			case target == "cmd/node/internal/demo":
-				allowed = dir == "cmd/node"
+				allowed = dir == "cmd/node/internal/commands"
 			}
 			if !allowed {
 				t.Errorf("%s must not import %s", set.Position(file.Pos()).Filename, path)

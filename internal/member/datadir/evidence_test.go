@@ -10,7 +10,7 @@ import (
 )
 
 func TestProofOfCheatingIsSavedOnceInTheDataFolder(t *testing.T) {
-	file, err := os.ReadFile("../../../cmd/node/testdata/evidence.pem")
+	file, err := os.ReadFile("../../../cmd/node/internal/commands/testdata/evidence.pem")
 	if err != nil {
 		t.Fatal(err)
 	}

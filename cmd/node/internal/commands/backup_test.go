@@ -1,0 +1,321 @@
+package commands
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
+	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// A safe is where an operator keeps a backup and its passphrase.
+type safe struct {
+	t              *testing.T
+	backup, phrase string
+}
+
+func newSafe(t *testing.T, cfg frostfed.Config) safe {
+	s := safe{t, filepath.Join(t.TempDir(), "member.backup"), filepath.Join(t.TempDir(), "passphrase")}
+	s.must(os.WriteFile(s.phrase, cfg.Passphrase, 0o600))
+	s.run(cfg.Dir, "create", "--work-factor", "10").want(t, cli.ExitOK, "^recovery file +committee")
+	return s
+}
+
+func (s safe) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s safe) run(dir, verb string, args ...string) outcome {
+	return execute(s.t, dir, "", append([]string{"backup", verb, s.backup, "--passphrase-file", s.phrase}, args...)...)
+}
+
+// awaitOutput repeats a command until its output matches a pattern, whatever its exit code.
+func awaitOutput(t *testing.T, dir, pattern string, args ...string) (o outcome) {
+	t.Helper()
+	kit.Eventually(t, fmt.Sprintf("%v prints %q", args, pattern), func(context.Context) error {
+		if o = execute(t, dir, "", args...); !regexp.MustCompile("(?m)" + pattern).MatchString(o.stdout) {
+			return errors.New(o.stdout + o.stderr)
+		}
+		return nil
+	})
+	return o
+}
+
+func rotateShares(t *testing.T, c *frostfedtest.Cluster, committee uint32) {
+	t.Helper()
+	c.Each(func(ctx context.Context, m *frostfed.Member) error {
+		if err := m.Rotate(ctx, committee); err != nil {
+			return err
+		}
+		_, err := m.Await(ctx, func(s frostfed.Status) bool { return s.Committee > committee })
+		return err
+	})
+}
+
+func TestBackupOpensItsSharesAfterEveryDataFolderIsGone(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := newCluster(t, 2)
+	c.EnsureKey("notary", frostfed.WithSuite(frostfed.Ed25519))
+	cfg, other := c.Config("member1"), c.Config("member2")
+	s := newSafe(t, cfg)
+	s.run(cfg.Dir, "create", "--work-factor", "10").want(t, cli.ExitError, "never replaces a file")
+	c.EnsureKey("late", frostfed.WithSuite(frostfed.Ed25519))
+	awaitOutput(t, cfg.Dir, "(?s)late: the share opens.*covers all that",
+		"backup", "check", s.backup, "--passphrase-file", s.phrase, "--recovery", cfg.RecoveryCopy)
+	s.run(cfg.Dir, "check").want(t, cli.ExitError, "out of date", "hint: .*--recovery")
+	c.Stop("member1")
+	c.Stop("member2")
+	s.must(errors.Join(os.RemoveAll(cfg.Dir), os.RemoveAll(other.Dir)))
+
+	s.run(cfg.Dir, "check").want(t, cli.ExitOK, "notary: the share opens; 2 of 2", "NOT CHECKED")
+	s.run("", "check", "--dir", cfg.Dir).want(t, cli.ExitError, "correct --dir")
+
+	text, err := os.ReadFile(s.backup)
+	s.must(err)
+	s.must(os.WriteFile(s.phrase, []byte("another passphrase"), 0o600))
+	s.run(cfg.Dir, "check").want(t, cli.ExitError, "passphrase does not open the backup")
+	s.must(os.WriteFile(s.backup, text[:len(text)/2], 0o600))
+	s.run(cfg.Dir, "check").want(t, cli.ExitError, "truncated", "hint: use another copy")
+}
+
+// The backup never goes stale. For the same reason, a rotation does not help after the theft of a backup.
+func TestFirstBackupOpensTheSharesOfLaterCommitteesAndOfRetiredKeys(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := newCluster(t, 2, frostfedtest.WithBitcoin())
+	cfg := c.Config("member1")
+	s := newSafe(t, cfg)
+	rotateShares(t, c, 1)
+	c.EnsureKey("late") // which also waits until treasury/2 is usable
+	c.Each(func(ctx context.Context, m *frostfed.Member) error { return funds.WalletOf(m).RetireKey(ctx, 1) })
+	rotateShares(t, c, 2)
+
+	own, err := recoveryfile.Read(cfg.Dir)
+	s.must(err)
+	foreignCopy := c.Config("member2").RecoveryCopy
+	kit.Eventually(t, "the copy of member2 equals the recovery file of member1", func(context.Context) error {
+		if copied, err := os.ReadFile(foreignCopy); err != nil || !bytes.Equal(copied, own) {
+			return errors.Join(errors.New("they differ"), err)
+		}
+		return nil
+	})
+	s.run(t.TempDir(), "check", "--recovery", foreignCopy).want(t, cli.ExitOK, "committee 3",
+		"^key +treasury/3: the share opens", "^key +late: the share opens", "^key +treasury/1: the share opens")
+}
+
+func TestRestoredMemberRejoinsAbstainsAndThenSignsAgain(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := newCluster(t, 4)
+	cfg := c.Config("member1")
+	s := newSafe(t, cfg)
+	c.EnsureKey("late")
+	c.Stop("member1")
+	c.Stop("member2")
+	s.run(cfg.Dir, "restore").want(t, cli.ExitError, "only into an empty folder")
+	s.must(os.RemoveAll(cfg.Dir))
+	s.run(cfg.Dir, "restore", "--work-factor", "10").
+		want(t, cli.ExitOK, "old member is switched off", "join --restored")
+	s.must(config.Default("regtest").Write(cfg.Dir))
+
+	invitation := execute(t, c.Config("member3").Dir, "", "member", "invite").want(t, cli.ExitOK).stdout
+	witness := execute(t, c.Config("member4").Dir, "", "member", "invite").want(t, cli.ExitOK, "has the fingerprint")
+	fingerprint, _, _ := strings.Cut(witness.stderr, "\n")
+	execute(t, cfg.Dir, "n\n", "join", "--restored", invitation).want(t, cli.ExitError, fingerprint, "at least a third")
+	if _, err := frostfed.Open(t.Context(), cfg); !errors.Is(err, frostfed.ErrDatabaseLost) {
+		t.Fatalf("Open without a confirmed invitation = %v, want %v", err, frostfed.ErrDatabaseLost)
+	}
+	execute(t, cfg.Dir, "y\n", "join", "--restored", invitation).want(t, cli.ExitOK, "issuer +member3,")
+
+	// The log lacks member2, so the restored member cannot learn that its forgotten votes are harmless. Its database
+	// must remember the restore, because the first start removes the mark.
+	c.Start("member1")
+	c.Restart("member1")
+	awaitOutput(t, cfg.Dir, "database was restored", "status", "--json", "--timeout", "200ms")
+
+	c.Start("member2")
+	awaitOutput(t, cfg.Dir, "^health +ok", "status", "--timeout", "2s")
+	c.EnsureKey("later")
+}
+
+// Two members never abstain, so nothing but the invitation keeps them from starting a second log with new keys.
+func TestMembersThatHaveAllLostTheirDatabasesAreSentToTheRescue(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := newCluster(t, 2)
+	names, dir := c.Names(), c.Config("member1").Dir
+	saved := execute(t, dir, "", "member", "invite").want(t, cli.ExitOK).stdout
+	s := newSafe(t, c.Config("member1"))
+	for _, name := range names {
+		c.Stop(name)
+		cfg := c.Config(name)
+		s.must(os.RemoveAll(filepath.Join(cfg.Dir, "state")))
+		if _, err := frostfed.Open(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "rescue") {
+			t.Fatalf("Open = %v, want an error that names the rescue", err)
+		}
+		s.must(frostfed.Rejoin(cfg, frostfed.Invitation(saved)))
+	}
+	before := readRecoveryFile(t, dir).Checksum()
+	for _, name := range names {
+		c.Start(name)
+	}
+	awaitOutput(t, dir, "2 reachable", "status", "--timeout", "200ms").want(t, cli.ExitNotReady, "see .frostfed rescue")
+	execute(t, dir, "", "member", "invite").want(t, cli.ExitError)
+	s.run(dir, "check", "--recovery", filepath.Join(dir, recoveryfile.Name)).
+		want(t, cli.ExitOK, before[:32], "The shares open")
+}
+
+func TestKeyIsNotUsedBeforeTheRecoveryFileHoldsIt(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	path := filepath.Join(c.Config("member1").Dir, recoveryfile.Name)
+	if err := errors.Join(os.Remove(path), os.Mkdir(path, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	other := make(chan error, 1)
+	go func() {
+		_, err := c.Member("member2").EnsureKey(ctx, "unsaved")
+		other <- err
+	}()
+	if _, err := c.Member("member1").EnsureKey(ctx, "unsaved"); !errors.Is(err, frostfed.ErrDisk) {
+		t.Errorf("making a key that cannot be written to the recovery file = %v, want %v", err, frostfed.ErrDisk)
+	}
+	cancel()
+	if err := <-other; err == nil {
+		t.Error("member2 has got the key, want it to stay unusable without the signature of member1")
+	}
+}
+
+func TestDoctorFailsWhileTheRecoveryCopyIsStaleOrUnset(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	drive := filepath.Join(t.TempDir(), "drive")
+	place := filepath.Join(drive, "recovery.json")
+	setPlace := frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+		cfg.RecoveryCopy = map[string]string{"member1": place}[name]
+	})
+	c := newCluster(t, 2, frostfedtest.WithBitcoin(), setPlace)
+	one, two := c.Config("member1").Dir, c.Config("member2").Dir
+	file := config.Default("regtest")
+	file.Chain.URL = chaintest.Serve(t, c.Regtest())
+	if err := errors.Join(file.Write(one), file.Write(two)); err != nil {
+		t.Fatal(err)
+	}
+
+	t.Log("a member that cannot write its recovery copy keeps working")
+	awaitOutput(t, one, "^problem +recovery copy: .* is stale", "doctor").want(t, cli.ExitError)
+	awaitOutput(t, one, "^recovery file .*STALE: .*no such file", "status")
+	awaitOutput(t, two, "^warning +recovery copy: recovery_copy is not set", "doctor")
+	c.Fund(1_000_000)
+	awaitOutput(t, two, "^problem +recovery copy: recovery_copy is not set", "doctor").
+		want(t, cli.ExitError, "set recovery_copy", "^problem +backup: ")
+
+	t.Log("the copy is updated once its folder exists")
+	if err := os.Mkdir(drive, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	old, err := recoveryfile.Read(one)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.EnsureKey("new")
+	awaitOutput(t, one, "^ok +recovery copy: ", "doctor")
+	awaitOutput(t, one, "^recovery file .*the copy is current", "status")
+
+	t.Log("doctor notices an old copy without the daemon")
+	c.Stop("member1")
+	file.RecoveryCopy = place
+	if err := errors.Join(os.WriteFile(place, old, 0o600), os.Remove(config.Path(one)), file.Write(one)); err != nil {
+		t.Fatal(err)
+	}
+	execute(t, one, "", "doctor", "--timeout", "5s").
+		want(t, cli.ExitError, "^problem +recovery copy: .*an older recovery")
+}
+
+func TestExportedDescriptorsCoverThePoolsBranch(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()))
+	dir := c.Config("member1").Dir
+	address := strings.TrimSpace(awaitPool(t, dir, "^bcrt1p", "pool", "address").stdout)
+	file := readRecoveryFile(t, dir)
+	root, err := file.Root(file.Keys[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	if derived, err := root.Derive(bitcoin.Path{Branch: bitcoin.Pool}); err != nil || derived.Address != address {
+		t.Fatalf("the first address of the pool's branch = %s, %v, want %s", derived.Address, err, address)
+	}
+	if want := (recovery.Branch{Number: bitcoin.Pool, Count: 1}); !slices.Contains(file.Keys[0].Branches, want) {
+		t.Errorf("the recovery file lists the branches %v, want also %v", file.Keys[0].Branches, want)
+	}
+	execute(t, dir, "", "wallet", "descriptor").want(t, cli.ExitOK,
+		"^"+regexp.QuoteMeta(root.BranchDescriptor(bitcoin.Pool))+"$", "^"+regexp.QuoteMeta(root.Descriptor())+"$")
+}
+
+func TestRecoveryFileListsATransitionBeforeItIsBroadcast(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	terms := funds.DefaultBondTerms(1_000_000)
+	terms.Delay, terms.DepositDelay, terms.Renewal = 40, 40, 12
+	c := newCluster(t, 2, frostfedtest.WithBonds(terms))
+	before := readRecoveryFile(t, c.Config("member1").Dir)
+	s := newSafe(t, c.Config("member1"))
+	c.Mine(int(terms.Renewal))
+	renewal := c.AwaitBroadcast()[0].TxHash()
+
+	file := readRecoveryFile(t, c.Config("member1").Dir)
+	txids := xslices.Map(file.Bonds.States, func(s bond.State) chainhash.Hash { return s.TxID })
+	if first := before.Bonds.States[0].TxID; !slices.Contains(txids, first) || !slices.Contains(txids, renewal) {
+		t.Errorf("the recovery file lists the transitions %v, want %v and the renewal %v", txids, first, renewal)
+	}
+	if file.Compare(before) <= 0 {
+		t.Errorf("the serial number after a renewal = %d, want more than %d", file.Serial, before.Serial)
+	}
+
+	t.Log("renewals do not outdate a file, but a key does")
+	c.Mine(1 + int(terms.Renewal))
+	c.AwaitBroadcast()
+	s.run(c.Config("member1").Dir, "check").want(t, cli.ExitOK, "covers all that")
+	c.EnsureKey("late")
+	s.run(c.Config("member1").Dir, "check").want(t, cli.ExitError, "out of date")
+}
+
+func readRecoveryFile(t *testing.T, dir string) *recovery.File {
+	t.Helper()
+	text, err := recoveryfile.Read(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, err := recovery.Parse(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return file
+}

@@ -1,0 +1,65 @@
+package commands
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+)
+
+// initAt makes a member that announces an address.
+func initAt(t *testing.T, name, address string) terminal {
+	t.Helper()
+	term, phrase := terminal{t, filepath.Join(t.TempDir(), name)}, filepath.Join(t.TempDir(), "passphrase")
+	if err := os.WriteFile(phrase, []byte("correct horse battery"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	execute(t, term.dir, "", "init", "--name", name, "--work-factor", "10",
+		"--listen", "/ip4/127.0.0.1/tcp/0", "--announce", address, "--passphrase-file", phrase).want(t, cli.ExitOK)
+	return term
+}
+
+func TestFoundRefusesCardsWithOneAddress(t *testing.T) {
+	t.Parallel()
+	for address, withDHT := range map[string]int{
+		"/ip4/127.0.0.1/tcp/9470":    cli.ExitError,
+		"/dns4/example.org/tcp/9470": cli.ExitError,
+		"/ip4/192.168.1.2/tcp/9470":  cli.ExitOK, // two homes can have the same private address
+	} {
+		alice, bob := initAt(t, "alice", address), initAt(t, "bob", address)
+		found := "found --name test --cards " + filepath.Join(bob.dir, "card.txt")
+		alice.run(found, cli.ExitError, "have the same address "+address)
+		alice.run(found+" --public-network", withDHT)
+		if withDHT == cli.ExitOK {
+			adopt := "found --yes --charter " + filepath.Join(alice.dir, "charter.toml")
+			bob.run(adopt, cli.ExitError, "have the same address "+address)
+			bob.run(adopt+" --public-network", cli.ExitOK)
+		}
+	}
+}
+
+func TestDoctorReadsEachCertificate(t *testing.T) {
+	t.Parallel()
+	const missing = "/missing.pem"
+	alice := initAt(t, "alice", "/ip4/127.0.0.1/tcp/9470")
+	for _, change := range []func(*config.File){
+		func(f *config.File) { f.API.Listen, f.API.CertFile, f.API.KeyFile = "127.0.0.1:0", missing, missing },
+		func(f *config.File) { f.API.CertFile, f.API.KeyFile = missing, missing },
+		func(f *config.File) { f.Chain.URL, f.Chain.CertFile = "https://127.0.0.1:1", missing },
+		func(f *config.File) {
+			f.Listen = []string{"/ip4/127.0.0.1/tcp/0/tls/ws"}
+			f.Certificate.CertFile, f.Certificate.KeyFile = missing, missing
+		},
+	} {
+		file := config.Default("regtest")
+		file.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
+		change(&file)
+		if err := os.WriteFile(config.Path(alice.dir), file.Text(), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		alice.run("doctor", cli.ExitError, "^problem +config: .*"+missing)
+		alice.run("doctor --preflight", cli.ExitError, "^problem .*"+missing)
+	}
+}

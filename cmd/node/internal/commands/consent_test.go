@@ -1,0 +1,184 @@
+package commands
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/test/testutil/consent"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// A consentWalk takes random steps of Bob, who uses only commands and the IDs that they print. A signature needs both
+// him and Alice, and she approves only at the end of a round.
+type consentWalk struct {
+	t          *testing.T
+	cluster    *frostfedtest.Cluster
+	rng        *rand.Rand
+	alice, bob terminal
+	model      consent.Model
+	hers, his  []consent.Request // the requests of this round
+}
+
+func (w *consentWalk) open(at terminal, content, flags string) consent.Request {
+	o := at.run("sign message "+content+" --key k --no-wait"+flags, cli.ExitOK)
+	return consent.Request{ID: at.capture(o.stdout, `^request +(\w+)`), Content: content}
+}
+
+func (w *consentWalk) pick(requests []consent.Request) consent.Request {
+	return requests[w.rng.IntN(len(requests))]
+}
+
+// step takes a step if the model says that it is possible, and then compares Bob's list with the model.
+func (w *consentWalk) step(name string) {
+	r := w.pick(w.hers)
+	w.t.Log(name)
+	switch name {
+	case "approve":
+		if w.bob.until("sign show "+r.ID, "^digest "); w.model.IsBarred(r) {
+			w.bob.exec("y\n", "proposal approve "+cli.Short(r.ID)).want(w.t, cli.ExitError, "is paused|has refused")
+			break
+		}
+		w.bob.exec("y\n", "proposal approve "+cli.Short(r.ID)).want(w.t, cli.ExitOK)
+		w.model.Approve(consent.Approval{Request: r})
+	case "stand":
+		if !w.model.IsBarred(r) {
+			r = w.open(w.bob, r.Content, "")
+			w.his = append(w.his, r)
+			w.model.Approve(consent.Approval{Request: r, IsStanding: true})
+		}
+	case "cancel":
+		if len(w.his) > 0 {
+			r = w.pick(w.his)
+			w.bob.run("sign cancel "+cli.Short(r.ID), cli.ExitOK, "signs no further")
+			w.model.Cancel(r)
+		}
+	case "reject":
+		w.reject(slices.Concat(w.hers, w.his))
+	case "reject-withheld":
+		w.cluster.Stop("alice")
+		w.cluster.Restart("bob")
+		w.checkList()
+		w.reject(w.hers)
+		w.cluster.Start("alice")
+	case "pause":
+		w.bob.run("admin pause", cli.ExitOK)
+		w.model.SetPaused(true)
+	case "resume":
+		w.bob.run("admin resume", cli.ExitOK)
+		w.model.SetPaused(false)
+	}
+	w.checkList()
+}
+
+// reject rejects the first of the requests whose approval is listed, and sometimes lifts that rejection.
+func (w *consentWalk) reject(requests []consent.Request) {
+	i := slices.IndexFunc(requests, func(r consent.Request) bool { return slices.Contains(w.model.IDs(), r.ID) })
+	if i < 0 {
+		return
+	}
+	r := requests[i]
+	if slices.Contains(w.hers, r) {
+		w.bob.run("sign cancel "+cli.Short(r.ID), cli.ExitError, "hint: .*proposal reject "+r.ID+".*admin pause")
+	}
+	w.bob.run("proposal reject "+cli.Short(r.ID), cli.ExitOK, "signs no further")
+	if w.model.Reject(r); w.rng.IntN(2) == 0 {
+		w.bob.run("proposal approve --override --yes "+r.ID, cli.ExitOK)
+		w.model.Override(r)
+	}
+}
+
+var countingApproval = regexp.MustCompile(`(?m)^\w+ .* counts until`)
+
+func (w *consentWalk) checkList() {
+	list := w.bob.run("sign list", cli.ExitOK).stdout
+	got := xslices.Map(countingApproval.FindAllString(list, -1), cli.Short)
+	slices.Sort(got)
+	if want := xslices.Map(w.model.IDs(), cli.Short); !slices.Equal(got, want) {
+		w.t.Fatalf("the approvals %v count, want %v:\n%s", got, want, list)
+	}
+}
+
+// finish lets Alice approve her requests. Exactly those that the model allows must get signed.
+func (w *consentWalk) finish(pausesStopped bool) {
+	for _, r := range w.hers {
+		w.alice.until("sign show "+r.ID, "^digest ")
+	}
+	if pausesStopped {
+		w.cluster.Stop("bob")
+		w.bob.run(w.bob.hintOf(w.bob.run("proposal reject "+w.hers[0].ID, cli.ExitNotReady)), cli.ExitOK)
+		w.model.SetPaused(true)
+	}
+	for _, r := range w.hers {
+		w.alice.run("proposal approve --yes "+r.ID, cli.ExitOK)
+	}
+	if pausesStopped {
+		w.cluster.Start("bob")
+	}
+	for _, r := range w.hers {
+		w.alice.until("sign show "+r.ID, w.outcome(r))
+	}
+	for _, r := range w.hers {
+		o := w.alice.run("sign cancel "+r.ID+" --json", cli.ExitOK)
+		if isSigned := strings.Contains(o.stdout, "STATE_SIGNED"); isSigned != w.model.Allows(r) {
+			w.t.Fatalf("the request %.12s is signed: %t, against the model", r.ID, isSigned)
+		}
+	}
+}
+
+// outcome returns a pattern for Alice's request once Bob has had his say.
+func (w *consentWalk) outcome(r consent.Request) string {
+	switch {
+	case w.model.Allows(r):
+		return "^state +signed"
+	case w.model.IsPaused():
+		return "^state +signed|^bob +(refuse|later .*(pause|resume))"
+	}
+	return "^state +signed|^bob +(refuse|later +waiting for the operator)"
+}
+
+// TestCommandsSignAndListExactlyWhatHasConsent checks rules G17, G18, G20 and G21 against a model.
+func TestCommandsSignAndListExactlyWhatHasConsent(t *testing.T) {
+	level.Need(t, level.CI)
+	// Carol never answers, so that Bob's rejection alone does not end a request.
+	c := newCluster(t, 3, frostfedtest.WithValidator(nil), frostfedtest.WithNames("alice", "bob", "carol"))
+	c.EnsureKey("k", frostfed.WithSuite(frostfed.Ed25519))
+	all := terminalsOf(t, c)
+	w := &consentWalk{t: t, cluster: c, rng: rand.New(rand.NewPCG(1, 0)), alice: all[0], bob: all[1]}
+	asProposer := " --token-file " + w.alice.file(w.alice.run("admin token new a --right propose", cli.ExitOK).stdout)
+	steps := strings.Fields("approve approve stand stand cancel cancel cancel reject reject-withheld pause resume")
+	for round := range level.Pick(0, 12, 100) {
+		w.hers, w.his = nil, nil
+		for _, content := range []string{"a", "a", "b"} {
+			w.hers = append(w.hers, w.open(w.alice, fmt.Sprint(content, round), asProposer))
+		}
+		w.step("resume")
+		w.step("approve")
+		for range 5 {
+			w.step(steps[w.rng.IntN(len(steps))])
+		}
+		w.finish(round%4 == 3)
+	}
+}
+
+// A proposer can find two requests whose short IDs are equal, and withhold the one that is approved.
+func TestATwinDoesNotTakeTheRejectionOfAnApprovedRequest(t *testing.T) {
+	short := strings.Repeat("a", 12)
+	approved, twin := short+strings.Repeat("1", 52), short+strings.Repeat("2", 52)
+	responses{"ListSigningRequests": &pb.ListSigningRequestsResponse{
+		SigningRequests: []*pb.SigningRequest{{Name: "signingRequests/" + twin}},
+		Approvals: []*pb.SigningApproval{
+			{SigningRequest: "signingRequests/" + approved, ExpireTime: timestamppb.Now()},
+		},
+	}}.execute(t, "", "proposal reject "+short).want(t, cli.ExitError, approved+" or "+twin+".*admin pause")
+}

@@ -1,0 +1,82 @@
+//go:build !release
+
+package commands
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/demo"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+func TestDemoRefusesWrongFlagsAndAFolderInUse(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "seed"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	execute(t, "", "", "demo", "--dir", dir).want(t, cli.ExitUsage, "is not empty", "hint: give a new folder")
+	execute(t, "", "", "demo", "local", "--dir", dir).want(t, cli.ExitUsage, "holds no local federation")
+	execute(t, "", "", "demo", "pool", "--miners", "0").want(t, cli.ExitUsage, "--miners is 0")
+	execute(t, "", "", "demo", "scale", "--members", "3").want(t, cli.ExitUsage, "--members is 3")
+	execute(t, "", "", "demo", "scale", "--members", "100", "--dir", dir).want(t, cli.ExitUsage, "12 GB of memory")
+	execute(t, "", "", "demo", "--keep").want(t, cli.ExitUsage, "unknown flag")
+	execute(t, "", "", "demo", "pol").want(t, cli.ExitUsage, "did you mean 'frostfed demo pool'")
+	if files, err := os.ReadDir(dir); err != nil || len(files) != 1 {
+		t.Errorf("the folder holds %v (error %v), want only its old file", files, err)
+	}
+}
+
+func TestDemoSaysWhenTheMachineIsTooSmall(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+
+	for members, want := range map[int]bool{70: false, 71: true} {
+		warns := false
+		options := demo.Options{
+			Dir:    ".", // It is not empty, so no member starts.
+			Report: func(e demo.Event) { warns = warns || strings.Contains(e.Text, "can carry about 70 members") },
+		}
+		if err := demo.Scale(t.Context(), options, members); !errors.Is(err, demo.ErrDirInUse) {
+			t.Fatalf("got the error %v, want %v", err, demo.ErrDirInUse)
+		}
+		if warns != want {
+			t.Errorf("warning for %d members on two cores = %t, want %t", members, warns, want)
+		}
+	}
+}
+
+// TestDemoPassesItsChecks runs the README's first command, and then the command that it suggests.
+func TestDemoPassesItsChecks(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	var stdout strings.Builder
+	args := []string{"demo", "--json", "--dir", t.TempDir()}
+	if code := run(t.Context(), args, os.Getenv, nil, &stdout, t.Output()); code != cli.ExitOK {
+		t.Fatalf("exit code = %d, want 0\n%s", code, &stdout)
+	}
+	var verification []string
+	for line := range strings.Lines(stdout.String()) {
+		var event demo.Event
+		if err := json.Unmarshal([]byte(line), &event); err != nil {
+			t.Fatal(err)
+		}
+		if command, ok := strings.CutPrefix(event.Text, "frostfed "); ok {
+			verification = strings.Fields(command)
+		}
+	}
+	execute(t, "", "", verification...).want(t, cli.ExitOK, "invalid partial signature")
+}
+
+func TestDemoEndsWithANextStep(t *testing.T) {
+	var out strings.Builder
+	printDemoEvent(&out, demo.Event{Kind: demo.KindDone})
+	if !strings.HasSuffix(out.String(), " demo local\n") {
+		t.Errorf("the demo ends with %q, want the next command", &out)
+	}
+}

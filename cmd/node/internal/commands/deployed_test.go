@@ -1,0 +1,351 @@
+//go:build linux
+
+package commands
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// A deployment is a founder that runs as a real process, beside a stand-in for systemd. The other founder never starts.
+type deployment struct {
+	t       *testing.T
+	root    string // holds the data folder and everything else of the test
+	dir     string
+	file    config.File
+	systemd net.PacketConn
+	env     []string // the whole environment; there is no HOME
+}
+
+const deployedPassphrase = "correct horse battery"
+
+func deploy(t *testing.T) *deployment {
+	t.Helper()
+	level.Need(t, level.CI)
+	d := &deployment{t: t, file: config.Default("regtest")}
+	var err error
+	d.root, err = os.MkdirTemp("", "") // the path of t.TempDir is too long for a socket
+	d.check(err)
+	t.Cleanup(func() { d.check(os.RemoveAll(d.root)) })
+	d.dir = filepath.Join(d.root, "alice")
+	d.file.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
+	cfg := frostfed.Config{
+		Passphrase: []byte(deployedPassphrase), WorkFactor: keystore.WorkFast, Listen: d.file.Listen,
+	}
+	founding := frostfed.ByCards{Name: "pair", Network: "regtest"}
+	for _, name := range []string{"bob", "alice"} {
+		cfg.Dir = filepath.Join(d.root, name)
+		card, err := frostfed.Init(cfg, name)
+		d.check(err)
+		founding.Cards = append(founding.Cards, card)
+	}
+	d.check(frostfed.Found(t.Context(), cfg, founding))
+	d.check(d.file.Write(d.dir))
+	d.check(os.WriteFile(d.path("passphrase"), []byte(deployedPassphrase+"\n"), 0o600))
+
+	notify := filepath.Join(d.root, "notify")
+	d.systemd, err = net.ListenPacket("unixgram", notify)
+	d.check(err)
+	t.Cleanup(func() { d.check(d.systemd.Close()) })
+	d.env = []string{
+		"FROSTFED_DIR=" + d.dir, "FROSTFED_PASSPHRASE_FILE=" + d.path("passphrase"), "NOTIFY_SOCKET=" + notify,
+		"PATH=" + os.Getenv("PATH"), "GOCOVERDIR=" + d.root, // a program built with -cover warns without it
+	}
+	return d
+}
+
+func (d *deployment) check(err error) {
+	d.t.Helper()
+	if err != nil {
+		d.t.Fatal(err)
+	}
+}
+
+func (d *deployment) path(name string) string { return filepath.Join(d.dir, name) }
+
+func (d *deployment) command(program string, args ...string) *exec.Cmd {
+	ctx, cancel := context.WithTimeout(d.t.Context(), 2*kit.Patience)
+	d.t.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Env = append([]string{"FROSTFED_NO_DEFAULT_SEEDS=1"}, d.env...) // no test may reach the real public network
+	return cmd
+}
+
+// finish runs a command to its end.
+func (d *deployment) finish(cmd *exec.Cmd) outcome {
+	d.t.Helper()
+	out, err := cmd.CombinedOutput()
+	if !errors.As(err, new(*exec.ExitError)) {
+		d.check(err)
+	}
+	return outcome{args: cmd.Args[1:], code: cmd.ProcessState.ExitCode(), stdout: string(out)}
+}
+
+// unitCommand returns a command of the unit file, with this deployment's paths.
+func (d *deployment) unitCommand(key string) *exec.Cmd {
+	d.t.Helper()
+	unit, err := os.ReadFile("../../../../deploy/frostfed.service")
+	d.check(err)
+	_, rest, found := strings.Cut(string(unit), "\n"+key+"=/usr/bin/frostfed ")
+	if !found {
+		d.t.Fatalf("the unit file has no %s", key)
+	}
+	line, _, _ := strings.Cut(rest, "\n")
+	line = strings.NewReplacer("/var/lib/frostfed/member", d.dir, "%d", d.dir).Replace(line)
+	return d.command("frostfed", strings.Fields(line)...)
+}
+
+func (d *deployment) start(cmd *exec.Cmd) *kit.Process {
+	d.t.Helper()
+	return kit.Start(d.t, filepath.Join(d.root, "log"), cmd, nil)
+}
+
+// awaitState waits until systemd is notified of a state.
+func (d *deployment) awaitState(state string) {
+	d.t.Helper()
+	d.check(d.systemd.SetReadDeadline(time.Now().Add(kit.Patience)))
+	for message := make([]byte, 256); ; {
+		n, _, err := d.systemd.ReadFrom(message)
+		if err != nil {
+			d.t.Fatalf("systemd did not get %s: %v\n%s", state, err, kit.Tail(filepath.Join(d.root, "log"), 20))
+		}
+		if string(message[:n]) == state {
+			return
+		}
+	}
+}
+
+func (d *deployment) awaitLog(text string) {
+	d.t.Helper()
+	kit.Eventually(d.t, "the log contains "+text, func(context.Context) error {
+		log, err := os.ReadFile(filepath.Join(d.root, "log"))
+		if err == nil && !strings.Contains(string(log), text) {
+			err = fmt.Errorf("it has:\n%s", log)
+		}
+		return err
+	})
+}
+
+func (d *deployment) stop(p *kit.Process) {
+	d.t.Helper()
+	if code := p.Terminate(d.t); code != cli.ExitOK {
+		d.t.Errorf("after SIGTERM the process ended with %v, want exit code 0", p.Cmd.ProcessState)
+	}
+}
+
+// startWithoutPassphrase returns a daemon that waits for its passphrase, and the pipe from which it reads.
+func (d *deployment) startWithoutPassphrase() (*kit.Process, *os.File) {
+	d.t.Helper()
+	d.check(syscall.Mkfifo(d.path("pipe"), 0o600))
+	cmd := d.command("frostfed", "run", "--passphrase-file", d.path("pipe"))
+	cmd.Env = append(cmd.Env, "FROSTFED_LOG_LEVEL=debug")
+	p := d.start(cmd)
+	var pipe *os.File
+	kit.Eventually(d.t, "the daemon opens the pipe", func(context.Context) (err error) {
+		pipe, err = os.OpenFile(d.path("pipe"), os.O_WRONLY|syscall.O_NONBLOCK, 0)
+		return err
+	})
+	return p, pipe
+}
+
+func TestSignalsOfSystemdReloadAndStopTheMember(t *testing.T) {
+	t.Parallel()
+	d := deploy(t)
+	d.env = append(d.env, "WATCHDOG_USEC=2000000")
+	p, pipe := d.startWithoutPassphrase()
+
+	// The daemon has read its configuration, and is not ready yet.
+	d.file.Policy.SpendLimit = "1btc"
+	d.check(d.file.Write(d.dir))
+	d.check(p.Cmd.Process.Signal(syscall.SIGHUP))
+	_, err := pipe.WriteString(deployedPassphrase + "\n")
+	d.check(errors.Join(err, pipe.Close()))
+	d.awaitState("READY=1")
+	d.awaitLog(`"msg":"configuration reloaded","applied":["policy.spend_limit"]`)
+	d.awaitState("WATCHDOG=1")
+
+	d.file.Policy.FeeMax = 0
+	d.check(d.file.Write(d.dir))
+	d.check(p.Cmd.Process.Signal(syscall.SIGHUP))
+	d.awaitLog("policy.fee_max: 0")
+
+	d.check(p.Cmd.Process.Signal(syscall.SIGTERM))
+	d.awaitState("STOPPING=1")
+	<-p.Done
+	d.stop(p)
+	log, err := os.ReadFile(p.Log)
+	d.check(err)
+	for line := range strings.Lines(string(log)) {
+		if !json.Valid([]byte(line)) || strings.Contains(line, deployedPassphrase) {
+			t.Errorf("the log at level debug has the line %q, want JSON without the passphrase", line)
+		}
+	}
+}
+
+func TestSIGTERMDuringTheStartIsACleanStop(t *testing.T) {
+	t.Parallel()
+	d := deploy(t)
+	p, pipe := d.startWithoutPassphrase()
+	d.stop(p)
+	d.check(pipe.Close())
+}
+
+func TestBrokenLogCollectorNeitherKillsNorStallsADaemon(t *testing.T) {
+	t.Parallel()
+	for _, args := range [][]string{{"run"}, {"relay", "--listen", "/ip4/127.0.0.1/tcp/0"}} {
+		for _, state := range []string{"closed", "blocked"} {
+			t.Run(args[0]+" with "+state+" output", func(t *testing.T) {
+				d := deploy(t)
+				var pipe [2]int
+				d.check(syscall.Pipe2(pipe[:], syscall.O_CLOEXEC|syscall.O_NONBLOCK))
+				for err := error(nil); err == nil; { // until the pipe is full
+					_, err = syscall.Write(pipe[1], make([]byte, 4096))
+				}
+				d.check(syscall.SetNonblock(pipe[1], false))
+				reader, writer := os.NewFile(uintptr(pipe[0]), "reader"), os.NewFile(uintptr(pipe[1]), "writer")
+				if state == "closed" {
+					d.check(reader.Close())
+				}
+				p := kit.Start(t, d.path("unused"), d.command("frostfed", args...), func(cmd *exec.Cmd) error {
+					cmd.Stdout, cmd.Stderr = writer, writer
+					return errors.Join(cmd.Start(), writer.Close())
+				})
+				d.awaitState("READY=1")
+				d.check(p.Cmd.Process.Signal(syscall.SIGHUP))
+				if args[0] == "run" {
+					d.finish(d.unitCommand("ExecReload")).want(t, cli.ExitOK) // the daemon logs this
+				}
+				d.check(p.Cmd.Process.Signal(syscall.SIGTERM))
+				d.awaitState("STOPPING=1")
+				if state == "blocked" {
+					d.check(reader.Close())
+				}
+				<-p.Done
+				d.stop(p)
+			})
+		}
+	}
+}
+
+func TestUnitRestartsAfterACrashButNotWhenAPersonMustAct(t *testing.T) {
+	t.Parallel()
+	d := deploy(t)
+	p := d.start(d.unitCommand("ExecStart"))
+	d.awaitState("READY=1")
+	p.Kill(t) // leaves the sockets and the database as they are
+	p = d.start(d.unitCommand("ExecStart"))
+	d.awaitState("READY=1")
+
+	d.check(os.Remove(d.path("api.sock")))
+	kit.Eventually(t, "the daemon restores its socket", func(context.Context) error {
+		if reload := d.finish(d.unitCommand("ExecReload")); reload.code != cli.ExitOK {
+			return errors.New(reload.stdout)
+		}
+		return nil
+	})
+	d.stop(p)
+
+	// The unit lists these exit codes under RestartPreventExitStatus.
+	d.check(os.RemoveAll(d.path("state")))
+	d.finish(d.unitCommand("ExecStart")).want(t, cli.ExitConfig, "database is missing", "--restored")
+	d.check(errors.Join(os.Remove(d.path("started.txt")), os.Remove(d.path("charter.toml"))))
+	d.finish(d.unitCommand("ExecStart")).want(t, cli.ExitNotReady, "frostfed found")
+}
+
+// inContainer returns a command that runs a shell script in d.root, as process 1 of new namespaces.
+func (d *deployment) inContainer(script string) *exec.Cmd {
+	d.t.Helper()
+	command := func(script string) *exec.Cmd {
+		cmd := d.command("sh", "-ec", script)
+		cmd.Dir = d.root
+		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
+		return cmd
+	}
+	if err := command("mount -t proc proc /proc").Run(); err != nil {
+		d.t.Skipf("only root can make namespaces and mounts: %v", err)
+	}
+	return command(script)
+}
+
+// podScript sets up what Kubernetes gives a pod with fsGroup 2000, and starts the member as a user without a name.
+const podScript = `
+mount -t proc proc /proc
+chmod 755 . && chmod 666 notify
+touch frostfed && mount --bind "$(command -v frostfed)" frostfed
+
+# A Secret and a ConfigMap: read-only, owned by root, behind links.
+mkdir -p mounted/..1
+mv alice/passphrase alice/config.toml alice/keys/seed.age mounted/..1
+chmod 755 mounted mounted/..1 && chmod 644 mounted/..1/* && chmod 444 mounted/..1/passphrase
+ln -s ..1 mounted/..data
+for name in passphrase config.toml seed.age; do ln -s ..data/$name mounted/$name; done
+ln -s ../mounted/config.toml alice/config.toml
+ln -s ../../mounted/seed.age alice/keys/seed.age
+mount --bind mounted mounted && mount -o remount,bind,ro mounted
+
+# The volume, after the kubelet has applied fsGroup.
+chown -hR 12345:2000 alice && chown 0 alice && chmod -R g+rwX alice && chmod 2775 alice
+
+ulimit -n 256
+exec setpriv --reuid 12345 --regid 12345 --groups 2000 ./frostfed run --passphrase-file mounted/passphrase
+`
+
+func TestMemberRunsAsProcess1OfAKubernetesPod(t *testing.T) {
+	t.Parallel()
+	d := deploy(t)
+	pod := d.inContainer(podScript)
+	p := d.start(d.command("frostfed", "run")) // so that the volume has a database
+	d.awaitState("READY=1")
+	d.stop(p)
+
+	p = d.start(pod)
+	d.awaitState("READY=1")
+	d.awaitLog("other users can read mounted/passphrase")
+	d.awaitLog("the limit of open files is 256")
+
+	// The kubelet updates a ConfigMap by replacing the link ..data.
+	swap := d.command("sh", "-ec", `cp -a ..1 ..2; sed -i '/^policy.spend_limit/s/""/"1btc"/' ..2/config.toml
+		ln -s ..2 ..next; mv -T ..next ..data; rm -r ..1`)
+	swap.Dir = filepath.Join(d.root, "mounted")
+	d.check(swap.Run())
+	d.check(p.Cmd.Process.Signal(syscall.SIGHUP))
+	d.awaitLog(`"applied":["policy.spend_limit"]`)
+	d.stop(p)
+}
+
+func TestMemoryLimitOfTheContainerIsRespected(t *testing.T) {
+	t.Parallel()
+	d := deploy(t)
+	// In the container, /proc describes a cgroup with a memory limit. The kernel does not enforce the limit.
+	within := func(mib int, args string) *exec.Cmd {
+		return d.inContainer(fmt.Sprintf(`
+			mkdir -p cgroup && echo %d >cgroup/memory.max
+			mount -t tmpfs tmpfs /proc && mkdir /proc/self && echo 0::/ >/proc/self/cgroup
+			echo "1 0 0:1 / $PWD/cgroup rw - cgroup2 cgroup2 rw" >/proc/self/mountinfo
+			exec frostfed %s`, mib<<20, args))
+	}
+	d.finish(within(256, "init --dir carol --name carol --network regtest")).
+		want(t, cli.ExitError, "takes 288 MiB of memory, and the limit is 256 MiB")
+	p := d.start(within(200, "run"))
+	d.awaitState("READY=1")
+	d.awaitLog(`"soft_limit_mib":180`)
+	d.awaitLog("the memory limit is 200 MiB")
+	d.stop(p)
+}

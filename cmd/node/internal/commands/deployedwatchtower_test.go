@@ -1,0 +1,95 @@
+//go:build linux
+
+package commands
+
+import (
+	"net"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/pooltest"
+)
+
+func readDeployed(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("../../../..", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// The unit's command runs with the flags of the guide, without a home folder and without a Bitcoin node.
+func TestWatchtowersUnitKeepsItsWillsAcrossACrashWhenNoMirrorIsLeft(t *testing.T) {
+	t.Parallel()
+	f := pooltest.New(t)
+	f.Publish(f.Add(f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000}), pool.Carry))
+	member := httptest.NewServer(f.Folder)
+	defer member.Close()
+
+	d := &deployment{t: t, root: t.TempDir()}
+	notify, listen := "@"+f.ID.String()[:8]+kit.FreeAddress(t), kit.FreeAddress(t)
+	var err error
+	d.systemd, err = net.ListenPacket("unixgram", notify)
+	d.check(err)
+	defer d.systemd.Close()
+	d.env = []string{"NOTIFY_SOCKET=" + notify, "GOCOVERDIR=" + d.root}
+	d.check(os.WriteFile(filepath.Join(d.root, "password"), []byte("secret\n"), 0o600))
+
+	unit, guide := readDeployed(t, "deploy/frostfed-watchtower.service"), readDeployed(t, "docs/run/pools.md")
+	command := regexp.MustCompile(`(?m)^ExecStart=/usr/bin/frostfed (.*)$`).FindStringSubmatch(unit)
+	flags := regexp.MustCompile(`FLAGS="([^"]*)"`).FindStringSubmatch(guide)
+	if command == nil || flags == nil {
+		t.Fatalf("the unit's command is %q and the guide's flags are %q, want both", command, flags)
+	}
+	args := strings.Fields(strings.NewReplacer(
+		"/var/lib/frostfed-watchtower", filepath.Join(d.root, "state"), "%d", d.root,
+		"ID", f.ID.String(), "ADDRESS", f.Key.Address(), "https://alice.example", member.URL,
+		"https://watchtower.example", "http://127.0.0.1:1", "127.0.0.1:9483", listen,
+	).Replace(strings.Replace(command[1], "$FLAGS", flags[1], 1)))
+	args = append(args, "--network", "regtest", "--chain-url", "http://127.0.0.1:1")
+	start := func() *kit.Process {
+		p := d.start(d.command("frostfed", args...))
+		d.awaitState("READY=1")
+		awaitPool(t, "", `^without a will +0.00000000 BTC`,
+			"verify", "balance", annTheMiner, "--mirror", "http://"+listen, "--federation", f.ID.String())
+		return p
+	}
+
+	p := start()
+	d.awaitLog("its Bitcoin node is not ready")
+	p.Kill(t)
+	member.Close()
+	p = start()
+	d.check(p.Cmd.Process.Signal(syscall.SIGHUP))
+	d.awaitLog("no mirror delivers the newest files")
+	d.stop(p)
+}
+
+func TestWatchtowersUnitIsPackagedAndAsConfinedAsTheMembers(t *testing.T) {
+	_, confinement, _ := strings.Cut(readDeployed(t, "deploy/frostfed.service"), "\nCapabilityBoundingSet=\n")
+	want := append(regexp.MustCompile(`(?m)^\w+=.*$`).FindAllString(confinement, -1), "CapabilityBoundingSet=")
+	if len(want) < 20 {
+		t.Fatalf("found only these settings in the member's unit: %q", want)
+	}
+	lines := strings.Split(readDeployed(t, "deploy/frostfed-watchtower.service"), "\n")
+	for _, setting := range want {
+		// A watchtower does not list the addresses of its machine.
+		if setting = strings.TrimSuffix(setting, " AF_NETLINK"); !slices.Contains(lines, setting) {
+			t.Errorf("the watchtower's unit lacks %s", setting)
+		}
+	}
+	packaged := readDeployed(t, "deploy/nfpm.yaml")
+	if !strings.Contains(packaged, "dst: /usr/lib/systemd/system/frostfed-watchtower.service") {
+		t.Error("the Debian package lacks the watchtower's unit")
+	}
+}

@@ -1,0 +1,112 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	execute(t, t.TempDir(), "", "doctor").want(t, cli.ExitError, "there is no member in", "hint: .*frostfed init")
+
+	c := newCluster(t, 2, frostfedtest.WithBitcoin())
+	dir := c.Config("member1").Dir
+	file := config.Default("regtest")
+	file.Listen, file.Chain.URL = []string{"/ip4/127.0.0.1/tcp/0"}, chaintest.Serve(t, c.Regtest())
+	file.RecoveryCopy = c.Config("member1").RecoveryCopy
+	check(file.Write(dir))
+	doctor := func(args ...string) outcome {
+		t.Helper()
+		o := execute(t, dir, "", append([]string{"doctor"}, args...)...)
+		lines := strings.Split(o.stdout, "\n")
+		for i, line := range lines {
+			isBad := strings.HasPrefix(line, "warning") || strings.HasPrefix(line, "problem")
+			if isBad && !strings.Contains(lines[i+1], "-> ") {
+				t.Errorf("the finding %q has no next step", line)
+			}
+		}
+		return o
+	}
+	// The members need a moment to notice a change, and a loaded machine can cause further findings for a while.
+	await := func(code int, timeout string, patterns ...string) {
+		t.Helper()
+		kit.Eventually(t, fmt.Sprintf("doctor gives %d and %q", code, patterns), func(context.Context) error {
+			o := doctor("--timeout", timeout)
+			isMissing := func(p string) bool { return !regexp.MustCompile("(?m)" + p).MatchString(o.stdout + o.stderr) }
+			if o.code != code || slices.ContainsFunc(patterns, isMissing) {
+				return errors.New(o.stdout + o.stderr)
+			}
+			return nil
+		})
+	}
+	await(cli.ExitOK, "15s", "^ok +member member2: ", "^ok +bitcoin node: ", "^ok +clock: ",
+		"^ok +limits: ", "^warning +health: the failure of any member halts",
+		"^warning +backup: none", "^ok +fee estimate: ", " pinning: ")
+	newSafe(t, c.Config("member1"))
+	if o := execute(t, dir, "", "doctor", "--json"); !strings.HasPrefix(o.stdout, `{"running":true,"checks":[{`) {
+		t.Errorf("doctor --json prints %q, want the report of a running daemon", o.stdout)
+	}
+
+	t.Log("a payout that waits is reported with its reason")
+	payees := []funds.Payee{{Address: "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", Amount: 50_000}}
+	c.Each(func(ctx context.Context, m *frostfed.Member) error {
+		_, err := funds.WalletOf(m).Pay(ctx, funds.Order{PayoutID: "unfunded", Payees: payees})
+		return err
+	})
+	await(cli.ExitOK, "15s", "^warning +health: the treasury does not cover", `for payout "unfunded", until`,
+		"-> somebody must pay into 'frostfed wallet address'")
+
+	t.Log("without a quorum the log does not move")
+	c.Stop("member2")
+	await(cli.ExitError, "2s", "^problem +health: too few .*\n +-> the operator of member2",
+		"^warning +member member2: .*\n.*/p2p/12D3")
+
+	t.Log("without the daemon, doctor dials the members and reads the database")
+	c.Stop("member1")
+	file.Seeds = c.Start("member2").Addrs()
+	check(file.Write(dir))
+	await(cli.ExitOK, "15s", "^warning +daemon: it is not running",
+		"^ok +backup: one was made on 2", "^ok +database: all", "^ok +member member2: it answers")
+
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	check(err)
+	defer taken.Close()
+	file.API.Metrics, file.Chain.URL = taken.Addr().String(), "http://127.0.0.1:1"
+	file.Policy.External = []string{"/nonexistent/validator"}
+	check(file.Write(dir))
+	check(os.Chmod(filepath.Join(dir, "charter.toml"), 0o666))
+	check(os.Chmod(filepath.Join(dir, "keys", "seed.age"), 0o644))
+	check(os.WriteFile(filepath.Join(dir, "api.key"), nil, 0o600))
+	check(os.Chmod(filepath.Join(dir, "api.key"), 0o644))
+	check(os.RemoveAll(filepath.Join(dir, "state")))
+	await(cli.ExitError, "15s", "^problem +listen: metrics", "^problem +bitcoin node: ", "^problem +validator: ",
+		"^problem +files: .*charter.toml", "^problem +files: .*api.key", "^problem +secret seed: ",
+		"^problem +database: .*missing", "there are 7 problems")
+
+	check(os.WriteFile(config.Path(dir), fmt.Appendf(nil, "lam = true\n%s", file.Text()), 0o600))
+	doctor().want(t, cli.ExitError, `^problem +config: .*unknown key "lam"`, "^skipped +bitcoin node: ")
+}

@@ -1,0 +1,92 @@
+package commands
+
+import (
+	"encoding/pem"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// Each subtest makes a mistake, and then does what the hint says. testdata/hints.txt has those that need a daemon.
+func TestHintsLeadToSuccess(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 2, frostfedtest.WithValidator(nil), frostfedtest.WithNames("alice", "bob"))
+	c.EnsureKey("releases", frostfed.WithSuite(frostfed.Ed25519))
+	c.EnsureKey("orders", frostfed.WithSuite(frostfed.Ed25519), frostfed.WithOnce())
+
+	t.Run("approving during a pause", func(t *testing.T) {
+		alice := terminalsOf(t, c)[0]
+		const sign = "sign message paused --key releases --no-wait"
+		alice.run("admin pause", cli.ExitOK)
+
+		refused := alice.run(sign, cli.ExitError)
+		alice.exec("yes\n", alice.hintOf(refused)).want(t, cli.ExitOK)
+		alice.run(sign, cli.ExitOK)
+	})
+
+	t.Run("a missing reference", func(t *testing.T) {
+		alice := terminalsOf(t, c)[0]
+		const sign = "sign message order --key orders --no-wait"
+
+		alice.run(sign, cli.ExitError, "hint: give --reference NUMBER")
+		alice.run(sign+" --reference 1", cli.ExitOK)
+	})
+
+	t.Run("git is given a key that signs once", func(t *testing.T) {
+		all := terminalsOf(t, c)
+		alice := all[0]
+		tag := alice.file("object 1")
+
+		refused := alice.run("-Y sign -n git -f orders "+tag, cli.ExitError, "git cannot give one")
+		together(all, strings.Replace(alice.hintOf(refused), "NAME", "tags", 1)+" --wait")
+		together(all, "-Y sign -n git -f tags "+tag)
+	})
+
+	t.Run("git is told of variables instead of flags", func(t *testing.T) {
+		all := terminalsOf(t, c)
+		sign := "-Y sign -n git -f releases " + all[0].file("object 2")
+		lost := all[0]
+		lost.dir = filepath.Join(t.TempDir(), "missing")
+
+		lost.run(sign, cli.ExitNotReady, `hint: .*with \$FROSTFED_DIR`)
+		together(all, sign) // These terminals have the right folders in that variable.
+	})
+
+	t.Run("a token's name is taken", func(t *testing.T) {
+		alice := terminalsOf(t, c)[0]
+		const create = "admin token new shop --right read"
+		alice.run(create, cli.ExitOK)
+
+		alice.run(create, cli.ExitError, "hint: .*revoke that token")
+		alice.run("admin token revoke shop", cli.ExitOK)
+		alice.run(create, cli.ExitOK)
+	})
+}
+
+// With a certificate of the operator's own, a further name in api.hosts would keep the member from starting.
+func TestOperatorsOwnCertificateIsNotToBeMadeAnew(t *testing.T) {
+	member := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/proto")
+	}))
+	defer member.Close()
+	file := filepath.Join(t.TempDir(), "own.crt")
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: member.Certificate().Raw})
+	if err := os.WriteFile(file, certificate, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	call := func(url string) outcome {
+		return execute(t, "", "", "admin", "token", "list", "--api", url, "--api-cert", file)
+	}
+
+	otherName := strings.Replace(member.URL, "127.0.0.1", "localhost", 1)
+	call(otherName).want(t, cli.ExitError, "hint: call the member by a name in its certificate, or have its operator")
+	call(member.URL).want(t, cli.ExitOK)
+}

@@ -1,0 +1,76 @@
+package commands
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"path"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/server"
+)
+
+// newCluster starts a federation in this process whose members serve their sockets. Commands run against it much
+// faster than against daemons.
+func newCluster(t *testing.T, n int, options ...frostfedtest.Option) *frostfedtest.Cluster {
+	t.Helper()
+	serve := frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true })
+	return frostfedtest.NewCluster(t, n, append(options, serve)...)
+}
+
+// An outcome is what a command has printed, and its exit code.
+type outcome struct {
+	args           []string
+	code           int
+	stdout, stderr string
+}
+
+// execute runs a command in this process, on a data folder. The command is interrupted after a minute.
+func execute(t *testing.T, dir, stdin string, args ...string) outcome {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	var stdout, stderr bytes.Buffer
+	env := map[string]string{"FROSTFED_DIR": dir}
+	code := run(ctx, args, func(name string) string { return env[name] }, strings.NewReader(stdin), &stdout, &stderr)
+	return outcome{args, code, stdout.String(), stderr.String()}
+}
+
+// want fails the test unless the command has ended with an exit code, and its output matches all patterns.
+func (o outcome) want(t *testing.T, code int, patterns ...string) outcome {
+	t.Helper()
+	output := o.stdout + o.stderr
+	if o.code != code {
+		t.Fatalf("frostfed %s: exit code %d, want %d\n%s", strings.Join(o.args, " "), o.code, code, output)
+	}
+	for _, pattern := range patterns {
+		if !regexp.MustCompile("(?m)" + pattern).MatchString(output) {
+			t.Fatalf("frostfed %s: the output does not match %q:\n%s", strings.Join(o.args, " "), pattern, output)
+		}
+	}
+	return o
+}
+
+// responses maps methods of the API to fixed responses, for states that are hard to reach in a real federation. Any
+// other method has an empty response.
+type responses map[string]proto.Message
+
+// execute runs a command line against a server of the responses.
+func (r responses) execute(t *testing.T, stdin, line string) outcome {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		body, err := proto.Marshal(r[path.Base(req.URL.Path)])
+		if err != nil {
+			t.Error(err)
+		}
+		w.Header().Set("Content-Type", "application/proto")
+		_, _ = w.Write(body) // the command reports a broken connection
+	}))
+	defer server.Close()
+	return execute(t, "", stdin, append(strings.Fields(line), "--api", server.URL)...)
+}

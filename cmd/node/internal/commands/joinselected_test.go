@@ -1,0 +1,65 @@
+package commands
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+)
+
+// An impatientReader interrupts a command as soon as the command says that it waits.
+type impatientReader struct {
+	output    strings.Builder
+	interrupt func()
+}
+
+func (r *impatientReader) Write(text []byte) (int, error) {
+	if strings.HasPrefix(string(text), "Waiting") {
+		r.interrupt()
+	}
+	return r.output.Write(text)
+}
+
+func TestSelectedNodeWaitsForItsBitcoinNode(t *testing.T) {
+	erin := terminal{t, t.TempDir()}
+	phrase := filepath.Join(t.TempDir(), "passphrase")
+	if err := os.WriteFile(phrase, []byte("only for tests"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	erin.run("init --name erin --network regtest --listen /ip4/127.0.0.1/tcp/9470 --work-factor 10"+
+		" --passphrase-file "+phrase, cli.ExitOK)
+	card := strings.TrimSpace(erin.run("admin card", cli.ExitOK).stdout)
+	const settings = `network = "regtest"
+		listen = ["127.0.0.1:9470"]
+		next_committee = "next.json"
+		chain.url = "http://%s"`
+	files := map[string]string{
+		config.Name: fmt.Sprintf(settings, kit.FreeAddress(t)), // nothing listens there
+		"next.json": fmt.Sprintf(`{"after": 1, "cards": [%q]}`, card),
+	}
+	for name, text := range files {
+		if err := os.WriteFile(filepath.Join(erin.dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	reader := &impatientReader{interrupt: cancel}
+	args := []string{"join", "--dir", erin.dir, "--passphrase-file", phrase, "--federation", strings.Repeat("1", 64)}
+	run(ctx, args, func(string) string { return "" }, strings.NewReader(""), reader, reader)
+
+	output := reader.output.String()
+	if !strings.Contains(output, "Waiting for the Bitcoin node") {
+		t.Errorf("join does not wait for the Bitcoin node:\n%s", output)
+	}
+	if strings.Contains(output, "Waiting until the members") {
+		t.Errorf("join asks the members without a Bitcoin node:\n%s", output)
+	}
+}

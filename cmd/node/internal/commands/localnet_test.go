@@ -1,0 +1,61 @@
+package commands
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/member/datadir"
+)
+
+func TestLocalnetFoundsOnceAndLeavesNothingAfterAnError(t *testing.T) {
+	chain, err := regtest.Open("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = chain.Close() })
+	root, cookie := t.TempDir(), filepath.Join(t.TempDir(), "cookie")
+	if err := os.WriteFile(cookie, []byte("user:password"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	url := chaintest.Serve(t, chain)
+	localnet := func(folder, rest string) outcome {
+		folder = filepath.Join(root, folder)
+		args := []string{"localnet", folder, "--chain-url", url, "--chain-cookie-file", cookie}
+		return execute(t, "", "", append(args, strings.Fields(rest)...)...)
+	}
+
+	first := localnet("net", "alice bob carol").
+		want(t, cli.ExitOK, "^threshold +2 of 3", "read the chain after block 0")
+	const noNode = " --chain-url http://127.0.0.1:1 --timeout 10ms"
+	if again := localnet("net", "alice bob carol"+noNode).want(t, cli.ExitOK); again.stdout != first.stdout {
+		t.Errorf("the second run prints %q, want %q", again.stdout, first.stdout)
+	}
+	bob := filepath.Join(root, "net", "bob")
+	if card, err := datadir.Dir(bob).Card(); err != nil || !slices.Equal(card.Addrs, []string{"/dns4/bob/tcp/9470"}) {
+		t.Errorf("bob's card = %+v (error %v), want his host name on it", card, err)
+	}
+	flags := cli.PhraseFlags{File: filepath.Join(bob, "passphrase"), FD: -1}
+	passphrase, err := (&cli.App{Env: os.Getenv}).Passphrase(t.Context(), flags, false)
+	if err == nil {
+		_, err = datadir.Dir(bob).Keys(passphrase)
+	}
+	if err != nil {
+		t.Errorf("open bob's seed with his passphrase file: %v", err)
+	}
+
+	localnet("net", "alice bob").want(t, cli.ExitError, "holds no federation of these members", "does not exist yet")
+	localnet("other", "alice").want(t, cli.ExitUsage, "at least two members")
+	localnet("other", "alice alice").want(t, cli.ExitUsage, "occurs twice")
+	localnet("other", "../alice bob").want(t, cli.ExitUsage, "is not a host name")
+	localnet("other", "alice bob --network mainnet").want(t, cli.ExitUsage, "not for mainnet")
+	localnet("other", "alice bob"+noNode).want(t, cli.ExitNotReady, "not ready after 10ms")
+	if files, err := os.ReadDir(root); err != nil || len(files) != 1 {
+		t.Errorf("the parent folder holds %v (error %v), want only the first federation", files, err)
+	}
+}

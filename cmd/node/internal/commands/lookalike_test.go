@@ -1,0 +1,144 @@
+package commands
+
+import (
+	"strings"
+	"testing"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+)
+
+func TestACopyOfAPayoutUnderAnotherPayoutIDGetsAWarning(t *testing.T) {
+	propose := func(name, payoutID string, sat int64) *pb.Proposal {
+		order := &pb.Order{Payees: []*pb.Payee{{AmountSat: sat}}}
+		payout := &pb.Proposal_CreatePayout{PayoutId: payoutID, Order: order}
+		change := &pb.Proposal_CreatePayout_{CreatePayout: payout}
+		return &pb.Proposal{Name: name, State: pb.Proposal_STATE_OPEN, Change: change}
+	}
+	p := propose("proposals/9", "week 10", 5000)
+	open := []*pb.Proposal{p, propose("proposals/7", "Week  1O ", 5001), propose("proposals/8", "week 11", 6000), {}}
+	payouts := []*pb.Payout{
+		{Name: "payouts/wages", AmountSat: 5000, State: pb.Payout_STATE_PAID},
+		{Name: "payouts/week-10", AmountSat: 5000, State: pb.Payout_STATE_CANCELLED},
+	}
+	o := responses{
+		"GetProposal": p, "ListProposals": &pb.ListProposalsResponse{Proposals: open},
+		"ListPayouts": &pb.ListPayoutsResponse{Payouts: payouts},
+	}.execute(t, "", "proposal show 9").want(t, cli.ExitOK)
+	got := strings.Split(o.stdout, "WARNING: ")[1:]
+	if len(got) != 2 || !strings.Contains(got[0], "proposal 7") || !strings.Contains(got[1], `"wages" has the same`) {
+		t.Errorf("the warnings are %q, want one about proposal 7 and one about wages", got)
+	}
+
+	member := responses{
+		"GetStatus": &pb.Status{Network: "regtest"}, "Approve": p,
+		"ListProposals": &pb.ListProposalsResponse{Proposals: []*pb.Proposal{propose("proposals/7", "week-1", 5000)}},
+	}
+	for id, isCopy := range map[string]bool{"week-1": false, "week_1": true} {
+		o = member.execute(t, "address,sats\n"+rescueAddress+",5000\n", "payout add - --id "+id).want(t, cli.ExitOK)
+		if strings.Contains(o.stderr, "BOTH") != isCopy || strings.Contains(o.stdout, "proposal approve") == isCopy {
+			t.Errorf("%s: want a warning in place of the advice to approve: %t\n%s%s", id, isCopy, o.stderr, o.stdout)
+		}
+	}
+}
+
+func TestARefusalIsUncertainWhileAnyProposalHasThePayoutID(t *testing.T) {
+	check := &pb.CheckPayoutResponse{
+		Refusal: "above the limit", Conflicts: []*pb.OrderConflict{{Other: "proposals/7"}},
+	}
+	member := responses{"GetStatus": &pb.Status{Network: "regtest"}, "CheckPayout": check}
+	for _, line := range []string{"payout add - --id a", "payout add - --id a --dry-run"} {
+		member.execute(t, "address,sats\n"+rescueAddress+",5000\n", line).want(t, cli.ExitUnknown, "in proposal 7")
+	}
+}
+
+func TestTheHintOfAnInvalidPayoutNamesTheCommand(t *testing.T) {
+	const reason = pb.ErrorInfo_REASON_INVALID_ARGUMENT
+	responses{
+		"GetStatus":   &pb.Status{Network: "regtest"},
+		"CheckPayout": &pb.CheckPayoutResponse{Refusal: "dust", RefusalInfo: &pb.ErrorInfo{Reason: reason}},
+	}.execute(t, "address,sats\n"+rescueAddress+",5000\n", "payout add - --id a").
+		want(t, max(cli.ExitCodes[reason], cli.ExitError), "run 'frostfed payout add --help'")
+}
+
+func TestANameThatTwoNodesHaveHadNeedsThePeerID(t *testing.T) {
+	nodes := []*pb.Member{
+		{Name: "members/old", DisplayName: "dave", Role: pb.Role_ROLE_DEPARTED},
+		{Name: "members/new", DisplayName: "dave", Role: pb.Role_ROLE_APPLICANT},
+	}
+	member := responses{"ListMembers": &pb.ListMembersResponse{Members: nodes}}
+	member.execute(t, "", "member remove dave").want(t, cli.ExitError, "several nodes are called")
+	member.execute(t, "", "member remove new").want(t, cli.ExitError, "Vote to remove dave", "not confirmed")
+}
+
+func TestTheReviewOfASmallBumpShowsThatTheFeeRisesByHalf(t *testing.T) {
+	bump := &pb.Proposal_BumpFee{FeeRateSatPerKvb: 10_004}
+	responses{
+		"GetProposal": &pb.Proposal{Change: &pb.Proposal_BumpFee_{BumpFee: bump}},
+		"GetPayment":  &pb.Payment{Attempts: []*pb.Payment_Attempt{{FeeSat: 10_000, Weight: 4000}}},
+	}.execute(t, "", "proposal show 1").want(t, cli.ExitOK, `^new fee +about 0\.00015000 BTC`)
+}
+
+func TestAnApprovedCancellationIsNotTakenForASuccess(t *testing.T) {
+	payment := &pb.Payment{Name: "payments/12", Purpose: "payday 3", Cancellation: pb.Cancellation_CANCELLATION_PENDING}
+	member := responses{
+		"Approve": new(pb.Proposal), "GetPayment": payment,
+		"ListProposals": new(pb.ListProposalsResponse), "ListPayouts": new(pb.ListPayoutsResponse),
+		"ListPayments": &pb.ListPaymentsResponse{Payments: []*pb.Payment{payment}},
+	}
+	member.execute(t, "", "payout list").want(t, cli.ExitOK, "payday 3")
+	member.execute(t, "", "payout cancel --payment 12").want(t, cli.ExitOK, "may still be paid")
+	payment.Cancellation = pb.Cancellation_CANCELLATION_FAILED
+	member.execute(t, "", "payout cancel --payment 12 --wait").want(t, cli.ExitError, "too late")
+}
+
+func TestARefusedCancellationSaysWhatToDo(t *testing.T) {
+	const pending = pb.Cancellation_CANCELLATION_PENDING
+	wait := &pb.Wait{Reason: pb.Wait_REASON_CANCELLATION_REFUSED, EndingEvent: "3 operators bump payment 12"}
+	payment := &pb.Payment{
+		Name: "payments/12", Cancellation: pending, Wait: wait,
+		Attempts:   []*pb.Payment_Attempt{{Txid: "newest", FeeSat: 100, Weight: 400}},
+		NodeAnswer: &pb.NodeAnswer{Txid: "newest", Refusal: "insufficient fee"},
+	}
+	member := responses{
+		"Approve": new(pb.Proposal), "ListProposals": new(pb.ListProposalsResponse), "GetPayment": payment,
+		"GetPayout": &pb.Payout{
+			Name: "payouts/a", State: pb.Payout_STATE_PAYING, Cancellation: pending, Waits: []*pb.Wait{wait},
+			Parts: []*pb.Payout_Part{{State: pb.Payout_STATE_PAYING, Payment: payment.Name}},
+		},
+	}
+	bumps := []string{"bump a --fee-rate 9 --wait", "bump --payment 12 --fee-rate 9 --wait"}
+	for _, args := range append([]string{"cancel a", "cancel --payment 12 --wait", "show a --wait"}, bumps...) {
+		member.execute(t, "", "payout "+args).want(t, cli.ExitUnknown, wait.EndingEvent, "payout bump --payment")
+	}
+	payment.Wait, payment.NodeAnswer.Refusal = nil, ""
+	for _, args := range bumps {
+		member.execute(t, "", "payout "+args).want(t, cli.ExitOK, "newest")
+	}
+}
+
+func TestAPartialCancellationIsNotTakenForAPayment(t *testing.T) {
+	payout := &pb.Payout{
+		Name: "payouts/a", State: pb.Payout_STATE_PAYING, Cancellation: pb.Cancellation_CANCELLATION_PARTIAL,
+	}
+	member := responses{"Approve": new(pb.Proposal), "GetPayout": payout}
+	member.execute(t, "", "payout show a").want(t, cli.ExitOK, "in time for ONLY SOME ROWS")
+	member.execute(t, "", "payout cancel a").want(t, cli.ExitError, "in time for only some rows")
+	payout.Cancellation = pb.Cancellation_CANCELLATION_FAILED
+	member.execute(t, "", "payout cancel a").want(t, cli.ExitError, "too late")
+}
+
+// TestSummaryShowsTheReference checks that an operator can tell rivals from lookalikes in a list (G14).
+func TestSummaryShowsTheReference(t *testing.T) {
+	message := &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: []byte("pay")}}
+	for reference, want := range map[string]string{
+		"":        `message "pay"`,
+		"o1":      `for "o1": message "pay"`,
+		"\u043e1": `for "\u043e1": message "pay"`,
+	} {
+		if got := vote.SigningSummary(&pb.SigningRequest{Reference: reference, Payload: message}); got != want {
+			t.Errorf("summary = %s, want %s", got, want)
+		}
+	}
+}

@@ -1,0 +1,305 @@
+package commands
+
+import (
+	"bytes"
+	"fmt"
+	"net"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+func TestMain(m *testing.M) {
+	testscript.Main(m, map[string]func(){"frostfed": Main})
+}
+
+// TestScripts runs testdata/*.txt: real processes, their output and exit codes.
+func TestScripts(t *testing.T) {
+	level.Need(t, level.CI)
+	commands := map[string]func(*testscript.TestScript, bool, []string){
+		"append": appendLine,
+		"fails":  fails,
+		"swap":   swap,
+		"until":  until,
+		"ports":  func(ts *testscript.TestScript, _ bool, names []string) { ports(t, ts, names) },
+	}
+	testscript.Run(t, testscript.Params{
+		Dir:                 "testdata",
+		RequireExplicitExec: true,
+		Setup: func(env *testscript.Env) error {
+			env.Setenv("FROSTFED_PASSPHRASE_FILE", env.WorkDir+"/pass")
+			return os.WriteFile(env.WorkDir+"/pass", []byte("correct horse battery\n"), 0o600)
+		},
+		Cmds: commands,
+	})
+}
+
+// loggedWithHint matches the last error of a daemon, which is a line of its log.
+var loggedWithHint = regexp.MustCompile(`"msg":"exiting","err":.*"hint":"[^"]`)
+
+// fails CODE COMMAND... wants exactly this exit code, nothing on standard output, and
+// an error with a hint on standard error.
+func fails(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) < 2 {
+		ts.Fatalf("usage: fails CODE COMMAND...")
+	}
+	err := ts.Exec(args[1], args[2:]...)
+	code := "0"
+	if err != nil {
+		code = strings.TrimPrefix(err.Error(), "exit status ")
+	}
+	if code != args[0] {
+		ts.Fatalf("exit code %s, want %s", code, args[0])
+	}
+	if out := ts.ReadFile("stdout"); out != "" {
+		ts.Fatalf("standard output after an error = %q, want nothing", out)
+	}
+	text := ts.ReadFile("stderr")
+	printed := strings.Contains(text, "frostfed: error: ") && strings.Contains(text, "\nfrostfed: hint: ")
+	if !printed && !loggedWithHint.MatchString(text) {
+		ts.Fatalf("standard error = %q, want an error with a hint", text)
+	}
+}
+
+// append FILE LINE adds a line at the end.
+func appendLine(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 2 {
+		ts.Fatalf("usage: append FILE LINE")
+	}
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(ts.ReadFile(args[0])+args[1]+"\n"), 0o600))
+}
+
+// swap FILE OLD NEW replaces the only occurrence of OLD.
+func swap(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 3 {
+		ts.Fatalf("usage: swap FILE OLD NEW")
+	}
+	text := ts.ReadFile(args[0])
+	if n := strings.Count(text, args[1]); n != 1 {
+		ts.Fatalf("%q occurs %d times in %s", args[1], n, args[0])
+	}
+	ts.Check(os.WriteFile(ts.MkAbs(args[0]), []byte(strings.Replace(text, args[1], args[2], 1)), 0o600))
+}
+
+// ports NAME... sets each NAME to a port of loopback that stays free.
+func ports(t *testing.T, ts *testscript.TestScript, names []string) {
+	for _, name := range names {
+		_, port, err := net.SplitHostPort(kit.FreeAddress(t))
+		ts.Check(err)
+		ts.Setenv(name, port)
+	}
+}
+
+// until PATTERN COMMAND... repeats the command until its output matches.
+func until(ts *testscript.TestScript, neg bool, args []string) {
+	if len(args) < 2 {
+		ts.Fatalf("usage: [!] until PATTERN COMMAND...")
+	}
+	output := "stdout"
+	if neg { // the command must fail instead
+		output = "stderr"
+	}
+	pattern := regexp.MustCompile(args[0])
+	over := time.After(90 * time.Second)
+	again := time.NewTicker(50 * time.Millisecond)
+	defer again.Stop()
+	for {
+		if err := ts.Exec(args[1], args[2:]...); (err != nil) == neg && pattern.MatchString(ts.ReadFile(output)) {
+			return
+		}
+		select {
+		case <-again.C:
+		case <-over:
+			ts.Fatalf("no %q in the output of %q", args[0], args[1:])
+		}
+	}
+}
+
+// walk visits every command that a user can see.
+func walk(c *cobra.Command, visit func(*cobra.Command)) {
+	visit(c)
+	for _, sub := range c.Commands() {
+		if !sub.Hidden && sub.Name() != "help" && sub.Name() != "completion" {
+			walk(sub, visit)
+		}
+	}
+}
+
+// TestEveryCommandHasHelpAndAnExample wants every command explained, with an example of itself.
+func TestEveryCommandHasHelpAndAnExample(t *testing.T) {
+	a := &cli.App{Env: os.Getenv}
+	walk(rootCmd(a), func(c *cobra.Command) {
+		if c.Short == "" || strings.HasSuffix(c.Short, ".") {
+			t.Errorf("%s: the short description is %q, want a text without a full stop", c.CommandPath(), c.Short)
+		}
+		if c.HasSubCommands() {
+			return
+		}
+		if c.Long == "" || !strings.Contains(c.Example, c.CommandPath()) {
+			t.Errorf("%s: the description or the example is missing", c.CommandPath())
+		}
+		for _, line := range strings.Split(c.Long+"\n"+c.Example, "\n") {
+			if len(line) > 120 {
+				t.Errorf("%s: line of %d characters, want at most 120: %s", c.CommandPath(), len(line), line)
+			}
+		}
+	})
+}
+
+// TestExamplesParse parses every example, so that none shows a flag that is gone.
+func TestExamplesParse(t *testing.T) {
+	a := &cli.App{Env: os.Getenv}
+	walk(rootCmd(a), func(c *cobra.Command) {
+		text := strings.ReplaceAll(c.Example, "\\\n", " ")
+		for _, line := range strings.Split(text, "\n") {
+			line, _, _ = strings.Cut(line, "  #")
+			_, command, found := strings.Cut(line, "frostfed ")
+			if !found {
+				continue
+			}
+			command, _, _ = strings.Cut(command, " | ")
+			command, _, _ = strings.Cut(command, " && ")
+			var words []string
+			for _, w := range strings.Fields(command) {
+				if w == ">" || strings.HasPrefix(w, "3<") {
+					break
+				}
+				words = append(words, w)
+			}
+			fresh := rootCmd(&cli.App{Env: os.Getenv})
+			target, rest, err := fresh.Find(words)
+			if err == nil {
+				err = target.ParseFlags(rest)
+			}
+			if err == nil && target.HasSubCommands() && target.Name() != "demo" { // demo also runs without a verb
+				err = os.ErrNotExist
+			}
+			if err != nil {
+				t.Errorf("%s: example %q: %v", c.CommandPath(), line, err)
+			}
+		}
+	})
+}
+
+// TestHostileTextDoesNotReachTheTerminal prints what a peer might choose as a name or reason.
+func TestHostileTextDoesNotReachTheTerminal(t *testing.T) {
+	hostile := "\x1b[2Jpwned\x07\r\n\u009b31m\u202egnp.exe\x00"
+	var out bytes.Buffer
+	cli.Table(&out, "NAME", [][]string{{hostile}})
+	cli.Fields(&out, [][2]string{{"name", hostile}})
+	a := &cli.App{Out: &out, JSON: true}
+	if err := a.Show(map[string]string{"name": hostile + "\U000e0001"}, nil); err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range out.String() {
+		if r != '\n' && r != '\ufffd' && (r < ' ' || r > '~') {
+			t.Errorf("%q reaches the terminal in %q", r, out.String())
+		}
+	}
+	if !strings.Contains(out.String(), `\u009b31m\u202egnp.exe\u0000\udb40\udc01`) {
+		t.Errorf("JSON lost characters: %s", out.String())
+	}
+	if got := cli.Clean("proto:\u00a0syntax error"); got != "proto: syntax error" {
+		t.Errorf("a non-breaking space became %q, want a plain space", got)
+	}
+}
+
+func TestCleanKeepsOrdinaryTextAndCommands(t *testing.T) {
+	for _, text := range []string{"cafe\u0301 No. 5", "リリース 1.4", "हिंदी में", "릴리스", cli.QuoteCommand("a   b")} {
+		if got := cli.Clean(text); got != text {
+			t.Errorf("Clean(%q) = %q, want no change", text, got)
+		}
+	}
+}
+
+func TestAmountsAreInBTC(t *testing.T) {
+	for sat, want := range map[int64]string{
+		0: "0.00000000 BTC", 546: "0.00000546 BTC", 2_100_000_000_000_000: "21000000.00000000 BTC",
+		-1: "-0.00000001 BTC", -150_000_000: "-1.50000000 BTC",
+	} {
+		if got := cli.Amount(sat); got != want {
+			t.Errorf("amount(%d) = %q, want %q", sat, got, want)
+		}
+	}
+}
+
+// A script that still uses a removed command must fail. The verb must not pass as an argument, or lead to the help.
+func TestRemovedCommandsAndFlagsAreUnknown(t *testing.T) {
+	term := terminal{t, t.TempDir()}
+	refuse := func(line, message string) {
+		t.Helper()
+		if o := term.run(line, cli.ExitUsage, message, "^frostfed: hint: "); o.stdout != "" {
+			t.Errorf("frostfed %s prints %q, want only an error", line, o.stdout)
+		}
+	}
+	for _, command := range []string{
+		"dev find", "dev lab", "dev localnet", "payout check", "wallet addresses", "member deposit",
+		"pool utxos", "pool table", "pool reward", "payout psbt", "wallet signer",
+		"admin config check", "admin config show", "admin config default", "admin upgrade check",
+	} {
+		for _, line := range []string{command, command + " 1", command + " --help", "help " + command} {
+			refuse(line, "unknown command|unexpected argument")
+		}
+	}
+	for _, flag := range []string{"--listen", "--seed", "--chain-url", "--api-listen", "--metrics", "--log-level"} {
+		refuse("run "+flag+" x", "unknown flag: "+flag)
+	}
+	for _, line := range []string{"help", "--help", "help pool rewards", "pool --help", "payout add list.csv --help"} {
+		term.run(line, cli.ExitOK, "^Usage:")
+	}
+}
+
+func TestAFlagThatWouldHaveNoEffectIsRefused(t *testing.T) {
+	term := terminal{t, t.TempDir()}
+	for _, line := range []string{
+		"payout add list.csv --network regtest", "payout add list.csv --dry-run --wait",
+		"wallet address --list --label shop", "member close",
+		"pool rewards --table", "pool rewards 1 --table --payday", "doctor --passphrase-file x",
+	} {
+		term.run(line, cli.ExitUsage)
+	}
+}
+
+func TestDefaultSettingsNeedNoMember(t *testing.T) {
+	term := terminal{t, ""}
+	term.run("admin config --default signet", cli.ExitOK, `^network = "signet"`)
+	term.run("admin config --default moonnet", cli.ExitUsage, "moonnet")
+}
+
+// The flags for other addresses set a setting, and package config tests those.
+func TestEachFlagTakesDaysOrHostAndPort(t *testing.T) {
+	const refusal = "not a duration"
+	isURL := regexp.MustCompile(`\bURL\b|JSON-RPC`)
+	walk(rootCmd(new(cli.App)), func(c *cobra.Command) {
+		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			var cases map[string]string
+			if f.Value.Type() == "duration" || strings.HasPrefix(f.Usage, "how long") {
+				cases = map[string]string{
+					"2d": "48h0m0s", "0.5d30m": "12h30m0s", "90s": "1m30s", "7": refusal, "999999d": refusal,
+				}
+			} else if f.Name == "api" {
+				cases = map[string]string{"localhost:9": "https://localhost:9", "a.org:9": "https://a.org:9"}
+			} else if isURL.MatchString(f.Usage) {
+				cases = map[string]string{"localhost:9": "http://localhost:9", "a.org:9": "https://a.org:9"}
+			}
+			for text, want := range cases {
+				t.Run(c.CommandPath()+" --"+f.Name+" "+text, func(t *testing.T) {
+					err := f.Value.Set(text)
+					if got := fmt.Sprint(f.Value, err); !strings.Contains(got, want) {
+						t.Errorf("value and error = %s, want %s", got, want)
+					}
+				})
+			}
+		})
+	})
+}

@@ -1,0 +1,99 @@
+package commands
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	terms := funds.DefaultBondTerms(1_000_000)
+	terms.Delay, terms.DepositDelay, terms.Renewal = 40, 40, 30
+	c := newCluster(t, 2, frostfedtest.WithBonds(terms))
+	cfg, folder, url := c.Config("member1"), filepath.Join(t.TempDir(), "bonds"), chaintest.Serve(t, c.Regtest())
+	mine := func(blocks int) {
+		_, err := c.Regtest().Mine(blocks, []byte{0x51})
+		check(err)
+	}
+
+	if out := execute(t, cfg.Dir, "", "member", "bonds").stdout; strings.Contains(out, "pay to") {
+		t.Errorf("a member with a bond is told to pay:\n%s", out)
+	}
+	execute(t, cfg.Dir, "", "member", "bonds").
+		want(t, cli.ExitOK, `^member1 +locked +0\.01000000`, `^member2 +locked`, `^exit delay +40 blocks`,
+			`^0 +\d+ +1 +2 `)
+	execute(t, cfg.Dir, "", "member", "bonds", "--json").want(t, cli.ExitOK, `"bondSat":"1000000"`, `"transitions/0"`)
+	next := execute(t, cfg.Dir, "", "member", "bonds", "--export", folder).want(t, cli.ExitOK).stdout
+	verification := append(strings.Fields(strings.Split(next, "'")[1])[1:], "--chain-url", url) // follows the hint
+	verify := func() outcome { return execute(t, t.TempDir(), "", verification...) }
+	verify().want(t, cli.ExitOK, `^member1 +12D3\w+ +0\.01000000 +locked`, `^locked +0\.02000000 BTC`)
+	execute(t, t.TempDir(), "", "verify", "federation", folder, "--federation", strings.Repeat("0", 64)).
+		want(t, cli.ExitError, "another federation")
+
+	c.Stop("member1")
+	c.Stop("member2")
+	phrase := filepath.Join(t.TempDir(), "passphrase")
+	check(os.WriteFile(phrase, cfg.Passphrase, 0o600))
+	const owner = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
+	exit := func(args ...string) outcome {
+		common := []string{"member", "exit", "--to", owner, "--chain-url", url, "--passphrase-file", phrase}
+		return execute(t, cfg.Dir, "", append(common, args...)...)
+	}
+	exit("--fee-rate", "0").want(t, cli.ExitUsage, "out of range")
+	exit("--to", "bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4").want(t, cli.ExitUsage, "on regtest")
+	exit("--fee-rate", "2", "--send").want(t, cli.ExitNotReady, "^state +locked")
+	mine(40)
+	verify().want(t, cli.ExitOK, `^member1 .* expired`, `^locked +0\.00000000 BTC`)
+
+	check(os.Truncate(filepath.Join(cfg.Dir, "claims.bin"), 20))
+	exit("--fee-rate", "2").want(t, cli.ExitOK, "^state +ready")
+	check(os.Remove(filepath.Join(cfg.Dir, "claims.bin")))
+	exit("--fee-rate", "2").want(t, cli.ExitOK, "^state +ready") // as after a restore (B10)
+	check(os.Remove(filepath.Join(cfg.Dir, "recovery.json")))
+	exit("--fee-rate", "2").want(t, cli.ExitError, "has no recovery.json")
+	claims := filepath.Join(folder, "exit.claims")
+	exit("--fee-rate", "2", "--claims", claims).want(t, cli.ExitOK, "^state +ready", "nothing was sent")
+	mine(1)
+	verify().want(t, cli.ExitOK, `^member1 .* expired`)
+
+	var sent struct {
+		Exits []struct {
+			State     string
+			AmountSat int64
+		}
+	}
+	out := exit("--fee-rate", "2", "--claims", claims, "--send", "--json").want(t, cli.ExitOK).stdout
+	check(json.Unmarshal([]byte(out), &sent))
+	if x := sent.Exits; len(x) != 1 || x[0].State != "sent" || x[0].AmountSat < 999_000 {
+		t.Errorf("the exits are %+v, want only this member's bond, less a small fee", x)
+	}
+	mine(1)
+	verify().want(t, cli.ExitOK, `^member1 .* spent`, `^member2 .* expired`)
+}
+
+func TestAClosingFederationHandsOutNoAddress(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	all := terminalsOf(t, newCluster(t, 2, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000))))
+	all[0].run("wallet address --label shop", cli.ExitOK)
+	together(all, "member close --yes "+rescueAddress)
+	all[0].until("status", "^state +closing")
+	all[0].run("wallet address", cli.ExitError, "have closed the federation")
+	all[0].run("wallet address --label shop", cli.ExitError, "have closed the federation")
+}

@@ -1,0 +1,159 @@
+package commands
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/server"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// invite starts a newcomer with the code that a member prints, and returns the newcomer's card.
+func (term terminal) invite(c *frostfedtest.Cluster, name string) (*frostfed.Member, string) {
+	t, cfg := term.t, c.Config(name)
+	t.Helper()
+	card, err := frostfed.Init(cfg, name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	code := strings.TrimSpace(term.run("member invite", cli.ExitOK).stdout)
+	if err := frostfed.Join(cfg, frostfed.Invitation(code)); err != nil {
+		t.Fatal(err)
+	}
+	m, err := frostfed.Open(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { m.Close() })
+	if _, err := server.Start(m, server.Config{Socket: true}); err != nil {
+		t.Fatal(err)
+	}
+	return m, string(card)
+}
+
+func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 4)
+	all := terminalsOf(t, c)
+	alice, bob, carol, dave := all[0], all[1], all[2], all[3]
+
+	_, card := alice.invite(c, "erin")
+	erin := terminal{t, c.Config("erin").Dir}
+	erin.run("status --timeout 200ms", cli.ExitNotReady, `erin \(outsider\)`, "^health .*'frostfed admin card'")
+	erin.run(erin.hintOf(erin.run("key rotate", cli.ExitError))+" --timeout 200ms", cli.ExitNotReady, "outsider")
+	alice.run("member admit frostcard1:AAAA", cli.ExitError, "hint: ask the newcomer")
+	alice.run(alice.hintOf(alice.run("member admit --replace nobody "+card, cli.ExitError)), cli.ExitOK, "member4")
+
+	alice.run("member admit "+card, cli.ExitError, "joining +erin", `4 of 5 can sign \(now 3 of 4\)`, "not confirmed")
+	admitted := alice.run("member admit --yes "+alice.file(card+"\n"), cli.ExitOK)
+	fingerprint := alice.capture(admitted.stderr, `fingerprint ([0-9a-f ]+)\.`)
+	bob.approve(alice.proposalOf(admitted), "^fingerprint +"+fingerprint, "^newcomer +erin", card)
+	carol.run("member admit --yes --wait "+card, cli.ExitOK, "erin is a member")
+	dave.until("member list", "^erin +member .*"+fingerprint)
+	dave.run("member admit "+card, cli.ExitOK, "erin is a member")
+	erin.until("status --timeout 1s", "^health +ok").want(t, cli.ExitOK, "4 of 5 must approve")
+
+	// Each way to vote for a removal shows the same preview, and needs the flag.
+	preview := []string{
+		"staying +erin, member2, member3, member4$", `3 of 4 can sign \(now 4 of 5\)`, `1 malicious \(now 1\)`,
+		"member1 answers now", "hint: .*--weaken",
+	}
+	erin.run("member remove member1 --yes", cli.ExitUsage, preview...)
+	erin.run("proposal list", cli.ExitOK, "No proposal is open")
+	number := erin.proposalOf(erin.run("member remove member1 --yes --weaken", cli.ExitOK))
+	erin.run("proposal approve --yes "+number, cli.ExitUsage, preview...)
+
+	// Enough votes against a proposal end it, and the command that waits for it fails.
+	for _, term := range all[:2] {
+		term.until("proposal show "+number, "^removes +member1, 12D3")
+		term.run("proposal reject "+number, cli.ExitOK)
+	}
+	carol.until("proposal show "+number, "^state +refused")
+	carol.run(carol.hintOf(carol.run("proposal approve --yes "+number, cli.ExitRefused)), cli.ExitOK, "^no +member")
+
+	dave.run("member leave", cli.ExitError, "departing +member4", "not confirmed")
+	dave.run("member leave --yes --wait", cli.ExitOK, "may be switched off")
+	dave.run("status --timeout 200ms", cli.ExitNotReady, "^health +NOT OK: .* has left", "'frostfed admin stop'")
+	alice.until("member history", `^3 .* 3 of 4 +- +member4`).want(t, cli.ExitOK, `^2 .* 4 of 5 +erin +-`)
+
+	// At four members a leaver keeps its seat, and every inbox says what to do.
+	erin.run("member leave --yes", cli.ExitOK, "waiting to depart +erin")
+	for _, term := range all[:3] {
+		term.until("proposal list", "^NOTICE: erin has asked to leave").
+			want(t, cli.ExitOK, "No proposal is open", "(?s)admit CARD --replace erin.*member remove erin")
+	}
+	alice.until("member list", "^erin +member, asked to leave")
+	_, card = alice.invite(c, "frank")
+	together(all[:3], "member admit --yes --wait --replace erin "+card, "frank is a member")
+	together(all[:3], "member remove --yes --weaken --wait frank", "frank has departed")
+	alice.run("status --timeout 1m", cli.ExitOK, "^members +member1, member2, member3$")
+	alice.wantJSON("member list", "member history", "member invite", "member remove frank")
+}
+
+func TestAdmissionThatForgetsToReplaceADeadMemberIsRepaired(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 3)
+	voters := terminalsOf(t, c)[:2]
+	alice := voters[0]
+	c.Stop("member3")
+	alice.until("status", "^NOTICE: member3 does not answer")
+	_, card := alice.invite(c, "erin")
+	alice.run("member admit "+card, cli.ExitError, "^WARNING: member3 stays, but does not answer")
+	together(voters, "member admit --yes "+card, "erin")
+	for _, term := range voters {
+		term.until("member list", "^erin +applicant")
+	}
+
+	replace := "member admit --yes --wait --replace member3 " + card
+	cancel := alice.hintOf(alice.run(replace, cli.ExitError, "not in place of member3"))
+	together(voters, cancel+" --yes --wait", "erin has departed")
+	together(voters, replace, "erin is a member")
+}
+
+func TestAccompliceCannotWithdrawTheVotesForARemoval(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	all := terminalsOf(t, newCluster(t, 3))
+	alice, mallory := all[0], all[1]
+	const remove = "member remove member3 --weaken --yes"
+	bait := mallory.proposalOf(mallory.run(remove+" --no-vote", cli.ExitOK))
+	alice.run(remove, cli.ExitOK, "^proposal +"+bait+":")
+	reject := mallory.hintOf(mallory.run("proposal withdraw "+bait, cli.ExitError, "another member has approved"))
+	mallory.run(reject, cli.ExitOK, "^state +open", "^yes +member1$")
+}
+
+func TestCommandAndLibraryVoteForTheSameFine(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 3, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)))
+	alice := terminalsOf(t, c)[0]
+	c.Stop("member3")
+	alice.until("status", "--replace member3")
+	alice.run("member remove member3 --fine --weaken --yes", cli.ExitOK, "fine +5% of the bond", "all funds are lost",
+		"the bond of member3 returns to "+c.FundsConfig("member3").RefundAddress)
+	if err := funds.BondsOf(c.Member("member2")).RemoveWithFine(t.Context(), 1, "member3"); err != nil {
+		t.Fatal(err)
+	}
+	c.AwaitDeparture("member3")
+	alice.until("member bonds", `^member3 .*0\.00050000`)
+}
+
+// TestDepositAddressIsShownOnlyAfterTheAdmission checks rule B1.
+func TestDepositAddressIsShownOnlyAfterTheAdmission(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 2, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)))
+	all := terminalsOf(t, c)
+	erin, card := all[0].invite(c, "erin")
+	show := func() outcome { return execute(t, c.Config("erin").Dir, "", "member", "bonds") }
+	show().want(t, cli.ExitNotReady, "pay nothing yet")
+	all[0].run("member admit --yes "+card, cli.ExitOK, c.FundsConfig("erin").RefundAddress)
+	all[1].run("member admit --yes "+card, cli.ExitOK, "its operator pays the deposit")
+	deposit, err := funds.BondsOf(erin).DepositAddress(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	show().want(t, cli.ExitOK, "^pay to +"+deposit.Address)
+}

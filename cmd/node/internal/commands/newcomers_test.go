@@ -1,0 +1,165 @@
+package commands
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// A newOperator has a terminal of its own, with a data folder and a passphrase.
+type newOperator struct {
+	t   *testing.T
+	dir string
+}
+
+func (o newOperator) command(stdin string, args ...string) *exec.Cmd {
+	cmd := exec.Command("frostfed", args...)
+	cmd.Stdin = strings.NewReader(stdin)
+	cmd.Env = append(os.Environ(), "FROSTFED_DIR="+o.dir, "FROSTFED_PASSPHRASE_FILE="+filepath.Dir(o.dir)+"/pass")
+	cmd.Env = append(cmd.Env, "FROSTFED_NO_DEFAULT_SEEDS=1") // no test may reach the real public network
+	return cmd
+}
+
+// do runs a command to its end, and returns its standard output.
+func (o newOperator) do(stdin string, args ...string) string {
+	o.t.Helper()
+	var stderr bytes.Buffer
+	cmd := o.command(stdin, args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		o.t.Fatalf("frostfed %s: %v\n%s%s", strings.Join(args, " "), err, out, &stderr)
+	}
+	o.t.Logf("%s$ frostfed %s\n%s%s", filepath.Base(o.dir), strings.Join(args, " "), out, &stderr)
+	return strings.TrimSpace(string(out))
+}
+
+// start runs a command in the background. Its output goes to a file that awaitOutput reads.
+func (o newOperator) start(stdin string, args ...string) *kit.Process {
+	return kit.Start(o.t, o.dir+"."+args[0], o.command(stdin, args...), nil)
+}
+
+// awaitOutput waits until the output of a command in the background matches, and returns the last submatch.
+func (o newOperator) awaitOutput(command, pattern string) string {
+	o.t.Helper()
+	var match []string
+	kit.Eventually(o.t, "the output of "+command+" matches "+pattern, func(context.Context) error {
+		out, err := os.ReadFile(o.dir + "." + command)
+		if match = regexp.MustCompile(pattern).FindStringSubmatch(string(out)); match == nil && err == nil {
+			err = fmt.Errorf("it is:\n%s", out)
+		}
+		return err
+	})
+	return match[len(match)-1]
+}
+
+// await repeats a command until it succeeds and its output matches.
+func (o newOperator) await(pattern string, args ...string) {
+	o.t.Helper()
+	kit.Eventually(o.t, strings.Join(args, " ")+" shows "+pattern, func(context.Context) error {
+		out, err := o.command("", args...).CombinedOutput()
+		if err != nil || !regexp.MustCompile(pattern).Match(out) {
+			return fmt.Errorf("%v:\n%s", err, out)
+		}
+		return nil
+	})
+}
+
+// This test follows docs/run/install.md. With -v it prints what the operators see.
+func TestFiveOperatorsFoundByCodeAndPayBesideBitcoind(t *testing.T) {
+	level.Need(t, level.CI)
+	const payee = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
+	node := kit.NewBitcoind(t)
+	node.Prepare(t)
+	bitcoind := node.Start(t, payee)
+	node.Mine(t, 110)
+	home, err := os.MkdirTemp("", "ff") // the path of a socket must be short
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.RemoveAll(home) })
+	if err := os.WriteFile(home+"/pass", []byte("correct horse battery\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	var all []newOperator
+	for _, name := range []string{"alice", "bob", "carol", "dave", "erin"} {
+		o := newOperator{t, filepath.Join(home, name)}
+		_, port, _ := net.SplitHostPort(kit.FreeAddress(t))
+		o.do("", "init", "--name", name, "--network", "regtest", "--port", port, "--work-factor", "10",
+			"--chain-url", "http://"+node.Addr,
+			"--chain-user", kit.RPCUser, "--chain-password-file", node.PasswordFile())
+		all = append(all, o)
+	}
+	alice := all[0]
+	foundings := []*kit.Process{alice.start("yes\n", "found", "--name", "treasury", "--members", "5")}
+	code := alice.awaitOutput("found", `Code: (\S+)\n`)
+	for _, o := range all[1:] {
+		foundings = append(foundings, o.start(code+"\nyes\n", "found"))
+	}
+	var daemons []*kit.Process
+	for i, o := range all {
+		t.Log(o.awaitOutput("found", `(?s)^.*after block 5\n.*is founded`))
+		kit.Eventually(t, "found has ended", func(context.Context) error {
+			if foundings[i].Running() {
+				return os.ErrExist
+			}
+			return nil
+		})
+		daemons = append(daemons, o.start("", "run"))
+	}
+	alice.await(`bcrt1p`, "wallet", "address")
+	address := regexp.MustCompile(`bcrt1p\w+`).FindString(alice.do("", "wallet", "address"))
+	if err := node.Call(t.Context(), new([]string), "generatetoaddress", 1, address); err != nil {
+		t.Fatal(err)
+	}
+	node.Mine(t, 101)
+	alice.await(`"spendableSat":"5000000000"`, "wallet", "balance", "--json")
+	alice.do("", "status")
+
+	// A reloaded limit binds at once.
+	list := "address,sats\n" + payee + ",250000\n"
+	erin := all[4]
+	path := filepath.Join(erin.dir, "config.toml")
+	text, err := os.ReadFile(path)
+	if err == nil {
+		text = bytes.Replace(text, []byte(`payee_limit = ""`), []byte(`payee_limit = "9999sat"`), 1)
+		err = os.WriteFile(path, text, 0o600)
+	}
+	if err != nil || daemons[4].Cmd.Process.Signal(syscall.SIGHUP) != nil {
+		t.Fatalf("cannot change the limit: %v", err)
+	}
+	erin.awaitOutput("run", `"applied":\["policy.payee_limit"\]`)
+	refused := erin.command(list, "payout", "add", "-", "--id", "first")
+	if out, _ := refused.CombinedOutput(); refused.ProcessState.ExitCode() != cli.ExitRefused {
+		t.Errorf("payout above the limit: exit code %d, want %d\n%s", refused.ProcessState.ExitCode(),
+			cli.ExitRefused, out)
+	}
+	for _, o := range all[:4] {
+		o.do(list, "payout", "add", "-", "--id", "first")
+	}
+	kit.Eventually(t, "the payout is in the mempool", func(ctx context.Context) error {
+		var txids []string
+		if err := node.Call(ctx, &txids, "getrawmempool"); err != nil || len(txids) > 0 {
+			return err
+		}
+		return os.ErrNotExist
+	})
+
+	if err := bitcoind.Cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	t.Log(alice.awaitOutput("run", `(?s)^.*the Bitcoin node does not answer.*`))
+}

@@ -1,0 +1,57 @@
+package commands
+
+import (
+	"crypto/sha256"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/server"
+	"github.com/frostfed/frostfed/server/page"
+)
+
+func TestOpenShowsTheFingerprintAndGivesOnlyATerminalTheLink(t *testing.T) {
+	c := newCluster(t, 2, frostfedtest.WithServer(func(_ string, cfg *server.Config) {
+		cfg.Page = "127.0.0.1:0"
+		cfg.PageFiles = page.Handler()
+	}))
+	dir := c.Config("member1").Dir
+	browser := filepath.Join(t.TempDir(), "xdg-open")
+	if err := os.Symlink("/bin/true", browser); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", filepath.Dir(browser))
+	t.Setenv("DISPLAY", ":0")
+	open := func(output io.Writer) {
+		if code := run(t.Context(), []string{"open", "--dir", dir}, os.Getenv, nil, output, output); code != 0 {
+			t.Fatalf("frostfed open: exit code %d, want 0", code)
+		}
+	}
+
+	var log strings.Builder
+	open(&log)
+	if strings.Contains(log.String(), "#t=") {
+		t.Errorf("a log gets the secret link:\n%s", &log)
+	}
+
+	screen, terminal := openTerminal(t)
+	open(terminal)
+	terminal.Close()
+	shown, _ := io.ReadAll(screen) // A closed terminal ends with an error.
+
+	file, err := os.ReadFile(filepath.Join(dir, "api.crt"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	certificate, _ := pem.Decode(file)
+	for _, want := range []string{"/#t=", fmt.Sprintf("%x", sha256.Sum256(certificate.Bytes))} {
+		if !strings.Contains(string(shown), want) {
+			t.Errorf("the terminal lacks %q:\n%s", want, shown)
+		}
+	}
+}

@@ -1,0 +1,159 @@
+package commands
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// A terminal is the shell of one member's operator.
+type terminal struct {
+	t   *testing.T
+	dir string
+}
+
+func terminalsOf(t *testing.T, c *frostfedtest.Cluster) (all []terminal) {
+	for _, name := range c.Names() {
+		all = append(all, terminal{t, c.Config(name).Dir})
+	}
+	return all
+}
+
+// shellWords matches one word of a command line: text in double quotes, or text without spaces.
+var shellWords = regexp.MustCompile(`"[^"]*"|\S+`)
+
+func (term terminal) exec(stdin, line string) outcome {
+	words := shellWords.FindAllString(line, -1)
+	for i := range words {
+		words[i] = strings.Trim(words[i], `"`)
+	}
+	return execute(term.t, term.dir, stdin, words...)
+}
+
+// run wants an exit code and patterns in the output of a command line.
+func (term terminal) run(line string, code int, patterns ...string) outcome {
+	term.t.Helper()
+	return term.exec("", line).want(term.t, code, patterns...)
+}
+
+// until repeats a command until its output matches a pattern, because members lag behind each other.
+func (term terminal) until(line, pattern string) outcome {
+	term.t.Helper()
+	deadline := time.After(time.Minute)
+	for {
+		o := term.exec("", line)
+		if regexp.MustCompile("(?m)" + pattern).MatchString(o.stdout) {
+			return o
+		}
+		select {
+		case <-time.After(30 * time.Millisecond):
+		case <-deadline:
+			term.t.Fatalf("frostfed %s never printed %q:\n%s%s", line, pattern, o.stdout, o.stderr)
+		}
+	}
+}
+
+// timesOut repeats a command with a short --timeout until the time is up after the change, and not before it.
+func (term terminal) timesOut(line, pattern string) (o outcome) {
+	term.t.Helper()
+	for limit := 250 * time.Millisecond; limit < time.Minute; limit *= 2 {
+		o = term.exec("", line+" --timeout "+limit.String())
+		if o.code == cli.ExitOK || o.code == cli.ExitUnknown && strings.Contains(o.stderr, pattern) {
+			break
+		}
+	}
+	return o.want(term.t, cli.ExitUnknown, pattern)
+}
+
+// hintOf returns the command line that the hint of a failed command names first.
+func (term terminal) hintOf(o outcome) string {
+	term.t.Helper()
+	return term.capture(o.stderr, `frostfed: hint: .*?'frostfed ([^']+)'`)
+}
+
+func (term terminal) capture(text, pattern string) string {
+	term.t.Helper()
+	match := regexp.MustCompile("(?m)" + pattern).FindStringSubmatch(text)
+	if match == nil {
+		term.t.Fatalf("no %q in:\n%s", pattern, text)
+	}
+	return match[1]
+}
+
+// proposalOf returns the number of the proposal that a command has printed.
+func (term terminal) proposalOf(o outcome) string {
+	term.t.Helper()
+	return term.capture(o.stdout, `^proposal +(\d+): `)
+}
+
+// approve waits until this member has a proposal, and approves it.
+func (term terminal) approve(number string, patterns ...string) outcome {
+	term.t.Helper()
+	term.until("proposal show "+number, "^proposal ")
+	return term.run("proposal approve --yes "+number, cli.ExitOK, patterns...)
+}
+
+// file writes a file, and returns its path.
+func (term terminal) file(content string) string {
+	path := filepath.Join(term.t.TempDir(), "file")
+	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+		term.t.Fatal(err)
+	}
+	return `"` + path + `"`
+}
+
+// wantJSON wants each command line to print one JSON object with --json.
+func (term terminal) wantJSON(lines ...string) {
+	term.t.Helper()
+	for _, line := range lines {
+		o := term.exec("", line+" --json").want(term.t, cli.ExitOK)
+		if err := json.Unmarshal([]byte(o.stdout), new(map[string]any)); err != nil {
+			term.t.Errorf("frostfed %s --json printed %q, want one object: %v", line, o.stdout, err)
+		}
+	}
+}
+
+// together runs a command at several terminals at the same moment, and wants all to succeed.
+func together(terminals []terminal, line string, patterns ...string) {
+	outcomes := make([]outcome, len(terminals))
+	var wg sync.WaitGroup
+	for i, term := range terminals {
+		wg.Go(func() { outcomes[i] = term.exec("", line) })
+	}
+	wg.Wait()
+	for i, term := range terminals {
+		term.t.Helper()
+		outcomes[i].want(term.t, cli.ExitOK, patterns...)
+	}
+}
+
+func TestWaitSucceedsIfAnotherProposalMakesTheChange(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 4)
+	alice, waited := terminalsOf(t, c)[0], make(chan outcome, 1)
+	go func() { waited <- alice.exec("", "key new shop --wait --timeout 1m") }()
+	alice.until("proposal list", "shop")
+	key := &pb.Proposal_CreateKey{KeyId: "shop", Suite: pb.Suite_SUITE_BITCOIN}
+	create := &pb.CreateProposalRequest{Proposal: &pb.Proposal{Change: &pb.Proposal_CreateKey_{CreateKey: key}}}
+	duplicate, err := c.Server(c.Names()[1]).Client().CreateProposal(t.Context(), create)
+	if err != nil {
+		t.Fatal(err)
+	}
+	vote := &pb.ApproveRequest{Name: duplicate.Name}
+	for _, name := range c.Names()[1:] {
+		if _, err := c.Server(name).Client().Approve(t.Context(), vote); err != nil {
+			t.Error(err)
+		}
+	}
+	(<-waited).want(t, cli.ExitOK, "The key can sign")
+}

@@ -1,0 +1,149 @@
+package commands
+
+import (
+	"archive/zip"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/protocols/membership"
+)
+
+// These files have version 6 of the charter.
+const (
+	oldFiles      = "../../../../test/compat/testdata/otherversion/"
+	oldPassphrase = "only for tests"
+)
+
+func TestOtherVersionIsRefusedUntouched(t *testing.T) {
+	old := oldFolder{unpackOldFolder(t)}
+	t.Run("commands", old.testCommands)
+	t.Run("library", old.testLibrary)
+	t.Run("new member", old.testNewMember)
+}
+
+// An oldFolder is a data folder in a format that this release does not read.
+type oldFolder struct{ dir string }
+
+// All commands get the folder from app.dir. Here status stands for the commands that only call the daemon.
+func (old oldFolder) testCommands(t *testing.T) {
+	for _, command := range []string{
+		"init --name alice --network regtest", "found --name pool --members 4", "join OLD/invitation.txt",
+		"run", "join --restored OLD/invitation.txt", "relay", "status", "admin pause", "open --print", "doctor",
+		"backup create OLD/new.backup", "backup restore BACKUP",
+		"admin card", "admin charter", "admin config", "admin passphrase", "doctor --preflight",
+		"member exit --to bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", "verify evidence testdata/evidence.pem",
+	} {
+		wantOtherVersion(t, old.dir, old, command)
+	}
+}
+
+func (old oldFolder) testLibrary(t *testing.T) {
+	cfg := frostfed.Config{Dir: old.dir, Passphrase: []byte(oldPassphrase)}
+	c := newCluster(t, 2)
+	invitation, err := c.Member("member1").Invite(t.Context())
+	charter, readErr := os.ReadFile(filepath.Join(c.Config("member1").Dir, "charter.toml"))
+	if err := errors.Join(err, readErr); err != nil {
+		t.Fatal(err)
+	}
+	errOf := func(_ any, err error) error { return err }
+	for call, err := range map[string]error{
+		"Init":     errOf(frostfed.Init(cfg, "alice")),
+		"ReadCard": errOf(frostfed.ReadCard(cfg)),
+		"Identity": errOf(frostfed.Identity(cfg)),
+		"Found":    frostfed.Found(t.Context(), cfg, frostfed.ByCharter{Text: charter}),
+		"Join":     frostfed.Join(cfg, invitation),
+		"Open":     errOf(frostfed.Open(t.Context(), cfg)),
+		"Rejoin":   frostfed.Rejoin(cfg, invitation),
+		"Exit":     errOf(funds.Exit(t.Context(), cfg, funds.ExitOrder{})),
+	} {
+		if !errors.Is(err, membership.ErrOtherVersion) {
+			t.Errorf("%s = %v, want %v", call, err, membership.ErrOtherVersion)
+		}
+	}
+}
+
+// A charter, an invitation and a backup are the three ways into a federation's log.
+func (old oldFolder) testNewMember(t *testing.T) {
+	member, empty := t.TempDir(), t.TempDir()
+	phrase := filepath.Join(t.TempDir(), "passphrase")
+	if err := os.WriteFile(phrase, []byte(oldPassphrase), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	execute(t, member, "", "init", "--name", "alice", "--network", "regtest", "--listen", "/ip4/127.0.0.1/tcp/9470",
+		"--passphrase-file", phrase, "--work-factor", fmt.Sprint(keystore.WorkFast)).want(t, cli.ExitOK)
+	keepUntouched(t, member)
+	keepUntouched(t, empty)
+	wantOtherVersion(t, member, old, "found --charter OLD/charter.toml")
+	wantOtherVersion(t, member, old, "join OLD/invitation.txt")
+	wantOtherVersion(t, empty, old, "backup restore BACKUP", "--passphrase-file", phrase)
+}
+
+// wantOtherVersion runs a command on the data folder dir, and wants it refused. In the command, OLD stands for the
+// folder old, and BACKUP for a backup of its release.
+func wantOtherVersion(t *testing.T, dir string, old oldFolder, command string, flags ...string) {
+	t.Helper()
+	paths := strings.NewReplacer("OLD", old.dir, "BACKUP", oldFiles+"member2.backup")
+	args := strings.Fields(command)
+	for i := range args {
+		args[i] = paths.Replace(args[i])
+	}
+	t.Run(command, func(t *testing.T) {
+		execute(t, dir, "", append(args, flags...)...).
+			want(t, cli.ExitConfig, "it has version 6", "use the release that wrote them")
+	})
+}
+
+// unpackOldFolder returns a data folder, which the test must leave untouched.
+func unpackOldFolder(t *testing.T) string {
+	archive, err := zip.OpenReader(oldFiles + "folder.zip")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Close()
+	dir := t.TempDir()
+	makePrivate := func(path string, _ fs.DirEntry, err error) error { return errors.Join(err, os.Chmod(path, 0o700)) }
+	if err := errors.Join(os.CopyFS(dir, archive), filepath.WalkDir(dir, makePrivate)); err != nil {
+		t.Fatal(err)
+	}
+	keepUntouched(t, dir)
+	return dir
+}
+
+// keepUntouched fails the test at its end if a name, a byte, a mode or a time of modification in dir has changed.
+func keepUntouched(t *testing.T, dir string) {
+	list := func() (lines []string) {
+		err := filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
+			if err != nil {
+				return err
+			}
+			var content []byte
+			if !info.IsDir() {
+				content, err = os.ReadFile(path)
+			}
+			sum := sha256.Sum256(content)
+			lines = append(lines, fmt.Sprintf("%s %v %v %x\n", path, info.Mode(), info.ModTime(), sum))
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return lines
+	}
+	before := list()
+	t.Cleanup(func() {
+		if after := list(); !slices.Equal(after, before) {
+			t.Errorf("the folder holds\n%v\nwant it unchanged:\n%v", after, before)
+		}
+	})
+}

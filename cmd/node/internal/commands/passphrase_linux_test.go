@@ -1,0 +1,86 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+)
+
+func TestInterruptEndsThePassphrasePromptAndRestoresTheEcho(t *testing.T) {
+	_, terminal := openTerminal(t)
+	echoes := func() bool {
+		state, err := unix.IoctlGetTermios(int(terminal.Fd()), unix.TCGETS)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return state.Lflag&unix.ECHO != 0
+	}
+	// The reader outlives the prompt. Its descriptor stays open, so that it cannot read another test's file.
+	fd, err := unix.FcntlInt(terminal.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, interrupt := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() {
+		_, err := cli.ReadPassword(ctx, fd)
+		done <- err
+	}()
+	for echoes() {
+		runtime.Gosched()
+	}
+	interrupt()
+	if err := <-done; !errors.Is(err, context.Canceled) {
+		t.Errorf("ReadPassword = %v, want context.Canceled", err)
+	}
+	if !echoes() {
+		t.Error("the terminal is left without echo")
+	}
+}
+
+func TestPromptAcceptsAnInvitationLongerThanTheTerminalsLineBuffer(t *testing.T) {
+	typist, terminal := openTerminal(t)
+	prompt, shown := io.Pipe()
+	want := strings.Repeat("invitation", 2000)
+	go func() {
+		_, _ = prompt.Read(make([]byte, 1)) // the prompt appears once the terminal is raw
+		go func() { _, _ = io.Copy(io.Discard, prompt) }()
+		_, _ = io.WriteString(typist, want+"\r")
+	}()
+	defer shown.Close()
+	a := &cli.App{In: terminal, Err: shown}
+	if got, err := a.PromptLongLine(t.Context(), "Invitation: "); got != want || err != nil {
+		t.Errorf("PromptLongLine = %d characters, %v; want all %d", len(got), err, len(want))
+	}
+}
+
+// openTerminal returns both ends of a new pseudo-terminal.
+func openTerminal(t *testing.T) (typist, terminal *os.File) {
+	typist, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
+	if err != nil {
+		t.Skipf("needs pseudo-terminals: %v", err)
+	}
+	t.Cleanup(func() { typist.Close() }) // wakes the reader
+	number, err := unix.IoctlGetInt(int(typist.Fd()), unix.TIOCGPTN)
+	if err == nil {
+		err = unix.IoctlSetPointerInt(int(typist.Fd()), unix.TIOCSPTLCK, 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	terminal, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { terminal.Close() })
+	return typist, terminal
+}

@@ -1,0 +1,228 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+const (
+	firstPayee  = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
+	secondPayee = "bcrt1qrp33g0q5c5txsp9arysrx4k6zdkfs4nce4xj0gdcccefvpysxf3qzf4jry"
+)
+
+// list writes a payout list with two amounts in satoshi.
+func (term terminal) list(first, second int) string {
+	return term.file(fmt.Sprintf("address,sats\n%s,%d\n%s,%d\n", firstPayee, first, secondPayee, second))
+}
+
+func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 4, frostfedtest.WithBitcoin())
+	all := terminalsOf(t, c)
+	alice, bob, carol, dave := all[0], all[1], all[2], all[3]
+
+	address := alice.run("wallet address --label =shop --request-id invoice", cli.ExitOK, `^bcrt1p\w+\n\z`).stdout
+	alice.run("wallet address --label =shop --request-id invoice", cli.ExitOK, address)
+	bob.run("wallet address --label other", cli.ExitOK, alice.run("wallet address --label other", cli.ExitOK).stdout)
+	c.Send(strings.TrimSpace(address), 100_000_000)
+	c.Mine(6)
+	bob.until("status --timeout 1m", `^spendable +1.00000000 BTC`).want(t, cli.ExitOK, "Nothing waits for your vote")
+	bob.run("wallet address --list", cli.ExitOK, `member1 +\d+ +=shop`)
+
+	// The command returns at once, and says what is missing.
+	good := alice.list(25_000_000, 10_000)
+	alice.run("payout add "+good, cli.ExitUsage, "has no ID")
+	alice.run(`payout add --dry-run --id "week 47" `+good, cli.ExitOK,
+		"0.25010000 BTC to 2 addresses", "^estimated fee")
+	add := `payout add --id "week 47" ` + good
+	number := alice.proposalOf(alice.run(add, cli.ExitOK, "^state +open", "^yes +member1$", "proposal approve"))
+	alice.run(add, cli.ExitOK, "^proposal +"+number+":")
+	bob.until("status --timeout 1m", "Waiting for your vote").want(t, cli.ExitOK, `pay "week 47": 0.25010000 BTC`)
+	bob.run("payout list", cli.ExitOK, `week 47 +proposal \d+, 1 yes +2 +0.25010000`)
+
+	// A list with a typing error shows the row that differs, and cannot be approved by its payout ID.
+	dave.until("proposal list", "to vote")
+	typo := dave.run(`payout add --id "week 47" `+dave.list(52_000_000, 10_000), cli.ExitOK,
+		firstPayee+" +0.52000000 +0.25000000\n\n", "^Next, .*proposal reject")
+	if strings.Contains(typo.stdout, "proposal approve") {
+		t.Errorf("the others are told to approve a list that differs:\n%s", typo.stdout)
+	}
+	bob.until("proposal list", "DIFFERS from proposal "+number)
+	shown := bob.run("proposal show "+number, cli.ExitOK, firstPayee+" +0.25000000 +0.52000000", secondPayee)
+	if regexp.MustCompile(secondPayee + ` +\S+ +\S+`).MatchString(shown.stdout) {
+		t.Errorf("a row that both lists share is shown as a difference:\n%s", shown.stdout)
+	}
+	bob.run(bob.hintOf(bob.run(`proposal approve "week 47" --yes`, cli.ExitUsage)), cli.ExitOK, "week 47")
+	bob.run(bob.hintOf(bob.run("proposal show 999", cli.ExitError)), cli.ExitOK, "week 47")
+	bob.run(bob.hintOf(bob.run("payout show nothing", cli.ExitError)), cli.ExitOK, "week 47")
+	notAuthor := bob.run("proposal withdraw "+dave.proposalOf(typo), cli.ExitError)
+	bob.run(bob.hintOf(notAuthor), cli.ExitOK, "^no +member2")
+	dave.run("proposal withdraw "+dave.proposalOf(typo), cli.ExitOK, "withdrawn")
+	dave.run("proposal reject "+dave.proposalOf(typo), cli.ExitOK, "withdrawn", "^In force")
+
+	// An approval shows the rows, and needs a yes.
+	bob.run("proposal approve "+number, cli.ExitError, firstPayee, "not confirmed")
+	bob.run("proposal list", cli.ExitOK, "to vote")
+	bob.exec("y\n", "proposal approve "+number).want(t, cli.ExitOK, firstPayee, "^yes +.*member2")
+	txid := carol.capture(carol.run(add+" --wait", cli.ExitOK, "has accepted it").stdout, `^txid +(\w+)`)
+	late := dave.run("proposal reject "+number, cli.ExitError, "too late")
+	dave.run(dave.hintOf(late), cli.ExitOK, "approved")
+	c.Mine(1)
+	dave.run(`payout show "week 47" --wait=confirmed`, cli.ExitOK, "^state +confirmed", txid)
+
+	// The same list pays nothing more, and another list cannot have the payout ID.
+	dave.run(add+" --wait=confirmed", cli.ExitOK, txid)
+	taken := dave.run(`payout add --id "week 47" `+dave.list(52_000_000, 10_000), cli.ExitError, "payout ID is taken")
+	dave.run(dave.hintOf(taken), cli.ExitOK, "week 47 +confirmed")
+
+	// The ledger shows neither the change as income, nor a label as a formula.
+	balance := dave.capture(dave.run("wallet balance", cli.ExitOK).stdout, `^spendable +(\S+ BTC)`)
+	dave.run("wallet history", cli.ExitOK, `deposit +1.00000000 +- +- .*=shop`,
+		`payout +- +0.25010000 +0.0\d+ .*week 47`,
+		`^in 1.00000000 - out 0.25010000 - fees \S+ = `+balance)
+	dave.run("wallet history --csv", cli.ExitOK, `,deposit,1.00000000,.*,'=shop,`, ",week 47,,,"+txid)
+	dave.run("wallet descriptor", cli.ExitOK, `^tr\(`)
+	dave.wantJSON("status", "wallet balance", "wallet address --list", "wallet utxos", "wallet history",
+		"wallet limits",
+		"wallet descriptor", "wallet address", "payout list --all", `payout show "week 47"`, add,
+		"payout add --dry-run "+good, "proposal list --all", "proposal show "+number)
+
+	// Operators who add a list at the same moment do not split their votes. The list lacks funds, and is cancelled.
+	large := "payout add --id large " + alice.list(500_000_000, 10_000)
+	together(all[:3], large, "the treasury lacks")
+	alice.until("payout show large", "^waits +until a further .* deposited")
+	alice.timesOut("payout show large --wait", "stopped waiting")
+	alice.run(alice.hintOf(alice.run("payout bump large --fee-rate 5", cli.ExitError)), cli.ExitOK, "queued")
+	number = alice.proposalOf(alice.run("payout cancel large", cli.ExitOK))
+	bob.approve(number, `cancel the payout "large"`, "5.00010000 BTC")
+	carol.approve(number)
+	carol.run("payout show large --wait", cli.ExitRefused, "is cancelled")
+	carol.run("payout cancel large --wait", cli.ExitOK, "^state +cancelled", "^In force, and final")
+	carol.run("payout cancel --payment 1", cli.ExitError, "cancel a payout by its ID")
+	carol.run(large, cli.ExitError)
+
+	together(all[:3], "wallet watch --gap-limit 4000 --wait", "approved")
+	alice.run("wallet watch --gap-limit 4000", cli.ExitOK, "4000 for --gap-limit")
+	alice.run("wallet watch --gap-limit 0", cli.ExitUsage)
+	alice.run("wallet import --index 3 "+txid+":0", cli.ExitOK, "^state +open")
+	alice.run(alice.hintOf(alice.run("wallet abandon -y 1", cli.ExitError, "not orphaned"))+" --timeout 1m", cli.ExitOK)
+	alice.run("admin resume --after "+txid, cli.ExitError, "not the newest unknown spend")
+
+	// The change stays at the old key until its sweep confirms.
+	alice.run("wallet utxos", cli.ExitOK, ` 1 +current `)
+	together(all[:3], "key rotate --wait", "have new shares")
+	alice.until("wallet utxos", ` 1 +old `)
+}
+
+// A fullMempool refuses the first transaction that any member sends.
+type fullMempool struct {
+	chain.Backend
+	refused *sync.Map
+}
+
+func (m fullMempool) Submit(ctx context.Context, tx *wire.MsgTx) error {
+	if first, _ := m.refused.LoadOrStore("txid", tx.TxID()); first == tx.TxID() {
+		return &chain.RejectedError{Reason: "mempool min fee not met"}
+	}
+	return m.Backend.Submit(ctx, tx)
+}
+
+func TestARefusedTransactionFailsTheWaitAndABumpEndsWithTheNewTxid(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	refused := new(sync.Map)
+	c := newCluster(t, 2, frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {
+		cfg.Chain, cfg.ChainPoll = fullMempool{cfg.Chain, refused}, 50*time.Millisecond
+	}))
+	c.Fund(1_000_000)
+	all := terminalsOf(t, c)
+	alice, bob := all[0], all[1]
+
+	add := `payout add --id "week 47" ` + alice.list(100_000, 10_000)
+	bob.run(add, cli.ExitOK)
+	failed := alice.run(add+" --wait", cli.ExitUnknown, `refuses the transaction \w+: .*mempool min fee not met`)
+	old := alice.capture(failed.stderr, `refuses the transaction (\w+)`)
+	alice.run("payout list", cli.ExitOK, "paying, REFUSED by this member's node")
+	alice.run(`payout show "week 47" --wait=confirmed`, cli.ExitUnknown, "mempool min fee not met")
+
+	bump := func(rate string) string { return strings.Replace(alice.hintOf(failed), "RATE", rate, 1) }
+	for _, rate := range []string{"0", "-1", "NaN", "1e99"} {
+		alice.run(bump(rate), cli.ExitUsage, "--fee-rate .* is out of range")
+	}
+	alice.run(`payout bump "week 47"`, cli.ExitUsage)
+	alice.run(bump("501"), cli.ExitError, "above fee_max")
+	bob.until(`payout show "week 47"`, old)
+	number := bob.proposalOf(bob.run(bump("30"), cli.ExitOK, "30 sat/vB"))
+	alice.until("proposal show "+number, `^pays +"week 47"`).want(t, cli.ExitOK, "^present fee")
+	txid := alice.capture(alice.run(bump("30")+" --wait", cli.ExitOK, "has accepted it").stdout, `^txid +(\w+)`)
+	if txid == old {
+		t.Fatalf("the bump has ended with the refused txid %s, want a new txid", old)
+	}
+	alice.run(bump("30"), cli.ExitOK, "30 sat/vB or more already", txid)
+	c.Mine(1)
+	bob.run(`payout show "week 47" --wait=confirmed`, cli.ExitOK, txid)
+}
+
+func TestAFailedPayoutIsNeverPaidUnlessTheExitCodeSaysUnknown(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 4, frostfedtest.WithFunds(func(name string, cfg *funds.Config) {
+		switch name {
+		case "member1":
+			cfg.Limits.Payee = 50_000
+		case "member2":
+			cfg.Validator = func(context.Context, funds.Spend) error { return errors.New("no such order") }
+		}
+	}))
+	c.Fund(1_000_000)
+	all := terminalsOf(t, c)
+	limited, validating, carol, dave := all[0], all[1], all[2], all[3]
+	list := carol.list(100_000, 10_000)
+
+	// A refusal leaves nothing behind that the other members could approve.
+	limited.run("payout add --dry-run --id a "+list, cli.ExitRefused)
+	limited.run(limited.hintOf(limited.run("payout add --id a "+list, cli.ExitRefused)), cli.ExitOK, "0.00050000 BTC")
+	limited.run("proposal list --all", cli.ExitOK, "No proposal")
+	validating.run("payout add --id a "+list, cli.ExitRefused, "no such order")
+	validating.run("proposal list", cli.ExitOK, "No proposal")
+
+	// The same refusal is no promise while another member proposes the list.
+	carol.until("proposal list --all", "withdrawn|refused")
+	validating.run("admin pause --reason audit", cli.ExitOK) // so that it does not vote, and the proposal stays open
+	number := carol.proposalOf(carol.run("payout add --id a "+list, cli.ExitOK))
+	limited.until("proposal show "+number, "^no +member1")
+	limited.run(limited.hintOf(limited.run("payout add --id a "+list, cli.ExitUnknown)), cli.ExitOK, "^state +open")
+	objection := limited.run("proposal approve --yes "+number, cli.ExitRefused)
+	limited.run(limited.hintOf(objection)+" --yes", cli.ExitOK, "^yes +.*member1")
+
+	// A pause delays the vote, and the command says so instead of hanging.
+	dave.run("admin pause --reason holiday", cli.ExitOK)
+	dave.run("status --timeout 1m", cli.ExitOK, `^paused +member4: "holiday"`, "^health +PROBLEM: .*member4 paused")
+	dave.run("payout add --id a "+list, cli.ExitOK, "^own vote waits +until this member may spend again")
+	dave.run("admin resume", cli.ExitOK)
+	dave.run("payout show a --wait", cli.ExitOK, "has accepted it")
+
+	// Without a quorum the outcome is unknown, and repeating the command is safe.
+	c.Stop("member1")
+	c.Stop("member2")
+	add := "payout add --id b " + list
+	carol.timesOut(add, "safe to repeat the same command")
+	limited.run(add, cli.ExitNotReady, "no daemon runs")
+	limited.run("admin pause", cli.ExitOK, "will start paused")
+	c.Start("member2")
+	carol.run(add+" --timeout 1m", cli.ExitOK, "^yes +member3$")
+	carol.until("payout list", `\AID.*\nb +proposal .*\na +paying.*\n\z`)
+}

@@ -1,0 +1,56 @@
+package commands
+
+import (
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/cmd/node/internal/setup"
+)
+
+func TestPublicNetworkIsOfferedOnceAndOnlyAtATerminal(t *testing.T) {
+	dir := t.TempDir()
+	const written = "# the operator's comment\nnetwork = \"regtest\"\n[chain]\npoll_seconds = 7\n"
+	if err := os.WriteFile(config.Path(dir), []byte(written), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	choose := func(in io.Reader, flagged config.Consent) (saved config.Consent, shown string) {
+		t.Helper()
+		var stderr strings.Builder
+		file, err := config.Load(dir)
+		if err == nil {
+			err = setup.PublicNetworkChoice{App: &cli.App{In: in, Err: &stderr}, Dir: dir, Flagged: flagged}.
+				Choose(t.Context(), &file, true)
+		}
+		if err == nil {
+			file, err = config.Load(dir)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return file.PublicNetwork, stderr.String()
+	}
+
+	if saved, shown := choose(strings.NewReader("yes\n"), config.Ask); saved != config.Ask || shown != "" {
+		t.Errorf("a piped yes saved %q and showed %q, want neither", saved, shown)
+	}
+	typist, terminal := openTerminal(t)
+	if _, err := io.WriteString(typist, "\nyes\nno\n"); err != nil {
+		t.Fatal(err)
+	}
+	if saved, shown := choose(terminal, config.Ask); saved != config.Yes || !strings.Contains(shown, "IP address") {
+		t.Errorf("a typed yes saved %q and showed %q, want yes after an explanation", saved, shown)
+	}
+	if saved, shown := choose(terminal, config.Ask); saved != config.Yes || shown != "" {
+		t.Errorf("the second time saved %q and showed %q, want yes and no question", saved, shown)
+	}
+	if saved, _ := choose(terminal, config.No); saved != config.No {
+		t.Errorf("--public-network=false saved %q, want no", saved)
+	}
+	if text, err := os.ReadFile(config.Path(dir)); err != nil || !strings.HasSuffix(string(text), written) {
+		t.Errorf("the file is now %q, %v; want the operator's lines kept", text, err)
+	}
+}

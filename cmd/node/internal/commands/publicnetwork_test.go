@@ -1,0 +1,83 @@
+package commands
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	dht "github.com/libp2p/go-libp2p-kad-dht"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/internal/base/barehost"
+	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// ipfsSeed starts a server of the public DHT on this machine, and returns its address.
+func ipfsSeed(t *testing.T) string {
+	t.Helper()
+	node, err := barehost.New(barehost.Config{Listen: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = node.Close() })
+	server, err := dht.New(node, dht.Mode(dht.ModeServer))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = server.Close() })
+	return fmt.Sprintf("%s/p2p/%s", node.Addrs()[0], node.ID())
+}
+
+// initWithSeed makes a member, and returns its data folder and the flag that names its passphrase.
+func initWithSeed(t *testing.T, name, seed string) (dir, passphraseFlag string) {
+	t.Helper()
+	base := t.TempDir()
+	dir, passphraseFlag = filepath.Join(base, name), "--passphrase-file="+filepath.Join(base, "passphrase")
+	if err := os.WriteFile(filepath.Join(base, "passphrase"), []byte("only for this test\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	execute(t, dir, "", "init", "--name", name, "--work-factor", "10", passphraseFlag,
+		"--listen", "/ip4/127.0.0.1/tcp/0", "--seed", seed).want(t, 0)
+	return dir, passphraseFlag
+}
+
+func TestFoundersMeetThroughAnIPFSNodeOnlyWithConsent(t *testing.T) {
+	level.Need(t, level.CI)
+	seed := ipfsSeed(t)
+	alice, alicePhrase := initWithSeed(t, "alice", seed)
+	bob, bobPhrase := initWithSeed(t, "bob", seed)
+	start := []string{"found", "--name", "home", "--members", "2", "--yes", alicePhrase}
+	execute(t, alice, "yes\n", start...).
+		want(t, cli.ExitNotReady, "connecting to the DHT", "serves only the public IPFS DHT", "--public-network")
+	if _, _, hint := new(cli.App).Explain(p2p.ErrNoDHT); strings.Contains(hint, "--public-network") {
+		t.Errorf("the hint for an operator who has consented = %q, want no request for consent", hint)
+	}
+
+	output, stdout := io.Pipe()
+	exit := make(chan int, 1)
+	go func() {
+		defer stdout.Close()
+		args := append(start, "--public-network", "--timeout", "1m", "--dir", alice)
+		exit <- run(t.Context(), args, func(string) string { return "" }, strings.NewReader(""), stdout, io.Discard)
+	}()
+	line, _ := bufio.NewReader(output).ReadString('\n')
+	go func() { _, _ = io.Copy(io.Discard, output) }()
+	code, hasCode := strings.CutPrefix(line, "Code: ")
+	if !hasCode || strings.Contains(code, "@") {
+		t.Fatalf("the first founder printed %q, want a code without an address", line)
+	}
+	execute(t, bob, code, "found", "--yes", "--public-network", bobPhrase).
+		want(t, 0, "connecting to the DHT", "is founded")
+	if code := <-exit; code != 0 {
+		t.Errorf("the first founder ended with exit code %d, want 0", code)
+	}
+	if file, err := config.Load(bob); err != nil || file.PublicNetwork != config.Yes {
+		t.Errorf("public_network = %q, %v after the founding; want it saved as yes", file.PublicNetwork, err)
+	}
+}

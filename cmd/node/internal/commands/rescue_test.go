@@ -1,0 +1,250 @@
+package commands
+
+import (
+	"context"
+	"crypto/ed25519"
+	"encoding/hex"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	rescuecmd "github.com/frostfed/frostfed/cmd/node/internal/rescue"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/member/datadir/backup"
+	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
+	"github.com/frostfed/frostfed/internal/rescue"
+	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+const (
+	rescueAddress = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
+	thiefAddress  = "bcrt1qrp33g0q5c5txsp9arysrx4k6zdkfs4nce4xj0gdcccefvpysxf3qzf4jry"
+)
+
+// A lostFederation holds the backups and the recovery file of a 2-of-3 federation whose data folders are gone.
+type lostFederation struct {
+	t   *testing.T
+	dir string
+	ca  ed25519.PublicKey // of the signer key "ca"
+}
+
+func (w lostFederation) path(name string) string { return filepath.Join(w.dir, name) }
+
+func (w lostFederation) must(err error) {
+	w.t.Helper()
+	if err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// args returns the arguments of a subcommand of rescue. An argument that begins with @ names a file in w.dir.
+func (w lostFederation) args(line string) []string {
+	args := strings.Fields("rescue " + line + " --recovery @recovery.json")
+	if strings.Contains(line, "--backup") {
+		args = append(args, "--passphrase-file", "@passphrase")
+	}
+	for i, arg := range args {
+		if name, ok := strings.CutPrefix(arg, "@"); ok {
+			args[i] = w.path(name)
+		}
+	}
+	return args
+}
+
+func (w lostFederation) run(stdin, line string) outcome {
+	return execute(w.t, w.path("no data folder"), stdin, w.args(line)...)
+}
+
+// start runs a command beside the test, until it prints a match of a pattern. It returns a function that interrupts the
+// command if asked to, and returns its outcome.
+func (w lostFederation) start(line, pattern string) func(interrupt bool) outcome {
+	ctx, cancel := context.WithCancel(w.t.Context())
+	o := outcome{args: w.args(line)}
+	log, err := os.CreateTemp(w.dir, "log")
+	w.must(err)
+	var running sync.WaitGroup
+	running.Go(func() {
+		o.code = run(ctx, o.args, func(string) string { return "" }, strings.NewReader("y\n"), log, log)
+		_ = log.Close() // the test reads it by name
+	})
+	w.t.Cleanup(running.Wait)
+	output := func() string {
+		text, err := os.ReadFile(log.Name())
+		w.must(err)
+		return string(text)
+	}
+	kit.Eventually(w.t, "rescue "+line+" prints "+pattern, func(context.Context) error {
+		if !regexp.MustCompile(pattern).MatchString(output()) {
+			return fmt.Errorf("it has printed %q", output())
+		}
+		return nil
+	})
+	return func(interrupt bool) outcome {
+		defer cancel()
+		if interrupt {
+			cancel()
+		}
+		running.Wait()
+		o.stdout = output()
+		return o
+	}
+}
+
+// newLostFederation also returns an output of 1 BTC at the pool's address. The file scan.json lists only that output.
+func newLostFederation(t *testing.T) (lostFederation, *wire.TxOut) {
+	w := lostFederation{t: t, dir: t.TempDir()}
+	c := newCluster(t, 3, frostfedtest.WithBitcoin(), frostfedtest.WithNames("alice", "bob", "carol"))
+	w.ca = c.EnsureKey("ca", frostfed.WithSuite(frostfed.Ed25519)).PublicKey()
+	for _, name := range c.Names() {
+		cfg := c.Config(name)
+		kit.Eventually(t, name+" writes the recovery file", func(context.Context) error {
+			_, err := os.Stat(filepath.Join(cfg.Dir, "recovery.json"))
+			return err
+		})
+	}
+	var file *recovery.File
+	for _, name := range c.Names() {
+		cfg := c.Config(name)
+		c.Stop(name)
+		b, err := backup.Create(cfg.Dir, w.path(name), cfg.Passphrase, keystore.WorkFast)
+		w.must(err)
+		if file == nil || b.Recovery.Compare(file) > 0 {
+			file = b.Recovery
+		}
+		w.must(os.WriteFile(w.path("passphrase"), cfg.Passphrase, 0o600))
+		w.must(os.RemoveAll(cfg.Dir))
+	}
+	text, err := file.Encode()
+	w.must(err)
+	w.must(os.WriteFile(w.path("recovery.json"), text, 0o600))
+
+	root, err := file.Root(file.Keys[0])
+	w.must(err)
+	pool, err := root.Derive(bitcoin.Path{Branch: bitcoin.Pool})
+	w.must(err)
+	scan := fmt.Sprintf(`{"success": true, "height": 100, "unspents": [{"txid": "%064x", "vout": 0,
+		"scriptPubKey": "%x", "desc": "tr([%x/5/0]%x)", "amount": 1.0, "coinbase": true, "height": 1}]}`,
+		1, pool.Script, root.Fingerprint(), pool.InternalKey)
+	w.must(os.WriteFile(w.path("scan.json"), []byte(scan), 0o600))
+	return w, wire.NewTxOut(1e8, pool.Script)
+}
+
+func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	w, prevout := newLostFederation(t)
+	w.run("", "descriptors").want(t, cli.ExitOK, `tpub\w+/5/\*`, `^treasury/1 +2 of `, "misses the funds")
+
+	plan := func(folder, flags string) outcome {
+		const order = " --scan @scan.json --signers alice,bob --fee-rate 10 --to " + rescueAddress
+		return w.run("", "plan "+folder+order+flags)
+	}
+	plan("@first", " --fee-rate 501").want(t, cli.ExitError, "above 500 sat/vB", "--allow-high-fee")
+	plan("@high", " --fee-rate 501 --allow-high-fee").want(t, cli.ExitOK)
+	scan, err := os.ReadFile(w.path("scan.json"))
+	w.must(err)
+	w.must(os.WriteFile(w.path("small.json"), []byte(strings.Replace(string(scan), "1.0,", "0.00005,", 1)), 0o600))
+	plan("@small", " --scan @small.json").want(t, cli.ExitError, `^1 +0\.00005000 +the fee would take over a tenth`)
+	plan("@small", " --scan @small.json --allow-high-fee").want(t, cli.ExitOK)
+	plan("@first", " --to bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4").want(t, cli.ExitError, "is for mainnet")
+	plan("@first", " --leave-pool").want(t, cli.ExitError, `^1 +1\.00000000 +left to the miners`, "for each reason")
+	w.run("", "plan @first --scan @scan.json --signers alice --fee-rate 10 --to "+rescueAddress).
+		want(t, cli.ExitError, "wrong signers", "give --signers as many")
+	plan("@first", "").want(t, cli.ExitOK, "voids the miners'")
+	plan("@first", "").want(t, cli.ExitError, "use a new folder")
+
+	w.run("y\n", "sign @high --backup @alice").want(t, cli.ExitError, "--allow-high-fee")
+	w.run("y\n", "sign @first --backup @carol").want(t, cli.ExitError, "none of the signers")
+	w.run("y\n", "sign @first --backup @alice --to "+thiefAddress).want(t, cli.ExitError, "do not sign")
+	w.run("n\n", "sign @first --backup @alice").want(t, cli.ExitError, "not confirmed", "voids the miners'",
+		`^spends +1\.00000000 BTC`, `^pays +0\.99999010 BTC to `+rescueAddress, `^fee +0\.00000990 BTC \(10 sat/vB\)`)
+	w.run("", "finish @first").want(t, cli.ExitNotReady, "alice .* has not arrived", "bob .* has not arrived")
+
+	end := w.start("sign @first --backup @alice", "waiting for bob")
+	end(true).want(t, cli.ExitError, "interrupted", "with a new folder")
+	w.run("y\n", "sign @first --backup @alice").want(t, cli.ExitError, "was interrupted", "with a new folder")
+
+	plan("@second", "").want(t, cli.ExitOK)
+	end = w.start("sign @second --backup @alice --to "+rescueAddress, "waiting for bob")
+	w.run("y\n", "sign @second --backup @bob").want(t, cli.ExitOK, "^Signed")
+	end(false).want(t, cli.ExitOK, "^Signed")
+	w.run("", "sign @second --backup @bob").want(t, cli.ExitOK, "already")
+	w.run("", "finish @second").want(t, cli.ExitOK, "sendrawtransaction < .*plan-1.tx")
+
+	text, err := os.ReadFile(w.path("second/plan-1.tx"))
+	w.must(err)
+	var tx wire.MsgTx
+	w.must(tx.Deserialize(hex.NewDecoder(strings.NewReader(strings.TrimSpace(string(text))))))
+	if err := bitcoin.Verify(&tx, []*wire.TxOut{prevout}); err != nil {
+		t.Errorf("the script engine refuses the rescue: %v", err)
+	}
+
+	// X7: a signer signs only the message that it has brought itself.
+	const message = " --key ca --message @next"
+	w.must(os.WriteFile(w.path("next"), []byte("our next key"), 0o600))
+	plan("@third", message).want(t, cli.ExitUsage, "not allowed for a message")
+	w.run("", "plan @third --signers alice,bob"+message).want(t, cli.ExitOK, "^signs +the message",
+		fmt.Sprintf("^public key +%x$", w.ca), "same --key, .* --message")
+	for _, flags := range []string{"@third", "@third --key ca --message @scan.json", "@high" + message} {
+		w.run("y\n", "sign --backup @alice "+flags).want(t, cli.ExitError, "does not match")
+	}
+	end = w.start("sign @third --backup @alice"+message, "waiting for bob")
+	w.run("y\n", "sign @third --backup @bob"+message).want(t, cli.ExitOK)
+	end(false).want(t, cli.ExitOK)
+	w.run("", "finish @third").want(t, cli.ExitOK, "plan-1.sig")
+	signature, err := os.ReadFile(w.path("third/plan-1.sig"))
+	if w.must(err); !ed25519.Verify(w.ca, []byte("our next key"), signature) {
+		t.Error("the signature of the message is invalid")
+	}
+}
+
+func TestForgedRecoveryFileIsNoticedAndCannotLockABackup(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	w, _ := newLostFederation(t)
+	w.run("", "descriptors --own @recovery.json").want(t, cli.ExitOK, `^checksum +\w{32}`)
+	w.run("", "plan @plans --scan @scan.json --signers alice,bob --fee-rate 10 --to "+rescueAddress).want(t, cli.ExitOK)
+
+	own, err := os.ReadFile(w.path("recovery.json"))
+	w.must(err)
+	file, err := recovery.Parse(own)
+	w.must(err)
+	w.must(os.Rename(w.path("recovery.json"), w.path("own.json")))
+	file.Serial, file.Keys[0].Branches = file.Serial+1, nil
+	text, err := file.Encode()
+	w.must(err)
+	w.must(os.WriteFile(w.path("recovery.json"), text, 0o600))
+
+	w.run("", "descriptors --own @own.json").want(t, cli.ExitError, "lacks addresses")
+	w.run("n\n", "sign @plans --backup @alice").want(t, cli.ExitError, "lacks addresses")
+	w.run("n\n", "sign @plans --backup @alice --seed-only").want(t, cli.ExitError, "not confirmed")
+	w.run("", "bond descriptors --backup @alice").want(t, cli.ExitError, "lacks addresses")
+	w.run("", "bond descriptors --backup @alice --seed-only").
+		want(t, cli.ExitError, "covered by 'frostfed rescue plan'")
+}
+
+func TestImmatureCoinbasesShareOneRow(t *testing.T) {
+	leftOut := func(height bitcoin.Height, reason error) rescue.LeftOut {
+		return rescue.LeftOut{UTXO: rescue.UTXO{Height: height, Amount: 1e8}, Reason: reason}
+	}
+	immature := func(height bitcoin.Height) rescue.LeftOut {
+		return leftOut(height, fmt.Errorf("%w until %d", rescue.ErrImmature, height+99))
+	}
+	var out strings.Builder
+	rescuecmd.PrintLeftOut(&out, []rescue.LeftOut{immature(2), leftOut(9, rescue.ErrSigners), immature(3), immature(1)})
+	want := regexp.MustCompile(`\n *3 +3\.0+ +immature coinbase until 102\n *1 +1\.0+ +wrong signers\n$`)
+	if !want.MatchString(out.String()) {
+		t.Errorf("got %q, want a match of %q", out.String(), want)
+	}
+}

@@ -1,0 +1,72 @@
+package commands
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// TestOldDatabaseHaltsTheMemberUntilItRejoins checks rule A10.
+func TestOldDatabaseHaltsTheMemberUntilItRejoins(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	c := newCluster(t, 3)
+	all := terminalsOf(t, c)
+	alice, bob := all[0], all[1]
+	cfg := c.Config("member1")
+	state, snapshot := filepath.Join(cfg.Dir, "state"), t.TempDir()
+
+	// Alice votes after the snapshot, because the third member is off. Then her disk goes back.
+	c.Stop("member1")
+	must(os.CopyFS(snapshot, os.DirFS(state)))
+	c.Stop("member3")
+	c.Start("member1")
+	alice.until("status --timeout 1m", "^health +ok")
+	c.Stop("member1")
+	files, err := os.ReadDir(snapshot)
+	must(err)
+	for _, file := range files {
+		path := filepath.Join(state, file.Name())
+		must(os.Rename(filepath.Join(snapshot, file.Name()), path))
+		must(os.Chmod(path, 0o600))
+	}
+
+	cfg.Seeds = c.Member("member2").Addrs()
+	m, err := frostfed.Open(t.Context(), cfg)
+	must(err)
+	defer m.Close()
+	kit.Eventually(t, "the member halts", func(context.Context) error {
+		if !errors.Is(m.Err(), frostfed.ErrHalted) {
+			return fmt.Errorf("its error is %w", m.Err())
+		}
+		return nil
+	})
+	must(m.Close())
+
+	// The halt outlasts a restart, the commands name the cure, and a pause still works.
+	if _, err := frostfed.Open(t.Context(), cfg); !errors.Is(err, frostfed.ErrHalted) {
+		t.Fatalf("the second Open = %v, want ErrHalted", err)
+	}
+	alice.run("status", cli.ExitNotReady, "old copy", "join --restored")
+	alice.run("doctor", cli.ExitError, "old copy", "join --restored")
+	alice.run("admin pause", cli.ExitOK)
+
+	c.Start("member3")
+	must(frostfed.Rejoin(cfg, frostfed.Invitation(bob.run("member invite", cli.ExitOK).stdout)))
+	c.Start("member1")
+	alice.until("status --timeout 1m", "^health +ok, but this member is paused")
+}

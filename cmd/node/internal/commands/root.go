@@ -1,0 +1,116 @@
+package commands
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/keys"
+	"github.com/frostfed/frostfed/cmd/node/internal/members"
+	"github.com/frostfed/frostfed/cmd/node/internal/operate"
+	"github.com/frostfed/frostfed/cmd/node/internal/pay"
+	"github.com/frostfed/frostfed/cmd/node/internal/pool"
+	"github.com/frostfed/frostfed/cmd/node/internal/rescue"
+	"github.com/frostfed/frostfed/cmd/node/internal/setup"
+	"github.com/frostfed/frostfed/cmd/node/internal/verify"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+)
+
+// run is the whole program; it returns the exit code.
+func run(ctx context.Context, args []string, env func(string) string, stdin io.Reader, stdout, stderr io.Writer) int {
+	a := &cli.App{Env: env, In: stdin, Out: stdout, Err: stderr}
+	if len(args) > 1 && args[0] == "-Y" { // git calls this program in place of ssh-keygen
+		return keys.RunForGit(ctx, a, args)
+	}
+	return a.Execute(ctx, rootCmd(a), args)
+}
+
+// A section is a heading in the help, with the top-level commands below it.
+type section struct {
+	title    string
+	commands []*cobra.Command
+}
+
+func helpSections(a *cli.App) []section {
+	return []section{
+		{"Set up a member:", []*cobra.Command{
+			setup.InitCmd(a),
+			setup.FoundCmd(a),
+			setup.JoinCmd(a),
+		}},
+		{"Run it:", []*cobra.Command{
+			operate.RunCmd(a),
+			operate.StatusCmd(a),
+			operate.OpenCmd(a),
+			operate.DoctorCmd(a),
+			operate.BackupCmd(a),
+			operate.AdminCmd(a),
+		}},
+		{"Use it:", []*cobra.Command{
+			vote.ProposalCmd(a),
+			pay.PayoutCmd(a),
+			pay.WalletCmd(a),
+			keys.KeyCmd(a),
+			keys.SignCmd(a),
+			members.Cmd(a),
+			pool.Cmd(a),
+		}},
+		{"Without a running member:", []*cobra.Command{
+			demoCmd(a),
+			verify.Cmd(a),
+			rescue.Cmd(a),
+			operate.RelayCmd(a),
+			setup.LocalnetCmd(a),
+			operate.VersionCmd(a),
+		}},
+	}
+}
+
+func rootCmd(a *cli.App) *cobra.Command {
+	var showsVersion bool
+	root := &cobra.Command{
+		Use:   "frostfed",
+		Short: "Hold a Bitcoin key together with other members, and sign with t of n",
+		Long: `frostfed runs one member of a federation that holds threshold keys. Any t of the n members
+can sign together, and fewer than t members learn nothing about the private keys. Each
+member runs its own daemon with its own data folder, and checks what it signs against its
+own Bitcoin node.
+
+This version has not been audited. Do not use it with real money.
+
+Exit codes: 0 ok, 1 error, 2 wrong usage, 3 not ready, 4 refused, 5 halted,
+6 wrong configuration, 7 outcome unknown.`,
+		Example: `  frostfed init --name alice --network regtest
+  frostfed found --name pool --members 5    # prints a code; the other founders enter it in 'frostfed found'
+  frostfed run`,
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			return cmp.Or(refuseUnusedFlags(cmd), a.CheckGlobalFlags(cmd))
+		},
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case showsVersion:
+				return operate.VersionCmd(a).RunE(cmd, nil)
+			case cmd.Flags().NFlag() > 0: // probably a broken script, which must not get exit code 0
+				return cli.Usage(errors.New("frostfed needs a command"), "")
+			}
+			return cmd.Help()
+		},
+	}
+	root.Flags().BoolVar(&showsVersion, "version", false, "print the version")
+	for _, s := range helpSections(a) {
+		root.AddGroup(&cobra.Group{ID: s.title, Title: s.title})
+		for _, c := range s.commands {
+			c.GroupID = s.title
+			root.AddCommand(c)
+		}
+	}
+	a.Attach(root)
+	return root
+}
+
+// Commands appear in the help in the order in which they are added.
+func init() { cobra.EnableCommandSorting = false }

@@ -1,0 +1,161 @@
+package commands
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/pem"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	c := newCluster(t, 2, frostfedtest.WithValidator(func(_ context.Context, r frostfed.Request) error {
+		switch string(r.Context) {
+		case "bad":
+			return errors.New("no such order")
+		case "slow":
+			return frostfed.Later("not yet")
+		}
+		return nil
+	}))
+	all := terminalsOf(t, c)
+	alice := all[0]
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	fromHex := func(text string) []byte {
+		raw, err := hex.DecodeString(strings.TrimSpace(text))
+		check(err)
+		return raw
+	}
+	together(all, "key new releases --suite ed25519 --majority --wait", "The key can sign")
+	together(all, "key new bridge --wait", "The key can sign")
+	alice.run("key new x --suite rsa", cli.ExitUsage)
+	alice.run(alice.hintOf(alice.run("key new bridge --suite p256", cli.ExitError)), cli.ExitOK,
+		"bridge +signer +bitcoin +2 of 2 +usable", "releases .* 2 of 2, majority +usable")
+	alice.run(alice.hintOf(alice.run("sign message hello --key nothing", cli.ExitError)), cli.ExitOK, "releases")
+
+	// The public key survives a rotation of the shares.
+	block, _ := pem.Decode([]byte(alice.run("key show releases", cli.ExitOK).stdout))
+	public, err := x509.ParsePKIXPublicKey(block.Bytes)
+	check(err)
+	together(all, "key rotate --wait", "have new shares")
+	out := filepath.Join(t.TempDir(), "release.sig")
+	release := "sign message --key releases --file " + alice.file("v1.0\n") + " --out " + out
+	alice.run(release, cli.ExitOK)
+	signature, err := os.ReadFile(out)
+	check(err)
+	if !ed25519.Verify(public.(ed25519.PublicKey), []byte("v1.0\n"), fromHex(string(signature))) {
+		t.Errorf("the signature %s is not valid for the key in the PEM", signature)
+	}
+	alice.run(release, cli.ExitError, "exists")
+
+	shown := alice.run("key show bridge --addresses 4", cli.ExitOK).stdout
+	script, err := bitcoin.ParseAddress(bitcoin.Regtest, alice.capture(shown, `^address 3 +(\w+)`))
+	check(err)
+	proof := alice.run("sign message reserves --key bridge --index 3", cli.ExitOK, "^smpAU").stdout
+	check(bitcoin.VerifyBIP322(script, []byte("reserves"), strings.TrimSpace(proof)))
+	proof = alice.run("sign message reserves --key bridge --index 3 --no-prefix", cli.ExitOK, "^AU").stdout
+	check(bitcoin.VerifyBIP322(script, []byte("reserves"), strings.TrimSpace(proof)))
+
+	hash := strings.Repeat("ab", 32)
+	xOnly := fromHex(alice.capture(shown, `^public key +(\w+)`))
+	key, err := schnorr.ParsePubKey(xOnly)
+	check(err)
+	parsed,
+		err := schnorr.ParseSignature(fromHex(alice.run("sign message --hash --key bridge "+hash, cli.ExitOK).stdout))
+	check(err)
+	if !parsed.Verify(fromHex(hash), key) {
+		t.Errorf("the signature of --hash is not valid under BIP 340")
+	}
+
+	packet, err := psbt.New([]*wire.OutPoint{{Hash: [32]byte{1}}}, []*wire.TxOut{wire.NewTxOut(900, script)}, 2, 0,
+		[]uint32{0})
+	check(err)
+	spent, err := txscript.PayToTaprootScript(txscript.ComputeTaprootKeyNoScript(key))
+	check(err)
+	packet.Inputs[0].WitnessUtxo, packet.Inputs[0].TaprootInternalKey = wire.NewTxOut(1000, spent), xOnly
+	text, err := packet.B64Encode()
+	check(err)
+	raw,
+		err := base64.StdEncoding.DecodeString(alice.run("sign psbt --key bridge "+alice.file(text), cli.ExitOK).stdout)
+	check(err)
+	signed, err := bitcoin.DecodePSBT(raw)
+	check(err)
+	if len(signed.Packet().Inputs[0].TaprootKeySpendSig) == 0 {
+		t.Errorf("the PSBT has no signature for its key path")
+	}
+	packet.UnsignedTx.AddTxIn(&wire.TxIn{})
+	packet.Inputs = append(packet.Inputs, psbt.PInput{WitnessUtxo: wire.NewTxOut(1, []byte{txscript.OP_TRUE})})
+	text, err = packet.B64Encode()
+	check(err)
+	partly := "sign psbt --key bridge " + alice.file(text)
+	alice.run(alice.hintOf(alice.run(partly, cli.ExitError, "input 1 has no signature")), cli.ExitOK, "^result +cHNi")
+	alice.run(partly+" --partial", cli.ExitOK, "^cHNi")
+
+	together(all, "key new orders --once --wait", "The key can sign")
+	alice.run("sign message first --key orders", cli.ExitError, "signs once for each reference")
+	alice.run("sign message first --key orders --reference 07", cli.ExitError, "signed nothing.*leading zeros")
+	all[1].run("sign message first --key orders --reference 7", cli.ExitOK, "^smp")
+	loss := alice.run("sign message second --key orders --reference 7", cli.ExitRefused, "superseded")
+	alice.run(alice.hintOf(loss), cli.ExitOK, `^winner +\w+ message "first"`, "^reference +7")
+
+	refusal := alice.run("sign message hello --key releases --context bad", cli.ExitRefused)
+	alice.run(alice.hintOf(refusal), cli.ExitOK, "refuse +.*no such order")
+	slow := "sign message hello --key releases --context slow"
+	id := alice.capture(alice.timesOut(slow, "stopped waiting").stderr, `'--request-id (\w+)'`)
+	request := alice.capture(alice.run(slow+" --no-wait --request-id "+id, cli.ExitOK).stdout, `^request +(\w{8})`)
+	alice.run("sign cancel "+request, cli.ExitOK, "^state +cancelled", "^stop +pending")
+	alice.run(slow+" --request-id "+id, cli.ExitUnknown, "a signature may exist")
+	alice.run(alice.hintOf(alice.run("sign show xyz", cli.ExitError, "only its proposer")), cli.ExitOK, request)
+	alice.wantJSON("key list", "key show bridge", "key new bridge", "sign list", "sign show "+request)
+
+	testSignFile(t, alice, all[1])
+
+	all[0].run("key retire releases", cli.ExitError, "WARNING: Later committees cannot sign", "not confirmed")
+	together(all, "key retire releases --yes --wait", "approved")
+	alice.run("key show releases", cli.ExitError)
+}
+
+// TestEachOutcomeHasItsExitCode checks rule G8. The code is ExitUnknown where the library gives UnknownOutcomeError.
+func TestEachOutcomeHasItsExitCode(t *testing.T) {
+	want := map[pb.SigningRequest_State]int{
+		pb.SigningRequest_STATE_SIGNED:     cli.ExitOK,
+		pb.SigningRequest_STATE_REFUSED:    cli.ExitRefused,
+		pb.SigningRequest_STATE_SUPERSEDED: cli.ExitRefused,
+		pb.SigningRequest_STATE_OVERTAKEN:  cli.ExitRefused,
+		pb.SigningRequest_STATE_EXPIRED:    cli.ExitUnknown,
+		pb.SigningRequest_STATE_CANCELLED:  cli.ExitUnknown,
+		pb.SigningRequest_STATE_FAILED:     cli.ExitUnknown,
+	}
+	for state := pb.SigningRequest_STATE_SIGNED; int(state) < len(pb.SigningRequest_State_name); state++ {
+		r := &pb.SigningRequest{State: state}
+		o := responses{"CreateSigningRequest": r, "WaitSigningRequest": r}.execute(t, "", "sign message a --key k")
+		if o.code != want[state] {
+			t.Errorf("%v: exit code %d, want %d\n%s", state, o.code, want[state], o.stderr)
+		}
+	}
+}

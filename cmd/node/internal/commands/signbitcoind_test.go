@@ -1,0 +1,229 @@
+package commands
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/btcsuite/btcd/btcec/v2/schnorr"
+	"github.com/btcsuite/btcd/chainhash/v2"
+	"github.com/btcsuite/btcd/psbt/v2"
+	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/server"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// A signerRig is a federation whose first member serves an external signer that may only propose.
+type signerRig struct {
+	*frostfedtest.Cluster
+	t     *testing.T
+	flags []string // of the signer
+
+	// verdicts holds the validators' error for a script. They approve all other scripts.
+	verdicts sync.Map
+}
+
+func newSignerRig(t *testing.T) *signerRig {
+	r := &signerRig{t: t}
+	address := kit.FreeAddress(t)
+	r.Cluster = newCluster(t, 2, frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
+		cfg.Validator = func(_ context.Context, request frostfed.Request) error {
+			for _, out := range request.PSBT.UnsignedTx.TxOut {
+				if err, ok := r.verdicts.Load(string(out.PkScript)); ok {
+					return err.(error)
+				}
+			}
+			return nil
+		}
+	}), frostfedtest.WithServer(func(name string, cfg *server.Config) {
+		if name == "member1" {
+			cfg.Listen = address
+		}
+	}))
+	r.EnsureKey("shop")
+	token := execute(t, r.Config("member1").Dir, "",
+		"admin", "token", "new", "core", "--right", "propose", "--key", "shop").want(t, 0)
+	tokenFile := filepath.Join(t.TempDir(), "token")
+	r.check(os.WriteFile(tokenFile, []byte(token.stdout), 0o600))
+	r.flags = []string{
+		"--api", address, "--api-cert", filepath.Join(r.Config("member1").Dir, "api.crt"), "--token-file", tokenFile,
+		"sign", "bitcoind", "--key", "shop",
+	}
+	return r
+}
+
+func (r *signerRig) check(err error) {
+	r.t.Helper()
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// run calls the signer without a data folder.
+func (r *signerRig) run(stdin string, args ...string) outcome {
+	return execute(r.t, "/nonexistent", stdin, append(r.flags[:len(r.flags):len(r.flags)], args...)...)
+}
+
+func (r *signerRig) sign(packet, timeout string) outcome {
+	return r.run("signtx "+packet, "--stdin", "--chain", "regtest", "--timeout", timeout)
+}
+
+// payeeOf returns the script and the address of somebody outside the federation.
+func (r *signerRig) payeeOf(id byte) ([]byte, string) {
+	script := append([]byte{0x00, 0x14}, bytes.Repeat([]byte{id}, 20)...)
+	address, err := bitcoin.EncodeAddress(bitcoin.Regtest, script)
+	r.check(err)
+	return script, address
+}
+
+func (r *signerRig) wantSigned(o outcome, txid string) {
+	r.t.Helper()
+	var answer struct{ PSBT string }
+	r.check(json.Unmarshal([]byte(o.want(r.t, cli.ExitOK).stdout), &answer))
+	raw, err := base64.StdEncoding.DecodeString(answer.PSBT)
+	r.check(err)
+	packet, err := bitcoin.DecodePSBT(raw)
+	r.check(err)
+	if tx, err := packet.Extract(); err != nil || tx.TxID() != txid {
+		r.t.Fatalf("the signer's answer gives %v, %v; want the signed transaction %s", tx, err, txid)
+	}
+}
+
+// compose returns a PSBT that pays script from an invented UTXO of the key, with its transaction.
+func (r *signerRig) compose(script []byte) (string, *wire.MsgTx) {
+	key, err := r.Server("member1").Client().GetKey(r.t.Context(), &pb.GetKeyRequest{Name: "keys/shop"})
+	r.check(err)
+	internal, err := schnorr.ParsePubKey(key.PublicKey)
+	r.check(err)
+	own, err := txscript.PayToTaprootScript(txscript.ComputeTaprootKeyNoScript(internal))
+	r.check(err)
+	utxo := &wire.OutPoint{Hash: chainhash.Hash{7}, Index: 3}
+	p, err := psbt.New([]*wire.OutPoint{utxo}, []*wire.TxOut{wire.NewTxOut(99_000, script)}, 2, 0, []uint32{1})
+	r.check(err)
+	p.Inputs[0].WitnessUtxo, p.Inputs[0].TaprootInternalKey = wire.NewTxOut(100_000, own), key.PublicKey
+	packet, err := p.B64Encode()
+	r.check(err)
+	return packet, p.UnsignedTx
+}
+
+func TestExternalSignerSignsOrSaysHowToRetry(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	r := newSignerRig(t)
+
+	t.Log("it describes the key, and refuses another chain or key")
+	r.run("", "enumerate").want(t, cli.ExitOK, `"fingerprint":"[0-9a-f]{8}"`)
+	r.run("", "getdescriptors").want(t, cli.ExitOK,
+		`"internal":\["tr\(tpub\w+/1/\*\)#`, `"receive":\["tr\(tpub\w+/0/\*\)#`)
+	r.run("", "--chain", "main", "getdescriptors").want(t, cli.ExitError, `^\{"error":".*mainnet instead of regtest`)
+	r.run("", "--fingerprint", "00000000", "getdescriptors").want(t, cli.ExitError, "not made for this key")
+	for _, name := range []string{"treasury/1", "unknown"} {
+		r.run("", "--key", name, "enumerate").want(t, cli.ExitError, "no usable Bitcoin signer key")
+	}
+	r.run("", "--key", "", "enumerate").want(t, cli.ExitUsage, "--key is missing")
+	r.sign("cHNidP8=", "1m").want(t, cli.ExitError, "PSBT")
+
+	t.Log("it survives a restart of the daemon")
+	payee, _ := r.payeeOf(1)
+	packet, tx := r.compose(payee)
+	r.verdicts.Store(string(payee), frostfed.Later("not yet"))
+	done := make(chan outcome, 1)
+	go func() { done <- r.sign(packet, "50s") }()
+	kit.Eventually(t, "the request is open", func(ctx context.Context) error {
+		list, err := r.Server("member2").Client().ListSigningRequests(ctx, &pb.ListSigningRequestsRequest{})
+		if err == nil && len(list.SigningRequests) == 0 {
+			err = errors.New("there is no request")
+		}
+		return err
+	})
+	r.Stop("member1")
+	r.verdicts.Clear()
+	r.Start("member1")
+	r.wantSigned(<-done, tx.TxID())
+
+	t.Log("after a refusal or a time-out it names an input for the retry")
+	warning := "error: the transaction may be signed, so a retry must spend one of its inputs, such as " +
+		tx.TxIn[0].PreviousOutPoint.String()
+	r.verdicts.Store(string(payee), errors.New("unknown payee"))
+	r.sign(packet, "1m").want(t, cli.ExitUnknown, warning+".*refused")
+	r.verdicts.Store(string(payee), frostfed.Later("not yet"))
+	r.sign(packet, "1s").want(t, cli.ExitUnknown, warning)
+}
+
+func TestBitcoinCoreWalletPaysThroughTheSigner(t *testing.T) {
+	level.Need(t, level.CI)
+	r := newSignerRig(t)
+	program, err := exec.LookPath("frostfed")
+	r.check(err)
+	node := kit.NewBitcoind(t, "-signer="+program+" "+strings.Join(r.flags, " "), "-disablewallet=0", "-keypool=10")
+	_, miner := r.payeeOf(9)
+	node.Start(t, miner)
+	wallet := func(result any, method string, args ...any) {
+		t.Helper()
+		r.check(node.Call(t.Context(), result, method, args...))
+	}
+	wallet(new(any), "createwallet", "shop", true, false, "", false, true, true, true)
+
+	var own string
+	var shown struct{ Address string }
+	wallet(&own, "getnewaddress", "", "bech32m")
+	if wallet(&shown, "walletdisplayaddress", own); shown.Address != own {
+		t.Errorf("the signer shows %q, want the wallet's address %q", shown.Address, own)
+	}
+	wallet(new(any), "generatetoaddress", 1, own)
+	node.Mine(t, 100)
+
+	// confirm mines a transaction, and returns the txid of its only input.
+	confirm := func(txid string) string {
+		t.Helper()
+		node.Mine(t, 1)
+		var mined struct {
+			Confirmations int
+			Decoded       struct{ Vin []struct{ TxID string } }
+		}
+		wallet(&mined, "gettransaction", txid, true, true)
+		if mined.Confirmations != 1 || len(mined.Decoded.Vin) != 1 {
+			t.Fatalf("transaction %s = %+v, want one input and one confirmation", txid, mined)
+		}
+		return mined.Decoded.Vin[0].TxID
+	}
+
+	script, friend := r.payeeOf(1)
+	outputs := map[string]any{friend: 1.5}
+	r.verdicts.Store(string(script), errors.New("unknown payee"))
+	err = node.Call(t.Context(), new(any), "send", outputs, nil, "unset", 2)
+	named := regexp.MustCompile(`may be signed, .* such as (\w{64}):0`).FindStringSubmatch(fmt.Sprint(err))
+	if named == nil {
+		t.Fatalf("paying an unknown payee gives the error %v, want it to name an input for the retry", err)
+	}
+
+	r.verdicts.Clear()
+	var sent, bumped struct{ TxID string }
+	retry := map[string]any{"inputs": []any{map[string]any{"txid": named[1], "vout": 0}}, "add_inputs": true}
+	wallet(&sent, "send", outputs, nil, "unset", 2, retry)
+	wallet(&bumped, "bumpfee", sent.TxID, map[string]any{"fee_rate": 8})
+	confirm(bumped.TxID)
+
+	wallet(&sent, "send", outputs, nil, "unset", 2)
+	if parent := confirm(sent.TxID); parent != bumped.TxID {
+		t.Errorf("the second payment spends from %s, want the change of %s", parent, bumped.TxID)
+	}
+}

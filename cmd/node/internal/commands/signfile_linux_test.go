@@ -1,0 +1,49 @@
+package commands
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/server"
+)
+
+// BenchmarkSignFile runs the command on a sparse file of 4 GB, and compares it with only hashing that file.
+func BenchmarkSignFile(b *testing.B) {
+	c := frostfedtest.NewCluster(b, 2,
+		frostfedtest.WithValidator(func(context.Context, frostfed.Request) error { return nil }),
+		frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true }))
+	c.EnsureKey("k", frostfed.WithSuite(frostfed.Ed25519))
+	f, err := os.Create(filepath.Join(b.TempDir(), "image"))
+	if err := errors.Join(err, f.Truncate(4e9)); err != nil {
+		b.Fatal(err)
+	}
+	defer f.Close()
+	start := time.Now()
+	if _, err := io.Copy(sha256.New(), f); err != nil {
+		b.Fatal(err)
+	}
+	hashing, peak := time.Since(start), 0.0
+	for b.Loop() {
+		cmd := exec.CommandContext(b.Context(), "frostfed", "sign", "file", f.Name(), "--key", "k",
+			"--dir", c.Config("member1").Dir)
+		output, err := cmd.CombinedOutput()
+		if err := errors.Join(err, os.Remove(f.Name()+".sig")); err != nil {
+			b.Fatalf("%v\n%s", err, output)
+		}
+		peak = max(peak, float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss)*1024/1e6)
+	}
+	b.ReportMetric(b.Elapsed().Seconds()/float64(b.N)/hashing.Seconds(), "x-hashing")
+	if b.ReportMetric(peak, "peak-MB"); peak >= 100 {
+		b.Errorf("the command took %.0f MB, want less than 100", peak)
+	}
+}

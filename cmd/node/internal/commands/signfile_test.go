@@ -1,0 +1,133 @@
+package commands
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hiddeco/sshsig"
+	"golang.org/x/crypto/ssh"
+
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/base/signedfile"
+	"github.com/frostfed/frostfed/internal/modules/signer"
+)
+
+// testSignFile needs the keys releases and bridge, and validators that put off the context "slow".
+func testSignFile(t *testing.T, alice, bob terminal) {
+	dir := t.TempDir()
+	write := func(name, content string) string {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return `"` + path + `"`
+	}
+	wantRequests := func(want int) {
+		t.Helper()
+		if list := alice.run("sign list", cli.ExitOK).stdout; strings.Count(list, " with sha256 ") != want {
+			t.Fatalf("want %d requests for files:\n%s", want, list)
+		}
+	}
+	const file, git = "sign file --key ", "-Y sign -n git -f "
+	largest := strings.Repeat("a", signer.MaxContext)
+	app := write("app", largest)
+	write("old.sig", "")
+	for _, command := range []string{file, git} {
+		for args, reason := range map[string]string{
+			"bridge " + app:                "needs ed25519",
+			"nothing " + app:               "no key is called",
+			`releases "` + dir + `/gone"`:  "open .*gone",
+			`releases "` + dir + `"`:       "error: read ",
+			"releases " + write("old", ""): "old.sig exists",
+		} {
+			alice.run(command+args, cli.ExitError, reason)
+			if command == file { // Good files before and after a bad one are not requested either.
+				alice.run(command+args+" "+app+" "+write("slow", ""), cli.ExitError, reason)
+			}
+		}
+	}
+	alice.run(file+"releases --expires 8d "+app, cli.ExitError, "within the next 7 days")
+	alice.run(file+"orders --reference 9 a b", cli.ExitUsage, "for one file")
+	alice.run(file+"releases "+fmt.Sprint(rand.Perm(signer.SharedOpen+1)), cli.ExitUsage, "checksums")
+	alice.run(git+"releases "+write("long", largest+"a"), cli.ExitError, "larger than 65536")
+	alice.run(git+app+" -U "+app, cli.ExitUsage, "not the name of a key")
+	alice.run("-Y sign -n file -f releases "+app, cli.ExitUsage, "only for the namespace git")
+	sum := sha256.Sum256([]byte(largest))
+	for _, namespace := range []string{signedfile.File, signedfile.Git, "other", ""} {
+		blob := alice.file(string(signedfile.Message(namespace, sum[:])))
+		alice.run("sign message --key releases --file "+blob, cli.ExitError, "would sign another file")
+	}
+	wantRequests(0)
+
+	// Another caller takes the idempotency key that the command will try first.
+	shown := alice.run("key show releases", cli.ExitOK).stdout
+	taken := fmt.Appendf(nil, `%s""%q"app"`,
+		alice.capture(shown, `^public key +(\w+)`), signedfile.Message(signedfile.File, sum[:]))
+	alice.run(fmt.Sprintf("sign message other --key releases --request-id %x", sha256.Sum256(taken)), cli.ExitOK)
+
+	line := alice.capture(shown, `^openssh +(.*)`)
+	public, _, _, _, keyErr := ssh.ParseAuthorizedKey([]byte(line))
+	for namespace, command := range map[string]string{"file": file, "git": git} {
+		for range 2 { // the second run finds the first one's request
+			alice.run(command+"releases "+app, cli.ExitOK)
+			alice.run(command+"releases "+app, cli.ExitOK)
+			alice.run(map[string]string{file: git, git: file}[command]+"releases "+app, cli.ExitError, "sig exists")
+			alice.run(command+"releases "+write("app", "changed"), cli.ExitError, "sig exists")
+			write("app", largest)
+			text, readErr := os.ReadFile(filepath.Join(dir, "app.sig"))
+			signature, err := sshsig.Unarmor(text)
+			if err := errors.Join(keyErr, readErr, err, os.Remove(filepath.Join(dir, "app.sig"))); err != nil {
+				t.Fatal(err)
+			}
+			err = sshsig.Verify(strings.NewReader(largest), signature, public, sshsig.HashSHA256, namespace)
+			if err != nil {
+				t.Errorf("%s: %v", namespace, err)
+			}
+		}
+	}
+	wantRequests(2)
+	alice.until("sign list", fmt.Sprintf(`member1 +sha256 %.8x `, sum[:]))
+
+	// These requests fill the first page of the open ones, and must not hide the warning below.
+	flood := "sign message --key releases --context slow --no-wait --file " + alice.file(strings.Repeat("a", 360<<10))
+	for _, member := range []terminal{alice, bob, alice, bob, alice, bob} {
+		member.run(flood, cli.ExitOK)
+	}
+
+	const open = `^(\w+) +open .* a file with`
+	slow := file + "releases " + write("slow", "genuine")
+	alice.timesOut(slow, "stopped waiting")
+	alice.run("sign cancel "+alice.capture(alice.until("sign list", open).stdout, open), cli.ExitOK)
+	alice.timesOut(slow, "stopped waiting")
+	wantRequests(3) // the cancelled one has lost its content
+	write("slow", "tampered")
+	bob.timesOut(slow, `is signing another hash under the name "slow"`)
+	if entries, err := os.ReadDir(dir); len(entries) != 5 {
+		t.Errorf("the folder has %v, %v; want only the test's 5 files", entries, err)
+	}
+}
+
+func TestHashingShowsProgressAndCanBeInterrupted(t *testing.T) {
+	path, content := filepath.Join(t.TempDir(), "file"), append(make([]byte, 17<<20), 1)
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	var progress strings.Builder
+	got, err := cli.HashFile(ctx, path, &progress)
+	if want := sha256.Sum256(content); !bytes.Equal(got, want[:]) || !strings.Contains(progress.String(), "16 of 17") {
+		t.Errorf("got %x, %v and the progress %q; want %x and 16 of 17 MB", got, err, &progress, want)
+	}
+	cancel()
+	if _, err := cli.HashFile(ctx, path, &progress); !errors.Is(err, context.Canceled) {
+		t.Errorf("after an interruption: %v", err)
+	}
+}

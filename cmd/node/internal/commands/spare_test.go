@@ -1,0 +1,181 @@
+package commands
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// admitSpare starts a newcomer, and has the voters admit it as a spare. It returns the spare's terminal and card.
+func admitSpare(c *frostfedtest.Cluster, voters []terminal, name string) (terminal, string) {
+	_, card := voters[0].invite(c, name)
+	together(voters, "member admit --spare --yes --wait "+card, name+" is admitted as a spare")
+	return terminal{voters[0].t, c.Config(name).Dir}, card
+}
+
+// TestSparesAreSeatedAndReported checks rules M8 and M12.
+func TestSparesAreSeatedAndReported(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 4)
+	c.EnsureKey("orders")
+	all := terminalsOf(t, c)
+	alice, voters := all[0], all[:3]
+	events, err := c.Server("member1").Client().StreamEvents(t.Context(), new(pb.StreamEventsRequest))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer events.Close()
+	wantEvent := func(kind pb.Event_Type, text string) {
+		t.Helper()
+		for events.Receive() {
+			if events.Msg().Type == kind {
+				break
+			}
+		}
+		if got := events.Msg().GetDescription(); !strings.Contains(got, text) {
+			t.Errorf("the event %v says %q, want %q", kind, got, text)
+		}
+	}
+	wantEvent(pb.Event_TYPE_STARTED, "")
+
+	// A spare waits, and is healthy.
+	erin, _ := admitSpare(c, voters, "erin")
+	erin.until("status", "^health +ok: this node is a spare").want(t, cli.ExitOK, `erin \(spare\)`, "^validator ")
+	alice.until("member list", "^erin +spare  ")
+	alice.until("status", "^health +ok: ").want(t, cli.ExitOK, "3 of 4 must approve")
+
+	// It takes the seat of a leaver, but not that of a removed member.
+	alice.run("member remove member4", cli.ExitUsage, "No spare takes the seat")
+	all[3].run("member leave --yes --wait", cli.ExitOK, "spares +erin", "until a ready spare", "may be switched off")
+	wantEvent(pb.Event_TYPE_SPARE_SEATED, "erin has taken a seat; spares left: 0")
+	for _, voter := range voters {
+		voter.until("member list", "^erin +member")
+	}
+
+	// Another spare pauses, and leaves.
+	_, card := admitSpare(c, voters, "frank")
+	graceNode, graceCard := alice.invite(c, "grace")
+	grace := terminal{t, c.Config("grace").Dir}
+	together(voters, "member admit --spare --yes --wait "+graceCard, "grace is admitted as a spare")
+	grace.until("status", "^health +ok")
+	grace.until("member list", "^frank +spare  ")
+	grace.run("admin pause", cli.ExitOK)
+	grace.run("status", cli.ExitNotReady, "^health +NOT OK: this spare is paused")
+	grace.run("member leave --yes --wait", cli.ExitOK, `spares +frank\n`, "may be switched off")
+	wantEvent(pb.Event_TYPE_SPARE_DROPPED, "grace is no longer a spare; spares left: 1")
+	grace.until("status", "this node has left the federation")
+	if err := graceNode.Ready(t.Context()); !errors.Is(err, frostfed.ErrNotMember) {
+		t.Errorf("Ready at a dropped spare returns %v, want ErrNotMember", err)
+	}
+
+	// A new vote brings it back while it is off. Its old state must not make it give up.
+	if err := graceNode.Close(); err != nil {
+		t.Fatal(err)
+	}
+	for _, voter := range voters {
+		voter.until("member list", "^grace +departed")
+	}
+	together(voters, "member admit --spare --yes --wait "+graceCard, "grace is admitted as a spare")
+	knowsRole := func(s frostfed.Status) bool { return s.Role != frostfed.RoleOutsider }
+	if s, err := c.Start("grace").Await(t.Context(), knowsRole); err != nil || s.Role != frostfed.RoleApplicant {
+		t.Errorf("the readmitted spare has the role %q and the error %v, want an applicant", s.Role, err)
+	}
+
+	// A second replacement, by hand, exposes the key.
+	c.Stop("member3")
+	alice.until("status", "(?s)card of a spare.*admit CARD --replace member3")
+	together([]terminal{alice, all[1], erin}, "member admit --yes --wait --replace member3 "+card, "frank is a member")
+	wantEvent(pb.Event_TYPE_SPARE_SEATED, "these signer keys: orders")
+	alice.until("status", "old shares endanger signer keys: orders")
+	together([]terminal{alice, all[1], erin}, "key retire --yes --wait orders", "")
+	alice.until("status", "^health +ok: ")
+}
+
+// TestPreviewsAndStatusOfAnUnpaidSpare checks rules M8 and M12.
+func TestPreviewsAndStatusOfAnUnpaidSpare(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 2,
+		frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)),
+		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.Validator = nil }),
+		frostfedtest.WithFunds(func(_ string, cfg *funds.Config) { cfg.Limits.Daily = 50_000_000 }))
+	all := terminalsOf(t, c)
+	alice := all[0]
+	_, card := alice.invite(c, "erin")
+	erin := terminal{t, c.Config("erin").Dir}
+
+	alice.run("member admit --spare --replace member2 "+card, cli.ExitUsage, "--replace")
+	alice.run("member admit --spare "+card, cli.ExitError, `2 of 2 can sign \(now 2 of 2\)`, "spares +erin",
+		"Trust a spare as you trust a member", "Once 2 members of one committee", "not confirmed")
+	together(all, "member admit --spare --yes --wait "+card, "its operator pays the deposit")
+
+	policy := []string{"validator:? +NONE", `spend limits:? +0\.50000000 BTC in 144 blocks`}
+	erin.until("status", "no block holds the deposit of erin").want(t, cli.ExitNotReady, policy...)
+	for _, line := range policy {
+		erin.until("doctor", line)
+	}
+	erin.until("doctor", "(?i)^warning +validator")
+	alice.until("doctor", "^ok +spare erin")
+	erin.run("wallet address", cli.ExitError, "it is a spare")
+	alice.run("member list", cli.ExitOK, "^erin +spare, not ready")
+	alice.run("member admit --replace member2 "+card, cli.ExitError, "no second deposit", "spare erin is not ready")
+	alice.run("member admit --replace erin "+card, cli.ExitError, "erin cannot be replaced: .* has no seat")
+}
+
+// TestRestoredSpareIsToldToStartAfresh checks rule M12, and follows the advice.
+func TestRestoredSpareIsToldToStartAfresh(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 3)
+	all := terminalsOf(t, c)
+	alice, erin := all[0], terminal{t, c.Config("erin").Dir}
+	spare, card := alice.invite(c, "erin")
+	together(all, "member admit --spare --yes --wait "+card, "erin is admitted")
+	erin.until("status", "^health +ok")
+
+	invitation := frostfed.Invitation(alice.run("member invite", cli.ExitOK).stdout)
+	if err := errors.Join(spare.Close(), frostfed.Rejoin(c.Config("erin"), invitation)); err != nil {
+		t.Fatal(err)
+	}
+	c.Start("erin")
+
+	status := erin.until("status", "^health +NOT OK: this spare was restored").want(t, cli.ExitNotReady, "new identity")
+	if strings.Contains(status.stdout, "force-voting") {
+		t.Errorf("the status advises forced voting:\n%s", status.stdout)
+	}
+
+	together(all, "member remove --yes --wait erin", "erin has departed")
+	successor, _ := admitSpare(c, all, "frank")
+	successor.until("status", "^health +ok")
+}
+
+// TestSeatedRestoredSparesAreNotToldToForceVoting checks rule M12. The operators ignore the previews' warnings, and
+// give two of three seats to restored spares, which stops the log.
+func TestSeatedRestoredSparesAreNotToldToForceVoting(t *testing.T) {
+	level.Need(t, level.Long)
+	c := newCluster(t, 3)
+	all := terminalsOf(t, c)
+	alice := all[0]
+	seats := map[string]string{"erin": "member2", "frank": "member3"}
+	for name, seat := range seats {
+		spare, card := alice.invite(c, name)
+		together(all, "member admit --spare --yes --wait "+card, name+" is admitted")
+		invitation := frostfed.Invitation(alice.run("member invite", cli.ExitOK).stdout)
+		if err := errors.Join(spare.Close(), frostfed.Rejoin(c.Config(name), invitation)); err != nil {
+			t.Fatal(err)
+		}
+		together(all, "member admit --yes --replace "+seat+" "+card, "")
+	}
+
+	for name := range seats {
+		c.Start(name)
+	}
+
+	erin := terminal{t, c.Config("erin").Dir}
+	erin.until("status --timeout 300ms", "^health +NOT OK: this member was restored as a spare")
+}

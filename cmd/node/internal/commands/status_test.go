@@ -1,0 +1,204 @@
+package commands
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"connectrpc.com/connect"
+
+	"github.com/frostfed/frostfed"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operate"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 4)
+	all := terminalsOf(t, c)
+	alice, carol := all[0], all[2]
+	alice.run("status --timeout 1m", cli.ExitOK, "^health +ok", "3 of 4 must approve")
+	for _, command := range []string{"status", "doctor", "key list"} {
+		out := execute(t, alice.dir, "", strings.Fields(command)...).stdout
+		if word := regexp.MustCompile(`(?i)bitcoin node|treasury/`).FindString(out); word != "" {
+			t.Errorf("%s mentions %q in a federation that only signs:\n%s", command, word, out)
+		}
+	}
+	alice.run("status --timeout -1s", cli.ExitUsage)
+
+	c.Stop("member4")
+	alice.run("status --timeout 1m", cli.ExitOK)
+	c.Stop("member3")
+	alice.run("status --timeout 300ms", cli.ExitNotReady, "^health +NOT OK")
+	alice.until("status --timeout 300ms", "too few members are online: the operators of member3 and member4 must")
+	alice.run("status --timeout 300ms --json", cli.ExitNotReady, `"healthy":false`)
+
+	// Three members are connected again, but one of them has lost its database and does not vote.
+	if err := os.RemoveAll(filepath.Join(carol.dir, "state")); err != nil {
+		t.Fatal(err)
+	}
+	invitation := frostfed.Invitation(alice.run("member invite", cli.ExitOK).stdout)
+	if err := frostfed.Rejoin(c.Config("member3"), invitation); err != nil {
+		t.Fatal(err)
+	}
+	c.Start("member3")
+	alice.until("status --timeout 300ms", "^health +NOT OK: .*with member3 online but not").want(t, cli.ExitNotReady)
+	alice.until("doctor", "^problem +health: .*with member3 online but not voting")
+	carol.until("status --timeout 300ms", "frostfed admin force-voting").want(t, cli.ExitNotReady, "does not vote")
+	carol.until("status --timeout 300ms", `^ +1\. the operator of member4 must start.*\n +2\. `)
+	carol.until("doctor", `^ +-> 1\. the operator of member4 must start.*\n +-> 2\. `)
+
+	c.Stop("member2")
+	carol.until("status --timeout 300ms", "too few members are online")
+	c.Start("member2")
+
+	carol.run("admin force-voting", cli.ExitError, `(?s)fork the log.*signs once.*member4.*\[y/N\]`, "not confirmed")
+	if said := carol.run("admin force-voting --yes", cli.ExitOK).stderr; !strings.Contains(said, cli.RollbackWarning) {
+		t.Errorf("with --yes, the warning is missing from %q", said)
+	}
+	carol.until("status --timeout 300ms", "this member was forced to vote, and first sits out some rounds")
+	c.Start("member4") // These rounds would take over a minute.
+	alice.run("status --timeout 1m", cli.ExitOK)
+}
+
+func TestForceVotingNamesTheUnreachableMembers(t *testing.T) {
+	for value := range pb.Member_Reachability_name {
+		reach := pb.Member_Reachability(value)
+		r := responses{
+			"GetStatus":   &pb.Status{},
+			"ForceVoting": &pb.ForceVotingResponse{},
+			"ListMembers": &pb.ListMembersResponse{Members: []*pb.Member{
+				{DisplayName: "bob", Role: pb.Role_ROLE_MEMBER, Reachability: reach},
+				{DisplayName: "carol", Role: pb.Role_ROLE_DEPARTED, Reachability: reach},
+				{DisplayName: "dave", Role: pb.Role_ROLE_MEMBER, Reachability: reach},
+			}},
+		}
+		question, warning := "Do you accept that,", "fork the log"
+		if reach == pb.Member_REACHABILITY_SILENT || reach == pb.Member_REACHABILITY_UNREACHABLE {
+			question, warning = "accept the risk of a fork without bob, dave,", "cannot reach bob, dave."
+		}
+		r.execute(t, "n\n", "admin force-voting").want(t, cli.ExitError, question, "not confirmed")
+		r.execute(t, "", "admin force-voting --yes").want(t, cli.ExitOK, warning, "some rounds", "key rotate",
+			`restored, absent, slow and\s+dishonest`, `validators\s+refuse`)
+	}
+}
+
+// This tests how rule K11 is shown.
+func TestStatusWithoutAQuorum(t *testing.T) {
+	status := &pb.Status{
+		Committee: &pb.Committee{Members: []*pb.MemberRef{{}, {}, {}, {}, {}}, Threshold: 4, ReachableCount: 3},
+		Diagnoses: []*pb.Diagnosis{{Level: pb.Diagnosis_LEVEL_WARNING, Kind: "quorum", Cause: "keys still sign"}},
+	}
+	r := responses{
+		"CheckHealth": &pb.CheckHealthResponse{Status: status},
+		"GetStatus":   status,
+		"ListKeys":    &pb.ListKeysResponse{Keys: []*pb.Key{{}, {Majority: true, State: pb.Key_STATE_USABLE}}},
+	}
+	r.execute(t, "", "key list").want(t, cli.ExitOK, "4 of 5 ", "3 of 5, majority")
+	o := r.execute(t, "", "status").want(t, cli.ExitNotReady, "^health +keys still sign")
+	if strings.Contains(o.stderr, "keys still sign") {
+		t.Errorf("the error repeats the diagnosis: %s", o.stderr)
+	}
+	r.execute(t, "", "status --json").want(t, cli.ExitNotReady, "error: keys still sign")
+}
+
+func TestEventsAreFollowedUntilAnInterrupt(t *testing.T) {
+	t.Parallel()
+	alice := terminalsOf(t, newCluster(t, 2))[0]
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
+	reader, writer := io.Pipe()
+	code := make(chan int, 1)
+	go func() {
+		defer writer.Close()
+		code <- run(ctx, []string{"admin", "events", "--dir", alice.dir}, os.Getenv, nil, writer, io.Discard)
+	}()
+	for lines := bufio.NewScanner(reader); lines.Scan(); {
+		if strings.Contains(lines.Text(), "started") {
+			alice.run("key new bridge --no-vote", cli.ExitOK, "^no vote yet +member., member.$")
+		} else if strings.Contains(lines.Text(), "proposal opened") {
+			interrupt()
+		}
+	}
+	if got := <-code; got != cli.ExitOK || ctx.Err() == nil {
+		t.Errorf("the command has ended with the exit code %d, want %d after the new proposal", got, cli.ExitOK)
+	}
+}
+
+func TestStatusShortensLongLines(t *testing.T) {
+	status := new(pb.Status)
+	var members []*pb.Member
+	for i := range 128 {
+		name := fmt.Sprint("a-member-with-a-long-name-", i)
+		members = append(members, &pb.Member{DisplayName: name, Role: pb.Role_ROLE_MEMBER})
+	}
+	members[127].Reachability = pb.Member_REACHABILITY_UNREACHABLE
+	status.Pauses = []*pb.Status_Pause{{Reason: strings.Repeat("x", 1800)}}
+	text := responses{
+		"CheckHealth": &pb.CheckHealthResponse{Status: status},
+		"ListMembers": &pb.ListMembersResponse{Members: members},
+	}.execute(t, "", "status").want(t, cli.ExitNotReady).stdout
+	for line := range strings.Lines(text) {
+		if len(line) > 220 {
+			t.Errorf("status printed a line of %d characters: %s", len(line), line)
+		}
+	}
+	if !strings.Contains(text, "127 (unreachable)") {
+		t.Errorf("status hides the one member that is unreachable:\n%s", text)
+	}
+}
+
+func TestStatusDoesNotCallAProblemOK(t *testing.T) {
+	theft := &pb.Diagnosis{Level: pb.Diagnosis_LEVEL_PROBLEM, Cause: "a theft\x1b[2J", Action: "act"}
+	health := &pb.CheckHealthResponse{Healthy: true, Status: &pb.Status{Healthy: true}}
+	health.Status.Diagnoses = []*pb.Diagnosis{theft}
+	responses{"CheckHealth": health}.execute(t, "", "status").want(t, cli.ExitOK, "^health +PROBLEM: a theft\ufffd")
+}
+
+func TestStatusShowsEachStepOnItsOwnLine(t *testing.T) {
+	stall := &pb.Diagnosis{Level: pb.Diagnosis_LEVEL_PROBLEM, Cause: "a stall", Steps: []string{"ask", "act\x1b"}}
+	r := responses{"CheckHealth": &pb.CheckHealthResponse{Status: &pb.Status{Diagnoses: []*pb.Diagnosis{stall}}}}
+
+	r.execute(t, "", "status").want(t, cli.ExitNotReady, "^health +NOT OK: a stall:\n +1. ask\n +2. act\ufffd\n")
+}
+
+func TestACappedFeeRateIsMarked(t *testing.T) {
+	for rate, want := range map[int64]bool{0: false, 499_000: false, 500_000: true} {
+		got := responses{
+			"CheckHealth":     &pb.CheckHealthResponse{Healthy: true, Status: new(pb.Status)},
+			"GetWalletStatus": &pb.WalletStatus{FeeRateSatPerKvb: rate, FeeMaxSatPerKvb: 500_000},
+		}.execute(t, "", "status").want(t, cli.ExitOK).stdout
+		if strings.Contains(got, "fee_max") != want {
+			t.Errorf("at %d sat/kvB the status is %s; want fee_max in it: %t", rate, got, want)
+		}
+	}
+}
+
+func TestCallGivesUpOnAHungDaemon(t *testing.T) {
+	timeout := connect.NewError(connect.CodeDeadlineExceeded, context.DeadlineExceeded)
+	detail, err := connect.NewErrorDetail(&pb.ErrorInfo{Reason: pb.ErrorInfo_REASON_TIMEOUT})
+	if err != nil {
+		t.Fatal(err)
+	}
+	timeout.AddDetail(detail)
+	for hung, call := range map[string]func(context.Context) (struct{}, error){
+		"process":    func(ctx context.Context) (struct{}, error) { return <-ctx.Done(), ctx.Err() },
+		"event loop": func(context.Context) (struct{}, error) { return struct{}{}, timeout },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			_, err := operate.UnlessHung(t.Context(), 0, call)
+			if _, _, hint := new(cli.App).Explain(err); !strings.Contains(hint, "disk") {
+				t.Errorf("with a hung %s the hint is %q, want one that names the disk", hung, hint)
+			}
+		})
+	}
+}

@@ -1,0 +1,244 @@
+package commands
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/frostfed/frostfed"
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/internal/base/signedfile"
+	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+)
+
+// inBackground starts a command. await reads its output up to a line that matches. The last line is "exit CODE".
+func inBackground(t *testing.T, args ...string) (await func(pattern string)) {
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	r, w := io.Pipe()
+	t.Cleanup(func() { r.Close() })
+	go func() {
+		defer cancel()
+		defer w.Close()
+		fmt.Fprintln(w, "exit", run(ctx, args, func(string) string { return "" }, nil, w, w))
+	}()
+	lines := bufio.NewScanner(r)
+	return func(pattern string) {
+		t.Helper()
+		for lines.Scan() {
+			if t.Log(lines.Text()); regexp.MustCompile(pattern).Match(lines.Bytes()) {
+				return
+			}
+		}
+		t.Fatalf("the command has ended without printing %q", pattern)
+	}
+}
+
+// TestTeamSignsTwelveFiles lets a daemon restart, a file change and a request fail while the command waits.
+func TestTeamSignsTwelveFiles(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 3, frostfedtest.WithValidator(nil), frostfedtest.WithNames("alice", "bob", "carol"))
+	c.EnsureKey("k", frostfed.WithSuite(frostfed.Ed25519))
+	c.EnsureKey("other", frostfed.WithSuite(frostfed.Ed25519))
+	all := terminalsOf(t, c)
+	alice, bob, carol := all[0], all[1], all[2]
+	write := func(path, content string) {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	build := func(dir string) (paths []string) {
+		for _, name := range strings.Split("abcdefghijkl", "") {
+			paths = append(paths, filepath.Join(dir, name))
+			write(filepath.Join(dir, name), name)
+		}
+		return paths
+	}
+	sign := func(paths ...string) string { return `sign file --key k "` + strings.Join(paths, `" "`) + `"` }
+	hers, his := build(t.TempDir()), build(t.TempDir())
+	slices.Reverse(his)
+
+	await := inBackground(t,
+		append([]string{"sign", "file", "--key=k", "--expires=7d", "--dir", alice.dir}, hers...)...)
+	await("12 files wait; .*: 1 of 2 approvals, from alice; ask bob, carol to run 'frostfed sign file' by ")
+	carol.until("proposal list", `\A\nRequests.*\n.*\n(\w+ +k +alice +- .* "." \(alice\)\n){12}\z`)
+	list, err := c.Server("alice").Client().ListSigningRequests(t.Context(), new(pb.ListSigningRequestsRequest))
+	if err != nil || time.Until(list.SigningRequests[11].ExpireTime.AsTime()) < 167*time.Hour {
+		t.Fatalf("the requests are {%v}, %v; want them open for a week", list, err)
+	}
+	alice.run("sign cancel "+cli.IDOf(list.SigningRequests[5].Name), cli.ExitOK)
+	await("f stays unsigned")
+	c.Stop("alice")
+	await("until the daemon answers again")
+	bob.run(sign(his...)+" --no-wait", cli.ExitOK, `(\w+  open until .*\n){12}`)
+	carol.until("sign list", `(?s)(alice, bob +- .*){11}`)
+	write(hers[0], "changed")
+	c.Start("alice")
+	await("error: .*f: the request is cancelled")
+	await("error: .*a: it has changed")
+	await("exit 7")
+
+	// Bob's request for the cancelled file stays open, and the others do not wait for it.
+	bob.until("sign list", `(?s)( signed .*){11}`)
+	bob.run(sign(his...)+" --no-wait", cli.ExitOK, `\A(Wrote .*\n){11}\w+  open until .*f$`)
+	write(hers[0], "a")
+	alice.run(sign(append(hers, hers[1]+".sig", hers[0])...), cli.ExitOK,
+		`\A(Wrote .*[af]\.sig\n){2}(.* is already signed\n){10}`)
+	alice.run(sign(hers...)+" --key other", cli.ExitError, "a.sig exists")
+	bob.run("sign list", cli.ExitOK, `\ARequests to sign:`, `approved:\n.*APPROVED\n(.* counts until .*\n){12}\n`)
+}
+
+// A hotfix follows a release on the same day, and both have a SHA256SUMS.
+func TestFinishedReleaseIsNoRivalOfItsHotfix(t *testing.T) {
+	level.Need(t, level.CI)
+	c := newCluster(t, 3, frostfedtest.WithValidator(nil), frostfedtest.WithNames("alice", "bob", "carol"))
+	c.EnsureKey("releases", frostfed.WithSuite(frostfed.Ed25519))
+	all := terminalsOf(t, c)
+	alice, bob, carol := all[0], all[1], all[2]
+	signSums := func(content string) string {
+		path := filepath.Join(t.TempDir(), "SHA256SUMS")
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return `sign file --key releases "` + path + `"`
+	}
+	awaitFinished := func() {
+		kit.Eventually(t, "no member has an open request", func(context.Context) error {
+			for _, operator := range all {
+				if list := operator.run("sign list --json", cli.ExitOK).stdout; strings.Contains(list, "STATE_OPEN") {
+					return fmt.Errorf("the requests are %s", list)
+				}
+			}
+			return nil
+		})
+	}
+	wantNoWarning := func(o outcome) {
+		t.Helper()
+		if strings.Contains(o.stderr, "WARNING") {
+			t.Errorf("the hotfix causes a warning:\n%s", o.stderr)
+		}
+	}
+
+	alice.run(signSums("1.4")+" --no-wait", cli.ExitOK)
+	bob.run(signSums("1.4"), cli.ExitOK)
+	carol.run(signSums("1.4"), cli.ExitOK)
+	awaitFinished()
+
+	// Alice has chosen the new file herself. Bob has yet to decide, so his preview tells of the earlier version.
+	wantNoWarning(alice.timesOut(signSums("1.4.1"), "ask bob, carol to run"))
+	request := bob.capture(bob.run("sign list", cli.ExitOK).stdout, `^(\w+) +open `)
+	bob.run("proposal show "+request, cli.ExitOK, "Another hash was signed under the name")
+	wantNoWarning(bob.run(signSums("1.4.1"), cli.ExitOK))
+	awaitFinished()
+
+	// Carol comes late, with a tampered copy. The release that she knows does not explain the others' approvals.
+	carol.timesOut(signSums("1.4.1, tampered"), "has approved another hash")
+}
+
+func TestWaitingLineNamesWhoMustActAndWhoIsOffline(t *testing.T) {
+	var refs []*pb.MemberRef
+	members := new(pb.ListMembersResponse)
+	for _, name := range []string{"alice", "bob", "carol", "dave", "erin"} {
+		refs = append(refs, &pb.MemberRef{Name: name, DisplayName: name})
+		members.Members = append(members.Members, &pb.Member{Name: name})
+	}
+	members.Members[1].Reachability = pb.Member_REACHABILITY_SILENT
+	members.Members[4].Reachability = pb.Member_REACHABILITY_UNREACHABLE
+	r := &pb.SigningRequest{Name: "signingRequests/7", Verdicts: []*pb.Verdict{
+		{Member: refs[0], Answer: pb.Verdict_ANSWER_APPROVE},
+		{Member: refs[1], Answer: pb.Verdict_ANSWER_APPROVE},
+		{Member: refs[2], Answer: pb.Verdict_ANSWER_LATER, Explanation: signer.ReasonOperator},
+		{Member: refs[3], Answer: pb.Verdict_ANSWER_REFUSE, Explanation: "no"},
+	}, ExpireTime: timestamppb.New(time.Date(2027, 1, 8, 9, 0, 0, 0, time.Local))}
+	s := &vote.Session{Ctx: t.Context(), Member: &client.Client{MemberServiceClient: listsMembers{members: members}}}
+	for wait, want := range map[*pb.Wait]string{
+		{Reason: pb.Wait_REASON_SIGNER_SIGNATURES, Members: refs[:3]}: "approved by alice, bob (offline), carol; " +
+			"enough of them must be online together",
+		{Reason: pb.Wait_REASON_SIGNER_APPROVALS, Members: []*pb.MemberRef{refs[2], refs[4]}}: "2 of 3 approvals, " +
+			`from alice, bob (offline); dave says refuse: "no"; ask carol to run 'frostfed proposal approve 7' ` +
+			"by Jan 8 09:00; no answer from erin (offline)",
+	} {
+		r.Wait = wait
+		if got := s.SigningProgress(&pb.Key{Majority: true}, r); got != want {
+			t.Errorf("the line is %q, want %q", got, want)
+		}
+	}
+}
+
+func TestNewRequestDoesNotAwaitTheOperatorWhoApprovedIt(t *testing.T) {
+	alice, bob := &pb.MemberRef{Name: "a", DisplayName: "alice"}, &pb.MemberRef{Name: "b", DisplayName: "bob"}
+	for _, c := range []struct {
+		isApproved bool
+		verdicts   []*pb.Verdict
+		want       string
+	}{
+		{true, nil, "bob"},
+		{false, nil, "alice, bob"},
+		{true, []*pb.Verdict{{Member: bob, Answer: pb.Verdict_ANSWER_LATER}}, "alice"}, // her member is slow
+	} {
+		responses{"CreateSigningRequest": &pb.SigningRequest{
+			Proposer: alice, OperatorApproved: c.isApproved, Verdicts: c.verdicts,
+			Wait: &pb.Wait{Reason: pb.Wait_REASON_SIGNER_APPROVALS, Members: []*pb.MemberRef{alice, bob}},
+		}}.execute(t, "", "sign message hi --key k --no-wait").want(t, cli.ExitOK, "no answer from "+c.want+"$")
+	}
+}
+
+type listsMembers struct {
+	frostfedv1connect.MemberServiceClient
+	members *pb.ListMembersResponse
+}
+
+func (l listsMembers) ListMembers(context.Context, *pb.ListMembersRequest) (*pb.ListMembersResponse, error) {
+	return l.members, nil
+}
+
+// TestListsHaveOneRowForEachThingToSign checks rules G11 and G13.
+func TestListsHaveOneRowForEachThingToSign(t *testing.T) {
+	list := new(pb.ListSigningRequestsResponse)
+	add := func(proposer, name string) *pb.SigningRequest {
+		message := &pb.SigningRequest_Rfc9591{Message: signedfile.Message(signedfile.File, make([]byte, 32))}
+		r := &pb.SigningRequest{
+			Name: fmt.Sprint("signingRequests/", len(list.SigningRequests)), State: pb.SigningRequest_STATE_OPEN,
+			Key: "keys/k", Digest: "1", Proposer: &pb.MemberRef{DisplayName: proposer}, Context: []byte(name),
+			Payload: &pb.SigningRequest_Rfc9591_{Rfc9591: message},
+		}
+		list.SigningRequests = append(list.SigningRequests, r)
+		return r
+	}
+	bob, own, dave := add("bob", "app"), add("alice", "app"), add("dave", "\u0430pp\"  ")
+	own.CreateTime, own.Verdicts = timestamppb.Now(), []*pb.Verdict{
+		{Member: bob.Proposer, Answer: pb.Verdict_ANSWER_APPROVE},
+		{Member: dave.Proposer, Answer: pb.Verdict_ANSWER_LATER},
+	}
+	add("erin", "app").Key = "keys/other"
+	add("erin", "app").Reference = "7"
+	add("erin", "app").State = pb.SigningRequest_STATE_SIGNED
+	for _, digest := range []string{"2", "", ""} {
+		add("erin", "app").Digest = digest
+	}
+	for _, line := range []string{"sign list", "proposal list"} {
+		responses{"ListSigningRequests": list}.execute(t, "", line).want(t, cli.ExitOK,
+			`SIGNS\n1 .* alice, bob, dave  bob  .*`+regexp.QuoteMeta(`"app" (alice, bob) "\u0430pp\" ␣" (dave)`)+
+				`\n(.* erin +- .*\n){6}\z`)
+	}
+	bob.Name, bob.Preview = bob.Name+strings.Repeat("0", 63), new(pb.Preview)
+	responses{"ListSigningRequests": list, "GetSigningRequest": bob}.
+		execute(t, "", "proposal approve --yes "+cli.IDOf(bob.Name)).
+		want(t, cli.ExitOK, strings.ReplaceAll("from alice, dave still wait for you; the next is 1", " ", `\s`))
+}

@@ -1,0 +1,169 @@
+package commands
+
+import (
+	"encoding/json"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/internal/server/poolsite"
+	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/pooltest"
+)
+
+var annTheMiner, benTheMiner = pooltest.Miner("ann"), pooltest.Miner("ben")
+
+// verifyBalance runs the command on a federation's folder, without a data folder. Later flags take precedence.
+func verifyBalance(t *testing.T, f *pooltest.Federation, miner string, flags ...string) outcome {
+	args := []string{"verify", "balance", miner, "--mirror", string(f.Folder), "--federation", f.ID.String()}
+	return execute(t, "", "", append(args, flags...)...)
+}
+
+func TestVerifyBalanceReportsWhatItVerifiedAndWhatItDidNot(t *testing.T) {
+	t.Parallel()
+	f := pooltest.New(t)
+	reward := f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000, benTheMiner: 400})
+	expected := f.Add(f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000}), pool.Batch)
+	expected.Height = 0
+	f.Publish(f.Add(reward, pool.Provisional), expected,
+		f.Add(f.UTXO(map[string]bitcoin.Sat{annTheMiner: 70_000}), pool.Carry),
+		f.Add(f.UTXO(map[string]bitcoin.Sat{benTheMiner: 50_000_000}), pool.Undecided))
+	mirror := httptest.NewServer(poolsite.Handler(f.Folder))
+	defer mirror.Close()
+
+	verifyBalance(t, f, annTheMiner+".rig1", "--mirror", mirror.URL).want(t, cli.ExitOK,
+		`^statement +signed by the federation at block 1234; 3 h \d+ min old`, `^block +`+f.Block.String(),
+		`^provisional +0.01000000 BTC`, `^credited +0.00070000 BTC`, `^in flight +0.00000000 BTC`,
+		`^undecided +0.50000000 BTC`, `^without a will +0.00000000 BTC`, `^payout +reaches the threshold`,
+		reward.OutPoint.String()+` +provisional +0.01000000 +passed +not checked +passed .* from block 1200$`,
+		`^Not checked:\n +- that the UTXOs and the block exist`)
+	verifyBalance(t, f, benTheMiner).want(t, cli.ExitOK,
+		`^threshold +0.00003100 BTC at 1 sat/vB`, `^payout +below the threshold`, `^without a will +0.00000400 BTC`)
+	verifyBalance(t, f, "typo").want(t, cli.ExitOK, `^payout +none: the login`, `^provisional +0.00000000 BTC`)
+
+	var view struct{ Height, UncoveredSat, ThresholdSat, UndecidedSat int64 }
+	if err := json.Unmarshal([]byte(verifyBalance(t, f, benTheMiner, "--json").stdout), &view); err != nil {
+		t.Fatal(err)
+	}
+	if view.Height != 1234 || view.UncoveredSat != 400 || view.ThresholdSat != 3100 || view.UndecidedSat != 50_000_000 {
+		t.Errorf("JSON = %+v, want the figures of the text", view)
+	}
+}
+
+func TestVerifyBalanceRefusesForgedWills(t *testing.T) {
+	t.Parallel()
+	owners := map[string]bitcoin.Sat{annTheMiner: 1_000_000}
+	for problem, forge := range map[string]func(*pooltest.Federation, pool.UTXO) pool.Entry{
+		"its signature is wrong": func(f *pooltest.Federation, u pool.UTXO) pool.Entry {
+			forger := *f
+			forger.Key = "forger"
+			return forger.Add(u, pool.Carry)
+		},
+		"it spends .* instead of": func(f *pooltest.Federation, u pool.UTXO) pool.Entry {
+			e := f.Add(u, pool.Carry)
+			e.Will = f.Add(f.UTXO(owners), pool.Carry).Will
+			return e
+		},
+	} {
+		f := pooltest.New(t)
+		f.Publish(forge(f, f.UTXO(owners)))
+		verifyBalance(t, f, annTheMiner).
+			want(t, cli.ExitError, problem, `^without a will +0.01000000 BTC`, ` failed +-$`)
+	}
+}
+
+func TestVerifyBalanceDistinguishesMissingFilesFromInvalidFiles(t *testing.T) {
+	t.Parallel()
+	f := pooltest.New(t)
+	verifyBalance(t, f, annTheMiner).want(t, cli.ExitNotReady, "latest")
+	e := f.Add(f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000}), pool.Carry)
+	f.Time = time.Now().Add(-100 * time.Hour)
+	f.Publish(e)
+	verifyBalance(t, f, annTheMiner, "--federation", strings.Repeat("1", 64)).
+		want(t, cli.ExitError, "check --federation")
+	verifyBalance(t, f, annTheMiner, "--federation", "9d26").want(t, cli.ExitUsage, "64 hexadecimal digits")
+	for _, missing := range [][2]string{
+		{pool.WillFolder(e.Will), `^without a will +0.01000000 BTC`},
+		{pool.TableFolder(e.Index), `^credited +0.00000000 BTC.*\n.*\nunverified +0.01000000 BTC`},
+	} {
+		if err := f.Folder.Remove(missing[0]); err != nil {
+			t.Fatal(err)
+		}
+		verifyBalance(t, f, annTheMiner).want(t, cli.ExitNotReady, missing[1], "4 days old")
+	}
+}
+
+func TestAKnownAddressRefusesOlderKeysAndForgedSuccessors(t *testing.T) {
+	t.Parallel()
+	f := pooltest.New(t)
+	first, formerMembers := f.Key.Address(), *f
+	address := func(known string) outcome {
+		return execute(t, "", "", "pool", "address", "--mirror", string(f.Folder), "--federation", f.ID.String(),
+			"--known-address", known)
+	}
+	f.Rotate("second")
+	f.Publish()
+	address(first).want(t, cli.ExitOK, "^"+f.Key.Address()+"$")
+	address(annTheMiner).want(t, cli.ExitUsage, "not your own")
+	formerMembers.Publish()
+	address(f.Key.Address()).want(t, cli.ExitError, "does not descend")
+	formerMembers.Rotate("forged")
+	formerMembers.Publish()
+	verifyBalance(t, f, annTheMiner, "--known-address", f.Key.Address()).want(t, cli.ExitError, "does not descend")
+}
+
+func TestAMinerIsPaidByAWatchtowerBesideBitcoind(t *testing.T) {
+	level.Need(t, level.CI)
+	t.Parallel()
+	f, node := pooltest.New(t), kit.NewBitcoind(t)
+	node.Start(t, f.Key.Address())
+	chain := []string{
+		"--chain-url", "http://" + node.Addr, "--chain-user", kit.RPCUser, "--chain-password-file", node.PasswordFile(),
+	}
+	block := node.Block(t, node.Mine(t, 1)[0])
+	coinbase := block.Transactions[0]
+	u := f.UTXO(map[string]bitcoin.Sat{annTheMiner: bitcoin.Sat(coinbase.TxOut[0].Value)})
+	invented := f.Add(u, pool.Provisional)
+	u.OutPoint = wire.OutPoint{Hash: coinbase.TxHash()}
+	e := f.Add(u, pool.Provisional)
+	err := node.Call(t.Context(), &e.Height, "getblockcount")
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.Height = e.Height
+	f.Publish(e)
+	verifyBalance(t, f, annTheMiner, chain...).want(t, cli.ExitError, "not in your node's best chain")
+	f.Block = block.BlockHash()
+	f.Publish(invented)
+	verifyBalance(t, f, annTheMiner, chain...).want(t, cli.ExitError, "never existed", `^provisional +0.00000000 BTC`)
+	f.Publish(e)
+	verifyBalance(t, f, annTheMiner, chain...).want(t, cli.ExitOK, `passed +passed +passed`)
+
+	mirror := httptest.NewServer(poolsite.Handler(f.Folder))
+	folder := filepath.Join(t.TempDir(), "watchtower")
+	watchtower := append([]string{
+		"pool", "watchtower", folder, "--once", "--mirror", mirror.URL,
+		"--federation", f.ID.String(), "--network", "regtest",
+	}, chain...)
+	execute(t, "", "", watchtower...).want(t, cli.ExitOK, "new statement")
+	mirror.Close()
+	verifyBalance(t, f, annTheMiner, "--mirror", folder).want(t, cli.ExitOK, `^without a will +0.00000000 BTC`)
+	for _, blocks := range []int{int(pooltest.Terms.WillDelay), 1} { // until the trunk, and then a rung, can be sent
+		node.Mine(t, blocks)
+		execute(t, "", "", watchtower...).want(t, cli.ExitNotReady, "sent a transaction of a will")
+	}
+	node.Mine(t, 1)
+	var found struct{ Unspents []any }
+	err = node.Call(t.Context(), &found, "scantxoutset", "start", []string{"addr(" + annTheMiner + ")"})
+	if err != nil || len(found.Unspents) != 1 {
+		t.Errorf("the miner has %d outputs, %v; want 1", len(found.Unspents), err)
+	}
+}
