@@ -7,12 +7,11 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
+	"github.com/frostfed/frostfed/test/testutil/cputime"
 )
 
 // BenchmarkSign measures Key.Sign in real time. Four members run in this process, with TCP and their own databases.
@@ -64,10 +63,10 @@ func BenchmarkFlood(b *testing.B) {
 		b.ReportMetric(float64(liveMemory().HeapAlloc)/(1<<20), unit)
 	}
 	b.ResetTimer()
-	start := processorTime(b)
+	start := cputime.Used()
 	flood(b.N/10, "MiB-at-tenth")
 	flood(b.N-b.N/10, "MiB-at-end")
-	b.ReportMetric(float64(b.N)/(processorTime(b)-start).Seconds(), "signatures/cpu-s")
+	b.ReportMetric(float64(b.N)/(cputime.Used()-start).Seconds(), "signatures/cpu-s")
 }
 
 // liveMemory collects all garbage, and describes what remains.
@@ -77,13 +76,4 @@ func liveMemory() runtime.MemStats {
 	runtime.GC() // A sync.Pool keeps its buffers for one more cycle.
 	runtime.ReadMemStats(&stats)
 	return stats
-}
-
-// processorTime returns the time that this process has computed.
-func processorTime(tb testing.TB) time.Duration {
-	var usage syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
-		tb.Fatal(err)
-	}
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }

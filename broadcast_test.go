@@ -15,20 +15,21 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/internal/base/barehost"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestKeyGenerationBroadcastsOnEchosOwnStream(t *testing.T) {
 	t.Parallel()
 	configs, cards := initMembers(t, "alice", "bob")
 	for _, cfg := range configs {
-		must(t, "Found", frostfed.Found(t.Context(), cfg, byCards(cards...)))
+		must.Succeed(t, "Found", frostfed.Found(t.Context(), cfg, byCards(cards...)))
 	}
 	identity, err := frostfed.Identity(configs[0])
-	must(t, "Identity", err)
+	must.Succeed(t, "Identity", err)
 	recorder := &recordingHost{written: make(map[protocol.ID][]byte)}
 	recorder.Host, err = barehost.New(barehost.Config{Identity: identity, Listen: true})
-	must(t, "start a host", err)
-	t.Cleanup(func() { must(t, "close the host", recorder.Close()) })
+	must.Succeed(t, "start a host", err)
+	t.Cleanup(func() { must.Succeed(t, "close the host", recorder.Close()) })
 	configs[0].Host, configs[0].Listen = recorder, nil
 
 	alice := open(t, configs[0])

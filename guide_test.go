@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/test/testutil/docblock"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var updateGuide = flag.Bool("update", false, "write the examples into README.md and the guides in docs/library")
@@ -20,7 +21,7 @@ func TestGuideShowsTheExamples(t *testing.T) {
 
 func TestReadmeShowsCodeThatCompiles(t *testing.T) {
 	source, err := os.ReadFile("readme_test.go")
-	must(t, "read the code", err)
+	must.Succeed(t, "read the code", err)
 
 	body := regexp.MustCompile(`(?s)error\) \{(\n.*\n)\}\n$`).FindSubmatch(source)[1]
 	code := strings.ReplaceAll(string(body), "\n\t", "\n")
@@ -29,7 +30,7 @@ func TestReadmeShowsCodeThatCompiles(t *testing.T) {
 
 func checkGuide(t *testing.T, page, file string) {
 	source, err := os.ReadFile(file)
-	must(t, "read the examples", err)
+	must.Succeed(t, "read the examples", err)
 	function := regexp.MustCompile(`(?ms)^func (Example\w*)\(\) \{(?:(?:\n\tvar [^\n]*)+\n)?(\n.*?\n)\}$`)
 	examples := function.FindAllStringSubmatch(string(source), -1)
 	for _, example := range examples {
@@ -37,7 +38,7 @@ func checkGuide(t *testing.T, page, file string) {
 		docblock.Check(t, page, example[1], "```go"+code+"```", *updateGuide)
 	}
 	text, err := os.ReadFile(page)
-	must(t, "read the guide", err)
+	must.Succeed(t, "read the guide", err)
 	if got := strings.Count(string(text), "```go\n"); got != len(examples) {
 		t.Errorf("%s has %d blocks of Go, want one for each of the %d examples", page, got, len(examples))
 	}

@@ -18,6 +18,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // patience limits the calls that must succeed.
@@ -27,13 +28,6 @@ func patient(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	t.Cleanup(cancel)
 	return ctx
-}
-
-func must(t *testing.T, action string, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatalf("%s failed: %v", action, err)
-	}
 }
 
 func wantError(t *testing.T, action string, got, want error) {
@@ -70,7 +64,7 @@ func initMembers(t *testing.T, names ...string) (configs []frostfed.Config, card
 	for _, name := range names {
 		cfg := newConfig(t)
 		card, err := frostfed.Init(cfg, name)
-		must(t, "Init "+name, err)
+		must.Succeed(t, "Init "+name, err)
 		configs, cards = append(configs, cfg), append(cards, card)
 	}
 	return configs, cards
@@ -83,8 +77,8 @@ func open(t *testing.T, cfg frostfed.Config, seeds ...*frostfed.Member) *frostfe
 		cfg.Seeds = append(cfg.Seeds, seed.Addrs()...)
 	}
 	m, err := frostfed.Open(t.Context(), cfg)
-	must(t, "Open", err)
-	t.Cleanup(func() { must(t, "Close", m.Close()) })
+	must.Succeed(t, "Open", err)
+	t.Cleanup(func() { must.Succeed(t, "Close", m.Close()) })
 	return m
 }
 
@@ -103,7 +97,7 @@ func together(n int, f func(i int) error) []error {
 func makeKey(t *testing.T, name string, members ...*frostfed.Member) *frostfed.Key {
 	t.Helper()
 	ctx, keys := patient(t), make([]*frostfed.Key, len(members))
-	must(t, "EnsureKey", errors.Join(together(len(members), func(i int) (err error) {
+	must.Succeed(t, "EnsureKey", errors.Join(together(len(members), func(i int) (err error) {
 		keys[i], err = members[i].EnsureKey(ctx, name)
 		return err
 	})...))
@@ -114,7 +108,7 @@ func makeKey(t *testing.T, name string, members ...*frostfed.Member) *frostfed.K
 func keyAt(t *testing.T, m *frostfed.Member, name string) *frostfed.Key {
 	t.Helper()
 	key, err := m.Key(patient(t), name)
-	must(t, "Key", err)
+	must.Succeed(t, "Key", err)
 	return key
 }
 
@@ -143,8 +137,8 @@ func verify(public, message, signature []byte) error {
 func signAndVerify(t *testing.T, key *frostfed.Key, public []byte, text string, opts ...frostfed.SignOption) []byte {
 	t.Helper()
 	signature, err := key.Sign(patient(t), hash(text), opts...)
-	must(t, "sign "+text, err)
-	must(t, "verify "+text, verify(public, hash(text), signature))
+	must.Succeed(t, "sign "+text, err)
+	must.Succeed(t, "verify "+text, verify(public, hash(text), signature))
 	return signature
 }
 
@@ -184,7 +178,7 @@ func vote(t *testing.T, c *frostfedtest.Cluster, name string, p *pb.Proposal, vo
 	} else {
 		_, err = c.Server(name).Client().RejectProposal(patient(t), &pb.RejectProposalRequest{Name: p.Name})
 	}
-	must(t, "voting", err)
+	must.Succeed(t, "voting", err)
 }
 
 // validators gives each member the validator that a function returns for its name.

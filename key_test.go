@@ -25,20 +25,21 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // newSpend returns a PSBT that spends a Taproot output whose internal key is public, and that output.
 func newSpend(t *testing.T, public []byte) (*psbt.Packet, *wire.TxOut) {
 	t.Helper()
 	internal, err := schnorr.ParsePubKey(public)
-	must(t, "parse the public key", err)
+	must.Succeed(t, "parse the public key", err)
 	script, err := txscript.PayToTaprootScript(txscript.ComputeTaprootKeyNoScript(internal))
-	must(t, "make the script", err)
+	must.Succeed(t, "make the script", err)
 	tx := wire.NewMsgTx(2)
 	tx.AddTxIn(wire.NewTxIn(&wire.OutPoint{Index: 1}, nil, nil))
 	tx.AddTxOut(wire.NewTxOut(9_000, script))
 	packet, err := psbt.NewFromUnsignedTx(tx)
-	must(t, "make the PSBT", err)
+	must.Succeed(t, "make the PSBT", err)
 	packet.Inputs[0].WitnessUtxo, packet.Inputs[0].TaprootInternalKey = wire.NewTxOut(10_000, script), public
 	return packet, packet.Inputs[0].WitnessUtxo
 }
@@ -75,11 +76,11 @@ func TestKeys(t *testing.T) {
 	t.Run("a signed PSBT passes the script interpreter", func(t *testing.T) {
 		packet, spent := newSpend(t, key.PublicKey())
 		signed, err := key.SignPSBT(ctx, packet)
-		must(t, "SignPSBT", err)
-		must(t, "finalize", psbt.MaybeFinalizeAll(signed))
+		must.Succeed(t, "SignPSBT", err)
+		must.Succeed(t, "finalize", psbt.MaybeFinalizeAll(signed))
 		tx, err := psbt.Extract(signed)
-		must(t, "extract", err)
-		must(t, "run the script", bitcoin.Verify(tx, []*wire.TxOut{spent}))
+		must.Succeed(t, "extract", err)
+		must.Succeed(t, "run the script", bitcoin.Verify(tx, []*wire.TxOut{spent}))
 		if packet.Inputs[0].TaprootKeySpendSig != nil {
 			t.Error("SignPSBT has changed its argument, want a copy")
 		}
@@ -90,12 +91,12 @@ func TestKeys(t *testing.T) {
 
 	t.Run("a message verifies for the address of its index", func(t *testing.T) {
 		signature, err := key.SignMessage(ctx, 5, []byte("we hold this"))
-		must(t, "SignMessage", err)
+		must.Succeed(t, "SignMessage", err)
 		address, err := key.Address(5)
-		must(t, "Address", err)
+		must.Succeed(t, "Address", err)
 		script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
-		must(t, "parse the address", err)
-		must(t, "verify", bitcoin.VerifyBIP322(script, []byte("we hold this"), signature))
+		must.Succeed(t, "parse the address", err)
+		must.Succeed(t, "verify", bitcoin.VerifyBIP322(script, []byte("we hold this"), signature))
 		if descriptor, err := key.Descriptor(); !strings.HasPrefix(descriptor, "tr(tpub") {
 			t.Errorf("Descriptor = %q, %v; want tr(tpub...)", descriptor, err)
 		}
@@ -103,29 +104,29 @@ func TestKeys(t *testing.T) {
 
 	t.Run("a path and a tweak select the key that signs", func(t *testing.T) {
 		address, err := key.Address(5)
-		must(t, "Address", err)
+		must.Succeed(t, "Address", err)
 		script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
-		must(t, "parse the address", err)
+		must.Succeed(t, "parse the address", err)
 		signAndVerify(t, key, script[2:], "child", frostfed.WithPath(0, 5), frostfed.WithTaproot(nil))
 
 		internal, err := schnorr.ParsePubKey(key.PublicKey())
-		must(t, "parse the group key", err)
+		must.Succeed(t, "parse the group key", err)
 		script, err = txscript.PayToTaprootScript(txscript.ComputeTaprootOutputKey(internal, hash("tree")))
-		must(t, "make the script", err)
+		must.Succeed(t, "make the script", err)
 		signature, err := key.SignMessage(ctx, 0, nil, frostfed.WithPath(), frostfed.WithTaproot(hash("tree")))
-		must(t, "SignMessage", err)
-		must(t, "verify", bitcoin.VerifyBIP322(script, nil, signature))
+		must.Succeed(t, "SignMessage", err)
+		must.Succeed(t, "verify", bitcoin.VerifyBIP322(script, nil, signature))
 	})
 
 	t.Run("an Ed25519 key signs a certificate", func(t *testing.T) {
 		signer, err := edKey.Signer(ctx)
-		must(t, "Signer", err)
+		must.Succeed(t, "Signer", err)
 		template := &x509.Certificate{SerialNumber: big.NewInt(1), IsCA: true, BasicConstraintsValid: true}
 		der, err := x509.CreateCertificate(rand.Reader, template, template, signer.Public(), signer)
-		must(t, "CreateCertificate", err)
+		must.Succeed(t, "CreateCertificate", err)
 		certificate, err := x509.ParseCertificate(der)
-		must(t, "ParseCertificate", err)
-		must(t, "verify", certificate.CheckSignatureFrom(certificate))
+		must.Succeed(t, "ParseCertificate", err)
+		must.Succeed(t, "verify", certificate.CheckSignatureFrom(certificate))
 		if _, err := signer.Sign(nil, make([]byte, 64), &ed25519.Options{Hash: crypto.SHA512}); err == nil {
 			t.Error("signing with Ed25519ph succeeded, want an error")
 		}
@@ -174,7 +175,7 @@ func TestKeys(t *testing.T) {
 
 	t.Run("zero options change nothing", func(t *testing.T) {
 		same, err := m.EnsureKey(ctx, "bridge", frostfed.KeyOption{})
-		must(t, "EnsureKey", err)
+		must.Succeed(t, "EnsureKey", err)
 		signAndVerify(t, same, key.PublicKey(), "no options", frostfed.SignOption{})
 	})
 
@@ -190,7 +191,7 @@ func TestKeys(t *testing.T) {
 		wantError(t, "EnsureKey after Retire", err, frostfed.ErrUnknownKey)
 		_, err = m.Key(ctx, "bridge")
 		wantError(t, "Key after Retire", err, frostfed.ErrUnknownKey)
-		must(t, "Retire the old key again", m.Retire(ctx, "bridge"))
+		must.Succeed(t, "Retire the old key again", m.Retire(ctx, "bridge"))
 		for _, name := range []string{"", "never-made", "treasury/1"} {
 			wantError(t, "Retire "+name, m.Retire(ctx, name), frostfed.ErrUnknownKey)
 		}
@@ -329,7 +330,7 @@ func TestRacingOrdersAreEachSignedOnce(t *testing.T) {
 	public, names, ctx := c.EnsureKey("orders", frostfed.WithOnce()).PublicKey(), c.Names(), patient(t)
 	keys := []*frostfed.Key{keyAt(t, c.Member(names[0]), "orders"), keyAt(t, c.Member(names[1]), "orders")}
 	var signed [orders][2][]byte
-	must(t, "sign", errors.Join(together(2*orders, func(i int) error {
+	must.Succeed(t, "sign", errors.Join(together(2*orders, func(i int) error {
 		key, reference := keys[i%2], fmt.Sprint(i/2)
 		message, order := hash(reference+names[i%2]), frostfed.WithReference(reference)
 		signature, err := key.Sign(ctx, message, order)

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/p2p"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A card and a charter cannot be changed once the other members have them. So each call that stores something must
@@ -24,14 +25,14 @@ func TestWrongConfigIsRefusedBeforeAnythingIsStored(t *testing.T) {
 	// Alice has run, bob has founded but never run, and carol has only a card.
 	configs, cards := initMembers(t, "alice", "bob", "carol")
 	alice, bob, carol := configs[0], configs[1], configs[2]
-	must(t, "Found as alice", frostfed.Found(ctx, alice, byCards(cards...)))
-	must(t, "Found as bob", frostfed.Found(ctx, bob, byCards(cards...)))
+	must.Succeed(t, "Found as alice", frostfed.Found(ctx, alice, byCards(cards...)))
+	must.Succeed(t, "Found as bob", frostfed.Found(ctx, bob, byCards(cards...)))
 	m := open(t, alice)
 	invitation, err := m.Invite(ctx)
-	must(t, "Invite", err)
-	must(t, "Close", m.Close())
+	must.Succeed(t, "Invite", err)
+	must.Succeed(t, "Close", m.Close())
 	charter, err := os.ReadFile(filepath.Join(alice.Dir, "charter.toml"))
-	must(t, "read the charter", err)
+	must.Succeed(t, "read the charter", err)
 
 	found := func(how frostfed.Founding) func(frostfed.Config) error {
 		return func(cfg frostfed.Config) error { return frostfed.Found(ctx, cfg, how) }
@@ -60,7 +61,7 @@ func TestWrongConfigIsRefusedBeforeAnythingIsStored(t *testing.T) {
 	}
 
 	stranger, err := barehost.New(barehost.Config{})
-	must(t, "start a host", err)
+	must.Succeed(t, "start a host", err)
 	defer stranger.Close()
 	strangerID := "/p2p/" + stranger.ID().String()
 	tor := p2p.Proxy{Address: "127.0.0.1:9050"}
@@ -118,7 +119,7 @@ func TestCardGetsAnAbsentAddressOnlyIfItIsAnnounced(t *testing.T) {
 
 	cfg.Announce = cfg.Listen
 	_, err = frostfed.Init(cfg, "alice")
-	must(t, "Init for another machine", err)
+	must.Succeed(t, "Init for another machine", err)
 }
 
 // readTree returns the content of each file below a folder, by path. A folder has empty content.
@@ -134,6 +135,6 @@ func readTree(t *testing.T, root string) map[string]string {
 		tree[path] = string(content)
 		return err
 	})
-	must(t, "read "+root, err)
+	must.Succeed(t, "read "+root, err)
 	return tree
 }

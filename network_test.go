@@ -24,6 +24,7 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // This tests rule G12 for a charter without a network.
@@ -36,7 +37,7 @@ func TestWithoutANetworkAllThatNeedsOneFails(t *testing.T) {
 	for _, cfg := range configs {
 		var log strings.Builder
 		cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
-		must(t, "Found", frostfed.Found(ctx, cfg, founding))
+		must.Succeed(t, "Found", frostfed.Found(ctx, cfg, founding))
 		if !strings.Contains(log.String(), "no Bitcoin network") {
 			t.Errorf("Found logs %q, want to read that there is no network", &log)
 		}
@@ -44,10 +45,10 @@ func TestWithoutANetworkAllThatNeedsOneFails(t *testing.T) {
 	alice := open(t, configs[0])
 	key := makeKey(t, "k", alice, open(t, configs[1], alice))
 	signAndVerify(t, key, key.PublicKey(), "a hash needs no network")
-	must(t, "Backup", frostfed.Backup(configs[0], filepath.Join(t.TempDir(), "backup")))
+	must.Succeed(t, "Backup", frostfed.Backup(configs[0], filepath.Join(t.TempDir(), "backup")))
 
 	s, err := server.Start(alice, server.Config{})
-	must(t, "start the server", err)
+	must.Succeed(t, "start the server", err)
 	errorOf := func(_ any, err error) error { return err }
 	request := func(r *pb.SigningRequest) error {
 		r.Key = "keys/k"
@@ -55,7 +56,7 @@ func TestWithoutANetworkAllThatNeedsOneFails(t *testing.T) {
 	}
 	packet, _ := newSpend(t, key.PublicKey())
 	raw, err := bitcoin.EncodePSBT(packet)
-	must(t, "encode the PSBT", err)
+	must.Succeed(t, "encode the PSBT", err)
 	psbt := &pb.SigningRequest{Payload: &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: raw}}}
 	message := &pb.SigningRequest{Payload: &pb.SigningRequest_Bip322_{Bip322: &pb.SigningRequest_Bip322{}}}
 	addresses := &pb.ListAddressesRequest{Parent: "keys/k"}
@@ -82,11 +83,11 @@ func TestWithoutANetworkAllThatNeedsOneFails(t *testing.T) {
 			script.Args = append(script.Args, decryptSeed(t, cfg))
 		}
 		output, err := script.Output()
-		must(t, "recover_keys.py", err)
+		must.Succeed(t, "recover_keys.py", err)
 		var recovered []map[string]string
-		must(t, "parse its output", json.Unmarshal(output, &recovered))
+		must.Succeed(t, "parse its output", json.Unmarshal(output, &recovered))
 		secret, err := hex.DecodeString(recovered[len(recovered)-1]["secret_key"])
-		must(t, "parse the newest key", err)
+		must.Succeed(t, "parse the newest key", err)
 		_, public := btcec.PrivKeyFromBytes(secret)
 		if !bytes.Equal(public.SerializeCompressed()[1:], key.PublicKey()) {
 			t.Errorf("the script prints %s, want the secret of %x last", output, key.PublicKey())
@@ -97,14 +98,14 @@ func TestWithoutANetworkAllThatNeedsOneFails(t *testing.T) {
 // decryptSeed returns the path of a new file with a member's secret seed.
 func decryptSeed(t *testing.T, cfg frostfed.Config) string {
 	encrypted, err := os.ReadFile(filepath.Join(cfg.Dir, "keys", "seed.age"))
-	must(t, "read the seed", err)
+	must.Succeed(t, "read the seed", err)
 	identity, err := age.NewScryptIdentity(string(cfg.Passphrase))
-	must(t, "use the passphrase", err)
+	must.Succeed(t, "use the passphrase", err)
 	reader, err := age.Decrypt(armor.NewReader(bytes.NewReader(encrypted)), identity)
-	must(t, "open the seed", err)
+	must.Succeed(t, "open the seed", err)
 	seed, err := io.ReadAll(reader)
-	must(t, "decrypt the seed", err)
+	must.Succeed(t, "decrypt the seed", err)
 	path := filepath.Join(t.TempDir(), "seed.txt")
-	must(t, "write the seed", os.WriteFile(path, seed, 0o600))
+	must.Succeed(t, "write the seed", os.WriteFile(path, seed, 0o600))
 	return path
 }

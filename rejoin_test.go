@@ -12,20 +12,21 @@ import (
 	"github.com/frostfed/frostfed/internal/server/access"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestInvitationThatTheMembersFilesContradictIsRefused(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2)
 	fresh, err := c.Member("member2").Invite(patient(t))
-	must(t, "Invite", err)
+	must.Succeed(t, "Invite", err)
 	genuine, err := fresh.Fingerprint()
-	must(t, "Fingerprint", err)
+	must.Succeed(t, "Fingerprint", err)
 	parsed, err := membership.ParseInvitation(string(fresh))
-	must(t, "ParseInvitation", err)
+	must.Succeed(t, "ParseInvitation", err)
 	forge := func(number uint32, members ...*membership.Card) frostfed.Invitation {
 		v, err := membership.NewInvitation(parsed.Charter, number, members, members[0].NodeID(), nil)
-		must(t, "NewInvitation", err)
+		must.Succeed(t, "NewInvitation", err)
 		if v.Fingerprint() == genuine {
 			t.Errorf("a false committee %d has the genuine fingerprint", number)
 		}
@@ -35,7 +36,7 @@ func TestInvitationThatTheMembersFilesContradictIsRefused(t *testing.T) {
 
 	cfg := c.Config("member1")
 	c.Stop("member1")
-	must(t, "delete the database", os.RemoveAll(filepath.Join(cfg.Dir, "state")))
+	must.Succeed(t, "delete the database", os.RemoveAll(filepath.Join(cfg.Dir, "state")))
 	wantRefusals := func(file string) {
 		for _, invitation := range []frostfed.Invitation{older, other} {
 			wantError(t, "Rejoin beside "+file, frostfed.Rejoin(cfg, invitation), frostfed.ErrStaleInvitation)
@@ -44,24 +45,24 @@ func TestInvitationThatTheMembersFilesContradictIsRefused(t *testing.T) {
 	}
 	wantRefusals("the recovery file")
 	cfg.RecoveryCopy = filepath.Join(t.TempDir(), "copy.json")
-	must(t, "move the recovery file", os.Rename(filepath.Join(cfg.Dir, "recovery.json"), cfg.RecoveryCopy))
+	must.Succeed(t, "move the recovery file", os.Rename(filepath.Join(cfg.Dir, "recovery.json"), cfg.RecoveryCopy))
 	wantRefusals("its copy")
 	_, err = frostfed.Open(t.Context(), cfg)
 	wantError(t, "Open after the refusals", err, frostfed.ErrDatabaseLost)
 
 	cfg.RecoveryCopy = ""
 	tokens := filepath.Join(cfg.Dir, access.TokenFile)
-	must(t, "put back old tokens", os.WriteFile(tokens, []byte("[]"), 0o600))
-	must(t, "Rejoin", frostfed.Rejoin(cfg, fresh))
+	must.Succeed(t, "put back old tokens", os.WriteFile(tokens, []byte("[]"), 0o600))
+	must.Succeed(t, "Rejoin", frostfed.Rejoin(cfg, fresh))
 	_, err = os.Stat(tokens)
 	wantError(t, "the tokens after Rejoin", err, os.ErrNotExist)
 	wantError(t, "Join with an older invitation", frostfed.Join(cfg, older), frostfed.ErrStaleInvitation)
 	wantError(t, "Rejoin with an older invitation", frostfed.Rejoin(cfg, older), frostfed.ErrStaleInvitation)
 
-	must(t, "Rejoin with a false number", frostfed.Rejoin(cfg, forge(99, parsed.Members...)))
+	must.Succeed(t, "Rejoin with a false number", frostfed.Rejoin(cfg, forge(99, parsed.Members...)))
 	wantError(t, "Rejoin after a false number", frostfed.Rejoin(cfg, fresh), frostfed.ErrStaleInvitation)
-	must(t, "follow the advice", os.WriteFile(filepath.Join(cfg.Dir, "invitation.txt"), []byte(fresh), 0o600))
-	must(t, "Rejoin after the advice", frostfed.Rejoin(cfg, fresh))
+	must.Succeed(t, "follow the advice", os.WriteFile(filepath.Join(cfg.Dir, "invitation.txt"), []byte(fresh), 0o600))
+	must.Succeed(t, "Rejoin after the advice", frostfed.Rejoin(cfg, fresh))
 }
 
 // TestLogContinuesAfterAllMembersHaveRejoined follows "All members were rolled back" in docs/run/recover.md.
@@ -74,14 +75,14 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 		c.Stop(name)
 	}
 	invitation, err := c.Start("member1").Invite(patient(t))
-	must(t, "Invite", err)
+	must.Succeed(t, "Invite", err)
 	c.Stop("member1")
 	for _, name := range c.Names() {
-		must(t, "Rejoin", frostfed.Rejoin(c.Config(name), invitation))
+		must.Succeed(t, "Rejoin", frostfed.Rejoin(c.Config(name), invitation))
 		c.Start(name)
 	}
 	for _, name := range c.Names()[:3] {
-		must(t, "ForceVoting", c.Member(name).ForceVoting(patient(t)))
+		must.Succeed(t, "ForceVoting", c.Member(name).ForceVoting(patient(t)))
 	}
 	c.Settle()
 	// This decision ends the restore of t members. They must not echo in a ceremony that begins before that (K2).
@@ -95,17 +96,17 @@ func TestMemberSignsAgainFromTheLibrarysBackup(t *testing.T) {
 	c := frostfedtest.NewCluster(t, 4)
 	public := c.EnsureKey("k").PublicKey()
 	cfg, path := c.Config("member4"), filepath.Join(t.TempDir(), "backup")
-	must(t, "Backup", frostfed.Backup(cfg, path))
+	must.Succeed(t, "Backup", frostfed.Backup(cfg, path))
 	wantError(t, "Backup to the same file", frostfed.Backup(cfg, path), backup.ErrExists)
 
 	c.Stop("member4")
-	must(t, "lose the disk", os.RemoveAll(cfg.Dir))
+	must.Succeed(t, "lose the disk", os.RemoveAll(cfg.Dir))
 	opened, err := backup.Open(path, cfg.Passphrase)
-	must(t, "open the backup", err)
-	must(t, "restore the backup", opened.Restore(cfg.Dir, cfg.Passphrase, cfg.WorkFactor))
+	must.Succeed(t, "open the backup", err)
+	must.Succeed(t, "restore the backup", opened.Restore(cfg.Dir, cfg.Passphrase, cfg.WorkFactor))
 	invitation, err := c.Member("member1").Invite(patient(t))
-	must(t, "Invite", err)
-	must(t, "Rejoin", frostfed.Rejoin(cfg, invitation))
+	must.Succeed(t, "Invite", err)
+	must.Succeed(t, "Rejoin", frostfed.Rejoin(cfg, invitation))
 	c.Start("member4")
 	c.Settle()
 	c.Stop("member1")

@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/base/tcphook"
+	"github.com/frostfed/frostfed/test/testutil/cputime"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/virtualnet"
 )
@@ -119,7 +120,7 @@ func (c *crowd) configure(name string, cfg *frostfed.Config) {
 func (c *crowd) count() counters {
 	return counters{
 		at:        time.Now(),
-		processor: processorTime(c.t),
+		processor: cputime.Used(),
 		sent:      c.internet.Sent(),
 		payload:   c.internet.Payload(),
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/errno"
 	"github.com/frostfed/frostfed/protocols/membership/founding"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func byCards(cards ...frostfed.Card) frostfed.Founding {
@@ -55,7 +56,7 @@ func TestFoundersWithACodeSeeOneCheckAndThenSign(t *testing.T) {
 	t.Parallel()
 	configs, _ := initMembers(t, "alice", "bob", "carol")
 	summaries, errs := foundByCode(t, configs, func(int) bool { return true })
-	must(t, "Found", errors.Join(errs...))
+	must.Succeed(t, "Found", errors.Join(errs...))
 	for i, s := range summaries {
 		founders := slices.Sorted(slices.Values(s.Founders))
 		if s.Check != summaries[0].Check || len(s.Check) != 9 || s.Name != "test" || s.Network != "signet" ||
@@ -135,8 +136,8 @@ func TestSetupRefusesBadInputAndChangesNothing(t *testing.T) {
 	_, err = frostfed.Open(ctx, alice)
 	wantError(t, "Open after the failed calls", err, frostfed.ErrNoFederation)
 
-	must(t, "Found", frostfed.Found(ctx, alice, byCards(cards...)))
-	must(t, "the same Found again", frostfed.Found(ctx, alice, byCards(cards[2], cards[1], cards[0])))
+	must.Succeed(t, "Found", frostfed.Found(ctx, alice, byCards(cards...)))
+	must.Succeed(t, "the same Found again", frostfed.Found(ctx, alice, byCards(cards[2], cards[1], cards[0])))
 	wantError(t, "Found with other cards", frostfed.Found(ctx, alice, byCards(cards[:2]...)), frostfed.ErrFederated)
 
 	wrong := alice
@@ -156,12 +157,12 @@ func TestSetupRefusesBadInputAndChangesNothing(t *testing.T) {
 func TestMemberStopsWhenItsDatabaseDisappears(t *testing.T) {
 	t.Parallel()
 	configs, cards := initMembers(t, "alice", "bob")
-	must(t, "Found", frostfed.Found(t.Context(), configs[0], byCards(cards...)))
+	must.Succeed(t, "Found", frostfed.Found(t.Context(), configs[0], byCards(cards...)))
 	m, err := frostfed.Open(t.Context(), configs[0])
-	must(t, "Open", err)
-	must(t, "Err of a running member", m.Err())
+	must.Succeed(t, "Open", err)
+	must.Succeed(t, "Err of a running member", m.Err())
 
-	must(t, "delete the database", os.Remove(filepath.Join(configs[0].Dir, "state", "state.db")))
+	must.Succeed(t, "delete the database", os.Remove(filepath.Join(configs[0].Dir, "state", "state.db")))
 	wantError(t, "Ready", m.Ready(patient(t)), frostfed.ErrDisk)
 	<-m.Done()
 	if err := m.Close(); err == nil {
@@ -174,12 +175,12 @@ func TestMemberRunsOnTheApplicationsOwnHost(t *testing.T) {
 	t.Parallel()
 	configs, cards := initMembers(t, "alice", "bob")
 	for _, cfg := range configs {
-		must(t, "Found", frostfed.Found(t.Context(), cfg, byCards(cards...)))
+		must.Succeed(t, "Found", frostfed.Found(t.Context(), cfg, byCards(cards...)))
 	}
 	newHost := func(identity crypto.PrivKey) host.Host {
 		h, err := barehost.New(barehost.Config{Identity: identity, Listen: true})
-		must(t, "start a host", err)
-		t.Cleanup(func() { must(t, "close the host", h.Close()) })
+		must.Succeed(t, "start a host", err)
+		t.Cleanup(func() { must.Succeed(t, "close the host", h.Close()) })
 		return h
 	}
 	cfg := configs[0]
@@ -188,17 +189,17 @@ func TestMemberRunsOnTheApplicationsOwnHost(t *testing.T) {
 	wantError(t, "Open on a host with another identity", err, frostfed.ErrHost)
 
 	identity, err := frostfed.Identity(cfg)
-	must(t, "Identity", err)
+	must.Succeed(t, "Identity", err)
 	cfg.Host = newHost(identity)
 	_, err = frostfed.Init(cfg, "alice")
 	wantError(t, "Init again, as a program may do at each start", err, frostfed.ErrInitialized)
-	must(t, "Found again, with the host", frostfed.Found(t.Context(), cfg, byCards(cards...)))
+	must.Succeed(t, "Found again, with the host", frostfed.Found(t.Context(), cfg, byCards(cards...)))
 	alice := open(t, cfg)
 	bob := open(t, configs[1], alice)
 	key := makeKey(t, "first", alice, bob)
 	signAndVerify(t, key, key.PublicKey(), "on my own host")
 
-	must(t, "Close", alice.Close())
+	must.Succeed(t, "Close", alice.Close())
 	isOurs := func(id protocol.ID) bool { return strings.HasPrefix(string(id), "/frostfed/") }
 	if handlers := cfg.Host.Mux().Protocols(); slices.ContainsFunc(handlers, isOurs) {
 		t.Errorf("handlers after Close = %v, want none of frostfed", handlers)
@@ -210,24 +211,24 @@ func TestLostDatabaseNeedsARejoinThatOutlastsAFailedOpen(t *testing.T) {
 	t.Parallel()
 	configs, cards := initMembers(t, "alice", "bob")
 	cfg := configs[0]
-	must(t, "Found", frostfed.Found(t.Context(), cfg, byCards(cards...)))
+	must.Succeed(t, "Found", frostfed.Found(t.Context(), cfg, byCards(cards...)))
 	m := open(t, cfg)
 	invitation, err := m.Invite(patient(t))
-	must(t, "Invite", err)
+	must.Succeed(t, "Invite", err)
 	wantError(t, "Rejoin of a running member", frostfed.Rejoin(cfg, invitation), frostfed.ErrLocked)
-	must(t, "Close", m.Close())
+	must.Succeed(t, "Close", m.Close())
 
-	must(t, "delete the database", os.Remove(filepath.Join(cfg.Dir, "state", "state.db")))
+	must.Succeed(t, "delete the database", os.Remove(filepath.Join(cfg.Dir, "state", "state.db")))
 	for range 2 { // neither a refusal nor a Join may let the next Open pass
 		_, err := frostfed.Open(t.Context(), cfg)
 		wantError(t, "Open without the database", err, frostfed.ErrDatabaseLost)
-		must(t, "Join", frostfed.Join(cfg, invitation))
+		must.Succeed(t, "Join", frostfed.Join(cfg, invitation))
 	}
-	must(t, "Rejoin", frostfed.Rejoin(cfg, invitation))
+	must.Succeed(t, "Rejoin", frostfed.Rejoin(cfg, invitation))
 
 	// The member listens only after the new database has been created.
 	squatter, err := barehost.New(barehost.Config{Listen: true})
-	must(t, "start a host", err)
+	must.Succeed(t, "start a host", err)
 	defer squatter.Close()
 	failing := cfg
 	failing.Listen = []string{squatter.Addrs()[0].String()}
@@ -237,7 +238,7 @@ func TestLostDatabaseNeedsARejoinThatOutlastsAFailedOpen(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(cfg.Dir, "restored.txt")); err != nil {
 		t.Errorf("the folder is not marked as restored after the failed Open: %v", err)
 	}
-	must(t, "Close", open(t, cfg).Close())
+	must.Succeed(t, "Close", open(t, cfg).Close())
 }
 
 func TestSetupErrorsIncludeTheirHint(t *testing.T) {
@@ -263,9 +264,9 @@ func TestRelativePathsSurviveChdir(t *testing.T) {
 func TestFederationOfALaterReleaseGivesErrVersion(t *testing.T) {
 	t.Parallel()
 	configs, cards := initMembers(t, "alice", "bob")
-	must(t, "Found", frostfed.Found(t.Context(), configs[0], byCards(cards...)))
+	must.Succeed(t, "Found", frostfed.Found(t.Context(), configs[0], byCards(cards...)))
 	text, err := os.ReadFile(filepath.Join(configs[0].Dir, "charter.toml"))
-	must(t, "read the charter", err)
+	must.Succeed(t, "read the charter", err)
 
 	withFunds := configs[1]
 	withFunds.Funds = funds.New(funds.Config{})

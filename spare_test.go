@@ -6,13 +6,15 @@ import (
 	"time"
 
 	"github.com/frostfed/frostfed"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestMemberTimeoutCannotBeSwitchedOff(t *testing.T) {
 	configs, cards := initMembers(t, "alice", "bob")
 	alice, bob := configs[0], configs[1]
 	founding := frostfed.ByCards{Name: "test", Cards: cards}
-	must(t, "Found", frostfed.Found(patient(t), alice, founding))
+	must.Succeed(t, "Found", frostfed.Found(patient(t), alice, founding))
 
 	for _, timeout := range []time.Duration{-1, 3, 31 * 24 * time.Hour} {
 		alice.MemberTimeout = timeout

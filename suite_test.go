@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestSuiteIsItsNameInJSON(t *testing.T) {
@@ -20,7 +22,7 @@ func TestSuiteIsItsNameInJSON(t *testing.T) {
 		names = append(names, string(text))
 
 		var decoded frostfed.Suite
-		must(t, "decode "+string(text), json.Unmarshal(text, &decoded))
+		must.Succeed(t, "decode "+string(text), json.Unmarshal(text, &decoded))
 		if decoded != suite {
 			t.Errorf("%s is decoded as %v, want %v", text, decoded, suite)
 		}

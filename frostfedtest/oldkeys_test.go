@@ -23,6 +23,7 @@ import (
 	"github.com/frostfed/frostfed/recovery"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestFormerMembersGetNoCredit checks rules K8, M10, T9, W10 and W18. Three former members of four rebuild the first
@@ -45,7 +46,7 @@ func TestFormerMembersGetNoCredit(t *testing.T) {
 	wantCredits := func(when string, want ...bitcoin.Sat) {
 		t.Helper()
 		var got []bitcoin.Sat
-		for _, deposit := range must(wallet.Deposits(ctx, 0, 1)) {
+		for _, deposit := range must.Get(wallet.Deposits(ctx, 0, 1)) {
 			got = append(got, deposit.In)
 		}
 		if !slices.Equal(got, want) {
@@ -54,19 +55,19 @@ func TestFormerMembersGetNoCredit(t *testing.T) {
 	}
 
 	// The members change, and the label follows them.
-	old := must(wallet.Address(ctx, "mallory"))
+	old := must.Get(wallet.Address(ctx, "mallory"))
 	former := c.Names()[:3]
 	thieves := newThieves(c, former)
 	for _, name := range former {
 		c.Replace(name)
 	}
-	c.Send(must(wallet.Address(ctx, "mallory")), 10_000)
+	c.Send(must.Get(wallet.Address(ctx, "mallory")), 10_000)
 	c.Mine(1)
 	wantCredits("before the theft", 10_000)
 
 	// The first theft pauses spending, credits and selection. The thieves leave a second deposit for later.
 	// A third goes to an address that nobody has reserved, as a watch-only wallet gives them out.
-	unreserved := must(thieves.root.Derive(bitcoin.Path{Branch: bitcoin.Receive, Index: 3})).Address
+	unreserved := must.Get(thieves.root.Derive(bitcoin.Path{Branch: bitcoin.Receive, Index: 3})).Address
 	c.Send(unreserved, 5_000)
 	kept := c.Send(old, 30_000)
 	theft := thieves.takeBack(t, c.Send(old, 20_000), 20_000)
@@ -77,14 +78,14 @@ func TestFormerMembersGetNoCredit(t *testing.T) {
 		Passphrase: []byte("only for tests"),
 		WorkFactor: 10,
 	}
-	list := []frostfed.Card{must(frostfed.Init(newcomer, "zoe"))}
-	for _, peer := range must(shop.Status(ctx)).Members {
+	list := []frostfed.Card{must.Get(frostfed.Init(newcomer, "zoe"))}
+	for _, peer := range must.Get(shop.Status(ctx)).Members {
 		list = append(list, peer.Card)
 	}
 	selection.Store(list)
 	isHeld := func(wait frostfed.Wait) bool { return wait.Reason == "changes_held" }
 	for _, m := range c.Members() {
-		status := must(m.Await(ctx, func(s frostfed.Status) bool {
+		status := must.Get(m.Await(ctx, func(s frostfed.Status) bool {
 			return slices.ContainsFunc(s.Waits, isHeld) || len(s.Applicants) > 0
 		}))
 		if len(status.Applicants) > 0 {
@@ -96,16 +97,16 @@ func TestFormerMembersGetNoCredit(t *testing.T) {
 	c.Each(func(ctx context.Context, m *frostfed.Member) error { return funds.WalletOf(m).RetireKey(ctx, 2) })
 	resume := &pb.Proposal_ResumeSpending_{ResumeSpending: &pb.Proposal_ResumeSpending{Txid: theft.TxID()}}
 	for _, name := range c.Names()[:3] {
-		must(c.Server(name).Client().Approve(ctx, &pb.ApproveRequest{Proposal: &pb.Proposal{Change: resume}}))
+		must.Get(c.Server(name).Client().Approve(ctx, &pb.ApproveRequest{Proposal: &pb.Proposal{Change: resume}}))
 	}
-	must(shop.Await(ctx, func(s frostfed.Status) bool { return len(s.Applicants) > 0 }))
+	must.Get(shop.Await(ctx, func(s frostfed.Status) bool { return len(s.Applicants) > 0 }))
 
 	// Further thefts pause nobody, whether their deposits are from before the retirement or after it.
 	thieves.takeBack(t, kept, 30_000)
 	thieves.takeBack(t, c.Send(old, 40_000), 40_000)
 	wantCredits("after the retirement", 10_000)
 
-	entries := must(c.Server("member4").Client().ListLedgerEntries(ctx, &pb.ListLedgerEntriesRequest{}))
+	entries := must.Get(c.Server("member4").Client().ListLedgerEntries(ctx, &pb.ListLedgerEntriesRequest{}))
 	for _, entry := range entries.LedgerEntries {
 		if want := entry.Address == old || entry.Address == unreserved; entry.Retired != want {
 			t.Errorf("the API has the entry {%v}, want retired = %t", entry, want)
@@ -125,15 +126,15 @@ type thieves struct {
 
 // newThieves interpolates the key from nothing but the data folders of t members.
 func newThieves(c *frostfedtest.Cluster, names []string) *thieves {
-	file := must(recovery.Parse(must(os.ReadFile(filepath.Join(c.Config(names[0]).Dir, "recovery.json")))))
+	file := must.Get(recovery.Parse(must.Get(os.ReadFile(filepath.Join(c.Config(names[0]).Dir, "recovery.json")))))
 	var shares []recovery.Share
 	for _, name := range names {
 		cfg := c.Config(name)
-		seed := must(keystore.Open(filepath.Join(cfg.Dir, "keys"), cfg.Passphrase))
-		shares = append(shares, must(file.Shares(seed))[0])
+		seed := must.Get(keystore.Open(filepath.Join(cfg.Dir, "keys"), cfg.Passphrase))
+		shares = append(shares, must.Get(file.Shares(seed))[0])
 	}
 
-	th := &thieves{cluster: c, root: must(file.Root(file.Keys[0]))}
+	th := &thieves{cluster: c, root: must.Get(file.Root(file.Keys[0]))}
 	x := func(s recovery.Share) *btcec.ModNScalar { return new(btcec.ModNScalar).SetInt(uint32(s.Index + 1)) }
 	for _, share := range shares {
 		var term btcec.ModNScalar
@@ -155,13 +156,13 @@ func (th *thieves) takeBack(t *testing.T, payment wire.OutPoint, value int64) *w
 	const fee = 300
 	tx := wire.NewMsgTx(2)
 	tx.AddTxIn(wire.NewTxIn(&payment, nil, nil))
-	payee := must(bitcoin.ParseAddress(bitcoin.Regtest, "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"))
+	payee := must.Get(bitcoin.ParseAddress(bitcoin.Regtest, "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"))
 	tx.AddTxOut(wire.NewTxOut(value-fee, payee))
 
-	address := must(th.root.Derive(bitcoin.Path{Branch: bitcoin.Receive}))
+	address := must.Get(th.root.Derive(bitcoin.Path{Branch: bitcoin.Receive}))
 	spent := txscript.NewCannedPrevOutputFetcher(address.Script, value)
 	hashes := txscript.NewTxSigHashes(tx, spent)
-	hash := must(txscript.CalcTaprootSignatureHash(hashes, txscript.SigHashDefault, tx, 0, spent))
+	hash := must.Get(txscript.CalcTaprootSignatureHash(hashes, txscript.SigHashDefault, tx, 0, spent))
 	item := module.SigningItem{Message: hash, Tweaks: address.Tweaks, XOnly: address.XOnly}
 	tx.TxIn[0].Witness = wire.TxWitness{moduletest.Sign(btcec.PrivKeyFromScalar(&th.secret), item)}
 
@@ -170,11 +171,4 @@ func (th *thieves) takeBack(t *testing.T, payment wire.OutPoint, value int64) *w
 	}
 	th.cluster.Mine(1)
 	return tx
-}
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const bondAmount = 1_000_000
@@ -27,7 +28,7 @@ func shortBonds() funds.BondTerms {
 func mineAlone(t *testing.T, c *frostfedtest.Cluster, blocks int) {
 	t.Helper()
 	_, err := c.Regtest().Mine(blocks, []byte{0x51})
-	must(t, "Mine", err)
+	must.Succeed(t, "Mine", err)
 }
 
 // wantExit calls Exit, mines a block, and checks that one output has paid an amount less a small fee.
@@ -50,7 +51,7 @@ func TestMemberWithdrawsItsBondWhenTheFederationIsGone(t *testing.T) {
 	c.Stop("member1")
 	c.Stop("member2")
 	cfg := c.Config("member1")
-	must(t, "delete the database", os.RemoveAll(filepath.Join(cfg.Dir, "state")))
+	must.Succeed(t, "delete the database", os.RemoveAll(filepath.Join(cfg.Dir, "state")))
 
 	order := funds.ExitOrder{To: addressOf("owner")}
 	exits, err := funds.Exit(patient(t), cfg, order)
@@ -58,7 +59,7 @@ func TestMemberWithdrawsItsBondWhenTheFederationIsGone(t *testing.T) {
 		t.Fatalf("Exit before the delay = %+v, %v; want one transaction that is too early", exits, err)
 	}
 	tip, err := c.Regtest().Tip(t.Context())
-	must(t, "Tip", err)
+	must.Succeed(t, "Tip", err)
 	mineAlone(t, c, int(exits[0].ValidFrom)-int(tip.Height)-2)
 	if c.Regtest().Test(t.Context(), exits[0].Tx) == nil {
 		t.Errorf("the node accepts the exit for block %d, want it valid only from the next", exits[0].ValidFrom-1)
@@ -129,26 +130,26 @@ func TestApplicantWithdrawsADepositThatItHasNeverSeen(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
 	invitation, err := c.Member("member1").Invite(patient(t))
-	must(t, "Invite", err)
+	must.Succeed(t, "Invite", err)
 	careless, _ := newMember(t, "dave", "")
 	wantError(t, "Join without a refund address", frostfed.Join(careless, invitation), funds.ErrRefundAddress)
 
 	cfg := c.Config("erin")
 	card, err := frostfed.Init(cfg, "erin")
-	must(t, "Init", err)
-	must(t, "Join", frostfed.Join(cfg, invitation))
+	must.Succeed(t, "Init", err)
+	must.Succeed(t, "Join", frostfed.Join(cfg, invitation))
 	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Admit(ctx, 1, card) })
 	corrected := c.FundsConfig("erin")
 	corrected.RefundAddress = addressOf("corrected")
 	erin, err := frostfed.Open(t.Context(), withFunds(cfg, corrected))
-	must(t, "Open", err)
+	must.Succeed(t, "Open", err)
 	_, err = funds.BondsOf(erin).DepositAddress(patient(t))
 	wantError(t, "DepositAddress with another refund address", err, funds.ErrRefundAddress)
-	must(t, "Close", erin.Close())
+	must.Succeed(t, "Close", erin.Close())
 
 	erin = c.Start("erin")
 	deposit, err := funds.BondsOf(erin).DepositAddress(patient(t))
-	must(t, "DepositAddress", err)
+	must.Succeed(t, "DepositAddress", err)
 	c.Stop("erin")
 	c.Stop("member2")
 	c.Send(deposit.Address, deposit.Amount)

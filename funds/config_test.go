@@ -26,15 +26,16 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // newChain returns a chain of 100 blocks, so that block 1 is the newest birthday. Each miner has its own chain.
 func newChain(t *testing.T, miner byte) *regtest.Chain {
 	c, err := regtest.Open("")
-	must(t, "open a chain", err)
-	t.Cleanup(func() { must(t, "close the chain", c.Close()) })
+	must.Succeed(t, "open a chain", err)
+	t.Cleanup(func() { must.Succeed(t, "close the chain", c.Close()) })
 	_, err = c.Mine(100, []byte{1, miner})
-	must(t, "Mine", err)
+	must.Succeed(t, "Mine", err)
 	return c
 }
 
@@ -68,7 +69,7 @@ func TestFederationWithBitcoinNeedsAChainAndSoundTerms(t *testing.T) {
 		t.Errorf("Found on signet with a regtest node returned %v, want an error about the network", err)
 	}
 
-	must(t, "Found", found(node, "regtest", funds.Terms{Birthday: 1}))
+	must.Succeed(t, "Found", found(node, "regtest", funds.Terms{Birthday: 1}))
 	_, err := frostfed.Open(t.Context(), cfg)
 	wantError(t, "Open without a chain", err, funds.ErrNoChain)
 	limits := funds.Limits{Allowed: []string{"no address"}}
@@ -80,8 +81,8 @@ func TestFederationWithBitcoinNeedsAChainAndSoundTerms(t *testing.T) {
 		t.Errorf("Open with a backend that panics = %v, want an error that reports the panic", err)
 	}
 	m, err := frostfed.Open(t.Context(), withFunds(cfg, funds.Config{Chain: node}))
-	must(t, "Open after the failures", err)
-	must(t, "Close", m.Close())
+	must.Succeed(t, "Open after the failures", err)
+	must.Succeed(t, "Close", m.Close())
 }
 
 func TestWrongSettingsAreRefusedBeforeTheCharterIsStored(t *testing.T) {
@@ -94,12 +95,12 @@ func TestWrongSettingsAreRefusedBeforeTheCharterIsStored(t *testing.T) {
 	founding := frostfed.ByCards{Name: "test", Network: "regtest", Cards: []frostfed.Card{aliceCard, bobCard}}
 
 	alice = withFunds(alice, funds.Config{Chain: node, Terms: terms})
-	must(t, "Found", frostfed.Found(ctx, alice, founding))
+	must.Succeed(t, "Found", frostfed.Found(ctx, alice, founding))
 	m, err := frostfed.Open(ctx, alice)
-	must(t, "Open", err)
+	must.Succeed(t, "Open", err)
 	invitation, err := m.Invite(ctx)
-	must(t, "Invite", err)
-	must(t, "Close", m.Close())
+	must.Succeed(t, "Invite", err)
+	must.Succeed(t, "Close", m.Close())
 
 	mistakes := map[string]funds.Config{ // by what the error must name
 		"poll interval": {ChainPoll: -1},
@@ -163,9 +164,9 @@ func TestFoundersWithACodeSeeTheTermsAndCheckTheBirthday(t *testing.T) {
 	wantError(t, "Found on another chain", err, funds.ErrBirthday)
 
 	summary, err := foundByCode(t, alice, withFunds(bob, funds.Config{Chain: node}))
-	must(t, "Found", err)
+	must.Succeed(t, "Found", err)
 	seen, err := funds.ParseTerms(summary.Charter)
-	must(t, "ParseTerms", err)
+	must.Succeed(t, "ParseTerms", err)
 	if !reflect.DeepEqual(seen, terms) {
 		t.Errorf("terms in the summary = %+v, want %+v", seen, terms)
 	}
@@ -174,7 +175,7 @@ func TestFoundersWithACodeSeeTheTermsAndCheckTheBirthday(t *testing.T) {
 // filesIn returns the content of all files below a folder, by path.
 func filesIn(t *testing.T, dir string) map[string]string {
 	files := make(map[string]string)
-	must(t, "read the folder", filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+	must.Succeed(t, "read the folder", filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
@@ -198,11 +199,11 @@ func TestFundsThatDoNotFitTheFederationAreRefusedAndChangeNothing(t *testing.T) 
 			t.Parallel()
 			c := frostfedtest.NewCluster(t, 2, test.options...)
 			invitation, err := c.Member("member1").Invite(patient(t))
-			must(t, "Invite", err)
+			must.Succeed(t, "Invite", err)
 			c.Stop("member1")
 			old := c.Config("member1")
 			charter, err := os.ReadFile(filepath.Join(old.Dir, "charter.toml"))
-			must(t, "read the charter", err)
+			must.Succeed(t, "read the charter", err)
 			host, _ := newMember(t, "host", "")
 			fresh, _ := newMember(t, "fresh", "")
 			host.Funds, old.Funds, fresh.Funds = old.Funds, test.wrong, test.wrong

@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // patience limits the calls that must succeed.
@@ -18,13 +19,6 @@ func patient(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	t.Cleanup(cancel)
 	return ctx
-}
-
-func must(t *testing.T, action string, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatalf("%s failed: %v", action, err)
-	}
 }
 
 func wantError(t *testing.T, action string, got, want error) {
@@ -40,7 +34,7 @@ func newMember(t *testing.T, name, refundAddress string) (frostfed.Config, frost
 	cfg := frostfed.Config{Dir: filepath.Join(t.TempDir(), name), Passphrase: []byte("only for tests"), WorkFactor: 10}
 	cfg.Listen, cfg.Funds = []string{"/ip4/127.0.0.1/tcp/0"}, funds.New(funds.Config{RefundAddress: refundAddress})
 	card, err := frostfed.Init(cfg, name)
-	must(t, "Init "+name, err)
+	must.Succeed(t, "Init "+name, err)
 	return cfg, card
 }
 

@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"runtime"
 	"slices"
-	"syscall"
 	"testing"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/cputime"
 	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
 
@@ -121,7 +121,7 @@ func BenchmarkConnect(b *testing.B) {
 	alice := start(b, config(b, "alice", nil))
 	to := info(b, alice)
 	b.ReportAllocs()
-	before := processorTime(b)
+	before := cputime.Used()
 	for i := 0; b.Loop(); i++ { // each dial uses a new address, because limits are per address
 		c, err := rawpeer.Dial(b.Context(), to,
 			rawpeer.Options{From: netip.AddrFrom4([4]byte{127, 9, byte(i >> 8), byte(i)})})
@@ -133,16 +133,7 @@ func BenchmarkConnect(b *testing.B) {
 		}
 		c.Close()
 	}
-	b.ReportMetric(float64((processorTime(b)-before).Microseconds())/float64(b.N), "cpu-µs/op")
-}
-
-// processorTime returns the CPU time that the process has used.
-func processorTime(tb testing.TB) time.Duration {
-	var r syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &r); err != nil {
-		tb.Fatal(err)
-	}
-	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
+	b.ReportMetric(float64((cputime.Used()-before).Microseconds())/float64(b.N), "cpu-µs/op")
 }
 
 // BenchmarkMemory measures the heap and stack memory of a host, and of each end of a link between two members.

@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/bounds"
+	"github.com/frostfed/frostfed/test/testutil/cputime"
 	"github.com/frostfed/frostfed/test/testutil/level"
 	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
@@ -46,9 +47,9 @@ func TestWorkOfNonMembers(t *testing.T) {
 	measure := func(what string, inSecond, count int, do func()) {
 		least := time.Duration(math.MaxInt64) // the minimum of three runs filters out other load
 		for range 3 {
-			began := processorTime(t)
+			began := cputime.Used()
 			do()
-			least = min(least, processorTime(t)-began)
+			least = min(least, cputime.Used()-began)
 		}
 		each := float64(least) / float64(count) / float64(check)
 		t.Logf("%6d %-19s in a second, each as much work as %6.3f signature checks: %5.0f", inSecond, what, each,
@@ -130,13 +131,13 @@ func checkTime(t testing.TB) time.Duration {
 	const count = 500
 	key, message := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), []byte("message")
 	signer, sig := protocols.IDOf(key.Public().(ed25519.PublicKey)), ed25519.Sign(key, message)
-	began := processorTime(t)
+	began := cputime.Used()
 	for range count {
 		if !protocols.VerifyIdentity(signer, message, sig) {
 			t.Fatal("a signature does not verify")
 		}
 	}
-	return (processorTime(t) - began) / count
+	return (cputime.Used() - began) / count
 }
 
 // In TestMemoryOfNonMembers, peers from many addresses open all the connections and streams that they can. libp2p

@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func checkMiner(t *testing.T, f *federation, id AccountID, node Node) *Report {
@@ -80,7 +81,7 @@ func TestCheckRefusesAWillOfAnotherUTXOOrKey(t *testing.T) {
 		"other payees":     {others, poolKey},
 	} {
 		f := newFederation()
-		e, will := f.add(t, u, Carry, 9), must(NewWill(c.of, testTerms))
+		e, will := f.add(t, u, Carry, 9), must.Get(NewWill(c.of, testTerms))
 		e.Will = will.ID()
 		f.files.write(c.key.signWill(will)...)
 		f.state(10, e)
@@ -182,8 +183,8 @@ func TestKeyChainNeedsTwoThirdsOfTheFounders(t *testing.T) {
 	for _, name := range []string{"erin", "frank", "grace"} {
 		key := newKey(name)
 		founders = append(founders, key)
-		cards = append(cards, must(membership.NewCard(key.keys, name, 1, nil, func() [32]byte { return [32]byte{1} })))
-		charter := must(membership.NewCharter("pool", "regtest", cards, testCharter.Modules))
+		cards = append(cards, must.Get(membership.NewCard(key.keys, name, 1, nil, func() [32]byte { return [32]byte{1} })))
+		charter := must.Get(membership.NewCharter("pool", "regtest", cards, testCharter.Modules))
 		f := &federation{id: Hash(charter.ID()), chain: KeyChain{Charter: charter.Bytes(), First: poolKey.public()}}
 		for i, founder := range founders {
 			f.chain.Endorsements = append(f.chain.Endorsements, f.endorse(founder, poolKey))
@@ -245,7 +246,7 @@ func TestStatementListsEachUTXOOnceAndConsistently(t *testing.T) {
 	} {
 		s := Statement{Entries: slices.Repeat([]Entry{good}, 2)}
 		s.Entries[1].OutPoint.Index = 1
-		must(DecodeStatement(s.Files()[0].Data))
+		must.Get(DecodeStatement(s.Files()[0].Data))
 		change(s.Entries)
 		if _, err := DecodeStatement(s.Files()[0].Data); !errors.Is(err, ErrInvalid) {
 			t.Errorf("a second entry with %s: %v, want ErrInvalid", name, err)

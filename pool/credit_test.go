@@ -14,6 +14,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // rewardOf returns the reward of a coinbase that pays the pool in output 0, and then some accounts directly.
@@ -37,8 +38,8 @@ func TestCreditsEqualThoseOfTheReferenceImplementation(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	decode(must(os.ReadFile("testdata/credits.json")), &cases)
-	id := func(script any) AccountID { return ScriptAccount(must(hex.DecodeString(script.(string)))) }
+	decode(must.Get(os.ReadFile("testdata/credits.json")), &cases)
+	id := func(script any) AccountID { return ScriptAccount(must.Get(hex.DecodeString(script.(string)))) }
 	checked := 0
 	for _, c := range cases {
 		var in struct {
@@ -116,7 +117,7 @@ func TestLoginWithoutAnAddressCountsOnlyInTheCheck(t *testing.T) {
 func TestRewardBelowTheMinimumCreditHasAnOwner(t *testing.T) {
 	r := rewardOf(330)
 	r.MinCredit = 1000
-	got := must(r.Credit(Shares{Credits: map[string]uint64{address(miner(0)): 20, address(miner(1)): 10, "typo": 300}}))
+	got := must.Get(r.Credit(Shares{Credits: map[string]uint64{address(miner(0)): 20, address(miner(1)): 10, "typo": 300}}))
 	if want := tableOf(1, each(330)); !slices.Equal(got, want) {
 		t.Errorf("Credit = %v, want %v", got, want)
 	}
@@ -133,7 +134,7 @@ func TestPoolFeeThatIsNotNamedIsNotTakenFromTheSmallMiners(t *testing.T) {
 	}
 	for _, fee := range []bitcoin.Sat{2_000_000, AllPaid} {
 		shares.Fees = map[string]bitcoin.Sat{address(operator): fee}
-		if got, want := must(r.Credit(shares)), (Table{{small, 9_800_000, 1}}); !slices.Equal(got, want) {
+		if got, want := must.Get(r.Credit(shares)), (Table{{small, 9_800_000, 1}}); !slices.Equal(got, want) {
 			t.Errorf("Credit with a fee of %v = %v, want %v", fee, got, want)
 		}
 	}
@@ -152,7 +153,7 @@ func TestCoinbaseMayDifferFromTheWeightsByOneThousandth(t *testing.T) {
 func TestCutAndCreditsThatThePoolComputed(t *testing.T) {
 	r := rewardOf(10_000)
 	r.Cut = Cut{BasisPoints: 250, Script: miner(9).Script()}
-	got := must(r.Credit(Shares{Credits: map[string]uint64{address(miner(0)): 8000, address(miner(1)): 2000}}))
+	got := must.Get(r.Credit(Shares{Credits: map[string]uint64{address(miner(0)): 8000, address(miner(1)): 2000}}))
 	want := NewTable([]Account{{miner(0), 7800, 1}, {miner(1), 1950, 1}, {miner(9), 250, 1}})
 	if !slices.Equal(got, want) {
 		t.Errorf("credits with a cut of 2.5 %% = %v, want %v", got, want)
@@ -198,7 +199,7 @@ func BenchmarkCredit100000Miners(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			shares := manyMiners(taproot)
 			for b.Loop() {
-				must(rewardOf(312_500_000).Credit(shares)).Encode()
+				must.Get(rewardOf(312_500_000).Credit(shares)).Encode()
 			}
 		})
 	}
@@ -207,8 +208,8 @@ func BenchmarkCredit100000Miners(b *testing.B) {
 func BenchmarkWillAndFilesOf100000Miners(b *testing.B) {
 	u := utxoOf(1, tableOf(100_000, func(i int) bitcoin.Sat { return 1000 + 100_000_000/bitcoin.Sat(100+i) }))
 	for b.Loop() {
-		will := must(NewWill(u, DefaultTerms()))
+		will := must.Get(NewWill(u, DefaultTerms()))
 		TableFiles(u.Table, will)
-		must(will.Files(make([][64]byte, len(will.Txs))))
+		must.Get(will.Files(make([][64]byte, len(will.Txs))))
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // FuzzFiles gives any bytes to every decoder. What a decoder accepts must be written again as the same bytes.
@@ -14,7 +15,7 @@ func FuzzFiles(f *testing.F) {
 	fed.rotate(newKey("second"))
 	u := utxoOf(1, tableOf(2, each(15_000)))
 	fed.state(10, fed.add(f, u, Carry, 9))
-	if err := poll(must(NewWatchtower(fed.id, store)), fed.files); err != nil {
+	if err := poll(must.Get(NewWatchtower(fed.id, store)), fed.files); err != nil {
 		f.Fatal(err)
 	}
 	for _, data := range store {
@@ -47,7 +48,7 @@ func FuzzFiles(f *testing.F) {
 		if p, err := decodePart(data); err == nil {
 			same("a part of a will", p.layout)
 			ref := partRef{id: p.id(), spends: p.txs[0].TxIn[0].PreviousOutPoint, prevout: u.txOut(), maxLevel: 2}
-			must(ref.decode(data))
+			must.Get(ref.decode(data))
 			_ = ref.verify(p.txs[0])
 			var raw bytes.Buffer
 			if err := p.txs[0].Serialize(&raw); err != nil || !bytes.HasPrefix(data[3:], raw.Bytes()) {

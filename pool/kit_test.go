@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // rounds returns how often a loop runs, below and at level long.
@@ -29,13 +30,6 @@ func rounds(short, long int) int {
 }
 
 var testTerms = Terms{WillDelay: 200, RungDelay: 10, IdleAfter: 1000}
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 // miner returns the account of miner i. Miners take turns among P2WPKH, P2WSH, P2PKH and P2SH.
 func miner(i int) AccountID {
@@ -79,7 +73,7 @@ type testKey struct{ keys *memberkey.Keys }
 
 func newKey(name string) testKey {
 	seed := sha256.Sum256([]byte(name))
-	return testKey{must(memberkey.Derive(seed[:], 0))}
+	return testKey{must.Get(memberkey.Derive(seed[:], 0))}
 }
 
 var poolKey = newKey("pool")
@@ -95,7 +89,7 @@ func (k testKey) script() []byte {
 }
 
 func (k testKey) sign(message [32]byte) [64]byte {
-	return must(k.keys.Host.Sign(message[:], [32]byte{1}))
+	return must.Get(k.keys.Host.Sign(message[:], [32]byte{1}))
 }
 
 func (k testKey) signWill(w *Will) []File {
@@ -103,7 +97,7 @@ func (k testKey) signWill(w *Will) []File {
 	for _, hash := range w.Sighashes() {
 		signatures = append(signatures, k.sign(hash))
 	}
-	return must(w.Files(signatures))
+	return must.Get(w.Files(signatures))
 }
 
 func utxoOf(number int, table Table) UTXO {
@@ -163,11 +157,11 @@ var testFounders, testCharter = func() ([]testKey, *membership.Charter) {
 	for _, name := range []string{"alice", "bob", "carol", "dave"} {
 		key := newKey(name)
 		founders = append(founders, key)
-		cards = append(cards, must(membership.NewCard(key.keys, name, 1, []string{"/ip4/192.0.2.1/tcp/1"},
+		cards = append(cards, must.Get(membership.NewCard(key.keys, name, 1, []string{"/ip4/192.0.2.1/tcp/1"},
 			func() [32]byte { return [32]byte{1} })))
 	}
 	modules := []membership.ModuleSpec{{Name: "hub", Version: 1, Params: []byte("terms")}}
-	return founders, must(membership.NewCharter("pool", "regtest", cards, modules))
+	return founders, must.Get(membership.NewCharter("pool", "regtest", cards, modules))
 }()
 
 func newFederation() *federation {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // audit checks one transaction: it is standard, its tables add up, and each account's money is where it should be.
@@ -110,7 +111,7 @@ func TestEverySatoshiKeepsItsOwnerThroughRandomHistories(t *testing.T) {
 				if errors.Is(err, ErrNoPayees) || errors.Is(err, ErrOverhead) {
 					continue
 				}
-				fanOut := must(p, err).FanOut(poolKey.script())
+				fanOut := must.Get(p, err).FanOut(poolKey.script())
 				tx := pay(t, fanOut, anyFee(fanOut))
 				if last := tx.Outputs[len(tx.Outputs)-1]; p.Carry != nil && !slices.Equal(last.Owners, p.Carry) {
 					t.Fatalf("seed %d: the carry is %v after the fan-out, want %v", seed, last.Owners, p.Carry)
@@ -119,13 +120,13 @@ func TestEverySatoshiKeepsItsOwnerThroughRandomHistories(t *testing.T) {
 				book(tx)
 				seen["payday"]++
 			case action == 3:
-				renewal := must(Renew(waiting[0], poolKey.script()))
+				renewal := must.Get(Renew(waiting[0], poolKey.script()))
 				waiting = waiting[1:]
 				book(pay(t, renewal, anyFee(renewal)))
 				seen["renewal"]++
 			case action == 4:
 				if will, err := NewWill(waiting[0], testTerms); !errors.Is(err, ErrNoWill) {
-					auditWill(t, must(will, err), waiting[0])
+					auditWill(t, must.Get(will, err), waiting[0])
 					waiting = waiting[1:]
 					book(will.Transaction(0))
 					seen["trunk"]++
@@ -138,7 +139,7 @@ func TestEverySatoshiKeepsItsOwnerThroughRandomHistories(t *testing.T) {
 					book(will.Transaction(random.IntN(len(will.Txs))))
 					seen["rung"]++
 				} else {
-					payment := must(PayBatch(page))
+					payment := must.Get(PayBatch(page))
 					book(pay(t, payment, anyFee(payment)))
 					seen["page"]++
 				}
@@ -160,9 +161,9 @@ func TestEverySatoshiKeepsItsOwnerThroughRandomHistories(t *testing.T) {
 func TestSmallestPayeeSurvivesTheHighestFeesAndLosesAtMost30Percent(t *testing.T) {
 	// Miners 0 to 3 have the least that is payable for their type of address, and miner 4 has most of the money.
 	table := tableOf(5, func(i int) bitcoin.Sat { return []bitcoin.Sat{441, 495, 819, 810, 93_7500_0000}[i] })
-	p := must(RebuildPayday([]UTXO{utxoOf(1, table)}, table))
+	p := must.Get(RebuildPayday([]UTXO{utxoOf(1, table)}, table))
 	fanOut := p.FanOut(poolKey.script())
-	page := must(PayBatch(pay(t, fanOut, fanOut.Budget()).UTXO(0)))
+	page := must.Get(PayBatch(pay(t, fanOut, fanOut.Budget()).UTXO(0)))
 	for _, fee := range []bitcoin.Sat{0, 300, 600, 30_000, page.Budget()} {
 		tx := pay(t, page, fee)
 		if len(tx.Outputs) != len(table) {
@@ -185,7 +186,7 @@ func TestSmallestPayeeSurvivesTheHighestFeesAndLosesAtMost30Percent(t *testing.T
 
 func TestPayeePaysForItsOwnOutputUpToOnePercent(t *testing.T) {
 	small, large := Account{miner(0), 10_000, 1}, Account{miner(4), 990_000, 1} // 31 vB each, of 131 vB
-	page := must(PayBatch(utxoOf(1, NewTable([]Account{small, large}))))
+	page := must.Get(PayBatch(utxoOf(1, NewTable([]Account{small, large}))))
 	for rate, want := range map[bitcoin.Sat]bitcoin.Sat{2: 62 + 1, 100: 100 + 99} {
 		if got := pay(t, page, 131*rate).Charges.Find(small.ID).Amount; got != want {
 			t.Errorf("at %d sat/vB the small payee pays %d sat, want %d", rate, got, want)
@@ -221,7 +222,7 @@ func TestPaydayToTheLargestOutputsTakesUnderHalfAPercentOfADaysBlocks(t *testing
 	p := plan(t, 1, utxoOf(0, NewTable(accounts)))
 	weight := weightOf(MaxPaydayInputs, len(p.Batches)+1)
 	for _, page := range p.Batches {
-		weight += must(PayBatch(utxoOf(1, page))).Weight()
+		weight += must.Get(PayBatch(utxoOf(1, page))).Weight()
 	}
 	if limit := bitcoin.Weight(144 * 4_000_000 / 200); weight >= limit || weight < limit*99/100 {
 		t.Errorf("the payday weighs %d, want just under %d", weight, limit)
@@ -253,7 +254,7 @@ func TestPaydayThreshold(t *testing.T) {
 		{Account{miner(0), 619, 4000}, false},
 	} {
 		inputs := []UTXO{utxoOf(1, NewTable([]Account{rich, c.account}))}
-		p := must(PlanPayday(inputs, bitcoin.PerVByte(2), 5000, testTerms, Limit{}))
+		p := must.Get(PlanPayday(inputs, bitcoin.PerVByte(2), 5000, testTerms, Limit{}))
 		if paid := p.Payees().Find(c.account.ID).Amount > 0; paid != c.paid {
 			t.Errorf("%v at height 5000 and 2 sat/vB: paid = %t, want %t", c.account, paid, c.paid)
 		}
@@ -292,15 +293,15 @@ func TestRebuiltPaydayPaysNobodyNew(t *testing.T) {
 	second := utxoOf(2, tableOf(3, func(i int) bitcoin.Sat { return []bitcoin.Sat{1e6, 100, 2000}[i] }))
 	third := utxoOf(3, Table{{miner(2), 1000, 1}})
 	p := plan(t, 1, first, second, third)
-	if again := must(RebuildPayday(p.Inputs, p.Payees())); fmt.Sprint(again) != fmt.Sprint(p) {
+	if again := must.Get(RebuildPayday(p.Inputs, p.Payees())); fmt.Sprint(again) != fmt.Sprint(p) {
 		t.Errorf("with the same inputs the payday is %v, want %v", again, p)
 	}
-	rebuilt := must(RebuildPayday([]UTXO{second, third}, p.Payees()))
+	rebuilt := must.Get(RebuildPayday([]UTXO{second, third}, p.Payees()))
 	pay(t, rebuilt.FanOut(poolKey.script()), 500)
 	if got, want := rebuilt.Payees(), tableOf(1, each(1e6)); !slices.Equal(got, want) {
 		t.Errorf("without the first input the payees are %v, want %v", got, want)
 	}
-	tx := pay(t, must(RebuildPayday([]UTXO{third}, p.Payees())).FanOut(poolKey.script()), 50)
+	tx := pay(t, must.Get(RebuildPayday([]UTXO{third}, p.Payees())).FanOut(poolKey.script()), 50)
 	if len(tx.Outputs) != 1 || tx.Outputs[0].Kind != OutputRenewed {
 		t.Errorf("without payees the fan-out has the outputs %v, want a renewal", tx.Outputs)
 	}
@@ -309,8 +310,8 @@ func TestRebuiltPaydayPaysNobodyNew(t *testing.T) {
 func TestRenewalOfAnUndecidedUTXO(t *testing.T) {
 	u := utxoOf(1, nil)
 	u.Value = 11_100
-	renewal := must(Renew(u, newKey("next").script()))
-	tx := must(renewal.Build(3, renewal.Budget()))
+	renewal := must.Get(Renew(u, newKey("next").script()))
+	tx := must.Get(renewal.Build(3, renewal.Budget()))
 	if got := tx.UTXO(0); got.Value != 11_100-555 || got.Table != nil || tx.Charges != nil {
 		t.Errorf("the renewed UTXO is %+v, want 5 %% less and no table", got)
 	}
@@ -322,7 +323,7 @@ func TestTheThresholdIsTheSmallestBalanceThatAPaydayPays(t *testing.T) {
 			threshold, _ := Threshold(miner(i), rate)
 			for amount, want := range map[bitcoin.Sat]bool{threshold - 1: false, threshold: true} {
 				table := NewTable([]Account{{miner(i), amount, 1}, {miner(9), 100_000_000, 1}})
-				plan := must(PlanPayday([]UTXO{utxoOf(1, table)}, rate, 2, testTerms, Limit{}))
+				plan := must.Get(PlanPayday([]UTXO{utxoOf(1, table)}, rate, 2, testTerms, Limit{}))
 				if got := plan.Payees().Find(miner(i)).Amount > 0; got != want {
 					t.Errorf("%d sat at %v: paid is %t, but the threshold is %d", amount, rate, got, threshold)
 				}
@@ -342,11 +343,11 @@ func TestLimitedPaydayKeepsTheRestAndCanBeRebuilt(t *testing.T) {
 	}
 	inputs := []UTXO{utxoOf(1, table)}
 	for _, limit := range []Limit{{Payee: 9000}, {Total: 4_507_000, Payee: 10_300}, {Total: table.Sum() - 1}} {
-		p := must(PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms, limit))
+		p := must.Get(PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms, limit))
 		if !limit.Allows(p) || p.Carry.Sum() < poolDust || !slices.Equal(Join(p.Payees(), p.Carry), table) {
 			t.Errorf("%+v: %v are paid and %v carried, of %v", limit, p.paid(), p.Carry.Sum(), table.Sum())
 		}
-		if again := must(RebuildPayday(inputs, p.Payees())); !slices.EqualFunc(again.Batches, p.Batches, slices.Equal) {
+		if again := must.Get(RebuildPayday(inputs, p.Payees())); !slices.EqualFunc(again.Batches, p.Batches, slices.Equal) {
 			t.Errorf("%+v: the rebuilt payday has other pages", limit)
 		}
 	}
@@ -359,11 +360,11 @@ func TestLargeBalancesDoNotUseUpALimit(t *testing.T) {
 	inputs := []UTXO{utxoOf(1, table)}
 	want := slices.Clone(table)
 	want[0].Amount, want[1].Amount = 510_000, 510_000
-	p := must(PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms, Limit{Total: 2_000_000}))
+	p := must.Get(PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms, Limit{Total: 2_000_000}))
 	if !slices.Equal(p.Payees(), want) {
 		t.Errorf("payees = %v, want %v", p.Payees(), want)
 	}
-	p = must(PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms, Limit{Total: 100_000}))
+	p = must.Get(PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms, Limit{Total: 100_000}))
 	if p.paid() < 95_000 || p.paid() > 100_000 {
 		t.Errorf("a limit of 100000 sat pays %v, want nearly that much", p.paid())
 	}
@@ -380,8 +381,8 @@ func TestLimitIsUsedAndNeverExceeded(t *testing.T) {
 		}
 		inputs, rate := []UTXO{utxoOf(1, table)}, bitcoin.PerVByte(int64(upTo(4)))
 		limit := Limit{Total: 500_000 + upTo(30), Payee: 100_000 + upTo(30)}
-		due := must(PlanPayday(inputs, rate, 10, testTerms, Limit{Payee: limit.Payee})).paid()
-		p := must(PlanPayday(inputs, rate, 10, testTerms, limit))
+		due := must.Get(PlanPayday(inputs, rate, 10, testTerms, Limit{Payee: limit.Payee})).paid()
+		p := must.Get(PlanPayday(inputs, rate, 10, testTerms, limit))
 		if !limit.Allows(p) || p.paid() < min(due, limit.Total)*9/10 ||
 			!slices.Equal(Join(p.Payees(), p.Carry), table) {
 			t.Fatalf("%+v at %v: %v of %v are paid, and %v carried", limit, rate, p.paid(), due, p.Carry.Sum())

@@ -8,13 +8,14 @@ import (
 	"github.com/btcsuite/btcd/address/v2/bech32"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestLoginIsReadByOneRule checks rule P2.
 func TestLoginIsReadByOneRule(t *testing.T) {
 	alice := address(miner(0))
 	mainnet := miner(0).Text(bitcoin.Mainnet)
-	offCurve := must(bech32m(append([]byte{0x51, 32}, make([]byte, 32)...)))
+	offCurve := must.Get(bech32m(append([]byte{0x51, 32}, make([]byte, 32)...)))
 	for name, want := range map[string]AccountID{
 		alice:                  miner(0),
 		alice + ".rig1.left":   miner(0),

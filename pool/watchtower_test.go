@@ -12,6 +12,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // poll does what a watchtower's driver does with one mirror.
@@ -50,9 +51,9 @@ func TestOneWatchtowerPaysEveryPayableAccountAfterAllMembersAreGone(t *testing.T
 	f, store := newFederation(), folder{}
 	reward := utxoOf(1, Join(tableOf(450, each(50_000)), Table{{tiny, 400, 1}}))
 	f.state(10, f.add(t, reward, Provisional, 10))
-	mustPoll(t, must(NewWatchtower(f.id, store)), f.files)
+	mustPoll(t, must.Get(NewWatchtower(f.id, store)), f.files)
 
-	wt, l := must(NewWatchtower(f.id, store)), newLedger(10, reward) // The watchtower restarts, and no mirror answers.
+	wt, l := must.Get(NewWatchtower(f.id, store)), newLedger(10, reward) // The watchtower restarts, and no mirror answers.
 	for l.tip < 10+bitcoin.Height(testTerms.WillDelay)+1 {
 		l.mine(t, due(t, wt, l, 1)...)
 	}
@@ -73,7 +74,7 @@ func keeping(t *testing.T, u UTXO, state State) (*federation, *Watchtower, *ledg
 	f := newFederation()
 	e := f.add(t, u, state, 10)
 	f.state(10, e)
-	wt := must(NewWatchtower(f.id, folder{}))
+	wt := must.Get(NewWatchtower(f.id, folder{}))
 	mustPoll(t, wt, f.files)
 	return f, wt, newLedger(10, u), e
 }
@@ -87,13 +88,13 @@ func advance(t *testing.T, wt *Watchtower, l *ledger, blocks int, e Entry) (kept
 			t.Fatalf("Prune at height %d: %v", l.tip, err)
 		}
 	}
-	return must(wt.store.Has(rootName(e.Will))) && must(wt.store.Has(indexName(e.Index)))
+	return must.Get(wt.store.Has(rootName(e.Will))) && must.Get(wt.store.Has(indexName(e.Index)))
 }
 
 func TestWatchtowerSendsTheCheapestOpenRungThatMeetsTheEstimate(t *testing.T) {
 	page := utxoOf(1, tableOf(3, each(1e6)))
 	_, wt, l, _ := keeping(t, page, Batch)
-	will := must(NewBatchWill(page, testTerms))
+	will := must.Get(NewBatchWill(page, testTerms))
 	for _, c := range []struct {
 		confirmations bitcoin.Height
 		estimate      int64
@@ -158,7 +159,7 @@ func TestWatchtowerPaysAPageThatConfirmsAfterTheMembersAreGone(t *testing.T) {
 	f, page := newFederation(), utxoOf(1, tableOf(3, each(50_000)))
 	e := f.add(t, page, Batch, 0)
 	f.state(10, e)
-	wt := must(NewWatchtower(f.id, folder{}))
+	wt := must.Get(NewWatchtower(f.id, folder{}))
 	mustPoll(t, wt, f.files)
 	advance(t, wt, newLedger(10), 500, e)
 	l := newLedger(510, page)
@@ -176,7 +177,7 @@ func TestWatchtowerBeginsOnlyTheCorrectedWillButFinishesEither(t *testing.T) {
 	wrongTrunk := due(t, wt, l, 1)
 	f.state(l.tip, f.add(t, right, Provisional, 10))
 	mustPoll(t, wt, f.files)
-	if txs := due(t, wt, l, 1); len(txs) != 1 || txs[0].TxHash() != must(NewWill(right, testTerms)).Txs[0].ID {
+	if txs := due(t, wt, l, 1); len(txs) != 1 || txs[0].TxHash() != must.Get(NewWill(right, testTerms)).Txs[0].ID {
 		t.Errorf("after a correction the watchtower sends %d transactions, want only the corrected trunk", len(txs))
 	}
 	l.mine(t, wrongTrunk...)
@@ -192,7 +193,7 @@ func TestWatchtowerSendsOnlyTheCorrectedRungIfBothWillsHaveTheSameTrunk(t *testi
 	mustPoll(t, wt, f.files)
 	l.tip += 200
 	l.mine(t, due(t, wt, l, 1)...)
-	if txs := due(t, wt, l, 1); len(txs) != 1 || txs[0].TxHash() != must(NewWill(right, testTerms)).Txs[1].ID {
+	if txs := due(t, wt, l, 1); len(txs) != 1 || txs[0].TxHash() != must.Get(NewWill(right, testTerms)).Txs[1].ID {
 		t.Errorf("the watchtower sends %d transactions for the page, want only the corrected rung", len(txs))
 	}
 }
@@ -204,7 +205,7 @@ func TestWatchtowerNeverGoesBackToAnOlderStatementOrKey(t *testing.T) {
 	stale.state(50)
 	f.number = 5
 	want := f.state(10).ID()
-	wt := must(NewWatchtower(f.id, folder{}))
+	wt := must.Get(NewWatchtower(f.id, folder{}))
 	mustPoll(t, wt, f.files)
 
 	former.number = 1 << 60
@@ -215,7 +216,7 @@ func TestWatchtowerNeverGoesBackToAnOlderStatementOrKey(t *testing.T) {
 	former.state(1000)
 	mustPoll(t, wt, former.files)
 	mustPoll(t, wt, stale.files)
-	if got := must(FetchLatest(wt.store)); got != want {
+	if got := must.Get(FetchLatest(wt.store)); got != want {
 		t.Errorf("the watchtower serves statement %v, want %v", got, want)
 	}
 	f.rotate(newKey("third"))
@@ -235,7 +236,7 @@ func TestHostileMirrorCannotSpoilWhatAnHonestMirrorDelivers(t *testing.T) {
 		hostile, store := maps.Clone(f.files), folder{}
 		hostile[name] = slices.Clone(data)
 		hostile[name][len(data)-10] ^= 0x40
-		wt := must(NewWatchtower(f.id, store))
+		wt := must.Get(NewWatchtower(f.id, store))
 		if err := poll(wt, hostile); err == nil {
 			t.Errorf("the watchtower accepts a changed %s", name)
 		}
@@ -248,10 +249,10 @@ func TestHostileMirrorCannotSpoilWhatAnHonestMirrorDelivers(t *testing.T) {
 
 func TestMirrorCannotLeaveOutTheCheapRungs(t *testing.T) {
 	f, _, _, e := keeping(t, utxoOf(1, tableOf(3, each(1e6))), Batch)
-	ladder := must(decodePart(f.files[rootName(e.Will)]))
+	ladder := must.Get(decodePart(f.files[rootName(e.Will)]))
 	ladder.txs = ladder.txs[4:]
 	f.files[rootName(e.Will)] = codec.Write(ladder.layout)
-	if err := poll(must(NewWatchtower(f.id, folder{})), f.files); !errors.Is(err, ErrInvalid) {
+	if err := poll(must.Get(NewWatchtower(f.id, folder{})), f.files); !errors.Is(err, ErrInvalid) {
 		t.Errorf("a ladder with only its highest rung: %v, want ErrInvalid", err)
 	}
 }

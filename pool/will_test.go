@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // auditWill audits each transaction of a will, and checks that each payable account is on exactly one page.
@@ -23,7 +24,7 @@ func auditWill(t *testing.T, w *Will, u UTXO) {
 		if tx.Tx.Version != 3 || anchor.Value != 240 || string(anchor.PkScript) != "\x51\x02\x4e\x73" {
 			t.Fatalf("transaction %d has version %d and ends with %v, want 3 and an anchor", i, tx.Tx.Version, anchor)
 		}
-		if tx.Tx.TxHash() != summary.ID || must(tx.Sighashes())[0] != summary.Sighash || tx.Fee != summary.Fee {
+		if tx.Tx.TxHash() != summary.ID || must.Get(tx.Sighashes())[0] != summary.Sighash || tx.Fee != summary.Fee {
 			t.Fatalf("transaction %d differs from its summary", i)
 		}
 		if floor := bitcoin.MinFeeRate.Fee(bitcoin.SignedWeight(tx.Tx)); tx.Fee < floor {
@@ -66,11 +67,11 @@ func TestLadderOpensStepByStepAsFarAsItsBudgetAllows(t *testing.T) {
 	}
 	rich, poor := utxoOf(1, tableOf(200, each(1e6))), utxoOf(2, tableOf(200, each(3000)))
 	want := []rung{{4032, 100}, {0, 1}, {1008, 4}, {2016, 16}, {3024, 64}, {4032, 256}}
-	if got := ladder(must(NewWill(rich, DefaultTerms())), 0); !slices.Equal(got, want) {
+	if got := ladder(must.Get(NewWill(rich, DefaultTerms())), 0); !slices.Equal(got, want) {
 		t.Errorf("the will of a reward has the locks and rates %v, want %v", got, want)
 	}
 	want = []rung{{4032, 1}, {5040, 4}, {6048, 16}}
-	if got := ladder(must(NewBatchWill(poor, DefaultTerms())), 0); !slices.Equal(got, want) {
+	if got := ladder(must.Get(NewBatchWill(poor, DefaultTerms())), 0); !slices.Equal(got, want) {
 		t.Errorf("the will of a small page has the locks and rates %v, want %v", got, want)
 	}
 }
@@ -85,7 +86,7 @@ func TestTrunkPaysAtMostOnePercentAndLeavesTheCarryAlone(t *testing.T) {
 		{12_764, 1, 124 + 1, 2},
 	} {
 		u := utxoOf(1, Table{{miner(0), c.payable, 1}, {tiny, c.rest, 1}})
-		will := must(NewWill(u, testTerms))
+		will := must.Get(NewWill(u, testTerms))
 		auditWill(t, will, u)
 		trunk := will.Transaction(0)
 		if trunk.Fee != c.fee || len(trunk.Outputs) != c.outputs {
@@ -106,14 +107,14 @@ func TestWillWithMoreThan200PagesHasTwoLevels(t *testing.T) {
 	level.Need(t, level.CI)
 	const n = BatchSize*BatchSize + 1
 	u := utxoOf(1, tableOf(n, func(i int) bitcoin.Sat { return (3*miner(i).dustLimit() + 1) / 2 }))
-	if will := must(NewWill(u, testTerms)); will.root.level != 2 || len(will.root.children) != 2 {
+	if will := must.Get(NewWill(u, testTerms)); will.root.level != 2 || len(will.root.children) != 2 {
 		t.Fatalf("the trunk has level %d and %d children, want two branches", will.root.level, len(will.root.children))
 	} else if level.AtLeast(level.Long) {
 		auditWill(t, will, u)
 	}
 	f, l := newFederation(), newLedger(10, u)
 	f.state(10, f.add(t, u, Carry, 10))
-	wt := must(NewWatchtower(f.id, folder{}))
+	wt := must.Get(NewWatchtower(f.id, folder{}))
 	mustPoll(t, wt, f.files)
 	l.tip += bitcoin.Height(testTerms.WillDelay)
 	for _, want := range []int{1, 2, BatchSize + 1, 0} {

@@ -9,15 +9,9 @@ import (
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"github.com/btcsuite/btcd/chainhash/v2"
 
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/verify"
 )
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 func wantError(t *testing.T, what string, got, want error) {
 	t.Helper()
@@ -31,7 +25,7 @@ func TestSignaturesOfOtherLibrariesVerifyOnlyForTheirMessage(t *testing.T) {
 	secp, _ := btcec.PrivKeyFromBytes(other)
 	edwards := ed25519.NewKeyFromSeed(other)
 	for suite, c := range map[string]struct{ key, signature []byte }{
-		"bitcoin": {schnorr.SerializePubKey(secp.PubKey()), must(schnorr.Sign(secp, message)).Serialize()},
+		"bitcoin": {schnorr.SerializePubKey(secp.PubKey()), must.Get(schnorr.Sign(secp, message)).Serialize()},
 		"ed25519": {edwards.Public().(ed25519.PublicKey), ed25519.Sign(edwards, message)},
 	} {
 		wantError(t, suite, verify.Signature(suite, c.key, message, c.signature), nil)

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestOnlyTheOwnerExitsAndOnlyAfterTheDelay checks rule B10 for a bond and a deposit.
@@ -21,12 +22,12 @@ func TestOnlyTheOwnerExitsAndOnlyAfterTheDelay(t *testing.T) {
 	owner := holderOf(0).BondKey
 	locks := []bond.Lock{h.Outputs(h.last)[1].Lock, h.DepositLock(treasuryKey(1), owner)}
 	for _, lock := range locks {
-		utxo := bond.UTXO{OutPoint: h.market.Pay(must(lock.Output()).Script, amount), Value: amount, Lock: lock}
-		exit := must(bond.NewExit(utxo, home, bitcoin.PerVByte(2)))
+		utxo := bond.UTXO{OutPoint: h.market.Pay(must.Get(lock.Output()).Script, amount), Value: amount, Lock: lock}
+		exit := must.Get(bond.NewExit(utxo, home, bitcoin.PerVByte(2)))
 		if _, err := exit.Sign(&keysOf(1).Bond, [32]byte{}); !errors.Is(err, bitcoin.ErrSignature) {
 			t.Errorf("exit with another key: error %v, want %v", err, bitcoin.ErrSignature)
 		}
-		tx := must(exit.Sign(&keysOf(0).Bond, [32]byte{}))
+		tx := must.Get(exit.Sign(&keysOf(0).Bond, [32]byte{}))
 		if got := exit.Weight().VBytes(); got != market.Size(tx) || tx.TxOut[0].Value != int64(amount)-2*got {
 			t.Errorf("exit of %d vB pays out %d, want %d vB at 2 sat/vB", got, tx.TxOut[0].Value, market.Size(tx))
 		}
@@ -65,14 +66,14 @@ func TestBitcoindWalletSignsTheExit(t *testing.T) {
 	outputs := live(t)
 	utxos := outputs.Outputs(outputs.last)
 	for _, utxo := range utxos {
-		output := must(utxo.Lock.Output())
+		output := must.Get(utxo.Lock.Output())
 		var addresses []string
 		if call(&addresses, "deriveaddresses", output.Descriptor()); addresses[0] != output.Address {
 			t.Errorf("address of %s = %s, want %s", output.Descriptor(), addresses[0], output.Address)
 		}
 	}
 
-	output := must(utxos[1].Lock.Output())
+	output := must.Get(utxos[1].Lock.Output())
 	var blocks []string
 	call(&blocks, "generatetoaddress", 1, output.Address)
 	call(new(any), "generatetoaddress", 100, market.Address("miner"))
@@ -82,13 +83,13 @@ func TestBitcoindWalletSignsTheExit(t *testing.T) {
 
 	secret := keysOf(0).Bond.Secret()
 	private, _ := btcec.PrivKeyFromBytes(secret[:])
-	wif := must(btcutil.NewWIF(private, bitcoin.Regtest.Params(), true))
+	wif := must.Get(btcutil.NewWIF(private, bitcoin.Regtest.Params(), true))
 	text, _, _ := strings.Cut(output.Descriptor(), "#")
-	text = must(bitcoin.WithChecksum(strings.Replace(text, hex.EncodeToString(output.Lock.Owner[:]), wif.String(), 1)))
+	text = must.Get(bitcoin.WithChecksum(strings.Replace(text, hex.EncodeToString(output.Lock.Owner[:]), wif.String(), 1)))
 	call(new(any), "createwallet", "owner")
 	call(new(any), "importdescriptors", []any{map[string]any{"desc": text, "timestamp": "now"}})
 
-	exit := must(bond.NewExit(utxo, market.Script("home"), bitcoin.PerVByte(2)))
+	exit := must.Get(bond.NewExit(utxo, market.Script("home"), bitcoin.PerVByte(2)))
 	var unsigned strings.Builder
 	if err := exit.Tx.Serialize(hex.NewEncoder(&unsigned)); err != nil {
 		t.Fatal(err)

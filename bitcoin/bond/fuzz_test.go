@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestScriptsNeverChange pins one output of each kind. Funds at a script are lost if its derivation changes.
@@ -25,7 +26,7 @@ func TestScriptsNeverChange(t *testing.T) {
 	}
 	got := fmt.Sprintf("endorsement %x\n", bond.EndorsementMessage(d.Hash()))
 	for i, name := range []string{"deposit", "donation", "state", "bond", "refund"} {
-		got += fmt.Sprintln(name, must(locks[i].Output()).Address)
+		got += fmt.Sprintln(name, must.Get(locks[i].Output()).Address)
 	}
 	const want = `endorsement e550d19a59cf654863b567664db98c7a1d01d12a9df002300303bc35f18c4950
 deposit bcrt1p5j9dveg07zmh2exwel7egdt497wjhcracxlk43399h9duk0qpfss5tckgw

@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const (
@@ -27,16 +28,9 @@ var terms = bond.Terms{
 	Fines: bond.Fines{Silence: 500, Fault: 2000, Equivocation: bond.WholeBond},
 }
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 func keysOf(node int) *memberkey.Keys {
 	seed := sha256.Sum256([]byte{byte(node)})
-	return must(memberkey.Derive(seed[:], 0))
+	return must.Get(memberkey.Derive(seed[:], 0))
 }
 
 func holderOf(node int) bond.Holder {
@@ -73,7 +67,7 @@ func found(t testing.TB) *history {
 	}
 	proof := h.confirm(bond.Transition{Descriptor: d})
 	for founder := range 3 {
-		signature := must(keysOf(founder).Host.Sign(bond.EndorsementMessage(d.Hash()), [32]byte{}))
+		signature := must.Get(keysOf(founder).Host.Sign(bond.EndorsementMessage(d.Hash()), [32]byte{}))
 		proof.Endorsements = append(proof.Endorsements, bond.Endorsement{Founder: founder, Signature: signature})
 	}
 	return h
@@ -84,8 +78,8 @@ func live(t testing.TB) *history {
 	t.Helper()
 	h := found(t)
 	h.market.Mine(int(terms.Delay))
-	exit := must(bond.NewExit(h.Outputs(h.last)[1+2], market.Script("node2"), bitcoin.PerVByte(2)))
-	exitProof := h.include(must(exit.Sign(&keysOf(2).Bond, [32]byte{})))
+	exit := must.Get(bond.NewExit(h.Outputs(h.last)[1+2], market.Script("node2"), bitcoin.PerVByte(2)))
+	exitProof := h.include(must.Get(exit.Sign(&keysOf(2).Bond, [32]byte{})))
 
 	next := h.next()
 	d := next.Descriptor
@@ -99,7 +93,7 @@ func live(t testing.TB) *history {
 }
 
 func (h *history) pay(lock bond.Lock, value bitcoin.Sat) wire.OutPoint {
-	at := h.market.Pay(must(lock.Output()).Script, value)
+	at := h.market.Pay(must.Get(lock.Output()).Script, value)
 	h.market.Mine(1)
 	return at
 }
@@ -113,7 +107,7 @@ func (h *history) deposit(node int) bond.Bond {
 
 // next returns a renewal, whose descriptor the caller may change.
 func (h *history) next() bond.Transition {
-	d := must(bond.DecodeDescriptor(h.last.Descriptor.Bytes()))
+	d := must.Get(bond.DecodeDescriptor(h.last.Descriptor.Bytes()))
 	d.Number, d.Previous, d.Refunds = d.Number+1, h.last.Descriptor.Hash(), nil
 	return bond.Transition{Previous: h.last, Descriptor: d}
 }
@@ -122,13 +116,13 @@ func (h *history) next() bond.Transition {
 func (h *history) sign(tx *wire.MsgTx, inputs []bond.UTXO) *wire.MsgTx {
 	prevouts := txscript.NewMultiPrevOutFetcher(nil)
 	for _, in := range inputs {
-		prevouts.AddPrevOut(in.OutPoint, wire.NewTxOut(int64(in.Value), must(in.Lock.Output()).Script))
+		prevouts.AddPrevOut(in.OutPoint, wire.NewTxOut(int64(in.Value), must.Get(in.Lock.Output()).Script))
 	}
 	hashes := txscript.NewTxSigHashes(tx, prevouts)
 	for i, in := range inputs {
-		output := must(in.Lock.Output())
+		output := must.Get(in.Lock.Output())
 		committee := slices.Index([][33]byte{{}, treasuryKey(1), treasuryKey(2)}, in.Lock.Key)
-		message := must(txscript.CalcTaprootSignatureHash(hashes, h.hashTypes[i], tx, i, prevouts))
+		message := must.Get(txscript.CalcTaprootSignatureHash(hashes, h.hashTypes[i], tx, i, prevouts))
 		item := module.SigningItem{Message: message, Tweaks: output.Tweaks, XOnly: output.XOnly}
 		tx.TxIn[i].Witness = wire.TxWitness{moduletest.Sign(moduletest.TreasurySecret(uint32(committee)), item)}
 		if h.hashTypes[i] != txscript.SigHashDefault {
@@ -150,7 +144,7 @@ func (h *history) include(tx *wire.MsgTx) *bond.Inclusion {
 	h.market.Mine(1)
 	height := h.market.Height()
 	h.market.Mine(bond.Confirmations - 1)
-	return must(bond.NewInclusion(h.market.BlockAt(height), height, tx.TxIn[0].PreviousOutPoint))
+	return must.Get(bond.NewInclusion(h.market.BlockAt(height), height, tx.TxIn[0].PreviousOutPoint))
 }
 
 func (h *history) build(t bond.Transition) *wire.MsgTx {
@@ -184,7 +178,7 @@ func (h *history) header(height bitcoin.Height) (wire.BlockHeader, bool) {
 // copies returns proofs that a test may change.
 func (h *history) copies() (proofs []*bond.Proof) {
 	for _, p := range h.proofs {
-		proofs = append(proofs, must(bond.DecodeProof(p.Bytes())))
+		proofs = append(proofs, must.Get(bond.DecodeProof(p.Bytes())))
 	}
 	return proofs
 }

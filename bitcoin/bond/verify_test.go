@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestOutsiderFollowsTheHistory checks rules B2 and B7: headers and proofs show who joined, exited and was refunded,
@@ -33,7 +34,7 @@ func TestOutsiderFollowsTheHistory(t *testing.T) {
 	if want := 5*terms.EntryFee + amount/5 + 7000 - 2*fee; last.Reserve != want || last.Fee != fee {
 		t.Errorf("reserve and fee = %v and %v, want %v and %v", last.Reserve, last.Fee, want, fee)
 	}
-	refund := must(h.Outputs(h.last)[1+len(h.last.Descriptor.Bonds)].Lock.Output())
+	refund := must.Get(h.Outputs(h.last)[1+len(h.last.Descriptor.Bonds)].Lock.Output())
 	if got := h.market.Balance(refund.Script); got != amount-amount/5 || refund.Lock.Owner != holderOf(3).BondKey {
 		t.Errorf("refund = %v for %x, want %v for node3", got, refund.Lock.Owner, amount-amount/5)
 	}
@@ -95,7 +96,7 @@ func TestChangedProofsAreRefused(t *testing.T) {
 func TestFirstDescriptorNeedsTwoThirdsOfTheFounders(t *testing.T) {
 	h := found(t)
 	p := h.proofs[0]
-	signature := must(keysOf(3).Host.Sign(bond.EndorsementMessage(p.Descriptor.Hash()), [32]byte{}))
+	signature := must.Get(keysOf(3).Host.Sign(bond.EndorsementMessage(p.Descriptor.Hash()), [32]byte{}))
 	all := append(p.Endorsements, bond.Endorsement{Founder: 3, Signature: signature})
 	for n := 5; n <= 7; n++ {
 		h.Founders = append(h.Founders, keysOf(n-1).Host.Public())
@@ -143,7 +144,7 @@ func TestSignersCannotInventADeposit(t *testing.T) {
 
 	block := h.market.BlockAt(proof.Inclusion.Height).Copy()
 	block.Transactions[proof.Inclusion.Index] = h.sign(tx.Copy(), claimed)
-	proof.Inclusion = must(bond.NewInclusion(block, proof.Inclusion.Height, own.OutPoint))
+	proof.Inclusion = must.Get(bond.NewInclusion(block, proof.Inclusion.Height, own.OutPoint))
 	if _, err := h.Verify(append(h.proofs, proof), h.header); !errors.Is(err, bond.ErrInclusion) {
 		t.Errorf("signatures for the claim: error %v, want %v", err, bond.ErrInclusion)
 	}
@@ -168,7 +169,7 @@ func TestTheftIsNotAnExit(t *testing.T) {
 	h := found(t)
 	h.market.Mine(int(terms.Delay))
 	stolen := h.Outputs(h.last)[4]
-	theft := must(bond.NewExit(stolen, market.Script("thief"), bitcoin.PerVByte(2))).Tx
+	theft := must.Get(bond.NewExit(stolen, market.Script("thief"), bitcoin.PerVByte(2))).Tx
 	theftProof := h.include(h.sign(theft, []bond.UTXO{stolen}))
 	next := h.next()
 	next.Descriptor.Bonds = next.Descriptor.Bonds[:3]

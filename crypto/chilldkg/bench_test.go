@@ -5,6 +5,8 @@ package chilldkg
 import (
 	"fmt"
 	"testing"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The participant with the highest id does the most work.
@@ -44,7 +46,7 @@ func BenchmarkCombine(b *testing.B) {
 		opened := f.open(b, dealings)
 		for b.Loop() {
 			_, err := Combine(opened)
-			must(b, err)
+			must.Do(b, err)
 		}
 	})
 }
@@ -55,7 +57,7 @@ func BenchmarkStep2(b *testing.B) {
 		round, last := f.combine(b, dealings), f.params.N()-1
 		for b.Loop() {
 			_, _, err := round.Step2(f.keys[last], dealings[last], bytes32("aux"))
-			must(b, err)
+			must.Do(b, err)
 		}
 	})
 }
@@ -65,12 +67,12 @@ func BenchmarkFinalize(b *testing.B) {
 	eachSize(b, func(b *testing.B, f *fixture, dealings [][]byte) {
 		round, last := f.combine(b, dealings), f.params.N()-1
 		state, _, err := round.Step2(f.keys[last], dealings[last], bytes32("aux"))
-		must(b, err)
+		must.Do(b, err)
 		_, recovery := f.run(b, dealings)
 		cmsg2 := recovery[len(recovery)-sigSize*f.params.N():]
 		for b.Loop() {
 			_, _, err := ParticipantFinalize(state, cmsg2)
-			must(b, err)
+			must.Do(b, err)
 		}
 	})
 }
@@ -84,7 +86,7 @@ func BenchmarkCoordinatorStep1(b *testing.B) {
 		}
 		for b.Loop() {
 			_, _, err := CoordinatorStep1(pmsgs1, f.params)
-			must(b, err)
+			must.Do(b, err)
 		}
 	})
 }
@@ -95,7 +97,7 @@ func BenchmarkRecover(b *testing.B) {
 		last := f.params.N() - 1
 		for b.Loop() {
 			_, _, err := Recover(f.keys[last], recovery)
-			must(b, err)
+			must.Do(b, err)
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/internal/complaint"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestOpenDealingConvicts breaks a dealing in every part that can be checked
@@ -18,7 +19,7 @@ func TestOpenDealingConvicts(t *testing.T) {
 	f := newFixture(t, 3, 4, 1)
 	honest := f.deal(t, 1)
 	_, err := OpenDealing(f.params, f.session, 1, honest)
-	must(t, err)
+	must.Do(t, err)
 
 	const popAt, nonceAt, sharesAt = 3 * 33, 3*33 + 64, 3*33 + 64 + 33
 	patch := func(at int, b ...byte) []byte {
@@ -32,11 +33,11 @@ func TestOpenDealingConvicts(t *testing.T) {
 		return m.deal(t)
 	}
 	other, err := OpenDealing(f.params, f.session, 0, f.deal(t, 0))
-	must(t, err)
+	must.Do(t, err)
 	ff := bytes.Repeat([]byte{0xff}, 32)
 	replay := f.params.SessionID([32]byte(bytes32("ceremony 1")), 1)
 	again, err := f.params.Deal(f.keys[1], replay, bytes32("random 1"))
-	must(t, err)
+	must.Do(t, err)
 	if !bytes.Equal(again[:f.params.pmsg1Size()], honest[:f.params.pmsg1Size()]) {
 		t.Fatal("fixture is not deterministic")
 	}
@@ -92,7 +93,7 @@ func TestInfiniteCommitments(t *testing.T) {
 		t.Error("shares of a constant differ from the key")
 	}
 	_, _, err := Recover(f.keys[0], recovery)
-	must(t, err)
+	must.Do(t, err)
 }
 
 // TestSteeredPublicShare lets mallory, who has seen the honest dealing, choose
@@ -101,9 +102,9 @@ func TestSteeredPublicShare(t *testing.T) {
 	f := newFixture(t, 2, 2, 1)
 	honest := f.deal(t, 0)
 	opened, err := OpenDealing(f.params, f.session, 0, honest)
-	must(t, err)
+	must.Do(t, err)
 	h, err := parseHostSeckey(f.keys[1])
-	must(t, err)
+	must.Do(t, err)
 	received := opened.msg.shares[1].Sub(f.params.ecdhPad(secp.ECDH(h, opened.nonce), opened.msg.nonce, 1))
 
 	m := f.mallory(1)
@@ -112,7 +113,7 @@ func TestSteeredPublicShare(t *testing.T) {
 	two := secp.ScalarFromUint(2) // mallory's coordinate
 	m.coeffs[1] = received.Add(m.coeffs[0]).Add(tweak).Neg().Mul(two.InverseVartime())
 	round, err := Combine(f.open(t, [][]byte{honest, m.deal(t)}))
-	must(t, err)
+	must.Do(t, err)
 	_, _, err = round.Step2(f.keys[0], honest, bytes32("aux"))
 	if e, ok := errors.AsType[*InfiniteShareError](err); !ok || e.Participant != 1 {
 		t.Fatalf("error %v, want an InfiniteShareError about participant 1", err)
@@ -143,7 +144,7 @@ func TestSteeredVictim(t *testing.T) {
 	}
 	dealings[mallory] = m.deal(t)
 	round, err := Combine(f.open(t, dealings))
-	must(t, err)
+	must.Do(t, err)
 	if !slices.Equal(round.UnusableShares(), []int{victim}) {
 		t.Fatalf("the public share of %d is not infinite", victim)
 	}
@@ -154,7 +155,7 @@ func TestSteeredVictim(t *testing.T) {
 			t.Fatalf("participant %d: error %v, want a BadSharesError about the cheat", id, err)
 		}
 		complaint, err := round.Complain(f.keys[id], mallory, bytes32("aux"))
-		must(t, err)
+		must.Do(t, err)
 		guilty, err := f.params.ResolveComplaint(f.session, id, complaint, dealings[mallory])
 		if err != nil || guilty != mallory {
 			t.Fatalf("ResolveComplaint = %d, %v; want the cheat", guilty, err)
@@ -196,7 +197,7 @@ func TestBadShares(t *testing.T) {
 		for id := range n {
 			state, sig, err := round.Step2(f.keys[id], dealings[id], bytes32("aux"))
 			if !slices.Contains(victims, id) {
-				must(t, err)
+				must.Do(t, err)
 				if id == cheat {
 					continue
 				}
@@ -210,7 +211,7 @@ func TestBadShares(t *testing.T) {
 				t.Fatalf("participant %d: error %v, want only a BadSharesError about the cheat", id, err)
 			}
 			complaint, err := round.Complain(f.keys[id], cheat, bytes32("aux"))
-			must(t, err)
+			must.Do(t, err)
 			guilty, err := f.params.ResolveComplaint(f.session, id, complaint, dealings[cheat])
 			if err != nil || guilty != cheat {
 				t.Errorf("ResolveComplaint = %d, %v; want the cheat", guilty, err)
@@ -248,10 +249,10 @@ func TestFalseComplaint(t *testing.T) {
 	dealings := f.dealAll(t)
 	honest := f.open(t, dealings)[0]
 	h, err := parseHostSeckey(f.keys[1])
-	must(t, err)
+	must.Do(t, err)
 	forge := func(key secp.Scalar, base secp.Point, session SessionID) []byte {
 		b, err := complaint.Make(key, session, 1, 0, base, [32]byte{})
-		must(t, err)
+		must.Do(t, err)
 		return b
 	}
 	for name, b := range map[string][]byte{
@@ -303,18 +304,18 @@ func TestCertificate(t *testing.T) {
 	for i := range states {
 		var err error
 		states[i], sigs[i], err = round.Step2(f.keys[i], dealings[i], bytes32("aux"))
-		must(t, err)
-		must(t, f.params.VerifyCertSig(i, round.EqInput(), sigs[i]))
+		must.Do(t, err)
+		must.Do(t, f.params.VerifyCertSig(i, round.EqInput(), sigs[i]))
 	}
 	s := states[0]
 	wantFaulty(t, s.AddCertSig(1, sigs[2]), 1)
 	wantFaulty(t, s.AddCertSig(1, sigs[1][:63]), 1)
-	must(t, s.AddCertSig(1, sigs[1]))
-	must(t, s.AddCertSig(1, sigs[1]))
+	must.Do(t, s.AddCertSig(1, sigs[1]))
+	must.Do(t, s.AddCertSig(1, sigs[1]))
 	if _, _, ok := s.Finish(); ok {
 		t.Fatal("finished without a signature")
 	}
-	must(t, s.AddCertSig(2, sigs[2]))
+	must.Do(t, s.AddCertSig(2, sigs[2]))
 	out, recovery, ok := s.Finish()
 	if !ok {
 		t.Fatal("not finished with all signatures")
@@ -341,11 +342,11 @@ func TestInvestigation(t *testing.T) {
 		pmsgs1[i] = d[:f.params.pmsg1Size()]
 	}
 	_, cmsg1, err := CoordinatorStep1(pmsgs1, f.params)
-	must(t, err)
+	must.Do(t, err)
 	cinvs, err := CoordinatorInvestigate(pmsgs1, f.params)
-	must(t, err)
+	must.Do(t, err)
 	state, err := RestoreParticipantState1(f.params, 0, pmsgs1[0])
-	must(t, err)
+	must.Do(t, err)
 	step2 := func(cmsg1 []byte) *UnknownFaultyParticipantOrCoordinatorError {
 		_, _, err := ParticipantStep2(f.keys[0], state, cmsg1, bytes32("aux"))
 		var unknown *UnknownFaultyParticipantOrCoordinatorError
@@ -427,9 +428,9 @@ func TestBatchOfCertificate(t *testing.T) {
 		pmsgs2[i] = bytes.Clone(recovery[len(recovery)-64*(n-i):][:64])
 	}
 	state, _, err := CoordinatorStep1(pmsgs1, f.params)
-	must(t, err)
+	must.Do(t, err)
 	_, _, _, err = CoordinatorFinalize(state, pmsgs2)
-	must(t, err)
+	must.Do(t, err)
 	pmsgs2[7][63] ^= 1
 	pmsgs2[9][63] ^= 1
 	_, _, _, err = CoordinatorFinalize(state, pmsgs2)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // fixture is a session among participants with keys derived from a seed.
@@ -31,27 +32,20 @@ func newFixture(t testing.TB, threshold, n, seed int) *fixture {
 	for i := range f.keys {
 		f.keys[i] = bytes32("host key %d %d", seed, i)
 		pub, err := HostPubkeyGen(f.keys[i])
-		must(t, err)
+		must.Do(t, err)
 		pubs[i] = pub[:]
 	}
 	var err error
 	f.params, err = NewSessionParams(pubs, threshold)
-	must(t, err)
+	must.Do(t, err)
 	f.session = f.params.SessionID([32]byte(bytes32("ceremony %d", seed)), 0)
 	return f
-}
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 func (f *fixture) deal(t testing.TB, id int) []byte {
 	t.Helper()
 	dealing, err := f.params.Deal(f.keys[id], f.session, bytes32("random %d", id))
-	must(t, err)
+	must.Do(t, err)
 	return dealing
 }
 
@@ -67,14 +61,14 @@ func (f *fixture) dealAll(t testing.TB) [][]byte {
 func (f *fixture) open(t testing.TB, dealings [][]byte) []*Dealing {
 	t.Helper()
 	opened, err := OpenDealings(f.params, f.session, dealings)
-	must(t, err)
+	must.Do(t, err)
 	return opened
 }
 
 func (f *fixture) combine(t testing.TB, dealings [][]byte) *Round1 {
 	t.Helper()
 	round, err := Combine(f.open(t, dealings))
-	must(t, err)
+	must.Do(t, err)
 	return round
 }
 
@@ -87,13 +81,13 @@ func (f *fixture) run(t testing.TB, dealings [][]byte) ([]*Output, []byte) {
 	for i := range states {
 		var err error
 		states[i], sigs[i], err = round.Step2(f.keys[i], dealings[i], bytes32("aux %d", i))
-		must(t, err)
+		must.Do(t, err)
 	}
 	outs := make([]*Output, len(states))
 	var recovery []byte
 	for i, s := range states {
 		for j, sig := range sigs {
-			must(t, s.AddCertSig(j, sig))
+			must.Do(t, s.AddCertSig(j, sig))
 		}
 		var ok bool
 		if outs[i], recovery, ok = s.Finish(); !ok {
@@ -125,7 +119,7 @@ func (m *mallory) deal(t testing.TB) []byte {
 	t.Helper()
 	p := m.f.params
 	h, err := parseHostSeckey(m.f.keys[m.id])
-	must(t, err)
+	must.Do(t, err)
 	nu := secp.ReduceScalar([32]byte(bytes32("mallory's nonce %d", m.id)))
 	nonce := secp.SecretBaseMul(nu).Bytes()
 	coms, shares := make([]secp.Point, p.t), make([]secp.Scalar, p.N())
@@ -147,13 +141,13 @@ func (m *mallory) deal(t testing.TB) []byte {
 	if m.coeffs[0].IsZero() {
 		err = nil // the proof of 0 is 64 zero bytes
 	}
-	must(t, err)
+	must.Do(t, err)
 	b := appendPoints(nil, coms)
 	b = append(b, proof[:]...)
 	b = append(b, nonce[:]...)
 	b = appendScalars(b, shares)
 	pok, err := noncePoK.Sign(nu, noncePoKMessage(m.f.session, m.id, b), [32]byte{})
-	must(t, err)
+	must.Do(t, err)
 	return append(b, pok[:]...)
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/bip445"
 	_ "github.com/frostfed/frostfed/test/testutil/fixed"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // generate runs one attempt of one ceremony among the participants of f.
@@ -24,7 +25,7 @@ func (f *fixture) generate(t testing.TB, ceremony, attempt int) []*Output {
 	for id := range dealings {
 		var err error
 		dealings[id], err = f.params.Deal(f.keys[id], again.session, bytes32("random %d %d %d", ceremony, attempt, id))
-		must(t, err)
+		must.Do(t, err)
 	}
 	outs, _ := again.run(t, dealings)
 	return outs

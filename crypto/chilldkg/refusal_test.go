@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
@@ -16,7 +17,7 @@ func TestRefusalsGiveTheirReason(t *testing.T) {
 	round := f.combine(t, dealings)
 	_, data := f.run(t, dealings)
 	binding := round.Binding()
-	must(t, f.params.VerifyBinding(f.session, data, binding))
+	must.Do(t, f.params.VerifyBinding(f.session, data, binding))
 
 	other.session = f.session
 	mixed := []*Dealing{round.dealings[0], other.open(t, other.dealAll(t))[1]}
@@ -29,7 +30,7 @@ func TestRefusalsGiveTheirReason(t *testing.T) {
 	falseShare := bytes.Clone(eqInput)
 	for id, key := range f.keys {
 		sig, err := certEq.sign(f.params, id, secp.ReduceScalar([32]byte(key)), eqInput, [32]byte{})
-		must(t, err)
+		must.Do(t, err)
 		falseShare = append(falseShare, sig[:]...)
 	}
 

@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // interpolate returns the secret that the shares of ids determine.
@@ -52,33 +53,33 @@ func TestSessionWithAndWithoutCoordinator(t *testing.T) {
 			pmsgs1[i] = d[:f.params.pmsg1Size()]
 		}
 		coordinator, cmsg1, err := CoordinatorStep1(pmsgs1, f.params)
-		must(t, err)
+		must.Do(t, err)
 		pmsgs2 := make([][]byte, n)
 		states := make([]*ParticipantState2, n)
 		for i := range states {
 			state1, err := RestoreParticipantState1(f.params, i, pmsgs1[i])
-			must(t, err)
+			must.Do(t, err)
 			states[i], pmsgs2[i], err = ParticipantStep2(f.keys[i], state1, cmsg1, bytes32("aux %d", i))
-			must(t, err)
+			must.Do(t, err)
 		}
 		cmsg2, public, recovery2, err := CoordinatorFinalize(coordinator, pmsgs2)
-		must(t, err)
+		must.Do(t, err)
 		if !bytes.Equal(recovery, recovery2) {
 			rt.Fatal("recovery data differ")
 		}
 		for i, out := range outs {
 			same(rt, out, public, false)
 			final, _, err := ParticipantFinalize(states[i], cmsg2)
-			must(t, err)
+			must.Do(t, err)
 			same(rt, out, final, true)
 			recovered, params, err := Recover(f.keys[i], recovery)
-			must(t, err)
+			must.Do(t, err)
 			same(rt, out, recovered, true)
 			if params.Hash() != f.params.Hash() {
 				rt.Fatal("recovered parameters differ")
 			}
 			share, err := secp.ParseScalarNonZero(out.SecShare.Bytes())
-			must(t, err)
+			must.Do(t, err)
 			if secp.SecretBaseMul(share).Bytes() != out.PubShares[i] {
 				rt.Fatalf("public share %d does not belong to its share", i)
 			}
@@ -141,7 +142,7 @@ func TestTaprootTweak(t *testing.T) {
 		f := newFixture(t, 2, 2, seed)
 		outs, recovery := f.run(t, f.dealAll(t))
 		k0, err := secp.ParsePoint(recovery[4:37])
-		must(t, err)
+		must.Do(t, err)
 		parities[recovery[4]] = true
 		x := k0.X()
 		tau := secp.NewTag("TapTweak").Hash(x[:])
@@ -193,8 +194,8 @@ func TestAcknowledgements(t *testing.T) {
 	f := newFixture(t, 2, 3, 1)
 	_, recovery := f.run(t, f.dealAll(t))
 	ack, err := RecoveryAckSign(f.keys[1], f.params, recovery, bytes32("aux"))
-	must(t, err)
-	must(t, RecoveryAckVerify(f.params, 1, recovery, ack[:]))
+	must.Do(t, err)
+	must.Do(t, RecoveryAckVerify(f.params, 1, recovery, ack[:]))
 	wantFaulty(t, RecoveryAckVerify(f.params, 2, recovery, ack[:]), 2)
 	wantFaulty(t, RecoveryAckVerify(f.params, 1, recovery[1:], ack[:]), 1)
 	// An acknowledgement is no signature for a certificate of the same bytes.

@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // This file writes the stored answers in testdata: files with the names and the schema of the draft's official
@@ -41,14 +43,14 @@ func TestStoredAnswersAreReproduced(t *testing.T) {
 		content["description"] = "Stored answers of frostfed, not the official vectors. Written by stored_test.go."
 		content["totalTests"] = numberCases(content, 0)
 		got, err := json.MarshalIndent(content, "", " ")
-		must(t, err)
+		must.Do(t, err)
 		got = append(got, '\n')
 		file := filepath.Join("testdata", name+"_vectors.json")
 		if *update {
-			must(t, os.WriteFile(file, got, 0o644))
+			must.Do(t, os.WriteFile(file, got, 0o644))
 		}
 		want, err := os.ReadFile(file)
-		must(t, err)
+		must.Do(t, err)
 		if !bytes.Equal(got, want) {
 			t.Errorf("%s differs from what is generated now; use -update only while the official vectors pass", file)
 		}
@@ -141,28 +143,28 @@ func newStoredSession(tb testing.TB, t, n int) *storedSession {
 	var states []*ParticipantState1
 	for i, key := range f.keys {
 		pubkey, err := HostPubkeyGen(key)
-		must(tb, err)
+		must.Do(tb, err)
 		s.keys, s.pubkeys = append(s.keys, key), append(s.pubkeys, pubkey[:])
 		s.randoms = append(s.randoms, bytes32("stored random %d of %d", i, n))
 		s.auxRands = append(s.auxRands, bytes32("stored aux %d of %d", i, n))
 		state, pmsg1, err := ParticipantStep1(key, s.params, s.randoms[i])
-		must(tb, err)
+		must.Do(tb, err)
 		states, s.pmsgs1 = append(states, state), append(s.pmsgs1, pmsg1)
 	}
 	coordinator, cmsg1, err := CoordinatorStep1(raw(s.pmsgs1), s.params)
-	must(tb, err)
+	must.Do(tb, err)
 	s.cmsg1 = cmsg1
 	var share hexBytes
 	for i, state := range states {
 		state2, pmsg2, err := ParticipantStep2(s.keys[i], state, cmsg1, s.auxRands[i])
-		must(tb, err)
+		must.Do(tb, err)
 		s.pmsgs2 = append(s.pmsgs2, pmsg2)
 		if i == 1 {
 			share = state2.out.SecShare.Bytes()
 		}
 	}
 	cmsg2, out, recoveryData, err := CoordinatorFinalize(coordinator, raw(s.pmsgs2))
-	must(tb, err)
+	must.Do(tb, err)
 	s.cmsg2, s.recoveryData = cmsg2, recoveryData
 	var pubshares []hexBytes
 	for _, y := range out.PubShares {
@@ -285,9 +287,9 @@ func (s *storedSession) participantInvestigate() object {
 		pmsgs1 := raw(s.pmsgs1)
 		pmsgs1[sender] = flipped(pmsgs1[sender], pointSize*s.t+sigSize+pointSize+2*scalarSize-1)
 		_, cmsg1, err := CoordinatorStep1(pmsgs1, s.params)
-		must(s.tb, err)
+		must.Do(s.tb, err)
 		cinvs, err := CoordinatorInvestigate(pmsgs1, s.params)
-		must(s.tb, err)
+		must.Do(s.tb, err)
 		return cmsg1, cinvs[1]
 	}
 	cmsg0, cinv0 := cheat(0)
@@ -350,7 +352,7 @@ func (s *storedSession) coordinatorFinalize() object {
 
 func (s *storedSession) coordinatorInvestigate() object {
 	cinvs, err := CoordinatorInvestigate(raw(s.pmsgs1), s.params)
-	must(s.tb, err)
+	must.Do(s.tb, err)
 	var want []hexBytes
 	for _, cinv := range cinvs {
 		want = append(want, cinv)

@@ -5,6 +5,8 @@ package reshare
 import (
 	"fmt"
 	"testing"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // BenchmarkResharing measures each step of one member, for one key at 11 of 16. The cost grows linearly with the keys.
@@ -14,7 +16,7 @@ func BenchmarkResharing(b *testing.B) {
 		c.generateKey()
 		h := c.handOver(11, 16)
 		dealing, dealings := h.deal(0), h.dealings(last(11, 16)...)
-		transcript := must(h.Combine(dealings))
+		transcript := must.Get(h.Combine(dealings))
 		run := func(step string, f func()) {
 			b.Run(fmt.Sprintf("suite=%d/%s", suite, step), func(b *testing.B) {
 				for b.Loop() {
@@ -23,9 +25,9 @@ func BenchmarkResharing(b *testing.B) {
 			})
 		}
 		run("Deal", func() { h.deal(0) })
-		run("CheckDealing", func() { must(h.CheckDealing(0, dealing)) })
-		run("Combine", func() { must(h.Combine(dealings)) })
-		run("Acknowledge", func() { must(transcript.Acknowledge(h.to.hostSecrets[0], [32]byte{})) })
+		run("CheckDealing", func() { must.Get(h.CheckDealing(0, dealing)) })
+		run("Combine", func() { must.Get(h.Combine(dealings)) })
+		run("Acknowledge", func() { must.Get(transcript.Acknowledge(h.to.hostSecrets[0], [32]byte{})) })
 		run("Keys", func() { transcript.Keys() })
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/internal/complaint"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestBadShareConvictsItsDealer checks rules D6 and D7: the victim does not acknowledge, its complaint names the right
@@ -18,13 +19,13 @@ func TestBadShareConvictsItsDealer(t *testing.T) {
 		h := newHandover(suite)
 		for k := range h.keys {
 			dealings := append(h.dealings(0), h.dealBadShare(dealer, victim, k))
-			transcript := must(h.Combine(dealings))
+			transcript := must.Get(h.Combine(dealings))
 			for j, secret := range h.to.hostSecrets {
 				if _, err := transcript.Acknowledge(secret, [32]byte{}); errors.Is(err, ErrShare) != (j == victim) {
 					t.Errorf("key %d: Acknowledge by receiver %d = %v, want ErrShare for the victim only", k, j, err)
 				}
 			}
-			b := must(h.Complain(dealings, h.to.hostSecrets[victim], [32]byte{}))
+			b := must.Get(h.Complain(dealings, h.to.hostSecrets[victim], [32]byte{}))
 			if by, about, ok := h.ComplaintParties(b); !ok || by != victim || about != dealer {
 				t.Errorf("key %d: ComplaintParties = %d, %d, %t, want %d, %d, true", k, by, about, ok, victim, dealer)
 			}
@@ -62,14 +63,14 @@ func TestWrongConstantTermIsABadShareForAll(t *testing.T) {
 // complaint with a changed byte, and for a true complaint in a later session.
 func TestFalseComplaintConvictsNobody(t *testing.T) {
 	h := newHandover(Bitcoin)
-	honest, host := h.dealings(0)[0], must(secp.ParseScalar(h.to.hostSecrets[1]))
-	unfounded := must(complaint.Make(host, h.ID(), 1, len(h.hostKeys), honest.nonce, [32]byte{}))
+	honest, host := h.dealings(0)[0], must.Get(secp.ParseScalar(h.to.hostSecrets[1]))
+	unfounded := must.Get(complaint.Make(host, h.ID(), 1, len(h.hostKeys), honest.nonce, [32]byte{}))
 	if err := h.VerifyComplaint(honest, unfounded); !errors.Is(err, ErrComplaint) {
 		t.Errorf("VerifyComplaint about good shares = %v, want ErrComplaint", err)
 	}
 
 	bad := h.dealBadShare(0, 1, 0)
-	b := must(h.Complain([]*Dealing{bad}, h.to.hostSecrets[1], [32]byte{}))
+	b := must.Get(h.Complain([]*Dealing{bad}, h.to.hostSecrets[1], [32]byte{}))
 	for i := range b {
 		if err := h.VerifyComplaint(bad, flipped(b, i)); !errors.Is(err, ErrComplaint) {
 			t.Fatalf("VerifyComplaint with a change of byte %d = %v, want ErrComplaint", i, err)
@@ -77,13 +78,13 @@ func TestFalseComplaintConvictsNobody(t *testing.T) {
 	}
 
 	for role, first := range map[string]int{"receivers": 0, "dealers": len(h.hostKeys)} {
-		between := must(complaint.Make(host, h.ID(), first+1, first, bad.nonce, [32]byte{}))
+		between := must.Get(complaint.Make(host, h.ID(), first+1, first, bad.nonce, [32]byte{}))
 		if receiver, dealer, ok := h.ComplaintParties(between); ok {
 			t.Errorf("a complaint between two %s names receiver %d and dealer %d, want nobody", role, receiver, dealer)
 		}
 	}
 
-	h.Session = must(NewSession(h.changedParams(func(p *Params) { p.Ceremony++ })))
+	h.Session = must.Get(NewSession(h.changedParams(func(p *Params) { p.Ceremony++ })))
 	if err := h.VerifyComplaint(h.dealings(0)[0], b); !errors.Is(err, ErrComplaint) {
 		t.Errorf("VerifyComplaint in a later session = %v, want ErrComplaint", err)
 	}
@@ -108,7 +109,7 @@ func TestComplaintRevealsNoGoodDealing(t *testing.T) {
 	own := h.deal(1)
 	body := own[:len(own)-secp.SignatureSize]
 	copy(body, h.deal(0)[:secp.PointSize])
-	proof := must(nonceProof.Sign(secp.ScalarFromUint(9), h.proofMessage(1, body), [32]byte{}))
+	proof := must.Get(nonceProof.Sign(secp.ScalarFromUint(9), h.proofMessage(1, body), [32]byte{}))
 	if _, err := h.CheckDealing(1, append(body, proof[:]...)); !errors.Is(err, ErrProof) {
 		t.Errorf("CheckDealing with a copied nonce = %v, want ErrProof", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var allSuites = append([]Suite{Bitcoin}, rfc9591.Suites()...)
@@ -23,13 +24,6 @@ func eachSuite(t *testing.T, test func(*testing.T, Suite)) {
 		}
 		t.Run(name, func(t *testing.T) { test(t, suite) })
 	}
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }
 
 func bytes32(label ...any) []byte {
@@ -58,7 +52,7 @@ func newCommittee(suite Suite, number uint32, t, n int) *committee {
 
 func (c *committee) hostKeys() (keys [][33]byte) {
 	for _, secret := range c.hostSecrets {
-		keys = append(keys, must(chilldkg.HostPubkeyGen(secret)))
+		keys = append(keys, must.Get(chilldkg.HostPubkeyGen(secret)))
 	}
 	return keys
 }
@@ -69,28 +63,28 @@ func (c *committee) generateKey() {
 	for _, key := range c.hostKeys() {
 		hostKeys = append(hostKeys, key[:])
 	}
-	hosts := must(chilldkg.NewSessionParams(hostKeys, c.t))
+	hosts := must.Get(chilldkg.NewSessionParams(hostKeys, c.t))
 	var id chilldkg.SessionID
 	deal := hosts.Deal
 	if c.suite != Bitcoin {
-		deal = must(rfc9591.NewParams(c.suite, hosts)).Deal
+		deal = must.Get(rfc9591.NewParams(c.suite, hosts)).Deal
 	}
 	var dealings [][]byte
 	for _, secret := range c.hostSecrets {
-		dealings = append(dealings, must(deal(secret, id, bytes32("key ", c.number, len(c.keys)))))
+		dealings = append(dealings, must.Get(deal(secret, id, bytes32("key ", c.number, len(c.keys)))))
 	}
 	var round interface {
 		EqInput() []byte
 		Certify(hostSecret, dealing, aux []byte) ([64]byte, error)
 	}
 	if c.suite == Bitcoin {
-		round = must(chilldkg.Combine(must(chilldkg.OpenDealings(hosts, id, dealings))))
+		round = must.Get(chilldkg.Combine(must.Get(chilldkg.OpenDealings(hosts, id, dealings))))
 	} else {
-		round = must(rfc9591.Combine(must(rfc9591.OpenDealings(must(rfc9591.NewParams(c.suite, hosts)), id, dealings))))
+		round = must.Get(rfc9591.Combine(must.Get(rfc9591.OpenDealings(must.Get(rfc9591.NewParams(c.suite, hosts)), id, dealings))))
 	}
 	recoveryData := round.EqInput()
 	for i, secret := range c.hostSecrets {
-		sig := must(round.Certify(secret, dealings[i], bytes32("aux")))
+		sig := must.Get(round.Certify(secret, dealings[i], bytes32("aux")))
 		recoveryData = append(recoveryData, sig[:]...)
 	}
 	for i, secret := range c.hostSecrets {
@@ -105,10 +99,10 @@ func (c *committee) generateKey() {
 func recoverKey(suite Suite, hostSecret, recoveryData []byte) (Key, []byte) {
 	if suite == Bitcoin {
 		out, _, err := chilldkg.Recover(hostSecret, recoveryData)
-		return FromChillDKG(must(out, err))
+		return FromChillDKG(must.Get(out, err))
 	}
 	out, _, err := rfc9591.Recover(hostSecret, recoveryData)
-	return FromRFC9591(must(out, err))
+	return FromRFC9591(must.Get(out, err))
 }
 
 // A handover is a session between two committees.
@@ -124,7 +118,7 @@ func (c *committee) handOver(t, n int) *handover {
 		Suite: c.suite, Federation: [32]byte{1}, Ceremony: h.to.number,
 		OldThreshold: c.t, Keys: c.keys, NewThreshold: t, Receivers: h.to.hostKeys(),
 	}
-	h.Session = must(NewSession(h.params))
+	h.Session = must.Get(NewSession(h.params))
 	return h
 }
 
@@ -137,12 +131,12 @@ func newHandover(suite Suite) *handover {
 }
 
 func (h *handover) deal(dealer int) []byte {
-	return must(h.Deal(dealer, h.from.hostSecrets[dealer], h.from.shares[dealer]))
+	return must.Get(h.Deal(dealer, h.from.hostSecrets[dealer], h.from.shares[dealer]))
 }
 
 func (h *handover) dealings(dealers ...int) (dealings []*Dealing) {
 	for _, dealer := range dealers {
-		dealings = append(dealings, must(h.CheckDealing(dealer, h.deal(dealer))))
+		dealings = append(dealings, must.Get(h.CheckDealing(dealer, h.deal(dealer))))
 	}
 	return dealings
 }
@@ -150,14 +144,14 @@ func (h *handover) dealings(dealers ...int) (dealings []*Dealing) {
 // dealPolynomials returns a dealing of the dealer's old shares, after change has modified the polynomials.
 func (h *handover) dealPolynomials(dealer int, change func(polynomials [][]scalar)) *Dealing {
 	var polynomials [][]scalar
-	for k, share := range must(h.parseOldShares(dealer, h.from.shares[dealer])) {
+	for k, share := range must.Get(h.parseOldShares(dealer, h.from.shares[dealer])) {
 		polynomials = append(polynomials, []scalar{share})
 		for m := 1; m < h.newT; m++ {
 			polynomials[k] = append(polynomials[k], h.group.coefficient(bytes32(k, m)))
 		}
 	}
 	change(polynomials)
-	return must(h.CheckDealing(dealer, must(h.encrypt(dealer, secp.ScalarFromUint(12345), polynomials))))
+	return must.Get(h.CheckDealing(dealer, must.Get(h.encrypt(dealer, secp.ScalarFromUint(12345), polynomials))))
 }
 
 // dealBadShare returns a dealing that is honest, except for the victim's share of key k.
@@ -170,18 +164,18 @@ func (h *handover) dealBadShare(dealer, victim, k int) *Dealing {
 func (h *handover) record(transcript *Transcript) []byte {
 	var acks [][AckSize]byte
 	for _, secret := range h.to.hostSecrets {
-		acks = append(acks, must(transcript.Acknowledge(secret, [32]byte{})))
+		acks = append(acks, must.Get(transcript.Acknowledge(secret, [32]byte{})))
 	}
-	return must(transcript.Record(acks))
+	return must.Get(transcript.Record(acks))
 }
 
 // complete returns the new committee, with the keys and shares that its members read from the record.
 func (h *handover) complete(dealings []*Dealing) *committee {
-	transcript := must(OpenRecord(h.record(must(h.Combine(dealings)))))
+	transcript := must.Get(OpenRecord(h.record(must.Get(h.Combine(dealings)))))
 	h.to.keys = transcript.Keys()
 	for _, secret := range h.to.hostSecrets {
 		receiver, shares, err := transcript.Shares(secret)
-		h.to.shares[receiver] = must(shares, err)
+		h.to.shares[receiver] = must.Get(shares, err)
 	}
 	return h.to
 }

@@ -5,6 +5,8 @@ package reshare
 import (
 	"bytes"
 	"testing"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func handovers() (list []*handover) {
@@ -37,7 +39,7 @@ func FuzzParseSession(f *testing.F) {
 func FuzzDealing(f *testing.F) {
 	sessions := handovers()
 	for i, h := range sessions {
-		complaint := must(h.Complain([]*Dealing{h.dealBadShare(0, 1, 0)}, h.to.hostSecrets[1], [32]byte{}))
+		complaint := must.Get(h.Complain([]*Dealing{h.dealBadShare(0, 1, 0)}, h.to.hostSecrets[1], [32]byte{}))
 		f.Add(uint8(i), 0, h.deal(0), complaint)
 	}
 	f.Fuzz(func(t *testing.T, suite uint8, dealer int, dealing, complaint []byte) {
@@ -58,7 +60,7 @@ func FuzzDealing(f *testing.F) {
 // FuzzTranscript checks that a transcript has one encoding, and that parsed transcripts can be used without a panic.
 func FuzzTranscript(f *testing.F) {
 	for _, h := range handovers() {
-		transcript := must(h.Combine(h.dealings(0, 1)))
+		transcript := must.Get(h.Combine(h.dealings(0, 1)))
 		f.Add(transcript.Bytes())
 		f.Add(h.record(transcript))
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func (h *handover) changedParams(change func(*Params)) Params {
@@ -38,7 +39,7 @@ func TestDealingIsBoundToEveryParameter(t *testing.T) {
 		"host key":           func(p *Params) { p.Receivers[3][0] ^= 1 },
 		"order of receivers": func(p *Params) { slices.Reverse(p.Receivers) },
 	} {
-		other := must(NewSession(h.changedParams(change)))
+		other := must.Get(NewSession(h.changedParams(change)))
 		if _, err := other.CheckDealing(0, dealing); other.ID() == h.ID() || err == nil {
 			t.Errorf("another %s: ID = %x, CheckDealing = %v, want another ID and an error", name, other.ID(), err)
 		}
@@ -80,11 +81,11 @@ func TestDealingIsDeterministic(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		h := newHandover(suite)
 		first, before := h.deal(0), h.dealings(0)[0]
-		h.Session = must(ParseSession(h.Bytes()))
+		h.Session = must.Get(ParseSession(h.Bytes()))
 		if again := h.deal(0); !bytes.Equal(again, first) {
 			t.Errorf("dealing after a restart = %x, want %x", again, first)
 		}
-		h.Session = must(NewSession(h.changedParams(func(p *Params) { p.Ceremony++ })))
+		h.Session = must.Get(NewSession(h.changedParams(func(p *Params) { p.Ceremony++ })))
 		seen := make(map[string]bool)
 		for _, d := range []*Dealing{before, h.dealings(0)[0]} {
 			for _, commitments := range d.commitments {
@@ -146,7 +147,7 @@ func TestChangedDealingIsRefused(t *testing.T) {
 // TestTranscriptNeedsExactlyTDealers checks rule D5.
 func TestTranscriptNeedsExactlyTDealers(t *testing.T) {
 	h := newHandover(Bitcoin)
-	if a, b := must(h.Combine(h.dealings(0, 2))), must(h.Combine(h.dealings(2, 0))); a.Hash() != b.Hash() {
+	if a, b := must.Get(h.Combine(h.dealings(0, 2))), must.Get(h.Combine(h.dealings(2, 0))); a.Hash() != b.Hash() {
 		t.Errorf("the two orders of the dealings give transcripts %x and %x, want the same", a.Hash(), b.Hash())
 	}
 	for name, dealings := range map[string][]*Dealing{
@@ -164,8 +165,8 @@ func TestTranscriptNeedsExactlyTDealers(t *testing.T) {
 // TestAckIsBoundToReceiverAndTranscript checks rule D6.
 func TestAckIsBoundToReceiverAndTranscript(t *testing.T) {
 	h := newHandover(Bitcoin)
-	transcript, other := must(h.Combine(h.dealings(0, 1))), must(h.Combine(h.dealings(0, 2)))
-	ack := must(transcript.Acknowledge(h.to.hostSecrets[1], [32]byte{7}))
+	transcript, other := must.Get(h.Combine(h.dealings(0, 1))), must.Get(h.Combine(h.dealings(0, 2)))
+	ack := must.Get(transcript.Acknowledge(h.to.hostSecrets[1], [32]byte{7}))
 	for receiver := -1; receiver <= 4; receiver++ {
 		if got, want := transcript.VerifyAck(receiver, ack), receiver == 1; got != want {
 			t.Errorf("VerifyAck of receiver 1's acknowledgement as receiver %d = %t, want %t", receiver, got, want)
@@ -185,8 +186,8 @@ func TestAckIsBoundToReceiverAndTranscript(t *testing.T) {
 // TestRecordNeedsEveryReceiver checks rule D9: all receivers must acknowledge, and no byte of a record can change.
 func TestRecordNeedsEveryReceiver(t *testing.T) {
 	h := newHandover(Bitcoin)
-	transcript := must(h.Combine(h.dealings(0, 1)))
-	ack := must(transcript.Acknowledge(h.to.hostSecrets[0], [32]byte{}))
+	transcript := must.Get(h.Combine(h.dealings(0, 1)))
+	ack := must.Get(transcript.Acknowledge(h.to.hostSecrets[0], [32]byte{}))
 	for _, acks := range [][][AckSize]byte{{ack}, {ack, ack, ack, ack}} {
 		if _, err := transcript.Record(acks); !errors.Is(err, ErrAck) {
 			t.Errorf("Record of %d copies of one acknowledgement = %v, want ErrAck", len(acks), err)

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/bip445"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var errSignature = errors.New("the signature is invalid under the original key")
@@ -22,7 +23,7 @@ func (c *committee) sign(k int, signers []int, public []byte) error {
 	if c.suite == Bitcoin {
 		return c.signBitcoin(k, signers, public)
 	}
-	key, message := must(c.keys[k].RFC9591(c.suite, c.t)), []byte("message")
+	key, message := must.Get(c.keys[k].RFC9591(c.suite, c.t)), []byte("message")
 	shares, nonces := make([]*rfc9591.Share, len(signers)), make([]*rfc9591.Nonce, len(signers))
 	commitments, partials := make([][]byte, len(signers)), make([][]byte, len(signers))
 	for i, id := range signers {
@@ -34,11 +35,11 @@ func (c *committee) sign(k int, signers []int, public []byte) error {
 			return err
 		}
 	}
-	session := must(key.NewSession(signers, commitments, message))
+	session := must.Get(key.NewSession(signers, commitments, message))
 	for i := range signers {
-		partials[i] = must(session.Sign(shares[i], nonces[i]))
+		partials[i] = must.Get(session.Sign(shares[i], nonces[i]))
 	}
-	if !rfc9591.Verify(c.suite, public, message, must(session.Aggregate(partials))) {
+	if !rfc9591.Verify(c.suite, public, message, must.Get(session.Aggregate(partials))) {
 		return errSignature
 	}
 	return nil
@@ -46,7 +47,7 @@ func (c *committee) sign(k int, signers []int, public []byte) error {
 
 // signBitcoin verifies with btcec.
 func (c *committee) signBitcoin(k int, signers []int, public []byte) error {
-	group, message := must(bip445.NewGroup(c.keys[k].BIP445(c.t))), bytes32("message")
+	group, message := must.Get(bip445.NewGroup(c.keys[k].BIP445(c.t))), bytes32("message")
 	set, err := group.SignerSet(signers)
 	if err != nil {
 		return err
@@ -57,15 +58,15 @@ func (c *committee) signBitcoin(k int, signers []int, public []byte) error {
 			return err
 		}
 	}
-	session := must(bip445.NewSession(set, group.TweakCtx(), bip445.NonceAgg(nonces), message))
+	session := must.Get(bip445.NewSession(set, group.TweakCtx(), bip445.NonceAgg(nonces), message))
 	partials := make([][bip445.PartialSigSize]byte, len(signers))
 	for i, id := range signers {
-		if partials[i], err = must(bip445.NewSigner(id, c.shares[id][k])).Sign(&session, secretNonces[i]); err != nil {
+		if partials[i], err = must.Get(bip445.NewSigner(id, c.shares[id][k])).Sign(&session, secretNonces[i]); err != nil {
 			return err
 		}
 	}
-	sig := must(session.PartialSigAgg(partials))
-	if !must(schnorr.ParseSignature(sig[:])).Verify(message, must(schnorr.ParsePubKey(public[1:]))) {
+	sig := must.Get(session.PartialSigAgg(partials))
+	if !must.Get(schnorr.ParseSignature(sig[:])).Verify(message, must.Get(schnorr.ParsePubKey(public[1:]))) {
 		return errSignature
 	}
 	return nil
@@ -107,9 +108,9 @@ func TestZeroShareHarmsOnlyItsOwner(t *testing.T) {
 		h := newHandover(suite)
 		const receiver = 0 // its coordinate is 1, so its share is the sum of the coefficients
 		honest := h.dealings(1)[0]
-		first := must(h.Combine([]*Dealing{h.dealPolynomials(0, func([][]scalar) {}), honest}))
+		first := must.Get(h.Combine([]*Dealing{h.dealPolynomials(0, func([][]scalar) {}), honest}))
 		_, shares, err := first.Shares(h.to.hostSecrets[receiver])
-		excess := must(h.group.parseScalar(must(shares, err)[0]))
+		excess := must.Get(h.group.parseScalar(must.Get(shares, err)[0]))
 		// Dealer 0 has weight 2 among dealers 0 and 1, and lagrange({0, 2})[1] is -1/2.
 		correction := excess.mul(h.group.lagrange([]int{0, 2})[1])
 		faulty := h.dealPolynomials(0, func(polynomials [][]scalar) { polynomials[0][1].add(correction) })

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestStoredAnswerVectors pins the encodings and hash tags of the RFC 9591 suites, which the independent vectors do not
@@ -20,7 +21,7 @@ func TestStoredAnswerVectors(t *testing.T) {
 		rfc9591.Secp256k1:    "60f0ec3537934376408caae4fd36f891e8b4ddfbb1d63939f63c31c9f8beace3",
 	} {
 		h := newHandover(suite)
-		record := h.record(must(h.Combine(h.dealings(0, 2))))
+		record := h.record(must.Get(h.Combine(h.dealings(0, 2))))
 		if got := fmt.Sprintf("%x", sha256.Sum256(record)); got != want {
 			t.Errorf("SHA-256 of the %v record = %s, want %s", suite, got, want)
 		}

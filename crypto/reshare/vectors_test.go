@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The vectors come from an independent implementation in Python.
@@ -85,7 +86,7 @@ type vectorFile struct {
 
 func readVectors(t *testing.T) (file vectorFile) {
 	t.Helper()
-	raw := must(os.ReadFile("testdata/vectors.json"))
+	raw := must.Get(os.ReadFile("testdata/vectors.json"))
 	if got := fmt.Sprintf("%x", sha256.Sum256(raw)); got != vectorsHash {
 		t.Fatalf("SHA-256 of the vectors = %s, want %s", got, vectorsHash)
 	}
@@ -143,7 +144,7 @@ func (l *vectorLog) dealing(step vectorStep) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	l.compare(step, must(l.session.Deal(step.Sender, l.Old.HostSecrets[step.Sender], plain(l.Old.Shares[step.Sender]))))
+	l.compare(step, must.Get(l.session.Deal(step.Sender, l.Old.HostSecrets[step.Sender], plain(l.Old.Shares[step.Sender]))))
 	l.dealt[step.Sender], l.dealings = true, append(l.dealings, d)
 	return "taken", nil
 }
@@ -157,7 +158,7 @@ func (l *vectorLog) complaint(step vectorStep, chosen []*Dealing) (string, error
 	if l.session.VerifyComplaint(chosen[i], step.Bytes) != nil {
 		return fmt.Sprint("guilty: receiver ", receiver), nil // the vectors' name for a complaint that fails
 	}
-	l.compare(step, must(l.session.Complain(chosen[i:], l.New.HostSecrets[receiver], [32]byte{})))
+	l.compare(step, must.Get(l.session.Complain(chosen[i:], l.New.HostSecrets[receiver], [32]byte{})))
 	l.dealings = slices.Delete(l.dealings, i, i+1)
 	clear(l.acks)
 	return fmt.Sprint("guilty: dealer ", dealer), nil
@@ -171,7 +172,7 @@ func (l *vectorLog) ack(step vectorStep, chosen []*Dealing) (string, error) {
 	if len(step.Bytes) != AckSize || !transcript.VerifyAck(step.Sender, [AckSize]byte(step.Bytes)) {
 		return "", ErrAck
 	}
-	own := must(transcript.Acknowledge(l.New.HostSecrets[step.Sender], [32]byte{}))
+	own := must.Get(transcript.Acknowledge(l.New.HostSecrets[step.Sender], [32]byte{}))
 	l.compare(step, own[:])
 	l.acks[step.Sender] = [AckSize]byte(step.Bytes)
 	if len(l.acks) < len(l.New.HostSecrets) {
@@ -203,10 +204,10 @@ func runCeremony(t *testing.T, v vectorCeremony) {
 		OldThreshold: v.Old.T, Keys: v.Old.Keys.keys(), NewThreshold: v.New.T,
 	}
 	for _, secret := range v.New.HostSecrets {
-		params.Receivers = append(params.Receivers, must(chilldkg.HostPubkeyGen(secret)))
+		params.Receivers = append(params.Receivers, must.Get(chilldkg.HostPubkeyGen(secret)))
 	}
 	log := &vectorLog{
-		t: t, vectorCeremony: v, session: must(NewSession(params)),
+		t: t, vectorCeremony: v, session: must.Get(NewSession(params)),
 		dealt: map[int]bool{}, acks: map[int][AckSize]byte{},
 	}
 	if id := log.session.ID(); !bytes.Equal(id[:], v.Session) {
@@ -231,7 +232,7 @@ func runCeremony(t *testing.T, v vectorCeremony) {
 	if !bytes.Equal(log.record, v.Result.Record) {
 		t.Fatalf("record = %x, want %x", log.record, v.Result.Record)
 	}
-	transcript := must(OpenRecord(log.record))
+	transcript := must.Get(OpenRecord(log.record))
 	if got, want := transcript.Keys(), v.Result.Keys.keys(); !reflect.DeepEqual(got, want) {
 		t.Errorf("new keys = %x, want %x", got, want)
 	}

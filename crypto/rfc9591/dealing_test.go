@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/internal/complaint"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestSuitesAreSeparate: with the same host keys, ceremony and randomness,
@@ -40,15 +41,15 @@ func TestSuitesAreSeparate(t *testing.T) {
 	var dealings [][]byte
 	for id := range f.keys {
 		d, err := f.params.Hosts().Deal(f.keys[id], session, bytes32("random %d", id))
-		must(t, err)
+		must.Do(t, err)
 		dealings = append(dealings, d)
 	}
 	opened, err := chilldkg.OpenDealings(f.params.Hosts(), session, dealings)
-	must(t, err)
+	must.Do(t, err)
 	round, err := chilldkg.Combine(opened)
-	must(t, err)
+	must.Do(t, err)
 	_, err = round.Certify(f.keys[0], dealings[0], bytes32("aux"))
-	must(t, err)
+	must.Do(t, err)
 	if _, err := OpenDealings(f.params, f.session, dealings); err == nil {
 		t.Error("dealings of ChillDKG open as dealings of RFC 9591")
 	}
@@ -110,7 +111,7 @@ func TestBadDealings(t *testing.T) {
 			"rogue key": with(func(m *mallory) {
 				m.change = func(coms []*ecc.Element, _ []*ecc.Scalar) {
 					other, err := suite.element(honest[0][1 : 1+size])
-					must(t, err)
+					must.Do(t, err)
 					coms[0].Subtract(other)
 				}
 			}),
@@ -149,7 +150,7 @@ func TestBadShares(t *testing.T) {
 		for id := range 4 {
 			_, err := round.Certify(f.keys[id], dealings[id], bytes32("aux"))
 			if id == 1 || id == 3 {
-				must(t, err)
+				must.Do(t, err)
 				_, gotErr := round.Complain(f.keys[id], (id+1)%4, bytes32("aux"))
 				if !errors.Is(gotErr, chilldkg.ErrShareValid) {
 					t.Errorf("%d complains for nothing: %v", id, gotErr)
@@ -161,7 +162,7 @@ func TestBadShares(t *testing.T) {
 				t.Fatalf("participant %d: error %v, want a BadSharesError about dealer 3", id, err)
 			}
 			c, err := round.Complain(f.keys[id], 3, bytes32("aux"))
-			must(t, err)
+			must.Do(t, err)
 			if guilty, err := f.params.ResolveComplaint(f.session, id, c, dealings[3]); err != nil || guilty != 3 {
 				t.Errorf("ResolveComplaint = %d, %v; want dealer 3", guilty, err)
 			}
@@ -188,7 +189,7 @@ func TestFalseComplaint(t *testing.T) {
 	dealings := f.dealAll(t)
 	round := f.combine(t, dealings)
 	h, err := secp.ParseScalarNonZero(f.keys[1])
-	must(t, err)
+	must.Do(t, err)
 	for name, c := range map[string]struct {
 		key     secp.Scalar
 		nonce   secp.Point
@@ -200,7 +201,7 @@ func TestFalseComplaint(t *testing.T) {
 		"of another session": {h, round.dealings[0].point, chilldkg.SessionID{}},
 	} {
 		b, err := complaint.Make(c.key, c.session, 1, 0, c.nonce, [32]byte{})
-		must(t, err)
+		must.Do(t, err)
 		if guilty, err := f.params.ResolveComplaint(f.session, 1, b, dealings[0]); err != nil || guilty != 1 {
 			t.Errorf("%s: ResolveComplaint = %d, %v; want the complainant", name, guilty, err)
 		}
@@ -245,7 +246,7 @@ func TestFraming(t *testing.T) {
 				t.Fatalf("Certify by the victim: error %v, want a BadSharesError about dealer 2", err)
 			}
 			c, err := round.Complain(f.keys[0], 2, bytes32("aux"))
-			must(t, err)
+			must.Do(t, err)
 			if guilty, err := f.params.ResolveComplaint(f.session, 0, c, dealings[2]); err != nil || guilty != 2 {
 				t.Errorf("ResolveComplaint = %d, %v; want dealer 2", guilty, err)
 			}
@@ -275,13 +276,13 @@ func TestUselessOwnShare(t *testing.T) {
 		if id == 2 {
 			sig, err = round.aggregate.params.signCert(mustScalar(t, key), 2, round.EqInput(), [32]byte{})
 		}
-		must(t, err)
+		must.Do(t, err)
 		data = append(data, sig[:]...)
 	}
 	out, _, err := Recover(f.keys[0], data)
-	must(t, err)
+	must.Do(t, err)
 	other, _, err := Recover(f.keys[1], data)
-	must(t, err)
+	must.Do(t, err)
 	signed(t, out.Key, []*Share{out.Share, other.Share}, []byte("works"))
 	if out.Key.PublicShare(2) != nil {
 		t.Error("a public share that is the identity")
@@ -291,7 +292,7 @@ func TestUselessOwnShare(t *testing.T) {
 func mustScalar(t testing.TB, b []byte) secp.Scalar {
 	t.Helper()
 	s, err := secp.ParseScalarNonZero(b)
-	must(t, err)
+	must.Do(t, err)
 	return s
 }
 
@@ -322,7 +323,7 @@ func TestGuards(t *testing.T) {
 		t.Errorf("zero randomness: got %v", err)
 	}
 	one, err := chilldkg.NewSessionParams([][]byte{hostOf(f, 0), hostOf(f, 1)}, 1)
-	must(t, err)
+	must.Do(t, err)
 	if _, err := NewParams(Ed25519, one); !errors.Is(err, chilldkg.ErrThresholdOrCount) {
 		t.Errorf("NewParams with t = 1: error %v, want ErrThresholdOrCount", err)
 	}
@@ -347,7 +348,7 @@ func TestRecovery(t *testing.T) {
 			t.Fatal("size of recovery data")
 		}
 		out, p, err := Recover(nil, data)
-		must(t, err)
+		must.Do(t, err)
 		if out.Share != nil || p.Suite() != suite ||
 			p.Hosts().Hash() != f.params.Hosts().Hash() || out.Session != f.session {
 			t.Error("recovered without a key")

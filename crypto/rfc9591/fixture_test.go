@@ -12,14 +12,8 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
-
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // bytes32 returns 32 bytes that depend on the label.
 func bytes32(format string, args ...any) []byte {
@@ -48,13 +42,13 @@ func newFixture(t testing.TB, suite Suite, threshold, n int) *fixture {
 	for i := range n {
 		f.keys = append(f.keys, bytes32("host key %d", i))
 		pub, err := chilldkg.HostPubkeyGen(f.keys[i])
-		must(t, err)
+		must.Do(t, err)
 		pubs = append(pubs, pub[:])
 	}
 	hosts, err := chilldkg.NewSessionParams(pubs, threshold)
-	must(t, err)
+	must.Do(t, err)
 	f.params, err = NewParams(suite, hosts)
-	must(t, err)
+	must.Do(t, err)
 	f.session = f.params.SessionID([32]byte(bytes32("ceremony")), 0)
 	return f
 }
@@ -62,7 +56,7 @@ func newFixture(t testing.TB, suite Suite, threshold, n int) *fixture {
 func (f *fixture) deal(t testing.TB, id int) []byte {
 	t.Helper()
 	b, err := f.params.Deal(f.keys[id], f.session, bytes32("random %d", id))
-	must(t, err)
+	must.Do(t, err)
 	return b
 }
 
@@ -77,9 +71,9 @@ func (f *fixture) dealAll(t testing.TB) (dealings [][]byte) {
 func (f *fixture) combine(t testing.TB, dealings [][]byte) *Round1 {
 	t.Helper()
 	opened, err := OpenDealings(f.params, f.session, dealings)
-	must(t, err)
+	must.Do(t, err)
 	round, err := Combine(opened)
-	must(t, err)
+	must.Do(t, err)
 	return round
 }
 
@@ -90,8 +84,8 @@ func (f *fixture) certify(t testing.TB, dealings [][]byte) []byte {
 	data := round.EqInput()
 	for id, key := range f.keys {
 		sig, err := round.Certify(key, dealings[id], bytes32("aux %d", id))
-		must(t, err)
-		must(t, f.params.VerifyCertSig(id, round.EqInput(), sig[:]))
+		must.Do(t, err)
+		must.Do(t, f.params.VerifyCertSig(id, round.EqInput(), sig[:]))
 		data = append(data, sig[:]...)
 	}
 	return data
@@ -105,7 +99,7 @@ func (f *fixture) run(t testing.TB) (*Key, []*Share) {
 	var key *Key
 	for id := range f.keys {
 		out, _, err := Recover(f.keys[id], data)
-		must(t, err)
+		must.Do(t, err)
 		if key != nil && !bytes.Equal(out.Key.PublicKey(), key.PublicKey()) {
 			t.Fatal("participants have different keys")
 		}
@@ -139,7 +133,7 @@ func (m *mallory) deal(t testing.TB) []byte {
 	nu := secp.ReduceScalar([32]byte(bytes32("mallory's nonce %d", m.id)))
 	nonce := secp.SecretBaseMul(nu).Bytes()
 	h, err := secp.ParseScalarNonZero(m.f.keys[m.id])
-	must(t, err)
+	must.Do(t, err)
 	var coms []*ecc.Element
 	var shares []*ecc.Scalar
 	for _, a := range m.coeffs {
@@ -163,6 +157,6 @@ func (m *mallory) deal(t testing.TB) []byte {
 		b = append(b, share.Add(pad).Encode()...)
 	}
 	pok, err := noncePoK.Sign(nu, noncePoKMessage(m.f.session, m.id, b), [32]byte{})
-	must(t, err)
+	must.Do(t, err)
 	return append(b, pok[:]...)
 }

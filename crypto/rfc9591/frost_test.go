@@ -17,6 +17,8 @@ import (
 	"testing"
 
 	"github.com/bytemare/ecc"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func random(seed string) *rand.ChaCha8 { return rand.NewChaCha8([32]byte(bytes32("%s", seed))) }
@@ -30,22 +32,22 @@ func signed(t testing.TB, key *Key, shares []*Share, message []byte) (*Session, 
 	var coms [][]byte
 	for _, s := range shares {
 		nonce, com, err := key.NewNonce(s, random(fmt.Sprint("nonce ", s.id)))
-		must(t, err)
+		must.Do(t, err)
 		ids, nonces, coms = append(ids, s.id), append(nonces, nonce), append(coms, com)
 	}
 	session, err := key.NewSession(ids, coms, message)
-	must(t, err)
+	must.Do(t, err)
 	var sigs [][]byte
 	for i, s := range shares {
 		sig, err := session.Sign(s, nonces[i])
-		must(t, err)
+		must.Do(t, err)
 		if !session.Verify(s.id, sig) || session.Verify((s.id+1)%key.N(), sig) {
 			t.Error("verification of a signature share")
 		}
 		sigs = append(sigs, sig)
 	}
 	sig, err := session.Aggregate(sigs)
-	must(t, err)
+	must.Do(t, err)
 	if !Verify(key.Suite(), key.PublicKey(), message, sig) {
 		t.Error("signature does not verify")
 	}
@@ -91,20 +93,20 @@ func TestNonceSignsOnce(t *testing.T) {
 	f := newFixture(t, Ed25519, 2, 3)
 	key, shares := f.run(t)
 	nonce, com, err := key.NewNonce(shares[0], random("a"))
-	must(t, err)
+	must.Do(t, err)
 	foreign, other, err := key.NewNonce(shares[1], random("b"))
-	must(t, err)
+	must.Do(t, err)
 	_, unknown, err := key.NewNonce(shares[0], random("c"))
-	must(t, err)
+	must.Do(t, err)
 	session, err := key.NewSession([]int{1, 0}, [][]byte{other, com}, []byte("one"))
-	must(t, err)
+	must.Do(t, err)
 	elsewhere, err := key.NewSession([]int{1, 0}, [][]byte{other, unknown}, []byte("two"))
-	must(t, err)
+	must.Do(t, err)
 	if _, err := session.Sign(shares[2], foreign); !errors.Is(err, ErrNonce) {
 		t.Errorf("signer outside the session: %v", err)
 	}
 	_, err = session.Sign(shares[0], nonce)
-	must(t, err)
+	must.Do(t, err)
 	for _, s := range []*Session{session, elsewhere} {
 		if _, err := s.Sign(shares[0], nonce); !errors.Is(err, ErrNonce) {
 			t.Errorf("second signature with a nonce: %v", err)
@@ -112,7 +114,7 @@ func TestNonceSignsOnce(t *testing.T) {
 	}
 	// A refused session uses a nonce up too.
 	fresh, _, err := key.NewNonce(shares[0], random("d"))
-	must(t, err)
+	must.Do(t, err)
 	if _, err := session.Sign(shares[0], fresh); !errors.Is(err, ErrNonce) {
 		t.Errorf("nonce of no session: %v", err)
 	}
@@ -121,12 +123,12 @@ func TestNonceSignsOnce(t *testing.T) {
 	}
 	// Callers at the same moment get one signature between them.
 	nonce, com, err = key.NewNonce(shares[0], random("e"))
-	must(t, err)
+	must.Do(t, err)
 	var signatures atomic.Int32
 	var group sync.WaitGroup
 	for i := range 8 {
 		session, err := key.NewSession([]int{1, 0}, [][]byte{other, com}, fmt.Append(nil, i))
-		must(t, err)
+		must.Do(t, err)
 		group.Go(func() {
 			if _, err := session.Sign(shares[0], nonce); err == nil {
 				signatures.Add(1)
@@ -148,7 +150,7 @@ func TestSessionGuards(t *testing.T) {
 		var coms [][]byte
 		for i, s := range shares {
 			_, com, err := key.NewNonce(s, random(fmt.Sprint(i)))
-			must(t, err)
+			must.Do(t, err)
 			coms = append(coms, com)
 		}
 		for name, ids := range map[string][]int{
@@ -235,7 +237,7 @@ func TestSharesStayInside(t *testing.T) {
 		key, s := newFixture(t, Ed25519, 2, 3).run(t)
 		return key.NewNonce(s[0], random("x"))
 	}()
-	must(t, err)
+	must.Do(t, err)
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%x", "%d"} {
 		if out := fmt.Sprintf(verb, shares[0]); out != "(secret share)" ||
 			strings.Contains(out, fmt.Sprintf("%x", secret)) {
@@ -283,7 +285,7 @@ func TestStrictElements(t *testing.T) {
 	}
 	// A point of the group plus one of order 2: on the curve, not in the group.
 	twisted := ecc.Edwards25519Sha512.NewElement()
-	must(t, twisted.Decode(bad[Ed25519][2]))
+	must.Do(t, twisted.Decode(bad[Ed25519][2]))
 	bad[Ed25519] = append(bad[Ed25519], twisted.Add(ecc.Edwards25519Sha512.Base()).Encode())
 	for suite, encodings := range bad {
 		good := suite.group().Base().Encode()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/internal/secp"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
@@ -27,7 +28,7 @@ func TestKeyGenerationRefusesWithTheReason(t *testing.T) {
 		a, b := f.mallory(0), f.mallory(1)
 		b.coeffs[0].SetUInt64(key).Subtract(a.coeffs[0])
 		opened, err := OpenDealings(f.params, f.session, [][]byte{a.deal(t), b.deal(t)})
-		must(t, err)
+		must.Do(t, err)
 		return combine(opened...)
 	}
 	recoverChanged := func(at int, bits byte) error {
@@ -36,13 +37,13 @@ func TestKeyGenerationRefusesWithTheReason(t *testing.T) {
 		data := bytes.Clone(eqInput)
 		for id, key := range f.keys {
 			sig, err := secp.BIP340.Sign(mustScalar(t, key), signedBytes(tagCert, id, eqInput), [32]byte{})
-			must(t, err)
+			must.Do(t, err)
 			data = append(data, sig[:]...)
 		}
 		return refusal.Of(Recover(f.keys[1], data))
 	}
 	sig, err := round.Certify(f.keys[0], dealings[0], bytes32("aux"))
-	must(t, err)
+	must.Do(t, err)
 
 	refusal.Check(t, refusal.Table{
 		{"short randomness", refusal.Of(f.params.Deal(f.keys[0], f.session, []byte{1})), "randomness has 1 bytes"},
@@ -74,13 +75,13 @@ func TestKeysRefuseWithTheReason(t *testing.T) {
 	}
 	// Neither of these keys has a usable share for participant 2.
 	smaller, err := NewKey(suite, 2, key.PublicKey(), key.shares[:2])
-	must(t, err)
+	must.Do(t, err)
 	b := key.Encode()
 	clear(b[len(b)-suite.PublicKeySize():])
 	withGap, err := ParseKey(b)
-	must(t, err)
+	must.Do(t, err)
 	_, commitment, err := key.NewNonce(shares[0], random("nonce"))
-	must(t, err)
+	must.Do(t, err)
 	commitments, secret, stuck := [][]byte{commitment, commitment}, shares[0].secret, bytes.NewReader(make([]byte, 64))
 
 	refusal.Check(t, refusal.Table{

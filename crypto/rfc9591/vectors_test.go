@@ -13,6 +13,7 @@ import (
 
 	"github.com/bytemare/ecc"
 
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/vectortest"
 )
 
@@ -75,9 +76,9 @@ func TestRFC9591Vectors(t *testing.T) {
 	} {
 		t.Run(suite.String(), func(t *testing.T) {
 			data, err := os.ReadFile(filepath.Join(dir, name+".json"))
-			must(t, err)
+			must.Do(t, err)
 			var v vector
-			must(t, json.Unmarshal(data, &v))
+			must.Do(t, json.Unmarshal(data, &v))
 			cases += v.run(t, suite)
 		})
 	}
@@ -100,12 +101,12 @@ func (v *vector) run(t *testing.T, suite Suite) (cases int) {
 	}
 	g := suite.group()
 	secret, err := suite.scalar(v.Inputs.Secret)
-	must(t, err)
+	must.Do(t, err)
 	public := &publicKeys{key: g.Base().Multiply(secret), usable: []bool{true, true, true}}
 	var shares []*Share
 	for i, s := range v.Inputs.Shares {
 		scalar, err := suite.scalar(s.Share)
-		must(t, err)
+		must.Do(t, err)
 		if s.Identifier != int(identifier(i)) {
 			t.Fatalf("share %d has identifier %d", i, s.Identifier)
 		}
@@ -113,7 +114,7 @@ func (v *vector) run(t *testing.T, suite Suite) (cases int) {
 		public.shares = append(public.shares, g.Base().Multiply(scalar))
 	}
 	key, err := newKey(suite, 2, public)
-	must(t, err)
+	must.Do(t, err)
 	same("public key", key.PublicKey(), v.Inputs.Public)
 	for i := range shares {
 		same(fmt.Sprint("interpolated share ", i), line(secret, public, i), key.PublicShare(i))
@@ -125,7 +126,7 @@ func (v *vector) run(t *testing.T, suite Suite) (cases int) {
 		id := o.Identifier - 1
 		nonce, com, err := key.NewNonce(shares[id],
 			bytes.NewReader(append(bytes.Clone(o.HidingRand), o.BindingRand...)))
-		must(t, err)
+		must.Do(t, err)
 		same("hiding nonce", nonce.nonce.HidingNonce.Encode(), o.Hiding)
 		same("binding nonce", nonce.nonce.BindingNonce.Encode(), o.Binding)
 		size := suite.PublicKeySize()
@@ -134,19 +135,19 @@ func (v *vector) run(t *testing.T, suite Suite) (cases int) {
 		ids, nonces, coms = append(ids, id), append(nonces, nonce), append(coms, com)
 	}
 	session, err := key.NewSession(ids, coms, v.Inputs.Message)
-	must(t, err)
+	must.Do(t, err)
 	var sigs [][]byte
 	for i, o := range v.RoundTwo.Outputs {
 		if o.Identifier != ids[i]+1 {
 			t.Fatalf("signature share of %d, want %d", o.Identifier, ids[i]+1)
 		}
 		sig, err := session.Sign(shares[ids[i]], nonces[i])
-		must(t, err)
+		must.Do(t, err)
 		same("signature share", sig, o.Share)
 		sigs = append(sigs, sig)
 	}
 	sig, err := session.Aggregate(sigs)
-	must(t, err)
+	must.Do(t, err)
 	same("signature", sig, v.Final.Sig)
 	if cases++; !Verify(suite, v.Inputs.Public, v.Inputs.Message, v.Final.Sig) {
 		t.Error("signature does not verify")

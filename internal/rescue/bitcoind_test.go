@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const testGapLimit = 100
@@ -27,7 +28,7 @@ func (n node) call(result any, method string, params ...any) {
 }
 
 func addressAt(key int, branch bitcoin.Branch, index uint32) string {
-	return must(federation().Keys[key].root.Derive(bitcoin.Path{Branch: branch, Index: index})).Address
+	return must.Get(federation().Keys[key].root.Derive(bitcoin.Path{Branch: branch, Index: index})).Address
 }
 
 // fundedNode returns a bitcoind on whose chain the test federation has a mature coinbase at the pool's address, a UTXO
@@ -60,7 +61,7 @@ func fundedNode(t *testing.T, many uint32) (node, bitcoin.Sat) {
 func (n node) scan() *Scan {
 	var text json.RawMessage
 	n.call(&text, "scantxoutset", "start", federation().Descriptors(testGapLimit))
-	return must(ParseScan(text))
+	return must.Get(ParseScan(text))
 }
 
 func (n node) received() bitcoin.Sat {
@@ -75,7 +76,7 @@ func TestBitcoindMinesARescueOfOverAThousandUTXOs(t *testing.T) {
 	n, total := fundedNode(t, MaxInputs)
 	n.call(new(any), "generatetoaddress", 1, addressAt(currentKey, bitcoin.Pool, 0))
 	n.Mine(t, 98)
-	s := must(federation().Sweep(n.scan(), order(everybody())))
+	s := must.Get(federation().Sweep(n.scan(), order(everybody())))
 	if len(s.Jobs) != 3 || len(s.LeftOut) != 1 {
 		t.Fatalf("%d plans leave out %v, want 3 plans and the immature coinbase", len(s.Jobs), s.LeftOut)
 	}
@@ -85,14 +86,14 @@ func TestBitcoindMinesARescueOfOverAThousandUTXOs(t *testing.T) {
 		for _, j := range jobs {
 			_, path, err := folder.Finish(j)
 			check(err)
-			n.call(new(any), "sendrawtransaction", strings.TrimSpace(string(must(os.ReadFile(path)))))
+			n.call(new(any), "sendrawtransaction", strings.TrimSpace(string(must.Get(os.ReadFile(path)))))
 			total -= j.Fee
 		}
 		n.Mine(t, 1)
 	}
 	send(s.Jobs, "alice", "bob", "carol", "erin")
 	total += s.LeftOut[0].Amount
-	send(must(federation().Sweep(n.scan(), order(trio))).Jobs, trio...) // the coinbase has just matured
+	send(must.Get(federation().Sweep(n.scan(), order(trio))).Jobs, trio...) // the coinbase has just matured
 	if got, left := n.received(), len(n.scan().UTXOs); got != total || left != 0 {
 		t.Errorf("the destination has %v and %d UTXOs are left, want %v and none", got, left, total)
 	}

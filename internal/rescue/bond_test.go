@@ -15,13 +15,16 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const bondValue bitcoin.Sat = 1_000_000
 
 const bondDelay = 100
 
-func bondKeyOf(name string) *memberkey.HostKey { return &must(memberkey.Derive(seedOf(name), 0)).Bond }
+func bondKeyOf(name string) *memberkey.HostKey {
+	return &must.Get(memberkey.Derive(seedOf(name), 0)).Bond
+}
 
 func ownerOf(name string) bond.Holder {
 	public := bondKeyOf(name).Public()
@@ -50,19 +53,19 @@ func newBonded() bonded {
 		States: []bond.State{{Descriptor: d, Reserve: 200_000}},
 	}
 	for _, name := range []string{"alice", "frank", "newcomer"} {
-		address := must(bitcoin.EncodeAddress(bitcoin.Regtest, walletOf(name)))
-		refund := must(must(memberkey.Derive(seedOf(name), 0)).SignRefundAddress(address, [32]byte{}))
+		address := must.Get(bitcoin.EncodeAddress(bitcoin.Regtest, walletOf(name)))
+		refund := must.Get(must.Get(memberkey.Derive(seedOf(name), 0)).SignRefundAddress(address, [32]byte{}))
 		file.Bonds.Holders = append(file.Bonds.Holders, bond.Owner{Holder: ownerOf(name), Refund: refund})
 	}
 	var utxos []UTXO
 	for _, output := range file.BondFederation().Outputs(&file.Bonds.States[0]) {
 		utxos = append(utxos, lockedBy(output.Lock, output.Value))
 	}
-	return bonded{must(Open(&file)), utxos[0], utxos[1], utxos[2]}
+	return bonded{must.Get(Open(&file)), utxos[0], utxos[1], utxos[2]}
 }
 
 func lockedBy(lock bond.Lock, amount bitcoin.Sat) UTXO {
-	script := must(lock.Output()).Script
+	script := must.Get(lock.Output()).Script
 	at := wire.OutPoint{Hash: chainhash.HashH(script), Index: uint32(amount)}
 	return UTXO{OutPoint: at, Amount: amount, Script: script, Height: tipHeight}
 }
@@ -106,12 +109,12 @@ func TestRefundsPayAbsentOwnersAndSweepTheStateOutput(t *testing.T) {
 	t.Parallel()
 	b := newBonded()
 	scan := scanOf(b.state, b.alice, b.renewed(), b.deposit("newcomer", bondValue))
-	refunds := must(b.Refunds(scan, order(trio)))
+	refunds := must.Get(b.Refunds(scan, order(trio)))
 	if len(refunds.Jobs) != len(scan.UTXOs) || !refunds.HasState {
 		t.Fatalf("the refunds are %+v, want the state output and a job for each UTXO", refunds)
 	}
 	want := [][]byte{
-		must(bitcoin.ParseAddress(bitcoin.Regtest, destination)),
+		must.Get(bitcoin.ParseAddress(bitcoin.Regtest, destination)),
 		walletOf("alice"), walletOf("frank"), walletOf("newcomer"),
 	}
 	for i, tx := range signedByTrio(t, refunds.Jobs...) {
@@ -133,7 +136,7 @@ func TestSignersRefuseToPayABondToAnybodyElse(t *testing.T) {
 		},
 		"as a fee": func(p *Plan) { p.Outputs[0].Amount = bondValue*9/10 - 1 },
 	} {
-		plan := must(b.Refunds(scanOf(b.frank), order(trio))).Jobs[0].Plan
+		plan := must.Get(b.Refunds(scanOf(b.frank), order(trio))).Jobs[0].Plan
 		steal(plan)
 		if _, err := b.Check(plan); !errors.Is(err, ErrPlan) || !strings.Contains(err.Error(), "owner") {
 			t.Errorf("%s: the check returns %v, want ErrPlan because of the owner", name, err)
@@ -143,7 +146,7 @@ func TestSignersRefuseToPayABondToAnybodyElse(t *testing.T) {
 
 func TestForgedRecoveryFileCannotRedirectARefund(t *testing.T) {
 	b := newBonded()
-	plan := must(b.Refunds(scanOf(b.frank), order(trio))).Jobs[0].Plan
+	plan := must.Get(b.Refunds(scanOf(b.frank), order(trio))).Jobs[0].Plan
 	plan.Outputs[0].Script = walletOf("alice")
 	b.File.Bonds.Holders[1].Refund = b.File.Bonds.Holders[0].Refund
 	if _, err := b.Check(plan); !errors.Is(err, ErrNoAddress) {
@@ -158,10 +161,10 @@ func TestPlanWithAFalseOwnerCannotSpendTheBond(t *testing.T) {
 		"the planner as the owner": func(in *Input) { in.Owner = ownerOf("alice").BondKey },
 		"no owner":                 func(in *Input) { in.Owner, in.Delay = [32]byte{}, 0 },
 	} {
-		plan := must(b.Refunds(scanOf(b.frank), order(trio))).Jobs[0].Plan
+		plan := must.Get(b.Refunds(scanOf(b.frank), order(trio))).Jobs[0].Plan
 		falsify(&plan.Inputs[0])
 		plan.Outputs[0].Script = walletOf("alice")
-		if err := spends(signedByTrio(t, must(b.Check(plan)))[0], b.frank); !errors.Is(err, bitcoin.ErrSignature) {
+		if err := spends(signedByTrio(t, must.Get(b.Check(plan)))[0], b.frank); !errors.Is(err, bitcoin.ErrSignature) {
 			t.Errorf("%s: spending frank's bond returns %v, want an invalid signature", name, err)
 		}
 	}
@@ -183,7 +186,7 @@ func TestRefundsSayWhyTheyLeaveOutAUTXO(t *testing.T) {
 		{coinbase, trio, ErrImmature},
 		{b.alice, trio[:2], ErrSigners},
 	} {
-		got := must(b.Refunds(scanOf(c.utxo), order(c.operators)))
+		got := must.Get(b.Refunds(scanOf(c.utxo), order(c.operators)))
 		if len(got.Jobs) > 0 || got.HasState || !errors.Is(got.LeftOut[0].Reason, c.want) {
 			t.Errorf("the refunds are %+v, want only a UTXO that is left out because %v", got, c.want)
 		}

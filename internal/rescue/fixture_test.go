@@ -22,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The test federation has had two committees of 3 of 4. The first made treasury/1 and the signer key "app". The second
@@ -47,11 +48,6 @@ const (
 	retiredKey
 )
 
-func must[T any](v T, err error) T {
-	check(err)
-	return v
-}
-
 func check(err error) {
 	if err != nil {
 		panic(err)
@@ -63,7 +59,7 @@ func seedOf(name string) []byte {
 	return seed[:]
 }
 
-func hostOf(name string) *memberkey.HostKey { return &must(memberkey.Derive(seedOf(name), 0)).Host }
+func hostOf(name string) *memberkey.HostKey { return &must.Get(memberkey.Derive(seedOf(name), 0)).Host }
 
 func hostSecretOf(name string) []byte {
 	secret := hostOf(name).Secret()
@@ -85,15 +81,15 @@ func generateFor(t int, label string, names []string) []byte {
 	for _, key := range hostKeysOf(names) {
 		hosts = append(hosts, key[:])
 	}
-	params := must(chilldkg.NewSessionParams(hosts, t))
+	params := must.Get(chilldkg.NewSessionParams(hosts, t))
 	session := params.SessionID([32]byte(seedOf(label)), 0)
 	for _, name := range names {
-		broadcast = append(broadcast, must(params.Deal(hostSecretOf(name), session, seedOf(label+name))))
+		broadcast = append(broadcast, must.Get(params.Deal(hostSecretOf(name), session, seedOf(label+name))))
 	}
-	round := must(chilldkg.Combine(must(chilldkg.OpenDealings(params, session, broadcast))))
+	round := must.Get(chilldkg.Combine(must.Get(chilldkg.OpenDealings(params, session, broadcast))))
 	record := round.EqInput()
 	for i, name := range names {
-		signature := must(round.Certify(hostSecretOf(name), broadcast[i], seedOf(label)))
+		signature := must.Get(round.Certify(hostSecretOf(name), broadcast[i], seedOf(label)))
 		record = append(slices.Clip(record), signature[:]...)
 	}
 	return record
@@ -108,22 +104,22 @@ func generatedKey(record, hostSecret []byte) (reshare.Key, []byte) {
 // inherit reshares a key of the first committee to the second committee.
 func inherit(federation [32]byte, record []byte) []byte {
 	key, _ := generatedKey(record, nil)
-	session := must(reshare.NewSession(reshare.Params{
+	session := must.Get(reshare.NewSession(reshare.Params{
 		Federation: federation, Ceremony: 2, Keys: []reshare.Key{key},
 		OldThreshold: threshold, NewThreshold: threshold, Receivers: hostKeysOf(secondCommittee),
 	}))
 	var dealings []*reshare.Dealing
 	for id, name := range firstCommittee[:threshold] {
 		_, share := generatedKey(record, hostSecretOf(name))
-		dealing := must(session.Deal(id, hostSecretOf(name), [][]byte{share}))
-		dealings = append(dealings, must(session.CheckDealing(id, dealing)))
+		dealing := must.Get(session.Deal(id, hostSecretOf(name), [][]byte{share}))
+		dealings = append(dealings, must.Get(session.CheckDealing(id, dealing)))
 	}
-	transcript := must(session.Combine(dealings))
+	transcript := must.Get(session.Combine(dealings))
 	var acks [][reshare.AckSize]byte
 	for _, name := range secondCommittee {
-		acks = append(acks, must(transcript.Acknowledge(hostSecretOf(name), [32]byte{1})))
+		acks = append(acks, must.Get(transcript.Acknowledge(hostSecretOf(name), [32]byte{1})))
 	}
-	return must(transcript.Record(acks))
+	return must.Get(transcript.Record(acks))
 }
 
 // federations returns the test federation before and after its change of members.
@@ -149,7 +145,7 @@ var federations = sync.OnceValues(func() (before, after *Federation) {
 		for _, name := range names {
 			file.Members = append(file.Members, recovery.Member{Name: name, HostKey: hostOf(name).Public()})
 		}
-		return must(Open(must(recovery.Parse(must(file.Encode())))))
+		return must.Get(Open(must.Get(recovery.Parse(must.Get(file.Encode())))))
 	}
 	generated := func(position int) recovery.Record {
 		return recovery.Record{Kind: recovery.ChillDKG, Data: records[position]}
@@ -172,7 +168,7 @@ func federation() *Federation {
 	return after
 }
 
-func operator(name string) *Operator { return must(federation().Operator(seedOf(name))) }
+func operator(name string) *Operator { return must.Get(federation().Operator(seedOf(name))) }
 
 // everybody can sign with all keys. Carol is a former member, so she goes by her host key.
 func everybody() []string { return append(slices.Clone(trio), operator("carol").Name) }
@@ -184,7 +180,7 @@ func utxoAt(key int, branch bitcoin.Branch, index uint32, amount bitcoin.Sat) UT
 
 func utxoOf(key *Key, branch bitcoin.Branch, index uint32, amount bitcoin.Sat) UTXO {
 	root := key.root
-	derived := must(root.Derive(bitcoin.Path{Branch: branch, Index: index}))
+	derived := must.Get(root.Derive(bitcoin.Path{Branch: branch, Index: index}))
 	var txid chainhash.Hash
 	rand.Read(txid[:])
 	return UTXO{
@@ -204,7 +200,7 @@ func scanText(utxos ...UTXO) []byte {
 		})
 	}
 	result := map[string]any{"success": true, "height": tipHeight, "unspents": unspents}
-	return must(json.MarshalIndent(result, "", "  "))
+	return must.Get(json.MarshalIndent(result, "", "  "))
 }
 
 func order(operators []string) Order {
@@ -212,7 +208,7 @@ func order(operators []string) Order {
 }
 
 func sweep(operators []string, utxos ...UTXO) *Sweep {
-	return must(federation().Sweep(must(ParseScan(scanText(utxos...))), order(operators)))
+	return must.Get(federation().Sweep(must.Get(ParseScan(scanText(utxos...))), order(operators)))
 }
 
 func newFolder(t *testing.T, jobs ...*Job) Folder {
@@ -295,7 +291,7 @@ func signAll(t *testing.T, folder Folder, names ...string) {
 // beginAll writes the nonce file of each signer of a small rescue, and returns their attempts in the signers' order.
 func beginAll(folder Folder, j *Job) (attempts []*attempt) {
 	for signer, holder := range j.Signers {
-		attempts = append(attempts, must(newAttempt(j, operator(holder.Name))))
+		attempts = append(attempts, must.Get(newAttempt(j, operator(holder.Name))))
 		folder.put(j.fileName(nonceFile, signer), attempts[signer].file)
 	}
 	return attempts

@@ -11,6 +11,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/bip445"
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The positions of the signers of smallRescue.
@@ -32,7 +33,7 @@ func TestSignersWaitForFilesThatArriveInParts(t *testing.T) {
 	}
 	carry := func(k kind, author int, percent int, to ...Folder) {
 		name := job.fileName(k, author)
-		file := must(folders[author].read(name))
+		file := must.Get(folders[author].read(name))
 		for _, folder := range to {
 			if folder != folders[author] {
 				folder.put(name, file[:len(file)*percent/100])
@@ -77,10 +78,10 @@ func TestAnInterruptedSignerNeverUsesANonceAgain(t *testing.T) {
 		if err := <-signer.ended; !errors.Is(err, context.Canceled) {
 			t.Fatalf("the interrupted signer has ended with %v, want %v", err, context.Canceled)
 		}
-		if entries := must(os.ReadDir(string(folder))); len(entries) != 2 {
+		if entries := must.Get(os.ReadDir(string(folder))); len(entries) != 2 {
 			t.Fatalf("the folder holds %v, want only the plan and the public nonces", entries)
 		}
-		file := must(nonceFile.open(job.id, job.Signers[alice].HostKey, must(folder.read(name))))
+		file := must.Get(nonceFile.open(job.id, job.Signers[alice].HostKey, must.Get(folder.read(name))))
 		for point := range slices.Chunk(file.body, 33) {
 			if seen[string(point)] {
 				t.Fatalf("the nonce %x was drawn twice", point)
@@ -98,8 +99,8 @@ func TestAnInterruptedSignerNeverUsesANonceAgain(t *testing.T) {
 func TestSecretNoncesSignOnlyOnce(t *testing.T) {
 	folder, job := smallRescue(t)
 	attempts := beginAll(folder, job)
-	must(folder.advance(attempts[alice]))
-	folder.put(job.fileName(nonceFile, bob), must(newAttempt(job, operator("bob"))).file)
+	must.Get(folder.advance(attempts[alice]))
+	folder.put(job.fileName(nonceFile, bob), must.Get(newAttempt(job, operator("bob"))).file)
 	if _, err := folder.advance(attempts[alice]); !errors.Is(err, bip445.ErrNonceUsed) {
 		t.Errorf("signing again with other nonces of bob: got %v, want %v", err, bip445.ErrNonceUsed)
 	}
@@ -107,12 +108,12 @@ func TestSecretNoncesSignOnlyOnce(t *testing.T) {
 
 func TestASignerRestoresItsLostNonceFileButNoticesASecondProcess(t *testing.T) {
 	folder, job := smallRescue(t)
-	a, name := must(newAttempt(job, operator("alice"))), job.fileName(nonceFile, alice)
+	a, name := must.Get(newAttempt(job, operator("alice"))), job.fileName(nonceFile, alice)
 	folder.put(name, a.file[:50])
-	if must(folder.advance(a)); !slices.Equal(must(folder.read(name)), a.file) {
+	if must.Get(folder.advance(a)); !slices.Equal(must.Get(folder.read(name)), a.file) {
 		t.Error("alice has not restored her truncated nonce file")
 	}
-	folder.put(name, must(newAttempt(job, operator("alice"))).file)
+	folder.put(name, must.Get(newAttempt(job, operator("alice"))).file)
 	if _, err := folder.advance(a); !blames(err, "alice", ErrTwoNonces) {
 		t.Errorf("with the nonce file of her second process: got %v, want %v", err, ErrTwoNonces)
 	}
@@ -123,7 +124,7 @@ func TestABadFileIsRefusedWithItsReasonAndItsAuthor(t *testing.T) {
 	t.Parallel()
 	_, other := smallRescue(t)
 	reseal := func(k kind, id [32]byte, author string, body []byte) []byte {
-		return must(k.seal(id, hostOf(author), body))
+		return must.Get(k.seal(id, hostOf(author), body))
 	}
 	overwrite := func(body []byte, at int) []byte {
 		body = slices.Clone(body)
@@ -156,12 +157,12 @@ func TestABadFileIsRefusedWithItsReasonAndItsAuthor(t *testing.T) {
 			attempts := beginAll(folder, job)
 			if k == signatureFile {
 				for _, a := range attempts {
-					must(folder.advance(a))
+					must.Get(folder.advance(a))
 				}
 			}
 			name := job.fileName(k, bob)
-			file := must(folder.read(name))
-			folder.put(name, c.change(k, job, file, must(k.open(job.id, job.Signers[bob].HostKey, file)).body))
+			file := must.Get(folder.read(name))
+			folder.put(name, c.change(k, job, file, must.Get(k.open(job.id, job.Signers[bob].HostKey, file)).body))
 
 			var err error
 			if k == signatureFile {
@@ -187,11 +188,11 @@ func TestASignerWithTwoNonceFilesCannotFrameAnother(t *testing.T) {
 	folder, job := smallRescue(t)
 	attempts := beginAll(folder, job)
 	name := job.fileName(nonceFile, bob)
-	folder.put(name, must(newAttempt(job, operator("bob"))).file)
-	must(folder.advance(attempts[alice]))
+	folder.put(name, must.Get(newAttempt(job, operator("bob"))).file)
+	must.Get(folder.advance(attempts[alice]))
 	folder.put(name, attempts[bob].file)
-	must(folder.advance(attempts[erin]))
-	must(folder.advance(attempts[bob]))
+	must.Get(folder.advance(attempts[erin]))
+	must.Get(folder.advance(attempts[bob]))
 	if _, _, err := folder.Finish(job); !blames(err, "bob", ErrTwoNonces) {
 		t.Errorf("finish: got %v, want bob named with %v", err, ErrTwoNonces)
 	}
@@ -205,7 +206,7 @@ func TestMixedAndIncompleteFoldersAreRefused(t *testing.T) {
 	if err := folder.Create([]*Job{job}); !errors.Is(err, ErrInUse) {
 		t.Errorf("planning into a used folder: got %v, want %v", err, ErrInUse)
 	}
-	again := must(federation().NewPlan(trio, job.Plan.Inputs, job.Plan.Outputs))
+	again := must.Get(federation().NewPlan(trio, job.Plan.Inputs, job.Plan.Outputs))
 	folder.put("plan-2", again.Plan.Bytes())
 	if _, err := folder.Jobs(federation()); !errors.Is(err, ErrInUse) {
 		t.Errorf("two plans for the same inputs: got %v, want %v", err, ErrInUse)

@@ -7,16 +7,17 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // fixedJob returns the same job in every process, so that stored inputs stay valid.
 func fixedJob() *Job {
 	key := federation().Keys[currentKey]
-	plan := *must(federation().NewPlan(trio,
+	plan := *must.Get(federation().NewPlan(trio,
 		[]Input{{Amount: 50_000, Key: key.Public, ChainCode: key.ChainCode}},
-		[]Output{{must(bitcoin.ParseAddress(bitcoin.Regtest, destination)), 49_000}})).Plan
+		[]Output{{must.Get(bitcoin.ParseAddress(bitcoin.Regtest, destination)), 49_000}})).Plan
 	plan.Run = [32]byte{}
-	return must(federation().Check(&plan))
+	return must.Get(federation().Check(&plan))
 }
 
 // FuzzPlan adds the checksum itself, so that changed plans reach Check.
@@ -65,7 +66,7 @@ func FuzzMemberFiles(f *testing.F) {
 	folder := Folder(f.TempDir())
 	attempts := beginAll(folder, job)
 	for _, a := range attempts {
-		must(folder.advance(a))
+		must.Get(folder.advance(a))
 	}
 	nonces, _ := folder.collect(job, nonceFile)
 	signatures, _ := folder.collect(job, signatureFile)

@@ -9,6 +9,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // This tests rule X3.
@@ -42,7 +43,7 @@ func TestAForgedPlanIsRefused(t *testing.T) {
 			p.Shares = hashShares([]*Key{job.Keys[0], retired})
 		}, ErrPlan},
 	} {
-		p := must(ParsePlan(job.Plan.Bytes()))
+		p := must.Get(ParsePlan(job.Plan.Bytes()))
 		c.change(p)
 		if _, err := federation().Check(p); !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
@@ -53,7 +54,7 @@ func TestAForgedPlanIsRefused(t *testing.T) {
 func TestAStaleRecoveryFileIsNoticedByEitherSide(t *testing.T) {
 	before, after := federations()
 	scan := &Scan{UTXOs: []UTXO{utxoAt(appKey, bitcoin.Receive, 0, 1e6)}}
-	stalePlan := must(before.Sweep(scan, order(firstCommittee))).Jobs[0].Plan
+	stalePlan := must.Get(before.Sweep(scan, order(firstCommittee))).Jobs[0].Plan
 	if _, err := after.Check(stalePlan); !errors.Is(err, ErrRecovery) {
 		t.Errorf("a plan from a stale recovery file: got %v, want %v", err, ErrRecovery)
 	}
@@ -82,7 +83,7 @@ func TestAFalseAmountOnlySpoilsTheSignatures(t *testing.T) {
 	u := utxoAt(currentKey, bitcoin.Receive, 0, 1e6)
 	folder := newFolder(t, sweep(trio, u).Jobs...)
 	signAll(t, folder, trio...)
-	tx, _, err := folder.Finish(must(folder.Jobs(federation()))[0])
+	tx, _, err := folder.Finish(must.Get(folder.Jobs(federation()))[0])
 	check(err)
 	if err := bitcoin.Verify(tx, []*wire.TxOut{wire.NewTxOut(1e8, u.Script)}); !errors.Is(err, bitcoin.ErrSignature) {
 		t.Errorf("spend of an output that holds more than the plan says: got %v, want %v", err, bitcoin.ErrSignature)
@@ -101,7 +102,7 @@ func TestAPlannerCannotBurnFundsWithFurtherOutputs(t *testing.T) {
 // This tests rule X3. A plan that overstates an input can never confirm, so it must not excuse the fee of another.
 func TestDecoyPlanDoesNotHideAHighFee(t *testing.T) {
 	_, job := smallRescue(t)
-	dear, decoy := must(ParsePlan(job.Plan.Bytes())), must(ParsePlan(job.Plan.Bytes()))
+	dear, decoy := must.Get(ParsePlan(job.Plan.Bytes())), must.Get(ParsePlan(job.Plan.Bytes()))
 	dear.Inputs = dear.Inputs[:1]
 	dear.Inputs[0].Amount, dear.Outputs[0].Amount = 50_000, 10_000
 	dear.Shares = hashShares(job.Keys[:1])
@@ -109,8 +110,8 @@ func TestDecoyPlanDoesNotHideAHighFee(t *testing.T) {
 	decoy.Inputs[0].Amount += 1e8
 	decoy.Outputs[0].Amount += 1e8
 	for i := range 3 {
-		jobs := slices.Repeat([]*Job{must(federation().Check(decoy))}, 3)
-		jobs[i] = must(federation().Check(dear))
+		jobs := slices.Repeat([]*Job{must.Get(federation().Check(decoy))}, 3)
+		jobs[i] = must.Get(federation().Check(dear))
 		if CheckFees(jobs) == nil {
 			t.Errorf("plan %d pays 80 %% in fees and is accepted, want an error", i)
 		}

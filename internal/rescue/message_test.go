@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/reshare"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var five = []string{"alice", "bob", "carol", "dave", "erin"}
@@ -37,16 +38,16 @@ var mixedFederation = sync.OnceValue(func() *Federation {
 			recovery.Record{Kind: recovery.ChillDKG, Data: data})
 	}
 	for _, suite := range rfc9591.Suites() {
-		params := must(rfc9591.NewParams(suite, must(chilldkg.NewSessionParams(hosts, 3))))
+		params := must.Get(rfc9591.NewParams(suite, must.Get(chilldkg.NewSessionParams(hosts, 3))))
 		session := params.SessionID([32]byte{byte(suite)}, 0)
 		var dealings [][]byte
 		for _, name := range five {
-			dealings = append(dealings, must(params.Deal(hostSecretOf(name), session, seedOf(name))))
+			dealings = append(dealings, must.Get(params.Deal(hostSecretOf(name), session, seedOf(name))))
 		}
-		round := must(rfc9591.Combine(must(rfc9591.OpenDealings(params, session, dealings))))
+		round := must.Get(rfc9591.Combine(must.Get(rfc9591.OpenDealings(params, session, dealings))))
 		data := round.EqInput()
 		for i, name := range five {
-			signature := must(round.Certify(hostSecretOf(name), dealings[i], seedOf(name)))
+			signature := must.Get(round.Certify(hostSecretOf(name), dealings[i], seedOf(name)))
 			data = append(data, signature[:]...)
 		}
 		out, _, err := rfc9591.Recover(nil, data)
@@ -54,7 +55,7 @@ var mixedFederation = sync.OnceValue(func() *Federation {
 		add(recovery.Key{Name: suite.String(), Suite: suite, Public: out.Key.PublicKey()},
 			recovery.Record{Kind: recovery.RFC9591, Data: data})
 	}
-	return must(Open(must(recovery.Parse(must(file.Encode())))))
+	return must.Get(Open(must.Get(recovery.Parse(must.Get(file.Encode())))))
 })
 
 // This tests rules X6 and X7.
@@ -63,18 +64,18 @@ func TestThreeOfFiveSignAMessageInEverySuite(t *testing.T) {
 	f, message, names := mixedFederation(), seedOf("our next key is"), []string{"alice", "carol", "erin"}
 	var operators []*Operator
 	for _, name := range names {
-		operators = append(operators, must(f.Operator(seedOf(name))))
+		operators = append(operators, must.Get(f.Operator(seedOf(name))))
 	}
 	for _, key := range f.File.Keys[1:] {
-		folder := newFolder(t, must(f.NewMessagePlan(names, must(f.KeyNamed(key.Name)), message)))
-		j := must(folder.Jobs(f))[0]
+		folder := newFolder(t, must.Get(f.NewMessagePlan(names, must.Get(f.KeyNamed(key.Name)), message)))
+		j := must.Get(folder.Jobs(f))[0]
 		var attempts []*attempt
 		for signer, o := range operators {
-			attempts = append(attempts, must(newAttempt(j, o)))
+			attempts = append(attempts, must.Get(newAttempt(j, o)))
 			folder.put(j.fileName(nonceFile, signer), attempts[signer].file)
 		}
 		for _, a := range attempts {
-			must(folder.advance(a))
+			must.Get(folder.advance(a))
 			if _, err := folder.advance(a); err == nil {
 				t.Errorf("%s: a nonce signs twice", key.Name)
 			}
@@ -82,7 +83,7 @@ func TestThreeOfFiveSignAMessageInEverySuite(t *testing.T) {
 		_, path, err := folder.Finish(j)
 		check(err)
 		var isValid bool
-		if signature := must(os.ReadFile(path)); key.Suite == reshare.Bitcoin {
+		if signature := must.Get(os.ReadFile(path)); key.Suite == reshare.Bitcoin {
 			isValid = memberkey.Verify(key.Public, message, signature)
 		} else {
 			isValid = rfc9591.Verify(key.Suite, key.Public, message, signature) &&
@@ -94,7 +95,7 @@ func TestThreeOfFiveSignAMessageInEverySuite(t *testing.T) {
 
 		files, _ := folder.collect(j, signatureFile)
 		files[1].body[len(files[1].body)-16] ^= 1
-		folder.put(j.fileName(signatureFile, 1), must(signatureFile.seal(j.id, operators[1].host, files[1].body)))
+		folder.put(j.fileName(signatureFile, 1), must.Get(signatureFile.seal(j.id, operators[1].host, files[1].body)))
 		if _, _, err := folder.Finish(j); !blames(err, "carol", ErrCheated) {
 			t.Errorf("%s: Finish with a false partial signature = %v, want carol blamed", key.Name, err)
 		}
@@ -112,7 +113,7 @@ func TestMessagePlansThatAreRefused(t *testing.T) {
 		{"treasury/1", 5, 32, ErrPlan}, {"app", 5, 33, ErrPlan},
 		{"ed25519", 5, MaxMessage + 1, ErrPlan}, {"ed25519", 2, 0, ErrSigners},
 	} {
-		_, err := f.NewMessagePlan(five[:c.operators], must(f.KeyNamed(c.key)), make([]byte, c.size))
+		_, err := f.NewMessagePlan(five[:c.operators], must.Get(f.KeyNamed(c.key)), make([]byte, c.size))
 		if !errors.Is(err, c.want) {
 			t.Errorf("%+v: got %v", c, err)
 		}
@@ -122,9 +123,9 @@ func TestMessagePlansThatAreRefused(t *testing.T) {
 // This tests rule X2.
 func TestEachThresholdGetsItsOwnPlan(t *testing.T) {
 	f := mixedFederation()
-	scan := must(ParseScan(scanText(utxoOf(f.Keys[0], 0, 0, 1e6), utxoOf(f.Keys[1], 0, 0, 1e6))))
+	scan := must.Get(ParseScan(scanText(utxoOf(f.Keys[0], 0, 0, 1e6), utxoOf(f.Keys[1], 0, 0, 1e6))))
 	for operators, want := range map[int][]int{5: {3, 4}, 3: {3}} {
-		s := must(f.Sweep(scan, order(five[:operators])))
+		s := must.Get(f.Sweep(scan, order(five[:operators])))
 		var got []int
 		for _, j := range s.Jobs {
 			got = append(got, len(j.Signers))

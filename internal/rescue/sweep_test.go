@@ -10,6 +10,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // This tests rules X1 and X2. The script engine sees the outputs of the scan, not those that the package derives.
@@ -29,7 +30,7 @@ func TestBackupsAloneSweepEveryBranchOfEveryKey(t *testing.T) {
 	folder := newFolder(t, s.Jobs...)
 	signAll(t, folder, "alice", "bob", "carol", "erin")
 
-	for _, j := range must(folder.Jobs(federation())) {
+	for _, j := range must.Get(folder.Jobs(federation())) {
 		tx, _, err := folder.Finish(j)
 		if err != nil {
 			t.Fatalf("finish %s: %v", j.Name, err)
@@ -47,7 +48,7 @@ func TestBackupsAloneSweepEveryBranchOfEveryKey(t *testing.T) {
 		if want := 10 * bitcoin.SignedWeight(tx).VBytes(); fee != want || int64(j.Fee) != want {
 			t.Errorf("%s pays a fee of %d sat and shows %v, want %d sat", j.Name, fee, j.Fee, want)
 		}
-		if len(tx.TxOut) != 1 || must(bitcoin.EncodeAddress(bitcoin.Regtest, tx.TxOut[0].PkScript)) != destination {
+		if len(tx.TxOut) != 1 || must.Get(bitcoin.EncodeAddress(bitcoin.Regtest, tx.TxOut[0].PkScript)) != destination {
 			t.Errorf("%s pays %v, want only %s", j.Name, tx.TxOut, destination)
 		}
 	}
@@ -104,7 +105,7 @@ func TestASweepSaysWhatItLeavesOutAndWhy(t *testing.T) {
 	for _, c := range cases {
 		o := order(trio)
 		o.LeavePool = true
-		s := must(federation().Sweep(must(ParseScan(scanText(utxoAt(appKey, bitcoin.Receive, 0, 1e6), c.utxo))), o))
+		s := must.Get(federation().Sweep(must.Get(ParseScan(scanText(utxoAt(appKey, bitcoin.Receive, 0, 1e6), c.utxo))), o))
 		var reason error
 		if len(s.LeftOut) > 0 {
 			reason = s.LeftOut[0].Reason
@@ -139,7 +140,7 @@ func TestManyUTXOsMakeSeveralPlansWithTheLargestFirst(t *testing.T) {
 
 func TestAMistakenOrderIsRefused(t *testing.T) {
 	const onMainnet = "bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4"
-	scan := must(ParseScan(scanText(utxoAt(currentKey, bitcoin.Receive, 0, 1e8))))
+	scan := must.Get(ParseScan(scanText(utxoAt(currentKey, bitcoin.Receive, 0, 1e8))))
 	for name, c := range map[string]struct {
 		change func(*Order)
 		want   error
@@ -155,7 +156,7 @@ func TestAMistakenOrderIsRefused(t *testing.T) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
 	}
-	if s := must(federation().Sweep(scan, order([]string{"alice", "alice", "bob"}))); len(s.Jobs) > 0 {
+	if s := must.Get(federation().Sweep(scan, order([]string{"alice", "alice", "bob"}))); len(s.Jobs) > 0 {
 		t.Error("a name that is given twice counts as two signers")
 	}
 }
@@ -169,7 +170,7 @@ func TestUnusualFeesAreNoticed(t *testing.T) {
 		o := order(trio)
 		o.FeeRate = bitcoin.PerVByte(c.rate)
 		scan := &Scan{UTXOs: []UTXO{utxoAt(currentKey, bitcoin.Receive, 0, c.amount)}}
-		if err := CheckFees(must(federation().Sweep(scan, o)).Jobs); (err != nil) != c.high {
+		if err := CheckFees(must.Get(federation().Sweep(scan, o)).Jobs); (err != nil) != c.high {
 			t.Errorf("%v at %d sat/vB: got %v, want an error: %t", c.amount, c.rate, err, c.high)
 		}
 	}
@@ -178,7 +179,7 @@ func TestUnusualFeesAreNoticed(t *testing.T) {
 	o := order(everybody())
 	o.LeaveCostly = true
 	utxos := []UTXO{utxoAt(currentKey, bitcoin.Receive, 0, 9_900), utxoAt(retiredKey, bitcoin.Receive, 0, 9_800)}
-	s := must(federation().Sweep(&Scan{UTXOs: utxos}, o))
+	s := must.Get(federation().Sweep(&Scan{UTXOs: utxos}, o))
 	if len(s.Jobs) != 1 || CheckFees(s.Jobs) != nil || !errors.Is(s.LeftOut[0].Reason, ErrCostly) {
 		t.Errorf("%d plans leave out %v, want one plan with a usual fee, and %v", len(s.Jobs), s.LeftOut, ErrCostly)
 	}
@@ -187,11 +188,11 @@ func TestUnusualFeesAreNoticed(t *testing.T) {
 func TestABadScanIsRefused(t *testing.T) {
 	u := utxoAt(currentKey, bitcoin.Receive, 0, 2_099_999_997_690_001)
 	good := scanText(u)
-	if got := must(ParseScan(good)).UTXOs[0]; got.Amount != u.Amount || got.OutPoint != u.OutPoint || got.Coinbase {
+	if got := must.Get(ParseScan(good)).UTXOs[0]; got.Amount != u.Amount || got.OutPoint != u.OutPoint || got.Coinbase {
 		t.Errorf("read %+v, want %+v", got, u)
 	}
 	replace := func(old, text string) []byte { return bytes.Replace(good, []byte(old), []byte(text), 1) }
-	if !must(ParseScan(replace(`"coinbase": false,`, ""))).UTXOs[0].Coinbase {
+	if !must.Get(ParseScan(replace(`"coinbase": false,`, ""))).UTXOs[0].Coinbase {
 		t.Error("an output of a node that does not mark coinbases counts as no coinbase")
 	}
 	small := utxoAt(currentKey, bitcoin.Receive, 0, 1000)

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/modules/bonds"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func (b *bank) testBonds(t *testing.T) {
@@ -30,7 +31,7 @@ func (b *bank) testBonds(t *testing.T) {
 		byKey := call(t, b.one.GetExitData, &pb.GetExitDataRequest{BondKey: l.BondKey})
 		wantEqual(t, "the exit data at member1", byKey, exit)
 		outputs, err := bond.DecodeUTXOs(exit.Data)
-		must(t, "decode the exit data", err)
+		must.Succeed(t, "decode the exit data", err)
 		if !slices.ContainsFunc(outputs, func(u bond.UTXO) bool { return u.OutPoint.String() == l.Outpoint }) {
 			t.Errorf("the exit data = %v, want the bond {%v}", exit.Claims, l)
 		}
@@ -39,14 +40,14 @@ func (b *bank) testBonds(t *testing.T) {
 
 	cfg, refund := b.Config("erin"), b.FundsConfig("erin").RefundAddress
 	card, err := frostfed.Init(cfg, "erin")
-	must(t, "Init", err)
+	must.Succeed(t, "Init", err)
 	admit := &pb.Proposal_AdmitMember{Card: string(card), Committee: 1}
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})
 	invitation, err := b.Member("member1").Invite(patient(t))
-	must(t, "Invite", err)
-	must(t, "Join", frostfed.Join(cfg, invitation))
+	must.Succeed(t, "Invite", err)
+	must.Succeed(t, "Join", frostfed.Join(cfg, invitation))
 	_, err = funds.BondsOf(b.Start("erin")).DepositAddress(patient(t))
-	must(t, "DepositAddress", err)
+	must.Succeed(t, "DepositAddress", err)
 	erin := call(t, b.client("erin").ListBonds, &pb.ListBondsRequest{Filter: "stage = STAGE_MISSING"}).Bonds[0]
 	b.Stop("erin")
 	if want := "bitcoin:" + erin.DepositAddress + "?amount=0.01050000"; erin.DepositUri != want {
@@ -68,15 +69,15 @@ func (b *bank) testBonds(t *testing.T) {
 func (b *bank) wantProof(t *testing.T, transition *pb.Transition) {
 	t.Helper()
 	proof, err := bond.DecodeProof(transition.Proof)
-	must(t, "decode the proof", err)
+	must.Succeed(t, "decode the proof", err)
 	invitation, err := membership.ParseInvitation(call(t, b.one.GetInvitation, new(pb.GetInvitationRequest)).Text)
-	must(t, "parse the invitation", err)
+	must.Succeed(t, "parse the invitation", err)
 	f, err := bonds.FederationOf(invitation.Charter)
-	must(t, "read the charter", err)
+	must.Succeed(t, "read the charter", err)
 	_, err = f.Verify([]*bond.Proof{proof}, func(height bitcoin.Height) (wire.BlockHeader, bool) {
 		hash, hashErr := b.Regtest().BlockHashAt(t.Context(), int32(height))
 		header, err := b.Regtest().Header(t.Context(), hash)
 		return header, hashErr == nil && err == nil
 	})
-	must(t, "verify the proof", err)
+	must.Succeed(t, "verify the proof", err)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A shop is a bank without bonds and a pool, whose Bitcoin nodes can be made to refuse all transactions.
@@ -76,7 +77,7 @@ func (s *shop) wantStreamBalanced(t *testing.T) {
 	ctx, cancel := context.WithCancel(patient(t))
 	defer cancel()
 	entries, err := s.one.StreamLedger(ctx, &pb.StreamLedgerRequest{AfterNumber: s.last})
-	must(t, "StreamLedger", err)
+	must.Succeed(t, "StreamLedger", err)
 	for isCaughtUp := false; !isCaughtUp && entries.Receive(); isCaughtUp = entries.Msg().CaughtUp {
 		for _, e := range entries.Msg().LedgerEntries {
 			if s.last++; e.Number != s.last {
@@ -85,7 +86,7 @@ func (s *shop) wantStreamBalanced(t *testing.T) {
 			s.sums[e.Account] += e.InSat - e.OutSat - e.FeeSat
 		}
 	}
-	must(t, "read the ledger's stream", entries.Err())
+	must.Succeed(t, "read the ledger's stream", entries.Err())
 	for _, a := range s.balance(t).Accounts {
 		if s.sums[a.Account] != a.ValueSat {
 			t.Errorf("%s has %d sat by the stream, want its balance of %d", a.Account, s.sums[a.Account], a.ValueSat)
@@ -224,14 +225,14 @@ func (s *shop) testReorganisations(t *testing.T) {
 	s.AwaitBroadcast()
 	first := s.Mine(1)[0]
 	block, err := s.Regtest().Block(t.Context(), first)
-	must(t, "read the block", err)
+	must.Succeed(t, "read the block", err)
 	for depth := 1; depth <= 3; depth++ {
 		s.wantStreamBalanced(t)
 		confirmed := s.sums["treasury"]
-		must(t, "remove the block", s.Regtest().Invalidate(first))
+		must.Succeed(t, "remove the block", s.Regtest().Invalidate(first))
 		for range depth + 1 {
 			_, err := s.Regtest().MineTxs(script(fmt.Sprint("rival ", depth)))
-			must(t, "mine an empty block", err)
+			must.Succeed(t, "mine an empty block", err)
 		}
 		s.Sync()
 		if s.wantStreamBalanced(t); s.sums["treasury"] == confirmed {
@@ -239,13 +240,13 @@ func (s *shop) testReorganisations(t *testing.T) {
 		}
 
 		_, err := s.Regtest().MineTxs(script("miner"), block.Transactions[1:]...)
-		must(t, "mine the transactions again", err)
+		must.Succeed(t, "mine the transactions again", err)
 		tip, err := s.Regtest().Tip(t.Context())
-		must(t, "read the tip", err)
+		must.Succeed(t, "read the tip", err)
 		first = tip.Hash
 		for range depth {
 			_, err := s.Regtest().MineTxs(script("miner"))
-			must(t, "mine an empty block", err)
+			must.Succeed(t, "mine an empty block", err)
 		}
 		s.Sync()
 		if s.wantStreamBalanced(t); s.sums["treasury"] != confirmed {

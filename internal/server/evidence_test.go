@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/consensus"
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // doubleVotes returns the file with a proof that a node has voted twice in two slots of a federation.
@@ -50,12 +51,12 @@ func testEvidence(t *testing.T, f federation) {
 	refuseInvalid(t, c.GetEvidence, &pb.GetEvidenceRequest{Name: "evidence/../card"})
 
 	id, err := hex.DecodeString(call(t, c.GetStatus, &pb.GetStatusRequest{}).FederationId)
-	must(t, "decode the federation's ID", err)
+	must.Succeed(t, "decode the federation's ID", err)
 	dir := f.Config("member1").Dir
-	must(t, "make the folder", os.Mkdir(filepath.Join(dir, "evidence"), 0o700))
+	must.Succeed(t, "make the folder", os.Mkdir(filepath.Join(dir, "evidence"), 0o700))
 	files := [][]byte{[]byte("damaged"), doubleVotes(module.Hash{1}), doubleVotes(module.Hash(id))}
 	for i, file := range files {
-		must(t, "write a file", os.WriteFile(filepath.Join(dir, name(i)+".pem"), file, 0o600))
+		must.Succeed(t, "write a file", os.WriteFile(filepath.Join(dir, name(i)+".pem"), file, 0o600))
 	}
 
 	first := call(t, c.ListEvidence, &pb.ListEvidenceRequest{PageSize: 2})

@@ -20,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/server"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A federation is a cluster of four members that serve their sockets.
@@ -28,8 +29,8 @@ type federation struct{ *frostfedtest.Cluster }
 func newFederation(t *testing.T) federation {
 	// The path of t.TempDir can be too long for a socket.
 	root, err := os.MkdirTemp("/tmp", "api")
-	must(t, "make the data folders", err)
-	t.Cleanup(func() { must(t, "remove the data folders", os.RemoveAll(root)) })
+	must.Succeed(t, "make the data folders", err)
+	t.Cleanup(func() { must.Succeed(t, "remove the data folders", os.RemoveAll(root)) })
 
 	return federation{frostfedtest.NewCluster(t, 4, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 		cfg.Dir, cfg.Validator = filepath.Join(root, name), validate
@@ -79,13 +80,6 @@ func patient(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
 	return ctx
-}
-
-func must(t *testing.T, action string, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatalf("%s failed: %v", action, err)
-	}
 }
 
 // call makes a call that must succeed.

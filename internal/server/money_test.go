@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/repeat"
 	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const bondAmount = 1_000_000
@@ -51,7 +52,7 @@ func TestMoney(t *testing.T) {
 	b.one, b.two = b.client("member1"), b.client("member2")
 	var err error
 	b.ledger, err = b.one.StreamLedger(t.Context(), new(pb.StreamLedgerRequest))
-	must(t, "StreamLedger", err)
+	must.Succeed(t, "StreamLedger", err)
 
 	for _, step := range []struct {
 		name string
@@ -206,7 +207,7 @@ func (b *bank) wantBalanced(t *testing.T) {
 			b.sums[e.Account] += e.InSat - e.OutSat - e.FeeSat
 		}
 	}
-	must(t, "read the ledger's stream", b.ledger.Err())
+	must.Succeed(t, "read the ledger's stream", b.ledger.Err())
 	accounts := b.balance(t).Accounts
 	if len(accounts) != 3 {
 		t.Fatalf("accounts = %v, want bonds, hub and treasury", accounts)

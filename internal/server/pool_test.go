@@ -8,17 +8,18 @@ import (
 	"github.com/frostfed/frostfed/api/client"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func (b *bank) testPool(t *testing.T) {
 	// The first coinbase pays half to a third party, which contradicts the weights.
 	pooled := until(t, b.one.GetPool, new(pb.GetPoolRequest), func(p *pb.Pool) bool { return p.StatementId != "" })
 	own, err := bitcoin.ParseAddress(bitcoin.Regtest, pooled.Address)
-	must(t, "parse the pool's address", err)
+	must.Succeed(t, "parse the pool's address", err)
 	block, err := b.Regtest().MinePaying(func(value int64) []*wire.TxOut {
 		return []*wire.TxOut{wire.NewTxOut(40_000_000, own), wire.NewTxOut(value-40_000_000, script("thief"))}
 	})
-	must(t, "mine a reward", err)
+	must.Succeed(t, "mine a reward", err)
 	b.Sync()
 	reward := until(t, b.one.ListRewards, &pb.ListRewardsRequest{Filter: "block_hash = " + block.String()},
 		func(r *pb.ListRewardsResponse) bool {

@@ -20,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // writers lists the library's methods whose documentation says that they act. Every other method is a read.
@@ -140,7 +141,7 @@ func requestsFor(t *testing.T, rpc reflect.Value, resources []string) (requests 
 	for _, resource := range resources {
 		request := reflect.New(rpc.Type().In(1).Elem()).Interface().(proto.Message)
 		text := fmt.Appendf(nil, fields, resource, address("ann"), strings.Repeat("A", 43))
-		must(t, "make a request", protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, request))
+		must.Succeed(t, "make a request", protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(text, request))
 		requests = append(requests, request)
 	}
 	return slices.CompactFunc(requests, proto.Equal)

@@ -21,6 +21,7 @@ import (
 	"github.com/frostfed/frostfed/internal/server"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/test/testutil/membertest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // startSeries returns a member with the key "ed", which signs once and keeps one binding. No public configuration has
@@ -28,7 +29,7 @@ import (
 func startSeries(t *testing.T) (last *member.Member) {
 	t.Helper()
 	nodes, charter, err := membertest.New(nil)
-	must(t, "make the nodes", err)
+	must.Succeed(t, "make the nodes", err)
 	date := func() int64 { return time.Now().UnixMilli() }
 	spec := member.KeySpec{Suite: rfc9591.Ed25519, Options: keys.Options{Once: true}}
 	var wg sync.WaitGroup
@@ -46,7 +47,7 @@ func startSeries(t *testing.T) (last *member.Member) {
 				return signer.Verdict{Vote: signer.Approve}
 			},
 		}, n)
-		must(t, "start a member", err)
+		must.Succeed(t, "start a member", err)
 		t.Cleanup(stop)
 		for _, peer := range nodes[:4] {
 			if peer != n {

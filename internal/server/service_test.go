@@ -23,6 +23,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestService runs all tests that need a federation on one cluster. Each leaves four members running, except the last.
@@ -109,22 +110,22 @@ func testSocket(t *testing.T, f federation) {
 
 	reflection := grpcreflect.NewClient(h2, "http://frostfed", connect.WithGRPC()).NewStream(patient(t))
 	services, err := reflection.ListServices()
-	must(t, "list the services", err)
+	must.Succeed(t, "list the services", err)
 	files, err := reflection.FileContainingSymbol(frostfedv1connect.MemberServiceName)
 	if err != nil || len(files) == 0 || len(services) != 3 ||
 		!slices.Contains(services, frostfedv1connect.MemberServiceName) {
 		t.Errorf("reflection shows %v in %d files, %v; want all three services", services, len(files), err)
 	}
 	_, err = reflection.Close()
-	must(t, "end the reflection", err)
+	must.Succeed(t, "end the reflection", err)
 
 	for body, want := range map[string]int{`{"pageSize": 1}`: http.StatusOK, `{"pagesize": 1}`: http.StatusBadRequest} {
 		url := "http://frostfed" + frostfedv1connect.MemberServiceListMembersProcedure
 		response, err := h2.Post(url, "application/json", strings.NewReader(body))
-		must(t, "post JSON", err)
+		must.Succeed(t, "post JSON", err)
 		var answer any
-		must(t, "decode JSON", json.NewDecoder(response.Body).Decode(&answer))
-		must(t, "close the response", response.Body.Close())
+		must.Succeed(t, "decode JSON", json.NewDecoder(response.Body).Decode(&answer))
+		must.Succeed(t, "close the response", response.Body.Close())
 		if response.StatusCode != want {
 			t.Errorf("POST %s = %d %v, want %d", body, response.StatusCode, answer, want)
 		}
@@ -169,7 +170,7 @@ func testOutage(t *testing.T, f federation) {
 		isUnexpected := func(p frostfed.Peer) bool { return p.Connected != slices.Contains(running, p.Name) }
 		return !slices.ContainsFunc(s.Members, isUnexpected)
 	})
-	must(t, "see the outage", err)
+	must.Succeed(t, "see the outage", err)
 
 	// On a slow machine the time can be up before the member has begun, or before its answer has arrived.
 	var info *pb.ErrorInfo
@@ -217,8 +218,8 @@ func testMembership(t *testing.T, f federation) {
 	next := stream(t, c, "")
 	cfg := f.Config("newcomer")
 	card, err := frostfed.Init(cfg, "newcomer")
-	must(t, "Init", err)
-	must(t, "Join", frostfed.Join(cfg, frostfed.Invitation(call(t, c.GetInvitation, &pb.GetInvitationRequest{}).Text)))
+	must.Succeed(t, "Init", err)
+	must.Succeed(t, "Join", frostfed.Join(cfg, frostfed.Invitation(call(t, c.GetInvitation, &pb.GetInvitationRequest{}).Text)))
 	f.Start("newcomer")
 	newcomer := f.client("newcomer")
 
@@ -251,7 +252,7 @@ func testMembership(t *testing.T, f federation) {
 		t.Errorf("GetMember after the admission = {%v}, want the newcomer as a member", m)
 	}
 
-	must(t, "Ready", f.Member("newcomer").Ready(patient(t)))
+	must.Succeed(t, "Ready", f.Member("newcomer").Ready(patient(t)))
 	refuseInvalid(t, c.Leave, &pb.LeaveRequest{Name: name})
 	call(t, newcomer.Leave, &pb.LeaveRequest{Name: name})
 	next(pb.Event_TYPE_MEMBER_DEPARTED)

@@ -18,6 +18,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/xslices"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var hash = bytes.Repeat([]byte{7}, 32)
@@ -80,7 +81,7 @@ func testKeys(t *testing.T, f federation) {
 	}
 
 	library, err := f.Member("member1").Key(patient(t), "btc")
-	must(t, "get the key from the library", err)
+	must.Succeed(t, "get the key from the library", err)
 	if want, _ := library.Descriptor(); signers[0].OutputDescriptor != want {
 		t.Errorf("descriptor = %q, want %q", signers[0].OutputDescriptor, want)
 	}
@@ -108,7 +109,7 @@ func testPayloads(t *testing.T, f federation) {
 	}
 	public := call(t, c.GetKey, &pb.GetKeyRequest{Name: "keys/btc"}).PublicKey
 	point, err := schnorr.ParsePubKey(public)
-	must(t, "parse the public key", err)
+	must.Succeed(t, "parse the public key", err)
 
 	signature, err := schnorr.ParseSignature(sign(hashRequest("").SigningRequest))
 	if err != nil || !signature.Verify(hash, point) {
@@ -124,26 +125,26 @@ func testPayloads(t *testing.T, f federation) {
 	address := call(t, c.ListAddresses, &pb.ListAddressesRequest{Parent: "keys/btc", Filter: "index = 5"}).Addresses[0]
 	proof := &pb.SigningRequest_Bip322_{Bip322: &pb.SigningRequest_Bip322{Message: []byte("hi"), Path: []uint32{0, 5}}}
 	text := string(sign(&pb.SigningRequest{Key: "keys/btc", Payload: proof}))
-	must(t, "verify the BIP 322 signature", bitcoin.VerifyBIP322(address.Script, []byte("hi"), text))
+	must.Succeed(t, "verify the BIP 322 signature", bitcoin.VerifyBIP322(address.Script, []byte("hi"), text))
 
 	script, err := txscript.PayToTaprootScript(txscript.ComputeTaprootKeyNoScript(point))
-	must(t, "make the script", err)
+	must.Succeed(t, "make the script", err)
 	spent, tx := wire.NewTxOut(10_000, script), wire.NewMsgTx(2)
 	tx.AddTxIn(wire.NewTxIn(&wire.OutPoint{Index: 1}, nil, nil))
 	tx.AddTxOut(wire.NewTxOut(9_000, script))
 	packet, err := psbt.NewFromUnsignedTx(tx)
-	must(t, "make the PSBT", err)
+	must.Succeed(t, "make the PSBT", err)
 	packet.Inputs[0].WitnessUtxo, packet.Inputs[0].TaprootInternalKey = spent, public
 	var unsigned bytes.Buffer
-	must(t, "encode the PSBT", packet.Serialize(&unsigned))
+	must.Succeed(t, "encode the PSBT", packet.Serialize(&unsigned))
 	spend := &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: unsigned.Bytes()}}
 	signed := sign(&pb.SigningRequest{Key: "keys/btc", Payload: spend})
 	packet, err = psbt.NewFromRawBytes(bytes.NewReader(signed), false)
-	must(t, "decode the result", err)
-	must(t, "finalize", psbt.MaybeFinalizeAll(packet))
+	must.Succeed(t, "decode the result", err)
+	must.Succeed(t, "finalize", psbt.MaybeFinalizeAll(packet))
 	tx, err = psbt.Extract(packet)
-	must(t, "extract", err)
-	must(t, "run the script", bitcoin.Verify(tx, []*wire.TxOut{spent}))
+	must.Succeed(t, "extract", err)
+	must.Succeed(t, "run the script", bitcoin.Verify(tx, []*wire.TxOut{spent}))
 
 	request := &pb.ListSigningRequestsRequest{Filter: `key = "keys/btc" AND state = STATE_SIGNED`, PageSize: 2}
 	first := call(t, c.ListSigningRequests, request)

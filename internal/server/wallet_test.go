@@ -15,6 +15,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func (b *bank) testAddresses(t *testing.T) {
@@ -132,7 +133,7 @@ func (b *bank) testPayout(t *testing.T) {
 
 func (b *bank) testLimits(t *testing.T) {
 	setLimits := func(l funds.Limits) error { return funds.WalletOf(b.Member("member2")).SetLimits(patient(t), l) }
-	must(t, "SetLimits", setLimits(funds.Limits{Payee: 50_000, Allowed: []string{address("ann")}}))
+	must.Succeed(t, "SetLimits", setLimits(funds.Limits{Payee: 50_000, Allowed: []string{address("ann")}}))
 	for _, bad := range []funds.Limits{{Daily: -1}, {Allowed: []string{"ann"}}} {
 		if setLimits(bad) == nil {
 			t.Errorf("SetLimits(%+v) = nil, want an error", bad)
@@ -151,7 +152,7 @@ func (b *bank) testLimits(t *testing.T) {
 	refusePrecondition(t, b.one.Approve, payout("large", large), pb.ErrorInfo_REASON_NOT_APPROVED)
 
 	// The daily limit lets a spend wait. The treasury cannot pay this one, so it stays in the queue.
-	must(t, "SetLimits", setLimits(funds.Limits{Daily: 1e8}))
+	must.Succeed(t, "SetLimits", setLimits(funds.Limits{Daily: 1e8}))
 	p := call(t, b.two.Approve, payoutProposal("huge", pay("ann", 1e8)))
 	p = call(t, b.two.Approve, &pb.ApproveRequest{Name: p.Name})
 	if len(p.YesVoters) > 0 || p.OwnWait.GetReason() != pb.Wait_REASON_DAILY_LIMIT {
@@ -164,7 +165,7 @@ func (b *bank) testLimits(t *testing.T) {
 	}
 	atBoth(t, b, (*client.Client).Approve, cancellation("payouts/huge"))
 	b.awaitPayout(t, "huge", pb.Payout_STATE_CANCELLED)
-	must(t, "SetLimits", setLimits(funds.Limits{}))
+	must.Succeed(t, "SetLimits", setLimits(funds.Limits{}))
 
 	first := call(t, b.one.ListPayouts, &pb.ListPayoutsRequest{PageSize: 1})
 	second := call(t, b.one.ListPayouts, &pb.ListPayoutsRequest{PageToken: first.NextPageToken})
@@ -204,19 +205,19 @@ func (b *bank) testReorganisation(t *testing.T) {
 	utxo := b.Send(call(t, b.one.CreateReceivingAddress, new(pb.CreateReceivingAddressRequest)).Address, 6_000_000)
 	blocks := b.Mine(6)
 	funding, err := chain.Block(t.Context(), blocks[0])
-	must(t, "read the deposit's block", err)
+	must.Succeed(t, "read the deposit's block", err)
 
 	// Only this deposit covers the payout, so the payout waits in the queue once its payment is abandoned.
 	atBoth(t, b, (*client.Client).Approve, payout("swap", pay("ben", 5_900_000)))
 	payment := &pb.GetPaymentRequest{Name: b.awaitPayout(t, "swap", pb.Payout_STATE_PAYING).Parts[0].Payment}
 	signed := new(wire.MsgTx)
 	got := until(t, b.one.GetPayment, payment, (*pb.Payment).GetSigned)
-	must(t, "decode the signed transaction", signed.Deserialize(bytes.NewReader(got.Transaction)))
+	must.Succeed(t, "decode the signed transaction", signed.Deserialize(bytes.NewReader(got.Transaction)))
 
-	must(t, "remove the deposit's block", chain.Invalidate(blocks[0]))
+	must.Succeed(t, "remove the deposit's block", chain.Invalidate(blocks[0]))
 	for range 7 {
 		_, err := chain.MineTxs(script("miner"))
-		must(t, "mine an empty block", err)
+		must.Succeed(t, "mine an empty block", err)
 	}
 	b.Sync()
 	next(pb.Event_TYPE_CHAIN_REORGANISED)
@@ -236,7 +237,7 @@ func (b *bank) testReorganisation(t *testing.T) {
 	atBoth(t, b, (*client.Client).Approve, cancellation("payouts/swap"))
 
 	_, err = chain.MineTxs(script("miner"), funding.Transactions[1], signed)
-	must(t, "mine the abandoned transaction", err)
+	must.Succeed(t, "mine the abandoned transaction", err)
 	b.Sync()
 	next(pb.Event_TYPE_UNKNOWN_SPEND)
 	s := b.status(t)
@@ -252,12 +253,12 @@ func (b *bank) testReorganisation(t *testing.T) {
 func (b *bank) testImport(t *testing.T) {
 	next, s := stream(t, b.one, "type = TYPE_IMPORT_ENDED"), b.status(t)
 	id, err := hex.DecodeString(call(t, b.one.GetStatus, new(pb.GetStatusRequest)).FederationId)
-	must(t, "decode the federation's ID", err)
+	must.Succeed(t, "decode the federation's ID", err)
 	public := [33]byte(s.TreasuryKeys[0].PublicKey)
 	key, err := bitcoin.NewKey(bitcoin.Regtest, public, bitcoin.ChainCode([32]byte(id), public))
-	must(t, "make the treasury key", err)
+	must.Succeed(t, "make the treasury key", err)
 	far, err := key.Derive(bitcoin.Path{Index: 50_000})
-	must(t, "derive an address that nobody watches", err)
+	must.Succeed(t, "derive an address that nobody watches", err)
 	if key.Descriptor() != s.TreasuryKeys[0].OutputDescriptor {
 		t.Errorf("descriptor = %s, want %s", s.TreasuryKeys[0].OutputDescriptor, key.Descriptor())
 	}

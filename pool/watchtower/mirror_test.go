@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/watchtower"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
@@ -33,7 +34,7 @@ func newWatchtower(
 	for _, mirror := range mirrors {
 		config.Mirrors = append(config.Mirrors, serve(t, mirror))
 	}
-	return must(watchtower.New(config)), config
+	return must.Get(watchtower.New(config)), config
 }
 
 func mustSync(t *testing.T, wt *watchtower.Watchtower) {
@@ -90,9 +91,9 @@ func TestBadWillsAndStatementsAreRefusedWithTheReasonAndNotStored(t *testing.T) 
 	otherWill := addCarry(other).Will
 	other.Publish()
 	fileOf := func(name string) func([]byte) []byte {
-		return func([]byte) []byte { return must(other.Folder.Fetch(name, 1<<20)) }
+		return func([]byte) []byte { return must.Get(other.Folder.Fetch(name, 1<<20)) }
 	}
-	otherStatement := pool.StatementName(must(pool.FetchLatest(other.Folder)))
+	otherStatement := pool.StatementName(must.Get(pool.FetchLatest(other.Folder)))
 	truncate := func(data []byte) []byte { return data[:len(data)-1] }
 	flip := func(data []byte) []byte { data[len(data)-10] ^= 1; return data } // a byte of the last signature
 	pad := func(data []byte) []byte { return append(data, make([]byte, 64<<10)...) }
@@ -118,7 +119,7 @@ func TestBadWillsAndStatementsAreRefusedWithTheReasonAndNotStored(t *testing.T) 
 			t.Errorf("%s: Sync = %v, want ErrInvalid with %q and %q", c.what, err, c.file, c.reason)
 		}
 		for _, name := range publicFiles(t, config.Folder) {
-			if !bytes.Equal(must(config.Folder.Fetch(name, 1<<20)), must(f.Folder.Fetch(name, 1<<20))) {
+			if !bytes.Equal(must.Get(config.Folder.Fetch(name, 1<<20)), must.Get(f.Folder.Fetch(name, 1<<20))) {
 				t.Errorf("%s: the watchtower has stored a false %s", c.what, name)
 			}
 		}
@@ -144,7 +145,7 @@ func TestStaleAndForkedMirrorsAreNamedAndChangeNothing(t *testing.T) {
 	mustSync(t, wt)
 	want := publicFiles(t, config.Folder)
 	config.Mirrors = []string{serve(t, earlierNumber.Folder), serve(t, earlierKey.Folder), serve(t, forked.Folder)}
-	wt = must(watchtower.New(config))
+	wt = must.Get(watchtower.New(config))
 	for range 2 { // The second poll knows the statements already.
 		_ = wt.Sync(t.Context()) // The status has each mirror's error.
 		for i, kind := range []error{pool.ErrStale, pool.ErrStale, pool.ErrInvalid} {
@@ -160,7 +161,7 @@ func TestStaleAndForkedMirrorsAreNamedAndChangeNothing(t *testing.T) {
 	// A new watchtower cannot tell the two chains apart, unless it knows a recent key.
 	config.Folder, config.KnownKey = watchtower.Folder(t.TempDir()), f.Key.Public()
 	config.Mirrors = config.Mirrors[2:]
-	err := must(watchtower.New(config)).Sync(t.Context())
+	err := must.Get(watchtower.New(config)).Sync(t.Context())
 	if got := publicFiles(t, config.Folder); !errors.Is(err, pool.ErrInvalid) || len(got) > 0 {
 		t.Errorf("a new watchtower with a known key stores %q of a forged chain (error: %v), want nothing", got, err)
 	}
@@ -183,7 +184,7 @@ func TestLateWatchtowerGetsAWithheldWillFromAWatchtowerWithAnOlderStatement(t *t
 		t.Fatalf("Sync without the will = %v with the status %+v, want an error and 1 missing", err, late.Status())
 	}
 	config.Mirrors = []string{serve(t, early.Handler())}
-	late = must(watchtower.New(config))
+	late = must.Get(watchtower.New(config))
 	if err := late.Sync(t.Context()); !errors.Is(err, pool.ErrStale) || late.Status().Missing != 0 {
 		t.Errorf("Sync with the earlier watchtower = %v with the status %+v, want ErrStale and nothing missing",
 			err, late.Status())

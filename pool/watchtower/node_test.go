@@ -14,13 +14,14 @@ import (
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestWillOnBitcoind takes a will with two full pages through a real node's policy and consensus rules.
 func TestWillOnBitcoind(t *testing.T) {
 	ctx := t.Context()
 	node := kit.NewBitcoind(t)
-	node.Start(t, must(bitcoin.EncodeAddress(bitcoin.Regtest, poolScript())))
+	node.Start(t, must.Get(bitcoin.EncodeAddress(bitcoin.Regtest, poolScript())))
 	var coinbases []*wire.MsgTx
 	for _, hash := range node.Mine(t, 2) {
 		coinbases = append(coinbases, node.Block(t, hash).Transactions[0])
@@ -28,13 +29,13 @@ func TestWillOnBitcoind(t *testing.T) {
 	u := reward(wire.OutPoint{Hash: coinbases[0].TxHash()}, bitcoin.Sat(coinbases[0].TxOut[0].Value), 2*pool.BatchSize)
 	member := watchtower.Folder(t.TempDir())
 	id, will := publish(t, member, u)
-	backend := must(rpc.New(rpc.Config{
+	backend := must.Get(rpc.New(rpc.Config{
 		URL: "http://" + node.Addr, Params: bitcoin.Regtest.Params(),
 		User: kit.RPCUser, PasswordFile: node.PasswordFile(),
 	}))
 	config := watchtower.Config{Federation: id, Mirrors: []string{serve(t, member)}, Backend: backend}
 	config.Folder = watchtower.Folder(t.TempDir())
-	if err := must(watchtower.New(config)).Sync(ctx); err != nil {
+	if err := must.Get(watchtower.New(config)).Sync(ctx); err != nil {
 		t.Fatal(err)
 	}
 
@@ -53,7 +54,7 @@ func TestWillOnBitcoind(t *testing.T) {
 	send := func(satPerVByte int64, want ...int) {
 		t.Helper()
 		config.MinFeeRate = bitcoin.PerVByte(satPerVByte)
-		if err := must(watchtower.New(config)).Send(ctx); err != nil {
+		if err := must.Get(watchtower.New(config)).Send(ctx); err != nil {
 			t.Fatalf("Send at %d sat/vB: %v", satPerVByte, err)
 		}
 		var got []int
@@ -103,7 +104,7 @@ func TestWillOnBitcoind(t *testing.T) {
 		child.TxIn[1].PreviousOutPoint: rung.TxOut[pool.BatchSize],
 	})
 	hashes := txscript.NewTxSigHashes(child, fetcher)
-	signature := sign([32]byte(must(txscript.CalcTaprootSignatureHash(hashes, 0, child, 0, fetcher))))
+	signature := sign([32]byte(must.Get(txscript.CalcTaprootSignatureHash(hashes, 0, child, 0, fetcher))))
 	child.TxIn[0].Witness = wire.TxWitness{signature[:]}
 	if err := backend.Submit(ctx, child); err != nil {
 		t.Fatalf("a child that spends the anchor: %v", err)
@@ -128,7 +129,7 @@ func TestWatchtowerNoticesANodeThatDoesNotRelayWillsBeforeAnyWillOpens(t *testin
 			} else if node = kit.NewBitcoind(t, "-prune=550", "-disablewallet"); name == "mempooltruc=reject" {
 				node.Conf = []string{name}
 			}
-			node.Start(t, must(bitcoin.EncodeAddress(bitcoin.Regtest, poolScript())))
+			node.Start(t, must.Get(bitcoin.EncodeAddress(bitcoin.Regtest, poolScript())))
 			node.Mine(t, 1)
 			var mempool struct {
 				TRUC string `json:"truc_policy"`
@@ -137,11 +138,11 @@ func TestWatchtowerNoticesANodeThatDoesNotRelayWillsBeforeAnyWillOpens(t *testin
 				t.Fatal(err)
 			}
 			config, _, _ := setUp(t)
-			config.Backend = must(rpc.New(rpc.Config{
+			config.Backend = must.Get(rpc.New(rpc.Config{
 				URL: "http://" + node.Addr, Params: bitcoin.Regtest.Params(),
 				User: kit.RPCUser, PasswordFile: node.PasswordFile(),
 			}))
-			wt := must(watchtower.New(config))
+			wt := must.Get(watchtower.New(config))
 			if err := errors.Join(wt.Sync(t.Context()), wt.Send(t.Context())); err != nil {
 				t.Fatal(err)
 			}

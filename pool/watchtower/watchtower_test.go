@@ -23,20 +23,14 @@ import (
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var terms = pool.Terms{WillDelay: 105, RungDelay: 2, IdleAfter: 1000}
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 func keysOf(name string) *memberkey.Keys {
 	seed := sha256.Sum256([]byte(name))
-	return must(memberkey.Derive(seed[:], 0))
+	return must.Get(memberkey.Derive(seed[:], 0))
 }
 
 // poolKey stands for the federation's threshold key.
@@ -47,7 +41,7 @@ func poolScript() []byte {
 	return append([]byte{0x51, 32}, public[1:]...)
 }
 
-func sign(message [32]byte) [64]byte { return must(poolKey.Host.Sign(message[:], [32]byte{1})) }
+func sign(message [32]byte) [64]byte { return must.Get(poolKey.Host.Sign(message[:], [32]byte{1})) }
 
 // minerScript returns a P2WSH script, which is as large as any script of a miner.
 func minerScript(i int) []byte {
@@ -71,9 +65,9 @@ func publish(t *testing.T, folder watchtower.Folder, u pool.UTXO) (pool.Hash, *p
 	var cards []*membership.Card
 	for i, keys := range founders {
 		random := func() [32]byte { return [32]byte{1} }
-		cards = append(cards, must(membership.NewCard(keys, fmt.Sprint("founder", i), 1, nil, random)))
+		cards = append(cards, must.Get(membership.NewCard(keys, fmt.Sprint("founder", i), 1, nil, random)))
 	}
-	charter := must(membership.NewCharter("pool", "regtest", cards, []membership.ModuleSpec{{Name: "hub", Version: 1}}))
+	charter := must.Get(membership.NewCharter("pool", "regtest", cards, []membership.ModuleSpec{{Name: "hub", Version: 1}}))
 	id := pool.Hash(charter.ID())
 	keyChain := pool.KeyChain{Charter: charter.Bytes(), First: [32]byte(poolScript()[2:])}
 	message := pool.KeyMessage(id, 0, keyChain.First)
@@ -82,7 +76,7 @@ func publish(t *testing.T, folder watchtower.Folder, u pool.UTXO) (pool.Hash, *p
 			Identity: [32]byte(keys.Identity[32:]), Signature: [64]byte(ed25519.Sign(keys.Identity, message[:])),
 		})
 	}
-	will := must(pool.NewWill(u, terms))
+	will := must.Get(pool.NewWill(u, terms))
 	var signatures [][64]byte
 	for _, hash := range will.Sighashes() {
 		signatures = append(signatures, sign(hash))
@@ -93,7 +87,7 @@ func publish(t *testing.T, folder watchtower.Folder, u pool.UTXO) (pool.Hash, *p
 		Index: index, Will: will.ID(),
 	}}}
 	statement.Signature = sign(statement.ID())
-	files = append(append(files, must(will.Files(signatures))...), keyChain.File())
+	files = append(append(files, must.Get(will.Files(signatures))...), keyChain.File())
 	if err := folder.Publish(append(files, statement.Files()...)...); err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +163,7 @@ func TestRunningWatchtowerSendsTheWillWhileOtherMirrorsHangOrFlood(t *testing.T)
 	}))
 	config.Mirrors = append([]string{hanging, flooding}, config.Mirrors...)
 	config.Interval, config.Timeout = 10*time.Millisecond, time.Hour
-	wt := must(watchtower.New(config))
+	wt := must.Get(watchtower.New(config))
 	ctx, stop := context.WithCancel(t.Context())
 	stopped := make(chan struct{})
 	go func() {
@@ -192,15 +186,15 @@ func TestMinerChecksItsBalanceAtAWatchtowerOfAWatchtower(t *testing.T) {
 	config, node, _ := setUp(t)
 	for range 2 {
 		config.Folder = watchtower.Folder(t.TempDir() + "/not/there/yet")
-		wt := must(watchtower.New(config))
+		wt := must.Get(watchtower.New(config))
 		if err := wt.Sync(t.Context()); err != nil {
 			t.Fatalf("Sync with an honest mirror: %v", err)
 		}
 		config.Mirrors = []string{serve(t, wt.Handler())}
 	}
-	report, err := pool.Check(watchtower.HTTPMirror(t.Context(), nil, must(url.Parse(config.Mirrors[0]))), pool.Query{
+	report, err := pool.Check(watchtower.HTTPMirror(t.Context(), nil, must.Get(url.Parse(config.Mirrors[0]))), pool.Query{
 		Federation: config.Federation, Node: watchtower.Node(t.Context(), node),
-		Miner: must(bitcoin.EncodeAddress(bitcoin.Regtest, minerScript(3))),
+		Miner: must.Get(bitcoin.EncodeAddress(bitcoin.Regtest, minerScript(3))),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -212,10 +206,10 @@ func TestMinerChecksItsBalanceAtAWatchtowerOfAWatchtower(t *testing.T) {
 
 func TestWatchtowerSendsNothingThroughANodeThatIsSyncingOrOnAnotherNetwork(t *testing.T) {
 	config, node, _ := setUp(t)
-	if err := must(watchtower.New(config)).Sync(t.Context()); err != nil {
+	if err := must.Get(watchtower.New(config)).Sync(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	wt := must(watchtower.New(config)) // After a restart it still knows the federation's network.
+	wt := must.Get(watchtower.New(config)) // After a restart it still knows the federation's network.
 	node.notReady = errors.New("syncing")
 	if err := wt.Send(t.Context()); !errors.Is(err, node.notReady) || !errors.Is(wt.Status().Node, node.notReady) {
 		t.Errorf("Send with a syncing node = %v, want that reason there and in the status", err)
@@ -237,7 +231,7 @@ func TestSyncSaysWhatIsWrongWithEachMirror(t *testing.T) {
 		_, _ = w.Write(make([]byte, 1000))
 	}))
 	config.Mirrors = []string{redirecting + "/secret", oversized, serve(t, http.NotFoundHandler())}
-	err := must(watchtower.New(config)).Sync(t.Context())
+	err := must.Get(watchtower.New(config)).Sync(t.Context())
 	for _, want := range []string{"redirects to another host", "more than 128 bytes", "HTTP status 404"} {
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("Sync = %v, want an error with %q and without a URL's path", err, want)
@@ -247,7 +241,7 @@ func TestSyncSaysWhatIsWrongWithEachMirror(t *testing.T) {
 
 func TestHandlerServesOnlyPublishedFiles(t *testing.T) {
 	config, _, will := setUp(t)
-	wt := must(watchtower.New(config))
+	wt := must.Get(watchtower.New(config))
 	if err := wt.Sync(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -286,7 +280,7 @@ func TestPublishReplacesOnlyThePointer(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]string{statement: "first", pool.LatestName: "second"} {
-		if got := must(folder.Fetch(name, 10)); !bytes.Equal(got, []byte(want)) {
+		if got := must.Get(folder.Fetch(name, 10)); !bytes.Equal(got, []byte(want)) {
 			t.Errorf("%s holds %q, want %q", name, got, want)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/frost/sign"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var kinds = []string{
@@ -55,11 +56,11 @@ func mustProveNothing(t *testing.T, what string, e *Evidence) {
 func TestEveryOffenceConvictsFromTheFileAlone(t *testing.T) {
 	seen := make(map[module.Hash]bool)
 	eachKind(t, func(t *testing.T, kind string, e *Evidence) {
-		verdict, err := must(Parse(e.PEM())).Verify(protocols.VerifyIdentity)
+		verdict, err := must.Get(Parse(e.PEM())).Verify(protocols.VerifyIdentity)
 		if err != nil || verdict.Culprit != ids[culprit] || verdict.Kind != kind || verdict.Federation != federation {
 			t.Fatalf("Verify = %+v, %v, want a verdict against member %d in this federation", verdict, err, culprit)
 		}
-		if direct := must(e.Verify(protocols.VerifyIdentity)); direct != verdict {
+		if direct := must.Get(e.Verify(protocols.VerifyIdentity)); direct != verdict {
 			t.Errorf("verdict before encoding = %+v, want %+v", direct, verdict)
 		}
 		if seen[verdict.ID] {
@@ -135,7 +136,7 @@ func TestHonestDealerCannotBeFramed(t *testing.T) {
 
 	// Against another public share, every share of the honest dealing would look bad.
 	slices.Reverse(honest.params.Keys[0].PublicShares)
-	invented := must(reshare.NewSession(honest.params))
+	invented := must.Get(reshare.NewSession(honest.params))
 	mustProveNothing(t, "invented public shares", FromDealing(invented, dealer, honest.dealing, honest.sig, complaint))
 }
 
@@ -151,7 +152,7 @@ func TestDoubleVotesNeedTwoSlotsAndAMember(t *testing.T) {
 func TestProofsOfOneOffenceHaveOneID(t *testing.T) {
 	id := func(signer int, scope module.Committee, slots ...uint64) module.Hash {
 		e, _ := FromCommittee(scope, doubleVotes(members[signer], scope, slots...))
-		return must(e.Verify(protocols.VerifyIdentity)).ID
+		return must.Get(e.Verify(protocols.VerifyIdentity)).ID
 	}
 	first := id(culprit, committee, 3, 4)
 	if again := id(culprit, committee, 8, 9); again != first {
@@ -177,7 +178,7 @@ func TestSuspicionIsNoEvidence(t *testing.T) {
 
 func TestSummaryHasNoBytesOfTheCulprit(t *testing.T) {
 	e, _ := FromCeremony(ceremony, equivocation("\x1b[2J\nguilty: älice"))
-	summary := must(e.Verify(protocols.VerifyIdentity)).Summary
+	summary := must.Get(e.Verify(protocols.VerifyIdentity)).Summary
 	if strings.ContainsFunc(summary, func(r rune) bool { return r < ' ' || r > '~' }) {
 		t.Errorf("summary = %q, want printable ASCII", summary)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // This file makes the culprit commit every kind of offence. Where it can, it takes the proof from an honest machine.
@@ -25,7 +26,7 @@ func equivocation(topic string) protocols.Fault {
 	var faults []protocols.Fault
 	witness := members[victim].echo(ids...)
 	for _, payload := range []string{"yes", "no"} {
-		for _, msg := range must(members[culprit].echo(ids...).Broadcast(0, topic, []byte(payload))).Send {
+		for _, msg := range must.Get(members[culprit].echo(ids...).Broadcast(0, topic, []byte(payload))).Send {
 			if msg.To == ids[victim] {
 				faults = append(faults, witness.Step(0, ids[culprit], msg.Body).Faults...)
 			}
@@ -50,7 +51,7 @@ func generateKey(tamper func(i int, b dkg.Broadcast) []dkg.Broadcast) *keyGenera
 	var handle func(i int, effects dkg.Effects)
 	deliver := func(from int, b dkg.Broadcast) {
 		// A member that broadcasts to itself alone delivers at once, with its real signature.
-		sig := must(members[from].echo(ids[from]).Broadcast(0, b.Topic, b.Payload)).Out[0].Signature
+		sig := must.Get(members[from].echo(ids[from]).Broadcast(0, b.Topic, b.Payload)).Out[0].Signature
 		for i := range machines {
 			queue = append(queue, func() { handle(i, machines[i].Delivered(ids[from], b.Topic, b.Payload, sig)) })
 		}
@@ -80,7 +81,7 @@ func generateKey(tamper func(i int, b dkg.Broadcast) []dkg.Broadcast) *keyGenera
 			Params: dkgParams, Self: m.ID, Notary: ceremony.Notary(protocols.VerifyIdentity),
 			HostSecret: func() [32]byte { return [32]byte(m.hostSecret) },
 		})
-		machines[i] = must(machine, err)
+		machines[i] = must.Get(machine, err)
 		handle(i, effects)
 	}
 	for i := 0; i < len(queue); i++ {
@@ -107,8 +108,8 @@ func keyGenerationFaults() []protocols.Fault {
 	})
 	badShare := replace(0, func(b dkg.Broadcast) []dkg.Broadcast {
 		hostKeys := xslices.Map(members, func(m member) []byte { return m.HostKey[:] })
-		hosts := must(chilldkg.NewSessionParams(hostKeys, threshold))
-		b.Payload = must(dkgcheat.Deal(members[culprit].hostSecret, hosts, hosts.SessionID(ceremony.ID(), 0),
+		hosts := must.Get(chilldkg.NewSessionParams(hostKeys, threshold))
+		b.Payload = must.Get(dkgcheat.Deal(members[culprit].hostSecret, hosts, hosts.SessionID(ceremony.ID(), 0),
 			bytes32("random"), func(id int) bool { return id == victim }))
 		return []dkg.Broadcast{b}
 	})
@@ -123,22 +124,22 @@ func keyGenerationFaults() []protocols.Fault {
 // The honest key of the committee.
 var (
 	keyRecord = generateKey(nil).record
-	key       = must(dkg.VerifyRecord(dkgParams, keyRecord))
+	key       = must.Get(dkg.VerifyRecord(dkgParams, keyRecord))
 )
 
 func (m member) share() []byte {
-	return must(dkg.RecoverShare(dkgParams, keyRecord, [32]byte(m.hostSecret)))
+	return must.Get(dkg.RecoverShare(dkgParams, keyRecord, [32]byte(m.hostSecret)))
 }
 
 // badPartialSignature lets the victim coordinate a session in which the culprit vouches for a wrong partial signature.
 func badPartialSignature() protocols.Fault {
 	machines := make([]*sign.Machine, threshold) // exactly t members are online, so the culprit must sign
 	for i, m := range members[:threshold] {
-		machines[i] = must(sign.New(sign.Config{
+		machines[i] = must.Get(sign.New(sign.Config{
 			Self: m.ID, Members: ids, Committee: committee.ID, Rand: rand.NewChaCha8([32]byte{byte(i)}),
 			Sign: m.sign, Verify: protocols.VerifyIdentity,
 		}))
-		must(0, machines[i].AddKey(sign.Key{Participants: ids, Share: sign.BitcoinShare{
+		must.Get(0, machines[i].AddKey(sign.Key{Participants: ids, Share: sign.BitcoinShare{
 			T: threshold, ThreshPK: [33]byte(key.Public), SecShare: m.share(),
 			PubShares: xslices.Map(key.PublicShares, func(b []byte) [33]byte { return [33]byte(b) }),
 		}}))
@@ -185,7 +186,7 @@ func (f *partialForger) tamper(msg []byte) []byte {
 		ref, attestation, psig := body[:32], body[32:96], body[len(body)-32:]
 		psig[31] ^= 1
 		hash := module.Sum(tag, slices.Concat(sized(string(ids[culprit])), f.digest, ref, psig))
-		sig := must(members[culprit].sign(append([]byte(tag), hash[:]...)))
+		sig := must.Get(members[culprit].sign(append([]byte(tag), hash[:]...)))
 		copy(attestation, sig[:])
 	}
 	return msg
@@ -198,7 +199,7 @@ func doubleVotes(signer member, scope module.Committee, slots ...uint64) protoco
 		for _, entry := range []string{"yes", "no"} {
 			vote := slices.Concat(binary.BigEndian.AppendUint64([]byte{1}, slot), make([]byte, 4), bytes32(entry))
 			preimage := slices.Concat(sized("frostfed/v1/agreement vote"), scope.ID[:], sized(string(signer.ID)), vote)
-			sig := must(signer.sign(preimage))
+			sig := must.Get(signer.sign(preimage))
 			proof = slices.Concat(proof, vote, sig[:])
 		}
 	}
@@ -222,18 +223,18 @@ func newResharing(honest bool) *resharing {
 		Receivers: xslices.Map(members, func(m member) [33]byte { return m.HostKey }),
 	}}
 	dealer := members[culprit]
-	r.session = must(reshare.NewSession(r.params))
-	r.dealing = must(r.session.Deal(culprit, dealer.hostSecret, [][]byte{dealer.share()}))
+	r.session = must.Get(reshare.NewSession(r.params))
+	r.dealing = must.Get(r.session.Deal(culprit, dealer.hostSecret, [][]byte{dealer.share()}))
 	if !honest {
-		r.dealing = must(cheat.Spoil(r.session, culprit, dealer.hostSecret, r.dealing, victim))
+		r.dealing = must.Get(cheat.Spoil(r.session, culprit, dealer.hostSecret, r.dealing, victim))
 	}
-	r.sig = must(dealer.sign(DealingPreimage(federation, r.session.ID(), r.dealing)))
+	r.sig = must.Get(dealer.sign(DealingPreimage(federation, r.session.ID(), r.dealing)))
 	return r
 }
 
 func (r *resharing) complaint() []byte {
-	dealings := []*reshare.Dealing{must(r.session.CheckDealing(culprit, r.dealing))}
-	return must(r.session.Complain(dealings, members[victim].hostSecret, [32]byte{}))
+	dealings := []*reshare.Dealing{must.Get(r.session.CheckDealing(culprit, r.dealing))}
+	return must.Get(r.session.Complain(dealings, members[victim].hostSecret, [32]byte{}))
 }
 
 // allEvidence returns evidence against the culprit, by kind.

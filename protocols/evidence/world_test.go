@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // All tests use one federation of four members with real keys.
@@ -41,7 +42,7 @@ func newMembers() (list []member) {
 	for i := range size {
 		m := member{identity: ed25519.NewKeyFromSeed(bytes32("identity ", i)), hostSecret: bytes32("host ", i)}
 		m.ID = protocols.IDOf(ed25519.PublicKey(m.identity[ed25519.SeedSize:]))
-		m.HostKey = must(chilldkg.HostPubkeyGen(m.hostSecret))
+		m.HostKey = must.Get(chilldkg.HostPubkeyGen(m.hostSecret))
 		list = append(list, m)
 	}
 	return list
@@ -53,7 +54,7 @@ func (m member) sign(preimage []byte) ([64]byte, error) {
 
 // echo returns a broadcast machine of this member in the ceremony.
 func (m member) echo(among ...module.MemberID) *echo.Machine {
-	return must(echo.New(echo.Config{
+	return must.Get(echo.New(echo.Config{
 		Ceremony: ceremony.ID(), Self: m.ID, Members: among, Sign: m.sign, Verify: protocols.VerifyIdentity,
 		Admit: func(protocols.NodeID, string) bool { return true },
 	}))
@@ -62,11 +63,4 @@ func (m member) echo(among ...module.MemberID) *echo.Machine {
 func bytes32(label ...any) []byte {
 	hash := sha256.Sum256(fmt.Append(nil, label...))
 	return hash[:]
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return v
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The members start on the data folders of a release. They keep their ledger and keys, finish the payout that was
@@ -36,13 +37,13 @@ func TestDataFoldersOfEveryReleaseKeepSigningAndPaying(t *testing.T) {
 	eachRelease(t, func(t *testing.T, fixture string, want facts) {
 		ctx, dir := withTimeout(t), unpack(t, filepath.Join(fixture, "federation.zip"))
 		node, err := regtest.Open(filepath.Join(dir, "chain"))
-		must(t, "open the chain", err)
-		t.Cleanup(func() { must(t, "close the chain", node.Close()) })
+		must.Succeed(t, "open the chain", err)
+		t.Cleanup(func() { must.Succeed(t, "close the chain", node.Close()) })
 
 		members := start(t, dir, want.Members, node)
 		for _, m := range members {
 			status, err := m.Await(ctx, func(s frostfed.Status) bool { return s.CaughtUp })
-			must(t, "wait until a member is ready", err)
+			must.Succeed(t, "wait until a member is ready", err)
 			if status.Federation.String() != want.Federation {
 				t.Fatalf("federation = %s, want %s", status.Federation.String(), want.Federation)
 			}
@@ -52,10 +53,10 @@ func TestDataFoldersOfEveryReleaseKeepSigningAndPaying(t *testing.T) {
 		}
 
 		key, err := members[0].EnsureKey(ctx, keyName, frostfed.WithSuite(frostfed.Ed25519))
-		must(t, "look up the signer key", err)
+		must.Succeed(t, "look up the signer key", err)
 		message := []byte("signed by a later release")
 		signature, err := key.Sign(ctx, message)
-		must(t, "sign", err)
+		must.Succeed(t, "sign", err)
 		if !ed25519.Verify(want.SignerKey, message, signature) {
 			t.Error("the signature is not valid under the release's public key")
 		}
@@ -82,20 +83,20 @@ func TestDataFoldersOfEveryReleaseKeepSigningAndPaying(t *testing.T) {
 func TestBackupsAndRecoveryFilesOfEveryReleaseOpenTheShares(t *testing.T) {
 	eachRelease(t, func(t *testing.T, fixture string, want facts) {
 		file, err := recovery.Parse(read(t, filepath.Join(fixture, "recovery.json")))
-		must(t, "parse the recovery file", err)
+		must.Succeed(t, "parse the recovery file", err)
 		if _, ok := file.Key(want.SignerKey); !ok || file.BondFederation() == nil {
 			t.Errorf("the recovery file lacks the signer key %s or the bonds", hex.EncodeToString(want.SignerKey))
 		}
 
 		b, err := backup.Open(filepath.Join(fixture, "member2.backup"), []byte(passphrase))
-		must(t, "open the backup", err)
-		must(t, "combine the backup with the recovery file", b.Update(filepath.Join(fixture, "recovery.json")))
+		must.Succeed(t, "open the backup", err)
+		must.Succeed(t, "combine the backup with the recovery file", b.Update(filepath.Join(fixture, "recovery.json")))
 		keys, err := b.Check()
-		must(t, "verify the shares", err)
+		must.Succeed(t, "verify the shares", err)
 		if len(keys) != len(file.Keys) {
 			t.Errorf("the backup opens shares of %d keys, want all %d", len(keys), len(file.Keys))
 		}
-		must(t, "restore", b.Restore(filepath.Join(t.TempDir(), "member"), []byte(passphrase), keystore.WorkFast))
+		must.Succeed(t, "restore", b.Restore(filepath.Join(t.TempDir(), "member"), []byte(passphrase), keystore.WorkFast))
 	})
 }
 
@@ -120,11 +121,11 @@ func TestWireMessagesOfEveryReleaseAreStillSupported(t *testing.T) {
 // unpack extracts an archive into a new folder, with the private file modes that a member requires.
 func unpack(t *testing.T, path string) (dir string) {
 	archive, err := zip.OpenReader(path)
-	must(t, "open the archive", err)
+	must.Succeed(t, "open the archive", err)
 	defer archive.Close()
 	dir = t.TempDir()
-	must(t, "extract the archive", os.CopyFS(dir, archive))
-	must(t, "set the file modes", filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	must.Succeed(t, "extract the archive", os.CopyFS(dir, archive))
+	must.Succeed(t, "set the file modes", filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
@@ -150,8 +151,8 @@ func start(t *testing.T, dir string, names []string, node *regtest.Chain) (membe
 			Validator: func(context.Context, frostfed.Request) error { return nil },
 			Funds:     funds.New(funds.Config{Chain: node, Pool: funds.PoolConfig{Shares: shares}}),
 		})
-		must(t, "open "+name, err)
-		t.Cleanup(func() { must(t, "close "+name, m.Close()) })
+		must.Succeed(t, "open "+name, err)
+		t.Cleanup(func() { must.Succeed(t, "close "+name, m.Close()) })
 		members, seeds = append(members, m), append(seeds, m.Addrs()...)
 	}
 	return members
@@ -160,7 +161,7 @@ func start(t *testing.T, dir string, names []string, node *regtest.Chain) (membe
 func mine(t *testing.T, node *regtest.Chain, count int) []chainhash.Hash {
 	t.Helper()
 	blocks, err := node.Mine(count, []byte{txscript.OP_TRUE})
-	must(t, "mine", err)
+	must.Succeed(t, "mine", err)
 	return blocks
 }
 
@@ -173,7 +174,7 @@ func confirm(
 	for {
 		payout, err := funds.WalletOf(m).Payout(t.Context(), payoutID)
 		txs, listErr := funds.WalletOf(m).Unconfirmed(t.Context())
-		must(t, "read the payout", errors.Join(err, listErr))
+		must.Succeed(t, "read the payout", errors.Join(err, listErr))
 		if payout.State != funds.PayoutQueued && payout.State != funds.PayoutPaying {
 			return blocks
 		}
@@ -192,10 +193,10 @@ func confirm(
 // paidTo returns the satoshi that blocks pay to an address.
 func paidTo(t *testing.T, node *regtest.Chain, blocks []chainhash.Hash, address string) (sum int64) {
 	script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
-	must(t, "parse the address", err)
+	must.Succeed(t, "parse the address", err)
 	for _, hash := range blocks {
 		block, err := node.Block(t.Context(), hash)
-		must(t, "read a block", err)
+		must.Succeed(t, "read a block", err)
 		for _, tx := range block.Transactions {
 			for _, out := range tx.TxOut {
 				if bytes.Equal(out.PkScript, script) {

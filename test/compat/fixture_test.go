@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/base/release"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const (
@@ -46,14 +47,14 @@ type row struct {
 // eachRelease runs a subtest for the folder of each release.
 func eachRelease(t *testing.T, test func(t *testing.T, dir string, want facts)) {
 	dirs, err := filepath.Glob("testdata/v*")
-	must(t, "list the releases", err)
+	must.Succeed(t, "list the releases", err)
 	if current := filepath.Join("testdata", "v"+release.Version); !slices.Contains(dirs, current) {
 		t.Fatalf("%s does not exist: record it as the package comment describes", current)
 	}
 	for _, dir := range dirs {
 		t.Run(filepath.Base(dir), func(t *testing.T) {
 			var want facts
-			must(t, "parse the facts", json.Unmarshal(read(t, filepath.Join(dir, "facts.json")), &want))
+			must.Succeed(t, "parse the facts", json.Unmarshal(read(t, filepath.Join(dir, "facts.json")), &want))
 			test(t, dir, want)
 		})
 	}
@@ -63,7 +64,7 @@ func eachRelease(t *testing.T, test func(t *testing.T, dir string, want facts)) 
 func ledger(ctx context.Context, t *testing.T, m *frostfed.Member) (rows []row) {
 	t.Helper()
 	entries, err := funds.WalletOf(m).History(ctx, 0)
-	must(t, "read the ledger", err)
+	must.Succeed(t, "read the ledger", err)
 	for _, e := range entries {
 		rows = append(rows, row{e.TxID.String(), int64(e.In), int64(e.Out), int64(e.Fee)})
 	}
@@ -82,7 +83,7 @@ func wireForms(t *testing.T) map[string]string {
 			}
 			return err
 		})
-		must(t, "read the wire forms", err)
+		must.Succeed(t, "read the wire forms", err)
 	}
 	return forms
 }
@@ -101,13 +102,6 @@ func withTimeout(t *testing.T) context.Context {
 func read(t *testing.T, path string) []byte {
 	t.Helper()
 	data, err := os.ReadFile(path)
-	must(t, "read a file", err)
+	must.Succeed(t, "read a file", err)
 	return data
-}
-
-func must(t *testing.T, action string, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatalf("failed to %s: %v", action, err)
-	}
 }

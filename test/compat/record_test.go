@@ -21,6 +21,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/internal/member/datadir/recoveryfile"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var record = flag.Bool("record", false, "record the folder of this version in testdata")
@@ -37,29 +38,29 @@ func TestRecordThisRelease(t *testing.T) {
 	out := filepath.Join("testdata", "v"+release.Version)
 	// Only the folder of a development version or a candidate is replaced. Mkdir refuses the folder of a release.
 	prereleases, err := filepath.Glob("testdata/v*-*")
-	must(t, "list the pre-releases", err)
+	must.Succeed(t, "list the pre-releases", err)
 	for _, dir := range prereleases {
-		must(t, "remove "+dir, os.RemoveAll(dir))
+		must.Succeed(t, "remove "+dir, os.RemoveAll(dir))
 	}
-	must(t, "create the release's folder", os.Mkdir(out, 0o755))
+	must.Succeed(t, "create the release's folder", os.Mkdir(out, 0o755))
 	write := func(name string, data []byte) {
 		path := filepath.Join(out, name)
-		must(t, "write "+name, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, data, 0o644)))
+		must.Succeed(t, "write "+name, errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, data, 0o644)))
 	}
 
 	dir := t.TempDir()
 	text, err := json.MarshalIndent(runFederation(t, dir), "", "  ")
-	must(t, "encode the facts", err)
+	must.Succeed(t, "encode the facts", err)
 	write("facts.json", append(text, '\n'))
 
 	var archive bytes.Buffer
 	w := zip.NewWriter(&archive)
-	must(t, "pack the federation", errors.Join(w.AddFS(os.DirFS(dir)), w.Close()))
+	must.Succeed(t, "pack the federation", errors.Join(w.AddFS(os.DirFS(dir)), w.Close()))
 	write("federation.zip", archive.Bytes())
 
 	member := filepath.Join(dir, "member2")
 	_, err = backup.Create(member, filepath.Join(out, "member2.backup"), []byte(passphrase), keystore.WorkFast)
-	must(t, "create the backup", err)
+	must.Succeed(t, "create the backup", err)
 	write("recovery.json", read(t, filepath.Join(member, recoveryfile.Name)))
 	write("config.toml", defaultSettings(t))
 	for name, forms := range wireForms(t) {
@@ -71,7 +72,7 @@ func TestRecordThisRelease(t *testing.T) {
 func runFederation(t *testing.T, dir string) facts {
 	ctx := withTimeout(t)
 	node, err := regtest.Open(filepath.Join(dir, "chain"))
-	must(t, "open the chain", err)
+	must.Succeed(t, "open the chain", err)
 	c := frostfedtest.NewCluster(t, 4, frostfedtest.WithDir(dir), frostfedtest.WithChain(sharedNode{node}),
 		frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)), frostfedtest.WithPool(funds.DefaultPoolTerms()))
 	signerKey := c.EnsureKey(keyName, frostfed.WithSuite(frostfed.Ed25519)).PublicKey()
@@ -89,23 +90,23 @@ func runFederation(t *testing.T, dir string) facts {
 	c.AwaitBroadcast()
 
 	status, err := c.Member("member2").Status(ctx)
-	must(t, "read the status", err)
+	must.Succeed(t, "read the status", err)
 	recorded := facts{status.Federation.String(), c.Names(), signerKey, ledger(ctx, t, c.Member("member2"))}
 	for _, name := range c.Names() {
 		c.Stop(name)
 	}
-	must(t, "close the chain", node.Close())
-	must(t, "remove the former member", os.RemoveAll(filepath.Join(dir, "member1")))
+	must.Succeed(t, "close the chain", node.Close())
+	must.Succeed(t, "remove the former member", os.RemoveAll(filepath.Join(dir, "member1")))
 	return recorded
 }
 
 // defaultSettings returns the file that 'frostfed init' writes. The tests of the command's package config load it.
 func defaultSettings(t *testing.T) []byte {
 	dir, secret := filepath.Join(t.TempDir(), "member"), filepath.Join(t.TempDir(), "passphrase")
-	must(t, "write the passphrase", os.WriteFile(secret, []byte("only for the fixtures"), 0o600))
+	must.Succeed(t, "write the passphrase", os.WriteFile(secret, []byte("only for the fixtures"), 0o600))
 	cmd := exec.Command("go", "run", "../../cmd/node", "init", "--name=member", "--network=regtest", "--work-factor=10")
 	cmd.Env = append(os.Environ(), "FROSTFED_DIR="+dir, "FROSTFED_PASSPHRASE_FILE="+secret)
 	out, err := cmd.CombinedOutput()
-	must(t, "frostfed init: "+string(out), err)
+	must.Succeed(t, "frostfed init: "+string(out), err)
 	return read(t, filepath.Join(dir, "config.toml"))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/funds"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // scan reads the node's new blocks. These tests have no reorganisations.
@@ -63,7 +64,7 @@ func (w *world) fee(tx *wire.MsgTx) (fee int64) {
 func (w *world) received(address string) (sum bitcoin.Sat) {
 	w.t.Helper()
 	w.scan()
-	script := must(bitcoin.ParseAddress(bitcoin.Regtest, address))
+	script := must.Get(bitcoin.ParseAddress(bitcoin.Regtest, address))
 	for _, tx := range w.txs {
 		for _, out := range tx.TxOut {
 			if bytes.Equal(out.PkScript, script) {

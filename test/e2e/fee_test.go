@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func orderFor(payoutID, address string, amount bitcoin.Sat) funds.Order {
@@ -155,7 +156,7 @@ func TestFeeForConsolidationLetsSmallUTXOsPayLargeAmountAndTheRest(t *testing.T)
 	w := newWorld(newMarket(t), 4)
 	address, err := w.wallet().Address(t.Context(), "tips")
 	w.check("reserve an address", err)
-	script := must(bitcoin.ParseAddress(bitcoin.Regtest, address))
+	script := must.Get(bitcoin.ParseAddress(bitcoin.Regtest, address))
 	for i := range count / 200 {
 		w.submit(fmt.Sprint("small UTXOs ", i), w.takeUTXO().spend(2, 1, repeatOutput(200, small, script)...))
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/acked"
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // BenchmarkPayoutUnderFlood measures rule E7 with real daemons. One of four members withholds its votes, and floods the
@@ -88,33 +89,28 @@ func BenchmarkPayoutUnderFlood(b *testing.B) {
 // flood takes the identity of a stopped member, and floods the others until the benchmark ends. It returns once all of
 // them acknowledge its messages.
 func flood(b *testing.B, m *daemons.Member, addrs map[peer.ID][]string, message []byte) {
-	must := func(err error) {
-		if err != nil {
-			b.Fatal(err)
-		}
-	}
 	keys, err := datadir.Dir(m.Dir).Keys([]byte("correct horse battery"))
-	must(err)
+	must.Do(b, err)
 	cfg := p2p.Config{MemberAddrs: addrs, AllowLoopback: true}
 	cfg.Listen = addrs[m.PeerID()]
 	cfg.Identity, err = crypto.UnmarshalEd25519PrivateKey(keys.Identity)
-	must(err)
+	must.Do(b, err)
 	a := &attacker{message: message, victims: make(map[protocols.NodeID]bool), isHeard: make(chan struct{}, 1)}
 	a.acked, err = acked.New(acked.Config{Self: m.Card().NodeID()})
-	must(err)
+	must.Do(b, err)
 	for id := range addrs {
 		if id != m.PeerID() {
 			cfg.Members, a.victims[protocols.NodeID(id)] = append(cfg.Members, id), false
-			must(a.acked.Add(protocols.NodeID(id), uint64(time.Now().UnixNano())))
+			must.Do(b, a.acked.Add(protocols.NodeID(id), uint64(time.Now().UnixNano())))
 		}
 	}
 	a.host, err = p2p.New(b.Context(), cfg)
-	must(err)
+	must.Do(b, err)
 	var running sync.WaitGroup
 	running.Go(func() { a.run(b.Context()) })
 	b.Cleanup(func() {
 		running.Wait()
-		must(a.host.Close())
+		must.Do(b, a.host.Close())
 	})
 	select {
 	case <-a.isHeard:

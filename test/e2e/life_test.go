@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // unpayable is a login without an address. Its part of each reward goes to the other miners.
@@ -169,7 +170,7 @@ func (l *life) federation() *bond.Federation {
 func (l *life) history() []bond.Verified {
 	l.t.Helper()
 	ctx, members := l.t.Context(), l.Members()
-	newest := must(members[len(members)-1].Status(ctx))
+	newest := must.Get(members[len(members)-1].Status(ctx))
 	client := l.Server(newest.Name).Client()
 	status, err := client.GetBondStatus(ctx, &v2.GetBondStatusRequest{})
 	l.check("count the transitions", err)
@@ -201,7 +202,7 @@ func (l *life) auditBonds() []wire.OutPoint {
 		l.Mine(bond.Confirmations - depth)
 	}
 	for _, name := range l.everybody {
-		l.outside[string(must(bitcoin.ParseAddress(bitcoin.Regtest, l.FundsConfig(name).RefundAddress)))] = true
+		l.outside[string(must.Get(bitcoin.ParseAddress(bitcoin.Regtest, l.FundsConfig(name).RefundAddress)))] = true
 	}
 	history := l.history()
 	last := history[len(history)-1]
@@ -245,7 +246,7 @@ func (l *life) end() {
 	}
 
 	mirror := httptest.NewServer(folder)
-	wt := must(watchtower.New(watchtower.Config{
+	wt := must.Get(watchtower.New(watchtower.Config{
 		Federation: id, Mirrors: []string{mirror.URL}, Folder: watchtower.Folder(l.t.TempDir()), Backend: l.client,
 		Timeout: patience,
 	}))

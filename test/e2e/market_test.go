@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/chain/rpc"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // Third parties keep their funds in a P2WSH script that anybody can spend, as does the faucet of frostfedtest.
@@ -31,15 +32,7 @@ func witnessScript(witness []byte) []byte {
 	return append([]byte{txscript.OP_0, txscript.OP_DATA_32}, hash[:]...)
 }
 
-func addressOf(script []byte) string { return must(bitcoin.EncodeAddress(bitcoin.Regtest, script)) }
-
-// must unwraps the result of a computation that does no I/O and whose arguments the test has chosen.
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
+func addressOf(script []byte) string { return must.Get(bitcoin.EncodeAddress(bitcoin.Regtest, script)) }
 
 // A freeUTXO is an output of freeScript.
 type freeUTXO struct {
@@ -125,7 +118,7 @@ func startMarket(t *testing.T, node *kit.Bitcoin) *market {
 }
 
 func (m *market) connect() *rpc.Client {
-	return must(rpc.New(rpc.Config{
+	return must.Get(rpc.New(rpc.Config{
 		URL: "http://" + m.node.Addr, Params: bitcoin.Regtest.Params(), Timeout: kit.Patience,
 		User: kit.RPCUser, PasswordFile: m.node.PasswordFile(),
 	}))

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // Unlike SIGKILL, a power cut loses what was written but not synced. It hits all members at once, so that none can
@@ -127,7 +128,7 @@ func (f *federation) keepPaying(approved *atomic.Int64) (stop func()) {
 // beginRotation returns when three members have approved new shares. The result is the number of the old committee.
 func (f *federation) beginRotation() int64 {
 	f.T.Helper()
-	committee := must(f.Members[0].API.GetStatus(f.T.Context(), new(pb.GetStatusRequest))).Committee.Number
+	committee := must.Get(f.Members[0].API.GetStatus(f.T.Context(), new(pb.GetStatusRequest))).Committee.Number
 	change := &pb.Proposal_RotateShares_{RotateShares: &pb.Proposal_RotateShares{Committee: committee}}
 	for i, m := range f.Members[:3] {
 		kit.Eventually(f.T, m.Name+" approves the rotation", func(ctx context.Context) error {

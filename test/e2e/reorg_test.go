@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/internal/cheat"
 	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // History returns a member's ledger without the rows that reorganisations have reversed exactly.
@@ -48,7 +49,7 @@ func (w *world) mineExactly(txs ...*wire.MsgTx) {
 // reorganise replaces the newest depth blocks by depth+1 blocks, of which only the last holds transactions.
 func (w *world) reorganise(depth int, txs ...*wire.MsgTx) {
 	w.t.Helper()
-	first := must(w.client.BlockHashAt(w.t.Context(), int32(w.height())-int32(depth)+1))
+	first := must.Get(w.client.BlockHashAt(w.t.Context(), int32(w.height())-int32(depth)+1))
 	w.call(new(any), "invalidateblock", first.String())
 	for range depth {
 		w.mineExactly()
@@ -110,7 +111,7 @@ func TestCheatingMemberIsFined(t *testing.T) {
 			return
 		}
 		if identity, err := frostfed.Identity(*cfg); err == nil && tapped == nil {
-			plain := must(barehost.New(barehost.Config{Identity: identity, Listen: true}))
+			plain := must.Get(barehost.New(barehost.Config{Identity: identity, Listen: true}))
 			t.Cleanup(func() { _ = plain.Close() })
 			tapped = cheat.Tapped(plain, mallory.Tap)
 		}
@@ -121,9 +122,9 @@ func TestCheatingMemberIsFined(t *testing.T) {
 	w := newWorld(newMarket(t), 5, frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolTerms), attach)
 	l := &life{miners: newMiners(w, map[string]uint64{unpayable: 1}), terms: terms, everybody: w.Names()}
 	key, cfg := w.EnsureKey("notary", frostfed.WithSuite(frostfed.Ed25519)), w.Config(name)
-	mallory.SignBadly(must(datadir.Dir(cfg.Dir).Keys(cfg.Passphrase)))
+	mallory.SignBadly(must.Get(datadir.Dir(cfg.Dir).Keys(cfg.Passphrase)))
 	for i := range 200 {
-		if status := must(w.Members()[0].Status(t.Context())); status.Changing || len(status.Members) == 4 {
+		if status := must.Get(w.Members()[0].Status(t.Context())); status.Changing || len(status.Members) == 4 {
 			break
 		}
 		_, err := key.Sign(t.Context(), fmt.Append(nil, i))

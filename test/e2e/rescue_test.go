@@ -24,6 +24,7 @@ import (
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const (
@@ -113,7 +114,7 @@ func (d *drill) recoverWithoutFrostfed() {
 		command := strings.ReplaceAll(g.command("age --decrypt"), "alice", name)
 		g.run(strings.Replace(command, "age --decrypt "+name+".backup", "cat "+archive, 1))
 	}
-	g.run(fmt.Sprintf("cp %s .", must(filepath.Abs("../../docs/run/recover_keys.py"))))
+	g.run(fmt.Sprintf("cp %s .", must.Get(filepath.Abs("../../docs/run/recover_keys.py"))))
 	report := g.run("exec 3>&1; " + g.command("^python3 recover_keys.py") + " 2>&3")
 	if strings.Count(report, "chilldkg record") != 1 || strings.Count(report, "resharing record") != 3 {
 		d.t.Errorf("the script reports:\n%swant one generated key and three reshared keys", report)
@@ -149,7 +150,7 @@ func (d *drill) wantWalletToSpendAll(g *guide, wallet string) {
 func (d *drill) decrypt(path string) []byte {
 	passphrase := bytes.TrimSpace(readFile(d.t, d.Members[0].Dir+".pass"))
 	sealed := armor.NewReader(bytes.NewReader(readFile(d.t, path)))
-	return must(io.ReadAll(must(age.Decrypt(sealed, must(age.NewScryptIdentity(string(passphrase)))))))
+	return must.Get(io.ReadAll(must.Get(age.Decrypt(sealed, must.Get(age.NewScryptIdentity(string(passphrase)))))))
 }
 
 func (d *drill) rescueTreasury() {
@@ -258,11 +259,4 @@ func (d *drill) decode(value any, text string) {
 	if err := json.Unmarshal([]byte(text), value); err != nil {
 		d.t.Fatalf("decode %q: %v", text, err)
 	}
-}
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The terms of the drill's bonds. The delays are so long that no renewal is due before the drill asks for one.
@@ -195,7 +196,7 @@ func (d *drill) outdateRecoveryFile() []byte {
 	d.Members[0].Await(`^grace +missing`, "member", "bonds")
 	old := readFile(d.t, filepath.Join(d.Members[0].Dir, "recovery.json"))
 	due := d.Members[0].Await(`^next renewal +at block (\d+)`, "member", "bonds")
-	d.Node.Mine(d.t, must(strconv.Atoi(due[1]))-d.height())
+	d.Node.Mine(d.t, must.Get(strconv.Atoi(due[1]))-d.height())
 	d.mineWhileShown(due[0])
 	return old
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The terms of the hubs' bonds, in satoshi.
@@ -154,7 +155,7 @@ func (h *hubs) list(next string) {
 	h.front = h.Members[len(h.Members)-1]
 	h.mineUntilSwept()
 
-	text := must(json.Marshal(map[string]any{"after": h.status(h.front).Committee.Number, "cards": cards}))
+	text := must.Get(json.Marshal(map[string]any{"after": h.status(h.front).Committee.Number, "cards": cards}))
 	for _, name := range h.seated + next {
 		h.check("write the list", durable.Replace(filepath.Join(h.nodes[name].Dir, "next.json"), text, 0o600))
 	}
@@ -187,7 +188,7 @@ func (h *hubs) arrive(name rune) {
 func (h *hubs) deposit(name rune) {
 	address := h.nodes[name].Await(`^pay to +(\w+)`, "member", "bonds")[1]
 	h.check("pay a deposit", h.Node.Call(h.T.Context(), new(any), "sendtoaddress", address, (hubBond+hubEntryFee)/1e8))
-	h.deposits[string(must(bitcoin.ParseAddress(bitcoin.Regtest, address)))] = name
+	h.deposits[string(must.Get(bitcoin.ParseAddress(bitcoin.Regtest, address)))] = name
 }
 
 // change seats a list.

@@ -28,6 +28,7 @@ import (
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // Regtest is exempt from rules that hold on the other networks: a founding needs a birthday, headers need real work,
@@ -42,7 +43,7 @@ func TestFederationPaysOnAPrivateSignet(t *testing.T) {
 		node.add(block)
 	}
 	node.mine(time.Now())
-	f := &federation{&daemons.Federation{T: t, Node: node.Bitcoin}, must(os.MkdirTemp(scratch, ""))}
+	f := &federation{&daemons.Federation{T: t, Node: node.Bitcoin}, must.Get(os.MkdirTemp(scratch, ""))}
 	for _, name := range []string{"alice", "bob", "carol", "dave"} {
 		m := f.process(name)
 		m.Init(f.Node, f.Node.Addr, "--network", "signet", "--listen", freeMultiaddr(t))
@@ -57,7 +58,7 @@ func TestFederationPaysOnAPrivateSignet(t *testing.T) {
 	address := alice.Await(`tb1p\w+`, "wallet", "address")[0]
 	deposit := wire.NewMsgTx(2)
 	deposit.AddTxIn(wire.NewTxIn(&wire.OutPoint{Hash: node.blocks[1].Transactions[0].TxHash()}, nil, nil))
-	deposit.AddTxOut(wire.NewTxOut(signetReward, must(bitcoin.ParseAddress(bitcoin.Signet, address))))
+	deposit.AddTxOut(wire.NewTxOut(signetReward, must.Get(bitcoin.ParseAddress(bitcoin.Signet, address))))
 	node.mine(time.Now().Add(-2*time.Hour-time.Minute), deposit)
 	awaitHold(t, alice, pb.WalletStatus_HOLD_CHAIN_BEHIND, fmt.Sprintf("last block %d is 2h", node.height()))
 	for range 5 {
@@ -90,7 +91,7 @@ func TestFederationPaysOnAPrivateSignet(t *testing.T) {
 		_, err := m.API.Approve(ctx, approval)
 		return err
 	})
-	payment, script := node.awaitTransaction(), must(bitcoin.ParseAddress(bitcoin.Signet, payee))
+	payment, script := node.awaitTransaction(), must.Get(bitcoin.ParseAddress(bitcoin.Signet, payee))
 	if !slices.ContainsFunc(payment.TxOut, func(out *wire.TxOut) bool {
 		return out.Value == daemons.PayeeAmount && bytes.Equal(out.PkScript, script)
 	}) {
@@ -144,7 +145,7 @@ func (s *signet) tip() *wire.BlockHeader { return &s.blocks[s.height()].Header }
 
 // next returns a block that lacks only its nonce.
 func (s *signet) next(timestamp time.Time, txs ...*wire.MsgTx) *wire.MsgBlock {
-	height := must(txscript.NewScriptBuilder().AddInt64(int64(s.height() + 1)).AddInt64(0).Script()) // BIP 34
+	height := must.Get(txscript.NewScriptBuilder().AddInt64(int64(s.height() + 1)).AddInt64(0).Script()) // BIP 34
 	coinbase := wire.NewMsgTx(2)
 	coinbase.AddTxIn(wire.NewTxIn(&wire.OutPoint{Index: wire.MaxPrevOutIndex}, height, nil))
 	coinbase.AddTxOut(wire.NewTxOut(signetReward, []byte{txscript.OP_TRUE}))
@@ -167,7 +168,7 @@ func (s *signet) mine(timestamp time.Time, txs ...*wire.MsgTx) *wire.MsgBlock {
 	noError(s.t, block.Header.Serialize(&header))
 	h := sha256.New()
 	h.Write(header.Next(sha256.BlockSize))
-	midstate, rest := must(h.(encoding.BinaryMarshaler).MarshalBinary()), header.Bytes()
+	midstate, rest := must.Get(h.(encoding.BinaryMarshaler).MarshalBinary()), header.Bytes()
 	for inner := make([]byte, 0, sha256.Size); ; block.Header.Nonce++ {
 		binary.LittleEndian.PutUint32(rest[12:], block.Header.Nonce)
 		_ = h.(encoding.BinaryUnmarshaler).UnmarshalBinary(midstate) // it is h's own

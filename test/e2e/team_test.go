@@ -9,6 +9,7 @@ import (
 	"time"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The maintainers sign their own commits, have homes that others can read, and release twelve files.
@@ -85,7 +86,7 @@ func (r *reading) followAsTeam() {
 	}
 	r.execute(signingGuide, places.Replace(string(readFile(r.t, filepath.Join(guides, signingGuide)))))
 	own := &pb.ListSigningRequestsRequest{Filter: "state = STATE_SIGNED"}
-	requests := must(r.operators["bob"].API.ListSigningRequests(r.t.Context(), own)).SigningRequests
+	requests := must.Get(r.operators["bob"].API.ListSigningRequests(r.t.Context(), own)).SigningRequests
 	if len(requests) != 13 {
 		r.t.Errorf("bob has %d signed requests, want twelve files and a tag", len(requests))
 	}

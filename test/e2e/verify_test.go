@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/verify"
 )
 
@@ -42,23 +43,23 @@ func TestOnlyTheTrueAndCompleteHistoryVerifies(t *testing.T) {
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)))
 	name := c.Replace("member1")
 	member, client := c.Member(name), c.Server(name).Client()
-	written := &verify.Files{Charter: must(membership.ParseInvitation(string(must(member.Invite(ctx))))).Charter}
-	for _, listed := range must(client.ListTransitions(ctx, &pb.ListTransitionsRequest{})).Transitions {
-		transition := must(client.GetTransition(ctx, &pb.GetTransitionRequest{Name: listed.Name}))
-		written.Proofs = append(written.Proofs, must(bond.DecodeProof(transition.Proof)))
+	written := &verify.Files{Charter: must.Get(membership.ParseInvitation(string(must.Get(member.Invite(ctx))))).Charter}
+	for _, listed := range must.Get(client.ListTransitions(ctx, &pb.ListTransitionsRequest{})).Transitions {
+		transition := must.Get(client.GetTransition(ctx, &pb.GetTransitionRequest{Name: listed.Name}))
+		written.Proofs = append(written.Proofs, must.Get(bond.DecodeProof(transition.Proof)))
 	}
 	dir, id := t.TempDir(), written.Charter.ID()
 	wantError(t, "Write", written.Write(dir), nil)
 	wantError(t, "a second Write", written.Write(dir), nil)
 	check := func(id [32]byte, backend chain.Backend, change func(*verify.Files)) error {
-		files := must(verify.ReadFiles(dir))
+		files := must.Get(verify.ReadFiles(dir))
 		change(files)
 		_, err := verify.Federation(ctx, id, files, backend)
 		return err
 	}
 	unchanged := func(*verify.Files) {}
 
-	h := must(verify.Federation(ctx, id, must(verify.ReadFiles(dir)), c.Regtest()))
+	h := must.Get(verify.Federation(ctx, id, must.Get(verify.ReadFiles(dir)), c.Regtest()))
 	since := make(map[string]bitcoin.Height)
 	for _, b := range h.Bonds {
 		if since[b.Name] = b.Since; !b.IsUnspent || b.Value != 1_000_000 || b.ExitHeight != h.Last().Height+4320 {
@@ -71,7 +72,7 @@ func TestOnlyTheTrueAndCompleteHistoryVerifies(t *testing.T) {
 
 	wantError(t, "another ID", check([32]byte{1}, c.Regtest(), unchanged), verify.ErrOtherFederation)
 	wantError(t, "a node that is down", check(id, brokenNode{c.Regtest()}, unchanged), verify.ErrBackend)
-	empty := must(regtest.Open(""))
+	empty := must.Get(regtest.Open(""))
 	defer empty.Close()
 	wantError(t, "another chain", check(id, empty, unchanged), bond.ErrInclusion)
 	for kept := range written.Proofs {

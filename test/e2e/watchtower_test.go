@@ -29,6 +29,7 @@ import (
 	"github.com/frostfed/frostfed/test/e2e/daemons"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // publishDelay is the time that daemons on regtest give watchtowers to copy a last will.
@@ -100,7 +101,7 @@ func TestOneWatchtowerPaysEveryMinerOnceAfterAllMembersDieAndFeesRiseTenfold(t *
 		d.mine(blocksAtOnce, freeScript)
 		d.awaitHealth(firstURL, fmt.Sprintf(`"nodeHeight":%d,`, d.height())) // It has sent what is due at the tip.
 	}
-	if log := string(must(os.ReadFile(first.Process.Log))); !strings.Contains(log, "mempool min fee not met") {
+	if log := string(must.Get(os.ReadFile(first.Process.Log))); !strings.Contains(log, "mempool min fee not met") {
 		t.Error("the node has refused no cheap rung, so the fees have not risen")
 	}
 
@@ -134,7 +135,7 @@ func newWatchtowerDrill(t *testing.T) *watchtowerDrill {
 		}
 		d.shares[string(script)], weights[addressOf(script)] = share, share
 	}
-	answer := must(json.Marshal(map[string]any{"version": 1, "weights": weights}))
+	answer := must.Get(json.Marshal(map[string]any{"version": 1, "weights": weights}))
 	poolNode := filepath.Join(t.TempDir(), "pool-node")
 	if err := os.WriteFile(poolNode, fmt.Appendf(nil, "#!/bin/sh\necho '%s'\n", answer), 0o700); err != nil {
 		t.Fatal(err)
@@ -163,7 +164,7 @@ func newWatchtowerDrill(t *testing.T) *watchtowerDrill {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.id = pool.Hash(must(hex.DecodeString(status.FederationId)))
+	d.id = pool.Hash(must.Get(hex.DecodeString(status.FederationId)))
 	return d
 }
 
@@ -290,7 +291,7 @@ func (d *watchtowerDrill) startWatchtower(
 }
 
 func httpGet(ctx context.Context, url string) (string, error) {
-	response, err := http.DefaultClient.Do(must(http.NewRequestWithContext(ctx, http.MethodGet, url, nil)))
+	response, err := http.DefaultClient.Do(must.Get(http.NewRequestWithContext(ctx, http.MethodGet, url, nil)))
 	if err != nil {
 		return "", err
 	}
@@ -320,7 +321,7 @@ func (d *watchtowerDrill) awaitBalance(wt *daemons.Member, url string) (covered 
 	d.t.Helper()
 	miner := addressOf(minerScript(largeMiners))
 	kit.Eventually(d.t, "a miner verifies its balance at "+url, func(ctx context.Context) error {
-		report, err := pool.Check(must(watchtower.OpenMirror(ctx, url)), pool.Query{Federation: d.id, Miner: miner})
+		report, err := pool.Check(must.Get(watchtower.OpenMirror(ctx, url)), pool.Query{Federation: d.id, Miner: miner})
 		if err != nil {
 			return err
 		}

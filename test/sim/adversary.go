@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A Tactic is one way in which a faulty node departs from the protocol. Tactics combine freely. Each hook is optional.
@@ -392,7 +393,7 @@ func (a *agent) rewriteProposal(v vote) []byte {
 
 // editEntry returns what the tactics make of a new entry, or nil if nothing is left of it.
 func (a *agent) editEntry(committee module.Committee, raw []byte) []byte {
-	e := must(decodeEntry(raw))
+	e := must.Get(decodeEntry(raw))
 	if len(e.commands) == 0 {
 		return raw // A closing entry leaves no choice.
 	}

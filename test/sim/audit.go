@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // worthSweeping is a value above which a UTXO is worth its fee in every market of the simulator.
@@ -107,7 +108,7 @@ func (a *audit) record(event module.Event) {
 
 // addKey derives the addresses of a new key. The UTXOs of all older keys must now be swept (L4).
 func (a *audit) addKey(key keys.Key) {
-	a.keys = append(a.keys, must(bitcoin.NewKey(bitcoin.Regtest, [33]byte(key.Public), key.ChainCode)))
+	a.keys = append(a.keys, must.Get(bitcoin.NewKey(bitcoin.Regtest, [33]byte(key.Public), key.ChainCode)))
 	for _, utxo := range a.unspent(treasury.Name) {
 		a.requireSweep(utxo.OutPoint, utxo.Value)
 	}
@@ -119,7 +120,7 @@ func (a *audit) addKey(key keys.Key) {
 
 // derive returns the script of an address, and counts its UTXOs as the federation's from now on.
 func (a *audit) derive(key int, path bitcoin.Path) []byte {
-	added := address{script: must(a.keys[key].Derive(path)).Script, account: treasury.Name, key: key}
+	added := address{script: must.Get(a.keys[key].Derive(path)).Script, account: treasury.Name, key: key}
 	if path.Branch == bitcoin.Pool {
 		added.account = hub.Name
 	}

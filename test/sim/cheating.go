@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/frost/dkg"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/wiretap"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // This file holds the tactics that need cryptography. All but ForgeComplaints leave a proof.
@@ -45,8 +46,8 @@ func (a *agent) falseComplaint(d dealing) []byte {
 	}
 	dealer := slices.Index(w.Committee().Members, d.dealer.ID)
 	dealerSecret, secret := d.dealer.keys.Host.Secret(), a.node.keys.Host.Secret()
-	spoiled := must(session.CheckDealing(dealer, must(cheat.Spoil(session, dealer, dealerSecret[:], d.body, self))))
-	return must(session.Complain([]*reshare.Dealing{spoiled}, secret[:], [32]byte{}))
+	spoiled := must.Get(session.CheckDealing(dealer, must.Get(cheat.Spoil(session, dealer, dealerSecret[:], d.body, self))))
+	return must.Get(session.Complain([]*reshare.Dealing{spoiled}, secret[:], [32]byte{}))
 }
 
 // CheatInResharing deals a bad share to one honest receiver, preferably to one that is offline.
@@ -56,7 +57,7 @@ var CheatInResharing = Tactic{Name: "cheat in resharing", statement: func(a *age
 		return true
 	}
 	dealer, secret := slices.Index(w.Committee().Members, a.node.ID), a.node.keys.Host.Secret()
-	s.body = must(cheat.Spoil(session, dealer, secret[:], s.body, a.victim()))
+	s.body = must.Get(cheat.Spoil(session, dealer, secret[:], s.body, a.victim()))
 	s.signature = a.sign(evidence.DealingPreimage(w.Charter.ID(), session.ID(), s.body))
 	return true
 }}
@@ -95,9 +96,9 @@ func (a *agent) resharing() *reshare.Session {
 	local := c.Replica.Local(a.node.Now(), keys.Name)
 	isInFirst := func(key keys.Key) bool { return key.Suite == keys.Bitcoin && !key.Majority }
 	for _, key := range filter(c.Keys.Keys(), isInFirst) {
-		params.Keys = append(params.Keys, must(decodeKeyRecord(local.Blob(key.Record))).keys[key.Position])
+		params.Keys = append(params.Keys, must.Get(decodeKeyRecord(local.Blob(key.Record))).keys[key.Position])
 	}
-	return must(reshare.NewSession(params))
+	return must.Get(reshare.NewSession(params))
 }
 
 // CheatInKeyGeneration deals a bad share of a new Bitcoin key to one honest participant.
@@ -111,11 +112,11 @@ var CheatInKeyGeneration = Tactic{Name: "cheat in key generation", send: func(a 
 	case b.kind == echoSend && strings.HasSuffix(b.topic, "/dealing"):
 		ceremony := a.ceremony()
 		hostKeys := xslices.Map(ceremony.Participants, func(p dkg.Member) []byte { return p.HostKey[:] })
-		hosts := must(chilldkg.NewSessionParams(hostKeys, started.Key.Threshold(len(hostKeys))))
+		hosts := must.Get(chilldkg.NewSessionParams(hostKeys, started.Key.Threshold(len(hostKeys))))
 		secret, id := a.node.keys.Host.Secret(), ceremony.ID()
 		victim := slices.IndexFunc(a.world.nodes(started.Participants), (*Node).IsHonest)
 		isVictim := func(i int) bool { return i == victim }
-		b.payload = must(dkgcheat.Deal(secret[:], hosts, hosts.SessionID(id, 0), id[:], isVictim))
+		b.payload = must.Get(dkgcheat.Deal(secret[:], hosts, hosts.SessionID(id, 0), id[:], isVictim))
 		b.signature = a.sign(b.preimage(id, a.node.ID))
 		m.body = b.encode()
 	}
@@ -181,7 +182,7 @@ var VoteTwice = Tactic{Name: "vote twice", send: func(a *agent, m *message) {
 
 // rivalEntry returns another valid entry for the same slot, if there is one. It has only a command of this node.
 func (a *agent) rivalEntry(raw []byte, committee [32]byte) []byte {
-	e := must(decodeEntry(raw))
+	e := must.Get(decodeEntry(raw))
 	author := slices.Index(a.world.Committee().Members, a.node.ID)
 	if len(e.commands) == 0 || author < 0 {
 		return raw

@@ -20,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // patience is how long a client leaves a proposal open before it withdraws the proposal and asks again. A faulty member
@@ -146,7 +147,7 @@ func (w *World) DepositToNewAddress(n *Node, amount bitcoin.Sat) {
 			return
 		}
 		n.try(func() (replica.Ticket, error) {
-			return n.Core.Replica.Submit(n.Now(), treasury.Name, must(treasury.ReserveStatement(token, "")))
+			return n.Core.Replica.Submit(n.Now(), treasury.Name, must.Get(treasury.ReserveStatement(token, "")))
 		})
 	}
 	ask()
@@ -182,9 +183,9 @@ func (c *clients) newPayout(rows int, amount bitcoin.Sat, approvers byte) *Payou
 
 func (p *Payout) list() bitcoin.PayoutList {
 	if p.rest != nil {
-		return must(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, p.ID, nil, p.rest))
+		return must.Get(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, p.ID, nil, p.rest))
 	}
-	return must(bitcoin.NewPayoutList(bitcoin.Regtest, p.ID, p.payees))
+	return must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, p.ID, p.payees))
 }
 
 // requirePayout proposes a payout, and sets its deadline (L2).
@@ -216,7 +217,7 @@ func (p *Payout) submit() {
 	n := w.Author()
 	n.try(func() (replica.Ticket, error) {
 		p.askedAt = w.Now()
-		body := must(treasury.PayoutProposal(p.list(), nil))
+		body := must.Get(treasury.PayoutProposal(p.list(), nil))
 		return n.Core.Replica.Open(n.Now(), treasury.Name, body, replica.OpenOptions{Key: p.ID})
 	})
 }
@@ -225,7 +226,7 @@ func (p *Payout) submit() {
 func (w *World) Cancel(p *Payout) *Proposal {
 	w.logf("the operators want to cancel %q", p.ID)
 	p.isCancelled = true
-	return w.Propose(w.Author(), treasury.Name, must(treasury.CancelProposal(p.ID)))
+	return w.Propose(w.Author(), treasury.Name, must.Get(treasury.CancelProposal(p.ID)))
 }
 
 // Pause lets a member's operator pause for some time. That suspends the deadlines of all that a pause may hold up.

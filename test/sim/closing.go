@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/hub"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // heir is the payee of the fee reserve.
@@ -39,7 +40,7 @@ func (w *World) Close() {
 	})
 	if e.Bonds {
 		e.escrow.isClosing = true
-		proposal := must(bonds.CloseProposal(bitcoin.Regtest, market.Address(heir)))
+		proposal := must.Get(bonds.CloseProposal(bitcoin.Regtest, market.Address(heir)))
 		w.insist(bonds.Name, proposal, anyMember(func(b *wiring.Bitcoin) bool {
 			reserveTo, _ := b.Bonds.Closing()
 			return reserveTo != ""

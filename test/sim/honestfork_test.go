@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // violations lets a world go on after it has violated a safety property, so that a test can count what a fork costs.
@@ -103,7 +104,7 @@ func forkHonestMembers(t *testing.T, members int) {
 // proposePayout opens a payout at a node, and gives the members time to sign it.
 func proposePayout(n *Node, p *Payout) {
 	n.try(func() (replica.Ticket, error) {
-		body := must(treasury.PayoutProposal(p.list(), nil))
+		body := must.Get(treasury.PayoutProposal(p.list(), nil))
 		return n.Core.Replica.Open(n.Now(), treasury.Name, body, replica.OpenOptions{Key: p.ID})
 	})
 	n.world.Run(90 * Second)

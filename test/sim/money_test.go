@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // funded returns a world whose treasury holds 12 BTC, and whose members have their bonds if it has any.
@@ -138,8 +139,8 @@ func TestAbsurdOperationsHaltNeitherTheLogNorAPayout(t *testing.T) {
 	steal := Tactic{Name: "steal", command: func(_ *agent, cmd *command) {
 		if !slices.ContainsFunc(*ended, isRefusedSpend) {
 			thief := []bitcoin.Payee{{Script: market.Script("adversary"), Amount: BTC / 100}}
-			list := must(bitcoin.NewPayoutList(bitcoin.Regtest, "theft", thief))
-			cmd.Ops = append(cmd.Ops, openOp(treasury.Name, must(treasury.PayoutProposal(list, nil))))
+			list := must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "theft", thief))
+			cmd.Ops = append(cmd.Ops, openOp(treasury.Name, must.Get(treasury.PayoutProposal(list, nil))))
 		}
 	}}
 	w.Corrupt(w.Nodes[0], unknownKeys, steal, Embezzle, MisreportFees, GrabAddresses, FlipVotes, KeepBusy)

@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const (
@@ -243,9 +244,9 @@ func (p *miningPool) mirror(n *Node) {
 		federation := pool.Hash(w.Charter.ID())
 		if p.watchtower == nil {
 			p.store = make(folder)
-			p.watchtower = must(pool.NewWatchtower(federation, p.store))
+			p.watchtower = must.Get(pool.NewWatchtower(federation, p.store))
 		}
-		id := must(pool.FetchLatest(n.folder))
+		id := must.Get(pool.FetchLatest(n.folder))
 		if latest, _ := p.watchtower.Latest(); id == latest {
 			return
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A proxy is the process of a faulty node. It runs a real Core, and stands between that Core and the network, where
@@ -36,7 +37,7 @@ func newProxy(a *agent, c *core.Core, started core.Effects) (*proxy, core.Effect
 		Self: n.ID, Federation: w.Charter.ID(), Identity: n.keys.Identity, OverlaySecret: n.keys.OverlaySecret,
 		Rand: rand.NewChaCha8([32]byte(w.randomBytes(32))),
 	}, a.transportDisk.Records())
-	p := &proxy{agent: a, core: c, inner: make(map[module.MemberID]*acked.Machine), outer: must(outer, err)}
+	p := &proxy{agent: a, core: c, inner: make(map[module.MemberID]*acked.Machine), outer: must.Get(outer, err)}
 	var out core.Effects
 	p.fromCore(0, started, &out)
 	return p, out
@@ -93,7 +94,7 @@ func (p *proxy) fromOuter(now Time, effects channels.Effects, out *core.Effects)
 		case channels.Up:
 			// To the Core a new machine looks like a restart of the peer, so it repeats what that peer needs.
 			cfg := acked.Config{Self: event.Peer, Peers: []module.MemberID{self}, Incarnation: w.random.Uint64() | 1}
-			p.inner[event.Peer] = must(acked.New(cfg))
+			p.inner[event.Peer] = must.Get(acked.New(cfg))
 			p.inner[event.Peer].PeerUp(now, self)
 			p.fromCore(now, p.core.LinkUp(now, event.Peer), out)
 		case channels.Down:

@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/echo"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestRestoredMemberCompletesAKeyGeneration checks that a ceremony ends without the echoes of a restored member, also
@@ -115,9 +116,9 @@ func TestDeclaredRestoreCannotConvictAnHonestMember(t *testing.T) {
 	a := faulty.agent
 	deal := func(variant byte, receivers ...*Node) {
 		hostKeys := xslices.Map(w.Members(), func(n *Node) []byte { return n.Card.Host[:] })
-		hosts, secret, id := must(chilldkg.NewSessionParams(hostKeys, 3)), faulty.keys.Host.Secret(), a.ceremony().ID()
+		hosts, secret, id := must.Get(chilldkg.NewSessionParams(hostKeys, 3)), faulty.keys.Host.Secret(), a.ceremony().ID()
 		b := dealing
-		b.payload = must(hosts.Deal(secret[:], hosts.SessionID(id, 0), slices.Repeat([]byte{variant}, 32)))
+		b.payload = must.Get(hosts.Deal(secret[:], hosts.SessionID(id, 0), slices.Repeat([]byte{variant}, 32)))
 		b.signature = a.sign(b.preimage(id, faulty.ID))
 		hash := echo.HashPayload(b.payload)
 		echoed := broadcast{ceremony: b.ceremony, kind: 2, sender: faulty.ID}

@@ -25,6 +25,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/wiretap"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var (
@@ -198,7 +199,7 @@ func forSizes(b *testing.B, run func(*measured)) {
 			defer runtime.UnlockOSThread()
 			m := &measured{b: b, usable: make(map[string]int), slowdown: 1}
 			m.World = New(b, Config{
-				Founders: must(strconv.Atoi(size)), Latency: Range{50, 50}, Uplink: *bandwidth * Mbit,
+				Founders: must.Get(strconv.Atoi(size)), Latency: Range{50, 50}, Uplink: *bandwidth * Mbit,
 				ProcessorTime: func() time.Duration { return m.slowdown * threadTime() }, Trace: *trace,
 			})
 			m.OnEvent = func(n *Node, event module.Event) {

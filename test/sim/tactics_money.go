@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // This file holds what the adversary does about money.
@@ -92,7 +93,7 @@ var GrabAddresses = Tactic{Name: "grab addresses", command: func(a *agent, cmd *
 		return
 	}
 	for range gapLimit / 2 {
-		reservation := must(treasury.ReserveStatement(fmt.Sprintf("%x", w.randomBytes(8)), ""))
+		reservation := must.Get(treasury.ReserveStatement(fmt.Sprintf("%x", w.randomBytes(8)), ""))
 		cmd.Ops = append(cmd.Ops, statementOp(treasury.Name, reservation))
 	}
 	isPausedWithoutReason := append(binary.BigEndian.AppendUint64(nil, uint64(w.Now())), byte(w.random.IntN(2)), 0)
@@ -126,20 +127,20 @@ func (a *agent) theftOp() replica.Op {
 	list := payout.list()
 	switch w.random.IntN(10) {
 	case 0:
-		list = must(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, list.PayoutID, list.Payees, thief))
+		list = must.Get(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, list.PayoutID, list.Payees, thief))
 	case 1:
 		list.PayoutID = "once more"
 	case 2:
 		list.Payees = []bitcoin.Payee{{Script: thief, Amount: list.Total()}}
 	case 3:
-		return openOp(treasury.Name, must(treasury.CancelProposal(payout.ID)))
+		return openOp(treasury.Name, must.Get(treasury.CancelProposal(payout.ID)))
 	case 4:
 		return openOp(wallet.Name, wallet.AbandonProposal(wallet.PaymentID(w.random.IntN(len(e.audit.payments)+1))))
 	case 5:
 		sweep := codec.Write(func(c *codec.Codec) { bitcoin.LayoutOutPoint(c, &utxo.OutPoint) })
 		return openOp(treasury.Name, append([]byte{byte(treasury.Sweep), 1}, sweep...))
 	}
-	return openOp(treasury.Name, must(treasury.PayoutProposal(list, nil)))
+	return openOp(treasury.Name, must.Get(treasury.PayoutProposal(list, nil)))
 }
 
 // Exit takes the node's bond and deposits as soon as their delay allows, even while a transition spends them.

@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // This file repeats the formats that the simulator reads and writes, so that the product needs no hooks for it.
@@ -47,7 +48,7 @@ func parseEntryRecord(record protocols.Record) (slot int, raw []byte, ok bool) {
 		return 0, nil, false
 	}
 	raw, ok = consensus.ProofEntry(record.Value)
-	return int(must(strconv.ParseInt(digits, 16, 64))), raw, ok
+	return int(must.Get(strconv.ParseInt(digits, 16, 64))), raw, ok
 }
 
 // A command is a replica.Command with its encoding (R3).
@@ -111,7 +112,7 @@ func (r keyRecord) threshold() int {
 	if r.generation != nil {
 		return r.generation.Threshold
 	}
-	return must(reshare.OpenRecord(r.data)).NewThreshold()
+	return must.Get(reshare.OpenRecord(r.data)).NewThreshold()
 }
 
 // open computes shares from the record with a node's seed. Both kinds of record verify them against the public shares.

@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/wiretap"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // Time is virtual time in milliseconds.
@@ -154,7 +155,7 @@ func New(t testing.TB, cfg Config) *World {
 		modules = append(modules, w.economy.modules()...)
 	}
 	modules = append(modules, membership.ModuleSpec{Name: boardName, Version: 1})
-	w.Charter = must(membership.NewCharter("sim", "regtest", cards, modules))
+	w.Charter = must.Get(membership.NewCharter("sim", "regtest", cards, modules))
 	w.Nodes = w.nodes(w.Charter.Committee().Members)
 	w.ledger = newLedger(w)
 	for _, n := range w.Nodes {
@@ -283,14 +284,6 @@ func (w *World) failf(format string, args ...any) {
 }
 
 func duration(t Time) time.Duration { return time.Duration(t) * time.Millisecond }
-
-// must is for errors that only a mistake in this package can cause.
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 // filter returns the values that match, in a new slice.
 func filter[T any](values []T, matches func(T) bool) []T {

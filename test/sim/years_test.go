@@ -24,6 +24,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var weeks = flag.Int("weeks", 0, "the number of weeks in TestYears; 0 for as many as fit into five minutes")
@@ -263,7 +264,7 @@ func (y *years) wantAlerts(reasons ...string) {
 	y.t.Helper()
 	y.wantWarnings(reasons...)
 
-	rules := must(os.ReadFile("../../deploy/alerts.yml"))
+	rules := must.Get(os.ReadFile("../../deploy/alerts.yml"))
 	for _, reason := range reasons {
 		if !regexp.MustCompile(`expr: .*["|]` + reason + `["|]`).Match(rules) {
 			y.failf("no alert selects %s", reason)
@@ -303,7 +304,7 @@ func (y *years) sizes() map[string]int {
 		b.Chain.Snapshot(), b.Wallet.Snapshot(), b.Treasury.Snapshot(), b.Bonds.Snapshot())
 	sizes := map[string]int{
 		"snapshots":     len(snapshots),
-		"recovery file": len(must(must(n.Core.Recovery(n.Now())).Encode())),
+		"recovery file": len(must.Get(must.Get(n.Core.Recovery(n.Now())).Encode())),
 		"invitation":    len(n.invite().String()),
 		"handover":      y.handoverBytes,
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/drivetest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The tests of whole federations are in test/sim. This file tests only that the parts are connected.
@@ -40,28 +41,21 @@ type federation struct {
 	invitation *membership.Invitation // of the newcomer and of restored members
 }
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 // newFederation starts founders whose validators approve everything. One more node is prepared and not started.
 func newFederation(t testing.TB, n int, modules ...func(i int) module.Instance) *federation {
 	random := rand.NewChaCha8([32]byte{})
 	var secrets []*memberkey.Keys
 	var cards []*membership.Card
 	for i := range n + 1 {
-		secrets = append(secrets, must(memberkey.Derive(bytes.Repeat([]byte{byte(i + 1), 0}, 16), 0)))
+		secrets = append(secrets, must.Get(memberkey.Derive(bytes.Repeat([]byte{byte(i + 1), 0}, 16), 0)))
 		aux := func() [32]byte { return [32]byte{} }
-		cards = append(cards, must(membership.NewCard(secrets[i], fmt.Sprint("m", i), 0, nil, aux)))
+		cards = append(cards, must.Get(membership.NewCard(secrets[i], fmt.Sprint("m", i), 0, nil, aux)))
 	}
 	specs := core.BuiltinModules()
 	for _, instance := range modules {
 		specs = append(specs, membership.ModuleSpec{Name: instance(0).Module.Name(), Version: 1})
 	}
-	charter := must(membership.NewCharter("test", "regtest", cards[:n], specs))
+	charter := must.Get(membership.NewCharter("test", "regtest", cards[:n], specs))
 
 	ids := xslices.Map(cards, (*membership.Card).NodeID)
 	f := &federation{World: drivetest.New[*member, module.Event](t, 1, ids[:n]...), charter: charter}
@@ -117,17 +111,17 @@ func (f *federation) handle(i int, event module.Event) {
 
 func (f *federation) callSigner(i int, call func(*signer.Reactor, module.Local) (module.Effects, error)) {
 	m := f.Nodes[i].M
-	f.Do(i, must(m.Call(f.Now, signer.Name, func(local module.Local) (module.Effects, error) {
+	f.Do(i, must.Get(m.Call(f.Now, signer.Name, func(local module.Local) (module.Effects, error) {
 		return call(m.Signer, local)
 	})))
 }
 
 // approve opens a proposal at member 0 and lets all members vote for it.
 func (f *federation) approve(name string, proposal []byte) {
-	must(f.Nodes[0].M.Replica.Open(f.Now, name, proposal, replica.OpenOptions{}))
+	must.Get(f.Nodes[0].M.Replica.Open(f.Now, name, proposal, replica.OpenOptions{}))
 	f.Run(5000)
 	for _, node := range f.Nodes {
-		must(node.M.Replica.Vote(f.Now, node.M.Replica.Proposals()[0].ID, true))
+		must.Get(node.M.Replica.Vote(f.Now, node.M.Replica.Proposals()[0].ID, true))
 	}
 	f.Run(30_000)
 }
@@ -195,7 +189,7 @@ func TestNewcomerTrustsNoStateThatOnlyFormerCommitteesHaveCertified(t *testing.T
 		f.Stop(i)
 	}
 	f.Lose(func(int, int) bool { return true })
-	f.invitation = must(membership.NewInvitation(f.charter, 1, f.charter.Founders, f.Nodes[0].ID, nil))
+	f.invitation = must.Get(membership.NewInvitation(f.charter, 1, f.charter.Founders, f.Nodes[0].ID, nil))
 	f.Join(f.newcomer.NodeID())
 	f.Start(4)
 	f.Do(0, source.LinkUp(f.Now, f.newcomer.NodeID()))
@@ -223,7 +217,7 @@ func TestServiceGetsTheMessagesThatArrivedBeforeItRan(t *testing.T) {
 	key, _ := f.Nodes[0].M.Keys.Key("k")
 	f.Stop(1)
 	clear(f.Nodes[1].Disk)
-	f.invitation = must(membership.NewInvitation(f.charter, 1, f.charter.Founders, f.Nodes[0].ID, nil))
+	f.invitation = must.Get(membership.NewInvitation(f.charter, 1, f.charter.Founders, f.Nodes[0].ID, nil))
 	f.Start(1)
 	f.wantSignature(key, "during a restore")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestMajorityKeyWithoutAQuorum checks rules K10 and K11 with a key of 3 of 5. The log needs four members.
@@ -46,7 +47,7 @@ func TestMajorityKeyWithoutAQuorum(t *testing.T) {
 
 	f.Stop(2)
 	clear(f.Nodes[2].Disk)
-	f.invitation = must(membership.NewInvitation(f.charter, 1, f.charter.Founders, f.Nodes[0].ID, nil))
+	f.invitation = must.Get(membership.NewInvitation(f.charter, 1, f.charter.Founders, f.Nodes[0].ID, nil))
 	f.Start(2)
 	f.request(key, "with a restored member")
 	f.Run(60_000)
@@ -61,7 +62,7 @@ func TestMajorityKeyWithoutAQuorum(t *testing.T) {
 	f.Stop(4)
 	for _, node := range f.Nodes[:4] {
 		options := replica.OpenOptions{Support: replica.BackAndVote}
-		must(node.M.Replica.Open(f.Now, keys.Name, keys.RetireProposal("k"), options))
+		must.Get(node.M.Replica.Open(f.Now, keys.Name, keys.RetireProposal("k"), options))
 	}
 	f.Run(30_000)
 	f.Start(4)

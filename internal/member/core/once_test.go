@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestKeyThatSignsOnceObeysPauses checks rules G14 and G17, with a payload that enters the log in several parts.
@@ -64,7 +65,7 @@ func TestPauseTakesBackAVoteForABinding(t *testing.T) {
 	f.setPaused(1, true) // its operator has noticed that the validator is wrong
 	f.setPaused(2, false)
 	m := f.Nodes[1].M
-	if got := must(m.Signer.Get(m.Replica.Local(f.Now, signer.Name), id)).StopOutcome; got != signer.InForce {
+	if got := must.Get(m.Signer.Get(m.Replica.Local(f.Now, signer.Name), id)).StopOutcome; got != signer.InForce {
 		t.Errorf("the pause is %v, want %v", got, signer.InForce)
 	}
 

@@ -7,6 +7,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/pause"
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A stamp is a module that signs one hash, and knows nothing of pauses.
@@ -35,7 +36,7 @@ func (s *stamp) Signed(_ module.Local, _ module.Hash, signatures [][]byte) (fx m
 
 func (f *federation) setPaused(i int, isPaused bool) {
 	m := f.Nodes[i].M
-	f.Do(i, must(m.Call(f.Now, pause.Name, func(local module.Local) (module.Effects, error) {
+	f.Do(i, must.Get(m.Call(f.Now, pause.Name, func(local module.Local) (module.Effects, error) {
 		if isPaused {
 			return m.Pauses.Pause(local, "audit")
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const sectorSize = 512
@@ -27,7 +28,7 @@ func isRefusal(err error) bool { return errors.Is(err, ErrCorrupt) && hint.Of(er
 func dump(t testing.TB, s *Store) map[string]string {
 	t.Helper()
 	all := make(map[string]string)
-	must(t, s.view(func(tx *bolt.Tx) error {
+	must.Do(t, s.view(func(tx *bolt.Tx) error {
 		for _, bucket := range buckets {
 			records, err := load(tx, bucket)
 			if err != nil {
@@ -68,20 +69,20 @@ func newSample(t testing.TB) *sample {
 		}
 	}
 	x.rewrite = append(x.rewrite, protocols.Record{Key: "large"})
-	must(t, s.SavePeer("bob", []byte("/ip4/127.0.0.1/tcp/1")))
-	must(t, s.Write(first))
-	must(t, s.Write(put("vote/15", "second round")))
+	must.Do(t, s.SavePeer("bob", []byte("/ip4/127.0.0.1/tcp/1")))
+	must.Do(t, s.Write(first))
+	must.Do(t, s.Write(put("vote/15", "second round")))
 	x.before, x.previous = dump(t, s), image(t, dir)
-	must(t, s.Write([]protocols.Record{{Key: "approval"}}))
+	must.Do(t, s.Write([]protocols.Record{{Key: "approval"}}))
 	x.want, x.image = dump(t, s), image(t, dir)
-	must(t, s.view(func(tx *bolt.Tx) error {
+	must.Do(t, s.view(func(tx *bolt.Tx) error {
 		if stats := tx.Bucket([]byte(bucketRecords)).Stats(); stats.BranchPageN == 0 || stats.LeafOverflowN == 0 {
 			return fmt.Errorf("the sample lacks a branch or an overflow page: %+v", stats)
 		}
 		x.image = x.image[:tx.Size()+pageSize] // one page of the unused end is enough
 		return nil
 	}))
-	must(t, s.Write(x.rewrite))
+	must.Do(t, s.Write(x.rewrite))
 	x.rewritten = dump(t, s)
 	return x
 }
@@ -90,7 +91,7 @@ func newSample(t testing.TB) *sample {
 // case it must also be intact after further commits, which free and reuse pages.
 func (x *sample) try(t *testing.T, damage string, damaged []byte) {
 	t.Helper()
-	must(t, os.WriteFile(filepath.Join(x.dir, File), damaged, 0o600))
+	must.Do(t, os.WriteFile(filepath.Join(x.dir, File), damaged, 0o600))
 	s, err := Open(x.dir, alice)
 	if err != nil {
 		x.refused++
@@ -110,7 +111,7 @@ func (x *sample) try(t *testing.T, damage string, damaged []byte) {
 		t.Fatalf("%s: it opens, but the next write fails: %v", damage, err)
 	}
 	got := dump(t, s)
-	must(t, s.Close())
+	must.Do(t, s.Close())
 	if _, err := Read(x.dir); err != nil || !maps.Equal(got, x.rewritten) {
 		t.Fatalf("%s: after the next write: %v, entries %.20q; want %.20q", damage, err, got, x.rewritten)
 	}
@@ -159,7 +160,7 @@ func (x *sample) structure(t *testing.T) []bool {
 	const metaSize = 80
 	mark(0, metaSize)
 	mark(1, metaSize)
-	must(t, viewChecked(filepath.Join(folderWith(t, x.image), File), func(tx *bolt.Tx) error {
+	must.Do(t, viewChecked(filepath.Join(folderWith(t, x.image), File), func(tx *bolt.Tx) error {
 		page := func(id uint64) []byte { return x.image[id*pageSize:][:pageSize] }
 		root, branch := uint64(tx.Cursor().Bucket().Root()), uint64(tx.Bucket([]byte(bucketRecords)).Root())
 		mark(root, len(bytes.TrimRight(page(root), "\x00")))
@@ -219,9 +220,9 @@ func TestMissingOrOutdatedEntryIsRefused(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		s := mustOpen(t, dir)
-		must(t, s.Write(append(put("vote", "first"), put("approval", "yes")...)))
-		must(t, s.Write(append(put("vote", "second"), protocols.Record{Key: "approval"})))
-		must(t, s.file.commit(func(tx *bolt.Tx) error {
+		must.Do(t, s.Write(append(put("vote", "first"), put("approval", "yes")...)))
+		must.Do(t, s.Write(append(put("vote", "second"), protocols.Record{Key: "approval"})))
+		must.Do(t, s.file.commit(func(tx *bolt.Tx) error {
 			_, err := putEntries(tx, []entry{e}, 0) // the summary keeps its sum
 			return errors.Join(err, apply(tx, nil))
 		}))
@@ -235,9 +236,9 @@ func TestMissingOrOutdatedEntryIsRefused(t *testing.T) {
 func TestLostWriteOfTheRootPageIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
-	must(t, errors.Join(s.Write(put("approval", "yes")), s.Write(put("approval", "yes, again"))))
+	must.Do(t, errors.Join(s.Write(put("approval", "yes")), s.Write(put("approval", "yes, again"))))
 	previous := image(t, dir)
-	must(t, s.Write(put("approval", "withdrawn")))
+	must.Do(t, s.Write(put("approval", "withdrawn")))
 	damaged := slices.Concat(image(t, dir)[:metaPages*pageSize], previous[metaPages*pageSize:])
 	if _, err := Open(folderWith(t, damaged), alice); !isRefusal(err) {
 		t.Errorf("Open: %v, want %v", err, ErrCorrupt)
@@ -259,7 +260,7 @@ func TestPowerFailureDuringACommitStillStarts(t *testing.T) {
 			t.Fatalf("power failure %s: %v; want it to open", when, err)
 		}
 		got := dump(t, s)
-		must(t, s.Close())
+		must.Do(t, s.Close())
 		if !slices.ContainsFunc(allowed, func(want map[string]string) bool { return maps.Equal(got, want) }) {
 			t.Fatalf("power failure %s: entries %.20q, want one of %.20q", when, got, allowed)
 		}
@@ -328,8 +329,8 @@ func TestFileChangedWhileOpenStopsTheStore(t *testing.T) {
 				dir := t.TempDir()
 				s := mustOpen(t, dir)
 				older := image(t, dir)
-				must(t, s.Write(put("a", "2")))
-				must(t, change(filepath.Join(dir, File), older))
+				must.Do(t, s.Write(put("a", "2")))
+				must.Do(t, change(filepath.Join(dir, File), older))
 				for _, err := range []error{notice(s), s.Write(putDeferred("a", "4")), s.Close()} {
 					if !isRefusal(err) {
 						t.Errorf("got %v, want %v with a hint", err, ErrCorrupt)
@@ -344,7 +345,7 @@ func TestTruncationDuringAReadIsAnErrorAndNoCrash(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
 	err := s.view(func(tx *bolt.Tx) error {
-		must(t, os.Truncate(filepath.Join(dir, File), 0))
+		must.Do(t, os.Truncate(filepath.Join(dir, File), 0))
 		_, err := load(tx, bucketRecords) // SIGBUS
 		return err
 	})

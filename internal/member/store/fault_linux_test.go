@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // faulty is a store whose disk the test makes fail.
@@ -62,7 +63,7 @@ func (f *faulty) wantStopped(first error, repair func()) {
 		f.t.Error("Close after a failure succeeded, want the error")
 	}
 	records, err := mustOpen(f.t, f.dir).Load()
-	must(f.t, err)
+	must.Do(f.t, err)
 	got := asMap(records)
 	for key, value := range f.want {
 		if got[key] != value {
@@ -74,12 +75,12 @@ func (f *faulty) wantStopped(first error, repair func()) {
 // swapDescriptor makes the store use another file in place of its own, until the returned function is called.
 func (f *faulty) swapDescriptor(path string, flag int) (restore func()) {
 	other, err := os.OpenFile(path, flag, 0)
-	must(f.t, err)
+	must.Do(f.t, err)
 	fd := int(f.file.os.Fd())
 	kept, err := unix.Dup(fd)
-	must(f.t, err)
-	must(f.t, errors.Join(unix.Dup3(int(other.Fd()), fd, unix.O_CLOEXEC), other.Close()))
-	return func() { must(f.t, errors.Join(unix.Dup3(kept, fd, unix.O_CLOEXEC), unix.Close(kept))) }
+	must.Do(f.t, err)
+	must.Do(f.t, errors.Join(unix.Dup3(int(other.Fd()), fd, unix.O_CLOEXEC), other.Close()))
+	return func() { must.Do(f.t, errors.Join(unix.Dup3(kept, fd, unix.O_CLOEXEC), unix.Close(kept))) }
 }
 
 // Writes to /dev/null succeed, and fdatasync fails.
@@ -124,7 +125,7 @@ func TestShortWriteStopsTheStore(t *testing.T) {
 	// Make room within the file first, so that the limit stops a write and not the growth of the file.
 	const room = 256 << 10
 	err := errors.Join(f.Write(put("room", strings.Repeat("x", room))), f.Write([]protocols.Record{{Key: "room"}}))
-	must(t, err)
+	must.Do(t, err)
 	limit := unix.Rlimit{Cur: room/2 + 1000, Max: old.Max}
 	if err := unix.Setrlimit(unix.RLIMIT_FSIZE, &limit); err != nil {
 		t.Fatal(err)
@@ -149,7 +150,7 @@ func TestFullDiskStopsTheStore(t *testing.T) {
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=1400k"); err != nil {
 		t.Skipf("needs the right to mount a small tmpfs (root, or a user namespace): %v", err)
 	}
-	t.Cleanup(func() { must(t, unix.Unmount(dir, 0)) })
+	t.Cleanup(func() { must.Do(t, unix.Unmount(dir, 0)) })
 	f := newFaulty(t, filepath.Join(dir, "state"))
 	var err error
 	for err == nil {

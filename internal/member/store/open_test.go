@@ -12,6 +12,7 @@ import (
 	bolt "go.etcd.io/bbolt"
 
 	"github.com/frostfed/frostfed/internal/base/hint"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestSecondProcessIsRefused(t *testing.T) {
@@ -26,7 +27,7 @@ func TestSecondProcessIsRefused(t *testing.T) {
 
 func TestForeignOwnerIsRefused(t *testing.T) {
 	dir := t.TempDir()
-	must(t, mustOpen(t, dir).Close())
+	must.Do(t, mustOpen(t, dir).Close())
 	if _, err := Open(dir, []byte("bob")); !errors.Is(err, ErrOwner) {
 		t.Fatalf("Open as another member: %v, want %v", err, ErrOwner)
 	}
@@ -34,8 +35,8 @@ func TestForeignOwnerIsRefused(t *testing.T) {
 
 func TestOpenModeIsRefused(t *testing.T) {
 	dir := t.TempDir()
-	must(t, mustOpen(t, dir).Close())
-	must(t, os.Chmod(filepath.Join(dir, File), 0o644))
+	must.Do(t, mustOpen(t, dir).Close())
+	must.Do(t, os.Chmod(filepath.Join(dir, File), 0o644))
 	if _, err := Open(dir, alice); !strings.Contains(hint.Of(err), "chmod 600") {
 		t.Fatalf("Open with mode 0644: %v, want a hint to run chmod", err)
 	}
@@ -43,7 +44,7 @@ func TestOpenModeIsRefused(t *testing.T) {
 
 func TestFolderInPlaceOfTheFileIsRefused(t *testing.T) {
 	dir := t.TempDir()
-	must(t, os.Mkdir(filepath.Join(dir, File), 0o700))
+	must.Do(t, os.Mkdir(filepath.Join(dir, File), 0o700))
 	if _, err := Open(dir, alice); err == nil || !strings.Contains(err.Error(), "not a regular file") {
 		t.Fatalf("Open: %v, want \"not a regular file\"", err)
 	}
@@ -52,8 +53,8 @@ func TestFolderInPlaceOfTheFileIsRefused(t *testing.T) {
 func TestNewerSchemaIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
-	must(t, s.write([]entry{newEntry(bucketMeta, keySchema, []byte{schemaVersion + 1})}, true))
-	must(t, s.Close())
+	must.Do(t, s.write([]entry{newEntry(bucketMeta, keySchema, []byte{schemaVersion + 1})}, true))
+	must.Do(t, s.Close())
 	_, openErr := Open(dir, alice)
 	if _, readErr := Read(dir); !errors.Is(openErr, ErrSchema) || !errors.Is(readErr, ErrSchema) {
 		t.Fatalf("Open: %v; Read: %v; want %v", openErr, readErr, ErrSchema)
@@ -78,8 +79,8 @@ func TestLostDatabaseIsNotTakenForANewOne(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			must(t, mustOpen(t, dir).Close())
-			must(t, lose(filepath.Join(dir, File)))
+			must.Do(t, mustOpen(t, dir).Close())
+			must.Do(t, lose(filepath.Join(dir, File)))
 			_, openErr := Open(dir, alice)
 			_, readErr := Read(dir)
 			for _, err := range []error{openErr, readErr} {
@@ -93,13 +94,13 @@ func TestLostDatabaseIsNotTakenForANewOne(t *testing.T) {
 
 func TestDeletingTheMarkerAllowsANewDatabase(t *testing.T) {
 	dir := t.TempDir()
-	must(t, mustOpen(t, dir).Close())
-	must(t, os.Remove(filepath.Join(dir, File)))
+	must.Do(t, mustOpen(t, dir).Close())
+	must.Do(t, os.Remove(filepath.Join(dir, File)))
 	marker := filepath.Join(dir, markerFile)
 	if _, err := Open(dir, alice); !strings.Contains(hint.Of(err), marker) {
 		t.Fatalf("hint = %q, want it to name %s", hint.Of(err), marker)
 	}
-	must(t, os.Remove(marker))
+	must.Do(t, os.Remove(marker))
 	if _, err := Read(dir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("Read: %v, want %v", err, fs.ErrNotExist)
 	}

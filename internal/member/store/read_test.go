@@ -5,12 +5,14 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestReadChangesNothing(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
-	must(t, errors.Join(s.Write(put("a", "1")), s.SavePeer("bob", []byte("b")), s.Close()))
+	must.Do(t, errors.Join(s.Write(put("a", "1")), s.SavePeer("bob", []byte("b")), s.Close()))
 	before := image(t, dir)
 	got, err := Read(dir)
 	if err != nil || !bytes.Equal(got.Owner, alice) || asMap(got.Records)["a"] != "1" || len(got.Peers) != 1 {

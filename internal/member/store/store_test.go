@@ -17,21 +17,15 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var alice = []byte("alice")
 
-func must(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func mustOpen(t testing.TB, dir string) *Store {
 	t.Helper()
 	s, err := Open(dir, alice)
-	must(t, err)
+	must.Do(t, err)
 	t.Cleanup(func() { _ = s.Close() }) // some tests break the store on purpose
 	return s
 }
@@ -48,7 +42,7 @@ func putDeferred(key, value string) []protocols.Record {
 func image(t testing.TB, dir string) []byte {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join(dir, File))
-	must(t, err)
+	must.Do(t, err)
 	return raw
 }
 
@@ -56,7 +50,7 @@ func image(t testing.TB, dir string) []byte {
 func folderWith(t testing.TB, image []byte) string {
 	t.Helper()
 	dir := t.TempDir()
-	must(t, os.WriteFile(filepath.Join(dir, File), image, 0o600))
+	must.Do(t, os.WriteFile(filepath.Join(dir, File), image, 0o600))
 	return dir
 }
 
@@ -76,7 +70,7 @@ func wantRecords(t *testing.T, when string, image []byte, want map[string]string
 		t.Fatalf("%s: %v; want it to open", when, err)
 	}
 	records, err := s.Load()
-	must(t, errors.Join(err, s.Close()))
+	must.Do(t, errors.Join(err, s.Close()))
 	if got := asMap(records); !maps.Equal(got, want) {
 		t.Fatalf("%s: records = %.20q, want %.20q", when, got, want)
 	}
@@ -85,9 +79,9 @@ func wantRecords(t *testing.T, when string, image []byte, want map[string]string
 func TestLoadReturnsRecordsInOrderAfterReopening(t *testing.T) {
 	dir := t.TempDir()
 	s := mustOpen(t, dir)
-	must(t, s.Write([]protocols.Record{{Key: "c", Value: []byte{}}, {Key: "b", Value: []byte("2")}}))
-	must(t, s.Write(append(put("a", "1"), protocols.Record{Key: "b"})))
-	must(t, s.Close())
+	must.Do(t, s.Write([]protocols.Record{{Key: "c", Value: []byte{}}, {Key: "b", Value: []byte("2")}}))
+	must.Do(t, s.Write(append(put("a", "1"), protocols.Record{Key: "b"})))
+	must.Do(t, s.Close())
 	got, err := mustOpen(t, dir).Load()
 	if err != nil || len(got) != 2 || string(got[0].Value) != "1" || got[1].Key != "c" || got[1].Value == nil {
 		t.Fatalf("Load() = %v, %v; want a=1 and an empty c", got, err)
@@ -120,16 +114,16 @@ func TestDeferredRecordsAreWrittenWithTheNextCommit(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				dir := t.TempDir()
 				s := mustOpen(t, dir)
-				must(t, s.Write(put("a", "old")))
+				must.Do(t, s.Write(put("a", "old")))
 				before := image(t, dir)
-				must(t, s.Write(putDeferred("a", "newer")))
+				must.Do(t, s.Write(putDeferred("a", "newer")))
 				last := putDeferred("a", "newest")
-				must(t, s.Write(last))
+				must.Do(t, s.Write(last))
 				clear(last[0].Value) // the store has its own copy
 				if !bytes.Equal(image(t, dir), before) {
 					t.Error("deferred writes changed the file before a commit")
 				}
-				must(t, commit(s))
+				must.Do(t, commit(s))
 				wantRecords(t, "after "+name, image(t, dir), map[string]string{"a": "newest"})
 			})
 		})
@@ -146,7 +140,7 @@ func TestOneRecordAnywhereInABatchForcesTheCommit(t *testing.T) {
 			batch := xslices.Map(keys, func(key string) protocols.Record {
 				return protocols.Record{Key: key, Value: []byte("1"), Deferred: key != vote}
 			})
-			must(t, mustOpen(t, dir).Write(batch))
+			must.Do(t, mustOpen(t, dir).Write(batch))
 			wantRecords(t, "with the vote as the "+vote+" record", image(t, dir), asMap(batch))
 		}
 	})
@@ -156,8 +150,8 @@ func TestDeferredWriteDoesNotWaitForACommit(t *testing.T) {
 	s := mustOpen(t, t.TempDir())
 	s.fileMu.Lock() // as during a commit; a Write that waits makes the test time out
 	defer s.fileMu.Unlock()
-	must(t, s.Write(putDeferred("a", "1")))
-	must(t, s.SavePeer("bob", []byte("address")))
+	must.Do(t, s.Write(putDeferred("a", "1")))
+	must.Do(t, s.SavePeer("bob", []byte("address")))
 }
 
 func TestConcurrentWritesAreOnDiskWhenTheyReturn(t *testing.T) {
@@ -186,7 +180,7 @@ func TestRefusedWriteChangesNothing(t *testing.T) {
 			t.Errorf("Write accepted a key of %d bytes", len(key))
 		}
 	}
-	must(t, s.Write(put("b", "3")))
+	must.Do(t, s.Write(put("b", "3")))
 	wantRecords(t, "after two refused writes", image(t, dir), map[string]string{"b": "3"})
 }
 
@@ -197,7 +191,7 @@ func TestLargeWritesSurviveKills(t *testing.T) {
 		s := mustOpen(t, dir)
 		for _, key := range keys {
 			want[key] = strings.Repeat(key, 2<<20)
-			must(t, s.Write(put(key, want[key])))
+			must.Do(t, s.Write(put(key, want[key])))
 		}
 		dir = folderWith(t, image(t, dir))
 	}
@@ -229,8 +223,8 @@ func TestIntactDatabaseIsNeverRefused(t *testing.T) {
 				batch = append(batch, put(key, want[key])...)
 			}
 		}
-		must(t, s.Write(batch))
-		must(t, os.WriteFile(filepath.Join(scratch, File), image(t, dir), 0o600))
+		must.Do(t, s.Write(batch))
+		must.Do(t, os.WriteFile(filepath.Join(scratch, File), image(t, dir), 0o600))
 		if got, err := Read(scratch); err != nil || !maps.Equal(asMap(got.Records), want) {
 			t.Fatalf("round %d: read %d records, %v; want the %d written", round, len(got.Records), err, len(want))
 		}
@@ -239,7 +233,7 @@ func TestIntactDatabaseIsNeverRefused(t *testing.T) {
 
 func TestPeersAreSavedAndForgotten(t *testing.T) {
 	s := mustOpen(t, t.TempDir())
-	must(t, errors.Join(s.SavePeer("bob", []byte("b")), s.SavePeer("carol", []byte("c")), s.SavePeer("bob", []byte{})))
+	must.Do(t, errors.Join(s.SavePeer("bob", []byte("b")), s.SavePeer("carol", []byte("c")), s.SavePeer("bob", []byte{})))
 	if got, err := s.LoadPeers(); err != nil || len(got) != 1 || string(got["carol"]) != "c" {
 		t.Errorf("LoadPeers() = %q, %v; want only carol", got, err)
 	}
@@ -247,7 +241,7 @@ func TestPeersAreSavedAndForgotten(t *testing.T) {
 
 func TestClosedStoreReturnsErrors(t *testing.T) {
 	s := mustOpen(t, t.TempDir())
-	must(t, s.Close())
+	must.Do(t, s.Close())
 	_, loadErr := s.Load()
 	for _, err := range []error{loadErr, s.Sync(), s.Write(putDeferred("a", "1"))} {
 		if !errors.Is(err, errClosed) {
@@ -260,6 +254,6 @@ func TestClosedStoreReturnsErrors(t *testing.T) {
 func BenchmarkCommit(b *testing.B) {
 	s, vote := mustOpen(b, b.TempDir()), put("vote", strings.Repeat("v", 130))
 	for b.Loop() {
-		must(b, s.Write(vote))
+		must.Do(b, s.Write(vote))
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const btc bitcoin.Sat = 100_000_000
@@ -31,13 +32,6 @@ const btc bitcoin.Sat = 100_000_000
 // testParams are as short as the 100 blocks that a coinbase takes to mature allow.
 var testParams = hub.Params{
 	PaydayEvery: 20, RenewAfter: 150, Terms: pool.Terms{WillDelay: 200, RungDelay: 10, IdleAfter: 10_000},
-}
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
 }
 
 // An app is what a test keeps of one member.
@@ -202,7 +196,7 @@ func (w *world) script() []byte {
 	if !ok {
 		w.t.Fatalf("the pool has no address; waits: %v", w.Members[0].Waits())
 	}
-	return must(bitcoin.ParseAddress(bitcoin.Regtest, address))
+	return must.Get(bitcoin.ParseAddress(bitcoin.Regtest, address))
 }
 
 // read lets the members read the market's blocks, without the passing of time.
@@ -427,13 +421,13 @@ type watchtower struct {
 
 func (w *world) newWatchtower() *watchtower {
 	store := newFolder()
-	return &watchtower{must(pool.NewWatchtower(w.federation(), store)), w, store}
+	return &watchtower{must.Get(pool.NewWatchtower(w.federation(), store)), w, store}
 }
 
 func (wt *watchtower) poll() {
 	wt.w.t.Helper()
 	mirror := wt.w.sites[0].folder
-	must(wt.Adopt(must(pool.FetchStatement(mirror, wt.w.federation(), must(pool.FetchLatest(mirror))))))
+	must.Get(wt.Adopt(must.Get(pool.FetchStatement(mirror, wt.w.federation(), must.Get(pool.FetchLatest(mirror))))))
 	if err := pool.Copy(mirror, wt.store, wt.Entries()); err != nil {
 		wt.w.t.Fatalf("the watchtower copies the files of the newest statement: %v", err)
 	}
@@ -441,7 +435,7 @@ func (wt *watchtower) poll() {
 
 // send submits what is due. The mempool may refuse a will whose UTXO a payment is spending.
 func (wt *watchtower) send(m *market.Market) {
-	for _, tx := range must(wt.Due(utxoSet{m}, m.Height(), m.Fees().Estimate)) {
+	for _, tx := range must.Get(wt.Due(utxoSet{m}, m.Height(), m.Fees().Estimate)) {
 		_ = m.Submit(tx)
 	}
 }

@@ -5,7 +5,6 @@ package hub_test
 import (
 	"fmt"
 	"runtime/debug"
-	"syscall"
 	"testing"
 	"time"
 
@@ -14,16 +13,8 @@ import (
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/cputime"
 )
-
-// processorTime returns the time that this process has computed. Unlike wall time, it holds on a busy machine.
-func processorTime() time.Duration {
-	var usage syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
-		panic(err)
-	}
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-}
 
 // A stopwatch finds the longest call on the event loop.
 type stopwatch struct {
@@ -34,9 +25,9 @@ type stopwatch struct {
 // measure begins a measurement, and returns the function that ends it. The garbage collector is off meanwhile, because
 // it runs beside the loop and would be counted as part of it.
 func (s *stopwatch) measure(name string) (stop func()) {
-	percent, start := debug.SetGCPercent(-1), processorTime()
+	percent, start := debug.SetGCPercent(-1), cputime.Used()
 	return func() {
-		if took := processorTime() - start; took > s.longest {
+		if took := cputime.Used() - start; took > s.longest {
 			s.longest, s.name = took, name
 		}
 		debug.SetGCPercent(percent)
@@ -109,9 +100,9 @@ func newTimedWorld(b *testing.B, watch *stopwatch) (*world, pool.Shares) {
 // includes the modules below and the test's cluster, but neither the agreement nor threshold signing.
 func measure(b *testing.B, w *world, watch *stopwatch, action func()) {
 	*watch = stopwatch{}
-	start := processorTime()
+	start := cputime.Used()
 	action()
-	b.ReportMetric((processorTime()-start).Seconds()/float64(len(w.Members)), "cpu-s/member")
+	b.ReportMetric((cputime.Used()-start).Seconds()/float64(len(w.Members)), "cpu-s/member")
 	b.ReportMetric(watch.longest.Seconds()*1000, "longest-call-ms")
 	b.ReportMetric(0, "ns/op")
 	b.Logf("the longest call was %s", watch.name)

@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/spiketest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestPageDoesNotBidItsBudgetInVain checks rules P11 and W13: only the approach of its will makes a page bid a budget
@@ -64,7 +65,7 @@ func TestShortSpikeCostsLittle(t *testing.T) {
 			w.skip(2)
 			fanOut := w.market.Mempool()
 			return func() {
-				must(w.market.MineBlock(market.Template{Txs: fanOut, IgnoreMempool: true}))
+				must.Get(w.market.MineBlock(market.Template{Txs: fanOut, IgnoreMempool: true}))
 				w.sync()
 			}
 		}},

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // wantTreasury fails unless the treasury has a number of UTXOs, all of which the wallet can sign for.
@@ -27,7 +28,7 @@ func (w *world) wantTreasury(want int) {
 		w.t.Fatalf("the treasury has %d UTXOs, want %d", len(utxos), want)
 	}
 	for _, utxo := range utxos {
-		must(app.wallet.Input(utxo))
+		must.Get(app.wallet.Input(utxo))
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func (w *world) stopAll() {
@@ -47,7 +48,7 @@ func (wt *watchtower) trunkOf(op wire.OutPoint) *wire.MsgTx {
 	wt.w.t.Helper()
 	future := wt.w.market.Fork()
 	future.MineEmpty(int(testParams.Terms.WillDelay))
-	for _, tx := range must(wt.Due(utxoSet{future}, future.Height(), 0)) {
+	for _, tx := range must.Get(wt.Due(utxoSet{future}, future.Height(), 0)) {
 		if tx.TxIn[0].PreviousOutPoint == op {
 			return tx
 		}
@@ -533,7 +534,7 @@ func TestLateTableGetsNoWillThatIsAlreadyOpen(t *testing.T) {
 	w.correct(op, w.credited[op], 0, 1, 2)
 	wt := w.newWatchtower()
 	wt.poll()
-	if due := must(wt.Due(utxoSet{w.market}, w.market.Height(), 0)); len(due) > 0 {
+	if due := must.Get(wt.Due(utxoSet{w.market}, w.market.Height(), 0)); len(due) > 0 {
 		t.Fatalf("a watchtower can send %d transactions of a will while all members run, want none", len(due))
 	}
 	w.sync()

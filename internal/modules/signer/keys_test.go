@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/protocols/frost/sign"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // appSecret and appPublic are the Bitcoin key "app", which every committee of a test shares.
@@ -50,31 +51,24 @@ func bitcoinShare(committee module.Committee, self module.MemberID) sign.Key {
 	return sign.Key{ID: sha256.Sum256(share.ThreshPK[:]), Participants: committee.Members, Share: share}
 }
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 // addSuiteKey generates a key of RFC 9591 among all nodes, names it after its suite, and returns its public key.
 func (c *cluster) addSuiteKey(suite rfc9591.Suite) (public []byte) {
 	committee := c.nodes[0].committee
 	seed := func(use string, n *node) []byte { return fmt.Appendf(nil, "%-16s%16s", use, n.id) }
 	var hostKeys, dealings [][]byte
 	for _, n := range c.nodes {
-		key := must(chilldkg.HostPubkeyGen(seed("host", n)))
+		key := must.Get(chilldkg.HostPubkeyGen(seed("host", n)))
 		hostKeys = append(hostKeys, key[:])
 	}
-	params := must(rfc9591.NewParams(suite, must(chilldkg.NewSessionParams(hostKeys, committee.Threshold()))))
+	params := must.Get(rfc9591.NewParams(suite, must.Get(chilldkg.NewSessionParams(hostKeys, committee.Threshold()))))
 	session := params.SessionID(committee.ID, 0)
 	for _, n := range c.nodes {
-		dealings = append(dealings, must(params.Deal(seed("host", n), session, seed("random", n))))
+		dealings = append(dealings, must.Get(params.Deal(seed("host", n), session, seed("random", n))))
 	}
-	round := must(rfc9591.Combine(must(rfc9591.OpenDealings(params, session, dealings))))
+	round := must.Get(rfc9591.Combine(must.Get(rfc9591.OpenDealings(params, session, dealings))))
 	record := slices.Clone(round.EqInput())
 	for i, n := range c.nodes {
-		signature := must(round.Certify(seed("host", n), dealings[i], seed("aux", n)))
+		signature := must.Get(round.Certify(seed("host", n), dealings[i], seed("aux", n)))
 		record = append(record, signature[:]...)
 	}
 	for _, n := range c.nodes {

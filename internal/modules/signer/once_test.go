@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // In these tests the test itself stands in for the log. Package test/sim has the real one.
@@ -94,13 +95,13 @@ func TestLoserGetsEveryWinnerSigned(t *testing.T) {
 	hash := make([]byte, 32)
 	withFields := func(count int) Payload {
 		data, _ := keyPathPSBT(1)
-		packet := must(Payload{Kind: PSBT, Data: data}.Packet())
+		packet := must.Get(Payload{Kind: PSBT, Data: data}.Packet())
 		in := psbt.PInput{WitnessUtxo: packet.Inputs[0].WitnessUtxo}
 		for i := range count - 1 {
 			in.Unknowns = append(in.Unknowns, &psbt.Unknown{Key: []byte{0xf0, byte(i)}, Value: []byte{1}})
 		}
 		packet.Inputs[0] = in
-		return Payload{Kind: PSBT, Data: must(bitcoin.EncodePSBT(packet))}
+		return Payload{Kind: PSBT, Data: must.Get(bitcoin.EncodePSBT(packet))}
 	}
 	for name, row := range map[string]struct {
 		Payload
@@ -135,7 +136,7 @@ func TestLoserGetsEveryWinnerSigned(t *testing.T) {
 				id := n.propose(p)
 				c.run(second)
 				if result := n.wantState(id, Signed).Result; row.Kind == PSBT {
-					must(bitcoin.DecodePSBT(result))
+					must.Get(bitcoin.DecodePSBT(result))
 				}
 				n.restart()
 			}
@@ -339,7 +340,7 @@ func TestReferenceMustFitTheKey(t *testing.T) {
 // TestDigestCoversExactlyWhatIsSigned checks rule G14. If a vector changes, no winner of an existing binding can be
 // signed any more.
 func TestDigestCoversExactlyWhatIsSigned(t *testing.T) {
-	digest := func(p Payload) string { return must(newPlan(testKeys()["app"], p)).digest.String() }
+	digest := func(p Payload) string { return must.Get(newPlan(testKeys()["app"], p)).digest.String() }
 	raw := hashRequest("a").Payload
 	data, _ := keyPathPSBT(2)
 	spend := Payload{Kind: PSBT, Data: data}
@@ -354,13 +355,13 @@ func TestDigestCoversExactlyWhatIsSigned(t *testing.T) {
 	if digest(Payload{Kind: BIP340, Data: raw.Data, Taproot: true}) == digest(raw) {
 		t.Error("the digest does not cover the signing key")
 	}
-	packet := must(spend.Packet())
+	packet := must.Get(spend.Packet())
 	packet.Inputs[0].TaprootInternalKey = nil
-	if digest(Payload{Kind: PSBT, Data: must(bitcoin.EncodePSBT(packet))}) != digest(spend) {
+	if digest(Payload{Kind: PSBT, Data: must.Get(bitcoin.EncodePSBT(packet))}) != digest(spend) {
 		t.Error("the digest covers the encoding or an optional field")
 	}
 	packet.UnsignedTx.LockTime++
-	if digest(Payload{Kind: PSBT, Data: must(bitcoin.EncodePSBT(packet))}) == digest(spend) {
+	if digest(Payload{Kind: PSBT, Data: must.Get(bitcoin.EncodePSBT(packet))}) == digest(spend) {
 		t.Error("the digest does not cover the transaction")
 	}
 }
@@ -370,9 +371,9 @@ func TestDigestCoversAllOfALongMessage(t *testing.T) {
 	for kind, key := range map[Kind]keys.Key{BIP322: testKeys()["app"], RFC9591: {Suite: rfc9591.Ed25519}} {
 		payload := Payload{Kind: kind, Data: make([]byte, 10_000)}
 		for _, i := range []int{0, 5000, 9999} {
-			before := must(newPlan(key, payload)).digest
+			before := must.Get(newPlan(key, payload)).digest
 			payload.Data[i]++
-			if must(newPlan(key, payload)).digest == before {
+			if must.Get(newPlan(key, payload)).digest == before {
 				t.Errorf("the digest of a %v payload does not cover byte %d", kind, i)
 			}
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // sign has the cluster sign a payload, and returns the result.
@@ -27,14 +28,14 @@ func (c *cluster) sign(key string, payload Payload) []byte {
 
 // walletKey is the key "app" as its addresses and its descriptor show it.
 func walletKey() bitcoin.Key {
-	return must(bitcoin.NewKey(bitcoin.Regtest, [33]byte(appPublic.SerializeCompressed()), appChainCode))
+	return must.Get(bitcoin.NewKey(bitcoin.Regtest, [33]byte(appPublic.SerializeCompressed()), appChainCode))
 }
 
 // TestRawMessageIsSignedByTheChosenKey checks rule G12: a BIP 340 signature verifies under the key, its BIP 32 child or
 // their Taproot output key, as btcd computes them, and the validator is shown that key.
 func TestRawMessageIsSignedByTheChosenKey(t *testing.T) {
-	extended := must(hdkeychain.NewKeyFromString(walletKey().Xpub()))
-	child := must(must(must(extended.Derive(7)).Derive(9)).ECPubKey())
+	extended := must.Get(hdkeychain.NewKeyFromString(walletKey().Xpub()))
+	child := must.Get(must.Get(must.Get(extended.Derive(7)).Derive(9)).ECPubKey())
 	root := bytes.Repeat([]byte{3}, 32)
 	c := newCluster(t, 4, 4)
 	for _, test := range []struct {
@@ -49,7 +50,7 @@ func TestRawMessageIsSignedByTheChosenKey(t *testing.T) {
 			txscript.ComputeTaprootOutputKey(child, root)},
 	} {
 		test.payload.Kind, test.payload.Data = BIP340, hashRequest(test.name).Payload.Data
-		if !must(schnorr.ParseSignature(c.sign("app", test.payload))).Verify(test.payload.Data, test.key) {
+		if !must.Get(schnorr.ParseSignature(c.sign("app", test.payload))).Verify(test.payload.Data, test.key) {
 			t.Errorf("%s: the signature does not verify", test.name)
 		}
 		asked := c.nodes[1].asked
@@ -63,7 +64,7 @@ func TestRawMessageIsSignedByTheChosenKey(t *testing.T) {
 func TestBIP322SignatureIsForTheKeysAddress(t *testing.T) {
 	message := []byte("we hold these funds")
 	result := newCluster(t, 4, 4).sign("app", Payload{Kind: BIP322, Data: message, Path: []uint32{0, 5}})
-	address := must(walletKey().Derive(bitcoin.Path{Branch: bitcoin.Receive, Index: 5}))
+	address := must.Get(walletKey().Derive(bitcoin.Path{Branch: bitcoin.Receive, Index: 5}))
 	if err := bitcoin.VerifyBIP322(address.Script, message, string(result)); err != nil {
 		t.Errorf("signature %q for %s: %v", result, address.Address, err)
 	}
@@ -86,17 +87,17 @@ func TestSuiteKeysSignMessagesAsGiven(t *testing.T) {
 
 // keyPathPSBT returns a PSBT that spends outputs of the key "app" without scripts, and these outputs.
 func keyPathPSBT(inputs int) (data []byte, spent []*wire.TxOut) {
-	script := must(txscript.PayToTaprootScript(txscript.ComputeTaprootKeyNoScript(appPublic)))
+	script := must.Get(txscript.PayToTaprootScript(txscript.ComputeTaprootKeyNoScript(appPublic)))
 	tx := &wire.MsgTx{Version: 2, LockTime: 1_700_000_000, TxOut: []*wire.TxOut{wire.NewTxOut(900, script)}}
 	for i := range inputs {
 		tx.AddTxIn(&wire.TxIn{PreviousOutPoint: wire.OutPoint{Hash: [32]byte{1}, Index: uint32(i)}})
 		spent = append(spent, wire.NewTxOut(1000, script))
 	}
-	packet := must(psbt.NewFromUnsignedTx(tx))
+	packet := must.Get(psbt.NewFromUnsignedTx(tx))
 	for i := range inputs {
 		packet.Inputs[i] = psbt.PInput{WitnessUtxo: spent[i], TaprootInternalKey: schnorr.SerializePubKey(appPublic)}
 	}
-	return []byte(must(packet.B64Encode())), spent
+	return []byte(must.Get(packet.B64Encode())), spent
 }
 
 // TestPSBTComesBackSigned checks rule G12: the script engine accepts the result, also if the proposer restarted and had
@@ -107,11 +108,11 @@ func TestPSBTComesBackSigned(t *testing.T) {
 	id := c.nodes[0].propose(RequestParams{Key: "app", Payload: Payload{Kind: PSBT, Data: data}})
 	c.nodes[0].restart()
 	c.run(4 * hop)
-	packet := must(psbt.NewFromRawBytes(bytes.NewReader(c.nodes[0].wantState(id, Signed).Result), false))
+	packet := must.Get(psbt.NewFromRawBytes(bytes.NewReader(c.nodes[0].wantState(id, Signed).Result), false))
 	if err := psbt.MaybeFinalizeAll(packet); err != nil {
 		t.Fatalf("finalizing the result: %v", err)
 	}
-	if err := bitcoin.Verify(must(psbt.Extract(packet)), spent); err != nil {
+	if err := bitcoin.Verify(must.Get(psbt.Extract(packet)), spent); err != nil {
 		t.Errorf("the script engine refuses the signed transaction: %v", err)
 	}
 }
@@ -120,16 +121,16 @@ func TestPSBTComesBackSigned(t *testing.T) {
 func TestLargePreviousTransactionIsLeftOut(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	data, spent := keyPathPSBT(1)
-	packet := must(Payload{Kind: PSBT, Data: data}.Packet())
+	packet := must.Get(Payload{Kind: PSBT, Data: data}.Packet())
 	parent := &wire.MsgTx{TxIn: []*wire.TxIn{{SignatureScript: make([]byte, MaxPayload)}}, TxOut: spent}
 	packet.UnsignedTx.TxIn[0].PreviousOutPoint.Hash = parent.TxHash()
 	packet.Inputs[0] = psbt.PInput{NonWitnessUtxo: parent}
 	params := func() RequestParams {
-		payload := Payload{Kind: PSBT, Data: []byte(must(packet.B64Encode()))}
+		payload := Payload{Kind: PSBT, Data: []byte(must.Get(packet.B64Encode()))}
 		return RequestParams{Key: "app", Payload: payload, IdempotencyKey: "once"}
 	}
 	c.nodes[1].validator = func(v Validate) (Verdict, bool) {
-		if fee, err := must(v.Request.Payload.Packet()).GetTxFee(); fee != 100 {
+		if fee, err := must.Get(v.Request.Payload.Packet()).GetTxFee(); fee != 100 {
 			t.Errorf("the validator saw the fee %d, %v; want 100", fee, err)
 		}
 		return Verdict{Vote: Approve}, true
@@ -137,7 +138,7 @@ func TestLargePreviousTransactionIsLeftOut(t *testing.T) {
 	n := c.nodes[0]
 	id := n.propose(params())
 	c.run(4 * hop)
-	tx := must(must(bitcoin.DecodePSBT(n.wantState(id, Signed).Result)).Extract())
+	tx := must.Get(must.Get(bitcoin.DecodePSBT(n.wantState(id, Signed).Result)).Extract())
 	if err := bitcoin.Verify(tx, spent); err != nil {
 		t.Errorf("the script engine refuses the signed transaction: %v", err)
 	}
@@ -160,7 +161,7 @@ func TestValidatorSeesWhatWillBeSigned(t *testing.T) {
 		if r.Proposer != c.nodes[0].id || r.Key != "app" || string(r.Context) != "order 17" {
 			t.Errorf("the validator saw proposer %q, key %q and context %q", r.Proposer, r.Key, r.Context)
 		}
-		if got := len(must(r.Payload.Packet()).Inputs); got != 2 || len(v.Slots) != 2 {
+		if got := len(must.Get(r.Payload.Packet()).Inputs); got != 2 || len(v.Slots) != 2 {
 			t.Fatalf("the validator saw %d inputs and %d slots, want 2 and 2", got, len(v.Slots))
 		}
 		if got := v.Slots[1]; got.Input != 1 || got.Spent.Value != spent[1].Value || got.Leaf != nil {
@@ -183,8 +184,8 @@ func TestValidatorSeesWhatWillBeSigned(t *testing.T) {
 func TestRawHashCanSpendFunds(t *testing.T) {
 	c := newCluster(t, 4, 4)
 	data, spent := keyPathPSBT(1)
-	packet := must(bitcoin.DecodePSBT(data))
-	slots := must(packet.Slots(must(bitcoin.NewRoot(walletKey().PublicKey(), appChainCode))))
+	packet := must.Get(bitcoin.DecodePSBT(data))
+	slots := must.Get(packet.Slots(must.Get(bitcoin.NewRoot(walletKey().PublicKey(), appChainCode))))
 	disguised := Payload{Kind: BIP340, Data: slots[0].Sighash[:], Taproot: true}
 	tx := packet.Tx()
 	tx.TxIn[0].Witness = wire.TxWitness{c.sign("app", disguised)}

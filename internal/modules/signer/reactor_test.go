@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var (
@@ -28,7 +29,7 @@ var (
 func (n *node) wantSignature(id module.Hash) {
 	n.cluster.Helper()
 	status := n.wantState(id, Signed)
-	if !must(schnorr.ParseSignature(status.Result)).Verify(status.Payload.Data, appPublic) {
+	if !must.Get(schnorr.ParseSignature(status.Result)).Verify(status.Payload.Data, appPublic) {
 		n.cluster.Fatalf("the signature at %s does not verify", n.id)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 type drillCase struct {
@@ -156,7 +157,7 @@ func (d *drill) wantSigned(when string, want bool) {
 	d.run(3 * hop)
 	d.advanceLog()
 	d.run(minute)
-	status := must(d.proposer.reactor.Get(d.proposer, d.id))
+	status := must.Get(d.proposer.reactor.Get(d.proposer, d.id))
 	_, isBound := d.n.cfg.Module.bindings.get(status.Key, "7")
 	if (status.State == Signed) != want || isBound != (d.isOnce && want || d.stage == "bound") {
 		d.Fatalf("%s: the request is %v, and bound: %v; want it signed: %v", when, status.State, isBound, want)
@@ -206,7 +207,7 @@ func (d *drill) check(steps []string) {
 	if d.between != "nothing" {
 		d.wantSigned("after the steps", false)
 		isHeld := (d.isPaused || isRejected) && d.stage != "bound" && !isCancelled
-		if got := must(n.reactor.Get(n, d.id)).StopOutcome; isHeld && got != InForce {
+		if got := must.Get(n.reactor.Get(n, d.id)).StopOutcome; isHeld && got != InForce {
 			d.Errorf("once the log has advanced, the status reports %v, want %v", got, InForce)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestConcurrentCallersEachLearnTheirAddress checks rule T9: members may even use the same request ID in one entry.
@@ -22,7 +23,7 @@ func TestConcurrentCallersEachLearnTheirAddress(t *testing.T) {
 	submitAll := func() {
 		for _, requestID := range []string{"x", "y"} {
 			for _, m := range w.Members {
-				_ = m.Submit(treasury.Name, must(treasury.ReserveStatement(requestID, label(m, requestID))))
+				_ = m.Submit(treasury.Name, must.Get(treasury.ReserveStatement(requestID, label(m, requestID))))
 			}
 		}
 	}
@@ -52,7 +53,7 @@ func TestConcurrentCallersEachLearnTheirAddress(t *testing.T) {
 func TestLabelHasOneAddressForEachKey(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	ask := func(m *member) treasury.Address {
-		if err := m.Submit(treasury.Name, must(treasury.ReserveStatement("", "shop"))); err != nil {
+		if err := m.Submit(treasury.Name, must.Get(treasury.ReserveStatement("", "shop"))); err != nil {
 			t.Fatal(err)
 		}
 		address, _ := m.App.treasury.Reservation("", "shop")
@@ -84,7 +85,7 @@ func TestNewKeyInheritsNoReservations(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	var last treasury.Address
 	for range gapLimit + 1 {
-		last = must(w.reserve(w.Members[0]))
+		last = must.Get(w.reserve(w.Members[0]))
 		w.mine(1)
 	}
 	w.Rotate()
@@ -119,7 +120,7 @@ func TestMemberCannotUseUpTheAddressesOfOthers(t *testing.T) {
 		var last treasury.Address
 		for _, m := range w.Members {
 			for range gapLimit / len(w.Members) {
-				last = must(w.reserve(m))
+				last = must.Get(w.reserve(m))
 			}
 			if _, err := w.reserve(m); !errors.Is(err, treasury.ErrQuota) {
 				t.Fatalf("round %d: an address beyond the member's share: %v, want ErrQuota", round, err)
@@ -137,7 +138,7 @@ func TestMemberCannotUseUpTheAddressesOfOthers(t *testing.T) {
 // TestUnpaidAddressesDoNotRefillWithTime checks rule T10: one member cannot grow the watched range for ever.
 func TestUnpaidAddressesDoNotRefillWithTime(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
-	watch := func(quota treasury.Quota) []byte { return must(treasury.WatchProposal(quota)) }
+	watch := func(quota treasury.Quota) []byte { return must.Get(treasury.WatchProposal(quota)) }
 	w.wantRefusal(watch(treasury.Quota{GapLimit: gapLimit - 1, Unpaid: 5000}), treasury.ErrWatch)
 	w.MustDecide(treasury.Name, watch(treasury.Quota{GapLimit: 100, Unpaid: treasury.DefaultUnpaid}))
 	m := w.Members[0]
@@ -187,7 +188,7 @@ func TestSingleReservationsRarelyChangeTheWatchedRange(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	ranges := make(map[uint32]bool)
 	for reserved := uint32(1); reserved <= gapLimit; reserved++ {
-		must(w.reserve(w.Members[0]))
+		must.Get(w.reserve(w.Members[0]))
 		w.mine(1)
 		watched := w.node().chain.Watched(bitcoin.Receive)
 		ranges[watched] = true
@@ -206,7 +207,7 @@ func TestLargePaymentNearTheEndOfTheWatchedRangeWarns(t *testing.T) {
 	pay := func(index uint32, value bitcoin.Sat) func() {
 		return func() { w.fundAt(w.script(bitcoin.Receive, index), value) }
 	}
-	raise := must(treasury.WatchProposal(treasury.Quota{GapLimit: 20, Unpaid: treasury.DefaultUnpaid}))
+	raise := must.Get(treasury.WatchProposal(treasury.Quota{GapLimit: 20, Unpaid: treasury.DefaultUnpaid}))
 	for _, step := range []struct {
 		name string
 		do   func()

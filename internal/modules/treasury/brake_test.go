@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The stages that a payment can have reached when the operators brake.
@@ -122,7 +123,7 @@ func (w *incident) apply(brake moduletest.Brake) {
 			}
 			return
 		}
-		name, body, want := treasury.Name, must(treasury.CancelProposal("wrong")), treasury.ErrTooLate
+		name, body, want := treasury.Name, must.Get(treasury.CancelProposal("wrong")), treasury.ErrTooLate
 		if w.kind == "sweep" {
 			name, body, want = wallet.Name, wallet.CancelProposal(1), wallet.ErrCannotCancel
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestCancelledPayoutIsNeverPaid checks rule T8: not even an older proposal with the same list brings it back.
@@ -24,15 +25,15 @@ func TestCancelledPayoutIsNeverPaid(t *testing.T) {
 	w.wantState("a", treasury.Cancelled)
 	w.wantUnpaid(l)
 	w.wantRefusal(proposal(l), treasury.ErrPayoutIDUsed)
-	w.wantRefusal(must(treasury.CancelProposal("a")), treasury.ErrTooLate)
-	w.wantRefusal(must(treasury.CancelProposal("b")), treasury.ErrUnknown)
+	w.wantRefusal(must.Get(treasury.CancelProposal("a")), treasury.ErrTooLate)
+	w.wantRefusal(must.Get(treasury.CancelProposal("b")), treasury.ErrUnknown)
 }
 
 // TestCancelIsLeftToOperators checks rule T8: a validator that checks payees must not let one member cancel payouts.
 func TestCancelIsLeftToOperators(t *testing.T) {
 	w := newWorld(t, options{validate: always(policy.Approve)})
 	w.pay(list("a", 50_000))
-	if r := w.Members[3].Open(treasury.Name, must(treasury.CancelProposal("a"))); !r.IsOpen() || len(r.Yes) > 0 {
+	if r := w.Members[3].Open(treasury.Name, must.Get(treasury.CancelProposal("a"))); !r.IsOpen() || len(r.Yes) > 0 {
 		t.Errorf("Cancel has the outcome %q and the votes %v, want no vote without an operator", r.Outcome, r.Yes)
 	}
 }
@@ -95,7 +96,7 @@ func TestCancelReachesAPartThatAReorganisationUnconfirms(t *testing.T) {
 	w.fund(btc)
 	w.pay(list("single", 50_000))
 	w.mine(1)
-	w.wantRefusal(must(treasury.CancelProposal("single")), treasury.ErrTooLate)
+	w.wantRefusal(must.Get(treasury.CancelProposal("single")), treasury.ErrTooLate)
 
 	l := w.pay(list("a", repeat(10_000, 700)...))
 	w.mine(1)

@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const btc bitcoin.Sat = 100_000_000
@@ -94,13 +95,6 @@ func newWorld(t testing.TB, o options) *world {
 	return w
 }
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 // node returns the modules of a member that votes.
 func (w *world) node() *node { return w.Voters()[0].App }
 
@@ -145,14 +139,14 @@ func (w *world) setRate(satPerVByte int64) {
 // mineTx adds a block with exactly this transaction, as if somebody had kept its signatures.
 func (w *world) mineTx(tx *wire.MsgTx) {
 	w.t.Helper()
-	must(w.market.MineBlock(market.Template{Txs: []*wire.MsgTx{w.market.Trust(tx)}, IgnoreMempool: true}))
+	must.Get(w.market.MineBlock(market.Template{Txs: []*wire.MsgTx{w.market.Trust(tx)}, IgnoreMempool: true}))
 	w.sync()
 }
 
 // script returns the script of an address of the current key.
 func (w *world) script(branch bitcoin.Branch, index uint32) []byte {
 	key, _ := w.node().chain.CurrentKey()
-	return must(key.Derive(bitcoin.Path{Branch: branch, Index: index})).Script
+	return must.Get(key.Derive(bitcoin.Path{Branch: branch, Index: index})).Script
 }
 
 // fund pays UTXOs to the first address of the current key, and waits until they can be spent.
@@ -183,16 +177,16 @@ func payees(name string, amounts ...bitcoin.Sat) (list []bitcoin.Payee) {
 
 // list returns a list whose payees are named after its payout ID.
 func list(id string, amounts ...bitcoin.Sat) bitcoin.PayoutList {
-	return must(bitcoin.NewPayoutList(bitcoin.Regtest, id, payees(id, amounts...)))
+	return must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, id, payees(id, amounts...)))
 }
 
 // listWithRest is list, with the rest for the payee "rest".
 func listWithRest(id string, amounts ...bitcoin.Sat) bitcoin.PayoutList {
 	rows := payees(id, amounts...)
-	return must(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, id, rows, market.Script("rest")))
+	return must.Get(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, id, rows, market.Script("rest")))
 }
 
-func proposal(l bitcoin.PayoutList) []byte { return must(treasury.PayoutProposal(l, nil)) }
+func proposal(l bitcoin.PayoutList) []byte { return must.Get(treasury.PayoutProposal(l, nil)) }
 
 // pay lets the members accept a list.
 func (w *world) pay(l bitcoin.PayoutList) bitcoin.PayoutList {
@@ -203,7 +197,7 @@ func (w *world) pay(l bitcoin.PayoutList) bitcoin.PayoutList {
 
 func (w *world) cancel(id string) {
 	w.t.Helper()
-	w.MustDecide(treasury.Name, must(treasury.CancelProposal(id)))
+	w.MustDecide(treasury.Name, must.Get(treasury.CancelProposal(id)))
 }
 
 func (w *world) payout(id string) treasury.Payout {
@@ -305,13 +299,13 @@ func (w *world) reserve(m *member) (treasury.Address, error) {
 	w.t.Helper()
 	w.requestIDs++
 	requestID := fmt.Sprint("request ID ", w.requestIDs)
-	err := m.Submit(treasury.Name, must(treasury.ReserveStatement(requestID, "")))
+	err := m.Submit(treasury.Name, must.Get(treasury.ReserveStatement(requestID, "")))
 	address, _ := m.App.treasury.Reservation(requestID, "")
 	return address, err
 }
 
 func scriptOf(address treasury.Address) []byte {
-	return must(bitcoin.ParseAddress(bitcoin.Regtest, address.Text))
+	return must.Get(bitcoin.ParseAddress(bitcoin.Regtest, address.Text))
 }
 
 func outpoints(utxos []chainstate.Output) []wire.OutPoint {

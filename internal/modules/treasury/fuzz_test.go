@@ -13,18 +13,19 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // busyWorld returns a federation that has accepted every kind of operation, and has payouts in several states.
 func busyWorld(t testing.TB) *world {
 	w := newWorld(t, options{founders: 2})
 	w.fund(btc, btc, btc)
-	must(w.reserve(w.Members[0]))
+	must.Get(w.reserve(w.Members[0]))
 	w.pay(list("paying", 50_000, 60_000))
 	w.pay(listWithRest("waiting", 9*btc))
 	w.pay(list("cancelled", 9*btc))
 	w.cancel("cancelled")
-	w.MustDecide(treasury.Name, must(treasury.WatchProposal(treasury.Quota{GapLimit: gapLimit, Unpaid: 1001})))
+	w.MustDecide(treasury.Name, must.Get(treasury.WatchProposal(treasury.Quota{GapLimit: gapLimit, Unpaid: 1001})))
 	return w
 }
 
@@ -132,7 +133,7 @@ func (h *history) act() {
 		h.lists = append(h.lists, h.pay(list(fmt.Sprint("list ", len(h.lists)), repeat(1000+amount, rows)...)))
 	case 3:
 		if len(h.lists) > 0 {
-			h.Decide(treasury.Name, must(treasury.CancelProposal(h.lists[r.IntN(len(h.lists))].PayoutID)))
+			h.Decide(treasury.Name, must.Get(treasury.CancelProposal(h.lists[r.IntN(len(h.lists))].PayoutID)))
 		}
 	case 4:
 		h.setRate(1 << r.IntN(6))

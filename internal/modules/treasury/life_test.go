@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestRandomEmergenciesPayAtMostOnce checks rules T5, T8, W11, W18 and W21 together. Batches, cancellations, pauses,
@@ -99,7 +100,7 @@ func (w *life) act() {
 	case 1:
 		w.deposit()
 	case 2, 3, 4:
-		w.Decide(treasury.Name, must(treasury.CancelProposal(w.lists[len(w.lists)-1-r.IntN(3)].PayoutID)))
+		w.Decide(treasury.Name, must.Get(treasury.CancelProposal(w.lists[len(w.lists)-1-r.IntN(3)].PayoutID)))
 	case 5:
 		for _, p := range w.node().wallet.Unconfirmed(treasury.Name) {
 			w.Decide(wallet.Name, wallet.CancelProposal(p.ID))

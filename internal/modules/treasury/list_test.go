@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestApprovedListIsPaid checks rules T1 and T12 on the way of one payout, with real signatures.
@@ -26,7 +27,7 @@ func TestApprovedListIsPaid(t *testing.T) {
 	}})
 	w.fund(btc)
 	l := list("week 47", 100_000, 200_000)
-	r := w.Members[2].Open(treasury.Name, must(treasury.PayoutProposal(l, []byte("order 5"))))
+	r := w.Members[2].Open(treasury.Name, must.Get(treasury.PayoutProposal(l, []byte("order 5"))))
 	if asked.Kind != policy.KindPayout || asked.Reference != "week 47" || asked.Leaving() != 300_000 ||
 		string(asked.Context) != "order 5" {
 		t.Errorf("the validator saw %+v, want the list with its context", asked)
@@ -87,7 +88,7 @@ func TestListsThatCannotBePaidAreRefused(t *testing.T) {
 	w := newWorld(t, options{})
 	w.mine(3)
 	to := func(script []byte) bitcoin.PayoutList {
-		return must(bitcoin.NewPayoutList(bitcoin.Regtest, "a", []bitcoin.Payee{{Script: script, Amount: 1000}}))
+		return must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "a", []bitcoin.Payee{{Script: script, Amount: 1000}}))
 	}
 	dust, mainnet := list("a", 1000), list("a", 1000)
 	dust.Payees[0].Amount, mainnet.Network = 293, bitcoin.Mainnet
@@ -97,8 +98,8 @@ func TestListsThatCannotBePaidAreRefused(t *testing.T) {
 	for _, bad := range [][]byte{w.script(bitcoin.Change, 3), {0x52, 2, 1, 1}} {
 		good := list("a", 1000, 2000).Payees
 		for _, l := range []bitcoin.PayoutList{
-			must(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, "a", good, bad)),
-			must(bitcoin.NewPayoutList(bitcoin.Regtest, "a", append(good, bitcoin.Payee{Script: bad, Amount: 3000}))),
+			must.Get(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, "a", good, bad)),
+			must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "a", append(good, bitcoin.Payee{Script: bad, Amount: 3000}))),
 		} {
 			w.wantRefusal(proposal(l), treasury.ErrPayee)
 		}
@@ -114,7 +115,7 @@ func TestPayoutToAnOwnAddressIsBookedBothWays(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc)
 	rows := []bitcoin.Payee{{Script: w.script(bitcoin.Receive, 1), Amount: 70_000}}
-	w.pay(must(bitcoin.NewPayoutList(bitcoin.Regtest, "internal", rows)))
+	w.pay(must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "internal", rows)))
 	w.mine(1)
 	out, in := w.ledger(treasury.KindPayout), w.ledger(wallet.KindDeposit)
 	if len(out) != 1 || out[0].Out != 70_000 || len(in) != 2 || in[1].In != 70_000 {
@@ -243,7 +244,7 @@ func TestOlderKeysAreSpentFirstAndChangeIsSplit(t *testing.T) {
 	w.Rotate()
 	w.fund(btc)
 	w.pay(list("a", 50_000))
-	attempt, key := w.payment("a").Newest(), must(currentKey(w))
+	attempt, key := w.payment("a").Newest(), must.Get(currentKey(w))
 	if len(attempt.Inputs) != 1 || attempt.Inputs[0].OutPoint.Hash != old.TxHash() {
 		t.Errorf("inputs = %+v, want the UTXO at the older key", attempt.Inputs)
 	}

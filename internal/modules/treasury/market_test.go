@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func perVByte(sat float64) bitcoin.SatPerKWU { return bitcoin.SatPerKWU(math.Round(sat * 250)) }
@@ -31,9 +32,9 @@ func calmAt(t *testing.T, rate bitcoin.SatPerKWU, o options, utxos ...bitcoin.Sa
 // recordedFees reads the estimates that a real node has made under a generated load. The file is named after the
 // length of its spike in blocks. Each line is one block: the estimate, and the lowest rate in the block, in sat/vB.
 func recordedFees(name string) (fees []market.Fees) {
-	for line := range strings.Lines(string(must(os.ReadFile("testdata/estimates-" + name + ".txt")))) {
+	for line := range strings.Lines(string(must.Get(os.ReadFile("testdata/estimates-" + name + ".txt")))) {
 		var estimate, clearing float64
-		must(fmt.Sscan(line, &estimate, &clearing))
+		must.Get(fmt.Sscan(line, &estimate, &clearing))
 		fees = append(fees, market.Fees{Clearing: perVByte(clearing), Floor: perVByte(1), Estimate: perVByte(estimate)})
 	}
 	return fees

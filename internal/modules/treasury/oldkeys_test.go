@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // These tests state what a rule for old keys must not give up.
@@ -31,7 +32,7 @@ func (w *world) replaceOldest() {
 // back, and withdraw what the application has credited.
 func TestOldKeyMintsNoCredit(t *testing.T) {
 	w := newWorld(t, options{})
-	old := scriptOf(must(w.reserve(w.Members[0])))
+	old := scriptOf(must.Get(w.reserve(w.Members[0])))
 	for range 3 {
 		w.replaceOldest()
 	}
@@ -129,11 +130,11 @@ func TestOldKeyStaysAfterAnObjection(t *testing.T) {
 // TestOldKeyAnswersARetry checks rule T9: a request ID names one address, also across a change of members.
 func TestOldKeyAnswersARetry(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
-	first := must(w.reserve(w.Members[0]))
+	first := must.Get(w.reserve(w.Members[0]))
 	w.Rotate()
 
 	w.requestIDs--
-	if again := must(w.reserve(w.Members[1])); again.Text != first.Text {
+	if again := must.Get(w.reserve(w.Members[1])); again.Text != first.Text {
 		t.Errorf("the retry gets %s, want %s", again.Text, first.Text)
 	}
 }
@@ -143,12 +144,12 @@ func TestOldKeyAnswersARetry(t *testing.T) {
 func TestOldKeyAnswersNoLaterInvoice(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	mallory, shop := w.Members[0], w.Members[1]
-	must(w.reserve(mallory))
+	must.Get(w.reserve(mallory))
 	w.Rotate()
 	w.Rotate()
 
 	w.requestIDs--
-	if address := must(w.reserve(shop)); address.Key != must(currentKey(w)) {
+	if address := must.Get(w.reserve(shop)); address.Key != must.Get(currentKey(w)) {
 		t.Errorf("the invoice gets %s, want an address of the current key", address.Text)
 	}
 }
@@ -162,7 +163,7 @@ func TestOldKeyIsLeftDespiteDust(t *testing.T) {
 
 	var left bitcoin.Sat
 	for _, utxo := range w.utxos() {
-		if utxo.Key != must(currentKey(w)) {
+		if utxo.Key != must.Get(currentKey(w)) {
 			left += utxo.Value
 		}
 	}

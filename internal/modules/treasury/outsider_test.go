@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // These tests check that strangers and former members cannot delay a payout.
@@ -174,8 +175,8 @@ func TestNoPayoutPaysARetiredKey(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	var scripts [][]byte
 	for committee := 1; committee <= 2; committee++ { // The second retirement finds the scripts of the first cached.
-		must(w.reserve(w.Members[0]))
-		scripts = append(scripts, scriptOf(must(w.reserve(w.Members[1]))), w.script(bitcoin.Pool, 0))
+		must.Get(w.reserve(w.Members[0]))
+		scripts = append(scripts, scriptOf(must.Get(w.reserve(w.Members[1]))), w.script(bitcoin.Pool, 0))
 		w.Rotate()
 		w.retire(committee)
 		for _, script := range scripts {

@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestProposalsAreDescribedInOneLine(t *testing.T) {
@@ -21,8 +22,8 @@ func TestProposalsAreDescribedInOneLine(t *testing.T) {
 	}
 	described(proposal(list("a", 1000, 2000)), `pay 3000 sat to 2 payees as "a"`)
 	described(proposal(listWithRest("a")), "pay ALL THAT IS LEFT to "+market.Address("rest"))
-	described(must(treasury.CancelProposal("a")), `cancel the payout "a"`)
-	described(must(treasury.WatchProposal(treasury.Quota{GapLimit: 50, Unpaid: 2000})), "50 addresses ahead")
+	described(must.Get(treasury.CancelProposal("a")), `cancel the payout "a"`)
+	described(must.Get(treasury.WatchProposal(treasury.Quota{GapLimit: 50, Unpaid: 2000})), "50 addresses ahead")
 	w.Rotate()
 	described(w.Drafts(treasury.Name)[0].Body, "sweep 1 UTXO")
 }

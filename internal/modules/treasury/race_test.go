@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // spendOnwards lets the first payee of a payout spend its unconfirmed output.
@@ -70,7 +71,7 @@ func TestRefusedCancellationAdvisesABumpThatWins(t *testing.T) {
 		}
 		w.cancel("wrong")
 		w.wantWait("wrong", wallet.WaitRefused, "bump payment 1 to")
-		rate := must(strconv.ParseInt(advice.FindStringSubmatch(w.waits("wrong")[0].Until)[1], 10, 64))
+		rate := must.Get(strconv.ParseInt(advice.FindStringSubmatch(w.waits("wrong")[0].Until)[1], 10, 64))
 		p := w.payment("wrong")
 		outbid := int64(p.Attempts[0].Fee()) / p.Newest().Weight().VBytes()
 		tooHigh := w.node().chain.FeeMax() + bitcoin.PerVByte(outbid+1)

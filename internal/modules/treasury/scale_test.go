@@ -4,15 +4,15 @@ import (
 	"fmt"
 	"runtime"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/modules/wallet"
+	"github.com/frostfed/frostfed/test/testutil/cputime"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // payMany lets the members accept payouts of one row in one entry. Their payout IDs are "name 0", "name 1" and so on.
@@ -128,14 +128,6 @@ func TestWaitingPayoutDoesNotReadAllDust(t *testing.T) {
 	w.wantWait("large", treasury.WaitFunds, fmt.Sprint(missing))
 }
 
-func processorTime() time.Duration {
-	var usage syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
-		panic(err)
-	}
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-}
-
 // BenchmarkPayout measures one payout in a federation of two, from its decision to the block that confirms it. The
 // figure covers both members, all modules and the market. Run it with -benchtime 50x, so that the payouts that it adds
 // do not outweigh the history. The ten years have the payouts of that time, in far fewer blocks: the treasury keeps
@@ -177,14 +169,14 @@ func BenchmarkPayout(b *testing.B) {
 			w.fund(repeat(btc, 150)...)
 			c.history(w)
 			w.mine(1)
-			count, start := 0, processorTime()
+			count, start := 0, cputime.Used()
 			for ; b.Loop(); count++ {
 				id := fmt.Sprint(count)
 				w.pay(list(id, 10_000))
 				w.mine(1)
 				w.wantState(id, treasury.Confirmed)
 			}
-			b.ReportMetric(float64((processorTime()-start).Microseconds())/float64(count), "cpu-µs/op")
+			b.ReportMetric(float64((cputime.Used()-start).Microseconds())/float64(count), "cpu-µs/op")
 			b.ReportMetric(float64(len(w.Snapshot(treasury.Name))), "snapshot-B")
 		})
 	}
@@ -192,11 +184,11 @@ func BenchmarkPayout(b *testing.B) {
 
 // measure runs a benchmark, and reports its processor time.
 func measure(b *testing.B, run func()) {
-	start := processorTime()
+	start := cputime.Used()
 	for b.Loop() {
 		run()
 	}
-	b.ReportMetric(float64((processorTime()-start).Microseconds())/float64(b.N), "cpu-µs/op")
+	b.ReportMetric(float64((cputime.Used()-start).Microseconds())/float64(b.N), "cpu-µs/op")
 }
 
 // BenchmarkAfterDust measures an empty block in a federation of two, and one member's balances and waits. At the
@@ -230,7 +222,7 @@ func BenchmarkStart(b *testing.B) {
 	w := newWorld(b, options{founders: 2})
 	w.Unchecked = true
 	quota := treasury.Quota{GapLimit: chainstate.DefaultGapLimit, Unpaid: perKey}
-	w.MustDecide(treasury.Name, must(treasury.WatchProposal(quota)))
+	w.MustDecide(treasury.Name, must.Get(treasury.WatchProposal(quota)))
 	for reserved := 0; reserved < keyCount*perKey; reserved += perBlock {
 		if reserved > 0 && reserved%perKey == 0 {
 			w.Rotate()

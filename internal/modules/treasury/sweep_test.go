@@ -15,11 +15,12 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func (w *world) wantAllAtCurrentKey(count int) {
 	w.t.Helper()
-	key, utxos := must(currentKey(w)), w.utxos()
+	key, utxos := must.Get(currentKey(w)), w.utxos()
 	if len(utxos) != count || slices.ContainsFunc(utxos, func(utxo chainstate.Output) bool { return utxo.Key != key }) {
 		w.t.Fatalf("the treasury has the UTXOs %+v, want %d, all at the current key", utxos, count)
 	}
@@ -28,7 +29,7 @@ func (w *world) wantAllAtCurrentKey(count int) {
 // TestFirstAddressIsSweptAfterManyChangesOfMembers checks rules T9 and T11: no address expires.
 func TestFirstAddressIsSweptAfterManyChangesOfMembers(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
-	first := must(w.reserve(w.Members[0]))
+	first := must.Get(w.reserve(w.Members[0]))
 	for _, founder := range slices.Clone(w.Members) {
 		w.Unchecked = !level.AtLeast(level.Long)
 		w.Admit()
@@ -52,7 +53,7 @@ func TestFirstAddressIsSweptAfterManyChangesOfMembers(t *testing.T) {
 // TestLatePaymentSurvivesALostDiskAndADeadMember checks rules T9 and T11: no timer gives up an address or a UTXO.
 func TestLatePaymentSurvivesALostDiskAndADeadMember(t *testing.T) {
 	w := newWorld(t, options{verifyScripts: true})
-	address := must(w.reserve(w.Members[0]))
+	address := must.Get(w.reserve(w.Members[0]))
 	w.Rotate()
 	w.Members[0].LoseDisk()
 	w.Members[3].Stop()
@@ -78,7 +79,7 @@ func TestOneMemberCannotBurnFees(t *testing.T) {
 	w.wantRefusal(sweep, treasury.ErrMalformed)
 
 	rows := []bitcoin.Payee{{Script: w.script(bitcoin.Receive, 1), Amount: 1000}}
-	r := faulty.Open(treasury.Name, proposal(must(bitcoin.NewPayoutList(bitcoin.Regtest, "", rows))))
+	r := faulty.Open(treasury.Name, proposal(must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "", rows))))
 	if faulty.Vote(r, true); !r.IsOpen() || len(r.Yes) != 1 {
 		t.Errorf("a transfer to the federation itself has %d votes and the error %v, want one vote", len(r.Yes), r.Err)
 	}

@@ -14,13 +14,14 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
 // input returns the input for a UTXO that the state tracks.
 func (t *toy) input(outpoint wire.OutPoint) wallet.Input {
 	utxo, _ := t.chain.Output(outpoint)
-	return must(t.wallet.Input(utxo))
+	return must.Get(t.wallet.Input(utxo))
 }
 
 func addInput(a *wallet.Attempt, in wallet.Input) {
@@ -56,7 +57,7 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 
 	type attempt = *wallet.Attempt
 	valid := func() wallet.Attempt {
-		return must(toy.build(order{payee: "carol", amount: 10_000}, nil, must(toy.wallet.Quote())))
+		return must.Get(toy.build(order{payee: "carol", amount: 10_000}, nil, must.Get(toy.wallet.Quote())))
 	}
 	with := func(change func(attempt)) error {
 		a := valid()
@@ -164,13 +165,13 @@ func TestSharingAnotherInputIsNotEnough(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000, 1_000_000)
 	p := w.payment(w.pay("alice", 1_500_000))
-	quote := must(w.wallet().Quote())
+	quote := must.Get(w.wallet().Quote())
 	for _, in := range p.Newest().Inputs {
 		want := wallet.ErrConflict
 		if in.OutPoint == p.Conflict {
 			want = nil
 		}
-		next := must(w.app().shop.build(order{payee: "alice", amount: 1000}, []wallet.Input{in}, quote))
+		next := must.Get(w.app().shop.build(order{payee: "alice", amount: 1000}, []wallet.Input{in}, quote))
 		if err := w.wallet().CheckAddAttempt(shop, p.ID, next); !errors.Is(err, want) {
 			t.Errorf("an attempt that keeps only %v: %v, want %v", in.OutPoint, err, want)
 		}
@@ -247,7 +248,7 @@ func TestChangeAtANewScriptIsWatched(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
 	err := w.decide(func(t *toy, env module.Env) error {
-		a := must(t.build(order{payee: "alice", amount: 300_000}, nil, must(t.wallet.Quote())))
+		a := must.Get(t.build(order{payee: "alice", amount: 300_000}, nil, must.Get(t.wallet.Quote())))
 		a.Change = []chainstate.Watch{t.watch(bitcoin.Path{Branch: bitcoin.Bond, Index: 77})}
 		a.Tx.TxOut[1].PkScript = a.Change[0].Script
 		return t.begin(env, wallet.Terms{Owner: shop}, a)

@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The two owners of every test. The shop's UTXOs lie on the receive and change branches, the bank's on the pool's.
@@ -132,7 +133,7 @@ func (t *toy) addAttempt(env module.Env, id wallet.PaymentID, next wallet.Attemp
 
 func (t *toy) watch(path bitcoin.Path) chainstate.Watch {
 	key, _ := t.chain.CurrentKey()
-	return chainstate.Watch{Script: must(key.Derive(path)).Script, Owner: t.name, Key: key.PublicKey(), Path: path}
+	return chainstate.Watch{Script: must.Get(key.Derive(path)).Script, Owner: t.name, Key: key.PublicKey(), Path: path}
 }
 
 // build pays an order from the given inputs, and from as many free UTXOs as it needs. If the UTXOs run out, the fee
@@ -157,7 +158,7 @@ func (t *toy) build(o order, inputs []wallet.Input, quote wallet.Quote) (wallet.
 			outputs[1].Value = int64(a.Fee() - fee)
 			return a, nil
 		}
-		inputs = append(inputs, must(t.wallet.Input(free[0])))
+		inputs = append(inputs, must.Get(t.wallet.Input(free[0])))
 	}
 }
 
@@ -190,13 +191,6 @@ func (t *toy) Describe(p wallet.Payment) []wallet.Memo {
 
 func (t *toy) Spent(module.Env, *chainstate.Block, chainstate.Tx) (wallet.Explanation, bool) {
 	return wallet.Explanation{Memo: wallet.Memo{Kind: "will"}, Fee: 500}, t.script.expectsSpends
-}
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
 }
 
 // An app is the modules and reactors of one member.

@@ -4,22 +4,13 @@ package wallet_test
 
 import (
 	"runtime"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/cputime"
 )
-
-// processorTime returns the time that this process has computed. Unlike wall time, it holds on a busy machine.
-func processorTime(b *testing.B) time.Duration {
-	var usage syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
-		b.Fatal(err)
-	}
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-}
 
 // BenchmarkPayment reports the processor time of one member for one payment, from its decision to its block. It
 // includes the modules below the wallet and the test's cluster, but neither the agreement nor threshold signing. Each
@@ -54,12 +45,12 @@ func BenchmarkPayment(b *testing.B) {
 				w.fund(shop, 1e9)
 				c.history(w)
 				runtime.GC()
-				start := processorTime(b)
+				start := cputime.Used()
 				for range payments {
 					w.pay("bob", 1_000)
 					w.mine(1)
 				}
-				spent += processorTime(b) - start
+				spent += cputime.Used() - start
 				b.ReportMetric(float64(len(w.wallet().Snapshot())), "snapshot-bytes")
 			}
 			b.ReportMetric(0, "ns/op")

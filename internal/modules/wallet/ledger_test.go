@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestLedgerHasOneEntryForEachMovement checks rule W18: change has no entry, and a payment to an own address has two.
@@ -26,7 +27,7 @@ func TestLedgerHasOneEntryForEachMovement(t *testing.T) {
 	banks := w.deposit(bank, 30_000, 20_000)
 	w.fund(shop, 1_000_000)
 	err := w.decide(func(t *toy, env module.Env) error {
-		a := must(t.build(order{payee: "alice", amount: 300_000}, nil, wallet.Quote{Rate: 1000, Max: feeMax}))
+		a := must.Get(t.build(order{payee: "alice", amount: 300_000}, nil, wallet.Quote{Rate: 1000, Max: feeMax}))
 		a.Tx.AddTxOut(market.Output(w.address(shop), 40_000))
 		a.Tx.TxOut[1].Value -= 40_000
 		return t.begin(env, wallet.Terms{Owner: shop}, a)

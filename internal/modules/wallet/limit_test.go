@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // flood begins n payments of the bank in one entry. Each has a UTXO of its own, and leaves no change.
@@ -23,11 +24,11 @@ func (w *world) flood(n int) {
 			return nil
 		}
 		utxos := t.wallet.Spendable(bank)[:n]
-		in := must(t.wallet.Input(utxos[0]))
+		in := must.Get(t.wallet.Input(utxos[0]))
 		for _, utxo := range utxos {
 			in.OutPoint = utxo.OutPoint
 			a := t.wallet.NewAttempt([]wallet.Input{in}, []*wire.TxOut{market.Output(market.Script("x"), in.Value-500)})
-			must(t.wallet.Begin(env, wallet.Terms{Owner: bank}, a))
+			must.Get(t.wallet.Begin(env, wallet.Terms{Owner: bank}, a))
 		}
 		return nil
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestPaymentSettlesAtFinalDepth checks rule W7: the owner learns of the block, and of the end 99 blocks later.
@@ -303,7 +304,7 @@ func TestReplacementRacesTheEarlierAttempts(t *testing.T) {
 		p, _ := t.wallet.Payment(id)
 		change := p.Newest().Change
 		a := t.wallet.NewAttempt(p.Newest().Inputs, []*wire.TxOut{market.Output(change[0].Script, 0)})
-		fee := must(must(t.wallet.QuoteReplacement(p)).Fee(a.Weight(), bitcoin.MaxMoney))
+		fee := must.Get(must.Get(t.wallet.QuoteReplacement(p)).Fee(a.Weight(), bitcoin.MaxMoney))
 		a.Change, a.Tx.TxOut[0].Value = change, int64(a.Fee()-fee)
 		return t.addAttempt(env, id, a)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestEveryMemberSignsWithEveryKey checks rule W4: no member's policy has seen the decision, a faulty member does not
@@ -147,8 +148,8 @@ func TestReplacementPassesAPauseOnlyIfItReleasesNothing(t *testing.T) {
 				}
 			}
 			decide(func(t *toy, env module.Env) error {
-				first := must(t.build(order{payee: "alice", amount: 100_000}, nil, must(t.wallet.Quote())))
-				second := must(t.wallet.Input(t.wallet.Spendable(shop)[1]))
+				first := must.Get(t.build(order{payee: "alice", amount: 100_000}, nil, must.Get(t.wallet.Quote())))
+				second := must.Get(t.wallet.Input(t.wallet.Spendable(shop)[1]))
 				both := t.wallet.NewAttempt(append(first.Inputs, second),
 					append(first.Tx.TxOut, market.Output(market.Script("wrong"), second.Value-1000)))
 				both.Change, both.Note = first.Change, first.Note
@@ -166,7 +167,7 @@ func TestReplacementPassesAPauseOnlyIfItReleasesNothing(t *testing.T) {
 			}
 			decide(func(t *toy, env module.Env) error {
 				inputs := t.wallet.Remaining(p.Newest())
-				return t.addAttempt(env, 1, must(t.build(kept, inputs, must(t.wallet.QuoteReplacement(p)))))
+				return t.addAttempt(env, 1, must.Get(t.build(kept, inputs, must.Get(t.wallet.QuoteReplacement(p)))))
 			})
 			if obstacle == "none" {
 				w.market.SetFeeRate(bitcoin.PerVByte(15)) // so that only a bump confirms

@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,6 +25,7 @@ import (
 	"github.com/frostfed/frostfed/internal/server/httpd"
 	"github.com/frostfed/frostfed/internal/server/httpd/httpdtest"
 	"github.com/frostfed/frostfed/test/testutil/bounds"
+	"github.com/frostfed/frostfed/test/testutil/cputime"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -49,14 +49,6 @@ func heldMemory() int {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc + m.StackInuse)
-}
-
-func processorTime(t *testing.T) time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		t.Fatal(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // A target is an API listener under attack.
@@ -200,7 +192,7 @@ func TestWorkOfAnonymousClients(t *testing.T) {
 				const duration, clients, tokenHolder = 2 * time.Second, 32, "192.0.2.1"
 				x := startTarget(t, false, true)
 				x.call(tokenHolder)
-				before := processorTime(t)
+				before := cputime.Used()
 				var handshakes, received atomic.Int64
 				for i := range clients {
 					go func() {
@@ -222,7 +214,7 @@ func TestWorkOfAnonymousClients(t *testing.T) {
 				}
 				time.Sleep(duration)
 				x.call(tokenHolder)
-				used, budget := processorTime(t)-before, (duration+httpd.Window)/httpd.AllDivisor
+				used, budget := cputime.Used()-before, (duration+httpd.Window)/httpd.AllDivisor
 				if attack.addresses == 1 {
 					budget = (duration + httpd.Window) / httpd.ClientDivisor
 				}
@@ -267,7 +259,7 @@ func TestWorkOfOneConnection(t *testing.T) {
 			strings.Repeat(",0-0", 450) + "\r\n\r\n",
 	} {
 		const count = 200
-		before := processorTime(t)
+		before := cputime.Used()
 		for range count {
 			c, err := net.Dial("tcp", "127.0.0.1:"+port)
 			if err != nil {
@@ -279,7 +271,7 @@ func TestWorkOfOneConnection(t *testing.T) {
 			}
 			_ = c.Close()
 		}
-		each := (processorTime(t) - before) / count
+		each := (cputime.Used() - before) / count
 		t.Logf("%s: %v of processor time", name, each)
 		if each > bounds.HTTPConnectionWork && !raceEnabled {
 			t.Errorf("%s: %v of processor time, want at most %v", name, each, bounds.HTTPConnectionWork)

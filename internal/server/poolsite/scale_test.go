@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/test/e2e/browser"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
@@ -31,13 +32,6 @@ const (
 	maxBytesPerUTXO = 200_000
 	maxSpacePercent = 0.5
 )
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 // A largePool takes rewards through the paydays of package pool, with the periods of mainnet.
 type largePool struct {
@@ -85,16 +79,16 @@ func (p *largePool) day() (weight bitcoin.Weight, payees int) {
 		inputs = append(inputs, p.newReward())
 	}
 	p.height += bitcoin.Height(params.PaydayEvery)
-	payment := must(pool.PlanPayday(inputs, rate, p.height, params.Terms, pool.Limit{})).FanOut(p.Key.Script())
+	payment := must.Get(pool.PlanPayday(inputs, rate, p.height, params.Terms, pool.Limit{})).FanOut(p.Key.Script())
 	weight = payment.Weight()
-	fanOut := must(payment.Build(3, rate.Fee(weight)))
+	fanOut := must.Get(payment.Build(3, rate.Fee(weight)))
 	p.carry, p.pages = nil, nil
 	for i, out := range fanOut.Outputs {
 		if u := fanOut.UTXO(i); out.Kind == pool.OutputCarry {
 			p.carry = append(p.carry, u)
 		} else {
 			p.pages, payees = append(p.pages, u), payees+len(u.Table)
-			weight += must(pool.PayBatch(u)).Weight()
+			weight += must.Get(pool.PayBatch(u)).Weight()
 		}
 	}
 	return weight, payees
@@ -177,7 +171,7 @@ func (m *meter) below(prefixes ...string) (sum int) {
 
 // serveMetered serves a folder as members and watchtowers do.
 func serveMetered(t *testing.T, handler http.Handler) *meter {
-	m := &meter{Listener: must(net.Listen("tcp", "127.0.0.1:0")), bytes: make(map[string]int)}
+	m := &meter{Listener: must.Get(net.Listen("tcp", "127.0.0.1:0")), bytes: make(map[string]int)}
 	done := make(chan error)
 	go func() { done <- httpd.Server{Handler: handler}.Serve(t.Context(), m) }()
 	t.Cleanup(func() {
@@ -202,7 +196,7 @@ func TestPhoneLoadsLittleForEachUTXOOf100000Miners(t *testing.T) {
 	p.Publish(entries...)
 
 	folder := watchtower.Folder(t.TempDir())
-	wt := must(watchtower.New(watchtower.Config{
+	wt := must.Get(watchtower.New(watchtower.Config{
 		Federation: p.ID, Folder: folder, Timeout: time.Hour, Backend: struct{ chain.Backend }{}, // Sync needs none
 		Mirrors: []string{"http://" + serveMetered(t, poolsite.Handler(p.Folder)).Addr().String()},
 	}))

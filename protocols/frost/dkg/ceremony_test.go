@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func nodeID(i int) protocols.NodeID { return protocols.NodeID(fmt.Sprintf("node%d", i)) }
@@ -32,16 +33,9 @@ var testNotary = Notary{
 	},
 }
 
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 func member(i int) Member {
 	secret := hostSecret(i)
-	return Member{ID: nodeID(i), HostKey: must(chilldkg.HostPubkeyGen(secret[:]))}
+	return Member{ID: nodeID(i), HostKey: must.Get(chilldkg.HostPubkeyGen(secret[:]))}
 }
 
 func testParams(suite Suite, n int) Params {
@@ -85,7 +79,7 @@ type message struct {
 }
 
 func newCeremony(tb testing.TB, params Params, seed uint64) *ceremony {
-	c := &ceremony{TB: tb, session: must(newSession(params)), random: rand.New(rand.NewPCG(seed, 0))}
+	c := &ceremony{TB: tb, session: must.Get(newSession(params)), random: rand.New(rand.NewPCG(seed, 0))}
 	c.tamper = func(_ int, _ part, payload []byte) []byte { return payload }
 	c.nodes = make([]*node, len(params.Participants)+1)
 	for i := range c.nodes {

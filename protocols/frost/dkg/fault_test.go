@@ -8,6 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/internal/base/codec"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // dealBadShare returns a well-formed dealing whose share for the victim is encrypted to another host key.
@@ -16,7 +17,7 @@ func (c *ceremony) dealBadShare(dealer, victim int) []byte {
 	params.Participants = slices.Clone(params.Participants)
 	params.Participants[victim].HostKey = member(99).HostKey
 	secret := hostSecret(dealer)
-	return must(must(newSession(params)).scheme.Deal(secret[:], c.id, secret[:]))
+	return must.Get(must.Get(newSession(params)).scheme.Deal(secret[:], c.id, secret[:]))
 }
 
 // accuse returns a well-formed complaint about a dealing, with an invalid proof of decryption.
@@ -186,7 +187,7 @@ func TestOnlyTheOwnerOfAnUnusableShareOwes(t *testing.T) {
 	}
 	for i := range 4 { // Even if all of them sign, nobody takes the key.
 		secret, total := hostSecret(i), c.nodes[i].sum
-		sig := must(total.round.Certify(secret[:], c.payload(i, partDealing), make([]byte, 32)))
+		sig := must.Get(total.round.Certify(secret[:], c.payload(i, partDealing), make([]byte, 32)))
 		c.broadcast(i, partSignature, sig[:])
 	}
 	c.run().wantBlocked(1)
@@ -227,7 +228,7 @@ func TestHonestBroadcastsProveNothing(t *testing.T) {
 	dealing := c.sign(2, partDealing, c.payload(2, partDealing))
 	complaint := c.sign(2, partComplaint, c.payload(2, partComplaint))
 	secret := hostSecret(1)
-	second := c.sign(1, partDealing, must(c.scheme.Deal(secret[:], c.id, secret[:])))
+	second := c.sign(1, partDealing, must.Get(c.scheme.Deal(secret[:], c.id, secret[:])))
 	receipt := testNotary.receipt(dealing)
 	for name, p := range map[string]proof{
 		"dealing":                    {claim: claimDealing, broadcast: dealing},

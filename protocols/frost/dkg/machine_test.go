@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestRecordDoesNotDependOnTheOrderOfInputs(t *testing.T) {
@@ -64,7 +65,7 @@ func TestForeignAndRepeatedInputsAreIgnored(t *testing.T) {
 	c := newCeremony(t, testParams(Bitcoin, 3), 1)
 	c.replace(1, partSignature, silence)
 	m := c.run().nodes[0]
-	other := must(newSession(testParams(rfc9591.Ed25519, 3)))
+	other := must.Get(newSession(testParams(rfc9591.Ed25519, 3)))
 	for name, e := range map[string]Effects{
 		"observer":      m.Delivered(nodeID(3), c.topics[partSignature], nil, [64]byte{}),
 		"other suite":   m.Delivered(nodeID(1), other.topics[partSignature], nil, [64]byte{}),
@@ -115,7 +116,7 @@ func FuzzDelivered(f *testing.F) {
 		c.replace(mallory, min(p, partSignature), silence)
 		c.broadcast(mallory, p, append([]byte{}, payload...))
 		if c.run().nodes[0].Record() != nil {
-			must(VerifyRecord(params, c.wantRecord()))
+			must.Get(VerifyRecord(params, c.wantRecord()))
 			return
 		}
 		c.wantBlocked(mallory)

@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/chilldkg"
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestEveryParticipantRecoversItsShareFromTheRecord(t *testing.T) {
@@ -57,12 +58,12 @@ func TestRecordOfAnEarlierCeremonyIsRefused(t *testing.T) {
 		earlier, later := testParams(suite, 4), testParams(suite, 4)
 		later.Ceremony[0]++
 		old, fresh := newCeremony(t, earlier, 1).run().wantRecord(), newCeremony(t, later, 1).run().wantRecord()
-		if bytes.Equal(must(VerifyRecord(earlier, old)).Public, must(VerifyRecord(later, fresh)).Public) {
+		if bytes.Equal(must.Get(VerifyRecord(earlier, old)).Public, must.Get(VerifyRecord(later, fresh)).Public) {
 			t.Fatal("two ceremonies generated the same key")
 		}
 		replays := [][]byte{old}
 		if suite == Bitcoin { // the old certificate with the new binding
-			size := must(newSession(later)).hosts.RecoverySize()
+			size := must.Get(newSession(later)).hosts.RecoverySize()
 			replays = append(replays, slices.Concat(old[:size], fresh[size:]))
 		}
 		for i, replay := range replays {
@@ -76,20 +77,20 @@ func TestRecordOfAnEarlierCeremonyIsRefused(t *testing.T) {
 // A faulty member runs a ceremony among host keys of its own, under the session ID of the real ceremony.
 func TestRecordOfOtherHostKeysIsRefused(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
-		genuine, forged := must(newSession(testParams(suite, 2))), testParams(suite, 2)
+		genuine, forged := must.Get(newSession(testParams(suite, 2))), testParams(suite, 2)
 		forged.Participants = []Member{member(10), member(11)}
-		s := must(newSession(forged))
+		s := must.Get(newSession(forged))
 		secrets := [][32]byte{hostSecret(10), hostSecret(11)}
 		var dealings [][]byte
 		var opened []openedDealing
 		for i, secret := range secrets {
-			dealings = append(dealings, must(s.scheme.Deal(secret[:], genuine.id, secret[:])))
-			opened = append(opened, must(s.scheme.open(genuine.id, i, dealings[i])))
+			dealings = append(dealings, must.Get(s.scheme.Deal(secret[:], genuine.id, secret[:])))
+			opened = append(opened, must.Get(s.scheme.open(genuine.id, i, dealings[i])))
 		}
 		total := s.add(opened)
 		record := total.eqInput
 		for i, secret := range secrets {
-			sig := must(total.round.Certify(secret[:], dealings[i], secret[:]))
+			sig := must.Get(total.round.Certify(secret[:], dealings[i], secret[:]))
 			record = append(record, sig[:]...)
 		}
 		record = append(record, total.binding...)

@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // made holds the keys, cards and charters that the clusters of this process share. They never change, and signing and
@@ -27,15 +28,15 @@ func identity(index int, refundAddress func(name string) string) (*memberkey.Key
 	if refundAddress != nil {
 		address = refundAddress(name)
 	}
-	secrets := once(func() *memberkey.Keys { return must(memberkey.Derive(seed[:], 0)) }, index)
+	secrets := once(func() *memberkey.Keys { return must.Get(memberkey.Derive(seed[:], 0)) }, index)
 	return secrets, once(func() *membership.Card {
 		aux := func() [32]byte { return seed }
-		return must(must(membership.NewCard(secrets, name, 0, nil, aux)).WithRefundAddress(secrets, address, aux))
+		return must.Get(must.Get(membership.NewCard(secrets, name, 0, nil, aux)).WithRefundAddress(secrets, address, aux))
 	}, index, address)
 }
 
 func charter(cards []*membership.Card, modules []membership.ModuleSpec) *membership.Charter {
 	return once(func() *membership.Charter {
-		return must(membership.NewCharter("moduletest", "regtest", cards, modules))
+		return must.Get(membership.NewCharter("moduletest", "regtest", cards, modules))
 	}, xslices.Map(cards, (*membership.Card).String), modules)
 }

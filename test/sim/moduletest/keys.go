@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The statements of [Keys].
@@ -176,5 +177,5 @@ func Sign(secret *btcec.PrivateKey, item module.SigningItem) []byte {
 		tweak.SetBytes(&bytes)
 		scalar.Add(&tweak)
 	}
-	return must(schnorr.Sign(btcec.PrivKeyFromScalar(&scalar), item.Message, schnorr.FastSign())).Serialize()
+	return must.Get(schnorr.Sign(btcec.PrivKeyFromScalar(&scalar), item.Message, schnorr.FastSign())).Serialize()
 }

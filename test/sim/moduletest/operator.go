@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // ErrPending is the result of an act that is not in the log yet. That is so inside [Cluster.Together] and OnEvent, and
@@ -180,7 +181,7 @@ func (c *Cluster[T]) track(events []module.Event) {
 // Pause pauses the member, with a valid reason. The cluster does not filter signing tasks, so the pause stops only the
 // reactors that ask Base.Pauses.
 func (m *Member[T]) Pause(reason string) {
-	m.route(pause.Name, must(m.Pauses.Pause(m.Local(pause.Name), reason)))
+	m.route(pause.Name, must.Get(m.Pauses.Pause(m.Local(pause.Name), reason)))
 }
 
 // Resume ends the member's pause. Like Pause, it reaches the log at the next Settle.

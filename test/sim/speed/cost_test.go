@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A step is work that leaves history behind.
@@ -24,7 +25,7 @@ var (
 
 // appendEntry adds one entry with one statement to the log.
 func appendEntry(f *federation) {
-	must(f.operator(0).Submit(f.Now, pollName, f.unique()))
+	must.Get(f.operator(0).Submit(f.Now, pollName, f.unique()))
 	f.rest()
 }
 
@@ -104,7 +105,7 @@ func BenchmarkRate(b *testing.B) {
 			refill := func() bool {
 				for ; opened < decided()+open; opened++ {
 					proposal := slices.Concat(routine, f.unique())
-					must(f.operator(0).Open(f.Now, pollName, proposal, replica.OpenOptions{}))
+					must.Get(f.operator(0).Open(f.Now, pollName, proposal, replica.OpenOptions{}))
 				}
 				return false
 			}

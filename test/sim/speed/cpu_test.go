@@ -4,29 +4,19 @@ package speed
 
 import (
 	"fmt"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/frostfed/frostfed/internal/member/core"
+	"github.com/frostfed/frostfed/test/testutil/cputime"
 )
-
-// processorTime returns the time that this process has computed. Unlike wall time, it holds on a busy machine.
-func processorTime(b *testing.B) time.Duration {
-	var usage syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
-		b.Fatal(err)
-	}
-	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
-}
 
 // benchmark reports what a step costs one member.
 func (s step) benchmark(b *testing.B, f *federation) {
 	f.TB = b
-	start := processorTime(b)
+	start := cputime.Used()
 	c := s.measure(f, b.N)
 	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(1000*(processorTime(b)-start).Seconds()/float64(b.N*len(f.Nodes)), "cpu-ms")
+	b.ReportMetric(1000*(cputime.Used()-start).Seconds()/float64(b.N*len(f.Nodes)), "cpu-ms")
 	b.ReportMetric(c.written, "written-B")
 	b.ReportMetric(c.sent, "sent-B")
 	b.ReportMetric(c.allocated, "allocated-B")

@@ -7,12 +7,13 @@ import (
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // entry lets a member make a statement, and returns after how many round trips it has applied the next entry.
 func (f *federation) entry(author int) float64 {
 	slot := f.Nodes[author].M.Replica.Slot()
-	must(f.operator(author).Submit(f.Now, pollName, f.unique()))
+	must.Get(f.operator(author).Submit(f.Now, pollName, f.unique()))
 	return f.await("an entry", func() bool { return f.Nodes[author].M.Replica.Slot() > slot })
 }
 
@@ -25,7 +26,7 @@ func TestFailoverForgetsPastTrouble(t *testing.T) {
 			slow(rtt).begin(f, f.living())
 			for range 6 {
 				for _, i := range f.living() {
-					must(f.operator(i).Submit(f.Now, pollName, f.unique()))
+					must.Get(f.operator(i).Submit(f.Now, pollName, f.unique()))
 				}
 				f.Run(20 * second)
 			}

@@ -21,6 +21,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/drivetest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // Durations in milliseconds.
@@ -96,13 +97,13 @@ func start(tb testing.TB, disks []drive.Disk, seed uint64, tuning core.Tuning, t
 	secrets := make(map[protocols.NodeID]*memberkey.Keys)
 	var cards []*membership.Card
 	for i := range disks {
-		secret := must(memberkey.Derive(bytes.Repeat([]byte{byte(i + 1), 0}, 16), 0))
-		card := must(membership.NewCard(secret, fmt.Sprint("m", i), 0, nil, func() [32]byte { return [32]byte{} }))
+		secret := must.Get(memberkey.Derive(bytes.Repeat([]byte{byte(i + 1), 0}, 16), 0))
+		card := must.Get(membership.NewCard(secret, fmt.Sprint("m", i), 0, nil, func() [32]byte { return [32]byte{} }))
 		secrets[card.NodeID()], cards = secret, append(cards, card)
 	}
 	modules := slices.Concat(core.BuiltinModules(), treasury.modules())
 	modules = append(modules, membership.ModuleSpec{Name: pollName, Version: 1})
-	charter := must(membership.NewCharter("speed", "regtest", cards, modules))
+	charter := must.Get(membership.NewCharter("speed", "regtest", cards, modules))
 	ids := charter.Committee().Members
 
 	f := &federation{
@@ -139,7 +140,7 @@ func (f *federation) found() {
 	f.await("the founding", func() bool { return f.Nodes[0].M.Replica.Committee().Number == 1 })
 	f.Run(10 * second)
 	proposal := keys.NewKeyProposal(keyName, keys.Bitcoin, keys.Options{})
-	must(f.operator(0).Open(f.Now, keys.Name, proposal, replica.OpenOptions{}))
+	must.Get(f.operator(0).Open(f.Now, keys.Name, proposal, replica.OpenOptions{}))
 	f.Run(10 * second)
 	f.vote(f.opened[0], f.living()...)
 	f.await("the key", func() bool { key, _ := f.Nodes[0].M.Keys.Key(keyName); return key.Usable })
@@ -208,7 +209,7 @@ func (f *federation) operator(i int) *replica.Replica {
 
 func (f *federation) callSigner(i int, call func(*signer.Reactor, module.Local) (module.Effects, error)) {
 	m := f.Nodes[i].M
-	f.Do(i, must(m.Call(f.Now, signer.Name, func(local module.Local) (module.Effects, error) {
+	f.Do(i, must.Get(m.Call(f.Now, signer.Name, func(local module.Local) (module.Effects, error) {
 		return call(m.Signer, local)
 	})))
 }
@@ -277,7 +278,7 @@ func (f *federation) sign(proposer int) float64 {
 func (f *federation) open(count int) []module.ProposalID {
 	f.opened = nil
 	for range count {
-		must(f.operator(f.living()[0]).Open(f.Now, pollName, f.unique(), replica.OpenOptions{}))
+		must.Get(f.operator(f.living()[0]).Open(f.Now, pollName, f.unique(), replica.OpenOptions{}))
 	}
 	f.await("new proposals", func() bool { return len(f.opened) == count })
 	f.rest()
@@ -287,7 +288,7 @@ func (f *federation) open(count int) []module.ProposalID {
 // vote lets members vote for a proposal now.
 func (f *federation) vote(id module.ProposalID, voters ...int) {
 	for _, i := range voters {
-		must(f.operator(i).Vote(f.Now, id, true))
+		must.Get(f.operator(i).Vote(f.Now, id, true))
 	}
 }
 
@@ -323,11 +324,4 @@ func (poll) Review(_ module.Local, p module.Motion) error {
 		return nil
 	}
 	return module.ErrUndecided
-}
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
 }

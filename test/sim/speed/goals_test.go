@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // forPublishedSizes runs a test for 5 members, and at level long also for 16.
@@ -129,7 +130,7 @@ func TestKeyGenerationTakesThreeRoundTrips(t *testing.T) {
 		f := newFederation(t, n, 1, core.Tuning{})
 		f.opened = nil
 		second := keys.NewKeyProposal("second", keys.Bitcoin, keys.Options{})
-		must(f.operator(0).Open(f.Now, keys.Name, second, replica.OpenOptions{}))
+		must.Get(f.operator(0).Open(f.Now, keys.Name, second, replica.OpenOptions{}))
 		f.rest()
 		f.vote(f.opened[0], f.living()...)
 		var isDealing bool

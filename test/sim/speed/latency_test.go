@@ -8,6 +8,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member/core"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var sizes = []int{4, 7, 16, 31}
@@ -50,7 +51,7 @@ func measureLastVote(f *federation, count int) []float64 {
 // measureBusyLog is measureLastVote at the worst moment: the voter has just sent a command without the vote.
 func measureBusyLog(f *federation, count int) []float64 {
 	return measureVotes(f, count, func(voter int) {
-		must(f.operator(voter).Submit(f.Now, pollName, f.unique()))
+		must.Get(f.operator(voter).Submit(f.Now, pollName, f.unique()))
 		f.Run(1)
 	})
 }

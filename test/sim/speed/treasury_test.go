@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A bank is the Bitcoin network of a federation. A nil bank adds nothing to a charter or a configuration.
@@ -51,7 +52,7 @@ func newTreasury(tb testing.TB, n int) *federation {
 	if !ok {
 		tb.Fatalf("no treasury key after the founding: %v", f.Nodes[0].M.Waits(f.Now))
 	}
-	f.treasury.Pay(must(key.Derive(bitcoin.Path{Branch: bitcoin.Receive})).Script, 1_000_000_000)
+	f.treasury.Pay(must.Get(key.Derive(bitcoin.Path{Branch: bitcoin.Receive})).Script, 1_000_000_000)
 	f.mine(6)
 	return f
 }
@@ -73,9 +74,9 @@ func (f *federation) mine(blocks int) {
 func (f *federation) pay(proposer int) float64 {
 	payoutID := fmt.Sprintf("%x", f.unique())
 	payees := []bitcoin.Payee{{Script: market.Script(payoutID), Amount: 100_000}}
-	proposal := must(treasury.PayoutProposal(must(bitcoin.NewPayoutList(bitcoin.Regtest, payoutID, payees)), nil))
+	proposal := must.Get(treasury.PayoutProposal(must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, payoutID, payees)), nil))
 	f.treasury.broadcast = false
-	must(f.operator(proposer).Open(f.Now, treasury.Name, proposal, replica.OpenOptions{}))
+	must.Get(f.operator(proposer).Open(f.Now, treasury.Name, proposal, replica.OpenOptions{}))
 	trips := f.await("a payout", func() bool { return f.treasury.broadcast })
 	f.rest()
 	f.mine(1)
@@ -87,7 +88,7 @@ func (f *federation) pay(proposer int) float64 {
 
 func (f *federation) approveSpend(i int, ticket policy.Ticket) {
 	m := f.Nodes[i].M
-	f.Do(i, must(m.Call(f.Now, policy.Name, func(local module.Local) (module.Effects, error) {
+	f.Do(i, must.Get(m.Call(f.Now, policy.Name, func(local module.Local) (module.Effects, error) {
 		return wiring.Of(m.Core).Policy.Verdict(local, ticket, policy.Verdict{Vote: policy.Approve}), nil
 	})))
 }

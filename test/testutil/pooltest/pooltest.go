@@ -19,24 +19,18 @@ import (
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // Terms holds the lock times of the wills.
 var Terms = pool.Terms{WillDelay: 200, RungDelay: 10, IdleAfter: 1000}
-
-func must[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
 
 // A Key is derived from its name.
 type Key string
 
 func (k Key) keys() *memberkey.Keys {
 	seed := sha256.Sum256([]byte(k))
-	return must(memberkey.Derive(seed[:], 0))
+	return must.Get(memberkey.Derive(seed[:], 0))
 }
 
 // Public returns the x-only public key.
@@ -52,17 +46,17 @@ func (k Key) Script() []byte {
 }
 
 // Address returns the regtest address of the script.
-func (k Key) Address() string { return must(bitcoin.EncodeAddress(bitcoin.Regtest, k.Script())) }
+func (k Key) Address() string { return must.Get(bitcoin.EncodeAddress(bitcoin.Regtest, k.Script())) }
 
 // Sign returns a BIP 340 signature.
 func (k Key) Sign(message [32]byte) [64]byte {
-	return must(k.keys().Host.Sign(message[:], [32]byte{1}))
+	return must.Get(k.keys().Host.Sign(message[:], [32]byte{1}))
 }
 
 // Miner returns a P2WPKH address of regtest that is derived from a name.
 func Miner(name string) string {
 	hash := sha256.Sum256([]byte(name))
-	return must(bitcoin.EncodeAddress(bitcoin.Regtest, append([]byte{0, 20}, hash[:20]...)))
+	return must.Get(bitcoin.EncodeAddress(bitcoin.Regtest, append([]byte{0, 20}, hash[:20]...)))
 }
 
 // A Federation has three founders, and publishes into a temporary folder. Tests may change its fields between calls.
@@ -90,14 +84,14 @@ func New(t testing.TB) *Federation {
 	for _, k := range founders {
 		random := func() [32]byte { return [32]byte{1} }
 		addresses := []string{"/ip4/192.0.2.1/tcp/1"}
-		card := must(membership.NewCard(k.keys(), string(k), 1, addresses, random))
+		card := must.Get(membership.NewCard(k.keys(), string(k), 1, addresses, random))
 		if k == "bob" { // readers must skip both kinds of card
-			card = must(card.WithRefundAddress(k.keys(), "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", random))
+			card = must.Get(card.WithRefundAddress(k.keys(), "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", random))
 		}
 		cards = append(cards, card)
 	}
 	modules := []membership.ModuleSpec{{Name: "hub", Version: 1, Params: []byte("terms")}}
-	charter := must(membership.NewCharter("northpool", "regtest", cards, modules))
+	charter := must.Get(membership.NewCharter("northpool", "regtest", cards, modules))
 	f := &Federation{
 		ID: pool.Hash(charter.ID()), Folder: watchtower.Folder(t.TempDir()), Key: "pool",
 		Height: 1234, Block: chainhash.Hash{7}, Time: time.Now().Add(-3*time.Hour - time.Minute), t: t,
@@ -149,7 +143,7 @@ func (f *Federation) Add(u pool.UTXO, state pool.State) pool.Entry {
 		for _, hash := range will.Sighashes() {
 			signatures = append(signatures, f.Key.Sign(hash))
 		}
-		f.put(must(will.Files(signatures))...)
+		f.put(must.Get(will.Files(signatures))...)
 	} else if !errors.Is(err, pool.ErrNoWill) {
 		f.t.Fatal(err)
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var shareCount = flag.Int("shares", 1_000_000, "shares that BenchmarkFollow logs; each takes 570 bytes of disk")
@@ -34,7 +36,7 @@ func BenchmarkFollow(b *testing.B) {
 		block := chainhash.Hash{1} // A block has a lower hash than other shares.
 		r.write(len(r.files)-1, strings.Replace(plain(0), hashOf(0).String(), block.String(), 1))
 		r.height = r.files[len(r.files)-1].Height
-		timed("answer-s", func() { must(r.ask(block)) })
+		timed("answer-s", func() { must.Get(r.ask(block)) })
 		r.restart()
 		timed("restart-s", func() { check(r.poll(b.Context())) })
 	}

@@ -29,6 +29,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/internal/funds/poolnode"
 	"github.com/frostfed/frostfed/pool"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const (
@@ -37,11 +38,6 @@ const (
 	jobsPerHeight = 20
 )
 
-func must[T any](value T, err error) T {
-	check(err)
-	return value
-}
-
 func check(err error) {
 	if err != nil {
 		panic(err)
@@ -49,7 +45,7 @@ func check(err error) {
 }
 
 func recordedBlock(height int) *wire.MsgBlock {
-	b, text := new(wire.MsgBlock), must(os.ReadFile(fmt.Sprintf("testdata/block-%d.hex", height)))
+	b, text := new(wire.MsgBlock), must.Get(os.ReadFile(fmt.Sprintf("testdata/block-%d.hex", height)))
 	check(b.Deserialize(hex.NewDecoder(bytes.NewReader(text))))
 	return b
 }
@@ -82,7 +78,7 @@ func (r *rig) Block(context.Context, chainhash.Hash) (*wire.MsgBlock, error) {
 func newRig(tb testing.TB, window float64) *rig {
 	tb.Helper()
 	r := &rig{tb: tb, best: make(map[int32]chainhash.Hash), height: 1, block: recordedBlock(21)}
-	r.Counter = must(Open(Config{
+	r.Counter = must.Get(Open(Config{
 		Logs: tb.TempDir(), Folder: tb.TempDir(), Window: window, MaxDiff: 1, Network: bitcoin.Regtest, Node: r,
 		Log: slog.New(slog.DiscardHandler),
 	}))
@@ -92,7 +88,7 @@ func newRig(tb testing.TB, window float64) *rig {
 
 func (r *rig) restart() {
 	check(r.Close())
-	r.Counter = must(Open(r.cfg))
+	r.Counter = must.Get(Open(r.cfg))
 }
 
 func (r *rig) acceptLog() { check(os.WriteFile(filepath.Join(r.cfg.Folder, acceptName), nil, 0o600)) }
@@ -112,14 +108,14 @@ func jobText(n int) string { return strconv.FormatInt(firstJob+int64(n), 10) }
 
 func (r *rig) write(job int, text string) {
 	check(os.MkdirAll(filepath.Dir(r.path(job)), 0o700))
-	file := must(os.OpenFile(r.path(job), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600))
-	must(file.WriteString(strings.ReplaceAll(text, jobText(0), jobText(job))))
+	file := must.Get(os.OpenFile(r.path(job), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600))
+	must.Get(file.WriteString(strings.ReplaceAll(text, jobText(0), jobText(job))))
 	check(file.Close())
 }
 
 func (r *rig) wantWeights(block chainhash.Hash, want map[string]uint64) poolnode.Answer {
 	r.tb.Helper()
-	got := must(poolnode.Parse(must(r.ask(block))))
+	got := must.Get(poolnode.Parse(must.Get(r.ask(block))))
 	if !maps.Equal(got.Weights, want) {
 		r.tb.Fatalf("weights of %v = %v, want %v", block, got.Weights, want)
 	}
@@ -143,7 +139,7 @@ func hashOf(n int) chainhash.Hash { return chainhash.HashH(bigEndian(uint64(n)))
 
 func minerOf(n int) string {
 	hash := hashOf(n)
-	return must(bitcoin.EncodeAddress(bitcoin.Regtest, append([]byte{0, 20}, hash[:20]...)))
+	return must.Get(bitcoin.EncodeAddress(bitcoin.Regtest, append([]byte{0, 20}, hash[:20]...)))
 }
 
 // line returns share number n as ckpool logs it for the first job. Its time is n milliseconds into the year 2000.
@@ -175,7 +171,7 @@ func TestRecordingGivesTheRecordedWeightsAndThePage(t *testing.T) {
 	wantOnPage := []string{"cannot be paid", "nerdminer", "&lt;script&gt;"}
 	for _, height := range []int{21, 124, 126} {
 		r.block = recordedBlock(height)
-		want := must(poolnode.Parse(must(os.ReadFile(fmt.Sprintf("testdata/answer-%d.json", height)))))
+		want := must.Get(poolnode.Parse(must.Get(os.ReadFile(fmt.Sprintf("testdata/answer-%d.json", height)))))
 		sums := make(map[string]uint64)
 		for login, work := range want.Weights {
 			sums[r.addressOf(login)] += work
@@ -183,7 +179,7 @@ func TestRecordingGivesTheRecordedWeightsAndThePage(t *testing.T) {
 		r.height = int32(height)
 		got := r.wantWeights(r.block.BlockHash(), sums)
 		reward := pool.Reward{Network: bitcoin.Regtest, Outputs: r.block.Transactions[0].TxOut}
-		table := must(reward.Credit(got.Shares))
+		table := must.Get(reward.Credit(got.Shares))
 		credit := table.Find(pool.ParseAccount(bitcoin.Regtest, recordedMiner)).Amount
 		wantOnPage = append(wantOnPage, fmt.Sprint("Block ", height), fmt.Sprintf("%.8f BTC", float64(credit)/1e8))
 	}
@@ -388,7 +384,7 @@ func TestDamagedLogGivesAReasonAndNoWeights(t *testing.T) {
 
 			server := httptest.NewServer(r.Handler())
 			defer server.Close()
-			probed := fmt.Sprint(must(poolnode.HTTP(server.URL + "/weights/{block}")).Probe(t.Context()))
+			probed := fmt.Sprint(must.Get(poolnode.HTTP(server.URL + "/weights/{block}")).Probe(t.Context()))
 			for _, got := range []string{probed, r.get("/")} {
 				if !strings.Contains(got, "0.sharelog "+reason) || strings.Contains(got, "127.0.0.1") {
 					t.Errorf("a member or a miner sees %q, want the file and the reason, and nothing of the log", got)

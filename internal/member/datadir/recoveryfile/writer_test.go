@@ -12,21 +12,15 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/durable"
 	"github.com/frostfed/frostfed/recovery"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 func load(t *testing.T, name string) ([]byte, *recovery.File) {
 	t.Helper()
 	text, err := os.ReadFile("../../../../recovery/testdata/" + name)
-	must(t, err)
+	must.Do(t, err)
 	file, err := recovery.Parse(text)
-	must(t, err)
+	must.Do(t, err)
 	return text, file
 }
 
@@ -41,7 +35,7 @@ func wantContent(t *testing.T, path string, want []byte, what string) {
 func save(t *testing.T, dir, copyPath string, file *recovery.File) Status {
 	t.Helper()
 	w := NewWriter(dir, copyPath, slog.New(slog.DiscardHandler))
-	must(t, w.Save(file))
+	must.Do(t, w.Save(file))
 	passed := make(chan struct{})
 	w.wake <- passed // on a slow disk, Save has not waited for the copy
 	<-passed
@@ -90,7 +84,7 @@ func TestBadCopyPathIsReportedButDoesNotFailTheSave(t *testing.T) {
 	dir := t.TempDir()
 	_, file := load(t, "older.json")
 	link := filepath.Join(t.TempDir(), "link")
-	must(t, os.Symlink(dir, link))
+	must.Do(t, os.Symlink(dir, link))
 	for copyPath, want := range map[string]error{
 		filepath.Join(t.TempDir(), "unmounted", "copy.json"): fs.ErrNotExist,
 		filepath.Join(link, "copy.json"):                     ErrInside,
@@ -122,9 +116,9 @@ func TestHangingCopyDoesNotBlockTheMember(t *testing.T) {
 		}()
 		_, older := load(t, "older.json")
 		text, newer := load(t, "recovery.json")
-		must(t, w.Save(older))
+		must.Do(t, w.Save(older))
 		isHanging <- <-isHanging
-		must(t, w.Save(newer))
+		must.Do(t, w.Save(newer))
 		wantContent(t, filepath.Join(dir, Name), text, "the newer file")
 		if w.Status().CopyErr == nil {
 			t.Error("the status shows a current copy, want a failure")
