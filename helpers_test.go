@@ -162,7 +162,8 @@ func awaitProposals(t *testing.T, c *frostfedtest.Cluster, name, text string, co
 	kit.Eventually(t, "the proposals are open", func(ctx context.Context) error {
 		open, err := c.Server(name).Client().ListProposals(ctx, &pb.ListProposalsRequest{Filter: "state = STATE_OPEN"})
 		isOther := func(p *pb.Proposal) bool { return !strings.Contains(p.Description, text) }
-		if proposals = slices.DeleteFunc(open.GetProposals(), isOther); err == nil && len(proposals) != count {
+		proposals = slices.DeleteFunc(open.GetProposals(), isOther)
+		if err == nil && len(proposals) != count {
 			return fmt.Errorf("open proposals = %+v, want %d", proposals, count)
 		}
 		return err

@@ -113,7 +113,7 @@ func witnessScript(words []byte, checksum bech32.Version) ([]byte, error) {
 	switch size := len(program); {
 	case err != nil:
 		return nil, errors.New("has invalid padding")
-	case size < 2 || size > 40 || version == 0 && size != 20 && size != 32:
+	case size < 2 || size > 40 || (version == 0 && size != 20 && size != 32):
 		return nil, fmt.Errorf("has a program of %d bytes, which witness version %d does not allow", size, version)
 	case (version == 0) != (checksum == bech32.Version0):
 		return nil, fmt.Errorf("has the wrong kind of checksum for witness version %d (BIP 350)", version)

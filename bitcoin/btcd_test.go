@@ -124,7 +124,9 @@ func TestVectorsTaprootOfBitcoinCore(t *testing.T) {
 	dir := filepath.Join(vectortest.PackageDir(t, "github.com/btcsuite/btcd/txscript/v2"), "data", "taproot-ref")
 	pattern, wantKeyPaths, wantScriptPaths := "[01]*", 6, 256
 	if level.AtLeast(level.CI) {
-		pattern, wantKeyPaths, wantScriptPaths = "*", 54, 1987
+		pattern = "*"
+		wantKeyPaths = 54
+		wantScriptPaths = 1987
 	}
 	files, err := fs.Glob(os.DirFS(dir), pattern)
 	if err != nil {

@@ -51,7 +51,8 @@ func descriptorChecksum(s string) (string, bool) {
 		}
 		feed(uint64(pos & 31))
 		group = group*3 + pos>>5
-		if size++; size == 3 {
+		size++
+		if size == 3 {
 			feed(uint64(group))
 			group, size = 0, 0
 		}

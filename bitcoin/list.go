@@ -85,7 +85,7 @@ func (l PayoutList) check() error {
 		if err := checkPayee(p.Script, p.Amount); err != nil {
 			return err
 		}
-		if i > 0 && bytes.Compare(l.Payees[i-1].Script, p.Script) >= 0 || bytes.Equal(p.Script, l.Rest) {
+		if (i > 0 && bytes.Compare(l.Payees[i-1].Script, p.Script) >= 0) || bytes.Equal(p.Script, l.Rest) {
 			return ErrDuplicatePayee
 		}
 	}

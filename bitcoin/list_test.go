@@ -167,7 +167,7 @@ func TestParseAddressNetworks(t *testing.T) {
 			for to := Mainnet; to.Valid(); to++ {
 				again, _ := EncodeAddress(to, testScript(n)) // test networks share prefixes
 				_, err := ParseAddress(to, s)
-				if again == s && err != nil || again != s && !errors.Is(err, ErrNetwork) {
+				if (again == s && err != nil) || (again != s && !errors.Is(err, ErrNetwork)) {
 					t.Errorf("%v address %s on %v: %v, want ErrNetwork only for another prefix", from, s, to, err)
 				}
 			}

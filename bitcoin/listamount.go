@@ -65,7 +65,7 @@ func withoutExponent(s string) string {
 	whole, decimals, dot := strings.Cut(mantissa, ".")
 	shift, err := strconv.Atoi(exponent)
 	if err != nil || shift < 1 || shift > unitBTC.decimals ||
-		len(whole) != 1 || !isDigits(whole) || dot && !isDigits(decimals) {
+		len(whole) != 1 || !isDigits(whole) || (dot && !isDigits(decimals)) {
 		return s
 	}
 	return "0." + strings.Repeat("0", shift-1) + whole + decimals

@@ -90,7 +90,7 @@ func (c *csvList) preamble(line int, row []string) bool {
 	case len(row) == 2 && !is(0, "id") && (strings.ContainsAny(row[1], "0123456789!") || isRest(row[1])):
 		c.columns = 2
 		return false
-	case (len(row) == 2 || len(row) == 3 && is(2, "label")) && is(0, "address"):
+	case (len(row) == 2 || (len(row) == 3 && is(2, "label"))) && is(0, "address"):
 		if u, ok := columnUnits[strings.ToLower(row[1])]; ok {
 			c.columns, c.unit = len(row), u
 			return true

@@ -117,7 +117,8 @@ func (p *listParser) amount(line int, u unit, text string) Sat {
 // add validates one row and adds it to the list. An amount of 0 means that the amount was invalid and has already been
 // reported. The address is checked in that case too.
 func (p *listParser) add(line int, addr string, amount Sat, label string) {
-	if p.rows++; p.rows > MaxPayees {
+	p.rows++
+	if p.rows > MaxPayees {
 		p.stop(line, fmt.Errorf("%w: at most %d fit into a transaction", ErrTooManyPayees, MaxPayees))
 		return
 	}

@@ -62,7 +62,7 @@ func (j *jsonList) document() {
 			amount, ok := numberText(value)
 			// A field such as "note": "week 47" must not make the whole file count as a sendmany.
 			_, isText := value.(string)
-			if !ok || isText && len(key) < minAddressLength || known["payouts"] {
+			if !ok || (isText && len(key) < minAddressLength) || known["payouts"] {
 				j.bad("unknown key %s, or an address without an amount", quote(key))
 				return
 			}
@@ -81,7 +81,7 @@ func (j *jsonList) payout() {
 	j.elements(func() {
 		key, _ := j.token().(string)
 		switch {
-		case seen[key] || key != "address" && key != "sats" && key != "label":
+		case seen[key] || (key != "address" && key != "sats" && key != "label"):
 			j.bad("unknown or repeated key %s", quote(key))
 			j.scalar()
 		case key == "address":

@@ -26,7 +26,8 @@ func TestListPaysTheRestInEveryForm(t *testing.T) {
 			t.Errorf("decoded list = %+v, %v; want it with its rest", back, err)
 		}
 		without := list
-		if without.Rest = nil; without.Hash() == list.Hash() {
+		without.Rest = nil
+		if without.Hash() == list.Hash() {
 			t.Error("the list has the same hash without its rest")
 		}
 	}

@@ -129,7 +129,7 @@ func (p *PSBT) checkParents() error {
 		if in.NonWitnessUtxo == nil {
 			continue
 		}
-		if out := p.parentOutput(i); out == nil || in.WitnessUtxo != nil && !equalOutputs(out, in.WitnessUtxo) {
+		if out := p.parentOutput(i); out == nil || (in.WitnessUtxo != nil && !equalOutputs(out, in.WitnessUtxo)) {
 			return fmt.Errorf("input %d contradicts its previous transaction", i)
 		}
 	}

@@ -66,7 +66,8 @@ func readPSBTMap(r *bytes.Reader, data []byte) (psbtMap, error) {
 		if err != nil {
 			return nil, err
 		}
-		if m = append(m, [2][]byte{key, value}); len(m) > maxPSBTFields {
+		m = append(m, [2][]byte{key, value})
+		if len(m) > maxPSBTFields {
 			return nil, errPSBTFields
 		}
 	}
@@ -97,7 +98,7 @@ func (m *psbtMap) take(kind byte, size int) (value []byte, err error) {
 		switch {
 		case len(field[0]) != 1 || field[0][0] != kind:
 			rest = append(rest, field)
-		case value != nil || size != anySize && len(field[1]) != size:
+		case value != nil || (size != anySize && len(field[1]) != size):
 			return nil, fmt.Errorf("field %#x is repeated or has the wrong size", kind)
 		default:
 			value = field[1] // an empty value is not nil
@@ -197,7 +198,7 @@ func notVersion0(p *psbt.Packet) error {
 			continue
 		}
 		if len(u.Key) == 1 && (u.Key[0] == globalVersion ||
-			u.Key[0] >= globalTxVersion && u.Key[0] <= globalModifiable) {
+			(u.Key[0] >= globalTxVersion && u.Key[0] <= globalModifiable)) {
 			return fmt.Errorf("it is of version 0 and has field %#x of version 2", u.Key[0])
 		}
 	}
@@ -267,7 +268,9 @@ func (l *lockTimes) add(time, height []byte) error {
 	if time == nil && height == nil {
 		return nil
 	}
-	l.some, l.noTime, l.noHeight = true, l.noTime || time == nil, l.noHeight || height == nil
+	l.some = true
+	l.noTime = l.noTime || time == nil
+	l.noHeight = l.noHeight || height == nil
 	if time != nil {
 		t := binary.LittleEndian.Uint32(time)
 		if t < txscript.LockTimeThreshold {

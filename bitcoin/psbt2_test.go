@@ -97,12 +97,14 @@ func TestPSBTVersion2Vectors(t *testing.T) {
 		want, name, data := f[0], f[1], []byte(f[2])
 		p, err := DecodePSBT(data)
 		if want == "invalid" {
-			if invalid++; !errors.Is(err, ErrPSBT) {
+			invalid++
+			if !errors.Is(err, ErrPSBT) {
 				t.Errorf("decoding the invalid vector %s: error %v, want ErrPSBT", name, err)
 			}
 			continue
 		}
-		if valid++; err != nil || want != "valid" && want != strconv.Itoa(int(p.Tx().LockTime)) {
+		valid++
+		if err != nil || (want != "valid" && want != strconv.Itoa(int(p.Tx().LockTime))) {
 			t.Errorf("%s: %v, want lock time %s", name, err, want)
 		}
 	}
@@ -139,7 +141,7 @@ func TestPSBTVersion2LockTime(t *testing.T) {
 			}
 		}
 		p, err := DecodePSBT(v.bytes())
-		if r.want == 0 && !errors.Is(err, ErrPSBT) || r.want != 0 && (err != nil || p.Tx().LockTime != r.want) {
+		if (r.want == 0 && !errors.Is(err, ErrPSBT)) || (r.want != 0 && (err != nil || p.Tx().LockTime != r.want)) {
 			t.Errorf("%s: %v, want %d", r.name, err, r.want)
 		}
 	}

@@ -47,7 +47,8 @@ func (f *keyFinder) named(in *psbt.PInput) ([]ownKey, error) {
 	keys, fingerprint := []ownKey{{TweakedKey: TweakedKey{point: f.root.node.point}}}, f.root.Fingerprint()
 	ours := binary.LittleEndian.Uint32(fingerprint[:])
 	guess := func(path []uint32, public []byte) {
-		if f.guesses++; f.guesses <= MaxPSBTSignatures {
+		f.guesses++
+		if f.guesses <= MaxPSBTSignatures {
 			tried, _ := f.follow(path, public)
 			keys = append(keys, tried...)
 		}
@@ -57,7 +58,8 @@ func (f *keyFinder) named(in *psbt.PInput) ([]ownKey, error) {
 			guess(d.Bip32Path, d.XOnlyPubKey)
 			continue
 		}
-		if f.derivations++; f.derivations > MaxPSBTSignatures {
+		f.derivations++
+		if f.derivations > MaxPSBTSignatures {
 			return nil, fmt.Errorf("more than %d derivations name this key", MaxPSBTSignatures)
 		}
 		tried, ok := f.follow(d.Bip32Path, d.XOnlyPubKey)
@@ -81,7 +83,8 @@ func (f *keyFinder) follow(path []uint32, public []byte) (tried []ownKey, ok boo
 	}
 	for ; start <= len(path); start++ {
 		if len(tried) > 0 && start < len(path) { // the caller counts the first, and the root costs nothing
-			if f.retries++; f.retries > MaxPSBTSignatures {
+			f.retries++
+			if f.retries > MaxPSBTSignatures {
 				continue
 			}
 		}
@@ -120,7 +123,8 @@ func (f *keyFinder) search(in *psbt.PInput, script []byte) (keys []ownKey, err e
 	for _, leaf := range in.TaprootLeafScript {
 		keys = append(keys, pushedKeys(leaf.Script, f.searched)...)
 	}
-	if f.derivations += len(keys); f.derivations > 2*MaxPSBTSignatures {
+	f.derivations += len(keys)
+	if f.derivations > 2*MaxPSBTSignatures {
 		return nil, fmt.Errorf("our keys occur more than %d times", 2*MaxPSBTSignatures)
 	}
 	return keys, nil

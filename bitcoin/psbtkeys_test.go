@@ -47,7 +47,8 @@ func TestKeyIsRecognizedHoweverAWalletWritesIt(t *testing.T) {
 					}
 					signed := noError(p.WithSignatures(slots, signSlots(slots)))
 					var final struct{ Complete bool }
-					if n.call(&final, "finalizepsbt", base64.StdEncoding.EncodeToString(signed)); !final.Complete {
+					n.call(&final, "finalizepsbt", base64.StdEncoding.EncodeToString(signed))
+					if !final.Complete {
 						t.Error("the node cannot finalize the signed PSBT")
 					}
 				})

@@ -122,7 +122,8 @@ func newSlotFinder(p *PSBT, root Root) (*slotFinder, error) {
 	f := &slotFinder{psbt: p, keys: keyFinder{root: root}, prevouts: txscript.NewMultiPrevOutFetcher(nil)}
 	spent := make([]*wire.TxOut, len(p.Tx().TxIn))
 	for i, in := range p.Tx().TxIn {
-		if spent[i] = p.Spent(i); spent[i] == nil {
+		spent[i] = p.Spent(i)
+		if spent[i] == nil {
 			spent[i] = new(wire.TxOut)
 			f.incomplete = fmt.Errorf("input %d lacks the output that it spends, which utxoupdatepsbt can add", i)
 		}
@@ -211,7 +212,8 @@ func (f *slotFinder) add(i int, key ownKey, leaf []byte) error {
 	if len(f.slots) == MaxPSBTSignatures {
 		return fmt.Errorf("the PSBT needs more than %d signatures", MaxPSBTSignatures)
 	}
-	if f.leafBytes += len(leaf); f.leafBytes > maxSignedLeafBytes {
+	f.leafBytes += len(leaf)
+	if f.leafBytes > maxSignedLeafBytes {
 		return fmt.Errorf("the leaves of all signatures have more than %d bytes together", maxSignedLeafBytes)
 	}
 	if f.incomplete != nil && hashType&txscript.SigHashAnyOneCanPay == 0 {

@@ -39,7 +39,8 @@ func (c *Cluster) Deposit(name string) wire.OutPoint { return c.deposits[name] }
 func (c *Cluster) lockFoundersBonds() {
 	c.t.Helper()
 	for i, name := range c.names {
-		if c.deposit(name); (i+1)%maxUnconfirmed == 0 {
+		c.deposit(name)
+		if (i+1)%maxUnconfirmed == 0 {
 			c.Mine(1)
 		}
 	}
@@ -79,7 +80,8 @@ func (c *Cluster) confirmReturns() {
 		return
 	}
 	returns, err := funds.WalletOf(c.oldest()).Unconfirmed(c.t.Context())
-	if c.check("list the unconfirmed payments", err); len(returns) > 0 {
+	c.check("list the unconfirmed payments", err)
+	if len(returns) > 0 {
 		c.AwaitBroadcast()
 		c.Mine(1)
 	}

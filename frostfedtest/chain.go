@@ -213,7 +213,8 @@ func (c *Cluster) AwaitBroadcast() []*wire.MsgTx {
 	for {
 		txs, err := funds.WalletOf(member).Unconfirmed(c.t.Context())
 		c.check("list the unconfirmed payments", err)
-		if txs = withoutChildren(txs); len(txs) > 0 && !slices.ContainsFunc(txs, isMissing) {
+		txs = withoutChildren(txs)
+		if len(txs) > 0 && !slices.ContainsFunc(txs, isMissing) {
 			return txs
 		}
 		if !repeat.Pause(ctx, pollInterval) {

@@ -20,7 +20,9 @@ const bondAmount = 1_000_000
 // shortBonds returns terms under which an owner can exit after 40 blocks.
 func shortBonds() funds.BondTerms {
 	terms := funds.DefaultBondTerms(bondAmount)
-	terms.Delay, terms.DepositDelay, terms.Renewal = 40, 40, 30
+	terms.Delay = 40
+	terms.DepositDelay = 40
+	terms.Renewal = 30
 	return terms
 }
 

@@ -122,7 +122,9 @@ func TestSpendKeepsEveryField(t *testing.T) {
 
 func TestLedgerEntryKeepsEveryField(t *testing.T) {
 	row := funds.LedgerRow{Address: "address", Label: "label", Retired: true}
-	row.Number, row.IsReversal, row.Names = 1, true, []string{"ann", "ben"}
+	row.Number = 1
+	row.IsReversal = true
+	row.Names = []string{"ann", "ben"}
 	row.Entry = wallet.Entry{
 		Account: hub.Name, Kind: hub.KindWill, In: 2, Out: 3, Fee: 4,
 		TxID: chainhash.Hash{5}, Height: 6, Time: 7, Reference: "may",

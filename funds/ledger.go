@@ -106,7 +106,9 @@ func newLedgerEntry(r funds.LedgerRow) LedgerEntry {
 		Reference: r.Reference, Label: r.Label, Approvers: slices.Clone(r.Names), Retired: r.Retired,
 	}
 	if r.IsReversal {
-		e.In, e.Out, e.Fee = -e.In, -e.Out, -e.Fee
+		e.In = -e.In
+		e.Out = -e.Out
+		e.Fee = -e.Fee
 	}
 	if r.Time != 0 {
 		e.Time = time.Unix(r.Time, 0)

@@ -102,7 +102,8 @@ func TestMemberForwardsPastARelayThatTrickles(t *testing.T) {
 		bad.behaviour.Store(int32(trickles))
 		defer bad.behaviour.Store(int32(carries))
 		alice.machine.Send(now, protocols.Envelope{To: bob.ID(), Protocol: protocols.Log, Body: make([]byte, 300_000)})
-		if runAMinute(); bob.received != 1 {
+		runAMinute()
+		if bob.received != 1 {
 			t.Fatal("the message has not arrived after a minute")
 		}
 		t.Logf("the message took %d ms", now-60_000)

@@ -50,7 +50,8 @@ func TestClockIsReportedOnEachConnectionUnlessDelayed(t *testing.T) {
 		want  int
 	}{{0, 0, 0}, {1, maxClockRoundTrip + 1, 0}, {1, 0, 1}, {1, 0, 1}, {2, 0, 2}} {
 		l.reported, l.rtt = c.epoch, c.rtt
-		if h.noteClock(t.Context(), l, 1, time.UnixMilli(1)); len(l.inbox) != c.want {
+		h.noteClock(t.Context(), l, 1, time.UnixMilli(1))
+		if len(l.inbox) != c.want {
 			t.Fatalf("%d events after %+v", len(l.inbox), c)
 		}
 	}

@@ -34,7 +34,8 @@ func wantPromptClose(t *testing.T, n *node, asked <-chan struct{}) {
 		t.Fatal("no request has arrived")
 	}
 	began := time.Now()
-	if n.stop(); time.Since(began) > drainTimeout {
+	n.stop()
+	if time.Since(began) > drainTimeout {
 		t.Errorf("Close took %v, want at most %v", time.Since(began), drainTimeout)
 	}
 }

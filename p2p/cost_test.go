@@ -165,7 +165,8 @@ func TestMemoryOfNonMembers(t *testing.T) {
 		if conns < 30 {
 			t.Errorf("non-members have only %d connections", conns)
 		}
-		if held += nonMembersMemory(len(ids)); held > bounds.NonMembersMemory {
+		held += nonMembersMemory(len(ids))
+		if held > bounds.NonMembersMemory {
 			t.Errorf("non-members can have a member hold %d MiB, want at most %d", held>>20,
 				bounds.NonMembersMemory>>20)
 		}
@@ -195,7 +196,8 @@ func TestMemoryOfOneMember(t *testing.T) {
 		if held < len(Channels())*maxQueueBytes/2 {
 			t.Errorf("only %d bytes wait for a member that does not read", held)
 		}
-		if held += unread; held > bounds.MemberConnection {
+		held += unread
+		if held > bounds.MemberConnection {
 			t.Errorf("a member can have another one hold %d MiB, want at most %d", held>>20,
 				bounds.MemberConnection>>20)
 		}

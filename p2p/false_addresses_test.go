@@ -93,7 +93,9 @@ func TestUnresponsiveFalseAddressesDoNotCrowdOutTheTrueAddress(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		closeRouters(t)
 		bobs := atHome(t, 1, 2)
-		bobs.Members, bobs.Listen, bobs.PublicNetwork = nil, []string{"/ip4/51.1.0.1/tcp/9470"}, false
+		bobs.Members = nil
+		bobs.Listen = []string{"/ip4/51.1.0.1/tcp/9470"}
+		bobs.PublicNetwork = false
 		alices := atHome(t, 0, 2)
 		alices.Members, alices.PublicNetwork = nil, false
 		bob, alice := start(t, bobs), start(t, alices)

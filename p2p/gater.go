@@ -60,10 +60,10 @@ func (g gater) InterceptAccept(from network.ConnMultiaddrs) bool {
 func (g gater) InterceptAddrDial(id peer.ID, a ma.Multiaddr) bool {
 	_, err := manet.ToIP(a)
 	isName := err != nil
-	if _, circuit := peers.RelayOf(a); g.local || circuit || !isName && manet.IsPublicAddr(a) {
+	if _, circuit := peers.RelayOf(a); g.local || circuit || (!isName && manet.IsPublicAddr(a)) {
 		return true
 	}
-	ok := g.h.find.IsTrustedAddr(id, a) || isName && manet.IsPublicAddr(a) && g.h.find.NamesRelay(id, a)
+	ok := g.h.find.IsTrustedAddr(id, a) || (isName && manet.IsPublicAddr(a) && g.h.find.NamesRelay(id, a))
 	if !ok {
 		g.h.metrics.limited.WithLabelValues("private_address").Inc()
 	}

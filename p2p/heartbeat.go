@@ -103,10 +103,13 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 		h.paths.Improve(ctx, l.id, h.find.Addrs(l.id), rtt, &l.upkeep) // before the reset, which can block
 		wait := h.timing.heartbeat
 		if err == nil {
-			l.misses, failures, answered = 0, 0, true
+			l.misses = 0
+			failures = 0
+			answered = true
 		} else {
 			l.noteError(err)
-			if out.reset(); isLate {
+			out.reset()
+			if isLate {
 				continue
 			}
 			// A peer can stop serving this node and keep the connection. Either it has removed this node from its
@@ -205,7 +208,8 @@ func (o *outbound) pingWhileAlive(ctx context.Context, seq uint64) (status byte,
 			return status, date, err
 		case <-time.After(o.h.timeout(o.l, o.h.timing.answer)):
 		}
-		if o.l.countMiss(start); o.l.misses >= maxMisses || ctx.Err() != nil || o.h.paths.Replaced(o.s.Conn()) {
+		o.l.countMiss(start)
+		if o.l.misses >= maxMisses || ctx.Err() != nil || o.h.paths.Replaced(o.s.Conn()) {
 			_ = o.s.SetDeadline(time.Now()) // fails only if the stream has ended, which also ends ping
 			<-done
 			return status, date, err
@@ -248,7 +252,8 @@ func (o *outbound) ping(seq uint64) (status byte, date int64, err error) {
 		}
 		return 0, 0, fmt.Errorf("await heartbeat: %w", err)
 	}
-	if status = pong[8]; binary.BigEndian.Uint64(pong[:]) != seq || status > statusCloned {
+	status = pong[8]
+	if binary.BigEndian.Uint64(pong[:]) != seq || status > statusCloned {
 		return 0, 0, errHeartbeat
 	}
 	return status, int64(binary.BigEndian.Uint64(pong[9:]) & dateMask), nil
@@ -343,7 +348,8 @@ func (in *instances) cloned() bool { return in.returns >= cloneReturns }
 
 func (in *instances) observe(instance [instanceSize]byte) {
 	if instance == in.current {
-		if in.run++; in.run >= stableRun {
+		in.run++
+		if in.run >= stableRun {
 			in.returns = 0
 		}
 		return

@@ -135,7 +135,7 @@ func TestNewRefuses(t *testing.T) {
 				h.Close()
 				t.Fatal("New succeeded, want an error")
 			}
-			if test.want != nil && !errors.Is(err, test.want) || !strings.Contains(err.Error(), test.text) {
+			if (test.want != nil && !errors.Is(err, test.want)) || !strings.Contains(err.Error(), test.text) {
 				t.Fatalf("unexpected result: error %v", err)
 			}
 		})

@@ -39,7 +39,10 @@ func newWideArea(t *testing.T, n int) *wideArea {
 	for i, id := range w.ids {
 		cfg := config(t, fmt.Sprint("member", i), w.ids)
 		cfg.timing, cfg.AllowLoopback = defaultTiming, false
-		cfg.Listen, cfg.MemberAddrs, cfg.AddrRecords, cfg.Federation = addrs[id], addrs, testRecords{id}, [32]byte{1}
+		cfg.Listen = addrs[id]
+		cfg.MemberAddrs = addrs
+		cfg.AddrRecords = testRecords{id}
+		cfg.Federation = [32]byte{1}
 		w.configs = append(w.configs, cfg)
 		w.switchOn(i)
 	}
@@ -103,7 +106,8 @@ func TestIdleTrafficOfSixteenMembers(t *testing.T) {
 			w.idle(10 * time.Minute)
 			got, lookups := w.idle(span)
 			t.Logf("%s: a member sends %.1f MB a day; %d look-ups in %v", what, float64(got)/1e6, lookups, span)
-			if most -= bounds.IdleCore; got > most {
+			most -= bounds.IdleCore
+			if got > most {
 				t.Errorf("%s: a member sends %d bytes a day, want at most %d", what, got, most)
 			}
 		}
@@ -240,7 +244,8 @@ func TestMemberThatAnswersLateKeepsItsConnectionWhileItSends(t *testing.T) {
 		w := newWideArea(t, 2)
 		alice, bob := w.nodes[0], w.nodes[1]
 		conn := ignorePings(bob, alice)
-		if sendFor(4*maxPongWait, bob, alice); conn.IsClosed() {
+		sendFor(4*maxPongWait, bob, alice)
+		if conn.IsClosed() {
 			t.Error("alice has closed the connection, although bob's frames arrive")
 		}
 		// Bob must really fall silent, because his own pings are signs of life too.
@@ -264,7 +269,8 @@ func TestRelayThatCarriesLittleAndNoPongIsLeft(t *testing.T) {
 		alice, bob := member("alice"), member("bob")
 		<-time.After(time.Minute)
 		ignorePings(bob, alice)
-		if sendFor(4*maxPongWait, bob, alice); counter(t, alice.metrics.relays.WithLabelValues("slow")) == 0 {
+		sendFor(4*maxPongWait, bob, alice)
+		if counter(t, alice.metrics.relays.WithLabelValues("slow")) == 0 {
 			t.Error("alice has not left the relay")
 		}
 	})

@@ -186,7 +186,8 @@ func (l *link) setBusy() {
 func (l *link) countMiss(start time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.misses++; l.lastSeen.After(start) || l.lastRead.After(start) {
+	l.misses++
+	if l.lastSeen.After(start) || l.lastRead.After(start) {
 		l.misses = 0
 	}
 }

@@ -33,7 +33,9 @@ const password = "the code"
 func founderConfig(t *testing.T, i int, seeds ...string) Config {
 	cfg := config(t, fmt.Sprint("founder-", i), nil, seeds...)
 	moveTo(t, &cfg, netip.AddrFrom4([4]byte{127, 200, byte(i), 1}))
-	cfg.Lobby, cfg.Capacity, cfg.timing = true, 32, defaultTiming
+	cfg.Lobby = true
+	cfg.Capacity = 32
+	cfg.timing = defaultTiming
 	return cfg
 }
 
@@ -167,7 +169,8 @@ func TestNonMembersCannotKeepFoundersOut(t *testing.T) {
 					founder := start(t, founderConfig(t, i))
 					wg.Go(func() {
 						err := enter(t, founder, meeting)
-						if time.Sleep(time.Second); err == nil {
+						time.Sleep(time.Second)
+						if err == nil {
 							_, err = founder.Ask(t.Context(), meeting.ID(), nil, FoundProtocol, []byte(password))
 						}
 						if err != nil {

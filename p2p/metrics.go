@@ -90,7 +90,8 @@ func newMetrics(h *Host) *metrics {
 
 // register adds the metrics to reg. It must be called after the host exists, because a scrape reads from the host.
 func (m *metrics) register(reg prometheus.Registerer) error {
-	if m.reg = reg; reg == nil {
+	m.reg = reg
+	if reg == nil {
 		return nil
 	}
 	for i, c := range m.all {

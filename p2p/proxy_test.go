@@ -67,7 +67,9 @@ func proxied(t *testing.T, p Proxy, name string, members []peer.ID, seeds ...str
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg.Listen, cfg.Proxy, cfg.resolver = nil, p, resolver
+	cfg.Listen = nil
+	cfg.Proxy = p
+	cfg.resolver = resolver
 	return cfg
 }
 

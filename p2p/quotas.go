@@ -67,7 +67,7 @@ func (q *quotas) OpenConnection(
 		return c, nil // for an outbound connection, libp2p calls SetPeer at once
 	}
 	// The lobby of a seed node handles only TCP sockets, and members keep their own quota for handshakes.
-	c.visitor = q.lobby != nil && (!q.isSeed() || usefd && !q.isKnownSubnet(remote))
+	c.visitor = q.lobby != nil && (!q.isSeed() || (usefd && !q.isKnownSubnet(remote)))
 	if c.visitor {
 		c.own = rate.NewLimiter(seedOwnBytes, lobbyBytes)
 		return c, nil
@@ -167,7 +167,7 @@ func (c *connScope) SetPeer(id peer.ID) error {
 	case c.visitor:
 		c.q.lobby.identify(c, id)
 	}
-	if c.q.isMember(id) || c.q.lobby != nil && !c.q.isSeed() {
+	if c.q.isMember(id) || (c.q.lobby != nil && !c.q.isSeed()) {
 		remote = nil // many peers may share an IP address, and the limits per peer are sufficient
 	}
 	scope, err := c.limits(id).OpenConnection(c.dir, c.usefd, remote)
@@ -287,7 +287,8 @@ func (s socket) Read(b []byte) (int, error) {
 		}
 		limit = c.q.bytes
 	case c.visitor:
-		if c.received += max(n, readCost); c.received > lobbyBytes {
+		c.received += max(n, readCost)
+		if c.received > lobbyBytes {
 			return 0, errLobbyBytes
 		}
 		return n, err

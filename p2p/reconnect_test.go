@@ -281,7 +281,8 @@ func TestPeerThatClosesAtOnceIsDialedWithBackOff(t *testing.T) {
 		came := 0 // notifications come one at a time
 		open := make(chan struct{})
 		bob.Network().Notify(&network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
-			switch came++; {
+			came++
+			switch {
 			case came == 1:
 				began = time.Now()
 				fallthrough
@@ -329,7 +330,8 @@ func TestCloseOutlastsLateIdentifications(t *testing.T) {
 		case <-time.After(patience):
 		}
 	}})
-	if alice.stop(); !emitted.Load() {
+	alice.stop()
+	if !emitted.Load() {
 		t.Error("events block while the host closes")
 	}
 }

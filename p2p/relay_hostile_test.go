@@ -209,7 +209,8 @@ func TestBadRelayIsLeft(t *testing.T) {
 						t.Fatal("the members stay on a relay that passes only a trickle")
 					}
 					alice.Send(bob.ID(), protocols.Log, make([]byte, 3_900))
-					if bob.Send(alice.ID(), protocols.Log, make([]byte, 3_900)); i >= 13 {
+					bob.Send(alice.ID(), protocols.Log, make([]byte, 3_900))
+					if i >= 13 {
 						<-time.After(4 * time.Second)
 					}
 				}

@@ -23,7 +23,9 @@ import (
 // configOfSeed returns the configuration of a seed node, with the limits and the timing of production.
 func configOfSeed(t *testing.T) Config {
 	cfg := config(t, "seed", nil)
-	cfg.Seed, cfg.Capacity, cfg.timing = true, protocols.MaxMembers, defaultTiming
+	cfg.Seed = true
+	cfg.Capacity = protocols.MaxMembers
+	cfg.timing = defaultTiming
 	return cfg
 }
 

@@ -53,7 +53,8 @@ func TestCircuitsOfOthersCannotSeparateMembers(t *testing.T) {
 						t.Fatalf("circuit %d: error %v, want to reach alice's limit", i, err)
 					}
 					util.NewDelimitedWriter(s).WriteMsg(connectTo(alice.self))
-					if time.Sleep(50 * time.Millisecond); c.relayFor != nil { // otherwise it keeps its place
+					time.Sleep(50 * time.Millisecond)
+					if c.relayFor != nil { // otherwise it keeps its place
 						s.Reset()
 					}
 				}

@@ -97,7 +97,8 @@ func fillThinLine(t *testing.T, isRelayed, isMutual bool) {
 		for range bursts {
 			for i := range frames {
 				p := Channels()[i%3]
-				if alice.Send(bob.ID(), p, body); isMutual {
+				alice.Send(bob.ID(), p, body)
+				if isMutual {
 					bob.Send(alice.ID(), p, body)
 				}
 			}
@@ -113,7 +114,8 @@ func fillThinLine(t *testing.T, isRelayed, isMutual bool) {
 		}
 		internetOf(t).Forget()
 		alice.Send(bob.ID(), protocols.Log, body)
-		if time.Sleep(20 * time.Second); alice.downs(bob) == 0 {
+		time.Sleep(20 * time.Second)
+		if alice.downs(bob) == 0 {
 			t.Error("a dead line is still up")
 		}
 	})

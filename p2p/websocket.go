@@ -100,7 +100,9 @@ func (cfg Config) newWebSocket(up transport.Upgrader, limits network.ResourceMan
 	opts := []websocket.Option{
 		websocket.WithHTTPHandler(http.NotFoundHandler()), // libp2p applies the next option only with a handler
 		websocket.WithHTTPServerConfig(func(s *http.Server) {
-			s.MaxHeaderBytes, s.ReadTimeout, s.WriteTimeout = maxHTTPHeader, httpTimeout, httpTimeout
+			s.MaxHeaderBytes = maxHTTPHeader
+			s.ReadTimeout = httpTimeout
+			s.WriteTimeout = httpTimeout
 			s.HTTP2 = &http.HTTP2Config{MaxConcurrentStreams: 1, MaxReadFrameSize: 16 << 10}
 			s.SetKeepAlivesEnabled(false)
 		}),

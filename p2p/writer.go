@@ -137,7 +137,8 @@ func (o *outbound) send(ctx context.Context, b []byte) error {
 
 func (o *outbound) try(ctx context.Context, b []byte) error {
 	for o.s == nil || !o.h.paths.AwaitCapacity(ctx, o.s.Conn(), len(b)) {
-		if o.move(); o.s != nil {
+		o.move()
+		if o.s != nil {
 			continue
 		}
 		start := time.Now()
@@ -176,7 +177,8 @@ func (o *outbound) writeAll(ctx context.Context, b []byte) error {
 		_ = s.SetWriteDeadline(time.Now()) // fails only if the stream has ended
 	})
 	_, err := s.Write(b)
-	if close(done); !watcher.Stop() {
+	close(done)
+	if !watcher.Stop() {
 		<-watched // otherwise the watcher could set its deadline during the next write
 	}
 	return err

@@ -191,7 +191,8 @@ func (u *UTXOReport) checkFiles(m Mirror, id AccountID) error {
 		return nil
 	}
 	r, err := findRow(m, u.Entry, id)
-	if u.Table = verdictOf(err); err != nil {
+	u.Table = verdictOf(err)
+	if err != nil {
 		return err
 	}
 	u.Amount = r.Amount

@@ -33,7 +33,8 @@ func Copy(from Mirror, to Store, entries []Entry) error {
 	count := 0
 	note := func(err error) {
 		if err != nil {
-			if count++; count <= maxCopyErrors {
+			count++
+			if count <= maxCopyErrors {
 				failures = append(failures, err)
 			}
 		}

@@ -95,7 +95,7 @@ func (r Reward) Credit(shares Shares) (Table, error) {
 	if int64(r.Index) >= int64(len(r.Outputs)) || !bitcoin.Sat(r.Outputs[r.Index].Value).Valid() {
 		return nil, fmt.Errorf("%w: output %d of the coinbase is missing or has no value", ErrShares, r.Index)
 	}
-	if r.Cut.BasisPoints > 10_000 || r.Cut.BasisPoints > 0 && !ScriptAccount(r.Cut.Script).Valid() {
+	if r.Cut.BasisPoints > 10_000 || (r.Cut.BasisPoints > 0 && !ScriptAccount(r.Cut.Script).Valid()) {
 		return nil, fmt.Errorf("%w: the federation's cut is above 100 %% or has no address", ErrShares)
 	}
 	if shares.Credits != nil {
@@ -259,7 +259,10 @@ func (c coinbase) compare(network bitcoin.Network, ids []AccountID, due []bitcoi
 		difference := max(paid-owed, owed-paid)
 		result.Total += difference
 		if difference > largest {
-			largest, worst, result.Paid, result.Due = difference, id, paid, owed
+			largest = difference
+			worst = id
+			result.Paid = paid
+			result.Due = owed
 		}
 	}
 	result.Account = worst.Text(network)

@@ -63,7 +63,8 @@ func TestCreditsEqualThoseOfTheReferenceImplementation(t *testing.T) {
 		}
 		var got, want Table
 		for i, out := range r.Outputs {
-			if r.Index = uint32(i); ScriptAccount(out.PkScript) == id(in.Hub) {
+			r.Index = uint32(i)
+			if ScriptAccount(out.PkScript) == id(in.Hub) {
 				table, err := r.Credit(shares)
 				if mismatch, ok := errors.AsType[*MismatchError](err); ok {
 					table = mismatch.Table // The vectors are about the split, and some of their coinbases cheat.
@@ -76,7 +77,8 @@ func TestCreditsEqualThoseOfTheReferenceImplementation(t *testing.T) {
 		for script, amount := range result {
 			want = Join(want, Table{{ID: id(script), Amount: amount}})
 		}
-		if checked++; !slices.Equal(got, want) {
+		checked++
+		if !slices.Equal(got, want) {
 			t.Errorf("%s: credits = %v, want %v", c.Case, got, want)
 		}
 	}

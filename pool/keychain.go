@@ -129,7 +129,8 @@ func readCharter(charter []byte) (bitcoin.Network, [][32]byte, error) {
 		codec.Bytes(c, 1, &networkName)
 		codec.List(c, 1, &founders, func(identity *[32]byte) {
 			var kind byte
-			if codec.Int(c, 1, &kind); kind == 2 { // the card has a signed refund address
+			codec.Int(c, 1, &kind)
+			if kind == 2 { // the card has a signed refund address
 				c.Large(1, &skipped)
 				c.Next(64, &skipped)
 			}

@@ -61,7 +61,8 @@ func PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.Height, te
 		share := equalShare(due, left)
 		for _, a := range due {
 			least, _ := Threshold(a.ID, rate)
-			if a.Amount = min(a.Amount, max(share, least), left, cmp.Or(l.Payee, left)); isWorthPaying(a) {
+			a.Amount = min(a.Amount, max(share, least), left, cmp.Or(l.Payee, left))
+			if isWorthPaying(a) {
 				payees, left = append(payees, a), left-a.Amount
 			}
 		}
@@ -118,7 +119,8 @@ func RebuildPayday(inputs []UTXO, payees Table) (*Payday, error) {
 		var remaining Table
 		for _, payee := range payees {
 			a := balances.Find(payee.ID)
-			if a.Amount = min(a.Amount, payee.Amount); a.Amount > 0 {
+			a.Amount = min(a.Amount, payee.Amount)
+			if a.Amount > 0 {
 				remaining = append(remaining, a)
 			}
 		}
@@ -146,7 +148,8 @@ func newPayday(inputs []UTXO, choose func(balances Table) []Account) (*Payday, e
 		// a carry of one satoshi could postpone that payee for ever.
 		left := payees[0]
 		left.Amount = poolDust - rest
-		if payees[0].Amount -= left.Amount; !payees[0].Payable() {
+		payees[0].Amount -= left.Amount
+		if !payees[0].Payable() {
 			return &Payday{Inputs: inputs, Carry: balances}, nil
 		}
 		carry = Join(carry, Table{left})
@@ -168,7 +171,8 @@ func (t Terms) maxOverhead(paid bitcoin.Sat) bitcoin.Sat {
 func withinPaydayLimits(payees []Account) []Account {
 	var size int64
 	for i, a := range payees {
-		if size += a.ID.outputSize(); i == MaxPaydayPayees || size > MaxPaydayOutputSize {
+		size += a.ID.outputSize()
+		if i == MaxPaydayPayees || size > MaxPaydayOutputSize {
 			return payees[:i]
 		}
 	}

@@ -24,7 +24,8 @@ func audit(t *testing.T, tx *Transaction, inputs ...UTXO) {
 	}
 	for i, out := range tx.Outputs {
 		value, script := bitcoin.Sat(tx.Tx.TxOut[i].Value), tx.Tx.TxOut[i].PkScript
-		if fee -= value; out.Kind == OutputAnchor {
+		fee -= value
+		if out.Kind == OutputAnchor {
 			continue
 		}
 		owner := ScriptAccount(poolKey.script())

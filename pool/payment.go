@@ -235,7 +235,8 @@ func (p *Payment) build(tx *wire.MsgTx, fee bitcoin.Sat) *Transaction {
 		if out.Kind != OutputCarry {
 			first := len(remaining)
 			for j, a := range out.Owners {
-				if a.Amount -= charges[j].Amount; a.Amount > 0 {
+				a.Amount -= charges[j].Amount
+				if a.Amount > 0 {
 					remaining = append(remaining, a)
 				}
 			}

@@ -107,7 +107,7 @@ func (s *Statement) Validate() error {
 		switch {
 		case i > 0 && bitcoin.CompareOutPoints(s.Entries[i-1].OutPoint, e.OutPoint) >= 0:
 			return invalidf("%v is repeated or out of order", e.OutPoint)
-		case !e.Value.Valid() || e.Height > 0 && e.Value > bitcoin.MaxMoney-sum:
+		case !e.Value.Valid() || (e.Height > 0 && e.Value > bitcoin.MaxMoney-sum):
 			return invalidf("%v has an impossible value", e.OutPoint)
 		case !txscript.IsPayToTaproot(e.Script):
 			return invalidf("%v is not a Taproot output", e.OutPoint)

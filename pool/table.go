@@ -65,7 +65,7 @@ func Join(tables ...Table) Table {
 	a, b := Join(tables[:len(tables)/2]...), Join(tables[len(tables)/2:]...)
 	joined := make(Table, 0, max(len(a), len(b)))
 	for len(a)+len(b) > 0 {
-		if len(a) == 0 || len(b) > 0 && b[0].ID < a[0].ID {
+		if len(a) == 0 || (len(b) > 0 && b[0].ID < a[0].ID) {
 			a, b = b, a
 		}
 		joined, a = joined.add(a[0]), a[1:]

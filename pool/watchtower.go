@@ -259,7 +259,7 @@ func (wt *Watchtower) Due(node Node, tip bitcoin.Height, rate bitcoin.SatPerKWU)
 	handled := make(map[wire.OutPoint]bool)
 	for _, e := range wt.state.kept {
 		failures = append(failures, wt.eachUnspent(node, tip, e, func(ref partRef, p *part, out *Unspent) {
-			if handled[ref.spends] || e.superseded && ref.spends == e.OutPoint {
+			if handled[ref.spends] || (e.superseded && ref.spends == e.OutPoint) {
 				return
 			}
 			handled[ref.spends] = true
@@ -277,7 +277,8 @@ func chooseOpen(ref partRef, p *part, confirmations uint32, rate bitcoin.SatPerK
 		if tx.TxIn[0].Sequence > confirmations {
 			continue
 		}
-		if chosen = tx; ref.fee(tx) >= rate.Fee(bitcoin.SignedWeight(tx)) {
+		chosen = tx
+		if ref.fee(tx) >= rate.Fee(bitcoin.SignedWeight(tx)) {
 			break
 		}
 	}
@@ -301,7 +302,7 @@ func (wt *Watchtower) eachUnspent(
 	var walk func(ref partRef) error
 	walk = func(ref partRef) error {
 		out, err := node.Output(ref.spends)
-		if err != nil || out == nil && ref.maxLevel == 0 {
+		if err != nil || (out == nil && ref.maxLevel == 0) {
 			return err
 		}
 		p, _, err := fetch(wt.store, ref.name, maxPartSize, ref.decode)

@@ -241,7 +241,8 @@ func TestHostileMirrorCannotSpoilWhatAnHonestMirrorDelivers(t *testing.T) {
 			t.Errorf("the watchtower accepts a changed %s", name)
 		}
 		mustPoll(t, wt, f.files)
-		if delete(store, watchtowerStateName); !maps.EqualFunc(store, f.files, bytes.Equal) {
+		delete(store, watchtowerStateName)
+		if !maps.EqualFunc(store, f.files, bytes.Equal) {
 			t.Errorf("after a mirror changed %s the watchtower's files differ from the federation's", name)
 		}
 	}
@@ -261,7 +262,8 @@ func TestWatchtowerLooksUpNoPagesOfAUTXOThatAPaydaySpent(t *testing.T) {
 	u := utxoOf(1, tableOf(450, each(50_000)))
 	_, wt, l, _ := keeping(t, u, Provisional)
 	delete(l.outputs, u.OutPoint)
-	if due(t, wt, l, 1); l.lookups != 1 {
+	due(t, wt, l, 1)
+	if l.lookups != 1 {
 		t.Errorf("the watchtower asked its node %d times, want once", l.lookups)
 	}
 }

@@ -31,7 +31,8 @@ func auditWill(t *testing.T, w *Will, u UTXO) {
 			t.Fatalf("transaction %d pays %d sat, want at least %d", i, tx.Fee, floor)
 		}
 		if tx.Outputs[0].Kind == OutputPayee {
-			if pages[in.OutPoint] = in.Table; len(tx.Outputs) != len(in.Table)+1 || 4*tx.Charges.Sum() > in.Value {
+			pages[in.OutPoint] = in.Table
+			if len(tx.Outputs) != len(in.Table)+1 || 4*tx.Charges.Sum() > in.Value {
 				t.Fatalf("rung %d leaves out a payee, or costs more than a quarter of its page", i)
 			}
 			continue
@@ -47,7 +48,7 @@ func auditWill(t *testing.T, w *Will, u UTXO) {
 	}
 	paid := NewTable(payees)
 	for _, a := range u.Table {
-		if len(paid) != len(payees) || a.Payable() && paid.Find(a.ID).Amount == 0 {
+		if len(paid) != len(payees) || (a.Payable() && paid.Find(a.ID).Amount == 0) {
 			t.Fatalf("an account is on two pages, or the payable account %v is on none", a)
 		}
 	}

@@ -42,7 +42,7 @@ const staleAfter = 10_000
 // lowers its bound.
 func (e *Estimate) Observe(now, rtt Time) {
 	fresh := Estimate{Measured: true, RTT: rtt, Deviation: rtt / 2, observedAt: now}
-	if !e.Measured || now-e.observedAt >= staleAfter && fresh.Bound() < e.Bound() {
+	if !e.Measured || (now-e.observedAt >= staleAfter && fresh.Bound() < e.Bound()) {
 		*e = fresh
 		return
 	}

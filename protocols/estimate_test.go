@@ -33,7 +33,8 @@ func TestStaleEstimateYieldsOnlyToAFasterRoundTrip(t *testing.T) {
 	} {
 		var e Estimate
 		e.Observe(5, 1000)
-		if e.Observe(5+c.age, c.rtt); e.RTT != c.want {
+		e.Observe(5+c.age, c.rtt)
+		if e.RTT != c.want {
 			t.Errorf("RTT after 1000 ms and, %d ms later, %d ms = %d ms, want %d ms", c.age, c.rtt, e.RTT, c.want)
 		}
 	}

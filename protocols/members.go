@@ -91,7 +91,7 @@ func EncodeSet(places []int) []byte {
 // DecodeSet decodes the result of EncodeSet. It returns false unless the indices are strictly ascending and below n.
 func DecodeSet(raw []byte, n int) (places []int, ok bool) {
 	for i, place := range raw {
-		if int(place) >= n || i > 0 && raw[i-1] >= place {
+		if int(place) >= n || (i > 0 && raw[i-1] >= place) {
 			return nil, false
 		}
 		places = append(places, int(place))

@@ -80,7 +80,7 @@ func (t Target) httpClient() (*http.Client, string, error) {
 // checkURL leaves the address out of its errors, because somebody may have put a secret into it.
 func (t Target) checkURL() error {
 	u, err := url.Parse(t.Address)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil ||
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || u.User != nil ||
 		strings.ContainsAny(t.Address, "?#") || strings.Trim(u.Path, "/") != "" {
 		return ErrAddress
 	}

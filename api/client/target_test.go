@@ -28,7 +28,7 @@ func TestNewRefusesAddressesThatWouldExposeTheToken(t *testing.T) {
 		"https://example/the/secret": ErrAddress,
 	} {
 		_, err := New(Target{Address: address, Token: "secret"})
-		if !errors.Is(err, want) || err != nil && strings.Contains(err.Error(), "secret") {
+		if !errors.Is(err, want) || (err != nil && strings.Contains(err.Error(), "secret")) {
 			t.Errorf("New(%q) = %v, want %v without the address", address, err, want)
 		}
 	}

@@ -161,7 +161,7 @@ func (f *Federation) checkDescriptor(previous, d *Descriptor) error {
 	switch {
 	case d.Federation != f.ID:
 		return descriptorErrorf("it belongs to federation %x", d.Federation)
-	case d.IsLast() && len(d.Bonds) > 0 || max(len(d.Members), len(d.Bonds), len(d.Refunds)) > maxHolders:
+	case (d.IsLast() && len(d.Bonds) > 0) || max(len(d.Members), len(d.Bonds), len(d.Refunds)) > maxHolders:
 		return descriptorErrorf("it has %d members, %d bonds and %d refunds",
 			len(d.Members), len(d.Bonds), len(d.Refunds))
 	case previous == nil && (d.Number != 0 || d.Previous != [32]byte{} || len(d.Bonds) == 0):
@@ -171,7 +171,7 @@ func (f *Federation) checkDescriptor(previous, d *Descriptor) error {
 	case previous.IsLast() || d.Number != previous.Number+1 || d.Previous != previous.Hash():
 		return descriptorErrorf("it does not follow descriptor %d", previous.Number)
 	case d.Key == previous.Key &&
-		(d.Committee != previous.Committee || !d.IsLast() && !slices.Equal(d.Members, previous.Members)):
+		(d.Committee != previous.Committee || (!d.IsLast() && !slices.Equal(d.Members, previous.Members))):
 		return descriptorErrorf("it repeats the key with another committee")
 	case d.Key != previous.Key && d.Committee <= previous.Committee:
 		return descriptorErrorf("its new key does not belong to a later committee")

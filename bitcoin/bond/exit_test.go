@@ -68,7 +68,8 @@ func TestBitcoindWalletSignsTheExit(t *testing.T) {
 	for _, utxo := range utxos {
 		output := must.Get(utxo.Lock.Output())
 		var addresses []string
-		if call(&addresses, "deriveaddresses", output.Descriptor()); addresses[0] != output.Address {
+		call(&addresses, "deriveaddresses", output.Descriptor())
+		if addresses[0] != output.Address {
 			t.Errorf("address of %s = %s, want %s", output.Descriptor(), addresses[0], output.Address)
 		}
 	}

@@ -93,7 +93,7 @@ func merkleRoot(level []chainhash.Hash) (root chainhash.Hash, mutated bool) {
 		next := level[:0]
 		for i := 0; i < len(level); i += 2 {
 			left, right := level[i], level[min(i+1, len(level)-1)]
-			mutated = mutated || i+1 < len(level) && left == right
+			mutated = mutated || (i+1 < len(level) && left == right)
 			next = append(next, chainhash.DoubleHashH(append(left[:], right[:]...)))
 		}
 		level = next

@@ -199,7 +199,7 @@ func (v *Verified) ascend(ctx context.Context, id BlockID) error {
 		count := int(min(id.Height-parent, MaxHeaders))
 		headers, err := v.Headers(ctx, parent+1, count)
 		// Do not return ErrNotFound, because the caller would conclude that the node has no block at id.Height.
-		if errors.Is(err, ErrNotFound) || err == nil && len(headers) != count {
+		if errors.Is(err, ErrNotFound) || (err == nil && len(headers) != count) {
 			return errContradiction
 		}
 		if err != nil {

@@ -93,7 +93,9 @@ const (
 func scaled(network chaincfg.Params) (*chaincfg.Params, *headerNode) {
 	network.TargetTimespan = period * spacing
 	network.PowLimitBits, network.PowLimit = easiest, blockchain.CompactToBig(easiest)
-	network.BIP0034Height, network.BIP0065Height, network.BIP0066Height = 1, 1, 1
+	network.BIP0034Height = 1
+	network.BIP0065Height = 1
+	network.BIP0066Height = 1
 	genesis := wire.BlockHeader{Timestamp: time.Unix(1_700_000_000, 0), Bits: harder}
 	return &network, &headerNode{headers: []wire.BlockHeader{genesis}}
 }

@@ -57,7 +57,8 @@ func tuples(k, base int, f func([]int)) {
 		f(slices.Clone(tuple))
 		i := 0
 		for ; i < k; i++ {
-			if tuple[i]++; tuple[i] < base {
+			tuple[i]++
+			if tuple[i] < base {
 				break
 			}
 			tuple[i] = 0
@@ -158,7 +159,8 @@ func TestEveryPartialSignature(t *testing.T) {
 				for flags := range 8 {
 					oddR, oddQ, gacc := flags&1 == 1, flags&2 == 2, flags&4 == 4
 					s := Session{set: set, b: scalar(b), e: scalar(e), oddR: oddR, key: TweakCtx{gacc: gacc}}
-					if s.key.enc[0] = 2; oddQ {
+					s.key.enc[0] = 2
+					if oddQ {
 						s.key.enc[0] = 3
 					}
 					want := mod(k1 + b*k2)
@@ -285,7 +287,8 @@ func TestEverySigning(t *testing.T) {
 					t.Fatal(err)
 				}
 				for tweak := range 3 * q {
-					if turn++; turn%c.everyTweak != 0 {
+					turn++
+					if turn%c.everyTweak != 0 {
 						continue
 					}
 					key, secret, ok := tweaked(t, group.TweakCtx(), poly[0], tweak)

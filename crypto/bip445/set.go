@@ -26,7 +26,8 @@ func (g *Group) SignerSet(ids []int) (*SignerSet, error) {
 	s := newSignerSet(g.threshPK, ids)
 	s.shares = make([]pubShare, len(ids))
 	for i, id := range ids {
-		if s.shares[i] = g.shares[id]; !s.shares[i].present() {
+		s.shares[i] = g.shares[id]
+		if !s.shares[i].present() {
 			return nil, precondition("public share of id %d is unknown", id)
 		}
 	}

@@ -143,7 +143,8 @@ func TestOneSumMatchesInterpolationRule(t *testing.T) {
 			if err != nil {
 				rt.Fatal(err)
 			}
-			if p = p.Add(by); !p.IsInfinity() {
+			p = p.Add(by)
+			if !p.IsInfinity() {
 				enc := p.Bytes()
 				ti.PubShares[id] = enc[:]
 			}

@@ -35,7 +35,8 @@ func tuples(k int, f func([]int)) {
 		f(slices.Clone(tuple))
 		i := 0
 		for ; i < k; i++ {
-			if tuple[i]++; tuple[i] < q {
+			tuple[i]++
+			if tuple[i] < q {
 				break
 			}
 			tuple[i] = 0
@@ -302,7 +303,8 @@ func TestEveryPolynomial(t *testing.T) {
 			}
 			outs, recovery := f.finish(round)
 			f.check(total, outs, recovery)
-			if keys++; threshold < 3 || keys%25 == 0 {
+			keys++
+			if threshold < 3 || keys%25 == 0 {
 				f.sign(outs)
 			}
 		})

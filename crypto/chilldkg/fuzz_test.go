@@ -26,7 +26,8 @@ func FuzzPmsg1(f *testing.F) {
 		again := appendPoints(nil, m.coms)
 		again = append(again, m.pop...)
 		again = append(again, m.nonce[:]...)
-		if again = appendScalars(again, m.shares); !bytes.Equal(again, b) {
+		again = appendScalars(again, m.shares)
+		if !bytes.Equal(again, b) {
 			t.Fatalf("%x re-encodes to %x", b, again)
 		}
 	})

@@ -140,7 +140,8 @@ func TestVerifyAll(t *testing.T) {
 				"too short": func(s *Signed) { s.Sig = s.Sig[:63] },
 			} {
 				bad := slices.Clone(list[:n])
-				if spoil(&bad[i]); VerifyAll(bad) {
+				spoil(&bad[i])
+				if VerifyAll(bad) {
 					t.Errorf("%s at %d of %d is valid", name, i, n)
 				}
 			}

@@ -213,7 +213,8 @@ func TestSessionOfAnotherLengthIsRefused(t *testing.T) {
 func TestDecodersAllowExactlyMaxMembers(t *testing.T) {
 	for n, want := range map[int]bool{MaxMembers: true, MaxMembers + 1: false} {
 		r := reader{rest: binary.BigEndian.AppendUint32(nil, uint32(n-1))}
-		if r.index(); (r.err == nil) != want {
+		r.index()
+		if (r.err == nil) != want {
 			t.Errorf("the last index of %d members: error %v, want it accepted: %t", n, r.err, want)
 		}
 		raw := codec.Write(new(header).layout)

@@ -149,7 +149,8 @@ func (v *vector) run(t *testing.T, suite Suite) (cases int) {
 	sig, err := session.Aggregate(sigs)
 	must.Do(t, err)
 	same("signature", sig, v.Final.Sig)
-	if cases++; !Verify(suite, v.Inputs.Public, v.Inputs.Message, v.Final.Sig) {
+	cases++
+	if !Verify(suite, v.Inputs.Public, v.Inputs.Message, v.Final.Sig) {
 		t.Error("signature does not verify")
 	}
 	return cases

@@ -69,7 +69,9 @@ func write(binary, licenses, arch, version, to string) error {
 		return err
 	}
 	config = config.DeepCopy()
-	config.OS, config.Architecture, config.Created = "linux", arch, v1.Time{Time: created}
+	config.OS = "linux"
+	config.Architecture = arch
+	config.Created = v1.Time{Time: created}
 	config.History = []v1.History{{Created: config.Created, CreatedBy: "frostfed " + version}}
 	config.Config = v1.Config{
 		User: fmt.Sprintf("%d:%[1]d", user),

@@ -86,7 +86,8 @@ func Exit(ctx context.Context, c member.Config, order ExitOrder) ([]ExitTx, erro
 		return nil, err
 	}
 	if order.FeeRate == 0 {
-		if order.FeeRate = s.status.FeeRate; order.FeeRate == 0 {
+		order.FeeRate = s.status.FeeRate
+		if order.FeeRate == 0 {
 			return nil, fmt.Errorf("%w: the Bitcoin node has no estimate, so give a fee rate", bitcoin.ErrFeeRate)
 		}
 	}

@@ -54,7 +54,7 @@ func (l Ledger) Rows(ctx context.Context, q LedgerQuery) (member.Page[LedgerRow]
 		l.f.labels.update(t)
 		return l.f.labels.scripts(t.Bitcoin.Chain.Network(), q.Address, q.Label), nil
 	})
-	if err != nil || len(q.Scripts) == 0 && (q.Address != "" || q.Label != "") {
+	if err != nil || (len(q.Scripts) == 0 && (q.Address != "" || q.Label != "")) {
 		return member.Page[LedgerRow]{}, err
 	}
 	rows, more, err := l.read(ctx, q)
@@ -178,7 +178,8 @@ func newAddressIndex() addressIndex {
 // update adds the new addresses. Addresses are numbered from 0, and their labels never change.
 func (x *addressIndex) update(t turn) {
 	for a := range t.Bitcoin.Treasury.Addresses(uint32(len(x.labels))) {
-		if x.labels[a.Text] = a.Label; a.Label != "" {
+		x.labels[a.Text] = a.Label
+		if a.Label != "" {
 			x.addresses[a.Label] = append(x.addresses[a.Label], a.Text)
 		}
 	}

@@ -136,10 +136,12 @@ func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, erro
 			out.Earlier = new(t.payout(p))
 		}
 		err := b.Treasury.Check(local, module.Motion{Kind: module.Proposal, Body: proposal, Author: t.Self})
-		if out.IsDuplicate = errors.Is(err, treasury.ErrDuplicate); out.IsDuplicate {
+		out.IsDuplicate = errors.Is(err, treasury.ErrDuplicate)
+		if out.IsDuplicate {
 			return out, nil
 		}
-		if out.Refusal = cmp.Or(err, b.Policy.Check(out.Spend)); !t.Replica.Committee().Has(t.Self) {
+		out.Refusal = cmp.Or(err, b.Policy.Check(out.Spend))
+		if !t.Replica.Committee().Has(t.Self) {
 			out.Refusal = member.ErrNotMember
 		}
 		out.Hold = b.Policy.Hold(local, out.Spend)

@@ -70,7 +70,8 @@ func (m *Member) Await(ctx context.Context, step func(t Turn) (done bool, err er
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if c.abandoned = true; c.line != nil {
+		c.abandoned = true
+		if c.line != nil {
 			go m.dismiss(c)
 		}
 	}()

@@ -106,7 +106,8 @@ func TestVoteOutlastsAJumpUnlessOthersConfirmIt(t *testing.T) {
 			f.must(n.Probe(f.context()))
 			f.pass()
 			all, err := n.allProposals(f.context())
-			if f.must(err); len(all[0].Yes) != 1 {
+			f.must(err)
+			if len(all[0].Yes) != 1 {
 				t.Fatalf("proposal %s = %+v, want one yes vote", when, all[0])
 			}
 		}
@@ -126,7 +127,8 @@ func TestVoteOutlastsAJumpUnlessOthersConfirmIt(t *testing.T) {
 		// The others' votes can end the proposal before this member has changed its own.
 		f.must(n.AwaitProposal(f.context(), id))
 		all, err := n.allProposals(f.context())
-		if f.must(err); all[0].Outcome != replica.Refused {
+		f.must(err)
+		if all[0].Outcome != replica.Refused {
 			t.Errorf("proposal after all clocks have jumped = %+v, want it refused", all[0])
 		}
 	})

@@ -215,7 +215,8 @@ func (in *inbox) charge(
 		cost = min(cost*faultFactor, maxCharge)
 	}
 	a := in.account(author)
-	if a.budget.Spend(now, cost.Microseconds()); a.budget.Left(now) < 0 {
+	a.budget.Spend(now, cost.Microseconds())
+	if a.budget.Left(now) < 0 {
 		a.overUntil = now + overShareFor
 	}
 }

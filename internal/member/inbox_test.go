@@ -127,10 +127,12 @@ func TestFullLaneKeepsTheStateOfTheLink(t *testing.T) {
 	in.put(0, frame)
 	in.put(0, forwardedBy("a", 2))
 	overdraw(in, 0, "a")
-	if in.put(0, link[0]); in.bytes != eventOverhead {
+	in.put(0, link[0])
+	if in.bytes != eventOverhead {
 		t.Error("the flood outlasts its connection")
 	}
-	if in.forget(func(module.MemberID) bool { return true }); in.readyAt() != protocols.Never || in.bytes != 0 {
+	in.forget(func(module.MemberID) bool { return true })
+	if in.readyAt() != protocols.Never || in.bytes != 0 {
 		t.Error("a forgotten peer has events")
 	}
 }
@@ -222,7 +224,8 @@ func TestSourceOverItsShareCannotUseAForwarder(t *testing.T) {
 		f.must(n.do(f.context(), func(Turn) error {
 			source, _ := n.core.Peers.ClaimedSource(forwarder, protocols.Overlay, body)
 			before := reachesCore()
-			if overdraw(n.inbox, n.now(), source); !before || reachesCore() {
+			overdraw(n.inbox, n.now(), source)
+			if !before || reachesCore() {
 				t.Errorf("the frame of %q must reach the core exactly while its source has a budget", source)
 			}
 			return nil

@@ -67,7 +67,8 @@ func (c *call) move() {
 	if c.line != nil {
 		c.line.Remove(c.place)
 	}
-	if c.line = c.wanted; c.line != nil {
+	c.line = c.wanted
+	if c.line != nil {
 		c.place = c.line.PushBack(c)
 	}
 }
@@ -75,7 +76,8 @@ func (c *call) move() {
 // serveLines gives a turn to the calls in lines that may be able to go on after a batch.
 func (m *Member) serveLines(t Turn) {
 	for class, l := range t.lines.requests { // The order is random, so no key is always last.
-		if m.serve(l, t); l.Len() == 0 {
+		m.serve(l, t)
+		if l.Len() == 0 {
 			delete(t.lines.requests, class)
 		}
 	}
@@ -95,7 +97,8 @@ func (m *Member) serveLines(t Turn) {
 // serve gives turns to the calls of a line, until one of them stays in it.
 func (m *Member) serve(l *line, t Turn) {
 	for c := l.first(); c != nil; c = l.first() {
-		if m.run(c, t); c.line == l {
+		m.run(c, t)
+		if c.line == l {
 			return
 		}
 	}

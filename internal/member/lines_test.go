@@ -117,7 +117,8 @@ func TestStatementsWaitForRoom(t *testing.T) {
 		for range cap(results) {
 			go func() { results <- submit() }()
 		}
-		if synctest.Wait(); n.view.lines.acts.Len() == 0 {
+		synctest.Wait()
+		if n.view.lines.acts.Len() == 0 {
 			t.Error("no call is in line")
 		}
 		n.Set(func() { n.IsMute = false })
@@ -151,7 +152,8 @@ func TestProposalsWaitForQuota(t *testing.T) {
 		for range 4 { // The rate limit delays the large proposal.
 			f.pass()
 		}
-		if f.must(<-large); len(approved)+len(opened) > 0 {
+		f.must(<-large)
+		if len(approved)+len(opened) > 0 {
 			t.Fatal("a call has ended while the quota was used up")
 		}
 		f.must(n.Withdraw(ctx, 1))

@@ -221,7 +221,8 @@ func restore(cfg LoopConfig) (*Member, error) {
 // call stopLoop before it closes the network.
 func (m *Member) runOn(network Network) error {
 	m.network, m.isReplaying = network, true
-	if m.guard("the event loop", m.finishBatch); m.Err() != nil {
+	m.guard("the event loop", m.finishBatch)
+	if m.Err() != nil {
 		return m.Err()
 	}
 	m.isReplaying = false
@@ -285,10 +286,12 @@ func (m *Member) loop() {
 		case <-timer.C:
 		case <-m.ctx.Done():
 		}
-		if m.drain(); m.Err() != nil {
+		m.drain()
+		if m.Err() != nil {
 			return // a stopped member must send nothing more, especially if it has a running copy
 		}
-		if m.finishBatch(); m.Err() != nil {
+		m.finishBatch()
+		if m.Err() != nil {
 			return
 		}
 		timer.Reset(m.idleTime())

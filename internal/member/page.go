@@ -22,7 +22,8 @@ func PageOf[S, T any](all iter.Seq[S], limit int, convert func(S) T) (page Page[
 		limit = MaxPage
 	}
 	for element := range all {
-		if page.More = len(page.Items) == limit; page.More {
+		page.More = len(page.Items) == limit
+		if page.More {
 			break
 		}
 		page.Items = append(page.Items, convert(element))

@@ -173,7 +173,8 @@ func (m *Member) noteFault(fault protocols.Fault) {
 	if m.faults[key] == 0 && len(m.faults) == maxFaultKeys {
 		return
 	}
-	if m.faults[key]++; m.faults[key] == 1 {
+	m.faults[key]++
+	if m.faults[key] == 1 {
 		m.announce(fault)
 	}
 }

@@ -73,7 +73,7 @@ func (p *prober) healthWait(t Turn, waits []Wait) module.Wait {
 		return waits[0].Wait
 	case !t.isSeated():
 		return module.Wait{Reason: WaitAdmission, Until: "this node is in a committee that has its key"}
-	case !p.hasSeenProgress(t) || p.pending != 0 && t.Now-p.submitted >= probeTimeout:
+	case !p.hasSeenProgress(t) || (p.pending != 0 && t.Now-p.submitted >= probeTimeout):
 		const format = "%d members vote, so that this member's command is committed"
 		return module.Wait{Reason: replica.WaitCommand, Until: fmt.Sprintf(format, t.Replica.Committee().Threshold())}
 	}

@@ -27,7 +27,8 @@ func TestProbeNeedsVotesAndNotOnlyConnections(t *testing.T) {
 		for range 3 {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 			err := f.nodes[0].Probe(ctx)
-			if cancel(); !errors.Is(err, context.DeadlineExceeded) {
+			cancel()
+			if !errors.Is(err, context.DeadlineExceeded) {
 				t.Fatalf("Probe while two of four members do not vote = %v, want a time-out", err)
 			}
 		}
@@ -70,7 +71,8 @@ func TestReportIsHealthyOnlyWhileTheLogMakesProgress(t *testing.T) {
 			}
 		}
 		start := time.Now()
-		if report("later in the same stall", replica.WaitCommand); time.Since(start) > 0 {
+		report("later in the same stall", replica.WaitCommand)
+		if time.Since(start) > 0 {
 			t.Errorf("the second report of a stall took %v, want no wait", time.Since(start))
 		}
 

@@ -26,7 +26,8 @@ func (n *testNode) saveApprovals(lines []byte) (err error) {
 func TestNothingIsSignedWithoutARecord(t *testing.T) {
 	configure := func(cfg *LoopConfig) {
 		cfg.Validator = func(_ context.Context, v signer.Validate, _ string) signer.Verdict {
-			if clear(v.Request.Payload.Data); cfg.Name == "node3" {
+			clear(v.Request.Payload.Data)
+			if cfg.Name == "node3" {
 				return signer.Verdict{Vote: signer.Refuse}
 			}
 			return signer.Verdict{Vote: signer.Approve}

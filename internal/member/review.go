@@ -42,16 +42,19 @@ func (t Turn) review(stored archive.Proposal) Proposal {
 		return p
 	}
 	var spend SpendReview
-	if p.IsSpend = t.ext.IsSpend(Change{Module: p.Module, Body: p.Body}); p.IsSpend {
+	p.IsSpend = t.ext.IsSpend(Change{Module: p.Module, Body: p.Body})
+	if p.IsSpend {
 		spend = t.ext.Review(stored)
 	}
-	p.OwnWait, p.SweepFee, p.isHeld = spend.Wait, spend.Fee, spend.IsHeld
+	p.OwnWait = spend.Wait
+	p.SweepFee = spend.Fee
+	p.isHeld = spend.IsHeld
 	p.Preview = t.preview(p.Module, p.ID, p.Body)
 	p.Wait = t.votesWait(p)
 	if !slices.Contains(p.Wait.Members, t.Self) || p.Objection != "" {
 		return p
 	}
-	p.AwaitsOperator = !p.IsSpend || !p.IsBacked && spend.NeedsOperator
+	p.AwaitsOperator = !p.IsSpend || (!p.IsBacked && spend.NeedsOperator)
 	if p.AwaitsOperator && p.OwnWait.Reason == "" {
 		p.OwnWait = module.Wait{
 			Reason: waitOperator, Until: "the operator approves", Members: []module.MemberID{t.Self},

@@ -48,7 +48,7 @@ func TestStalledLogSuggestsNoRemoval(t *testing.T) {
 				f.must(f.nodes[0].Probe(f.context())) // the absent member may lead a round
 			}
 			r, err := f.nodes[0].Report(f.context())
-			if err != nil || len(r.Notices) != want || want == 0 && r.HealthWait.Reason != replica.WaitCommand {
+			if err != nil || len(r.Notices) != want || (want == 0 && r.HealthWait.Reason != replica.WaitCommand) {
 				t.Errorf("notices = %v beside %v, error %v; want %d", r.Notices, r.HealthWait, err, want)
 			}
 		}

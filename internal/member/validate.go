@@ -101,7 +101,7 @@ func (m *Member) noteValidation(request any, hasFailed bool) {
 	maps.DeleteFunc(m.validations.failed, func(other any, _ bool) bool {
 		id, _ := other.(module.Hash)
 		number, _ := other.(module.ProposalID)
-		return other == request || !m.core.Signer.IsUndecided(id) && !m.archive.IsOpen(number)
+		return other == request || (!m.core.Signer.IsUndecided(id) && !m.archive.IsOpen(number))
 	})
 	if hasFailed {
 		m.validations.failed[request] = true

@@ -61,7 +61,8 @@ func (f Folder) open(name string, k kind, subject [32]byte, author Holder) (*env
 func (f Folder) collect(j *Job, k kind) (files []*envelope, unusable []*FileError) {
 	for signer, holder := range j.Signers {
 		e, err := f.open(j.fileName(k, signer), k, j.id, holder)
-		if files = append(files, e); err != nil {
+		files = append(files, e)
+		if err != nil {
 			unusable = append(unusable, err)
 		}
 	}

@@ -110,7 +110,8 @@ func TestASignerRestoresItsLostNonceFileButNoticesASecondProcess(t *testing.T) {
 	folder, job := smallRescue(t)
 	a, name := must.Get(newAttempt(job, operator("alice"))), job.fileName(nonceFile, alice)
 	folder.put(name, a.file[:50])
-	if must.Get(folder.advance(a)); !slices.Equal(must.Get(folder.read(name)), a.file) {
+	must.Get(folder.advance(a))
+	if !slices.Equal(must.Get(folder.read(name)), a.file) {
 		t.Error("alice has not restored her truncated nonce file")
 	}
 	folder.put(name, must.Get(newAttempt(job, operator("alice"))).file)

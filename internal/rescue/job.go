@@ -97,7 +97,7 @@ func (j *Job) checkSigners() error {
 		return fmt.Errorf("it names %d signers, and the key needs %d", len(ids), first.Threshold)
 	}
 	for i, id := range ids {
-		if id < 0 || id >= len(first.Holders) || i > 0 && id <= ids[i-1] {
+		if id < 0 || id >= len(first.Holders) || (i > 0 && id <= ids[i-1]) {
 			return errors.New("its signers are not distinct members in ascending order")
 		}
 		j.Signers = append(j.Signers, first.Holders[id])
@@ -113,7 +113,8 @@ func (j *Job) checkAmounts(network bitcoin.Network) error {
 			return fmt.Errorf("it spends %v twice", in.OutPoint)
 		}
 		spent[in.OutPoint] = true
-		if j.Total += in.Amount; !in.Amount.Valid() || !j.Total.Valid() {
+		j.Total += in.Amount
+		if !in.Amount.Valid() || !j.Total.Valid() {
 			return fmt.Errorf("input %d has an impossible amount", i)
 		}
 	}

@@ -130,7 +130,8 @@ func TestEachThresholdGetsItsOwnPlan(t *testing.T) {
 		for _, j := range s.Jobs {
 			got = append(got, len(j.Signers))
 		}
-		if slices.Sort(got); !slices.Equal(got, want) || len(s.LeftOut) != 2-len(want) {
+		slices.Sort(got)
+		if !slices.Equal(got, want) || len(s.LeftOut) != 2-len(want) {
 			t.Errorf("%d operators: plans with %v signers leave out %v, want %v", operators, got, s.LeftOut, want)
 		}
 	}

@@ -123,7 +123,8 @@ func parseScan(text []byte) (*Scan, error) {
 		if err != nil {
 			return nil, fmt.Errorf("output %d: %w", i, err)
 		}
-		if total += utxo.Amount; seen[utxo.OutPoint] || total > bitcoin.MaxMoney {
+		total += utxo.Amount
+		if seen[utxo.OutPoint] || total > bitcoin.MaxMoney {
 			return nil, fmt.Errorf("output %d is listed twice, or has an impossible amount", i)
 		}
 		seen[utxo.OutPoint], scan.UTXOs = true, append(scan.UTXOs, utxo)

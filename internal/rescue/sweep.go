@@ -76,7 +76,8 @@ func (f *Federation) Sweep(scan *Scan, order Order) (*Sweep, error) {
 				inputs = append(inputs, c.input)
 				outputs[0].Amount += c.input.Amount
 			}
-			if outputs[0].Amount -= order.FeeRate.Fee(Weight(inputs, outputs)); outputs[0].Amount < kind.Dust() {
+			outputs[0].Amount -= order.FeeRate.Fee(Weight(inputs, outputs))
+			if outputs[0].Amount < kind.Dust() {
 				s.leaveOut(batch, ErrDust)
 				continue
 			}

@@ -69,7 +69,8 @@ func TestDescriptorsCoverThePoolAndAllOtherBranches(t *testing.T) {
 				}
 			}
 			want := map[bitcoin.Branch]uint32{0: 1_501_100, 1: 1_500_010, bitcoin.Pool: 1_500_001}[branch]
-			if want = max(want, 15_000); next != want {
+			want = max(want, 15_000)
+			if next != want {
 				t.Errorf("branch %d of %s is covered up to %d, want %d", branch, key.Name, next, want)
 			}
 		}
@@ -110,7 +111,7 @@ func TestASweepSaysWhatItLeavesOutAndWhy(t *testing.T) {
 		if len(s.LeftOut) > 0 {
 			reason = s.LeftOut[0].Reason
 		}
-		if !errors.Is(reason, c.want) || reason != nil && !strings.Contains(reason.Error(), c.text) {
+		if !errors.Is(reason, c.want) || (reason != nil && !strings.Contains(reason.Error(), c.text)) {
 			t.Errorf("%s: left out because %v, want %v with %q", c.name, reason, c.want, c.text)
 		}
 		if got := len(s.Jobs[0].Plan.Inputs) + len(s.LeftOut); got != 2 {

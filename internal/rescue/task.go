@@ -146,7 +146,8 @@ func (t *suiteTask) aggregate(nonces [][]byte, partials [][32]byte) ([]byte, int
 	}
 	shares := make([][]byte, len(partials))
 	for i, id := range t.ids {
-		if shares[i] = partials[i][:]; !session.Verify(id, shares[i]) {
+		shares[i] = partials[i][:]
+		if !session.Verify(id, shares[i]) {
 			return nil, i, rfc9591.ErrAggregate
 		}
 	}

@@ -80,7 +80,8 @@ func (s *shop) wantStreamBalanced(t *testing.T) {
 	must.Succeed(t, "StreamLedger", err)
 	for isCaughtUp := false; !isCaughtUp && entries.Receive(); isCaughtUp = entries.Msg().CaughtUp {
 		for _, e := range entries.Msg().LedgerEntries {
-			if s.last++; e.Number != s.last {
+			s.last++
+			if e.Number != s.last {
 				t.Fatalf("the stream has {%v}, want entry %d", e, s.last)
 			}
 			s.sums[e.Account] += e.InSat - e.OutSat - e.FeeSat
@@ -235,7 +236,8 @@ func (s *shop) testReorganisations(t *testing.T) {
 			must.Succeed(t, "mine an empty block", err)
 		}
 		s.Sync()
-		if s.wantStreamBalanced(t); s.sums["treasury"] == confirmed {
+		s.wantStreamBalanced(t)
+		if s.sums["treasury"] == confirmed {
 			t.Fatalf("the stream still shows %d sat after the reorganisation", confirmed)
 		}
 
@@ -249,7 +251,8 @@ func (s *shop) testReorganisations(t *testing.T) {
 			must.Succeed(t, "mine an empty block", err)
 		}
 		s.Sync()
-		if s.wantStreamBalanced(t); s.sums["treasury"] != confirmed {
+		s.wantStreamBalanced(t)
+		if s.sums["treasury"] != confirmed {
 			t.Fatalf("the stream shows %d sat after the second confirmation, want %d", s.sums["treasury"], confirmed)
 		}
 	}
@@ -285,7 +288,8 @@ func (s *shop) testLists(t *testing.T) {
 			for _, p := range page.Payouts {
 				got = append(got, strings.TrimPrefix(p.Name, "payouts/"))
 			}
-			if request.PageToken = page.NextPageToken; request.PageToken == "" {
+			request.PageToken = page.NextPageToken
+			if request.PageToken == "" {
 				break
 			}
 		}

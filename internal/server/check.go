@@ -155,7 +155,8 @@ func (r roster) compareLists(own, other bitcoin.PayoutList) (rows []*pb.OrderCon
 	}
 	for _, script := range slices.Sorted(maps.Keys(byScript)) {
 		if d := byScript[script]; d.AmountSat != d.OtherAmountSat || d.Rest != d.OtherRest {
-			if count++; len(rows) < maxConflictRows {
+			count++
+			if len(rows) < maxConflictRows {
 				d.Address = r.address([]byte(script))
 				rows = append(rows, d)
 			}

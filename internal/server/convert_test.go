@@ -114,7 +114,8 @@ func TestEveryEventTypeHasANotice(t *testing.T) {
 		calls := regexp.MustCompile(`(?:detail|info|warning|alarm)\(\s*"(.+?)"`).FindAllSubmatch(source, -1)
 		for _, call := range calls {
 			typ := eventOf(member.Notice{Type: string(call[1])}).Type
-			if used[typ] = true; typ == pb.Event_TYPE_UNSPECIFIED {
+			used[typ] = true
+			if typ == pb.Event_TYPE_UNSPECIFIED {
 				t.Errorf("the type %q in %s has no value in event.proto", call[1], path)
 			}
 		}
@@ -247,7 +248,8 @@ func TestChangesSurviveTheirEncoding(t *testing.T) {
 			t.Fatal(err)
 		}
 		name, body, err := r.encodeChange(want)
-		if r.setChange(got, name, body); err != nil || !proto.Equal(got, want) {
+		r.setChange(got, name, body)
+		if err != nil || !proto.Equal(got, want) {
 			t.Errorf("the change %s comes back as {%v}, %v", text, got, err)
 		}
 		isTested[want.ProtoReflect().WhichOneof(changes).Name()] = true

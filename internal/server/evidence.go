@@ -49,7 +49,8 @@ func (s *service) ListEvidence(ctx context.Context, request *pb.ListEvidenceRequ
 		if err != nil {
 			return nil, err
 		}
-		if e.Pem = nil; !p.add(id, e) {
+		e.Pem = nil
+		if !p.add(id, e) {
 			break
 		}
 	}

@@ -208,7 +208,8 @@ func (s *service) ListCommittees(
 			JoinedMembers: refsWithout(c.Members, previous), DepartedMembers: refsWithout(previous, c.Members),
 			StartTime: timestamp(c.Start),
 		}
-		if previous = c.Members; uint64(c.Number) >= from && !p.add(c.Number, item) {
+		previous = c.Members
+		if uint64(c.Number) >= from && !p.add(c.Number, item) {
 			break
 		}
 	}

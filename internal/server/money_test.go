@@ -201,7 +201,8 @@ func (b *bank) wantBalanced(t *testing.T) {
 	newest := call(t, b.one.ListLedgerEntries, &pb.ListLedgerEntriesRequest{NewestFirst: true, PageSize: 1})
 	for b.last < newest.LedgerEntries[0].Number && b.ledger.Receive() {
 		for _, e := range b.ledger.Msg().LedgerEntries {
-			if b.last++; e.Number != b.last || e.Kind == pb.LedgerEntry_KIND_UNSPECIFIED {
+			b.last++
+			if e.Number != b.last || e.Kind == pb.LedgerEntry_KIND_UNSPECIFIED {
 				t.Fatalf("the stream has {%v}, want entry %d with a built-in kind", e, b.last)
 			}
 			b.sums[e.Account] += e.InSat - e.OutSat - e.FeeSat
@@ -219,7 +220,8 @@ func (b *bank) wantBalanced(t *testing.T) {
 			for _, u := range page.Utxos {
 				unspent += u.ValueSat
 			}
-			if request.PageToken = page.NextPageToken; request.PageToken == "" {
+			request.PageToken = page.NextPageToken
+			if request.PageToken == "" {
 				break
 			}
 		}
@@ -235,14 +237,16 @@ func (b *bank) testLedger(t *testing.T) {
 		for request.PageSize = 3; ; {
 			page := call(t, b.one.ListLedgerEntries, request)
 			all = append(all, page.LedgerEntries...)
-			if request.PageToken = page.NextPageToken; request.PageToken == "" {
+			request.PageToken = page.NextPageToken
+			if request.PageToken == "" {
 				return all
 			}
 		}
 	}
 	equal := func(x, y *pb.LedgerEntry) bool { return proto.Equal(x, y) }
 	all, backward := read(new(pb.ListLedgerEntriesRequest)), read(&pb.ListLedgerEntriesRequest{NewestFirst: true})
-	if slices.Reverse(backward); int64(len(all)) != b.last || !slices.EqualFunc(all, backward, equal) {
+	slices.Reverse(backward)
+	if int64(len(all)) != b.last || !slices.EqualFunc(all, backward, equal) {
 		t.Errorf("the ledger = %v, and backward %v; want the same %d entries", all, backward, b.last)
 	}
 	if standing := read(&pb.ListLedgerEntriesRequest{HideReversed: true}); len(standing) != len(all)-2 {

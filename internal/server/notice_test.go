@@ -17,7 +17,8 @@ func TestCommandsOfANoticeHoldNoAmbiguousName(t *testing.T) {
 	for name, want := range map[string]string{"dave-2": "dave-2", "reused": peerID} {
 		r := roster{names: map[module.MemberID]string{id: name, "former": "reused"}}
 		got := r.notice(membership.Notice{Member: &membership.Card{Name: name}}, nil).Steps[1].Command
-		if want = "frostfed member admit CARD --replace " + want; got != want {
+		want = "frostfed member admit CARD --replace " + want
+		if got != want {
 			t.Errorf("command for %q = %q, want %q", name, got, want)
 		}
 	}

@@ -229,7 +229,7 @@ func (s *fundsService) table(ctx context.Context, parent string, isMismatched bo
 		return table, err
 	}
 	return s.funds.Pool().TableOf(ctx, func(u hub.UTXO) bool {
-		return utxoErr == nil && u.OutPoint == asUTXO || rewardErr == nil && optional(u.Reward) == asReward.String()
+		return (utxoErr == nil && u.OutPoint == asUTXO) || (rewardErr == nil && optional(u.Reward) == asReward.String())
 	})
 }
 

@@ -37,7 +37,8 @@ func (s *service) Approve(ctx context.Context, request *pb.ApproveRequest) (*pb.
 		return nil, err
 	}
 	given := request.GetProposal()
-	if a.Credential = access.Credential(ctx); a.Credential != "" && a.Proposal != 0 {
+	a.Credential = access.Credential(ctx)
+	if a.Credential != "" && a.Proposal != 0 {
 		given, _ = s.proposal(ctx, a.Proposal) // Approve reports an unknown proposal.
 	}
 	if given.GetCancel() != nil { // One brake must not undo another.

@@ -103,7 +103,8 @@ func testConcurrentCreation(t *testing.T, f federation) {
 	for i := range names {
 		wg.Go(func() {
 			p, err := c.CreateProposal(ctx, keyRequest("concurrent", "concurrent"))
-			if names[i] = p.GetName(); err != nil {
+			names[i] = p.GetName()
+			if err != nil {
 				t.Errorf("CreateProposal: %v", err)
 			}
 		})
@@ -136,12 +137,14 @@ func testProposalPages(t *testing.T, f federation) {
 			t.Errorf("a page has %d proposals, want 1 or 2", len(page.Proposals))
 		}
 		got = append(got, xslices.Map(page.Proposals, (*pb.Proposal).GetName)...)
-		if request.PageToken = page.NextPageToken; request.PageToken == "" {
+		request.PageToken = page.NextPageToken
+		if request.PageToken == "" {
 			break
 		}
 		page = call(t, c.ListProposals, request)
 	}
-	if want = append(want, added.Name); !slices.Equal(got, want) {
+	want = append(want, added.Name)
+	if !slices.Equal(got, want) {
 		t.Errorf("the pages hold %v, want %v", got, want)
 	}
 }

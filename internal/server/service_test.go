@@ -178,7 +178,8 @@ func testOutage(t *testing.T, f federation) {
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		_, err = c.CreateProposal(ctx, keyRequest("once", "outage"))
 		cancel()
-		if info = client.ErrorInfo(err); err == nil || limit > time.Minute {
+		info = client.ErrorInfo(err)
+		if err == nil || limit > time.Minute {
 			t.Fatalf("CreateProposal without a quorum = %v, want an unknown outcome", err)
 		}
 	}

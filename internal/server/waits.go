@@ -42,7 +42,8 @@ func waitUpTo(
 ) error {
 	limit := fallback
 	if timeout != nil {
-		if limit = timeout.AsDuration(); timeout.CheckValid() != nil || limit < 0 {
+		limit = timeout.AsDuration()
+		if timeout.CheckValid() != nil || limit < 0 {
 			return invalid("timeout is negative or out of range")
 		}
 	}

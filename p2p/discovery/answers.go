@@ -44,7 +44,7 @@ type hints struct {
 }
 
 func (h hints) good(a ma.Multiaddr) bool {
-	if len(a) > maxAddrParts || len(a.Bytes()) > maxAddr || h.canDial != nil && !h.canDial(a) {
+	if len(a) > maxAddrParts || len(a.Bytes()) > maxAddr || (h.canDial != nil && !h.canDial(a)) {
 		return false
 	}
 	if h.local {

@@ -249,7 +249,7 @@ func (f *Finder) identified(e event.EvtPeerIdentificationCompleted) {
 	}
 	b.learned[e.Peer], b.subnets = addrs, nil
 	b.mu.Unlock()
-	if moved || !same && len(addrs) > 0 {
+	if moved || (!same && len(addrs) > 0) {
 		f.save(e.Peer)
 	}
 }

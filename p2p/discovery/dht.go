@@ -53,7 +53,8 @@ func (f *Finder) startDHT() (err error) {
 	started := make(chan struct{})
 	defer close(started)
 	node := dhtHost{Host: f.host, limit: f.cfg.Timing.Query, serve: func(s network.Stream) {
-		if <-started; requests == nil {
+		<-started
+		if requests == nil {
 			s.Reset()
 			return
 		}

@@ -321,7 +321,7 @@ func (f *Finder) sign() {
 // usableElsewhere drops loopback, link-local and unspecified addresses, which are useless on another machine.
 func (f *Finder) usableElsewhere(in []ma.Multiaddr) []ma.Multiaddr {
 	out := ma.FilterAddrs(in, func(a ma.Multiaddr) bool {
-		return f.cfg.Local || !manet.IsIPLoopback(a) && !manet.IsIP6LinkLocal(a) && !manet.IsIPUnspecified(a)
+		return f.cfg.Local || (!manet.IsIPLoopback(a) && !manet.IsIP6LinkLocal(a) && !manet.IsIPUnspecified(a))
 	})
 	return out[:min(len(out), maxLearned)]
 }
@@ -438,7 +438,8 @@ func (f *Finder) HandleItem(from peer.ID, item []byte) bool {
 func readAddrs(b []byte) (out []ma.Multiaddr, ok bool) {
 	for len(b) > 0 {
 		n := int(b[0])
-		if b = b[1:]; n == 0 || n > len(b) || len(out) == maxLearned {
+		b = b[1:]
+		if n == 0 || n > len(b) || len(out) == maxLearned {
 			return nil, false
 		}
 		a, err := ma.NewMultiaddrBytes(b[:n])

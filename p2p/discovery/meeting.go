@@ -87,7 +87,8 @@ func (f *Finder) search(ctx context.Context, key cid.Cid, settled time.Duration)
 		if len(named) == 0 || answered[server] || len(answered) == maxAnswers {
 			return
 		}
-		if answered[server] = true; len(answered) == 1 {
+		answered[server] = true
+		if len(answered) == 1 {
 			time.AfterFunc(time.Since(begin)+settled, cancel)
 		}
 		for _, i := range named {

@@ -131,14 +131,17 @@ func (r *records) makeRoom(requester netip.Prefix) bool {
 func (r *records) drop(key string, i int) {
 	set := r.keys[key]
 	id, from := set[i].info.ID, set[i].net
-	if r.each[id]--; r.each[id] == 0 {
+	r.each[id]--
+	if r.each[id] == 0 {
 		delete(r.each, id)
 	}
-	if r.nets[from]--; r.nets[from] == 0 {
+	r.nets[from]--
+	if r.nets[from] == 0 {
 		delete(r.nets, from)
 	}
 	r.total--
-	if r.keys[key] = slices.Delete(set, i, i+1); len(r.keys[key]) == 0 {
+	r.keys[key] = slices.Delete(set, i, i+1)
+	if len(r.keys[key]) == 0 {
 		delete(r.keys, key)
 	}
 }
@@ -175,7 +178,8 @@ func count(set []provider, n netip.Prefix) (c int) {
 func crowded(set []provider) (most netip.Prefix) {
 	of := make(map[netip.Prefix]int)
 	for _, o := range set {
-		if of[o.net]++; of[o.net] > of[most] && o.net != membersNet {
+		of[o.net]++
+		if of[o.net] > of[most] && o.net != membersNet {
 			most = o.net
 		}
 	}

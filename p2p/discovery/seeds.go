@@ -206,7 +206,8 @@ func (f *Finder) keep(ctx context.Context, s *seed) {
 	warned := false // whether the warning about a wrong DHT has been logged
 	for failures := 0; ; {
 		for f.cfg.IsMember(s.id) { // package p2p dials it
-			if s.note(""); !repeat.Pause(ctx, f.paths.Delay(16)) {
+			s.note("")
+			if !repeat.Pause(ctx, f.paths.Delay(16)) {
 				return
 			}
 		}
@@ -215,7 +216,8 @@ func (f *Finder) keep(ctx context.Context, s *seed) {
 				if !errors.Is(err, swarm.ErrDialBackoff) { // a back-off only means that the DHT has just dialed it too
 					s.note(peers.Reason(err))
 				}
-				if failures++; failures == warnAfter {
+				failures++
+				if failures == warnAfter {
 					f.cfg.Log.Warn("seed node is unreachable", "seed", s.text[0], "err", peers.Reason(err))
 				}
 			}

@@ -74,7 +74,7 @@ func (s *server) serve(stream network.Stream) {
 			return
 		}
 		answer, ok := s.handleRequest(stream.Conn().RemotePeer(), request)
-		if !ok || answer != nil && out.WriteMsg(answer) != nil {
+		if !ok || (answer != nil && out.WriteMsg(answer) != nil) {
 			break
 		}
 	}
@@ -86,7 +86,7 @@ func (s *server) serve(stream network.Stream) {
 func (s *server) handleRequest(from peer.ID, raw []byte) (answer *kadpb.Message, ok bool) {
 	var request kadpb.Message
 	if kadpb.Unmarshal(raw, &request) != nil || len(request.Key) > maxKey ||
-		len(request.Key) == 0 && request.Type != kadpb.Message_PING {
+		(len(request.Key) == 0 && request.Type != kadpb.Message_PING) {
 		return nil, false
 	}
 	answer = &kadpb.Message{Type: request.Type}
@@ -132,7 +132,8 @@ func (s *server) describe(ids []peer.ID) []*kadpb.Message_Peer {
 		known := slices.Clone(s.addrs.Addrs(id))
 		addrs := public.filter(known)
 		addrs = append(addrs, slices.DeleteFunc(known, public.good)...)
-		if addrs = all.filter(addrs); len(addrs) > 0 {
+		addrs = all.filter(addrs)
+		if len(addrs) > 0 {
 			infos = append(infos, peer.AddrInfo{ID: id, Addrs: addrs})
 		}
 	}

@@ -103,7 +103,7 @@ func FuzzRequest(f *testing.F) {
 		v.records = newRecords(v.records.host, hints{}, v.records.isMember)
 		answer, ok := v.handleRequest("sender", request)
 		wantBounded(t, answer)
-		if isStored := v.records.total > 0; v.records.total > 1 || isStored && (!ok || answer != nil) {
+		if isStored := v.records.total > 0; v.records.total > 1 || (isStored && (!ok || answer != nil)) {
 			t.Errorf("%d records after the answer %v, %t", v.records.total, answer, ok)
 		}
 		for key, set := range v.records.keys {

@@ -92,10 +92,12 @@ func (m *Manager) admit(from circuit, a arrival) (evicted *meter, ok bool) {
 		m.allowances[from] = &allowance{rate: rate.NewLimiter(1, 2*m.cfg.Members+16)}
 	}
 	l := m.allowances[from]
-	if ok = l.rate.Allow(); !ok || from.member != "" {
+	ok = l.rate.Allow()
+	if !ok || from.member != "" {
 		return nil, ok
 	}
-	if l.open = append(slices.DeleteFunc(l.open, arrival.hasEnded), a); len(l.open) > NonMemberCircuits/2 {
+	l.open = append(slices.DeleteFunc(l.open, arrival.hasEnded), a)
+	if len(l.open) > NonMemberCircuits/2 {
 		evicted, l.open = l.open[0].meter, l.open[1:]
 	}
 	return evicted, true

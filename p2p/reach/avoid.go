@@ -46,7 +46,8 @@ func (m *Manager) blame(c circuit, reason string) {
 	f := m.faults[c]
 	was := f.count >= enoughFaults
 	f.last = time.Now()
-	if f.count++; reason != broken {
+	f.count++
+	if reason != broken {
 		f.count = enoughFaults
 	}
 	m.faults[c] = f

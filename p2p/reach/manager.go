@@ -196,7 +196,8 @@ func (m *Manager) Direct(id peer.ID) network.Conn {
 // Path returns the best connection to a peer, or nil. relay is the relay of that connection, or empty if it is direct.
 // punched reports whether the connection was established by hole punching.
 func (m *Manager) Path(id peer.ID) (c network.Conn, relay peer.ID, punched bool) {
-	if c = m.Direct(id); c != nil {
+	c = m.Direct(id)
+	if c != nil {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		at, ok := m.punched[id]

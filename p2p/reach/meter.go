@@ -127,7 +127,7 @@ func (c meteredConn) Stat() network.ConnStats { return c.meter.stat }
 // circuit, and the existing streams continue.
 func (c meteredConn) IsClosed() bool {
 	next := c.meter.successor.Load()
-	return c.CapableConn.IsClosed() || next != nil && !(*next).IsClosed()
+	return c.CapableConn.IsClosed() || (next != nil && !(*next).IsClosed())
 }
 
 // A CircuitUpgrader is the upgrader for libp2p's circuit transport. It lets a Manager renew circuits before their
@@ -226,5 +226,5 @@ func (l *circuitListener) dial(ctx context.Context, addr ma.Multiaddr, id peer.I
 // isDialed reports whether this node has dialed a connection.
 func isDialed(c network.Conn) bool {
 	m := meterOf(c)
-	return c.Stat().Direction == network.DirOutbound || m != nil && m.dialed
+	return c.Stat().Direction == network.DirOutbound || (m != nil && m.dialed)
 }

@@ -89,7 +89,8 @@ const MaxBusyRoundTrip = 90 * time.Second
 // wasBusy reports whether a circuit has carried more than busyBytes, or was renewed, since the last call.
 func (u *Upkeep) wasBusy(c network.Conn) bool {
 	m, last, before := meterOf(c), u.circuit, u.moved
-	if u.circuit = m; m == nil {
+	u.circuit = m
+	if m == nil {
 		return false
 	}
 	u.moved = m.sent.Load() + m.received.Load()
@@ -108,7 +109,7 @@ func (m *Manager) Improve(ctx context.Context, member peer.ID, addrs []ma.Multia
 		return
 	}
 	c, relay, _ := m.Path(member)
-	if wasBusy := u.wasBusy(c); relay == "" || rtt <= m.cfg.Timing.Slow || wasBusy && rtt < MaxBusyRoundTrip {
+	if wasBusy := u.wasBusy(c); relay == "" || rtt <= m.cfg.Timing.Slow || (wasBusy && rtt < MaxBusyRoundTrip) {
 		u.slow = 0
 	} else if u.slow++; u.slow >= enoughFaults {
 		u.slow = 0

@@ -87,7 +87,7 @@ func relayMetrics(reg prometheus.Registerer) relay.MetricsTracer {
 func (s *service) turn(on bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if on && s.closed || on == (s.relays != nil) {
+	if (on && s.closed) || on == (s.relays != nil) {
 		return nil
 	}
 	if !on {

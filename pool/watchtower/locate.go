@@ -67,7 +67,8 @@ func Locate(ctx context.Context, backend chain.Backend, s *pool.Statement) (Posi
 		if err != nil {
 			return Position{}, err
 		}
-		if p.Block = pool.Passed; hash != s.Block {
+		p.Block = pool.Passed
+		if hash != s.Block {
 			p.Block = pool.Failed
 		}
 	}

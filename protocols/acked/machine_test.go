@@ -613,7 +613,8 @@ func TestQuiet(t *testing.T) {
 	}
 	p.Now += 2 * stallAfter
 	p.send(p.alice, "bob", []byte("y"))
-	if p.Run(0); count[Stalled](p.events["alice"]) != 0 || p.alice.peers["bob"].messages != 0 {
+	p.Run(0)
+	if count[Stalled](p.events["alice"]) != 0 || p.alice.peers["bob"].messages != 0 {
 		t.Errorf("events %v, %d messages wait", p.events["alice"], p.alice.peers["bob"].messages)
 	}
 }

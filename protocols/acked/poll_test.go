@@ -67,7 +67,8 @@ func TestReportedLossesDoNotEndTheBackoff(t *testing.T) {
 		p.drop = func(_ protocols.NodeID, f frame) bool { return f.hasSegments() && f.segments[0].data[0] == 'x' }
 		p.send(p.alice, "bob", []byte("x"))
 		for range 20 * resendMax / resendMin {
-			if p.Run(resendMin / 2); isBusy {
+			p.Run(resendMin / 2)
+			if isBusy {
 				p.alice.Send(p.Now, "bob", protocols.Module, []byte("y"))
 			}
 		}

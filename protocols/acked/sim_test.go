@@ -55,7 +55,9 @@ var (
 
 func newWorld(t *testing.T, seed uint64) *world {
 	w := &world{World: drivetest.New[*node, Event](t, seed, members...), trace: sha256.New()}
-	w.Swap, w.Loss, w.Repeat = true, 1.0/8, 1.0/8
+	w.Swap = true
+	w.Loss = 1.0 / 8
+	w.Repeat = 1.0 / 8
 	w.Delay = func(int, int) protocols.Time { return protocols.Time(1 + w.Rand.IntN(1<<w.Rand.IntN(13))) }
 	w.Restore = w.incarnation
 	w.Out = w.event
@@ -183,7 +185,8 @@ func (w *world) settle() {
 				n.M.PeerUp(w.Now, o)
 			}
 		}
-		if w.Until(100_000_000, w.Quiet); !w.Quiet() {
+		w.Until(100_000_000, w.Quiet)
+		if !w.Quiet() {
 			w.Fatal("the traffic does not stop")
 		}
 	}

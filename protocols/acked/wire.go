@@ -102,7 +102,8 @@ func decode(b []byte) (frame, error) {
 func (f frame) encode() []byte { return codec.Write(f.layout) }
 
 func (f *frame) layout(c *codec.Codec) {
-	if codec.Int(c, 1, &f.kind); f.kind == kindHello {
+	codec.Int(c, 1, &f.kind)
+	if f.kind == kindHello {
 		codec.Int(c, 8, &f.from, &f.to, &f.ping, &f.pong)
 		c.Check(f.from != 0 && (f.pong == 0 || f.to != 0))
 		return

@@ -49,7 +49,7 @@ func (p *peer) isAvoided() bool { return p.circuit != nil && p.circuit.avoidUnti
 
 // isBypassed reports whether either end avoids a circuit, and there is a route of which no link is avoided.
 func (m *Machine) isBypassed(p *peer) bool {
-	if c := p.circuit; c == nil || c.avoidUntil == 0 && !c.left {
+	if c := p.circuit; c == nil || (c.avoidUntil == 0 && !c.left) {
 		return false
 	}
 	route, _ := m.meshFor(p).overlay.Route(p.id)
@@ -68,7 +68,7 @@ func (m *Machine) follow(now protocols.Time, p *peer, forwarded bool, e *Effects
 		c.avoidUntil, p.measureAt = 0, now // the peer has returned
 	}
 	before := *c
-	c.marked = avoided || c.marked && !listed
+	c.marked = avoided || (c.marked && !listed)
 	// A relay that keeps resetting the circuit can keep it out of the link state.
 	isLeaving := forwarded && p.linked && (avoided || now >= p.moveAt)
 	c.left = (avoided || !listed) && (c.left || isLeaving)
@@ -108,13 +108,13 @@ func (m *Machine) isCalm(now protocols.Time) bool {
 func (m *Machine) mayLeave(now protocols.Time, p *peer) bool {
 	waited := now - m.acked.Backlog(p.id)
 	hasGoodLink := slices.ContainsFunc(m.peers, func(q *peer) bool { return q.path == Direct && m.keepsUp(now, q) })
-	return hasGoodLink && (waited >= patience || m.isCalm(now)) || waited >= avoidFor
+	return (hasGoodLink && (waited >= patience || m.isCalm(now))) || waited >= avoidFor
 }
 
 // pathDeadline returns when nextPath is due. A link without a relay is never left.
 func (m *Machine) pathDeadline(p *peer) protocols.Time {
 	deadline := protocols.Never
-	if m.mesh != nil && p.inRoster && (p.path == Forwarded || p.linked && p.circuit != nil) {
+	if m.mesh != nil && p.inRoster && (p.path == Forwarded || (p.linked && p.circuit != nil)) {
 		if oldest := m.acked.Backlog(p.id); oldest != protocols.Never {
 			deadline = max(oldest+behindAfter, p.moveAt)
 		}
@@ -127,7 +127,8 @@ func (m *Machine) pathDeadline(p *peer) protocols.Time {
 
 // nextPath moves a conversation from its circuit to a route, or from its route to the circuit or the next route.
 func (m *Machine) nextPath(now protocols.Time, p *peer, e *Effects) {
-	if p.measureAt = now; p.isAvoided() && now >= p.circuit.avoidUntil {
+	p.measureAt = now
+	if p.isAvoided() && now >= p.circuit.avoidUntil {
 		p.circuit.avoidUntil = 0
 		m.update(now, p, e)
 		return
@@ -144,7 +145,8 @@ func (m *Machine) nextPath(now protocols.Time, p *peer, e *Effects) {
 	} else if p.linked && (from == Forwarded || m.mayLeave(now, p)) {
 		p.circuit.avoidUntil = now + avoidFor
 	}
-	if m.update(now, p, e); from == Forwarded && p.path == Forwarded {
+	m.update(now, p, e)
+	if from == Forwarded && p.path == Forwarded {
 		m.acked.Reroute(now, p.id, false)
 	}
 	if p.path == Forwarded {

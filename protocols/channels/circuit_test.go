@@ -147,12 +147,14 @@ func TestHonestRouteTakesOverFromACircuit(t *testing.T) {
 							t.Fatal("the messages have not arrived once and in order")
 						}
 					}
-					if open(); g.links == nil {
+					open()
+					if g.links == nil {
 						w.openCircuit(0, 2)
 						w.openCircuit(1, 2)
 					}
 					w.run(begin)
-					if attack(); r.again {
+					attack()
+					if r.again {
 						hostile = false
 						w.run(avoidFor + minute)
 						for _, c := range g.circuits {
@@ -194,8 +196,10 @@ func TestThinLinkThatWorksIsKept(t *testing.T) {
 				w.run(minute)
 				size, sent, lines := 60_000*rate, 0, [3]line{}
 				w.tamper = func(f frame) []frame {
-					if f.at += test.hop; f.from == 0 {
-						if sent += len(f.body); test.lineOf(f) > 0 {
+					f.at += test.hop
+					if f.from == 0 {
+						sent += len(f.body)
+						if test.lineOf(f) > 0 {
 							f.at = lines[test.lineOf(f)].carry(f, rate)
 						}
 					}
@@ -269,7 +273,7 @@ func TestEndsOfACircuitFindEachOther(t *testing.T) {
 		w.openCircuit(0, 1)
 		healsAt := 2*minute + protocols.Time(r.IntN(400_000))
 		w.run(minute).tamper = func(f frame) []frame {
-			if f.ends() == [2]int{0, 1} || w.now < healsAt && len(f.body) > []int{0, 256, 2_000}[seed%3] {
+			if f.ends() == [2]int{0, 1} || (w.now < healsAt && len(f.body) > []int{0, 256, 2_000}[seed%3]) {
 				return nil
 			}
 			return []frame{f}
@@ -290,7 +294,8 @@ func TestSlowRouteTakesOverInTheEnd(t *testing.T) {
 	w := newNetwork(t, 3, upTo(3)).link(0, 2, 1)
 	w.openCircuit(0, 1)
 	w.run(minute).tamper = func(f frame) []frame {
-		if f.at += 4 * second; f.ends() == [2]int{0, 1} {
+		f.at += 4 * second
+		if f.ends() == [2]int{0, 1} {
 			return nil
 		}
 		return []frame{f}

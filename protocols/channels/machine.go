@@ -205,7 +205,8 @@ func (m *Machine) LinkUp(now protocols.Time, id protocols.NodeID) Effects {
 	if p.circuit != nil && !p.linked && now >= p.circuit.downAt+behindAfter {
 		p.moveAt = now + minStay // the messages have waited for the peer, since a route would have taken them
 	}
-	if p.linked = true; m.bestPath(p) == Direct {
+	p.linked = true
+	if m.bestPath(p) == Direct {
 		m.setPath(now, p, Direct) // even if it was direct before: frames on a replaced connection may be lost
 	}
 	m.update(now, p, &e)
@@ -216,7 +217,8 @@ func (m *Machine) LinkUp(now protocols.Time, id protocols.NodeID) Effects {
 func (m *Machine) LinkDown(now protocols.Time, id protocols.NodeID) Effects {
 	var e Effects
 	if p := m.peer(id); p != nil {
-		if p.linked = false; p.circuit != nil {
+		p.linked = false
+		if p.circuit != nil {
 			p.circuit.downAt = now
 		}
 		m.update(now, p, &e)

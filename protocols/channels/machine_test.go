@@ -346,7 +346,8 @@ func TestStoppedNodeCostsEachLinkAFewFrames(t *testing.T) {
 	}
 	w.kill(0)
 	const most = 4 * (n - 1) * (n - 2) // a routed handshake, two short floods and a link state
-	if w.run(9 * second); frames > most {
+	w.run(9 * second)
+	if frames > most {
 		t.Errorf("the overlay took %d frames, want at most %d", frames, most)
 	}
 }
@@ -377,7 +378,7 @@ func TestBusyChannelDoesNotHideALossOnAnother(t *testing.T) {
 			t.Run(fmt.Sprint(name, pair), func(t *testing.T) {
 				w, hop := newNetwork(t, 4, upTo(4)).link(test.links...).run(10*second), -1
 				w.tamper = func(f frame) []frame {
-					if len(f.body) > len(large) && (hop < 0 || test.isForEver && f.to == hop) {
+					if len(f.body) > len(large) && (hop < 0 || (test.isForEver && f.to == hop)) {
 						hop = f.to
 						return nil
 					}
@@ -433,7 +434,7 @@ func TestForwarderCannotSuppressTheReportsOfAStuckChannel(t *testing.T) {
 			if attempts := w.nodes[0].acked.Attempts(w.id(2), protocols.Sign); attempts > polls {
 				polls, dropsUntil = attempts, w.now+3*latency+1
 			}
-			if f.from == forwarder && (len(f.body) > len(large) || f.to == 0 && w.now < dropsUntil) {
+			if f.from == forwarder && (len(f.body) > len(large) || (f.to == 0 && w.now < dropsUntil)) {
 				return nil
 			}
 			return []frame{f}
@@ -441,7 +442,8 @@ func TestForwarderCannotSuppressTheReportsOfAStuckChannel(t *testing.T) {
 		w.send(0, 2, protocols.Sign, large)
 		hasArrived := func() bool { return slices.Contains(w.nodes[2].inbox[0], large) }
 		for end := w.now + 60*second; w.now < end && !hasArrived(); w.run(4 * latency) {
-			if w.send(0, 2, protocols.Echo, "small"); isAnswered {
+			w.send(0, 2, protocols.Echo, "small")
+			if isAnswered {
 				w.send(2, 0, protocols.Sign, "small")
 			}
 		}

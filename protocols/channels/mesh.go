@@ -193,7 +193,7 @@ func (m *Machine) handleSealed(now protocols.Time, via *mesh, effects sealed.Eff
 	for _, event := range effects.Out {
 		switch event := event.(type) {
 		case sealed.Packet:
-			if p := m.peer(event.To); p == nil || p.path == Unreachable && event.Try > 1 {
+			if p := m.peer(event.To); p == nil || (p.path == Unreachable && event.Try > 1) {
 				continue // or all nodes would flood their handshakes with a dead node for a minute
 			}
 			via.overlay.SetCalm(m.isCalm(now))

@@ -95,7 +95,10 @@ func (w *network) start(i int) {
 	if err != nil {
 		w.Fatalf("starting node %d: %v", i, err)
 	}
-	nd.Machine, nd.up, nd.ups, nd.downs = m, map[int]bool{}, map[int]int{}, map[int]int{}
+	nd.Machine = m
+	nd.up = map[int]bool{}
+	nd.ups = map[int]int{}
+	nd.downs = map[int]int{}
 	nd.inbox = map[int][]string{}
 	w.handle(i, e)
 	w.advance(i, nd.position)
@@ -167,7 +170,8 @@ func (w *network) handle(i int, e Effects) {
 		case Up:
 			j := w.index(event.Peer)
 			nd.up[j] = true
-			if nd.ups[j]++; !event.Intact {
+			nd.ups[j]++
+			if !event.Intact {
 				nd.resyncs++
 			}
 			w.send(i, j, protocols.Log, fmt.Sprint("at ", nd.position))

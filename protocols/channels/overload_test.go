@@ -85,7 +85,8 @@ func TestTrafficSettlesAfterAPause(t *testing.T) {
 			isHubs := func(i, j int) bool { return test.hub && min(i, j) == 0 }
 			eachPair(upTo(test.n), func(i, j int) {
 				if j-i > test.gaps && test.n-(j-i) > test.gaps {
-					if w.link(i, j); test.circuits && !isHubs(i, j) {
+					w.link(i, j)
+					if test.circuits && !isHubs(i, j) {
 						w.openCircuit(i, j)
 					}
 				}
@@ -143,7 +144,7 @@ func TestUpTellsWhetherMessagesWereLost(t *testing.T) {
 		w.run(minute).nodes[0].resyncs = 0
 		event(w)
 		isLost := w.link(0, 1).run(minute).nodes[0].resyncs > 0
-		if isLost != (name != "nothing") || !isLost && len(w.nodes[1].inbox[0]) != 1 {
+		if isLost != (name != "nothing") || (!isLost && len(w.nodes[1].inbox[0]) != 1) {
 			t.Errorf("%s: loss reported: %t; %d messages have arrived", name, isLost, len(w.nodes[1].inbox[0]))
 		}
 	}

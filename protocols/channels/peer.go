@@ -108,7 +108,11 @@ func (m *Machine) startConversation(p *peer) {
 	if err := m.acked.Add(p.id, m.nonce()); err != nil {
 		panic(fmt.Sprintf("channels: %v", err)) // the peer is new and is not this node
 	}
-	p.path, p.received, p.stalled, p.discarded, p.intact = Unreachable, false, false, false, false
+	p.path = Unreachable
+	p.received = false
+	p.stalled = false
+	p.discarded = false
+	p.intact = false
 }
 
 // removeUnknownPeers forgets the nodes that are neither in the roster nor linked.
@@ -164,7 +168,9 @@ func (m *Machine) bestPath(p *peer) Path {
 func (m *Machine) setPath(now protocols.Time, p *peer, path Path) {
 	// A peer that has a direct link stays up. A peer that loses its link must answer again first, because it may have
 	// crashed, which the overlay learns only seconds later.
-	p.path, p.received, p.probeAt = path, p.received && p.linked, protocols.Never
+	p.path = path
+	p.received = p.received && p.linked
+	p.probeAt = protocols.Never
 	switch stats, _ := m.acked.Stats(p.id); {
 	case path == Unreachable:
 		m.acked.PeerDown(now, p.id)

@@ -247,7 +247,8 @@ func TestPreviousMeshDeliversNothingFromANodeThatHasLeft(t *testing.T) {
 	if nd := w.nodes[0]; nd.inbox[3] != nil || nd.up[3] {
 		t.Errorf("node 0 received %q from node 3, which is up: %t; want nothing and down", nd.inbox[3], nd.up[3])
 	}
-	if w.run(overlap); w.nodes[0].up[2] {
+	w.run(overlap)
+	if w.nodes[0].up[2] {
 		t.Error("node 2 is up after the previous mesh has ended, although it has another roster")
 	}
 }

@@ -53,7 +53,8 @@ func TestStartupDelaysForwarding(t *testing.T) {
 				return []frame{f}
 			}
 			c.events(w.link(0, 1))
-			if w.run(c.want + second); got != c.want {
+			w.run(c.want + second)
+			if got != c.want {
 				t.Errorf("the first frame of the overlay left at %d ms, want %d ms", got, c.want)
 			}
 		})

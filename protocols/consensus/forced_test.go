@@ -212,7 +212,8 @@ func TestRoundsThatAForcedMemberSitsOut(t *testing.T) {
 		m := n.M
 		for m.round < 20 {
 			leader := m.leader(m.slot, m.round)
-			if n.receive(leader, proposal(leader, m.slot, m.round, entryB)); m.own().prevote.exists() {
+			n.receive(leader, proposal(leader, m.slot, m.round, entryB))
+			if m.own().prevote.exists() {
 				break
 			}
 			ask(n, m.round+1, 0, 3)

@@ -57,7 +57,8 @@ func TestMemberThatHasCaughtUpIsNotReminded(t *testing.T) {
 	for slot, want := range []int{1, 0} {
 		m.peers[3].slot, m.peers[3].latest, m.remindAt = uint64(slot), vote{}, 0
 		var out Effects
-		if m.remind(&out); len(out.Send) != want {
+		m.remind(&out)
+		if len(out.Send) != want {
 			t.Errorf("a silent peer in slot %d: sent %v, want %d greetings", slot, sentKinds(out), want)
 		}
 	}

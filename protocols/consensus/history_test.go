@@ -54,7 +54,7 @@ func (w *world) runHistory(total *tally) {
 	w.decide(1, 60_000)
 	for _, x := range w.honest() {
 		older := eventsOf[Older](x.events)
-		if forks := eventsOf[Forked](x.events); len(forks) > 0 || len(older) > 0 && !x.forgetful {
+		if forks := eventsOf[Forked](x.events); len(forks) > 0 || (len(older) > 0 && !x.forgetful) {
 			w.Errorf("%s reports %+v and %+v, want neither", x.ID, forks, older)
 		}
 		total.decided += len(x.log)

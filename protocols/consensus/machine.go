@@ -106,7 +106,8 @@ func New(cfg Config, slot uint64, last []byte, records []protocols.Record) (*Mac
 		m.ballots[i] = make([]ballot, n)
 	}
 	if last != nil {
-		if m.last = decodeProof(last); m.last == nil || slot == 0 {
+		m.last = decodeProof(last)
+		if m.last == nil || slot == 0 {
 			return nil, Effects{}, fmt.Errorf("consensus: %w: no proof of the slot before %d", ErrConfig, slot)
 		}
 	}
@@ -128,7 +129,11 @@ func (m *Machine) PeerUp(now protocols.Time, id protocols.NodeID) Effects {
 	var out Effects
 	if i, ok := m.index[id]; ok && i != m.self {
 		p := &m.peers[i]
-		p.up, p.asked, p.sentDecision, p.resentRoundChange, p.lookups = true, false, false, false, 0
+		p.up = true
+		p.asked = false
+		p.sentDecision = false
+		p.resentRoundChange = false
+		p.lookups = 0
 		for _, a := range p.assemblies {
 			a.isAsked = false
 		}
@@ -251,7 +256,7 @@ func (m *Machine) View() View {
 func (m *Machine) Awaited() (members []protocols.NodeID) {
 	own := m.own()
 	for i, b := range m.ballots[0] {
-		if !b.prevote.exists() && (own.prevote.exists() || own.roundChange > 0 && b.roundChange == 0) {
+		if !b.prevote.exists() && (own.prevote.exists() || (own.roundChange > 0 && b.roundChange == 0)) {
 			members = append(members, m.cfg.Members[i])
 		}
 	}

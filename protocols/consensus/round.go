@@ -187,13 +187,21 @@ func (m *Machine) advance(decided uint64, x *entry, out *Effects) {
 		clear(past)
 		m.ballots[window-1] = past
 	}
-	m.slot, m.last, m.proposed = decided+1, x, nil
-	m.round, m.roundStart, m.roundEnd, m.failedRounds, m.prepared = 0, m.now, protocols.Never, 0, nil
+	m.slot = decided + 1
+	m.last = x
+	m.proposed = nil
+	m.round = 0
+	m.roundStart = m.now
+	m.roundEnd = protocols.Never
+	m.failedRounds = 0
+	m.prepared = nil
 	m.backoff.relax(m.slot)
 	m.remindAt, m.askAt, m.wake = m.now+m.firstTimeout(), protocols.Never, m.now
 	for i := range m.peers {
 		p := &m.peers[i]
-		p.asked, p.sentDecision, p.lookups = false, false, 0
+		p.asked = false
+		p.sentDecision = false
+		p.lookups = 0
 		p.assemblies = slices.DeleteFunc(p.assemblies, func(a *assembly) bool { return a.msg.slot < m.slot })
 		// A peer that has left the deciding round runs no timer. If faulty members withheld their votes from that peer,
 		// it would not learn of the decision in any other way.

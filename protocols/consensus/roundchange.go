@@ -63,7 +63,9 @@ func (m *Machine) followRoundChanges(out *Effects) bool {
 	}
 	if round := m.roundRequestedBy(m.quorum); round > m.round {
 		m.noteFailedLeaders(round)
-		m.round, m.roundStart, m.roundEnd = round, m.now, protocols.Never
+		m.round = round
+		m.roundStart = m.now
+		m.roundEnd = protocols.Never
 		for i := range m.peers {
 			m.peers[i].lookups = 0
 		}
@@ -108,7 +110,7 @@ func (m *Machine) sendRoundChange(to int, out *Effects) {
 // mayMissLock reports whether a ROUND-CHANGE with a later certificate than the prepared entry's may be on its way to
 // this leader. A member that is locked on such an entry would refuse the proposal.
 func (m *Machine) mayMissLock() bool {
-	if m.round == 0 || m.prepared != nil && m.prepared.round+1 >= m.round {
+	if m.round == 0 || (m.prepared != nil && m.prepared.round+1 >= m.round) {
 		return false
 	}
 	for i, b := range m.ballots[0] {

@@ -41,7 +41,7 @@ func (w *world) decideAtOneMember(witnessed bool) {
 		if msg.kind == kindPrevote {
 			return to != 1 || msg.entry != nil
 		}
-		return msg.kind == kindPrecommit && (to == 3 || from == 2 && witnessed)
+		return msg.kind == kindPrecommit && (to == 3 || (from == 2 && witnessed))
 	}
 	w.decide(1, 50)
 	w.inject(3, voteMessage(0, kindPrecommit, 3, 0, w.nodes[2].M.prepared))

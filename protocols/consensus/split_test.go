@@ -21,7 +21,9 @@ func TestSplitLocks(t *testing.T) {
 			s.run()
 			s.wantOneEntryInEachSlot()
 			s.wantAllApplied()
-			runs, splits, unlocks = runs+1, splits+s.splits, unlocks+s.unlocks
+			runs = runs + 1
+			splits = splits + s.splits
+			unlocks = unlocks + s.unlocks
 		})
 	}
 	t.Logf("%d rounds ended with split locks, and %d prevotes were against a lock", splits, unlocks)
@@ -63,7 +65,9 @@ func (s *splitter) run() {
 		s.restart(n)
 	}
 	for s.slot = range 4 {
-		s.filter, s.delayed, s.entries = s.intercept, nil, nil
+		s.filter = s.intercept
+		s.delayed = nil
+		s.entries = nil
 		s.decide(1, 10)
 		for range 10 {
 			s.playRound()

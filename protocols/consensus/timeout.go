@@ -120,7 +120,7 @@ func (m *Machine) skipFrom(leader int) protocols.Time {
 			timely++
 		}
 	}
-	if timely >= m.quorum || !m.peers[leader].up && connected >= m.quorum {
+	if timely >= m.quorum || (!m.peers[leader].up && connected >= m.quorum) {
 		return from
 	}
 	return protocols.Never

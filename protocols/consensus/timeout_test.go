@@ -62,7 +62,7 @@ func TestWrongEstimatesDoNotSilenceLeaders(t *testing.T) {
 	}{
 		"too short": {4 * oneWay, func(int, int) protocols.Time { return 1 }},
 		"two members take each of two leaders for slow": {oneWay, func(member, peer int) protocols.Time {
-			if peer == 0 && member >= 2 || peer == 2 && member < 2 {
+			if (peer == 0 && member >= 2) || (peer == 2 && member < 2) {
 				return 100 * oneWay
 			}
 			return 2 * oneWay
@@ -72,7 +72,8 @@ func TestWrongEstimatesDoNotSilenceLeaders(t *testing.T) {
 		w.Delay = func(int, int) protocols.Time { return c.delay }
 		led := make(map[uint64]bool)
 		for slot := range uint64(4 * n) {
-			if w.timeToDecide(); w.nodes[0].decidedRound(slot) == 0 {
+			w.timeToDecide()
+			if w.nodes[0].decidedRound(slot) == 0 {
 				led[slot%n] = true
 			}
 		}
@@ -118,7 +119,8 @@ func TestTimeoutForgetsOldFailures(t *testing.T) {
 	n.known = nil
 	n.enter(2)
 	for _, c := range []struct{ after, want protocols.Time }{{forgetAfter - 1, 4 * first}, {forgetAfter, first}} {
-		if n.M.Tick(n.w.Now + c.after); n.M.timeout() != c.want {
+		n.M.Tick(n.w.Now + c.after)
+		if n.M.timeout() != c.want {
 			t.Errorf("time-out %d ms after two failed leaders = %d ms, want %d ms", c.after, n.M.timeout(), c.want)
 		}
 	}

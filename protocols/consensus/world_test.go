@@ -293,7 +293,7 @@ func (n *node) decidedRound(slot uint64) uint32 { return decodeProof(n.log[slot]
 
 // survives implements drivetest.World.Crash.
 func (n *node) survives(out Effects) int {
-	if len(out.Persist) == 0 || n.crash == whileSending && len(out.Send) == 0 {
+	if len(out.Persist) == 0 || (n.crash == whileSending && len(out.Send) == 0) {
 		return -1
 	}
 	return [...]int{noCrash: -1, beforeWrite: 0, afterWrite: 1, whileSending: 1 + len(out.Send)/2}[n.crash]

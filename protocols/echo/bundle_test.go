@@ -39,7 +39,8 @@ func (c *cluster) wantRound(n int, want string) {
 	c.Helper()
 	for i := range n {
 		got := xslices.Map(c.delivered[i], func(d Delivered) byte { return d.Payload[0] })
-		if slices.Sort(got); string(got) != want {
+		slices.Sort(got)
+		if string(got) != want {
 			c.Errorf("%s has delivered %q, want %q", names[i], got, want)
 		}
 	}
@@ -125,7 +126,8 @@ func TestOnePeerExplainsTheBundlesAboutAWithheldPayload(t *testing.T) {
 	}
 	c.Run(pullAfter)
 	c.wantRound(6, "abcdefg")
-	if c.Run(10 * pullAfter); c.sent[kindUnbundle] != 1 {
+	c.Run(10 * pullAfter)
+	if c.sent[kindUnbundle] != 1 {
 		t.Errorf("%d peers were asked for single votes, want 1", c.sent[kindUnbundle])
 	}
 }

@@ -99,7 +99,8 @@ func FuzzStep(f *testing.F) {
 				for _, from := range names[:4] {
 					m.Step(now, from, bytes.Clone(raw))
 				}
-				if m.Tick(now); m.Deadline() <= now {
+				m.Tick(now)
+				if m.Deadline() <= now {
 					t.Fatalf("the deadline is %d after a Tick at %d", m.Deadline(), now)
 				}
 			}

@@ -185,7 +185,8 @@ func (w *world) settle() {
 	for _, b := range w.plan {
 		w.begin(b)
 	}
-	if w.Until(1000*pullAfter, w.Quiet); !w.Quiet() {
+	w.Until(1000*pullAfter, w.Quiet)
+	if !w.Quiet() {
 		w.Fatal("the traffic does not stop")
 	}
 	w.verdict()
@@ -261,7 +262,7 @@ var forgeries = []string{"forged", "also forged", "payload of 0topic"}
 
 func (l *adversary) learn(body []byte) {
 	m, err := decode(body)
-	if err != nil || m.kind != kindEcho && m.kind != kindReady {
+	if err != nil || (m.kind != kindEcho && m.kind != kindReady) {
 		return
 	}
 	l.add(key{m.sender, m.topic}, signed{m.hash, m.sig})

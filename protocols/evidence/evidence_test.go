@@ -111,7 +111,7 @@ func TestInventedScopeProvesNothing(t *testing.T) {
 		for kind, e := range all {
 			e.ceremony, e.committee = invented, inventedCommittee
 			isCommittee := e.source == sourceSign || e.source == sourceAgree
-			if e.source == sourceReshare || isCommittee && inventedCommittee.ID == committee.ID {
+			if e.source == sourceReshare || (isCommittee && inventedCommittee.ID == committee.ID) {
 				continue // the change does not concern this scope
 			}
 			mustProveNothing(t, name+" for "+kind, e)

@@ -62,7 +62,7 @@ func (r *Reactor) vacantSeats(self module.MemberID) nodes {
 
 	blocks := func(n *Node) bool {
 		_, isReachable := r.readiness.sendAt[n.ID]
-		return n.hasCheated() || !isReachable && n.ID != self
+		return n.hasCheated() || (!isReachable && n.ID != self)
 	}
 	waiting := r.state.stuck().filter(func(n *Node) bool { return silent.find(n.ID) == nil })
 	slices.SortStableFunc(waiting, func(a, b *Node) int { return xslices.TrueFirst(blocks(a), blocks(b)) })

@@ -36,7 +36,8 @@ func TestInvitationNamesARecentCommittee(t *testing.T) {
 		got.Issuer != sent.Issuer {
 		t.Errorf("ParseInvitation = %+v, want %+v", got, sent)
 	}
-	if got.Issuer = idOf(5); got.Fingerprint() != sent.Fingerprint() {
+	got.Issuer = idOf(5)
+	if got.Fingerprint() != sent.Fingerprint() {
 		t.Error("the fingerprint depends on the issuer")
 	}
 }

@@ -101,7 +101,7 @@ func byUrgency(a, b Notice) int {
 
 // unreplaced returns the members that stay even if all applicants enter. The operators have yet to decide about them.
 func (m *Module) unreplaced() nodes {
-	if len(m.applicants) == 0 && m.selection == nil || m.isFoundingWithBonds() {
+	if (len(m.applicants) == 0 && m.selection == nil) || m.isFoundingWithBonds() {
 		return m.staying()
 	}
 	next := m.chooseTarget(m.entering())

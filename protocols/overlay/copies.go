@@ -25,7 +25,8 @@ const (
 // SetCalm tells the machine whether the lines are known to have room, which is false at first. Copies then have a
 // larger budget.
 func (m *Machine) SetCalm(calm bool) {
-	if m.copies.rate = copyRate; calm {
+	m.copies.rate = copyRate
+	if calm {
 		m.copies.rate = calmRate
 	}
 }

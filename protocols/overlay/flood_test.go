@@ -30,7 +30,8 @@ func TestMissingLinkCostsFramesInProportionToTheMembers(t *testing.T) {
 	}
 	w.frames = 0
 	w.send(0, 1, "next question", 0)
-	if w.Run(500); w.frames != 2 {
+	w.Run(500)
+	if w.frames != 2 {
 		t.Errorf("the frame after a flooded answer took %d frames, want one route", w.frames)
 	}
 }
@@ -49,7 +50,8 @@ func TestFaultyNeighbourCannotEndAShortFlood(t *testing.T) {
 		return [][]byte{raw}
 	}
 	w.send(0, 3, "body", 2)
-	if w.Run(500); w.arrived(3, 0, "body") != 1 {
+	w.Run(500)
+	if w.arrived(3, 0, "body") != 1 {
 		t.Error("the short flood did not arrive over the honest path")
 	}
 }

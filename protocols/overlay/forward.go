@@ -55,7 +55,7 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		next = i + 1
 	}
 	s := &m.sources[f.src]
-	if f.incarnation < s.incarnation || f.incarnation == s.incarnation && !s.window.Fresh(f.seq) {
+	if f.incarnation < s.incarnation || (f.incarnation == s.incarnation && !s.window.Fresh(f.seq)) {
 		if f.incarnation < s.incarnation {
 			m.remind(now, at, f.src, &e)
 		}
@@ -177,7 +177,8 @@ func (m *Machine) strike(now protocols.Time, neighbour uint16, e *Effects) {
 	m.stats.BadSignatures++
 	e.Blame(m.members[neighbour].ID, FaultSignature, "")
 	n := &m.neighbours[neighbour]
-	if n.strikes++; n.strikes >= strikes {
+	n.strikes++
+	if n.strikes >= strikes {
 		n.strikes, n.muted = 0, now+muteFor
 	}
 }

@@ -158,7 +158,7 @@ func FuzzStep(f *testing.F) {
 			}
 			w.Now += protocols.Time(i)
 			e := n.Step(w.Now, id(0), bytes.Clone(raw))
-			if len(e.Send) > 1 || len(e.Send) == 1 && (e.Send[0].To != to || !bytes.Equal(e.Send[0].Body, body)) {
+			if len(e.Send) > 1 || (len(e.Send) == 1 && (e.Send[0].To != to || !bytes.Equal(e.Send[0].Body, body))) {
 				t.Fatalf("sends %+v, want at most %x to %s", e.Send, body, to)
 			}
 			events := 1

@@ -162,7 +162,7 @@ func (b *backlog) hasSeveralFrames() bool { return len(b.lanes) > 1 || len(b.lan
 // Those two fit into shortBacklog, and into an equal share of the queue for each member of a roster.
 func (q *Queue) shed(b *backlog, lanes []*lane) (dropped int) {
 	expendable := func(l *lane) int {
-		if l.dst == everybody || l == b.newest && len(l.frames) == 1 {
+		if l.dst == everybody || (l == b.newest && len(l.frames) == 1) {
 			return 0
 		}
 		return l.bytes

@@ -44,7 +44,9 @@ func (s *shares) take(now protocols.Time, to uint16, cost, goal int64) bool {
 		return false
 	}
 	own := min(a.saved, cost)
-	a.saved, a.goal, s.pool = a.saved-own, 0, s.pool-(cost-own)
+	a.saved = a.saved - own
+	a.goal = 0
+	s.pool = s.pool - (cost - own)
 	return true
 }
 

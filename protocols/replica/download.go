@@ -104,7 +104,7 @@ func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) prot
 		committee, isPruned = d.recent, true
 	}
 	maps.DeleteFunc(d.downloads, func(id module.MemberID, dl *download) bool {
-		isUseless := dl.slot <= slot || !isPruned && dl.stuckSlot != slot
+		isUseless := dl.slot <= slot || (!isPruned && dl.stuckSlot != slot)
 		return isUseless || now >= dl.giveUpAt || !slices.Contains(sources, id)
 	})
 
@@ -114,7 +114,7 @@ func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) prot
 		d.offerFetch.expires[id] = now + d.timeout()
 	}
 	sources = slices.DeleteFunc(sources, func(id module.MemberID) bool {
-		return !d.isNewcomer() && !d.isSource(id) || !d.peers.mayOffer(id)
+		return (!d.isNewcomer() && !d.isSource(id)) || !d.peers.mayOffer(id)
 	})
 	ask, deadline := d.offerFetch.due(now, sources, committee, d.timeout)
 	for _, id := range ask {
@@ -169,7 +169,7 @@ func (d *downloader) handleOffer(now protocols.Time, from module.MemberID, m mes
 	if len(o.proof) == 0 && m.number < uint64(len(l.successions)) {
 		d.offerFetch.done(from) // Not all successions fitted, so ask for the next ones at once.
 	}
-	if len(o.proof) == 0 || o.slot <= slot || d.isNewcomer() && l.at(o.slot).Number < d.recent.Number {
+	if len(o.proof) == 0 || o.slot <= slot || (d.isNewcomer() && l.at(o.slot).Number < d.recent.Number) {
 		return true
 	}
 	entry := l.certified(o.slot, o.proof)

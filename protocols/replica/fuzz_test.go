@@ -63,7 +63,7 @@ func FuzzStep(f *testing.F) {
 			r.Step(1, idOf(2), bytes.Clone(data))
 			r.LearnSuccessions(data)
 			r.Tick(1)
-			if s := r.Status(1); s.Stopped != nil || records != nil && s.State != want {
+			if s := r.Status(1); s.Stopped != nil || (records != nil && s.State != want) {
 				t.Errorf("after the message: state %v, stopped %v, want a running node at %v", s.State, s.Stopped, want)
 			}
 		}

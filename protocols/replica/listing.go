@@ -26,8 +26,9 @@ func (l *listing) update(hashes []module.Hash) (added, removed []module.Hash) {
 		switch {
 		case len(old) > 0 && len(rest) > 0 && old[0] == rest[0]:
 			old, rest = old[1:], rest[1:]
-		case len(old) == 0 || len(rest) > 0 && l.counts[rest[0]] == 0:
-			if l.counts[rest[0]]++; l.counts[rest[0]] == 1 {
+		case len(old) == 0 || (len(rest) > 0 && l.counts[rest[0]] == 0):
+			l.counts[rest[0]]++
+			if l.counts[rest[0]] == 1 {
 				added = append(added, rest[0])
 			}
 			rest = rest[1:]
@@ -36,7 +37,8 @@ func (l *listing) update(hashes []module.Hash) (added, removed []module.Hash) {
 		}
 	}
 	for _, hash := range unmatched {
-		if l.counts[hash]--; l.counts[hash] == 0 {
+		l.counts[hash]--
+		if l.counts[hash] == 0 {
 			delete(l.counts, hash)
 			i, _ := slices.BinarySearchFunc(l.sorted, hash, compareHashes)
 			l.sorted, removed = slices.Delete(l.sorted, i, i+1), append(removed, hash)

@@ -69,7 +69,8 @@ func (q *authorQueue) remember(seq uint64, data []byte) {
 	q.recent = append(q.recent, encodedCommand{seq: seq, hash: consensus.HashPart(data), data: data})
 	size := 0
 	for i, c := range slices.Backward(q.recent) {
-		if size += len(c.data); size > keptVersionBytes || len(q.recent)-i > keptVersions {
+		size += len(c.data)
+		if size > keptVersionBytes || len(q.recent)-i > keptVersions {
 			q.recent = slices.Delete(q.recent, 0, i+1)
 			return
 		}
@@ -110,7 +111,7 @@ func (p mempool) add(now protocols.Time, cmd *Command, fromAuthor bool) {
 	case q.cmd == nil:
 		q.cmd = cmd
 		q.since = now
-	case cmd.Seq > q.cmd.Seq || cmd.Seq == q.cmd.Seq && fromAuthor:
+	case cmd.Seq > q.cmd.Seq || (cmd.Seq == q.cmd.Seq && fromAuthor):
 		q.cmd = cmd
 	}
 }

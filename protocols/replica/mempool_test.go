@@ -65,7 +65,8 @@ func TestRateOfSmallCommands(t *testing.T) {
 		pool[0].budget.Spend(0, authorBurst)
 		for now := range second + 1 {
 			cmd := &Command{Seq: uint64(got + 1), Ops: []Op{{Kind: tt.kind}}}
-			if pool.add(now, cmd, true); len(pool.batch(now)) > 0 {
+			pool.add(now, cmd, true)
+			if len(pool.batch(now)) > 0 {
 				pool.markApplied(now, cmd)
 				got++
 			}

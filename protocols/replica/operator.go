@@ -189,7 +189,7 @@ func (r *Replica) checkMember() error {
 
 // maySend reports whether this node can bring an operation into the log, as a member or as a guest.
 func (r *Replica) maySend(op Op) bool {
-	return r.state.committee.Has(r.cfg.Self) || op.Kind == OpStatement && r.state.hosts(r.cfg.Self, []byte(op.Body))
+	return r.state.committee.Has(r.cfg.Self) || (op.Kind == OpStatement && r.state.hosts(r.cfg.Self, []byte(op.Body)))
 }
 
 func (r *Replica) act(now protocols.Time, ops ...Op) (Ticket, error) {

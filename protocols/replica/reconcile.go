@@ -56,7 +56,7 @@ func (r *Replica) reconcileMember(now protocols.Time, d desire, problems *proble
 	}
 
 	heartbeatAt := after(r.reactors.lastCommand, r.cfg.Heartbeat)
-	if r.needsCommand(d.observations, needed) || r.seat.pending == nil && now >= heartbeatAt {
+	if r.needsCommand(d.observations, needed) || (r.seat.pending == nil && now >= heartbeatAt) {
 		problems.add(Name, "signature", r.sendCommand(now, d, ops, out))
 	}
 	if now < heartbeatAt {
@@ -98,7 +98,7 @@ func (r *Replica) needsCommand(observations []module.Hash, ops []Op) bool {
 	// A new version would carry all operations to all members again, so additions to a large command wait for the next.
 	// The exception for a vote holds only once, because a proposal's author can make a reactor take back its vote.
 	waits := sent.isLarge() && (r.seat.hasRevisedLarge || !r.takesBackVote(sent, ops))
-	return adds && !waits || slices.ContainsFunc(sent.Observations, isRetracted)
+	return (adds && !waits) || slices.ContainsFunc(sent.Observations, isRetracted)
 }
 
 // takesBackVote reports whether a command has a yes vote on an open proposal that ops lacks.
@@ -157,7 +157,7 @@ func (r *Replica) reconcileGuest(d desire, problems *problemSet, out *Effects) {
 
 	ops := append(r.operator.ops(), d.statements...)
 	i := slices.IndexFunc(ops, r.maySend)
-	if i < 0 || r.relay.sent != nil && r.relay.sent.statement == ops[i] {
+	if i < 0 || (r.relay.sent != nil && r.relay.sent.statement == ops[i]) {
 		return
 	}
 	g := guestStatement{guest: r.cfg.Self, payload: []byte(ops[i].Body)}

@@ -206,7 +206,8 @@ func TestUndecodableDecisionStopsTheMember(t *testing.T) {
 	r := newSeated(t)
 	var out Effects
 	r.handleAgreement(consensus.Effects{Out: []consensus.Event{consensus.Decided{Proof: []byte{1}}}}, &out)
-	if r.applyEntries(0, &out); !errors.Is(r.stopped, ErrDiverged) || r.history.length() != 0 {
+	r.applyEntries(0, &out)
+	if !errors.Is(r.stopped, ErrDiverged) || r.history.length() != 0 {
 		t.Errorf("stopped by %v with %d entries, want %v and none", r.stopped, r.history.length(), ErrDiverged)
 	}
 }

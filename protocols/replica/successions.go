@@ -26,7 +26,8 @@ func (r *Replica) Successions(asker module.MemberID, from uint32, maxSize int) [
 	var o offer
 	size := len(codec.Write(o.layout))
 	for _, s := range r.lineage.successions[min(from, end):end] {
-		if size += len(codec.Write(s.layout)); size > maxSize {
+		size += len(codec.Write(s.layout))
+		if size > maxSize {
 			break
 		}
 		o.successions = append(o.successions, s)
@@ -61,7 +62,7 @@ func (r *Replica) LearnSuccessions(data []byte) Effects {
 func (r *Replica) IsReleased() bool {
 	for number, committee := range slices.Backward(r.lineage.committees) {
 		if committee.Has(r.cfg.Self) {
-			return r.isReleased || number+1 < len(r.lineage.successions) && r.HasServed()
+			return r.isReleased || (number+1 < len(r.lineage.successions) && r.HasServed())
 		}
 	}
 	return false

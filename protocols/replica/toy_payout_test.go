@@ -157,7 +157,8 @@ func (m *toyPayouts) layout(c *codec.Codec) {
 	codec.List(c, 4, &m.queue, func(l *payoutList) {
 		// A list extends to the end of its input, so it needs a length prefix here.
 		raw := codec.Write(l.layout)
-		if codec.Bytes(c, 3, &raw); c.Reading() {
+		codec.Bytes(c, 3, &raw)
+		if c.Reading() {
 			c.Check(codec.Read(raw, l.layout))
 		}
 	})

@@ -171,7 +171,7 @@ func (m *toyRoster) checkOverdue(id module.MemberID, ceremony uint64) error {
 	switch {
 	case ceremony != m.ceremony || !m.owesAck(id):
 		return errWrongOccasion
-	case !m.IsGuest(id) && !m.isStaying(id) || slices.Contains(m.waiting, id):
+	case (!m.IsGuest(id) && !m.isStaying(id)) || slices.Contains(m.waiting, id):
 		return errUnknown
 	}
 	return nil
@@ -231,7 +231,7 @@ func (m *toyRoster) EndEntry(env module.Env) {
 	for len(m.waiting) > 0 && len(m.members)-len(m.departing) > minSafeMembers {
 		m.remove(m.waiting[0])
 	}
-	if m.isStale || len(m.target) == 0 && len(m.departing)+len(m.applicants) > 0 {
+	if m.isStale || (len(m.target) == 0 && len(m.departing)+len(m.applicants) > 0) {
 		m.target = m.chooseTarget()
 		m.isStale = false
 		m.ceremony++

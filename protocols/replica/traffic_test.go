@@ -154,7 +154,8 @@ func TestVersionsOfACommandAreBounded(t *testing.T) {
 			q.remember(1, make([]byte, size))
 		}
 		kept := len(q.recent)
-		if q.advance(1); kept != want || len(q.recent) > 0 {
+		q.advance(1)
+		if kept != want || len(q.recent) > 0 {
 			t.Errorf("%d bytes: %d versions, and %d once applied; want %d and 0", size, kept, len(q.recent), want)
 		}
 	}
@@ -186,7 +187,8 @@ func TestEquivocatingAuthorSpoilsNoRound(t *testing.T) {
 	for range 4 {
 		leader, slot := c.Index(c.status(1).Leader), len(c.states)
 		c.equivocate(bad, 1000)
-		if c.Run(4*rtt + 1); leader != bad && len(c.states) == slot {
+		c.Run(4*rtt + 1)
+		if leader != bad && len(c.states) == slot {
 			t.Errorf("leader %d has no entry after four round trips", leader)
 		}
 		c.waitIdle()
@@ -331,7 +333,8 @@ func TestLargeCommandFindsItsQuorum(t *testing.T) {
 	c.Run(second)
 	c.drop = func(_, _ int, m message) bool { return m.kind == msgHold }
 	ticket := c.submitPadded(0, largeSize)
-	if c.Run(holdFor); len(c.states) != slots {
+	c.Run(holdFor)
+	if len(c.states) != slots {
 		t.Fatal("the log has grown, want no entry before a quorum is known to hold its command")
 	}
 	c.drop = nil
@@ -340,7 +343,8 @@ func TestLargeCommandFindsItsQuorum(t *testing.T) {
 			c.Do(i, n.M.PeerUp(c.Now, idOf((i+step)%4)))
 		}
 	}
-	if c.Run(second); len(c.states) == slots {
+	c.Run(second)
+	if len(c.states) == slots {
 		t.Error("no entry after the greetings, want one")
 	}
 	c.confirmed(0, ticket)

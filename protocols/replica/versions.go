@@ -110,7 +110,7 @@ type versionTable struct {
 func newVersionTable(charter []ModuleVersion) (*versionTable, error) {
 	t := &versionTable{inForce: []ModuleVersion{{Name, 1}}, announced: make(map[module.MemberID]announcement)}
 	for _, v := range charter {
-		if !isName(v.Name) || v.Version == 0 || v.Name != Name && t.of(v.Name) != 0 {
+		if !isName(v.Name) || v.Version == 0 || (v.Name != Name && t.of(v.Name) != 0) {
 			return nil, fmt.Errorf("the charter lists module %q twice, or with an invalid name or version", v.Name)
 		}
 		t.set(v)

@@ -108,7 +108,7 @@ func TestPieces(t *testing.T) {
 				t.Fatal(err)
 			}
 			got := s.collect(40+uint64(i), pc)
-			if last := n == len(pieces)-1; last != (got != nil) || last && !bytes.Equal(got, message) {
+			if last := n == len(pieces)-1; last != (got != nil) || (last && !bytes.Equal(got, message)) {
 				t.Fatalf("after %d of %d pieces: %d bytes", n+1, len(pieces), len(got))
 			}
 		}

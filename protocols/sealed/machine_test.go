@@ -63,7 +63,7 @@ func TestLossRepetitionReordering(t *testing.T) {
 		got[string(o.Body)]++
 	}
 	for i, m := range want {
-		if n := got[m]; n != 0 && i%4 == 0 || n != 1 && i%4 != 0 {
+		if n := got[m]; (n != 0 && i%4 == 0) || (n != 1 && i%4 != 0) {
 			t.Errorf("message %d arrived %d times", i, n)
 		}
 	}
@@ -752,7 +752,7 @@ func TestUnusableKeys(t *testing.T) {
 		cfg.Members[mallory].Overlay = key
 		m, e, err := New(cfg)
 		if known := name != "zero"; err != nil || known != (len(e.Faults) == 1) ||
-			known && (e.Faults[0].Culprit != "mallory" || e.Faults[0].Kind != FaultOverlayKey) {
+			(known && (e.Faults[0].Culprit != "mallory" || e.Faults[0].Kind != FaultOverlayKey)) {
 			t.Fatalf("New with key %s: error %v, faults %+v; want no error, and mallory's FaultOverlayKey = %v",
 				name, err, e.Faults, known)
 		}

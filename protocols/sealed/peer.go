@@ -210,7 +210,9 @@ func (p *peer) tick(now protocols.Time, e *Effects) {
 		switch {
 		case now >= p.wanted+abandonAfter:
 			p.drop(a)
-			p.tries, p.waiting, p.bytes = 0, nil, 0
+			p.tries = 0
+			p.waiting = nil
+			p.bytes = 0
 		case now >= a.begun+restartAfter:
 			p.drop(a)
 			p.initiateAt = now

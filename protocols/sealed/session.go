@@ -68,7 +68,7 @@ func (s *session) collect(counter uint64, pc piece) []byte {
 	first := counter - uint64(pc.position)
 	at := slices.IndexFunc(s.partial, func(m partial) bool { return m.first == first })
 	if at < 0 {
-		for len(s.partial) == maxPartial || len(s.partial) > 0 && s.partialBytes+len(pc.data) > maxPartialBytes {
+		for len(s.partial) == maxPartial || (len(s.partial) > 0 && s.partialBytes+len(pc.data) > maxPartialBytes) {
 			s.drop(0)
 		}
 		s.partial = append(s.partial, partial{first: first, count: pc.count})

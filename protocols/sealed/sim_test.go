@@ -55,7 +55,8 @@ func history(t *testing.T, seed uint64) [32]byte {
 			if want := fmt.Sprintf("%d>%d ", w.Index(ev.From), i); !sent[message] || !strings.HasPrefix(message, want) {
 				t.Fatalf("%s got %.40q from %s", names[i], message, ev.From)
 			}
-			if received[message]++; received[message] > 1 {
+			received[message]++
+			if received[message] > 1 {
 				t.Fatalf("%.40q arrived twice", message)
 			}
 		}

@@ -33,7 +33,8 @@ func (w *world) scan() {
 // mined returns a transaction that must be in a block.
 func (w *world) mined(txid chainhash.Hash) *wire.MsgTx {
 	w.t.Helper()
-	if w.scan(); w.txs[txid] == nil {
+	w.scan()
+	if w.txs[txid] == nil {
 		w.t.Fatalf("no block holds %v", txid)
 	}
 	return w.txs[txid]

@@ -160,7 +160,11 @@ func (r *reader) run(t *testing.T, script string) string {
 	defer cancel()
 	var output bytes.Buffer
 	cmd := exec.CommandContext(ctx, "bash", "-ec", script)
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = r.folder, r.env, &output, &output, time.Second
+	cmd.Dir = r.folder
+	cmd.Env = r.env
+	cmd.Stdout = &output
+	cmd.Stderr = &output
+	cmd.WaitDelay = time.Second
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Run() }()
 	for blocks := time.Tick(time.Second); ; {

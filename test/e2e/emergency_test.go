@@ -77,7 +77,8 @@ func TestGuidesEmergency(t *testing.T) {
 	}
 	for address, want := range map[string]float64{thief: 0, landlord: 0.25, miner: 50} {
 		var got float64
-		if r.call(&got, "getreceivedbyaddress", address); got > want || got < 0.999*want {
+		r.call(&got, "getreceivedbyaddress", address)
+		if got > want || got < 0.999*want {
 			t.Errorf("%s has received %v BTC, want %v less fees", address, got, want)
 		}
 	}
@@ -97,7 +98,8 @@ func (r *reading) awaitMempool(what string, count int, replaced []string) (ids [
 	defer cancel()
 	isReplaced := func(id string) bool { return slices.Contains(replaced, id) }
 	for repeat.Pause(ctx, 200*time.Millisecond) {
-		if r.call(&ids, "getrawmempool"); len(ids) == count && !slices.ContainsFunc(ids, isReplaced) {
+		r.call(&ids, "getrawmempool")
+		if len(ids) == count && !slices.ContainsFunc(ids, isReplaced) {
 			return ids
 		}
 	}

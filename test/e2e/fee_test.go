@@ -50,7 +50,8 @@ func (w *world) outlast() {
 	w.t.Helper()
 	w.Mine(1) // the members report the floor with this block
 	w.Mine(wallet.SpikeBlocks - 2)
-	if w.awaitPayments(1); !w.waitsFor(wallet.WaitAtLimit) {
+	w.awaitPayments(1)
+	if !w.waitsFor(wallet.WaitAtLimit) {
 		w.t.Errorf("the members do not wait out the spike%s", w.waits())
 	}
 	w.Mine(1)

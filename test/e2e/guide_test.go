@@ -83,7 +83,10 @@ func (g *guide) try(command string) (string, error) {
 	defer cancel()
 	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, "sh", "-ec", command)
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = g.dir, g.env, &stdout, &stderr
+	cmd.Dir = g.dir
+	cmd.Env = g.env
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
 	cmd.WaitDelay = kit.Patience // the shell's children outlive the shell
 	if err := cmd.Run(); err != nil {
 		return "", fmt.Errorf("%s: %s: %w\n%s%s", g.page, command, err, &stdout, &stderr)

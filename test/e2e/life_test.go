@@ -45,7 +45,9 @@ type life struct {
 // and an outsider must find the right members in the chain.
 func TestFederationWithBondsAndPoolAccountsForEverySatoshi(t *testing.T) {
 	terms := funds.DefaultBondTerms(1_000_000)
-	terms.Renewal, terms.Delay, terms.DepositDelay = 60, 200, 200
+	terms.Renewal = 60
+	terms.Delay = 200
+	terms.DepositDelay = 200
 	w := newWorld(newMarket(t), 4, frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolTerms))
 	weights := map[string]uint64{w.outsider("alice"): 600, w.outsider("bob"): 398, w.outsider("carol"): 1, unpayable: 1}
 	l := &life{miners: newMiners(w, weights), terms: terms, everybody: w.Names()}

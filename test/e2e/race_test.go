@@ -55,7 +55,8 @@ func TestCancellationWinsBelowOneSatPerVByte(t *testing.T) {
 			run("alice", "frostfed status || true", "…must run 'frostfed payout bump --payment' at once")
 			said := string(readFile(t, r.dir+"/alice.txt"))
 			advice := bumpAdvice.FindStringSubmatch(said)
-			if t.Log(said); advice == nil {
+			t.Log(said)
+			if advice == nil {
 				t.Fatal("the refused cancellation names no payment and rate")
 			}
 			run("alice,bob", "frostfed payout bump --wait --payment "+advice[1]+" --fee-rate "+advice[2], "")
@@ -66,7 +67,8 @@ func TestCancellationWinsBelowOneSatPerVByte(t *testing.T) {
 		run("alice,bob", "frostfed admin resume", "")
 	}
 	var received float64
-	if r.call(&received, "getreceivedbyaddress", payee); received != 0 {
+	r.call(&received, "getreceivedbyaddress", payee)
+	if received != 0 {
 		t.Errorf("the payee has received %v BTC, want nothing", received)
 	}
 }

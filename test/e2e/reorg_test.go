@@ -67,7 +67,9 @@ func (w *world) reorganise(depth int, txs ...*wire.MsgTx) {
 // reward and a payout that has spent change. A second reorganisation is 99 blocks deep.
 func TestReorganisationsPayEverybodyOnce(t *testing.T) {
 	terms := funds.DefaultBondTerms(1_000_000)
-	terms.Renewal, terms.Delay, terms.DepositDelay = 110, 400, 200
+	terms.Renewal = 110
+	terms.Delay = 400
+	terms.DepositDelay = 200
 	w := newWorld(newMarket(t), 4, frostfedtest.WithBonds(terms), frostfedtest.WithPool(poolTerms))
 	weights := map[string]uint64{w.outsider("alice"): 600, w.outsider("bob"): 399, unpayable: 1}
 	l := &life{miners: newMiners(w, weights), terms: terms}

@@ -178,7 +178,8 @@ func (d *drill) refundBonds(withheld string) {
 
 	var owners []string
 	for _, plan := range planned.Plans {
-		if owners = append(owners, plan.Owner); plan.Owner == withheld {
+		owners = append(owners, plan.Owner)
+		if plan.Owner == withheld {
 			file := "bonds-1/" + plan.Name + ".tx"
 			d.wantAcceptable("the refund of "+withheld, strings.TrimSpace(g.run("cat "+file+"; rm "+file)))
 		}
@@ -231,7 +232,8 @@ func (d *drill) wantEverythingBack() {
 			owed += drillEntryFee
 		}
 		got := end.at(d.t, daemons.Payee(m.Name))
-		if accounted += got; got >= owed || got < owed-ownerFee {
+		accounted += got
+		if got >= owed || got < owed-ownerFee {
 			d.t.Errorf("%s has %d sat, want %d less the fee of one transaction", m.Name, got, owed)
 		}
 	}
@@ -249,7 +251,8 @@ func (d *drill) wantAcceptable(what, txHex string) {
 		Allowed bool
 		Reason  string `json:"reject-reason"`
 	}
-	if d.call(&verdicts, "testmempoolaccept", []string{txHex}); !verdicts[0].Allowed {
+	d.call(&verdicts, "testmempoolaccept", []string{txHex})
+	if !verdicts[0].Allowed {
 		d.t.Errorf("the node refuses %s: %s", what, verdicts[0].Reason)
 	}
 }

@@ -139,7 +139,8 @@ func (d *drill) awaitBonds(names ...string) {
 			for _, b := range last.Bonds {
 				owners = append(owners, b.DisplayName)
 			}
-			if slices.Sort(owners); slices.Equal(owners, names) && last.TreasuryKey != d.bondedKey {
+			slices.Sort(owners)
+			if slices.Equal(owners, names) && last.TreasuryKey != d.bondedKey {
 				d.bondedKey = last.TreasuryKey
 				return nil
 			}

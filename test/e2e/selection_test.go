@@ -148,7 +148,8 @@ func (h *hubs) list(next string) {
 	var cards []string
 	h.Members = nil
 	for _, name := range next {
-		if cards = append(cards, h.nodes[name].Card().String()); strings.ContainsRune(h.seated, name) {
+		cards = append(cards, h.nodes[name].Card().String())
+		if strings.ContainsRune(h.seated, name) {
 			h.Members = append(h.Members, h.nodes[name])
 		}
 	}
@@ -251,7 +252,8 @@ func (h *hubs) work() {
 		r, err := h.front.API.CreateSigningRequest(ctx,
 			&pb.CreateSigningRequestRequest{SigningRequest: &pb.SigningRequest{Key: key.Name, Payload: payload}})
 		h.check("ask for a signature", err)
-		if r = h.awaitOutcome(h.front, r.Name); !ed25519.Verify(key.PublicKey, message, r.Result) {
+		r = h.awaitOutcome(h.front, r.Name)
+		if !ed25519.Verify(key.PublicKey, message, r.Result) {
 			h.T.Fatalf("%s has made no valid signature: %v", key.Name, r)
 		}
 	}
@@ -338,7 +340,8 @@ func (h *hubs) auditBonds() {
 		}
 	}
 	slices.Sort(got)
-	if slices.Sort(want); !slices.Equal(got, want) {
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
 		h.T.Errorf("the deposits have become %q, want %q", got, want)
 	}
 	h.T.Logf("%d payouts; the deposits have become %q", len(h.payouts), got)

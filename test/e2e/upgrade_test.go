@@ -286,7 +286,8 @@ func (f *upgradingFederation) awaitUpgradeWaitsFor(want ...string) {
 				got = append(got, xslices.Map(wait.Members, (*pb.MemberRef).GetDisplayName)...)
 			}
 		}
-		if slices.Sort(got); err == nil && !slices.Equal(slices.Compact(got), want) {
+		slices.Sort(got)
+		if err == nil && !slices.Equal(slices.Compact(got), want) {
 			err = fmt.Errorf("it waits for %v", got)
 		}
 		return err

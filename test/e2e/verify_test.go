@@ -62,7 +62,8 @@ func TestOnlyTheTrueAndCompleteHistoryVerifies(t *testing.T) {
 	h := must.Get(verify.Federation(ctx, id, must.Get(verify.ReadFiles(dir)), c.Regtest()))
 	since := make(map[string]bitcoin.Height)
 	for _, b := range h.Bonds {
-		if since[b.Name] = b.Since; !b.IsUnspent || b.Value != 1_000_000 || b.ExitHeight != h.Last().Height+4320 {
+		since[b.Name] = b.Since
+		if !b.IsUnspent || b.Value != 1_000_000 || b.ExitHeight != h.Last().Height+4320 {
 			t.Errorf("the bond of %s is %+v, want 1,000,000 sat locked for 4,320 blocks", b.Name, b)
 		}
 	}

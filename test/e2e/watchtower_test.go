@@ -209,7 +209,8 @@ func (d *watchtowerDrill) awaitMempool(count int) {
 	d.t.Helper()
 	kit.Eventually(d.t, fmt.Sprintf("the mempool has %d transactions", count), func(context.Context) error {
 		var txids []string
-		if d.call(&txids, "getrawmempool"); len(txids) != count {
+		d.call(&txids, "getrawmempool")
+		if len(txids) != count {
 			return fmt.Errorf("it has %d", len(txids))
 		}
 		return nil
@@ -325,11 +326,12 @@ func (d *watchtowerDrill) awaitBalance(wt *daemons.Member, url string) (covered 
 		if err != nil {
 			return err
 		}
-		if covered = int((balanceOf(report) - report.Uncovered) / smallShare); covered == 0 {
+		covered = int((balanceOf(report) - report.Uncovered) / smallShare)
+		if covered == 0 {
 			return errors.Join(errors.New("no will covers it"), report.Err())
 		}
 		output, err := wt.Try("verify", "balance", miner, "--mirror", url, "--federation", d.id.String())
-		if !strings.Contains(output, "passed") || err != nil && report.Err() == nil {
+		if !strings.Contains(output, "passed") || (err != nil && report.Err() == nil) {
 			return errors.Join(fmt.Errorf("verify balance prints:\n%s", output), err)
 		}
 		return nil

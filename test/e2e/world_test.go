@@ -146,7 +146,8 @@ func (w *world) awaitPayments(least int) (txs []*wire.MsgTx) {
 	w.t.Helper()
 	height := w.height()
 	w.await("the federation has sent its payments", func() error {
-		if txs = w.unconfirmed(); len(txs) < least {
+		txs = w.unconfirmed()
+		if len(txs) < least {
 			return fmt.Errorf("it has %d unconfirmed payments, want %d", len(txs), least)
 		}
 		var problems []error

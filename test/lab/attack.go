@@ -82,7 +82,8 @@ func tamperData(t *trial) {
 	n := 0
 	t.middle = func(p packet) {
 		if _, ok := t.pattern.handshake(p.body); !ok {
-			if n++; n%2 == 0 {
+			n++
+			if n%2 == 0 {
 				p.body = bytes.Clone(p.body)
 				p.body[len(p.body)-1] ^= 1
 			}
@@ -329,7 +330,7 @@ func falseLink(t *trial) {
 func slowRelay(t *trial) {
 	bypassed, held := false, protocols.Time(0)
 	t.routes = func(p packet) (bool, bool) {
-		bypassed = bypassed || p.try > 0 && t.Now > 10_000
+		bypassed = bypassed || (p.try > 0 && t.Now > 10_000)
 		return bypassed, !bypassed
 	}
 	t.middle = func(p packet) {

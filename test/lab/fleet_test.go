@@ -160,7 +160,7 @@ func TestBroadcastOverByzantineForwarders(t *testing.T) {
 				}
 			}
 			t.Logf("%d runs connected, %d cut, %d faults of Byzantine members", connectedRuns, cutRuns, blamed)
-			if connectedRuns == 0 || seeds >= 40 && cutRuns == 0 {
+			if connectedRuns == 0 || (seeds >= 40 && cutRuns == 0) {
 				t.Errorf("%d runs were connected and %d were cut, want both kinds", connectedRuns, cutRuns)
 			}
 			if kind.name == "tamper" && blamed == 0 {

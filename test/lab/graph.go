@@ -164,7 +164,7 @@ func (g graph) disjoint(a, b, k int, out []bool) [][]int {
 				continue
 			}
 			for _, w := range g.next[v] {
-				taken := succ[v] == w || v == a && started[w]
+				taken := succ[v] == w || (v == a && started[w])
 				if w != a && !taken && (w == b || !out[w]) {
 					push(before(w), s)
 				}

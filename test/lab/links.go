@@ -130,7 +130,7 @@ func sendBetweenPairs(g graph, seed uint64, order []int, b, claims int) (count p
 	}
 	for v := range g.size() {
 		for w := range g.size() {
-			if v == w || !faulty[v] || claims == claimsTrue || claims == claimsAmongFaulty && !faulty[w] {
+			if v == w || !faulty[v] || claims == claimsTrue || (claims == claimsAmongFaulty && !faulty[w]) {
 				continue
 			}
 			f.link(v, w, true)

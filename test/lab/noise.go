@@ -202,7 +202,10 @@ func (p *noisePeer) write(now protocols.Time, a *attempt, message []byte) ([]byt
 		return nil, err
 	}
 	a.log = append(a.log, step{own: true, payload: payload})
-	a.last, a.begun, a.wait, a.next = packet, now, helloAgain, now+helloAgain
+	a.last = packet
+	a.begun = now
+	a.wait = helloAgain
+	a.next = now + helloAgain
 	if there != nil {
 		p.open(now, a, there, back)
 	}
@@ -328,7 +331,8 @@ func (n *noiseNode) send(now protocols.Time, to string, message []byte, try int)
 }
 
 func (p *noisePeer) hold(message []byte) {
-	if p.waiting = append(p.waiting, message); len(p.waiting) > 32 {
+	p.waiting = append(p.waiting, message)
+	if len(p.waiting) > 32 {
 		p.waiting = p.waiting[1:]
 	}
 }

@@ -123,7 +123,7 @@ func (l layer) mayImport(target string) bool {
 	}
 	return slices.ContainsFunc(strings.Fields(l.imports+" "+anywhere), func(pattern string) bool {
 		folder, recursive := strings.CutSuffix(pattern, "/...")
-		return target == folder || recursive && strings.HasPrefix(target, folder+"/")
+		return target == folder || (recursive && strings.HasPrefix(target, folder+"/"))
 	})
 }
 

@@ -118,7 +118,7 @@ func TestLinks(t *testing.T) {
 		for _, m := range link.FindAllStringSubmatch(fence.ReplaceAllString(source, ""), -1) {
 			page, section, _ := strings.Cut(m[1], "#")
 			switch {
-			case strings.Contains(page, ":") || page == "" && section == "":
+			case strings.Contains(page, ":") || (page == "" && section == ""):
 			case page == "":
 				check(path, filepath.Join(root, path), section)
 			case strings.HasSuffix(page, "...") || !strings.ContainsAny(page, "./"): // an argument, as in H[tag](x)

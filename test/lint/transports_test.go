@@ -28,7 +28,8 @@ func TestNoUnusedTransportIsLinked(t *testing.T) {
 				got = append(got, name)
 			}
 		}
-		if slices.Sort(got); !slices.Equal(got, want) {
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
 			t.Errorf("%s links the transports %v, want %v; use internal/base/barehost in place of libp2p.New",
 				build, got, want)
 		}

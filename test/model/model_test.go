@@ -73,7 +73,7 @@ func TestModel(t *testing.T) {
 	needSpin(t)
 	t.Run("rows", func(t *testing.T) {
 		for _, r := range rows {
-			if !r.quick && !level.AtLeast(level.Long) || r.heavy && !*heavy {
+			if (!r.quick && !level.AtLeast(level.Long)) || (r.heavy && !*heavy) {
 				// Its switches select text that no other row may parse. With -I, Spin stops after parsing.
 				spin(t, t.TempDir(), r.flags+" -I")
 				continue

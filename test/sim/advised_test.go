@@ -92,10 +92,12 @@ func (a *advised) followAdvice(looks int) bool {
 		a.firstProposal = len(a.proposals)
 	}
 	for a.looksLeft = looks; a.looksLeft > 0; a.looksLeft-- {
-		if a.look(); a.isBack() {
+		a.look()
+		if a.isBack() {
 			return true
 		}
-		if a.act(); slices.Contains(a.steps, "rescue") {
+		a.act()
+		if slices.Contains(a.steps, "rescue") {
 			hasLog := func(n *Node) bool { return n.isCaughtUp() && !n.Core.Replica.IsRestored() }
 			left := filter(a.Members(), func(n *Node) bool { return !n.isGone })
 			if len(left) >= a.Committee().Threshold() && slices.ContainsFunc(left, hasLog) {
@@ -138,8 +140,8 @@ func (a *advised) look() {
 func (a *advised) isBack() bool {
 	return a.ledger.target == nil && !slices.ContainsFunc(a.Members(), func(n *Node) bool {
 		s, ok := a.screens[n]
-		return !ok || n.IsHonest() && (s.HealthWait.Reason != "" || s.IsRestored || len(n.Core.Keys.Queued()) > 0 ||
-			s.diagnoses[0].Level == pb.Diagnosis_LEVEL_PROBLEM)
+		return !ok || (n.IsHonest() && (s.HealthWait.Reason != "" || s.IsRestored || len(n.Core.Keys.Queued()) > 0 ||
+			s.diagnoses[0].Level == pb.Diagnosis_LEVEL_PROBLEM))
 	})
 }
 
@@ -165,8 +167,8 @@ func (a *advised) follow(n *Node, kind string, named []*Node) bool {
 	case "quorum":
 		c := a.screens[n].Committee
 		lost := filter(named, func(m *Node) bool { return m.isGone && m.IsMember() })
-		return startAll(named) || n.IsMember() && c.ID == a.Committee().ID &&
-			len(c.Members)-len(lost) < c.Threshold() && a.rescue()
+		return startAll(named) || (n.IsMember() && c.ID == a.Committee().ID &&
+			len(c.Members)-len(lost) < c.Threshold() && a.rescue())
 	case "deadlock":
 		return startAll(named) || a.forceVoting(n)
 	case "issuer":
@@ -232,7 +234,8 @@ func (a *advised) rejoin(n *Node) bool {
 	if !issuer.canInvite() {
 		return startAll(a.Members()) || a.rescue()
 	}
-	if n.Stop(); a.screens[n].IsRestored || a.screens[n].Log.Committed > 0 {
+	n.Stop()
+	if a.screens[n].IsRestored || a.screens[n].Log.Committed > 0 {
 		n.disk, n.isRestored = drive.Disk{}, true
 	}
 	n.invitation = issuer.invite()

@@ -91,7 +91,7 @@ func (a *audit) checkCancellations(n *Node) {
 				late = wallet.CancellationPartial
 			}
 			if (isPaid && !isOpen) != (status.Cancellation == late) ||
-				!isPaid && status.Cancellation == wallet.CancellationFailed {
+				(!isPaid && status.Cancellation == wallet.CancellationFailed) {
 				a.world.failf("W16: the cancellation of %q is %s; a row is paid: %t", p.ID, status.Cancellation, isPaid)
 			}
 		}

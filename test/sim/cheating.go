@@ -107,7 +107,7 @@ var CheatInKeyGeneration = Tactic{Name: "cheat in key generation", send: func(a 
 	b, ok := parseBroadcast(m.protocol, m.body)
 	switch {
 	case !ok || started.Key.Suite != keys.Bitcoin:
-	case b.kind != echoSend && b.sender == a.node.ID || b.ceremony != started.Number:
+	case (b.kind != echoSend && b.sender == a.node.ID) || b.ceremony != started.Number:
 		m.body = nil // An echo of the Core's own dealing would prove two broadcasts instead.
 	case b.kind == echoSend && strings.HasSuffix(b.topic, "/dealing"):
 		ceremony := a.ceremony()
@@ -162,7 +162,7 @@ var VoteTwice = Tactic{Name: "vote twice", send: func(a *agent, m *message) {
 	w := a.world
 	v, ok := parseVote(m.protocol, m.body)
 	_, isChanging := a.node.Core.Membership.Reconfiguration()
-	if !ok || !isChanging && v.round.slot > w.ledger.handoverSlot+3 {
+	if !ok || (!isChanging && v.round.slot > w.ledger.handoverSlot+3) {
 		return
 	}
 	committee := a.committee(v.round.committee)

@@ -241,7 +241,7 @@ func (w *World) Pause(n *Node, d Time) {
 	delete(c.resumed, n)
 	order = func() {
 		isDue, isShown := w.Now() < end, c.pausedIn[n] > 0
-		if n.isGone || w.ledger.hasLeft(n) || w.Now() >= end+2*retryDelay && c.resumed[n] && !isShown {
+		if n.isGone || w.ledger.hasLeft(n) || (w.Now() >= end+2*retryDelay && c.resumed[n] && !isShown) {
 			c.pausing = filter(c.pausing, func(other *Node) bool { return other != n })
 			return
 		}
@@ -287,7 +287,7 @@ func (c *clients) record(event module.Event) {
 		if p := c.payout(event.Payout.ID); p != nil && p.State != event.Payout.State {
 			p.State = event.Payout.State
 			w.logf("slot %d: %q is %v", w.Entries()-1, p.ID, p.State)
-			if p.State == treasury.Paid && !p.IsPaid() || p.State == treasury.Cancelled && p.IsPaid() {
+			if (p.State == treasury.Paid && !p.IsPaid()) || (p.State == treasury.Cancelled && p.IsPaid()) {
 				w.failf("the state calls %q %v, and the chain shows otherwise", p.ID, p.State)
 			}
 		}

@@ -49,7 +49,8 @@ func (w *World) Close() {
 			e.escrow.requireRefund(n)
 		}
 	}
-	if w.Settle(); !isClosed() {
+	w.Settle()
+	if !isClosed() {
 		w.Mine(chainstate.FinalDepth)
 		e.require("the federation is closed", paydayEvery+paymentLimit, isClosed)
 		w.Settle()

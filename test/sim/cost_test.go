@@ -16,7 +16,8 @@ func TestSpikeAboveFeeMaxCostsNothing(t *testing.T) {
 	payout := w.Pay(1, BTC)
 	p := untilAttempts(w, 1)
 	w.Jam(6, bitcoin.PerVByte(600))
-	if wantPaid(t, w, payout); p.mined().fee > 2*p.attempts[0].fee {
+	wantPaid(t, w, payout)
+	if p.mined().fee > 2*p.attempts[0].fee {
 		t.Errorf("the payout paid %v after the spike, and bid %v before it", p.mined().fee, p.attempts[0].fee)
 	}
 }

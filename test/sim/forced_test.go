@@ -47,7 +47,7 @@ func newAmbush(w *World) *ambush {
 // withhold drops the faulty member's regular votes, and all that it would tell the locked member about the log.
 func (x *ambush) withhold(_ *agent, m *message) {
 	l, ok := parseLog(m.protocol, m.body, logAgreement)
-	if x.isActive && (ok && l.body[0] <= kindRoundChange || m.protocol == protocols.Log && m.to == x.locked) {
+	if x.isActive && ((ok && l.body[0] <= kindRoundChange) || (m.protocol == protocols.Log && m.to == x.locked)) {
 		m.body = nil
 	}
 }

@@ -85,7 +85,8 @@ func raceForReferences(w *World) {
 		if o <= watermark {
 			want = signer.Overtaken
 		}
-		if finish(); late.State != want {
+		finish()
+		if late.State != want {
 			w.failf("a late rival for order %d with %q is %v, want %v", o, key.Name, late.State, want)
 		}
 		return late
@@ -98,7 +99,8 @@ func raceForReferences(w *World) {
 		}
 		again := ask(newcomer, o, late.winner)
 		again.approvers = winner.approvers
-		if finish(); again.State != signer.Signed {
+		finish()
+		if again.State != signer.Signed {
 			w.failf("G16: a request for the winner of order %d is %v", o, again.State)
 		}
 	}
@@ -110,7 +112,8 @@ func raceForReferences(w *World) {
 		askLate(o + 1)
 	}
 	fresh := w.Sign(newcomer, key.Name)
-	if w.Settle(); fresh.State != signer.Signed {
+	w.Settle()
+	if fresh.State != signer.Signed {
 		w.failf("a new order with the successor is %v", fresh.State)
 	}
 	if open := newcomer.Core.Replica.Local(newcomer.Now(), signer.Name).Proposals(); len(open) > 0 {

@@ -36,7 +36,8 @@ func (o *outline) layout(c *codec.Codec) {
 	c.Const(1)
 	c.Fixed(o.entry[:])
 	codec.List(c, 1, &o.parts, func(p *entryPart) {
-		if codec.Int(c, 3, &p.size); p.size >= consensus.MinNamedPart {
+		codec.Int(c, 3, &p.size)
+		if p.size >= consensus.MinNamedPart {
 			c.Fixed(p.hash[:])
 		} else {
 			c.Next(p.size, &p.data)

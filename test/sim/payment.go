@@ -84,7 +84,7 @@ func (p *payment) conflictDepth() int {
 // isExempt reports whether the payment continues during a pause, because it belongs to the bonds or is a renewal.
 func (p *payment) isExempt() bool {
 	first := p.attempts[0]
-	return p.owner == bonds.Name || p.owner == hub.Name && p.audit.pool.isRenewal(first)
+	return p.owner == bonds.Name || (p.owner == hub.Name && p.audit.pool.isRenewal(first))
 }
 
 // ceiling returns twice the market's fee, plus the fee of the largest pin.
@@ -186,7 +186,7 @@ func (a *audit) checkPayee(t *attempt, out *wire.TxOut) {
 // checkForm checks that nodes relay an attempt, and that a pin cannot be large (I2).
 func (a *audit) checkForm(t *attempt) {
 	err, size := market.CheckStandard(t.tx), market.Size(t.tx)
-	if err != nil || t.tx.Version != 3 || len(t.payment.attempts) == 0 && size > maxFirstAttempt {
+	if err != nil || t.tx.Version != 3 || (len(t.payment.attempts) == 0 && size > maxFirstAttempt) {
 		a.world.failf("I2: attempt %v has version %d and %d vB (%v)", t.id, t.tx.Version, size, err)
 	}
 }
@@ -203,7 +203,8 @@ func (a *audit) checkFee(t *attempt) {
 	}
 	// Change that would be dust goes to the fee, and so does the fee that its output would have cost.
 	slack := bitcoin.P2TR.Dust() + feeFor(a.highRate, 2*43)
-	if limit = p.outbid + min(limit, feeFor(chainstate.DefaultFeeMax, size)); t.fee > limit+slack {
+	limit = p.outbid + min(limit, feeFor(chainstate.DefaultFeeMax, size))
+	if t.fee > limit+slack {
 		a.world.failf("I4: attempt %v of %v pays %v, and the limit is %v", t.id, p, t.fee, limit)
 	}
 }

@@ -92,7 +92,8 @@ func (w *World) MineReward() []byte {
 	output := market.Output(p.audit.derive(key, bitcoin.Path{Branch: bitcoin.Pool}), value)
 	block := p.mine(market.Template{Coinbase: []*wire.TxOut{output}})
 	r.outpoint, r.block = outPoint(block.Transactions[0].TxHash(), 0), block.BlockHash()
-	if p.rewards = append(p.rewards, r); len(p.rewards) == 1 {
+	p.rewards = append(p.rewards, r)
+	if len(p.rewards) == 1 {
 		d := p.require("the watchtower has a will for each large UTXO of the pool", confirmationLimit, p.hasAllWills)
 		d.isStanding, d.ignoresPauses = true, true
 	}
@@ -156,7 +157,7 @@ func (p *miningPool) record(event module.Event) {
 		p.height = max(p.height, event.Height)
 	case hub.TableDecided:
 		r := xslices.Find(p.rewards, func(r *reward) bool { return r.outpoint == event.Reward })
-		if r == nil || event.Revision > 0 && !slices.ContainsFunc(p.audit.payments, (*payment).isCancelledDraft) {
+		if r == nil || (event.Revision > 0 && !slices.ContainsFunc(p.audit.payments, (*payment).isCancelledDraft)) {
 			p.world.failf("I7: %v gets table %d, which no honest member wants", event.Reward, event.Revision)
 		}
 		r.hasTable = true
@@ -309,7 +310,7 @@ func (p *miningPool) checkWills() {
 	}
 	for _, miner := range p.miners {
 		credit, paid := p.credit(miner), p.received(scriptOf(miner))
-		if paid > credit || credit >= largeUTXO && paid < credit*7/10 {
+		if paid > credit || (credit >= largeUTXO && paid < credit*7/10) {
 			p.world.failf("I10: the miner %q has earned %v, and has received %v", miner, credit, paid)
 		}
 	}

@@ -115,7 +115,7 @@ func (s *scenario) cast() {
 
 func (s *scenario) patientTactics() []Tactic {
 	tactics := filter(PatientTactics(), func(t Tactic) bool {
-		return s.chance(2) && (!t.isCostly || s.economy == nil && s.chance(4))
+		return s.chance(2) && (!t.isCostly || (s.economy == nil && s.chance(4)))
 	})
 	if s.hasSeries {
 		tactics = append(tactics, attackBindings)

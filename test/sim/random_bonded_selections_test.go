@@ -112,7 +112,7 @@ func (s *bondedSelections) repeatWish() {
 		return
 	}
 
-	isLost := func(n *Node) bool { return l.isDeparting[n] || n.isGone || !n.IsMember() && s.isExcluded(n) }
+	isLost := func(n *Node) bool { return l.isDeparting[n] || n.isGone || (!n.IsMember() && s.isExcluded(n)) }
 	if slices.ContainsFunc(s.wish, isLost) || 3*xslices.Count(s.wish, isOutsider) > len(s.wish) {
 		s.cancelList()
 	}

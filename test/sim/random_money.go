@@ -171,7 +171,8 @@ func (s *moneyScenario) jam() {
 // federation recover in between.
 func (s *moneyScenario) reorganise() {
 	e := s.economy
-	if s.reorgs++; s.reorgs > 1 && (e.Bonds || e.Pool) {
+	s.reorgs++
+	if s.reorgs > 1 && (e.Bonds || e.Pool) {
 		s.Settle()
 	}
 	victims := slices.Clone(s.deposits)

@@ -83,7 +83,8 @@ func (e *economy) checkRequirements() bool {
 		if d.waited > d.limit {
 			e.world.failf("liveness: after %d fair blocks, still waiting until %s", d.limit, d.what)
 		}
-		if d.blocks++; d.blocks > unfairLimit {
+		d.blocks++
+		if d.blocks > unfairLimit {
 			e.world.failf("liveness: after %d blocks, still waiting until %s", unfairLimit, d.what)
 		}
 	}

@@ -111,7 +111,8 @@ func (m *measured) signTogether(rounds, callers int) (seconds, frames, millis fl
 		for range callers {
 			s := &Signing{Key: key, State: signer.Open, proposer: m.Members()[0]}
 			s.Message = append([]byte{everybody}, m.randomBytes(31)...)
-			if m.signings = append(m.signings, s); key.Once {
+			m.signings = append(m.signings, s)
+			if key.Once {
 				s.order = m.newOrder()
 			}
 			s.submit()
@@ -157,7 +158,7 @@ type spoiler struct {
 func (s *spoiler) Step(now Time, from module.MemberID, p protocols.Protocol, frame []byte) core.Effects {
 	for _, message := range acked.Messages(frame) {
 		if m, ok := parseSigning(p, message); ok {
-			s.isDeaf = s.isDeaf || m.kind == wiretap.Sign && s.spoils(string(m.rest[sha256.Size:]))
+			s.isDeaf = s.isDeaf || (m.kind == wiretap.Sign && s.spoils(string(m.rest[sha256.Size:])))
 			if s.isDeaf && m.kind != wiretap.Done {
 				frame[bytes.Index(frame, message)+committeeSize+1]++ // It now names an unknown request.
 			}

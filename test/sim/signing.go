@@ -145,7 +145,7 @@ func (n *Node) validate(event signer.Validate) {
 	n.after(n.slowness(w.cfg.Validators), func() {
 		verdict := signer.Verdict{Vote: signer.Refuse}
 		s := w.signingOf(event.Request)
-		if s != nil && (n.approves(s.Message) && s.order < hugeOrder || !n.IsHonest()) {
+		if s != nil && ((n.approves(s.Message) && s.order < hugeOrder) || !n.IsHonest()) {
 			verdict.Vote = signer.Approve
 			if n.IsHonest() && !slices.Contains(s.approvers, n) {
 				s.approvers = append(s.approvers, n)

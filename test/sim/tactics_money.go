@@ -120,7 +120,7 @@ func (a *agent) theftOp() replica.Op {
 	thief := market.Script("adversary")
 	utxo := pick(w, append(e.audit.unspent(pick(w, []string{treasury.Name, hub.Name})), market.TXO{Value: BTC}))
 	const maxPayouts = 20
-	if len(e.clients.payouts) == 0 || len(e.clients.payouts) < maxPayouts && w.chance(8) {
+	if len(e.clients.payouts) == 0 || (len(e.clients.payouts) < maxPayouts && w.chance(8)) {
 		e.clients.newPayout(1, BTC/100, byte(w.random.IntN(everybody)))
 	}
 	payout := pick(w, e.clients.payouts)

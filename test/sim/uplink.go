@@ -93,7 +93,8 @@ func (u *uplink) drain(w *World) {
 		if frame.protocol == protocols.Overlay {
 			u.sentOnOverlay += size
 		}
-		if frame.unsent -= packetSize; frame.unsent <= 0 {
+		frame.unsent -= packetSize
+		if frame.unsent <= 0 {
 			frame.depart()
 			f.frames = f.frames[1:]
 		}

@@ -191,7 +191,8 @@ func (w *World) Now() Time { return w.clock.Now }
 func (w *World) After(delay Time, f func()) {
 	at := w.Now() + delay
 	calls, isPlanned := w.agenda[at]
-	if w.agenda[at] = append(calls, f); !isPlanned {
+	w.agenda[at] = append(calls, f)
+	if !isPlanned {
 		w.clock.Queue.Plan(at, at)
 	}
 }
@@ -220,7 +221,8 @@ func (w *World) run(limit Time, done func() bool) bool {
 		for len(w.agenda[at]) > 0 {
 			call := w.agenda[at][0]
 			w.agenda[at] = w.agenda[at][1:]
-			if call(); len(w.agenda[at]) > 0 && done() {
+			call()
+			if len(w.agenda[at]) > 0 && done() {
 				w.clock.Queue.Plan(at, at)
 				return
 			}

@@ -260,7 +260,7 @@ func (c *Client) mempoolFloor(ctx context.Context) (json.Number, error) {
 	if err != nil {
 		return "", fmt.Errorf("minimum relay fee is malformed: %w", chain.ErrUnavailable)
 	}
-	if pool.Least == "" || pool.Least == pool.Relay && bitcoin.SatPerKWU(relay/4) <= bitcoin.MinFeeRate {
+	if pool.Least == "" || (pool.Least == pool.Relay && bitcoin.SatPerKWU(relay/4) <= bitcoin.MinFeeRate) {
 		return "", chain.ErrNotFound
 	}
 	return pool.Least, nil

@@ -85,7 +85,8 @@ func TestDocumentedMethodsAreThoseInTheCode(t *testing.T) {
 	slices.Sort(called)
 	all = append(all, "estimatefee") // called only on btcd, which has no whitelist
 	slices.Sort(all)
-	if called = slices.Compact(called); !slices.Equal(called, all) {
+	called = slices.Compact(called)
+	if !slices.Equal(called, all) {
 		t.Errorf("the code calls %v, want the listed methods %v", called, all)
 	}
 }

@@ -54,7 +54,7 @@ func (c *Client) RelayPolicy(ctx context.Context, target int) (chain.RelayPolicy
 		rate = max(rate, floor)
 	}
 	isCore := pool.TRUC == "" && !strings.Contains(software.Agent, "Knots")
-	enforces := pool.TRUC == "enforce" || isCore && software.Version >= trucRelease
+	enforces := pool.TRUC == "enforce" || (isCore && software.Version >= trucRelease)
 	return chain.RelayPolicy{EnforcesTRUC: enforces, FeeRate: rate}, nil
 }
 

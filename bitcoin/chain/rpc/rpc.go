@@ -117,7 +117,7 @@ func CheckURL(text string) error {
 
 func parseURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") {
 		return nil, errors.New("node address must look like http://127.0.0.1:8332")
 	}
 	if strings.Contains(text, "@") { // u.User misses a password with a slash in it

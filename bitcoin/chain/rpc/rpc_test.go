@@ -150,7 +150,7 @@ func TestTipAge(t *testing.T) {
 		c.cfg.Now = func() time.Time { return genesis.Timestamp.Add(age) }
 		err := c.Ready(t.Context())
 		var notReady *chain.NotReadyError
-		if ready != (err == nil) || !ready && (!errors.As(err, &notReady) || notReady.Kind != chain.Syncing) {
+		if ready != (err == nil) || (!ready && (!errors.As(err, &notReady) || notReady.Kind != chain.Syncing)) {
 			t.Errorf("Ready with a tip that is %v old = %v, want syncing only above MaxTipAge", age, err)
 		}
 	}
@@ -207,7 +207,8 @@ func TestBusyNode(t *testing.T) {
 		if err := json.NewDecoder(r.Body).Decode(&call); err != nil {
 			t.Error(err)
 		}
-		switch methods = append(methods, call.Method); {
+		methods = append(methods, call.Method)
+		switch {
 		case len(methods) <= 2:
 			http.Error(w, "Work queue depth exceeded", http.StatusServiceUnavailable)
 		case call.Method == "getnetworkinfo":

@@ -69,7 +69,7 @@ func (e *rpcError) Is(target error) bool { return target == chain.ErrUnavailable
 func isMissing(err error) bool {
 	var e *rpcError
 	return errors.As(err, &e) && (e.Code == codeNoMethod ||
-		e.Code == codeMisc && strings.Contains(e.Message, "unimplemented"))
+		(e.Code == codeMisc && strings.Contains(e.Message, "unimplemented")))
 }
 
 // request is one JSON-RPC call.
@@ -119,7 +119,7 @@ func (c *Client) exchange(ctx context.Context, method string, requests any, limi
 	}
 	var answer *rpcError
 	refused := errors.As(err, &answer)
-	if errors.Is(err, errForbidden) || refused && strings.Contains(answer.Message, "limited user not authorized") {
+	if errors.Is(err, errForbidden) || (refused && strings.Contains(answer.Message, "limited user not authorized")) {
 		c.forget() // so that Ready checks the permissions again
 		return restricted(method)
 	}

@@ -52,19 +52,23 @@ func compare(t interface{ Fatal(...any) }, a, b Scalar) {
 	p, q := SecretBaseMul(a), secretMul(b, SecretBaseMul(a))
 	bp, bq := btcecPoint(p), btcecPoint(q)
 	var r btcec.JacobianPoint
-	if btcec.ScalarBaseMultNonConst(ba, &r); !same(p, &r) {
+	btcec.ScalarBaseMultNonConst(ba, &r)
+	if !same(p, &r) {
 		t.Fatal("aG differs")
 	}
-	if btcec.ScalarMultNonConst(bb, &bp, &r); !same(q, &r) || !same(MulVartime(b, p), &r) {
+	btcec.ScalarMultNonConst(bb, &bp, &r)
+	if !same(q, &r) || !same(MulVartime(b, p), &r) {
 		t.Fatal("bP differs")
 	}
-	if btcec.AddNonConst(&bp, &bq, &r); !same(p.Add(q), &r) {
+	btcec.AddNonConst(&bp, &bq, &r)
+	if !same(p.Add(q), &r) {
 		t.Fatal("P+Q differs")
 	}
 	var aG, bQ btcec.JacobianPoint
 	btcec.ScalarBaseMultNonConst(ba, &aG)
 	btcec.ScalarMultNonConst(bb, &bq, &bQ)
-	if btcec.AddNonConst(&aG, &bQ, &r); !same(DoubleMulVartime(a, b, q), &r) {
+	btcec.AddNonConst(&aG, &bQ, &r)
+	if !same(DoubleMulVartime(a, b, q), &r) {
 		t.Fatal("aG+bQ differs")
 	}
 	comparePublic(t, a, b, p)
@@ -79,7 +83,8 @@ func compare(t interface{ Fatal(...any) }, a, b Scalar) {
 		t.Fatal("scalar identities fail")
 	}
 	var inverse btcec.ModNScalar
-	if inverse.InverseValNonConst(ba); a.InverseVartime().Bytes() != inverse.Bytes() {
+	inverse.InverseValNonConst(ba)
+	if a.InverseVartime().Bytes() != inverse.Bytes() {
 		t.Fatal("scalar inverse differs")
 	}
 }
@@ -89,7 +94,8 @@ func compare(t interface{ Fatal(...any) }, a, b Scalar) {
 func comparePublic(t interface{ Fatal(...any) }, a, b Scalar, p Point) {
 	check := func(name string, got Point, log Scalar) {
 		var want btcec.JacobianPoint
-		if btcec.ScalarBaseMultNonConst(btcecScalar(log), &want); !same(got, &want) {
+		btcec.ScalarBaseMultNonConst(btcecScalar(log), &want)
+		if !same(got, &want) {
 			t.Fatal(name, "differs from btcec for the scalars", a.Bytes(), b.Bytes())
 		}
 	}

@@ -91,7 +91,8 @@ func TestMultiplicationIsThatOfOthers(t *testing.T) {
 			if rng.IntN(2) == 0 {
 				logs[i] = logs[i].Mul(lambda)
 			}
-			if ks[i] = extremeScalar(rng); rng.IntN(2) == 0 {
+			ks[i] = extremeScalar(rng)
+			if rng.IntN(2) == 0 {
 				ks[i] = ScalarFromUint(uint64(rng.IntN(40))).NegIf(rng.IntN(2) == 0)
 			}
 			if i > 0 && rng.IntN(4) == 0 {
@@ -115,7 +116,8 @@ func TestMultiplicationIsThatOfOthers(t *testing.T) {
 			fail("multiple of G")
 		}
 		var btcecs btcec.JacobianPoint
-		if btcec.ScalarBaseMultNonConst(btcecScalar(sum), &btcecs); !same(want, &btcecs) {
+		btcec.ScalarBaseMultNonConst(btcecScalar(sum), &btcecs)
+		if !same(want, &btcecs) {
 			fail("btcec")
 		}
 		one := secretMul(ks[0], ps[0])

@@ -29,7 +29,7 @@ func upper(k Scalar) bool {
 
 // ParsePoint decodes a compressed point, never O.
 func ParsePoint(b []byte) (Point, error) {
-	if len(b) != PointSize || b[0] != evenY && b[0] != oddY {
+	if len(b) != PointSize || (b[0] != evenY && b[0] != oddY) {
 		return Point{}, ErrPoint
 	}
 	k, err := ParseScalarNonZero(b[1:])

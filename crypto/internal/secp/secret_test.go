@@ -14,17 +14,19 @@ func checkSecret(t *testing.T, k Scalar, p Point) {
 	t.Helper()
 	var want btcec.JacobianPoint
 	public := SecretBaseMul(k)
-	if btcec.ScalarBaseMultNonConst(btcecScalar(k), &want); !same(public, &want) {
+	btcec.ScalarBaseMultNonConst(btcecScalar(k), &want)
+	if !same(public, &want) {
 		t.Fatalf("SecretBaseMul(%x) = %x, which differs from btcec", k.Bytes(), public.BytesOrInfinity())
 	}
 	if !SecretMatches(k, public.Add(benchPoint).Sub(benchPoint)) {
 		t.Fatalf("SecretMatches(%x, kG) = false, want true", k.Bytes())
 	}
-	if SecretMatches(k, public.Add(generator)) || !k.IsZero() && SecretMatches(k, public.Neg()) {
+	if SecretMatches(k, public.Add(generator)) || (!k.IsZero() && SecretMatches(k, public.Neg())) {
 		t.Fatalf("SecretMatches(%x, another point) = true, want false", k.Bytes())
 	}
 	product, bp := secretMul(k, p), btcecPoint(p)
-	if btcec.ScalarMultNonConst(btcecScalar(k), &bp, &want); !same(product, &want) {
+	btcec.ScalarMultNonConst(btcecScalar(k), &bp, &want)
+	if !same(product, &want) {
 		t.Fatalf("secretMul(%x, %x) = %x, which differs from btcec",
 			k.Bytes(), p.BytesOrInfinity(), product.BytesOrInfinity())
 	}

@@ -77,7 +77,8 @@ func timeDifference(mul func(Scalar) Point, fixed Scalar, n int) float64 {
 		if j == 0 {
 			for k := range secrets {
 				secrets[k] = fixed
-				if all[min(i+k, n-1)].random = rng.IntN(2) == 1; all[min(i+k, n-1)].random {
+				all[min(i+k, n-1)].random = rng.IntN(2) == 1
+				if all[min(i+k, n-1)].random {
 					var b [32]byte
 					for x := range b {
 						b[x] = byte(rng.Uint32())

@@ -28,7 +28,8 @@ func TestToyGroupIsACurve(t *testing.T) {
 			p := affine(i)
 			var rhs, y2 btcec.FieldVal
 			rhs.SquareVal(&p.X).Mul(&p.X).AddInt(2).Normalize()
-			if y2.SquareVal(&p.Y).Normalize(); !y2.Equals(&rhs) {
+			y2.SquareVal(&p.Y).Normalize()
+			if !y2.Equals(&rhs) {
 				t.Fatalf("%dG is not on the curve", i)
 			}
 		}

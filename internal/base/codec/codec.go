@@ -131,9 +131,10 @@ func Number[T Integer](c *Codec, v *T) {
 		return
 	}
 	n, size := binary.Uvarint(c.data)
-	c.Check(size == 1 || size > 1 && c.data[size-1] != 0)
+	c.Check(size == 1 || (size > 1 && c.data[size-1] != 0))
 	c.Check(uint64(T(n)) == n)
-	if c.take(max(size, 0)); c.err != nil {
+	c.take(max(size, 0))
+	if c.err != nil {
 		n = 0
 	}
 	*v = T(n)
@@ -152,7 +153,8 @@ func (c *Codec) Bool(v *bool) {
 	if *v {
 		b = 1
 	}
-	if Int(c, 1, &b); c.reading {
+	Int(c, 1, &b)
+	if c.reading {
 		*v = b == 1
 	}
 	c.Check(b <= 1)

@@ -38,7 +38,9 @@ func (c *counts) add(k kind, now time.Time) (number int, previous map[kind]int) 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if now.Sub(c.start) >= window {
-		previous, c.lines, c.start = c.lines, make(map[kind]int), now
+		previous = c.lines
+		c.lines = make(map[kind]int)
+		c.start = now
 	}
 	if c.lines[k] == 0 && len(c.lines) >= maxKinds {
 		k = kind{message: "various"}

@@ -107,14 +107,17 @@ func (q *queue) run() {
 	for range q.wake {
 		q.mu.Lock()
 		lines, dropped := q.lines, q.dropped
-		q.lines, q.size, q.dropped = nil, 0, 0
+		q.lines = nil
+		q.size = 0
+		q.dropped = 0
 		q.mu.Unlock()
 		for _, line := range lines {
 			if !q.write(line) {
 				q.lost++
 			}
 		}
-		if q.lost += dropped; q.lost > 0 && q.write(q.lossReport()) {
+		q.lost += dropped
+		if q.lost > 0 && q.write(q.lossReport()) {
 			q.lost = 0
 		}
 	}

@@ -50,7 +50,8 @@ func TestBlockedOutputBlocksNobodyAndLostLinesAreCounted(t *testing.T) {
 		log.Close()
 		written, lost := 0, 0
 		for _, e := range parse(t, out.String()) {
-			if lost += e.Lines; e.Lines == 0 {
+			lost += e.Lines
+			if e.Lines == 0 {
 				written++
 			}
 		}

@@ -37,7 +37,8 @@ func TestWatchdogIsFedOnlyWhileTheProbeSucceeds(t *testing.T) {
 	defer cancel()
 	probes := 0
 	s.Watchdog(ctx, func(context.Context) error {
-		if probes++; probes == 1 {
+		probes++
+		if probes == 1 {
 			return nil
 		} else if probes == 4 {
 			cancel()

@@ -42,7 +42,7 @@ func (s Systemd) Notify(state string) {
 func (s Systemd) Watchdog(ctx context.Context, probe func(context.Context) error) {
 	micros, err := strconv.ParseInt(s.Env("WATCHDOG_USEC"), 10, 64)
 	pid := s.Env("WATCHDOG_PID")
-	if err != nil || micros <= 0 || pid != "" && pid != strconv.Itoa(os.Getpid()) {
+	if err != nil || micros <= 0 || (pid != "" && pid != strconv.Itoa(os.Getpid())) {
 		return
 	}
 	for repeat.Pause(ctx, time.Duration(micros)*time.Microsecond/4) {

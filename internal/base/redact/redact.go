@@ -33,7 +33,7 @@ func URL(address string) string {
 	}
 	u, err := url.Parse(address)
 	// Part of a password with a slash, question mark or hash in it is parsed as the port, or after an @ as the host.
-	if ats := strings.Count(address, "@"); err != nil || u.Host == "" || ats > 1 || ats == 1 && u.User == nil {
+	if ats := strings.Count(address, "@"); err != nil || u.Host == "" || ats > 1 || (ats == 1 && u.User == nil) {
 		return hidden
 	}
 	origin := u.Scheme + "://" + u.Host

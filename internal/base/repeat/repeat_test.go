@@ -14,7 +14,8 @@ func TestUntilStopsAtSuccessErrorOrDeadline(t *testing.T) {
 		third := func(last error) func() (bool, error) {
 			tries = 0
 			return func() (bool, error) {
-				if tries++; tries == 3 {
+				tries++
+				if tries == 3 {
 					return last == nil, last
 				}
 				return false, nil

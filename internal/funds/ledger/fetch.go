@@ -126,7 +126,9 @@ func (f *Fetcher) Handle(local module.Local, input module.Input) (out module.Eff
 	switch input := input.(type) {
 	case module.PeerUp:
 		p := f.peer(input.Peer)
-		p.isUp, p.asked, p.answer = true, wallet.Head{}, nil
+		p.isUp = true
+		p.asked = wallet.Head{}
+		p.answer = nil
 	case module.PeerDown:
 		f.peer(input.Peer).isUp = false
 	case module.Message:
@@ -163,11 +165,13 @@ func (f *Fetcher) startFetching(out *module.Effects, run func() any) {
 func (f *Fetcher) finish(now protocols.Time, result any, out *module.Effects) {
 	switch r := result.(type) {
 	case scanned:
-		if f.isFetching = false; r.lacking.Rows > 0 {
+		f.isFetching = false
+		if r.lacking.Rows > 0 {
 			f.lacking = r.lacking
 		}
 	case filled:
-		if f.isFetching = false; r.err != nil {
+		f.isFetching = false
+		if r.err != nil {
 			r.from.notBefore = now + patience
 		}
 		if errors.Is(r.err, errForged) {

@@ -203,7 +203,8 @@ func TestOnlyDamagedRowsAreFetchedAgain(t *testing.T) {
 	sent := func() int { return net.nodes["b"].sent + net.nodes["c"].sent + net.nodes["d"].sent }
 	for _, restarts := range []bool{false, true} {
 		before := sent()
-		if a.file.data[len(a.file.data)/2] ^= 1; restarts {
+		a.file.data[len(a.file.data)/2] ^= 1
+		if restarts {
 			a.start()
 			net.apply(t, a.journal, 990, 1000)
 		}
@@ -211,7 +212,8 @@ func TestOnlyDamagedRowsAreFetchedAgain(t *testing.T) {
 			t.Fatalf("Rows of a damaged file = %v, want ErrIncomplete", err)
 		}
 		net.run(patience)
-		if a.wantComplete(t); sent()-before > chunkSize {
+		a.wantComplete(t)
+		if sent()-before > chunkSize {
 			t.Errorf("the repair took %d bytes, want one chunk", sent()-before)
 		}
 	}
@@ -255,11 +257,13 @@ func TestQuestionsCostOnlyTheAskersBudget(t *testing.T) {
 		}
 	}
 	flood("former", 500)
-	if a.wantComplete(t); b.sent != len(net.data) {
+	a.wantComplete(t)
+	if b.sent != len(net.data) {
 		t.Errorf("b has sent %d bytes, want only the %d for a", b.sent, len(net.data))
 	}
 	b.file.reads = 0
-	if flood("c", 10_000); b.file.reads > (serveBurst+10*serveRate)/chunkSize {
+	flood("c", 10_000)
+	if b.file.reads > (serveBurst+10*serveRate)/chunkSize {
 		t.Errorf("a flood of ten seconds has caused %d reads, which exceeds the budget", b.file.reads)
 	}
 }

@@ -72,7 +72,8 @@ func (j *Journal) Append(head wallet.Head, events []module.Event) (hasSkipped bo
 	j.head = head
 	j.segments = append(j.segments, make([]segment, segmentOf(head.Rows)+1-len(j.segments))...)
 	j.index(r)
-	if hasSkipped = r.start.Rows > known; hasSkipped {
+	hasSkipped = r.start.Rows > known
+	if hasSkipped {
 		j.widenGap(known, r.start)
 	}
 	return hasSkipped, nil
@@ -112,7 +113,8 @@ func (j *Journal) narrowGap(r run) {
 		return
 	}
 	j.index(r)
-	if j.gap = r.start; j.gap.Rows <= j.intact {
+	j.gap = r.start
+	if j.gap.Rows <= j.intact {
 		j.intact, j.gap = 0, wallet.Head{}
 	}
 }

@@ -60,8 +60,12 @@ func newHistory(n int, seed uint64) *history {
 		row, k := Row{Number: uint64(i + 1)}, len(standing)
 		if undo > 0 {
 			original := &h.rows[standing[k-1]-1]
-			row.Row, row.Reverses, original.ReversedBy = original.Row, original.Number, row.Number
-			row.IsReversal, standing, undo = true, standing[:k-1], undo-1
+			row.Row = original.Row
+			row.Reverses = original.Number
+			original.ReversedBy = row.Number
+			row.IsReversal = true
+			standing = standing[:k-1]
+			undo = undo - 1
 		} else {
 			row.Entry = wallet.Entry{
 				ID: fmt.Sprint(k), TxID: txidOf(k), Height: bitcoin.Height(1 + i/10), Script: []byte{byte(k / 20)},
@@ -72,7 +76,8 @@ func newHistory(n int, seed uint64) *history {
 		}
 		encoded := h.head.Push(row.Row)
 		var event module.Event = wallet.Booked{Row: encoded}
-		if row.head = h.head; row.IsReversal {
+		row.head = h.head
+		if row.IsReversal {
 			event = wallet.Unbooked{Row: encoded}
 		}
 		h.rows, h.events, h.data = append(h.rows, row), append(h.events, event), append(h.data, encoded...)
@@ -101,7 +106,8 @@ func (h *history) wantRows(t *testing.T, j *Journal, q Query, selects func(Row) 
 		if err != nil {
 			t.Fatalf("Rows(%+v): %v", q, err)
 		}
-		if got = append(got, page...); !more {
+		got = append(got, page...)
+		if !more {
 			break
 		}
 		q.After = page[len(page)-1].Number

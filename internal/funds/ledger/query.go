@@ -103,13 +103,15 @@ func (j *Journal) Rows(ctx context.Context, q Query) (page []Row, more bool, err
 		if q.HideReversed {
 			rows = slices.DeleteFunc(rows, func(row Row) bool { return row.IsReversal || row.ReversedBy != 0 })
 		}
-		if r.findOriginals(ctx, i, rows); r.err != nil {
+		r.findOriginals(ctx, i, rows)
+		if r.err != nil {
 			return nil, false, r.err
 		}
 		if !q.NewestFirst {
 			slices.Reverse(rows)
 		}
-		if page = append(page, rows...); len(page) > q.Limit {
+		page = append(page, rows...)
+		if len(page) > q.Limit {
 			return page[:q.Limit], true, nil
 		}
 	}
@@ -128,7 +130,8 @@ type reader struct {
 
 // load returns the rows of segment i that lie in the span, newest first. It reports damage to the journal.
 func (r *reader) load(ctx context.Context, i int) (rows []Row) {
-	if r.err = cmp.Or(r.err, ctx.Err()); r.err != nil {
+	r.err = cmp.Or(r.err, ctx.Err())
+	if r.err != nil {
 		return nil
 	}
 	after := max(r.after, uint64(i)*segmentRows)

@@ -29,7 +29,7 @@ const ProblemHeader = "Frostfed-Problem"
 // no error.
 func HTTP(pattern string) (Source, error) {
 	u, err := url.Parse(strings.ReplaceAll(pattern, placeholder, "0"))
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" ||
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" ||
 		!strings.Contains(pattern, placeholder) {
 		// The text of err would repeat a password in the URL.
 		return nil, hint.New("the pool node's URL must be an http or https URL that contains "+placeholder,

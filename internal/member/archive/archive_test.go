@@ -56,7 +56,8 @@ func (b *bench) restart() {
 
 func (b *bench) store(records ...protocols.Record) {
 	for _, r := range records {
-		if b.disk[r.Key] = r.Value; r.Value == nil {
+		b.disk[r.Key] = r.Value
+		if r.Value == nil {
 			delete(b.disk, r.Key)
 		}
 	}

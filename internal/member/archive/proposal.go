@@ -124,7 +124,7 @@ func (a *Archive) Proposals(q ProposalQuery) iter.Seq[Proposal] {
 	return func(yield func(Proposal) bool) {
 		for _, id := range following(ids, q.After, q.NewestFirst) {
 			stored := a.proposals[id]
-			if stored == nil || q.OpenOnly && stored.Outcome != Open {
+			if stored == nil || (q.OpenOnly && stored.Outcome != Open) {
 				continue
 			}
 			p := *stored

@@ -58,7 +58,8 @@ func BenchmarkProposals(b *testing.B) {
 			for b.Loop() {
 				read := 0
 				for range a.Archive.Proposals(ProposalQuery{NewestFirst: true}) {
-					if read++; read > 10 {
+					read++
+					if read > 10 {
 						break
 					}
 				}

@@ -30,7 +30,8 @@ func (c *Core) IsCatchingUp() bool { return !c.freshness.isCurrent && !c.freshne
 
 func (c *Core) updateFreshness(now protocols.Time) {
 	f := &c.freshness
-	if f.isCurrent = f.isCurrent || c.Replica.Local(now, replica.Name).LastCommand() != protocols.Never; f.isCurrent {
+	f.isCurrent = f.isCurrent || c.Replica.Local(now, replica.Name).LastCommand() != protocols.Never
+	if f.isCurrent {
 		return
 	}
 	if slot := c.Replica.Slot(); slot != f.slot || c.Replica.IsDownloading() {

@@ -38,7 +38,8 @@ func TestMajorityKeyWithoutAQuorum(t *testing.T) {
 	f.validations = 0
 	f.request(key, "too early")
 	f.Run(4000)
-	if wantWait(1, "signs nothing"); f.validations+len(f.results) > 0 {
+	wantWait(1, "signs nothing")
+	if f.validations+len(f.results) > 0 {
 		t.Fatalf("%d validations and %d results while catching up, want none", f.validations, len(f.results))
 	}
 	f.Run(10_000)
@@ -51,7 +52,8 @@ func TestMajorityKeyWithoutAQuorum(t *testing.T) {
 	f.Start(2)
 	f.request(key, "with a restored member")
 	f.Run(60_000)
-	if wantWait(2, "signs nothing"); len(f.results) > 0 {
+	wantWait(2, "signs nothing")
+	if len(f.results) > 0 {
 		t.Fatal("a restored member has signed before it is current")
 	}
 	f.Start(3)

@@ -62,10 +62,11 @@ func (d Dir) SaveClaims(height bitcoin.Height, claims []bond.UTXO, log *slog.Log
 	isSmall := func(claim bond.UTXO) bool { return claim.Value < bond.MinAmount }
 	small := xslices.Count(all, isSmall)
 	for _, claim := range claims {
-		if isSmall(claim) && small >= maxSmallClaims || slices.Contains(all, claim) {
+		if (isSmall(claim) && small >= maxSmallClaims) || slices.Contains(all, claim) {
 			continue
 		}
-		if all = append(all, claim); isSmall(claim) {
+		all = append(all, claim)
+		if isSmall(claim) {
 			small++
 		}
 	}

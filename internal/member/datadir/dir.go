@@ -128,7 +128,7 @@ func (d Dir) RenewCard(
 	case noCharter == nil && refund != card.Refund.Address:
 		return nil, hint.Add(errors.New("the refund address cannot change after the member has founded or joined"),
 			"make a new member with that address, and have it admitted in place of this one")
-	case err != nil || noCharter == nil || slices.Equal(addrs, card.Addrs) && refund == card.Refund.Address:
+	case err != nil || noCharter == nil || (slices.Equal(addrs, card.Addrs) && refund == card.Refund.Address):
 		return card, err
 	}
 	phrase, err := passphrase()

@@ -55,7 +55,8 @@ func TestQueueOrdersByTimeAndThenByInsertion(t *testing.T) {
 	}
 	var got []string
 	for len(q) > 0 {
-		if got = append(got, q.Next().Event); len(got) == 2 {
+		got = append(got, q.Next().Event)
+		if len(got) == 2 {
 			q.Plan(2, "late")
 		}
 	}

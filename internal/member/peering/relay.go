@@ -65,7 +65,10 @@ func (c RelayConfig) newHost(db *store.Store) (*p2p.Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	pc.Agent, pc.Seed, pc.Reachability, pc.Capacity = agent+"-relay", true, p2p.ReachPublic, protocols.MaxMembers
+	pc.Agent = agent + "-relay"
+	pc.Seed = true
+	pc.Reachability = p2p.ReachPublic
+	pc.Capacity = protocols.MaxMembers
 	pc.AddrBook, pc.Logger, pc.Registerer = AddrBook{DB: db}, logging.Limit(c.Log), c.Metrics
 	pc.RelayFor = xslices.Map(c.Members, func(card *membership.Card) peer.ID { return peer.ID(card.NodeID()) })
 	return p2p.New(context.Background(), pc)

@@ -49,9 +49,13 @@ func parseMeetingCode(text string) (meetingCode, error) {
 	address = strings.TrimSpace(address)
 	c, port := meetingCode{Code: code}, strconv.Itoa(peering.DefaultPort)
 	if rest, ok := strings.CutPrefix(address, "wss://"); ok {
-		c.scheme, address, port = "wss://", rest, "443"
+		c.scheme = "wss://"
+		address = rest
+		port = "443"
 	} else if rest, ok := strings.CutPrefix(address, "ws://"); ok {
-		c.scheme, address, port = "ws://", rest, "80"
+		c.scheme = "ws://"
+		address = rest
+		port = "80"
 	}
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		address = net.JoinHostPort(strings.Trim(address, "[]"), port)
@@ -88,7 +92,7 @@ var schemeSuffixes = map[string]string{"ws://": "/ws", "wss://": "/tls/ws"}
 func meetingAddress(addrs []ma.Multiaddr, hasSeeds bool) (scheme, address string) {
 	for _, a := range addrs {
 		network, address, err := manet.DialArgs(a)
-		if err != nil || !strings.HasPrefix(network, "tcp") || hasSeeds && !manet.IsPublicAddr(a) {
+		if err != nil || !strings.HasPrefix(network, "tcp") || (hasSeeds && !manet.IsPublicAddr(a)) {
 			continue
 		}
 		switch _, noCircuit := a.ValueForProtocol(ma.P_CIRCUIT); {

@@ -383,7 +383,9 @@ func (f Founder) listen(ctx context.Context, identity []byte, isStarter bool) (*
 	if err != nil {
 		return nil, err
 	}
-	cfg.Lobby, cfg.Findable, cfg.NoRelay = true, isStarter, true
+	cfg.Lobby = true
+	cfg.Findable = isStarter
+	cfg.NoRelay = true
 	cfg.Capacity = founding.MaxFounders
 	return p2p.New(ctx, cfg)
 }

@@ -23,7 +23,7 @@ func AllBehindRouters(cards ...*membership.Card) bool {
 	return !slices.ContainsFunc(cards, func(card *membership.Card) bool {
 		return slices.ContainsFunc(card.Addrs, func(text string) bool {
 			a, err := ma.NewMultiaddr(text)
-			return err == nil && (manet.IsIPLoopback(a) || manet.IsPublicAddr(a) && a[0].Code() != ma.P_IP6)
+			return err == nil && (manet.IsIPLoopback(a) || (manet.IsPublicAddr(a) && a[0].Code() != ma.P_IP6))
 		})
 	})
 }
@@ -33,7 +33,7 @@ func AllBehindRouters(cards ...*membership.Card) bool {
 func checkAddresses(c member.Config, cards []*membership.Card) error {
 	canMeet := len(c.Network.Seeds) > 0 || c.Network.PublicNetwork || !AllBehindRouters(cards...)
 	for i, card := range cards {
-		if len(card.Addrs) == 0 || canMeet && AllBehindRouters(card) {
+		if len(card.Addrs) == 0 || (canMeet && AllBehindRouters(card)) {
 			continue
 		}
 		for _, other := range cards[:i] {

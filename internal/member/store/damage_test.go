@@ -180,9 +180,9 @@ func TestFlippedBitIsRefusedOrHarmless(t *testing.T) {
 	t.Parallel()
 	x := newSample(t)
 	for at, structure := range x.structure(t) {
-		sampled := at%(sectorSize-1) == 0 || structure && at%3 == 0 || level.AtLeast(level.Long) && at%31 == 0
+		sampled := at%(sectorSize-1) == 0 || (structure && at%3 == 0) || (level.AtLeast(level.Long) && at%31 == 0)
 		for bit := range 8 {
-			if sampled && bit == at/3%8 || level.AtLeast(level.Long) && structure {
+			if (sampled && bit == at/3%8) || (level.AtLeast(level.Long) && structure) {
 				damaged := bytes.Clone(x.image)
 				damaged[at] ^= 1 << bit
 				x.try(t, fmt.Sprintf("bit %d of byte %d flipped", bit, at), damaged)

@@ -49,7 +49,9 @@ func (m *Map[V]) Blobs() []module.Hash {
 // Restore resets the map to the content that blobs identifies. blobs must be an earlier result of [Map.Blobs]. Until
 // Load has succeeded, only Blobs may be called.
 func (m *Map[V]) Restore(blobs []module.Hash) {
-	m.leaves, m.length, m.changed = nil, 0, false
+	m.leaves = nil
+	m.length = 0
+	m.changed = false
 	for _, hash := range blobs {
 		m.leaves = append(m.leaves, &leaf[V]{hash: hash})
 	}

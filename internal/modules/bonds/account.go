@@ -130,7 +130,9 @@ func (m escrow) Removing(node membership.Node, isFormer bool) {
 	if a == nil {
 		return
 	}
-	a.hasCause, a.isFormer, m.scanned = true, a.isFormer || isFormer, 0
+	a.hasCause = true
+	a.isFormer = a.isFormer || isFormer
+	m.scanned = 0
 	for _, cause := range node.Causes {
 		if cause.Reason == membership.Left && !a.hasLeft {
 			a.hasLeft, a.leftAt = true, m.chain.MaxHeight()

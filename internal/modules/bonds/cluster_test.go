@@ -29,7 +29,11 @@ const (
 // testParams returns the terms of mainnet with shorter periods.
 func testParams() bonds.Params {
 	p := bonds.DefaultParams(amount)
-	p.EntryFee, p.Renewal, p.Delay, p.DepositDelay, p.LeaveTimeout = entryFee, 40, 60, 50, 25
+	p.EntryFee = entryFee
+	p.Renewal = 40
+	p.Delay = 60
+	p.DepositDelay = 50
+	p.LeaveTimeout = 25
 	return p
 }
 

@@ -114,7 +114,7 @@ func (m *Module) considerSurplus(a *account, output chainstate.Output) {
 func (m *Module) considerDonation(output chainstate.Output) bool {
 	rate, _ := m.chain.FeeRate()
 	isFull := len(m.donations) == bond.MaxDonations
-	if output.Value <= bitcoin.InputFee(rate) || isFull && output.Value <= m.donations[bond.MaxDonations-1].Value {
+	if output.Value <= bitcoin.InputFee(rate) || (isFull && output.Value <= m.donations[bond.MaxDonations-1].Value) {
 		return false
 	}
 	if !m.wallet.IsFree(output) && !m.hasEnded() {

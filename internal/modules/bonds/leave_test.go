@@ -200,7 +200,8 @@ func TestExitWinsTheRace(t *testing.T) {
 	w.wantMember(leaver, true, "after eight days without a bond")
 	w.Remove(leaver)
 	w.mine(6)
-	if w.verify(3); w.refunded(leaver) != 0 {
+	w.verify(3)
+	if w.refunded(leaver) != 0 {
 		t.Errorf("the member that has exited is also refunded %v", w.refunded(leaver))
 	}
 }

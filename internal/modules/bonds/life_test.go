@@ -95,7 +95,8 @@ func liveAndClose(t *testing.T, r *rand.Rand) {
 	owed := make(map[*member]bitcoin.Sat)
 	for at, m := range deposits {
 		if txo, ok := w.market.TXO(at); ok {
-			if owed[m] += txo.Value; txo.SpentAt != 0 && len(w.market.Tx(txo.SpentBy).TxOut) > 1 {
+			owed[m] += txo.Value
+			if txo.SpentAt != 0 && len(w.market.Tx(txo.SpentBy).TxOut) > 1 {
 				owed[m] -= w.params.EntryFee
 			}
 		}

@@ -152,7 +152,7 @@ func (m *Module) listBonds(d *bond.Descriptor, last *record, refundAll bool) {
 
 // isRefundDue reports whether a node has departed, or asked to leave more than the leave time-out ago (B5).
 func (m *Module) isRefundDue(a *account) bool {
-	return a.isFormer || a.hasLeft && m.chain.MaxHeight()-a.leftAt >= bitcoin.Height(m.params.LeaveTimeout)
+	return a.isFormer || (a.hasLeft && m.chain.MaxHeight()-a.leftAt >= bitcoin.Height(m.params.LeaveTimeout))
 }
 
 // awaitedMembers returns the members for whose deposits the first transition waits. It omits a member that is being

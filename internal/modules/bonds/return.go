@@ -238,7 +238,8 @@ func (m *Module) forgetRefunds() {
 			open = append(open, r.transition.Descriptor.Number)
 		}
 	}
-	if open = slices.Compact(open); len(open) < len(m.refunding) {
+	open = slices.Compact(open)
+	if len(open) < len(m.refunding) {
 		m.refunding = open
 		m.revision++
 	}

@@ -87,7 +87,10 @@ func (m *Module) status(a *account, refunds []refund) Status {
 		s.Fine = m.params.Fine(a.offence, s.Value)
 	} else if i := slices.IndexFunc(refunds, func(r refund) bool { return a.owns(r.Bond) }); i >= 0 {
 		r := refunds[i]
-		s.Stage, s.Height, s.Offence, s.Fine = Refunded, r.transition.Height, r.Offence, r.Value-r.output.Value
+		s.Stage = Refunded
+		s.Height = r.transition.Height
+		s.Offence = r.Offence
+		s.Fine = r.Value - r.output.Value
 		s.OutPoint, s.Value = r.output.OutPoint, r.output.Value
 		if m.isUnspent(s.OutPoint) {
 			s.Stage = Returning

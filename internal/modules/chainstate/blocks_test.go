@@ -248,7 +248,8 @@ func TestReactorPollsAtItsInterval(t *testing.T) {
 	if _, _, deadline := m.Advance(m.env); deadline != 700 || m.observations() != nil {
 		t.Errorf("before the poll: deadline %d and %d observations, want 700 and none", deadline, len(m.observations()))
 	}
-	if m.env.now = 700; len(m.observations()) != 1 {
+	m.env.now = 700
+	if len(m.observations()) != 1 {
 		t.Errorf("after the poll: %d observations, want the new block", len(m.observations()))
 	}
 	if _, _, deadline := c.members[1].Advance(m.env); deadline != protocols.Never {

@@ -256,7 +256,8 @@ func (c *cluster) step() (changed bool) {
 				c.t.Fatalf("%s lists an observation of %d bytes that fails with: %v",
 					string(m.env.self), len(body), err)
 			}
-			if votes[string(body)]++; votes[string(body)] == c.env.committee.Threshold() {
+			votes[string(body)]++
+			if votes[string(body)] == c.env.committee.Threshold() {
 				observations = append(observations, body)
 			}
 		}

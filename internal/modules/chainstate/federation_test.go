@@ -79,7 +79,7 @@ func TestEveryMemberHasTheMarketsUTXOsThroughForksAndHandovers(t *testing.T) {
 			for output := range m.App.state.Unspent("treasury") {
 				got[output.OutPoint] = output.Value
 			}
-			if !maps.Equal(got, want) || i > 0 && !m.App.reactor.AtTip() {
+			if !maps.Equal(got, want) || (i > 0 && !m.App.reactor.AtTip()) {
 				t.Fatalf("step %d: member %d has the UTXOs %v, want %v at the tip", step, i, got, want)
 			}
 		}

@@ -61,7 +61,8 @@ func TestFeesNeedTheirQuorumsAtEverySize(t *testing.T) {
 			s.reports = append(s.reports, slices.Repeat([]memberReport{{report: low}}, n-k)...)
 			s.setFees(committee)
 			want := low
-			if want.relaysTRUC = 3*k >= n; isQuorum {
+			want.relaysTRUC = 3*k >= n
+			if isQuorum {
 				want = high
 			}
 			if s.fees != want {
@@ -105,7 +106,8 @@ func TestDriftingEstimateIsReportedOnlyWithABlock(t *testing.T) {
 	if statements, _ := m.Desired(m.env); statements != nil {
 		t.Error("a change of 0.2 % is reported at once")
 	}
-	if c.mine(); c.reports[0].rate != m.rate {
+	c.mine()
+	if c.reports[0].rate != m.rate {
 		t.Errorf("after a block the state has the report %v, want %v", c.reports[0].rate, m.rate)
 	}
 }
@@ -115,7 +117,8 @@ func TestVersion3NeedsMoreThanFNodesThatEnforceTRUC(t *testing.T) {
 	c := newCluster(t)
 	for i, want := range []bool{true, true, false, false} {
 		c.members[i].relaysTRUC = false
-		if c.mine(); c.RelaysTRUC() != want {
+		c.mine()
+		if c.RelaysTRUC() != want {
 			t.Errorf("with %d such nodes: RelaysTRUC = %v, want %v", 3-i, c.RelaysTRUC(), want)
 		}
 	}

@@ -106,7 +106,8 @@ func TestImportWaitsForFailingNodesWhileBlocksGoOn(t *testing.T) {
 		t.Errorf("the member waits until %q, want its node's error", wait.Until)
 	}
 	c.members[0].lacksOutputs = false
-	if c.show(c.chain); len(c.imports) > 0 {
+	c.show(c.chain)
+	if len(c.imports) > 0 {
 		t.Error("the import still waits although three members can answer")
 	}
 }
@@ -132,7 +133,8 @@ func TestImportProposalIsCheckedAndBounded(t *testing.T) {
 			t.Errorf("import of %s = %v, want %v", test.name, err, test.want)
 		}
 	}
-	if c.settle(); len(eventsOf[ImportEnded](c)) != MaxImports {
+	c.settle()
+	if len(eventsOf[ImportEnded](c)) != MaxImports {
 		t.Errorf("%d imports have ended, want %d", len(eventsOf[ImportEnded](c)), MaxImports)
 	}
 }

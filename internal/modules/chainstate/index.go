@@ -78,7 +78,8 @@ func (x *index) remove(o Output) {
 	x.byAddress.Delete(byAddress)
 	x.balances[o.Owner] -= o.Value
 	counts := x.counts[holder{o.Owner, o.Key}]
-	if counts[o.Value]--; counts[o.Value] == 0 {
+	counts[o.Value]--
+	if counts[o.Value] == 0 {
 		delete(counts, o.Value)
 	}
 }

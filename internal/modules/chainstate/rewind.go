@@ -75,7 +75,9 @@ func (m *Module) txsAbove(fork bitcoin.Height) map[bitcoin.Height][]Tx {
 }
 
 func (r record) unspent() record {
-	r.SpentBy, r.SpentAt, r.spentBy = chainhash.Hash{}, 0, 0
+	r.SpentBy = chainhash.Hash{}
+	r.SpentAt = 0
+	r.spentBy = 0
 	return r
 }
 

@@ -93,7 +93,8 @@ func TestRetiredKeyIsStillWatched(t *testing.T) {
 	if waits := later.retiredWaits(); len(waits) != 1 || later.stray.value != 5000 {
 		t.Errorf("waits = %v, want one for the largest payment", waits)
 	}
-	if later.maxHeight += strayWeek; later.retiredWaits() != nil {
+	later.maxHeight += strayWeek
+	if later.retiredWaits() != nil {
 		t.Error("the wait lasts for more than a week")
 	}
 	c.show(genesis.mineEmpty(5))

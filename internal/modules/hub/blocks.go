@@ -27,7 +27,7 @@ func (m *Module) claims(tx chainstate.Tx) (claimed []wire.OutPoint) {
 	outputs := slices.DeleteFunc(slices.Clone(tx.Creates), func(o chainstate.Output) bool { return o.Owner != Name })
 	slices.SortStableFunc(outputs, func(a, b chainstate.Output) int { return cmp.Compare(b.Value, a.Value) })
 	for i, output := range outputs {
-		if _, known := m.record(output.OutPoint); known || tx.Coinbase && i < maxRewards {
+		if _, known := m.record(output.OutPoint); known || (tx.Coinbase && i < maxRewards) {
 			claimed = append(claimed, output.OutPoint)
 		}
 	}

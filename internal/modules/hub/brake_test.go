@@ -75,7 +75,8 @@ func newIncident(t *testing.T, kind string, stage int) *incident {
 	if kind == "a carry" {
 		w.rewards = nil
 	}
-	if w.skipTo(due - 1); stage >= unsigned {
+	w.skipTo(due - 1)
+	if stage >= unsigned {
 		w.market.Mine(1)
 		w.read()
 		w.fanOut = w.payments()[0].ID
@@ -141,7 +142,7 @@ func (w *incident) reject() {
 func (w *incident) wantContained(isRetired bool) {
 	w.wantCancellation(w.fanOut, wallet.CancellationSucceeded)
 	b := w.hub().Balance(account("thief"))
-	if open := w.hub().Rewards(); len(open) != len(w.rewards) || len(open) > 0 && b.Credited+b.Provisional > 0 {
+	if open := w.hub().Rewards(); len(open) != len(w.rewards) || (len(open) > 0 && b.Credited+b.Provisional > 0) {
 		w.t.Errorf("%d of %d rewards are listed, and the thief has %+v", len(open), len(w.rewards), b)
 	}
 	for _, u := range w.hub().UTXOs() {
@@ -188,7 +189,8 @@ func (w *incident) check(brakes []moduletest.Brake) {
 	wantPaid(!isStopped && !has(moduletest.Pause, inMempool))
 	w.unpause()
 	w.passDay()
-	if wantPaid(!isStopped); !isCancelled && !w.isRejected {
+	wantPaid(!isStopped)
+	if !isCancelled && !w.isRejected {
 		return
 	}
 
@@ -196,7 +198,8 @@ func (w *incident) check(brakes []moduletest.Brake) {
 	w.Members[0].Restart()
 	w.setLimits(policy.Limits{})
 	w.passDay()
-	if wantPaid(false); w.rewards == nil || w.isRejected {
+	wantPaid(false)
+	if w.rewards == nil || w.isRejected {
 		w.wantWait(0, policy.WaitOperator)
 		w.wantWait(0, policy.WaitRefused)
 		for _, m := range w.Members {
@@ -220,7 +223,8 @@ func (w *incident) check(brakes []moduletest.Brake) {
 		w.correct(reward, w.credited[reward], 0, 1)
 	}
 	w.passDay()
-	if wantPaid(false); len(w.hub().UTXOs()) > 0 {
+	wantPaid(false)
+	if len(w.hub().UTXOs()) > 0 {
 		w.t.Errorf("the corrected tables are not paid; waits: %v", w.Members[0].Waits())
 	}
 	w.wantExactAccounts()

@@ -101,7 +101,7 @@ func (r *Reactor) updateCandidates(now protocols.Time, isNewBlock bool) {
 	}
 	var old []oldReward
 	for _, w := range r.state.rewards.All() {
-		if !w.isAutomatic() && len(w.reports) == 0 || !r.state.isOpen(w) {
+		if (!w.isAutomatic() && len(w.reports) == 0) || !r.state.isOpen(w) {
 			continue
 		}
 		i, found := r.findCandidate(w.outPoint)

@@ -33,7 +33,7 @@ func (w *world) wantTablesToAddUp() {
 	w.t.Helper()
 	for _, u := range w.hub().UTXOs() {
 		table := w.hub().Table(u.OutPoint)
-		if err := table.Validate(); err != nil || u.State != pool.Undecided && table.Sum() != u.Value {
+		if err := table.Validate(); err != nil || (u.State != pool.Undecided && table.Sum() != u.Value) {
 			w.t.Fatalf("the table of %+v adds up to %d, and its validation gives %v", u, table.Sum(), err)
 		}
 	}

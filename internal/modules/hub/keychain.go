@@ -37,7 +37,7 @@ func (k poolKey) script() []byte {
 // followKey adds a generation when the chain has a new treasury key (P19).
 func (m *Module) followKey() {
 	key, ok := m.chain.CurrentKey()
-	if !ok || len(m.keys) > 0 && m.keys[len(m.keys)-1].treasury == key.PublicKey() {
+	if !ok || (len(m.keys) > 0 && m.keys[len(m.keys)-1].treasury == key.PublicKey()) {
 		return
 	}
 	if derived, err := key.Derive(poolPath); err == nil { // It fails with probability 2^-127.

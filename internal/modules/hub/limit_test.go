@@ -114,7 +114,8 @@ func TestPaydaysRecoverFromTheBackoff(t *testing.T) {
 	w.reward(btc, weights{"alice": 1})
 	w.skip(99)
 	for day := range 5 { // all and a half are drafted, and then a quarter, a half and the rest are paid
-		if w.skip(int(testParams.PaydayEvery)); day > 1 {
+		w.skip(int(testParams.PaydayEvery))
+		if day > 1 {
 			w.unpause()
 			w.sync()
 			w.mine(2)

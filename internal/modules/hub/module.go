@@ -199,7 +199,7 @@ func (m *Module) Decide(env module.Env, p module.Motion) error {
 // other entries cost nothing.
 func (m *Module) EndEntry(env module.Env) {
 	m.followKey()
-	m.changed = m.changed || m.draft != 0 && !env.IsOpen(m.draft)
+	m.changed = m.changed || (m.draft != 0 && !env.IsOpen(m.draft))
 	isBlocked := func() bool { return m.wallet.CanBegin(wallet.Terms{Owner: Name}) != nil }
 	if !m.changed && (!m.blocked || isBlocked()) {
 		return

@@ -102,7 +102,8 @@ func (m *Module) draftPayday(env module.Env) {
 		return
 	}
 	if err != nil {
-		if m.skipped = skipNoPayees; errors.Is(err, pool.ErrOverhead) {
+		m.skipped = skipNoPayees
+		if errors.Is(err, pool.ErrOverhead) {
 			m.skipped = skipOverhead
 		}
 		return

@@ -21,7 +21,7 @@ func (m *Module) isDue(r record, hasWill bool) bool {
 		return false
 	}
 	isAtOlderKey := r.key != m.keys[len(m.keys)-1].treasury
-	return len(r.replaced) > 0 || r.isLate || m.chain.IsRetired(r.key) || m.isOld(utxo) && (hasWill || isAtOlderKey)
+	return len(r.replaced) > 0 || r.isLate || m.chain.IsRetired(r.key) || (m.isOld(utxo) && (hasWill || isAtOlderKey))
 }
 
 func (m *Module) isOld(utxo chainstate.Output) bool {

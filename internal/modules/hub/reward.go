@@ -164,7 +164,8 @@ func (m *Module) applyReport(from module.MemberID, s *reportStatement) error {
 	i, found := slices.BinarySearchFunc(w.reports, from, func(r Report, id module.MemberID) int {
 		return cmp.Compare(r.Member, id)
 	})
-	if w.reports = slices.Clone(w.reports); found {
+	w.reports = slices.Clone(w.reports)
+	if found {
 		w.reports[i] = report
 	} else {
 		w.reports = slices.Insert(w.reports, i, report)
@@ -242,7 +243,10 @@ func (m *Module) decideCredit(env module.Env, f *credit) error {
 
 // setTable stores the next revision of a reward, and gives its table to all outputs of the reward.
 func (m *Module) setTable(w reward, table module.Hash) {
-	w.revision, w.table, w.upload, w.reports = w.revision+1, table, upload{}, nil
+	w.revision = w.revision + 1
+	w.table = table
+	w.upload = upload{}
+	w.reports = nil
 	for _, op := range w.outputs {
 		m.replaceTable(op, w)
 	}

@@ -224,7 +224,8 @@ func TestOnlyEqualTablesDecide(t *testing.T) {
 		t.Fatalf("wait = %+v, want the members 2 and 3, and each answer", wait)
 	}
 	questions := w.sites[3].questions
-	if w.Run(moduletest.Hour); w.sites[3].questions != questions {
+	w.Run(moduletest.Hour)
+	if w.sites[3].questions != questions {
 		t.Fatalf("a pool node was asked again an hour after the last block")
 	}
 

@@ -117,7 +117,8 @@ func (r *Reactor) endorse(self module.MemberID) {
 	}
 	message := pool.KeyMessage(r.state.federation(), 0, r.state.keys[0].output)
 	signature, err := r.cfg.Sign(message[:])
-	if r.endorsementErr = err; err == nil {
+	r.endorsementErr = err
+	if err == nil {
 		r.endorsement = encode(&endorsement{signature})
 	}
 }

@@ -43,7 +43,10 @@ func (r *Reactor) advanceStatement(now protocols.Time, out *module.Effects) prot
 			}
 		}
 		out.Out = append(out.Out, Published{Statement: e.sending})
-		e.published, e.sending, e.covers, e.publication = e.sending, nil, nil, publication{}
+		e.published = e.sending
+		e.sending = nil
+		e.covers = nil
+		e.publication = publication{}
 	}
 	if e.draft == nil || e.draft.Number != r.state.header.number {
 		e.draft, e.tasks, e.err = r.draftStatement()

@@ -38,7 +38,8 @@ type waitList struct {
 
 // add notes a wait. describe is called only for the first wait of a reason.
 func (l *waitList) add(reason string, describe func() (until string, members []module.MemberID)) {
-	if l.count[reason]++; l.count[reason] == 1 {
+	l.count[reason]++
+	if l.count[reason] == 1 {
 		until, members := describe()
 		l.waits = append(l.waits, module.Wait{Reason: reason, Until: until, Members: members})
 	}

@@ -194,7 +194,8 @@ func TestRequestsToResendAreLimited(t *testing.T) {
 	if len(answers) != resendBurst {
 		t.Errorf("100 requests in a second got %d answers, want %d", len(answers), resendBurst)
 	}
-	if c.Run(6 * resendSeconds * second); len(answers) != resendBurst+1 {
+	c.Run(6 * resendSeconds * second)
+	if len(answers) != resendBurst+1 {
 		t.Errorf("a minute later they have got %d answers, want %d", len(answers), resendBurst+1)
 	}
 }
@@ -310,7 +311,8 @@ func TestTwoProposalsForOneNameGiveOneKey(t *testing.T) {
 	c := found(t, 2)
 	first := c.open(c.node(0), Name, NewKeyProposal("bridge", Bitcoin, Options{}))
 	again := c.open(c.node(1), Name, NewKeyProposal("bridge", Bitcoin, Options{}))
-	if c.Run(20 * second); len(c.witness().state.Queued())+len(c.witness().state.Keys()) != 1 {
+	c.Run(20 * second)
+	if len(c.witness().state.Queued())+len(c.witness().state.Keys()) != 1 {
 		t.Fatal("a key was made or queued without the operators' votes")
 	}
 	for _, n := range c.running() {

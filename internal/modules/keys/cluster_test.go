@@ -388,7 +388,7 @@ func (c *cluster) wantThreshold(key Key, holders []*node) {
 	genuine := secrets[len(secrets)-1] // The holders have just signed.
 	for i, secret := range secrets {
 		k := i + 1
-		if got, want := secret == genuine, 3*k >= 2*n || key.Majority && 2*k > n; got != want {
+		if got, want := secret == genuine, 3*k >= 2*n || (key.Majority && 2*k > n); got != want {
 			c.Fatalf("%d of %d shares give the key %q = %t, want %t", k, n, key.Name, got, want)
 		}
 	}

@@ -47,7 +47,8 @@ func playCeremony(tb testing.TB) (moves []move) {
 func (s *stage) play(m move) error {
 	switch {
 	case m.body == nil:
-		if s.state.EndEntry(s); s.change.Target != nil && s.ready == s.change.Number {
+		s.state.EndEntry(s)
+		if s.change.Target != nil && s.ready == s.change.Number {
 			s.handOver()
 		}
 		return nil
@@ -97,7 +98,7 @@ func FuzzModule(f *testing.F) {
 				s.want("Restore(Snapshot())", s.state.Restore(s.state.Snapshot()), nil)
 			}
 		}
-		if len(s.convicts) > 1 || len(s.convicts) == 1 && s.convicts[0] != s.members[3].id {
+		if len(s.convicts) > 1 || (len(s.convicts) == 1 && s.convicts[0] != s.members[3].id) {
 			t.Fatalf("convicted = %q, want at most the cheat, once", s.convicts)
 		}
 	})
@@ -107,7 +108,8 @@ func FuzzModule(f *testing.F) {
 func FuzzRestore(f *testing.F) {
 	s := newStage(f)
 	for i, m := range playCeremony(f) {
-		if s.want("a move of the script", s.play(m), nil); i%6 == 0 {
+		s.want("a move of the script", s.play(m), nil)
+		if i%6 == 0 {
 			f.Add(s.state.Snapshot())
 		}
 	}

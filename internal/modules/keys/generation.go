@@ -130,7 +130,7 @@ func (g *generation) reportRestore(to module.MemberID, out *module.Effects) {
 // heldUp returns the participants whose broadcasts may lack only the echoes of restored members, and those members.
 func (g *generation) heldUp(committee module.Committee) (senders, restored []module.MemberID) {
 	for _, id := range committee.Members {
-		if p := g.peer(id); p == nil && g.isForgetful || p != nil && p.isForgetful {
+		if p := g.peer(id); (p == nil && g.isForgetful) || (p != nil && p.isForgetful) {
 			restored = append(restored, id)
 		}
 	}

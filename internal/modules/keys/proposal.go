@@ -189,7 +189,7 @@ func MarkRetired(env module.Env, live []Key, index int) {
 	isTreasury := live[index].Kind == Treasury
 	for i := range live[:index+1] {
 		key := &live[i]
-		isIncluded := i == index || isTreasury && key.Kind == Treasury
+		isIncluded := i == index || (isTreasury && key.Kind == Treasury)
 		if isIncluded && !key.Retired {
 			key.Retired = true
 			env.Emit(KeyRetired{Key: key.clone()})

@@ -68,7 +68,8 @@ func TestAllKeysOfASeriesSignOnceOrNone(t *testing.T) {
 		for i := range 4 {
 			first, second := Key{Name: "pay/1", Kind: Signer, Options: Options{Once: i&1 != 0}}, Options{Once: i&2 != 0}
 			m := New(nil, nil)
-			switch m.keys = []Key{first}; fate {
+			m.keys = []Key{first}
+			switch fate {
 			case "queued":
 				m.keys, m.queue = nil, []Order{first.order()}
 			case "retired":
@@ -82,7 +83,7 @@ func TestAllKeysOfASeriesSignOnceOrNone(t *testing.T) {
 			for name, isInSeries := range inSeries {
 				err := m.checkNewKey(Proposal{Name: name, Options: second})
 				want := isInSeries && first.Options != second
-				if (err != nil) != want || want && !strings.Contains(err.Error(), `one series with "pay/1"`) {
+				if (err != nil) != want || (want && !strings.Contains(err.Error(), `one series with "pay/1"`)) {
 					t.Errorf("%q with %+v after a %s key with %+v: %v", name, second, fate, first.Options, err)
 				}
 			}
@@ -139,7 +140,8 @@ func TestRetiredTreasuryKeyIsInherited(t *testing.T) {
 	c.decide(membership.Name, membership.RotateProposal(2))
 	c.waitUsable("treasury/3")
 	key := c.waitUsable("treasury/1")
-	if c.mustSign(key); !key.Retired {
+	c.mustSign(key)
+	if !key.Retired {
 		t.Error("the key is no longer retired after a resharing")
 	}
 }
@@ -168,7 +170,8 @@ func TestRetiredKeyIsNotInherited(t *testing.T) {
 
 	n := c.witness()
 	id := c.open(n, Name, RetireProposal("a"))
-	if c.Run(20 * second); len(n.replica.Proposals()) != 1 || len(n.local(Name).Proposals()[0].Yes) != 0 {
+	c.Run(20 * second)
+	if len(n.replica.Proposals()) != 1 || len(n.local(Name).Proposals()[0].Yes) != 0 {
 		t.Fatalf("proposals = %+v, want one without votes", n.local(Name).Proposals())
 	}
 	if err := c.approve(id); err != nil {

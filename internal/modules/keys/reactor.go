@@ -168,7 +168,7 @@ func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool,
 
 func (r *Reactor) advanceCeremony(local module.Local, out *module.Effects) (deadline protocols.Time) {
 	c := r.state.running
-	if c == nil || c.indexOf(local.Self()) < 0 && !local.Committee().Has(local.Self()) {
+	if c == nil || (c.indexOf(local.Self()) < 0 && !local.Committee().Has(local.Self())) {
 		r.role = nil
 		return protocols.Never
 	}

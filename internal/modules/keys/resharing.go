@@ -106,7 +106,9 @@ func (m *Module) applyComplaint(env module.Env, s *session, st statement) error 
 func (s *session) void(dealer int) {
 	if i := slices.Index(s.dealings, s.dealingOf(dealer)); i >= 0 {
 		s.dealings = slices.Delete(s.dealings, i, i+1)
-		s.transcript, s.parsedTranscript, s.acks = none, nil, nil
+		s.transcript = none
+		s.parsedTranscript = nil
+		s.acks = nil
 	}
 }
 

@@ -304,7 +304,8 @@ func TestTargetIsReadyOnlyWithEveryAcknowledgement(t *testing.T) {
 		}
 		for i, want := range []uint64{0, s.change.Number} {
 			s.want("a step", s.apply(4, steps[i]), nil)
-			if s.state.EndEntry(s); s.ready != want {
+			s.state.EndEntry(s)
+			if s.ready != want {
 				t.Errorf("with the %s last: Ready(%d) after step %d, want %d", last, s.ready, i, want)
 			}
 		}

@@ -178,7 +178,8 @@ func (s *stage) want(what string, got, want error) {
 func (s *stage) wantIgnored(what string, from int, raw []byte) {
 	s.Helper()
 	before := s.state.Snapshot()
-	if s.want(what, s.apply(from, raw), nil); !bytes.Equal(s.state.Snapshot(), before) {
+	s.want(what, s.apply(from, raw), nil)
+	if !bytes.Equal(s.state.Snapshot(), before) {
 		s.Fatalf("%s changed the state, want it ignored", what)
 	}
 }

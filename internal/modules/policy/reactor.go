@@ -174,7 +174,10 @@ func (r *Reactor) noteVote(v *review, yes, no bool) {
 	case !yes && !no:
 		return
 	}
-	v.isYes, v.wait, v.validation.wanted, v.claimed = yes, module.Wait{}, false, 0
+	v.isYes = yes
+	v.wait = module.Wait{}
+	v.validation.wanted = false
+	v.claimed = 0
 	r.promise(v, yes)
 }
 
@@ -186,7 +189,10 @@ func (r *Reactor) ReviewSpend(local module.Local, proposal module.Motion, spend 
 	if v == nil {
 		v = r.add(proposal, spend)
 	}
-	v.spend, v.wait, v.validation.wanted, v.claimed = spend, module.Wait{}, false, 0
+	v.spend = spend
+	v.wait = module.Wait{}
+	v.validation.wanted = false
+	v.claimed = 0
 	if v.refusal == nil && !v.approved {
 		err := r.Check(spend)
 		if err != nil && spend.Kind == KindPayday {
@@ -202,12 +208,14 @@ func (r *Reactor) ReviewSpend(local module.Local, proposal module.Motion, spend 
 	if v.refusal != nil {
 		return v.refusal
 	}
-	if v.wait = r.obstacle(local, v); v.wait.Reason != "" {
+	v.wait = r.obstacle(local, v)
+	if v.wait.Reason != "" {
 		v.validation.wanted = v.wait.Reason == WaitValidator
 		return &undecided{v.wait}
 	}
 	if !v.approved {
-		if v.wait = r.dailyWait(local, spend, 0); v.wait.Reason != "" {
+		v.wait = r.dailyWait(local, spend, 0)
+		if v.wait.Reason != "" {
 			v.claimed = spend.Leaving()
 			return &undecided{v.wait}
 		}
@@ -221,7 +229,7 @@ func (r *Reactor) ReviewSpend(local module.Local, proposal module.Motion, spend 
 // empty if at most this member's votes for newer spends are in the way.
 func (r *Reactor) obstacle(local module.Local, v *review) module.Wait {
 	wait := func(reason, until string, args ...any) module.Wait { return ownWait(local, reason, until, args...) }
-	if hold := r.hold(local, v.spend, r.precedence(v)); hold.Reason == WaitHeld || hold.Reason != "" && !v.approved {
+	if hold := r.hold(local, v.spend, r.precedence(v)); hold.Reason == WaitHeld || (hold.Reason != "" && !v.approved) {
 		return hold
 	}
 	if v.approved {
@@ -292,7 +300,8 @@ func (r *Reactor) add(proposal module.Motion, spend Spend) *review {
 // promise sets whether a spend counts against the daily limit because this member has voted for it.
 func (r *Reactor) promise(v *review, yes bool) {
 	r.promised -= v.promised
-	if v.promised = 0; yes {
+	v.promised = 0
+	if yes {
 		v.promised = v.spend.Leaving()
 	}
 	r.promised += v.promised

@@ -312,7 +312,8 @@ func TestWithoutAValidatorOnlyDraftsAreApproved(t *testing.T) {
 		_ = w.Members[0].Submit("b", []byte(amount))
 	}
 	drafts := w.Proposals("b")
-	if w.wantDecided(drafts[0]); drafts[1].Outcome != replica.Refused {
+	w.wantDecided(drafts[0])
+	if drafts[1].Outcome != replica.Refused {
 		t.Errorf("a draft above the limit has outcome %q, want a refusal", drafts[1].Outcome)
 	}
 }

@@ -110,7 +110,9 @@ func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) (f
 	}
 	delete(r.tickets, ticket)
 	q, reason := &v.validation, printable(verdict.Reason)
-	q.ticket, q.wanted, r.changed = 0, false, true
+	q.ticket = 0
+	q.wanted = false
+	r.changed = true
 	switch {
 	case verdict.Vote == Approve:
 		q.approved = true

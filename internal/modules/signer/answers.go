@@ -185,7 +185,8 @@ func (r *Reactor) deleteAnswers(fx *module.Effects, s Subject, matches func(Answ
 			delete(r.labels, use)
 		}
 	}
-	if r.answers[s] = kept; kept == nil {
+	r.answers[s] = kept
+	if kept == nil {
 		delete(r.answers, s)
 	}
 	return hasDeleted

@@ -81,7 +81,7 @@ func TestSeriesKeepsItsHighestBindings(t *testing.T) {
 			key, dropped := names[s][random.IntN(len(names[s]))], len(bound[s])-window
 			isOvertaken := dropped > 0 && i <= bound[s][dropped-1]
 			b, isUsed := m.bindings.get(key, ascending[i])
-			if isUsed != (isOvertaken || slices.Contains(bound[s], i)) || isUsed && b.isOvertaken() != isOvertaken {
+			if isUsed != (isOvertaken || slices.Contains(bound[s], i)) || (isUsed && b.isOvertaken() != isOvertaken) {
 				t.Fatalf("seed %d: reference %d at %s after %v: used: %v by %q", seed, i, key, bound[s], isUsed, b.key)
 			}
 			if !isUsed {

@@ -104,7 +104,8 @@ func TestSleepDoesNotShortenAnApproval(t *testing.T) {
 	for _, sleep := range []int64{0, hour, 2 * MaxLifetime} {
 		for asked, want := range map[int64]int64{0: 24 * hour, hour: hour, MaxLifetime + minute: MaxLifetime} {
 			n, p := newManualCluster(t).nodes[0], hashRequest("a")
-			if n.jump, p.Approve = sleep, true; asked != 0 {
+			n.jump, p.Approve = sleep, true
+			if asked != 0 {
 				p.Deadline = n.Date() + asked
 			}
 			n.propose(p)
@@ -124,7 +125,8 @@ func TestApprovalLastsNoLongerThanAsked(t *testing.T) {
 		p.IdempotencyKey, p.Deadline = "a", start+MaxLifetime+minute
 		n.propose(p)
 		for range 2 {
-			if p.Approve, p.Deadline = true, 0; asked != 0 {
+			p.Approve, p.Deadline = true, 0
+			if asked != 0 {
 				p.Deadline = n.Date() + asked
 			}
 			n.propose(p)

@@ -145,7 +145,9 @@ func (n *node) startProcess() {
 
 // handOverTo lets the node's log reach a committee. Signing starts afresh, with new shares of the same key.
 func (n *node) handOverTo(committee module.Committee) {
-	n.committee, n.machine, n.tasks = committee, nil, nil
+	n.committee = committee
+	n.machine = nil
+	n.tasks = nil
 	if committee.Has(n.id) {
 		machine, err := sign.New(sign.Config{
 			Self: n.id, Members: committee.Members, Committee: committee.ID, Rand: n.cluster.random,
@@ -213,7 +215,8 @@ func (n *node) updateTasks() (added bool) {
 	before := n.tasks
 	n.tasks = make(map[module.Hash]bool)
 	for _, task := range tasks {
-		if n.tasks[task.ID] = true; !before[task.ID] {
+		n.tasks[task.ID] = true
+		if !before[task.ID] {
 			items := xslices.Map(task.Items, func(item module.SigningItem) sign.Item { return sign.Item(item) })
 			key := sha256.Sum256(task.Key)
 			n.applySigning(n.machine.Approve(n.Now(), task.ID, key, items, task.Coordinator))

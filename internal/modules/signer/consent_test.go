@@ -93,7 +93,8 @@ func (w *walk) step(name string, r Request) {
 		p.Approve = name == "stand" && !w.cfg.HasValidator
 		if s, fx, err := w.reactor.Request(w, p); err == nil {
 			w.known = append(w.known, s.Request)
-			if w.apply(fx); p.Approve {
+			w.apply(fx)
+			if p.Approve {
 				w.model.Approve(
 					consent.Approval{Request: modelled(s.Request), Credential: p.Credential, IsStanding: true})
 			}
@@ -133,24 +134,27 @@ func (w *walk) brake(name string, r Request, credential string) {
 	case "reject-one":
 		if _, ok := w.operatorSays(r, AnswerParams{Verdict: Verdict{Vote: Refuse}, OnlyThis: true}); ok {
 			w.model.TakeBack(func(a consent.Approval) bool {
-				return a.ID == m.ID || a.IsStanding && a.Content == m.Content
+				return a.ID == m.ID || (a.IsStanding && a.Content == m.Content)
 			})
 		}
 	case "cancel":
 		_, fx, err := w.reactor.Cancel(w, r.ID)
-		if w.apply(fx); (err == nil) != (r.Proposer == w.id) {
+		w.apply(fx)
+		if (err == nil) != (r.Proposer == w.id) {
 			w.fatalf("Cancel of a request of %s: %v", r.Proposer, err)
 		} else if err == nil {
 			w.model.Cancel(m)
 		}
 	case "withdraw": // ends no approval of the operator
 		_, fx, err := w.reactor.Withdraw(w, r.ID)
-		if w.apply(fx); err == nil && w.cfg.HasValidator {
+		w.apply(fx)
+		if err == nil && w.cfg.HasValidator {
 			w.model.End(m)
 		}
 	case "abandon":
 		_, fx, err := w.reactor.Abandon(w, r.ID)
-		if w.apply(fx); err == nil {
+		w.apply(fx)
+		if err == nil {
 			w.model.End(m)
 		}
 	case "pause", "resume":
@@ -206,7 +210,8 @@ func (w *walk) advance() {
 	w.trace = append(w.trace, "  advance")
 	fx, _, _ := w.reactor.Advance(w)
 	// A rejection of a request that was not decoded takes effect now.
-	if w.apply(fx); slices.ContainsFunc(fx.Persist, func(r protocols.Record) bool {
+	w.apply(fx)
+	if slices.ContainsFunc(fx.Persist, func(r protocols.Record) bool {
 		return strings.HasPrefix(r.Key, shelfRefusal)
 	}) {
 		w.acceptLosses()
@@ -231,7 +236,7 @@ func (w *walk) check(hasSettled bool) int {
 		signs := slices.ContainsFunc(tasks, func(task module.SigningTask) bool { return task.ID == r.ID })
 		s, _ := w.reactor.Get(w, r.ID)
 		may := w.model.Allows(modelled(r)) && w.Date() < r.Deadline && s.Decoded != nil && s.StopOutcome == 0
-		if signs && !may || hasSettled && may && !signs {
+		if (signs && !may) || (hasSettled && may && !signs) {
 			w.fatalf("the member signs %.4s: %t, want %t", r.ID, signs, may)
 		}
 	}
@@ -251,7 +256,8 @@ func TestAMemberSignsAndListsExactlyWhatHasConsent(t *testing.T) {
 			w.step(walkSteps[w.rng.IntN(len(walkSteps))], recent[w.rng.IntN(len(recent))])
 			w.check(false)
 			// A member that is behind in the log does not advance.
-			if isBehind = isBehind != (w.rng.IntN(6) == 0); !isBehind {
+			isBehind = isBehind != (w.rng.IntN(6) == 0)
+			if !isBehind {
 				w.advance()
 				tasks += w.check(false)
 			}

@@ -75,7 +75,8 @@ func FuzzOperations(f *testing.F) {
 					n.cancel(own[int(choice)%len(own)])
 				}
 			case 2:
-				if n.validator = always(Vote(choice), "reason"); choice == 0 {
+				n.validator = always(Vote(choice), "reason")
+				if choice == 0 {
 					n.validator = hang
 				}
 			case 3:
@@ -99,7 +100,8 @@ func FuzzOperations(f *testing.F) {
 					n.id, len(n.finished), len(proposed[n]), len(n.reactor.open), n.faults)
 			}
 			for _, status := range n.finished {
-				if n.wantState(status.ID, status.State); status.State == Signed {
+				n.wantState(status.ID, status.State)
+				if status.State == Signed {
 					n.wantSignature(status.ID)
 				}
 			}

@@ -82,7 +82,7 @@ func (r *Reactor) isSignable(e *entry) bool { return e.Reference == "" || r.stan
 // even its validator's refusal (G16).
 func (r *Reactor) followBinding(local *moment, fx *module.Effects, e *entry) bool {
 	s := r.standing(e)
-	if s != won && s != lost || local.obstacle(e).Reason != "" {
+	if (s != won && s != lost) || local.obstacle(e).Reason != "" {
 		return false
 	}
 	e.review.interrupt(fx)

@@ -323,7 +323,8 @@ func TestReferenceMustFitTheKey(t *testing.T) {
 			Key: p.Key, PublicKey: n.keys[p.Key].Public, Payload: p.Payload, Deadline: n.Date() + minute,
 			Reference: strings.ReplaceAll(reference, "\n", "?"),
 		}}
-		if n.receive(proposer, bytes.ReplaceAll(codec.Write(m.layout), []byte("7?"), []byte("7\n"))); len(n.asked) > 0 {
+		n.receive(proposer, bytes.ReplaceAll(codec.Write(m.layout), []byte("7?"), []byte("7\n")))
+		if len(n.asked) > 0 {
 			t.Errorf("reference %q reaches the validator", reference)
 		}
 	}

@@ -102,11 +102,13 @@ func TestAWatcherMissesNoQuestion(t *testing.T) {
 	c.run(hop)
 	got := n.questions(cursor)
 	n.handOverTo(committee)
-	if got = append(got, n.questions(cursor)...); !slices.Equal(got, []module.Hash{late, early}) {
+	got = append(got, n.questions(cursor)...)
+	if !slices.Equal(got, []module.Hash{late, early}) {
 		t.Errorf("the watcher has seen %v, want %v and %v", got, late, early)
 	}
 	n.answer(late, Approve, nil)
-	if got = n.questions(new(uint64)); !slices.Equal(got, []module.Hash{early}) {
+	got = n.questions(new(uint64))
+	if !slices.Equal(got, []module.Hash{early}) {
 		t.Errorf("a new watcher sees %v, want only the unanswered %v", got, early)
 	}
 }
@@ -161,14 +163,16 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 			c, p := newOnceCluster(t, 3), first
 			n, peer := c.nodes[0], c.nodes[1]
 			setValidators(always(Later, ""), c.nodes...)
-			if n.cfg.HasValidator = row.hasValidator; !row.hasValidator {
+			n.cfg.HasValidator = row.hasValidator
+			if !row.hasValidator {
 				n.validator = always(Approve, "")
 			}
 			n.restart()
 			ended := n.propose(p)
 			n.cancel(ended)
 			proposer, known := peer, n.keys
-			if p.Approve = row.isStanding; p.Approve {
+			p.Approve = row.isStanding
+			if p.Approve {
 				proposer = n
 			} else if row.isEarly {
 				n.keys = nil
@@ -176,7 +180,8 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 			id := proposer.propose(p)
 			c.run(2 * hop)
 			for _, answer := range row.answers {
-				if n.give(id, answer, nil); answer.Override && !n.wantState(id, Open).AwaitsOperator {
+				n.give(id, answer, nil)
+				if answer.Override && !n.wantState(id, Open).AwaitsOperator {
 					t.Error("an override has answered the request, want the operator asked again")
 				}
 			}
@@ -185,7 +190,8 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 			n.receive(peer, codec.Write((&message{typ: msgEnd, id: id}).layout))
 			n.do(n.reactor.Revoke("another token"))
 			_, fx, err := n.reactor.Withdraw(n, ended)
-			if n.do(fx); !errors.Is(err, map[Vote]error{Approve: ErrApproved}[row.want]) {
+			n.do(fx)
+			if !errors.Is(err, map[Vote]error{Approve: ErrApproved}[row.want]) {
 				t.Errorf("withdrawing an equal request: %v, while the vote is %v", err, row.want)
 			}
 			n.restart()
@@ -255,7 +261,8 @@ func TestSimultaneousCommandsDoNotSplit(t *testing.T) {
 	if len(n.asked) != len(requests) {
 		t.Errorf("%d uses of the approval are recorded, want %d", len(n.asked), len(requests))
 	}
-	if n.cancel(requests[0]); len(n.reactor.Approvals()) > 0 {
+	n.cancel(requests[0])
+	if len(n.reactor.Approvals()) > 0 {
 		t.Error("the approval outlasts the cancellation of its signed request")
 	}
 	n.answer(requests[0], Refuse, nil)

@@ -78,7 +78,7 @@ func TestSuiteKeysSignMessagesAsGiven(t *testing.T) {
 		for _, message := range [][]byte{[]byte("a certificate"), nil} {
 			signature := c.sign(suite.String(), Payload{Kind: RFC9591, Data: message})
 			valid := rfc9591.Verify(suite, public, message, signature)
-			if !valid || suite == rfc9591.Ed25519 && !ed25519.Verify(public, message, signature) {
+			if !valid || (suite == rfc9591.Ed25519 && !ed25519.Verify(public, message, signature)) {
 				t.Errorf("%v: the signature of %q does not verify", suite, message)
 			}
 		}

@@ -253,7 +253,7 @@ func (r *Reactor) add(e *entry) {
 
 // remove forgets an open request, which ends this member's part in reviewing and signing it.
 func (r *Reactor) remove(fx *module.Effects, e *entry) {
-	r.mustWithdraw = r.mustWithdraw || e.review.isProposed || e.review.votesYes && r.standing(e) == unbound
+	r.mustWithdraw = r.mustWithdraw || e.review.isProposed || (e.review.votesYes && r.standing(e) == unbound)
 	e.review.interrupt(fx)
 	e.review, r.open = nil, without(r.open, e)
 	r.deleteAnswers(fx, e.subject(), func(a Answer) bool { return a.Request == e.ID && !a.isStanding })

@@ -432,7 +432,8 @@ func TestProposerGetsAnErrorAtItsLimits(t *testing.T) {
 		other := n.keys["app"]
 		other.Name, params.Key = "other", "other"
 		n.keys["other"] = other
-		if id = n.propose(params); n.asked[len(n.asked)-1].Request.ID != id {
+		id = n.propose(params)
+		if n.asked[len(n.asked)-1].Request.ID != id {
 			t.Errorf("%d requests for one key keep another key from its validator", fit)
 		}
 	}
@@ -713,7 +714,8 @@ func TestPausedProposerGetsTheSignatureAfterARestart(t *testing.T) {
 	n := c.nodes[0]
 	id := n.propose(hashRequest("a"))
 	n.cfg.PauseOf, n.asked = func(module.MemberID) (string, bool) { return "audit", true }, nil
-	if n.restart(); len(n.asked) > 0 || len(n.tasks) > 0 {
+	n.restart()
+	if len(n.asked) > 0 || len(n.tasks) > 0 {
 		t.Errorf("the paused member has %d validations and %d signing tasks, want none", len(n.asked), len(n.tasks))
 	}
 	c.run(minute)

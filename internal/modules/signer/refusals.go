@@ -49,13 +49,14 @@ func (r *Reactor) checkRefusal(fx *module.Effects, s Subject) error {
 
 // covers reports whether a refusal is for a request.
 func (a *Answer) covers(e *entry) bool {
-	return e.ID == a.Request || a.isKnown() && e.subject() == a.Subject
+	return e.ID == a.Request || (a.isKnown() && e.subject() == a.Subject)
 }
 
 // impose applies a refusal to an open request that it covers.
 func (a *Answer) impose(fx *module.Effects, e *entry) {
 	e.review.voidApproval(fx)
-	if e.review.refusal = a.verdict; e.ID != a.Request {
+	e.review.refusal = a.verdict
+	if e.ID != a.Request {
 		reason := fmt.Sprintf("as for the equal request %v: %s", a.Request, a.verdict.Reason)
 		e.review.refusal = Verdict{Refuse, reason}.printable()
 	}
@@ -85,12 +86,15 @@ func (r *Reactor) recallRefusal(fx *module.Effects, e *entry) {
 
 // liftRefusal deletes the refusals of a request and its equals, which are then judged anew.
 func (r *Reactor) liftRefusal(fx *module.Effects, a Answer) {
-	if write(fx, a.refusalKey(), nil); !a.isKnown() {
+	write(fx, a.refusalKey(), nil)
+	if !a.isKnown() {
 		write(fx, shelfRefusedID+a.Request.String(), nil)
 	}
 	for _, e := range r.open {
 		if v := e.review; a.covers(e) && r.operatorVote(e) == Refuse {
-			v.refusal, v.verdict, v.question = Verdict{}, Verdict{}, 0
+			v.refusal = Verdict{}
+			v.verdict = Verdict{}
+			v.question = 0
 		}
 	}
 	r.deleteAnswers(fx, a.Subject, func(a Answer) bool { return a.verdict.Vote == Refuse })

@@ -116,7 +116,8 @@ func TestWithoutANetworkMembersRefuseAFaultyProposer(t *testing.T) {
 		faulty, honest := c.nodes[0], c.nodes[1]
 		honest.cfg.NoNetwork = true
 		honest.restart()
-		if p.Payload.Kind = kind; kind == PSBT {
+		p.Payload.Kind = kind
+		if kind == PSBT {
 			p.Payload.Data, _ = keyPathPSBT(1)
 		}
 		id := faulty.propose(p)

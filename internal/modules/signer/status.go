@@ -117,7 +117,8 @@ type MemberVerdict struct {
 func (r *Reactor) Get(local module.Local, id module.Hash) (Status, error) {
 	e, err := r.find(id)
 	if err != nil {
-		if e = r.withheld(id); e != nil {
+		e = r.withheld(id)
+		if e != nil {
 			wait := module.Wait{Reason: WaitProposer, Until: "the proposer sends the request again"}
 			return Status{Request: e.Request, State: Open, Wait: wait}, nil
 		}
@@ -185,7 +186,7 @@ func (r *Reactor) List(local module.Local, q Query) (page []Status, next uint64,
 	open, size, skipped := r.open[search(r.open, q.Cursor):], 0, 0
 	for err == nil && (finished != nil || len(open) > 0) {
 		e := finished
-		if e == nil || len(open) > 0 && open[0].position < e.position {
+		if e == nil || (len(open) > 0 && open[0].position < e.position) {
 			e, open = open[0], open[1:]
 		} else {
 			finished, err = r.store.next(e.position + 1)
@@ -225,7 +226,9 @@ func (r *Reactor) status(local module.Local, e *entry) Status {
 		s.Payload.Data, s.Context = nil, nil
 	}
 	s.State, s.Reason, s.Result = own.state, own.reason, bytes.Clone(own.result)
-	s.IdempotencyKey, s.Created, s.Finished = own.idempotencyKey, own.created, own.finished
+	s.IdempotencyKey = own.idempotencyKey
+	s.Created = own.created
+	s.Finished = own.finished
 	for _, id := range slices.Sorted(maps.Keys(own.verdicts)) {
 		if own.state != Open || local.Committee().Has(id) {
 			s.Verdicts = append(s.Verdicts, MemberVerdict{id, own.verdicts[id]})

@@ -42,7 +42,9 @@ func newDrill(t *testing.T, dc drillCase) *drill {
 		d.cluster = newCluster(t, 3, 3)
 	}
 	n := d.nodes[0]
-	d.n, d.peer, d.proposer = n, d.nodes[1], d.nodes[1]
+	d.n = n
+	d.peer = d.nodes[1]
+	d.proposer = d.nodes[1]
 	if dc.isProposer {
 		d.proposer = n
 	}
@@ -89,7 +91,8 @@ func (n *node) approve(tickets []Ticket) {
 
 // consent lets the validator or the operator of n approve. want is the error that the operator must get.
 func (d *drill) consent(want error) {
-	if d.n.approve(d.n.hanging); d.isByHand {
+	d.n.approve(d.n.hanging)
+	if d.isByHand {
 		d.n.answer(d.id, Approve, want)
 	}
 }
@@ -113,7 +116,8 @@ func (d *drill) step(name string) StopOutcome {
 	if err != nil && !errors.Is(err, ErrUnknownRequest) {
 		d.Fatalf("%s: %v", name, err)
 	}
-	if d.n.apply(fx); len(d.n.reactor.Signing(d.n)) > 0 {
+	d.n.apply(fx)
+	if len(d.n.reactor.Signing(d.n)) > 0 {
 		d.Fatalf("the member still signs after the step %s", name)
 	}
 	switch d.between {
@@ -133,11 +137,13 @@ func (d *drill) advanceLog() {
 	if n.proposals == nil && len(d.proposer.reactor.Proposing(d.proposer)) > 0 {
 		n.proposals = []module.OpenProposal{{Motion: d.proposer.motion()}}
 	}
-	if n.lastCommand = d.now; n.proposals == nil {
+	n.lastCommand = d.now
+	if n.proposals == nil {
 		return
 	}
 	p := &n.proposals[0]
-	if n.reactor.Desired(n); len(n.reactor.Retractions()) > 0 {
+	n.reactor.Desired(n)
+	if len(n.reactor.Retractions()) > 0 {
 		p.Yes = nil
 	}
 	for _, each := range d.nodes[:2] {
@@ -159,7 +165,7 @@ func (d *drill) wantSigned(when string, want bool) {
 	d.run(minute)
 	status := must.Get(d.proposer.reactor.Get(d.proposer, d.id))
 	_, isBound := d.n.cfg.Module.bindings.get(status.Key, "7")
-	if (status.State == Signed) != want || isBound != (d.isOnce && want || d.stage == "bound") {
+	if (status.State == Signed) != want || isBound != ((d.isOnce && want) || d.stage == "bound") {
 		d.Fatalf("%s: the request is %v, and bound: %v; want it signed: %v", when, status.State, isBound, want)
 	}
 	reason := verdictOf(status, d.n).Reason
@@ -235,7 +241,8 @@ func (d *drill) check(steps []string) {
 		d.Errorf("the approvals %v still stand", list)
 	}
 	d.run(DefaultLifetime)
-	if d.wantSigned("after the deadline", !isFinal); isRejected {
+	d.wantSigned("after the deadline", !isFinal)
+	if isRejected {
 		d.checkRetry()
 	}
 }
@@ -243,7 +250,9 @@ func (d *drill) check(steps []string) {
 // checkRetry lets the proposer repeat a rejected request that has ended. Only an override may get it signed.
 func (d *drill) checkRetry() {
 	rejected := d.id
-	d.params.IdempotencyKey, d.params.Deadline, d.n.proposals = "", 0, nil
+	d.params.IdempotencyKey = ""
+	d.params.Deadline = 0
+	d.n.proposals = nil
 	d.id = d.proposer.propose(d.params)
 	d.run(2 * hop)
 	d.consent(ErrAnswered)
@@ -289,7 +298,8 @@ func TestEveryBrakeHolds(t *testing.T) {
 		for _, dc.stage = range stages[dc.isOnce] {
 			for _, dc.between = range []string{"advance", "restart", "nothing"} {
 				for _, steps := range dc.orders() {
-					if cell++; cell%stride != 0 || dc.isStanding && dc.stage == "asked" {
+					cell++
+					if cell%stride != 0 || (dc.isStanding && dc.stage == "asked") {
 						continue
 					}
 					t.Run(fmt.Sprintf("%+v%v", dc, steps), func(t *testing.T) { newDrill(t, dc).check(steps) })

@@ -32,7 +32,8 @@ func TestFinishedRequestsUseNoMemoryAndNoQuota(t *testing.T) {
 	if held != 0 || loaded != 1 || size > count<<10 {
 		t.Errorf("%d in memory, %d records to load, %d bytes; want 0, 1 and 1 KiB a request", held, loaded, size)
 	}
-	if c.run(Retention + second); len(n.disk) != 1 {
+	c.run(Retention + second)
+	if len(n.disk) != 1 {
 		t.Errorf("%d records after the retention, want only the serial number", len(n.disk))
 	}
 }
@@ -44,7 +45,8 @@ func TestRetryAfterAnEnd(t *testing.T) {
 		c := newCluster(t, 2, 2)
 		n, params := c.nodes[0], hashRequest("a")
 		params.IdempotencyKey = "order 17"
-		if n.validator = hang; state == Refused {
+		n.validator = hang
+		if state == Refused {
 			n.validator = always(Refuse, "no")
 		}
 		first := n.propose(params)

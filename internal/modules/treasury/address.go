@@ -73,7 +73,7 @@ func (r *reservation) layout(c *codec.Codec) {
 
 func (r *reservation) check() error {
 	switch {
-	case r.requestID == "" && r.label == "" || len(r.requestID) > MaxRequestID:
+	case (r.requestID == "" && r.label == "") || len(r.requestID) > MaxRequestID:
 		return fmt.Errorf("%w: a request ID has 1 to %d bytes", ErrMalformed, MaxRequestID)
 	case len(r.label) > MaxLabel || !module.IsPlainText(r.label):
 		return fmt.Errorf("%w: a label is UTF-8 of at most %d bytes, without control characters",
@@ -110,7 +110,7 @@ func (m *Module) Reservation(requestID, label string) (Address, bool) {
 
 	// A label alone asks where to pay now. A request ID marks a retry, which gets its first answer across one change.
 	// If it lasted longer, a faulty member could reserve future invoices at a key that former members will hold.
-	isOutdated := newerKeys > 1 || newerKeys == 1 && requestID == ""
+	isOutdated := newerKeys > 1 || (newerKeys == 1 && requestID == "")
 	if address.Retired || isOutdated {
 		return Address{}, false
 	}

@@ -225,7 +225,7 @@ func TestLargePaymentNearTheEndOfTheWatchedRangeWarns(t *testing.T) {
 		step.do()
 		isLow := func(wait module.Wait) bool { return wait.Reason == treasury.WaitGapLimit }
 		got := xslices.Find(w.Members[0].Waits(), isLow)
-		if !strings.Contains(got.Until, step.want) || step.want == "" && got.Until != "" {
+		if !strings.Contains(got.Until, step.want) || (step.want == "" && got.Until != "") {
 			t.Errorf("after %s the wait is %q, want %q", step.name, got.Until, step.want)
 		}
 	}

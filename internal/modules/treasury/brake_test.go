@@ -46,8 +46,8 @@ func TestEveryBrakeHolds(t *testing.T) {
 			for stage, name := range []string{"proposed", "queued", "unsigned", "in the mempool", "in a block"} {
 				isEmergency := slices.Equal(brakes, []moduletest.Brake{moduletest.Pause, moduletest.Cancel}) &&
 					(stage == unsigned || stage == inMempool)
-				if stage == queued && kind.name == "sweep" || // sweeps have no queue
-					!isEmergency && !level.Pick(false, (b+k+stage)%(inBlock+1) == 0, true) {
+				if (stage == queued && kind.name == "sweep") || // sweeps have no queue
+					(!isEmergency && !level.Pick(false, (b+k+stage)%(inBlock+1) == 0, true)) {
 					continue
 				}
 				t.Run(fmt.Sprint(brakes, " ", kind.name, " ", name), func(t *testing.T) {
@@ -157,7 +157,8 @@ func (w *incident) apply(brake moduletest.Brake) {
 // goOn lets the payment leave its stage, and mines for a day.
 func (w *incident) goOn() {
 	w.goesOn = true
-	if w.Run(1000); w.stage == queued {
+	w.Run(1000)
+	if w.stage == queued {
 		w.fundAt(w.funded, btc, btc)
 	}
 	w.step(2)

@@ -89,7 +89,7 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 	}
 	n := noteOf(p.Newest())
 	n.shares = slices.DeleteFunc(n.shares, m.isCancelled)
-	races := !n.isSweep && len(n.shares) == 0 || m.cancelledAmount(p) > quote.Rate.Fee(p.Attempts[0].Weight())
+	races := (!n.isSweep && len(n.shares) == 0) || m.cancelledAmount(p) > quote.Rate.Fee(p.Attempts[0].Weight())
 	if !races {
 		quote = quote.WithoutRace()
 	}
@@ -121,7 +121,7 @@ func (b *builder) dropInputs(conflict wire.OutPoint, isOptional func(wallet.Inpu
 		with, errWith := b.quote.Fee(weight, bitcoin.MaxMoney)
 		without, errWithout := b.quote.Fee(weight-inputWeight, bitcoin.MaxMoney)
 		isSpare := isOptional(in) && spare-in.Value >= without+bitcoin.P2TR.Dust()
-		if errWith != nil || errWithout != nil || with-without <= in.Value && !isSpare {
+		if errWith != nil || errWithout != nil || (with-without <= in.Value && !isSpare) {
 			continue
 		}
 		b.inputs = slices.DeleteFunc(b.inputs, func(other wallet.Input) bool { return other.OutPoint == in.OutPoint })

@@ -34,7 +34,8 @@ func (m *Module) chooseSweep(s *pass) []chainstate.Output {
 		candidates = append(candidates, m.consolidations(rate)...)
 	}
 	for _, utxos := range candidates {
-		if utxos = firstInputs(utxos); isWorthSweeping(utxos, rate) && m.hasRoomForSweep(value(utxos)) {
+		utxos = firstInputs(utxos)
+		if isWorthSweeping(utxos, rate) && m.hasRoomForSweep(value(utxos)) {
 			return utxos
 		}
 	}
@@ -57,7 +58,8 @@ func (m *Module) atOlderKeys() (sets [][]chainstate.Output) {
 func (m *Module) worthMoving(key [33]byte) (utxos []chainstate.Output) {
 	rate, _ := m.chain.FeeRate()
 	for utxo := range m.wallet.Free(Name, key, SweepFactor*bitcoin.InputFee(rate)) {
-		if utxos = append(utxos, utxo); len(utxos) == MaxInputs {
+		utxos = append(utxos, utxo)
+		if len(utxos) == MaxInputs {
 			break
 		}
 	}
@@ -106,7 +108,8 @@ func (m *Module) isUnreliableSweep(p wallet.Payment) bool {
 	a := p.Newest()
 	var moved bitcoin.Sat
 	for _, in := range a.Inputs {
-		if moved += in.Value; m.chain.IsRetired(in.Key) {
+		moved += in.Value
+		if m.chain.IsRetired(in.Key) {
 			return true
 		}
 	}

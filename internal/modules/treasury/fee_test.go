@@ -45,7 +45,8 @@ func TestLateApprovalConsolidatesNothingInASpike(t *testing.T) {
 	w.Unchecked = true
 	w.fund(repeat(300_000, treasury.ManyUTXOs+1)...)
 	draft := w.Proposals(treasury.Name)[0]
-	if w.setRate(100); draft.IsOpen() {
+	w.setRate(100)
+	if draft.IsOpen() {
 		t.Error("the draft of a consolidation is open at 100 sat/vB, want it withdrawn")
 	}
 }
@@ -164,7 +165,8 @@ func TestRestInASpikeLeavesNothingBehind(t *testing.T) {
 	w.setRate(400)
 	w.pay(listWithRest("a"))
 	w.setRate(2)
-	if w.step(4); len(w.utxos()) > 0 {
+	w.step(4)
+	if len(w.utxos()) > 0 {
 		t.Errorf("%d UTXOs are left", len(w.utxos()))
 	}
 }
@@ -181,7 +183,8 @@ func TestCancellationInASpikeEmptiesARetiredKey(t *testing.T) {
 		w.cancel("wrong")
 		w.Rotate()
 		w.retire(1)
-		if w.step(2); w.market.Balance(old) != 0 {
+		w.step(2)
+		if w.market.Balance(old) != 0 {
 			t.Fatalf("%v stay reserved at the retired key", w.market.Balance(old))
 		}
 		if err := w.market.Reorg(2, w.payment("wrong").Attempts[winner].Tx); err != nil {

@@ -170,7 +170,7 @@ func (h *history) checkWaits() {
 func (h *history) checkPayees() {
 	for _, l := range h.lists {
 		p := h.payout(l.PayoutID)
-		if !p.State.IsFinal() || !p.CancelApproved && p.State != treasury.Paid {
+		if !p.State.IsFinal() || (!p.CancelApproved && p.State != treasury.Paid) {
 			h.t.Fatalf("payout %q is %v at the end, and waits for %v", p.ID, p.State, h.waits(p.ID))
 		}
 		for row := range l.Payees {

@@ -83,7 +83,8 @@ func (w *life) noteAttempts() {
 		for _, out := range tx.TxOut {
 			for _, l := range w.lists {
 				if script := string(out.PkScript); script == string(l.Payees[0].Script) && !w.signed[script] {
-					if w.signed[script] = true; w.isPaused {
+					w.signed[script] = true
+					if w.isPaused {
 						w.t.Fatalf("payout %q was first signed in a pause", l.PayoutID)
 					}
 				}

@@ -66,7 +66,8 @@ func TestPayoutIDIsPaidOnce(t *testing.T) {
 		w.pay(l)
 		twin = w.Members[1].Open(treasury.Name, proposal(l))
 	})
-	if w.Approve(twin); twin.IsDecided() {
+	w.Approve(twin)
+	if twin.IsDecided() {
 		t.Fatal("the same list of another member was decided too")
 	}
 	for _, next := range []func(){func() { w.fund(btc) }, func() { w.mine(1) }, func() { w.mine(100) }, func() {}} {

@@ -73,7 +73,8 @@ func TestPayoutsInRecordedMarkets(t *testing.T) {
 					t.Fatalf("payouts are unconfirmed after %d blocks; waits: %v", block, w.Members[0].Waits())
 				}
 				w.market.SetFees(c.fees[block])
-				if w.mine(1); block%interval == 1 && block <= lastStart {
+				w.mine(1)
+				if block%interval == 1 && block <= lastStart {
 					lists = append(lists, w.pay(list(fmt.Sprint("at block ", block), btc/10)))
 				}
 			}

@@ -85,7 +85,8 @@ func TestRetirementWithdrawsASweepOfSeveralKeys(t *testing.T) {
 		w.fund(append(repeat(1_000_002, position), repeat(1_000_000, most+2-position)...)...)
 		w.pay(list("large", (most+1)*1_000_000)) // It needs a sweep of the largest UTXOs.
 		draft := w.Drafts(treasury.Name)[0]
-		if w.retire(1); draft.IsOpen() {
+		w.retire(1)
+		if draft.IsOpen() {
 			t.Errorf("the draft is still open, although its UTXO %d is at a retired key", position)
 		}
 	}
@@ -121,7 +122,8 @@ func TestRestWaitsForAValuableSweep(t *testing.T) {
 	w.fundAt(old, btc/100)
 	w.setRate(10)
 	w.pay(listWithRest("all"))
-	if w.stepUntilConfirmed("all", 4); len(w.utxos()) > 0 {
+	w.stepUntilConfirmed("all", 4)
+	if len(w.utxos()) > 0 {
 		t.Errorf("the UTXOs %v are left", w.utxos())
 	}
 }

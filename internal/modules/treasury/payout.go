@@ -114,7 +114,9 @@ func (p *payout) hasEnded() bool {
 // setQueued replaces the queued rows. list is the payout's list, and may be empty if spans is empty.
 func (p *payout) setQueued(list bitcoin.PayoutList, spans []span) {
 	slices.SortFunc(spans, func(a, b span) int { return a.from - b.from })
-	p.queued, p.queuedAmount, p.queuedWeight = spans, 0, 0
+	p.queued = spans
+	p.queuedAmount = 0
+	p.queuedWeight = 0
 	for _, s := range spans {
 		if !p.isRest(s) {
 			amount, weight := measure(list.Payees[s.from:s.to])
@@ -127,7 +129,8 @@ func (p *payout) setQueued(list bitcoin.PayoutList, spans []span) {
 // dequeue takes rows out of the queue. They must be the beginning of a queued span.
 func (p *payout) dequeue(list bitcoin.PayoutList, rows span) {
 	i := slices.IndexFunc(p.queued, func(s span) bool { return s.from == rows.from })
-	if p.queued[i].from = rows.to; p.queued[i].to == rows.to {
+	p.queued[i].from = rows.to
+	if p.queued[i].to == rows.to {
 		p.queued = slices.Delete(p.queued, i, i+1)
 	}
 	p.setQueued(list, p.queued)

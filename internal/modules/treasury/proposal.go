@@ -65,7 +65,8 @@ func (r *Proposal) layoutList(c *codec.Codec) {
 	if !c.Reading() {
 		raw = r.List.Encode()
 	}
-	if c.Rest(&raw); c.Reading() {
+	c.Rest(&raw)
+	if c.Reading() {
 		list, err := bitcoin.DecodePayoutList(raw)
 		c.Check(err == nil)
 		r.List, r.PayoutID = list, list.PayoutID

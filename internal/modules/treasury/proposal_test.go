@@ -42,7 +42,8 @@ func TestUndecidedListIsCheckedAgainOnlyAfterAChange(t *testing.T) {
 	if allocations > 30 {
 		t.Fatalf("reviewing a list again makes %v allocations, want at most 30, whatever its size", allocations)
 	}
-	if w.pay(list("p", 2*btc)); r.IsOpen() {
+	w.pay(list("p", 2*btc))
+	if r.IsOpen() {
 		t.Error("the list is still open after a payout has taken its payout ID, want it refused")
 	}
 }

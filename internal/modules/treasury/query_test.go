@@ -17,7 +17,8 @@ func withHistory(count int) *Module {
 			number: uint64(i), id: fmt.Sprint(i), author: module.MemberID(fmt.Sprint(i % 5)),
 			fixedRows: 1, queued: []span{{0, 1}},
 		}
-		if m.book.put(p); i > count-10 {
+		m.book.put(p)
+		if i > count-10 {
 			continue
 		}
 		p = p.clone()
@@ -52,7 +53,7 @@ func TestSelectAgreesWithAScan(t *testing.T) {
 				if p.State.IsFinal() {
 					class.Final = p.State
 				}
-				follows := q.After == 0 || p.Number != q.After && (p.Number < q.After) == q.NewestFirst
+				follows := q.After == 0 || (p.Number != q.After && (p.Number < q.After) == q.NewestFirst)
 				if follows && (q.Selects == nil || q.Selects(class)) {
 					want = append(want, p.Number)
 				}
@@ -79,7 +80,8 @@ func BenchmarkSelect(b *testing.B) {
 				for b.Loop() {
 					read := 0
 					for range m.Select(q.Query) {
-						if read++; read > 10 {
+						read++
+						if read > 10 {
 							break
 						}
 					}

@@ -84,7 +84,9 @@ func (m *Module) spend(r *decodedProposal) (policy.Spend, bool) {
 	spend := policy.Spend{Reference: r.PayoutID, Context: r.Context}
 	switch r.Action {
 	case PayList:
-		spend.Kind, spend.Payees, spend.Rest = KindPayout, r.List.Payees, r.List.Rest
+		spend.Kind = KindPayout
+		spend.Payees = r.List.Payees
+		spend.Rest = r.List.Rest
 		return spend, true
 	case Sweep:
 		rate, _ := m.chain.FeeRate()

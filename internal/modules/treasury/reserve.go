@@ -103,7 +103,9 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 	} else {
 		m.allowances = slices.Insert(m.allowances, i, used)
 	}
-	address.Member, address.RequestID, address.Label = from, r.requestID, r.label
+	address.Member = from
+	address.RequestID = r.requestID
+	address.Label = r.label
 	m.addresses.Set(numberKey(uint64(address.Number)), address)
 	m.indexAddress(address)
 	env.Emit(Reserved{address})

@@ -136,7 +136,8 @@ func BenchmarkPayout(b *testing.B) {
 	unsettled := func(payments, payouts int) func(*world) {
 		return func(w *world) {
 			for i := range payments {
-				if w.payMany(fmt.Sprint("earlier ", i), payouts); i%(1+payments/40) == 0 {
+				w.payMany(fmt.Sprint("earlier ", i), payouts)
+				if i%(1+payments/40) == 0 {
 					w.mine(1)
 				}
 			}
@@ -157,7 +158,8 @@ func BenchmarkPayout(b *testing.B) {
 		{"ten years of 30 a day", func(w *world) {
 			for week := range 520 {
 				w.payMany(fmt.Sprint("week ", week), 210)
-				if w.mine(1); week%52 == 51 {
+				w.mine(1)
+				if week%52 == 51 {
 					w.mine(wallet.FinalDepth)
 				}
 			}
@@ -201,7 +203,8 @@ func BenchmarkAfterDust(b *testing.B) {
 		for range count / 1000 {
 			w.fund(repeat(chainstate.DustLimit, 1000)...)
 		}
-		if w.mine(wallet.FinalDepth); len(w.utxos()) != count+1 {
+		w.mine(wallet.FinalDepth)
+		if len(w.utxos()) != count+1 {
 			b.Fatalf("the treasury has %d UTXOs, want %d", len(w.utxos()), count+1)
 		}
 		b.Run(fmt.Sprint("block/", count), func(b *testing.B) { measure(b, func() { w.mine(1) }) })

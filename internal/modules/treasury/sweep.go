@@ -155,7 +155,7 @@ func (m *Module) sweepable(named []wire.OutPoint) (utxos []chainstate.Output, er
 		}
 	}
 	if !isWorthSweeping(utxos, rate) || m.mixesRetiredKey(utxos) ||
-		!m.isSweepNeeded() && utxos[0].Key == m.conditions().key && rate > consolidationRate {
+		(!m.isSweepNeeded() && utxos[0].Key == m.conditions().key && rate > consolidationRate) {
 		return nil, ErrSweep
 	}
 	return utxos, nil

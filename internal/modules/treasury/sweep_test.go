@@ -80,7 +80,8 @@ func TestOneMemberCannotBurnFees(t *testing.T) {
 
 	rows := []bitcoin.Payee{{Script: w.script(bitcoin.Receive, 1), Amount: 1000}}
 	r := faulty.Open(treasury.Name, proposal(must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "", rows))))
-	if faulty.Vote(r, true); !r.IsOpen() || len(r.Yes) != 1 {
+	faulty.Vote(r, true)
+	if !r.IsOpen() || len(r.Yes) != 1 {
 		t.Errorf("a transfer to the federation itself has %d votes and the error %v, want one vote", len(r.Yes), r.Err)
 	}
 	w.step(3)
@@ -170,7 +171,8 @@ func TestSmallDraftHoldsUpNoLargeSweep(t *testing.T) {
 	w.Rotate()
 	w.fundAt(old, repeat(1200, 10)...)
 	draft := w.Drafts(treasury.Name)[0]
-	if w.fundAt(old, 12_000); !draft.IsOpen() {
+	w.fundAt(old, 12_000)
+	if !draft.IsOpen() {
 		t.Error("a small payment has ended the draft, and with it the operators' votes")
 	}
 	w.fund(btc)

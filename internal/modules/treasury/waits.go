@@ -26,7 +26,8 @@ const (
 func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 	count := make(map[string]int)
 	add := func(subject string, wait module.Wait) {
-		if count[wait.Reason]++; count[wait.Reason] == 1 {
+		count[wait.Reason]++
+		if count[wait.Reason] == 1 {
 			wait.Subject = subject
 			waits = append(waits, wait)
 		}

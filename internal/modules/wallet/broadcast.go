@@ -70,7 +70,7 @@ func (p Payment) isRevoked(i int) bool {
 	}
 	before, _ := a.payees()
 	after, _ := newest.payees()
-	return newest.Cancels && !a.Cancels || len(after) < len(before)
+	return (newest.Cancels && !a.Cancels) || len(after) < len(before)
 }
 
 func (r *Reactor) handleAnswers(batch []submission) {

@@ -121,7 +121,7 @@ func (m *Module) checkInputs(p Payment, a Attempt) error {
 		case !isLive:
 			return fmt.Errorf("%w: %v is not at a live key", ErrInput, in.OutPoint)
 		case slices.Contains(holders, p.ID):
-		case m.isReserved(utxo) || len(holders) > 0 && len(p.Attempts) > 0:
+		case m.isReserved(utxo) || (len(holders) > 0 && len(p.Attempts) > 0):
 			return fmt.Errorf("%w: %v is an input of payment %d", ErrReserved, in.OutPoint, holders[len(holders)-1])
 		case !m.IsMature(utxo):
 			return fmt.Errorf("%w: %v has depth %d", ErrImmature, in.OutPoint, m.chain.Depth(utxo.Height))

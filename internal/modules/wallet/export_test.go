@@ -7,13 +7,19 @@ import (
 
 // Bumping returns the quote for the fee bump of an attempt.
 func (q Quote) Bumping(fee bitcoin.Sat, weight bitcoin.Weight) Quote {
-	q.replacedFee, q.replacedWeight, q.isBump = fee, weight, true
+	q.replacedFee = fee
+	q.replacedWeight = weight
+	q.isBump = true
 	return q
 }
 
 // Cancelling returns the quote for the cancellation of an attempt.
 func (q Quote) Cancelling(fee bitcoin.Sat, weight bitcoin.Weight, hasPayees bool) Quote {
-	q.replacedFee, q.replacedWeight, q.outbid, q.races, q.outbidsChild = fee, weight, fee, true, hasPayees
+	q.replacedFee = fee
+	q.replacedWeight = weight
+	q.outbid = fee
+	q.races = true
+	q.outbidsChild = hasPayees
 	return q
 }
 

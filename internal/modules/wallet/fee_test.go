@@ -301,7 +301,8 @@ func TestSpikeIsMeasuredAgainstTheMedian(t *testing.T) {
 		w.market.SetFeeRate(bitcoin.PerVByte(step.rate))
 		w.sync()
 		w.market.MineEmpty(step.blocks)
-		if w.sync(); w.wallet().IsSpike() != step.isSpike {
+		w.sync()
+		if w.wallet().IsSpike() != step.isSpike {
 			t.Errorf("step %d: the calm rate is %v, want %+v", i, w.wallet().CalmRate(), step)
 		}
 	}

@@ -103,7 +103,9 @@ func (m *Module) concernsPayment(tx chainstate.Tx, output wire.OutPoint) bool {
 
 // confirm records that p.Mined() is in the newest block.
 func (m *Module) confirm(env module.Env, p Payment, height bitcoin.Height) spend {
-	p.State, p.Height, p.ancestry = Confirmed, height, nil
+	p.State = Confirmed
+	p.Height = height
+	p.ancestry = nil
 	m.put(p)
 	env.Emit(StateChanged{Payment: p})
 	mined, owner := p.Mined(), m.owners[p.Owner]

@@ -197,7 +197,8 @@ func (x *index) reserve(id PaymentID, a Attempt) {
 func (x *index) release(id PaymentID, a Attempt) {
 	for _, in := range a.Inputs {
 		ids := slices.DeleteFunc(x.reserved[in.OutPoint], func(other PaymentID) bool { return other == id })
-		if x.reserved[in.OutPoint] = ids; len(ids) == 0 {
+		x.reserved[in.OutPoint] = ids
+		if len(ids) == 0 {
 			delete(x.reserved, in.OutPoint)
 		}
 	}

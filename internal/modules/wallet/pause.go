@@ -133,7 +133,8 @@ func (a Attempt) paysMoreThan(earlier Attempt) bool {
 	}
 	for _, out := range a.Tx.TxOut {
 		script := string(out.PkScript)
-		if left[script] -= out.Value; left[script] < 0 && !a.IsChange(out.PkScript) {
+		left[script] -= out.Value
+		if left[script] < 0 && !a.IsChange(out.PkScript) {
 			return true
 		}
 	}

@@ -173,7 +173,8 @@ func TestReplacementPassesAPauseOnlyIfItReleasesNothing(t *testing.T) {
 				w.market.SetFeeRate(bitcoin.PerVByte(15)) // so that only a bump confirms
 			}
 			w.mine(4)
-			if w.wantPaid("wrong"); obstacle == "none" {
+			w.wantPaid("wrong")
+			if obstacle == "none" {
 				w.wantPaid("alice", kept.amount)
 			} else if s := w.status(w.Members[0], 1); s.Signed || !strings.Contains(s.Wait.Until, "other payouts too") {
 				t.Errorf("the replacement is signed: %t, and waits for %v; want the advice to cancel", s.Signed, s.Wait)

@@ -38,7 +38,7 @@ func (m *Module) Spendable(owner string) (utxos []chainstate.Output) {
 func (m *Module) Free(owner string, key [33]byte, least bitcoin.Sat) iter.Seq[chainstate.Output] {
 	return func(yield func(chainstate.Output) bool) {
 		for utxo := range m.chain.Largest(owner, key) {
-			if utxo.Value < least || m.IsFree(utxo) && !yield(utxo) {
+			if utxo.Value < least || (m.IsFree(utxo) && !yield(utxo)) {
 				return
 			}
 		}
@@ -72,7 +72,7 @@ func (m *Module) Reserved(owner string) iter.Seq2[chainstate.Output, Payment] {
 		seen := make(map[wire.OutPoint]bool)
 		for p := range m.Payments() {
 			for i, a := range p.Attempts {
-				if p.Owner != owner || p.State == Confirmed && i == p.MinedIndex {
+				if p.Owner != owner || (p.State == Confirmed && i == p.MinedIndex) {
 					continue
 				}
 				for _, in := range a.Inputs {

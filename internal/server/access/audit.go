@@ -145,7 +145,8 @@ func subject(field protoreflect.FieldDescriptor, value protoreflect.Value) strin
 
 // pair returns "name=value". A caller may have chosen the value, so it must not pass for further pairs or lines.
 func pair(name, value string) string {
-	if value = clip(value, maxSubject); strings.ContainsAny(value, ` "=`) {
+	value = clip(value, maxSubject)
+	if strings.ContainsAny(value, ` "=`) {
 		value = strconv.Quote(value)
 	}
 	return name + "=" + value

@@ -77,7 +77,8 @@ func (g guard) isBrake(ctx context.Context, request any) bool {
 	case *pb.CreateProposalRequest:
 		p = r.Proposal
 	case *pb.ApproveRequest:
-		if p = r.Proposal; r.Name != "" {
+		p = r.Proposal
+		if r.Name != "" {
 			p, _ = g.member.GetProposal(ctx, &pb.GetProposalRequest{Name: r.Name}) // an unknown proposal is no brake
 		}
 	}

@@ -176,7 +176,7 @@ func TestEachCredentialDoesExactlyItsJob(t *testing.T) {
 			}
 			w := httptest.NewRecorder()
 			handler.ServeHTTP(w, r)
-			isRefused := w.Code == http.StatusForbidden || w.Code == http.StatusUnauthorized && j.need > anybody
+			isRefused := w.Code == http.StatusForbidden || (w.Code == http.StatusUnauthorized && j.need > anybody)
 			if isRefused != (want != "") || !strings.Contains(w.Body.String(), want) {
 				t.Errorf("%s calls %v: %d %s; want the refusal %q", c.name, j, w.Code, w.Body, want)
 			}

@@ -199,7 +199,9 @@ func (s *Server) open(h Handlers) error {
 	mux.Handle("/", h.API)
 	mux.Handle(rpc.NewAdminServiceHandler(adminService{s},
 		connect.WithInterceptors(s.Interceptor()), connect.WithHandlerOptions(h.Options...)))
-	s.member, s.revoke, s.services = h.Member, h.Revoke, mux
+	s.member = h.Member
+	s.revoke = h.Revoke
+	s.services = mux
 	return nil
 }
 

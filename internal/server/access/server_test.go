@@ -154,11 +154,13 @@ func TestCertificateFollowsItsFiles(t *testing.T) {
 
 	expired := c.fingerprint()
 	wantOK(t, "damaging the key", os.WriteFile(c.keyFile, nil, 0o600))
-	if c.reload(t.Context()); c.fingerprint() != expired {
+	c.reload(t.Context())
+	if c.fingerprint() != expired {
 		t.Error("a damaged file has changed the certificate, want the previous certificate")
 	}
 	wantOK(t, "renewing", c.selfSign(time.Now().Add(time.Hour)))
-	if c.reload(t.Context()); c.fingerprint() == expired {
+	c.reload(t.Context())
+	if c.fingerprint() == expired {
 		t.Error("the renewed certificate is not in use")
 	}
 }
@@ -220,7 +222,8 @@ func TestHooksMayPanic(t *testing.T) {
 func TestServerCopiesItsHosts(t *testing.T) {
 	hosts := []string{"member.example.org"}
 	f := start(t, func(c *Config) { c.Hosts = hosts })
-	if clear(hosts); f.cfg.Hosts[0] == "" {
+	clear(hosts)
+	if f.cfg.Hosts[0] == "" {
 		t.Error("the caller has changed the hosts of a running server")
 	}
 }

@@ -16,7 +16,7 @@ const ipv6Prefix = 48
 func ClientAddr(r *http.Request) netip.Addr {
 	peer := parsePeer(r.RemoteAddr)
 	lines := r.Header.Values("X-Forwarded-For")
-	if len(lines) == 0 || !peer.IsLoopback() && !peer.IsPrivate() {
+	if len(lines) == 0 || (!peer.IsLoopback() && !peer.IsPrivate()) {
 		return peer
 	}
 	line := lines[len(lines)-1]

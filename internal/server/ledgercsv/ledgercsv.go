@@ -59,7 +59,7 @@ func text(cell string) string {
 			b.WriteByte('\'')
 		}
 		b.WriteRune(r)
-		atStart = r == ';' || r == ',' || atStart && (r == ' ' || r == '"')
+		atStart = r == ';' || r == ',' || (atStart && (r == ' ' || r == '"'))
 	}
 	return b.String()
 }

@@ -102,5 +102,5 @@ func Reason(err error) string { return Line(err.Error()) }
 // IsTimeout reports whether err is a time-out.
 func IsTimeout(err error) bool {
 	var t interface{ Timeout() bool }
-	return errors.Is(err, context.DeadlineExceeded) || errors.As(err, &t) && t.Timeout()
+	return errors.Is(err, context.DeadlineExceeded) || (errors.As(err, &t) && t.Timeout())
 }

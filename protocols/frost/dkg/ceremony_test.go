@@ -226,7 +226,7 @@ func (c *ceremony) wantFault(culprit int, kind string, provable bool) {
 		}
 		got, err := VerifyProof(c.Participants, testNotary, nd.faults[0].Proof)
 		want := Conviction{Culprit: nodeID(culprit), Kind: kind, Ceremony: c.Ceremony, Session: c.id}
-		if provable && got != want || !provable && nd.faults[0].Proof != nil {
+		if (provable && got != want) || (!provable && nd.faults[0].Proof != nil) {
 			c.Fatalf("the proof of node %d shows %+v (%v), want %+v (provable: %t)", i, got, err, want, provable)
 		}
 	}

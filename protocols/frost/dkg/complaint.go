@@ -83,7 +83,9 @@ func (s *session) resolveComplaint(notary Notary, author int, complaint broadcas
 			verdicts = append(verdicts, verdict{author, FaultComplaint, nil})
 			continue
 		}
-		p.claim, p.accused, p.dealing = claimAccusation, a.accused, dealing
+		p.claim = claimAccusation
+		p.accused = a.accused
+		p.dealing = dealing
 		culprit, kind := s.resolveAccusation(author, a, dealing.payload)
 		verdicts = append(verdicts, verdict{culprit, kind, s.encodeProof(p)})
 	}

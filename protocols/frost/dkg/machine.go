@@ -175,7 +175,7 @@ func (m *Machine) Waiting() []protocols.NodeID {
 	responsesDue := m.sum != nil && !anyConvicted
 	var waiting []protocols.NodeID
 	for i, p := range m.participants {
-		if p.convicted || p.delivered[partDealing] == nil || responsesDue && m.owesResponse(i) {
+		if p.convicted || p.delivered[partDealing] == nil || (responsesDue && m.owesResponse(i)) {
 			waiting = append(waiting, m.session.Participants[i].ID)
 		}
 	}

@@ -206,7 +206,7 @@ func TestSessionBound(t *testing.T) {
 		}
 		for i := range culprits {
 			w.nodes[i].tamper = w.byzantine(i, func(to int, m *message) bool {
-				return w.rng.Uint64()%2 == 0 || flip(to, m) && w.rng.Uint64()%4 != 0
+				return w.rng.Uint64()%2 == 0 || (flip(to, m) && w.rng.Uint64()%4 != 0)
 			})
 		}
 		id := reqID(byte(seed))
@@ -289,7 +289,9 @@ func TestFaultyMemberIsAskedLast(t *testing.T) {
 func TestThousandSignaturesDespiteByzantineMembers(t *testing.T) {
 	n, faulty, items := 10, 3, 20
 	if level.AtLeast(level.Long) {
-		n, faulty, items = 50, 16, 1000
+		n = 50
+		faulty = 16
+		items = 1000
 	}
 	w := newWorld(t, 1, protocols.Threshold(n), n, nil)
 	id := reqID(1)

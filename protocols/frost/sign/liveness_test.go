@@ -49,7 +49,8 @@ func TestLaggingCoordinatorIsPassedOver(t *testing.T) {
 		m.cfg.Estimate = func(peer protocols.NodeID) protocols.Estimate {
 			return protocols.Estimate{Measured: true, Owes: peer == name(0)}
 		}
-		if m.Approve(now, reqID(1), w.keys[1].ID, w.items(1), name(0)); m.open[0].turn != want {
+		m.Approve(now, reqID(1), w.keys[1].ID, w.items(1), name(0))
+		if m.open[0].turn != want {
 			t.Errorf("at %d ms the member has turned to %d coordinators, want %d", now, m.open[0].turn, want)
 		}
 	}
@@ -140,11 +141,12 @@ func TestLostAtEveryMoment(t *testing.T) {
 					w.cutOff(victim)
 				}
 				w.Run(limit)
-				if t.Run(fmt.Sprintf("coordinator %d %s after %d", rank, how, 7*after), func(t *testing.T) {
+				t.Run(fmt.Sprintf("coordinator %d %s after %d", rank, how, 7*after), func(t *testing.T) {
 					w.TB = t
 					w.mustSign(id)
 					w.mustNotBlame()
-				}); t.Failed() {
+				})
+				if t.Failed() {
 					return
 				}
 			}

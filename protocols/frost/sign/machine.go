@@ -196,7 +196,8 @@ func (m *Machine) handle(fx *effects, from int, msg *message) {
 		if from == m.self {
 			return
 		}
-		if m.keep(from, msg); msg.kind != kindDone {
+		m.keep(from, msg)
+		if msg.kind != kindDone {
 			fx.Out = append(fx.Out, Wanted{msg.batch.request, m.peers[from].id, msg.batch.first})
 		}
 		return

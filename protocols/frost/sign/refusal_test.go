@@ -59,7 +59,8 @@ func TestOnlyOtherParticipantsGetNonces(t *testing.T) {
 	} {
 		fx := m.Step(w.Now, from, need.encode())
 		fx.Append(m.Resync(w.Now, from))
-		if wantFault(t, fx.Faults, faults...); len(fx.Send)+len(fx.Work) > 0 {
+		wantFault(t, fx.Faults, faults...)
+		if len(fx.Send)+len(fx.Work) > 0 {
 			t.Errorf("%s causes the effects %+v, want no message and no work", from, fx)
 		}
 	}

@@ -121,7 +121,7 @@ func (m *Machine) AddKey(k Key) error {
 	added := new(key)
 	for _, id := range k.Participants {
 		i, ok := m.index[id]
-		if !ok || len(added.members) > 0 && i <= added.members[len(added.members)-1] {
+		if !ok || (len(added.members) > 0 && i <= added.members[len(added.members)-1]) {
 			return errParticipants
 		}
 		added.members = append(added.members, i)

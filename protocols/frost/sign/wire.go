@@ -108,7 +108,8 @@ func (b *batchID) layout(c *codec.Codec) {
 // layoutSignerIDs encodes or decodes a non-empty set of signer IDs.
 func layoutSignerIDs(c *codec.Codec, signerIDs *[]int) {
 	raw := protocols.EncodeSet(*signerIDs)
-	if codec.Bytes(c, 1, &raw); c.Reading() {
+	codec.Bytes(c, 1, &raw)
+	if c.Reading() {
 		var ok bool
 		*signerIDs, ok = protocols.DecodeSet(raw, protocols.MaxMembers)
 		c.Check(ok && len(raw) > 0)
@@ -125,7 +126,8 @@ func layoutList(c *codec.Codec, list *[][]byte) {
 	codec.Int(c, 2, &size)
 	c.Check(k <= maxBatch && size <= maxSize && (k == 0) == (size == 0))
 	all := slices.Concat(*list...)
-	if c.Next(k*size, &all); c.Reading() && len(all) > 0 {
+	c.Next(k*size, &all)
+	if c.Reading() && len(all) > 0 {
 		*list = slices.Collect(slices.Chunk(all, size))
 	}
 }

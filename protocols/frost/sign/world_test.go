@@ -61,7 +61,9 @@ func newKeyWorld(tb testing.TB, seed uint64, keys []Key, tune func(*Machine)) *w
 		asked: make(map[requestID][]Item), made: make(map[string]string), pubs: make(map[[32]byte][][]byte),
 		signs: make(map[[32]byte]*message), spent: make(map[string][32]byte), valid: make(map[string]bool),
 	}
-	w.Restore, w.Send, w.Out = w.startProcess, w.send, w.event
+	w.Restore = w.startProcess
+	w.Send = w.send
+	w.Out = w.event
 	w.Fault = func(i int, f protocols.Fault) {
 		w.nodes[i].faults = append(w.nodes[i].faults, f)
 		w.hash([]byte(f.Kind), []byte(f.Culprit))

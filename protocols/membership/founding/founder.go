@@ -72,7 +72,9 @@ func (f *Founder) Handle(raw []byte) error {
 	if f.step != Looking && !samePlan(a.plan, f.plan) {
 		return deceived("the plan has changed")
 	}
-	f.plan, f.stage, f.ahead = a.plan, a.stage, a.ahead
+	f.plan = a.plan
+	f.stage = a.stage
+	f.ahead = a.ahead
 
 	switch f.step {
 	case Entered:
@@ -118,7 +120,9 @@ func (f *Founder) acceptRoster(r roster) error {
 	if !slices.Equal(charter.Founders, cards) {
 		return deceived("the founders are in the wrong order")
 	}
-	f.step, f.roster, f.charter = Revealed, r, charter
+	f.step = Revealed
+	f.roster = r
+	f.charter = charter
 	return nil
 }
 
@@ -206,7 +210,7 @@ func (f *Founder) Charter() (charter *membership.Charter, check string) {
 func (f *Founder) Waiting() (done int, missing []string) {
 	if f.charter != nil && f.stage >= Entered && f.stage < Adopted {
 		for i, card := range f.charter.Founders {
-			isAhead := f.ahead&(1<<i) != 0 || card.NodeID() == f.self && f.step > f.stage
+			isAhead := f.ahead&(1<<i) != 0 || (card.NodeID() == f.self && f.step > f.stage)
 			if !isAhead {
 				missing = append(missing, card.Name)
 			}

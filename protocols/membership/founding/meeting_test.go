@@ -160,7 +160,8 @@ func TestFoundersAdoptTheSameCharterDespiteLostAnswers(t *testing.T) {
 		for i := range n {
 			p.mustPoll(i)
 		}
-		if p.mustPoll(0); p.founders[0].Stage() != Adopted {
+		p.mustPoll(0)
+		if p.founders[0].Stage() != Adopted {
 			t.Errorf("the starter of %d founders sees stage %d, want Adopted", n, p.founders[0].Stage())
 		}
 	}
@@ -185,7 +186,8 @@ func TestWaitingNamesTheFoundersThatHaveNotAgreed(t *testing.T) {
 	p.mustPoll(0, 1, 2, 0, 1, 2, 0, 1, 2, 0, 1) // all nonces are revealed, and founder 1 agrees
 	p.mustPoll(1)
 	done, missing := p.founders[1].Waiting()
-	if slices.Sort(missing); done != 1 || !slices.Equal(missing, []string{"founder0", "founder2"}) {
+	slices.Sort(missing)
+	if done != 1 || !slices.Equal(missing, []string{"founder0", "founder2"}) {
 		t.Errorf("Waiting = %d, %v; want 1, [founder0 founder2]", done, missing)
 	}
 }

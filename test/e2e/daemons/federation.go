@@ -68,7 +68,8 @@ func (f *Federation) FoundByCode(flags ...string) (code string) {
 			cmd.Args = append(cmd.Args, "--name", "treasury", "--members", strconv.Itoa(len(f.Members)))
 			cmd.Args, cmd.Stdin = append(cmd.Args, flags...), strings.NewReader("yes\n")
 		}
-		if m.Launch(cmd); i == 0 {
+		m.Launch(cmd)
+		if i == 0 {
 			code = m.AwaitEvent("code").Code
 		}
 	}

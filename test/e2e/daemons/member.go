@@ -97,7 +97,8 @@ func (m *Member) Await(pattern string, args ...string) (match []string) {
 	kit.Eventually(m.t, fmt.Sprintf("%s: frostfed %s prints %q", m.Name, strings.Join(args, " "), pattern),
 		func(context.Context) error {
 			output, err := m.Try(args...)
-			if match = regexp.MustCompile("(?m)" + pattern).FindStringSubmatch(output); err == nil && match == nil {
+			match = regexp.MustCompile("(?m)" + pattern).FindStringSubmatch(output)
+			if err == nil && match == nil {
 				err = fmt.Errorf("it prints:\n%s", output)
 			}
 			return err
@@ -213,7 +214,8 @@ func (m *Member) awaitEvent(what string, wanted func(Event) bool) (e Event) {
 		}
 		for line := range strings.Lines(string(text)) {
 			_, object, _ := strings.Cut(line, "{") // a prompt may come first
-			if e = (Event{}); json.Unmarshal([]byte("{"+object), &e) == nil && wanted(e) {
+			e = (Event{})
+			if json.Unmarshal([]byte("{"+object), &e) == nil && wanted(e) {
 				return nil
 			}
 		}

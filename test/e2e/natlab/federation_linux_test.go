@@ -77,7 +77,8 @@ func newFederationAt(t *testing.T, name string, v6 bool, sites []Site, servers .
 	backbone.Forward(t, f.rpc, backbone, f.Node.Addr)
 	for _, name := range names {
 		m := daemons.NewMember(t, frostfed(t), name, filepath.Join(scratch, name))
-		if m.StartBy = f.lab.Host(name).Start; name == relaySite {
+		m.StartBy = f.lab.Host(name).Start
+		if name == relaySite {
 			f.relay = m
 		} else {
 			f.Members = append(f.Members, m)
@@ -180,7 +181,7 @@ func (f *federation) await(what string, wanted func(link) bool) {
 		for _, other := range list.GetMembers() {
 			l := link{m.Name, other.DisplayName, other.Connection, other.Reachability == pb.Member_REACHABILITY_DIRECT}
 			// After a relay has stalled, the members bypass even a new circuit for ten minutes.
-			l.answers = l.answers || l.isRelayed() && other.Reachability == pb.Member_REACHABILITY_FORWARDED
+			l.answers = l.answers || (l.isRelayed() && other.Reachability == pb.Member_REACHABILITY_FORWARDED)
 			if l.from != l.to && !wanted(l) {
 				err = errors.Join(err, fmt.Errorf("%s is %v: %v", l.to, other.Reachability, l.Connection))
 			}

@@ -81,7 +81,8 @@ func (s *strangers) holdRequests(from *Node, address string, useTLS bool) {
 					return
 				}
 				s.requests.Add(1)
-				if c.SetDeadline(time.Now().Add(8 * time.Second)); useTLS {
+				c.SetDeadline(time.Now().Add(8 * time.Second))
+				if useTLS {
 					c = tls.Client(c, &tls.Config{InsecureSkipVerify: true})
 				}
 				io.WriteString(c, requests[i%len(requests)])
@@ -142,7 +143,8 @@ func TestDaemonPaysUnderFloodsOfStrangers(t *testing.T) {
 	for _, url := range []string{"http://" + ports["metrics"] + "/readyz", page} {
 		answer, err := (&http.Client{Transport: transport, Timeout: kit.Patience}).Get(url)
 		f.must(err)
-		if answer.Body.Close(); answer.StatusCode != http.StatusOK {
+		answer.Body.Close()
+		if answer.StatusCode != http.StatusOK {
 			t.Errorf("%s answers %s, want OK", url, answer.Status)
 		}
 	}

@@ -233,7 +233,8 @@ func TestMembersStayConnectedBeyondTheLifetimeOfAStockCircuit(t *testing.T) {
 	f.Pay("after-two-minutes")
 	for _, m := range f.Members {
 		log, err := os.ReadFile(m.Process.Log)
-		if f.must(err); bytes.Contains(log, []byte("member down")) || bytes.Contains(log, []byte("relay failed")) {
+		f.must(err)
+		if bytes.Contains(log, []byte("member down")) || bytes.Contains(log, []byte("relay failed")) {
 			t.Errorf("%s has lost the other member or blamed the relay, want a renewed circuit:\n%s", m.Name, log)
 		}
 	}

@@ -198,7 +198,8 @@ func (f *federation) awaitNormalTraffic(after string) {
 		sent, since := f.lab.Sent(relaySite), time.Now()
 		repeat.Pause(f.T.Context(), rateWindow)
 		rate := (f.lab.Sent(relaySite) - sent) / time.Since(since).Milliseconds()
-		if rates, quiet = append(rates, rate), quiet+1; rate >= normalRate {
+		rates, quiet = append(rates, rate), quiet+1
+		if rate >= normalRate {
 			quiet = 0
 		}
 	}

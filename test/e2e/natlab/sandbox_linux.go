@@ -47,7 +47,9 @@ func Sandbox(env ...string) (code int, err error) {
 	defer runtime.UnlockOSThread()
 	cmd := sandboxed("run", os.Args[1:]...)
 	cmd.Env = append(cmd.Env, env...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	cmd.Stdin = os.Stdin
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
 	err = cmd.Run()
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {

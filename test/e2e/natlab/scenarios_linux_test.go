@@ -47,7 +47,7 @@ func TestFederationBehindNATsSurvivesCutsAndTheLossOfItsRelay(t *testing.T) {
 	renumbered, address := time.Now(), "/"+f.lab.Outside("bob", f.v6).String()+"/"
 	f.await("bob is back at the new address of his NAT", func(l link) bool {
 		isNew := l.to != "bob" || l.isRelayed() || strings.Contains(l.GetAddress(), address)
-		return l.isUp() && (!l.has("bob") || l.seenAfter(renumbered.Add(oneWay)) && isNew)
+		return l.isUp() && (!l.has("bob") || (l.seenAfter(renumbered.Add(oneWay)) && isNew))
 	})
 	f.await("each pair is direct again that can be", f.isBest)
 	f.Pay("after-renumbering")
@@ -56,7 +56,7 @@ func TestFederationBehindNATsSurvivesCutsAndTheLossOfItsRelay(t *testing.T) {
 	alice.Kill()
 	f.relay.Kill()
 	f.await("the members are connected without alice and the relay", func(l link) bool {
-		return l.to == "alice" || l.isUp() && !strings.Contains(l.GetAddress(), lostRelay)
+		return l.to == "alice" || (l.isUp() && !strings.Contains(l.GetAddress(), lostRelay))
 	})
 	f.Pay("four-of-five")
 	alice.Start()

@@ -104,7 +104,8 @@ func sumLedger(ctx context.Context, m *daemons.Member) (sum int64, _ error) {
 		for _, entry := range page.LedgerEntries {
 			sum += entry.InSat - entry.OutSat - entry.FeeSat
 		}
-		if request.PageToken = page.NextPageToken; request.PageToken == "" {
+		request.PageToken = page.NextPageToken
+		if request.PageToken == "" {
 			return sum, nil
 		}
 	}

@@ -46,7 +46,9 @@ func (f *federation) measureLife() {
 	f.replace(old)
 	f.sign()
 	report("replace a member, and sign again")
-	began, sentBefore, usedBefore = f.started, 0, 0
+	began = f.started
+	sentBefore = 0
+	usedBefore = 0
 	report("all steps")
 }
 

@@ -102,7 +102,7 @@ func scan(files fs.FS) ([]string, error) {
 func isProduct(dir string) bool {
 	base := path.Base(dir)
 	hidden := strings.HasPrefix(base, ".") && dir != "."
-	support := base == "testdata" || strings.HasSuffix(base, "test") && base != "regtest"
+	support := base == "testdata" || (strings.HasSuffix(base, "test") && base != "regtest")
 	return !hidden && !support && !slices.Contains([]string{"deploy", "docs", "examples", "vendor"}, dir)
 }
 

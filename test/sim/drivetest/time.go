@@ -72,13 +72,15 @@ func (w *World[M, O]) Until(d protocols.Time, done func() bool) {
 			if w.Now > since {
 				ticks, since = 0, w.Now
 			}
-			if ticks++; ticks > 100*len(w.Nodes) {
+			ticks++
+			if ticks > 100*len(w.Nodes) {
 				w.Fatalf("the deadline of %s stays in the past", w.Nodes[who].ID)
 			}
 			w.Do(who, w.Nodes[who].M.Tick(w.Now))
 		}
 	}, func(e Event) {
-		if ticks = 0; e.do != nil {
+		ticks = 0
+		if e.do != nil {
 			e.do()
 		} else if w.Up(e.To) {
 			w.Do(e.To, w.Nodes[e.To].M.Step(w.Now, w.Nodes[e.From].ID, e.Body))

@@ -65,7 +65,9 @@ func history(t *testing.T, seed uint64, crashes *[3]int) string {
 		}
 		return g, protocols.Effects[string]{}
 	}
-	w.Swap, w.Loss, w.Repeat = true, 0.2, 0.2
+	w.Swap = true
+	w.Loss = 0.2
+	w.Repeat = 0.2
 	w.Crash = func(i int, e protocols.Effects[string]) int {
 		if w.Rand.IntN(3) > 0 {
 			return -1
@@ -85,7 +87,8 @@ func history(t *testing.T, seed uint64, crashes *[3]int) string {
 		w.Start(i)
 	}
 	for k := range 50 {
-		if w.Run(100); w.Up(0) && len(w.Nodes[0].M.items) < 5 {
+		w.Run(100)
+		if w.Up(0) && len(w.Nodes[0].M.items) < 5 {
 			w.Do(0, w.Nodes[0].M.Step(w.Now, "", fmt.Appendf(nil, "item %d", k)))
 		}
 		for i := range people {
@@ -101,7 +104,8 @@ func history(t *testing.T, seed uint64, crashes *[3]int) string {
 	for i := range people {
 		w.Start(i)
 	}
-	if w.Until(10_000, w.Quiet); !w.Quiet() {
+	w.Until(10_000, w.Quiet)
+	if !w.Quiet() {
 		t.Error("the traffic does not stop")
 	}
 	for _, n := range w.Nodes {

@@ -170,7 +170,7 @@ func (m *Market) fill(b *block, room int64) {
 		hasGrown = false
 		for _, e := range m.pool.inOrder() {
 			group := m.pool.withAncestors(e)
-			if !m.InMempool(e.id) || 4*group.size() > room || !m.prioritised[e.id] && !group.pays(m.fees.Clearing) {
+			if !m.InMempool(e.id) || 4*group.size() > room || (!m.prioritised[e.id] && !group.pays(m.fees.Clearing)) {
 				continue
 			}
 			slices.SortFunc(group, byArrival)

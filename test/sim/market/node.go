@@ -114,7 +114,7 @@ func (n *Node) Unspent(outpoint wire.OutPoint) (chainstate.UTXO, bool, error) {
 		return chainstate.UTXO{}, false, err
 	}
 	txo, ok := n.Market.txos[outpoint]
-	if !ok || txo.Height > n.height() || txo.SpentAt != 0 && txo.SpentAt <= n.height() {
+	if !ok || txo.Height > n.height() || (txo.SpentAt != 0 && txo.SpentAt <= n.height()) {
 		return chainstate.UTXO{}, false, nil
 	}
 	return chainstate.UTXO{Value: txo.Value, Script: txo.Script, Height: txo.Height, Coinbase: txo.Coinbase}, true, nil

@@ -170,7 +170,9 @@ func (c *Cluster[T]) track(events []module.Event) {
 			c.proposals[event.ID].openedAt = c.now
 		case replica.Ended:
 			r := c.proposals[event.ID]
-			r.Proposal, r.Outcome, r.Err = event.Proposal, event.Outcome, event.Err
+			r.Proposal = event.Proposal
+			r.Outcome = event.Outcome
+			r.Err = event.Err
 		}
 	}
 	for _, r := range c.saved.proposals {

@@ -97,7 +97,7 @@ func (c *Cluster[T]) settle() {
 // advance advances all nodes, and reports whether anything happened.
 func (c *Cluster[T]) advance() (isActive bool) {
 	for _, m := range c.Running() {
-		isActive = m.process != nil && m.advance() || isActive
+		isActive = (m.process != nil && m.advance()) || isActive
 	}
 	return isActive
 }
@@ -270,7 +270,7 @@ func (m *Member[T]) nextCommand() (command, bool) {
 	if m.Muted {
 		p.timerAt = protocols.Never
 	}
-	if m.Muted || !p.isDirty && !isHeartbeat && m.clock() < p.timerAt {
+	if m.Muted || (!p.isDirty && !isHeartbeat && m.clock() < p.timerAt) {
 		return command{}, false
 	}
 	cmd, isNeeded := m.consult()
@@ -283,7 +283,8 @@ func (c *Cluster[T]) decideObservations() []op {
 	places := make(map[observation][]int)
 	for _, m := range c.Members {
 		for place, o := range m.observations {
-			if places[o] = append(places[o], place); len(places[o]) == c.Committee().Threshold() {
+			places[o] = append(places[o], place)
+			if len(places[o]) == c.Committee().Threshold() {
 				listed = append(listed, o)
 			}
 		}

@@ -45,7 +45,9 @@ func (c *Cluster[T]) sign() (hasSigned bool) {
 				instance, _ := m.process.instance(t.module)
 				signatures := xslices.Map(c.Signatures[task.ID], bytes.Clone)
 				m.route(t.module, instance.Reactor.(module.Signer).Signed(m.Local(t.module), task.ID, signatures))
-				t.isSigned, m.process.isDirty, hasSigned = true, true, true
+				t.isSigned = true
+				m.process.isDirty = true
+				hasSigned = true
 			}
 		}
 	}

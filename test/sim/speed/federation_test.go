@@ -127,7 +127,10 @@ func start(tb testing.TB, disks []drive.Disk, seed uint64, tuning core.Tuning, t
 		}
 		return &member{Core: c}, fx
 	}
-	f.Delay, f.Send, f.Alter, f.Out = f.delay, f.send, f.afterInput, f.handle
+	f.Delay = f.delay
+	f.Send = f.send
+	f.Alter = f.afterInput
+	f.Out = f.handle
 	for i, disk := range disks {
 		maps.Copy(f.Nodes[i].Disk, disk)
 		f.Start(i)
@@ -217,7 +220,8 @@ func (f *federation) callSigner(i int, call func(*signer.Reactor, module.Local) 
 // await lets time pass until done returns true, and returns how many round trips that took.
 func (f *federation) await(what string, done func() bool) float64 {
 	start := f.Now
-	if f.Until(10*minute, done); !done() {
+	f.Until(10*minute, done)
+	if !done() {
 		f.Fatalf("timed out after 10 minutes waiting for %s: %v", what, f.Nodes[f.living()[0]].M.Waits(f.Now))
 	}
 	return float64(f.Now-start) / float64(roundTrip)

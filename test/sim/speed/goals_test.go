@@ -169,7 +169,8 @@ func TestFramesOfASignatureAreLinear(t *testing.T) {
 			if frame.Protocol == protocols.Overlay {
 				return // link states, which are periodic
 			}
-			if frames++; from != 0 && frame.To != f.Nodes[0].ID {
+			frames++
+			if from != 0 && frame.To != f.Nodes[0].ID {
 				t.Errorf("member %d sends on %s to a member that is not the proposer", from, frame.Protocol)
 			}
 		}

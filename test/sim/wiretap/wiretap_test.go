@@ -69,7 +69,7 @@ func TestNonceReuseIsDetectedAndRepetitionIsNot(t *testing.T) {
 		for _, s := range r.sent {
 			err = errors.Join(err, nonces.Observe(s.from, 0, s.to, s.message))
 		}
-		if (err == nil) != (r.want == "") || err != nil && !strings.Contains(err.Error(), r.want) {
+		if (err == nil) != (r.want == "") || (err != nil && !strings.Contains(err.Error(), r.want)) {
 			t.Errorf("%s: error = %v, want %q (none if empty)", name, err, r.want)
 		}
 	}

@@ -21,7 +21,8 @@ func Limit(t testing.TB, input, perByte, fixed int, f func()) {
 	for range attempts {
 		before := allocated()
 		f()
-		if least = min(least, allocated()-before); least <= limit {
+		least = min(least, allocated()-before)
+		if least <= limit {
 			return
 		}
 	}

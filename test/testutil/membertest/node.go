@@ -64,7 +64,8 @@ func (n *Node) Write(records []protocols.Record) error {
 		return n.DiskErr
 	}
 	for _, r := range records {
-		if n.Disk[r.Key] = r.Value; r.Value == nil {
+		n.Disk[r.Key] = r.Value
+		if r.Value == nil {
 			delete(n.Disk, r.Key)
 		}
 	}
@@ -94,7 +95,8 @@ func (n *Node) Send(to protocols.NodeID, p protocols.Protocol, body []byte) bool
 		if p == protocols.Sign && n.Tamper != nil {
 			body = n.Tamper(body)
 		}
-		if isMute = n.IsMute; n.Broken {
+		isMute = n.IsMute
+		if n.Broken {
 			n.Leaked++
 		}
 	})

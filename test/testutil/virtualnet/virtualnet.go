@@ -389,7 +389,7 @@ func (p *pipe) end(err error, now bool) {
 	if now {
 		p.packets = nil
 	}
-	if p.err == nil && !p.forgotten.Load() || now {
+	if (p.err == nil && !p.forgotten.Load()) || now {
 		p.err = err
 		due := time.Now()
 		if !now {

@@ -57,7 +57,8 @@ func (s safe) run(dir, verb string, args ...string) outcome {
 func awaitOutput(t *testing.T, dir, pattern string, args ...string) (o outcome) {
 	t.Helper()
 	kit.Eventually(t, fmt.Sprintf("%v prints %q", args, pattern), func(context.Context) error {
-		if o = execute(t, dir, "", args...); !regexp.MustCompile("(?m)" + pattern).MatchString(o.stdout) {
+		o = execute(t, dir, "", args...)
+		if !regexp.MustCompile("(?m)" + pattern).MatchString(o.stdout) {
 			return errors.New(o.stdout + o.stderr)
 		}
 		return nil
@@ -283,7 +284,9 @@ func TestRecoveryFileListsATransitionBeforeItIsBroadcast(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	terms := funds.DefaultBondTerms(1_000_000)
-	terms.Delay, terms.DepositDelay, terms.Renewal = 40, 40, 12
+	terms.Delay = 40
+	terms.DepositDelay = 40
+	terms.Renewal = 12
 	c := newCluster(t, 2, frostfedtest.WithBonds(terms))
 	before := readRecoveryFile(t, c.Config("member1").Dir)
 	s := newSafe(t, c.Config("member1"))

@@ -45,7 +45,8 @@ func (w *consentWalk) step(name string) {
 	w.t.Log(name)
 	switch name {
 	case "approve":
-		if w.bob.until("sign show "+r.ID, "^digest "); w.model.IsBarred(r) {
+		w.bob.until("sign show "+r.ID, "^digest ")
+		if w.model.IsBarred(r) {
 			w.bob.exec("y\n", "proposal approve "+cli.Short(r.ID)).want(w.t, cli.ExitError, "is paused|has refused")
 			break
 		}
@@ -92,7 +93,8 @@ func (w *consentWalk) reject(requests []consent.Request) {
 		w.bob.run("sign cancel "+cli.Short(r.ID), cli.ExitError, "hint: .*proposal reject "+r.ID+".*admin pause")
 	}
 	w.bob.run("proposal reject "+cli.Short(r.ID), cli.ExitOK, "signs no further")
-	if w.model.Reject(r); w.rng.IntN(2) == 0 {
+	w.model.Reject(r)
+	if w.rng.IntN(2) == 0 {
 		w.bob.run("proposal approve --override --yes "+r.ID, cli.ExitOK)
 		w.model.Override(r)
 	}

@@ -31,7 +31,8 @@ var damages = map[string]func([]byte) []byte{
 	"empty":   func([]byte) []byte { return []byte{} },
 	"halved":  func(b []byte) []byte { return b[:middle(b)] },
 	"flipped": func(b []byte) []byte {
-		if b = bytes.Clone(b); len(b) > 0 {
+		b = bytes.Clone(b)
+		if len(b) > 0 {
 			b[middle(b)] ^= 1
 		}
 		return b
@@ -155,7 +156,8 @@ func withDaemon(t *testing.T, dir, phrase string, use func(terminal)) (code int,
 		t.Fatal(err)
 	}
 	for lines := bufio.NewScanner(stderr); lines.Scan(); {
-		if log += lines.Text() + "\n"; strings.Contains(lines.Text(), "the member runs") {
+		log += lines.Text() + "\n"
+		if strings.Contains(lines.Text(), "the member runs") {
 			use(terminal{t, dir})
 			terminal{t, dir}.run("admin stop", cli.ExitOK)
 		}

@@ -84,7 +84,8 @@ func TestWatchtowersUnitIsPackagedAndAsConfinedAsTheMembers(t *testing.T) {
 	lines := strings.Split(readDeployed(t, "deploy/frostfed-watchtower.service"), "\n")
 	for _, setting := range want {
 		// A watchtower does not list the addresses of its machine.
-		if setting = strings.TrimSuffix(setting, " AF_NETLINK"); !slices.Contains(lines, setting) {
+		setting = strings.TrimSuffix(setting, " AF_NETLINK")
+		if !slices.Contains(lines, setting) {
 			t.Errorf("the watchtower's unit lacks %s", setting)
 		}
 	}

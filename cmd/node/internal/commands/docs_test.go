@@ -100,8 +100,8 @@ func TestNamedCommands(t *testing.T) {
 		}
 		err = c.ParseFlags(args)
 		if errors.Is(err, pflag.ErrHelp) ||
-			err != nil && (strings.HasPrefix(err.Error(), "invalid argument") ||
-				strings.HasPrefix(err.Error(), "flag needs an argument")) {
+			(err != nil && (strings.HasPrefix(err.Error(), "invalid argument") ||
+				strings.HasPrefix(err.Error(), "flag needs an argument"))) {
 			return nil // the text has a placeholder, or names the flag alone
 		}
 		return err

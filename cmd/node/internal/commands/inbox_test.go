@@ -80,13 +80,15 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	bob.run("proposal approve --yes "+id[:12], cli.ExitUsage, "whole ID")
 	asShop := " --token-file " + bob.file(bob.run("admin token new shop --right approve", cli.ExitOK).stdout)
 	bob.run("proposal approve --yes "+id+asShop, cli.ExitOK)
-	if bob.run("admin token revoke shop", cli.ExitOK); !stream.Receive() || cli.IDOf(stream.Msg().Name) != id {
+	bob.run("admin token revoke shop", cli.ExitOK)
+	if !stream.Receive() || cli.IDOf(stream.Msg().Name) != id {
 		t.Fatalf("after the revocation the stream has {%v}, %v; want the request again", stream.Msg(), stream.Err())
 	}
 	bob.run("proposal approve --yes "+id, cli.ExitOK)
 	bob.run("admin pause", cli.ExitOK, "Too few members remain", `are void\.$`)
 	bob.run("proposal approve --yes "+id, cli.ExitError, "^stop +in force", "is paused")
-	if bob.run("admin resume", cli.ExitOK); !stream.Receive() || cli.IDOf(stream.Msg().Name) != id {
+	bob.run("admin resume", cli.ExitOK)
+	if !stream.Receive() || cli.IDOf(stream.Msg().Name) != id {
 		t.Fatalf("after the pause the stream has {%v}, %v; want the request %s again", stream.Msg(), stream.Err(), id)
 	}
 	bob.run("proposal approve --yes "+id, cli.ExitOK)

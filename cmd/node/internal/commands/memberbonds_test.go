@@ -24,7 +24,9 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 		}
 	}
 	terms := funds.DefaultBondTerms(1_000_000)
-	terms.Delay, terms.DepositDelay, terms.Renewal = 40, 40, 30
+	terms.Delay = 40
+	terms.DepositDelay = 40
+	terms.Renewal = 30
 	c := newCluster(t, 2, frostfedtest.WithBonds(terms))
 	cfg, folder, url := c.Config("member1"), filepath.Join(t.TempDir(), "bonds"), chaintest.Serve(t, c.Regtest())
 	mine := func(blocks int) {

@@ -57,7 +57,8 @@ func (o newOperator) awaitOutput(command, pattern string) string {
 	var match []string
 	kit.Eventually(o.t, "the output of "+command+" matches "+pattern, func(context.Context) error {
 		out, err := os.ReadFile(o.dir + "." + command)
-		if match = regexp.MustCompile(pattern).FindStringSubmatch(string(out)); match == nil && err == nil {
+		match = regexp.MustCompile(pattern).FindStringSubmatch(string(out))
+		if match == nil && err == nil {
 			err = fmt.Errorf("it is:\n%s", out)
 		}
 		return err

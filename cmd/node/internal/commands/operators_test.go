@@ -68,7 +68,7 @@ func (term terminal) timesOut(line, pattern string) (o outcome) {
 	term.t.Helper()
 	for limit := 250 * time.Millisecond; limit < time.Minute; limit *= 2 {
 		o = term.exec("", line+" --timeout "+limit.String())
-		if o.code == cli.ExitOK || o.code == cli.ExitUnknown && strings.Contains(o.stderr, pattern) {
+		if o.code == cli.ExitOK || (o.code == cli.ExitUnknown && strings.Contains(o.stderr, pattern)) {
 			break
 		}
 	}

@@ -38,7 +38,9 @@ func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 	poolNode := httptest.NewServer(http.FileServer(http.Dir(weights)))
 	defer poolNode.Close()
 	f := config.Default("regtest")
-	f.Pool.Source, f.Pool.URL, f.Funds.Pool.Folder = config.SourceHTTP, poolNode.URL+"/{block}", "files"
+	f.Pool.Source = config.SourceHTTP
+	f.Pool.URL = poolNode.URL + "/{block}"
+	f.Funds.Pool.Folder = "files"
 	f.Pool.AddressFile, f.Pool.Public = "address.json", kit.FreeAddress(t)
 	must(f.Validate())
 	root := t.TempDir()

@@ -204,7 +204,8 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 	end(false).want(t, cli.ExitOK)
 	w.run("", "finish @third").want(t, cli.ExitOK, "plan-1.sig")
 	signature, err := os.ReadFile(w.path("third/plan-1.sig"))
-	if w.must(err); !ed25519.Verify(w.ca, []byte("our next key"), signature) {
+	w.must(err)
+	if !ed25519.Verify(w.ca, []byte("our next key"), signature) {
 		t.Error("the signature of the message is invalid")
 	}
 }

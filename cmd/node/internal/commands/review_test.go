@@ -30,7 +30,7 @@ func forge[M proto.Message](message M, text string, choice int) M {
 			f := m.Descriptor().Fields().Get(i)
 			oneof := f.ContainingOneof()
 			if m.Has(f) || f.IsMap() || f.Name() == "other" || f.Name() == "next_page_token" ||
-				oneof != nil && oneof.Fields().Get(choice%oneof.Fields().Len()) != f {
+				(oneof != nil && oneof.Fields().Get(choice%oneof.Fields().Len()) != f) {
 				continue
 			}
 			value := protoreflect.ValueOfString("x/" + text) // with the collection of a resource's name

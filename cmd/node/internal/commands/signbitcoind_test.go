@@ -185,7 +185,8 @@ func TestBitcoinCoreWalletPaysThroughTheSigner(t *testing.T) {
 	var own string
 	var shown struct{ Address string }
 	wallet(&own, "getnewaddress", "", "bech32m")
-	if wallet(&shown, "walletdisplayaddress", own); shown.Address != own {
+	wallet(&shown, "walletdisplayaddress", own)
+	if shown.Address != own {
 		t.Errorf("the signer shows %q, want the wallet's address %q", shown.Address, own)
 	}
 	wallet(new(any), "generatetoaddress", 1, own)

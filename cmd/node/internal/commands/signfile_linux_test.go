@@ -43,7 +43,8 @@ func BenchmarkSignFile(b *testing.B) {
 		peak = max(peak, float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss)*1024/1e6)
 	}
 	b.ReportMetric(b.Elapsed().Seconds()/float64(b.N)/hashing.Seconds(), "x-hashing")
-	if b.ReportMetric(peak, "peak-MB"); peak >= 100 {
+	b.ReportMetric(peak, "peak-MB")
+	if peak >= 100 {
 		b.Errorf("the command took %.0f MB, want less than 100", peak)
 	}
 }

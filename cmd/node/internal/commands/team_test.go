@@ -42,7 +42,8 @@ func inBackground(t *testing.T, args ...string) (await func(pattern string)) {
 	return func(pattern string) {
 		t.Helper()
 		for lines.Scan() {
-			if t.Log(lines.Text()); regexp.MustCompile(pattern).Match(lines.Bytes()) {
+			t.Log(lines.Text())
+			if regexp.MustCompile(pattern).Match(lines.Bytes()) {
 				return
 			}
 		}

@@ -157,7 +157,8 @@ func testUnknownInRequests(t *testing.T, member string) {
 			}
 		}
 	}
-	if t.Logf("%d calls", calls); calls == 0 {
+	t.Logf("%d calls", calls)
+	if calls == 0 {
 		t.Error("found no method of the API")
 	}
 }

@@ -142,7 +142,7 @@ func TestLostLinesLiftNoSafeguard(t *testing.T) {
 				}
 				got, err := LoadToRun(dir)
 				isSame := fmt.Sprint(got.Policy, got.Funds.Limits) == fmt.Sprint(want.Policy, want.Funds.Limits)
-				if !isSame && !errors.Is(err, ErrInvalid) || text == whole && err != nil {
+				if (!isSame && !errors.Is(err, ErrInvalid)) || (text == whole && err != nil) {
 					t.Errorf("after damage at %q the policy is %v, %v; want %v", line, got.Policy, err, want.Policy)
 				}
 			}
@@ -262,7 +262,10 @@ func TestLoadListsAllProblemsWithTheirSource(t *testing.T) {
 
 func TestReloadAppliesOnlyReloadableSettings(t *testing.T) {
 	f, next := Default("regtest"), Default("regtest")
-	next.LogLevel, next.Policy.DailyLimit, next.Policy.External, next.Seeds = "debug", "1btc", []string{"x"}, []string{}
+	next.LogLevel = "debug"
+	next.Policy.DailyLimit = "1btc"
+	next.Policy.External = []string{"x"}
+	next.Seeds = []string{}
 	applied, restart := f.Reload(next)
 	if !slices.Equal(applied, []string{"log_level", "policy.daily_limit"}) ||
 		!slices.Equal(restart, []string{"policy.external"}) {

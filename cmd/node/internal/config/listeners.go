@@ -71,7 +71,7 @@ func (l listener) covers(other listener) bool {
 		return false
 	}
 	sameVersion := l.network == "tcp" || l.addr.Addr().Is4() == other.addr.Addr().Is4()
-	return l.addr == other.addr || l.addr.Addr().IsUnspecified() && sameVersion
+	return l.addr == other.addr || (l.addr.Addr().IsUnspecified() && sameVersion)
 }
 
 // bind listens on l for a moment.

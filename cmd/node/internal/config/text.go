@@ -185,7 +185,7 @@ func documentOf(settings []Setting) (document reflect.Value, store func()) {
 // safeguards and the settings that differ from their defaults, because TOML would refuse to have a key appended again.
 func (f File) Write(dir string) error {
 	text := f.text(func(s Setting) bool {
-		return s.isSafeguard() || !s.isDefault() || s.Key == "network" && f.Network != ""
+		return s.isSafeguard() || !s.isDefault() || (s.Key == "network" && f.Network != "")
 	})
 	if err := durable.Replace(Path(dir), text, 0o600); err != nil {
 		return fmt.Errorf("write the configuration: %w", err)
@@ -203,7 +203,7 @@ func (f File) text(includes func(Setting) bool) []byte {
 		"Check a change with 'frostfed doctor --preflight'."))
 	current := ""
 	for _, s := range f.Settings() {
-		if f.Network == "" && s.isAboutFunds() || !includes(s) {
+		if (f.Network == "" && s.isAboutFunds()) || !includes(s) {
 			continue
 		}
 		if section, _, ok := strings.Cut(s.Key, "."); ok && section != current {

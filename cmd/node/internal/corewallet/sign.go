@@ -77,7 +77,7 @@ func persist[T any](ctx context.Context, call func() (T, error)) (T, error) {
 
 func isTransient(err error) bool {
 	isStopped := client.ErrorInfo(err).GetReason() == pb.ErrorInfo_REASON_STOPPED
-	return isStopped || client.OutcomeUnknown(err) && !isDenied(err)
+	return isStopped || (client.OutcomeUnknown(err) && !isDenied(err))
 }
 
 // isDenied reports whether the token was refused, so that the call has not reached the member.

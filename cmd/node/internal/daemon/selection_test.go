@@ -43,7 +43,8 @@ func TestFileNextCommitteeCountsOnlyForItsCommittee(t *testing.T) {
 		{"huge", good + strings.Repeat(" ", maxSelectionSize), "", "at most"},
 		{"repaired", good, "a b c", ""},
 	} {
-		if os.Remove(path); c.text != "" {
+		os.Remove(path)
+		if c.text != "" {
 			if err := os.WriteFile(path, []byte(c.text), 0o600); err != nil {
 				t.Fatal(err)
 			}

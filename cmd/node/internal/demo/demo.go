@@ -93,7 +93,8 @@ func (s *stage) play(founders int, founding func() error, steps []func() error, 
 		options = append(options, frostfedtest.WithDir(dir))
 	}
 	options = append(options, frostfedtest.WithStart(func(c *frostfedtest.Cluster) error {
-		if s.Cluster = c; s.hosts.err != nil || founding == nil {
+		s.Cluster = c
+		if s.hosts.err != nil || founding == nil {
 			return s.hosts.err
 		}
 		return founding()

@@ -67,7 +67,8 @@ func (l *line) configure(name string, cfg *frostfed.Config) {
 		l.count(name, p, frame)
 		return true
 	}
-	if l.hosts.attach(name, cfg, count, firewall{l, place}); cfg.Host != nil {
+	l.hosts.attach(name, cfg, count, firewall{l, place})
+	if cfg.Host != nil {
 		l.places.Store(cfg.Host.ID(), place)
 	}
 }

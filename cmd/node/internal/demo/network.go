@@ -57,7 +57,9 @@ func Network(ctx context.Context, options Options) (err error) {
 func (l *layers) configure(name string, cfg *frostfed.Config) {
 	cfg.Seeds = l.seed.node.Addrs()
 	if slices.Contains(l.behindNAT, name) {
-		cfg.Listen, cfg.Reachability, cfg.LAN = []string{}, "private", true
+		cfg.Listen = []string{}
+		cfg.Reachability = "private"
+		cfg.LAN = true
 		return
 	}
 	observe := func(to protocols.NodeID, p protocols.Protocol, frame []byte) bool {
@@ -68,7 +70,8 @@ func (l *layers) configure(name string, cfg *frostfed.Config) {
 		return name != "erin" || l.erin.Tap(to, p, frame)
 	}
 	place := slices.Index(l.names, name)
-	if l.hosts.attach(name, cfg, observe, firewall{l.line, place}); cfg.Host != nil {
+	l.hosts.attach(name, cfg, observe, firewall{l.line, place})
+	if cfg.Host != nil {
 		l.places.Store(cfg.Host.ID(), place)
 	}
 }

@@ -18,7 +18,7 @@ const checkNode = "check that the node runs, and that chain.* of config.toml nam
 func (e *exam) checkBitcoin(ctx context.Context) []Check {
 	const name = "bitcoin node"
 	noClock := skipped("clock", "there is no Bitcoin node to compare it with")
-	if e.charter != nil && !daemon.HoldsBitcoin(e.charter.Modules) || e.config != nil && e.config.Network == "" {
+	if (e.charter != nil && !daemon.HoldsBitcoin(e.charter.Modules)) || (e.config != nil && e.config.Network == "") {
 		return nil // the member only signs
 	}
 	if e.config == nil {

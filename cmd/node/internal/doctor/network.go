@@ -82,7 +82,8 @@ func (v quorumView) needs(m *pb.Member) (machines []string, isStranded bool) {
 	}
 	// Either end can dial the other end at its relays.
 	relays := slices.Concat(m.Connection.Relays, v.status.Peering.GetRelays())
-	if relays = slices.Compact(slices.Sorted(slices.Values(relays))); len(relays) == 1 {
+	relays = slices.Compact(slices.Sorted(slices.Values(relays)))
+	if len(relays) == 1 {
 		return []string{"members/" + relays[0]}, false
 	}
 	return nil, len(relays) == 0
@@ -109,7 +110,8 @@ func (v quorumView) rateDependence() (checks []Check) {
 			behind[machine] = append(behind[machine], m.DisplayName)
 		}
 	}
-	if spare -= len(stranded); spare < 0 {
+	spare -= len(stranded)
+	if spare < 0 {
 		seen := "no relay is left, so after a restart this member could not reach " + someNames(stranded)
 		return []Check{warning(name, seen, v.moreRelays())}
 	}

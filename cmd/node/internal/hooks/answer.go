@@ -28,7 +28,7 @@ func parseAnswer(text []byte) (answer, error) {
 	var a answer
 	var allow *bool
 	fields := map[string]any{"allow": &allow, "later": &a.later, "reason": &a.reason}
-	if len(text) > maxAnswer || strictjson.Object(text, fields) != nil || allow == nil || *allow && a.later {
+	if len(text) > maxAnswer || strictjson.Object(text, fields) != nil || allow == nil || (*allow && a.later) {
 		return answer{}, errMalformed
 	}
 	a.allow, a.reason = *allow, strings.Map(printable, a.reason)

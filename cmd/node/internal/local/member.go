@@ -44,7 +44,9 @@ func (f *federation) spawn(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	m.cmd.Stderr, m.cmd.Cancel, m.cmd.WaitDelay = log, stdin.Close, process.StopTimeout
+	m.cmd.Stderr = log
+	m.cmd.Cancel = stdin.Close
+	m.cmd.WaitDelay = process.StopTimeout
 	if err := m.cmd.Start(); err != nil {
 		return err
 	}

@@ -84,7 +84,9 @@ func runRelay(ctx context.Context, a *cli.App, env daemon.Env, f relayFlags) err
 		file.Seeds = f.seeds
 	}
 	file.API.Metrics, file.LogLevel = cmp.Or(f.metrics, file.API.Metrics), cmp.Or(f.logLevel, file.LogLevel)
-	file.Announce, file.QUIC, file.NoRelay = f.announce, f.quic, f.noRelay
+	file.Announce = f.announce
+	file.QUIC = f.quic
+	file.NoRelay = f.noRelay
 	file.Certificate = f.certificate
 	file.API, file.Chain = server.Config{Metrics: file.API.Metrics}, config.Default("regtest").Chain
 	file.Expand()
@@ -92,7 +94,8 @@ func runRelay(ctx context.Context, a *cli.App, env daemon.Env, f relayFlags) err
 	problems := []error{err, file.Validate(), file.CheckPorts(false)}
 	for _, path := range f.charters {
 		charter, err := cli.ReadCharterFile(a, path)
-		if problems = append(problems, err); err == nil {
+		problems = append(problems, err)
+		if err == nil {
 			o.Members = append(o.Members, charter.Founders...)
 		}
 	}

@@ -232,7 +232,9 @@ func printLedger(w io.Writer, entries []*pb.LedgerEntry) {
 			cli.UnlessZero(e.FeeSat, cli.BTC), cli.Short(e.Txid), strings.TrimSpace(e.Reference + " " + e.Label),
 			cli.RefNames(e.Approvers),
 		})
-		in, out, fee = in+e.InSat, out+e.OutSat, fee+e.FeeSat
+		in = in + e.InSat
+		out = out + e.OutSat
+		fee = fee + e.FeeSat
 	}
 	cli.Table(w, "TIME BLOCK ACCOUNT KIND IN(BTC) OUT(BTC) FEE(BTC) TXID FOR APPROVERS", rows)
 	fmt.Fprintf(w, "\nin %s - out %s - fees %s = %s\n", cli.BTC(in), cli.BTC(out), cli.BTC(fee), cli.Amount(in-out-fee))
@@ -312,7 +314,7 @@ rescan past blocks; to add an earlier payment, see 'frostfed wallet import'.`,
 	cmd.Flags().Int32Var(&unpaid, "unpaid", 0, "let each member hold this `NUMBER` of addresses without a payment")
 	cmd.MarkFlagsOneRequired("gap-limit", "unpaid")
 	return vote.WithVote(a, cmd, "the members have decided", func(s *vote.Session, _ []string) error {
-		if cmd.Flags().Changed("gap-limit") && gapLimit <= 0 || cmd.Flags().Changed("unpaid") && unpaid <= 0 {
+		if (cmd.Flags().Changed("gap-limit") && gapLimit <= 0) || (cmd.Flags().Changed("unpaid") && unpaid <= 0) {
 			return cli.Usage(errors.New("a limit must be positive"), "")
 		}
 		status, err := s.Member.GetWalletStatus(s.Submit, &pb.GetWalletStatusRequest{})

@@ -42,7 +42,10 @@ member and no key. See docs/run/pools.md.`,
 			}
 			defer closeNode()
 			return cli.AsDaemon(cmd.Context(), a, logFormat(a), func(ctx context.Context, env daemon.Env) error {
-				config.Logs, config.Folder, config.Node, config.Log = args[0], args[1], backend, env.Log
+				config.Logs = args[0]
+				config.Folder = args[1]
+				config.Node = backend
+				config.Log = env.Log
 				return runCounter(ctx, config, listen)
 			})
 		},

@@ -35,7 +35,7 @@ func findReward(ctx context.Context, c cli.MemberClient, id string) (*pb.Reward,
 		return nil, err
 	}
 	found := slices.DeleteFunc(all.Rewards, func(r *pb.Reward) bool {
-		return id == "" || id != cli.IDOf(r.Name) && id != r.BlockHash && id != cli.Count(r.Height)
+		return id == "" || (id != cli.IDOf(r.Name) && id != r.BlockHash && id != cli.Count(r.Height))
 	})
 	switch len(found) {
 	case 0:
@@ -163,7 +163,7 @@ stops.`,
   frostfed pool correct 930966 owners.csv
   frostfed pool correct 930966 --withdraw`,
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
-			if hasFile := len(args) == 2; hasFile == (remove || withdraw) || remove && withdraw {
+			if hasFile := len(args) == 2; hasFile == (remove || withdraw) || (remove && withdraw) {
 				return cli.Usage(errors.New("give exactly one of FILE, --remove and --withdraw"), "")
 			}
 			r, err := findReward(ctx, c, args[0])
@@ -207,7 +207,7 @@ func correctReward(ctx context.Context, c cli.MemberClient, request *pb.CorrectR
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	r, err := c.CorrectReward(ctx, request)
-	if cli.HasReason(err, pb.ErrorInfo_REASON_OUTCOME_UNKNOWN) || err != nil && ctx.Err() != nil {
+	if cli.HasReason(err, pb.ErrorInfo_REASON_OUTCOME_UNKNOWN) || (err != nil && ctx.Err() != nil) {
 		return nil, cli.Fail(cli.ExitUnknown, errors.New("the vote is not decided yet"),
 			fmt.Sprintf("see who has voted with 'frostfed pool rewards %s'", cli.IDOf(request.Name)))
 	}

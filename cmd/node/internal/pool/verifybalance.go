@@ -142,7 +142,7 @@ func newBalanceView(r *pool.Report, position *watchtower.Position) balanceView {
 	v.Threshold, _ = pool.Threshold(r.Account, v.FeeRate)
 	for _, u := range r.UTXOs {
 		isExpected := u.Entry.Height == 0
-		if u.Err == nil && (isExpected || u.Table == pool.Passed && u.Amount == 0) {
+		if u.Err == nil && (isExpected || (u.Table == pool.Passed && u.Amount == 0)) {
 			continue
 		}
 		state := u.Entry.State.String()

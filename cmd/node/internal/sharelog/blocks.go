@@ -28,7 +28,7 @@ func (c *Counter) followChain(ctx context.Context) error {
 			if err != nil && !errors.Is(err, chain.ErrNotFound) {
 				return fmt.Errorf("%w: %w", errNode, err)
 			}
-			hash, isSameChain = found, isSameChain || err == nil && found == hash
+			hash, isSameChain = found, isSameChain || (err == nil && found == hash)
 		}
 		blocks[f.Height] = hash
 	}

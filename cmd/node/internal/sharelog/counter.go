@@ -133,7 +133,8 @@ func (c *Counter) poll(ctx context.Context) error {
 	if len(c.changed) == 0 {
 		problem = cmp.Or(problem, c.saveListed())
 	}
-	if v.Problem = public(problem); ctx.Err() == nil {
+	v.Problem = public(problem)
+	if ctx.Err() == nil {
 		c.shown.Store(&v)
 	}
 	return problem

@@ -323,7 +323,8 @@ func TestLongLinesNeitherStopNorSkewTheCount(t *testing.T) {
 		for len(threads) > 0 {
 			i := random.IntN(len(threads))
 			r.write(round, threads[i][0])
-			if threads[i] = threads[i][1:]; len(threads[i]) == 0 {
+			threads[i] = threads[i][1:]
+			if len(threads[i]) == 0 {
 				threads = slices.Delete(threads, i, i+1)
 			}
 			check(r.survey(t.Context()))
@@ -452,7 +453,8 @@ func TestOldFilesAndLoginsAreForgottenButAnswersStay(t *testing.T) {
 	}
 	r.wantError(hashOf(2), "was deleted, and a window reaches back")
 	r.cfg.Window = 9
-	if r.restart(); len(r.files) != 1 {
+	r.restart()
+	if len(r.files) != 1 {
 		t.Errorf("the database has %d files, want 1", len(r.files))
 	}
 	r.wantError(hashOf(4), "was deleted, and a window reaches back")
@@ -482,7 +484,8 @@ func TestBlockThatEntersTheChainBelowTheTipIsAnswered(t *testing.T) {
 	r.best[2], r.best[3] = hashOf(200), hashOf(201)
 	r.wantWeights(hashOf(0), plainWeights(1))
 	r.calls = 0
-	if check(r.poll(t.Context())); r.calls != 1 {
+	check(r.poll(t.Context()))
+	if r.calls != 1 {
 		t.Errorf("an idle poll has asked the node %d times, want once", r.calls)
 	}
 }

@@ -84,7 +84,8 @@ func (c *Counter) list() error {
 	c.bounds.Deleted = slices.MaxFunc(append(deleted, c.bounds.Deleted), job.compare)
 	c.files, c.listed = make([]*logFile, len(jobs)), time.Now()
 	for i, j := range jobs {
-		if c.files[i] = known[j]; c.files[i] == nil {
+		c.files[i] = known[j]
+		if c.files[i] == nil {
 			c.files[i] = &logFile{job: j}
 			c.changed[j] = c.files[i]
 		}

@@ -33,7 +33,7 @@ func TestOnlyASurveyVisitsOldFiles(t *testing.T) {
 		check(os.Truncate(r.path(0), 1))
 		c.event(r)
 		err := r.poll(t.Context())
-		if (err != nil) != c.isSurvey || err != nil && !strings.Contains(err.Error(), "was truncated") {
+		if (err != nil) != c.isSurvey || (err != nil && !strings.Contains(err.Error(), "was truncated")) {
 			t.Errorf("after %s: %v; want a survey: %t", name, err, c.isSurvey)
 		}
 		if got := r.shown.Load().Filled; got != jobs+c.shares {

@@ -104,7 +104,8 @@ func (c *Counter) describeWindow(v *view) {
 	addresses := make(map[string]string, len(c.window.sums))
 	for login, work := range c.window.sums {
 		address, percent := c.payee(login), 100*float64(work)/total
-		if addresses[login] = address; address != "" {
+		addresses[login] = address
+		if address != "" {
 			miners[address] += percent
 		} else {
 			unpaid[cmp.Or(loginText(login), "(unreadable)")] += percent

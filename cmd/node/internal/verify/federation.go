@@ -118,7 +118,8 @@ func newHistoryResult(charter *membership.Charter, h *verify.History) historyRes
 		Committee: d.Committee, TreasuryKey: hex.EncodeToString(d.Key[:]), ReserveSat: int64(last.Reserve),
 		TipHeight: h.Tip.Height, TipHash: h.Tip.Hash.String(),
 	}
-	if r.Closed = d.IsLast(); r.Closed {
+	r.Closed = d.IsLast()
+	if r.Closed {
 		r.ReserveSat = 0
 	}
 	for _, m := range d.Members {

@@ -66,7 +66,8 @@ func (g Group) Summary() string {
 		if tag := gitHeader.FindSubmatch(f.GitObject); tag != nil {
 			return fmt.Sprintf("%s %+.80q", text, tag[1])
 		}
-		if claims[f.Name] = append(claims[f.Name], r); f.Name != "" && len(claims[f.Name]) == 1 {
+		claims[f.Name] = append(claims[f.Name], r)
+		if f.Name != "" && len(claims[f.Name]) == 1 {
 			names = append(names, f.Name)
 		}
 	}

@@ -23,7 +23,8 @@ func TestMain(m *testing.M) {
 		os.Exit(m.Run())
 	}
 	durable.Step = func() {
-		if step--; step == 0 {
+		step--
+		if step == 0 {
 			syscall.Kill(os.Getpid(), syscall.SIGKILL)
 			select {}
 		}

@@ -132,7 +132,9 @@ func TestForgedAgeDoesNotKeepNewKeysOrBondsOffTheDisk(t *testing.T) {
 	for original, name := range map[string]string{"older.json": Name, "recovery.json": BehindName} {
 		dir, copyPath := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
 		_, forged := load(t, original)
-		forged.Committee, forged.Serial, forged.Bonds.States = 1000, 1000, nil
+		forged.Committee = 1000
+		forged.Serial = 1000
+		forged.Bonds.States = nil
 		save(t, dir, copyPath, forged)
 		save(t, dir, copyPath, genuine)
 		wantContent(t, filepath.Join(dir, name), text, "the genuine file")
@@ -147,7 +149,8 @@ func TestMemberThatHasCaughtUpIsNotBehind(t *testing.T) {
 	_, older := load(t, "older.json")
 	_, newer := load(t, "recovery.json")
 	for i, file := range []*recovery.File{newer, older, newer} {
-		if save(t, dir, copyPath, file); IsBehind(dir) != (file == older) {
+		save(t, dir, copyPath, file)
+		if IsBehind(dir) != (file == older) {
 			t.Errorf("after save %d: IsBehind = %t, want the opposite", i, IsBehind(dir))
 		}
 	}
