@@ -51,6 +51,7 @@ func Derive(seed []byte, epoch uint32) (*Keys, error) {
 	if len(seed) != SeedSize || allZero(seed) {
 		return nil, ErrSeed
 	}
+
 	k := new(Keys)
 	id, err := expand(seed, "identity")
 	if err != nil {
@@ -58,12 +59,14 @@ func Derive(seed []byte, epoch uint32) (*Keys, error) {
 	}
 	k.Identity = ed25519.NewKeyFromSeed(id)
 	clear(id)
+
 	if k.Host, err = deriveScalar(seed, "host/"+strconv.FormatUint(uint64(epoch), 10)); err != nil {
 		return nil, err
 	}
 	if k.Bond, err = deriveScalar(seed, "bond"); err != nil {
 		return nil, err
 	}
+
 	overlay, err := expand(seed, "overlay")
 	if err != nil {
 		return nil, err

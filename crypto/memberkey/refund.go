@@ -24,5 +24,6 @@ func (k *Keys) SignRefundAddress(address string, aux [32]byte) (RefundAddress, e
 // IsSignedBy reports whether the owner of an x-only bond key has signed the address.
 func (r RefundAddress) IsSignedBy(bondKey [32]byte) bool {
 	digest := Hash(tagRefund, []byte(r.Address))
-	return Verify(append([]byte{2}, bondKey[:]...), digest[:], r.Signature[:])
+	compressed := append([]byte{2}, bondKey[:]...) // Verify ignores the parity in the first byte
+	return Verify(compressed, digest[:], r.Signature[:])
 }

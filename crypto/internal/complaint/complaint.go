@@ -16,9 +16,10 @@ var tag = secp.NewTag("frostfed/v1/complaint")
 
 // Size is the length of a complaint in bytes: complainant (4), accused (4), S
 // (33), proof (64).
-const Size = head + 33 + 64
+const Size = partiesSize + secp.PointSize + 64
 
-const head = 4 + 4
+// partiesSize is the length of the two IDs with which a complaint begins.
+const partiesSize = 4 + 4
 
 // message returns H[frostfed/v1/complaint](session || b4(j) || b4(i)).
 func message(session [32]byte, complainant, accused int) [32]byte {
@@ -49,7 +50,7 @@ func Parties(n int, complaint []byte) (complainant, accused int, ok bool) {
 	if len(complaint) != Size {
 		return 0, 0, false
 	}
-	// Compared as uint32: an int would be negative on 32-bit machines.
+	// The IDs are compared as uint32, because a large ID would become a negative int on a 32-bit machine.
 	j, i := binary.BigEndian.Uint32(complaint), binary.BigEndian.Uint32(complaint[4:])
 	if j >= uint32(n) || i >= uint32(n) || i == j {
 		return 0, 0, false
@@ -60,11 +61,13 @@ func Parties(n int, complaint []byte) (complainant, accused int, ok bool) {
 // Open returns the Diffie-Hellman key that a complaint reveals. The complaint must have passed Parties. ok is false if
 // the proof is invalid for the complainant's host key and the accused's nonce.
 func Open(session [32]byte, complaint []byte, host, nonce secp.Point) (key [32]byte, ok bool) {
-	shared, err := secp.ParsePoint(complaint[head : head+33])
+	shared, err := secp.ParsePoint(complaint[partiesSize : partiesSize+secp.PointSize])
 	if err != nil {
 		return key, false
 	}
+
 	j, i := binary.BigEndian.Uint32(complaint), binary.BigEndian.Uint32(complaint[4:])
 	msg := message(session, int(j), int(i))
-	return secp.RevealedECDH(shared), secp.DLEQVerify(host, nonce, shared, complaint[head+33:], &msg)
+	proof := complaint[partiesSize+secp.PointSize:]
+	return secp.RevealedECDH(shared), secp.DLEQVerify(host, nonce, shared, proof, &msg)
 }

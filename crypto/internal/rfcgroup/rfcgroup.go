@@ -22,10 +22,10 @@ type Group struct {
 
 // Groups lists the groups by the number of their ciphersuite. No ciphersuite has the number 0.
 var Groups = [...]Group{
-	1: {ecc.Edwards25519Sha512, "ed25519", 32},
-	2: {ecc.Ristretto255Sha512, "ristretto255", 32},
-	3: {ecc.P256Sha256, "p256", 33},
-	4: {ecc.Secp256k1Sha256, "secp256k1", 33},
+	1: {Group: ecc.Edwards25519Sha512, Name: "ed25519", ElementSize: 32},
+	2: {Group: ecc.Ristretto255Sha512, Name: "ristretto255", ElementSize: 32},
+	3: {Group: ecc.P256Sha256, Name: "p256", ElementSize: 33},
+	4: {Group: ecc.Secp256k1Sha256, Name: "secp256k1", ElementSize: 33},
 }
 
 var (
@@ -37,11 +37,19 @@ var (
 // and points of Ed25519 outside the group, under which single and batch verification can disagree.
 func (g Group) Element(b []byte) (*ecc.Element, error) {
 	e := g.NewElement()
-	if len(b) != g.ElementSize || e.Decode(b) != nil || e.IsIdentity() || !bytes.Equal(e.Encode(), b) {
+	if len(b) != g.ElementSize {
 		return nil, errElement
 	}
+	if err := e.Decode(b); err != nil {
+		return nil, errElement
+	}
+	if e.IsIdentity() || !bytes.Equal(e.Encode(), b) {
+		return nil, errElement
+	}
+
 	if g.Group == ecc.Edwards25519Sha512 {
-		// (q-1)*P = -P exactly if q*P = O. The scalar q itself would be 0.
+		// P is in the group of order q exactly if q*P = O. As a scalar, q would be reduced to 0, so this checks
+		// the equivalent (q-1)*P = -P.
 		if !e.Copy().Multiply(g.NewScalar().MinusOne()).Equal(e.Copy().Negate()) {
 			return nil, errElement
 		}
@@ -69,7 +77,13 @@ func (g Group) Encode(e *ecc.Element) []byte {
 // Scalar decodes a scalar below the group order. It may be zero.
 func (g Group) Scalar(b []byte) (*ecc.Scalar, error) {
 	x := g.NewScalar()
-	if len(b) != ScalarSize || x.Decode(b) != nil || subtle.ConstantTimeCompare(x.Encode(), b) != 1 {
+	if len(b) != ScalarSize {
+		return nil, errScalar
+	}
+	if err := x.Decode(b); err != nil {
+		return nil, errScalar
+	}
+	if subtle.ConstantTimeCompare(x.Encode(), b) != 1 {
 		return nil, errScalar
 	}
 	return x, nil

@@ -27,11 +27,15 @@ func (s Schnorr) VerifyBatch(items []BatchItem) bool {
 		}
 		return true
 	}
+
 	seed, es, ok := s.batchSeed(items)
 	if !ok {
 		return false
 	}
-	ks, ps := make([]Scalar, 0, 2*len(items)), make([]Point, 0, 2*len(items))
+
+	// ks and ps collect the terms of the equation's right side, and sum is the factor of G on its left side.
+	ks := make([]Scalar, 0, 2*len(items))
+	ps := make([]Point, 0, 2*len(items))
 	var sum Scalar
 	var key int // the index of the current key's term in ks and ps
 	for i, it := range items {
@@ -43,15 +47,19 @@ func (s Schnorr) VerifyBatch(items []BatchItem) bool {
 		if err != nil {
 			return false
 		}
+
 		a := batchCoefficient(&seed, i)
 		sum = sum.Add(a.Mul(z))
 		if i == 0 || !it.Pubkey.Equal(items[i-1].Pubkey) { // consecutive items with the same key share a term
 			key = len(ks)
-			ks, ps = append(ks, Scalar{}), append(ps, it.Pubkey.NegIf(it.Pubkey.HasOddY()))
+			ks = append(ks, Scalar{})
+			ps = append(ps, it.Pubkey.NegIf(it.Pubkey.HasOddY()))
 		}
 		ks[key] = ks[key].Add(a.Mul(es[i]))
-		ks, ps = append(ks, a), append(ps, nonce)
+		ks = append(ks, a)
+		ps = append(ps, nonce)
 	}
+
 	return MultiMulVartime(ks, ps).Equal(BaseMulVartime(sum))
 }
 
@@ -82,6 +90,6 @@ func batchCoefficient(seed *[32]byte, i int) Scalar {
 	var n [4]byte
 	binary.BigEndian.PutUint32(n[:], uint32(i))
 	h := batchTag.Hash(seed[:], n[:])
-	clear(h[:16])
+	clear(h[:16]) // leaves the low 128 bits
 	return ReduceScalar(h)
 }

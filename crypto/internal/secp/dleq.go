@@ -34,18 +34,21 @@ func dleqProve(a Scalar, B Point, aux [32]byte, m *[32]byte, G Point) (proof [64
 		return proof, A, C, ErrDLEQ
 	}
 	A, C = secretMul(a, G), secretMul(a, B)
+
 	masked := a.Bytes()
 	defer clear(masked[:])
 	mask := dleqAux.Hash(aux[:])
 	for i := range masked {
 		masked[i] ^= mask[i]
 	}
+
 	encA, encC := A.Bytes(), C.Bytes()
 	k := ReduceScalar(dleqNonce.Hash(masked[:], encA[:], encC[:], optional(m)))
 	defer k.Wipe()
 	if k.IsZero() {
 		return proof, Point{}, Point{}, ErrDLEQ
 	}
+
 	e := dleqHash(A, B, C, G, secretMul(k, G), secretMul(k, B), m)
 	s := Declassify(k.Add(ReduceScalar(e).Mul(a))).Bytes()
 	copy(proof[:32], e[:])
@@ -57,13 +60,17 @@ func dleqProve(a Scalar, B Point, aux [32]byte, m *[32]byte, G Point) (proof [64
 }
 
 func dleqVerify(A, B, C Point, proof []byte, m *[32]byte, G Point) bool {
-	if len(proof) != 64 || A.IsInfinity() || B.IsInfinity() || C.IsInfinity() || G.IsInfinity() {
+	if len(proof) != 64 {
+		return false
+	}
+	if A.IsInfinity() || B.IsInfinity() || C.IsInfinity() || G.IsInfinity() {
 		return false
 	}
 	s, err := ParseScalar(proof[32:])
 	if err != nil {
 		return false
 	}
+
 	// e is compared as unreduced bytes, and is reduced only for the multiplication. Each proof therefore has exactly
 	// one encoding.
 	minusE := ReduceScalar([32]byte(proof[:32])).Neg()

@@ -13,6 +13,7 @@ var ErrPoint = errors.New("invalid point")
 // PointSize is the length of a compressed point.
 const PointSize = 33
 
+// The first byte of a compressed point gives the parity of y.
 const (
 	evenY = 0x02
 	oddY  = 0x03

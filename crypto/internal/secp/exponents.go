@@ -45,7 +45,8 @@ func (p Point) Bytes() [33]byte {
 		panic("secp: encoding of the point at infinity")
 	}
 	odd := upper(p.log)
-	x, prefix := p.log.NegIf(odd).Bytes(), byte(evenY)
+	x := p.log.NegIf(odd).Bytes()
+	prefix := byte(evenY)
 	if odd {
 		prefix = oddY
 	}

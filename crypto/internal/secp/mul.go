@@ -42,18 +42,23 @@ func DoubleMulVartime(a, b Scalar, p Point) Point {
 
 // MultiMulVartime returns the sum of ks[i]*ps[i] over public data; O for none.
 // It panics if the lengths differ.
-func MultiMulVartime(ks []Scalar, ps []Point) (sum Point) {
+func MultiMulVartime(ks []Scalar, ps []Point) Point {
 	if len(ks) != len(ps) {
 		panic("secp: numbers of scalars and points differ")
 	}
+
+	var sum Point
 	for len(ks) > 0 {
 		n := min(len(ks), maxTerms)
-		scalars, points := make([]*voi.Scalar, n), make([]*voi.Point, n)
+		scalars := make([]*voi.Scalar, n)
+		points := make([]*voi.Point, n)
 		for i := range n {
-			scalars[i], points[i] = &ks[i].v, ps[i].library()
+			scalars[i] = &ks[i].v
+			points[i] = ps[i].library()
 		}
 		sum = sum.Add(wrap(new(voi.Point).MultiScalarMultVartime(scalars, points)))
-		ks, ps = ks[n:], ps[n:]
+		ks = ks[n:]
+		ps = ps[n:]
 	}
 	return sum
 }

@@ -34,7 +34,7 @@ func ParsePoint(b []byte) (Point, error) {
 	if _, err := v.SetCompressedBytes(b); err != nil {
 		return Point{}, ErrPoint
 	}
-	return Point{v, true, [PointSize]byte(b)}, nil
+	return Point{v: v, finite: true, enc: [PointSize]byte(b)}, nil
 }
 
 // Add returns p + q, for all inputs.
@@ -45,7 +45,7 @@ func (p Point) NegIf(cond bool) Point {
 	if cond && p.finite {
 		p.v.Negate(&p.v)
 		if p.enc[0] != 0 {
-			p.enc[0] ^= evenY ^ oddY
+			p.enc[0] ^= evenY ^ oddY // -p has the same x, and y of the other parity
 		}
 	}
 	return p

@@ -30,13 +30,14 @@ func ParseScalar(b []byte) (Scalar, error) {
 	if len(b) != ScalarSize {
 		return s, ErrScalar
 	}
-	if _, overflow := s.v.SetBytes((*[ScalarSize]byte)(b)); Declassify(overflow) == 1 {
+	_, overflow := s.v.SetBytes((*[ScalarSize]byte)(b))
+	if Declassify(overflow) == 1 {
 		return Scalar{}, ErrScalar
 	}
 	return s, nil
 }
 
-// ParseScalarNonZero is ParseScalar that refuses 0: secret keys and nonces.
+// ParseScalarNonZero is like ParseScalar, but also refuses 0, which is not a valid secret key or nonce.
 func ParseScalarNonZero(b []byte) (Scalar, error) {
 	s, err := ParseScalar(b)
 	if err == nil && s.IsZero() {

@@ -16,7 +16,11 @@ type Schnorr struct{ aux, nonce, challenge Tag }
 // NewSchnorr returns the scheme whose tags are prefix+"/aux", "/nonce" and
 // "/challenge".
 func NewSchnorr(prefix string) Schnorr {
-	return Schnorr{NewTag(prefix + "/aux"), NewTag(prefix + "/nonce"), NewTag(prefix + "/challenge")}
+	return Schnorr{
+		aux:       NewTag(prefix + "/aux"),
+		nonce:     NewTag(prefix + "/nonce"),
+		challenge: NewTag(prefix + "/challenge"),
+	}
 }
 
 // BIP340 is the scheme of Taproot.
@@ -36,9 +40,11 @@ func (s Schnorr) SignAs(pubkey Point, seckey Scalar, msg []byte, aux [32]byte) (
 	if seckey.IsZero() || pubkey.IsInfinity() {
 		return sig, ErrSign
 	}
+
 	pub := pubkey.Bytes()
 	d := seckey.NegIf(pub[0] == oddY)
 	defer d.Wipe()
+
 	masked := d.Bytes()
 	defer clear(masked[:])
 	mask := s.aux.Hash(aux[:])
@@ -50,12 +56,15 @@ func (s Schnorr) SignAs(pubkey Point, seckey Scalar, msg []byte, aux [32]byte) (
 	if k.IsZero() {
 		return sig, ErrSign
 	}
+
 	r := SecretBaseMul(k).Bytes()
 	k = k.NegIf(r[0] == oddY)
 	e := ReduceScalar(s.challenge.Hash(r[1:], pub[1:], msg))
 	copy(sig[:32], r[1:])
 	z := Declassify(k.Add(e.Mul(d))).Bytes()
 	copy(sig[32:], z[:])
+
+	// A miscomputed signature could reveal the secret key, so it is never returned.
 	if !s.VerifyPoint(pubkey, msg, sig[:]) {
 		return [64]byte{}, ErrSign
 	}
@@ -79,6 +88,7 @@ func (s Schnorr) VerifyPoint(pubkey Point, msg, sig []byte) bool {
 	return s.verify(pubkey.NegIf(enc[0] == oddY), enc[1:], msg, sig)
 }
 
+// verify checks a signature under the key with even y whose x coordinate is x.
 func (s Schnorr) verify(even Point, x, msg, sig []byte) bool {
 	z, e, ok := s.parse(x, msg, sig)
 	return ok && isNonce(DoubleMulVartime(z, e.Neg(), even), sig)

@@ -55,10 +55,13 @@ func publish(v *voi.Point) Point {
 	if len(b) == voi.IdentityPointSize {
 		return Point{}
 	}
+
 	xy := Declassify([64]byte(b[1:]))
 	affine, err := voi.NewPointFromCoords((*[32]byte)(xy[:32]), (*[32]byte)(xy[32:]))
 	if err != nil {
 		panic("secp: a product is not on the curve")
 	}
-	return Point{*affine, true, [PointSize]byte(append([]byte{evenY | xy[63]&1}, xy[:32]...))}
+	prefix := evenY | xy[63]&1 // the last bit of y is its parity
+	enc := [PointSize]byte(append([]byte{prefix}, xy[:32]...))
+	return Point{v: *affine, finite: true, enc: enc}
 }

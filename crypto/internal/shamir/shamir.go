@@ -21,6 +21,7 @@ func Lagrange(ids []int) []secp.Scalar {
 		all.mul(X(id))
 	}
 	num := all.value()
+
 	out := make([]secp.Scalar, len(ids))
 	for i, id := range ids {
 		den := newProduct()
@@ -32,6 +33,7 @@ func Lagrange(ids []int) []secp.Scalar {
 		}
 		out[i] = den.value()
 	}
+
 	invertAll(out)
 	for i := range out {
 		out[i] = out[i].Mul(num)
@@ -69,7 +71,8 @@ func newProduct() product { return product{scalar: secp.ScalarFromUint(1), word:
 
 func (p *product) mul(f int) {
 	if f < 0 {
-		f, p.neg = -f, !p.neg
+		f = -f
+		p.neg = !p.neg
 	}
 	hi, lo := bits.Mul64(p.word, uint64(f))
 	if hi != 0 {
@@ -89,14 +92,19 @@ func invertAll(s []secp.Scalar) {
 	if len(s) == 0 {
 		return
 	}
-	prefix := make([]secp.Scalar, len(s))
+
+	prefix := make([]secp.Scalar, len(s)) // prefix[i] is the product of s[:i]
 	acc := secp.ScalarFromUint(1)
 	for i := range s {
 		prefix[i] = acc
 		acc = acc.Mul(s[i])
 	}
+
+	// At the start of each step, acc is the inverse of the product of s[:i+1].
 	acc = acc.InverseVartime()
 	for i := len(s) - 1; i >= 0; i-- {
-		s[i], acc = acc.Mul(prefix[i]), acc.Mul(s[i])
+		inverse := acc.Mul(prefix[i])
+		acc = acc.Mul(s[i])
+		s[i] = inverse
 	}
 }

@@ -42,7 +42,7 @@ var operations = []namedCase{
 var controls = []namedCase{
 	{"secret table index", func() { sink[0] = table[secret()[0]] }},
 	{"secret in a Vartime function", func() { secp.MulVartime(secretScalar(), publicPoint()) }},
-	{"secret in a Point", func() { _, _ = secp.LiftX(secret()) }},
+	{"secret in a Point", func() { _, _ = secp.LiftX(secret()) }}, // it leaks whether or not it succeeds
 	// The remaining controls show that results which must stay secret are still tracked.
 	{"branch on an ECDH key", func() { branchOn(secp.ECDH(secretScalar(), publicPoint())[0]) }},
 	{"branch on a host key", func() { branchOn(newHostKey().Secret()[0]) }},
@@ -105,6 +105,7 @@ func deal() *ceremony {
 		check(err)
 		publicKeys = append(publicKeys, public[:])
 	}
+
 	var err error
 	c.params, err = chilldkg.NewSessionParams(publicKeys, 2)
 	check(err)
@@ -135,6 +136,7 @@ func generateKey() (outputs []*chilldkg.Output) {
 		check(err)
 		recoveryData = append(recoveryData, sig[:]...)
 	}
+
 	for _, key := range c.hostKeys {
 		output, _, err := chilldkg.Recover(key, recoveryData)
 		check(err)
@@ -152,11 +154,13 @@ func complain() {
 	check(err)
 	c.dealings[1], err = swapped.Deal(c.hostKeys[1], c.session, secret())
 	check(err)
+
 	round := c.combine()
 	_, err = round.Certify(c.hostKeys[0], c.dealings[0], secret())
 	if bad, ok := errors.AsType[*chilldkg.BadSharesError](err); !ok || !slices.Equal(bad.Dealers, []int{1}) {
 		log.Fatalf("Certify with a bad share returned %v, want a BadSharesError that names participant 1", err)
 	}
+
 	_, err = round.Complain(c.hostKeys[0], 1, secret())
 	check(err)
 	if _, err := round.Complain(c.hostKeys[0], 2, secret()); !errors.Is(err, chilldkg.ErrShareValid) {
@@ -174,12 +178,14 @@ func newNonce(share []byte) (*bip445.SecNonce, bip445.PubNonce) {
 func sign(outputs []*chilldkg.Output) {
 	info := bip445.ThresholdInfo{T: outputs[0].T, ThreshPK: outputs[0].ThreshPK}
 	ids := make([]int, len(outputs))
-	secnonces, pubnonces := make([]*bip445.SecNonce, len(outputs)), make([]bip445.PubNonce, len(outputs))
+	secnonces := make([]*bip445.SecNonce, len(outputs))
+	pubnonces := make([]bip445.PubNonce, len(outputs))
 	for id, output := range outputs {
 		ids[id] = id
 		info.PubShares = append(info.PubShares, output.PubShares[id][:])
 		secnonces[id], pubnonces[id] = newNonce(output.SecShare.Bytes())
 	}
+
 	group, err := bip445.NewGroup(info)
 	check(err)
 	set, err := group.SignerSet(ids)
@@ -188,6 +194,7 @@ func sign(outputs []*chilldkg.Output) {
 	check(err)
 	session, err := bip445.NewSession(set, key, bip445.NonceAgg(pubnonces), []byte("message"))
 	check(err)
+
 	partials := make([][bip445.PartialSigSize]byte, len(outputs))
 	for id, output := range outputs {
 		signer, err := bip445.NewSigner(id, output.SecShare.Bytes())

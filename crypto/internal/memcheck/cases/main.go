@@ -43,7 +43,10 @@ func main() {
 //go:noinline
 func growStack(i int) byte {
 	var a, b, c, d [120 << 10]byte // each small enough to stay on the stack
-	a[i], b[i], c[i], d[i] = 1, 1, 1, 1
+	a[i] = 1
+	b[i] = 1
+	c[i] = 1
+	d[i] = 1
 	return a[i/2] + b[i/2] + c[i/2] + d[i/2]
 }
 

@@ -13,7 +13,8 @@ import (
 
 // dealShares has two members of a 2-of-3 key deal to two receivers. With spoil, the second dealer cheats receiver 0.
 func dealShares(spoil bool) (session *reshare.Session, dealings []*reshare.Dealing, receiver []byte) {
-	outputs, hostKeys := generateKey(), [][]byte{secret(), secret()}
+	outputs := generateKey()
+	hostKeys := [][]byte{secret(), secret()}
 	key, _ := reshare.FromChillDKG(outputs[0])
 	params := reshare.Params{OldThreshold: 2, Keys: []reshare.Key{key}, NewThreshold: 2}
 	for _, hostKey := range hostKeys {
@@ -23,6 +24,7 @@ func dealShares(spoil bool) (session *reshare.Session, dealings []*reshare.Deali
 	}
 	session, err := reshare.NewSession(params)
 	check(err)
+
 	for dealer, hostKey := range hostKeys {
 		_, share := reshare.FromChillDKG(outputs[dealer])
 		encoded, err := session.Deal(dealer, hostKey, [][]byte{share})
