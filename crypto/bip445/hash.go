@@ -53,18 +53,24 @@ func maskSecret(secret, rand *[32]byte) [32]byte {
 //
 // b1, b4 and b8 are the length of the next field, in 1, 4 and 8 bytes.
 func nonceInput(r *[32]byte, in *NonceInput) []byte {
-	buf := make([]byte, 0, 32+5+34+33+9+len(in.Msg)+4+len(in.Extra)+1)
+	// The capacity suffices for all fields and the last byte. A buffer that grew would leave behind a copy of the
+	// secret r, which the caller could not clear.
+	const maxFixedSize = 32 + (1 + 4) + (1 + PubShareSize) + (1 + 32) + (1 + 8) + 4
+	buf := make([]byte, 0, maxFixedSize+len(in.Msg)+len(in.Extra)+1)
 	buf = append(buf, r[:]...)
+
 	if in.SignerID == nil {
 		buf = append(buf, 0)
 	} else {
 		buf = append(buf, 4)
 		buf = binary.BigEndian.AppendUint32(buf, uint32(*in.SignerID))
 	}
+
 	buf = append(buf, byte(len(in.PubShare)))
 	buf = append(buf, in.PubShare...)
 	buf = append(buf, byte(len(in.XonlyPK)))
 	buf = append(buf, in.XonlyPK...)
+
 	if in.Msg == nil {
 		buf = append(buf, 0)
 	} else {
@@ -72,6 +78,7 @@ func nonceInput(r *[32]byte, in *NonceInput) []byte {
 		buf = binary.BigEndian.AppendUint64(buf, uint64(len(in.Msg)))
 		buf = append(buf, in.Msg...)
 	}
+
 	buf = binary.BigEndian.AppendUint32(buf, uint32(len(in.Extra)))
 	return append(buf, in.Extra...)
 }

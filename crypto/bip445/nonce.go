@@ -18,7 +18,8 @@ type secretNonce struct {
 	pub PubNonce
 }
 
-// take returns the secret nonces and wipes the stored copy.
+// take returns the secret nonces and wipes the stored copy, so that a second call returns ErrNonceUsed. This enforces
+// that a nonce signs only once.
 func (n *SecNonce) take() (k1, k2 secp.Scalar, pub *PubNonce, err error) {
 	if n == nil || n.secret == nil {
 		return k1, k2, nil, ErrNonceUsed
@@ -57,7 +58,7 @@ func ParsePubNonce(b []byte) (PubNonce, error) {
 	}
 	for i := range n.r {
 		var err error
-		if n.r[i], err = secp.ParsePoint(b[33*i : 33*i+33]); err != nil {
+		if n.r[i], err = secp.ParsePoint(b[secp.PointSize*i:][:secp.PointSize]); err != nil {
 			return PubNonce{}, &ContributionError{Coordinator, ContribPubNonce}
 		}
 	}
@@ -97,7 +98,7 @@ func ParseAggNonce(b []byte) (AggNonce, error) {
 		return AggNonce{}, &ContributionError{Coordinator, ContribAggNonce}
 	}
 	for i := range a.r {
-		p, err := secp.ParsePointOrInfinity(b[33*i : 33*i+33])
+		p, err := secp.ParsePointOrInfinity(b[secp.PointSize*i:][:secp.PointSize])
 		if err != nil {
 			return AggNonce{}, &ContributionError{Coordinator, ContribAggNonce}
 		}
@@ -115,7 +116,7 @@ func NonceAgg(nonces []PubNonce) AggNonce {
 			a.r[i] = a.r[i].Add(nonces[j].r[i])
 		}
 		enc := a.r[i].BytesOrInfinity()
-		copy(a.enc[33*i:], enc[:])
+		copy(a.enc[secp.PointSize*i:], enc[:])
 	}
 	return a
 }
@@ -132,14 +133,16 @@ type NonceInput struct {
 }
 
 func (in *NonceInput) check() error {
-	switch {
-	case in.SignerID != nil && (*in.SignerID < 0 || *in.SignerID >= MaxParticipants):
+	if in.SignerID != nil && (*in.SignerID < 0 || *in.SignerID >= MaxParticipants) {
 		return precondition("signer id out of range")
-	case in.PubShare != nil && len(in.PubShare) != PubShareSize:
+	}
+	if in.PubShare != nil && len(in.PubShare) != PubShareSize {
 		return precondition("public share is not 33 bytes")
-	case in.XonlyPK != nil && len(in.XonlyPK) != 32:
+	}
+	if in.XonlyPK != nil && len(in.XonlyPK) != 32 {
 		return precondition("x-only key is not 32 bytes")
-	case uint64(len(in.Extra)) > math.MaxUint32:
+	}
+	if uint64(len(in.Extra)) > math.MaxUint32 {
 		return precondition("extra input is too long")
 	}
 	return nil
@@ -151,6 +154,7 @@ func NonceGen(rand io.Reader, in NonceInput) (*SecNonce, PubNonce, error) {
 	if err := in.check(); err != nil {
 		return nil, PubNonce{}, err
 	}
+
 	var r [32]byte
 	defer clear(r[:])
 	if _, err := io.ReadFull(rand, r[:]); err != nil {
@@ -166,9 +170,10 @@ func NonceGen(rand io.Reader, in NonceInput) (*SecNonce, PubNonce, error) {
 		defer clear(b[:])
 		r = maskSecret(&b, &r)
 	}
+
 	input := nonceInput(&r, &in)
 	n := newSecNonce(nonceScalar(input, 0), nonceScalar(input, 1))
-	clear(input[:cap(input)])
+	clear(input[:cap(input)]) // nonceScalar has also written to the spare capacity
 	if n == nil {
 		return nil, PubNonce{}, precondition("nonce is zero") // probability 2^-255
 	}
@@ -184,7 +189,7 @@ func newSecNonce(k1, k2 secp.Scalar) *SecNonce {
 	for i := range s.k {
 		s.pub.r[i] = secp.SecretBaseMul(s.k[i])
 		enc := s.pub.r[i].Bytes()
-		copy(s.pub.enc[33*i:], enc[:])
+		copy(s.pub.enc[secp.PointSize*i:], enc[:])
 	}
 	return &SecNonce{s}
 }

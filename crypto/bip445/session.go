@@ -8,9 +8,10 @@ type Session struct {
 	set  *SignerSet
 	key  TweakCtx
 	msg  []byte
-	b, e secp.Scalar
-	r    [32]byte // x(R)
-	oddR bool
+	b    secp.Scalar // the nonce coefficient
+	e    secp.Scalar // the challenge of BIP 340
+	r    [32]byte    // x(R), where R is the nonce of the final signature
+	oddR bool        // whether y(R) is odd
 }
 
 // NewSession computes the values of a session. key must derive from the threshold key of set. msg can have any length.
@@ -22,16 +23,20 @@ func NewSession(set *SignerSet, key TweakCtx, aggnonce AggNonce, msg []byte) (Se
 	if key.base != set.threshPK {
 		return Session{}, precondition("tweak context belongs to another threshold public key")
 	}
+
 	s := Session{set: set, key: key, msg: msg}
 	xonly := key.XonlyPK()
 	s.b = nonceCoef(set.encoded, &aggnonce.enc, &xonly, msg)
+
 	// R = R1 + b·R2
 	r := aggnonce.r[0].Add(secp.MulVartime(s.b, aggnonce.r[1]))
 	if r.IsInfinity() {
 		r = secp.Generator()
 	}
+
 	enc := r.Bytes()
-	s.r, s.oddR = [32]byte(enc[1:]), enc[0]&1 == 1
+	s.r = [32]byte(enc[1:])
+	s.oddR = enc[0]&1 == 1
 	s.e = challenge(&s.r, &xonly, msg)
 	if s.b.IsZero() || s.e.IsZero() {
 		return Session{}, precondition("hash is zero") // probability 2^-255
@@ -41,7 +46,9 @@ func NewSession(set *SignerSet, key TweakCtx, aggnonce AggNonce, msg []byte) (Se
 
 // coefficient returns e·λ_i·g·gacc, the factor of the share of the signer at position i. g is -1 if y(Q) is odd.
 func (s *Session) coefficient(i int) secp.Scalar {
-	return s.e.Mul(s.set.lambda[i]).NegIf((s.key.Parity() == 1) != s.key.gacc)
+	oddQ := s.key.Parity() == 1
+	negate := oddQ != s.key.gacc // g·gacc is -1 if exactly one of the two is
+	return s.e.Mul(s.set.lambda[i]).NegIf(negate)
 }
 
 // PartialSigVerify checks the partial signature of the signer at position index in the set, against that signer's
@@ -56,6 +63,7 @@ func (s *Session) PartialSigVerify(index int, nonce PubNonce, psig [PartialSigSi
 	if s.set.shares == nil {
 		return precondition("the set has no public shares")
 	}
+
 	z, err := secp.ParseScalar(psig[:])
 	if err != nil || !s.verify(z, s.coefficient(index), s.set.shares[index].point, &nonce) {
 		return &ContributionError{index, ContribPartial}
@@ -65,6 +73,7 @@ func (s *Session) PartialSigVerify(index int, nonce PubNonce, psig [PartialSigSi
 
 // verify reports whether z·G = ε(R1+b·R2) + c·P, with ε = -1 if y(R) is odd.
 func (s *Session) verify(z, c secp.Scalar, share secp.Point, nonce *PubNonce) bool {
+	// Rearranged, the equation is z·G - c·P - ε·b·R2 = ε·R1.
 	rest := secp.DoubleMulVartime(z, c.Neg(), share).Add(secp.MulVartime(s.b.NegIf(!s.oddR), nonce.r[1]))
 	return rest.Equal(nonce.r[0].NegIf(s.oddR))
 }
@@ -77,6 +86,7 @@ func (s *Session) PartialSigAgg(psigs [][PartialSigSize]byte) ([SignatureSize]by
 	if len(psigs) != len(s.set.ids) {
 		return sig, precondition("%d partial signatures for %d signers", len(psigs), len(s.set.ids))
 	}
+
 	// s = Σ s_i + e·g·tacc
 	sum := s.e.Mul(s.key.tacc).NegIf(s.key.Parity() == 1)
 	for i := range psigs {
@@ -86,6 +96,7 @@ func (s *Session) PartialSigAgg(psigs [][PartialSigSize]byte) ([SignatureSize]by
 		}
 		sum = sum.Add(z)
 	}
+
 	enc := sum.Bytes()
 	copy(sig[:32], s.r[:])
 	copy(sig[32:], enc[:])
@@ -105,6 +116,7 @@ func (s *Session) Culprits(nonces []PubNonce, psigs [][PartialSigSize]byte) ([]i
 	if s.set.shares == nil {
 		return nil, precondition("the set has no public shares")
 	}
+
 	var culprits []int
 	for i := range psigs {
 		if s.PartialSigVerify(i, nonces[i], psigs[i]) != nil {

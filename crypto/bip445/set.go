@@ -23,6 +23,7 @@ func (g *Group) SignerSet(ids []int) (*SignerSet, error) {
 	if err := checkIDs(g.t, len(g.shares), ids); err != nil {
 		return nil, err
 	}
+
 	s := newSignerSet(g.threshPK, ids)
 	s.shares = make([]pubShare, len(ids))
 	for i, id := range ids {
@@ -48,9 +49,11 @@ func NewSignerSet(t, n int, threshPK []byte, ids []int, pubshares [][]byte) (*Si
 	if err != nil {
 		return nil, precondition("threshold public key is not a valid point")
 	}
+
 	if pubshares == nil {
 		return newSignerSet([ThreshPKSize]byte(threshPK), ids), nil
 	}
+
 	if len(pubshares) != len(ids) {
 		return nil, precondition("numbers of ids and public shares differ")
 	}
@@ -58,8 +61,11 @@ func NewSignerSet(t, n int, threshPK []byte, ids []int, pubshares [][]byte) (*Si
 	if err != nil {
 		return nil, err
 	}
+
 	s := newSignerSet([ThreshPKSize]byte(threshPK), ids)
 	s.shares = shares
+
+	// The public shares must interpolate to the key: Σ λ_i·P_i = thresh_pk.
 	points := make([]secp.Point, len(shares))
 	for i := range shares {
 		points[i] = shares[i].point

@@ -29,7 +29,7 @@ func NewSigner(id int, secshare []byte) (*Signer, error) {
 		return nil, precondition("secret share out of range")
 	}
 	p := secp.SecretBaseMul(share)
-	return &Signer{id, &share, pubShare{p, p.Bytes()}}, nil
+	return &Signer{id: id, share: &share, pubshare: pubShare{p, p.Bytes()}}, nil
 }
 
 // ID returns the signer ID of the participant that owns the share.
@@ -54,6 +54,7 @@ func (g *Signer) Sign(s *Session, nonce *SecNonce) ([PartialSigSize]byte, error)
 	}
 	defer k1.Wipe()
 	defer k2.Wipe()
+
 	i := s.set.Index(g.id)
 	if i < 0 {
 		return none, precondition("id %d is not in the set", g.id)
@@ -64,9 +65,11 @@ func (g *Signer) Sign(s *Session, nonce *SecNonce) ([PartialSigSize]byte, error)
 	if g.share.IsZero() {
 		return none, precondition("the secret share was wiped")
 	}
+
 	// s = ε(k1 + b·k2) + e·λ·g·gacc·d
 	c := s.coefficient(i)
 	z := secp.Declassify(k1.Add(s.b.Mul(k2)).NegIf(s.oddR).Add(c.Mul(*g.share)))
+
 	// This is the check that the coordinator makes. It uses the public share and the public nonce, and no secret.
 	if !s.verify(z, c, g.pubshare.point, pub) {
 		return none, ErrFault

@@ -55,15 +55,16 @@ func NewGroup(ti ThresholdInfo) (*Group, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	g := &Group{t: ti.T, threshPK: ti.ThreshPK, key: key, shares: shares}
 	return g, g.checkPolynomial(shareCheckSeed(ti.T, ti.ThreshPK[:], ti.PubShares))
 }
 
-// parseShares decodes public shares. If absent is true, a nil entry is allowed and stands for an unknown share.
-func parseShares(encoded [][]byte, absent bool) ([]pubShare, error) {
+// parseShares decodes public shares. With allowAbsent, a nil entry stands for an unknown share.
+func parseShares(encoded [][]byte, allowAbsent bool) ([]pubShare, error) {
 	shares := make([]pubShare, len(encoded))
 	for i, b := range encoded {
-		if b == nil && absent {
+		if b == nil && allowAbsent {
 			continue
 		}
 		p, err := secp.ParsePoint(b)
@@ -85,7 +86,8 @@ func parseShares(encoded [][]byte, absent bool) ([]pubShare, error) {
 // hash of all inputs, so an attacker cannot choose shares for a known g, and the result is deterministic. The check is
 // equivalent to the BIP's, which interpolates the key and all other shares from the first t shares.
 func (g *Group) checkPolynomial(seed [32]byte) error {
-	xs, points := []int{0}, []secp.Point{g.key}
+	xs := []int{0}
+	points := []secp.Point{g.key}
 	for id := range g.shares {
 		if g.shares[id].present() {
 			xs = append(xs, shamir.X(id))
@@ -96,13 +98,15 @@ func (g *Group) checkPolynomial(seed [32]byte) error {
 	if m < g.t {
 		return precondition("only %d of %d needed public shares are present", m, g.t)
 	}
+
 	coefficients := make([]secp.Scalar, m-g.t+1)
 	for k := range coefficients {
 		coefficients[k] = shareCheckCoefficient(&seed, k)
 	}
+
 	weights := shamir.DualWeights(xs)
 	for j, x := range xs {
-		var value secp.Scalar
+		var value secp.Scalar // g(x), by Horner's rule
 		for k := len(coefficients) - 1; k >= 0; k-- {
 			value = value.Mul(secp.ScalarFromUint(uint64(x))).Add(coefficients[k])
 		}

@@ -9,7 +9,7 @@ import "github.com/frostfed/frostfed/crypto/internal/secp"
 // Tweaks must be derived as a specification such as BIP 32 or BIP 341 prescribes. The security proof does not cover
 // tweaks that a peer chooses.
 type TweakCtx struct {
-	base [ThreshPKSize]byte
+	base [ThreshPKSize]byte // the threshold key without tweaks
 	q    secp.Point
 	enc  [33]byte // q, compressed
 	gacc bool     // true if gacc is -1, false if it is 1
@@ -38,12 +38,14 @@ func (c TweakCtx) Apply(tweak []byte, xonly bool) (TweakCtx, error) {
 	if err != nil {
 		return TweakCtx{}, precondition("tweak out of range")
 	}
+
 	negate := xonly && c.Parity() == 1
 	q := c.q.NegIf(negate).Add(secp.BaseMulVartime(t))
 	if q.IsInfinity() {
 		return TweakCtx{}, precondition("tweaked key is infinity")
 	}
-	c.q = q.Normalized() // once here, instead of at every signature verification
+
+	c.q = q.Normalized() // stores the encoding, which each verification of a signature would otherwise compute
 	c.enc = c.q.Bytes()
 	c.gacc = c.gacc != negate
 	c.tacc = t.Add(c.tacc.NegIf(negate))
