@@ -86,6 +86,7 @@ func (a *aggregate) publicKeys() (*publicKeys, error) {
 	if a.coms[0].IsInfinity() {
 		return nil, errDegenerate
 	}
+
 	tweak, err := secp.ScalarFromHash(tagTapTweak.Hash(a.raw[1:pointSize]))
 	if err != nil {
 		return nil, fmt.Errorf("taproot tweak: %w", err)
@@ -95,6 +96,7 @@ func (a *aggregate) publicKeys() (*publicKeys, error) {
 	if coms[0].IsInfinity() {
 		return nil, errDegenerate
 	}
+
 	k := &publicKeys{
 		tweak:     tweak,
 		threshPK:  coms[0].Bytes(),

@@ -25,7 +25,8 @@ func (r *Round1) Binding() []byte {
 	binding := make([]byte, 0, params.BindingSize())
 	for _, d := range r.dealings {
 		hash := sha256.Sum256(d.bytes[:params.pmsg1Size()])
-		binding = append(append(binding, hash[:]...), d.bytes[params.pmsg1Size():]...)
+		binding = append(binding, hash[:]...)
+		binding = append(binding, d.bytes[params.pmsg1Size():]...)
 	}
 	return binding
 }
@@ -40,6 +41,7 @@ func (p *SessionParams) VerifyBinding(session SessionID, recoveryData, binding [
 	if !bytes.Equal(a.params.context, p.context) || len(binding) != p.BindingSize() {
 		return fmt.Errorf("%w: it has other parameters", ErrRecoveryData)
 	}
+
 	proofs := make([]secp.BatchItem, p.N())
 	for id := range proofs {
 		entry := binding[id*bindingEntrySize:][:bindingEntrySize]

@@ -14,7 +14,8 @@ type purpose [33]byte
 
 var certEq = newPurpose("BIP DKG/certeq message")
 
-func newPurpose(s string) (p purpose) {
+func newPurpose(s string) purpose {
+	var p purpose
 	copy(p[:], s)
 	return p
 }

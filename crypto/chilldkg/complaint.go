@@ -30,9 +30,11 @@ func (r *Round1) Complain(hostseckey []byte, accused int, auxRand []byte) ([]byt
 		return nil, err
 	}
 	defer h.Wipe()
+
 	if accused < 0 || accused >= params.N() || accused == id {
 		return nil, malformed("participant %d accuses %d", id, accused)
 	}
+
 	d := r.dealings[accused]
 	if d.shareValid(id, params.ecdhPad(secp.ECDH(h, d.nonce), d.msg.nonce, id)) {
 		return nil, ErrShareValid
@@ -67,10 +69,12 @@ func (p *SessionParams) ResolveComplaint(session SessionID, sender int, b, deali
 	if complainant != sender {
 		return 0, malformed("participant %d complains in the name of %d", sender, complainant)
 	}
+
 	d, fault := decodeDealing(p, session, accused, dealing)
 	if fault != nil || d.verifyNonce() != nil {
 		return accused, nil
 	}
+
 	key, ok := complaint.Open(session, b, p.points[complainant], d.nonce)
 	if !ok {
 		return complainant, nil

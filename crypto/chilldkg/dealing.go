@@ -50,6 +50,7 @@ func (p *SessionParams) Deal(hostseckey []byte, session SessionID, random []byte
 		return nil, err
 	}
 	defer h.Wipe()
+
 	d, err := deal(h, id, p, random)
 	if err != nil {
 		return nil, err
@@ -99,9 +100,11 @@ func OpenDealings(params *SessionParams, session SessionID, dealings [][]byte) (
 	if len(dealings) != params.N() {
 		return nil, malformed("%d dealings, want %d", len(dealings), params.N())
 	}
+
 	faults := &FaultyParticipantsError{}
 	opened := make([]*Dealing, 0, len(dealings))
-	pops, poks := make([]secp.BatchItem, 0, len(dealings)), make([]secp.BatchItem, 0, len(dealings))
+	pops := make([]secp.BatchItem, 0, len(dealings))
+	poks := make([]secp.BatchItem, 0, len(dealings))
 	for id, b := range dealings {
 		d, err := decodeDealing(params, session, id, b)
 		if err != nil {
@@ -112,6 +115,8 @@ func OpenDealings(params *SessionParams, session SessionID, dealings [][]byte) (
 		pops = append(pops, d.possession())
 		poks = append(poks, d.knowledge())
 	}
+
+	// A failed batch does not say which proof is invalid, so the dealings are then verified one by one.
 	if !pop.VerifyBatch(pops) || !noncePoK.VerifyBatch(poks) {
 		for _, d := range opened {
 			if err := d.verify(); err != nil {
@@ -119,6 +124,7 @@ func OpenDealings(params *SessionParams, session SessionID, dealings [][]byte) (
 			}
 		}
 	}
+
 	if len(faults.Faults) > 0 {
 		slices.SortFunc(faults.Faults, func(a, b *FaultyParticipantError) int { return a.Participant - b.Participant })
 		return nil, faults
@@ -136,6 +142,7 @@ func decodeDealing(
 			Reason:      fmt.Sprintf("dealing has %d bytes, want %d", len(dealing), params.DealingSize()),
 		}
 	}
+
 	d := &Dealing{params: params, session: session, id: id, bytes: bytes.Clone(dealing)}
 	var err error
 	if d.msg, err = params.parsePmsg1(d.bytes[:params.pmsg1Size()]); err != nil {
@@ -194,6 +201,7 @@ func Combine(dealings []*Dealing) (*Round1, error) {
 	if len(dealings) == 0 || len(dealings) != dealings[0].params.N() {
 		return nil, malformed("%d dealings", len(dealings))
 	}
+
 	first := dealings[0]
 	ms := make([]*pmsg1, len(dealings))
 	points := make([]secp.Point, len(dealings))
@@ -201,8 +209,10 @@ func Combine(dealings []*Dealing) (*Round1, error) {
 		if d.id != i || d.session != first.session || !bytes.Equal(d.params.context, first.params.context) {
 			return nil, malformed("dealing %d belongs to participant %d or to another session", i, d.id)
 		}
-		ms[i], points[i] = d.msg, d.nonce
+		ms[i] = d.msg
+		points[i] = d.nonce
 	}
+
 	a := first.params.sum(ms)
 	a.points = points
 	keys, err := a.publicKeys()
@@ -251,6 +261,9 @@ func (r *Round1) Certify(hostseckey, own, auxRand []byte) (sig [64]byte, err err
 	if !bytes.Equal(own, r.dealings[id].bytes) {
 		return sig, ErrOwnMessage
 	}
+
+	// A round with a public share at infinity is never signed. The participant still checks its shares, because it
+	// must complain if a dealer has cheated it.
 	if r.keys == nil {
 		share, pads := r.aggregate.decrypt(id, h)
 		share.Wipe()
@@ -259,8 +272,9 @@ func (r *Round1) Certify(hostseckey, own, auxRand []byte) (sig [64]byte, err err
 		}
 		return sig, &InfiniteShareError{Participant: r.infinite}
 	}
+
 	sig, pads, err := r.aggregate.certify(r.keys, id, h, [32]byte(auxRand))
-	if pads != nil {
+	if pads != nil { // the share does not match the commitments
 		return sig, &BadSharesError{Dealers: r.badShares(id, pads)}
 	}
 	return sig, err

@@ -41,7 +41,7 @@ func (p *SessionParams) parseCmsg1(b []byte) (*cmsg1, error) {
 	for range n {
 		m.pops = append(m.pops, r.bytes(sigSize))
 	}
-	m.nonces = r.fixed33(n)
+	m.nonces = r.encodedPoints(n)
 	m.shares = r.scalars(n)
 	if r.err != nil {
 		return nil, fmt.Errorf("cmsg1: %w", r.err)

@@ -70,6 +70,7 @@ func NewSessionParams(hostpubkeys [][]byte, t int) (*SessionParams, error) {
 	if t < 1 || t > n || n > MaxParticipants {
 		return nil, fmt.Errorf("%w: t = %d, n = %d", ErrThresholdOrCount, t, n)
 	}
+
 	p := &SessionParams{
 		t:       t,
 		pubkeys: make([][33]byte, n),
@@ -85,6 +86,7 @@ func NewSessionParams(hostpubkeys [][]byte, t int) (*SessionParams, error) {
 		p.pubkeys[i] = [33]byte(key)
 		p.context = append(p.context, key...)
 	}
+
 	seen := make(map[[32]byte]int, n)
 	for i, key := range p.pubkeys {
 		x := [32]byte(key[1:])

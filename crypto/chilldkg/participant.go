@@ -41,9 +41,11 @@ func deal(h secp.Scalar, id int, params *SessionParams, random []byte) (*dealt, 
 	if secp.Declassify(subtle.ConstantTimeCompare(random, make([]byte, 32))) == 1 {
 		return nil, ErrRandomness
 	}
+
 	key := h.Bytes()
 	defer clear(key[:])
-	d, complete := &dealt{seed: tagSeed.Hash(key[:], random, params.context)}, false
+	d := &dealt{seed: tagSeed.Hash(key[:], random, params.context)}
+	complete := false // after a success, the caller wipes d
 	defer func() {
 		if !complete {
 			d.wipe()
@@ -54,9 +56,11 @@ func deal(h secp.Scalar, id int, params *SessionParams, random []byte) (*dealt, 
 	secnonce := tagSecnonce.Hash(d.seed[:])
 	defer clear(secnonce[:])
 	var err error
-	if d.secnonce, err = secp.ScalarFromHash(secnonce); err != nil || d.secnonce.IsZero() {
+	d.secnonce, err = secp.ScalarFromHash(secnonce)
+	if err != nil || d.secnonce.IsZero() {
 		return nil, fmt.Errorf("derive nonce: %w", secp.ErrScalar)
 	}
+
 	coeffs := make([]secp.Scalar, params.t)
 	defer wipe(coeffs)
 	for k := range coeffs {
@@ -67,6 +71,8 @@ func deal(h secp.Scalar, id int, params *SessionParams, random []byte) (*dealt, 
 			return nil, fmt.Errorf("derive polynomial: %w", err)
 		}
 	}
+
+	// pmsg1 begins with the commitments and the proof of possession.
 	coms := make([]secp.Point, len(coeffs))
 	d.pmsg1 = make([]byte, 0, params.pmsg1Size())
 	for k := range coms {
@@ -79,6 +85,8 @@ func deal(h secp.Scalar, id int, params *SessionParams, random []byte) (*dealt, 
 		return nil, fmt.Errorf("prove possession: %w", err)
 	}
 	d.pmsg1 = append(d.pmsg1, proof[:]...)
+
+	// The public nonce and the encrypted shares follow.
 	d.nonce = secp.SecretBaseMul(d.secnonce)
 	nonce := d.nonce.Bytes()
 	d.pmsg1 = append(d.pmsg1, nonce[:]...)
@@ -95,6 +103,7 @@ func deal(h secp.Scalar, id int, params *SessionParams, random []byte) (*dealt, 
 		pad.Wipe()
 		d.pmsg1 = append(d.pmsg1, c[:]...)
 	}
+
 	complete = true
 	return d, nil
 }

@@ -22,6 +22,7 @@ func Recover(hostseckey, recoveryData []byte) (*Output, *SessionParams, error) {
 	if id := certEq.culprit(params, eqInput, cert); id >= 0 {
 		return nil, nil, fmt.Errorf("%w: signature %d of the certificate is invalid", ErrRecoveryData, id)
 	}
+
 	keys, err := a.publicKeys()
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", ErrRecoveryData, err)
@@ -29,11 +30,13 @@ func Recover(hostseckey, recoveryData []byte) (*Output, *SessionParams, error) {
 	if hostseckey == nil {
 		return a.output(keys, nil), params, nil
 	}
+
 	h, id, err := params.identify(hostseckey)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer h.Wipe()
+
 	share, pads := a.decrypt(id, h)
 	defer share.Wipe()
 	wipe(pads)

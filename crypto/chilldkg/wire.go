@@ -11,7 +11,7 @@ import (
 // truncated.
 type reader struct {
 	rest []byte
-	err  error
+	err  error // the first error
 }
 
 func (r *reader) bytes(n int) []byte {
@@ -25,7 +25,8 @@ func (r *reader) points(n int) []secp.Point {
 	ps := make([]secp.Point, n)
 	for i := range ps {
 		var err error
-		if ps[i], err = secp.ParsePointOrInfinity(r.bytes(pointSize)); err != nil && r.err == nil {
+		ps[i], err = secp.ParsePointOrInfinity(r.bytes(pointSize))
+		if err != nil && r.err == nil {
 			r.err = malformed("point %d does not decode", i)
 			return nil
 		}
@@ -37,7 +38,8 @@ func (r *reader) scalars(n int) []secp.Scalar {
 	ss := make([]secp.Scalar, n)
 	for i := range ss {
 		var err error
-		if ss[i], err = secp.ParseScalar(r.bytes(scalarSize)); err != nil && r.err == nil {
+		ss[i], err = secp.ParseScalar(r.bytes(scalarSize))
+		if err != nil && r.err == nil {
 			r.err = malformed("scalar %d is not below the group order", i)
 			return nil
 		}
@@ -45,7 +47,8 @@ func (r *reader) scalars(n int) []secp.Scalar {
 	return ss
 }
 
-func (r *reader) fixed33(n int) [][33]byte {
+// encodedPoints reads n compressed points without decoding them.
+func (r *reader) encodedPoints(n int) [][33]byte {
 	bs := make([][33]byte, n)
 	for i := range bs {
 		bs[i] = [33]byte(r.bytes(pointSize))
@@ -73,6 +76,7 @@ func (p *SessionParams) parsePmsg1(b []byte) (*pmsg1, error) {
 	if len(b) != p.pmsg1Size() {
 		return nil, malformed("pmsg1 has %d bytes, want %d", len(b), p.pmsg1Size())
 	}
+
 	r := reader{rest: b}
 	m := &pmsg1{com0: b[:pointSize:pointSize]}
 	m.coms = r.points(p.t)
@@ -110,6 +114,7 @@ func parseRecovery(b []byte) (*aggregate, [][]byte, error) {
 		return nil, nil, malformed("recovery data has %d bytes for t = %d", len(b), t)
 	}
 	n := rest / recoveryPerParticipant
+
 	r := reader{rest: b[4:]}
 	a := &aggregate{raw: b[4 : 4+pointSize*int(t)]}
 	a.coms = r.points(int(t))
@@ -120,7 +125,7 @@ func parseRecovery(b []byte) (*aggregate, [][]byte, error) {
 	for i := range keys {
 		keys[i] = r.bytes(pointSize)
 	}
-	a.nonces = r.fixed33(n)
+	a.nonces = r.encodedPoints(n)
 	a.shares = r.scalars(n)
 	if r.err != nil {
 		return nil, nil, fmt.Errorf("encrypted shares: %w", r.err)
@@ -129,6 +134,7 @@ func parseRecovery(b []byte) (*aggregate, [][]byte, error) {
 	for i := range cert {
 		cert[i] = r.bytes(sigSize)
 	}
+
 	var err error
 	if a.params, err = NewSessionParams(keys, int(t)); err != nil {
 		return nil, nil, err

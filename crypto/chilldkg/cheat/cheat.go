@@ -40,6 +40,7 @@ func Deal(
 		return nil, err
 	}
 	self, _ := params.Index(public) // params.Deal has checked that the key is a participant's
+
 	message := dealing[:len(dealing)-proofSize]
 	shares := message[len(message)-secp.ScalarSize*params.N():]
 	context := binary.BigEndian.AppendUint32(nil, uint32(params.T()))
@@ -54,9 +55,12 @@ func Deal(
 		if err != nil {
 			return nil, err
 		}
-		wrong := share.Add(secp.ScalarFromUint(uint64(self + 1))).Bytes() // two dealers' errors must not cancel
+		// Each dealer adds a positive number, so the errors of several dealers cannot cancel in the sum.
+		wrong := share.Add(secp.ScalarFromUint(uint64(self + 1))).Bytes()
 		copy(c, wrong[:])
 	}
+
+	// The proof of knowledge covers the shares, so it must be made again, with the nonce that params.Deal derived.
 	seed := seedTag.Hash(hostseckey, random, context)
 	nonce, err := secp.ScalarFromHash(nonceTag.Hash(seed[:]))
 	if err != nil {
