@@ -24,6 +24,7 @@ func (s *Session) Complain(dealings []*Dealing, hostSecret []byte, aux [32]byte)
 		return nil, err
 	}
 	defer host.Wipe()
+
 	for _, d := range dealings {
 		if d.session != s.id {
 			return nil, errOtherSession
@@ -31,7 +32,8 @@ func (s *Session) Complain(dealings []*Dealing, hostSecret []byte, aux [32]byte)
 		if s.sharesAreGood(d, receiver, secp.ECDH(host, d.nonce)) {
 			continue
 		}
-		b, err := complaint.Make(host, s.id, receiver, len(s.hostKeys)+d.dealer, d.nonce, aux)
+		accused := len(s.hostKeys) + d.dealer
+		b, err := complaint.Make(host, s.id, receiver, accused, d.nonce, aux)
 		if err != nil {
 			return nil, fmt.Errorf("prove the complaint: %w", err)
 		}
@@ -62,6 +64,7 @@ func (s *Session) VerifyComplaint(d *Dealing, b []byte) error {
 	if !ok || dealer != d.dealer {
 		return fmt.Errorf("%w: it is malformed or about another dealer", ErrComplaint)
 	}
+
 	key, ok := complaint.Open(s.id, b, s.hostPoints[receiver], d.nonce)
 	if !ok {
 		return fmt.Errorf("%w: its proof is invalid", ErrComplaint)
@@ -78,6 +81,7 @@ func (s *Session) sharesAreGood(d *Dealing, receiver int, key [32]byte) bool {
 	channel := newChannel(s.group, key, s.id, d.nonce, d.dealer, receiver)
 	defer channel.wipe()
 	clear(key[:])
+
 	for k, commitments := range d.commitments {
 		pad := channel.pad(k)
 		share := s.group.integer(0).add(d.ciphertexts[k][receiver]).sub(pad)

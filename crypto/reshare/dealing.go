@@ -53,6 +53,7 @@ func (s *Session) DealingSize() int {
 //
 // Deal returns ErrDealer, ErrHostKey, ErrShare or ErrParams.
 func (s *Session) Deal(dealer int, hostSecret []byte, shares [][]byte) ([]byte, error) {
+	// The host key is parsed only to validate it. The seed below is derived from its bytes.
 	host, err := secp.ParseScalarNonZero(hostSecret)
 	host.Wipe()
 	if err != nil {
@@ -74,6 +75,7 @@ func (s *Session) Deal(dealer int, hostSecret []byte, shares [][]byte) ([]byte, 
 		}
 	}
 	defer wipe(slices.Concat(polynomials...)...)
+
 	secretNonce := secp.ReduceScalar(tagNonce.Hash(seed[:]))
 	defer secretNonce.Wipe()
 	return s.encrypt(dealer, secretNonce, polynomials)
@@ -88,11 +90,12 @@ func (s *Session) parseOldShares(dealer int, shares [][]byte) ([]scalar, error) 
 	if len(shares) != len(public) {
 		return nil, fmt.Errorf("%w: %d shares for %d keys", ErrShare, len(shares), len(public))
 	}
+
 	var parsed []scalar
 	for k, encoded := range shares {
 		share, err := s.group.parseScalar(encoded)
 		if err == nil {
-			parsed = append(parsed, share)
+			parsed = append(parsed, share) // before the comparison, so that a wrong share is wiped too
 		}
 		if err != nil || !share.matches(public[k]) {
 			wipe(parsed...)
@@ -107,6 +110,7 @@ func (s *Session) encrypt(dealer int, secretNonce secp.Scalar, polynomials [][]s
 	if secretNonce.IsZero() {
 		return nil, errZero
 	}
+
 	nonce := secp.SecretBaseMul(secretNonce)
 	channels := make([]*channel, len(s.hostKeys))
 	for j, host := range s.hostPoints {
@@ -130,6 +134,7 @@ func (s *Session) encrypt(dealer int, secretNonce secp.Scalar, polynomials [][]s
 			pad.wipe()
 		}
 	}
+
 	proof, err := nonceProof.SignAs(nonce, secretNonce, s.proofMessage(dealer, body), [32]byte{})
 	if err != nil {
 		return nil, fmt.Errorf("prove knowledge of the nonce: %w", err)
@@ -155,16 +160,19 @@ func (s *Session) CheckDealing(dealer int, b []byte) (*Dealing, error) {
 	if len(b) != s.DealingSize() {
 		return nil, fmt.Errorf("%w: dealing has %d bytes, want %d", ErrLength, len(b), s.DealingSize())
 	}
+
 	body, proof := b[:len(b)-secp.SignatureSize], b[len(b)-secp.SignatureSize:]
 	r := reader{group: s.group, rest: body}
 	d := &Dealing{session: s.id, dealer: dealer, nonce: r.nonce()}
 	for _, constant := range public {
-		d.commitments = append(d.commitments, append([]point{constant}, r.commitments(s.newT-1, false)...))
+		higher := r.commitments(s.newT-1, false)
+		d.commitments = append(d.commitments, append([]point{constant}, higher...))
 		d.ciphertexts = append(d.ciphertexts, r.ciphertexts(len(s.hostKeys)))
 	}
 	if r.err != nil {
 		return nil, r.err
 	}
+
 	if !nonceProof.VerifyPoint(d.nonce, s.proofMessage(dealer, body), proof) {
 		return nil, ErrProof
 	}

@@ -18,6 +18,7 @@ type group interface {
 	parsePoint(b []byte) (point, error)
 	// parseScalar accepts only canonical encodings.
 	parseScalar(b []byte) (scalar, error)
+	// integer returns a new scalar. Arithmetic changes its receiver, so integer(0).add(s) is the way to copy s.
 	integer(v int) scalar
 
 	// coefficient and pad derive secret scalars from parts of fixed lengths.
@@ -68,7 +69,8 @@ func groupOf(suite Suite) (group, error) {
 
 // secretShare evaluates a secret polynomial at the coordinate of a member.
 func secretShare(g group, coefficients []scalar, member int) scalar {
-	x, y := g.integer(shamir.X(member)), g.integer(0)
+	x := g.integer(shamir.X(member))
+	y := g.integer(0)
 	for _, a := range slices.Backward(coefficients) {
 		y.mul(x).add(a)
 	}

@@ -53,9 +53,11 @@ func (bitcoinGroup) lagrange(members []int) []scalar {
 }
 
 func (bitcoinGroup) weightedSum(weights []scalar, points []point) point {
-	ks, ps := make([]secp.Scalar, len(weights)), make([]secp.Point, len(points))
+	ks := make([]secp.Scalar, len(weights))
+	ps := make([]secp.Point, len(points))
 	for i := range weights {
-		ks[i], ps[i] = as[*bitcoinScalar](weights[i]).v, as[*bitcoinPoint](points[i]).v
+		ks[i] = as[*bitcoinScalar](weights[i]).v
+		ps[i] = as[*bitcoinPoint](points[i]).v
 	}
 	return &bitcoinPoint{secp.MultiMulVartime(ks, ps)}
 }

@@ -55,24 +55,30 @@ func (h *header) layout(c *codec.Codec) {
 
 // parse decodes and checks the header at the start of b, and returns the bytes after it.
 func (h *header) parse(b []byte) (rest []byte, err error) {
-	if err := codec.Parse(b, func(c *codec.Codec) { h.layout(c); c.Rest(&rest) }); err != nil {
+	err = codec.Parse(b, func(c *codec.Codec) {
+		h.layout(c)
+		c.Rest(&rest)
+	})
+	if err != nil {
 		return nil, fmt.Errorf("%w: header: %w", ErrParams, err)
 	}
 	return rest, h.init()
 }
 
 // init checks the header and sets its derived fields.
-func (h *header) init() (err error) {
+func (h *header) init() error {
 	if h.oldT < 1 || h.oldT > MaxMembers || h.newT < 2 {
 		return fmt.Errorf("%w: thresholds %d and %d", ErrParams, h.oldT, h.newT)
 	}
 	if h.keyCount < 1 || h.keyCount > MaxKeys {
 		return fmt.Errorf("%w: %d keys, want 1 to %d", ErrParams, h.keyCount, MaxKeys)
 	}
+
 	hostKeys := make([][]byte, len(h.hostKeys))
 	for j := range hostKeys {
 		hostKeys[j] = h.hostKeys[j][:]
 	}
+	var err error
 	if h.receivers, err = chilldkg.NewSessionParams(hostKeys, h.newT); err != nil {
 		return fmt.Errorf("%w: receivers: %w", ErrParams, err)
 	}

@@ -11,7 +11,9 @@ type channel struct {
 
 func newChannel(g group, key, session [32]byte, nonce secp.Point, dealer, receiver int) *channel {
 	encoded := nonce.Bytes()
-	context := append(append(append(session[:], encoded[:]...), b4(dealer)...), b4(receiver)...)
+	context := append(session[:], encoded[:]...)
+	context = append(context, b4(dealer)...)
+	context = append(context, b4(receiver)...)
 	return &channel{group: g, key: key, context: context}
 }
 

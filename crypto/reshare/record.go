@@ -22,6 +22,7 @@ func (t *Transcript) Acknowledge(hostSecret []byte, aux [32]byte) ([AckSize]byte
 		return [AckSize]byte{}, err
 	}
 	defer host.Wipe()
+
 	shares, err := t.decrypt(host, receiver)
 	if err != nil {
 		return [AckSize]byte{}, err
@@ -32,8 +33,10 @@ func (t *Transcript) Acknowledge(hostSecret []byte, aux [32]byte) ([AckSize]byte
 
 // VerifyAck reports whether ack is that receiver's acknowledgement of this transcript.
 func (t *Transcript) VerifyAck(receiver int, ack [AckSize]byte) bool {
-	return receiver >= 0 && receiver < len(t.hostKeys) &&
-		secp.BIP340.VerifyPoint(t.hostPoints[receiver], t.ackMessage(receiver), ack[:])
+	if receiver < 0 || receiver >= len(t.hostKeys) {
+		return false
+	}
+	return secp.BIP340.VerifyPoint(t.hostPoints[receiver], t.ackMessage(receiver), ack[:])
 }
 
 func (t *Transcript) ackMessage(receiver int) []byte {
@@ -47,6 +50,7 @@ func (t *Transcript) Record(acks [][AckSize]byte) ([]byte, error) {
 	if len(acks) != len(t.hostKeys) {
 		return nil, fmt.Errorf("%w: %d acknowledgements, want %d", ErrAck, len(acks), len(t.hostKeys))
 	}
+
 	record := t.Bytes()
 	for receiver, ack := range acks {
 		if !t.VerifyAck(receiver, ack) {

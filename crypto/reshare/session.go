@@ -44,10 +44,18 @@ type Session struct {
 // Decoding all old public shares would be slow, so they are checked where they are used: by Deal, CheckDealing and
 // Combine.
 func NewSession(p Params) (*Session, error) {
-	s := &Session{keys: cloneKeys(p.Keys), header: header{
-		suite: p.Suite, federation: p.Federation, ceremony: p.Ceremony,
-		oldT: p.OldThreshold, newT: p.NewThreshold, keyCount: len(p.Keys), hostKeys: slices.Clone(p.Receivers),
-	}}
+	s := &Session{
+		keys: cloneKeys(p.Keys),
+		header: header{
+			suite:      p.Suite,
+			federation: p.Federation,
+			ceremony:   p.Ceremony,
+			oldT:       p.OldThreshold,
+			newT:       p.NewThreshold,
+			keyCount:   len(p.Keys),
+			hostKeys:   slices.Clone(p.Receivers),
+		},
+	}
 	if err := s.init(); err != nil {
 		return nil, err
 	}
@@ -73,6 +81,7 @@ func (s *Session) complete() (*Session, error) {
 	if n < s.oldT || n > MaxMembers {
 		return nil, fmt.Errorf("%w: the old committee is %d of %d", ErrParams, s.oldT, n)
 	}
+
 	wrongSize := func(b []byte) bool { return len(b) != s.group.pointSize() }
 	for k, key := range s.keys {
 		if _, err := s.group.parsePoint(key.Public); err != nil || isIdentity(key.Public) {
@@ -82,6 +91,7 @@ func (s *Session) complete() (*Session, error) {
 			return nil, fmt.Errorf("%w: key %d does not have %d public shares of the suite", ErrParams, k, n)
 		}
 	}
+
 	s.id = tagSession.Hash(s.Bytes())
 	return s, nil
 }
@@ -109,12 +119,14 @@ func (s *Session) ID() [32]byte { return s.id }
 func (s *Session) dealerCount() int { return len(s.keys[0].PublicShares) }
 
 // oldPublicShares decodes the public shares of a dealer, by key.
-func (s *Session) oldPublicShares(dealer int) (shares []point, err error) {
+func (s *Session) oldPublicShares(dealer int) ([]point, error) {
 	if dealer < 0 || dealer >= s.dealerCount() {
 		return nil, fmt.Errorf("%w: %d, in a committee of %d", ErrDealer, dealer, s.dealerCount())
 	}
-	shares = make([]point, len(s.keys))
+
+	shares := make([]point, len(s.keys))
 	for k, key := range s.keys {
+		var err error
 		if shares[k], err = s.group.parsePoint(key.PublicShares[dealer]); err != nil {
 			return nil, fmt.Errorf("%w: public share %d of key %d: %w", ErrParams, dealer, k, err)
 		}

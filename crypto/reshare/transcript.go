@@ -39,6 +39,7 @@ func (s *Session) Combine(dealings []*Dealing) (*Transcript, error) {
 	if len(dealings) != s.oldT {
 		return nil, fmt.Errorf("%w: %d dealings, want %d", ErrDealer, len(dealings), s.oldT)
 	}
+
 	dealings = slices.SortedFunc(slices.Values(dealings), func(a, b *Dealing) int {
 		return cmp.Compare(a.dealer, b.dealer)
 	})
@@ -50,16 +51,20 @@ func (s *Session) Combine(dealings []*Dealing) (*Transcript, error) {
 		if slices.Contains(t.dealers, d.dealer) {
 			return nil, fmt.Errorf("%w: two dealings of dealer %d", ErrDealer, d.dealer)
 		}
-		t.dealers, t.nonces = append(t.dealers, d.dealer), append(t.nonces, d.nonce)
+		t.dealers = append(t.dealers, d.dealer)
+		t.nonces = append(t.nonces, d.nonce)
 	}
+
 	weights := s.group.lagrange(t.dealers)
 	for k, key := range s.keys {
 		commitments, ciphertexts := s.sum(dealings, weights, k)
 		if !bytes.Equal(commitments[0].encode(), key.Public) {
 			return nil, fmt.Errorf("%w: the public shares of key %d do not interpolate to it", ErrParams, k)
 		}
-		t.commitments, t.ciphertexts = append(t.commitments, commitments), append(t.ciphertexts, ciphertexts)
+		t.commitments = append(t.commitments, commitments)
+		t.ciphertexts = append(t.ciphertexts, ciphertexts)
 	}
+
 	t.encoded = t.encode()
 	t.hash = sha256.Sum256(t.encoded)
 	return t, nil
@@ -74,10 +79,12 @@ func (s *Session) sum(dealings []*Dealing, weights []scalar, k int) (commitments
 		}
 		commitments = append(commitments, s.group.weightedSum(weights, column))
 	}
+
 	for j := range s.hostKeys {
 		sum := s.group.integer(0)
 		for i, d := range dealings {
-			sum.add(s.group.integer(0).add(d.ciphertexts[k][j]).mul(weights[i]))
+			term := s.group.integer(0).add(d.ciphertexts[k][j]).mul(weights[i])
+			sum.add(term)
 		}
 		ciphertexts = append(ciphertexts, sum)
 	}
@@ -88,7 +95,8 @@ func (t *Transcript) encode() []byte {
 	b := append(codec.Write(t.layout), t.session[:]...)
 	for i, dealer := range t.dealers {
 		nonce := t.nonces[i].Bytes()
-		b = append(append(b, b4(dealer)...), nonce[:]...)
+		b = append(b, b4(dealer)...)
+		b = append(b, nonce[:]...)
 	}
 	for k := range t.keyCount {
 		for _, commitment := range t.commitments[k] {
@@ -115,11 +123,15 @@ func parseTranscript(b []byte, perReceiver int) (t *Transcript, trailer []byte, 
 	if err != nil {
 		return nil, nil, err
 	}
+
 	n := len(t.hostKeys)
-	want := 32 + t.oldT*(4+secp.PointSize) + t.keyCount*(t.newT*t.group.pointSize()+n*scalarSize) + n*perReceiver
+	const perDealer = 4 + secp.PointSize
+	perKey := t.newT*t.group.pointSize() + n*scalarSize
+	want := len(t.session) + t.oldT*perDealer + t.keyCount*perKey + n*perReceiver
 	if len(rest) != want {
 		return nil, nil, fmt.Errorf("%w: %d bytes after the header, want %d", ErrLength, len(rest), want)
 	}
+
 	r := reader{group: t.group, rest: rest}
 	t.session = [32]byte(r.next(32))
 	for i := range t.oldT {
@@ -128,13 +140,16 @@ func parseTranscript(b []byte, perReceiver int) (t *Transcript, trailer []byte, 
 		t.nonces = append(t.nonces, r.nonce())
 	}
 	for range t.keyCount {
+		// The key is never the identity. The higher commitments may be, because the dealers' terms can cancel.
 		key := r.commitments(1, false)
-		t.commitments = append(t.commitments, append(key, r.commitments(t.newT-1, true)...))
+		higher := r.commitments(t.newT-1, true)
+		t.commitments = append(t.commitments, append(key, higher...))
 		t.ciphertexts = append(t.ciphertexts, r.ciphertexts(n))
 	}
 	if r.err != nil {
 		return nil, nil, r.err
 	}
+
 	t.encoded = slices.Clone(b[:len(b)-len(r.rest)])
 	t.hash = sha256.Sum256(t.encoded)
 	return t, r.rest, nil
@@ -174,6 +189,7 @@ func (t *Transcript) Shares(hostSecret []byte) (receiver int, shares [][]byte, e
 		return 0, nil, err
 	}
 	defer host.Wipe()
+
 	decrypted, err := t.decrypt(host, receiver)
 	if err != nil {
 		return 0, nil, err
@@ -191,6 +207,8 @@ func (t *Transcript) decrypt(host secp.Scalar, receiver int) ([]scalar, error) {
 	for k := range shares {
 		shares[k] = t.group.integer(0).add(t.ciphertexts[k][receiver])
 	}
+
+	// Each ciphertext is a weighted sum of the dealers' ciphertexts, so their pads are removed with the same weights.
 	for i, weight := range t.group.lagrange(t.dealers) {
 		channel := newChannel(t.group, secp.ECDH(host, t.nonces[i]), t.session, t.nonces[i], t.dealers[i], receiver)
 		for k, share := range shares {
@@ -200,6 +218,7 @@ func (t *Transcript) decrypt(host secp.Scalar, receiver int) ([]scalar, error) {
 		}
 		channel.wipe()
 	}
+
 	for k, share := range shares {
 		if !share.matches(t.group.publicShare(t.commitments[k], receiver)) {
 			wipe(shares...)

@@ -28,7 +28,9 @@ func Spoil(session *reshare.Session, dealer int, hostSecret, dealing []byte, vic
 	ciphertexts := body[len(body)-secp.ScalarSize*len(session.Receivers()):]
 	clear(ciphertexts[secp.ScalarSize*victim:][:secp.ScalarSize]) // zero is a valid scalar in every suite
 
-	id, hash := session.ID(), sha256.Sum256(body)
+	// The proof of knowledge covers the shares, so it must be made again, with the nonce that Deal derived.
+	id := session.ID()
+	hash := sha256.Sum256(body)
 	seed := tagSeed.Hash(hostSecret, id[:])
 	message := slices.Concat(id[:], binary.BigEndian.AppendUint32(nil, uint32(dealer)), hash[:])
 	proof, err := nonceProof.Sign(secp.ReduceScalar(tagNonce.Hash(seed[:])), message, [32]byte{})
