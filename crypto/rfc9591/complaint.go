@@ -22,9 +22,11 @@ func (r *Round1) Complain(hostseckey []byte, accused int, auxRand []byte) ([]byt
 		return nil, err
 	}
 	defer h.Wipe()
+
 	if accused < 0 || accused >= p.N() || accused == id {
 		return nil, malformed("participant %d accuses %d", id, accused)
 	}
+
 	d := r.dealings[accused]
 	if d.shareValid(id, p.pad(secp.ECDH(h, d.point), d.session, d.nonce, id)) {
 		return nil, chilldkg.ErrShareValid
@@ -46,10 +48,12 @@ func (p *Params) ResolveComplaint(session chilldkg.SessionID, sender int, b, dea
 	if complainant != sender {
 		return 0, malformed("participant %d complains in the name of %d", sender, complainant)
 	}
+
 	d, fault := decodeDealing(p, session, accused, dealing)
 	if fault != nil || !d.knowsNonce() {
 		return accused, nil
 	}
+
 	key, ok := complaint.Open(session, b, p.points[complainant], d.point)
 	if !ok || d.shareValid(complainant, p.pad(key, session, d.nonce, complainant)) {
 		return complainant, nil

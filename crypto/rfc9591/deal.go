@@ -36,7 +36,10 @@ func (p *Params) DealingSize() int { return p.bodySize() + secp.SignatureSize }
 
 // bodySize is the length of a dealing without the proof of knowledge of its nonce.
 func (p *Params) bodySize() int {
-	return 1 + p.suite.PublicKeySize()*(p.T()+1) + scalarSize + 33 + scalarSize*p.N()
+	commitments := p.suite.PublicKeySize() * p.T()
+	possession := p.suite.PublicKeySize() + scalarSize
+	shares := scalarSize * p.N()
+	return 1 + commitments + possession + secp.PointSize + shares
 }
 
 // noncePoKMessage returns session || b4(id) || SHA256(body).
@@ -60,6 +63,7 @@ func (p *Params) Deal(hostseckey []byte, session chilldkg.SessionID, random []by
 		return nil, err
 	}
 	defer h.Wipe()
+
 	seed := tagSeed.Hash(hostseckey, random, []byte{byte(p.suite)}, session[:])
 	defer clear(seed[:])
 	secret := tagSecnonce.Hash(seed[:])
@@ -70,6 +74,7 @@ func (p *Params) Deal(hostseckey []byte, session chilldkg.SessionID, random []by
 	}
 	defer secnonce.Wipe()
 
+	// The dealing begins with the suite, the commitments and the proof of possession.
 	coeffs := make([]*ecc.Scalar, p.T())
 	defer wipe(coeffs)
 	b := []byte{byte(p.suite)}
@@ -78,6 +83,8 @@ func (p *Params) Deal(hostseckey []byte, session chilldkg.SessionID, random []by
 		b = append(b, p.suite.group().Base().Multiply(coeffs[k]).Encode()...)
 	}
 	b = append(b, p.prove(coeffs[0], session, id, seed[:])...)
+
+	// The public nonce and the encrypted shares follow.
 	pubnonce := secp.SecretBaseMul(secnonce)
 	nonce := pubnonce.Bytes()
 	b = append(b, nonce[:]...)
@@ -92,6 +99,7 @@ func (p *Params) Deal(hostseckey []byte, session chilldkg.SessionID, random []by
 		b = append(b, pad.Add(share).Encode()...)
 		wipe([]*ecc.Scalar{share, pad})
 	}
+
 	proof, err := noncePoK.SignAs(pubnonce, secnonce, noncePoKMessage(session, id, b), tagNonceAux.Hash(seed[:]))
 	if err != nil {
 		return nil, fmt.Errorf("prove knowledge of nonce: %w", err)
@@ -126,6 +134,7 @@ func (p *Params) possesses(com *ecc.Element, session chilldkg.SessionID, id int,
 	if err != nil {
 		return false
 	}
+
 	c := p.suite.hash("possession", session[:], b4(id), com.Encode(), proof[:size])
 	return p.suite.group().Base().Multiply(z).Equal(com.Copy().Multiply(c).Add(r))
 }

@@ -18,6 +18,7 @@ func NewKey(suite Suite, t int, publicKey []byte, publicShares [][]byte) (*Key, 
 	if n := len(publicShares); t < 2 || t > n || n > chilldkg.MaxParticipants {
 		return nil, malformed("key for %d of %d", t, n)
 	}
+
 	key, err := suite.element(publicKey)
 	if err != nil {
 		return nil, malformed("public key is %v", err)
@@ -28,6 +29,7 @@ func NewKey(suite Suite, t int, publicKey []byte, publicShares [][]byte) (*Key, 
 			return nil, malformed("public share %d is %v", id, err)
 		}
 	}
+
 	public, err := newPublicKeys(suite, key, shares)
 	if err != nil {
 		return nil, malformed("%v", err)
@@ -47,7 +49,12 @@ func (k *Key) NewShare(id int, secret []byte) (*Share, error) {
 		return nil, ErrShare
 	}
 	defer scalar.Zero()
-	if id < 0 || id >= k.N() || !bytes.Equal(k.suite.encodeSum(k.suite.group().Base().Multiply(scalar)), k.shares[id]) {
+
+	if id < 0 || id >= k.N() {
+		return nil, ErrShare
+	}
+	public := k.suite.group().Base().Multiply(scalar)
+	if !bytes.Equal(k.suite.encodeSum(public), k.shares[id]) {
 		return nil, ErrShare
 	}
 	return newShare(k.suite, id, scalar), nil
@@ -72,21 +79,24 @@ func (k *Key) Encode() []byte {
 // ParseKey is the inverse of [Key.Encode]. It does not check that the public shares lie on one polynomial, so the bytes
 // must come from a trusted source.
 func ParseKey(b []byte) (*Key, error) {
-	if len(b) < 3 || !Suite(b[0]).Valid() {
+	const keyHeadSize = 3 // suite, t and n
+	if len(b) < keyHeadSize || !Suite(b[0]).Valid() {
 		return nil, malformed("key")
 	}
-	suite, t, n := Suite(b[0]), int(b[1]), int(b[2])
+	suite := Suite(b[0])
+	t, n := int(b[1]), int(b[2])
 	size := suite.PublicKeySize()
-	if t < 2 || t > n || len(b) != 3+size*(1+n) {
+	if t < 2 || t > n || len(b) != keyHeadSize+size*(1+n) {
 		return nil, malformed("key of %d bytes, %d of %d", len(b), t, n)
 	}
+
 	public := &publicKeys{usable: make([]bool, n), shares: make([]*ecc.Element, n)}
 	var err error
-	if public.key, err = suite.element(b[3 : 3+size]); err != nil {
+	if public.key, err = suite.element(b[keyHeadSize:][:size]); err != nil {
 		return nil, err
 	}
 	for i := range n {
-		share := b[3+size*(1+i):][:size]
+		share := b[keyHeadSize+size*(1+i):][:size]
 		if allZero(share) {
 			continue
 		}
@@ -95,6 +105,7 @@ func ParseKey(b []byte) (*Key, error) {
 		}
 		public.usable[i] = true
 	}
+
 	k, err := newKey(suite, t, public)
 	if err != nil || !bytes.Equal(k.Encode(), b) {
 		return nil, malformed("key is not canonically encoded, or FROST cannot use it")

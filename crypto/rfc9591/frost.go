@@ -14,10 +14,10 @@ import (
 	"github.com/bytemare/secret-sharing/keys"
 )
 
-// library must be held during every call into github.com/bytemare/frost. That library keeps one hash state for each
+// libraryMu must be held during every call into github.com/bytemare/frost. That library keeps one hash state for each
 // ciphersuite in the whole process, so concurrent calls would mix their inputs, including the inputs of nonces. Only
 // this file calls the library.
-var library sync.Mutex
+var libraryMu sync.Mutex
 
 // Key is the public part of a threshold key. It is immutable.
 type Key struct {
@@ -29,10 +29,18 @@ type Key struct {
 }
 
 func newKey(suite Suite, t int, public *publicKeys) (*Key, error) {
-	k := &Key{suite: suite, t: t, encoded: public.key.Encode(), config: &frost.Configuration{
-		VerificationKey: public.key.Copy(),
-		Threshold:       uint16(t), MaxSigners: uint16(len(public.shares)), Ciphersuite: suites[suite],
-	}}
+	k := &Key{
+		suite:   suite,
+		t:       t,
+		encoded: public.key.Encode(),
+		config: &frost.Configuration{
+			VerificationKey: public.key.Copy(),
+			Threshold:       uint16(t),
+			MaxSigners:      uint16(len(public.shares)),
+			Ciphersuite:     suites[suite],
+		},
+	}
+
 	for id, share := range public.shares {
 		if !public.usable[id] {
 			k.shares = append(k.shares, nil)
@@ -45,8 +53,9 @@ func newKey(suite Suite, t int, public *publicKeys) (*Key, error) {
 		}
 		k.config.SignerPublicKeyShares = append(k.config.SignerPublicKeyShares, pub)
 	}
-	library.Lock()
-	defer library.Unlock()
+
+	libraryMu.Lock()
+	defer libraryMu.Unlock()
 	return k, k.config.Init()
 }
 
@@ -72,8 +81,8 @@ type Share struct {
 	id     int
 	secret []byte
 
-	// checked is a signer that the library has checked against a key, which costs more than a pair of nonces. It is
-	// only copied, so it never holds nonces. The lock library guards it.
+	// checked caches a signer that the library has checked against a key, because that check costs more than a pair
+	// of nonces. Key.signer sets it and hands out only copies, so it never holds nonces. libraryMu guards it.
 	checked *frost.Signer
 }
 
@@ -93,8 +102,8 @@ func (s *Share) Bytes() []byte { return slices.Clone(s.secret) }
 // Wipe overwrites the share. Copies that the library has made stay until their
 // memory is used again.
 func (s *Share) Wipe() {
-	library.Lock()
-	defer library.Unlock()
+	libraryMu.Lock()
+	defer libraryMu.Unlock()
 	clear(s.secret)
 	s.checked = nil
 }
@@ -114,15 +123,19 @@ var ErrShare = errors.New("share does not belong to this key")
 // ErrNonce reports a nonce that was already used or does not belong to the session.
 var ErrNonce = errors.New("nonce was used or belongs to another session")
 
-// signer returns a signer of the library for one operation with a share. The caller must hold the lock library.
-func (k *Key) signer(share *Share) (_ *frost.Signer, err error) {
+// signer returns a signer of the library for one operation with a share. The caller must hold libraryMu.
+func (k *Key) signer(share *Share) (*frost.Signer, error) {
 	if share.checked == nil || share.checked.Configuration != k.config {
+		var err error
 		if share.checked, err = k.newSigner(share); err != nil {
 			return nil, err
 		}
 	}
+
+	// The copy gets its own maps, so that its nonces do not end up in the cached signer.
 	s := *share.checked
-	s.LambdaRegistry, s.NonceCommitments = maps.Clone(s.LambdaRegistry), maps.Clone(s.NonceCommitments)
+	s.LambdaRegistry = maps.Clone(s.LambdaRegistry)
+	s.NonceCommitments = maps.Clone(s.NonceCommitments)
 	return &s, nil
 }
 
@@ -135,6 +148,7 @@ func (k *Key) newSigner(share *Share) (*frost.Signer, error) {
 		return nil, ErrShare
 	}
 	defer secret.Zero()
+
 	ks, err := keys.NewKeyShare(k.suite.group().Group, identifier(share.id), secret, k.config.VerificationKey, nil)
 	if err != nil {
 		return nil, ErrShare // the share has been wiped
@@ -149,7 +163,7 @@ func (k *Key) newSigner(share *Share) (*frost.Signer, error) {
 // A Nonce is a signer's pair of secret nonces, which signs at most once. It has no encoding, so that a restart or a
 // backup cannot restore a used nonce.
 type Nonce struct {
-	nonce      *frost.Nonce
+	nonce      *frost.Nonce // nil once used or wiped
 	commitment []byte
 }
 
@@ -176,12 +190,14 @@ func (k *Key) NewNonce(share *Share, random io.Reader) (nonce *Nonce, commitment
 	if bytes.Equal(seed[:32], seed[32:]) {
 		return nil, nil, errors.New("draw nonces: the source of randomness repeats itself")
 	}
-	library.Lock()
-	defer library.Unlock()
+
+	libraryMu.Lock()
+	defer libraryMu.Unlock()
 	signer, err := k.signer(share)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	signer.HidingRandom, signer.BindingRandom = seed[:32], seed[32:]
 	com := signer.Commit()
 	commitment = append(com.HidingNonceCommitment.Encode(), com.BindingNonceCommitment.Encode()...)
@@ -234,6 +250,7 @@ func (k *Key) NewSession(ids []int, commitments [][]byte, message []byte) (*Sess
 	if len(ids) < k.t || len(ids) > k.N() || len(commitments) != len(ids) {
 		return nil, ErrSigners
 	}
+
 	s := &Session{key: k, message: slices.Clone(message)}
 	seen := make(map[int]bool, len(ids))
 	for i, id := range ids {
@@ -246,8 +263,10 @@ func (k *Key) NewSession(ids []int, commitments [][]byte, message []byte) (*Sess
 			return nil, &CommitmentError{Index: i}
 		}
 		s.list = append(s.list, &frost.Commitment{
-			Group: k.suite.group().Group, SignerID: identifier(id),
-			HidingNonceCommitment: hiding, BindingNonceCommitment: binding,
+			Group:                  k.suite.group().Group,
+			SignerID:               identifier(id),
+			HidingNonceCommitment:  hiding,
+			BindingNonceCommitment: binding,
 		})
 	}
 	s.list.Sort()
@@ -260,18 +279,20 @@ func (k *Key) NewSession(ids []int, commitments [][]byte, message []byte) (*Sess
 func (s *Session) Sign(share *Share, nonce *Nonce) ([]byte, error) {
 	// Lock before reading the nonce. Without the lock, two concurrent calls could both sign with it, which would reveal
 	// the secret share.
-	library.Lock()
-	defer library.Unlock()
+	libraryMu.Lock()
+	defer libraryMu.Unlock()
 	n := nonce.nonce
 	if n == nil {
 		return nil, ErrNonce
 	}
 	defer nonce.Wipe()
+
 	list := slices.Clone(s.list)
 	own := slices.IndexFunc(list, func(c *frost.Commitment) bool { return c.SignerID == identifier(share.id) })
 	if own < 0 || !bytes.Equal(nonce.commitment, encodeCommitment(list[own])) {
 		return nil, ErrNonce
 	}
+
 	// The library looks nonces up by its own commitment ID.
 	list[own] = list[own].Copy()
 	list[own].CommitmentID = n.CommitmentID
@@ -280,6 +301,7 @@ func (s *Session) Sign(share *Share, nonce *Nonce) ([]byte, error) {
 		return nil, err
 	}
 	signer.NonceCommitments[n.CommitmentID] = n
+
 	sig, err := signer.Sign(s.message, list)
 	if err != nil {
 		return nil, fmt.Errorf("sign: %w", err)
@@ -302,7 +324,9 @@ func (s *Session) share(id int, b []byte) (*frost.SignatureShare, bool) {
 		return nil, false
 	}
 	return &frost.SignatureShare{
-		Group: s.key.suite.group().Group, SignerIdentifier: identifier(id), SignatureShare: z,
+		Group:            s.key.suite.group().Group,
+		SignerIdentifier: identifier(id),
+		SignatureShare:   z,
 	}, true
 }
 
@@ -313,8 +337,8 @@ func (s *Session) Verify(id int, b []byte) bool {
 	if !ok || s.list.Get(share.SignerIdentifier) == nil {
 		return false
 	}
-	library.Lock()
-	defer library.Unlock()
+	libraryMu.Lock()
+	defer libraryMu.Unlock()
 	return s.key.config.VerifySignatureShare(share, s.message, s.list) == nil
 }
 
@@ -327,13 +351,17 @@ func (s *Session) Aggregate(shares [][]byte) ([]byte, error) {
 	if len(shares) != len(s.list) {
 		return nil, ErrAggregate
 	}
+
 	decoded := make([]*frost.SignatureShare, len(shares))
 	for i, b := range shares {
-		var ok bool
-		if decoded[i], ok = s.share(int(s.list[i].SignerID)-1, b); !ok {
+		id := int(s.list[i].SignerID) - 1 // the inverse of identifier
+		share, ok := s.share(id, b)
+		if !ok {
 			return nil, ErrAggregate
 		}
+		decoded[i] = share
 	}
+
 	sig, err := s.aggregate(decoded)
 	if err != nil || !Verify(s.key.suite, s.key.encoded, s.message, sig) {
 		return nil, ErrAggregate
@@ -342,8 +370,8 @@ func (s *Session) Aggregate(shares [][]byte) ([]byte, error) {
 }
 
 func (s *Session) aggregate(shares []*frost.SignatureShare) ([]byte, error) {
-	library.Lock()
-	defer library.Unlock()
+	libraryMu.Lock()
+	defer libraryMu.Unlock()
 	sig, err := s.key.config.AggregateSignatures(s.message, shares, s.list, false)
 	if err != nil {
 		return nil, err
@@ -363,8 +391,9 @@ func verifyGroup(suite Suite, public, message, sig []byte) bool {
 	if err1 != nil || err2 != nil {
 		return false
 	}
-	library.Lock()
-	defer library.Unlock()
+
+	libraryMu.Lock()
+	defer libraryMu.Unlock()
 	signature := &frost.Signature{R: r, Z: z, Group: suite.group().Group}
 	return frost.VerifySignature(suites[suite], message, signature, key) == nil
 }

@@ -24,13 +24,16 @@ import (
 const (
 	recoveryVersion = 1
 	headSize        = 4 + 32
+
+	// recoveryPerParticipant is the length of H_i, N_i, E_i and one signature.
+	recoveryPerParticipant = secp.PointSize + secp.PointSize + scalarSize + secp.SignatureSize
 )
 
 var tagCert = secp.NewTag("frostfed/v1/rfc9591 certificate")
 
 // RecoverySize is the length of a session's recovery data in bytes.
 func (p *Params) RecoverySize() int {
-	return headSize + p.suite.PublicKeySize()*p.T() + (33+33+scalarSize+secp.SignatureSize)*p.N()
+	return headSize + p.suite.PublicKeySize()*p.T() + recoveryPerParticipant*p.N()
 }
 
 // An aggregate is the sum of all dealings, on which the participants must agree.
@@ -83,7 +86,7 @@ func (a *aggregate) decrypt(id int, h secp.Scalar) (share *ecc.Scalar, pads []*e
 type reader struct {
 	suite Suite
 	rest  []byte
-	err   error
+	err   error // the first error
 }
 
 func (r *reader) bytes(n int) []byte {
@@ -92,7 +95,8 @@ func (r *reader) bytes(n int) []byte {
 	return b
 }
 
-func (r *reader) elements(n int, decode func([]byte) (*ecc.Element, error)) (es []*ecc.Element) {
+func (r *reader) elements(n int, decode func([]byte) (*ecc.Element, error)) []*ecc.Element {
+	var es []*ecc.Element
 	for i := range n {
 		e, err := decode(r.bytes(r.suite.PublicKeySize()))
 		if err != nil && r.err == nil {
@@ -103,7 +107,8 @@ func (r *reader) elements(n int, decode func([]byte) (*ecc.Element, error)) (es 
 	return es
 }
 
-func (r *reader) scalars(n int) (ss []*ecc.Scalar) {
+func (r *reader) scalars(n int) []*ecc.Scalar {
+	var ss []*ecc.Scalar
 	for i := range n {
 		s, err := r.suite.scalar(r.bytes(scalarSize))
 		if err != nil && r.err == nil {
@@ -120,19 +125,21 @@ func parseRecovery(b []byte) (*aggregate, [][]byte, error) {
 	if len(b) < headSize || b[0] != recoveryVersion || !Suite(b[1]).Valid() {
 		return nil, nil, malformed("version or suite")
 	}
-	suite, t, n := Suite(b[1]), int(b[2]), int(b[3])
-	if want := headSize + suite.PublicKeySize()*t + (33+33+scalarSize+secp.SignatureSize)*n; len(b) != want {
+	suite := Suite(b[1])
+	t, n := int(b[2]), int(b[3])
+	if want := headSize + suite.PublicKeySize()*t + recoveryPerParticipant*n; len(b) != want {
 		return nil, nil, malformed("recovery data has %d bytes, want %d", len(b), want)
 	}
+
 	a := &aggregate{session: chilldkg.SessionID(b[4:headSize])}
 	r := reader{suite: suite, rest: b[headSize:]}
 	a.coms = r.elements(t, suite.elementOrIdentity)
 	keys := make([][]byte, n)
 	for i := range keys {
-		keys[i] = r.bytes(33)
+		keys[i] = r.bytes(secp.PointSize)
 	}
 	for i := range n {
-		a.nonces = append(a.nonces, [33]byte(r.bytes(33)))
+		a.nonces = append(a.nonces, [33]byte(r.bytes(secp.PointSize)))
 		point, err := secp.ParsePoint(a.nonces[i][:])
 		if err != nil && r.err == nil {
 			r.err = malformed("public nonce %d does not decode", i)
@@ -147,6 +154,7 @@ func parseRecovery(b []byte) (*aggregate, [][]byte, error) {
 	for i := range cert {
 		cert[i] = r.bytes(secp.SignatureSize)
 	}
+
 	hosts, err := chilldkg.NewSessionParams(keys, t)
 	if err != nil {
 		return nil, nil, err
@@ -176,6 +184,7 @@ func Recover(hostseckey, recoveryData []byte) (*Output, *Params, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", chilldkg.ErrRecoveryData, err)
 	}
+
 	p := a.params
 	eqInput := recoveryData[:len(recoveryData)-secp.SignatureSize*p.N()]
 	items := make([]secp.BatchItem, p.N())
@@ -185,6 +194,7 @@ func Recover(hostseckey, recoveryData []byte) (*Output, *Params, error) {
 	if !secp.BIP340.VerifyBatch(items) {
 		return nil, nil, fmt.Errorf("%w: a signature of the certificate is invalid", chilldkg.ErrRecoveryData)
 	}
+
 	keys, err := a.publicKeys()
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", chilldkg.ErrRecoveryData, err)
@@ -200,11 +210,13 @@ func Recover(hostseckey, recoveryData []byte) (*Output, *Params, error) {
 	if hostseckey == nil {
 		return out, p, nil
 	}
+
 	h, id, err := hostkey.ParseSecret(p.hosts, hostseckey)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer h.Wipe()
+
 	share, pads := a.decrypt(id, h)
 	defer wipe(append(pads, share))
 	if !keys.fits(id, share) {

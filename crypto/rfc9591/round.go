@@ -17,11 +17,11 @@ type Dealing struct {
 	session chilldkg.SessionID
 	id      int
 	bytes   []byte
-	coms    []*ecc.Element
-	pop     []byte
+	coms    []*ecc.Element // C_0..C_t-1
+	pop     []byte         // the proof of possession
 	nonce   [33]byte
-	point   secp.Point // nonce, decoded
-	shares  []*ecc.Scalar
+	point   secp.Point    // nonce, decoded
+	shares  []*ecc.Scalar // encrypted, by participant
 }
 
 // decodeDealing decodes all fields of a dealing, but does not verify its proofs. It blames the dealer for a wrong
@@ -35,20 +35,27 @@ func decodeDealing(
 	if len(b) != p.DealingSize() || b[0] != byte(p.suite) {
 		return faulty("dealing has the wrong suite or the wrong length")
 	}
+
 	d := &Dealing{params: p, session: session, id: id, bytes: bytes.Clone(b)}
 	r := reader{suite: p.suite, rest: d.bytes[1:]}
 	d.coms = r.elements(p.T(), p.suite.element)
 	d.pop = r.bytes(p.suite.PublicKeySize() + scalarSize)
-	d.nonce = [33]byte(r.bytes(33))
+	d.nonce = [33]byte(r.bytes(secp.PointSize))
 	d.shares = r.scalars(p.N())
 	if r.err != nil {
 		return faulty(r.err.Error())
 	}
+
 	var err error
 	if d.point, err = secp.ParsePoint(d.nonce[:]); err != nil {
 		return faulty("invalid public nonce")
 	}
 	return d, nil
+}
+
+// belongsTo reports whether the dealing was opened for the given parameters and session.
+func (d *Dealing) belongsTo(p *Params, session chilldkg.SessionID) bool {
+	return d.session == session && d.params.suite == p.suite && d.params.hosts.Hash() == p.hosts.Hash()
 }
 
 // knowledge returns the proof of knowledge of the nonce.
@@ -92,6 +99,7 @@ func OpenDealings(p *Params, session chilldkg.SessionID, dealings [][]byte) ([]*
 	if len(dealings) != p.N() {
 		return nil, malformed("%d dealings, want %d", len(dealings), p.N())
 	}
+
 	faults := &chilldkg.FaultyParticipantsError{}
 	opened := make([]*Dealing, 0, len(dealings))
 	for id, b := range dealings {
@@ -125,6 +133,7 @@ func Combine(dealings []*Dealing) (*Round1, error) {
 	if len(dealings) == 0 || len(dealings) != dealings[0].params.N() {
 		return nil, malformed("%d dealings", len(dealings))
 	}
+
 	p, session := dealings[0].params, dealings[0].session
 	g := p.suite.group()
 	a := &aggregate{params: p, session: session}
@@ -134,8 +143,9 @@ func Combine(dealings []*Dealing) (*Round1, error) {
 	for range p.N() {
 		a.shares = append(a.shares, g.NewScalar())
 	}
+
 	for i, d := range dealings {
-		if d.id != i || d.session != session || d.params.suite != p.suite || d.params.hosts.Hash() != p.hosts.Hash() {
+		if d.id != i || !d.belongsTo(p, session) {
 			return nil, malformed("dealing %d belongs to participant %d or to another session", i, d.id)
 		}
 		for k := range a.coms {
@@ -144,8 +154,10 @@ func Combine(dealings []*Dealing) (*Round1, error) {
 		for j := range a.shares {
 			a.shares[j].Add(d.shares[j])
 		}
-		a.nonces, a.points = append(a.nonces, d.nonce), append(a.points, d.point)
+		a.nonces = append(a.nonces, d.nonce)
+		a.points = append(a.points, d.point)
 	}
+
 	keys, err := a.publicKeys()
 	if err != nil {
 		return nil, err
@@ -188,6 +200,7 @@ func (r *Round1) Certify(hostseckey, own, auxRand []byte) (sig [64]byte, err err
 	if !bytes.Equal(own, r.dealings[id].bytes) {
 		return sig, chilldkg.ErrOwnMessage
 	}
+
 	share, pads := r.aggregate.decrypt(id, h)
 	defer wipe(append(pads, share))
 	if !r.keys.fits(id, share) {
@@ -199,7 +212,7 @@ func (r *Round1) Certify(hostseckey, own, auxRand []byte) (sig [64]byte, err err
 			}
 		}
 		if len(bad.Dealers) == 0 {
-			return sig, errDegenerate
+			return sig, errDegenerate // all shares are valid, but FROST cannot use their sum
 		}
 		return sig, bad
 	}
@@ -244,11 +257,12 @@ func newPublicKeys(suite Suite, key *ecc.Element, shares []*ecc.Element) (*publi
 	if k.key.IsIdentity() || k.key.Equal(g.Base()) {
 		return nil, errDegenerate // the proofs of possession prevent this unless all participants collude
 	}
-	first := make(map[string]int)
+
+	owners := make(map[string]int) // by encoded public share: the last participant so far that has it
 	for id, y := range shares {
-		name := string(suite.encodeSum(y))
-		other, seen := first[name]
-		first[name] = id
+		encoded := string(suite.encodeSum(y))
+		other, seen := owners[encoded]
+		owners[encoded] = id
 		k.usable[id] = !seen && !y.IsIdentity() && !y.Equal(g.Base())
 		if seen {
 			k.usable[other] = false

@@ -6,10 +6,10 @@ import "crypto/ed25519"
 // the suite Ed25519. For the other suites it checks z*G = R + c*P with the challenge c of RFC 9591, and requires
 // canonical encodings.
 func Verify(suite Suite, public, message, sig []byte) bool {
-	switch {
-	case !suite.Valid() || len(public) != suite.PublicKeySize() || len(sig) != suite.SignatureSize():
+	if !suite.Valid() || len(public) != suite.PublicKeySize() || len(sig) != suite.SignatureSize() {
 		return false
-	case suite == Ed25519:
+	}
+	if suite == Ed25519 {
 		return ed25519.Verify(public, message, sig)
 	}
 	return verifyGroup(suite, public, message, sig)
