@@ -49,7 +49,9 @@ func newBitcoin(info BitcoinShare) (*bitcoin, error) {
 	if err != nil {
 		return nil, err
 	}
-	info.PubShares, info.SecShare = slices.Clone(info.PubShares), nil
+
+	info.PubShares = slices.Clone(info.PubShares)
+	info.SecShare = nil
 	return &bitcoin{info: info, group: group}, nil
 }
 
@@ -58,13 +60,16 @@ func (s BitcoinShare) open(self int) (scheme, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b.signer, err = bip445.NewSigner(self, s.SecShare); err != nil {
+
+	b.signer, err = bip445.NewSigner(self, s.SecShare)
+	if err != nil {
 		return nil, err
 	}
 	if self >= len(s.PubShares) || b.signer.PubShare() != s.PubShares[self] {
 		b.signer.Wipe()
 		return nil, errForeignShare
 	}
+
 	b.secshare = slices.Clone(s.SecShare)
 	return b, nil
 }
@@ -84,7 +89,7 @@ func parseBitcoin(raw []byte) (scheme, error) {
 //	0 | t 1 | n 1 | thresh_pk 33 | n * pubshare 33
 func (s *BitcoinShare) layout(c *codec.Codec) {
 	n := len(s.PubShares)
-	c.Const(0)
+	c.Const(bitcoinSuite)
 	codec.Int(c, 1, &s.T, &n)
 	c.Fixed(s.ThreshPK[:])
 	codec.Repeat(c, n, &s.PubShares, func(share *[33]byte) { c.Fixed(share[:]) })
@@ -110,6 +115,7 @@ func (b *bitcoin) bind(items []Item) ([]target, error) {
 		if len(it.Message) != 32 || len(it.Tweaks) > maxTweaks {
 			return nil, fmt.Errorf("item %d: %w", i, errItem)
 		}
+
 		name := fmt.Sprint(it.Tweaks, it.XOnly)
 		if known[name] == nil {
 			tweaks := xslices.Map(it.Tweaks, func(tweak [32]byte) []byte { return tweak[:] })
@@ -119,13 +125,14 @@ func (b *bitcoin) bind(items []Item) ([]target, error) {
 			}
 			known[name] = &ctx
 		}
-		out[i] = &bitcoinItem{b, known[name], it.Message}
+		out[i] = &bitcoinItem{bitcoin: b, key: known[name], message: it.Message}
 	}
 	return out, nil
 }
 
 var errItem = errors.New("the key cannot sign it")
 
+// bitcoinItem implements target for BIP 445.
 type bitcoinItem struct {
 	*bitcoin
 	key     *bip445.TweakCtx
@@ -143,15 +150,22 @@ func (*bitcoin) verify(targets []target, signatures [][]byte) bool {
 
 // nonce passes NonceGen its optional inputs, which limit the damage from a weak source of randomness.
 func (it *bitcoinItem) nonce(random io.Reader) (secret, []byte, error) {
-	id, pubshare, xonly := it.signer.ID(), it.signer.PubShare(), it.key.XonlyPK()
-	n, public, err := bip445.NonceGen(random, bip445.NonceInput{
-		SecShare: it.secshare, SignerID: &id, PubShare: pubshare[:], XonlyPK: xonly[:], Msg: it.message,
+	id := it.signer.ID()
+	pubshare := it.signer.PubShare()
+	xonly := it.key.XonlyPK()
+	secNonce, pubNonce, err := bip445.NonceGen(random, bip445.NonceInput{
+		SecShare: it.secshare,
+		SignerID: &id,
+		PubShare: pubshare[:],
+		XonlyPK:  xonly[:],
+		Msg:      it.message,
 	})
 	if err != nil {
 		return nil, nil, err
 	}
-	enc := public.Bytes()
-	return n, enc[:], nil
+
+	encoded := pubNonce.Bytes()
+	return secNonce, encoded[:], nil
 }
 
 func (b *bitcoin) aggregateNonces(nonces [][]byte) ([]byte, error) {
@@ -169,6 +183,7 @@ func (b *bitcoin) open(signers []int, targets []target, aggNonces [][]byte) ([]s
 	if err != nil {
 		return nil, err
 	}
+
 	out := make([]signing, len(targets))
 	for i := range targets {
 		sum, err := bip445.ParseAggNonce(aggNonces[i])
@@ -185,6 +200,7 @@ func (b *bitcoin) open(signers []int, targets []target, aggNonces [][]byte) ([]s
 	return out, nil
 }
 
+// bitcoinSigning implements signing for BIP 445.
 type bitcoinSigning struct {
 	bip445.Session
 	signer *bip445.Signer

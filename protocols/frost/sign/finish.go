@@ -24,6 +24,7 @@ const (
 	maxResync = maxItems / maxBatch
 )
 
+// remember adds a batch to the history, and drops the oldest batch if the history is full.
 func (m *Machine) remember(f *finished) {
 	m.finished[f.batch] = f
 	m.oldest = append(m.oldest, f)
@@ -40,12 +41,15 @@ func (m *Machine) remember(f *finished) {
 func (m *Machine) finish(fx *effects, b *batch, sigs [][]byte) {
 	m.forget(b)
 	b.signed(b, sigs)
-	m.remember(&finished{b.name, b.digest, sigs, make(map[int]int)})
+	m.remember(&finished{batch: b.name, digest: b.digest, sigs: sigs, served: make(map[int]int)})
+
+	callerInforms := b.isNamedCoordinator && b.left == 0
 	for signerID, i := range b.key.members {
-		if i != m.self && (!b.isNamedCoordinator || b.left > 0) && b.states[signerID].approves {
+		if i != m.self && !callerInforms && b.states[signerID].approves {
 			m.sendDone(fx, i, b.name, sigs)
 		}
 	}
+
 	if b.left == 0 {
 		delete(m.requests, b.id)
 		fx.Out = append(fx.Out, Signed{b.id, b.sigs})
@@ -86,9 +90,13 @@ func (m *Machine) onDone(fx *effects, b *batch, from int, msg *message) {
 		m.fault(fx, b, from, FaultBadSignature, "wrong number of signatures", nil)
 		return
 	}
+
 	b.checked[from] = true
-	key, targets := b.key, b.targets[b.name.first:b.end]
-	work(m, fx, b, b.size(), func() bool { return key.verify(targets, msg.list) }, func(fx *effects, valid bool) {
+	key := b.key
+	targets := b.targets[b.name.first:b.end]
+	cost := b.size()
+	run := func() bool { return key.verify(targets, msg.list) }
+	work(m, fx, b, cost, run, func(fx *effects, valid bool) {
 		if valid {
 			m.finish(fx, b, msg.list)
 		} else {

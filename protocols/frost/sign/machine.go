@@ -90,31 +90,31 @@ type effects = protocols.Effects[Event]
 // A Machine is one member's signer and coordinator, for any number of keys. It is not safe for concurrent use.
 type Machine struct {
 	cfg   Config
-	self  int
-	index map[protocols.NodeID]int
-	peers []*peer // in the order of Config.Members
-	now   protocols.Time
+	self  int                      // this member's position in Config.Members
+	index map[protocols.NodeID]int // each member's position in Config.Members
+	peers []*peer                  // in the order of Config.Members
+	now   protocols.Time           // the latest time that input has seen
 
 	fixedTurnTime, fixedSessionTime protocols.Time // if not 0, they replace turnTime and sessionTime; for tests
 	inlineLimit                     int            // maxInlineCost, unless a test overrides it
 
-	keys     map[[32]byte]*key
-	requests map[requestID]*request
-	open     []*batch // the unfinished batches of all requests, oldest first
-	finished map[batchID]*finished
-	oldest   []*finished // the values of finished, oldest first
+	keys     map[[32]byte]*key      // by ID; AddKey adds them, and none is removed
+	requests map[requestID]*request // Approve adds them; finish and Cancel remove them
+	open     []*batch               // the unfinished batches of all requests, oldest first
+	finished map[batchID]*finished  // recently signed batches; remember keeps at most maxHistory
+	oldest   []*finished            // the values of finished, oldest first
 
 	local   []*message // messages to this member itself; input empties the queue
 	dirty   []*batch   // batches that need a call of advance; input empties the queue
 	jobs    []job      // unfinished, oldest first
-	lastJob uint64
+	lastJob uint64     // the number of the newest job; work increments it
 }
 
 // A job is a computation that the caller runs.
 type job struct {
 	id    string
-	since protocols.Time
-	then  func(*effects, any)
+	since protocols.Time      // when it was handed to the caller
+	then  func(*effects, any) // handles its result
 }
 
 // A peer is what this member knows about another member, independently of any request.
@@ -135,13 +135,17 @@ func New(cfg Config) (*Machine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	m := &Machine{
-		cfg: cfg, self: self, index: index, inlineLimit: maxInlineCost,
-		peers: xslices.Map(cfg.Members, func(id protocols.NodeID) *peer { return &peer{id: id} }),
-		keys:  make(map[[32]byte]*key), requests: make(map[requestID]*request),
-		finished: make(map[batchID]*finished),
-	}
-	return m, nil
+
+	return &Machine{
+		cfg:         cfg,
+		self:        self,
+		index:       index,
+		peers:       xslices.Map(cfg.Members, func(id protocols.NodeID) *peer { return &peer{id: id} }),
+		inlineLimit: maxInlineCost,
+		keys:        make(map[[32]byte]*key),
+		requests:    make(map[requestID]*request),
+		finished:    make(map[batchID]*finished),
+	}, nil
 }
 
 // input runs f, which handles one call from outside. It then handles the messages that this member has sent to itself,
@@ -150,6 +154,7 @@ func (m *Machine) input(now protocols.Time, f func(*effects)) effects {
 	var fx effects
 	m.now = max(m.now, now)
 	f(&fx)
+
 	for {
 		switch {
 		case len(m.local) > 0:
@@ -174,6 +179,7 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) pr
 			fx.Blame(from, FaultNotMember, "the sender is not another member")
 			return
 		}
+
 		msg, err := decode(bytes.Clone(raw)) // cloned because the machine retains parts of the message
 		if err != nil {
 			fx.Blame(from, FaultMalformed, err.Error())
@@ -191,6 +197,7 @@ func (m *Machine) handle(fx *effects, from int, msg *message) {
 		}
 		return
 	}
+
 	r := m.requests[msg.batch.request]
 	if r == nil {
 		if from == m.self {
@@ -198,15 +205,21 @@ func (m *Machine) handle(fx *effects, from int, msg *message) {
 		}
 		m.keep(from, msg)
 		if msg.kind != kindDone {
-			fx.Out = append(fx.Out, Wanted{msg.batch.request, m.peers[from].id, msg.batch.first})
+			fx.Out = append(fx.Out, Wanted{Request: msg.batch.request, Peer: m.peers[from].id, first: msg.batch.first})
 		}
 		return
 	}
+
 	signerID, participant := r.key.signerID(from)
-	if !participant || msg.batch.first >= len(r.items) || r.batches[msg.batch.first/maxBatch].closed {
+	if !participant || msg.batch.first >= len(r.items) {
 		return
 	}
-	switch b := r.batches[msg.batch.first/maxBatch]; msg.kind {
+	b := r.batches[msg.batch.first/maxBatch]
+	if b.closed {
+		return
+	}
+
+	switch msg.kind {
 	case kindReady:
 		m.onReady(fx, b, signerID, msg)
 	case kindNeed:
@@ -271,10 +284,13 @@ func (m *Machine) setPeerDown(now protocols.Time, peer protocols.NodeID, down bo
 		if !member || i == m.self || m.peers[i].down == down {
 			return
 		}
+
 		m.peers[i].down = down
 		for _, b := range slices.Clone(m.open) {
-			if signerID, ok := b.key.signerID(i); ok && down && b.turn > 0 && b.ranks[b.turn-1] == signerID {
-				b.next = m.now
+			signerID, participant := b.key.signerID(i)
+			isCurrentCoordinator := participant && b.turn > 0 && b.ranks[b.turn-1] == signerID
+			if down && isCurrentCoordinator {
+				b.next = m.now // turn to the next coordinator without waiting for the time-out
 				m.announce(fx, b)
 			}
 			m.markDirty(b)
@@ -289,21 +305,13 @@ func (m *Machine) Resync(now protocols.Time, peer protocols.NodeID) protocols.Ef
 		if !member || i == m.self {
 			return
 		}
+
 		for _, b := range m.open {
-			signerID, ok := b.key.signerID(i)
-			if !ok {
-				continue
-			}
-			if b.offers[signerID] != nil || slices.Contains(b.ranks[:b.turn], signerID) {
-				m.sendStatus(fx, b, signerID)
-			}
-			switch state := &b.states[signerID]; {
-			case b.pending(signerID) && state.session.signings != nil:
-				m.send(fx, b, signerID, state.session.signMsgs[state.session.position(signerID)])
-			case state.needed:
-				m.send(fx, b, signerID, &message{kind: kindNeed, batch: b.name})
+			if signerID, ok := b.key.signerID(i); ok {
+				m.resyncBatch(fx, b, signerID)
 			}
 		}
+
 		for _, f := range m.oldest {
 			delete(f.served, i) // the member may ask for the batch again
 		}
@@ -311,6 +319,23 @@ func (m *Machine) Resync(now protocols.Time, peer protocols.NodeID) protocols.Ef
 			m.sendDone(fx, i, f.batch, f.sigs)
 		}
 	})
+}
+
+// resyncBatch repeats this member's latest messages to a participant about an open batch.
+func (m *Machine) resyncBatch(fx *effects, b *batch, signerID int) {
+	// As a signer, if this member has turned to the participant as a coordinator.
+	if b.offers[signerID] != nil || slices.Contains(b.ranks[:b.turn], signerID) {
+		m.sendStatus(fx, b, signerID)
+	}
+
+	// As a coordinator, if the participant owes an answer to SIGN or NEED.
+	state := &b.states[signerID]
+	switch {
+	case b.pending(signerID) && state.session.signings != nil:
+		m.send(fx, b, signerID, state.session.signMsgs[state.session.position(signerID)])
+	case state.needed:
+		m.send(fx, b, signerID, &message{kind: kindNeed, batch: b.name})
+	}
 }
 
 // maxInlineCost is the highest cost of a computation that runs directly instead of as a job. The unit is about 0.3 ms.
@@ -323,16 +348,18 @@ func work[T any](m *Machine, fx *effects, b *batch, cost int, run func() T, then
 		if !b.closed {
 			then(fx, result.(T))
 		} else if unused, ok := result.(nonces); ok {
-			wipe(unused.secrets)
+			wipe(unused.secrets) // they never reached an offer, so forget has not erased them
 		}
 	}
+
 	if cost <= m.inlineLimit && !b.key.slow() {
 		done(fx, run())
 		return
 	}
+
 	m.lastJob++
 	id := strconv.FormatUint(m.lastJob, 10)
-	m.jobs = append(m.jobs, job{id, m.now, done})
+	m.jobs = append(m.jobs, job{id: id, since: m.now, then: done})
 	fx.Work = append(fx.Work, protocols.Job{ID: id, Run: func() any { return run() }})
 }
 
@@ -343,6 +370,7 @@ func (m *Machine) markDirty(b *batch) {
 	}
 }
 
+// send sends a message to the participant with the signer ID to. A message to this member itself is queued for input.
 func (m *Machine) send(fx *effects, b *batch, to int, msg *message) {
 	if to == b.key.self {
 		m.local = append(m.local, msg)
@@ -352,6 +380,7 @@ func (m *Machine) send(fx *effects, b *batch, to int, msg *message) {
 	fx.Send = append(fx.Send, protocols.Envelope{To: receiver, Protocol: protocols.Sign, Body: msg.encode()})
 }
 
+// fault reports a participant's fault. Unlike convict, it does not exclude the participant.
 func (m *Machine) fault(fx *effects, b *batch, signerID int, kind, detail string, proof []byte) {
 	culprit := m.peers[b.key.members[signerID]].id
 	fx.Faults = append(fx.Faults, protocols.Fault{Culprit: culprit, Kind: kind, Detail: detail, Proof: proof})

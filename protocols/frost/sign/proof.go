@@ -77,8 +77,10 @@ func (s *statement) preimage() []byte {
 	aggNonces := xslices.Map(s.items, func(p signedItem) []byte { return p.aggNonces })
 	nonces := xslices.Map(s.items, func(p signedItem) []byte { return p.nonce })
 	psigs := xslices.Map(s.items, func(p signedItem) []byte { return p.psig })
-	ask := message{kind: kindSign, batch: s.batch, ref: noncesHash(nonces), signers: s.signerIDs, list: aggNonces}
-	return attestationPreimage(s.signer, digestItems(s.committee, s.batch.request, s.group, items), ask.hash(), psigs)
+
+	digest := digestItems(s.committee, s.batch.request, s.group, items)
+	signMsg := message{kind: kindSign, batch: s.batch, ref: noncesHash(nonces), signers: s.signerIDs, list: aggNonces}
+	return attestationPreimage(s.signer, digest, signMsg.hash(), psigs)
 }
 
 // encode cannot fail, because all lengths are bounded: node IDs by New, messages by the caller of Approve, and the rest
@@ -121,15 +123,22 @@ func encodeInfo(id [32]byte, participants []protocols.NodeID, s scheme) []byte {
 	return codec.Write(func(c *codec.Codec) { layoutInfo(c, &id, &participants, &key) })
 }
 
-func parseInfo(raw []byte) (participants []protocols.NodeID, s scheme, err error) {
+// parseInfo returns the participants and the key from the result of encodeInfo.
+func parseInfo(raw []byte) ([]protocols.NodeID, scheme, error) {
+	var participants []protocols.NodeID
 	var key []byte
 	if !codec.Read(raw, func(c *codec.Codec) { layoutInfo(c, new([32]byte), &participants, &key) }) {
 		return nil, nil, malformed("key")
 	}
-	if s, err = parseScheme(key); err == nil && s.N() != len(participants) {
-		err = errParticipants
+
+	s, err := parseScheme(key)
+	if err != nil {
+		return nil, nil, err
 	}
-	return participants, s, err
+	if s.N() != len(participants) {
+		return nil, nil, errParticipants
+	}
+	return participants, s, nil
 }
 
 func layoutInfo(c *codec.Codec, id *[32]byte, participants *[]protocols.NodeID, key *[]byte) {
@@ -159,22 +168,27 @@ func layoutProof(c *codec.Codec, info, statement *[]byte, sig *[64]byte) {
 // proof whose partial signatures are valid is an error too.
 func VerifyProof(committee [32]byte, proof []byte, verify protocols.Verify) (Conviction, error) {
 	fail := func(why any) (Conviction, error) { return Conviction{}, fmt.Errorf("%w: %v", ErrProof, why) }
+
 	var info, body []byte
 	var sig [64]byte
 	if !codec.Read(proof, func(c *codec.Codec) { layoutProof(c, &info, &body, &sig) }) {
 		return fail("malformed")
 	}
+
 	var st statement
-	switch {
-	case !codec.Read(body, st.layout):
+	if !codec.Read(body, st.layout) {
 		return fail(malformed("statement"))
-	case st.committee != committee:
+	}
+	if st.committee != committee {
 		return fail("it belongs to another committee")
-	case st.group != memberkey.Hash(groupTag, info):
+	}
+	if st.group != memberkey.Hash(groupTag, info) {
 		return fail("the key does not match the statement")
-	case !verify(st.signer, st.preimage(), sig[:]):
+	}
+	if !verify(st.signer, st.preimage(), sig[:]) {
 		return fail("the attestation is invalid")
 	}
+
 	participants, key, err := parseInfo(info)
 	if err != nil {
 		return fail(err)
@@ -183,16 +197,19 @@ func VerifyProof(committee [32]byte, proof []byte, verify protocols.Verify) (Con
 	if err != nil {
 		return fail(err)
 	}
-	if wrong < 0 {
-		return fail("the partial signatures are valid")
-	}
-	return Conviction{Culprit: st.signer, PublicKey: slices.Clone(key.PublicKey()), Request: st.batch.request,
-		Item: st.batch.first + wrong, Message: slices.Clone(st.items[wrong].item.Message)}, nil
+
+	return Conviction{
+		Culprit:   st.signer,
+		PublicKey: slices.Clone(key.PublicKey()),
+		Request:   st.batch.request,
+		Item:      st.batch.first + wrong,
+		Message:   slices.Clone(st.items[wrong].item.Message),
+	}, nil
 }
 
-// firstInvalid returns the index of the first item whose partial signature does not verify, or -1 if all verify. It
-// returns an error if the statement cannot be evaluated. No honest signer signs such a statement, but it does not
-// identify an invalid partial signature.
+// firstInvalid returns the index of the first item whose partial signature does not verify. It returns an error if all
+// verify, or if the statement cannot be evaluated. No honest signer signs a statement of the latter kind, but it does
+// not identify an invalid partial signature.
 func (s *statement) firstInvalid(participants []protocols.NodeID, key scheme) (int, error) {
 	position := slices.IndexFunc(s.signerIDs, func(p int) bool {
 		return p < len(participants) && participants[p] == s.signer
@@ -200,6 +217,7 @@ func (s *statement) firstInvalid(participants []protocols.NodeID, key scheme) (i
 	if position < 0 {
 		return 0, errors.New("the culprit is not a signer of the session")
 	}
+
 	// The attested hashes do not fix the boundaries between nonces. Without this check, a forger could split the nonces
 	// of an honest signer differently, so that its partial signatures appear invalid.
 	for _, p := range s.items {
@@ -207,6 +225,7 @@ func (s *statement) firstInvalid(participants []protocols.NodeID, key scheme) (i
 			return 0, errors.New("a nonce has the wrong length")
 		}
 	}
+
 	targets, err := key.bind(xslices.Map(s.items, func(p signedItem) Item { return p.item }))
 	if err != nil {
 		return 0, err
@@ -216,22 +235,26 @@ func (s *statement) firstInvalid(participants []protocols.NodeID, key scheme) (i
 	if err != nil {
 		return 0, err
 	}
+
 	for i, p := range s.items {
 		if !signings[i].check(position, p.nonce, p.psig) {
 			return i, nil
 		}
 	}
-	return -1, nil
+	return 0, errors.New("the partial signatures are valid")
 }
 
 // statement returns the statement that belongs to a participant's partial signatures of a batch.
 func (m *Machine) statement(b *batch, signerID int, signers []int, aggNonces, nonces, psigs [][]byte) *statement {
 	st := &statement{
-		committee: m.cfg.Committee, signer: m.peers[b.key.members[signerID]].id,
-		group: b.key.group, batch: b.name, signerIDs: signers,
+		committee: m.cfg.Committee,
+		signer:    m.peers[b.key.members[signerID]].id,
+		group:     b.key.group,
+		batch:     b.name,
+		signerIDs: signers,
 	}
 	for i, it := range b.items[b.name.first:b.end] {
-		st.items = append(st.items, signedItem{it, aggNonces[i], nonces[i], psigs[i]})
+		st.items = append(st.items, signedItem{item: it, aggNonces: aggNonces[i], nonce: nonces[i], psig: psigs[i]})
 	}
 	return st
 }

@@ -52,6 +52,7 @@ func (s *suite) bind(items []Item) ([]target, error) {
 	return out, nil
 }
 
+// suiteItem implements target for RFC 9591.
 type suiteItem struct {
 	*suite
 	message []byte
@@ -73,23 +74,27 @@ func (s *suite) aggregateNonces(nonces [][]byte) ([]byte, error) { return bytes.
 var errNonceCount = errors.New("the number of nonces differs from the number of signers")
 
 func (s *suite) open(signers []int, targets []target, aggNonces [][]byte) ([]signing, error) {
-	out, size := make([]signing, len(targets)), s.nonceSize()
+	size := s.nonceSize()
+	out := make([]signing, len(targets))
 	for i := range targets {
 		if len(aggNonces[i]) != len(signers)*size {
 			return nil, errNonceCount
 		}
 		nonces := slices.Collect(slices.Chunk(aggNonces[i], size))
-		one, err := s.NewSession(signers, nonces, targets[i].(*suiteItem).message)
+
+		session, err := s.NewSession(signers, nonces, targets[i].(*suiteItem).message)
 		if bad, ok := errors.AsType[*rfc9591.CommitmentError](err); ok {
 			return nil, badNonce(bad.Index)
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, err
 		}
-		out[i] = &suiteSigning{one, s.share, signers}
+		out[i] = &suiteSigning{Session: session, share: s.share, signers: signers}
 	}
 	return out, nil
 }
 
+// suiteSigning implements signing for RFC 9591.
 type suiteSigning struct {
 	*rfc9591.Session
 	share   *rfc9591.Share

@@ -69,10 +69,12 @@ const psigSize = 32
 // seedSize is the number of random bytes for one pair of nonces. RFC 9591 requires 32 bytes for each nonce.
 const seedSize = 64
 
-// parseScheme decodes the public part of a key. The first byte is 0 for BIP 445, and otherwise the number of an RFC
-// 9591 ciphersuite.
+// bitcoinSuite is the first byte of an encoded BIP 445 key. Other keys begin with the number of their RFC 9591 suite.
+const bitcoinSuite = 0
+
+// parseScheme decodes the public part of a key.
 func parseScheme(b []byte) (scheme, error) {
-	if len(b) > 0 && b[0] == 0 {
+	if len(b) > 0 && b[0] == bitcoinSuite {
 		return parseBitcoin(b)
 	}
 	return parseSuite(b)
@@ -103,9 +105,9 @@ type Share interface {
 // key is a Key that AddKey has validated.
 type key struct {
 	scheme
-	members []int // maps each signer ID to an index into Config.Members; ascending
-	self    int   // this member's signer ID
-	info    []byte
+	members []int    // maps each signer ID to an index into Config.Members; ascending
+	self    int      // this member's signer ID
+	info    []byte   // the public part of the key, from encodeInfo
 	group   [32]byte // the hash of info; see statement
 }
 
@@ -118,28 +120,38 @@ func (m *Machine) AddKey(k Key) error {
 	if m.keys[k.ID] != nil {
 		return nil
 	}
-	added := new(key)
+
+	var members []int
 	for _, id := range k.Participants {
-		i, ok := m.index[id]
-		if !ok || (len(added.members) > 0 && i <= added.members[len(added.members)-1]) {
+		i, isMember := m.index[id]
+		ascends := len(members) == 0 || i > members[len(members)-1]
+		if !isMember || !ascends {
 			return errParticipants
 		}
-		added.members = append(added.members, i)
+		members = append(members, i)
 	}
-	var ok bool
-	if added.self, ok = added.signerID(m.self); !ok {
+	self, ok := slices.BinarySearch(members, m.self)
+	if !ok {
 		return errParticipants
 	}
-	var err error
-	if added.scheme, err = k.Share.open(added.self); err != nil {
+
+	scheme, err := k.Share.open(self)
+	if err != nil {
 		return fmt.Errorf("add key: %w", err)
 	}
-	if added.N() != len(added.members) {
+	if scheme.N() != len(members) {
 		return errParticipants
 	}
-	added.info = encodeInfo(k.ID, k.Participants, added.scheme)
-	added.group = memberkey.Hash(groupTag, added.info)
-	m.keys[k.ID] = added
+
+	info := encodeInfo(k.ID, k.Participants, scheme)
+	m.keys[k.ID] = &key{
+		scheme:  scheme,
+		members: members,
+		self:    self,
+		info:    info,
+		group:   memberkey.Hash(groupTag, info),
+	}
+
 	return nil
 }
 

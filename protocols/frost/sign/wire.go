@@ -84,6 +84,7 @@ func (m *message) layout(c *codec.Codec) {
 	codec.Int(c, 1, &m.kind)
 	c.Check(m.kind >= kindReady && m.kind <= kindDone)
 	m.batch.layout(c)
+
 	switch m.kind {
 	case kindReady:
 		c.Fixed(m.digest[:])
@@ -95,6 +96,7 @@ func (m *message) layout(c *codec.Codec) {
 	case kindPSig:
 		c.Fixed(m.ref[:], m.attestation[:])
 	}
+
 	layoutList(c, &m.list)
 	c.Check(len(m.list) > 0 || m.kind == kindReady)
 }
@@ -118,13 +120,16 @@ func layoutSignerIDs(c *codec.Codec, signerIDs *[]int) {
 
 // layoutList encodes or decodes a list whose elements all have the same size. An empty list has size 0.
 func layoutList(c *codec.Codec, list *[][]byte) {
-	k, size := len(*list), 0
+	k := len(*list)
+	size := 0
 	if k > 0 {
 		size = len((*list)[0])
 	}
 	codec.Int(c, 1, &k)
 	codec.Int(c, 2, &size)
-	c.Check(k <= maxBatch && size <= maxSize && (k == 0) == (size == 0))
+	c.Check(k <= maxBatch && size <= maxSize)
+	c.Check((k == 0) == (size == 0))
+
 	all := slices.Concat(*list...)
 	c.Next(k*size, &all)
 	if c.Reading() && len(all) > 0 {
