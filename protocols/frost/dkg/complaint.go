@@ -45,17 +45,21 @@ func complain(r round, notary Notary, hostSecret, aux []byte, dealers []int, dea
 // parseComplaint returns the accusations in a complaint, or false if no honest author would have sent it.
 func (s *session) parseComplaint(author int, complaint []byte) ([]accusation, bool) {
 	var list []accusation
-	ok := codec.Read(complaint, func(c *codec.Codec) { codec.Items(c, &list, func(a *accusation) { a.layout(c) }) })
+	ok := codec.Read(complaint, func(c *codec.Codec) {
+		codec.Items(c, &list, func(a *accusation) { a.layout(c) })
+	})
 	if !ok || len(list) == 0 {
 		return nil, false
 	}
+
 	previous := -1
 	for i, a := range list {
 		by, accused, err := chilldkg.ComplaintParties(s.hosts, a.body)
 		if err != nil || by != author || accused <= previous {
 			return nil, false
 		}
-		list[i].accused, previous = accused, accused
+		list[i].accused = accused
+		previous = accused
 	}
 	return list, true
 }
@@ -73,21 +77,23 @@ func (s *session) resolveComplaint(notary Notary, author int, complaint broadcas
 	p := proof{claim: claimComplaint, sender: author, broadcast: complaint}
 	accusations, ok := s.parseComplaint(author, complaint.payload)
 	if !ok {
-		return []verdict{{author, FaultComplaint, s.encodeProof(p)}}
+		return []verdict{{culprit: author, kind: FaultComplaint, proof: s.encodeProof(p)}}
 	}
+
 	var verdicts []verdict
 	for _, a := range accusations {
 		dealing := dealings[a.accused]
 		if a.dealing != notary.Hash(dealing.payload) {
-			// The author disputes a dealing that was never delivered. Outsiders cannot know that.
-			verdicts = append(verdicts, verdict{author, FaultComplaint, nil})
+			// The author disputes a dealing that was never delivered. Outsiders cannot know that, so there is no proof.
+			verdicts = append(verdicts, verdict{culprit: author, kind: FaultComplaint})
 			continue
 		}
+
 		p.claim = claimAccusation
 		p.accused = a.accused
 		p.dealing = dealing
 		culprit, kind := s.resolveAccusation(author, a, dealing.payload)
-		verdicts = append(verdicts, verdict{culprit, kind, s.encodeProof(p)})
+		verdicts = append(verdicts, verdict{culprit: culprit, kind: kind, proof: s.encodeProof(p)})
 	}
 	return verdicts
 }

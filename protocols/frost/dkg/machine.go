@@ -90,6 +90,7 @@ func New(cfg Config) (*Machine, Effects, error) {
 	if cfg.Notary.Hash == nil || cfg.Notary.Verify == nil {
 		return nil, Effects{}, fmt.Errorf("%w: no notary", ErrParams)
 	}
+
 	m := &Machine{
 		session:      s,
 		notary:       cfg.Notary,
@@ -98,6 +99,7 @@ func New(cfg Config) (*Machine, Effects, error) {
 		participants: make([]participant, len(s.Participants)),
 		jobs:         make(map[string]func(any, *Effects)),
 	}
+
 	var e Effects
 	if m.isParticipant() {
 		if !ownsHostKey(cfg.HostSecret, s.Participants[m.self].HostKey) {
@@ -134,17 +136,20 @@ func (m *Machine) Delivered(sender protocols.NodeID, topic string, payload []byt
 	if !m.Admits(sender, topic) {
 		return e
 	}
-	i, p := m.session.index(sender), part(slices.Index(m.session.topics[:], topic))
+
+	i := m.session.index(sender)
+	p := part(slices.Index(m.session.topics[:], topic))
 	if m.participants[i].delivered[p] != nil {
 		return e
 	}
 	m.participants[i].delivered[p] = &broadcast{payload: payload, sig: sig}
+
 	if p == partDealing {
 		m.openDealing(i, &e)
 		return e
 	}
 	m.checkSingleResponse(i, &e)
-	if m.sum != nil {
+	if m.sum != nil { // otherwise combine checks the response later
 		m.checkResponse(i, p, &e)
 	}
 	return e
@@ -170,12 +175,15 @@ func (m *Machine) Waiting() []protocols.NodeID {
 	if m.record != nil {
 		return nil
 	}
+
 	// A faulty participant can prevent an honest participant from responding, so no response is due after a conviction.
 	anyConvicted := slices.ContainsFunc(m.participants, func(p participant) bool { return p.convicted })
 	responsesDue := m.sum != nil && !anyConvicted
+
 	var waiting []protocols.NodeID
 	for i, p := range m.participants {
-		if p.convicted || p.delivered[partDealing] == nil || (responsesDue && m.owesResponse(i)) {
+		owesDealing := p.delivered[partDealing] == nil
+		if p.convicted || owesDealing || (responsesDue && m.owesResponse(i)) {
 			waiting = append(waiting, m.session.Participants[i].ID)
 		}
 	}

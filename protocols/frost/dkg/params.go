@@ -77,14 +77,18 @@ func newSession(params Params) (*session, error) {
 		}
 		hostKeys[i] = participant.HostKey[:]
 	}
+
 	var err error
-	if s.hosts, err = chilldkg.NewSessionParams(hostKeys, s.Threshold); err != nil {
+	s.hosts, err = chilldkg.NewSessionParams(hostKeys, s.Threshold)
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrParams, err)
 	}
-	if s.scheme, err = newScheme(s.Suite, s.hosts); err != nil {
+	s.scheme, err = newScheme(s.Suite, s.hosts)
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrParams, err)
 	}
-	s.id = s.scheme.SessionID(s.Ceremony, 0)
+
+	s.id = s.scheme.SessionID(s.Ceremony, 0) // a ceremony has only one attempt
 	for p, name := range partNames {
 		s.topics[p] = "dkg/" + hex.EncodeToString(s.id[:]) + "/" + name
 	}

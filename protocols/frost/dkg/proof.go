@@ -87,8 +87,9 @@ func (p *proof) layout(c *codec.Codec) {
 	codec.Int(c, 1, &p.params.Suite)
 	codec.Int(c, 1, &p.params.Threshold, &p.sender)
 	p.broadcast.layout(c)
+
 	switch p.claim {
-	case claimDealing, claimComplaint:
+	case claimDealing, claimComplaint: // no further fields
 	case claimAccusation:
 		codec.Int(c, 1, &p.accused)
 		p.dealing.layout(c)
@@ -129,11 +130,13 @@ func VerifyProof(participants []Member, notary Notary, encoded []byte) (Convicti
 	if !codec.Read(encoded, p.layout) || p.sender >= len(participants) {
 		return Conviction{}, fmt.Errorf("%w: malformed", ErrProof)
 	}
+
 	p.params.Participants = participants
 	s, err := newSession(p.params)
 	if err != nil {
 		return Conviction{}, fmt.Errorf("%w: %w", ErrProof, err)
 	}
+
 	culprit, kind, err := s.verifyProof(notary, &p)
 	if err != nil {
 		return Conviction{}, fmt.Errorf("%w: %w", ErrProof, err)
@@ -149,6 +152,7 @@ func (s *session) verifyProof(notary Notary, p *proof) (culprit int, kind string
 	if !s.signed(notary, p.sender, topic, notary.receipt(p.broadcast)) {
 		return 0, "", errUnsigned
 	}
+
 	switch p.claim {
 	case claimDealing:
 		if _, err := s.scheme.open(s.id, p.sender, p.broadcast.payload); err == nil {
@@ -166,16 +170,22 @@ func (s *session) verifyProof(notary Notary, p *proof) (culprit int, kind string
 		}
 		return p.sender, FaultSigned, nil
 	default: // claimAccusation
-		accusations, _ := s.parseComplaint(p.sender, p.broadcast.payload)
-		i := slices.IndexFunc(accusations, func(a accusation) bool { return a.accused == p.accused })
-		dealing := notary.receipt(p.dealing)
-		if i < 0 || accusations[i].dealing != dealing.hash {
-			return 0, "", errors.New("the complaint is not about this dealing")
-		}
-		if !s.signed(notary, p.accused, partDealing, dealing) {
-			return 0, "", errUnsigned
-		}
-		culprit, kind = s.resolveAccusation(p.sender, accusations[i], p.dealing.payload)
-		return culprit, kind, nil
+		return s.verifyAccusation(notary, p)
 	}
+}
+
+// verifyAccusation checks a proof of claimAccusation. The caller has verified the signature on the complaint.
+func (s *session) verifyAccusation(notary Notary, p *proof) (culprit int, kind string, err error) {
+	accusations, _ := s.parseComplaint(p.sender, p.broadcast.payload) // a malformed complaint has none, and fails below
+	i := slices.IndexFunc(accusations, func(a accusation) bool { return a.accused == p.accused })
+	dealing := notary.receipt(p.dealing)
+	if i < 0 || accusations[i].dealing != dealing.hash {
+		return 0, "", errors.New("the complaint is not about this dealing")
+	}
+	if !s.signed(notary, p.accused, partDealing, dealing) {
+		return 0, "", errUnsigned
+	}
+
+	culprit, kind = s.resolveAccusation(p.sender, accusations[i], p.dealing.payload)
+	return culprit, kind, nil
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 )
 
-// This file has the steps of a ceremony, in the order in which they happen.
+// This file has the steps of a ceremony, in the order in which they happen. A job may run on another goroutine, so each
+// step first copies what its job needs out of the machine.
 
 // A participant derives all its randomness from its host secret and the session ID, under these tags. Fresh randomness
 // would make it broadcast a second, different message after the loss of its disk, which is provable cheating.
@@ -21,18 +22,22 @@ const (
 
 // deal computes and broadcasts this node's dealing.
 func (m *Machine) deal(e *Effects) {
-	s, hostSecret := m.session, m.hostSecret
-	startJob(m, "deal", e, func() []byte {
+	s := m.session
+	hostSecret := m.hostSecret
+	run := func() []byte {
 		secret := hostSecret()
 		defer clear(secret[:])
 		random := memberkey.Hash(tagDealing, secret[:], s.id[:])
 		defer clear(random[:])
+
 		dealing, err := s.scheme.Deal(secret[:], s.id, random[:])
 		if err != nil {
 			panic(fmt.Sprintf("dkg: deal: %v", err)) // New has checked the host secret
 		}
 		return dealing
-	}, func(dealing []byte, e *Effects) {
+	}
+
+	startJob(m, "deal", e, run, func(dealing []byte, e *Effects) {
 		m.ownDealing = dealing
 		m.send(partDealing, dealing, e)
 		m.respond(e)
@@ -45,11 +50,15 @@ func (m *Machine) openDealing(i int, e *Effects) {
 		dealing openedDealing
 		err     error
 	}
-	s, delivered := m.session, *m.participants[i].delivered[partDealing]
-	startJob(m, fmt.Sprintf("open/%d", i), e, func() result {
+
+	s := m.session
+	delivered := *m.participants[i].delivered[partDealing]
+	run := func() result {
 		dealing, err := s.scheme.open(s.id, i, delivered.payload)
 		return result{dealing, err}
-	}, func(r result, e *Effects) {
+	}
+
+	startJob(m, fmt.Sprintf("open/%d", i), e, run, func(r result, e *Effects) {
 		if r.err != nil {
 			m.convict(i, FaultDealing, s.encodeProof(proof{claim: claimDealing, sender: i, broadcast: delivered}), e)
 			return
@@ -77,10 +86,13 @@ func (m *Machine) combine(e *Effects) {
 	if slices.Contains(dealings, nil) {
 		return
 	}
+
 	s := m.session
-	startJob(m, "combine", e, func() *sum { return s.add(dealings) }, func(result *sum, e *Effects) {
+	run := func() *sum { return s.add(dealings) }
+	startJob(m, "combine", e, run, func(result *sum, e *Effects) {
 		m.sum = result
 		m.respond(e)
+
 		for i := range m.participants {
 			for _, p := range []part{partSignature, partComplaint} {
 				if m.participants[i].delivered[p] != nil {
@@ -111,16 +123,24 @@ func (m *Machine) respond(e *Effects) {
 	if m.ownDealing == nil || m.sum == nil || m.sum.round == nil {
 		return
 	}
+
 	type response struct {
 		part    part
 		payload []byte // nil if this node can neither sign nor complain
 	}
-	s, notary, hostSecret, own, total, dealings := m.session, m.notary, m.hostSecret, m.ownDealing, m.sum, m.dealings()
-	startJob(m, "respond", e, func() response {
+
+	s := m.session
+	notary := m.notary
+	hostSecret := m.hostSecret
+	own := m.ownDealing
+	total := m.sum
+	dealings := m.dealings()
+	run := func() response {
 		secret := hostSecret()
 		defer clear(secret[:])
 		aux := memberkey.Hash(tagResponse, secret[:], s.id[:])
 		defer clear(aux[:])
+
 		sig, err := total.round.Certify(secret[:], own, aux[:])
 		if bad, ok := errors.AsType[*chilldkg.BadSharesError](err); ok {
 			return response{partComplaint, complain(total.round, notary, secret[:], aux[:], bad.Dealers, dealings)}
@@ -129,7 +149,9 @@ func (m *Machine) respond(e *Effects) {
 			return response{} // a public share is unusable, or another process has dealt in this node's name
 		}
 		return response{partSignature, sig[:]}
-	}, func(r response, e *Effects) {
+	}
+
+	startJob(m, "respond", e, run, func(r response, e *Effects) {
 		if r.payload != nil {
 			m.send(r.part, r.payload, e)
 		}
@@ -143,7 +165,8 @@ func (m *Machine) dealings() []broadcast {
 
 // checkSingleResponse convicts participant i if it has both signed and complained.
 func (m *Machine) checkSingleResponse(i int, e *Effects) {
-	signature, complaint := m.participants[i].delivered[partSignature], m.participants[i].delivered[partComplaint]
+	signature := m.participants[i].delivered[partSignature]
+	complaint := m.participants[i].delivered[partComplaint]
 	if signature == nil || complaint == nil {
 		return
 	}
@@ -153,19 +176,31 @@ func (m *Machine) checkSingleResponse(i int, e *Effects) {
 
 // checkResponse checks the signature or the complaint of participant i against the sum.
 func (m *Machine) checkResponse(i int, p part, e *Effects) {
-	s, notary, response := m.session, m.notary, *m.participants[i].delivered[p]
+	response := *m.participants[i].delivered[p]
 	if p == partComplaint {
-		dealings := m.dealings()
-		startJob(m, fmt.Sprintf("resolve/%d", i), e, func() []verdict {
-			return s.resolveComplaint(notary, i, response, dealings)
-		}, func(verdicts []verdict, e *Effects) {
-			for _, v := range verdicts {
-				m.convict(v.culprit, v.kind, v.proof, e)
-			}
-		})
-		return
+		m.checkComplaint(i, response, e)
+	} else {
+		m.checkSignature(i, response.payload, e)
 	}
-	if len(response.payload) != signatureSize || s.scheme.VerifyCertSig(i, m.sum.eqInput, response.payload) != nil {
+}
+
+// checkComplaint convicts the author of a complaint, or the dealers that it rightly accuses.
+func (m *Machine) checkComplaint(author int, complaint broadcast, e *Effects) {
+	s := m.session
+	notary := m.notary
+	dealings := m.dealings()
+	run := func() []verdict { return s.resolveComplaint(notary, author, complaint, dealings) }
+
+	startJob(m, fmt.Sprintf("resolve/%d", author), e, run, func(verdicts []verdict, e *Effects) {
+		for _, v := range verdicts {
+			m.convict(v.culprit, v.kind, v.proof, e)
+		}
+	})
+}
+
+// checkSignature accepts the signature of participant i on the sum, or convicts that participant.
+func (m *Machine) checkSignature(i int, sig []byte, e *Effects) {
+	if len(sig) != signatureSize || m.session.scheme.VerifyCertSig(i, m.sum.eqInput, sig) != nil {
 		m.convict(i, FaultSignature, nil, e)
 		return
 	}
@@ -179,6 +214,7 @@ func (m *Machine) complete(e *Effects) {
 	if len(m.sum.unusable) > 0 || slices.ContainsFunc(m.participants, func(p participant) bool { return !p.signed }) {
 		return
 	}
+
 	record := slices.Clone(m.sum.eqInput)
 	for _, p := range m.participants {
 		record = append(record, p.delivered[partSignature].payload...)

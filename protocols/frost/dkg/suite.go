@@ -78,6 +78,7 @@ func (s bitcoinScheme) recover(id SessionID, record, hostSecret []byte) (Key, []
 	if err != nil {
 		return Key{}, nil, err
 	}
+
 	key := Key{Public: out.ThreshPK[:]}
 	for _, share := range out.PubShares {
 		key.PublicShares = append(key.PublicShares, share[:])
@@ -111,6 +112,7 @@ func (s rfcScheme) recover(id SessionID, record, hostSecret []byte) (Key, []byte
 	if err != nil {
 		return Key{}, nil, err
 	}
+
 	var share []byte
 	if out.Share != nil {
 		share = out.Share.Bytes()
@@ -120,17 +122,25 @@ func (s rfcScheme) recover(id SessionID, record, hostSecret []byte) (Key, []byte
 	for i := range params.N() {
 		key.PublicShares = append(key.PublicShares, out.Key.PublicShare(i))
 	}
-	switch {
-	// Anybody can write our session ID into a record and sign it with other host keys, so compare those too.
-	case out.Session != id || params.Suite() != s.Suite() || params.Hosts().Hash() != s.Hosts().Hash():
-		err = errOtherCeremony
-	case slices.ContainsFunc(key.PublicShares, func(public []byte) bool { return public == nil }):
-		err = errUnusableShares
-	default:
-		return key, share, nil
+
+	if err := s.checkRecovered(id, out.Session, params, key); err != nil {
+		clear(share)
+		return Key{}, nil, err
 	}
-	clear(share)
-	return Key{}, nil, err
+	return key, share, nil
+}
+
+// checkRecovered checks that a record belongs to the session id, and that all its shares can sign. The other arguments
+// come from the record.
+func (s rfcScheme) checkRecovered(id, recordID SessionID, params *rfc9591.Params, key Key) error {
+	// Anybody can write our session ID into a record and sign it with other host keys, so compare those too.
+	if recordID != id || params.Suite() != s.Suite() || params.Hosts().Hash() != s.Hosts().Hash() {
+		return errOtherCeremony
+	}
+	if slices.ContainsFunc(key.PublicShares, func(public []byte) bool { return public == nil }) {
+		return errUnusableShares
+	}
+	return nil
 }
 
 // typed restores the type that scheme.open has returned.
