@@ -47,7 +47,8 @@ func (m *Machine) round(topic string) *round {
 	if r != nil || !m.cfg.Bundle {
 		return r
 	}
-	n, senders := len(m.cfg.Members), 0
+
+	senders := 0
 	for _, id := range m.cfg.Members {
 		if m.admits(key{id, topic}) {
 			senders++
@@ -56,8 +57,17 @@ func (m *Machine) round(topic string) *round {
 	if senders == 0 {
 		return nil
 	}
-	r = &round{topic: topic, senders: senders, instances: make([]*instance, n), peers: make([]roundPeer, n)}
-	r.sendAt[kindEcho], r.sendAt[kindReady], r.unbundleAt = protocols.Never, protocols.Never, protocols.Never
+
+	n := len(m.cfg.Members)
+	r = &round{
+		topic:      topic,
+		senders:    senders,
+		instances:  make([]*instance, n),
+		peers:      make([]roundPeer, n),
+		unbundleAt: protocols.Never,
+	}
+	r.sendAt[kindEcho] = protocols.Never
+	r.sendAt[kindReady] = protocols.Never
 	m.rounds = append(m.rounds, r)
 	return r
 }
@@ -75,6 +85,7 @@ func (m *Machine) holdVote(r *round, vote message, e *Effects) {
 			cast++
 		}
 	}
+
 	if cast == r.senders {
 		m.sendBundle(r, vote.kind, e)
 	} else if r.sendAt[vote.kind] == protocols.Never {
@@ -87,15 +98,19 @@ func (m *Machine) bundle(r *round, kind byte) (message, bool) {
 	b := message{kind: kindBundle, topic: r.topic, vote: kind, senders: newBitmap(len(r.instances))}
 	var hashes []byte
 	for i, in := range r.instances {
-		if in != nil && in.votes(kind)[m.self] != none {
+		if in == nil {
+			continue
+		}
+		if vote := in.votes(kind)[m.self]; vote != none {
 			b.senders.add(i)
-			hashes = append(hashes, in.values[in.votes(kind)[m.self]].hash[:]...)
+			hashes = append(hashes, in.values[vote].hash[:]...)
 		}
 	}
 	b.hash = memberkey.Hash(tagBundle, hashes)
 	return b, hashes != nil
 }
 
+// sendBundle sends this member's votes of one kind to the peers that accept bundles. At least one vote must be cast.
 func (m *Machine) sendBundle(r *round, kind byte, e *Effects) {
 	r.sendAt[kind] = protocols.Never
 	b, _ := m.bundle(r, kind)
@@ -109,18 +124,26 @@ func (m *Machine) sendBundle(r *round, kind byte, e *Effects) {
 // onBundle counts the votes of a bundle. That takes the signed hash of each sender that the bundle names, so a bundle
 // that arrives before those hashes is kept until they are known.
 func (m *Machine) onBundle(r *round, peer int, b message, e *Effects) {
-	switch waiting := &r.peers[peer].waiting[b.vote]; {
-	case !b.senders.fits(len(r.instances)):
+	if !b.senders.fits(len(r.instances)) {
 		e.Blame(m.cfg.Members[peer], FaultMalformed, "the senders of a bundle are not a set of members")
-	case r.knows(b.senders):
+		return
+	}
+	if r.knows(b.senders) {
 		m.expand(r, peer, b, e)
-	case *waiting != nil && !b.senders.covers((*waiting).senders):
-		m.unbundle(r, peer, e) // only one bundle is kept, and dropping either could lose a vote
-	default:
-		*waiting = &b
-		if r.unbundleAt == protocols.Never {
-			r.unbundleAt = m.now + m.payloadTimeout()
-		}
+		return
+	}
+
+	// Only one bundle of each peer and kind is kept. Unless the new bundle includes the earlier one, replacing that
+	// would lose votes, so the peer must send them singly.
+	earlier := r.peers[peer].waiting[b.vote]
+	if earlier != nil && !b.senders.covers(earlier.senders) {
+		m.unbundle(r, peer, e)
+		return
+	}
+
+	r.peers[peer].waiting[b.vote] = &b
+	if r.unbundleAt == protocols.Never {
+		r.unbundleAt = m.now + m.payloadTimeout()
 	}
 }
 
@@ -140,13 +163,16 @@ func (m *Machine) expand(r *round, peer int, b message, e *Effects) {
 	var hashes []byte
 	for i, in := range r.instances {
 		if b.senders.has(i) {
-			named, hashes = append(named, in), append(hashes, in.values[0].hash[:]...)
+			named = append(named, in)
+			hashes = append(hashes, in.values[0].hash[:]...)
 		}
 	}
+
 	if memberkey.Hash(tagBundle, hashes) != b.hash {
 		m.unbundle(r, peer, e) // the peer lies, or its single votes will prove that a sender has equivocated
 		return
 	}
+
 	for _, in := range named {
 		m.onVote(in, peer, in.voteMessage(b.vote, 0), e)
 		in.save(m.self, e)
@@ -159,6 +185,7 @@ func (m *Machine) expandWaiting(in *instance, e *Effects) {
 	if r == nil {
 		return
 	}
+
 	for peer := range r.peers {
 		for _, kind := range voteKinds {
 			if b := r.peers[peer].waiting[kind]; b != nil && r.knows(b.senders) {
@@ -170,6 +197,7 @@ func (m *Machine) expandWaiting(in *instance, e *Effects) {
 	r.stopIdleTimer()
 }
 
+// stopIdleTimer cancels the time-out for waiting bundles if none is left.
 func (r *round) stopIdleTimer() {
 	if !slices.ContainsFunc(r.peers, roundPeer.isWaiting) {
 		r.unbundleAt = protocols.Never
@@ -201,6 +229,7 @@ func (m *Machine) onUnbundle(r *round, peer int, e *Effects) {
 // tickRound sends the votes that are due, and gives up on bundles that have waited too long. The first time, it asks
 // only one peer, because the signed hashes in that peer's votes usually let this member expand all other bundles.
 func (m *Machine) tickRound(r *round, e *Effects) {
+
 	for _, kind := range voteKinds {
 		if m.now >= r.sendAt[kind] {
 			m.sendBundle(r, kind, e)
@@ -209,6 +238,7 @@ func (m *Machine) tickRound(r *round, e *Effects) {
 	if m.now < r.unbundleAt {
 		return
 	}
+
 	r.unbundleAt = m.now + m.payloadTimeout()
 	isFirst := !slices.ContainsFunc(r.peers, func(p roundPeer) bool { return p.wasAsked })
 	for i := range r.peers {

@@ -25,8 +25,10 @@ type Equivocation struct {
 func VerifyBroadcast(
 	ceremony [32]byte, sender protocols.NodeID, topic string, hash Hash, sig []byte, verify protocols.Verify,
 ) bool {
-	return len(sender) > 0 && len(sender) <= protocols.MaxNodeID && len(topic) > 0 && len(topic) <= MaxTopic &&
-		len(sig) == SignatureSize && verify(sender, preimage(ceremony, sender, topic, hash), sig)
+	if !validSender(sender) || !validTopic(topic) || len(sig) != SignatureSize {
+		return false
+	}
+	return verify(sender, preimage(ceremony, sender, topic, hash), sig)
 }
 
 // A proof of equivocation:
@@ -70,6 +72,7 @@ func VerifyEquivocation(ceremony [32]byte, proof []byte, verify protocols.Verify
 	if bytes.Compare(v[0].hash[:], v[1].hash[:]) >= 0 {
 		return Equivocation{}, fmt.Errorf("%w: hashes not ascending", ErrProof)
 	}
+
 	for i := range v {
 		if !verify(eq.Sender, preimage(ceremony, eq.Sender, eq.Topic, v[i].hash), v[i].sig[:]) {
 			return Equivocation{}, fmt.Errorf("%w: signature %d", ErrProof, i)

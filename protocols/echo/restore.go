@@ -26,6 +26,15 @@ const (
 	recordVersion = 1
 )
 
+// The positions of the values in a vote record. Value i is present if bit i of set is 1.
+const (
+	storedEcho = iota
+	storedReady
+	storedDelivered
+	numStored
+)
+
+// id returns the part that the keys of an instance's two records have in common.
 func (k key) id() string {
 	h := sha256.Sum256(codec.Write(func(c *codec.Codec) { layoutInstance(c, &k.sender, &k.topic) }))
 	return hex.EncodeToString(h[:])
@@ -38,13 +47,15 @@ func (in *instance) save(self int, e *Effects) {
 		v := append([]byte{recordVersion}, in.payload...)
 		e.Persist = append(e.Persist, protocols.Record{Key: recordPayload + in.id(), Value: v})
 	}
+
 	if !in.votesDirty {
 		return
 	}
 	in.votesDirty = false
-	var own [3]*signed
+
+	var own [numStored]*signed
 	for i, v := range []int16{in.echoes[self], in.readies[self], in.delivered} {
-		if v >= 0 {
+		if v != none {
 			own[i] = &in.values[v].signed
 		}
 	}
@@ -52,9 +63,10 @@ func (in *instance) save(self int, e *Effects) {
 	e.Persist = append(e.Persist, protocols.Record{Key: recordVotes + in.id(), Value: votes})
 }
 
-func layoutVotes(c *codec.Codec, k *key, own *[3]*signed) {
+func layoutVotes(c *codec.Codec, k *key, own *[numStored]*signed) {
 	c.Const(recordVersion)
 	layoutInstance(c, &k.sender, &k.topic)
+
 	var set uint8
 	for i, v := range own {
 		if v != nil {
@@ -62,7 +74,8 @@ func layoutVotes(c *codec.Codec, k *key, own *[3]*signed) {
 		}
 	}
 	codec.Int(c, 1, &set)
-	c.Check(set > 0 && set <= 7)
+	c.Check(set > 0 && set < 1<<numStored)
+
 	for i := range own {
 		if set&(1<<i) != 0 {
 			codec.New(c, &own[i]).layout(c)
@@ -79,10 +92,12 @@ func Restore(cfg Config, records []protocols.Record) (*Machine, Effects, error) 
 	if err != nil {
 		return nil, Effects{}, err
 	}
+
 	left := make(map[string][]byte)
 	for _, r := range records {
 		left[r.Key] = r.Value
 	}
+
 	var e Effects
 	for _, key := range slices.Sorted(maps.Keys(left)) {
 		if id, ok := strings.CutPrefix(key, recordVotes); ok {
@@ -96,6 +111,8 @@ func Restore(cfg Config, records []protocols.Record) (*Machine, Effects, error) 
 	if len(left) > 0 {
 		return nil, Effects{}, fmt.Errorf("echo: restore: %w: unknown key, or payload without votes", ErrRecord)
 	}
+
+	// The crash may have come between storing a vote and sending it, so the next Tick starts a replay to every peer.
 	if len(m.instances) > 0 {
 		for i := range m.replays {
 			if i != m.self {
@@ -116,6 +133,7 @@ func (m *Machine) restoreInstance(id string, votes, stored []byte, e *Effects) e
 	if _, ok := m.index[k.sender]; !ok || k.id() != id {
 		return fmt.Errorf("%w: the votes are stored under the wrong key, or the sender is not a member", ErrRecord)
 	}
+
 	in := m.open(k)
 	for i, s := range own {
 		if s == nil {
@@ -126,19 +144,22 @@ func (m *Machine) restoreInstance(id string, votes, stored []byte, e *Effects) e
 			v = int16(len(in.values))
 			in.values = append(in.values, value{signed: *s})
 			if v == 1 {
-				in.report(*s, e)
+				in.report(*s, e) // a second signed hash proves equivocation
 			}
 		}
+
 		switch i {
-		case 0:
+		case storedEcho:
 			m.count(in, kindEcho, m.self, v)
 			in.sendSeen = true
-		case 1:
+		case storedReady:
 			m.count(in, kindReady, m.self, v)
-		case 2:
+		case storedDelivered:
 			in.delivered = v
 		}
 	}
+
+	// The stored payload must be the delivered one or, before delivery, the echoed one.
 	holds := in.delivered
 	if holds == none {
 		holds = in.echoes[m.self]
@@ -147,17 +168,21 @@ func (m *Machine) restoreInstance(id string, votes, stored []byte, e *Effects) e
 		if len(stored) == 0 || stored[0] != recordVersion || in.values[holds].hash != HashPayload(stored[1:]) {
 			return fmt.Errorf("%w: payload does not match the votes", ErrRecord)
 		}
-		in.payload, in.payloadOf = stored[1:], holds
+		in.payload = stored[1:]
+		in.payloadOf = holds
 	} else if stored != nil {
 		return fmt.Errorf("%w: the payload was neither echoed nor delivered", ErrRecord)
 	}
+
 	if in.delivered != none {
 		e.Out = append(e.Out, in.deliveredEvent())
 	}
 	return nil
 }
 
-func decodeVotes(b []byte) (k key, own [3]*signed, err error) {
+func decodeVotes(b []byte) (key, [numStored]*signed, error) {
+	var k key
+	var own [numStored]*signed
 	if !codec.Read(b, func(c *codec.Codec) { layoutVotes(c, &k, &own) }) {
 		return k, own, fmt.Errorf("%w: malformed votes", ErrRecord)
 	}

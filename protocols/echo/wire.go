@@ -70,7 +70,13 @@ func (b bitmap) add(i int)      { b[i/8] |= 1 << (i % 8) }
 func (b bitmap) has(i int) bool { return b[i/8]&(1<<(i%8)) != 0 }
 
 // fits reports whether b is a set of positions below n, with the length that newBitmap gives it.
-func (b bitmap) fits(n int) bool { return len(b) == (n+7)/8 && b[len(b)-1]>>((n-1)%8+1) == 0 }
+func (b bitmap) fits(n int) bool {
+	if len(b) != (n+7)/8 {
+		return false
+	}
+	bitsInLastByte := (n-1)%8 + 1
+	return b[len(b)-1]>>bitsInLastByte == 0
+}
 
 // covers reports whether b includes another set of the same length.
 func (b bitmap) covers(other bitmap) bool {
@@ -110,8 +116,12 @@ func preimage(ceremony [32]byte, sender protocols.NodeID, topic string, hash Has
 func layoutInstance(c *codec.Codec, sender *protocols.NodeID, topic *string) {
 	codec.Bytes(c, 1, sender)
 	codec.Bytes(c, 1, topic)
-	c.Check(len(*sender) > 0 && len(*sender) <= protocols.MaxNodeID && len(*topic) > 0 && len(*topic) <= MaxTopic)
+	c.Check(validSender(*sender) && validTopic(*topic))
 }
+
+func validSender(id protocols.NodeID) bool { return len(id) > 0 && len(id) <= protocols.MaxNodeID }
+
+func validTopic(topic string) bool { return len(topic) > 0 && len(topic) <= MaxTopic }
 
 var errMessage = errors.New("malformed message")
 
@@ -130,11 +140,12 @@ func (m message) encode() []byte { return codec.Write(m.layout) }
 func (m *message) layout(c *codec.Codec) {
 	codec.Int(c, 1, &m.kind)
 	c.Check(m.kind >= kindSend && m.kind <= kindUnbundle)
-	if !m.hasSender() {
-		codec.Bytes(c, 1, &m.topic)
-		c.Check(len(m.topic) > 0 && len(m.topic) <= MaxTopic)
-	} else {
+
+	if m.hasSender() {
 		layoutInstance(c, &m.sender, &m.topic)
+	} else {
+		codec.Bytes(c, 1, &m.topic)
+		c.Check(validTopic(m.topic))
 	}
 	if m.kind == kindBundle {
 		codec.Int(c, 1, &m.vote)
@@ -154,10 +165,13 @@ func (m *message) layout(c *codec.Codec) {
 }
 
 func (m *message) hasSender() bool { return m.kind >= kindEcho && m.kind <= kindPayload }
+
 func (m *message) hasHash() bool {
 	return m.kind == kindEcho || m.kind == kindReady || m.kind == kindPull || m.kind == kindBundle
 }
+
 func (m *message) hasSig() bool {
 	return m.kind == kindSend || m.kind == kindEcho || m.kind == kindReady
 }
+
 func (m *message) hasPayload() bool { return m.kind == kindSend || m.kind == kindPayload }
