@@ -6,13 +6,14 @@ type Bucket struct {
 	Rate, Burst int64
 
 	spent int64 // missing tokens in thousandths, so that no refill is lost to rounding
-	at    Time
+	at    Time  // when spent was last brought up to date
 }
 
 // Left returns the number of tokens at time now. It is negative if Spend has overdrawn the bucket.
 func (b *Bucket) Left(now Time) int64 {
 	elapsed := min(int64(now-b.at), b.spent/b.Rate+1) // capped, so that the multiplication cannot overflow
-	b.spent, b.at = max(0, b.spent-elapsed*b.Rate), now
+	b.spent = max(0, b.spent-elapsed*b.Rate)
+	b.at = now
 	return b.Burst - (b.spent+999)/1000
 }
 
@@ -27,11 +28,12 @@ func (b *Bucket) Take(now Time, n int64) bool {
 
 // Spend spends n tokens, even if that overdraws the bucket.
 func (b *Bucket) Spend(now Time, n int64) {
-	b.Left(now)
+	b.Left(now) // adds the refill up to now
 	b.spent += n * 1000
 }
 
 // When returns the time from which n tokens are available.
 func (b *Bucket) When(n int64) Time {
-	return b.at + Time((max(0, b.spent-(b.Burst-n)*1000)+b.Rate-1)/b.Rate)
+	missing := max(0, b.spent-(b.Burst-n)*1000) // in thousandths, of which Rate arrive in each millisecond
+	return b.at + Time((missing+b.Rate-1)/b.Rate)
 }

@@ -2,8 +2,7 @@ package protocols
 
 import "slices"
 
-// The limits of [Estimate.Bound], in milliseconds. docs/spec/timing.md has the rules that comments cite as E1 and so
-// on.
+// The limits of [Estimate.Bound], in milliseconds.
 const (
 	// MinBound is the floor. It absorbs the pauses of a disk or a scheduler, which a fast network would not cover.
 	MinBound Time = 100
@@ -42,17 +41,19 @@ const staleAfter = 10_000
 // lowers its bound.
 func (e *Estimate) Observe(now, rtt Time) {
 	fresh := Estimate{Measured: true, RTT: rtt, Deviation: rtt / 2, observedAt: now}
-	if !e.Measured || (now-e.observedAt >= staleAfter && fresh.Bound() < e.Bound()) {
+	isStale := now-e.observedAt >= staleAfter
+	if !e.Measured || (isStale && fresh.Bound() < e.Bound()) {
 		*e = fresh
 		return
 	}
+
 	e.observedAt = now
 	e.Deviation += (max(rtt-e.RTT, e.RTT-rtt) - e.Deviation) / 4
 	e.RTT += (rtt - e.RTT) / 8
 }
 
 // Bound returns a time that a round trip rarely exceeds. It is at least twice the mean, because the deviation of a
-// steady line falls to zero.
+// steady link falls to zero.
 func (e Estimate) Bound() Time {
 	if !e.Measured {
 		return InitialBound
@@ -74,16 +75,19 @@ func (estimate Estimator) PaceOf(t int, self NodeID, members []NodeID) Pace {
 	bounds := make([]Time, 0, len(members))
 	for _, id := range members {
 		if id == self {
-			rtts, bounds = append(rtts, 0), append(bounds, MinBound)
+			rtts = append(rtts, 0)
+			bounds = append(bounds, MinBound)
 		} else if estimate != nil {
 			if e := estimate(id); e.Measured {
-				rtts, bounds = append(rtts, e.RTT), append(bounds, e.Bound())
+				rtts = append(rtts, e.RTT)
+				bounds = append(bounds, e.Bound())
 			}
 		}
 	}
 	if estimate == nil || t == 0 || len(rtts) < t {
 		return Pace{Bound: InitialBound}
 	}
+
 	slices.Sort(rtts)
 	slices.Sort(bounds)
 	return Pace{Bound: bounds[t-1], rtt: rtts[t-1], estimate: estimate}
@@ -107,7 +111,7 @@ type Pace struct {
 func (p Pace) LagsFrom(peer NodeID) Time {
 	if p.estimate != nil {
 		if e := p.estimate(peer); e.Measured && e.RTT > 2*p.rtt+MinBound/2 {
-			return 0
+			return 0 // the earliest time, because the peer lags already
 		}
 	}
 	return p.SilentFrom(peer, p.Bound)

@@ -31,7 +31,8 @@ func (s *Members) Add(i int) { s[i/8] |= 1 << (i % 8) }
 func (s *Members) Remove(i int) { s[i/8] &^= 1 << (i % 8) }
 
 // Len counts the members in the set.
-func (s *Members) Len() (n int) {
+func (s *Members) Len() int {
+	n := 0
 	for _, b := range s {
 		n += bits.OnesCount8(b)
 	}
@@ -69,6 +70,7 @@ func Index(members []NodeID, self NodeID) (index map[NodeID]int, at int, err err
 	if len(members) < 1 || len(members) > MaxMembers {
 		return nil, 0, fmt.Errorf("%d members", len(members))
 	}
+
 	index = make(map[NodeID]int, len(members))
 	for i, id := range members {
 		if _, twice := index[id]; twice || len(id) == 0 || len(id) > MaxNodeID {
@@ -76,6 +78,7 @@ func Index(members []NodeID, self NodeID) (index map[NodeID]int, at int, err err
 		}
 		index[id] = i
 	}
+
 	at, ok := index[self]
 	if !ok {
 		return nil, 0, errors.New("this member is not listed")

@@ -9,6 +9,9 @@
 // durable records, Step(now, from, msg) handles a message, Tick(now) handles time-outs, and Deadline() returns the time
 // of the next Tick.
 //
+// The package also computes quorum sizes, and the round-trip estimates from which machines derive their time-outs.
+// Labels such as E1 refer to the rules of docs/spec/timing.md.
+//
 // This package is a building block of package frostfed, and its API may change.
 package protocols
 

@@ -35,15 +35,19 @@ func (s Shelf) After(batch []Record) Shelf {
 			if err != nil {
 				return Record{}, err
 			}
+
+			// A record of the batch wins if its key is lower, and also if it is equal, because it is the later write.
 			for _, r := range batch {
-				if r.Key >= from && strings.HasPrefix(r.Key, ShelfPrefix) && (first.Key == "" || r.Key <= first.Key) {
+				inRange := r.Key >= from && strings.HasPrefix(r.Key, ShelfPrefix)
+				if inRange && (first.Key == "" || r.Key <= first.Key) {
 					first = r
 				}
 			}
+
 			if first.Key == "" || first.Value != nil {
 				return Record{Key: first.Key, Value: bytes.Clone(first.Value)}, nil
 			}
-			from = first.Key + "\x00" // The batch deletes this record.
+			from = first.Key + "\x00" // the batch deletes this record, so search again from the next possible key
 		}
 	}
 }

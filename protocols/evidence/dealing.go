@@ -19,7 +19,8 @@ const tagDealing = "frostfed/v1/evidence/dealing"
 // DealingPreimage returns what a dealer signs with its identity key when it publishes a dealing of a resharing. A
 // member must sign only the dealings that it has made itself.
 func DealingPreimage(federation module.Hash, session [32]byte, dealing []byte) []byte {
-	tag, hash := tagDealing, sha256.Sum256(dealing)
+	tag := tagDealing
+	hash := sha256.Sum256(dealing)
 	return codec.Write(func(c *codec.Codec) {
 		codec.Bytes(c, 1, &tag)
 		c.Fixed(federation[:], session[:], hash[:])
@@ -59,6 +60,7 @@ func (e *Evidence) verifyDealing(verify protocols.Verify) (Verdict, error) {
 	if err != nil {
 		return Verdict{}, err
 	}
+
 	if !verify(p.dealer, DealingPreimage(session.Federation(), session.ID(), p.dealing), p.sig[:]) {
 		return Verdict{}, errors.New("the dealer's signature is invalid")
 	}
@@ -66,6 +68,7 @@ func (e *Evidence) verifyDealing(verify protocols.Verify) (Verdict, error) {
 	if !ok {
 		return Verdict{}, errors.New("the complaint is malformed")
 	}
+
 	// The dealer's index comes from the complaint, so a faulty accuser could falsify it. A signed dealing passes
 	// CheckDealing under one index only, because its proof of knowledge covers the index. Every honest dealing
 	// therefore fails under a wrong index, and such a failure must never convict the dealer.
@@ -76,6 +79,7 @@ func (e *Evidence) verifyDealing(verify protocols.Verify) (Verdict, error) {
 	if err := session.VerifyComplaint(dealing, p.complaint); err != nil {
 		return Verdict{}, err
 	}
+
 	summary := fmt.Sprintf("dealt a bad share to receiver %d in the resharing of ceremony %d",
 		receiver, session.Ceremony())
 	return newVerdict(session.Federation(), session.ID(), p.dealer, KindBadDealing, summary), nil

@@ -37,7 +37,7 @@ const (
 	sourceEcho source = iota + 1
 	sourceDKG
 	sourceSign
-	sourceAgree
+	sourceConsensus
 	sourceReshare
 )
 
@@ -47,7 +47,7 @@ type Evidence struct {
 	source source
 
 	// The source determines which one of these scopes is set.
-	committee module.Committee // sourceSign, sourceAgree
+	committee module.Committee // sourceSign, sourceConsensus
 	ceremony  Ceremony         // sourceEcho, sourceDKG
 	session   []byte           // sourceReshare: an encoded reshare.Session
 
@@ -63,7 +63,7 @@ func FromCommittee(committee module.Committee, fault protocols.Fault) (*Evidence
 	case sign.FaultBadPartial:
 		return e.withProof(sourceSign, fault.Proof)
 	case consensus.FaultDoubleVotes:
-		return e.withProof(sourceAgree, fault.Proof)
+		return e.withProof(sourceConsensus, fault.Proof)
 	}
 	return nil, false
 }
@@ -86,7 +86,8 @@ func (e *Evidence) withProof(s source, proof []byte) (*Evidence, bool) {
 	if len(proof) == 0 {
 		return nil, false
 	}
-	e.source, e.proof = s, slices.Clone(proof)
+	e.source = s
+	e.proof = slices.Clone(proof)
 	return e, true
 }
 
@@ -97,7 +98,7 @@ func (e *Evidence) layout(c *codec.Codec) {
 	switch e.source {
 	case sourceEcho, sourceDKG:
 		e.ceremony.layout(c)
-	case sourceSign, sourceAgree:
+	case sourceSign, sourceConsensus:
 		layoutCommittee(c, &e.committee)
 	case sourceReshare:
 		c.Large(3, &e.session)

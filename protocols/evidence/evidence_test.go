@@ -110,7 +110,7 @@ func TestInventedScopeProvesNothing(t *testing.T) {
 		inventedCommittee := module.NewCommittee(invented.Federation, uint32(invented.Number-2), inventedIDs)
 		for kind, e := range all {
 			e.ceremony, e.committee = invented, inventedCommittee
-			isCommittee := e.source == sourceSign || e.source == sourceAgree
+			isCommittee := e.source == sourceSign || e.source == sourceConsensus
 			if e.source == sourceReshare || (isCommittee && inventedCommittee.ID == committee.ID) {
 				continue // the change does not concern this scope
 			}
@@ -173,7 +173,7 @@ func TestSuspicionIsNoEvidence(t *testing.T) {
 			t.Errorf("%+v became evidence, want none", fault)
 		}
 	}
-	mustProveNothing(t, "an empty proof", &Evidence{source: sourceAgree, committee: committee})
+	mustProveNothing(t, "an empty proof", &Evidence{source: sourceConsensus, committee: committee})
 }
 
 func TestSummaryHasNoBytesOfTheCulprit(t *testing.T) {

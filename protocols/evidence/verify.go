@@ -29,7 +29,7 @@ type Verdict struct {
 
 	Culprit module.MemberID
 
-	// Kind is [KindBadDealing], or the kind of the fault that package echo, dkg, sign or agree has reported.
+	// Kind is [KindBadDealing], or the kind of the fault that package echo, dkg, sign or consensus has reported.
 	Kind string
 
 	// Summary completes a sentence that begins with the culprit's name. It is printable ASCII.
@@ -46,8 +46,10 @@ func newVerdict(federation, scope module.Hash, culprit module.MemberID, kind, su
 }
 
 // Verify checks the evidence from scratch. It is deterministic. Outside of tests, verify is
-// [protocols.VerifyIdentity].
-func (e *Evidence) Verify(verify protocols.Verify) (verdict Verdict, err error) {
+// [protocols.VerifyIdentity]. Errors wrap [ErrProof].
+func (e *Evidence) Verify(verify protocols.Verify) (Verdict, error) {
+	var verdict Verdict
+	var err error
 	switch e.source {
 	case sourceEcho:
 		verdict, err = e.verifyEquivocation(verify)
@@ -55,7 +57,7 @@ func (e *Evidence) Verify(verify protocols.Verify) (verdict Verdict, err error) 
 		verdict, err = e.verifyKeyGeneration(verify)
 	case sourceSign:
 		verdict, err = e.verifyPartialSignature(verify)
-	case sourceAgree:
+	case sourceConsensus:
 		verdict, err = e.verifyDoubleVotes(verify)
 	case sourceReshare:
 		verdict, err = e.verifyDealing(verify)
