@@ -229,7 +229,6 @@ func (m *Machine) onUnbundle(r *round, peer int, e *Effects) {
 // tickRound sends the votes that are due, and gives up on bundles that have waited too long. The first time, it asks
 // only one peer, because the signed hashes in that peer's votes usually let this member expand all other bundles.
 func (m *Machine) tickRound(r *round, e *Effects) {
-
 	for _, kind := range voteKinds {
 		if m.now >= r.sendAt[kind] {
 			m.sendBundle(r, kind, e)
