@@ -11,6 +11,7 @@ func (m *Machine) Backlog(id protocols.NodeID) protocols.Time {
 	if p == nil {
 		return oldest
 	}
+
 	for _, s := range p.streams {
 		for i := range s.flight {
 			if fl := &s.flight[i]; !fl.quiet {

@@ -18,7 +18,7 @@ const (
 	segmentHeader = 1 + 2 // more, length
 
 	// fillBytes is how much of a frame a sender uses. Only a whole frame shows progress, and a full one would outlast
-	// the time-outs on a thin line. Package sealed adds little padding to this size.
+	// the time-outs on a slow link. Package sealed adds little padding to this size.
 	fillBytes = 16_000
 
 	// window is the number of frames in flight on one stream. The held bitmap has a bit for each of them but the first,
@@ -105,13 +105,18 @@ func (f *frame) layout(c *codec.Codec) {
 	codec.Int(c, 1, &f.kind)
 	if f.kind == kindHello {
 		codec.Int(c, 8, &f.from, &f.to, &f.ping, &f.pong)
-		c.Check(f.from != 0 && (f.pong == 0 || f.to != 0))
+		c.Check(f.from != 0)
+		c.Check(f.pong == 0 || f.to != 0)
 		return
 	}
+
 	codec.Int(c, 8, &f.incarnations)
 	codec.Number(c, &f.ack)
 	codec.Number(c, &f.held)
-	c.Check(f.kind >= kindAck && f.kind <= kindReport && f.ack < maxSeq && f.held>>(window-1) == 0)
+	c.Check(f.kind >= kindAck && f.kind <= kindReport)
+	c.Check(f.ack < maxSeq)
+	c.Check(f.held>>(window-1) == 0)
+
 	if f.kind == kindPoll || f.kind == kindReport {
 		codec.Number(c, &f.poll)
 		c.Check(f.poll != 0)
@@ -119,6 +124,8 @@ func (f *frame) layout(c *codec.Codec) {
 	if !f.hasSegments() {
 		return
 	}
+
+	// There is at least one segment, and the segments extend to the end of the frame.
 	codec.Number(c, &f.seq)
 	for i := 0; i == 0 || c.More(i < len(f.segments)); i++ {
 		if c.Reading() {
@@ -127,7 +134,8 @@ func (f *frame) layout(c *codec.Codec) {
 		s := &f.segments[i]
 		c.Bool(&s.more)
 		c.Large(2, &s.data) // cut to fit a frame, so below 2^16
-		c.Check(i < maxFrameMessages && len(s.data) > 0 && (i == 0 || !f.segments[i-1].more))
+		c.Check(i < maxFrameMessages && len(s.data) > 0)
+		c.Check(i == 0 || !f.segments[i-1].more) // only the last segment may be unfinished
 	}
 	c.Check(f.seq < maxSeq)
 }
@@ -136,11 +144,13 @@ func (f *frame) hasSegments() bool { return f.kind == kindData || f.kind == kind
 
 // Messages returns the complete messages in a frame, including the last fragment of a message that began in an earlier
 // frame. The results alias raw. Messages is for simulators, demonstrations and tests that inspect traffic.
-func Messages(raw []byte) (out [][]byte) {
+func Messages(raw []byte) [][]byte {
 	f, err := decode(raw)
 	if err != nil {
 		return nil
 	}
+
+	var out [][]byte
 	for _, s := range f.segments {
 		if !s.more {
 			out = append(out, s.data)
