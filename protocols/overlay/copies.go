@@ -6,9 +6,9 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// An overload looks like loss, and loss causes copies of a frame: on several routes, or in a flood. So that copies
-// cannot keep an overload going, their budget is far below a thin uplink. It counts the bytes on all links that the
-// copies cross. If all members spend it, that is what the mean uplink carries.
+// An overload looks like loss, and loss causes copies of a frame: on several routes, or in a flood. Those copies could
+// keep the overload going, so their budget is far below the rate of a slow uplink. A copy is charged for every link
+// that it crosses. Even if all members spend their budgets, the mean uplink therefore carries only one such budget.
 const (
 	copyRate  = 2 << 10  // bytes per second
 	calmRate  = 64 << 10 // replaces copyRate; see SetCalm
@@ -22,7 +22,7 @@ const (
 	maxFreeReply = 512
 )
 
-// SetCalm tells the machine whether the lines are known to have room, which is false at first. Copies then have a
+// SetCalm tells the machine whether the links are known to have room, which is false at first. Copies then have a
 // larger budget.
 func (m *Machine) SetCalm(calm bool) {
 	m.copies.rate = copyRate
@@ -35,20 +35,24 @@ func (m *Machine) SetCalm(calm bool) {
 // saves up for a whole retransmission, in which one frame of package acked can fill two overlay frames.
 func (m *Machine) payCopies(now protocols.Time, to uint16, size int64, try int) bool {
 	links := int64(m.crossings(to, try))
-	return m.copies.take(now, to, links*size, links*(preludeBytes+2*size))
+	cost := links * size
+	goal := links * (preludeBytes + 2*size)
+	return m.copies.take(now, to, cost, goal)
 }
 
 // crossings estimates how many links an attempt of 1 or more crosses.
-func (m *Machine) crossings(to uint16, try int) (n int) {
-	if try == 1 {
+func (m *Machine) crossings(to uint16, try int) int {
+	n := 0
+	if try == tryAllRoutes {
 		for _, route := range m.paths[to].routes {
 			n += len(route) - 1
 		}
 		return n
 	}
+
 	for _, links := range m.graph() {
 		if try < FullFloodAfter && slices.ContainsFunc(links, func(l link) bool { return l.to == to }) {
-			n++
+			n++ // a neighbour of the destination passes a short flood only to the destination
 		} else {
 			n += len(links)
 		}

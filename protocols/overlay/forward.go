@@ -18,32 +18,35 @@ const windowSize = 1 << 16
 func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Effects {
 	m.now = now
 	var e Effects
+
 	at, ok := m.index[from]
 	if !ok || at == m.self {
 		e.Blame(from, FaultNotMember, "")
 		return e
 	}
 	n := &m.neighbours[at]
-	if now < n.muted || !n.bucket.Take(now, int64(len(raw))) {
+	if !n.admit(now, len(raw)) {
 		m.stats.OverBudget++
 		return e
 	}
+
 	f, err := decode(raw)
-	switch {
-	case err != nil:
+	if err != nil {
 		e.Blame(from, FaultMalformed, err.Error())
 		return e
-	case f.roster != m.roster:
-		// This is not a fault, because members do not all switch to a new roster at the same time.
+	}
+	if f.roster != m.roster {
+		// This is not a fault, because members do not all adopt a new roster at the same time.
 		return e
-	case m.outOfRange(f.src) || f.dst != everybody && m.outOfRange(f.dst) || slices.ContainsFunc(f.route, m.outOfRange):
+	}
+	if !m.namesOnlyMembers(&f) {
 		e.Blame(from, FaultMisrouted, "")
 		return e
-	case f.src == m.self:
+	}
+	if f.src == m.self {
 		m.handleOwnFrame(now, at, f, raw, &e)
 		return e
 	}
-	next := -1 // the position on the route that follows this member
 	if f.kind == kindRouted {
 		// The neighbour must be the previous hop. Without this check, a member off the route could deliver the frame
 		// first, and the copy that follows the route would be dropped as a replay.
@@ -52,15 +55,17 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 			e.Blame(from, FaultMisrouted, "")
 			return e
 		}
-		next = i + 1
 	}
+
 	s := &m.sources[f.src]
-	if f.incarnation < s.incarnation || (f.incarnation == s.incarnation && !s.window.Fresh(f.seq)) {
-		if f.incarnation < s.incarnation {
-			m.remind(now, at, f.src, &e)
-		}
+	if f.incarnation < s.incarnation {
+		m.remind(now, at, f.src, &e)
 		return e
 	}
+	if f.incarnation == s.incarnation && !s.window.Fresh(f.seq) {
+		return e // a replay, or another copy of a flood
+	}
+
 	if !m.worthChecking(now, n, s, &f, len(raw)) {
 		return e
 	}
@@ -68,44 +73,84 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		m.strike(now, at, &e)
 		return e
 	}
+
 	if f.incarnation > s.incarnation {
-		s.incarnation, s.window = f.incarnation, protocols.NewWindow(windowSize)
+		s.incarnation = f.incarnation
+		s.window = protocols.NewWindow(windowSize)
 	}
 	s.window.Mark(f.seq)
-	if f.kind != kindLinkState {
+	if f.kind != kindLinkState { // link states have their own budget
 		s.bucket.Spend(now, int64(len(raw)))
 	}
 	m.stats.Accepted++
-	switch isShort := f.kind == kindShortFlood || f.kind == kindShortReply; {
-	case f.kind == kindLinkState: // link states have their own budget
-		m.handleLinkState(now, receivedLinkState{f, raw, at}, &e)
+
+	switch {
+	case f.kind == kindLinkState:
+		m.handleLinkState(now, receivedLinkState{frame: f, raw: raw, from: at}, &e)
 	case f.dst == m.self:
-		switch p := &m.paths[f.src]; f.kind {
-		case kindRouted:
-			p.reverse, p.reverseAt = slices.Clone(f.route), now
-			slices.Reverse(p.reverse)
-		case kindShortFlood:
-			p.floodedAt = now
-		case kindFlood:
-			p.floodedAt, p.fullyAt = now, now
-		}
-		e.Out = append(e.Out, Delivered{From: m.members[f.src].ID, Body: f.body})
-	case isShort && m.neighbours[f.dst].up:
-		// This member's own link completes every honest path that leads here, so no other neighbour needs a copy.
-		m.stats.Forwarded++
-		m.send(&e, raw, f.dst)
-	case isShort: // the source's neighbours have the frame from the source
-		m.stats.Forwarded++
-		m.send(&e, raw, slices.DeleteFunc(m.upExcept(at), s.claims)...)
-	case f.kind != kindRouted:
-		m.stats.Forwarded++
-		m.send(&e, raw, m.upExcept(at)...)
+		m.deliver(now, &f, &e)
 	default:
-		m.stats.Forwarded++
-		m.send(&e, raw, f.route[next])
+		m.forward(at, &f, raw, &e)
 	}
 	m.reportReach(&e)
 	return e
+}
+
+// admit charges a neighbour for a frame of the given size. It returns false if the neighbour lacks the budget, or is
+// being ignored because of bad signatures.
+func (n *neighbour) admit(now protocols.Time, size int) bool {
+	if now < n.muted {
+		return false
+	}
+	return n.bucket.Take(now, int64(size))
+}
+
+// namesOnlyMembers reports whether the source, the destination and all hops of a frame are positions in the roster.
+func (m *Machine) namesOnlyMembers(f *frame) bool {
+	if f.dst != everybody && m.outOfRange(f.dst) {
+		return false
+	}
+	return !m.outOfRange(f.src) && !slices.ContainsFunc(f.route, m.outOfRange)
+}
+
+// deliver emits the body of a verified frame for this member. It records how the frame has travelled, so that
+// Originate can reply in the same way. A flooded reply is not recorded, because it must not cause another flood.
+func (m *Machine) deliver(now protocols.Time, f *frame, e *Effects) {
+	p := &m.paths[f.src]
+	switch f.kind {
+	case kindRouted:
+		p.reverse = slices.Clone(f.route)
+		slices.Reverse(p.reverse)
+		p.reverseAt = now
+	case kindShortFlood:
+		p.floodedAt = now
+	case kindFlood:
+		p.floodedAt, p.fullyAt = now, now
+	}
+
+	e.Out = append(e.Out, Delivered{From: m.members[f.src].ID, Body: f.body})
+}
+
+// forward passes on a verified frame for another member. from is the neighbour that has sent it.
+func (m *Machine) forward(from uint16, f *frame, raw []byte, e *Effects) {
+	m.stats.Forwarded++
+
+	isShort := f.kind == kindShortFlood || f.kind == kindShortReply
+	switch {
+	case f.kind == kindRouted:
+		// Step has found this member on the route. A route ends at its destination, so a next hop exists.
+		next := slices.Index(f.route, m.self) + 1
+		m.send(e, raw, f.route[next])
+	case isShort && m.neighbours[f.dst].up:
+		// This member's own link completes every honest path that leads here, so no other neighbour needs a copy.
+		m.send(e, raw, f.dst)
+	case isShort:
+		// The source's neighbours have the frame from the source.
+		hops := slices.DeleteFunc(m.upExcept(from), m.sources[f.src].claims)
+		m.send(e, raw, hops...)
+	default: // a full flood
+		m.send(e, raw, m.upExcept(from)...)
+	}
 }
 
 // Owns reports whether a frame names this machine's roster, and comes from a member of it. It verifies nothing.
@@ -139,18 +184,24 @@ func (m *Machine) outOfRange(at uint16) bool { return int(at) >= len(m.members) 
 
 // worthChecking reports whether a frame would be used if its signature is valid. Verification is the most expensive
 // step, and a member can send an unlimited number of validly signed frames.
+//
+// It charges a link state to the neighbour's budget for link states. It never charges the source.
 func (m *Machine) worthChecking(now protocols.Time, n *neighbour, s *source, f *frame, size int) bool {
 	if f.kind == kindLinkState && f.incarnation == s.linkIncarnation && f.seq <= s.linkSeq {
-		return false
+		return false // a newer link state has arrived already
 	}
-	affordable := s.canAfford(now, f, size)
+
+	var affordable bool
 	if f.kind == kindLinkState {
 		affordable = n.links.Take(now, 1)
+	} else {
+		affordable = s.canAfford(now, f, size)
 	}
 	if !affordable {
 		m.stats.OverBudget++
 		return false
 	}
+
 	m.stats.Checked++
 	return true
 }
@@ -159,13 +210,19 @@ func (m *Machine) worthChecking(now protocols.Time, n *neighbour, s *source, f *
 // frame is newer than any frame that this member remembers sending, the member was restored from old records, and it
 // moves to a later incarnation.
 func (m *Machine) handleOwnFrame(now protocols.Time, at uint16, f frame, raw []byte, e *Effects) {
-	if f.incarnation < m.incarnation || f.incarnation == m.incarnation && f.seq <= m.seq || f.incarnation == maxSeq-1 {
+	isKnown := f.incarnation < m.incarnation || (f.incarnation == m.incarnation && f.seq <= m.seq)
+	if isKnown {
 		return
 	}
+	if f.incarnation == maxSeq-1 {
+		return // no later incarnation is valid
+	}
+
 	if !verify(m.members[m.self].Identity[:], raw) {
 		m.strike(now, at, e)
 		return
 	}
+
 	m.setIncarnation(f.incarnation+1, e)
 	m.linkDue = now // peers keep the old link state until the new incarnation sends one
 	e.Out = append(e.Out, IncarnationRaised{Incarnation: m.incarnation})
@@ -176,9 +233,11 @@ func (m *Machine) handleOwnFrame(now protocols.Time, at uint16, f frame, raw []b
 func (m *Machine) strike(now protocols.Time, neighbour uint16, e *Effects) {
 	m.stats.BadSignatures++
 	e.Blame(m.members[neighbour].ID, FaultSignature, "")
+
 	n := &m.neighbours[neighbour]
 	n.strikes++
 	if n.strikes >= strikes {
-		n.strikes, n.muted = 0, now+muteFor
+		n.strikes = 0
+		n.muted = now + muteFor
 	}
 }

@@ -45,10 +45,12 @@ func (p *Pacer) Spend(now protocols.Time, frames [][]byte) (isFull bool) {
 // time without load, in milliseconds. That part of the wait is due to distance, and says nothing about bandwidth.
 //
 // The driver must first rest for as long as the ping has waited in buffers. A window holds at least one frame, and all
-// links share the member's uplink, so without rests their windows together would overflow the buffer of a thin line.
+// links share the member's uplink, so without rests their windows together would overflow a slow uplink's buffer.
 func (p *Pacer) Resume(now, idleRTT protocols.Time) (rest protocols.Time) {
 	took := max(now-p.since-idleRTT, targetDelay/2)
 	p.window = p.used * targetDelay / int64(took)
 	p.used = 0
-	return min(max(now-p.last-idleRTT, 0), maxRest)
+
+	buffered := max(now-p.last-idleRTT, 0)
+	return min(buffered, maxRest)
 }

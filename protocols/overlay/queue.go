@@ -18,7 +18,8 @@ const (
 	shortBacklog = 3 * MaxFrame
 )
 
-const _ = uint(maxQueued/protocols.MaxRoster - MaxFrame) // an equal share holds the largest frame
+// This fails to compile unless an equal share of the queue holds the largest frame.
+const _ = uint(maxQueued/protocols.MaxRoster - MaxFrame)
 
 // A Queue holds the frames that wait for the link to one neighbour. The driver of a [Machine] keeps one for each link,
 // because only the driver knows when the link has room; see [Pacer].
@@ -101,7 +102,8 @@ func (q *Queue) Pop(now protocols.Time) (frames [][]byte, dropped int) {
 
 	// The last source goes to the end only now, so that a frame that has arrived during its turn need not wait for two.
 	if q.backlogs[0].hadTurn {
-		rotate(q.backlogs).hadTurn = false
+		served := rotate(q.backlogs)
+		served.hadTurn = false
 	}
 	b := q.backlogs[0]
 	b.hadTurn = true

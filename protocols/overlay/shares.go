@@ -16,8 +16,8 @@ const saveFor = 120_000
 type shares struct {
 	rate           int64          // income per second
 	at             protocols.Time // of the last income
-	pool, poolSize int64
-	reserve        int64 // the size of an account without a goal
+	pool, poolSize int64          // the balance that any destination may spend, and its limit
+	reserve        int64          // the size of an account without a goal
 	accounts       []account
 }
 
@@ -27,6 +27,7 @@ type account struct {
 	until protocols.Time // when the goal, and all savings above the reserve, are dropped
 }
 
+// newShares returns a full budget for n destinations. Half of the burst is in the pool, and half in the accounts.
 func newShares(rate, burst int64, n int) shares {
 	s := shares{rate: rate, pool: burst / 2, poolSize: burst / 2, reserve: burst / 2 / int64(n)}
 	s.accounts = slices.Repeat([]account{{saved: s.reserve}}, n)
@@ -39,14 +40,16 @@ func (s *shares) take(now protocols.Time, to uint16, cost, goal int64) bool {
 	s.distribute(now)
 	a := &s.accounts[to]
 	a.until = now + saveFor
+
 	if a.saved < a.goal || a.saved+s.pool < cost {
 		a.goal = max(a.goal, goal)
 		return false
 	}
-	own := min(a.saved, cost)
-	a.saved = a.saved - own
+
+	fromSavings := min(a.saved, cost)
+	a.saved -= fromSavings
 	a.goal = 0
-	s.pool = s.pool - (cost - own)
+	s.pool -= cost - fromSavings
 	return true
 }
 
@@ -56,18 +59,24 @@ func (s *shares) distribute(now protocols.Time) {
 	for i := range s.accounts {
 		a := &s.accounts[i]
 		if now >= a.until {
-			a.saved, a.goal = min(a.saved, s.reserve), 0
+			a.saved = min(a.saved, s.reserve)
+			a.goal = 0
 		}
 		if a.saved < s.reserve+a.goal {
 			savers = append(savers, a)
 		}
 	}
-	s.pool, s.at = s.pool+s.rate*int64(min(now-s.at, saveFor))/1000, now
+
+	elapsed := min(now-s.at, saveFor)
+	s.pool += s.rate * int64(elapsed) / 1000
+	s.at = now
+
 	// The remainder of the division stays in the pool. If one account got it, frequent calls would starve the others.
 	each := s.pool / int64(max(len(savers), 1))
 	for _, a := range savers {
 		part := min(each, s.reserve+a.goal-a.saved)
-		a.saved, s.pool = a.saved+part, s.pool-part
+		a.saved += part
+		s.pool -= part
 	}
 	s.pool = min(s.pool, s.poolSize)
 }

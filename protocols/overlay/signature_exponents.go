@@ -21,7 +21,8 @@ func verifySignature(key ed25519.PublicKey, preimage, signature []byte) bool {
 	return [64]byte(signature) == mark(key, preimage)
 }
 
-func mark(key ed25519.PublicKey, preimage []byte) (signature [64]byte) {
+func mark(key ed25519.PublicKey, preimage []byte) [64]byte {
+	var signature [64]byte
 	hash := memberkey.Hash("frostfed/simulated signature", key, preimage)
 	copy(signature[:], hash[:])
 	return signature

@@ -70,10 +70,11 @@ type frame struct {
 // decode parses a frame. Body and signature alias b.
 func decode(b []byte) (frame, error) {
 	var f frame
-	if len(b) > MaxFrame || !codec.Read(b, func(c *codec.Codec) {
+	signedLayout := func(c *codec.Codec) {
 		f.layout(c)
 		c.Next(ed25519.SignatureSize, &f.signature)
-	}) {
+	}
+	if len(b) > MaxFrame || !codec.Read(b, signedLayout) {
 		return f, fmt.Errorf("%w: kind %d, %d bytes", errFrame, f.kind, len(b))
 	}
 	return f, nil
@@ -93,23 +94,30 @@ func (f *frame) layout(c *codec.Codec) {
 	codec.Int(c, 8, &f.incarnation, &f.seq)
 	codec.List(c, 1, &f.route, func(at *uint16) { codec.Int(c, 2, at) })
 	c.Large(2, &f.body)
-	c.Check(f.src != f.dst && (f.dst == everybody) == (f.kind == kindLinkState) && f.incarnation > 0 &&
-		f.incarnation < maxSeq && f.seq > 0 && f.seq < maxSeq &&
-		len(f.body) > 0 && len(f.body) <= MaxBody)
-	switch hops := len(f.route); f.kind {
-	case kindRouted:
-		c.Check(hops >= 2 && hops <= maxRoute && f.route[0] == f.src && f.route[hops-1] == f.dst)
-		for i, at := range f.route {
-			c.Check(!slices.Contains(f.route[:i], at))
-		}
-	default:
+
+	c.Check(f.src != f.dst)
+	c.Check((f.dst == everybody) == (f.kind == kindLinkState))
+	c.Check(f.incarnation > 0 && f.incarnation < maxSeq)
+	c.Check(f.seq > 0 && f.seq < maxSeq)
+	c.Check(len(f.body) > 0 && len(f.body) <= MaxBody)
+
+	hops := len(f.route)
+	if f.kind != kindRouted {
 		c.Check(f.kind <= kindShortReply && hops == 0)
+		return
+	}
+
+	// A route leads from the source to the destination, and passes no member twice.
+	c.Check(hops >= 2 && hops <= maxRoute && f.route[0] == f.src && f.route[hops-1] == f.dst)
+	for i, at := range f.route {
+		c.Check(!slices.Contains(f.route[:i], at))
 	}
 }
 
 // preimage returns the bytes that the source of an encoded frame signs.
 func preimage(unsigned []byte) []byte { return append([]byte(signTag), unsigned...) }
 
+// verify checks the signature at the end of a frame that decode has accepted.
 func verify(key ed25519.PublicKey, raw []byte) bool {
 	at := len(raw) - ed25519.SignatureSize
 	return verifySignature(key, preimage(raw[:at]), raw[at:])
@@ -134,13 +142,20 @@ type link struct {
 var errLinks = errors.New("malformed link state")
 
 // decodeLinks parses the body of a link state of src in a roster of n.
-func decodeLinks(b []byte, src uint16, n int) (links []link, err error) {
-	ok := codec.Read(b, func(c *codec.Codec) { layoutLinks(c, &links) }) && len(links) < n
-	for i, l := range links {
-		ok = ok && l.to != src && int(l.to) < n && l.cost > 0 && l.cost <= maxCost && (i == 0 || l.to > links[i-1].to)
-	}
-	if !ok {
+func decodeLinks(b []byte, src uint16, n int) ([]link, error) {
+	var links []link
+	ok := codec.Read(b, func(c *codec.Codec) { layoutLinks(c, &links) })
+	if !ok || len(links) >= n {
 		return nil, errLinks
+	}
+
+	for i, l := range links {
+		isOtherMember := l.to != src && int(l.to) < n
+		hasValidCost := l.cost > 0 && l.cost <= maxCost
+		isAscending := i == 0 || l.to > links[i-1].to
+		if !isOtherMember || !hasValidCost || !isAscending {
+			return nil, errLinks
+		}
 	}
 	return links, nil
 }
