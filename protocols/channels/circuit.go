@@ -6,9 +6,10 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// A relay or a forwarder can pass so little that nothing times out and yet nothing gets done. A full line looks the
-// same, and measuring the difference would fill it further. So a conversation that is behind just takes its next path,
-// and waits twice as long each time. docs/spec/transport.md has the rules, under "Conversations that fall behind".
+// A relay or a forwarder can pass just enough data that nothing times out, but too little for the protocols to make
+// progress. A congested link looks the same, and measuring the difference would add to the congestion. So a
+// conversation that is behind just takes its next path, and waits twice as long before each further move.
+// docs/spec/transport.md has the rules, under "Conversations that fall behind".
 
 // Durations in milliseconds.
 const (
@@ -16,8 +17,8 @@ const (
 	behindAfter  = 10_000      // how long a message waits before its conversation is behind
 	promptWithin = 3_000       // how long it may wait while the conversation keeps up
 	patience     = 40_000      // replaces behindAfter on a circuit, unless the node is calm
-	minStay      = 15_000      // on a path, however far the conversation is behind
-	maxStay      = 60_000      // the limit of its doubling
+	minStay      = 15_000      // the least time on a path, however far the conversation is behind
+	maxStay      = 60_000      // the limit up to which that time doubles
 	avoidFor     = 10 * 60_000 // how long a circuit is avoided after it was last behind
 )
 
@@ -25,11 +26,11 @@ const (
 type circuit struct {
 	downAt     protocols.Time // when the link was last lost
 	avoidUntil protocols.Time // until when this node avoids the link, as its link state says; 0 if it does not
-	marked     bool           // the peer's link state says the same; follow writes it
-	left       bool           // the peer has taken a route; follow writes it
+	peerAvoids bool           // the peer's link state avoids the link; follow writes it
+	peerLeft   bool           // the peer has taken a route; follow writes it
 }
 
-// SetRelayed reports whether the link to a node passes through a relay. The value is false at first, and holds across
+// SetRelayed records whether the link to a node passes through a relay. The value is false at first, and holds across
 // [Machine.LinkDown] for as long as the node is in the roster.
 func (m *Machine) SetRelayed(now protocols.Time, id protocols.NodeID, relayed bool) Effects {
 	var e Effects
@@ -37,22 +38,26 @@ func (m *Machine) SetRelayed(now protocols.Time, id protocols.NodeID, relayed bo
 	if p == nil || relayed == (p.circuit != nil) {
 		return e
 	}
-	p.circuit, p.measureAt = nil, now
+
+	p.circuit = nil
+	p.measureAt = now // the overlay must learn the link's new cost
 	if relayed {
-		p.circuit, p.moveAt = &circuit{downAt: now}, now+minStay
+		p.circuit = &circuit{downAt: now}
+		p.moveAt = now + minStay
 	}
 	m.update(now, p, &e)
 	return e
 }
 
+// isAvoided reports whether the link to the peer is a circuit that this node avoids.
 func (p *peer) isAvoided() bool { return p.circuit != nil && p.circuit.avoidUntil != 0 }
 
 // isBypassed reports whether either end avoids a circuit, and there is a route of which no link is avoided.
 func (m *Machine) isBypassed(p *peer) bool {
-	if c := p.circuit; c == nil || (c.avoidUntil == 0 && !c.left) {
+	if c := p.circuit; c == nil || (c.avoidUntil == 0 && !c.peerLeft) {
 		return false
 	}
-	route, _ := m.meshFor(p).overlay.Route(p.id)
+	route, _ := m.meshFor(p).overlay.Route(p.id) // a peer outside the mesh gets a route without hops
 	return len(route.Hops) > 0 && !route.Avoided
 }
 
@@ -63,21 +68,35 @@ func (m *Machine) follow(now protocols.Time, p *peer, forwarded bool, e *Effects
 	if c == nil || m.mesh == nil {
 		return
 	}
+
 	listed, avoided := m.meshFor(p).overlay.LinkFrom(p.id)
-	if listed && !avoided && c.marked {
-		c.avoidUntil, p.measureAt = 0, now // the peer has returned
+	peerHasReturned := c.peerAvoids && listed && !avoided
+	if peerHasReturned {
+		c.avoidUntil = 0
+		p.measureAt = now
 	}
+
 	before := *c
-	c.marked = avoided || (c.marked && !listed)
-	// A relay that keeps resetting the circuit can keep it out of the link state.
+	if listed {
+		c.peerAvoids = avoided
+	}
+
+	// A forwarded frame shows that the peer has left the circuit, if its link state avoids or lacks the link. A missing
+	// link counts too, because a relay that keeps resetting the circuit can keep it out of the link state.
 	isLeaving := forwarded && p.linked && (avoided || now >= p.moveAt)
-	c.left = (avoided || !listed) && (c.left || isLeaving)
+	if listed && !avoided {
+		c.peerLeft = false
+	} else if isLeaving {
+		c.peerLeft = true
+	}
+
 	if *c != before {
 		m.update(now, p, e)
 	}
 }
 
-// watch follows a vote or a forwarded frame on a circuit with a probe, because nothing else would show their delay.
+// watch schedules a probe behind a quiet message or an overlay frame that is sent on a circuit. Neither causes an
+// acknowledgement, so only the probe shows whether the relay delays them. p may be nil.
 func (p *peer) watch(now protocols.Time) {
 	if p != nil && p.circuit != nil && p.path == Direct {
 		p.probeAt = min(p.probeAt, now+watchAfter)
@@ -89,32 +108,43 @@ func (m *Machine) keepsUp(now protocols.Time, p *peer) bool {
 	return p.up && m.acked.Backlog(p.id) > now-promptWithin
 }
 
-// isCalm reports whether half of the conversations keep up and have short round trips. Then the lines are not full.
+// isCalm reports whether at least half of the conversations in the roster keep up and have short round trips, which
+// shows that the links are not congested.
 func (m *Machine) isCalm(now protocols.Time) bool {
-	lead := 0
+	var prompt, slow int
 	for _, p := range m.peers {
-		if e := m.Estimate(p.id); p.inRoster && e.Measured && e.Bound() < promptWithin && m.keepsUp(now, p) {
-			lead++
-		} else if p.inRoster {
-			lead--
+		if !p.inRoster {
+			continue
+		}
+
+		estimate := m.Estimate(p.id)
+		if estimate.Measured && estimate.Bound() < promptWithin && m.keepsUp(now, p) {
+			prompt++
+		} else {
+			slow++
 		}
 	}
-	return lead >= 0
+	return prompt >= slow
 }
 
-// mayLeave reports whether a circuit that is behind, and not overload, is the likely cause. A small frame costs forty
-// times as much on a route, so leaving circuits because of overload would keep the overload going. In the end every
-// circuit is left, since the only honest route may be one that never keeps up.
+// mayLeave reports whether a conversation that is behind may leave its circuit. It may if the circuit is a more likely
+// cause than a general overload. A small frame costs forty times as much on a route, so leaving circuits during an
+// overload would keep the overload going.
 func (m *Machine) mayLeave(now protocols.Time, p *peer) bool {
 	waited := now - m.acked.Backlog(p.id)
+	if waited >= avoidFor {
+		return true // even without a good link, because the only honest route may be one that never keeps up
+	}
+
 	hasGoodLink := slices.ContainsFunc(m.peers, func(q *peer) bool { return q.path == Direct && m.keepsUp(now, q) })
-	return (hasGoodLink && (waited >= patience || m.isCalm(now))) || waited >= avoidFor
+	return hasGoodLink && (waited >= patience || m.isCalm(now))
 }
 
 // pathDeadline returns when nextPath is due. A link without a relay is never left.
 func (m *Machine) pathDeadline(p *peer) protocols.Time {
 	deadline := protocols.Never
-	if m.mesh != nil && p.inRoster && (p.path == Forwarded || (p.linked && p.circuit != nil)) {
+	mayMove := p.path == Forwarded || (p.linked && p.circuit != nil)
+	if m.mesh != nil && p.inRoster && mayMove {
 		if oldest := m.acked.Backlog(p.id); oldest != protocols.Never {
 			deadline = max(oldest+behindAfter, p.moveAt)
 		}
@@ -133,21 +163,25 @@ func (m *Machine) nextPath(now protocols.Time, p *peer, e *Effects) {
 		m.update(now, p, e)
 		return
 	}
+
 	if now >= p.moveAt+p.stay { // the path has kept up for a while
 		p.stay = 0
 	}
-	from := p.path
-	if from == Forwarded {
+
+	// update derives the path from avoidUntil, and the overlay prefers another route after Unanswered.
+	wasForwarded := p.path == Forwarded
+	if wasForwarded {
 		m.meshFor(p).overlay.Unanswered(now, p.id)
 	}
-	if from == Forwarded && p.isAvoided() {
+	if wasForwarded && p.isAvoided() {
 		p.circuit.avoidUntil = 0
-	} else if p.linked && (from == Forwarded || m.mayLeave(now, p)) {
+	} else if p.linked && (wasForwarded || m.mayLeave(now, p)) {
 		p.circuit.avoidUntil = now + avoidFor
 	}
 	m.update(now, p, e)
-	if from == Forwarded && p.path == Forwarded {
-		m.acked.Reroute(now, p.id, false)
+
+	if wasForwarded && p.path == Forwarded {
+		m.acked.Reroute(now, p.id, false) // update does this only if the kind of path changes
 	}
 	if p.path == Forwarded {
 		p.stay = min(2*max(p.stay, minStay), maxStay)

@@ -13,8 +13,11 @@
 //
 // Messages on one protocol arrive once and in order. If some may have been lost, the sender gets an [Up] event and
 // should send again what that peer still needs.
+//
 // A neighbour is a peer with a direct link. A conversation is the state that package acked keeps for one peer: its
 // sequence numbers and its unacknowledged messages.
+//
+// docs/spec/transport.md specifies the protocol. Labels such as E7 name the rules of docs/spec/timing.md.
 //
 // This package is a building block of package frostfed, and its API may change.
 //

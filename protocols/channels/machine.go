@@ -109,6 +109,7 @@ func New(_ protocols.Time, cfg Config, records []protocols.Record) (*Machine, Ef
 	if err := overlay.CheckRecords(records); err != nil {
 		return nil, Effects{}, fmt.Errorf("channels: %w", err)
 	}
+
 	conversations, err := acked.New(acked.Config{Self: cfg.Self})
 	if err != nil {
 		return nil, Effects{}, fmt.Errorf("channels: %w", err)
@@ -123,14 +124,18 @@ func New(_ protocols.Time, cfg Config, records []protocols.Record) (*Machine, Ef
 // The body has 1 to [MaxMessage] bytes. The protocol is one of [protocols.Acknowledged] other than
 // [protocols.Federation], which this package uses itself. Anything else is a bug in the caller, and Send panics.
 func (m *Machine) Send(now protocols.Time, message protocols.Envelope) Effects {
-	switch {
-	case message.Protocol == announcements:
+	if message.Protocol == announcements {
 		panic("channels: the protocol of announcements is reserved")
-	case m.peer(message.To) == nil:
-	case message.Quiet:
+	}
+	p := m.peer(message.To)
+	if p == nil {
+		return Effects{}
+	}
+
+	if message.Quiet {
 		m.acked.SendQuietly(now, message.To, message.Protocol, message.Body)
-		m.peer(message.To).watch(now)
-	default:
+		p.watch(now)
+	} else {
 		m.acked.Send(now, message.To, message.Protocol, message.Body)
 	}
 	return Effects{}
@@ -152,21 +157,33 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, protocol proto
 	var e Effects
 	m.lastAuthor = from
 	p := m.peer(from)
+	if p == nil {
+		return e
+	}
+
 	switch {
-	case p == nil:
 	case protocol != protocols.Overlay:
 		m.receiveFrame(now, p, protocol, frame, &e)
 	case m.mesh != nil && p.inRoster:
-		m.startup.noteOverlayFrame(now, from, m.mesh.size)
-		via := m.meshOf(from, frame)
-		source, _ := via.overlay.ClaimedSource(frame)
-		accepted := via.overlay.Stats().Accepted
-		m.handleOverlay(now, via, via.overlay.Step(now, from, frame), &e)
-		if via.overlay.Stats().Accepted > accepted {
-			m.lastAuthor = source
-		}
+		m.receiveOverlayFrame(now, from, frame, &e)
 	}
 	return e
+}
+
+// receiveOverlayFrame passes a neighbour's frame to the overlay of the roster that the frame names.
+func (m *Machine) receiveOverlayFrame(now protocols.Time, from protocols.NodeID, frame []byte, e *Effects) {
+	m.startup.noteOverlayFrame(now, from, m.mesh.size)
+
+	via := m.meshOf(from, frame)
+	source, _ := via.overlay.ClaimedSource(frame) // a frame without a source is not accepted below
+	acceptedBefore := via.overlay.Stats().Accepted
+	m.handleOverlay(now, via, via.overlay.Step(now, from, frame), e)
+
+	// The author is charged for the work (E7). The source is the author only of a fresh and correctly signed frame,
+	// so that forgeries and replays cannot use up its share.
+	if via.overlay.Stats().Accepted > acceptedBefore {
+		m.lastAuthor = source
+	}
 }
 
 // meshOf returns the mesh that takes a frame of the overlay.
@@ -198,13 +215,17 @@ func (m *Machine) LinkUp(now protocols.Time, id protocols.NodeID) Effects {
 	if id == m.cfg.Self {
 		return e
 	}
+
 	p := m.addPeer(id)
 	if m.mesh != nil && p.inRoster {
 		m.startup.noteLink(now, id, m.mesh.size)
 	}
 	if p.circuit != nil && !p.linked && now >= p.circuit.downAt+behindAfter {
-		p.moveAt = now + minStay // the messages have waited for the peer, since a route would have taken them
+		// After so long, a working route would have delivered the waiting messages. Their age is therefore due to the
+		// peer's absence, and must not make the conversation leave the new circuit at once.
+		p.moveAt = now + minStay
 	}
+
 	p.linked = true
 	if m.bestPath(p) == Direct {
 		m.setPath(now, p, Direct) // even if it was direct before: frames on a replaced connection may be lost
@@ -233,26 +254,9 @@ func (m *Machine) LinkDown(now protocols.Time, id protocols.NodeID) Effects {
 func (m *Machine) Tick(now protocols.Time) Effects {
 	var e Effects
 	for _, p := range m.peers {
-		m.follow(now, p, false, &e)
-		m.updateOverlayLink(now, p, &e)
-		if now >= m.pathDeadline(p) {
-			m.nextPath(now, p, &e)
-		}
-		if now >= p.remindAt {
-			p.remindAt, p.resend = protocols.Never, true
-			m.update(now, p, &e)
-		}
-		if now >= p.remeasureAt {
-			p.remeasureAt = protocols.Never
-			if m.isSlow(p) {
-				m.announce(now, p)
-			}
-		}
-		if now >= p.probeAt {
-			p.probeAt = protocols.Never // package acked repeats the probe until the peer answers
-			m.announce(now, p)
-		}
+		m.tickPeer(now, p, &e)
 	}
+
 	for _, via := range m.previous {
 		if now >= via.endsAt {
 			m.dropPrevious(now, via, &e)
@@ -264,8 +268,36 @@ func (m *Machine) Tick(now protocols.Time) Effects {
 			m.handleSealed(now, via, via.sealed.Tick(now), &e)
 		}
 	}
+
 	m.handleAcked(now, m.acked.Tick(now), &e)
 	return e
+}
+
+// tickPeer updates the path to one peer, and handles its timers.
+func (m *Machine) tickPeer(now protocols.Time, p *peer, e *Effects) {
+	m.follow(now, p, false, e)
+	m.updateOverlayLink(now, p, e)
+	if now >= m.pathDeadline(p) {
+		m.nextPath(now, p, e)
+	}
+
+	if now >= p.remindAt {
+		p.remindAt = protocols.Never
+		p.resend = true
+		m.update(now, p, e)
+	}
+
+	// An announcement serves as the probe.
+	if now >= p.remeasureAt {
+		p.remeasureAt = protocols.Never
+		if m.isSlow(p) {
+			m.announce(now, p)
+		}
+	}
+	if now >= p.probeAt {
+		p.probeAt = protocols.Never // package acked repeats the probe until the peer answers
+		m.announce(now, p)
+	}
 }
 
 // Deadline returns when [Machine.Tick] must be called next. That time may be in the past.
@@ -277,6 +309,7 @@ func (m *Machine) Deadline() protocols.Time {
 	for _, via := range m.previous {
 		deadline = min(deadline, via.overlay.Deadline(), via.sealed.Deadline(), via.endsAt)
 	}
+
 	for _, p := range m.peers {
 		deadline = min(deadline, p.probeAt, p.remeasureAt, p.remindAt, m.pathDeadline(p))
 		if m.canForward(p) && !p.inOverlay {

@@ -26,6 +26,9 @@ const (
 
 	// smallFrame is the size in bytes up to which a flood also uses the circuit that its conversation has left.
 	smallFrame = 1_000
+
+	// minMeshSize is the smallest roster that has a forwarder besides a sender and a receiver.
+	minMeshSize = 3
 )
 
 // A mesh forwards frames among the nodes of one roster. Its overlay and sealed machines both identify nodes by their
@@ -43,20 +46,24 @@ type mesh struct {
 // buildMesh replaces the mesh for a new roster. There is no mesh if nobody could forward, if the roster is too large
 // for package overlay, or if a node has no identity key.
 func (m *Machine) buildMesh(now protocols.Time, roster []Peer, e *Effects) {
+	// If the old mesh has a link, it keeps forwarding while the new one forms.
 	previous := slices.Clone(m.previous)
 	if slices.ContainsFunc(m.peers, func(p *peer) bool { return p.inOverlay }) {
 		m.mesh.endsAt = now + overlap
 		previous = slices.Insert(previous, 0, m.mesh)
 	}
+
 	m.mesh, m.previous = nil, nil
 	for _, p := range m.peers {
 		p.inOverlay = false
 		p.joinAt = now + joinDelay
 		p.leaveAt = protocols.Never
 	}
-	if len(roster) < 3 || len(roster) > protocols.MaxRoster {
+
+	if len(roster) < minMeshSize || len(roster) > protocols.MaxRoster {
 		return
 	}
+
 	forwarding := overlay.Config{
 		Context: m.announcement.roster,
 		Self:    m.cfg.Self,
@@ -76,6 +83,7 @@ func (m *Machine) buildMesh(now protocols.Time, roster []Peer, e *Effects) {
 		forwarding.Members = append(forwarding.Members, overlay.Member{ID: entry.ID, Identity: [32]byte(identity)})
 		sealing.Members = append(sealing.Members, sealed.Member(entry))
 	}
+
 	overlayMachine, overlayEffects, err := overlay.Restore(forwarding, m.records)
 	if err != nil {
 		panic(fmt.Sprintf("channels: %v", err)) // New has checked the records, and the roster is canonical
@@ -85,16 +93,22 @@ func (m *Machine) buildMesh(now protocols.Time, roster []Peer, e *Effects) {
 	if err != nil {
 		panic(fmt.Sprintf("channels: %v", err)) // a canonical roster names this node with its own key
 	}
+
 	m.mesh = &mesh{
-		overlay: overlayMachine, sealed: sealedMachine,
-		roster: m.announcement.roster, size: len(roster), routed: make(map[protocols.NodeID]bool),
+		overlay: overlayMachine,
+		sealed:  sealedMachine,
+		roster:  m.announcement.roster,
+		size:    len(roster),
+		routed:  make(map[protocols.NodeID]bool),
 	}
+
 	// Frames name only their roster, so two meshes of the same roster cannot coexist.
 	m.previous = slices.DeleteFunc(previous, func(via *mesh) bool { return via.roster == m.mesh.roster })
 	m.handleOverlay(now, m.mesh, overlayEffects, e)
 	m.handleSealed(now, m.mesh, sealedEffects, e)
 }
 
+// dropPrevious ends the mesh of an earlier roster, and updates the paths that may have used it.
 func (m *Machine) dropPrevious(now protocols.Time, via *mesh, e *Effects) {
 	m.previous = slices.DeleteFunc(slices.Clone(m.previous), func(other *mesh) bool { return other == via })
 	for _, p := range m.peers {
@@ -116,9 +130,12 @@ func (m *Machine) meshFor(p *peer) *mesh {
 // this roster: no route uses the link until the neighbour lists it too. If this node's link state left it out, all
 // other nodes would pass that link state on to it, and a new roster would cost n³ frames.
 func (m *Machine) canForward(p *peer) bool {
+	if m.mesh == nil || !p.linked || !p.inRoster {
+		return false
+	}
 	hasAnnounced := p.announced != announcement{}
 	hasMovedOn := p.leaveAt != protocols.Never
-	return m.mesh != nil && p.linked && p.inRoster && hasAnnounced && !hasMovedOn
+	return hasAnnounced && !hasMovedOn
 }
 
 // updateOverlayLink tells the overlay whether it can use the link to a peer, and how fast that link is.
@@ -128,26 +145,44 @@ func (m *Machine) updateOverlayLink(now protocols.Time, p *peer, e *Effects) {
 			m.handleOverlay(now, via, via.overlay.Link(now, p.id, false, 0), e)
 		}
 	}
-	switch {
-	case !m.canForward(p):
+
+	if !m.canForward(p) {
 		if !p.linked || now >= p.leaveAt {
 			m.leaveOverlay(now, p, e)
 		}
-	case !p.inOverlay && now >= max(p.joinAt, m.startup.endsAt), p.inOverlay && now >= p.measureAt:
-		p.inOverlay, p.measureAt = true, now+measureEvery
-		stats, _ := m.acked.Stats(p.id)
-		if p.isAvoided() {
-			stats.RTT = overlay.Avoided
-		} else if p.circuit != nil {
-			stats.RTT = overlay.Relayed
-		}
-		m.handleOverlay(now, m.mesh, m.mesh.overlay.Link(now, p.id, true, stats.RTT), e)
+		return
+	}
+
+	dueAt := p.measureAt
+	if !p.inOverlay {
+		dueAt = max(p.joinAt, m.startup.endsAt)
+	}
+	if now < dueAt {
+		return
+	}
+
+	p.inOverlay = true
+	p.measureAt = now + measureEvery
+	m.handleOverlay(now, m.mesh, m.mesh.overlay.Link(now, p.id, true, m.linkRTT(p)), e)
+}
+
+// linkRTT returns the round-trip time from which the overlay derives the cost of the link to a peer.
+func (m *Machine) linkRTT(p *peer) protocols.Time {
+	switch {
+	case p.isAvoided():
+		return overlay.Avoided
+	case p.circuit != nil:
+		return overlay.Relayed
+	default:
+		return m.statsOf(p).RTT
 	}
 }
 
+// leaveOverlay takes the link to a peer out of the current overlay.
 func (m *Machine) leaveOverlay(now protocols.Time, p *peer, e *Effects) {
 	if p.inOverlay {
-		p.inOverlay, p.joinAt = false, now+joinDelay
+		p.inOverlay = false
+		p.joinAt = now + joinDelay
 		m.handleOverlay(now, m.mesh, m.mesh.overlay.Link(now, p.id, false, 0), e)
 	}
 }
@@ -168,42 +203,57 @@ func (f *forwardedFrame) layout(c *codec.Codec) {
 // transmit sends frames of package acked on the path of each receiver. That package sends nothing without a path.
 func (m *Machine) transmit(now protocols.Time, frames []protocols.Envelope, e *Effects) {
 	for _, frame := range frames {
-		if m.peer(frame.To).path == Direct {
+		p := m.peer(frame.To)
+		if p.path == Direct {
 			e.Send = append(e.Send, frame)
-			continue
-		}
-		attempts := m.acked.Attempts(frame.To, frame.Protocol)
-		via := m.meshFor(m.peer(frame.To))
-		if attempts > 0 {
-			via.overlay.Unanswered(now, frame.To)
-		}
-		// Each time-out escalates the forwarding: from one route to disjoint routes, and then to flooding.
-		plaintext, before := forwardedFrame{frame.Protocol, frame.Body}, len(e.Send)
-		m.handleSealed(now, via, via.sealed.Send(now, frame.To, codec.Write(plaintext.layout), attempts), e)
-		if p := m.peer(frame.To); p.linked && len(frame.Body) > smallFrame {
-			// Flooded copies would fill the circuit, which is needed again if the bypass fails.
-			others := slices.DeleteFunc(e.Send[before:], func(f protocols.Envelope) bool { return f.To == p.id })
-			e.Send = e.Send[:before+len(others)]
+		} else {
+			m.sendForwarded(now, p, frame, e)
 		}
 	}
 }
 
+// sendForwarded encrypts a frame of package acked, and sends it through the overlay.
+func (m *Machine) sendForwarded(now protocols.Time, p *peer, frame protocols.Envelope, e *Effects) {
+	// Each time-out escalates the forwarding: from one route to disjoint routes, and then to flooding.
+	attempts := m.acked.Attempts(p.id, frame.Protocol)
+	via := m.meshFor(p)
+	if attempts > 0 {
+		via.overlay.Unanswered(now, p.id)
+	}
+
+	plaintext := forwardedFrame{frame.Protocol, frame.Body}
+	before := len(e.Send)
+	m.handleSealed(now, via, via.sealed.Send(now, p.id, codec.Write(plaintext.layout), attempts), e)
+
+	// If a forwarded peer has a link, that is a bypassed circuit. Large copies for it are taken out of the effects
+	// again, because they would fill the circuit, which is needed if the bypass fails.
+	if p.linked && len(frame.Body) > smallFrame {
+		others := slices.DeleteFunc(e.Send[before:], func(f protocols.Envelope) bool { return f.To == p.id })
+		e.Send = e.Send[:before+len(others)]
+	}
+}
+
+// handleSealed passes the packets of a mesh's sealed machine down to its overlay, and the decrypted frames up to
+// package acked.
 func (m *Machine) handleSealed(now protocols.Time, via *mesh, effects sealed.Effects, e *Effects) {
 	e.Faults = append(e.Faults, effects.Faults...)
 	for _, event := range effects.Out {
 		switch event := event.(type) {
 		case sealed.Packet:
+			// Retries are flooded. They are dropped for an unreachable peer, because all nodes would otherwise flood
+			// their handshakes with a dead node for a minute.
 			if p := m.peer(event.To); p == nil || (p.path == Unreachable && event.Try > 1) {
-				continue // or all nodes would flood their handshakes with a dead node for a minute
+				continue
 			}
 			via.overlay.SetCalm(m.isCalm(now))
 			m.handleOverlay(now, via, via.overlay.Originate(now, event.To, event.Body, event.Try), e)
 		case sealed.Opened:
 			var plaintext forwardedFrame
-			switch {
-			case !codec.Read(event.Body, plaintext.layout):
+			if !codec.Read(event.Body, plaintext.layout) {
 				e.Blame(event.From, FaultMalformed, "the encrypted message holds no frame")
-			case plaintext.protocol != protocols.Overlay: // that name is reserved
+				continue
+			}
+			if plaintext.protocol != protocols.Overlay { // that name is reserved
 				m.follow(now, m.peer(event.From), true, e)
 				m.receiveFrame(now, m.peer(event.From), plaintext.protocol, plaintext.frame, e)
 			}
@@ -211,20 +261,25 @@ func (m *Machine) handleSealed(now protocols.Time, via *mesh, effects sealed.Eff
 	}
 }
 
+// handleOverlay adds the effects of a mesh's overlay to e, and passes the delivered packets to its sealed machine.
 func (m *Machine) handleOverlay(now protocols.Time, via *mesh, effects overlay.Effects, e *Effects) {
 	if len(effects.Persist) > 0 && via != m.mesh {
-		m.dropPrevious(now, via, e) // it needs a new incarnation, but the record belongs to the current overlay
+		// This earlier overlay needs a new incarnation. It cannot store one, because the only record belongs to the
+		// current overlay.
+		m.dropPrevious(now, via, e)
 		return
 	}
 	if len(effects.Persist) > 0 {
 		m.records = effects.Persist // the overlay has only one record
 		e.Persist = append(e.Persist, effects.Persist...)
 	}
+
 	for _, frame := range effects.Send {
 		m.peer(frame.To).watch(now)
 	}
 	e.Send = append(e.Send, effects.Send...)
 	e.Faults = append(e.Faults, effects.Faults...)
+
 	for _, event := range effects.Out {
 		switch event := event.(type) {
 		case overlay.Delivered:
@@ -239,13 +294,16 @@ func (m *Machine) handleOverlay(now protocols.Time, via *mesh, effects overlay.E
 	}
 }
 
+// handleReach records that a mesh has gained or lost its route to a node.
 func (m *Machine) handleReach(now protocols.Time, via *mesh, reach overlay.Reach, e *Effects) {
 	via.routed[reach.Member] = reach.Up
 	p := m.peer(reach.Member)
 	if p == nil { // it has left the roster
 		return
 	}
-	if stats, _ := m.acked.Stats(p.id); via == m.mesh && reach.Up && p.path == Forwarded && stats.Attempts > 0 {
+
+	gainsCurrentRoute := via == m.mesh && reach.Up
+	if gainsCurrentRoute && p.path == Forwarded && m.statsOf(p).Attempts > 0 {
 		m.acked.PeerUp(now, p.id) // a previous mesh has failed, so the new one need not wait for a time-out
 	}
 	m.update(now, p, e)

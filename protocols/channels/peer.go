@@ -22,8 +22,8 @@ const (
 	// before.
 	remindEvery = 15_000
 
-	// smallFlight is the most bytes that are resent without a poll when a circuit opens or closes. A full line closes
-	// circuits, and copies would keep it full.
+	// smallFlight is the most bytes that are resent without a poll when a circuit opens or closes. Congestion can
+	// close circuits, and needless copies would prolong that congestion.
 	smallFlight = 16_000
 )
 
@@ -73,6 +73,7 @@ type peer struct {
 	leaveAt protocols.Time
 }
 
+// search returns the index that a node has or would have in m.peers, and whether it is there.
 func (m *Machine) search(id protocols.NodeID) (int, bool) {
 	return slices.BinarySearchFunc(m.peers, id, func(p *peer, id protocols.NodeID) int { return cmp.Compare(p.id, id) })
 }
@@ -83,6 +84,12 @@ func (m *Machine) peer(id protocols.NodeID) *peer {
 		return m.peers[i]
 	}
 	return nil
+}
+
+// statsOf returns the statistics of the conversation with a peer.
+func (m *Machine) statsOf(p *peer) acked.Stats {
+	stats, _ := m.acked.Stats(p.id) // addPeer has started a conversation with every peer
+	return stats
 }
 
 // addPeer returns the peer with this ID, and starts a conversation if there is none.
@@ -129,21 +136,28 @@ func (m *Machine) removeUnknownPeers() {
 // update recomputes the path of a peer, and emits Up or Down if that is due.
 func (m *Machine) update(now protocols.Time, p *peer, e *Effects) {
 	m.updateOverlayLink(now, p, e)
-	switch best := m.bestPath(p); {
+
+	best := m.bestPath(p)
+	switch {
 	case best == p.path:
 	case p.linked && p.path != Unreachable: // a bypass begins or ends; LinkUp handles new links
-		p.path, p.moveAt = best, now+max(p.stay, minStay)
+		p.path = best
+		p.moveAt = now + max(p.stay, minStay)
 		m.acked.Reroute(now, p.id, best == Direct)
 	default:
 		m.setPath(now, p, best)
 	}
+
 	if m.hasOtherRoster(p) {
 		p.remindAt = min(p.remindAt, now+remindEvery)
 	} else {
 		p.remindAt = protocols.Never
 	}
+
 	up := p.received && !p.stalled
-	p.intact = p.intact && !p.resend
+	if p.resend {
+		p.intact = false
+	}
 	switch {
 	case up && (!p.up || p.resend):
 		e.Out = append(e.Out, Up{p.id, p.intact})
@@ -151,14 +165,19 @@ func (m *Machine) update(now protocols.Time, p *peer, e *Effects) {
 	case !up && p.up:
 		e.Out = append(e.Out, Down{p.id})
 	}
-	p.up, p.resend = up, false
+	p.up = up
+	p.resend = false
 }
 
+// bestPath prefers the link to a peer, unless that is a bypassed circuit and a route exists.
 func (m *Machine) bestPath(p *peer) Path {
-	switch {
-	case p.inRoster && m.mesh != nil && (!p.linked || m.isBypassed(p)) && m.meshFor(p).routed[p.id]:
-		return Forwarded
-	case p.linked:
+	if p.inRoster && m.mesh != nil {
+		needsRoute := !p.linked || m.isBypassed(p)
+		if needsRoute && m.meshFor(p).routed[p.id] {
+			return Forwarded
+		}
+	}
+	if p.linked {
 		return Direct
 	}
 	return Unreachable
@@ -166,16 +185,20 @@ func (m *Machine) bestPath(p *peer) Path {
 
 // setPath switches a peer to path, and retransmits the unacknowledged messages on it.
 func (m *Machine) setPath(now protocols.Time, p *peer, path Path) {
+	p.path = path
+	p.probeAt = protocols.Never
+
 	// A peer that has a direct link stays up. A peer that loses its link must answer again first, because it may have
 	// crashed, which the overlay learns only seconds later.
-	p.path = path
-	p.received = p.received && p.linked
-	p.probeAt = protocols.Never
-	switch stats, _ := m.acked.Stats(p.id); {
+	if !p.linked {
+		p.received = false
+	}
+
+	switch {
 	case path == Unreachable:
 		m.acked.PeerDown(now, p.id)
 		return
-	case p.circuit != nil && stats.InFlight > smallFlight:
+	case p.circuit != nil && m.statsOf(p).InFlight > smallFlight:
 		m.acked.Reroute(now, p.id, path == Direct)
 	case path == Direct:
 		m.acked.LinkUp(now, p.id)
@@ -191,8 +214,10 @@ func (m *Machine) receiveFrame(now protocols.Time, p *peer, protocol protocols.P
 	if p.path == Forwarded {
 		p.probeAt = now + probeAfter
 	}
+
 	m.update(now, p, e)
 	m.handleAcked(now, m.acked.Step(now, p.id, protocol, frame), e)
+
 	if p.remeasureAt == protocols.Never && m.isSlow(p) {
 		p.remeasureAt = now + remeasureAfter
 	}
@@ -202,9 +227,11 @@ func (m *Machine) receiveFrame(now protocols.Time, p *peer, protocol protocols.P
 // nothing, so without a probe such an estimate would outlast its cause.
 func (m *Machine) isSlow(p *peer) bool { return m.Estimate(p.id).Bound() > protocols.InitialBound }
 
+// handleAcked transmits the frames of package acked, and applies its events to the peers.
 func (m *Machine) handleAcked(now protocols.Time, effects acked.Effects, e *Effects) {
 	e.Faults = append(e.Faults, effects.Faults...)
 	m.transmit(now, effects.Send, e)
+
 	for _, event := range effects.Out {
 		var p *peer
 		switch event := event.(type) {
@@ -226,6 +253,8 @@ func (m *Machine) handleAcked(now protocols.Time, effects acked.Effects, e *Effe
 	}
 }
 
+// receiveMessage handles an announcement, or passes a message to the caller. A peer outside the roster may use only
+// the log, whose entries carry their own certificates.
 func (m *Machine) receiveMessage(now protocols.Time, p *peer, message acked.Received, e *Effects) {
 	switch {
 	case message.Protocol == announcements:

@@ -32,19 +32,22 @@ func (m *Machine) SetRoster(now protocols.Time, roster []Peer) Effects {
 	if hash == m.announcement.roster {
 		return e
 	}
+
 	m.announcement = announcement{roster: hash, incarnation: m.nonce()}
 	for _, p := range m.peers {
 		p.inRoster = false
 	}
 	for _, entry := range roster {
 		if entry.ID != m.cfg.Self {
-			m.addPeer(entry.ID).inRoster = true
+			p := m.addPeer(entry.ID)
+			p.inRoster = true
 		}
 	}
 	m.buildMesh(now, roster, &e)
+
 	for _, p := range m.peers {
 		if p.inRoster && p.discarded {
-			m.startConversation(p)
+			m.startConversation(p) // the peer then resends what this node has discarded
 		}
 		if p.linked && p.path != Unreachable {
 			m.announce(now, p)
@@ -60,18 +63,22 @@ func (m *Machine) SetRoster(now protocols.Time, roster []Peer) Effects {
 func (m *Machine) canonical(roster []Peer) []Peer {
 	secret := m.cfg.OverlaySecret()
 	defer clear(secret[:])
-	roster = append([]Peer{{ID: m.cfg.Self, Overlay: sealed.PublicKey(&secret)}}, roster...)
+
+	// This node's own entry comes first, so that the stable sort keeps it in favour of a listed one.
+	self := Peer{ID: m.cfg.Self, Overlay: sealed.PublicKey(&secret)}
+	roster = append([]Peer{self}, roster...)
 	slices.SortStableFunc(roster, func(a, b Peer) int { return cmp.Compare(a.ID, b.ID) })
 	return slices.CompactFunc(roster, func(a, b Peer) bool { return a.ID == b.ID })
 }
 
 func (m *Machine) hashRoster(roster []Peer) [32]byte {
-	return memberkey.Hash(tagRoster, m.cfg.Federation[:], codec.Write(func(c *codec.Codec) {
+	encoded := codec.Write(func(c *codec.Codec) {
 		codec.Items(c, &roster, func(p *Peer) {
 			codec.Bytes(c, 1, &p.ID)
 			c.Fixed(p.Overlay[:])
 		})
-	}))
+	})
+	return memberkey.Hash(tagRoster, m.cfg.Federation[:], encoded)
 }
 
 // announcements is the protocol on which announcements travel.
@@ -109,13 +116,15 @@ func (m *Machine) receiveAnnouncement(now protocols.Time, p *peer, body []byte, 
 		e.Blame(p.id, FaultMalformed, "the announcement does not decode")
 		return
 	}
+
 	before := p.announced
 	p.announced = a
 	switch {
-	case a == before:
+	case a == before: // only a probe
 	case before.roster == m.announcement.roster && a.roster != before.roster:
 		p.leaveAt = now + overlap // the peer is ahead, and keeps this roster's mesh for so long
 	case a.roster == m.announcement.roster && m.mesh != nil:
+		// The peer has built a new overlay for this roster, so it lacks the link states.
 		p.leaveAt = protocols.Never
 		m.mesh.overlay.Resync(p.id)
 	}

@@ -28,13 +28,17 @@ func (s *startup) noteLink(now protocols.Time, id protocols.NodeID, n int) {
 	pause := min(protocols.Time(4*(n-1)*(n-1)), maxPause)
 	if s.limit == 0 {
 		s.limit = now + startupPauses*pause
-		s.linked, s.forwarding = make(map[protocols.NodeID]bool), make(map[protocols.NodeID]bool)
+		s.linked = make(map[protocols.NodeID]bool)
+		s.forwarding = make(map[protocols.NodeID]bool)
 	} else if now >= s.endsAt || s.linked[id] {
 		return
 	}
-	s.linked[id], s.endsAt = true, now
+
+	s.linked[id] = true
 	if len(s.linked) < n-1 {
 		s.endsAt = min(now+pause, s.limit)
+	} else {
+		s.endsAt = now
 	}
 }
 
@@ -44,6 +48,7 @@ func (s *startup) noteOverlayFrame(now protocols.Time, from protocols.NodeID, n 
 	if now >= s.endsAt {
 		return
 	}
+
 	s.forwarding[from] = true
 	if len(s.forwarding) > protocols.MaxFaulty(n) {
 		s.endsAt = now

@@ -42,11 +42,11 @@ type Status struct {
 // Estimate returns this node's round-trip measurements for a peer, or the zero value unless the peer is up. It is the
 // [protocols.Estimator] from which all protocols of a member derive their time-outs.
 func (m *Machine) Estimate(id protocols.NodeID) protocols.Estimate {
-	if p := m.peer(id); p == nil || !p.up {
+	p := m.peer(id)
+	if p == nil || !p.up {
 		return protocols.Estimate{}
 	}
-	stats, _ := m.acked.Stats(id)
-	return stats.Estimate
+	return m.statsOf(p).Estimate
 }
 
 // Reachable returns the set of peers that are up. Unlike [Machine.Status], it computes no routes.
@@ -66,10 +66,11 @@ func (m *Machine) Status() []Status {
 		s := Status{Peer: p.id, Silent: !p.up && p.path != Unreachable}
 		s.OtherRoster = m.hasOtherRoster(p) && p.announced != announcement{}
 		if p.up {
-			s.Path, s.RTT = p.path, m.Estimate(p.id).RTT
+			s.Path = p.path
+			s.RTT = m.Estimate(p.id).RTT
 		}
 		if p.path == Forwarded {
-			route, _ := m.meshFor(p).overlay.Route(p.id)
+			route, _ := m.meshFor(p).overlay.Route(p.id) // a forwarded peer is a member of its mesh
 			s.Via = route.Hops
 		}
 		return s
