@@ -1,6 +1,8 @@
 // Package sealed gives two members a confidential, authenticated channel when other members forward their packets. It
 // runs Noise KK sessions between the members' overlay keys, which are the X25519 keys in their cards.
 //
+// docs/spec/transport.md specifies the protocol, under "End-to-end encryption".
+//
 // This package is a building block of package frostfed, and its API may change.
 //
 // # Model

@@ -18,16 +18,21 @@ const prologueTag = "frostfed/sealed/kk/1"
 // The prologue binds the roster and both roles. The first message therefore fails authentication if the members have
 // different rosters, or if it is reflected to its sender.
 func (p *peer) state(initiator bool, secret *[32]byte, ephemeral *[32]byte) *noise.HandshakeState {
-	from, to, own := p.m.index, p.index, p.m.cfg.Members[p.m.index].Overlay
+	from, to := p.m.index, p.index
 	if !initiator {
 		from, to = to, from
 	}
 	prologue := append([]byte(prologueTag), p.m.cfg.Context[:]...)
 	prologue = binary.BigEndian.AppendUint16(prologue, from)
 	prologue = binary.BigEndian.AppendUint16(prologue, to)
+
+	own := p.m.cfg.Members[p.m.index].Overlay
 	state, err := noise.NewHandshakeState(noise.Config{
-		CipherSuite: suite, Pattern: noise.HandshakeKK, Initiator: initiator, Prologue: prologue,
-		Random:        bytes.NewReader(ephemeral[:]),
+		CipherSuite:   suite,
+		Pattern:       noise.HandshakeKK,
+		Initiator:     initiator,
+		Prologue:      prologue,
+		Random:        bytes.NewReader(ephemeral[:]), // the library reads its ephemeral secret from here
 		StaticKeypair: noise.DHKey{Private: secret[:], Public: own[:]},
 		PeerStatic:    bytes.Clone(p.static[:]),
 	})
@@ -40,14 +45,14 @@ func (p *peer) state(initiator bool, secret *[32]byte, ephemeral *[32]byte) *noi
 // An initiation is a handshake that this member has started. It holds the inputs from which the Noise state can be
 // rebuilt, because one invalid answer would corrupt a stored state permanently.
 type initiation struct {
-	ephemeral [32]byte
-	payload   []byte
-	session   uint32 // the session number that this member has chosen
-	packet    []byte
-	begun     protocols.Time
+	ephemeral [32]byte       // the ephemeral secret; drop erases it
+	payload   []byte         // the plaintext of the first message
+	session   uint32         // the session number that this member has chosen
+	packet    []byte         // the first message
+	begun     protocols.Time // when packet was first sent
 	sent      protocols.Time // when packet was last sent
 	next      protocols.Time // when packet is resent
-	wait      protocols.Time
+	wait      protocols.Time // the current interval between repetitions
 }
 
 // initiate starts a handshake unless one is in progress. If the last handshake started less than handshakeSpacing ago,
@@ -60,19 +65,24 @@ func (p *peer) initiate(now protocols.Time, e *Effects) {
 		p.initiateDue = true
 		return
 	}
-	p.initiateDue, p.initiateAt = false, now+handshakeSpacing
+
+	p.initiateDue = false
+	p.initiateAt = now + handshakeSpacing
+
 	a := &initiation{session: p.freeNumber(), wait: retryMin, begun: now, sent: now, next: now + retryMin}
 	p.m.random(a.ephemeral[:])
 	p.m.count++
 	a.payload = binary.BigEndian.AppendUint64(a.payload, p.m.cfg.Incarnation)
 	a.payload = binary.BigEndian.AppendUint64(a.payload, p.m.count)
 	a.payload = binary.BigEndian.AppendUint32(a.payload, a.session)
+
 	secret := p.m.cfg.Secret()
 	defer clear(secret[:])
 	packet, _, _, err := p.state(true, &secret, &a.ephemeral).WriteMessage([]byte{kindFirst}, a.payload)
 	if err != nil {
 		panic(fmt.Sprintf("sealed: %v", err)) // keys were checked by New, sizes are fixed
 	}
+
 	a.packet = packet
 	p.initiation = a
 	p.emitFirst(e)
@@ -85,7 +95,7 @@ func (p *peer) emitFirst(e *Effects) {
 	p.emit(p.initiation.packet, p.tries, e)
 }
 
-// drop ends a handshake that this member began.
+// drop ends a handshake that this member began, and erases its ephemeral secret.
 func (p *peer) drop(a *initiation) {
 	clear(a.ephemeral[:])
 	p.initiation = nil
@@ -108,13 +118,15 @@ func (p *peer) first(now protocols.Time, message []byte, e *Effects) {
 	if bytes.Equal(message, p.answered.first) {
 		// The same answer is resent, so that only one session results. Its attempts are counted by time, because the
 		// copies that arrive at once have only taken other routes, and show no loss.
-		p.emit(p.answered.packet, 1+int((now-p.answered.at)/retryMin), e)
+		try := 1 + int((now-p.answered.at)/retryMin)
+		p.emit(p.answered.packet, try, e)
 		return
 	}
 	if !p.work.Take(now, 1) {
 		p.refused++
 		return
 	}
+
 	secret := p.m.cfg.Secret()
 	defer clear(secret[:])
 	var ephemeral [32]byte
@@ -126,13 +138,17 @@ func (p *peer) first(now protocols.Time, message []byte, e *Effects) {
 		p.refused++
 		return
 	}
-	begun := payload[:16] // incarnation and count
+
+	// The incarnation and the count are big-endian, so their bytes compare as the numbers do.
+	begun := payload[:orderSize]
 	if bytes.Compare(begun, p.greatest[:]) <= 0 {
 		// This is a replay, because the peer has started the same or a later handshake before.
 		p.refused++
 		return
 	}
-	own, theirs := p.freeNumber(), binary.BigEndian.Uint32(payload[16:])
+
+	own := p.freeNumber()
+	theirs := binary.BigEndian.Uint32(payload[orderSize:])
 	reply := binary.BigEndian.AppendUint32(nil, own)
 	reply = binary.BigEndian.AppendUint32(reply, theirs)
 	packet, there, back, err := state.WriteMessage([]byte{kindAnswer}, reply)
@@ -140,9 +156,12 @@ func (p *peer) first(now protocols.Time, message []byte, e *Effects) {
 		p.refused++ // an ephemeral key of low order
 		return
 	}
+
+	// The session stays unconfirmed until a data packet decrypts in it. Only that proves that the first message was
+	// neither replayed nor forged.
 	s := newSession(now, false, own, theirs, there, back)
 	s.crossed = p.initiation != nil
-	p.greatest = [16]byte(begun)
+	p.greatest = [orderSize]byte(begun)
 	p.answered = answered{first: bytes.Clone(message), packet: packet, session: s, at: now}
 	p.add(s)
 	p.emit(packet, 1, e)
@@ -158,23 +177,32 @@ func (p *peer) answer(now protocols.Time, message []byte, e *Effects) {
 		p.refused++
 		return
 	}
+
+	// An invalid answer corrupts the Noise state. So each answer gets a new state, which writes the first message again
+	// to reach the point at which it expects the answer.
 	secret := p.m.cfg.Secret()
 	defer clear(secret[:])
 	state := p.state(true, &secret, &a.ephemeral)
 	if _, _, _, err := state.WriteMessage(nil, a.payload); err != nil {
 		panic(fmt.Sprintf("sealed: %v", err)) // the same call succeeded in initiate
 	}
+
 	reply, there, back, err := state.ReadMessage(nil, message)
 	if err != nil || binary.BigEndian.Uint32(reply[4:]) != a.session {
 		p.refused++
 		return
 	}
-	s := newSession(now, true, a.session, binary.BigEndian.Uint32(reply), there, back)
+
+	theirs := binary.BigEndian.Uint32(reply)
+	s := newSession(now, true, a.session, theirs, there, back)
 	p.drop(a)
 	p.add(s)
 	p.establish(now, s)
+
+	// The responder sends nothing in this session until it has received a packet in it. An empty packet serves if no
+	// waiting message will.
 	if p.current != s || len(p.waiting) == 0 {
-		p.sealPiece(now, s, piece{}, 1, e) // the responder sends nothing until it has received a packet
+		p.sealPiece(now, s, piece{}, 1, e)
 	}
 	p.flush(now, e)
 }

@@ -123,7 +123,7 @@ type Effects = protocols.Effects[Event]
 // Machine holds the sessions with all peers. It is not safe for concurrent use.
 type Machine struct {
 	cfg   Config
-	index uint16
+	index uint16 // this member's position in the roster
 	peers map[protocols.NodeID]*peer
 	order []*peer // in the order of the roster, so that the order of effects is deterministic
 	count uint64  // handshakes that this member has started, with all peers
@@ -131,12 +131,15 @@ type Machine struct {
 
 // New returns a machine without sessions. If another member's overlay key is unusable, New reports a Fault and the
 // machine exchanges no packets with that member. That is not an error, because it harms only that member.
+//
+// The error wraps ErrConfig.
 func New(cfg Config) (*Machine, Effects, error) {
 	var e Effects
 	if cfg.Rand == nil || cfg.Secret == nil || len(cfg.Members) > protocols.MaxRoster {
 		return nil, e, fmt.Errorf("sealed: %w: randomness, secret and at most %d members are required",
 			ErrConfig, protocols.MaxRoster)
 	}
+
 	m := &Machine{cfg: cfg, peers: make(map[protocols.NodeID]*peer, len(cfg.Members))}
 	secret := cfg.Secret()
 	defer clear(secret[:])
@@ -145,6 +148,7 @@ func New(cfg Config) (*Machine, Effects, error) {
 		return nil, e, fmt.Errorf("sealed: %w: the roster does not name this member with its overlay key", ErrConfig)
 	}
 	m.index = uint16(self)
+
 	for i, member := range cfg.Members {
 		if i == self {
 			continue
@@ -152,9 +156,13 @@ func New(cfg Config) (*Machine, Effects, error) {
 		if member.ID == cfg.Self || m.peers[member.ID] != nil {
 			return nil, e, fmt.Errorf("sealed: %w: a member is listed twice", ErrConfig)
 		}
+
 		p := &peer{
-			m: m, id: member.ID, index: uint16(i), static: member.Overlay,
-			work: protocols.Bucket{Rate: handshakesPerSecond, Burst: handshakesPerSecond},
+			m:      m,
+			id:     member.ID,
+			index:  uint16(i),
+			static: member.Overlay,
+			work:   protocols.Bucket{Rate: handshakesPerSecond, Burst: handshakesPerSecond},
 		}
 		m.peers[member.ID] = p
 		m.order = append(m.order, p)
@@ -171,8 +179,10 @@ func (p *peer) check(secret *[32]byte, e *Effects) {
 	if p.static == [32]byte{} {
 		return // a missing key is no fault
 	}
-	if _, err := curve25519.X25519(secret[:], p.static[:]); err != nil ||
-		p.static == p.m.cfg.Members[p.m.index].Overlay {
+
+	_, err := curve25519.X25519(secret[:], p.static[:])
+	isOwnKey := p.static == p.m.cfg.Members[p.m.index].Overlay
+	if err != nil || isOwnKey {
 		e.Blame(p.id, FaultOverlayKey, "")
 		return
 	}
@@ -228,11 +238,15 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 		e.Blame(from, FaultMalformed, err.Error())
 		return e
 	}
-	switch {
-	case p.unusable:
-	case pk.kind == kindFirst:
+
+	if p.unusable {
+		return e
+	}
+
+	switch pk.kind {
+	case kindFirst:
 		p.first(now, pk.noise, &e)
-	case pk.kind == kindAnswer:
+	case kindAnswer:
 		p.answer(now, pk.noise, &e)
 	default:
 		p.data(now, pk, &e)

@@ -12,24 +12,24 @@ import (
 type peer struct {
 	m        *Machine
 	id       protocols.NodeID
-	index    uint16
-	static   [32]byte
-	unusable bool
+	index    uint16   // its position in the roster
+	static   [32]byte // its overlay key
+	unusable bool     // check has refused that key, so no packets are exchanged
 
 	// Handshakes.
-	initiation  *initiation
-	initiateDue bool
-	tries       int            // first messages sent since there was last a session
-	initiateAt  protocols.Time // the earliest time for a new handshake
-	wanted      protocols.Time // when a session was last needed
-	answered    answered
-	greatest    [16]byte         // incarnation and count of the peer's newest handshake
+	initiation  *initiation      // this member's handshake in progress, or nil
+	initiateDue bool             // a handshake was postponed until initiateAt
+	tries       int              // first messages sent since there was last a session
+	initiateAt  protocols.Time   // the earliest time for a new handshake
+	wanted      protocols.Time   // when a session was last needed
+	answered    answered         // kept in case the peer repeats its first message
+	greatest    [orderSize]byte  // incarnation and count of the peer's newest handshake
 	work        protocols.Bucket // limits the handshake messages that are processed
 
 	sessions []*session // oldest first
 	current  *session   // the session used for sending, or nil
-	waiting  []waiting
-	bytes    int // total size of waiting
+	waiting  []waiting  // oldest first
+	bytes    int        // total size of waiting
 
 	handshakes uint64 // number of completed handshakes
 	repeated   uint64 // packets whose counter had been used or was too old
@@ -46,20 +46,24 @@ func (p *peer) emit(packet []byte, try int, e *Effects) {
 	e.Out = append(e.Out, Packet{To: p.id, Body: packet, Try: try})
 }
 
+// session returns the session in which this member receives under the number own, or nil.
 func (p *peer) session(own uint32) *session {
 	return xslices.Find(p.sessions, func(s *session) bool { return s.own == own })
 }
 
+// send encrypts a message, or holds it until there is a usable session. A session that is due for rekeying stays in
+// use during the handshake.
 func (p *peer) send(now protocols.Time, message []byte, try int, e *Effects) {
 	p.wanted = now
 	s := p.current
 	if s == nil || s.needsRekey(now) {
 		p.initiate(now, e)
 	}
-	if s == nil || s.counter+maxPieces > maxCounter {
+	if s == nil || s.isExhausted() {
 		p.hold(message, try)
 		return
 	}
+
 	for _, pc := range cut(message) {
 		p.sealPiece(now, s, pc, try, e)
 	}
@@ -75,6 +79,7 @@ func (p *peer) hold(message []byte, try int) {
 	}
 }
 
+// flush sends the messages that have waited for a session.
 func (p *peer) flush(now protocols.Time, e *Effects) {
 	held := p.waiting
 	p.waiting, p.bytes = nil, 0
@@ -83,10 +88,12 @@ func (p *peer) flush(now protocols.Time, e *Effects) {
 	}
 }
 
+// sealPiece encrypts a piece and emits its packet. The counter is the cipher's nonce, so each value is used only once.
 func (p *peer) sealPiece(now protocols.Time, s *session, pc piece, try int, e *Effects) {
 	head := dataHead(s.theirs, s.counter)
 	plain := pc.encode()
 	packet := s.seal.Encrypt(head, s.counter, head, plain)
+
 	s.counter++
 	s.bytes += uint64(len(plain))
 	s.used = now
@@ -103,10 +110,13 @@ func (p *peer) data(now protocols.Time, pk packet, e *Effects) {
 		p.initiate(now, e)
 		if a := p.initiation; a != nil {
 			// Packets from the peer arrive, so the back-off of the handshake is reset.
-			a.wait, a.next = retryMin, min(a.next, max(now, a.sent+handshakeSpacing))
+			earliest := max(now, a.sent+handshakeSpacing)
+			a.next = min(a.next, earliest)
+			a.wait = retryMin
 		}
 		return
 	}
+
 	if pk.counter >= maxCounter || !s.window.Fresh(pk.counter) {
 		p.repeated++
 		return
@@ -116,6 +126,7 @@ func (p *peer) data(now protocols.Time, pk packet, e *Effects) {
 		p.refused++
 		return
 	}
+
 	// The state changes only after authentication, so that a forgery can neither use up a counter nor confirm a
 	// session.
 	s.window.Mark(pk.counter)
@@ -125,13 +136,14 @@ func (p *peer) data(now protocols.Time, pk packet, e *Effects) {
 		p.establish(now, s)
 		p.flush(now, e)
 	}
+
 	pc, err := decodePiece(plain)
 	if err != nil {
 		e.Blame(p.id, FaultMalformed, err.Error())
 		return
 	}
 	if pc.count == 0 {
-		return
+		return // the packet only confirms the session
 	}
 	if message := s.collect(pk.counter, pc); message != nil {
 		e.Out = append(e.Out, Opened{From: p.id, Body: message})
@@ -147,16 +159,20 @@ func (p *peer) add(s *session) {
 // establish marks a session as established, and makes it the session for sending. If both ends initiated simultaneously
 // and the current session has precedence, the new session is used only for receiving.
 func (p *peer) establish(now protocols.Time, s *session) {
-	s.established, s.establishedAt = true, now
+	s.established = true
+	s.establishedAt = now
 	p.tries = 0
 	p.handshakes++
+
 	old := p.current
-	if old == nil || !simultaneous(old, s) || old.counter+maxPieces > maxCounter || p.byLower(s) {
+	oldHasPrecedence := old != nil && simultaneous(old, s) && !p.byLower(s)
+	if !oldHasPrecedence || old.isExhausted() {
 		if old != nil {
 			old.opened = now // packets in flight on the old session get RetireAfter from now
 		}
 		p.current = s
 	}
+
 	p.bound(maxEstablished, func(s *session) bool { return s.established && s != p.current })
 }
 
@@ -204,8 +220,10 @@ func (p *peer) ends(s *session) protocols.Time {
 	return s.opened + RetireAfter
 }
 
+// tick removes the expired sessions, and abandons, restarts or repeats the handshake in progress.
 func (p *peer) tick(now protocols.Time, e *Effects) {
 	p.remove(func(s *session) bool { return now >= p.ends(s) })
+
 	if a := p.initiation; a != nil {
 		switch {
 		case now >= p.wanted+abandonAfter:
@@ -214,16 +232,20 @@ func (p *peer) tick(now protocols.Time, e *Effects) {
 			p.waiting = nil
 			p.bytes = 0
 		case now >= a.begun+restartAfter:
+			// The new handshake begins at once, and inherits the back-off.
 			p.drop(a)
 			p.initiateAt = now
 			p.initiate(now, e)
-			p.initiation.wait, p.initiation.next = a.wait, now+a.wait
+			p.initiation.wait = a.wait
+			p.initiation.next = now + a.wait
 		case now >= a.next:
 			a.wait = min(2*a.wait, retryMax)
-			a.sent, a.next = now, now+a.wait
+			a.sent = now
+			a.next = now + a.wait
 			p.emitFirst(e)
 		}
 	}
+
 	if p.initiateDue && now >= p.initiateAt {
 		p.initiate(now, e)
 	}

@@ -10,15 +10,15 @@ import (
 
 // session is one pair of keys with a peer.
 type session struct {
-	initiated   bool // this member was the initiator
-	established bool // the peer is known to have the keys, so the session may be used for sending
-	crossed     bool // the peer initiated it while this member's own handshake was in progress
-	own, theirs uint32
-	seal, open  noise.Cipher
+	initiated   bool         // this member was the initiator
+	established bool         // the peer is known to have the keys, so the session may be used for sending
+	crossed     bool         // the peer initiated it while this member's own handshake was in progress
+	own, theirs uint32       // the session numbers under which this member and the peer receive
+	seal, open  noise.Cipher // for sending and for receiving
 
-	counter uint64 // counter of the next packet to send
-	window  protocols.Window
-	bytes   uint64 // plaintext bytes in both directions
+	counter uint64           // counter of the next packet to send
+	window  protocols.Window // the counters of the packets that were decrypted
+	bytes   uint64           // plaintext bytes in both directions
 
 	establishedAt protocols.Time // when it was established
 	opened        protocols.Time // when a packet was last decrypted
@@ -35,9 +35,20 @@ func newSession(now protocols.Time, initiated bool, own, theirs uint32, there, b
 	if !initiated {
 		there, back = back, there
 	}
-	return &session{initiated: initiated, own: own, theirs: theirs, seal: there.Cipher(), open: back.Cipher(),
-		window: protocols.NewWindow(windowSize), opened: now, used: now}
+	return &session{
+		initiated: initiated,
+		own:       own,
+		theirs:    theirs,
+		seal:      there.Cipher(),
+		open:      back.Cipher(),
+		window:    protocols.NewWindow(windowSize),
+		opened:    now,
+		used:      now,
+	}
 }
+
+// isExhausted reports whether the session has too few counters left for the largest message.
+func (s *session) isExhausted() bool { return s.counter+maxPieces > maxCounter }
 
 // needsRekey reports whether the session should be replaced.
 func (s *session) needsRekey(now protocols.Time) bool {
@@ -57,27 +68,32 @@ type partial struct {
 	bytes  int
 }
 
-// collect stores a piece, and returns the message if the piece completes it.
+// collect stores a piece. It returns the message if the piece completes it, and otherwise nil.
 func (s *session) collect(counter uint64, pc piece) []byte {
 	if pc.count == 1 {
 		return pc.data
 	}
 	if counter < uint64(pc.position) {
-		return nil
+		return nil // the message would begin before the session's first packet
 	}
+
+	// The pieces of a message have consecutive counters, so the counter of the first piece identifies the message.
 	first := counter - uint64(pc.position)
 	at := slices.IndexFunc(s.partial, func(m partial) bool { return m.first == first })
 	if at < 0 {
+		// The oldest unfinished messages make room for the new one.
 		for len(s.partial) == maxPartial || (len(s.partial) > 0 && s.partialBytes+len(pc.data) > maxPartialBytes) {
 			s.drop(0)
 		}
 		s.partial = append(s.partial, partial{first: first, count: pc.count})
 		at = len(s.partial) - 1
 	}
+
 	m := &s.partial[at]
 	if m.count != pc.count || m.pieces[pc.position] != nil {
 		return nil // the peer's pieces are inconsistent, so the message stays incomplete
 	}
+
 	m.pieces[pc.position] = pc.data
 	m.held++
 	m.bytes += len(pc.data)
@@ -85,11 +101,13 @@ func (s *session) collect(counter uint64, pc piece) []byte {
 	if m.held < m.count {
 		return nil
 	}
+
 	whole := slices.Concat(m.pieces[:m.count]...)
 	s.drop(at)
 	return whole
 }
 
+// drop forgets the unfinished message with the given index.
 func (s *session) drop(at int) {
 	s.partialBytes -= s.partial[at].bytes
 	s.partial = slices.Delete(s.partial, at, at+1)

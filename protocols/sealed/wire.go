@@ -39,7 +39,8 @@ const (
 	answerSize = 1 + keySize + answerPayload + tagSize
 	dataHeader = 1 + 4 + 8
 
-	firstPayload  = 8 + 8 + 4
+	orderSize     = 8 + 8 // incarnation and count, which order a member's handshakes
+	firstPayload  = orderSize + 4
 	answerPayload = 4 + 4
 
 	pieceHeader = 1 + 1 + 2
@@ -75,6 +76,7 @@ func decodePacket(b []byte) (packet, error) {
 	if !s.ReadUint8(&p.kind) {
 		return p, fmt.Errorf("%w: empty", errPacket)
 	}
+
 	switch {
 	case p.kind == kindFirst && len(b) == firstSize, p.kind == kindAnswer && len(b) == answerSize:
 		p.noise = s
@@ -82,13 +84,16 @@ func decodePacket(b []byte) (packet, error) {
 	case p.kind != kindData:
 		return p, fmt.Errorf("%w: kind %d of %d bytes", errPacket, p.kind, len(b))
 	}
+
 	if !s.ReadUint32(&p.session) || !s.ReadUint64(&p.counter) || !slices.Contains(paddedSizes, len(s)-tagSize) {
 		return p, fmt.Errorf("%w: data of %d bytes", errPacket, len(b))
 	}
-	p.header, p.sealed = b[:dataHeader], s
+	p.header = b[:dataHeader]
+	p.sealed = s
 	return p, nil
 }
 
+// dataHead returns the header of a data packet, with the capacity for the smallest ciphertext.
 func dataHead(session uint32, counter uint64) []byte {
 	b := make([]byte, 0, dataHeader+paddedSizes[0]+tagSize)
 	b = append(b, kindData)
@@ -100,6 +105,18 @@ func dataHead(session uint32, counter uint64) []byte {
 type piece struct {
 	position, count uint8
 	data            []byte
+}
+
+// isValid reports whether the position, the count and the length of a piece fit together.
+func (p piece) isValid() bool {
+	if p.count == 0 { // a confirmation without a message
+		return p.position == 0 && len(p.data) == 0
+	}
+	if p.count > maxPieces || p.position >= p.count || len(p.data) == 0 {
+		return false
+	}
+	isLast := p.position == p.count-1
+	return isLast || len(p.data) == maxPiece // only the last piece may be short
 }
 
 // encode pads to the next of paddedSizes.
@@ -118,17 +135,16 @@ func decodePiece(b []byte) (piece, error) {
 	var p piece
 	var length uint16
 	s := cryptobyte.String(b)
-	if !s.ReadUint8(&p.position) || !s.ReadUint8(&p.count) || !s.ReadUint16(&length) ||
-		int(length) > min(len(s), maxPiece) {
+	hasHeader := s.ReadUint8(&p.position) && s.ReadUint8(&p.count) && s.ReadUint16(&length)
+	if !hasHeader || int(length) > min(len(s), maxPiece) {
 		return p, fmt.Errorf("%w: piece header", errPacket)
 	}
 	p.data = s[:length]
-	switch {
-	case p.count == 0 && (p.position != 0 || length != 0), p.count > maxPieces,
-		p.count > 0 && (p.position >= p.count || length == 0),
-		p.position+1 < p.count && length != maxPiece: // only the last piece may be short
+
+	if !p.isValid() {
 		return p, fmt.Errorf("%w: piece %d of %d, %d bytes", errPacket, p.position, p.count, length)
-	case !bytes.Equal(b, p.encode()):
+	}
+	if !bytes.Equal(b, p.encode()) {
 		return p, fmt.Errorf("%w: padding", errPacket)
 	}
 	return p, nil
