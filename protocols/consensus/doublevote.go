@@ -41,7 +41,8 @@ func (p *doubleVotes) layout(c *codec.Codec) {
 // because an operator can cause it by mistake before the double-sign guard stops the member. A double vote in a second
 // slot completes the proof (A12).
 func (m *Machine) reportDoubleVote(member int, d doubleVote, out *Effects) {
-	p, id := &m.peers[member], m.cfg.Members[member]
+	p := &m.peers[member]
+	id := m.cfg.Members[member]
 	if p.doubleVote == nil {
 		p.doubleVote = &d
 		m.saveDoubleVote(member, out)
@@ -50,6 +51,7 @@ func (m *Machine) reportDoubleVote(member int, d doubleVote, out *Effects) {
 		out.Blame(id, FaultTwoVotes, fmt.Sprintf("in slot %d", d.slot()))
 		return
 	}
+
 	proof := doubleVotes{culprit: id, first: *p.doubleVote, second: d}
 	out.Faults = append(out.Faults, protocols.Fault{
 		Culprit: id,

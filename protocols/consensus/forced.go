@@ -14,7 +14,7 @@ import (
 // risk of forgotten votes. The member votes again after some rounds, unless the log has forked. The call does
 // nothing unless a restore, a second process or a forgotten vote keeps the member from voting.
 func (m *Machine) ForceVoting(now protocols.Time) Effects {
-	m.now, m.wake = now, now
+	m.noteInput(now)
 	var out Effects
 	g := m.guard
 	if !g.restored && !g.copied && m.slot >= g.abstainBelow {
@@ -33,14 +33,16 @@ func (m *Machine) ForceVoting(now protocols.Time) Effects {
 
 // sitsOut reports whether forced voting keeps this member from voting in the present round.
 func (m *Machine) sitsOut() bool {
-	switch below := m.guard.forcedBelow; {
-	case below == 0 || m.slot > below:
+	below := m.guard.forcedBelow
+	if below == 0 || m.slot > below {
 		return false
-	case m.slot == below:
+	}
+	if m.slot == below {
 		// The lost database may have been one decision ahead of all honest peers. Without them it cannot have left
 		// round 0, but it may have prevoted there.
 		return m.round == 0
 	}
+
 	// reported counts the peers that have reported their locks more than some rounds ago.
 	reported := func(rounds int) int {
 		return xslices.Count(m.ballots[0], func(b ballot) bool {
@@ -51,6 +53,7 @@ func (m *Machine) sitsOut() bool {
 	if reported(0) == n-1 && !m.isFetchingLock() {
 		return false
 	}
+
 	// A missing peer may be faulty, so the wait must end. It may also have skipped this member's round before the two
 	// were connected, so the wait lasts until the next such round has passed.
 	return reported(n) < m.quorum-1

@@ -34,17 +34,20 @@ func (m *Machine) handleGreeting(from int, msg *message, out *Effects) {
 	if !m.checkShownVote(from, msg.shown, out) {
 		return
 	}
+
 	p := &m.peers[from]
-	if p.firstUnopened == 0 {
+	if !p.hasGreeted() {
 		p.firstUnopened = msg.slot + 1
 	}
 	p.slot = 0 // A peer that has lost records goes back to an earlier slot.
 	m.noteSlot(from, msg.slot, out)
+
 	switch {
 	case msg.slot == m.slot+1:
 		m.ask(from, out)
 	case msg.slot == m.slot:
-		if m.last != nil && msg.last != m.last.hash && msg.last != (hash{}) {
+		isLastKnown := m.last != nil && msg.last != (hash{})
+		if isLastKnown && msg.last != m.last.hash {
 			m.sendDecision(from, out) // If the peer has decided another entry, this proves the fork to it.
 		}
 	case msg.slot > m.slot: // noteSlot has emitted Ahead.
@@ -97,6 +100,7 @@ func (m *Machine) remind(out *Effects) {
 		m.wakeAt(m.remindAt)
 		return
 	}
+
 	m.remindAt = protocols.Never
 	deciding := vote{kind: kindPrevote, slot: m.slot - 1, round: m.last.round}
 	for i, p := range m.peers {
@@ -119,16 +123,21 @@ func (m *Machine) sendDecision(to int, out *Effects) {
 // a fork.
 func (m *Machine) handleDecision(from int, msg *message, out *Effects) {
 	isOpen := msg.slot == m.slot
-	switch {
-	case !isOpen && !m.isFork(msg):
-	case !m.checkCertificate(from, kindPrecommit, msg.slot, msg.entry, out):
-	case isOpen:
-		m.decide(msg.entry, out)
-	default:
-		m.guard.forked = true
-		m.saveGuard(out)
-		out.Out = append(out.Out, Forked{Slot: msg.slot})
+	if !isOpen && !m.isFork(msg) {
+		return
 	}
+	if !m.checkCertificate(from, kindPrecommit, msg.slot, msg.entry, out) {
+		return
+	}
+	if isOpen {
+		m.decide(msg.entry, out)
+		return
+	}
+
+	// Two entries have valid certificates for one slot, so this member never votes in this committee again (A13).
+	m.guard.forked = true
+	m.saveGuard(out)
+	out.Out = append(out.Out, Forked{Slot: msg.slot})
 }
 
 // isFork reports whether a decision contradicts the last one, and no fork is known yet.

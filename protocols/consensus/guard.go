@@ -35,7 +35,8 @@ func (m *Machine) abstains() error {
 		return ErrForked
 	case m.guard.copied:
 		return ErrCopied
-	case 1+xslices.Count(m.peers, func(p peer) bool { return p.firstUnopened > 0 }) < m.quorum:
+	case 1+xslices.Count(m.peers, peer.hasGreeted) < m.quorum:
+		// Greetings show this member the votes that it may have forgotten, so it waits for those of t-1 peers (A10).
 		return ErrListening
 	case m.guard.restored && m.quorum < len(m.peers):
 		// A committee of one or two is exempt: it decides nothing without this member, and has no faulty member.
@@ -77,15 +78,17 @@ func (m *Machine) checkShownVote(from int, v vote, out *Effects) bool {
 	}
 	// The vote in a peer's first greeting was cast before this process started. A vote that is new in a later greeting
 	// was cast since, by another process.
-	m.abstainIfForgotten(v, m.peers[from].firstUnopened > 0, out)
+	m.abstainIfForgotten(v, m.peers[from].hasGreeted(), out)
 	return true
 }
 
 // checkCertifiedOwnVote handles a genuine vote of this member in a certificate.
 func (m *Machine) checkCertifiedOwnVote(v vote, out *Effects) {
-	// A forgotten precommit from before this process is harmless here, because its certificate decides the slot.
 	first := m.firstUnopened()
-	if sinceStart := first > 0 && v.slot >= first; sinceStart || v.kind == kindPrevote {
+	sinceStart := first > 0 && v.slot >= first
+
+	// A forgotten precommit from before this process is harmless here, because its certificate decides the slot.
+	if sinceStart || v.kind == kindPrevote {
 		m.abstainIfForgotten(v, sinceStart, out)
 	}
 }
@@ -96,6 +99,7 @@ func (m *Machine) abstainIfForgotten(v vote, sinceStart bool, out *Effects) {
 	if m.remembers(&v) || v.slot < max(g.abstainBelow, g.forcedBelow) {
 		return
 	}
+
 	g.abstainBelow = v.slot + 1
 	if !g.copied {
 		// A faulty peer could withhold a vote that a restored member has forgotten, and later present it as the vote of
@@ -116,7 +120,7 @@ func (m *Machine) abstainIfForgotten(v vote, sinceStart bool, out *Effects) {
 // entry contains something that did not exist before this process started, such as a command with its random nonce.
 // Every forgotten vote is then in a decided slot (A11).
 func (m *Machine) Recovered(now protocols.Time) Effects {
-	m.now, m.wake = now, now
+	m.noteInput(now)
 	var out Effects
 	if m.guard.restored {
 		m.guard.restored = false

@@ -73,6 +73,9 @@ type peer struct {
 	resentRoundChange bool // a ROUND-CHANGE of the peer has been answered
 }
 
+// hasGreeted reports whether the peer has sent a greeting to this process.
+func (p peer) hasGreeted() bool { return p.firstUnopened > 0 }
+
 // New returns the machine of a member whose open slot is slot. last is the proof of slot-1 if this committee decided
 // that slot, and otherwise nil; New does not verify it. records are all that earlier machines of this committee have
 // persisted, in any order. The error wraps [ErrConfig] or [ErrRecord].
@@ -87,6 +90,7 @@ func New(cfg Config, slot uint64, last []byte, records []protocols.Record) (*Mac
 	if err != nil {
 		return nil, Effects{}, fmt.Errorf("consensus: %w: %w", ErrConfig, err)
 	}
+
 	n := len(cfg.Members)
 	cfg.Members = slices.Clone(cfg.Members)
 	m := &Machine{
@@ -105,6 +109,7 @@ func New(cfg Config, slot uint64, last []byte, records []protocols.Record) (*Mac
 	for i := range m.ballots {
 		m.ballots[i] = make([]ballot, n)
 	}
+
 	if last != nil {
 		m.last = decodeProof(last)
 		if m.last == nil || slot == 0 {
@@ -114,6 +119,7 @@ func New(cfg Config, slot uint64, last []byte, records []protocols.Record) (*Mac
 	if err := m.restore(records); err != nil {
 		return nil, Effects{}, fmt.Errorf("consensus: %w", err)
 	}
+
 	var out Effects
 	if cfg.Restored {
 		m.guard.restored = true
@@ -125,27 +131,32 @@ func New(cfg Config, slot uint64, last []byte, records []protocols.Record) (*Mac
 // PeerUp reports that a peer is reachable, or that messages between it and this member were lost. The machine sends a
 // greeting and repeats its messages of the open slot. It ignores peers outside the committee.
 func (m *Machine) PeerUp(now protocols.Time, id protocols.NodeID) Effects {
-	m.now, m.wake = now, now
+	m.noteInput(now)
 	var out Effects
-	if i, ok := m.index[id]; ok && i != m.self {
-		p := &m.peers[i]
-		p.up = true
-		p.asked = false
-		p.sentDecision = false
-		p.resentRoundChange = false
-		p.lookups = 0
-		for _, a := range p.assemblies {
-			a.isAsked = false
-		}
-		m.greet(i, &out)
-		m.resend(i, &out)
+	i, ok := m.index[id]
+	if !ok || i == m.self {
+		return out
 	}
+
+	// Earlier requests and answers may have been lost, so each of them may be sent once more.
+	p := &m.peers[i]
+	p.up = true
+	p.asked = false
+	p.sentDecision = false
+	p.resentRoundChange = false
+	p.lookups = 0
+	for _, a := range p.assemblies {
+		a.isAsked = false
+	}
+
+	m.greet(i, &out)
+	m.resend(i, &out)
 	return out
 }
 
 // PeerDown reports that a peer is unreachable. Until PeerUp the machine sends it nothing, and skips its rounds.
 func (m *Machine) PeerDown(now protocols.Time, id protocols.NodeID) {
-	m.now, m.wake = now, now
+	m.noteInput(now)
 	if i, ok := m.index[id]; ok {
 		m.peers[i].up = false
 	}
@@ -154,7 +165,7 @@ func (m *Machine) PeerDown(now protocols.Time, id protocols.NodeID) {
 // Step handles a message from a peer, and takes ownership of its bytes. It decides at most one slot. The votes that
 // follow from the message are cast by the next Tick, so that messages which arrive together are counted together.
 func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Effects {
-	m.now, m.wake = now, now
+	m.noteInput(now)
 	var out Effects
 	i, ok := m.index[from]
 	if !ok {
@@ -164,11 +175,13 @@ func (m *Machine) Step(now protocols.Time, from protocols.NodeID, raw []byte) Ef
 	if i == m.self {
 		return out
 	}
+
 	msg, err := decode(raw)
 	if err != nil {
 		out.Blame(from, FaultMalformed, err.Error())
 		return out
 	}
+
 	if msg.outline != nil {
 		m.handleOutline(i, msg, &out)
 	} else {
@@ -199,11 +212,15 @@ func (m *Machine) handle(from int, msg *message, out *Effects) {
 // Tick casts votes, runs the timers and decides at most one slot. Call it when the clock reaches Deadline, and when the
 // host has new work.
 func (m *Machine) Tick(now protocols.Time) Effects {
-	m.now, m.wake = now, protocols.Never
+	m.now = now
+	m.wake = protocols.Never
 	var out Effects
 	m.forgetOldFailures()
+
 	for m.act(&out) {
+		// One step can enable the next.
 	}
+
 	m.askForParts(&out)
 	m.askForDecision(&out)
 	m.remind(&out)
@@ -219,7 +236,7 @@ func (m *Machine) Deadline() protocols.Time { return m.wake }
 // for this committee, and stores it no later than the machine's next records. Learn emits no [Decided] and keeps the
 // bytes. It does nothing if the slot is already decided.
 func (m *Machine) Learn(now protocols.Time, slot uint64, proof []byte) Effects {
-	m.now, m.wake = now, now
+	m.noteInput(now)
 	var out Effects
 	if x := decodeProof(proof); x != nil && slot >= m.slot {
 		m.advance(slot, x, &out)
@@ -253,14 +270,25 @@ func (m *Machine) View() View {
 
 // Awaited returns the members that have not done what this member has done in the open slot: cast a prevote, or else
 // ask for another round. If the slot stays open, they are the cause. Their messages are not verified for this.
-func (m *Machine) Awaited() (members []protocols.NodeID) {
+func (m *Machine) Awaited() []protocols.NodeID {
+	var members []protocols.NodeID
 	own := m.own()
 	for i, b := range m.ballots[0] {
-		if !b.prevote.exists() && (own.prevote.exists() || (own.roundChange > 0 && b.roundChange == 0)) {
+		if b.prevote.exists() {
+			continue
+		}
+		owesRoundChange := own.roundChange > 0 && b.roundChange == 0
+		if own.prevote.exists() || owesRoundChange {
 			members = append(members, m.cfg.Members[i])
 		}
 	}
 	return members
+}
+
+// noteInput records the time of an input, and makes a Tick due at once, because the input may allow a new step.
+func (m *Machine) noteInput(now protocols.Time) {
+	m.now = now
+	m.wake = now
 }
 
 // wakeAt makes sure that Tick is called no later than t.

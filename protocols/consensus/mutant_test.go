@@ -61,9 +61,9 @@ var mutants = []mutant.Case{
 	{"a restored member believes its peers", "TestRestoredMemberTrustsNoGreeting", "another member", "guard.go",
 		"case m.guard.restored &&", "case m.guard.restored && m.slot < m.firstUnopened() &&"},
 	{"a forced member votes at once", "TestForceVotingKeepsAHiddenDecision", "another member", "round.go",
-		"!m.sitsOut() &&", ""},
+		"&& !m.sitsOut()", ""},
 	{"a forced member inherits no lock", "TestForceVotingKeepsAHiddenDecision", "another member", "round.go",
-		"!m.breaksInheritedLock(x) &&", ""},
+		"|| m.breaksInheritedLock(x)", ""},
 	{"rounds before ForceVoting count", "TestForceVotingKeepsAHiddenDecision", "another member", "forced.go",
 		"m.ballots[0][i].lockReport = 0", "_ = i"},
 }

@@ -46,7 +46,8 @@ func (p part) isMissing() bool { return p.data == nil }
 // An outline lists the parts of an entry in order. Their sizes add up to at most MaxEntry.
 type outline []part
 
-func (o outline) size() (size int) {
+func (o outline) size() int {
+	size := 0
 	for _, p := range o {
 		size += p.size
 	}
@@ -128,6 +129,7 @@ func (m *Machine) handleWant(from int, msg *message, out *Effects) {
 	if i < 0 {
 		return
 	}
+
 	for _, x := range p.offers[i].outline {
 		if x.isNamed() && slices.Contains(msg.wanted, x.hash) {
 			m.send(from, &message{vote: vote{kind: kindPart, slot: msg.slot}, part: x.data}, out)
@@ -144,6 +146,7 @@ func (m *Machine) handleOutline(from int, msg *message, out *Effects) {
 	if !m.needsEntry(msg) {
 		return
 	}
+
 	// A small outline can stand for a large entry, which this member must copy and hash. So a peer that sends more
 	// outlines than it needs must also send their parts.
 	p := &m.peers[from]
@@ -151,6 +154,7 @@ func (m *Machine) handleOutline(from int, msg *message, out *Effects) {
 		p.lookups++
 		m.lookUp(msg.outline)
 	}
+
 	p.assemblies = slices.DeleteFunc(p.assemblies, func(a *assembly) bool { return a.msg.kind == msg.kind })
 	a := &assembly{msg: msg, askAt: m.now + m.patience(msg)}
 	p.assemblies = append(p.assemblies, a)
@@ -218,6 +222,7 @@ func (m *Machine) patience(msg *message) protocols.Time {
 	if msg.kind == kindRoundChange {
 		return 0 // The proposal waits for this entry.
 	}
+
 	// All peers send the same decision. The first is asked at once, and each step doubles the number asked.
 	var earlier uint
 	for _, a := range m.assemblies {
@@ -225,33 +230,36 @@ func (m *Machine) patience(msg *message) protocols.Time {
 			earlier++
 		}
 	}
-	return protocols.Time(bits.Len(earlier)) * (m.pace().Bound + protocols.Time(msg.outline.size()/slowLink))
+	step := m.pace().Bound + protocols.Time(msg.outline.size()/slowLink)
+	return protocols.Time(bits.Len(earlier)) * step
 }
 
 // askForParts asks the senders of the outlines that have been incomplete for too long.
 func (m *Machine) askForParts(out *Effects) {
 	for from, a := range m.assemblies {
-		switch {
-		case a.isDone || a.isAsked || !m.needsEntry(a.msg):
-		case m.now < a.askAt:
-			m.wakeAt(a.askAt)
-		default:
-			a.isAsked = true
-			want := &message{vote: vote{kind: kindWant, slot: a.msg.slot, hash: a.msg.entry.hash}}
-			for _, p := range a.msg.outline {
-				if p.isMissing() {
-					want.wanted = append(want.wanted, p.hash)
-				}
-			}
-			m.send(from, want, out)
+		if a.isDone || a.isAsked || !m.needsEntry(a.msg) {
+			continue
 		}
+		if m.now < a.askAt {
+			m.wakeAt(a.askAt)
+			continue
+		}
+
+		a.isAsked = true
+		want := &message{vote: vote{kind: kindWant, slot: a.msg.slot, hash: a.msg.entry.hash}}
+		for _, p := range a.msg.outline {
+			if p.isMissing() {
+				want.wanted = append(want.wanted, p.hash)
+			}
+		}
+		m.send(from, want, out)
 	}
 }
 
 // Supply reports a part that has reached the caller, which an outline may be waiting for. The machine may keep the
 // bytes. Like Step, it decides at most one slot.
 func (m *Machine) Supply(now protocols.Time, part []byte) Effects {
-	m.now, m.wake = now, now
+	m.noteInput(now)
 	var out Effects
 	m.handlePart(part, &out)
 	m.saveLatestVotes(&out)
@@ -277,6 +285,7 @@ func (m *Machine) assemble(from int, a *assembly, out *Effects) {
 	if !a.isDone || !m.needsEntry(a.msg) {
 		return
 	}
+
 	x := *a.msg.entry
 	x.data = slices.Concat(xslices.Map(a.msg.outline, func(p part) []byte { return p.data })...)
 	if hashEntry(x.data) != x.hash {

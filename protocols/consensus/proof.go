@@ -45,6 +45,7 @@ func (x *entry) hasQuorum(n int, kind kind, slot uint64, signed func(member int,
 	if x.signers.Len() != protocols.Threshold(n) {
 		return false
 	}
+
 	sigs := x.sigs
 	for i := range protocols.MaxMembers {
 		if !x.signers.Has(i) {

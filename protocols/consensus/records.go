@@ -84,10 +84,14 @@ func (m *Machine) saveDoubleVote(member int, out *Effects) {
 // saveLatestVotes adds the peers' latest votes to effects that write something anyway, so that a received vote alone
 // causes no write. A crash can lose some of these votes, but none that this member has acted on.
 func (m *Machine) saveLatestVotes(out *Effects) {
-	isDecided := func(e Event) bool { _, ok := e.(Decided); return ok }
+	isDecided := func(e Event) bool {
+		_, ok := e.(Decided)
+		return ok
+	}
 	if len(out.Persist) == 0 && xslices.Count(out.Out, isDecided) == 0 {
 		return
 	}
+
 	for i := range m.peers {
 		if p := &m.peers[i]; p.latest.exists() && !p.latestStored {
 			p.latestStored = true
@@ -107,6 +111,9 @@ func (m *Machine) restore(records []protocols.Record) error {
 			return fmt.Errorf("%w %q in slot %d", ErrRecord, r.Key, m.slot)
 		}
 	}
+
+	// A leader proposes its prepared entry without looking at its lock. If that entry were missing or older than the
+	// lock, this member could prevote against its own lock.
 	own := m.own()
 	if own.precommit.exists() && (m.prepared == nil || m.prepared.round < own.precommit.round) {
 		return fmt.Errorf("%w: a precommit without its certificate", ErrRecord)
@@ -160,9 +167,13 @@ func (m *Machine) loadBallot(c *codec.Codec) {
 func (m *Machine) loadPeer(key string, c *codec.Codec) {
 	_, number, _ := strings.Cut(key, "/")
 	i, err := strconv.Atoi(number)
-	switch {
-	case err != nil || i < 0 || i >= len(m.peers) || i == m.self:
+	isPeer := i >= 0 && i < len(m.peers) && i != m.self
+	if err != nil || !isPeer {
 		c.Check(false)
+		return
+	}
+
+	switch {
 	case key == peerKey(keyLatest, i):
 		m.peers[i].latest.layout(c)
 		m.peers[i].latestStored = true

@@ -20,6 +20,7 @@ func (m *Machine) act(out *Effects) bool {
 			return false // The host must apply the entry before the next slot can go on.
 		}
 	}
+
 	if m.followRoundChanges(out) {
 		return true
 	}
@@ -28,8 +29,14 @@ func (m *Machine) act(out *Effects) bool {
 		// lock, and could propose an entry that this member must refuse (A5).
 		return false
 	}
-	if m.abstains() == nil && !m.sitsOut() && (m.precommit(out) || m.prevote(out)) {
-		return true
+
+	if m.abstains() == nil && !m.sitsOut() {
+		if m.precommit(out) {
+			return true
+		}
+		if m.prevote(out) {
+			return true
+		}
 	}
 	return m.watchLeader(out)
 }
@@ -39,13 +46,17 @@ func (m *Machine) prevote(out *Effects) bool {
 	if m.own().voted(kindPrevote, m.round) {
 		return false
 	}
+
 	var x *entry
 	if m.leader(m.slot, m.round) == m.self {
 		x = m.propose()
 	} else {
 		x = m.acceptedProposal(out)
 	}
-	return x != nil && !m.breaksInheritedLock(x) && m.cast(kindPrevote, x, out)
+	if x == nil || m.breaksInheritedLock(x) {
+		return false
+	}
+	return m.cast(kindPrevote, x, out)
 }
 
 // precommit locks this member on the entry that a quorum has prevoted in this round, and reports whether it did.
@@ -54,10 +65,17 @@ func (m *Machine) precommit(out *Effects) bool {
 	if v == nil || v.round != m.round || m.own().voted(kindPrecommit, m.round) {
 		return false
 	}
+
 	x := m.certify(*v, out)
-	if x == nil || !m.cast(kindPrecommit, x, out) {
+	if x == nil {
 		return false
 	}
+	if !m.cast(kindPrecommit, x, out) {
+		return false
+	}
+
+	// The precommit is the lock. Its entry and certificate are stored in the same batch, so that this member can show
+	// them to a later leader even after a restart (A9).
 	m.prepared = x
 	m.savePrepared(out)
 	return true
@@ -65,16 +83,20 @@ func (m *Machine) precommit(out *Effects) bool {
 
 // propose returns the entry that this member proposes as the leader of the round, or nil if there is none yet.
 func (m *Machine) propose() *entry {
+	// A locked member refuses other entries, so the leader first gives its peers some time to report their locks (A5).
 	if until := m.roundStart + m.timeout()/4; m.now < until && m.mayMissLock() {
 		m.wakeAt(until)
 		return nil
 	}
+
+	// An entry with a prevote certificate may have been decided, so it takes precedence over a new entry.
 	if m.prepared != nil {
 		if m.prepared.round >= m.round {
 			return nil // A quorum is in a later round.
 		}
 		return m.prepared
 	}
+
 	// A leader keeps to its entry, because the peers have fetched it meanwhile. Otherwise a faulty member could give
 	// each leader a new part in each round, too large to be passed on within any time-out (A15).
 	data := m.proposed
@@ -99,10 +121,12 @@ func (m *Machine) proposal() *entry {
 
 // acceptedProposal returns the leader's proposal if this member may prevote it, and otherwise nil.
 func (m *Machine) acceptedProposal(out *Effects) *entry {
-	x, leader := m.proposal(), m.leader(m.slot, m.round)
+	x := m.proposal()
 	if x == nil {
 		return nil
 	}
+	leader := m.leader(m.slot, m.round)
+
 	// The entry that this member has precommitted may have been decided. Only a prevote certificate for another entry,
 	// from the same round or a later round, proves that it was not decided (A3).
 	lock := m.own().precommit
@@ -115,8 +139,10 @@ func (m *Machine) acceptedProposal(out *Effects) *entry {
 		}
 		return x
 	case x.certified() || lock.exists():
-		return nil
+		return nil // This member is locked on another entry, and the proposal's certificate is too old or missing.
 	}
+
+	// The proposal has no certificate to show that others have validated it, so this member must do that (A2).
 	switch m.cfg.Host.Valid(m.now, x.data) {
 	case Yes:
 		return x
@@ -149,6 +175,9 @@ func (m *Machine) cast(kind kind, x *entry, out *Effects) bool {
 	if m.signErr != nil {
 		return false
 	}
+
+	// The caller stores the ballot before it sends the vote. Otherwise a crash could make this member forget a vote
+	// that it has sent, and cast a different one in the same round (A9).
 	own := m.own()
 	*own.vote(kind) = heldVote{vote: v, verified: true}
 	if kind == kindPrevote {
@@ -158,6 +187,7 @@ func (m *Machine) cast(kind kind, x *entry, out *Effects) bool {
 		}
 	}
 	m.saveBallot(out)
+
 	msg := m.outlined(own.message(kind))
 	body := msg.encode() // once for all peers, because a proposal is large
 	for i := range m.peers {
@@ -181,12 +211,14 @@ func (m *Machine) decide(x *entry, out *Effects) {
 
 // advance opens the slot after a decided slot, which is the open slot or a later one.
 func (m *Machine) advance(decided uint64, x *entry, out *Effects) {
+	// Shift the window past the decided slot. The ballots that drop out are cleared and reused for the new slots.
 	for range min(decided-m.slot, window-1) + 1 {
 		past := m.ballots[0]
 		copy(m.ballots[:], m.ballots[1:])
 		clear(past)
 		m.ballots[window-1] = past
 	}
+
 	m.slot = decided + 1
 	m.last = x
 	m.proposed = nil
@@ -195,14 +227,19 @@ func (m *Machine) advance(decided uint64, x *entry, out *Effects) {
 	m.roundEnd = protocols.Never
 	m.failedRounds = 0
 	m.prepared = nil
+
 	m.backoff.relax(m.slot)
-	m.remindAt, m.askAt, m.wake = m.now+m.firstTimeout(), protocols.Never, m.now
+	m.remindAt = m.now + m.firstTimeout()
+	m.askAt = protocols.Never
+	m.wake = m.now
+
 	for i := range m.peers {
 		p := &m.peers[i]
 		p.asked = false
 		p.sentDecision = false
 		p.lookups = 0
 		p.assemblies = slices.DeleteFunc(p.assemblies, func(a *assembly) bool { return a.msg.slot < m.slot })
+
 		// A peer that has left the deciding round runs no timer. If faulty members withheld their votes from that peer,
 		// it would not learn of the decision in any other way.
 		hasLeft := p.leftSlot == decided && p.leftRound > x.round

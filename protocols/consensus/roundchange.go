@@ -20,17 +20,19 @@ func (m *Machine) watchLeader(out *Effects) bool {
 		skipAt = m.skipFrom(m.leader(m.slot, m.round))
 	}
 	skip := skipAt <= m.now
+	isTimerRunning := m.roundEnd != protocols.Never
 	switch {
-	case !skip && m.roundEnd != protocols.Never && m.now < m.roundEnd:
-		// The timer is running.
+	case !skip && isTimerRunning && m.now < m.roundEnd:
+		// The leader still has time.
 	case !m.hasWork() || m.round == math.MaxUint32: // Only more than f faulty members can cause the last round.
 		m.roundEnd = protocols.Never
-	case !skip && m.roundEnd == protocols.Never:
+	case !skip && !isTimerRunning:
 		m.roundEnd = m.now + m.timeout()
 	default:
 		m.requestRound(m.nextLiveRound(), out)
 		return true
 	}
+
 	if m.roundEnd != protocols.Never {
 		m.wakeAt(min(m.roundEnd, skipAt))
 	}
@@ -61,6 +63,7 @@ func (m *Machine) followRoundChanges(out *Effects) bool {
 		m.requestRound(round, out)
 		return true
 	}
+
 	if round := m.roundRequestedBy(m.quorum); round > m.round {
 		m.noteFailedLeaders(round)
 		m.round = round
@@ -90,7 +93,9 @@ func (m *Machine) requestRound(round uint32, out *Effects) {
 		m.failedRounds++
 		m.roundFailedAt = m.now
 	}
-	m.own().roundChange, m.roundEnd = round, protocols.Never
+	m.own().roundChange = round
+	m.roundEnd = protocols.Never
+
 	m.saveBallot(out)
 	for i := range m.peers {
 		m.sendRoundChange(i, out)
@@ -131,37 +136,46 @@ func (m *Machine) isFetchingLock() bool {
 	return false
 }
 
+// handleRoundChange records that a peer has left its round, and adopts the certificate that it sends to the leader of
+// the requested round (A5). The next Tick decides whether this member follows.
 func (m *Machine) handleRoundChange(from int, msg *message, out *Effects) {
 	if msg.entry != nil && (msg.entry.round >= msg.round || m.leader(msg.slot, msg.round) != m.self) {
 		out.Blame(m.cfg.Members[from], FaultMalformed, "misplaced certificate in a round change")
 		return
 	}
+
 	m.noteSlot(from, msg.slot, out)
 	if msg.slot < m.slot {
 		m.greet(from, out) // The peer waits in a slot that is decided.
 		return
 	}
-	b, p := m.ballot(from, msg.slot), &m.peers[from]
+
+	b := m.ballot(from, msg.slot)
+	p := &m.peers[from]
 	if msg.slot != p.leftSlot || msg.round > p.leftRound {
 		p.leftSlot, p.leftRound = msg.slot, msg.round
 	}
 	if b == nil {
 		return
 	}
+
 	isNew := msg.round > b.roundChange
 	b.roundChange = max(b.roundChange, msg.round)
 	if msg.slot > m.slot {
 		return
 	}
+
 	if b.lockReport == 0 && m.leader(m.slot, msg.round) == m.self {
 		b.lockReport = msg.round
 	}
+
 	// The peer may have been too far behind to keep this member's ROUND-CHANGE. If it has gone back to an older
 	// database, its own ROUND-CHANGE need not be new.
 	if msg.round < m.own().roundChange && (isNew || !p.resentRoundChange) {
 		p.resentRoundChange = true
 		m.sendRoundChange(from, out)
 	}
+
 	if msg.entry != nil && (m.prepared == nil || msg.entry.round > m.prepared.round) {
 		m.adoptCertificate(from, msg.entry, out)
 	}

@@ -32,7 +32,8 @@ type backoff struct {
 
 // restart begins a new period of observation.
 func (b *backoff) restart(slot uint64, doublings int) {
-	b.doublings, b.since = min(max(doublings, 0), maxDoublings), slot
+	b.doublings = min(max(doublings, 0), maxDoublings)
+	b.since = slot
 	clear(b.failed)
 }
 
@@ -59,8 +60,11 @@ func (m *Machine) forgetOldFailures() {
 func (m *Machine) noteFailedLeaders(next uint32) {
 	b := &m.backoff
 	for i := range min(next-m.round, uint32(len(m.peers))) {
-		if leader := m.leader(m.slot, m.round+i); !b.failed[leader] && (leader == m.self || m.peers[leader].up) {
-			b.failed[leader], b.failedAt = true, m.now
+		leader := m.leader(m.slot, m.round+i)
+		isConnected := leader == m.self || m.peers[leader].up
+		if isConnected && !b.failed[leader] {
+			b.failed[leader] = true
+			b.failedAt = m.now
 		}
 	}
 	if xslices.Count(b.failed, func(failed bool) bool { return failed }) > m.maxFaulty {
@@ -95,6 +99,7 @@ func (m *Machine) skipFrom(leader int) protocols.Time {
 	if m.backoff.doublings > 0 {
 		patience = m.firstTimeout()
 	}
+
 	lagsFrom := func(i int) protocols.Time {
 		switch {
 		case i == m.self:
@@ -107,10 +112,12 @@ func (m *Machine) skipFrom(leader int) protocols.Time {
 		}
 		return pace.LagsFrom(m.cfg.Members[i])
 	}
+
 	from := lagsFrom(leader)
 	if from > m.now {
 		return from
 	}
+
 	connected, timely := 0, 0
 	for i, p := range m.peers {
 		if i == m.self || p.up {

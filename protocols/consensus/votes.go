@@ -65,31 +65,40 @@ func (m *Machine) distrust(member int, fault string, out *Effects) {
 	out.Blame(m.cfg.Members[member], fault, "")
 }
 
+// handleVote keeps a peer's vote if it is that peer's latest. It checks the signature only if the vote conflicts with
+// the one that it holds; certify checks the votes that a quorum needs.
 func (m *Machine) handleVote(from int, msg *message, out *Effects) {
-	switch x := msg.entry; {
-	case x != nil && m.leader(msg.slot, msg.round) != from:
+	x := msg.entry
+	if x != nil && m.leader(msg.slot, msg.round) != from {
 		out.Blame(m.cfg.Members[from], FaultNotLeader, "")
 		return
-	case x != nil && x.certified() && x.round >= msg.round:
+	}
+	if x != nil && x.certified() && x.round >= msg.round {
 		out.Blame(m.cfg.Members[from], FaultMalformed, "proposal with a certificate that is not of an earlier round")
 		return
 	}
+
 	m.noteSlot(from, msg.slot, out)
 	if p := &m.peers[from]; !msg.before(&p.latest) {
-		p.latest, p.latestStored = msg.vote, false
+		p.latest = msg.vote
+		p.latestStored = false
 	}
+
 	b := m.ballot(from, msg.slot)
 	if b == nil {
 		return
 	}
-	switch held := b.vote(msg.kind); {
+	held := b.vote(msg.kind)
+	switch {
 	case !held.exists() || msg.round > held.round:
 		*held = heldVote{vote: msg.vote}
 		if msg.kind == kindPrevote {
 			b.proposal = msg.entry
 		}
 	case msg.round < held.round || b.distrusted:
+		// The vote is outdated, or is a further vote of a peer that has already been caught in a fault.
 	case msg.hash == held.hash:
+		// The same vote can come again with its entry, once the parts of its outline have arrived.
 		if msg.entry != nil {
 			b.proposal = msg.entry
 		}
@@ -108,6 +117,7 @@ func (m *Machine) quorumVote(kind kind) *vote {
 	if xslices.Count(m.ballots[0], func(b ballot) bool { return b.voted(kind, 0) }) < m.quorum {
 		return nil
 	}
+
 	type choice struct {
 		round uint32
 		hash  hash
@@ -134,6 +144,7 @@ func (m *Machine) certify(v vote, out *Effects) *entry {
 	if data == nil {
 		return nil
 	}
+
 	x := &entry{round: v.round, data: data, hash: v.hash, sigs: make([]byte, 0, m.quorum*SignatureSize)}
 	for i := range m.ballots[0] {
 		held := m.ballots[0][i].vote(v.kind)
@@ -145,6 +156,7 @@ func (m *Machine) certify(v vote, out *Effects) *entry {
 			*held = heldVote{}
 			continue
 		}
+
 		x.signers.Add(i)
 		x.sigs = append(x.sigs, held.sig[:]...)
 		if len(x.sigs) == m.quorum*SignatureSize {
@@ -182,7 +194,8 @@ func (m *Machine) checkCertificate(from int, kind kind, slot uint64, x *entry, o
 // checkVote reports whether a member signed v. It verifies no held vote twice. It also compares a valid vote with what
 // this member knows, to find double votes of peers and forgotten votes of its own.
 func (m *Machine) checkVote(member int, v vote, out *Effects) bool {
-	b, held := m.ballot(member, v.slot), new(heldVote)
+	held := new(heldVote) // Outside the window no vote is held.
+	b := m.ballot(member, v.slot)
 	if b != nil {
 		held = b.vote(v.kind)
 	}
@@ -192,12 +205,14 @@ func (m *Machine) checkVote(member int, v vote, out *Effects) bool {
 	if !m.verify(member, &v) {
 		return false
 	}
+
 	switch {
 	case member == m.self:
 		m.checkCertifiedOwnVote(v, out)
 	case held.vote == v:
 		held.verified = true
 	case held.conflicts(&v) && !b.distrusted:
+		// The member has either signed both votes, or has sent the held vote with a false signature.
 		b.distrusted = true
 		if held.verified || m.verify(member, &held.vote) {
 			held.verified = true

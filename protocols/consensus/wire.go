@@ -37,8 +37,8 @@ const (
 	kindPart        kind = 7
 )
 
-// A message has one of seven forms. Integers are big-endian, a "number" is a varint (codec.Number), and "u8+bytes" is a
-// length followed by that many bytes.
+// A message has one of seven layouts. Integers are big-endian, a "number" is a varint (codec.Number), and "u8+bytes" is
+// a length followed by that many bytes.
 //
 //	PREVOTE       kind u8=1 | slot number | round number | hash [32] | sig [64] | optional entry
 //	PRECOMMIT     kind u8=2 | slot number | round number | hash [32] | sig [64]
@@ -182,6 +182,7 @@ func decode(raw []byte) (*message, error) {
 func (m *message) layout(c *codec.Codec) {
 	codec.Int(c, 1, &m.kind)
 	codec.Number(c, &m.slot)
+
 	switch m.kind {
 	case kindPrevote, kindPrecommit:
 		codec.Number(c, &m.round)
