@@ -12,8 +12,9 @@ import (
 // observations (rule R3 in docs/spec/replica.md).
 const maxPairing = 10
 
-// dueCalls returns a call for every pair of a ready spare and a seat that needs one (M12). Faulty nodes can add
-// different pairs at different members, but that takes away no pair that all honest members see.
+// dueCalls returns a call for every pair of a ready spare and a seat that needs one (M12). Members can differ on which
+// spares are ready and which seats are vacant. Because each votes for all its pairs, a pair that all honest members see
+// gets all their votes, whatever further pairs faulty nodes cause at some of them, up to the limit of maxPairing.
 func (r *Reactor) dueCalls(local module.Local) []message {
 	if len(r.readiness.validUntil) == 0 || !local.Committee().Has(local.Self()) {
 		return nil
@@ -22,6 +23,7 @@ func (r *Reactor) dueCalls(local module.Local) []message {
 	if len(seats) == 0 {
 		return nil
 	}
+
 	unwanted := slices.Concat(r.PassedOver(local), votedToRemove(local))
 	spares := r.state.spares().filter(func(n *Node) bool {
 		return !slices.Contains(unwanted, n.ID) && !r.state.isLeftOver(n.ID)
@@ -52,8 +54,8 @@ func votedToRemove(local module.Local) []module.MemberID {
 }
 
 // vacantSeats returns the members that need a successor and have none. Those that would hold up the ceremony come
-// first, because the spares may not suffice for all. Owed steps cost no seat, because faulty members can keep an honest
-// member's broadcasts from being delivered.
+// first, because the spares may not suffice for all. A member that only owes steps of a ceremony keeps its seat,
+// because faulty members can keep an honest member's broadcasts from being delivered.
 func (r *Reactor) vacantSeats(self module.MemberID) nodes {
 	overdue := r.watchdog.overdue()
 	silent := r.state.unreplaced().filter(func(n *Node) bool {
@@ -90,7 +92,8 @@ func (r *Reactor) callWaits(local module.Local) []module.Wait {
 		return []module.Wait{heldWait(err)}
 	}
 
-	// One decided call is progress, so the first stands for all. Nobody expects the vote of the member to be replaced.
+	// Any decided call is progress, so it is enough to report the first. The member that it would replace is not
+	// expected to vote, and so is not listed as missing.
 	call := calls[0]
 	voters := r.voters(call.encode())
 	missing := slices.DeleteFunc(slices.Clone(local.Committee().Members), func(id module.MemberID) bool {

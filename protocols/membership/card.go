@@ -22,7 +22,8 @@ const (
 	tagCard    = "frostfed/v1/card"
 
 	// The first byte of a card says whether it has a refund address.
-	plainCard, cardWithRefund = 1, 2
+	plainCard      = 1
+	cardWithRefund = 2
 
 	maxRefundSize = 90 // the longest address of BIP 173
 	maxNameSize   = 32
@@ -95,14 +96,17 @@ func NewCard(keys *memberkey.Keys, name string, issued uint64, addrs []string, r
 
 // WithRefundAddress returns a copy of the card that names a refund address, or the card itself if address is empty. The
 // other arguments and the errors are those of [NewCard].
-func (c *Card) WithRefundAddress(keys *memberkey.Keys, address string, random func() [32]byte) (_ *Card, err error) {
+func (c *Card) WithRefundAddress(keys *memberkey.Keys, address string, random func() [32]byte) (*Card, error) {
 	if address == "" {
 		return c, nil
 	}
-	named := *c
-	if named.Refund, err = keys.SignRefundAddress(address, random()); err != nil {
+
+	refund, err := keys.SignRefundAddress(address, random())
+	if err != nil {
 		return nil, err
 	}
+	named := *c
+	named.Refund = refund
 	return named.sign(keys, random)
 }
 
@@ -127,10 +131,10 @@ func (c *Card) sign(keys *memberkey.Keys, random func() [32]byte) (*Card, error)
 // NodeID returns the node's libp2p peer ID, which contains its identity key.
 func (c *Card) NodeID() module.MemberID { return protocols.IDOf(c.Identity[:]) }
 
-// Bytes returns the binary form of the card, which [DecodeCard] reads.
+// Bytes returns the binary encoding of the card, which [DecodeCard] reads.
 func (c *Card) Bytes() []byte { return codec.Write(c.layout) }
 
-// DecodeCard reads the binary form of a card and verifies its signatures. An error wraps [ErrCard] or
+// DecodeCard reads the binary encoding of a card and verifies its signatures. An error wraps [ErrCard] or
 // [ErrCardSignature].
 func DecodeCard(raw []byte) (*Card, error) {
 	c := new(Card)
@@ -143,10 +147,10 @@ func DecodeCard(raw []byte) (*Card, error) {
 	return c, nil
 }
 
-// String returns the text form of the card, which is one line that begins with "frostcard1:".
+// String returns the text encoding of the card, which is one line that begins with "frostcard1:".
 func (c *Card) String() string { return cardPrefix + base64.RawURLEncoding.EncodeToString(c.Bytes()) }
 
-// ParseCard is [DecodeCard] for the text form. It ignores white space.
+// ParseCard is [DecodeCard] for the text encoding. It ignores white space.
 func ParseCard(text string) (*Card, error) {
 	raw, err := unwrapText(text, cardPrefix, maxCardSize)
 	if err != nil {
@@ -215,6 +219,7 @@ func (c *Card) verify() error {
 	if err := c.checkFields(); err != nil {
 		return err
 	}
+
 	digest := c.digest()
 	switch {
 	case !ed25519.Verify(c.Identity[:], digest[:], c.identitySig[:]):
@@ -236,6 +241,7 @@ func (c *Card) checkFields() error {
 	if c.Refund.Address != "" && !isWord(c.Refund.Address, maxRefundSize) {
 		return fmt.Errorf("%w: the refund address is not a Bitcoin address", ErrCard)
 	}
+
 	if len(c.Addrs) > MaxCardAddrs {
 		return fmt.Errorf("%w: it has %d addresses, and the limit is %d", ErrCard, len(c.Addrs), MaxCardAddrs)
 	}
@@ -244,6 +250,7 @@ func (c *Card) checkFields() error {
 			return fmt.Errorf("%w: %.40q is not a multiaddr of at most %d bytes", ErrCard, addr, maxAddrSize)
 		}
 	}
+
 	if !memberkey.ValidPublic(c.Host[:]) || !memberkey.ValidPublic(c.compressedBond()) {
 		return fmt.Errorf("%w: the host key or the bond key is not on the curve", ErrCard)
 	}
@@ -253,6 +260,7 @@ func (c *Card) checkFields() error {
 	return nil
 }
 
+// compressedBond returns the x-only bond key as a compressed key. The prefix 2 means an even y, as in BIP 340.
 func (c *Card) compressedBond() []byte { return append([]byte{2}, c.Bond[:]...) }
 
 // hasSmallOrder reports whether X25519 fails with a public key (RFC 7748, section 6.1). The result is the same for
@@ -279,6 +287,7 @@ func (c *Card) signedLayout(k *codec.Codec) {
 		k.Fixed(c.Refund.Signature[:])
 		k.Check(kind == cardWithRefund && c.Refund.Address != "")
 	}
+
 	codec.Bytes(k, 1, &c.Name)
 	k.Fixed(c.Identity[:], c.Host[:], c.Overlay[:], c.Bond[:])
 	codec.Int(k, 8, &c.Issued)

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// charterVersion begins the binary form and the file. See withdrawn.go for earlier versions.
+	// charterVersion begins both the binary encoding and the file.
 	charterVersion = 7
 	tagCharter     = "frostfed/v1/charter/7"
 
@@ -25,7 +25,7 @@ const (
 
 	maxPlanSize = 1 + maxCharterNameSize + 1 + 255 + 1 + maxModules*(1+maxModuleNameSize+4+2+maxParamsSize)
 
-	// MaxCharterSize is an upper bound for the size in bytes of a charter's binary form.
+	// MaxCharterSize is an upper bound for the size in bytes of a charter's binary encoding.
 	MaxCharterSize = 1 + maxPlanSize + 1 + protocols.MaxMembers*maxCardSize
 )
 
@@ -78,7 +78,7 @@ func NewCharter(name, network string, founders []*Card, modules []ModuleSpec) (*
 	return c, nil
 }
 
-// ID returns the ID of the federation, which is the tagged hash of the charter's binary form.
+// ID returns the ID of the federation, which is the tagged hash of the charter's binary encoding.
 func (c *Charter) ID() module.Hash { return module.Sum(tagCharter, c.Bytes()) }
 
 // Committee returns committee 0, which consists of the founders (M1).
@@ -91,15 +91,16 @@ func (c *Charter) Plan() Plan {
 	return Plan{Name: c.Name, Network: c.Network, Founders: len(c.Founders), Modules: c.Modules}
 }
 
-// Bytes returns the binary form of the charter, which [DecodeCharter] reads.
+// Bytes returns the binary encoding of the charter, which [DecodeCharter] reads.
 func (c *Charter) Bytes() []byte { return codec.Write(c.layout) }
 
-// DecodeCharter reads the binary form of a charter and verifies every card. It accepts exactly one encoding of each
+// DecodeCharter reads the binary encoding of a charter and verifies every card. It accepts exactly one encoding of each
 // charter. An error wraps [ErrCharter].
 func DecodeCharter(raw []byte) (*Charter, error) {
 	if len(raw) > MaxCharterSize {
 		return nil, charterErrorf("it has more than %d bytes", MaxCharterSize)
 	}
+
 	c := new(Charter)
 	if err := codec.Parse(raw, c.layout); err != nil {
 		return nil, charterErrorf("%w", err)
@@ -155,6 +156,7 @@ func (p Plan) Check() error {
 	case len(p.Modules) == 0 || len(p.Modules) > maxModules:
 		return charterErrorf("a federation has 1 to %d modules, not %d", maxModules, len(p.Modules))
 	}
+
 	for i, spec := range p.Modules {
 		switch {
 		case !isWord(spec.Name, maxModuleNameSize):

@@ -15,7 +15,7 @@ import (
 // maxCharterFileSize leaves room for comments beside the largest charter.
 const maxCharterFileSize = 512 << 10
 
-// charterFile is the text form of a charter, which is TOML.
+// charterFile is the text encoding of a charter, which is TOML.
 type charterFile struct {
 	Version  int           `toml:"version"`
 	Name     string        `toml:"name"`
@@ -44,8 +44,9 @@ func (c *Charter) Text() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("write charter: %w", err)
 	}
-	const layout = "# Charter of the federation %q. All members use the same file.\n# Federation ID: %s\n\n%s"
-	return fmt.Appendf(nil, layout, c.Name, c.ID(), body), nil
+
+	const format = "# Charter of the federation %q. All members use the same file.\n# Federation ID: %s\n\n%s"
+	return fmt.Appendf(nil, format, c.Name, c.ID(), body), nil
 }
 
 // ErrOtherVersion means that a charter file or an invitation has a format that this release does not read.
@@ -55,7 +56,7 @@ var ErrOtherVersion = errors.New("another release of frostfed wrote it")
 // other problems.
 func CheckVersion(text []byte) error {
 	var file charterFile
-	_ = toml.Unmarshal(text, &file) // other versions have other keys
+	_ = toml.Unmarshal(text, &file) // Only the version matters here, and the rest of such a file need not decode.
 	if file.Version == 0 || file.Version == charterVersion {
 		return nil
 	}
@@ -73,16 +74,20 @@ func ParseCharter(text []byte) (*Charter, error) {
 	if len(text) > maxCharterFileSize {
 		return nil, charterErrorf("the file has more than %d bytes", maxCharterFileSize)
 	}
+
 	var file charterFile
 	err := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(&file)
-	switch {
-	case file.Version != 0 && file.Version != charterVersion: // before err, because other versions have other keys
+	// The version comes before err, because a file of another version may have keys that are unknown here.
+	if file.Version != 0 && file.Version != charterVersion {
 		return nil, otherVersion(file.Version)
-	case err != nil:
+	}
+	if err != nil {
 		return nil, charterErrorf("%w", withPosition(err))
-	case file.Version == 0:
+	}
+	if file.Version == 0 {
 		return nil, charterErrorf("it has no version")
-	case len(file.Founders) > protocols.MaxMembers:
+	}
+	if len(file.Founders) > protocols.MaxMembers {
 		return nil, charterErrorf("it has more than %d founders", protocols.MaxMembers)
 	}
 
@@ -92,6 +97,7 @@ func ParseCharter(text []byte) (*Charter, error) {
 			return nil, charterErrorf("card %d: %w", i+1, err)
 		}
 	}
+
 	modules := make([]ModuleSpec, len(file.Modules))
 	for i, table := range file.Modules {
 		params, err := hex.DecodeString(table.Params)

@@ -30,6 +30,7 @@ func (r *Reactor) Select(committee uint32, cards []*Card, failure error) {
 	} else if len(cards) > protocols.MaxMembers {
 		next.err = ErrTooMany
 	}
+
 	if next.err == nil && len(cards) > 0 {
 		next.cards = sortedByID(cards)
 		for i, card := range next.cards {
@@ -41,6 +42,7 @@ func (r *Reactor) Select(committee uint32, cards []*Card, failure error) {
 		}
 		next.observation = SelectObservation(committee, next.cards)
 	}
+
 	r.isChoiceNew = r.isChoiceNew || !slices.Equal(next.observation, r.choice.observation)
 	r.choice = next
 }
@@ -67,10 +69,12 @@ type Selection struct {
 
 // Selection returns the progress of the selection. The caller must not modify the result.
 func (r *Reactor) Selection(view module.View) Selection {
-	m, c := r.state, r.choice
+	m := r.state
+	c := r.choice
 	if r.isPaused() {
 		c = choice{}
 	}
+
 	s := Selection{Decided: m.selection, Err: c.err}
 	for _, id := range m.selection {
 		if n := m.active(id); n == nil || n.Departing {
@@ -79,13 +83,16 @@ func (r *Reactor) Selection(view module.View) Selection {
 			s.Unpaid = append(s.Unpaid, id)
 		}
 	}
+
 	if c.cards == nil || c.committee != view.Committee().Number {
 		return s
 	}
 	if err := m.checkSelect(c.cards); err == nil {
-		s.Proposed, s.Supporters = c.cards, r.voters(c.observation)
+		s.Proposed = c.cards
+		s.Supporters = r.voters(c.observation)
 	} else if !errors.Is(err, module.ErrDecided) {
-		s.Proposed, s.Err = c.cards, err
+		s.Proposed = c.cards
+		s.Err = err
 	}
 	s.NewCards = m.describeNewCards(s.Proposed)
 	return s
@@ -106,7 +113,8 @@ func (m *Module) describeNewCards(list []*Card) []string {
 
 // selectionWaits returns what the selection waits for, other than the gate and a ceremony.
 func (r *Reactor) selectionWaits(view module.View) []module.Wait {
-	switch s := r.Selection(view); {
+	s := r.Selection(view)
+	switch {
 	case errors.Is(s.Err, ErrHeld):
 		return []module.Wait{heldWait(s.Err)}
 	case s.Err != nil:

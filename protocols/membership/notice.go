@@ -46,19 +46,31 @@ var problems = map[Reason]string{
 
 // Notices returns at most one notice for each member, in the order of the committee. It leaves out the members that
 // will leave anyway once the applicants have entered. absent lists the members that do not answer at present.
-func (r *Reactor) Notices(absent []module.MemberID) (notices []Notice) {
-	overdue, owing, culprits := r.watchdog.overdue(), r.owing(), r.oversizedProofCulprits()
+func (r *Reactor) Notices(absent []module.MemberID) []Notice {
+	overdue := r.watchdog.overdue()
+	owing := r.owing()
+	culprits := r.oversizedProofCulprits()
+
+	var notices []Notice
 	for _, n := range r.state.unreplaced() {
-		notice := Notice{Member: n.Card, Due: true, Irreplaceable: r.state.isFoundingWithBonds()}
-		notice.HasSpare = r.hasSpareFor(n, slices.Concat(absent, owing))
+		notice := Notice{
+			Member:        n.Card,
+			Due:           true,
+			Irreplaceable: r.state.isFoundingWithBonds(),
+			HasSpare:      r.hasSpareFor(n, slices.Concat(absent, owing)),
+		}
+
 		i := slices.IndexFunc(overdue, func(id timerID) bool { return id.node == n.ID })
 		switch {
 		case n.hasCheated():
-			notice.Problem, notice.Proved = problems[Cheated], true
+			notice.Problem = problems[Cheated]
+			notice.Proved = true
 		case slices.Contains(culprits, n.ID):
-			notice.Problem, notice.Proved = "has provably cheated, but the evidence is too large for the log", true
+			notice.Problem = "has provably cheated, but the evidence is too large for the log"
+			notice.Proved = true
 		case n.hasCause(Cause{Reason: Left}):
-			notice.Problem, notice.Proved = problems[Left], true
+			notice.Problem = problems[Left]
+			notice.Proved = true
 		case i >= 0:
 			notice.Problem = problems[overdue[i].reason]
 		case !slices.Contains(absent, n.ID):
@@ -66,10 +78,12 @@ func (r *Reactor) Notices(absent []module.MemberID) (notices []Notice) {
 		case slices.Contains(owing, n.ID):
 			notice.Problem = "does not answer, and new keys or a change of members wait for it"
 		default:
-			notice.Problem, notice.Due = "does not answer", false
+			notice.Problem = "does not answer"
+			notice.Due = false
 		}
 		notices = append(notices, notice)
 	}
+
 	for i := range notices {
 		if first := slices.MinFunc(notices, byUrgency).Member; first != notices[i].Member {
 			notices[i].RemoveAfter = first
@@ -110,6 +124,6 @@ func (m *Module) unreplaced() nodes {
 
 // isFoundingWithBonds reports whether the federation has bonds, and is still generating its first key.
 func (m *Module) isFoundingWithBonds() bool {
-	running, _ := m.Reconfiguration()
+	running, _ := m.Reconfiguration() // If none is running, Change is 0.
 	return m.escrow != nil && running.Change == 1
 }

@@ -34,14 +34,16 @@ func (m *Module) isNewOffence(proof message) bool {
 // verifies what it sends.
 func (m *Module) applyProof(env module.Env, from module.MemberID, claim message) error {
 	sender := m.active(from)
-	switch {
-	case sender == nil:
+	if sender == nil {
 		return ErrUnknownNode
-	case !m.isNewOffence(claim):
+	}
+	if !m.isNewOffence(claim) {
 		return nil
-	case sender.sentFalseProof:
+	}
+	if sender.sentFalseProof {
 		return fmt.Errorf("%w: %s has sent a false proof before", module.ErrForged, sender.Card.Name)
 	}
+
 	if err := m.verifyProof(claim); err != nil {
 		sender.sentFalseProof = true
 		env.Emit(ProofRefused{Sender: sender.Card, Err: err})
@@ -58,8 +60,11 @@ func (m *Module) verifyProof(claim message) error {
 		return err
 	}
 	proved, err := m.proofOf(e)
-	if err == nil && (proved.node != claim.node || proved.offence != claim.offence) {
+	if err != nil {
+		return err
+	}
+	if proved.node != claim.node || proved.offence != claim.offence {
 		return errors.New("the evidence shows another culprit or offence")
 	}
-	return err
+	return nil
 }

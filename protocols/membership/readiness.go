@@ -72,7 +72,8 @@ func (r *Reactor) receiveReport(now protocols.Time, report module.Message, out *
 		return // The sender may not know of its call yet.
 	}
 
-	own, reported := r.condition().Entries, binary.BigEndian.Uint64(report.Body)
+	own := r.condition().Entries
+	reported := binary.BigEndian.Uint64(report.Body)
 	if reported >= own || own-reported <= maxLag {
 		r.readiness.validUntil[report.From] = now + reportLifetime
 	}
@@ -81,6 +82,7 @@ func (r *Reactor) receiveReport(now protocols.Time, report module.Message, out *
 // expireReports forgets the reports that have expired, and returns when the next one will.
 func (r *Reactor) expireReports(now protocols.Time) protocols.Time {
 	maps.DeleteFunc(r.readiness.validUntil, func(_ module.MemberID, until protocols.Time) bool { return until <= now })
+
 	deadline := protocols.Never
 	for _, until := range r.readiness.validUntil {
 		deadline = min(deadline, until)
@@ -118,7 +120,8 @@ func (r *Reactor) sendReports(local module.Local, out *module.Effects) protocols
 // unfitWait explains why this node, a spare, could not do a member's work. It returns false if it could.
 func (r *Reactor) unfitWait(self module.MemberID) (module.Wait, bool) {
 	wait := module.Wait{Reason: WaitSpare, Members: []module.MemberID{self}}
-	switch condition := r.condition(); {
+	condition := r.condition()
+	switch {
 	case r.state.isLeftOver(self):
 		wait.Until = "this spare is switched off, because none is called after the closing of the federation"
 	case condition.IsRestored:
@@ -161,7 +164,7 @@ func (r *Reactor) PassedOver(local module.Local) []module.MemberID {
 func (r *Reactor) readinessWaits(local module.Local) []module.Wait {
 	missing := r.state.spares().filter(func(n *Node) bool { return r.lacksReport(local, n.ID) })
 	if missing.find(local.Self()) != nil {
-		wait, _ := r.unfitWait(local.Self())
+		wait, _ := r.unfitWait(local.Self()) // lacksReport has just found this node unfit.
 		return []module.Wait{wait}
 	}
 

@@ -48,13 +48,15 @@ func (m *Module) SpareSerial(id module.MemberID) uint64 {
 	return 0
 }
 
-// renumber voids all open proposals to admit or call a spare.
+// renumber gives a spare a new serial number. That voids all open proposals to admit or call it, because they name the
+// old number.
 func (s *state) renumber(spare *Node) {
 	s.spareSerial++
 	spare.SpareSerial = s.spareSerial
 }
 
-// An overtakenError refuses an Admit with an old serial number. It matches ErrLapsed, because the cure is the same.
+// An overtakenError refuses an Admit with an old serial number. It matches ErrLapsed, because in both cases the
+// operators must preview and propose the change again.
 type overtakenError struct{ spare string }
 
 func (e overtakenError) Error() string {

@@ -39,14 +39,22 @@ func (s *stopwatch) update(now, timeout protocols.Time, run bool) {
 		s.provisional += max(0, now-s.updatedAt)
 	}
 	s.provisional = min(s.provisional, s.allowance(timeout))
-	s.isRunning, s.updatedAt = run, now
+	s.isRunning = run
+	s.updatedAt = now
 }
 
 // confirm is called when the log has applied a command of this member.
-func (s *stopwatch) confirm() { s.confirmed, s.provisional = s.confirmed+s.provisional, 0 }
+func (s *stopwatch) confirm() {
+	s.confirmed += s.provisional
+	s.provisional = 0
+}
 
 // reset sets the stopwatch to zero. A running stopwatch runs on from now.
-func (s *stopwatch) reset(now protocols.Time) { s.confirmed, s.provisional, s.updatedAt = 0, 0, now }
+func (s *stopwatch) reset(now protocols.Time) {
+	s.confirmed = 0
+	s.provisional = 0
+	s.updatedAt = now
+}
 
 func (s *stopwatch) elapsed() protocols.Time { return s.confirmed + s.provisional }
 

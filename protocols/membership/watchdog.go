@@ -102,6 +102,7 @@ func (w *watchdog) update(local module.Local, state *Module, owing []module.Memb
 		return // only members vote
 	}
 
+	// keep carries a timer over into the new list, or creates it. All timers that are not kept are deleted.
 	keep := func(id timerID, timeout protocols.Time, run bool) *timer {
 		t := timerFor(id, previous, len(w.timers))
 		t.timeout = timeout
@@ -112,30 +113,39 @@ func (w *watchdog) update(local module.Local, state *Module, owing []module.Memb
 		w.timers = append(w.timers, t)
 		return t
 	}
-	r, _ := state.Reconfiguration() // Between reconfigurations, steps are owed in the ceremonies of signer keys.
+
+	// Between reconfigurations Change is 0. Steps are then owed in the ceremonies of signer keys.
+	reconfiguration, _ := state.Reconfiguration()
 	keepSteps := func(n *Node, timeout protocols.Time) {
 		owes := slices.Contains(owing, n.ID)
-		t := keep(timerID{n.ID, n.Admission, Stalled, r.Change}, timeout, owes)
+		id := timerID{node: n.ID, admission: n.Admission, reason: Stalled, change: reconfiguration.Change}
+		t := keep(id, timeout, owes)
 		t.isExcused = !owes && !state.IsGuest(n.ID)
-		isBetweenCeremonies := r.Change == 0 && len(owing) == 0
+
+		isBetweenCeremonies := reconfiguration.Change == 0 && len(owing) == 0
 		if t.isExcused && isBetweenCeremonies && isConfirmed && t.isExpired(timeout) {
 			t.reset(local.Now()) // otherwise the member would be overdue as soon as the next ceremony begins
 		}
 	}
+
 	keepDeposit := func(n *Node, timeout protocols.Time) {
 		// A deposit only stops the timer, because its owner may still undo the deposit. A locked bond deletes the
 		// timer.
-		if state.escrow != nil && !state.escrow.MayEnter(n.ID) {
-			owes := state.isUnbonded(n.ID)
-			t := keep(timerID{n.ID, n.Admission, Unbonded, 0}, timeout, owes && (w.isSynced == nil || w.isSynced()))
-			t.isExcused = !owes && !state.IsGuest(n.ID)
+		if state.escrow == nil || state.escrow.MayEnter(n.ID) {
+			return
 		}
+		owes := state.isUnbonded(n.ID)
+		run := owes && (w.isSynced == nil || w.isSynced())
+		t := keep(timerID{node: n.ID, admission: n.Admission, reason: Unbonded}, timeout, run)
+		t.isExcused = !owes && !state.IsGuest(n.ID)
 	}
+
 	for _, n := range state.members.without(local.Self()) {
-		keep(timerID{n.ID, n.Admission, Silent, 0}, w.timeouts.Silence, true)
+		keep(timerID{node: n.ID, admission: n.Admission, reason: Silent}, w.timeouts.Silence, true)
 		keepSteps(n, w.timeouts.MemberSteps)
 		keepDeposit(n, w.timeouts.MemberDeposit)
 	}
+
 	// An applicant need not send anything until a ceremony waits for it, so applicants have no silence timer.
 	for _, n := range state.applicants {
 		keepSteps(n, w.timeouts.ApplicantSteps)
@@ -162,15 +172,21 @@ func (w *watchdog) resetSilence(now protocols.Time, id module.MemberID) {
 		t.reset(now)
 	}
 	if i := slices.IndexFunc(w.saved, isSilence); i >= 0 {
-		w.saved, w.mustSync = slices.Delete(w.saved, i, i+1), true
+		w.saved = slices.Delete(w.saved, i, i+1)
+		w.mustSync = true
 	}
 }
 
 // overdue returns the IDs of the timers that have expired. It returns nothing until the log has applied a command of
 // this process, so that the other nodes have had time to reach this member since its start.
-func (w *watchdog) overdue() (expired []timerID) {
+func (w *watchdog) overdue() []timerID {
+	if w.lastCommand == protocols.Never {
+		return nil
+	}
+
+	var expired []timerID
 	for _, t := range w.timers {
-		if w.lastCommand != protocols.Never && t.isExpired(t.timeout) && !t.isExcused {
+		if t.isExpired(t.timeout) && !t.isExcused {
 			expired = append(expired, t.timerID)
 		}
 	}
@@ -200,10 +216,12 @@ func (w *watchdog) checkpoint(now protocols.Time) []protocols.Record {
 	if !isDue && !w.mustSync {
 		return nil
 	}
+
 	if isDue {
 		w.saved = copyStarted(w.timers)
 		w.checkpointAt = now + twelfthOf(min(w.timeouts.Silence, w.timeouts.MemberSteps, w.timeouts.ApplicantSteps))
 	}
+
 	record := protocols.Record{Key: timersKey, Value: codec.Write(timersLayout(&w.saved)), Deferred: !w.mustSync}
 	w.mustSync = false
 	return []protocols.Record{record}
@@ -220,7 +238,8 @@ func (w *watchdog) restore(value []byte) error {
 }
 
 // copyStarted returns copies of the timers that show more than zero.
-func copyStarted(timers []*timer) (copies []*timer) {
+func copyStarted(timers []*timer) []*timer {
+	var copies []*timer
 	for _, t := range timers {
 		if t.elapsed() > 0 {
 			copies = append(copies, new(*t))

@@ -30,6 +30,8 @@ const (
 	// scryptN makes one guess of a password cost 64 MiB of memory and about 0.2 s, so trying half of all passwords
 	// takes 3,500 processor years. The salt makes that work useless for any other meeting.
 	scryptN = 1 << 16
+	scryptR = 8 // the block size
+	scryptP = 1 // the parallelism
 )
 
 // ErrCode is wrapped by the errors of [ParseCode].
@@ -55,15 +57,17 @@ func (c Code) bytes() []byte {
 
 // String returns the text of the code, which contains the secret part.
 func (c Code) String() string {
-	groups := slices.Collect(slices.Chunk([]byte(codeEncoding.EncodeToString(c.bytes())), codeGroupSize))
+	text := codeEncoding.EncodeToString(c.bytes())
+	groups := slices.Collect(slices.Chunk([]byte(text), codeGroupSize))
 	return string(bytes.Join(groups, []byte("-")))
 }
 
 // ParseCode reads a code as people write it: in either case, with any dashes and spaces, with O for 0, and with I or L
 // for 1. An error wraps [ErrCode]. It does not repeat the text, because most of the secret part may be right.
 func ParseCode(text string) (Code, error) {
+	lookalikes := strings.NewReplacer("O", "0", "I", "1", "L", "1")
 	var chars []rune
-	for _, r := range strings.NewReplacer("O", "0", "I", "1", "L", "1").Replace(strings.ToUpper(text)) {
+	for _, r := range lookalikes.Replace(strings.ToUpper(text)) {
 		switch {
 		case unicode.IsSpace(r) || unicode.Is(unicode.Dash, r): // chat programs replace hyphens by other dashes
 		case !strings.ContainsRune(codeAlphabet, r):
@@ -73,11 +77,13 @@ func ParseCode(text string) (Code, error) {
 			chars = append(chars, r)
 		}
 	}
+
 	raw, err := codeEncoding.DecodeString(string(chars))
 	if err != nil || len(chars) != codeLength {
 		return Code{}, fmt.Errorf("%w: it has %d letters and digits, and a code has %d, in groups of %d",
 			ErrCode, len(chars), codeLength, codeGroupSize)
 	}
+
 	var c Code
 	copy(c.Host[:], raw)
 	copy(c.Password[:], raw[len(c.Host):])
@@ -92,7 +98,8 @@ type Secret struct{ key [32]byte }
 
 // Secret derives the key with scrypt, which takes about 0.2 s.
 func (c Code) Secret() Secret {
-	key, err := scrypt.Key(c.Password[:], append([]byte(tagSalt), c.Host[:]...), scryptN, 8, 1, 32)
+	salt := append([]byte(tagSalt), c.Host[:]...)
+	key, err := scrypt.Key(c.Password[:], salt, scryptN, scryptR, scryptP, 32)
 	if err != nil {
 		panic("founding: " + err.Error()) // unreachable: the parameters are valid constants
 	}
@@ -126,5 +133,12 @@ func (s Secret) seal(r route, layout func(*codec.Codec)) []byte {
 // open decodes a message, and reports whether it is authentic and well formed.
 func (s Secret) open(r route, sealed []byte, layout func(*codec.Codec)) bool {
 	size := len(sealed) - sha256.Size
-	return size >= 0 && hmac.Equal(sealed[size:], s.mac(r, sealed[:size])) && codec.Read(sealed[:size], layout)
+	if size < 0 {
+		return false
+	}
+	body, mac := sealed[:size], sealed[size:]
+	if !hmac.Equal(mac, s.mac(r, body)) {
+		return false
+	}
+	return codec.Read(body, layout)
 }

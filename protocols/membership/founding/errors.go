@@ -51,9 +51,12 @@ func (r *refusal) layout(c *codec.Codec) {
 			number = i
 		}
 	}
+
 	codec.Int(c, 1, &number)
 	codec.Bytes(c, 1, &r.who)
-	c.Check(number < len(wireReasons) && (r.who == "" || (number > 0 && membership.CheckName(r.who) == nil)))
+
+	isNameValid := r.who == "" || (number > 0 && membership.CheckName(r.who) == nil)
+	c.Check(number < len(wireReasons) && isNameValid)
 	if c.Reading() && number < len(wireReasons) {
 		r.reason = wireReasons[number]
 	}

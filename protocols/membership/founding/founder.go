@@ -50,7 +50,8 @@ func NewFounder(self, host protocols.NodeID, secret Secret, random func() [32]by
 func (f *Founder) Question() []byte {
 	q := question{step: f.step}
 	if f.roster != nil {
-		q.roster, q.nonce = f.roster.hash(), f.nonce
+		q.roster = f.roster.hash()
+		q.nonce = f.nonce
 	}
 	if f.step == Entered {
 		q.entry = f.entry()
@@ -72,6 +73,7 @@ func (f *Founder) Handle(raw []byte) error {
 	if f.step != Looking && !samePlan(a.plan, f.plan) {
 		return deceived("the plan has changed")
 	}
+
 	f.plan = a.plan
 	f.stage = a.stage
 	f.ahead = a.ahead
@@ -82,6 +84,7 @@ func (f *Founder) Handle(raw []byte) error {
 			return f.acceptRoster(a.roster)
 		}
 	case Revealed, Agreed:
+		// The meeting has discarded this founder's roster if it is collecting cards again, or sends another roster.
 		if a.stage < Entered || a.roster != nil {
 			return f.startOver()
 		}
@@ -106,6 +109,7 @@ func (f *Founder) acceptRoster(r roster) error {
 	if len(r) != f.plan.Founders || !slices.ContainsFunc(r, isOwn) {
 		return deceived("the list of founders has the wrong length, or lacks this founder's card and commitment")
 	}
+
 	cards := make([]*membership.Card, len(r))
 	for i, e := range r {
 		var err error
@@ -120,6 +124,7 @@ func (f *Founder) acceptRoster(r roster) error {
 	if !slices.Equal(charter.Founders, cards) {
 		return deceived("the founders are in the wrong order")
 	}
+
 	f.step = Revealed
 	f.roster = r
 	f.charter = charter
@@ -131,7 +136,9 @@ func (f *Founder) computeCheck(nonces [][32]byte) error {
 	if len(nonces) != len(f.roster) {
 		return deceived("nonces are missing")
 	}
-	id, rosterHash := f.charter.ID(), f.roster.hash()
+
+	id := f.charter.ID()
+	rosterHash := f.roster.hash()
 	transcript := slices.Concat(id[:], rosterHash[:])
 	for i, card := range f.charter.Founders {
 		if commit(card.NodeID(), nonces[i]) != f.roster[i].commitment {
@@ -139,6 +146,7 @@ func (f *Founder) computeCheck(nonces [][32]byte) error {
 		}
 		transcript = append(transcript, nonces[i][:]...)
 	}
+
 	hash := memberkey.Hash(tagCheck, transcript)
 	digits := binary.BigEndian.Uint64(hash[:]) % 1e8
 	f.check = fmt.Sprintf("%04d %04d", digits/1e4, digits%1e4)
@@ -157,9 +165,16 @@ func (f *Founder) startOver() error {
 
 // Enter offers this founder's card, with a commitment to a fresh nonce.
 func (f *Founder) Enter(card *membership.Card) {
-	f.step, f.card = Entered, card
+	f.step = Entered
+	f.card = card
 	f.rounds++
-	f.nonce, f.roster, f.charter, f.check = f.random(), nil, nil, ""
+
+	// Each round needs a new nonce. An attacker that knew the nonce in advance could search for a roster that gives
+	// the check that it wants.
+	f.nonce = f.random()
+	f.roster = nil
+	f.charter = nil
+	f.check = ""
 }
 
 // Agree records that the operator has confirmed the check. It does nothing while there is no check. The caller must

@@ -65,7 +65,8 @@ func (m *Meeting) Answer(now protocols.Time, from protocols.NodeID, raw []byte) 
 
 	a := answer{plan: m.plan, refusal: m.end}
 	if m.end.reason == nil {
-		a.refusal = cmp.Or(m.handle(now, from, q), m.end)
+		a.refusal = m.handle(now, from, q)
+		a.refusal = cmp.Or(a.refusal, m.end) // The question itself may have ended the meeting.
 	}
 	a.stage = m.stage()
 	for i, s := range m.seats {
@@ -73,8 +74,9 @@ func (m *Meeting) Answer(now protocols.Time, from protocols.NodeID, raw []byte) 
 			a.ahead |= 1 << i
 		}
 	}
+
 	switch {
-	case m.roster == nil || m.seatOf(from) == nil:
+	case m.roster == nil || m.seatOf(from) == nil: // Only the founders on a complete roster get it, or the nonces.
 	case q.roster != m.roster.hash():
 		a.roster = m.roster
 	case a.stage >= Revealed:
@@ -122,14 +124,15 @@ func (m *Meeting) handle(now protocols.Time, from protocols.NodeID, q question) 
 		if commit(from, q.nonce) != s.commitment {
 			return refusal{reason: ErrRefused}
 		}
-		s.nonce, s.step = q.nonce, max(s.step, q.step)
+		s.nonce = q.nonce
+		s.step = max(s.step, q.step)
 	case Declined:
 		if holdsRoster && !m.isSettled() {
 			m.end = refusal{ErrDeclined, s.card.Name}
 		}
 	case Left:
 		switch {
-		case m.isSettled():
+		case m.isSettled(): // It is too late to leave.
 		case from == m.starter:
 			m.end = refusal{reason: ErrStopped}
 		case s != nil:
@@ -145,21 +148,26 @@ func (m *Meeting) enter(now protocols.Time, from protocols.NodeID, e entry) refu
 	if err != nil || card.NodeID() != from {
 		return refusal{reason: ErrRefused}
 	}
-	switch s := m.seatOf(from); {
-	case s == nil && len(m.seats) == m.plan.Founders:
+
+	s := m.seatOf(from)
+	if s == nil && len(m.seats) == m.plan.Founders {
 		return refusal{reason: ErrFull}
-	case s == nil:
-	case s.commitment == e.commitment: // a repeated question
-		return refusal{}
-	case m.isSettled():
-		return refusal{reason: ErrFounded}
-	default: // the founder's process has restarted
-		m.vacate(s)
 	}
-	switch err := card.CheckDistinct(m.cards()); {
-	case errors.Is(err, membership.ErrNameTaken):
+	if s != nil {
+		if s.commitment == e.commitment {
+			return refusal{} // The founder has only repeated its question.
+		}
+		if m.isSettled() {
+			return refusal{reason: ErrFounded}
+		}
+		m.vacate(s) // A new commitment means that the founder's process has restarted.
+	}
+
+	err = card.CheckDistinct(m.cards())
+	if errors.Is(err, membership.ErrNameTaken) {
 		return refusal{ErrTaken, card.Name}
-	case err != nil:
+	}
+	if err != nil {
 		return refusal{reason: ErrRefused}
 	}
 
@@ -178,7 +186,9 @@ func (m *Meeting) vacate(gone *seat) {
 		m.seats = slices.DeleteFunc(m.seats, func(s *seat) bool { return s == gone })
 		return
 	}
-	m.seats, m.roster = nil, nil
+
+	m.seats = nil
+	m.roster = nil
 	m.rounds++
 	if m.rounds == maxRounds {
 		m.end = refusal{ErrUnsteady, gone.card.Name}

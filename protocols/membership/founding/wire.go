@@ -9,7 +9,7 @@ import (
 
 const (
 	// MaxFounders is the largest number of founders in a meeting, for which an answer still fits into 60 KiB. A larger
-	// federation is founded with a charter file.
+	// federation is created with a charter file.
 	MaxFounders = 32
 
 	// maxRounds limits how often the founders start over, because each round is another chance for an attacker.
