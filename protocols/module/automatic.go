@@ -1,7 +1,7 @@
 package module
 
-// An Automatic is a Module whose proposals are no business of operators (R13). Its reactor, a [Proposer], opens them,
-// and only [Reactor.Review] approves them. They appear in no list and cause no event.
+// An Automatic is a Module whose proposals operators can neither open nor vote on (R13). Its reactor, a [Proposer],
+// opens them, and only [Reactor.Review] approves them. They appear in no list and cause no event.
 type Automatic interface {
 	// Automatic only marks the module. It is never called.
 	Automatic()

@@ -9,12 +9,15 @@
 //
 // A module needs only the methods of Module and Reactor. All other interfaces are optional:
 //
-//   - A module may be a [HandoverObserver], a [Host], a [BlobOwner], a [BlobCache] or [Versioned]. Package membership is
-//     the [Governor].
-//   - A reactor may be a [Timer], a [Service], a [Signer], a [Describer] or a [Waiter].
+//   - A module may be a [HandoverObserver], a [Host], a [Dismisser], a [BlobOwner], a [BlobCache], [Automatic] or
+//     [Versioned]. Package membership is the [Governor].
+//   - A reactor may be a [Timer], a [Service], a [Signer], a [Proposer], a [Retractor], a [Describer] or a [Waiter].
 //
 // The driver is the code that calls these methods, in practice internal/member/core. It calls all of them from one
-// goroutine, and they must not block. Labels such as R4 refer to the numbered rules in docs/spec.
+// goroutine, and they must not block.
+//
+// Labels such as R4 refer to the numbered rules in docs/spec: R and U in replica.md, M in membership.md, and E in
+// timing.md.
 //
 // This package is a building block of package frostfed, and its API may change.
 package module

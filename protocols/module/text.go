@@ -15,6 +15,8 @@ func IsPlainText(text string) bool {
 	return utf8.ValidString(text) && !strings.ContainsFunc(text, func(r rune) bool { return unicode.Is(controls, r) })
 }
 
+// controls holds the C0 and C1 control codes, the line and paragraph separators, and the bidirectional embeddings,
+// overrides and isolates.
 var controls = &unicode.RangeTable{R16: []unicode.Range16{
 	{Lo: 0, Hi: 0x1f, Stride: 1},
 	{Lo: 0x7f, Hi: 0x9f, Stride: 1},

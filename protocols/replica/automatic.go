@@ -35,39 +35,54 @@ type opener struct {
 
 // update queues the withdrawals and openings that are due. It returns when it must be called again.
 func (o *opener) update(now protocols.Time, s *state, self module.MemberID, d desire, acts *operator) protocols.Time {
-	deadline := protocols.Never
 	if len(acts.queue) > 0 && acts.queue[0].ticket <= o.last {
-		return deadline
+		return protocols.Never
 	}
-	queue := func(ops ...Op) {
-		if ticket, err := acts.add(ops); err == nil { // a full queue causes an entry, and so another update
-			o.last = ticket
-		}
-	}
+
 	previous := o.reopenAt
 	o.reopenAt = make(map[module.Hash]protocols.Time)
 	isMissing := make(map[string]bool)
 	for _, p := range d.proposals {
-		o.reopenAt[p.Key], isMissing[string(p.Key[:])] = previous[p.Key], true
+		o.reopenAt[p.Key] = previous[p.Key]
+		isMissing[string(p.Key[:])] = true
 	}
+
+	// Withdraw the open proposals that no reactor lists.
 	for _, p := range s.proposals.byAuthor[self] {
 		if s.isAutomatic(p.module) && !isMissing[p.key] {
-			queue(proposalOp(OpWithdraw, p.id))
+			o.queue(acts, proposalOp(OpWithdraw, p.id))
 		}
 		delete(isMissing, p.key)
 	}
+
+	// Open the listed proposals that are not open yet.
+	deadline := protocols.Never
 	for _, p := range d.proposals {
-		key, motion := string(p.Key[:]), module.Motion{Kind: module.Proposal, Body: p.Body, Author: self}
-		switch {
-		case !isMissing[key]:
-		case now < o.reopenAt[p.Key]:
+		key := string(p.Key[:])
+		if !isMissing[key] {
+			continue
+		}
+		if now < o.reopenAt[p.Key] {
 			deadline = min(deadline, o.reopenAt[p.Key])
-		case s.proposals.fits(self, len(p.Body)) && s.check(p.module, motion) == nil:
+			continue
+		}
+
+		motion := module.Motion{Kind: module.Proposal, Body: p.Body, Author: self}
+		if s.proposals.fits(self, len(p.Body)) && s.check(p.module, motion) == nil {
 			o.reopenAt[p.Key] = now + reopenDelay
-			queue(openOps(p.module, p.Body, OpenOptions{Key: key, deadline: p.Deadline})...)
+			o.queue(acts, openOps(p.module, p.Body, OpenOptions{Key: key, deadline: p.Deadline})...)
 		}
 	}
 	return deadline
+}
+
+// queue adds an act to the operator's queue. It drops the act if the queue is full: the queued acts will cause an
+// entry, after which update runs again.
+func (o *opener) queue(acts *operator, ops ...Op) {
+	ticket, err := acts.add(ops)
+	if err == nil {
+		o.last = ticket
+	}
 }
 
 // A desiredProposal is a proposal that the reactor of a module lists.

@@ -72,7 +72,7 @@ func (b *blobStore) load(record protocols.Record) bool {
 	if len(record.Value) == 0 {
 		return false
 	}
-	hash := b.content.add(record.Value[1:])
+	hash := b.content.add(record.Value[1:]) // The first byte is padding; see put.
 	b.pin(b.listed, hash)
 	return record.Key == blobKey(hash)
 }

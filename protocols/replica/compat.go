@@ -62,11 +62,12 @@ func CompareVersions(inForce []ModuleVersion, modules []module.Module) ([]Versio
 	if err != nil {
 		return nil, err
 	}
+
 	ranges := map[string]versionRange{Name: rangeOf(table)}
 	for _, m := range modules {
 		ranges[m.Name()] = rangeOf(m)
 	}
 	return xslices.Map(table.inForce, func(v ModuleVersion) VersionStatus {
-		return VersionStatus{v, ranges[v.Name].oldest, ranges[v.Name].newest}
+		return VersionStatus{ModuleVersion: v, Oldest: ranges[v.Name].oldest, Newest: ranges[v.Name].newest}
 	}), nil
 }

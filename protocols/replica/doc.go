@@ -1,9 +1,9 @@
 // Package replica runs modules on a Byzantine fault tolerant log.
 //
-// Members sign commands, and package consensus orders them into entries. A command lists its author's present observations,
-// and operations: statements, new proposals, votes on proposals, and withdrawals. A proposal is written into the log,
-// gets a number there and ends once. An observation is named by its hash; its content is a blob, which each voter
-// has computed.
+// Members sign commands, and package consensus orders them into entries. A command lists its author's present
+// observations, and operations: statements, new proposals, votes on proposals, and withdrawals. A proposal is written
+// into the log, gets a number there and ends once. An observation is named by its hash; its content is a blob, which
+// each voter has computed.
 //
 // The package has two layers. The state is what all members have in common: a deterministic function of the entries.
 // A [Replica] is one node's side. It asks the reactors what they want, sends the difference between that and the state
@@ -21,6 +21,7 @@
 //
 //   - A proof is an entry together with its certificate; see [consensus.VerifyProof].
 //   - An act is one call of the operator, such as [Replica.Vote]. It becomes one or more operations of a command.
+//   - A guest is a node outside the committee, such as an applicant. Members relay its statements into the log.
 //   - A seat is a member's part in the agreement of the current committee.
 //   - The history is the recent part of the log that a node keeps. A checkpoint is a snapshot in the history.
 //   - A succession is a closing entry with the members that it names. The lineage is the list of all successions.
@@ -42,7 +43,9 @@
 // snapshot.go. A node's side begins in replica.go. It writes to the log in operator.go, reactors.go, review.go,
 // relay.go and reconcile.go; takes part in the agreement in seat.go, mempool.go and holding.go; applies and stores the
 // log in apply.go, history.go, lineage.go and blobs.go; and exchanges it with peers in serve.go, follow.go, download.go
-// and successions.go.
+// and successions.go. The rules for nodes that join, were restored or have left are in trust.go, newcomer.go and
+// former.go.
 //
-// Labels such as R4 refer to the numbered rules in docs/spec/replica.md.
+// Labels such as R4 refer to the numbered rules in docs/spec: R and U in replica.md, A in agreement.md, M in
+// membership.md, and E in timing.md.
 package replica

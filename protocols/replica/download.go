@@ -36,7 +36,7 @@ type downloader struct {
 	// These fields serve a newcomer; see newcomer.go.
 	isNewcomer func() bool                  // Replica.isNewcomer
 	recent     module.Committee             // Config.Recent
-	claimed    map[module.MemberID]*lineage // what each peer's offers have made of lineage; none of it is stored
+	claimed    map[module.MemberID]*lineage // the lineage as each peer's offers extend it; never stored
 
 	// outdated is set while the next entry needs a version that is older than any that this release runs (U3). No
 	// entry is then applied until a snapshot replaces the state.
@@ -63,7 +63,7 @@ type download struct {
 
 	asked    module.Hash    // the first blob of the last request
 	askAt    protocols.Time // when to send the next request
-	giveUpAt protocols.Time
+	giveUpAt protocols.Time // when to drop the download; each new blob postpones it
 }
 
 // add takes the missing blobs that are in source, level by level, and reports whether there were any.
@@ -79,7 +79,10 @@ func (d *download) add(source blobSet) bool {
 		if len(d.missing) > 0 {
 			break
 		}
-		_, d.missing, _ = readSnapshot(d.root, d.blobs) // state.restore meets the same error, and reports it.
+
+		// This level is complete, so it names the blobs of the next one. An error leaves nothing missing, which ends
+		// the download; state.restore then meets the same error and reports it.
+		_, d.missing, _ = readSnapshot(d.root, d.blobs)
 	}
 	return len(d.blobs) > before
 }
@@ -98,18 +101,22 @@ func (d *downloader) sources(slot uint64) []module.MemberID {
 // that. Unless f+1 members have pruned the slot, a download therefore waits for snapshotPatience, and is cancelled if
 // the entry arrives meanwhile. The wait begins with the offer, which is the first proof that the slot has been decided.
 func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) protocols.Time {
-	sources, committee := d.sources(slot), d.lineage.newest()
+	sources := d.sources(slot)
+	committee := d.lineage.newest()
 	isPruned := xslices.Count(sources, committee.Has) > committee.MaxFaulty()
 	if d.isNewcomer() {
-		committee, isPruned = d.recent, true
+		// A newcomer takes no entries of past committees, so it has no reason to wait for them (R11).
+		committee = d.recent
+		isPruned = true
 	}
+
 	maps.DeleteFunc(d.downloads, func(id module.MemberID, dl *download) bool {
 		isUseless := dl.slot <= slot || (!isPruned && dl.stuckSlot != slot)
 		return isUseless || now >= dl.giveUpAt || !slices.Contains(sources, id)
 	})
 
-	// A peer occupies one of the request places while its download lasts, and for one time-out afterwards. This keeps a
-	// node from repeatedly fetching a snapshot that it cannot use.
+	// The request for an offer counts as outstanding while the peer's download lasts, and for one time-out afterwards.
+	// This keeps a node from repeatedly fetching a snapshot that it cannot use.
 	for id := range d.downloads {
 		d.offerFetch.expires[id] = now + d.timeout()
 	}
@@ -120,6 +127,7 @@ func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) prot
 	for _, id := range ask {
 		message{kind: msgSnapshotRequest, number: uint64(d.lineageOf(id).newest().Number)}.send(out, id)
 	}
+
 	for _, id := range slices.Sorted(maps.Keys(d.downloads)) {
 		dl := d.downloads[id]
 		if isPruned {
@@ -131,7 +139,8 @@ func (d *downloader) request(now protocols.Time, slot uint64, out *Effects) prot
 		}
 		if now >= dl.askAt {
 			blobRequest(dl.missing).send(out, id)
-			dl.asked, dl.askAt = dl.missing[0], now+d.timeout()
+			dl.asked = dl.missing[0]
+			dl.askAt = now + d.timeout()
 		}
 		deadline = min(deadline, dl.askAt)
 	}
@@ -145,43 +154,73 @@ func (d *downloader) handleOffer(now protocols.Time, from module.MemberID, m mes
 	if !codec.Read(m.body, o.layout) {
 		return false
 	}
+
 	l := d.lineageOf(from)
 	known := uint64(len(l.successions))
 	if !d.offerFetch.owes(from) || d.downloads[from] != nil || m.number > known {
 		return true
 	}
+
 	p := d.peers[from]
-	p.hasNoOffer = p.first > 0 && p.first == p.length && len(o.successions) == 0
-	for _, s := range o.successions[min(known-m.number, uint64(len(o.successions))):] {
-		if !l.continues(s) {
-			d.blame(from, "closing entry", out)
-			return true
-		}
-		switch {
-		case !d.isNewcomer():
-			l.add(s, out)
-		case l.newest().Number+1 == d.recent.Number && l.successor(s).ID != d.recent.ID:
-			return true // The invitation may be the false one, so the peer is not blamed.
-		default:
-			l.append(s)
-		}
+	hasPrunedAll := p.first > 0 && p.first == p.length
+	p.hasNoOffer = hasPrunedAll && len(o.successions) == 0
+
+	// The lineage may have grown since the request, so the first successions may be known already.
+	overlap := min(known-m.number, uint64(len(o.successions)))
+	if !d.extendLineage(l, from, o.successions[overlap:], out) {
+		return true
 	}
+
 	if len(o.proof) == 0 && m.number < uint64(len(l.successions)) {
 		d.offerFetch.done(from) // Not all successions fitted, so ask for the next ones at once.
 	}
-	if len(o.proof) == 0 || o.slot <= slot || (d.isNewcomer() && l.at(o.slot).Number < d.recent.Number) {
+	if len(o.proof) == 0 || o.slot <= slot {
 		return true
+	}
+	if d.isNewcomer() && l.at(o.slot).Number < d.recent.Number {
+		return true // The members of a past committee could have forged this snapshot (R11).
 	}
 	entry := l.certified(o.slot, o.proof)
 	if entry == nil {
 		d.blame(from, "snapshot", out)
 		return true
 	}
-	dl := &download{from: from, slot: o.slot, proof: o.proof, root: entry.PrevState, lineage: l, stuckSlot: slot}
-	dl.startAt, dl.giveUpAt = now+snapshotPatience*d.timeout(), now+downloadPatience*d.timeout()
-	dl.blobs, dl.missing = make(blobSet), []module.Hash{dl.root}
+
+	dl := &download{
+		from:      from,
+		slot:      o.slot,
+		proof:     o.proof,
+		root:      entry.PrevState,
+		lineage:   l,
+		blobs:     make(blobSet),
+		missing:   []module.Hash{entry.PrevState},
+		stuckSlot: slot,
+		startAt:   now + snapshotPatience*d.timeout(),
+		giveUpAt:  now + downloadPatience*d.timeout(),
+	}
 	dl.add(d.history.blobs.content)
 	d.downloads[from] = dl
+	return true
+}
+
+// extendLineage verifies a peer's successions and adds them to l. It returns false at the first one that does not fit.
+func (d *downloader) extendLineage(l *lineage, from module.MemberID, successions []succession, out *Effects) bool {
+	for _, s := range successions {
+		if !l.continues(s) {
+			d.blame(from, "closing entry", out)
+			return false
+		}
+		if !d.isNewcomer() {
+			l.add(s, out)
+			continue
+		}
+
+		contradictsInvitation := l.newest().Number+1 == d.recent.Number && l.successor(s).ID != d.recent.ID
+		if contradictsInvitation {
+			return false // It may be the invitation that is false, so the peer is not blamed.
+		}
+		l.append(s) // A newcomer stores it only once the peer's snapshot has confirmed it; see adopt.
+	}
 	return true
 }
 

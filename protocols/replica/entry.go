@@ -179,7 +179,11 @@ func (o *opening) layout(c *codec.Codec) {
 	codec.Int(c, 1, &o.Support)
 	codec.Int(c, 1, &o.parts)
 	c.Rest(&o.tail)
-	c.Check(len(o.Key) <= MaxKeySize && o.deadline >= 0 && o.Support <= BackAndVote && len(o.tail) <= chunkSize)
+
+	c.Check(len(o.Key) <= MaxKeySize)
+	c.Check(o.deadline >= 0)
+	c.Check(o.Support <= BackAndVote)
+	c.Check(len(o.tail) <= chunkSize)
 }
 
 // A part is the body of OpPart.

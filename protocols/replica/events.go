@@ -8,7 +8,8 @@ import (
 // Effects is what the driver must do after a call. It has two classes of events.
 //
 // The events of an entry are the same at every member: those of the modules, [Skipped], [Opened], [Ended], [Observed],
-// [HandedOver] and [Upgraded]. They are adjacent, and [Applied] follows them. A restart repeats those of recent entries.
+// [HandedOver] and [Upgraded]. They are adjacent, and [Applied] follows them. A restart repeats those of recent
+// entries.
 //
 // Local events are never repeated: [Confirmed], [Objected], [Failed], [Gap], [Released], [Diverged], [Halted],
 // [consensus.Older] and [consensus.Forked].

@@ -60,8 +60,12 @@ func newHistory() *history { return &history{recent: make(pinSet), blobs: newBlo
 
 // decodeProof returns the entry in a proof without checking its certificate, or nil if it does not decode.
 func decodeProof(proof []byte) *Entry {
+	data, ok := consensus.ProofEntry(proof)
+	if !ok {
+		return nil
+	}
 	entry := new(Entry)
-	if data, ok := consensus.ProofEntry(proof); !ok || !codec.Read(data, entry.layout) {
+	if !codec.Read(data, entry.layout) {
 		return nil
 	}
 	return entry
@@ -83,6 +87,7 @@ func (h *history) loadCheckpoint(slot uint64, value []byte) bool {
 	if !codec.Read(value, cp.layout) || slot < h.first || slot >= h.length() {
 		return false
 	}
+
 	for hash := range cp.blobs {
 		if !h.blobs.content.has(hash) {
 			return false
@@ -128,12 +133,15 @@ func (h *history) addCheckpoint(slot uint64, date int64, snapshot blobSet, out *
 // bytes of entries follow it, or if it exceeds both the limit in entries and the limit in time.
 func (h *history) prune(date int64, cfg Config, out *Effects) {
 	probe := statementOp(cfg.ProbeModule, cfg.Probe)
-	size, weight, slot := 0, uint64(0), h.length()
+	slot := h.length()
+	var size int      // of the entries from slot on, in bytes
+	var weight uint64 // of the same entries, in probes
 	for _, cp := range slices.Backward(h.checkpoints) {
 		for ; slot > cp.slot; slot-- {
 			size += len(h.proof(slot - 1))
 			weight += weightOf(h.proof(slot-1), probe)
 		}
+
 		isOld := weight/probesPerEntry >= cfg.KeepEntries && protocols.Time(date-cp.date) >= cfg.KeepTime
 		if size >= maxKeptSize || isOld {
 			h.deleteBefore(cp.slot, out)
@@ -158,6 +166,7 @@ func (h *history) deleteBefore(slot uint64, out *Effects) {
 		h.blobs.unpin(h.checkpoints[0].blobs, nil, out)
 		h.checkpoints = slices.Delete(h.checkpoints, 0, 1)
 	}
+
 	count := min(slot, h.length()) - h.first
 	for i := range count {
 		saveLater(out, numberedKey(recordEntry, h.first+i), nil)

@@ -73,18 +73,21 @@ func (p mempool) countHolders(author int) {
 func (r *Replica) holdCommands(now protocols.Time, out *Effects) protocols.Time {
 	deadline := protocols.Never
 	for author := range r.mempool {
-		switch q := &r.mempool[author]; {
-		case !q.hasNext() || q.cmd == q.held.cmd || !q.cmd.isLarge():
-		case now < q.held.until:
-			deadline = min(deadline, q.held.until)
-		default:
-			data := codec.Write(q.cmd.layout)
-			current := encodedCommand{seq: q.cmd.Seq, hash: consensus.HashPart(data), data: data}
-			q.held = holding{cmd: q.cmd, until: now + holdFor, current: current, previous: q.held.current}
-			q.notices[r.seat.self] = current.hash
-			r.mempool.countHolders(author)
-			r.sendNotice(author, out, r.peers.reachable(r.seat.committee.Has)...)
+		q := &r.mempool[author]
+		if !q.hasNext() || q.cmd == q.held.cmd || !q.cmd.isLarge() {
+			continue
 		}
+		if now < q.held.until {
+			deadline = min(deadline, q.held.until)
+			continue
+		}
+
+		data := codec.Write(q.cmd.layout)
+		current := encodedCommand{seq: q.cmd.Seq, hash: consensus.HashPart(data), data: data}
+		q.held = holding{cmd: q.cmd, until: now + holdFor, current: current, previous: q.held.current}
+		q.notices[r.seat.self] = current.hash
+		r.mempool.countHolders(author)
+		r.sendNotice(author, out, r.peers.reachable(r.seat.committee.Has)...)
 	}
 	return deadline
 }
@@ -103,6 +106,8 @@ func (r *Replica) handleNotice(from module.MemberID, body []byte, out *Effects) 
 		out.Blame(from, FaultBadMessage, "malformed notice")
 		return
 	}
-	r.mempool[notice.author].notices[slices.Index(r.seat.committee.Members, from)] = notice.hash
+
+	sender := slices.Index(r.seat.committee.Members, from)
+	r.mempool[notice.author].notices[sender] = notice.hash
 	r.mempool.countHolders(notice.author)
 }

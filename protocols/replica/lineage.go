@@ -44,7 +44,8 @@ func (l *lineage) has(c module.Committee) bool {
 
 // at returns the committee that decides a slot, as far as is known.
 func (l *lineage) at(slot uint64) module.Committee {
-	return l.committees[sort.Search(len(l.successions), func(i int) bool { return l.successions[i].slot >= slot })]
+	number := sort.Search(len(l.successions), func(i int) bool { return l.successions[i].slot >= slot })
+	return l.committees[number]
 }
 
 // certified returns the entry in a proof if the committee of that slot has decided it, and otherwise nil.
@@ -58,13 +59,18 @@ func (l *lineage) certified(slot uint64, proof []byte) *Entry {
 
 // leadsTo reports whether a state has the committee that the lineage gives to its slot, and the same committees before.
 func (l *lineage) leadsTo(s *logState) bool {
-	named, want := s.committee, l.at(s.slot)
+	want := l.at(s.slot)
 	hash := extendLineageHash(module.Hash{}, l.committees[0], 0)
 	for i, closing := range l.successions[:want.Number] {
 		hash = extendLineageHash(hash, l.committees[i+1], closing.slot+1)
 	}
-	return s.lineageHash == hash && named.ID == want.ID && named.Number == want.Number &&
-		named.Federation == want.Federation && slices.Equal(named.Members, want.Members)
+	return s.lineageHash == hash && equalCommittees(s.committee, want)
+}
+
+// equalCommittees compares every field. Equal IDs are not enough, because a committee that was decoded from a snapshot
+// can claim any ID.
+func equalCommittees(a, b module.Committee) bool {
+	return a.ID == b.ID && a.Number == b.Number && a.Federation == b.Federation && slices.Equal(a.Members, b.Members)
 }
 
 // extendLineageHash adds a committee to the hash of its predecessors, which is zero for the founders. It leaves out the
@@ -93,6 +99,7 @@ func (l *lineage) add(s succession, out *Effects) {
 	l.append(s)
 }
 
+// append extends the lineage in memory only.
 func (l *lineage) append(s succession) {
 	l.committees = append(l.committees, l.successor(s))
 	l.successions = append(l.successions, s)
@@ -117,7 +124,7 @@ func (l *lineage) releaseLength(id module.MemberID) uint64 {
 	}
 	for number, closing := range slices.Backward(l.successions) {
 		if l.committees[number].Has(id) {
-			return closing.slot + 2
+			return closing.slot + 2 // Slots count from 0, and one entry follows the closing entry.
 		}
 	}
 	return wholeLog

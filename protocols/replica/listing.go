@@ -20,12 +20,16 @@ func (l *listing) update(hashes []module.Hash) (added, removed []module.Hash) {
 	if l.counts == nil {
 		l.counts = make(map[module.Hash]int)
 	}
-	// Each element of either list is matched or counted, so the order of the lists affects only the speed.
+
+	// Walk both lists and skip the elements that match. Every other element raises its count if it is in the new list,
+	// and lowers it if it is in the old one, so the order of the lists affects only the speed.
 	var unmatched []module.Hash
-	for old, rest := l.hashes, hashes; len(old)+len(rest) > 0; {
+	old, rest := l.hashes, hashes
+	for len(old) > 0 || len(rest) > 0 {
 		switch {
 		case len(old) > 0 && len(rest) > 0 && old[0] == rest[0]:
-			old, rest = old[1:], rest[1:]
+			old = old[1:]
+			rest = rest[1:]
 		case len(old) == 0 || (len(rest) > 0 && l.counts[rest[0]] == 0):
 			l.counts[rest[0]]++
 			if l.counts[rest[0]] == 1 {
@@ -33,17 +37,21 @@ func (l *listing) update(hashes []module.Hash) (added, removed []module.Hash) {
 			}
 			rest = rest[1:]
 		default:
-			unmatched, old = append(unmatched, old[0]), old[1:]
+			unmatched = append(unmatched, old[0])
+			old = old[1:]
 		}
 	}
+
 	for _, hash := range unmatched {
 		l.counts[hash]--
 		if l.counts[hash] == 0 {
 			delete(l.counts, hash)
 			i, _ := slices.BinarySearchFunc(l.sorted, hash, compareHashes)
-			l.sorted, removed = slices.Delete(l.sorted, i, i+1), append(removed, hash)
+			l.sorted = slices.Delete(l.sorted, i, i+1)
+			removed = append(removed, hash)
 		}
 	}
+
 	slices.SortFunc(added, compareHashes) // The first update then only appends.
 	for _, hash := range added {
 		i, _ := slices.BinarySearchFunc(l.sorted, hash, compareHashes)

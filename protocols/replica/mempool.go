@@ -37,14 +37,14 @@ type authorQueue struct {
 	cmd *Command
 
 	// since is when the author began to wait; it is meaningful only while cmd is set. Replacing cmd does not change it,
-	// so an author that revises its command keeps its place in line.
+	// so an author that revises its command keeps its place among the waiting authors.
 	since protocols.Time
 
 	// budget limits the rate at which this member proposes the author's commands. It is never negative.
 	budget protocols.Bucket
 
-	// recent holds the commands that the author itself has sent and that an outline may name, oldest first. Their
-	// sequence numbers are above applied.
+	// recent holds the commands that the author itself has sent, oldest first, because a leader's proposal may name
+	// any of them by its hash (A15). Their sequence numbers are above applied.
 	recent []encodedCommand
 
 	// held is zero until holdCommands sees a large command with the next sequence number.
@@ -67,6 +67,7 @@ func (q *authorQueue) remember(seq uint64, data []byte) {
 		return
 	}
 	q.recent = append(q.recent, encodedCommand{seq: seq, hash: consensus.HashPart(data), data: data})
+
 	size := 0
 	for i, c := range slices.Backward(q.recent) {
 		size += len(c.data)
@@ -84,8 +85,11 @@ func (q *authorQueue) hasNext() bool { return q.cmd != nil && q.cmd.Seq == q.app
 func newMempool(seqs []uint64) mempool {
 	pool := make(mempool, len(seqs))
 	for author, seq := range seqs {
-		pool[author] = authorQueue{applied: seq, budget: protocols.Bucket{Rate: authorRate, Burst: authorBurst}}
-		pool[author].notices = make(map[int][32]byte)
+		pool[author] = authorQueue{
+			applied: seq,
+			budget:  protocols.Bucket{Rate: authorRate, Burst: authorBurst},
+			notices: make(map[int][32]byte),
+		}
 	}
 	return pool
 }
@@ -93,7 +97,8 @@ func newMempool(seqs []uint64) mempool {
 // advance records that the author's commands up to seq have been applied.
 func (q *authorQueue) advance(seq uint64) {
 	if seq != q.applied {
-		q.applied, q.held = seq, holding{}
+		q.applied = seq
+		q.held = holding{}
 	}
 	q.recent = slices.DeleteFunc(q.recent, func(c encodedCommand) bool { return c.seq <= seq })
 	if q.cmd != nil && q.cmd.Seq <= seq {
@@ -106,8 +111,11 @@ func (q *authorQueue) advance(seq uint64) {
 // with the same number.
 func (p mempool) add(now protocols.Time, cmd *Command, fromAuthor bool) {
 	q := &p[cmd.Author]
+	if cmd.Seq <= q.applied {
+		return
+	}
+
 	switch {
-	case cmd.Seq <= q.applied:
 	case q.cmd == nil:
 		q.cmd = cmd
 		q.since = now
@@ -116,7 +124,7 @@ func (p mempool) add(now protocols.Time, cmd *Command, fromAuthor bool) {
 	}
 }
 
-// markApplied charges the author of an applied command and moves it to the end of the line.
+// markApplied charges the author of an applied command, and moves it behind all other authors that are waiting.
 func (p mempool) markApplied(now protocols.Time, cmd *Command) {
 	q := &p[cmd.Author]
 	// A member that catches up applies many entries at once. That must not take their authors' budgets below zero.
@@ -153,7 +161,8 @@ func (p mempool) readyAt(delay func(*Command) protocols.Time) protocols.Time {
 	earliest := protocols.Never
 	for author, q := range p {
 		if cmd := p.proposable(author); cmd != nil {
-			earliest = min(earliest, max(q.since+delay(cmd), q.budget.When(p.cost(cmd))))
+			ready := max(q.since+delay(cmd), q.budget.When(p.cost(cmd)))
+			earliest = min(earliest, ready)
 		}
 	}
 	return earliest

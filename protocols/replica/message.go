@@ -76,7 +76,7 @@ func (e *extent) layout(c *codec.Codec) {
 	codec.Number(c, &e.length)
 }
 
-// maxListed is the number of items in a hashList or a byteList.
+// maxListed is the largest number of items in a hashList or a byteList.
 const maxListed = 1024
 
 type hashList []module.Hash
@@ -140,7 +140,7 @@ type peer struct {
 // A peerTable holds the known nodes. The driver bounds their number by choosing whom it connects to.
 type peerTable map[module.MemberID]*peer
 
-// get returns what is known of a node.
+// get returns what is known of a node, and adds the node to the table if it is new.
 func (t peerTable) get(id module.MemberID) *peer {
 	if t[id] == nil {
 		t[id] = &peer{budget: protocols.Bucket{Rate: serveRate, Burst: serveBurst}}
@@ -156,7 +156,7 @@ func (t peerTable) reachable(matches func(module.MemberID) bool) []module.Member
 			ids = append(ids, id)
 		}
 	}
-	slices.Sort(ids) // last, because each Tick gets here, and usually no peer matches
+	slices.Sort(ids) // Filtering before sorting saves time: each Tick gets here, and usually no peer matches.
 	return ids
 }
 

@@ -25,8 +25,11 @@ func (d *downloader) lineageOf(id module.MemberID) *lineage {
 		return d.lineage
 	}
 	if d.claimed[id] == nil {
-		l := d.lineage
-		d.claimed[id] = &lineage{l.verify, slices.Clone(l.committees), slices.Clone(l.successions)}
+		d.claimed[id] = &lineage{
+			verify:      d.lineage.verify,
+			committees:  slices.Clone(d.lineage.committees),
+			successions: slices.Clone(d.lineage.successions),
+		}
 	}
 	return d.claimed[id]
 }

@@ -35,6 +35,7 @@ func (t tally) without(decisions []decision) tally {
 	for _, d := range decisions {
 		decided[d.observation] = true
 	}
+
 	after := make(tally, len(t))
 	for member, observations := range t {
 		after[member] = slices.DeleteFunc(slices.Clone(observations), func(h module.Hash) bool { return decided[h] })
@@ -65,6 +66,7 @@ func (t tally) decisions(committee module.Committee) []decision {
 			slices.Sort(positions[observation])
 		}
 	}
+
 	median := func(d decision) int { return positions[d.observation][len(d.voters)/2] }
 	slices.SortFunc(decisions, func(a, b decision) int {
 		return cmp.Or(cmp.Compare(median(a), median(b)), slices.Compare(a.observation[:], b.observation[:]))

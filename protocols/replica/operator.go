@@ -68,6 +68,7 @@ func (r *Replica) Open(now protocols.Time, name string, proposal []byte, options
 			return 0, ErrExpired
 		}
 	}
+
 	return r.act(now, openOps(name, proposal, options)...)
 }
 
@@ -87,6 +88,7 @@ func (r *Replica) HasQuota(size int) bool {
 	if parts := r.state.proposals.parts[r.cfg.Self]; parts != nil && len(r.operator.queue) > 0 {
 		size += len(parts.data) // With an empty queue they are left over, and the next proposal discards them.
 	}
+
 	for _, s := range r.operator.queue {
 		if s.op.Kind == OpOpen {
 			count++
@@ -109,7 +111,8 @@ func (r *Replica) Find(name string, proposal []byte) module.ProposalID {
 // Back gives an open proposal the operator's support. It returns the errors of a yes [Replica.Vote].
 func (r *Replica) Back(now protocols.Time, id module.ProposalID, support Support) (Ticket, error) {
 	if support == BackAndVote {
-		return r.answer(now, id, OpYes, OpBack) // in this order, because the vote may replace a no
+		// The vote comes first, because the log ignores the backing of a member whose vote is still no.
+		return r.answer(now, id, OpYes, OpBack)
 	}
 	return r.answer(now, id, OpBack)
 }
@@ -123,17 +126,22 @@ func (r *Replica) Vote(now protocols.Time, id module.ProposalID, yes bool) (Tick
 	return r.answer(now, id, OpNo)
 }
 
+// answer queues one act that has an operation of each kind for an open proposal.
 func (r *Replica) answer(now protocols.Time, id module.ProposalID, kinds ...OpKind) (Ticket, error) {
 	if err := r.checkMember(); err != nil {
 		return 0, err
 	}
-	switch p := r.state.proposals.find(id); {
-	case p == nil || r.state.isAutomatic(p.module):
+	p := r.state.proposals.find(id)
+	if p == nil || r.state.isAutomatic(p.module) {
 		return 0, ErrNotOpen
-	case kinds[0] != OpNo && r.reviewer.isLate(p):
+	}
+	approves := kinds[0] != OpNo
+	if approves && r.reviewer.isLate(p) {
 		return 0, ErrExpired
 	}
-	return r.act(now, xslices.Map(kinds, func(kind OpKind) Op { return proposalOp(kind, id) })...)
+
+	ops := xslices.Map(kinds, func(kind OpKind) Op { return proposalOp(kind, id) })
+	return r.act(now, ops...)
 }
 
 // Withdraw ends a proposal that this member has opened. It can still be approved until the log shows the withdrawal.
@@ -144,12 +152,14 @@ func (r *Replica) Withdraw(now protocols.Time, id module.ProposalID) (Ticket, er
 	if err := r.checkMember(); err != nil {
 		return 0, err
 	}
-	switch p := r.state.proposals.find(id); {
-	case p == nil || r.state.isAutomatic(p.module):
+	p := r.state.proposals.find(id)
+	if p == nil || r.state.isAutomatic(p.module) {
 		return 0, ErrNotOpen
-	case p.author != r.cfg.Self:
+	}
+	if p.author != r.cfg.Self {
 		return 0, ErrNotAuthor
 	}
+
 	return r.act(now, proposalOp(OpWithdraw, id))
 }
 
@@ -163,13 +173,15 @@ func (r *Replica) Submit(now protocols.Time, name string, statement []byte) (Tic
 	if _, err := r.state.module(name); err != nil {
 		return 0, err
 	}
+
 	op := statementOp(name, statement)
-	switch {
-	case !r.maySend(op):
+	if !r.maySend(op) {
 		return 0, ErrNotMember
-	case len(statement) > maxStatementSize(r.state.committee.Has(r.cfg.Self)):
+	}
+	if len(statement) > maxStatementSize(r.state.committee.Has(r.cfg.Self)) {
 		return 0, ErrTooLarge
 	}
+
 	return r.act(now, op)
 }
 
@@ -180,27 +192,38 @@ func maxStatementSize(isMember bool) int {
 	return MaxGuestStatementSize
 }
 
+// checkMember returns the reason why this replica has stopped, or ErrNotMember if it is not in the committee.
 func (r *Replica) checkMember() error {
-	if r.stopped == nil && !r.state.committee.Has(r.cfg.Self) {
+	if r.stopped != nil {
+		return r.stopped
+	}
+	if !r.state.committee.Has(r.cfg.Self) {
 		return ErrNotMember
 	}
-	return r.stopped
+	return nil
 }
 
 // maySend reports whether this node can bring an operation into the log, as a member or as a guest.
 func (r *Replica) maySend(op Op) bool {
-	return r.state.committee.Has(r.cfg.Self) || (op.Kind == OpStatement && r.state.hosts(r.cfg.Self, []byte(op.Body)))
+	if r.state.committee.Has(r.cfg.Self) {
+		return true
+	}
+	return op.Kind == OpStatement && r.state.hosts(r.cfg.Self, []byte(op.Body))
 }
 
+// act queues the operations of one call of the operator, for the next Tick to send.
 func (r *Replica) act(now protocols.Time, ops ...Op) (Ticket, error) {
 	if !r.isTrusted {
 		return 0, ErrBehind // The operator may have been shown a false proposal under a genuine number.
 	}
+
 	ticket, err := r.operator.add(ops)
-	if err == nil { // A driver that tries again after each Tick must not cause the next one.
-		r.Refresh(now)
+	if err != nil {
+		// No Tick is scheduled for a refused act, or a driver that tries again after each Tick would never be idle.
+		return 0, err
 	}
-	return ticket, err
+	r.Refresh(now)
+	return ticket, nil
 }
 
 // An operator queues the operator's calls whose operations are not in the log yet. It is never persisted (R6).
@@ -224,6 +247,7 @@ func (o *operator) add(ops []Op) (Ticket, error) {
 	if len(o.queue)+len(ops) > maxQueuedOps || o.size+sizeOf(ops) > maxQueuedBytes {
 		return 0, ErrBusy
 	}
+
 	o.lastTicket++
 	for i, op := range ops {
 		o.queue = append(o.queue, step{op: op, ticket: o.lastTicket, isLast: i == len(ops)-1})
@@ -240,16 +264,21 @@ func (o *operator) ops() []Op { return xslices.Map(o.queue, func(s step) Op { re
 func (o *operator) confirm(ops []Op, receipts []receipt, out *Effects) {
 	done := 0
 	var ended Ticket
-	for ; done < min(len(ops), len(o.queue)) && o.queue[done].op == ops[done]; done++ {
-		s, r := o.queue[done], receipts[done]
-		if s.ticket != ended && (s.isLast || r.err != nil) {
+	for done < min(len(ops), len(o.queue)) && o.queue[done].op == ops[done] {
+		s := o.queue[done]
+		result := receipts[done]
+		if s.ticket != ended && (s.isLast || result.err != nil) {
 			ended = s.ticket
-			out.Out = append(out.Out, Confirmed{Ticket: s.ticket, Proposal: r.proposal, Err: r.err})
+			out.Out = append(out.Out, Confirmed{Ticket: s.ticket, Proposal: result.proposal, Err: result.err})
 		}
+		done++
 	}
+
+	// If the last act has failed halfway, its remaining operations are dropped.
 	for done < len(o.queue) && o.queue[done].ticket == ended {
 		done++
 	}
+
 	o.queue = slices.Delete(o.queue, 0, done)
 	o.size = sizeOf(o.ops())
 }

@@ -54,8 +54,9 @@ func (rs *reactorSet) consult(now protocols.Time, problems *problemSet) desire {
 	var desired []Op
 	for _, v := range rs.state.versions.inForce {
 		var statements, observations [][]byte
-		problems.add(v.Name, "reactor", contain(func() error {
-			reactor, local := rs.byName[v.Name], rs.local(now, v.Name)
+		err := contain(func() error {
+			reactor := rs.byName[v.Name]
+			local := rs.local(now, v.Name)
 			if timer, ok := reactor.(module.Timer); ok {
 				d.deadline = min(d.deadline, timer.Tick(local))
 			}
@@ -66,26 +67,32 @@ func (rs *reactorSet) consult(now protocols.Time, problems *problemSet) desire {
 				}
 			}
 			return nil
-		}))
+		})
+		problems.add(v.Name, "reactor", err)
+
 		for _, statement := range statements {
 			if len(statement) > maxStatementSize(rs.state.committee.Has(rs.self)) {
 				problems.add(v.Name, "statement", ErrTooLarge)
 				continue
 			}
+
 			op := statementOp(v.Name, statement)
 			desired = append(desired, op)
-			r := rs.refused[op]
-			problems.add(v.Name, "statement", r.err)
-			if now < r.retryAt {
-				d.deadline = min(d.deadline, r.retryAt)
+			refused := rs.refused[op] // zero unless the log has refused this statement
+			problems.add(v.Name, "statement", refused.err)
+			if now < refused.retryAt {
+				d.deadline = min(d.deadline, refused.retryAt)
 			} else {
 				d.statements = append(d.statements, op)
 			}
 		}
+
 		for _, observation := range observations {
-			problems.add(v.Name, "observation", rs.addObservation(&d, v.Name, observation))
+			err := rs.addObservation(&d, v.Name, observation)
+			problems.add(v.Name, "observation", err)
 		}
 	}
+
 	maps.DeleteFunc(rs.refused, func(op Op, _ refusal) bool { return !slices.Contains(desired, op) })
 	return d
 }
@@ -96,15 +103,19 @@ func (rs *reactorSet) addObservation(d *desire, name string, observation []byte)
 	if len(observation) > module.MaxBlobSize {
 		return ErrTooLarge
 	}
-	switch err := rs.state.check(name, module.Motion{Kind: module.Observation, Body: observation}); {
-	case errors.Is(err, ErrPanic):
+	err := rs.state.check(name, module.Motion{Kind: module.Observation, Body: observation})
+	if errors.Is(err, ErrPanic) {
 		return err
-	case err != nil:
-	case len(d.observations) == MaxObservations:
-		return fmt.Errorf("it must wait, because a command lists at most %d observations", MaxObservations)
-	default:
-		d.observations = append(d.observations, d.blobs.add(encodePayload(name, observation)))
 	}
+	if err != nil {
+		return nil // A reactor may list an observation before it is valid, as versionReactor does.
+	}
+	if len(d.observations) == MaxObservations {
+		return fmt.Errorf("it must wait, because a command lists at most %d observations", MaxObservations)
+	}
+
+	hash := d.blobs.add(encodePayload(name, observation))
+	d.observations = append(d.observations, hash)
 	return nil
 }
 
@@ -113,17 +124,23 @@ func (rs *reactorSet) addObservation(d *desire, name string, observation []byte)
 func (rs *reactorSet) observe(now protocols.Time, statement Op, err error) {
 	if err == nil {
 		delete(rs.refused, statement)
-	} else if !errors.Is(err, ErrAfterForgery) {
-		delay := min(max(firstRetry, 2*rs.refused[statement].delay), lastRetry)
-		rs.refused[statement] = refusal{err: err, delay: delay, retryAt: now + delay}
+		return
 	}
+	if errors.Is(err, ErrAfterForgery) {
+		return // The module has not seen the statement, so it has not refused it.
+	}
+
+	delay := min(max(firstRetry, 2*rs.refused[statement].delay), lastRetry)
+	rs.refused[statement] = refusal{err: err, delay: delay, retryAt: now + delay}
 }
 
-// review returns the objection of a proposal's module or of its reactor, or nil.
+// review returns the objection of a proposal's module or of its reactor, or nil. If the reactor panics, the objection
+// is module.ErrUndecided, which leaves the vote to the operator (R10).
 func (rs *reactorSet) review(now protocols.Time, p *proposal) (objection, panicked error) {
 	if err := rs.state.check(p.module, p.motion()); err != nil {
 		return err, nil
 	}
+
 	panicked = contain(func() error {
 		motion := p.motion()
 		motion.Deadline = p.deadline
@@ -174,11 +191,14 @@ func (l local) LastCommand() protocols.Time { return l.reactors.lastCommand }
 
 func (l local) Proposals() []module.OpenProposal {
 	var proposals []module.OpenProposal
-	for _, r := range l.state.proposals.open {
-		if r.module == l.name {
-			yes, no := r.voters(l.Committee(), OpYes), r.voters(l.Committee(), OpNo)
-			p := module.OpenProposal{Motion: r.motion(), Yes: yes, No: no, Backers: r.cloneBackers()}
-			proposals = append(proposals, p)
+	for _, p := range l.state.proposals.open {
+		if p.module == l.name {
+			proposals = append(proposals, module.OpenProposal{
+				Motion:  p.motion(),
+				Yes:     p.voters(l.Committee(), OpYes),
+				No:      p.voters(l.Committee(), OpNo),
+				Backers: p.cloneBackers(),
+			})
 		}
 	}
 	return proposals

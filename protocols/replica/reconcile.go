@@ -9,7 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// The largest statement fits in a command beside the most observations and votes.
+// This constant fails to compile unless the largest statement fits in a command beside the most observations and votes.
 const _ = uint(maxOpsSize - reviewsSize - opOverhead - payloadOverhead - MaxStatementSize)
 
 // reconcile consults the modules' reactors, and sends a command if the state does not yet reflect this node's
@@ -23,17 +23,23 @@ func (r *Replica) reconcile(now protocols.Time, out *Effects) protocols.Time {
 	} else {
 		deadline = min(deadline, r.reconcileMember(now, d, &problems, out))
 	}
+
 	problems.emitNew(r.problems, out)
 	r.problems = problems
 	return deadline
 }
 
+// reconcileMember composes this member's next command, and sends it if one is needed. It returns when it must be called
+// again.
 func (r *Replica) reconcileMember(now protocols.Time, d desire, problems *problemSet, out *Effects) protocols.Time {
-	deadline := min(r.reviewer.track(now, out), r.opener.update(now, r.state, r.cfg.Self, d, &r.operator))
+	reviewAt := r.reviewer.track(now, out)
+	reopenAt := r.opener.update(now, r.state, r.cfg.Self, d, &r.operator)
+	deadline := min(reviewAt, reopenAt)
 
 	// While a command is pending, the log may apply an earlier version of it, whose observations must stay on disk.
-	if blobs := r.history.blobs; r.seat.hasFreshCommand && r.seat.pending == nil {
-		blobs.unpin(blobs.listed, slices.Concat(r.state.observations[r.seat.self], d.observations), out)
+	if r.seat.hasFreshCommand && r.seat.pending == nil {
+		keep := slices.Concat(r.state.observations[r.seat.self], d.observations)
+		r.history.blobs.unpin(r.history.blobs.listed, keep, out)
 	}
 
 	// The operator's acts come first, which is how operator.confirm recognizes them.
@@ -41,7 +47,7 @@ func (r *Replica) reconcileMember(now protocols.Time, d desire, problems *proble
 	ops := fill(nil, acts, maxOpsSize-reviewsSize)
 	ops = fill(ops, d.statements, maxOpsSize-reviewsSize)
 	ops = append(ops, r.reviewer.votes(now, acts, problems, out)...)
-	needed := ops
+	needed := ops // the operations that are worth a command of their own
 
 	// Guests' statements come last, because a forged statement makes the log skip the rest of the command (R3). Once
 	// half of this member's rate limit is used up, they no longer trigger a command. They are only added to a command
@@ -56,8 +62,10 @@ func (r *Replica) reconcileMember(now protocols.Time, d desire, problems *proble
 	}
 
 	heartbeatAt := after(r.reactors.lastCommand, r.cfg.Heartbeat)
-	if r.needsCommand(d.observations, needed) || (r.seat.pending == nil && now >= heartbeatAt) {
-		problems.add(Name, "signature", r.sendCommand(now, d, ops, out))
+	isHeartbeatDue := r.seat.pending == nil && now >= heartbeatAt
+	if r.needsCommand(d.observations, needed) || isHeartbeatDue {
+		err := r.sendCommand(now, d, ops, out)
+		problems.add(Name, "signature", err)
 	}
 	if now < heartbeatAt {
 		deadline = min(deadline, heartbeatAt)
@@ -85,20 +93,28 @@ func (r *Replica) needsCommand(observations []module.Hash, ops []Op) bool {
 	sent := r.seat.pending
 	if sent == nil {
 		if !r.seat.hasFreshCommand {
-			return true
+			return true // Until a new command is applied, one that an earlier process signed may be valid (R6).
 		}
 		sent = &Command{Observations: r.state.observations[r.seat.self]}
 	}
+
 	isNew := func(observation module.Hash) bool { return !slices.Contains(sent.Observations, observation) }
+	adds := !isSubsequence(ops, sent.Ops) || slices.ContainsFunc(observations, isNew)
+
+	// A new version would carry all operations to all members again, so additions to a large command wait for the next
+	// command. Taking back a yes vote is an exception, but only once for each sequence number, because a proposal's
+	// author can make a reactor take back its vote.
+	mustWait := sent.isLarge() && (r.seat.hasRevisedLarge || !r.takesBackVote(sent, ops))
+	if adds && !mustWait {
+		return true
+	}
+
+	// A vote that this member no longer supports could still help to decide an observation that passes Check.
 	isRetracted := func(observation module.Hash) bool {
 		return !slices.Contains(observations, observation) &&
 			r.state.checkObservation(r.history.blobs.content[observation]) == nil
 	}
-	adds := !isSubsequence(ops, sent.Ops) || slices.ContainsFunc(observations, isNew)
-	// A new version would carry all operations to all members again, so additions to a large command wait for the next.
-	// The exception for a vote holds only once, because a proposal's author can make a reactor take back its vote.
-	waits := sent.isLarge() && (r.seat.hasRevisedLarge || !r.takesBackVote(sent, ops))
-	return (adds && !waits) || slices.ContainsFunc(sent.Observations, isRetracted)
+	return slices.ContainsFunc(sent.Observations, isRetracted)
 }
 
 // takesBackVote reports whether a command has a yes vote on an open proposal that ops lacks.
@@ -107,7 +123,7 @@ func (r *Replica) takesBackVote(sent *Command, ops []Op) bool {
 		if op.Kind != OpYes {
 			return false
 		}
-		id, _ := op.proposal() // This member has encoded it.
+		id, _ := op.proposal() // This member has encoded the operation, so it is well formed.
 		return r.state.proposals.find(id) != nil && !slices.Contains(ops, op)
 	})
 }
@@ -129,7 +145,11 @@ func isSubsequence(part, whole []Op) bool {
 func (r *Replica) sendCommand(now protocols.Time, d desire, ops []Op, out *Effects) error {
 	s := r.seat
 	cmd := &Command{
-		Author: s.self, Seq: r.state.seqs[s.self] + 1, Nonce: r.cfg.Nonce, Observations: d.observations, Ops: ops,
+		Author:       s.self,
+		Seq:          r.state.seqs[s.self] + 1,
+		Nonce:        r.cfg.Nonce,
+		Observations: d.observations,
+		Ops:          ops,
 	}
 	sig, err := r.cfg.Sign(cmd.preimage(s.committee.ID))
 	if err != nil {
@@ -137,13 +157,16 @@ func (r *Replica) sendCommand(now protocols.Time, d desire, ops []Op, out *Effec
 	}
 	cmd.Signature = sig
 
+	// A voter must be able to serve an observation once it is decided, so it stores the blob before it votes (R5).
 	blobs := r.history.blobs
 	for _, observation := range d.observations {
 		blobs.put(blobs.listed, observation, d.blobs[observation], out)
 	}
+
 	s.hasRevisedLarge = s.pending != nil && (s.hasRevisedLarge || s.pending.isLarge())
 	s.pending = cmd
 	r.mempool.add(now, cmd, true)
+
 	encoded := codec.Write(cmd.layout)
 	r.mempool[s.self].remember(cmd.Seq, encoded)
 	s.message(msgCommand, encoded).send(out, r.peers.reachable(s.committee.Has)...)
@@ -157,9 +180,13 @@ func (r *Replica) reconcileGuest(d desire, problems *problemSet, out *Effects) {
 
 	ops := append(r.operator.ops(), d.statements...)
 	i := slices.IndexFunc(ops, r.maySend)
-	if i < 0 || (r.relay.sent != nil && r.relay.sent.statement == ops[i]) {
+	if i < 0 {
 		return
 	}
+	if r.relay.sent != nil && r.relay.sent.statement == ops[i] {
+		return // The statement is on its way already.
+	}
+
 	g := guestStatement{guest: r.cfg.Self, payload: []byte(ops[i].Body)}
 	sig, err := r.cfg.Sign(g.preimage(r.state.committee.ID))
 	if err != nil {
@@ -167,6 +194,7 @@ func (r *Replica) reconcileGuest(d desire, problems *problemSet, out *Effects) {
 		return
 	}
 	g.signature = sig
+
 	sent := newRelayed(g, r.state.slot)
 	r.relay.sent = &sent
 	sent.message().send(out, r.peers.reachable(r.state.committee.Has)...)
@@ -180,18 +208,21 @@ func (r *Replica) observe(now protocols.Time, author module.MemberID, cmd *Comma
 		if op.Kind != OpRelay || errors.Is(receipts[i].err, ErrAfterForgery) {
 			continue
 		}
-		if statement, isOwn := r.relay.observe(op, r.state.slot-1); isOwn {
+		statement, isOwn := r.relay.observe(op, r.state.slot-1)
+		if isOwn {
 			r.operator.confirm([]Op{statement}, receipts[i:], out)
 			r.reactors.observe(now, statement, receipts[i].err)
 		}
 	}
+
 	if r.seat == nil || author != r.cfg.Self {
 		return
 	}
 	r.seat.pending = nil // All commands with this sequence number are void now, whichever was applied.
 	if cmd.Nonce != r.cfg.Nonce {
-		return
+		return // Another process signed it, so it says nothing about the acts or the restore of this one (R6).
 	}
+
 	r.seat.hasFreshCommand = true
 	r.reactors.lastCommand = now
 	r.operator.confirm(cmd.Ops, receipts, out)
@@ -200,6 +231,9 @@ func (r *Replica) observe(now protocols.Time, author module.MemberID, cmd *Comma
 			r.reactors.observe(now, op, receipts[i].err)
 		}
 	}
+
+	// The entry has this process's nonce, so it was decided after any restore. Every vote that a lost disk held thus
+	// belongs to a slot that is decided, and this member can vote again (A11).
 	r.handleAgreement(r.seat.agreement.Recovered(now), out)
 	r.endRestored(out)
 }
@@ -207,7 +241,8 @@ func (r *Replica) observe(now protocols.Time, author module.MemberID, cmd *Comma
 // endRestored records that the votes of a lost disk can no longer count.
 func (r *Replica) endRestored(out *Effects) {
 	if r.isRestored {
-		r.isRestored, r.isForced = false, false
+		r.isRestored = false
+		r.isForced = false
 		save(out, restoredKey, nil)
 	}
 }

@@ -42,7 +42,8 @@ func saveLater(out *Effects, key string, value []byte) {
 	out.Persist = append(out.Persist, protocols.Record{Key: key, Value: value, Deferred: true})
 }
 
-// load hands the records of earlier processes to their owners, in ascending order of their keys.
+// load hands the records of earlier processes to their owners, in ascending order of their keys. That order puts the
+// blobs and the entries before the checkpoints, which refer to them.
 func (r *Replica) load(records []protocols.Record) error {
 	byKey := func(a, b protocols.Record) int { return strings.Compare(a.Key, b.Key) }
 	for _, record := range slices.SortedFunc(slices.Values(records), byKey) {
@@ -59,9 +60,11 @@ func (r *Replica) loadRecord(record protocols.Record) bool {
 		return true // checkStoredVersions has read it.
 	}
 	if record.Key == restoredKey {
-		r.isRestored, r.isForced = true, slices.Equal(record.Value, []byte{markForced})
+		r.isRestored = true
+		r.isForced = slices.Equal(record.Value, []byte{markForced})
 		return true
 	}
+
 	kind, rest, _ := strings.Cut(record.Key, "/")
 	if kind == recordBlob {
 		return r.history.blobs.load(record)
@@ -71,6 +74,7 @@ func (r *Replica) loadRecord(record protocols.Record) bool {
 	if err != nil {
 		return false
 	}
+
 	switch kind {
 	case recordAgreement:
 		r.voteRecords.set(number, protocols.Record{Key: key, Value: record.Value})

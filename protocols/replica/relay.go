@@ -50,7 +50,8 @@ func (rl *relay) receive(from module.MemberID, m message) bool {
 }
 
 // dropBefore drops the statements that were signed before a committee's first slot, and so for an earlier committee.
-// A guest that goes down keeps its statement: it need not notice the outage, and then would not send it again.
+// A statement is not dropped when its guest becomes unreachable, because the guest need not notice the outage, and
+// would then not send it again.
 func (rl *relay) dropBefore(firstSlot uint64) {
 	rl.waiting = slices.DeleteFunc(rl.waiting, func(w relayed) bool { return w.slot < firstSlot })
 }

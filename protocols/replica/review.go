@@ -61,7 +61,8 @@ func (rv *reviewer) isLate(p *proposal) bool {
 
 // track records the new proposals and forgets those that have ended. It returns when it must be called again.
 func (rv *reviewer) track(now protocols.Time, out *Effects) protocols.Time {
-	proposals, date := &rv.reactors.state.proposals, rv.reactors.confirmedDate()
+	proposals := &rv.reactors.state.proposals
+	date := rv.reactors.confirmedDate() // 0 until a date is confirmed
 	for _, id := range slices.Sorted(maps.Keys(rv.seen)) {
 		if proposals.find(id) == nil {
 			delete(rv.seen, id)
@@ -69,6 +70,7 @@ func (rv *reviewer) track(now protocols.Time, out *Effects) protocols.Time {
 			saveLater(out, numberedKey(recordSeen, uint64(id)), nil)
 		}
 	}
+
 	next := protocols.Never
 	for _, p := range proposals.open {
 		if _, ok := rv.seen[p.id]; !ok && date != 0 {
@@ -78,7 +80,8 @@ func (rv *reviewer) track(now protocols.Time, out *Effects) protocols.Time {
 		}
 		if left := rv.timeLeft(p, date); left > 0 {
 			if rv.isLate(p) {
-				left = min(left, minute) // nothing announces that the wall clock is right again
+				// Only the wall clock shows the expiry. Nothing reports when that clock is corrected, so poll it.
+				left = min(left, minute)
 			}
 			next = min(next, after(now, left))
 		}
@@ -95,18 +98,24 @@ func (rv *reviewer) votes(now protocols.Time, acts []Op, problems *problemSet, o
 			isAct[op] = true
 		}
 	}
+
 	var ops []Op
 	date := rv.reactors.confirmedDate()
 	for _, p := range rv.reactors.state.proposals.inTurn() {
+		if len(ops) == maxReviews {
+			return ops
+		}
+
 		yes, no := proposalOp(OpYes, p.id), proposalOp(OpNo, p.id)
 		vote, hasVoted := p.votes[rv.reactors.self]
+		operatorVotes := isAct[yes] || isAct[no]
+		staysNo := vote == OpNo && !isAct[yes]
 		objection := module.ErrUndecided
 		switch {
-		case len(ops) == maxReviews:
-			return ops
-		case rv.timeLeft(p, date) == 0 && (vote != OpNo || isAct[yes]):
+		case rv.timeLeft(p, date) == 0 && !staysNo:
+			// The log has no clock, so expiry takes effect through no votes. They override even an operator's yes.
 			objection = ErrExpired
-		case !hasVoted && !isAct[yes] && !isAct[no] && !rv.isLate(p):
+		case !hasVoted && !operatorVotes && !rv.isLate(p):
 			var panicked error
 			objection, panicked = rv.reactors.review(now, p)
 			problems.add(p.module, "review", panicked)
@@ -119,26 +128,30 @@ func (rv *reviewer) votes(now protocols.Time, acts []Op, problems *problemSet, o
 			rv.object(p, objection, out)
 		}
 	}
+
 	ops = append(ops, rv.retractions(problems)...)
 	return ops[:min(len(ops), maxReviews)]
 }
 
 // retractions returns the operations that take back the yes votes which a reactor no longer wants.
-func (rv *reviewer) retractions(problems *problemSet) (ops []Op) {
+func (rv *reviewer) retractions(problems *problemSet) []Op {
+	var ops []Op
 	rs := rv.reactors
 	for _, v := range rs.state.versions.inForce {
 		retractor, ok := rs.byName[v.Name].(module.Retractor)
 		if !ok {
 			continue
 		}
-		problems.add(v.Name, "review", contain(func() error {
+
+		err := contain(func() error {
 			for _, id := range retractor.Retractions() {
 				if p := rs.state.proposals.find(id); p != nil && p.votes[rs.self] == OpYes {
 					ops = append(ops, proposalOp(OpRetract, id))
 				}
 			}
 			return nil
-		}))
+		})
+		problems.add(v.Name, "review", err)
 	}
 	return ops
 }

@@ -33,7 +33,7 @@ type seat struct {
 	// proposeAt is when the next entry is due, or protocols.Never. Tick updates it.
 	proposeAt protocols.Time
 
-	// joined holds the members that have sent a message for this committee, so they know of the switch.
+	// joined holds the members that have sent a message for this committee, so they know of the handover.
 	joined map[module.MemberID]bool
 
 	// greeted holds the members whose msgJoined was answered since they last came up, and since the last entry. A
@@ -96,7 +96,7 @@ func (r *Replica) takeSeat(now protocols.Time, out *Effects) error {
 		Estimate: r.cfg.Estimate,
 		Restored: r.isRestored && !r.isForced,
 	}
-	var last []byte
+	var last []byte // the proof of this committee's last entry, if it has decided one
 	if r.state.slot > r.state.firstSlot {
 		last = r.history.proof(r.state.slot - 1)
 	}
@@ -104,6 +104,7 @@ func (r *Replica) takeSeat(now protocols.Time, out *Effects) error {
 	if err != nil {
 		return err
 	}
+
 	r.seat = &seat{
 		committee: committee,
 		self:      slices.Index(committee.Members, r.cfg.Self),
@@ -113,6 +114,7 @@ func (r *Replica) takeSeat(now protocols.Time, out *Effects) error {
 		greeted:   make(map[module.MemberID]bool),
 	}
 	r.handleAgreement(effects, out)
+
 	for _, id := range r.peers.reachable(committee.Has) {
 		r.greet(now, id, out)
 		r.seat.message(msgJoined, nil).send(out, id)
@@ -144,17 +146,20 @@ func (r *Replica) handleCommitteeMessage(now protocols.Time, from module.MemberI
 		out.Blame(from, consensus.FaultNotMember, "")
 		return
 	}
+
 	s.joined[from] = true
-	switch {
-	case m.kind == msgAgreement:
+	switch m.kind {
+	case msgAgreement:
 		r.handleAgreement(s.agreement.Step(now, from, m.body), out)
-	case m.kind == msgCommand:
+	case msgCommand:
 		r.handleCommand(now, from, m.body, out)
-	case m.kind == msgHold:
+	case msgHold:
 		r.handleNotice(from, m.body, out)
-	case r.peers.get(from).isUp && !s.greeted[from]:
-		s.greeted[from] = true
-		r.greet(now, from, out)
+	default: // msgJoined
+		if r.peers.get(from).isUp && !s.greeted[from] {
+			s.greeted[from] = true
+			r.greet(now, from, out)
+		}
 	}
 }
 
@@ -169,6 +174,7 @@ func (r *Replica) handleCommand(now protocols.Time, from module.MemberID, body [
 		out.Blame(from, FaultBadCommand, err.Error())
 		return
 	}
+
 	fromAuthor := from == r.state.committee.Members[cmd.Author]
 	r.mempool.add(now, &cmd, fromAuthor)
 	if fromAuthor {
@@ -185,12 +191,14 @@ func (r *Replica) handleAgreement(effects consensus.Effects, out *Effects) {
 		record.Key = voteKey(number, record.Key)
 		out.Persist = append(out.Persist, record)
 	}
+
 	for _, envelope := range effects.Send {
 		m := r.seat.message(msgAgreement, envelope.Body)
 		envelope.Body = codec.Write(m.layout)
 		out.Send = append(out.Send, envelope)
 	}
 	out.Faults = append(out.Faults, effects.Faults...)
+
 	for _, event := range effects.Out {
 		switch event := event.(type) {
 		case consensus.Decided:
@@ -206,7 +214,8 @@ func (r *Replica) handleAgreement(effects consensus.Effects, out *Effects) {
 			p := r.peers.get(event.Peer)
 			p.length = max(p.length, event.Slot)
 		case consensus.Older:
-			// Forced voting ends a restore only for the agreement, which in a later committee knows of neither.
+			// After forced voting, the agreement of a later committee is told of neither the restore nor the forcing.
+			// For the rest of the member the restore goes on, so the event must still report it.
 			event.Restored = event.Restored || r.isRestored
 			out.Out = append(out.Out, event)
 		default:
@@ -232,6 +241,7 @@ func (h host) nextEntryTime(now protocols.Time) protocols.Time {
 	if r.state.isClosing() {
 		return now
 	}
+
 	batch := r.mempool.batch(now)
 	decides := len(r.state.decisions(batch)) > 0 || r.state.proposals.endsAny(batch, r.state.committee)
 	var gatherVotes protocols.Time // computed only if needed, because it visits every member
@@ -257,6 +267,7 @@ func (h host) Propose(now protocols.Time) []byte {
 	if !r.UpToDate() || now < r.seat.proposeAt {
 		return nil
 	}
+
 	entry := Entry{PrevState: r.state.hash, NextCommittee: r.state.next.ID}
 	if !entry.isClosing() {
 		entry.Commands = r.mempool.batch(now)
@@ -283,10 +294,13 @@ func (host) Split(data []byte) [][]byte {
 	if !codec.Read(data, entry.layout) {
 		return [][]byte{data}
 	}
-	parts, rest := [][]byte{data[:entryOverhead]}, data[entryOverhead:]
+
+	parts := [][]byte{data[:entryOverhead]}
+	rest := data[entryOverhead:]
 	for _, cmd := range entry.Commands {
 		size := cmd.size()
-		parts, rest = append(parts, rest[:size]), rest[size:]
+		parts = append(parts, rest[:size])
+		rest = rest[size:]
 	}
 	return parts
 }

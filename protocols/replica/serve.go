@@ -38,24 +38,29 @@ func (s *server) handle(now protocols.Time, from module.MemberID, m message, out
 	}
 	// On a slow link a request times out before its answer has arrived. Each further copy would delay the next answer,
 	// and so cause even more copies.
-	if now < p.repeatAt && m.equals(p.answered) && s.estimate != nil && s.estimate(from).Owes {
+	isRepetition := now < p.repeatAt && m.equals(p.answered)
+	if isRepetition && s.estimate != nil && s.estimate(from).Owes {
 		return true
 	}
+
 	var answer message
-	var hashes hashList
-	switch {
-	case m.kind == msgEntryRequest:
+	switch m.kind {
+	case msgEntryRequest:
 		answer = s.entries(from, m.number)
-	case m.kind == msgSnapshotRequest:
+	case msgSnapshotRequest:
 		answer = s.offer(from, m.number)
-	case codec.Read(m.body, hashes.layout):
+	default: // msgBlobRequest
+		var hashes hashList
+		if !codec.Read(m.body, hashes.layout) {
+			return false
+		}
 		answer = s.blobs(from, hashes)
-	default:
-		return false
 	}
+
 	p.budget.Spend(now, int64(len(answer.body)))
 	if len(answer.body) > largeMessage {
-		p.answered, p.repeatAt = m, now+repeatAfter
+		p.answered = m
+		p.repeatAt = now + repeatAfter
 	}
 	answer.send(out, from)
 	return true
@@ -73,8 +78,10 @@ func (s *server) extent(to module.MemberID) message {
 	return message{kind: msgExtent, body: codec.Write(e.layout)}
 }
 
+// entries answers a request for the entries from a slot on.
 func (s *server) entries(to module.MemberID, slot uint64) message {
-	first, length := s.history.first, s.length(to)
+	first := s.history.first
+	length := s.length(to)
 	if slot < first || slot >= length {
 		return s.extent(to)
 	}
@@ -82,8 +89,9 @@ func (s *server) entries(to module.MemberID, slot uint64) message {
 	return message{kind: msgEntries, number: slot, body: codec.Write(proofs.layout)}
 }
 
-// blobs needs no check of access, because a peer learns a hash only from an entry or a snapshot that it may read. A
-// former node can still ask for a hash that it knows or guesses, until the next switch drops it from the roster.
+// blobs answers a request for blobs. It needs no check of access, because a peer learns a hash only from an entry or a
+// snapshot that it may read. A former node can still ask for a hash that it knows or guesses, until the next handover
+// drops it from the roster.
 func (s *server) blobs(to module.MemberID, hashes hashList) message {
 	var found byteList
 	for _, hash := range hashes {
@@ -112,17 +120,22 @@ func fitting(items byteList) byteList {
 
 // offer returns the successions since a committee, and the newest snapshot if all of them fit.
 func (s *server) offer(to module.MemberID, committee uint64) message {
-	var o offer
 	readable := s.readable(to)
 	rest := s.lineage.successions[:s.lineage.at(readable).Number]
 	rest = rest[min(committee, uint64(len(rest))):]
-	for size := 0; len(rest) > 0 && size < answerSize; rest = rest[1:] {
+
+	var o offer
+	size := 0
+	for len(rest) > 0 && size < answerSize {
 		o.successions = append(o.successions, rest[0])
 		size += len(codec.Write(rest[0].layout))
+		rest = rest[1:]
 	}
+
 	for _, cp := range s.history.checkpoints {
 		if len(rest) == 0 && cp.slot < readable {
-			o.slot, o.proof = cp.slot, s.history.proof(cp.slot)
+			o.slot = cp.slot
+			o.proof = s.history.proof(cp.slot)
 		}
 	}
 	return message{kind: msgSnapshot, number: committee, body: codec.Write(o.layout)}
@@ -133,9 +146,14 @@ func (s *server) announce(learnsFromAgreement func(module.MemberID) bool, out *E
 	if s.announced == s.history.length() {
 		return
 	}
+
 	s.announced = s.history.length()
 	for _, id := range s.peers.reachable(anybody) {
-		if !learnsFromAgreement(id) && s.peers[id].told != s.readable(id) {
+		if learnsFromAgreement(id) {
+			continue
+		}
+		knowsItsEnd := s.peers[id].told == s.readable(id) // The log no longer grows for a former node (R12).
+		if !knowsItsEnd {
 			s.extent(id).send(out, id)
 		}
 	}

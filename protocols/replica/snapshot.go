@@ -118,6 +118,7 @@ func readSnapshot(hash module.Hash, blobs blobSet) (im *image, missing []module.
 	if !codec.Read(blobs[hash], encoded.layout) {
 		return nil, nil, errBadSnapshot
 	}
+
 	if missing := blobs.missing(encoded.hashes); len(missing) > 0 {
 		return nil, missing, nil
 	}
@@ -126,6 +127,7 @@ func readSnapshot(hash module.Hash, blobs blobSet) (im *image, missing []module.
 	if !codec.Read(encoded.data, im.layout) {
 		return nil, nil, errBadSnapshot
 	}
+
 	leaves := slices.Clone(im.blobs)
 	for _, body := range im.logState.proposals.bodies() {
 		leaves = append(leaves, body.hashes...)
@@ -158,25 +160,14 @@ func (s *state) restore(hash module.Hash, blobs blobSet) error {
 	for _, body := range s.proposals.bodies() {
 		body.load(blobs)
 	}
-	s.blobs, s.put, s.listing = blobs.subset(im.blobs), im.blobs, listing{}
+	s.blobs = blobs.subset(im.blobs)
+	s.put = im.blobs
+	s.listing = listing{}
 	s.versions.inForce = xslices.Map(im.modules, func(m moduleImage) ModuleVersion { return m.ModuleVersion })
+
 	return contain(func() error {
-		for _, m := range im.modules {
-			if err := s.installed[m.Name].Restore(m.snapshot); err != nil {
-				return fmt.Errorf("restore module %q: %w", m.Name, err)
-			}
-		}
-		for _, m := range s.modules() {
-			if cache, ok := m.(module.BlobCache); ok {
-				if err := cache.Load(s.loadingView(m)); err != nil {
-					return fmt.Errorf("load the blobs of module %q: %w", m.Name(), err)
-				}
-			}
-		}
-		for _, m := range im.modules {
-			if !bytes.Equal(s.installed[m.Name].Snapshot(), m.snapshot) {
-				return fmt.Errorf("restore module %q: %w", m.Name, errBadSnapshot)
-			}
+		if err := s.restoreModules(im.modules); err != nil {
+			return err
 		}
 		s.seal()
 		if s.hash != hash {
@@ -184,4 +175,28 @@ func (s *state) restore(hash module.Hash, blobs blobSet) error {
 		}
 		return nil
 	})
+}
+
+// restoreModules gives each module its snapshot and its blobs, and checks that it encodes the same snapshot again.
+func (s *state) restoreModules(images []moduleImage) error {
+	for _, m := range images {
+		if err := s.installed[m.Name].Restore(m.snapshot); err != nil {
+			return fmt.Errorf("restore module %q: %w", m.Name, err)
+		}
+	}
+
+	for _, m := range s.modules() {
+		if cache, ok := m.(module.BlobCache); ok {
+			if err := cache.Load(s.loadingView(m)); err != nil {
+				return fmt.Errorf("load the blobs of module %q: %w", m.Name(), err)
+			}
+		}
+	}
+
+	for _, m := range images {
+		if !bytes.Equal(s.installed[m.Name].Snapshot(), m.snapshot) {
+			return fmt.Errorf("restore module %q: %w", m.Name, errBadSnapshot)
+		}
+	}
+	return nil
 }

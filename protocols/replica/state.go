@@ -80,6 +80,7 @@ func newState(founders module.Committee, charter []ModuleVersion, modules []modu
 	if len(modules) >= maxModules {
 		return nil, fmt.Errorf("more than %d modules", maxModules-1)
 	}
+
 	s := &state{verify: verify, versions: versions, installed: map[string]module.Module{Name: versions}}
 	governors := 0
 	for _, m := range modules {
@@ -94,6 +95,7 @@ func newState(founders module.Committee, charter []ModuleVersion, modules []modu
 	if governors > 1 {
 		return nil, fmt.Errorf("%d modules are governors, and a log has at most one", governors)
 	}
+
 	s.install(founders, 0)
 	s.proposals = newProposalTable()
 	s.blobs = make(blobSet)
@@ -116,23 +118,27 @@ func (s *state) module(name string) (module.Module, error) {
 // seal drops the blobs that no module lists, and computes the derived fields. It ends every change of the state.
 func (s *state) seal() {
 	s.relist()
+
 	s.next = module.Committee{}
 	for _, m := range s.modules() {
 		if governor, ok := m.(module.Governor); ok && len(governor.NextMembers()) > 0 {
 			s.next = module.NewCommittee(s.committee.Federation, s.committee.Number+1, governor.NextMembers())
 		}
 	}
+
 	s.encoded = s.encode()
 	s.hash = hashBlob(s.encoded.root())
 }
 
 // relist drops the blobs that no module lists. It panics if a module lists a blob that it has not put.
 func (s *state) relist() {
-	added, removed := s.listing.update(slices.Concat(xslices.Map(s.modules(), blobsOf)...))
+	listed := slices.Concat(xslices.Map(s.modules(), blobsOf)...)
+	added, removed := s.listing.update(listed)
 	if missing := s.blobs.missing(added); len(missing) > 0 {
 		m := xslices.Find(s.modules(), func(m module.Module) bool { return slices.Contains(blobsOf(m), missing[0]) })
 		panic(fmt.Sprintf("module %q lists blob %v, which it has not put", m.Name(), missing[0]))
 	}
+
 	for _, hash := range append(removed, s.put...) {
 		if s.listing.counts[hash] == 0 {
 			delete(s.blobs, hash)
@@ -166,15 +172,18 @@ func (s *state) validate(entry *Entry) error {
 	if entry.isClosing() != (len(entry.Commands) == 0) {
 		return errCommandCount
 	}
+
 	seen := make(map[int]bool)
 	for _, cmd := range entry.Commands {
 		if seen[cmd.Author] {
 			return errDuplicateAuthor
 		}
 		seen[cmd.Author] = true
+
 		if err := s.authenticate(&cmd); err != nil {
 			return fmt.Errorf("command of member %d: %w", cmd.Author, err)
 		}
+		// Each sequence number is valid only once, so nobody can replay a command (R6).
 		if cmd.Seq != s.seqs[cmd.Author]+1 {
 			return fmt.Errorf("command of member %d: %w", cmd.Author, errWrongSeq)
 		}
@@ -187,8 +196,10 @@ func (s *state) authenticate(cmd *Command) error {
 	if cmd.size() > MaxCommandSize {
 		return ErrTooLarge
 	}
-	if cmd.Author >= len(s.seqs) ||
-		!s.verify(s.committee.Members[cmd.Author], cmd.preimage(s.committee.ID), cmd.Signature[:]) {
+	if cmd.Author >= len(s.seqs) {
+		return errBadSignature
+	}
+	if !s.verify(s.committee.Members[cmd.Author], cmd.preimage(s.committee.ID), cmd.Signature[:]) {
 		return errBadSignature
 	}
 	return nil
@@ -228,12 +239,13 @@ func isGuest(m module.Module, id module.MemberID) bool {
 // parseRelay decodes a guest's statement, and checks that its module hosts the guest and that the guest signed it.
 func (s *state) parseRelay(data []byte) (guestStatement, error) {
 	var g guestStatement
-	switch {
-	case !codec.Read(data, g.layout):
+	if !codec.Read(data, g.layout) {
 		return guestStatement{}, ErrMalformed
-	case !s.hosts(g.guest, g.payload):
+	}
+	if !s.hosts(g.guest, g.payload) {
 		return guestStatement{}, ErrNotGuest
-	case !s.verify(g.guest, g.preimage(s.committee.ID), g.signature[:]):
+	}
+	if !s.verify(g.guest, g.preimage(s.committee.ID), g.signature[:]) {
 		return guestStatement{}, module.ErrForged
 	}
 	return g, nil

@@ -20,9 +20,11 @@ func (r *Replica) Committees() []module.Committee { return slices.Clip(r.lineage
 func (r *Replica) Successions(asker module.MemberID, from uint32, maxSize int) []byte {
 	readable := r.readable(asker)
 	end := r.lineage.at(readable).Number
-	if readable == r.lineage.releaseLength(asker) { // See IsReleased.
+	if readable == r.lineage.releaseLength(asker) {
+		// A departed member also gets the closing entry of the first committee without it; see IsReleased.
 		end = min(r.lineage.at(readable-1).Number+1, r.lineage.newest().Number)
 	}
+
 	var o offer
 	size := len(codec.Write(o.layout))
 	for _, s := range r.lineage.successions[min(from, end):end] {
@@ -47,6 +49,7 @@ func (r *Replica) LearnSuccessions(data []byte) Effects {
 	if r.lineage.newest().Number < r.cfg.Recent.Number || !codec.Read(data, o.layout) {
 		return out
 	}
+
 	for _, s := range o.successions {
 		if !r.lineage.continues(s) {
 			break
@@ -62,7 +65,8 @@ func (r *Replica) LearnSuccessions(data []byte) Effects {
 func (r *Replica) IsReleased() bool {
 	for number, committee := range slices.Backward(r.lineage.committees) {
 		if committee.Has(r.cfg.Self) {
-			return r.isReleased || (number+1 < len(r.lineage.successions) && r.HasServed())
+			nextHasClosed := number+1 < len(r.lineage.successions)
+			return r.isReleased || (nextHasClosed && r.HasServed())
 		}
 	}
 	return false

@@ -110,7 +110,8 @@ type versionTable struct {
 func newVersionTable(charter []ModuleVersion) (*versionTable, error) {
 	t := &versionTable{inForce: []ModuleVersion{{Name, 1}}, announced: make(map[module.MemberID]announcement)}
 	for _, v := range charter {
-		if !isName(v.Name) || v.Version == 0 || (v.Name != Name && t.of(v.Name) != 0) {
+		isDuplicate := v.Name != Name && t.of(v.Name) != 0
+		if !isName(v.Name) || v.Version == 0 || isDuplicate {
 			return nil, fmt.Errorf("the charter lists module %q twice, or with an invalid name or version", v.Name)
 		}
 		t.set(v)
@@ -170,10 +171,11 @@ func (t *versionTable) Check(view module.View, p module.Motion) error {
 
 func (t *versionTable) Decide(env module.Env, p module.Motion) error {
 	v, err := t.parse(env.Committee(), p)
-	if err == nil {
-		t.decided = append(t.decided, v)
+	if err != nil {
+		return err
 	}
-	return err
+	t.decided = append(t.decided, v)
+	return nil
 }
 
 // parse decodes a motion and checks it against the state.
@@ -182,17 +184,21 @@ func (t *versionTable) parse(committee module.Committee, p module.Motion) (Modul
 	if err != nil {
 		return v, err
 	}
+
 	current := t.of(v.Name)
+	if current == 0 {
+		return v, ErrUnknownModule
+	}
+	if v.Version != current+1 || indexOf(t.decided, v.Name) >= 0 {
+		return v, ErrNotNewer
+	}
+
 	needed := committee.Threshold()
 	if p.Kind == module.Observation {
 		needed = len(committee.Members)
 	}
-	switch {
-	case current == 0:
-		return v, ErrUnknownModule
-	case v.Version != current+1 || indexOf(t.decided, v.Name) >= 0:
-		return v, ErrNotNewer
-	case len(committee.Members)-len(t.lacking(committee, v)) < needed:
+	announcers := len(committee.Members) - len(t.lacking(committee, v))
+	if announcers < needed {
 		return v, ErrNotAnnounced
 	}
 	return v, nil
@@ -274,6 +280,7 @@ func (r *versionReactor) Waits(local module.Local) []module.Wait {
 		if announcers <= local.Committee().MaxFaulty() && !slices.Contains(r.available(), v) {
 			continue
 		}
+
 		waits = append(waits, module.Wait{
 			Reason:  WaitUpgrade,
 			Until:   fmt.Sprintf("all members run a release with version %d of module %q", v.Version, v.Name),
@@ -285,6 +292,6 @@ func (r *versionReactor) Waits(local module.Local) []module.Wait {
 
 func (r *versionReactor) Describe(proposal []byte) string {
 	var v ModuleVersion
-	codec.Read(proposal, v.layout)
+	codec.Read(proposal, v.layout) // The proposal has passed Check, so it decodes.
 	return fmt.Sprintf("run version %d of module %q", v.Version, v.Name)
 }
