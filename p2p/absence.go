@@ -26,7 +26,11 @@ type absence struct {
 // dialIsDue reports whether to dial now. The supervisor calls it after each reach.Manager.Delay. While the federation
 // has a quorum without the member, the pause keeps doubling beyond that delay, up to timing.redial.
 func (a *absence) dialIsDue(now time.Time, t timing, hasQuorum bool) bool {
-	return !hasQuorum || a.dialed.IsZero() || now.Sub(a.dialed) >= min(a.dialed.Sub(a.since), t.redial)
+	if !hasQuorum || a.dialed.IsZero() {
+		return true
+	}
+	pause := min(a.dialed.Sub(a.since), t.redial)
+	return now.Sub(a.dialed) >= pause
 }
 
 // lookupIsDue reports whether to query the DHT if a dial fails now. A searcher that finds a member gossips that
@@ -69,7 +73,8 @@ func (s *spacer) allow(now time.Time, pause time.Duration) bool {
 }
 
 // countUp returns the number of other members that are up.
-func (h *Host) countUp() (up int) {
+func (h *Host) countUp() int {
+	up := 0
 	for _, l := range h.members() {
 		if l.isUp() {
 			up++
@@ -88,7 +93,9 @@ func (h *Host) isSearcher(absent peer.ID) bool {
 		sum := sha256.Sum256([]byte(absent + id))
 		return sum[:]
 	}
-	own, ahead := rank(h.self), 0
+
+	own := rank(h.self)
+	ahead := 0
 	for _, l := range h.members() {
 		if l.isUp() && bytes.Compare(rank(l.id), own) < 0 {
 			ahead++

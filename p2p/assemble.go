@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/connmgr"
 	"github.com/libp2p/go-libp2p/core/crypto"
 	"github.com/libp2p/go-libp2p/core/event"
 	"github.com/libp2p/go-libp2p/core/network"
@@ -81,16 +82,18 @@ func (a *assembled) Close() error {
 	return errors.Join(errs...)
 }
 
-// closeUnless closes a partly assembled host if *err is not nil.
-func (a *assembled) closeUnless(err *error) {
+// closeOnError closes a partly assembled host if *err is not nil.
+func (a *assembled) closeOnError(err *error) {
 	if *err != nil {
 		a.Close()
 	}
 }
 
 // start creates and starts the host on a swarm, and adds the circuit relay transport.
-func (a *assembled) start(sw *swarm.Swarm, up transport.Upgrader, opts *basichost.HostOpts) (err error) {
-	if a.BasicHost, err = basichost.NewHost(sw, opts); err != nil {
+func (a *assembled) start(sw *swarm.Swarm, up transport.Upgrader, opts *basichost.HostOpts) error {
+	var err error
+	a.BasicHost, err = basichost.NewHost(sw, opts)
+	if err != nil {
 		return fmt.Errorf("start libp2p: %w", err)
 	}
 	a.circuits = &reach.CircuitUpgrader{Upgrader: up}
@@ -104,35 +107,23 @@ func (a *assembled) start(sw *swarm.Swarm, up transport.Upgrader, opts *basichos
 // newLibp2p assembles the libp2p host that cfg describes.
 func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) {
 	a := new(assembled)
-	defer a.closeUnless(&err)
+	defer a.closeOnError(&err)
+
 	conns, err := newConnManager(h.capacity, cfg.Seed)
 	if err != nil {
 		return nil, fmt.Errorf("set connection limits: %w", err)
 	}
 	a.closers = append(a.closers, conns.Close)
-	isMember := func(id peer.ID) bool {
-		return conns.IsProtected(id, memberTag) || conns.IsProtected(id, discovery.SeedTag) || h.paths.HasSlot(id)
-	}
-	limits, err := newQuotas(h.capacity+len(cfg.RelayFor), h.protocols, cfg.Registerer != nil, isMember,
-		h.find.IsKnownSubnet)
+	limits, err := h.addQuotas(a, cfg, conns)
 	if err != nil {
 		return nil, fmt.Errorf("set resource limits: %w", err)
 	}
-	a.closers = append(a.closers, limits.Close)
-	limits.noteRead = h.noteRead
-	if cfg.Lobby {
-		if err := limits.openLobby(); err != nil {
-			return nil, fmt.Errorf("set resource limits: %w", err)
-		}
-		h.lobby = limits.lobby
-	} else if cfg.Seed {
-		if err := limits.openSeedLobby(); err != nil {
-			return nil, fmt.Errorf("set resource limits: %w", err)
-		}
-	}
 
 	opts := &basichost.HostOpts{
-		ConnManager: conns, UserAgent: cfg.Agent, ProtocolVersion: "frostfed/1", EnablePing: true,
+		ConnManager:     conns,
+		UserAgent:       cfg.Agent,
+		ProtocolVersion: "frostfed/1",
+		EnablePing:      true,
 		// Members exchange their private addresses by gossip instead; see gossip.go.
 		DisableNonPublicAddrPublishing: !cfg.AllowLoopback && !cfg.LAN,
 		AddrsFactory: func(listened []ma.Multiaddr) []ma.Multiaddr {
@@ -145,22 +136,26 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	if cfg.PortMapping {
 		opts.NATManager = basichost.NewNATManager
 	}
+
 	var swarmOpts []swarm.Option
 	var busOpts []eventbus.Option
 	dialBacks := nonMembersDialBacks + peerDialBacks*(h.capacity+len(cfg.RelayFor))
 	natOpts := []autonatv2.AutoNATOption{autonatv2.WithServerRateLimit(dialBacks, peerDialBacks, dialBacks, 2)}
 	if reg := cfg.Registerer; reg != nil {
 		rcmgr.MustRegisterWith(reg)
-		opts.EnableMetrics, opts.PrometheusRegisterer = true, reg
+		opts.EnableMetrics = true
+		opts.PrometheusRegisterer = reg
 		busOpts = append(busOpts, eventbus.WithMetricsTracer(eventbus.NewMetricsTracer(eventbus.WithRegisterer(reg))))
 		swarmOpts = append(swarmOpts, swarm.WithMetricsTracer(swarm.NewMetricsTracer(swarm.WithRegisterer(reg))))
 		natOpts = append(natOpts, autonatv2.WithMetricsTracer(autonatv2.NewMetricsTracer(reg)))
 	}
+
 	opts.EventBus = eventbus.NewBus(busOpts...)
 	sw, up, err := a.newSwarm(cfg, cfg.Identity, opts.EventBus, h.gate, limits, swarmOpts...)
 	if err != nil {
 		return nil, err
 	}
+
 	observed, err := observedaddrs.NewManager(opts.EventBus, sw)
 	if err != nil {
 		return nil, fmt.Errorf("watch own addresses: %w", err)
@@ -172,13 +167,15 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 	opts.ObservedAddrsManager = observed
 
 	if h.mode != ReachPrivate {
-		if opts.AutoNATv2, err = a.newAutoNAT(cfg, h.gate, limits, onlyProvenPaths(sw), natOpts); err != nil {
+		opts.AutoNATv2, err = a.newAutoNAT(cfg, h.gate, limits, onlyProvenPaths(sw), natOpts)
+		if err != nil {
 			return nil, err
 		}
 	}
 	if err := a.start(sw, up, opts); err != nil {
 		return nil, err
 	}
+
 	negotiate := sw.StreamHandler()
 	sw.SetStreamHandler(func(s network.Stream) {
 		if h.link(s.Conn().RemotePeer()) != nil {
@@ -186,11 +183,39 @@ func (h *Host) newLibp2p(cfg Config, addrs addresses) (_ *assembled, err error) 
 		}
 		negotiate(s)
 	})
+
 	a.seen = func() []ma.Multiaddr {
-		known := slices.Concat(a.AllAddrs(), addrs.announce, observed.Addrs(1)) // one observer justifies an attempt
+		const minObservers = 1 // an address is worth trying even if only one peer has reported it
+		known := slices.Concat(a.AllAddrs(), addrs.announce, observed.Addrs(minObservers))
 		return slices.DeleteFunc(ma.Unique(known), func(m ma.Multiaddr) bool { return !manet.IsPublicAddr(m) })
 	}
 	return a, nil
+}
+
+// addQuotas creates the resource manager, with a lobby if cfg asks for one. a.Close closes it, even if this fails.
+func (h *Host) addQuotas(a *assembled, cfg Config, conns connmgr.ConnManager) (*quotas, error) {
+	isMember := func(id peer.ID) bool {
+		return conns.IsProtected(id, memberTag) || conns.IsProtected(id, discovery.SeedTag) || h.paths.HasSlot(id)
+	}
+	limits, err := newQuotas(h.capacity+len(cfg.RelayFor), h.protocols, cfg.Registerer != nil, isMember,
+		h.find.IsKnownSubnet)
+	if err != nil {
+		return nil, err
+	}
+	a.closers = append(a.closers, limits.Close)
+	limits.noteRead = h.noteRead
+
+	if cfg.Lobby {
+		if err := limits.openLobby(); err != nil {
+			return nil, err
+		}
+		h.lobby = limits.lobby
+	} else if cfg.Seed {
+		if err := limits.openSeedLobby(); err != nil {
+			return nil, err
+		}
+	}
+	return limits, nil
 }
 
 // onlyProvenPaths returns options for a swarm that dials over UDP or IPv6 only once sw has had such a connection to a
@@ -208,7 +233,8 @@ func onlyProvenPaths(sw *swarm.Swarm) []swarm.Option {
 		return counter
 	}
 	return []swarm.Option{
-		swarm.WithUDPBlackHoleSuccessCounter(proof(ma.P_UDP)), swarm.WithIPv6BlackHoleSuccessCounter(proof(ma.P_IP6)),
+		swarm.WithUDPBlackHoleSuccessCounter(proof(ma.P_UDP)),
+		swarm.WithIPv6BlackHoleSuccessCounter(proof(ma.P_IP6)),
 		swarm.WithReadOnlyBlackHoleDetector(),
 	}
 }
@@ -222,6 +248,7 @@ func (a *assembled) newAutoNAT(
 	if err != nil {
 		return nil, fmt.Errorf("make a key to dial back with: %w", err)
 	}
+
 	bus := eventbus.NewBus()
 	sw, _, err := a.newSwarm(cfg, identity, bus, gate, limits,
 		append(paths, swarm.WithDialRanker(swarm.NoDelayDialRanker))...)
@@ -245,6 +272,7 @@ func (a *assembled) newSwarm(
 	if err != nil {
 		return nil, nil, fmt.Errorf("derive peer id: %w", err)
 	}
+
 	peers, err := pstoremem.NewPeerstore()
 	if err != nil {
 		return nil, nil, fmt.Errorf("make peerstore: %w", err)
@@ -253,10 +281,12 @@ func (a *assembled) newSwarm(
 	if err := errors.Join(peers.AddPrivKey(id, identity), peers.AddPubKey(id, identity.GetPublic())); err != nil {
 		return nil, nil, fmt.Errorf("add identity: %w", err)
 	}
+
 	opts = append([]swarm.Option{
 		// Turn off libp2p's black hole detection. After 100 failed dials it concludes that UDP or IPv6 does not work,
 		// and refuses 99 of 100 such dials. An outage or one dead member causes that many failures.
-		swarm.WithUDPBlackHoleSuccessCounter(nil), swarm.WithIPv6BlackHoleSuccessCounter(nil),
+		swarm.WithUDPBlackHoleSuccessCounter(nil),
+		swarm.WithIPv6BlackHoleSuccessCounter(nil),
 		swarm.WithDialRanker(rankDials),
 		swarm.WithMultiaddrResolver(swarm.ResolverFromMaDNS{Resolver: cfg.nameResolver()}),
 	}, opts...)
@@ -276,6 +306,7 @@ func (a *assembled) newSwarm(
 	// Noise delivers only whole messages. At 1 kB/s, one of this size arrives before the heartbeats give up.
 	mux.MaxMessageSize = 4 << 10
 	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: muxer{(*yamux.Transport)(&mux)}}}
+
 	security, err := noise.New(noise.ID, identity, muxers)
 	if err != nil {
 		return nil, nil, fmt.Errorf("set up noise: %w", err)
@@ -287,6 +318,7 @@ func (a *assembled) newSwarm(
 	if q, ok := limits.(*quotas); ok && q.lobby != nil {
 		up = lobbyUpgrader{up, q.lobby}
 	}
+
 	for _, add := range cfg.transports() {
 		t, err := add(up, limits)
 		if err != nil {
@@ -304,6 +336,7 @@ func (a *assembled) newSwarm(
 	return sw, up, nil
 }
 
+// addQUIC adds the QUIC transport to sw. QUIC has its own encryption and streams, so it needs no upgrader.
 func (a *assembled) addQUIC(
 	cfg Config, sw *swarm.Swarm, identity crypto.PrivKey, gate gater, limits network.ResourceManager,
 ) error {
@@ -311,6 +344,7 @@ func (a *assembled) addQUIC(
 	if err != nil {
 		return err
 	}
+
 	// The keys are derived from the identity, so that a restarted node can send stateless resets for its old
 	// connections.
 	reset, err := hkdf.Key(sha256.New, secret, nil, "libp2p quic stateless reset key", len(quic.StatelessResetKey{}))
@@ -321,6 +355,7 @@ func (a *assembled) addQUIC(
 	if err != nil {
 		return err
 	}
+
 	opts := []quicreuse.Option{
 		quicreuse.VerifySourceAddress(limits.VerifySourceAddress),
 		// A connection counts against the limits before its handshake begins.
@@ -341,11 +376,13 @@ func (a *assembled) addQUIC(
 	if cfg.Registerer != nil {
 		opts = append(opts, quicreuse.EnableMetrics(cfg.Registerer))
 	}
+
 	reuse, err := quicreuse.NewConnManager(quic.StatelessResetKey(reset), quic.TokenGeneratorKey(token), opts...)
 	if err != nil {
 		return err
 	}
 	a.closers = append(a.closers, reuse.Close)
+
 	t, err := libp2pquic.NewTransport(identity, reuse, nil, gate, limits)
 	if err != nil {
 		return err

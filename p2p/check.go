@@ -61,6 +61,7 @@ func checkAddress(text string, quic bool, check func(ma.Multiaddr) error) error 
 	if err != nil {
 		return hint.Add(fmt.Errorf("%q is not a multiaddr", text), addressForms)
 	}
+
 	for _, c := range a {
 		if !slices.Contains(knownProtocols, c.Code()) {
 			err := fmt.Errorf("%q uses /%s, for which this program has no transport", text, c.Protocol().Name)
@@ -70,6 +71,7 @@ func checkAddress(text string, quic bool, check func(ma.Multiaddr) error) error 
 			return hint.Add(fmt.Errorf("%q needs quic = true", text), "turn QUIC on, or use a TCP address")
 		}
 	}
+
 	if err := check(a); err != nil {
 		return fmt.Errorf("%q %w", text, err)
 	}
@@ -81,16 +83,19 @@ func checkDial(a ma.Multiaddr) error {
 	a, _ = peer.SplitAddr(a)
 	if relay, last := ma.SplitLast(a); last != nil && last.Code() == ma.P_CIRCUIT {
 		var id peer.ID
-		if a, id = peer.SplitAddr(relay); id == "" {
+		a, id = peer.SplitAddr(relay)
+		if id == "" {
 			return hint.New("lacks the peer ID of the relay", "put /p2p/ID before /p2p-circuit")
 		}
 	}
+
 	if isDNSAddr(a) {
 		return nil
 	}
 	if !isEndpoint(a) {
 		return hint.New("is not a host with a port", addressForms)
 	}
+
 	portZero := slices.ContainsFunc(a, func(c ma.Component) bool {
 		return (c.Code() == ma.P_TCP || c.Code() == ma.P_UDP) && c.Value() == "0"
 	})
@@ -129,6 +134,7 @@ var endpointForms = []struct {
 // isEndpoint reports whether a is exactly a host followed by one of endpointForms.
 func isEndpoint(a ma.Multiaddr) bool { return kindOf(a) != kindNone }
 
+// kindOf returns the transport of a, or kindNone unless a is exactly a host followed by one of endpointForms.
 func kindOf(a ma.Multiaddr) endpointKind {
 	var codes []int
 	for _, c := range a {
@@ -137,9 +143,13 @@ func kindOf(a ma.Multiaddr) endpointKind {
 	if len(codes) > 1 && codes[0] == ma.P_IP6ZONE && codes[1] == ma.P_IP6 {
 		codes = codes[1:]
 	}
+
 	hosts := []int{ma.P_IP4, ma.P_IP6, ma.P_DNS, ma.P_DNS4, ma.P_DNS6}
+	if len(codes) < 2 || !slices.Contains(hosts, codes[0]) {
+		return kindNone
+	}
 	for _, form := range endpointForms {
-		if len(codes) > 1 && slices.Contains(hosts, codes[0]) && slices.Equal(codes[1:], form.codes) {
+		if slices.Equal(codes[1:], form.codes) {
 			return form.kind
 		}
 	}

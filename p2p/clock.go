@@ -25,11 +25,13 @@ type reportedClock struct {
 // after publish.
 func (h *Host) noteClock(ctx context.Context, l *link, date int64, sent time.Time) {
 	l.mu.Lock()
-	epoch, rtt := l.reported, l.rtt
+	epoch := l.reported
+	rtt := l.rtt
 	l.mu.Unlock()
-	if epoch == 0 || rtt > maxClockRoundTrip {
+	if epoch == notReported || rtt > maxClockRoundTrip {
 		return
 	}
+
 	reading := PeerClock{ID: l.node, Date: date, At: sent.Add(rtt / 2)}
 	expected := time.UnixMilli(l.clock.Date).Add(reading.At.Sub(l.clock.At))
 	if epoch != l.clock.epoch || time.UnixMilli(date).Sub(expected).Abs() > clockStep {

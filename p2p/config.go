@@ -116,12 +116,14 @@ func (cfg Config) checkAddresses(self peer.ID) error {
 			report("listen", hint.Add(fmt.Errorf("%q needs a certificate", text), "give both files of Certificate"))
 		}
 	}
+
 	for _, text := range cfg.Announce {
 		report("announce", CheckAnnounce(text, cfg.QUIC))
 		if info, err := peer.AddrInfoFromString(text); err == nil && info.ID != self {
 			report("announce", hint.Add(fmt.Errorf("%q names another node", text), "leave out the last /p2p/ID"))
 		}
 	}
+
 	for _, text := range cfg.Seeds {
 		// A seed node may also be listed with transports that this node lacks, as the bootstrap peers of IPFS are.
 		hasPort := strings.Contains(text, "/tcp/") || strings.Contains(text, "/udp/")
@@ -163,6 +165,7 @@ const (
 	ReachPrivate Reachability = "private" // always private; AutoNAT does not run
 )
 
+// reachability returns the mode in which the node runs. It resolves ReachAuto where other settings imply the answer.
 func (cfg Config) reachability() (Reachability, error) {
 	switch cfg.Reachability {
 	case "", ReachAuto:
@@ -182,7 +185,8 @@ func (cfg Config) reachability() (Reachability, error) {
 func parseAddrs(cfg Config) (addresses, error) {
 	out := addresses{known: make(map[peer.ID][]ma.Multiaddr)}
 	var err error
-	if out.listen, err = peers.Parse("listen", cfg.Listen); err != nil {
+	out.listen, err = peers.Parse("listen", cfg.Listen)
+	if err != nil {
 		return out, err
 	}
 	if cfg.Lobby { // the lobby cannot evict a connection during a QUIC handshake
@@ -191,9 +195,12 @@ func parseAddrs(cfg Config) (addresses, error) {
 			return err == nil
 		})
 	}
-	if out.announce, err = peers.Parse("announce", cfg.Announce); err != nil {
+
+	out.announce, err = peers.Parse("announce", cfg.Announce)
+	if err != nil {
 		return out, err
 	}
+
 	for id, list := range cfg.MemberAddrs {
 		addrs, err := peers.Parse("member", list)
 		if err != nil {
@@ -211,7 +218,7 @@ type timing struct {
 
 	// Host.timeout adds a member's round trips to the next two durations.
 	answer time.Duration // time-out of a heartbeat; see maxMisses
-	write  time.Duration // time-out of one write, or of opening a stream
+	write  time.Duration // time-out for opening a stream, and interval at which a blocked write is checked
 
 	roundTrip time.Duration // assumed until a member has answered a heartbeat
 

@@ -23,7 +23,7 @@
 //   - One dispatcher delivers the members' events round-robin, so that a member that floods this node delays only
 //     its own events (events.go).
 //
-// Package discovery discovers the addresses of members, starting from one seed node. These addresses are only hints: the
+// Package discovery finds the addresses of members, starting from one seed node. These addresses are only hints: the
 // Noise handshake proves the peer ID, and the member list determines what the peer may do. Package reach establishes
 // the connection: directly, through a relay, or by hole punching. With Config.PublicNetwork, the node uses the DHT and
 // the relays of IPFS (public.go).

@@ -72,6 +72,7 @@ func (h *Host) post(ctx context.Context, l *link, e Event) bool {
 	case <-l.gone:
 		return false
 	}
+
 	select {
 	case h.wake <- struct{}{}:
 	default: // the dispatcher is already due to scan the inboxes and will see the event
@@ -99,6 +100,7 @@ func (h *Host) dispatch(ctx context.Context) {
 		if !idle {
 			continue
 		}
+
 		select {
 		case <-h.wake:
 		case <-ctx.Done():

@@ -17,7 +17,10 @@ func (h *Host) now() protocols.Time { return protocols.Time(time.Since(h.madeAt)
 func (h *Host) forward(ctx context.Context, l *link, frames [][]byte) {
 	isFull := l.pacer.Spend(h.now(), frames)
 	written := h.writeBatch(ctx, l, protocols.Overlay, frames)
-	if h.forwarding.WaitN(ctx, written) != nil || !isFull {
+	if err := h.forwarding.WaitN(ctx, written); err != nil {
+		return
+	}
+	if !isFull {
 		return
 	}
 
@@ -28,7 +31,8 @@ func (h *Host) forward(ctx context.Context, l *link, frames [][]byte) {
 		h.awaitWindow(ctx, l)
 	}()
 
-	q, allowance := l.queues[protocols.Overlay], overlay.Allowance
+	q := l.queues[protocols.Overlay]
+	allowance := overlay.Allowance
 	for {
 		frames, allowance = q.takeSmall(allowance)
 		if len(frames) > 0 {
@@ -45,9 +49,12 @@ func (h *Host) forward(ctx context.Context, l *link, frames [][]byte) {
 // awaitWindow waits until the link's pacer allows the next window.
 func (h *Host) awaitWindow(ctx context.Context, l *link) {
 	if err := h.awaitRoundTrip(ctx, l); err != nil {
-		l.pacer = overlay.Pacer{} // the heartbeats deal with the connection, and the next one may be thinner
+		// The heartbeats decide whether to close the connection. The next connection may be slower, so the pacer
+		// forgets the speed that it has measured.
+		l.pacer = overlay.Pacer{}
 		return
 	}
+
 	l.mu.Lock()
 	idleRTT := l.leastRTT
 	l.mu.Unlock()
@@ -80,6 +87,7 @@ func (h *Host) awaitRoundTrip(ctx context.Context, l *link) error {
 		case <-time.After(h.timing.answer):
 		}
 	}
+
 	_ = out.s.SetDeadline(time.Now()) // fails only if the stream has ended, which also ends the ping
 	return <-result
 }

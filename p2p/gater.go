@@ -19,7 +19,7 @@ import (
 //
 // Config.Neighbours sets such a list for tests and experiments, in which the connections must form a given graph.
 type gater struct {
-	h      *Host
+	h      *Host                // nil in a Prober
 	local  bool                 // private addresses may be dialed like public addresses
 	anyKey bool                 // this node dials peers with any type of key
 	only   map[peer.ID]struct{} // the allowed peers; nil allows all
@@ -60,16 +60,23 @@ func (g gater) InterceptAccept(from network.ConnMultiaddrs) bool {
 func (g gater) InterceptAddrDial(id peer.ID, a ma.Multiaddr) bool {
 	_, err := manet.ToIP(a)
 	isName := err != nil
-	if _, circuit := peers.RelayOf(a); g.local || circuit || (!isName && manet.IsPublicAddr(a)) {
+	_, isCircuit := peers.RelayOf(a)
+	if g.local || isCircuit {
 		return true
 	}
-	ok := g.h.find.IsTrustedAddr(id, a) || (isName && manet.IsPublicAddr(a) && g.h.find.NamesRelay(id, a))
+	isPublic := manet.IsPublicAddr(a)
+	if isPublic && !isName {
+		return true
+	}
+
+	ok := g.h.find.IsTrustedAddr(id, a) || (isName && isPublic && g.h.find.NamesRelay(id, a))
 	if !ok {
 		g.h.metrics.limited.WithLabelValues("private_address").Inc()
 	}
 	return ok
 }
 
+// InterceptSecured checks a peer once the handshake has proved its identity.
 func (g gater) InterceptSecured(dir network.Direction, id peer.ID, _ network.ConnMultiaddrs) bool {
 	ok := g.acceptsKey(dir, id)
 	if !ok && g.h != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 )
 
-// gossipID is the protocol on which members exchange addresses; see package discovery. A stream carries frames (see doc.go)
-// of one item each, and then ends.
+// gossipID is the protocol on which members exchange addresses; see package discovery. A stream carries frames (see
+// doc.go) of one item each, and then ends.
 const gossipID = Prefix + "addresses/1"
 
 // sendGossip sends items to a member if it is up. A member that is down asks for what it lacks when it reconnects.
@@ -19,15 +19,17 @@ func (h *Host) sendGossip(id peer.ID, items [][]byte) {
 	if l == nil || !l.isUp() {
 		return
 	}
+
 	var batch []byte
 	for _, item := range items {
 		batch = appendFrame(batch, item)
 	}
+
 	h.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(h.running, maxPongWait) // so that rounds do not accumulate
 		defer cancel()
 		out := outbound{h: h, l: l, id: gossipID}
-		if out.send(ctx, batch) == nil {
+		if err := out.send(ctx, batch); err == nil {
 			out.s.Close()
 		}
 	})
@@ -41,10 +43,16 @@ func (h *Host) readGossip(ctx context.Context, l *link, s network.Stream) {
 		if errors.Is(err, io.EOF) {
 			return
 		}
-		if err != nil || !h.find.HandleItem(l.id, item) {
-			if errors.Is(err, errFrameSize) || err == nil {
-				h.fault(ctx, l, FaultGossip, "")
-			}
+		if errors.Is(err, errFrameSize) {
+			h.fault(ctx, l, FaultGossip, "")
+		}
+		if err != nil {
+			return
+		}
+
+		wellFormed := h.find.HandleItem(l.id, item)
+		if !wellFormed {
+			h.fault(ctx, l, FaultGossip, "")
 			return
 		}
 		h.noteAlive(l)

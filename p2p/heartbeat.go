@@ -33,11 +33,16 @@ import (
 const (
 	heartbeatID  = Prefix + "heartbeat/1"
 	instanceSize = 8
-	pingSize     = instanceSize + 8
-	pongSize     = 8 + 1 + 8
+	sequenceSize = 8
+	dateSize     = 8
+	pingSize     = instanceSize + sequenceSize
+	pongSize     = sequenceSize + 1 + dateSize
 
 	// dateMask keeps a faulty member's date so small that no arithmetic with it overflows.
 	dateMask = 1<<48 - 1
+
+	// keepAliveSequence marks a ping that gets no answer; see outbound.keepAlive.
+	keepAliveSequence = 0
 
 	// roundTripSequence marks a ping that is no heartbeat; see Host.awaitRoundTrip. Many can arrive in a second,
 	// so they must not count towards stableRun.
@@ -72,10 +77,14 @@ var errHeartbeat = errors.New("malformed heartbeat")
 func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 	out := outbound{h: h, l: l, id: heartbeatID}
 	defer out.reset()
-	// This needs its own timer, because closing or resetting a stream blocks while yamux's send queue is full.
+
+	// The loop below cannot enforce maxUnanswered itself, because closing or resetting a stream blocks while yamux's
+	// send queue is full.
 	watchdog := time.AfterFunc(maxUnanswered, func() { h.giveUp(l, os.ErrDeadlineExceeded) })
 	defer watchdog.Stop()
-	failures, lastAnswer := 0, time.Now()
+
+	failures := 0
+	lastAnswer := time.Now()
 	l.misses = 0
 	for seq := uint64(1); ; seq++ {
 		l.busy.Store(false)
@@ -86,6 +95,7 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 			lastAnswer = time.Now()
 			watchdog.Reset(maxUnanswered)
 		}
+
 		if err != nil && l.misses >= maxMisses {
 			h.giveUp(l, err)
 			return answered
@@ -93,14 +103,10 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 		if err != nil && (ctx.Err() != nil || !h.paths.Connected(l.id)) {
 			return answered
 		}
-		l.mu.Lock()
-		rtt := l.rtt
-		l.mu.Unlock()
+
 		isLate := peers.IsTimeout(err) && time.Since(sent) >= h.timing.answer
-		if waited := time.Since(lastAnswer); isLate || waited >= maxPongWait {
-			rtt = waited
-		}
-		h.paths.Improve(ctx, l.id, h.find.Addrs(l.id), rtt, &l.upkeep) // before the reset, which can block
+		h.improvePath(ctx, l, lastAnswer, isLate) // before out.reset, which can block
+
 		wait := h.timing.heartbeat
 		if err == nil {
 			l.misses = 0
@@ -112,27 +118,52 @@ func (h *Host) heartbeat(ctx context.Context, l *link) (answered bool) {
 			if isLate {
 				continue
 			}
+
 			// A peer can stop serving this node and keep the connection. Either it has removed this node from its
 			// members, or it ran on the host of an application that is still running.
 			if failures > 0 && isRejection(err) {
 				l.setDown()
 			}
+
 			// Usually the stream was lost because a better connection replaced its connection. Retry soon, because the
 			// member does not count as up until it answers.
 			wait = min(wait, h.paths.Delay(failures))
 			failures++
 		}
-		lost := func() bool { return !h.paths.Connected(l.id) }
-		if !h.rest(ctx, l, wait, lost) || lost() {
-			return answered
-		}
-		if err != nil || l.busy.Load() {
-			continue
-		}
-		if !h.rest(ctx, l, h.timing.idle-wait, func() bool { return lost() || l.busy.Load() }) || lost() {
+
+		if !h.awaitNextBeat(ctx, l, wait, err == nil) {
 			return answered
 		}
 	}
+}
+
+// improvePath lets package reach look for a better path to the member, which it judges by the round trip. While an
+// answer is overdue, the last measured round trip is out of date, so the time since lastAnswer takes its place.
+func (h *Host) improvePath(ctx context.Context, l *link, lastAnswer time.Time, isLate bool) {
+	l.mu.Lock()
+	rtt := l.rtt
+	l.mu.Unlock()
+	if waited := time.Since(lastAnswer); isLate || waited >= maxPongWait {
+		rtt = waited
+	}
+	h.paths.Improve(ctx, l.id, h.find.Addrs(l.id), rtt, &l.upkeep)
+}
+
+// awaitNextBeat pauses for wait. If mayIdle is set, it extends the pause up to timing.idle for as long as no data
+// flows. It returns false if the connection is lost or ctx ends.
+func (h *Host) awaitNextBeat(ctx context.Context, l *link, wait time.Duration, mayIdle bool) bool {
+	lost := func() bool { return !h.paths.Connected(l.id) }
+	running := h.rest(ctx, l, wait, lost)
+	if !running || lost() {
+		return false
+	}
+	if !mayIdle || l.busy.Load() {
+		return true
+	}
+
+	lostOrBusy := func() bool { return lost() || l.busy.Load() }
+	running = h.rest(ctx, l, h.timing.idle-wait, lostOrBusy)
+	return running && !lost()
 }
 
 // giveUp closes the connections to a member that does not answer.
@@ -154,6 +185,7 @@ func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64) err
 			return err
 		}
 	}
+
 	start := time.Now()
 	status, date, err := out.pingWhileAlive(ctx, seq)
 	if errors.Is(err, errHeartbeat) {
@@ -162,6 +194,7 @@ func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64) err
 	if err != nil {
 		return err
 	}
+
 	h.noteAlive(l)
 	l.mu.Lock()
 	l.rtt = time.Since(start)
@@ -170,10 +203,11 @@ func (h *Host) beat(ctx context.Context, l *link, out *outbound, seq uint64) err
 		l.rttConn = conn
 	}
 	l.lastError = ""
-	news := status == statusCloned && !l.cloned
+	newlyCloned := status == statusCloned && !l.cloned
 	l.cloned = status == statusCloned
 	l.mu.Unlock()
-	if news {
+
+	if newlyCloned {
 		h.log.Warn("this member's identity is in use by another process", "witness", l.id)
 		h.post(ctx, l, IdentityInUse{Witness: l.node})
 	}
@@ -187,7 +221,8 @@ func encodePing(instance [instanceSize]byte, seq uint64) []byte {
 }
 
 func encodePong(ping [pingSize]byte, status byte, now time.Time) []byte {
-	return binary.BigEndian.AppendUint64(append(ping[instanceSize:], status), uint64(now.UnixMilli()))
+	pong := append(ping[instanceSize:], status)
+	return binary.BigEndian.AppendUint64(pong, uint64(now.UnixMilli()))
 }
 
 // pingWhileAlive is ping with a deadline that depends on the link. It times out after maxMisses or maxPongWait, or when
@@ -196,11 +231,13 @@ func (o *outbound) pingWhileAlive(ctx context.Context, seq uint64) (status byte,
 	if err := o.s.SetDeadline(time.Now().Add(maxPongWait)); err != nil {
 		return 0, 0, err
 	}
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		status, date, err = o.ping(seq)
 	}()
+
 	for {
 		start := time.Now()
 		select {
@@ -208,6 +245,7 @@ func (o *outbound) pingWhileAlive(ctx context.Context, seq uint64) (status byte,
 			return status, date, err
 		case <-time.After(o.h.timeout(o.l, o.h.timing.answer)):
 		}
+
 		o.l.countMiss(start)
 		if o.l.misses >= maxMisses || ctx.Err() != nil || o.h.paths.Replaced(o.s.Conn()) {
 			_ = o.s.SetDeadline(time.Now()) // fails only if the stream has ended, which also ends ping
@@ -224,12 +262,14 @@ func (o *outbound) keepAlive() (stop func()) {
 	stopped := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for err := error(nil); err == nil; {
+		for {
 			select {
 			case <-stopped:
 				return
 			case <-time.After(o.h.timing.answer):
-				_, err = o.s.Write(encodePing(o.h.instance, 0))
+			}
+			if _, err := o.s.Write(encodePing(o.h.instance, keepAliveSequence)); err != nil {
+				return
 			}
 		}
 	})
@@ -244,7 +284,9 @@ func (o *outbound) ping(seq uint64) (status byte, date int64, err error) {
 	if _, err := o.s.Write(encodePing(o.h.instance, seq)); err != nil {
 		return 0, 0, fmt.Errorf("send heartbeat: %w", err)
 	}
-	defer o.keepAlive()()
+	stopKeepAlives := o.keepAlive()
+	defer stopKeepAlives()
+
 	var pong [pongSize]byte
 	if _, err := io.ReadFull(o.s, pong[:]); err != nil {
 		if refused(err) {
@@ -252,11 +294,13 @@ func (o *outbound) ping(seq uint64) (status byte, date int64, err error) {
 		}
 		return 0, 0, fmt.Errorf("await heartbeat: %w", err)
 	}
-	status = pong[8]
+
+	status = pong[sequenceSize]
 	if binary.BigEndian.Uint64(pong[:]) != seq || status > statusCloned {
 		return 0, 0, errHeartbeat
 	}
-	return status, int64(binary.BigEndian.Uint64(pong[9:]) & dateMask), nil
+	date = int64(binary.BigEndian.Uint64(pong[sequenceSize+1:]) & dateMask)
+	return status, date, nil
 }
 
 // answerHeartbeat serves one stream of a member's heartbeats.
@@ -264,19 +308,21 @@ func (h *Host) answerHeartbeat(ctx context.Context, l *link, s network.Stream) {
 	defer s.Reset()
 	for {
 		// The stream ends after a few silent intervals, so that streams on dead connections do not accumulate.
-		if s.SetDeadline(time.Now().Add(4*max(h.timing.heartbeat, h.timing.idle))) != nil {
+		maxSilence := 4 * max(h.timing.heartbeat, h.timing.idle)
+		if err := s.SetDeadline(time.Now().Add(maxSilence)); err != nil {
 			return
 		}
 		var ping [pingSize]byte
 		if _, err := io.ReadFull(s, ping[:]); err != nil {
 			return
 		}
-		if l.inbound.WaitN(ctx, frameCost) != nil {
+		if err := l.inbound.WaitN(ctx, frameCost); err != nil {
 			return
 		}
+
 		h.noteAlive(l)
 		seq := binary.BigEndian.Uint64(ping[instanceSize:])
-		if seq == 0 {
+		if seq == keepAliveSequence {
 			continue
 		}
 
@@ -295,8 +341,8 @@ func (h *Host) noteInstance(ctx context.Context, l *link, instance [instanceSize
 	if dead := l.replaces(instance, c); dead != nil {
 		dead.Close()
 	}
-	status, news := l.observe(instance)
-	if news {
+	status, newlyCloned := l.observe(instance)
+	if newlyCloned {
 		h.log.Warn("two processes use the identity of a member", "member", l.id)
 		h.fault(ctx, l, FaultCloned, "two processes send heartbeats alternately")
 	}
@@ -309,7 +355,8 @@ func (h *Host) noteInstance(ctx context.Context, l *link, instance [instanceSize
 func (l *link) replaces(instance [instanceSize]byte, c network.Conn) (dead network.Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if in := &l.instances; instance != in.current && !slices.Contains(in.past[:], instance) && l.heartbeatConn != c {
+	isNew := instance != l.instances.current && !slices.Contains(l.instances.past[:], instance)
+	if isNew && l.heartbeatConn != c {
 		dead = l.heartbeatConn
 	}
 	l.heartbeatConn = c
@@ -318,7 +365,7 @@ func (l *link) replaces(instance [instanceSize]byte, c network.Conn) (dead netwo
 
 // observe records which process of the member sent a heartbeat. It returns the status to answer with, and whether this
 // heartbeat is the first to show that the member is cloned.
-func (l *link) observe(instance [instanceSize]byte) (status byte, news bool) {
+func (l *link) observe(instance [instanceSize]byte) (status byte, newlyCloned bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	was := l.instances.cloned()
@@ -332,11 +379,11 @@ func (l *link) observe(instance [instanceSize]byte) (status byte, news bool) {
 // instances distinguishes a restarted process from two processes that run at once. After a restart the old process
 // never sends another heartbeat, whereas two running processes alternate.
 type instances struct {
-	current [instanceSize]byte
+	current [instanceSize]byte    // sender of the last heartbeat
 	past    [4][instanceSize]byte // a ring, so invented instances cannot use more memory
-	next    int
-	run     int // consecutive heartbeats from current
-	returns int // how often a past instance has reappeared
+	next    int                   // index in past that is overwritten next
+	run     int                   // consecutive heartbeats from current
+	returns int                   // how often a past instance has reappeared
 }
 
 const (
@@ -354,6 +401,7 @@ func (in *instances) observe(instance [instanceSize]byte) {
 		}
 		return
 	}
+
 	if slices.Contains(in.past[:], instance) {
 		in.returns++
 	} else {
@@ -361,7 +409,9 @@ func (in *instances) observe(instance [instanceSize]byte) {
 		// that is over. If the other processes still run, they will reappear.
 		in.returns = 0
 	}
+
 	in.past[in.next] = in.current
 	in.next = (in.next + 1) % len(in.past)
-	in.current, in.run = instance, 1
+	in.current = instance
+	in.run = 1
 }

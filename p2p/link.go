@@ -17,18 +17,24 @@ import (
 	"github.com/frostfed/frostfed/protocols/overlay"
 )
 
+// notReported is the value of link.reported while the member is not reported as up. Epochs begin at 1.
+const notReported = 0
+
 // A link holds the state and the queues for one member, whether or not it is connected.
 type link struct {
 	id      peer.ID
 	node    protocols.NodeID
 	queues  map[protocols.Protocol]*queue // never modified, so it is read without a lock
-	inbox   chan Event
-	gone    chan struct{} // closed when the peer is no longer a member
-	changed chan struct{} // wakes the supervisor when the state of the link may have changed
+	inbox   chan Event                    // filled by Host.post, and emptied by Host.dispatch
+	changed chan struct{}                 // wakes the supervisor when the state of the link may have changed
 
 	// ctx ends when the member is removed or the host stops. Host.serve sets both fields.
 	ctx    context.Context
 	cancel context.CancelFunc
+
+	// gone is closed by SetMembers when it removes the member. Stream handlers cannot wait for ctx instead, because
+	// they can find the link before Host.serve has set ctx.
+	gone chan struct{}
 
 	// inbound limits the bytes that the member sends. It outlives connections, so that reconnecting does not refill the
 	// bucket.
@@ -43,19 +49,20 @@ type link struct {
 
 	received atomic.Int64 // bytes read from the member's sockets since the supervisor's last heartbeat
 
+	// mu guards this group, which the supervisor, the writers, the stream handlers and libp2p's callbacks share.
 	mu            sync.Mutex
-	up            bool   // connected, and the peer has shown that it accepts us
-	epoch         uint64 // counts the times up became true
-	reported      uint64 // epoch of the last PeerUp event not followed by PeerDown; 0 for none
-	rtt           time.Duration
+	up            bool          // connected, and the peer has shown that it accepts us
+	epoch         uint64        // counts the times up became true
+	reported      uint64        // epoch of the last PeerUp event not followed by PeerDown, or notReported
+	rtt           time.Duration // of the last answered heartbeat; zero before the first
 	leastRTT      time.Duration // of the heartbeats on rttConn
 	rttConn       string        // ID of the connection of the last answered heartbeat
 	lastSeen      time.Time     // of the last frame or heartbeat
 	lastRead      time.Time     // of the last bytes on a socket; zero with QUIC or Config.Host
-	lastError     string
-	instances     instances
-	heartbeatConn network.Conn // the connection of the last heartbeat received
-	cloned        bool         // the peer reports that two processes use this node's identity
+	lastError     string        // see PeerInfo.LastError
+	instances     instances     // the member's processes that have sent heartbeats
+	heartbeatConn network.Conn  // the connection of the last heartbeat received
+	cloned        bool          // the peer reports that two processes use this node's identity
 
 	// Only the supervisor uses these fields.
 	misses  int // consecutive time-outs during which nothing has arrived; see countMiss
@@ -96,6 +103,7 @@ func (h *Host) connChanged(id peer.ID) {
 	if l == nil {
 		return
 	}
+
 	l.mu.Lock()
 	// The check runs under the lock, so that the later of two concurrent callers sees the newest state.
 	if !h.paths.Connected(id) {
@@ -110,14 +118,14 @@ func (h *Host) connChanged(id peer.ID) {
 func (h *Host) noteAlive(l *link) {
 	l.mu.Lock()
 	l.lastSeen = time.Now()
-	became := !l.up && h.paths.Connected(l.id)
-	if became {
+	cameUp := !l.up && h.paths.Connected(l.id)
+	if cameUp {
 		l.up = true
 		l.epoch++
 		l.lastError = ""
 	}
 	l.mu.Unlock()
-	if became {
+	if cameUp {
 		l.wakeSupervisor()
 	}
 }
@@ -127,10 +135,10 @@ func (h *Host) noteAlive(l *link) {
 func (l *link) takeChanges() (down, up bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	down = l.reported != 0 && (!l.up || l.reported != l.epoch)
+	down = l.reported != notReported && (!l.up || l.reported != l.epoch)
 	up = l.up && l.reported != l.epoch
 	if down {
-		l.reported = 0
+		l.reported = notReported
 	}
 	if up {
 		l.reported = l.epoch
@@ -167,17 +175,21 @@ func (h *Host) noteRead(id peer.ID, n int) {
 	if l == nil || n == 0 {
 		return
 	}
+
 	l.mu.Lock()
 	l.lastRead = time.Now()
 	l.mu.Unlock()
-	if l.received.Add(int64(n)) > busyBytes {
+
+	received := l.received.Add(int64(n))
+	if received > busyBytes {
 		l.setBusy()
 	}
 }
 
 // setBusy records that data flows, so that a heartbeat may be due now.
 func (l *link) setBusy() {
-	if !l.busy.Swap(true) {
+	wasBusy := l.busy.Swap(true)
+	if !wasBusy {
 		l.wakeSupervisor()
 	}
 }

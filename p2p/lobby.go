@@ -47,13 +47,13 @@ var errLobbyBytes = errors.New("a peer in the lobby sent too many bytes")
 
 // A lobby holds the inbound connections of a host that does not know its peers yet.
 type lobby struct {
-	own    *rate.Limiter
-	spare  *xrate.Limiter
-	places int
+	own    *rate.Limiter  // limits the new connections of each address
+	spare  *xrate.Limiter // shared by the connections that exceed own
+	places int            // capacity; see visitor.places
 
 	mu       sync.Mutex
-	visitors []visitor // oldest first; connections of admitted peers occupy no place
-	admitted map[peer.ID]bool
+	visitors []visitor        // oldest first; connections of admitted peers occupy no place
+	admitted map[peer.ID]bool // added by Host.Admit, and never removed
 }
 
 // A visitor is an inbound connection.
@@ -101,7 +101,11 @@ func (q *quotas) openLobby() error {
 // runs. The peer does not become a member. Admit does nothing on a host without Config.Lobby, or once 1,024 peers are
 // admitted.
 func (h *Host) Admit(id protocols.NodeID) {
-	if h.lobby != nil && h.lobby.admit(peer.ID(id)) {
+	if h.lobby == nil {
+		return
+	}
+	admitted := h.lobby.admit(peer.ID(id))
+	if admitted {
 		h.host.ConnManager().Protect(peer.ID(id), memberTag)
 	}
 }
@@ -119,9 +123,14 @@ func (l *lobby) admit(id peer.ID) bool {
 // is the new connection itself if its address connects too often.
 func (l *lobby) enter(conn manet.Conn, scope *connScope) (evicted io.Closer) {
 	from := conn.RemoteMultiaddr()
-	if !l.own.Allow(peers.Customer(from).Addr()) && !l.spare.Allow() {
+	allowed := l.own.Allow(peers.Customer(from).Addr())
+	if !allowed {
+		allowed = l.spare.Allow()
+	}
+	if !allowed {
 		return conn
 	}
+
 	relay, _ := peers.RelayOf(from)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -133,8 +142,8 @@ func (l *lobby) enter(conn manet.Conn, scope *connScope) (evicted io.Closer) {
 
 // evict removes the visitor that victim selects, and returns its connection for the caller to close, or nil.
 func (l *lobby) evict(relay peer.ID) io.Closer {
-	i := l.victim(relay)
-	if i < 0 {
+	i, ok := l.victim(relay)
+	if !ok {
 		return nil
 	}
 	conn := l.visitors[i].conn
@@ -142,10 +151,13 @@ func (l *lobby) evict(relay peer.ID) io.Closer {
 	return conn
 }
 
-// victim returns the index of the visitor that must make room for a connection through relay, or -1.
-func (l *lobby) victim(relay peer.ID) int {
+// victim returns the index of the visitor that must make room for a connection through relay, which is empty for a
+// direct connection. It returns false if nobody has to leave. The caller holds l.mu.
+func (l *lobby) victim(relay peer.ID) (int, bool) {
 	places := make(map[netip.Prefix]int)
-	taken, most, circuits := 0, 0, 0
+	taken := 0    // places of all networks
+	most := 0     // places of the network that has the most
+	circuits := 0 // connections through relay
 	for _, v := range l.visitors {
 		if relay != "" && v.relay == relay {
 			circuits++
@@ -156,18 +168,22 @@ func (l *lobby) victim(relay peer.ID) int {
 			most = max(most, places[v.network])
 		}
 	}
-	oldest := func(match func(visitor) bool) int {
-		return slices.IndexFunc(l.visitors, func(v visitor) bool { return !l.admitted[v.peer] && match(v) })
+
+	oldest := func(match func(visitor) bool) (int, bool) {
+		i := slices.IndexFunc(l.visitors, func(v visitor) bool { return !l.admitted[v.peer] && match(v) })
+		return i, i >= 0
 	}
+
 	// A relay carries few circuits to one peer. If the new connection uses the last circuit, free a circuit for the
 	// next connection.
 	if circuits+1 >= reach.NonMemberCircuits {
-		if i := oldest(func(v visitor) bool { return v.relay == relay }); i >= 0 {
-			return i
+		if i, ok := oldest(func(v visitor) bool { return v.relay == relay }); ok {
+			return i, true
 		}
 	}
+
 	if taken < l.places {
-		return -1
+		return 0, false
 	}
 	return oldest(func(v visitor) bool { return places[v.network] == most })
 }

@@ -28,16 +28,19 @@ func (h *Host) Locate(ctx context.Context, fp protocols.Fingerprint) (protocols.
 		if err == nil {
 			err = h.connectAdmitted(ctx, hint.ID, addrs)
 		}
-		if err != nil && hint.Servers > 1 && h.paths.DialApart(ctx, peer.ID(hint.ID), addrs) == nil {
-			err = nil
-		}
 		if err == nil {
 			return hint.ID, addrs, nil
+		}
+		if hint.Servers > 1 { // one server's false addresses may have crowded out the true address
+			if apartErr := h.paths.DialApart(ctx, peer.ID(hint.ID), addrs); apartErr == nil {
+				return hint.ID, addrs, nil
+			}
 		}
 		if first == nil {
 			first = err
 		}
 	}
+
 	if first == nil {
 		first = ErrNotAnnounced
 	}
@@ -52,6 +55,7 @@ func (h *Host) LocateAt(ctx context.Context, fp protocols.Fingerprint, addr ma.M
 		return "", err
 	}
 	defer func() { _ = prober.Close() }() // it holds no connection
+
 	_, err = prober.Dial(ctx, h.ID(), []string{addr.String()})
 	var other *WrongPeerError
 	switch {

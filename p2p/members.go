@@ -52,6 +52,7 @@ func newLinkSet(old *linkSet, ids []peer.ID, protos []protocols.Protocol) *linkS
 		set.links[id] = l
 		set.order = append(set.order, l)
 	}
+
 	slices.SortFunc(set.order, func(a, b *link) int { return cmp.Compare(a.id, b.id) })
 	return set
 }
@@ -85,14 +86,7 @@ func (h *Host) SetMembers(members []Member) error {
 		if id == h.self || given[id] != nil {
 			continue
 		}
-		given[id] = []ma.Multiaddr{}
-		for _, text := range m.Addrs { // these come from the member's card, and may be malformed
-			if a, err := ma.NewMultiaddr(text); err == nil {
-				given[id] = append(given[id], a)
-			} else {
-				h.log.Warn("ignoring a malformed address of a member", "member", id)
-			}
-		}
+		given[id] = h.parseMemberAddrs(m)
 		ids = append(ids, id)
 	}
 	if len(ids) > h.capacity {
@@ -104,23 +98,26 @@ func (h *Host) SetMembers(members []Member) error {
 	if h.closed {
 		return nil
 	}
+
 	old := h.roster.Load()
-	now := newLinkSet(old, ids, h.protocols)
+	next := newLinkSet(old, ids, h.protocols)
 	// The addresses are set first, because a new supervisor dials at once.
 	h.find.SetMembers(given)
-	h.roster.Store(now)
-	for _, l := range now.order {
+	h.roster.Store(next)
+
+	for _, l := range next.order {
 		if old.links[l.id] == nil {
 			h.host.ConnManager().Protect(l.id, memberTag)
 			wait := time.Duration(0)
-			if cmp.Compare(h.self, l.id) > 0 && !h.paths.Connected(l.id) {
+			if h.self > l.id && !h.paths.Connected(l.id) {
 				wait = h.timing.yield // both ends learn of each other at the same time, so only one should dial
 			}
 			h.serve(l, wait)
 		}
 	}
+
 	for _, l := range old.order {
-		if now.links[l.id] == nil {
+		if next.links[l.id] == nil {
 			close(l.gone)
 			l.cancel()
 			h.host.ConnManager().Unprotect(l.id, memberTag)
@@ -128,6 +125,21 @@ func (h *Host) SetMembers(members []Member) error {
 		}
 	}
 	return nil
+}
+
+// parseMemberAddrs returns the addresses of m that parse. They come from the member's card, and may be malformed. The
+// result is never nil, because SetMembers recognises a repeated member by that.
+func (h *Host) parseMemberAddrs(m Member) []ma.Multiaddr {
+	addrs := []ma.Multiaddr{}
+	for _, text := range m.Addrs {
+		a, err := ma.NewMultiaddr(text)
+		if err != nil {
+			h.log.Warn("ignoring a malformed address of a member", "member", peer.ID(m.ID))
+			continue
+		}
+		addrs = append(addrs, a)
+	}
+	return addrs
 }
 
 // disconnect ends the streams of a former member. The application's own host keeps the connection.

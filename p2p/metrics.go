@@ -45,6 +45,7 @@ func newMetrics(h *Host) *metrics {
 	counters := func(name, help string, labels ...string) *prometheus.CounterVec {
 		return prometheus.NewCounterVec(opts(name, help), labels)
 	}
+
 	m := &metrics{
 		frames: counters("frames_total",
 			"Frames sent to and received from members.", "direction", "protocol"),
@@ -76,11 +77,14 @@ func newMetrics(h *Host) *metrics {
 			"Relays that failed: silent, slow (a round trip above 1 s while there was another relay), garbled, or "+
 				"broken (a circuit ended, also when a member restarts).", "reason"),
 		lookups: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Namespace: "frostfed", Subsystem: "p2p", Name: "dht_lookup_seconds",
-			Help:    "Time of look-ups of members in the DHT, by outcome: ok or failed.",
-			Buckets: []float64{.01, .03, .1, .3, 1, 3, 10},
+			Namespace: "frostfed",
+			Subsystem: "p2p",
+			Name:      "dht_lookup_seconds",
+			Help:      "Time of look-ups of members in the DHT, by outcome: ok or failed.",
+			Buckets:   []float64{.01, .03, .1, .3, 1, 3, 10},
 		}, []string{"outcome"}),
 	}
+
 	m.all = []prometheus.Collector{
 		m.frames, m.bytes, m.drops, m.faults, m.refused, m.punches, m.limited, m.badAnswers, m.reentries, m.lookups,
 		m.adverts, m.addrRecords, m.relays, linkCollector{h},
@@ -158,19 +162,19 @@ func (c linkCollector) Collect(ch chan<- prometheus.Metric) {
 	members := 0.0
 	for _, l := range c.h.members() {
 		l.mu.Lock()
-		up, rtt := 0.0, l.rtt.Seconds()
-		if l.up {
-			up = 1
-		}
+		up := l.up
+		rtt := l.rtt.Seconds()
 		l.mu.Unlock()
-		members += up
-		ch <- prometheus.MustNewConstMetric(upDesc, prometheus.GaugeValue, up, l.id.String())
+
+		ch <- prometheus.MustNewConstMetric(upDesc, prometheus.GaugeValue, boolToFloat(up), l.id.String())
 		_, relay, _ := c.h.paths.Path(l.id)
 		ch <- prometheus.MustNewConstMetric(relayedDesc, prometheus.GaugeValue, boolToFloat(relay != ""), l.id.String())
-		if up == 1 {
+		if up {
+			members++
 			ch <- prometheus.MustNewConstMetric(rttDesc, prometheus.GaugeValue, rtt, l.id.String())
 		}
 	}
+
 	ch <- prometheus.MustNewConstMetric(membersDesc, prometheus.GaugeValue, members)
 	ch <- prometheus.MustNewConstMetric(slotsDesc, prometheus.GaugeValue, float64(len(c.h.paths.Reservations())))
 	ch <- prometheus.MustNewConstMetric(publicDesc, prometheus.GaugeValue, boolToFloat(c.h.paths.Public()))

@@ -68,8 +68,12 @@ func (h *Host) peerInfo(l *link) PeerInfo {
 		Cloned:    l.instances.cloned(),
 	}
 	l.mu.Unlock()
+
 	if c, relay, punched := h.paths.Path(l.id); c != nil {
-		info.Connected, info.Direct, info.Path, info.Relay = true, relay == "", PathDirect, protocols.NodeID(relay)
+		info.Connected = true
+		info.Direct = relay == ""
+		info.Path = PathDirect
+		info.Relay = protocols.NodeID(relay)
 		if relay != "" {
 			info.Path = PathRelayed
 		} else if punched {
@@ -77,6 +81,7 @@ func (h *Host) peerInfo(l *link) PeerInfo {
 		}
 		info.Inbound = c.Stat().Direction == network.DirInbound
 		info.Addr = c.RemoteMultiaddr().String()
+
 		relays := h.find.Relays(l.id)
 		// Two private nodes that dial each other at the same moment can punch a hole by chance.
 		bothPrivate := !h.paths.Public() && len(relays) > 0 && manet.IsPublicAddr(c.RemoteMultiaddr())
@@ -86,6 +91,7 @@ func (h *Host) peerInfo(l *link) PeerInfo {
 		}
 		info.Relays = xslices.Map(relays, func(id peer.ID) protocols.NodeID { return protocols.NodeID(id) })
 	}
+
 	if agent, err := h.host.Peerstore().Get(l.id, "AgentVersion"); err == nil {
 		text, _ := agent.(string)
 		info.Agent = peers.Line(text)

@@ -42,8 +42,9 @@ func newProber(cfg Config) (_ *Prober, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("make an identity: %w", err)
 	}
+
 	a := new(assembled)
-	defer a.closeUnless(&err)
+	defer a.closeOnError(&err)
 	opts := &basichost.HostOpts{EventBus: eventbus.NewBus(), UserAgent: cfg.Agent}
 	gate := gater{local: true, anyKey: true} // the addresses come from the operator, so they are trusted
 	sw, up, err := a.newSwarm(cfg, identity, opts.EventBus, gate, &network.NullResourceManager{})
@@ -108,11 +109,13 @@ func (p *Prober) Dial(ctx context.Context, id protocols.NodeID, addrs []string) 
 	if len(to.Addrs) == 0 {
 		return Reached{}, fmt.Errorf("%w: no address of the peer is known", ErrAddress)
 	}
+
 	p.host.Peerstore().ClearAddrs(to.ID) // forget the addresses of an earlier Dial
 	begin := time.Now()
 	if err := p.host.Connect(ctx, to); err != nil {
 		return Reached{}, probeError(err)
 	}
+
 	out := Reached{Took: time.Since(begin)}
 	if conns := p.host.Network().ConnsToPeer(to.ID); len(conns) > 0 {
 		out.Addr = conns[0].RemoteMultiaddr().String()
@@ -135,15 +138,18 @@ func probeError(err error) error {
 	if !errors.As(err, &dial) {
 		return errors.New(peers.Reason(err))
 	}
+
 	for _, failed := range dial.DialErrors {
 		var other sec.ErrPeerIDMismatch
 		if errors.As(failed.Cause, &other) {
 			return &WrongPeerError{
-				Want: protocols.NodeID(other.Expected), Got: protocols.NodeID(other.Actual),
+				Want: protocols.NodeID(other.Expected),
+				Got:  protocols.NodeID(other.Actual),
 				Addr: failed.Address.String(),
 			}
 		}
 	}
+
 	if len(dial.DialErrors) > 0 {
 		return shortError{reach.ExplainDial(dial)}
 	}

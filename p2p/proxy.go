@@ -83,6 +83,7 @@ func (p Proxy) dialer() (proxy.ContextDialer, error) {
 		line, _, _ := strings.Cut(string(text), "\n")
 		login = &proxy.Auth{User: p.User, Password: strings.TrimSuffix(line, "\r")}
 	}
+
 	dialer, err := proxy.SOCKS5("tcp", p.Address, login, proxy.Direct)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrProxy, err)
@@ -92,10 +93,12 @@ func (p Proxy) dialer() (proxy.ContextDialer, error) {
 
 // checkProxy refuses the settings that would show the address which Config.Proxy is meant to hide.
 func checkProxy(cfg Config) error {
+	if !cfg.Proxy.IsSet() {
+		return nil
+	}
+
 	var conflict string
 	switch {
-	case !cfg.Proxy.IsSet():
-		return nil
 	case cfg.Host != nil:
 		conflict = "the application's own host"
 	case len(cfg.Listen)+len(cfg.Announce) > 0:
@@ -154,7 +157,7 @@ func (p Proxy) newTransport(up transport.Upgrader, limits network.ResourceManage
 	if err != nil {
 		return nil, err
 	}
-	return &proxyTransport{socks, up, limits}, nil
+	return &proxyTransport{socks: socks, upgrader: up, limits: limits}, nil
 }
 
 // CanDial implements transport.Transport.
@@ -202,10 +205,12 @@ func dialAndUpgrade(
 	if err != nil {
 		return nil, err
 	}
-	var conn net.Conn
-	if err = scope.SetPeer(id); err == nil {
-		conn, err = connect()
+	if err := scope.SetPeer(id); err != nil {
+		scope.Done()
+		return nil, err
 	}
+
+	conn, err := connect()
 	if err != nil {
 		scope.Done()
 		return nil, err

@@ -52,18 +52,25 @@ func SeedsOf(configured []string, publicNetwork bool) ([]string, error) {
 // ErrNoRelay, or ErrNoDHT with a line for the cause at each seed address.
 func (h *Host) AwaitDHT(ctx context.Context) error {
 	for {
-		seeds, entered := h.Seeds(), h.find.Servers() > 0
+		seeds := h.Seeds()
+		entered := h.find.Servers() > 0
 		if entered && (!h.findable || h.find.CanAnnounce()) {
 			return nil
 		}
+
 		mayWork := func(s SeedInfo) bool { return !s.Connected || s.LastError == "" }
-		if (entered || slices.ContainsFunc(seeds, mayWork)) && repeat.Pause(ctx, h.timing.find.Searches) {
-			continue
+		if entered || slices.ContainsFunc(seeds, mayWork) {
+			running := repeat.Pause(ctx, h.timing.find.Searches)
+			if running {
+				continue
+			}
 		}
+
 		if entered {
 			return ErrNoRelay
 		}
-		return fmt.Errorf("%w:\n%s", ErrNoDHT, strings.Join(slices.Compact(xslices.Map(seeds, describeSeed)), "\n"))
+		causes := slices.Compact(xslices.Map(seeds, describeSeed))
+		return fmt.Errorf("%w:\n%s", ErrNoDHT, strings.Join(causes, "\n"))
 	}
 }
 
@@ -88,16 +95,19 @@ const addrsPerRelay = 2
 
 // trimCircuits keeps addrsPerRelay circuit addresses for each relay, and all other addresses. It prefers plain TCP,
 // which all members can dial, and keeps at most one address of each IP version per relay.
-func trimCircuits(addrs []ma.Multiaddr) (kept []ma.Multiaddr) {
+func trimCircuits(addrs []ma.Multiaddr) []ma.Multiaddr {
 	rank := func(a ma.Multiaddr) int {
-		if len(a) < 3 || a[1].Code() != ma.P_TCP || a[2].Code() != ma.P_P2P {
-			return 1
+		isPlainTCP := len(a) >= 3 && a[1].Code() == ma.P_TCP && a[2].Code() == ma.P_P2P
+		if isPlainTCP {
+			return 0
 		}
-		return 0
+		return 1
 	}
 	addrs = slices.Clone(addrs)
 	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return rank(a) - rank(b) })
-	families := make(map[peer.ID][]int)
+
+	var kept []ma.Multiaddr
+	families := make(map[peer.ID][]int) // by relay: the first protocol of each kept address, such as ip4
 	for _, a := range addrs {
 		if relay, isCircuit := peers.RelayOf(a); isCircuit {
 			if len(families[relay]) == addrsPerRelay || slices.Contains(families[relay], a[0].Code()) {

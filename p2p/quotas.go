@@ -49,6 +49,7 @@ type quotas struct {
 	shared network.ResourceManager
 }
 
+// of returns the resource manager for an authenticated peer.
 func (q *quotas) of(id peer.ID) network.ResourceManager {
 	if q.isMember(id) {
 		return q.members.peers
@@ -60,31 +61,52 @@ func (q *quotas) of(id peer.ID) network.ResourceManager {
 func (q *quotas) OpenConnection(
 	dir network.Direction, usefd bool, remote ma.Multiaddr,
 ) (network.ConnManagementScope, error) {
-	c := &connScope{ConnManagementScope: &network.NullScope{}, q: q, dir: dir, usefd: usefd, remote: remote,
-		streams: rate.NewLimiter(nonMemberStreamRate, nonMemberStreamBurst),
-		bytes:   rate.NewLimiter(memberBytes, memberBytes)}
+	c := &connScope{
+		ConnManagementScope: &network.NullScope{},
+		q:                   q,
+		dir:                 dir,
+		usefd:               usefd,
+		remote:              remote,
+		streams:             rate.NewLimiter(nonMemberStreamRate, nonMemberStreamBurst),
+		bytes:               rate.NewLimiter(memberBytes, memberBytes),
+	}
 	if dir == network.DirOutbound {
 		return c, nil // for an outbound connection, libp2p calls SetPeer at once
 	}
-	// The lobby of a seed node handles only TCP sockets, and members keep their own quota for handshakes.
-	c.visitor = q.lobby != nil && (!q.isSeed() || (usefd && !q.isKnownSubnet(remote)))
+
+	c.visitor = q.entersLobby(usefd, remote)
 	if c.visitor {
 		c.own = rate.NewLimiter(seedOwnBytes, lobbyBytes)
 		return c, nil
 	}
+
 	from := q.nonMembers
-	switch relay, isCircuit := peers.RelayOf(remote); {
+	relay, isCircuit := peers.RelayOf(remote)
+	switch {
 	case isCircuit && q.isMember(relay) && q.isMember(peers.SourceOf(remote)):
 		return c, nil // the relay's stream limit bounds these handshakes, even if it lies about the source
 	case !isCircuit && q.isKnownSubnet(remote):
 		from = q.members
 	}
+
 	var err error
 	c.ConnManagementScope, err = from.handshakes.OpenConnection(dir, usefd, remote)
 	if err != nil {
 		return nil, err
 	}
 	return c, nil
+}
+
+// entersLobby reports whether an inbound connection needs a place in the lobby.
+func (q *quotas) entersLobby(usefd bool, remote ma.Multiaddr) bool {
+	if q.lobby == nil {
+		return false
+	}
+	if q.isSeed() {
+		// The lobby of a seed node handles only TCP sockets, and members keep their own quota for handshakes.
+		return usefd && !q.isKnownSubnet(remote)
+	}
+	return true
 }
 
 // OpenStream implements network.ResourceManager.
@@ -146,8 +168,9 @@ type connScope struct {
 	received int           // bytes read in a founder's lobby; only the reader of the socket uses it
 	own      *rate.Limiter // bytes that a visitor of a seed node may send whatever other peers do
 
-	mu          sync.Mutex // a connection may end while its peer is identified
-	named, done bool
+	mu         sync.Mutex // a connection may end while its peer is identified
+	identified bool       // set by SetPeer
+	done       bool       // set by Done
 }
 
 // limits returns the resource manager that counts the connection and its memory.
@@ -160,14 +183,16 @@ func (c *connScope) limits(id peer.ID) network.ResourceManager {
 
 // SetPeer moves the connection to the quota of its peer.
 func (c *connScope) SetPeer(id peer.ID) error {
-	remote := c.remote
 	switch {
 	case c.visitor && c.q.isSeed() && c.q.isMember(id):
 		c.q.lobby.leave(c)
 	case c.visitor:
 		c.q.lobby.identify(c, id)
 	}
-	if c.q.isMember(id) || (c.q.lobby != nil && !c.q.isSeed()) {
+
+	remote := c.remote
+	isFounding := c.q.lobby != nil && !c.q.isSeed()
+	if c.q.isMember(id) || isFounding {
 		remote = nil // many peers may share an IP address, and the limits per peer are sufficient
 	}
 	scope, err := c.limits(id).OpenConnection(c.dir, c.usefd, remote)
@@ -178,6 +203,7 @@ func (c *connScope) SetPeer(id peer.ID) error {
 		scope.Done()
 		return err
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.done {
@@ -185,7 +211,8 @@ func (c *connScope) SetPeer(id peer.ID) error {
 		return network.ErrResourceScopeClosed
 	}
 	c.ConnManagementScope.Done()
-	c.ConnManagementScope, c.named = scope, true
+	c.ConnManagementScope = scope
+	c.identified = true
 	return nil
 }
 
@@ -193,7 +220,7 @@ func (c *connScope) SetPeer(id peer.ID) error {
 func (c *connScope) PeerScope() network.PeerScope {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.named {
+	if !c.identified {
 		return nil
 	}
 	return peerOfConn{c.ConnManagementScope.PeerScope(), c}
@@ -218,12 +245,15 @@ type peerOfConn struct {
 
 // BeginSpan reserves memory for a stream. It checks membership again, because the peer may have become a member since
 // it connected. If the peer opened the stream, an error ends the connection.
-func (p peerOfConn) BeginSpan() (span network.ResourceScopeSpan, err error) {
+func (p peerOfConn) BeginSpan() (network.ResourceScopeSpan, error) {
 	id := p.Peer()
 	if !p.conn.q.isMember(id) && !p.conn.streams.Allow() {
 		return nil, network.ErrResourceLimitExceeded
 	}
-	err = p.conn.limits(id).ViewPeer(id, func(s network.PeerScope) error {
+
+	var span network.ResourceScopeSpan
+	err := p.conn.limits(id).ViewPeer(id, func(s network.PeerScope) error {
+		var err error
 		span, err = s.BeginSpan()
 		return err
 	})
@@ -252,6 +282,7 @@ func (m muxer) NewConn(c net.Conn, server bool, scope network.PeerScope) (networ
 	return m.Transport.NewConn(c, server, scope)
 }
 
+// A socket is an authenticated connection below yamux; see muxer.
 type socket struct {
 	net.Conn
 	peer peerOfConn
@@ -262,11 +293,14 @@ func (s socket) Close() error {
 	return s.Conn.Close()
 }
 
+// memberWriteGrace is the extra time that a write to a member's socket may take.
+const memberWriteGrace = 10 * time.Minute
+
 // SetWriteDeadline extends yamux's deadline for a member, because a slow link can block a write for much longer.
 // Heartbeats and keep-alives end a connection that is dead.
 func (s socket) SetWriteDeadline(deadline time.Time) error {
 	if s.peer.conn.q.isMember(s.peer.Peer()) && !deadline.IsZero() {
-		deadline = deadline.Add(10 * time.Minute)
+		deadline = deadline.Add(memberWriteGrace)
 	}
 	return s.Conn.SetWriteDeadline(deadline)
 }
@@ -274,6 +308,8 @@ func (s socket) SetWriteDeadline(deadline time.Time) error {
 // Read reads, and then waits for the rate limiter. Further bytes stay in the kernel's buffer meanwhile.
 func (s socket) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b[:min(len(b), nonMembersBytes)])
+	cost := max(n, readCost)
+
 	c := s.peer.conn
 	limit := c.bytes
 	switch {
@@ -282,12 +318,12 @@ func (s socket) Read(b []byte) (int, error) {
 			c.q.noteRead(s.peer.Peer(), n)
 		}
 	case c.visitor && c.q.isSeed():
-		if c.own.AllowN(time.Now(), max(n, readCost)) {
+		if c.own.AllowN(time.Now(), cost) {
 			return n, err
 		}
 		limit = c.q.bytes
 	case c.visitor:
-		c.received += max(n, readCost)
+		c.received += cost
 		if c.received > lobbyBytes {
 			return 0, errLobbyBytes
 		}
@@ -295,6 +331,7 @@ func (s socket) Read(b []byte) (int, error) {
 	default:
 		limit = c.q.bytes
 	}
-	_ = limit.WaitN(context.Background(), max(n, readCost)) // fails only if n exceeds the burst, which Read prevents
+
+	_ = limit.WaitN(context.Background(), cost) // fails only if n exceeds the burst, which Read prevents
 	return n, err
 }

@@ -25,6 +25,7 @@ func (h *Host) handle(id protocol.ID, serve func(*link, network.Stream)) {
 			return
 		}
 		defer h.wg.Done()
+
 		l := h.link(s.Conn().RemotePeer())
 		if l == nil {
 			h.metrics.refused.Inc()
@@ -47,6 +48,7 @@ func (h *Host) read(ctx context.Context, p protocols.Protocol, l *link, s networ
 		if err != nil {
 			break
 		}
+
 		h.noteAlive(l)
 		h.metrics.received(p, len(body))
 		if !h.post(ctx, l, Frame{From: l.node, Protocol: p, Body: body}) {
@@ -63,6 +65,7 @@ func (h *Host) readFrame(ctx context.Context, l *link, s network.Stream) ([]byte
 	if err != nil {
 		return nil, err
 	}
+
 	// A member that exceeds its rate is not read from. Flow control then blocks the member, and nothing accumulates in
 	// this node's memory.
 	if err := l.inbound.WaitN(ctx, size+frameCost); err != nil {
@@ -72,6 +75,7 @@ func (h *Host) readFrame(ctx context.Context, l *link, s network.Stream) ([]byte
 		return nil, fmt.Errorf("reserve frame: %w", err)
 	}
 	defer s.Scope().ReleaseMemory(size)
+
 	body := make([]byte, size)
 	if _, err := io.ReadFull(s, body); err != nil {
 		return nil, err

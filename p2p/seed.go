@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 
 	"github.com/libp2p/go-libp2p/core/network"
-	rcmgr "github.com/libp2p/go-libp2p/p2p/host/resource-manager"
 	"github.com/libp2p/go-libp2p/x/rate"
 )
 
@@ -26,12 +25,12 @@ const (
 // openSeedLobby moves the inbound TCP connections of non-members from their shared quota to a lobby. It is called
 // before the host listens.
 func (q *quotas) openSeedLobby() error {
-	each, err := limitEachPeer(nonMemberStreams, connsPerIP(nonMembersPerIP),
-		rcmgr.WithNetworkPrefixLimit([]rcmgr.NetworkPrefixLimit{}, []rcmgr.NetworkPrefixLimit{})) // loopback too
+	each, err := limitEachPeer(nonMemberStreams, connsPerIP(nonMembersPerIP), noLoopbackExemption())
 	if err != nil {
 		return err
 	}
-	q.shared, q.nonMembers.peers = q.nonMembers.peers, each
+	q.shared = q.nonMembers.peers
+	q.nonMembers.peers = each
 	q.lobby = newLobby(seedPlaces, rate.Limit{RPS: nonMembersHandshakes, Burst: nonMembersHandshakeBurst})
 	return nil
 }
@@ -63,12 +62,15 @@ func (s *visitorSpan) ReleaseMemory(size int) {
 // Done implements network.ResourceScopeSpan.
 func (s *visitorSpan) Done() {
 	s.ResourceScopeSpan.Done()
-	s.conn.q.lobby.resize(s.conn, -int(s.reserved.Swap(0)))
+	reserved := s.reserved.Swap(0)
+	s.conn.q.lobby.resize(s.conn, -int(reserved))
 }
 
+// count adds size bytes, which may be negative, to the stream's memory, and closes the connections that this evicts.
 func (s *visitorSpan) count(size int) {
 	s.reserved.Add(int64(size))
-	for _, conn := range s.conn.q.lobby.resize(s.conn, size) {
+	evicted := s.conn.q.lobby.resize(s.conn, size)
+	for _, conn := range evicted {
 		_ = conn.Close() // the reader of the connection will report that it has ended
 	}
 }
@@ -83,7 +85,11 @@ func (l *lobby) resize(scope *connScope, bytes int) (evicted []io.Closer) {
 		return nil // it was evicted, or is a member
 	}
 	l.visitors[i].memory += bytes
-	for bytes > 0 {
+	if bytes <= 0 {
+		return nil
+	}
+
+	for {
 		conn := l.evict("")
 		if conn == nil {
 			break

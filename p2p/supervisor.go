@@ -30,37 +30,53 @@ var errClosedAtOnce = errors.New("the peer closed the connection at once")
 func (h *Host) supervise(ctx context.Context, l *link, wait time.Duration) {
 	away := absence{since: time.Now()}
 	dial := func(ctx context.Context, l *link) error { return h.dialMember(ctx, l, &away) }
-	for failures := 0; ; {
-		if !h.rest(ctx, l, wait, func() bool { return h.paths.Connected(l.id) || l.moved.Load() }) {
-			return
-		}
+	connectedOrMoved := func() bool { return h.paths.Connected(l.id) || l.moved.Load() }
+	failures := 0
+
+	for h.rest(ctx, l, wait, connectedOrMoved) {
 		moved := l.moved.Swap(false)
-		if h.paths.Connected(l.id) {
-			if h.heartbeat(ctx, l) {
-				failures, away = 0, absence{since: time.Now()}
+		switch {
+		case h.paths.Connected(l.id):
+			answered := h.heartbeat(ctx, l)
+			if answered {
+				failures = 0
+				away = absence{since: time.Now()}
 			}
 			h.publish(ctx, l)
-		} else if !h.gate.admits(l.id) {
+
+		case !h.gate.admits(l.id):
 			l.noteError(errNoNeighbour)
-		} else if !moved && !away.dialIsDue(time.Now(), h.timing, h.hasQuorum()) {
+
+		case !moved && !away.dialIsDue(time.Now(), h.timing, h.hasQuorum()):
 			wait = h.paths.Delay(failures)
 			continue
-		} else if err := h.unlessDialed(ctx, l, dial); err == nil && h.paths.Connected(l.id) {
-			wait = 0
-			continue
-		} else if ctx.Err() == nil {
-			l.noteError(cmp.Or(err, errClosedAtOnce))
-			if failures+1 == warnAfter {
-				h.log.Warn("member is unreachable", "member", l.id, "err", peers.Reason(cmp.Or(err, errClosedAtOnce)))
+
+		default:
+			err := h.unlessDialed(ctx, l, dial)
+			if err == nil && h.paths.Connected(l.id) {
+				wait = 0
+				continue
+			}
+			if ctx.Err() == nil {
+				h.noteFailedDial(l, cmp.Or(err, errClosedAtOnce), failures+1)
 			}
 		}
+
 		wait = h.paths.Delay(failures)
 		failures++
 	}
 }
 
+// noteFailedDial records why a dial has failed. The count of consecutive failures includes this one.
+func (h *Host) noteFailedDial(l *link, err error, failures int) {
+	l.noteError(err)
+	if failures == warnAfter {
+		h.log.Warn("member is unreachable", "member", l.id, "err", peers.Reason(err))
+	}
+}
+
 // rest waits until d has passed, or until the link changes and done returns true. Meanwhile it publishes the changes.
-// It returns false when the host is closing.
+// It returns false when ctx ends.
 func (h *Host) rest(ctx context.Context, l *link, d time.Duration, done func() bool) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -92,11 +108,12 @@ func (h *Host) publish(ctx context.Context, l *link) {
 		h.find.Refresh(l.id)
 		h.post(ctx, l, PeerUp{ID: l.node})
 	}
-	was := l.relayed
+
+	wasRelayed := l.relayed
 	if c, relay, _ := h.paths.Path(l.id); c != nil && l.isUp() {
 		l.relayed = relay != ""
 	}
-	if up || l.relayed != was {
+	if up || l.relayed != wasRelayed {
 		h.post(ctx, l, PeerRelayed{ID: l.node, Relayed: l.relayed})
 	}
 }
@@ -108,6 +125,7 @@ func (h *Host) unlessDialed(ctx context.Context, l *link, dial func(context.Cont
 	defer cancel()
 	done := make(chan error, 1)
 	h.wg.Go(func() { done <- dial(dialCtx, l) })
+
 	for {
 		select {
 		case err := <-done:
@@ -132,24 +150,31 @@ const guessedRelays = 3
 // DHT returns.
 func (h *Host) dialMember(ctx context.Context, l *link, away *absence) error {
 	defer func() { away.dialed = time.Now() }()
-	known, guesses := h.find.Addrs(l.id), h.paths.Circuits(l.id)
+	known := h.find.Addrs(l.id)
+	guesses := h.paths.Circuits(l.id)
+
 	isSearcher := len(known) == 0 || h.isSearcher(l.id)
-	now, up := time.Now(), time.Duration(h.countUp())
-	mayLookUp := away.lookupIsDue(now, h.timing, h.hasQuorum(), isSearcher) &&
-		h.searches.allow(now, up*h.timing.searchSpacing)
+	now := time.Now()
+	up := time.Duration(h.countUp())
+	mayLookUp := away.lookupIsDue(now, h.timing, h.hasQuorum(), isSearcher)
+	if mayLookUp {
+		mayLookUp = h.searches.allow(now, up*h.timing.searchSpacing)
+	}
 	switch {
-	case mayLookUp:
+	case mayLookUp: // try all relays before asking the DHT
 	case h.guesses.allow(now, up*h.timing.guessSpacing):
 		rand.Shuffle(len(guesses), func(i, j int) { guesses[i], guesses[j] = guesses[j], guesses[i] })
 		guesses = guesses[:min(len(guesses), guessedRelays)]
 	default:
 		guesses = nil
 	}
+
 	known = append(known, guesses...) // libp2p tries circuits last
 	err := h.paths.Connect(ctx, l.id, known)
 	if err == nil || ctx.Err() != nil || !mayLookUp {
 		return err
 	}
+
 	away.lookedUp = time.Now()
 	found, lookupErr := h.find.Lookup(ctx, l.id)
 	fresh := slices.DeleteFunc(found, func(a ma.Multiaddr) bool { return ma.Contains(known, a) })
@@ -167,7 +192,12 @@ func (h *Host) dialMember(ctx context.Context, l *link, away *absence) error {
 // dialHints dials addresses from the DHT, which are sorted best first.
 func (h *Host) dialHints(ctx context.Context, id peer.ID, addrs []ma.Multiaddr) error {
 	err := h.paths.Dial(ctx, peer.AddrInfo{ID: id, Addrs: addrs})
-	if err != nil && ctx.Err() == nil && h.paths.DialApart(ctx, id, addrs) == nil {
+	if err == nil || ctx.Err() != nil {
+		return err
+	}
+
+	// libp2p dials in its own order, so false addresses that never answer may have crowded out the true one.
+	if apartErr := h.paths.DialApart(ctx, id, addrs); apartErr == nil {
 		return nil
 	}
 	return err

@@ -81,6 +81,7 @@ func (c Certificate) serverConfig(maxAge time.Duration) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var mu sync.Mutex
 	loaded := time.Now()
 	return &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
@@ -114,15 +115,17 @@ func (cfg Config) newWebSocket(up transport.Upgrader, limits network.ResourceMan
 		}
 		opts = append(opts, websocket.WithTLSConfig(server))
 	}
+
 	listening, err := websocket.New(up, limits, nil, opts...)
 	if err != nil {
 		return nil, err
 	}
 	dialer := gorilla.Dialer{
-		NetDialContext: new(net.Dialer).DialContext, Proxy: http.ProxyFromEnvironment,
+		NetDialContext:  new(net.Dialer).DialContext,
+		Proxy:           http.ProxyFromEnvironment,
 		TLSClientConfig: &tls.Config{RootCAs: cfg.roots},
 	}
-	return &webSocketTransport{listening, dialer, up, limits}, nil
+	return &webSocketTransport{WebsocketTransport: listening, dialer: dialer, upgrader: up, limits: limits}, nil
 }
 
 // webSocketTransport is libp2p's transport, but dials with dialWebSocket. libp2p would hold an HTTP response of any
@@ -180,16 +183,21 @@ func dialWebSocket(ctx context.Context, dialer gorilla.Dialer, to ma.Multiaddr) 
 	if name, err := to.ValueForProtocol(ma.P_SNI); err == nil {
 		target.Host = net.JoinHostPort(name, target.Port())
 	}
-	socket, dial := &upgradingConn{left: maxUpgradeAnswer}, dialer.NetDialContext
-	dialer.NetDialContext = func(ctx context.Context, network, address string) (_ net.Conn, err error) {
+
+	socket := &upgradingConn{left: maxUpgradeAnswer}
+	dial := dialer.NetDialContext
+	dialer.NetDialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		if address == target.Host { // any other address is that of an HTTP proxy
 			address = hostPort
 		}
-		if socket.Conn, err = dial(ctx, network, address); err != nil {
+		var err error
+		socket.Conn, err = dial(ctx, network, address)
+		if err != nil {
 			return nil, err
 		}
 		return socket, nil
 	}
+
 	raw, _, err := dialer.DialContext(ctx, target.String(), nil)
 	if err != nil {
 		return nil, err
@@ -203,8 +211,8 @@ var errUpgradeAnswer = errors.New("the response to the WebSocket upgrade request
 // An upgradingConn fails once it has read a number of bytes, unless it is upgraded by then.
 type upgradingConn struct {
 	net.Conn
-	left       int // bytes
-	isUpgraded bool
+	left       int  // bytes that may still be read before the upgrade
+	isUpgraded bool // set by dialWebSocket before it returns the connection
 }
 
 func (c *upgradingConn) Read(b []byte) (int, error) {

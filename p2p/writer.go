@@ -29,7 +29,7 @@ var errRefused = errors.New("the peer does not list us as a member")
 // Send then returns false too, although this frame is queued.
 func (h *Host) Send(to protocols.NodeID, p protocols.Protocol, body []byte) bool {
 	l := h.link(peer.ID(to))
-	if reason := h.refusal(l, p, body); reason != "" {
+	if reason, drop := h.shouldDrop(l, p, body); drop {
 		h.metrics.dropped(reason, 1)
 		return false
 	}
@@ -42,19 +42,19 @@ func (h *Host) Send(to protocols.NodeID, p protocols.Protocol, body []byte) bool
 	return dropped == 0
 }
 
-// refusal returns why a frame cannot be queued for a link, which may be nil. It returns "" if the frame can be queued.
-func (h *Host) refusal(l *link, p protocols.Protocol, body []byte) string {
+// shouldDrop reports whether a frame cannot be queued for a link, which may be nil. The reason is a metric label.
+func (h *Host) shouldDrop(l *link, p protocols.Protocol, body []byte) (reason string, drop bool) {
 	switch {
 	case l == nil || l.queues[p] == nil:
-		return dropUnknown
+		return dropUnknown, true
 	case len(body) == 0 || len(body) > MaxFrame:
-		return dropSize
+		return dropSize, true
 	case h.closing.Load():
-		return dropClosing
+		return dropClosing, true
 	case !l.isUp():
-		return dropDown
+		return dropDown, true
 	}
-	return ""
+	return "", false
 }
 
 // buffers is shared by all writers. With 128 members, a buffer of 80 KiB for each member and protocol would cost about
@@ -73,6 +73,7 @@ func (h *Host) write(l *link, p protocols.Protocol) {
 	if q.out.h == nil {
 		q.out = outbound{h: h, l: l, id: wireID(p)}
 	}
+
 	for l.ctx.Err() == nil {
 		frames, dropped := q.take(h.now())
 		h.metrics.dropped(dropFull, dropped)
@@ -119,7 +120,7 @@ type outbound struct {
 	h  *Host
 	l  *link
 	id protocol.ID
-	s  network.Stream
+	s  network.Stream // nil while no stream is open
 }
 
 // send writes b to the member. If the existing stream has broken, send tries once more on a new stream. A
@@ -135,19 +136,24 @@ func (o *outbound) send(ctx context.Context, b []byte) error {
 	return err
 }
 
+// try writes b once. It first opens a stream if there is none, or if the stream's connection has been replaced, and
+// waits until that connection has capacity for b.
 func (o *outbound) try(ctx context.Context, b []byte) error {
 	for o.s == nil || !o.h.paths.AwaitCapacity(ctx, o.s.Conn(), len(b)) {
 		o.move()
 		if o.s != nil {
 			continue
 		}
+
 		start := time.Now()
 		err := o.open(ctx)
-		isWaiting := peers.IsTimeout(err) && time.Since(start) >= o.h.timing.write && o.l.isUp() // as in writeAll
+		// Opening can time out on a slow link that still works. As in writeAll, keep trying while the member is up.
+		isWaiting := peers.IsTimeout(err) && time.Since(start) >= o.h.timing.write && o.l.isUp()
 		if err != nil && !isWaiting {
 			return err
 		}
 	}
+
 	if err := o.writeAll(ctx, b); err != nil {
 		o.reset()
 		return fmt.Errorf("write to %s: %w", o.id, err)
@@ -159,10 +165,12 @@ func (o *outbound) try(ctx context.Context, b []byte) error {
 // time, and a reset would discard bytes that have already been transferred. So the write is given up only if the member
 // is down, which the heartbeats decide, or if there is a better connection.
 func (o *outbound) writeAll(ctx context.Context, b []byte) error {
-	s, interval := o.s, o.h.timeout(o.l, o.h.timing.write)
+	s := o.s
+	interval := o.h.timeout(o.l, o.h.timing.write)
 	if err := s.SetWriteDeadline(time.Time{}); err != nil {
 		return err
 	}
+
 	done, watched := make(chan struct{}), make(chan struct{})
 	// A deadline cannot serve as this timer, because a stream is broken once its first write has timed out.
 	watcher := time.AfterFunc(interval, func() {
@@ -176,6 +184,7 @@ func (o *outbound) writeAll(ctx context.Context, b []byte) error {
 		}
 		_ = s.SetWriteDeadline(time.Now()) // fails only if the stream has ended
 	})
+
 	_, err := s.Write(b)
 	close(done)
 	if !watcher.Stop() {
