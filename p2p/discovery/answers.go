@@ -44,15 +44,21 @@ type hints struct {
 }
 
 func (h hints) good(a ma.Multiaddr) bool {
-	if len(a) > maxAddrParts || len(a.Bytes()) > maxAddr || (h.canDial != nil && !h.canDial(a)) {
+	if len(a) > maxAddrParts || len(a.Bytes()) > maxAddr {
+		return false
+	}
+	if h.canDial != nil && !h.canDial(a) {
 		return false
 	}
 	if h.local {
 		return true
 	}
-	return len(a) > 0 && (a[0].Code() == ma.P_IP4 || a[0].Code() == ma.P_IP6) && manet.IsPublicAddr(a)
+
+	isIP := len(a) > 0 && (a[0].Code() == ma.P_IP4 || a[0].Code() == ma.P_IP6)
+	return isIP && manet.IsPublicAddr(a)
 }
 
+// filter returns the first maxFound good addresses.
 func (h hints) filter(in []ma.Multiaddr) []ma.Multiaddr {
 	out := ma.FilterAddrs(in, h.good)
 	return slices.Clone(out[:min(len(out), maxFound)]) // A stored result must not keep the other addresses in memory.
@@ -116,7 +122,8 @@ func (s *requestSender) request(ctx context.Context, to peer.ID, m *kadpb.Messag
 	if err != nil {
 		return nil, err
 	}
-	if isWanted, ok := ctx.Value(wanted{}).(func(peer.ID) bool); ok {
+
+	if isWanted, ok := ctx.Value(providerFilterKey{}).(func(peer.ID) bool); ok {
 		answer.ProviderPeers = slices.DeleteFunc(answer.ProviderPeers, func(p *kadpb.Message_Peer) bool {
 			return !isWanted(peer.ID(p.GetId()))
 		})
@@ -124,6 +131,7 @@ func (s *requestSender) request(ctx context.Context, to peer.ID, m *kadpb.Messag
 	if err := s.check(m, answer); err != nil {
 		return nil, err
 	}
+
 	if onAnswer, ok := ctx.Value(answerHookKey{}).(func(peer.ID, []peer.AddrInfo)); ok {
 		var named []peer.AddrInfo
 		for _, i := range kadpb.PBPeersToPeerInfos(answer.ProviderPeers) {
@@ -138,12 +146,13 @@ func (s *requestSender) request(ctx context.Context, to peer.ID, m *kadpb.Messag
 // each answer during a search.
 type answerHookKey struct{}
 
-type wanted struct{}
+// providerFilterKey is the context key under which onlyProviders stores its function.
+type providerFilterKey struct{}
 
 // onlyProviders returns a context in which a search ignores the providers for which isWanted is false. Anybody can
 // store records under any key of the public DHT. Those records must neither take memory nor make an answer too long.
 func onlyProviders(ctx context.Context, isWanted func(peer.ID) bool) context.Context {
-	return context.WithValue(ctx, wanted{}, isWanted)
+	return context.WithValue(ctx, providerFilterKey{}, isWanted)
 }
 
 // SendMessage implements the DHT's MessageSender.
@@ -154,6 +163,7 @@ func (s *requestSender) SendMessage(ctx context.Context, to peer.ID, m *kadpb.Me
 // OnDisconnect implements the DHT's MessageSender; nothing is kept per peer.
 func (s *requestSender) OnDisconnect(context.Context, peer.ID) {}
 
+// exchange sends m on a new stream. Unless answer is nil, it then reads the unfiltered answer into it.
 func (s *requestSender) exchange(ctx context.Context, to peer.ID, m, answer *kadpb.Message) error {
 	ctx, cancel := context.WithTimeout(ctx, s.limit)
 	defer cancel()
@@ -162,13 +172,15 @@ func (s *requestSender) exchange(ctx context.Context, to peer.ID, m, answer *kad
 		return err
 	}
 	defer stream.Close()
-	deadline, _ := ctx.Deadline()
+
+	deadline, _ := ctx.Deadline() // WithTimeout has set one
 	if err := stream.SetDeadline(deadline); err != nil {
 		stream.Reset()
 		return err
 	}
 	stop := context.AfterFunc(ctx, func() { stream.Reset() })
 	defer stop()
+
 	if err := pbio.NewDelimitedWriter(stream).WriteMsg(m); err != nil {
 		stream.Reset()
 		return err
@@ -176,11 +188,13 @@ func (s *requestSender) exchange(ctx context.Context, to peer.ID, m, answer *kad
 	if answer == nil {
 		return nil
 	}
+
 	if err := stream.Scope().ReserveMemory(maxAnswer, network.ReservationPriorityMedium); err != nil {
 		stream.Reset()
 		return err
 	}
 	defer stream.Scope().ReleaseMemory(maxAnswer)
+
 	start := time.Now()
 	if err := pbio.NewDelimitedReader(stream, maxAnswer).ReadMsg(answer); err != nil {
 		stream.Reset()
@@ -198,6 +212,7 @@ func (s *requestSender) check(m, answer *kadpb.Message) error {
 		return fmt.Errorf("%w: %v with %d peers and %d providers", errAnswer, answer.GetType(),
 			len(answer.CloserPeers), len(answer.ProviderPeers))
 	}
+
 	answer.Record = nil
 	answer.CloserPeers = s.clean(answer.CloserPeers)
 	answer.ProviderPeers = s.clean(answer.ProviderPeers)
@@ -212,7 +227,9 @@ func (s *requestSender) isPeer(raw []byte) bool {
 	return err == nil && len(raw) <= maxPeerID && (s.anyKey || peers.IsEd25519(id))
 }
 
-func (s *requestSender) clean(in []*kadpb.Message_Peer) (out []*kadpb.Message_Peer) {
+// clean drops the peers with unacceptable IDs, and filters the addresses of the others in place.
+func (s *requestSender) clean(in []*kadpb.Message_Peer) []*kadpb.Message_Peer {
+	var out []*kadpb.Message_Peer
 	for _, p := range in {
 		if p == nil || !s.isPeer(p.Id) {
 			s.badAnswers()
@@ -221,6 +238,7 @@ func (s *requestSender) clean(in []*kadpb.Message_Peer) (out []*kadpb.Message_Pe
 		if len(p.Addrs) > maxClaimed {
 			s.badAnswers()
 		}
+
 		addrs := s.hints.filter(p.Addresses())
 		p.Addrs = nil
 		for _, addr := range addrs {

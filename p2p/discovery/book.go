@@ -55,16 +55,22 @@ type book struct {
 	came     map[peer.ID]netip.Prefix   // subnet of the last inbound connection; reveals a member's NAT
 	subnets  map[netip.Prefix]bool      // cache for IsKnownSubnet; nil when it must be rebuilt
 
-	saving sync.Mutex
+	saving sync.Mutex // held during save, so that calls of Store.Save never overlap
 }
 
+// openBook creates the address book, and fills it from the Store.
 func (f *Finder) openBook() error {
-	f.book = book{learned: make(map[peer.ID][]ma.Multiaddr), signed: make(map[peer.ID]addrRecord),
-		gossiped: make(map[peer.ID][]ma.Multiaddr), served: make(map[peer.ID][]ma.Multiaddr),
-		came: make(map[peer.ID]netip.Prefix)}
+	f.book = book{
+		learned:  make(map[peer.ID][]ma.Multiaddr),
+		signed:   make(map[peer.ID]addrRecord),
+		gossiped: make(map[peer.ID][]ma.Multiaddr),
+		served:   make(map[peer.ID][]ma.Multiaddr),
+		came:     make(map[peer.ID]netip.Prefix),
+	}
 	if f.cfg.Store == nil {
 		return nil
 	}
+
 	saved, err := f.cfg.Store.Load()
 	if err != nil {
 		return fmt.Errorf("load addresses: %w", err)
@@ -80,6 +86,7 @@ func (f *Finder) remembers(id peer.ID) bool {
 	return f.cfg.IsMember(id) || slices.Contains(f.cfg.Guests, id)
 }
 
+// load puts the lines that save has written for a peer into the book.
 func (f *Finder) load(id peer.ID, lines []string) {
 	b := &f.book
 	var list []string
@@ -88,14 +95,18 @@ func (f *Finder) load(id peer.ID, lines []string) {
 			list = append(list, line)
 		} else if from, ok := strings.CutPrefix(line, cameFrom); ok && f.remembers(id) {
 			b.came[id], _ = netip.ParsePrefix(from) // a damaged line gives the zero prefix
-		} else if c, err := f.readRecord(line); err == nil && c.of == id && f.cfg.IsMember(id) {
-			b.signed[id] = c
+		} else if record, err := f.readRecord(line); err == nil && record.of == id && f.cfg.IsMember(id) {
+			b.signed[id] = record
 		}
 	}
+
 	addrs, err := peers.Parse("saved", list[:min(len(list), maxLearned)])
-	switch {
-	case err != nil:
+	if err != nil {
 		f.cfg.Log.Warn("ignoring malformed saved addresses", "peer", id, "err", err)
+		return
+	}
+
+	switch {
 	case f.remembers(id):
 		b.learned[id] = addrs
 	case len(b.served) < maxServers && (f.cfg.Public || peers.IsEd25519(id)) && id != f.cfg.Self:
@@ -109,6 +120,7 @@ func (f *Finder) watchAddrs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	f.cfg.Go(func() {
 		defer sub.Close()
 		for {
@@ -127,7 +139,8 @@ func (f *Finder) watchAddrs(ctx context.Context) error {
 func (f *Finder) SetMembers(cards map[peer.ID][]ma.Multiaddr) {
 	f.book.mu.Lock()
 	defer f.book.mu.Unlock()
-	f.book.roster, f.book.subnets = cards, nil
+	f.book.roster = cards
+	f.book.subnets = nil
 }
 
 // Addrs returns the known addresses of a member, best first.
@@ -140,9 +153,11 @@ func (f *Finder) Addrs(id peer.ID) []ma.Multiaddr {
 }
 
 // Relays returns the relays in a member's newest address record, each once.
-func (f *Finder) Relays(id peer.ID) (relays []peer.ID) {
+func (f *Finder) Relays(id peer.ID) []peer.ID {
 	f.book.mu.Lock()
 	defer f.book.mu.Unlock()
+
+	var relays []peer.ID
 	for _, a := range f.book.signed[id].addrs {
 		if relay, _ := peers.RelayOf(a); relay != "" && !slices.Contains(relays, relay) {
 			relays = append(relays, relay)
@@ -157,14 +172,23 @@ func (f *Finder) IsTrustedAddr(id peer.ID, a ma.Multiaddr) bool {
 	b := &f.book
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	named := func(a ma.Multiaddr) bool { // a may be the result of resolving a configured name
-		return len(a) > 0 &&
-			(a[0].Code() == ma.P_DNS || a[0].Code() == ma.P_DNS4 || a[0].Code() == ma.P_DNS6 ||
-				a[0].Code() == ma.P_DNSADDR)
-	}
+
 	given := slices.Concat(f.cfg.Known[id], b.roster[id])
-	return slices.ContainsFunc(given, named) ||
-		ma.Contains(slices.Concat(given, b.learned[id], b.signed[id].addrs, b.gossiped[id]), a)
+	if slices.ContainsFunc(given, isDNSName) {
+		return true // a may be the result of resolving that name
+	}
+	return ma.Contains(slices.Concat(given, b.learned[id], b.signed[id].addrs, b.gossiped[id]), a)
+}
+
+func isDNSName(a ma.Multiaddr) bool {
+	if len(a) == 0 {
+		return false
+	}
+	switch a[0].Code() {
+	case ma.P_DNS, ma.P_DNS4, ma.P_DNS6, ma.P_DNSADDR:
+		return true
+	}
+	return false
 }
 
 // NamesRelay reports whether the operator or a member has given a circuit address that leads through a relay at a.
@@ -185,33 +209,44 @@ func (f *Finder) IsKnownSubnet(remote ma.Multiaddr) bool {
 	b := &f.book
 	b.mu.Lock()
 	defer b.mu.Unlock()
+
 	if b.subnets == nil {
-		b.subnets = make(map[netip.Prefix]bool)
-		add := func(addrs []ma.Multiaddr) {
-			for _, a := range addrs {
-				b.subnets[peers.Customer(a)] = true
-			}
-		}
-		for _, known := range []map[peer.ID][]ma.Multiaddr{f.cfg.Known, b.roster, b.learned, b.gossiped} {
-			for _, addrs := range known {
-				add(addrs)
-			}
-		}
-		for _, c := range b.signed {
-			add(c.addrs)
-		}
-		for _, from := range b.came {
-			b.subnets[from] = true
-		}
-		delete(b.subnets, netip.Prefix{}) // DNS names have no subnet
+		b.subnets = b.collectSubnets(f.cfg.Known)
 	}
 	return b.subnets[peers.Customer(remote)]
 }
 
+// collectSubnets returns the subnets of the configured addresses and of the members in the book. The caller holds b.mu.
+func (b *book) collectSubnets(configured map[peer.ID][]ma.Multiaddr) map[netip.Prefix]bool {
+	subnets := make(map[netip.Prefix]bool)
+	add := func(addrs []ma.Multiaddr) {
+		for _, a := range addrs {
+			subnets[peers.Customer(a)] = true
+		}
+	}
+
+	for _, known := range []map[peer.ID][]ma.Multiaddr{configured, b.roster, b.learned, b.gossiped} {
+		for _, addrs := range known {
+			add(addrs)
+		}
+	}
+	for _, record := range b.signed {
+		add(record.addrs)
+	}
+	for _, from := range b.came {
+		subnets[from] = true
+	}
+
+	delete(subnets, netip.Prefix{}) // DNS names have no subnet
+	return subnets
+}
+
 // servers returns the non-member DHT servers that this node has used before.
-func (f *Finder) servers() (out []peer.AddrInfo) {
+func (f *Finder) servers() []peer.AddrInfo {
 	f.book.mu.Lock()
 	defer f.book.mu.Unlock()
+
+	var out []peer.AddrInfo
 	for id, addrs := range f.book.served {
 		out = append(out, peer.AddrInfo{ID: id, Addrs: addrs})
 	}
@@ -225,9 +260,10 @@ func (f *Finder) identified(e event.EvtPeerIdentificationCompleted) {
 		return
 	}
 	if !f.remembers(e.Peer) {
-		f.server(e)
+		f.rememberServer(e)
 		return
 	}
+
 	addrs := ma.FilterAddrs(ma.Unique(slices.Clone(e.ListenAddrs)), func(a ma.Multiaddr) bool {
 		by, circuit := peers.RelayOf(a)
 		return !circuit || by != "" // a circuit address without a relay ID cannot be dialed
@@ -247,23 +283,26 @@ func (f *Finder) identified(e event.EvtPeerIdentificationCompleted) {
 	if moved {
 		b.came[e.Peer] = from
 	}
-	b.learned[e.Peer], b.subnets = addrs, nil
+	b.learned[e.Peer] = addrs
+	b.subnets = nil
 	b.mu.Unlock()
+
 	if moved || (!same && len(addrs) > 0) {
 		f.save(e.Peer)
 	}
 }
 
-// server remembers a non-member DHT server that this node has dialed. If the list is full, the server can replace a
-// disconnected server, but never a connected server.
-func (f *Finder) server(e event.EvtPeerIdentificationCompleted) {
+// rememberServer remembers a non-member DHT server that this node has dialed. If the list is full, the server can
+// replace a disconnected server, but never a connected server.
+func (f *Finder) rememberServer(e event.EvtPeerIdentificationCompleted) {
 	if e.Conn.Stat().Direction != network.DirOutbound || !slices.Contains(e.Protocols, f.protocol()) {
 		return
 	}
 	addrs := []ma.Multiaddr{e.Conn.RemoteMultiaddr()}
+
 	b := &f.book
 	b.mu.Lock()
-	var gone peer.ID
+	var gone peer.ID // the server that makes room, if any
 	_, known := b.served[e.Peer]
 	if !known && len(b.served) >= maxServers {
 		for id := range b.served {
@@ -272,6 +311,7 @@ func (f *Finder) server(e event.EvtPeerIdentificationCompleted) {
 			}
 		}
 	}
+
 	keep := known || len(b.served) < maxServers || gone != ""
 	same := slices.EqualFunc(addrs, b.served[e.Peer], ma.Multiaddr.Equal)
 	if keep {
@@ -279,6 +319,7 @@ func (f *Finder) server(e event.EvtPeerIdentificationCompleted) {
 		b.served[e.Peer] = addrs
 	}
 	b.mu.Unlock()
+
 	if gone != "" {
 		f.save(gone)
 	}
@@ -291,25 +332,29 @@ func (f *Finder) server(e event.EvtPeerIdentificationCompleted) {
 func (b *book) setGossiped(id peer.ID, addrs []ma.Multiaddr) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.gossiped[id], b.subnets = addrs[:min(len(addrs), maxLearned)], nil
+	b.gossiped[id] = addrs[:min(len(addrs), maxLearned)]
+	b.subnets = nil
 }
 
 // storeIfNewer stores an address record if it is newer than the stored address record of its member, and reports
 // whether it did.
-func (f *Finder) storeIfNewer(c addrRecord) bool {
+func (f *Finder) storeIfNewer(record addrRecord) bool {
 	b := &f.book
 	b.mu.Lock()
-	took := c.issued > b.signed[c.of].issued
-	if took {
-		b.signed[c.of], b.subnets = c, nil
+	isNewer := record.issued > b.signed[record.of].issued
+	if isNewer {
+		b.signed[record.of] = record
+		b.subnets = nil
 	}
 	b.mu.Unlock()
-	if took {
-		f.save(c.of)
+
+	if isNewer {
+		f.save(record.of)
 	}
-	return took
+	return isNewer
 }
 
+// save writes a peer's lines to the Store. The caller must not hold the book's lock.
 func (f *Finder) save(id peer.ID) {
 	if f.cfg.Store == nil {
 		return
@@ -317,15 +362,17 @@ func (f *Finder) save(id peer.ID) {
 	b := &f.book
 	b.saving.Lock()
 	defer b.saving.Unlock()
+
 	b.mu.Lock()
 	lines := xslices.Map(slices.Concat(b.learned[id], b.served[id]), ma.Multiaddr.String)
 	if from := b.came[id]; from.IsValid() {
 		lines = append(lines, cameFrom+from.String())
 	}
-	if c, ok := b.signed[id]; ok {
-		lines = append(lines, c.text)
+	if record, ok := b.signed[id]; ok {
+		lines = append(lines, record.text)
 	}
 	b.mu.Unlock()
+
 	if err := f.cfg.Store.Save(protocols.NodeID(id), lines); err != nil {
 		f.cfg.Log.Warn("could not save addresses", "peer", id, "err", err)
 	}

@@ -39,7 +39,7 @@ const (
 )
 
 // startDHT starts the DHT, which runs until Close.
-func (f *Finder) startDHT() (err error) {
+func (f *Finder) startDHT() error {
 	local := hints{local: f.cfg.Local}
 	mode := dht.ModeAuto // serve the DHT once this node is publicly reachable
 	switch {
@@ -48,32 +48,43 @@ func (f *Finder) startDHT() (err error) {
 	case f.cfg.Server:
 		mode = dht.ModeServer
 	}
+
 	// An application's host listens already, so a request can arrive before the routing table exists.
 	var requests *server
 	started := make(chan struct{})
 	defer close(started)
-	node := dhtHost{Host: f.host, limit: f.cfg.Timing.Query, serve: func(s network.Stream) {
+	serve := func(s network.Stream) {
 		<-started
 		if requests == nil {
 			s.Reset()
 			return
 		}
 		requests.serve(s)
-	}}
+	}
+	node := dhtHost{Host: f.host, limit: f.cfg.Timing.Query, serve: serve}
+
 	filter := local
 	if f.cfg.Public {
 		filter.canDial = f.cfg.CanDial
 	}
-	ask := func(node host.Host, protos []protocol.ID) kadpb.MessageSenderWithDisconnect {
+	newSender := func(node host.Host, protos []protocol.ID) kadpb.MessageSenderWithDisconnect {
 		return &requestSender{
-			host: node, protos: protos, hints: filter, anyKey: f.cfg.Public,
-			limit: f.cfg.Timing.Query, badAnswers: f.cfg.Metrics.BadAnswers.Inc,
+			host:       node,
+			protos:     protos,
+			hints:      filter,
+			anyKey:     f.cfg.Public,
+			limit:      f.cfg.Timing.Query,
+			badAnswers: f.cfg.Metrics.BadAnswers.Inc,
 		}
 	}
-	if f.messenger, err = kadpb.NewProtocolMessenger(ask(node, []protocol.ID{f.protocol()})); err != nil {
+
+	var err error
+	f.messenger, err = kadpb.NewProtocolMessenger(newSender(node, []protocol.ID{f.protocol()}))
+	if err != nil {
 		return err
 	}
 	f.records = newRecords(f.host, local, f.remembers)
+
 	opts := []dht.Option{
 		dht.ProtocolPrefix("/frostfed"), // with the prefix of IPFS, the library would insist on storing values
 		dht.V1ProtocolOverride(f.protocol()),
@@ -82,7 +93,7 @@ func (f *Finder) startDHT() (err error) {
 		dht.RoutingTableRefreshPeriod(refreshPeriod),
 		dht.AddressFilter(local.filter),
 		dht.BootstrapPeersFunc(f.entries),
-		dht.WithCustomMessageSender(ask),
+		dht.WithCustomMessageSender(newSender),
 	}
 	if !f.cfg.Local {
 		// One network (an IPv4 /16, or an IPv6 autonomous system) may have at most 4 entries in each bucket of the
@@ -90,11 +101,16 @@ func (f *Finder) startDHT() (err error) {
 		filter := namesAsOneNetwork{dht.NewRTPeerDiversityFilter(f.host, 4, 16)}
 		opts = append(opts, dht.RoutingTablePeerDiversityFilter(filter))
 	}
-	if f.dht, err = dht.New(node, opts...); err != nil {
+	f.dht, err = dht.New(node, opts...)
+	if err != nil {
 		return err
 	}
+
 	requests = &server{
-		records: f.records, addrs: f.host.Peerstore(), nearest: f.dht.RoutingTable().NearestPeers, allow: f.newLimit(),
+		records: f.records,
+		addrs:   f.host.Peerstore(),
+		nearest: f.dht.RoutingTable().NearestPeers,
+		allow:   f.newLimit(),
 	}
 	return nil
 }
@@ -104,12 +120,14 @@ func (f *Finder) newLimit() func(network.Conn) bool {
 	perAddress := rate.Limit{RPS: RequestRate, Burst: requestBurst}
 	members := &rate.Limiter{SubnetRateLimiter: peers.Rate(perAddress)}
 	nonMembers := &rate.Limiter{SubnetRateLimiter: peers.Rate(perAddress)}
+
 	return func(c network.Conn) bool {
 		limiter := nonMembers
 		if f.remembers(c.RemotePeer()) {
 			limiter = members
 		}
-		ip, _ := manet.ToIP(c.RemoteMultiaddr())
+
+		ip, _ := manet.ToIP(c.RemoteMultiaddr()) // without an IP address, ok is false and no limit applies
 		if addr, ok := netip.AddrFromSlice(ip); ok && !limiter.Allow(addr.Unmap()) {
 			f.cfg.Metrics.Limited.Inc()
 			return false
@@ -123,11 +141,12 @@ func (f *Finder) Serves(id peer.ID) bool { return f.dht.RoutingTable().Find(id) 
 
 // entries returns the bootstrap peers of the DHT: the servers used before, and then the seed nodes. While its routing
 // table is empty, the DHT calls entries every 2 minutes. That is too slow at startup, so reenter retries sooner.
-func (f *Finder) entries() (out []peer.AddrInfo) {
+func (f *Finder) entries() []peer.AddrInfo {
 	if !f.entering.Load() {
 		return nil
 	}
-	out = f.servers()
+
+	out := f.servers()
 	for _, s := range f.seeds {
 		for _, i := range s.current() {
 			out = append(out, f.paths.PreferTCP(i))
@@ -151,8 +170,9 @@ func (f *Finder) reenter(ctx context.Context) {
 				}
 			}
 			wg.Wait()
+
 			// The DHT itself would wait 2 minutes before it retries a peer that was too slow the first time.
-			_ = f.dht.Bootstrap(ctx)
+			_ = f.dht.Bootstrap(ctx) // after a failure the table stays empty, so the next round tries again
 			f.cfg.Metrics.Reentries.Inc()
 		}
 		if !repeat.Pause(ctx, f.paths.Delay(failures)) {
@@ -171,9 +191,11 @@ func (f *Finder) Lookup(ctx context.Context, id peer.ID) ([]ma.Multiaddr, error)
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, f.cfg.Timing.Lookup)
 	defer cancel()
+
 	var met []ma.Multiaddr
 	var wg sync.WaitGroup
 	if f.cfg.Federation != [32]byte{} {
@@ -181,6 +203,7 @@ func (f *Finder) Lookup(ctx context.Context, id peer.ID) ([]ma.Multiaddr, error)
 	}
 	info, err := f.dht.FindPeer(ctx, id)
 	wg.Wait()
+
 	found := ma.Unique(append(met, info.Addrs...))
 	f.cfg.Metrics.Lookups.WithLabelValues(outcome(len(found) > 0)).Observe(time.Since(start).Seconds())
 	if len(found) > 0 {
@@ -201,11 +224,13 @@ func (f *Finder) atMeetingPoint(ctx context.Context, id peer.ID) []ma.Multiaddr 
 	case <-ctx.Done():
 		return nil
 	}
-	if time.Since(f.at) > f.cfg.Timing.Meeting {
-		f.met, f.at = make(map[peer.ID][]ma.Multiaddr), time.Now()
-		for _, r := range f.meet(ctx, meetingPoint(f.cfg.Federation)) {
-			if f.cfg.IsMember(r.id) {
-				f.met[r.id] = r.best()
+
+	if time.Since(f.metAt) > f.cfg.Timing.Meeting {
+		f.met = make(map[peer.ID][]ma.Multiaddr)
+		f.metAt = time.Now()
+		for _, seen := range f.meet(ctx, meetingPoint(f.cfg.Federation)) {
+			if f.cfg.IsMember(seen.id) {
+				f.met[seen.id] = seen.best()
 			}
 		}
 	}

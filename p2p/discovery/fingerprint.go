@@ -56,6 +56,16 @@ type Hint struct {
 	Servers int      // number of DHT servers that returned the peer
 }
 
+// askSeed returns a seed node's record under the key of a fingerprint. It returns false if the seed node has none, or
+// does not answer.
+func (f *Finder) askSeed(ctx context.Context, seed peer.ID, key cid.Cid) (*peer.AddrInfo, bool) {
+	named, _, err := f.messenger.GetProviders(ctx, seed, key.Hash())
+	if err != nil || len(named) == 0 {
+		return nil, false
+	}
+	return named[0], true // A correct server has at most one record under this key.
+}
+
 // Locate searches once for the peer that has fingerprint fp and has set Config.Findable. It yields the answer of each
 // seed node, and then the addresses that the most DHT servers returned. Seed nodes come first because an attacker can
 // run DHT servers that answer quickly with false addresses. The peer ID of every hint matches fp, but its addresses are
@@ -63,21 +73,27 @@ type Hint struct {
 func (f *Finder) Locate(ctx context.Context, fp protocols.Fingerprint) iter.Seq[Hint] {
 	key := f.keyOf(fp)
 	ctx = onlyProviders(ctx, func(id peer.ID) bool { return protocols.NodeID(id).Fingerprint() == fp })
+
 	return func(yield func(Hint) bool) {
 		// offer yields a record if it is valid, and reports whether to continue.
 		offer := func(id peer.ID, addrs []ma.Multiaddr, servers int) bool {
 			if len(addrs) == 0 || protocols.NodeID(id).Fingerprint() != fp {
 				return true
 			}
-			return yield(Hint{protocols.NodeID(id), xslices.Map(addrs, ma.Multiaddr.String), servers})
+			return yield(Hint{
+				ID:      protocols.NodeID(id),
+				Addrs:   xslices.Map(addrs, ma.Multiaddr.String),
+				Servers: servers,
+			})
 		}
+
 		for _, seed := range f.connectedSeeds() {
-			named, _, err := f.messenger.GetProviders(ctx, seed, key.Hash())
-			// A correct server has at most one record under this key.
-			if err == nil && len(named) > 0 && !offer(named[0].ID, named[0].Addrs, 1) {
+			record, ok := f.askSeed(ctx, seed, key)
+			if ok && !offer(record.ID, record.Addrs, 1) {
 				return
 			}
 		}
+
 		searches := []func(context.Context, cid.Cid) []*sighting{f.meet}
 		if f.cfg.Public { // the second search happens only if the caller has no use for the result of the first
 			searches = append(searches, f.meetPatiently)
@@ -89,8 +105,8 @@ func (f *Finder) Locate(ctx context.Context, fp protocols.Fingerprint) iter.Seq[
 			if len(sightings) == 0 {
 				return
 			}
-			for _, r := range sightings {
-				if !offer(r.id, r.best(), r.servers) {
+			for _, seen := range sightings {
+				if !offer(seen.id, seen.best(), seen.servers) {
 					return
 				}
 			}

@@ -61,14 +61,15 @@ type AddrRecords interface {
 
 // An addrRecord is an address record whose signature has been verified.
 type addrRecord struct {
-	text   string
-	of     peer.ID
-	issued uint64
-	addrs  []ma.Multiaddr
+	text   string         // the signed record, as members pass it on
+	of     peer.ID        // the owner
+	issued uint64         // in Unix seconds
+	addrs  []ma.Multiaddr // at most maxLearned
 }
 
 var errRecord = errors.New("bad address record")
 
+// readRecord verifies and decodes an address record. It does not check that the owner is a member.
 func (f *Finder) readRecord(text string) (addrRecord, error) {
 	if f.cfg.AddrRecords == nil || len(text) > maxRecordText {
 		return addrRecord{}, errRecord
@@ -77,22 +78,23 @@ func (f *Finder) readRecord(text string) (addrRecord, error) {
 	if err != nil {
 		return addrRecord{}, fmt.Errorf("%w: %w", errRecord, err)
 	}
+
 	// An address that this version cannot parse is skipped, and the other addresses are kept.
-	c := addrRecord{text: text, of: peer.ID(id), issued: issued}
+	record := addrRecord{text: text, of: peer.ID(id), issued: issued}
 	for _, s := range list[:min(len(list), maxLearned)] {
 		if a, err := ma.NewMultiaddr(s); err == nil {
-			c.addrs = append(c.addrs, a)
+			record.addrs = append(record.addrs, a)
 		}
 	}
-	return c, nil
+	return record, nil
 }
 
-// gossipState holds the state of the gossip.
+// gossipState collects what the next round of gossip must send.
 type gossipState struct {
 	news chan struct{} // signals that there is something to gossip
 
 	mu     sync.Mutex
-	own    addrRecord
+	own    addrRecord                   // this node's newest address record; sign writes it
 	after  uint64                       // this node's next address record must be issued later than this
 	due    map[peer.ID]bool             // members that get Finder.Items in the next round
 	owed   map[peer.ID]map[peer.ID]bool // by receiver, the members whose address records it gets in the next round
@@ -139,11 +141,13 @@ func (g *gossipState) wake() {
 	}
 }
 
+// startGossip starts the goroutine that runs the rounds of gossip until ctx ends.
 func (f *Finder) startGossip(ctx context.Context) error {
 	changed, err := f.host.EventBus().Subscribe(new(event.EvtLocalAddressesUpdated), eventbus.BufSize(16))
 	if err != nil {
 		return err
 	}
+
 	f.cfg.Go(func() {
 		defer changed.Close()
 		// Addresses change in bursts, at startup and after a network change, so the gossip is delayed to batch them.
@@ -170,18 +174,18 @@ func (f *Finder) startGossip(ctx context.Context) error {
 
 // gossip sends each member what has become due since the last round.
 func (f *Finder) gossip() {
-	c := &f.gossipState
+	g := &f.gossipState
 	for _, id := range f.cfg.Members() {
-		if tags := c.takeAbsent(id); tags != nil {
+		if tags := g.takeAbsent(id); tags != nil {
 			f.introduce(id, tags)
 		}
 	}
 
-	c.mu.Lock()
-	due, owed := c.due, c.owed
-	c.due = make(map[peer.ID]bool)
-	c.owed = make(map[peer.ID]map[peer.ID]bool)
-	c.mu.Unlock()
+	g.mu.Lock()
+	due, owed := g.due, g.owed
+	g.due = make(map[peer.ID]bool)
+	g.owed = make(map[peer.ID]map[peer.ID]bool)
+	g.mu.Unlock()
 
 	for _, id := range f.cfg.Members() {
 		var items [][]byte
@@ -268,8 +272,8 @@ func (b *book) recordOf(id peer.ID) addrRecord {
 func (b *book) holds(text string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, c := range b.signed {
-		if c.text == text {
+	for _, record := range b.signed {
+		if record.text == text {
 			return true
 		}
 	}
@@ -295,14 +299,16 @@ func (f *Finder) sign() {
 		}
 	}
 	addrs = addrs[:min(len(addrs), maxLearned)]
-	c := &f.gossipState
-	c.mu.Lock()
-	same := slices.EqualFunc(addrs, c.own.addrs, ma.Multiaddr.Equal) && c.own.issued >= c.after
-	after := max(c.own.issued, c.after)
-	c.mu.Unlock()
-	if same {
+
+	g := &f.gossipState
+	g.mu.Lock()
+	isCurrent := slices.EqualFunc(addrs, g.own.addrs, ma.Multiaddr.Equal) && g.own.issued >= g.after
+	after := max(g.own.issued, g.after)
+	g.mu.Unlock()
+	if isCurrent {
 		return
 	}
+
 	list := make([]string, len(addrs))
 	for i, a := range addrs {
 		list[i] = a.String()
@@ -312,9 +318,10 @@ func (f *Finder) sign() {
 		f.cfg.Log.Warn("could not sign address record", "err", err)
 		return
 	}
-	c.mu.Lock()
-	c.own = addrRecord{text: text, of: f.cfg.Self, issued: issued, addrs: addrs}
-	c.mu.Unlock()
+
+	g.mu.Lock()
+	g.own = addrRecord{text: text, of: f.cfg.Self, issued: issued, addrs: addrs}
+	g.mu.Unlock()
 	f.Refresh(f.cfg.Members()...)
 }
 
@@ -345,6 +352,7 @@ func (g *gossipState) handleOwnRecord(echoed addrRecord) {
 // this node's address record, the member's own newest address record, and the list of absent members.
 func (f *Finder) Items(to peer.ID) [][]byte {
 	out := [][]byte{encodeAddrs(f.usableElsewhere(f.host.Addrs()))}
+
 	f.gossipState.mu.Lock()
 	own := f.gossipState.own.text
 	f.gossipState.mu.Unlock()
@@ -354,7 +362,9 @@ func (f *Finder) Items(to peer.ID) [][]byte {
 	if text := f.book.recordOf(to).text; text != "" {
 		out = append(out, encodeRecord(text)) // see handleOwnRecord
 	}
-	return append(out, encodeAbsent(slices.DeleteFunc(slices.Clone(f.cfg.Members()), f.cfg.IsUp)))
+
+	absent := slices.DeleteFunc(slices.Clone(f.cfg.Members()), f.cfg.IsUp)
+	return append(out, encodeAbsent(absent))
 }
 
 func encodeAbsent(ids []peer.ID) []byte {
@@ -369,7 +379,8 @@ func encodeAddrs(addrs []ma.Multiaddr) []byte {
 	item := []byte{itemAddrs}
 	for _, a := range addrs {
 		if b := a.Bytes(); len(b) < 256 {
-			item = append(append(item, byte(len(b))), b...)
+			item = append(item, byte(len(b)))
+			item = append(item, b...)
 		}
 	}
 	return item
@@ -380,73 +391,95 @@ func encodeRecord(text string) []byte { return append([]byte{itemRecord}, text..
 // HandleItem processes one gossip item from a member. The item must not be empty. HandleItem returns false if the item
 // is malformed.
 func (f *Finder) HandleItem(from peer.ID, item []byte) bool {
-	count := func(outcome string) { f.cfg.Metrics.AddrRecords.WithLabelValues(outcome).Inc() }
-	kind, item := item[0], item[1:]
+	kind, body := item[0], item[1:]
 	switch kind {
 	case itemAddrs:
-		addrs, ok := readAddrs(item)
+		addrs, ok := readAddrs(body)
 		if ok {
 			f.book.setGossiped(from, f.usableElsewhere(addrs))
 		}
 		return ok
 	case itemAbsent:
-		if len(item)%tagSize != 0 || len(item) > maxAbsent*tagSize {
+		if len(body)%tagSize != 0 || len(body) > maxAbsent*tagSize {
 			return false
 		}
-		f.gossipState.noteAbsent(from, item)
+		f.gossipState.noteAbsent(from, body)
+		return true
 	case itemRecord:
-		if f.book.holds(string(item)) {
-			count("known")
-			return true
-		}
-		if !f.gossipState.limitsOf(from).gossiped.Allow() {
-			count("limited")
-			return true
-		}
-		c, err := f.readRecord(string(item))
-		if err != nil {
-			// The sender is not blamed, because the address record may belong to a new member that this node does not
-			// know yet.
-			count("bad")
-			return len(item) <= maxRecordText
-		}
-		if c.of == f.cfg.Self {
-			f.gossipState.handleOwnRecord(c)
-		}
-		before := f.book.recordOf(c.of)
-		if !f.cfg.IsMember(c.of) || !f.storeIfNewer(c) {
-			count("known")
-			return true
-		}
-		count("new")
-		if !f.gossipState.limitsOf(c.of).renewed.Allow() {
-			return true
-		}
-		f.cfg.Found(c.of)
-
-		// The owner has sent its record to all members that it does not name as absent. Passing it on to them would
-		// cost each of n starting members n² records. But an owner that has moved may not know yet which links it lost.
-		hasMoved := before.text != "" && !slices.EqualFunc(before.addrs, c.addrs, ma.Multiaddr.Equal)
-		if from != c.of || hasMoved {
-			f.gossipState.passOn(c.of, f.cfg.Members()...)
-		}
+		return f.handleRecord(from, string(body))
+	default:
+		return true // unknown kinds are ignored, because a later version may add kinds
 	}
-	return true // unknown kinds are ignored, because a later version may add kinds
 }
 
-// readAddrs decodes the addresses of an item, at most maxLearned.
-func readAddrs(b []byte) (out []ma.Multiaddr, ok bool) {
+// handleRecord stores an address record that a member has sent, and passes it on if other members may lack it. It
+// returns false if the item is malformed.
+func (f *Finder) handleRecord(from peer.ID, text string) bool {
+	count := func(outcome string) { f.cfg.Metrics.AddrRecords.WithLabelValues(outcome).Inc() }
+
+	if f.book.holds(text) {
+		count("known")
+		return true
+	}
+	if !f.gossipState.limitsOf(from).gossiped.Allow() {
+		count("limited")
+		return true
+	}
+
+	record, err := f.readRecord(text)
+	if err != nil {
+		// The sender is not blamed, because the address record may belong to a new member that this node does not know
+		// yet.
+		count("bad")
+		return len(text) <= maxRecordText
+	}
+	owner := record.of
+	if owner == f.cfg.Self {
+		f.gossipState.handleOwnRecord(record)
+	}
+
+	before := f.book.recordOf(owner)
+	if !f.cfg.IsMember(owner) {
+		count("known")
+		return true
+	}
+	isNew := f.storeIfNewer(record)
+	if !isNew {
+		count("known")
+		return true
+	}
+	count("new")
+
+	if !f.gossipState.limitsOf(owner).renewed.Allow() {
+		return true
+	}
+	f.cfg.Found(owner)
+
+	// The owner has sent its record to all members that it does not name as absent. Passing it on to them would cost
+	// each of n starting members n² records. But an owner that has moved may not know yet which links it lost.
+	hasMoved := before.text != "" && !slices.EqualFunc(before.addrs, record.addrs, ma.Multiaddr.Equal)
+	if from != owner || hasMoved {
+		f.gossipState.passOn(owner, f.cfg.Members()...)
+	}
+	return true
+}
+
+// readAddrs decodes the addresses of an item. It returns false if they are malformed, or more than maxLearned.
+func readAddrs(b []byte) ([]ma.Multiaddr, bool) {
+	var out []ma.Multiaddr
 	for len(b) > 0 {
 		n := int(b[0])
 		b = b[1:]
 		if n == 0 || n > len(b) || len(out) == maxLearned {
 			return nil, false
 		}
+
 		a, err := ma.NewMultiaddrBytes(b[:n])
 		if err != nil {
 			return nil, false
 		}
-		out, b = append(out, a), b[n:]
+		out = append(out, a)
+		b = b[n:]
 	}
 	return out, true
 }

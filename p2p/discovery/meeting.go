@@ -45,7 +45,7 @@ const drawnAddrs = 2
 // best returns the addresses that the most servers returned, so that one malicious server cannot hide a member. The
 // last drawnAddrs addresses are picked at random from the rest, so that even a majority of malicious servers cannot
 // hide the member in every search.
-func (s *sighting) best() (out []ma.Multiaddr) {
+func (s *sighting) best() []ma.Multiaddr {
 	addrs := slices.SortedFunc(maps.Keys(s.addrs), func(a, b string) int {
 		return cmp.Or(s.addrs[b]-s.addrs[a], cmp.Compare(a, b))
 	})
@@ -53,6 +53,8 @@ func (s *sighting) best() (out []ma.Multiaddr) {
 		rest := addrs[maxFound-drawnAddrs:]
 		rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
 	}
+
+	var out []ma.Multiaddr
 	for _, a := range addrs[:min(len(addrs), maxFound)] {
 		if m, err := ma.NewMultiaddrBytes([]byte(a)); err == nil { // always succeeds, because a was parsed before
 			out = append(out, m)
@@ -78,8 +80,10 @@ func (f *Finder) meetPatiently(ctx context.Context, key cid.Cid) []*sighting {
 func (f *Finder) search(ctx context.Context, key cid.Cid, settled time.Duration) []*sighting {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var mu sync.Mutex
-	sightings, answered := make(map[peer.ID]*sighting), make(map[peer.ID]bool)
+
+	var mu sync.Mutex // guards sightings and answered
+	sightings := make(map[peer.ID]*sighting)
+	answered := make(map[peer.ID]bool)
 	begin := time.Now()
 	onAnswer := func(server peer.ID, named []peer.AddrInfo) {
 		mu.Lock()
@@ -91,19 +95,21 @@ func (f *Finder) search(ctx context.Context, key cid.Cid, settled time.Duration)
 		if len(answered) == 1 {
 			time.AfterFunc(time.Since(begin)+settled, cancel)
 		}
-		for _, i := range named {
-			r := sightings[i.ID]
-			if r == nil {
-				r = &sighting{id: i.ID, addrs: make(map[string]int)}
-				sightings[i.ID] = r
+
+		for _, info := range named {
+			seen := sightings[info.ID]
+			if seen == nil {
+				seen = &sighting{id: info.ID, addrs: make(map[string]int)}
+				sightings[info.ID] = seen
 			}
-			r.servers++
-			for _, a := range i.Addrs {
-				r.addrs[string(a.Bytes())]++
+			seen.servers++
+			for _, a := range info.Addrs {
+				seen.addrs[string(a.Bytes())]++
 			}
 		}
 	}
 	onAnswer(f.cfg.Self, f.records.sample(key.Hash()))
+
 	// The hook sees every answer. FindProvidersAsync itself would return only the first record for each peer, which may
 	// be false.
 	ctx = context.WithValue(ctx, answerHookKey{}, onAnswer)
@@ -112,8 +118,12 @@ func (f *Finder) search(ctx context.Context, key cid.Cid, settled time.Duration)
 		for range f.dht.FindProvidersAsync(ctx, key, 0) {
 		}
 	})
-	f.askKnownServers(func(server peer.ID) { _, _, _ = f.messenger.GetProviders(ctx, server, key.Hash()) })
+	f.askKnownServers(func(server peer.ID) {
+		// The hook collects the answer, and a server that fails just adds nothing.
+		_, _, _ = f.messenger.GetProviders(ctx, server, key.Hash())
+	})
 	wg.Wait()
+
 	mu.Lock()
 	defer mu.Unlock()
 	return slices.SortedFunc(maps.Values(sightings), func(a, b *sighting) int {
@@ -129,8 +139,11 @@ func (f *Finder) askKnownServers(ask func(peer.ID)) {
 		known = f.dht.RoutingTable().ListPeers()
 	}
 	rand.Shuffle(len(known), func(i, j int) { known[i], known[j] = known[j], known[i] })
+
 	seeds := f.connectedSeeds() // these come first, because an attacker can fill the routing table
-	known = append(seeds, slices.DeleteFunc(known, func(id peer.ID) bool { return slices.Contains(seeds, id) })...)
+	others := slices.DeleteFunc(known, func(id peer.ID) bool { return slices.Contains(seeds, id) })
+	known = slices.Concat(seeds, others)
+
 	slots := make(chan struct{}, 2*maxLookups)
 	var wg sync.WaitGroup
 	for _, id := range known[:min(len(known), maxExtraServers)] {
@@ -149,7 +162,10 @@ func (f *Finder) announce(ctx context.Context, key cid.Cid) error {
 	wg.Go(func() {
 		self := peer.AddrInfo{ID: f.cfg.Self, Addrs: f.dht.FilteredAddrs()}
 		f.records.put(key.Hash(), self)
-		f.askKnownServers(func(server peer.ID) { _ = f.messenger.PutProviderAddrs(ctx, server, key.Hash(), self) })
+		f.askKnownServers(func(server peer.ID) {
+			// These are extra copies, so only the result of Provide decides whether the announcement has failed.
+			_ = f.messenger.PutProviderAddrs(ctx, server, key.Hash(), self)
+		})
 	})
 	defer wg.Wait()
 	return f.dht.Provide(ctx, key, true)
@@ -163,9 +179,11 @@ func (f *Finder) advertise(ctx context.Context, key cid.Cid) error {
 	if err != nil {
 		return err
 	}
+
 	f.cfg.Go(func() {
 		defer changed.Close()
-		for failures := 0; ; {
+		failures := 0
+		for {
 			wait := f.paths.Delay(failures)
 			if f.Servers() > 0 && f.CanAnnounce() {
 				round, cancel := context.WithTimeout(ctx, f.cfg.Timing.Advertise)
@@ -174,11 +192,14 @@ func (f *Finder) advertise(ctx context.Context, key cid.Cid) error {
 				if err == nil {
 					// Repeat sooner after startup, because the routing table is still growing.
 					period := min(advertisePeriod, time.Since(f.started)+f.cfg.Timing.Advertise)
-					failures, wait = 0, period-f.paths.Delay(16)/2
+					jitter := f.paths.Delay(manyFailures) / 2
+					wait = period - jitter
+					failures = 0
 				}
 				f.cfg.Metrics.Adverts.WithLabelValues(outcome(err == nil)).Inc()
 			}
 			failures++
+
 			timer := time.NewTimer(wait)
 			select {
 			case <-timer.C:

@@ -44,9 +44,9 @@ func (f *Finder) protocol() protocol.ID {
 // atMemberKey returns the addresses that a member has announced in the public DHT.
 func (f *Finder) atMemberKey(ctx context.Context, member peer.ID) []ma.Multiaddr {
 	ctx = onlyProviders(ctx, func(id peer.ID) bool { return id == member })
-	for _, r := range f.meetPatiently(ctx, memberKey(f.cfg.Federation, member)) {
-		if r.id == member {
-			return r.best()
+	for _, seen := range f.meetPatiently(ctx, memberKey(f.cfg.Federation, member)) {
+		if seen.id == member {
+			return seen.best()
 		}
 	}
 	return nil
@@ -55,7 +55,8 @@ func (f *Finder) atMemberKey(ctx context.Context, member peer.ID) []ma.Multiaddr
 // CheckDHT returns an error unless a peer with the supported protocols serves the expected DHT: the public DHT if
 // public is true, and otherwise the private DHT. The error describes what the peer serves instead.
 func CheckDHT(supported []protocol.ID, public bool) error {
-	servesPublic, servesPrivate := slices.Contains(supported, PublicProtocol), slices.Contains(supported, Protocol)
+	servesPublic := slices.Contains(supported, PublicProtocol)
+	servesPrivate := slices.Contains(supported, Protocol)
 	switch {
 	case public && servesPublic, !public && servesPrivate:
 		return nil

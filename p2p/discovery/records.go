@@ -35,33 +35,42 @@ type records struct {
 	isMember func(peer.ID) bool
 
 	mu    sync.Mutex
-	keys  map[string][]provider
-	each  map[peer.ID]int      // number of records of each provider
-	nets  map[netip.Prefix]int // number of records of each network, over all keys
-	total int
-	swept time.Time // time of the last sweep by expireAll
+	keys  map[string][]provider // the records under each key; add and drop keep the three counts in step
+	each  map[peer.ID]int       // number of records of each provider
+	nets  map[netip.Prefix]int  // number of records of each network, over all keys
+	total int                   // number of all records
+	swept time.Time             // time of the last sweep by expireAll
 }
 
+// A provider is one record under a key.
 type provider struct {
 	info peer.AddrInfo
 	net  netip.Prefix // the network from which the provider connected
-	at   time.Time
+	at   time.Time    // when the record arrived
 }
 
 func newRecords(h host.Host, hints hints, isMember func(peer.ID) bool) *records {
 	return &records{
-		host: h, hints: hints, isMember: isMember, keys: make(map[string][]provider), each: make(map[peer.ID]int),
-		nets: make(map[netip.Prefix]int),
+		host:     h,
+		hints:    hints,
+		isMember: isMember,
+		keys:     make(map[string][]provider),
+		each:     make(map[peer.ID]int),
+		nets:     make(map[netip.Prefix]int),
 	}
 }
 
 // put stores a record. The caller has checked that it comes from the provider itself.
 func (r *records) put(key []byte, info peer.AddrInfo) {
 	r.add(string(key), provider{
-		info: peer.AddrInfo{ID: info.ID, Addrs: r.hints.filter(info.Addrs)}, net: r.network(info.ID), at: time.Now(),
+		info: peer.AddrInfo{ID: info.ID, Addrs: r.hints.filter(info.Addrs)},
+		net:  r.network(info.ID),
+		at:   time.Now(),
 	})
 }
 
+// network returns the network against whose limits a peer's records count. Non-members without a direct connection
+// share the zero prefix.
 func (r *records) network(id peer.ID) netip.Prefix {
 	if id == r.host.ID() || r.isMember(id) {
 		return membersNet
@@ -77,33 +86,42 @@ func (r *records) network(id peer.ID) netip.Prefix {
 	return netip.Prefix{}
 }
 
-func (r *records) add(key string, one provider) {
-	if !mayProvide(key, one.info.ID) {
+// add stores a record. At a limit it either evicts another record or ignores the new one.
+func (r *records) add(key string, record provider) {
+	if !mayProvide(key, record.info.ID) {
 		return
 	}
+
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.expire(key, one.at)
+	r.expire(key, record.at)
+
 	set := r.keys[key]
-	switch i := slices.IndexFunc(set, func(o provider) bool { return o.info.ID == one.info.ID }); {
-	case i >= 0:
-		r.drop(key, i)
-	case r.each[one.info.ID] >= keysPerProvider:
+	previous := slices.IndexFunc(set, func(o provider) bool { return o.info.ID == record.info.ID })
+	switch {
+	case previous >= 0:
+		r.drop(key, previous)
+	case r.each[record.info.ID] >= keysPerProvider:
 		return
-	case one.net == membersNet:
-	case count(set, one.net) >= providersPerNet:
-		r.drop(key, oldest(set, one.net))
+	case record.net == membersNet:
+	// The remaining limits do not apply to members.
+	case count(set, record.net) >= providersPerNet:
+		r.drop(key, oldest(set, record.net))
 	case len(set)-count(set, membersNet) >= providersPerKey:
 		r.drop(key, oldest(set, crowded(set)))
 	case r.total >= maxProviders:
-		r.expireAll(one.at)
-		if r.total >= maxProviders && !r.makeRoom(one.net) {
-			return // the existing records stay until they expire
+		r.expireAll(record.at)
+		if r.total >= maxProviders {
+			hasRoom := r.makeRoom(record.net)
+			if !hasRoom {
+				return // the existing records stay until they expire
+			}
 		}
 	}
-	r.keys[key] = append(r.keys[key], one)
-	r.each[one.info.ID]++
-	r.nets[one.net]++
+
+	r.keys[key] = append(r.keys[key], record)
+	r.each[record.info.ID]++
+	r.nets[record.net]++
 	r.total++
 }
 
@@ -119,6 +137,7 @@ func (r *records) makeRoom(requester netip.Prefix) bool {
 	if r.nets[most] <= r.nets[requester]+1 {
 		return false
 	}
+
 	for key, set := range r.keys {
 		if i := oldest(set, most); i >= 0 {
 			r.drop(key, i)
@@ -128,9 +147,11 @@ func (r *records) makeRoom(requester netip.Prefix) bool {
 	return false // unreachable: that network has records
 }
 
+// drop removes the record at index i under a key. The caller holds r.mu.
 func (r *records) drop(key string, i int) {
 	set := r.keys[key]
 	id, from := set[i].info.ID, set[i].net
+
 	r.each[id]--
 	if r.each[id] == 0 {
 		delete(r.each, id)
@@ -140,6 +161,7 @@ func (r *records) drop(key string, i int) {
 		delete(r.nets, from)
 	}
 	r.total--
+
 	r.keys[key] = slices.Delete(set, i, i+1)
 	if len(r.keys[key]) == 0 {
 		delete(r.keys, key)
@@ -166,7 +188,9 @@ func (r *records) expireAll(now time.Time) {
 	}
 }
 
-func count(set []provider, n netip.Prefix) (c int) {
+// count returns the number of records from network n.
+func count(set []provider, n netip.Prefix) int {
+	c := 0
 	for _, o := range set {
 		if o.net == n {
 			c++
@@ -175,7 +199,9 @@ func count(set []provider, n netip.Prefix) (c int) {
 	return c
 }
 
-func crowded(set []provider) (most netip.Prefix) {
+// crowded returns the network of non-members that has the most records.
+func crowded(set []provider) netip.Prefix {
+	var most netip.Prefix
 	of := make(map[netip.Prefix]int)
 	for _, o := range set {
 		of[o.net]++
@@ -186,6 +212,7 @@ func crowded(set []provider) (most netip.Prefix) {
 	return most
 }
 
+// oldest returns the index of the oldest record from network n, or -1 if there is none.
 func oldest(set []provider, n netip.Prefix) int {
 	found := -1
 	for i, o := range set {
@@ -203,6 +230,8 @@ func (r *records) sample(key []byte) []peer.AddrInfo {
 	r.expire(string(key), time.Now())
 	set := slices.Clone(r.keys[string(key)])
 	r.mu.Unlock()
+
+	// Members get rank 0, and the k-th record of any other network gets rank k.
 	rand.Shuffle(len(set), func(i, j int) { set[i], set[j] = set[j], set[i] })
 	turn := make(map[netip.Prefix]int)
 	rank := make(map[peer.ID]int)
@@ -213,6 +242,7 @@ func (r *records) sample(key []byte) []peer.AddrInfo {
 		rank[o.info.ID] = turn[o.net]
 	}
 	slices.SortStableFunc(set, func(a, b provider) int { return rank[a.info.ID] - rank[b.info.ID] })
+
 	var out []peer.AddrInfo
 	for _, o := range set[:min(len(set), maxAnswerProviders)] {
 		if o.info.ID == r.host.ID() {

@@ -32,18 +32,20 @@ const SeedTag = "frostfed/seed"
 // A seedAddr is a configured seed node. It holds either the addresses of one node, or a DNS name (/dnsaddr/NAME) whose
 // TXT records list a changing set of nodes.
 type seedAddr struct {
-	id    peer.ID // empty for a name
-	text  []string
+	id    peer.ID         // empty for a name
+	text  []string        // the entries of Config.Seeds
 	infos []peer.AddrInfo // empty for a name
 	name  ma.Multiaddr    // nil for a node
 }
 
 // parseSeeds parses the entries of Config.Seeds, and merges the addresses that belong to one node.
-func parseSeeds(list []string) (out []seedAddr, err error) {
+func parseSeeds(list []string) ([]seedAddr, error) {
 	addrs, err := peers.Parse("seed", list)
 	if err != nil {
 		return nil, err
 	}
+
+	var out []seedAddr
 	for i, a := range addrs {
 		info, err := peer.AddrInfoFromP2pAddr(a)
 		if err != nil {
@@ -54,6 +56,7 @@ func parseSeeds(list []string) (out []seedAddr, err error) {
 			out = append(out, seedAddr{text: list[i : i+1], name: a})
 			continue
 		}
+
 		if at := slices.IndexFunc(out, func(s seedAddr) bool { return s.id == info.ID }); at >= 0 {
 			out[at].text = append(out[at].text, list[i])
 			out[at].infos[0].Addrs = append(out[at].infos[0].Addrs, info.Addrs...)
@@ -71,6 +74,7 @@ func Resolve(ctx context.Context, text string) ([]peer.AddrInfo, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := seed{seedAddr: parsed[0]}
 	if s.name != nil {
 		if err := s.resolve(ctx, madns.DefaultResolver, ""); err != nil {
@@ -111,6 +115,7 @@ func (s *seed) resolve(ctx context.Context, with *madns.Resolver, self peer.ID) 
 	if err != nil {
 		return fmt.Errorf("resolve %s: %w", s.text[0], err)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.found = nil
@@ -127,6 +132,7 @@ func (s *seed) resolve(ctx context.Context, with *madns.Resolver, self peer.ID) 
 			s.found = append(s.found, *i)
 		}
 	}
+
 	if len(s.found) == 0 {
 		return errNoSeed
 	}
@@ -148,8 +154,10 @@ func (f *Finder) Seeds() []SeedInfo {
 		s.mu.Lock()
 		out[i] = SeedInfo{ID: protocols.NodeID(s.id), Addrs: s.text, LastError: s.failure}
 		s.mu.Unlock()
-		if node := f.connected(s); node != "" {
-			out[i].ID, out[i].Connected = protocols.NodeID(node), true
+
+		if node, ok := f.connectedNode(s); ok {
+			out[i].ID = protocols.NodeID(node)
+			out[i].Connected = true
 			if err := f.checkSeed(node); err != nil {
 				out[i].LastError = err.Error()
 			}
@@ -177,7 +185,8 @@ func (f *Finder) Observer() peer.ID {
 }
 
 // SeedNodes returns the peer IDs of all seed nodes, including the nodes that DNS names have resolved to.
-func (f *Finder) SeedNodes() (out []peer.ID) {
+func (f *Finder) SeedNodes() []peer.ID {
+	var out []peer.ID
 	for _, s := range f.seeds {
 		for _, i := range s.current() {
 			out = append(out, i.ID)
@@ -191,38 +200,40 @@ func (f *Finder) connectedSeeds() []peer.ID {
 	return slices.DeleteFunc(f.SeedNodes(), func(id peer.ID) bool { return !f.paths.Connected(id) })
 }
 
-// connected returns a connected node of the entry s, or "".
-func (f *Finder) connected(s *seed) peer.ID {
+// connectedNode returns a connected node of the entry s, and reports whether there is one.
+func (f *Finder) connectedNode(s *seed) (peer.ID, bool) {
 	for _, i := range s.current() {
 		if f.paths.Connected(i.ID) {
-			return i.ID
+			return i.ID, true
 		}
 	}
-	return ""
+	return "", false
 }
 
-// keep maintains the connection to a seed node. For a DNS name, it maintains a connection to one of the listed nodes.
-func (f *Finder) keep(ctx context.Context, s *seed) {
+// keepConnected maintains the connection to a seed node. For a DNS name, it maintains a connection to one of the listed
+// nodes.
+func (f *Finder) keepConnected(ctx context.Context, s *seed) {
 	warned := false // whether the warning about a wrong DHT has been logged
-	for failures := 0; ; {
+	failures := 0
+	for {
 		for f.cfg.IsMember(s.id) { // package p2p dials it
 			s.note("")
-			if !repeat.Pause(ctx, f.paths.Delay(16)) {
+			if !repeat.Pause(ctx, f.paths.Delay(manyFailures)) {
 				return
 			}
 		}
-		if f.connected(s) == "" {
-			if err := f.dial(ctx, s); err != nil && ctx.Err() == nil {
-				if !errors.Is(err, swarm.ErrDialBackoff) { // a back-off only means that the DHT has just dialed it too
-					s.note(peers.Reason(err))
-				}
-				failures++
-				if failures == warnAfter {
-					f.cfg.Log.Warn("seed node is unreachable", "seed", s.text[0], "err", peers.Reason(err))
-				}
+
+		if err := f.connectSeed(ctx, s); err != nil && ctx.Err() == nil {
+			if !errors.Is(err, swarm.ErrDialBackoff) { // a back-off only means that the DHT has just dialed it too
+				s.note(peers.Reason(err))
+			}
+			failures++
+			if failures == warnAfter {
+				f.cfg.Log.Warn("seed node is unreachable", "seed", s.text[0], "err", peers.Reason(err))
 			}
 		}
-		if node := f.connected(s); node != "" {
+
+		if node, ok := f.connectedNode(s); ok {
 			failures = 0
 			s.note("")
 			if err := f.checkSeed(node); err != nil && !warned {
@@ -230,6 +241,7 @@ func (f *Finder) keep(ctx context.Context, s *seed) {
 				f.cfg.Log.Warn("seed node does not serve the DHT that this node uses", "seed", s.text[0], "err", err)
 			}
 		}
+
 		// Check again later, whether or not the seed node is connected now.
 		if !repeat.Pause(ctx, f.paths.Delay(failures)) {
 			return
@@ -237,7 +249,13 @@ func (f *Finder) keep(ctx context.Context, s *seed) {
 	}
 }
 
-func (f *Finder) dial(ctx context.Context, s *seed) error {
+// connectSeed dials the nodes of an entry until one answers, unless one is connected already. It resolves a DNS name
+// anew each time.
+func (f *Finder) connectSeed(ctx context.Context, s *seed) error {
+	if _, ok := f.connectedNode(s); ok {
+		return nil
+	}
+
 	if s.name != nil {
 		ctx, cancel := context.WithTimeout(ctx, f.cfg.Timing.Resolve)
 		defer cancel()
@@ -245,16 +263,19 @@ func (f *Finder) dial(ctx context.Context, s *seed) error {
 			return err
 		}
 	}
+
 	var err error
 	for _, i := range s.current() {
 		f.host.ConnManager().Protect(i.ID, SeedTag)
-		if err = f.paths.Dial(ctx, i); err == nil {
+		err = f.paths.Dial(ctx, i)
+		if err == nil {
 			return nil
 		}
 		if s.name != nil { // the name may resolve to other nodes next time
 			f.host.ConnManager().Unprotect(i.ID, SeedTag)
 		}
 	}
+
 	if errors.Is(err, swarm.ErrNoGoodAddresses) { // libp2p does not return the error of a DNS lookup
 		return errors.New("the name does not resolve, or the address cannot be dialed")
 	}

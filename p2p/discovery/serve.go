@@ -60,21 +60,34 @@ type server struct {
 
 // serve answers the requests on a stream. It resets the stream at the first request that it refuses.
 func (s *server) serve(stream network.Stream) {
-	in, out := msgio.NewVarintReaderSize(stream, maxRequest), pbio.NewDelimitedWriter(stream)
-	for stream.SetDeadline(time.Now().Add(requestTimeout)) == nil {
+	in := msgio.NewVarintReaderSize(stream, maxRequest)
+	out := pbio.NewDelimitedWriter(stream)
+	for {
+		if err := stream.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
+			break
+		}
 		request, err := in.ReadMsg()
 		if errors.Is(err, io.EOF) {
 			stream.Close()
 			return
-		} else if err != nil {
+		}
+		if err != nil {
 			break
 		}
+
 		if !s.allow(stream.Conn()) {
 			stream.ResetWithError(network.StreamRateLimited)
 			return
 		}
 		answer, ok := s.handleRequest(stream.Conn().RemotePeer(), request)
-		if !ok || (answer != nil && out.WriteMsg(answer) != nil) {
+		if !ok {
+			break
+		}
+
+		if answer == nil {
+			continue
+		}
+		if err := out.WriteMsg(answer); err != nil {
 			break
 		}
 	}
@@ -85,13 +98,18 @@ func (s *server) serve(stream network.Stream) {
 // request is malformed or is not served.
 func (s *server) handleRequest(from peer.ID, raw []byte) (answer *kadpb.Message, ok bool) {
 	var request kadpb.Message
-	if kadpb.Unmarshal(raw, &request) != nil || len(request.Key) > maxKey ||
-		(len(request.Key) == 0 && request.Type != kadpb.Message_PING) {
+	if err := kadpb.Unmarshal(raw, &request); err != nil {
 		return nil, false
 	}
+	lacksKey := len(request.Key) == 0 && request.Type != kadpb.Message_PING
+	if lacksKey || len(request.Key) > maxKey {
+		return nil, false
+	}
+
 	answer = &kadpb.Message{Type: request.Type}
 	switch request.Type {
 	case kadpb.Message_PING:
+		// The answer has only its type.
 	case kadpb.Message_ADD_PROVIDER:
 		for _, p := range request.ProviderPeers {
 			if peer.ID(p.Id) == from && len(p.Addrs) > 0 { // Records are not signed, so a peer may add only its own.
@@ -101,7 +119,8 @@ func (s *server) handleRequest(from peer.ID, raw []byte) (answer *kadpb.Message,
 		}
 		return nil, false
 	case kadpb.Message_GET_PROVIDERS:
-		answer.Key, answer.ProviderPeers = request.Key, kadpb.RawPeerInfosToPBPeers(s.records.sample(request.Key))
+		answer.Key = request.Key
+		answer.ProviderPeers = kadpb.RawPeerInfosToPBPeers(s.records.sample(request.Key))
 		answer.CloserPeers = s.describe(s.closer(request.Key, from))
 	case kadpb.Message_FIND_NODE:
 		ids := s.closer(request.Key, from)

@@ -47,9 +47,11 @@ func SourceOf(a ma.Multiaddr) peer.ID {
 // Subnet returns the subnet of a, with a prefix of ip4 bits for IPv4 and ip6 bits for IPv6. It returns the zero value
 // for a multiaddr without an IP address. For a circuit address, it returns the subnet of the relay.
 func Subnet(a ma.Multiaddr, ip4, ip6 int) netip.Prefix {
+	// The errors need no handling: without an IP address, each step passes a zero value on to the next.
 	ip, _ := manet.ToIP(a)
 	addr, _ := netip.AddrFromSlice(ip)
 	addr = addr.Unmap()
+
 	bits := ip6
 	if addr.Is4() {
 		bits = ip4

@@ -1,6 +1,7 @@
-// Package discovery discovers the addresses of peers. A member learns the addresses of other members from its configuration,
-// from earlier connections, and from the signed address records that members gossip. A node that knows only a seed
-// node queries a Kademlia DHT. Every address is only a hint: the Noise handshake proves which peer answers there.
+// Package discovery finds the addresses of peers. A member learns the addresses of other members from its
+// configuration, from earlier connections, and from the signed address records that members gossip. A node that knows
+// only a seed node queries a Kademlia DHT. Every address is only a hint: the Noise handshake proves which peer answers
+// there. The formats and limits are specified in docs/spec/transport.md.
 //
 //   - book.go keeps the addresses of members, also across restarts.
 //   - gossip.go gossips addresses between members.
@@ -108,6 +109,9 @@ var DefaultTiming = Timing{
 	Advertise: 30 * time.Second,
 }
 
+// manyFailures is a number of failures for which reach.Manager.Delay has reached its upper limit.
+const manyFailures = 16
+
 // A Finder finds the addresses of peers. Its methods are safe for concurrent use. Methods that use the network may be
 // called only after Serve.
 type Finder struct {
@@ -117,25 +121,31 @@ type Finder struct {
 	gossipState gossipState
 	seeds       []*seed
 
+	// Serve sets these fields.
 	host      host.Host
 	paths     *reach.Manager
 	dht       *dht.IpfsDHT
 	messenger *kadpb.ProtocolMessenger
 	records   *records
-	entering  atomic.Bool   // Enter was called
-	lookups   chan struct{} // a semaphore of size maxLookups
 
-	meeting chan struct{}              // a lock for met and at; it is held during a search
+	entering atomic.Bool   // Enter was called
+	lookups  chan struct{} // a semaphore of size maxLookups
+
+	meeting chan struct{}              // a lock for met and metAt; it is held during a search
 	met     map[peer.ID][]ma.Multiaddr // addresses of members from the last search at the meeting point
-	at      time.Time                  // time of that search
+	metAt   time.Time                  // time of that search
 }
 
 // New returns a Finder that knows the configured and stored addresses. It does not use the network.
 func New(cfg Config) (*Finder, error) {
 	f := &Finder{
-		cfg: cfg, started: time.Now(), gossipState: newGossipState(), lookups: make(chan struct{}, maxLookups),
-		meeting: make(chan struct{}, 1),
+		cfg:         cfg,
+		started:     time.Now(),
+		gossipState: newGossipState(),
+		lookups:     make(chan struct{}, maxLookups),
+		meeting:     make(chan struct{}, 1),
 	}
+
 	seeds, err := parseSeeds(cfg.Seeds)
 	if err != nil {
 		return nil, err
@@ -153,12 +163,14 @@ func New(cfg Config) (*Finder, error) {
 
 // Serve starts the DHT on h. It must be called before the host listens.
 func (f *Finder) Serve(ctx context.Context, h host.Host, paths *reach.Manager) error {
-	f.host, f.paths = h, paths
+	f.host = h
+	f.paths = paths
 	for _, s := range f.seeds {
 		for _, i := range s.infos {
 			h.ConnManager().Protect(i.ID, SeedTag) // the seed node may dial this node first
 		}
 	}
+
 	if err := f.watchAddrs(ctx); err != nil {
 		return fmt.Errorf("watch addresses: %w", err)
 	}
@@ -177,11 +189,13 @@ func (f *Finder) Enter(ctx context.Context) error {
 			return fmt.Errorf("watch own addresses: %w", err)
 		}
 	}
-	f.cfg.Go(func() { _ = f.dht.Bootstrap(ctx) })
+
+	f.cfg.Go(func() { _ = f.dht.Bootstrap(ctx) }) // reenter retries while the routing table is empty
 	f.cfg.Go(func() { f.reenter(ctx) })
 	for _, s := range f.seeds {
-		f.cfg.Go(func() { f.keep(ctx, s) })
+		f.cfg.Go(func() { f.keepConnected(ctx, s) })
 	}
+
 	switch {
 	case f.cfg.Findable:
 		return f.advertise(ctx, f.keyOf(protocols.NodeID(f.cfg.Self).Fingerprint()))
