@@ -44,7 +44,9 @@ func (l arrivalListener) Accept() (manet.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := arrival{newMeter(socket, l.upgrader.serial.Add(1)), socket.RemoteMultiaddr()}
+
+	serial := l.upgrader.serial.Add(1)
+	a := arrival{meter: newMeter(socket, serial), remote: socket.RemoteMultiaddr()}
 	if from, ok := socket.RemoteAddr().(*client.NetAddr); ok {
 		if source, err := ma.NewComponent("p2p", from.Remote); err == nil {
 			a.remote = a.remote.Encapsulate(source)
@@ -70,12 +72,14 @@ func (m *Manager) Admits(conn network.ConnMultiaddrs) bool {
 	if !isCircuit {
 		return true
 	}
+
 	var from circuit
 	from.relay, _ = peers.RelayOf(a.remote)
 	isOwnRelay := m.HasSlot(from.relay) || slices.Contains(m.cfg.Relays(), from.relay)
 	if source := peers.SourceOf(a.remote); isOwnRelay && m.cfg.IsMember(source) {
 		from.member = source
 	}
+
 	evicted, ok := m.admit(from, a)
 	if evicted != nil {
 		_ = evicted.Close() // the reader of the circuit will report that it has ended
@@ -91,14 +95,20 @@ func (m *Manager) admit(from circuit, a arrival) (evicted *meter, ok bool) {
 		maps.DeleteFunc(m.allowances, func(_ circuit, l *allowance) bool { return l.isUnused() })
 		m.allowances[from] = &allowance{rate: rate.NewLimiter(1, 2*m.cfg.Members+16)}
 	}
-	l := m.allowances[from]
-	ok = l.rate.Allow()
-	if !ok || from.member != "" {
-		return nil, ok
+
+	limit := m.allowances[from]
+	if !limit.rate.Allow() {
+		return nil, false
 	}
-	l.open = append(slices.DeleteFunc(l.open, arrival.hasEnded), a)
-	if len(l.open) > NonMemberCircuits/2 {
-		evicted, l.open = l.open[0].meter, l.open[1:]
+	if from.member != "" {
+		return nil, true
+	}
+
+	limit.open = slices.DeleteFunc(limit.open, arrival.hasEnded)
+	limit.open = append(limit.open, a)
+	if len(limit.open) > NonMemberCircuits/2 {
+		evicted = limit.open[0].meter
+		limit.open = limit.open[1:]
 	}
 	return evicted, true
 }

@@ -33,27 +33,32 @@ const enoughFaults = 3
 // A circuit leads to a member through a relay.
 type circuit struct{ relay, member peer.ID }
 
+// faults counts the failures of one relay for one member. They are forgotten Timing.Avoid after the last.
 type faults struct {
 	count int
 	last  time.Time
 }
 
+// blame records a failure of a relay. For any reason but broken, the relay is avoided at once.
 func (m *Manager) blame(c circuit, reason string) {
 	m.cfg.BadRelays.WithLabelValues(reason).Inc()
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	maps.DeleteFunc(m.faults, func(_ circuit, f faults) bool { return time.Since(f.last) > m.cfg.Timing.Avoid })
+
 	f := m.faults[c]
-	was := f.count >= enoughFaults
+	wasAvoided := f.count >= enoughFaults
 	f.last = time.Now()
 	f.count++
 	if reason != broken {
 		f.count = enoughFaults
 	}
 	m.faults[c] = f
-	if f.count >= enoughFaults && !was {
-		m.cfg.Log.Warn("relay failed; preferring other relays", "relay", c.relay, "member", c.member, "reason",
-			reason, "for", m.cfg.Timing.Avoid)
+
+	if f.count >= enoughFaults && !wasAvoided {
+		m.cfg.Log.Warn("relay failed; preferring other relays",
+			"relay", c.relay, "member", c.member, "reason", reason, "for", m.cfg.Timing.Avoid)
 	}
 }
 
@@ -84,16 +89,14 @@ func (m *Manager) rounds(member peer.ID, addrs []ma.Multiaddr) [][]ma.Multiaddr 
 			out[0] = append(out[0], addr)
 		}
 	}
-	away := func(relay peer.ID) int {
-		if m.Connected(relay) {
-			return 0
-		}
-		return 1
-	}
-	relays := slices.SortedFunc(maps.Keys(circuits), func(x, y peer.ID) int { return away(x) - away(y) })
+
+	relays := slices.SortedFunc(maps.Keys(circuits), func(x, y peer.ID) int {
+		return xslices.TrueFirst(m.Connected(x), m.Connected(y))
+	})
 	bad := m.avoided()
 	isGood := func(relay peer.ID) bool { return !bad[circuit{relay, member}] }
 	slices.SortStableFunc(relays, func(x, y peer.ID) int { return xslices.TrueFirst(isGood(x), isGood(y)) })
+
 	for i, relay := range relays {
 		if i > 0 {
 			out = append(out, nil)
@@ -103,9 +106,14 @@ func (m *Manager) rounds(member peer.ID, addrs []ma.Multiaddr) [][]ma.Multiaddr 
 	return out
 }
 
+func isCircuitAddr(a ma.Multiaddr) bool {
+	_, ok := peers.RelayOf(a)
+	return ok
+}
+
 // blameRelay records a failed dial to a member against the relay in addrs, if there is one.
 func (m *Manager) blameRelay(member peer.ID, addrs []ma.Multiaddr, err error) {
-	i := slices.IndexFunc(addrs, func(a ma.Multiaddr) bool { _, ok := peers.RelayOf(a); return ok })
+	i := slices.IndexFunc(addrs, isCircuitAddr)
 	if i < 0 {
 		return
 	}
@@ -113,14 +121,17 @@ func (m *Manager) blameRelay(member peer.ID, addrs []ma.Multiaddr, err error) {
 	if !m.Connected(relay) {
 		return // the relay itself is down, which explains the failure
 	}
+
+	// The first round also has direct addresses, whose errors say nothing about the relay.
 	var dial *dialError
 	if errors.As(err, &dial) {
 		for _, e := range dial.all.DialErrors {
-			if _, ok := peers.RelayOf(e.Address); ok {
+			if isCircuitAddr(e.Address) {
 				err = e.Cause
 			}
 		}
 	}
+
 	switch {
 	case peers.IsTimeout(err):
 		m.blame(circuit{relay, member}, silent)
@@ -146,12 +157,14 @@ func (m *Manager) lost(c network.Conn) {
 	if m.Connected(id) {
 		return
 	}
+
 	if m.cfg.Own != nil {
 		m.cfg.Host.ConnManager().Unprotect(id, slotTag) // libp2p leaves the tag on a relay that it has lost
 	}
 	m.mu.Lock()
 	delete(m.punched, id)
 	m.mu.Unlock()
+
 	if relay, ok := relayed(c); ok && m.cfg.IsMember(id) && m.Connected(relay) {
 		m.blame(circuit{relay, id}, broken)
 	}
@@ -161,11 +174,13 @@ func (m *Manager) lost(c network.Conn) {
 // returns false.
 func (m *Manager) leaveSlow(c circuit) bool {
 	bad := m.avoided()
-	if !slices.ContainsFunc(m.candidates(), func(r peer.AddrInfo) bool {
+	isAlternative := func(r peer.AddrInfo) bool {
 		return r.ID != c.relay && r.ID != c.member && !bad[circuit{r.ID, c.member}]
-	}) {
+	}
+	if !slices.ContainsFunc(m.candidates(), isAlternative) {
 		return false
 	}
+
 	m.blame(c, slow)
 	m.cfg.Host.Network().ClosePeer(c.member)
 	return true

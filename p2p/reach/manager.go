@@ -12,6 +12,8 @@
 //   - public.go learns from AutoNAT whether this node can be dialed.
 //   - relay.go runs the relay service, with large limits for members and small limits for other peers.
 //
+// The limits and timers are specified in docs/spec/transport.md.
+//
 // This package is a building block of package frostfed, and its API may change.
 package reach
 
@@ -116,7 +118,7 @@ type Manager struct {
 	news    chan struct{} // signals that a new relay candidate may exist
 
 	mu         sync.Mutex
-	public     bool
+	public     bool                   // whether peers can dial this node; startPublic keeps it current
 	relays     []peer.ID              // relays with a reservation and a public address
 	punched    map[peer.ID]time.Time  // when a hole was punched to each connected peer
 	faults     map[circuit]faults     // recent failures, by relay and member
@@ -130,12 +132,20 @@ type Manager struct {
 // New returns a Manager, which does nothing until Start is called.
 func New(cfg Config) *Manager {
 	return &Manager{
-		cfg: cfg, started: time.Now(), public: cfg.Public, news: make(chan struct{}, 1),
+		cfg:     cfg,
+		started: time.Now(),
+		public:  cfg.Public,
+		news:    make(chan struct{}, 1),
 		service: service{
-			host: cfg.Host, members: cfg.Members, isMember: cfg.IsMember, local: cfg.Local, slots: cfg.NonMemberSlots,
-			metrics: relayMetrics(cfg.Registerer),
+			host:     cfg.Host,
+			members:  cfg.Members,
+			isMember: cfg.IsMember,
+			local:    cfg.Local,
+			slots:    cfg.NonMemberSlots,
+			metrics:  relayMetrics(cfg.Registerer),
 		},
-		punched: make(map[peer.ID]time.Time), faults: make(map[circuit]faults),
+		punched:    make(map[peer.ID]time.Time),
+		faults:     make(map[circuit]faults),
 		allowances: make(map[circuit]*allowance),
 		renewals:   make(map[network.Conn]*renewal),
 	}
@@ -151,6 +161,7 @@ func (m *Manager) Start(ctx context.Context) error {
 	if m.cfg.Own == nil {
 		return nil
 	}
+
 	if err := m.startPunching(ctx); err != nil {
 		return fmt.Errorf("punch holes: %w", err)
 	}
@@ -203,6 +214,7 @@ func (m *Manager) Path(id peer.ID) (c network.Conn, relay peer.ID, punched bool)
 		at, ok := m.punched[id]
 		return c, "", ok && c.Stat().Opened.After(at.Add(-time.Second)) // c is not older than the hole
 	}
+
 	for _, c := range m.cfg.Host.Network().ConnsToPeer(id) {
 		if relay, ok := relayed(c); ok && !c.IsClosed() {
 			return c, relay, false
@@ -218,8 +230,9 @@ func relayed(c network.Conn) (peer.ID, bool) { return peers.RelayOf(c.RemoteMult
 // MinRedial to MaxRedial. It is then shortened at random by up to half, so that two members do not keep dialing each
 // other simultaneously.
 func (m *Manager) Delay(failures int) time.Duration {
+	const maxDoublings = 16 // keeps the shift from overflowing
 	d := m.cfg.Timing.MaxRedial
-	if failures < 16 {
+	if failures < maxDoublings {
 		d = min(d, m.cfg.Timing.MinRedial<<failures)
 	}
 	return d/2 + rand.N(d/2+1)
@@ -229,19 +242,21 @@ func (m *Manager) Delay(failures int) time.Duration {
 // and otherwise the error of the first round of dials.
 func (m *Manager) Connect(ctx context.Context, member peer.ID, addrs []ma.Multiaddr) error {
 	m.leaveBadSlots()
+
 	var first error
-	for i, addrs := range m.rounds(member, addrs) {
+	for i, round := range m.rounds(member, addrs) {
 		if m.cfg.Own != nil && !m.Connected(member) {
 			m.cfg.Host.Peerstore().ClearAddrs(member) // otherwise libp2p also retries the previous round
 		}
-		err := m.Dial(ctx, peer.AddrInfo{ID: member, Addrs: addrs})
+		err := m.Dial(ctx, peer.AddrInfo{ID: member, Addrs: round})
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
+
 		if i == 0 {
 			first = err // this round has the direct addresses, so its error is the most useful
 		}
-		m.blameRelay(member, addrs, err)
+		m.blameRelay(member, round, err)
 	}
 	return first
 }
@@ -250,13 +265,15 @@ func (m *Manager) Connect(ctx context.Context, member peer.ID, addrs []ma.Multia
 func (m *Manager) Dial(ctx context.Context, to peer.AddrInfo) error {
 	ctx, cancel := context.WithTimeout(network.WithAllowLimitedConn(ctx, "frostfed"), m.cfg.Timing.Dial)
 	defer cancel()
+
 	m.forgetBackoff(to.ID)
 	if tcp := m.PreferTCP(to); len(tcp.Addrs) < len(to.Addrs) {
-		if m.cfg.Host.Connect(ctx, tcp) == nil {
+		if err := m.cfg.Host.Connect(ctx, tcp); err == nil {
 			return nil
 		}
 		m.forgetBackoff(to.ID)
 	}
+
 	err := m.cfg.Host.Connect(ctx, to)
 	var dial *swarm.DialError
 	if errors.As(err, &dial) && len(dial.DialErrors) > 0 {
@@ -275,6 +292,7 @@ func (m *Manager) DialApart(ctx context.Context, id peer.ID, addrs []ma.Multiadd
 	if len(addrs) > 2 {
 		addrs = []ma.Multiaddr{addrs[0], addrs[1+rand.N(len(addrs)-1)]}
 	}
+
 	err := network.ErrNoRemoteAddrs
 	for _, a := range addrs {
 		// libp2p cleans up a failed dial in the background, and would drop a new dial that is already waiting then.
@@ -284,7 +302,8 @@ func (m *Manager) DialApart(ctx context.Context, id peer.ID, addrs []ma.Multiadd
 		if m.cfg.Own != nil && !m.Connected(id) {
 			m.cfg.Host.Peerstore().ClearAddrs(id) // the DHT has put every server's addresses there
 		}
-		if err = m.Dial(ctx, peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{a}}); err == nil || ctx.Err() != nil {
+		err = m.Dial(ctx, peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{a}})
+		if err == nil || ctx.Err() != nil {
 			break
 		}
 	}
@@ -306,6 +325,7 @@ func (m *Manager) PreferTCP(to peer.AddrInfo) peer.AddrInfo {
 	if to.ID != m.cfg.Observer {
 		return to
 	}
+
 	tcp := slices.DeleteFunc(slices.Clone(to.Addrs), func(a ma.Multiaddr) bool {
 		_, err := a.ValueForProtocol(ma.P_TCP)
 		return err != nil

@@ -28,12 +28,14 @@ type meter struct {
 	maxBytes int64         // the relay's limit for each direction; 0 if there is none that renewal can keep up with
 	maxTime  time.Duration // the relay's time limit; 0 under the same condition
 
-	dialed    bool         // this node has dialed it
-	sent      atomic.Int64 // bytes
-	received  atomic.Int64 // bytes
-	booked    atomic.Int64 // bytes that writers have announced with Manager.AwaitCapacity
-	spent     atomic.Bool  // so many bytes are used that a renewal is due
-	follows   atomic.Bool  // it has replaced another circuit
+	dialed   bool         // this node has dialed it
+	sent     atomic.Int64 // bytes
+	received atomic.Int64 // bytes
+	booked   atomic.Int64 // bytes that writers have announced with Manager.AwaitCapacity
+	spent    atomic.Bool  // so many bytes are used that a renewal is due
+	follows  atomic.Bool  // it has replaced another circuit
+
+	// successor is the newest circuit to the same peer, or nil until there is a newer one. supersede writes it.
 	successor atomic.Pointer[network.Conn]
 
 	wake  chan struct{} // spent or successor has changed
@@ -62,13 +64,17 @@ const (
 
 func newMeter(socket manet.Conn, serial uint64) *meter {
 	m := &meter{
-		Conn: socket, serial: serial, began: time.Now(),
-		wake: make(chan struct{}, 1), ended: make(chan struct{}),
+		Conn:   socket,
+		serial: serial,
+		began:  time.Now(),
+		wake:   make(chan struct{}, 1),
+		ended:  make(chan struct{}),
 	}
 	m.end = sync.OnceValue(func() error {
 		close(m.ended)
 		return socket.Close()
 	})
+
 	if withStat, ok := socket.(network.ConnStat); ok {
 		m.stat = withStat.Stat()
 	}
@@ -87,13 +93,15 @@ func (m *meter) Stat() network.ConnStats { return m.stat }
 
 func (m *meter) Write(b []byte) (int, error) {
 	n, err := m.Conn.Write(b)
-	m.spend(m.sent.Add(int64(n)))
+	total := m.sent.Add(int64(n))
+	m.spend(total)
 	return n, err
 }
 
 func (m *meter) Read(b []byte) (int, error) {
 	n, err := m.Conn.Read(b)
-	m.spend(m.received.Add(int64(n)))
+	total := m.received.Add(int64(n))
+	m.spend(total)
 	return n, err
 }
 
@@ -102,7 +110,12 @@ func (m *meter) Close() error { return m.end() }
 // spend records how many bytes are used in one direction. A renewal is due at a quarter of the limit, because the next
 // write of the other end may be too large for the rest of a public relay's circuit.
 func (m *meter) spend(used int64) {
-	if m.maxBytes > 0 && used > m.maxBytes/4 && !m.spent.Swap(true) {
+	isDue := m.maxBytes > 0 && used > m.maxBytes/4
+	if !isDue {
+		return
+	}
+	wasSpent := m.spent.Swap(true)
+	if !wasSpent {
 		m.signal()
 	}
 }
@@ -158,7 +171,9 @@ func (u *CircuitUpgrader) UpgradeGatedMaListener(
 ) transport.Listener {
 	u.listener = &circuitListener{
 		Listener:  u.Upgrader.UpgradeGatedMaListener(t, meterListener{l}),
-		transport: t, conns: make(chan transport.CapableConn), closed: make(chan struct{}),
+		transport: t,
+		conns:     make(chan transport.CapableConn),
+		closed:    make(chan struct{}),
 	}
 	go u.listener.pump()
 	return u.listener
@@ -185,12 +200,13 @@ type circuitListener struct {
 	err       error
 }
 
-// pump runs until the listener is closed.
+// pump passes the inbound circuits to Accept, until the listener is closed.
 func (l *circuitListener) pump() {
 	defer close(l.closed)
 	for {
-		var c transport.CapableConn
-		if c, l.err = l.Listener.Accept(); l.err != nil {
+		c, err := l.Listener.Accept()
+		if err != nil {
+			l.err = err
 			return
 		}
 		l.conns <- meteredConn{c, meterOf(c)} // libp2p calls Accept until Accept fails, so this cannot block for ever

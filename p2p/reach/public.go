@@ -28,29 +28,35 @@ func (m *Manager) startPublic(ctx context.Context) error {
 		sub.Close()
 		return err
 	}
-	turn := func(public bool) {
+
+	setPublic := func(public bool) {
 		m.mu.Lock()
 		m.public = public
 		m.mu.Unlock()
+
 		now := network.ReachabilityPrivate
 		if public {
 			now = network.ReachabilityPublic
 		}
 		m.cfg.Log.Info("reachability", "now", now.String())
-		_ = emitter.Emit(event.EvtLocalReachabilityChanged{Reachability: now})
-		if err := m.service.turn(public && !m.cfg.NoRelay); err != nil {
+		_ = emitter.Emit(event.EvtLocalReachabilityChanged{Reachability: now}) // fails only after Close
+
+		if err := m.service.setRunning(public && !m.cfg.NoRelay); err != nil {
 			m.cfg.Log.Warn("could not start or stop the relay service", "err", err)
 		}
 	}
-	turn(m.cfg.Public)
+	setPublic(m.cfg.Public)
+
 	m.cfg.Go(func() {
 		defer emitter.Close()
 		defer sub.Close()
+
 		// One reachable address makes the node public. When the last such address is lost, as during a change of
 		// address, the node stays public for Timing.LeavePublic, so that peers can confirm a new address.
 		private := time.NewTimer(0)
 		private.Stop()
 		defer private.Stop()
+
 		for {
 			select {
 			case e := <-sub.Out():
@@ -60,13 +66,13 @@ func (m *Manager) startPublic(ctx context.Context) error {
 				case len(found.Reachable) > 0:
 					private.Stop()
 					if !m.Public() {
-						turn(true)
+						setPublic(true)
 					}
 				case m.Public():
 					private.Reset(m.cfg.Timing.LeavePublic)
 				}
 			case <-private.C:
-				turn(false)
+				setPublic(false)
 			case <-ctx.Done():
 				return
 			}

@@ -16,16 +16,19 @@ import (
 
 // startPunching starts the hole-punching service. The service that libp2p would create tries only once per connection.
 // With its own instance, this package can start further attempts.
-func (m *Manager) startPunching(ctx context.Context) (err error) {
+func (m *Manager) startPunching(ctx context.Context) error {
 	if m.cfg.NoPunch {
 		return nil
 	}
+
 	trace := holepunch.WithTracer(tracer(m.traced))
 	if reg := m.cfg.Registerer; reg != nil {
 		trace = holepunch.WithMetricsAndEventTracer(holepunch.NewMetricsTracer(holepunch.WithRegisterer(reg)),
 			tracer(m.traced))
 	}
+
 	node := directedHost{stoppingHost{m.cfg.Own, ctx}, m}
+	var err error
 	m.holes, err = holepunch.NewService(node, m.cfg.Own.IDService(), m.cfg.Seen, trace,
 		holepunch.DirectDialTimeout(m.cfg.Timing.Upgrade))
 	return err
@@ -45,6 +48,7 @@ func (m *Manager) traced(e *holepunch.Event) {
 		}
 		m.cfg.Punches.WithLabelValues(method, outcome).Inc()
 	}
+
 	switch evt := e.Evt.(type) {
 	case *holepunch.EndHolePunchEvt: // both ends dialed at once
 		count("punch", evt.Success)
@@ -70,12 +74,12 @@ func (m *Manager) canPunch() bool {
 
 // Upkeep is the state that Improve keeps for one member. The zero value is ready to use.
 type Upkeep struct {
-	relayedSince time.Time
-	slow         int // consecutive heartbeats that were too slow through a relay
-	attempts     int // attempts to replace the circuit by a direct connection
-	upgrading    atomic.Bool
-	circuit      *meter // the circuit at the last heartbeat; nil if the link was not relayed
-	moved        int64  // bytes that circuit had carried by then
+	relayedSince time.Time   // when the pause before the next attempt began
+	slow         int         // consecutive heartbeats that were too slow through a relay
+	attempts     int         // attempts to replace the circuit by a direct connection
+	upgrading    atomic.Bool // an attempt is running
+	circuit      *meter      // the circuit at the last heartbeat; nil if the link was not relayed
+	moved        int64       // bytes that circuit had carried by then
 }
 
 // busyBytes is the traffic between two heartbeats above which a heartbeat may have waited behind the members' own
@@ -88,16 +92,19 @@ const MaxBusyRoundTrip = 90 * time.Second
 
 // wasBusy reports whether a circuit has carried more than busyBytes, or was renewed, since the last call.
 func (u *Upkeep) wasBusy(c network.Conn) bool {
-	m, last, before := meterOf(c), u.circuit, u.moved
-	u.circuit = m
-	if m == nil {
+	previous := u.circuit
+	current := meterOf(c)
+	u.circuit = current
+	if current == nil {
 		return false
 	}
-	u.moved = m.sent.Load() + m.received.Load()
-	if m != last {
-		return m.follows.Load() || u.moved > busyBytes
+
+	movedBefore := u.moved
+	u.moved = current.sent.Load() + current.received.Load()
+	if current != previous {
+		return current.follows.Load() || u.moved > busyBytes
 	}
-	return u.moved-before > busyBytes
+	return u.moved-movedBefore > busyBytes
 }
 
 // Improve maintains the connection to a member, and is called after each heartbeat. rtt is the heartbeat's round-trip
@@ -109,44 +116,71 @@ func (m *Manager) Improve(ctx context.Context, member peer.ID, addrs []ma.Multia
 		return
 	}
 	c, relay, _ := m.Path(member)
-	if wasBusy := u.wasBusy(c); relay == "" || rtt <= m.cfg.Timing.Slow || (wasBusy && rtt < MaxBusyRoundTrip) {
+
+	wasBusy := u.wasBusy(c)
+	isExcused := wasBusy && rtt < MaxBusyRoundTrip
+	if relay != "" && rtt > m.cfg.Timing.Slow && !isExcused {
+		u.slow++
+	} else {
 		u.slow = 0
-	} else if u.slow++; u.slow >= enoughFaults {
+	}
+	if u.slow >= enoughFaults {
 		u.slow = 0
 		if m.leaveSlow(circuit{relay, member}) {
 			return
 		}
 	}
-	switch {
-	case c == nil:
-	case relay == "":
-		if time.Since(c.Stat().Opened) < m.cfg.Timing.Settle {
-			return // streams are still moving to the direct connection
-		}
-		for _, old := range m.cfg.Host.Network().ConnsToPeer(member) {
-			if _, ok := relayed(old); ok {
-				old.Close()
-			}
-		}
-	default:
-		usage := meterOf(c)
-		isRenewal := usage != nil && usage.follows.Load()
-		if opened := c.Stat().Opened; opened.After(u.relayedSince) && !isRenewal {
-			u.relayedSince, u.attempts = opened, 0 // on a new circuit, the earlier obstacle may be gone
-		}
-		wait := m.cfg.Timing.Upgrades[min(u.attempts, len(m.cfg.Timing.Upgrades)-1)]
-		if time.Since(u.relayedSince) < wait || u.upgrading.Swap(true) {
-			return
-		}
-		u.relayedSince = time.Now()
-		u.attempts++
-		m.forgetBackoff(member)
-		m.cfg.Host.Peerstore().AddAddrs(member, addrs, m.cfg.Timing.Dial)
-		m.cfg.Go(func() {
-			defer u.upgrading.Store(false)
-			m.upgrade(ctx, member)
-		})
+
+	if c == nil {
+		return
 	}
+	if relay == "" {
+		m.closeCircuits(member, c)
+	} else {
+		m.upgradeIfDue(ctx, member, addrs, c, u)
+	}
+}
+
+// closeCircuits closes the circuits to a member once its direct connection has existed for Timing.Settle.
+func (m *Manager) closeCircuits(member peer.ID, direct network.Conn) {
+	if time.Since(direct.Stat().Opened) < m.cfg.Timing.Settle {
+		return // streams are still moving to the direct connection
+	}
+	for _, old := range m.cfg.Host.Network().ConnsToPeer(member) {
+		if _, ok := relayed(old); ok {
+			old.Close()
+		}
+	}
+}
+
+// upgradeIfDue starts an attempt to replace the circuit c by a direct connection, if the pause of Timing.Upgrades has
+// passed and no attempt is running.
+func (m *Manager) upgradeIfDue(ctx context.Context, member peer.ID, addrs []ma.Multiaddr, c network.Conn, u *Upkeep) {
+	usage := meterOf(c)
+	isRenewal := usage != nil && usage.follows.Load()
+	if opened := c.Stat().Opened; opened.After(u.relayedSince) && !isRenewal {
+		// On a new circuit the pauses start over, because whatever prevented a direct connection may be gone.
+		u.relayedSince = opened
+		u.attempts = 0
+	}
+
+	wait := m.cfg.Timing.Upgrades[min(u.attempts, len(m.cfg.Timing.Upgrades)-1)]
+	if time.Since(u.relayedSince) < wait {
+		return
+	}
+	wasUpgrading := u.upgrading.Swap(true)
+	if wasUpgrading {
+		return
+	}
+
+	u.relayedSince = time.Now()
+	u.attempts++
+	m.forgetBackoff(member)
+	m.cfg.Host.Peerstore().AddAddrs(member, addrs, m.cfg.Timing.Dial)
+	m.cfg.Go(func() {
+		defer u.upgrading.Store(false)
+		m.upgrade(ctx, member)
+	})
 }
 
 // upgrade tries to connect directly to a relayed member. It first dials the member, which may have become reachable,
@@ -154,8 +188,11 @@ func (m *Manager) Improve(ctx context.Context, member peer.ID, addrs []ma.Multia
 func (m *Manager) upgrade(ctx context.Context, member peer.ID) {
 	ctx, cancel := context.WithTimeout(network.WithForceDirectDial(ctx, "upgrade"), m.cfg.Timing.Upgrade)
 	defer cancel()
+
 	_, err := m.cfg.Host.Network().DialPeer(ctx, member)
-	if c, _, _ := m.Path(member); err != nil && c != nil && !isDialed(c) && m.canPunch() {
+	c, _, _ := m.Path(member)
+	hasAccepted := c != nil && !isDialed(c)
+	if err != nil && hasAccepted && m.canPunch() {
 		err = m.holes.DirectConnect(member)
 	}
 	if err != nil {

@@ -55,7 +55,7 @@ type service struct {
 	metrics  relay.MetricsTracer // counts both relays together; may be nil
 
 	mu     sync.Mutex
-	closed bool
+	closed bool           // set by close; the service then never starts again
 	relays []*relay.Relay // the relays for members and for non-members; nil while the service is off
 }
 
@@ -69,10 +69,12 @@ func (s *service) limits() (members, nonMembers relay.Resources) {
 		MaxReservationsPerIP:  s.members,
 		MaxReservationsPerASN: s.members,
 	}
+
 	nonMembers = relay.DefaultResources()
 	nonMembers.Limit = &relay.RelayLimit{Duration: nonMemberTime, Data: nonMemberBytes}
 	nonMembers.MaxReservations = cmp.Or(s.slots, nonMemberSlots)
-	nonMembers.MaxCircuits, nonMembers.BufferSize = NonMemberCircuits, relayBuffer
+	nonMembers.MaxCircuits = NonMemberCircuits
+	nonMembers.BufferSize = relayBuffer
 	return members, nonMembers
 }
 
@@ -83,19 +85,22 @@ func relayMetrics(reg prometheus.Registerer) relay.MetricsTracer {
 	return relay.NewMetricsTracer(relay.WithRegisterer(reg))
 }
 
-// turn starts or stops the service.
-func (s *service) turn(on bool) error {
+// setRunning starts or stops the service.
+func (s *service) setRunning(on bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if (on && s.closed) || on == (s.relays != nil) {
+	isRunning := s.relays != nil
+	if on == isRunning || (on && s.closed) {
 		return nil
 	}
+
 	if !on {
 		s.host.RemoveStreamHandler(proto.ProtoIDv2Hop)
 		err := errors.Join(s.relays[0].Close(), s.relays[1].Close())
 		s.relays = nil
 		return err
 	}
+
 	forMembers, forNonMembers := s.limits()
 	members, err := s.relay(forMembers)
 	if err != nil {
@@ -127,7 +132,7 @@ func (s *service) close() error {
 	s.mu.Lock()
 	s.closed = true
 	s.mu.Unlock()
-	return s.turn(false)
+	return s.setRunning(false)
 }
 
 // captured is a host that stores the stream handler that it is given, and does not register it.
@@ -139,19 +144,23 @@ type captured struct {
 func (c *captured) SetStreamHandler(_ protocol.ID, handler network.StreamHandler) {
 	c.handler = handler
 }
+
 func (c *captured) RemoveStreamHandler(protocol.ID) {}
 
+// handle passes a request to the relay that is responsible for its sender.
 func (s *service) handle(stream network.Stream, members, nonMembers network.StreamHandler) {
 	if !s.isMember(stream.Conn().RemotePeer()) {
 		nonMembers(stream)
 		return
 	}
+
 	request, kind, err := readRequest(stream)
 	if err != nil {
 		stream.Reset()
 		return
 	}
 	if kind == pbv2.HopMessage_RESERVE {
+		// The reservation is made in both relays, but the member expects only one answer.
 		nonMembers(&discardingStream{Stream: stream, in: bytes.NewReader(request)})
 	}
 	members(&replayed{Stream: stream, in: io.MultiReader(bytes.NewReader(request), stream)})
@@ -168,6 +177,7 @@ func readRequest(s network.Stream) (request []byte, kind pbv2.HopMessage_Type, e
 	if err := r.ReadMsg(&msg); err != nil {
 		return nil, 0, err
 	}
+
 	var again bytes.Buffer
 	err = util.NewDelimitedWriter(&again).WriteMsg(&msg)
 	return again.Bytes(), msg.GetType(), err

@@ -39,12 +39,13 @@ func (m *Manager) supersede(added network.Conn) {
 		return meterOf(c) == nil
 	})
 	slices.SortFunc(circuits, func(a, b network.Conn) int { return cmp.Compare(meterOf(a).serial, meterOf(b).serial) })
+
 	for i, c := range circuits {
-		usage, newest := meterOf(c), circuits[len(circuits)-1]
+		usage := meterOf(c)
 		if i > 0 {
 			usage.follows.Store(true)
 		}
-		if c != newest {
+		if newest := circuits[len(circuits)-1]; c != newest {
 			usage.successor.Store(&newest)
 			usage.signal()
 		}
@@ -67,13 +68,16 @@ func (m *meter) lifetime() time.Duration {
 func (m *Manager) tend(ctx context.Context, c network.Conn, usage *meter) {
 	timer := time.NewTimer(usage.lifetime() - time.Since(usage.began))
 	defer timer.Stop()
-	isDue, attempts := false, 0
+
+	isDue := false
+	attempts := 0
 	for {
 		select {
 		case <-timer.C:
 			isDue = true
 		case <-usage.wake:
-			if usage.spent.Load() && !usage.dialed && !isDue && !c.IsClosed() {
+			awaitsDialer := usage.spent.Load() && !usage.dialed && !isDue
+			if awaitsDialer && !c.IsClosed() {
 				timer.Reset(m.cfg.Timing.Dial / 2) // the dialer renews first; writers wait twice this long
 				continue
 			}
@@ -83,9 +87,12 @@ func (m *Manager) tend(ctx context.Context, c network.Conn, usage *meter) {
 		case <-ctx.Done():
 			return
 		}
-		switch member := c.RemotePeer(); {
+
+		member := c.RemotePeer()
+		switch {
 		case !m.cfg.IsMember(member) || m.Direct(member) != nil:
-		case c.IsClosed():
+		// Circuits are kept up only for members that have no direct connection.
+		case c.IsClosed(): // a newer circuit has replaced it; see meteredConn.IsClosed
 			if c.LocalPeer() < member {
 				m.closeWhenQuiet(ctx, c, usage)
 			}
@@ -95,6 +102,7 @@ func (m *Manager) tend(ctx context.Context, c network.Conn, usage *meter) {
 			}
 			attempts++
 		}
+
 		if isDue {
 			timer.Reset(m.Delay(attempts))
 		}
@@ -102,15 +110,16 @@ func (m *Manager) tend(ctx context.Context, c network.Conn, usage *meter) {
 }
 
 // renew opens another circuit to the peer of old, through any relay at which that peer may have a reservation.
-func (m *Manager) renew(ctx context.Context, old network.Conn) (err error) {
+func (m *Manager) renew(ctx context.Context, old network.Conn) error {
 	member := old.RemotePeer()
 	addrs := slices.Concat(m.cfg.Host.Peerstore().Addrs(member), m.Circuits(member))
 	if isDialed(old) {
 		addrs = append([]ma.Multiaddr{old.RemoteMultiaddr()}, addrs...)
 	}
-	err = network.ErrNoRemoteAddrs
+
+	err := network.ErrNoRemoteAddrs
 	for _, round := range m.rounds(member, addrs) {
-		i := slices.IndexFunc(round, func(a ma.Multiaddr) bool { _, ok := peers.RelayOf(a); return ok })
+		i := slices.IndexFunc(round, isCircuitAddr)
 		if i < 0 {
 			continue
 		}
@@ -131,13 +140,17 @@ func (m *Manager) closeWhenQuiet(ctx context.Context, c network.Conn, usage *met
 	handshake := c.Stat().Opened.Sub(usage.began) // more than a round trip
 	ticker := time.NewTicker(max(minQuiet, min(handshake, m.cfg.Timing.Settle)))
 	defer ticker.Stop()
-	for before := int64(-1); c.IsClosed(); { // the circuit is needed again if its successor breaks
+
+	// IsClosed is true as long as the successor is open. If the successor breaks, this circuit is needed again.
+	before := int64(-1) // differs from every count, so the first pass always waits
+	for c.IsClosed() {
 		moved := usage.sent.Load() + usage.received.Load()
 		if moved == before {
 			_ = c.Close() // an error means that it has ended already
 			return
 		}
 		before = moved
+
 		select {
 		case <-ticker.C:
 		case <-usage.ended:
@@ -166,14 +179,18 @@ func (m *Manager) AwaitCapacity(ctx context.Context, c network.Conn, size int) b
 	if usage == nil || usage.maxBytes == 0 {
 		return true
 	}
+
 	cost := int64(size + size/64 + 64) // with the headers of Noise and yamux
 	booked := usage.booked.Add(cost)
 	used := max(booked, usage.sent.Load()+cost) + unbooked
 	usage.spend(used)
-	if used <= usage.maxBytes || booked == cost { // a first write that does not fit would fit no other circuit either
+	isFirstWrite := booked == cost // if it does not fit, it would fit no other circuit either
+	if used <= usage.maxBytes || isFirstWrite {
 		return true
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, m.cfg.Timing.Dial)
 	defer cancel()
-	return repeat.Until(ctx, poll, func() (bool, error) { return m.Replaced(c), nil }) != nil
+	err := repeat.Until(ctx, poll, func() (bool, error) { return m.Replaced(c), nil })
+	return err != nil // if no better connection has come in time, the caller stays on this one
 }

@@ -35,7 +35,8 @@ const slotTag = "autorelay"
 // which are 30 s between two searches for relays and an hour after a refusal.
 func (m *Manager) startSlots(ctx context.Context) error {
 	sub, err := m.cfg.Host.EventBus().Subscribe([]any{
-		new(event.EvtPeerIdentificationCompleted), new(event.EvtPeerProtocolsUpdated),
+		new(event.EvtPeerIdentificationCompleted),
+		new(event.EvtPeerProtocolsUpdated),
 		new(event.EvtAutoRelayAddrsUpdated),
 	}, eventbus.BufSize(64))
 	if err != nil {
@@ -47,10 +48,13 @@ func (m *Manager) startSlots(ctx context.Context) error {
 	})
 
 	own := stoppingHost{m.cfg.Own, ctx}
-	wanted, node := wantedSlots, host.Host(own)
+	var node host.Host = own
+	wanted := wantedSlots
 	if m.cfg.PublicRelays {
-		wanted, node = wantedPublicSlots, slotHost{own}
+		node = slotHost{own}
+		wanted = wantedPublicSlots
 	}
+
 	opts := []autorelay.Option{
 		autorelay.WithPeerSource(m.source),
 		autorelay.WithMinInterval(5 * time.Second),
@@ -61,7 +65,9 @@ func (m *Manager) startSlots(ctx context.Context) error {
 	if reg := m.cfg.Registerer; reg != nil {
 		opts = append(opts, autorelay.WithMetricsTracer(autorelay.NewMetricsTracer(autorelay.WithRegisterer(reg))))
 	}
-	if m.slots, err = autorelay.NewAutoRelay(node, opts...); err != nil {
+
+	m.slots, err = autorelay.NewAutoRelay(node, opts...)
+	if err != nil {
 		return err
 	}
 	m.slots.Start()
@@ -111,7 +117,7 @@ type slotStore struct {
 }
 
 // Addrs returns one address for each stack of protocols, and prefers an address that this node has dialed.
-func (s slotStore) Addrs(relay peer.ID) (kept []ma.Multiaddr) {
+func (s slotStore) Addrs(relay peer.ID) []ma.Multiaddr {
 	const most = 24
 	var dialed []ma.Multiaddr
 	for _, c := range s.network.ConnsToPeer(relay) {
@@ -119,6 +125,8 @@ func (s slotStore) Addrs(relay peer.ID) (kept []ma.Multiaddr) {
 			dialed = append(dialed, c.RemoteMultiaddr())
 		}
 	}
+
+	var kept []ma.Multiaddr
 	for _, a := range append(dialed, s.Peerstore.Addrs(relay)...) {
 		hasSameStack := func(b ma.Multiaddr) bool {
 			return slices.EqualFunc(a, b, func(x, y ma.Component) bool { return x.Code() == y.Code() })
@@ -137,19 +145,21 @@ func (m *Manager) source(ctx context.Context, num int) <-chan peer.AddrInfo {
 	go func() {
 		defer close(out)
 		for {
-			found, good := m.candidates(), m.good()
-			if len(good) > 0 {
+			found := m.candidates()
+			if good := m.good(); len(good) > 0 {
 				found = good
 			}
 			if m.cfg.PublicRelays {
 				found = m.spread(found)
 			}
+
 			for _, c := range found[:min(num, len(found))] {
 				out <- c
 			}
 			if len(found) > 0 {
 				return
 			}
+
 			select {
 			case <-m.news:
 			case <-ctx.Done():
@@ -178,6 +188,7 @@ func (m *Manager) candidates() []peer.AddrInfo {
 // One operator or one outage then rarely affects all reservations. If too few relays would remain, spread keeps all.
 func (m *Manager) spread(relays []peer.AddrInfo) []peer.AddrInfo {
 	rand.Shuffle(len(relays), func(i, j int) { relays[i], relays[j] = relays[j], relays[i] })
+
 	taken := make(map[netip.Prefix]bool)
 	take := func(id peer.ID) (wasFree bool) {
 		c := m.Direct(id)
@@ -185,13 +196,20 @@ func (m *Manager) spread(relays []peer.AddrInfo) []peer.AddrInfo {
 			return false
 		}
 		subnet := peers.Subnet(c.RemoteMultiaddr(), 16, 32)
-		wasFree, taken[subnet] = !taken[subnet], true
+		wasFree = !taken[subnet]
+		taken[subnet] = true
 		return wasFree
 	}
 	for _, id := range m.Slots() {
 		take(id)
 	}
-	apart := slices.DeleteFunc(slices.Clone(relays), func(r peer.AddrInfo) bool { return !take(r.ID) })
+
+	var apart []peer.AddrInfo
+	for _, relay := range relays {
+		if take(relay.ID) {
+			apart = append(apart, relay)
+		}
+	}
 	if len(apart) < wantedPublicSlots {
 		return relays
 	}
@@ -199,13 +217,14 @@ func (m *Manager) spread(relays []peer.AddrInfo) []peer.AddrInfo {
 }
 
 // relaysAmong returns the peers among ids that are connected directly and offer to relay, each once.
-func (m *Manager) relaysAmong(ids []peer.ID) (out []peer.AddrInfo) {
+func (m *Manager) relaysAmong(ids []peer.ID) []peer.AddrInfo {
+	var out []peer.AddrInfo
 	for _, id := range ids {
 		if m.Direct(id) == nil || slices.ContainsFunc(out, func(i peer.AddrInfo) bool { return i.ID == id }) {
 			continue
 		}
-		if protos, err := m.cfg.Host.Peerstore().SupportsProtocols(id, proto.ProtoIDv2Hop); err == nil &&
-			len(protos) > 0 {
+		protos, err := m.cfg.Host.Peerstore().SupportsProtocols(id, proto.ProtoIDv2Hop)
+		if err == nil && len(protos) > 0 {
 			out = append(out, peer.AddrInfo{ID: id, Addrs: m.cfg.Host.Peerstore().Addrs(id)})
 		}
 	}
@@ -231,10 +250,13 @@ func (m *Manager) failed() map[peer.ID]bool {
 // only failed relays, no peer could reach this node. It closes the connection to the relay, because only that makes
 // libp2p look for another reservation.
 func (m *Manager) leaveBadSlots() {
-	ours, bad := m.Slots(), m.failed()
-	if len(ours) == 0 || slices.ContainsFunc(ours, func(id peer.ID) bool { return !bad[id] }) || len(m.good()) == 0 {
+	ours := m.Slots()
+	bad := m.failed()
+	hasGoodSlot := slices.ContainsFunc(ours, func(id peer.ID) bool { return !bad[id] })
+	if len(ours) == 0 || hasGoodSlot || len(m.good()) == 0 {
 		return
 	}
+
 	m.cfg.Log.Info("leaving a failed relay", "relay", ours[0])
 	m.cfg.Host.Network().ClosePeer(ours[0])
 }
@@ -253,7 +275,8 @@ func (m *Manager) Slots() []peer.ID {
 func (m *Manager) HasSlot(relay peer.ID) bool { return slices.Contains(m.Slots(), relay) }
 
 // relaysOf returns the relays of circuit addresses, each once.
-func relaysOf(addrs []ma.Multiaddr) (out []peer.ID) {
+func relaysOf(addrs []ma.Multiaddr) []peer.ID {
+	var out []peer.ID
 	for _, a := range addrs {
 		if id, ok := peers.RelayOf(a); ok && !slices.Contains(out, id) {
 			out = append(out, id)
@@ -265,10 +288,12 @@ func relaysOf(addrs []ma.Multiaddr) (out []peer.ID) {
 // Circuits returns a circuit address of the member to through each connected relay. Members share their relays, so one
 // of these guesses usually works and saves a DHT look-up. Shortly after startup, while hole punching is not yet
 // available, Circuits returns nothing.
-func (m *Manager) Circuits(to peer.ID) (out []ma.Multiaddr) {
+func (m *Manager) Circuits(to peer.ID) []ma.Multiaddr {
 	if !m.cfg.NoPunch && !m.canPunch() && time.Since(m.started) <= m.cfg.Timing.PunchReady {
 		return nil
 	}
+
+	var out []ma.Multiaddr
 	for _, r := range m.relaysAmong(m.cfg.Relays()) { // public relays are not guessed at
 		if r.ID != to {
 			out = append(out, ma.StringCast("/p2p/"+r.ID.String()+"/p2p-circuit"))

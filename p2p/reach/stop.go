@@ -22,12 +22,13 @@ func (h stoppingHost) NewStream(ctx context.Context, to peer.ID, ids ...protocol
 	if err != nil {
 		return nil, err
 	}
-	return stoppingStream{s, context.AfterFunc(h.running, func() { s.Reset() })}, nil
+	release := context.AfterFunc(h.running, func() { s.Reset() })
+	return stoppingStream{Stream: s, release: release}, nil
 }
 
 type stoppingStream struct {
 	network.Stream
-	release func() bool
+	release func() bool // cancels the reset that NewStream has scheduled
 }
 
 // Close implements network.Stream. Both services call it in the end, even after a reset.
