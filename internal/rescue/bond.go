@@ -74,6 +74,7 @@ func (f *Federation) Refunds(scan *Scan, order Order) (*Refunds, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r := new(Refunds)
 	for _, utxo := range scan.UTXOs {
 		lock, ok := locks[string(utxo.Script)]
@@ -81,7 +82,10 @@ func (f *Federation) Refunds(scan *Scan, order Order) (*Refunds, error) {
 			r.LeftOut = append(r.LeftOut, LeftOut{utxo, ErrNotBond})
 			continue
 		}
-		r.HasState = r.HasState || lock.Path == bond.StatePath
+		if lock.Path == bond.StatePath {
+			r.HasState = true
+		}
+
 		if job, reason := f.planRefund(scan, utxo, lock, reserve, order); reason != nil {
 			r.LeftOut = append(r.LeftOut, LeftOut{utxo, reason})
 		} else {
@@ -97,9 +101,15 @@ func (f *Federation) planRefund(scan *Scan, utxo UTXO, lock bond.Lock, reserve [
 	if err := scan.checkMature(utxo); err != nil {
 		return nil, err
 	}
+
 	inputs := []Input{{
-		OutPoint: utxo.OutPoint, Amount: utxo.Amount,
-		Key: lock.Key, ChainCode: lock.ChainCode, Path: lock.Path, Owner: lock.Owner, Delay: lock.Delay,
+		OutPoint:  utxo.OutPoint,
+		Amount:    utxo.Amount,
+		Key:       lock.Key,
+		ChainCode: lock.ChainCode,
+		Path:      lock.Path,
+		Owner:     lock.Owner,
+		Delay:     lock.Delay,
 	}}
 	outputs := []Output{{Script: reserve}}
 	if inputs[0].hasOwner() {
@@ -109,6 +119,7 @@ func (f *Federation) planRefund(scan *Scan, utxo UTXO, lock bond.Lock, reserve [
 		}
 		outputs[0].Script = refund
 	}
+
 	fee := order.FeeRate.Fee(Weight(inputs, outputs))
 	outputs[0].Amount = utxo.Amount - fee
 	if kind, _ := bitcoin.ScriptTypeOf(outputs[0].Script); outputs[0].Amount < kind.Dust() {
@@ -117,11 +128,15 @@ func (f *Federation) planRefund(scan *Scan, utxo UTXO, lock bond.Lock, reserve [
 	if inputs[0].hasOwner() && fee > bond.MaxReturnFee(utxo.Amount) {
 		return nil, ErrRefundFee
 	}
+
 	job, err := f.NewPlan(order.Operators, inputs, outputs)
-	if err == nil && order.LeaveCostly && job.isCostly() {
+	if err != nil {
+		return nil, err
+	}
+	if order.LeaveCostly && job.isCostly() {
 		return nil, ErrCostly
 	}
-	return job, err
+	return job, nil
 }
 
 // refundScript returns the name of a bond key's owner, and the scriptPubKey of its newest refund address. The bond key
@@ -149,14 +164,16 @@ func (f *Federation) checkRefund(j *Job) error {
 	if i < 0 {
 		return nil
 	}
+
 	name, refund, err := f.refundScript(p.Inputs[i].Owner)
 	j.Owner = name
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case len(p.Inputs) != 1 || !bytes.Equal(p.Outputs[0].Script, refund):
+	}
+	if len(p.Inputs) != 1 || !bytes.Equal(p.Outputs[0].Script, refund) {
 		return fmt.Errorf("it spends the bond or the deposit of %s, and is not a refund to that owner", j.Owner)
-	case j.Fee > bond.MaxReturnFee(j.Total):
+	}
+	if j.Fee > bond.MaxReturnFee(j.Total) {
 		return ErrRefundFee
 	}
 	return nil

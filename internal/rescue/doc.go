@@ -15,5 +15,5 @@
 // refuses any other destination. An owner spends its refund, or its bond after the delay, with [Federation.Exits].
 //
 // The package shares no code with the log, the modules or the daemon, so that it survives their bugs. The files are
-// specified in docs/spec/rescue.md.
+// specified in docs/spec/rescue.md, and so are the rules that comments cite as X1 to X7.
 package rescue

@@ -25,7 +25,7 @@ var (
 
 // An envelope is the content of a member's file, signed by its host key.
 type envelope struct {
-	subject   [32]byte // the ID of the plan, or the hash of the recipient of shares
+	subject   [32]byte // the ID of the plan
 	body      []byte
 	signature [64]byte
 }
@@ -44,6 +44,7 @@ type receipt struct {
 
 func (e *envelope) receipt() receipt { return receipt{sha256.Sum256(e.body), e.signature} }
 
+// message returns the hash that the author of a file signs.
 func (k kind) message(subject [32]byte, author [33]byte, bodyHash [32]byte) []byte {
 	hash := memberkey.Hash(tagFile, []byte(k.magic), subject[:], author[:], bodyHash[:])
 	return hash[:]
@@ -61,7 +62,7 @@ func (k kind) seal(subject [32]byte, author *memberkey.HostKey, body []byte) ([]
 	if err != nil {
 		return nil, err
 	}
-	e := envelope{subject, body, signature}
+	e := envelope{subject: subject, body: body, signature: signature}
 	return codec.Append([]byte(k.magic), e.layout), nil
 }
 
@@ -80,8 +81,8 @@ func (k kind) open(subject [32]byte, author [33]byte, file []byte) (*envelope, e
 	return e, nil
 }
 
-// parseFile reads a form after a magic string. Any proper prefix of a valid file gives ErrIncomplete, and every other
-// mistake gives ErrDamaged.
+// parseFile decodes a file that consists of a magic string and a layout. Any proper prefix of a valid file gives
+// ErrIncomplete, and every other mistake gives ErrDamaged.
 func parseFile(file []byte, magic string, layout func(*codec.Codec)) error {
 	if bytes.HasPrefix([]byte(magic), file) {
 		return ErrIncomplete
@@ -90,10 +91,12 @@ func parseFile(file []byte, magic string, layout func(*codec.Codec)) error {
 	if !ok {
 		return ErrDamaged
 	}
-	switch err := codec.Parse(content, layout); {
-	case errors.Is(err, codec.ErrShort):
+
+	err := codec.Parse(content, layout)
+	if errors.Is(err, codec.ErrShort) {
 		return ErrIncomplete
-	case err != nil:
+	}
+	if err != nil {
 		return ErrDamaged
 	}
 	return nil

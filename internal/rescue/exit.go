@@ -43,18 +43,22 @@ func (f *Federation) Exits(scan *Scan, bondKey *memberkey.HostKey, address strin
 	if err != nil {
 		return nil, nil, err
 	}
+
 	for _, utxo := range scan.UTXOs {
 		lock := locks[string(utxo.Script)]
 		if lock.Owner != owner {
 			continue
 		}
+
 		exit, err := bond.NewExit(bond.UTXO{OutPoint: utxo.OutPoint, Value: utxo.Amount, Lock: lock}, to, rate)
 		if errors.Is(err, bond.ErrExit) { // dust that a third party has sent must not stop the other exits
 			dust = append(dust, LeftOut{utxo, ErrDust})
 			continue
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, nil, err
 		}
+
 		var aux [32]byte
 		rand.Read(aux[:])
 		tx, err := exit.Sign(bondKey, aux)
@@ -72,6 +76,7 @@ func (f Folder) WriteExits(exits []*Exit) error {
 	if err := os.MkdirAll(string(f), 0o755); err != nil {
 		return err
 	}
+
 	for _, exit := range exits {
 		var text bytes.Buffer
 		if err := exit.Tx.Serialize(hex.NewEncoder(&text)); err != nil {

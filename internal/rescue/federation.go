@@ -61,31 +61,42 @@ func Open(file *recovery.File) (*Federation, error) {
 	f := &Federation{File: file}
 	for _, k := range file.Keys {
 		key := &Key{
-			Name: k.Name, Public: padded(k.Public), ChainCode: file.ChainCode(k), Threshold: k.Sharing.Threshold,
-			suite: k.Suite, isTreasury: k.Treasury, branches: k.Branches,
-			sharing: reshare.Key{Public: k.Public, PublicShares: k.Sharing.PublicShares},
+			Name:       k.Name,
+			Public:     padded(k.Public),
+			ChainCode:  file.ChainCode(k),
+			Threshold:  k.Sharing.Threshold,
+			suite:      k.Suite,
+			isTreasury: k.Treasury,
+			branches:   k.Branches,
+			sharing:    reshare.Key{Public: k.Public, PublicShares: k.Sharing.PublicShares},
 		}
 		if k.Retired {
 			key.Name += " (retired)"
 		}
 		for id, hostKey := range k.Sharing.HostKeys {
-			holder := Holder{file.MemberName(hostKey), hostKey, padded(k.Sharing.PublicShares[id])}
-			key.Holders = append(key.Holders, holder)
+			key.Holders = append(key.Holders, Holder{
+				Name:        file.MemberName(hostKey),
+				HostKey:     hostKey,
+				PublicShare: padded(k.Sharing.PublicShares[id]),
+			})
 		}
 		f.AllKeys = append(f.AllKeys, key)
+
 		if k.Suite == reshare.Bitcoin && file.Network.Valid() {
-			var err error
-			if key.root, err = file.Root(k); err != nil {
+			root, err := file.Root(k)
+			if err != nil {
 				return nil, err
 			}
+			key.root = root
 			f.Keys = append(f.Keys, key)
 		}
 	}
 	return f, nil
 }
 
-// padded gives a point of any suite 33 bytes.
-func padded(point []byte) (out [33]byte) {
+// padded extends a point of any suite to 33 bytes with leading zeros.
+func padded(point []byte) [33]byte {
+	var out [33]byte
 	copy(out[len(out)-len(point):], point)
 	return out
 }
@@ -107,6 +118,7 @@ func (f *Federation) checkNames(operators []string) error {
 		known = append(known, Names(key.Holders)...)
 	}
 	slices.Sort(known)
+
 	for _, name := range operators {
 		if !slices.Contains(known, name) {
 			return fmt.Errorf("%w: %q is not one of %s", ErrSigners, name, strings.Join(slices.Compact(known), ", "))
@@ -134,6 +146,7 @@ func (k *Key) signersAmong(operators []string) ([]int, error) {
 			ids = append(ids, id)
 		}
 	}
+
 	if len(ids) < k.Threshold {
 		return nil, fmt.Errorf("%w: key %s needs %d of %s", ErrSigners, k.Name, k.Threshold, strings.Join(names, ", "))
 	}
@@ -176,12 +189,15 @@ func (f *Federation) Operator(seed []byte) (*Operator, error) {
 		return nil, err
 	}
 	defer recovery.Wipe(shares)
+
+	// Of the member's keys, only the host key is kept. It signs the operator's files.
 	keys, err := memberkey.Derive(seed, 0)
 	if err != nil {
 		return nil, err
 	}
 	clear(keys.Identity)
 	keys.Bond.Wipe()
+
 	o := &Operator{Name: f.File.MemberName(keys.Host.Public()), host: &keys.Host, shares: make(map[[33]byte][]byte)}
 	for _, share := range shares {
 		o.shares[padded(share.Key.Public)] = slices.Clone(share.Secret)

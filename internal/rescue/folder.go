@@ -48,11 +48,11 @@ func (f Folder) write(name string, file []byte) error {
 func (f Folder) open(name string, k kind, subject [32]byte, author Holder) (*envelope, *FileError) {
 	file, err := f.read(name)
 	if err != nil {
-		return nil, &FileError{name, author.Name, err}
+		return nil, &FileError{File: name, Member: author.Name, Err: err}
 	}
 	e, err := k.open(subject, author.HostKey, file)
 	if err != nil {
-		return nil, &FileError{name, author.Name, err}
+		return nil, &FileError{File: name, Member: author.Name, Err: err}
 	}
 	return e, nil
 }
@@ -73,6 +73,7 @@ func (f Folder) collect(j *Job, k kind) (files []*envelope, unusable []*FileErro
 func poll(ctx context.Context, progress Progress, step func() ([]*FileError, error)) error {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
+
 	var reported []*FileError
 	for {
 		waiting, err := step()
@@ -83,6 +84,7 @@ func poll(ctx context.Context, progress Progress, step func() ([]*FileError, err
 			reported = waiting
 			progress(waiting)
 		}
+
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -119,6 +121,7 @@ func (f Folder) Create(jobs []*Job) error {
 	if len(names) > 0 {
 		return fmt.Errorf("%s: %w", f, ErrInUse)
 	}
+
 	for i, j := range jobs {
 		j.Name = fmt.Sprint("plan-", i+1)
 		if err := f.write(j.Name, j.Plan.Bytes()); err != nil {
@@ -134,11 +137,13 @@ func (f Folder) Jobs(federation *Federation) ([]*Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	jobs := make([]*Job, max(1, len(names)))
+
+	jobs := make([]*Job, max(1, len(names))) // a folder without plans lacks plan-1
 	spentBy := make(map[wire.OutPoint]string)
 	for i := range jobs {
 		name := fmt.Sprint("plan-", i+1) // a gap in the numbers is a missing file
-		if jobs[i], err = f.job(federation, name); err != nil {
+		jobs[i], err = f.job(federation, name)
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", filepath.Join(string(f), name), err)
 		}
 		for _, in := range jobs[i].Plan.Inputs {
@@ -151,6 +156,7 @@ func (f Folder) Jobs(federation *Federation) ([]*Job, error) {
 	return jobs, nil
 }
 
+// job reads and checks the plan in one file.
 func (f Folder) job(federation *Federation, name string) (*Job, error) {
 	file, err := f.read(name)
 	if err != nil {
@@ -176,20 +182,25 @@ func (f Folder) Unsigned(jobs []*Job, o *Operator) ([]*Job, error) {
 	if !slices.ContainsFunc(jobs, func(j *Job) bool { return j.Needs(o) }) {
 		return nil, fmt.Errorf("%w: it is the backup of %s", ErrNotSigner, o.Name)
 	}
+
 	var unsigned []*Job
 	for _, j := range jobs {
 		own := j.position(o.host.Public())
+		if own < 0 {
+			continue
+		}
+
 		has := func(k kind) bool {
 			_, err := f.open(j.fileName(k, own), k, j.id, j.Signers[own])
 			return err == nil
 		}
-		switch {
-		case own < 0 || has(signatureFile):
-		case has(nonceFile):
-			return nil, j.blame(nonceFile, own, ErrInterrupted)
-		default:
-			unsigned = append(unsigned, j)
+		if has(signatureFile) {
+			continue
 		}
+		if has(nonceFile) {
+			return nil, j.blame(nonceFile, own, ErrInterrupted)
+		}
+		unsigned = append(unsigned, j)
 	}
 	return unsigned, nil
 }
@@ -204,6 +215,7 @@ func (f Folder) Sign(ctx context.Context, jobs []*Job, o *Operator, progress Pro
 	if err != nil {
 		return err
 	}
+
 	var attempts []*attempt
 	for _, j := range jobs {
 		a, err := newAttempt(j, o)
@@ -213,18 +225,21 @@ func (f Folder) Sign(ctx context.Context, jobs []*Job, o *Operator, progress Pro
 		defer a.wipe()
 		attempts = append(attempts, a)
 	}
-	return poll(ctx, progress, func() (waiting []*FileError, _ error) {
-		var open []*attempt
+
+	return poll(ctx, progress, func() ([]*FileError, error) {
+		var waiting []*FileError
+		var unfinished []*attempt
 		for _, a := range attempts {
 			unusable, err := f.advance(a)
 			if err != nil {
 				return nil, err
 			}
 			if len(unusable) > 0 {
-				open, waiting = append(open, a), append(waiting, unusable...)
+				unfinished = append(unfinished, a)
+				waiting = append(waiting, unusable...)
 			}
 		}
-		attempts = open
+		attempts = unfinished
 		return waiting, nil
 	})
 }
@@ -239,12 +254,15 @@ func (f Folder) advance(a *attempt) (waiting []*FileError, err error) {
 		}
 		files, waiting = f.collect(j, nonceFile)
 	}
+
+	// Other nonces under this operator's signature come from a second process that signs the same plan.
 	if own := files[a.position]; own != nil && !bytes.Equal(own.body, a.public) {
 		return nil, j.blame(nonceFile, a.position, ErrTwoNonces)
 	}
 	if len(waiting) > 0 {
 		return waiting, nil
 	}
+
 	file, err := a.sign(files)
 	if err != nil {
 		return nil, err
@@ -268,15 +286,19 @@ func (f Folder) Finish(j *Job) (tx *wire.MsgTx, path string, err error) {
 		}
 		return nil, "", hint.Join(errs...)
 	}
+
 	complete, err := j.assemble(nonces, signatures)
 	if err != nil {
 		return nil, "", err
 	}
 	if j.Plan.IsMessage() {
 		name := j.Name + ".sig"
-		return nil, filepath.Join(string(f), name), f.write(name, complete[0])
+		err := f.write(name, complete[0])
+		return nil, filepath.Join(string(f), name), err
 	}
-	if tx, err = j.signedTransaction(complete); err != nil {
+
+	tx, err = j.signedTransaction(complete)
+	if err != nil {
 		return nil, "", err
 	}
 	var text bytes.Buffer
@@ -284,5 +306,6 @@ func (f Folder) Finish(j *Job) (tx *wire.MsgTx, path string, err error) {
 		return nil, "", err
 	}
 	name := j.Name + ".tx"
-	return tx, filepath.Join(string(f), name), f.write(name, append(text.Bytes(), '\n'))
+	err = f.write(name, append(text.Bytes(), '\n'))
+	return tx, filepath.Join(string(f), name), err
 }

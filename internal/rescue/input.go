@@ -52,6 +52,7 @@ func (in *Input) derive() (bitcoin.TweakedKey, error) {
 	if !in.hasOwner() {
 		return child.Taproot(nil)
 	}
+
 	leaf, err := bond.OwnerLeaf(in.Owner, in.Delay)
 	if err != nil {
 		return bitcoin.TweakedKey{}, err
@@ -63,7 +64,9 @@ func (in *Input) derive() (bitcoin.TweakedKey, error) {
 // txIn returns the input of the transaction. Its sequence signals RBF (BIP 125).
 func (in *Input) txIn(signature [64]byte) *wire.TxIn {
 	return &wire.TxIn{
-		PreviousOutPoint: in.OutPoint, Sequence: bitcoin.Sequence, Witness: wire.TxWitness{signature[:]},
+		PreviousOutPoint: in.OutPoint,
+		Sequence:         bitcoin.Sequence,
+		Witness:          wire.TxWitness{signature[:]},
 	}
 }
 

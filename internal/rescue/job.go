@@ -34,8 +34,8 @@ type Job struct {
 	Weight bitcoin.Weight
 
 	id       [32]byte
-	prevouts []*wire.TxOut
-	tasks    []task // one for each input, or one for the message
+	prevouts []*wire.TxOut // the output that each input spends
+	tasks    []task        // one for each input, or one for the message
 }
 
 // Check validates a plan against the recovery file, and derives its transaction, sighashes and fee. The errors are
@@ -51,6 +51,7 @@ func (f *Federation) Check(p *Plan) (*Job, error) {
 	if hashShares(keys) != p.Shares {
 		return nil, fmt.Errorf("%w: one of the two files is from before a change of members", ErrRecovery)
 	}
+
 	j := &Job{Plan: p, Keys: keys}
 	if err := j.derive(f.File.Network); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrPlan, err)
@@ -65,14 +66,16 @@ func (f *Federation) Check(p *Plan) (*Job, error) {
 // ID is the ID of the plan.
 func (j *Job) ID() [32]byte { return j.id }
 
-// FeeRate is rounded down.
+// FeeRate returns the fee rate of the transaction, rounded down, or 0 for a message.
 func (j *Job) FeeRate() bitcoin.SatPerKWU {
 	if j.Plan.IsMessage() {
 		return 0
 	}
-	return bitcoin.SatPerKWU(int64(j.Fee) * 250 / j.Weight.VBytes())
+	const vbytesPerKWU = 250
+	return bitcoin.SatPerKWU(int64(j.Fee) * vbytesPerKWU / j.Weight.VBytes())
 }
 
+// derive checks the plan, and computes the job's signers, amounts and tasks from it.
 func (j *Job) derive(network bitcoin.Network) error {
 	if err := j.checkSigners(); err != nil {
 		return err
@@ -86,18 +89,23 @@ func (j *Job) derive(network bitcoin.Network) error {
 	return j.deriveTasks()
 }
 
+// checkSigners checks that one committee holds all keys, and that the plan names a threshold of it. It sets j.Signers.
 func (j *Job) checkSigners() error {
-	first, ids := j.Keys[0], j.Plan.Signers
+	first := j.Keys[0]
 	for _, key := range j.Keys[1:] {
 		if !key.sameCommittee(first) {
 			return fmt.Errorf("the keys %s and %s have different committees or thresholds", first.Name, key.Name)
 		}
 	}
+
+	ids := j.Plan.Signers
 	if len(ids) != first.Threshold {
 		return fmt.Errorf("it names %d signers, and the key needs %d", len(ids), first.Threshold)
 	}
 	for i, id := range ids {
-		if id < 0 || id >= len(first.Holders) || (i > 0 && id <= ids[i-1]) {
+		isHolder := id >= 0 && id < len(first.Holders)
+		ascends := i == 0 || id > ids[i-1]
+		if !isHolder || !ascends {
 			return errors.New("its signers are not distinct members in ascending order")
 		}
 		j.Signers = append(j.Signers, first.Holders[id])
@@ -105,6 +113,7 @@ func (j *Job) checkSigners() error {
 	return nil
 }
 
+// checkAmounts checks the inputs, the output and the fee. It sets j.Total, j.Fee, j.Addresses and j.Weight.
 func (j *Job) checkAmounts(network bitcoin.Network) error {
 	p := j.Plan
 	spent := make(map[wire.OutPoint]bool)
@@ -118,6 +127,7 @@ func (j *Job) checkAmounts(network bitcoin.Network) error {
 			return fmt.Errorf("input %d has an impossible amount", i)
 		}
 	}
+
 	// Further outputs would let a planner inflate the weight, and so burn funds at an inconspicuous fee rate.
 	if len(p.Outputs) != 1 {
 		return fmt.Errorf("it has %d outputs, and needs 1", len(p.Outputs))
@@ -135,8 +145,10 @@ func (j *Job) checkAmounts(network bitcoin.Network) error {
 		if err != nil {
 			return fmt.Errorf("output %d: %w", i, err)
 		}
-		j.Fee, j.Addresses = j.Fee-out.Amount, append(j.Addresses, address)
+		j.Fee -= out.Amount
+		j.Addresses = append(j.Addresses, address)
 	}
+
 	j.Weight = Weight(p.Inputs, p.Outputs)
 	if j.Weight > bitcoin.MaxStandardWeight {
 		return fmt.Errorf("it has %d weight units, but nodes relay at most %d", j.Weight, bitcoin.MaxStandardWeight)
@@ -148,29 +160,38 @@ func (j *Job) checkAmounts(network bitcoin.Network) error {
 	return nil
 }
 
+// deriveTasks sets j.prevouts and j.tasks. The planner is not trusted, so each signer computes the scriptPubKeys and
+// sighashes itself, and thus signs only the transaction that its operator has reviewed (X3).
 func (j *Job) deriveTasks() error {
 	untweaked := make(map[[33]byte]bitcoinTask)
 	for _, key := range j.Keys {
-		var err error
-		if untweaked[key.Public], err = newBitcoinTask(key, j.Plan.Signers); err != nil {
+		t, err := newBitcoinTask(key, j.Plan.Signers)
+		if err != nil {
 			return fmt.Errorf("key %s: %w", key.Name, err)
 		}
+		untweaked[key.Public] = t
 	}
 
 	var tasks []*bitcoinTask
 	spent := txscript.NewMultiPrevOutFetcher(nil)
 	for i, in := range j.Plan.Inputs {
 		signing, err := in.derive()
-		t := untweaked[in.Key]
-		for step := 0; err == nil && step < len(signing.Tweaks); step++ {
-			t.tweaked, err = t.tweaked.Apply(signing.Tweaks[step][:], signing.XOnly[step])
-		}
 		if err != nil {
 			return fmt.Errorf("input %d: %w", i, err)
 		}
+
+		t := untweaked[in.Key]
+		for step := range signing.Tweaks {
+			t.tweaked, err = t.tweaked.Apply(signing.Tweaks[step][:], signing.XOnly[step])
+			if err != nil {
+				return fmt.Errorf("input %d: %w", i, err)
+			}
+		}
+		tasks = append(tasks, &t)
+
 		prevout := wire.NewTxOut(int64(in.Amount), signing.Script())
 		spent.AddPrevOut(in.OutPoint, prevout)
-		tasks, j.prevouts = append(tasks, &t), append(j.prevouts, prevout)
+		j.prevouts = append(j.prevouts, prevout)
 	}
 
 	const all = txscript.SigHashDefault // commits to every input, its amount, and every output

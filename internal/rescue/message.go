@@ -47,22 +47,34 @@ func (f *Federation) messageKey(p *Plan) ([]*Key, error) {
 	return nil, fmt.Errorf("%w: your recovery file lacks the key of the plan", ErrRecovery)
 }
 
+// deriveMessageTask checks a plan for a message, and sets j.tasks.
 func (j *Job) deriveMessageTask() error {
-	key, p := j.Keys[0], j.Plan
-	switch {
-	case key.isTreasury:
+	p := j.Plan
+	key := j.Keys[0]
+	if key.isTreasury {
 		return errors.New("a treasury key signs only transactions")
-	case len(p.Message) > MaxMessage:
+	}
+	if len(p.Message) > MaxMessage {
 		return fmt.Errorf("the message has more than %d bytes", MaxMessage)
-	case key.suite != reshare.Bitcoin:
+	}
+
+	if key.suite != reshare.Bitcoin {
 		public, err := key.sharing.RFC9591(key.suite, key.Threshold)
-		j.tasks = []task{&suiteTask{public, p.Signers, p.Message}}
-		return err
-	case len(p.Message) != 32:
+		if err != nil {
+			return err
+		}
+		j.tasks = []task{&suiteTask{key: public, ids: p.Signers, message: p.Message}}
+		return nil
+	}
+
+	if len(p.Message) != 32 {
 		return fmt.Errorf("a Bitcoin key signs 32 bytes, and the message has %d", len(p.Message))
 	}
 	t, err := newBitcoinTask(key, p.Signers)
+	if err != nil {
+		return err
+	}
 	t.message = p.Message
 	j.tasks = []task{&t}
-	return err
+	return nil
 }

@@ -94,8 +94,11 @@ func (f *Federation) complete(p *Plan, operators []string) (*Job, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Federation, p.Shares = f.File.Federation, hashShares(keys)
-	if p.Signers, err = keys[0].signersAmong(operators); err != nil {
+
+	p.Federation = f.File.Federation
+	p.Shares = hashShares(keys)
+	p.Signers, err = keys[0].signersAmong(operators)
+	if err != nil {
 		return nil, err
 	}
 	rand.Read(p.Run[:])
@@ -111,6 +114,7 @@ func (f *Federation) keysOf(p *Plan) ([]*Key, error) {
 	if len(inputs) == 0 || len(inputs) > MaxInputs {
 		return nil, fmt.Errorf("%w: it has %d inputs, and needs 1 to %d", ErrPlan, len(inputs), MaxInputs)
 	}
+
 	var keys []*Key
 	seen := make(map[[33]byte]bool)
 	for i, in := range inputs {
@@ -121,11 +125,13 @@ func (f *Federation) keysOf(p *Plan) ([]*Key, error) {
 		if key == nil {
 			return nil, fmt.Errorf("%w: your recovery file lacks the key of input %d", ErrRecovery, i)
 		}
-		seen[in.Key], keys = true, append(keys, key)
+		seen[in.Key] = true
+		keys = append(keys, key)
 	}
 	return keys, nil
 }
 
+// hashShares returns the value of Plan.Shares for the keys of a plan.
 func hashShares(keys []*Key) [32]byte {
 	var text bytes.Buffer
 	for _, key := range keys {

@@ -30,8 +30,10 @@ func newAttempt(j *Job, o *Operator) (*attempt, error) {
 			a.wipe()
 			return nil, err
 		}
-		a.secrets, a.public = append(a.secrets, drawn), append(a.public, drawn.public...)
+		a.secrets = append(a.secrets, drawn)
+		a.public = append(a.public, drawn.public...)
 	}
+
 	var err error
 	a.file, err = nonceFile.seal(j.id, o.host, a.public)
 	return a, err
@@ -50,12 +52,14 @@ func (a *attempt) sign(nonceFiles []*envelope) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r := response{partials: make([][32]byte, len(j.tasks))}
 	for _, file := range nonceFiles {
 		r.receipts = append(r.receipts, file.receipt())
 	}
 	for i, secret := range a.secrets {
-		if r.partials[i], err = secret.sign(nonces[i]); err != nil {
+		r.partials[i], err = secret.sign(nonces[i])
+		if err != nil {
 			return nil, fmt.Errorf("sign input %d: %w", i, err)
 		}
 	}
@@ -103,15 +107,19 @@ func (j *Job) parseResponse(author int, body []byte, nonces []receipt) ([][32]by
 	if !codec.Read(body, r.layout(j)) {
 		return nil, j.blame(signatureFile, author, fmt.Errorf("%w: it has the wrong length", ErrCheated))
 	}
+
 	for signer, used := range r.receipts {
-		switch {
-		case used.hash == nonces[signer].hash:
-		case nonceFile.verify(j.id, j.Signers[signer].HostKey, used):
-			return nil, j.blame(nonceFile, signer, ErrTwoNonces)
-		default:
-			return nil, j.blame(signatureFile, author,
-				fmt.Errorf("%w: it uses nonces that %s has not signed", ErrCheated, j.Signers[signer].Name))
+		if used.hash == nonces[signer].hash {
+			continue
 		}
+
+		// The author has used other nonces than the folder holds. If their signer has signed those too, it has made
+		// nonces twice. Otherwise the author is at fault (X6).
+		if nonceFile.verify(j.id, j.Signers[signer].HostKey, used) {
+			return nil, j.blame(nonceFile, signer, ErrTwoNonces)
+		}
+		return nil, j.blame(signatureFile, author,
+			fmt.Errorf("%w: it uses nonces that %s has not signed", ErrCheated, j.Signers[signer].Name))
 	}
 	return r.partials, nil
 }
@@ -126,6 +134,7 @@ func (j *Job) assemble(nonceFiles, signatureFiles []*envelope) ([][]byte, error)
 	for _, file := range nonceFiles {
 		receipts = append(receipts, file.receipt())
 	}
+
 	partials := make([][][32]byte, len(j.tasks)) // by task, and within a task by signer
 	for signer, file := range signatureFiles {
 		list, err := j.parseResponse(signer, file.body, receipts)
@@ -140,11 +149,11 @@ func (j *Job) assemble(nonceFiles, signatureFiles []*envelope) ([][]byte, error)
 	var signatures [][]byte
 	for i, t := range j.tasks {
 		signature, culprit, err := t.aggregate(nonces[i], partials[i])
-		switch {
-		case culprit >= 0:
+		if culprit != noCulprit {
 			return nil, j.blame(signatureFile, culprit,
 				fmt.Errorf("%w: invalid partial signature for input %d", ErrCheated, i))
-		case err != nil:
+		}
+		if err != nil {
 			return nil, fmt.Errorf("input %d: %w", i, err)
 		}
 		signatures = append(signatures, signature)
@@ -170,5 +179,5 @@ func (j *Job) fileName(k kind, signer int) string {
 }
 
 func (j *Job) blame(k kind, signer int, err error) *FileError {
-	return &FileError{j.fileName(k, signer), j.Signers[signer].Name, err}
+	return &FileError{File: j.fileName(k, signer), Member: j.Signers[signer].Name, Err: err}
 }

@@ -101,6 +101,7 @@ func parseScan(text []byte) (*Scan, error) {
 		Height   bitcoin.Height
 		Unspents []utxoJSON
 	}
+
 	// Limit the number of list elements, because each costs memory however short its text is. The text of a genuine
 	// output is far longer than this limit assumes.
 	if bytes.Count(text, []byte(",")) > len(text)/16+64 {
@@ -115,6 +116,7 @@ func parseScan(text []byte) (*Scan, error) {
 	if !*result.Success {
 		return nil, errors.New("the node has not finished the scan")
 	}
+
 	scan := &Scan{Height: result.Height}
 	seen := make(map[wire.OutPoint]bool)
 	var total bitcoin.Sat
@@ -127,7 +129,8 @@ func parseScan(text []byte) (*Scan, error) {
 		if seen[utxo.OutPoint] || total > bitcoin.MaxMoney {
 			return nil, fmt.Errorf("output %d is listed twice, or has an impossible amount", i)
 		}
-		seen[utxo.OutPoint], scan.UTXOs = true, append(scan.UTXOs, utxo)
+		seen[utxo.OutPoint] = true
+		scan.UTXOs = append(scan.UTXOs, utxo)
 	}
 	return scan, nil
 }
@@ -153,9 +156,14 @@ func (u utxoJSON) toUTXO() (UTXO, error) {
 	if amount < 0 || amount > float64(bitcoin.MaxMoney) {
 		return UTXO{}, errors.New("invalid amount")
 	}
+
 	return UTXO{
-		OutPoint: wire.OutPoint{Hash: *txid, Index: u.Vout}, Amount: bitcoin.Sat(amount), Script: script,
-		Height: u.Height, Coinbase: u.Coinbase == nil || *u.Coinbase, Descriptor: u.Desc,
+		OutPoint:   wire.OutPoint{Hash: *txid, Index: u.Vout},
+		Amount:     bitcoin.Sat(amount),
+		Script:     script,
+		Height:     u.Height,
+		Coinbase:   u.Coinbase == nil || *u.Coinbase,
+		Descriptor: u.Desc,
 	}, nil
 }
 
@@ -174,6 +182,8 @@ func (f *Federation) inputOf(u UTXO) (Input, *Key) {
 		return Input{}, nil
 	}
 	path := bitcoin.Path{Branch: bitcoin.Branch(branch), Index: uint32(index)}
+
+	// The scan is not trusted, so its descriptor only suggests a key and a path. The derived script must match too.
 	for _, key := range f.Keys {
 		if fingerprint := key.root.Fingerprint(); hex.EncodeToString(fingerprint[:]) != origin[1] {
 			continue

@@ -63,7 +63,7 @@ func (f *Federation) Sweep(scan *Scan, order Order) (*Sweep, error) {
 	if err != nil {
 		return nil, err
 	}
-	kind, _ := bitcoin.ScriptTypeOf(destination)
+	kind, _ := bitcoin.ScriptTypeOf(destination) // checkOrder accepts only the known types
 
 	s := new(Sweep)
 	for _, found := range s.choose(f, scan, order) {
@@ -81,6 +81,7 @@ func (f *Federation) Sweep(scan *Scan, order Order) (*Sweep, error) {
 				s.leaveOut(batch, ErrDust)
 				continue
 			}
+
 			job, err := f.NewPlan(order.Operators, inputs, outputs)
 			if err != nil {
 				return nil, err
@@ -121,43 +122,54 @@ func (s *Scan) checkMature(utxo UTXO) error {
 	return nil
 }
 
-// A candidate is a UTXO that can be spent.
+// A candidate is a UTXO at an ordinary address of the federation.
 type candidate struct {
 	utxo  UTXO
 	input Input
 	key   *Key
 }
 
+// check returns the reason why a sweep must leave out the candidate, or nil.
+func (c candidate) check(scan *Scan, order Order) error {
+	if order.LeavePool && c.input.Path.Branch == bitcoin.Pool {
+		return ErrLeftToMiners
+	}
+	if c.utxo.Amount <= bitcoin.InputFee(order.FeeRate) {
+		return ErrDust
+	}
+	if err := scan.checkMature(c.utxo); err != nil {
+		return err
+	}
+	_, err := c.key.signersAmong(order.Operators)
+	return err
+}
+
 // choose returns the UTXOs that can be spent, grouped by the committee and threshold of their keys. It records the
 // remaining UTXOs as left out.
-func (s *Sweep) choose(f *Federation, scan *Scan, order Order) (groups [][]candidate) {
+func (s *Sweep) choose(f *Federation, scan *Scan, order Order) [][]candidate {
+	var groups [][]candidate
 	for _, utxo := range scan.UTXOs {
 		input, key := f.inputOf(utxo)
-		var reason error
-		switch immature := scan.checkMature(utxo); {
-		case key == nil:
-			reason = ErrForeign
-		case order.LeavePool && input.Path.Branch == bitcoin.Pool:
-			reason = ErrLeftToMiners
-		case utxo.Amount <= bitcoin.InputFee(order.FeeRate):
-			reason = ErrDust
-		case immature != nil:
-			reason = immature
-		default:
-			_, reason = key.signersAmong(order.Operators)
+		if key == nil {
+			s.LeftOut = append(s.LeftOut, LeftOut{utxo, ErrForeign})
+			continue
 		}
-		if key != nil && input.Path.Index >= key.listed(input.Path.Branch) {
+		if input.Path.Index >= key.listed(input.Path.Branch) {
 			s.Unlisted++
 		}
-		if reason != nil {
+
+		c := candidate{utxo: utxo, input: input, key: key}
+		if reason := c.check(scan, order); reason != nil {
 			s.LeftOut = append(s.LeftOut, LeftOut{utxo, reason})
 			continue
 		}
+
 		i := slices.IndexFunc(groups, func(group []candidate) bool { return group[0].key.sameCommittee(key) })
 		if i < 0 {
-			i, groups = len(groups), append(groups, nil)
+			groups = append(groups, []candidate{c})
+		} else {
+			groups[i] = append(groups[i], c)
 		}
-		groups[i] = append(groups[i], candidate{utxo, input, key})
 	}
 	return groups
 }

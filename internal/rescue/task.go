@@ -19,12 +19,15 @@ type task interface {
 	draw(o *Operator, id int, plan [32]byte) (nonce, error)
 
 	// aggregate returns the verified signature. After an error, culprit is the position of the first invalid partial
-	// signature, or -1.
+	// signature, or noCulprit.
 	aggregate(nonces [][]byte, partials [][32]byte) (signature []byte, culprit int, err error)
 }
 
+// noCulprit means that no partial signature is known to be invalid.
+const noCulprit = -1
+
 // A nonce is a signer's state between the two rounds of a task. Only its functions can reach the secret, which signs at
-// most once (X4).
+// most once, because signing twice with one nonce can reveal the operator's share (X4).
 type nonce struct {
 	public []byte
 	sign   func(nonces [][]byte) ([32]byte, error)
@@ -64,6 +67,7 @@ func (t *bitcoinTask) draw(o *Operator, id int, plan [32]byte) (nonce, error) {
 	if err != nil {
 		return nonce{}, err
 	}
+
 	sign := func(nonces [][]byte) ([32]byte, error) {
 		session, _, err := t.session(nonces)
 		if err != nil {
@@ -77,32 +81,38 @@ func (t *bitcoinTask) draw(o *Operator, id int, plan [32]byte) (nonce, error) {
 		return signer.Sign(&session, secret)
 	}
 	encoded := public.Bytes()
-	return nonce{encoded[:], sign, secret.Wipe}, nil
+	return nonce{public: encoded[:], sign: sign, wipe: secret.Wipe}, nil
 }
 
-func (t *bitcoinTask) session(nonces [][]byte) (session bip445.Session, parsed []bip445.PubNonce, err error) {
-	parsed = make([]bip445.PubNonce, len(nonces))
+// session returns the signing session for the signers' public nonces, and those nonces in parsed form.
+func (t *bitcoinTask) session(nonces [][]byte) (bip445.Session, []bip445.PubNonce, error) {
+	parsed := make([]bip445.PubNonce, len(nonces))
 	for i, public := range nonces {
-		if parsed[i], err = bip445.ParsePubNonce(public); err != nil {
-			return session, nil, err
+		var err error
+		parsed[i], err = bip445.ParsePubNonce(public)
+		if err != nil {
+			return bip445.Session{}, nil, err
 		}
 	}
-	session, err = bip445.NewSession(t.signers, t.tweaked, bip445.NonceAgg(parsed), t.message)
+
+	session, err := bip445.NewSession(t.signers, t.tweaked, bip445.NonceAgg(parsed), t.message)
 	return session, parsed, err
 }
 
 func (t *bitcoinTask) aggregate(nonces [][]byte, partials [][32]byte) ([]byte, int, error) {
 	session, parsed, err := t.session(nonces)
 	if err != nil {
-		return nil, -1, err
+		return nil, noCulprit, err
 	}
+
 	signature, err := session.PartialSigAgg(partials)
 	if err != nil {
+		// If the search for culprits fails too, nobody is blamed, and the first error is returned.
 		if culprits, _ := session.Culprits(parsed, partials); len(culprits) > 0 {
 			return nil, slices.Min(culprits), err
 		}
 	}
-	return signature[:], -1, err
+	return signature[:], noCulprit, err
 }
 
 // A suiteTask makes a signature of RFC 9591.
@@ -125,6 +135,7 @@ func (t *suiteTask) draw(o *Operator, id int, _ [32]byte) (nonce, error) {
 		share.Wipe()
 		return nonce{}, err
 	}
+
 	sign := func(nonces [][]byte) ([32]byte, error) {
 		session, err := t.key.NewSession(t.ids, nonces, t.message)
 		if err != nil {
@@ -136,14 +147,19 @@ func (t *suiteTask) draw(o *Operator, id int, _ [32]byte) (nonce, error) {
 		}
 		return [32]byte(partial), nil
 	}
-	return nonce{public, sign, func() { secret.Wipe(); share.Wipe() }}, nil
+	wipe := func() {
+		secret.Wipe()
+		share.Wipe()
+	}
+	return nonce{public: public, sign: sign, wipe: wipe}, nil
 }
 
 func (t *suiteTask) aggregate(nonces [][]byte, partials [][32]byte) ([]byte, int, error) {
 	session, err := t.key.NewSession(t.ids, nonces, t.message)
 	if err != nil {
-		return nil, -1, err
+		return nil, noCulprit, err
 	}
+
 	shares := make([][]byte, len(partials))
 	for i, id := range t.ids {
 		shares[i] = partials[i][:]
@@ -152,5 +168,5 @@ func (t *suiteTask) aggregate(nonces [][]byte, partials [][32]byte) ([]byte, int
 		}
 	}
 	signature, err := session.Aggregate(shares)
-	return signature, -1, err
+	return signature, noCulprit, err
 }
