@@ -50,12 +50,13 @@ func write(binary, licenses, arch, version, to string) error {
 		return fmt.Errorf("SOURCE_DATE_EPOCH: %w", err)
 	}
 	created := time.Unix(seconds, 0).UTC()
-	files, err := files(program, notices, created)
+
+	archive, err := files(program, notices, created)
 	if err != nil {
 		return err
 	}
 	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) {
-		return io.NopCloser(bytes.NewReader(files)), nil
+		return io.NopCloser(bytes.NewReader(archive)), nil
 	})
 	if err != nil {
 		return err
@@ -64,6 +65,7 @@ func write(binary, licenses, arch, version, to string) error {
 	if err != nil {
 		return err
 	}
+
 	config, err := image.ConfigFile()
 	if err != nil {
 		return err
@@ -76,7 +78,8 @@ func write(binary, licenses, arch, version, to string) error {
 	config.Config = v1.Config{
 		User: fmt.Sprintf("%d:%[1]d", user),
 		Env: []string{
-			"PATH=/usr/bin", "FROSTFED_DIR=/var/lib/frostfed/member",
+			"PATH=/usr/bin",
+			"FROSTFED_DIR=/var/lib/frostfed/member",
 			"FROSTFED_PASSPHRASE_FILE=/etc/frostfed/passphrase",
 		},
 		Entrypoint:   []string{"/usr/bin/frostfed"},
@@ -84,10 +87,13 @@ func write(binary, licenses, arch, version, to string) error {
 		ExposedPorts: map[string]struct{}{"9470/tcp": {}},
 		Volumes:      map[string]struct{}{"/var/lib/frostfed": {}},
 		Labels: map[string]string{
-			"org.opencontainers.image.title": "frostfed", "org.opencontainers.image.version": version,
+			"org.opencontainers.image.title":   "frostfed",
+			"org.opencontainers.image.version": version,
 		},
 	}
-	if image, err = mutate.ConfigFile(image, config); err != nil {
+
+	image, err = mutate.ConfigFile(image, config)
+	if err != nil {
 		return err
 	}
 	tag, err := name.NewTag("frostfed:latest")
@@ -111,13 +117,11 @@ func rootCertificates() []byte {
 
 // files returns a tar archive of all files of the image. A new volume takes over owner and mode of /var/lib/frostfed.
 func files(program, notices []byte, modified time.Time) ([]byte, error) {
-	var archive bytes.Buffer
-	w := tar.NewWriter(&archive)
-	for _, f := range []struct {
+	entries := []struct {
 		name string
 		mode int64
 		user int
-		body []byte
+		body []byte // nil for a directory
 	}{
 		{"etc/", 0o755, 0, nil},
 		{"etc/passwd", 0o644, 0, fmt.Appendf(nil, "root:x:0:0:::\nfrostfed:x:%d:%[1]d::/var/lib/frostfed:\n", user)},
@@ -135,14 +139,24 @@ func files(program, notices []byte, modified time.Time) ([]byte, error) {
 		{"var/", 0o755, 0, nil},
 		{"var/lib/", 0o755, 0, nil},
 		{"var/lib/frostfed/", 0o700, user, nil},
-	} {
+	}
+
+	var archive bytes.Buffer
+	w := tar.NewWriter(&archive)
+	for _, f := range entries {
 		header := &tar.Header{
-			Name: f.name, Mode: f.mode, Uid: f.user, Gid: f.user, ModTime: modified,
-			Size: int64(len(f.body)), Typeflag: tar.TypeReg,
+			Name:     f.name,
+			Mode:     f.mode,
+			Uid:      f.user,
+			Gid:      f.user,
+			ModTime:  modified,
+			Size:     int64(len(f.body)),
+			Typeflag: tar.TypeReg,
 		}
 		if f.body == nil {
 			header.Typeflag = tar.TypeDir
 		}
+
 		if err := w.WriteHeader(header); err != nil {
 			return nil, err
 		}
@@ -150,6 +164,7 @@ func files(program, notices []byte, modified time.Time) ([]byte, error) {
 			return nil, err
 		}
 	}
+
 	if err := w.Close(); err != nil {
 		return nil, err
 	}

@@ -61,25 +61,35 @@ func (m *Member) SignBadly(own *memberkey.Keys) {
 		partialsOffset = 3 // after their number and their size
 	)
 	digests := make(map[string][]byte) // that the member has announced, by batch
+
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.keys = own
 	m.tactic = func(_ protocols.NodeID, p protocols.Protocol, message []byte) {
+		if p != protocols.Sign {
+			return
+		}
+
 		var committee, kind uint32
 		var batch, hash, rest []byte
-		isSigning := p == protocols.Sign && codec.Read(message, func(c *codec.Codec) {
+		ok := codec.Read(message, func(c *codec.Codec) {
 			codec.Int(c, 4, &committee)
 			codec.Int(c, 1, &kind)
 			c.Next(32+4, &batch)
 			c.Next(32, &hash)
 			c.Rest(&rest)
 		})
+		if !ok {
+			return
+		}
+
 		switch {
-		case isSigning && kind == kindReady:
+		case kind == kindReady:
 			digests[string(batch)] = bytes.Clone(hash)
-		case isSigning && kind == kindPartials && digests[string(batch)] != nil:
+		case kind == kindPartials && digests[string(batch)] != nil:
 			rest = message[len(message)-len(rest):]
-			signature, partials := rest[:ed25519.SignatureSize], rest[ed25519.SignatureSize+partialsOffset:]
+			signature := rest[:ed25519.SignatureSize]
+			partials := rest[ed25519.SignatureSize+partialsOffset:]
 			partials[16] ^= 1
 			signed := memberkey.Hash(tag, sized(string(m.id())), digests[string(batch)], hash, partials)
 			copy(signature, ed25519.Sign(m.keys.Identity, append([]byte(tag), signed[:]...)))
@@ -95,6 +105,7 @@ func (m *Member) DealBadShare(own *memberkey.Keys, ceremony evidence.Ceremony, v
 	if err != nil {
 		return err
 	}
+
 	m.changeDealing(own, ceremony, func(_ protocols.NodeID, id [32]byte, dealing []byte) {
 		secret := own.Host.Secret()
 		isVictim := func(i int) bool { return ceremony.Participants[i].ID == victim }
@@ -123,16 +134,26 @@ func (m *Member) changeDealing(
 	defer m.mu.Unlock()
 	m.keys = own
 	m.tactic = func(to protocols.NodeID, p protocols.Protocol, message []byte) {
-		var b broadcast
 		raw, isOfKeys := bytes.CutPrefix(message, sized(keys.Name))
+		if p != protocols.Echo || !isOfKeys {
+			return
+		}
+		var b broadcast
+		if !codec.Read(raw, b.layout) {
+			return
+		}
+
 		switch {
-		case p != protocols.Echo || !isOfKeys || !codec.Read(raw, b.layout):
 		case b.kind != kindSend && b.sender == m.id():
-			message[1] = '-' // It would show the true dealing. Receivers ignore the messages of an unknown module.
+			// This message is about the member's own broadcast, and would show the true dealing. Spoiling the module's
+			// name suppresses it, because receivers ignore the messages of an unknown module.
+			message[1] = '-'
 		case b.kind == kindSend && strings.HasSuffix(b.topic, "/dealing"):
-			ceremony.Number, m.hasDealt = b.ceremony, true
+			m.hasDealt = true
+			ceremony.Number = b.ceremony
 			id := ceremony.ID()
 			change(to, id, b.payload)
+
 			hash := echo.HashPayload(b.payload)
 			signed := slices.Concat(sized(tagSend), id[:], sized(string(m.id())), sized(b.topic), hash[:])
 			b.signature = [64]byte(ed25519.Sign(m.keys.Identity, signed))

@@ -33,11 +33,13 @@ func (h tappedHost) NewStream(ctx context.Context, to peer.ID, ids ...protocol.I
 	if err != nil {
 		return nil, err
 	}
+
 	p := protocols.Protocol(strings.TrimPrefix(string(stream.Protocol()), p2p.Prefix))
 	if !slices.Contains(p2p.Channels(), p) {
 		return stream, nil
 	}
-	return tappedStream{stream, func(frame []byte) bool { return h.tap(protocols.NodeID(to), p, frame) }}, nil
+	tap := func(frame []byte) bool { return h.tap(protocols.NodeID(to), p, frame) }
+	return tappedStream{Stream: stream, tap: tap}, nil
 }
 
 type tappedStream struct {
@@ -56,6 +58,7 @@ func (s tappedStream) Write(batch []byte) (int, error) {
 		}
 		rest = rest[end:]
 	}
+
 	if _, err := s.Stream.Write(kept); err != nil {
 		return 0, err
 	}

@@ -45,16 +45,19 @@ type Config struct {
 }
 
 // New starts a host.
-func New(cfg Config) (_ host.Host, err error) {
+func New(cfg Config) (host.Host, error) {
 	if cfg.Identity == nil {
-		if cfg.Identity, _, err = crypto.GenerateEd25519Key(rand.Reader); err != nil {
+		identity, _, err := crypto.GenerateEd25519Key(rand.Reader)
+		if err != nil {
 			return nil, err
 		}
+		cfg.Identity = identity
 	}
 	id, err := peer.IDFromPrivateKey(cfg.Identity)
 	if err != nil {
 		return nil, err
 	}
+
 	peers, err := pstoremem.NewPeerstore()
 	if err != nil {
 		return nil, err
@@ -63,6 +66,7 @@ func New(cfg Config) (_ host.Host, err error) {
 	if err != nil {
 		return nil, errors.Join(err, peers.Close())
 	}
+
 	bus := eventbus.NewBus()
 	sw, err := swarm.NewSwarm(id, peers, bus, swarm.WithConnectionGater(cfg.Gater), swarm.WithMetrics(cfg.Bandwidth))
 	if err != nil {
@@ -77,6 +81,7 @@ func New(cfg Config) (_ host.Host, err error) {
 	if err != nil {
 		return nil, errors.Join(err, conns.Close(), sw.Close(), peers.Close())
 	}
+
 	if err := cfg.addTransports(h, sw); err != nil {
 		return nil, errors.Join(err, h.Close())
 	}
@@ -84,17 +89,20 @@ func New(cfg Config) (_ host.Host, err error) {
 	return h, nil
 }
 
-func (cfg Config) addTransports(h host.Host, sw *swarm.Swarm) (err error) {
+func (cfg Config) addTransports(h host.Host, sw *swarm.Swarm) error {
 	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: yamux.DefaultTransport}}
 	if cfg.Security == nil {
-		if cfg.Security, err = noise.New(noise.ID, cfg.Identity, muxers); err != nil {
+		security, err := noise.New(noise.ID, cfg.Identity, muxers)
+		if err != nil {
 			return err
 		}
+		cfg.Security = security
 	}
 	up, err := upgrader.New([]sec.SecureTransport{cfg.Security}, muxers, nil, sw.ResourceManager(), cfg.Gater)
 	if err != nil {
 		return err
 	}
+
 	var t transport.Transport
 	if cfg.Transport != nil {
 		t, err = cfg.Transport(up, sw.ResourceManager())
@@ -107,6 +115,7 @@ func (cfg Config) addTransports(h host.Host, sw *swarm.Swarm) (err error) {
 	if err := sw.AddTransport(t); err != nil {
 		return err
 	}
+
 	if cfg.Circuits {
 		if err := circuit.AddTransport(h, up); err != nil {
 			return err

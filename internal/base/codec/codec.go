@@ -1,6 +1,6 @@
-// Package codec writes and reads binary formats. The encoding of a value is defined once, in a layout function that lists
-// its parts in order, and that function is used for both writing and reading. Any value that was read is therefore
-// written back as the same bytes.
+// Package codec writes and reads binary formats. The encoding of a value is defined once, in a layout function that
+// lists its parts in order, and that function is used for both writing and reading. Any value that was read is
+// therefore written back as the same bytes.
 //
 //	func (p *point) layout(c *codec.Codec) {
 //		codec.Int(c, 2, &p.x)
@@ -37,7 +37,8 @@ type Codec struct {
 // Write returns the encoding that the layout function produces.
 func Write(layout func(*Codec)) []byte { return Append(make([]byte, 0, 128), layout) } // room for most messages
 
-// Append appends the encoding that the layout function produces to data. It is faster if data has enough spare capacity.
+// Append appends the encoding that the layout function produces to data. It is faster if data has enough spare
+// capacity.
 func Append(data []byte, layout func(*Codec)) []byte {
 	c := Codec{data: data}
 	layout(&c)
@@ -115,6 +116,7 @@ func Int[T Integer](c *Codec, size int, values ...*T) {
 			}
 			continue
 		}
+
 		var n uint64
 		for _, b := range c.take(size) {
 			n = n<<8 | uint64(b)
@@ -130,10 +132,12 @@ func Number[T Integer](c *Codec, v *T) {
 		c.data = binary.AppendUvarint(c.data, uint64(*v))
 		return
 	}
+
 	n, size := binary.Uvarint(c.data)
-	c.Check(size == 1 || (size > 1 && c.data[size-1] != 0))
-	c.Check(uint64(T(n)) == n)
-	c.take(max(size, 0))
+	isMinimal := size == 1 || (size > 1 && c.data[size-1] != 0)
+	c.Check(isMinimal)
+	c.Check(uint64(T(n)) == n) // the number fits into T
+	c.take(max(size, 0))       // size is negative after an overflow
 	if c.err != nil {
 		n = 0
 	}
@@ -164,7 +168,8 @@ func (c *Codec) Bool(v *bool) {
 func (c *Codec) Fixed(parts ...[]byte) {
 	for _, part := range parts {
 		if c.reading {
-			clear(part[copy(part, c.take(len(part))):])
+			n := copy(part, c.take(len(part)))
+			clear(part[n:]) // after an error, the part must read as zeros
 		} else {
 			c.data = append(c.data, part...)
 		}
@@ -183,7 +188,10 @@ func Bytes[T ~string | ~[]byte](c *Codec, size int, v *T) {
 }
 
 // Large is like Bytes, for long byte strings: reading returns a slice of the input, not a copy.
-func (c *Codec) Large(size int, v *[]byte) { c.Next(c.count(size, len(*v)), v) }
+func (c *Codec) Large(size int, v *[]byte) {
+	n := c.count(size, len(*v))
+	c.Next(n, v)
+}
 
 // Next reads or writes exactly n bytes. Reading returns a slice of the input, not a copy.
 func (c *Codec) Next(n int, v *[]byte) {
@@ -199,7 +207,8 @@ func (c *Codec) Rest(v *[]byte) { c.Next(len(c.data), v) }
 
 // List reads or writes a list of items, prefixed with their count. The count has the given size in bytes.
 func List[T any](c *Codec, size int, list *[]T, item func(*T)) {
-	Repeat(c, c.count(size, len(*list)), list, item)
+	n := c.count(size, len(*list))
+	Repeat(c, n, list, item)
 }
 
 // Repeat reads or writes n items. n may come from untrusted input, which may contain fewer items than it announces.
@@ -212,6 +221,8 @@ func Items[T any](c *Codec, list *[]T, item func(*T)) {
 	items(c, list, func(i int) bool { return c.More(i < len(*list)) }, item)
 }
 
+// items reads or writes items while more returns true. Reading grows the list one item at a time and stops at the first
+// error, so a false count in the input cannot cause a large allocation.
 func items[T any](c *Codec, list *[]T, more func(i int) bool, item func(*T)) {
 	if c.reading {
 		*list = nil
@@ -232,6 +243,7 @@ func New[T any](c *Codec, item **T) *T {
 	return *item
 }
 
+// count reads or writes a length prefix of size bytes, and returns the length. n is the length to write.
 func (c *Codec) count(size, n int) int {
 	if !c.reading && n>>(8*size) != 0 {
 		panic(fmt.Sprintf("codec: %d does not fit into %d bytes", n, size)) // callers check untrusted lengths

@@ -3,7 +3,6 @@
 package durable
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -33,8 +32,13 @@ func moveToNew(from, to string) error {
 	if !errors.Is(err, fs.ErrPermission) && !errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}
-	if _, err := os.Lstat(to); !errors.Is(err, fs.ErrNotExist) {
-		return cmp.Or[error](err, &fs.PathError{Op: "create", Path: to, Err: fs.ErrExist})
+
+	_, err = os.Lstat(to)
+	if err == nil {
+		return &fs.PathError{Op: "create", Path: to, Err: fs.ErrExist}
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
 	return os.Rename(from, to)
 }
@@ -56,6 +60,7 @@ func Read(path string, limit int64) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
+// write writes and syncs a temporary file in the folder of path, and then calls put to give it its final name.
 func write(path string, body []byte, mode fs.FileMode, put func(from, to string) error) error {
 	dir := filepath.Dir(path)
 	tmp, err := os.CreateTemp(dir, Unfinished)
@@ -64,12 +69,15 @@ func write(path string, body []byte, mode fs.FileMode, put func(from, to string)
 	}
 	defer os.Remove(tmp.Name())
 	Step()
+
 	_, err = tmp.Write(body)
 	Step()
-	if err := errors.Join(err, tmp.Chmod(mode), tmp.Sync(), tmp.Close()); err != nil {
+	err = errors.Join(err, tmp.Chmod(mode), tmp.Sync(), tmp.Close()) // closes the file even after an error
+	if err != nil {
 		return err
 	}
 	Step()
+
 	if err := put(tmp.Name(), path); err != nil {
 		return err
 	}

@@ -38,10 +38,16 @@ func CheckPrivate(path string) error {
 	if info == nil {
 		return err
 	}
+
 	isStream := !info.IsDir() && !info.Mode().IsRegular() // a pipe or a terminal keeps nothing
-	if isStream || untrusted(info) == 0 || info.Mode()&0o222 == 0 || onReadOnlyMount(path) {
+	if isStream || untrusted(info) == 0 {
 		return nil
 	}
+	isReadOnly := info.Mode()&0o222 == 0 || onReadOnlyMount(path)
+	if isReadOnly {
+		return nil
+	}
+
 	want := 0o600
 	if info.IsDir() {
 		want = 0o700
@@ -51,7 +57,7 @@ func CheckPrivate(path string) error {
 
 // Exposed reports whether the mode of the regular file at path lets untrusted users read it.
 func Exposed(path string) bool {
-	info, _ := stat(path)
+	info, _ := stat(path) // CheckPrivate reports this error
 	return info != nil && info.Mode().IsRegular() && untrusted(info)&0o044 != 0
 }
 
@@ -61,6 +67,7 @@ func CheckWriters(path string) error {
 	if info == nil {
 		return err
 	}
+
 	var problems []error
 	if untrusted(info)&0o022 != 0 {
 		err := fmt.Errorf("%w: %s", ErrWriters, describe(path, info))
@@ -98,6 +105,8 @@ func checkFolderOf(program string) error {
 	if info == nil {
 		return err
 	}
+
+	// In a sticky folder, such as /tmp, the right to write does not let users replace the files of others.
 	if info.Mode()&fs.ModeSticky == 0 && info.Mode()&0o002 != 0 {
 		err := fmt.Errorf("%w: they can replace %s, since %s", ErrWriters, program, describe(folder, info))
 		return hint.Add(err, "run: chmod o-w %s", folder)

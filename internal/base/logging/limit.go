@@ -42,6 +42,7 @@ func (c *counts) add(k kind, now time.Time) (number int, previous map[kind]int) 
 		c.lines = make(map[kind]int)
 		c.start = now
 	}
+
 	if c.lines[k] == 0 && len(c.lines) >= maxKinds {
 		k = kind{message: "various"}
 	}
@@ -69,6 +70,7 @@ func (l limited) Handle(ctx context.Context, r slog.Record) error {
 			k.member = a.Value.String()
 		}
 	}
+
 	number, previous := l.counts.add(k, r.Time)
 	for k, lines := range previous {
 		if lines > linesPerWindow {
@@ -76,6 +78,7 @@ func (l limited) Handle(ctx context.Context, r slog.Record) error {
 				"message", k.message, "member", k.member, "lines", lines-linesPerWindow)
 		}
 	}
+
 	if number > linesPerWindow {
 		return nil
 	}

@@ -37,6 +37,7 @@ func New(out io.Writer, json bool, level slog.Leveler) *Log {
 		}
 		return slog.NewTextHandler(w, options)
 	}
+
 	q := &queue{out: out, format: handler, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	go q.run()
 	return &Log{slog.New(handler(q)), q}
@@ -48,12 +49,14 @@ func (l *Log) Close() {
 	l.queue.closed = true
 	close(l.queue.wake)
 	l.queue.mu.Unlock()
+
 	select {
 	case <-l.queue.done:
 	case <-time.After(flushTimeout):
 	}
 }
 
+// shorten cuts strings and errors to maxValue bytes.
 func shorten(_ []string, a slog.Attr) slog.Attr {
 	var text string
 	switch v := a.Value.Any().(type) {
@@ -77,9 +80,9 @@ type queue struct {
 
 	mu      sync.Mutex
 	lines   [][]byte
-	size    int // of lines, in bytes
-	dropped int // lines that came after those in lines and found no room
-	closed  bool
+	size    int  // of lines, in bytes
+	dropped int  // lines that came after those in lines and found no room
+	closed  bool // Log.Close has closed wake
 
 	// Only run uses these fields.
 	lost int  // lines whose loss is not reported yet
@@ -94,7 +97,9 @@ func (q *queue) Write(line []byte) (int, error) {
 		q.dropped++
 		return len(line), nil
 	}
-	q.lines, q.size = append(q.lines, bytes.Clone(line)), q.size+len(line)
+
+	q.lines = append(q.lines, bytes.Clone(line))
+	q.size += len(line)
 	select {
 	case q.wake <- struct{}{}:
 	default:
@@ -102,6 +107,7 @@ func (q *queue) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
+// run writes the waiting lines until the log is closed.
 func (q *queue) run() {
 	defer close(q.done)
 	for range q.wake {
@@ -111,13 +117,18 @@ func (q *queue) run() {
 		q.size = 0
 		q.dropped = 0
 		q.mu.Unlock()
+
 		for _, line := range lines {
 			if !q.write(line) {
 				q.lost++
 			}
 		}
 		q.lost += dropped
-		if q.lost > 0 && q.write(q.lossReport()) {
+
+		if q.lost == 0 {
+			continue
+		}
+		if q.write(q.lossReport()) {
 			q.lost = 0
 		}
 	}

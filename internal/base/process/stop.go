@@ -27,11 +27,13 @@ func Run(ctx context.Context, daemon func(ctx context.Context, stop context.Canc
 		return err
 	case <-ctx.Done():
 	}
+
 	select {
 	case err := <-done:
 		return err
 	case <-time.After(StopTimeout):
 	}
+
 	if cause := context.Cause(ctx); !errors.Is(cause, context.Canceled) {
 		return fmt.Errorf("%w (%v) after: %w", ErrStopTimeout, StopTimeout, cause)
 	}

@@ -31,6 +31,7 @@ func ReapOrphans(ctx context.Context) {
 	if os.Getpid() != 1 {
 		return
 	}
+
 	exited := make(chan os.Signal, 1)
 	signal.Notify(exited, syscall.SIGCHLD)
 	defer signal.Stop(exited)

@@ -25,27 +25,37 @@ func (s Systemd) Notify(state string) {
 	if socket == "" {
 		return
 	}
-	conn, err := net.Dial("unixgram", socket)
-	if err == nil {
-		if err = conn.SetDeadline(time.Now().Add(time.Second)); err == nil {
-			_, err = conn.Write([]byte(state))
-		}
-		err = errors.Join(err, conn.Close())
-	}
-	if err != nil {
+	if err := sendDatagram(socket, state); err != nil {
 		s.Log.Warn("could not notify systemd", "state", state, "err", err)
 	}
+}
+
+func sendDatagram(socket, text string) error {
+	conn, err := net.Dial("unixgram", socket)
+	if err != nil {
+		return err
+	}
+
+	err = conn.SetDeadline(time.Now().Add(time.Second))
+	if err == nil {
+		_, err = conn.Write([]byte(text))
+	}
+	return errors.Join(err, conn.Close())
 }
 
 // Watchdog feeds the watchdog of the service (WatchdogSec) until ctx ends. It calls probe before each message and
 // sends none while probe blocks or fails, so that systemd restarts a daemon that hangs.
 func (s Systemd) Watchdog(ctx context.Context, probe func(context.Context) error) {
 	micros, err := strconv.ParseInt(s.Env("WATCHDOG_USEC"), 10, 64)
-	pid := s.Env("WATCHDOG_PID")
-	if err != nil || micros <= 0 || (pid != "" && pid != strconv.Itoa(os.Getpid())) {
-		return
+	if err != nil || micros <= 0 {
+		return // the service has no watchdog
 	}
-	for repeat.Pause(ctx, time.Duration(micros)*time.Microsecond/4) {
+	if pid := s.Env("WATCHDOG_PID"); pid != "" && pid != strconv.Itoa(os.Getpid()) {
+		return // the watchdog is meant for another process
+	}
+
+	timeout := time.Duration(micros) * time.Microsecond
+	for repeat.Pause(ctx, timeout/4) {
 		if probe(ctx) == nil {
 			s.Notify("WATCHDOG=1")
 		}

@@ -32,10 +32,16 @@ func URL(address string) string {
 		return ""
 	}
 	u, err := url.Parse(address)
-	// Part of a password with a slash, question mark or hash in it is parsed as the port, or after an @ as the host.
-	if ats := strings.Count(address, "@"); err != nil || u.Host == "" || ats > 1 || (ats == 1 && u.User == nil) {
+	if err != nil || u.Host == "" {
 		return hidden
 	}
+
+	// Part of a password with a slash, question mark or hash in it is parsed as the port, or after an @ as the host.
+	ats := strings.Count(address, "@")
+	if ats > 1 || (ats == 1 && u.User == nil) {
+		return hidden
+	}
+
 	origin := u.Scheme + "://" + u.Host
 	if !strings.EqualFold(strings.TrimSuffix(address, "/"), origin) {
 		return origin + "/" + hidden
@@ -71,6 +77,7 @@ func (s Secrets) Text(text string) string {
 			forms = append(forms, secret, quoted[1:len(quoted)-1])
 		}
 	}
+
 	// The longest first, in case one secret contains another.
 	slices.SortFunc(forms, func(a, b string) int { return cmp.Compare(len(b), len(a)) })
 	var pairs []string
@@ -78,6 +85,7 @@ func (s Secrets) Text(text string) string {
 		pairs = append(pairs, form, hidden)
 	}
 	text = strings.NewReplacer(pairs...).Replace(text) // before the cut, which could split a secret
+
 	if len(text) > maxText {
 		text = text[:maxText] + "…"
 	}

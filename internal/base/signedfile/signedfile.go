@@ -1,5 +1,5 @@
 // Package signedfile encodes and decodes the message that a key signs for a file or a git object: the "signed data" of
-// OpenSSH's PROTOCOL.sshsig. It also decides what a request's context may be shown as (G13).
+// OpenSSH's PROTOCOL.sshsig. It also decides what a request's context may be shown as (G13 in docs/spec/signer.md).
 package signedfile
 
 import (
@@ -62,15 +62,20 @@ func Message(namespace string, sum []byte) []byte {
 // Parse returns the subject of a request's message and context, or nil if the message has any other format.
 func Parse(message, context []byte) *Subject {
 	var d signedData
-	if codec.Parse(message, d.layout) != nil || d.Magic != magic || d.Reserved != "" || !isName([]byte(d.Namespace)) {
+	if !codec.Read(message, d.layout) {
+		return nil
+	}
+	if d.Magic != magic || d.Reserved != "" || !isName([]byte(d.Namespace)) {
 		return nil
 	}
 	newHash := algorithms[d.Algorithm]
 	if newHash == nil || len(d.Hash) != newHash().Size() {
 		return nil
 	}
+
 	s := &Subject{Namespace: d.Namespace, Algorithm: d.Algorithm, Hash: d.Hash}
 	if d.Namespace == Git {
+		// The key signs only the hash, so the context may be shown as the signed object only if it has that hash.
 		h := newHash()
 		h.Write(context)
 		if bytes.Equal(h.Sum(nil), d.Hash) {

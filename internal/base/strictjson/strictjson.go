@@ -17,9 +17,11 @@ import (
 func Object(text []byte, fields map[string]any) error {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.DisallowUnknownFields()
-	if first, _ := decoder.Token(); first != json.Delim('{') || !utf8.Valid(text) || !json.Valid(text) {
+	first, _ := decoder.Token() // After an error the token is nil, which is refused too.
+	if first != json.Delim('{') || !utf8.Valid(text) || !json.Valid(text) {
 		return errors.New("the text is not one JSON object")
 	}
+
 	unread := maps.Clone(fields)
 	for decoder.More() {
 		token, _ := decoder.Token() // The text is valid.

@@ -7,8 +7,9 @@ import (
 	"slices"
 )
 
-// Map returns the results of applying f to each value.
-func Map[S, T any](values []S, f func(S) T) (out []T) {
+// Map returns the results of applying f to each value. It returns nil if there are no values.
+func Map[S, T any](values []S, f func(S) T) []T {
+	var out []T
 	for _, v := range values {
 		out = append(out, f(v))
 	}
@@ -16,7 +17,8 @@ func Map[S, T any](values []S, f func(S) T) (out []T) {
 }
 
 // Count returns the number of values for which the predicate fits returns true.
-func Count[T any](values []T, fits func(T) bool) (n int) {
+func Count[T any](values []T, fits func(T) bool) int {
+	n := 0
 	for _, v := range values {
 		if fits(v) {
 			n++
@@ -42,9 +44,10 @@ func SortedIDs[K ~[32]byte, V any](m map[K]V) []K {
 }
 
 // Find returns the first value for which the predicate fits returns true, or the zero value if there is no such value.
-func Find[T any](values []T, fits func(T) bool) (found T) {
+func Find[T any](values []T, fits func(T) bool) T {
 	if i := slices.IndexFunc(values, fits); i >= 0 {
 		return values[i]
 	}
-	return found
+	var zero T
+	return zero
 }
