@@ -19,7 +19,7 @@
 //
 // # Getting started
 //
-// [Init] makes a data folder, once. The new member then either founds a federation with [Found], or prepares to enter
+// [Init] makes a data folder, once. The new member then either creates a federation with [Found], or prepares to enter
 // an existing federation with [Join]. From then on, [Open] starts the member. Package frostfedtest does all this for
 // tests.
 //

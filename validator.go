@@ -76,19 +76,23 @@ func (validate Validator) adapt() member.Validator {
 		if err == nil {
 			err = validate(ctx, request)
 		}
+
 		switch {
 		case err == nil:
 			return signer.Verdict{Vote: signer.Approve}
 		case errors.As(err, new(member.LaterError)):
 			return signer.Verdict{Vote: signer.Later, Reason: err.Error()}
+		default:
+			return signer.Verdict{Vote: signer.Refuse, Reason: err.Error()}
 		}
-		return signer.Verdict{Vote: signer.Refuse, Reason: err.Error()}
 	}
 }
 
-func newRequest(v signer.Validate, proposer string) (r Request, err error) {
+// newRequest returns what a validator sees of a request. If a PSBT does not decode, it returns the other fields
+// together with the error.
+func newRequest(v signer.Validate, proposer string) (Request, error) {
 	payload := v.Request.Payload
-	r = Request{
+	r := Request{
 		ID:        v.Request.ID.String(),
 		Proposer:  proposer,
 		Key:       v.Request.Key,
@@ -99,11 +103,15 @@ func newRequest(v signer.Validate, proposer string) (r Request, err error) {
 		Context:   v.Request.Context,
 		Deadline:  time.UnixMilli(v.Request.Deadline),
 	}
+
+	var err error
 	switch payload.Kind {
 	case signer.BIP340, signer.RFC9591:
-		r.Kind, r.Message = KindRaw, payload.Data
+		r.Kind = KindRaw
+		r.Message = payload.Data
 	case signer.BIP322:
-		r.Kind, r.Message = KindMessage, payload.Data
+		r.Kind = KindMessage
+		r.Message = payload.Data
 	case signer.PSBT:
 		r.Kind = KindPSBT
 		r.PSBT, err = payload.Packet()
