@@ -41,12 +41,17 @@ func newParty() (*memberkey.Keys, host.Host, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	h, err := libp2p.New(libp2p.Identity(identity), libp2p.Security(noise.ID, noise.New),
-		libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"))
+
+	h, err := libp2p.New(
+		libp2p.Identity(identity),
+		libp2p.Security(noise.ID, noise.New),
+		libp2p.ListenAddrStrings("/ip4/127.0.0.1/tcp/0"),
+	)
 	return keys, h, err
 }
 
-func random() (b [32]byte) {
+func random() [32]byte {
+	var b [32]byte
 	_, _ = rand.Read(b[:]) // never fails
 	return b
 }
@@ -55,29 +60,38 @@ func run(ctx context.Context, out io.Writer, t, n int) error {
 	if n < 2 || t < 1 || t > n {
 		return fmt.Errorf("%d of %d is impossible: choose n >= 2 and 1 <= t <= n", t, n)
 	}
+
+	// Each party makes its keys and its host, and gives its card to the others.
 	g := group{id: random(), threshold: t}
-	secrets, hosts := make([]*memberkey.Keys, n), make([]host.Host, n)
+	secrets := make([]*memberkey.Keys, n)
+	hosts := make([]host.Host, n)
 	for i := range n {
-		var err error
-		if secrets[i], hosts[i], err = newParty(); err != nil {
+		keys, h, err := newParty()
+		if err != nil {
 			return err
 		}
-		defer hosts[i].Close()
-		g.cards = append(g.cards, card{hosts[i].ID(), hosts[i].Addrs()[0].String(), secrets[i].Host.Public()})
+		defer h.Close()
+
+		secrets[i] = keys
+		hosts[i] = h
+		g.cards = append(g.cards, card{id: h.ID(), addr: h.Addrs()[0].String(), hostKey: keys.Host.Public()})
 	}
 
+	// The parties start. The first one that fails stops all others.
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	nodes := make([]*node, n)
 	for i := range n {
-		var err error
-		if nodes[i], err = newNode(ctx, g, secrets[i], hosts[i]); err != nil {
+		party, err := newNode(ctx, g, secrets[i], hosts[i])
+		if err != nil {
 			return err
 		}
-		wg.Go(func() { fail(nodes[i].run(ctx)) })
+		nodes[i] = party
+		wg.Go(func() { fail(party.run(ctx)) })
 	}
+
 	var key []byte
 	for _, party := range nodes {
 		select {
@@ -88,6 +102,7 @@ func run(ctx context.Context, out io.Writer, t, n int) error {
 	}
 	fmt.Fprintf(out, "%d parties have generated the key %x\n", n, key)
 
+	// All but t parties switch off, and the rest agree to sign a hash.
 	for _, h := range hosts[t:] {
 		if err := h.Close(); err != nil {
 			return err
@@ -97,6 +112,7 @@ func run(ctx context.Context, out io.Writer, t, n int) error {
 	for _, party := range nodes[:t] {
 		party.approved <- hash
 	}
+
 	select {
 	case signature := <-nodes[0].signatures:
 		fmt.Fprintf(out, "%d have switched off, and %d have signed: %x\n", n-t, t, signature)
@@ -117,7 +133,8 @@ func verify(key []byte, hash [32]byte, signature []byte) error {
 }
 
 func main() {
-	t, n := flag.Int("t", 2, "the number of signers"), flag.Int("n", 5, "the number of parties")
+	t := flag.Int("t", 2, "the number of signers")
+	n := flag.Int("n", 5, "the number of parties")
 	flag.Parse()
 	if err := run(context.Background(), os.Stdout, *t, *n); err != nil {
 		log.Fatal(err)

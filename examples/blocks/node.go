@@ -21,6 +21,10 @@ import (
 	"github.com/frostfed/frostfed/protocols/frost/sign"
 )
 
+// maxSleep limits how long run waits for an event, in milliseconds. An idle machine's deadline is protocols.Never,
+// which does not fit into a time.Duration.
+const maxSleep = 60_000
+
 // A group is what all parties must agree on beforehand, over an authenticated channel.
 type group struct {
 	id        [32]byte // never used for a second key generation
@@ -58,26 +62,38 @@ type node struct {
 }
 
 // newNode starts the key generation. The host must have the identity of secrets. The caller must call run.
-func newNode(ctx context.Context, g group, secrets *memberkey.Keys, h host.Host) (_ *node, err error) {
+func newNode(ctx context.Context, g group, secrets *memberkey.Keys, h host.Host) (*node, error) {
 	n := &node{
-		key: make(chan []byte, 1), approved: make(chan [32]byte, 1), signatures: make(chan []byte, 1),
-		secrets: secrets, params: dkg.Params{Ceremony: g.id, Threshold: g.threshold}, start: time.Now(),
+		key:        make(chan []byte, 1),
+		approved:   make(chan [32]byte, 1),
+		signatures: make(chan []byte, 1),
+		secrets:    secrets,
+		params:     dkg.Params{Ceremony: g.id, Threshold: g.threshold},
+		start:      time.Now(),
 	}
-	self, verify := protocols.NodeID(h.ID()), protocols.VerifyIdentity
-	attest := func(b []byte) ([64]byte, error) { return [64]byte(ed25519.Sign(secrets.Identity, b)), nil }
+
+	self := protocols.NodeID(h.ID())
 	network := p2p.Config{
-		Host: h, Identity: h.Peerstore().PrivKey(h.ID()), MemberAddrs: map[peer.ID][]string{}, AllowLoopback: true,
+		Host:          h,
+		Identity:      h.Peerstore().PrivKey(h.ID()),
+		MemberAddrs:   map[peer.ID][]string{},
+		AllowLoopback: true,
 	}
-	links := acked.Config{Self: self, Incarnation: mathrand.Uint64() | 1}
+	links := acked.Config{Self: self, Incarnation: mathrand.Uint64() | 1} // an incarnation must not be 0
 	for _, c := range g.cards {
 		id := protocols.NodeID(c.id)
 		n.parties = append(n.parties, id)
 		n.params.Participants = append(n.params.Participants, dkg.Member{ID: id, HostKey: c.hostKey})
-		network.Members, network.MemberAddrs[c.id] = append(network.Members, c.id), []string{c.addr}
+		network.Members = append(network.Members, c.id)
+		network.MemberAddrs[c.id] = []string{c.addr}
 		if id != self {
 			links.Peers = append(links.Peers, id)
 		}
 	}
+
+	// Parties sign their messages with their libp2p keys, so that cheating can be proved to others.
+	attest := func(b []byte) ([64]byte, error) { return [64]byte(ed25519.Sign(secrets.Identity, b)), nil }
+	verify := protocols.VerifyIdentity
 	notary := dkg.Notary{
 		Hash: func(payload []byte) [32]byte { return echo.HashPayload(payload) },
 		Verify: func(from protocols.NodeID, topic string, hash [32]byte, signature []byte) bool {
@@ -85,29 +101,51 @@ func newNode(ctx context.Context, g group, secrets *memberkey.Keys, h host.Host)
 		},
 	}
 
-	var first dkg.Effects
-	if n.keygen, first, err = dkg.New(dkg.Config{
-		Params: n.params, Self: self, HostSecret: secrets.Host.Secret, Notary: notary,
-	}); err != nil {
+	keygen, firstEffects, err := dkg.New(dkg.Config{
+		Params:     n.params,
+		Self:       self,
+		HostSecret: secrets.Host.Secret,
+		Notary:     notary,
+	})
+	if err != nil {
 		return nil, err
 	}
-	if n.broadcast, err = echo.New(echo.Config{
-		Ceremony: g.id, Self: self, Members: n.parties, Sign: attest, Verify: verify, Admit: n.keygen.Admits,
-	}); err != nil {
+	n.keygen = keygen
+
+	n.broadcast, err = echo.New(echo.Config{
+		Ceremony: g.id,
+		Self:     self,
+		Members:  n.parties,
+		Sign:     attest,
+		Verify:   verify,
+		Admit:    n.keygen.Admits,
+	})
+	if err != nil {
 		return nil, err
 	}
-	if n.signer, err = sign.New(sign.Config{
-		Committee: g.id, Self: self, Members: n.parties, Sign: attest, Verify: verify, Rand: rand.Reader,
-	}); err != nil {
+
+	n.signer, err = sign.New(sign.Config{
+		Committee: g.id,
+		Self:      self,
+		Members:   n.parties,
+		Sign:      attest,
+		Verify:    verify,
+		Rand:      rand.Reader,
+	})
+	if err != nil {
 		return nil, err
 	}
-	if n.links, err = acked.New(links); err != nil {
+
+	n.links, err = acked.New(links)
+	if err != nil {
 		return nil, err
 	}
-	if n.network, err = p2p.New(ctx, network); err != nil {
+	n.network, err = p2p.New(ctx, network)
+	if err != nil {
 		return nil, err
 	}
-	n.onKeygen(first)
+
+	n.onKeygen(firstEffects)
 	return n, nil
 }
 
@@ -119,12 +157,15 @@ func (n *node) run(ctx context.Context) error {
 		n.onBroadcast(n.broadcast.Tick(n.now()))
 		n.onSigner(n.signer.Tick(n.now()))
 		n.onLinks(n.links.Tick(n.now()))
-		deadline := min(n.links.Deadline(), n.broadcast.Deadline(), n.signer.Deadline(), n.now()+60_000)
+
+		deadline := min(n.links.Deadline(), n.broadcast.Deadline(), n.signer.Deadline(), n.now()+maxSleep)
 		select {
 		case event := <-n.network.Events():
 			n.onNetwork(event)
 		case hash := <-n.approved:
-			n.onSigner(n.signer.Approve(n.now(), hash, n.params.Ceremony, []sign.Item{{Message: hash[:]}}, ""))
+			// The hash is also the request's ID. No coordinator is named, so that ID decides who coordinates.
+			items := []sign.Item{{Message: hash[:]}}
+			n.onSigner(n.signer.Approve(n.now(), hash, n.params.Ceremony, items, ""))
 		case <-time.After(time.Duration(deadline-n.now()) * time.Millisecond):
 		case <-ctx.Done():
 			n.err = ctx.Err()
@@ -151,6 +192,7 @@ func (n *node) onLinks(fx acked.Effects) {
 	for _, frame := range fx.Send {
 		n.network.Send(frame.To, frame.Protocol, frame.Body)
 	}
+
 	for _, event := range fx.Out {
 		switch event := event.(type) {
 		case acked.Received:
@@ -186,6 +228,7 @@ func (n *node) onKeygen(fx dkg.Effects) {
 			n.err = errors.Join(n.err, n.addKey(event.Record))
 		}
 	}
+
 	for _, job := range fx.Work {
 		n.onKeygen(n.keygen.Done(job.ID, job.Run()))
 	}
@@ -197,14 +240,17 @@ func (n *node) addKey(record []byte) error {
 	if err != nil {
 		return err
 	}
+
 	share := sign.BitcoinShare{T: n.params.Threshold, ThreshPK: [33]byte(key.Public)}
 	for _, public := range key.PublicShares {
 		share.PubShares = append(share.PubShares, [33]byte(public))
 	}
-	if share.SecShare, err = dkg.RecoverShare(n.params, record, n.secrets.Host.Secret()); err != nil {
+	share.SecShare, err = dkg.RecoverShare(n.params, record, n.secrets.Host.Secret())
+	if err != nil {
 		return err
 	}
-	n.key <- key.Public[1:]
+
+	n.key <- key.Public[1:] // a compressed point without its parity byte
 	return n.signer.AddKey(sign.Key{ID: n.params.Ceremony, Participants: n.parties, Share: share})
 }
 

@@ -29,20 +29,23 @@ var errExited = errors.New("bitcoind has exited")
 
 // startBitcoind starts the bitcoind on PATH. It tries several ports, because bitcoind cannot choose a free port itself.
 // They lie below the range that the system gives to outgoing connections.
-func startBitcoind(ctx context.Context) (node *bitcoind, err error) {
-	for range 5 {
-		if node, err = startOnPort(ctx, 5000+mathrand.IntN(3000)); !errors.Is(err, errExited) {
-			break
+func startBitcoind(ctx context.Context) (*bitcoind, error) {
+	const maxAttempts = 5
+	for attempt := 1; ; attempt++ {
+		node, err := startOnPort(ctx, 5000+mathrand.IntN(3000))
+		if !errors.Is(err, errExited) || attempt == maxAttempts {
+			return node, err
 		}
 	}
-	return node, err
 }
 
+// startOnPort starts a node, and waits until it answers.
 func startOnPort(ctx context.Context, port int) (*bitcoind, error) {
 	dir, err := os.MkdirTemp("", "bridge")
 	if err != nil {
 		return nil, err
 	}
+
 	var output bytes.Buffer
 	password := rand.Text()
 	cmd := exec.Command("bitcoind", "-regtest", "-datadir="+dir, "-listen=0", "-printtoconsole=0", "-dbcache=4",
@@ -52,12 +55,14 @@ func startOnPort(ctx context.Context, port int) (*bitcoind, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
+
 	url := fmt.Sprintf("http://bridge:%s@127.0.0.1:%d", password, port)
 	b := &bitcoind{dir: dir, url: url, process: cmd.Process, exited: make(chan struct{})}
 	go func() {
 		_ = cmd.Wait() // stop kills the process, so its status means nothing
 		close(b.exited)
 	}()
+
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for b.call(ctx, new(int), "getblockcount") != nil {
@@ -80,13 +85,16 @@ func (b *bitcoind) stop() error {
 	return os.RemoveAll(b.dir)
 }
 
+// call makes a JSON-RPC call, and decodes its answer into result.
 func (b *bitcoind) call(ctx context.Context, result any, method string, params ...any) error {
 	body := must(json.Marshal(map[string]any{"method": method, "params": params}))
-	response, err := http.DefaultClient.Do(must(http.NewRequestWithContext(ctx, "POST", b.url, bytes.NewReader(body))))
+	request := must(http.NewRequestWithContext(ctx, "POST", b.url, bytes.NewReader(body)))
+	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = response.Body.Close() }()
+	defer func() { _ = response.Body.Close() }() // the decoder reports any failure to read
+
 	answer := struct {
 		Result any
 		Error  *struct{ Message string }
@@ -106,6 +114,7 @@ func (b *bitcoind) mine(ctx context.Context, blocks int, script []byte) (string,
 	if err := b.call(ctx, &hashes, "generatetodescriptor", blocks, fmt.Sprintf("raw(%x)", script)); err != nil {
 		return "", nil, err
 	}
+
 	var text string
 	if err := b.call(ctx, &text, "getblock", hashes[0], 0); err != nil {
 		return "", nil, err
@@ -133,6 +142,7 @@ func (b *bitcoind) confirm(ctx context.Context, tx *wire.MsgTx) (string, error) 
 	if err := b.call(ctx, new(string), "sendrawtransaction", hex.EncodeToString(raw.Bytes())); err != nil {
 		return "", err
 	}
+
 	block, txs, err := b.mine(ctx, 1, payTo("miner"))
 	if err == nil && txs[len(txs)-1].TxHash() != tx.TxHash() {
 		err = fmt.Errorf("block %s does not hold %v", block, tx.TxHash())

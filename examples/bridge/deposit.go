@@ -40,7 +40,10 @@ func scriptOf(tree *txscript.IndexedTapScriptTree) []byte {
 func (d deposit) spend(leaf int, payment *wire.TxOut) *psbt.Packet {
 	proof := d.tree.LeafMerkleProofs[leaf]
 	control := proof.ToControlBlock(unspendable)
-	packet := must(psbt.New([]*wire.OutPoint{&d.outpoint}, []*wire.TxOut{payment}, 2, 0, []uint32{0}))
+
+	const version, lockTime, sequence = 2, 0, 0
+	inputs := []*wire.OutPoint{&d.outpoint}
+	packet := must(psbt.New(inputs, []*wire.TxOut{payment}, version, lockTime, []uint32{sequence}))
 	packet.Inputs[0].WitnessUtxo = d.output
 	packet.Inputs[0].TaprootLeafScript = []*psbt.TaprootTapLeafScript{
 		{Script: proof.Script, LeafVersion: proof.LeafVersion, ControlBlock: must(control.ToBytes())},
@@ -56,17 +59,23 @@ func payTo(person string) []byte {
 
 // books stands in for the members' databases. In a real bridge, each member reads the orders from its own node of the
 // other chain. Validators run concurrently, so the books need a lock or a sync.Map.
-type books struct{ orders sync.Map }
+type books struct {
+	orders sync.Map // from bookEntry to order
+}
 
+type bookEntry struct{ member, number string }
+
+// add enters an order into the books of the named members.
 func (b *books) add(number string, o order, members ...string) {
 	for _, member := range members {
-		b.orders.Store([2]string{member, number}, o)
+		b.orders.Store(bookEntry{member, number}, o)
 	}
 }
 
+// of returns the function with which a member looks up an order in its own book.
 func (b *books) of(member string) func(number string) (order, bool) {
 	return func(number string) (order, bool) {
-		value, _ := b.orders.Load([2]string{member, number})
+		value, _ := b.orders.Load(bookEntry{member, number}) // a missing value is nil, which is no order
 		o, found := value.(order)
 		return o, found
 	}

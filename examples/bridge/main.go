@@ -25,10 +25,17 @@ const (
 	fee         = 1_000 // satoshis
 )
 
-// series matches the bridge's key and its successors. Any other key would sign old orders again.
+// The leaves of a deposit's script tree.
+const (
+	withdrawalLeaf = 0
+	refundLeaf     = 1
+)
+
+// series matches the bridge's key and its successors. A key outside this series does not know which orders have been
+// signed, and would sign them again.
 var series = regexp.MustCompile(`^bridge(/[0-9]+)?$`)
 
-// newTree returns the leaves of a deposit: 0 for the federation and 1 for the refund. Both keys are x-only.
+// newTree returns the script tree of a deposit, with withdrawalLeaf and refundLeaf. Both keys are x-only.
 func newTree(federation, user []byte) (*txscript.IndexedTapScriptTree, error) {
 	withdraw, err1 := txscript.NewScriptBuilder().AddData(federation).AddOp(txscript.OP_CHECKSIG).Script()
 	refund, err2 := txscript.NewScriptBuilder().AddData(user).AddOp(txscript.OP_CHECKSIGVERIFY).
@@ -51,23 +58,38 @@ func validator(lookUp func(number string) (order, bool)) frostfed.Validator {
 		if !series.MatchString(r.Key) || r.Kind != frostfed.KindPSBT {
 			return errors.New("only withdrawals are signed here")
 		}
-		o, found := lookUp(r.Reference) // all of it, so that neither "7/x" nor a huge number passes
-		switch tx := r.PSBT.UnsignedTx; {
-		case !found:
+
+		// The whole reference must be in the book. If "7/x" passed for "7", the order could be signed twice, and huge
+		// numbers could close the key's series for ever.
+		o, found := lookUp(r.Reference)
+		if !found {
 			return frostfed.Later("the order is not in my book yet")
-		case len(tx.TxIn) != 1 || tx.TxIn[0].PreviousOutPoint != o.deposit.outpoint:
-			return errors.New("it does not spend exactly the order's deposit")
-		case len(tx.TxOut) != 1 || !psbt.TxOutsEqual(tx.TxOut[0], o.payment):
-			return errors.New("it does not pay exactly what was ordered")
-		case tx.Version != 2 || tx.LockTime != 0 || tx.TxIn[0].Sequence != 0: // a useless winner would be final
-			return errors.New("it cannot be mined at once")
-		case len(r.Slots) != 1 || r.Slots[0].SighashType != txscript.SigHashDefault:
-			return errors.New("the signature must cover the whole transaction")
-		case !psbt.TxOutsEqual(&r.Slots[0].Spent, o.deposit.output):
-			return errors.New("it misstates the deposit, so the signature would be invalid")
 		}
-		return nil
+		return o.check(r)
 	}
+}
+
+// check returns an error unless a request's PSBT fills the order. The first transaction that the members choose for an
+// order is final, so check also refuses one that is harmless but cannot be mined.
+func (o order) check(r frostfed.Request) error {
+	tx := r.PSBT.UnsignedTx
+	if len(tx.TxIn) != 1 || tx.TxIn[0].PreviousOutPoint != o.deposit.outpoint {
+		return errors.New("it does not spend exactly the order's deposit")
+	}
+	if len(tx.TxOut) != 1 || !psbt.TxOutsEqual(tx.TxOut[0], o.payment) {
+		return errors.New("it does not pay exactly what was ordered")
+	}
+	if tx.Version != 2 || tx.LockTime != 0 || tx.TxIn[0].Sequence != 0 {
+		return errors.New("it cannot be mined at once")
+	}
+
+	if len(r.Slots) != 1 || r.Slots[0].SighashType != txscript.SigHashDefault {
+		return errors.New("the signature must cover the whole transaction")
+	}
+	if !psbt.TxOutsEqual(&r.Slots[0].Spent, o.deposit.output) {
+		return errors.New("it misstates the deposit, so the signature would be invalid")
+	}
+	return nil
 }
 
 // withdraw has the federation sign its leaf of the packet, and returns the finished transaction.
@@ -85,6 +107,10 @@ func withdraw(ctx context.Context, key *frostfed.Key, packet *psbt.Packet, numbe
 func run(ctx context.Context, out io.Writer, node *bitcoind) error {
 	report := log.New(out, "", 0).Printf
 	var books books
+	withValidators := frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+		cfg.Validator = validator(books.of(name))
+	})
+
 	return frostfedtest.Run(ctx, 4, func(c *frostfedtest.Cluster) error {
 		key := c.EnsureKey("bridge", frostfed.WithOnce())
 		user, err := btcec.NewPrivateKey()
@@ -105,27 +131,29 @@ func run(ctx context.Context, out io.Writer, node *bitcoind) error {
 		books.add("7", order{d, payment}, c.Names()...)
 		report("Each member has order 7 in its book: pay %d sat to the customer.", payment.Value)
 
-		_, err = withdraw(ctx, key, d.spend(0, wire.NewTxOut(payment.Value, payTo("thief"))), "7")
+		theft := wire.NewTxOut(payment.Value, payTo("thief"))
+		_, err = withdraw(ctx, key, d.spend(withdrawalLeaf, theft), "7")
 		if !errors.Is(err, frostfed.ErrRefused) {
 			return errors.Join(errors.New("the theft was not refused"), err)
 		}
 		report("A member cites order 7, but pays itself:\n%v", err)
 
-		tx, err := withdraw(ctx, key, d.spend(0, payment), "7")
+		tx, err := withdraw(ctx, key, d.spend(withdrawalLeaf, payment), "7")
 		if err != nil {
 			return err
 		}
 		report("The withdrawal %v is signed. Suppose that its fee is too low.", tx.TxHash())
 
 		payment = wire.NewTxOut(payment.Value-fee, payment.PkScript)
-		_, err = withdraw(ctx, key, d.spend(0, payment), "7")
+		_, err = withdraw(ctx, key, d.spend(withdrawalLeaf, payment), "7")
 		if !errors.As(err, new(*frostfed.SupersededError)) {
 			return errors.Join(errors.New("the second withdrawal was not superseded"), err)
 		}
 		report("Order 7 cannot be signed with another fee:\n%v", err)
 
 		books.add("7/2", order{d, payment}, c.Names()...)
-		if tx, err = withdraw(ctx, key, d.spend(0, payment), "7/2"); err != nil {
+		tx, err = withdraw(ctx, key, d.spend(withdrawalLeaf, payment), "7/2")
+		if err != nil {
 			return err
 		}
 		block, err := node.confirm(ctx, tx)
@@ -134,15 +162,19 @@ func run(ctx context.Context, out io.Writer, node *bitcoind) error {
 		}
 		report("Order 7/2 spends the same deposit. Its withdrawal %v was mined in block %s.", tx.TxHash(), block)
 		return nil
-	}, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) { cfg.Validator = validator(books.of(name)) }))
+	}, withValidators)
 }
 
 func main() {
-	node, err := startBitcoind(context.Background())
-	if err == nil {
-		err = errors.Join(run(context.Background(), os.Stdout, node), node.stop())
-	}
+	ctx := context.Background()
+	node, err := startBitcoind(ctx)
 	if err != nil {
+		log.Fatal(err)
+	}
+
+	runErr := run(ctx, os.Stdout, node)
+	stopErr := node.stop()
+	if err := errors.Join(runErr, stopErr); err != nil {
 		log.Fatal(err)
 	}
 }

@@ -27,12 +27,14 @@ func (h *hub) validate(_ context.Context, r frostfed.Request) error {
 	if r.Key != keyName || r.Kind != frostfed.KindRaw {
 		return errors.New("this hub signs only orders")
 	}
+
 	orders, err := os.ReadFile(h.path("orders"))
 	if err != nil {
 		log.Print(err) // The other hubs read a refusal, so it should not name local files.
 		return errors.New("this hub cannot read its orders")
 	}
-	if len(r.Message) == 0 || !slices.Contains(strings.Split(string(orders), "\n"), string(r.Message)) {
+	known := strings.Split(string(orders), "\n")
+	if len(r.Message) == 0 || !slices.Contains(known, string(r.Message)) {
 		return errors.New("this hub does not know the order")
 	}
 	return nil

@@ -99,7 +99,7 @@ func open(ctx context.Context, cfg frostfed.Config) (*frostfed.Member, error) {
 
 	switch {
 	case *founders != "":
-		err = found(ctx, cfg)
+		err = create(ctx, cfg)
 	case *invitation != "":
 		err = join(cfg)
 	default:
@@ -111,7 +111,7 @@ func open(ctx context.Context, cfg frostfed.Config) (*frostfed.Member, error) {
 	return frostfed.Open(ctx, cfg)
 }
 
-func found(ctx context.Context, cfg frostfed.Config) error {
+func create(ctx context.Context, cfg frostfed.Config) error {
 	text, err := os.ReadFile(*founders)
 	if err != nil {
 		return err

@@ -29,8 +29,13 @@ func main() {
 	dir := flag.String("dir", ".", "data folder of the member")
 	file := flag.String("books", "books.json", "file that holds the balances")
 	flag.Parse()
-	for retry := time.Tick(time.Second); ; <-retry {
-		log.Print(follow(context.Background(), *dir, *file))
+
+	// The stream ends when the member stops, so the program connects again, at most once a second.
+	retry := time.Tick(time.Second)
+	for {
+		err := follow(context.Background(), *dir, *file)
+		log.Print(err)
+		<-retry
 	}
 }
 
@@ -40,6 +45,7 @@ func follow(ctx context.Context, dir, file string) error {
 	if err != nil {
 		return err
 	}
+
 	member, err := client.New(client.Target{Dir: dir})
 	if err != nil {
 		return err
@@ -49,6 +55,7 @@ func follow(ctx context.Context, dir, file string) error {
 		return err
 	}
 	defer func() { _ = stream.Close() }() // Err reports what has ended the stream
+
 	for stream.Receive() {
 		for _, e := range stream.Msg().LedgerEntries {
 			// A reorganisation needs no special case: it appends entries with the opposite amounts.
@@ -68,7 +75,8 @@ func load(file string) (books, error) {
 	text, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return b, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return b, err
 	}
 	err = json.Unmarshal(text, &b)

@@ -50,6 +50,7 @@ func (e event) hash() []byte {
 		}
 		tags = append(tags, "["+strings.Join(fields, ",")+"]")
 	}
+
 	sum := sha256.Sum256(fmt.Appendf(nil, "[0,%s,%d,%d,[%s],%s]",
 		quote(e.PubKey), e.CreatedAt, e.Kind, strings.Join(tags, ","), quote(e.Content)))
 	return sum[:]
@@ -61,16 +62,22 @@ func validate(_ context.Context, r frostfed.Request) error {
 	if err := json.Unmarshal(r.Context, &e); err != nil {
 		return fmt.Errorf("the context is not an event: %w", err)
 	}
-	switch {
-	case r.Key != "nostr" || r.Kind != frostfed.KindRaw:
+	if r.Key != "nostr" || r.Kind != frostfed.KindRaw {
 		return errors.New("only Nostr events are signed here")
-	case !bytes.Equal(r.Message, e.hash()): // without this check, the proposer could get any hash signed
+	}
+
+	// Without this check, the proposer could show a harmless event and get any hash signed.
+	if !bytes.Equal(r.Message, e.hash()) {
 		return errors.New("the hash is not the ID of the event")
-	case e.PubKey != hex.EncodeToString(r.PublicKey):
+	}
+
+	if e.PubKey != hex.EncodeToString(r.PublicKey) {
 		return errors.New("the event has another author")
-	case e.Kind != kindNote:
+	}
+	if e.Kind != kindNote {
 		return fmt.Errorf("kind %d is not a text note", e.Kind)
-	case time.Since(time.Unix(e.CreatedAt, 0)).Abs() > time.Hour:
+	}
+	if time.Since(time.Unix(e.CreatedAt, 0)).Abs() > time.Hour {
 		return errors.New("the date is wrong by more than an hour")
 	}
 	return nil
@@ -78,8 +85,11 @@ func validate(_ context.Context, r frostfed.Request) error {
 
 func newNote(key *frostfed.Key, content string, tags ...[]string) event {
 	return event{
-		PubKey: hex.EncodeToString(key.PublicKey()), CreatedAt: time.Now().Unix(), Kind: kindNote,
-		Tags: append([][]string{}, tags...), Content: content, // relays refuse "tags":null
+		PubKey:    hex.EncodeToString(key.PublicKey()),
+		CreatedAt: time.Now().Unix(),
+		Kind:      kindNote,
+		Tags:      append([][]string{}, tags...), // never nil, because relays refuse "tags":null
+		Content:   content,
 	}
 }
 
@@ -94,7 +104,9 @@ func sign(ctx context.Context, key *frostfed.Key, e, shown event) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	e.ID, e.Sig = hex.EncodeToString(e.hash()), hex.EncodeToString(signature)
+
+	e.ID = hex.EncodeToString(e.hash())
+	e.Sig = hex.EncodeToString(signature)
 	return json.Marshal(e)
 }
 
@@ -113,7 +125,8 @@ func run(ctx context.Context, out io.Writer) error {
 
 		tampered := note
 		tampered.Content = "Send us 1 BTC and get 2 back."
-		if _, err = sign(ctx, key, tampered, note); !errors.Is(err, frostfed.ErrRefused) {
+		_, err = sign(ctx, key, tampered, note)
+		if !errors.Is(err, frostfed.ErrRefused) {
 			return errors.Join(errors.New("the tampered note was not refused"), err)
 		}
 		report("A member shows that note again, but asks to sign the hash of another:\n%v", err)

@@ -48,30 +48,47 @@ func (d directory) validate(_ context.Context, r frostfed.Request) error {
 	if err != nil {
 		return err
 	}
-	if cert.CertType != ssh.UserCert || len(cert.ValidPrincipals) != 1 { // without principals it is valid for anybody
+
+	// A certificate without principals would be valid for any user.
+	if cert.CertType != ssh.UserCert || len(cert.ValidPrincipals) != 1 {
 		return errors.New("not a certificate for exactly one user")
 	}
-	switch known := d[cert.ValidPrincipals[0]]; {
-	case known == nil || !bytes.Equal(known.Marshal(), cert.Key.Marshal()):
+	user := cert.ValidPrincipals[0]
+	knownKey := d[user]
+	if knownKey == nil || !bytes.Equal(knownKey.Marshal(), cert.Key.Marshal()) {
 		return errors.New("the key is not that of the user")
-	case cert.KeyId != cert.ValidPrincipals[0]: // servers log this name
+	}
+	if cert.KeyId != user { // servers log the ID, so a false one would blame another user
 		return errors.New("the certificate's ID is not the name of the user")
-	case cert.ValidBefore > unix(lifetime+skew):
+	}
+
+	if cert.ValidBefore > unix(lifetime+skew) {
 		return errors.New("the certificate lasts too long")
-	case !maps.Equal(cert.Extensions, extensions) || len(cert.CriticalOptions) > 0:
+	}
+	if !maps.Equal(cert.Extensions, extensions) || len(cert.CriticalOptions) > 0 {
 		return errors.New("the permissions are not the usual ones")
 	}
 	return nil
 }
+
+var errNotCertificate = errors.New("not an SSH certificate")
 
 // parseUnsigned decodes the signed part of a certificate. The parser wants a signature too, so it gets an empty one.
 func parseUnsigned(message []byte) (*ssh.Certificate, error) {
 	empty := struct{ Signature []byte }{ssh.Marshal(ssh.Signature{Format: ssh.KeyAlgoED25519})}
 	whole := slices.Concat(message, ssh.Marshal(empty))
 	parsed, err := ssh.ParsePublicKey(whole)
+	if err != nil {
+		return nil, errNotCertificate
+	}
 	cert, ok := parsed.(*ssh.Certificate)
-	if err != nil || !ok || len(cert.Signature.Blob) > 0 || !bytes.Equal(cert.Marshal(), whole) {
-		return nil, errors.New("not an SSH certificate")
+	if !ok {
+		return nil, errNotCertificate
+	}
+
+	// The message must hold exactly the fields that the validator sees, and no part of a signature.
+	if len(cert.Signature.Blob) > 0 || !bytes.Equal(cert.Marshal(), whole) {
+		return nil, errNotCertificate
 	}
 	return cert, nil
 }
@@ -80,8 +97,13 @@ func unix(fromNow time.Duration) uint64 { return uint64(time.Now().Add(fromNow).
 
 func newCertificate(user string, key ssh.PublicKey) *ssh.Certificate {
 	return &ssh.Certificate{
-		Key: key, CertType: ssh.UserCert, KeyId: user, ValidPrincipals: []string{user},
-		ValidAfter: unix(-skew), ValidBefore: unix(lifetime), Permissions: ssh.Permissions{Extensions: extensions},
+		Key:             key,
+		CertType:        ssh.UserCert,
+		KeyId:           user,
+		ValidPrincipals: []string{user},
+		ValidAfter:      unix(-skew),
+		ValidBefore:     unix(lifetime),
+		Permissions:     ssh.Permissions{Extensions: extensions},
 	}
 }
 
@@ -108,6 +130,7 @@ func run(ctx context.Context, out io.Writer, user, keyFile string) error {
 	if err != nil {
 		return fmt.Errorf("%s is not a public SSH key: %w", keyFile, err)
 	}
+
 	cert := newCertificate(user, userKey)
 	err = frostfedtest.Run(ctx, 5, func(c *frostfedtest.Cluster) error {
 		key := c.EnsureKey(keyName, frostfed.WithSuite(frostfed.Ed25519), frostfed.WithMajority())
@@ -118,6 +141,7 @@ func run(ctx context.Context, out io.Writer, user, keyFile string) error {
 	if err != nil {
 		return err
 	}
+
 	if _, err := out.Write(ssh.MarshalAuthorizedKey(cert.SignatureKey)); err != nil {
 		return err
 	}
