@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"slices"
 
+	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/bitcoin"
@@ -16,7 +17,8 @@ func (c *Cluster) hasBonds() bool { return c.terms != nil && c.terms.Bonds != ni
 // refundAddress returns a different address for each name. Nobody has its key.
 func refundAddress(name string) string {
 	hash := sha256.Sum256([]byte("refund of " + name))
-	address, _ := bitcoin.EncodeAddress(bitcoin.Regtest, append([]byte{0, 20}, hash[:20]...)) // it is a P2WPKH script
+	p2wpkh := append([]byte{txscript.OP_0, txscript.OP_DATA_20}, hash[:20]...)
+	address, _ := bitcoin.EncodeAddress(bitcoin.Regtest, p2wpkh) // every such script has an address
 	return address
 }
 
@@ -25,6 +27,7 @@ func (c *Cluster) deposit(name string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
+
 	deposit, err := funds.BondsOf(c.Member(name)).DepositAddress(ctx)
 	c.check("ask for the deposit address of "+name, err)
 	c.deposits[name] = c.Send(deposit.Address, deposit.Amount)
@@ -65,8 +68,10 @@ func (c *Cluster) confirmTransition() {
 	if !c.hasBonds() {
 		return
 	}
+
 	isTransition := func(row funds.LedgerEntry) bool { return row.Kind == funds.EntryBondTransition }
-	for seen := len(c.History(c.oldest())); !slices.ContainsFunc(c.History(c.oldest())[seen:], isTransition); {
+	seen := len(c.History(c.oldest()))
+	for !slices.ContainsFunc(c.History(c.oldest())[seen:], isTransition) {
 		c.AwaitBroadcast()
 		c.Mine(1)
 	}
@@ -79,6 +84,7 @@ func (c *Cluster) confirmReturns() {
 	if !c.hasBonds() {
 		return
 	}
+
 	returns, err := funds.WalletOf(c.oldest()).Unconfirmed(c.t.Context())
 	c.check("list the unconfirmed payments", err)
 	if len(returns) > 0 {

@@ -84,13 +84,16 @@ func (c *Cluster) startChain() {
 		})
 		c.chain = embeddedChain{embedded}
 	}
+
 	hashes, err := c.chain.Mine(coinbaseMaturity+1, faucetScript)
 	c.check("mine the faucet's funds", err)
 	block, err := c.chain.Backend("").Block(c.t.Context(), hashes[0])
 	c.check("read the faucet's block", err)
+
 	tip, err := c.miner().Tip(c.t.Context())
 	c.check("ask for the tip", err)
 	c.terms.Birthday = bitcoin.Height(tip.Height - coinbaseMaturity + 1)
+
 	coinbase := block.Transactions[0]
 	c.faucet = faucet{wire.OutPoint{Hash: coinbase.TxHash()}, bitcoin.Sat(coinbase.TxOut[0].Value)}
 }
@@ -100,11 +103,16 @@ func (c *Cluster) awaitNode(name string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
+
 	want, err := c.miner().Tip(ctx)
 	c.check("ask for the tip", err)
-	for node := c.chain.Backend(name); ; {
-		tip, err := node.Tip(ctx)
-		if err = errors.Join(err, node.Ready(ctx)); err == nil && tip == want {
+
+	node := c.chain.Backend(name)
+	for {
+		tip, tipErr := node.Tip(ctx)
+		readyErr := node.Ready(ctx)
+		err := errors.Join(tipErr, readyErr)
+		if err == nil && tip == want {
 			return
 		}
 		if !repeat.Pause(ctx, pollInterval) {
@@ -144,15 +152,18 @@ func (c *Cluster) Send(address string, amount bitcoin.Sat) wire.OutPoint {
 	miner := c.miner()
 	script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
 	c.check("send to "+address, err)
+
 	tx := wire.NewMsgTx(2)
 	tx.AddTxIn(wire.NewTxIn(&c.faucet.outPoint, nil, wire.TxWitness{faucetWitness}))
 	tx.AddTxOut(wire.NewTxOut(int64(amount), script))
 	tx.AddTxOut(wire.NewTxOut(0, faucetScript))
-	change := c.faucet.value - amount - faucetRate.Fee(bitcoin.Weight(4*tx.SerializeSize()))
+	maxWeight := bitcoin.Weight(4 * tx.SerializeSize()) // without the discount for the witness
+	change := c.faucet.value - amount - faucetRate.Fee(maxWeight)
 	if change <= 0 {
 		c.t.Fatalf("frostfedtest: cannot send %v: the faucet has %v", amount, c.faucet.value)
 	}
 	tx.TxOut[1].Value = int64(change)
+
 	c.check(fmt.Sprintf("send %v to %s", amount, address), miner.Submit(c.t.Context(), tx))
 	c.faucet = faucet{wire.OutPoint{Hash: tx.TxHash(), Index: 1}, change}
 	return wire.OutPoint{Hash: tx.TxHash()}
@@ -165,6 +176,7 @@ func (c *Cluster) Fund(amount bitcoin.Sat) wire.OutPoint {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
+
 	c.funded++
 	address, err := funds.WalletOf(c.oldest()).Address(ctx, fmt.Sprint("funding ", c.funded))
 	c.check("reserve an address", err)
@@ -178,7 +190,7 @@ func (c *Cluster) Fund(amount bitcoin.Sat) wire.OutPoint {
 // Experimental: it belongs to package funds, and may change.
 func (c *Cluster) Mine(blocks int) []chainhash.Hash {
 	c.t.Helper()
-	c.miner()
+	c.miner() // ends the test if the cluster has no chain
 	hashes, err := c.chain.Mine(blocks, faucetScript)
 	c.check("mine", err)
 	c.Sync()
@@ -192,8 +204,10 @@ func (c *Cluster) Sync() {
 	c.t.Helper()
 	tip, err := c.miner().Tip(c.t.Context())
 	c.check("ask for the tip", err)
+
+	isTip := func(_ bitcoin.Height, block chainhash.Hash) bool { return block == tip.Hash }
 	c.Each(func(ctx context.Context, m *frostfed.Member) error {
-		return funds.WalletOf(m).AwaitBlock(ctx, func(_ bitcoin.Height, b chainhash.Hash) bool { return b == tip.Hash })
+		return funds.WalletOf(m).AwaitBlock(ctx, isTip)
 	})
 }
 
@@ -203,9 +217,11 @@ func (c *Cluster) Sync() {
 // Experimental: it belongs to package funds, and may change.
 func (c *Cluster) AwaitBroadcast() []*wire.MsgTx {
 	c.t.Helper()
-	miner, member := c.miner(), c.oldest()
+	miner := c.miner()
+	member := c.oldest()
 	ctx, cancel := context.WithTimeout(c.t.Context(), timeout)
 	defer cancel()
+
 	isMissing := func(tx *wire.MsgTx) bool {
 		spent, err := miner.Output(ctx, tx.TxIn[0].PreviousOutPoint)
 		return err != nil || spent.Spender == nil || *spent.Spender != tx.TxHash()
@@ -217,8 +233,9 @@ func (c *Cluster) AwaitBroadcast() []*wire.MsgTx {
 		if len(txs) > 0 && !slices.ContainsFunc(txs, isMissing) {
 			return txs
 		}
+
 		if !repeat.Pause(ctx, pollInterval) {
-			status, _ := member.Status(c.t.Context()) // it only adds detail
+			status, _ := member.Status(c.t.Context()) // the status only adds detail to the failure
 			c.t.Fatalf("frostfedtest: wait for the broadcast of %d payments: %v (waits: %v)",
 				len(txs), ctx.Err(), status.Waits)
 		}
@@ -246,6 +263,7 @@ func (c *Cluster) Pay(order funds.Order) funds.Payout {
 		_, err := funds.WalletOf(m).Pay(ctx, order)
 		return err
 	})
+
 	for {
 		payout, err := funds.WalletOf(c.oldest()).Payout(c.t.Context(), order.PayoutID)
 		c.check("read the payout", err)
@@ -260,8 +278,9 @@ func (c *Cluster) Pay(order funds.Order) funds.Payout {
 // History returns the whole ledger of a member.
 //
 // Experimental: it belongs to package funds, and may change.
-func (c *Cluster) History(m *frostfed.Member) (rows []funds.LedgerEntry) {
+func (c *Cluster) History(m *frostfed.Member) []funds.LedgerEntry {
 	c.t.Helper()
+	var rows []funds.LedgerEntry
 	for {
 		page, err := funds.WalletOf(m).History(c.t.Context(), uint64(len(rows)))
 		c.check("read the ledger", err)

@@ -21,10 +21,9 @@ type settings struct {
 	configureFunds  []func(name string, cfg *funds.Config)
 	configureServer []func(name string, cfg *server.Config)
 
-	// given holds the names of WithNames, and dir the folder of WithDir. started is the function of WithStart, or nil.
-	given   []string
-	dir     string
-	started func(*Cluster) error
+	given   []string             // from WithNames
+	dir     string               // holds the members' data folders
+	started func(*Cluster) error // from WithStart, or nil
 
 	// terms is nil unless the federation holds bitcoin. chain is nil for the embedded chain, until that is open.
 	terms *funds.Terms
@@ -70,8 +69,8 @@ func WithValidator(validator frostfed.Validator) Option {
 	return WithConfig(func(_ string, cfg *frostfed.Config) { cfg.Validator = validator })
 }
 
-// WithBitcoin founds a federation that holds bitcoin, on a regtest chain inside the process. Blocks are mined only when
-// the test requests them; see [Cluster.Mine], [Cluster.Fund] and [Cluster.Pay].
+// WithBitcoin creates a federation that holds bitcoin, on a regtest chain inside the process. Blocks are mined only
+// when the test requests them; see [Cluster.Mine], [Cluster.Fund] and [Cluster.Pay].
 //
 // Experimental: it belongs to package funds, and may change.
 func WithBitcoin() Option {
@@ -110,6 +109,7 @@ func WithBonds(terms funds.BondTerms) Option {
 func WithPool(terms funds.PoolTerms) Option {
 	return func(s *settings) {
 		WithBitcoin()(s)
-		s.terms.Pool, s.pool = &terms, &poolNode{blocks: make(map[chainhash.Hash]pool.Shares)}
+		s.terms.Pool = &terms
+		s.pool = &poolNode{blocks: make(map[chainhash.Hash]pool.Shares)}
 	}
 }

@@ -16,12 +16,15 @@ func Run(ctx context.Context, n int, f func(*Cluster) error, options ...Option) 
 	if err != nil {
 		return err
 	}
+
 	p := &program{ctx: ctx}
 	defer func() {
 		for _, cleanup := range slices.Backward(p.cleanups) {
 			cleanup()
 		}
 		err = errors.Join(err, p.err, os.RemoveAll(dir))
+
+		// A panic with the value p comes from Fatalf, which has put its message into p.err.
 		if value := recover(); value != nil && value != p {
 			panic(value)
 		}

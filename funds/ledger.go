@@ -101,9 +101,20 @@ func (w Wallet) Deposits(ctx context.Context, after uint64, confirmations int) (
 
 func newLedgerEntry(r funds.LedgerRow) LedgerEntry {
 	e := LedgerEntry{
-		Number: r.Number, Account: Account(r.Account), Kind: EntryKind(r.Kind), In: r.In, Out: r.Out, Fee: r.Fee,
-		Reversal: r.IsReversal, TxID: r.TxID, Height: r.Height, Address: r.Address,
-		Reference: r.Reference, Label: r.Label, Approvers: slices.Clone(r.Names), Retired: r.Retired,
+		Number:    r.Number,
+		Account:   Account(r.Account),
+		Kind:      EntryKind(r.Kind),
+		In:        r.In,
+		Out:       r.Out,
+		Fee:       r.Fee,
+		Reversal:  r.IsReversal,
+		TxID:      r.TxID,
+		Height:    r.Height,
+		Address:   r.Address,
+		Reference: r.Reference,
+		Label:     r.Label,
+		Approvers: slices.Clone(r.Names),
+		Retired:   r.Retired,
 	}
 	if r.IsReversal {
 		e.In = -e.In

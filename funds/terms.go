@@ -1,8 +1,6 @@
 package funds
 
 import (
-	"cmp"
-
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/internal/funds"
@@ -37,9 +35,13 @@ func ParseTerms(charter []byte) (Terms, error) {
 	if err != nil {
 		return Terms{}, err
 	}
+
 	terms, err := funds.TermsOf(parsed.Modules)
+	if err != nil {
+		return Terms{}, err
+	}
 	if terms == nil {
-		return Terms{}, cmp.Or(err, ErrNoFunds)
+		return Terms{}, ErrNoFunds
 	}
 	return newTerms(*terms), nil
 }
@@ -101,17 +103,27 @@ func (t BondTerms) Check() error { return t.params().Check() }
 
 func newBondTerms(p bonds.Params) BondTerms {
 	return BondTerms{
-		Amount: p.Amount, EntryFee: p.EntryFee, Delay: p.Delay, DepositDelay: p.DepositDelay, Fines: p.Fines,
-		Renewal: p.Renewal, LeaveTimeout: p.LeaveTimeout,
+		Amount:       p.Amount,
+		EntryFee:     p.EntryFee,
+		Delay:        p.Delay,
+		DepositDelay: p.DepositDelay,
+		Fines:        p.Fines,
+		Renewal:      p.Renewal,
+		LeaveTimeout: p.LeaveTimeout,
 	}
 }
 
 func (t BondTerms) params() bonds.Params {
 	return bonds.Params{
 		Terms: bond.Terms{
-			Amount: t.Amount, EntryFee: t.EntryFee, Delay: t.Delay, DepositDelay: t.DepositDelay, Fines: t.Fines,
+			Amount:       t.Amount,
+			EntryFee:     t.EntryFee,
+			Delay:        t.Delay,
+			DepositDelay: t.DepositDelay,
+			Fines:        t.Fines,
 		},
-		Renewal: t.Renewal, LeaveTimeout: t.LeaveTimeout,
+		Renewal:      t.Renewal,
+		LeaveTimeout: t.LeaveTimeout,
 	}
 }
 
@@ -151,14 +163,22 @@ func (t PoolTerms) Check() error { return t.params().Validate() }
 
 func newPoolTerms(p hub.Params) PoolTerms {
 	return PoolTerms{
-		PaydayEvery: p.PaydayEvery, RenewAfter: p.RenewAfter, Cut: p.Cut, MinCredit: p.MinCredit,
-		WillDelay: p.Terms.WillDelay, RungDelay: p.Terms.RungDelay, IdleAfter: p.Terms.IdleAfter,
+		PaydayEvery: p.PaydayEvery,
+		RenewAfter:  p.RenewAfter,
+		Cut:         p.Cut,
+		MinCredit:   p.MinCredit,
+		WillDelay:   p.Terms.WillDelay,
+		RungDelay:   p.Terms.RungDelay,
+		IdleAfter:   p.Terms.IdleAfter,
 	}
 }
 
 func (t PoolTerms) params() hub.Params {
 	return hub.Params{
-		PaydayEvery: t.PaydayEvery, RenewAfter: t.RenewAfter, Cut: t.Cut, MinCredit: t.MinCredit,
-		Terms: pool.Terms{WillDelay: t.WillDelay, RungDelay: t.RungDelay, IdleAfter: t.IdleAfter},
+		PaydayEvery: t.PaydayEvery,
+		RenewAfter:  t.RenewAfter,
+		Cut:         t.Cut,
+		MinCredit:   t.MinCredit,
+		Terms:       pool.Terms{WillDelay: t.WillDelay, RungDelay: t.RungDelay, IdleAfter: t.IdleAfter},
 	}
 }

@@ -60,8 +60,9 @@ func (validate Validator) adapt() funds.SpendValidator {
 			return policy.Verdict{Vote: policy.Approve}
 		case errors.As(err, new(member.LaterError)):
 			return policy.Verdict{Vote: policy.Later, Reason: err.Error()}
+		default:
+			return policy.Verdict{Vote: policy.Refuse, Reason: err.Error()}
 		}
-		return policy.Verdict{Vote: policy.Refuse, Reason: err.Error()}
 	}
 }
 
@@ -70,13 +71,19 @@ func newSpend(v policy.Validate, proposer string, network bitcoin.Network) Spend
 		text, _ := bitcoin.EncodeAddress(network, script) // it is empty for a script without an address
 		return text
 	}
+
 	s := v.Spend
 	spend := Spend{
-		Proposal: uint64(v.Proposal), Proposer: proposer,
-		Kind: SpendKind(s.Kind), Reference: s.Reference, Rest: address(s.Rest), Fee: s.Fee, Context: s.Context,
+		Proposal:  uint64(v.Proposal),
+		Proposer:  proposer,
+		Kind:      SpendKind(s.Kind),
+		Reference: s.Reference,
+		Rest:      address(s.Rest),
+		Fee:       s.Fee,
+		Context:   s.Context,
 	}
 	for _, payee := range s.Payees {
-		spend.Payees = append(spend.Payees, Payee{address(payee.Script), payee.Amount})
+		spend.Payees = append(spend.Payees, Payee{Address: address(payee.Script), Amount: payee.Amount})
 	}
 	return spend
 }

@@ -24,7 +24,7 @@ type Wallet struct {
 // WalletOf returns the wallet of a running member.
 func WalletOf(m *frostfed.Member) Wallet {
 	inner := opaque.Unwrap(m)
-	return Wallet{funds.Of(inner), inner.Charter.Network}
+	return Wallet{funds: funds.Of(inner), network: inner.Charter.Network}
 }
 
 // Address returns the receiving address for a label of 1 to 128 bytes, such as the number of an invoice. The
@@ -42,6 +42,7 @@ func (w Wallet) Address(ctx context.Context, label string) (string, error) {
 	if label == "" || len(label) > treasury.MaxLabel {
 		return "", fmt.Errorf("a label has 1 to %d bytes, not %d", treasury.MaxLabel, len(label))
 	}
+
 	address, err := w.funds.Wallet().NewAddress(ctx, "", label)
 	return address.Text, err
 }
@@ -63,7 +64,13 @@ func (w Wallet) Balance(ctx context.Context) (Balance, error) {
 }
 
 func newBalance(b funds.Balance) Balance {
-	return Balance{b.Height, b.Spendable, b.Immature, b.Reserved, b.Queued}
+	return Balance{
+		Height:    b.Height,
+		Spendable: b.Spendable,
+		Immature:  b.Immature,
+		Reserved:  b.Reserved,
+		Queued:    b.Queued,
+	}
 }
 
 // AwaitBlock waits until the newest block that the federation has read meets a condition.
@@ -96,7 +103,8 @@ func (w Wallet) Unconfirmed(ctx context.Context) ([]*wire.MsgTx, error) {
 		if !p.State.IsUnconfirmed() {
 			continue
 		}
-		if p.Tx != nil && p.Tx.TxHash() == p.Newest().TxID {
+		hasSignedNewest := p.Tx != nil && p.Tx.TxHash() == p.Newest().TxID
+		if hasSignedNewest {
 			txs = append(txs, p.Tx.Copy())
 		} else {
 			txs = append(txs, p.Newest().Tx.Copy())
