@@ -20,8 +20,8 @@ const (
 		"It holds no secret. See docs/spec/recovery.md in the source of frostfed."
 )
 
-// The types of this file are the JSON form. Fields that are marked as derived follow from the others. They are written
-// for people and for other software, and Parse checks them.
+// The following types are the layout of the JSON. Fields that are marked as derived follow from the others. They are
+// written for people and for other software, and Parse checks them.
 
 type fileJSON struct {
 	Format     string       `json:"format"`
@@ -88,7 +88,7 @@ type holderJSON struct {
 }
 
 type stateJSON struct {
-	Transition hexBytes     `json:"transition"` // the binary form of a bond.Descriptor
+	Transition hexBytes     `json:"transition"` // the binary encoding of a bond.Descriptor
 	TxID       string       `json:"txid"`
 	Reserve    bitcoin.Sat  `json:"reserve_sat"`
 	Outputs    []outputJSON `json:"outputs"` // derived
@@ -109,7 +109,8 @@ type hexBytes []byte
 
 func (b hexBytes) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, b), nil }
 
-func (b *hexBytes) UnmarshalText(text []byte) (err error) {
+func (b *hexBytes) UnmarshalText(text []byte) error {
+	var err error
 	*b, err = hex.AppendDecode(nil, text)
 	return err
 }
@@ -128,23 +129,30 @@ func (f *File) Encode() ([]byte, error) {
 // Checksum returns the checksum that the file's text contains, in hexadecimal. Two operators can compare it to see that
 // they have the same file. It is empty if [File.Encode] fails.
 func (f *File) Checksum() string {
-	j, _ := f.toJSON()
+	j, _ := f.toJSON() // a file that cannot be encoded has no checksum
 	return j.Checksum
 }
 
-// checksum returns the SHA-256 hash of the compact JSON form, taken with an empty checksum.
+// checksum returns the SHA-256 hash of the compact JSON encoding, taken with an empty checksum.
 func (j fileJSON) checksum() (string, error) {
 	j.Checksum = ""
 	text, err := json.Marshal(j)
 	return fmt.Sprintf("%x", sha256.Sum256(text)), err
 }
 
-func (f *File) toJSON() (j fileJSON, err error) {
-	j = fileJSON{
-		Format: formatName, Version: formatVersion, About: about,
-		Federation: f.Federation[:], Name: f.Name, Network: f.Network.String(),
-		Committee: f.Committee, Serial: f.Serial,
+// toJSON returns the file with all derived fields, including the checksum.
+func (f *File) toJSON() (fileJSON, error) {
+	j := fileJSON{
+		Format:     formatName,
+		Version:    formatVersion,
+		About:      about,
+		Federation: f.Federation[:],
+		Name:       f.Name,
+		Network:    f.Network.String(),
+		Committee:  f.Committee,
+		Serial:     f.Serial,
 	}
+
 	for _, member := range f.Members {
 		j.Members = append(j.Members, memberJSON{member.Name, member.HostKey[:]})
 	}
@@ -159,33 +167,44 @@ func (f *File) toJSON() (j fileJSON, err error) {
 		j.Records = append(j.Records, recordJSON{record.Kind, record.Data})
 	}
 	if f.Bonds != nil {
-		if j.Bonds, err = f.bondsToJSON(); err != nil {
+		bonds, err := f.bondsToJSON()
+		if err != nil {
 			return fileJSON{}, err
 		}
+		j.Bonds = bonds
 	}
-	j.Checksum, err = j.checksum()
+
+	checksum, err := j.checksum()
+	j.Checksum = checksum
 	return j, err
 }
 
 func (f *File) keyToJSON(key Key) (keyJSON, error) {
 	j := keyJSON{
-		Name: key.Name, Treasury: key.Treasury, Retired: key.Retired,
-		Suite: suiteName(key.Suite), Public: key.Public, Record: key.Record,
+		Name:     key.Name,
+		Treasury: key.Treasury,
+		Retired:  key.Retired,
+		Suite:    suiteName(key.Suite),
+		Public:   key.Public,
+		Record:   key.Record,
 	}
 	if key.Suite != reshare.Bitcoin {
 		return j, nil
 	}
+
 	chainCode := f.ChainCode(key)
 	j.ChainCode = chainCode[:]
-	if f.Network == 0 {
+	if f.Network == 0 { // without a network there are no addresses
 		return j, nil
 	}
+
 	root, err := f.Root(key)
 	if err != nil {
 		return keyJSON{}, err
 	}
 	for _, b := range key.Branches {
-		j.Branches = append(j.Branches, branchJSON{b.Number, b.Count, root.BranchDescriptor(b.Number)})
+		descriptor := root.BranchDescriptor(b.Number)
+		j.Branches = append(j.Branches, branchJSON{Number: b.Number, Count: b.Count, Descriptor: descriptor})
 	}
 	return j, nil
 }
@@ -200,17 +219,26 @@ func suiteName(suite reshare.Suite) string {
 func (f *File) bondsToJSON() (*bondsJSON, error) {
 	t := f.Bonds.Terms
 	j := &bondsJSON{
-		Amount: t.Amount, EntryFee: t.EntryFee, Delay: t.Delay, DepositDelay: t.DepositDelay,
-		SilenceFine: t.Fines.Silence, FaultFine: t.Fines.Fault, EquivocationFine: t.Fines.Equivocation,
-		Holders: []holderJSON{}, States: []stateJSON{},
+		Amount:           t.Amount,
+		EntryFee:         t.EntryFee,
+		Delay:            t.Delay,
+		DepositDelay:     t.DepositDelay,
+		SilenceFine:      t.Fines.Silence,
+		FaultFine:        t.Fines.Fault,
+		EquivocationFine: t.Fines.Equivocation,
+		Holders:          []holderJSON{},
+		States:           []stateJSON{},
 	}
+
 	for _, h := range f.Bonds.Holders {
 		holder := holderJSON{Name: h.Name, Identity: h.Identity[:], BondKey: h.BondKey[:]}
 		if h.Refund.Address != "" {
-			holder.RefundAddress, holder.RefundSignature = h.Refund.Address, h.Refund.Signature[:]
+			holder.RefundAddress = h.Refund.Address
+			holder.RefundSignature = h.Refund.Signature[:]
 		}
 		j.Holders = append(j.Holders, holder)
 	}
+
 	for _, state := range f.Bonds.States {
 		s := stateJSON{Transition: state.Descriptor.Bytes(), TxID: state.TxID.String(), Reserve: state.Reserve}
 		for i, utxo := range f.BondFederation().Outputs(&state) {
@@ -219,7 +247,13 @@ func (f *File) bondsToJSON() (*bondsJSON, error) {
 				return nil, fmt.Errorf("transition %d of the bonds: %w", state.Descriptor.Number, err)
 			}
 			s.Outputs = append(s.Outputs, outputJSON{
-				outputKind(state, i), utxo.OutPoint.Index, utxo.Value, o.Descriptor(), o.Script, o.Leaf, o.Control,
+				Kind:       outputKind(state, i),
+				Index:      utxo.OutPoint.Index,
+				Value:      utxo.Value,
+				Descriptor: o.Descriptor(),
+				Script:     o.Script,
+				Leaf:       o.Leaf,
+				Control:    o.Control,
 			})
 		}
 		j.States = append(j.States, s)
@@ -227,6 +261,7 @@ func (f *File) bondsToJSON() (*bondsJSON, error) {
 	return j, nil
 }
 
+// outputKind names an output of a transition. The state output comes first, then the bonds, and then the refunds.
 func outputKind(state bond.State, index int) string {
 	switch {
 	case index == 0:

@@ -9,17 +9,21 @@ const Renewals = 128
 // BondLocks returns the distinct locks that may hold the money of the bonds: the outputs of the file's transitions and
 // of the [Renewals] that can follow the newest, and each holder's deposit under every treasury key. extra lists the
 // bond keys of nodes that may have been admitted after the file was written. Without bonds, the result is empty.
-func (f *File) BondLocks(extra ...[32]byte) (locks []bond.Lock) {
+func (f *File) BondLocks(extra ...[32]byte) []bond.Lock {
 	federation := f.BondFederation()
 	if federation == nil {
 		return nil
 	}
+
+	var locks []bond.Lock
 	seen := make(map[bond.Lock]bool)
 	add := func(lock bond.Lock) {
 		if !seen[lock] {
-			seen[lock], locks = true, append(locks, lock)
+			seen[lock] = true
+			locks = append(locks, lock)
 		}
 	}
+
 	var newest uint32
 	for _, state := range f.Bonds.States {
 		newest = max(newest, state.Descriptor.Number)
@@ -29,12 +33,13 @@ func (f *File) BondLocks(extra ...[32]byte) (locks []bond.Lock) {
 			for _, utxo := range federation.Outputs(&state) {
 				add(utxo.Lock)
 			}
-			if state.Descriptor.Number < newest { // the file has its successor
+			if state.Descriptor.Number < newest { // the file has the next transition, so no renewal need be guessed
 				break
 			}
 			state.Descriptor = state.Descriptor.Renewal()
 		}
 	}
+
 	for _, key := range f.Keys {
 		if !key.Treasury {
 			continue

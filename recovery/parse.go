@@ -46,70 +46,94 @@ func parse(text []byte) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := f.verifyKeys(); err != nil {
 		return nil, err
 	}
 	if err := f.verifyBonds(); err != nil {
 		return nil, err
 	}
-	switch derived, err := f.toJSON(); {
-	case err != nil:
+
+	// Encoding the file again computes all derived fields anew. The checksum covers them, so it shows any difference.
+	derived, err := f.toJSON()
+	if err != nil {
 		return nil, err
-	case derived.Checksum != j.Checksum:
+	}
+	if derived.Checksum != j.Checksum {
 		return nil, errors.New("its descriptors, chain codes or scripts do not follow from its keys")
 	}
 	return f, nil
 }
 
-// decode reads the JSON form and verifies its checksum.
-func decode(text []byte) (j fileJSON, err error) {
-	if len(text) > MaxSize {
-		return j, fmt.Errorf("it has more than %d bytes", MaxSize)
+// decode reads the JSON and verifies its checksum.
+func decode(text []byte) (fileJSON, error) {
+	if err := checkFormat(text); err != nil {
+		return fileJSON{}, err
 	}
+
+	var j fileJSON
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&j); err != nil {
+		return fileJSON{}, err
+	}
+
+	if sum, err := j.checksum(); err != nil || sum != j.Checksum {
+		return fileJSON{}, errors.New("the checksum is wrong, so the file was damaged or edited")
+	}
+
+	return j, nil
+}
+
+// checkFormat checks that text is small enough to decode, and has the format and the version that this program reads.
+func checkFormat(text []byte) error {
+	if len(text) > MaxSize {
+		return fmt.Errorf("it has more than %d bytes", MaxSize)
+	}
+
 	// Limit the number of commas, because each list element costs memory however short its text is. A genuine file
 	// stays far below the limit.
-	if bytes.Count(text, []byte(",")) > len(text)/16+64 {
-		return j, errors.New("it is not a recovery file of frostfed")
+	maxCommas := len(text)/16 + 64
+	if bytes.Count(text, []byte(",")) > maxCommas {
+		return errors.New("it is not a recovery file of frostfed")
 	}
+
 	var head struct {
 		Format  string
 		Version int
 	}
-	switch err := json.Unmarshal(text, &head); {
-	case err != nil:
-		return j, fmt.Errorf("it is truncated or is not JSON: %w", err)
-	case head.Format != formatName:
-		return j, errors.New("it is not a recovery file of frostfed")
-	case head.Version != formatVersion:
+	if err := json.Unmarshal(text, &head); err != nil {
+		return fmt.Errorf("it is truncated or is not JSON: %w", err)
+	}
+	if head.Format != formatName {
+		return errors.New("it is not a recovery file of frostfed")
+	}
+	if head.Version != formatVersion {
 		err := fmt.Errorf("it has version %d, and this program reads version %d", head.Version, formatVersion)
-		return j, hint.Add(err, "keep the file, and use the release that wrote it")
+		return hint.Add(err, "keep the file, and use the release that wrote it")
 	}
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&j); err != nil {
-		return j, err
-	}
-	if sum, err := j.checksum(); err != nil || sum != j.Checksum {
-		return j, errors.New("the checksum is wrong, so the file was damaged or edited")
-	}
-	return j, nil
+	return nil
 }
 
 // toFile copies the fields that are not derived. A value of the wrong length is truncated or padded here, and is
-// rejected later, when the file is compared with its re-encoded form.
+// rejected later, when parse encodes the file again and compares the checksums.
 func (j fileJSON) toFile() (*File, error) {
+	needsNetwork := j.Network != "" || j.Bonds != nil
 	network, err := bitcoin.ParseNetwork(j.Network)
-	if needsNetwork := j.Network != "" || j.Bonds != nil; needsNetwork && err != nil {
+	if err != nil && needsNetwork {
 		return nil, err
 	}
+
 	f := &File{Name: j.Name, Network: network, Committee: j.Committee, Serial: j.Serial}
 	copy(f.Federation[:], j.Federation)
 	names := []string{j.Name}
 	for _, m := range j.Members {
 		member := Member{Name: m.Name}
 		copy(member.HostKey[:], m.HostKey)
-		f.Members, names = append(f.Members, member), append(names, m.Name)
+		f.Members = append(f.Members, member)
+		names = append(names, m.Name)
 	}
+
 	for _, k := range j.Keys {
 		key := Key{Name: k.Name, Treasury: k.Treasury, Retired: k.Retired, Public: k.Public, Record: k.Record}
 		for _, b := range k.Branches {
@@ -118,19 +142,25 @@ func (j fileJSON) toFile() (*File, error) {
 			}
 			key.Branches = append(key.Branches, Branch{b.Number, b.Count})
 		}
-		f.Keys, names = append(f.Keys, key), append(names, k.Name)
+		f.Keys = append(f.Keys, key)
+		names = append(names, k.Name)
 	}
+
 	for _, r := range j.Records {
 		f.Records = append(f.Records, Record{r.Kind, r.Data})
 	}
 	if j.Bonds != nil {
-		if f.Bonds, err = j.Bonds.toBonds(); err != nil {
+		f.Bonds, err = j.Bonds.toBonds()
+		if err != nil {
 			return nil, err
 		}
 		names = append(names, f.Bonds.names()...)
 	}
+
+	// Programs print these names, and a forger can choose them, so they must not hold a terminal's control codes.
+	isUnprintable := func(r rune) bool { return r > unicode.MaxASCII || !unicode.IsPrint(r) }
 	for _, name := range names {
-		if strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII || !unicode.IsPrint(r) }) {
+		if strings.ContainsFunc(name, isUnprintable) {
 			return nil, fmt.Errorf("the name %.64q is not printable ASCII", name)
 		}
 	}
@@ -139,17 +169,23 @@ func (j fileJSON) toFile() (*File, error) {
 
 func (j *bondsJSON) toBonds() (*Bonds, error) {
 	b := &Bonds{Terms: bond.Terms{
-		Amount: j.Amount, EntryFee: j.EntryFee, Delay: j.Delay, DepositDelay: j.DepositDelay,
-		Fines: bond.Fines{Silence: j.SilenceFine, Fault: j.FaultFine, Equivocation: j.EquivocationFine},
+		Amount:       j.Amount,
+		EntryFee:     j.EntryFee,
+		Delay:        j.Delay,
+		DepositDelay: j.DepositDelay,
+		Fines:        bond.Fines{Silence: j.SilenceFine, Fault: j.FaultFine, Equivocation: j.EquivocationFine},
 	}}
+
 	for _, h := range j.Holders {
 		var holder bond.Owner
-		holder.Name, holder.Refund.Address = h.Name, h.RefundAddress
+		holder.Name = h.Name
+		holder.Refund.Address = h.RefundAddress
 		copy(holder.Refund.Signature[:], h.RefundSignature)
 		copy(holder.Identity[:], h.Identity)
 		copy(holder.BondKey[:], h.BondKey)
 		b.Holders = append(b.Holders, holder)
 	}
+
 	for _, s := range j.States {
 		descriptor, err := bond.DecodeDescriptor(s.Transition)
 		if err != nil {
@@ -165,7 +201,8 @@ func (j *bondsJSON) toBonds() (*Bonds, error) {
 }
 
 // names returns all names of holders, which a program may print.
-func (b *Bonds) names() (names []string) {
+func (b *Bonds) names() []string {
+	var names []string
 	for _, holder := range b.Holders {
 		names = append(names, holder.Name)
 	}
@@ -184,15 +221,18 @@ func (b *Bonds) names() (names []string) {
 func (f *File) verifyKeys() error {
 	records := make([]opened, len(f.Records))
 	for i, record := range f.Records {
-		var err error
-		if records[i], err = record.open(f.Federation, nil); err != nil {
+		content, err := record.open(f.Federation, nil)
+		if err != nil {
 			return fmt.Errorf("record %d: %w", i, err)
 		}
+		records[i] = content
 	}
+
 	var committee [][33]byte
 	for _, member := range f.Members {
 		committee = append(committee, member.HostKey)
 	}
+
 	seen := make(map[string]bool)
 	var treasuryKeys uint32
 	for i := range f.Keys {
@@ -202,23 +242,32 @@ func (f *File) verifyKeys() error {
 		}
 		record := records[key.Record]
 		position := record.position(key.Public)
-		switch {
-		case position < 0:
+		if position < 0 {
 			return fmt.Errorf("key %q is not in its record", key.Name)
-		case seen[string(key.Public)]:
+		}
+		if seen[string(key.Public)] {
 			return fmt.Errorf("key %q is listed twice", key.Name)
-		case !key.Retired && !slices.Equal(record.hostKeys, committee):
+		}
+		if !key.Retired && !slices.Equal(record.hostKeys, committee) {
 			return fmt.Errorf("the record of key %q belongs to other members than those of committee %d",
 				key.Name, f.Committee)
-		case key.Treasury && record.suite != reshare.Bitcoin:
+		}
+		if key.Treasury && record.suite != reshare.Bitcoin {
 			return fmt.Errorf("treasury key %q is not a Bitcoin key", key.Name)
-		case key.Treasury:
+		}
+
+		if key.Treasury {
 			treasuryKeys++
 		}
 		seen[string(key.Public)] = true
 		key.Suite = record.suite
-		key.Sharing = Sharing{record.threshold, record.hostKeys, record.keys[position].PublicShares}
+		key.Sharing = Sharing{
+			Threshold:    record.threshold,
+			HostKeys:     record.hostKeys,
+			PublicShares: record.keys[position].PublicShares,
+		}
 	}
+
 	if treasuryKeys == 0 || treasuryKeys != f.Committee {
 		return fmt.Errorf("it has %d treasury keys, but each of %d committees has made one", treasuryKeys, f.Committee)
 	}

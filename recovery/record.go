@@ -61,33 +61,41 @@ func (f *File) Shares(seed []byte) ([]Share, error) {
 	if err != nil {
 		return nil, err
 	}
-	hostKey, hostSecret := host.Public(), host.Secret()
+	hostKey := host.Public()
+	hostSecret := host.Secret()
 	defer clear(hostSecret[:])
 	host.Wipe()
 
+	// A record can cover several keys, so each is opened once and kept until the end. The shares get copies of its
+	// secrets.
 	records := make(map[int]opened)
 	defer func() {
 		for _, record := range records {
 			record.wipe()
 		}
 	}()
+
 	var shares []Share
 	for _, key := range f.Keys {
 		index := slices.Index(key.Sharing.HostKeys, hostKey)
 		if index < 0 {
 			continue
 		}
+
 		record, ok := records[key.Record]
 		if !ok {
-			if record, err = f.Records[key.Record].open(f.Federation, hostSecret[:]); err != nil {
+			record, err = f.Records[key.Record].open(f.Federation, hostSecret[:])
+			if err != nil {
 				Wipe(shares)
 				return nil, fmt.Errorf("open the share of key %q: %w", key.Name, err)
 			}
 			records[key.Record] = record
 		}
+
 		secret := bytes.Clone(record.secrets[record.position(key.Public)])
 		shares = append(shares, Share{Key: key, Index: index, Secret: secret})
 	}
+
 	if len(shares) == 0 {
 		return nil, ErrNoShares
 	}
@@ -130,6 +138,7 @@ func (r Record) open(federation [32]byte, hostSecret []byte) (opened, error) {
 			out.SecShare.Wipe()
 		}
 		return generated(reshare.Bitcoin, params, key, secret), nil
+
 	case RFC9591:
 		out, params, err := rfc9591.Recover(hostSecret, r.Data)
 		if err != nil {
@@ -140,12 +149,14 @@ func (r Record) open(federation [32]byte, hostSecret []byte) (opened, error) {
 			out.Share.Wipe()
 		}
 		return generated(params.Suite(), params.Hosts(), key, secret), nil
+
 	case Resharing:
 		return openResharing(r.Data, federation, hostSecret)
 	}
 	return opened{}, fmt.Errorf("unknown kind %.20q", r.Kind)
 }
 
+// generated returns the content of a key generation's record, which has exactly one key.
 func generated(suite reshare.Suite, hosts *chilldkg.SessionParams, key reshare.Key, secret []byte) opened {
 	o := opened{suite: suite, threshold: hosts.T(), keys: []reshare.Key{key}, secrets: [][]byte{secret}}
 	for i := range hosts.N() {
@@ -162,6 +173,7 @@ func openResharing(data []byte, federation [32]byte, hostSecret []byte) (opened,
 	if t.Federation() != federation {
 		return opened{}, fmt.Errorf("it belongs to federation %x", t.Federation())
 	}
+
 	o := opened{suite: t.Suite(), threshold: t.NewThreshold(), hostKeys: t.Receivers(), keys: t.Keys()}
 	if hostSecret != nil {
 		_, o.secrets, err = t.Shares(hostSecret)

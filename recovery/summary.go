@@ -40,8 +40,12 @@ func Summarize(text []byte) (Summary, error) {
 
 func (j fileJSON) summary() Summary {
 	s := Summary{
-		Checksum: j.Checksum, Committee: j.Committee, Serial: j.Serial,
-		federation: j.Federation, network: j.Network, keys: j.Keys,
+		Checksum:   j.Checksum,
+		Committee:  j.Committee,
+		Serial:     j.Serial,
+		federation: j.Federation,
+		network:    j.Network,
+		keys:       j.Keys,
 	}
 	if j.Bonds != nil {
 		s.delays = [2]uint16{j.Bonds.Delay, j.Bonds.DepositDelay}
@@ -72,12 +76,13 @@ func (f *File) Covers(older *File) error {
 
 // Covers is [File.Covers].
 func (s Summary) Covers(older Summary) error {
-	switch {
-	case !bytes.Equal(s.federation, older.federation) || s.network != older.network:
+	if !bytes.Equal(s.federation, older.federation) || s.network != older.network {
 		return fmt.Errorf("%w: it belongs to another federation", ErrNotCovered)
-	case s.delays != older.delays:
+	}
+	if s.delays != older.delays {
 		return fmt.Errorf("%w: it lacks the bonds, or has other terms for them", ErrNotCovered)
 	}
+
 	keys := make(map[string]keyJSON)
 	retiredSigners := 0
 	for _, key := range s.keys {
@@ -86,15 +91,22 @@ func (s Summary) Covers(older Summary) error {
 			retiredSigners++
 		}
 	}
+
+	// Once the list of retired signer keys is full, a genuine file drops the oldest of them at each retirement.
+	mayDropSigners := retiredSigners >= MaxRetiredSigners
 	for _, old := range older.keys {
-		key, ok := keys[string(old.Public)]
-		switch {
-		case slices.ContainsFunc(s.keys, old.hasNamesake):
+		if slices.ContainsFunc(s.keys, old.hasNamesake) {
 			return fmt.Errorf("%w: it gives the name %.64q to another key", ErrNotCovered, old.Name)
-		case !ok && !old.Treasury && retiredSigners >= MaxRetiredSigners:
-		case !ok || key.Treasury != old.Treasury || key.Name != old.Name:
+		}
+
+		key, isListed := keys[string(old.Public)]
+		if !isListed && !old.Treasury && mayDropSigners {
+			continue
+		}
+		if !isListed || key.Treasury != old.Treasury || key.Name != old.Name {
 			return fmt.Errorf("%w: it lacks the key %.64q", ErrNotCovered, old.Name)
-		case slices.ContainsFunc(old.Branches, key.lacks):
+		}
+		if slices.ContainsFunc(old.Branches, key.lacks) {
 			return fmt.Errorf("%w: it lacks addresses of the key %.64q", ErrNotCovered, old.Name)
 		}
 	}

@@ -76,8 +76,10 @@ type Server struct {
 // Start opens the listeners, which serve until [frostfed.Member.Close]. A member has at most one server. After an error
 // the member keeps running without one.
 func Start(m *frostfed.Member, cfg Config) (*Server, error) {
-	s, inner := new(Server), opaque.Unwrap(m)
-	if err := inner.Serve(func() error { return s.start(inner, cfg) }, s.stop); err != nil {
+	s := new(Server)
+	inner := opaque.Unwrap(m)
+	start := func() error { return s.start(inner, cfg) }
+	if err := inner.Serve(start, s.stop); err != nil {
 		return nil, hint.Inline(err)
 	}
 	return s, nil
@@ -85,12 +87,16 @@ func Start(m *frostfed.Member, cfg Config) (*Server, error) {
 
 func (s *Server) start(m *member.Member, cfg Config) error {
 	listeners := access.Config{
-		Settings: access.Settings(cfg), Dir: string(m.Dir), Stopped: member.ErrClosed, Log: m.Log,
+		Settings:   access.Settings(cfg),
+		Dir:        string(m.Dir),
+		Stopped:    member.ErrClosed,
+		Log:        m.Log,
 		SetProblem: m.SetProblem,
 	}
 	if err := listeners.Check(); err != nil {
 		return err
 	}
+
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(m.SigningMetrics)
 	if cfg.Metrics != "" {
@@ -101,6 +107,7 @@ func (s *Server) start(m *member.Member, cfg Config) error {
 			return err
 		}
 	}
+
 	s.access = access.New(listeners)
 	s.api = server.New(m, s.access)
 	handlers := access.Handlers{API: s.api.Handler(), Member: s.Client(), Options: server.Encoding(), Revoke: m.Revoke}
@@ -108,6 +115,7 @@ func (s *Server) start(m *member.Member, cfg Config) error {
 		s.metrics = metrics.Start(s.Client(), registry)
 		handlers.Metrics = s.metrics.Handler()
 	}
+
 	if err := s.access.Start(handlers); err != nil {
 		return errors.Join(err, s.stop())
 	}

@@ -79,10 +79,13 @@ func Federation(ctx context.Context, id [32]byte, files *Files, backend chain.Ba
 	if len(files.Proofs) == 0 {
 		return nil, fmt.Errorf("%w: the first transition is missing", ErrIncomplete)
 	}
+
 	h := &History{Terms: federation.Terms}
-	if h.Tip, err = backend.Tip(ctx); err != nil {
+	h.Tip, err = backend.Tip(ctx)
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrBackend, err)
 	}
+
 	var backendErr error
 	h.Transitions, err = federation.Verify(files.Proofs, func(height bitcoin.Height) (wire.BlockHeader, bool) {
 		if int64(height) > int64(h.Tip.Height) {
@@ -94,9 +97,11 @@ func Federation(ctx context.Context, id [32]byte, files *Files, backend chain.Ba
 	})
 	if backendErr != nil { // a backend that is down must not make true files look forged
 		return nil, fmt.Errorf("%w: %w", ErrBackend, backendErr)
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
+
 	if err := h.locate(ctx, federation, backend); err != nil {
 		return nil, err
 	}
@@ -113,6 +118,7 @@ func headerAt(ctx context.Context, backend chain.Backend, height int32) (wire.Bl
 
 // locate fills h.Bonds, and checks that the last state output is unspent, unless the federation has closed.
 func (h *History) locate(ctx context.Context, federation *bond.Federation, backend chain.Backend) error {
+	// Find the lock and the block of every output, and the block in which each bond was first locked.
 	type origin struct {
 		bond.UTXO
 		height bitcoin.Height
@@ -127,6 +133,7 @@ func (h *History) locate(ctx context.Context, federation *bond.Federation, backe
 			since[joined.Deposit] = t.Height
 		}
 	}
+
 	last := h.Last()
 	for i, b := range last.Descriptor.Bonds {
 		h.Bonds = append(h.Bonds, Bond{Bond: b, OutPoint: last.BondOutPoint(i)})
@@ -139,6 +146,7 @@ func (h *History) locate(ctx context.Context, federation *bond.Federation, backe
 		}
 	}
 
+	// Ask the backend for the bonds' outputs, and after them for the last state output. A spent output has height 0.
 	var wanted []chain.Wanted
 	for _, b := range slices.Concat(h.Bonds, []Bond{{OutPoint: last.OutPoint()}}) {
 		output, err := origins[b.OutPoint].Lock.Output()
@@ -152,13 +160,18 @@ func (h *History) locate(ctx context.Context, federation *bond.Federation, backe
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrBackend, err)
 	}
-	if located[len(h.Bonds)].Height == 0 && !last.Descriptor.IsLast() {
+
+	// Each transition spends the state output of the one before, so the proofs must end at an unspent one.
+	isStateSpent := located[len(h.Bonds)].Height == 0
+	if isStateSpent && !last.Descriptor.IsLast() {
 		return fmt.Errorf("%w: they are valid up to transition %d, whose state output is spent",
 			ErrIncomplete, last.Descriptor.Number)
 	}
+
 	for i := range h.Bonds {
 		b := &h.Bonds[i]
-		b.IsUnspent, b.Since = located[i].Height != 0, since[b.Deposit]
+		b.IsUnspent = located[i].Height != 0
+		b.Since = since[b.Deposit]
 		b.ExitHeight = origins[b.OutPoint].height + bitcoin.Height(h.Terms.Delay)
 	}
 	return nil

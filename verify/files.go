@@ -38,20 +38,25 @@ func ReadFiles(dir string) (*Files, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	files := &Files{Charter: charter}
-	for total := 0; total <= maxProofsSize; {
+	total := 0
+	for total <= maxProofsSize {
 		path := proofPath(dir, len(files.Proofs))
 		raw, err := durable.Read(path, bond.MaxProofSize)
 		if errors.Is(err, fs.ErrNotExist) {
 			return files, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, err
 		}
+
 		proof, err := bond.DecodeProof(raw)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
-		files.Proofs, total = append(files.Proofs, proof), total+len(raw)
+		files.Proofs = append(files.Proofs, proof)
+		total += len(raw)
 	}
 	return nil, fmt.Errorf("the proofs in %s have more than %d bytes", dir, maxProofsSize)
 }
@@ -62,24 +67,34 @@ func (f *Files) Write(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	switch old, err := readCharter(dir); {
-	case errors.Is(err, fs.ErrNotExist):
-		text, err := f.Charter.Text()
-		if err != nil {
-			return err
-		}
-		if err := durable.Create(filepath.Join(dir, charterFile), text, 0o644); err != nil {
-			return err
-		}
-	case err != nil:
+	if err := f.ensureCharter(dir); err != nil {
 		return err
-	case old.ID() != f.Charter.ID():
-		return fmt.Errorf("%s: %w, %v", dir, ErrOtherFederation, old.ID())
 	}
+
 	for number, proof := range f.Proofs {
 		if err := durable.Replace(proofPath(dir, number), proof.Bytes(), 0o644); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// ensureCharter writes the charter if the folder has none, and otherwise checks that it is the same.
+func (f *Files) ensureCharter(dir string) error {
+	old, err := readCharter(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		text, err := f.Charter.Text()
+		if err != nil {
+			return err
+		}
+		return durable.Create(filepath.Join(dir, charterFile), text, 0o644)
+	}
+	if err != nil {
+		return err
+	}
+
+	if old.ID() != f.Charter.ID() {
+		return fmt.Errorf("%s: %w, %v", dir, ErrOtherFederation, old.ID())
 	}
 	return nil
 }

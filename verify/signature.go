@@ -20,13 +20,15 @@ func Signature(suite string, publicKey, message, signature []byte) error {
 	if suite == "bitcoin" {
 		return bip340(publicKey, message, signature)
 	}
+
 	s, err := rfc9591.ParseSuite(suite)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case len(publicKey) != s.PublicKeySize():
+	}
+	if len(publicKey) != s.PublicKeySize() {
 		return fmt.Errorf("%w: the key has %d bytes instead of %d", ErrSignature, len(publicKey), s.PublicKeySize())
-	case !rfc9591.Verify(s, publicKey, message, signature):
+	}
+	if !rfc9591.Verify(s, publicKey, message, signature) {
 		return ErrSignature
 	}
 	return nil

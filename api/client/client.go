@@ -36,9 +36,9 @@ func New(t Target, options ...connect.ClientOption) (*Client, error) {
 		return nil, err
 	}
 	return &Client{
-		frostfedv1connect.NewMemberServiceClient(c, url, options...),
-		frostfedv1connect.NewFundsServiceClient(c, url, options...),
-		frostfedv1connect.NewAdminServiceClient(c, url, options...),
+		MemberServiceClient: frostfedv1connect.NewMemberServiceClient(c, url, options...),
+		FundsServiceClient:  frostfedv1connect.NewFundsServiceClient(c, url, options...),
+		AdminServiceClient:  frostfedv1connect.NewAdminServiceClient(c, url, options...),
 	}, nil
 }
 
@@ -62,6 +62,9 @@ func ErrorInfo(err error) *pb.ErrorInfo {
 // member returned REASON_OUTCOME_UNKNOWN, or if no response arrived from the member. It is then safe to repeat the call
 // with the same request_id.
 func OutcomeUnknown(err error) bool {
+	if err == nil {
+		return false
+	}
 	info := ErrorInfo(err)
-	return err != nil && (info == nil || info.GetReason() == pb.ErrorInfo_REASON_OUTCOME_UNKNOWN)
+	return info == nil || info.GetReason() == pb.ErrorInfo_REASON_OUTCOME_UNKNOWN
 }

@@ -45,20 +45,12 @@ const maxCalls = 100
 
 // httpClient returns the HTTP client and the base URL for calls to the target.
 func (t Target) httpClient() (*http.Client, string, error) {
-	transport, base := &http.Transport{DisableKeepAlives: true}, t.Address
-	switch {
-	case (t.Dir == "") == (t.Address == ""):
-		return nil, "", errTarget
-	case t.Dir != "":
-		transport, base = socketTransport(filepath.Join(t.Dir, SocketName)), socketURL
-	case filepath.IsAbs(t.Address):
-		transport, base = socketTransport(t.Address), socketURL
-	default:
-		if err := t.checkURL(); err != nil {
-			return nil, "", err
-		}
+	transport, base, err := t.transport()
+	if err != nil {
+		return nil, "", err
 	}
 	transport.MaxConnsPerHost = maxCalls
+
 	if t.CertFile != "" {
 		file, err := os.ReadFile(t.CertFile)
 		if err != nil {
@@ -70,20 +62,50 @@ func (t Target) httpClient() (*http.Client, string, error) {
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: trusted}
 	}
+
 	c := &http.Client{
-		Transport:     bearer{transport, t.Token},
+		Transport: bearer{RoundTripper: transport, token: t.Token},
+		// The transport adds the token to every request, so following a redirect would hand it to another server.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 	return c, base, nil
 }
 
-// checkURL leaves the address out of its errors, because somebody may have put a secret into it.
+// transport returns the transport that reaches the target, and the base URL for calls over it.
+func (t Target) transport() (*http.Transport, string, error) {
+	hasDir := t.Dir != ""
+	hasAddress := t.Address != ""
+	if hasDir == hasAddress {
+		return nil, "", errTarget
+	}
+
+	if hasDir {
+		return socketTransport(filepath.Join(t.Dir, SocketName)), socketURL, nil
+	}
+	if filepath.IsAbs(t.Address) {
+		return socketTransport(t.Address), socketURL, nil
+	}
+
+	if err := t.checkURL(); err != nil {
+		return nil, "", err
+	}
+	return &http.Transport{DisableKeepAlives: true}, t.Address, nil
+}
+
+// checkURL accepts a URL that names only a host, and allows plain HTTP only on this machine and without a token. It
+// leaves the address out of its errors, because somebody may have put a secret into it.
 func (t Target) checkURL() error {
 	u, err := url.Parse(t.Address)
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || u.User != nil ||
-		strings.ContainsAny(t.Address, "?#") || strings.Trim(u.Path, "/") != "" {
+	if err != nil {
 		return ErrAddress
 	}
+
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	hasExtras := u.User != nil || strings.ContainsAny(t.Address, "?#") || strings.Trim(u.Path, "/") != ""
+	if !isHTTP || u.Hostname() == "" || hasExtras {
+		return ErrAddress
+	}
+
 	isLocal := u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback()
 	if u.Scheme == "http" && (t.Token != "" || !isLocal) {
 		return ErrPlainHTTP
