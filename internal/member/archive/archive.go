@@ -6,6 +6,8 @@
 //
 // An Archive is a pure state machine. It learns from the replica's events, and its records go into the same write as
 // the entries that caused them.
+//
+// Labels such as (R11) name rules in docs/spec/replica.md.
 package archive
 
 import (
@@ -106,6 +108,7 @@ func Restore(cfg Config, records []protocols.Record) (*Archive, error) {
 		quotas:     make(map[module.MemberID]*quota),
 		committees: make(map[uint32]*Committee),
 	}
+
 	for _, record := range records {
 		var err error
 		switch {
@@ -130,6 +133,7 @@ func Restore(cfg Config, records []protocols.Record) (*Archive, error) {
 			return nil, fmt.Errorf("the record %q is corrupt: %w", record.Key, err)
 		}
 	}
+
 	a.order = slices.Sorted(maps.Keys(a.proposals))
 	for _, p := range slices.SortedFunc(maps.Values(a.proposals), byEnd) {
 		if p.Outcome != Open {
@@ -148,11 +152,13 @@ func (a *Archive) Observe(date int64, events []module.Event) []protocols.Record 
 		a.skip(events)
 		return a.takeWrites()
 	}
+
 	hasGap := a.hasSkipped
 	if a.hasSkipped {
 		a.hasSkipped = false
 		a.write(skippedKey, nil)
 	}
+
 	for i, event := range events {
 		switch e := event.(type) {
 		case replica.Applied:
@@ -168,7 +174,11 @@ func (a *Archive) Observe(date int64, events []module.Event) []protocols.Record 
 	if hasGap {
 		a.bridgeGap(date)
 	}
-	if now := a.cfg.ConfirmedDate(); now != 0 && (a.swept == 0 || now < a.swept || now >= a.swept+hour) {
+
+	// A sweep is due once an hour, and after the date has jumped back.
+	now := a.cfg.ConfirmedDate()
+	isSweepDue := a.swept == 0 || now < a.swept || now >= a.swept+hour
+	if now != 0 && isSweepDue {
 		a.sweep(now)
 	}
 	return a.takeWrites()
@@ -186,6 +196,7 @@ func (a *Archive) skip(events []module.Event) {
 			a.slot = max(a.slot, e.To)
 		}
 	}
+
 	if a.slot > before {
 		a.hasSkipped = true
 		a.write(skippedKey, []byte{1})
@@ -193,10 +204,12 @@ func (a *Archive) skip(events []module.Event) {
 	}
 }
 
+// observeEntry takes the events of one entry, unless the archive has seen them before a restart.
 func (a *Archive) observeEntry(date int64, slot uint64, events []module.Event) {
 	if slot < a.slot {
 		return
 	}
+
 	before := len(a.writes)
 	for _, event := range events {
 		switch e := event.(type) {
@@ -213,6 +226,7 @@ func (a *Archive) observeEntry(date int64, slot uint64, events []module.Event) {
 			a.noteCommittee(date, e.Committee)
 		}
 	}
+
 	if len(a.writes) > before {
 		a.slot = slot + 1
 		a.write(slotKey, codec.Write(a.slotLayout))
@@ -224,14 +238,20 @@ func (a *Archive) open(date int64, r replica.Proposal) *Proposal {
 	if p := a.proposals[r.ID]; p != nil {
 		return p
 	}
+
 	p := &Proposal{
-		ID: r.ID, Module: r.Module, Author: a.node(r.Author), Description: shorten(a.cfg.Log.Describe(r)),
-		Created: date,
+		ID:          r.ID,
+		Module:      r.Module,
+		Author:      a.node(r.Author),
+		Description: shorten(a.cfg.Log.Describe(r)),
+		Created:     date,
 	}
 	if receipt := a.receipts[r.Key]; receipt != nil && r.Author == a.cfg.Self && receipt.Proposal == 0 {
-		p.RequestID, receipt.Proposal = receipt.RequestID, r.ID
+		p.RequestID = receipt.RequestID
+		receipt.Proposal = r.ID
 		a.saveReceipt(receipt)
 	}
+
 	a.proposals[p.ID] = p
 	i, _ := slices.BinarySearch(a.order, p.ID)
 	a.order = slices.Insert(a.order, i, p.ID)
@@ -249,7 +269,9 @@ func (a *Archive) noteObjection(e replica.Objected) {
 }
 
 func (a *Archive) end(date int64, p *Proposal, outcome replica.Outcome) {
-	p.Outcome, p.Ended, p.keptFrom = outcome, date, a.cfg.ConfirmedDate()
+	p.Outcome = outcome
+	p.Ended = date
+	p.keptFrom = a.cfg.ConfirmedDate()
 	if len(p.Body) > MaxBody {
 		p.Body, p.HasBody = nil, false
 	}
@@ -263,12 +285,15 @@ func (a *Archive) charge(p *Proposal) {
 	if p.RequestID != "" {
 		return
 	}
+
 	q := a.quotas[p.Author.ID]
 	if q == nil {
 		q = new(quota)
 		a.quotas[p.Author.ID] = q
 	}
-	q.proposals, q.bytes = append(q.proposals, p), q.bytes+p.size()
+
+	q.proposals = append(q.proposals, p)
+	q.bytes += p.size()
 	for q.bytes > MaxAuthorBytes {
 		a.dropOldest(q)
 	}
@@ -276,7 +301,8 @@ func (a *Archive) charge(p *Proposal) {
 
 func (a *Archive) dropOldest(q *quota) {
 	oldest := q.proposals[0]
-	q.proposals, q.bytes = q.proposals[1:], q.bytes-oldest.size()
+	q.proposals = q.proposals[1:]
+	q.bytes -= oldest.size()
 	a.drop(oldest)
 }
 
@@ -292,13 +318,16 @@ func (a *Archive) drop(p *Proposal) {
 func (a *Archive) bridgeGap(date int64) {
 	isOpen := make(map[module.ProposalID]bool)
 	for _, r := range a.cfg.Log.Proposals() {
-		isOpen[a.open(date, r).ID] = true
+		p := a.open(date, r)
+		isOpen[p.ID] = true
 	}
+
 	for _, id := range slices.Clone(a.order) {
 		if p := a.proposals[id]; p != nil && p.Outcome == Open && !isOpen[id] {
 			a.end(date, p, Unknown)
 		}
 	}
+
 	for _, r := range a.sortedReceipts() {
 		if r.Proposal == 0 {
 			r.IsLost = true
@@ -317,6 +346,7 @@ func (a *Archive) sweep(date int64) {
 			a.write(p.key(), codec.Write(p.layout))
 		}
 	}
+
 	for _, author := range slices.Sorted(maps.Keys(a.quotas)) {
 		q := a.quotas[author]
 		for len(q.proposals) > 0 && date-q.proposals[0].keptFrom >= Retention {
@@ -326,8 +356,10 @@ func (a *Archive) sweep(date int64) {
 			delete(a.quotas, author)
 		}
 	}
+
 	for _, r := range a.sortedReceipts() {
-		switch p := a.proposals[r.Proposal]; {
+		p := a.proposals[r.Proposal]
+		switch {
 		case p == nil && r.keptFrom == 0:
 			r.keptFrom = date
 			a.saveReceipt(r)

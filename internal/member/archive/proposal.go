@@ -79,6 +79,7 @@ func (a *Archive) Get(id module.ProposalID) (Proposal, bool) {
 	if stored == nil {
 		return Proposal{}, false
 	}
+
 	p := *stored
 	if p.Outcome == Open {
 		open := a.cfg.Log.Proposals()
@@ -112,6 +113,7 @@ func (a *Archive) Proposals(q ProposalQuery) iter.Seq[Proposal] {
 	for _, r := range a.cfg.Log.Proposals() {
 		open[r.ID] = r
 	}
+
 	ids := a.order
 	if q.RequestID != "" {
 		ids = nil
@@ -121,6 +123,7 @@ func (a *Archive) Proposals(q ProposalQuery) iter.Seq[Proposal] {
 	} else if q.OpenOnly {
 		ids = slices.Sorted(maps.Keys(open))
 	}
+
 	return func(yield func(Proposal) bool) {
 		for _, id := range following(ids, q.After, q.NewestFirst) {
 			stored := a.proposals[id]
@@ -159,7 +162,8 @@ func (a *Archive) fill(p *Proposal, r replica.Proposal) {
 	if r.Author != p.Author.ID { // a backer has taken over
 		p.Author = a.node(r.Author)
 	}
-	p.Yes, p.No = xslices.Map(r.Yes, a.node), xslices.Map(r.No, a.node)
+	p.Yes = xslices.Map(r.Yes, a.node)
+	p.No = xslices.Map(r.No, a.node)
 }
 
 func (a *Archive) node(id module.MemberID) Node {

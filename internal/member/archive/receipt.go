@@ -69,12 +69,14 @@ func (a *Archive) Receipt(requestID, moduleName string, body []byte) (Receipt, e
 		c.Rest(&body)
 	}))
 	fresh := Receipt{RequestID: requestID, content: content}
-	switch known := a.receipts[fresh.Key()]; {
-	case known != nil && known.content != content:
-		return Receipt{}, ErrReused
-	case known != nil:
+
+	if known := a.receipts[fresh.Key()]; known != nil {
+		if known.content != content {
+			return Receipt{}, ErrReused
+		}
 		return *known, nil
-	case len(a.receipts) >= MaxReceipts:
+	}
+	if len(a.receipts) >= MaxReceipts {
 		return Receipt{}, fmt.Errorf("%w: the limit is %d", ErrFull, MaxReceipts)
 	}
 	return fresh, nil
@@ -86,7 +88,10 @@ func (a *Archive) Receipts() int { return len(a.receipts) }
 // Send notes that the replica has accepted the act that opens a receipt's proposal. The record must be written before
 // the replica's next messages leave.
 func (a *Archive) Send(r Receipt, ticket replica.Ticket) protocols.Record {
-	r.Ticket, r.wasSent, r.keptFrom = ticket, true, a.cfg.ConfirmedDate()
+	r.Ticket = ticket
+	r.wasSent = true
+	r.keptFrom = a.cfg.ConfirmedDate()
+
 	a.receipts[r.Key()] = &r
 	a.sending[ticket] = &r
 	return protocols.Record{Key: r.recordKey(), Value: codec.Write(r.layout)}

@@ -54,7 +54,7 @@ type Core struct {
 	reactors    []*reactor // of all modules, built-in modules first
 
 	// sessions belongs to the current committee. It is nil if this node is not a member, has stopped, or has not been
-	// up to date since its start or the last switch.
+	// up to date since its start or the last handover.
 	sessions *sessions
 
 	freshness freshness
@@ -79,16 +79,23 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 	if cfg.Extension == nil {
 		cfg.Extension = noExtension{}
 	}
+
 	c := &Core{
 		cfg:  cfg,
 		self: protocols.IDOf(cfg.Keys.Identity.Public().(ed25519.PublicKey)),
 		up:   make(map[module.MemberID]bool),
 	}
 	c.freshness.quietSince = now
+
 	builtin := c.builtinModules()
 	added, err := cfg.Extension.Modules(Base{
-		Charter: cfg.Charter, Membership: c.Membership, Keys: c.Keys, Pauses: c.Pauses,
-		Secrets: cfg.Keys, Sign: c.sign, Name: c.memberName,
+		Charter:    cfg.Charter,
+		Membership: c.Membership,
+		Keys:       c.Keys,
+		Pauses:     c.Pauses,
+		Secrets:    cfg.Keys,
+		Sign:       c.sign,
+		Name:       c.memberName,
 	})
 	if err != nil {
 		return nil, Effects{}, err
@@ -124,6 +131,7 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 	if err != nil {
 		return nil, Effects{}, err
 	}
+
 	network, networkEffects, err := channels.New(now, channels.Config{
 		Self:          c.self,
 		Federation:    cfg.Charter.ID(),
@@ -134,7 +142,8 @@ func New(now protocols.Time, cfg Config, records []protocols.Record) (*Core, Eff
 	if err != nil {
 		return nil, Effects{}, err
 	}
-	c.Replica, c.Peers = log, network
+	c.Replica = log
+	c.Peers = network
 
 	for _, instance := range instances {
 		c.reactors = append(c.reactors, newReactor(instance.Module.Name(), instance.Reactor, log))
@@ -163,7 +172,9 @@ func (c *Core) builtinModules() []module.Instance {
 	c.Keys = keys.New(c.Membership, c.cfg.Tuning.Verify)
 
 	c.keysReactor = keys.NewReactor(c.Keys, keys.ReactorConfig{
-		HostSecret: c.cfg.Keys.Host.Secret, Sign: c.sign, Estimate: c.estimate,
+		HostSecret: c.cfg.Keys.Host.Secret,
+		Sign:       c.sign,
+		Estimate:   c.estimate,
 		IsRestored: func() bool { return c.Replica.IsRestored() },
 	})
 	c.MembershipReactor = membership.NewReactor(c.Membership, membership.ReactorConfig{
@@ -174,12 +185,19 @@ func (c *Core) builtinModules() []module.Instance {
 		Voters:    func(observation []byte) []module.MemberID { return c.Replica.Voters(membership.Name, observation) },
 		Timeouts:  c.cfg.Tuning.Timeouts,
 	})
+
 	pauses := pause.New()
 	c.Pauses = pause.NewReactor(pauses, c.self)
 	bindings := signer.New(c.Keys, c.cfg.Tuning.KeepBindings)
 	c.Signer = signer.NewReactor(signer.Config{
-		Module: bindings, Keys: c.Keys, PauseOf: c.Pauses.Of, HasValidator: c.cfg.HasValidator, Shelf: c.cfg.Shelf,
-		IsCatchingUp: c.IsCatchingUp, PauseSerial: c.Pauses.Serial, NoNetwork: c.cfg.Charter.Network == "",
+		Module:       bindings,
+		Keys:         c.Keys,
+		PauseOf:      c.Pauses.Of,
+		HasValidator: c.cfg.HasValidator,
+		Shelf:        c.cfg.Shelf,
+		IsCatchingUp: c.IsCatchingUp,
+		PauseSerial:  c.Pauses.Serial,
+		NoNetwork:    c.cfg.Charter.Network == "",
 	})
 
 	return []module.Instance{
@@ -209,32 +227,38 @@ func (c *Core) sign(preimage []byte) ([64]byte, error) {
 }
 
 // Step takes a frame from a direct link, and owns it from now on. The driver has authenticated the sender.
-func (c *Core) Step(now protocols.Time, from protocols.NodeID, p protocols.Protocol, frame []byte) (out Effects) {
+func (c *Core) Step(now protocols.Time, from protocols.NodeID, p protocols.Protocol, frame []byte) Effects {
+	var out Effects
 	c.fromPeers(now, c.Peers.Step(now, from, p, frame), &out)
 	return out
 }
 
 // LinkUp reports an authenticated connection to a node.
-func (c *Core) LinkUp(now protocols.Time, id protocols.NodeID) (out Effects) {
+func (c *Core) LinkUp(now protocols.Time, id protocols.NodeID) Effects {
+	var out Effects
 	c.fromPeers(now, c.Peers.LinkUp(now, id), &out)
 	return out
 }
 
 // SetRelayed reports whether the connection to a node passes through a relay.
-func (c *Core) SetRelayed(now protocols.Time, id protocols.NodeID, relayed bool) (out Effects) {
+func (c *Core) SetRelayed(now protocols.Time, id protocols.NodeID, relayed bool) Effects {
+	var out Effects
 	c.fromPeers(now, c.Peers.SetRelayed(now, id, relayed), &out)
 	return out
 }
 
 // LinkDown reports that there is no longer a connection to a node.
-func (c *Core) LinkDown(now protocols.Time, id protocols.NodeID) (out Effects) {
+func (c *Core) LinkDown(now protocols.Time, id protocols.NodeID) Effects {
+	var out Effects
 	c.fromPeers(now, c.Peers.LinkDown(now, id), &out)
 	return out
 }
 
 // Done takes the result of a job.
-func (c *Core) Done(now protocols.Time, jobID string, result any) (out Effects) {
+func (c *Core) Done(now protocols.Time, jobID string, result any) Effects {
 	c.deadline = now
+
+	var out Effects
 	if s := c.sessions; s != nil {
 		if id, ok := strings.CutPrefix(jobID, s.jobPrefix()); ok {
 			c.fromSessions(now, s.machine.Done(now, id, result), &out)
@@ -260,8 +284,10 @@ func (c *Core) JobOwner(jobID string) string {
 
 // Tick does all that is due. The parts run from the log upwards, so each sees the entries that were just applied, and
 // the network runs last, so that all their messages leave together.
-func (c *Core) Tick(now protocols.Time) (out Effects) {
+func (c *Core) Tick(now protocols.Time) Effects {
 	c.deadline = protocols.Never
+
+	var out Effects
 	c.fromReplica(now, c.Replica.Tick(now), &out)
 	c.updateRoster(now, &out)
 	c.updateFreshness(now)
@@ -309,15 +335,17 @@ func (c *Core) fromReplica(now protocols.Time, fx replica.Effects, out *Effects)
 	c.reportFaults(c.Replica.Committee(), fx.Faults, out)
 }
 
-// ForceVoting is replica.Replica.ForceVoting.
-func (c *Core) ForceVoting(now protocols.Time) (out Effects, err error) {
+// ForceVoting calls [replica.Replica.ForceVoting], and routes its effects.
+func (c *Core) ForceVoting(now protocols.Time) (Effects, error) {
+	var out Effects
 	fx, err := c.Replica.ForceVoting(now)
 	c.fromReplica(now, fx, &out)
 	return out, err
 }
 
-// LearnSuccessions is replica.Replica.LearnSuccessions.
-func (c *Core) LearnSuccessions(now protocols.Time, data []byte) (out Effects) {
+// LearnSuccessions calls [replica.Replica.LearnSuccessions], and routes its effects.
+func (c *Core) LearnSuccessions(now protocols.Time, data []byte) Effects {
+	var out Effects
 	c.fromReplica(now, c.Replica.LearnSuccessions(data), &out)
 	return out
 }
@@ -329,7 +357,7 @@ func (c *Core) emit(event module.Event, out *Effects) {
 	case replica.Diverged, replica.Halted:
 		c.stopped = true
 	case *evidence.Evidence:
-		c.deadline = 0
+		c.Wake()
 		if err := c.MembershipReactor.Report(event); err != nil {
 			out.Out = append(out.Out, replica.Failed{Err: fmt.Errorf("report evidence: %w", err)})
 		}
@@ -355,7 +383,8 @@ func persist(prefix string, records []protocols.Record, out *Effects) {
 }
 
 // below returns the records whose keys begin with a prefix, without that prefix.
-func below(prefix string, records []protocols.Record) (found []protocols.Record) {
+func below(prefix string, records []protocols.Record) []protocols.Record {
+	var found []protocols.Record
 	for _, record := range records {
 		if key, ok := strings.CutPrefix(record.Key, prefix); ok {
 			found = append(found, protocols.Record{Key: key, Value: record.Value})

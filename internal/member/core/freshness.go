@@ -34,9 +34,14 @@ func (c *Core) updateFreshness(now protocols.Time) {
 	if f.isCurrent {
 		return
 	}
+
 	if slot := c.Replica.Slot(); slot != f.slot || c.Replica.IsDownloading() {
-		f.slot, f.quietSince = slot, now
+		f.slot = slot
+		f.quietSince = now
 	}
+
+	// A log without a quorum never makes this member current. It then uses its stored state, so that majority keys can
+	// still sign (K11). A restored member does not, because its database is known to be lost or old.
 	quietAt := f.quietSince + quietTime
 	f.usesStored = now >= quietAt && !c.Replica.IsRestored()
 	if now < quietAt {
@@ -46,9 +51,11 @@ func (c *Core) updateFreshness(now protocols.Time) {
 
 // freshnessWaits returns a wait if this node is a member of a founded federation, and is not current.
 func (c *Core) freshnessWaits() []module.Wait {
-	if _, isFounded := c.Keys.Treasury(); c.IsCurrent() || !isFounded || !c.Replica.Committee().Has(c.self) {
+	_, isFounded := c.Keys.Treasury()
+	if c.IsCurrent() || !isFounded || !c.Replica.Committee().Has(c.self) {
 		return nil
 	}
+
 	meanwhile := "it uses its stored state, which may be old"
 	if c.IsCatchingUp() {
 		meanwhile = "it signs nothing"

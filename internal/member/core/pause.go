@@ -10,7 +10,7 @@ func (c *Core) isHeld(r *reactor, task module.SigningTask) bool {
 	if !c.isPaused() {
 		return false
 	}
-	// The reactor of the keys signs the proofs of new keys (K6).
+	// The reactor of the keys is exempt. It signs only the proofs that make new keys usable (K6).
 	return r.signer != c.keysReactor && !c.cfg.Extension.IsExempt(r.signer, task)
 }
 

@@ -70,14 +70,16 @@ func (r *reactor) local(now protocols.Time) module.Local { return r.log.Local(no
 // routes the effects. It returns the error of call, replica.ErrUnknownModule or [ErrStopped].
 func (c *Core) Call(
 	now protocols.Time, name string, call func(module.Local) (module.Effects, error),
-) (out Effects, err error) {
-	i := slices.IndexFunc(c.reactors, func(r *reactor) bool { return r.name == name })
-	switch {
-	case c.stopped:
-		return out, ErrStopped
-	case i < 0:
-		return out, fmt.Errorf("%w: %q", replica.ErrUnknownModule, name)
+) (Effects, error) {
+	if c.stopped {
+		return Effects{}, ErrStopped
 	}
+	i := slices.IndexFunc(c.reactors, func(r *reactor) bool { return r.name == name })
+	if i < 0 {
+		return Effects{}, fmt.Errorf("%w: %q", replica.ErrUnknownModule, name)
+	}
+
+	var out Effects
 	fx, err := call(c.reactors[i].local(now))
 	c.fromReactor(now, c.reactors[i], fx, &out)
 	c.deadline = now
@@ -108,16 +110,20 @@ func (c *Core) advanceReactors(now protocols.Time, out *Effects) {
 	if c.stopped || !c.IsTrusted() {
 		return
 	}
+
 	for _, r := range c.reactors {
 		if !r.running {
 			r.running = true
+			// A service repeats its messages only after PeerUp. Resetting the channel causes that at each peer whose
+			// messages were dropped.
 			for _, id := range slices.Sorted(maps.Keys(r.missed)) {
-				c.fromPeers(now, c.Peers.Reset(now, id), out) // A service sends again only after PeerUp.
+				c.fromPeers(now, c.Peers.Reset(now, id), out)
 			}
 			for _, id := range slices.Sorted(maps.Keys(c.up)) {
 				c.handle(now, r, module.PeerUp{Peer: id}, out)
 			}
 		}
+
 		if r.running && r.service != nil && c.Replica.UpToDate() {
 			fx, changed, deadline := r.service.Advance(r.local(now))
 			c.fromReactor(now, r, fx, out)
@@ -137,6 +143,7 @@ func (c *Core) fromReactor(now protocols.Time, r *reactor, fx module.Effects, ou
 		}
 		out.Persist = append(out.Persist, record)
 	}
+
 	for _, message := range fx.Send {
 		if message.Protocol != protocols.Echo {
 			message.Protocol = protocols.Module
@@ -149,6 +156,7 @@ func (c *Core) fromReactor(now protocols.Time, r *reactor, fx module.Effects, ou
 		}
 		c.send(now, message, out)
 	}
+
 	for _, job := range fx.Work {
 		out.Work = append(out.Work, protocols.Job{ID: r.prefix + job.ID, Run: job.Run})
 	}

@@ -38,10 +38,14 @@ func (c *Core) Recovery(now protocols.Time) (*recovery.File, error) {
 	if err != nil && !errors.Is(err, bitcoin.ErrNoNetwork) {
 		return nil, err
 	}
+
 	committee := c.Replica.Committee()
 	f := &recovery.File{
-		Federation: committee.Federation, Name: c.cfg.Charter.Name, Network: network,
-		Committee: committee.Number, Serial: c.RecoverySerial(),
+		Federation: committee.Federation,
+		Name:       c.cfg.Charter.Name,
+		Network:    network,
+		Committee:  committee.Number,
+		Serial:     c.RecoverySerial(),
 	}
 	for _, id := range committee.Members {
 		card := c.Membership.Card(id)
@@ -56,11 +60,17 @@ func (c *Core) Recovery(now protocols.Time) (*recovery.File, error) {
 			if err != nil {
 				return nil, err
 			}
-			records, f.Records = append(records, key.Record), append(f.Records, record)
+			records = append(records, key.Record)
+			f.Records = append(f.Records, record)
 		}
 		f.Keys = append(f.Keys, recovery.Key{
-			Name: key.Name, Treasury: key.Kind == keys.Treasury, Retired: i >= len(live), Suite: key.Suite,
-			Public: key.Public, Record: slices.Index(records, key.Record), Branches: branchesOf(key, network),
+			Name:     key.Name,
+			Treasury: key.Kind == keys.Treasury,
+			Retired:  i >= len(live),
+			Suite:    key.Suite,
+			Public:   key.Public,
+			Record:   slices.Index(records, key.Record),
+			Branches: branchesOf(key, network),
 		})
 	}
 

@@ -29,13 +29,13 @@ type signedBytes struct {
 
 func (c *signatureCache) sign(preimage []byte) ([64]byte, error) {
 	signature := ed25519.Sign(c.identity, preimage)
-	c.add(signedBytes{c.self, sha256.Sum256(preimage), string(signature)})
+	c.add(signedBytes{signer: c.self, hash: sha256.Sum256(preimage), signature: string(signature)})
 	return [64]byte(signature), nil
 }
 
 // verify gives the same answers as check.
 func (c *signatureCache) verify(signer module.MemberID, preimage, signature []byte) bool {
-	signed := signedBytes{signer, sha256.Sum256(preimage), string(signature)}
+	signed := signedBytes{signer: signer, hash: sha256.Sum256(preimage), signature: string(signature)}
 	if !c.valid[signed] && c.check(signer, preimage, signature) {
 		c.add(signed)
 	}

@@ -23,7 +23,7 @@ const (
 
 // A sessions value runs the signing sessions of one committee. It keeps them in step with the signing tasks that the
 // modules' reactors list. Shares and signer indices change with each committee, so all sessions and nonces are dropped
-// at a switch (M6).
+// at a handover (M6).
 //
 // A message is the committee's number in 4 bytes, followed by a message of package sign. The number alone announces
 // that the sender has reached that committee, and asks the receiver to repeat what the sender has dropped until then.
@@ -53,14 +53,17 @@ type task struct {
 type signEffects = protocols.Effects[sign.Event]
 
 // update starts the signing tasks that are new, and cancels the tasks that are no longer listed or are held.
-func (s *sessions) update(now protocols.Time, signers []*reactor) (fx signEffects) {
+func (s *sessions) update(now protocols.Time, signers []*reactor) signEffects {
 	s.updates++
+
+	var fx signEffects
 	listed := 0
 	for _, r := range signers {
 		for _, wanted := range r.signer.Signing(r.local(now)) {
 			if s.isHeld(r, wanted) {
 				continue
 			}
+
 			t := s.tasks[wanted.ID]
 			if t == nil {
 				t = &task{owner: r}
@@ -75,19 +78,24 @@ func (s *sessions) update(now protocols.Time, signers []*reactor) (fx signEffect
 			}
 		}
 	}
+
 	if listed < len(s.tasks) {
 		fx.Append(s.cancelUnlisted(now))
 	}
 	return fx
 }
 
-func (s *sessions) cancelUnlisted(now protocols.Time) (fx signEffects) {
+// cancelUnlisted cancels the tasks that the last update has not seen. It sorts them, so that the effects do not depend
+// on the order of a map.
+func (s *sessions) cancelUnlisted(now protocols.Time) signEffects {
 	unlisted := make(map[module.Hash]bool)
 	for id, t := range s.tasks {
 		if t.listed != s.updates {
 			unlisted[id] = true
 		}
 	}
+
+	var fx signEffects
 	for _, id := range xslices.SortedIDs(unlisted) {
 		delete(s.tasks, id)
 		fx.Append(s.machine.Cancel(now, id))
@@ -103,11 +111,13 @@ func (s *sessions) start(now protocols.Time, t *task, wanted module.SigningTask)
 			return signEffects{}
 		}
 		if err := s.machine.AddKey(key); err != nil {
-			t.started, t.failure = true, err.Error()
+			t.started = true
+			t.failure = err.Error()
 			return signEffects{}
 		}
 		s.keyIDs[string(wanted.Key)] = key.ID
 	}
+
 	t.started = true
 	items := xslices.Map(wanted.Items, func(item module.SigningItem) sign.Item { return sign.Item(item) })
 	return s.machine.Approve(now, wanted.ID, s.keyIDs[string(wanted.Key)], items, wanted.Coordinator)
@@ -119,10 +129,15 @@ func (s *sessions) header() []byte { return binary.BigEndian.AppendUint32(nil, s
 // step handles a message, unless it belongs to another committee.
 func (s *sessions) step(now protocols.Time, from module.MemberID, message []byte) signEffects {
 	body, ok := bytes.CutPrefix(message, s.header())
-	switch {
-	case ok && len(body) > 0:
+	if !ok {
+		return signEffects{}
+	}
+	if len(body) > 0 {
 		return s.machine.Step(now, from, body)
-	case ok && s.committee.Has(from) && !s.resent[from]:
+	}
+
+	// The header alone announces that the sender has reached this committee.
+	if s.committee.Has(from) && !s.resent[from] {
 		s.resent[from] = true
 		return s.machine.Resync(now, from)
 	}
@@ -134,6 +149,7 @@ func (s *sessions) peerUp(now protocols.Time, id module.MemberID) signEffects {
 	if !s.committee.Has(id) {
 		return signEffects{}
 	}
+
 	delete(s.resent, id)
 	fx := s.machine.PeerUp(now, id)
 	fx.Send = append(fx.Send, protocols.Envelope{To: id, Protocol: protocols.Sign})
@@ -159,6 +175,7 @@ func (s *sessions) waits() []module.Wait {
 			}
 		}
 	}
+
 	var waits []module.Wait
 	if noShare > 0 {
 		until := fmt.Sprintf("this member has computed its share of the key; signing tasks: %d", noShare)
@@ -198,9 +215,11 @@ func (c *Core) updateSessions(now protocols.Time, out *Effects) {
 		c.sessions.update(now, nil) // Cancelling the signing tasks wipes their nonces.
 		c.sessions = nil
 	}
+
 	if c.sessions == nil && c.IsTrusted() && c.Replica.UpToDate() && committee.Has(c.self) {
 		c.openSessions(now, committee, out)
 	}
+
 	if c.sessions != nil {
 		// This runs while the replica is behind, too, because a signing task must end at its deadline (G5).
 		c.fromSessions(now, c.sessions.update(now, c.signers()), out)
@@ -210,16 +229,28 @@ func (c *Core) updateSessions(now protocols.Time, out *Effects) {
 
 func (c *Core) openSessions(now protocols.Time, committee module.Committee, out *Effects) {
 	machine, err := sign.New(sign.Config{
-		Self: c.self, Members: committee.Members, Committee: committee.ID,
-		Rand: c.cfg.Rand, Sign: c.sign, Verify: c.cfg.Tuning.Verify, Estimate: c.estimate,
+		Self:      c.self,
+		Members:   committee.Members,
+		Committee: committee.ID,
+		Rand:      c.cfg.Rand,
+		Sign:      c.sign,
+		Verify:    c.cfg.Tuning.Verify,
+		Estimate:  c.estimate,
 	})
 	if err != nil {
 		panic("core: the log has installed an invalid committee: " + err.Error())
 	}
+
 	c.sessions = &sessions{
-		committee: committee, machine: machine, share: c.keysReactor.Share, isHeld: c.isHeld,
-		keyIDs: make(map[string][32]byte), tasks: make(map[module.Hash]*task), resent: make(map[module.MemberID]bool),
+		committee: committee,
+		machine:   machine,
+		share:     c.keysReactor.Share,
+		isHeld:    c.isHeld,
+		keyIDs:    make(map[string][32]byte),
+		tasks:     make(map[module.Hash]*task),
+		resent:    make(map[module.MemberID]bool),
 	}
+
 	for _, id := range committee.Members {
 		if c.up[id] {
 			c.fromSessions(now, c.sessions.peerUp(now, id), out)
@@ -240,6 +271,7 @@ func (c *Core) fromSessions(now protocols.Time, fx signEffects, out *Effects) {
 		out.Work = append(out.Work, protocols.Job{ID: s.jobPrefix() + job.ID, Run: job.Run})
 	}
 	c.reportFaults(s.committee, fx.Faults, out)
+
 	for _, event := range fx.Out {
 		switch event := event.(type) {
 		case sign.Signed:

@@ -24,6 +24,7 @@ func (c *Clock[E]) Until(
 		if planned {
 			at = c.Queue[0].At
 		}
+
 		c.Now = max(c.Now, min(at, end))
 		switch {
 		case at > end:

@@ -45,9 +45,10 @@ func (d Driver[O]) Do(e protocols.Effects[O]) error {
 
 // Torn returns the part of a batch that a process has carried out if it crashes after the given number of steps. The
 // commit is one step, and each message is a further step.
-func Torn[O any](e protocols.Effects[O], steps int) (done protocols.Effects[O]) {
-	if steps > 0 {
-		done.Persist, done.Send = e.Persist, e.Send[:min(steps-1, len(e.Send))]
+func Torn[O any](e protocols.Effects[O], steps int) protocols.Effects[O] {
+	if steps <= 0 {
+		return protocols.Effects[O]{}
 	}
-	return done
+	sent := min(steps-1, len(e.Send))
+	return protocols.Effects[O]{Persist: e.Persist, Send: e.Send[:sent]}
 }
