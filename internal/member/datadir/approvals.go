@@ -24,9 +24,17 @@ func (d Dir) IsNearlyFull() bool {
 // IsOverShare reports whether a proposer that has added so many bytes to the record of approvals holds more of the disk
 // than it leaves to the others (G19). Lines that the operator has moved away do not count.
 func (d Dir) IsOverShare(added uint64) bool {
-	info, statErr := os.Stat(d.path(approvalsFile))
+	info, err := os.Stat(d.path(approvalsFile))
+	if err != nil {
+		return false
+	}
 	free, _, err := FreeSpace(string(d))
-	return statErr == nil && err == nil && ReservedBytes+min(added, uint64(info.Size())) > free
+	if err != nil {
+		return false
+	}
+
+	held := min(added, uint64(info.Size()))
+	return ReservedBytes+held > free
 }
 
 // SaveApprovals appends whole lines to the record of approvals (G19), and returns once they are on disk. It opens the
@@ -37,6 +45,7 @@ func (d Dir) SaveApprovals(lines []byte) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+
 	info, err := f.Stat()
 	if err != nil {
 		return err
@@ -53,6 +62,7 @@ func (d Dir) SaveApprovals(lines []byte) (err error) {
 	if last[0] != '\n' { // A crash or a failed write has torn the last line, which must not spoil the next.
 		lines = append([]byte{'\n'}, lines...)
 	}
+
 	if _, err := f.Write(lines); err != nil {
 		return err
 	}
@@ -65,10 +75,12 @@ func (d Dir) NewestApprovals() ([]byte, error) {
 	f, err := os.Open(d.path(approvalsFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, err

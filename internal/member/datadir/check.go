@@ -39,6 +39,7 @@ func (d Dir) checkWritable() error {
 		}
 		return notWritable(folder, err)
 	}
+
 	f, err := os.OpenFile(database, os.O_RDWR, 0)
 	if err == nil {
 		err = f.Close()
@@ -52,7 +53,8 @@ func notWritable(path string, err error) error {
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if pathErr := new(fs.PathError); errors.As(err, &pathErr) {
+	var pathErr *fs.PathError
+	if errors.As(err, &pathErr) {
 		err = pathErr.Err // without the name of the temporary file
 	}
 	return hint.Add(fmt.Errorf("user %d cannot write to %s: %w", os.Geteuid(), path, err),

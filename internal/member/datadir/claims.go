@@ -34,9 +34,11 @@ func (d Dir) Claims() (bitcoin.Height, []bond.UTXO, error) {
 	raw, err := durable.Read(d.path(claimsFile), maxClaimsSize)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return 0, nil, err
 	}
+
 	if len(raw) < 8 || binary.BigEndian.Uint32(raw) != crc32.ChecksumIEEE(raw[4:]) {
 		return 0, nil, ErrClaimsDamaged
 	}
@@ -59,6 +61,7 @@ func (d Dir) SaveClaims(height bitcoin.Height, claims []bond.UTXO, log *slog.Log
 	if err != nil {
 		return err
 	}
+
 	isSmall := func(claim bond.UTXO) bool { return claim.Value < bond.MinAmount }
 	small := xslices.Count(all, isSmall)
 	for _, claim := range claims {
@@ -70,6 +73,7 @@ func (d Dir) SaveClaims(height bitcoin.Height, claims []bond.UTXO, log *slog.Log
 			small++
 		}
 	}
+
 	raw := append(binary.BigEndian.AppendUint32(nil, uint32(height)), bond.EncodeUTXOs(all)...)
 	raw = append(binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(raw)), raw...)
 	return durable.Replace(d.path(claimsFile), raw, 0o600)

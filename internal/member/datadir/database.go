@@ -36,6 +36,7 @@ func (d Dir) Records(charter *membership.Charter) ([]protocols.Record, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	contents, err := store.ReadLive(d.path(stateDir))
 	if err == nil {
 		err = d.checkOwner(contents, charter, card)
@@ -52,6 +53,7 @@ func (d Dir) CheckDatabase() error {
 	if _, err := os.Stat(d.path(backup.StartedFile)); errors.Is(err, fs.ErrNotExist) || d.IsRestored() {
 		return nil
 	}
+
 	path := filepath.Join(d.path(stateDir), store.File)
 	_, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {

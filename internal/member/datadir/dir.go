@@ -82,6 +82,7 @@ func (d Dir) Init(
 	if keystore.Exists(d.path(keysDir)) {
 		return nil, fmt.Errorf("%w: %s", ErrInitialized, d)
 	}
+
 	seed := make([]byte, memberkey.SeedSize)
 	defer clear(seed)
 	rand.Read(seed)
@@ -103,6 +104,7 @@ func (d Dir) Init(
 	if err := d.CheckWriters(); err != nil {
 		return nil, err
 	}
+
 	// The seed comes last, because a folder with a seed counts as a member.
 	if err := durable.Replace(d.path(cardFile), []byte(card.String()+"\n"), 0o600); err != nil {
 		return nil, fmt.Errorf("write the card: %w", err)
@@ -122,15 +124,23 @@ func (d Dir) RenewCard(
 	if err != nil {
 		return nil, err
 	}
+
 	addrs, err := network.CardAddrs()
 	refund = cmp.Or(refund, card.Refund.Address)
-	switch _, noCharter := d.Charter(); {
-	case noCharter == nil && refund != card.Refund.Address:
+	_, charterErr := d.Charter()
+	isFederated := charterErr == nil
+	if isFederated && refund != card.Refund.Address {
 		return nil, hint.Add(errors.New("the refund address cannot change after the member has founded or joined"),
 			"make a new member with that address, and have it admitted in place of this one")
-	case err != nil || noCharter == nil || (slices.Equal(addrs, card.Addrs) && refund == card.Refund.Address):
+	}
+	if err != nil {
 		return card, err
 	}
+	isUpToDate := slices.Equal(addrs, card.Addrs) && refund == card.Refund.Address
+	if isFederated || isUpToDate {
+		return card, nil
+	}
+
 	phrase, err := passphrase()
 	if err != nil {
 		return nil, err
@@ -140,6 +150,7 @@ func (d Dir) RenewCard(
 	if err != nil {
 		return nil, err
 	}
+
 	if card, err = newCard(keys, card.Name, refund, network); err != nil {
 		return nil, err
 	}
@@ -199,7 +210,8 @@ func newCard(keys *memberkey.Keys, name, refund string, network peering.Network)
 	return card.WithRefundAddress(keys, refund, random)
 }
 
-func random() (out [32]byte) {
+func random() [32]byte {
+	var out [32]byte
 	rand.Read(out[:])
 	return out
 }
@@ -228,9 +240,11 @@ func (d Dir) Card() (*membership.Card, error) {
 	text, err := d.read(cardFile, ErrNotInitialized)
 	if errors.Is(err, ErrNotInitialized) && keystore.Exists(d.path(keysDir)) {
 		return nil, d.damaged(cardFile, errMissing)
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
+
 	card, err := membership.ParseCard(string(text))
 	return card, d.damaged(cardFile, err)
 }
@@ -240,9 +254,11 @@ func (d Dir) Charter() (*membership.Charter, error) {
 	text, err := d.read(charterFile, ErrNoFederation)
 	if errors.Is(err, ErrNoFederation) && d.hasStarted() {
 		return nil, d.damaged(charterFile, errMissing)
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, err
 	}
+
 	charter, err := membership.ParseCharter(text)
 	return charter, d.damaged(charterFile, err)
 }
@@ -258,6 +274,7 @@ func (d Dir) Invitation() (*membership.Invitation, error) {
 	case err != nil:
 		return nil, err
 	}
+
 	invitation, err := membership.ParseInvitation(string(text))
 	return invitation, d.damaged(invitationFile, err)
 }
@@ -300,6 +317,7 @@ func (d Dir) Found(charter *membership.Charter) error {
 	if adopted, err := d.HasCharter(charter); adopted || err != nil {
 		return err
 	}
+
 	for _, listed := range charter.Founders {
 		if listed.NodeID() == card.NodeID() && listed.Refund.Address != card.Refund.Address {
 			return hint.Add(fmt.Errorf("%w: they have the refund address %q instead of %q",
@@ -320,6 +338,7 @@ func (d Dir) Join(invitation *membership.Invitation) error {
 	if err != nil {
 		return err
 	}
+
 	// The charter comes last, because a folder with a charter belongs to that federation for ever.
 	if err := durable.Replace(d.path(invitationFile), []byte(invitation.String()+"\n"), 0o600); err != nil {
 		return fmt.Errorf("write the invitation: %w", err)

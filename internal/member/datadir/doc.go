@@ -24,4 +24,6 @@
 //	public/          with a pool: its statements, tables and wills, unless another folder is configured
 //	unneeded.json    with a pool: the public files that wait for their deletion
 //	api.sock         the socket of the API, while a member serves it
+//
+// Labels such as (G19) name rules in docs/spec: A in agreement.md, G in signer.md, and R in replica.md.
 package datadir

@@ -20,6 +20,7 @@ func (d Dir) EvidenceIDs() ([]string, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
+
 	var ids []string
 	for _, entry := range entries {
 		if id, ok := strings.CutSuffix(entry.Name(), ".pem"); ok && entry.Type().IsRegular() {
@@ -37,6 +38,7 @@ func (d Dir) Evidence(id string) (file []byte, written time.Time, err error) {
 		return nil, time.Time{}, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+
 	info, err := f.Stat()
 	if err != nil {
 		return nil, time.Time{}, err

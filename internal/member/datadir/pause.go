@@ -35,16 +35,19 @@ func (d Dir) PauseStopped(reason string) (name string, err error) {
 	if err != nil {
 		return "", err
 	}
+
 	if _, err := os.Stat(filepath.Join(d.path(stateDir), store.File)); err != nil {
 		if err := d.CheckWriters(); err != nil { // The owner could not open a database that root has created.
 			return "", err
 		}
 	}
+
 	db, err := d.OpenDatabase(charter, card.NodeID())
 	if err != nil {
 		return "", err
 	}
-	return card.Name, errors.Join(d.SavePauseMark(PauseMark{Paused: true, Reason: reason}), db.Close())
+	err = d.SavePauseMark(PauseMark{Paused: true, Reason: reason})
+	return card.Name, errors.Join(err, db.Close())
 }
 
 // SavePauseMark durably writes or removes the mark.

@@ -80,13 +80,15 @@ func apply(tx *bolt.Tx, entries []entry) error {
 // putEntries writes entries and returns the updated sum of all checksums.
 func putEntries(tx *bolt.Tx, entries []entry, sum uint64) (uint64, error) {
 	for _, e := range entries {
-		b, key := tx.Bucket([]byte(e.bucket)), []byte(e.key)
+		b := tx.Bucket([]byte(e.bucket))
+		key := []byte(e.key)
 		if old := b.Get(key); old != nil {
 			if _, err := verify(e.bucket, e.key, old); err != nil {
 				return 0, err
 			}
 			sum -= binary.BigEndian.Uint64(old)
 		}
+
 		var err error
 		if e.stored == nil {
 			err = b.Delete(key)
@@ -110,8 +112,10 @@ func getSummary(tx *bolt.Tx) (txID, sum uint64, err error) {
 }
 
 func putSummary(tx *bolt.Tx, sum uint64) error {
-	value := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(tx.ID())), sum)
-	return tx.Bucket([]byte(bucketMeta)).Put([]byte(keySummary), newEntry(bucketMeta, keySummary, value).stored)
+	value := binary.BigEndian.AppendUint64(nil, uint64(tx.ID()))
+	value = binary.BigEndian.AppendUint64(value, sum)
+	summary := newEntry(bucketMeta, keySummary, value)
+	return tx.Bucket([]byte(bucketMeta)).Put([]byte(keySummary), summary.stored)
 }
 
 // checkEntries returns ErrCorrupt unless the buckets hold exactly what the newest commit left in them.
@@ -120,12 +124,14 @@ func checkEntries(tx *bolt.Tx) error {
 	if err != nil {
 		return err
 	}
+
 	// If the disk lost the write of the root page, an older tree that is consistent in itself may be in its place.
 	// The IDs may differ by one, because file.commit ends with an empty transaction.
 	if newest := uint64(tx.ID()); newest != txID && newest != txID+1 {
 		return fmt.Errorf("%w: it has the content of transaction %d instead of %d: the disk lost a write, "+
 			"or another program wrote to the file", ErrCorrupt, txID, newest)
 	}
+
 	var sum uint64
 	for _, name := range buckets {
 		b := tx.Bucket([]byte(name))

@@ -41,11 +41,13 @@ func openFile(path string, readOnly bool) (*file, error) {
 		// A stored list of free pages has no checksum, and damage to it would make later commits overwrite live
 		// pages. Without one, bbolt derives the list from the tree when it opens the file.
 		NoFreelistSync: true,
-		OpenFile: func(name string, flag int, mode fs.FileMode) (_ *os.File, err error) {
+		OpenFile: func(name string, flag int, mode fs.FileMode) (*os.File, error) {
+			var err error
 			f.os, err = os.OpenFile(name, flag&^os.O_CREATE, mode)
 			return f.os, err
 		},
 	}
+
 	err := f.guard(func() (err error) {
 		f.db, err = bolt.Open(path, 0o600, options)
 		var errno syscall.Errno
@@ -60,7 +62,9 @@ func openFile(path string, readOnly bool) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	if f.info, err = f.os.Stat(); err == nil {
+
+	f.info, err = f.os.Stat()
+	if err == nil {
 		f.txID, err = f.newestTx()
 	}
 	if err != nil {
@@ -78,6 +82,7 @@ func (f *file) commit(change func(*bolt.Tx) error) error {
 	if err := f.update(change); err != nil {
 		return err
 	}
+
 	// The empty transaction writes nothing but its meta page, so one fsync does the work of bbolt's two.
 	f.db.NoSync = true
 	err := f.update(func(*bolt.Tx) error { return nil })
@@ -88,6 +93,7 @@ func (f *file) commit(change func(*bolt.Tx) error) error {
 	if err := f.db.Sync(); err != nil {
 		return err
 	}
+
 	if f.info, err = f.os.Stat(); err != nil {
 		return err
 	}
@@ -128,6 +134,7 @@ func (f *file) checkUnchanged() error {
 		return hint.Add(fmt.Errorf("%w: %s was %s while it was in use", ErrCorrupt, f.os.Name(), how),
 			"find out what changed the file. If you cannot put the same file back, see Restore in docs/run/recover.md")
 	}
+
 	info, err := os.Lstat(f.os.Name())
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -139,6 +146,7 @@ func (f *file) checkUnchanged() error {
 	case info.Size() < f.info.Size():
 		return changed("truncated")
 	}
+
 	id, err := f.newestTx()
 	if err == nil && id != f.txID {
 		return changed("overwritten")
@@ -149,7 +157,8 @@ func (f *file) checkUnchanged() error {
 // guard turns bbolt's panics, and faults in its memory map (SIGBUS), into ErrCorrupt. They occur when a file is
 // damaged after it was checked.
 func (f *file) guard(call func() error) (err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	previous := debug.SetPanicOnFault(true)
+	defer debug.SetPanicOnFault(previous)
 	defer func() {
 		if r := recover(); r != nil {
 			f.panicked = true

@@ -20,27 +20,33 @@ func ReadLive(dir string) (Contents, error) {
 	if !errors.Is(err, ErrLocked) {
 		return contents, err
 	}
+
 	for range liveAttempts {
-		if contents, err = readCopy(dir); err == nil {
+		contents, err = readCopy(dir)
+		if err == nil {
 			return contents, nil
-		} else if errors.Is(err, ErrSchema) {
+		}
+		if errors.Is(err, ErrSchema) {
 			return Contents{}, fmt.Errorf("read database %s: %w", filepath.Join(dir, File), ErrSchema)
 		}
 	}
 	return Contents{}, fmt.Errorf("%w, and no copy of its database could be read: %s", ErrLocked, err.Error())
 }
 
+// readCopy copies the database to a temporary folder, and reads it there.
 func readCopy(dir string) (Contents, error) {
 	from, err := os.Open(filepath.Join(dir, File))
 	if err != nil {
 		return Contents{}, err
 	}
-	defer func() { _ = from.Close() }()
+	defer func() { _ = from.Close() }() // The file was only read.
+
 	tmp, err := os.MkdirTemp("", "frostfed")
 	if err != nil {
 		return Contents{}, err
 	}
-	defer func() { _ = os.RemoveAll(tmp) }()
+	defer func() { _ = os.RemoveAll(tmp) }() // A leftover copy is private, and does not affect the result.
+
 	to, err := os.OpenFile(filepath.Join(tmp, File), os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return Contents{}, err

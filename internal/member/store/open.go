@@ -52,6 +52,7 @@ func open(dir string, owner []byte) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if err := filemode.CheckPrivate(path); err != nil {
 		return nil, err
 	}
@@ -65,10 +66,12 @@ func open(dir string, owner []byte) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	s := new(Store)
 	if s.file, err = openFile(path, false); err != nil {
 		return nil, err
 	}
+
 	// The last process may have died in the middle of a commit, or one meta page may be damaged. This commit makes
 	// both meta pages valid and durable before the caller acts on the content.
 	err = s.file.commit(func(tx *bolt.Tx) error { return apply(tx, nil) })
@@ -118,6 +121,7 @@ func create(path string, owner []byte) error {
 	if err := tmp.Close(); err != nil {
 		return err
 	}
+
 	f, err := openFile(tmp.Name(), false)
 	if err != nil {
 		return err
@@ -139,6 +143,7 @@ func create(path string, owner []byte) error {
 	if err := errors.Join(err, f.close()); err != nil {
 		return err
 	}
+
 	// If another process was faster, the lock on its file decides which process continues.
 	if err := os.Link(tmp.Name(), path); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
@@ -172,6 +177,7 @@ func viewChecked(path string, read func(*bolt.Tx) error) error {
 	if err != nil {
 		return err
 	}
+
 	err = f.view(func(tx *bolt.Tx) error {
 		if f.info.Size() < tx.Size() {
 			return fmt.Errorf("%w: the file is truncated to %d of %d bytes", ErrCorrupt, f.info.Size(), tx.Size())
@@ -179,6 +185,7 @@ func viewChecked(path string, read func(*bolt.Tx) error) error {
 		if err := checkPages(f.os, tx.Size(), uint64(tx.Cursor().Bucket().Root())); err != nil {
 			return err
 		}
+
 		schema, err := get(tx, bucketMeta, keySchema)
 		if err != nil {
 			return err

@@ -61,6 +61,7 @@ func (t *tree) checkPage(id uint64) (firstKey []byte, err error) {
 	if native.Uint64(page) != id {
 		return nil, badPage(id, "has the ID of another page")
 	}
+
 	if overflow := native.Uint32(page[12:]); overflow > 0 {
 		rest, err := t.read(id+1, uint64(overflow))
 		if err != nil {
@@ -82,6 +83,7 @@ func (t *tree) read(id, count uint64) ([]byte, error) {
 		}
 		t.used[i] = true
 	}
+
 	pages := make([]byte, count*pageSize)
 	if _, err := t.file.ReadAt(pages, int64(id)*pageSize); err != nil {
 		return nil, fmt.Errorf("%w: page %d: %w", ErrCorrupt, id, err)
@@ -90,13 +92,15 @@ func (t *tree) read(id, count uint64) ([]byte, error) {
 }
 
 func (t *tree) checkElements(id uint64, page []byte) (firstKey []byte, err error) {
-	flags, count := native.Uint16(page[8:]), int(native.Uint16(page[10:]))
+	flags := native.Uint16(page[8:])
+	count := int(native.Uint16(page[10:]))
 	if flags != leafPage && (flags != branchPage || count == 0) {
 		return nil, badPage(id, "is neither a leaf nor a branch")
 	}
 	if pageHeaderSize+count*elementSize > len(page) {
 		return nil, badPage(id, "has too many elements")
 	}
+
 	check := t.checkLeafElement
 	if flags == branchPage {
 		check = t.checkBranchElement
@@ -120,6 +124,7 @@ func (t *tree) checkBranchElement(id uint64, rest []byte) (key []byte, err error
 	if end > uint64(len(rest)) {
 		return nil, badPage(id, "has an element that ends outside the page")
 	}
+
 	if key, err = t.checkPage(native.Uint64(rest[8:])); err != nil {
 		return nil, err
 	}
@@ -141,6 +146,7 @@ func (t *tree) checkLeafElement(id uint64, rest []byte) (key []byte, err error) 
 	if native.Uint32(rest) != t.leafFlags {
 		return nil, badPage(id, "has an element of the wrong type")
 	}
+
 	key = rest[start:middle]
 	if bytes.Compare(key, t.lastKey) <= 0 {
 		return nil, badPage(id, "has keys out of order")
@@ -157,11 +163,13 @@ func (t *tree) checkBucket(id uint64, value []byte) error {
 	if len(value) < bucketHeaderSize {
 		return badPage(id, "has a truncated bucket")
 	}
+
 	bucket := &tree{file: t.file, used: t.used}
 	if root := native.Uint64(value); root != 0 {
 		_, err := bucket.checkPage(root)
 		return err
 	}
+
 	inline := value[bucketHeaderSize:]
 	if len(inline) < pageHeaderSize || native.Uint64(inline) != 0 || native.Uint16(inline[8:]) != leafPage {
 		return badPage(id, "has a malformed inline bucket")

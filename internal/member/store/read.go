@@ -25,19 +25,23 @@ func (s *Store) Load() (records []protocols.Record, err error) {
 }
 
 // Seek implements [protocols.Shelf]. It waits for a commit only if a deferred write has changed the shelf.
-func (s *Store) Seek(from string) (record protocols.Record, err error) {
+func (s *Store) Seek(from string) (protocols.Record, error) {
 	s.fileMu.Lock()
 	defer s.fileMu.Unlock()
+
 	s.mu.Lock()
 	mustFlush := s.err != nil || slices.ContainsFunc(s.pending, func(e entry) bool { return isShelved(e.key) })
 	s.mu.Unlock()
 	if mustFlush {
 		if err := s.flush(); err != nil {
-			return record, fmt.Errorf("write to the database: %w", err)
+			return protocols.Record{}, fmt.Errorf("write to the database: %w", err)
 		}
 	}
-	err = s.file.view(func(tx *bolt.Tx) error {
-		key, stored := tx.Bucket([]byte(bucketRecords)).Cursor().Seek([]byte(max(from, protocols.ShelfPrefix)))
+
+	var record protocols.Record
+	err := s.file.view(func(tx *bolt.Tx) error {
+		cursor := tx.Bucket([]byte(bucketRecords)).Cursor()
+		key, stored := cursor.Seek([]byte(max(from, protocols.ShelfPrefix)))
 		if !isShelved(string(key)) {
 			return nil
 		}
@@ -66,8 +70,9 @@ func (s *Store) LoadPeers() (peers map[protocols.NodeID][]byte, err error) {
 	return peers, nil
 }
 
-func load(tx *bolt.Tx, bucket string) (records []protocols.Record, err error) {
-	err = tx.Bucket([]byte(bucket)).ForEach(func(key, stored []byte) error {
+func load(tx *bolt.Tx, bucket string) ([]protocols.Record, error) {
+	var records []protocols.Record
+	err := tx.Bucket([]byte(bucket)).ForEach(func(key, stored []byte) error {
 		if isShelved(string(key)) {
 			return nil
 		}

@@ -104,11 +104,13 @@ func (s *Store) enqueue(entries []entry) (full bool, err error) {
 			return false, fmt.Errorf("a key has %d bytes, but must have 1 to %d", len(e.key), bolt.MaxKeySize)
 		}
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err != nil {
 		return false, s.err
 	}
+
 	for _, e := range entries {
 		s.pendingBytes += len(e.key) + len(e.stored)
 	}
@@ -133,8 +135,10 @@ func (s *Store) Sync() error {
 // flush commits the pending writes. The caller holds fileMu.
 func (s *Store) flush() error {
 	s.mu.Lock()
-	entries, err := s.pending, s.err
-	s.pending, s.pendingBytes = nil, 0
+	entries := s.pending
+	err := s.err
+	s.pending = nil
+	s.pendingBytes = 0
 	if s.timer != nil {
 		s.timer.Stop()
 		s.timer = nil
@@ -143,7 +147,9 @@ func (s *Store) flush() error {
 	if err != nil {
 		return err
 	}
-	if err = s.file.checkUnchanged(); err == nil && len(entries) > 0 {
+
+	err = s.file.checkUnchanged()
+	if err == nil && len(entries) > 0 {
 		err = s.file.commit(func(tx *bolt.Tx) error { return apply(tx, entries) })
 	}
 	if err != nil {
@@ -181,6 +187,7 @@ func (s *Store) Close() error {
 	if s.file == nil {
 		return nil
 	}
+
 	err := s.flush()
 	s.fail(errClosed)
 	err = errors.Join(err, s.file.close())

@@ -42,6 +42,7 @@ func Create(dir, path string, passphrase []byte, workFactor int) (*Backup, error
 		}
 		files[name] = content
 	}
+
 	seed, err := keystore.Open(filepath.Join(dir, keysDir), passphrase)
 	if err != nil {
 		return nil, err
@@ -51,14 +52,16 @@ func Create(dir, path string, passphrase []byte, workFactor int) (*Backup, error
 		return nil, fmt.Errorf("the data folder is damaged: %w", err)
 	}
 	defer b.Wipe()
+
 	sealed, err := b.encrypt(passphrase, workFactor)
 	if err != nil {
 		return nil, err
 	}
-	switch err := durable.Create(path, sealed, 0o600); {
-	case errors.Is(err, fs.ErrExist):
+	err = durable.Create(path, sealed, 0o600)
+	if errors.Is(err, fs.ErrExist) {
 		return nil, fmt.Errorf("%w: %s exists", ErrExists, path)
-	case err != nil:
+	}
+	if err != nil {
 		return nil, fmt.Errorf("write the backup: %w", err)
 	}
 	return Open(path, passphrase)
@@ -73,6 +76,7 @@ func (b *Backup) Restore(dir string, passphrase []byte, workFactor int) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("make the data folder: %w", err)
 	}
+
 	// The mark comes first and the seed last, so a crash cannot leave a member that starts without the mark.
 	if err := MarkStarted(dir); err != nil {
 		return err

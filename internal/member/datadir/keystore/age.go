@@ -22,6 +22,7 @@ func Encrypt(plain, passphrase []byte, workFactor int) ([]byte, error) {
 		return nil, hint.Add(fmt.Errorf("the passphrase has only %d characters", len(passphrase)),
 			"use at least %d", minPhrase)
 	}
+
 	recipient, err := age.NewScryptRecipient(norm.NFC.String(string(passphrase)))
 	if err != nil {
 		return nil, fmt.Errorf("encrypt secret seed: %w", err)
@@ -55,17 +56,20 @@ func Decrypt(text, passphrase []byte) ([]byte, error) {
 		return nil, err
 	}
 	defer freeScryptMemory(workFactor)
+
 	identity, err := age.NewScryptIdentity(norm.NFC.String(string(passphrase)))
 	if err != nil {
 		return nil, ErrPassphrase
 	}
 	r, err := age.Decrypt(bytes.NewReader(body), identity)
-	if noMatch := new(age.NoIdentityMatchError); errors.As(err, &noMatch) {
+	var noMatch *age.NoIdentityMatchError
+	if errors.As(err, &noMatch) {
 		return nil, ErrPassphrase
 	}
 	if err != nil {
 		return nil, ErrDamaged
 	}
+
 	// The buffer never grows, so it leaves no copy of the plain text behind.
 	plain := bytes.NewBuffer(make([]byte, 0, len(body)+bytes.MinRead))
 	if _, err := plain.ReadFrom(r); err != nil {
@@ -84,11 +88,13 @@ func dearmor(text []byte) (body []byte, workFactor uint8, err error) {
 	if err != nil {
 		return nil, 0, ErrDamaged
 	}
+
 	head, err := age.ExtractHeader(bytes.NewReader(body))
-	var salt string
-	if err == nil {
-		_, err = fmt.Sscanf(string(head), "age-encryption.org/v1\n-> scrypt %s %d\n", &salt, &workFactor)
+	if err != nil {
+		return nil, 0, ErrDamaged
 	}
+	var salt string
+	_, err = fmt.Sscanf(string(head), "age-encryption.org/v1\n-> scrypt %s %d\n", &salt, &workFactor)
 	if err != nil {
 		return nil, 0, ErrDamaged
 	}

@@ -28,6 +28,7 @@ func CheckCopy(dir, path string) error {
 	if err := checkOutside(dir, path); err != nil {
 		return err
 	}
+
 	text, err := Read(dir)
 	if err != nil {
 		return err
@@ -36,6 +37,7 @@ func CheckCopy(dir, path string) error {
 	if err != nil {
 		return fmt.Errorf("read the copy: %w", err)
 	}
+
 	if bytes.Equal(stored, text) {
 		return nil
 	}

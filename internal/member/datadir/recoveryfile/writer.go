@@ -73,13 +73,18 @@ type Writer struct {
 // call Close.
 func NewWriter(dir, copyPath string, log *slog.Logger) *Writer {
 	w := &Writer{
-		dir: dir, log: log, status: Status{Copy: copyPath, CopyErr: ErrUnset},
-		wake: make(chan chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
+		dir:    dir,
+		log:    log,
+		status: Status{Copy: copyPath, CopyErr: ErrUnset},
+		wake:   make(chan chan struct{}, 1),
+		stop:   make(chan struct{}),
+		done:   make(chan struct{}),
 	}
 	if copyPath == "" {
 		close(w.done)
 		return w
 	}
+
 	w.status.CopyErr = nil
 	go w.keepCopy(copyPath)
 	return w
@@ -105,16 +110,22 @@ func (w *Writer) Save(file *recovery.File) error {
 	if err != nil {
 		return fmt.Errorf("encode the recovery file: %w", err)
 	}
+
 	path := filepath.Join(w.dir, Name)
 	stored, err := update(path, text)
 	if errors.Is(err, ErrForeign) {
 		err = w.replaceForeign(path, stored, text)
 	}
-	switch behind := filepath.Join(w.dir, BehindName); {
+
+	behind := filepath.Join(w.dir, BehindName)
+	switch {
 	case errors.Is(err, ErrNewer):
-		text, err = stored, durable.Replace(behind, text, 0o600)
+		// The stored file stays, so it is also the one that the status and the copy get.
+		err = durable.Replace(behind, text, 0o600)
+		text = stored
 	case err == nil:
-		if err = os.Remove(behind); errors.Is(err, fs.ErrNotExist) {
+		err = os.Remove(behind)
+		if errors.Is(err, fs.ErrNotExist) {
 			err = nil
 		}
 	}
@@ -127,12 +138,15 @@ func (w *Writer) Save(file *recovery.File) error {
 	}
 
 	w.mu.Lock()
-	mustCopy, copyWorks := w.status.Copy != "" && !bytes.Equal(w.text, text), w.status.CopyErr == nil
-	w.text, w.status.Summary = text, summary
+	mustCopy := w.status.Copy != "" && !bytes.Equal(w.text, text)
+	copyWorks := w.status.CopyErr == nil
+	w.text = text
+	w.status.Summary = summary
 	if mustCopy && copyWorks {
 		w.status.CopyErr = errPending
 	}
 	w.mu.Unlock()
+
 	if mustCopy {
 		w.requestCopy(copyWorks)
 	}
@@ -176,6 +190,7 @@ func (w *Writer) keepCopy(path string) {
 	defer close(w.done)
 	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
+
 	isFailing := false
 	for {
 		passed := make(chan struct{})
@@ -185,6 +200,7 @@ func (w *Writer) keepCopy(path string) {
 		case <-w.stop:
 			return
 		}
+
 		err := w.copyOnce(path)
 		close(passed)
 		switch {
@@ -197,6 +213,8 @@ func (w *Writer) keepCopy(path string) {
 	}
 }
 
+// copyOnce brings the copy up to date, and records the result in the status. It records a success only if Save has not
+// changed the file meanwhile.
 func (w *Writer) copyOnce(path string) error {
 	w.mu.Lock()
 	text := w.text
@@ -204,10 +222,12 @@ func (w *Writer) copyOnce(path string) error {
 	if text == nil {
 		return nil
 	}
+
 	err := checkOutside(w.dir, path)
 	if err == nil {
 		_, err = update(path, text)
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err != nil || bytes.Equal(text, w.text) {
@@ -216,6 +236,7 @@ func (w *Writer) copyOnce(path string) error {
 	return err
 }
 
+// wait returns when done is closed, or after copyTimeout.
 func wait(done <-chan struct{}) {
 	timer := time.NewTimer(copyTimeout)
 	defer timer.Stop()
@@ -246,13 +267,17 @@ func checkSupersedes(text, stored []byte) error {
 	if len(stored) == 0 {
 		return nil // the operator has made the file to give it to the member's user
 	}
+
 	ours, err := recovery.Summarize(text)
 	if err != nil {
 		return err
 	}
 	theirs, err := recovery.Summarize(stored)
+	if err != nil {
+		return ErrForeign
+	}
+
 	switch {
-	case err != nil:
 	case ours.Compare(theirs) >= 0 && ours.Covers(theirs) == nil:
 		return nil
 	case ours.Compare(theirs) < 0 && theirs.Covers(ours) == nil:
@@ -274,6 +299,7 @@ func checkOutside(dir, path string) error {
 	if err != nil {
 		return err
 	}
+
 	for ; ; parent = filepath.Dir(parent) {
 		if info, err := os.Stat(parent); err == nil && os.SameFile(info, folder) {
 			return ErrInside
