@@ -17,7 +17,8 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
-// AddrBook implements discovery.Store, and keeps the addresses of peers in the database. No line contains a space.
+// AddrBook implements discovery.Store, and keeps the addresses of peers in the database. It joins a peer's lines with
+// spaces, which no line contains.
 type AddrBook struct{ DB *store.Store }
 
 // Load implements discovery.Store.
@@ -55,12 +56,14 @@ func (a AddrRecords) Own(addrs []string, after uint64) (text string, issued uint
 	if err != nil {
 		return "", 0, err
 	}
+
 	r := &addrRecord{peer.PeerRecord{PeerID: self, Seq: max(uint64(time.Now().Unix()), after+1)}}
 	for _, text := range addrs {
 		if addr, err := ma.NewMultiaddr(text); err == nil && len(text) <= maxRecordAddr {
 			r.Addrs = append(r.Addrs, addr)
 		}
 	}
+
 	envelope, err := record.Seal(r, a.Identity)
 	if err != nil {
 		return "", 0, err
@@ -75,6 +78,7 @@ func (AddrRecords) Read(text string) (id protocols.NodeID, issued uint64, addrs 
 	if err != nil {
 		return "", 0, nil, fmt.Errorf("decode address record: %w", err)
 	}
+
 	var r addrRecord
 	envelope, err := record.ConsumeTypedEnvelope(raw, &r)
 	if err != nil {

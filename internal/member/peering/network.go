@@ -99,6 +99,7 @@ func (n Network) HostConfig(identity []byte) (p2p.Config, error) {
 	if err != nil {
 		return p2p.Config{}, err
 	}
+
 	cfg := p2p.Config{
 		Identity:      key,
 		Agent:         agent,
@@ -106,7 +107,8 @@ func (n Network) HostConfig(identity []byte) (p2p.Config, error) {
 		AllowLoopback: len(own) > 0 && !slices.ContainsFunc(own, isNotLoopback) && !n.hasReverseProxy(),
 	}
 	if n.Host != nil {
-		cfg.Host, cfg.Announce = n.Host, nil // that host publishes its own addresses, so Announce is only for the card
+		cfg.Host = n.Host
+		cfg.Announce = nil // That host publishes its own addresses, so Announce is only for the card.
 		return cfg, nil
 	}
 	cfg.QUIC = n.QUIC || slices.ContainsFunc(own, isQUIC)
@@ -123,7 +125,8 @@ func (n Network) hasReverseProxy() bool {
 
 // Neighbours resolves a list of founders' names and textual peer IDs to peer IDs. It returns nil for an empty list, and
 // joins all problems with hint.Join.
-func Neighbours(charter *membership.Charter, names []string) (ids []peer.ID, _ error) {
+func Neighbours(charter *membership.Charter, names []string) ([]peer.ID, error) {
+	var ids []peer.ID
 	var problems []error
 	for _, name := range names {
 		if i := slices.IndexFunc(charter.Founders, func(c *membership.Card) bool { return c.Name == name }); i >= 0 {
@@ -157,6 +160,7 @@ func listenable(addrs []ma.Multiaddr) ([]string, error) {
 			return nil, fmt.Errorf("listen on %s: %w", a, err)
 		}
 	}
+
 	if len(usable) == 0 {
 		return nil, missing
 	}
@@ -168,6 +172,7 @@ func tryListen(a ma.Multiaddr) error {
 	if err != nil {
 		return err
 	}
+
 	var listener io.Closer
 	if strings.HasPrefix(network, "udp") {
 		listener, err = net.ListenPacket(network, address)
@@ -187,17 +192,26 @@ func (n Network) CardAddrs() ([]string, error) {
 	if n.Proxy.IsSet() {
 		return nil, nil
 	}
+
 	addrs, err := ParseAddrs(n.Announce)
-	if err == nil && len(addrs) == 0 {
-		if addrs, err = n.ownAddrs(); err == nil {
-			addrs, err = MachineAddrs(addrs)
+	if err != nil {
+		return nil, err
+	}
+	if len(addrs) == 0 {
+		own, err := n.ownAddrs()
+		if err != nil {
+			return nil, err
+		}
+		if addrs, err = MachineAddrs(own); err != nil {
+			return nil, err
 		}
 	}
+
 	var texts []string
 	for _, a := range addrs[:min(len(addrs), membership.MaxCardAddrs)] {
 		texts = append(texts, a.String())
 	}
-	return texts, err
+	return texts, nil
 }
 
 // MachineAddrs replaces wildcards by the addresses of this machine, and sorts the result by how widely it can be
@@ -206,7 +220,8 @@ func MachineAddrs(listen []ma.Multiaddr) ([]ma.Multiaddr, error) {
 	var addrs []ma.Multiaddr
 	for _, a := range listen {
 		switch {
-		case strings.Contains(a.String()+"/", "p/0/"): // port 0 of TCP or UDP
+		case strings.Contains(a.String()+"/", "p/0/"):
+			// With /tcp/0 or /udp/0 the system chooses the port, so the address is not known yet.
 		case manet.IsIPUnspecified(a):
 			interfaces, err := manet.InterfaceMultiaddrs()
 			if err != nil {
@@ -219,10 +234,15 @@ func MachineAddrs(listen []ma.Multiaddr) ([]ma.Multiaddr, error) {
 		}
 	}
 
-	const public, outbound, private, local = 0, 1, 2, 3
+	const (
+		public = iota
+		outbound
+		private
+		local
+	)
 	source := SourceFor(net.IPv4(192, 0, 2, 1)) // any address that the default route serves
 	rank := func(a ma.Multiaddr) int {
-		ip, _ := manet.ToIP(a)
+		ip, _ := manet.ToIP(a) // An address without an IP gives nil, which is not local.
 		switch {
 		case manet.IsPublicAddr(a):
 			return public
@@ -233,6 +253,7 @@ func MachineAddrs(listen []ma.Multiaddr) ([]ma.Multiaddr, error) {
 		}
 		return private
 	}
+
 	slices.SortStableFunc(addrs, func(a, b ma.Multiaddr) int { return rank(a) - rank(b) })
 	if i := slices.IndexFunc(addrs, func(a ma.Multiaddr) bool { return rank(a) == local }); i > 0 {
 		addrs = addrs[:i]

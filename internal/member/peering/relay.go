@@ -61,15 +61,19 @@ func (c RelayConfig) newHost(db *store.Store) (*p2p.Host, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	pc, err := c.Network.HostConfig(identity)
 	if err != nil {
 		return nil, err
 	}
+
 	pc.Agent = agent + "-relay"
 	pc.Seed = true
 	pc.Reachability = p2p.ReachPublic
 	pc.Capacity = protocols.MaxMembers
-	pc.AddrBook, pc.Logger, pc.Registerer = AddrBook{DB: db}, logging.Limit(c.Log), c.Metrics
+	pc.AddrBook = AddrBook{DB: db}
+	pc.Logger = logging.Limit(c.Log)
+	pc.Registerer = c.Metrics
 	pc.RelayFor = xslices.Map(c.Members, func(card *membership.Card) peer.ID { return peer.ID(card.NodeID()) })
 	return p2p.New(context.Background(), pc)
 }

@@ -1,4 +1,6 @@
-// Package setup does what comes before the life of a running member: it founds or joins a federation.
+// Package setup does what comes before the life of a running member: it creates or joins a federation.
+//
+// Labels such as (M11) name rules in docs/spec/membership.md.
 package setup
 
 import (
@@ -64,9 +66,12 @@ func Join(c member.Config, invitation *membership.Invitation) error {
 			return err
 		}
 	}
-	if old, _ := c.Dir.Invitation(); old != nil && old.String() == invitation.String() {
+
+	old, _ := c.Dir.Invitation() // A damaged invitation is replaced.
+	if old != nil && old.String() == invitation.String() {
 		return nil
 	}
+
 	if err := c.Dir.CheckFresh(invitation, c.RecoveryCopy); err != nil {
 		return err
 	}
@@ -86,11 +91,15 @@ func checkPassphrase(c member.Config) error {
 	return err
 }
 
-// checkPlan returns an error unless this member can found the federation with the owners of these cards.
+// checkPlan returns an error unless this member can create the federation with the owners of these cards.
 func checkPlan(ctx context.Context, c member.Config, plan membership.Plan, cards ...*membership.Card) error {
-	if err := c.CheckModules(plan.Modules); err != nil || c.Funds == nil {
+	if err := c.CheckModules(plan.Modules); err != nil {
 		return err
 	}
+	if c.Funds == nil {
+		return nil
+	}
+
 	if err := c.Funds.CheckSettings(plan.Network); err != nil {
 		return err
 	}

@@ -46,8 +46,10 @@ func parseMeetingCode(text string) (meetingCode, error) {
 	if err != nil || !hasAddress {
 		return meetingCode{Code: code}, err
 	}
+
 	address = strings.TrimSpace(address)
-	c, port := meetingCode{Code: code}, strconv.Itoa(peering.DefaultPort)
+	c := meetingCode{Code: code}
+	port := strconv.Itoa(peering.DefaultPort)
 	if rest, ok := strings.CutPrefix(address, "wss://"); ok {
 		c.scheme = "wss://"
 		address = rest
@@ -60,6 +62,7 @@ func parseMeetingCode(text string) (meetingCode, error) {
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		address = net.JoinHostPort(strings.Trim(address, "[]"), port)
 	}
+
 	c.address = address
 	if _, err := c.multiaddr(); err != nil {
 		return meetingCode{}, fmt.Errorf("%w: a host, or a host and a port, must follow the @", founding.ErrCode)
@@ -75,6 +78,7 @@ func (c meetingCode) multiaddr() (ma.Multiaddr, error) {
 	if strings.ContainsAny(c.address, "/@") || strings.ContainsFunc(c.address, unicode.IsSpace) {
 		return nil, errors.New("not a host name")
 	}
+
 	protocol := "dns"
 	if ip, err := netip.ParseAddr(host); err == nil && ip.Is4() {
 		protocol = "ip4"
@@ -95,8 +99,11 @@ func meetingAddress(addrs []ma.Multiaddr, hasSeeds bool) (scheme, address string
 		if err != nil || !strings.HasPrefix(network, "tcp") || (hasSeeds && !manet.IsPublicAddr(a)) {
 			continue
 		}
-		switch _, noCircuit := a.ValueForProtocol(ma.P_CIRCUIT); {
-		case noCircuit == nil: // the host and the port are those of a relay
+		if _, err := a.ValueForProtocol(ma.P_CIRCUIT); err == nil {
+			continue // The host and the port are those of a relay.
+		}
+
+		switch {
 		case p2p.NeedsCertificate(a.String()):
 			return "wss://", address
 		case p2p.IsWebSocket(a):

@@ -30,10 +30,11 @@ import (
 )
 
 const (
-	pollInterval = 300 * time.Millisecond // between two questions to the meeting
-	maxSilence   = 30 * time.Second       // without an answer, until a founder gives up
-	maxSearch    = time.Minute            // for the meeting of a code
-	finalTimeout = 2 * time.Second        // for the last question and its answer
+	pollInterval  = 300 * time.Millisecond // between two questions to the meeting
+	maxSilence    = 30 * time.Second       // without an answer, until a founder gives up
+	maxSearch     = time.Minute            // for the meeting of a code
+	finalTimeout  = 2 * time.Second        // for the last question and its answer
+	finalAttempts = 3                      // to send that question
 )
 
 // ErrNoMeeting means that the founder that started the founding cannot be reached.
@@ -45,7 +46,7 @@ var errOtherRelease = hint.Add(
 		replica.ErrVersion, release.Version),
 	"all founders must install the same release; compare the output of 'frostfed version'")
 
-// A Founder founds a federation together with other founders that know the same code. It carries the messages of
+// A Founder creates a federation together with other founders that know the same code. It carries the messages of
 // package founding over a libp2p host that lives only as long as the founding.
 type Founder struct {
 	member.Config
@@ -67,15 +68,18 @@ func (f Founder) Start(ctx context.Context, name, network string, founders int, 
 	if err != nil {
 		return err
 	}
+
 	// The meeting has an identity of its own, so that the public part of the code is new and random each time.
 	public, identity, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return err
 	}
-	hostID, self := protocols.IDOf(public), protocols.IDOf(keys.Identity.Public().(ed25519.PublicKey))
+	hostID := protocols.IDOf(public)
+	self := protocols.IDOf(keys.Identity.Public().(ed25519.PublicKey))
 	code := meetingCode{Code: founding.Code{Host: hostID.Fingerprint()}}
 	rand.Read(code.Password[:])
 	secret := code.Secret()
+
 	plan, err := newPlan(ctx, f.Config, name, network, founders)
 	if err != nil {
 		return err
@@ -110,11 +114,13 @@ func (f Founder) Start(ctx context.Context, name, network string, founders int, 
 		repeat.Pause(context.WithoutCancel(ctx), 3*pollInterval) // the other founders must learn why it has ended
 		return err
 	}
+
 	// The federation is founded. The meeting stays open for founders that do not know this yet.
 	remaining, cancel := context.WithTimeout(ctx, maxSilence)
 	defer cancel()
 	for founder.Stage() < founding.Adopted && repeat.Pause(remaining, pollInterval) {
-		if founder.Handle(answer(ctx, self, founder.Question())) != nil {
+		reply := answer(ctx, self, founder.Question())
+		if err := founder.Handle(reply); err != nil {
 			break
 		}
 	}
@@ -148,10 +154,11 @@ func awaitDHT(ctx context.Context, host *p2p.Host) error {
 
 // addressOf returns the address at which the other founders can reach a meeting, or "" if they must use the DHT. In
 // the public network they always do, because even a public address may be behind a firewall.
-func (f Founder) addressOf(host *p2p.Host) (scheme, address string, _ error) {
+func (f Founder) addressOf(host *p2p.Host) (scheme, address string, err error) {
 	if f.Network.Proxy.IsSet() || f.Network.PublicNetwork {
 		return "", "", nil
 	}
+
 	listening, err := peering.ParseAddrs(host.Addrs())
 	if err != nil {
 		return "", "", err
@@ -204,9 +211,11 @@ func (f Founder) Enter(ctx context.Context, text string) error {
 	if err != nil {
 		return err
 	}
+
 	if code.address != "" {
 		// The operator has given the address, so it may be private, and no lookup through third parties is needed.
-		f.Network.LAN, f.Network.PublicNetwork = true, false
+		f.Network.LAN = true
+		f.Network.PublicNetwork = false
 	}
 	host, err := f.listen(ctx, keys.Identity, false)
 	if err != nil {
@@ -236,7 +245,10 @@ func (f Founder) Enter(ctx context.Context, text string) error {
 			return err
 		case errors.Is(err, p2p.ErrUnsupported):
 			return errOtherRelease
-		case code.address != "" && isWrongAddress(err), !repeat.Pause(search, pollInterval):
+		}
+
+		isHopeless := code.address != "" && isWrongAddress(err)
+		if isHopeless || !repeat.Pause(search, pollInterval) {
 			return fmt.Errorf("%w: %s", ErrNoMeeting, err.Error()) // a dial's timeout must not look like the caller's
 		}
 	}
@@ -251,6 +263,7 @@ func dialMeeting(
 	if err != nil {
 		return nil, nil, err
 	}
+
 	founder := founding.NewFounder(host.ID(), id, secret, random)
 	ask := func(ctx context.Context, question []byte) ([]byte, error) {
 		return host.Ask(ctx, id, addrs, p2p.FoundProtocol, question)
@@ -286,29 +299,38 @@ func isWrongAddress(err error) bool {
 // takePart polls the meeting until this founder has stored the charter, and then reports the outcome to the meeting.
 func (f Founder) takePart(ctx context.Context, founder *founding.Founder, card *membership.Card, ask asker) error {
 	err := f.poll(ctx, founder, card, ask)
-	if err == nil || founder.Leave() {
+
+	mustReport := true
+	if err != nil {
+		mustReport = founder.Leave()
+	}
+	if mustReport {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalTimeout)
 		defer cancel()
-		for range 3 {
+		for range finalAttempts {
 			if _, err := ask(last, founder.Question()); err == nil {
 				break
 			}
 		}
 	}
+
 	if founder.Step() == founding.Declined {
 		return fmt.Errorf("%w: %w", founding.ErrEnded, founding.ErrDeclined)
 	}
 	return err
 }
 
+// poll asks the meeting repeatedly, and takes this founder's steps, until it has stored the charter.
 func (f Founder) poll(ctx context.Context, founder *founding.Founder, card *membership.Card, ask asker) error {
 	var present int
-	for lastAnswer := time.Now(); founder.Step() < founding.Adopted; {
+	lastAnswer := time.Now()
+	for founder.Step() < founding.Adopted {
 		step := founder.Step()
 		answer, err := ask(ctx, founder.Question())
 		if err == nil {
 			err = founder.Handle(answer)
 		}
+
 		switch {
 		case errors.Is(err, founding.ErrEnded):
 			return err
@@ -317,14 +339,18 @@ func (f Founder) poll(ctx context.Context, founder *founding.Founder, card *memb
 				return err
 			}
 			lastAnswer = time.Now()
+
 			isGathering := founder.Step() == founding.Entered && founder.Stage() == founding.Looking
-			if count, _ := founder.Waiting(); isGathering && count > 0 && count != present && f.Arrived != nil {
+			count, _ := founder.Waiting()
+			hasChanged := count > 0 && count != present
+			if isGathering && hasChanged && f.Arrived != nil {
 				present = count
 				f.Arrived(present, founder.Plan().Founders)
 			}
 		case time.Since(lastAnswer) > maxSilence:
 			return fmt.Errorf("%w: %s", ErrNoMeeting, err.Error())
 		}
+
 		if founder.Step() == step && !repeat.Pause(ctx, pollInterval) {
 			return ctx.Err()
 		}
@@ -334,24 +360,26 @@ func (f Founder) poll(ctx context.Context, founder *founding.Founder, card *memb
 
 // takeStep does what is due after an answer, if that needs the operator or the disk.
 func (f Founder) takeStep(ctx context.Context, founder *founding.Founder, card *membership.Card) error {
-	switch charter, check := founder.Charter(); {
+	charter, check := founder.Charter()
+	switch {
 	case founder.Step() == founding.Looking:
 		if err := checkPlan(ctx, f.Config, founder.Plan(), card); err != nil {
 			return err
 		}
 		founder.Enter(card)
 	case charter == nil:
+		// All later steps need the charter.
 	case founder.Step() == founding.Revealed:
 		if err := checkAddresses(f.Config, charter.Founders); err != nil {
 			return err
 		}
 		same, err := f.Confirm(ctx, charter, check)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case same:
+		}
+		if same {
 			founder.Agree()
-		default:
+		} else {
 			founder.Decline()
 		}
 	case founder.Step() == founding.Agreed && founder.Stage() >= founding.Agreed:
@@ -383,6 +411,7 @@ func (f Founder) listen(ctx context.Context, identity []byte, isStarter bool) (*
 	if err != nil {
 		return nil, err
 	}
+
 	cfg.Lobby = true
 	cfg.Findable = isStarter
 	cfg.NoRelay = true
@@ -403,11 +432,13 @@ func (f Founder) prepare() (*memberkey.Keys, *membership.Card, error) {
 		return nil, nil, hint.Add(fmt.Errorf("%w: this member's card has addresses", p2p.ErrProxy),
 			"make the member again, with the proxy set from the start")
 	}
+
 	keys, err := f.Dir.Keys(f.Passphrase)
 	return keys, card, err
 }
 
-func random() (out [32]byte) {
+func random() [32]byte {
+	var out [32]byte
 	rand.Read(out[:])
 	return out
 }

@@ -20,12 +20,20 @@ var ErrNoWay = errors.New(
 // AllBehindRouters reports whether the cards suggest that none of their owners can be dialed from the internet. A
 // public IPv6 address does not count, because home routers block inbound connections to such an address.
 func AllBehindRouters(cards ...*membership.Card) bool {
-	return !slices.ContainsFunc(cards, func(card *membership.Card) bool {
-		return slices.ContainsFunc(card.Addrs, func(text string) bool {
-			a, err := ma.NewMultiaddr(text)
-			return err == nil && (manet.IsIPLoopback(a) || (manet.IsPublicAddr(a) && a[0].Code() != ma.P_IP6))
-		})
-	})
+	isDialable := func(text string) bool {
+		a, err := ma.NewMultiaddr(text)
+		if err != nil {
+			return false
+		}
+		return manet.IsIPLoopback(a) || (manet.IsPublicAddr(a) && a[0].Code() != ma.P_IP6)
+	}
+
+	for _, card := range cards {
+		if slices.ContainsFunc(card.Addrs, isDialable) {
+			return false
+		}
+	}
+	return true
 }
 
 // checkAddresses refuses two cards with the same addresses, because at most one of their owners can be dialed there.
