@@ -10,11 +10,11 @@ import (
 // AnswerSigning gives the operator's verdict on a request to sign, and returns when it is on disk (G18). The errors are
 // those of [signer.Reactor.Answer].
 func (m *Member) AnswerSigning(ctx context.Context, id module.Hash, p signer.AnswerParams) (signer.StopOutcome, error) {
-	var brake signer.StopOutcome
+	var outcome signer.StopOutcome
 	var isAnswered bool
 	err := m.do(ctx, func(t Turn) error {
 		return t.callSigner(func(local module.Local) (effects module.Effects, err error) {
-			brake, effects, err = t.Signer.Answer(local, id, p)
+			outcome, effects, err = t.Signer.Answer(local, id, p)
 			isAnswered = err == nil
 			return effects, err
 		})
@@ -22,14 +22,15 @@ func (m *Member) AnswerSigning(ctx context.Context, id module.Hash, p signer.Ans
 	if err != nil && isAnswered {
 		return 0, &UnknownOutcomeError{Request: id.String(), Err: err}
 	}
-	return brake, err
+	return outcome, err
 }
 
 // NextQuestion waits for a request that awaits the operator; see [signer.Reactor.NextQuestion].
 func (m *Member) NextQuestion(ctx context.Context, after uint64) (status signer.Status, next uint64, err error) {
 	err = m.Await(ctx, func(t Turn) (done bool, err error) {
 		var id module.Hash
-		if id, next, err = t.Signer.NextQuestion(after); next != 0 {
+		id, next, err = t.Signer.NextQuestion(after)
+		if next != 0 {
 			status, err = t.Signer.Get(t.Local(signer.Name), id)
 		}
 		return next != 0, err

@@ -66,6 +66,7 @@ func (m *Member) Approve(ctx context.Context, given Approval) (module.ProposalID
 		isOver = isOver || result != nil
 		return isOver, nil
 	})
+
 	switch {
 	case !isOver && a.hasActed:
 		return 0, unknownOutcome(a.backed, m.explainVotes(a.backed, err))
@@ -79,7 +80,8 @@ func (m *Member) Approve(ctx context.Context, given Approval) (module.ProposalID
 	return a.backed, result
 }
 
-// Decide approves a change and waits for the decision. The program itself has named the change, so it may weaken.
+// Decide approves a change and waits for the decision. It accepts a change that weakens the federation, because the
+// calling program has named that change itself.
 func (m *Member) Decide(ctx context.Context, moduleName string, body []byte) error {
 	_, err := m.Approve(ctx, Approval{Change: Change{Module: moduleName, Body: body}, Weaken: true, Wait: true})
 	return err
@@ -93,11 +95,14 @@ func (m *Member) awaitOwnVote(ctx context.Context, id module.ProposalID) (p Prop
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	_ = m.Await(ctx, func(t Turn) (bool, error) { // the approval stands in any case
+
+	// The error is dropped, because the approval stands even if this wait is cut short.
+	_ = m.Await(ctx, func(t Turn) (bool, error) {
 		stored, ok := m.archive.Get(id)
 		if !ok {
 			return true, nil
 		}
+
 		p = t.review(stored)
 		isSelf := func(n archive.Node) bool { return n.ID == t.Self }
 		isAgainst = p.Outcome != replica.Approved && slices.ContainsFunc(p.No, isSelf)
@@ -117,6 +122,7 @@ type approving struct {
 	hasActed  bool              // whether the approval may be in the log
 }
 
+// step is one turn of Approve. It first sends the approval, and then watches the log's events for its result.
 func (a *approving) step(t Turn) (done bool, err error) {
 	if a.ticket == 0 {
 		return a.send(t)
@@ -124,6 +130,7 @@ func (a *approving) step(t Turn) (done bool, err error) {
 	if len(t.Events) == 0 {
 		return false, nil
 	}
+
 	confirmed, isConfirmed := confirmationOf(t, a.ticket)
 	if isConfirmed && confirmed.Err == nil {
 		a.backed = confirmed.Proposal
@@ -131,6 +138,7 @@ func (a *approving) step(t Turn) (done bool, err error) {
 	if a.backed != 0 && !a.Wait {
 		return true, nil
 	}
+
 	for _, event := range t.Events {
 		switch e := event.(type) {
 		case replica.Objected:
@@ -144,7 +152,9 @@ func (a *approving) step(t Turn) (done bool, err error) {
 			}
 		}
 	}
-	switch ended, hasEnded := endOf(t, a.backed); {
+
+	ended, hasEnded := endOf(t, a.backed)
+	switch {
 	case t.isDecided(a.Change):
 		a.backed = 0
 		return true, nil
@@ -165,19 +175,26 @@ func (a *approving) step(t Turn) (done bool, err error) {
 // send hands the approval to the log, unless the members have decided already.
 func (a *approving) send(t Turn) (done bool, err error) {
 	before := a.ticket
-	if a.Proposal != 0 {
+	switch {
+	case a.Proposal != 0:
 		done, err = a.sendByNumber(t)
-	} else if done = t.isDecided(a.Change); !done {
+	case t.isDecided(a.Change):
+		done = true
+	default:
 		err = a.sendChange(t)
 	}
 	if a.ticket != 0 && a.ticket != before {
 		a.hasActed = true
 		a.noteApprover(t)
 	}
-	if err = t.withClocks(err); err == nil || t.Replica.Check(a.Module, a.Body) != nil {
+
+	err = t.withClocks(err)
+	if err == nil || t.Replica.Check(a.Module, a.Body) != nil {
 		return done, err
 	}
-	// This may be the repetition of a call whose approval still counts. Expiry, too, ends a proposal only by votes.
+
+	// Sending has failed, but the change is valid, so it may still pass: this call may repeat an earlier one whose
+	// approval still counts. Even an expired proposal stays open until votes end it.
 	for _, p := range t.Replica.Proposals() {
 		if a.hasContent(p) && (slices.Contains(p.Backers, t.Self) || errors.Is(err, replica.ErrExpired)) {
 			return true, unknownOutcome(p.ID, err)
@@ -186,11 +203,14 @@ func (a *approving) send(t Turn) (done bool, err error) {
 	return true, err
 }
 
+// sendByNumber approves the proposal a.Proposal, or reports how it has ended.
 func (a *approving) sendByNumber(t Turn) (done bool, err error) {
 	p, err := a.m.proposal(a.Proposal)
-	switch {
-	case err != nil:
+	if err != nil {
 		return true, err
+	}
+
+	switch {
 	case p.Outcome == replica.Approved && p.Failure == "":
 		a.backed = p.ID
 		return true, nil
@@ -199,20 +219,23 @@ func (a *approving) sendByNumber(t Turn) (done bool, err error) {
 	case p.Outcome != archive.Open:
 		return true, fmt.Errorf("proposal %d has ended: %w", p.ID, replica.ErrNotOpen)
 	}
+
 	a.Change = Change{Module: p.Module, Body: p.Body}
 	if err := a.checkWeaken(t); err != nil {
 		return true, err
 	}
-	a.ticket, err = t.startAct(&t.lines.acts, func() (replica.Ticket, error) {
+	a.ticket, err = t.startAct(&t.queues.acts, func() (replica.Ticket, error) {
 		return t.Replica.Back(t.Now, p.ID, a.support(t.review(p).IsSpend))
 	})
 	return false, err
 }
 
-func (a *approving) sendChange(t Turn) (err error) {
+// sendChange approves a.Change. The log opens a proposal for it, unless one with the same content is open.
+func (a *approving) sendChange(t Turn) error {
 	if err := a.checkWeaken(t); err != nil {
 		return err
 	}
+
 	options := replica.OpenOptions{Support: a.support(t.ext.IsSpend(a.Change))}
 	if options.Support == replica.Back {
 		// If the module refuses the change too, its reason is the better one.
@@ -220,11 +243,14 @@ func (a *approving) sendChange(t Turn) (err error) {
 			return err
 		}
 	}
-	a.ticket, err = t.open(a.Module, a.Body, options)
+
+	ticket, err := t.open(a.Module, a.Body, options)
+	a.ticket = ticket
 	return err
 }
 
-// checkWeaken runs in the turn that casts the vote, because the preview that the operator has seen may be outdated.
+// checkWeaken refuses a change that weakens the federation, unless the operator has accepted that. It runs in the turn
+// that casts the vote, because the preview that the operator has seen may be outdated.
 func (a *approving) checkWeaken(t Turn) error {
 	if p := t.preview(a.Module, a.Proposal, a.Body); p != nil && p.Weakens() && !a.Weaken {
 		return cmp.Or(p.Err, ErrWeakens)
@@ -246,6 +272,7 @@ func (a *approving) outcome(t Turn, ended replica.Ended) error {
 	if err == nil {
 		return nil
 	}
+
 	open := t.Replica.Proposals()
 	if i := slices.IndexFunc(open, a.hasContent); i >= 0 {
 		return unknownOutcome(open[i].ID, fmt.Errorf("it has the content of proposal %d, which has failed", ended.ID))
@@ -263,9 +290,12 @@ func (a *approving) giveUp(ctx context.Context, p Proposal) error {
 	if a.Proposal != 0 {
 		return objection
 	}
+
 	if p.Author.ID == a.m.self && p.RequestID == "" {
-		_ = a.m.Withdraw(ctx, p.ID) // the state shows the result
+		_ = a.m.Withdraw(ctx, p.ID) // If this fails, the query below still finds the proposal.
 	}
+
+	// If the query fails, isCertain is false, and the outcome is reported as unknown.
 	isCertain, _ := query(ctx, a.m, func(t Turn) (bool, error) {
 		return !t.isDecided(a.Change) && !slices.ContainsFunc(t.Replica.Proposals(), a.hasContent), nil
 	})

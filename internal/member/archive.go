@@ -48,6 +48,7 @@ func (m *Member) advanceOpening(t Turn, o Opening, awaited replica.Ticket) (arch
 	if c, ok := confirmationOf(t, awaited); ok && c.Err != nil && !errors.Is(c.Err, replica.ErrResultUnknown) {
 		return archive.Receipt{}, c.Err
 	}
+
 	receipt, err := m.archive.Receipt(o.RequestID, o.Module, o.Body)
 	switch {
 	case err != nil || receipt.Proposal != 0 || receipt.Ticket != 0:
@@ -63,9 +64,11 @@ func (m *Member) advanceOpening(t Turn, o Opening, awaited replica.Ticket) (arch
 		}
 		return receipt, nil
 	}
+
 	if id := t.Replica.Find(o.Module, o.Body); id != 0 && o.ReuseOpen {
 		return archive.Receipt{Proposal: id}, nil
 	}
+
 	options := replica.OpenOptions{Key: receipt.Key()}
 	ticket, err := t.open(o.Module, o.Body, options)
 	if ticket == 0 {

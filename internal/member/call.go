@@ -17,7 +17,7 @@ type Turn struct {
 	call *call
 
 	// Events holds the events since the call's last turn. It is empty in the first turn, and incomplete
-	// after a wait in a line.
+	// after a wait in a waitQueue.
 	Events []module.Event
 
 	// Effects belongs to the next batch. A call appends what the core returns to it.
@@ -37,10 +37,10 @@ type call struct {
 	abandoned bool       // set by the caller, after which step never runs
 	done      bool       // only the loop writes done and err
 	err       error
-	wanted    *line // where the last turn has asked to wait, or nil
+	wanted    *waitQueue // where the last turn has asked to wait, or nil
 
-	// The line that holds the call, or nil, and its place there. Only move sets them.
-	line  *line
+	// The queue that holds the call, or nil, and its place there. Only move sets them.
+	queue *waitQueue
 	place *list.Element
 }
 
@@ -48,11 +48,14 @@ type call struct {
 func (c *call) runTurn(t Turn) (isAbandoned bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	t.call, c.wanted = c, nil
+
+	t.call = c
+	c.wanted = nil
 	if !c.abandoned {
 		c.done, c.err = c.step(t)
 		c.done = c.done || c.err != nil
 	}
+
 	if c.done {
 		c.wanted = nil
 	}
@@ -66,19 +69,22 @@ func (m *Member) Await(ctx context.Context, step func(t Turn) (done bool, err er
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+
 	c := &call{step: step, result: make(chan error, 1)}
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.abandoned = true
-		if c.line != nil {
+		if c.queue != nil {
 			go m.dismiss(c)
 		}
 	}()
-	for calls := m.calls; ; {
+
+	calls := m.calls
+	for {
 		select {
 		case calls <- c:
-			calls = nil
+			calls = nil // A nil channel is never ready, so the call is sent only once.
 		case err := <-c.result:
 			return err
 		case <-ctx.Done():
@@ -89,7 +95,7 @@ func (m *Member) Await(ctx context.Context, step func(t Turn) (done bool, err er
 	}
 }
 
-// dismiss has the loop take an abandoned call out of its line, which may stand still for a long time.
+// dismiss has the loop take an abandoned call out of its queue, which may not advance for a long time.
 func (m *Member) dismiss(c *call) {
 	select {
 	case m.calls <- c:

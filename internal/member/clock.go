@@ -58,7 +58,9 @@ func (c *clock) confirmedDate() int64 {
 	if c.confirmed == 0 {
 		return 0
 	}
-	wall, steady := c.wall(), c.confirmed+int64(c.now())
+
+	wall := c.wall()
+	steady := c.confirmed + int64(c.now())
 	if distance(wall, steady) <= maxDrift {
 		return wall // callers set their deadlines by it
 	}
@@ -81,10 +83,17 @@ func (c *clock) confirm(committee module.Committee) bool {
 	if c.now() < connectTime {
 		needed += committee.MaxFaulty()
 	}
-	if distance(own, c.confirmed) <= maxDrift || xslices.Count(committee.Members, agrees) < needed ||
-		skew(own, c.origins(committee, own), committee.MaxFaulty()) != 0 {
+
+	if distance(own, c.confirmed) <= maxDrift {
+		return false // The wall clock has not moved since it was last confirmed.
+	}
+	if xslices.Count(committee.Members, agrees) < needed {
 		return false
 	}
+	if skew(own, c.origins(committee, own), committee.MaxFaulty()) != 0 {
+		return false
+	}
+
 	c.confirmed = own
 	return true
 }
@@ -106,26 +115,35 @@ func (c *clock) origins(committee module.Committee, own int64) []int64 {
 // A clock is wrong if k of the sorted origins are on one side of it by more than maxSkew. k exceeds f, so one of them
 // is honest. k is also at least half of them, or at f = 0 one wrong clock would make all others look wrong.
 func skew(origin int64, sorted []int64, f int) int64 {
-	switch k := max(f+1, (len(sorted)+1)/2); {
-	case k > len(sorted):
-	case origin > sorted[k-1]+maxSkew:
-		return origin - sorted[k-1]
-	case origin < sorted[len(sorted)-k]-maxSkew:
-		return origin - sorted[len(sorted)-k]
+	k := max(f+1, (len(sorted)+1)/2)
+	if k > len(sorted) {
+		return 0
+	}
+
+	kthEarliest, kthLatest := sorted[k-1], sorted[len(sorted)-k]
+	switch {
+	case origin > kthEarliest+maxSkew:
+		return origin - kthEarliest
+	case origin < kthLatest-maxSkew:
+		return origin - kthLatest
 	}
 	return 0
 }
 
 // waits returns a wait for each wrong clock, this member's first.
-func (c *clock) waits(committee module.Committee) (waits []module.Wait) {
+func (c *clock) waits(committee module.Committee) []module.Wait {
 	own := c.origin()
-	origins, f := c.origins(committee, own), committee.MaxFaulty()
+	origins := c.origins(committee, own)
+	f := committee.MaxFaulty()
+
+	var waits []module.Wait
 	if by := skew(own, origins, f); by != 0 {
 		waits = append(waits, module.Wait{Reason: WaitOwnClock, Until: "this member's " + correction(by)})
 	} else if c.confirmed == 0 && len(origins) > 1 && c.now() >= connectTime {
 		const until = "a connected member's clock agrees with this one's; too few are connected to tell which is wrong"
 		waits = append(waits, module.Wait{Reason: WaitPeerClock, Until: until})
 	}
+
 	for _, id := range committee.Members {
 		origin, ok := c.peers[id]
 		if by := skew(origin, origins, f); ok && by != 0 {
@@ -141,8 +159,10 @@ func (c *clock) waits(committee module.Committee) (waits []module.Wait) {
 func correction(by int64) string {
 	direction := "ahead of"
 	if by < 0 {
-		by, direction = -by, "behind"
+		by = -by
+		direction = "behind"
 	}
+
 	unit, name := time.Minute.Milliseconds(), "min"
 	if day := 24 * time.Hour.Milliseconds(); by >= 2*day {
 		unit, name = day, "days"

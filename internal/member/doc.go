@@ -14,5 +14,8 @@
 // declares the events that people see. Package funds adds money through an [Extension].
 //
 // Package datadir keeps the member's folder, and package peering configures its host. Package setup does what needs no
-// running member: founding, joining and the exit.
+// running member: creating a federation, and joining one.
+//
+// Labels such as (K11) name rules in docs/spec: A in agreement.md, E in timing.md, G in signer.md, K in keys.md, M in
+// membership.md, and R in replica.md.
 package member

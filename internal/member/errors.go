@@ -55,11 +55,9 @@ func (e *UnknownOutcomeError) Error() string {
 
 func (e *UnknownOutcomeError) Unwrap() error { return e.Err }
 
-var (
-	// ErrUnverified means that a new or restored member has not yet verified the federation's history. Until then
-	// former members may have forged the state, including every address in it.
-	ErrUnverified = fmt.Errorf("%w, or has not verified the federation's history yet", ErrNotMember)
-)
+// ErrUnverified means that a new or restored member has not yet verified the federation's history. Until then former
+// members may have forged the state, including every address in it.
+var ErrUnverified = fmt.Errorf("%w, or has not verified the federation's history yet", ErrNotMember)
 
 // A LaterError is the reason for which a validator asks to see a request or a spend again.
 type LaterError string

@@ -15,12 +15,15 @@ import (
 // handle acts on an event of the core, whose records have been written. Instructions to the member end here, and all
 // other events are logged and published.
 func (m *Member) handle(event module.Event) {
-	if m.view.ext.Handle(Turn{view: m.view, Now: m.now(), Effects: &m.batch}, event) {
+	isInstruction := m.view.ext.Handle(Turn{view: m.view, Now: m.now(), Effects: &m.batch}, event)
+	if isInstruction {
 		return
 	}
+
 	switch e := event.(type) {
 	case core.RosterChanged:
-		m.roster.cards, m.roster.isStale = e.Peers, true
+		m.roster.cards = e.Peers
+		m.roster.isStale = true
 		return
 	case signer.Validate:
 		m.beginSigning(e)
@@ -44,6 +47,7 @@ func (m *Member) handle(event module.Event) {
 	case replica.Halted:
 		m.fail(fmt.Errorf("%w: slot %d: %w", ErrHalted, e.Slot, e.Err))
 	}
+
 	if !m.isReplaying {
 		m.announce(event)
 	}
@@ -61,6 +65,7 @@ func (m *Member) saveEvidence(e *evidence.Evidence) {
 			m.SetProblem("the operator repairs evidence/, which lacks a proof of cheating, and restarts", err)
 			return
 		}
+
 		_ = m.do(m.ctx, func(Turn) error { // fails only if the member has stopped
 			m.announce(verdict)
 			return nil
@@ -75,12 +80,15 @@ func (m *Member) announce(event module.Event) {
 	if notice.Text == "" {
 		notice = m.view.ext.Describe(event)
 	}
-	if asked, ok := event.(signer.Asked); ok { // A proposer can cause these at will.
+
+	if asked, ok := event.(signer.Asked); ok {
+		// A proposer can cause these events at will, so they go to the rate-limited log.
 		m.limitedLog.Info("a request to sign waits for the operator", "event", notice.Type,
 			"member", m.view.Name(asked.Status.Proposer), "key", asked.Status.Key, "request", asked.Status.ID.String())
 	} else if notice.Text != "" {
 		m.cfg.Log.Log(context.Background(), notice.Level, notice.Text, "event", notice.Type)
 	}
+
 	if _, isReleased := event.(replica.Released); !isReleased && !m.core.IsTrusted() {
 		m.feed.skip() // Former members may have forged the entry, with any key or payment (R11).
 		return

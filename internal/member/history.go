@@ -38,9 +38,11 @@ type history struct{ m *Member }
 // later committees. That is so while it reaches too few members to follow the log.
 func (h history) wanted(ctx context.Context) (committee uint32, wanted bool, err error) {
 	err = h.m.do(ctx, func(t Turn) error {
-		newest, reachable := t.newestCommittee(), t.reachable()
+		newest := t.newestCommittee()
+		reachable := t.reachable()
 		count := xslices.Count(newest.Members, func(id module.MemberID) bool { return reachable[id] })
-		committee, wanted = newest.Number, count < newest.Threshold() && t.role() != RoleDeparted
+		committee = newest.Number
+		wanted = count < newest.Threshold() && t.role() != RoleDeparted
 		return nil
 	})
 	return committee, wanted, err
@@ -67,6 +69,7 @@ func (h history) learn(ctx context.Context, entries []byte) error {
 	})
 }
 
+// answer serves a peer's question. It returns nil if it has no answer.
 func (h history) answer(ctx context.Context, from protocols.NodeID, question []byte) []byte {
 	if len(question) != 4 {
 		return nil
@@ -81,7 +84,8 @@ func (h history) follow() {
 	ctx := h.m.ctx
 	for repeat.Pause(ctx, historyInterval) {
 		committee, wanted, err := h.wanted(ctx)
-		if peers := h.m.Host.Answerers(p2p.HistoryProtocol); err == nil && wanted && len(peers) > 0 {
+		peers := h.m.Host.Answerers(p2p.HistoryProtocol)
+		if err == nil && wanted && len(peers) > 0 {
 			h.ask(ctx, peers[rand.N(len(peers))], committee)
 		}
 	}
@@ -100,7 +104,8 @@ func (h history) ask(ctx context.Context, peer protocols.NodeID, committee uint3
 // checkHistory returns an error if the log contradicts this member's invitation. A threshold of former members can sign
 // a false history that begins in their own time.
 func (m *Member) checkHistory() error {
-	invited, committees := m.view.invited, m.core.Replica.Committees()
+	invited := m.view.invited
+	committees := m.core.Replica.Committees()
 	if uint64(invited.Number) < uint64(len(committees)) && committees[invited.Number].ID != invited.ID {
 		const format = "%w: committee %d in the peers' log differs from the invitation"
 		return m.blameIssuer(fmt.Errorf(format, ErrHalted, invited.Number))
@@ -108,7 +113,8 @@ func (m *Member) checkHistory() error {
 	return nil
 }
 
-// blameIssuer adds the cure to an error about a false log, if that log came from the issuer of the invitation (R11).
+// blameIssuer adds a hint to an error about a false log. It does so only while the state is not trusted, because the
+// log then came from the issuer of the invitation (R11).
 func (m *Member) blameIssuer(err error) error {
 	if m.core.IsTrusted() {
 		return err

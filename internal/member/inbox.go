@@ -69,7 +69,7 @@ type lane struct {
 	account *account
 	flows   []*flow // in the order of their turns; none is empty
 	bytes   int
-	used    time.Duration // next raises it to inbox.served, so that an idle lane saves up nothing
+	used    time.Duration // next raises it to inbox.served, so that a lane earns no credit while it is idle
 }
 
 // A flow is the queue of a lane's events that name the same source, so an own lane has only one. Flows take turns. The
@@ -103,10 +103,12 @@ func (in *inbox) fill(ctx context.Context, events <-chan p2p.Event, now func() p
 func (in *inbox) put(now protocols.Time, event p2p.Event) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+
 	l := in.laneOf(event)
 	if _, isDown := event.(p2p.PeerDown); isDown && now < l.account.overUntil {
 		in.drop(l.account, isExpendable) // The peer's next process must not wait behind the rest of the flood.
 	}
+
 	if len(l.flows) == 0 { // Otherwise readyAt does not change.
 		in.waiting = append(in.waiting, l)
 		select {
@@ -117,6 +119,7 @@ func (in *inbox) put(now protocols.Time, event p2p.Event) {
 	f := l.flowOf(event)
 	f.events = append(f.events, event)
 	in.resize(l, f, sizeOfEvent(event))
+
 	for l.bytes > maxLaneBytes {
 		in.shed(l)
 	}
@@ -138,6 +141,7 @@ func (in *inbox) shed(l *lane) {
 		}
 		counts[reflect.TypeOf(event)]++
 	}
+
 	in.drop(l.account, func(event p2p.Event) bool {
 		counts[reflect.TypeOf(event)]--
 		return counts[reflect.TypeOf(event)] > 0
@@ -163,7 +167,10 @@ func (in *inbox) drop(a *account, matches func(p2p.Event) bool) {
 
 // resize records that a flow has gained or lost bytes. A flow or lane that is now empty gets no more turns.
 func (in *inbox) resize(l *lane, f *flow, change int) {
-	in.bytes, l.bytes, f.bytes = in.bytes+change, l.bytes+change, f.bytes+change
+	in.bytes += change
+	l.bytes += change
+	f.bytes += change
+
 	if f.bytes == 0 {
 		l.flows = slices.DeleteFunc(l.flows, func(other *flow) bool { return other == f })
 	}
@@ -176,10 +183,12 @@ func (in *inbox) resize(l *lane, f *flow, change int) {
 func (in *inbox) next(now protocols.Time) p2p.Event {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+
 	select {
 	case <-in.arrived: // The caller is awake, and asks readyAt before it sleeps.
 	default:
 	}
+
 	var first *lane
 	for _, l := range in.waiting {
 		if (first == nil || l.used < first.used) && l.account.budget.When(0) <= now {
@@ -189,9 +198,14 @@ func (in *inbox) next(now protocols.Time) p2p.Event {
 	if first == nil {
 		return nil
 	}
+
 	in.served = max(in.served, first.used)
+	first.used = in.served
+
+	// The flows of a lane take turns, so the one that is served moves to the back.
 	f := first.flows[0]
-	first.flows, first.used = append(slices.Delete(first.flows, 0, 1), f), in.served
+	first.flows = append(slices.Delete(first.flows, 0, 1), f)
+
 	event := f.events[0]
 	f.events[0] = nil
 	f.events = f.events[1:]
@@ -199,18 +213,20 @@ func (in *inbox) next(now protocols.Time) p2p.Event {
 	return event
 }
 
-// charge records what an event has cost, and which faults it has shown. Its lane pays with its place in the order, and
-// its author, if any, with its budget.
+// charge records what an event has cost, and which faults it has shown. The cost is added to the time that its lane has
+// used, which delays that lane's next turn. It is also taken from the budget of its author, unless author is empty.
 func (in *inbox) charge(
 	now protocols.Time, event p2p.Event, author module.MemberID, cost time.Duration, faults []protocols.Fault,
 ) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+
 	cost = min(max(cost, time.Microsecond), maxCharge) // a coarse clock may measure 0
 	in.laneOf(event).used += cost
 	if author == "" {
 		return
 	}
+
 	if slices.ContainsFunc(faults, func(f protocols.Fault) bool { return f.Culprit == author }) {
 		cost = min(cost*faultFactor, maxCharge)
 	}
@@ -255,11 +271,13 @@ func (in *inbox) forget(isGone func(module.MemberID) bool) {
 func (in *inbox) waits(now protocols.Time) []module.Wait {
 	in.mu.Lock()
 	defer in.mu.Unlock()
+
 	isWithin := func(id module.MemberID) bool { return now >= in.accounts[id].overUntil }
 	over := slices.DeleteFunc(slices.Collect(maps.Keys(in.accounts)), isWithin)
 	if len(over) == 0 {
 		return nil
 	}
+
 	slices.Sort(over)
 	const until = "a peer that exceeds its share of this member's time sends less; meanwhile its frames are delayed"
 	return []module.Wait{{Reason: WaitOverShare, Until: until, Members: over}}
@@ -268,7 +286,9 @@ func (in *inbox) waits(now protocols.Time) []module.Wait {
 func (in *inbox) account(id module.MemberID) *account {
 	if in.accounts[id] == nil {
 		a := &account{budget: protocols.Bucket{Rate: shareRate.Microseconds(), Burst: shareBurst.Microseconds()}}
-		a.own.account, a.forwarded.account, in.accounts[id] = a, a, a
+		a.own.account = a
+		a.forwarded.account = a
+		in.accounts[id] = a
 	}
 	return in.accounts[id]
 }
@@ -287,9 +307,11 @@ func (l *lane) flowOf(event p2p.Event) *flow {
 	if frame, ok := event.(p2p.Frame); ok && frame.Protocol == protocols.Overlay {
 		source = overlay.SourceIndex(frame.Body)
 	}
+
 	i := slices.IndexFunc(l.flows, func(f *flow) bool { return f.source == source })
 	if i < 0 {
-		i, l.flows = len(l.flows), append(l.flows, &flow{source: source})
+		i = len(l.flows)
+		l.flows = append(l.flows, &flow{source: source})
 	}
 	return l.flows[i]
 }

@@ -37,13 +37,15 @@ func (m *Member) DecidedKeys(ctx context.Context) ([]keys.Key, error) {
 	if err := m.catchUp(brief); err != nil {
 		return nil, err
 	}
+
 	return query(ctx, m, func(t Turn) ([]keys.Key, error) {
-		switch {
-		case !t.IsTrusted():
+		if !t.IsTrusted() {
 			return nil, ErrUnverified
-		case t.role() == RoleOutsider:
+		}
+		if t.role() == RoleOutsider {
 			return nil, ErrNotMember
 		}
+
 		all := t.Keys.Keys()
 		for _, order := range t.Keys.Queued() {
 			all = append(all, keys.Key{Name: order.Name, Kind: keys.Signer, Suite: order.Suite, Options: order.Options})
@@ -63,8 +65,9 @@ func (m *Member) LowWatermarks(ctx context.Context) (map[string]string, error) {
 	})
 }
 
-// Key returns the usable signer key with a name. It first waits as K11 says, and for this node's seat, because a node
-// without a trusted state cannot tell that a key is missing.
+// Key returns the usable signer key with a name. After a start, it first waits until this member has caught up or the
+// log stands still (K11). It also waits for this node's seat, because a node without a trusted state cannot tell that a
+// key is missing.
 func (m *Member) Key(ctx context.Context, name string) (keys.Key, error) {
 	if err := m.awaitMember(ctx, view.mayUseKeys); err != nil {
 		return keys.Key{}, err
@@ -84,7 +87,7 @@ type KeySpec struct {
 }
 
 // EnsureKey returns the signer key with a name once it is usable. If there is no such key, it approves making it. It
-// first waits as K11 says.
+// first waits like [Member.Key].
 func (m *Member) EnsureKey(ctx context.Context, name string, wanted KeySpec) (keys.Key, error) {
 	if err := keys.CheckName(name); err != nil {
 		return keys.Key{}, err
@@ -92,6 +95,7 @@ func (m *Member) EnsureKey(ctx context.Context, name string, wanted KeySpec) (ke
 	if err := m.awaitMember(ctx, view.mayUseKeys); err != nil {
 		return keys.Key{}, err
 	}
+
 	change := Change{Module: keys.Name, Body: keys.NewKeyProposal(name, wanted.Suite, wanted.Options)}
 	id, err := m.Approve(ctx, Approval{Change: change, Wait: true})
 	if errors.Is(err, keys.ErrRetired) {
@@ -100,10 +104,11 @@ func (m *Member) EnsureKey(ctx context.Context, name string, wanted KeySpec) (ke
 	if errors.Is(err, keys.ErrExists) || errors.Is(err, ErrRefused) { // a different key may have the name
 		refusal := err
 		err = m.do(ctx, func(t Turn) error {
-			switch order, ok := t.Keys.Decided(name); {
-			case !ok:
+			order, ok := t.Keys.Decided(name)
+			if !ok {
 				return refusal
-			case wanted != KeySpec{order.Suite, order.Options}:
+			}
+			if wanted != (KeySpec{Suite: order.Suite, Options: order.Options}) {
 				return fmt.Errorf("%w: the name belongs to %s", ErrSuite, order.Describe())
 			}
 			return nil
@@ -112,6 +117,7 @@ func (m *Member) EnsureKey(ctx context.Context, name string, wanted KeySpec) (ke
 	if err != nil {
 		return keys.Key{}, err
 	}
+
 	return m.awaitKey(ctx, name, id)
 }
 
@@ -126,6 +132,7 @@ func (m *Member) awaitKey(ctx context.Context, name string, proposal module.Prop
 		isRetired = !isDecided
 		return key.Usable || isRetired, nil
 	})
+
 	switch {
 	case isRetired:
 		return keys.Key{}, fmt.Errorf("%w: %q has been retired", signer.ErrUnknownKey, name)
@@ -159,6 +166,7 @@ func (m *Member) RetireTreasury(ctx context.Context, committee uint32) error {
 	if err := m.Ready(ctx); err != nil {
 		return err
 	}
+
 	name := fmt.Sprint(keys.TreasuryPrefix, committee)
 	err := m.Await(ctx, func(t Turn) (bool, error) {
 		if committee == 0 || committee >= t.Replica.Committee().Number {
@@ -170,5 +178,6 @@ func (m *Member) RetireTreasury(ctx context.Context, committee uint32) error {
 	if err != nil {
 		return err
 	}
+
 	return m.Retire(ctx, name)
 }

@@ -143,7 +143,7 @@ type Member struct {
 	core        *core.Core
 	view        view         // of core, roster and clock
 	batch       core.Effects // what has happened since the last write
-	waiting     []*call      // calls that need more turns, and are in no line
+	waiting     []*call      // calls that need more turns, and are in no waitQueue
 	ended       []*call      // calls that get their result after the next write
 	roster      roster
 	clock       clock
@@ -186,11 +186,13 @@ func restore(cfg LoopConfig) (*Member, error) {
 	m.SigningMetrics = NewSigningMetrics()
 	m.limitedLog = logging.Limit(cfg.Log)
 	m.prober = prober{m: m, started: time.Now()}
-	m.validations = validations{make(map[any]context.CancelFunc), make(map[any]bool)}
+	m.validations = validations{cancels: make(map[any]context.CancelFunc), failed: make(map[any]bool)}
 	m.disk.approvals = make(chan pendingApproval)
 	m.disk.isFull.Store(cfg.IsDiskFull())
 	m.clock = clock{wall: cfg.Core.Date, now: m.now, peers: make(map[module.MemberID]int64)}
-	cfg.Core.ConfirmedDate, cfg.Core.Shelf = m.clock.confirmedDate, m.seek
+
+	cfg.Core.ConfirmedDate = m.clock.confirmedDate
+	cfg.Core.Shelf = m.seek
 	if cfg.Extension == nil {
 		cfg.Extension = noExtension{}
 	}
@@ -199,15 +201,31 @@ func restore(cfg LoopConfig) (*Member, error) {
 	if m.core, m.batch, err = core.New(m.now(), cfg.Core, cfg.Records); err != nil {
 		return nil, err
 	}
+
 	m.view = view{
-		Core: m.core, Self: m.self, ownName: cfg.Name, roster: &m.roster, clock: &m.clock, invited: cfg.Core.Recent(),
-		ext: cfg.Extension, lines: newLines(), disk: &m.disk, inbox: m.inbox, problems: &m.problems,
+		Core:     m.core,
+		Self:     m.self,
+		ownName:  cfg.Name,
+		roster:   &m.roster,
+		clock:    &m.clock,
+		invited:  cfg.Core.Recent(),
+		ext:      cfg.Extension,
+		queues:   newWaitQueues(),
+		disk:     &m.disk,
+		inbox:    m.inbox,
+		problems: &m.problems,
 	}
-	memory := archive.Config{Self: m.self, Log: m.core.Replica, Name: m.view.Name, ConfirmedDate: m.clock.confirmedDate}
-	if m.archive, err = archive.Restore(memory, cfg.Records); err != nil {
+	archiveConfig := archive.Config{
+		Self:          m.self,
+		Log:           m.core.Replica,
+		Name:          m.view.Name,
+		ConfirmedDate: m.clock.confirmedDate,
+	}
+	if m.archive, err = archive.Restore(archiveConfig, cfg.Records); err != nil {
 		return nil, err
 	}
 	m.cfg.Records = nil
+
 	m.renewPause()
 	if cfg.Core.Restored {
 		m.voidApprovals()
@@ -220,12 +238,14 @@ func restore(cfg LoopConfig) (*Member, error) {
 // runOn starts the loop on a network, and returns once the first batch is on disk. Even after an error, the caller must
 // call stopLoop before it closes the network.
 func (m *Member) runOn(network Network) error {
-	m.network, m.isReplaying = network, true
+	m.network = network
+	m.isReplaying = true
 	m.guard("the event loop", m.finishBatch)
 	if m.Err() != nil {
 		return m.Err()
 	}
 	m.isReplaying = false
+
 	m.wg.Go(func() { m.guard("the event loop", m.loop) })
 	m.wg.Go(func() { m.inbox.fill(m.ctx, network.Events(), m.now) })
 	m.wg.Go(m.watchDisk)
@@ -266,7 +286,11 @@ func (m *Member) fail(reason error) {
 
 // guard calls f. A panic may leave the core half changed, so it stops the member, but not the program around it.
 func (m *Member) guard(what string, f func()) {
-	if err := logging.Catch(m.cfg.Log, what, func() error { f(); return nil }); err != nil {
+	err := logging.Catch(m.cfg.Log, what, func() error {
+		f()
+		return nil
+	})
+	if err != nil {
 		m.fail(err)
 	}
 }
@@ -278,6 +302,7 @@ func (m *Member) now() protocols.Time { return protocols.Time(time.Since(m.start
 func (m *Member) loop() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+
 	for {
 		select {
 		case c := <-m.calls:
@@ -286,10 +311,12 @@ func (m *Member) loop() {
 		case <-timer.C:
 		case <-m.ctx.Done():
 		}
+
 		m.drain()
 		if m.Err() != nil {
 			return // a stopped member must send nothing more, especially if it has a running copy
 		}
+
 		m.finishBatch()
 		if m.Err() != nil {
 			return
@@ -315,27 +342,33 @@ func (m *Member) finishBatch() {
 	if err != nil {
 		m.fail(fmt.Errorf("%w: %w", ErrDisk, err))
 	}
-	if m.Err() == nil {
-		m.updateLinks()
-		m.steps.sample(Turn{view: m.view, Now: m.now()})
-		if m.now() >= m.SigningMetrics.next {
-			m.SigningMetrics.sample(m.view)
-		}
-		m.resume(events)
+	if m.Err() != nil {
+		return
 	}
+
+	m.updateLinks()
+	m.steps.sample(Turn{view: m.view, Now: m.now()})
+	if m.now() >= m.SigningMetrics.next {
+		m.SigningMetrics.sample(m.view)
+	}
+	m.resume(events)
 }
 
 // drain takes the inputs that are already waiting, so that they share one write.
 func (m *Member) drain() {
-	for i, start := 0, time.Now(); i < maxBatch && time.Since(start) < maxBatchTime && m.Err() == nil; i++ {
+	start := time.Now()
+	for i := 0; i < maxBatch && time.Since(start) < maxBatchTime && m.Err() == nil; i++ {
 		event := m.inbox.next(m.now())
 		if event == nil {
 			break
 		}
-		begun, faults := time.Now(), len(m.batch.Faults)
+
+		begun := time.Now()
+		earlierFaults := len(m.batch.Faults)
 		author := m.receive(event)
-		m.inbox.charge(m.now(), event, author, time.Since(begun), m.batch.Faults[faults:])
+		m.inbox.charge(m.now(), event, author, time.Since(begun), m.batch.Faults[earlierFaults:])
 	}
+
 	for i := 0; i < maxBatch && m.Err() == nil; i++ {
 		select {
 		case c := <-m.calls:
@@ -360,7 +393,7 @@ func (m *Member) resume(events []module.Event) {
 	for _, c := range calls {
 		m.run(c, t)
 	}
-	m.serveLines(t)
+	m.serveQueues(t)
 }
 
 // run gives a call one turn.
@@ -368,11 +401,13 @@ func (m *Member) run(c *call, t Turn) {
 	if m.Err() != nil {
 		return // a stopped member begins nothing
 	}
-	switch isAbandoned := c.runTurn(t); {
-	case isAbandoned:
+
+	isAbandoned := c.runTurn(t)
+	switch {
+	case isAbandoned: // Nobody waits for its result.
 	case c.done:
 		m.ended = append(m.ended, c)
-	case c.line == nil:
+	case c.queue == nil:
 		m.waiting = append(m.waiting, c)
 	}
 }
@@ -383,19 +418,25 @@ func (m *Member) settle() ([]module.Event, error) {
 	m.batch = core.Effects{}
 	batch.Persist = append(batch.Persist, m.archive.Observe(m.clock.date(), batch.Out)...)
 	m.savePauseMark()
-	if err := errors.Join(m.view.ext.Save(batch.Out), m.saveRecovery()); err != nil {
+	extensionErr := m.view.ext.Save(batch.Out)
+	recoveryErr := m.saveRecovery()
+	if err := errors.Join(extensionErr, recoveryErr); err != nil {
 		return nil, err
 	}
-	err := drive.Driver[module.Event]{
+
+	driver := drive.Driver[module.Event]{
 		Commit: m.cfg.Store.Write,
-		Send:   func(e protocols.Envelope) { m.network.Send(e.To, e.Protocol, e.Body) }, // the core sends again
-		Fault:  m.noteFault,
-		Work:   m.startJob,
-		Out:    m.handle,
-	}.Do(batch)
-	if err != nil {
+		Send: func(e protocols.Envelope) {
+			m.network.Send(e.To, e.Protocol, e.Body) // If the frame is dropped, the core sends it again.
+		},
+		Fault: m.noteFault,
+		Work:  m.startJob,
+		Out:   m.handle,
+	}
+	if err := driver.Do(batch); err != nil {
 		return nil, err
 	}
+
 	for _, c := range m.ended {
 		c.result <- c.err
 	}
@@ -414,7 +455,8 @@ func (m *Member) idleTime() time.Duration {
 	if len(m.ended)+len(b.Persist)+len(b.Send)+len(b.Work)+len(b.Out)+len(b.Faults) > 0 {
 		return 0
 	}
-	return time.Duration(min(m.core.Deadline(), m.inbox.readyAt(), m.steps.next)-m.now()) * time.Millisecond
+	wakeAt := min(m.core.Deadline(), m.inbox.readyAt(), m.steps.next)
+	return time.Duration(wakeAt-m.now()) * time.Millisecond
 }
 
 // startJob runs a slow computation beside the loop, and gives the result to the core.
@@ -424,6 +466,7 @@ func (m *Member) startJob(job protocols.Job) {
 		m.workers[owner] = make(chan struct{}, maxWorkers)
 	}
 	workers := m.workers[owner]
+
 	m.wg.Go(func() {
 		select {
 		case workers <- struct{}{}:
@@ -433,6 +476,7 @@ func (m *Member) startJob(job protocols.Job) {
 		var result any
 		m.guard(fmt.Sprintf("job %q", job.ID), func() { result = job.Run() })
 		<-workers
+
 		_ = m.do(m.ctx, func(t Turn) error { // fails only if the member has stopped
 			t.Effects.Append(t.Done(t.Now, job.ID, result))
 			return nil

@@ -70,13 +70,15 @@ func (s *SigningMetrics) Collect(ch chan<- prometheus.Metric) {
 
 // sample counts the open requests, and adds and deletes the series of keys.
 func (s *SigningMetrics) sample(v view) {
-	isLive, open := make(map[string]bool), v.Signer.OpenByKey()
+	isLive := make(map[string]bool)
+	open := v.Signer.OpenByKey()
 	for _, key := range v.Keys.Keys() {
 		if key.Kind != keys.Signer {
 			continue
 		}
 		isLive[key.Name] = true
 		s.open.WithLabelValues(key.Name).Set(float64(open[key.Name]))
+
 		// A series that appeared only with its first event would hide that event from increase().
 		s.failures.WithLabelValues(key.Name)
 		s.latency.WithLabelValues(key.Name)
@@ -84,6 +86,7 @@ func (s *SigningMetrics) sample(v view) {
 			s.outcome(key.Name, state)
 		}
 	}
+
 	for name := range s.isLive {
 		if !isLive[name] {
 			for _, vector := range s.vectors() {
@@ -91,7 +94,9 @@ func (s *SigningMetrics) sample(v view) {
 			}
 		}
 	}
-	s.isLive, s.next = isLive, v.clock.now()+metricsInterval
+
+	s.isLive = isLive
+	s.next = v.clock.now() + metricsInterval
 }
 
 func (s *SigningMetrics) outcome(key string, state signer.State) prometheus.Counter {

@@ -21,6 +21,7 @@ func (c Config) CheckModules(needed []membership.ModuleSpec) error {
 	money := slices.DeleteFunc(slices.Clone(needed), func(spec membership.ModuleSpec) bool {
 		return slices.ContainsFunc(builtin, func(s membership.ModuleSpec) bool { return s.Name == spec.Name })
 	})
+
 	switch {
 	case len(money) > 0 && c.Funds == nil:
 		return hint.Add(fmt.Errorf("%w, which holds bitcoin", ErrFunds),
@@ -28,6 +29,7 @@ func (c Config) CheckModules(needed []membership.ModuleSpec) error {
 	case len(money) == 0 && c.Funds != nil:
 		return hint.Add(fmt.Errorf("%w, which only signs", ErrFunds), "remove Config.Funds")
 	}
+
 	for _, spec := range money {
 		if !c.Funds.HasModule(spec.Name) {
 			return fmt.Errorf("%w: the federation runs module %q, which this program lacks",

@@ -19,8 +19,14 @@ type Monitor struct {
 // NewMonitor returns the monitor of a core that was made from cfg. now is the core's clock.
 func NewMonitor(c *core.Core, cfg core.Config, now func() protocols.Time) *Monitor {
 	return &Monitor{view: view{
-		Core: c, Self: selfOf(cfg), invited: cfg.Recent(), ext: noExtension{},
-		roster: new(roster), clock: &clock{wall: cfg.Date, now: now}, disk: new(disk), inbox: newInbox(),
+		Core:     c,
+		Self:     selfOf(cfg),
+		invited:  cfg.Recent(),
+		ext:      noExtension{},
+		roster:   new(roster),
+		clock:    &clock{wall: cfg.Date, now: now},
+		disk:     new(disk),
+		inbox:    newInbox(),
 		problems: new(problems),
 	}}
 }
@@ -37,10 +43,14 @@ func (m *Monitor) Handle(event module.Event) {
 
 // Probe submits a no-op like [Member.Probe]. The driver must then let the core run for a few seconds.
 func (m *Monitor) Probe() {
-	if t, p := m.turn(), &m.prober; p.pending == 0 && t.isSeated() {
-		p.pending, _ = t.Replica.Submit(t.Now, membership.Name, membership.ProbeStatement()) // Report shows a failure
-		p.submitted = t.Now
+	t := m.turn()
+	if m.prober.pending != 0 || !t.isSeated() {
+		return
 	}
+
+	// The error is dropped, because Report shows that no command was committed.
+	m.prober.pending, _ = t.Replica.Submit(t.Now, membership.Name, membership.ProbeStatement())
+	m.prober.submitted = t.Now
 }
 
 // Report returns the present report. A wait is stuck only if the reports of a minute have shown it.

@@ -59,6 +59,7 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 	if cfg.Dir.IsRolledBack() {
 		return nil, errRolledBack
 	}
+
 	keys, err := cfg.Dir.Keys(cfg.Passphrase)
 	if err != nil {
 		return nil, err
@@ -70,6 +71,7 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 	if r.Card, err = cfg.Dir.Card(); err != nil {
 		return nil, err
 	}
+
 	if err := cfg.CheckSettings(); err != nil {
 		return nil, err
 	}
@@ -92,9 +94,12 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 	}
 	r.Recovery = recoveryfile.NewWriter(string(cfg.Dir), cfg.RecoveryCopy, cfg.Log)
 	lifetime, disconnect := context.WithCancel(context.Background())
-	r.disconnect, r.releaseOnce = disconnect, sync.OnceValue(r.release)
+	r.disconnect = disconnect
+	r.releaseOnce = sync.OnceValue(r.release)
+
+	// A panic is turned into an error, because the database would otherwise stay locked.
 	var m *Member
-	err = logging.Catch(cfg.Log, "the start of the modules", func() (err error) { // a panic would keep the lock
+	err = logging.Catch(cfg.Log, "the start of the modules", func() (err error) {
 		m, err = r.newMember(lifetime, cfg, keys, invitation)
 		return err
 	})
@@ -118,6 +123,7 @@ func Open(ctx context.Context, cfg Config) (_ *Member, err error) {
 	if err := cfg.Dir.ClearRestored(r.db); err != nil {
 		return nil, err
 	}
+
 	h := history{m}
 	r.Host.HandleQuestions(p2p.HistoryProtocol, h.answer)
 	m.wg.Go(h.follow)
@@ -139,6 +145,7 @@ func (r *resources) newMember(
 	if err != nil {
 		return nil, err
 	}
+
 	loop := LoopConfig{
 		Core: core.Config{
 			Charter:      r.Charter,
@@ -167,6 +174,7 @@ func (r *resources) newMember(
 
 		MarkRolledBack: cfg.Dir.MarkRolledBack,
 	}
+
 	if cfg.Funds != nil {
 		if r.extension, err = cfg.Funds.Extend(lifetime, cfg, r.Charter); err != nil {
 			return nil, err
@@ -176,43 +184,47 @@ func (r *resources) newMember(
 	return restore(loop)
 }
 
+// newHost starts the member's network. peers holds the nodes that it connects to from the start.
 func (r *resources) newHost(
 	ctx context.Context, cfg Config, keys *memberkey.Keys, invitation *membership.Invitation, peers []*membership.Card,
 ) (*p2p.Host, error) {
-	pc, err := cfg.Network.HostConfig(keys.Identity)
+	hostConfig, err := cfg.Network.HostConfig(keys.Identity)
 	if err != nil {
 		return nil, err
 	}
-	pc.Federation = r.Charter.ID()
+
+	hostConfig.Federation = r.Charter.ID()
 	if cfg.Metrics {
 		r.Metrics = prometheus.NewRegistry()
-		pc.Registerer = r.Metrics
+		hostConfig.Registerer = r.Metrics
 	}
-	pc.Capacity = maxLinks
-	pc.AddrRecords, pc.AddrBook = peering.AddrRecords{Identity: pc.Identity}, peering.AddrBook{DB: r.db}
+	hostConfig.Capacity = maxLinks
+	hostConfig.AddrRecords = peering.AddrRecords{Identity: hostConfig.Identity}
+	hostConfig.AddrBook = peering.AddrBook{DB: r.db}
 	r.names.set(peers)
-	pc.Logger = slog.New(namingHandler{logging.Limit(cfg.Log).Handler(), r.names})
-	if pc.Neighbours, err = peering.Neighbours(r.Charter, cfg.Network.Neighbours); err != nil {
+	hostConfig.Logger = slog.New(namingHandler{logging.Limit(cfg.Log).Handler(), r.names})
+	if hostConfig.Neighbours, err = peering.Neighbours(r.Charter, cfg.Network.Neighbours); err != nil {
 		return nil, err
 	}
-	pc.MemberAddrs = make(map[peer.ID][]string)
+
+	hostConfig.MemberAddrs = make(map[peer.ID][]string)
 	for _, card := range peers {
 		id := peer.ID(card.NodeID())
-		pc.Members = append(pc.Members, id)
-		pc.MemberAddrs[id] = slices.DeleteFunc(slices.Clone(card.Addrs), isUnusable)
+		hostConfig.Members = append(hostConfig.Members, id)
+		hostConfig.MemberAddrs[id] = slices.DeleteFunc(slices.Clone(card.Addrs), isUnusable)
 	}
 	if invitation != nil {
 		// The invitation's addresses are not used as seed nodes, because a seed node would keep a member's resource
 		// quota even after it has left the federation.
 		for _, text := range invitation.Addrs {
 			if info, err := peer.AddrInfoFromString(text); err == nil && len(info.Addrs) > 0 {
-				pc.MemberAddrs[info.ID] = append(pc.MemberAddrs[info.ID], info.Addrs[0].String())
+				hostConfig.MemberAddrs[info.ID] = append(hostConfig.MemberAddrs[info.ID], info.Addrs[0].String())
 			}
 		}
 	}
 
 	// The host outlives ctx. It must not inherit the application's values either, which libp2p reads as dial options.
-	return p2p.New(tcphook.With(context.Background(), tcphook.From(ctx)), pc)
+	return p2p.New(tcphook.With(context.Background(), tcphook.From(ctx)), hostConfig)
 }
 
 // isUnusable reports whether an address on a card does not parse. Another member has chosen it, so it must not keep
@@ -234,8 +246,11 @@ func (m *Member) Close() error {
 	return errors.Join(err, m.releaseOnce())
 }
 
-func (r *resources) release() (err error) {
+// release closes all that Open has acquired. The database comes last, because it holds the lock of the data folder.
+func (r *resources) release() error {
 	r.Recovery.Close()
+
+	var err error
 	if r.Host != nil {
 		err = r.Host.Close()
 	}

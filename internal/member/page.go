@@ -17,13 +17,15 @@ type Page[T any] struct {
 }
 
 // PageOf returns the first elements of a sequence: at most limit, and at most MaxPage.
-func PageOf[S, T any](all iter.Seq[S], limit int, convert func(S) T) (page Page[T]) {
+func PageOf[S, T any](all iter.Seq[S], limit int, convert func(S) T) Page[T] {
 	if limit <= 0 || limit > MaxPage {
 		limit = MaxPage
 	}
+
+	var page Page[T]
 	for element := range all {
-		page.More = len(page.Items) == limit
-		if page.More {
+		if len(page.Items) == limit {
+			page.More = true
 			break
 		}
 		page.Items = append(page.Items, convert(element))

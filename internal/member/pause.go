@@ -46,10 +46,12 @@ func (m *Member) renewPause() {
 	if !m.cfg.PauseMark.Paused {
 		return
 	}
+
 	reason, isPaused := m.core.Pauses.Of(m.self)
 	if !isPaused {
 		reason = m.cfg.PauseMark.Reason
 	}
+
 	// Call fails only if the core has stopped, which then signs nothing.
 	effects, _ := m.core.Call(m.now(), pause.Name, func(local module.Local) (module.Effects, error) {
 		if fx, err := m.core.Pauses.Pause(local, reason); err == nil {
@@ -60,12 +62,15 @@ func (m *Member) renewPause() {
 	m.batch.Append(effects)
 }
 
-// savePauseMark keeps the mark equal to the pause. A failure does not stop the batch, or it would disable the brake.
+// savePauseMark keeps the mark equal to the pause. A failure does not stop the batch, because a mark that cannot be
+// written must not keep the operator from pausing.
 func (m *Member) savePauseMark() {
 	var mark datadir.PauseMark
-	if mark.Reason, mark.Paused = m.core.Pauses.Of(m.self); mark == m.pauseMark || m.cfg.SavePauseMark == nil {
+	mark.Reason, mark.Paused = m.core.Pauses.Of(m.self)
+	if mark == m.pauseMark || m.cfg.SavePauseMark == nil {
 		return
 	}
+
 	m.pauseMark = mark
 	err := m.cfg.SavePauseMark(mark)
 	m.SetProblem("the operator makes paused.txt writable, and restarts", err)
@@ -85,12 +90,16 @@ func (v view) missingPauses() int {
 		_, isPaused := v.Pauses.Of(id)
 		return !isPaused
 	})
+
 	isMajority := func(k keys.Key) bool { return k.Majority }
-	return pausesToStop(len(members), signing, !v.IsCurrent() || slices.ContainsFunc(v.Keys.Keys(), isMajority))
+	mayHaveMajorityKey := !v.IsCurrent() || slices.ContainsFunc(v.Keys.Keys(), isMajority)
+	return pausesToStop(len(members), signing, mayHaveMajorityKey)
 }
 
+// pausesToStop returns how many of the signing members must pause, so that fewer than the lowest threshold remain.
 func pausesToStop(members, signing int, mayHaveMajorityKey bool) int {
-	return max(0, signing-keys.Options{Majority: mayHaveMajorityKey}.Threshold(members)+1)
+	threshold := keys.Options{Majority: mayHaveMajorityKey}.Threshold(members)
+	return max(0, signing-threshold+1)
 }
 
 // withPauses adds the pauses of the members that a wait depends on to its text.

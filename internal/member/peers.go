@@ -68,11 +68,13 @@ func (m *Member) updateLinks() {
 	if !m.roster.isStale && successors.ID == m.roster.successors {
 		return
 	}
-	m.roster.isStale, m.roster.successors = false, successors.ID
+	m.roster.isStale = false
+	m.roster.successors = successors.ID
 
 	if m.cfg.NewRoster != nil {
 		m.cfg.NewRoster(m.roster.cards)
 	}
+
 	var members []p2p.Member
 	for _, id := range successors.Members {
 		if m.roster.card(id) == nil {
@@ -86,13 +88,16 @@ func (m *Member) updateLinks() {
 		m.cfg.Log.Warn("too many peers; leaving out former members", "peers", len(members), "limit", maxLinks)
 		members = members[:maxLinks]
 	}
+
 	err := m.network.SetMembers(members)
 	m.SetProblem("the operator restarts this member, which cannot connect to the new members", err)
 	if err != nil {
 		m.cfg.Log.Error("cannot connect to the new members", "err", err)
 		return
 	}
-	// The network reports nothing more about a node that it has dropped.
+
+	// The network reports nothing more about a node that it has dropped, so the core is told here that the link is
+	// down.
 	isDropped := func(id module.MemberID) bool {
 		return !slices.ContainsFunc(members, func(p p2p.Member) bool { return p.ID == id })
 	}
@@ -104,21 +109,25 @@ func (m *Member) updateLinks() {
 	}
 }
 
-// receive gives an event of the network to the core, and returns the peer that pays for it, if any (E7).
+// receive gives an event of the network to the core. It returns the peer whose share of the loop's time is charged for
+// the event, or "" if there is none (E7).
 func (m *Member) receive(event p2p.Event) (author module.MemberID) {
 	switch event := event.(type) {
 	case p2p.Frame:
-		// Dropping needs no proof of the source: a forger loses only its own frame.
+		// A forwarded frame is dropped if its source has used up its share. The claimed source need not be verified for
+		// that, because a peer that names a false source only loses its own frame.
 		source, isForwarded := m.core.Peers.ClaimedSource(event.From, event.Protocol, event.Body)
 		if isForwarded && m.inbox.isOverdrawn(m.now(), source) {
 			break
 		}
+
 		m.confirmClock() // the frame may carry a deadline
 		committed := m.core.Replica.Committed()
 		effects := m.core.Step(m.now(), event.From, event.Protocol, event.Body)
 		m.batch.Append(effects)
 		if m.core.Replica.Committed() > committed && len(effects.Faults) == 0 {
-			return "" // This member needs each entry, and no peer can cause that work twice.
+			// Nobody is charged for a new entry: this member needs it, and no peer can cause that work twice.
+			return ""
 		}
 		return m.core.Peers.LastAuthor()
 	case p2p.PeerUp:
@@ -142,13 +151,15 @@ func (m *Member) receive(event p2p.Event) (author module.MemberID) {
 	return peerOf(event)
 }
 
-// noteWitness stops the member once an honest member must be among those that see a copy of this member.
+// noteWitness records that a peer sees a second process with this member's identity. It stops the member once more than
+// f members say so, because at least one of them is honest.
 func (m *Member) noteWitness(id module.MemberID) {
 	if !m.roster.witnesses[id] { // a faulty member can repeat the report at will
 		m.cfg.Log.Warn("a peer reports that another running process uses this member's identity",
 			"peer", m.view.Name(id))
 	}
 	m.roster.witnesses[id] = true
+
 	committee := m.view.newestCommittee() // not that of the state, whose members may have left long ago
 	if m.view.invited.Number > committee.Number {
 		committee = m.view.invited

@@ -54,6 +54,7 @@ func (m *Member) Preview(ctx context.Context, c Change) (*Preview, error) {
 		if err := t.Replica.Check(c.Module, c.Body); err != nil {
 			return nil, err
 		}
+
 		p := t.preview(c.Module, 0, c.Body)
 		if p == nil {
 			return nil, nil
@@ -77,10 +78,12 @@ func (t Turn) preview(moduleName string, id module.ProposalID, proposal []byte) 
 	if moduleName != membership.Name {
 		return t.ext.Preview(moduleName)
 	}
+
 	change, err := t.Membership.Preview(module.Motion{Kind: module.Proposal, ID: id, Body: proposal})
 	if err != nil {
 		return &Preview{Err: err}
 	}
+
 	p := t.newPreview(change)
 	p.Silence = time.Duration(t.MembershipReactor.Silence(change.Remove)) * time.Millisecond
 	p.PassedOver = t.passedOver()
@@ -122,7 +125,10 @@ func ExposureWarning(exposed []string, n int) string {
 // isExposed reports whether a committee that has held a signer key reaches its threshold with only its former
 // members and f of members. Old shares stay valid for ever.
 func isExposed(key keys.Key, committees []module.Committee, members []module.MemberID) bool {
-	return key.Kind == keys.Signer && slices.ContainsFunc(committees, func(c module.Committee) bool {
+	if key.Kind != keys.Signer {
+		return false
+	}
+	return slices.ContainsFunc(committees, func(c module.Committee) bool {
 		former := len(c.Members) - xslices.Count(members, c.Has)
 		return c.Number >= key.Committee && former+protocols.MaxFaulty(len(members)) >= key.Threshold(len(c.Members))
 	})

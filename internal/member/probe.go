@@ -66,6 +66,7 @@ func (p *prober) healthWait(t Turn, waits []Wait) module.Wait {
 	if wait, isStalled := findWait(waits, stallReasons...); isStalled {
 		return wait.Wait
 	}
+
 	switch {
 	case t.isSpare():
 		return t.spareHealthWait(waits)
@@ -101,6 +102,7 @@ func (p *prober) refreshHealth(ctx context.Context) {
 		}
 		return probeTimeout, nil
 	})
+
 	limit := time.Duration(timeout) * time.Millisecond
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(deadline)/2)
@@ -120,25 +122,31 @@ func (m *Member) Probe(ctx context.Context) error { return m.prober.probe(ctx, t
 // ProbeNow is like [Member.Probe], but fails instead of waiting for a quorum, unless this member has just started.
 func (m *Member) ProbeNow(ctx context.Context) error { return m.prober.probe(ctx, false) }
 
+// probe implements Probe and ProbeNow.
 func (p *prober) probe(ctx context.Context, awaitsQuorum bool) error {
+	// earlier is the no-op that was already pending when the call began. Only a later one counts, and becomes awaited.
 	var earlier, awaited replica.Ticket
 	isFirstTurn := true
 	return p.m.Await(ctx, func(t Turn) (done bool, err error) {
 		if isFirstTurn {
-			earlier, isFirstTurn = p.pending, false
+			earlier = p.pending
+			isFirstTurn = false
 		}
 		if c, ok := confirmationOf(t, awaited); ok && c.Err == nil {
 			return true, nil
 		}
-		if !t.Replica.Committee().Has(t.Self) {
+
+		committee := t.Replica.Committee()
+		if !committee.Has(t.Self) {
 			return true, ErrNotMember
 		}
-		if c := t.Replica.Committee(); !awaitsQuorum && time.Since(p.started) > dialingTime &&
-			len(c.Members)-len(t.absent()) < c.Threshold() {
+		needsQuorumNow := !awaitsQuorum && time.Since(p.started) > dialingTime
+		if needsQuorumNow && len(committee.Members)-len(t.absent()) < committee.Threshold() {
 			return true, errNoQuorum
 		}
+
 		if p.pending == 0 {
-			p.pending, err = t.startAct(&t.lines.acts, func() (replica.Ticket, error) {
+			p.pending, err = t.startAct(&t.queues.acts, func() (replica.Ticket, error) {
 				return t.Replica.Submit(t.Now, membership.Name, membership.ProbeStatement())
 			})
 			p.submitted = t.Now

@@ -13,13 +13,15 @@ import (
 
 // Reject votes against a proposal, which takes back an earlier approval. It returns once the vote is committed.
 func (m *Member) Reject(ctx context.Context, id module.ProposalID) error {
-	a := &act{proposal: id, start: func(t Turn) (replica.Ticket, error) { return t.Replica.Vote(t.Now, id, false) }}
+	vote := func(t Turn) (replica.Ticket, error) { return t.Replica.Vote(t.Now, id, false) }
+	a := &act{proposal: id, start: vote}
 	return m.perform(ctx, a, a.step)
 }
 
 // Withdraw ends a proposal of this member that no other member has approved. It returns once that is committed.
 func (m *Member) Withdraw(ctx context.Context, id module.ProposalID) error {
-	a := &act{proposal: id, start: func(t Turn) (replica.Ticket, error) { return t.Replica.Withdraw(t.Now, id) }}
+	withdraw := func(t Turn) (replica.Ticket, error) { return t.Replica.Withdraw(t.Now, id) }
+	a := &act{proposal: id, start: withdraw}
 	return m.perform(ctx, a, a.step)
 }
 
@@ -28,7 +30,8 @@ func (m *Member) Withdraw(ctx context.Context, id module.ProposalID) error {
 func (m *Member) SubmitUntil(
 	ctx context.Context, moduleName string, statement []byte, isDone func(isSent bool) (bool, error),
 ) error {
-	a := &act{start: func(t Turn) (replica.Ticket, error) { return t.Replica.Submit(t.Now, moduleName, statement) }}
+	submit := func(t Turn) (replica.Ticket, error) { return t.Replica.Submit(t.Now, moduleName, statement) }
+	a := &act{start: submit}
 	return m.perform(ctx, a, func(t Turn) (bool, error) {
 		if done, err := isDone(a.ticket != 0); done {
 			return true, err
@@ -49,9 +52,10 @@ type act struct {
 // step starts the act as soon as there is room for it, and reports whether the log shows it.
 func (a *act) step(t Turn) (done bool, err error) {
 	if a.ticket == 0 {
-		a.ticket, err = t.startAct(&t.lines.acts, func() (replica.Ticket, error) { return a.start(t) })
+		a.ticket, err = t.startAct(&t.queues.acts, func() (replica.Ticket, error) { return a.start(t) })
 		return false, err
 	}
+
 	c, ok := confirmationOf(t, a.ticket)
 	if !ok {
 		return a.confirmed, nil
@@ -67,10 +71,12 @@ func (a *act) step(t Turn) (done bool, err error) {
 // is unknown.
 func (m *Member) perform(ctx context.Context, a *act, step func(t Turn) (done bool, err error)) error {
 	var stepErr error
-	err := m.Await(ctx, func(t Turn) (done bool, _ error) {
-		done, stepErr = step(t)
-		return done, stepErr
+	err := m.Await(ctx, func(t Turn) (bool, error) {
+		done, err := step(t)
+		stepErr = err
+		return done, err
 	})
+
 	switch {
 	case stepErr != nil:
 		return stepErr
@@ -80,6 +86,7 @@ func (m *Member) perform(ctx context.Context, a *act, step func(t Turn) (done bo
 	return m.Explain(err)
 }
 
+// unknownOutcome returns an [*UnknownOutcomeError] for a proposal. id is 0 if no proposal's number is known.
 func unknownOutcome(id module.ProposalID, reason error) error {
 	if id == 0 {
 		return &UnknownOutcomeError{Err: reason}

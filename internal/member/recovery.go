@@ -7,6 +7,7 @@ func (m *Member) saveRecovery() error {
 	if serial == m.recoverySerial || m.cfg.Recovery == nil {
 		return nil
 	}
+
 	file, err := m.core.Recovery(m.now())
 	if err != nil {
 		return err

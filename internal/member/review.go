@@ -41,6 +41,7 @@ func (t Turn) review(stored archive.Proposal) Proposal {
 	if p.Outcome != archive.Open {
 		return p
 	}
+
 	var spend SpendReview
 	p.IsSpend = t.ext.IsSpend(Change{Module: p.Module, Body: p.Body})
 	if p.IsSpend {
@@ -49,15 +50,19 @@ func (t Turn) review(stored archive.Proposal) Proposal {
 	p.OwnWait = spend.Wait
 	p.SweepFee = spend.Fee
 	p.isHeld = spend.IsHeld
+
 	p.Preview = t.preview(p.Module, p.ID, p.Body)
 	p.Wait = t.votesWait(p)
 	if !slices.Contains(p.Wait.Members, t.Self) || p.Objection != "" {
 		return p
 	}
+
 	p.AwaitsOperator = !p.IsSpend || (!p.IsBacked && spend.NeedsOperator)
 	if p.AwaitsOperator && p.OwnWait.Reason == "" {
 		p.OwnWait = module.Wait{
-			Reason: waitOperator, Until: "the operator approves", Members: []module.MemberID{t.Self},
+			Reason:  waitOperator,
+			Until:   "the operator approves",
+			Members: []module.MemberID{t.Self},
 		}
 	}
 	return p
@@ -66,35 +71,40 @@ func (t Turn) review(stored archive.Proposal) Proposal {
 // votesWait lists the members that have not voted on an open proposal. For a spend, it also reports which of them have
 // paused.
 func (t Turn) votesWait(p Proposal) module.Wait {
-	committee, voters := t.Replica.Committee(), slices.Concat(p.Yes, p.No)
+	committee := t.Replica.Committee()
 	threshold := committee.Threshold()
 	wait := module.Wait{
 		Reason: replica.WaitVotes,
 		Until:  fmt.Sprintf("%d members vote yes, or %d vote no", threshold, len(committee.Members)-threshold+1),
 	}
+
+	voters := slices.Concat(p.Yes, p.No)
 	for _, id := range committee.Members {
 		if slices.ContainsFunc(voters, func(n archive.Node) bool { return n.ID == id }) {
 			continue
 		}
 		wait.Members = append(wait.Members, id)
 	}
+
 	if p.IsSpend {
 		return t.withPauses(wait)
 	}
 	return wait
 }
 
-// explainVotes is explain for a call that has waited for the votes on one proposal. It leaves out the waits that do not
+// explainVotes is Explain for a call that has waited for the votes on one proposal. It leaves out the waits that do not
 // concern this proposal.
 func (m *Member) explainVotes(id module.ProposalID, err error) error {
 	if !errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
+
 	waits, _ := query(m.ctx, m, func(t Turn) ([]Wait, error) { // none if the member stops
 		all := t.waits()
 		if wait, isStalled := findWait(all, stallReasons...); isStalled {
 			return []Wait{wait}, nil
 		}
+
 		stored, _ := m.archive.Get(id)
 		if !m.archive.IsOpen(id) {
 			if wait, ok := findWait(all, replica.WaitCommand, replica.WaitBudget, replica.WaitEntries); ok {
@@ -102,6 +112,7 @@ func (m *Member) explainVotes(id module.ProposalID, err error) error {
 			}
 			return all, nil
 		}
+
 		p := t.review(stored)
 		text := p.Wait.Until
 		if len(p.Wait.Members) > 0 {

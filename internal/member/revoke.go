@@ -13,8 +13,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/replica"
 )
 
-// approverPrefix begins the shelved records that name the credential of the newest approval of a change. They go by
-// content, because an approval is sent before its proposal has a number.
+// approverPrefix begins the shelved records that name the credential of the newest approval of a change. They are keyed
+// by the change's content, because an approval is sent before its proposal has a number.
 const approverPrefix = protocols.ShelfPrefix + "approver/"
 
 var errVotesPending = errors.New("its votes count until the log shows this member's rejections")
@@ -27,7 +27,8 @@ func (c Change) approverKey() string {
 func (a *approving) noteApprover(t Turn) {
 	record := protocols.Record{Key: a.approverKey()}
 	if a.Credential != "" {
-		record.Value, a.m.lastRevocable = []byte(a.Credential), a.ticket
+		record.Value = []byte(a.Credential)
+		a.m.lastRevocable = a.ticket
 	}
 	t.Effects.Persist = append(t.Effects.Persist, record)
 }
@@ -36,13 +37,16 @@ func (a *approving) noteApprover(t Turn) {
 // rejects the open proposals. If the log is slow it returns an error, and goes on until the member stops.
 func (m *Member) Revoke(ctx context.Context, credential string) error {
 	hasVotes, err := query(ctx, m, func(t Turn) (bool, error) {
-		first, err := protocols.Shelf(m.seek).First(approverPrefix, "")
-		revoke := func(module.Local) (module.Effects, error) { return t.Signer.Revoke(credential), nil }
-		return first.Value != nil, errors.Join(err, t.callSigner(revoke))
+		first, seekErr := protocols.Shelf(m.seek).First(approverPrefix, "")
+		revokeErr := t.callSigner(func(module.Local) (module.Effects, error) {
+			return t.Signer.Revoke(credential), nil
+		})
+		return first.Value != nil, errors.Join(seekErr, revokeErr)
 	})
 	if !hasVotes {
 		return err
 	}
+
 	result := make(chan error, 1)
 	go func() { result <- m.rejectApprovedBy(credential) }()
 	ctx, cancel := context.WithTimeout(ctx, promptVote)
@@ -64,6 +68,7 @@ func (m *Member) voidApprovals() {
 	m.batch.Append(effects)
 }
 
+// rejectApprovedBy votes against each open proposal whose newest approval was given with a credential.
 func (m *Member) rejectApprovedBy(credential string) error {
 	var approved []module.ProposalID
 	err := m.Await(m.ctx, func(t Turn) (bool, error) {
@@ -71,19 +76,23 @@ func (m *Member) rejectApprovedBy(credential string) error {
 		if m.lastRevocable != 0 || t.Local(replica.Name).LastCommand() == protocols.Never {
 			return !t.newestCommittee().Has(m.self), nil
 		}
+
 		for _, p := range t.Replica.Proposals() {
 			if !slices.Contains(p.Backers, t.Self) {
 				continue
 			}
-			record, err := protocols.Shelf(m.seek).First(Change{p.Module, p.Body}.approverKey(), "")
+			change := Change{Module: p.Module, Body: p.Body}
+			record, err := protocols.Shelf(m.seek).First(change.approverKey(), "")
 			if err != nil {
 				return true, err
-			} else if string(record.Value) == credential {
+			}
+			if string(record.Value) == credential {
 				approved = append(approved, p.ID)
 			}
 		}
 		return true, nil
 	})
+
 	results := make(chan error)
 	for _, id := range approved { // together, so that the votes share an entry
 		go func() { results <- m.Reject(m.ctx, id) }()

@@ -18,12 +18,14 @@ func (r *resources) Serve(start, stop func() error) error {
 	s := &r.server
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch {
-	case s.isClosed:
+
+	if s.isClosed {
 		return ErrClosed
-	case s.stop != nil:
+	}
+	if s.stop != nil {
 		return errors.New("the member has a server already")
 	}
+
 	if err := start(); err != nil {
 		return err
 	}

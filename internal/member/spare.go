@@ -76,6 +76,7 @@ func (v view) spareGoneBy(event module.Event) (spareGone, bool) {
 	} else {
 		return spareGone{}, false
 	}
+
 	gone.left = xslices.Count(v.Membership.Applicants(), func(n membership.Node) bool { return n.Spare })
 	return gone, true
 }

@@ -21,7 +21,7 @@ func CheckTimeout(d time.Duration) error {
 	return nil
 }
 
-// tuning returns the core's form of MemberTimeout (M3).
+// tuning turns MemberTimeout into the core's timeouts for overdue members (M3), and into its heartbeat.
 func (c Config) tuning() core.Tuning {
 	timeout := protocols.Time(c.MemberTimeout.Milliseconds())
 	tuning := core.Tuning{Timeouts: membership.Timeouts{Silence: timeout, MemberSteps: timeout}}

@@ -43,17 +43,27 @@ const FailureFile = "validator.err"
 
 // beginSigning asks the validator about a request to sign, and gives its verdict to the core.
 func (m *Member) beginSigning(v signer.Validate) {
-	proposer, verdict := m.view.Name(v.Request.Proposer), signer.Verdict{Vote: signer.Later, Reason: PanicReason}
-	hasFailed := true // if the validator panics
+	proposer := m.view.Name(v.Request.Proposer)
+
+	// These values stand if the validator panics.
+	verdict := signer.Verdict{Vote: signer.Later, Reason: PanicReason}
+	hasFailed := true
+
 	ask := func(ctx context.Context) string {
 		record := lineOf(v, proposer) // first, because the validator may change the payload
 		verdict = m.validate(ctx, v, proposer)
 		hasFailed = verdict.Reason == FailedReason && ctx.Err() == nil
-		if verdict.Vote == signer.Approve && !m.recordApproval(record) {
-			verdict = signer.Verdict{Vote: signer.Later, Reason: unrecordedReason}
+
+		// An approval takes effect only once it is recorded on disk (G19).
+		if verdict.Vote == signer.Approve {
+			isRecorded := m.recordApproval(record)
+			if !isRecorded {
+				verdict = signer.Verdict{Vote: signer.Later, Reason: unrecordedReason}
+			}
 		}
 		return verdict.Reason
 	}
+
 	m.RunValidator(v.Ticket, v.Request.ID, ask, signer.Name, func(local module.Local) (module.Effects, error) {
 		if hasFailed {
 			m.SigningMetrics.countFailure(m.view, v.Request.Key)
@@ -73,14 +83,19 @@ func (m *Member) RunValidator(
 ) {
 	ctx, cancel := context.WithCancel(m.ctx)
 	m.validations.cancels[ticket] = cancel
+
 	go func() {
 		defer cancel()
-		counts, hasFailed := true, true // unless ask returns
+
+		// These values stand if ask panics. A call that was interrupted counts neither as a failure nor as a success.
+		counts := true
+		hasFailed := true
 		defer func() {
 			if value := recover(); value != nil {
 				m.cfg.Log.Error("the validator has panicked",
 					"request", request, "panic", value, "stack", string(debug.Stack()))
 			}
+
 			_ = m.do(m.ctx, func(t Turn) error { // fails only if the member has stopped
 				delete(m.validations.cancels, ticket)
 				if counts {
@@ -91,6 +106,7 @@ func (m *Member) RunValidator(
 				return err
 			})
 		}()
+
 		hasFailed = ask(ctx) == FailedReason
 		counts = ctx.Err() == nil
 	}()

@@ -62,7 +62,7 @@ func TestRequestsWaitInOrder(t *testing.T) {
 		status, err := n.RequestSigning(f.context(), keyed)
 		f.must(err)
 		synctest.Wait()
-		if waiting := n.view.lines.requests[requestClass{key: "key"}].Len(); len(first)+len(last) > 0 || waiting != 2 {
+		if waiting := n.view.queues.requests[requestClass{key: "key"}].Len(); len(first)+len(last) > 0 || waiting != 2 {
 			t.Fatalf("%d calls are in line, want 2", waiting)
 		}
 		f.must(<-request(f.context(), signer.RequestParams{Key: "other", Payload: small.Payload}))
@@ -118,7 +118,7 @@ func TestStatementsWaitForRoom(t *testing.T) {
 			go func() { results <- submit() }()
 		}
 		synctest.Wait()
-		if n.view.lines.acts.Len() == 0 {
+		if n.view.queues.acts.Len() == 0 {
 			t.Error("no call is in line")
 		}
 		n.Set(func() { n.IsMute = false })

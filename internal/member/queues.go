@@ -1,0 +1,143 @@
+package member
+
+import (
+	"container/list"
+	"errors"
+
+	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// A waitQueue holds calls that wait for the same thing, oldest first. After a batch, only the calls at its front get a
+// turn, so the work of the loop does not grow with the number of waiting calls.
+type waitQueue struct{ list.List }
+
+func (q *waitQueue) first() *call {
+	if q.Len() == 0 {
+		return nil
+	}
+	return q.Front().Value.(*call)
+}
+
+// waitQueues holds all queues of a member. Only the loop uses them.
+type waitQueues struct {
+	// requests holds the calls that wait for room in this member's quota of requests to sign (G6).
+	requests map[requestClass]*waitQueue
+
+	// These calls wait for room in this member's quota of proposals, and in the queue of acts for the log. A vote or a
+	// withdrawal frees quota, so it must not wait behind a proposal.
+	proposals, acts waitQueue
+
+	// outcomes holds the calls that wait for the end of a request to sign. Every key is an open request of this member.
+	outcomes map[module.Hash]*waitQueue
+}
+
+// A requestClass names the requests to sign that wait in one queue. Those with the operator's approval may use a
+// reserve of the quota, so they must not wait behind the others (G6).
+type requestClass struct {
+	key          string
+	isByOperator bool
+}
+
+func newWaitQueues() *waitQueues {
+	return &waitQueues{requests: make(map[requestClass]*waitQueue), outcomes: make(map[module.Hash]*waitQueue)}
+}
+
+// forRequest returns the queue for a request to sign. serveQueues deletes it once it is empty.
+func (w *waitQueues) forRequest(p signer.RequestParams) *waitQueue {
+	class := requestClass{key: p.Key, isByOperator: p.IsByOperator()}
+	if w.requests[class] == nil {
+		w.requests[class] = new(waitQueue)
+	}
+	return w.requests[class]
+}
+
+// forOutcome returns the queue for the end of an open request. serveQueues deletes it when the request ends.
+func (w *waitQueues) forOutcome(id module.Hash) *waitQueue {
+	if w.outcomes[id] == nil {
+		w.outcomes[id] = new(waitQueue)
+	}
+	return w.outcomes[id]
+}
+
+// isNext reports whether no other call is ahead of this one in a queue.
+func (t Turn) isNext(q *waitQueue) bool { return q.Len() == 0 || q.first() == t.call }
+
+// waitIn makes the call wait in a queue after this turn. It keeps the place that it has there.
+func (t Turn) waitIn(q *waitQueue) { t.call.wanted = q }
+
+// move puts a call into the queue that its last turn has asked for, if any.
+func (c *call) move() {
+	if c.queue == c.wanted {
+		return
+	}
+	if c.queue != nil {
+		c.queue.Remove(c.place)
+	}
+	c.queue = c.wanted
+	if c.queue != nil {
+		c.place = c.queue.PushBack(c)
+	}
+}
+
+// serveQueues gives a turn to the calls in queues that may be able to go on after a batch.
+func (m *Member) serveQueues(t Turn) {
+	for class, q := range t.queues.requests { // The order is random, so no key is always last.
+		m.serve(q, t)
+		if q.Len() == 0 {
+			delete(t.queues.requests, class)
+		}
+	}
+
+	m.serve(&t.queues.proposals, t)
+	m.serve(&t.queues.acts, t)
+
+	events := t.Events
+	for i, event := range events {
+		if e, ok := event.(signer.Finished); ok && t.queues.outcomes[e.Status.ID] != nil {
+			t.Events = events[i : i+1]
+			m.serve(t.queues.outcomes[e.Status.ID], t)
+			delete(t.queues.outcomes, e.Status.ID)
+		}
+	}
+}
+
+// serve gives turns to the calls of a queue, until one of them stays in it.
+func (m *Member) serve(q *waitQueue, t Turn) {
+	for c := q.first(); c != nil; c = q.first() {
+		m.run(c, t)
+		if c.queue == q {
+			return
+		}
+	}
+}
+
+// startAct calls start when the call is next in a queue. If the call must wait, the ticket is 0 and the error nil, and
+// the call must try again in its next turn.
+func (t Turn) startAct(q *waitQueue, start func() (replica.Ticket, error)) (replica.Ticket, error) {
+	if t.isNext(q) {
+		ticket, err := start()
+		if !errors.Is(err, replica.ErrBusy) {
+			return ticket, err
+		}
+	}
+	t.waitIn(q)
+	return 0, nil
+}
+
+// open is [Turn.startAct] for [replica.Replica.Open].
+func (t Turn) open(moduleName string, body []byte, options replica.OpenOptions) (replica.Ticket, error) {
+	open := func() (replica.Ticket, error) { return t.Replica.Open(t.Now, moduleName, body, options) }
+	joins := options.Support != 0 && t.Replica.Find(moduleName, body) != 0
+	if joins || len(body) > replica.MaxOpenBytes { // It needs no quota, or will be refused.
+		return t.startAct(&t.queues.acts, open)
+	}
+
+	return t.startAct(&t.queues.proposals, func() (replica.Ticket, error) {
+		if !t.Replica.HasQuota(len(body)) {
+			return 0, replica.ErrBusy
+		}
+		return open()
+	})
+}
