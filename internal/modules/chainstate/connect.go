@@ -7,6 +7,7 @@ import (
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols/module"
 )
@@ -49,11 +50,14 @@ func (m *Module) preparePart(view module.View, o observation) (action, error) {
 	if o.part != len(parts) {
 		return nil, ErrStale
 	}
+
 	if !o.isLast {
 		return func(env module.Env) {
-			m.partial = partialBlock{hash: o.block, parts: append(parts, env.PutBlob(bytes.Clone(o.blocks)))}
+			blob := env.PutBlob(bytes.Clone(o.blocks))
+			m.partial = partialBlock{hash: o.block, parts: append(parts, blob)}
 		}, nil
 	}
+
 	var encoded []byte
 	for _, part := range parts {
 		encoded = append(encoded, view.Blob(part)...)
@@ -67,6 +71,7 @@ func (m *Module) extend(env module.Env, blocks []filteredBlock) {
 	m.prune()
 	m.partial = partialBlock{}
 	m.setFees(env.Committee())
+
 	filter := m.filter
 	for i := 0; i < len(blocks) && m.filter == filter; i++ {
 		block := m.connect(env, &blocks[i])
@@ -106,11 +111,12 @@ func (m *Module) connect(env module.Env, filtered *filteredBlock) *Block {
 		tx := Tx{ID: ftx.id, Coinbase: ftx.position == 0, Spends: m.spend(ftx)}
 		for _, o := range ftx.creates {
 			outPoint := wire.OutPoint{Hash: tx.ID, Index: o.index}
-			if o.value < m.MinValue() && (m.isExempt == nil || !m.isExempt(tx, outPoint)) {
+			if m.isTooSmall(tx, outPoint, o.value) {
 				ignored.Count++
 				ignored.Total += o.value
 				continue
 			}
+
 			output := Output{
 				OutPoint: outPoint,
 				Value:    o.value,
@@ -118,20 +124,32 @@ func (m *Module) connect(env module.Env, filtered *filteredBlock) *Block {
 				Height:   block.Height,
 				Coinbase: tx.Coinbase,
 			}
-			if m.track(record{Output: output, createdBy: ftx.position}) {
+			isNew := m.track(record{Output: output, createdBy: ftx.position})
+			if isNew {
 				tx.Creates = append(tx.Creates, output)
 			}
 		}
+
 		m.divert(&tx)
 		if len(tx.Spends)+len(tx.Creates) > 0 {
 			block.Txs = append(block.Txs, tx)
 		}
 	}
+
 	if ignored.Count > 0 {
 		m.changeFilter() // members have filtered later blocks as if the ignored outputs were tracked
 		env.Emit(ignored)
 	}
 	return block
+}
+
+// isTooSmall reports whether an output of tx is below the present minimum, and not exempt from it. The minimum bounds
+// the size of the state when somebody floods the federation with small payments (C8).
+func (m *Module) isTooSmall(tx Tx, outPoint wire.OutPoint, value bitcoin.Sat) bool {
+	if value >= m.MinValue() {
+		return false
+	}
+	return m.isExempt == nil || !m.isExempt(tx, outPoint)
 }
 
 // track adds an output, unless it is tracked already.
@@ -153,7 +171,10 @@ func (m *Module) spend(tx filteredTx) []Output {
 		if !ok || r.IsSpent() {
 			continue // the input spends an output of the same block that was too small to be tracked
 		}
-		r.SpentBy, r.SpentAt, r.spentBy = tx.id, m.tip().height, tx.position
+
+		r.SpentBy = tx.id
+		r.SpentAt = m.tip().height
+		r.spentBy = tx.position
 		m.putOutput(key, r)
 		m.spent[r.SpentAt] = append(m.spent[r.SpentAt], key)
 		spends = append(spends, r.Output)

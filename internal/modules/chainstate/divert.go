@@ -28,6 +28,7 @@ func (m *Module) divert(tx *Tx) {
 		if !slices.ContainsFunc(tx.Creates, isOwned) {
 			continue
 		}
+
 		claimed := rule.claims(*tx)
 		for i, output := range tx.Creates {
 			if isOwned(output) && !slices.Contains(claimed, output.OutPoint) {

@@ -1,4 +1,5 @@
-// Package chainstate is the module that brings Bitcoin into the replicated state. Other modules know Bitcoin only from here.
+// Package chainstate is the module that brings Bitcoin into the replicated state. Other modules learn about Bitcoin
+// only from it. The module's name in the log is "chain".
 //
 // The [Module] holds the newest blocks' hashes, the watched scripts, the outputs that pay those scripts, and the fee
 // rate. Modules above it say which scripts to watch, and follow the blocks as an [Observer].

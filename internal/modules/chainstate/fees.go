@@ -68,11 +68,13 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 	if !codec.Read(statement, r.layout) || !r.isValid() {
 		return ErrMalformed
 	}
+
 	if i, ok := m.findReport(from); ok {
 		m.reports[i].report = r
 	} else {
 		m.reports = slices.Insert(m.reports, i, memberReport{member: from, report: r})
 	}
+
 	if _, ok := m.FeeRate(); !ok {
 		m.setFees(env.Committee())
 	}
@@ -91,6 +93,7 @@ func (s *state) setFees(committee module.Committee) {
 	if len(s.reports) < t {
 		return
 	}
+
 	var rates, limits []bitcoin.SatPerKWU
 	relays := 0
 	for _, r := range s.reports {
@@ -102,13 +105,18 @@ func (s *state) setFees(committee module.Committee) {
 			relays++
 		}
 	}
+
 	// Faulty members would control the median of fewer than t values.
 	for len(rates) < t {
 		rates = append(rates, bitcoin.MinFeeRate)
 	}
+
+	// If at least t members have an estimate, the faulty ones cannot move the lower median outside the range of the
+	// honest estimates. The t-th highest limit is the highest rate that t members allow.
 	slices.Sort(rates)
 	slices.Sort(limits)
-	median, feeMax := rates[(len(rates)-1)/2], limits[len(limits)-t]
+	median := rates[(len(rates)-1)/2]
+	feeMax := limits[len(limits)-t]
 	s.fees = report{rate: median, feeMax: feeMax, relaysTRUC: relays > committee.MaxFaulty()}
 	s.revision++
 }

@@ -39,6 +39,7 @@ func (book *addressBook) cover(network bitcoin.Network, key watchedKey) error {
 		if err != nil {
 			return err
 		}
+
 		for index := book.derived[first]; index < b.count; index++ {
 			a := address{key: key.public, path: bitcoin.Path{Branch: b.number, Index: index}}
 			if b.number == bitcoin.Receive && index < uint32(len(key.receiving)) {
@@ -76,6 +77,7 @@ func (m *Module) newFilter(book *addressBook) *filter {
 		scripts: make(map[string]Watch, m.scripts.Len()),
 		unspent: make(map[wire.OutPoint]struct{}, m.outputs.Len()),
 	}
+
 	for _, key := range m.treasury {
 		f.keys = append(f.keys, *key)
 	}
@@ -103,7 +105,8 @@ func (f *filter) deriveAddresses() error {
 // match returns the Watch that covers script. A watched branch takes precedence over WatchScript (C3).
 func (f *filter) match(script []byte) (Watch, bool) {
 	if a, ok := f.book.addresses[string(script)]; ok {
-		// The book outlives a restored snapshot, so only the state decides what is watched.
+		// The book is a cache that survives the restoring of a snapshot, so it may hold addresses that the state does
+		// not watch. The key and the range are therefore checked against the state.
 		if i := slices.IndexFunc(f.keys, func(key watchedKey) bool { return key.public == a.key }); i >= 0 {
 			if b := findBranch(f.keys[i].branches, a.path.Branch); a.path.Index < b.count {
 				return Watch{Script: script, Owner: b.owner, Key: a.key, Path: a.path}, true
@@ -118,6 +121,7 @@ func (f *filter) match(script []byte) (Watch, bool) {
 func (f *filter) apply(hash chainhash.Hash, block *wire.MsgBlock) *filteredBlock {
 	filtered := &filteredBlock{hash: hash, time: int64(uint32(block.Header.Timestamp.Unix()))}
 	indexes := make(map[string]uint32) // into filtered.watches, by script
+
 	for position, tx := range block.Transactions {
 		ftx := filteredTx{position: uint32(position)}
 		for _, in := range tx.TxIn {
@@ -126,6 +130,7 @@ func (f *filter) apply(hash chainhash.Hash, block *wire.MsgBlock) *filteredBlock
 				ftx.spends = append(ftx.spends, in.PreviousOutPoint)
 			}
 		}
+
 		for i, out := range tx.TxOut {
 			value := bitcoin.Sat(out.Value)
 			if value < DustLimit {
@@ -143,9 +148,11 @@ func (f *filter) apply(hash chainhash.Hash, block *wire.MsgBlock) *filteredBlock
 			}
 			ftx.creates = append(ftx.creates, filteredOutput{index: uint32(i), value: value, watch: index})
 		}
+
 		if len(ftx.spends)+len(ftx.creates) == 0 {
 			continue
 		}
+
 		ftx.id = tx.TxHash()
 		slices.SortFunc(ftx.spends, bitcoin.CompareOutPoints)
 		for _, o := range ftx.creates {

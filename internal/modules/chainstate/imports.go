@@ -91,6 +91,7 @@ func (m *Module) prepareImport(p module.Motion) (action, error) {
 	if !slices.ContainsFunc(imports, m.isMissed) {
 		return nil, module.ErrDecided
 	}
+
 	return func(module.Env) {
 		for _, i := range imports {
 			owner := findBranch(m.branches, i.Path.Branch).owner
@@ -112,12 +113,13 @@ func (m *Module) isMissed(i Import) bool {
 // state cannot miss a spend of the output.
 func (m *Module) prepareFound(o observation) (action, error) {
 	i := slices.IndexFunc(m.imports, func(p pendingImport) bool { return p.number == o.number })
-	switch {
-	case i < 0:
+	if i < 0 {
 		return nil, ErrStale
-	case o.utxo != nil && o.utxo.Height > m.tip().height:
+	}
+	if o.utxo != nil && o.utxo.Height > m.tip().height {
 		return nil, ErrMalformed
 	}
+
 	p := m.imports[i]
 	return func(env module.Env) {
 		m.endImport(env, p, o.utxo != nil)
@@ -125,6 +127,7 @@ func (m *Module) prepareFound(o observation) (action, error) {
 		if o.utxo == nil {
 			return
 		}
+
 		output := Output{
 			OutPoint: p.outPoint,
 			Value:    o.utxo.Value,
@@ -132,9 +135,11 @@ func (m *Module) prepareFound(o observation) (action, error) {
 			Height:   o.utxo.Height,
 			Coinbase: o.utxo.Coinbase,
 		}
-		if !m.track(record{Output: output}) {
+		isNew := m.track(record{Output: output})
+		if !isNew {
 			return
 		}
+
 		tx := Tx{ID: output.OutPoint.Hash, Coinbase: output.Coinbase, Creates: []Output{output}}
 		m.divert(&tx)
 		m.revision++

@@ -31,9 +31,15 @@ type holder struct {
 }
 
 func newIndex() index {
-	ordered := func() *blobmap.Map[*Output] { return blobmap.New(func(*Output) []byte { return nil }, nil) }
+	// The maps are never stored, so their values need no encoding.
+	noEncoding := func(*Output) []byte { return nil }
 	return index{
-		ordered(), ordered(), ordered(), ordered(), make(map[string]bitcoin.Sat), make(map[holder]map[bitcoin.Sat]int),
+		byOutPoint: blobmap.New(noEncoding, nil),
+		byValue:    blobmap.New(noEncoding, nil),
+		byMaturity: blobmap.New(noEncoding, nil),
+		byAddress:  blobmap.New(noEncoding, nil),
+		balances:   make(map[string]bitcoin.Sat),
+		counts:     make(map[holder]map[bitcoin.Sat]int),
 	}
 }
 
@@ -45,15 +51,21 @@ func numberKey(n uint64) string { return string(binary.BigEndian.AppendUint64(ni
 
 func addressKey(o Output) string { return string(chainhash.HashB(o.Script)) }
 
+// indexKeys returns the keys of an output in the four maps of an index. The bits of its value are inverted, so that
+// larger outputs sort first.
 func indexKeys(o Output) (byOutPoint, byValue, byMaturity, byAddress string) {
-	owner, outPoint, matureAt := ownerKey(o.Owner), outputKey(o.OutPoint), o.Height+SafeDepth-1
+	owner := ownerKey(o.Owner)
+	outPoint := outputKey(o.OutPoint)
+	matureAt := o.Height + SafeDepth - 1
 	if o.Coinbase {
 		matureAt = o.Height + FinalDepth - 1
 	}
-	return owner + outPoint,
-		owner + string(o.Key[:]) + numberKey(^uint64(o.Value)) + outPoint,
-		owner + numberKey(uint64(matureAt)) + outPoint,
-		owner + addressKey(o) + numberKey(^uint64(o.Value)) + outPoint
+
+	byOutPoint = owner + outPoint
+	byValue = owner + string(o.Key[:]) + numberKey(^uint64(o.Value)) + outPoint
+	byMaturity = owner + numberKey(uint64(matureAt)) + outPoint
+	byAddress = owner + addressKey(o) + numberKey(^uint64(o.Value)) + outPoint
+	return byOutPoint, byValue, byMaturity, byAddress
 }
 
 func (x *index) add(o Output) {
@@ -62,6 +74,7 @@ func (x *index) add(o Output) {
 	x.byValue.Set(byValue, &o)
 	x.byMaturity.Set(byMaturity, &o)
 	x.byAddress.Set(byAddress, &o)
+
 	x.balances[o.Owner] += o.Value
 	h := holder{o.Owner, o.Key}
 	if x.counts[h] == nil {
@@ -76,6 +89,7 @@ func (x *index) remove(o Output) {
 	x.byValue.Delete(byValue)
 	x.byMaturity.Delete(byMaturity)
 	x.byAddress.Delete(byAddress)
+
 	x.balances[o.Owner] -= o.Value
 	counts := x.counts[holder{o.Owner, o.Key}]
 	counts[o.Value]--
@@ -106,12 +120,13 @@ func (m *Module) Largest(owner string, key [33]byte) iter.Seq[Output] {
 	return outputsFrom(m.unspent.byValue, ownerKey(owner)+string(key[:]), "")
 }
 
-// Total returns the number and the sum of those UTXOs in Largest that have at least the value least. It reads no UTXO,
-// but one counter for each distinct value.
+// Total returns the number and the sum of those UTXOs in Largest whose value is least or more. It reads only one
+// counter for each distinct value, and not the UTXOs.
 func (m *Module) Total(owner string, key [33]byte, least bitcoin.Sat) (count int, sum bitcoin.Sat) {
 	for value, n := range m.unspent.counts[holder{owner, key}] {
 		if value >= least {
-			count, sum = count+n, sum+bitcoin.Sat(n)*value
+			count += n
+			sum += bitcoin.Sat(n) * value
 		}
 	}
 	return count, sum
@@ -121,16 +136,29 @@ func (m *Module) Total(owner string, key [33]byte, least bitcoin.Sat) (count int
 // The UTXOs of an address that the caller does not read cost no time.
 func (m *Module) ByAddress(owner string) iter.Seq[iter.Seq[Output]] {
 	return func(yield func(iter.Seq[Output]) bool) {
-		ordered, prefix := m.unspent.byAddress, ownerKey(owner)
-		for from, more := "", true; more; {
-			more = false
-			for largest := range outputsFrom(ordered, prefix, from) {
-				more = yield(outputsFrom(ordered, prefix+addressKey(largest), ""))
-				from = addressKey(largest) + numberKey(^uint64(0)) // no UTXO has the value 0
-				break
+		ordered := m.unspent.byAddress
+		prefix := ownerKey(owner)
+		from := ""
+		for {
+			largest, ok := firstOutput(outputsFrom(ordered, prefix, from))
+			if !ok {
+				return
 			}
+			if !yield(outputsFrom(ordered, prefix+addressKey(largest), "")) {
+				return
+			}
+
+			// Skip to the next address. No UTXO has the value 0, so this key sorts after all UTXOs of this address.
+			from = addressKey(largest) + numberKey(^uint64(0))
 		}
 	}
+}
+
+func firstOutput(outputs iter.Seq[Output]) (Output, bool) {
+	for output := range outputs {
+		return output, true
+	}
+	return Output{}, false
 }
 
 // Recent returns the UTXOs of one module that are less than SafeDepth deep, or FinalDepth if a coinbase created them.

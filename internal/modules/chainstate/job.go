@@ -35,17 +35,20 @@ func poll(node Node, blocks []header) nodeView {
 	blocks = blocks[:min(len(blocks), int(status.Height-blocks[0].height)+1)]
 
 	// Bisect, but begin with the newest block, which nearly always matches.
-	for low, high, i := 0, len(blocks), len(blocks)-1; low < high; i = (low + high) / 2 {
+	low, high := 0, len(blocks)
+	for i := len(blocks) - 1; low < high; i = (low + high) / 2 {
 		hash := status.Hash
 		if blocks[i].height != status.Height {
-			if hash, err = node.BlockHash(blocks[i].height); err != nil {
+			hash, err = node.BlockHash(blocks[i].height)
+			if err != nil {
 				return nodeView{err: err}
 			}
 		}
 		if hash == blocks[i].hash {
 			low = i + 1
 		} else {
-			high, view.replaced = i, &blocks[i]
+			high = i
+			view.replaced = &blocks[i]
 		}
 	}
 	return view
@@ -67,6 +70,7 @@ func scan(node Node, f *filter, last header, until bitcoin.Height) ([]scannedBlo
 	if err := f.deriveAddresses(); err != nil {
 		return nil, err
 	}
+
 	var scanned []scannedBlock
 	for work := 0; last.height < until && work < maxScanWork; {
 		height := last.height + 1
@@ -75,16 +79,19 @@ func scan(node Node, f *filter, last header, until bitcoin.Height) ([]scannedBlo
 			return scanned, fmt.Errorf("block %d: %w", height, err)
 		}
 		block, err := node.Block(hash)
-		switch {
-		case err != nil:
+		if err != nil {
 			return scanned, fmt.Errorf("block %d: %w", height, err)
-		case block.BlockHash() != hash:
+		}
+		if block.BlockHash() != hash {
 			return scanned, fmt.Errorf("block %d: the node returned a block other than %v", height, hash)
-		case block.Header.PrevBlock != last.hash:
+		}
+		if block.Header.PrevBlock != last.hash {
 			return scanned, fmt.Errorf("block %d: %w", height, errTipMoved)
 		}
+
 		last = header{height: height, hash: hash}
-		scanned = append(scanned, scannedBlock{header: last, encoded: codec.Write(f.apply(hash, block).layout)})
+		filtered := f.apply(hash, block)
+		scanned = append(scanned, scannedBlock{header: last, encoded: codec.Write(filtered.layout)})
 		for _, tx := range block.Transactions {
 			work += len(tx.TxIn) + len(tx.TxOut)
 		}
@@ -107,12 +114,13 @@ func lookUp(node Node, tip chainhash.Hash, imports []pendingImport) ([]observati
 		}
 		answers = append(answers, answer)
 	}
+
 	// The node had this tip at the last poll. If its tip is unchanged, the answers are valid for that tip.
 	status, err := node.Status()
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case status.Hash != tip:
+	}
+	if status.Hash != tip {
 		return nil, errTipMoved
 	}
 	return answers, nil

@@ -50,6 +50,7 @@ func (m *Module) Key(public [33]byte) (bitcoin.Key, bool) {
 	if key == nil {
 		return bitcoin.Key{}, false
 	}
+
 	if key.root == nil {
 		root, err := bitcoin.NewKey(m.network, key.public, key.chainCode)
 		if err != nil {
@@ -127,12 +128,14 @@ func (m *Module) followKeys() {
 		if key.Kind != keys.Treasury || !key.Usable {
 			continue
 		}
+
 		if public := [33]byte(key.Public); i == len(m.treasury) || m.treasury[i].public != public {
 			added := &watchedKey{public: public, chainCode: key.ChainCode, branches: m.branches}
 			m.treasury = slices.Insert(m.treasury, i, added)
 			m.revision++
 			m.changeFilter()
 		}
+
 		if m.treasury[i].isRetired != key.Retired {
 			m.treasury[i].isRetired = key.Retired
 			m.revision++

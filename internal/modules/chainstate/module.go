@@ -176,7 +176,7 @@ func (m *Module) Depth(height bitcoin.Height) int { return max(0, int(m.tip().he
 // and for a block that has ever been more than FinalDepth deep. The block at Params.Birthday has the timestamp 0.
 func (m *Module) Header(height bitcoin.Height) (hash chainhash.Hash, time int64, ok bool) {
 	if height < m.headers[0].height || height > m.tip().height {
-		return hash, 0, false
+		return chainhash.Hash{}, 0, false
 	}
 	h := m.headers[height-m.headers[0].height]
 	return h.hash, h.time, true
@@ -195,10 +195,11 @@ func (m *Module) Check(view module.View, p module.Motion) error {
 // Decide connects or disconnects blocks, begins an import, or ends an import.
 func (m *Module) Decide(env module.Env, p module.Motion) error {
 	execute, err := m.prepare(env, p)
-	if err == nil {
-		execute(env)
+	if err != nil {
+		return err
 	}
-	return err
+	execute(env)
+	return nil
 }
 
 // An action executes a motion that has been checked. It cannot fail.
@@ -209,22 +210,29 @@ func (m *Module) prepare(view module.View, p module.Motion) (action, error) {
 	if p.Kind == module.Proposal {
 		return m.prepareImport(p)
 	}
+
 	var o observation
-	switch {
-	case p.Kind != module.Observation || !codec.Read(p.Body, o.layout):
+	if p.Kind != module.Observation || !codec.Read(p.Body, o.layout) {
 		return nil, ErrMalformed
-	case o.tip != m.tip().hash:
-		return nil, ErrStale
-	case o.kind == kindFound:
-		return m.prepareFound(o)
-	case o.filter != m.filter:
-		return nil, ErrStale
-	case o.kind == kindBlocks:
-		return m.prepareBlocks(o.blocks)
-	case o.kind == kindPart:
-		return m.preparePart(view, o)
 	}
-	return m.prepareRewind(o.fork)
+	if o.tip != m.tip().hash {
+		return nil, ErrStale
+	}
+	if o.kind != kindFound && o.filter != m.filter { // The answer to an import does not depend on the filter.
+		return nil, ErrStale
+	}
+
+	switch o.kind {
+	case kindFound:
+		return m.prepareFound(o)
+	case kindBlocks:
+		return m.prepareBlocks(o.blocks)
+	case kindPart:
+		return m.preparePart(view, o)
+	case kindRewind:
+		return m.prepareRewind(o.fork)
+	}
+	return nil, ErrMalformed
 }
 
 // EndEntry begins to watch a new treasury key, and notes that a key is retired.
@@ -246,6 +254,7 @@ func (m *Module) Load(view module.View) error {
 	if err := errors.Join(m.outputs.Load(view), m.scripts.Load(view)); err != nil {
 		return fmt.Errorf("chain: %w", err)
 	}
+
 	clear(m.spent)
 	m.unspent = newIndex()
 	for key, r := range m.outputs.All() {
@@ -276,7 +285,8 @@ func layoutHashes(c *codec.Codec, hashes *[]module.Hash) {
 
 // Snapshot returns the state without the content of its blobs. It has about 5 kB.
 func (m *Module) Snapshot() []byte {
-	return codec.Write((&snapshot{m.state, m.outputs.Blobs(), m.scripts.Blobs()}).layout)
+	s := snapshot{state: m.state, outputs: m.outputs.Blobs(), scripts: m.scripts.Blobs()}
+	return codec.Write(s.layout)
 }
 
 // Restore replaces the state by a snapshot. Load must follow.
@@ -285,6 +295,7 @@ func (m *Module) Restore(raw []byte) error {
 	if err := codec.Parse(raw, s.layout); err != nil {
 		return fmt.Errorf("chain: snapshot: %w", err)
 	}
+
 	m.state = s.state
 	m.outputs.Restore(s.outputs)
 	m.scripts.Restore(s.scripts)

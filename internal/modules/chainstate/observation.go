@@ -49,6 +49,7 @@ type observation struct {
 	part   int
 	isLast bool
 
+	// For kindRewind, fork is the height of the last block that stays.
 	fork bitcoin.Height
 
 	// number is the number of an import. utxo has no script and no spender, and is nil if the node has no such output.
@@ -59,6 +60,7 @@ type observation struct {
 func (o *observation) layout(c *codec.Codec) {
 	codec.Int(c, 1, &o.kind)
 	c.Fixed(o.tip[:])
+
 	switch o.kind {
 	case kindBlocks:
 		codec.Int(c, 8, &o.filter)
@@ -84,6 +86,7 @@ func (o *observation) layout(c *codec.Codec) {
 	default:
 		c.Check(false)
 	}
+
 	c.Check(len(o.blocks) <= maxPayload)
 }
 

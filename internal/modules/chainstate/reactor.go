@@ -122,7 +122,8 @@ func (r *Reactor) startJob(id string, run func() jobResult) module.Effects {
 // Handle processes the result of a job. The module's reactor exchanges no messages.
 func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects {
 	if done, ok := input.(module.JobDone); ok {
-		r.isBusy, r.changed = false, true
+		r.isBusy = false
+		r.changed = true
 		done.Result.(jobResult)(local.Now())
 	}
 	return module.Effects{}
@@ -131,10 +132,13 @@ func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects 
 // Advance starts the next job: it polls the node, filters blocks, or looks up imports.
 func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool, deadline protocols.Time) {
 	r.align()
-	changed, r.changed = r.changed, false
-	mayRead := local.Committee().Has(local.Self()) && r.isNodeUsable() && (r.failure == nil || r.isRetryDue)
+	changed = r.changed
+	r.changed = false
+
+	mayRetry := r.failure == nil || r.isRetryDue
+	mayRead := local.Committee().Has(local.Self()) && r.isNodeUsable() && mayRetry
 	switch {
-	case r.isBusy:
+	case r.isBusy: // Only one job runs at a time.
 	case r.isWoken || local.Now() >= r.nextPoll || r.comparedTip != r.state.tip().hash:
 		out = r.startPoll()
 	case mayRead && r.fork() == nil && r.needsBlocks():
@@ -153,27 +157,33 @@ func (r *Reactor) align() {
 	if tip.hash == r.node.Hash {
 		r.comparedTip = tip.hash
 	}
+
 	l := r.ahead
 	if l == nil {
 		return
 	}
 	if i := slices.IndexFunc(l.blocks, func(b scannedBlock) bool { return b.hash == tip.hash }); i >= 0 {
-		l.base, l.blocks = tip, slices.Delete(l.blocks, 0, i+1)
+		l.base = tip
+		l.blocks = slices.Delete(l.blocks, 0, i+1)
 		r.comparedTip = tip.hash
 	}
+
 	if l.base.hash != tip.hash || l.version != r.state.filter {
 		r.ahead = nil
 	}
 }
 
 func (r *Reactor) startPoll() module.Effects {
-	node, blocks := r.cfg.Node, slices.Clone(r.state.headers)
+	node := r.cfg.Node
+	blocks := slices.Clone(r.state.headers)
 	if r.ahead != nil {
 		for _, b := range r.ahead.blocks {
 			blocks = append(blocks, b.header)
 		}
 	}
-	r.isWoken, r.comparedTip = false, r.state.tip().hash
+
+	r.isWoken = false
+	r.comparedTip = r.state.tip().hash
 	return r.startJob("poll", func() jobResult {
 		view := poll(node, blocks)
 		return func(now protocols.Time) { r.endPoll(now, view) }
@@ -184,8 +194,11 @@ func (r *Reactor) endPoll(now protocols.Time, view nodeView) {
 	if view.Hash != r.node.Hash {
 		r.answers = nil
 	}
-	r.node, r.isRetryDue = view, true
-	r.nextPoll = now + min(r.cfg.Poll, protocols.Never-now)
+	r.node = view
+	r.isRetryDue = true
+	r.nextPoll = now + min(r.cfg.Poll, protocols.Never-now) // The sum must not overflow if Poll is Never.
+
+	// The blocks that were filtered in advance are useless if they are no longer in the node's best chain.
 	if r.isNodeUsable() && r.ahead != nil && (view.replaced != nil || view.Height < r.ahead.last().height) {
 		r.ahead = nil
 	}
@@ -231,23 +244,33 @@ func (r *Reactor) startScan() module.Effects {
 	if r.ahead == nil {
 		r.ahead = &lookahead{version: r.state.filter, base: tip, filter: r.state.newFilter(r.book)}
 	}
+
 	l := r.ahead
-	node, f, last, until := r.cfg.Node, l.filter, l.last(), min(r.node.Height, tip.height+maxBatch)
+	node := r.cfg.Node
+	f := l.filter
+	last := l.last()
+	until := min(r.node.Height, tip.height+maxBatch)
 	return r.startJob("scan", func() jobResult {
 		blocks, err := scan(node, f, last, until)
 		return func(protocols.Time) {
 			l.blocks = append(l.blocks, blocks...)
-			r.failure, r.isRetryDue = err, false
+			r.failure = err
+			r.isRetryDue = false
 		}
 	})
 }
 
 func (r *Reactor) startLookUp() module.Effects {
-	node, tip := r.cfg.Node, r.state.tip().hash
+	node := r.cfg.Node
+	tip := r.state.tip().hash
 	imports := slices.Clone(r.state.imports[:min(len(r.state.imports), maxLookUps)])
 	return r.startJob("imports", func() jobResult {
 		answers, err := lookUp(node, tip, imports)
-		return func(protocols.Time) { r.answers, r.failure, r.isRetryDue = answers, err, false }
+		return func(protocols.Time) {
+			r.answers = answers
+			r.failure = err
+			r.isRetryDue = false
+		}
 	})
 }
 
@@ -257,10 +280,10 @@ func (r *Reactor) Review(module.Local, module.Motion) error { return module.ErrU
 // Describe returns one line about a proposal.
 func (r *Reactor) Describe(body []byte) string {
 	imports, err := ParseProposal(body)
-	switch {
-	case err != nil:
+	if err != nil {
 		return "malformed import"
-	case len(imports) == 1:
+	}
+	if len(imports) == 1 {
 		return fmt.Sprintf("import the output %v", imports[0].OutPoint)
 	}
 	return fmt.Sprintf("import the output %v and %d more", imports[0].OutPoint, len(imports)-1)

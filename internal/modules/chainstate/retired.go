@@ -11,7 +11,7 @@ import (
 )
 
 // The status names a payment to a retired key for a week. On its first day no smaller payment takes its place, so dust
-// cannot hide it. In blocks.
+// cannot hide it. Both periods are measured in blocks.
 const (
 	strayWeek = 1008
 	strayDay  = 144
@@ -48,9 +48,10 @@ func (m *Module) reportRetired(env module.Env, block *Block) {
 	if paid.Total == 0 {
 		return
 	}
+
 	env.Emit(paid)
 	if paid.Largest.Value >= m.stray.value || block.Height >= m.stray.height+strayDay {
-		m.stray = strayPayment{paid.Largest.OutPoint, paid.Largest.Value, block.Height}
+		m.stray = strayPayment{outPoint: paid.Largest.OutPoint, value: paid.Largest.Value, height: block.Height}
 	}
 }
 
@@ -60,6 +61,7 @@ func (s *state) retiredWaits() []module.Wait {
 	if s.stray.value == 0 || s.maxHeight >= end {
 		return nil
 	}
+
 	until := fmt.Sprintf("block %d, if the operators give the payer a current address: %v has paid %v to a retired key",
 		end, s.stray.outPoint, s.stray.value)
 	return []module.Wait{{Reason: WaitRetired, Until: until}}

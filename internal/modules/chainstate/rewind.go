@@ -19,7 +19,8 @@ func (m *Module) prepareRewind(fork bitcoin.Height) (action, error) {
 }
 
 func (m *Module) rewind(env module.Env, fork bitcoin.Height) {
-	from, txs := m.tip().height, m.txsAbove(fork)
+	from := m.tip().height
+	txs := m.txsAbove(fork)
 	m.changeFilter()
 	for m.tip().height > fork {
 		tip := m.tip()
@@ -44,6 +45,7 @@ func (m *Module) txsAbove(fork bitcoin.Height) map[bitcoin.Height][]Tx {
 		height   bitcoin.Height
 		position uint32
 	}
+
 	var all []*placedTx
 	byPlace := make(map[place]*placedTx)
 	find := func(p place, position uint32) *placedTx {
@@ -55,6 +57,7 @@ func (m *Module) txsAbove(fork bitcoin.Height) map[bitcoin.Height][]Tx {
 		tx.position = max(tx.position, position) // the position is not recorded for an imported output
 		return tx
 	}
+
 	for _, r := range m.outputs.All() {
 		if r.SpentAt > fork {
 			tx := find(place{r.SpentAt, r.SpentBy}, r.spentBy)
@@ -66,6 +69,7 @@ func (m *Module) txsAbove(fork bitcoin.Height) map[bitcoin.Height][]Tx {
 			tx.Creates = append(tx.Creates, r.unspent().Output)
 		}
 	}
+
 	slices.SortStableFunc(all, func(a, b *placedTx) int { return cmp.Compare(a.position, b.position) })
 	txs := make(map[bitcoin.Height][]Tx)
 	for _, tx := range all {
@@ -94,6 +98,7 @@ func (m *Module) disconnect(block *Block) {
 			m.dropOutput(outputKey(output.OutPoint))
 		}
 	}
+
 	delete(m.spent, block.Height)
 	m.headers = m.headers[:len(m.headers)-1]
 	m.revision++

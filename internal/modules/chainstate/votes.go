@@ -14,12 +14,14 @@ func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte
 	if !local.Committee().Has(local.Self()) {
 		return nil, nil
 	}
+
 	if report, isDue := r.report(local.Self()); isDue {
 		statements = [][]byte{codec.Write(report.layout)}
 	}
 	if !r.isNodeUsable() {
 		return statements, nil
 	}
+
 	r.align()
 	for _, o := range slices.Concat(r.rewinds(), r.nextBlocks(), r.currentAnswers()) {
 		observations = append(observations, o.encode())
@@ -32,6 +34,7 @@ func (r *Reactor) report(self module.MemberID) (next report, isDue bool) {
 	if errors.Is(r.node.err, errNotPolled) {
 		return report{}, false
 	}
+
 	var last report
 	if i, ok := r.state.findReport(self); ok {
 		last = r.state.reports[i].report
@@ -58,10 +61,12 @@ func (r *Reactor) report(self module.MemberID) (next report, isDue bool) {
 // blocks, and the second vote removes only the tip. Members agree on the second vote even if their nodes fork from the
 // state's chain at different heights.
 func (r *Reactor) rewinds() []observation {
-	fork, tip := r.fork(), r.state.tip()
-	if fork == nil || fork.height == r.state.headers[0].height {
+	fork := r.fork()
+	tip := r.state.tip()
+	if fork == nil || fork.height == r.state.headers[0].height { // A final block is never disconnected.
 		return nil
 	}
+
 	rewind := observation{kind: kindRewind, tip: tip.hash, filter: r.state.filter, fork: fork.height - 1}
 	observations := []observation{rewind}
 	if fork.height < tip.height {
@@ -78,18 +83,24 @@ func (r *Reactor) nextBlocks() []observation {
 	if r.ahead == nil || len(r.ahead.blocks) == 0 {
 		return nil
 	}
+
 	next := r.ahead.blocks[0]
 	single := observation{kind: kindBlocks, tip: r.ahead.base.hash, filter: r.ahead.version, blocks: next.encoded}
 	if len(next.encoded) > maxPayload {
-		single.kind, single.block, single.part = kindPart, next.hash, len(r.state.partial.partsOf(next.hash))
+		single.kind = kindPart
+		single.block = next.hash
+		single.part = len(r.state.partial.partsOf(next.hash))
 		rest := next.encoded[min(single.part*maxPayload, len(next.encoded)):]
-		single.blocks, single.isLast = rest[:min(len(rest), maxPayload)], len(rest) <= maxPayload
+		single.blocks = rest[:min(len(rest), maxPayload)]
+		single.isLast = len(rest) <= maxPayload
 		return []observation{single}
 	}
+
 	blocks, _ := r.ahead.batch()
 	if len(blocks) == 1 || r.needsBlocks() {
 		return []observation{single}
 	}
+
 	batch := single
 	batch.blocks = nil
 	for _, b := range blocks {

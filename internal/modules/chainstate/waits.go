@@ -55,7 +55,8 @@ func (r *Reactor) nodeWait() (module.Wait, bool) {
 	wait := func(reason, format string, args ...any) (module.Wait, bool) {
 		return module.Wait{Reason: reason, Until: fmt.Sprintf(format, args...)}, true
 	}
-	tip, fork := r.state.tip(), r.fork()
+	tip := r.state.tip()
+	fork := r.fork()
 	switch {
 	case r.node.err != nil:
 		return wait(WaitNode, "this member's Bitcoin node can be used: %v", r.node.err)
@@ -87,6 +88,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	if wait, ok := r.nodeWait(); ok {
 		waits = append(waits, wait)
 	}
+
 	committee := local.Committee()
 	if _, ok := r.state.FeeRate(); !ok {
 		wait := module.Wait{Reason: WaitFees, Until: fmt.Sprintf("%d members report fees", committee.Threshold())}
@@ -97,6 +99,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		}
 		waits = append(waits, wait)
 	}
+
 	if len(r.state.imports) > 0 {
 		until := fmt.Sprintf("%d members look up the output %v at block %d",
 			committee.Threshold(), r.state.imports[0].outPoint, r.state.tip().height)
@@ -105,6 +108,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		}
 		waits = append(waits, module.Wait{Reason: WaitImport, Until: until})
 	}
+
 	if minimum := r.state.MinValue(); minimum > DustLimit {
 		until := fmt.Sprintf("sweeps leave fewer than %d of the %d tracked outputs; a payment below %v needs an import",
 			floodStart, r.state.outputs.Len(), minimum)

@@ -76,13 +76,14 @@ func (m *Module) WatchBranch(owner string, number bitcoin.Branch, count uint32) 
 	m.ExtendBranch(number, count)
 }
 
-// ExtendBranch widens a range of WatchBranch for the current key alone. So the addresses that one key has given out
-// cost later keys nothing.
+// ExtendBranch widens a range of WatchBranch for the current key alone. Later keys begin with the original range, so
+// members need not derive more of their addresses just because an earlier key has given out many.
 func (m *Module) ExtendBranch(number bitcoin.Branch, count uint32) {
 	b := findBranch(m.branches, number)
 	if len(m.treasury) == 0 || b.owner == "" || count <= m.Watched(number) {
 		return
 	}
+
 	b.count = count
 	current := m.treasury[len(m.treasury)-1]
 	current.branches = widened(current.branches, b)
@@ -136,6 +137,7 @@ func (m *Module) WatchScript(w Watch) {
 	if _, isWatched := m.scripts.Get(string(w.Script)); isWatched || m.isOnBranch(w) {
 		return
 	}
+
 	if script := m.scriptAt(w.Key, w.Path); script != nil && bytes.Equal(script, w.Script) {
 		m.outliers[w.Path.Branch] = max(m.outliers[w.Path.Branch], w.Path.Index+1)
 	}
