@@ -82,6 +82,7 @@ func (m *Module) Begin(env module.Env, terms Terms, first Attempt) (PaymentID, e
 	if err != nil {
 		return 0, err
 	}
+
 	m.lastID++
 	p.ID = m.lastID
 	m.add(env, p, first)
@@ -93,6 +94,7 @@ func (m *Module) checkBegin(terms Terms, first Attempt) (Payment, error) {
 	if err := m.CanBegin(terms); err != nil {
 		return Payment{}, err
 	}
+
 	if terms.Conflict == (wire.OutPoint{}) {
 		terms.Conflict = m.deepest(first.Inputs)
 	}
@@ -102,11 +104,13 @@ func (m *Module) checkBegin(terms Terms, first Attempt) (Payment, error) {
 
 // deepest returns the input with the most confirmations, or the first such input if there are several. A
 // reorganisation is least likely to remove this input.
-func (m *Module) deepest(inputs []Input) (deepest wire.OutPoint) {
+func (m *Module) deepest(inputs []Input) wire.OutPoint {
+	var deepest wire.OutPoint
 	lowest := ^bitcoin.Height(0)
 	for _, in := range inputs {
 		if output, ok := m.chain.Output(in.OutPoint); ok && output.Height < lowest {
-			deepest, lowest = in.OutPoint, output.Height
+			deepest = in.OutPoint
+			lowest = output.Height
 		}
 	}
 	return deepest
@@ -115,10 +119,10 @@ func (m *Module) deepest(inputs []Input) (deepest wire.OutPoint) {
 // CheckAddAttempt returns the error that AddAttempt would return.
 func (m *Module) CheckAddAttempt(owner string, id PaymentID, next Attempt) error {
 	p, ok := m.Payment(id)
-	switch {
-	case !ok || p.Owner != owner:
+	if !ok || p.Owner != owner {
 		return fmt.Errorf("%w %d", ErrUnknownPayment, id)
-	case p.State != Pending && p.State != Broken:
+	}
+	if p.State != Pending && p.State != Broken {
 		return fmt.Errorf("%w: payment %d is %v", ErrState, id, p.State)
 	}
 	return m.checkAttempt(p.outbidding(), next)
@@ -136,16 +140,25 @@ func (m *Module) AddAttempt(env module.Env, owner string, id PaymentID, next Att
 	return nil
 }
 
+// addAndNotify adds an attempt that the wallet has requested from the payment's owner, and tells the owner so.
+func (m *Module) addAndNotify(env module.Env, p Payment, a Attempt) {
+	p = m.add(env, p, a)
+	m.owners[p.Owner].Attempted(env, p)
+}
+
 // add appends an attempt that has passed checkAttempt, and returns the changed payment.
 func (m *Module) add(env module.Env, p Payment, a Attempt) Payment {
-	a.TxID, a.Since = a.Tx.TxHash(), m.chain.MaxHeight()
+	a.TxID = a.Tx.TxHash()
+	a.Since = m.chain.MaxHeight()
 	a = a.clone()
 	for _, watch := range a.Change {
 		m.chain.WatchScript(watch)
 	}
+
 	m.attempts.Set(attemptKey(p.ID, len(p.Attempts)), a)
 	m.reserve(p.ID, a)
-	p.Attempts, p.State = append(slices.Clip(p.Attempts), a), Pending
+	p.Attempts = append(slices.Clip(p.Attempts), a)
+	p.State = Pending
 	p.NextBump = a.Since + BumpAge
 	m.put(p)
 	env.Emit(AttemptAdded{Payment: p})

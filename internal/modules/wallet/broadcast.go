@@ -37,21 +37,30 @@ func (g *progress) resend() { g.sentAt = chainhash.Hash{} }
 func (r *Reactor) startBroadcast(fx *module.Effects, unconfirmed []Payment) {
 	_, tip := r.module.chain.Tip()
 	isReady := len(unconfirmed) > 0 && r.cfg.Chain.Ready() == nil
+
 	var batch []submission
 	for _, p := range unconfirmed {
-		switch g := r.progressOf(p); {
-		case !isReady: // A node that comes back may have lost its mempool.
-			g.resend()
-		case g.signed >= 0 && p.isRevoked(g.signed):
-		case !r.isBroadcasting && len(batch) < maxSubmissions && p.State == Pending && g.signed >= 0 && g.sentAt != tip:
-			g.sentAt = tip
-			txid := p.Attempts[g.signed].TxID
-			batch = append(batch, submission{payment: p.ID, txid: txid, tx: r.assemble(p, g.signed)})
+		progress := r.progressOf(p)
+		if !isReady {
+			progress.resend() // A node that comes back may have lost its mempool.
+			continue
+		}
+		if progress.signed == noAttempt || p.isRevoked(progress.signed) {
+			continue
+		}
+
+		isDue := p.State == Pending && progress.sentAt != tip
+		hasRoom := !r.isBroadcasting && len(batch) < maxSubmissions
+		if isDue && hasRoom {
+			progress.sentAt = tip
+			txid := p.Attempts[progress.signed].TxID
+			batch = append(batch, submission{payment: p.ID, txid: txid, tx: r.assemble(p, progress.signed)})
 		}
 	}
 	if len(batch) == 0 {
 		return
 	}
+
 	r.isBroadcasting = true
 	node := r.cfg.Node
 	fx.Work = append(fx.Work, protocols.Job{ID: "broadcast", Run: func() any {
@@ -64,20 +73,25 @@ func (r *Reactor) startBroadcast(fx *module.Effects, unconfirmed []Payment) {
 
 // isRevoked reports whether the newest attempt cancels the attempt with index i, or drops some of its payees (W16).
 func (p Payment) isRevoked(i int) bool {
-	a, newest := p.Attempts[i], p.Newest()
+	a := p.Attempts[i]
+	newest := p.Newest()
 	if a.TxID == newest.TxID {
 		return false
 	}
+
 	before, _ := a.payees()
 	after, _ := newest.payees()
-	return (newest.Cancels && !a.Cancels) || len(after) < len(before)
+	cancels := newest.Cancels && !a.Cancels
+	dropsPayees := len(after) < len(before)
+	return cancels || dropsPayees
 }
 
 func (r *Reactor) handleAnswers(batch []submission) {
 	r.isBroadcasting = false
 	for _, s := range batch {
 		if g := r.progress[s.payment]; g != nil {
-			g.Sent, g.Refusal = s.txid, s.refusal
+			g.Sent = s.txid
+			g.Refusal = s.refusal
 			if s.refusal == nil {
 				g.Accepted = s.txid
 			}

@@ -46,8 +46,10 @@ func (p Payment) Cancellation() Cancellation {
 		return NotCancelled
 	case p.State.IsUnconfirmed():
 		return CancellationPending
-	case (p.State == Confirmed || p.State == Settled) && p.Mined().Cancels,
-		p.State == Conflicted && len(p.ancestry) > 0: // the conflict input cannot return
+	case (p.State == Confirmed || p.State == Settled) && p.Mined().Cancels:
+		return CancellationSucceeded
+	case p.State == Conflicted && len(p.ancestry) > 0:
+		// A reorganisation has removed the conflict input, and an ancestor of it has been double-spent since.
 		return CancellationSucceeded
 	}
 	return CancellationFailed
@@ -63,37 +65,50 @@ func (m *Module) Purpose(p Payment) string {
 
 func (m *Module) prepareCancel(id PaymentID) (func(module.Env), error) {
 	p, isOpen := m.Payment(id)
-	owner, isCanceller := m.owners[p.Owner].(Canceller)
-	switch {
-	case !isOpen:
+	if !isOpen {
 		return nil, fmt.Errorf("%w %d", ErrUnknownPayment, id)
-	case !isCanceller || owner.Purpose(p) == "":
+	}
+	owner, isCanceller := m.owners[p.Owner].(Canceller)
+	if !isCanceller || owner.Purpose(p) == "" {
 		return nil, fmt.Errorf("%w: payment %d is neither a sweep nor the first transaction of a payday; "+
 			"cancel a payout by its ID", ErrCannotCancel, id)
-	case p.isCancelled:
+	}
+	if p.isCancelled {
 		return nil, module.Decided(fmt.Errorf("%w: payment %d was cancelled before", ErrCannotCancel, id))
-	case !p.State.IsUnconfirmed():
+	}
+	if !p.State.IsUnconfirmed() {
 		return nil, fmt.Errorf("%w: too late: payment %d is %v", ErrCannotCancel, id, p.State)
 	}
+
+	// An orphaned payment has no conflict input to spend, so only the decision is stored. EndEntry adds the cancelling
+	// attempt if that input returns.
 	p.isCancelled = true
 	store := func(module.Env) { m.put(p) }
-	var err error
 	if p.State != Orphaned {
-		store, err = m.prepareCancellation(owner, p)
+		add, err := m.prepareCancellation(owner, p)
+		if err != nil {
+			return nil, err
+		}
+		store = add
 	}
+
 	return func(env module.Env) {
 		owner.Cancelled(p)
 		store(env)
-	}, err
+	}, nil
 }
 
 // resumeCancellation adds the attempt that cancels a payment whose conflict input has returned.
 func (m *Module) resumeCancellation(env module.Env, p Payment) {
-	if owner, ok := m.owners[p.Owner].(Canceller); ok {
-		if add, err := m.prepareCancellation(owner, p); err == nil {
-			add(env)
-		}
+	owner, ok := m.owners[p.Owner].(Canceller)
+	if !ok {
+		return
 	}
+	add, err := m.prepareCancellation(owner, p)
+	if err != nil {
+		return // EndEntry tries again when the wallet has changed.
+	}
+	add(env)
 }
 
 // prepareCancellation returns the function that adds the owner's cancellation to a pending or broken payment.
@@ -106,8 +121,12 @@ func (m *Module) prepareCancellation(owner Canceller, p Payment) (func(module.En
 	if err != nil {
 		return nil, err
 	}
+
 	p = p.outbidding()
-	return func(env module.Env) { m.owners[p.Owner].Attempted(env, m.add(env, p, next)) }, m.checkAttempt(p, next)
+	if err := m.checkAttempt(p, next); err != nil {
+		return nil, err
+	}
+	return func(env module.Env) { m.addAndNotify(env, p, next) }, nil
 }
 
 // outbidding returns the payment as it is once an attempt with other payees replaces its newest attempt.

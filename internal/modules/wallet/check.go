@@ -37,6 +37,9 @@ const (
 
 	// changeWeight is the weight of a Taproot output.
 	changeWeight bitcoin.Weight = 4 * (8 + 1 + 34)
+
+	// anchorDust is the dust limit of a pay-to-anchor output.
+	anchorDust bitcoin.Sat = 240
 )
 
 // Errors for an attempt that the wallet refuses.
@@ -76,10 +79,10 @@ func (m *Module) checkAttempt(p Payment, a Attempt) error {
 
 // checkShape checks the structure of an attempt. All other functions assume that an attempt has passed this check.
 func checkShape(a Attempt) error {
-	if a.Tx == nil || len(a.Tx.TxOut) == 0 || len(a.Inputs) != len(a.Tx.TxIn) ||
-		slices.Contains(a.Tx.TxIn, nil) || slices.Contains(a.Tx.TxOut, nil) {
+	if !a.isComplete() {
 		return fmt.Errorf("%w: it lacks inputs or outputs", ErrForm)
 	}
+
 	seen := make(map[wire.OutPoint]bool, len(a.Inputs))
 	var in, out bitcoin.Sat
 	for i, input := range a.Inputs {
@@ -97,6 +100,7 @@ func checkShape(a Attempt) error {
 		}
 		seen[input.OutPoint] = true
 	}
+
 	for i, txOut := range a.Tx.TxOut {
 		value := bitcoin.Sat(txOut.Value)
 		out += value
@@ -107,29 +111,55 @@ func checkShape(a Attempt) error {
 	return nil
 }
 
+// isComplete reports whether the attempt has a transaction with outputs and without nil elements, and describes each of
+// its inputs.
+func (a Attempt) isComplete() bool {
+	if a.Tx == nil || len(a.Tx.TxOut) == 0 || len(a.Inputs) != len(a.Tx.TxIn) {
+		return false
+	}
+	return !slices.Contains(a.Tx.TxIn, nil) && !slices.Contains(a.Tx.TxOut, nil)
+}
+
+// checkInputs checks that p may spend each input of a, and that one of them is the conflict input. Because all attempts
+// of a payment spend that input, at most one of them can confirm (W2).
 func (m *Module) checkInputs(p Payment, a Attempt) error {
 	hasConflict := false
 	for _, in := range a.Inputs {
-		utxo, isTracked := m.chain.Output(in.OutPoint)
-		_, isLive := m.chain.Key(in.Key)
-		holders := m.reserved[in.OutPoint]
-		switch {
-		case !isTracked || utxo.SpentAt != 0 || utxo.Owner != p.Owner:
-			return fmt.Errorf("%w: %v is not a confirmed, unspent UTXO of %s", ErrInput, in.OutPoint, p.Owner)
-		case utxo.Value != in.Value || utxo.Key != in.Key || !bytes.Equal(utxo.Script, in.Script):
-			return fmt.Errorf("%w: %v has a different value, script or key in the chain", ErrInput, in.OutPoint)
-		case !isLive:
-			return fmt.Errorf("%w: %v is not at a live key", ErrInput, in.OutPoint)
-		case slices.Contains(holders, p.ID):
-		case m.isReserved(utxo) || (len(holders) > 0 && len(p.Attempts) > 0):
-			return fmt.Errorf("%w: %v is an input of payment %d", ErrReserved, in.OutPoint, holders[len(holders)-1])
-		case !m.IsMature(utxo):
-			return fmt.Errorf("%w: %v has depth %d", ErrImmature, in.OutPoint, m.chain.Depth(utxo.Height))
+		if err := m.checkInput(p, in); err != nil {
+			return err
 		}
 		hasConflict = hasConflict || in.OutPoint == p.Conflict
 	}
 	if !hasConflict {
 		return ErrConflict
+	}
+	return nil
+}
+
+// checkInput checks that in matches a UTXO of the payment's owner, and that this UTXO is available to p (W2, W3).
+func (m *Module) checkInput(p Payment, in Input) error {
+	utxo, isTracked := m.chain.Output(in.OutPoint)
+	if !isTracked || utxo.IsSpent() || utxo.Owner != p.Owner {
+		return fmt.Errorf("%w: %v is not a confirmed, unspent UTXO of %s", ErrInput, in.OutPoint, p.Owner)
+	}
+	if utxo.Value != in.Value || utxo.Key != in.Key || !bytes.Equal(utxo.Script, in.Script) {
+		return fmt.Errorf("%w: %v has a different value, script or key in the chain", ErrInput, in.OutPoint)
+	}
+	if _, isLive := m.chain.Key(in.Key); !isLive {
+		return fmt.Errorf("%w: %v is not at a live key", ErrInput, in.OutPoint)
+	}
+
+	holders := m.reserved[in.OutPoint]
+	if slices.Contains(holders, p.ID) {
+		return nil // An earlier attempt of p has reserved it.
+	}
+
+	// Other payments may yield an input at a retired key, but only to the first attempt of a new payment.
+	if m.isReserved(utxo) || (len(holders) > 0 && len(p.Attempts) > 0) {
+		return fmt.Errorf("%w: %v is an input of payment %d", ErrReserved, in.OutPoint, holders[len(holders)-1])
+	}
+	if !m.IsMature(utxo) {
+		return fmt.Errorf("%w: %v has depth %d", ErrImmature, in.OutPoint, m.chain.Depth(utxo.Height))
 	}
 	return nil
 }
@@ -146,10 +176,11 @@ func (m *Module) checkOutputs(owner string, a Attempt) error {
 		}
 		scripts[string(out.PkScript)] = true
 	}
+
 	for _, change := range a.Change {
 		_, isLive := m.chain.Key(change.Key)
-		if !scripts[string(change.Script)] || !txscript.IsPayToTaproot(change.Script) || !isLive ||
-			change.Owner != owner {
+		isTaprootOutput := scripts[string(change.Script)] && txscript.IsPayToTaproot(change.Script)
+		if !isTaprootOutput || !isLive || change.Owner != owner {
 			return fmt.Errorf("%w: change must be a Taproot output to a live key of %s", ErrOutput, owner)
 		}
 	}
@@ -162,13 +193,14 @@ func dustLimit(script []byte) (bitcoin.Sat, error) {
 	case txscript.IsNullData(script):
 		return 0, nil
 	case bytes.Equal(script, txscript.PayToAnchorScript):
-		return 240, nil
+		return anchorDust, nil
 	}
 	return bitcoin.DustLimit(script)
 }
 
 func (m *Module) checkForm(a Attempt) error {
-	weight, version := a.Weight(), a.Tx.Version
+	weight := a.Weight()
+	version := a.Tx.Version
 	switch {
 	case version != m.Version(weight):
 		return fmt.Errorf("%w: version %d", ErrForm, version)
@@ -187,7 +219,9 @@ func (m *Module) checkForm(a Attempt) error {
 }
 
 func (m *Module) checkFee(p Payment, a Attempt) error {
-	fee, weight, feeMax := a.Fee(), a.Weight(), m.chain.FeeMax()
+	fee := a.Fee()
+	weight := a.Weight()
+	feeMax := m.chain.FeeMax()
 	if least := bitcoin.LowestFeeRate.Fee(weight); fee < least {
 		return fmt.Errorf("%w: the minimum relay fee is %v, but the transaction pays %v", ErrFee, least, fee)
 	}

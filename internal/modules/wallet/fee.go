@@ -45,18 +45,27 @@ type Quote struct {
 	// outbidsChild is set by QuoteReplacement if the replaced attempt has payees, who may have spent their outputs.
 	outbidsChild bool
 
-	// spikeRate is the highest rate that is no spike.
+	// spikeRate is the highest rate that does not count as a spike.
 	spikeRate bitcoin.SatPerKWU
 
 	// height is the chain's MaxHeight.
 	height bitcoin.Height
 
-	// isUrgent is set by WithLock and bumpTo. waits is true in a spike, unless an input is at a retired key or
-	// operators have chosen the rate. races overrides it for a payment that races its own earlier attempts.
-	isBump, isUrgent, waits, races bool
+	// isBump is set by bumpTo. A bump must outbid the replaced attempt, and stay within the ceiling.
+	isBump bool
+
+	// isUrgent is set by WithLock and bumpTo. The attempt then bids as much of Rate as its limits allow.
+	isUrgent bool
+
+	// waits is true in a spike, unless an input is at a retired key or operators have chosen the rate.
+	waits bool
+
+	// races overrides waits for a payment whose payees have changed, because it races its own earlier attempts.
+	races bool
 }
 
-// WithoutRace returns the quote for a replacement that saves too little to follow a spike for that reason alone.
+// WithoutRace returns the quote for a replacement that cancels too small an amount to be worth racing the original. It
+// waits out a spike like any other attempt, and adds nothing to outbid a payee's child.
 func (q Quote) WithoutRace() Quote {
 	q.races = false
 	return q
@@ -66,7 +75,8 @@ func (q Quote) WithoutRace() Quote {
 // blocks after the height of its input. In the last 1,008 of these blocks, or the last quarter if that is less, the
 // payment bids as much as its limits allow, even if the market asks for more.
 func (q Quote) WithLock(height bitcoin.Height, delay uint16) Quote {
-	q.isUrgent = q.isUrgent || q.height >= height+bitcoin.Height(delay-min(urgentBlocks, delay/4))
+	urgentFrom := height + bitcoin.Height(delay-min(urgentBlocks, delay/4))
+	q.isUrgent = q.isUrgent || q.height >= urgentFrom
 	return q
 }
 
@@ -76,7 +86,10 @@ func (q Quote) CheckMarket(weight bitcoin.Weight, budget bitcoin.Sat) error {
 	if q.isUrgent {
 		return nil
 	}
-	q.outbid = 0 // It pays for a replacement, and is no reason to follow the market beyond fee_max.
+
+	// The allowance for an outbid fee only pays for the replacement. It must not let the attempt follow a market that
+	// is above fee_max.
+	q.outbid = 0
 	if limit, name := q.limit(weight, budget); limit < q.Rate.Fee(weight) {
 		return fmt.Errorf("%w: %s allows %v, but the market asks for %v at %v",
 			ErrAtLimit, name, max(limit, 0), q.Rate.Fee(weight), q.Rate)
@@ -97,7 +110,11 @@ func (m *Module) Quote(inputs ...wire.OutPoint) (Quote, error) {
 	}
 	waits := m.IsSpike() && !slices.ContainsFunc(inputs, m.isAtRetiredKey)
 	return Quote{
-		Rate: rate, Max: m.chain.FeeMax(), spikeRate: m.spikeRate(), height: m.chain.MaxHeight(), waits: waits,
+		Rate:      rate,
+		Max:       m.chain.FeeMax(),
+		spikeRate: m.spikeRate(),
+		height:    m.chain.MaxHeight(),
+		waits:     waits,
 	}, nil
 }
 
@@ -121,7 +138,8 @@ func (m *Module) QuoteReplacement(p Payment) (Quote, error) {
 // quoteRBF returns the quote for an attempt that must outbid the newest attempt.
 func (m *Module) quoteRBF(p Payment) (Quote, error) {
 	quote, err := m.quoteAgain(p)
-	quote.replacedFee, quote.replacedWeight = p.Newest().Fee(), p.Newest().Weight()
+	quote.replacedFee = p.Newest().Fee()
+	quote.replacedWeight = p.Newest().Weight()
 	quote.outbid = p.outbid
 	return quote, err
 }
@@ -132,7 +150,7 @@ func (m *Module) quoteRBF(p Payment) (Quote, error) {
 // A bid below the market's rate buys nothing while the rate is high, and is paid in full once it has fallen. So if
 // CheckMarket fails, a fee bump gets that error, and any other attempt bids only 1 sat/vB, to be bumped later.
 // But a node's estimate outlasts a spike by many hours. So if only a spike is in the way, both bid the highest rate
-// that is no spike, provided that this raises the fee as much as a bump would.
+// that does not count as a spike, provided that this raises the fee as much as a bump would.
 //
 // If nodes would not relay the attempt at any fee within the limits, the error wraps ErrAtLimit and names the limit.
 //
@@ -149,6 +167,7 @@ func (q Quote) Fee(weight bitcoin.Weight, budget bitcoin.Sat) (bitcoin.Sat, erro
 		}
 		rate = bitcoin.MinFeeRate
 	}
+
 	fee := max(rate.Fee(weight), q.replacementFee(weight))
 	if q.isBump {
 		fee = max(fee, q.replacedFee+q.replacedFee/2)
@@ -156,6 +175,7 @@ func (q Quote) Fee(weight bitcoin.Weight, budget bitcoin.Sat) (bitcoin.Sat, erro
 	if q.outbidsChild && q.races {
 		fee = max(fee, q.replacementFee(weight)+childFee(rate))
 	}
+
 	limit, name := q.limit(weight, budget)
 	if least := q.leastFee(weight); limit < least {
 		return 0, fmt.Errorf("%w: %s allows %v, but nodes require %v", ErrAtLimit, name, max(limit, 0), least)
@@ -166,14 +186,16 @@ func (q Quote) Fee(weight bitcoin.Weight, budget bitcoin.Sat) (bitcoin.Sat, erro
 // childFee returns what a cancellation adds for a payee's child, which the state cannot see: the fee of the largest
 // child while that is cheap, and at least that of an ordinary one. Many wallets pay 1 sat/vB even in a cheaper market.
 func childFee(rate bitcoin.SatPerKWU) bitcoin.Sat {
-	return max(min(max(rate, bitcoin.MinFeeRate), CheapRate).Fee(maxPinWeight), rate.Fee(childWeight))
+	cheapRate := min(max(rate, bitcoin.MinFeeRate), CheapRate)
+	return max(cheapRate.Fee(maxPinWeight), rate.Fee(childWeight))
 }
 
 // spikeBid returns the fee of an attempt that waits out a spike. It returns false if the limits would not allow the
 // market's fee either, or if the replaced attempt pays nearly as much.
 func (q Quote) spikeBid(weight bitcoin.Weight, budget bitcoin.Sat) (bitcoin.Sat, bool) {
 	q.waits = false
-	bid, least := q.spikeRate.Fee(weight), max(q.replacementFee(weight), q.replacedFee+q.replacedFee/2)
+	bid := q.spikeRate.Fee(weight)
+	least := max(q.replacementFee(weight), q.replacedFee+q.replacedFee/2)
 	return bid, bid >= least && q.CheckMarket(weight, budget) == nil
 }
 
@@ -183,6 +205,9 @@ func (q Quote) limit(weight bitcoin.Weight, budget bitcoin.Sat) (limit bitcoin.S
 	if most := q.outbid + q.Max.Fee(weight); most < limit {
 		limit, name = most, "fee_max"
 	}
+
+	// The ceiling is high enough to outbid the largest child with which a payee can pin the attempt, and it keeps
+	// repeated bumps from raising the fee without limit (W13).
 	if ceiling := q.outbid + q.Rate.Fee(2*weight+maxPinWeight); q.isBump && ceiling < limit {
 		limit, name = ceiling, "the ceiling"
 	}
@@ -203,9 +228,12 @@ func (q Quote) replacementFee(weight bitcoin.Weight) bitcoin.Sat {
 	if q.replacedWeight == 0 {
 		return 0
 	}
+
 	size := bitcoin.Sat(q.replacedWeight.VBytes())
 	increment := rateOf(q.replacedFee, q.replacedWeight).Increment()
-	if q.outbid != 0 { // A race has no second try, and some nodes that relay lower rates still require this increment.
+	if q.outbid != 0 {
+		// This attempt races the original, so nodes must accept it at the first try. Some nodes that relay lower rates
+		// still require an increment of 1 sat/vB (W16).
 		increment = bitcoin.MinFeeRate
 	}
 	sameRate := q.replacedFee * bitcoin.Sat(weight.VBytes()) / size

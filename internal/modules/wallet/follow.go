@@ -51,19 +51,26 @@ func (m *Module) connect(env module.Env, b *chainstate.Block, tx chainstate.Tx) 
 		if owner == nil || slices.ContainsFunc(spends, func(s spend) bool { return s.account == utxo.Owner }) {
 			continue
 		}
+
 		if p, ok := m.findAttempt(utxo.Owner, tx); ok {
-			spends = append(spends, m.confirm(env, p, b.Height))
+			confirmed := m.confirm(env, p, b.Height)
+			spends = append(spends, confirmed)
 			continue
 		}
+
 		explanation, ok := owner.Spent(env, b, tx)
 		if !ok {
-			explanation, isUnknown = Explanation{Memo: Memo{Kind: KindUnknown}}, true
+			explanation = Explanation{Memo: Memo{Kind: KindUnknown}}
+			isUnknown = true
 		}
 		spends = append(spends, spend{
-			account: utxo.Owner, memos: []Memo{explanation.Memo}, fee: explanation.Fee,
+			account:  utxo.Owner,
+			memos:    []Memo{explanation.Memo},
+			fee:      explanation.Fee,
 			isChange: func([]byte) bool { return true },
 		})
 	}
+
 	m.book(env, b, tx, spends)
 	if isUnknown {
 		m.noteUnknownSpend(env, tx, b.Height)
@@ -108,10 +115,13 @@ func (m *Module) confirm(env module.Env, p Payment, height bitcoin.Height) spend
 	p.ancestry = nil
 	m.put(p)
 	env.Emit(StateChanged{Payment: p})
-	mined, owner := p.Mined(), m.owners[p.Owner]
+
+	mined := p.Mined()
+	owner := m.owners[p.Owner]
 	if !p.Exempt {
 		m.addOutflow(height, p.Owner, mined.cost())
 	}
+
 	memos := owner.Describe(p)
 	if len(memos) == 0 {
 		memos = []Memo{{Kind: KindPayment}}
@@ -142,8 +152,10 @@ func (m *Module) end(env module.Env, p Payment, result State) {
 		m.attempts.Delete(attemptKey(p.ID, i))
 		m.release(p.ID, a)
 	}
+
 	m.revision++
-	p.State, p.ancestry = result, nil
+	p.State = result
+	p.ancestry = nil
 	env.Emit(StateChanged{Payment: p})
 	m.owners[p.Owner].Ended(env, p)
 }
@@ -154,19 +166,23 @@ func (m observer) Disconnected(env module.Env, b *chainstate.Block) {
 		was, _ := m.Payment(id)
 		p := was
 		p.State, p.Height = m.assess(p)
+		p.MinedIndex = 0
+
 		// The attempt usually confirms again in the next block, so the next fee bump is delayed. A bump would change
 		// the txid, and so invalidate the payments that spend the attempt's change.
-		p.MinedIndex, p.NextBump = 0, m.chain.MaxHeight()+BumpAge
+		p.NextBump = m.chain.MaxHeight() + BumpAge
 		m.put(p)
 		env.Emit(StateChanged{Payment: p})
 		if was.State == Confirmed {
 			m.owners[p.Owner].Unconfirmed(env, was)
 		}
 	}
+
 	for _, tx := range slices.Backward(b.Txs) {
 		m.unbook(env, b, tx)
 	}
 	m.outflow = slices.DeleteFunc(m.outflow, func(block blockOutflow) bool { return block.height >= b.Height })
+
 	for _, p := range m.Unconfirmed("") {
 		if _, exists := m.chain.Output(p.Conflict); !exists {
 			m.traceAncestry(p, b)
@@ -181,16 +197,20 @@ func (m *Module) traceAncestry(p Payment, b *chainstate.Block) {
 	ancestors := map[chainhash.Hash]bool{p.Conflict.Hash: true}
 	traced := make(map[chainhash.Hash]bool)
 	for _, l := range p.ancestry {
-		ancestors[l.outpoint.Hash], traced[l.spender] = true, true
+		ancestors[l.outpoint.Hash] = true
+		traced[l.spender] = true
 	}
+
 	ancestry := slices.Clip(p.ancestry)
 	for _, tx := range slices.Backward(b.Txs) {
 		if ancestors[tx.ID] && !traced[tx.ID] {
 			for _, utxo := range tx.Spends {
-				ancestry, ancestors[utxo.OutPoint.Hash] = append(ancestry, link{utxo.OutPoint, tx.ID}), true
+				ancestry = append(ancestry, link{utxo.OutPoint, tx.ID})
+				ancestors[utxo.OutPoint.Hash] = true
 			}
 		}
 	}
+
 	if len(ancestry) > len(p.ancestry) {
 		p.ancestry = ancestry[:min(len(ancestry), maxAncestry)]
 		m.put(p)
@@ -201,6 +221,7 @@ func (m *Module) traceAncestry(p Payment, b *chainstate.Block) {
 func (m observer) Imported(env module.Env, utxo chainstate.Output) {
 	if m.owners[utxo.Owner] != nil {
 		entry := m.deposit(utxo, 0)
+		// If the transaction has stored entries, unbook takes back only those, so this entry must join them.
 		if n := m.countStored(utxo); n > 0 {
 			m.booked.Set(entryKey(utxo.Height, entry.TxID, n), entry)
 		}
@@ -217,10 +238,12 @@ func (m *Module) review(env module.Env) {
 		if state == p.State {
 			continue
 		}
+
 		if state == Pending || state == Broken {
 			p.ancestry = nil
 		}
-		p.State, p.Height = state, height
+		p.State = state
+		p.Height = height
 		m.put(p)
 		env.Emit(StateChanged{Payment: p})
 	}
@@ -240,6 +263,7 @@ func (m *Module) assess(p Payment) (State, bitcoin.Height) {
 		}
 		return Orphaned, 0
 	}
+
 	for _, in := range p.Newest().Inputs {
 		if !m.isUnspent(in.OutPoint) {
 			return Broken, 0

@@ -24,7 +24,7 @@ type Head struct {
 	Hash module.Hash // of the last row, which holds the head before it
 }
 
-// Layout describes the binary form; see package codec.
+// Layout describes the binary encoding; see package codec.
 func (h *Head) Layout(c *codec.Codec) {
 	codec.Int(c, 8, &h.Rows, &h.Size)
 	c.Fixed(h.Hash[:])
@@ -68,9 +68,13 @@ func (h *Head) Pop(data []byte) (row Row, rest []byte, ok bool) {
 	if end < 0 || uint64(binary.BigEndian.Uint32(data[end:])) > uint64(end) {
 		return Row{}, data, false
 	}
+
 	start := end - int(binary.BigEndian.Uint32(data[end:]))
 	var before Head
-	layout := func(c *codec.Codec) { before.Layout(c); row.layout(c) }
+	layout := func(c *codec.Codec) {
+		before.Layout(c)
+		row.layout(c)
+	}
 	if body := data[start:end]; module.Sum(tagRow, body) != h.Hash || !codec.Read(body, layout) {
 		return Row{}, data, false
 	}
@@ -88,7 +92,8 @@ func (m *Module) SetNames(name func(module.MemberID) string) { m.name = name }
 // addRow appends a row to the ledger.
 func (m *Module) addRow(env module.Env, row Row) {
 	row.Names = xslices.Map(row.Approvers, m.name)
-	if encoded := m.head.Push(row); row.IsReversal {
+	encoded := m.head.Push(row)
+	if row.IsReversal {
 		env.Emit(Unbooked{row.Entry, encoded})
 	} else {
 		env.Emit(Booked{row.Entry, encoded})

@@ -84,13 +84,22 @@ func (m *Module) deposit(utxo chainstate.Output, time int64) Entry {
 	if utxo.Coinbase {
 		kind = KindMiningReward
 	}
+
 	var reference string
 	if owner, ok := m.owners[utxo.Owner].(DepositNamer); ok {
 		reference = cut(owner.Depositor(utxo.Script))
 	}
 	return Entry{
-		ID: utxo.OutPoint.String(), TxID: utxo.OutPoint.Hash, Height: utxo.Height, Time: time,
-		Account: utxo.Owner, Kind: kind, In: utxo.Value, Script: utxo.Script, Key: utxo.Key, Reference: reference,
+		ID:        utxo.OutPoint.String(),
+		TxID:      utxo.OutPoint.Hash,
+		Height:    utxo.Height,
+		Time:      time,
+		Account:   utxo.Owner,
+		Kind:      kind,
+		In:        utxo.Value,
+		Script:    utxo.Script,
+		Key:       utxo.Key,
+		Reference: reference,
 	}
 }
 
@@ -148,18 +157,29 @@ func (s spend) entries(b *chainstate.Block, txid chainhash.Hash, net bitcoin.Sat
 	for i, memo := range s.memos {
 		approvers := memo.Approvers[:min(len(memo.Approvers), protocols.MaxMembers)]
 		e := Entry{
-			ID: fmt.Sprintf("%v/%s/%d", txid, s.account, i), TxID: txid, Height: b.Height, Time: b.Time,
-			Account: s.account, Kind: cut(memo.Kind), Payment: s.payment, Reference: cut(memo.Reference),
-			Proposal: memo.Proposal, Approvers: slices.Clone(approvers),
+			ID:        fmt.Sprintf("%v/%s/%d", txid, s.account, i),
+			TxID:      txid,
+			Height:    b.Height,
+			Time:      b.Time,
+			Account:   s.account,
+			Kind:      cut(memo.Kind),
+			Payment:   s.payment,
+			Reference: cut(memo.Reference),
+			Proposal:  memo.Proposal,
+			Approvers: slices.Clone(approvers),
 		}
+
+		// The first entry carries the fee, and the last one takes whatever is left of net.
 		if i == 0 {
 			e.Fee = max(0, min(s.fee, net))
 		}
 		e.Out = max(0, min(memo.Amount, net-e.Fee))
 		if i == len(s.memos)-1 {
-			e.Out, e.In = max(0, net-e.Fee), max(0, e.Fee-net)
+			e.Out = max(0, net-e.Fee)
+			e.In = max(0, e.Fee-net)
 		}
-		entries[i], net = e, net+e.Net()
+		entries[i] = e
+		net += e.Net()
 	}
 	return entries
 }
@@ -187,7 +207,8 @@ func (m *Module) unbook(env module.Env, b *chainstate.Block, tx chainstate.Tx) {
 }
 
 // countStored returns the number of entries that are stored for the transaction that created a UTXO.
-func (m *Module) countStored(utxo chainstate.Output) (n int) {
+func (m *Module) countStored(utxo chainstate.Output) int {
+	n := 0
 	for range m.booked.Prefix(heightKey(utxo.Height) + string(utxo.OutPoint.Hash[:])) {
 		n++
 	}
@@ -215,7 +236,8 @@ type blockOutflow struct {
 func (m *Module) Outflow() bitcoin.Sat { return m.OutflowOf("") }
 
 // OutflowOf returns an owner's part of the Outflow. The empty name stands for all owners.
-func (m *Module) OutflowOf(owner string) (total bitcoin.Sat) {
+func (m *Module) OutflowOf(owner string) bitcoin.Sat {
+	var total bitcoin.Sat
 	for _, block := range m.outflow {
 		if owner == "" || block.owner == owner {
 			total += block.cost
@@ -235,6 +257,6 @@ func (m *Module) addOutflow(height bitcoin.Height, owner string, cost bitcoin.Sa
 	if i >= 0 {
 		m.outflow[i].cost += cost
 	} else {
-		m.outflow = append(m.outflow, blockOutflow{height, owner, cost})
+		m.outflow = append(m.outflow, blockOutflow{height: height, owner: owner, cost: cost})
 	}
 }

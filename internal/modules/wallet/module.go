@@ -55,7 +55,7 @@ type state struct {
 	// rate and feeMax are the chain's values at the end of the last entry.
 	rate, feeMax bitcoin.SatPerKWU
 
-	// recent gives the calm rate.
+	// recent holds the rates from which CalmRate is computed. Each connected block writes one.
 	recent recentRates
 
 	// unknown holds the newest unknown spends. Only Resume empties it.
@@ -95,7 +95,9 @@ func newIndex() index {
 // New returns a wallet without payments, and registers it with the chain.
 func New(chain *chainstate.Module) *Module {
 	m := &Module{
-		chain: chain, owners: make(map[string]Owner), index: newIndex(),
+		chain:    chain,
+		owners:   make(map[string]Owner),
+		index:    newIndex(),
 		name:     func(module.MemberID) string { return "" },
 		payments: blobmap.New(encodePayment, decodePayment),
 		attempts: blobmap.New(encodeAttempt, decodeAttempt),
@@ -218,19 +220,23 @@ func withoutID(sorted []PaymentID, id PaymentID) []PaymentID {
 // they were orphaned. It does so only if the wallet has changed since the last try.
 func (m *Module) EndEntry(env module.Env) {
 	if rate, _ := m.chain.FeeRate(); rate != m.rate || m.chain.FeeMax() != m.feeMax {
-		m.rate, m.feeMax = rate, m.chain.FeeMax()
+		m.rate = rate
+		m.feeMax = m.chain.FeeMax()
 		m.revision++
 	}
+
 	if m.rebuiltAt == m.revision {
 		return
 	}
+
 	for _, p := range m.Unconfirmed("") {
 		switch {
 		case p.isCancelled && !p.Newest().Cancels && p.State != Orphaned:
 			m.resumeCancellation(env, p)
 		case p.State == Broken:
+			// After an error the payment stays broken, and its status shows why.
 			if next, err := m.rebuild(p); err == nil {
-				m.owners[p.Owner].Attempted(env, m.add(env, p, next))
+				m.addAndNotify(env, p, next)
 			}
 		}
 	}
@@ -251,7 +257,7 @@ func (m *Module) Blobs() []module.Hash {
 
 // Snapshot returns the state without the content of its blobs.
 func (m *Module) Snapshot() []byte {
-	s := snapshot{m.state, m.payments.Blobs(), m.attempts.Blobs(), m.booked.Blobs()}
+	s := snapshot{state: m.state, payments: m.payments.Blobs(), attempts: m.attempts.Blobs(), booked: m.booked.Blobs()}
 	return codec.Write(s.layout)
 }
 
@@ -261,7 +267,9 @@ func (m *Module) Restore(raw []byte) error {
 	if err := codec.Parse(raw, s.layout); err != nil {
 		return fmt.Errorf("wallet: snapshot: %w", err)
 	}
-	m.state, m.index = s.state, newIndex()
+
+	m.state = s.state
+	m.index = newIndex()
 	m.payments.Restore(s.payments)
 	m.attempts.Restore(s.attempts)
 	m.booked.Restore(s.booked)
@@ -275,6 +283,7 @@ func (m *Module) Load(view module.View) error {
 			return fmt.Errorf("wallet: %w", err)
 		}
 	}
+
 	m.index = newIndex()
 	for key, p := range m.payments.All() {
 		p.Attempts = nil

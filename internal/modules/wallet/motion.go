@@ -119,29 +119,35 @@ func (m *Module) Check(_ module.View, p module.Motion) error {
 // Decide bumps a fee, cancels or abandons a payment, or resumes spending after an unknown spend.
 func (m *Module) Decide(env module.Env, p module.Motion) error {
 	execute, err := m.prepare(p)
-	if err == nil {
-		execute(env)
+	if err != nil {
+		return err
 	}
-	return err
+	execute(env)
+	return nil
 }
 
 // prepare checks a motion, and returns the function that executes it.
 func (m *Module) prepare(p module.Motion) (func(module.Env), error) {
 	var o bumpObservation
-	var r Proposal
-	switch {
-	case p.Kind == module.Observation && codec.Read(p.Body, o.layout):
+	if p.Kind == module.Observation && codec.Read(p.Body, o.layout) {
 		return m.prepareBump(o)
-	case p.Kind != module.Proposal || !codec.Read(p.Body, r.layout):
-		return nil, ErrMalformed
-	case r.Action == Abandon:
-		return m.prepareAbandon(r.Payment)
-	case r.Action == Cancel:
-		return m.prepareCancel(r.Payment)
-	case r.Action == Bump:
-		return m.prepareRequestedBump(r)
 	}
-	return m.prepareResume(r.TxID)
+
+	var r Proposal
+	if p.Kind != module.Proposal || !codec.Read(p.Body, r.layout) {
+		return nil, ErrMalformed
+	}
+	switch r.Action {
+	case Abandon:
+		return m.prepareAbandon(r.Payment)
+	case Cancel:
+		return m.prepareCancel(r.Payment)
+	case Bump:
+		return m.prepareRequestedBump(r)
+	case Resume:
+		return m.prepareResume(r.TxID)
+	}
+	return nil, ErrMalformed
 }
 
 func (m *Module) prepareBump(o bumpObservation) (func(module.Env), error) {
@@ -150,7 +156,10 @@ func (m *Module) prepareBump(o bumpObservation) (func(module.Env), error) {
 		return nil, ErrStale
 	}
 	next, err := m.bump(p)
-	return func(env module.Env) { m.owners[p.Owner].Attempted(env, m.add(env, p, next)) }, err
+	if err != nil {
+		return nil, err
+	}
+	return func(env module.Env) { m.addAndNotify(env, p, next) }, nil
 }
 
 func (m *Module) prepareRequestedBump(r Proposal) (func(module.Env), error) {
@@ -159,7 +168,10 @@ func (m *Module) prepareRequestedBump(r Proposal) (func(module.Env), error) {
 		return nil, fmt.Errorf("%w %d", ErrUnknownPayment, r.Payment)
 	}
 	next, err := m.requestedBump(p, r.Rate)
-	return func(env module.Env) { m.owners[p.Owner].Attempted(env, m.add(env, p, next)) }, err
+	if err != nil {
+		return nil, err
+	}
+	return func(env module.Env) { m.addAndNotify(env, p, next) }, nil
 }
 
 func (m *Module) prepareAbandon(id PaymentID) (func(module.Env), error) {

@@ -6,8 +6,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// An Owner is a module that holds funds. Its UTXOs are the outputs whose chainstate.Watch names it, and they make up its
-// account in the ledger.
+// An Owner is a module that holds funds. Its UTXOs are the outputs whose chainstate.Watch names it, and they make up
+// its account in the ledger.
 //
 // The methods are part of the replicated state machine. They may read the wallet, but an owner calls [Module.Begin] and
 // [Module.AddAttempt] only from its own Decide or EndEntry. The env belongs to another module, so it serves only for

@@ -53,15 +53,17 @@ func (m *Module) checkUnknownSpends() error {
 	return fmt.Errorf("%w: %v", ErrUnknownSpend, m.unknown[len(m.unknown)-1].TxID)
 }
 
-// noteUnknownSpend pauses all members, unless tx spends only from retired keys. Former members can pay such a key and
-// spend from it in every block (W10).
+// noteUnknownSpend pauses all members, unless tx spends only from retired keys. Former members could otherwise stop the
+// federation again and again, by paying such a key and spending from it in every block (W10).
 func (m *Module) noteUnknownSpend(env module.Env, tx chainstate.Tx, height bitcoin.Height) {
 	spend := UnknownSpend{TxID: tx.ID, Height: height, Key: m.chain.NewestKeyOf(tx.Spends)}
 	if !slices.ContainsFunc(tx.Spends, m.isAtTrustedKey) {
 		env.Emit(RetiredKeySpent{Spend: spend})
 		return
 	}
-	m.unknown = append(m.unknown[max(0, len(m.unknown)+1-maxUnknownSpends):], spend)
+
+	excess := max(0, len(m.unknown)+1-maxUnknownSpends)
+	m.unknown = append(m.unknown[excess:], spend)
 	env.Emit(UnknownSpendSeen{Spend: spend})
 }
 
@@ -116,6 +118,9 @@ func (r *Reactor) IgnoresPauses(p Payment) bool {
 	if !p.isRevoked(0) {
 		return false
 	}
+
+	// The pause cannot stop an earlier attempt that is signed and still has its inputs. Signing a replacement that
+	// drops payees and pays the others no more than that attempt therefore releases nothing new.
 	for i, a := range p.Attempts {
 		canConfirm := r.hasSignatures(p, i) && len(r.module.Remaining(a)) == len(a.Inputs)
 		if canConfirm && p.isRevoked(i) && !p.Newest().paysMoreThan(a) {
@@ -131,6 +136,7 @@ func (a Attempt) paysMoreThan(earlier Attempt) bool {
 	for _, out := range earlier.Tx.TxOut {
 		left[string(out.PkScript)] += out.Value
 	}
+
 	for _, out := range a.Tx.TxOut {
 		script := string(out.PkScript)
 		left[script] -= out.Value

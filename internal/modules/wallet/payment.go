@@ -136,7 +136,8 @@ type Input struct {
 }
 
 // Fee returns the inputs minus the outputs.
-func (a Attempt) Fee() (fee bitcoin.Sat) {
+func (a Attempt) Fee() bitcoin.Sat {
+	var fee bitcoin.Sat
 	for _, in := range a.Inputs {
 		fee += in.Value
 	}
@@ -147,7 +148,8 @@ func (a Attempt) Fee() (fee bitcoin.Sat) {
 }
 
 // cost returns the amount that leaves the owner's account, including the fee. That is the inputs minus the change.
-func (a Attempt) cost() (cost bitcoin.Sat) {
+func (a Attempt) cost() bitcoin.Sat {
+	var cost bitcoin.Sat
 	for _, in := range a.Inputs {
 		cost += in.Value
 	}

@@ -18,7 +18,7 @@ import (
 // follow as soon as these bumps are decided.
 const maxBumpObservations = 64
 
-// ChainReactor is the interface through which the wallet's reactor uses [chain.Reactor].
+// ChainReactor is the interface through which the wallet's reactor uses [chainstate.Reactor].
 type ChainReactor interface {
 	// Ready returns an error unless this member's node is synced and the state has read nearly all its blocks.
 	Ready() error
@@ -27,7 +27,7 @@ type ChainReactor interface {
 	AtTip() bool
 }
 
-// A Node broadcasts transactions. Every chain.Node is a Node. It is called only in jobs.
+// A Node broadcasts transactions. Every chainstate.Node is a Node. It is called only in jobs.
 type Node interface {
 	// Submit returns nil if the node has accepted the transaction, or has it already.
 	Submit(tx *wire.MsgTx) error
@@ -77,12 +77,15 @@ var _ interface {
 	module.Waiter
 } = (*Reactor)(nil)
 
+// noAttempt takes the place of an attempt's index if this member has the signatures of no attempt.
+const noAttempt = -1
+
 // A progress is this member's local state for one unconfirmed payment.
 type progress struct {
 	// attempts is the number of attempts that the payment had when the next three fields were last reset.
 	attempts int
 
-	// signed is the index of the newest attempt whose signatures this member has, or -1.
+	// signed is the index of the newest attempt whose signatures this member has, or noAttempt.
 	signed int
 
 	// tasks holds the signing tasks of the newest attempt. It is nil until a job has computed the sighashes, and
@@ -105,7 +108,10 @@ func (g *progress) isSigned() bool { return g.signed == g.attempts-1 }
 // NewReactor returns the reactor of one member. Call Start before any other method.
 func NewReactor(m *Module, cfg ReactorConfig) *Reactor {
 	return &Reactor{
-		module: m, cfg: cfg, holds: make(map[string]Hold), progress: make(map[PaymentID]*progress),
+		module:     m,
+		cfg:        cfg,
+		holds:      make(map[string]Hold),
+		progress:   make(map[PaymentID]*progress),
 		signatures: newSignatureStore(),
 	}
 }
@@ -121,7 +127,10 @@ func (r *Reactor) progressOf(p Payment) *progress {
 		r.progress[p.ID] = g
 	}
 	if g.attempts != len(p.Attempts) {
-		g.attempts, g.signed, g.tasks, g.isHashing = len(p.Attempts), r.newestSigned(p), nil, false
+		g.attempts = len(p.Attempts)
+		g.signed = r.newestSigned(p)
+		g.tasks = nil
+		g.isHashing = false
 	}
 	return g
 }
@@ -131,10 +140,14 @@ func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte
 	if !r.cfg.Chain.AtTip() {
 		return nil, nil
 	}
+
 	for _, p := range r.module.Unconfirmed("") {
-		if len(observations) < maxBumpObservations && r.progressOf(p).isSigned() && r.maySign(local, p) == nil &&
-			r.checkBump(p) == nil {
-			observations = append(observations, codec.Write((&bumpObservation{p.ID, len(p.Attempts)}).layout))
+		if len(observations) == maxBumpObservations {
+			break
+		}
+		if r.progressOf(p).isSigned() && r.maySign(local, p) == nil && r.checkBump(p) == nil {
+			bump := bumpObservation{payment: p.ID, attempts: len(p.Attempts)}
+			observations = append(observations, codec.Write(bump.layout))
 		}
 	}
 	return nil, observations
@@ -152,7 +165,7 @@ func (r *Reactor) checkBump(p Payment) error {
 func (r *Reactor) bumpObstacle(p Payment) error {
 	g := r.progressOf(p)
 	if g.bumpAt != r.module.revision {
-		_, g.bumpError = r.module.bumpTo(p, 0)
+		_, g.bumpError = r.module.bumpTo(p, followMarket)
 		g.bumpAt = r.module.revision
 	}
 	return g.bumpError
@@ -163,7 +176,8 @@ func (r *Reactor) Review(module.Local, module.Motion) error { return module.ErrU
 
 // Describe returns one line about a proposal, with the warning that the operator needs.
 func (r *Reactor) Describe(proposal []byte) string {
-	switch parsed, _ := ParseProposal(proposal); parsed.Action {
+	parsed, _ := ParseProposal(proposal) // A malformed proposal has no action, and is reported below.
+	switch parsed.Action {
 	case Abandon:
 		return fmt.Sprintf("abandon payment %d; if its lost UTXO returns, its payees can be paid twice", parsed.Payment)
 	case Resume:
@@ -178,18 +192,19 @@ func (r *Reactor) Describe(proposal []byte) string {
 }
 
 // Handle processes the results of jobs. The wallet exchanges no messages of its own.
-func (r *Reactor) Handle(_ module.Local, input module.Input) (fx module.Effects) {
+func (r *Reactor) Handle(_ module.Local, input module.Input) module.Effects {
 	if done, ok := input.(module.JobDone); ok {
 		switch result := done.Result.(type) {
 		case hashed:
 			if g := r.progress[result.payment]; g != nil && g.attempts == result.attempts {
-				g.tasks, g.isHashing = result.tasks, false
+				g.tasks = result.tasks
+				g.isHashing = false
 			}
 		case []submission:
 			r.handleAnswers(result)
 		}
 	}
-	return fx
+	return module.Effects{}
 }
 
 // Advance starts the jobs that are due, and deletes the signatures of payments that have ended.
@@ -202,6 +217,7 @@ func (r *Reactor) Advance(module.Local) (fx module.Effects, changed bool, deadli
 		})
 		fx.Persist = r.signatures.prune(r.module)
 	}
+
 	unconfirmed := r.module.Unconfirmed("")
 	r.startHashing(&fx, unconfirmed)
 	r.startBroadcast(&fx, unconfirmed)

@@ -16,6 +16,9 @@ var (
 	ErrRate   = errors.New("wallet: the requested fee rate is not usable")
 )
 
+// followMarket tells bumpTo to use the market's fee rate, and not one that operators have chosen.
+const followMarket bitcoin.SatPerKWU = 0
+
 func (m *Module) isBumpDue(p Payment) bool {
 	return p.State == Pending && m.chain.MaxHeight() >= p.NextBump
 }
@@ -25,17 +28,18 @@ func (m *Module) bump(p Payment) (Attempt, error) {
 	if !m.isBumpDue(p) {
 		return Attempt{}, ErrNotDue
 	}
-	return m.bumpTo(p, 0)
+	return m.bumpTo(p, followMarket)
 }
 
 // requestedBump returns the attempt that the operators' proposal for a fee rate would add now (W5).
 func (m *Module) requestedBump(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
-	switch newest := p.Newest(); {
-	case p.State != Pending:
+	if p.State != Pending {
 		return Attempt{}, fmt.Errorf("%w: payment %d is %v, not pending", ErrState, p.ID, p.State)
-	case rate > m.maxRate(p):
+	}
+	if rate > m.maxRate(p) {
 		return Attempt{}, fmt.Errorf("%w: %v is above fee_max, which allows %v", ErrRate, rate, m.maxRate(p))
-	case rate.Fee(newest.Weight()) <= newest.Fee():
+	}
+	if newest := p.Newest(); rate.Fee(newest.Weight()) <= newest.Fee() {
 		return Attempt{}, module.Decided(fmt.Errorf("%w: the transaction already pays %v or more", ErrRate, rate))
 	}
 	return m.bumpTo(p, rate)
@@ -47,26 +51,32 @@ func (m *Module) maxRate(p Payment) bitcoin.SatPerKWU {
 	return min(m.chain.FeeMax()+rateOf(p.outbid, p.Newest().Weight()), bitcoin.MaxFeeRate)
 }
 
-// bumpTo returns the next attempt of a pending payment, at rate, or at the market's fee rate if rate is 0.
+// bumpTo returns the next attempt of a pending payment at a fee rate, which may be followMarket.
 func (m *Module) bumpTo(p Payment, rate bitcoin.SatPerKWU) (Attempt, error) {
 	newest := p.Newest()
 	if len(p.Attempts) >= MaxAttempts/2 {
 		return Attempt{}, fmt.Errorf("%w: fee bumps stop after %d", ErrTooManyAttempts, MaxAttempts/2)
 	}
+
 	quote, err := m.quoteRBF(p)
 	if err != nil {
 		return Attempt{}, err
 	}
 	quote.isBump = true
-	if rate != 0 {
-		quote.Rate, quote.waits = rate, false
+	if rate != followMarket {
+		quote.Rate = rate
+		quote.waits = false
 		quote.isUrgent = rate > quote.Max // maxRate has allowed it, so CheckMarket must not refuse it
 	}
+
+	// Only the owner knows whether a time lock makes the payment urgent. So the wallet checks the fee against the
+	// widest bounds, which are those of an urgent payment.
 	bounds := quote
-	bounds.isUrgent = true // only the owner knows its time locks
+	bounds.isUrgent = true
 	if _, err := bounds.Fee(newest.Weight(), bitcoin.MaxMoney); err != nil {
 		return Attempt{}, err
 	}
+
 	next, err := m.owners[p.Owner].Bump(p, quote)
 	if err != nil {
 		return Attempt{}, err
@@ -84,6 +94,9 @@ func checkBump(previous, next Attempt, quote Quote) error {
 	if nextScripts, nextTotal := next.payees(); !slices.Equal(scripts, nextScripts) || nextTotal > total {
 		return ErrPayees
 	}
+
+	// The owner may have left out a change output that would be dust, and added its value to the fee. So the upper
+	// bound is the fee with such an output, if the limits allow that.
 	most, err := quote.Fee(next.Weight(), bitcoin.MaxMoney)
 	if withChange, errWithChange := quote.Fee(next.Weight()+changeWeight, bitcoin.MaxMoney); errWithChange == nil {
 		most, err = withChange, nil
@@ -91,7 +104,10 @@ func checkBump(previous, next Attempt, quote Quote) error {
 	if err != nil {
 		return err
 	}
-	if fee, least := next.Fee(), quote.leastFee(next.Weight()); fee < least || fee > withoutChange(most) {
+
+	fee := next.Fee()
+	least := quote.leastFee(next.Weight())
+	if fee < least || fee > withoutChange(most) {
 		return fmt.Errorf("%w: the bump pays %v, and must pay %v to %v", ErrFee, fee, least, most)
 	}
 	return nil
@@ -101,7 +117,8 @@ func checkBump(previous, next Attempt, quote Quote) error {
 func (a Attempt) payees() (scripts []string, total bitcoin.Sat) {
 	for _, out := range a.Tx.TxOut {
 		if !a.IsChange(out.PkScript) {
-			scripts, total = append(scripts, string(out.PkScript)), total+bitcoin.Sat(out.Value)
+			scripts = append(scripts, string(out.PkScript))
+			total += bitcoin.Sat(out.Value)
 		}
 	}
 	slices.Sort(scripts)

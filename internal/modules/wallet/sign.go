@@ -20,7 +20,8 @@ func (p Payment) taskID(attempt int, key [33]byte) module.Hash {
 }
 
 // keys returns the keys that sign an attempt, in the order of their first inputs.
-func (a Attempt) keys() (keys [][33]byte) {
+func (a Attempt) keys() [][33]byte {
+	var keys [][33]byte
 	for _, in := range a.Inputs {
 		if !slices.Contains(keys, in.Key) {
 			keys = append(keys, in.Key)
@@ -38,6 +39,7 @@ func (p Payment) tasks() []module.SigningTask {
 		spent.AddPrevOut(in.OutPoint, wire.NewTxOut(int64(in.Value), in.Script))
 	}
 	shared := txscript.NewTxSigHashes(a.Tx, spent)
+
 	return xslices.Map(a.keys(), func(key [33]byte) module.SigningTask {
 		task := module.SigningTask{ID: p.taskID(len(p.Attempts)-1, key), Key: key[:]}
 		for i, in := range a.Inputs {
@@ -62,25 +64,29 @@ type hashed struct {
 
 func (r *Reactor) startHashing(fx *module.Effects, unconfirmed []Payment) {
 	for _, p := range unconfirmed {
-		if g := r.progressOf(p); p.State == Pending && !g.isSigned() && g.tasks == nil && !g.isHashing {
-			g.isHashing = true
+		progress := r.progressOf(p)
+		needsSignatures := p.State == Pending && !progress.isSigned()
+		if needsSignatures && progress.tasks == nil && !progress.isHashing {
+			progress.isHashing = true
 			fx.Work = append(fx.Work, protocols.Job{
 				ID:  fmt.Sprintf("hash/%d/%d", p.ID, len(p.Attempts)),
-				Run: func() any { return hashed{p.ID, len(p.Attempts), p.tasks()} },
+				Run: func() any { return hashed{payment: p.ID, attempts: len(p.Attempts), tasks: p.tasks()} },
 			})
 		}
 	}
 }
 
 // Signing returns the signing tasks for the newest attempt of each pending payment, except the tasks whose signatures
-// this member has. A member signs a decided payment even if it voted against that payment (W4).
-func (r *Reactor) Signing(local module.Local) (tasks []module.SigningTask) {
+// this member has. A member signs a decided payment even if it voted against it. Otherwise a faulty member could cast
+// the deciding vote, and then block the payment by refusing to sign (W4).
+func (r *Reactor) Signing(local module.Local) []module.SigningTask {
+	var tasks []module.SigningTask
 	for _, p := range r.module.Unconfirmed("") {
-		g := r.progressOf(p)
-		if p.State != Pending || g.isSigned() || r.maySign(local, p) != nil || r.held(local, p) != nil {
+		progress := r.progressOf(p)
+		if p.State != Pending || progress.isSigned() || r.maySign(local, p) != nil || r.held(local, p) != nil {
 			continue
 		}
-		for _, task := range g.tasks {
+		for _, task := range progress.tasks {
 			if r.Signatures(task.ID) == nil {
 				tasks = append(tasks, task)
 			}
@@ -108,17 +114,19 @@ func (r *Reactor) PaymentOf(task module.Hash) (Payment, bool) {
 }
 
 // Signed stores the signatures of a signing task, and broadcasts the attempt if it is complete.
-func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) (fx module.Effects) {
+func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) module.Effects {
+	var fx module.Effects
 	if p, ok := r.PaymentOf(task); ok {
-		g := r.progressOf(p)
+		progress := r.progressOf(p)
 		tip, _ := r.module.chain.Tip()
-		fx.Persist = r.signatures.add(signatureRecord{p.ID, task, signatures}, tip)
-		g.signed = r.newestSigned(p)
-		if g.isSigned() {
-			g.tasks = nil
-			g.resend()
+		fx.Persist = r.signatures.add(signatureRecord{payment: p.ID, task: task, signatures: signatures}, tip)
+		progress.signed = r.newestSigned(p)
+		if progress.isSigned() {
+			progress.tasks = nil
+			progress.resend()
 		}
 	}
+
 	r.startBroadcast(&fx, r.module.Unconfirmed(""))
 	return fx
 }
@@ -126,14 +134,14 @@ func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) 
 // Signatures returns the signatures of a signing task. The module's reactor has them until their payment ends.
 func (r *Reactor) Signatures(task module.Hash) [][]byte { return r.signatures.byTask[task] }
 
-// newestSigned returns the index of the newest attempt whose signatures this member has, or -1.
+// newestSigned returns the index of the newest attempt whose signatures this member has, or noAttempt.
 func (r *Reactor) newestSigned(p Payment) int {
 	for i := range slices.Backward(p.Attempts) {
 		if r.hasSignatures(p, i) {
 			return i
 		}
 	}
-	return -1
+	return noAttempt
 }
 
 // hasSignatures reports whether this member has the signatures for every input of an attempt.
@@ -145,7 +153,7 @@ func (r *Reactor) hasSignatures(p Payment, attempt int) bool {
 // Transaction returns the newest attempt of a payment whose signatures this member has, ready to be broadcast.
 func (r *Reactor) Transaction(id PaymentID) (*wire.MsgTx, bool) {
 	if p, ok := r.module.Payment(id); ok {
-		if i := r.newestSigned(p); i >= 0 {
+		if i := r.newestSigned(p); i != noAttempt {
 			return r.assemble(p, i), true
 		}
 	}
@@ -160,7 +168,8 @@ func (r *Reactor) assemble(p Payment, attempt int) *wire.MsgTx {
 		signatures := r.Signatures(p.taskID(attempt, key))
 		for i, in := range a.Inputs {
 			if in.Key == key && len(signatures) > 0 {
-				tx.TxIn[i].Witness, signatures = wire.TxWitness{slices.Clone(signatures[0])}, signatures[1:]
+				tx.TxIn[i].Witness = wire.TxWitness{slices.Clone(signatures[0])}
+				signatures = signatures[1:]
 			}
 		}
 	}

@@ -42,10 +42,11 @@ func (m *Module) CalmRate() bitcoin.SatPerKWU {
 	return min(sorted[SpikeBlocks], m.chain.MarketRate())
 }
 
-// IsSpike reports whether the market's rate is so far above the calm rate that only a race follows it (W13).
+// IsSpike reports whether the market's rate is so far above the calm rate that payments wait for it to fall, unless
+// they race another transaction or a time lock (W13).
 func (m *Module) IsSpike() bool { return m.chain.MarketRate() > m.spikeRate() }
 
-// spikeRate returns the highest rate that is no spike.
+// spikeRate returns the highest rate that does not count as a spike.
 func (m *Module) spikeRate() bitcoin.SatPerKWU { return max(spikeFactor*m.CalmRate(), CheapRate) }
 
 // isAtRetiredKey reports whether former members can spend an output first.

@@ -54,7 +54,8 @@ func (r *Reactor) Status(local module.Local, id PaymentID) (Status, bool) {
 }
 
 // Waits returns one wait for each reason that holds for unconfirmed payments, with the details of the oldest payment.
-func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
+func (r *Reactor) Waits(local module.Local) []module.Wait {
+	var waits []module.Wait
 	count := make(map[string]int)
 	if err := r.module.checkUnknownSpends(); err != nil {
 		waits = append(waits, r.refusalWait(local, err))
@@ -67,11 +68,13 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 			waits = append(waits, wait)
 		}
 	}
+
 	for i, wait := range waits {
 		if count[wait.Reason] > 1 {
 			waits[i].Until += fmt.Sprintf("; payments that wait for this reason: %d", count[wait.Reason])
 		}
 	}
+
 	for _, owner := range r.module.accounts() {
 		if n := r.module.unconfirmedOf[owner]; n >= MaxUnconfirmed {
 			until := fmt.Sprintf("one of the %d unconfirmed payments of %s confirms", n, owner)
@@ -107,16 +110,29 @@ func (r *Reactor) wait(local module.Local, p Payment) module.Wait {
 }
 
 // mayBeHeldByPause reports whether a replacement that keeps payees, or its bump, waits while any member is paused.
-// IgnoresPauses does not tell, because its answer differs between members (W16).
+// It does not use IgnoresPauses, whose answer depends on the signatures that each member happens to hold (W16).
 func (r *Reactor) mayBeHeldByPause(local module.Local, p Payment) bool {
-	isPaused := func(id module.MemberID) bool { _, ok := r.cfg.Pauses.Of(id); return ok }
-	return (len(r.module.unknown) > 0 || slices.ContainsFunc(local.Committee().Members, isPaused)) &&
-		p.isRevoked(0) && !p.Newest().Cancels && (!r.progressOf(p).isSigned() || r.checkBump(p) == nil)
+	isPaused := func(id module.MemberID) bool {
+		_, ok := r.cfg.Pauses.Of(id)
+		return ok
+	}
+	isAnyPaused := len(r.module.unknown) > 0 || slices.ContainsFunc(local.Committee().Members, isPaused)
+	if !isAnyPaused {
+		return false
+	}
+
+	dropsSomePayees := p.isRevoked(0) && !p.Newest().Cancels
+	if !dropsSomePayees {
+		return false
+	}
+	return !r.progressOf(p).isSigned() || r.checkBump(p) == nil
 }
 
+// pendingWait explains a pending payment, which waits for signatures, a block or a fee bump.
 func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
-	g, refusal := r.progressOf(p), r.maySign(local, p)
-	if !g.isSigned() {
+	progress := r.progressOf(p)
+	refusal := r.maySign(local, p)
+	if !progress.isSigned() {
 		if !local.Committee().Has(local.Self()) { // only members learn whether it is signed
 			return module.Wait{Reason: WaitUnconfirmed, Until: "its transaction confirms"}
 		}
@@ -129,18 +145,24 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 		until := fmt.Sprintf("%d members sign", local.Committee().Threshold())
 		return r.membersWait(local, WaitSignature, until, r.IgnoresPauses(p))
 	}
-	if g.Refusal != nil && g.Sent == p.Newest().TxID && p.isRevoked(0) {
-		return r.bumpAdvice(local, p, g.Refusal)
+
+	if progress.Refusal != nil && progress.Sent == p.Newest().TxID && p.isRevoked(0) {
+		return r.bumpAdvice(local, p, progress.Refusal)
 	}
+
 	rate := float64(p.Newest().Fee()) / float64(p.Newest().Weight().VBytes())
 	until := fmt.Sprintf("its transaction confirms at %.1f sat/vB", rate)
-	if g.Refusal != nil {
-		until += fmt.Sprintf(" (this member's node refuses %v: %v)", g.Sent, g.Refusal)
+	if progress.Refusal != nil {
+		until += fmt.Sprintf(" (this member's node refuses %v: %v)", progress.Sent, progress.Refusal)
 	}
-	switch err, isDue := r.bumpObstacle(p), r.module.isBumpDue(p); {
+
+	err := r.bumpObstacle(p)
+	isDue := r.module.isBumpDue(p)
+	switch {
 	case !isDue && err == nil:
 		until += fmt.Sprintf(", or its fee is bumped after block %d", p.NextBump)
-	case !isDue && p.Newest().Fee() >= r.module.chain.MarketRate().Fee(p.Newest().Weight()): // It should need no bump.
+	case !isDue && p.Newest().Fee() >= r.module.chain.MarketRate().Fee(p.Newest().Weight()):
+		// The attempt pays the market's rate and should need no bump, so the obstacle is not worth reporting yet.
 	case err != nil:
 		limit := strings.TrimPrefix(err.Error(), ErrAtLimit.Error()+": ") // the reason says that already
 		return module.Wait{Reason: WaitAtLimit, Until: until + ", or this changes: " + limit}
@@ -158,8 +180,10 @@ func (r *Reactor) pendingWait(local module.Local, p Payment) module.Wait {
 // bumpAdvice advises a bump to four times the present rate, because the operators have time for few tries. The rate
 // follows from the state, so they all vote for the same proposal.
 func (r *Reactor) bumpAdvice(local module.Local, p Payment, refusal error) module.Wait {
-	rate := min(max(4*rateOf(p.Newest().Fee(), p.Newest().Weight()), r.module.chain.MarketRate()), r.module.maxRate(p))
-	rate -= rate % bitcoin.PerVByte(1)
+	present := rateOf(p.Newest().Fee(), p.Newest().Weight())
+	rate := min(max(4*present, r.module.chain.MarketRate()), r.module.maxRate(p))
+	rate -= rate % bitcoin.PerVByte(1) // round down to whole sat/vB
+
 	until := fmt.Sprintf("%d operators bump payment %d to %v", local.Committee().Threshold(), p.ID, rate)
 	if _, err := r.module.requestedBump(p, rate); err != nil {
 		until = fmt.Sprintf("fees fall, or fee_max and the budget allow a bump (%v)", err)

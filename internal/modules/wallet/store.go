@@ -64,10 +64,12 @@ func (s *signatureStore) add(r signatureRecord, tip bitcoin.Height) []protocols.
 	if s.byTask[r.task] != nil {
 		return nil
 	}
+
 	if s.byPayment[r.payment] == nil {
 		s.remind(reminder{tip + FinalDepth, r.payment})
 	}
-	s.byTask[r.task], s.byPayment[r.payment] = r.signatures, append(s.byPayment[r.payment], r.task)
+	s.byTask[r.task] = r.signatures
+	s.byPayment[r.payment] = append(s.byPayment[r.payment], r.task)
 	return []protocols.Record{{Key: recordKey(r.task), Value: codec.Write(r.layout), Deferred: true}}
 }
 
@@ -79,12 +81,15 @@ func (s *signatureStore) remind(r reminder) {
 }
 
 // prune forgets the payments that have ended, and returns the deletions of their records.
-func (s *signatureStore) prune(m *Module) (deletions []protocols.Record) {
+func (s *signatureStore) prune(m *Module) []protocols.Record {
+	var deletions []protocols.Record
 	tip, _ := m.chain.Tip()
 	for len(s.reminders) > 0 && s.reminders[0].height <= tip {
 		id := s.reminders[0].payment
 		s.reminders = s.reminders[1:]
-		switch p, isOpen := m.Payment(id); {
+
+		p, isOpen := m.Payment(id)
+		switch {
 		case isOpen && !p.State.IsUnconfirmed():
 			s.remind(reminder{max(p.Height+FinalDepth-1, tip+1), id})
 		case isOpen || id > m.lastID: // After a restart, the state may not have reached the payment yet.

@@ -23,7 +23,8 @@ const (
 // Spendable returns the UTXOs of an owner that a new attempt may spend and whose value exceeds the fee for spending
 // them. It leaves out retired keys. UTXOs at older keys come first, then larger UTXOs (W3). Its running time grows
 // with the result, so call it only when there is something to pay and [Module.Revision] has changed.
-func (m *Module) Spendable(owner string) (utxos []chainstate.Output) {
+func (m *Module) Spendable(owner string) []chainstate.Output {
+	var utxos []chainstate.Output
 	rate, _ := m.chain.FeeRate()
 	for _, key := range m.chain.TreasuryKeys() {
 		if !m.chain.IsRetired(key) {
@@ -33,12 +34,15 @@ func (m *Module) Spendable(owner string) (utxos []chainstate.Output) {
 	return utxos
 }
 
-// Free returns the free UTXOs of an owner at one key that have at least the value least, largest first. Smaller UTXOs
-// cost no time.
+// Free returns the free UTXOs of an owner at one key whose value is least or more, largest first. It does not visit the
+// smaller UTXOs.
 func (m *Module) Free(owner string, key [33]byte, least bitcoin.Sat) iter.Seq[chainstate.Output] {
 	return func(yield func(chainstate.Output) bool) {
 		for utxo := range m.chain.Largest(owner, key) {
-			if utxo.Value < least || (m.IsFree(utxo) && !yield(utxo)) {
+			if utxo.Value < least {
+				return
+			}
+			if m.IsFree(utxo) && !yield(utxo) {
 				return
 			}
 		}
@@ -50,7 +54,8 @@ func (m *Module) FreeTotal(owner string, key [33]byte, least bitcoin.Sat) (count
 	count, sum = m.chain.Total(owner, key, least)
 	subtract := func(utxo chainstate.Output) {
 		if utxo.Key == key && utxo.Value >= least {
-			count, sum = count-1, sum-utxo.Value
+			count--
+			sum -= utxo.Value
 		}
 	}
 	for utxo := range m.Reserved(owner) {
@@ -71,19 +76,33 @@ func (m *Module) Reserved(owner string) iter.Seq2[chainstate.Output, Payment] {
 	return func(yield func(chainstate.Output, Payment) bool) {
 		seen := make(map[wire.OutPoint]bool)
 		for p := range m.Payments() {
-			for i, a := range p.Attempts {
-				if p.Owner != owner || (p.State == Confirmed && i == p.MinedIndex) {
+			if p.Owner != owner {
+				continue
+			}
+			for outpoint := range p.unminedInputs() {
+				utxo, ok := m.chain.Output(outpoint)
+				if !ok || utxo.IsSpent() || seen[outpoint] || m.yields(p, utxo) {
 					continue
 				}
-				for _, in := range a.Inputs {
-					utxo, ok := m.chain.Output(in.OutPoint)
-					if !ok || utxo.IsSpent() || seen[in.OutPoint] || m.yields(p, utxo) {
-						continue
-					}
-					if !yield(utxo, p) {
-						return
-					}
-					seen[in.OutPoint] = true
+				if !yield(utxo, p) {
+					return
+				}
+				seen[outpoint] = true
+			}
+		}
+	}
+}
+
+// unminedInputs returns the inputs of each attempt that is not in a block. An input of several attempts is repeated.
+func (p Payment) unminedInputs() iter.Seq[wire.OutPoint] {
+	return func(yield func(wire.OutPoint) bool) {
+		for i, a := range p.Attempts {
+			if p.State == Confirmed && i == p.MinedIndex {
+				continue
+			}
+			for _, in := range a.Inputs {
+				if !yield(in.OutPoint) {
+					return
 				}
 			}
 		}
@@ -102,8 +121,8 @@ func (m *Module) isReserved(utxo chainstate.Output) bool {
 	})
 }
 
-// yields reports whether p leaves an unspent input to a new payment, because former members could take it before p has
-// ended (W2).
+// yields reports whether p lets a new payment take one of its unspent inputs. A confirmed or conflicted payment
+// normally keeps its inputs for 100 blocks, but former members could steal a UTXO at a retired key in that time (W2).
 func (m *Module) yields(p Payment, utxo chainstate.Output) bool {
 	return !p.State.IsUnconfirmed() && !p.Exempt && m.chain.IsRetired(utxo.Key)
 }
@@ -141,7 +160,15 @@ func (m *Module) Input(utxo chainstate.Output) (Input, error) {
 	if err != nil || !slices.Equal(derived.Script, utxo.Script) {
 		return Input{}, fmt.Errorf("%w: the script of %v does not follow from its path", ErrInput, utxo.OutPoint)
 	}
-	return Input{utxo.OutPoint, utxo.Value, utxo.Script, utxo.Key, derived.Tweaks, derived.XOnly}, nil
+
+	return Input{
+		OutPoint: utxo.OutPoint,
+		Value:    utxo.Value,
+		Script:   utxo.Script,
+		Key:      utxo.Key,
+		Tweaks:   derived.Tweaks,
+		XOnly:    derived.XOnly,
+	}, nil
 }
 
 // Remaining returns the inputs of a that are unspent at present.

@@ -79,6 +79,7 @@ func (a *Attempt) layout(c *codec.Codec) {
 		codec.Int(c, 8, &out.Value)
 		codec.Bytes(c, 1, &out.PkScript)
 	})
+
 	codec.Repeat(c, len(tx.TxIn), &a.Inputs, func(in *Input) { in.layout(c) })
 	codec.List(c, 4, &a.Change, func(w *chainstate.Watch) {
 		codec.Bytes(c, 1, &w.Script)
@@ -91,6 +92,7 @@ func (a *Attempt) layout(c *codec.Codec) {
 	c.Bool(&a.Cancels)
 	c.Fixed(a.TxID[:])
 	codec.Int(c, 4, &a.Since)
+
 	if c.Reading() {
 		tx.Version = int32(version)
 		for i := range a.Inputs {
@@ -110,11 +112,15 @@ func (in *Input) layout(c *codec.Codec) {
 
 // clone returns a copy that shares no memory with the attempt, so that an owner cannot change the state by mistake.
 func (a Attempt) clone() Attempt {
-	a.Tx, a.Note = a.Tx.Copy(), bytes.Clone(a.Note)
-	a.Inputs, a.Change = slices.Clone(a.Inputs), slices.Clone(a.Change)
+	a.Tx = a.Tx.Copy()
+	a.Note = bytes.Clone(a.Note)
+	a.Inputs = slices.Clone(a.Inputs)
+	a.Change = slices.Clone(a.Change)
 	for i := range a.Inputs {
 		in := &a.Inputs[i]
-		in.Script, in.Tweaks, in.XOnly = bytes.Clone(in.Script), slices.Clone(in.Tweaks), slices.Clone(in.XOnly)
+		in.Script = bytes.Clone(in.Script)
+		in.Tweaks = slices.Clone(in.Tweaks)
+		in.XOnly = slices.Clone(in.XOnly)
 	}
 	for i := range a.Change {
 		a.Change[i].Script = bytes.Clone(a.Change[i].Script)
@@ -143,7 +149,7 @@ func (e *Entry) layout(c *codec.Codec) {
 func encodePayment(p *Payment) []byte { return codec.Write(p.layout) }
 func encodeAttempt(a Attempt) []byte  { return codec.Write(a.layout) }
 
-// Encode returns the entry in the form that DecodeEntry reads.
+// Encode returns the encoding of the entry, which DecodeEntry reads.
 func (e Entry) Encode() []byte { return codec.Write(e.layout) }
 
 func decodePayment(raw []byte) (*Payment, error) {
@@ -151,13 +157,15 @@ func decodePayment(raw []byte) (*Payment, error) {
 	return p, codec.Parse(raw, p.layout)
 }
 
-func decodeAttempt(raw []byte) (a Attempt, err error) {
-	err = codec.Parse(raw, a.layout)
+func decodeAttempt(raw []byte) (Attempt, error) {
+	var a Attempt
+	err := codec.Parse(raw, a.layout)
 	return a, err
 }
 
 // DecodeEntry decodes the result of [Entry.Encode].
-func DecodeEntry(raw []byte) (e Entry, err error) {
-	err = codec.Parse(raw, e.layout)
+func DecodeEntry(raw []byte) (Entry, error) {
+	var e Entry
+	err := codec.Parse(raw, e.layout)
 	return e, err
 }
