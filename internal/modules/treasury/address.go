@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// Sizes in bytes.
+// The largest sizes in bytes of a reservation's request ID and label.
 const (
 	MaxRequestID = 64
 	MaxLabel     = 128
@@ -54,8 +54,9 @@ func (a *Address) layout(c *codec.Codec) {
 
 func encodeAddress(a Address) []byte { return codec.Write(a.layout) }
 
-func decodeAddress(raw []byte) (a Address, err error) {
-	err = codec.Parse(raw, a.layout)
+func decodeAddress(raw []byte) (Address, error) {
+	var a Address
+	err := codec.Parse(raw, a.layout)
 	return a, err
 }
 
@@ -72,10 +73,10 @@ func (r *reservation) layout(c *codec.Codec) {
 }
 
 func (r *reservation) check() error {
-	switch {
-	case (r.requestID == "" && r.label == "") || len(r.requestID) > MaxRequestID:
+	if (r.requestID == "" && r.label == "") || len(r.requestID) > MaxRequestID {
 		return fmt.Errorf("%w: a request ID has 1 to %d bytes", ErrMalformed, MaxRequestID)
-	case len(r.label) > MaxLabel || !module.IsPlainText(r.label):
+	}
+	if len(r.label) > MaxLabel || !module.IsPlainText(r.label) {
 		return fmt.Errorf("%w: a label is UTF-8 of at most %d bytes, without control characters",
 			ErrMalformed, MaxLabel)
 	}
@@ -108,8 +109,9 @@ func (m *Module) Reservation(requestID, label string) (Address, bool) {
 	keys := m.chain.TreasuryKeys()
 	newerKeys := len(keys) - 1 - slices.Index(keys, address.Key)
 
-	// A label alone asks where to pay now. A request ID marks a retry, which gets its first answer across one change.
-	// If it lasted longer, a faulty member could reserve future invoices at a key that former members will hold.
+	// A label alone always gets an address of the current key, because former members keep their shares of older keys.
+	// A request ID lasts for one key more, so that a retry gets the same address. If it lasted longer, a faulty member
+	// could reserve predictable IDs in advance, at a key that former members will hold.
 	isOutdated := newerKeys > 1 || (newerKeys == 1 && requestID == "")
 	if address.Retired || isOutdated {
 		return Address{}, false

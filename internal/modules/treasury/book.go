@@ -27,6 +27,7 @@ type book struct {
 	// lists holds the payees of each payout that has not ended, by the payout's number.
 	lists *blobmap.Map[bitcoin.PayoutList]
 
+	// volumes holds the hashes of the volumes, oldest first. writeVolume appends to it.
 	volumes []module.Hash
 
 	// The other fields are indexes, which load computes anew.
@@ -101,7 +102,8 @@ func (b *book) index(p *payout) {
 	b.byID[p.id] = p.number
 	b.byClass[p.class()] = withNumber(b.byClass[p.class()], p.number)
 	if len(p.queued) > 0 {
-		*b.line(p) = withNumber(*b.line(p), p.number)
+		queue := b.waitQueue(p)
+		*queue = withNumber(*queue, p.number)
 		b.queuedAmount += p.queuedAmount
 	}
 }
@@ -109,7 +111,8 @@ func (b *book) index(p *payout) {
 func (b *book) unindex(p *payout) {
 	b.byClass[p.class()] = withoutNumber(b.byClass[p.class()], p.number)
 	if len(p.queued) > 0 {
-		*b.line(p) = withoutNumber(*b.line(p), p.number)
+		queue := b.waitQueue(p)
+		*queue = withoutNumber(*queue, p.number)
 		b.queuedAmount -= p.queuedAmount
 	}
 }
@@ -126,7 +129,8 @@ func withoutNumber(list []uint64, number uint64) []uint64 {
 	return slices.Delete(list, i, i+1)
 }
 
-func (b *book) line(p *payout) *[]uint64 {
+// waitQueue returns the list that holds p while it has queued rows.
+func (b *book) waitQueue(p *payout) *[]uint64 {
 	if p.begun {
 		return &b.begun
 	}
@@ -164,21 +168,26 @@ func (b *book) load(view module.View) error {
 	if err := errors.Join(b.payouts.Load(view), b.lists.Load(view)); err != nil {
 		return err
 	}
+
 	var records []*payout
 	for _, hash := range b.volumes {
 		var volume []*payout
-		layout := func(c *codec.Codec) { codec.Items(c, &volume, func(p **payout) { codec.New(c, p).layout(c) }) }
+		layout := func(c *codec.Codec) {
+			codec.Items(c, &volume, func(p **payout) { codec.New(c, p).layout(c) })
+		}
 		if !codec.Read(view.Blob(hash), layout) || len(volume) == 0 {
 			return fmt.Errorf("volume %v is missing or malformed", hash)
 		}
 		records = append(records, volume...)
 	}
+
 	for _, p := range b.payouts.All() {
 		records = append(records, p)
 		if p.hasEnded() {
 			b.endedSize += len(encodePayout(p))
 		}
 	}
+
 	b.all = make([]*payout, len(records))
 	for _, p := range records {
 		if p.number == 0 || p.number > uint64(len(records)) || b.get(p.number) != nil {

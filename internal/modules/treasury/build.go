@@ -42,12 +42,14 @@ type builder struct {
 func (m *Module) newBuilder(n note, inputs []wallet.Input, quote wallet.Quote) (*builder, error) {
 	b := &builder{wallet: m.wallet, quote: quote, note: n, inputs: inputs}
 	for _, s := range n.shares {
-		if list := m.book.list(s.number); m.book.get(s.number).isRest(s.span) {
+		list := m.book.list(s.number)
+		if m.book.get(s.number).isRest(s.span) {
 			b.rest = list.Rest
 		} else {
 			b.payees = append(b.payees, list.Payees[s.from:s.to]...)
 		}
 	}
+
 	count := uint32(1)
 	if n.split {
 		count = 2
@@ -68,11 +70,13 @@ func (m *Module) firstAttempt(n note, utxos []chainstate.Output) (wallet.Attempt
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
+
 	n.change = m.nextChange
 	b, err := m.newBuilder(n, nil, quote)
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
+
 	for _, utxo := range utxos {
 		if err := b.addInput(utxo); err != nil {
 			return wallet.Attempt{}, err
@@ -87,50 +91,72 @@ func (m *Module) nextAttempt(p wallet.Payment, quote wallet.Quote) (wallet.Attem
 	if isSweep(p) && p.Newest().Cancels {
 		return owner{m}.Cancel(p, quote)
 	}
+
 	n := noteOf(p.Newest())
 	n.shares = slices.DeleteFunc(n.shares, m.isCancelled)
-	races := (!n.isSweep && len(n.shares) == 0) || m.cancelledAmount(p) > quote.Rate.Fee(p.Attempts[0].Weight())
+
+	// A replacement races the original, even in a spike, if it cancels all rows or an amount above the market's fee for
+	// the original (T8).
+	cancelsAll := !n.isSweep && len(n.shares) == 0
+	races := cancelsAll || m.cancelledAmount(p) > quote.Rate.Fee(p.Attempts[0].Weight())
 	if !races {
 		quote = quote.WithoutRace()
 	}
+
 	b, err := m.newBuilder(n, m.wallet.Remaining(p.Newest()), quote)
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
 	if n.isSweep && m.canWait(p) {
-		return b.withChange(min(consolidationRate.Fee(b.attempt(0).Weight()), b.spare()-bitcoin.P2TR.Dust()))
+		cheapFee := consolidationRate.Fee(b.attempt(0).Weight())
+		return b.withChange(min(cheapFee, b.spare()-bitcoin.P2TR.Dust()))
 	}
+
 	// A dropped input stays reserved for 100 blocks, so a cancellation keeps its inputs while they are cheap to move.
-	// At a retired key, it would need a sweep, which a pause holds back.
-	rate, first := m.chain.MarketRate(), p.Attempts[0]
-	fewest := races && rate > wallet.CheapRate && rate.Fee(first.Weight()) > 2*first.Fee()
-	b.dropInputs(p.Conflict, func(in wallet.Input) bool { return fewest && !m.chain.IsRetired(in.Key) })
-	return b.build(func() []chainstate.Output { return largestFirst(append(m.funds().utxos, m.dropped(p)...)) })
+	// It also keeps those at a retired key, because they would otherwise need a sweep, which a pause holds back.
+	rate := m.chain.MarketRate()
+	first := p.Attempts[0]
+	wantsFewestInputs := races && rate > wallet.CheapRate && rate.Fee(first.Weight()) > 2*first.Fee()
+	b.dropInputs(p.Conflict, func(in wallet.Input) bool { return wantsFewestInputs && !m.chain.IsRetired(in.Key) })
+
+	return b.build(func() []chainstate.Output {
+		return largestFirst(append(m.funds().utxos, m.dropped(p)...))
+	})
 }
 
 // dropInputs removes the inputs that add more to the fee than they hold, smallest first. It also removes the
 // optional inputs that the payees and the fee do not need (T4).
 func (b *builder) dropInputs(conflict wire.OutPoint, isOptional func(wallet.Input) bool) {
-	weight, spare := b.attempt(0).Weight(), b.spare()
+	weight := b.attempt(0).Weight()
+	spare := b.spare()
 	byValue := func(x, y wallet.Input) int { return cmp.Compare(x.Value, y.Value) }
 	for _, in := range slices.SortedStableFunc(slices.Values(b.inputs), byValue) {
 		if in.OutPoint == conflict {
 			continue
 		}
+
 		// A replacement must outbid the whole earlier fee, so below some size a smaller one saves nothing.
 		with, errWith := b.quote.Fee(weight, bitcoin.MaxMoney)
 		without, errWithout := b.quote.Fee(weight-inputWeight, bitcoin.MaxMoney)
-		isSpare := isOptional(in) && spare-in.Value >= without+bitcoin.P2TR.Dust()
-		if errWith != nil || errWithout != nil || (with-without <= in.Value && !isSpare) {
+		if errWith != nil || errWithout != nil {
 			continue
 		}
+		isWorthItsFee := with-without <= in.Value
+		isSpare := isOptional(in) && spare-in.Value >= without+bitcoin.P2TR.Dust()
+		if isWorthItsFee && !isSpare {
+			continue
+		}
+
 		b.inputs = slices.DeleteFunc(b.inputs, func(other wallet.Input) bool { return other.OutPoint == in.OutPoint })
-		weight, spare = weight-inputWeight, spare-in.Value
+		weight -= inputWeight
+		spare -= in.Value
 	}
 }
 
-// dropped returns the first inputs of a payment that its newest attempt lacks, and that are worth their fee.
-func (m *Module) dropped(p wallet.Payment) (utxos []chainstate.Output) {
+// dropped returns the unspent inputs of a payment's first attempt that its newest attempt lacks, and that are worth
+// their fee.
+func (m *Module) dropped(p wallet.Payment) []chainstate.Output {
+	var utxos []chainstate.Output
 	rate, _ := m.chain.FeeRate()
 	for _, in := range m.wallet.Remaining(p.Attempts[0]) {
 		if !p.Newest().Spends(in.OutPoint) && in.Value > bitcoin.InputFee(rate) {
@@ -143,7 +169,8 @@ func (m *Module) dropped(p wallet.Payment) (utxos []chainstate.Output) {
 
 // canWait reports whether a sweep has begun as a cheap consolidation at the current key, and delays no payout (T11).
 func (m *Module) canWait(sweep wallet.Payment) bool {
-	first, current := sweep.Attempts[0], m.conditions().key
+	first := sweep.Attempts[0]
+	current := m.conditions().key
 	return !m.delaysPayout(sweep) && first.Fee() <= consolidationRate.Fee(first.Weight()) &&
 		!slices.ContainsFunc(first.Inputs, func(in wallet.Input) bool { return in.Key != current })
 }
@@ -160,10 +187,11 @@ func (m *Module) delaysPayout(sweep wallet.Payment) bool {
 
 func (b *builder) addInput(utxo chainstate.Output) error {
 	input, err := b.wallet.Input(utxo)
-	if err == nil {
-		b.inputs = append(b.inputs, input)
+	if err != nil {
+		return err
 	}
-	return err
+	b.inputs = append(b.inputs, input)
+	return nil
 }
 
 // spare returns the value of the inputs minus the amounts of the payees.
@@ -198,7 +226,9 @@ func (b *builder) build(moreUTXOs func() []chainstate.Output) (wallet.Attempt, e
 	if !errors.Is(err, errShort) {
 		return attempt, err
 	}
-	for utxos := moreUTXOs(); len(utxos) > 0 && b.attempt(0).Weight()+inputWeight <= wallet.MaxTRUCWeight; {
+
+	utxos := moreUTXOs()
+	for len(utxos) > 0 && b.attempt(0).Weight()+inputWeight <= wallet.MaxTRUCWeight {
 		i := b.chooseUTXO(utxos)
 		if err := b.addInput(utxos[i]); err != nil {
 			return wallet.Attempt{}, err
@@ -216,7 +246,8 @@ func (b *builder) build(moreUTXOs func() []chainstate.Output) (wallet.Attempt, e
 func (b *builder) chooseUTXO(largestFirst []chainstate.Output) int {
 	fee, _ := b.fee(1, bitcoin.MaxMoney) // atQuote has just computed this fee without an error
 	needed := 2*fee + bitcoin.P2TR.Dust() - b.spare()
-	return max(0, sort.Search(len(largestFirst), func(i int) bool { return largestFirst[i].Value < needed })-1)
+	firstTooSmall := sort.Search(len(largestFirst), func(i int) bool { return largestFirst[i].Value < needed })
+	return max(0, firstTooSmall-1)
 }
 
 // atQuote returns the attempt with the full fee of the quote, or errShort if the inputs cannot pay that fee.
@@ -227,6 +258,7 @@ func (b *builder) atQuote() (wallet.Attempt, error) {
 			return b.attempt(left/2, left-left/2), nil
 		}
 	}
+
 	fee, err := b.fee(1, bitcoin.MaxMoney)
 	if err != nil {
 		return wallet.Attempt{}, err
@@ -234,8 +266,10 @@ func (b *builder) atQuote() (wallet.Attempt, error) {
 	if left := b.spare() - fee; left >= bitcoin.P2TR.Dust() {
 		return b.attempt(left), nil
 	}
+
 	// The change would be dust, so it goes to the fee.
-	if fee, err = b.fee(0, bitcoin.MaxMoney); err != nil {
+	fee, err = b.fee(0, bitcoin.MaxMoney)
+	if err != nil {
 		return wallet.Attempt{}, err
 	}
 	if len(b.payees) == 0 || b.spare() < fee {
@@ -246,12 +280,14 @@ func (b *builder) atQuote() (wallet.Attempt, error) {
 
 // atBudget returns the attempt with the highest fee that its inputs can pay, if that fee can confirm (W13).
 func (b *builder) atBudget() (wallet.Attempt, error) {
-	switch spare := b.spare(); {
-	case spare < 0:
+	spare := b.spare()
+	if spare < 0 {
 		return wallet.Attempt{}, fmt.Errorf("%w: %v are missing", errShort, -spare)
-	case len(b.payees) == 0:
+	}
+	if len(b.payees) == 0 {
 		return b.withChange(spare - bitcoin.P2TR.Dust())
 	}
+
 	if fee, err := b.fee(1, b.spare()); err == nil && b.spare()-fee >= bitcoin.P2TR.Dust() {
 		return b.attempt(b.spare() - fee), nil
 	}
@@ -287,11 +323,13 @@ func (b *builder) attempt(change ...bitcoin.Sat) wallet.Attempt {
 		outputs = append(outputs, wire.NewTxOut(int64(amount), b.change[i].Script))
 		watches = append(watches, b.change[i])
 	}
+
 	slices.SortFunc(outputs, func(a, b *wire.TxOut) int {
 		return cmp.Or(cmp.Compare(a.Value, b.Value), bytes.Compare(a.PkScript, b.PkScript))
 	})
 	attempt := b.wallet.NewAttempt(b.inputs, outputs)
-	attempt.Change, attempt.Note = watches, codec.Write(b.note.layout)
+	attempt.Change = watches
+	attempt.Note = codec.Write(b.note.layout)
 	attempt.Cancels = len(b.note.shares) == 0 && !b.note.isSweep
 	return attempt
 }

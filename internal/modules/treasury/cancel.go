@@ -22,6 +22,7 @@ func (m *Module) prepareCancel(id string) (effect, error) {
 	if state := m.status(p).State; state != Queued && state != Paying {
 		return nil, fmt.Errorf("%w: the state of %q is %v", ErrTooLate, id, state)
 	}
+
 	return func(module.Env) error {
 		p = p.clone()
 		p.cancelApproved = true
@@ -35,7 +36,8 @@ func (m *Module) prepareCancel(id string) (effect, error) {
 func (m *Module) isCancelled(s share) bool { return m.book.get(s.number).cancelApproved }
 
 // cancelledAmount returns what the first attempt of p pays for cancelled payouts.
-func (m *Module) cancelledAmount(p wallet.Payment) (sum bitcoin.Sat) {
+func (m *Module) cancelledAmount(p wallet.Payment) bitcoin.Sat {
+	var sum bitcoin.Sat
 	for _, s := range noteOf(p.Attempts[0]).shares {
 		if m.isCancelled(s) {
 			sum += s.amount
@@ -57,9 +59,14 @@ func (m *Module) replaceCancelled(env module.Env) {
 		if !m.paysCancelled(p) {
 			continue
 		}
-		if next, err := m.replacement(p); err == nil && m.wallet.AddAttempt(env, Name, p.ID, next) == nil {
-			m.touch(p)
+		next, err := m.replacement(p)
+		if err != nil {
+			continue
 		}
+		if err := m.wallet.AddAttempt(env, Name, p.ID, next); err != nil {
+			continue
+		}
+		m.touch(p)
 	}
 }
 
@@ -82,6 +89,7 @@ func (m *Module) cancellation(p Payout) wallet.Cancellation {
 	if !p.CancelApproved {
 		return wallet.NotCancelled
 	}
+
 	var paid int
 	for _, part := range p.Parts {
 		if part.State == Confirmed || part.State == Paid {
@@ -91,6 +99,7 @@ func (m *Module) cancellation(p Payout) wallet.Cancellation {
 			return wallet.CancellationPending
 		}
 	}
+
 	switch paid {
 	case 0:
 		return wallet.CancellationSucceeded
@@ -127,13 +136,15 @@ func (o owner) Cancel(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, err
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
+
 	var others []chainstate.Output
 	for _, in := range o.m.wallet.Remaining(sweep) {
-		if utxo, _ := o.m.chain.Output(in.OutPoint); in.OutPoint != p.Conflict {
-			others = append(others, utxo)
-		} else {
+		if in.OutPoint == p.Conflict {
 			b.inputs = append(b.inputs, in)
+			continue
 		}
+		utxo, _ := o.m.chain.Output(in.OutPoint)
+		others = append(others, utxo)
 	}
 	return b.build(func() []chainstate.Output { return largestFirst(others) })
 }

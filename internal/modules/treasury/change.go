@@ -28,9 +28,10 @@ func (m *Module) changeAddress(index uint32) (chainstate.Watch, error) {
 
 // isChange reports whether script belongs to a change address of the current key.
 func (m *Module) isChange(script []byte) bool {
-	if form, _ := bitcoin.ScriptTypeOf(script); form != bitcoin.P2TR {
+	if scriptType, _ := bitcoin.ScriptTypeOf(script); scriptType != bitcoin.P2TR { // An unknown type is not change.
 		return false
 	}
+
 	if key := m.conditions().key; key != m.change.key {
 		m.change = changeCache{key: key, scripts: make(map[string]bool)}
 		for index := range uint32(ChangeAddresses) {

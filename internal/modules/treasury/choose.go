@@ -25,14 +25,19 @@ const (
 func (m *Module) chooseSweep(s *pass) []chainstate.Output {
 	rate, _ := m.chain.FeeRate()
 	var candidates [][]chainstate.Output
-	if s.wantsSweep && s.funds.count > MaxInputs { // In a spike, a sweep may lack the UTXOs that the payout waits for.
+
+	// In a spike, a payout may need UTXOs that are not worth their fee at present, and that a sweep would leave out.
+	// So a sweep for a payout is considered only if the spendable UTXOs alone are too many for one transaction.
+	if s.wantsSweep && s.funds.count > MaxInputs {
 		candidates = append(candidates, s.funds.largestFirst())
 	}
 	candidates = append(candidates, m.atOlderKeys()...)
+
 	// A payout that waits for change will need the free UTXOs too, so a routine sweep leaves them alone.
 	if m.blocker == 0 && rate <= consolidationRate {
 		candidates = append(candidates, m.consolidations(rate)...)
 	}
+
 	for _, utxos := range candidates {
 		utxos = firstInputs(utxos)
 		if isWorthSweeping(utxos, rate) && m.hasRoomForSweep(value(utxos)) {
@@ -43,7 +48,8 @@ func (m *Module) chooseSweep(s *pass) []chainstate.Output {
 }
 
 // atOlderKeys returns a set of UTXOs for each older key that no waiting payout needs, the most valuable set first.
-func (m *Module) atOlderKeys() (sets [][]chainstate.Output) {
+func (m *Module) atOlderKeys() [][]chainstate.Output {
+	var sets [][]chainstate.Output
 	current := m.conditions().key
 	for _, key := range m.chain.TreasuryKeys() {
 		if key != current && (m.blocker == 0 || m.chain.IsRetired(key)) {
@@ -55,7 +61,8 @@ func (m *Module) atOlderKeys() (sets [][]chainstate.Output) {
 }
 
 // worthMoving returns the largest free UTXOs at a key that are worth sweeping and fit into one sweep.
-func (m *Module) worthMoving(key [33]byte) (utxos []chainstate.Output) {
+func (m *Module) worthMoving(key [33]byte) []chainstate.Output {
+	var utxos []chainstate.Output
 	rate, _ := m.chain.FeeRate()
 	for utxo := range m.wallet.Free(Name, key, SweepFactor*bitcoin.InputFee(rate)) {
 		utxos = append(utxos, utxo)
@@ -68,11 +75,13 @@ func (m *Module) worthMoving(key [33]byte) (utxos []chainstate.Output) {
 
 // consolidations returns the smallest UTXOs of each key that has too many. They include dust if a sweep of nothing but
 // dust stays within its budget, so that the state shrinks again after a flood.
-func (m *Module) consolidations(rate bitcoin.SatPerKWU) (sets [][]chainstate.Output) {
+func (m *Module) consolidations(rate bitcoin.SatPerKWU) [][]chainstate.Output {
 	least := SweepFactor * bitcoin.InputFee(rate)
 	if rate.Fee(txWeight(MaxInputs, changeWeight)) <= MaxInputs*chainstate.DustLimit/sweepBudgetDivisor {
 		least = chainstate.DustLimit
 	}
+
+	var sets [][]chainstate.Output
 	for _, key := range m.chain.TreasuryKeys() {
 		if utxos := slices.Collect(m.wallet.Free(Name, key, least)); len(utxos) > ManyUTXOs {
 			sets = append(sets, utxos[len(utxos)-MaxInputs:])
@@ -105,6 +114,7 @@ func (m *Module) isUnreliableSweep(p wallet.Payment) bool {
 	if !noteOf(p.Attempts[0]).isSweep {
 		return false
 	}
+
 	a := p.Newest()
 	var moved bitcoin.Sat
 	for _, in := range a.Inputs {
@@ -113,8 +123,12 @@ func (m *Module) isUnreliableSweep(p wallet.Payment) bool {
 			return true
 		}
 	}
+
 	rate, _ := m.chain.FeeRate()
 	weight := a.Weight()
-	return a.Fee() < rate.Fee(weight) &&
-		(a.Cancels || (rate+bitcoin.PerVByte(1)).Fee(weight) > moved/sweepBudgetDivisor)
+	if a.Fee() >= rate.Fee(weight) {
+		return false
+	}
+	feeAfterBump := (rate + bitcoin.PerVByte(1)).Fee(weight)
+	return a.Cancels || feeAfterBump > moved/sweepBudgetDivisor
 }

@@ -2,7 +2,7 @@ package treasury
 
 import "github.com/frostfed/frostfed/bitcoin"
 
-// This file tells the closing of a federation what the treasury has left to do (B14).
+// This file reports what the treasury has left to do before a federation can close (B14 in docs/spec/bonds.md).
 
 // FirstQueued returns the ID of the first payout that has rows in no payment yet, or false.
 func (m *Module) FirstQueued() (string, bool) {
@@ -15,7 +15,8 @@ func (m *Module) FirstQueued() (string, bool) {
 
 // Remaining returns the value of the UTXOs that are worth sweeping when fees are low. It includes immature and reserved
 // UTXOs, and those at retired keys.
-func (m *Module) Remaining() (sum bitcoin.Sat) {
+func (m *Module) Remaining() bitcoin.Sat {
+	var sum bitcoin.Sat
 	for _, key := range m.chain.TreasuryKeys() {
 		for utxo := range m.chain.Largest(Name, key) {
 			if !isWorthwhile(utxo, consolidationRate) {

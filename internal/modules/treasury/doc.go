@@ -11,5 +11,5 @@
 // [WatchProposal]. The module itself drafts sweeps, which move UTXOs to the current key and consolidate them.
 //
 // The module emits the events [PayoutChanged] and [Reserved]. Labels such as T2 refer to the rules in
-// docs/spec/treasury.md.
+// docs/spec/treasury.md, and labels such as W13 to those in docs/spec/wallet.md.
 package treasury

@@ -21,19 +21,25 @@ type paidAddress struct {
 
 // noteFarthest updates state.farthest for a new output. It ignores older keys, whose ranges cannot grow.
 func (m *Module) noteFarthest(o chainstate.Output) {
-	if o.Owner == Name && o.Path.Branch == bitcoin.Receive && o.Value >= largePayment && o.Key == m.conditions().key &&
-		(o.Key != m.farthest.key || o.Path.Index > m.farthest.index) {
+	isLargeDeposit := o.Owner == Name && o.Path.Branch == bitcoin.Receive && o.Value >= largePayment
+	if !isLargeDeposit || o.Key != m.conditions().key {
+		return
+	}
+	if o.Key != m.farthest.key || o.Path.Index > m.farthest.index {
 		m.farthest = paidAddress{o.Key, o.Path.Index}
 	}
 }
 
 // gapLimitWaits returns a wait while state.farthest is in the upper half of the unreserved range, or beyond it.
 func (m *Module) gapLimitWaits() []module.Wait {
-	key, index := m.conditions().key, m.farthest.index
-	reserved, watched := uint32(len(m.byKey[key])), m.chain.Watched(bitcoin.Receive)
+	key := m.conditions().key
+	index := m.farthest.index
+	reserved := uint32(len(m.byKey[key]))
+	watched := m.chain.Watched(bitcoin.Receive)
 	if m.farthest.key != key || watched == 0 || index < (reserved+watched+1)/2 {
 		return nil
 	}
+
 	const cause = "; address %d was paid, and payments from address %d on are missed"
 	if distance := index - reserved + 1; distance <= chainstate.MaxGapLimit/2 {
 		return []module.Wait{waitUntil(WaitGapLimit, "operators raise the gap limit to %d"+cause,

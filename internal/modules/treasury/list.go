@@ -23,6 +23,7 @@ func (m *Module) prepareList(motion module.Motion, r *decodedProposal) (effect, 
 	if err := m.checkPayees(r.List); err != nil {
 		return nil, err
 	}
+
 	return func(module.Env) error {
 		m.enqueue(motion, r)
 		return nil
@@ -35,6 +36,7 @@ func (m *Module) checkPayoutID(r *decodedProposal) error {
 	if earlier == nil {
 		return nil
 	}
+
 	state := m.status(earlier).State
 	switch {
 	case state == Cancelled:
@@ -80,12 +82,19 @@ func (m *Module) checkPayee(script []byte, retired map[string]bool) error {
 
 func (m *Module) enqueue(motion module.Motion, r *decodedProposal) {
 	p := &payout{
-		number: m.book.nextNumber(), id: r.PayoutID, hash: r.hash, proposal: motion.ID, author: motion.Author,
-		amount: r.List.Total(), hasRest: r.List.Rest != nil, fixedRows: len(r.List.Payees),
+		number:    m.book.nextNumber(),
+		id:        r.PayoutID,
+		hash:      r.hash,
+		proposal:  motion.ID,
+		author:    motion.Author,
+		amount:    r.List.Total(),
+		hasRest:   r.List.Rest != nil,
+		fixedRows: len(r.List.Payees),
 		approvers: motion.Voters,
 	}
 	spans := []span{{0, p.fixedRows}, {p.fixedRows, p.rows()}}
 	p.setQueued(r.List, slices.DeleteFunc(spans, func(s span) bool { return s.from == s.to }))
+
 	m.book.lists.Set(numberKey(p.number), r.List)
 	m.put(p)
 	m.entry.added = append(m.entry.added, p.number)

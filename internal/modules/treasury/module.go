@@ -74,7 +74,7 @@ type state struct {
 	sweep sweepState
 }
 
-// conditions changes whenever a waiting payout or a sweep may have become possible.
+// conditions is a value that changes whenever a waiting payout or a sweep may have become possible.
 type conditions struct {
 	revision uint64   // the sum of the chain's and the wallet's
 	key      [33]byte // the current key
@@ -95,7 +95,8 @@ type entryNotes struct {
 // New returns an empty treasury, and registers it with the chain and the wallet.
 func New(chain *chainstate.Module, wallet *wallet.Module) *Module {
 	m := &Module{
-		chain: chain, wallet: wallet,
+		chain:         chain,
+		wallet:        wallet,
 		state:         state{quota: Quota{GapLimit: chain.GapLimit(), Unpaid: DefaultUnpaid}},
 		book:          newBook(),
 		addresses:     blobmap.New(encodeAddress, decodeAddress),
@@ -145,6 +146,7 @@ func (m *Module) decode(p module.Motion) (*decodedProposal, error) {
 	if r := m.decoded[p.ID]; r != nil && bytes.Equal(r.body, p.Body) {
 		return r, nil
 	}
+
 	r, err := decodeProposal(p.Body)
 	if err == nil && p.ID != 0 {
 		m.decoded[p.ID] = r
@@ -190,14 +192,19 @@ func (m *Module) Check(_ module.View, p module.Motion) error {
 	if err != nil {
 		return err
 	}
-	now := basis{m.conditions().key, len(m.retiredKeys()), m.book.find(r.PayoutID)}
+
+	now := basis{key: m.conditions().key, retired: len(m.retiredKeys()), earlier: m.book.find(r.PayoutID)}
 	if r.passedOn != nil && *r.passedOn == now {
 		return nil
 	}
-	if _, err = m.prepare(p, r); err == nil && r.Action == PayList {
+
+	if _, err := m.prepare(p, r); err != nil {
+		return err
+	}
+	if r.Action == PayList {
 		r.passedOn = &now
 	}
-	return err
+	return nil
 }
 
 // Decide implements [module.Module].
@@ -225,9 +232,11 @@ func (m *Module) EndEntry(env module.Env) {
 	if m.entry.replan || m.plannedFor != m.conditions() {
 		m.replaceCancelled(env)
 		m.blocker = 0
-		m.updateSweep(env, m.serve(env, m.book.queue()))
+		served := m.serve(env, m.book.queue())
+		m.updateSweep(env, served)
 	} else if len(m.entry.added) > 0 && m.blocker == 0 {
-		m.updateSweep(env, m.serve(env, m.entry.added))
+		served := m.serve(env, m.entry.added)
+		m.updateSweep(env, served)
 	}
 	m.plannedFor = m.conditions()
 

@@ -62,16 +62,21 @@ func layoutMembers(c *codec.Codec, members *[]module.MemberID) {
 }
 
 // noteOf returns the note of an attempt that this module has made.
-func noteOf(a wallet.Attempt) (n note) {
-	codec.Read(a.Note, n.layout) // the state holds only what form has written
+func noteOf(a wallet.Attempt) note {
+	var n note
+	codec.Read(a.Note, n.layout) // This cannot fail, because the same layout has written the note.
 	return n
 }
 
 // findShare returns the share of a that pays the given part of payout number. It decodes only that share, because it is
 // called for each of the hundreds of payouts that one transaction can pay.
-func findShare(a wallet.Attempt, number uint64, part Part) (s share, ok bool) {
+func findShare(a wallet.Attempt, number uint64, part Part) (share, bool) {
+	// A note begins with the number of shares in two bytes, and each share begins with the number of its payout.
 	count := int(binary.BigEndian.Uint16(a.Note))
-	for raw := range slices.Chunk(a.Note[2:][:count*shareSize], shareSize) {
+	shares := a.Note[2:][:count*shareSize]
+
+	var s share
+	for raw := range slices.Chunk(shares, shareSize) {
 		if binary.BigEndian.Uint64(raw) == number && codec.Read(raw, s.layout) && s.from == part.From {
 			return s, true
 		}
@@ -80,7 +85,8 @@ func findShare(a wallet.Attempt, number uint64, part Part) (s share, ok bool) {
 }
 
 // payoutsOf returns the numbers of the payouts that any attempt of a payment pays, in ascending order.
-func payoutsOf(p wallet.Payment) (numbers []uint64) {
+func payoutsOf(p wallet.Payment) []uint64 {
+	var numbers []uint64
 	for _, a := range p.Attempts {
 		for _, s := range noteOf(a).shares {
 			numbers = append(numbers, s.number)

@@ -42,23 +42,29 @@ func (m *Module) touch(p wallet.Payment) {
 func (o owner) Ended(_ module.Env, payment wallet.Payment) {
 	for _, number := range payoutsOf(payment) {
 		p := o.m.book.get(number).clone()
-		parts, queued := p.parts[:0], p.queued
+		parts := p.parts[:0]
+		queued := p.queued
 		for _, part := range slices.Clone(p.parts) {
 			share, isPaid := settledShare(payment, number, part)
 			switch {
-			case part.Payment != payment.ID:
+			case part.Payment != payment.ID: // The part belongs to another payment, and stays as it is.
 			case isPaid:
-				part.State, part.Amount = Paid, share.amount
-				part.TxID, part.Height = payment.Mined().TxID, payment.Height
+				part.State = Paid
+				part.Amount = share.amount
+				part.TxID = payment.Mined().TxID
+				part.Height = payment.Height
 			case p.cancelApproved:
 				part.State = Cancelled
 			default:
+				// The payment has ended, so none of its attempts can pay these rows any more. Only now is it safe to
+				// queue them again.
 				queued = append(queued, span{part.From, part.To})
 				o.m.entry.replan = true
 				continue
 			}
 			parts = append(parts, part)
 		}
+
 		p.parts = parts
 		p.setQueued(o.m.book.list(number), queued)
 		o.m.put(p)
@@ -75,20 +81,27 @@ func settledShare(payment wallet.Payment, number uint64, part Part) (share, bool
 }
 
 // Describe gives the ledger one memo for each part, and one for each payout that the transaction cancels.
-func (o owner) Describe(payment wallet.Payment) (memos []wallet.Memo) {
+func (o owner) Describe(payment wallet.Payment) []wallet.Memo {
 	n := noteOf(payment.Mined())
 	switch {
 	case n.isSweep:
 		return []wallet.Memo{{Kind: KindSweep, Proposal: n.proposal, Approvers: n.approvers}}
-	case isSweep(payment):
+	case isSweep(payment): // The payment began as a sweep, but its cancellation has confirmed.
 		return []wallet.Memo{{Kind: wallet.KindCancellation}}
 	}
+
+	var memos []wallet.Memo
 	for _, s := range n.shares {
 		p := o.m.book.get(s.number)
-		memo := wallet.Memo{Kind: KindPayout, Reference: p.id, Amount: s.amount, Proposal: p.proposal}
-		memo.Approvers = p.approvers
-		memos = append(memos, memo)
+		memos = append(memos, wallet.Memo{
+			Kind:      KindPayout,
+			Reference: p.id,
+			Amount:    s.amount,
+			Proposal:  p.proposal,
+			Approvers: p.approvers,
+		})
 	}
+
 	for _, number := range payoutsOf(payment) {
 		if !slices.ContainsFunc(n.shares, func(s share) bool { return s.number == number }) {
 			memos = append(memos, wallet.Memo{Kind: wallet.KindCancellation, Reference: o.m.book.get(number).id})

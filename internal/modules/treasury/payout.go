@@ -70,9 +70,11 @@ func (p *payout) layout(c *codec.Codec) {
 	for _, flag := range []*bool{&p.hasRest, &p.begun, &p.cancelApproved} {
 		c.Bool(flag)
 	}
+
 	codec.List(c, 2, &p.queued, func(s *span) { s.layout(c) })
 	codec.Number(c, &p.queuedAmount)
 	codec.Number(c, &p.queuedWeight)
+
 	codec.List(c, 2, &p.parts, func(part *Part) {
 		codec.Int(c, 2, &part.From, &part.To)
 		codec.Int(c, 1, &part.State)
@@ -93,7 +95,8 @@ func decodePayout(raw []byte) (*payout, error) {
 // clone returns a copy that may be changed.
 func (p *payout) clone() *payout {
 	c := *p
-	c.queued, c.parts = slices.Clone(p.queued), slices.Clone(p.parts)
+	c.queued = slices.Clone(p.queued)
+	c.parts = slices.Clone(p.parts)
 	return &c
 }
 

@@ -43,24 +43,31 @@ func (m *Module) funds() *funds {
 // fundsAt returns the funds that are worth spending at a rate, and lists at most perKey UTXOs of each key.
 func (m *Module) fundsAt(rate bitcoin.SatPerKWU, perKey int) *funds {
 	f := &funds{rate: rate, pending: m.pendingChange()}
-	current, least := m.conditions().key, bitcoin.InputFee(rate)+1
+	current := m.conditions().key
+	least := bitcoin.InputFee(rate) + 1
+
 	var others []chainstate.Output
 	for _, key := range slices.DeleteFunc(m.chain.TreasuryKeys(), m.chain.IsRetired) {
-		count, sum := 0, bitcoin.Sat(0)
+		var count int
+		var sum bitcoin.Sat
 		for utxo := range m.wallet.Free(Name, key, least) {
 			if count == perKey {
 				count, sum = m.wallet.FreeTotal(Name, key, least)
 				break
 			}
-			count, sum = count+1, sum+utxo.Value
+
+			count++
+			sum += utxo.Value
 			if key != current && len(f.utxos) < maxOlderUTXOs && isWorthwhile(utxo, rate) {
 				f.utxos = append(f.utxos, utxo)
 			} else {
 				others = append(others, utxo)
 			}
 		}
-		f.count, f.value = f.count+count, f.value+sum
+		f.count += count
+		f.value += sum
 	}
+
 	f.utxos = append(f.utxos, largestFirst(others)...)
 	return f
 }
@@ -116,12 +123,15 @@ func toBegin(p *payout) (bitcoin.Sat, bitcoin.Weight) {
 // admit returns the obstacle that prevents p from beginning, assuming that the outputs in before are paid first. It
 // runs in constant time, because it is called for every waiting payout after every block.
 func (f *funds) admit(p *payout, before selection) obstacle {
+	if p.begun {
+		return noObstacle
+	}
+
 	amount, weight := toBegin(p)
-	switch {
-	case p.begun:
-	case !p.hasRest && !isWorth(amount, f.rate.Fee(weight)):
+	if !p.hasRest && !isWorth(amount, f.rate.Fee(weight)) {
 		return tooSmall
-	case f.missing(before.amount+amount, before.weight+weight) > 0:
+	}
+	if f.missing(before.amount+amount, before.weight+weight) > 0 {
 		return lacksFunds
 	}
 	return noObstacle
@@ -137,6 +147,7 @@ func (f *funds) cut(payees []bitcoin.Payee) (int, []chainstate.Output, obstacle)
 		utxos = f.largestFirst()
 		s, count, stop = selection{}.add(payees, utxos, f.rate)
 	}
+
 	amount, weight := measure(payees[:1])
 	switch {
 	case count == 0 && f.missing(amount, weight) > 0:
@@ -159,7 +170,8 @@ func (f *funds) restMissing() bitcoin.Sat { return f.missing(bitcoin.P2PKH.Dust(
 func (f *funds) restInputs() []chainstate.Output { return firstInputs(f.largestFirst()) }
 
 // restNeedsSweep reports whether the UTXOs that do not fit into one transaction are worth waiting for. Anybody can add
-// such UTXOs in every block, so delaying the row must cost a share of the balance.
+// such UTXOs in every block. They must therefore hold more than a thousandth of the balance, so that cheap payments
+// cannot delay the row for ever.
 func (f *funds) restNeedsSweep() bool {
 	const negligible = 1000 // as a divisor of the balance
 	left := f.largestFirst()[len(f.restInputs()):]
@@ -197,12 +209,15 @@ func (m *Module) Estimate(list bitcoin.PayoutList) (fee, missing bitcoin.Sat) {
 	f := m.fundsAt(rate, math.MaxInt)
 	amount, weight := measure(list.Payees)
 	feeWith := func(inputs int) bitcoin.Sat { return f.rate.Fee(txWeight(max(1, inputs), weight+changeWeight)) }
+
 	var inputs int
 	var sum bitcoin.Sat
 	for ; inputs < len(f.utxos) && (list.Rest != nil || sum < amount+feeWith(inputs)); inputs++ {
 		sum += f.utxos[inputs].Value
 	}
-	if quote, err := m.wallet.Quote(); err == nil { // Without a budget, a first attempt always has a fee.
+
+	// The fee stays 0 while there is no fee rate. Fee itself cannot fail for a first attempt with an unlimited budget.
+	if quote, err := m.wallet.Quote(); err == nil {
 		fee, _ = quote.Fee(txWeight(max(1, inputs), weight+changeWeight), bitcoin.MaxMoney)
 	}
 	return fee, max(0, f.missing(m.book.queuedAmount+amount, weight))

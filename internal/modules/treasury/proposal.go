@@ -69,7 +69,8 @@ func (r *Proposal) layoutList(c *codec.Codec) {
 	if c.Reading() {
 		list, err := bitcoin.DecodePayoutList(raw)
 		c.Check(err == nil)
-		r.List, r.PayoutID = list, list.PayoutID
+		r.List = list
+		r.PayoutID = list.PayoutID
 	}
 }
 

@@ -15,14 +15,18 @@ type Class struct {
 
 func (p *payout) class() Class {
 	class := Class{Author: p.author}
+	if !p.hasEnded() {
+		return class
+	}
+
 	var paid int
 	for _, part := range p.parts {
 		if part.State == Paid {
 			paid += part.To - part.From
 		}
 	}
+
 	switch {
-	case !p.hasEnded():
 	case paid == p.rows():
 		class.Final = Paid
 	case paid > 0:
@@ -63,7 +67,8 @@ func (m *Module) Select(q Query) iter.Seq[Payout] {
 }
 
 // next returns the number in sorted lists that follows last in the order of the query, or 0 if there is none.
-func (q Query) next(lists [][]uint64, last uint64) (next uint64) {
+func (q Query) next(lists [][]uint64, last uint64) uint64 {
+	var next uint64
 	for _, list := range lists {
 		i, isListed := slices.BinarySearch(list, last)
 		if q.NewestFirst {

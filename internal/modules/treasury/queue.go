@@ -40,10 +40,12 @@ func (m *Module) serve(env module.Env, numbers []uint64) *pass {
 	if m.canBegin() != nil {
 		return nil
 	}
+
 	s := &pass{m: m, env: env}
 	if len(numbers) > 0 {
 		s.funds = m.funds()
 	}
+
 	for _, number := range numbers {
 		found := s.take(m.book.get(number))
 		s.wantsSweep = s.wantsSweep || found == needsSweep
@@ -81,28 +83,35 @@ func (s *pass) take(p *payout) obstacle {
 	return noObstacle
 }
 
+// takeRows adds rows with fixed amounts to the batch. If they do not fit even into an empty batch, it begins separate
+// payments for the first rows, until the others fit.
 func (s *pass) takeRows(p *payout, rows span) obstacle {
 	all := s.m.book.list(p.number).Payees
 	for rows.from < rows.to {
 		payees := all[rows.from:rows.to]
 		if next, _, stop := s.batch.add(payees, s.funds.utxos, s.funds.rate); stop == noLimit {
+			added := share{number: p.number, span: rows, amount: next.amount - s.batch.amount}
 			s.batch = batch{
 				selection: next,
-				shares:    append(s.batch.shares, share{p.number, rows, next.amount - s.batch.amount}),
+				shares:    append(s.batch.shares, added),
 				isDue:     s.batch.isDue || s.funds.isDue(p),
 			}
 			return noObstacle
 		}
+
 		if len(s.batch.shares) > 0 {
 			s.flush()
 			continue
 		}
+
 		count, utxos, found := s.funds.cut(payees)
 		if found != noObstacle {
 			return found
 		}
 		amount, _ := measure(payees[:count])
-		if !s.begin([]share{{p.number, span{rows.from, rows.from + count}, amount}}, utxos) {
+		part := share{number: p.number, span: span{rows.from, rows.from + count}, amount: amount}
+		hasBegun := s.begin([]share{part}, utxos)
+		if !hasBegun {
 			return utxosBusy
 		}
 		rows.from += count
@@ -110,13 +119,16 @@ func (s *pass) takeRows(p *payout, rows span) obstacle {
 	return noObstacle
 }
 
+// takeRest begins the payment for the row that receives the remaining balance. It shares no payment with other rows.
 func (s *pass) takeRest(p *payout, row span) obstacle {
 	s.flush()
 	f := s.m.restFunds(s.funds)
 	if found := f.admitRest(); found != noObstacle {
 		return found
 	}
-	if !s.begin([]share{{number: p.number, span: row}}, f.restInputs()) {
+
+	hasBegun := s.begin([]share{{number: p.number, span: row}}, f.restInputs())
+	if !hasBegun {
 		return utxosBusy
 	}
 	return noObstacle
@@ -128,14 +140,15 @@ func (s *pass) flush() {
 	b := s.batch
 	s.batch = batch{}
 	if len(b.shares) > 0 && (b.isDue || isWorth(b.amount, s.funds.rate.Fee(aloneWeight(b.weight)))) {
-		s.begin(b.shares, s.funds.utxos[:b.inputs])
+		s.begin(b.shares, s.funds.utxos[:b.inputs]) // If this fails, the rows stay in the queue too.
 	}
 }
 
 // begin makes a payment, and reports whether the wallet has accepted it. The wallet refuses it if too many payments are
 // unconfirmed.
 func (s *pass) begin(shares []share, utxos []chainstate.Output) bool {
-	m, f := s.m, s.funds
+	m := s.m
+	f := s.funds
 	if m.canBegin() != nil {
 		return false
 	}
@@ -147,6 +160,7 @@ func (s *pass) begin(shares []share, utxos []chainstate.Output) bool {
 	if err != nil {
 		return false
 	}
+
 	for _, paid := range noteOf(attempt).shares {
 		p := m.book.get(paid.number).clone()
 		p.dequeue(m.book.list(p.number), paid.span)
@@ -161,8 +175,9 @@ func (s *pass) begin(shares []share, utxos []chainstate.Output) bool {
 // begin opens a payment, and moves on to the next pair of change addresses.
 func (m *Module) begin(env module.Env, first wallet.Attempt) (wallet.PaymentID, error) {
 	id, err := m.wallet.Begin(env, terms, first)
-	if err == nil {
-		m.nextChange = (m.nextChange + 2) % ChangeAddresses
+	if err != nil {
+		return 0, err
 	}
-	return id, err
+	m.nextChange = (m.nextChange + 2) % ChangeAddresses
+	return id, nil
 }

@@ -90,8 +90,9 @@ func (m *Module) spend(r *decodedProposal) (policy.Spend, bool) {
 		return spend, true
 	case Sweep:
 		rate, _ := m.chain.FeeRate()
-		utxos, _ := m.sweepable(r.UTXOs)
-		spend.Kind, spend.Fee = KindSweep, sweepFee(utxos, rate)
+		utxos, _ := m.sweepable(r.UTXOs) // If the sweep is not possible, Check refuses the proposal.
+		spend.Kind = KindSweep
+		spend.Fee = sweepFee(utxos, rate)
 		spend.FollowsObjection = m.sweep.hasObjection
 		return spend, true
 	case Cancel, Watch:
@@ -105,6 +106,7 @@ func (r *Reactor) Describe(proposal []byte) string {
 	if err != nil {
 		return "malformed proposal to the treasury"
 	}
+
 	spend, _ := r.m.spend(decoded)
 	amount, _ := measure(spend.Payees)
 	payees := fmt.Sprintf("%v to %s", amount, r.describePayees(spend.Payees))
@@ -125,6 +127,7 @@ func (r *Reactor) Describe(proposal []byte) string {
 			decoded.Quota.GapLimit, decoded.Quota.Unpaid)
 	case Sweep:
 	}
+
 	if _, err := r.m.sweepable(decoded.UTXOs); err != nil { // The sweep may have begun, so there is no estimate.
 		return fmt.Sprintf("sweep %d UTXOs to the current key", len(decoded.UTXOs))
 	}

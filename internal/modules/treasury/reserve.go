@@ -83,6 +83,7 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 	if _, ok := m.Reservation(r.requestID, r.label); ok {
 		return nil
 	}
+
 	i, found := m.findAllowance(from)
 	used := allowance{member: from}
 	if found {
@@ -113,11 +114,11 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 }
 
 func (m *Module) checkQuota(committee module.Committee, used allowance) error {
-	switch perBlock := m.quota.PerBlock(committee); {
-	case used.unpaid >= m.quota.Unpaid:
+	if used.unpaid >= m.quota.Unpaid {
 		return fmt.Errorf("%w: it has %d unpaid addresses; use one of them, or have operators raise the limit",
 			ErrQuota, used.unpaid)
-	case used.inBlock >= perBlock:
+	}
+	if perBlock := m.quota.PerBlock(committee); used.inBlock >= perBlock {
 		return fmt.Errorf("%w: it has reserved %d since the last block; wait for the next block", ErrQuota, perBlock)
 	}
 	return nil
@@ -134,13 +135,17 @@ func (m *Module) nextAddress() (Address, error) {
 	if index >= m.chain.Watched(bitcoin.Receive) {
 		return Address{}, fmt.Errorf("%w: all watched addresses are reserved; wait for the next block", ErrQuota)
 	}
+
 	derived, err := key.Derive(bitcoin.Path{Branch: bitcoin.Receive, Index: index})
 	if err != nil {
 		return Address{}, err
 	}
 	return Address{
-		Number: uint32(m.addresses.Len()), Index: index, Key: key.PublicKey(),
-		Text: derived.Address, script: string(derived.Script),
+		Number: uint32(m.addresses.Len()),
+		Index:  index,
+		Key:    key.PublicKey(),
+		Text:   derived.Address,
+		script: string(derived.Script),
 	}, nil
 }
 
@@ -154,6 +159,7 @@ func (m *Module) prepareWatch(quota Quota) (effect, error) {
 		}
 		return nil, err
 	}
+
 	return func(module.Env) error {
 		m.quota = quota
 		m.watchAddresses()
@@ -194,7 +200,8 @@ func (o observer) Disconnected(_ module.Env, b *chainstate.Block) { o.m.movePaid
 // Imported leaves PaidAt alone: an import is no proof that a reserved address is in use.
 func (o observer) Imported(_ module.Env, output chainstate.Output) { o.m.noteFarthest(output) }
 
-// movePaidAt changes PaidAt from one height to another, for the reserved addresses that a block pays.
+// movePaidAt changes PaidAt from one height to another, for the reserved addresses that a block pays. As in PaidAt, the
+// height 0 means unpaid.
 func (m *Module) movePaidAt(b *chainstate.Block, from, to bitcoin.Height) {
 	for _, tx := range b.Txs {
 		for _, utxo := range tx.Creates {
@@ -206,13 +213,18 @@ func (m *Module) movePaidAt(b *chainstate.Block, from, to bitcoin.Height) {
 			if address.PaidAt != from {
 				continue
 			}
+
 			address.PaidAt = to
 			m.addresses.Set(numberKey(uint64(address.Number)), address)
-			switch i, ok := m.findAllowance(address.Member); {
-			case !ok || address.Key != m.conditions().key:
-			case to == 0:
+
+			// The allowances count only the addresses of the current key.
+			i, ok := m.findAllowance(address.Member)
+			if !ok || address.Key != m.conditions().key {
+				continue
+			}
+			if to == 0 {
 				m.allowances[i].unpaid++
-			default:
+			} else {
 				m.allowances[i].unpaid--
 			}
 		}

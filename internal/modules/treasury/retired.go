@@ -27,6 +27,7 @@ func (m *Module) retiredScripts() map[string]bool {
 	if len(retired) == m.retired.keys {
 		return m.retired.scripts
 	}
+
 	m.retired = retiredCache{len(retired), make(map[string]bool)}
 	for _, public := range retired {
 		for _, number := range m.byKey[public] {

@@ -38,7 +38,13 @@ func (s *snapshot) layout(c *codec.Codec) {
 
 // Snapshot returns the state without the content of its blobs.
 func (m *Module) Snapshot() []byte {
-	s := snapshot{m.state, m.book.payouts.Blobs(), m.book.lists.Blobs(), m.book.volumes, m.addresses.Blobs()}
+	s := snapshot{
+		state:     m.state,
+		payouts:   m.book.payouts.Blobs(),
+		lists:     m.book.lists.Blobs(),
+		volumes:   m.book.volumes,
+		addresses: m.addresses.Blobs(),
+	}
 	return codec.Write(s.layout)
 }
 
@@ -48,7 +54,9 @@ func (m *Module) Restore(raw []byte) error {
 	if err := codec.Parse(raw, s.layout); err != nil {
 		return fmt.Errorf("treasury: snapshot: %w", err)
 	}
-	m.state, m.book = s.state, newBook()
+
+	m.state = s.state
+	m.book = newBook()
 	clear(m.decoded)
 	m.book.payouts.Restore(s.payouts)
 	m.book.lists.Restore(s.lists)
@@ -65,6 +73,7 @@ func (m *Module) Load(view module.View) error {
 	if err := m.addresses.Load(view); err != nil {
 		return fmt.Errorf("treasury: addresses: %w", err)
 	}
+
 	clear(m.byReservation)
 	clear(m.byKey)
 	for _, address := range m.addresses.All() {

@@ -116,6 +116,7 @@ func (m *Module) Balance() Balance {
 			pending.add(p.ID, p.Newest())
 		}
 	}
+
 	balance := Balance{Change: pending.value, Queued: m.book.queuedAmount}
 	for utxo := range m.wallet.Reserved(Name) {
 		balance.Reserved += utxo.Value
@@ -144,9 +145,16 @@ func (m *Module) List(id string) (bitcoin.PayoutList, bool) {
 
 func (m *Module) status(p *payout) Payout {
 	status := Payout{
-		Number: p.number, ID: p.id, Proposal: p.proposal, Author: p.author,
-		Rows: p.rows(), Amount: p.amount, Queued: p.queuedAmount, CancelApproved: p.cancelApproved,
+		Number:         p.number,
+		ID:             p.id,
+		Proposal:       p.proposal,
+		Author:         p.author,
+		Rows:           p.rows(),
+		Amount:         p.amount,
+		Queued:         p.queuedAmount,
+		CancelApproved: p.cancelApproved,
 	}
+
 	rows := make(map[State]int)
 	for _, part := range p.parts {
 		if part.State == Paying {
@@ -155,6 +163,7 @@ func (m *Module) status(p *payout) Payout {
 		status.Parts = append(status.Parts, part)
 		rows[part.State] += part.To - part.From
 	}
+
 	switch {
 	case rows[Paid] == status.Rows:
 		status.State = Paid
@@ -178,14 +187,18 @@ func (m *Module) openPart(number uint64, part Part) Part {
 	payment, _ := m.wallet.Payment(part.Payment)
 	if payment.State == wallet.Confirmed {
 		if share, ok := findShare(payment.Mined(), number, part); ok {
-			part.State, part.Amount = Confirmed, share.amount
-			part.TxID, part.Height = payment.Mined().TxID, payment.Height
+			part.State = Confirmed
+			part.Amount = share.amount
+			part.TxID = payment.Mined().TxID
+			part.Height = payment.Height
 			return part
 		}
 	}
+
 	for _, attempt := range slices.Backward(payment.Attempts) {
 		if share, ok := findShare(attempt, number, part); ok {
-			part.Amount, part.TxID = share.amount, attempt.TxID
+			part.Amount = share.amount
+			part.TxID = attempt.TxID
 			break
 		}
 	}

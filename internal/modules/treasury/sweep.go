@@ -39,7 +39,11 @@ type sweepState struct {
 	hasObjection bool
 }
 
-func (s *sweepState) forgetDraft() { s.draft, s.utxos, s.isNeeded = 0, nil, false }
+func (s *sweepState) forgetDraft() {
+	s.draft = 0
+	s.utxos = nil
+	s.isNeeded = false
+}
 
 // CheckSweeps returns why funds would now stay behind at an old key, or nil. Automatic changes of members wait while it
 // returns an error (M10). It reads only replicated state.
@@ -118,16 +122,19 @@ func (m *Module) prepareSweep(p module.Motion, named []wire.OutPoint) (effect, e
 	if err != nil {
 		return nil, err
 	}
+
 	return func(env module.Env) error {
 		attempt, err := m.firstAttempt(note{isSweep: true, proposal: p.ID, approvers: p.Voters}, utxos)
-		if err == nil {
-			_, err = m.begin(env, attempt)
+		if err != nil {
+			return err
 		}
-		if err == nil {
-			m.sweep.forgetDraft()
-			m.sweep.hasObjection = m.sweep.hasObjection && m.hasMoreToSweep()
+		if _, err := m.begin(env, attempt); err != nil {
+			return err
 		}
-		return err
+
+		m.sweep.forgetDraft()
+		m.sweep.hasObjection = m.sweep.hasObjection && m.hasMoreToSweep()
+		return nil
 	}, nil
 }
 
@@ -143,10 +150,12 @@ func (m *Module) hasMoreToSweep() bool {
 
 // sweepable returns the UTXOs in named that are free and worth more than the fee for spending them. It returns an error
 // if sweeping these UTXOs would cost too much of their value.
-func (m *Module) sweepable(named []wire.OutPoint) (utxos []chainstate.Output, err error) {
+func (m *Module) sweepable(named []wire.OutPoint) ([]chainstate.Output, error) {
 	if err := m.canBegin(); err != nil {
 		return nil, err
 	}
+
+	var utxos []chainstate.Output
 	rate, _ := m.chain.FeeRate()
 	for _, outpoint := range named {
 		utxo, ok := m.chain.Output(outpoint)
@@ -154,8 +163,13 @@ func (m *Module) sweepable(named []wire.OutPoint) (utxos []chainstate.Output, er
 			utxos = append(utxos, utxo)
 		}
 	}
-	if !isWorthSweeping(utxos, rate) || m.mixesRetiredKey(utxos) ||
-		(!m.isSweepNeeded() && utxos[0].Key == m.conditions().key && rate > consolidationRate) {
+	if !isWorthSweeping(utxos, rate) || m.mixesRetiredKey(utxos) {
+		return nil, ErrSweep
+	}
+
+	// A consolidation at the current key can wait for low fees, unless a payout needs it.
+	canWait := !m.isSweepNeeded() && utxos[0].Key == m.conditions().key
+	if canWait && rate > consolidationRate {
 		return nil, ErrSweep
 	}
 	return utxos, nil
@@ -189,7 +203,8 @@ func (m *Module) noteRefusedSweep(view module.View) {
 		return
 	}
 	if _, err := m.sweepable(m.sweep.utxos); err == nil {
-		m.sweep.hasObjection, m.entry.replan = true, true
+		m.sweep.hasObjection = true
+		m.entry.replan = true
 	}
 	m.sweep.forgetDraft()
 }
@@ -204,6 +219,7 @@ func (m *Module) updateSweep(env module.Env, s *pass) {
 		env.Withdraw(m.sweep.draft)
 		m.sweep.forgetDraft()
 	}
+
 	if s == nil || m.canBegin() != nil {
 		return
 	}
@@ -211,15 +227,19 @@ func (m *Module) updateSweep(env module.Env, s *pass) {
 	if utxos == nil {
 		return
 	}
+
 	r := Proposal{Action: Sweep}
 	for _, utxo := range utxos {
 		r.UTXOs = append(r.UTXOs, utxo.OutPoint)
 	}
-	m.sweep.draft, m.sweep.utxos, m.sweep.isNeeded = env.Draft(codec.Write(r.layout)), r.UTXOs, s.wantsSweep
+	m.sweep.draft = env.Draft(codec.Write(r.layout))
+	m.sweep.utxos = r.UTXOs
+	m.sweep.isNeeded = s.wantsSweep
 }
 
 // isOutweighed reports whether a sweep of more than twice the value of the drafted UTXOs is due. A draft of dust can
-// wait for votes without end, and must not hold that sweep up. The factor keeps small payments from erasing votes.
+// wait for votes without end, and must not hold that sweep up. Withdrawing a draft discards its votes, and the factor
+// of two keeps outsiders from causing that with small payments.
 func (m *Module) isOutweighed(drafted []chainstate.Output, s *pass) bool {
 	return s != nil && value(m.chooseSweep(s)) > 2*value(drafted)
 }

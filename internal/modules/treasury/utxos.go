@@ -37,7 +37,8 @@ func txWeight(inputs int, outputs bitcoin.Weight) bitcoin.Weight {
 	return overheadWeight + bitcoin.Weight(inputs)*inputWeight + outputs
 }
 
-func value(utxos []chainstate.Output) (sum bitcoin.Sat) {
+func value(utxos []chainstate.Output) bitcoin.Sat {
+	var sum bitcoin.Sat
 	for _, utxo := range utxos {
 		sum += utxo.Value
 	}
@@ -75,18 +76,23 @@ type selection struct {
 type limit uint8
 
 const (
-	noLimit limit = iota
-	sizeLimit
-	utxoLimit
+	noLimit   limit = iota
+	sizeLimit       // the transaction would be too large
+	utxoLimit       // the UTXOs would not cover the payee
 )
 
 // add appends payees in order for as long as the UTXOs cover them and the transaction is small enough. It returns the
 // new selection, the number of payees that it has added, and the limit that stopped it.
-func (s selection) add(payees []bitcoin.Payee, utxos []chainstate.Output, rate bitcoin.SatPerKWU) (selection, int, limit) {
+func (s selection) add(
+	payees []bitcoin.Payee, utxos []chainstate.Output, rate bitcoin.SatPerKWU,
+) (selection, int, limit) {
 	for i := range payees {
 		next := s
 		amount, weight := measure(payees[i : i+1])
-		next.amount, next.weight = s.amount+amount, s.weight+weight
+		next.amount = s.amount + amount
+		next.weight = s.weight + weight
+
+		// Add inputs until they cover the payees and the fee.
 		for {
 			if next.inputs > MaxInputs || txWeight(next.inputs, next.weight+2*changeWeight) > wallet.FirstWeight {
 				return s, i, sizeLimit
@@ -117,7 +123,8 @@ type pendingChange struct {
 }
 
 // pendingChange returns the change that payouts wait for.
-func (m *Module) pendingChange() (pending pendingChange) {
+func (m *Module) pendingChange() pendingChange {
+	var pending pendingChange
 	for _, p := range m.wallet.Unconfirmed(Name) {
 		if p.State == wallet.Pending && !m.isUnreliableSweep(p) {
 			pending.add(p.ID, p.Newest())

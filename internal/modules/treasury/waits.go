@@ -23,7 +23,8 @@ const (
 
 // Waits returns one wait for each reason that holds for open spends and queued payouts, with the details of the oldest.
 // The wallet lists the waits of payments.
-func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
+func (r *Reactor) Waits(local module.Local) []module.Wait {
+	var waits []module.Wait
 	count := make(map[string]int)
 	add := func(subject string, wait module.Wait) {
 		count[wait.Reason]++
@@ -32,6 +33,7 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 			waits = append(waits, wait)
 		}
 	}
+
 	for _, proposal := range local.Proposals() {
 		add(fmt.Sprint("proposal ", proposal.ID), r.ProposalWait(local, proposal))
 	}
@@ -39,6 +41,7 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 		p := r.m.book.get(number)
 		add(fmt.Sprintf("payout %q", p.id), r.queueWait(p))
 	}
+
 	for i, wait := range waits {
 		if count[wait.Reason] > 1 {
 			waits[i].Until += fmt.Sprintf("; %d more wait for this reason", count[wait.Reason]-1)
@@ -57,6 +60,7 @@ func (r *Reactor) ProposalWait(local module.Local, proposal module.OpenProposal)
 			wait.Members = append(wait.Members, member)
 		}
 	}
+
 	details := []string{fmt.Sprintf("%d members vote yes; %d have voted yes and %d no",
 		committee.Threshold(), len(proposal.Yes), len(proposal.No))}
 	for _, member := range wait.Members {
@@ -73,11 +77,13 @@ func (r *Reactor) ProposalWait(local module.Local, proposal module.OpenProposal)
 
 // PayoutWaits explains why a payout is not confirmed yet. It returns one wait for the queued rows, and one wait for
 // each unconfirmed part. The result is empty for a payout that is unknown, Confirmed or final.
-func (r *Reactor) PayoutWaits(local module.Local, id string) (waits []module.Wait) {
+func (r *Reactor) PayoutWaits(local module.Local, id string) []module.Wait {
 	p := r.m.book.find(id)
 	if p == nil {
 		return nil
 	}
+
+	var waits []module.Wait
 	if len(p.queued) > 0 {
 		waits = append(waits, r.queueWait(p))
 	}
@@ -95,14 +101,18 @@ func (r *Reactor) partWait(local module.Local, p *payout, part Part) module.Wait
 		return waitUntil(WaitReplaced, "block %d makes %v final, which does not pay these rows",
 			payment.Height+wallet.FinalDepth-1, payment.Mined().TxID)
 	}
+
 	wait := payment.Wait
 	if wait.Reason == wallet.WaitRefused {
 		return wait
 	}
-	if _, isPaid := findShare(payment.Newest(), p.number, part); !isPaid && payment.State == wallet.Pending {
+
+	_, isPaid := findShare(payment.Newest(), p.number, part)
+	if !isPaid && payment.State == wallet.Pending {
 		return waitUntil(WaitReplaced, "these rows confirm, or their replacement %v does, which waits until %s",
 			payment.Newest().TxID, wait.Until)
-	} else if isPaid && p.cancelApproved {
+	}
+	if isPaid && p.cancelApproved {
 		if _, err := r.m.replacement(payment.Payment); err != nil {
 			wait.Until += fmt.Sprintf("; the transaction cannot be cancelled at present: %v", err)
 		}
@@ -116,7 +126,8 @@ func waitUntil(reason, format string, args ...any) module.Wait {
 
 // queueWait explains why the first queued rows of p have no payment. It repeats the checks that Module.serve makes.
 func (r *Reactor) queueWait(p *payout) module.Wait {
-	switch err := r.m.canBegin(); {
+	err := r.m.canBegin()
+	switch {
 	case errors.Is(err, wallet.ErrUnknownSpend):
 		return waitUntil(wallet.WaitUnknownSpend, "operators decide to resume: %v", err)
 	case errors.Is(err, wallet.ErrTooManyPayments):
@@ -124,19 +135,25 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	case err != nil:
 		return waitUntil(wallet.WaitChainBehind, "the federation has a key and a fee rate: %v", err)
 	}
+
 	if now := r.m.conditions(); r.funds == nil || r.fundsFor != now {
-		r.funds, r.fundsFor = r.m.funds(), now
+		r.funds = r.m.funds()
+		r.fundsFor = now
 		r.tied = r.m.describeTied()
 	}
-	f, rows := r.funds, p.queued[0]
-	found, missing := f.admit(p, selection{}), f.missing(toBegin(p))
+
+	f := r.funds
+	rows := p.queued[0]
+	found := f.admit(p, selection{})
+	missing := f.missing(toBegin(p))
 	switch {
-	case found != noObstacle:
+	case found != noObstacle: // The payout cannot even begin.
 	case r.m.isBehindBlocker(p):
 		return waitUntil(WaitUTXOsBusy, "the older payout %q gets its UTXOs, once payment %d confirms",
 			r.m.book.get(r.m.blocker).id, f.pending.oldest)
 	case p.isRest(rows):
-		found, missing = r.m.restFunds(f).admitRest(), f.restMissing()
+		found = r.m.restFunds(f).admitRest()
+		missing = f.restMissing()
 	default:
 		_, _, found = f.cut(r.m.book.list(p.number).Payees[rows.from:rows.to])
 	}
@@ -153,12 +170,16 @@ func (r *Reactor) queueWait(p *payout) module.Wait {
 	if found == noObstacle && f.isDue(p) {
 		return waitUntil(WaitUTXOsBusy, "the queue is processed again after the next block")
 	}
-	amount, weight := p.queuedAmount, aloneWeight(p.queuedWeight)
+
+	amount := p.queuedAmount
+	weight := aloneWeight(p.queuedWeight)
 	if p.isRest(rows) {
-		amount, weight = value(f.restInputs()), txWeight(len(f.restInputs()), changeWeight)
+		amount = value(f.restInputs())
+		weight = txWeight(len(f.restInputs()), changeWeight)
 	}
+	affordable := bitcoin.SatPerKWU(amount/2) * bitcoin.PerVByte(1) / bitcoin.SatPerKWU(weight.VBytes())
 	return waitUntil(WaitTooSmall, "the fee rate falls from %v to %v, or further payouts share the fee",
-		f.rate, bitcoin.SatPerKWU(amount/2)*bitcoin.PerVByte(1)/bitcoin.SatPerKWU(weight.VBytes()))
+		f.rate, affordable)
 }
 
 // isBehindBlocker reports whether the last pass stopped before it reached a queued payout.
@@ -177,17 +198,21 @@ func (r *Reactor) fundsWait(missing bitcoin.Sat) module.Wait {
 		missing, r.tied)
 }
 
-// describeTied returns clauses that say when the UTXOs return on which payouts cannot count at present, or "".
-func (m *Module) describeTied() (text string) {
+// describeTied describes the UTXOs that payouts cannot use at present, and what will release them. It returns clauses
+// to append to the text of a wait, or "" if there are no such UTXOs.
+func (m *Module) describeTied() string {
 	var lost, stuck, retired bitcoin.Sat
 	var releasedAt bitcoin.Height
 	var oldest wallet.PaymentID
+
 	for utxo, p := range m.wallet.Reserved(Name) {
 		switch {
 		case !p.State.IsUnconfirmed():
-			lost, releasedAt = lost+utxo.Value, max(releasedAt, p.Height+wallet.FinalDepth-1)
+			lost += utxo.Value
+			releasedAt = max(releasedAt, p.Height+wallet.FinalDepth-1)
 		case p.State != wallet.Pending || !p.Newest().Spends(utxo.OutPoint) || m.isUnreliableSweep(p):
-			stuck, oldest = stuck+utxo.Value, cmp.Or(oldest, p.ID)
+			stuck += utxo.Value
+			oldest = cmp.Or(oldest, p.ID)
 		}
 	}
 	for _, key := range m.chain.TreasuryKeys() {
@@ -195,6 +220,8 @@ func (m *Module) describeTied() (text string) {
 			retired += value(m.worthMoving(key))
 		}
 	}
+
+	var text string
 	if lost > 0 {
 		text += fmt.Sprintf(", or block %d has released the %v that losing transactions reserve", releasedAt, lost)
 	}
@@ -209,7 +236,8 @@ func (m *Module) describeTied() (text string) {
 
 func (r *Reactor) sweepWait(f *funds) module.Wait {
 	const need = "it needs more than %d inputs, so "
-	switch sweep := r.m.sweep; {
+	sweep := r.m.sweep
+	switch {
 	case sweep.draft != 0:
 		return waitUntil(WaitUTXOsBusy, need+"the members approve the sweep in proposal %d", MaxInputs, sweep.draft)
 	case f.pending.payments > 0:
