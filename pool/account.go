@@ -16,15 +16,23 @@ const NoAccount AccountID = ""
 // ParseAccount returns the account for the login under which a miner works, or [NoAccount]. The address is the first
 // run of ASCII letters and digits, so "ADDRESS.rig1", "ADDRESS_rig2" and " ADDRESS " name one account.
 func ParseAccount(network bitcoin.Network, login string) AccountID {
-	isSeparator := func(r rune) bool { return (r < '0' || r > '9') && (r < 'A' || r > 'Z') && (r < 'a' || r > 'z') }
 	address := strings.TrimLeftFunc(login, isSeparator)
 	if end := strings.IndexFunc(address, isSeparator); end >= 0 {
 		address = address[:end]
 	}
+
 	if script, ok := bitcoin.DefinedScript(network, address); ok {
 		return ScriptAccount(script)
 	}
 	return NoAccount
+}
+
+// isSeparator reports whether r is neither an ASCII letter nor a digit, and so cannot be part of an address.
+func isSeparator(r rune) bool {
+	isDigit := '0' <= r && r <= '9'
+	isUpper := 'A' <= r && r <= 'Z'
+	isLower := 'a' <= r && r <= 'z'
+	return !isDigit && !isUpper && !isLower
 }
 
 // ScriptAccount returns the account of an output script, which must be one that [bitcoin.TypeOf] accepts.
@@ -50,11 +58,12 @@ func (id AccountID) Valid() bool { return id.dustLimit() > 0 }
 
 // dustLimit returns the smallest output that nodes relay to the account, or 0 if it has no standard script.
 func (id AccountID) dustLimit() bitcoin.Sat {
-	form, _ := bitcoin.ScriptTypeOf(id.Script())
-	return form.Dust()
+	scriptType, _ := bitcoin.ScriptTypeOf(id.Script()) // The dust limit of an unknown type is 0.
+	return scriptType.Dust()
 }
 
-// outputSize returns the size in virtual bytes of an output to the account.
+// outputSize returns the size in virtual bytes of an output to the account: its value, the script's length and the
+// script.
 func (id AccountID) outputSize() int64 { return int64(8 + 1 + len(id)) }
 
 // An Account is one row of a [Table]. It holds one miner's share of one UTXO.

@@ -21,6 +21,7 @@ func apportion(amount bitcoin.Sat, weights []uint64) []bitcoin.Sat {
 	if total == 0 {
 		return shares
 	}
+
 	type remainder struct {
 		value uint64
 		index int
@@ -30,12 +31,14 @@ func apportion(amount bitcoin.Sat, weights []uint64) []bitcoin.Sat {
 	for i, w := range weights {
 		high, low := bits.Mul64(uint64(amount), w)
 		share, rest := bits.Div64(high, low, total) // The quotient fits, because w <= total.
-		shares[i], remainders[i] = bitcoin.Sat(share), remainder{rest, i}
+		shares[i] = bitcoin.Sat(share)
+		remainders[i] = remainder{value: rest, index: i}
 		left -= shares[i]
 	}
 	if left == 0 {
 		return shares
 	}
+
 	slices.SortFunc(remainders, func(a, b remainder) int {
 		return cmp.Or(cmp.Compare(b.value, a.value), cmp.Compare(a.index, b.index))
 	})
@@ -63,7 +66,8 @@ func cutEvenly[T any](items []T, limit int) [][]T {
 	var runs [][]T
 	for left := (len(items) + limit - 1) / limit; left > 0; left-- {
 		n := (len(items) + left - 1) / left
-		runs, items = append(runs, items[:n:n]), items[n:]
+		runs = append(runs, items[:n:n])
+		items = items[n:]
 	}
 	return runs
 }

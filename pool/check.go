@@ -71,8 +71,8 @@ type Report struct {
 	// UTXOs has one result for each entry of the statement.
 	UTXOs []UTXOReport
 
-	// Provisional, Credited and InFlight add up the account's verified amounts in rewards, carries and pages. They
-	// leave out expected UTXOs, and UTXOs that the node contradicts.
+	// Provisional, Credited and InFlight add up the account's verified amounts in rewards, carries and batch outputs.
+	// They leave out expected UTXOs, and UTXOs that the node contradicts.
 	Provisional, Credited, InFlight bitcoin.Sat
 
 	// Uncovered is the part of those three sums for which no will was verified.
@@ -129,10 +129,13 @@ func Check(m Mirror, q Query) (*Report, error) {
 	if q.KnownKey != [32]byte{} && !v.Keys.Contains(q.KnownKey) {
 		return nil, invalidf("the statement's key does not descend from the known key: it is old or forged")
 	}
+
 	r := &Report{Verified: *v, Account: ParseAccount(v.Network, q.Miner)}
 	for _, e := range v.Statement.Entries {
 		u := UTXOReport{Entry: e}
-		if err := errors.Join(u.checkFiles(m, r.Account), u.checkNode(q.Node)); err != nil {
+		filesErr := u.checkFiles(m, r.Account)
+		nodeErr := u.checkNode(q.Node)
+		if err := errors.Join(filesErr, nodeErr); err != nil {
 			u.Err = fmt.Errorf("UTXO %v: %w", e.OutPoint, err)
 		}
 		r.add(u)
@@ -149,8 +152,11 @@ func (r *Report) Err() error {
 	return errors.Join(all...)
 }
 
+// add appends the result for one UTXO, and counts it in the report's sums.
 func (r *Report) add(u UTXOReport) {
 	r.UTXOs = append(r.UTXOs, u)
+
+	// The money of an expected UTXO is still in the entries that its transaction spends, and must not count twice.
 	if u.Entry.Height == 0 || u.Unspent == Failed {
 		return
 	}
@@ -161,6 +167,7 @@ func (r *Report) add(u UTXOReport) {
 		}
 		return
 	}
+
 	switch u.Entry.State {
 	case Provisional:
 		r.Provisional += u.Amount
@@ -185,23 +192,27 @@ func verdictOf(err error) Verdict {
 	return NotChecked
 }
 
+// checkFiles verifies the account's row in the table and its payment in the will, and records both verdicts in u.
 func (u *UTXOReport) checkFiles(m Mirror, id AccountID) error {
 	if u.Entry.State == Undecided {
 		u.Table, u.Will = Absent, Absent
 		return nil
 	}
+
 	r, err := findRow(m, u.Entry, id)
 	u.Table = verdictOf(err)
 	if err != nil {
 		return err
 	}
 	u.Amount = r.Amount
+
 	if r.route == noRoute || u.Entry.Will == (Hash{}) {
 		u.Will = Absent
 		return nil
 	}
 	rungs, lock, err := findRungs(m, u.Entry, r)
-	u.Will, u.Rungs = verdictOf(err), rungs
+	u.Will = verdictOf(err)
+	u.Rungs = rungs
 	if err == nil && u.Entry.Height > 0 {
 		u.Opens = u.Entry.Height + lock
 	}
@@ -226,42 +237,50 @@ func findRow(m Mirror, e Entry, id AccountID) (row, error) {
 
 // findRungs follows a row's route through the will, and returns the amount that the account receives at each fee rate.
 // It also returns the relative lock time of the will's first transaction.
-func findRungs(m Mirror, e Entry, r row) (rungs []bitcoin.Sat, lock bitcoin.Height, _ error) {
+func findRungs(m Mirror, e Entry, r row) ([]bitcoin.Sat, bitcoin.Height, error) {
 	ref := e.rootRef()
 	p, _, err := ref.fetch(m)
-	if err == nil {
-		lock = bitcoin.Height(p.txs[0].TxIn[0].Sequence)
-	}
-	for step := 0; err == nil && p.level > 0; step++ {
-		output := int(r.route[step])
-		if output >= len(p.children) {
-			return nil, 0, invalidf("the will lacks the page that the table names")
-		}
-		ref = ref.child(p, output)
-		p, _, err = ref.fetch(m)
-	}
 	if err != nil {
 		return nil, 0, err
 	}
+	lock := bitcoin.Height(p.txs[0].TxIn[0].Sequence)
+
+	for step := 0; p.level > 0; step++ {
+		output := int(r.route[step])
+		if output >= len(p.children) {
+			return nil, 0, invalidf("the will lacks the batch output that the table names")
+		}
+		ref = ref.child(p, output)
+		p, _, err = ref.fetch(m)
+		if err != nil {
+			return nil, 0, err
+		}
+	}
+
+	var rungs []bitcoin.Sat
 	script := r.ID.Script()
 	for _, tx := range p.txs {
 		i := slices.IndexFunc(tx.TxOut, func(out *wire.TxOut) bool { return bytes.Equal(out.PkScript, script) })
 		if i < 0 || script == nil {
-			return nil, 0, invalidf("%s does not pay the account, although the table names that page", ref.name)
+			return nil, 0, invalidf("%s does not pay the account, although the table names that batch output", ref.name)
 		}
 		rungs = append(rungs, bitcoin.Sat(tx.TxOut[i].Value))
 	}
 	return rungs, lock, nil
 }
 
+// checkNode compares the entry with the UTXO set of node, which may be nil, and records the verdict in u.
 func (u *UTXOReport) checkNode(node Node) error {
 	if node == nil {
 		return nil
 	}
+
 	out, err := node.Output(u.Entry.OutPoint)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+
+	switch {
 	case out == nil && u.Entry.Height == 0:
 		u.Unspent = Absent
 	case out == nil:

@@ -39,6 +39,7 @@ func Copy(from Mirror, to Store, entries []Entry) error {
 			}
 		}
 	}
+
 	for _, e := range entries {
 		if e.Will != (Hash{}) {
 			note(copyPart(from, to, e.rootRef()))
@@ -49,6 +50,7 @@ func Copy(from Mirror, to Store, entries []Entry) error {
 			note(copyTable(from, to, e))
 		}
 	}
+
 	if count > maxCopyErrors {
 		failures = append(failures, fmt.Errorf("%d more wills or tables are missing", count-maxCopyErrors))
 	}
@@ -64,6 +66,7 @@ func copyPart(from Mirror, to Store, ref partRef) error {
 	if err != nil {
 		return err
 	}
+
 	for i := range p.children {
 		if err := copyPart(from, to, ref.child(p, i)); err != nil {
 			return err
@@ -81,6 +84,7 @@ func copyTable(from Mirror, to Store, e Entry) error {
 	if err != nil {
 		return err
 	}
+
 	for n := range x {
 		has, err := to.Has(shardName(e.Index, n))
 		if err != nil {
@@ -89,6 +93,7 @@ func copyTable(from Mirror, to Store, e Entry) error {
 		if has || x[n].size == 0 {
 			continue
 		}
+
 		_, file, err := x.fetchShard(from, e.Index, n)
 		if err != nil {
 			return err

@@ -58,6 +58,9 @@ type Cut struct {
 	Script      []byte
 }
 
+// basisPointsInWhole is 100 % in the unit of [Cut.BasisPoints].
+const basisPointsInWhole = 10_000
+
 // ErrShares is wrapped by the errors of [Reward.Credit] that are not a [MismatchError].
 var ErrShares = errors.New("unusable shares")
 
@@ -95,12 +98,13 @@ func (r Reward) Credit(shares Shares) (Table, error) {
 	if int64(r.Index) >= int64(len(r.Outputs)) || !bitcoin.Sat(r.Outputs[r.Index].Value).Valid() {
 		return nil, fmt.Errorf("%w: output %d of the coinbase is missing or has no value", ErrShares, r.Index)
 	}
-	if r.Cut.BasisPoints > 10_000 || (r.Cut.BasisPoints > 0 && !ScriptAccount(r.Cut.Script).Valid()) {
+	if r.Cut.BasisPoints > basisPointsInWhole || (r.Cut.BasisPoints > 0 && !ScriptAccount(r.Cut.Script).Valid()) {
 		return nil, fmt.Errorf("%w: the federation's cut is above 100 %% or has no address", ErrShares)
 	}
 	if shares.Credits != nil {
 		return r.creditAsTold(shares.Credits)
 	}
+
 	ids, weights, junk, err := parseWeights(r.Network, shares.Weights)
 	if err != nil {
 		return nil, err
@@ -109,6 +113,8 @@ func (r Reward) Credit(shares Shares) (Table, error) {
 	if err := r.subtractFees(&coinbase, shares.Fees); err != nil {
 		return nil, err
 	}
+
+	// The logins without an address get a share here, so that the other shares still match the coinbase's payments.
 	due := apportion(coinbase.total-coinbase.fees, append(weights, junk))
 	missing := make([]uint64, len(ids))
 	for i, id := range ids {
@@ -118,8 +124,9 @@ func (r Reward) Credit(shares Shares) (Table, error) {
 		}
 	}
 	if slices.Max(missing) == 0 {
-		missing = weights
+		missing = weights // Nobody is owed anything, but the output needs owners.
 	}
+
 	table := r.divide(ids, missing)
 	if mismatch := coinbase.compare(r.Network, ids, due); mismatch.Total > mismatch.Limit {
 		mismatch.Table = table
@@ -128,11 +135,13 @@ func (r Reward) Credit(shares Shares) (Table, error) {
 	return table, nil
 }
 
+// creditAsTold returns the table for [Shares.Credits], whose amounts the pool has computed by its own rules.
 func (r Reward) creditAsTold(credits map[string]uint64) (Table, error) {
 	ids, amounts, junk, err := parseWeights(r.Network, credits)
 	if err != nil {
 		return nil, err
 	}
+
 	sum := junk
 	for _, amount := range amounts {
 		sum += amount
@@ -149,19 +158,25 @@ func (r Reward) creditAsTold(credits map[string]uint64) (Table, error) {
 func (r Reward) divide(ids []AccountID, weights []uint64) Table {
 	value := bitcoin.Sat(r.Outputs[r.Index].Value)
 	points := bitcoin.Sat(r.Cut.BasisPoints)
-	cut := value/10_000*points + value%10_000*points/10_000 // The plain product could overflow.
+	// This is value*points/basisPointsInWhole, but the plain product could overflow.
+	cut := value/basisPointsInWhole*points + value%basisPointsInWhole*points/basisPointsInWhole
+
+	// Leave out the new accounts whose part is too small. No balance expires, so each would get a permanent row.
 	weights = slices.Clone(weights)
 	largest := slices.Index(weights, slices.Max(weights)) // It always stays, so that the reward has an owner.
 	for i, amount := range apportion(value-cut, weights) {
-		if amount < r.MinCredit && i != largest && (r.IsOpen == nil || !r.IsOpen(ids[i])) {
+		isTooSmall := amount < r.MinCredit && i != largest
+		if isTooSmall && (r.IsOpen == nil || !r.IsOpen(ids[i])) {
 			weights[i] = 0
 		}
 	}
+
 	table := make(Table, 0, len(ids))
 	for i, amount := range apportion(value-cut, weights) {
-		table = table.add(Account{ids[i], amount, r.Height})
+		table = table.add(Account{ID: ids[i], Amount: amount, Credited: r.Height})
 	}
-	return Join(table, Table{{ScriptAccount(r.Cut.Script), cut, r.Height}})
+	federation := Account{ID: ScriptAccount(r.Cut.Script), Amount: cut, Credited: r.Height}
+	return Join(table, Table{federation})
 }
 
 // parseWeights returns the distinct accounts in order, each with the sum of its workers' weights. junk is the
@@ -186,17 +201,22 @@ func parseWeights(
 	if total == junk {
 		return nil, nil, 0, fmt.Errorf("%w: no login with a %v address has any weight", ErrShares, network)
 	}
+
 	table := NewTable(rows)
-	ids, weights = make([]AccountID, len(table)), make([]uint64, len(table))
+	ids = make([]AccountID, len(table))
+	weights = make([]uint64, len(table))
 	for i, a := range table {
-		ids[i], weights[i] = a.ID, uint64(a.Amount)
+		ids[i] = a.ID
+		weights[i] = uint64(a.Amount)
 	}
 	return ids, weights, junk, nil
 }
 
 // A coinbase holds the outputs of a coinbase transaction, grouped by recipient.
 type coinbase struct {
-	total, hub, fees bitcoin.Sat
+	total bitcoin.Sat // the sum of all outputs
+	hub   bitcoin.Sat // the part that pays the federation
+	fees  bitcoin.Sat // the part that pays the pool's operator; set by subtractFees
 
 	// direct holds what each other script was paid, apart from fees. Its scripts need not be standard.
 	direct map[AccountID]bitcoin.Sat
@@ -220,6 +240,7 @@ func (r Reward) isHub(script []byte) bool {
 	return equal(r.Outputs[r.Index].PkScript) || slices.ContainsFunc(r.Hub, equal)
 }
 
+// subtractFees moves the fees that the pool has declared from c.direct to c.fees.
 func (r Reward) subtractFees(c *coinbase, fees map[string]bitcoin.Sat) error {
 	for _, address := range slices.Sorted(maps.Keys(fees)) {
 		script, err := bitcoin.ParseAddress(r.Network, address)
@@ -229,7 +250,9 @@ func (r Reward) subtractFees(c *coinbase, fees map[string]bitcoin.Sat) error {
 		if r.isHub(script) {
 			continue // Pool software without support for a hub can be configured to pay the hub as a fee.
 		}
-		id, fee := ScriptAccount(script), fees[address]
+
+		id := ScriptAccount(script)
+		fee := fees[address]
 		if fee == AllPaid {
 			fee = c.direct[id]
 		}
@@ -244,18 +267,21 @@ func (r Reward) subtractFees(c *coinbase, fees map[string]bitcoin.Sat) error {
 }
 
 // compare measures the differences between the coinbase's direct payments and the amounts that the accounts are owed.
+// The result is never nil. It is a mismatch only if its Total exceeds its Limit.
 func (c coinbase) compare(network bitcoin.Network, ids []AccountID, due []bitcoin.Sat) *MismatchError {
 	result := &MismatchError{Limit: c.total / 1000}
 	var largest bitcoin.Sat
 	var worst AccountID
 	for _, id := range slices.Sorted(maps.Keys(c.direct)) {
-		paid, owed := c.direct[id], bitcoin.Sat(0)
+		paid := c.direct[id]
 		if paid == 0 {
 			continue
 		}
+		var owed bitcoin.Sat
 		if i, ok := slices.BinarySearch(ids, id); ok {
 			owed = due[i]
 		}
+
 		difference := max(paid-owed, owed-paid)
 		result.Total += difference
 		if difference > largest {

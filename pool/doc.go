@@ -9,9 +9,9 @@
 //
 // # Terms
 //
-//   - A payday pays the miners in two steps. Its fan-out creates the pages and the carry, and then each page is paid.
-//   - A page is an output that belongs to at most [BatchSize] payees. The carry holds the balances that are not paid
-//     yet.
+//   - A payday pays the miners in two steps. Its fan-out transaction creates the batch outputs and the carry. Each
+//     batch output is then paid out in its own transaction.
+//   - A batch output belongs to at most [BatchSize] payees. The carry holds the balances that are not paid yet.
 //   - A last will is a set of presigned, time-locked transactions that pay the owners of a UTXO; see [Will]. A
 //     transaction opens when its time lock ends.
 //   - A renewal moves a UTXO to a new output of the pool, which voids the UTXO's will.

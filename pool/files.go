@@ -51,14 +51,17 @@ func StatementName(id Hash) string { return "statements/" + id.String() }
 func keyChainName(key [32]byte) string { return "keys/" + Hash(key).String() }
 
 // fetch gets a file and decodes it. Its errors name the file.
-func fetch[T any](m Mirror, name string, limit int, decode func([]byte) (T, error)) (value T, _ File, _ error) {
+func fetch[T any](m Mirror, name string, limit int, decode func([]byte) (T, error)) (T, File, error) {
+	var zero T
 	data, err := m.Fetch(name, limit)
-	if err == nil && len(data) > limit {
-		err = invalidf("it has more than %d bytes", limit)
+	if err != nil {
+		return zero, File{}, fmt.Errorf("%s: %w", name, err)
 	}
-	if err == nil {
-		value, err = decode(data)
+	if len(data) > limit {
+		return zero, File{}, fmt.Errorf("%s: %w", name, invalidf("it has more than %d bytes", limit))
 	}
+
+	value, err := decode(data)
 	if err != nil {
 		return value, File{}, fmt.Errorf("%s: %w", name, err)
 	}

@@ -17,6 +17,10 @@ const (
 	// defines that format.
 	tagCharter = "frostfed/v1/charter/7"
 
+	// charterVersion is the first byte of a charter, and cardWithRefund that of a card with a signed refund address.
+	charterVersion = 7
+	cardWithRefund = 2
+
 	// maxKeyChainSize leaves room for the largest charter and for more than 5,000 keys.
 	maxKeyChainSize = 1 << 20
 )
@@ -30,7 +34,7 @@ const (
 // Former members that still hold enough shares of an old key can certify a false successor. This cannot deceive a
 // reader who has already seen a later key; see [KeyChain.Contains].
 type KeyChain struct {
-	// Charter is the binary form of the federation's charter, whose hash is the federation's ID.
+	// Charter is the encoding of the federation's charter, whose hash is the federation's ID.
 	Charter []byte
 
 	// First is the key of generation 0.
@@ -96,17 +100,19 @@ func (k *KeyChain) Verify(federation [32]byte) (bitcoin.Network, error) {
 	if err != nil {
 		return 0, err
 	}
-	needed := (2*len(founders) + 2) / 3
+
+	needed := (2*len(founders) + 2) / 3 // two thirds, rounded up
 	for _, e := range k.Endorsements {
 		i := slices.Index(founders, e.Identity)
 		if i < 0 || !e.Valid(federation, k.First) {
 			return 0, invalidf("an endorsement is repeated, wrong, or not a founder's")
 		}
-		founders = slices.Delete(founders, i, i+1)
+		founders = slices.Delete(founders, i, i+1) // so that no founder counts twice
 	}
 	if len(k.Endorsements) < needed {
 		return 0, invalidf("%d founders endorse the first key, and %d are needed", len(k.Endorsements), needed)
 	}
+
 	previous := k.First
 	for i, c := range k.Certificates {
 		if !c.Valid(federation, uint32(i+1), previous) {
@@ -124,15 +130,15 @@ func readCharter(charter []byte) (bitcoin.Network, [][32]byte, error) {
 	var founders [][32]byte
 	err := codec.Parse(charter, func(c *codec.Codec) {
 		var skipped []byte
-		c.Const(7)
+		c.Const(charterVersion)
 		c.Large(1, &skipped) // name
 		codec.Bytes(c, 1, &networkName)
 		codec.List(c, 1, &founders, func(identity *[32]byte) {
 			var kind byte
 			codec.Int(c, 1, &kind)
-			if kind == 2 { // the card has a signed refund address
-				c.Large(1, &skipped)
-				c.Next(64, &skipped)
+			if kind == cardWithRefund {
+				c.Large(1, &skipped) // refund address
+				c.Next(64, &skipped) // its signature
 			}
 			c.Large(1, &skipped) // name
 			c.Fixed(identity[:])
@@ -146,6 +152,7 @@ func readCharter(charter []byte) (bitcoin.Network, [][32]byte, error) {
 	if err != nil {
 		return 0, nil, invalidf("its charter: %w", err)
 	}
+
 	network, err := bitcoin.ParseNetwork(networkName)
 	if err != nil {
 		return 0, nil, invalidf("its charter: %w", err)

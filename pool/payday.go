@@ -10,12 +10,13 @@ import (
 )
 
 // A Payday is the plan for one daily payment. It divides the balances in some UTXOs into those that are paid and those
-// that wait for a later payday. It is paid in two steps. [Payday.FanOut] creates one output for each page (group of
-// payees) and one carry output for the unpaid balances. [PayBatch] then pays each page in its own transaction.
+// that wait for a later payday. It is paid in two steps. [Payday.FanOut] creates one batch output for each group of
+// payees, and one carry output for the unpaid balances. [PayBatch] then pays each batch output in its own transaction.
 type Payday struct {
 	Inputs []UTXO
 
-	// Batches holds the payees with their balances before any fee. The first page has the largest balances.
+	// Batches holds the payees of each batch output, with their balances before any fee. The first batch has the
+	// largest balances.
 	Batches []Table
 
 	// Carry holds the balances that wait for a later payday. It is either empty or large enough for an output. If its
@@ -35,8 +36,11 @@ type Limit struct{ Total, Payee bitcoin.Sat }
 
 // Allows reports whether a payday stays within the limit.
 func (l Limit) Allows(p *Payday) bool {
-	return (l.Total == 0 || p.paid() <= l.Total) &&
-		(l.Payee == 0 || !slices.ContainsFunc(p.Payees(), func(a Account) bool { return a.Amount > l.Payee }))
+	if l.Total != 0 && p.paid() > l.Total {
+		return false
+	}
+	getsTooMuch := func(a Account) bool { return a.Amount > l.Payee }
+	return l.Payee == 0 || !slices.ContainsFunc(p.Payees(), getsTooMuch)
 }
 
 // PlanPayday chooses the payees among the owners of 1 to [MaxPaydayInputs] UTXOs.
@@ -49,33 +53,49 @@ func (l Limit) Allows(p *Payday) bool {
 // payee is cut below its [Threshold] to make room for a smaller payee.
 func PlanPayday(inputs []UTXO, rate bitcoin.SatPerKWU, height bitcoin.Height, terms Terms, l Limit) (*Payday, error) {
 	isWorthPaying := func(a Account) bool {
-		limit := percent(1, a.Amount)
-		if uint64(height) >= uint64(a.Credited)+uint64(terms.IdleAfter) {
-			limit = percent(10, a.Amount)
+		maxFee := percent(1, a.Amount)
+		isIdle := uint64(height) >= uint64(a.Credited)+uint64(terms.IdleAfter)
+		if isIdle {
+			maxFee = percent(10, a.Amount)
 		}
-		return a.Payable() && outputFee(a.ID, rate) <= limit
+		return a.Payable() && outputFee(a.ID, rate) <= maxFee
 	}
-	p, err := newPayday(inputs, func(balances Table) (payees []Account) {
+	choosePayees := func(balances Table) []Account {
 		left := cmp.Or(l.Total, bitcoin.MaxMoney)
 		due := withinPaydayLimits(largestFirst(balances, isWorthPaying))
 		share := equalShare(due, left)
+
+		var payees []Account
 		for _, a := range due {
-			least, _ := Threshold(a.ID, rate)
-			a.Amount = min(a.Amount, max(share, least), left, cmp.Or(l.Payee, left))
+			threshold, _ := Threshold(a.ID, rate) // Every payable account has one.
+			a.Amount = min(a.Amount, max(share, threshold), left)
+			if l.Payee != 0 {
+				a.Amount = min(a.Amount, l.Payee)
+			}
 			if isWorthPaying(a) {
-				payees, left = append(payees, a), left-a.Amount
+				payees = append(payees, a)
+				left -= a.Amount
 			}
 		}
 		return payees
-	})
+	}
+
+	p, err := newPayday(inputs, choosePayees)
 	if err != nil {
 		return nil, err
 	}
 	if len(p.Batches) == 0 {
 		return nil, ErrNoPayees
 	}
-	fanOut := rate.Fee(weightOf(len(inputs), len(p.Batches)+min(1, len(p.Carry))))
-	overhead := fanOut + bitcoin.Sat(len(p.Batches))*rate.Fee(weightOf(1, 0))
+
+	// The overhead is the fee for everything but the payees' own outputs.
+	outputs := len(p.Batches)
+	if len(p.Carry) > 0 {
+		outputs++
+	}
+	fanOutFee := rate.Fee(weightOf(len(inputs), outputs))
+	feePerBatch := rate.Fee(weightOf(1, 0))
+	overhead := fanOutFee + bitcoin.Sat(len(p.Batches))*feePerBatch
 	if paid := p.paid(); overhead > terms.maxOverhead(paid) {
 		return nil, fmt.Errorf("%w: %d sat for paying %d", ErrOverhead, overhead, paid)
 	}
@@ -106,14 +126,17 @@ func Threshold(id AccountID, rate bitcoin.SatPerKWU) (bitcoin.Sat, bool) {
 	if dust == 0 {
 		return 0, false
 	}
-	return max(100*outputFee(id, rate), (3*dust+1)/2), true
+
+	worthItsFee := 100 * outputFee(id, rate) // The fee is 1 % of this balance.
+	payable := (3*dust + 1) / 2              // 1.5 times the dust limit, rounded up
+	return max(worthItsFee, payable), true
 }
 
 // RebuildPayday returns the payday that spends inputs and pays the payees that were chosen earlier. Each gets at most
 // its amount in payees. Given the inputs and the [Payday.Payees] of a plan, it returns the same plan.
 //
 // If a will has spent one of the inputs, pass the remaining inputs. A payee whose remaining balance is not payable then
-// waits, and no new payee is added, so the result may have no pages. An error wraps [ErrTable].
+// waits, and no new payee is added, so the result may have no batch outputs. An error wraps [ErrTable].
 func RebuildPayday(inputs []UTXO, payees Table) (*Payday, error) {
 	return newPayday(inputs, func(balances Table) []Account {
 		var remaining Table
@@ -140,23 +163,25 @@ func newPayday(inputs []UTXO, choose func(balances Table) []Account) (*Payday, e
 		}
 		tables[i] = in.Table
 	}
+
 	balances := Join(tables...)
 	payees := withinPaydayLimits(choose(balances))
 	carry := without(balances, payees)
 	if rest := carry.Sum(); rest > 0 && rest < poolDust && len(payees) > 0 {
 		// Raise the carry to the dust limit from the largest payee's balance. If a whole payee were postponed instead,
 		// a carry of one satoshi could postpone that payee for ever.
-		left := payees[0]
-		left.Amount = poolDust - rest
-		payees[0].Amount -= left.Amount
+		withheld := payees[0]
+		withheld.Amount = poolDust - rest
+		payees[0].Amount -= withheld.Amount
 		if !payees[0].Payable() {
 			return &Payday{Inputs: inputs, Carry: balances}, nil
 		}
-		carry = Join(carry, Table{left})
+		carry = Join(carry, Table{withheld})
 	}
-	// The pages must follow from the final amounts alone, because RebuildPayday knows nothing else.
+
+	// The batch outputs must follow from the final amounts alone, because RebuildPayday knows nothing else.
 	payees = largestFirst(payees, Account.Payable)
-	return &Payday{Inputs: inputs, Batches: paginate(payees), Carry: carry}, nil
+	return &Payday{Inputs: inputs, Batches: cutIntoBatches(payees), Carry: carry}, nil
 }
 
 // maxOverhead returns how much of a payday may go to fees other than those for the payees' own outputs.
@@ -187,6 +212,7 @@ func largestFirst(t Table, match func(Account) bool) []Account {
 			accounts = append(accounts, a)
 		}
 	}
+
 	slices.SortFunc(accounts, func(a, b Account) int {
 		if a.Amount != b.Amount {
 			return cmp.Compare(b.Amount, a.Amount)
@@ -196,13 +222,13 @@ func largestFirst(t Table, match func(Account) bool) []Account {
 	return accounts
 }
 
-// paginate cuts payees evenly into as few pages as possible.
-func paginate(payees []Account) []Table {
-	var pages []Table
+// cutIntoBatches cuts payees evenly into as few batch outputs as possible.
+func cutIntoBatches(payees []Account) []Table {
+	var batches []Table
 	for _, run := range cutEvenly(payees, BatchSize) {
-		pages = append(pages, NewTable(run))
+		batches = append(batches, NewTable(run))
 	}
-	return pages
+	return batches
 }
 
 // without returns the table less the amounts of some of its own accounts.
@@ -211,7 +237,8 @@ func without(t Table, accounts []Account) Table {
 	removed := NewTable(accounts)
 	for _, a := range t {
 		if len(removed) > 0 && removed[0].ID == a.ID {
-			a.Amount, removed = a.Amount-removed[0].Amount, removed[1:]
+			a.Amount -= removed[0].Amount
+			removed = removed[1:]
 		}
 		if a.Amount > 0 {
 			rest = append(rest, a)
@@ -223,26 +250,31 @@ func without(t Table, accounts []Account) Table {
 // Payees returns all payees with their balances before any fee.
 func (p *Payday) Payees() Table { return Join(p.Batches...) }
 
-func (p *Payday) paid() (sum bitcoin.Sat) {
-	for _, page := range p.Batches {
-		sum += page.Sum()
+// paid returns the sum of the payees' balances before any fee.
+func (p *Payday) paid() bitcoin.Sat {
+	var sum bitcoin.Sat
+	for _, batch := range p.Batches {
+		sum += batch.Sum()
 	}
 	return sum
 }
 
-// FanOut returns the first transaction of the payday as a payment. It spends the inputs in their order, and pays one
-// output for each page, and then the carry output, to a script of the pool. The payees share the fee in proportion to
-// their amounts, and the carry pays no fee. The fee budget is 5 % of the payees' sum.
+// FanOut returns the first transaction of the payday as a payment. It spends the inputs in their order, and pays the
+// batch outputs, and then the carry output, to a script of the pool. The payees share the fee in proportion to their
+// amounts, and the carry pays no fee. The fee budget is 5 % of the payees' sum.
 //
-// A rebuilt payday without pages has no payees to pay that fee, so its fan-out transaction renews all its inputs.
+// A rebuilt payday without batch outputs has no payees to pay that fee, so its fan-out transaction renews all its
+// inputs.
 func (p *Payday) FanOut(script []byte) *Payment {
 	payment := &Payment{inputs: p.Inputs, script: script, budget: percent(fanOutBudget, p.paid())}
 	if len(p.Batches) == 0 {
-		payment.budget, payment.outputs = renewalLimit(p.Carry.Sum()), []Output{{OutputRenewed, p.Carry}}
+		payment.budget = renewalLimit(p.Carry.Sum())
+		payment.outputs = []Output{{OutputRenewed, p.Carry}}
 		return payment
 	}
-	for _, page := range p.Batches {
-		payment.outputs = append(payment.outputs, Output{OutputBatch, page})
+
+	for _, batch := range p.Batches {
+		payment.outputs = append(payment.outputs, Output{OutputBatch, batch})
 	}
 	if len(p.Carry) > 0 {
 		payment.outputs = append(payment.outputs, Output{OutputCarry, p.Carry})

@@ -39,7 +39,7 @@ const (
 	OutputBatch                         // holds the money of at most BatchSize payees
 	OutputCarry                         // holds the balances that wait
 	OutputRenewed                       // takes the place of the UTXO that a renewal spends
-	OutputBranch                        // holds up to BatchSize pages of a will with two levels
+	OutputBranch                        // holds up to BatchSize batch outputs of a will with two levels
 	OutputAnchor                        // lets anybody add a fee to a will's transaction by CPFP
 )
 
@@ -71,7 +71,7 @@ func (t *Transaction) UTXO(index int) UTXO {
 
 func (t *Transaction) utxo(at wire.OutPoint) UTXO {
 	out := t.Tx.TxOut[at.Index]
-	return UTXO{at, bitcoin.Sat(out.Value), out.PkScript, t.Outputs[at.Index].Owners}
+	return UTXO{OutPoint: at, Value: bitcoin.Sat(out.Value), Script: out.PkScript, Table: t.Outputs[at.Index].Owners}
 }
 
 // Sighashes returns the message to sign for each input (BIP 341, SIGHASH_DEFAULT).
@@ -85,6 +85,7 @@ func sighashes(tx *wire.MsgTx, prevouts []*wire.TxOut) ([][32]byte, error) {
 		}
 		fetcher.AddPrevOut(in.PreviousOutPoint, prevouts[i])
 	}
+
 	shared := txscript.NewTxSigHashes(tx, fetcher)
 	hashes := make([][32]byte, len(tx.TxIn))
 	for i := range hashes {
@@ -97,9 +98,9 @@ func sighashes(tx *wire.MsgTx, prevouts []*wire.TxOut) ([][32]byte, error) {
 	return hashes, nil
 }
 
-// A Payment is a transaction whose fee is not chosen yet: a payday's first transaction, the payment of a page, or a
-// renewal. Its inputs and payees are fixed, so its versions for different fees conflict with each other, have the same
-// size and pay the same recipients.
+// A Payment is a transaction whose fee is not chosen yet: a payday's first transaction, the payment of a batch output,
+// or a renewal. Its inputs and payees are fixed, so its versions for different fees conflict with each other, have the
+// same size and pay the same recipients.
 type Payment struct {
 	inputs []UTXO
 	budget bitcoin.Sat
@@ -116,33 +117,39 @@ var ErrBudget = errors.New("fee is outside the budget")
 
 // The fee budgets, in per cent of the total balance of the accounts that pay the fee.
 const (
-	pageBudget    = 25
+	batchBudget   = 25
 	fanOutBudget  = 5
 	renewalBudget = 5
 )
 
+// taprootScriptSize is the size in bytes of the pool's own scripts. No payee has a longer script.
+const taprootScriptSize = 34
+
 // poolDust is the smallest output to the pool's own address.
 var poolDust = bitcoin.P2TR.Dust()
 
-// PayBatch returns the payment that pays each owner of a page, without change. Its budget is 25 % of the page. A payee
-// pays for its own output, up to 1 % of its amount, and the payees share the rest of the fee by amount.
+// PayBatch returns the payment that pays each owner of a batch output, without change. Its budget is 25 % of that
+// output. A payee pays for its own output, up to 1 % of its amount, and the payees share the rest of the fee by amount.
 //
-// The UTXO must be a page: an output of the kind [OutputBatch], which a payday's fan-out or a last will has created. An
-// error wraps [ErrTable].
-func PayBatch(page UTXO) (*Payment, error) {
-	if err := page.checkTable(); err != nil {
+// The UTXO must be an output of the kind [OutputBatch], which a payday's fan-out or a last will has created. An error
+// wraps [ErrTable].
+func PayBatch(batch UTXO) (*Payment, error) {
+	if err := batch.checkTable(); err != nil {
 		return nil, err
 	}
-	if len(page.Table) > BatchSize {
-		return nil, fmt.Errorf("%w: a page has at most %d accounts, not %d", ErrTable, BatchSize, len(page.Table))
+	if len(batch.Table) > BatchSize {
+		return nil, fmt.Errorf("%w: a batch output has at most %d accounts, not %d",
+			ErrTable, BatchSize, len(batch.Table))
 	}
-	p := &Payment{inputs: []UTXO{page}, budget: percent(pageBudget, page.Value)}
-	for i, a := range page.Table {
+
+	p := &Payment{inputs: []UTXO{batch}, budget: percent(batchBudget, batch.Value)}
+	for i, a := range batch.Table {
 		// At worst a payee pays 1 % for its output, the budget's share of its amount, and one satoshi of rounding.
-		if dust := a.ID.dustLimit(); dust == 0 || a.Amount-percent(pageBudget+1, a.Amount)-1 < dust {
-			return nil, fmt.Errorf("%w: row %d of the page has too small an amount", ErrTable, i+1)
+		atWorst := a.Amount - percent(batchBudget+1, a.Amount) - 1
+		if dust := a.ID.dustLimit(); dust == 0 || atWorst < dust {
+			return nil, fmt.Errorf("%w: row %d of the batch output has too small an amount", ErrTable, i+1)
 		}
-		p.outputs = append(p.outputs, Output{OutputPayee, page.Table[i : i+1 : i+1]})
+		p.outputs = append(p.outputs, Output{OutputPayee, batch.Table[i : i+1 : i+1]})
 	}
 	return p, nil
 }
@@ -163,10 +170,13 @@ func Renew(u UTXO, script []byte) (*Payment, error) {
 // unless the sum would exceed half of the UTXO or leave only dust.
 func Replace(u UTXO, script []byte, outbid bitcoin.Sat) (*Payment, error) {
 	p, err := Renew(u, script)
-	if err == nil && p.budget+outbid <= min(u.Value/2, u.Value-poolDust) {
+	if err != nil {
+		return nil, err
+	}
+	if p.budget+outbid <= min(u.Value/2, u.Value-poolDust) {
 		p.budget += outbid
 	}
-	return p, err
+	return p, nil
 }
 
 // renewalLimit returns the budget of a renewal, which never turns its output into dust.
@@ -176,7 +186,7 @@ func renewalLimit(value bitcoin.Sat) bitcoin.Sat {
 
 // weightOf returns the weight of a signed transaction whose inputs and outputs all belong to the pool.
 func weightOf(inputs, outputs int) bitcoin.Weight {
-	out := wire.NewTxOut(0, make([]byte, 34))
+	out := wire.NewTxOut(0, make([]byte, taprootScriptSize))
 	tx := wire.MsgTx{TxIn: make([]*wire.TxIn, inputs), TxOut: slices.Repeat([]*wire.TxOut{out}, outputs)}
 	return bitcoin.SignedWeight(&tx)
 }
@@ -221,10 +231,13 @@ func (p *Payment) build(tx *wire.MsgTx, fee bitcoin.Sat) *Transaction {
 	for _, in := range p.inputs {
 		t.Prevouts = append(t.Prevouts, in.txOut())
 	}
+
+	// The renewal of an undecided UTXO has no owners to charge, so the fee only lowers its single output.
 	if len(p.inputs[0].Table) == 0 {
 		tx.TxOut[0].Value = int64(p.inputs[0].Value - fee)
 		return t
 	}
+
 	charges := p.charges(fee, bitcoin.SignedWeight(tx).VBytes())
 	t.Charges = NewTable(charges)
 	remaining := make([]Account, 0, len(charges)) // one allocation for the owners of all outputs
@@ -240,7 +253,8 @@ func (p *Payment) build(tx *wire.MsgTx, fee bitcoin.Sat) *Transaction {
 					remaining = append(remaining, a)
 				}
 			}
-			t.Outputs[i].Owners, charges = slices.Clip(remaining[first:]), charges[len(out.Owners):]
+			t.Outputs[i].Owners = slices.Clip(remaining[first:])
+			charges = charges[len(out.Owners):]
 		}
 		tx.TxOut[i].Value = int64(t.Outputs[i].Owners.Sum())
 	}
@@ -259,13 +273,17 @@ func (p *Payment) charges(fee bitcoin.Sat, size int64) []Account {
 			payers = append(payers, out.Owners...)
 		}
 	}
+
+	// Each payee first pays for the size of its own output, up to 1 % of its amount. The rest is shared by amount.
 	own := make([]bitcoin.Sat, len(payers))
 	if p.outputs[0].Kind == OutputPayee {
 		for i, a := range payers {
-			own[i] = min(fee*bitcoin.Sat(a.ID.outputSize())/bitcoin.Sat(size), percent(1, a.Amount))
+			outputCost := fee * bitcoin.Sat(a.ID.outputSize()) / bitcoin.Sat(size)
+			own[i] = min(outputCost, percent(1, a.Amount))
 			shared -= own[i]
 		}
 	}
+
 	for i, share := range byAmount(shared, payers) {
 		payers[i].Amount = own[i] + share
 	}

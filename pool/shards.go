@@ -14,14 +14,14 @@ const (
 	tagIndex   = "frostfed/v1/pool/index"
 
 	maxShards    = 256
-	maxIndexSize = 1 + 2 + maxShards*(32+8+4)
+	maxIndexSize = 1 + 2 + maxShards*(32+8+4) // the sizes of the fields in index.layout
 
 	// maxShardSize leaves room for 2,000,000 accounts whose names were all chosen to fall into one shard.
 	maxShardSize = 1 << 29
 )
 
-// A route leads from the root of a will to an account's page: it holds the output of the trunk, and then the output of
-// the branch. A step that the will does not have is 0.
+// A route leads from the root of a will to an account's batch output: it holds the output of the trunk, and then the
+// output of the branch. A step that the will does not have is 0.
 type route [2]uint8
 
 // noRoute is the route of an account that no will pays.
@@ -33,6 +33,7 @@ type row struct {
 	route route
 }
 
+// A shard is one file of a published table. It holds the rows that index.shardOf assigns to it, sorted by ID.
 type shard []row
 
 func (s *shard) layout(c *codec.Codec) {
@@ -57,7 +58,8 @@ func (x *index) layout(c *codec.Codec) {
 		c.Fixed(s.hash[:])
 		codec.Int(c, 8, &s.sum)
 		codec.Int(c, 4, &s.size)
-		c.Check(s.sum >= 0 && s.sum <= bitcoin.MaxMoney && s.size <= maxShardSize && (s.size == 0) == (s.sum == 0))
+		c.Check(s.sum >= 0 && s.sum <= bitcoin.MaxMoney)
+		c.Check(s.size <= maxShardSize && (s.size == 0) == (s.sum == 0))
 	})
 	c.Check(len(*x) == 1 || len(*x) == maxShards)
 }
@@ -92,6 +94,7 @@ func TableFiles(table Table, will *Will) (Hash, []File) {
 	if will != nil {
 		will.root.addRoutes(routes, route{}, 0)
 	}
+
 	shards := make([]shard, len(x))
 	for _, a := range table {
 		r, covered := routes[a.ID]
@@ -102,13 +105,16 @@ func TableFiles(table Table, will *Will) (Hash, []File) {
 		shards[n] = append(shards[n], row{a, r})
 		x[n].sum += a.Amount
 	}
+
 	contents := make([][]byte, len(x))
 	for n := range shards {
 		contents[n] = codec.Write(shards[n].layout)
-		x[n].hash, x[n].size = memberkey.Hash(tagShard, contents[n]), uint32(len(contents[n]))
+		x[n].hash = memberkey.Hash(tagShard, contents[n])
+		x[n].size = uint32(len(contents[n]))
 	}
 	data := codec.Write(x.layout)
 	hash := Hash(memberkey.Hash(tagIndex, data))
+
 	var files []File
 	for n, content := range contents {
 		if len(content) > 0 {
@@ -146,6 +152,7 @@ func decodeIndex(data []byte, value bitcoin.Sat) (index, error) {
 	if err := codec.Parse(data, x.layout); err != nil {
 		return nil, invalidf("%w", err)
 	}
+
 	var sum bitcoin.Sat
 	for _, s := range x {
 		sum += s.sum
@@ -174,6 +181,7 @@ func (x index) decodeShard(data []byte, n int) (shard, error) {
 	if err := codec.Parse(data, s.layout); err != nil {
 		return nil, invalidf("%w", err)
 	}
+
 	table := make(Table, len(s))
 	for i, r := range s {
 		if x.shardOf(r.ID) != n {
@@ -181,6 +189,7 @@ func (x index) decodeShard(data []byte, n int) (shard, error) {
 		}
 		table[i] = r.Account
 	}
+
 	if err := table.Validate(); err != nil {
 		return nil, invalidf("%w", err)
 	}

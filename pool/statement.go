@@ -20,8 +20,11 @@ const (
 	// MaxEntries is the largest number of entries in a statement that readers accept.
 	MaxEntries = 200_000
 
-	maxStatementSize = 256 + MaxEntries*(36+8+35+4+1+32+32)
-	maxPointerSize   = 128
+	maxEntrySize     = 36 + 8 + 35 + 4 + 1 + 32 + 32 // the sizes of the fields in Entry.layout
+	maxStatementSize = 256 + MaxEntries*maxEntrySize
+
+	// maxPointerSize bounds the file LatestName.
+	maxPointerSize = 128
 )
 
 // A Statement is the federation's signed list of all UTXOs of the pool, including those whose owners are undecided.
@@ -102,30 +105,48 @@ func (s *Statement) Validate() error {
 	if len(s.Entries) > MaxEntries {
 		return invalidf("a statement has at most %d entries, not %d", MaxEntries, len(s.Entries))
 	}
+
 	var sum bitcoin.Sat
 	for i, e := range s.Entries {
-		switch {
-		case i > 0 && bitcoin.CompareOutPoints(s.Entries[i-1].OutPoint, e.OutPoint) >= 0:
+		isConfirmed := e.Height > 0
+		if i > 0 && bitcoin.CompareOutPoints(s.Entries[i-1].OutPoint, e.OutPoint) >= 0 {
 			return invalidf("%v is repeated or out of order", e.OutPoint)
-		case !e.Value.Valid() || (e.Height > 0 && e.Value > bitcoin.MaxMoney-sum):
+		}
+		if !e.Value.Valid() || (isConfirmed && e.Value > bitcoin.MaxMoney-sum) {
 			return invalidf("%v has an impossible value", e.OutPoint)
-		case !txscript.IsPayToTaproot(e.Script):
+		}
+		if !txscript.IsPayToTaproot(e.Script) {
 			return invalidf("%v is not a Taproot output", e.OutPoint)
-		case e.State < Undecided || e.State > Batch:
+		}
+		if e.State < Undecided || e.State > Batch {
 			return invalidf("%v has the unknown %v", e.OutPoint, e.State)
-		case (e.State == Undecided) != (e.Index == Hash{}), e.State == Undecided && e.Will != Hash{}:
+		}
+		if !e.filesMatchState() {
 			return invalidf("the table or will of %v contradicts its state, which is %v", e.OutPoint, e.State)
-		case e.Height > 0:
+		}
+
+		if isConfirmed {
 			sum += e.Value
 		}
 	}
 	return nil
 }
 
+// filesMatchState reports whether an undecided entry has neither table nor will, and any other entry has a table.
+func (e Entry) filesMatchState() bool {
+	if e.State == Undecided {
+		return e.Index == Hash{} && e.Will == Hash{}
+	}
+	return e.Index != Hash{}
+}
+
 // Files returns the file of the signed statement, and then the file [LatestName] that points to it.
 func (s *Statement) Files() []File {
 	id := s.ID()
-	return []File{{StatementName(id), codec.Write(s.layout)}, {LatestName, []byte(id.String() + "\n")}}
+	return []File{
+		{Name: StatementName(id), Data: codec.Write(s.layout)},
+		{Name: LatestName, Data: []byte(id.String() + "\n")},
+	}
 }
 
 // DecodeStatement reads and validates the file of a statement. It does not verify the signature; see
@@ -190,12 +211,13 @@ func FetchLatest(m Mirror) (Hash, error) {
 func FetchStatement(m Mirror, federation [32]byte, id Hash) (*Verified, error) {
 	s, _, err := fetch(m, StatementName(id), maxStatementSize, func(data []byte) (*Statement, error) {
 		s, err := DecodeStatement(data)
-		switch {
-		case err != nil:
+		if err != nil {
 			return nil, err
-		case s.Federation != federation:
+		}
+		if s.Federation != federation {
 			return nil, invalidf("it is a statement of federation %x", s.Federation)
-		case s.ID() != id || !verifySchnorr(s.Signer, id, s.Signature):
+		}
+		if s.ID() != id || !verifySchnorr(s.Signer, id, s.Signature) {
 			return nil, invalidf("its hash or its signature is wrong")
 		}
 		return s, nil
@@ -203,6 +225,7 @@ func FetchStatement(m Mirror, federation [32]byte, id Hash) (*Verified, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	v, _, err := fetch(m, keyChainName(s.Signer), maxKeyChainSize, func(data []byte) (*Verified, error) {
 		keys, err := DecodeKeyChain(data)
 		if err != nil {
@@ -215,7 +238,7 @@ func FetchStatement(m Mirror, federation [32]byte, id Hash) (*Verified, error) {
 		if err != nil {
 			return nil, err
 		}
-		return &Verified{s, keys, network}, nil
+		return &Verified{Statement: s, Keys: keys, Network: network}, nil
 	})
 	return v, err
 }

@@ -39,16 +39,19 @@ func NewTable(accounts []Account) Table {
 	return table
 }
 
-// add appends an account whose ID is not below the table's last ID.
+// add appends an account whose ID is not below the table's last ID, or merges it into the last row if their IDs are
+// equal. It ignores an amount of 0.
 func (t Table) add(a Account) Table {
-	switch last := len(t) - 1; {
-	case a.Amount == 0:
-	case last >= 0 && t[last].ID == a.ID:
-		t[last].Amount += a.Amount
-		t[last].Credited = max(t[last].Credited, a.Credited)
-	default:
+	if a.Amount == 0 {
+		return t
+	}
+	last := len(t) - 1
+	if last < 0 || t[last].ID != a.ID {
 		return append(t, a)
 	}
+
+	t[last].Amount += a.Amount
+	t[last].Credited = max(t[last].Credited, a.Credited)
 	return t
 }
 
@@ -62,19 +65,25 @@ func Join(tables ...Table) Table {
 	case 1:
 		return tables[0]
 	}
-	a, b := Join(tables[:len(tables)/2]...), Join(tables[len(tables)/2:]...)
+
+	// Merge the two halves as a merge sort does. The swap keeps the lowest remaining ID at the front of a.
+	half := len(tables) / 2
+	a := Join(tables[:half]...)
+	b := Join(tables[half:]...)
 	joined := make(Table, 0, max(len(a), len(b)))
 	for len(a)+len(b) > 0 {
 		if len(a) == 0 || (len(b) > 0 && b[0].ID < a[0].ID) {
 			a, b = b, a
 		}
-		joined, a = joined.add(a[0]), a[1:]
+		joined = joined.add(a[0])
+		a = a[1:]
 	}
 	return joined
 }
 
 // Sum returns the sum of all amounts.
-func (t Table) Sum() (sum bitcoin.Sat) {
+func (t Table) Sum() bitcoin.Sat {
+	var sum bitcoin.Sat
 	for _, a := range t {
 		sum += a.Amount
 	}
@@ -94,12 +103,13 @@ func (t Table) Find(id AccountID) Account {
 func (t Table) Validate() error {
 	var sum bitcoin.Sat
 	for i, a := range t {
-		switch {
-		case !a.ID.Valid():
+		if !a.ID.Valid() {
 			return fmt.Errorf("%w: row %d has no standard script", ErrTable, i+1)
-		case i > 0 && a.ID <= t[i-1].ID:
+		}
+		if i > 0 && a.ID <= t[i-1].ID {
 			return fmt.Errorf("%w: row %d is repeated or out of order", ErrTable, i+1)
-		case a.Amount <= 0 || a.Amount > bitcoin.MaxMoney-sum:
+		}
+		if a.Amount <= 0 || a.Amount > bitcoin.MaxMoney-sum {
 			return fmt.Errorf("%w: row %d has the amount %d", ErrTable, i+1, a.Amount)
 		}
 		sum += a.Amount
@@ -107,7 +117,7 @@ func (t Table) Validate() error {
 	return nil
 }
 
-// Encode returns the table's binary form, which is its rows one after the other.
+// Encode returns the table's encoding, which is its rows one after the other.
 func (t Table) Encode() []byte {
 	size := 0
 	for _, a := range t {
@@ -128,7 +138,7 @@ func DecodeTable(data []byte) (Table, error) {
 	return table, nil
 }
 
-// ID returns the tagged hash of the binary form. Two tables are equal if their IDs are.
+// ID returns the tagged hash of the table's encoding. Two tables are equal if their IDs are.
 func (t Table) ID() Hash { return memberkey.Hash(tagTable, t.Encode()) }
 
 func (t *Table) layout(c *codec.Codec) {

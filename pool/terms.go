@@ -4,18 +4,21 @@ import "errors"
 
 // Limits that all members, miners and watchtowers share.
 const (
-	// BatchSize is the largest number of payees in one transaction. With it a page stays below 9,000 vB, and so within
-	// the limit of TRUC transactions (BIP 431).
+	// BatchSize is the largest number of payees in one transaction. With it the payment of a batch output stays below
+	// 9,000 vB, and so within the limit of TRUC transactions (BIP 431).
 	BatchSize = 200
 
 	// MaxPaydayInputs and MaxPaydayPayees bound one payday, and keep its fan-out below 9,000 vB.
 	MaxPaydayInputs = 70
 	MaxPaydayPayees = 20_000
 
-	// MaxPaydayOutputSize bounds the payees' outputs of one payday, in vB. With the fan-out and the pages' inputs, a
-	// payday then takes less than 0.5 % of 144 blocks, whichever address types the miners use.
+	// MaxPaydayOutputSize bounds the payees' outputs of one payday, in vB. With the fan-out and the inputs that spend
+	// the batch outputs, a payday then takes less than 0.5 % of 144 blocks, whichever address types the miners use.
 	MaxPaydayOutputSize = 700_000
 )
+
+// maxRelativeLock is the longest relative lock time, in blocks, that BIP 68 can express.
+const maxRelativeLock = 0xffff
 
 // Terms holds the periods of a pool, in blocks. Test networks shorten them.
 type Terms struct {
@@ -25,8 +28,8 @@ type Terms struct {
 	// RungDelay is the difference between the time locks of two successive fee rates of a will's payment; see [Will].
 	RungDelay uint16
 
-	// IdleAfter is the number of blocks without a new credit after which an account is paid even if the fee is up to 10
-	// % of its balance.
+	// IdleAfter is the number of blocks without a new credit after which an account is paid even if the fee is up to
+	// 10 % of its balance.
 	IdleAfter uint32
 }
 
@@ -42,10 +45,11 @@ func (t Terms) Closing() Terms {
 
 // Validate returns an error if a period is 0, or if BIP 68 cannot express the lock time of the last rung.
 func (t Terms) Validate() error {
-	switch {
-	case t.WillDelay == 0 || t.RungDelay == 0 || t.IdleAfter == 0:
+	if t.WillDelay == 0 || t.RungDelay == 0 || t.IdleAfter == 0 {
 		return errors.New("each period of a pool's terms must be at least one block")
-	case int(t.WillDelay)+(len(rungRates)-1)*int(t.RungDelay) > 0xffff:
+	}
+	lastRungLock := int(t.WillDelay) + (len(rungRates)-1)*int(t.RungDelay)
+	if lastRungLock > maxRelativeLock {
 		return errors.New("the last rung of a will must open within 65,535 blocks")
 	}
 	return nil

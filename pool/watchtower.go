@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 
 	"github.com/btcsuite/btcd/wire/v2"
 
@@ -89,6 +88,7 @@ func NewWatchtower(federation [32]byte, store Store) (*Watchtower, error) {
 	if !has {
 		return wt, nil
 	}
+
 	data, err := store.Fetch(watchtowerStateName, math.MaxInt32)
 	if err != nil {
 		return nil, err
@@ -124,11 +124,13 @@ func (wt *Watchtower) Entries() []Entry {
 }
 
 // Missing returns the number of UTXOs in the adopted statement whose will or table the store lacks.
-func (wt *Watchtower) Missing() (count int, _ error) {
+func (wt *Watchtower) Missing() (int, error) {
+	count := 0
 	for _, e := range wt.state.kept {
 		if e.droppedAt > 0 {
 			continue
 		}
+
 		// Copy stores a table's index and a will's root file last, so their presence shows that the folder is complete.
 		has, err := wt.store.Has(indexName(e.Index))
 		if has && e.Will != (Hash{}) {
@@ -154,17 +156,24 @@ var ErrStale = errors.New("stale statement")
 // A statement is newer if its key descends from the adopted statement's key, or if it has the same key and a higher
 // number or height. So neither a stale mirror nor former members can make the watchtower return to an older statement.
 func (wt *Watchtower) Refusal(v *Verified) error {
-	s, own := v.Statement, wt.state
-	switch {
-	case s.Federation != own.federation:
+	s := v.Statement
+	own := wt.state
+	if s.Federation != own.federation {
 		return invalidf("the statement is of federation %x", s.Federation)
-	case own.latest == Hash{}, own.latest == s.ID():
-		return nil
-	case s.Signer == own.signer && cmp.Or(cmp.Compare(s.Number, own.number), cmp.Compare(s.Height, own.height)) <= 0:
-		return fmt.Errorf("%w: it has number %d, and the watchtower has number %d", ErrStale, s.Number, own.number)
-	case v.Keys.Contains(own.signer):
+	}
+	if own.latest == (Hash{}) || own.latest == s.ID() {
 		return nil
 	}
+
+	isLater := s.Number > own.number || (s.Number == own.number && s.Height > own.height)
+	if s.Signer == own.signer && !isLater {
+		return fmt.Errorf("%w: it has number %d, and the watchtower has number %d", ErrStale, s.Number, own.number)
+	}
+	if v.Keys.Contains(own.signer) {
+		return nil
+	}
+
+	// The statement's key does not descend from the adopted key. It is either an ancestor of that key, or on a fork.
 	keys, _, err := fetch(wt.store, keyChainName(own.signer), maxKeyChainSize, DecodeKeyChain)
 	if err != nil {
 		return err
@@ -178,11 +187,14 @@ func (wt *Watchtower) Refusal(v *Verified) error {
 // Adopt makes a statement the watchtower's latest statement, if it is newer. It stores the statement, its key chain and
 // the file [LatestName]. Any other statement is ignored, and [Watchtower.Refusal] gives the reason. Errors come from
 // the store.
-func (wt *Watchtower) Adopt(v *Verified) (adopted bool, _ error) {
-	s, old := v.Statement, wt.state
-	if isNewer := s.ID() != old.latest && wt.Refusal(v) == nil; !isNewer {
+func (wt *Watchtower) Adopt(v *Verified) (adopted bool, err error) {
+	s := v.Statement
+	old := wt.state
+	isNewer := s.ID() != old.latest && wt.Refusal(v) == nil
+	if !isNewer {
 		return false, nil
 	}
+
 	files := s.Files()
 	statement, pointer := files[0], files[1]
 	for _, file := range []File{v.Keys.File(), statement} {
@@ -190,15 +202,25 @@ func (wt *Watchtower) Adopt(v *Verified) (adopted bool, _ error) {
 			return false, err
 		}
 	}
+
 	// Write the published files before the watchtower's state. After a crash in between, the statement is
 	// adopted again.
 	if err := wt.store.Put(pointer); err != nil {
 		return false, err
 	}
-	next := watchtowerState{old.federation, s.ID(), old.latest, s.Signer, s.Number, s.Height, merge(old.kept, s)}
+	next := watchtowerState{
+		federation: old.federation,
+		latest:     s.ID(),
+		previous:   old.latest,
+		signer:     s.Signer,
+		number:     s.Number,
+		height:     s.Height,
+		kept:       merge(old.kept, s),
+	}
 	if err := wt.save(next); err != nil {
 		return false, err
 	}
+
 	if old.previous == (Hash{}) {
 		return true, nil
 	}
@@ -215,23 +237,29 @@ func (wt *Watchtower) putOnce(file File) error {
 // merge returns the entries of a statement that have files, followed by the old entries that it does not repeat.
 func merge(old []keptEntry, s *Statement) []keptEntry {
 	var listed, dropped []keptEntry
-	position := make(map[wire.OutPoint]int) // in listed, or -1 for an undecided UTXO
+	inStatement := make(map[wire.OutPoint]bool)
+	position := make(map[wire.OutPoint]int) // in listed, which omits the undecided UTXOs
 	for _, e := range s.Entries {
-		position[e.OutPoint] = -1
+		inStatement[e.OutPoint] = true
 		if e.State != Undecided {
 			position[e.OutPoint] = len(listed)
 			listed = append(listed, keptEntry{Entry: e, listedAt: s.Height})
 		}
 	}
+
 	for _, e := range old {
-		if i, ok := position[e.OutPoint]; ok && i >= 0 && listed[i].continues(e.Entry) {
+		if i, ok := position[e.OutPoint]; ok && listed[i].continues(e.Entry) {
 			listed[i].Will = cmp.Or(listed[i].Will, e.Will)
 			listed[i].listedAt = min(e.listedAt, s.Height)
 			continue
-		} else if ok {
+		}
+
+		if inStatement[e.OutPoint] {
 			e.superseded = true
 		}
-		e.droppedAt = cmp.Or(e.droppedAt, s.Height, 1)
+		if e.droppedAt == 0 {
+			e.droppedAt = max(s.Height, 1) // 0 would mean that the entry is still listed
+		}
 		dropped = append(dropped, e)
 	}
 	return append(listed, dropped...)
@@ -240,13 +268,14 @@ func merge(old []keptEntry, s *Statement) []keptEntry {
 // continues reports whether e has the table of an earlier entry of its UTXO, and no other will. A will that a
 // statement merely omits is still valid.
 func (e Entry) continues(earlier Entry) bool {
-	return e.Index == earlier.Index && (e.Will == earlier.Will || e.Will == Hash{} || earlier.Will == Hash{})
+	willsDiffer := e.Will != Hash{} && earlier.Will != Hash{} && e.Will != earlier.Will
+	return e.Index == earlier.Index && !willsDiffer
 }
 
 // Due returns the signed transactions to broadcast at the given chain height and fee estimate. It returns every trunk
-// and branch transaction whose time lock has ended (see [Will]). For each page it chooses among the payments whose time
-// locks have ended: the cheapest payment that meets the fee rate, or else the payment with the highest fee. A rate of 0
-// always selects the cheapest payment.
+// and branch transaction whose time lock has ended (see [Will]). For each batch output it chooses among the payments
+// whose time locks have ended: the cheapest payment that meets the fee rate, or else the payment with the highest fee.
+// A rate of 0 always selects the cheapest payment.
 //
 // Due does not start a will that a correction has superseded, but it completes such a will if somebody else has
 // broadcast its first transaction. An error with one will does not affect the other wills, so broadcast the
@@ -254,25 +283,28 @@ func (e Entry) continues(earlier Entry) bool {
 func (wt *Watchtower) Due(node Node, tip bitcoin.Height, rate bitcoin.SatPerKWU) ([]*wire.MsgTx, error) {
 	var due []*wire.MsgTx
 	var failures []error
-	// If a correction leaves the value of each page unchanged, both wills have the same trunk transaction. Its outputs
-	// are then paid according to the newest will.
+	// If a correction leaves the value of each batch output unchanged, both wills have the same trunk transaction. Its
+	// outputs are then paid according to the newest will.
 	handled := make(map[wire.OutPoint]bool)
 	for _, e := range wt.state.kept {
-		failures = append(failures, wt.eachUnspent(node, tip, e, func(ref partRef, p *part, out *Unspent) {
-			if handled[ref.spends] || (e.superseded && ref.spends == e.OutPoint) {
+		err := wt.eachUnspent(node, tip, e, func(ref partRef, p *part, out *Unspent) {
+			startsOldWill := e.superseded && ref.spends == e.OutPoint
+			if handled[ref.spends] || startsOldWill {
 				return
 			}
 			handled[ref.spends] = true
 			if tx := chooseOpen(ref, p, out.Confirmations, rate); tx != nil {
 				due = append(due, tx)
 			}
-		}))
+		})
+		failures = append(failures, err)
 	}
 	return due, errors.Join(failures...)
 }
 
 // chooseOpen returns the transaction of a part to send, or nil if BIP 68 allows none in the next block.
-func chooseOpen(ref partRef, p *part, confirmations uint32, rate bitcoin.SatPerKWU) (chosen *wire.MsgTx) {
+func chooseOpen(ref partRef, p *part, confirmations uint32, rate bitcoin.SatPerKWU) *wire.MsgTx {
+	var chosen *wire.MsgTx
 	for _, tx := range p.txs { // by rising fee
 		if tx.TxIn[0].Sequence > confirmations {
 			continue
@@ -296,19 +328,24 @@ func (wt *Watchtower) eachUnspent(
 	if has, err := wt.store.Has(root.name); !has {
 		return err // Copy reports a will that is missing.
 	}
+
 	// Nearly every UTXO is spent by a payday long before its will's time lock ends. The will's other outputs then need
-	// not be looked up.
+	// not be looked up. earliest is a lower bound for the height at which that lock began, even after a reorganisation.
 	earliest := int64(cmp.Or(e.Height, e.listedAt)) - finalDepth
 	var walk func(ref partRef) error
 	walk = func(ref partRef) error {
 		out, err := node.Output(ref.spends)
-		if err != nil || (out == nil && ref.maxLevel == 0) {
+		if err != nil {
 			return err
+		}
+		if out == nil && ref.maxLevel == 0 {
+			return nil // A ladder has no children to look at.
 		}
 		p, _, err := fetch(wt.store, ref.name, maxPartSize, ref.decode)
 		if err != nil {
 			return err
 		}
+
 		if out != nil {
 			visit(ref, p, out)
 			return nil
@@ -327,8 +364,8 @@ func (wt *Watchtower) eachUnspent(
 }
 
 // Prune deletes the wills and tables that are no longer needed. It deletes an entry only if a statement has dropped it,
-// and for 100 blocks after that statement the node has reported neither the UTXO nor any page of its will as unspent.
-// So neither a false statement alone nor a lagging node alone can make the watchtower delete a needed will.
+// and for 100 blocks after that statement the node has reported neither the UTXO nor any batch output of its will as
+// unspent. So neither a false statement alone nor a lagging node alone can make the watchtower delete a needed will.
 func (wt *Watchtower) Prune(node Node, tip bitcoin.Height) error {
 	next := wt.state
 	next.kept = nil
@@ -336,12 +373,8 @@ func (wt *Watchtower) Prune(node Node, tip bitcoin.Height) error {
 	changed := false
 	for _, e := range wt.state.kept {
 		if e.droppedAt > 0 {
-			out, err := node.Output(e.OutPoint)
+			live, err := wt.isLive(node, tip, e)
 			if err != nil {
-				return err
-			}
-			live := out != nil
-			if err := wt.eachUnspent(node, tip, e, func(partRef, *part, *Unspent) { live = true }); err != nil {
 				return err
 			}
 			before := e.goneAt
@@ -352,6 +385,7 @@ func (wt *Watchtower) Prune(node Node, tip bitcoin.Height) error {
 			}
 			changed = changed || e.goneAt != before
 		}
+
 		if e.goneAt > 0 && uint64(tip) >= uint64(e.goneAt)+finalDepth {
 			expired = append(expired, e.Entry)
 		} else {
@@ -361,12 +395,24 @@ func (wt *Watchtower) Prune(node Node, tip bitcoin.Height) error {
 	if !changed && len(expired) == 0 {
 		return nil
 	}
+
 	// Write the state before deleting files. A crash may then leave unused files behind, but never an incomplete will
 	// that the state still lists.
 	if err := wt.save(next); err != nil {
 		return err
 	}
 	return wt.removeFiles(expired)
+}
+
+// isLive reports whether the node shows an entry's UTXO, or any other output that its will can spend, as unspent.
+func (wt *Watchtower) isLive(node Node, tip bitcoin.Height, e keptEntry) (bool, error) {
+	out, err := node.Output(e.OutPoint)
+	if err != nil {
+		return false, err
+	}
+	live := out != nil
+	err = wt.eachUnspent(node, tip, e, func(partRef, *part, *Unspent) { live = true })
+	return live, err
 }
 
 // removeFiles deletes the folders of entries, except those that a kept entry shares.
@@ -378,10 +424,13 @@ func (wt *Watchtower) removeFiles(entries []Entry) error {
 			needed[folder] = true
 		}
 	}
+
 	var failures []error
 	for _, e := range entries {
-		for _, folder := range slices.DeleteFunc(folders(e), func(folder string) bool { return needed[folder] }) {
-			failures = append(failures, wt.store.Remove(folder))
+		for _, folder := range folders(e) {
+			if !needed[folder] {
+				failures = append(failures, wt.store.Remove(folder))
+			}
 		}
 	}
 	return errors.Join(failures...)

@@ -16,15 +16,21 @@ const (
 	// dust limit.
 	AnchorValue bitcoin.Sat = 240
 
-	anchorScript = "\x51\x02\x4e\x73"
-	willVersion  = 3 // TRUC (BIP 431)
+	anchorScript = "\x51\x02\x4e\x73" // pay-to-anchor
+	willVersion  = 3                  // TRUC (BIP 431)
+
+	// maxWillLevel is the level of a trunk that has branches; see willNode.level.
+	maxWillLevel = 2
+
+	// maxWillPayees is the number of accounts that a full trunk with full branches pays.
+	maxWillPayees = BatchSize * BatchSize * BatchSize
 
 	// trunkRate is the fee rate in sat/vB of a will's trunk and branch transactions. The fee is capped at 1 % of the
 	// value that the transaction passes on.
 	trunkRate = 100
 )
 
-// rungRates lists the fee rates in sat/vB at which each page of a will is presigned.
+// rungRates lists the fee rates in sat/vB at which a will's payment of each batch output is presigned.
 var rungRates = [...]int64{1, 4, 16, 64, 256}
 
 // ErrNoWill means that a UTXO has no payable account, or too little money to pay 1 sat/vB within its budget.
@@ -33,14 +39,14 @@ var ErrNoWill = errors.New("the UTXO is too small for a will")
 // A Will is the last will of one UTXO: transactions that members sign in advance, and that pay the owners if the
 // federation disappears. It is computed from the UTXO, its table and the terms.
 //
-// The first transaction, called the trunk, can spend the UTXO after terms.WillDelay blocks. It creates one output for
-// each page, which is a group of payable accounts. If there are more than [BatchSize] pages, the trunk's outputs are
-// spent by branch transactions, which have no further delay and create the pages. All accounts that are not payable
+// The first transaction, called the trunk, can spend the UTXO after terms.WillDelay blocks. It creates one batch output
+// for each group of payable accounts. If there are more than [BatchSize] groups, the trunk's outputs are spent by
+// branch transactions, which have no further delay and create the batch outputs. All accounts that are not payable
 // share one carry output.
 //
-// The payment of each page is presigned at 1, 4, 16, 64 and 256 sat/vB, as far as its fee budget allows. These
-// conflicting transactions are called the rungs of the page's ladder, and only one of them can confirm. The time lock
-// of each rung ends terms.RungDelay blocks after that of the previous rung.
+// The payment of each batch output is presigned at 1, 4, 16, 64 and 256 sat/vB, as far as its fee budget allows. These
+// conflicting transactions are called the rungs of the batch output's ladder, and only one of them can confirm. The
+// time lock of each rung ends terms.RungDelay blocks after that of the previous rung.
 //
 // All outputs that stay in the pool have the UTXO's own script, so the UTXO's key signs all transactions.
 type Will struct {
@@ -90,48 +96,55 @@ func NewWill(u UTXO, terms Terms) (*Will, error) {
 	if len(payees) == 0 {
 		return nil, ErrNoWill
 	}
-	if len(payees) > BatchSize*BatchSize*BatchSize {
-		return nil, fmt.Errorf("%w: a will pays at most %d accounts", ErrTable, BatchSize*BatchSize*BatchSize)
+	if len(payees) > maxWillPayees {
+		return nil, fmt.Errorf("%w: a will pays at most %d accounts", ErrTable, maxWillPayees)
 	}
+
 	w := new(Will)
-	var err error
-	if w.root, err = w.addTrunk(u, paginate(payees), without(u.Table, payees), terms.WillDelay, terms); err != nil {
+	root, err := w.addTrunk(u, cutIntoBatches(payees), without(u.Table, payees), terms.WillDelay, terms)
+	if err != nil {
 		return nil, err
 	}
+	w.root = root
 	return w, nil
 }
 
 // NewBatchWill returns the will of an [OutputBatch]. This will needs no trunk transaction, and consists only of the
-// page's payment at several fee rates. The first of these transactions becomes valid after terms.WillDelay blocks. The
-// errors are those of [NewWill].
-func NewBatchWill(page UTXO, terms Terms) (*Will, error) {
+// batch output's payment at several fee rates. The first of these transactions becomes valid after terms.WillDelay
+// blocks. The errors are those of [NewWill].
+func NewBatchWill(batch UTXO, terms Terms) (*Will, error) {
 	if err := terms.Validate(); err != nil {
 		return nil, err
 	}
+
 	w := new(Will)
-	var err error
-	if w.root, err = w.addLadder(page, terms.WillDelay, terms); err != nil {
+	root, err := w.addLadder(batch, terms.WillDelay, terms)
+	if err != nil {
 		return nil, err
 	}
+	w.root = root
 	return w, nil
 }
 
-// addTrunk adds the trunk or branch that splits a UTXO into pages, and all transactions below it.
-func (w *Will) addTrunk(u UTXO, pages []Table, rest Table, lock uint16, terms Terms) (*willNode, error) {
+// addTrunk adds the trunk or branch that splits a UTXO into batch outputs, and all transactions below it.
+// rest holds the accounts that are not payable, and lock is the transaction's relative lock time.
+func (w *Will) addTrunk(u UTXO, batches []Table, rest Table, lock uint16, terms Terms) (*willNode, error) {
 	p := &Payment{inputs: []UTXO{u}, script: u.Script}
 	node := &willNode{payment: p, first: len(w.Txs), level: 1}
 	var branches [][]Table
-	if len(pages) > BatchSize {
-		node.level, branches = 2, cutEvenly(pages, BatchSize)
+	if len(batches) > BatchSize {
+		node.level = maxWillLevel
+		branches = cutEvenly(batches, BatchSize)
 		for _, branch := range branches {
 			p.outputs = append(p.outputs, Output{OutputBranch, Join(branch...)})
 		}
 	} else {
-		for _, page := range pages {
-			p.outputs = append(p.outputs, Output{OutputBatch, page})
+		for _, batch := range batches {
+			p.outputs = append(p.outputs, Output{OutputBatch, batch})
 		}
 	}
 	children := len(p.outputs)
+
 	if rest.Sum() >= poolDust {
 		p.outputs = append(p.outputs, Output{OutputCarry, rest})
 	} else {
@@ -139,9 +152,11 @@ func (w *Will) addTrunk(u UTXO, pages []Table, rest Table, lock uint16, terms Te
 	}
 	p.outputs = append(p.outputs, Output{Kind: OutputAnchor})
 
-	// With this limit the fee is at most 1 % of what is passed on after the fee and the anchor.
+	// The fee is at most 1 % of what is passed on after the fee and the anchor. That is 1/101 of the amount before the
+	// fee.
+	maxFee := (u.Value - rest.Sum() - AnchorValue) / 101
 	weight := p.Weight()
-	fee := min(bitcoin.PerVByte(trunkRate).Fee(weight), (u.Value-rest.Sum()-AnchorValue)/101)
+	fee := min(bitcoin.PerVByte(trunkRate).Fee(weight), maxFee)
 	if fee < bitcoin.MinFeeRate.Fee(weight) {
 		return nil, ErrNoWill
 	}
@@ -149,6 +164,7 @@ func (w *Will) addTrunk(u UTXO, pages []Table, rest Table, lock uint16, terms Te
 	if err != nil {
 		return nil, err
 	}
+
 	txid := w.Txs[node.first].ID
 	for i := range children {
 		var child *willNode
@@ -167,26 +183,28 @@ func (w *Will) addTrunk(u UTXO, pages []Table, rest Table, lock uint16, terms Te
 	return node, nil
 }
 
-// afterFee returns the pages with the amounts that their accounts have in a table.
-func afterFee(pages []Table, t Table) []Table {
-	result := make([]Table, len(pages))
-	for i, page := range pages {
-		result[i] = make(Table, len(page))
-		for j, a := range page {
+// afterFee returns the batch outputs with the amounts that their accounts have in a table.
+func afterFee(batches []Table, t Table) []Table {
+	result := make([]Table, len(batches))
+	for i, batch := range batches {
+		result[i] = make(Table, len(batch))
+		for j, a := range batch {
 			result[i][j] = t.Find(a.ID)
 		}
 	}
 	return result
 }
 
-// addLadder adds the transactions that pay a page, one for each fee rate. The first has the given relative lock time.
-func (w *Will) addLadder(page UTXO, lock uint16, terms Terms) (*willNode, error) {
-	p, err := PayBatch(page)
+// addLadder adds the transactions that pay a batch output, one for each fee rate. The first has the given relative lock
+// time.
+func (w *Will) addLadder(batch UTXO, lock uint16, terms Terms) (*willNode, error) {
+	p, err := PayBatch(batch)
 	if err != nil {
 		return nil, err
 	}
 	p.outputs = append(p.outputs, Output{Kind: OutputAnchor})
 	node := &willNode{payment: p, first: len(w.Txs)}
+
 	weight := p.Weight()
 	for i, rate := range rungRates {
 		fee := bitcoin.PerVByte(rate).Fee(weight)
@@ -200,6 +218,7 @@ func (w *Will) addLadder(page UTXO, lock uint16, terms Terms) (*willNode, error)
 	if node.count == 0 {
 		return nil, ErrNoWill
 	}
+
 	node.id = w.partOf(node).id()
 	return node, nil
 }
@@ -211,15 +230,27 @@ func (w *Will) add(node *willNode, lock uint16, fee bitcoin.Sat) (*Transaction, 
 	if err != nil {
 		return nil, err
 	}
-	w.Txs = append(w.Txs, WillTx{t.Tx.TxHash(), t.Tx.TxIn[0].PreviousOutPoint, hashes[0], lock, fee, node})
+
+	w.Txs = append(w.Txs, WillTx{
+		ID:      t.Tx.TxHash(),
+		Spends:  t.Tx.TxIn[0].PreviousOutPoint,
+		Sighash: hashes[0],
+		Lock:    lock,
+		Fee:     fee,
+		node:    node,
+	})
 	node.count++
 	return t, nil
 }
 
+// build returns one transaction of the node. fee includes the forfeited balances, so the other owners pay only the
+// rest.
 func (n *willNode) build(lock uint16, fee bitcoin.Sat) *Transaction {
-	t := n.payment.build(n.payment.outline(willVersion, uint32(lock)), fee-n.forfeited.Sum())
+	outline := n.payment.outline(willVersion, uint32(lock))
+	t := n.payment.build(outline, fee-n.forfeited.Sum())
 	if len(n.forfeited) > 0 {
-		t.Fee, t.Charges = fee, Join(t.Charges, n.forfeited)
+		t.Fee = fee
+		t.Charges = Join(t.Charges, n.forfeited)
 	}
 	return t
 }
@@ -236,8 +267,8 @@ func (w *Will) Transaction(i int) *Transaction {
 
 // Find returns the index in w.Txs of the transaction with the given txid.
 //
-// Two wills of one UTXO have the same first transaction if their pages have the same values. If the UTXO's table has
-// been corrected, search the newest will first.
+// Two wills of one UTXO have the same first transaction if their batch outputs have the same values. If the UTXO's
+// table has been corrected, search the newest will first.
 func (w *Will) Find(txid chainhash.Hash) (int, bool) {
 	i := slices.IndexFunc(w.Txs, func(tx WillTx) bool { return tx.ID == txid })
 	return i, i >= 0

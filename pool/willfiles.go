@@ -21,9 +21,9 @@ const (
 	maxPartSize = 64 << 10
 )
 
-// A part is one file of a will. It holds the transactions that spend one output: the trunk, a branch, or a page's
-// payment at each fee rate. The parts form a hash tree, so a miner needs only the parts on the path to its page, and a
-// mirror cannot omit a transaction unnoticed.
+// A part is one file of a will. It holds the transactions that spend one output: the trunk, a branch, or a batch
+// output's payment at each fee rate. The parts form a hash tree, so a miner needs only the parts on the path to its
+// batch output, and a mirror cannot omit a transaction unnoticed.
 type part struct {
 	level    uint8 // 0 for a ladder; otherwise one more than the children's level
 	txs      []*wire.MsgTx
@@ -57,22 +57,27 @@ func willTxLayout(c *codec.Codec, tx *wire.MsgTx) {
 			c.Const(b)
 		}
 	}
+
 	in := tx.TxIn[0]
 	constants(willVersion, 0, 0, 0, 0, 1, 1) // version, marker and flag of BIP 144, one input
 	c.Fixed(in.PreviousOutPoint.Hash[:])
 	littleEndian(c, 4, &in.PreviousOutPoint.Index)
 	constants(0) // no input script
 	littleEndian(c, 4, &in.Sequence)
+
 	codec.List(c, 1, &tx.TxOut, func(item **wire.TxOut) {
 		out := codec.New(c, item)
 		littleEndian(c, 8, &out.Value)
 		codec.Bytes(c, 1, &out.PkScript)
-		c.Check(bitcoin.Sat(out.Value).Valid() && len(out.PkScript) <= 34)
+		c.Check(bitcoin.Sat(out.Value).Valid() && len(out.PkScript) <= taprootScriptSize)
 	})
+
 	constants(1, 64) // a witness of one signature
 	c.Fixed(in.Witness[0])
 	constants(0, 0, 0, 0) // no lock time
-	c.Check(len(tx.TxOut) > 0 && len(tx.TxOut) <= BatchSize+2 && in.Sequence <= 0xffff)
+
+	const maxOutputs = BatchSize + 2 // with a carry and an anchor
+	c.Check(len(tx.TxOut) > 0 && len(tx.TxOut) <= maxOutputs && in.Sequence <= maxRelativeLock)
 }
 
 func littleEndian[T uint32 | int64](c *codec.Codec, size int, v *T) {
@@ -89,16 +94,30 @@ func decodePart(data []byte) (*part, error) {
 	if err := codec.Parse(data, p.layout); err != nil {
 		return nil, invalidf("%w", err)
 	}
-	ladder := p.level == 0 && len(p.txs) > 0 && len(p.txs) <= len(rungRates) && len(p.children) == 0
-	trunk := (p.level == 1 || p.level == 2) && len(p.txs) == 1 &&
-		len(p.children) > 0 && len(p.children) <= len(p.txs[0].TxOut)
-	if !ladder && !trunk {
+	if !p.isLadder() && !p.isTrunk() {
 		return nil, invalidf("it is neither a trunk nor a ladder")
 	}
+
 	for _, tx := range p.txs {
 		p.txids = append(p.txids, tx.TxHash())
 	}
 	return p, nil
+}
+
+// isLadder reports whether p has the shape of a ladder: at most one rung for each fee rate, and no children.
+func (p *part) isLadder() bool {
+	if p.level != 0 || len(p.children) != 0 {
+		return false
+	}
+	return len(p.txs) > 0 && len(p.txs) <= len(rungRates)
+}
+
+// isTrunk reports whether p has the shape of a trunk or a branch: one transaction, with an output for each child.
+func (p *part) isTrunk() bool {
+	if p.level == 0 || p.level > maxWillLevel || len(p.txs) != 1 {
+		return false
+	}
+	return len(p.children) > 0 && len(p.children) <= len(p.txs[0].TxOut)
 }
 
 // partOf returns the part of a node, without the transactions themselves.
@@ -126,6 +145,7 @@ func (w *Will) appendFiles(files []File, node *willNode, name string, signatures
 	for i, child := range node.children {
 		files = w.appendFiles(files, child, childName(name, i), signatures)
 	}
+
 	p := w.partOf(node)
 	for i := node.first; i < node.first+node.count; i++ {
 		tx := w.Transaction(i).Tx
@@ -150,13 +170,24 @@ type partRef struct {
 }
 
 func (e Entry) rootRef() partRef {
-	return partRef{rootName(e.Will), e.Will, e.OutPoint, wire.NewTxOut(int64(e.Value), e.Script), 2}
+	return partRef{
+		name:     rootName(e.Will),
+		id:       e.Will,
+		spends:   e.OutPoint,
+		prevout:  wire.NewTxOut(int64(e.Value), e.Script),
+		maxLevel: maxWillLevel,
+	}
 }
 
 // child returns the reference to the part that spends output i of p, which is the part of r.
 func (r partRef) child(p *part, i int) partRef {
-	spends := wire.OutPoint{Hash: p.txids[0], Index: uint32(i)}
-	return partRef{childName(r.name, i), p.children[i], spends, p.txs[0].TxOut[i], p.level - 1}
+	return partRef{
+		name:     childName(r.name, i),
+		id:       p.children[i],
+		spends:   wire.OutPoint{Hash: p.txids[0], Index: uint32(i)},
+		prevout:  p.txs[0].TxOut[i],
+		maxLevel: p.level - 1,
+	}
 }
 
 // fetch returns the part after verifying that each of its transactions validly spends the expected output.
@@ -195,11 +226,13 @@ func (r partRef) verify(tx *wire.MsgTx) error {
 	if r.fee(tx) < 0 {
 		return invalidf("it pays more than its input holds")
 	}
+
 	hashes, err := sighashes(tx, []*wire.TxOut{r.prevout})
 	if err != nil {
 		return invalidf("%w", err)
 	}
-	if !verifySchnorr([32]byte(r.prevout.PkScript[2:]), hashes[0], [64]byte(in.Witness[0])) {
+	outputKey := [32]byte(r.prevout.PkScript[2:]) // sighashes has checked that the script is a Taproot output.
+	if !verifySchnorr(outputKey, hashes[0], [64]byte(in.Witness[0])) {
 		return invalidf("its signature is wrong")
 	}
 	return nil
@@ -215,5 +248,6 @@ func (r partRef) fee(tx *wire.MsgTx) bitcoin.Sat {
 
 // verifySchnorr checks a BIP 340 signature.
 func verifySchnorr(key, message [32]byte, signature [64]byte) bool {
-	return memberkey.Verify(slices.Concat([]byte{2}, key[:]), message[:], signature[:])
+	compressed := slices.Concat([]byte{2}, key[:]) // An x-only key stands for the point with an even Y.
+	return memberkey.Verify(compressed, message[:], signature[:])
 }

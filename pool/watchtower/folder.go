@@ -41,7 +41,8 @@ func (f Folder) Has(name string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if _, err = os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+	_, err = os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
 	return err == nil, err
@@ -64,6 +65,7 @@ func makeDirs(dir string) error {
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || filepath.Dir(dir) == dir {
 		return err
 	}
+
 	if err := makeDirs(filepath.Dir(dir)); err != nil {
 		return err
 	}
@@ -77,10 +79,13 @@ func makeDirs(dir string) error {
 func (f Folder) Publish(files ...pool.File) error {
 	for _, file := range files {
 		exists, err := f.Has(file.Name)
-		if err == nil && (!exists || file.Name == pool.LatestName) {
-			err = f.Put(file)
-		}
 		if err != nil {
+			return err
+		}
+		if exists && file.Name != pool.LatestName {
+			continue
+		}
+		if err := f.Put(file); err != nil {
 			return err
 		}
 	}
@@ -107,6 +112,7 @@ func (f Folder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the files are read-only", http.StatusMethodNotAllowed)
 		return
 	}
+
 	name := strings.TrimPrefix(r.URL.Path, "/")
 	if !pool.IsPublicName(name) {
 		http.NotFound(w, r)
@@ -122,6 +128,7 @@ func (f Folder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer file.Close()
+
 	header.Set("X-Content-Type-Options", "nosniff")
 	if name == pool.LatestName {
 		header.Set("Content-Type", "text/plain")

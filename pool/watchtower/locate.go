@@ -23,6 +23,7 @@ func OpenMirror(ctx context.Context, location string) (pool.Mirror, error) {
 		}
 		return HTTPMirror(ctx, nil, u), nil
 	}
+
 	info, err := os.Stat(location)
 	if err != nil {
 		return nil, err
@@ -35,7 +36,11 @@ func OpenMirror(ctx context.Context, location string) (pool.Mirror, error) {
 
 func httpURL(text string) (*url.URL, bool) {
 	u, err := url.Parse(text)
-	return u, err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
+	if err != nil {
+		return nil, false
+	}
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return u, isHTTP && u.Host != ""
 }
 
 // A Position describes how a statement's block relates to the best chain of the reader's own node.
@@ -61,6 +66,7 @@ func Locate(ctx context.Context, backend chain.Backend, s *pool.Statement) (Posi
 	if err != nil {
 		return Position{}, err
 	}
+
 	p := Position{Tip: bitcoin.Height(tip.Height)}
 	if s.Height <= p.Tip {
 		hash, err := backend.BlockHashAt(ctx, int32(s.Height))
@@ -72,6 +78,7 @@ func Locate(ctx context.Context, backend chain.Backend, s *pool.Statement) (Posi
 			p.Block = pool.Failed
 		}
 	}
+
 	p.FeeRate, err = estimate(ctx, backend)
 	return p, err
 }

@@ -16,10 +16,12 @@ import (
 	"github.com/frostfed/frostfed/pool"
 )
 
+const maxRedirects = 3
+
 // defaultClient follows no redirect to another host, so a mirror cannot make the watchtower call into its
 // private network.
 var defaultClient = &http.Client{CheckRedirect: func(r *http.Request, via []*http.Request) error {
-	if r.URL.Hostname() != via[0].URL.Hostname() || len(via) > 3 {
+	if r.URL.Hostname() != via[0].URL.Hostname() || len(via) > maxRedirects {
 		return errors.New("the mirror redirects to another host, or too often")
 	}
 	return nil
@@ -28,7 +30,7 @@ var defaultClient = &http.Client{CheckRedirect: func(r *http.Request, via []*htt
 // HTTPMirror returns the mirror whose files lie below a URL, for use with [pool.Check]. Its requests end with the
 // context, which should have a deadline. A nil client means a client that follows redirects only within one host.
 func HTTPMirror(ctx context.Context, client *http.Client, base *url.URL) pool.Mirror {
-	return httpMirror{ctx, cmp.Or(client, defaultClient), base}
+	return httpMirror{ctx: ctx, client: cmp.Or(client, defaultClient), base: base}
 }
 
 type httpMirror struct {
@@ -50,6 +52,7 @@ func (m httpMirror) Fetch(name string, limit int) ([]byte, error) {
 		return nil, err
 	}
 	defer response.Body.Close()
+
 	if response.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("the mirror answers with HTTP status %d", response.StatusCode)
 	}
@@ -79,7 +82,9 @@ func (n node) Output(outpoint wire.OutPoint) (*pool.Unspent, error) {
 	if err != nil {
 		return nil, fmt.Errorf("asking the node for %v: %w", outpoint, err)
 	}
-	unspent := &pool.Unspent{Value: bitcoin.Sat(out.Value), Script: out.PkScript}
-	unspent.Confirmations = uint32(max(0, out.Confirmations))
-	return unspent, nil
+	return &pool.Unspent{
+		Value:         bitcoin.Sat(out.Value),
+		Script:        out.PkScript,
+		Confirmations: uint32(max(0, out.Confirmations)),
+	}, nil
 }

@@ -23,10 +23,16 @@ func (wt *Watchtower) Send(ctx context.Context) error {
 		wt.record(ctx, &wt.status.Node, err)
 		return err
 	}
-	wt.record(ctx, &wt.status.Relay, probeRelay(ctx, wt.config.Backend))
-	due, err := wt.dueAndPrune(ctx, height, rate)
-	err = errors.Join(err, wt.submit(ctx, due))
+
+	relayErr := probeRelay(ctx, wt.config.Backend)
+	wt.record(ctx, &wt.status.Relay, relayErr)
+
+	// An error with one will must not hold back the transactions of the others.
+	due, dueErr := wt.dueAndPrune(ctx, height, rate)
+	submitErr := wt.submit(ctx, due)
+	err = errors.Join(dueErr, submitErr)
 	wt.record(ctx, &wt.status.Node, err)
+
 	wt.statusMu.Lock()
 	defer wt.statusMu.Unlock()
 	wt.status.NodeHeight = height
@@ -39,6 +45,7 @@ func (wt *Watchtower) readNode(ctx context.Context) (bitcoin.Height, bitcoin.Sat
 	if err := backend.Ready(ctx); err != nil {
 		return 0, 0, err
 	}
+
 	genesis, err := backend.BlockHashAt(ctx, 0)
 	if err != nil {
 		return 0, 0, err
@@ -49,6 +56,7 @@ func (wt *Watchtower) readNode(ctx context.Context) (bitcoin.Height, bitcoin.Sat
 	if network.Valid() && genesis != *network.Params().GenesisHash {
 		return 0, 0, fmt.Errorf("the node is not on %v, which is the federation's network", network)
 	}
+
 	tip, err := backend.Tip(ctx)
 	if err != nil {
 		return 0, 0, err
@@ -62,9 +70,11 @@ func (wt *Watchtower) dueAndPrune(
 ) ([]*wire.MsgTx, error) {
 	wt.mu.Lock()
 	defer wt.mu.Unlock()
+
 	node := Node(ctx, wt.config.Backend)
-	due, err := wt.logic.Due(node, tip, max(rate, wt.config.MinFeeRate))
-	return due, errors.Join(err, wt.logic.Prune(node, tip))
+	due, dueErr := wt.logic.Due(node, tip, max(rate, wt.config.MinFeeRate))
+	pruneErr := wt.logic.Prune(node, tip)
+	return due, errors.Join(dueErr, pruneErr)
 }
 
 // probeRelay returns an error if the node's policy refuses the form of a will: version 3, with a pay-to-anchor output.
@@ -77,17 +87,22 @@ func probeRelay(ctx context.Context, backend chain.Backend) error {
 	if _, err := backend.FeeRate(ctx, feeTarget); errors.Is(err, chain.ErrUnsupported) {
 		return errors.New("the node does not relay wills: btcd refuses transactions of version 3")
 	}
+
+	p2wpkh := append([]byte{txscript.OP_0, txscript.OP_DATA_20}, make([]byte, 20)...)
 	probe := wire.NewMsgTx(3)
 	probe.AddTxIn(wire.NewTxIn(&wire.OutPoint{Hash: [32]byte{1}}, nil, wire.TxWitness{make([]byte, 64)}))
-	probe.AddTxOut(wire.NewTxOut(100_000, append([]byte{txscript.OP_0, txscript.OP_DATA_20}, make([]byte, 20)...)))
+	probe.AddTxOut(wire.NewTxOut(100_000, p2wpkh))
 	probe.AddTxOut(wire.NewTxOut(int64(pool.AnchorValue), txscript.PayToAnchorScript))
-	rejected, ok := errors.AsType[*chain.RejectedError](backend.Test(ctx, probe))
+
+	err := backend.Test(ctx, probe)
+	rejected, ok := errors.AsType[*chain.RejectedError](err)
 	if ok && rejected.Kind == chain.RejectNonstandard {
 		return fmt.Errorf("the node does not relay wills: %w", rejected)
 	}
 	return nil
 }
 
+// submit sends all transactions to the node. Its error counts the failures, and describes the first.
 func (wt *Watchtower) submit(ctx context.Context, txs []*wire.MsgTx) error {
 	var first error
 	failures := 0
@@ -100,12 +115,14 @@ func (wt *Watchtower) submit(ctx context.Context, txs []*wire.MsgTx) error {
 		case rejected != nil && rejected.Kind == chain.RejectConflict:
 			// The mempool holds a conflicting transaction that this one cannot replace, such as a payday or the same
 			// payment with a higher fee.
-		case failures == 0:
-			first, failures = fmt.Errorf("%v: %w", tx.TxHash(), err), 1
 		default:
+			if first == nil {
+				first = fmt.Errorf("%v: %w", tx.TxHash(), err)
+			}
 			failures++
 		}
 	}
+
 	if failures > 0 {
 		return fmt.Errorf("the node rejected %d of %d transactions; the first was %w", failures, len(txs), first)
 	}

@@ -42,7 +42,8 @@ var ErrNotPolled = errors.New("not polled yet")
 
 // Problems returns one phrase for each reason why miners cannot currently rely on this watchtower. The result is empty
 // for a healthy watchtower. The phrases are safe to publish, because they contain no host name and quote no error.
-func (s Status) Problems() (problems []string) {
+func (s Status) Problems() []string {
+	var problems []string
 	if s.Statement == (pool.Hash{}) {
 		problems = append(problems, "it has no statement")
 	} else if s.NodeHeight > s.Height+maxStatementAge {
@@ -78,15 +79,19 @@ func (wt *Watchtower) Status() Status {
 // is 200 if [Status.Problems] is empty, and otherwise 503.
 func (wt *Watchtower) ServeHealth(w http.ResponseWriter, _ *http.Request) {
 	status := wt.Status()
-	problems := append([]string{}, status.Problems()...)
+	problems := append([]string{}, status.Problems()...) // never nil, which JSON would show as null
+
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	if len(problems) > 0 {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
+
 	// An error means that the client has gone.
 	_ = json.NewEncoder(w).Encode(map[string]any{
-		"statementHeight": status.Height, "nodeHeight": status.NodeHeight, "problems": problems,
+		"statementHeight": status.Height,
+		"nodeHeight":      status.NodeHeight,
+		"problems":        problems,
 	})
 }
 
@@ -98,6 +103,7 @@ func (wt *Watchtower) countFiles() error {
 	if err != nil {
 		return err
 	}
+
 	wt.statusMu.Lock()
 	defer wt.statusMu.Unlock()
 	wt.status.Statement, wt.status.Height = wt.logic.Latest()
@@ -111,11 +117,17 @@ func (wt *Watchtower) record(ctx context.Context, field *error, err error) {
 	before := *field
 	*field = err
 	wt.statusMu.Unlock()
-	switch {
-	case err == nil, ctx.Err() != nil, before != nil && before.Error() == err.Error():
-	case errors.Is(err, pool.ErrStale): // Every mirror is behind for a moment after each statement.
+
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	if before != nil && before.Error() == err.Error() {
+		return
+	}
+
+	if errors.Is(err, pool.ErrStale) { // Every mirror is behind for a moment after each statement.
 		wt.config.Log.Info("a mirror is behind", "err", err)
-	default:
+	} else {
 		wt.config.Log.Warn("a mirror or the node has failed", "err", err)
 	}
 }
@@ -127,13 +139,17 @@ func (wt *Watchtower) logHealth(ctx context.Context, before string) string {
 	isStarting := slices.ContainsFunc(status.Mirrors, func(err error) bool { return errors.Is(err, ErrNotPolled) })
 	problems := status.Problems()
 	health := fmt.Sprint(problems)
-	switch {
-	case health == before, ctx.Err() != nil, isStarting && len(problems) > 0:
+	if health == before || ctx.Err() != nil {
 		return before
-	case len(problems) == 0:
+	}
+	if isStarting && len(problems) > 0 {
+		return before // The first polls may still solve the problems.
+	}
+
+	if len(problems) == 0 {
 		wt.config.Log.Info("the watchtower is healthy",
 			"statement_height", status.Height, "node_height", status.NodeHeight)
-	default:
+	} else {
 		wt.config.Log.Warn("the watchtower is not healthy", "problems", strings.Join(problems, "; "))
 	}
 	return health

@@ -124,19 +124,25 @@ func New(config Config) (*Watchtower, error) {
 	if config.Interval < 0 || config.Timeout < 0 || config.MinFeeRate < 0 {
 		return nil, errors.New("a watchtower's interval, time-out and fee rate cannot be negative")
 	}
-	config.Interval, config.Timeout = cmp.Or(config.Interval, DefaultInterval), cmp.Or(config.Timeout, DefaultTimeout)
+
+	config.Interval = cmp.Or(config.Interval, DefaultInterval)
+	config.Timeout = cmp.Or(config.Timeout, DefaultTimeout)
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
 	config.Client = cmp.Or(config.Client, defaultClient)
+
 	wt := &Watchtower{config: config, store: &countingStore{Folder: config.Folder}, status: Status{Node: ErrNotPolled}}
 	for i, text := range config.Mirrors {
 		u, ok := httpURL(text)
 		if !ok {
 			return nil, fmt.Errorf("mirror %d is not an http or https URL", i+1)
 		}
-		wt.mirrors, wt.status.Mirrors = append(wt.mirrors, &mirror{url: u}), append(wt.status.Mirrors, ErrNotPolled)
+		wt.mirrors = append(wt.mirrors, &mirror{url: u})
+		wt.status.Mirrors = append(wt.status.Mirrors, ErrNotPolled)
 	}
+
 	var err error
-	if wt.logic, err = pool.NewWatchtower(config.Federation, wt.store); err != nil {
+	wt.logic, err = pool.NewWatchtower(config.Federation, wt.store)
+	if err != nil {
 		return nil, fmt.Errorf("folder %s: %w", config.Folder, err)
 	}
 	if id, _ := wt.logic.Latest(); id != (pool.Hash{}) {
@@ -161,8 +167,12 @@ func (wt *Watchtower) Run(ctx context.Context) {
 	var group sync.WaitGroup
 	defer group.Wait()
 	for i := range wt.mirrors {
-		group.Go(func() { wt.repeat(ctx, func() { wt.poll(ctx, i) }) })
+		group.Go(func() {
+			wt.repeat(ctx, func() { wt.poll(ctx, i) })
+		})
 	}
+
+	// Send asks the node about every will, so it runs only after a new block, a new file or a failure.
 	type situation struct {
 		tip    chain.BlockID
 		writes uint64
@@ -183,10 +193,15 @@ func (wt *Watchtower) Run(ctx context.Context) {
 // repeat calls work once in each interval, until the context ends. A call that takes longer is followed at once by the
 // next call, so the copying of a large will does not pause.
 func (wt *Watchtower) repeat(ctx context.Context, work func()) {
-	for again := true; again; {
+	for {
 		next := time.Now().Add(wt.config.Interval)
 		work()
-		again = ctx.Err() == nil && repeat.Pause(ctx, time.Until(next))
+		if ctx.Err() != nil {
+			return
+		}
+		if !repeat.Pause(ctx, time.Until(next)) {
+			return
+		}
 	}
 }
 
@@ -204,6 +219,7 @@ func (wt *Watchtower) Sync(ctx context.Context) error {
 	return nil
 }
 
+// poll fetches the newest statement and the missing files from mirror i, and records the result in the status.
 func (wt *Watchtower) poll(ctx context.Context, i int) {
 	m := wt.mirrors[i]
 	m.mu.Lock()
@@ -218,7 +234,9 @@ func (wt *Watchtower) poll(ctx context.Context, i int) {
 	entries := wt.logic.Entries()
 	wt.mu.Unlock()
 	copyErr := pool.Copy(from, wt.store, entries)
-	err := errors.Join(refusal, copyErr, wt.countFiles())
+
+	countErr := wt.countFiles()
+	err := errors.Join(refusal, copyErr, countErr)
 	if err != nil {
 		err = fmt.Errorf("mirror %s: %w", m.url.Host, err)
 	}
@@ -228,11 +246,14 @@ func (wt *Watchtower) poll(ctx context.Context, i int) {
 // fetchStatement adopts the mirror's newest statement.
 func (wt *Watchtower) fetchStatement(from pool.Mirror, m *mirror) error {
 	id, err := pool.FetchLatest(from)
-	if err == nil && (m.named == nil || m.named.Statement.ID() != id) {
-		m.named, err = pool.FetchStatement(from, wt.config.Federation, id)
-	}
 	if err != nil {
 		return err
+	}
+	if m.named == nil || m.named.Statement.ID() != id {
+		m.named, err = pool.FetchStatement(from, wt.config.Federation, id)
+		if err != nil {
+			return err
+		}
 	}
 	return wt.adopt(m.named)
 }
@@ -242,11 +263,13 @@ func (wt *Watchtower) adopt(v *pool.Verified) error {
 		return fmt.Errorf("%w: the statement's key does not descend from the known key, so it is old or forged",
 			pool.ErrInvalid)
 	}
+
 	wt.mu.Lock()
 	defer wt.mu.Unlock()
 	if err := wt.logic.Refusal(v); err != nil {
 		return err
 	}
+
 	adopted, err := wt.logic.Adopt(v)
 	if adopted {
 		wt.network = v.Network
