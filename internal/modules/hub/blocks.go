@@ -19,15 +19,20 @@ const maxRewards = 4
 
 // claims returns the outputs of tx that belong to the miners: the rewards in a coinbase, and the outputs that a payment
 // of the pool or a will keeps for them (P1).
-func (m *Module) claims(tx chainstate.Tx) (claimed []wire.OutPoint) {
+func (m *Module) claims(tx chainstate.Tx) []wire.OutPoint {
 	if len(tx.Spends) == 1 && tx.Spends[0].Owner == Name && !m.isAttempt(tx) {
 		r, _ := m.record(tx.Spends[0].OutPoint)
 		m.recognise(r, tx.ID) // The outputs of a will get their records only now.
 	}
+
 	outputs := slices.DeleteFunc(slices.Clone(tx.Creates), func(o chainstate.Output) bool { return o.Owner != Name })
 	slices.SortStableFunc(outputs, func(a, b chainstate.Output) int { return cmp.Compare(b.Value, a.Value) })
+
+	var claimed []wire.OutPoint
 	for i, output := range outputs {
-		if _, known := m.record(output.OutPoint); known || (tx.Coinbase && i < maxRewards) {
+		_, known := m.record(output.OutPoint)
+		isReward := tx.Coinbase && i < maxRewards
+		if known || isReward {
 			claimed = append(claimed, output.OutPoint)
 		}
 	}
@@ -84,6 +89,7 @@ func (m owner) Spent(env module.Env, _ *chainstate.Block, tx chainstate.Tx) (wal
 	if !ok {
 		return wallet.Explanation{}, false
 	}
+
 	env.Emit(WillExecuted{UTXO: op, TxID: tx.ID})
 	return wallet.Explanation{Memo: wallet.Memo{Kind: KindWill, Reference: op.String()}, Fee: spend.fee}, true
 }
@@ -93,23 +99,28 @@ func (m owner) Spent(env module.Env, _ *chainstate.Block, tx chainstate.Tx) (wal
 // other than a payment has spent the output.
 //
 // The first transaction of a will does not depend on the owners, so the wills of several tables can share it. The later
-// transactions of all these wills can then confirm. The resulting page outputs are assigned the owners of the newest
+// transactions of all these wills can then confirm. The resulting batch outputs are assigned the owners of the newest
 // table.
-func (m *Module) recognise(r record, txid chainhash.Hash) (spend willSpend, ok bool) {
+func (m *Module) recognise(r record, txid chainhash.Hash) (willSpend, bool) {
 	if i := slices.IndexFunc(r.willSpends, func(s willSpend) bool { return s.txid == txid }); i >= 0 {
 		return r.willSpends[i], true
 	}
-	for _, table := range slices.Backward(append(slices.Clip(r.replaced), r.table)) {
+
+	var spend willSpend
+	recognised := false
+	tables := append(slices.Clip(r.replaced), r.table)
+	for _, table := range slices.Backward(tables) { // newest first, because an output keeps its first record
 		will, err := newWill(r.withTable(m.tables.get(table)), r.state, m.params.Terms)
 		if err != nil {
-			continue
+			continue // Members have signed no will for this table.
 		}
 		if i, found := will.Find(txid); found {
 			m.recordWill(will, r.key)
-			spend, ok = willSpend{txid, will.Txs[i].Fee}, true
+			spend = willSpend{txid: txid, fee: will.Txs[i].Fee}
+			recognised = true
 		}
 	}
-	return spend, ok
+	return spend, recognised
 }
 
 // newWill returns the will of a UTXO in a state.
@@ -127,6 +138,7 @@ func (m *Module) recordWill(will *pool.Will, key [33]byte) {
 	for _, tx := range will.Txs {
 		isParent[tx.Spends.Hash] = true
 	}
+
 	for i, tx := range will.Txs {
 		r, _ := m.record(tx.Spends)
 		r.willSpends = append(slices.Clip(r.willSpends), willSpend{tx.ID, tx.Fee})

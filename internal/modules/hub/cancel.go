@@ -14,7 +14,8 @@ import (
 
 var _ wallet.Canceller = owner{}
 
-// Purpose describes a fan-out. A page is owed to its miners, and a renewal protects them, so neither can be cancelled.
+// Purpose describes a fan-out. It returns "" for the other payments, which cannot be cancelled: a batch output is owed
+// to its miners, and a renewal protects them.
 func (m owner) Purpose(p wallet.Payment) string {
 	n := noteOf(p.Attempts[0])
 	if n.kind != fanOut {
@@ -47,13 +48,14 @@ func (m owner) Cancelled(p wallet.Payment) {
 }
 
 // leavesOut reports whether a draft lacks an output that a refused or cancelled payday may have had (P8).
+// Approving such a draft says nothing about that output, so later drafts must still wait for the operators.
 func (m *Module) leavesOut(draft payday) bool {
-	least := bitcoin.InputFee(m.wallet.CalmRate())
+	inputFee := bitcoin.InputFee(m.wallet.CalmRate())
 	return slices.ContainsFunc(m.listing(), func(l listed) bool {
 		utxo, _ := m.chain.Output(l.outPoint)
 		wasImmature := utxo.Coinbase && draft.height < utxo.Height+wallet.FinalDepth-1
-		return (l.state == pool.Provisional || l.state == pool.Carry) && l.value > least &&
-			!wasImmature && !slices.Contains(draft.inputs, l.outPoint)
+		couldBeInput := awaitsPayday(l.state) && l.value > inputFee && !wasImmature
+		return couldBeInput && !slices.Contains(draft.inputs, l.outPoint)
 	})
 }
 

@@ -37,14 +37,13 @@ type candidate struct {
 	// answer is nil until the first job has ended.
 	answer *answer
 
-	// isOperators is true if the operator has supplied the table with Reactor.Correct. The pool node is then not
+	// fromOperator is true if the operator has supplied the table with Reactor.Correct. The pool node is then not
 	// queried.
-	isOperators bool
+	fromOperator bool
 
-	// askAt is when the next job starts, or protocols.Never. retries counts the failures since the last block.
-	askAt    protocols.Time
-	retries  int
-	isAsking bool
+	askAt    protocols.Time // when the next job starts, or protocols.Never
+	retries  int            // the failures since the last block
+	isAsking bool           // a job is running
 
 	// announced is the problem of the last TableMissing.
 	announced Problem
@@ -68,12 +67,13 @@ type answer struct {
 func newAnswer(reward wire.OutPoint, revision int, table pool.Table) *answer {
 	chunks := make(map[module.Hash][]byte)
 	id := cut(table, func(id module.Hash, _ chunk, encoded []byte) { chunks[id] = encoded })
-	a := &answer{table: id, observations: make(map[module.Hash][]byte)}
 	if id == noTable {
-		chunks[noTable] = nil
+		chunks[noTable] = nil // One observation without a chunk removes the present table.
 	}
+
+	a := &answer{table: id, observations: make(map[module.Hash][]byte)}
 	for chunk, encoded := range chunks {
-		a.observations[chunk] = encode(&credit{reward, revision, id, encoded})
+		a.observations[chunk] = encode(&credit{reward: reward, revision: revision, table: id, chunk: encoded})
 	}
 	return a
 }
@@ -94,14 +94,19 @@ func (r *Reactor) current(c *candidate) (reward, bool) {
 // table. After a new block the pool node is queried again, because it may have caught up or been repaired. Old rewards
 // are queried in rotation, so that they cannot crowd out the jobs that compute and publish last wills (P5).
 func (r *Reactor) updateCandidates(now protocols.Time, isNewBlock bool) {
-	r.candidates = slices.DeleteFunc(r.candidates, func(c *candidate) bool { _, ok := r.current(c); return !ok })
+	r.candidates = slices.DeleteFunc(r.candidates, func(c *candidate) bool {
+		_, isCurrent := r.current(c)
+		return !isCurrent
+	})
+
 	type oldReward struct {
 		*candidate
 		value bitcoin.Sat
 	}
 	var old []oldReward
 	for _, w := range r.state.rewards.All() {
-		if (!w.isAutomatic() && len(w.reports) == 0) || !r.state.isOpen(w) {
+		needsCandidate := w.isAutomatic() || len(w.reports) > 0
+		if !needsCandidate || !r.state.isOpen(w) {
 			continue
 		}
 		i, found := r.findCandidate(w.outPoint)
@@ -109,20 +114,31 @@ func (r *Reactor) updateCandidates(now protocols.Time, isNewBlock bool) {
 			c := &candidate{reward: w.outPoint, revision: w.revision, askAt: protocols.Never}
 			r.candidates = slices.Insert(r.candidates, i, c)
 		}
-		switch c := r.candidates[i]; {
-		case !w.isAutomatic(): // The candidate only retracts the report of an earlier process.
-		case found && !isNewBlock:
-		case r.state.chain.Depth(w.height) < chainstate.FinalDepth:
-			c.askAt, c.retries = now, 0
-		default:
+
+		if !w.isAutomatic() {
+			continue // The candidate only retracts a report that this member made before a restart.
+		}
+		if found && !isNewBlock {
+			continue
+		}
+
+		c := r.candidates[i]
+		if r.state.chain.Depth(w.height) < chainstate.FinalDepth {
+			c.askAt = now
+			c.retries = 0
+		} else {
 			old = append(old, oldReward{c, w.value})
 		}
 	}
+
+	// The old rewards that have waited longest come first, and among those the largest.
 	slices.SortStableFunc(old, func(a, b oldReward) int {
 		return cmp.Or(cmp.Compare(a.turn, b.turn), cmp.Compare(b.value, a.value))
 	})
 	for _, c := range old[:min(len(old), maxOldQuestions)] {
-		c.askAt, c.retries, c.turn = now, maxRetries, r.state.chain.MaxHeight()
+		c.askAt = now
+		c.retries = maxRetries // so that a failure is not retried
+		c.turn = r.state.chain.MaxHeight()
 	}
 }
 
@@ -131,35 +147,50 @@ func (r *Reactor) advanceCandidates(now protocols.Time, out *module.Effects) pro
 	deadline := protocols.Never
 	for _, c := range r.candidates {
 		w, ok := r.current(c)
-		if ok && c.hasNewProblem() {
+		if !ok {
+			continue
+		}
+		if c.hasNewProblem() {
 			c.announced = c.answer.problem
-			out.Out = append(out.Out, TableMissing{w.height, c.answer.problem, c.answer.err})
+			out.Out = append(out.Out, TableMissing{Height: w.height, Problem: c.answer.problem, Err: c.answer.err})
 		}
-		switch {
-		case !ok || !w.isAutomatic() || c.isOperators || c.isAsking:
-		case now < c.askAt:
+
+		if !w.isAutomatic() || c.fromOperator || c.isAsking {
+			continue
+		}
+		if now < c.askAt {
 			deadline = min(deadline, c.askAt)
-		default:
-			c.isAsking, c.askAt = true, protocols.Never
-			startJob(&r.jobs, out, r.newQuestion(w).ask, c.take)
+			continue
 		}
+
+		c.isAsking = true
+		c.askAt = protocols.Never
+		startJob(&r.jobs, out, r.newQuestion(w).ask, c.take)
 	}
 	return deadline
 }
 
+// hasNewProblem reports whether the operator should now be told why the candidate has no table.
 func (c *candidate) hasNewProblem() bool {
 	a := c.answer
-	return a != nil && a.problem != NoProblem && a.problem != c.announced && (!a.mayPass() || c.retries > quietRetries)
+	if a == nil || a.problem == NoProblem || a.problem == c.announced {
+		return false
+	}
+	return !a.mayBeTemporary() || c.retries > quietRetries
 }
 
-// mayPass reports whether the problem can be that a node is a moment behind.
-func (a *answer) mayPass() bool { return a.problem == ProblemSource || a.problem == ProblemBlock }
+// mayBeTemporary reports whether the problem can be that a node is a moment behind.
+func (a *answer) mayBeTemporary() bool {
+	return a.problem == ProblemSource || a.problem == ProblemBlock
+}
 
 // take stores the result of a job.
 func (c *candidate) take(now protocols.Time, a *answer) {
-	c.answer, c.isAsking = a, false
-	if a.mayPass() && c.retries < maxRetries {
-		c.askAt = min(c.askAt, now+firstRetry<<c.retries)
+	c.answer = a
+	c.isAsking = false
+	if a.mayBeTemporary() && c.retries < maxRetries {
+		delay := firstRetry << c.retries
+		c.askAt = min(c.askAt, now+delay)
 		c.retries++
 	}
 }
@@ -172,11 +203,16 @@ type question struct {
 }
 
 func (r *Reactor) newQuestion(w reward) question {
-	return question{cfg: r.cfg, reward: w, terms: pool.Reward{
-		Network: r.state.chain.Network(), Height: w.height, Index: w.outPoint.Index,
-		Hub: xslices.Map(r.state.keys, poolKey.script), Cut: r.state.params.Cut,
-		MinCredit: r.state.params.MinCredit, IsOpen: r.state.openAccounts(),
-	}}
+	terms := pool.Reward{
+		Network:   r.state.chain.Network(),
+		Height:    w.height,
+		Index:     w.outPoint.Index,
+		Hub:       xslices.Map(r.state.keys, poolKey.script),
+		Cut:       r.state.params.Cut,
+		MinCredit: r.state.params.MinCredit,
+		IsOpen:    r.state.openAccounts(),
+	}
+	return question{cfg: r.cfg, reward: w, terms: terms}
 }
 
 // openAccounts returns a function that reports whether an account has a row in any table that the state holds now (P7).
@@ -202,22 +238,25 @@ func (q question) ask() *answer {
 	if err != nil {
 		return &answer{problem: ProblemSource, err: err}
 	}
+
 	block, err := q.cfg.Node.Block(q.reward.block)
-	if err == nil && (len(block.Transactions) == 0 || block.Transactions[0].TxHash() != q.reward.outPoint.Hash) {
-		err = errors.New("the Bitcoin node returned a block with another coinbase")
-	}
 	if err != nil {
 		return &answer{problem: ProblemBlock, err: err}
 	}
+	if len(block.Transactions) == 0 || block.Transactions[0].TxHash() != q.reward.outPoint.Hash {
+		err := errors.New("the Bitcoin node returned a block with another coinbase")
+		return &answer{problem: ProblemBlock, err: err}
+	}
+
 	q.terms.Outputs = block.Transactions[0].TxOut
 	table, err := q.terms.Credit(shares)
-	var mismatch *pool.MismatchError
-	switch {
-	case errors.As(err, &mismatch):
+	if _, isMismatch := errors.AsType[*pool.MismatchError](err); isMismatch {
 		return &answer{problem: ProblemMismatch, err: err}
-	case err != nil:
+	}
+	if err != nil {
 		return &answer{problem: ProblemShares, err: err}
-	case len(table) > q.cfg.MaxAccounts:
+	}
+	if len(table) > q.cfg.MaxAccounts {
 		return &answer{problem: ProblemTooLarge, err: tooLarge(table, q.cfg.MaxAccounts)}
 	}
 	return newAnswer(q.reward.outPoint, q.reward.revision, table)
@@ -247,6 +286,7 @@ func (r *Reactor) Correct(reward wire.OutPoint, table pool.Table) error {
 	if len(table) > r.cfg.MaxAccounts {
 		return tooLarge(table, r.cfg.MaxAccounts)
 	}
+
 	table = slices.Clone(table)
 	for i := range table {
 		table[i].Credited = w.height
@@ -255,7 +295,8 @@ func (r *Reactor) Correct(reward wire.OutPoint, table pool.Table) error {
 	if a.table == w.table {
 		return fmt.Errorf("%w: this would not change the reward's table", ErrStale)
 	}
-	r.setCandidate(&candidate{reward: reward, revision: w.revision, answer: a, isOperators: true})
+
+	r.setCandidate(&candidate{reward: reward, revision: w.revision, answer: a, fromOperator: true})
 	return nil
 }
 
@@ -263,13 +304,17 @@ func (r *Reactor) Correct(reward wire.OutPoint, table pool.Table) error {
 // than threshold members do.
 func (r *Reactor) AwaitsOperators(reward wire.OutPoint, self module.MemberID, threshold int) bool {
 	i, found := r.findCandidate(reward)
-	if !found || !r.candidates[i].isOperators {
+	if !found || !r.candidates[i].fromOperator {
 		return false
 	}
 	c := r.candidates[i]
 	w, ok := r.current(c)
-	return ok && slices.Contains(w.reports, Report{Member: self, Problem: NoProblem, Table: c.answer.table}) &&
-		xslices.Count(w.reports, c.answer.agrees) < threshold
+	if !ok {
+		return false
+	}
+
+	own := Report{Member: self, Problem: NoProblem, Table: c.answer.table}
+	return slices.Contains(w.reports, own) && xslices.Count(w.reports, c.answer.agrees) < threshold
 }
 
 func (a *answer) agrees(report Report) bool {
@@ -279,7 +324,7 @@ func (a *answer) agrees(report Report) bool {
 // WithdrawCorrection takes back this member's vote for a table that was given to [Reactor.Correct]. The driver must
 // call Advance afterwards.
 func (r *Reactor) WithdrawCorrection(reward wire.OutPoint) {
-	if i, found := r.findCandidate(reward); found && r.candidates[i].isOperators {
+	if i, found := r.findCandidate(reward); found && r.candidates[i].fromOperator {
 		r.setCandidate(&candidate{reward: reward, revision: r.candidates[i].revision})
 	}
 }
@@ -306,7 +351,8 @@ func (r *Reactor) Problem(reward wire.OutPoint) error {
 // credits returns the observation for the next chunk of each table that this member votes for. Votes for chunks are
 // expensive to store, so the member votes only once the members' reports show that the table can reach the threshold
 // (P5).
-func (r *Reactor) credits(threshold int) (observations [][]byte) {
+func (r *Reactor) credits(threshold int) [][]byte {
+	var observations [][]byte
 	for _, c := range r.candidates {
 		w, ok := r.current(c)
 		if !ok || c.answer == nil || c.answer.problem != NoProblem {
@@ -315,6 +361,7 @@ func (r *Reactor) credits(threshold int) (observations [][]byte) {
 		if xslices.Count(w.reports, c.answer.agrees) < threshold {
 			continue
 		}
+
 		next := c.answer.table
 		if w.upload.table == next {
 			next = w.upload.next
@@ -326,18 +373,27 @@ func (r *Reactor) credits(threshold int) (observations [][]byte) {
 
 // reports returns the statements that announce which table this member has computed for each reward, and that
 // retract the corrections that it no longer supports.
-func (r *Reactor) reports(self module.MemberID) (statements [][]byte) {
+func (r *Reactor) reports(self module.MemberID) [][]byte {
+	var statements [][]byte
 	isOwn := func(report Report) bool { return report.Member == self }
 	for _, c := range r.candidates {
 		w, ok := r.current(c)
-		if ok && c.answer == nil && !w.isAutomatic() && slices.ContainsFunc(w.reports, isOwn) {
-			statements = append(statements, encode(&reportStatement{c.reward, c.revision, noTable, retraction}))
-		}
-		if !ok || c.answer == nil {
+		if !ok {
 			continue
 		}
-		if !slices.Contains(w.reports, Report{Member: self, Problem: c.answer.problem, Table: c.answer.table}) {
-			report := reportStatement{c.reward, c.revision, c.answer.table, c.answer.problem}
+
+		report := reportStatement{reward: c.reward, revision: c.revision}
+		if c.answer == nil {
+			if !w.isAutomatic() && slices.ContainsFunc(w.reports, isOwn) {
+				report.problem = retraction
+				statements = append(statements, encode(&report))
+			}
+			continue
+		}
+
+		report.table = c.answer.table
+		report.problem = c.answer.problem
+		if !slices.Contains(w.reports, Report{Member: self, Problem: report.problem, Table: report.table}) {
 			statements = append(statements, encode(&report))
 		}
 	}

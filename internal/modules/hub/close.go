@@ -21,13 +21,15 @@ func (m *Module) IsClosing() bool { return m.closing }
 // isTooSmall reports whether the last payday was skipped because it was not worth its fees.
 func (s *state) isTooSmall() bool { return s.skipped == skipNoPayees || s.skipped == skipOverhead }
 
-// Owed returns the value of the pool's UTXOs. It leaves out a carry that not even a closed pool's last try could pay,
-// because its balances may never be worth their fees (B14).
-func (m *Module) Owed() (sum bitcoin.Sat) {
+// Owed returns the value of the pool's UTXOs. Once the pool is closed and its last payday was too small to pay, Owed
+// leaves out each free carry, because its balances may never be worth their fees (B14).
+func (m *Module) Owed() bitcoin.Sat {
+	var sum bitcoin.Sat
 	isExhausted := m.closing && m.isTooSmall()
 	for _, r := range m.records.All() {
 		utxo, exists := m.unspent(r.outPoint)
-		if isLeft := isExhausted && r.state == pool.Carry && m.wallet.IsFree(utxo); exists && !isLeft {
+		isUnpayable := isExhausted && r.state == pool.Carry && m.wallet.IsFree(utxo)
+		if exists && !isUnpayable {
 			sum += r.value
 		}
 	}
@@ -45,8 +47,13 @@ func (m *Module) decideClose() error {
 	if err := m.checkClose(); err != nil {
 		return err
 	}
-	m.closing, m.changed = true, true
-	if m.isTooSmall() { // under the old terms
+
+	m.closing = true
+	m.changed = true
+
+	// A payday that was too small under the old terms may be possible under the closing terms, so Owed must count its
+	// balances until the next try.
+	if m.isTooSmall() {
 		m.skipped = notSkipped
 	}
 	return nil

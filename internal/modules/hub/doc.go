@@ -2,8 +2,8 @@
 //
 // The [Module] keeps a table of owners for each UTXO of the pool. Money moves through these states:
 //
-//	            t equal tables              payday            payment
-//	undecided -----------------> provisional ------+--> page ---------> miners
+//	            t equal tables              payday                    payment
+//	undecided -----------------> provisional ------+--> batch output ---------> miners
 //	                               |   ^           |
 //	                               +---+           +--> carry --> the next payday
 //	                            correction
@@ -12,14 +12,15 @@
 // reviews each payday with its own policy. It also signs a last will for every UTXO, and publishes tables, wills and a
 // signed statement as static files. If the federation disappears, anybody who has those files can pay the miners.
 //
-// A payday is the daily payment to the miners. Its fan-out transaction creates one output for each page of up to 200
-// payees, and one carry output for the balances that are left for a later payday. A last will is a set of presigned,
-// time-locked transactions that pay the owners of a UTXO. A renewal moves a UTXO before that time lock ends, which
-// invalidates its will.
+// A payday is the daily payment to the miners. Its fan-out transaction creates one batch output for each group of up to
+// 200 payees, and one carry output for the balances that are left for a later payday. A last will is a set of
+// presigned, time-locked transactions that pay the owners of a UTXO. A renewal moves a UTXO before that time lock ends,
+// which invalidates its will.
 //
 // Package pool has all arithmetic and the file formats, and the wallet signs, sends and bumps the transactions.
 //
-// The rules P1 to P21 are in docs/spec/hub.md.
+// The rules P1 to P21 are in docs/spec/hub.md. The labels B, V and W refer to bonds.md, policy.md and wallet.md in the
+// same folder.
 //
 // This package is a building block of package frostfed, and its API may change.
 package hub

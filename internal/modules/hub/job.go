@@ -9,8 +9,8 @@ import (
 
 // jobs connects running jobs to the functions that take their results.
 type jobs struct {
-	started uint64
-	running map[string]func(now protocols.Time, result any)
+	started uint64                                          // the number of jobs so far, which gives each job its ID
+	running map[string]func(now protocols.Time, result any) // by the job's ID
 }
 
 // startJob asks the driver to call run, which must touch neither the reactor nor the module. done gets the result on
@@ -19,6 +19,7 @@ func startJob[T any](j *jobs, out *module.Effects, run func() T, done func(now p
 	if j.running == nil {
 		j.running = make(map[string]func(protocols.Time, any))
 	}
+
 	j.started++
 	id := strconv.FormatUint(j.started, 10)
 	j.running[id] = func(now protocols.Time, result any) {
@@ -50,15 +51,16 @@ type publication struct {
 // advance starts a job that calls publish, unless such a job is running, has succeeded, or has failed within
 // publishRetry. It returns when it must be called again.
 func (p *publication) advance(j *jobs, now protocols.Time, out *module.Effects, publish func() error) protocols.Time {
-	switch {
-	case p.isRunning || p.isDone:
-	case now < p.retryAt:
-		return p.retryAt
-	default:
-		p.isRunning = true
-		startJob(j, out, publish, func(now protocols.Time, err error) {
-			*p = publication{isDone: err == nil, err: err, retryAt: now + publishRetry}
-		})
+	if p.isRunning || p.isDone {
+		return protocols.Never
 	}
+	if now < p.retryAt {
+		return p.retryAt
+	}
+
+	p.isRunning = true
+	startJob(j, out, publish, func(now protocols.Time, err error) {
+		*p = publication{isDone: err == nil, err: err, retryAt: now + publishRetry}
+	})
 	return protocols.Never
 }

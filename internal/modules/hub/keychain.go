@@ -37,13 +37,19 @@ func (k poolKey) script() []byte {
 // followKey adds a generation when the chain has a new treasury key (P19).
 func (m *Module) followKey() {
 	key, ok := m.chain.CurrentKey()
-	if !ok || (len(m.keys) > 0 && m.keys[len(m.keys)-1].treasury == key.PublicKey()) {
+	if !ok {
 		return
 	}
-	if derived, err := key.Derive(poolPath); err == nil { // It fails with probability 2^-127.
-		m.keys = append(m.keys, poolKey{treasury: key.PublicKey(), output: derived.OutputKey})
-		m.changed = true
+	if len(m.keys) > 0 && m.keys[len(m.keys)-1].treasury == key.PublicKey() {
+		return
 	}
+
+	derived, err := key.Derive(poolPath)
+	if err != nil {
+		return // A derivation fails with probability 2^-127.
+	}
+	m.keys = append(m.keys, poolKey{treasury: key.PublicKey(), output: derived.OutputKey})
+	m.changed = true
 }
 
 // certified returns the number of generations that outsiders can verify by following the signatures from the founders
@@ -81,6 +87,7 @@ func (m *Module) applyEndorsement(env module.Env, from module.MemberID, s *endor
 	if !e.Valid(m.federation(), m.keys[0].output) {
 		return fmt.Errorf("hub: endorsement: %w", module.ErrForged)
 	}
+
 	m.endorsements = append(m.endorsements, e)
 	m.announceAddress(env)
 	return nil
@@ -88,13 +95,15 @@ func (m *Module) applyEndorsement(env module.Env, from module.MemberID, s *endor
 
 func (m *Module) applyCertificate(env module.Env, s *certificate) error {
 	if s.generation == 0 || s.generation != m.certified() || s.generation >= len(m.keys) {
-		return nil // Every member sends the same certificate.
+		return nil // This is no fault: every member sends the certificate, and only the first is needed.
 	}
+
 	key := &m.keys[s.generation]
 	c := pool.Certificate{Key: key.output, Signature: s.signature}
 	if !c.Valid(m.federation(), uint32(s.generation), m.keys[s.generation-1].output) {
 		return fmt.Errorf("hub: certificate: %w", module.ErrForged)
 	}
+
 	key.signature = s.signature
 	m.announceAddress(env)
 	return nil
@@ -129,8 +138,10 @@ func (m *Module) noteAddress(output chainstate.Output) {
 	if output.Owner != Name || !output.Coinbase {
 		return
 	}
+
 	m.oldAddressPaidAt = 0
-	if slices.ContainsFunc(m.keys[:max(0, m.certified()-1)], func(k poolKey) bool { return k.treasury == output.Key }) {
+	replaced := m.keys[:max(0, m.certified()-1)]
+	if slices.ContainsFunc(replaced, func(k poolKey) bool { return k.treasury == output.Key }) {
 		m.oldAddressPaidAt = output.Height
 	}
 }
@@ -142,8 +153,11 @@ func (m *Module) KeyChain() (*pool.KeyChain, bool) {
 	if n == 0 {
 		return nil, false
 	}
+
 	chain := &pool.KeyChain{
-		Charter: slices.Clone(m.charter), First: m.keys[0].output, Endorsements: slices.Clone(m.endorsements),
+		Charter:      slices.Clone(m.charter),
+		First:        m.keys[0].output,
+		Endorsements: slices.Clone(m.endorsements),
 	}
 	for _, key := range m.keys[1:n] {
 		chain.Certificates = append(chain.Certificates, pool.Certificate{Key: key.output, Signature: key.signature})

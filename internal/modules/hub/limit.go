@@ -57,9 +57,13 @@ func (s *state) paydayLimit(committee module.Committee) pool.Limit {
 		totals = append(totals, cmp.Or(l.Total, bitcoin.MaxMoney))
 		payees = append(payees, cmp.Or(l.Payee, bitcoin.MaxMoney))
 	}
+
 	choose := func(limits []bitcoin.Sat, backoff bitcoin.Sat) bitcoin.Sat {
 		slices.Sort(limits)
-		return max(limits[0], min(limits[len(limits)-committee.Threshold()], cmp.Or(backoff, bitcoin.MaxMoney)))
+		allowedByAll := limits[0]
+		allowedByThreshold := limits[len(limits)-committee.Threshold()]
+		backoff = cmp.Or(backoff, bitcoin.MaxMoney)
+		return max(allowedByAll, min(allowedByThreshold, backoff))
 	}
 	return pool.Limit{Total: choose(totals, s.backoff.Total), Payee: choose(payees, s.backoff.Payee)}
 }
@@ -71,18 +75,20 @@ func (m *Module) backOff(p payday) {
 		m.draftFailed = true
 		return
 	}
+
 	rate, _ := m.chain.FeeRate()
 	m.backoff = pool.Limit{Total: p.amount / 2}
 	for _, a := range m.tables.get(p.payees) {
-		least, _ := pool.Threshold(a.ID, rate)
-		m.backoff.Payee = max(m.backoff.Payee, a.Amount/2, least)
+		threshold, _ := pool.Threshold(a.ID, rate) // Every payee has one.
+		m.backoff.Payee = max(m.backoff.Payee, a.Amount/2, threshold)
 	}
 }
 
 // relaxBackoff lets paydays grow again after each decision, because the missing member may have returned.
 func (s *state) relaxBackoff() {
-	if s.skipped != skipLimit {
-		s.draftFailed, s.backoff = false, pool.Limit{}
+	if s.skipped != skipLimit { // The payday pays all that is due.
+		s.draftFailed = false
+		s.backoff = pool.Limit{}
 		return
 	}
 	s.backoff.Total = min(2*s.backoff.Total, bitcoin.MaxMoney)
@@ -93,7 +99,8 @@ func (s *state) relaxBackoff() {
 func (r *Reactor) limitStatements(self module.MemberID) [][]byte {
 	m := r.state
 	total, payee := r.cfg.Policy.Allowance(func() bitcoin.Sat { return m.wallet.OutflowOf(Name) + m.queued })
-	if own := (limitStatement{total, payee}); own != m.limitOf(self) {
+	own := limitStatement{Total: total, Payee: payee}
+	if own != m.limitOf(self) {
 		return [][]byte{encode(&own)}
 	}
 	return nil

@@ -15,7 +15,7 @@ import (
 
 // Charter is what this module needs of the founding document. *membership.Charter implements it.
 type Charter interface {
-	// Bytes returns the binary form, whose hash is the federation's ID.
+	// Bytes returns the charter's encoding, whose hash is the federation's ID.
 	Bytes() []byte
 
 	// Committee returns the founders.
@@ -78,18 +78,18 @@ type state struct {
 	draftFailed bool
 	backoff     pool.Limit
 
-	// queued is what [Module.Queued] returns.
+	// queued is what [Module.Queued] returns. payBatches computes it.
 	queued bitcoin.Sat
 
+	// header belongs to the pool's current statement. Only updateHeader changes it.
 	header header
 
 	// closing is set for good when a closeProposal is decided.
 	closing bool
 
-	// changed is true if the current entry has made a change that EndEntry must process. blocked is true if the wallet
-	// refused new payments when EndEntry last checked. revision counts how often EndEntry has processed changes.
-	changed, blocked bool
-	revision         uint64
+	changed  bool   // the current entry has made a change that EndEntry must process
+	blocked  bool   // the wallet refused new payments when EndEntry last checked
+	revision uint64 // how often EndEntry has processed changes
 }
 
 func (s *state) layout(c *codec.Codec) {
@@ -113,12 +113,18 @@ func (s *state) layout(c *codec.Codec) {
 // modules. params must pass [Params.Validate].
 func New(charter Charter, chain *chainstate.Module, wallet *wallet.Module, params Params) *Module {
 	m := &Module{
-		params: params, charter: charter.Bytes(), founders: charter.Committee(), chain: chain, wallet: wallet,
-		records: blobmap.WithLayout((*record).layout), rewards: blobmap.WithLayout((*reward).layout),
-		paydays: blobmap.WithLayout((*payday).layout),
-		tables:  tableStore{blobmap.New(chunk.encode, decodeChunk)},
-		splits:  make(map[module.ProposalID]*pool.Payday),
+		params:   params,
+		charter:  charter.Bytes(),
+		founders: charter.Committee(),
+		chain:    chain,
+		wallet:   wallet,
+		records:  blobmap.WithLayout((*record).layout),
+		rewards:  blobmap.WithLayout((*reward).layout),
+		paydays:  blobmap.WithLayout((*payday).layout),
+		tables:   tableStore{blobmap.New(chunk.encode, decodeChunk)},
+		splits:   make(map[module.ProposalID]*pool.Payday),
 	}
+
 	chain.WatchBranch(Name, poolPath.Branch, 1)
 	chain.Restrict(Name, m.claims)
 	chain.AddObserver(observer{m})
@@ -150,7 +156,8 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 
 // decodeMotion returns the body of a motion, or nil if the body is malformed or belongs to another kind.
 func decodeMotion(p module.Motion) message {
-	switch body := decode(p.Body); body.(type) {
+	body := decode(p.Body)
+	switch body.(type) {
 	case *credit, *renewal:
 		if p.Kind == module.Observation {
 			return body
@@ -194,21 +201,26 @@ func (m *Module) Decide(env module.Env, p module.Motion) error {
 	return ErrMalformed
 }
 
-// EndEntry begins the payments that spend confirmed page outputs, opens the proposal for a payday if that is due, and
+// EndEntry begins the payments that spend confirmed batch outputs, opens the proposal for a payday if that is due, and
 // updates the pool's published statement. It does this work only after a block or a decision has changed something, so
 // other entries cost nothing.
 func (m *Module) EndEntry(env module.Env) {
 	m.followKey()
-	m.changed = m.changed || (m.draft != 0 && !env.IsOpen(m.draft))
+	if m.draft != 0 && !env.IsOpen(m.draft) {
+		m.changed = true // The draft was closed without being approved.
+	}
 	isBlocked := func() bool { return m.wallet.CanBegin(wallet.Terms{Owner: Name}) != nil }
-	if !m.changed && (!m.blocked || isBlocked()) {
+	hasWork := m.changed || (m.blocked && !isBlocked())
+	if !hasWork {
 		return
 	}
-	m.payPages(env)
+
+	m.payBatches(env)
 	m.blocked = isBlocked()
 	m.draftPayday(env)
 	m.collect()
 	m.updateHeader()
+
 	m.changed = false
 	m.revision++
 }
@@ -216,6 +228,7 @@ func (m *Module) EndEntry(env module.Env) {
 // OnHandover forgets the reports and limits of departed members.
 func (m *Module) OnHandover(env module.Env) {
 	m.limits = slices.DeleteFunc(m.limits, func(l memberLimit) bool { return !env.Committee().Has(l.member) })
+
 	hasDeparted := func(r Report) bool { return !env.Committee().Has(r.Member) }
 	for _, w := range m.rewards.All() {
 		if slices.ContainsFunc(w.reports, hasDeparted) {
@@ -247,7 +260,8 @@ func (m *Module) Store(env module.Env) {
 }
 
 // Blobs returns the blobs that hold the tables and all that grows with the number of UTXOs.
-func (m *Module) Blobs() (hashes []module.Hash) {
+func (m *Module) Blobs() []module.Hash {
+	var hashes []module.Hash
 	for _, b := range m.maps() {
 		hashes = append(hashes, b.Blobs()...)
 	}
@@ -281,6 +295,7 @@ func (m *Module) Restore(raw []byte) error {
 	if err := codec.Parse(raw, s.layout); err != nil {
 		return fmt.Errorf("hub: snapshot: %w", err)
 	}
+
 	m.state = s.state
 	clear(m.splits)
 	for i, b := range m.maps() {

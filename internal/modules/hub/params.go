@@ -36,14 +36,17 @@ func DefaultParams() Params {
 // Validate returns an error if a period is 0, if the time lock of a last will would end before the UTXO is renewed, or
 // if Cut or MinCredit is invalid.
 func (p Params) Validate() error {
-	switch {
-	case p.PaydayEvery == 0 || p.RenewAfter == 0:
+	if p.PaydayEvery == 0 || p.RenewAfter == 0 {
 		return errors.New("hub: the periods of paydays and renewals must be at least one block")
-	case p.RenewAfter >= p.Terms.WillDelay:
+	}
+	if p.RenewAfter >= p.Terms.WillDelay {
 		return fmt.Errorf("hub: wills open after %d blocks, so renewals must come earlier", p.Terms.WillDelay)
-	case p.MinCredit < 0 || p.MinCredit > bitcoin.MaxMoney:
+	}
+	if p.MinCredit < 0 || p.MinCredit > bitcoin.MaxMoney {
 		return fmt.Errorf("hub: the minimum credit of %d sat is impossible", p.MinCredit)
-	case p.Cut.BasisPoints > 10_000:
+	}
+
+	if p.Cut.BasisPoints > 10_000 {
 		return errors.New("hub: the federation's cut is above 100 %")
 	}
 	if p.Cut.BasisPoints > 0 || len(p.Cut.Script) > 0 {

@@ -56,48 +56,71 @@ func (m *Module) payday(id module.ProposalID) (payday, bool) { return m.paydays.
 type skip uint8
 
 const (
-	notSkipped skip = iota
-	skipNoPayees
-	skipOverhead
-	skipLimit   // the members' limits have cut the payday down, or allow none
-	skipRefused // the members have refused the draft
+	notSkipped   skip = iota
+	skipNoPayees      // no balance is worth its fee
+	skipOverhead      // the other fees are too high for the total that would be paid
+	skipLimit         // the members' limits have cut the payday down, or allow none
+	skipRefused       // the members have refused the draft
 )
+
+// closeDraft ends the current draft if the members have refused it, if an input has changed, or if it is a day old
+// (P8).
+func (m *Module) closeDraft(env module.Env, now bitcoin.Height) {
+	p, ok := m.payday(m.draft)
+	if !ok {
+		return
+	}
+	isClosed := !env.IsOpen(m.draft)
+	isExpired := now >= m.nextPayday
+	inputsChanged := m.checkInputs(p) != nil
+
+	// If the proposal was closed although the payday was still possible, the members have objected to it. Later drafts
+	// then need the operators' approval, because they would pay the same balances (V4).
+	if isClosed && !m.blocked && !inputsChanged {
+		m.hasObjection = true
+	}
+
+	switch {
+	case isExpired || inputsChanged:
+		if isExpired {
+			m.backOff(p)
+		}
+		env.Withdraw(m.draft)
+		env.Emit(PaydayVoided{Proposal: m.draft})
+		m.draft = 0
+		m.nextPayday = now
+	case isClosed: // Members have refused it, so the next draft waits for the next day.
+		m.draft = 0
+		m.skipped = skipRefused
+		m.backOff(p)
+	}
+}
 
 // draftPayday withdraws the open proposal for a payday if it has become invalid or is a day old, and opens the next
 // proposal when it is due (P8).
 func (m *Module) draftPayday(env module.Env) {
 	now := m.chain.MaxHeight()
-	p, ok := m.payday(m.draft)
-	if ok && !env.IsOpen(m.draft) && !m.blocked && m.checkInputs(p) == nil {
-		m.hasObjection = true
-	}
-	switch {
-	case ok && (now >= m.nextPayday || m.checkInputs(p) != nil):
-		if now >= m.nextPayday {
-			m.backOff(p)
-		}
-		env.Withdraw(m.draft)
-		env.Emit(PaydayVoided{Proposal: m.draft})
-		m.draft, m.nextPayday = 0, now
-	case ok && !env.IsOpen(m.draft): // Members have refused it, so the next draft waits for the next day.
-		m.draft, m.skipped = 0, skipRefused
-		m.backOff(p)
-	}
+	m.closeDraft(env, now)
 	if now < m.nextPayday || m.blocked {
 		return
 	}
+
 	m.skipped = notSkipped
-	p = payday{paydayDraft: paydayDraft{height: now}}
+	p := payday{paydayDraft: paydayDraft{height: now}}
 	for _, r := range m.paydayInputs() {
-		p.inputs, p.tables = append(p.inputs, r.outPoint), append(p.tables, r.table)
+		p.inputs = append(p.inputs, r.outPoint)
+		p.tables = append(p.tables, r.table)
 	}
 	if len(p.inputs) == 0 {
 		return
 	}
+
 	m.nextPayday = now + bitcoin.Height(m.params.PaydayEvery)
 	rate, _ := m.chain.FeeRate()
 	plan, err := pool.PlanPayday(m.draftedUTXOs(p, p.inputs), rate, now, m.paydayTerms(), pool.Limit{})
-	if err != nil && m.closing && m.isPayableWhenCalm(p) { // A skip would tell the closing that nothing is owed.
+	if err != nil && m.closing && m.isPayableWhenCalm(p) {
+		// Only the present fee rate is in the way, so try again with the next block. After a skipped payday, Owed would
+		// no longer count a closed pool's carry.
 		m.nextPayday = now + 1
 		return
 	}
@@ -108,15 +131,22 @@ func (m *Module) draftPayday(env module.Env) {
 		}
 		return
 	}
+
 	if limit := m.paydayLimit(env.Committee()); !limit.Allows(plan) {
 		m.skipped = skipLimit
-		if plan, err = pool.PlanPayday(plan.Inputs, rate, now, m.paydayTerms(), limit); err != nil {
-			m.backoff = pool.Limit{} // Otherwise no payday would ever relax it.
+		plan, err = pool.PlanPayday(plan.Inputs, rate, now, m.paydayTerms(), limit)
+		if err != nil {
+			// Only a decided payday relaxes the backoff, so a backoff that allows no payday would stay for ever.
+			m.backoff = pool.Limit{}
 			return
 		}
 	}
+
 	payees := plan.Payees()
-	p.payees, p.count, p.amount = m.tables.put(payees), len(payees), payees.Sum()
+	p.payees = m.tables.put(payees)
+	p.count = len(payees)
+	p.amount = payees.Sum()
+
 	p.proposal = env.Draft(encode(&p.paydayDraft))
 	m.draft = p.proposal
 	m.paydays.Set(paydayKey(p.proposal), p)
@@ -124,16 +154,21 @@ func (m *Module) draftPayday(env module.Env) {
 	env.Emit(PaydayDrafted{Payday: p.export()})
 }
 
+// awaitsPayday reports whether a payday may spend a UTXO in this state.
+func awaitsPayday(state pool.State) bool { return state == pool.Provisional || state == pool.Carry }
+
 // paydayInputs returns the largest spendable UTXOs in the states provisional and carry. If it chose the oldest UTXOs
 // instead, many small rewards could fill every payday, and later rewards would never be paid.
-func (m *Module) paydayInputs() (inputs []record) {
+func (m *Module) paydayInputs() []record {
 	utxos := m.wallet.Spendable(Name)
 	slices.SortStableFunc(utxos, func(a, b chainstate.Output) int {
 		return cmp.Or(cmp.Compare(b.Value, a.Value), cmp.Compare(a.Height, b.Height))
 	})
+
+	var inputs []record
 	for _, utxo := range utxos {
 		r, _ := m.record(utxo.OutPoint)
-		if (r.state == pool.Provisional || r.state == pool.Carry) && len(inputs) < pool.MaxPaydayInputs {
+		if awaitsPayday(r.state) && len(inputs) < pool.MaxPaydayInputs {
 			inputs = append(inputs, r)
 		}
 	}
@@ -145,7 +180,8 @@ func (m *Module) checkInputs(p payday) error {
 	for i, op := range p.inputs {
 		utxo, exists := m.chain.Output(op)
 		r, _ := m.record(op)
-		if !exists || !m.wallet.IsFree(utxo) || m.chain.IsRetired(utxo.Key) || r.table != p.tables[i] {
+		isSpendable := exists && m.wallet.IsFree(utxo) && !m.chain.IsRetired(utxo.Key)
+		if !isSpendable || r.table != p.tables[i] {
 			return fmt.Errorf("%w: input %v of the payday has changed", ErrStale, op)
 		}
 	}
@@ -157,23 +193,26 @@ func (m *Module) draftedUTXOs(p payday, inputs []wire.OutPoint) []pool.UTXO {
 	utxos := make([]pool.UTXO, len(inputs))
 	for i, op := range inputs {
 		r, _ := m.record(op)
-		utxos[i] = r.withTable(m.tables.get(p.tables[slices.Index(p.inputs, op)]))
+		table := p.tables[slices.Index(p.inputs, op)]
+		utxos[i] = r.withTable(m.tables.get(table))
 	}
 	return utxos
 }
 
-// split returns the page outputs and the carry output of a payday that spends inputs, which may be a subset of
+// split returns the batch outputs and the carry output of a payday that spends inputs, which may be a subset of
 // p.inputs. The result is cached, because computing it merges the tables of all these inputs.
 func (m *Module) split(p payday, inputs []wire.OutPoint) (*pool.Payday, error) {
 	isSame := func(u pool.UTXO, op wire.OutPoint) bool { return u.OutPoint == op }
 	if plan := m.splits[p.proposal]; plan != nil && slices.EqualFunc(plan.Inputs, inputs, isSame) {
 		return plan, nil
 	}
+
 	plan, err := pool.RebuildPayday(m.draftedUTXOs(p, inputs), m.tables.get(p.payees))
-	if err == nil {
-		m.splits[p.proposal] = plan
+	if err != nil {
+		return nil, err
 	}
-	return plan, err
+	m.splits[p.proposal] = plan
+	return plan, nil
 }
 
 // checkPayday returns the requested payday and the first attempt of its fan-out transaction.
@@ -185,6 +224,7 @@ func (m *Module) checkPayday(motion module.Motion) (payday, wallet.Attempt, erro
 	if err := m.checkInputs(p); err != nil {
 		return p, wallet.Attempt{}, err
 	}
+
 	first, err := m.firstAttempt(note{kind: fanOut, payday: p.proposal}, p.inputs)
 	return p, first, err
 }
@@ -195,39 +235,49 @@ func (m *Module) decidePayday(env module.Env, motion module.Motion) error {
 	if err != nil {
 		return err
 	}
-	hasObjection := m.hasObjection && m.leavesOut(p) // before the statement lists the outputs of p
-	if p.payment, err = m.begin(env, first); err != nil {
+
+	// This must precede begin, which adds the payday's own carry to the listing. leavesOut would take that carry for an
+	// output that the payday has left out.
+	hasObjection := m.hasObjection && m.leavesOut(p)
+	p.payment, err = m.begin(env, first)
+	if err != nil {
 		return err
 	}
+
 	p.approvers = slices.Clone(motion.Voters)
 	m.paydays.Set(paydayKey(p.proposal), p)
 	for _, op := range p.inputs {
 		m.makeFinal(op)
 	}
+
 	m.hasObjection = hasObjection
-	m.draft, m.nextPayday = 0, m.chain.MaxHeight()+bitcoin.Height(m.params.PaydayEvery)
+	m.draft = 0
+	m.nextPayday = m.chain.MaxHeight() + bitcoin.Height(m.params.PaydayEvery)
 	m.relaxBackoff()
 	env.Emit(PaydayDecided{Payday: p.export(), Payment: p.payment})
 	return nil
 }
 
-// payPages begins a payment for each confirmed page output, which pays up to 200 miners. It also sums up in m.queued
+// payBatches begins a payment for each confirmed batch output, which pays up to 200 miners. It also sums up in m.queued
 // the decided amounts for which no such payment has begun (P10).
-func (m *Module) payPages(env module.Env) {
+func (m *Module) payBatches(env module.Env) {
 	m.queued = 0
 	for _, r := range m.records.All() {
 		utxo, exists := m.unspent(r.outPoint)
-		if _, isReserved := m.wallet.ReservedBy(r.outPoint); r.state != pool.Batch || !exists || isReserved {
+		_, isReserved := m.wallet.ReservedBy(r.outPoint)
+		if r.state != pool.Batch || !exists || isReserved {
 			continue
 		}
-		first, err := m.pageAttempt(r, utxo)
+
+		first, err := m.batchAttempt(r, utxo)
 		if err == nil {
 			_, err = m.begin(env, first)
 		}
-		if err != nil { // The reactor shows the reason.
+		if err != nil { // The payment is tried again later, and Reactor.Waits shows the reason meanwhile.
 			m.queued += r.value
 		}
 	}
+
 	unconfirmed := make(map[module.ProposalID]bool)
 	for _, payment := range m.wallet.Unconfirmed(Name) {
 		if n := noteOf(payment.Attempts[0]); n.kind == fanOut {
@@ -236,15 +286,17 @@ func (m *Module) payPages(env module.Env) {
 			unconfirmed[n.payday] = true
 		}
 	}
+
+	// Keep only the cached plans that a decision or a fee bump may need.
 	maps.DeleteFunc(m.splits, func(id module.ProposalID, _ *pool.Payday) bool {
 		return id != m.draft && !unconfirmed[id]
 	})
 }
 
-// pageAttempt returns the first attempt to pay a page, or why the page must wait.
-func (m *Module) pageAttempt(r record, utxo chainstate.Output) (wallet.Attempt, error) {
+// batchAttempt returns the first attempt to pay a batch output, or why that payment must wait.
+func (m *Module) batchAttempt(r record, utxo chainstate.Output) (wallet.Attempt, error) {
 	if !m.wallet.IsMature(utxo) {
 		return wallet.Attempt{}, wallet.ErrImmature
 	}
-	return m.firstAttempt(note{kind: page, payday: r.payday}, []wire.OutPoint{r.outPoint})
+	return m.firstAttempt(note{kind: batch, payday: r.payday}, []wire.OutPoint{r.outPoint})
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// The kinds of this module's entries in the ledger. The reference of a fan-out and of its pages is "payday/N", where N
-// is the number of the proposal.
+// The kinds of this module's entries in the ledger. The reference of a fan-out and of its batch outputs is "payday/N",
+// where N is the number of the proposal.
 const (
 	KindFanOut  = "payday_fan_out"
 	KindBatch   = "payday"
@@ -29,7 +29,7 @@ type paymentKind uint8
 
 const (
 	fanOut paymentKind = iota + 1
-	page
+	batch
 	renew
 	cancel // a renewal that replaces a fan-out
 )
@@ -37,7 +37,7 @@ const (
 // A note is what the wallet keeps for this module with each attempt.
 type note struct {
 	kind   paymentKind
-	payday module.ProposalID // 0 for a renewal and for the page of a will
+	payday module.ProposalID // 0 for a renewal and for the batch output of a will
 	outbid bitcoin.Sat       // the fee of the fan-out that a cancellation replaces
 }
 
@@ -47,8 +47,9 @@ func (n *note) layout(c *codec.Codec) {
 	codec.Int(c, 8, &n.outbid)
 }
 
-func noteOf(a wallet.Attempt) (n note) {
-	codec.Read(a.Note, n.layout) // Only attempt writes notes.
+func noteOf(a wallet.Attempt) note {
+	var n note
+	codec.Read(a.Note, n.layout) // This cannot fail, because Module.attempt has written the note.
 	return n
 }
 
@@ -71,12 +72,13 @@ func outPointsOf(inputs []wallet.Input) []wire.OutPoint {
 func (m *Module) plan(n note, inputs []wire.OutPoint, script []byte) (*pool.Payment, error) {
 	r, _ := m.record(inputs[0])
 	switch n.kind {
-	case page:
+	case batch:
 		return pool.PayBatch(r.withTable(m.tables.get(r.table)))
 	case renew, cancel:
 		return pool.Replace(r.withTable(nil), script, n.outbid) // The transaction does not depend on the owners.
-	case fanOut:
+	case fanOut: // below
 	}
+
 	p, _ := m.payday(n.payday)
 	split, err := m.split(p, inputs)
 	if err != nil {
@@ -90,11 +92,13 @@ func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wa
 	if len(m.keys) == 0 || len(inputs) == 0 {
 		return wallet.Attempt{}, errors.New("hub: the payment has no input, or the pool has no address")
 	}
+
 	current := m.keys[len(m.keys)-1]
 	plan, err := m.plan(n, inputs, current.script())
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
+
 	weight := plan.Weight()
 	fee, err := m.withWills(quote, inputs).Fee(weight, plan.Budget())
 	if err != nil {
@@ -104,6 +108,7 @@ func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wa
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
+
 	a := wallet.Attempt{Tx: tx.Tx, Note: codec.Write(n.layout), Cancels: n.kind == cancel}
 	for _, op := range inputs {
 		utxo, _ := m.chain.Output(op)
@@ -113,7 +118,7 @@ func (m *Module) attempt(n note, inputs []wire.OutPoint, quote wallet.Quote) (wa
 		}
 		a.Inputs = append(a.Inputs, in)
 	}
-	if n.kind != page {
+	if n.kind != batch {
 		a.Change = []chainstate.Watch{{Script: current.script(), Owner: Name, Key: current.treasury, Path: poolPath}}
 	}
 	return a, nil
@@ -139,6 +144,7 @@ func (m *Module) firstAttempt(n note, inputs []wire.OutPoint) (wallet.Attempt, e
 	if err != nil {
 		return wallet.Attempt{}, err
 	}
+
 	first, err := m.attempt(n, inputs, quote)
 	if err != nil {
 		return wallet.Attempt{}, err
@@ -152,6 +158,7 @@ func (m *Module) begin(env module.Env, first wallet.Attempt) (wallet.PaymentID, 
 	if err != nil {
 		return 0, err
 	}
+
 	p, _ := m.wallet.Payment(id)
 	m.recordAttempt(p)
 	return id, nil
@@ -161,14 +168,16 @@ func (m *Module) begin(env module.Env, first wallet.Attempt) (wallet.PaymentID, 
 // statement lists these outputs, and members sign their last wills (P15).
 func (m *Module) recordAttempt(p wallet.Payment) {
 	a := p.Newest()
-	switch n := noteOf(a); n.kind {
-	case page:
+	n := noteOf(a)
+	switch n.kind {
+	case batch: // No output stays in the pool.
 	case renew, cancel:
 		m.recordRenewal(a)
 	case fanOut:
 		plan := must(m.plan(n, outPointsOf(a.Inputs), a.Change[0].Script))
 		template := record{key: a.Change[0].Key, parent: p.Conflict, payday: n.payday}
-		m.addOutputs(must(plan.Build(a.Tx.Version, a.Fee())), template)
+		tx := must(plan.Build(a.Tx.Version, a.Fee()))
+		m.addOutputs(tx, template)
 	}
 	m.changed = true
 }
@@ -201,15 +210,26 @@ func (m owner) Confirmed(module.Env, wallet.Payment)     { m.changed = true }
 func (m owner) Unconfirmed(module.Env, wallet.Payment)   { m.changed = true }
 func (m owner) Ended(module.Env, wallet.Payment)         { m.changed = true }
 
+// Describe returns the ledger's memo for the attempt that has confirmed.
 func (m owner) Describe(p wallet.Payment) []wallet.Memo {
 	n := noteOf(p.Mined())
-	if n.kind == cancel {
+	var memo wallet.Memo
+	switch n.kind {
+	case fanOut:
+		memo.Kind = KindFanOut
+	case batch:
+		memo.Kind = KindBatch
+	case renew:
+		memo.Kind = KindRenewal
+	case cancel:
 		return []wallet.Memo{{Kind: wallet.KindCancellation, Reference: reference(n.payday)}}
 	}
-	memo := wallet.Memo{Kind: map[paymentKind]string{fanOut: KindFanOut, page: KindBatch, renew: KindRenewal}[n.kind]}
+
 	if n.payday != 0 {
 		decided, _ := m.payday(n.payday)
-		memo.Reference, memo.Proposal, memo.Approvers = reference(n.payday), n.payday, slices.Clone(decided.approvers)
+		memo.Reference = reference(n.payday)
+		memo.Proposal = n.payday
+		memo.Approvers = slices.Clone(decided.approvers)
 	}
 	return []wallet.Memo{memo}
 }
@@ -219,7 +239,8 @@ func reference(payday module.ProposalID) string { return fmt.Sprintf("payday/%d"
 // afterRenewal returns table after deducting the fee that a renewal of its UTXO has paid.
 func afterRenewal(table pool.Table, fee bitcoin.Sat) pool.Table {
 	utxo := pool.UTXO{Value: table.Sum(), Table: table}
-	excess := max(0, fee-must(pool.Renew(utxo, nil)).Budget()) // only a cancellation has one
+	budget := must(pool.Renew(utxo, nil)).Budget()
+	excess := max(0, fee-budget) // Only a cancellation pays more than the budget of a renewal.
 	plan := must(pool.Replace(utxo, nil, excess))
 	return must(plan.Build(bitcoin.TxVersion, fee)).Outputs[0].Owners
 }

@@ -48,12 +48,12 @@ type Publisher interface {
 	Retain(names []string)
 }
 
-// A Node provides Bitcoin blocks. Every chain.Node is a Node. It is called only in jobs.
+// A Node provides Bitcoin blocks. Every chainstate.Node is a Node. It is called only in jobs.
 type Node interface {
 	Block(hash chainhash.Hash) (*wire.MsgBlock, error)
 }
 
-// ChainReactor is the interface through which this reactor uses *chain.Reactor.
+// ChainReactor is the interface through which this reactor uses *chainstate.Reactor.
 type ChainReactor interface {
 	// Ready returns an error unless this member's node is synced and the state has read nearly all its blocks.
 	Ready() error
@@ -134,7 +134,7 @@ var _ interface {
 } = (*Reactor)(nil)
 
 // NewReactor returns one member's reactor for a module, and registers it with the reactors of the wallet and of the
-// approval.
+// policy.
 func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 	cfg.MaxAccounts = cmp.Or(cfg.MaxAccounts, DefaultMaxAccounts)
 	cfg.PublishDelay = cmp.Or(cfg.PublishDelay, DefaultPublishDelay)
@@ -148,12 +148,12 @@ func NewReactor(state *Module, cfg ReactorConfig) *Reactor {
 func (r *Reactor) Start([]protocols.Record) error { return nil }
 
 // Handle processes the result of a job. The module's reactor exchanges no messages.
-func (r *Reactor) Handle(local module.Local, input module.Input) (out module.Effects) {
+func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects {
 	if done, ok := input.(module.JobDone); ok {
 		r.jobs.finish(local.Now(), done)
 		r.isDirty = true
 	}
-	return out
+	return module.Effects{}
 }
 
 // Advance starts the jobs that are due. It does nothing unless the state has changed, an input has arrived or its
@@ -165,18 +165,28 @@ func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool,
 	} else if !r.isDirty && now < r.deadline {
 		return out, false, r.deadline
 	}
+
 	r.isDirty = false
 	r.endorse(local.Self())
-	r.deadline = min(r.advanceCandidates(now, &out), r.advanceWills(now, &out), r.advanceStatement(now, &out))
+	candidatesAt := r.advanceCandidates(now, &out)
+	willsAt := r.advanceWills(now, &out)
+	statementAt := r.advanceStatement(now, &out)
+	r.deadline = min(candidatesAt, willsAt, statementAt)
+
 	r.listTasks()
 	r.findRenewals()
 	return out, true, r.deadline
 }
 
+// readState brings the candidates, the listing and the wills up to the module's current revision.
 func (r *Reactor) readState(now protocols.Time) {
 	_, tip := r.state.chain.Tip()
-	r.updateCandidates(now, tip != r.tip)
-	r.revision, r.tip, r.listing = r.state.revision, tip, r.state.listing()
+	isNewBlock := tip != r.tip
+	r.updateCandidates(now, isNewBlock)
+
+	r.revision = r.state.revision
+	r.tip = tip
+	r.listing = r.state.listing()
 	r.updateWills()
 }
 
@@ -185,7 +195,9 @@ func (r *Reactor) readState(now protocols.Time) {
 func (r *Reactor) findRenewals() {
 	r.renewals = nil
 	for _, l := range r.listing {
-		if d := r.wills[l.outPoint]; r.state.isDue(l.record, d != nil && d.will != pool.Hash{}) {
+		work := r.wills[l.outPoint]
+		hasWill := work != nil && work.will != pool.Hash{}
+		if r.state.isDue(l.record, hasWill) {
 			r.renewals = append(r.renewals, l.outPoint)
 		}
 	}
@@ -196,6 +208,7 @@ func (r *Reactor) findRenewals() {
 func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte) {
 	self := local.Self()
 	statements = slices.Concat(r.keyChainStatements(self), r.reports(self), r.limitStatements(self))
+
 	if len(r.renewals) > 0 && r.cfg.Chain.Ready() == nil {
 		for _, op := range r.renewals {
 			if len(observations) == maxRenewalObservations {
@@ -206,7 +219,8 @@ func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte
 			}
 		}
 	}
-	return statements, append(observations, r.credits(local.Committee().Threshold())...)
+	observations = append(observations, r.credits(local.Committee().Threshold())...)
+	return statements, observations
 }
 
 // Tick counts this member's votes for paydays against its daily limit.
@@ -229,8 +243,10 @@ func (r *Reactor) spendOfDraft(proposal module.Motion) (policy.Spend, bool) {
 	if proposal.ID == 0 || proposal.ID != r.state.draft {
 		return policy.Spend{}, false
 	}
+
 	if r.spendOf != proposal.ID {
-		r.spendOf, r.spend = proposal.ID, policy.Spend{Kind: policy.KindPayday, Reference: reference(proposal.ID)}
+		r.spendOf = proposal.ID
+		r.spend = policy.Spend{Kind: policy.KindPayday, Reference: reference(proposal.ID)}
 		for _, a := range r.state.Payees(proposal.ID) {
 			r.spend.Payees = append(r.spend.Payees, bitcoin.Payee{Script: a.ID.Script(), Amount: a.Amount})
 		}

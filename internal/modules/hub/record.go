@@ -87,6 +87,7 @@ func (r record) withTable(table pool.Table) pool.UTXO {
 	return pool.UTXO{OutPoint: r.outPoint, Value: r.value, Script: r.script, Table: table}
 }
 
+// record returns the record of an output. An unknown output has the zero record, without state, table or reward.
 func (m *Module) record(op wire.OutPoint) (record, bool) { return m.records.Get(keyOf(op)) }
 
 func (m *Module) putRecord(r record) {
@@ -114,9 +115,11 @@ func (m *Module) addOutputs(tx *pool.Transaction, template record) {
 		case pool.OutputCarry, pool.OutputRenewed, pool.OutputBranch:
 			r.state = pool.Carry
 		}
+
 		r.outPoint = wire.OutPoint{Hash: txid, Index: uint32(i)}
 		if _, known := m.record(r.outPoint); !known {
-			r.value, r.script = bitcoin.Sat(tx.Tx.TxOut[i].Value), tx.Tx.TxOut[i].PkScript
+			r.value = bitcoin.Sat(tx.Tx.TxOut[i].Value)
+			r.script = tx.Tx.TxOut[i].PkScript
 			r.table = m.tables.put(out.Owners)
 			m.putRecord(r)
 		}
@@ -141,9 +144,11 @@ func (m *Module) collect() {
 			m.leaveReward(r)
 			continue
 		}
-		tables = append(append(tables, r.table), r.replaced...)
+		tables = append(tables, r.table)
+		tables = append(tables, r.replaced...)
 		paydays[r.payday] = true
 	}
+
 	for key, p := range m.paydays.All() {
 		if _, isOpen := m.wallet.Payment(p.payment); isOpen || paydays[p.proposal] {
 			tables = append(tables, p.payees)
@@ -151,6 +156,7 @@ func (m *Module) collect() {
 			m.paydays.Delete(key)
 		}
 	}
+
 	for _, w := range m.rewards.All() {
 		tables = append(tables, w.table, w.cancelled, w.upload.table)
 	}
@@ -163,6 +169,7 @@ func (m *Module) leaveReward(r record) {
 	if !ok {
 		return
 	}
+
 	w.outputs = slices.DeleteFunc(slices.Clone(w.outputs), func(op wire.OutPoint) bool { return op == r.outPoint })
 	if len(w.outputs) == 0 {
 		m.rewards.Delete(keyOf(w.outPoint))

@@ -20,10 +20,18 @@ func (m *Module) isDue(r record, hasWill bool) bool {
 	if !exists || r.state == pool.Batch || !m.wallet.IsFree(utxo) {
 		return false
 	}
+
+	// These cases do not wait for the output to age: the will of a replaced table is still valid, a late table has no
+	// will until the output moves, and no funds should stay at a retired key.
+	if len(r.replaced) > 0 || r.isLate || m.chain.IsRetired(r.key) {
+		return true
+	}
+
 	isAtOlderKey := r.key != m.keys[len(m.keys)-1].treasury
-	return len(r.replaced) > 0 || r.isLate || m.chain.IsRetired(r.key) || (m.isOld(utxo) && (hasWill || isAtOlderKey))
+	return m.isOld(utxo) && (hasWill || isAtOlderKey)
 }
 
+// isOld reports whether an output has reached the age for a renewal.
 func (m *Module) isOld(utxo chainstate.Output) bool {
 	return m.chain.MaxHeight() >= utxo.Height+bitcoin.Height(m.params.RenewAfter)
 }
@@ -35,13 +43,16 @@ func (m *Module) checkRenewal(op wire.OutPoint) (wallet.Attempt, error) {
 	if !known || !m.isDue(r, r.table != noTable) {
 		return wallet.Attempt{}, fmt.Errorf("%w: %v", ErrNotDue, op)
 	}
+
 	inputs := []wire.OutPoint{op}
 	first, err := m.firstAttempt(note{kind: renew}, inputs)
 	if err != nil {
 		return first, err
 	}
+
 	// A renewal that cannot confirm would only keep its UTXO from the next payday.
-	quote, plan := m.withWills(must(m.wallet.Quote(op)), inputs), must(m.plan(note{kind: renew}, inputs, nil))
+	quote := m.withWills(must(m.wallet.Quote(op)), inputs)
+	plan := must(m.plan(note{kind: renew}, inputs, nil))
 	return first, quote.CheckMarket(first.Weight(), plan.Budget())
 }
 
@@ -50,28 +61,36 @@ func (m *Module) decideRenewal(env module.Env, op wire.OutPoint) error {
 	if err != nil {
 		return err
 	}
+
 	id, err := m.begin(env, first)
-	if err == nil {
-		env.Emit(RenewalBegun{UTXO: op, Payment: id})
+	if err != nil {
+		return err
 	}
-	return err
+	env.Emit(RenewalBegun{UTXO: op, Payment: id})
+	return nil
 }
 
 // recordRenewal gives the output of a renewal the state and the owners of its input, less the fee.
 func (m *Module) recordRenewal(a wallet.Attempt) {
 	old, _ := m.record(a.Inputs[0].OutPoint)
 	r := record{
-		outPoint: wire.OutPoint{Hash: a.TxID}, value: old.value - a.Fee(), state: old.state, parent: old.outPoint,
-		key: a.Change[0].Key, script: a.Change[0].Script,
+		outPoint: wire.OutPoint{Hash: a.TxID},
+		value:    old.value - a.Fee(),
+		key:      a.Change[0].Key,
+		script:   a.Change[0].Script,
+		state:    old.state,
+		parent:   old.outPoint,
 	}
 	if _, known := m.record(r.outPoint); known {
 		return
 	}
+
 	if old.table != noTable {
 		r.table = m.tables.put(afterRenewal(m.tables.get(old.table), a.Fee()))
 	}
 	if w, ok := m.reward(old.reward); ok {
-		r.reward, r.fees = old.reward, append(slices.Clip(old.fees), a.Fee())
+		r.reward = old.reward
+		r.fees = append(slices.Clip(old.fees), a.Fee())
 		w.outputs = append(slices.Clip(w.outputs), r.outPoint)
 		m.putReward(w)
 	}

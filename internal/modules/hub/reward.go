@@ -53,8 +53,8 @@ type upload struct {
 	next  module.Hash    // the ID of the first chunk that is missing
 	last  pool.AccountID // the last account so far
 
-	accounts int
-	sum      bitcoin.Sat
+	accounts int         // the number of rows so far
+	sum      bitcoin.Sat // the sum of their amounts
 }
 
 // A Problem is the reason why a member cannot compute the table of owners for a reward.
@@ -75,10 +75,16 @@ const (
 
 // String returns the problem as a phrase about the member.
 func (p Problem) String() string {
-	return [...]string{
-		"has a table", "has no pool node", "got no weights from its pool node", "could not fetch the block",
-		"got unusable weights", "got weights that contradict the coinbase", "got more accounts than it allows",
-	}[min(p, ProblemTooLarge)]
+	phrases := [...]string{
+		NoProblem:       "has a table",
+		ProblemNoSource: "has no pool node",
+		ProblemSource:   "got no weights from its pool node",
+		ProblemBlock:    "could not fetch the block",
+		ProblemShares:   "got unusable weights",
+		ProblemMismatch: "got weights that contradict the coinbase",
+		ProblemTooLarge: "got more accounts than it allows",
+	}
+	return phrases[min(p, ProblemTooLarge)]
 }
 
 // A Report announces which table of owners one member has computed for a reward. A report is not a vote, and the state
@@ -121,15 +127,22 @@ func (m *Module) receive(output chainstate.Output, block chainhash.Hash) {
 	if output.Owner != Name {
 		return
 	}
+
 	if _, known := m.record(op); !known {
 		m.putReward(reward{outPoint: op, value: output.Value, outputs: []wire.OutPoint{op}})
 		m.putRecord(record{
-			outPoint: op, value: output.Value, key: output.Key, script: output.Script,
-			state: pool.Undecided, reward: op,
+			outPoint: op,
+			value:    output.Value,
+			key:      output.Key,
+			script:   output.Script,
+			state:    pool.Undecided,
+			reward:   op,
 		})
 	}
+
 	if w, ok := m.reward(op); ok { // After a reorganisation the same coinbase can be in another block.
-		w.height, w.block = output.Height, block
+		w.height = output.Height
+		w.block = block
 		m.putReward(w)
 	}
 }
@@ -145,11 +158,11 @@ func (m *Module) isOpen(w reward) bool {
 
 // openReward returns a reward that can get a table.
 func (m *Module) openReward(op wire.OutPoint) (reward, error) {
-	w, _ := m.reward(op)
-	switch {
-	case !m.isOpen(w):
+	w, _ := m.reward(op) // An unknown reward has no outputs, so it is not open.
+	if !m.isOpen(w) {
 		return w, fmt.Errorf("%w: %v", ErrFinal, op)
-	case w.revision >= MaxRevisions:
+	}
+	if w.revision >= MaxRevisions {
 		return w, fmt.Errorf("%w: reward %v has had %d tables", ErrLimit, op, w.revision)
 	}
 	return w, nil
@@ -160,6 +173,7 @@ func (m *Module) applyReport(from module.MemberID, s *reportStatement) error {
 	if !ok || w.revision != s.revision {
 		return ErrStale
 	}
+
 	report := Report{Member: from, Problem: s.problem, Table: s.table}
 	i, found := slices.BinarySearchFunc(w.reports, from, func(r Report, id module.MemberID) int {
 		return cmp.Compare(r.Member, id)
@@ -194,6 +208,9 @@ func (m *Module) checkCredit(f *credit) (step, error) {
 	if w.revision != f.revision || w.table == f.table {
 		return step{}, ErrStale
 	}
+
+	// Another table discards the upload in progress, so the chunks of two tables are never mixed. w is a copy, and the
+	// state changes only in decideCredit.
 	u := &w.upload
 	if u.table != f.table {
 		*u = upload{table: f.table, next: f.table}
@@ -201,6 +218,7 @@ func (m *Module) checkCredit(f *credit) (step, error) {
 	if f.table == noTable {
 		return step{reward: w}, nil
 	}
+
 	id := chunkID(f.chunk)
 	if id != u.next {
 		return step{}, fmt.Errorf("%w: the chunk is not the next of its table", ErrStale)
@@ -209,16 +227,21 @@ func (m *Module) checkCredit(f *credit) (step, error) {
 	if err != nil {
 		return step{}, err
 	}
-	u.sum += c.rows.Sum()
-	switch {
-	case c.rows[0].ID <= u.last:
+
+	if c.rows[0].ID <= u.last {
 		return step{}, fmt.Errorf("%w: its chunks are out of order", pool.ErrTable)
-	case u.sum > w.value || (u.sum == w.value) != (c.next == noTable):
+	}
+	u.sum += c.rows.Sum()
+	isComplete := u.sum == w.value
+	isLastChunk := c.next == noTable
+	if u.sum > w.value || isComplete != isLastChunk {
 		return step{}, fmt.Errorf("%w: it does not add up to %v", pool.ErrTable, w.value)
 	}
-	u.next, u.last = c.next, c.rows[len(c.rows)-1].ID
+
+	u.next = c.next
+	u.last = c.rows[len(c.rows)-1].ID
 	u.accounts += len(c.rows)
-	return step{w, id, c}, nil
+	return step{reward: w, id: id, chunk: c}, nil
 }
 
 // decideCredit stores a chunk. With its last chunk, a table takes effect for all outputs of the reward.
@@ -227,23 +250,25 @@ func (m *Module) decideCredit(env module.Env, f *credit) error {
 	if err != nil {
 		return err
 	}
+
 	if f.table != noTable {
 		m.tables.putChunk(s.id, s.chunk)
 	}
 	w := s.reward
-	if u := w.upload; u.next == noTable {
-		env.Emit(TableDecided{w.outPoint, w.revision, u.accounts, w.value})
-		w.cancelled = noTable
-		m.setTable(w, u.table)
+	if w.upload.next != noTable { // More chunks follow.
+		m.putReward(w)
 		return nil
 	}
-	m.putReward(w)
+
+	env.Emit(TableDecided{Reward: w.outPoint, Revision: w.revision, Accounts: w.upload.accounts, Value: w.value})
+	w.cancelled = noTable
+	m.setTable(w, w.upload.table)
 	return nil
 }
 
 // setTable stores the next revision of a reward, and gives its table to all outputs of the reward.
 func (m *Module) setTable(w reward, table module.Hash) {
-	w.revision = w.revision + 1
+	w.revision++
 	w.table = table
 	w.upload = upload{}
 	w.reports = nil
@@ -259,8 +284,11 @@ func (m *Module) replaceTable(op wire.OutPoint, w reward) {
 	if r.table != noTable {
 		r.replaced = append(slices.Clip(r.replaced), r.table)
 	}
+
 	utxo, exists := m.chain.Output(op)
-	r.table, r.state, r.isLate = w.table, pool.Provisional, w.table != noTable && exists && m.isOld(utxo)
+	r.table = w.table
+	r.state = pool.Provisional
+	r.isLate = w.table != noTable && exists && m.isOld(utxo)
 	if w.table == noTable {
 		r.state = pool.Undecided
 	} else if len(r.fees) > 0 {
@@ -280,11 +308,13 @@ func (m *Module) makeFinal(input wire.OutPoint) {
 	if !ok {
 		return
 	}
+
 	for _, output := range w.outputs {
 		r, _ := m.record(output)
 		r.state = pool.Carry
 		m.putRecord(r)
 	}
-	w.upload, w.reports = upload{}, nil
+	w.upload = upload{}
+	w.reports = nil
 	m.putReward(w)
 }

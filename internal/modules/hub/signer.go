@@ -27,19 +27,23 @@ type signer struct {
 
 func newSigner() signer { return signer{signatures: make(map[module.Hash][][]byte)} }
 
-// newTasks returns the signing tasks that sign messages with the key of the pool's address under the treasury key key.
+// newTasks returns the signing tasks that sign messages with the key of the pool's address under a treasury key.
 // Jobs may call it.
-func newTasks(key bitcoin.Key, messages ...[32]byte) (tasks []module.SigningTask, _ error) {
+func newTasks(key bitcoin.Key, messages ...[32]byte) ([]module.SigningTask, error) {
 	derived, err := key.Derive(poolPath)
 	if err != nil {
 		return nil, err
 	}
+
+	var tasks []module.SigningTask
 	public := key.PublicKey()
 	for part := range slices.Chunk(messages, maxTaskSize) {
-		task, content := module.SigningTask{Key: public[:]}, slices.Clone(public[:])
+		task := module.SigningTask{Key: public[:]}
+		content := slices.Clone(public[:]) // The task's ID covers the key and all messages.
 		for _, message := range part {
 			item := module.SigningItem{Message: message[:], Tweaks: derived.Tweaks, XOnly: derived.XOnly}
-			task.Items, content = append(task.Items, item), append(content, message[:]...)
+			task.Items = append(task.Items, item)
+			content = append(content, message[:]...)
 		}
 		task.ID = module.Sum(tagTask, content)
 		tasks = append(tasks, task)
@@ -53,7 +57,8 @@ func (s *signer) has(tasks []module.SigningTask) bool {
 }
 
 // get returns the signatures of finished signing tasks, in the order of their messages.
-func (s *signer) get(tasks []module.SigningTask) (all [][64]byte) {
+func (s *signer) get(tasks []module.SigningTask) [][64]byte {
+	var all [][64]byte
 	for _, task := range tasks {
 		for _, signature := range s.signatures[task.ID] {
 			all = append(all, [64]byte(signature))
@@ -66,10 +71,11 @@ func (s *signer) get(tasks []module.SigningTask) (all [][64]byte) {
 func (r *Reactor) listTasks() {
 	wanted := slices.Concat(r.certificateTasks(), r.statement.tasks)
 	for _, l := range r.listing {
-		if d := r.wills[l.outPoint]; d != nil {
-			wanted = append(wanted, d.tasks...)
+		if work := r.wills[l.outPoint]; work != nil {
+			wanted = append(wanted, work.tasks...)
 		}
 	}
+
 	isWanted := make(map[module.Hash]bool, len(wanted))
 	for _, task := range wanted {
 		isWanted[task.ID] = true
@@ -80,7 +86,8 @@ func (r *Reactor) listTasks() {
 
 // Signing returns the signing tasks for the last wills, the pool's statement and the next key certificate, as far as
 // they are not signed yet. Pauses do not apply to these tasks (P14).
-func (r *Reactor) Signing(module.Local) (tasks []module.SigningTask) {
+func (r *Reactor) Signing(module.Local) []module.SigningTask {
+	var tasks []module.SigningTask
 	for _, task := range r.signer.wanted {
 		if r.signer.signatures[task.ID] == nil {
 			tasks = append(tasks, task)
@@ -90,9 +97,10 @@ func (r *Reactor) Signing(module.Local) (tasks []module.SigningTask) {
 }
 
 // Signed receives the signatures of a signing task.
-func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) (out module.Effects) {
-	r.signer.signatures[task], r.isDirty = signatures, true
-	return out
+func (r *Reactor) Signed(_ module.Local, task module.Hash, signatures [][]byte) module.Effects {
+	r.signer.signatures[task] = signatures
+	r.isDirty = true
+	return module.Effects{}
 }
 
 // Signatures returns the signatures of a signing task that is still wanted, or nil.
@@ -101,13 +109,16 @@ func (r *Reactor) Signatures(task module.Hash) [][]byte { return r.signer.signat
 // certificateTasks returns the signing task that certifies the next generation of the key chain, if one is missing
 // (P19).
 func (r *Reactor) certificateTasks() []module.SigningTask {
-	m, next := r.state, r.state.certified()
+	m := r.state
+	next := m.certified()
 	if next == 0 || next == len(m.keys) {
 		return nil
 	}
+
 	previous, _ := m.chain.Key(m.keys[next-1].treasury) // no treasury key ever leaves the state
-	tasks, _ := newTasks(previous, pool.KeyMessage(m.federation(), uint32(next), m.keys[next].output))
-	return tasks // The state has derived the same path, so there is no error.
+	message := pool.KeyMessage(m.federation(), uint32(next), m.keys[next].output)
+	tasks, _ := newTasks(previous, message) // followKey has derived the same path, so there is no error.
+	return tasks
 }
 
 // endorse signs the pool's first key, if this member is a founder that the key chain still needs.
@@ -115,6 +126,7 @@ func (r *Reactor) endorse(self module.MemberID) {
 	if r.endorsement != nil || !r.state.owesEndorsement(self) {
 		return
 	}
+
 	message := pool.KeyMessage(r.state.federation(), 0, r.state.keys[0].output)
 	signature, err := r.cfg.Sign(message[:])
 	r.endorsementErr = err
@@ -124,7 +136,8 @@ func (r *Reactor) endorse(self module.MemberID) {
 }
 
 // keyChainStatements returns the signatures for the key chain that this member has and the state lacks.
-func (r *Reactor) keyChainStatements(self module.MemberID) (statements [][]byte) {
+func (r *Reactor) keyChainStatements(self module.MemberID) [][]byte {
+	var statements [][]byte
 	if r.endorsement != nil && r.state.owesEndorsement(self) {
 		statements = append(statements, r.endorsement)
 	}

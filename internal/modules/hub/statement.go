@@ -39,18 +39,20 @@ type listed struct {
 }
 
 // listing returns the pool's UTXOs, and the outputs of all attempts of its unconfirmed payments, ordered by outpoint.
-func (m *Module) listing() (list []listed) {
+func (m *Module) listing() []listed {
 	isExpected := make(map[chainhash.Hash]bool)
 	for _, p := range m.wallet.Unconfirmed(Name) {
 		for _, a := range p.Attempts {
 			isExpected[a.TxID] = true
 		}
 	}
+
+	var list []listed
 	for _, r := range m.records.All() {
 		if utxo, exists := m.unspent(r.outPoint); exists {
-			list = append(list, listed{r, utxo.Height})
+			list = append(list, listed{record: r, height: utxo.Height})
 		} else if isExpected[r.outPoint.Hash] && r.parent != noOutPoint {
-			list = append(list, listed{r, 0})
+			list = append(list, listed{record: r})
 		}
 	}
 	slices.SortFunc(list, func(a, b listed) int { return bitcoin.CompareOutPoints(a.outPoint, b.outPoint) })
@@ -71,11 +73,13 @@ func (m *Module) updateHeader() {
 			c.Bool(&l.isLate)
 		}
 	}))
+
 	h := m.header
 	tip, block := m.chain.Tip()
 	hash, _, isRecent := m.chain.Header(h.height)
 	isRemoved := hash != h.block && (isRecent || m.chain.Depth(h.height) < chainstate.FinalDepth)
-	if digest != h.digest || isRemoved || tip >= h.height+bitcoin.Height(m.params.PaydayEvery) {
+	isDayOld := tip >= h.height+bitcoin.Height(m.params.PaydayEvery)
+	if digest != h.digest || isRemoved || isDayOld {
 		_, time, _ := m.chain.Header(tip)
 		m.header = header{number: h.number + 1, height: tip, block: block, time: time, digest: digest}
 	}

@@ -33,67 +33,101 @@ func (r *Reactor) Statement() (*pool.Statement, bool) {
 	return r.statement.published, r.statement.published != nil
 }
 
-// advanceStatement signs and publishes the statement of the state's header.
+// advanceStatement signs and publishes the statement of the state's header. It returns the next deadline.
 func (r *Reactor) advanceStatement(now protocols.Time, out *module.Effects) protocols.Time {
-	e, deadline := &r.statement, protocols.Never
-	if e.publication.isDone {
-		for _, d := range e.covers {
-			if d.listedAt == protocols.Never {
-				d.listedAt, deadline = now, now+r.cfg.PublishDelay
-			}
-		}
-		out.Out = append(out.Out, Published{Statement: e.sending})
-		e.published = e.sending
-		e.sending = nil
-		e.covers = nil
-		e.publication = publication{}
+	work := &r.statement
+	deadline := protocols.Never
+	if work.publication.isDone {
+		deadline = r.finishStatement(now, out)
 	}
-	if e.draft == nil || e.draft.Number != r.state.header.number {
-		e.draft, e.tasks, e.err = r.draftStatement()
+
+	if work.draft == nil || work.draft.Number != r.state.header.number {
+		work.draft, work.tasks, work.err = r.draftStatement()
 	}
-	isPublished := e.draft != nil && e.published != nil && e.published.Number == e.draft.Number
-	if e.draft == nil || isPublished || e.publication.isRunning || !r.signer.has(e.tasks) {
+	if work.draft == nil {
 		return deadline
 	}
-	e.covers = nil
+	isPublished := work.published != nil && work.published.Number == work.draft.Number
+	if isPublished || work.publication.isRunning || !r.signer.has(work.tasks) {
+		return deadline
+	}
+
+	// Readers must find every file that the statement refers to, so those files are published first (P18).
+	work.covers = nil
 	for _, l := range r.listing {
-		if d := r.wills[l.outPoint]; d != nil && !d.publication.isDone {
+		will := r.wills[l.outPoint]
+		if will == nil {
+			continue
+		}
+		if !will.publication.isDone {
 			return deadline
-		} else if d != nil {
-			e.covers = append(e.covers, d)
+		}
+		work.covers = append(work.covers, will)
+	}
+
+	signed := *work.draft
+	signed.Signature = r.signer.get(work.tasks)[0]
+	work.sending = &signed
+	retryAt := work.publication.advance(&r.jobs, now, out, r.statementJob(work.sending))
+	return min(deadline, retryAt)
+}
+
+// finishStatement records that the Publisher has written a statement. That starts the PublishDelay of each will that no
+// earlier statement has listed. It returns when that delay ends, or protocols.Never if there is no such will.
+func (r *Reactor) finishStatement(now protocols.Time, out *module.Effects) protocols.Time {
+	work := &r.statement
+	deadline := protocols.Never
+	for _, will := range work.covers {
+		if will.listedAt == protocols.Never {
+			will.listedAt = now
+			deadline = now + r.cfg.PublishDelay
 		}
 	}
-	signed := *e.draft
-	signed.Signature = r.signer.get(e.tasks)[0]
-	e.sending = &signed
-	return min(deadline, e.publication.advance(&r.jobs, now, out, r.statementJob(e.sending)))
+
+	out.Out = append(out.Out, Published{Statement: work.sending})
+	work.published = work.sending
+	work.sending = nil
+	work.covers = nil
+	work.publication = publication{}
+	return deadline
 }
 
 // draftStatement returns the statement of the state's header with its signing task. It returns nil while the key
 // chain or a will is missing.
 func (r *Reactor) draftStatement() (*pool.Statement, []module.SigningTask, error) {
-	m, h := r.state, r.state.header
+	m := r.state
 	if m.certified() == 0 {
 		return nil, nil, nil
 	}
+
 	signer := m.keys[m.certified()-1]
 	s := &pool.Statement{
-		Federation: m.federation(), Signer: signer.output,
-		Number: h.number, Height: h.height, Block: h.block, Time: h.time, MinCredit: m.params.MinCredit,
+		Federation: m.federation(),
+		Signer:     signer.output,
+		Number:     m.header.number,
+		Height:     m.header.height,
+		Block:      m.header.block,
+		Time:       m.header.time,
+		MinCredit:  m.params.MinCredit,
 	}
 	for _, l := range r.listing {
 		entry := pool.Entry{OutPoint: l.outPoint, Value: l.value, Script: l.script, Height: l.height, State: l.state}
-		if d := r.wills[l.outPoint]; d != nil {
-			if !d.isComputed() || !r.signer.has(d.tasks) {
+		if work := r.wills[l.outPoint]; work != nil {
+			if !work.isComputed() || !r.signer.has(work.tasks) {
 				return nil, nil, nil
 			}
-			entry.Index, entry.Will = d.index, d.will
+			entry.Index = work.index
+			entry.Will = work.will
 		}
 		s.Entries = append(s.Entries, entry)
 	}
-	key, isLive := m.chain.Key(signer.treasury)
-	if err := s.Validate(); err != nil || !isLive {
+
+	if err := s.Validate(); err != nil {
 		return nil, nil, err
+	}
+	key, isLive := m.chain.Key(signer.treasury)
+	if !isLive {
+		return nil, nil, nil
 	}
 	tasks, err := newTasks(key, s.ID())
 	if err != nil {
@@ -105,12 +139,13 @@ func (r *Reactor) draftStatement() (*pool.Statement, []module.SigningTask, error
 // statementJob returns a job that publishes a signed statement with its key chain.
 func (r *Reactor) statementJob(s *pool.Statement) func() error {
 	publisher := r.cfg.Publisher
-	keys, _ := r.state.KeyChain()
+	keys, _ := r.state.KeyChain() // draftStatement has checked that there is one.
 	return func() error {
 		files := append([]pool.File{keys.File()}, s.Files()...)
 		if err := publisher.Publish(files); err != nil {
 			return err
 		}
+
 		names := xslices.Map(files, func(f pool.File) string { return f.Name })
 		for _, entry := range s.Entries {
 			if entry.Index != (pool.Hash{}) {

@@ -33,29 +33,34 @@ type chunk struct {
 
 func (c chunk) encode() []byte { return slices.Concat(c.next[:], c.rows.Encode()) }
 
-func decodeChunk(raw []byte) (c chunk, err error) {
-	if len(raw) <= len(c.next) {
-		return c, fmt.Errorf("%w: a chunk has no rows", pool.ErrTable)
+func decodeChunk(raw []byte) (chunk, error) {
+	const idSize = len(module.Hash{})
+	if len(raw) <= idSize {
+		return chunk{}, fmt.Errorf("%w: a chunk has no rows", pool.ErrTable)
 	}
-	c.next = module.Hash(raw)
-	c.rows, err = pool.DecodeTable(raw[len(c.next):])
-	return c, err
+	rows, err := pool.DecodeTable(raw[idSize:])
+	return chunk{next: module.Hash(raw[:idSize]), rows: rows}, err
 }
 
 func chunkID(encoded []byte) module.Hash { return module.Sum(tagChunk, encoded) }
 
-// cut calls use for each chunk of a table, the last chunk first, and returns the table's ID.
-func cut(table pool.Table, use func(id module.Hash, c chunk, encoded []byte)) (id module.Hash) {
+// cut calls use for each chunk of a table, and returns the table's ID. It begins with the last chunk, because each
+// chunk contains the ID of the next.
+func cut(table pool.Table, use func(id module.Hash, c chunk, encoded []byte)) module.Hash {
+	id := noTable
 	for len(table) > 0 {
-		first, size := len(table), len(id)
+		first := len(table)
+		size := len(id)
 		for first > 0 && size+rowOverhead+len(table[first-1].ID) <= maxChunkSize {
 			first--
 			size += rowOverhead + len(table[first].ID)
 		}
+
 		c := chunk{next: id, rows: table[first:]}
 		encoded := c.encode()
-		id, table = chunkID(encoded), table[:first]
+		id = chunkID(encoded)
 		use(id, c, encoded)
+		table = table[:first]
 	}
 	return id
 }
@@ -87,8 +92,9 @@ func (s tableStore) chunks(table module.Hash) iter.Seq2[module.Hash, chunk] {
 	}
 }
 
-// runs returns the rows of a table without copying them.
-func (s tableStore) runs(table module.Hash) (runs []pool.Table) {
+// runs returns the rows of a table, one slice for each chunk, without copying them.
+func (s tableStore) runs(table module.Hash) []pool.Table {
+	var runs []pool.Table
 	for _, c := range s.chunks(table) {
 		runs = append(runs, c.rows)
 	}
@@ -116,6 +122,7 @@ func (s tableStore) retain(tables []module.Hash) {
 			needed[id] = true
 		}
 	}
+
 	for key := range s.All() {
 		if !needed[module.Hash([]byte(key))] {
 			s.Delete(key)

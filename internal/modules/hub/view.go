@@ -29,15 +29,26 @@ type UTXO struct {
 }
 
 // UTXOs returns all UTXOs of the pool, ordered by outpoint.
-func (m *Module) UTXOs() (list []UTXO) {
+func (m *Module) UTXOs() []UTXO {
+	var list []UTXO
 	for _, l := range m.listing() {
-		if l.height > 0 {
-			p, _ := m.wallet.ReservedBy(l.outPoint)
-			if l.state == pool.Carry {
-				l.reward = noOutPoint
-			}
-			list = append(list, UTXO{l.outPoint, l.value, slices.Clone(l.script), l.height, l.state, l.reward, p.ID})
+		if l.height == 0 {
+			continue // Its transaction is unconfirmed.
 		}
+
+		payment, _ := m.wallet.ReservedBy(l.outPoint) // Its ID is 0 if there is none.
+		if l.state == pool.Carry {
+			l.reward = noOutPoint
+		}
+		list = append(list, UTXO{
+			OutPoint: l.outPoint,
+			Value:    l.value,
+			Script:   slices.Clone(l.script),
+			Height:   l.height,
+			State:    l.state,
+			Reward:   l.reward,
+			Payment:  payment.ID,
+		})
 	}
 	return list
 }
@@ -68,12 +79,21 @@ type Reward struct {
 }
 
 // Rewards returns the rewards whose tables can still change, ordered by outpoint.
-func (m *Module) Rewards() (list []Reward) {
+func (m *Module) Rewards() []Reward {
+	var list []Reward
 	for _, w := range m.rewards.All() {
-		if m.isOpen(w) {
-			reports := slices.Clone(w.reports)
-			list = append(list, Reward{w.outPoint, w.value, w.height, w.block, w.revision, w.table, reports})
+		if !m.isOpen(w) {
+			continue
 		}
+		list = append(list, Reward{
+			OutPoint: w.outPoint,
+			Value:    w.value,
+			Height:   w.height,
+			Block:    w.block,
+			Revision: w.revision,
+			Table:    w.table,
+			Reports:  slices.Clone(w.reports),
+		})
 	}
 	return list
 }
@@ -86,8 +106,9 @@ type Balance struct {
 	// Credited belongs to the account permanently, and waits for a payday.
 	Credited bitcoin.Sat
 
-	// InFlight is the account's part of the pages that a payday's confirmed fan-out has created. The public files have
-	// only the states of UTXOs, so no view calls an amount in flight earlier.
+	// InFlight is the account's part of the batch outputs that a payday's confirmed fan-out has created. Until the
+	// fan-out confirms, the amount counts as Credited. That agrees with the public files, which show only the state of
+	// each UTXO.
 	InFlight bitcoin.Sat
 
 	// Undecided is the value of all UTXOs whose owners have not been decided. The account may own any part of this
@@ -97,20 +118,22 @@ type Balance struct {
 
 // Balance returns the balance of an account (P20). Its time grows with the number of UTXOs, and hardly with the number
 // of accounts.
-func (m *Module) Balance(id pool.AccountID) (b Balance) {
+func (m *Module) Balance(id pool.AccountID) Balance {
+	var b Balance
 	for _, r := range m.records.All() {
 		if _, exists := m.unspent(r.outPoint); !exists {
 			continue
 		}
+
 		amount := m.tables.find(r.table, id).Amount
-		switch {
-		case r.state == pool.Undecided:
+		switch r.state {
+		case pool.Undecided:
 			b.Undecided += r.value
-		case r.state == pool.Provisional:
+		case pool.Provisional:
 			b.Provisional += amount
-		case r.state == pool.Batch:
+		case pool.Batch:
 			b.InFlight += amount
-		default:
+		case pool.Carry:
 			b.Credited += amount
 		}
 	}
@@ -131,7 +154,13 @@ type Payday struct {
 }
 
 func (p payday) export() Payday {
-	return Payday{p.proposal, p.height, slices.Clone(p.inputs), p.count, p.amount}
+	return Payday{
+		Proposal: p.proposal,
+		Height:   p.height,
+		Inputs:   slices.Clone(p.inputs),
+		Payees:   p.count,
+		Amount:   p.amount,
+	}
 }
 
 // Draft returns the payday that waits for votes, if there is one.

@@ -18,11 +18,11 @@ import (
 const (
 	WaitUndecided  = "undecided"         // a reward has no table
 	WaitCorrection = "correction"        // too few operators have given the same new table
-	WaitImmature   = "immature"          // a reward or a page is not deep enough to be spent
+	WaitImmature   = "immature"          // a reward or a batch output is not deep enough to be spent
 	WaitPayday     = "payday"            // the next payday has not come
 	WaitLimit      = "payday_limit"      // the members' limits have left balances unpaid
 	WaitVotes      = "votes"             // members must approve a payday
-	WaitTooSmall   = "too_small"         // the fee of a payday, a page or a renewal is too high for its value
+	WaitTooSmall   = "too_small"         // a payday, a batch output or a renewal is not worth its fee
 	WaitWallet     = "wallet"            // the wallet refuses new payments at present
 	WaitWills      = "wills"             // members must sign wills or the statement
 	WaitPublishing = "publishing_failed" // this member cannot publish its files
@@ -56,6 +56,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	r.outputWaits(l)
 	r.paydayWaits(local, l)
 	r.fileWaits(local, l)
+
 	for i, wait := range l.waits {
 		if n := l.count[wait.Reason]; n > 1 {
 			l.waits[i].Until += fmt.Sprintf("; cases that wait for this reason: %d", n)
@@ -67,17 +68,20 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 // rewardWaits adds the rewards that wait for a table, the largest first, so that a small payment cannot hide a block's
 // reward.
 func (r *Reactor) rewardWaits(local module.Local, l *waitList) {
-	if m := r.state; m.oldAddressPaidAt != 0 && m.chain.MaxHeight() < m.oldAddressPaidAt+oldAddressBlocks {
+	m := r.state
+	if m.oldAddressPaidAt != 0 && m.chain.MaxHeight() < m.oldAddressPaidAt+oldAddressBlocks {
 		l.addf(WaitOldAddress, nil, "a reward pays the current address, or block %d; block %d has paid an old one",
 			m.oldAddressPaidAt+oldAddressBlocks, m.oldAddressPaidAt)
 	}
-	rewards := r.state.Rewards()
+
+	rewards := m.Rewards()
 	slices.SortStableFunc(rewards, func(a, b Reward) int { return cmp.Compare(b.Value, a.Value) })
 	for _, w := range rewards {
 		describe := func() (string, []module.MemberID) { return r.describeReward(local, w) }
-		if i, found := r.findCandidate(w.OutPoint); w.Table == noTable {
+		i, found := r.findCandidate(w.OutPoint)
+		if w.Table == noTable {
 			l.add(WaitUndecided, describe)
-		} else if found && r.candidates[i].isOperators {
+		} else if found && r.candidates[i].fromOperator {
 			l.add(WaitCorrection, describe)
 		}
 	}
@@ -87,13 +91,15 @@ func (r *Reactor) rewardWaits(local module.Local, l *waitList) {
 // most common table.
 func (r *Reactor) describeReward(local module.Local, w Reward) (until string, others []module.MemberID) {
 	committee := local.Committee()
-	who := "the operators of %d members give the same table for %v of %v"
-	if w.Revision == 0 && w.Block != (Reward{}).Block {
-		who = "the pool nodes or the operators of %d members give the same table for %v of %v"
+	stored, _ := r.state.reward(w.OutPoint) // w was just read from the state.
+	format := "the operators of %d members give the same table for %v of %v"
+	if stored.isAutomatic() {
+		format = "the pool nodes or the operators of %d members give the same table for %v of %v"
 	}
-	var answers []string
+
+	var answers []string // in the order of their first report
 	supporters := make(map[string][]module.MemberID)
-	var best []module.MemberID
+	var best []module.MemberID // the supporters of the most common table
 	for _, report := range w.Reports {
 		answer := report.Problem.String()
 		if report.Problem == NoProblem {
@@ -107,8 +113,9 @@ func (r *Reactor) describeReward(local module.Local, w Reward) (until string, ot
 			best = supporters[answer]
 		}
 	}
-	parts := []string{fmt.Sprintf(who, committee.Threshold(), w.OutPoint, w.Value)}
-	if stored, _ := r.state.reward(w.OutPoint); stored.cancelled != noTable {
+
+	parts := []string{fmt.Sprintf(format, committee.Threshold(), w.OutPoint, w.Value)}
+	if stored.cancelled != noTable {
 		parts = append(parts, "its payday was cancelled")
 	}
 	for _, answer := range answers {
@@ -136,16 +143,19 @@ func (r *Reactor) outputWaits(l *waitList) {
 		if !exists || p.State.IsUnconfirmed() {
 			continue
 		}
+
 		if slices.Contains(r.renewals, u.outPoint) {
 			if _, err := m.checkRenewal(u.outPoint); err != nil && !errors.Is(err, ErrNotDue) {
 				l.addf(refusalReason(err), nil, "%v can be renewed: %v", u.outPoint, err)
 			}
 		}
+
 		switch {
 		case isReserved && !m.wallet.IsFree(utxo):
 			l.addf(WaitImmature, nil, "block %d ends payment %d, which reserves %v",
 				p.Height+wallet.FinalDepth-1, p.ID, u.outPoint)
 		case u.state == pool.Undecided || slices.Contains(draft.inputs, u.outPoint):
+			// rewardWaits and paydayWaits explain these.
 		case !m.wallet.IsMature(utxo):
 			depth := bitcoin.Height(wallet.DepositDepth)
 			if utxo.Coinbase {
@@ -153,8 +163,8 @@ func (r *Reactor) outputWaits(l *waitList) {
 			}
 			l.addf(WaitImmature, nil, "block %d makes %v spendable", utxo.Height+depth-1, u.outPoint)
 		case u.state == pool.Batch:
-			if _, err := m.pageAttempt(u.record, utxo); err != nil {
-				l.addf(refusalReason(err), nil, "the page %v can be paid: %v", u.outPoint, err)
+			if _, err := m.batchAttempt(u.record, utxo); err != nil {
+				l.addf(refusalReason(err), nil, "the batch output %v can be paid: %v", u.outPoint, err)
 			}
 		case m.blocked:
 			l.addf(WaitWallet, nil, "a payday can be drafted: %v", m.wallet.CanBegin(wallet.Terms{Owner: Name}))
@@ -174,6 +184,7 @@ func refusalReason(err error) string {
 	return WaitWallet
 }
 
+// paydayWaits adds why the last payday has left miners unpaid, and the votes that the current draft lacks.
 func (r *Reactor) paydayWaits(local module.Local, l *waitList) {
 	m := r.state
 	switch {
@@ -182,44 +193,56 @@ func (r *Reactor) paydayWaits(local module.Local, l *waitList) {
 			"last, so operators must check their limits and validators", m.nextPayday)
 	case m.skipped == skipLimit:
 		unlimited := func(id module.MemberID) bool { return m.limitOf(id) == limitStatement{} }
-		l.addf(WaitLimit, slices.DeleteFunc(slices.Clone(local.Committee().Members), unlimited),
+		limited := slices.DeleteFunc(slices.Clone(local.Committee().Members), unlimited)
+		l.addf(WaitLimit, limited,
 			"the paydays from block %d on pay what limits have held back; operators can raise their limits",
 			m.nextPayday)
 	case m.isTooSmall() && l.count[WaitPayday] > 0:
-		cause := map[skip]error{skipNoPayees: pool.ErrNoPayees, skipOverhead: pool.ErrOverhead}[m.skipped]
+		cause := pool.ErrNoPayees
+		if m.skipped == skipOverhead {
+			cause = pool.ErrOverhead
+		}
 		l.addf(WaitTooSmall, nil, "balances grow or fees fall; the last payday was skipped because %v", cause)
 	}
+
 	for _, proposal := range local.Proposals() {
-		if committee := local.Committee(); proposal.ID == m.draft {
+		if proposal.ID == m.draft {
+			committee := local.Committee()
 			l.addf(WaitVotes, without(committee.Members, proposal.Yes), "%d members approve payday %d; yes: %d, no: %d",
 				committee.Threshold(), m.draft, len(proposal.Yes), len(proposal.No))
 		}
 	}
 }
 
+// fileWaits adds what keeps this member from publishing the key chain, the wills and the statement.
 func (r *Reactor) fileWaits(local module.Local, l *waitList) {
-	m, self := r.state, []module.MemberID{local.Self()}
-	switch n := m.certified(); {
-	case n == len(m.keys):
-	case r.endorsementErr != nil && n == 0:
+	m := r.state
+	self := []module.MemberID{local.Self()}
+	certified := m.certified()
+	switch {
+	case certified == len(m.keys): // The key chain is complete.
+	case r.endorsementErr != nil && certified == 0:
 		l.addf(WaitKeyChain, self, "this member can sign with its identity key: %v", r.endorsementErr)
-	case n == 0:
+	case certified == 0:
 		missing := slices.DeleteFunc(slices.Clone(m.founders.Members), m.hasEndorsed)
 		l.addf(WaitKeyChain, missing, "%d founders endorse the pool's first address", m.founders.Threshold())
 	default:
 		l.addf(WaitKeyChain, nil, "the committee certifies the pool's new address with the previous key")
 	}
+
 	threshold := local.Committee().Threshold()
 	for _, u := range r.listing {
-		switch d := r.wills[u.outPoint]; {
-		case d == nil:
-		case d.err != nil || d.publication.err != nil:
-			err := cmp.Or(d.err, d.publication.err)
+		work := r.wills[u.outPoint]
+		if work == nil {
+			continue
+		}
+		if err := cmp.Or(work.err, work.publication.err); err != nil {
 			l.addf(WaitPublishing, self, "the files of %v are written: %v", u.outPoint, err)
-		case !d.isComputed() || !r.signer.has(d.tasks):
+		} else if !work.isComputed() || !r.signer.has(work.tasks) {
 			l.addf(WaitWills, nil, "%d members sign the will of %v", threshold, u.outPoint)
 		}
 	}
+
 	if err := cmp.Or(r.statement.err, r.statement.publication.err); err != nil {
 		l.addf(WaitPublishing, self, "the statement is written: %v", err)
 	} else if !r.signer.has(r.statement.tasks) {

@@ -21,6 +21,7 @@ type willWork struct {
 	table  module.Hash
 	isLate bool
 
+	// isStarted is set when advanceWills starts the job that computes the will.
 	isStarted bool
 
 	// willFiles is zero until the first job has ended.
@@ -47,14 +48,14 @@ type willFiles struct {
 	err error
 }
 
-func (d *willWork) isComputed() bool { return d.index != pool.Hash{} }
+func (w *willWork) isComputed() bool { return w.index != pool.Hash{} }
 
 // updateWills keeps one willWork for each listed output that has a table.
 func (r *Reactor) updateWills() {
 	wills := make(map[wire.OutPoint]*willWork)
 	for _, l := range r.listing {
-		if d := r.wills[l.outPoint]; d != nil && d.table == l.table && d.isLate == l.isLate {
-			wills[l.outPoint] = d
+		if work := r.wills[l.outPoint]; work != nil && work.table == l.table && work.isLate == l.isLate {
+			wills[l.outPoint] = work
 		} else if l.table != noTable {
 			wills[l.outPoint] = &willWork{table: l.table, isLate: l.isLate, listedAt: protocols.Never}
 		}
@@ -66,18 +67,25 @@ func (r *Reactor) updateWills() {
 func (r *Reactor) advanceWills(now protocols.Time, out *module.Effects) protocols.Time {
 	deadline := protocols.Never
 	for _, l := range r.listing {
-		switch d := r.wills[l.outPoint]; {
-		case d == nil:
-		case !d.isStarted:
-			d.isStarted = true
-			startJob(&r.jobs, out, r.willJob(l.record), func(_ protocols.Time, p willFiles) { d.willFiles = p })
-		case d.publication.isDone:
-			d.unsigned, d.files = nil, nil
-			if d.listedAt != protocols.Never && now < d.listedAt+r.cfg.PublishDelay {
-				deadline = min(deadline, d.listedAt+r.cfg.PublishDelay)
+		work := r.wills[l.outPoint]
+		if work == nil {
+			continue
+		}
+
+		switch {
+		case !work.isStarted:
+			work.isStarted = true
+			store := func(_ protocols.Time, computed willFiles) { work.willFiles = computed }
+			startJob(&r.jobs, out, r.willJob(l.record), store)
+		case work.publication.isDone:
+			work.unsigned = nil
+			work.files = nil
+			if work.listedAt != protocols.Never && now < work.listedAt+r.cfg.PublishDelay {
+				deadline = min(deadline, work.listedAt+r.cfg.PublishDelay)
 			}
-		case d.isComputed() && r.signer.has(d.tasks) && !d.publication.isRunning:
-			deadline = min(deadline, d.publication.advance(&r.jobs, now, out, r.publishJob(d.willFiles)))
+		case work.isComputed() && r.signer.has(work.tasks) && !work.publication.isRunning:
+			retryAt := work.publication.advance(&r.jobs, now, out, r.publishJob(work.willFiles))
+			deadline = min(deadline, retryAt)
 		}
 	}
 	return deadline
@@ -86,28 +94,37 @@ func (r *Reactor) advanceWills(now protocols.Time, out *module.Effects) protocol
 // willJob returns a job that computes the will and the files of an output.
 func (r *Reactor) willJob(output record) func() willFiles {
 	key, isLive := r.state.chain.Key(output.key)
-	runs, terms := r.state.tables.runs(output.table), r.state.params.Terms
-	return func() (p willFiles) {
+	runs := r.state.tables.runs(output.table)
+	terms := r.state.params.Terms
+
+	return func() willFiles {
+		var result willFiles
 		table := slices.Concat(runs...)
 		will, err := newWill(output.withTable(table), output.state, terms)
 		switch {
 		case errors.Is(err, pool.ErrNoWill) || !isLive || output.isLate:
+			// The table is published without a will.
 		case err != nil:
 			return willFiles{err: err}
 		default:
-			if p.tasks, err = newTasks(key, will.Sighashes()...); err != nil {
+			result.tasks, err = newTasks(key, will.Sighashes()...)
+			if err != nil {
 				return willFiles{err: err}
 			}
-			p.unsigned, p.will = will, will.ID()
+			result.unsigned = will
+			result.will = will.ID()
 		}
-		p.index, p.files = pool.TableFiles(table, p.unsigned)
-		return p
+
+		result.index, result.files = pool.TableFiles(table, result.unsigned)
+		return result
 	}
 }
 
 // publishJob returns a job that publishes a table with its signed will.
 func (r *Reactor) publishJob(p willFiles) func() error {
-	publisher, signatures := r.cfg.Publisher, r.signer.get(p.tasks)
+	publisher := r.cfg.Publisher
+	signatures := r.signer.get(p.tasks)
+
 	return func() error {
 		if p.unsigned == nil {
 			return publisher.Publish(p.files)
@@ -121,19 +138,25 @@ func (r *Reactor) publishJob(p willFiles) func() error {
 }
 
 // hold keeps this member from signing a payment's newest attempt until watchtowers have had time to copy the wills of
-// all its outputs (P15).
+// all its outputs (P15). The attempt invalidates the wills of its inputs when it confirms, so without the new wills
+// nobody could pay the miners if the members then disappeared.
 func (r *Reactor) hold(local module.Local, p wallet.Payment) error {
 	a := p.Newest()
 	if len(a.Change) == 0 {
-		return nil
+		return nil // No output stays in the pool.
 	}
+
 	for i := range a.Tx.TxOut {
 		output, _ := r.state.record(wire.OutPoint{Hash: a.TxID, Index: uint32(i)})
-		switch d := r.wills[output.outPoint]; {
-		case output.table == noTable:
-		case d == nil || d.table != output.table || d.listedAt == protocols.Never:
+		if output.table == noTable {
+			continue // An undecided output has no will.
+		}
+
+		work := r.wills[output.outPoint]
+		if work == nil || work.table != output.table || work.listedAt == protocols.Never {
 			return errUnpublished
-		case local.Now() < d.listedAt+r.cfg.PublishDelay:
+		}
+		if local.Now() < work.listedAt+r.cfg.PublishDelay {
 			return fmt.Errorf("the wills of its outputs have not been public for %d s", r.cfg.PublishDelay/1000)
 		}
 	}

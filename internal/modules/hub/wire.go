@@ -41,6 +41,7 @@ func decode(raw []byte) message {
 	if len(raw) == 0 {
 		return nil
 	}
+
 	var m message
 	switch raw[0] {
 	case opReport:
@@ -60,6 +61,7 @@ func decode(raw []byte) message {
 	case opPayday:
 		m = new(paydayDraft)
 	}
+
 	if m == nil || !codec.Read(raw, m.layout) {
 		return nil
 	}
@@ -152,10 +154,10 @@ func ParseProposal(body []byte) (Proposal, error) {
 
 // A paydayDraft is the body of a payday's proposal. It is a summary; the state holds the rows.
 type paydayDraft struct {
-	height bitcoin.Height
-	payees module.Hash
-	count  int
-	amount bitcoin.Sat
+	height bitcoin.Height // when the payday was drafted
+	payees module.Hash    // the ID of the table of payees
+	count  int            // the number of payees
+	amount bitcoin.Sat    // the sum of their balances
 }
 
 func (d *paydayDraft) layout(c *codec.Codec) {
