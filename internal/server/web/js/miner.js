@@ -123,7 +123,7 @@ function overview({ entries }) {
   const of = state => entries.reduce((sat, e) => e.height && e.state === state ? sat + e.value : sat, 0);
   return html`<section><h2>All miners together</h2><dl class="sums">
     ${row('Undecided', 'Rewards that have no owners yet', of('undecided'))}
-    ${sums({ provisional: of('provisional'), credited: of('carry'), inFlight: of('page') })}</dl></section>`;
+    ${sums({ provisional: of('provisional'), credited: of('carry'), inFlight: of('batch') })}</dl></section>`;
 }
 
 const balance = (r, failed) => html`<section class="owed">

@@ -16,7 +16,7 @@ const u8 = (...values) => Uint8Array.of(...values);
 const same = (a, b) => hex(a) === hex(b);
 const isZero = bytes => bytes.every(b => b === 0);
 const sum = numbers => numbers.reduce((a, b) => a + b, 0);
-const MAX_MONEY = 21e14, NO_PAGE = 255;
+const MAX_MONEY = 21e14, NO_ROUTE = 255;
 
 function tagged(tag, ...parts) {
   const prefix = sha256(utf8(tag));
@@ -156,7 +156,7 @@ function readStatement(r, id) {
 
 function readEntry(r) {
   const txid = r.bytes(32), output = r.int(4), value = r.int(8), script = r.prefixed(1), height = r.int(4);
-  const state = [undefined, 'undecided', 'provisional', 'carry', 'page'][r.int(1)];
+  const state = [undefined, 'undecided', 'provisional', 'carry', 'batch'][r.int(1)];
   const index = r.bytes(32), will = r.bytes(32), isUndecided = state === 'undecided';
   must(state && value <= MAX_MONEY && isTaproot(script), 'an entry is impossible');
   must(isUndecided === isZero(index) && (!isUndecided || isZero(will)), 'an entry contradicts its state');
@@ -281,12 +281,12 @@ async function findRungs(entry, account, route) {
   const opens = entry.height + part.txs[0].lock;
   for (let step = 0; part.level > 0; step++) {
     const output = route[step], [{ txid, outputs }] = part.txs;
-    must(output < part.children.length, 'the will lacks the page that the table names');
+    must(output < part.children.length, 'the will lacks the batch output that the table names');
     name += `-${output}`;
     part = await loadPart(name, part.children[output], { txid, output, ...outputs[output] }, part.level - 1);
   }
   const rungs = part.txs.map(tx => tx.outputs.find(o => same(o.script, account)));
-  must(rungs.every(Boolean), `${name} does not pay the account, although the table names that page`);
+  must(rungs.every(Boolean), `${name} does not pay the account, although the table names that batch output`);
   return { opens, rungs: rungs.map(o => o.value) };
 }
 
@@ -299,7 +299,7 @@ async function checkEntry(entry, account) {
   try {
     const row = await findRow(entry, account);
     Object.assign(result, { table: 'passed', amount: row?.amount ?? 0 });
-    if (!row || row.route.every(step => step === NO_PAGE) || isZero(entry.will)) return { ...result, will: 'absent' };
+    if (!row || row.route.every(step => step === NO_ROUTE) || isZero(entry.will)) return { ...result, will: 'absent' };
     return { ...result, ...await findRungs(entry, account, row.route), will: 'passed' };
   } catch (e) {
     if (e instanceof Invalid) result[result.table === 'passed' ? 'will' : 'table'] = 'failed';
@@ -329,7 +329,7 @@ export async function checkAccount(statement, account, progress = () => true) {
     utxos,
     provisional: owned(u => u.entry.state === 'provisional'),
     credited: owned(u => u.entry.state === 'carry'),
-    inFlight: owned(u => u.entry.state === 'page'),
+    inFlight: owned(u => u.entry.state === 'batch'),
     uncovered: owned(u => u.will !== 'passed'),
     undecided: whole(u => u.table === 'absent'),
     unverified: whole(u => u.table === 'failed' || u.table === 'not checked'),
