@@ -28,6 +28,7 @@ type App struct {
 	// HintTerms, unless it is nil, rewords each hint for a user who cannot give flags. The entry point for git sets it.
 	HintTerms *strings.Replacer
 
+	// Execute sets these, so that it can explain an error.
 	command string // the path of the running command, such as "frostfed payout add"
 	begun   bool   // whether the command line has been accepted
 }
@@ -46,6 +47,7 @@ func (a *App) Dir() (string, error) {
 		}
 		folder = filepath.Join(home, ".frostfed")
 	}
+
 	folder, err := filepath.Abs(folder)
 	if err != nil {
 		return "", err
@@ -78,8 +80,11 @@ func (a *App) LoadConfig(flags ...func(*config.File)) (string, config.File, erro
 	if err != nil {
 		return "", config.File{}, err
 	}
-	file, err := config.Load(dir, append([]func(*config.File){a.ApplyEnv}, flags...)...)
-	return dir, file, hint.Join(err, filemode.CheckWriters(config.Path(dir)))
+
+	overrides := append([]func(*config.File){a.ApplyEnv}, flags...)
+	file, err := config.Load(dir, overrides...)
+	writersErr := filemode.CheckWriters(config.Path(dir))
+	return dir, file, hint.Join(err, writersErr)
 }
 
 // ApplyEnv overrides settings with their environment variables.

@@ -47,12 +47,14 @@ const maxCardText = 64 << 10
 // CardArgument reads a card that is given as text, or as the name of a file.
 func CardArgument(a *App, arg string) (*membership.Card, error) {
 	text := []byte(arg)
-	if !strings.HasPrefix(arg, "frostcard") || !strings.Contains(arg, ":") {
+	isCardText := strings.HasPrefix(arg, "frostcard") && strings.Contains(arg, ":")
+	if !isCardText {
 		var err error
 		if text, err = a.ReadText(arg, maxCardText); err != nil {
 			return nil, err
 		}
 	}
+
 	card, err := membership.ParseCard(strings.TrimSpace(string(text)))
 	if err != nil {
 		return nil, Hinted(err, "ask the newcomer for the whole line that 'frostfed admin card' prints")

@@ -31,27 +31,35 @@ func (c *ChainFlags) Add(cmd *cobra.Command) {
 // ChainConfig returns the node that the flags name. Without flags it returns the data folder's node, or else this
 // user's Bitcoin Core. Flags and file are never mixed, so that a node's credentials are not sent to another node.
 func ChainConfig(a *App, network string, flags ChainFlags) (config.File, error) {
-	file, c := config.Default(network), flags.Chain
-	if c.URL+c.CookieFile+c.User+c.PasswordFile+c.CertFile == "" {
+	file := config.Default(network)
+	node := flags.Chain
+	namesNode := node.URL != "" || node.CookieFile != "" || node.User != "" || node.PasswordFile != ""
+
+	if !namesNode && node.CertFile == "" {
 		_, own, err := a.LoadConfig()
 		if err == nil && own.Network == network {
 			return own, nil
-		} else if err != nil && !errors.Is(err, config.ErrMissing) {
+		}
+		if err != nil && !errors.Is(err, config.ErrMissing) {
 			return file, err
-		} else if a.Folder != "" {
+		}
+		if a.Folder != "" {
 			err := fmt.Errorf("%s names no Bitcoin node on %s", config.Path(a.Folder), network)
 			return file, Usage(err, "correct --dir, or name the node with --chain-url")
 		}
 	}
-	if c.URL+c.CookieFile+c.User+c.PasswordFile == "" {
-		c.CookieFile = daemon.UsualCookie(a.Env("HOME"), network)
+
+	if !namesNode {
+		node.CookieFile = daemon.UsualCookie(a.Env("HOME"), network)
 	}
-	c.URL, c.PollSeconds = cmp.Or(c.URL, file.Chain.URL), file.Chain.PollSeconds
-	file.Chain = c
+	node.URL = cmp.Or(node.URL, file.Chain.URL)
+	node.PollSeconds = file.Chain.PollSeconds
+	file.Chain = node
+
 	if _, err := bitcoin.ParseNetwork(network); err != nil {
 		return file, err
 	}
-	if err := c.Validate(); err != nil {
+	if err := node.Validate(); err != nil {
 		return file, WithCode(err, ExitUsage)
 	}
 	return file, nil
@@ -67,6 +75,7 @@ func SyncedChain(ctx context.Context, a *App, network string, flags ChainFlags) 
 	if err != nil {
 		return nil, nil, err
 	}
+
 	done := func() { _ = closeChain() } // the command has its result by then
 	if err := backend.Ready(ctx); err != nil {
 		done()

@@ -13,10 +13,12 @@ import (
 
 // Attach completes the tree of commands below root with the streams, the global flags and the checks of arguments.
 func (a *App) Attach(root *cobra.Command) {
-	root.SilenceErrors, root.SilenceUsage = true, true
+	root.SilenceErrors = true
+	root.SilenceUsage = true
 	root.SetIn(a.In)
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
+
 	flags := root.PersistentFlags()
 	flags.StringVar(&a.Folder, "dir", "", "data folder of the member (default $FROSTFED_DIR or ~/.frostfed)")
 	flags.BoolVar(&a.JSON, "json", false, "print the result as one line of JSON, or one line for each event")
@@ -27,15 +29,18 @@ func (a *App) Attach(root *cobra.Command) {
 // Execute runs the command that args name below root, prints its error, and returns the exit code.
 func (a *App) Execute(ctx context.Context, root *cobra.Command, args []string) int {
 	root.SetArgs(args)
+
 	// Cobra answers a request for help without looking at the arguments. It would print the help of the parent for a
 	// command that does not exist, and succeed.
 	var helpErr error
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(c *cobra.Command, args []string) {
-		if helpErr = checkHelpTopic(c, c.Flags().Args()); helpErr == nil {
+		helpErr = checkHelpTopic(c, c.Flags().Args())
+		if helpErr == nil {
 			help(c, args)
 		}
 	})
+
 	// Cobra parses the flags first, and would blame a flag for the mistyped command before it.
 	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		if c.HasSubCommands() {
@@ -43,6 +48,7 @@ func (a *App) Execute(ctx context.Context, root *cobra.Command, args []string) i
 		}
 		return err
 	})
+
 	root.InitDefaultHelpCmd()
 	helpCmd, _, _ := root.Find([]string{"help"}) // it exists now
 	helpCmd.Args = func(_ *cobra.Command, args []string) error {
@@ -53,7 +59,8 @@ func (a *App) Execute(ctx context.Context, root *cobra.Command, args []string) i
 	cmd, err := root.ExecuteContextC(ctx)
 	err = cmp.Or(err, helpErr)
 	a.command = cmd.CommandPath()
-	if f := (*Failure)(nil); err != nil && !a.begun && !errors.As(err, &f) {
+	_, hasExitCode := errors.AsType[*Failure](err)
+	if err != nil && !a.begun && !hasExitCode {
 		// An error before the command has begun is a mistake in the command line.
 		err = Usage(err, "")
 	}
@@ -69,11 +76,14 @@ func (a *App) prepare(c *cobra.Command) {
 	}
 	c.Flags().VisitAll(acceptShortForm)
 	c.PersistentFlags().VisitAll(acceptShortForm)
+
 	work := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		a.begun, a.command = true, cmd.CommandPath()
+		a.begun = true
+		a.command = cmd.CommandPath()
 		return work(cmd, args)
 	}
+
 	for _, sub := range c.Commands() {
 		a.prepare(sub)
 	}
@@ -122,11 +132,14 @@ func arguments(use string) cobra.PositionalArgs {
 	if i := slices.IndexFunc(names, func(name string) bool { return strings.Contains(name, "--") }); i >= 0 {
 		names = names[:i]
 	}
-	more := len(names) > 0 && strings.HasSuffix(names[len(names)-1], "...")
+	lastRepeats := len(names) > 0 && strings.HasSuffix(names[len(names)-1], "...")
+
 	return func(_ *cobra.Command, args []string) error {
-		if n := len(args); n < len(names) && !strings.HasPrefix(names[n], "[") {
-			return fmt.Errorf("missing argument: %s", strings.Join(names[n:], " "))
-		} else if n > len(names) && !more {
+		given := len(args)
+		if given < len(names) && !strings.HasPrefix(names[given], "[") {
+			return fmt.Errorf("missing argument: %s", strings.Join(names[given:], " "))
+		}
+		if given > len(names) && !lastRepeats {
 			return fmt.Errorf("unexpected argument %q", args[len(names)])
 		}
 		return nil

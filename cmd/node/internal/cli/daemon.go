@@ -33,15 +33,18 @@ func AsDaemon(ctx context.Context, a *App, logFormat string, work func(context.C
 		}
 		logFormat = "json"
 	}
-	// Both signals stay caught until the process exits. Children would inherit an ignored SIGPIPE.
+
+	// Both signals stay caught until the process exits. SIGPIPE is caught instead of ignored, because child processes
+	// would inherit an ignored signal.
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(hangup, syscall.SIGHUP)
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 
 	_, isTerminal := TerminalOf(a.Err)
 	forPeople := isTerminal && logFormat != "json"
+	asJSON := !forPeople && logFormat != "text"
 	level := new(slog.LevelVar)
-	log := logging.New(a.Err, !forPeople && logFormat != "text", level)
+	log := logging.New(a.Err, asJSON, level)
 	defer log.Close()
 	logging.CaptureLibraries(log.Logger)
 
@@ -50,10 +53,13 @@ func AsDaemon(ctx context.Context, a *App, logFormat string, work func(context.C
 		systemd := process.Systemd{Env: a.Env, Log: log.Logger}
 		return work(ctx, daemon.Env{Log: log.Logger, Level: level, Systemd: systemd, Hangup: hangup, Stop: stop})
 	})
-	switch {
-	case err == nil, ctx.Err() != nil && errors.Is(err, context.Canceled): // a signal during the start is no failure
+
+	// A signal during the start cancels the work, which is no failure.
+	isInterrupted := ctx.Err() != nil && errors.Is(err, context.Canceled)
+	if err == nil || isInterrupted {
 		return nil
-	case forPeople:
+	}
+	if forPeople {
 		return err
 	}
 	a.LogProblems(log.Logger, slog.LevelError, "exiting", err)

@@ -9,7 +9,9 @@ func Diagnoses(health *pb.CheckHealthResponse) []*pb.Diagnosis {
 		return all
 	}
 	return []*pb.Diagnosis{{
-		Level: pb.Diagnosis_LEVEL_PROBLEM, Kind: "timeout", Cause: "the log has not advanced within the timeout",
+		Level:  pb.Diagnosis_LEVEL_PROBLEM,
+		Kind:   "timeout",
+		Cause:  "the log has not advanced within the timeout",
 		Action: "you must run 'frostfed status --timeout 10s' to learn why",
 	}}
 }

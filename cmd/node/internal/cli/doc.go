@@ -7,4 +7,6 @@
 //   - With --json, a command prints one line of JSON, or one line for each event.
 //   - Secrets are read from files, descriptors or the terminal, never from arguments or the environment.
 //   - Text that a peer has chosen is stripped of control characters.
+//
+// Labels such as G13 name rules in docs/spec/signer.md.
 package cli

@@ -14,17 +14,19 @@ func AttemptSize(a *pb.Payment_Attempt) int64 { return bitcoin.Weight(a.Weight).
 
 // AttemptFee describes the fee of a payment's transaction.
 func AttemptFee(a *pb.Payment_Attempt) string {
-	return Amount(a.FeeSat) + ", " + FeeRateText(a.FeeSat*1000/max(1, AttemptSize(a)))
+	perKVB := a.FeeSat * 1000 / max(1, AttemptSize(a))
+	return Amount(a.FeeSat) + ", " + FeeRateText(perKVB)
 }
 
-// FeeRateText formats a fee rate in sat/vB.
+// FeeRateText formats a fee rate, which is given in satoshi per 1,000 vB, as sat/vB.
 func FeeRateText(perKVB int64) string {
 	return strconv.FormatFloat(float64(perKVB)/1000, 'f', -1, 64) + " sat/vB"
 }
 
 // ParseFeeRate converts the flag --fee-rate from sat/vB, and rounds it up.
 func ParseFeeRate(satPerVByte float64) (bitcoin.SatPerKWU, error) {
-	rate := math.Ceil(math.Round(satPerVByte*1000) / 4)
+	perKVB := math.Round(satPerVByte * 1000)
+	rate := math.Ceil(perKVB / 4) // one vB is four weight units
 	if rate >= float64(bitcoin.LowestFeeRate) && rate <= float64(bitcoin.MaxFeeRate) {
 		return bitcoin.SatPerKWU(rate), nil
 	}

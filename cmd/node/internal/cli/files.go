@@ -23,6 +23,7 @@ func (a *App) ReadFile(name string, limit int64) ([]byte, error) {
 		defer f.Close()
 		in = f
 	}
+
 	body, err := io.ReadAll(io.LimitReader(in, limit+1))
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)

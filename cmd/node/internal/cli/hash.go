@@ -24,12 +24,17 @@ func HashFile(ctx context.Context, path string, progress io.Writer) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
-	h, line := sha256.New(), ""
+
+	var line string // the last report of progress
 	defer func() { fmt.Fprintf(progress, "\r%*s\r", len(line), "") }()
+
+	h := sha256.New()
 	for done := int64(hashStep); ctx.Err() == nil; done += hashStep {
-		if _, err := io.CopyN(h, f, hashStep); errors.Is(err, io.EOF) {
+		_, err := io.CopyN(h, f, hashStep)
+		if errors.Is(err, io.EOF) {
 			return h.Sum(nil), nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, err
 		}
 		line = fmt.Sprintf("frostfed: hashed %d of %d MB", done/1e6, info.Size()/1e6)

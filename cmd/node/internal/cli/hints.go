@@ -75,8 +75,12 @@ var revokingCommands = []string{"sign cancel", "proposal reject", "payout cancel
 // pause', which stops the member from signing, and needs neither an ID nor a running daemon (rule G17 in
 // docs/spec/signer.md).
 func (a *App) withPauseHint(err error, code int, hint string) string {
-	switch pause := a.Next("admin pause"); {
-	case !slices.Contains(revokingCommands, strings.TrimPrefix(a.command, "frostfed ")):
+	if !slices.Contains(revokingCommands, strings.TrimPrefix(a.command, "frostfed ")) {
+		return hint
+	}
+
+	pause := a.Next("admin pause")
+	switch {
 	case code == ExitNotReady && errno.IsNobodyListening(err):
 		return "the member can sign as soon as it starts, so first run '" + pause + "' on its machine; then " + hint
 	case code == ExitError:
@@ -91,7 +95,8 @@ func QuoteCommand(words ...string) string {
 	for i, w := range words {
 		if w == "" || strings.ContainsAny(w, " \"'\\$`!#&()*;<>?[]{}|~") {
 			words[i] = `"` + escaper.Replace(w) + `"`
-			for strings.Contains(words[i], "  ") { // Clean would change the word, and a shell ignores empty quotes.
+			// Clean would replace the second of two spaces, so separate them by quotes, which a shell removes.
+			for strings.Contains(words[i], "  ") {
 				words[i] = strings.ReplaceAll(words[i], "  ", ` "" `)
 			}
 		}

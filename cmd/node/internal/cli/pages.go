@@ -11,23 +11,28 @@ import (
 const pageSize = 500
 
 // AllPages calls a List method for one page after another, and returns one response with the items of all pages.
-func AllPages[Req, Res proto.Message](ctx context.Context, list func(context.Context, Req) (Res, error), req Req) (
-	all Res, err error,
-) {
+func AllPages[Req, Res proto.Message](
+	ctx context.Context, list func(context.Context, Req) (Res, error), req Req,
+) (Res, error) {
 	req = proto.CloneOf(req)
 	setField(req, "page_size", protoreflect.ValueOfInt32(pageSize))
+
+	var all Res
 	for isFirst := true; ; isFirst = false {
 		page, err := list(ctx, req)
 		if err != nil {
 			return page, err
 		}
-		next := page.ProtoReflect().Get(fieldOf(page, "next_page_token"))
-		page.ProtoReflect().Clear(fieldOf(page, "next_page_token"))
+
+		tokenField := fieldOf(page, "next_page_token")
+		next := page.ProtoReflect().Get(tokenField)
+		page.ProtoReflect().Clear(tokenField)
 		if isFirst {
 			all = page
 		} else {
 			proto.Merge(all, page)
 		}
+
 		if next.String() == "" {
 			return all, nil
 		}

@@ -51,22 +51,30 @@ func (a *App) PromptLongLine(ctx context.Context, prompt string) (string, error)
 	if !isTerminal {
 		return a.PromptLine(ctx, input, "")
 	}
+
 	before, err := term.MakeRaw(fd)
 	if err != nil {
 		return "", err
 	}
-	input.Split(func(data []byte, _ bool) (int, []byte, error) {
-		switch i := strings.IndexAny(string(data), "\r\n\x03\x04"); {
-		case i < 0:
-			return 0, nil, nil
-		case data[i] == '\r' || data[i] == '\n':
-			return i + 1, data[:i], nil
-		}
-		return 0, nil, context.Canceled // Ctrl-C or Ctrl-D
-	})
+	input.Split(scanRawLine)
+
 	line, err := a.PromptLine(ctx, input, "Paste, then press Enter. Nothing is shown.\r\n"+prompt)
 	fmt.Fprint(a.Err, "\r\n")
-	return line, errors.Join(err, term.Restore(fd, before))
+	restoreErr := term.Restore(fd, before)
+	return line, errors.Join(err, restoreErr)
+}
+
+// scanRawLine is a [bufio.SplitFunc] for a terminal in raw mode, where Ctrl-C and Ctrl-D arrive as ordinary bytes.
+func scanRawLine(data []byte, _ bool) (advance int, line []byte, err error) {
+	const ctrlC, ctrlD = "\x03", "\x04"
+	end := strings.IndexAny(string(data), "\r\n"+ctrlC+ctrlD)
+	if end < 0 {
+		return 0, nil, nil
+	}
+	if data[end] == '\r' || data[end] == '\n' {
+		return end + 1, data[:end], nil
+	}
+	return 0, nil, context.Canceled
 }
 
 // AskToConfirm returns nil if --yes was given, or if the operator answers a question with yes.
@@ -99,18 +107,20 @@ func TerminalOf(stream any) (fd int, ok bool) {
 
 // Interruptible returns the result of read, or the error of ctx if ctx ends first. Nothing can wake a blocked read, so
 // its goroutine then stays behind.
-func Interruptible[T any](ctx context.Context, read func() (T, error)) (value T, err error) {
+func Interruptible[T any](ctx context.Context, read func() (T, error)) (T, error) {
 	done := make(chan struct{})
-	var late T
-	var lateErr error
+	var value T // value and err belong to the goroutine until it closes done
+	var err error
 	go func() {
 		defer close(done)
-		late, lateErr = read()
+		value, err = read()
 	}()
+
 	select {
 	case <-done:
-		return late, lateErr
+		return value, err
 	case <-ctx.Done():
-		return value, ctx.Err()
+		var zero T
+		return zero, ctx.Err()
 	}
 }

@@ -31,7 +31,8 @@ func (r *remoteFlags) register(flags *pflag.FlagSet) {
 }
 
 // Client returns a client of the member that the global flags name.
-func (a *App) Client() (_ MemberClient, err error) {
+func (a *App) Client() (MemberClient, error) {
+	var err error
 	target := client.Target{Address: a.remote.address, CertFile: a.remote.certFile}
 	switch {
 	case target.Address == "":
@@ -39,11 +40,15 @@ func (a *App) Client() (_ MemberClient, err error) {
 	case !strings.Contains(target.Address, "://"):
 		target.Address, err = filepath.Abs(target.Address)
 	}
-	if err == nil && a.remote.tokenFile != "" {
-		target.Token, err = a.readToken(a.remote.tokenFile)
-	}
 	if err != nil {
 		return nil, err
+	}
+
+	if a.remote.tokenFile != "" {
+		target.Token, err = a.readToken(a.remote.tokenFile)
+		if err != nil {
+			return nil, err
+		}
 	}
 	return client.New(target)
 }
@@ -61,6 +66,7 @@ func (a *App) readToken(path string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("read the token: %w", err)
 	}
+
 	token := strings.TrimSpace(string(text))
 	if !tokenText.MatchString(token) {
 		return "", Hinted(fmt.Errorf("%s holds no token", path), "save the line that 'frostfed admin token new' prints")

@@ -10,15 +10,17 @@ import (
 
 // acceptShortForm lets a flag for a duration take days, and a flag for a URL take HOST:PORT.
 func acceptShortForm(f *pflag.Flag) {
-	if f.Value.Type() == "duration" {
+	switch {
+	case f.Value.Type() == "duration":
 		f.Value = durationValue{f.Value}
-	} else if f.Name == "api" {
+	case f.Name == "api":
 		f.Value = httpsValue{f.Value}
-	} else if slices.Contains([]string{"chain-url", "mirror", "url"}, f.Name) {
+	case slices.Contains([]string{"chain-url", "mirror", "url"}, f.Name):
 		f.Value = urlValue{f.Value}
-	} else {
+	default:
 		return
 	}
+
 	if f.DefValue == "0s" || f.DefValue == "[]" {
 		f.DefValue = "" // the help omits these defaults only for pflag's own types
 	}

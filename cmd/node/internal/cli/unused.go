@@ -28,6 +28,7 @@ func (a *App) CheckGlobalFlags(cmd *cobra.Command) error {
 			return Usage(fmt.Errorf("--%s is empty", name), "give a value, or leave the flag out")
 		}
 	}
+
 	if a.remote.certFile != "" && !strings.HasPrefix(strings.ToLower(a.remote.address), "https://") {
 		return Usage(errors.New("--api-cert has no effect unless --api is an https URL"),
 			"give --api https://HOST:PORT, with the port of the member's api.listen")

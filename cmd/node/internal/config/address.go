@@ -15,8 +15,12 @@ import (
 // Expand rewrites each address that is given as HOST:PORT. [Load] calls it.
 func (f *File) Expand() {
 	for _, s := range f.Settings() {
-		switch list, isList := s.Value().([]string); {
-		case s.expand == nil:
+		if s.expand == nil {
+			continue
+		}
+
+		list, isList := s.Value().([]string)
+		switch {
 		case !isList:
 			s.field.SetString(s.expand(s.field.String()))
 		case len(list) > 0:
@@ -30,36 +34,50 @@ var hostPort = regexp.MustCompile(`^([\w.-]*|\[[[:xdigit:]:.]+\]):(\d+)(/.*)?$`)
 
 // expandIP replaces the hosts that need no DNS look-up: localhost, and the empty host.
 func expandIP(text string) string {
-	switch m := hostPort.FindStringSubmatch(text); {
-	case m != nil && m[1] == "":
+	match := hostPort.FindStringSubmatch(text)
+	if match == nil {
+		return text
+	}
+
+	host := match[1]
+	switch host {
+	case "":
 		return "0.0.0.0" + text
-	case m != nil && m[1] == "localhost":
-		return "127.0.0.1" + text[len(m[1]):]
+	case "localhost":
+		return "127.0.0.1" + text[len(host):]
 	}
 	return text
 }
 
+// expandMultiaddr turns HOST:PORT into a multiaddr for TCP.
 func expandMultiaddr(text string) string {
-	m := hostPort.FindStringSubmatch(expandIP(text))
-	if m == nil {
+	match := hostPort.FindStringSubmatch(expandIP(text))
+	if match == nil {
 		return text
 	}
+	host := match[1] // not empty after expandIP
+	port := match[2]
+	rest := match[3]
+
 	protocol := "/dns/"
-	if m[1][0] == '[' {
+	if host[0] == '[' {
 		protocol = "/ip6/"
-	} else if strings.Trim(m[1], "0123456789.") == "" { // a mistyped IP address must not pass as a name
+	} else if strings.Trim(host, "0123456789.") == "" { // a mistyped IP address must not pass as a name
 		protocol = "/ip4/"
 	}
-	return protocol + strings.Trim(m[1], "[]") + "/tcp/" + m[2] + m[3]
+	return protocol + strings.Trim(host, "[]") + "/tcp/" + port + rest
 }
 
 // ExpandURL turns HOST:PORT into a URL. It chooses http only for loopback, so that a guess never sends credentials over
 // a network in the clear.
 func ExpandURL(text string) string {
-	switch m := hostPort.FindStringSubmatch(text); {
-	case m == nil || m[1] == "":
+	match := hostPort.FindStringSubmatch(text)
+	if match == nil || match[1] == "" {
 		return text
-	case m[1] == "localhost" || net.ParseIP(strings.Trim(m[1], "[]")).IsLoopback():
+	}
+
+	host := match[1]
+	if host == "localhost" || net.ParseIP(strings.Trim(host, "[]")).IsLoopback() {
 		return "http://" + text
 	}
 	return "https://" + text

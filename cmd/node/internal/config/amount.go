@@ -23,8 +23,10 @@ func (a Amount) Sat() (bitcoin.Sat, error) {
 	if match == nil {
 		return 0, fmt.Errorf(`%.40q is not an amount with a unit, such as "0.5btc" or "2000sat"`, string(a))
 	}
-	sat, _ := new(big.Rat).SetString(match[1]) // the pattern admits only decimal numbers
-	if match[2] == "btc" {
+	number, unit := match[1], match[2]
+
+	sat, _ := new(big.Rat).SetString(number) // the pattern admits only decimal numbers
+	if unit == "btc" {
 		sat.Mul(sat, big.NewRat(1e8, 1))
 	}
 	if !sat.IsInt() || sat.Sign() == 0 || sat.Cmp(big.NewRat(int64(bitcoin.MaxMoney), 1)) > 0 {

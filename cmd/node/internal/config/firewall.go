@@ -14,11 +14,14 @@ func (f File) checkProxy() error {
 	if f.Proxy == (p2p.Proxy{}) {
 		return nil
 	}
+
 	problems := []error{about("proxy.address", p2p.Proxy{Address: f.Proxy.Address}.Check())}
-	if f.Proxy.Address == "" || (f.Proxy.User == "") != (f.Proxy.PasswordFile == "") {
+	hasHalfALogin := (f.Proxy.User == "") != (f.Proxy.PasswordFile == "")
+	if f.Proxy.Address == "" || hasHalfALogin {
 		problems = append(problems, hint.New("proxy.user and proxy.password_file need each other and proxy.address",
 			"give all three, or only proxy.address"))
 	}
+
 	refuse := func(conflicts bool, key, remedy string) {
 		if conflicts {
 			problems = append(problems, hint.Add(fmt.Errorf("%s: this would bypass proxy.address", key), "%s", remedy))
@@ -34,7 +37,7 @@ func (f File) checkProxy() error {
 	return hint.Join(problems...)
 }
 
-// checkWebSocket also refuses a certificate that would silently have no effect.
+// checkWebSocket requires a certificate for a /tls/ws address, and refuses one that would silently have no effect.
 func (f File) checkWebSocket() error {
 	needed := slices.ContainsFunc(f.Listen, p2p.NeedsCertificate)
 	switch {

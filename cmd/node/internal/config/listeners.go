@@ -29,22 +29,29 @@ type listener struct {
 }
 
 // listeners returns all addresses to listen on, except for malformed multiaddrs.
-func (f File) listeners() (all []listener) {
+func (f File) listeners() []listener {
+	var all []listener
 	for _, text := range f.Listen {
-		if multiaddr, err := ma.NewMultiaddr(text); err == nil {
-			network, hostPort, _ := manet.DialArgs(multiaddr) // after an error, hostPort does not parse
-			if addr, err := netip.ParseAddrPort(hostPort); err == nil {
-				all = append(all, listener{"listen", text, network, addr})
-			}
+		multiaddr, err := ma.NewMultiaddr(text)
+		if err != nil {
+			continue
+		}
+		network, hostPort, _ := manet.DialArgs(multiaddr) // after an error, hostPort does not parse
+		if addr, err := netip.ParseAddrPort(hostPort); err == nil {
+			all = append(all, listener{key: "listen", text: text, network: network, addr: addr})
 		}
 	}
-	for _, http := range [][2]string{
-		{"metrics", f.API.Metrics}, {"api.listen", f.API.Listen}, {"api.page", f.API.Page},
+
+	servers := []struct{ key, text string }{
+		{"metrics", f.API.Metrics},
+		{"api.listen", f.API.Listen},
+		{"api.page", f.API.Page},
 		{"pool.public", f.Pool.Public},
-	} {
-		if key, text := http[0], http[1]; text != "" {
-			addr, _ := netip.ParseAddrPort(text) // checkListeners reports an invalid address
-			all = append(all, listener{key, text, "tcp", addr})
+	}
+	for _, server := range servers {
+		if server.text != "" {
+			addr, _ := netip.ParseAddrPort(server.text) // checkListeners reports an invalid address
+			all = append(all, listener{key: server.key, text: server.text, network: "tcp", addr: addr})
 		}
 	}
 	return all
@@ -57,7 +64,11 @@ func (f File) checkListeners() error {
 		if !l.addr.IsValid() {
 			err := fmt.Errorf("%s: %q is not an IP address and port, such as 127.0.0.1:9471", l.key, l.text)
 			problems = append(problems, err)
-		} else if j := slices.IndexFunc(all[:i], func(o listener) bool { return l.covers(o) || o.covers(l) }); j >= 0 {
+			continue
+		}
+
+		overlaps := func(other listener) bool { return l.covers(other) || other.covers(l) }
+		if j := slices.IndexFunc(all[:i], overlaps); j >= 0 {
 			err := fmt.Errorf("%s: %q uses the same port as %s %q", l.key, l.text, all[j].key, all[j].text)
 			problems = append(problems, hint.Add(err, "give each listener a port of its own"))
 		}
@@ -67,16 +78,20 @@ func (f File) checkListeners() error {
 
 // covers reports whether listening on l takes the address of other.
 func (l listener) covers(other listener) bool {
-	if l.addr.Port() == 0 || l.addr.Port() != other.addr.Port() || l.network[:3] != other.network[:3] {
+	if l.addr.Port() == 0 || l.addr.Port() != other.addr.Port() || l.transport() != other.transport() {
 		return false
 	}
 	sameVersion := l.network == "tcp" || l.addr.Addr().Is4() == other.addr.Addr().Is4()
 	return l.addr == other.addr || (l.addr.Addr().IsUnspecified() && sameVersion)
 }
 
+// transport returns "tcp" or "udp".
+func (l listener) transport() string { return l.network[:3] }
+
 // bind listens on l for a moment.
-func (l listener) bind() (err error) {
+func (l listener) bind() error {
 	var socket io.Closer
+	var err error
 	if strings.HasPrefix(l.network, "udp") {
 		socket, err = net.ListenPacket(l.network, l.addr.String())
 	} else {
@@ -97,10 +112,14 @@ func (f File) CheckPorts(isRunning bool) error {
 			continue
 		}
 		err := l.bind()
-		lacksVersion := errno.IsUnavailable(err)
+		if err == nil || (isRunning && errno.IsInUse(err)) {
+			continue
+		}
+
+		// A wildcard address is unavailable if the machine lacks that version of IP.
+		lacksVersion := errno.IsUnavailable(err) && l.addr.Addr().IsUnspecified()
 		switch {
-		case err == nil, isRunning && errno.IsInUse(err):
-		case lacksVersion && l.key == "listen" && l.addr.Addr().IsUnspecified():
+		case lacksVersion && l.key == "listen":
 			unsupported = append(unsupported, fmt.Errorf("%s: %q: %w", l.key, l.text, err))
 		case errors.Is(err, fs.ErrPermission):
 			problems = append(problems, fmt.Errorf("%s: %q: %w", l.key, l.text, err))
@@ -108,6 +127,7 @@ func (f File) CheckPorts(isRunning bool) error {
 			problems = append(problems, fmt.Errorf("%s: %q: %w: %w", l.key, l.text, ErrUnavailable, err))
 		}
 	}
+
 	if len(unsupported) == len(f.Listen) { // either IPv4 or IPv6 is enough
 		problems = append(problems, unsupported...)
 	}

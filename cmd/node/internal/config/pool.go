@@ -37,14 +37,16 @@ func (p Pool) Node() (source poolnode.Source, err error) {
 	return source, err
 }
 
-// check also refuses keys that would silently have no effect.
+// check returns the problems of the section pool, including keys that would silently have no effect.
 func (p Pool) check(own funds.PoolConfig) error {
 	problems := []error{within("pool.max_accounts", own.MaxAccounts, 1, math.MaxInt32)}
-	isKnown := p.Source == SourceNone
-	for _, s := range []struct{ source, key, value string }{
+
+	sources := []struct{ source, key, value string }{
 		{SourceCommand, "pool.command", p.Command},
 		{SourceHTTP, "pool.url", p.URL},
-	} {
+	}
+	isKnown := p.Source == SourceNone
+	for _, s := range sources {
 		isChosen := p.Source == s.source
 		if isChosen != (s.value != "") {
 			err := fmt.Errorf("%s and pool.source = %q belong together", s.key, s.source)
@@ -52,8 +54,10 @@ func (p Pool) check(own funds.PoolConfig) error {
 		}
 		isKnown = isKnown || isChosen
 	}
+
 	if own.Folder == "" {
 		problems = append(problems, hint.New("pool.public_folder is empty", `name a folder, such as "public"`))
 	}
-	return hint.Join(append(problems, oneOf("pool.source", p.Source, isKnown, "command, http or none"))...)
+	problems = append(problems, oneOf("pool.source", p.Source, isKnown, "command, http or none"))
+	return hint.Join(problems...)
 }

@@ -35,12 +35,14 @@ func SavePublicNetwork(dir string, answer Consent) error {
 	if err != nil {
 		return fmt.Errorf("read the configuration: %w", err)
 	}
+
 	line := []byte("public_network = " + scalar(answer))
 	if publicNetworkLine.Match(text) {
 		text = publicNetworkLine.ReplaceAllLiteral(text, line)
 	} else {
 		text = append(append(line, '\n'), text...) // a key without a section must precede all sections
 	}
+
 	if err := durable.Replace(Path(dir), text, 0o600); err != nil {
 		return fmt.Errorf("write the configuration: %w", err)
 	}

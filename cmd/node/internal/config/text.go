@@ -58,9 +58,11 @@ func loadFile(dir string, required []string, overrides []func(*File)) (File, err
 	if errors.Is(err, fs.ErrNotExist) {
 		return File{}, hint.Add(fmt.Errorf("%w: %s is missing", ErrMissing, path),
 			"make a member with 'frostfed init', or name its data folder with --dir")
-	} else if err != nil {
+	}
+	if err != nil {
 		return File{}, fmt.Errorf("read the configuration: %w", err)
 	}
+
 	inFile := func(err error) error { return fmt.Errorf("%w: %s: %w", ErrInvalid, path, err) }
 	f, isDecoded, err := decode(text)
 	if err == nil {
@@ -71,10 +73,12 @@ func loadFile(dir string, required []string, overrides []func(*File)) (File, err
 		return File{}, problems[0]
 	}
 
+	// Only the problems that remain after the overrides count. This first pass shows which of them come from the file.
 	isInFile := make(map[string]bool)
 	for _, problem := range hint.Split(f.Validate()) {
 		isInFile[problem.Error()] = true
 	}
+
 	for _, override := range overrides {
 		override(&f)
 	}
@@ -91,12 +95,14 @@ func loadFile(dir string, required []string, overrides []func(*File)) (File, err
 
 // decode returns the settings in a text, with defaults for the keys that it lacks. After unknown keys, which are one
 // problem each, the other settings are still decoded.
-func decode(text []byte) (f File, isDecoded bool, _ error) {
+func decode(text []byte) (f File, isDecoded bool, err error) {
 	var first struct{ Network string }
 	_ = toml.Unmarshal(text, &first) // some defaults depend on the network; the second pass reports errors
 	f = Default(first.Network)
+
 	document, store := documentOf(f.Settings())
-	err := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields().Decode(document.Addr().Interface())
+	decoder := toml.NewDecoder(bytes.NewReader(text)).DisallowUnknownFields()
+	err = decoder.Decode(document.Addr().Interface())
 	store()
 	f.Expand()
 
@@ -130,9 +136,11 @@ func (f File) checkStated(text []byte, required []string) error {
 	if err := toml.Unmarshal(text, &stated); err != nil {
 		return err
 	}
+
 	var missing []string
 	for _, key := range required {
-		if stated.Policy[key] == nil && (f.Network != "" || !(Setting{Key: "policy." + key}).isAboutFunds()) {
+		applies := f.Network != "" || !(Setting{Key: "policy." + key}).isAboutFunds()
+		if applies && stated.Policy[key] == nil {
 			missing = append(missing, "policy."+key)
 		}
 	}
@@ -152,6 +160,7 @@ func documentOf(settings []Setting) (document reflect.Value, store func()) {
 	field := func(name string, typ reflect.Type) reflect.StructField {
 		return reflect.StructField{Name: strings.ToUpper(name), Type: typ} // the decoder ignores case
 	}
+
 	var top []reflect.StructField
 	sections := make(map[string][]reflect.StructField)
 	for _, s := range settings {
@@ -196,11 +205,13 @@ func (f File) Write(dir string) error {
 // Text returns the file as TOML, with a comment for each key. Without a network, it leaves out the keys about funds.
 func (f File) Text() []byte { return f.text(func(Setting) bool { return true }) }
 
-// text writes dotted keys, because a [section] would capture the lines that an operator appends.
+// text returns the settings that includes selects. It writes dotted keys, because a [section] would capture the lines
+// that an operator appends.
 func (f File) text(includes func(Setting) bool) []byte {
 	var b bytes.Buffer
 	b.WriteString(comment("Settings of a frostfed member. 'frostfed admin config' prints all keys. " +
 		"Check a change with 'frostfed doctor --preflight'."))
+
 	current := ""
 	for _, s := range f.Settings() {
 		if (f.Network == "" && s.isAboutFunds()) || !includes(s) {
@@ -238,11 +249,14 @@ func scalar(value any) string {
 	return strings.ReplaceAll(string(text), "\x7f", `\u007f`)
 }
 
+// comment wraps text into lines of a TOML comment.
 func comment(text string) string {
-	lines, line := "", "#"
+	var lines string
+	line := "#"
 	for word := range strings.FieldsSeq(text) {
 		if len(line)+1+len(word) > commentWidth {
-			lines, line = lines+line+"\n", "#"
+			lines += line + "\n"
+			line = "#"
 		}
 		line += " " + word
 	}

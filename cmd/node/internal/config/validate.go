@@ -31,6 +31,7 @@ func (f File) Validate() error {
 		f.checkPaths(),
 		about("member_timeout", f.checkTimeout()),
 	}
+
 	if network, err := bitcoin.ParseNetwork(f.Network); isNetwork && err == nil {
 		problems = append(problems, f.Chain.Validate(), f.Policy.check(network, f.Funds.Limits.Allowed))
 	} else if f.Network == "" {
@@ -87,14 +88,18 @@ func (f File) checkPeering() error {
 	for _, addr := range f.Seeds {
 		problems = append(problems, about("seeds", p2p.CheckSeed(addr, f.QUIC)))
 	}
+
 	isConsent := f.PublicNetwork == Ask || f.PublicNetwork == Yes || f.PublicNetwork == No
 	problems = append(problems, oneOf("public_network", string(f.PublicNetwork), isConsent, "yes, no or ask"))
+
 	reach := f.Reachability
 	isKnown := reach == p2p.ReachAuto || reach == p2p.ReachPublic || reach == p2p.ReachPrivate
-	return hint.Join(append(problems, oneOf("reachability", string(reach), isKnown, "auto, public or private"))...)
+	problems = append(problems, oneOf("reachability", string(reach), isKnown, "auto, public or private"))
+	return hint.Join(problems...)
 }
 
-// checkPaths refuses paths that begin with a tilde. No other kind of value begins with that character.
+// checkPaths refuses a relative recovery_copy, and paths that begin with a tilde. It looks for the tilde in all
+// strings, because no other kind of value begins with that character.
 func (f File) checkPaths() error {
 	var problems []error
 	if path := f.RecoveryCopy; path != "" && !filepath.IsAbs(path) && !strings.HasPrefix(path, "~") {
@@ -140,6 +145,7 @@ func (p Policy) check(network bitcoin.Network, allowed []string) error {
 		_, err := a.Sat()
 		return about(key, err)
 	}
+
 	problems := []error{
 		within("policy.fee_max", p.FeeMax, 1, 10_000),
 		amount("policy.payee_limit", p.PayeeLimit),
@@ -148,10 +154,12 @@ func (p Policy) check(network bitcoin.Network, allowed []string) error {
 		within("policy.allow_list: the number of addresses", len(allowed), 0, maxAllowList),
 		within("policy.external_timeout", p.ExternalTimeout, 1, 600),
 	}
+
 	for _, address := range allowed {
 		_, err := bitcoin.ParseAddress(network, address)
 		problems = append(problems, about(fmt.Sprintf("policy.allow_list: %.100q", address), err))
 	}
+
 	switch {
 	case len(p.External) > 0 && p.External[0] == "":
 		problems = append(problems, errors.New("policy.external: the first item must name a program"))
