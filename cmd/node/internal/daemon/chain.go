@@ -25,7 +25,7 @@ const (
 
 // OpenChain returns the backend that a valid file names, and a function that closes it. It does not contact the node.
 // The backend is nil if the file names no network.
-func OpenChain(f config.File) (_ chain.Backend, closeChain func() error, _ error) {
+func OpenChain(f config.File) (backend chain.Backend, closeChain func() error, err error) {
 	if f.Network == "" {
 		return nil, func() error { return nil }, nil
 	}
@@ -33,14 +33,19 @@ func OpenChain(f config.File) (_ chain.Backend, closeChain func() error, _ error
 	if err != nil {
 		return nil, nil, err
 	}
-	c := f.Chain
+
 	tipAge := maxTipAge
 	if network == bitcoin.Regtest {
-		tipAge = 0
+		tipAge = 0 // no limit, because regtest blocks are mined on demand
 	}
 	client, err := rpc.New(rpc.Config{
-		URL: c.URL, Params: network.Params(), MaxTipAge: tipAge,
-		CookieFile: c.CookieFile, User: c.User, PasswordFile: c.PasswordFile, CertFile: c.CertFile,
+		URL:          f.Chain.URL,
+		Params:       network.Params(),
+		MaxTipAge:    tipAge,
+		CookieFile:   f.Chain.CookieFile,
+		User:         f.Chain.User,
+		PasswordFile: f.Chain.PasswordFile,
+		CertFile:     f.Chain.CertFile,
 	})
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: chain: %w", config.ErrInvalid, err)
@@ -50,7 +55,8 @@ func OpenChain(f config.File) (_ chain.Backend, closeChain func() error, _ error
 
 // AwaitSync waits until the node is ready. It calls progress with each new reason to wait.
 func AwaitSync(ctx context.Context, backend chain.Backend, progress func(reason string)) error {
-	for last := ""; ; {
+	var last string
+	for {
 		err := backend.Ready(ctx)
 		if err == nil {
 			return nil
@@ -71,7 +77,8 @@ func Birthday(ctx context.Context, backend chain.Backend) (bitcoin.Height, error
 		return 0, err
 	}
 	tip, err := backend.Tip(ctx)
-	return bitcoin.Height(max(0, tip.Height-(chainstate.FinalDepth-1)-birthdayMargin)), err
+	newestFinal := tip.Height - (chainstate.FinalDepth - 1)
+	return bitcoin.Height(max(0, newestFinal-birthdayMargin)), err
 }
 
 // UsualCookie returns the cookie file of a Bitcoin Core whose data folder is in its usual place below home, or "". The

@@ -33,7 +33,7 @@ func WhyDown(dir string) error {
 		return fmt.Errorf("the member has halted, because %w", datadir.ErrRolledBack)
 	}
 	if datadir.Dir(dir).IsRestored() {
-		return nil // the operator has acted
+		return nil // the operator has already restored the member
 	}
 	if errors.Is(datadir.Dir(dir).CheckDatabase(), frostfed.ErrDatabaseLost) {
 		return hint.Add(frostfed.ErrDatabaseLost,

@@ -34,12 +34,14 @@ type Localnet struct {
 	Listen map[string]string
 }
 
-// Found makes the folder with all members, or nothing. The federation holds bitcoin on the chain of a synced node.
+// Found creates the federation, which holds bitcoin on the chain of a synced node. It builds the members in a temporary
+// folder and renames that, so l.Folder appears either complete or not at all.
 func (l Localnet) Found(ctx context.Context, node chain.Backend) error {
 	birthday, err := Birthday(ctx, node)
 	if err != nil {
 		return err
 	}
+
 	parent := filepath.Dir(filepath.Clean(l.Folder))
 	draft, err := os.MkdirTemp(parent, durable.Unfinished)
 	if err != nil {
@@ -56,7 +58,8 @@ func (l Localnet) Found(ctx context.Context, node chain.Backend) error {
 		}
 		if i < len(l.Names) {
 			cfg.Funds = funds.New(funds.Config{Chain: node, Terms: funds.Terms{Birthday: birthday}})
-			members, founding.Cards = append(members, cfg), append(founding.Cards, card)
+			members = append(members, cfg)
+			founding.Cards = append(founding.Cards, card)
 		}
 	}
 	for _, cfg := range members {
@@ -64,6 +67,7 @@ func (l Localnet) Found(ctx context.Context, node chain.Backend) error {
 			return err
 		}
 	}
+
 	if err := os.Rename(draft, l.Folder); err != nil {
 		return err
 	}
@@ -77,15 +81,20 @@ func (l Localnet) initMember(dir, name string) (frostfed.Config, frostfed.Card, 
 	} else {
 		file.Announce = []string{fmt.Sprintf("/dns4/%s/tcp/%d", name, peering.DefaultPort)}
 	}
-	file.LAN, file.Reachability = true, p2p.ReachPublic
+	file.LAN = true
+	file.Reachability = p2p.ReachPublic
+
 	cfg := Config(dir, file)
-	cfg.Passphrase, cfg.WorkFactor = []byte(rand.Text()), keystore.WorkFast // a random key needs no stretching
+	cfg.Passphrase = []byte(rand.Text())
+	cfg.WorkFactor = keystore.WorkFast // a random passphrase needs no stretching
 	card, err := frostfed.Init(cfg, name)
-	if err == nil {
-		err = durable.Create(filepath.Join(dir, LocalnetPassphrase), fmt.Appendln(nil, string(cfg.Passphrase)), 0o600)
+	if err != nil {
+		return cfg, card, err
 	}
-	if err == nil {
-		err = file.Write(dir)
+
+	line := fmt.Appendln(nil, string(cfg.Passphrase))
+	if err := durable.Create(filepath.Join(dir, LocalnetPassphrase), line, 0o600); err != nil {
+		return cfg, card, err
 	}
-	return cfg, card, err
+	return cfg, card, file.Write(dir)
 }

@@ -37,22 +37,24 @@ func inDir(dir, path string) string {
 }
 
 // PublishPool serves pool.public and keeps pool.address_file, until stop is called.
-func PublishPool(ctx context.Context, m *frostfed.Member, o Options, log *slog.Logger) (stop func(), _ error) {
+func PublishPool(ctx context.Context, m *frostfed.Member, o Options, log *slog.Logger) (stop func(), err error) {
 	p := o.File.Pool
 	var listener net.Listener
 	if p.Public != "" {
-		var err error
-		if listener, err = new(net.ListenConfig).Listen(ctx, "tcp", p.Public); err != nil {
+		listener, err = new(net.ListenConfig).Listen(ctx, "tcp", p.Public)
+		if err != nil {
 			return nil, fmt.Errorf("pool.public: %w: %w", config.ErrUnavailable, errno.ExplainListen(err))
 		}
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	if listener != nil {
 		log.Info("serving the pool's files and the page for miners", "url", "http://"+listener.Addr().String())
 		site := poolsite.Handler(watchtower.Folder(inDir(o.Dir, o.File.Funds.Pool.Folder)))
+		server := httpd.Server{Name: "pool.public", Handler: site, Log: log}
 		running.Go(func() {
-			if err := (httpd.Server{Name: "pool.public", Handler: site, Log: log}).Serve(ctx, listener); err != nil {
+			if err := server.Serve(ctx, listener); err != nil {
 				log.Error("the pool's files are no longer served", "err", err)
 				opaque.Unwrap(m).SetProblem("the operator restarts this member, to serve pool.public again", err)
 			}
@@ -61,18 +63,24 @@ func PublishPool(ctx context.Context, m *frostfed.Member, o Options, log *slog.L
 	if p.AddressFile != "" {
 		running.Go(func() { keepAddressFile(ctx, m, inDir(o.Dir, p.AddressFile), o.File.Network, log) })
 	}
-	return func() { cancel(); running.Wait() }, nil
+
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	return stop, nil
 }
 
 // keepAddressFile rewrites the file whenever it lacks the pool's address. It logs each new problem once.
 func keepAddressFile(ctx context.Context, m *frostfed.Member, path, network string, log *slog.Logger) {
-	var problem string
-	for again := true; again; again = repeat.Pause(ctx, addressPoll) {
+	var problem string // the last one that was logged
+	for {
 		address, err := funds.PoolOf(m).Address(ctx)
 		if err == nil {
 			err = writeAddressFile(path, network, address)
 			opaque.Unwrap(m).SetProblem("the operator makes pool.address_file writable", err)
 		}
+
 		switch {
 		case err == nil || ctx.Err() != nil:
 			problem = ""
@@ -82,6 +90,10 @@ func keepAddressFile(ctx context.Context, m *frostfed.Member, path, network stri
 		case err.Error() != problem:
 			problem = err.Error()
 			log.Error("cannot write pool.address_file, so pool nodes may pay an old address", "err", err)
+		}
+
+		if !repeat.Pause(ctx, addressPoll) {
+			return
 		}
 	}
 }
@@ -100,6 +112,7 @@ func writeAddressFile(path, networkName, address string) error {
 		return err
 	}
 	text = append(text, '\n')
+
 	if old, err := durable.Read(path, int64(len(text))); err == nil && string(old) == string(text) {
 		return nil
 	}

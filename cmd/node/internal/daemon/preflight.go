@@ -36,12 +36,13 @@ type Report struct {
 // 'frostfed run' and 'frostfed doctor --preflight' both call it, so they cannot disagree.
 func Preflight(dir string, override func(*config.File)) (Report, error) {
 	f, err := config.LoadToRun(dir, override)
-	if _, noCard := datadir.Dir(dir).Card(); errors.Is(err, config.ErrMissing) {
-		if errors.Is(noCard, datadir.ErrNotInitialized) {
+	if errors.Is(err, config.ErrMissing) {
+		if _, cardErr := datadir.Dir(dir).Card(); errors.Is(cardErr, datadir.ErrNotInitialized) {
 			return Report{}, err // every other check would only repeat that there is no member
 		}
 		err = hint.Add(err, "put it back, or write a new file with 'frostfed admin config --default NETWORK'")
 	}
+
 	r := Report{File: f, Running: answers(filepath.Join(dir, client.SocketName))}
 	charter, folderErr := datadir.Dir(dir).Check()
 	problems := []error{err, folderErr, filemode.CheckWriters(config.Path(dir))}
@@ -55,6 +56,7 @@ func Preflight(dir string, override func(*config.File)) (Report, error) {
 	for _, path := range Programs(f) {
 		problems = append(problems, filemode.CheckProgram(path))
 	}
+
 	r.Warnings = slices.Concat(missingPrograms(f), missingCopyFolder(f), process.LowLimits())
 	if charter != nil {
 		problems = append(problems, CheckCharter(f, charter))
@@ -138,7 +140,8 @@ type command struct {
 	argv []string
 }
 
-func commands(f config.File) (all []command) {
+func commands(f config.File) []command {
+	var all []command
 	if len(f.Policy.External) > 0 {
 		all = append(all, command{"policy.external", f.Policy.External})
 	}
@@ -150,7 +153,8 @@ func commands(f config.File) (all []command) {
 
 // Programs returns the existing files that decide what the member's commands do: the programs, and any files among
 // their arguments, because the program may be an interpreter.
-func Programs(f config.File) (paths []string) {
+func Programs(f config.File) []string {
+	var paths []string
 	for _, c := range commands(f) {
 		if path, err := exec.LookPath(c.argv[0]); err == nil {
 			paths = append(paths, path)
@@ -166,7 +170,8 @@ func Programs(f config.File) (paths []string) {
 
 // missingPrograms reports the configured programs that cannot be found. These are only warnings, because a program is
 // not needed before its first call.
-func missingPrograms(f config.File) (warnings []error) {
+func missingPrograms(f config.File) []error {
+	var warnings []error
 	for _, c := range commands(f) {
 		if _, err := exec.LookPath(c.argv[0]); err != nil {
 			warnings = append(warnings, hint.Add(fmt.Errorf("%s: %w", c.key, err),
@@ -199,6 +204,7 @@ func missingLogin(c config.Chain, charter *membership.Charter) []error {
 	if !HoldsBitcoin(charter.Modules) || path == "" {
 		return nil
 	}
+
 	file, err := os.Open(path)
 	if err == nil {
 		err = file.Close()
@@ -215,5 +221,8 @@ func missingLogin(c config.Chain, charter *membership.Charter) []error {
 // answers reports whether a process accepts connections on a Unix socket.
 func answers(socket string) bool {
 	conn, err := net.Dial("unix", socket)
-	return err == nil && conn.Close() == nil
+	if err != nil {
+		return false
+	}
+	return conn.Close() == nil
 }

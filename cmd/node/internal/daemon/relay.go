@@ -38,7 +38,10 @@ func RunRelay(ctx context.Context, env Env, o RelayOptions) (err error) {
 	env.Level.Set(f.Level())
 	registry := prometheus.NewRegistry()
 	relay, err := peering.OpenRelay(peering.RelayConfig{
-		Dir: o.Dir, Members: o.Members, Log: env.Log, Metrics: registry,
+		Dir:     o.Dir,
+		Members: o.Members,
+		Log:     env.Log,
+		Metrics: registry,
 		Network: peering.Network{Peering: f.Peering},
 	})
 	if err != nil {
@@ -52,18 +55,16 @@ func RunRelay(ctx context.Context, env Env, o RelayOptions) (err error) {
 		if err != nil {
 			return fmt.Errorf("metrics: %w", errno.ExplainListen(err))
 		}
-		mux := http.NewServeMux()
-		mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
-		for _, probe := range []string{"GET /livez", "GET /readyz"} { // a relay is ready while it runs
-			mux.HandleFunc(probe, func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprintln(w, "ok") })
-		}
-		go func() { failed <- httpd.Server{Name: "metrics", Handler: mux, Log: env.Log}.Serve(ctx, listener) }()
+		server := httpd.Server{Name: "metrics", Handler: relayMetrics(registry), Log: env.Log}
+		go func() { failed <- server.Serve(ctx, listener) }()
 	}
+
 	env.Log.Info("the relay runs", "listen", relay.Host.Addrs())
 	go o.Started(seedAddrs(relay.Host.Addrs()))
 	env.Systemd.Notify("READY=1")
 	go env.Systemd.Watchdog(ctx, func(context.Context) error { return nil })
 	defer env.announceStop()
+
 	for {
 		select {
 		case <-env.Hangup:
@@ -74,6 +75,18 @@ func RunRelay(ctx context.Context, env Env, o RelayOptions) (err error) {
 			return nil
 		}
 	}
+}
+
+// relayMetrics serves the metrics and the probes of a relay, which is ready as long as it runs.
+func relayMetrics(registry *prometheus.Registry) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4}))
+	for _, probe := range []string{"GET /livez", "GET /readyz"} {
+		mux.HandleFunc(probe, func(w http.ResponseWriter, _ *http.Request) {
+			_, _ = fmt.Fprintln(w, "ok") // a failed write cannot be reported to the client
+		})
+	}
+	return mux
 }
 
 // seedAddrs leaves out the loopback addresses of a relay that has others, because operators copy the whole list to

@@ -48,8 +48,8 @@ type daemon struct {
 	override func(*config.File)
 	member   *frostfed.Member
 
-	mu   sync.Mutex // serialises reloads
-	file config.File
+	mu   sync.Mutex  // serialises reloads
+	file config.File // the settings in force; only reload changes them
 }
 
 // Run runs a member until ctx ends, the call Stop arrives, or the member stops by itself, which is an error.
@@ -59,11 +59,13 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 	d.Level.Set(o.File.Level())
 
 	cfg := Config(o.Dir, o.File)
-	cfg.Passphrase, cfg.Logger = o.Passphrase, d.Log
+	cfg.Passphrase = o.Passphrase
+	cfg.Logger = d.Log
 	charter, err := datadir.Dir(o.Dir).Charter()
 	if err != nil {
 		return err
 	}
+
 	money, err := FundsConfig(o.Dir, o.File)
 	if err != nil {
 		return err
@@ -73,12 +75,17 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 		return err
 	}
 	defer func() { err = hint.Join(err, closeChain()) }()
-	money.Chain, cfg.Validator = backend, o.Validator
+	money.Chain = backend
+
+	cfg.Validator = o.Validator
 	if p := o.File.Policy; len(p.External) > 0 {
 		network, _ := bitcoin.ParseNetwork(charter.Network) // zero if the charter names none
 		program := hooks.New(hooks.Config{
-			Command: p.External, Timeout: time.Duration(p.ExternalTimeout) * time.Second,
-			Network: network, Log: d.Log, Dir: o.Dir,
+			Command: p.External,
+			Timeout: time.Duration(p.ExternalTimeout) * time.Second,
+			Network: network,
+			Log:     d.Log,
+			Dir:     o.Dir,
 		})
 		defer program.Close()
 		cfg.Validator = program.Validate
@@ -90,15 +97,21 @@ func Run(ctx context.Context, env Env, o Options) (err error) {
 		cfg.Funds = funds.New(money)
 	}
 
-	if d.member, err = frostfed.Open(ctx, cfg); err != nil {
+	d.member, err = frostfed.Open(ctx, cfg)
+	if err != nil {
 		return err
 	}
 	clear(o.Passphrase)
+
 	api := o.File.API
-	api.Socket, api.PageFiles, api.Reload, api.Stop = true, page.Handler(), d.reload, func() { d.Stop(nil) }
+	api.Socket = true
+	api.PageFiles = page.Handler()
+	api.Reload = d.reload
+	api.Stop = func() { d.Stop(nil) }
 	if _, err := server.Start(d.member, api); err != nil {
 		return hint.Join(err, d.member.Close())
 	}
+
 	clearHalt(o.Dir)
 	stopPool, err := PublishPool(ctx, d.member, o, d.Log)
 	if err == nil {
@@ -119,6 +132,7 @@ func (d *daemon) supervise(ctx context.Context) error {
 		return err
 	})
 	defer d.announceStop()
+
 	for {
 		select {
 		case <-d.Hangup:
@@ -146,8 +160,9 @@ func (e Env) announceStop() {
 func (d *daemon) reload(ctx context.Context) (applied, restart []string, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	next, err := config.LoadToRun(d.dir, d.override)
-	if err := hint.Join(checkWriters(d.dir), err); err != nil {
+
+	next, loadErr := config.LoadToRun(d.dir, d.override)
+	if err := hint.Join(checkWriters(d.dir), loadErr); err != nil {
 		return nil, nil, err
 	}
 	if next.Network != d.file.Network {
@@ -155,12 +170,14 @@ func (d *daemon) reload(ctx context.Context) (applied, restart []string, err err
 			config.ErrInvalid, next.Network, d.file.Network)
 		return nil, nil, hint.Add(err, "a member cannot change its network")
 	}
+
 	file := d.file
 	applied, restart = file.Reload(next)
 	err = funds.WalletOf(d.member).SetLimits(ctx, limits(file))
 	if err != nil && !errors.Is(err, funds.ErrNoFunds) {
 		return nil, nil, err
 	}
+
 	d.file = file
 	d.Level.Set(file.Level())
 

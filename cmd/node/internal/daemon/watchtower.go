@@ -47,6 +47,7 @@ func RunWatchtower(ctx context.Context, env Env, config watchtower.Config, liste
 	if err != nil {
 		return err
 	}
+
 	var listener net.Listener
 	attributes := []any{"folder", config.Folder}
 	if listen != "" {
@@ -55,6 +56,7 @@ func RunWatchtower(ctx context.Context, env Env, config watchtower.Config, liste
 		}
 		attributes = append(attributes, "page", poolsite.Link(listener.Addr(), config.Federation))
 	}
+
 	env.Log.Info("the watchtower runs", attributes...)
 	env.Systemd.Notify("READY=1")
 	defer env.announceStop()
@@ -68,6 +70,7 @@ func RunWatchtower(ctx context.Context, env Env, config watchtower.Config, liste
 	defer running.Wait()
 	defer cancel()
 	running.Go(func() { wt.Run(ctx) })
+
 	site := http.NewServeMux()
 	site.Handle("/", poolsite.Handler(config.Folder))
 	site.HandleFunc("GET /health", wt.ServeHealth)

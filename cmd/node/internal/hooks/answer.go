@@ -24,14 +24,24 @@ type answer struct {
 // parseAnswer reads one JSON object with a verdict, and nothing else. It is strict, because a program that prints
 // anything else is probably not the program that the operator has meant.
 func parseAnswer(text []byte) (answer, error) {
-	// json.Unmarshal would let a second "allow" win, which a proposer can put into an unescaped reason.
+	if len(text) > maxAnswer {
+		return answer{}, errMalformed
+	}
+
+	// If the program copies the proposer's text into its reason without escaping it, the proposer can add a second
+	// "allow". json.Unmarshal would let that one win, but strictjson refuses repeated keys.
 	var a answer
 	var allow *bool
 	fields := map[string]any{"allow": &allow, "later": &a.later, "reason": &a.reason}
-	if len(text) > maxAnswer || strictjson.Object(text, fields) != nil || allow == nil || (*allow && a.later) {
+	if err := strictjson.Object(text, fields); err != nil {
 		return answer{}, errMalformed
 	}
-	a.allow, a.reason = *allow, strings.Map(printable, a.reason)
+	if allow == nil || (*allow && a.later) { // no verdict, or two
+		return answer{}, errMalformed
+	}
+
+	a.allow = *allow
+	a.reason = strings.Map(printable, a.reason)
 	return a, nil
 }
 

@@ -94,16 +94,31 @@ type output struct {
 
 func newRequest(r frostfed.Request, network bitcoin.Network) (request, error) {
 	out := request{
-		Version: version, Request: r.ID, Kind: string(r.Kind), Network: network.String(), Proposer: r.Proposer,
-		Context: hex.EncodeToString(r.Context), Key: r.Key, Deadline: r.Deadline.UTC(), Reference: r.Reference,
-		Message: hex.EncodeToString(r.Message), PublicKey: hex.EncodeToString(r.PublicKey), Path: r.Path,
+		Version:   version,
+		Request:   r.ID,
+		Kind:      string(r.Kind),
+		Network:   network.String(),
+		Proposer:  r.Proposer,
+		Context:   hex.EncodeToString(r.Context),
+		Key:       r.Key,
+		Deadline:  r.Deadline.UTC(),
+		Reference: r.Reference,
+		Message:   hex.EncodeToString(r.Message),
+		PublicKey: hex.EncodeToString(r.PublicKey),
+		Path:      r.Path,
 	}
 	if f := signedfile.Parse(r.Message, r.Context); f != nil && r.Kind == frostfed.KindRaw {
-		out.SSHSig = &sshsig{f.Namespace, f.Algorithm, hex.EncodeToString(f.Hash), hex.EncodeToString(f.GitObject)}
+		out.SSHSig = &sshsig{
+			Namespace:     f.Namespace,
+			HashAlgorithm: f.Algorithm,
+			Hash:          hex.EncodeToString(f.Hash),
+			GitObject:     hex.EncodeToString(f.GitObject),
+		}
 	}
 	if r.PSBT == nil {
 		return out, nil
 	}
+
 	text, err := r.PSBT.B64Encode()
 	if err != nil {
 		return out, err
@@ -111,31 +126,53 @@ func newRequest(r frostfed.Request, network bitcoin.Network) (request, error) {
 	tx := r.PSBT.UnsignedTx
 	out.transaction = &transaction{PSBT: text, TxID: tx.TxID(), TxVersion: uint32(tx.Version), LockTime: tx.LockTime}
 	out.FeeSat = bitcoin.CommittedFee(r.PSBT, r.Slots)
+
 	for _, slot := range r.Slots {
 		out.Inputs = append(out.Inputs, signedInput{
-			newInput(tx, slot.Input, slot.Spent), slot.Path, hex.EncodeToString(slot.Leaf), uint32(slot.SighashType),
+			input:       newInput(tx, slot.Input, slot.Spent),
+			Path:        slot.Path,
+			Leaf:        hex.EncodeToString(slot.Leaf),
+			SighashType: uint32(slot.SighashType),
 		})
 	}
 	for _, other := range bitcoin.OtherInputs(r.PSBT, r.Slots) {
 		out.OtherInputs = append(out.OtherInputs, newInput(tx, other.Input, other.Spent))
 	}
+
 	for _, o := range tx.TxOut {
 		address, _ := bitcoin.EncodeAddress(network, o.PkScript) // empty for a script without an address
-		out.Outputs = append(out.Outputs, output{address, bitcoin.Sat(o.Value), hex.EncodeToString(o.PkScript)})
+		out.Outputs = append(out.Outputs, output{
+			Address:   address,
+			AmountSat: bitcoin.Sat(o.Value),
+			Script:    hex.EncodeToString(o.PkScript),
+		})
 	}
 	return out, nil
 }
 
 func newInput(tx *wire.MsgTx, i int, spent wire.TxOut) input {
 	in := tx.TxIn[i]
-	return input{i, in.PreviousOutPoint.String(), in.Sequence, spent.Value, hex.EncodeToString(spent.PkScript)}
+	return input{
+		Index:     i,
+		OutPoint:  in.PreviousOutPoint.String(),
+		Sequence:  in.Sequence,
+		AmountSat: spent.Value,
+		Script:    hex.EncodeToString(spent.PkScript),
+	}
 }
 
 func newSpendRequest(s funds.Spend, network bitcoin.Network) request {
 	out := request{
-		Version: version, Request: strconv.FormatUint(s.Proposal, 10), Kind: "spend", Network: network.String(),
-		Proposer: s.Proposer, Context: hex.EncodeToString(s.Context), Reference: s.Reference,
-		Spend: string(s.Kind), Rest: s.Rest, FeeSat: s.Fee,
+		Version:   version,
+		Request:   strconv.FormatUint(s.Proposal, 10),
+		Kind:      "spend",
+		Network:   network.String(),
+		Proposer:  s.Proposer,
+		Context:   hex.EncodeToString(s.Context),
+		Reference: s.Reference,
+		Spend:     string(s.Kind),
+		Rest:      s.Rest,
+		FeeSat:    s.Fee,
 	}
 	for _, payee := range s.Payees {
 		out.Outputs = append(out.Outputs, output{Address: payee.Address, AmountSat: payee.Amount})

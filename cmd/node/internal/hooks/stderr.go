@@ -19,17 +19,20 @@ type tailBuffer []byte
 
 func (b *tailBuffer) Write(p []byte) (int, error) {
 	all := append(*b, p...)
-	*b = append(all[:0], all[max(0, len(all)-maxStderr):]...)
+	tail := all[max(0, len(all)-maxStderr):]
+	*b = append(all[:0], tail...)
 	return len(p), nil
 }
 
 // saveFailure replaces the file that describes the last failure. Standard error may hold secrets and the proposer's
-// bytes, so the file is private and its lines are escaped. It is not synced, because a proposer may cause failures.
+// bytes, so the file is private and its lines are escaped. It is not synced, because a proposer who can make the
+// program fail could then keep the disk busy.
 func (p *Program) saveFailure(request string, cause error, stderr []byte) error {
 	text := fmt.Appendf(nil, "request %s: %v\n", request, cause)
 	for line := range bytes.Lines(stderr) {
 		text = fmt.Appendf(text, "%+q\n", bytes.TrimSuffix(line, []byte("\n")))
 	}
+
 	p.saving.Lock()
 	defer p.saving.Unlock()
 	path := filepath.Join(p.cfg.Dir, member.FailureFile)
