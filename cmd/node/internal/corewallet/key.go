@@ -50,6 +50,7 @@ func FindKey(
 	if chain != "" && chain != status.Network {
 		return nil, fmt.Errorf("%w: %s instead of %s", ErrChain, chain, status.Network)
 	}
+
 	found, err := member.GetKey(ctx, &pb.GetKeyRequest{Name: "keys/" + name})
 	if err != nil && connect.CodeOf(err) != connect.CodeNotFound {
 		return nil, err
@@ -57,6 +58,7 @@ func FindKey(
 	if found.GetOutputDescriptor() == "" {
 		return nil, fmt.Errorf("%w: %q", ErrNoKey, name)
 	}
+
 	k := &Key{Name: name, member: member}
 	if k.Key, err = keyOf(network, found.OutputDescriptor); err != nil {
 		return nil, err
@@ -102,6 +104,7 @@ func (k *Key) Address(descriptor string) (string, error) {
 	if match == nil {
 		return "", foreign
 	}
+
 	branch, _ := strconv.Atoi(match[1]) // nine digits always fit
 	index, _ := strconv.Atoi(match[2])
 	derived, err := k.Derive(bitcoin.Path{Branch: bitcoin.Branch(branch), Index: uint32(index)})

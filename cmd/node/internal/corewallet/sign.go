@@ -42,24 +42,38 @@ func (k *Key) sign(ctx context.Context, packet *bitcoin.PSBT, deadline time.Time
 	if _, err := packet.Extract(); err == nil {
 		return raw, nil // Core asks once for each descriptor, unless it may finalize
 	}
+
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	create := &pb.CreateSigningRequestRequest{RequestId: rand.Text(), SigningRequest: &pb.SigningRequest{
-		Key: "keys/" + k.Name, ExpireTime: timestamppb.New(deadline),
-		Payload: &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: raw}},
-	}}
+
+	create := &pb.CreateSigningRequestRequest{
+		RequestId: rand.Text(), // makes the call safe to repeat
+		SigningRequest: &pb.SigningRequest{
+			Key:        "keys/" + k.Name,
+			ExpireTime: timestamppb.New(deadline),
+			Payload:    &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: raw}},
+		},
+	}
 	r, err := persist(ctx, func() (*pb.SigningRequest, error) { return k.member.CreateSigningRequest(ctx, create) })
-	wait := &pb.WaitSigningRequestRequest{Name: r.GetName()}
-	for err == nil && r.State == pb.SigningRequest_STATE_OPEN {
+	if err != nil {
+		return nil, err
+	}
+
+	wait := &pb.WaitSigningRequestRequest{Name: r.Name}
+	for r.State == pb.SigningRequest_STATE_OPEN {
 		r, err = persist(ctx, func() (*pb.SigningRequest, error) { return k.member.WaitSigningRequest(ctx, wait) })
-		if r.GetState() == pb.SigningRequest_STATE_OPEN && !repeat.Pause(ctx, retryPause) {
-			err = fmt.Errorf("the members have not signed in time: %w", ctx.Err())
+		if err != nil {
+			return nil, err
+		}
+		if r.State == pb.SigningRequest_STATE_OPEN && !repeat.Pause(ctx, retryPause) {
+			return nil, fmt.Errorf("the members have not signed in time: %w", ctx.Err())
 		}
 	}
-	if err == nil && r.State != pb.SigningRequest_STATE_SIGNED {
-		err = errors.New(r.Failure)
+
+	if r.State != pb.SigningRequest_STATE_SIGNED {
+		return nil, errors.New(r.Failure)
 	}
-	return r.GetResult(), err
+	return r.Result, nil
 }
 
 // persist repeats a call that is safe to repeat, until the member gives a definite answer or ctx ends.

@@ -25,8 +25,8 @@ type externalSigner struct {
 
 func signBitcoindCmd(a *cli.App) *cobra.Command {
 	s := &externalSigner{App: a}
+
 	var account int
-	var descriptor string
 	describe := s.query("getdescriptors", "Print the descriptors that the wallet imports",
 		func(k *corewallet.Key) (any, error) {
 			if account != 0 {
@@ -38,17 +38,21 @@ func signBitcoindCmd(a *cli.App) *cobra.Command {
 			}, nil
 		})
 	describe.Flags().IntVar(&account, "account", 0, "account of the wallet; there is only account 0")
+
+	var descriptor string
 	display := s.query("displayaddress --desc DESCRIPTOR", "Confirm that an address of the wallet belongs to the key",
 		func(k *corewallet.Key) (any, error) {
 			address, err := k.Address(descriptor)
 			return map[string]string{"address": address}, err
 		})
 	display.Flags().StringVar(&descriptor, "desc", "", "descriptor of the address, as the wallet writes it")
+
 	enumerate := s.query("enumerate", "Print the fingerprint of the key",
 		func(k *corewallet.Key) (any, error) {
 			model := "frostfed " + k.Name
 			return []map[string]string{{"type": "frostfed", "model": model, "fingerprint": k.HexFingerprint()}}, nil
 		})
+
 	sign := signerLeaf("signtx PSBT", "Have the members sign a transaction")
 	sign.RunE = func(cmd *cobra.Command, args []string) error { return s.fail(s.sign(cmd.Context(), args[0])) }
 
@@ -67,6 +71,7 @@ JSON: what HWI prints, or an object with the field error.`
 	c.Example = `  frostfed sign bitcoind --key shop enumerate    # tests the connection
   bitcoind -signer="$(command -v frostfed) sign bitcoind --key shop"
   bitcoin-cli -named createwallet wallet_name=shop disable_private_keys=true external_signer=true`
+
 	needsCommand := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if !s.stdin {
@@ -74,6 +79,7 @@ JSON: what HWI prints, or an object with the field error.`
 		}
 		return s.fail(s.signFromStdin(cmd.Context()))
 	}
+
 	f := c.PersistentFlags()
 	f.StringVar(&s.fingerprint, "fingerprint", "", "fingerprint of the wallet's key; Bitcoin Core adds it")
 	f.StringVar(&s.chain, "chain", "", "chain of the wallet; Bitcoin Core adds it")
@@ -86,7 +92,9 @@ JSON: what HWI prints, or an object with the field error.`
 // signerLeaf returns a command that only bitcoind is meant to run.
 func signerLeaf(use, short string) *cobra.Command {
 	return &cobra.Command{
-		Use: use, Short: short, Hidden: true,
+		Use:     use,
+		Short:   short,
+		Hidden:  true,
 		Long:    short + ".\nbitcoind runs this command; see 'frostfed sign bitcoind --help'.",
 		Example: "  frostfed sign bitcoind --key shop " + use,
 	}
@@ -105,6 +113,7 @@ func (s *externalSigner) query(use, short string, answer func(*corewallet.Key) (
 		}
 		return s.print(result)
 	}
+
 	c := signerLeaf(use, short)
 	c.RunE = func(cmd *cobra.Command, _ []string) error { return s.fail(run(cmd.Context())) }
 	return c
@@ -132,6 +141,7 @@ func (s *externalSigner) fail(err error) error {
 	if err == nil {
 		return nil
 	}
+
 	code, _, next := s.Explain(err)
 	for _, known := range signerErrors {
 		if errors.Is(err, known.err) {
@@ -139,6 +149,7 @@ func (s *externalSigner) fail(err error) error {
 			break
 		}
 	}
+
 	text := strings.Join(strings.Fields(err.Error()), " ")
 	if next != "" && !strings.HasSuffix(text, next) {
 		text += "; " + next
@@ -184,6 +195,7 @@ func (s *externalSigner) sign(ctx context.Context, psbt string) error {
 	if err != nil {
 		return err
 	}
+
 	signed, err := key.Sign(ctx, packet, s.timeout)
 	if err != nil {
 		return err

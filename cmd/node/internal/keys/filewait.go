@@ -38,6 +38,7 @@ func (s *fileSigning) collect(files []*unsignedFile) error {
 	if s.noWait {
 		return w.report()
 	}
+
 	s.Wait = true
 	err := s.Await(func() (string, error) {
 		line, err := w.next()
@@ -54,12 +55,14 @@ func (w *fileWait) report() error {
 	if err := w.check(); err != nil {
 		return w.VoteError(&vote.UncertainError{Err: err})
 	}
+
 	var err error
 	for _, f := range w.pending {
-		err = cmp.Or(err, w.Show(f.request, func(out io.Writer) {
+		showErr := w.Show(f.request, func(out io.Writer) {
 			fmt.Fprintf(out, "%s  open until %s  %s\n",
 				cli.Short(cli.IDOf(f.request.Name)), cli.When(f.request.ExpireTime), w.nameOf(f))
-		}))
+		})
+		err = cmp.Or(err, showErr)
 	}
 	if len(w.pending) > 0 {
 		fmt.Fprintln(w.Err, "frostfed: repeat this command later to get the signatures")
@@ -70,18 +73,27 @@ func (w *fileWait) report() error {
 // next waits briefly for the first pending file. It returns a line of progress, or "" once no file is pending.
 func (w *fileWait) next() (string, error) {
 	for {
-		if err := w.check(); err != nil || len(w.pending) == 0 {
+		if err := w.check(); err != nil {
 			return "", err
 		}
-		first, more := w.pending[0], len(w.pending)-1
+		if len(w.pending) == 0 {
+			return "", nil
+		}
+
+		// Each check reads all pending requests, so the wait between two checks grows with their number.
+		first := w.pending[0]
+		more := len(w.pending) - 1
 		r, err := w.Member.WaitSigningRequest(w.Ctx, &pb.WaitSigningRequestRequest{
-			Name: first.request.Name, Timeout: &durationpb.Duration{Seconds: int64(1 + more/readsPerSecond)},
+			Name:    first.request.Name,
+			Timeout: &durationpb.Duration{Seconds: int64(1 + more/readsPerSecond)},
 		})
 		if err != nil {
 			return "", err
-		} else if r.State != pb.SigningRequest_STATE_OPEN {
+		}
+		if r.State != pb.SigningRequest_STATE_OPEN {
 			continue
 		}
+
 		line := w.SigningProgress(w.key, r)
 		if more > 0 {
 			return fmt.Sprintf("%d files wait; %s: %s", len(w.pending), w.nameOf(first), line), nil
@@ -105,11 +117,14 @@ func (w *fileWait) check() error {
 			}
 		}
 	}
+
 	var pending []*unsignedFile
 	for _, f := range w.pending {
 		if f.request.State == pb.SigningRequest_STATE_OPEN {
 			pending = append(pending, f)
-		} else if err := w.write(f); err != nil {
+			continue
+		}
+		if err := w.write(f); err != nil {
 			w.failures = append(w.failures, fmt.Errorf("%s: %w", w.nameOf(f), err))
 			if len(w.pending) > 1 { // The error follows only after the other files, which can take days.
 				fmt.Fprintf(w.Err, "frostfed: WARNING: %s stays unsigned\n", w.nameOf(f))
@@ -125,18 +140,27 @@ func (s *fileSigning) write(f *unsignedFile) error {
 	if err := outcomeError(f.request); err != nil {
 		return err
 	}
-	if info, err := os.Stat(f.path); err != nil || info.Mode().IsRegular() { // A pipe can be read only once.
-		if sum, _, err := s.read(f.path); err != nil {
+
+	// Check that the file is unchanged. That is impossible for a pipe, which can be read only once.
+	if info, err := os.Stat(f.path); err != nil || info.Mode().IsRegular() {
+		sum, _, err := s.read(f.path)
+		if err != nil {
 			return err
-		} else if !bytes.Equal(sum, f.sum) {
+		}
+		if !bytes.Equal(sum, f.sum) {
 			return cli.Hinted(errors.New("it has changed during the wait, and the members have signed its old content"),
 				"find out why before you repeat the command, which approves the present content")
 		}
 	}
-	err := cli.WriteNew(f.path+".sig", sshsig.Armor(&sshsig.Signature{
-		Version: 1, PublicKey: s.public, Namespace: s.namespace, HashAlgorithm: sshsig.HashSHA256,
-		Signature: &ssh.Signature{Format: s.public.Type(), Blob: f.request.Result},
-	}))
+
+	armored := sshsig.Armor(&sshsig.Signature{
+		Version:       1,
+		PublicKey:     s.public,
+		Namespace:     s.namespace,
+		HashAlgorithm: sshsig.HashSHA256,
+		Signature:     &ssh.Signature{Format: s.public.Type(), Blob: f.request.Result},
+	})
+	err := cli.WriteNew(f.path+".sig", armored)
 	if err != nil && !s.isSigned(f) { // Another run may have been faster.
 		return cli.Hinted(err, "the file is signed; correct this, and repeat the command to get the signature")
 	}
