@@ -18,17 +18,21 @@ const checkNode = "check that the node runs, and that chain.* of config.toml nam
 func (e *exam) checkBitcoin(ctx context.Context) []Check {
 	const name = "bitcoin node"
 	noClock := skipped("clock", "there is no Bitcoin node to compare it with")
-	if (e.charter != nil && !daemon.HoldsBitcoin(e.charter.Modules)) || (e.config != nil && e.config.Network == "") {
-		return nil // the member only signs
+	onlySigns := e.charter != nil && !daemon.HoldsBitcoin(e.charter.Modules)
+	hasNoNetwork := e.config != nil && e.config.Network == ""
+	if onlySigns || hasNoNetwork {
+		return nil
 	}
 	if e.config == nil {
 		return []Check{skipped(name, noConfig), noClock}
 	}
+
 	backend, closeBackend, err := daemon.OpenChain(*e.config)
 	if err != nil {
 		return append(failed(name, err, checkNode), noClock)
 	}
 	defer func() { _ = closeBackend() }() // it only drops idle connections
+
 	if err := backend.Ready(ctx); err != nil {
 		return []Check{problem(name, oneLine(err), nodeAction(err)), noClock}
 	}
@@ -36,6 +40,7 @@ func (e *exam) checkBitcoin(ctx context.Context) []Check {
 	if err != nil {
 		return []Check{problem(name, oneLine(err), nodeAction(err)), noClock}
 	}
+
 	var policy chain.RelayPolicy
 	if relayer, isRelayer := backend.(chain.Relayer); isRelayer {
 		if policy, err = relayer.RelayPolicy(ctx, feeTarget); err != nil {
@@ -46,8 +51,11 @@ func (e *exam) checkBitcoin(ctx context.Context) []Check {
 	if e.status != nil {
 		wallet, _ = e.Member.GetWalletStatus(ctx, &pb.GetWalletStatusRequest{}) // ratePinning reports its absence
 	}
+
 	return []Check{
-		ok(name, "it is synced, at block %d", tip.Height), rateEstimate(policy), ratePinning(policy, wallet),
+		ok(name, "it is synced, at block %d", tip.Height),
+		rateEstimate(policy),
+		ratePinning(policy, wallet),
 		rateClock(time.Now(), times, e.config.Network == "regtest"),
 	}
 }
@@ -67,8 +75,11 @@ func rateEstimate(policy chain.RelayPolicy) Check {
 // ratePinning reports whether enough Bitcoin nodes enforce TRUC (BIP 431), without which a payee can block the fee
 // bumps of a payment (rule C7 in docs/spec/chain.md). wallet is nil if the daemon has not answered.
 func ratePinning(policy chain.RelayPolicy, wallet *pb.WalletStatus) Check {
-	const name, node = "pinning", "Bitcoin Core 28 or later, or Knots with mempooltruc=enforce"
-	isKnown := wallet.GetFeeRateSatPerKvb() != 0 // the members report both together
+	const name = "pinning"
+	const node = "Bitcoin Core 28 or later, or Knots with mempooltruc=enforce"
+
+	// The members report TRUC together with their fee rates, so UsesTruc means nothing until there is a rate.
+	isKnown := wallet.GetFeeRateSatPerKvb() != 0
 	switch {
 	case isKnown && !wallet.UsesTruc:
 		return warning(name, "too few members' nodes enforce TRUC, so a payee can hold up a payment",
@@ -108,17 +119,21 @@ const (
 )
 
 // newestBlocks returns the tip, and the times of the last medianSpan blocks, newest first.
-func newestBlocks(ctx context.Context, backend chain.Backend) (tip chain.BlockID, times []time.Time, err error) {
-	if tip, err = backend.Tip(ctx); err != nil {
+func newestBlocks(ctx context.Context, backend chain.Backend) (chain.BlockID, []time.Time, error) {
+	tip, err := backend.Tip(ctx)
+	if err != nil {
 		return tip, nil, err
 	}
+
+	var times []time.Time
 	hash := tip.Hash
 	for range min(medianSpan, tip.Height+1) {
 		header, err := backend.Header(ctx, hash)
 		if err != nil {
 			return tip, nil, err
 		}
-		times, hash = append(times, header.Timestamp), header.PrevBlock
+		times = append(times, header.Timestamp)
+		hash = header.PrevBlock
 	}
 	return tip, times, nil
 }
@@ -131,6 +146,7 @@ func rateClock(now time.Time, times []time.Time, isRegtest bool) Check {
 	if isRegtest { // blocks that are mined in a burst run ahead of the clock
 		median = median.Add(-maxBlockAhead)
 	}
+
 	seen := fmt.Sprintf("it shows %s, and the newest block is from %s",
 		now.UTC().Format(time.RFC3339), newest.UTC().Format(time.RFC3339))
 	switch {

@@ -33,6 +33,7 @@ func (e *exam) askMembers(ctx context.Context) []Check {
 		seen := "this node is not in the federation; its role is " + enumText(role, "ROLE_")
 		return append(ratePeering(e.status.Peering), skipped("members", seen))
 	}
+
 	list, err := e.Member.ListMembers(ctx, &pb.ListMembersRequest{PageSize: maxPage})
 	if err != nil {
 		return failed("members", err, readLog)
@@ -43,7 +44,8 @@ func (e *exam) askMembers(ctx context.Context) []Check {
 			checks = append(checks, rateMember(m).about(m.DisplayName))
 		}
 	}
-	return slices.Concat(ratePeering(e.status.Peering), checks, newQuorumView(e.status, list.Members).rateDependence())
+	dependence := newQuorumView(e.status, list.Members).rateDependence()
+	return slices.Concat(ratePeering(e.status.Peering), checks, dependence)
 }
 
 func rateMember(m *pb.Member) Check {
@@ -68,6 +70,7 @@ func rateMember(m *pb.Member) Check {
 			"ask its operator whether it hangs; if large packets get lost, set the sysctl net.ipv4.tcp_mtu_probing=1")
 	case pb.Member_REACHABILITY_UNSPECIFIED, pb.Member_REACHABILITY_SELF, pb.Member_REACHABILITY_UNREACHABLE:
 	}
+
 	seen := "there is neither a connection nor a route"
 	if card, err := membership.ParseCard(m.Card); err == nil && len(card.Addrs) > 0 {
 		seen += "; its card has the address " + strings.Join(card.Addrs, " ")
@@ -96,9 +99,14 @@ func (e *exam) checkHealth(ctx context.Context) []Check {
 }
 
 func rateDiagnosis(d *pb.Diagnosis) Check {
-	c := Check{Name: "health", Verdict: Verdict(enumText(d.Level, "LEVEL_")), Seen: d.Cause, Action: d.Action}
-	c.Detail = d.Detail
-	c.Steps = d.Steps
+	c := Check{
+		Name:    "health",
+		Verdict: Verdict(enumText(d.Level, "LEVEL_")),
+		Seen:    d.Cause,
+		Action:  d.Action,
+		Detail:  d.Detail,
+		Steps:   d.Steps,
+	}
 	if d.Kind == member.WaitOwnClock {
 		c.Name = "clock" // for settleClock
 	}
@@ -110,7 +118,8 @@ func (e *exam) checkEvidence(ctx context.Context) []Check {
 	list, err := e.Member.ListEvidence(ctx, &pb.ListEvidenceRequest{PageSize: 1})
 	if err != nil {
 		return failed(name, err, readLog)
-	} else if len(list.Evidence) > 0 {
+	}
+	if len(list.Evidence) > 0 {
 		return []Check{warning(name, "this member holds proof that a member has cheated",
 			"'frostfed member evidence' lists the proofs; see docs/trust/evidence.md")}
 	}
@@ -141,19 +150,24 @@ const (
 	endRequests  = "'frostfed sign list' shows the open requests; check the members' validators"
 )
 
-func rateUsage(usage []*pb.Usage) (checks []Check) {
+func rateUsage(usage []*pb.Usage) []Check {
+	var checks []Check
 	for _, u := range usage {
+		if u.Limit == 0 {
+			continue
+		}
+
 		action := cmp.Or(limitActions[u.Bound], "run 'frostfed doctor' of the same release as the daemon")
 		subject := enumText(u.Bound, "BOUND_")
 		seen := fmt.Sprintf("%d of %d are in use", u.Used, u.Limit)
 		switch {
-		case u.Limit == 0:
 		case u.Used >= u.Limit:
 			checks = append(checks, problem("limit", seen, action).about(subject))
 		case u.Used*100 >= u.Limit*nearLimit:
 			checks = append(checks, warning("limit", seen, action).about(subject))
 		}
 	}
+
 	if len(checks) == 0 {
 		return []Check{ok("limits", "all %d are below %d%%", len(usage), nearLimit)}
 	}

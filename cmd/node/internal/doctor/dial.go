@@ -29,6 +29,7 @@ type target struct {
 	name  string // empty for a seed node that is not known to be a member
 	addrs []string
 
+	// dialAll sets these.
 	reached p2p.Reached
 	err     error
 	noDHT   error // why a seed node that responds gives no access to the DHT
@@ -49,21 +50,29 @@ func (e *exam) dialMembers(ctx context.Context) []Check {
 	if err := dialAll(ctx, e.config, targets); err != nil {
 		return failed("members", err, "check the limits on open files and sockets")
 	}
-	return append(checks, rateDials(targets, e.peers != nil)...)
+	hasRun := e.peers != nil
+	return append(checks, rateDials(targets, hasRun)...)
 }
 
 // targets returns the seed nodes and the members with all their known addresses, and findings about seed nodes that are
 // configured by DNS name.
-func (e *exam) targets(ctx context.Context) (targets []*target, checks []Check) {
+func (e *exam) targets(ctx context.Context) ([]*target, []Check) {
+	var targets []*target
 	add := func(id protocols.NodeID, name string, addrs ...string) {
-		i := slices.IndexFunc(targets, func(t *target) bool { return t.id == id })
 		if id == e.card.NodeID() {
 			return
-		} else if i < 0 {
-			i, targets = len(targets), append(targets, &target{id: id, name: name})
 		}
-		targets[i].addrs = slices.Compact(slices.Sorted(slices.Values(append(targets[i].addrs, addrs...))))
+		t := xslices.Find(targets, func(t *target) bool { return t.id == id })
+		if t == nil {
+			t = &target{id: id, name: name}
+			targets = append(targets, t)
+		}
+		t.addrs = append(t.addrs, addrs...)
+		slices.Sort(t.addrs)
+		t.addrs = slices.Compact(t.addrs)
 	}
+
+	var checks []Check
 	if e.charter != nil {
 		cards := e.charter.Founders
 		if invitation, err := datadir.Dir(e.Dir).Invitation(); err != nil {
@@ -75,6 +84,7 @@ func (e *exam) targets(ctx context.Context) (targets []*target, checks []Check) 
 			add(card.NodeID(), card.Name, slices.Concat(card.Addrs, storedAddrs(e.peers[card.NodeID()]))...)
 		}
 	}
+
 	seeds, err := p2p.SeedsOf(e.config.Seeds, e.config.PublicNetwork == config.Yes)
 	if err != nil {
 		checks = append(checks, failed(seedNode, err, "set seeds in config.toml")...)
@@ -103,6 +113,7 @@ func dialAll(ctx context.Context, file *config.File, targets []*target) error {
 	if err != nil {
 		return err
 	}
+
 	slots := make(chan struct{}, maxDials)
 	var wg sync.WaitGroup
 	for _, t := range targets {
@@ -121,17 +132,20 @@ func dialAll(ctx context.Context, file *config.File, targets []*target) error {
 			}
 		})
 	}
+
 	wg.Wait()
 	return prober.Close()
 }
 
 // rateDials reports on each target. If nobody answers, that is a problem only if this member has run before: during a
 // founding, the other members may not have started either.
-func rateDials(targets []*target, hasRun bool) (checks []Check) {
-	checks = xslices.Map(targets, (*target).check)
+func rateDials(targets []*target, hasRun bool) []Check {
+	const name = "members"
+	const action = "check that outgoing connections are allowed, then ask the other operators"
+
+	checks := xslices.Map(targets, (*target).check)
 	answered := xslices.Count(targets, func(t *target) bool { return t.err == nil })
 	tried := slices.ContainsFunc(targets, func(t *target) bool { return !errors.Is(t.err, errNoAddress) })
-	const name, action = "members", "check that outgoing connections are allowed, then ask the other operators"
 	switch {
 	case answered > 0:
 		return append(checks, ok(name, "%d of %d seed nodes and known members answer", answered, len(targets)))
@@ -144,10 +158,15 @@ func rateDials(targets []*target, hasRun bool) (checks []Check) {
 }
 
 func (t *target) check() Check {
-	name, subject, action := "member", t.name, "ask its operator whether it runs; a member behind NAT cannot be dialed"
+	name := "member"
+	subject := t.name
+	action := "ask its operator whether it runs; a member behind NAT cannot be dialed"
 	if t.name == "" {
-		name, subject, action = seedNode, peer.ID(t.id).String(), otherSeeds
+		name = seedNode
+		subject = peer.ID(t.id).String()
+		action = otherSeeds
 	}
+
 	var wrong *p2p.WrongPeerError
 	switch {
 	case t.noDHT != nil:

@@ -3,6 +3,8 @@
 // log, the limits and the waits. If the daemon does not run, it dials the other members under a temporary identity.
 //
 // An examination needs no passphrase. It changes nothing but a temporary file, with which it measures the disk.
+//
+// Labels such as C5 name rules in docs/spec/chain.md.
 package doctor
 
 import (
@@ -53,8 +55,9 @@ type Report struct {
 	Checks  []Check `json:"checks"`
 }
 
-// With returns the checks that have a verdict.
-func (r Report) With(v Verdict) (checks []Check) {
+// With returns the checks that have the verdict v.
+func (r Report) With(v Verdict) []Check {
+	var checks []Check
 	for _, c := range r.Checks {
 		if c.Verdict == v {
 			checks = append(checks, c)
@@ -79,18 +82,31 @@ func Examine(ctx context.Context, o Options) Report {
 	if !isMember {
 		return report
 	}
+
 	probes := []probe{
-		{"files", e.checkFiles}, {"disk", e.checkSpace}, {"disk speed", e.checkSpeed}, {"bitcoin", e.checkBitcoin},
-		{"recovery file", e.checkRecovery}, {"backup", e.checkBackup}, {"pool node", e.askPoolNode},
+		{"files", e.checkFiles},
+		{"disk", e.checkSpace},
+		{"disk speed", e.checkSpeed},
+		{"bitcoin", e.checkBitcoin},
+		{"recovery file", e.checkRecovery},
+		{"backup", e.checkBackup},
+		{"pool node", e.askPoolNode},
 		{"member_timeout", e.checkTimeout},
 	}
 	if e.status == nil {
 		probes = append(probes, probe{"listen", e.checkPorts}, probe{"members", e.dialMembers})
 	} else {
-		probes = append(probes, probe{"members", e.askMembers}, probe{"health", e.checkHealth},
-			probe{"evidence", e.checkEvidence}, probe{"limits", e.checkLimits}, probe{"spare", e.checkSpare})
+		probes = append(probes,
+			probe{"members", e.askMembers},
+			probe{"health", e.checkHealth},
+			probe{"evidence", e.checkEvidence},
+			probe{"limits", e.checkLimits},
+			probe{"spare", e.checkSpare},
+		)
 	}
-	report.Checks = append(report.Checks, settleClock(runAll(ctx, o.Timeout, probes))...)
+
+	checks := runAll(ctx, o.Timeout, probes)
+	report.Checks = append(report.Checks, settleClock(checks)...)
 	return report
 }
 
@@ -114,22 +130,25 @@ const grace = time.Second
 
 // runAll runs the probes concurrently. A probe that ignores its timeout, such as a write to a dead disk, is left behind
 // and reported as a problem.
-func runAll(ctx context.Context, timeout time.Duration, probes []probe) (checks []Check) {
+func runAll(ctx context.Context, timeout time.Duration, probes []probe) []Check {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	over, cancelOver := context.WithTimeout(context.WithoutCancel(ctx), timeout+grace)
 	defer cancelOver()
+
 	results := make([]chan []Check, len(probes))
 	for i, p := range probes {
 		results[i] = make(chan []Check, 1)
 		go func() { results[i] <- p.run(ctx) }()
 	}
+
+	var checks []Check
 	for i, p := range probes {
 		select {
 		case result := <-results[i]:
 			checks = append(checks, result...)
 		case <-over.Done():
-			if len(results[i]) > 0 { // it had finished in time
+			if len(results[i]) > 0 { // select chooses at random, so this probe may have finished too
 				checks = append(checks, <-results[i]...)
 				continue
 			}
@@ -160,7 +179,8 @@ func (c Check) about(subject string) Check {
 }
 
 // failed returns a problem for each of the errors that hint.Join has joined. An error's own hint replaces the action.
-func failed(name string, err error, action string) (checks []Check) {
+func failed(name string, err error, action string) []Check {
+	var checks []Check
 	for _, err := range hint.Split(err) {
 		next := hint.Of(err)
 		if next == "" && errors.Is(err, fs.ErrPermission) {

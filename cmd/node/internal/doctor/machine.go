@@ -20,7 +20,7 @@ import (
 )
 
 // checkFiles checks who can read and change the files that this member relies on.
-func (e *exam) checkFiles(context.Context) (checks []Check) {
+func (e *exam) checkFiles(context.Context) []Check {
 	const name = "files"
 	info, err := os.Stat(e.Dir)
 	if err != nil {
@@ -33,20 +33,25 @@ func (e *exam) checkFiles(context.Context) (checks []Check) {
 		seen := fmt.Sprintf("it belongs to user %d, but this is user %d", uid, os.Geteuid())
 		return []Check{warning(name, seen, asOwner).about(e.Dir)}
 	}
+
+	var checks []Check
 	if mode := info.Mode().Perm(); mode&0o077 != 0 {
 		seen := fmt.Sprintf("other users can enter the data folder (mode %04o)", mode)
 		checks = append(checks, warning(name, seen, "unless they must reach a socket: chmod 700 "+e.Dir).about(e.Dir))
 	}
+
 	for _, file := range []string{".", config.Name, "charter.toml", "invitation.txt", "state", access.TokenFile} {
 		path := filepath.Join(e.Dir, file)
 		checks = append(checks, failed(name, filemode.CheckWriters(path), "chmod go-w "+path)...)
-		// The daemon trusts its own groups, but it cannot know who else is in them.
+		// CheckWriters accepts write access for the daemon's own groups. It cannot know who else is in those groups, so
+		// such access gets a warning here.
 		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o022 == 0o020 {
 			seen := fmt.Sprintf("its group can change it (mode %04o)", info.Mode().Perm())
 			action := "unless this member is alone in that group, as in a container: chmod g-w " + path
 			checks = append(checks, warning(name, seen, action).about(path))
 		}
 	}
+
 	for _, secret := range []string{filepath.Join(e.stateDir(), store.File), filepath.Join(e.Dir, access.KeyFile)} {
 		if _, err := os.Stat(secret); err == nil {
 			checks = append(checks, failed(name, filemode.CheckPrivate(secret), "chmod 600 "+secret)...)
@@ -55,6 +60,7 @@ func (e *exam) checkFiles(context.Context) (checks []Check) {
 	if e.config != nil {
 		checks = append(checks, checkNamedFiles(*e.config)...)
 	}
+
 	if len(checks) == 0 {
 		return []Check{ok(name, "the owners and modes in %s are safe", e.Dir)}
 	}
@@ -62,16 +68,20 @@ func (e *exam) checkFiles(context.Context) (checks []Check) {
 }
 
 // checkNamedFiles checks the secrets and the program that the configuration names.
-func checkNamedFiles(f config.File) (checks []Check) {
+func checkNamedFiles(f config.File) []Check {
 	const name = "files"
-	for _, path := range []string{
+	var checks []Check
+
+	secrets := []string{
 		f.Chain.CookieFile, f.Chain.PasswordFile, f.API.KeyFile, f.Proxy.PasswordFile, f.Certificate.KeyFile,
-	} {
+	}
+	for _, path := range secrets {
 		if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o004 != 0 {
 			seen := fmt.Sprintf("all users can read this secret (mode %04o)", info.Mode().Perm())
 			checks = append(checks, warning(name, seen, "chmod o= "+path).about(path))
 		}
 	}
+
 	if len(f.Policy.External) > 0 {
 		_, err := exec.LookPath(f.Policy.External[0])
 		checks = append(checks, failed("validator", err, "correct policy.external; until then nothing is approved")...)
@@ -108,12 +118,14 @@ func (e *exam) checkSpace(context.Context) []Check {
 	bytes, files, err := datadir.FreeSpace(e.databaseDir())
 	if errors.Is(err, errors.ErrUnsupported) {
 		return []Check{skipped("disk", "this system does not report free space")}
-	} else if err != nil {
+	}
+	if err != nil {
 		return failed("disk", err, "check that the file system of the data folder is mounted")
 	}
 	return []Check{rateSpace(bytes, files)}
 }
 
+// rateSpace rates the free bytes and the free inodes. A negative number of inodes is not checked.
 func rateSpace(bytes uint64, files int64) Check {
 	const name, action = "disk", "free some disk space, because a failed write stops the daemon"
 	seen := fmt.Sprintf("%d MiB are free", bytes>>20)
@@ -135,8 +147,10 @@ func (e *exam) checkSpeed(context.Context) []Check {
 		return failed(name, fmt.Errorf("write to the data folder: %w", err),
 			"free some disk space, mount the file system writable, or replace the disk")
 	}
+
 	slices.Sort(took)
-	median, worst := took[len(took)/2], took[len(took)-1]
+	median := took[len(took)/2]
+	worst := took[len(took)-1]
 	seen := fmt.Sprintf("writing %d KiB with fsync takes %v, at worst %v", syncBytes>>10, round(median), round(worst))
 	switch {
 	case median > badSync:
@@ -147,13 +161,15 @@ func (e *exam) checkSpeed(context.Context) []Check {
 	return []Check{ok(name, "%s", seen)}
 }
 
-func timeWrites(dir string) (took []time.Duration, err error) {
+func timeWrites(dir string) ([]time.Duration, error) {
 	f, err := os.CreateTemp(dir, ".doctor-*")
 	if err != nil {
 		return nil, err
 	}
 	defer os.Remove(f.Name())
 	defer f.Close()
+
+	var took []time.Duration
 	block := make([]byte, syncBytes)
 	for range syncRounds {
 		start := time.Now()

@@ -16,7 +16,8 @@ const (
 )
 
 // ratePeering reports on each seed node, and on the public network if this member uses it.
-func ratePeering(p *pb.Peering) (checks []Check) {
+func ratePeering(p *pb.Peering) []Check {
+	var checks []Check
 	for _, seed := range p.GetSeeds() {
 		check := ok(seedNode, "it is connected")
 		switch {
@@ -29,12 +30,14 @@ func ratePeering(p *pb.Peering) (checks []Check) {
 		}
 		checks = append(checks, check.about(seed.Address))
 	}
+
+	if !p.GetPublicNetwork() {
+		return checks
+	}
 	const name = "public network"
 	seen := fmt.Sprintf("this member knows %d DHT servers, and has reservations at %d relays",
 		p.GetDhtServerCount(), len(p.GetRelays()))
 	switch {
-	case !p.GetPublicNetwork():
-		return checks
 	case p.DhtServerCount == 0:
 		return append(checks, warning(name, seen, "check the seed nodes, and that outgoing connections work"))
 	case !p.Dialable && len(p.Relays) < 2:
@@ -56,12 +59,16 @@ func newQuorumView(s *pb.Status, all []*pb.Member) quorumView {
 		isInCommittee := slices.ContainsFunc(s.Committee.GetMembers(), func(r *pb.MemberRef) bool {
 			return r.Name == m.Name
 		})
-		r := m.Reachability
-		if isInCommittee && (r == pb.Member_REACHABILITY_DIRECT || r == pb.Member_REACHABILITY_FORWARDED) {
+		if isInCommittee && isAnswering(m) {
 			v.reached = append(v.reached, m)
 		}
 	}
 	return v
+}
+
+// isAnswering reports whether another member answers, directly or through forwarders.
+func isAnswering(m *pb.Member) bool {
+	return m.Reachability == pb.Member_REACHABILITY_DIRECT || m.Reachability == pb.Member_REACHABILITY_FORWARDED
 }
 
 // needs returns the machines whose loss, one at a time, would make a member unreachable after a restart. The result
@@ -77,6 +84,7 @@ func (v quorumView) needs(m *pb.Member) (machines []string, isStranded bool) {
 		}
 		return machines, false
 	}
+
 	if !m.Connection.GetNeedsRelay() {
 		return nil, false
 	}
@@ -92,12 +100,15 @@ func (v quorumView) needs(m *pb.Member) (machines []string, isStranded bool) {
 // rateDependence reports each machine without which this member would reach fewer than t members. It uses the current
 // routes and relay reservations. It assumes that the members restart, because a hole-punched connection survives the
 // loss of its relay only until the next restart.
-func (v quorumView) rateDependence() (checks []Check) {
+func (v quorumView) rateDependence() []Check {
 	const name = "dependence"
-	spare := len(v.reached) + 1 - int(v.status.Committee.GetThreshold())
-	if spare < 0 {
-		return nil // checkHealth reports that
+
+	// margin is how many more members this member could lose. It counts itself towards the quorum.
+	margin := len(v.reached) + 1 - int(v.status.Committee.GetThreshold())
+	if margin < 0 {
+		return nil // checkHealth reports a missing quorum
 	}
+
 	var stranded []string
 	behind := make(map[string][]string) // names of the members that need each machine
 	for _, m := range v.reached {
@@ -110,23 +121,28 @@ func (v quorumView) rateDependence() (checks []Check) {
 			behind[machine] = append(behind[machine], m.DisplayName)
 		}
 	}
-	spare -= len(stranded)
-	if spare < 0 {
+
+	margin -= len(stranded)
+	if margin < 0 {
 		seen := "no relay is left, so after a restart this member could not reach " + someNames(stranded)
 		return []Check{warning(name, seen, v.moreRelays())}
 	}
+
+	var checks []Check
 	for _, machine := range slices.Sorted(maps.Keys(behind)) {
 		subject, isMember := v.describe(machine)
-		lost, action := len(behind[machine]), v.moreRelays()
+		lost := len(behind[machine])
+		action := v.moreRelays()
 		if isMember {
-			lost++
+			lost++ // the machine's own vote
 			action = "have one more member open its port and set announce, or " + action
 		}
-		if lost > spare {
+		if lost > margin {
 			seen := "the quorum depends on this machine: it is the only route to " + someNames(behind[machine])
 			checks = append(checks, warning(name, seen, action).about(subject))
 		}
 	}
+
 	if len(checks) == 0 {
 		return []Check{ok(name, "the quorum depends on no single seed node, relay or forwarding member")}
 	}
@@ -154,7 +170,7 @@ func (v quorumView) describe(machine string) (subject string, isMember bool) {
 	return "relay " + id, false
 }
 
-// someNames lists the first names of many.
+// someNames sorts names, lists the first few, and counts the rest.
 func someNames(names []string) string {
 	const most = 8
 	slices.Sort(names)
