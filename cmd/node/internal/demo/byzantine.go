@@ -34,14 +34,17 @@ func Byzantine(ctx context.Context, options Options) error {
 		stage:  newStage(ctx, options),
 		cheats: map[string]*cheat.Member{"mallory": {}, "oscar": {}, "trudy": {}},
 	}
-	b.step("Seven members found a federation, and generate an Ed25519 key")
-	return b.play(7, nil, []func() error{b.makeKey, b.signBadly, b.dealBadShare, b.equivocate, b.signAgain},
+	configure := func(name string, cfg *frostfed.Config) {
+		if member := b.cheats[name]; member != nil {
+			b.hosts.attach(name, cfg, member.Tap, nil)
+		}
+	}
+
+	b.step("Seven members create a federation, and generate an Ed25519 key")
+	steps := []func() error{b.makeKey, b.signBadly, b.dealBadShare, b.equivocate, b.signAgain}
+	return b.play(7, nil, steps,
 		frostfedtest.WithNames("alice", "bob", "carol", "dave", "mallory", "oscar", "trudy"),
-		frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
-			if member := b.cheats[name]; member != nil {
-				b.hosts.attach(name, cfg, member.Tap, nil)
-			}
-		}))
+		frostfedtest.WithConfig(configure))
 }
 
 func (b *byzantine) makeKey() error {
@@ -63,6 +66,7 @@ func (b *byzantine) signBadly() error {
 		return err
 	}
 	b.fact("mallory keeps her seat, because six members would tolerate only one cheat; that takes a vote")
+
 	b.Remove("mallory")
 	return b.reportDeparture("mallory", "is voted out")
 }
@@ -70,10 +74,13 @@ func (b *byzantine) signBadly() error {
 // checkWait returns an error unless the status has a wait with this reason.
 func (b *byzantine) checkWait(reason string) error {
 	status, err := b.status()
-	if err == nil && !slices.ContainsFunc(status.Waits, func(w frostfed.Wait) bool { return w.Reason == reason }) {
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(status.Waits, func(w frostfed.Wait) bool { return w.Reason == reason }) {
 		return fmt.Errorf("the status does not report %s", reason)
 	}
-	return err
+	return nil
 }
 
 func (b *byzantine) dealBadShare() error {
@@ -126,19 +133,24 @@ func (s *stage) cheatInKeyGeneration(
 	for _, m := range s.Members() {
 		calls.Go(func() { _, _ = m.EnsureKey(ctx, keyName) }) // the call below reports a failure
 	}
+
 	var c conviction
-	if err := s.await(func() (err error) {
+	err = s.await(func() error {
+		var err error
 		c, err = s.convictionOf(name, offence)
 		return err
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	s.fact("the signatures on the messages prove that %s has cheated", name)
 	s.reportEvidence(c)
+
 	s.AwaitDeparture(name)
 	if err := s.reportDeparture(name, "is expelled without any operator"); err != nil {
 		return err
 	}
+
 	key := s.EnsureKey(keyName)
 	if err := s.signBIP340(key); err != nil {
 		return err
@@ -148,20 +160,21 @@ func (s *stage) cheatInKeyGeneration(
 }
 
 // nextCeremony returns the scope of the next key generation, without its number.
-func (s *stage) nextCeremony() (ceremony evidence.Ceremony, _ error) {
+func (s *stage) nextCeremony() (evidence.Ceremony, error) {
 	status, err := s.status()
 	if err != nil {
-		return ceremony, err
+		return evidence.Ceremony{}, err
 	}
+
+	ceremony := evidence.Ceremony{Federation: [32]byte(status.Federation)}
 	for _, member := range status.Members {
 		card, err := s.cardOf(member.Name)
 		if err != nil {
-			return ceremony, err
+			return evidence.Ceremony{}, err
 		}
 		participant := evidence.Participant{ID: card.NodeID(), HostKey: card.Host}
 		ceremony.Participants = append(ceremony.Participants, participant)
 	}
-	ceremony.Federation = [32]byte(status.Federation)
 	return ceremony, nil
 }
 
@@ -194,10 +207,14 @@ func (s *stage) signBIP340(key *frostfed.Key) error {
 	if err != nil {
 		return err
 	}
+
 	public, keyErr := schnorr.ParsePubKey(key.PublicKey())
-	signature, err := schnorr.ParseSignature(raw)
-	if err = errors.Join(keyErr, err); err == nil && !signature.Verify(hash[:], public) {
-		err = fmt.Errorf("btcec refuses the signature %x", raw)
+	signature, signatureErr := schnorr.ParseSignature(raw)
+	if err := errors.Join(keyErr, signatureErr); err != nil {
+		return err
 	}
-	return err
+	if !signature.Verify(hash[:], public) {
+		return fmt.Errorf("btcec refuses the signature %x", raw)
+	}
+	return nil
 }

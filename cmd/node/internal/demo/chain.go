@@ -36,7 +36,9 @@ func (s *stage) readBlocks() (blocks, error) {
 	if err != nil {
 		return b, err
 	}
-	for hash, height := tip.Hash, tip.Height; height > 0; height-- {
+
+	hash := tip.Hash
+	for height := tip.Height; height > 0; height-- {
 		block, err := s.Regtest().Block(s.ctx, hash)
 		if err != nil {
 			return b, err

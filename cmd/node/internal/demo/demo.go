@@ -81,13 +81,16 @@ func newStage(ctx context.Context, options Options) *stage {
 	return &stage{options: options, start: time.Now(), patience: patience, lifetime: ctx, ctx: ctx, endStep: func() {}}
 }
 
-// play founds a federation and runs the steps of a demo. founding runs as soon as the founders do, and may be nil.
+// play creates a federation and runs the steps of a demo. founding runs as soon as the founders do, and may be nil.
 func (s *stage) play(founders int, founding func() error, steps []func() error, options ...frostfedtest.Option) error {
-	defer func() { s.endStep() }()
+	defer func() { s.endStep() }() // a closure, because each step replaces endStep
+
 	if dir := s.options.Dir; dir != "" {
-		if files, err := os.ReadDir(dir); len(files) > 0 {
+		files, err := os.ReadDir(dir)
+		if len(files) > 0 {
 			return fmt.Errorf("%s: %w", dir, ErrDirInUse)
-		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		options = append(options, frostfedtest.WithDir(dir))
@@ -133,7 +136,11 @@ func (s *stage) fact(format string, args ...any) {
 // await repeats a check until it passes. If the step's time is over first, await returns the check's last error.
 func (s *stage) await(check func() error) error {
 	for {
-		if err := check(); err == nil || !repeat.Pause(s.ctx, pollInterval) {
+		err := check()
+		if err == nil {
+			return nil
+		}
+		if !repeat.Pause(s.ctx, pollInterval) {
 			return err
 		}
 	}

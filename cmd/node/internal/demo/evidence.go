@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/libp2p/go-libp2p/core/peer"
 
@@ -42,10 +41,14 @@ func (s *stage) convictionOf(name, offence string) (conviction, error) {
 	if err != nil {
 		return conviction{}, err
 	}
+
 	culprit := protocols.NodeID(s.hosts.byName[name].ID())
-	for _, witness := range slices.DeleteFunc(s.Names(), func(other string) bool { return other == name }) {
+	for _, witness := range s.Names() {
+		if witness == name {
+			continue
+		}
 		folder := filepath.Join(s.Config(witness).Dir, "evidence")
-		files, _ := os.ReadDir(folder) // it appears with the first evidence
+		files, _ := os.ReadDir(folder) // the folder does not exist until the witness has evidence
 		for _, file := range files {
 			c, err := readEvidence(filepath.Join(folder, file.Name()))
 			if err == nil && c.Federation == status.Federation && c.Culprit == culprit && c.Kind == offence {
@@ -66,7 +69,7 @@ func readEvidence(path string) (conviction, error) {
 		return conviction{}, err
 	}
 	verdict, err := e.Verify(protocols.VerifyIdentity)
-	return conviction{verdict, path, len(file)}, err
+	return conviction{Verdict: verdict, path: path, size: len(file)}, err
 }
 
 // reportEvidence names the file if it will outlive the demo.
@@ -85,6 +88,7 @@ func (s *stage) catchBadSigner(name string, member *cheat.Member, key *frostfed.
 		return err
 	}
 	member.SignBadly(secrets)
+
 	for i := range maxRequests {
 		if _, err := s.signEd25519(key, fmt.Sprint("request ", i)); err != nil {
 			return err

@@ -24,7 +24,10 @@ func startSeed(ctx context.Context) (*p2p.Host, error) {
 		return nil, err
 	}
 	return p2p.New(ctx, p2p.Config{
-		Identity: identity, Peering: p2p.Peering{Listen: []string{loopback}}, AllowLoopback: true, Seed: true,
+		Identity:      identity,
+		Peering:       p2p.Peering{Listen: []string{loopback}},
+		AllowLoopback: true,
+		Seed:          true,
 	})
 }
 
@@ -32,7 +35,7 @@ func startSeed(ctx context.Context) (*p2p.Host, error) {
 // that the demo passes as [frostfed.Config.Host], so the library needs no hook for cheating or for eavesdropping.
 type hosts struct {
 	byName map[string]host.Host
-	err    error // of making a host
+	err    error // the failures to make or connect a host, which a callback of WithConfig cannot return
 }
 
 // attach makes a member run on a host with a tap, and with gater unless that is nil. It does nothing until the member
@@ -51,15 +54,19 @@ func (h *hosts) attach(name string, cfg *frostfed.Config, t cheat.Tap, gater con
 			h.err = errors.Join(h.err, err)
 			return
 		}
+
 		if h.byName == nil {
 			h.byName = make(map[string]host.Host)
 		}
 		h.byName[name] = cheat.Tapped(plain, t)
 	}
-	cfg.Host, cfg.Listen = h.byName[name], nil
+
+	cfg.Host = h.byName[name]
+	cfg.Listen = nil
 }
 
-func (h *hosts) close() (err error) {
+func (h *hosts) close() error {
+	var err error
 	for _, host := range h.byName {
 		err = errors.Join(err, host.Close())
 	}

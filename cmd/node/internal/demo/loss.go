@@ -41,7 +41,9 @@ func (l *loss) passes(from string, to protocols.NodeID, p protocols.Protocol, fr
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	isLost, bodies := rand.IntN(100) < l.percent, acked.Messages(frame)
+
+	isLost := rand.IntN(100) < l.percent
+	bodies := acked.Messages(frame)
 	l.total.frames++
 	if isLost {
 		l.total.lost++
@@ -49,8 +51,10 @@ func (l *loss) passes(from string, to protocols.NodeID, p protocols.Protocol, fr
 	if len(bodies) == 0 {
 		l.total.empty++
 	}
+
 	for _, body := range bodies {
-		switch m := (message{from, to, p, string(body)}); {
+		m := message{from: from, to: to, protocol: p, body: string(body)}
+		switch {
 		case isLost:
 			l.missing[m] = true
 		case l.missing[m]:

@@ -41,10 +41,12 @@ func startMeteredSeed(ctx context.Context) (*meteredSeed, error) {
 	if s.host, err = barehost.New(barehost.Config{Identity: identity, Listen: true, Bandwidth: s}); err != nil {
 		return nil, err
 	}
+
 	allowLoopback := relay.WithReservationAddressFilter(func(multiaddr.Multiaddr) bool { return true })
 	if s.relay, err = relay.New(s.host, allowLoopback); err != nil {
 		return nil, errors.Join(err, s.host.Close())
 	}
+
 	if s.node, err = p2p.New(ctx, p2p.Config{Identity: identity, Host: s.host, AllowLoopback: true}); err != nil {
 		return nil, errors.Join(err, s.relay.Close(), s.host.Close())
 	}

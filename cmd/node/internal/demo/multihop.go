@@ -123,6 +123,7 @@ func (l *line) checkRoutes() error {
 				return fmt.Errorf("%s has a connection to %v, which is not its neighbour", name, id)
 			}
 		}
+
 		listed, err := l.Server(name).Client().ListMembers(l.ctx, &pb.ListMembersRequest{})
 		if err != nil {
 			return err
@@ -132,10 +133,8 @@ func (l *line) checkRoutes() error {
 			if to == from {
 				continue
 			}
-			want := slices.Clone(l.names[min(from, to)+1 : max(from, to)])
-			if to < from {
-				slices.Reverse(want)
-			}
+
+			want := l.between(from, to)
 			got := xslices.Map(other.Forwarders, (*pb.MemberRef).GetDisplayName)
 			answers := other.Reachability == pb.Member_REACHABILITY_DIRECT ||
 				other.Reachability == pb.Member_REACHABILITY_FORWARDED
@@ -145,6 +144,15 @@ func (l *line) checkRoutes() error {
 		}
 	}
 	return nil
+}
+
+// between returns the members between two different places of the line, in the order in which a message passes them.
+func (l *line) between(from, to int) []string {
+	names := slices.Clone(l.names[min(from, to)+1 : max(from, to)])
+	if to < from {
+		slices.Reverse(names)
+	}
+	return names
 }
 
 func (l *line) sign() error {
@@ -157,6 +165,7 @@ func (l *line) sign() error {
 		return err
 	}
 	l.fact("Ed25519, %s: %x", committee(status), key.PublicKey())
+
 	sent := l.takeTraffic()
 	for _, name := range l.names {
 		t := sent[name]
@@ -176,16 +185,18 @@ func (l *line) signUnread(key *frostfed.Key) error {
 		return err
 	}
 	l.fact("crypto/ed25519 accepts %x...; at least two signers have no connection to alice", signature[:8])
+
+	// The taps see direct frames before libp2p encrypts them. If none of those shows the message, the search is faulty.
 	var forwarded, readable, control int
 	for _, t := range l.takeTraffic() {
 		forwarded += t.overlay.count
 		readable += t.overlay.readable
 		control += t.direct.readable
 	}
-	switch {
-	case forwarded == 0 || control == 0:
+	if forwarded == 0 || control == 0 {
 		return errors.New("the taps have missed the request")
-	case readable > 0:
+	}
+	if readable > 0 {
 		return fmt.Errorf("%d forwarded frames show the message", readable)
 	}
 	l.fact("%d frames took multi-hop routes, and none showed the message to a forwarder (Noise KK)", forwarded)

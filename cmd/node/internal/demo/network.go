@@ -62,6 +62,7 @@ func (l *layers) configure(name string, cfg *frostfed.Config) {
 		cfg.LAN = true
 		return
 	}
+
 	observe := func(to protocols.NodeID, p protocols.Protocol, frame []byte) bool {
 		l.count(name, p, frame)
 		if loss := l.loss.Load(); loss != nil && !loss.passes(name, to, p, frame) {
@@ -69,6 +70,7 @@ func (l *layers) configure(name string, cfg *frostfed.Config) {
 		}
 		return name != "erin" || l.erin.Tap(to, p, frame)
 	}
+
 	place := slices.Index(l.names, name)
 	l.hosts.attach(name, cfg, observe, firewall{l.line, place})
 	if cfg.Host != nil {
@@ -80,7 +82,9 @@ func (l *layers) meet() error {
 	if err := l.meetWithoutAddresses(); err != nil {
 		return err
 	}
-	n, queries := len(l.names), l.seed.received(discovery.Protocol)
+
+	n := len(l.names)
+	queries := l.seed.received(discovery.Protocol)
 	if queries == 0 {
 		return errors.New("the seed node has received no DHT query")
 	}
@@ -93,26 +97,34 @@ func (l *layers) meet() error {
 func (l *layers) useRelay() error {
 	before := l.seed.relayed()
 	l.key = l.EnsureKey("notary", frostfed.WithSuite(frostfed.Ed25519))
-	if err := l.await(func() error {
-		erin, err := l.view("dave", "erin")
-		connection := erin.GetConnection()
-		if err == nil && (connection.GetPath() != pb.Connection_PATH_RELAYED ||
-			!strings.Contains(connection.GetAddress(), l.seed.host.ID().String())) {
-			err = fmt.Errorf("dave's connection to erin is %v, want a circuit through the seed node", connection)
-		}
-		if err == nil && l.seed.relayed() == before {
-			err = errors.New("the seed node has relayed nothing")
-		}
-		return err
-	}); err != nil {
+	if err := l.await(func() error { return l.checkRelayed(before) }); err != nil {
 		return err
 	}
+
 	status, err := l.status()
 	if err != nil {
 		return err
 	}
 	l.fact("dave reaches erin through the seed node, which has relayed %d encrypted bytes", l.seed.relayed())
 	l.fact("Ed25519, %s: %x", committee(status), l.key.PublicKey())
+	return nil
+}
+
+// checkRelayed returns nil if dave reaches erin through the seed node, whose count of relayed bytes has grown.
+func (l *layers) checkRelayed(bytesBefore int64) error {
+	erin, err := l.view("dave", "erin")
+	if err != nil {
+		return err
+	}
+
+	connection := erin.GetConnection()
+	isRelayed := connection.GetPath() == pb.Connection_PATH_RELAYED
+	if !isRelayed || !strings.Contains(connection.GetAddress(), l.seed.host.ID().String()) {
+		return fmt.Errorf("dave's connection to erin is %v, want a circuit through the seed node", connection)
+	}
+	if l.seed.relayed() == bytesBefore {
+		return errors.New("the seed node has relayed nothing")
+	}
 	return nil
 }
 
@@ -150,6 +162,7 @@ func (l *layers) loseFrames() error {
 			return err
 		}
 	}
+
 	counts := loss.counts()
 	l.fact("%d of %d frames were lost; %d frames carried only an acknowledgement or a ping",
 		counts.lost, counts.frames, counts.empty)
@@ -186,19 +199,27 @@ func (l *layers) forward() error {
 	l.step("Forwarding: firewalls leave only a line, %s, and alice asks for a signature", strings.Join(l.names, " - "))
 	l.firewalled.Store(true)
 	defer l.firewalled.Store(false)
-	if err := l.await(func() error { return errors.Join(l.closeForbidden(), l.checkRoutes()) }); err != nil {
+
+	err := l.await(func() error {
+		closeErr := l.closeForbidden()
+		return errors.Join(closeErr, l.checkRoutes())
+	})
+	if err != nil {
 		return err
 	}
 	l.reportRoutes()
+
 	l.takeTraffic()
 	return l.signUnread(l.key)
 }
 
 // closeForbidden closes the connections that were made before the firewalls were switched on.
-func (l *layers) closeForbidden() (err error) {
+func (l *layers) closeForbidden() error {
+	var err error
 	for place, name := range l.names {
 		swarm := l.hosts.byName[name].Network()
-		for _, id := range slices.DeleteFunc(swarm.Peers(), firewall{l.line, place}.allows) {
+		forbidden := slices.DeleteFunc(swarm.Peers(), firewall{l.line, place}.allows)
+		for _, id := range forbidden {
 			err = errors.Join(err, swarm.ClosePeer(id))
 		}
 	}

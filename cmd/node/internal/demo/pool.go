@@ -32,7 +32,11 @@ const (
 
 // poolTerms has periods of hours where mainnet has weeks, so that the demo needs only a few hundred blocks.
 var poolTerms = funds.PoolTerms{
-	PaydayEvery: 20, RenewAfter: 150, WillDelay: 200, RungDelay: 10, IdleAfter: 10_000,
+	PaydayEvery: 20,
+	RenewAfter:  150,
+	WillDelay:   200,
+	RungDelay:   10,
+	IdleAfter:   10_000,
 }
 
 // A miningPool is a federation that holds the rewards of a pool.
@@ -58,14 +62,17 @@ type miningPool struct {
 // disappeared. There are 1 to MaxMiners miners.
 func Pool(ctx context.Context, options Options, miners int) error {
 	p := &miningPool{
-		stage: newStage(ctx, options), weights: make(map[string]uint64), earned: make(map[string]bitcoin.Sat),
+		stage:   newStage(ctx, options),
+		weights: make(map[string]uint64),
+		earned:  make(map[string]bitcoin.Sat),
 	}
 	for i := range miners { // a few large miners and many small miners, as in real pools
 		p.smallest = addressOf(fmt.Sprint("miner ", i))
 		p.weights[p.smallest] = uint64(1_000_000 / (i + 1))
 	}
+
 	steps := []func() error{p.found, p.findBlock, p.payday, p.findBlock, p.vanish, p.payByWills}
-	p.step("Four members found a federation that holds the rewards of a pool with %d miners", miners)
+	p.step("Four members create a federation that holds the rewards of a pool with %d miners", miners)
 	return p.play(4, nil, steps,
 		frostfedtest.WithNames("alice", "bob", "carol", "dave"), frostfedtest.WithPool(poolTerms))
 }
@@ -90,11 +97,14 @@ func (p *miningPool) publicFiles() watchtower.Folder {
 
 func (p *miningPool) findBlock() error {
 	p.step("The pool finds a block, whose coinbase has a single output")
-	block, err := p.Regtest().Block(p.ctx, p.MineReward(p.weights))
+	hash := p.MineReward(p.weights)
+	block, err := p.Regtest().Block(p.ctx, hash)
 	if err != nil {
 		return err
 	}
-	reward, total := uint64(block.Transactions[0].TxOut[0].Value), uint64(0)
+
+	reward := uint64(block.Transactions[0].TxOut[0].Value)
+	var total uint64
 	for _, weight := range p.weights {
 		total += weight
 	}
@@ -106,8 +116,10 @@ func (p *miningPool) findBlock() error {
 	part := bitcoin.Sat(reward * p.weights[p.smallest] / total)
 	query := pool.Query{Federation: p.federation, Miner: p.smallest, Node: watchtower.Node(p.ctx, p.Regtest())}
 	var report *pool.Report
-	if err := p.await(func() (err error) {
-		if report, err = pool.Check(p.publicFiles(), query); err != nil {
+	err = p.await(func() error {
+		var err error
+		report, err = pool.Check(p.publicFiles(), query)
+		if err != nil {
 			return err
 		}
 		if report.Provisional < part || report.Provisional > part+1 || report.Uncovered > 0 {
@@ -115,9 +127,11 @@ func (p *miningPool) findBlock() error {
 				btc(report.Provisional), btc(report.Uncovered), btc(part))
 		}
 		return report.Err()
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
+
 	p.fact("the members divide %s among the miners, and sign last wills that pay them", btc(bitcoin.Sat(reward)))
 	p.fact("the smallest miner verifies its %s and its will from public files", btc(report.Provisional))
 	return nil
@@ -145,20 +159,25 @@ func (p *miningPool) audit(chain blocks) error {
 	var paid bitcoin.Sat
 	for miner, part := range p.earned {
 		got := chain.received[miner]
-		if got > part+bitcoin.Sat(p.rewards) || got < part-part*maxFeePercent/100 {
+		most := part + bitcoin.Sat(p.rewards) // each reward's part was rounded down, by less than a satoshi
+		least := part - part*maxFeePercent/100
+		if got > most || got < least {
 			return fmt.Errorf("the blocks pay %s to %s, which has earned %s", btc(got), miner, btc(part))
 		}
 		paid += got
 	}
+
 	var payments int
 	for _, tx := range chain.txs {
 		if slices.ContainsFunc(tx.TxOut, p.paysMiner) {
 			payments++
 		}
 	}
+
 	p.fact("%d transactions pay %s, and the blocks show that all %d miners were paid",
 		payments-p.payments, btc(paid-p.paid), len(p.earned))
-	p.paid, p.payments = paid, payments
+	p.paid = paid
+	p.payments = payments
 	return nil
 }
 
@@ -176,16 +195,22 @@ func (p *miningPool) vanish() error {
 	}
 	server := &http.Server{Handler: p.publicFiles(), ReadHeaderTimeout: patience}
 	go func() { _ = server.Serve(listener) }() // it ends with Close, and the watchtower reports any earlier failure
+
 	p.watchtower, err = watchtower.New(watchtower.Config{
-		Federation: p.federation, Mirrors: []string{"http://" + listener.Addr().String()},
-		Folder: watchtower.Folder(p.Config("watchtower").Dir), Backend: p.Regtest(), Timeout: patience,
+		Federation: p.federation,
+		Mirrors:    []string{"http://" + listener.Addr().String()},
+		Folder:     watchtower.Folder(p.Config("watchtower").Dir),
+		Backend:    p.Regtest(),
+		Timeout:    patience,
 	})
 	if err == nil {
 		err = p.await(func() error { return p.watchtower.Sync(p.ctx) })
 	}
-	if err := errors.Join(err, server.Close()); err != nil {
+	closeErr := server.Close()
+	if err := errors.Join(err, closeErr); err != nil {
 		return err
 	}
+
 	for _, name := range p.Names() {
 		p.Stop(name)
 		if err := os.RemoveAll(p.Config(name).Dir); err != nil {
@@ -204,10 +229,13 @@ func (p *miningPool) payByWills() error {
 		return err
 	}
 	for range 2 { // a will is one transaction that splits the UTXO, and then the payments to the miners
-		if err := errors.Join(p.watchtower.Send(p.ctx), p.mineAlone(1)); err != nil {
+		sendErr := p.watchtower.Send(p.ctx)
+		mineErr := p.mineAlone(1)
+		if err := errors.Join(sendErr, mineErr); err != nil {
 			return err
 		}
 	}
+
 	chain, err := p.readBlocks()
 	if err != nil {
 		return err

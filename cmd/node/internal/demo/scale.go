@@ -50,7 +50,7 @@ type crowd struct {
 	stopProgress func()
 }
 
-// Scale runs a demo in which the given number of members found a federation, sign, and replace a member. It reports
+// Scale runs a demo in which the given number of members create a federation, sign, and replace a member. It reports
 // the time and the bytes of each step.
 func Scale(ctx context.Context, options Options, members int) error {
 	c := &crowd{stage: newStage(ctx, options), size: members}
@@ -63,6 +63,7 @@ func Scale(ctx context.Context, options Options, members int) error {
 		c.step("This machine can carry about %d members in real time. With %d, links will time out, and the demo "+
 			"may not finish. Use --members %d, or more cores", most, members, most)
 	}
+
 	c.begin("%d members start on %d shared cores, connect, and generate their first key", members, runtime.NumCPU())
 	defer func() { c.stopProgress() }()
 	steps := []func() error{c.endFounding, c.generate, c.sign, c.replace, c.sign}
@@ -74,12 +75,15 @@ func Scale(ctx context.Context, options Options, members int) error {
 func capacity(cores int) int { return int(50 * math.Sqrt(float64(cores))) }
 
 func (c *crowd) configure(name string, cfg *frostfed.Config) {
-	before := len(c.hosts.byName)
-	c.hosts.attach(name, cfg, func(_ protocols.NodeID, _ protocols.Protocol, frame []byte) bool {
+	count := func(_ protocols.NodeID, _ protocols.Protocol, frame []byte) bool {
 		c.sent.Add(int64(len(frame)))
 		return true
-	}, nil)
-	if isNewFounder := before < len(c.hosts.byName) && before < c.size; isNewFounder && c.size > largeFederation {
+	}
+	before := len(c.hosts.byName)
+	c.hosts.attach(name, cfg, count, nil)
+
+	isNewFounder := before < len(c.hosts.byName) && before < c.size
+	if isNewFounder && c.size > largeFederation {
 		c.connect(cfg.Host)
 	}
 }
@@ -99,6 +103,7 @@ func (c *crowd) begin(format string, args ...any) {
 	c.step(format, args...)
 	c.began = time.Now()
 	c.sent.Store(0)
+
 	ctx, cancel := context.WithCancel(c.lifetime)
 	var reporter sync.WaitGroup
 	reporter.Go(func() {
@@ -125,10 +130,11 @@ func (c *crowd) cost() string {
 
 func (c *crowd) endFounding() error {
 	status, err := c.status()
-	if err == nil {
-		c.finish("a federation of %s", committee(status))
+	if err != nil {
+		return err
 	}
-	return err
+	c.finish("a federation of %s", committee(status))
+	return nil
 }
 
 func (c *crowd) generate() error {
@@ -145,6 +151,7 @@ func (c *crowd) sign() error {
 	if err != nil {
 		return err
 	}
+
 	public, keyErr := schnorr.ParsePubKey(c.key.PublicKey())
 	signature, err := schnorr.ParseSignature(raw)
 	if keyErr != nil || err != nil || !signature.Verify(hash[:], public) {
@@ -157,6 +164,7 @@ func (c *crowd) sign() error {
 func (c *crowd) replace() error {
 	old := c.Names()[c.size-1]
 	c.begin("They replace %s, and reshare their keys", old)
-	c.finish("%s has taken its place", c.Replace(old))
+	successor := c.Replace(old)
+	c.finish("%s has taken its place", successor)
 	return nil
 }

@@ -70,6 +70,7 @@ func (t *tour) found() error {
 		return err
 	}
 	t.fact("Taproot, %s: %s", committee(status), t.address)
+
 	t.key = t.EnsureKey("notary", frostfed.WithSuite(frostfed.Ed25519))
 	t.fact("Ed25519, %s: %x", committee(status), t.key.PublicKey())
 
@@ -89,6 +90,7 @@ func (s *stage) meetWithoutAddresses() error {
 			return fmt.Errorf("the card of %s contains the addresses %v", name, card.Addrs)
 		}
 	}
+
 	s.Each(func(ctx context.Context, m *frostfed.Member) error {
 		_, err := m.Await(ctx, func(status frostfed.Status) bool {
 			isMissing := func(p frostfed.Peer) bool { return !p.Connected && p.Name != status.Name }
@@ -113,6 +115,7 @@ func (t *tour) fund() error {
 			return err
 		}
 	}
+
 	t.Send(t.address, oneBTC)
 	t.Mine(safeDepth)
 	balance, err := funds.WalletOf(t.Member("bob")).Balance(t.ctx)
@@ -133,6 +136,7 @@ func (t *tour) lockOf(name string) (*wire.MsgTx, *wire.OutPoint, error) {
 	if tx == nil {
 		return nil, nil, fmt.Errorf("no block spends the deposit of %s", name)
 	}
+
 	all, err := t.Server("alice").Client().ListTransitions(t.ctx, &pb.ListTransitionsRequest{})
 	if err != nil {
 		return nil, nil, err
@@ -140,7 +144,10 @@ func (t *tour) lockOf(name string) (*wire.MsgTx, *wire.OutPoint, error) {
 	for _, transition := range all.Transitions {
 		for _, held := range transition.Bonds {
 			bond, err := wire.NewOutPointFromString(held.Outpoint)
-			if err == nil && held.DisplayName == name && bond.Hash == tx.TxHash() && chain.value(*bond) == bondAmount {
+			if err != nil || held.DisplayName != name {
+				continue
+			}
+			if bond.Hash == tx.TxHash() && chain.value(*bond) == bondAmount {
 				return tx, bond, nil
 			}
 		}
@@ -161,11 +168,14 @@ func (t *tour) refuse() error {
 	t.step("mallory proposes the payroll, with one address replaced by her own")
 	tampered := payroll()
 	tampered.Payees[0].Address = addressOf("mallory")
-	ctx, wallet, outcome := t.ctx, funds.WalletOf(t.Member("mallory")), make(chan error, 1)
+	ctx := t.ctx
+	wallet := funds.WalletOf(t.Member("mallory"))
+	outcome := make(chan error, 1)
 	go func() {
 		_, err := wallet.Pay(ctx, tampered)
 		outcome <- err
 	}()
+
 	for _, name := range []string{"alice", "bob"} { // two refusals leave fewer than three approvals
 		if err := t.rejectConflict(name, payroll()); err != nil {
 			return err
@@ -187,6 +197,7 @@ func (t *tour) rejectConflict(name string, order funds.Order) error {
 		row := &pb.Payee{Address: payee.Address, AmountSat: int64(payee.Amount)}
 		check.Order.Payees = append(check.Order.Payees, row)
 	}
+
 	return t.await(func() error {
 		checked, err := client.CheckPayout(t.ctx, check)
 		if err != nil {
@@ -220,11 +231,14 @@ func (t *tour) payOrder(order funds.Order) (*wire.MsgTx, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, payee := range append(slices.Clone(order.Payees), funds.Payee{Address: addressOf("mallory")}) {
+
+	expected := append(slices.Clone(order.Payees), funds.Payee{Address: addressOf("mallory"), Amount: 0})
+	for _, payee := range expected {
 		if got := chain.received[payee.Address]; got != payee.Amount {
 			return nil, fmt.Errorf("the blocks pay %s to %s, want %s", btc(got), payee.Address, btc(payee.Amount))
 		}
 	}
+
 	tx := chain.txs[payout.TxIDs[0]]
 	isOtherSpend := func(in *wire.TxIn) bool { return len(in.Witness) != 1 || len(in.Witness[0]) != 64 }
 	if tx == nil || slices.ContainsFunc(tx.TxIn, isOtherSpend) {
@@ -244,6 +258,7 @@ func (t *tour) admit() error {
 	if err != nil {
 		return err
 	}
+
 	input := slices.IndexFunc(tx.TxIn, func(in *wire.TxIn) bool { return in.PreviousOutPoint == t.Deposit(name) })
 	t.fact("input %d is his deposit, and output %d is his bond; all keys are reshared to %s",
 		input, bond.Index, committee(status))
@@ -257,6 +272,7 @@ func (t *tour) expel() error {
 		return err
 	}
 	t.AwaitDeparture("mallory")
+
 	status, err := t.status()
 	if err != nil {
 		return err
@@ -269,6 +285,7 @@ func (t *tour) expel() error {
 	if err != nil {
 		return err
 	}
+
 	for _, bond := range listed.Bonds {
 		output, err := wire.NewOutPointFromString(bond.Outpoint)
 		if err != nil || bond.Member.GetDisplayName() != "mallory" || bond.Stage != pb.Bond_STAGE_REFUNDED {
@@ -292,6 +309,7 @@ func (t *tour) receiveAgain() error {
 	if _, err := t.payOrder(order); err != nil {
 		return err
 	}
+
 	chain, err := t.readBlocks()
 	if err != nil {
 		return err

@@ -33,6 +33,7 @@ const (
 
 	// firstPort is below the ports that systems give to outgoing connections, so the ports stay free between starts.
 	firstPort = 9500
+	lastPort  = firstPort + 500 // the search gives up at the first busy port beyond it
 
 	chainFolder = "chain"
 	payoutFile  = "payout.csv"
@@ -62,24 +63,17 @@ func (f folder) program() string {
 	return path
 }
 
-// open founds the federation if the folder is absent or empty, and locks the folder.
-func (f folder) open(ctx context.Context) (lock io.Closer, _ error) {
+// open creates the federation if the folder is absent or empty, and locks the folder.
+func (f folder) open(ctx context.Context) (lock io.Closer, err error) {
 	const advice = "give a new folder with --dir"
-	files, err := os.ReadDir(string(f))
-	if err == nil && len(files) == 0 {
-		if err = os.Remove(string(f)); err == nil {
-			err = fs.ErrNotExist
-		}
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		err = f.found(ctx)
-	}
+	err = f.createIfEmpty(ctx)
 	if err != nil && !errors.Is(err, fs.ErrExist) { // a simultaneous start may have been faster
 		return nil, cli.Hinted(err, advice)
 	}
 	if !slices.ContainsFunc(founders, f.holdsMember) {
 		return nil, cli.Usage(fmt.Errorf("%s is not empty, and holds no local federation", f), advice)
 	}
+
 	parts := slices.Clone(names)
 	if _, err := os.Stat(f.path(founders[0] + ".log")); err == nil {
 		parts = append(parts, chainFolder) // the members have read it, and a new chain would lack their funds
@@ -90,6 +84,7 @@ func (f folder) open(ctx context.Context) (lock io.Closer, _ error) {
 				"put it back, or delete %s to start afresh", f)
 		}
 	}
+
 	// bbolt locks a file on every system, and the lock ends with the process.
 	lock, err = bbolt.Open(f.path("lock"), 0o600, &bbolt.Options{Timeout: time.Millisecond})
 	if errors.Is(err, bolterrors.ErrTimeout) {
@@ -105,35 +100,62 @@ func (f folder) holdsMember(name string) bool {
 	return err == nil && charter.Name == federationName && charter.Network == bitcoin.Regtest.String()
 }
 
-// found makes the folder, or nothing. The ports are chosen once, because the members' cards name them.
-func (f folder) found(ctx context.Context) (err error) {
+// createIfEmpty creates the federation if the folder is absent or empty. It first removes an empty folder, because the
+// complete folder is renamed into its place.
+func (f folder) createIfEmpty(ctx context.Context) error {
+	files, err := os.ReadDir(string(f))
+	if err == nil {
+		if len(files) > 0 {
+			return nil
+		}
+		err = os.Remove(string(f))
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return f.create(ctx)
+}
+
+// create makes the complete folder, or nothing. The ports are chosen once, because the members' cards name them.
+func (f folder) create(ctx context.Context) error {
 	ports, err := freePorts(1 + len(names))
 	if err != nil {
 		return err
 	}
+
 	plan := daemon.Localnet{
-		Name: federationName, Folder: string(f), Names: founders, Newcomers: []string{newcomer},
-		File: config.Default(bitcoin.Regtest.String()), Listen: make(map[string]string),
+		Name:      federationName,
+		Folder:    string(f),
+		Names:     founders,
+		Newcomers: []string{newcomer},
+		File:      config.Default(bitcoin.Regtest.String()),
+		Listen:    make(map[string]string),
 	}
 	plan.File.Chain.URL = fmt.Sprint("http://127.0.0.1:", ports[0])
 	for i, name := range names {
 		plan.Listen[name] = fmt.Sprint("/ip4/127.0.0.1/tcp/", ports[1+i])
 	}
+
 	genesis, err := regtest.Open("")
 	if err != nil {
 		return err
 	}
-	return hint.Join(plan.Found(ctx, genesis), genesis.Close())
+	err = plan.Found(ctx, genesis)
+	return hint.Join(err, genesis.Close())
 }
 
-func freePorts(count int) (ports []int, _ error) {
+func freePorts(count int) ([]int, error) {
+	var ports []int
 	for port := firstPort; len(ports) < count; port++ {
-		if listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
-			_ = listener.Close() // it has no connections
-			ports = append(ports, port)
-		} else if port > firstPort+500 {
-			return nil, fmt.Errorf("find a free port: %w", err)
+		listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+		if err != nil {
+			if port > lastPort {
+				return nil, fmt.Errorf("find a free port: %w", err)
+			}
+			continue
 		}
+		_ = listener.Close() // it has no connections
+		ports = append(ports, port)
 	}
 	return ports, nil
 }
@@ -151,12 +173,14 @@ func (f folder) listen() (net.Listener, error) {
 			return nil, cli.Hinted(fmt.Errorf("%s is still running", name), "run: %s", f.command(name, "admin stop"))
 		}
 		for _, problem := range hint.Split(err) {
-			if name != newcomer || !errors.Is(problem, frostfed.ErrNoFederation) {
+			isExpected := name == newcomer && errors.Is(problem, frostfed.ErrNoFederation) // it has yet to join
+			if !isExpected {
 				return nil, fmt.Errorf("%s cannot start: %w", name, problem)
 			}
 		}
 		url = report.File.Chain.URL
 	}
+
 	listener, err := net.Listen("tcp", strings.TrimPrefix(url, "http://"))
 	if err != nil {
 		return nil, cli.Hinted(fmt.Errorf("the chain cannot start: %w", err),
@@ -175,13 +199,19 @@ func (f folder) install() error {
 	if err != nil {
 		return err
 	}
-	if old, _ := os.ReadFile(f.program()); !slices.Equal(old, program) {
-		_ = os.Remove(f.program()) // a running program cannot be overwritten
+
+	old, _ := os.ReadFile(f.program()) // a copy that cannot be read is replaced
+	if !slices.Equal(old, program) {
+		// A running program cannot be overwritten, so remove it first. If a failure matters, the write fails too.
+		_ = os.Remove(f.program())
 		if err := os.WriteFile(f.program(), program, 0o700); err != nil {
 			return err
 		}
 	}
-	_ = os.Remove(f.program() + ".sig") // an earlier run's signature would make 'sign file' refuse
+
+	// An earlier run's signature would make 'sign file' refuse. Usually there is none, so the error is ignored.
+	_ = os.Remove(f.program() + ".sig")
+
 	if _, err := os.Stat(f.path(payoutFile)); err == nil {
 		return nil // the user may have edited it
 	}

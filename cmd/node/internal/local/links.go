@@ -16,7 +16,8 @@ func (m *member) entry(ctx context.Context) (entry, error) {
 	ctx, cancel := context.WithTimeout(ctx, blockInterval) // a frozen member must not stop the mining
 	defer cancel()
 	session, err := m.CreateSession(ctx, &pb.CreateSessionRequest{Right: pb.Right_RIGHT_ADMIN})
-	return entry{m.name, m.cmd.Process.Pid, session.GetPageUrl() + "#t=" + session.GetSecret()}, err
+	link := session.GetPageUrl() + "#t=" + session.GetSecret()
+	return entry{Name: m.name, PID: m.cmd.Process.Pid, Page: link}, err
 }
 
 func printLinks(w io.Writer, entries []entry) {
@@ -46,10 +47,12 @@ func (f *federation) enterPresses(ctx context.Context) <-chan struct{} {
 	if f.JSON {
 		return nil
 	}
+
 	process.FailBackgroundReads()
 	pressed := make(chan struct{})
 	go func() {
-		for lines := bufio.NewScanner(f.In); lines.Scan(); {
+		lines := bufio.NewScanner(f.In)
+		for lines.Scan() {
 			select {
 			case pressed <- struct{}{}:
 			case <-ctx.Done():

@@ -42,10 +42,11 @@ JSON: members (name, pid, page), and things (title, commands).`,
 		Example: "  frostfed demo local",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			f := &federation{App: a, folder: folder(filepath.Clean(cmp.Or(a.Folder, "local")))}
-			if err := f.run(cmd.Context()); cmd.Context().Err() == nil {
-				return err
+			err := f.run(cmd.Context())
+			if cmd.Context().Err() != nil {
+				return nil // Ctrl-C is the normal way to end the command
 			}
-			return nil
+			return err
 		},
 	}
 }
@@ -69,6 +70,7 @@ func (f *federation) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = hint.Join(err, lock.Close()) }()
+
 	listener, err := f.folder.listen()
 	if err != nil {
 		return err
@@ -77,10 +79,12 @@ func (f *federation) run(ctx context.Context) (err error) {
 	if err := f.folder.install(); err != nil {
 		return err
 	}
+
 	if f.chain, err = regtest.Open(f.folder.path(chainFolder)); err != nil {
 		return err
 	}
 	defer func() { err = hint.Join(err, f.chain.Close()) }()
+
 	server := &http.Server{Handler: chaintest.Handler(f.chain), ReadHeaderTimeout: time.Minute}
 	go func() { _ = server.Serve(listener) }() // the members report a chain that does not answer
 	defer server.Close()
@@ -92,8 +96,10 @@ func (f *federation) run(ctx context.Context) (err error) {
 	if err := f.start(ctx); err != nil {
 		return err
 	}
+
 	enterPresses := f.enterPresses(ctx)
-	for blocks := time.Tick(blockInterval); !hasLostGoRun(parent); {
+	blocks := time.Tick(blockInterval)
+	for !hasLostGoRun(parent) {
 		select {
 		case <-ctx.Done():
 			return nil

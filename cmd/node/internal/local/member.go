@@ -35,6 +35,7 @@ func (f *federation) spawn(ctx context.Context, name string) error {
 	if m.Client, err = client.New(client.Target{Dir: dir}); err != nil {
 		return err
 	}
+
 	log, err := os.OpenFile(dir+".log", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
@@ -45,11 +46,12 @@ func (f *federation) spawn(ctx context.Context, name string) error {
 		return err
 	}
 	m.cmd.Stderr = log
-	m.cmd.Cancel = stdin.Close
+	m.cmd.Cancel = stdin.Close // the member stops at the end of its standard input
 	m.cmd.WaitDelay = process.StopTimeout
 	if err := m.cmd.Start(); err != nil {
 		return err
 	}
+
 	f.members = append(f.members, m)
 	f.running.Go(func() {
 		_ = m.cmd.Wait() // the result is in ProcessState
@@ -67,6 +69,7 @@ func MemberCmd(a *cli.App) *cobra.Command {
 			_, _ = io.Copy(io.Discard, a.In) // an error also means that the parent is gone
 			env.Stop(nil)
 		}()
+
 		dir, file, err := a.LoadConfig()
 		if err != nil {
 			return err
@@ -79,6 +82,7 @@ func MemberCmd(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
+
 		// The setting needs an absolute path, which in config.toml would break when the user moves the folder.
 		override := func(file *config.File) {
 			a.ApplyEnv(file)
@@ -86,12 +90,17 @@ func MemberCmd(a *cli.App) *cobra.Command {
 		}
 		override(&file)
 		return daemon.Run(ctx, env, daemon.Options{
-			Dir: dir, File: file, Override: override, Passphrase: passphrase,
-			Validator: func(context.Context, frostfed.Request) error { return nil },
+			Dir:        dir,
+			File:       file,
+			Override:   override,
+			Passphrase: passphrase,
+			Validator:  func(context.Context, frostfed.Request) error { return nil },
 		})
 	}
+
 	return &cobra.Command{
-		Use: "member", Hidden: true,
-		RunE: func(cmd *cobra.Command, _ []string) error { return cli.AsDaemon(cmd.Context(), a, "text", serve) },
+		Use:    "member",
+		Hidden: true,
+		RunE:   func(cmd *cobra.Command, _ []string) error { return cli.AsDaemon(cmd.Context(), a, "text", serve) },
 	}
 }

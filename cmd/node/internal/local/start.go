@@ -27,28 +27,35 @@ const (
 func (f *federation) start(lifetime context.Context) error {
 	ctx, cancel := context.WithTimeout(lifetime, patience)
 	defer cancel()
+
 	fmt.Fprintf(f.Err, "Starting the federation in %s ...\n", cli.Clean(string(f.folder)))
 	for _, name := range founders {
 		if err := f.spawn(lifetime, name); err != nil {
 			return err
 		}
 	}
+
 	tip, err := f.chain.Tip(ctx)
-	if err == nil && tip.Height == 0 {
-		err = f.await(ctx, f.makeKey, f.invite, f.fund)
-		tip.Height++
-	}
 	if err != nil {
 		return err
 	}
+	if tip.Height == 0 {
+		if err := f.await(ctx, f.makeKey, f.invite, f.fund); err != nil {
+			return err
+		}
+		tip.Height++ // fund has mined a block
+	}
+
 	if _, err := f.chain.Mine(max(1, fundedHeight-int(tip.Height)), chaintest.Script()); err != nil {
 		return err
 	}
 	if err := f.spawn(lifetime, newcomer); err != nil {
 		return err
 	}
+
 	var g guide
-	err = f.await(ctx, func(ctx context.Context) (err error) {
+	err = f.await(ctx, func(ctx context.Context) error {
+		var err error
 		g, err = f.guide(ctx)
 		return err
 	})
@@ -84,11 +91,15 @@ func (f *federation) makeKey(ctx context.Context) error {
 			return err
 		}
 	}
+
 	key, err := f.members[0].GetKey(ctx, &pb.GetKeyRequest{Name: "keys/" + keyName})
-	if err == nil && key.State != pb.Key_STATE_USABLE {
+	if err != nil {
+		return err
+	}
+	if key.State != pb.Key_STATE_USABLE {
 		return errors.New("the members are generating a key")
 	}
-	return err
+	return nil
 }
 
 func (f *federation) invite(ctx context.Context) error {
@@ -111,6 +122,7 @@ func (f *federation) fund(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	_, err = f.chain.MinePaying(func(reward int64) []*wire.TxOut {
 		tenths := func(n int64) *wire.TxOut { return wire.NewTxOut(reward/10*n, script) }
 		return []*wire.TxOut{tenths(5), tenths(3), tenths(2)}
