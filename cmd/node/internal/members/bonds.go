@@ -64,7 +64,8 @@ ListTransitionsResponse of the API. With --export: folder, federationId, proofs.
 	return cmd
 }
 
-func viewBonds(ctx context.Context, c cli.MemberClient) (v bondsView, err error) {
+func viewBonds(ctx context.Context, c cli.MemberClient) (bondsView, error) {
+	var v bondsView
 	member, err := c.GetStatus(ctx, &pb.GetStatusRequest{})
 	if err != nil {
 		return v, err
@@ -73,13 +74,16 @@ func viewBonds(ctx context.Context, c cli.MemberClient) (v bondsView, err error)
 	v.obstacle = xslices.Find(member.Waits, func(w *pb.Wait) bool {
 		return w.Reason == pb.Wait_REASON_REFUND_ADDRESS
 	})
+
 	v.status, err = c.GetBondStatus(ctx, &pb.GetBondStatusRequest{})
 	if member.Role == pb.Role_ROLE_OUTSIDER && !cli.HasReason(err, pb.ErrorInfo_REASON_NOT_IN_CHARTER) {
 		return v, cli.NotReady(errors.New("this node has not seen its admission, so it has no deposit address yet"),
 			"pay nothing yet; the members first run 'frostfed member admit CARD'")
-	} else if err != nil {
+	}
+	if err != nil {
 		return v, err
 	}
+
 	if v.bonds, err = cli.AllPages(ctx, c.ListBonds, &pb.ListBondsRequest{}); err != nil {
 		return v, err
 	}
@@ -105,6 +109,7 @@ func (v bondsView) printDeposit(w io.Writer) bool {
 		fmt.Fprint(w, "Your deposit address appears here once the founders have generated their key.\n\n")
 		return true
 	}
+
 	cli.Fields(w, [][2]string{
 		{"pay to", own.DepositAddress},
 		{"amount", cli.Amount(v.status.BondSat+v.status.EntryFeeSat) + " in a single output; any excess is locked too"},
@@ -118,13 +123,16 @@ func (v bondsView) printDeposit(w io.Writer) bool {
 func (v bondsView) print(w io.Writer) {
 	s := v.status
 	donations := s.ReserveAddress
-	if v.printDeposit(w) {
-		donations = "" // a deposit that went there by mistake would not be returned
+	owesDeposit := v.printDeposit(w)
+	if owesDeposit {
+		// Hide the address for donations, because a deposit that went there by mistake would not be returned.
+		donations = ""
 	}
 	reserve := cli.Amount(s.ReserveSat + s.DonationsSat)
 	if s.ReserveLow {
 		reserve += ", which is LOW: a renewal costs " + cli.Amount(s.RenewalFeeSat)
 	}
+
 	cli.Fields(w, [][2]string{
 		{"federation", ClosingText(s)},
 		{"bond", fmt.Sprintf("%s, and an entry fee of %s", cli.Amount(s.BondSat), cli.Amount(s.EntryFeeSat))},
@@ -135,6 +143,7 @@ func (v bondsView) print(w io.Writer) {
 		{"fee reserve", reserve},
 		{"donate to", donations},
 	})
+
 	var rows [][]string
 	for _, b := range v.bonds.Bonds {
 		rows = append(rows, []string{
@@ -143,13 +152,17 @@ func (v bondsView) print(w io.Writer) {
 		})
 	}
 	cli.TableBelow(w, "MEMBER STAGE BTC FINE EXIT-FROM OUTPOINT", rows)
+
 	for _, r := range s.Returns {
 		fmt.Fprintln(w)
 		cli.Fields(w, [][2]string{
 			{"returning", fmt.Sprintf("%s (%s: %s)", cli.Amount(r.ValueSat), r.Owner, r.Reason)},
-			{"from", r.Outpoint}, {"to", r.Address}, {"waits until", r.Until},
+			{"from", r.Outpoint},
+			{"to", r.Address},
+			{"waits until", r.Until},
 		})
 	}
+
 	rows = nil
 	all := v.transitions.Transitions
 	for _, t := range all[max(0, len(all)-shownTransitions):] {
@@ -163,6 +176,7 @@ func (v bondsView) print(w io.Writer) {
 // claimsFile is the name of the exported file for "member exit --claims".
 const claimsFile = "exit.claims"
 
+// exportBonds writes the charter, the proof of each transition and the exit claims of all bonds into a folder.
 func exportBonds(ctx context.Context, a *cli.App, c cli.MemberClient, v bondsView, folder string) error {
 	// The API exposes the charter only as a part of an invitation.
 	text, err := c.GetInvitation(ctx, &pb.GetInvitationRequest{})
@@ -173,6 +187,7 @@ func exportBonds(ctx context.Context, a *cli.App, c cli.MemberClient, v bondsVie
 	if err != nil {
 		return err
 	}
+
 	files := &verify.Files{Charter: invitation.Charter}
 	for _, listed := range v.transitions.Transitions {
 		t, err := c.GetTransition(ctx, &pb.GetTransitionRequest{Name: listed.Name})
@@ -185,6 +200,7 @@ func exportBonds(ctx context.Context, a *cli.App, c cli.MemberClient, v bondsVie
 		}
 		files.Proofs = append(files.Proofs, proof)
 	}
+
 	var claims []bond.UTXO
 	for _, b := range v.bonds.Bonds {
 		exit, err := c.GetExitData(ctx, &pb.GetExitDataRequest{BondKey: b.BondKey})
@@ -204,6 +220,7 @@ func exportBonds(ctx context.Context, a *cli.App, c cli.MemberClient, v bondsVie
 	if err := durable.Replace(filepath.Join(folder, claimsFile), bond.EncodeUTXOs(claims), 0o644); err != nil {
 		return err
 	}
+
 	id := files.Charter.ID().String()
 	result := map[string]any{"folder": folder, "federationId": id, "proofs": len(files.Proofs)}
 	return a.Show(result, func(w io.Writer) {

@@ -33,8 +33,10 @@ shows that the federation is closed.`,
 		if err != nil {
 			return err
 		}
+
 		return s.ShowEffect(p, "The federation is "+closedText+".", func() (string, error) {
-			if status, err := s.Member.GetBondStatus(s.Ctx, &pb.GetBondStatusRequest{}); err != nil || status.Closed {
+			status, err := s.Member.GetBondStatus(s.Ctx, &pb.GetBondStatusRequest{})
+			if err != nil || status.Closed {
 				return "", err
 			}
 			return "the federation is closing; keep this member running, and see 'frostfed member bonds'", nil
@@ -44,7 +46,7 @@ shows that the federation is closed.`,
 
 const closedText = "closed; the members may stop once its last payment has six confirmations"
 
-// ClosingText describes the progress of the closing, or is empty.
+// ClosingText describes how far the federation has got in closing. It is empty if the federation is not closing.
 func ClosingText(s *pb.BondStatus) string {
 	switch {
 	case s.GetClosed():

@@ -30,6 +30,7 @@ JSON: ListEvidenceResponse of the API, or Evidence.`,
 				return cli.Usage(errors.New("--out needs the ID of a proof"),
 					"'frostfed member evidence' lists the IDs")
 			}
+
 			all, err := cli.AllPages(ctx, c.ListEvidence, &pb.ListEvidenceRequest{})
 			if err != nil {
 				return err
@@ -49,6 +50,7 @@ func printEvidence(w io.Writer, all []*pb.Evidence) {
 		fmt.Fprintln(w, "this member holds no proof of cheating")
 		return
 	}
+
 	var rows [][]string
 	for _, e := range all {
 		summary := e.Summary
@@ -61,6 +63,7 @@ func printEvidence(w io.Writer, all []*pb.Evidence) {
 	cli.Table(w, "ID MEMBER OFFENCE SAVED SUMMARY", rows)
 }
 
+// exportEvidence writes the only proof whose ID begins with id to the file out, or prints it if out is empty.
 func exportEvidence(ctx context.Context, a *cli.App, c cli.MemberClient, all []*pb.Evidence, id, out string) error {
 	var names []string
 	for _, e := range all {
@@ -72,6 +75,7 @@ func exportEvidence(ctx context.Context, a *cli.App, c cli.MemberClient, all []*
 		return cli.Hinted(fmt.Errorf("%d proofs have an ID that begins with %q", len(names), id),
 			"'frostfed member evidence' lists the IDs")
 	}
+
 	e, err := c.GetEvidence(ctx, &pb.GetEvidenceRequest{Name: names[0]})
 	if err != nil {
 		return err
@@ -79,6 +83,7 @@ func exportEvidence(ctx context.Context, a *cli.App, c cli.MemberClient, all []*
 	if e.VerificationError != "" {
 		return cli.Hinted(fmt.Errorf("the file proves nothing: %s", e.VerificationError), "ask another member for it")
 	}
+
 	if out == "" {
 		return a.Show(e, func(w io.Writer) { fmt.Fprintf(w, "%s", e.Pem) })
 	}

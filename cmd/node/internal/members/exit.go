@@ -29,8 +29,14 @@ type exitFlags struct {
 	send       bool
 }
 
-// maxExitFeeRate is in sat/vB. A higher rate is a typing error.
-const maxExitFeeRate = 10_000
+// The range of --fee-rate, in sat/vB. A rate outside it is taken for a typing error.
+const (
+	minExitFeeRate = 0.1
+	maxExitFeeRate = 10_000
+)
+
+// maxClaimsFile bounds the file of --claims, in bytes.
+const maxClaimsFile = 64 << 20
 
 func memberExitCmd(a *cli.App) *cobra.Command {
 	var f exitFlags
@@ -51,9 +57,11 @@ is ready, sent, locked, rejected or dust.`,
 		Example: `  frostfed member exit --to bc1q...
   frostfed member exit --to bc1q... --fee-rate 8.5 --send`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if cmd.Flags().Changed("fee-rate") && !(f.feeRate >= 0.1 && f.feeRate <= maxExitFeeRate) {
+			isInRange := f.feeRate >= minExitFeeRate && f.feeRate <= maxExitFeeRate
+			if cmd.Flags().Changed("fee-rate") && !isInRange {
 				return cli.Usage(fmt.Errorf("--fee-rate %g is out of range", f.feeRate), "give 0.1 to 10000 sat/vB")
 			}
+
 			exits, err := signExits(cmd.Context(), a, f)
 			switch {
 			case errors.Is(err, funds.ErrNothingToExit):
@@ -67,6 +75,7 @@ is ready, sent, locked, rejected or dust.`,
 			return showExits(a, exits, f.send)
 		},
 	}
+
 	flags := cmd.Flags()
 	flags.StringVar(&f.to, "to", "", "address of your own wallet")
 	flags.Float64Var(&f.feeRate, "fee-rate", 0, "fee rate in sat/vB (default the Bitcoin node's estimate)")
@@ -83,6 +92,7 @@ type withoutBroadcast struct{ chain.Backend }
 
 func (withoutBroadcast) Submit(context.Context, *wire.MsgTx) error { return nil }
 
+// signExits signs the transactions that withdraw this member's money, and broadcasts them only with --send.
 func signExits(ctx context.Context, a *cli.App, f exitFlags) ([]funds.ExitTx, error) {
 	dir, err := a.Dir()
 	if err != nil {
@@ -95,10 +105,12 @@ func signExits(ctx context.Context, a *cli.App, f exitFlags) ([]funds.ExitTx, er
 	if !daemon.HoldsBitcoin(charter.Modules) {
 		return nil, cli.Hinted(funds.ErrNoFunds, "there is no bond to take; to leave, run 'frostfed member leave'")
 	}
+
 	order, err := exitOrder(a, f, charter.Network)
 	if err != nil {
 		return nil, err
 	}
+
 	backend, done, err := cli.SyncedChain(ctx, a, charter.Network, f.node)
 	if err != nil {
 		return nil, err
@@ -107,11 +119,13 @@ func signExits(ctx context.Context, a *cli.App, f exitFlags) ([]funds.ExitTx, er
 	if !f.send {
 		backend = withoutBroadcast{backend}
 	}
+
 	phrase, err := a.Passphrase(ctx, f.phrase, false)
 	if err != nil {
 		return nil, err
 	}
 	defer clear(phrase)
+
 	cfg := frostfed.Config{Dir: dir, Passphrase: phrase, Funds: funds.New(funds.Config{Chain: backend})}
 	return funds.Exit(ctx, cfg, order)
 }
@@ -125,8 +139,9 @@ func exitOrder(a *cli.App, f exitFlags, networkName string) (funds.ExitOrder, er
 	if _, err := bitcoin.ParseDefinedAddress(network, f.to); err != nil {
 		return order, cli.Usage(fmt.Errorf("--to: %w", err), "give an address of your own wallet on %s", networkName)
 	}
+
 	if f.claims != "" {
-		raw, err := a.ReadFile(f.claims, 64<<20)
+		raw, err := a.ReadFile(f.claims, maxClaimsFile)
 		if err != nil {
 			return order, err
 		}
@@ -160,14 +175,17 @@ func newExitResult(exit funds.ExitTx, isSent bool) exitResult {
 	case isSent:
 		r.State = "sent"
 	}
+
 	if exit.Err != nil {
 		r.Error = exit.Err.Error()
 	}
 	if exit.Tx != nil {
 		var raw bytes.Buffer
 		_ = exit.Tx.Serialize(&raw) // a buffer does not fail
-		r.OutPoint, r.AmountSat = exit.Tx.TxIn[0].PreviousOutPoint.String(), exit.Tx.TxOut[0].Value
-		r.TxID, r.Tx = exit.Tx.TxID(), hex.EncodeToString(raw.Bytes())
+		r.OutPoint = exit.Tx.TxIn[0].PreviousOutPoint.String()
+		r.AmountSat = exit.Tx.TxOut[0].Value
+		r.TxID = exit.Tx.TxID()
+		r.Tx = hex.EncodeToString(raw.Bytes())
 	}
 	return r
 }
@@ -182,12 +200,17 @@ func showExits(a *cli.App, exits []funds.ExitTx, send bool) error {
 		results = append(results, r)
 		states[r.State]++
 	}
+
 	err := a.Show(map[string]any{"exits": results}, func(w io.Writer) {
 		for _, r := range results {
 			cli.Fields(w, [][2]string{
-				{"output", r.OutPoint}, {"state", r.State}, {"reason", r.Error},
-				{"you get", cli.UnlessZero(r.AmountSat, cli.Amount)}, {"valid from", "block " + cli.Count(r.ValidFrom)},
-				{"txid", r.TxID}, {"transaction", r.Tx},
+				{"output", r.OutPoint},
+				{"state", r.State},
+				{"reason", r.Error},
+				{"you get", cli.UnlessZero(r.AmountSat, cli.Amount)},
+				{"valid from", "block " + cli.Count(r.ValidFrom)},
+				{"txid", r.TxID},
+				{"transaction", r.Tx},
 			})
 			fmt.Fprintln(w)
 		}
@@ -195,9 +218,11 @@ func showExits(a *cli.App, exits []funds.ExitTx, send bool) error {
 			fmt.Fprintln(w, "nothing was sent\nnext: run the same command with --send")
 		}
 	})
-	switch {
-	case err != nil || !send:
+	if err != nil || !send {
 		return err
+	}
+
+	switch {
 	case states["rejected"] > 0:
 		return cli.Hinted(fmt.Errorf("the Bitcoin node has rejected %d of %d exits", states["rejected"], len(exits)),
 			"if the reason is the fee, give a higher --fee-rate")

@@ -89,16 +89,20 @@ JSON: ReceivingAddress of the API, or with --list ListReceivingAddressesResponse
 	cmd.Flags().BoolVar(&list, "list", false, "list the reserved addresses instead")
 	cmd.MarkFlagsMutuallyExclusive("list", "label")
 	cmd.MarkFlagsMutuallyExclusive("list", "request-id")
+
 	s := new(vote.Session)
 	return vote.WithSession(a, cmd, s, func([]string) error {
 		if list {
 			return listAddresses(s.Ctx, a, s.Member)
 		}
+
 		if label == "" {
+			// Without a label or a request ID, each run must reserve a new address.
 			requestID = cmp.Or(requestID, rand.Text())
 		}
 		address, err := s.Member.CreateReceivingAddress(s.Submit, &pb.CreateReceivingAddressRequest{
-			ReceivingAddress: &pb.ReceivingAddress{Label: label}, RequestId: requestID,
+			ReceivingAddress: &pb.ReceivingAddress{Label: label},
+			RequestId:        requestID,
 		})
 		if err != nil {
 			return s.RepeatWith(requestID, vote.IfSent(err))
@@ -112,6 +116,7 @@ func listAddresses(ctx context.Context, a *cli.App, c cli.MemberClient) error {
 	if err != nil {
 		return err
 	}
+
 	var rows [][]string
 	for _, r := range res.ReceivingAddresses {
 		address := r.Address
@@ -119,7 +124,10 @@ func listAddresses(ctx context.Context, a *cli.App, c cli.MemberClient) error {
 			address += " (retired)"
 		}
 		rows = append(rows, []string{
-			cli.IDOf(r.Name), address, r.Member.GetDisplayName(), cli.UnlessZero(r.PaidHeight, cli.Count),
+			cli.IDOf(r.Name),
+			address,
+			r.Member.GetDisplayName(),
+			cli.UnlessZero(r.PaidHeight, cli.Count),
 			r.Label,
 		})
 	}
@@ -192,6 +200,7 @@ JSON: ListLedgerEntriesResponse of the API.`,
 			if asCSV && a.JSON {
 				return cli.Usage(errors.New("--csv and --json exclude each other"), "")
 			}
+
 			req := &pb.ListLedgerEntriesRequest{HideReversed: !reversals}
 			if account != "" {
 				req.Filter = "account = " + strconv.Quote(account)
@@ -200,6 +209,7 @@ JSON: ListLedgerEntriesResponse of the API.`,
 			if err != nil {
 				return err
 			}
+
 			if asCSV {
 				return ledgercsv.Write(a.Out, res.LedgerEntries)
 			}
@@ -216,26 +226,35 @@ func printLedger(w io.Writer, entries []*pb.LedgerEntry) {
 	var rows [][]string
 	var in, out, fee int64
 	for _, e := range entries {
-		kind, date := strings.ReplaceAll(ledgercsv.Kind(e), "_", " "), ""
+		kind := strings.ReplaceAll(ledgercsv.Kind(e), "_", " ")
 		if e.Retired && e.Kind != pb.LedgerEntry_KIND_RETIRED_DEPOSIT {
 			kind += " (retired key)"
 		}
 		if e.Reversal {
 			kind += " (reversed)"
 		}
+		var date string
 		if e.BlockTime != nil {
 			date = e.BlockTime.AsTime().Local().Format("2006-01-02 15:04")
 		}
+
 		rows = append(rows, []string{
-			date, cli.Count(e.Height), e.Account, kind, cli.UnlessZero(e.InSat, cli.BTC),
+			date,
+			cli.Count(e.Height),
+			e.Account,
+			kind,
+			cli.UnlessZero(e.InSat, cli.BTC),
 			cli.UnlessZero(e.OutSat, cli.BTC),
-			cli.UnlessZero(e.FeeSat, cli.BTC), cli.Short(e.Txid), strings.TrimSpace(e.Reference + " " + e.Label),
+			cli.UnlessZero(e.FeeSat, cli.BTC),
+			cli.Short(e.Txid),
+			strings.TrimSpace(e.Reference + " " + e.Label),
 			cli.RefNames(e.Approvers),
 		})
-		in = in + e.InSat
-		out = out + e.OutSat
-		fee = fee + e.FeeSat
+		in += e.InSat
+		out += e.OutSat
+		fee += e.FeeSat
 	}
+
 	cli.Table(w, "TIME BLOCK ACCOUNT KIND IN(BTC) OUT(BTC) FEE(BTC) TXID FOR APPROVERS", rows)
 	fmt.Fprintf(w, "\nin %s - out %s - fees %s = %s\n", cli.BTC(in), cli.BTC(out), cli.BTC(fee), cli.Amount(in-out-fee))
 }
@@ -259,7 +278,8 @@ JSON: Limits of the API.`,
 			}
 			return cli.Ask(cmd, a, cli.MemberClient.GetLimits, &pb.GetLimitsRequest{}, func(w io.Writer, l *pb.Limits) {
 				rows := [][2]string{
-					{"one address", limit(l.PayeeSat)}, {"one spend", limit(l.SpendSat)},
+					{"one address", limit(l.PayeeSat)},
+					{"one spend", limit(l.SpendSat)},
 					{"144 blocks", limit(l.DailySat) + "; used: " + cli.Amount(l.DailyUsedSat)},
 				}
 				for _, address := range l.AllowedAddresses {
@@ -314,9 +334,12 @@ rescan past blocks; to add an earlier payment, see 'frostfed wallet import'.`,
 	cmd.Flags().Int32Var(&unpaid, "unpaid", 0, "let each member hold this `NUMBER` of addresses without a payment")
 	cmd.MarkFlagsOneRequired("gap-limit", "unpaid")
 	return vote.WithVote(a, cmd, "the members have decided", func(s *vote.Session, _ []string) error {
-		if (cmd.Flags().Changed("gap-limit") && gapLimit <= 0) || (cmd.Flags().Changed("unpaid") && unpaid <= 0) {
+		isBadGapLimit := cmd.Flags().Changed("gap-limit") && gapLimit <= 0
+		isBadUnpaid := cmd.Flags().Changed("unpaid") && unpaid <= 0
+		if isBadGapLimit || isBadUnpaid {
 			return cli.Usage(errors.New("a limit must be positive"), "")
 		}
+
 		status, err := s.Member.GetWalletStatus(s.Submit, &pb.GetWalletStatusRequest{})
 		if err != nil {
 			return err
@@ -350,9 +373,11 @@ each member looks up the output in its own Bitcoin node.`,
 		if err != nil {
 			return err
 		}
-		if i := slices.IndexFunc(status.TreasuryKeys, (*pb.WalletStatus_TreasuryKey).GetCurrent); i >= 0 && key == nil {
-			key = status.TreasuryKeys[i].PublicKey
+		current := slices.IndexFunc(status.TreasuryKeys, (*pb.WalletStatus_TreasuryKey).GetCurrent)
+		if key == nil && current >= 0 {
+			key = status.TreasuryKeys[current].PublicKey
 		}
+
 		outputs := &pb.Proposal_ImportOutputs{Outputs: []*pb.Proposal_ImportOutputs_Output{
 			{Outpoint: strings.ToLower(args[0]), TreasuryKey: key, Index: index},
 		}}
