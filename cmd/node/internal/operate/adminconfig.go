@@ -40,6 +40,7 @@ JSON: the keys of the file.`,
 				}
 				return showConfig(a, file)
 			}
+
 			_, file, err := a.LoadConfig()
 			if err != nil {
 				return err
@@ -52,7 +53,9 @@ JSON: the keys of the file.`,
 }
 
 func showConfig(a *cli.App, file config.File) error {
-	file.Chain.URL, file.Pool.URL = redact.URL(file.Chain.URL), redact.URL(file.Pool.URL)
+	file.Chain.URL = redact.URL(file.Chain.URL)
+	file.Pool.URL = redact.URL(file.Pool.URL)
+
 	var keys map[string]any
 	if err := toml.Unmarshal(file.Text(), &keys); err != nil {
 		return err
@@ -79,13 +82,16 @@ JSON: an empty object.`,
 			if err := hint.Join(err, cli.CheckWorkFactor(workFactor)); err != nil {
 				return err
 			}
+
 			before, err := a.Passphrase(cmd.Context(), old, false)
 			if err != nil {
 				return err
 			}
 			defer clear(before)
+
 			var after []byte
-			if fresh.FD < 0 && fresh.File == "" { // the environment names the old passphrase
+			if fresh.FD < 0 && fresh.File == "" {
+				// Passphrase would fall back on the environment, which names the old passphrase.
 				after, err = a.AskPassphrase(cmd.Context(), true)
 			} else {
 				after, err = a.Passphrase(cmd.Context(), fresh, true)
@@ -94,6 +100,7 @@ JSON: an empty object.`,
 				return err
 			}
 			defer clear(after)
+
 			if keystore.SamePassphrase(before, after) {
 				return cli.Hinted(errors.New("the new passphrase is the same as the old passphrase"),
 					"choose another passphrase")
@@ -107,6 +114,7 @@ JSON: an empty object.`,
 			})
 		},
 	}
+
 	old.Add(cmd)
 	cmd.Flags().StringVar(&fresh.File, "new-passphrase-file", "", "file whose first line is the new passphrase")
 	cmd.Flags().IntVar(&fresh.FD, "new-passphrase-fd", -1, "inherited file descriptor with the new passphrase")

@@ -38,9 +38,11 @@ JSON: an empty object.`,
 			if errno.IsNobodyListening(err) {
 				return cli.NotReady(errors.New("no daemon runs on this data folder"),
 					"it has stopped already or is still starting; if you meant another member, check --dir")
-			} else if err != nil {
+			}
+			if err != nil {
 				return err
 			}
+
 			if err := awaitStop(cmd.Context(), a); err != nil {
 				return err
 			}
@@ -58,8 +60,10 @@ func UnlessHung[T any](ctx context.Context, takes time.Duration, call func(conte
 	ctx, cancel := context.WithTimeout(ctx, takes+hungAfter)
 	defer cancel()
 	res, err := call(ctx)
-	// The daemon learns the deadline, and its server may report it first.
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) || cli.HasReason(err, pb.ErrorInfo_REASON_TIMEOUT) {
+
+	// The call carries its deadline to the daemon, whose server may report the time-out before ctx expires here.
+	hasExpired := err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded)
+	if hasExpired || cli.HasReason(err, pb.ErrorInfo_REASON_TIMEOUT) {
 		err = cli.NotReady(errors.New("the daemon has not answered in time"),
 			"its disk or its process hangs; read its log and the system's log, and repair the disk or restart it")
 	}

@@ -55,18 +55,22 @@ A verdict is ok, warning, problem or skipped.`,
 		Example: `  frostfed doctor
   frostfed doctor --preflight && systemctl restart frostfed
   frostfed doctor --json | jq -r '.checks[] | select(.verdict == "problem") | .action'`,
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.Timeout <= 0 {
 				return cli.Usage(fmt.Errorf("--timeout %v is not positive", o.Timeout), "give a time such as 15s")
 			}
+			var err error
 			if o.Dir, err = a.Dir(); err != nil {
 				return err
 			}
+
 			if isPreflight {
 				return showPreflight(cmd.Context(), a, o.Dir, phrase)
-			} else if phrase.File != "" || phrase.FD >= 0 {
+			}
+			if phrase.File != "" || phrase.FD >= 0 {
 				return cli.Usage(errors.New("only --preflight checks the passphrase"), "add --preflight")
 			}
+
 			if o.Member, err = a.Client(); err != nil {
 				return err
 			}
@@ -87,7 +91,7 @@ A verdict is ok, warning, problem or skipped.`,
 // preflightTimeout ends the calls to a daemon that hangs. It leaves time to verify a large database between them.
 const preflightTimeout = 2 * time.Minute
 
-func showPreflight(ctx context.Context, a *cli.App, dir string, phrase cli.PhraseFlags) (err error) {
+func showPreflight(ctx context.Context, a *cli.App, dir string, phrase cli.PhraseFlags) error {
 	start, startErr := preflight(a, dir, phrase)
 	hasPassphrase, phraseErr := checkPassphrase(ctx, a, dir, phrase)
 	withHint := func(problem error) error {
@@ -96,15 +100,20 @@ func showPreflight(ctx context.Context, a *cli.App, dir string, phrase cli.Phras
 		}
 		return problem
 	}
+
 	u := doctor.Upgrade{
-		Dir: dir, StartErr: hint.Wrap(hint.Join(startErr, phraseErr), withHint), StartWarnings: start.Warnings,
+		Dir:           dir,
+		StartErr:      hint.Wrap(hint.Join(startErr, phraseErr), withHint),
+		StartWarnings: start.Warnings,
 		HasPassphrase: hasPassphrase,
 	}
 	if start.Running {
+		var err error
 		if u.Member, err = a.Client(); err != nil {
 			return err
 		}
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, preflightTimeout)
 	defer cancel()
 	return showReport(a, u.Examine(ctx))
@@ -113,7 +122,13 @@ func showPreflight(ctx context.Context, a *cli.App, dir string, phrase cli.Phras
 // showReport prints a report, and returns an error if it holds a problem.
 func showReport(a *cli.App, report doctor.Report) error {
 	problems := report.With(doctor.Problem)
-	result := doctorResult{report, len(problems) == 0, len(problems), len(report.With(doctor.Warning))}
+	result := doctorResult{
+		Report:   report,
+		OK:       len(problems) == 0,
+		Problems: len(problems),
+		Warnings: len(report.With(doctor.Warning)),
+	}
+
 	err := a.Show(result, func(w io.Writer) {
 		for _, c := range report.Checks {
 			fmt.Fprintf(w, "%-8s %s: %s\n", c.Verdict, cli.Clean(c.Title()), cli.Clean(c.Seen))
@@ -128,9 +143,11 @@ func showReport(a *cli.App, report doctor.Report) error {
 			}
 		}
 	})
-	switch {
-	case err != nil || result.OK:
+	if err != nil || result.OK {
 		return err
+	}
+
+	switch {
 	case len(problems) == 1 && len(problems[0].Steps) > 0 && !a.JSON:
 		return cli.Hinted(fmt.Errorf("there is a problem: %s", problems[0].Title()), "follow its numbered steps")
 	case len(problems) == 1:

@@ -28,6 +28,7 @@ JSON: one Event of the API on each line.`,
 				return err
 			}
 			defer events.Close()
+
 			for events.Receive() {
 				e := events.Msg()
 				err := a.Show(e, func(w io.Writer) {
@@ -38,11 +39,12 @@ JSON: one Event of the API on each line.`,
 					return err
 				}
 			}
-			switch {
-			case ctx.Err() != nil: // an interrupt is the usual end
-				return nil
-			case events.Err() != nil:
-				return events.Err()
+
+			if ctx.Err() != nil {
+				return nil // an interrupt is the usual way to end this command
+			}
+			if err := events.Err(); err != nil {
+				return err
 			}
 			return cli.NotReady(errors.New("the member has stopped"), "start it with 'frostfed run'")
 		}),

@@ -45,21 +45,24 @@ JSON: CreateSessionResponse of the API.`,
 		Example: `  frostfed open
   frostfed open --print --right read    # an address for somebody who may only look
   frostfed open --print --url https://member.example.org`,
-		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			req := new(pb.CreateSessionRequest)
-			if req.Right, err = parseRight(right); err != nil {
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			sessionRight, err := parseRight(right)
+			if err != nil {
 				return err
 			}
 			if publicURL != "" && !isPageURL(publicURL) {
 				return cli.Usage(fmt.Errorf("--url %q is not an https address without a query or fragment", publicURL),
 					"give, for example, https://member.example.org")
 			}
+
 			var browser string
 			if !printsOnly && !a.JSON {
 				if browser, err = findBrowser(a); err != nil {
 					return cli.Hinted(err, "run 'frostfed open --print', and open the address that it shows")
 				}
 			}
+
+			req := &pb.CreateSessionRequest{Right: sessionRight}
 			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.CreateSession, req)
 			if err != nil {
 				return err
@@ -109,11 +112,13 @@ func browse(a *cli.App, browser, address string) error {
 	if err != nil {
 		return err
 	}
+
 	const redirect = `<!doctype html><meta http-equiv="refresh" content="0; url=%s">` + "\n"
 	file := filepath.Join(dir, openFile)
 	if err := durable.Replace(file, fmt.Appendf(nil, redirect, html.EscapeString(address)), 0o600); err != nil {
 		return err
 	}
+
 	program := exec.Command(browser, file)
 	if err := program.Start(); err != nil {
 		return err

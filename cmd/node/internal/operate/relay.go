@@ -56,6 +56,7 @@ JSON: seeds.`,
 			})
 		},
 	}
+
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.listen, "listen", nil, "`HOST:PORT` to listen on (repeatable)")
 	flags.StringArrayVar(&f.seeds, "seed", nil, "`HOST:PORT/p2p/ID` of a seed node: a relay or a member (repeatable)")
@@ -72,26 +73,37 @@ JSON: seeds.`,
 	return cmd
 }
 
-func runRelay(ctx context.Context, a *cli.App, env daemon.Env, f relayFlags) error {
-	dir, err := a.Dir()
-	// A relay has a part of a member's settings, so the same checks apply.
+// settings returns the relay's settings as those of a member, of which they are a subset, so that the same checks
+// apply. The flags take precedence over the environment.
+func (f relayFlags) settings(a *cli.App) config.File {
 	file := config.Default("regtest")
 	a.ApplyEnv(&file)
+
 	if len(f.listen) > 0 {
 		file.Listen = f.listen
 	}
 	if len(f.seeds) > 0 {
 		file.Seeds = f.seeds
 	}
-	file.API.Metrics, file.LogLevel = cmp.Or(f.metrics, file.API.Metrics), cmp.Or(f.logLevel, file.LogLevel)
+	file.LogLevel = cmp.Or(f.logLevel, file.LogLevel)
 	file.Announce = f.announce
 	file.QUIC = f.quic
 	file.NoRelay = f.noRelay
 	file.Certificate = f.certificate
-	file.API, file.Chain = server.Config{Metrics: file.API.Metrics}, config.Default("regtest").Chain
+
+	// A relay serves only metrics and has no Bitcoin node, so drop what else the environment has set for those.
+	file.API = server.Config{Metrics: cmp.Or(f.metrics, file.API.Metrics)}
+	file.Chain = config.Default("regtest").Chain
 	file.Expand()
+	return file
+}
+
+func runRelay(ctx context.Context, a *cli.App, env daemon.Env, f relayFlags) error {
+	dir, dirErr := a.Dir()
+	file := f.settings(a)
 	o := daemon.RelayOptions{Dir: filepath.Join(dir, "relay"), File: file}
-	problems := []error{err, file.Validate(), file.CheckPorts(false)}
+
+	problems := []error{dirErr, file.Validate(), file.CheckPorts(false)}
 	for _, path := range f.charters {
 		charter, err := cli.ReadCharterFile(a, path)
 		problems = append(problems, err)
@@ -101,7 +113,8 @@ func runRelay(ctx context.Context, a *cli.App, env daemon.Env, f relayFlags) err
 	}
 	for _, path := range f.cards {
 		card, err := cli.ReadCardFile(a, path)
-		o.Members, problems = append(o.Members, card), append(problems, err)
+		problems = append(problems, err)
+		o.Members = append(o.Members, card)
 	}
 	if err := hint.Join(problems...); err != nil {
 		return cannotStart(err)
@@ -109,12 +122,14 @@ func runRelay(ctx context.Context, a *cli.App, env daemon.Env, f relayFlags) err
 
 	a.LogProblems(env.Log, slog.LevelWarn, "starting in spite of a problem", hint.Join(process.LowLimits()...))
 	process.LimitMemory(ctx, env.Log)
+
 	o.Started = func(addrs []string) {
-		if err := a.Show(map[string]any{"seeds": addrs}, func(w io.Writer) {
+		err := a.Show(map[string]any{"seeds": addrs}, func(w io.Writer) {
 			for _, addr := range addrs {
 				fmt.Fprintln(w, addr)
 			}
-		}); err != nil {
+		})
+		if err != nil {
 			env.Log.Warn("cannot print the addresses", "err", err)
 		}
 	}

@@ -68,15 +68,21 @@ func runMember(ctx context.Context, a *cli.App, env daemon.Env, flags cli.Phrase
 	if report.Running {
 		return cannotStart(fmt.Errorf("%w: %s", frostfed.ErrLocked, dir))
 	}
+
 	phrase, err := a.Passphrase(ctx, flags, false)
 	if err != nil {
 		return cannotStart(err)
 	}
+
 	a.LogProblems(env.Log, slog.LevelWarn, "starting in spite of a problem", hint.Join(report.Warnings...))
 	process.LimitMemory(ctx, env.Log)
 	err = daemon.Run(ctx, env, daemon.Options{
-		Dir: dir, File: report.File, Override: a.ApplyEnv, Passphrase: phrase,
+		Dir:        dir,
+		File:       report.File,
+		Override:   a.ApplyEnv,
+		Passphrase: phrase,
 	})
+
 	permanent := []error{frostfed.ErrPassphrase, keystore.ErrDamaged, store.ErrOwner}
 	for _, cause := range permanent {
 		if errors.Is(err, cause) {
@@ -98,7 +104,7 @@ func preflight(a *cli.App, dir string, flags cli.PhraseFlags) (daemon.Report, er
 
 // checkPassphrase opens the seed if a file or a descriptor has the passphrase. It never asks at the terminal, and it
 // leaves the problems of the seed's file to the preflight.
-func checkPassphrase(ctx context.Context, a *cli.App, dir string, p cli.PhraseFlags) (isChecked bool, _ error) {
+func checkPassphrase(ctx context.Context, a *cli.App, dir string, p cli.PhraseFlags) (isChecked bool, err error) {
 	if p.FD < 0 && a.PhraseFile(p) == "" {
 		return false, nil
 	}
@@ -107,7 +113,9 @@ func checkPassphrase(ctx context.Context, a *cli.App, dir string, p cli.PhraseFl
 		return false, err
 	}
 	defer clear(phrase)
-	if _, err = datadir.Dir(dir).Keys(phrase); errors.Is(err, frostfed.ErrPassphrase) {
+
+	_, err = datadir.Dir(dir).Keys(phrase)
+	if errors.Is(err, frostfed.ErrPassphrase) {
 		return true, err
 	}
 	return err == nil, nil
@@ -121,6 +129,7 @@ func cannotStart(err error) error {
 		case errors.Is(problem, context.Canceled):
 			return problem
 		case errors.Is(problem, config.ErrUnavailable), errors.Is(problem, frostfed.ErrLocked):
+			// These can pass by themselves, so they do not raise the code.
 		case errors.Is(problem, frostfed.ErrNoFederation):
 			code = max(code, cli.ExitNotReady)
 		default:

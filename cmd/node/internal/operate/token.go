@@ -44,23 +44,31 @@ JSON: CreateTokenResponse of the API.`,
 		Example: `  (umask 077; frostfed admin token new dashboard --right read > dashboard.token)
   frostfed admin token new shop --right propose --expires 90d
   frostfed admin token new releases --right propose --key releases`,
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			req := &pb.CreateTokenRequest{Name: args[0], Ttl: durationpb.New(expires)}
-			if req.Right, err = parseRight(right); err != nil {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			tokenRight, err := parseRight(right)
+			if err != nil {
 				return err
 			}
 			if expires < time.Second {
 				return cli.Usage(fmt.Errorf("--expires %v is too short", expires), "give, for example, --expires 30d")
 			}
-			req.SigningKeys = xslices.Map(keys, func(key string) string { return "keys/" + key })
+
+			req := &pb.CreateTokenRequest{
+				Name:        args[0],
+				Ttl:         durationpb.New(expires),
+				Right:       tokenRight,
+				SigningKeys: xslices.Map(keys, func(key string) string { return "keys/" + key }),
+			}
 			res, err := cli.CallAdmin(cmd.Context(), a, cli.AdminClient.CreateToken, req)
 			if err != nil {
 				return err
 			}
+
 			fmt.Fprintf(a.Err, "The token is valid until %s, and is not shown again.\n", cli.When(res.Token.ExpireTime))
 			return a.Show(res, func(w io.Writer) { fmt.Fprintln(w, res.Secret) })
 		},
 	}
+
 	flags := cmd.Flags()
 	flags.StringVar(&right, "right", "", "the token's `RIGHT`: read, propose, approve or admin")
 	flags.StringArrayVar(&keys, "key", nil, "let it change nothing but signing requests of this `KEY`; repeatable")
@@ -73,7 +81,7 @@ func parseRight(text string) (pb.Right, error) {
 	right := pb.Right(pb.Right_value["RIGHT_"+strings.ToUpper(text)])
 	if right == pb.Right_RIGHT_UNSPECIFIED {
 		err := fmt.Errorf("--right %q is not a right", text)
-		return 0, cli.Usage(err, "give --right read, propose, approve or admin")
+		return pb.Right_RIGHT_UNSPECIFIED, cli.Usage(err, "give --right read, propose, approve or admin")
 	}
 	return right, nil
 }
@@ -93,6 +101,7 @@ JSON: ListTokensResponse of the API.`,
 			if err != nil {
 				return err
 			}
+
 			row := func(t *pb.Token) []string {
 				keys := xslices.Map(t.SigningKeys, cli.IDOf)
 				return []string{

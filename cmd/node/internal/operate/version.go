@@ -29,6 +29,7 @@ func buildVersion() versionResult {
 	if !ok {
 		return v
 	}
+
 	v.Go = info.GoVersion
 	for _, s := range info.Settings {
 		switch s.Key {
@@ -58,8 +59,13 @@ JSON: version, revision, modified, go, bip445, chilldkg.`,
 				revision += " with changes"
 			}
 			return a.Show(v, func(w io.Writer) {
-				cli.Fields(w, [][2]string{{"frostfed", v.Version}, {"revision", revision}, {"go", v.Go},
-					{"BIP 445", "draft " + v.BIP445}, {"ChillDKG", "draft " + v.ChillDKG}})
+				cli.Fields(w, [][2]string{
+					{"frostfed", v.Version},
+					{"revision", revision},
+					{"go", v.Go},
+					{"BIP 445", "draft " + v.BIP445},
+					{"ChillDKG", "draft " + v.ChillDKG},
+				})
 			})
 		},
 	}

@@ -43,6 +43,7 @@ func federationOf(a *cli.App, f federationFlags) (id [32]byte, charter *membersh
 		}
 		return charter.ID(), charter, nil
 	}
+
 	dir, err := a.Dir()
 	if err == nil {
 		charter, err = datadir.Dir(dir).Charter()
@@ -97,9 +98,13 @@ JSON: id, offence, peerId, name, summary, federationId.`,
 			if err != nil {
 				return cli.Hinted(fmt.Errorf("%s: %w", args[0], err), "the file convicts nobody here; ask for it again")
 			}
+
 			r := verdictResult{
-				ID: verdict.ID.String(), Offence: verdict.Kind, PeerID: peer.ID(verdict.Culprit).String(),
-				Summary: verdict.Summary, FederationID: hex.EncodeToString(verdict.Federation[:]),
+				ID:           verdict.ID.String(),
+				Offence:      verdict.Kind,
+				PeerID:       peer.ID(verdict.Culprit).String(),
+				Summary:      verdict.Summary,
+				FederationID: hex.EncodeToString(verdict.Federation[:]),
 			}
 			if charter != nil {
 				for _, card := range charter.Founders {
@@ -108,6 +113,8 @@ JSON: id, offence, peerId, name, summary, federationId.`,
 					}
 				}
 			}
+
+			// Anybody can create a peer ID and cheat with it, so the proof counts only against a known member.
 			switch {
 			case accused != "" && accused != r.PeerID:
 				return cli.Hinted(fmt.Errorf("%s convicts %s, and not %s", args[0], r.PeerID, accused), "check --peer")
@@ -126,6 +133,9 @@ JSON: id, offence, peerId, name, summary, federationId.`,
 func printVerdict(w io.Writer, r verdictResult) {
 	fmt.Fprintf(w, "guilty: %s %s\n\n", cli.Clean(cmp.Or(r.Name, r.PeerID)), cli.Clean(r.Summary))
 	cli.Fields(w, [][2]string{
-		{"offence", r.Offence}, {"peer", r.PeerID}, {"evidence", r.ID}, {"federation", r.FederationID},
+		{"offence", r.Offence},
+		{"peer", r.PeerID},
+		{"evidence", r.ID},
+		{"federation", r.FederationID},
 	})
 }

@@ -77,14 +77,17 @@ treasuryKey, lockedSat, reserveSat, tipHeight, tipHash, bonds, closed.`,
 			if err != nil {
 				return cli.Hinted(err, "name a folder that 'frostfed member bonds --export' has written")
 			}
-			if actual := files.Charter.ID(); actual != id { // first, because it may be on another network
+			// Compare the ID before the Bitcoin node is opened, because a wrong federation may be on another network.
+			if actual := files.Charter.ID(); actual != id {
 				return explainHistory(args[0], fmt.Errorf("%w, %v", verify.ErrOtherFederation, actual))
 			}
+
 			backend, done, err := cli.SyncedChain(cmd.Context(), a, files.Charter.Network, node)
 			if err != nil {
 				return err
 			}
 			defer done()
+
 			history, err := verify.Federation(cmd.Context(), id, files, backend)
 			if err != nil {
 				return explainHistory(args[0], err)
@@ -113,10 +116,17 @@ func newHistoryResult(charter *membership.Charter, h *verify.History) historyRes
 	last := h.Last()
 	d := last.Descriptor
 	r := historyResult{
-		FederationID: charter.ID().String(), Name: charter.Name, Network: charter.Network,
-		Transition: d.Number, TxID: last.TxID.String(), Height: uint32(last.Height),
-		Committee: d.Committee, TreasuryKey: hex.EncodeToString(d.Key[:]), ReserveSat: int64(last.Reserve),
-		TipHeight: h.Tip.Height, TipHash: h.Tip.Hash.String(),
+		FederationID: charter.ID().String(),
+		Name:         charter.Name,
+		Network:      charter.Network,
+		Transition:   d.Number,
+		TxID:         last.TxID.String(),
+		Height:       uint32(last.Height),
+		Committee:    d.Committee,
+		TreasuryKey:  hex.EncodeToString(d.Key[:]),
+		ReserveSat:   int64(last.Reserve),
+		TipHeight:    h.Tip.Height,
+		TipHash:      h.Tip.Hash.String(),
 	}
 	r.Closed = d.IsLast()
 	if r.Closed {
@@ -125,6 +135,7 @@ func newHistoryResult(charter *membership.Charter, h *verify.History) historyRes
 	for _, m := range d.Members {
 		r.Members = append(r.Members, m.Name)
 	}
+
 	for _, b := range h.Bonds {
 		state := "locked"
 		switch {
@@ -132,15 +143,20 @@ func newHistoryResult(charter *membership.Charter, h *verify.History) historyRes
 			state = "spent"
 		case b.IsReleased:
 			state = "released"
-		case int64(b.ExitHeight) <= int64(h.Tip.Height)+1:
+		case int64(b.ExitHeight) <= int64(h.Tip.Height)+1: // its owner can spend it in the next block
 			state = "expired"
 		default:
 			r.LockedSat += int64(b.Value)
 		}
 		r.Bonds = append(r.Bonds, bondResult{
-			Name: b.Name, PeerID: peer.ID(protocols.IDOf(b.Identity[:])).String(),
-			BondKey: hex.EncodeToString(b.BondKey[:]), OutPoint: b.OutPoint.String(), ValueSat: int64(b.Value),
-			State: state, SinceHeight: uint32(b.Since), ExitHeight: uint32(b.ExitHeight),
+			Name:        b.Name,
+			PeerID:      peer.ID(protocols.IDOf(b.Identity[:])).String(),
+			BondKey:     hex.EncodeToString(b.BondKey[:]),
+			OutPoint:    b.OutPoint.String(),
+			ValueSat:    int64(b.Value),
+			State:       state,
+			SinceHeight: uint32(b.Since),
+			ExitHeight:  uint32(b.ExitHeight),
 		})
 	}
 	return r

@@ -33,29 +33,36 @@ JSON: valid.`,
 		Example: `  frostfed verify signature AUHd69Pr... --address bc1p... --text "reserves of week 47"
   frostfed verify signature "$(cat release.sig)" --suite ed25519 --file release.txt \
       --public-key 3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29`,
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var err error
 			message := append([]byte(text), raw...) // only one flag is given
 			if cmd.Flags().Changed("file") {
 				if message, err = a.ReadFile(file, maxVerifiedMessage); err != nil {
 					return err
 				}
 			}
+
 			if cmd.Flags().Changed("address") {
 				err = verify.Message(address, message, args[0])
-			} else if signature, malformed := hex.DecodeString(args[0]); malformed != nil {
-				return cli.Usage(errors.New("the signature is not hexadecimal"), "for BIP 322, give --address")
 			} else {
+				signature, hexErr := hex.DecodeString(args[0])
+				if hexErr != nil {
+					return cli.Usage(errors.New("the signature is not hexadecimal"), "for BIP 322, give --address")
+				}
 				err = verify.Signature(suite, key, message, signature)
 			}
 			if errors.Is(err, verify.ErrSignature) {
 				return cli.Hinted(err, "check the key and the suite; the message must match byte for byte")
-			} else if err != nil {
+			}
+			if err != nil {
 				return cli.Usage(err, "")
 			}
+
 			result := map[string]bool{"valid": true}
 			return a.Show(result, func(w io.Writer) { fmt.Fprintln(w, "the signature is valid") })
 		},
 	}
+
 	f := cmd.Flags()
 	f.StringVar(&address, "address", "", "Taproot address for which the message is signed")
 	f.BytesHexVar(&key, "public-key", nil, "public key in hexadecimal, as 'frostfed key show' prints it")
@@ -63,6 +70,7 @@ JSON: valid.`,
 	f.StringVar(&text, "text", "", "the message as text")
 	f.BytesHexVar(&raw, "hex", nil, "the message in hexadecimal")
 	f.StringVar(&file, "file", "", "file with the message; - is standard input")
+
 	cmd.MarkFlagsOneRequired("address", "public-key")
 	cmd.MarkFlagsMutuallyExclusive("address", "public-key")
 	cmd.MarkFlagsMutuallyExclusive("address", "suite")
