@@ -32,7 +32,8 @@ weights from /weights/{block}, and miners see their work at /.
 FOLDER holds the count and every answer. The command needs the pool's Bitcoin node, but no
 member and no key. See docs/run/pools.md.`,
 		Example: "  frostfed pool count /var/log/ckpool ./count --window 2e14 --maxdiff 1e6",
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var err error
 			if config.Network, err = bitcoin.ParseNetwork(network); err != nil {
 				return cli.Usage(err, "")
 			}
@@ -41,6 +42,7 @@ member and no key. See docs/run/pools.md.`,
 				return err
 			}
 			defer closeNode()
+
 			return cli.AsDaemon(cmd.Context(), a, logFormat(a), func(ctx context.Context, env daemon.Env) error {
 				config.Logs = args[0]
 				config.Folder = args[1]
@@ -50,6 +52,7 @@ member and no key. See docs/run/pools.md.`,
 			})
 		},
 	}
+
 	flags := cmd.Flags()
 	flags.Float64Var(&config.Window, "window", 0, "total `DIFFICULTY` of the shares that a block pays")
 	flags.Float64Var(&config.MaxDiff, "maxdiff", 0, "highest `DIFFICULTY` that ckpool asks of a miner")
@@ -66,6 +69,7 @@ func runCounter(ctx context.Context, config sharelog.Config, listen string) erro
 		return err
 	}
 	defer counter.Close()
+
 	listener, err := new(net.ListenConfig).Listen(ctx, "tcp", listen)
 	if err != nil {
 		return hint.Add(fmt.Errorf("--listen: %w", err), "choose a free port")
@@ -78,5 +82,7 @@ func runCounter(ctx context.Context, config sharelog.Config, listen string) erro
 	defer running.Wait()
 	defer cancel()
 	running.Go(func() { counter.Run(ctx) })
-	return httpd.Server{Name: "pool count", Handler: counter.Handler(), Log: config.Log}.Serve(ctx, listener)
+
+	server := httpd.Server{Name: "pool count", Handler: counter.Handler(), Log: config.Log}
+	return server.Serve(ctx, listener)
 }

@@ -42,7 +42,7 @@ func registerKnownAddress(cmd *cobra.Command, address *string) {
 
 // parseKnownAddress returns the key of the pool's address.
 func parseKnownAddress(network bitcoin.Network, address string) ([32]byte, error) {
-	script, _ := bitcoin.DefinedScript(network, address)
+	script, _ := bitcoin.DefinedScript(network, address) // an invalid address has no script, and is refused below
 	key, ok := strings.CutPrefix(string(script), taprootPrefix)
 	if !ok {
 		err := fmt.Errorf("--known-address %q is not a Taproot address of %v", address, network)
@@ -55,7 +55,8 @@ func registerPoolID(cmd *cobra.Command, id *string) {
 	cmd.Flags().StringVar(id, "federation", "", "the federation's `ID`, from another source than the mirror")
 }
 
-func parsePoolID(text string) (id frostfed.FederationID, _ error) {
+func parsePoolID(text string) (frostfed.FederationID, error) {
+	var id frostfed.FederationID
 	if err := id.UnmarshalText([]byte(text)); err != nil {
 		return id, cli.Usage(err, "ask the pool's operators for the ID; 'frostfed status --json' shows it to them")
 	}
@@ -73,6 +74,7 @@ func (f poolFiles) open(ctx context.Context) (pool.Mirror, *pool.Verified, pool.
 	if err != nil {
 		return nil, nil, query, cli.Usage(err, "give --mirror a URL that begins with http:// or https://, or a folder")
 	}
+
 	id, err := pool.FetchLatest(mirror)
 	if err != nil {
 		return nil, nil, query, mirrorFailure(err)
@@ -81,12 +83,15 @@ func (f poolFiles) open(ctx context.Context) (pool.Mirror, *pool.Verified, pool.
 	if err != nil {
 		return nil, nil, query, mirrorFailure(err)
 	}
+
 	if f.knownAddress == "" {
 		return mirror, verified, query, nil
 	}
 	if query.KnownKey, err = parseKnownAddress(verified.Network, f.knownAddress); err != nil {
 		return nil, nil, query, err
 	}
+	// Former members can still certify a false successor to the key of their time. A key chain that contains the known
+	// key cannot have been forged by members who had left before that key was made.
 	if !verified.Keys.Contains(query.KnownKey) {
 		return nil, nil, query, cli.Hinted(errors.New("the statement's key does not descend from the known address"),
 			"this mirror is out of date or its files are forged: use another mirror")
@@ -111,5 +116,6 @@ func fullNode(a *cli.App, network bitcoin.Network, flags cli.ChainFlags) (chain.
 		return nil, nil, err
 	}
 	backend, closeChain, err := daemon.OpenChain(file)
-	return backend, func() { _ = closeChain() }, err // The command has its result by then.
+	closeNode := func() { _ = closeChain() } // The command has its result by then.
+	return backend, closeNode, err
 }

@@ -45,6 +45,7 @@ JSON: Pool of the API, or with --utxos ListPoolUtxosResponse, which has the amou
 			if listsUTXOs {
 				return a.Show(utxos, func(w io.Writer) { printUTXOs(w, utxos.PoolUtxos) })
 			}
+
 			p, err := c.GetPool(ctx, &pb.GetPoolRequest{})
 			if err != nil {
 				return err
@@ -65,6 +66,7 @@ func printPool(w io.Writer, p *pb.Pool, utxos []*pb.PoolUtxo) {
 	if sums[pb.PoolUtxo_STATE_UNDECIDED] > 0 {
 		undecided += "; see 'frostfed pool rewards'"
 	}
+
 	payday := "as soon as a reward is mature"
 	if p.PaydayProposal != "" {
 		payday = "waits for votes as proposal " + cli.IDOf(p.PaydayProposal)
@@ -74,6 +76,7 @@ func printPool(w io.Writer, p *pb.Pool, utxos []*pb.PoolUtxo) {
 	if p.Closing {
 		payday += "; the pool is closed, so small balances are paid too"
 	}
+
 	cli.Fields(w, [][2]string{
 		{"address", p.Address},
 		{"undecided", undecided},
@@ -136,6 +139,7 @@ func poolAddress(ctx context.Context, a *cli.App, files poolFiles) (string, erro
 		}
 		return signerAddress(verified), nil
 	}
+
 	c, err := a.Client()
 	if err != nil {
 		return "", err
@@ -150,7 +154,8 @@ func poolAddress(ctx context.Context, a *cli.App, files poolFiles) (string, erro
 
 // signerAddress returns the pool's address as of a statement.
 func signerAddress(v *pool.Verified) string {
-	return pool.ScriptAccount(append([]byte(taprootPrefix), v.Statement.Signer[:]...)).Text(v.Network)
+	script := append([]byte(taprootPrefix), v.Statement.Signer[:]...)
+	return pool.ScriptAccount(script).Text(v.Network)
 }
 
 func poolMinerCmd(a *cli.App) *cobra.Command {

@@ -35,8 +35,10 @@ func findReward(ctx context.Context, c cli.MemberClient, id string) (*pb.Reward,
 		return nil, err
 	}
 	found := slices.DeleteFunc(all.Rewards, func(r *pb.Reward) bool {
-		return id == "" || (id != cli.IDOf(r.Name) && id != r.BlockHash && id != cli.Count(r.Height))
+		matches := id == cli.IDOf(r.Name) || id == r.BlockHash || id == cli.Count(r.Height)
+		return id == "" || !matches // an empty ID would match an imported reward, which has no block hash
 	})
+
 	switch len(found) {
 	case 0:
 		return nil, cli.Hinted(fmt.Errorf("%w matches %q", errNoReward, id),
@@ -93,7 +95,8 @@ characters is written as a quoted string with backslash escapes.`,
   frostfed pool rewards --table 930966 > owners.csv
   frostfed pool rewards --payday 41`,
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
-			switch wantsTable := table != (tableFlags{}); {
+			wantsTable := table != (tableFlags{})
+			switch {
 			case wantsTable && len(args) == 0:
 				return cli.Usage(errors.New("a table needs an ID"), "'frostfed pool rewards' lists the rewards")
 			case wantsTable:
@@ -101,6 +104,7 @@ characters is written as a quoted string with backslash escapes.`,
 			case len(args) == 0:
 				return listRewards(ctx, a, c)
 			}
+
 			r, err := findReward(ctx, c, args[0])
 			if err != nil {
 				return err
@@ -123,6 +127,7 @@ func printReward(w io.Writer, r *pb.Reward) {
 		{"revision", cli.UnlessZero(r.Revision, cli.Count)},
 		{"problem", r.OwnProblem},
 	})
+
 	var rows [][]string
 	for _, report := range r.Reports {
 		rows = append(rows, []string{
@@ -130,6 +135,7 @@ func printReward(w io.Writer, r *pb.Reward) {
 		})
 	}
 	cli.TableBelow(w, "MEMBER TABLE PROBLEM", rows)
+
 	if r.Decided {
 		return
 	}
@@ -163,13 +169,16 @@ stops.`,
   frostfed pool correct 930966 owners.csv
   frostfed pool correct 930966 --withdraw`,
 		RunE: a.WithClient(func(ctx context.Context, c cli.MemberClient, args []string) error {
-			if hasFile := len(args) == 2; hasFile == (remove || withdraw) || (remove && withdraw) {
+			hasFile := len(args) == 2
+			hasFlag := remove || withdraw
+			if hasFile == hasFlag || (remove && withdraw) {
 				return cli.Usage(errors.New("give exactly one of FILE, --remove and --withdraw"), "")
 			}
 			r, err := findReward(ctx, c, args[0])
 			if err != nil {
 				return err
 			}
+
 			if withdraw {
 				res, err := c.WithdrawCorrection(ctx, &pb.WithdrawCorrectionRequest{Name: r.Name})
 				if err != nil {
@@ -179,6 +188,7 @@ stops.`,
 					fmt.Fprintln(w, "This member no longer votes for a table that you gave it.")
 				})
 			}
+
 			request := &pb.CorrectRewardRequest{Name: r.Name, RemoveTable: remove}
 			if !remove {
 				if request.TableRows, err = readOwners(a, args[1]); err != nil {
@@ -189,6 +199,7 @@ stops.`,
 			if err != nil {
 				return err
 			}
+
 			return a.Show(after, func(w io.Writer) {
 				printReward(w, after)
 				if after.Revision == r.Revision && len(after.Reports) > 0 {
@@ -207,7 +218,8 @@ func correctReward(ctx context.Context, c cli.MemberClient, request *pb.CorrectR
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	r, err := c.CorrectReward(ctx, request)
-	if cli.HasReason(err, pb.ErrorInfo_REASON_OUTCOME_UNKNOWN) || (err != nil && ctx.Err() != nil) {
+	stoppedWaiting := err != nil && ctx.Err() != nil
+	if stoppedWaiting || cli.HasReason(err, pb.ErrorInfo_REASON_OUTCOME_UNKNOWN) {
 		return nil, cli.Fail(cli.ExitUnknown, errors.New("the vote is not decided yet"),
 			fmt.Sprintf("see who has voted with 'frostfed pool rewards %s'", cli.IDOf(request.Name)))
 	}

@@ -40,6 +40,7 @@ func showTable(ctx context.Context, a *cli.App, c cli.MemberClient, id string, f
 		r, err := findReward(ctx, c, id)
 		switch {
 		case errors.Is(err, errNoReward) && strings.Contains(id, ":") && !f.mismatched:
+			// An outpoint that is not a reward may be another UTXO of the pool, which has a table too.
 			request.Parent = "poolUtxos/" + id
 		case err != nil:
 			return err
@@ -47,6 +48,7 @@ func showTable(ctx context.Context, a *cli.App, c cli.MemberClient, id string, f
 			request.Parent = r.Name
 		}
 	}
+
 	all, err := cli.AllPages(ctx, c.ListTableRows, request)
 	if err != nil {
 		return err
@@ -62,7 +64,7 @@ func writeOwners(w io.Writer, rows []*pb.TableRow) {
 	for _, row := range rows {
 		records = append(records, []string{cli.Clean(row.Miner), cli.Count(row.AmountSat)})
 	}
-	_ = csv.NewWriter(w).WriteAll(records) // w is memory
+	_ = csv.NewWriter(w).WriteAll(records) // w is a buffer in memory, which does not fail
 }
 
 // readOwners reads what writeOwners has written.
@@ -71,6 +73,7 @@ func readOwners(a *cli.App, file string) ([]*pb.TableRow, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	bad := func(err error) error {
 		return cli.Hinted(fmt.Errorf("%s: %w", file, err), `write the header "miner,sat", then a row for each miner`)
 	}
@@ -81,6 +84,7 @@ func readOwners(a *cli.App, file string) ([]*pb.TableRow, error) {
 	if len(records) < 2 || !slices.Equal(records[0], ownersHeader) {
 		return nil, bad(errors.New("the header or the rows are missing"))
 	}
+
 	var rows []*pb.TableRow
 	for i, record := range records[1:] {
 		row := &pb.TableRow{Miner: record[0]}

@@ -45,6 +45,7 @@ be read. The output ends with the things that were not checked.`,
 				return err
 			}
 			query.Miner = args[0]
+
 			if !useNode && reflect.ValueOf(node).IsZero() {
 				report, err := pool.Check(mirror, query)
 				if err != nil {
@@ -52,6 +53,7 @@ be read. The output ends with the things that were not checked.`,
 				}
 				return showBalance(a, report, nil)
 			}
+
 			backend, closeNode, err := fullNode(a, verified.Network, node)
 			if err != nil {
 				return err
@@ -61,6 +63,7 @@ be read. The output ends with the things that were not checked.`,
 			if err := backend.Ready(ctx); err != nil {
 				return cli.NotReady(err, fullNodeHint)
 			}
+
 			report, err := pool.Check(mirror, query)
 			if err != nil {
 				return mirrorFailure(err)
@@ -122,51 +125,76 @@ type balanceUTXO struct {
 func newBalanceView(r *pool.Report, position *watchtower.Position) balanceView {
 	s := r.Statement
 	v := balanceView{
-		Miner: r.Account.Text(r.Network), PoolAddress: signerAddress(&r.Verified),
-		Height: int64(s.Height), Block: s.Block.String(), BlockTime: time.Unix(s.Time, 0).UTC(),
+		Miner:       r.Account.Text(r.Network),
+		PoolAddress: signerAddress(&r.Verified),
+		Height:      int64(s.Height),
+		Block:       s.Block.String(),
+		BlockTime:   time.Unix(s.Time, 0).UTC(),
 		BlockCheck:  pool.NotChecked.String(),
-		Provisional: r.Provisional, Credited: r.Credited, InFlight: r.InFlight,
-		Uncovered: r.Uncovered, Undecided: r.Undecided, Unverified: r.Unknown - r.Undecided,
-		FeeRate: bitcoin.MinFeeRate, MinCredit: s.MinCredit, UTXOs: []balanceUTXO{},
+		Provisional: r.Provisional,
+		Credited:    r.Credited,
+		InFlight:    r.InFlight,
+		Uncovered:   r.Uncovered,
+		Undecided:   r.Undecided,
+		Unverified:  r.Unknown - r.Undecided,
+		FeeRate:     bitcoin.MinFeeRate,
+		MinCredit:   s.MinCredit,
+		UTXOs:       []balanceUTXO{},
 	}
+
 	if position == nil {
 		v.NotChecked = []string{"that the UTXOs and the block exist: add --node to ask your own Bitcoin node"}
 	} else {
-		v.BlockCheck, v.NodeHeight = position.Block.String(), int64(position.Tip)
+		v.BlockCheck = position.Block.String()
+		v.NodeHeight = int64(position.Tip)
 		v.FeeRate = max(v.FeeRate, position.FeeRate)
 	}
 	v.NotChecked = append(v.NotChecked,
 		"that this statement is the newest",
 		"that the pool counted your shares correctly, and what it has paid you before",
 		"that the members will not steal, or that anybody will send a last will")
-	v.Threshold, _ = pool.Threshold(r.Account, v.FeeRate)
+	v.Threshold, _ = pool.Threshold(r.Account, v.FeeRate) // 0 for a login without an address
+
 	for _, u := range r.UTXOs {
+		// An expected UTXO is in no block yet. Its money is also listed in the UTXOs that its transaction spends.
 		isExpected := u.Entry.Height == 0
-		if u.Err == nil && (isExpected || (u.Table == pool.Passed && u.Amount == 0)) {
+		ownsNothing := u.Table == pool.Passed && u.Amount == 0
+		if u.Err == nil && (isExpected || ownsNothing) {
 			continue
 		}
+
 		state := u.Entry.State.String()
 		if isExpected {
 			state = "expected"
 		}
 		v.UTXOs = append(v.UTXOs, balanceUTXO{
-			u.Entry.OutPoint.String(), state, u.Entry.Value, u.Amount,
-			u.Table.String(), u.Will.String(), u.Unspent.String(), int64(u.Opens), u.Rungs,
+			OutPoint: u.Entry.OutPoint.String(),
+			State:    state,
+			Value:    u.Entry.Value,
+			Amount:   u.Amount,
+			Table:    u.Table.String(),
+			Will:     u.Will.String(),
+			Unspent:  u.Unspent.String(),
+			Opens:    int64(u.Opens),
+			Rungs:    u.Rungs,
 		})
 	}
 	return v
 }
 
+// showBalance prints a report, and returns an error if a check has failed or could not be completed.
 func showBalance(a *cli.App, r *pool.Report, position *watchtower.Position) error {
 	v := newBalanceView(r, position)
 	if err := a.Show(v, v.print); err != nil {
 		return err
 	}
+
 	hasFailed := slices.ContainsFunc(r.UTXOs, func(u pool.UTXOReport) bool {
 		return u.Table == pool.Failed || u.Will == pool.Failed || u.Unspent == pool.Failed
 	})
 	const advice = "try another mirror; if the result is the same, inform the pool's operators"
-	switch err := r.Err(); {
+	err := r.Err()
+	switch {
 	case position != nil && position.Block == pool.NotChecked:
 		return cli.NotReady(errors.New("your node has not reached the statement's block"), "try again when it has")
 	case position != nil && position.Block == pool.Failed:
@@ -187,7 +215,8 @@ func (v balanceView) print(w io.Writer) {
 	} else if since >= 0 {
 		age = fmt.Sprintf("%d h %d min old", since/time.Hour, since/time.Minute%60)
 	}
-	cli.Fields(w, slices.Concat([][2]string{
+
+	statement := [][2]string{
 		{"miner", v.Miner},
 		{"statement", fmt.Sprintf("signed by the federation at block %d; %s", v.Height, age)},
 		{"block", v.Block},
@@ -195,7 +224,9 @@ func (v balanceView) print(w io.Writer) {
 			return fmt.Sprintf("is at block %d; search for the statement's block: %s", tip, v.BlockCheck)
 		})},
 		{"pool address", v.PoolAddress},
-	}, balanceRows(v.Provisional, v.Credited, v.InFlight, v.Undecided), [][2]string{
+	}
+	balances := balanceRows(v.Provisional, v.Credited, v.InFlight, v.Undecided)
+	conditions := [][2]string{
 		{"unverified", cli.UnlessZero(int64(v.Unverified), func(sat int64) string {
 			return cli.Amount(sat) + " of the pool has a table that was not verified; the miner may own a part"
 		})},
@@ -205,13 +236,16 @@ func (v balanceView) print(w io.Writer) {
 		})},
 		{"minimum credit", cli.UnlessZero(int64(v.MinCredit), minCreditText)},
 		{"payout", v.outlook()},
-	}))
+	}
+	cli.Fields(w, slices.Concat(statement, balances, conditions))
+
 	var rows [][]string
 	for _, u := range v.UTXOs {
-		owned, pays := "unknown", ""
+		owned := "unknown"
 		if u.Table == pool.Passed.String() {
 			owned = cli.BTC(int64(u.Amount))
 		}
+		var pays string
 		if u.Opens > 0 && u.Unspent != pool.Failed.String() {
 			pays = fmt.Sprintf("%s to %s, from block %d",
 				cli.BTC(int64(slices.Min(u.Rungs))), cli.BTC(int64(slices.Max(u.Rungs))), u.Opens)
@@ -219,6 +253,7 @@ func (v balanceView) print(w io.Writer) {
 		rows = append(rows, []string{u.OutPoint, u.State, owned, u.Table, u.Unspent, u.Will, pays})
 	}
 	cli.TableBelow(w, "UTXO STATE OWNED(BTC) TABLE UNSPENT WILL PAYS(BTC)", rows)
+
 	fmt.Fprintln(w, "\nNot checked:")
 	for _, line := range v.NotChecked {
 		fmt.Fprintln(w, "  -", line)
@@ -227,7 +262,8 @@ func (v balanceView) print(w io.Writer) {
 
 // outlook says whether the waiting balance qualifies for a payday. It names no time, because the files promise none.
 func (v balanceView) outlook() string {
-	switch waiting := v.Provisional + v.Credited; {
+	waiting := v.Provisional + v.Credited
+	switch {
 	case v.Threshold == 0:
 		return "none: the login does not begin with an address of the pool's network, so its part goes to other miners"
 	case waiting == 0:

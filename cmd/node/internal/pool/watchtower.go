@@ -49,6 +49,7 @@ but cannot broadcast them. See docs/run/pools.md.`,
       --mirror https://alice.example --mirror https://bob.example --listen 127.0.0.1:9482`,
 		RunE: func(cmd *cobra.Command, args []string) error { return runWatchtower(cmd.Context(), a, args[0], f) },
 	}
+
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.mirrors, "mirror", nil, "`URL` of a member or of another watchtower (repeatable)")
 	registerPoolID(cmd, &f.federation)
@@ -74,18 +75,24 @@ func runWatchtower(ctx context.Context, a *cli.App, folder string, f watchtowerF
 		return cli.Usage(err, "")
 	}
 	rate := f.minFeeRate * float64(bitcoin.PerVByte(1))
-	if isPossible := rate >= 0 && rate <= float64(bitcoin.MaxFeeRate); !isPossible || f.interval < 0 {
+	isInRange := rate >= 0 && rate <= float64(bitcoin.MaxFeeRate)
+	if !isInRange || f.interval < 0 {
 		return cli.Usage(errors.New("--min-fee-rate must be from 0 to 10000, and --interval cannot be negative"), "")
 	}
+
 	config := watchtower.Config{
-		Federation: federation, Mirrors: f.mirrors, Folder: watchtower.Folder(folder),
-		MinFeeRate: bitcoin.SatPerKWU(rate), Interval: cmp.Or(f.interval, daemon.WatchtowerInterval(network)),
+		Federation: federation,
+		Mirrors:    f.mirrors,
+		Folder:     watchtower.Folder(folder),
+		MinFeeRate: bitcoin.SatPerKWU(rate),
+		Interval:   cmp.Or(f.interval, daemon.WatchtowerInterval(network)),
 	}
 	if f.knownAddress != "" {
 		if config.KnownKey, err = parseKnownAddress(network, f.knownAddress); err != nil {
 			return err
 		}
 	}
+
 	backend, closeNode, err := fullNode(a, network, f.node)
 	if err != nil {
 		return err
@@ -117,8 +124,11 @@ func runWatchtowerOnce(ctx context.Context, config watchtower.Config) error {
 	if err != nil {
 		return err
 	}
-	// The wills must be sent even if no mirror answers: that is the case for which they exist.
-	if err := errors.Join(wt.Sync(ctx), wt.Send(ctx), wt.Status().Relay); err != nil {
+
+	// Send the wills even if no mirror answers, because they exist for the case that the federation has disappeared.
+	syncErr := wt.Sync(ctx)
+	sendErr := wt.Send(ctx)
+	if err := errors.Join(syncErr, sendErr, wt.Status().Relay); err != nil {
 		return cli.NotReady(err, "check the mirrors, the Bitcoin node and --network")
 	}
 	return nil

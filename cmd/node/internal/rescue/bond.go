@@ -46,15 +46,17 @@ that was admitted after the recovery file was written finds its deposit with --b
 		if err != nil {
 			return err
 		}
+
 		var owners [][32]byte
 		if r.backupFile != "" {
 			b, err := r.openBackup(ctx)
 			if err != nil {
 				return err
 			}
-			b.Wipe()
+			b.Wipe() // only the public card is needed
 			owners = append(owners, b.Card.Bond)
 		}
+
 		descriptors, err := federation.BondDescriptors(owners...)
 		if err != nil {
 			return err
@@ -86,6 +88,7 @@ JSON: as for 'frostfed rescue plan'. A refund also has an owner.`,
 		Example: `  frostfed rescue bond plan bonds-1 --recovery recovery.json --scan bond-scan.json \
       --to bc1q... --fee-rate 12 --signers alice,bob,carol`,
 	}
+
 	f := cmd.Flags()
 	f.StringVar(&scanFile, "scan", "", "`FILE` with the output of 'bitcoin-cli scantxoutset'")
 	f.StringVar(&order.Address, "to", "", "`ADDRESS` that receives the fee reserve")
@@ -93,7 +96,9 @@ JSON: as for 'frostfed rescue plan'. A refund also has an owner.`,
 	f.StringSliceVar(&order.Operators, "signers", nil, "`NAMES` of the members whose operators can sign")
 	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or more than a tenth of the funds")
 	cli.Require(cmd, "scan", "to", "fee-rate", "signers")
-	return r.command(cmd, func(_ context.Context, args []string) (err error) {
+
+	return r.command(cmd, func(_ context.Context, args []string) error {
+		var err error
 		if order.FeeRate, err = cli.ParseFeeRate(feeRate); err != nil {
 			return err
 		}
@@ -105,6 +110,7 @@ JSON: as for 'frostfed rescue plan'. A refund also has an owner.`,
 		if err != nil {
 			return err
 		}
+
 		order.LeaveCostly = !highFee
 		refunds, err := federation.Refunds(scan, order)
 		if err != nil {
@@ -136,12 +142,14 @@ JSON: exits (outpoint, amountSat, feeSat, validFromHeight, locked, txid, file).`
 		Example: `  frostfed rescue bond exit exits --recovery recovery.json --backup alice.backup \
       --scan bond-scan.json --to bc1q... --fee-rate 12`,
 	}
+
 	r.withBackup(cmd)
 	f := cmd.Flags()
 	f.StringVar(&scanFile, "scan", "", "`FILE` with the output of 'bitcoin-cli scantxoutset'")
 	f.StringVar(&to, "to", "", "`ADDRESS` of your own wallet")
 	f.Float64Var(&feeRate, "fee-rate", 0, "fee rate in sat/vB")
 	cli.Require(cmd, "scan", "to", "fee-rate")
+
 	return r.command(cmd, func(ctx context.Context, args []string) error {
 		rate, err := cli.ParseFeeRate(feeRate)
 		if err != nil {
@@ -151,6 +159,7 @@ JSON: exits (outpoint, amountSat, feeSat, validFromHeight, locked, txid, file).`
 		if err != nil {
 			return err
 		}
+
 		b, err := r.openBackup(ctx)
 		if err != nil {
 			return err
@@ -160,6 +169,7 @@ JSON: exits (outpoint, amountSat, feeSat, validFromHeight, locked, txid, file).`
 		if err != nil {
 			return err
 		}
+
 		exits, dust, err := federation.Exits(scan, &b.Keys.Bond, to, rate)
 		if err != nil {
 			return err
@@ -169,6 +179,7 @@ JSON: exits (outpoint, amountSat, feeSat, validFromHeight, locked, txid, file).`
 			return cli.Hinted(errors.New("the scan has no refund, bond or deposit of yours that can pay its fee"),
 				"get the newest recovery file, run 'frostfed rescue bond descriptors' with --backup, and scan again")
 		}
+
 		if err := rescue.Folder(args[0]).WriteExits(exits); err != nil {
 			return err
 		}
@@ -186,14 +197,21 @@ func (r *rescuer) showBondExits(exits []*rescue.Exit, tip bitcoin.Height) error 
 		TxID      string         `json:"txid"`
 		File      string         `json:"file"`
 	}
+
 	var results []result
 	for _, exit := range exits {
 		paid := exit.Tx.TxOut[0].Value
 		results = append(results, result{
-			exit.UTXO.OutPoint.String(), paid, int64(exit.UTXO.Amount) - paid,
-			exit.ValidFrom, exit.ValidFrom > tip+1, exit.Tx.TxID(), exit.File,
+			OutPoint:  exit.UTXO.OutPoint.String(),
+			AmountSat: paid,
+			FeeSat:    int64(exit.UTXO.Amount) - paid,
+			ValidFrom: exit.ValidFrom,
+			Locked:    exit.ValidFrom > tip+1,
+			TxID:      exit.Tx.TxID(),
+			File:      exit.File,
 		})
 	}
+
 	return r.Show(map[string][]result{"exits": results}, func(w io.Writer) {
 		for _, exit := range results {
 			when := "now"
@@ -201,8 +219,11 @@ func (r *rescuer) showBondExits(exits []*rescue.Exit, tip bitcoin.Height) error 
 				when = fmt.Sprintf("when the chain has block %d", exit.ValidFrom-1)
 			}
 			cli.Fields(w, [][2]string{
-				{"output", exit.OutPoint}, {"you get", cli.Amount(exit.AmountSat)}, {"fee", cli.Amount(exit.FeeSat)},
-				{"send", when}, {"with", "bitcoin-cli -stdin sendrawtransaction < " + exit.File},
+				{"output", exit.OutPoint},
+				{"you get", cli.Amount(exit.AmountSat)},
+				{"fee", cli.Amount(exit.FeeSat)},
+				{"send", when},
+				{"with", "bitcoin-cli -stdin sendrawtransaction < " + exit.File},
 			})
 			fmt.Fprintln(w)
 		}

@@ -56,6 +56,7 @@ check it.`,
 				return cli.Hinted(fmt.Errorf("%s: %w", r.recoveryFile, err), "do not use it; it is older, or forged")
 			}
 		}
+
 		printRecoveryFile(r.Err, federation.File)
 		printKeyHolders(r.Err, federation.AllKeys)
 		if !federation.File.Network.Valid() {
@@ -102,6 +103,7 @@ publicKey), leftOut (outpoint, amountSat, reason).`,
 		Example: `  frostfed rescue plan rescue-1 --recovery recovery.json --scan scan.json \
       --to bc1q... --fee-rate 12 --signers alice,bob,carol`,
 	}
+
 	f := cmd.Flags()
 	f.StringVar(&scanFile, "scan", "", "`FILE` with the output of 'bitcoin-cli scantxoutset'")
 	f.StringVar(&order.Address, "to", "", "`ADDRESS` that receives all funds")
@@ -111,7 +113,8 @@ publicKey), leftOut (outpoint, amountSat, reason).`,
 	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or more than a tenth of the funds")
 	message.add(cmd)
 	cli.Require(cmd, "signers")
-	return r.command(cmd, func(_ context.Context, args []string) (err error) {
+
+	return r.command(cmd, func(_ context.Context, args []string) error {
 		for _, flag := range []string{"scan", "to", "fee-rate"} {
 			if f.Changed(flag) == message.isSet() {
 				return cli.Usage(fmt.Errorf("--%s is required for funds, and not allowed for a message", flag),
@@ -121,6 +124,8 @@ publicKey), leftOut (outpoint, amountSat, reason).`,
 		if message.isSet() {
 			return r.planMessage(&message, order.Operators, args[0])
 		}
+
+		var err error
 		if order.FeeRate, err = cli.ParseFeeRate(feeRate); err != nil {
 			return err
 		}
@@ -132,6 +137,7 @@ publicKey), leftOut (outpoint, amountSat, reason).`,
 		if err != nil {
 			return err
 		}
+
 		order.LeaveCostly = !highFee
 		sweep, err := federation.Sweep(scan, order)
 		if err != nil {
@@ -175,6 +181,7 @@ func (r *rescuer) createPlans(federation *rescue.Federation, sweep *rescue.Sweep
 		}
 		return cli.Hinted(empty, "if you expect funds, check the node's network and the recovery file, and scan again")
 	}
+
 	if err := checkRescueFees(sweep.Jobs, highFee); err != nil {
 		return err
 	}
@@ -193,10 +200,15 @@ func (r *rescuer) showSweep(federation *rescue.Federation, sweep *rescue.Sweep, 
 	result := struct {
 		Plans   []rescuePlan `json:"plans"`
 		LeftOut []leftOut    `json:"leftOut"`
-	}{describePlans(sweep.Jobs), []leftOut{}}
+	}{Plans: describePlans(sweep.Jobs), LeftOut: []leftOut{}}
 	for _, u := range sweep.LeftOut {
-		result.LeftOut = append(result.LeftOut, leftOut{u.OutPoint.String(), u.Amount, u.Reason.Error()})
+		result.LeftOut = append(result.LeftOut, leftOut{
+			OutPoint:  u.OutPoint.String(),
+			AmountSat: u.Amount,
+			Reason:    u.Reason.Error(),
+		})
 	}
+
 	err := r.Show(result, func(w io.Writer) {
 		printRecoveryFile(w, federation.File)
 		printPlans(w, result.Plans)
@@ -207,6 +219,7 @@ func (r *rescuer) showSweep(federation *rescue.Federation, sweep *rescue.Sweep, 
 		}
 		fmt.Fprintf(w, "\nGive each signer a copy of the folder %s. Each runs %s.\n", cli.Clean(folder), next)
 	})
+
 	warnAboutMiners(r.Err, sweep.Jobs)
 	if sweep.Unlisted > 0 {
 		fmt.Fprintf(r.Err, "\nWARNING: %d UTXOs are at addresses that the recovery file does not list, so more "+
@@ -225,8 +238,10 @@ func PrintLeftOut(w io.Writer, utxos []rescue.LeftOut) {
 			youngest = u
 		}
 	}
+
 	var reasons []string
-	counts, sums := make(map[string]int), make(map[string]bitcoin.Sat)
+	counts := make(map[string]int)
+	sums := make(map[string]bitcoin.Sat)
 	for _, u := range utxos {
 		reason := u.Reason.Error()
 		if errors.Is(u.Reason, rescue.ErrImmature) {
@@ -238,6 +253,7 @@ func PrintLeftOut(w io.Writer, utxos []rescue.LeftOut) {
 		counts[reason]++
 		sums[reason] += u.Amount
 	}
+
 	var rows [][]string
 	for _, reason := range reasons {
 		rows = append(rows, []string{cli.Count(counts[reason]), cli.BTC(int64(sums[reason])), reason})

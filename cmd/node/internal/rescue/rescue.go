@@ -48,7 +48,10 @@ Run the subcommands 'descriptors', 'plan', 'sign' and 'finish' in that order; se
 func (r *rescuer) command(cmd *cobra.Command, run func(ctx context.Context, args []string) error) *cobra.Command {
 	cmd.Flags().StringVar(&r.recoveryFile, "recovery", "", "the newest recovery `FILE`, from any member")
 	cli.Require(cmd, "recovery")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error { return explainRescue(run(cmd.Context(), args)) }
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		err := run(cmd.Context(), args)
+		return explainRescue(err)
+	}
 	return cmd
 }
 
@@ -98,6 +101,7 @@ func (r *rescuer) openBackup(ctx context.Context) (*backup.Backup, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if r.seedOnly {
 		b.Recovery = nil
 	}
@@ -116,6 +120,7 @@ func (r *rescuer) operator(ctx context.Context) (*rescue.Federation, *rescue.Ope
 		return nil, nil, err
 	}
 	defer b.Wipe()
+
 	federation, err := rescue.Open(b.Recovery)
 	if err != nil {
 		return nil, nil, err
@@ -137,6 +142,7 @@ const (
 	copyAgain = "copy the file again from its author's folder"
 )
 
+// rescueHints gives the exit code and the advice for each known error. The first match counts.
 var rescueHints = []struct {
 	err  error
 	code int
@@ -166,10 +172,12 @@ func explainRescue(err error) error {
 	code := cli.ExitNotReady
 	for i, problem := range problems {
 		problems[i] = explainRescueProblem(problem)
-		if f := new(cli.Failure); !errors.As(problems[i], &f) || f.Code != cli.ExitNotReady {
+		failure, ok := errors.AsType[*cli.Failure](problems[i])
+		if !ok || failure.Code != cli.ExitNotReady {
 			code = cli.ExitError
 		}
 	}
+
 	if len(problems) > 1 {
 		return cli.WithCode(hint.Join(problems...), code)
 	}
@@ -220,8 +228,14 @@ func describePlans(jobs []*rescue.Job) []rescuePlan {
 	plans := make([]rescuePlan, len(jobs))
 	for i, j := range jobs {
 		p := rescuePlan{
-			Name: j.Name, ID: fmt.Sprintf("%x", j.ID()), Signers: rescue.Names(j.Signers), Inputs: len(j.Plan.Inputs),
-			TotalSat: j.Total, FeeSat: j.Fee, Owner: j.Owner, feeRate: j.FeeRate(),
+			Name:     j.Name,
+			ID:       fmt.Sprintf("%x", j.ID()),
+			Signers:  rescue.Names(j.Signers),
+			Inputs:   len(j.Plan.Inputs),
+			TotalSat: j.Total,
+			FeeSat:   j.Fee,
+			Owner:    j.Owner,
+			feeRate:  j.FeeRate(),
 		}
 		if j.Plan.IsMessage() {
 			p.MessageSHA256 = fmt.Sprintf("%x", sha256.Sum256(j.Plan.Message))
@@ -231,7 +245,7 @@ func describePlans(jobs []*rescue.Job) []rescuePlan {
 			p.Keys = append(p.Keys, key.Name)
 		}
 		for o, out := range j.Plan.Outputs {
-			p.Outputs = append(p.Outputs, rescueOutput{j.Addresses[o], out.Amount})
+			p.Outputs = append(p.Outputs, rescueOutput{Address: j.Addresses[o], AmountSat: out.Amount})
 		}
 		plans[i] = p
 	}
@@ -264,6 +278,7 @@ func printPlans(w io.Writer, plans []rescuePlan) {
 			cli.Fields(w, append(rows, [2]string{"signs", "the message with the SHA-256 " + p.MessageSHA256}))
 			continue
 		}
+
 		rows = append(rows, [2]string{"spends", fmt.Sprintf("%s in %d UTXOs", cli.Amount(int64(p.TotalSat)), p.Inputs)})
 		if p.Owner != "" {
 			rows = append(rows,
@@ -272,9 +287,13 @@ func printPlans(w io.Writer, plans []rescuePlan) {
 		for _, out := range p.Outputs {
 			rows = append(rows, [2]string{"pays", cli.Amount(int64(out.AmountSat)) + " to " + out.Address})
 		}
-		cli.Fields(w, append(rows, [2]string{"fee", fmt.Sprintf("%s (%v)", cli.Amount(int64(p.FeeSat)), p.feeRate)}))
-		total, fee = total+p.TotalSat, fee+p.FeeSat
+		rows = append(rows, [2]string{"fee", fmt.Sprintf("%s (%v)", cli.Amount(int64(p.FeeSat)), p.feeRate)})
+		cli.Fields(w, rows)
+
+		total += p.TotalSat
+		fee += p.FeeSat
 	}
+
 	if len(plans) > 1 {
 		fmt.Fprintf(w, "\nThe %d plans spend %s, of which %s are fees.\n",
 			len(plans), cli.Amount(int64(total)), cli.Amount(int64(fee)))
@@ -291,6 +310,7 @@ func warnAboutMiners(w io.Writer, jobs []*rescue.Job) {
 			}
 		}
 	}
+
 	if owed > 0 {
 		fmt.Fprintf(w, `
 WARNING: %s of these funds belong to the pool's miners. Spending them voids the miners'

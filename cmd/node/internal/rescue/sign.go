@@ -40,18 +40,21 @@ this command is running in it, because reusing a nonce reveals your key share.
 JSON: signed (the names of the plans).`,
 		Example: `  frostfed rescue sign rescue-1 --recovery recovery.json --backup alice.backup --to bc1q...`,
 	}
+
 	r.withBackup(cmd)
 	f := cmd.Flags()
 	f.StringVar(&to, "to", "", "refuse plans that pay anything but this `ADDRESS`, or a bond to its owner")
 	f.BoolVar(&highFee, "allow-high-fee", false, "allow more than 500 sat/vB, or more than a tenth of the funds")
 	message.add(cmd)
 	cli.AddYesFlag(cmd, &yes)
+
 	return r.command(cmd, func(ctx context.Context, args []string) error {
 		federation, operator, err := r.operator(ctx)
 		if err != nil {
 			return err
 		}
 		defer operator.Wipe()
+
 		folder := rescue.Folder(args[0])
 		all, err := folder.Jobs(federation)
 		if err != nil {
@@ -64,9 +67,12 @@ JSON: signed (the names of the plans).`,
 		if len(jobs) == 0 {
 			return r.showSigned(nil, "You have signed these plans already.")
 		}
+
 		printRecoveryFile(r.Err, federation.File)
 		printPlans(r.Err, describePlans(jobs))
 		warnAboutMiners(r.Err, jobs)
+
+		// The planner is not trusted, so each signer checks the message, the destination and the fees itself (X3, X7).
 		if err := message.check(federation, jobs); err != nil {
 			return err
 		}
@@ -76,23 +82,28 @@ JSON: signed (the names of the plans).`,
 		if err := checkRescueFees(jobs, highFee); err != nil {
 			return err
 		}
+
 		question := fmt.Sprintf("Sign as %s? Signatures cannot be taken back.", operator.Name)
 		_, err = cli.Interruptible(ctx, func() (any, error) { return nil, r.AskToConfirm(yes, question) })
 		if err != nil {
 			return err
 		}
+
 		fmt.Fprintln(r.Err, "\nKeep this command running, and exchange the folder's files with the other signers.")
-		if err := folder.Sign(ctx, jobs, operator, r.progress); errors.Is(err, context.Canceled) {
+		err = folder.Sign(ctx, jobs, operator, r.progress)
+		if errors.Is(err, context.Canceled) {
 			return cli.Hinted(errors.New("interrupted, and the secret nonces are gone"), "nothing is lost: %s",
 				planAgain)
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 		return r.showSigned(jobs, "Signed. Pass the folder to the operator who runs 'frostfed rescue finish'.")
 	})
 }
 
-// checkDestination refuses jobs that pay anything but an address or a refund, unless the address is empty.
+// checkDestination refuses jobs that pay anything but the given address. It exempts refunds, which can pay only the
+// address that their owner has signed. It checks nothing if address is empty.
 func checkDestination(federation *rescue.Federation, jobs []*rescue.Job, address string) error {
 	if address == "" {
 		return nil
@@ -101,6 +112,7 @@ func checkDestination(federation *rescue.Federation, jobs []*rescue.Job, address
 	if err != nil {
 		return err
 	}
+
 	for _, j := range jobs {
 		for i, out := range j.Plan.Outputs {
 			if j.Owner == "" && !bytes.Equal(out.Script, script) {
@@ -145,12 +157,14 @@ JSON: transactions (plan, txid, file), signatures (their files).`,
 		if err != nil {
 			return err
 		}
+
 		type transaction struct {
 			Plan string `json:"plan"`
 			TxID string `json:"txid"`
 			File string `json:"file"`
 		}
-		done, signatures := []transaction{}, []string{}
+		done := []transaction{}
+		signatures := []string{}
 		var problems []error
 		for _, j := range jobs {
 			tx, path, err := folder.Finish(j)
@@ -160,9 +174,10 @@ JSON: transactions (plan, txid, file), signatures (their files).`,
 			case j.Plan.IsMessage():
 				signatures = append(signatures, path)
 			default:
-				done = append(done, transaction{j.Name, tx.TxID(), path})
+				done = append(done, transaction{Plan: j.Name, TxID: tx.TxID(), File: path})
 			}
 		}
+
 		err = r.Show(map[string]any{"transactions": done, "signatures": signatures}, func(w io.Writer) {
 			for _, path := range signatures {
 				fmt.Fprintf(w, "%s holds the signature of the message.\n", cli.Clean(path))
