@@ -62,7 +62,9 @@ func viewCharter(c *membership.Charter) (charterView, error) {
 		return charterView{}, err
 	}
 	view, err := viewSummary(frostfed.Summary{
-		Name: c.Name, Network: c.Network, Charter: text,
+		Name:     c.Name,
+		Network:  c.Network,
+		Charter:  text,
 		Founders: xslices.Map(c.Founders, func(card *membership.Card) string { return card.Name }),
 	})
 	view.Federation = c.ID().String()
@@ -72,23 +74,37 @@ func viewCharter(c *membership.Charter) (charterView, error) {
 func viewSummary(s frostfed.Summary) (charterView, error) {
 	threshold := protocols.Threshold(len(s.Founders))
 	view := charterView{Name: s.Name, Network: s.Network, Founders: s.Founders, Threshold: threshold}
+
 	terms, err := funds.ParseTerms(s.Charter)
 	if errors.Is(err, funds.ErrNoFunds) {
 		return view, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return view, err
 	}
+
 	view.Birthday = &terms.Birthday
 	if b := terms.Bonds; b != nil {
 		view.Bonds = &bondTermsView{
-			int64(b.Amount), int64(b.EntryFee), b.Delay, b.DepositDelay, b.Renewal, b.LeaveTimeout,
-			[3]uint16{b.Fines.Silence, b.Fines.Fault, b.Fines.Equivocation},
+			AmountSat:    int64(b.Amount),
+			EntryFeeSat:  int64(b.EntryFee),
+			ExitDelay:    b.Delay,
+			DepositDelay: b.DepositDelay,
+			Renewal:      b.Renewal,
+			LeaveTimeout: b.LeaveTimeout,
+			Fines:        [3]uint16{b.Fines.Silence, b.Fines.Fault, b.Fines.Equivocation},
 		}
 	}
+
 	if p := terms.Pool; p != nil {
 		view.Pool = &poolTermsView{
-			p.PaydayEvery, p.RenewAfter, p.WillDelay, p.RungDelay, p.IdleAfter, p.Cut.BasisPoints, "",
-			int64(p.MinCredit),
+			PaydayEvery: p.PaydayEvery,
+			Renewal:     p.RenewAfter,
+			WillDelay:   p.WillDelay,
+			RungDelay:   p.RungDelay,
+			IdleAfter:   p.IdleAfter,
+			Cut:         p.Cut.BasisPoints,
+			MinCredit:   int64(p.MinCredit),
 		}
 		if network, err := bitcoin.ParseNetwork(s.Network); err == nil && len(p.Cut.Script) > 0 {
 			if view.Pool.CutAddress, err = bitcoin.EncodeAddress(network, p.Cut.Script); err != nil {
@@ -101,14 +117,18 @@ func viewSummary(s frostfed.Summary) (charterView, error) {
 
 // rows describes the charter, with the threshold of a committee of n members.
 func (v charterView) rows(n int) [][2]string {
-	percent := func(points uint16) string { return fmt.Sprintf("%g%%", float64(points)/100) }
-	name, holds := v.Name+", which only signs", "no network, for ever: no funds, addresses, PSBTs or BIP 322"
-	if v.Birthday != nil {
+	var name, holds string
+	switch {
+	case v.Birthday != nil:
 		name = v.Name + " on " + v.Network
 		holds = fmt.Sprintf("the members read the chain after block %d", *v.Birthday)
-	} else if v.Network != "" {
-		name, holds = v.Name+" on "+v.Network+", which only signs", ""
+	case v.Network != "":
+		name = v.Name + " on " + v.Network + ", which only signs"
+	default:
+		name = v.Name + ", which only signs"
+		holds = "no network, for ever: no funds, addresses, PSBTs or BIP 322"
 	}
+
 	rows := [][2]string{
 		{"federation", name},
 		{"ID", v.Federation},
@@ -117,6 +137,8 @@ func (v charterView) rows(n int) [][2]string {
 		{"tolerates", tolerance(n)},
 		{"bitcoin", holds},
 	}
+
+	percent := func(points uint16) string { return fmt.Sprintf("%g%%", float64(points)/100) }
 	add := func(name, format string, args ...any) {
 		rows = append(rows, [2]string{name, fmt.Sprintf(format, args...)})
 	}
@@ -141,7 +163,8 @@ func (v charterView) rows(n int) [][2]string {
 
 // tolerance describes the faults that a committee of n members survives.
 func tolerance(n int) string {
-	malicious, absent := protocols.MaxFaulty(n), n-protocols.Threshold(n)
+	malicious := protocols.MaxFaulty(n)
+	absent := n - protocols.Threshold(n)
 	text := fmt.Sprintf("%d malicious, or %d absent", malicious, absent)
 	if malicious == 0 {
 		text += "; WARNING: fewer than four members tolerate no cheat"
@@ -160,9 +183,12 @@ and its terms. A charter never changes; 'frostfed member list' shows today's mem
 JSON: federation, name, network, founders, threshold, birthday, bonds, pool.`,
 		Example: "  frostfed admin charter\n  frostfed admin charter charter.toml",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := cli.RefuseFlags(cmd, "with a FILE", "dir"); len(args) > 0 && err != nil {
-				return err
+			if len(args) > 0 {
+				if err := cli.RefuseFlags(cmd, "with a FILE", "dir"); err != nil {
+					return err
+				}
 			}
+
 			var charter *membership.Charter
 			dir, err := a.Dir()
 			if len(args) > 0 {
@@ -173,6 +199,7 @@ JSON: federation, name, network, founders, threshold, birthday, bonds, pool.`,
 			if err != nil {
 				return err
 			}
+
 			view, err := viewCharter(charter)
 			if err != nil {
 				return err
@@ -207,14 +234,19 @@ JSON: card, fingerprint, name, peerId, addresses, refundAddress.`,
 			if err := checkRefundAddress(file.Network, refund); err != nil {
 				return err
 			}
+
 			passphrase := func() ([]byte, error) { return a.Passphrase(cmd.Context(), phrase, false) }
 			card, err := datadir.Dir(dir).RenewCard(refund, peering.Network{Peering: file.Peering}, passphrase)
 			if err != nil {
 				return err
 			}
+
 			result := map[string]any{
-				"card": card.String(), "name": card.Name, "peerId": peer.ID(card.NodeID()).String(),
-				"addresses": append([]string{}, card.Addrs...), "fingerprint": card.Fingerprint(),
+				"card":          card.String(),
+				"name":          card.Name,
+				"peerId":        peer.ID(card.NodeID()).String(),
+				"addresses":     append([]string{}, card.Addrs...),
+				"fingerprint":   card.Fingerprint(),
 				"refundAddress": card.Refund.Address,
 			}
 			return a.Show(result, func(w io.Writer) {

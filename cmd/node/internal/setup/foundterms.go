@@ -38,13 +38,16 @@ var (
 )
 
 func (t *termFlags) add(cmd *cobra.Command) {
-	t.bonds, t.pool = funds.DefaultBondTerms(0), funds.DefaultPoolTerms()
+	t.bonds = funds.DefaultBondTerms(0)
+	t.pool = funds.DefaultPoolTerms()
+
 	flags := cmd.Flags()
 	blocks := func(field *uint16, name, usage string) { flags.Uint16Var(field, name, *field, usage) }
 	flags.Uint32Var(&t.birthday, "birthday", 0,
 		"`height` after which the members read the chain (default a recent final block of your node)")
 
-	b, fines := &t.bonds, t.bonds.Fines
+	b := &t.bonds
+	fines := b.Fines
 	flags.StringVar(&t.bond, "bonds", "", "each member locks a bond of at least this `amount`, such as 0.1btc")
 	flags.StringVar(&t.entryFee, "entry-fee", fmt.Sprintf("%dsat", b.EntryFee),
 		"`amount` that each deposit adds to the fee reserve")
@@ -71,16 +74,20 @@ func (t *termFlags) add(cmd *cobra.Command) {
 
 // groupedUsage prints the flags that tune bonds and pools under their own headings, because few founders need them.
 func groupedUsage(cmd *cobra.Command) error {
+	// moveOut hides flags from the usual list, and returns their usage text.
 	moveOut := func(names []string) string {
 		group := new(pflag.FlagSet)
 		for _, name := range names {
 			shown := *cmd.Flag(name)
-			shown.Hidden, cmd.Flag(name).Hidden = false, true
+			shown.Hidden = false
 			group.AddFlag(&shown)
+			cmd.Flag(name).Hidden = true
 		}
 		return group.FlagUsages()
 	}
-	bondFlags, poolFlags := moveOut(bondFlagNames), moveOut(poolFlagNames)
+	bondFlags := moveOut(bondFlagNames)
+	poolFlags := moveOut(poolFlagNames)
+
 	if err := cmd.Root().UsageFunc()(cmd); err != nil {
 		return err
 	}
@@ -98,7 +105,7 @@ func changedFlags(cmd *cobra.Command, names ...[]string) []string {
 }
 
 // terms returns the terms that the flags describe, or nil without a network.
-func (t *termFlags) terms(cmd *cobra.Command, network string) (terms *funds.Terms, err error) {
+func (t *termFlags) terms(cmd *cobra.Command, network string) (*funds.Terms, error) {
 	hasBonds := cmd.Flags().Changed("bonds")
 	if given := changedFlags(cmd, bitcoinFlagNames); network == "" && len(given) > 0 {
 		err := fmt.Errorf("--%s needs a federation that holds bitcoin", given[0])
@@ -113,31 +120,37 @@ func (t *termFlags) terms(cmd *cobra.Command, network string) (terms *funds.Term
 	if network == "" {
 		return nil, nil
 	}
-	terms = &funds.Terms{Birthday: bitcoin.Height(t.birthday)}
+
+	terms := &funds.Terms{Birthday: bitcoin.Height(t.birthday)}
+	var err error
 	if hasBonds {
-		terms.Bonds, err = t.bondTerms()
+		if terms.Bonds, err = t.bondTerms(); err != nil {
+			return nil, cli.Usage(err, "")
+		}
 	}
-	if t.hasPool && err == nil {
-		terms.Pool, err = t.poolTerms(network)
-	}
-	if err != nil {
-		return nil, cli.Usage(err, "")
+	if t.hasPool {
+		if terms.Pool, err = t.poolTerms(network); err != nil {
+			return nil, cli.Usage(err, "")
+		}
 	}
 	return terms, nil
 }
 
-func (t *termFlags) bondTerms() (_ *funds.BondTerms, err error) {
+func (t *termFlags) bondTerms() (*funds.BondTerms, error) {
 	p := t.bonds
+	var err error
 	if p.Amount, err = config.Amount(t.bond).Sat(); err != nil {
 		return nil, fmt.Errorf("--bonds: %w", err)
 	}
 	if p.EntryFee, err = config.Amount(t.entryFee).Sat(); err != nil {
 		return nil, fmt.Errorf("--entry-fee: %w", err)
 	}
+
 	if len(t.fines) != 3 || slices.Max(t.fines) > math.MaxUint16 {
 		return nil, errors.New("--fines needs three numbers up to 10000, such as 500,2000,10000")
 	}
-	p.Fines.Silence, p.Fines.Fault = uint16(t.fines[0]), uint16(t.fines[1])
+	p.Fines.Silence = uint16(t.fines[0])
+	p.Fines.Fault = uint16(t.fines[1])
 	p.Fines.Equivocation = uint16(t.fines[2])
 	return &p, p.Check()
 }

@@ -29,7 +29,7 @@ func LocalnetCmd(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "localnet FOLDER NAME...",
 		Short: "Make the data folders of all members of a test federation",
-		Long: `Found a test federation, with the data folder FOLDER/NAME for each member. Each member
+		Long: `Create a test federation, with the data folder FOLDER/NAME for each member. Each member
 is meant to run in its own container, with its name as its host name, in one private
 network. deploy/compose.yaml does that.
 
@@ -48,13 +48,14 @@ JSON: as for 'frostfed admin charter'.`,
 				return err
 			}
 			if _, err := os.Lstat(net.Folder); errors.Is(err, fs.ErrNotExist) {
-				if err := foundLocalnet(cmd.Context(), a, net, timeout); err != nil {
+				if err := createLocalnet(cmd.Context(), a, net, timeout); err != nil {
 					return err
 				}
 			}
 			return showLocalnet(a, net)
 		},
 	}
+
 	flags := cmd.Flags()
 	flags.StringVar(&f.network, "network", "regtest", "Bitcoin network: testnet4, signet or regtest")
 	flags.StringVar(&f.metrics, "metrics", "", "IP address and port for each member's metrics, such as 0.0.0.0:9471")
@@ -88,12 +89,13 @@ func checkLocalnet(net daemon.Localnet) error {
 	return nil
 }
 
-func foundLocalnet(ctx context.Context, a *cli.App, net daemon.Localnet, timeout time.Duration) error {
+func createLocalnet(ctx context.Context, a *cli.App, net daemon.Localnet, timeout time.Duration) error {
 	backend, closeChain, err := daemon.OpenChain(net.File)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = closeChain() }() // it only closes idle connections
+
 	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err = daemon.AwaitSync(waiting, backend, func(reason string) {
@@ -102,7 +104,8 @@ func foundLocalnet(ctx context.Context, a *cli.App, net daemon.Localnet, timeout
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("the Bitcoin node is not ready after %v", timeout)
 		return cli.NotReady(err, "start the node, check the --chain flags, or give a longer --timeout")
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	return net.Found(ctx, backend)
@@ -116,11 +119,14 @@ func showLocalnet(a *cli.App, net daemon.Localnet) error {
 	if err == nil {
 		view, err = viewCharter(charter)
 	}
+
 	sorted := func(names []string) []string { return slices.Sorted(slices.Values(names)) }
-	if err != nil || view.Network != net.File.Network || !slices.Equal(sorted(view.Founders), sorted(net.Names)) {
+	isWanted := view.Network == net.File.Network && slices.Equal(sorted(view.Founders), sorted(net.Names))
+	if err != nil || !isWanted {
 		err := fmt.Errorf("%s exists, and holds no federation of these members on %s", net.Folder, net.File.Network)
 		return cli.Hinted(err, "choose a folder that does not exist yet")
 	}
+
 	return a.Show(view, func(w io.Writer) {
 		cli.Fields(w, view.rows(len(view.Founders)))
 		fmt.Fprintf(w, "\nNext, on the host of each member:\n  frostfed run --dir %s --passphrase-file %s\n",

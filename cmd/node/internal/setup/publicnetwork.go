@@ -41,23 +41,29 @@ func flaggedConsent(cmd *cobra.Command) config.Consent {
 type PublicNetworkChoice struct {
 	App     *cli.App
 	Dir     string
-	Flagged config.Consent
+	Flagged config.Consent // the answer that --public-network gives, or config.Ask without that flag
 }
 
 // Choose updates file and saves the answer, if the flag or the operator gives an answer. The operator is asked only if
 // the members may have no other way to meet, and only at a terminal: a "yes" that a script pipes in for another
 // question must not publish the member's address.
-func (c PublicNetworkChoice) Choose(ctx context.Context, file *config.File, isBehindNAT bool) (err error) {
+func (c PublicNetworkChoice) Choose(ctx context.Context, file *config.File, isBehindNAT bool) error {
 	answer := c.Flagged
 	canMeet := len(file.Seeds) > 0 || file.LAN
-	if answer == config.Ask && file.PublicNetwork == config.Ask && isBehindNAT && !canMeet {
-		if _, isTerminal := cli.TerminalOf(c.App.In); isTerminal {
-			answer, err = c.ask(ctx)
+	isUndecided := answer == config.Ask && file.PublicNetwork == config.Ask
+	if isUndecided && isBehindNAT && !canMeet {
+		if _, isTerminal := cli.TerminalOf(c.App.In); !isTerminal {
+			return nil
+		}
+		var err error
+		if answer, err = c.ask(ctx); err != nil {
+			return err
 		}
 	}
-	if err != nil || answer == config.Ask || answer == file.PublicNetwork {
-		return err
+	if answer == config.Ask || answer == file.PublicNetwork {
+		return nil
 	}
+
 	file.PublicNetwork = answer
 	if err := config.SavePublicNetwork(c.Dir, answer); err != nil {
 		return err
