@@ -38,6 +38,7 @@ func (s *Session) PreviewAndDecide(change *pb.Proposal, c Consent, question stri
 	if err != nil || p.State == pb.Proposal_STATE_APPROVED {
 		return nil, err
 	}
+
 	PrintPreview(s.Err, p.Preview)
 	if !s.noVote {
 		if err := confirmVote(s.App, p.Preview, c, question); err != nil {
@@ -45,11 +46,14 @@ func (s *Session) PreviewAndDecide(change *pb.Proposal, c Consent, question stri
 		}
 	}
 	fmt.Fprintln(s.Err)
+
 	submit, cancel := s.AfterPrompt()
 	defer cancel()
 	later := *s
-	later.Submit, later.weaken = submit, c.Weaken
-	return later.Decide(&pb.Proposal{Change: p.Change}) // the preview completes the change
+	later.Submit = submit
+	later.weaken = c.Weaken
+	// Vote for the change that the operator has seen, in which the preview may have filled in fields.
+	return later.Decide(&pb.Proposal{Change: p.Change})
 }
 
 // PrintPreview prints the consequences of a change, and nothing if preview is nil.

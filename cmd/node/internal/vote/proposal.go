@@ -50,6 +50,7 @@ JSON: ListProposalsResponse of the API; 'frostfed sign list' has the requests to
 			if err != nil {
 				return err
 			}
+
 			return a.Show(res, func(w io.Writer) {
 				if len(res.Proposals) > 0 || len(requests) == 0 {
 					printProposals(w, res.Proposals)
@@ -68,9 +69,10 @@ func printProposals(w io.Writer, proposals []*pb.Proposal) {
 		fmt.Fprintln(w, "No proposal is open.")
 		return
 	}
+
 	var rows [][]string
 	for _, p := range proposals {
-		own, title := "", ProposalTitle(p)
+		var own string
 		switch {
 		case p.OwnVote != pb.Vote_VOTE_UNSPECIFIED:
 			own = cli.EnumText(p.OwnVote, "VOTE_")
@@ -79,6 +81,8 @@ func printProposals(w io.Writer, proposals []*pb.Proposal) {
 		case p.OwnWait != nil:
 			own = "waits: " + cli.EnumText(p.OwnWait.Reason, "REASON_")
 		}
+
+		title := ProposalTitle(p)
 		for _, conflict := range p.Conflicts {
 			title += "; DIFFERS from proposal " + cli.IDOf(conflict.Other)
 		}
@@ -119,8 +123,12 @@ warnings (about other payouts or new members that look similar).`,
 			if err != nil {
 				return err
 			}
-			result := cli.JSONParts{"proposal": r.Proposal, "problem": r.problem}
-			result["warnings"] = append([]string{}, r.warnings...) // never null
+
+			result := cli.JSONParts{
+				"proposal": r.Proposal,
+				"problem":  r.problem,
+				"warnings": append([]string{}, r.warnings...), // never null
+			}
 			return a.Show(result, func(w io.Writer) {
 				r.Print(w)
 				fmt.Fprintf(w, "\nThat is %s.\n", cli.Clean(r.summary()))
@@ -157,6 +165,7 @@ JSON: Proposal of the API; for a request to sign, effect.`,
 	AddWeakenFlag(cmd, &c.Weaken)
 	cmd.Flags().BoolVar(&override, "override", false,
 		"vote yes regardless of this member's checks, limits, pause and validator")
+
 	s := new(Session)
 	return WithSession(a, cmd, s, func(args []string) error {
 		if isSigningID(args[0]) {
@@ -165,6 +174,7 @@ JSON: Proposal of the API; for a request to sign, effect.`,
 			}
 			return s.approveSigning(args[0], c.Yes, override)
 		}
+
 		r, err := NewReview(s.Submit, s.Member, args[0])
 		if err != nil {
 			return err
@@ -175,6 +185,7 @@ JSON: Proposal of the API; for a request to sign, effect.`,
 		if err := decisionError(r.Proposal); err != nil {
 			return err
 		}
+
 		r.Print(a.Err)
 		if r.problem != "" && !override {
 			return cli.Fail(cli.ExitRefused, errors.New(r.problem), fmt.Sprintf(
@@ -184,6 +195,7 @@ JSON: Proposal of the API; for a request to sign, effect.`,
 			return err
 		}
 		fmt.Fprintln(a.Err)
+
 		ctx, cancel := s.AfterPrompt()
 		defer cancel()
 		p, err := s.Member.Approve(ctx, &pb.ApproveRequest{Name: r.Name, OverridePolicy: override, Weaken: c.Weaken})
@@ -208,13 +220,12 @@ func (s *Session) showVote(p *pb.Proposal, err error) error {
 			fmt.Fprintln(w, "The members have decided this in another proposal.")
 			return
 		}
-		cli.Fields(w, append([][2]string{{"proposal", cli.IDOf(p.Name) + ": " + ProposalTitle(p)}}, tallyFields(p)...))
+		printVotes(w, p)
 	})
 }
 
 func proposalRejectCmd(a *cli.App) *cobra.Command {
-	s := new(Session)
-	return WithSession(a, &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "reject NUMBER",
 		Short: "Vote against a proposal",
 		Long: `Vote against a proposal. While the proposal is open, this also replaces an earlier yes
@@ -227,16 +238,20 @@ That replaces your approval or your validator's, and is final.
 
 JSON: Proposal of the API; for a request to sign, effect.`,
 		Example: "  frostfed proposal reject 7",
-	}, s, func(args []string) error {
+	}
+	s := new(Session)
+	return WithSession(a, cmd, s, func(args []string) error {
 		if isSigningID(args[0]) {
 			return s.rejectSigning(args[0])
 		}
+
 		name, err := proposalName(args[0])
 		if err != nil {
 			return err
 		}
 		p, err := s.Member.RejectProposal(s.Submit, &pb.RejectProposalRequest{Name: name})
 		if cli.HasReason(err, pb.ErrorInfo_REASON_ENDED) {
+			// How it has ended decides whether the rejection is too late or merely unnecessary.
 			if ended, getErr := s.Member.GetProposal(s.Submit, &pb.GetProposalRequest{Name: name}); getErr == nil {
 				p, err = ended, nil
 			}
@@ -250,7 +265,8 @@ JSON: Proposal of the API; for a request to sign, effect.`,
 
 // showRejection reports whether a rejection has stopped its proposal.
 func (s *Session) showRejection(p *pb.Proposal) error {
-	id, effect := cli.IDOf(p.Name), "In force: this proposal can never take effect."
+	id := cli.IDOf(p.Name)
+	effect := "In force: this proposal can never take effect."
 	switch p.State {
 	case pb.Proposal_STATE_APPROVED:
 		return cli.Hinted(fmt.Errorf("too late: proposal %s was approved", id),
@@ -261,22 +277,24 @@ func (s *Session) showRejection(p *pb.Proposal) error {
 		effect = "Pending: the others can still approve it, until enough operators have rejected it."
 	case pb.Proposal_STATE_REFUSED, pb.Proposal_STATE_FAILED, pb.Proposal_STATE_WITHDRAWN, pb.Proposal_STATE_ORPHANED,
 		pb.Proposal_STATE_LAPSED:
+		// It has ended without effect.
 	}
+
 	switch {
 	case p.GetPayday() != nil:
 		effect += "\nTomorrow's payday pays the same tables, unless you change them with 'frostfed pool correct'."
 	case p.GetSweep() != nil:
 		effect += "\nThe members draft another sweep tomorrow."
 	}
+
 	return s.Show(p, func(w io.Writer) {
-		cli.Fields(w, append([][2]string{{"proposal", id + ": " + ProposalTitle(p)}}, tallyFields(p)...))
+		printVotes(w, p)
 		fmt.Fprintf(w, "\n%s\n", effect)
 	})
 }
 
 func proposalWithdrawCmd(a *cli.App) *cobra.Command {
-	s := new(Session)
-	return WithSession(a, &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "withdraw NUMBER",
 		Short: "Withdraw a proposal that this member created",
 		Long: `Withdraw an open proposal that this member created. If the command succeeds, the proposal
@@ -285,7 +303,9 @@ reject the proposal then.
 
 JSON: Proposal of the API.`,
 		Example: "  frostfed proposal withdraw 7",
-	}, s, func(args []string) error {
+	}
+	s := new(Session)
+	return WithSession(a, cmd, s, func(args []string) error {
 		name, err := proposalName(args[0])
 		if err != nil {
 			return err

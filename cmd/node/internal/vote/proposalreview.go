@@ -19,7 +19,7 @@ import (
 // A Review is a proposal with all that this member has found out about it.
 type Review struct {
 	*pb.Proposal
-	details [][2]string
+	details [][2]string // rows that depend on the kind of change; written by examine
 
 	// problem says why the operator cannot review the proposal, or should not approve it.
 	problem string
@@ -38,6 +38,7 @@ func NewReview(ctx context.Context, c cli.MemberClient, number string) (*Review,
 	if err != nil {
 		return nil, err
 	}
+
 	r := &Review{Proposal: p}
 	err = r.examine(ctx, c)
 	if p.State != pb.Proposal_STATE_OPEN {
@@ -52,6 +53,7 @@ func (r *Review) add(name, value string) {
 	r.details = append(r.details, [2]string{name, value})
 }
 
+// examine fills in the details and the problem. It returns an error only if a query fails.
 func (r *Review) examine(ctx context.Context, c cli.MemberClient) error {
 	switch change := r.Change.(type) {
 	case nil:
@@ -63,6 +65,7 @@ func (r *Review) examine(ctx context.Context, c cli.MemberClient) error {
 	case *pb.Proposal_Sweep_:
 		r.add("fee if rates last", cli.UnlessZero(change.Sweep.FeeSat, cli.Amount))
 	case *pb.Proposal_Cancel_:
+		// The target is either a payment or a payout, so one of the two queries is expected to fail.
 		if payment, err := c.GetPayment(ctx, &pb.GetPaymentRequest{Name: change.Cancel.Target}); err == nil {
 			r.add("payment", payment.Purpose)
 		}
@@ -88,6 +91,7 @@ func (r *Review) examineAdmission(
 		r.problem = "the card is not valid: " + err.Error()
 		return nil
 	}
+
 	r.details = cardFields(card)
 	r.add("note", "the newcomer gets a share of every key: compare the fingerprint with its operator")
 	if admit.Replaces != "" {
@@ -101,13 +105,16 @@ func (r *Review) examineBump(ctx context.Context, c cli.MemberClient, bump *pb.P
 	if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_FOUND) {
 		r.problem = "the payment has ended"
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
+
 	newest := payment.Attempts[len(payment.Attempts)-1]
 	r.add("transaction", newest.Txid+" of the account "+payment.Account)
 	r.add("present fee", cli.AttemptFee(newest))
 	r.add("new fee", "about "+cli.Amount(bumpedFee(newest, bump.FeeRateSatPerKvb))+", or more if fee rates have risen")
+
 	paying, err := cli.AllPages(ctx, c.ListPayouts, &pb.ListPayoutsRequest{Filter: "state = STATE_PAYING"})
 	for _, payout := range paying.GetPayouts() {
 		if slices.ContainsFunc(payout.Parts, func(part *pb.Payout_Part) bool { return part.Payment == bump.Payment }) {
@@ -120,7 +127,8 @@ func (r *Review) examineBump(ctx context.Context, c cli.MemberClient, bump *pb.P
 // bumpedFee estimates the fee after a bump. A bump raises the fee by at least 50%, even if the requested rate is only
 // slightly higher than the old rate.
 func bumpedFee(newest *pb.Payment_Attempt, perKVB int64) int64 {
-	fee, size := newest.FeeSat, cli.AttemptSize(newest)
+	fee := newest.FeeSat
+	size := cli.AttemptSize(newest)
 	if fee >= size { // From 1 sat/vB on, a replacement must add at least that rate.
 		fee += size
 	}
@@ -131,7 +139,8 @@ func bumpedFee(newest *pb.Payment_Attempt, perKVB int64) int64 {
 func (r *Review) addMember(ctx context.Context, c cli.MemberClient, label, name string) error {
 	m, err := c.GetMember(ctx, &pb.GetMemberRequest{Name: name})
 	if cli.HasReason(err, pb.ErrorInfo_REASON_NOT_FOUND) {
-		m, err = &pb.Member{DisplayName: "an unknown node"}, nil
+		r.add(label, "an unknown node, "+cli.IDOf(name))
+		return nil
 	}
 	r.add(label, m.GetDisplayName()+", "+cli.IDOf(name))
 	return err
@@ -139,9 +148,11 @@ func (r *Review) addMember(ctx context.Context, c cli.MemberClient, label, name 
 
 func cardFields(card *membership.Card) [][2]string {
 	return [][2]string{
-		{"newcomer", card.Name}, {"fingerprint", card.Fingerprint()},
+		{"newcomer", card.Name},
+		{"fingerprint", card.Fingerprint()},
 		{"peer ID", peer.ID(card.NodeID()).String()},
-		{"addresses", strings.Join(card.Addrs, " ")}, {"card", card.String()},
+		{"addresses", strings.Join(card.Addrs, " ")},
+		{"card", card.String()},
 	}
 }
 
@@ -151,16 +162,21 @@ func (r *Review) Print(w io.Writer) {
 	if text := r.GetCreatePayout().GetOrder().GetContext(); len(text) > 0 {
 		claim = strconv.Quote(string(text))
 	}
+
 	rows := [][2]string{
 		{"context", claim}, // first, so that a long one cannot push the other rows off the screen
-		{"proposal", cli.IDOf(r.Name) + ": " + ProposalTitle(r.Proposal)}, {"from", ProposalAuthor(r.Proposal)},
+		{"proposal", cli.IDOf(r.Name) + ": " + ProposalTitle(r.Proposal)},
+		{"from", ProposalAuthor(r.Proposal)},
 		{"created", cli.When(r.CreateTime)},
 	}
 	if r.State == pb.Proposal_STATE_OPEN {
 		rows = append(rows, [2]string{"expires", cli.When(r.ExpireTime)})
 	}
-	rows = append(append(rows, tallyFields(r.Proposal)...), r.details...)
-	cli.Fields(w, append(rows, [2]string{"PROBLEM", r.problem}))
+	rows = append(rows, tallyFields(r.Proposal)...)
+	rows = append(rows, r.details...)
+	rows = append(rows, [2]string{"PROBLEM", r.problem})
+	cli.Fields(w, rows)
+
 	PrintOrder(w, r.GetCreatePayout().GetOrder())
 	PrintPreview(w, r.Preview)
 	PrintConflicts(w, r.Conflicts) // last, so that a long list does not hide them
@@ -171,7 +187,8 @@ func (r *Review) Print(w io.Writer) {
 
 // summary names the proposal and its author for the last line of a screen, which a long proposal cannot scroll away.
 func (r *Review) summary() string {
-	title, author := ProposalTitle(r.Proposal), ProposalAuthor(r.Proposal)
+	title := ProposalTitle(r.Proposal)
+	author := ProposalAuthor(r.Proposal)
 	return fmt.Sprintf("proposal %s (%s) from %s", cli.IDOf(r.Name), title, author)
 }
 
@@ -198,6 +215,7 @@ func PrintConflicts(w io.Writer, conflicts []*pb.OrderConflict) {
 		}
 		return cli.UnlessZero(sat, cli.BTC)
 	}
+
 	for _, conflict := range conflicts {
 		other := "Proposal " + cli.IDOf(conflict.Other)
 		if strings.HasPrefix(conflict.Other, "payouts/") {
@@ -206,6 +224,7 @@ func PrintConflicts(w io.Writer, conflicts []*pb.OrderConflict) {
 		fmt.Fprintf(w, "\nWARNING: %s from %s has the same payout ID, and a payout ID is paid only once.\n",
 			other, cli.Clean(conflict.OtherAuthor.GetDisplayName()))
 		fmt.Fprintf(w, "The difference: %s\n", cli.Clean(conflict.Description))
+
 		var rows [][]string
 		for _, row := range conflict.Rows {
 			rows = append(rows,
@@ -218,8 +237,9 @@ func PrintConflicts(w io.Writer, conflicts []*pb.OrderConflict) {
 	}
 }
 
-// PayeeTotal returns the sum of the payees' amounts.
-func PayeeTotal(payees []*pb.Payee) (sat int64) {
+// PayeeTotal returns the sum of the payees' amounts, in satoshis.
+func PayeeTotal(payees []*pb.Payee) int64 {
+	var sat int64
 	for _, payee := range payees {
 		sat += payee.AmountSat
 	}
@@ -252,10 +272,12 @@ func OrderSummary(order *pb.Order) string {
 	if len(order.GetPayees()) == 0 && order.GetRestAddress() != "" {
 		return "ALL THAT IS LEFT to " + order.RestAddress
 	}
-	text := fmt.Sprintf("%s to %d addresses", cli.Amount(PayeeTotal(order.GetPayees())), len(order.GetPayees()))
+
+	noun := "addresses"
 	if len(order.GetPayees()) == 1 {
-		text = strings.TrimSuffix(text, "es")
+		noun = "address"
 	}
+	text := fmt.Sprintf("%s to %d %s", cli.Amount(PayeeTotal(order.GetPayees())), len(order.GetPayees()), noun)
 	if order.GetRestAddress() != "" {
 		text += ", and ALL THAT IS LEFT to " + order.RestAddress
 	}

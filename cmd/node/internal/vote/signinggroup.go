@@ -16,17 +16,21 @@ import (
 type Group []*pb.SigningRequest
 
 // GroupEqual returns the groups in the order of their first requests.
-func GroupEqual(requests []*pb.SigningRequest) (groups []Group) {
-	index := make(map[[3]string]int)
+func GroupEqual(requests []*pb.SigningRequest) []Group {
+	type subject struct{ key, reference, digest string }
+
+	var groups []Group
+	index := make(map[subject]int) // positions in groups
 	for _, r := range requests {
-		subject := [3]string{r.Key, r.Reference, r.Digest}
-		switch i, isKnown := index[subject]; {
+		s := subject{key: r.Key, reference: r.Reference, digest: r.Digest}
+		i, isKnown := index[s]
+		switch {
 		case r.Digest == "" || r.State != pb.SigningRequest_STATE_OPEN:
 			groups = append(groups, Group{r})
 		case !isKnown:
-			index[subject] = len(groups)
+			index[s] = len(groups)
 			groups = append(groups, Group{r})
-		case r.CreateTime != nil: // only the proposer knows it
+		case r.CreateTime != nil: // Only the proposer knows that time, so this is the member's own request.
 			groups[i] = slices.Insert(groups[i], 0, r)
 		default:
 			groups[i] = append(groups[i], r)
@@ -71,6 +75,7 @@ func (g Group) Summary() string {
 			names = append(names, f.Name)
 		}
 	}
+
 	for _, name := range names {
 		text += fmt.Sprintf(" %+q (%s)", name, claims[name].Proposers())
 	}

@@ -15,8 +15,8 @@ func (e *UncertainError) Unwrap() error { return e.Err }
 
 // IfSent turns the error of a call that changes something into an [UncertainError], if the call may have arrived.
 func IfSent(err error) error {
-	if dial := new(net.OpError); errors.As(err, &dial) && dial.Op == "dial" {
-		return err
+	if netErr, ok := errors.AsType[*net.OpError](err); ok && netErr.Op == "dial" {
+		return err // without a connection, nothing was sent
 	}
 	if client.OutcomeUnknown(err) {
 		return &UncertainError{err}
