@@ -15,7 +15,7 @@ import (
 	"github.com/frostfed/frostfed/pool"
 )
 
-// maxWeights bounds the rows of an answer. A row has under 100 bytes, and a member reads 200 MiB.
+// maxWeights bounds the rows of an answer. A row has under 100 bytes, and a member reads at most 200 MiB.
 const maxWeights = 2_000_000
 
 // answer returns the weights of a block in the JSON that members read. It only looks up what a poll has stored, so all
@@ -24,7 +24,10 @@ func (c *Counter) answer(hash chainhash.Hash) ([]byte, error) {
 	if stored, err := c.stored(hash); stored != nil || err != nil {
 		return stored, public(err)
 	}
-	return nil, cmp.Or[error](c.shown.Load().Problem, errUnknown)
+	if problem := c.shown.Load().Problem; problem != nil {
+		return nil, problem
+	}
+	return nil, errUnknown
 }
 
 // byAddress adds up the window's work by address, and keeps at most limit of the largest sums. The logins that cannot
@@ -34,8 +37,11 @@ func (c *Counter) byAddress(limit int) map[string]uint64 {
 	for login, work := range c.window.sums {
 		weights[c.payee(login)] += uint64(work)
 	}
+
 	if excess := len(weights) - limit; excess > 0 {
-		byWork := func(a, b string) int { return cmp.Or(cmp.Compare(weights[a], weights[b]), cmp.Compare(a, b)) }
+		byWork := func(a, b string) int {
+			return cmp.Or(cmp.Compare(weights[a], weights[b]), cmp.Compare(a, b))
+		}
 		for _, address := range slices.SortedFunc(maps.Keys(weights), byWork)[:excess] {
 			delete(weights, address)
 		}
@@ -43,8 +49,10 @@ func (c *Counter) byAddress(limit int) map[string]uint64 {
 	return weights
 }
 
-func (c *Counter) stored(hash chainhash.Hash) (answer []byte, err error) {
-	err = c.db.View(func(tx *bbolt.Tx) error {
+// stored returns the answer for a block from the database, or nil if it has none.
+func (c *Counter) stored(hash chainhash.Hash) ([]byte, error) {
+	var answer []byte
+	err := c.db.View(func(tx *bbolt.Tx) error {
 		answer = bytes.Clone(tx.Bucket(answersBucket).Get(hash[:]))
 		return nil
 	})
@@ -64,12 +72,16 @@ func (c *Counter) store(height int32, hash chainhash.Hash, coinbase *wire.MsgTx,
 	if err != nil {
 		return err
 	}
-	table, err := pool.Reward{Network: c.cfg.Network, Outputs: coinbase.TxOut[:1]}.Credit(pool.Shares{Weights: weights})
-	if err != nil { // The members will report the same, and their operators can supply a table.
+
+	poolReward := pool.Reward{Network: c.cfg.Network, Outputs: coinbase.TxOut[:1]}
+	table, err := poolReward.Credit(pool.Shares{Weights: weights})
+	if err != nil {
+		// Store the answer anyway. The members will report the same error, and their operators can supply a table.
 		c.cfg.Log.Warn("the weights of a block pay no miner", "height", height, "err", err)
 	}
+
 	err = c.db.Update(func(tx *bbolt.Tx) error {
-		rows, err := tx.Bucket(rewardsBucket).CreateBucket(append(bigEndian(uint64(height)), hash[:]...))
+		rows, err := tx.Bucket(rewardsBucket).CreateBucket(rewardKey(height, hash))
 		if err != nil {
 			return err
 		}
@@ -83,6 +95,7 @@ func (c *Counter) store(height int32, hash chainhash.Hash, coinbase *wire.MsgTx,
 	if err != nil {
 		return err
 	}
+
 	c.cfg.Log.Info("the weights of a block are stored", "height", height, "block", hash, "miners", len(table))
 	return nil
 }

@@ -17,21 +17,27 @@ import (
 // matches the known one, the chain below is unchanged, so it asks only for the hashes that it lacks. An error changes
 // nothing.
 func (c *Counter) followChain(ctx context.Context) error {
-	blocks, isSameChain := make(map[int32]chainhash.Hash), false
+	blocks := make(map[int32]chainhash.Hash)
+	isSameChain := false
 	for _, f := range slices.Backward(c.files) {
 		if _, ok := blocks[f.Height]; ok {
 			continue
 		}
+
 		hash := c.blocks[f.Height]
 		if hash == (chainhash.Hash{}) || !isSameChain {
 			found, err := c.cfg.Node.BlockHashAt(ctx, f.Height)
 			if err != nil && !errors.Is(err, chain.ErrNotFound) {
 				return fmt.Errorf("%w: %w", errNode, err)
 			}
-			hash, isSameChain = found, isSameChain || (err == nil && found == hash)
+			if err == nil && found == hash {
+				isSameChain = true
+			}
+			hash = found
 		}
 		blocks[f.Height] = hash
 	}
+
 	c.blocks = blocks
 	return nil
 }
@@ -44,12 +50,15 @@ func (c *Counter) answerBlocks(ctx context.Context) (isDone bool, problem error)
 		if !isKnown {
 			return false, problem
 		}
+
 		if err := c.search(ctx, f, hash); err != nil {
 			problem = cmp.Or(problem, err)
 		} else {
 			f.searched = hash
 		}
-		if f.isHalfWritten { // That share counts for the blocks of later jobs.
+
+		// The unfinished share counts for the blocks of later jobs, so those must wait until it is complete.
+		if f.isHalfWritten {
 			return false, problem
 		}
 	}
@@ -70,15 +79,20 @@ func (c *Counter) search(ctx context.Context, f *logFile, hash chainhash.Hash) e
 	if stored, err := c.stored(hash); stored != nil || err != nil {
 		return err
 	}
-	text, end := hash.String(), int64(-1)
+
+	text := hash.String()
+	isFound := false
+	var end int64 // the file's work up to and including the block's share
 	err := c.reread(ctx, f, func(s share, place span) {
-		if end < 0 && string(s.hash) == text {
+		if !isFound && string(s.hash) == text {
+			isFound = true
 			end = place.to
 		}
 	})
-	if err != nil || end < 0 {
+	if err != nil || !isFound {
 		return err
 	}
+
 	block, err := c.cfg.Node.Block(ctx, hash)
 	if err != nil {
 		return fmt.Errorf("%w: block %d: %w", errNode, f.Height, err)

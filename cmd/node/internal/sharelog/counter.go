@@ -66,8 +66,8 @@ type Counter struct {
 	changed map[job]*logFile         // the entries that differ from the database; nil for a deleted one
 	listed  time.Time                // when files last matched the log's names
 	blocks  map[int32]chainhash.Hash // the best chain at the heights of files; zero above the tip
-	window  window
-	buffer  *bufio.Reader
+	window  window                   // changed by moveWindow
+	buffer  *bufio.Reader            // reused by each scan
 
 	// surveyed is when the whole log was last found in order, with an answer for each block. It is zero otherwise.
 	surveyed time.Time
@@ -75,18 +75,21 @@ type Counter struct {
 	// addresses has the address of each login of the last view, because decoding costs more than counting.
 	addresses map[string]string
 
-	bounds, savedBounds bounds
+	bounds      bounds
+	savedBounds bounds // what save has last written
 }
 
 // Open resumes the count in cfg.Folder, or begins one. It does not read the log yet.
 func Open(cfg Config) (*Counter, error) {
-	if isPossible := cfg.MaxDiff > 0 && cfg.Window >= cfg.MaxDiff && cfg.Window/cfg.MaxDiff <= maxWindow; !isPossible {
+	isPossible := cfg.MaxDiff > 0 && cfg.Window >= cfg.MaxDiff && cfg.Window/cfg.MaxDiff <= maxWindow
+	if !isPossible {
 		return nil, hint.New("--maxdiff must be positive, and --window from 1 to 1e15 times as much",
 			"give ckpool's maxdiff, and a window such as twice the network's difficulty")
 	}
 	if _, err := os.ReadDir(cfg.Logs); err != nil {
 		return nil, hint.Add(err, "name ckpool's logdir, and start ckpool with -L")
 	}
+
 	if err := os.MkdirAll(cfg.Folder, 0o700); err != nil {
 		return nil, err
 	}
@@ -95,14 +98,22 @@ func Open(cfg Config) (*Counter, error) {
 		return nil, hint.Add(fmt.Errorf("lock and open %s: %w", databaseName, err),
 			"check that no other counter uses %s", cfg.Folder)
 	}
+
 	c := &Counter{
-		cfg: cfg, db: db, window: newWindow(cfg), listed: loadListed(cfg.Folder),
-		changed: make(map[job]*logFile), buffer: bufio.NewReaderSize(nil, bufferSize),
+		cfg:     cfg,
+		db:      db,
+		window:  newWindow(cfg),
+		listed:  loadListed(cfg.Folder),
+		changed: make(map[job]*logFile),
+		buffer:  bufio.NewReaderSize(nil, bufferSize),
 	}
-	if err := cmp.Or(db.Update(c.load), durable.SyncDir(cfg.Folder)); err != nil {
+	loadErr := db.Update(c.load)
+	syncErr := durable.SyncDir(cfg.Folder)
+	if err := cmp.Or(loadErr, syncErr); err != nil {
 		_ = c.Close() // The first error is the cause.
 		return nil, hint.Add(err, "restore %s from a backup", cfg.Folder)
 	}
+
 	c.shown.Store(&view{Network: cfg.Network, Window: c.window.size, MaxDiff: cfg.MaxDiff})
 	return c, nil
 }
@@ -112,10 +123,12 @@ func (c *Counter) Close() error { return c.db.Close() }
 
 // Run follows the log until ctx ends, and logs each new problem once.
 func (c *Counter) Run(ctx context.Context) {
-	var logged string
-	for again := true; again; again = repeat.Pause(ctx, pollInterval) {
-		switch err := c.poll(ctx); {
+	var logged string // the text of the present problem, if there is one
+	for {
+		err := c.poll(ctx)
+		switch {
 		case ctx.Err() != nil:
+			// The poll was interrupted, so its result says nothing about the log.
 		case err == nil && logged != "":
 			logged = ""
 			c.cfg.Log.Info("the share log is counted again")
@@ -123,16 +136,25 @@ func (c *Counter) Run(ctx context.Context) {
 			logged = err.Error()
 			c.cfg.Log.Error("blocks may get no weights", "err", hint.Inline(err))
 		}
+
+		if !repeat.Pause(ctx, pollInterval) {
+			return
+		}
 	}
 }
 
 // poll follows the log once. It saves its progress even if it meets a problem.
 func (c *Counter) poll(ctx context.Context) error {
 	v := *c.shown.Load()
-	problem := cmp.Or(c.follow(ctx, &v), c.markOrphans(), c.save())
-	if len(c.changed) == 0 {
-		problem = cmp.Or(problem, c.saveListed())
+	followErr := c.follow(ctx, &v)
+	orphansErr := c.markOrphans()
+	saveErr := c.save()
+	problem := cmp.Or(followErr, orphansErr, saveErr)
+	if len(c.changed) == 0 { // all listed files are saved
+		listedErr := c.saveListed()
+		problem = cmp.Or(problem, listedErr)
 	}
+
 	v.Problem = public(problem)
 	if ctx.Err() == nil {
 		c.shown.Store(&v)
@@ -145,18 +167,25 @@ func (c *Counter) follow(ctx context.Context, v *view) error {
 	if err := c.accept(); err != nil {
 		return err
 	}
-	if c.followNewest(ctx, v) {
+	isUpToDate := c.followNewest(ctx, v)
+	if isUpToDate {
 		return nil
 	}
+
 	c.surveyed = time.Time{}
 	if err := c.list(); err != nil {
 		return err
 	}
-	// The node comes before the survey, which therefore sees every line that was written before a block.
+
+	// Ask the node before the survey, so that the survey sees every line that was written before a block was found.
 	nodeErr := c.followChain(ctx)
-	if err := c.survey(ctx); err != nil || len(c.files) == 0 {
+	if err := c.survey(ctx); err != nil {
 		return err
 	}
+	if len(c.files) == 0 {
+		return nil
+	}
+
 	isDone, blockErr := c.answerBlocks(ctx)
 	if err := c.showWindow(ctx, v); err != nil {
 		return err
@@ -176,7 +205,8 @@ func (c *Counter) showWindow(ctx context.Context, v *view) error {
 	if err := c.moveWindow(ctx, last, last.Work); err != nil {
 		return err
 	}
-	v.Oldest, v.Newest = c.window.oldest.Height, last.Modified.UTC()
+	v.Oldest = c.window.oldest.Height
+	v.Newest = last.Modified.UTC()
 	c.describeWindow(v)
 	return nil
 }

@@ -51,7 +51,8 @@ func (c *Counter) list() error {
 	if err != nil {
 		return err
 	}
-	known, ids := make(map[job]*logFile, len(jobs)), make(map[uint64]job, len(jobs))
+
+	ids := make(map[uint64]job, len(jobs))
 	for _, j := range jobs {
 		if first, ok := ids[j.ID]; ok {
 			err := publicError("the share log's file " + j.String() + " repeats " + first.String())
@@ -59,6 +60,8 @@ func (c *Counter) list() error {
 		}
 		ids[j.ID] = j
 	}
+
+	known := make(map[job]*logFile, len(jobs))
 	var deleted []job
 	for _, f := range c.files {
 		switch {
@@ -70,19 +73,25 @@ func (c *Counter) list() error {
 			return damaged(f.job, "was deleted while its shares were needed")
 		}
 	}
-	// A deleted file looks like a job without shares, except to a counter that was watching.
+
+	// A job without shares has no file, so a gap in the IDs can be harmless or a deleted file. Only a counter that has
+	// been watching the log knows that the file never existed.
 	wasWatching := time.Since(c.listed).Abs() < maxAbsence
 	for _, j := range jobs {
 		_, follows := ids[j.ID-1]
-		if known[j] == nil && !follows && !j.isFirst() && !wasWatching {
+		followsGap := !follows && !j.isFirst()
+		if known[j] == nil && followsGap && !wasWatching {
 			return damaged(j, "follows a job whose file was deleted, or which had no shares")
 		}
 	}
+
 	for _, j := range deleted {
 		c.changed[j] = nil
 	}
 	c.bounds.Deleted = slices.MaxFunc(append(deleted, c.bounds.Deleted), job.compare)
-	c.files, c.listed = make([]*logFile, len(jobs)), time.Now()
+
+	c.listed = time.Now()
+	c.files = make([]*logFile, len(jobs))
 	for i, j := range jobs {
 		c.files[i] = known[j]
 		if c.files[i] == nil {
@@ -96,15 +105,20 @@ func (c *Counter) list() error {
 // read extends a file's prefix by its new lines.
 func (c *Counter) read(ctx context.Context, f *logFile) error {
 	info, err := os.Stat(filepath.Join(c.cfg.Logs, f.String()))
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case info.Size() < f.Size:
+	}
+	if info.Size() < f.Size {
 		return damaged(f.job, "was truncated")
-	case info.Size() > f.Size || !info.ModTime().Equal(f.Modified) || f.MaxDiff != c.cfg.MaxDiff:
+	}
+
+	isModified := info.Size() > f.Size || !info.ModTime().Equal(f.Modified)
+	hasOtherMaxDiff := f.MaxDiff != c.cfg.MaxDiff
+	if isModified || hasOtherMaxDiff {
 		ignore := func(share, span) {}
 		next, err := c.scan(ctx, f.job, f.prefix, info.Size(), ignore)
-		if err == nil && f.Size > 0 && f.MaxDiff != c.cfg.MaxDiff {
+		if err == nil && f.Size > 0 && hasOtherMaxDiff {
+			// The first scan has verified the old lines, but their work was counted with the old setting.
 			next, err = c.scan(ctx, f.job, prefix{}, next.Size, ignore)
 		}
 		if err != nil {
@@ -113,6 +127,7 @@ func (c *Counter) read(ctx context.Context, f *logFile) error {
 		*f = logFile{job: f.job, prefix: next, MaxDiff: c.cfg.MaxDiff, Modified: info.ModTime()}
 		c.changed[f.job] = f
 	}
+
 	f.isHalfWritten = f.Size < info.Size() || f.Size == 0 // ckpool creates a file only to write a line.
 	if f.isHalfWritten && time.Since(f.Modified).Abs() >= maxDelay {
 		return badLine(f.job, f.Size, "is truncated")

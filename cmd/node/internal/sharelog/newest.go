@@ -22,24 +22,36 @@ func (c *Counter) followNewest(ctx context.Context, v *view) bool {
 	if len(c.files) == 0 || time.Since(c.surveyed) >= surveyInterval || time.Since(c.listed) >= maxAbsence {
 		return false
 	}
+
 	top := c.files[len(c.files)-1].Height
 	first := sort.Search(len(c.files), func(i int) bool { return c.files[i].Height >= top-1 })
-	if !c.isChainUnchanged(ctx, top) || !c.listNewest(c.files[first:], top) {
+	if !c.isChainUnchanged(ctx, top) {
 		return false
 	}
+	if ok := c.listNewest(c.files[first:], top); !ok {
+		return false
+	}
+
 	for _, f := range c.files[first:] {
-		if c.read(ctx, f) != nil || f.isHalfWritten || f.mayHold(c.blocks[f.Height]) {
+		if err := c.read(ctx, f); err != nil {
+			return false
+		}
+		if f.isHalfWritten || f.mayHold(c.blocks[f.Height]) {
 			return false
 		}
 	}
-	if len(c.changed) > 0 && c.showWindow(ctx, v) != nil {
-		return false
+
+	if len(c.changed) > 0 {
+		if err := c.showWindow(ctx, v); err != nil {
+			return false
+		}
 	}
 	c.bounds.Needed = c.window.oldest
 	return true
 }
 
-// isChainUnchanged reports whether c.blocks still holds. A block commits to all below it.
+// isChainUnchanged reports whether c.blocks still matches the node's best chain. A block's hash commits to all blocks
+// below it, so the comparison ends at the highest block that the node has.
 func (c *Counter) isChainUnchanged(ctx context.Context, top int32) bool {
 	asked := top + 1
 	for _, f := range slices.Backward(c.files) {
@@ -47,24 +59,32 @@ func (c *Counter) isChainUnchanged(ctx context.Context, top int32) bool {
 			continue
 		}
 		asked = f.Height
+
 		hash, err := c.cfg.Node.BlockHashAt(ctx, asked)
-		if isSame := hash == c.blocks[asked]; !isSame || !errors.Is(err, chain.ErrNotFound) {
-			return isSame && err == nil
+		if hash != c.blocks[asked] {
+			return false
+		}
+		if !errors.Is(err, chain.ErrNotFound) {
+			return err == nil
 		}
 	}
 	return true
 }
 
-// listNewest adds the new files at the height top, unless the log differs from known in any other way.
+// listNewest adds the new files at the height top. It returns false if the log differs from known in any other way.
 func (c *Counter) listNewest(known []*logFile, top int32) bool {
 	jobs, err := listJobs(c.cfg.Logs, top-1)
-	isSame := func(f *logFile, j job) bool { return f.job == j }
-	if err != nil || len(jobs) < len(known) || !slices.EqualFunc(known, jobs[:len(known)], isSame) ||
-		jobs[len(jobs)-1].Height != top {
+	if err != nil || len(jobs) < len(known) {
 		return false
 	}
-	for i, j := range jobs[len(known):] {
-		if j.ID != jobs[len(known)+i-1].ID+1 { // Only list can tell a gap from a copy.
+	isSame := func(f *logFile, j job) bool { return f.job == j }
+	if !slices.EqualFunc(known, jobs[:len(known)], isSame) || jobs[len(jobs)-1].Height != top {
+		return false
+	}
+
+	for i := len(known); i < len(jobs); i++ {
+		j := jobs[i]
+		if j.ID != jobs[i-1].ID+1 { // A job was skipped or a file was copied, and only a full listing can tell which.
 			return false
 		}
 		c.changed[j] = &logFile{job: j}
@@ -77,6 +97,7 @@ func (c *Counter) listNewest(known []*logFile, top int32) bool {
 // lacksBlock reports whether the node has named no block for a height below the last, as when it is behind.
 func (c *Counter) lacksBlock() bool {
 	top := c.files[len(c.files)-1].Height
-	isLacking := func(f *logFile) bool { return f.Height < top && c.blocks[f.Height] == chainhash.Hash{} }
-	return slices.ContainsFunc(c.files, isLacking)
+	return slices.ContainsFunc(c.files, func(f *logFile) bool {
+		return f.Height < top && c.blocks[f.Height] == chainhash.Hash{}
+	})
 }

@@ -1,7 +1,6 @@
 package sharelog
 
 import (
-	"encoding/binary"
 	"errors"
 
 	"github.com/btcsuite/btcd/chainhash/v2"
@@ -17,12 +16,19 @@ func (c *Counter) markOrphans() error {
 	if len(c.files) == 0 {
 		return nil
 	}
+
 	changed := make(map[string]chainhash.Hash) // the best block at the height of each reward with a wrong mark
 	err := c.db.View(func(tx *bbolt.Tx) error {
 		rewards := tx.Bucket(rewardsBucket).Cursor()
-		for key, _ := rewards.Seek(bigEndian(uint64(c.files[0].Height))); key != nil; key, _ = rewards.Next() {
-			best := c.blocks[int32(binary.BigEndian.Uint64(key))]
-			if best != (chainhash.Hash{}) && isOrphan(tx, key) == (best == chainhash.Hash(key[8:])) {
+		first := bigEndian(uint64(c.files[0].Height))
+		for key, _ := rewards.Seek(first); key != nil; key, _ = rewards.Next() {
+			height, block := parseRewardKey(key)
+			best := c.blocks[int32(height)]
+			if best == (chainhash.Hash{}) {
+				continue
+			}
+			hasLeftChain := block != best
+			if isOrphan(tx, key) != hasLeftChain {
 				changed[string(key)] = best
 			}
 		}
@@ -31,14 +37,19 @@ func (c *Counter) markOrphans() error {
 	if err != nil || len(changed) == 0 {
 		return err
 	}
-	return c.db.Update(func(tx *bbolt.Tx) (err error) {
+
+	return c.db.Update(func(tx *bbolt.Tx) error {
+		orphans := tx.Bucket(orphansBucket)
+		var errs []error
 		for key, best := range changed {
+			var err error
 			if isOrphan(tx, []byte(key)) {
-				err = errors.Join(err, tx.Bucket(orphansBucket).Delete([]byte(key)))
+				err = orphans.Delete([]byte(key))
 			} else {
-				err = errors.Join(err, tx.Bucket(orphansBucket).Put([]byte(key), best[:]))
+				err = orphans.Put([]byte(key), best[:])
 			}
+			errs = append(errs, err)
 		}
-		return err
+		return errors.Join(errs...)
 	})
 }

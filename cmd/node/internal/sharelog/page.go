@@ -36,10 +36,12 @@ func (v view) html() string {
 		p.add(`<div class="box notice"><h2>This login cannot be paid</h2>
 			<p>Let it begin with your %v address, as in <code>ADDRESS.rig1</code>.</p></div>`, v.Network)
 	}
+
 	if len(v.Unpaid.Parts) > 0 {
 		p.addRanking("Logins that cannot be paid", v.Unpaid,
 			fmt.Sprintf("They do not begin with a %v address, so their part goes to the other miners.", v.Network))
 	}
+
 	state := "No share has been counted yet."
 	if !v.Newest.IsZero() {
 		state = fmt.Sprintf(
@@ -58,8 +60,9 @@ func (p *page) addMiner(v view) {
 		<p class="soft">Before the federation's cut, minimum credit, corrections and transaction fees.
 		A block that has left the chain pays nothing.</p><dl class="sums">`, percentText(v.Percent), len(v.Rewards))
 	for _, r := range v.Rewards {
+		lastDigits := r.Block.String()[48:] // the first digits of a block's hash are zeros
 		p.add(`<div><dt>Block %v<span class="mono">…%v</span></dt><dd class="amt">%v BTC</dd></div>`,
-			r.Height, r.Block.String()[48:], r.Amount.BTC())
+			r.Height, lastDigits, r.Amount.BTC())
 	}
 	p.add(`</dl></section>`)
 }

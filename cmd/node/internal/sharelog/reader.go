@@ -44,6 +44,7 @@ func (c *Counter) scan(ctx context.Context, j job, done prefix, size int64, visi
 		return done, err
 	}
 	defer file.Close()
+
 	sum := crc32.NewIEEE()
 	if _, err := io.CopyN(sum, file, done.Size); err != nil {
 		return done, err
@@ -51,18 +52,24 @@ func (c *Counter) scan(ctx context.Context, j job, done prefix, size int64, visi
 	if sum.Sum32() != done.CRC {
 		return done, damaged(j, "was rewritten")
 	}
+
 	c.buffer.Reset(io.LimitReader(file, size-done.Size))
-	next, lines := done, splitter{start: fmt.Appendf(nil, "%s%d,", lineStart, int64(j.ID))}
+	lines := splitter{start: fmt.Appendf(nil, "%s%d,", lineStart, int64(j.ID))}
+	next := done // all that has been read; it becomes done whenever no line is unfinished
 	for {
 		text, err := c.buffer.ReadSlice('\n')
 		if errors.Is(err, io.EOF) {
 			return done, nil
-		} else if err != nil && len(text) < bufferSize {
+		}
+		if err != nil && len(text) < bufferSize {
 			return done, err
 		}
-		if err != nil || !lines.split(text) {
+		// Any remaining error means that a line overflows the buffer.
+		isValid := err == nil && lines.split(text)
+		if !isValid {
 			return done, badLine(j, next.Size, "is not a share of that job")
 		}
+
 		for _, s := range lines.shares {
 			before := next.Work
 			if s.reached >= c.cfg.MaxDiff {
@@ -71,9 +78,11 @@ func (c *Counter) scan(ctx context.Context, j job, done prefix, size int64, visi
 			if s.hash != nil && (next.Best == "" || string(s.hash) < next.Best) {
 				next.Best = string(s.hash)
 			}
-			visit(s, span{before, next.Work})
+			visit(s, span{from: before, to: next.Work})
 		}
-		next.Size, next.CRC = next.Size+int64(len(text)), crc32.Update(next.CRC, crc32.IEEETable, text)
+
+		next.Size += int64(len(text))
+		next.CRC = crc32.Update(next.CRC, crc32.IEEETable, text)
 		if lines.unfinished == 0 {
 			done = next
 		}
@@ -105,21 +114,26 @@ func (p *splitter) split(text []byte) bool {
 	if bytes.IndexByte(text, 0) >= 0 { // A power failure can leave zeros.
 		return false
 	}
+
 	for len(text) > 0 {
 		piece := text
 		if i := bytes.Index(text[1:], []byte(lineStart)); i >= 0 {
 			piece = text[:1+i]
 		}
 		text = text[len(piece):]
+
+		beginsLine := bytes.HasPrefix(piece, []byte(lineStart))
 		switch {
-		case p.unfinished > 0 && !bytes.HasPrefix(piece, []byte(lineStart)):
-			continue
-		case !bytes.HasPrefix(piece, []byte(lineStart)):
+		case !beginsLine && p.unfinished > 0:
+			continue // a later piece of a long line
+		case !beginsLine:
 			return false
 		case !bytes.HasPrefix(piece, p.start) && hashIn(piece) != nil:
-			// A line without a hash earns nothing, and ckpool can put it into the next job's file.
+			// This share belongs to another job. That is tolerated only for a line without a hash, which earns nothing,
+			// because ckpool can put such a line into the next job's file.
 			return false
 		case len(piece) >= maxLine && piece[maxLine-1] != '\n':
+			// The first piece of a long line.
 			p.shares = append(p.shares, share{hash: hashIn(piece[:maxLine])})
 		default:
 			s, ok := parseShare(piece)
@@ -130,6 +144,7 @@ func (p *splitter) split(text []byte) bool {
 		}
 		p.unfinished++
 	}
-	p.unfinished--
+
+	p.unfinished-- // the newline has ended one line
 	return true
 }

@@ -22,17 +22,18 @@ type share struct {
 //
 // It searches for the keys, which is several times faster than encoding/json. A miner's text cannot imitate a key,
 // because its quotes are escaped.
-func parseShare(line []byte) (s share, ok bool) {
-	s.hash = hashIn(line)
+func parseShare(line []byte) (share, bool) {
+	s := share{hash: hashIn(line)}
 	if !bytes.HasSuffix(line, []byte("\"}\n")) {
 		return s, false
 	}
 	if result := field(line, `result": `); string(result) != "true" {
 		return s, string(result) == "false"
 	}
-	asked, askedErr := strconv.ParseFloat(string(field(line, `"diff": `)), 64)
-	reached, reachedErr := strconv.ParseFloat(string(field(line, `sdiff": `)), 64)
-	s.asked, s.reached = asked, reached
+
+	var askedErr, reachedErr error
+	s.asked, askedErr = strconv.ParseFloat(string(field(line, `"diff": `)), 64)
+	s.reached, reachedErr = strconv.ParseFloat(string(field(line, `sdiff": `)), 64)
 	_, rest, _ := bytes.Cut(line, []byte(`username": `))
 	s.login, _, _ = bytes.Cut(rest, []byte(`, "address": `))
 	return s, askedErr == nil && reachedErr == nil && s.hash != nil
@@ -53,7 +54,8 @@ func hashIn(line []byte) []byte {
 }
 
 // loginText decodes a share's login.
-func loginText(quoted string) (text string) {
+func loginText(quoted string) string {
+	var text string
 	_ = json.Unmarshal([]byte(quoted), &text) // An unreadable login stays empty, and cannot be paid.
 	return text
 }

@@ -25,7 +25,7 @@ const maxRows = 50
 const policy = "default-src 'none'; style-src 'self'; font-src 'self'; img-src 'self'; form-action 'self'; " +
 	"base-uri 'none'; frame-ancestors 'none'"
 
-// Handler serves the members at /weights/BLOCK, and the page for miners at /. It serves no file from the disk.
+	// Handler serves the members at /weights/BLOCK, and the page for miners at /. It serves no file from the disk.
 func (c *Counter) Handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /", web.Miner()) // styles and fonts
@@ -33,18 +33,21 @@ func (c *Counter) Handler() http.Handler {
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Security-Policy", policy)
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
-		_, _ = io.WriteString(w, c.view(r.URL.Query().Get("login")).html()) // It fails only if the client has left.
+		v := c.view(r.URL.Query().Get("login"))
+		_, _ = io.WriteString(w, v.html()) // It fails only if the client has left.
 	})
 	return mux
 }
 
 func (c *Counter) serveWeights(w http.ResponseWriter, r *http.Request) {
 	var hash chainhash.Hash
-	if chainhash.Decode(&hash, r.PathValue("block")) != nil {
+	if err := chainhash.Decode(&hash, r.PathValue("block")); err != nil {
 		http.Error(w, "not the hash of a block", http.StatusBadRequest)
 		return
 	}
-	switch answer, err := c.answer(hash); {
+
+	answer, err := c.answer(hash)
+	switch {
 	case errors.Is(err, errUnknown):
 		w.Header().Set("Cache-Control", "no-store")
 		http.Error(w, err.Error(), http.StatusAccepted)
@@ -53,7 +56,7 @@ func (c *Counter) serveWeights(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	default:
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write(answer) // The member asks again.
+		_, _ = w.Write(answer) // If this fails, the member asks again.
 	}
 }
 
@@ -100,10 +103,13 @@ func (c *Counter) describeWindow(v *view) {
 	for _, s := range c.window.spans {
 		total += float64(s.to - s.from)
 	}
-	miners, unpaid := make(map[string]float64), make(map[string]float64)
+
+	miners := make(map[string]float64)
+	unpaid := make(map[string]float64)
 	addresses := make(map[string]string, len(c.window.sums))
 	for login, work := range c.window.sums {
-		address, percent := c.payee(login), 100*float64(work)/total
+		address := c.payee(login)
+		percent := 100 * float64(work) / total
 		addresses[login] = address
 		if address != "" {
 			miners[address] += percent
@@ -112,17 +118,23 @@ func (c *Counter) describeWindow(v *view) {
 		}
 	}
 	c.addresses = addresses
-	v.Filled, v.percents = 100*total/float64(c.window.size), miners
-	v.Miners, v.Unpaid = rank(miners), rank(unpaid)
+
+	v.Filled = 100 * total / float64(c.window.size)
+	v.percents = miners
+	v.Miners = rank(miners)
+	v.Unpaid = rank(unpaid)
 }
 
+// view returns the view of the last poll, completed for the miner with a login.
 func (c *Counter) view(name string) view {
 	v := *c.shown.Load()
-	v.Login, v.Address = name, c.addressOf(name)
+	v.Login = name
+	v.Address = c.addressOf(name)
 	v.Percent = v.percents[v.Address]
 	if v.Address != "" {
 		rewards, err := c.rewards(pool.ParseAccount(c.cfg.Network, name))
-		v.Rewards, v.Problem = rewards, cmp.Or(v.Problem, public(err))
+		v.Rewards = rewards
+		v.Problem = cmp.Or(v.Problem, public(err))
 	}
 	return v
 }
@@ -135,16 +147,24 @@ func rank(percents map[string]float64) ranking {
 	slices.SortFunc(parts, func(a, b part) int {
 		return cmp.Or(cmp.Compare(b.Percent, a.Percent), cmp.Compare(a.Name, b.Name))
 	})
-	return ranking{parts[:min(len(parts), maxRows)], max(0, len(parts)-maxRows)}
+	shown := min(len(parts), maxRows)
+	return ranking{Parts: parts[:shown], More: len(parts) - shown}
 }
 
-func (c *Counter) rewards(id pool.AccountID) (list []reward, err error) {
-	err = c.db.View(func(tx *bbolt.Tx) error {
-		blocks, number := tx.Bucket(rewardsBucket), binary.BigEndian.Uint64
+// rewards returns what an account has earned from each block of the best chain, newest first.
+func (c *Counter) rewards(id pool.AccountID) ([]reward, error) {
+	var list []reward
+	err := c.db.View(func(tx *bbolt.Tx) error {
+		blocks := tx.Bucket(rewardsBucket)
 		return blocks.ForEachBucket(func(key []byte) error {
-			if amount := blocks.Bucket(key).Get(id.Script()); amount != nil && !isOrphan(tx, key) {
-				list = append(list, reward{number(key), chainhash.Hash(key[8:]), bitcoin.Sat(number(amount))})
+			value := blocks.Bucket(key).Get(id.Script())
+			if value == nil || isOrphan(tx, key) {
+				return nil
 			}
+
+			height, block := parseRewardKey(key)
+			amount := bitcoin.Sat(binary.BigEndian.Uint64(value))
+			list = append(list, reward{Height: height, Block: block, Amount: amount})
 			return nil
 		})
 	})

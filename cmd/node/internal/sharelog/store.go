@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/btcsuite/btcd/chainhash/v2"
 	"go.etcd.io/bbolt"
 )
 
@@ -38,6 +39,15 @@ type bounds struct {
 
 func bigEndian(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
+// rewardKey returns a block's key in rewardsBucket. The height comes first, so the keys are in the order of the chain.
+func rewardKey(height int32, block chainhash.Hash) []byte {
+	return append(bigEndian(uint64(height)), block[:]...)
+}
+
+func parseRewardKey(key []byte) (height uint64, block chainhash.Hash) {
+	return binary.BigEndian.Uint64(key), chainhash.Hash(key[8:])
+}
+
 // load restores what save has written.
 func (c *Counter) load(tx *bbolt.Tx) error {
 	for _, name := range [][]byte{boundsBucket, filesBucket, orphansBucket, answersBucket, rewardsBucket} {
@@ -45,36 +55,46 @@ func (c *Counter) load(tx *bbolt.Tx) error {
 			return err
 		}
 	}
-	return errors.Join(
-		tx.Bucket(boundsBucket).ForEach(func(_, value []byte) error { return json.Unmarshal(value, &c.bounds) }),
-		tx.Bucket(filesBucket).ForEach(func(_, value []byte) error {
-			f := new(logFile)
-			c.files = append(c.files, f)
-			return json.Unmarshal(value, f)
-		}),
-	)
+
+	boundsErr := tx.Bucket(boundsBucket).ForEach(func(_, value []byte) error {
+		return json.Unmarshal(value, &c.bounds)
+	})
+	filesErr := tx.Bucket(filesBucket).ForEach(func(_, value []byte) error {
+		f := new(logFile)
+		c.files = append(c.files, f)
+		return json.Unmarshal(value, f)
+	})
+	return errors.Join(boundsErr, filesErr)
 }
 
+// save writes the bounds and the changed files to the database. After an error, the next call tries them again.
 func (c *Counter) save() error {
 	if len(c.changed) == 0 && c.bounds == c.savedBounds {
 		return nil
 	}
+
 	err := c.db.Update(func(tx *bbolt.Tx) error {
-		errs := []error{putJSON(tx.Bucket(boundsBucket), boundsBucket, c.bounds)}
+		err := putJSON(tx.Bucket(boundsBucket), boundsBucket, c.bounds)
+		errs := []error{err}
+
+		files := tx.Bucket(filesBucket)
 		for _, j := range slices.SortedFunc(maps.Keys(c.changed), job.compare) { // bbolt inserts fastest in order.
 			if f := c.changed[j]; f != nil {
-				errs = append(errs, putJSON(tx.Bucket(filesBucket), []byte(j.String()), f))
+				err = putJSON(files, []byte(j.String()), f)
 			} else {
-				errs = append(errs, tx.Bucket(filesBucket).Delete([]byte(j.String())))
+				err = files.Delete([]byte(j.String()))
 			}
+			errs = append(errs, err)
 		}
 		return errors.Join(errs...)
 	})
-	if err == nil {
-		clear(c.changed)
-		c.savedBounds = c.bounds
+	if err != nil {
+		return err
 	}
-	return err
+
+	clear(c.changed)
+	c.savedBounds = c.bounds
+	return nil
 }
 
 // saveListed stores the time at which the log's files were last listed, so that a restart within maxAbsence counts as
@@ -84,7 +104,8 @@ func (c *Counter) saveListed() error {
 	return os.WriteFile(filepath.Join(c.cfg.Folder, listedName), []byte(c.listed.Format(time.RFC3339)), 0o600)
 }
 
-// loadListed returns the time that saveListed has written, or the zero time.
+// loadListed returns the time that saveListed has written. After any error it returns the zero time, which only makes
+// the first listing stricter.
 func loadListed(folder string) time.Time {
 	text, _ := os.ReadFile(filepath.Join(folder, listedName))
 	listed, _ := time.Parse(time.RFC3339, string(text))
@@ -102,15 +123,21 @@ func putJSON(b *bbolt.Bucket, key []byte, value any) error {
 // accept forgets everything but the answers, if the operator has asked for that. It removes the request, so that it
 // excuses no later damage.
 func (c *Counter) accept() error {
-	if err := os.Remove(filepath.Join(c.cfg.Folder, acceptName)); errors.Is(err, fs.ErrNotExist) {
+	err := os.Remove(filepath.Join(c.cfg.Folder, acceptName))
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
+
 	c.cfg.Log.Warn("the share log is accepted as it is now; missing shares earn nothing")
 	for _, f := range c.files {
 		c.changed[f.job] = nil
 	}
-	c.files, c.bounds, c.window, c.listed = nil, bounds{}, newWindow(c.cfg), time.Now()
+	c.files = nil
+	c.bounds = bounds{}
+	c.window = newWindow(c.cfg)
+	c.listed = time.Now()
 	return nil
 }

@@ -22,11 +22,11 @@ func (s span) overlap(other span) int64 { return max(0, min(s.to, other.to)-max(
 
 // A window holds each login's sum over consecutive shares.
 type window struct {
-	size int64
+	size int64 // the work of a full window
 
-	spans  map[*logFile]span
-	oldest job              // of spans
-	sums   map[string]int64 // by login as the log quotes it; never 0
+	spans  map[*logFile]span // the part of each file that lies in the window
+	oldest job               // the first file in spans
+	sums   map[string]int64  // by login as the log quotes it; never 0
 }
 
 func newWindow(cfg Config) window {
@@ -36,7 +36,11 @@ func newWindow(cfg Config) window {
 // moveWindow makes the window end after some work of a file. It reads only the files whose spans change.
 func (c *Counter) moveWindow(ctx context.Context, last *logFile, end int64) error {
 	w := &c.window
-	spans, left, oldest := make(map[*logFile]span), w.size, last.job
+
+	// Walk back from the end until the window is full.
+	spans := make(map[*logFile]span)
+	left := w.size
+	oldest := last.job
 	for i := len(c.files) - 1; i >= 0 && left > 0; i-- {
 		f := c.files[i]
 		if f.compare(last.job) > 0 || f.compare(c.bounds.Deleted) <= 0 {
@@ -46,19 +50,26 @@ func (c *Counter) moveWindow(ctx context.Context, last *logFile, end int64) erro
 			end = f.Work
 		}
 		part := min(left, end)
-		spans[f], left, oldest = span{end - part, end}, left-part, f.job
+		spans[f] = span{from: end - part, to: end}
+		left -= part
+		oldest = f.job
 	}
 	if left > 0 && c.bounds.Deleted != (job{}) {
 		return damaged(c.bounds.Deleted, "was deleted, and a window reaches back to it")
 	}
-	if w.oldest.compare(c.bounds.Deleted) <= 0 { // The shares of a deleted file cannot be subtracted.
+
+	// The shares of a deleted file cannot be subtracted, so start from nothing if the old window included one.
+	if w.oldest.compare(c.bounds.Deleted) <= 0 {
 		*w = newWindow(c.cfg)
 	}
+
+	// Add the shares that enter the window, and subtract those that leave it.
 	for _, f := range c.files {
 		before, after := w.spans[f], spans[f]
 		if before == after {
 			continue
 		}
+
 		var asked float64
 		err := c.reread(ctx, f, func(s share, place span) {
 			w.add(s.login, after.overlap(place)-before.overlap(place))
@@ -66,16 +77,20 @@ func (c *Counter) moveWindow(ctx context.Context, last *logFile, end int64) erro
 				asked = max(asked, s.asked)
 			}
 		})
-		if err == nil && asked > c.cfg.MaxDiff*rounding { // That miner has not submitted all shares that would count.
+		// A miner that was asked for more than MaxDiff has not submitted all shares that would count, and would be
+		// underpaid.
+		if err == nil && asked > c.cfg.MaxDiff*rounding {
 			err = hint.Add(publicError("the share log's file "+f.String()+" has a difficulty above --maxdiff"),
 				"limit ckpool's maxdiff, startdiff and highdiff, and raise --maxdiff to at least %v", asked)
 		}
 		if err != nil {
-			*w = newWindow(c.cfg)
+			*w = newWindow(c.cfg) // the sums are only partly updated
 			return err
 		}
 	}
-	w.spans, w.oldest = spans, oldest
+
+	w.spans = spans
+	w.oldest = oldest
 	return nil
 }
 
