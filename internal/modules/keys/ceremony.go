@@ -116,19 +116,24 @@ func (m *Module) start(env module.Env, c *ceremony, participants []module.Member
 // submit it.
 func (m *Module) applyKeyRecord(env module.Env, s statement) error {
 	c := m.running
-	switch {
-	case s.ceremony > m.ceremonies:
+	if s.ceremony > m.ceremonies {
 		return ErrStale
-	case c == nil || c.number != s.ceremony || c.record != none:
-		return nil // Every member submits the record, so duplicates are normal.
 	}
+	if c == nil || c.number != s.ceremony || c.record != none {
+		return nil // Several members may submit the record, so duplicates are normal.
+	}
+
 	params := c.generationParams(env)
 	key, err := dkg.VerifyRecord(params, s.body)
 	if err != nil {
 		return fmt.Errorf("keys: key record: %w: %w", module.ErrForged, err)
 	}
+
 	result := record{keys: []reshare.Key{reshare.Key(key)}, generation: &params, data: s.body}
-	c.record, c.public = env.PutBlob(result.encode()), bytes.Clone(key.Public)
+	c.record = env.PutBlob(result.encode())
+	c.public = bytes.Clone(key.Public)
+
+	// The key of a reconfiguration becomes live only at the handover.
 	if !c.isReconfiguration() {
 		m.queue = slices.Delete(m.queue, 0, 1)
 		m.finish(env)
@@ -138,7 +143,8 @@ func (m *Module) applyKeyRecord(env module.Env, s statement) error {
 
 // finish ends the running ceremony, which is complete, and makes its key live.
 func (m *Module) finish(env module.Env) {
-	c, committee := m.running, env.Committee()
+	c := m.running
+	committee := env.Committee()
 	key := Key{
 		Name:      c.order.Name,
 		Kind:      Signer,
@@ -154,6 +160,7 @@ func (m *Module) finish(env module.Env) {
 	if key.Suite == Bitcoin {
 		key.ChainCode = bitcoin.ChainCode(committee.Federation, [33]byte(key.Public))
 	}
+
 	m.keys = append(m.keys, key)
 	m.running = nil
 	m.revision++

@@ -7,14 +7,14 @@
 // broadcast. The ceremony of a reconfiguration also reshares all live keys to the next committee, through the log:
 //
 //	key generation    dealings --------> signatures -----> key record --+
-//	                                                                    +--> switch --> key proof
+//	                                                                    +--> handover --> key proof
 //	resharing         t dealings ------> n acknowledgements ------------+
 //	                      ^                  |
 //	                      +--- complaint ----+
 //
 // The [Reactor] plays one member's part in a ceremony, and gives its shares to the signing protocol.
 //
-// The rules K1 to K11 are in docs/spec/keys.md.
+// The rules K1 to K11 are in docs/spec/keys.md. docs/spec/README.md leads to the rules with other letters.
 //
 // This package is a building block of package frostfed, and its API may change.
 package keys

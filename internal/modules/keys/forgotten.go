@@ -25,24 +25,29 @@ type forgotten struct {
 
 func (f *forgotten) layout(c *codec.Codec) { codec.Int(c, 8, &f.last) }
 
-// load takes its own record, and returns the others.
-func (f *forgotten) load(records []protocols.Record) (rest []protocols.Record, _ error) {
+// load reads the record that update has written, if there is one, and returns the other records.
+func (f *forgotten) load(records []protocols.Record) ([]protocols.Record, error) {
+	var rest []protocols.Record
 	for _, record := range records {
 		if record.Key != forgottenKey {
 			rest = append(rest, record)
-		} else if err := codec.Parse(record.Value, f.layout); err != nil {
+			continue
+		}
+		if err := codec.Parse(record.Value, f.layout); err != nil {
 			return nil, fmt.Errorf("keys: record %q: %w", forgottenKey, err)
 		}
 	}
 	return rest, nil
 }
 
-// update follows [ReactorConfig].IsRestored. When that turns false, the state is newer than the restore, so the lost
-// disk knew no ceremony after the state's newest.
+// update stores each change of [ReactorConfig].IsRestored. newest is the number of the state's newest ceremony. When
+// isRestored turns false, the state is newer than the restore, so no votes of a later ceremony can have been lost.
 func (f *forgotten) update(isRestored bool, newest uint64, out *module.Effects) {
-	if isRestored == (f.last == allCeremonies) {
+	wasRestored := f.last == allCeremonies
+	if isRestored == wasRestored {
 		return
 	}
+
 	f.last = newest
 	if isRestored {
 		f.last = allCeremonies
@@ -50,8 +55,8 @@ func (f *forgotten) update(isRestored bool, newest uint64, out *module.Effects) 
 	out.Persist = append(out.Persist, protocols.Record{Key: forgottenKey, Value: codec.Write(f.layout)})
 }
 
-// barsEchoes reports whether this node must echo no other sender in a ceremony. A committee that tolerates no faulty
-// member is exempt, because it may need every echo.
+// barsEchoes reports whether this node must echo no other sender in a ceremony, because it could contradict an echo
+// that it has forgotten (K2). A committee that tolerates no faulty member is exempt, because it may need every echo.
 func (f *forgotten) barsEchoes(ceremony uint64, committee module.Committee) bool {
 	return ceremony <= f.last && committee.MaxFaulty() > 0
 }

@@ -43,13 +43,14 @@ type generation struct {
 	peers   []*peer // the other members and participants
 	journal journal
 
-	// isForgetful is echo.Config.Forgetful.
+	// isForgetful is true if this node echoes no other sender; see forgotten.barsEchoes. It never changes.
 	isForgetful bool
 
 	broadcast *echo.Machine
 	machine   *dkg.Machine
 
-	// submitAt is this member's turn to submit the key record, or Never while it has none. submits is true from then.
+	// submitAt is when this member's turn to submit the key record begins, or Never until it has the record. submits is
+	// true from that time on. awaitTurn writes both.
 	submitAt protocols.Time
 	submits  bool
 
@@ -72,9 +73,16 @@ type peer struct {
 
 // openGeneration starts or resumes the key generation of the running ceremony.
 func (r *Reactor) openGeneration(local module.Local, out *module.Effects) (*generation, error) {
-	c, committee, verify := r.state.running, local.Committee(), r.state.verify
-	g := &generation{context: c.context(local), journal: r.journal, submitAt: protocols.Never}
-	g.isForgetful = r.forgotten.barsEchoes(c.number, committee)
+	c := r.state.running
+	committee := local.Committee()
+	verify := r.state.verify
+	g := &generation{
+		context:     c.context(local),
+		journal:     r.journal,
+		isForgetful: r.forgotten.barsEchoes(c.number, committee),
+		submitAt:    protocols.Never,
+	}
+
 	machine, started, err := dkg.New(dkg.Config{
 		Params:     c.generationParams(local),
 		Self:       local.Self(),
@@ -89,8 +97,15 @@ func (r *Reactor) openGeneration(local module.Local, out *module.Effects) (*gene
 	guests := slices.DeleteFunc(c.participantIDs(), committee.Has)
 	nodes := slices.Concat(committee.Members, guests)
 	broadcast, restored, err := echo.Restore(echo.Config{
-		Ceremony: g.context.ID(), Self: local.Self(), Members: nodes, Guests: guests, Bundle: true,
-		Sign: r.cfg.Sign, Verify: verify, Admit: machine.Admits, Estimate: r.cfg.Estimate,
+		Ceremony:  g.context.ID(),
+		Self:      local.Self(),
+		Members:   nodes,
+		Guests:    guests,
+		Bundle:    true,
+		Sign:      r.cfg.Sign,
+		Verify:    verify,
+		Admit:     machine.Admits,
+		Estimate:  r.cfg.Estimate,
 		Forgetful: g.isForgetful,
 	}, r.journal.records(c.number))
 	if err != nil {
@@ -107,9 +122,10 @@ func (r *Reactor) openGeneration(local module.Local, out *module.Effects) (*gene
 		// A peer that opened the ceremony earlier must resend what this node has dropped (M6). Of any other loss, such
 		// as a restart of this node, the peer learns by PeerUp.
 		if r.dropped[node] >= c.number {
-			g.send(node, nil, out)
+			g.requestResend(node, out)
 		}
 	}
+
 	g.routeBroadcast(local.Now(), restored, out)
 	g.routeMachine(local.Now(), started, out)
 	return g, nil
@@ -119,6 +135,9 @@ func (g *generation) send(to module.MemberID, body []byte, out *module.Effects) 
 	m := message{ceremony: g.context.Number, body: body}
 	out.Send = append(out.Send, protocols.Envelope{To: to, Protocol: protocols.Echo, Body: codec.Write(m.layout)})
 }
+
+// requestResend asks a peer to send all its messages of this ceremony again.
+func (g *generation) requestResend(to module.MemberID, out *module.Effects) { g.send(to, nil, out) }
 
 // reportRestore tells a peer if it must expect no echoes from this node, so that it does not blame the senders.
 func (g *generation) reportRestore(to module.MemberID, out *module.Effects) {
@@ -130,7 +149,11 @@ func (g *generation) reportRestore(to module.MemberID, out *module.Effects) {
 // heldUp returns the participants whose broadcasts may lack only the echoes of restored members, and those members.
 func (g *generation) heldUp(committee module.Committee) (senders, restored []module.MemberID) {
 	for _, id := range committee.Members {
-		if p := g.peer(id); (p == nil && g.isForgetful) || (p != nil && p.isForgetful) {
+		isForgetful := g.isForgetful // the only member that is not a peer is this node
+		if p := g.peer(id); p != nil {
+			isForgetful = p.isForgetful
+		}
+		if isForgetful {
 			restored = append(restored, id)
 		}
 	}
@@ -147,8 +170,12 @@ func (g *generation) peer(id module.MemberID) *peer {
 
 // receive handles the body of a message of this ceremony.
 func (g *generation) receive(now protocols.Time, from module.MemberID, body []byte, out *module.Effects) {
-	switch p := g.peer(from); {
-	case p == nil:
+	p := g.peer(from)
+	if p == nil {
+		return
+	}
+
+	switch {
 	case len(body) == 0:
 		p.needsResend = true
 	case string(body) == forgetfulBody:
@@ -162,7 +189,7 @@ func (g *generation) receive(now protocols.Time, from module.MemberID, body []by
 func (g *generation) peerUp(id module.MemberID, out *module.Effects) {
 	if p := g.peer(id); p != nil {
 		p.needsResend = true
-		g.send(id, nil, out)
+		g.requestResend(id, out)
 	}
 }
 
@@ -170,16 +197,20 @@ func (g *generation) peerUp(id module.MemberID, out *module.Effects) {
 func (g *generation) advance(now protocols.Time, out *module.Effects) protocols.Time {
 	deadline := protocols.Never
 	for _, p := range g.peers {
-		switch {
-		case !p.needsResend:
-		case p.budget.Take(now, resendSeconds):
-			p.needsResend = false
-			g.reportRestore(p.id, out)
-			g.routeBroadcast(now, g.broadcast.Resync(now, p.id), out)
-		default:
-			deadline = min(deadline, p.budget.When(resendSeconds))
+		if !p.needsResend {
+			continue
 		}
+		isAllowed := p.budget.Take(now, resendSeconds)
+		if !isAllowed {
+			deadline = min(deadline, p.budget.When(resendSeconds))
+			continue
+		}
+
+		p.needsResend = false
+		g.reportRestore(p.id, out)
+		g.routeBroadcast(now, g.broadcast.Resync(now, p.id), out)
 	}
+
 	if g.broadcast.Deadline() <= now {
 		g.routeBroadcast(now, g.broadcast.Tick(now), out)
 	}
@@ -192,6 +223,7 @@ func (r *Reactor) awaitTurn(local module.Local, g *generation) protocols.Time {
 	if g.submits || g.machine.Record() == nil {
 		return protocols.Never
 	}
+
 	if g.submitAt == protocols.Never {
 		// Departing members come last, since only the participants have just shown that they are running.
 		members := local.Committee().Members
@@ -201,13 +233,17 @@ func (r *Reactor) awaitTurn(local module.Local, g *generation) protocols.Time {
 		if i := slices.Index(staying, local.Self()); i >= 0 {
 			rank = (uint64(i) + g.context.Number) % uint64(len(staying))
 		}
+
+		// Rank 0 submits at once, rank 1 after one turn, ranks 2 and 3 after two turns, and so on.
 		turn := 4 * r.cfg.Estimate.Pace(local.Self(), members).Bound
 		g.submitAt = local.Now() + protocols.Time(bits.Len64(rank))*turn
 	}
+
 	if local.Now() < g.submitAt {
 		return g.submitAt
 	}
-	g.submits, r.changed = true, true
+	g.submits = true
+	r.changed = true
 	return protocols.Never
 }
 

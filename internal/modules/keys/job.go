@@ -32,19 +32,22 @@ func (f *future[T]) failure() error {
 
 // jobs connects running jobs to their futures. To abandon a job, drop its future.
 type jobs struct {
-	started uint64
-	running map[string]func(result any)
+	started uint64                      // the number of jobs so far, and so the ID of the newest
+	running map[string]func(result any) // by ID; each function fills the job's future
 }
 
 // startJob asks the driver to call run, which must touch neither the reactor nor the module.
 func startJob[T any](j *jobs, out *module.Effects, run func() (T, error)) *future[T] {
 	j.started++
-	id, f := strconv.FormatUint(j.started, 10), new(future[T])
+	id := strconv.FormatUint(j.started, 10)
+	f := new(future[T])
 	j.running[id] = func(result any) { *f = *result.(*future[T]) }
-	out.Work = append(out.Work, protocols.Job{ID: id, Run: func() any {
+
+	work := func() any {
 		value, err := run()
 		return &future[T]{isDone: true, value: value, err: err}
-	}})
+	}
+	out.Work = append(out.Work, protocols.Job{ID: id, Run: work})
 	return f
 }
 

@@ -39,7 +39,8 @@ func (j journal) load(records []protocols.Record) error {
 }
 
 // records returns the records of a ceremony as package echo wrote them.
-func (j journal) records(ceremony uint64) (records []protocols.Record) {
+func (j journal) records(ceremony uint64) []protocols.Record {
+	var records []protocols.Record
 	for _, key := range slices.Sorted(maps.Keys(j[ceremony])) {
 		records = append(records, protocols.Record{Key: key, Value: j[ceremony][key]})
 	}

@@ -108,48 +108,62 @@ func (m *Module) IsGuest(id module.MemberID) bool {
 // before any of its cryptography is checked.
 func (m *Module) Apply(env module.Env, from module.MemberID, raw []byte) error {
 	var s statement
-	switch {
-	case !codec.Read(raw, s.layout):
+	if !codec.Read(raw, s.layout) {
 		return ErrMalformed
-	case s.op == opKeyProof:
+	}
+
+	switch s.op {
+	case opKeyProof:
 		return m.applyKeyProof(env, s)
-	case s.op == opKeyRecord:
+	case opKeyRecord:
 		return m.applyKeyRecord(env, s)
+	default:
+		return m.applyToSession(env, from, s)
 	}
+}
+
+// applyToSession executes a dealing, a complaint or an acknowledgement.
+func (m *Module) applyToSession(env module.Env, from module.MemberID, s statement) error {
 	session, err := m.session(s.ceremony, s.session)
-	switch {
-	case err != nil || session.isComplete():
+	if err != nil {
 		return err
-	case s.op == opDealing:
-		return m.applyDealing(env, session, from, s)
-	case s.op == opComplaint:
-		return m.applyComplaint(env, session, s)
 	}
-	return m.applyAck(env, session, from, s)
+	if session.isComplete() {
+		return nil
+	}
+
+	switch s.op {
+	case opDealing:
+		return m.applyDealing(env, session, from, s)
+	case opComplaint:
+		return m.applyComplaint(env, session, s)
+	default:
+		return m.applyAck(env, session, from, s)
+	}
 }
 
 // Check returns an error if a motion cannot take effect now.
 func (m *Module) Check(_ module.View, p module.Motion) error {
-	err := ErrMalformed
 	switch p.Kind {
 	case module.Proposal:
-		_, err = m.checkProposal(p)
+		_, err := m.checkProposal(p)
+		return err
 	case module.Observation:
-		_, _, err = m.checkTranscript(p.Body)
+		_, _, err := m.checkTranscript(p.Body)
+		return err
 	}
-	return err
+	return ErrMalformed
 }
 
 // Decide queues a new key, retires a key, or accepts the transcript of a resharing session.
 func (m *Module) Decide(env module.Env, p module.Motion) error {
-	err := ErrMalformed
 	switch p.Kind {
 	case module.Proposal:
-		err = m.decideProposal(env, p)
+		return m.decideProposal(env, p)
 	case module.Observation:
-		err = m.decideTranscript(env, p.Body)
+		return m.decideTranscript(env, p.Body)
 	}
-	return err
+	return ErrMalformed
 }
 
 // EndEntry starts the ceremony that is due (K7), and notifies the membership module when the next committee holds all
@@ -195,6 +209,7 @@ func (m *Module) Blobs() []module.Hash {
 			hashes = append(hashes, hash)
 		}
 	}
+
 	for _, key := range slices.Concat(m.keys, m.retired) {
 		add(key.Record)
 	}

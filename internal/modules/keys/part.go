@@ -61,22 +61,30 @@ func (r *Reactor) startDealing(local module.Local, s *session, p *part, out *mod
 	if err != nil {
 		return err
 	}
+
+	// The job gets copies of the shares, because advanceShares may wipe the originals while it runs.
 	var shares [][]byte
 	for _, i := range s.keys {
 		key := r.state.keys[i]
 		shares = append(shares, bytes.Clone(r.holding(key).secrets[key.Position]))
 	}
-	cfg, dealer := r.cfg, slices.Index(local.Committee().Members, local.Self())
+	cfg := r.cfg
+	dealer := slices.Index(local.Committee().Members, local.Self())
 	st := statement{op: opDealing, ceremony: p.ceremony, session: p.index}
-	p.dealing = startJob(&r.jobs, out, func() (_ []byte, err error) {
+
+	p.dealing = startJob(&r.jobs, out, func() ([]byte, error) {
 		defer wipe(shares)
 		hostSecret := cfg.HostSecret()
 		defer clear(hostSecret[:])
-		if st.body, err = params.Deal(dealer, hostSecret[:], shares); err != nil {
+
+		var err error
+		st.body, err = params.Deal(dealer, hostSecret[:], shares)
+		if err != nil {
 			return nil, err
 		}
 		preimage := evidence.DealingPreimage(params.Federation(), params.ID(), st.body)
-		if st.signature, err = cfg.Sign(preimage); err != nil {
+		st.signature, err = cfg.Sign(preimage)
+		if err != nil {
 			return nil, err
 		}
 		return st.encode(), nil
@@ -90,11 +98,13 @@ func (r *Reactor) startResponse(local module.Local, s *session, p *part, out *mo
 	if err != nil {
 		return err
 	}
+
 	p.basis = s.basis()
 	job := responseJob{params: params}
 	job.observation = transcriptObservation{ceremony: p.ceremony, session: p.index, basis: p.basis}
 	for _, d := range s.dealings {
-		job.dealers, job.dealings = append(job.dealers, d.dealer), append(job.dealings, local.Blob(d.blob))
+		job.dealers = append(job.dealers, d.dealer)
+		job.dealings = append(job.dealings, local.Blob(d.blob))
 		job.parsed = append(job.parsed, d.parsed)
 	}
 	if r.state.running.indexOf(local.Self()) >= 0 {
@@ -114,23 +124,26 @@ type responseJob struct {
 	hostSecret  func() [32]byte    // nil for a departing member, which receives no share
 }
 
-func (j responseJob) run() (r response, err error) {
+func (j responseJob) run() (response, error) {
 	dealings := make([]*reshare.Dealing, len(j.dealings))
 	copy(dealings, j.parsed)
 	for i, raw := range j.dealings {
 		if dealings[i] != nil {
 			continue
 		}
-		if dealings[i], err = j.params.CheckDealing(j.dealers[i], raw); err != nil {
+		parsed, err := j.params.CheckDealing(j.dealers[i], raw)
+		if err != nil {
 			return response{}, err
 		}
+		dealings[i] = parsed
 	}
+
 	transcript, err := j.params.Combine(dealings)
 	if err != nil {
 		return response{}, err
 	}
 	j.observation.record = record{keys: transcript.Keys(), data: transcript.Bytes()}.encode()
-	r = response{record: j.observation.record, observation: codec.Write(j.observation.layout)}
+	r := response{record: j.observation.record, observation: codec.Write(j.observation.layout)}
 	if j.hostSecret == nil {
 		return r, nil
 	}
@@ -143,8 +156,11 @@ func (j responseJob) run() (r response, err error) {
 		r.ack = &ack
 		return r, err
 	}
+
+	// A dealer has given this node a bad share. The complaint proves to everybody which dealer it was (K4).
 	st := statement{op: opComplaint, ceremony: j.observation.ceremony, session: j.observation.session}
-	if st.body, err = j.params.Complain(dealings, hostSecret[:], aux); err != nil {
+	st.body, err = j.params.Complain(dealings, hostSecret[:], aux)
+	if err != nil {
 		return response{}, err
 	}
 	r.complaint = st.encode()
@@ -160,12 +176,18 @@ func (p *part) currentResponse(s *session) (response, bool) {
 // responseStatement returns a participant's complaint or acknowledgement if the state lacks it, and otherwise nil.
 func (p *part) responseStatement(view module.View, s *session, receiver int) []byte {
 	r, ok := p.currentResponse(s)
-	switch {
-	case !ok:
+	if !ok {
 		return nil
-	case r.ack == nil:
+	}
+	if r.ack == nil {
 		return r.complaint
-	case s.hasAck(receiver) || !bytes.Equal(view.Blob(s.transcript), r.record):
+	}
+	if s.hasAck(receiver) {
+		return nil
+	}
+
+	// The node has checked its shares only in the transcript that it computed itself, so it acknowledges no other (K5).
+	if !bytes.Equal(view.Blob(s.transcript), r.record) {
 		return nil
 	}
 	st := statement{op: opAck, ceremony: p.ceremony, session: p.index, subject: s.transcript, signature: *r.ack}

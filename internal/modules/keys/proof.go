@@ -51,6 +51,7 @@ func (m *Module) applyKeyProof(env module.Env, s statement) error {
 	if !key.verify(s.subject[:], s.body) {
 		return fmt.Errorf("keys: key proof: %w", module.ErrForged)
 	}
+
 	key.Usable = true
 	env.Emit(KeyUsable{Key: key.clone()})
 	return nil

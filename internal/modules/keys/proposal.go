@@ -89,7 +89,10 @@ func ParseProposal(body []byte) (Proposal, error) {
 // lower-case ASCII letters, digits and the characters "._-/", so that operators cannot confuse two names. It begins
 // with a letter or a digit, and not with TreasuryPrefix.
 func CheckName(name string) error {
-	const alphanumeric, punctuation = "abcdefghijklmnopqrstuvwxyz0123456789", "._-/"
+	const (
+		alphanumeric = "abcdefghijklmnopqrstuvwxyz0123456789"
+		punctuation  = "._-/"
+	)
 	switch {
 	case name == "" || len(name) > MaxName:
 		return fmt.Errorf("%w: it must have 1 to %d characters", ErrName, MaxName)
@@ -106,10 +109,10 @@ func CheckName(name string) error {
 // checkProposal decodes a proposal and checks it against the state.
 func (m *Module) checkProposal(p module.Motion) (Proposal, error) {
 	r, err := ParseProposal(p.Body)
-	switch {
-	case err != nil:
+	if err != nil {
 		return r, err
-	case r.Action == NewKey:
+	}
+	if r.Action == NewKey {
 		return r, m.checkNewKey(r)
 	}
 	return r, m.checkRetire(r.Name)
@@ -119,18 +122,23 @@ func (m *Module) checkNewKey(r Proposal) error {
 	if err := CheckName(r.Name); err != nil {
 		return err
 	}
-	switch decided, exists := m.Decided(r.Name); {
-	case r.Suite != Bitcoin && !r.Suite.Valid():
+	if r.Suite != Bitcoin && !r.Suite.Valid() {
 		return ErrSuite
-	case r.Majority && r.Once:
+	}
+	if r.Majority && r.Once {
 		return ErrOptions
-	case exists && decided.Suite == r.Suite && decided.Options == r.Options:
-		return module.Decided(ErrExists)
-	case exists:
+	}
+
+	if decided, exists := m.Decided(r.Name); exists {
+		if decided.Suite == r.Suite && decided.Options == r.Options {
+			return module.Decided(ErrExists)
+		}
 		return fmt.Errorf("%w: %s", ErrExists, decided.Describe())
-	case m.wasRetired(r.Name):
+	}
+	if m.wasRetired(r.Name) {
 		return ErrRetired
-	case m.countSignerKeys() >= MaxKeys:
+	}
+	if m.countSignerKeys() >= MaxKeys {
 		return fmt.Errorf("%w: the limit is %d, so retire a key first", ErrLimit, MaxKeys)
 	}
 	return m.checkSeries(r)
@@ -150,11 +158,12 @@ func (m *Module) checkRetire(name string) error {
 		return ErrUnknown
 	}
 	key := m.keys[i]
-	current, isFounded := m.Treasury()
-	switch {
-	case key.Retired:
+	if key.Retired {
 		return module.ErrDecided
-	case key.Kind == Treasury && (!isFounded || key.Committee >= current.Committee):
+	}
+
+	current, hasCurrent := m.Treasury()
+	if key.Kind == Treasury && (!hasCurrent || key.Committee >= current.Committee) {
 		return fmt.Errorf("%w: it is the current treasury key, or the next", ErrInUse)
 	}
 	return nil
@@ -166,6 +175,7 @@ func (m *Module) decideProposal(env module.Env, p module.Motion) error {
 	if err != nil {
 		return err
 	}
+
 	switch r.Action {
 	case NewKey:
 		m.queue = append(m.queue, r.order(p.ID))

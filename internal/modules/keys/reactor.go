@@ -127,7 +127,9 @@ func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects 
 		var m message
 		if !codec.Read(input.Body, m.layout) {
 			out.Blame(input.From, FaultMalformed, "")
-		} else if g != nil && g.context.Number == m.ceremony {
+			return out
+		}
+		if g != nil && g.context.Number == m.ceremony {
 			g.receive(local.Now(), input.From, m.body, &out)
 		} else {
 			r.dropped[input.From] = max(r.dropped[input.From], m.ceremony)
@@ -137,7 +139,8 @@ func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects 
 			g.peerUp(input.Peer, &out)
 		}
 	case module.JobDone:
-		if !r.jobs.finish(input) && g != nil {
+		isOwnJob := r.jobs.finish(input) // all other jobs belong to package dkg
+		if !isOwnJob && g != nil {
 			g.routeMachine(local.Now(), g.machine.Done(input.ID, input.Result), &out)
 		}
 		r.changed = true
@@ -148,7 +151,8 @@ func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects 
 // Advance brings the module's reactor in line with the state: it computes missing shares, and does its part in the
 // ceremony.
 func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool, deadline protocols.Time) {
-	r.forgotten.update(r.cfg.IsRestored != nil && r.cfg.IsRestored(), r.state.ceremonies, &out)
+	isRestored := r.cfg.IsRestored != nil && r.cfg.IsRestored()
+	r.forgotten.update(isRestored, r.state.ceremonies, &out)
 	r.advanceShares(local, &out)
 	maps.DeleteFunc(r.proofs, func(challenge module.Hash, _ []byte) bool {
 		return r.state.unproven(local, challenge) == nil
@@ -162,7 +166,8 @@ func (r *Reactor) Advance(local module.Local) (out module.Effects, changed bool,
 	}
 	r.journal.prune(finished, &out)
 
-	changed, r.changed = r.changed, false
+	changed = r.changed
+	r.changed = false
 	return out, changed, deadline
 }
 
@@ -172,6 +177,7 @@ func (r *Reactor) advanceCeremony(local module.Local, out *module.Effects) (dead
 		r.role = nil
 		return protocols.Never
 	}
+
 	if r.currentRole() == nil {
 		r.openRole(local, out)
 	}
@@ -180,11 +186,14 @@ func (r *Reactor) advanceCeremony(local module.Local, out *module.Effects) (dead
 			r.role.err = err
 		}
 	}
+
 	r.role.generation = r.currentGeneration()
 	if r.role.generation == nil {
 		return protocols.Never
 	}
-	return min(r.role.generation.advance(local.Now(), out), r.awaitTurn(local, r.role.generation))
+	broadcastDue := r.role.generation.advance(local.Now(), out)
+	turnDue := r.awaitTurn(local, r.role.generation)
+	return min(broadcastDue, turnDue)
 }
 
 // openRole joins the running ceremony.
@@ -208,6 +217,7 @@ func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte
 	if role == nil {
 		return statements, nil
 	}
+
 	c := r.state.running
 	var large [][]byte
 	if g := r.currentGeneration(); g != nil && g.submits && role.committee.Has(local.Self()) {

@@ -33,6 +33,7 @@ func (r *record) layout(c *codec.Codec) {
 		codec.Bytes(c, 1, &key.Public)
 		codec.List(c, 1, &key.PublicShares, func(share *[]byte) { c.Next(len(key.Public), share) })
 	})
+
 	isGenerated := r.generation != nil
 	c.Bool(&isGenerated)
 	if isGenerated {
@@ -70,6 +71,7 @@ func (r record) secretShares(hostSecret [32]byte) ([][]byte, error) {
 		share, err := dkg.RecoverShare(*r.generation, r.data, hostSecret)
 		return [][]byte{share}, err
 	}
+
 	transcript, err := reshare.OpenRecord(r.data)
 	if err != nil {
 		return nil, err

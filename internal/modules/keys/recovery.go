@@ -34,9 +34,11 @@ func (m *Module) retire(i int) {
 // must not modify the data.
 func RecoveryData(view module.View, key Key) (data []byte, isReshared bool, err error) {
 	r, err := loadRecord(view, key.Record)
-	if err != nil || r.generation == nil || key.Suite != Bitcoin {
-		return r.data, r.generation == nil, err
+	isReshared = r.generation == nil
+	if err != nil || isReshared || key.Suite != Bitcoin {
+		return r.data, isReshared, err
 	}
+
 	// Strip this project's additional data from the end, so that other implementations of ChillDKG can read the
 	// recovery data.
 	hostKeys := xslices.Map(r.generation.Participants, func(p dkg.Member) []byte { return p.HostKey[:] })

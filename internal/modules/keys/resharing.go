@@ -17,12 +17,13 @@ import (
 func (m *Module) applyDealing(env module.Env, s *session, from module.MemberID, st statement) error {
 	committee := env.Committee()
 	dealer := slices.Index(committee.Members, from)
-	switch {
-	case dealer < 0 || slices.Contains(m.convicted, from):
+	if dealer < 0 || slices.Contains(m.convicted, from) {
 		return ErrSender
-	case !s.needsDealings() || s.dealingOf(dealer) != nil:
+	}
+	if !s.needsDealings() || s.dealingOf(dealer) != nil {
 		return nil
 	}
+
 	params, err := m.sessionParams(env, s)
 	if err != nil {
 		return err
@@ -34,6 +35,7 @@ func (m *Module) applyDealing(env module.Env, s *session, from module.MemberID, 
 	if err != nil {
 		return fmt.Errorf("keys: dealing: %w: %w", module.ErrForged, err)
 	}
+
 	blob := env.PutBlob(bytes.Clone(st.body))
 	s.dealings = append(s.dealings, &dealing{dealer: dealer, signature: st.signature, blob: blob, parsed: parsed})
 	return nil
@@ -49,21 +51,23 @@ func (m *Module) checkTranscript(raw []byte) (*session, transcriptObservation, e
 		return nil, o, ErrMalformed
 	}
 	s, err := m.session(o.ceremony, o.session)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, o, err
-	case len(s.dealings) != s.threshold || s.transcript != none || o.basis != s.basis():
+	}
+
+	awaitsTranscript := len(s.dealings) == s.threshold && s.transcript == none
+	if !awaitsTranscript || o.basis != s.basis() {
 		return nil, o, ErrStale
 	}
 	return s, o, nil
 }
 
 func (m *Module) decideTranscript(env module.Env, raw []byte) error {
-	s, f, err := m.checkTranscript(raw)
+	s, observation, err := m.checkTranscript(raw)
 	if err != nil {
 		return err
 	}
-	s.transcript = env.PutBlob(bytes.Clone(f.record))
+	s.transcript = env.PutBlob(bytes.Clone(observation.record))
 	return nil
 }
 
@@ -81,8 +85,10 @@ func (m *Module) applyComplaint(env module.Env, s *session, st statement) error 
 	if d == nil {
 		return ErrStale
 	}
+
 	if d.parsed == nil {
-		if d.parsed, err = params.CheckDealing(dealer, env.Blob(d.blob)); err != nil {
+		d.parsed, err = params.CheckDealing(dealer, env.Blob(d.blob))
+		if err != nil {
 			return fmt.Errorf("%w: %w", errRecord, err)
 		}
 	}
@@ -116,26 +122,32 @@ func (s *session) void(dealer int) {
 // participants have acknowledged (K5).
 func (m *Module) applyAck(env module.Env, s *session, from module.MemberID, st statement) error {
 	receiver := m.running.indexOf(from)
-	switch {
-	case receiver < 0:
+	if receiver < 0 {
 		return ErrSender
-	case s.transcript == none || s.transcript != st.subject:
+	}
+	if s.transcript == none || s.transcript != st.subject {
 		return ErrStale
-	case s.hasAck(receiver):
+	}
+	if s.hasAck(receiver) {
 		return nil
 	}
+
 	if s.parsedTranscript == nil {
 		r, err := loadRecord(env, s.transcript)
 		if err != nil {
 			return err
 		}
-		if s.parsedTranscript, err = reshare.ParseTranscript(r.data); err != nil {
+		s.parsedTranscript, err = reshare.ParseTranscript(r.data)
+		if err != nil {
 			return fmt.Errorf("%w: %w", errRecord, err)
 		}
 	}
 	if !s.parsedTranscript.VerifyAck(receiver, st.signature) {
 		return fmt.Errorf("keys: acknowledgement: %w", module.ErrForged)
 	}
+
+	// A quorum of acknowledgements would not be enough. A faulty dealer could give an absent participant a bad share
+	// and then fall silent, which can leave fewer usable shares than the threshold (D9).
 	acks := append(slices.Clone(s.acks), ack{receiver: receiver, signature: st.signature})
 	if len(acks) == len(m.running.participants) {
 		return s.complete(env, acks)
@@ -150,13 +162,17 @@ func (s *session) complete(env module.Env, acks []ack) error {
 	for _, a := range acks {
 		signatures[a.receiver] = a.signature
 	}
+
 	r, err := loadRecord(env, s.transcript)
 	if err != nil {
 		return err
 	}
-	if r.data, err = s.parsedTranscript.Record(signatures); err != nil {
+	r.data, err = s.parsedTranscript.Record(signatures)
+	if err != nil {
 		return fmt.Errorf("%w: %w", errRecord, err)
 	}
-	*s = session{keys: s.keys, threshold: s.threshold, record: env.PutBlob(r.encode())}
+
+	blob := env.PutBlob(r.encode())
+	*s = session{keys: s.keys, threshold: s.threshold, record: blob}
 	return nil
 }

@@ -25,6 +25,7 @@ func (m *Module) checkSeries(r Proposal) error {
 	for _, key := range m.keys {
 		earlier = append(earlier, key.order())
 	}
+
 	for _, o := range earlier {
 		if o.Once != r.Once && Series(o.Name) == Series(r.Name) {
 			return fmt.Errorf("%w: it is in one series with %q, so both keys must sign once or neither; "+

@@ -136,7 +136,9 @@ func (m *Module) sessionParams(view module.View, s *session) (*reshare.Session, 
 	if s.params != nil {
 		return s.params, nil
 	}
-	c, first := m.running, m.keys[s.keys[0]]
+
+	c := m.running
+	first := m.keys[s.keys[0]] // all keys of a session have the same suite and threshold
 	params := reshare.Params{
 		Suite:        first.Suite,
 		Federation:   view.Committee().Federation,
@@ -153,6 +155,7 @@ func (m *Module) sessionParams(view module.View, s *session) (*reshare.Session, 
 		}
 		params.Keys = append(params.Keys, r.keys[key.Position])
 	}
+
 	session, err := reshare.NewSession(params)
 	if err != nil {
 		return nil, fmt.Errorf("keys: %w", err)

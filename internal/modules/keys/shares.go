@@ -27,7 +27,7 @@ type holding struct {
 // Share returns this member's share of a live key for the current committee. Each call returns a fresh copy, which the
 // caller owns. The ID differs between committees, because the shares do.
 //
-// A job computes the shares after each start and each switch, and Share returns false until that job is done. Advance
+// A job computes the shares after each start and each handover, and Share returns false until that job is done. Advance
 // then reports a change.
 func (r *Reactor) Share(public []byte) (sign.Key, bool) {
 	i := r.state.indexOfPublic(public)
@@ -39,6 +39,7 @@ func (r *Reactor) Share(public []byte) (sign.Key, bool) {
 	if h == nil {
 		return sign.Key{}, false
 	}
+
 	share, err := h.share(key)
 	if err != nil {
 		return sign.Key{}, false // Only a faulty member can arrange a share that cannot sign, and only for itself.
@@ -78,6 +79,7 @@ func (r *Reactor) advanceShares(local module.Local, out *module.Effects) {
 			delete(r.holdings, hash)
 		}
 	}
+
 	committee := local.Committee()
 	self := slices.Index(committee.Members, local.Self())
 	if self < 0 {
@@ -87,6 +89,8 @@ func (r *Reactor) advanceShares(local module.Local, out *module.Effects) {
 		if r.holdings[key.Record] != nil {
 			continue
 		}
+
+		// The job passes on an error of loadRecord, so that Waits finds it in the future.
 		rec, err := loadRecord(local, key.Record)
 		hostSecret := r.cfg.HostSecret
 		r.holdings[key.Record] = startJob(&r.jobs, out, func() (*holding, error) {
@@ -111,8 +115,10 @@ func newHolding(r record, key Key, committee module.Committee, self int, secret 
 			h.suiteKeys = append(h.suiteKeys, public)
 		}
 	}
+
 	var err error
-	if h.secrets, err = r.secretShares(secret()); err != nil {
+	h.secrets, err = r.secretShares(secret())
+	if err != nil {
 		return nil, err
 	}
 	return h, nil

@@ -27,6 +27,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 		until := fmt.Sprintf("the operator restarts or replaces this node, which has failed: %v", err)
 		waits = append(waits, module.Wait{Reason: WaitFailed, Until: until, Members: []module.MemberID{local.Self()}})
 	}
+
 	waits = append(waits, r.ceremonyWaits(local.Committee())...)
 	if g := r.currentGeneration(); g != nil {
 		if senders, restored := g.heldUp(local.Committee()); len(senders) > 0 {
@@ -34,6 +35,7 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 			waits = append(waits, module.Wait{Reason: WaitEchoes, Until: until, Members: restored})
 		}
 	}
+
 	for _, order := range r.state.queue {
 		if c := r.state.running; c == nil || c.order != order {
 			until := fmt.Sprintf("the ceremonies before that of key %q have ended", order.Name)
@@ -66,11 +68,13 @@ func (r *Reactor) Owing() []module.MemberID {
 }
 
 // ceremonyWaits returns one wait for the key generation and one for each session, unless these are complete.
-func (r *Reactor) ceremonyWaits(committee module.Committee) (waits []module.Wait) {
+func (r *Reactor) ceremonyWaits(committee module.Committee) []module.Wait {
 	c := r.state.running
 	if c == nil {
 		return nil
 	}
+
+	var waits []module.Wait
 	if c.record == none {
 		wait := module.Wait{Reason: WaitGeneration}
 		wait.Until = fmt.Sprintf("all participants of ceremony %d have generated the key %q, or the operators "+
@@ -82,6 +86,7 @@ func (r *Reactor) ceremonyWaits(committee module.Committee) (waits []module.Wait
 		}
 		waits = append(waits, wait)
 	}
+
 	for i, s := range c.sessions {
 		if !s.isComplete() {
 			wait := r.state.sessionWait(committee, s)
@@ -105,6 +110,7 @@ func (m *Module) sessionWait(committee module.Committee, s *session) module.Wait
 		until := fmt.Sprintf("%d members have voted for the transcript", committee.Threshold())
 		return module.Wait{Reason: WaitTranscript, Until: until}
 	}
+
 	wait := module.Wait{Reason: WaitAcks, Until: "all participants have acknowledged their shares"}
 	for receiver, participant := range m.running.participants {
 		if !s.hasAck(receiver) {
@@ -115,16 +121,18 @@ func (m *Module) sessionWait(committee module.Committee, s *session) module.Wait
 }
 
 // failure returns a local error that keeps this node from holding its shares or from doing its part, or nil.
-func (r *Reactor) failure() (err error) {
+func (r *Reactor) failure() error {
 	for _, key := range r.state.keys {
 		if err := r.holdings[key.Record].failure(); err != nil {
 			return fmt.Errorf("share of key %q: %w", key.Name, err)
 		}
 	}
+
 	role := r.currentRole()
 	if role == nil {
 		return nil
 	}
+	var err error
 	if g := r.currentGeneration(); g != nil {
 		err = g.err
 	}

@@ -85,7 +85,7 @@ func (o *transcriptObservation) layout(c *codec.Codec) {
 	c.Rest(&o.record)
 }
 
-// layoutIDs is the encoding of a list of nodes.
+// layoutIDs is the layout of a list of nodes.
 func layoutIDs(c *codec.Codec, ids *[]module.MemberID) {
 	codec.List(c, 1, ids, func(id *module.MemberID) { codec.Bytes(c, 1, id) })
 }
