@@ -20,7 +20,9 @@ type Subject struct {
 	Digest         module.Hash
 }
 
-func (e *entry) subject() Subject { return Subject{e.Key, e.Reference, e.digest} }
+func (e *entry) subject() Subject {
+	return Subject{Key: e.Key, Reference: e.Reference, Digest: e.digest}
+}
 
 // isKnown is false until the payload has been decoded.
 func (s Subject) isKnown() bool { return s.Digest != module.Hash{} }
@@ -33,10 +35,11 @@ func (s *Subject) layout(c *codec.Codec) {
 
 // label identifies what a request claims to be for, such as a file's name. It serves only for warnings (G21).
 func (e *entry) label() module.Hash {
-	claim := Subject{e.Key, e.Reference, module.Hash(sum(e.Context))}
+	claim := Subject{Key: e.Key, Reference: e.Reference, Digest: module.Hash(sum(e.Context))}
 	return module.Hash(sum(codec.Write(claim.layout)))
 }
 
+// A labelUse groups the answers that have one label and were given since the same order to pause or to resume.
 type labelUse struct {
 	label       module.Hash
 	pauseSerial uint64
@@ -59,8 +62,13 @@ type Answer struct {
 
 func (r *Reactor) newAnswer(e *entry, verdict Verdict, credential string) Answer {
 	return Answer{
-		Subject: e.subject(), Request: e.ID, Proposer: e.Proposer, Deadline: e.Deadline, Credential: credential,
-		verdict: verdict.printable(), pauseSerial: r.cfg.pauseSerial(),
+		Subject:     e.subject(),
+		Request:     e.ID,
+		Proposer:    e.Proposer,
+		Deadline:    e.Deadline,
+		Credential:  credential,
+		verdict:     verdict.printable(),
+		pauseSerial: r.cfg.pauseSerial(),
 	}
 }
 
@@ -82,16 +90,20 @@ func (a *Answer) recordKey() string {
 
 // answerTo returns the operator's verdict on a request, or the zero value. An approval comes with its deadline.
 func (r *Reactor) answerTo(e *entry) (verdict Verdict, deadline int64) {
-	if e.review != nil && e.review.refusal.Vote != 0 {
+	if e.review != nil && e.review.refusal.Vote != noVote {
 		return e.review.refusal, 0
 	}
+
 	for _, a := range r.answers[e.subject()] {
-		switch {
-		case a.Request != e.ID && !a.isStanding:
-		case a.verdict.Vote == Refuse:
+		if a.Request != e.ID && !a.isStanding {
+			continue
+		}
+		if a.verdict.Vote == Refuse {
 			return a.verdict, 0
-		case r.isLive(a):
-			verdict, deadline = a.verdict, max(deadline, a.Deadline)
+		}
+		if r.isLive(a) {
+			verdict = a.verdict
+			deadline = max(deadline, a.Deadline)
 		}
 	}
 	return verdict, deadline
@@ -122,7 +134,8 @@ func (r *Reactor) addAnswer(a Answer) {
 	}
 	r.labels[use][a.Digest]++
 
-	r.answers[a.Subject], r.answersEnd = append(r.answers[a.Subject], a), min(r.answersEnd, a.Deadline)
+	r.answers[a.Subject] = append(r.answers[a.Subject], a)
+	r.answersEnd = min(r.answersEnd, a.Deadline)
 }
 
 // loadAnswer reads the record of an answer.
@@ -136,7 +149,8 @@ func (r *Reactor) loadAnswer(record protocols.Record) error {
 }
 
 // findAnswers returns the answers that match, ordered by deadline.
-func (r *Reactor) findAnswers(matches func(Answer) bool) (found []Answer) {
+func (r *Reactor) findAnswers(matches func(Answer) bool) []Answer {
+	var found []Answer
 	for _, answers := range r.answers {
 		for _, a := range answers {
 			if matches(a) {
@@ -144,6 +158,7 @@ func (r *Reactor) findAnswers(matches func(Answer) bool) (found []Answer) {
 			}
 		}
 	}
+
 	slices.SortFunc(found, func(a, b Answer) int {
 		if a.Deadline != b.Deadline {
 			return cmp.Compare(a.Deadline, b.Deadline)
@@ -158,7 +173,7 @@ func (r *Reactor) findAnswers(matches func(Answer) bool) (found []Answer) {
 func (r *Reactor) Approvals() []Answer {
 	list := r.findAnswers(r.isLive)
 	for _, e := range r.open {
-		if e.review.verdict.Vote == Approve && r.operatorVote(e) == 0 && r.pauseSerial == r.cfg.pauseSerial() {
+		if e.review.verdict.Vote == Approve && r.operatorVote(e) == noVote && r.pauseSerial == r.cfg.pauseSerial() {
 			list = append(list, r.newAnswer(e, e.review.verdict, ""))
 		}
 	}
@@ -173,9 +188,12 @@ func (r *Reactor) deleteAnswers(fx *module.Effects, s Subject, matches func(Answ
 			kept = append(kept, a)
 			continue
 		}
-		// The deletion is not deferred, or a crash could bring back an approval that a revocation has not seen.
+
+		// The deletion is not deferred. Otherwise a crash could bring back an approval whose credential was revoked
+		// in the meantime, when Revoke could no longer find it.
 		write(fx, a.recordKey(), nil)
 		hasDeleted = true
+
 		use := labelUse{a.label, a.pauseSerial}
 		r.labels[use][a.Digest]--
 		if r.labels[use][a.Digest] == 0 {
@@ -185,6 +203,7 @@ func (r *Reactor) deleteAnswers(fx *module.Effects, s Subject, matches func(Answ
 			delete(r.labels, use)
 		}
 	}
+
 	r.answers[s] = kept
 	if kept == nil {
 		delete(r.answers, s)
@@ -194,9 +213,11 @@ func (r *Reactor) deleteAnswers(fx *module.Effects, s Subject, matches func(Answ
 
 // takeBack deletes the answers about a subject that match, and voids the approvals that rested on them alone.
 func (r *Reactor) takeBack(fx *module.Effects, s Subject, matches func(Answer) bool) {
-	if !r.deleteAnswers(fx, s, matches) {
+	hasDeleted := r.deleteAnswers(fx, s, matches)
+	if !hasDeleted {
 		return
 	}
+
 	for _, e := range r.open {
 		if e.subject() != s || e.review.approvedUntil == 0 {
 			continue
@@ -227,14 +248,16 @@ func (r *Reactor) endConsent(fx *module.Effects, matches func(Subject) bool) {
 }
 
 // Revoke takes back all approvals that were given with a credential (G18).
-func (r *Reactor) Revoke(credential string) (fx module.Effects) {
+func (r *Reactor) Revoke(credential string) module.Effects {
+	var fx module.Effects
 	r.takeBackAll(&fx, func(a Answer) bool { return a.Credential == credential && a.verdict.Vote == Approve })
 	return fx
 }
 
 // RevokeAll takes back all approvals. A driver calls it after a restore, because an old copy of the disk may hold some
 // that were taken back since (G18).
-func (r *Reactor) RevokeAll() (fx module.Effects) {
+func (r *Reactor) RevokeAll() module.Effects {
+	var fx module.Effects
 	r.takeBackAll(&fx, func(a Answer) bool { return a.verdict.Vote == Approve })
 	return fx
 }
@@ -242,14 +265,16 @@ func (r *Reactor) RevokeAll() (fx module.Effects) {
 // pruneAnswers deletes the answers whose deadlines have passed, and returns when it must be called again.
 func (r *Reactor) pruneAnswers(local module.Local, fx *module.Effects) protocols.Time {
 	if date := local.ConfirmedDate(); date >= r.answersEnd {
+		r.takeBackAll(fx, func(a Answer) bool { return a.Deadline <= date })
+
 		r.answersEnd = math.MaxInt64
-		r.takeBackAll(fx, func(a Answer) bool {
-			if a.Deadline > date {
+		for _, answers := range r.answers {
+			for _, a := range answers {
 				r.answersEnd = min(r.answersEnd, a.Deadline)
 			}
-			return a.Deadline <= date
-		})
+		}
 	}
+
 	if len(r.answers) == 0 || local.ConfirmedDate() == 0 {
 		return protocols.Never
 	}

@@ -87,7 +87,8 @@ func newBindingTable() bindingTable {
 	}
 }
 
-// seriesPrefix ends with a character that no name has, so it is no prefix of another series.
+// seriesPrefix returns what the map keys of a key's series begin with. It ends with a character that no name has, so
+// it is not a prefix of another series.
 func seriesPrefix(key string) string { return keys.Series(key) + " " }
 
 func payloadPrefix(key string, offset uint64) string {
@@ -96,8 +97,13 @@ func payloadPrefix(key string, offset uint64) string {
 
 // get returns the binding of a reference in the series of a key, or false if the reference is free.
 func (t bindingTable) get(key, reference string) (binding, bool) {
-	prefix, position := seriesPrefix(key), sortable(reference)
-	if s, _ := t.series.Get(prefix); s.watermark != "" && position <= sortable(s.watermark) {
+	prefix := seriesPrefix(key)
+	position := sortable(reference)
+
+	// The bindings up to the watermark are forgotten. Any of these references may have been signed, so none of them
+	// is free (G22).
+	s, _ := t.series.Get(prefix)
+	if s.watermark != "" && position <= sortable(s.watermark) {
 		return binding{}, true
 	}
 	return t.byReference.Get(prefix + position)
@@ -107,20 +113,23 @@ func (t bindingTable) get(key, reference string) (binding, bool) {
 // if it has more than window. That can be the new one.
 func (t bindingTable) bind(p bindProposal, window int) {
 	prefix := seriesPrefix(p.key)
-	s, _ := t.series.Get(prefix)
+	s, _ := t.series.Get(prefix) // a new series starts from the zero value
 	b := binding{request: p.request, digest: p.digest, key: p.key, offset: s.nextOffset}
 	t.byReference.Set(prefix+sortable(p.reference), b)
+
 	for i, part := range slices.Collect(slices.Chunk(p.payload, blobmap.MaxValueSize)) {
 		t.payloads.Set(fmt.Sprintf("%s%02x", payloadPrefix(p.key, b.offset), i), slices.Clone(part))
 	}
 	s.nextOffset += uint64(len(p.payload)) + payloadOverhead
+
 	s.count++
 	for lowest := range t.byReference.Prefix(prefix) {
 		if s.count <= window {
 			break
 		}
 		t.byReference.Delete(lowest)
-		s.count, s.watermark = s.count-1, lowest[len(prefix)+1:] // undoes sortable
+		s.count--
+		s.watermark = lowest[len(prefix)+1:] // without the byte that sortable has put before the reference
 	}
 	t.series.Set(prefix, s)
 
@@ -134,11 +143,13 @@ func (t bindingTable) bind(p bindProposal, window int) {
 }
 
 // payload returns a copy of the payload that has won a binding, or the zero value if it is no longer kept.
-func (t bindingTable) payload(b binding) (payload Payload) {
+func (t bindingTable) payload(b binding) Payload {
 	var encoded []byte
 	for _, part := range t.payloads.Prefix(payloadPrefix(b.key, b.offset)) {
 		encoded = append(encoded, part...)
 	}
+
+	var payload Payload
 	if !codec.Read(encoded, payload.layout) {
 		return Payload{}
 	}

@@ -17,5 +17,6 @@
 // proposer sends it again whenever they may have lost it.
 //
 // The reactor emits the events [Validate], [ValidationCancelled] and [Finished]. Labels such as G4 refer to the rules
-// in docs/spec/signer.md, which also says what a validator must look out for.
+// in docs/spec/signer.md, which also says what a validator must look out for. K11 is in docs/spec/keys.md, and R6 in
+// docs/spec/replica.md.
 package signer

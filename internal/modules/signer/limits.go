@@ -13,7 +13,7 @@ const (
 	hour   = 60 * minute
 
 	// DefaultLifetime and MaxLifetime are the default and the longest time from a request to its deadline (G5). A
-	// request for people has peopleLifetime by default.
+	// request that operators must answer has peopleLifetime by default.
 	DefaultLifetime = 10 * minute
 	peopleLifetime  = 24 * hour
 	MaxLifetime     = 7 * 24 * hour

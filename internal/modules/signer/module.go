@@ -30,7 +30,7 @@ func New(keys Keys, window int) *Module {
 // Name implements [module.Module].
 func (*Module) Name() string { return Name }
 
-// Automatic implements [module.Automatic]. An operator cannot check a digest (G15).
+// Automatic implements [module.Automatic]. Operators do not vote on bindings, because they cannot check a digest (G15).
 func (*Module) Automatic() {}
 
 // Apply implements [module.Module].
@@ -46,13 +46,16 @@ func (m *Module) Check(_ module.View, motion module.Motion) error {
 // Decide implements [module.Module].
 func (m *Module) Decide(_ module.Env, motion module.Motion) error {
 	p, err := m.admit(motion)
-	if err == nil {
-		m.bindings.bind(p, m.window)
+	if err != nil {
+		return err
 	}
-	return err
+	m.bindings.bind(p, m.window)
+	return nil
 }
 
-func (m *Module) admit(motion module.Motion) (p bindProposal, err error) {
+// admit decodes a proposal, and returns an error unless it can bind its reference now.
+func (m *Module) admit(motion module.Motion) (bindProposal, error) {
+	var p bindProposal
 	if motion.Kind != module.Proposal || !codec.Read(motion.Body, p.layout) {
 		return p, errNotBinding
 	}
@@ -60,6 +63,8 @@ func (m *Module) admit(motion module.Motion) (p bindProposal, err error) {
 	if !ok || !key.Usable || !key.Once || !bytes.Equal(key.Public, p.publicKey) {
 		return p, ErrUnknownKey
 	}
+
+	// Validators may approve several payloads for one reference, so only the first decision may count (G15).
 	if _, isBound := m.bindings.get(p.key, p.reference); isBound {
 		return p, errBound
 	}
@@ -75,15 +80,16 @@ func (m *Module) Snapshot() []byte { return codec.Write(m.bindings.layout) }
 // Restore implements [module.Module].
 func (m *Module) Restore(snapshot []byte) error {
 	restored := newBindingTable()
-	err := codec.Parse(snapshot, restored.layout)
-	if err == nil {
-		m.bindings = restored
+	if err := codec.Parse(snapshot, restored.layout); err != nil {
+		return err
 	}
-	return err
+	m.bindings = restored
+	return nil
 }
 
 // Blobs implements [module.BlobOwner].
-func (m *Module) Blobs() (blobs []module.Hash) {
+func (m *Module) Blobs() []module.Hash {
+	var blobs []module.Hash
 	for _, stored := range m.bindings.maps() {
 		blobs = append(blobs, stored.Blobs()...)
 	}

@@ -26,12 +26,19 @@ type moment struct {
 	byName map[string]*keys.Key // the results of keys.Key so far; an unknown key is the zero value
 }
 
+// freeze returns the present moment.
 func (r *Reactor) freeze(local module.Local) *moment {
 	m := &moment{
-		Local: local, date: local.Date(), confirmedDate: local.ConfirmedDate(), committee: local.Committee(),
-		keys: r.cfg.Keys, byName: make(map[string]*keys.Key),
+		Local:         local,
+		date:          local.Date(),
+		confirmedDate: local.ConfirmedDate(),
+		committee:     local.Committee(),
+		keys:          r.cfg.Keys,
+		byName:        make(map[string]*keys.Key),
 	}
-	m.isMember, m.isVoided = m.committee.Has(local.Self()), r.pauseSerial != r.cfg.pauseSerial()
+	m.isMember = m.committee.Has(local.Self())
+	m.isVoided = r.pauseSerial != r.cfg.pauseSerial()
+
 	if r.cfg.IsCatchingUp != nil && r.cfg.IsCatchingUp() && m.isMember {
 		m.common = module.Wait{Reason: WaitOldState, Until: "this member has caught up with the log"}
 	}
@@ -55,20 +62,28 @@ func (m *moment) key(e *entry) (*keys.Key, bool) {
 	key := m.byName[e.Key]
 	if key == nil {
 		found, _ := m.keys.Key(e.Key)
-		key, m.byName[e.Key] = &found, &found
+		key = &found
+		m.byName[e.Key] = key
 	}
 	return key, key.Usable && bytes.Equal(key.Public, e.PublicKey)
 }
 
+// areMembers reports whether both this node and the proposer of a request are in the committee.
+func (m *moment) areMembers(e *entry) bool { return m.isMember && m.committee.Has(e.Proposer) }
+
+// hasObstacle reports whether anything keeps this member from validating and signing a request.
+func (m *moment) hasObstacle(e *entry) bool { return m.obstacle(e).Reason != "" }
+
 // obstacle returns what keeps this member from validating and signing a request in the present state of the log. The
 // reason is empty if nothing does.
 func (m *moment) obstacle(e *entry) module.Wait {
-	switch _, hasKey := m.key(e); {
-	case m.common.Reason != "":
+	if m.common.Reason != "" {
 		return m.common
-	case !m.isMember || !m.committee.Has(e.Proposer):
+	}
+	if !m.areMembers(e) {
 		return module.Wait{Reason: WaitMembership, Until: "the log shows the proposer and this node as members"}
-	case !hasKey:
+	}
+	if _, hasKey := m.key(e); !hasKey {
 		return module.Wait{Reason: WaitKey, Until: "the log shows the key as usable"}
 	}
 	return module.Wait{}

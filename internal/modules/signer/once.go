@@ -31,7 +31,7 @@ type Winner struct {
 func (r *Reactor) winner(e *entry) Winner {
 	b, _ := r.cfg.Module.bindings.get(e.Key, e.Reference)
 	w := Winner{ID: b.request, Key: b.key}
-	if b.key == e.Key { // The caller may have no right to another key.
+	if b.key == e.Key { // The caller may lack the right to see the payloads of another key (G15).
 		w.Payload = r.cfg.Module.bindings.payload(b)
 	}
 	return w
@@ -66,7 +66,9 @@ func (r *Reactor) standing(e *entry) standing {
 	if e.Reference == "" {
 		return unreferenced
 	}
-	switch b, ok := r.cfg.Module.bindings.get(e.Key, e.Reference); {
+
+	b, ok := r.cfg.Module.bindings.get(e.Key, e.Reference)
+	switch {
 	case !ok || e.review.plan == nil:
 		return unbound
 	case b.digest == e.review.plan.digest:
@@ -82,12 +84,15 @@ func (r *Reactor) isSignable(e *entry) bool { return e.Reference == "" || r.stan
 // even its validator's refusal (G16).
 func (r *Reactor) followBinding(local *moment, fx *module.Effects, e *entry) bool {
 	s := r.standing(e)
-	if (s != won && s != lost) || local.obstacle(e).Reason != "" {
+	isDecided := s == won || s == lost
+	if !isDecided || local.hasObstacle(e) {
 		return false
 	}
+
 	e.review.interrupt(fx)
 	if s == lost {
-		// Refusals would end the request before a proposer that is behind in the log learns of the winner.
+		// The answer is not Refuse. A proposer that is behind in the log would otherwise end the request as refused,
+		// and its caller would not learn of the winner.
 		answer(fx, e, Verdict{Later, reasonLost})
 	} else if e.review.verdict.Vote != Approve {
 		answer(fx, e, Verdict{Approve, reasonBound})
@@ -102,25 +107,36 @@ func (r *Reactor) advanceBinding(local *moment, e *entry) (changed bool) {
 	if r.standing(e) != unbound || v.plan == nil {
 		return false
 	}
+
 	if v.proposal == nil {
 		p := bindProposal{
-			request: e.ID, digest: v.plan.digest, key: e.Key, reference: e.Reference, publicKey: e.PublicKey,
-			payload: codec.Write(e.Payload.layout),
+			request:   e.ID,
+			digest:    v.plan.digest,
+			key:       e.Key,
+			reference: e.Reference,
+			publicKey: e.PublicKey,
+			payload:   codec.Write(e.Payload.layout),
 		}
 		v.proposal = codec.Write(p.layout)
 	}
+
 	if isApproved := local.isApproved(e); isApproved != v.votesYes {
-		v.votesYes, changed = isApproved, true
+		v.votesYes = isApproved
+		changed = true
 	}
-	if c := local.committee; e.own != nil && !v.isProposed && len(e.own.voters(c, Approve)) >= c.Threshold() {
-		v.isProposed, changed = true, true
+
+	mayPropose := e.own != nil && !v.isProposed
+	if mayPropose && len(e.own.voters(local.committee, Approve)) >= local.committee.Threshold() {
+		v.isProposed = true
+		changed = true
 	}
 	return changed
 }
 
 // Proposing implements [module.Proposer]. It lists the bindings that enough members have approved, so a request that is
 // refused or waits for people costs the log nothing.
-func (r *Reactor) Proposing(module.Local) (proposals []module.OwnProposal) {
+func (r *Reactor) Proposing(module.Local) []module.OwnProposal {
+	var proposals []module.OwnProposal
 	for _, e := range r.open {
 		if e.review.isProposed && r.standing(e) == unbound {
 			proposals = append(proposals, module.OwnProposal{Key: e.ID, Body: e.review.proposal, Deadline: e.Deadline})
@@ -131,24 +147,36 @@ func (r *Reactor) Proposing(module.Local) (proposals []module.OwnProposal) {
 
 // Review implements [module.Reactor]. It approves only the very bytes that this member has computed from an approved
 // request. It never votes no, because that vote would be final, and the request may still be on its way.
-//
-// The deadline must be that of the request, or a faulty proposer could keep the votes, and add its own days later.
 func (r *Reactor) Review(local module.Local, motion module.Motion) error {
 	var p bindProposal
 	if err := codec.Parse(motion.Body, p.layout); err != nil {
 		return err
 	}
+
 	e := r.byID[p.request]
-	if e == nil || e.Proposer != motion.Author || e.Deadline != motion.Deadline || !r.freeze(local).isApproved(e) ||
-		!bytes.Equal(motion.Body, e.review.proposal) {
+	if e == nil || e.Proposer != motion.Author {
 		return module.ErrUndecided
 	}
+	// With a later deadline than the request's, a faulty proposer could collect the votes now, and complete the
+	// binding with its own vote days later.
+	if e.Deadline != motion.Deadline {
+		return module.ErrUndecided
+	}
+	if !r.freeze(local).isApproved(e) {
+		return module.ErrUndecided
+	}
+	// The module never decodes a payload, so only this comparison ties the digest to what was approved (G15).
+	if !bytes.Equal(motion.Body, e.review.proposal) {
+		return module.ErrUndecided
+	}
+
 	r.votedAt = local.Now()
 	return nil
 }
 
-// Desired implements [module.Reactor]. The signer has neither statements nor observations. It notes the votes that have
-// outlived their approvals, because a faulty proposer could complete them later (G15).
+// Desired implements [module.Reactor]. The signer has neither statements nor observations, but Desired finds the votes
+// to retract: those for requests that this member no longer holds and approves. A faulty proposer could otherwise use
+// them to complete a binding later (G15).
 func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte) {
 	r.retractions = nil
 	for _, open := range local.Proposals() {
@@ -156,7 +184,10 @@ func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte
 			continue
 		}
 		p, err := r.cfg.Module.admit(open.Motion)
-		if e := r.byID[p.request]; err == nil && (e == nil || !r.freeze(local).isApproved(e)) {
+		if err != nil {
+			continue
+		}
+		if e := r.byID[p.request]; e == nil || !r.freeze(local).isApproved(e) {
 			r.retractions = append(r.retractions, open.ID)
 		}
 	}

@@ -48,64 +48,89 @@ type AnswerParams struct {
 }
 
 // Answer gives the operator's verdict on a request (G18). Repeating it changes nothing. An approval takes effect when a
-// validator's would, and its brake is 0. A refusal replaces any approval, and holds for all equal requests.
+// validator's would, and its StopOutcome is 0. A refusal replaces any approval, and holds for all equal requests.
 //
 // Errors are ErrInvalid and ErrUnknownRequest, and for an approval also ErrHasValidator, ErrAnswered and ErrPaused.
-func (r *Reactor) Answer(local module.Local, id module.Hash, p AnswerParams) (b StopOutcome, fx module.Effects, err error) {
-	switch e := r.byID[id]; {
+func (r *Reactor) Answer(local module.Local, id module.Hash, p AnswerParams) (StopOutcome, module.Effects, error) {
+	var (
+		outcome StopOutcome
+		fx      module.Effects
+		err     error
+	)
+	switch {
 	case p.Vote == Refuse:
 		p.Reason = cmp.Or(p.Reason, "the operator has refused")
-		b, err = r.refuse(local, &fx, id, p)
-	case p.Vote != Approve:
-		err = fmt.Errorf("%w: the answer must be to approve or to refuse", ErrInvalid)
-	case p.Override:
+		outcome, err = r.refuse(local, &fx, id, p)
+	case p.Vote == Approve && p.Override:
 		err = r.override(local, &fx, id)
-	case e != nil && r.operatorVote(e) == Refuse:
-		err = fmt.Errorf("%w: %v", ErrAnswered, id)
-	case r.cfg.HasValidator:
-		err = ErrHasValidator
-	case e == nil:
-		err = errNotOpen
-	case r.isPaused(local):
-		err = ErrPaused
-	case e.review.plan == nil:
-		err = fmt.Errorf("%w: this member has not found it valid so far", ErrInvalid)
+	case p.Vote == Approve:
+		err = r.approve(local, &fx, id, p.Credential)
 	default:
-		r.saveAnswer(&fx, r.newAnswer(e, Verdict{Vote: Approve}, p.Credential))
+		err = fmt.Errorf("%w: the answer must be to approve or to refuse", ErrInvalid)
 	}
-	return b, fx, err
+	return outcome, fx, err
 }
 
+// approve stores the operator's approval of one open request.
+func (r *Reactor) approve(local module.Local, fx *module.Effects, id module.Hash, credential string) error {
+	e := r.byID[id]
+	if e != nil && r.operatorVote(e) == Refuse {
+		return fmt.Errorf("%w: %v", ErrAnswered, id)
+	}
+	if r.cfg.HasValidator {
+		return ErrHasValidator
+	}
+	if e == nil {
+		return errNotOpen
+	}
+	if r.isPaused(local) {
+		return ErrPaused
+	}
+	if e.review.plan == nil {
+		return fmt.Errorf("%w: this member has not found it valid so far", ErrInvalid)
+	}
+
+	r.saveAnswer(fx, r.newAnswer(e, Verdict{Vote: Approve}, credential))
+	return nil
+}
+
+// refuse stores the operator's refusal of a request, which may have ended, and reports what that has achieved.
 func (r *Reactor) refuse(local module.Local, fx *module.Effects, id module.Hash, p AnswerParams) (StopOutcome, error) {
 	e, err := r.findAnswerable(fx, id)
 	if err != nil {
 		return 0, err
 	}
-	switch a := r.newAnswer(e, p.Verdict, p.Credential); {
-	case !p.OnlyThis:
-		if !a.isKnown() && (e.review == nil || !e.review.decided()) {
-			// Any approval could be for this payload, and the proposer can end the request before it is decoded.
-			r.endConsent(fx, func(s Subject) bool { return s.Key == a.Key && s.Reference == a.Reference })
+
+	a := r.newAnswer(e, p.Verdict, p.Credential)
+	if p.OnlyThis {
+		if e.review == nil || e.review.plan == nil {
+			return 0, errNotOpen
 		}
-		r.saveRefusal(fx, a)
-	case e.review == nil || e.review.plan == nil:
-		return 0, errNotOpen
-	default:
 		r.takeBack(fx, a.Subject, func(earlier Answer) bool { return earlier.isStanding || earlier.Request == id })
 		r.saveAnswer(fx, a)
 		e.review.voidApproval(fx)
+	} else {
+		if !a.isKnown() && (e.review == nil || !e.review.decided()) {
+			// The payload is not decoded, so any approval with this key and reference could be for it. They all end
+			// now, because the proposer can end the request before the digest is known (G20).
+			r.endConsent(fx, func(s Subject) bool { return s.Key == a.Key && s.Reference == a.Reference })
+		}
+		r.saveRefusal(fx, a)
 	}
+
 	if e.review == nil && e.own == nil {
-		return Pending, nil
+		return Pending, nil // This member no longer holds the request, so it cannot tell what became of it.
 	}
 	return r.stopOutcome(local, e), nil
 }
 
+// override lifts the operator's refusal of a request and its equals.
 func (r *Reactor) override(local module.Local, fx *module.Effects, id module.Hash) error {
 	e, err := r.findAnswerable(fx, id)
 	if err != nil {
 		return err
-	} else if r.isPaused(local) {
+	}
+	if r.isPaused(local) {
 		return ErrPaused
 	}
 	r.liftRefusal(fx, Answer{Subject: e.subject(), Request: e.ID})
@@ -113,14 +138,19 @@ func (r *Reactor) override(local module.Local, fx *module.Effects, id module.Has
 }
 
 // findAnswerable is like find, but also returns an entry without review for a request whose digest is known only from
-// an earlier answer. After a restart, the proposer chooses when this member sees a request again.
+// an earlier answer. After a restart, the proposer chooses when this member sees a request again, and the operator
+// must be able to take back an answer before that (G20).
 func (r *Reactor) findAnswerable(fx *module.Effects, id module.Hash) (*entry, error) {
 	e, err := r.find(id)
-	if answered := r.withheld(id); answered != nil && (e == nil || !e.subject().isKnown()) {
+	hasDigest := e != nil && e.subject().isKnown()
+	if answered := r.withheld(id); answered != nil && !hasDigest {
 		return answered, nil
-	} else if !errors.Is(err, ErrUnknownRequest) {
+	}
+	if !errors.Is(err, ErrUnknownRequest) {
 		return e, err
-	} else if a, ok := r.readRefusal(fx, shelfRefusedID+id.String()); ok {
+	}
+
+	if a, ok := r.readRefusal(fx, shelfRefusedID+id.String()); ok {
 		return a.entry(), nil
 	}
 	return nil, errNotOpen
@@ -144,20 +174,28 @@ func (r *Reactor) approveOwn(local module.Local, fx *module.Effects, e *entry, p
 	if !p.Approve {
 		return nil
 	}
-	switch err := r.checkRefusal(fx, e.subject()); {
-	case err != nil || r.cfg.HasValidator:
+	if err := r.checkRefusal(fx, e.subject()); err != nil {
 		return err
-	case r.isPaused(local):
+	}
+	if r.cfg.HasValidator {
+		return nil // The validator is asked instead.
+	}
+	if r.isPaused(local) {
 		return ErrPaused
 	}
+
 	a := r.newAnswer(e, Verdict{Vote: Approve}, p.Credential)
-	a.isStanding, a.label = true, e.label()
+	a.isStanding = true
+	a.label = e.label()
 	// Another caller may have opened the request, and must not choose how long the operator's approval lasts.
 	a.Deadline = min(a.Deadline, r.askedDeadline(local, p))
+
 	standing := r.findAnswers(func(a Answer) bool { return a.isStanding && r.isLive(a) })
-	if slices.ContainsFunc(standing, func(b Answer) bool { return b.Request == e.ID && b.Credential == p.Credential }) {
+	isRepeated := func(earlier Answer) bool { return earlier.Request == e.ID && earlier.Credential == p.Credential }
+	if slices.ContainsFunc(standing, isRepeated) {
 		return nil
-	} else if len(standing) >= MaxStanding {
+	}
+	if len(standing) >= MaxStanding {
 		return fmt.Errorf("%w: a member may have %d standing approvals", ErrLimit, MaxStanding)
 	}
 	r.saveAnswer(fx, a)
@@ -168,21 +206,28 @@ func (r *Reactor) approveOwn(local module.Local, fx *module.Effects, e *entry, p
 func (r *Reactor) askOperator(fx *module.Effects, e *entry) {
 	if e.review.question == 0 {
 		r.lastQuestion++
-		e.review.question, e.review.label = r.lastQuestion, e.label()
+		e.review.question = r.lastQuestion
+		e.review.label = e.label()
 		request := Request{ID: e.ID, Proposer: e.Proposer, Key: e.Key, Deadline: e.Deadline}
 		fx.Out = append(fx.Out, Asked{Status{Request: request, State: Open}})
 	}
+
 	reason := ReasonOperator
 	approved := r.labels[labelUse{e.review.label, r.cfg.pauseSerial()}]
 	if len(e.Context) > 0 && len(approved) > 0 {
-		reason = rivalReason(approved) // a standing approval of the same payload would have answered the request
+		// These approvals are for other payloads, because one for this payload would have answered the request.
+		reason = rivalReason(approved)
 	}
 	answer(fx, e, Verdict{Later, reason})
 }
 
+// awaitsOperator reports whether the operator has been asked about a request, and the answer is still needed.
 func (r *Reactor) awaitsOperator(e *entry) bool {
-	isAnswered := r.operatorVote(e) != 0
-	return e.review != nil && e.review.question != 0 && !e.review.decided() && !isAnswered && r.standing(e) != lost
+	wasAsked := e.review != nil && e.review.question != 0
+	if !wasAsked || e.review.decided() {
+		return false
+	}
+	return r.operatorVote(e) == noVote && r.standing(e) != lost
 }
 
 // NextQuestion returns the first request that has begun to await the operator after a cursor and still does, with the
@@ -192,9 +237,12 @@ func (r *Reactor) NextQuestion(after uint64) (id module.Hash, next uint64, err e
 	if r.cfg.HasValidator {
 		return id, 0, ErrHasValidator
 	}
+
 	for _, e := range r.open {
-		if q := e.review.question; q > after && (next == 0 || q < next) && r.awaitsOperator(e) {
-			id, next = e.ID, q
+		question := e.review.question
+		isEarliest := question > after && (next == 0 || question < next)
+		if isEarliest && r.awaitsOperator(e) {
+			id, next = e.ID, question
 		}
 	}
 	return id, next, nil

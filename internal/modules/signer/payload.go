@@ -84,9 +84,10 @@ func (p *Payload) Shrink() error {
 		return nil
 	}
 	decoded, err := bitcoin.DecodePSBT(p.Data)
-	if err == nil {
-		p.Data, err = decoded.Shrink(MaxPayload)
+	if err != nil {
+		return err
 	}
+	p.Data, err = decoded.Shrink(MaxPayload)
 	return err
 }
 
@@ -123,7 +124,9 @@ func (p *Payload) layout(c *codec.Codec) {
 }
 
 func (p Payload) clone() Payload {
-	p.Data, p.Path, p.MerkleRoot = bytes.Clone(p.Data), slices.Clone(p.Path), bytes.Clone(p.MerkleRoot)
+	p.Data = bytes.Clone(p.Data)
+	p.Path = slices.Clone(p.Path)
+	p.MerkleRoot = bytes.Clone(p.MerkleRoot)
 	return p
 }
 

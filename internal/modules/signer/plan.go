@@ -18,13 +18,12 @@ import (
 
 const tagDigest = "frostfed/v1/signer/digest"
 
-// errOnceTweak keeps a proposer from binding the right message under a useless key (G14).
 var errOnceTweak = errors.New("a key that signs once takes no Merkle root, and for a raw hash no path and no tweak")
 
 var errGitObject = errors.New("the context is not the git tag or commit that has this hash")
 
-// checkGitObject keeps a forged copy of a request from the operator, whose refusal would hold for the genuine request
-// too (G13).
+// checkGitObject refuses an SSH signature for git whose context is not the signed object. The context is not part of
+// the digest, so an operator who refused such a forged copy would refuse the genuine request too (G13).
 func checkGitObject(p Payload, context []byte) error {
 	if p.Kind != RFC9591 {
 		return nil
@@ -59,19 +58,27 @@ type plan struct {
 
 // newPlan returns the plan for a payload that has passed its check. It can take a second for a large PSBT.
 func newPlan(key keys.Key, payload Payload) (*plan, error) {
-	if (payload.Kind == RFC9591) == (key.Suite == keys.Bitcoin) {
+	needsBitcoinKey := payload.Kind != RFC9591
+	isBitcoinKey := key.Suite == keys.Bitcoin
+	if needsBitcoinKey != isBitcoinKey {
 		return nil, fmt.Errorf("the suite of this key cannot sign a payload of kind %v", payload.Kind)
 	}
+
+	// A validator easily overlooks a tweak. A faulty proposer could then use up a reference for ever, by binding the
+	// right message under a useless key (G14).
 	isDerivedHash := payload.Kind == BIP340 && (payload.Taproot || len(payload.Path) > 0)
 	if key.Once && (isDerivedHash || len(payload.MerkleRoot) > 0) {
 		return nil, errOnceTweak
 	}
+
 	p := &plan{key: key, kind: payload.Kind}
 	if payload.Kind == RFC9591 {
-		p.signingKey, p.items = key.Public, []module.SigningItem{{Message: payload.Data}}
+		p.signingKey = key.Public
+		p.items = []module.SigningItem{{Message: payload.Data}}
 		p.digest = digestOf(p)
 		return p, nil
 	}
+
 	root, err := bitcoin.NewRoot([33]byte(key.Public), key.ChainCode)
 	if err != nil {
 		return nil, err
@@ -103,22 +110,29 @@ func digestOf(p *plan) module.Hash {
 			codec.Bytes(c, 4, &item.Message)
 		})
 	}
+
 	slices.SortFunc(pairs, bytes.Compare)
 	return module.Sum(tagDigest, slices.Concat(slices.CompactFunc(pairs, bytes.Equal)...))
 }
 
-func (p *plan) addPSBT(root bitcoin.Root, data []byte) (err error) {
-	if p.packet, err = bitcoin.DecodePSBT(data); err != nil {
+func (p *plan) addPSBT(root bitcoin.Root, data []byte) error {
+	var err error
+	p.packet, err = bitcoin.DecodePSBT(data)
+	if err != nil {
 		return err
 	}
-	if p.slots, err = p.packet.Slots(root); err != nil {
+	p.slots, err = p.packet.Slots(root)
+	if err != nil {
 		return err
 	}
 	for _, slot := range p.slots {
 		p.addItem(slot.Key, slot.Sighash)
 	}
-	// Signatures add fields, and a winner whose result nobody can decode would use up its reference (G12).
-	result, err := p.result(slices.Repeat([][]byte{bytes.Repeat([]byte{1}, 64)}, len(p.slots)))
+
+	// Signatures add fields, which can take the PSBT beyond the decoder's limits. A key that signs once would then use
+	// up a reference for a result that nobody can decode, so try it with placeholders first (G12).
+	placeholder := bytes.Repeat([]byte{1}, 64)
+	result, err := p.result(slices.Repeat([][]byte{placeholder}, len(p.slots)))
 	if err == nil {
 		_, err = bitcoin.DecodePSBT(result)
 	}
@@ -136,12 +150,17 @@ func (p *plan) addMessage(root bitcoin.Root, payload Payload) error {
 	if err != nil {
 		return err
 	}
+
 	var hash [32]byte
 	if payload.Kind == BIP340 {
 		hash = [32]byte(payload.Data)
-	} else if hash, err = bitcoin.BIP322Sighash(key.Script(), payload.Data); err != nil {
-		return err
+	} else {
+		hash, err = bitcoin.BIP322Sighash(key.Script(), payload.Data)
+		if err != nil {
+			return err
+		}
 	}
+
 	public := key.PublicKey()
 	p.signingKey = public[:]
 	p.addItem(key, hash)
@@ -154,16 +173,21 @@ func (p *plan) addItem(key bitcoin.TweakedKey, hash [32]byte) {
 
 // verify reports whether there is one valid signature for each item. It may run in a job.
 func (p *plan) verify(signatures [][]byte) bool {
-	return slices.EqualFunc(p.items, signatures, func(item module.SigningItem, signature []byte) bool {
-		if p.kind == RFC9591 {
-			return rfc9591.Verify(p.key.Suite, p.key.Public, item.Message, signature)
-		}
-		key, err := bip445.NewTweakCtx(p.key.Public)
-		if err == nil {
-			key, err = key.ApplyAll(xslices.Map(item.Tweaks, func(t [32]byte) []byte { return t[:] }), item.XOnly)
-		}
-		return err == nil && key.Verify(item.Message, signature)
-	})
+	return slices.EqualFunc(p.items, signatures, p.verifyItem)
+}
+
+func (p *plan) verifyItem(item module.SigningItem, signature []byte) bool {
+	if p.kind == RFC9591 {
+		return rfc9591.Verify(p.key.Suite, p.key.Public, item.Message, signature)
+	}
+
+	key, err := bip445.NewTweakCtx(p.key.Public)
+	if err != nil {
+		return false
+	}
+	tweaks := xslices.Map(item.Tweaks, func(t [32]byte) []byte { return t[:] })
+	key, err = key.ApplyAll(tweaks, item.XOnly)
+	return err == nil && key.Verify(item.Message, signature)
 }
 
 // result encodes verified signatures in the result format of the payload's kind.
@@ -180,8 +204,11 @@ func (p *plan) result(signatures [][]byte) ([]byte, error) {
 // cloneSlots returns slots that share no memory with the plan, so that a validator cannot change what is signed.
 func (p *plan) cloneSlots() []bitcoin.Slot {
 	return xslices.Map(p.slots, func(s bitcoin.Slot) bitcoin.Slot {
-		s.Spent.PkScript, s.Path, s.Leaf = bytes.Clone(s.Spent.PkScript), slices.Clone(s.Path), bytes.Clone(s.Leaf)
-		s.Key.Tweaks, s.Key.XOnly = slices.Clone(s.Key.Tweaks), slices.Clone(s.Key.XOnly)
+		s.Spent.PkScript = bytes.Clone(s.Spent.PkScript)
+		s.Path = slices.Clone(s.Path)
+		s.Leaf = bytes.Clone(s.Leaf)
+		s.Key.Tweaks = slices.Clone(s.Key.Tweaks)
+		s.Key.XOnly = slices.Clone(s.Key.XOnly)
 		return s
 	})
 }

@@ -58,7 +58,7 @@ type preparation struct {
 func (p *RequestParams) Prepare(key keys.Key) {
 	if key.Usable && p.check() == nil {
 		plan, err := newPlan(key, p.Payload.clone())
-		p.prepared = &preparation{key.Public, plan, err}
+		p.prepared = &preparation{public: key.Public, plan: plan, err: err}
 	}
 }
 
@@ -95,7 +95,9 @@ type ownRequest struct {
 
 func newOwnRequest() *ownRequest {
 	return &ownRequest{
-		state: Open, verdicts: make(map[module.MemberID]Verdict), offered: make(map[module.MemberID][][]byte),
+		state:    Open,
+		verdicts: make(map[module.MemberID]Verdict),
+		offered:  make(map[module.MemberID][][]byte),
 	}
 }
 
@@ -105,31 +107,41 @@ func newOwnRequest() *ownRequest {
 //
 // Errors wrap ErrInvalid, ErrIdempotency, ErrNotMember, ErrUnknownKey, ErrTreasuryKey, ErrLimit or
 // bitcoin.ErrNoNetwork, and with p.Approve also ErrAnswered or ErrPaused.
-func (r *Reactor) Request(local module.Local, p RequestParams) (status Status, fx module.Effects, err error) {
+func (r *Reactor) Request(local module.Local, p RequestParams) (Status, module.Effects, error) {
+	var fx module.Effects
 	if err := r.checkNetwork(p.Payload); err != nil {
-		return status, fx, err
+		return Status{}, fx, err
 	}
-	if err = p.Payload.Shrink(); err == nil {
-		err = p.check()
+	if err := p.Payload.Shrink(); err != nil {
+		return Status{}, fx, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
+	if err := p.check(); err != nil {
+		return Status{}, fx, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+
+	earlier, err := r.Repeated(local, p)
 	if err != nil {
-		return status, fx, fmt.Errorf("%w: %w", ErrInvalid, err)
+		return Status{}, fx, err
 	}
-	if status, err = r.Repeated(local, p); err != nil || status.State > Open {
-		return status, fx, err
-	} else if status.State == Open {
-		if err := r.approveOwn(local, &fx, r.byID[status.ID], p); err != nil {
+	if earlier.State.isFinal() {
+		return earlier, fx, nil
+	}
+	if earlier.State == Open {
+		e := r.byID[earlier.ID]
+		if err := r.approveOwn(local, &fx, e, p); err != nil {
 			return Status{}, fx, err
 		}
-		return r.status(local, r.byID[status.ID]), fx, nil
+		return r.status(local, e), fx, nil
 	}
+
 	e, err := r.newEntry(local, p)
-	if err == nil {
-		err = r.approveOwn(local, &fx, e, p)
-	}
 	if err != nil {
-		return status, fx, err
+		return Status{}, fx, err
 	}
+	if err := r.approveOwn(local, &fx, e, p); err != nil {
+		return Status{}, fx, err
+	}
+
 	r.add(e)
 	r.recallRefusal(&fx, e)
 	r.store.save(&fx, e)
@@ -146,8 +158,10 @@ func (r *Reactor) HasQuota(local module.Local, p RequestParams) bool {
 // checkOwnQuota is checkQuota with the reserve for other keys and the operator (G6). Receivers do not check the
 // reserve, because it protects only the proposer.
 func (r *Reactor) checkOwnQuota(request *Request, isByOperator bool) error {
-	used, isBusy := r.quotas[request.Proposer], r.keyQuotas[proposerKey{request.Proposer, request.Key}].open > 0
-	if isBusy && !isByOperator && (used.open >= SharedOpen || used.bytes+request.size() > SharedBytes) {
+	used := r.quotas[request.Proposer]
+	needsReserve := used.open >= SharedOpen || used.bytes+request.size() > SharedBytes
+	isKeyBusy := r.keyQuotas[proposerKey{request.Proposer, request.Key}].open > 0
+	if needsReserve && isKeyBusy && !isByOperator {
 		return fmt.Errorf("%w: the rest of this member's quota is reserved for other keys", ErrLimit)
 	}
 	return r.checkQuota(request)
@@ -155,24 +169,28 @@ func (r *Reactor) checkOwnQuota(request *Request, isByOperator bool) error {
 
 // Repeated returns the request that stands for p because it has the same idempotency key (G9). The status is zero if
 // there is none, or if that request was refused or has expired. The error wraps ErrIdempotency if the contents differ,
-// unless both are for one bound reference: only its winner can be signed, and a loser asks for that next.
+// unless both are for one bound reference. A caller whose request was superseded can thus ask for the winning payload
+// under the same idempotency key.
 func (r *Reactor) Repeated(local module.Local, p RequestParams) (Status, error) {
 	e, err := r.store.withIdempotencyKey(p.IdempotencyKey)
-	switch {
-	case e == nil:
+	if e == nil {
 		return Status{}, err
-	case !e.isRepeatedBy(p):
+	}
+	if !e.isRepeatedBy(p) {
 		_, isBound := r.cfg.Module.bindings.get(e.Key, e.Reference)
 		if isBound && e.Key == p.Key && e.Reference == p.Reference {
 			return Status{}, nil
 		}
 		return Status{}, fmt.Errorf("%w: %v", ErrIdempotency, e.ID)
-	case e.own.state == Refused || e.own.state == Expired:
+	}
+	if e.own.state == Refused || e.own.state == Expired {
 		return Status{}, nil
 	}
+
 	status := r.status(local, e)
 	if e.own.isHashed {
-		status.Payload, status.Context = p.Payload.clone(), bytes.Clone(p.Context)
+		status.Payload = p.Payload.clone()
+		status.Context = bytes.Clone(p.Context)
 	}
 	return status, nil
 }
@@ -180,19 +198,21 @@ func (r *Reactor) Repeated(local module.Local, p RequestParams) (Status, error) 
 // isRepeatedBy reports whether p has the content of a request of this member.
 func (e *entry) isRepeatedBy(p RequestParams) bool {
 	if e.own.isHashed {
-		p.Payload.Data, p.Context = sum(p.Payload.Data), sum(p.Context)
+		p.Payload.Data = sum(p.Payload.Data)
+		p.Context = sum(p.Context)
 	}
 	isSamePayload := p.Payload.check() == nil && e.Payload.equal(&p.Payload)
 	return e.Key == p.Key && isSamePayload && e.Reference == p.Reference && bytes.Equal(e.Context, p.Context)
 }
 
 func (p *RequestParams) check() error {
-	switch {
-	case len(p.Context) > MaxContext:
+	if len(p.Context) > MaxContext {
 		return fmt.Errorf("the context has %d bytes, at most %d are allowed", len(p.Context), MaxContext)
-	case len(p.IdempotencyKey) > MaxIdempotencyKey:
+	}
+	if len(p.IdempotencyKey) > MaxIdempotencyKey {
 		return fmt.Errorf("the idempotency key has more than %d bytes", MaxIdempotencyKey)
-	case p.Approve && p.Payload.Kind == PSBT:
+	}
+	if p.Approve && p.Payload.Kind == PSBT {
 		return errors.New("a PSBT must be reviewed before it is approved")
 	}
 	return p.Payload.check()
@@ -208,29 +228,44 @@ func (r *Reactor) askedDeadline(local module.Local, p RequestParams) int64 {
 
 // newEntry returns the entry for a request that this member may open now. It changes nothing.
 func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) {
-	now, deadline := dateOf(local), r.askedDeadline(local, p)
-	key, ok := r.cfg.Keys.Key(p.Key)
-	switch {
-	case !local.Committee().Has(local.Self()):
+	if !local.Committee().Has(local.Self()) {
 		return nil, ErrNotMember
-	case !ok || !key.Usable:
+	}
+	key, ok := r.cfg.Keys.Key(p.Key)
+	if !ok || !key.Usable {
 		return nil, fmt.Errorf("%w: %q", ErrUnknownKey, p.Key)
-	case key.Kind != keys.Signer:
+	}
+	if key.Kind != keys.Signer {
 		return nil, ErrTreasuryKey
-	case deadline <= now || deadline > latestDate(local)+MaxLifetime+clockTolerance:
+	}
+
+	now := dateOf(local)
+	deadline := r.askedDeadline(local, p)
+	if deadline <= now || deadline > latestDate(local)+MaxLifetime+clockTolerance {
 		return nil, fmt.Errorf("%w: the deadline must be within the next %d days", ErrInvalid, MaxLifetime/(24*hour))
 	}
-	if err := cmp.Or(checkReference(key, p.Reference), checkGitObject(p.Payload, p.Context)); err != nil {
+	if err := checkReference(key, p.Reference); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
+	if err := checkGitObject(p.Payload, p.Context); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+
 	request := Request{
-		Proposer: local.Self(), Key: key.Name, PublicKey: key.Public, Payload: p.Payload, Context: p.Context,
-		Reference: p.Reference, Deadline: min(deadline, latestDate(local)+MaxLifetime), serial: r.position + 1,
+		Proposer:  local.Self(),
+		Key:       key.Name,
+		PublicKey: key.Public,
+		Payload:   p.Payload,
+		Context:   p.Context,
+		Reference: p.Reference,
+		Deadline:  min(deadline, latestDate(local)+MaxLifetime),
+		serial:    r.position + 1,
 	}
 	if err := r.checkOwnQuota(&request, p.IsByOperator()); err != nil {
 		return nil, err
 	}
 	request = request.clone()
+
 	if p.prepared == nil || !bytes.Equal(p.prepared.public, key.Public) {
 		p.Prepare(key)
 	}
@@ -238,11 +273,17 @@ func (r *Reactor) newEntry(local module.Local, p RequestParams) (*entry, error) 
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
+
 	request.ID = request.hash(local.Committee().Federation)
 	own := newOwnRequest()
-	own.idempotencyKey, own.created = p.IdempotencyKey, now
+	own.idempotencyKey = p.IdempotencyKey
+	own.created = now
 	return &entry{
-		Request: request, position: request.serial, digest: plan.digest, review: &review{plan: plan}, own: own,
+		Request:  request,
+		position: request.serial,
+		digest:   plan.digest,
+		review:   &review{plan: plan},
+		own:      own,
 	}, nil
 }
 
@@ -254,22 +295,29 @@ func (r *Reactor) Cancel(local module.Local, id module.Hash) (Status, module.Eff
 	return r.cancel(local, id, true)
 }
 
-func (r *Reactor) cancel(local module.Local, id module.Hash, isBrake bool) (s Status, fx module.Effects, err error) {
+// cancel ends a request of this member if it is open. With endsConsent it also ends all approvals of equal requests.
+func (r *Reactor) cancel(local module.Local, id module.Hash, endsConsent bool) (Status, module.Effects, error) {
+	var fx module.Effects
 	e, err := r.findAnswerable(&fx, id)
-	switch {
-	case err != nil:
-		return s, fx, err
-	case e.own == nil:
-		return s, fx, ErrNotProposer
-	case e.own.state == Open && r.standing(e) == won:
-		r.finish(local, &fx, e, Cancelled, reasonCancelledLate)
-	case e.own.state == Open:
-		r.finish(local, &fx, e, Cancelled, "the proposer cancelled the request")
+	if err != nil {
+		return Status{}, fx, err
 	}
-	if isBrake {
+	if e.own == nil {
+		return Status{}, fx, ErrNotProposer
+	}
+
+	if e.own.state == Open {
+		reason := "the proposer cancelled the request"
+		if r.standing(e) == won {
+			reason = reasonCancelledLate
+		}
+		r.finish(local, &fx, e, Cancelled, reason)
+	}
+	if endsConsent {
 		r.endConsent(&fx, func(other Subject) bool { return other == e.subject() })
 	}
-	s = r.status(local, e)
+
+	s := r.status(local, e)
 	s.StopOutcome = r.stopOutcome(local, e)
 	return s, fx, nil
 }
@@ -277,9 +325,11 @@ func (r *Reactor) cancel(local module.Local, id module.Hash, isBrake bool) (s St
 // ErrApproved is an error of [Reactor.Withdraw].
 var ErrApproved = errors.New("the operator has approved the request, or an equal one")
 
-// Withdraw is [Reactor.Cancel] for a caller that may not undo the operator's approval. A separate check would leave a
-// gap, which the caller could hit by cancelling an ended request again and again. For the same reason it leaves
-// the validator's approvals of equal requests alone.
+// Withdraw is [Reactor.Cancel] for a caller that may not undo approvals (G20). It returns ErrApproved while the
+// operator approves an equal request, and leaves the validator's approvals of equal requests alone.
+//
+// The check is part of this call, because an approval could arrive between a separate check and the cancellation. The
+// caller could hit that gap by cancelling an ended request again and again.
 func (r *Reactor) Withdraw(local module.Local, id module.Hash) (Status, module.Effects, error) {
 	e, err := r.findAnswerable(new(module.Effects), id)
 	if err == nil && slices.ContainsFunc(r.answers[e.subject()], r.isLive) {
@@ -304,6 +354,7 @@ func (r *Reactor) announce(fx *module.Effects, receivers ...module.MemberID) {
 			ids = append(ids, e.ID)
 		}
 	}
+
 	send(fx, message{typ: msgInventory, open: ids}, receivers...)
 	for _, id := range ids {
 		send(fx, message{typ: msgRequest, request: r.byID[id].Request}, receivers...)
@@ -314,7 +365,11 @@ func (r *Reactor) announce(fx *module.Effects, receivers ...module.MemberID) {
 func (o *ownRequest) handleAnswer(from module.MemberID, m message) {
 	if m.typ == msgVerdict {
 		o.verdicts[from] = m.verdict.printable()
-	} else if _, repeated := o.offered[from]; !repeated {
+		return
+	}
+
+	// Each member may offer signatures only once, which bounds the work that a faulty member can cause (G4).
+	if _, repeated := o.offered[from]; !repeated {
 		o.offered[from] = m.signatures
 	}
 }
@@ -327,7 +382,9 @@ func (r *Reactor) advanceOwn(local *moment, fx *module.Effects, e *entry) {
 	if r.standing(e) == won && !e.own.isDeadlineRefused(committee) {
 		refusals = 0 // Honest members take them back when they see the binding (G16).
 	}
-	switch key, hasKey := local.key(e); {
+
+	key, hasKey := local.key(e)
+	switch {
 	case r.standing(e) == lost:
 		r.finishLost(local, fx, e)
 	case dateOf(local) >= e.Deadline:
@@ -349,13 +406,16 @@ func (r *Reactor) advanceOwn(local *moment, fx *module.Effects, e *entry) {
 
 // isDeadlineRefused reports whether an honest member must be among those that have refused the deadline.
 func (o *ownRequest) isDeadlineRefused(committee module.Committee) bool {
-	return xslices.Count(o.voters(committee, Refuse), func(id module.MemberID) bool {
-		return o.verdicts[id].Reason == reasonPassed || o.verdicts[id].Reason == reasonTooFar
-	}) > committee.MaxFaulty()
+	isAboutDeadline := func(id module.MemberID) bool {
+		reason := o.verdicts[id].Reason
+		return reason == reasonPassed || reason == reasonTooFar
+	}
+	return xslices.Count(o.voters(committee, Refuse), isAboutDeadline) > committee.MaxFaulty()
 }
 
 // voters returns the members whose latest verdict has this vote.
-func (o *ownRequest) voters(committee module.Committee, vote Vote) (members []module.MemberID) {
+func (o *ownRequest) voters(committee module.Committee, vote Vote) []module.MemberID {
+	var members []module.MemberID
 	for _, id := range committee.Members {
 		if o.verdicts[id].Vote == vote {
 			members = append(members, id)
@@ -367,16 +427,20 @@ func (o *ownRequest) voters(committee module.Committee, vote Vote) (members []mo
 // verifyOffer starts a job that verifies the signatures that one member has sent. A proposer whose own validator has
 // not approved the request takes no part in signing, and gets the result in this way (G4).
 func (r *Reactor) verifyOffer(committee module.Committee, fx *module.Effects, e *entry) {
-	own, plan := e.own, e.review.plan
+	own := e.own
+	plan := e.review.plan
 	if own.verifying || plan == nil || len(own.offered) == 0 {
 		return
 	}
+
 	for _, member := range committee.Members {
 		signatures := own.offered[member]
 		if signatures == nil {
 			continue
 		}
-		own.offered[member], own.verifying = nil, true
+
+		own.offered[member] = nil
+		own.verifying = true
 		run := func() bool { return plan.verify(signatures) }
 		startJob(r, fx, run, func(local module.Local, fx *module.Effects, valid bool) {
 			own.verifying = false
@@ -403,17 +467,25 @@ func (r *Reactor) finishSigned(local module.Local, fx *module.Effects, e *entry,
 
 // finish ends an open request of this member. The state is final.
 func (r *Reactor) finish(local module.Local, fx *module.Effects, e *entry, state State, reason string) {
-	own, committee := e.own, local.Committee()
-	own.state, own.reason, own.finished, own.offered = state, reason, dateOf(local), nil
+	committee := local.Committee()
+	own := e.own
+	own.state = state
+	own.reason = reason
+	own.finished = dateOf(local)
+	own.offered = nil
 	maps.DeleteFunc(own.verdicts, func(id module.MemberID, _ Verdict) bool { return !committee.Has(id) })
+
 	var notBefore int64
 	if r.operatorVote(e) == Approve { // A person may come back for the result as late as the deadline.
 		notBefore = e.Deadline
 	}
 	r.remove(fx, e)
 	r.store.shelve(fx, e, local.ConfirmedDate(), notBefore)
+
 	for _, id := range otherMembers(local) {
-		send(fx, message{typ: msgEnd, id: e.ID, isQuiet: state == Signed && own.verdicts[id].Vote == Approve}, id)
+		// A member that has approved sends reminders, so it learns of the end even if this message is lost (G4).
+		isQuiet := state == Signed && own.verdicts[id].Vote == Approve
+		send(fx, message{typ: msgEnd, id: e.ID, isQuiet: isQuiet}, id)
 	}
 	fx.Out = append(fx.Out, Finished{r.status(local, e)})
 }

@@ -102,7 +102,8 @@ type entry struct {
 	// position orders the entries by arrival. It survives a restart only for this member's own requests.
 	position uint64
 
-	// digest is that of the plan, or zero until there is one. It outlasts an own request, for the operator's brakes.
+	// digest is that of the plan, or zero until there is one. An own request keeps it after its end, so that a later
+	// refusal or cancellation still reaches the equal requests (G20).
 	digest module.Hash
 
 	// review is this member's part as validator and signer. It is nil once the request has ended.
@@ -140,7 +141,8 @@ func NewReactor(cfg Config) *Reactor {
 }
 
 // Handle implements [module.Service].
-func (r *Reactor) Handle(local module.Local, input module.Input) (fx module.Effects) {
+func (r *Reactor) Handle(local module.Local, input module.Input) module.Effects {
+	var fx module.Effects
 	switch input := input.(type) {
 	case module.Message:
 		r.handleMessage(local, &fx, input)
@@ -168,6 +170,7 @@ func (r *Reactor) handleMessage(local module.Local, fx *module.Effects, in modul
 		fx.Blame(in.From, FaultMalformed, err.Error())
 		return
 	}
+
 	switch m.typ {
 	case msgRequest:
 		r.handleRequest(local, fx, in.From, m.request)
@@ -185,7 +188,8 @@ func (r *Reactor) handleMessage(local module.Local, fx *module.Effects, in modul
 		if e := r.byID[m.id]; e != nil && e.own != nil && e.review != nil {
 			e.own.handleAnswer(in.From, m)
 		} else if e == nil {
-			send(fx, message{typ: msgEnd, id: m.id}, in.From) // see reminder
+			// The sender may have missed the end of the request; see reminder.
+			send(fx, message{typ: msgEnd, id: m.id}, in.From)
 		}
 	}
 }
@@ -196,11 +200,13 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 }
 
 func (r *Reactor) advance(local *moment) (fx module.Effects, changed bool, deadline protocols.Time) {
-	now, date := local.Now(), dateOf(local)
-	firstEnd := int64(math.MaxInt64)
+	now := local.Now()
+	date := dateOf(local)
 	r.store.prune(local.ConfirmedDate(), &fx) // first, because the shelf does not show the effects of this call
 	r.voidApprovals(local, &fx)
 	deadline = r.pruneAnswers(local, &fx)
+
+	firstEnd := int64(math.MaxInt64)
 	for _, e := range slices.Clone(r.open) {
 		if date < e.Deadline {
 			r.advanceReview(local, &fx, e)
@@ -210,19 +216,27 @@ func (r *Reactor) advance(local *moment) (fx module.Effects, changed bool, deadl
 		if e.own != nil {
 			r.advanceOwn(local, &fx, e)
 		}
-		if e.review != nil {
-			changed = r.advanceBinding(local, e) || changed
-			firstEnd, deadline = min(firstEnd, e.Deadline), min(deadline, e.review.deadline(now), remind(now, &fx, e))
+		if e.review == nil {
+			continue // The request has just ended.
 		}
+
+		hasBindingChanged := r.advanceBinding(local, e)
+		changed = changed || hasBindingChanged
+		nextReminder := remind(now, &fx, e)
+		deadline = min(deadline, e.review.deadline(now), nextReminder)
+		firstEnd = min(firstEnd, e.Deadline)
 	}
 	if len(r.open) > 0 {
 		deadline = min(deadline, clockAt(local, firstEnd))
 	}
+
 	if committee := local.Committee(); committee.ID != r.announced {
 		r.announced = committee.ID
 		r.announce(&fx, otherMembers(local)...)
 	}
-	changed, r.mustWithdraw = changed || r.mustWithdraw, false
+
+	changed = changed || r.mustWithdraw
+	r.mustWithdraw = false
 	return fx, changed, min(deadline, r.store.deadline(local))
 }
 
@@ -230,7 +244,8 @@ func (r *Reactor) advance(local *moment) (fx module.Effects, changed bool, deadl
 // the calls of a member that starts without peers would never end.
 func dateOf(local module.Local) int64 { return cmp.Or(local.ConfirmedDate(), local.Date()) }
 
-// latestDate is like dateOf, but also right just after the machine has slept, which stops the confirmed date.
+// latestDate returns the later of the confirmed date and the wall clock. Unlike dateOf, it is right just after the
+// machine has slept, during which the confirmed date stands still.
 func latestDate(local module.Local) int64 { return max(local.ConfirmedDate(), local.Date()) }
 
 // clockAt converts a future wall-clock time to the monotonic clock. The result is at most a minute from now, because
@@ -247,15 +262,20 @@ func otherMembers(local module.Local) []module.MemberID {
 // add stores an open request whose position is higher than all others.
 func (r *Reactor) add(e *entry) {
 	r.position = e.position
-	r.byID[e.ID], r.open = e, append(r.open, e)
+	r.byID[e.ID] = e
+	r.open = append(r.open, e)
 	r.charge(e, quotaUse{open: 1, bytes: e.size()})
 }
 
 // remove forgets an open request, which ends this member's part in reviewing and signing it.
 func (r *Reactor) remove(fx *module.Effects, e *entry) {
-	r.mustWithdraw = r.mustWithdraw || e.review.isProposed || (e.review.votesYes && r.standing(e) == unbound)
+	if !r.mustWithdraw {
+		r.mustWithdraw = e.review.isProposed || (e.review.votesYes && r.standing(e) == unbound)
+	}
+
 	e.review.interrupt(fx)
-	e.review, r.open = nil, without(r.open, e)
+	e.review = nil
+	r.open = without(r.open, e)
 	r.deleteAnswers(fx, e.subject(), func(a Answer) bool { return a.Request == e.ID && !a.isStanding })
 	r.charge(e, quotaUse{open: -1, bytes: -e.size()})
 	delete(r.byID, e.ID)

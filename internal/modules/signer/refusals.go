@@ -22,8 +22,9 @@ func (s Subject) refusalKey() string {
 	return fmt.Sprintf("%s%x", shelfRefusal, sum(codec.Write(s.layout)))
 }
 
-// readRefusal returns a shelved refusal as it is after fx. A record that cannot be read counts as a refusal.
-func (r *Reactor) readRefusal(fx *module.Effects, key string) (a Answer, ok bool) {
+// readRefusal returns the shelved refusal with this key, taking into account the writes in fx that the shelf does not
+// show yet. A record that cannot be read counts as a refusal, so that a failing disk cannot lift one.
+func (r *Reactor) readRefusal(fx *module.Effects, key string) (Answer, bool) {
 	record, err := r.store.shelf.First(key, "")
 	for _, written := range fx.Persist {
 		if written.Key == key {
@@ -31,10 +32,15 @@ func (r *Reactor) readRefusal(fx *module.Effects, key string) (a Answer, ok bool
 		}
 	}
 	if err == nil && record.Value == nil {
-		return a, false
+		return Answer{}, false
 	}
-	if err != nil || codec.Parse(record.Value, a.layout) != nil {
-		a = Answer{verdict: Verdict{Refuse, "this member cannot read its operator's refusals"}}
+
+	var a Answer
+	if err == nil {
+		err = codec.Parse(record.Value, a.layout)
+	}
+	if err != nil {
+		return Answer{verdict: Verdict{Refuse, "this member cannot read its operator's refusals"}}, true
 	}
 	return a, true
 }
@@ -62,11 +68,13 @@ func (a *Answer) impose(fx *module.Effects, e *entry) {
 	}
 }
 
+// saveRefusal shelves a refusal in place of all answers about its subject, and applies it to the open requests.
 func (r *Reactor) saveRefusal(fx *module.Effects, a Answer) {
 	write(fx, shelfRefusedID+a.Request.String(), codec.Write(a.layout))
 	if a.isKnown() {
 		write(fx, a.refusalKey(), codec.Write(a.layout))
 	}
+
 	r.deleteAnswers(fx, a.Subject, func(Answer) bool { return true })
 	for _, e := range r.open {
 		if a.covers(e) {
@@ -78,8 +86,11 @@ func (r *Reactor) saveRefusal(fx *module.Effects, a Answer) {
 // recallRefusal applies an earlier refusal to a request whose digest has just become known.
 func (r *Reactor) recallRefusal(fx *module.Effects, e *entry) {
 	if a, ok := r.readRefusal(fx, shelfRefusedID+e.ID.String()); ok && !a.isKnown() {
+		// The operator refused this request before it was decoded. The refusal now extends to its equals.
 		r.saveRefusal(fx, r.newAnswer(e, a.verdict, a.Credential))
-	} else if a, ok := r.readRefusal(fx, e.subject().refusalKey()); ok {
+		return
+	}
+	if a, ok := r.readRefusal(fx, e.subject().refusalKey()); ok {
 		a.impose(fx, e)
 	}
 }
@@ -90,11 +101,12 @@ func (r *Reactor) liftRefusal(fx *module.Effects, a Answer) {
 	if !a.isKnown() {
 		write(fx, shelfRefusedID+a.Request.String(), nil)
 	}
+
 	for _, e := range r.open {
-		if v := e.review; a.covers(e) && r.operatorVote(e) == Refuse {
-			v.refusal = Verdict{}
-			v.verdict = Verdict{}
-			v.question = 0
+		if a.covers(e) && r.operatorVote(e) == Refuse {
+			e.review.refusal = Verdict{}
+			e.review.verdict = Verdict{}
+			e.review.question = 0
 		}
 	}
 	r.deleteAnswers(fx, a.Subject, func(a Answer) bool { return a.verdict.Vote == Refuse })

@@ -19,12 +19,13 @@ func remind(now protocols.Time, fx *module.Effects, e *entry) protocols.Time {
 	if e.own != nil || v.verdict.Vote != Approve {
 		return protocols.Never
 	}
+
 	if now >= v.reminder.at {
-		if v.reminder.delay > 0 {
+		if v.reminder.delay > 0 { // The first call after an approval only starts the timer.
 			send(fx, message{typ: msgVerdict, id: e.ID, verdict: v.verdict}, e.Proposer)
 		}
 		delay := max(firstReminder, 2*v.reminder.delay)
-		v.reminder = reminder{now + delay, delay}
+		v.reminder = reminder{at: now + delay, delay: delay}
 	}
 	return v.reminder.at
 }

@@ -63,6 +63,8 @@ func (r *Request) hash(federation module.Hash) module.Hash {
 func (r *Request) size() int { return len(r.Payload.Data) + len(r.Context) }
 
 func (r Request) clone() Request {
-	r.PublicKey, r.Payload, r.Context = bytes.Clone(r.PublicKey), r.Payload.clone(), bytes.Clone(r.Context)
+	r.PublicKey = bytes.Clone(r.PublicKey)
+	r.Payload = r.Payload.clone()
+	r.Context = bytes.Clone(r.Context)
 	return r
 }

@@ -2,7 +2,6 @@ package signer
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -93,30 +92,36 @@ func (r *Reactor) handleRequest(local module.Local, fx *module.Effects, from mod
 		repeatAnswer(fx, known)
 		return
 	}
+
 	reject := func(vote Vote, reason string) {
 		send(fx, message{typ: msgVerdict, id: request.ID, verdict: Verdict{vote, reason}}, from)
 	}
-	switch full := r.checkQuota(&request); {
-	case request.Deadline <= dateOf(local):
+	if request.Deadline <= dateOf(local) {
 		reject(Refuse, reasonPassed)
-	case request.Deadline > latestDate(local)+MaxLifetime+clockTolerance:
+		return
+	}
+	if request.Deadline > latestDate(local)+MaxLifetime+clockTolerance {
 		reject(Refuse, reasonTooFar)
-	case full != nil:
+		return
+	}
+	if err := r.checkQuota(&request); err != nil {
 		// The answer is Later and not Refuse, because the quota may be used up by requests whose end this member has
 		// missed. The proposer's next list of open requests frees it.
-		reject(Later, full.Error())
-		fx.Blame(from, FaultOverQuota, full.Error())
-	default:
-		r.add(&entry{Request: request, position: r.position + 1, review: new(review)})
+		reject(Later, err.Error())
+		fx.Blame(from, FaultOverQuota, err.Error())
+		return
 	}
+
+	r.add(&entry{Request: request, position: r.position + 1, review: new(review)})
 }
 
 // checkQuota returns an error if a new request does not fit into its proposer's quota (G6).
 func (r *Reactor) checkQuota(request *Request) error {
-	switch used := r.quotas[request.Proposer]; {
-	case used.open >= MaxOpen:
+	used := r.quotas[request.Proposer]
+	if used.open >= MaxOpen {
 		return fmt.Errorf("%w: a member may have %d open requests", ErrLimit, MaxOpen)
-	case used.bytes+request.size() > MaxOpenBytes:
+	}
+	if used.bytes+request.size() > MaxOpenBytes {
 		return fmt.Errorf("%w: a member's open requests may have %d bytes together", ErrLimit, MaxOpenBytes)
 	}
 	return nil
@@ -125,69 +130,121 @@ func (r *Reactor) checkQuota(request *Request) error {
 // advanceReview takes the next step towards this member's verdict.
 func (r *Reactor) advanceReview(local *moment, fx *module.Effects, e *entry) {
 	v := e.review
+
 	// Even a member that does not sign needs the plan, to recognize the binding and the signatures of the others.
 	if v.plan == nil && !v.decided() {
-		if _, hasKey := local.key(e); hasKey && (e.own != nil || local.isMember && local.committee.Has(e.Proposer)) {
+		_, hasKey := local.key(e)
+		if hasKey && (e.own != nil || local.areMembers(e)) {
 			r.decode(local, fx, e)
 		}
 	}
-	var given Verdict
-	switch given, v.approvedUntil = r.answerTo(e); {
-	case given.Vote == Refuse && v.plan != nil && r.standing(e) != lost:
-		if v.verdict != given {
-			answer(fx, e, given)
+
+	// The operator's refusal comes first, because it holds even against a binding to this payload (G18).
+	byOperator, approvedUntil := r.answerTo(e)
+	v.approvedUntil = approvedUntil
+	if byOperator.Vote == Refuse && v.plan != nil && r.standing(e) != lost {
+		if v.verdict != byOperator {
+			answer(fx, e, byOperator)
 		}
-	case r.followBinding(local, fx, e) || v.decided() || v.ticket != 0:
-	case local.obstacle(e).Reason != "":
-		answer(fx, e, Verdict{Later, "waiting until " + local.obstacle(e).Until})
-	case v.plan == nil: // a job is decoding the payload
-	case !r.cfg.HasValidator && given.Vote != Approve:
-		r.askOperator(fx, e)
-	case v.retryAt > local.Now():
-	case r.quotas[e.Proposer].validations < MaxValidations,
-		r.keyQuotas[proposerKey{e.Proposer, e.Key}].validations == 0:
-		r.lastTicket++
-		v.ticket, r.tickets[r.lastTicket] = r.lastTicket, e
-		r.charge(e, quotaUse{validations: 1})
-		fx.Out = append(fx.Out, Validate{
-			Ticket: v.ticket, Request: e.clone(), ByOperator: !r.cfg.HasValidator,
-			SigningKey: bytes.Clone(v.plan.signingKey), Slots: v.plan.cloneSlots(), Digest: v.plan.digest,
-		})
+		return
 	}
+
+	isBound := r.followBinding(local, fx, e)
+	if isBound || v.decided() || v.ticket != 0 {
+		return
+	}
+	if local.hasObstacle(e) {
+		answer(fx, e, Verdict{Later, "waiting until " + local.obstacle(e).Until})
+		return
+	}
+	if v.plan == nil {
+		return // The payload has yet to be decoded by a job.
+	}
+
+	if !r.cfg.HasValidator && byOperator.Vote != Approve {
+		r.askOperator(fx, e)
+		return
+	}
+	if v.retryAt <= local.Now() && r.mayValidate(e) {
+		r.askValidator(fx, e)
+	}
+}
+
+// mayValidate reports whether the proposer's quota has room to validate a request. Each key may always have one
+// validation, so that slow validations for one key do not block the other keys (G6).
+func (r *Reactor) mayValidate(e *entry) bool {
+	if r.quotas[e.Proposer].validations < MaxValidations {
+		return true
+	}
+	return r.keyQuotas[proposerKey{e.Proposer, e.Key}].validations == 0
+}
+
+// askValidator emits the [Validate] event for a decoded request. An operator's approval takes this path too, because
+// the driver must record each approval before it takes effect (G19).
+func (r *Reactor) askValidator(fx *module.Effects, e *entry) {
+	v := e.review
+	r.lastTicket++
+	v.ticket = r.lastTicket
+	r.tickets[v.ticket] = e
+	r.charge(e, quotaUse{validations: 1})
+
+	fx.Out = append(fx.Out, Validate{
+		Ticket:     v.ticket,
+		Request:    e.clone(),
+		ByOperator: !r.cfg.HasValidator,
+		SigningKey: bytes.Clone(v.plan.signingKey),
+		Slots:      v.plan.cloneSlots(),
+		Digest:     v.plan.digest,
+	})
+}
+
+// checkRequest makes the checks of a request that do not need its plan.
+func (r *Reactor) checkRequest(key *keys.Key, e *entry) error {
+	// A treasury key holds the federation's funds, so no validator may be asked to sign with it (G2).
+	if key.Kind != keys.Signer {
+		return ErrTreasuryKey
+	}
+	if err := r.checkNetwork(e.Payload); err != nil {
+		return err
+	}
+	if err := checkReference(*key, e.Reference); err != nil {
+		return err
+	}
+	return checkGitObject(e.Payload, e.Context)
 }
 
 // decode computes the plan of a request whose key is known, or refuses the request. A PSBT is decoded by a job, and
 // each proposer has at most one such job.
 func (r *Reactor) decode(local *moment, fx *module.Effects, e *entry) {
 	key, _ := local.key(e)
-	if key.Kind != keys.Signer {
-		answer(fx, e, Verdict{Refuse, ErrTreasuryKey.Error()})
-		return
-	}
-	err := cmp.Or(r.checkNetwork(e.Payload), checkReference(*key, e.Reference), checkGitObject(e.Payload, e.Context))
-	if err != nil {
+	if err := r.checkRequest(key, e); err != nil {
 		answer(fx, e, Verdict{Refuse, err.Error()})
 		return
 	}
+
 	type decoded struct {
 		plan *plan
 		err  error
 	}
-	run := func() (d decoded) {
-		d.plan, d.err = newPlan(*key, e.Payload)
-		return d
+	run := func() decoded {
+		plan, err := newPlan(*key, e.Payload)
+		return decoded{plan: plan, err: err}
 	}
 	accept := func(fx *module.Effects, d decoded) {
 		if d.err != nil {
 			answer(fx, e, Verdict{Refuse, d.err.Error()})
 			return
 		}
-		e.review.plan, e.digest = d.plan, d.plan.digest
+		e.review.plan = d.plan
+		e.digest = d.plan.digest
 		r.recallRefusal(fx, e)
 	}
+
 	if e.Payload.Kind != PSBT {
 		accept(fx, run())
-	} else if r.quotas[e.Proposer].decoding == 0 {
+		return
+	}
+	if r.quotas[e.Proposer].decoding == 0 {
 		r.charge(e, quotaUse{decoding: 1})
 		startJob(r, fx, run, func(_ module.Local, fx *module.Effects, d decoded) {
 			r.charge(e, quotaUse{decoding: -1})
@@ -200,18 +257,21 @@ func (r *Reactor) decode(local *moment, fx *module.Effects, e *entry) {
 
 // Verdict answers a [Validate] event. It ignores a ticket that is unknown or has been answered. An invalid vote counts
 // as Refuse.
-func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) (fx module.Effects) {
+func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) module.Effects {
+	var fx module.Effects
 	e := r.tickets[ticket]
 	if e == nil {
 		return fx
 	}
 	delete(r.tickets, ticket)
 	r.charge(e, quotaUse{validations: -1})
+
 	v := e.review
 	if v == nil || v.ticket != ticket {
-		return fx
+		return fx // The request has ended, or this validation was interrupted.
 	}
 	v.ticket = 0
+
 	if verdict.Vote == Later {
 		v.backoff = min(max(2*v.backoff, firstRetry), lastRetry)
 		v.retryAt = local.Now() + v.backoff
@@ -228,13 +288,17 @@ func answer(fx *module.Effects, e *entry, verdict Verdict) {
 	if verdict == e.review.verdict {
 		return
 	}
-	e.review.verdict, e.review.reminder = verdict, reminder{}
+
+	e.review.verdict = verdict
+	e.review.reminder = reminder{}
 	if e.own != nil {
 		e.own.verdicts[e.Proposer] = verdict
-	} else {
-		isQuiet := verdict.Vote == Approve && e.Reference == "" // A binding waits for the approvals.
-		send(fx, message{typ: msgVerdict, id: e.ID, verdict: verdict, isQuiet: isQuiet}, e.Proposer)
+		return
 	}
+
+	// The proposer cannot propose a binding until it has the approvals, so those must not wait for a reminder.
+	isQuiet := verdict.Vote == Approve && e.Reference == ""
+	send(fx, message{typ: msgVerdict, id: e.ID, verdict: verdict, isQuiet: isQuiet}, e.Proposer)
 }
 
 // repeatAnswer resends this member's verdict and signatures for a request to its proposer.
@@ -242,7 +306,7 @@ func repeatAnswer(fx *module.Effects, e *entry) {
 	if e.own != nil {
 		return
 	}
-	if e.review.verdict.Vote != 0 {
+	if e.review.verdict.Vote != noVote {
 		send(fx, message{typ: msgVerdict, id: e.ID, verdict: e.review.verdict}, e.Proposer)
 	}
 	if e.review.signatures != nil {
@@ -252,21 +316,32 @@ func repeatAnswer(fx *module.Effects, e *entry) {
 
 // isApproved reports whether this member has approved an open request, and may act on that now.
 func (m *moment) isApproved(e *entry) bool {
+	deadline := e.Deadline
+	if e.review.approvedUntil != 0 {
+		deadline = min(deadline, e.review.approvedUntil)
+	}
+
 	// The deadline is checked here too, because Advance is not called while this member catches up with the log.
 	// The wall clock counts as well, because the confirmed date stands still while the machine is suspended.
-	isDue := max(m.date, m.confirmedDate) < min(e.Deadline, cmp.Or(e.review.approvedUntil, e.Deadline))
-	return e.review.verdict.Vote == Approve && !m.isVoided && isDue && m.obstacle(e).Reason == ""
+	if max(m.date, m.confirmedDate) >= deadline {
+		return false
+	}
+	return e.review.verdict.Vote == Approve && !m.isVoided && !m.hasObstacle(e)
 }
 
 // Signing implements [module.Signer]. It lists the open requests that this member has approved, unless they lack their
 // binding.
-func (r *Reactor) Signing(local module.Local) (tasks []module.SigningTask) {
+func (r *Reactor) Signing(local module.Local) []module.SigningTask {
 	m := r.freeze(local)
+	var tasks []module.SigningTask
 	tasks = slices.Grow(tasks, len(r.open))
 	for _, e := range r.open {
-		if v := e.review; v.signatures == nil && m.isApproved(e) && r.isSignable(e) {
+		if e.review.signatures == nil && m.isApproved(e) && r.isSignable(e) {
 			tasks = append(tasks, module.SigningTask{
-				ID: e.ID, Key: e.PublicKey, Items: v.plan.items, Coordinator: e.Proposer,
+				ID:          e.ID,
+				Key:         e.PublicKey,
+				Items:       e.review.plan.items,
+				Coordinator: e.Proposer,
 			})
 		}
 	}
@@ -274,12 +349,16 @@ func (r *Reactor) Signing(local module.Local) (tasks []module.SigningTask) {
 }
 
 // Signed implements [module.Signer].
-func (r *Reactor) Signed(local module.Local, task module.Hash, signatures [][]byte) (fx module.Effects) {
-	switch e := r.byID[task]; {
-	case e == nil || e.review == nil || e.review.plan == nil:
-	case e.own != nil:
+func (r *Reactor) Signed(local module.Local, task module.Hash, signatures [][]byte) module.Effects {
+	e := r.byID[task]
+	if e == nil || e.review == nil || e.review.plan == nil {
+		return module.Effects{}
+	}
+
+	var fx module.Effects
+	if e.own != nil {
 		r.finishSigned(local, &fx, e, signatures)
-	case e.review.signatures == nil:
+	} else if e.review.signatures == nil {
 		e.review.signatures = signatures
 		send(&fx, message{typ: msgSignatures, id: e.ID, signatures: signatures}, e.Proposer)
 	}

@@ -28,17 +28,26 @@ const (
 	Overtaken        // the reference is not above the low watermark of its series (G22)
 )
 
-// String returns the name of the state in lower case.
-func (s State) String() string {
-	return enumName([]string{
-		Open: "open", Signed: "signed", Refused: "refused",
-		Expired: "expired", Cancelled: "cancelled", Failed: "failed", Superseded: "superseded", Overtaken: "overtaken",
-	}, s)
+var stateNames = []string{
+	Open:       "open",
+	Signed:     "signed",
+	Refused:    "refused",
+	Expired:    "expired",
+	Cancelled:  "cancelled",
+	Failed:     "failed",
+	Superseded: "superseded",
+	Overtaken:  "overtaken",
 }
 
+// String returns the name of the state in lower case.
+func (s State) String() string { return enumName(stateNames, s) }
+
+func (s State) isFinal() bool { return s > Open }
+
 // Outcomes returns all final states.
-func Outcomes() (states []State) {
-	for s := Open + 1; s.String() != enumName(nil, s); s++ {
+func Outcomes() []State {
+	var states []State
+	for s := Open + 1; int(s) < len(stateNames); s++ {
 		states = append(states, s)
 	}
 	return states
@@ -94,7 +103,7 @@ type Status struct {
 	// Decoded is set only by Get, for an open request whose payload this member has found valid.
 	Decoded *Decoded
 
-	// Result is set in the state Signed. Its form depends on the [Kind] of the payload.
+	// Result is set in the state Signed. Its format depends on the [Kind] of the payload.
 	Result []byte
 
 	// Winner is set in the state Superseded, until the reference is overtaken.
@@ -124,9 +133,15 @@ func (r *Reactor) Get(local module.Local, id module.Hash) (Status, error) {
 		}
 		return Status{}, err
 	}
+
 	s := r.status(local, e)
 	if v := e.review; v != nil && v.plan != nil {
-		s.Decoded = &Decoded{v.plan.key, bytes.Clone(v.plan.signingKey), v.plan.cloneSlots(), v.plan.digest}
+		s.Decoded = &Decoded{
+			Key:        v.plan.key,
+			SigningKey: bytes.Clone(v.plan.signingKey),
+			Slots:      v.plan.cloneSlots(),
+			Digest:     v.plan.digest,
+		}
 	}
 	return s, nil
 }
@@ -169,8 +184,14 @@ func (r *Reactor) matches(q Query, e *entry) bool {
 	if e.own != nil {
 		state = e.own.state
 	}
-	return (q.Key == "" || q.Key == e.Key) && (q.Proposer == "" || q.Proposer == e.Proposer) &&
-		(q.State == 0 || q.State == state) && (!q.AwaitsOperator || r.awaitsOperator(e))
+
+	matchesKey := q.Key == "" || q.Key == e.Key
+	matchesProposer := q.Proposer == "" || q.Proposer == e.Proposer
+	matchesState := q.State == 0 || q.State == state
+	if !matchesKey || !matchesProposer || !matchesState {
+		return false
+	}
+	return !q.AwaitsOperator || r.awaitsOperator(e)
 }
 
 // List returns a page of requests in the order of their arrival, and the cursor of the next page, which is 0 after the
@@ -179,11 +200,15 @@ func (r *Reactor) List(local module.Local, q Query) (page []Status, next uint64,
 	if q.PageSize <= 0 || q.PageSize > MaxPageSize {
 		q.PageSize = MaxPageSize
 	}
+
 	var finished *entry // the next one on the shelf
 	if q.State != Open && (q.Proposer == "" || q.Proposer == local.Self()) {
 		finished, err = r.store.next(q.Cursor)
 	}
-	open, size, skipped := r.open[search(r.open, q.Cursor):], 0, 0
+	open := r.open[search(r.open, q.Cursor):]
+
+	// Merge the finished and the open requests by position.
+	var size, skipped int
 	for err == nil && (finished != nil || len(open) > 0) {
 		e := finished
 		if e == nil || (len(open) > 0 && open[0].position < e.position) {
@@ -191,15 +216,18 @@ func (r *Reactor) List(local module.Local, q Query) (page []Status, next uint64,
 		} else {
 			finished, err = r.store.next(e.position + 1)
 		}
-		switch {
-		case !r.matches(q, e) && skipped < maxSkippedBytes:
+
+		if !r.matches(q, e) && skipped < maxSkippedBytes {
 			skipped += max(e.size(), minSkippedBytes)
-		case len(page) == q.PageSize || size >= maxPageBytes || skipped >= maxSkippedBytes:
-			return page, e.position, err
-		default:
-			status := r.status(local, e)
-			page, size = append(page, status), size+e.size()+len(status.Result)+len(status.Winner.Payload.Data)
+			continue
 		}
+		if len(page) == q.PageSize || size >= maxPageBytes || skipped >= maxSkippedBytes {
+			return page, e.position, err
+		}
+
+		status := r.status(local, e)
+		page = append(page, status)
+		size += e.size() + len(status.Result) + len(status.Winner.Payload.Data)
 	}
 	return page, 0, err
 }
@@ -207,25 +235,30 @@ func (r *Reactor) List(local module.Local, q Query) (page []Status, next uint64,
 func (r *Reactor) status(local module.Local, e *entry) Status {
 	s := Status{Request: e.clone(), State: Open, Digest: e.digest, IsOperatorApproved: r.operatorVote(e) == Approve}
 	if e.review != nil {
-		s.Wait, s.AwaitsOperator = r.wait(local, e), r.awaitsOperator(e)
+		s.Wait = r.wait(local, e)
+		s.AwaitsOperator = r.awaitsOperator(e)
 	}
 	if r.isStopped(local, e) {
 		s.StopOutcome = r.stopOutcome(local, e)
 	}
+
 	own := e.own
 	if own == nil {
-		if e.review.verdict.Vote != 0 {
+		if e.review.verdict.Vote != noVote {
 			s.Verdicts = []MemberVerdict{{local.Self(), e.review.verdict}}
 		}
 		return s
 	}
+
 	if own.state == Superseded {
 		s.Winner = r.winner(e)
 	}
 	if own.isHashed {
 		s.Payload.Data, s.Context = nil, nil
 	}
-	s.State, s.Reason, s.Result = own.state, own.reason, bytes.Clone(own.result)
+	s.State = own.state
+	s.Reason = own.reason
+	s.Result = bytes.Clone(own.result)
 	s.IdempotencyKey = own.idempotencyKey
 	s.Created = own.created
 	s.Finished = own.finished
@@ -244,17 +277,23 @@ func (r *Reactor) wait(local module.Local, e *entry) module.Wait {
 		t := key.Threshold(len(local.Committee().Members))
 		wait := e.own.wait(local.Committee(), t)
 		if wait.Reason == WaitSignatures && !r.isSignable(e) {
-			wait.Reason, wait.Until = WaitBinding, fmt.Sprintf("the log has %d votes to bind the reference", t)
+			wait.Reason = WaitBinding
+			wait.Until = fmt.Sprintf("the log has %d votes to bind the reference", t)
 		}
 		return wait
 	}
+
 	if obstacle := r.freeze(local).obstacle(e); obstacle.Reason != "" {
 		return obstacle
 	}
-	switch v := e.review; {
+
+	v := e.review
+	switch {
 	case v.decided():
 		return module.Wait{
-			Reason: WaitProposer, Until: "the proposer ends the request", Members: []module.MemberID{e.Proposer},
+			Reason:  WaitProposer,
+			Until:   "the proposer ends the request",
+			Members: []module.MemberID{e.Proposer},
 		}
 	case r.awaitsOperator(e):
 		return waitForOperator
@@ -272,16 +311,19 @@ func (o *ownRequest) wait(committee module.Committee, t int) module.Wait {
 	if len(approvers) >= t {
 		return module.Wait{Reason: WaitSignatures, Until: fmt.Sprintf("%d members sign", t), Members: approvers}
 	}
-	undecided := append(o.voters(committee, 0), o.voters(committee, Later)...)
+
+	undecided := append(o.voters(committee, noVote), o.voters(committee, Later)...)
 	until := fmt.Sprintf("any of these members bring the approvals from %d to %d", len(approvers), t)
 	return module.Wait{Reason: WaitApprovals, Until: until, Members: undecided}
 }
 
 // Waits implements [module.Waiter]. It returns one wait for each reason; Get and List show the wait of each request.
-func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
+func (r *Reactor) Waits(local module.Local) []module.Wait {
+	var waits []module.Wait
 	if slices.ContainsFunc(r.open, r.awaitsOperator) {
 		waits = append(waits, waitForOperator) // also for an own request, which shows another wait
 	}
+
 	for _, e := range r.open {
 		wait := r.wait(local, e)
 		i := slices.IndexFunc(waits, func(w module.Wait) bool { return w.Reason == wait.Reason })
@@ -293,6 +335,7 @@ func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
 		slices.Sort(members)
 		waits[i].Members = slices.Compact(members)
 	}
+
 	if r.quotas[local.Self()].open >= SharedOpen {
 		waits = append(waits, module.Wait{Reason: WaitLimit, Until: "an open request of this member ends"})
 	}
@@ -312,8 +355,10 @@ type Usage struct {
 func (r *Reactor) Usage(local module.Local) Usage {
 	own := r.quotas[local.Self()]
 	return Usage{
-		Open: own.open, OpenBytes: own.bytes,
-		Incoming: xslices.Count(r.open, func(e *entry) bool { return e.own == nil }), Validations: len(r.tickets),
+		Open:        own.open,
+		OpenBytes:   own.bytes,
+		Incoming:    xslices.Count(r.open, func(e *entry) bool { return e.own == nil }),
+		Validations: len(r.tickets),
 	}
 }
 

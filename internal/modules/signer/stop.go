@@ -8,23 +8,30 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A StopOutcome says what this member's pause, refusal or cancellation has achieved for a request (G20). No value proves that
-// a signature does not exist (G8).
+// A StopOutcome says what this member's pause, refusal or cancellation has achieved for a request (G20). No value
+// proves that a signature does not exist (G8).
 type StopOutcome uint8
 
-// The states of a brake.
+// The outcomes of a pause, a refusal or a cancellation.
 const (
-	InForce StopOutcome = iota + 1 // this member adds nothing more to the request
-	Pending                        // its vote for the binding may still count, or others may not know of the cancellation
-	TooLate                        // the request is signed, or its reference is bound to its payload or overtaken
+	// InForce means that this member adds nothing more to the request.
+	InForce StopOutcome = iota + 1
+
+	// Pending means that this member's vote for the binding may still count, that others may not know of the
+	// cancellation, or that the member cannot tell yet.
+	Pending
+
+	// TooLate means that the request is signed, or that its reference is bound to its payload or overtaken.
+	TooLate
 )
 
-// String returns the name of the state in lower case.
-func (b StopOutcome) String() string {
-	return enumName([]string{InForce: "in_force", Pending: "pending", TooLate: "too_late"}, b)
+// String returns the name of the outcome in snake_case.
+func (o StopOutcome) String() string {
+	return enumName([]string{InForce: "in_force", Pending: "pending", TooLate: "too_late"}, o)
 }
 
-// reasonCancelledLate also records the binding, because a request that has ended no longer has its digest.
+// reasonCancelledLate is the reason of a request that was cancelled after its payload had won the reference.
+// stopOutcome recognizes such a request by this text, which is stored with it.
 const reasonCancelledLate = "the proposer cancelled the request, but the reference stays bound to its payload"
 
 func (c *Config) pauseSerial() uint64 {
@@ -44,7 +51,9 @@ func (r *Reactor) voidApprovals(local *moment, fx *module.Effects) {
 	if !local.isVoided {
 		return
 	}
-	r.pauseSerial, local.isVoided = r.cfg.pauseSerial(), false
+
+	r.pauseSerial = r.cfg.pauseSerial()
+	local.isVoided = false
 	for _, e := range r.open {
 		e.review.voidApproval(fx)
 		if local.common.Reason != WaitPaused {
@@ -61,18 +70,37 @@ func (r *Reactor) isStopped(local module.Local, e *entry) bool {
 	return r.operatorVote(e) == Refuse || r.isPaused(local)
 }
 
-// stopOutcome returns the state of a brake on a request, which may have ended.
+// stopOutcome returns what a pause, a refusal or a cancellation has achieved for a request, which may have ended (G20).
 func (r *Reactor) stopOutcome(local module.Local, e *entry) StopOutcome {
 	b, isBound := r.cfg.Module.bindings.get(e.Key, e.Reference)
-	switch isOpen := e.review != nil; {
-	case isBound && (b.request == e.ID || b.isOvertaken()),
-		isOpen && (e.review.signatures != nil || r.standing(e) == won),
-		!isOpen && (e.own.state == Signed || e.own.reason == reasonCancelledLate):
+	if isBound && (b.request == e.ID || b.isOvertaken()) {
 		return TooLate
-	case !isOpen && e.own.state == Cancelled && dateOf(local) < e.Deadline,
-		isOpen && isBound && e.review.plan == nil,
-		isOpen && e.review.refusal.Vote != 0 && !e.subject().isKnown() && !e.review.decided(),
-		e.Reference != "" && !isBound && r.mayVoteCount(local, e):
+	}
+
+	v := e.review
+	isOpen := v != nil
+	if isOpen && (v.signatures != nil || r.standing(e) == won) {
+		return TooLate
+	}
+	if !isOpen && (e.own.state == Signed || e.own.reason == reasonCancelledLate) {
+		return TooLate
+	}
+
+	// The other members do not confirm a cancellation, so they may sign until the deadline.
+	if !isOpen && e.own.state == Cancelled && dateOf(local) < e.Deadline {
+		return Pending
+	}
+
+	// Until the payload is decoded, this member can compare it neither with the binding nor with other requests.
+	if isOpen {
+		mayHaveWon := isBound && v.plan == nil
+		refusalLacksDigest := v.refusal.Vote != noVote && !e.subject().isKnown() && !v.decided()
+		if mayHaveWon || refusalLacksDigest {
+			return Pending
+		}
+	}
+
+	if e.Reference != "" && !isBound && r.mayVoteCount(local, e) {
 		return Pending
 	}
 	return InForce
@@ -83,6 +111,7 @@ func (r *Reactor) stopOutcome(local module.Local, e *entry) StopOutcome {
 func (r *Reactor) mayVoteCount(local module.Local, e *entry) bool {
 	return slices.ContainsFunc(local.Proposals(), func(p module.OpenProposal) bool {
 		isUnderWay := local.LastCommand() == protocols.Never || local.LastCommand() <= r.votedAt
-		return bytes.HasPrefix(p.Body, e.ID[:]) && (isUnderWay || slices.Contains(p.Yes, local.Self()))
+		isForRequest := bytes.HasPrefix(p.Body, e.ID[:]) // a bindProposal begins with the request's ID
+		return isForRequest && (isUnderWay || slices.Contains(p.Yes, local.Self()))
 	})
 }

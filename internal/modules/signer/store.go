@@ -90,10 +90,13 @@ func (s *store) index(e *entry) {
 // shelve persists a request that has just ended. date is the confirmed date, or 0 if there is none yet. The
 // retention starts no earlier than notBefore.
 func (s *store) shelve(fx *module.Effects, e *entry, date, notBefore int64) {
-	kept, serial := *e, digits(e.serial)
+	kept := *e
 	if e.own.state != Signed {
-		kept.Payload.Data, kept.Context = sum(e.Payload.Data), sum(e.Context)
+		kept.Payload.Data = sum(e.Payload.Data)
+		kept.Context = sum(e.Context)
 	}
+
+	serial := digits(e.serial)
 	keys := []string{shelfRequest + serial, shelfID + e.ID.String()}
 	if key := e.own.idempotencyKey; key != "" {
 		keys = append(keys, idempotencyPrefix(key)+digits(^e.serial)) // The newest attempt sorts first.
@@ -101,6 +104,7 @@ func (s *store) shelve(fx *module.Effects, e *entry, date, notBefore int64) {
 			delete(s.byIdempotencyKey, key)
 		}
 	}
+
 	write(fx, e.ID.String(), nil)
 	write(fx, keys[0], codec.Write(kept.layoutRecord))
 	for _, key := range keys[1:] {
@@ -156,19 +160,23 @@ func (s *store) prune(date int64, fx *module.Effects) {
 	if date == 0 || date < s.pruneAt {
 		return
 	}
-	from, pruneAt := "", int64(math.MaxInt64)
+
+	from := ""
+	pruneAt := int64(math.MaxInt64)
 	for range maxPruned {
 		record, _ := s.shelf.First(shelfDate, from) // The driver stops after an error.
 		if record.Value == nil {
 			s.pruneAt = pruneAt
 			return
 		}
+
 		from = strings.TrimPrefix(record.Key, shelfDate)
 		text, rest, _ := strings.Cut(from, "/")
-		switch ended, _ := strconv.ParseInt(text, 16, 64); {
-		case ended == 0:
+		ended, _ := strconv.ParseInt(text, 16, 64) // dateKey has written the number
+		switch {
+		case ended == 0: // There was no confirmed date when the request ended.
 			serial, suffix, _ := strings.Cut(rest, "/")
-			notBefore, _ := strconv.ParseInt(suffix, 16, 64)
+			notBefore, _ := strconv.ParseInt(suffix, 16, 64) // dateKey has written this one too
 			write(fx, record.Key, nil)
 			write(fx, dateKey(date, notBefore, serial), record.Value)
 			pruneAt = date + Retention
@@ -180,9 +188,10 @@ func (s *store) prune(date int64, fx *module.Effects) {
 				fx.Persist = append(fx.Persist, protocols.Record{Key: key, Deferred: true})
 			}
 		}
-		from += "\x00"
+		from += "\x00" // the lowest key after this one
 	}
-	s.pruneAt = date + 1
+
+	s.pruneAt = date + 1 // There may be more to do, so continue soon.
 }
 
 // deadline returns when prune must be called next.
@@ -208,6 +217,7 @@ func (r *Reactor) Start(records []protocols.Record) error {
 			}
 			continue
 		}
+
 		e, err := parseRecord(record)
 		if err != nil {
 			return err
@@ -215,8 +225,10 @@ func (r *Reactor) Start(records []protocols.Record) error {
 		if record.Key != e.ID.String() || e.own.state != Open {
 			return fmt.Errorf("signer: record %q holds request %v, which is %v", record.Key, e.ID, e.own.state)
 		}
-		e.review, entries = new(review), append(entries, e)
+		e.review = new(review)
+		entries = append(entries, e)
 	}
+
 	slices.SortFunc(entries, func(a, b *entry) int { return cmp.Compare(a.position, b.position) })
 	for _, e := range entries {
 		if e.position <= r.position {
@@ -234,11 +246,12 @@ func parseRecord(record protocols.Record) (*entry, error) {
 	if err := codec.Parse(record.Value, e.layoutRecord); err != nil {
 		return nil, fmt.Errorf("signer: record %q: %w", record.Key, err)
 	}
-	e.position, e.own.isHashed = e.serial, e.own.state != Open && e.own.state != Signed
+	e.position = e.serial
+	e.own.isHashed = e.own.state != Open && e.own.state != Signed
 	return e, nil
 }
 
-// layoutRecord is the record of one of this member's own requests.
+// layoutRecord is the layout of the record of one of this member's own requests.
 func (e *entry) layoutRecord(c *codec.Codec) {
 	own := e.own
 	c.Const(recordVersion)
@@ -246,11 +259,13 @@ func (e *entry) layoutRecord(c *codec.Codec) {
 	codec.Bytes(c, 1, &e.Proposer)
 	e.layout(c)
 	c.Fixed(e.digest[:])
+
 	codec.Bytes(c, 1, &own.idempotencyKey)
 	codec.Int(c, 8, &own.created, &own.finished)
 	codec.Int(c, 1, &own.state)
 	c.Check(own.state >= Open && own.state <= Overtaken)
 	codec.Bytes(c, 1, &own.reason)
+
 	voters := slices.Sorted(maps.Keys(own.verdicts))
 	codec.List(c, 1, &voters, func(id *module.MemberID) {
 		codec.Bytes(c, 1, id)

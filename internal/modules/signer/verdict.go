@@ -13,7 +13,8 @@ import (
 // Validate asks the application's validator about a request. The driver must answer each such event with exactly one
 // call of [Reactor.Verdict], even after [ValidationCancelled]. The receiver owns all slices.
 //
-// The validator can be asked about one request several times: after Later, a restart (G3) or a brake (G20).
+// The validator can be asked about one request several times: after Later, after a restart (G3), and after a pause, a
+// refusal or a cancellation has voided its approval (G20).
 type Validate struct {
 	Ticket  Ticket
 	Request Request
@@ -34,7 +35,7 @@ type Validate struct {
 }
 
 // ValidationCancelled says that a verdict is no longer needed, because the request has ended, its reference is
-// bound, or the operator has applied a brake (G20). The driver should interrupt the validator.
+// bound, or the operator has paused, refused or cancelled (G20). The driver should interrupt the validator.
 type ValidationCancelled struct{ Ticket Ticket }
 
 // A Ticket identifies one [Validate] event within one process.
@@ -43,8 +44,11 @@ type Ticket uint64
 // A Vote is a validator's answer about a request.
 type Vote uint8
 
+// noVote is the vote of a member or an operator that has not answered.
+const noVote Vote = 0
+
 const (
-	// Approve lets this member sign the request until it ends, or the operator applies a brake (G20).
+	// Approve lets this member sign the request until it ends, or the operator pauses, refuses or cancels (G20).
 	Approve Vote = iota + 1
 
 	// Refuse keeps this member from signing. The validator is not asked again by this process.
