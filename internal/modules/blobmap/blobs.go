@@ -67,6 +67,7 @@ func (m *Map[V]) Load(view module.View) error {
 		if !codec.Read(view.Blob(l.hash), l.layout) || len(l.items) == 0 {
 			return fmt.Errorf("blobmap: blob %v is missing or malformed", l.hash)
 		}
+
 		for i := range l.items {
 			it := &l.items[i]
 			if m.length > 0 && it.key <= previous {

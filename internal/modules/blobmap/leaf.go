@@ -25,7 +25,7 @@ func (it *item[V]) layout(c *codec.Codec) {
 	c.Large(3, &it.encoded)
 }
 
-// size returns the number of bytes that form writes.
+// size returns the number of bytes that layout writes.
 func (it *item[V]) size() int { return 1 + len(it.key) + 3 + len(it.encoded) }
 
 // A leaf is a run of adjacent items, which is stored as one blob.
@@ -74,6 +74,8 @@ func (l *leaf[V]) split() []*leaf[V] {
 // store encodes the leaf and stores it as a blob.
 func (l *leaf[V]) store(env module.Env) {
 	blob := codec.Append(make([]byte, 0, l.size), l.layout)
+
+	// Let the items point into the blob, so that their own copies of the bytes can be freed.
 	end := 0
 	for i := range l.items {
 		it := &l.items[i]

@@ -51,10 +51,12 @@ func New[V any](encode func(V) []byte, decode func([]byte) (V, error)) *Map[V] {
 // WithLayout is [New] with one function that both encodes and decodes a value.
 func WithLayout[V any](layout func(*V, *codec.Codec)) *Map[V] {
 	encode := func(v V) []byte { return codec.Write(func(c *codec.Codec) { layout(&v, c) }) }
-	return New(encode, func(raw []byte) (v V, err error) {
-		err = codec.Parse(raw, func(c *codec.Codec) { layout(&v, c) })
+	decode := func(raw []byte) (V, error) {
+		var v V
+		err := codec.Parse(raw, func(c *codec.Codec) { layout(&v, c) })
 		return v, err
-	})
+	}
+	return New(encode, decode)
 }
 
 // Len returns the number of items.
@@ -76,6 +78,7 @@ func (m *Map[V]) Set(key string, value V) {
 	if len(key) > MaxKeySize || len(added.encoded) > MaxValueSize {
 		panic(fmt.Sprintf("blobmap: a key of %d bytes with a value of %d bytes", len(key), len(added.encoded)))
 	}
+
 	l, i, found := m.find(key)
 	if len(m.leaves) == 0 {
 		m.leaves = []*leaf[V]{{}}
@@ -86,6 +89,7 @@ func (m *Map[V]) Set(key string, value V) {
 	} else {
 		m.length++
 	}
+
 	target.insert(i, added)
 	if target.isTooLarge() {
 		m.leaves = slices.Replace(m.leaves, l, l+1, target.split()...)
@@ -99,6 +103,7 @@ func (m *Map[V]) Delete(key string) {
 	if !found {
 		return
 	}
+
 	m.leaves[l].remove(i)
 	if len(m.leaves[l].items) == 0 {
 		m.leaves = slices.Delete(m.leaves, l, l+1)
@@ -117,13 +122,17 @@ func (m *Map[V]) From(first string) iter.Seq2[string, V] {
 		l, i, _ := m.find(first)
 		for l < len(m.leaves) {
 			if i == len(m.leaves[l].items) {
-				l, i = l+1, 0
+				l++
+				i = 0
 				continue
 			}
 			current := m.leaves[l].items[i]
 			if !yield(current.key, current.value) {
 				return
 			}
+
+			// The loop's body may have moved or deleted the current item. If it is gone, find returns the position of
+			// its successor.
 			found := m.holds(l, i, current.key)
 			if !found {
 				l, i, found = m.find(current.key)

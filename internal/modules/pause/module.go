@@ -68,11 +68,14 @@ func (m *Module) Apply(env module.Env, from module.MemberID, statement []byte) e
 	if !codec.Read(statement, next.layout) {
 		return ErrMalformed
 	}
-	if last := m.orders[from]; next.serial > last.serial {
-		m.orders[from] = next
-		if next.paused != last.paused || next.reason != last.reason {
-			env.Emit(Changed{Member: from, Paused: next.paused, Reason: next.reason})
-		}
+	last := m.orders[from]
+	if next.serial <= last.serial {
+		return nil
+	}
+
+	m.orders[from] = next
+	if next.paused != last.paused || next.reason != last.reason {
+		env.Emit(Changed{Member: from, Paused: next.paused, Reason: next.reason})
 	}
 	return nil
 }

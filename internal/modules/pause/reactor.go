@@ -79,8 +79,10 @@ func (r *Reactor) Resume(local module.Local) module.Effects { return r.store(loc
 // store makes o the newest order. Its serial is at least the date, because a member that has lost its disk does not
 // know its last serial until it has caught up with the log.
 func (r *Reactor) store(local module.Local, o order) module.Effects {
-	o.serial = max(r.own.serial, r.state.orders[r.self].serial, uint64(max(0, local.Date()))) + 1
-	r.own, r.isFresh = o, true
+	date := uint64(max(0, local.Date()))
+	o.serial = max(r.own.serial, r.state.orders[r.self].serial, date) + 1
+	r.own = o
+	r.isFresh = true
 	return module.Effects{Persist: []protocols.Record{{Key: "order", Value: codec.Write(o.layout)}}}
 }
 
@@ -98,11 +100,15 @@ func (*Reactor) Review(module.Local, module.Motion) error { return ErrMalformed 
 // Handle implements [module.Service]. The reactor has no messages and no jobs.
 func (*Reactor) Handle(module.Local, module.Input) module.Effects { return module.Effects{} }
 
-// Advance raises the serial of a fresh order above that of an order in the log which this member had forgotten.
+// Advance implements [module.Service]. After a restore, the log can hold an earlier order of this member with a serial
+// that is at least that of a fresh order. Advance then stores the fresh order with a higher serial, so that it wins.
 func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, deadline protocols.Time) {
-	if logged := r.state.orders[r.self]; r.isFresh && logged != r.own && logged.serial >= r.own.serial {
+	logged := r.state.orders[r.self]
+	if r.isFresh && logged != r.own && logged.serial >= r.own.serial {
 		fx = r.store(local, r.own)
 	}
-	changed, r.reported = r.own != r.reported, r.own
+
+	changed = r.own != r.reported
+	r.reported = r.own
 	return fx, changed, protocols.Never
 }

@@ -25,27 +25,30 @@ func (r *Reactor) Allowance(own func() bitcoin.Sat) (total, payee bitcoin.Sat) {
 	if l.Daily == 0 {
 		return l.Spend, l.Payee
 	}
-	room := max(1, l.Daily-(r.Used()-r.promised-own()))
+
+	usedByOthers := r.Used() - r.promised - own()
+	room := max(1, l.Daily-usedByOthers) // at least 1, because 0 would mean no limit
 	return min(room, cmp.Or(l.Spend, room)), l.Payee
 }
 
-// dailyWait returns a wait unless a spend fits into the daily limit, of which Used plus correction is taken.
-func (r *Reactor) dailyWait(local module.Local, spend Spend, correction bitcoin.Sat) module.Wait {
+// dailyWait reports whether a spend must wait for room in the daily limit, of which Used plus correction is taken.
+func (r *Reactor) dailyWait(local module.Local, spend Spend, correction bitcoin.Sat) (module.Wait, bool) {
 	limit := r.cfg.Limits.Daily
 	if limit == 0 {
-		return module.Wait{}
+		return module.Wait{}, false
 	}
 	used := r.Used() + correction
 	if used+spend.Leaving() <= limit {
-		return module.Wait{}
+		return module.Wait{}, false
 	}
+
 	wait := ownWait(local, WaitDailyLimit, "%v fit into the limit of %v for 144 blocks, of which %v are used",
 		spend.Leaving(), limit, used)
 	if i := slices.IndexFunc(r.reviews, func(v *review) bool { return v.promised > 0 }); i >= 0 {
 		wait.Until += fmt.Sprintf("; the operator frees %v by rejecting proposal %d",
 			r.reviews[i].promised, r.reviews[i].id)
 	}
-	return wait
+	return wait, true
 }
 
 // precedence returns the correction to Used that gives older spends the first claim on the daily limit (V3). It adds
@@ -65,16 +68,20 @@ func (r *Reactor) precedence(v *review) (correction bitcoin.Sat) {
 }
 
 // Retractions implements [module.Retractor]. It takes back the newest votes until the oldest spend that waits for them
-// fits. Otherwise members that approve two spends in different orders would each hold their limit for another (V3).
-func (r *Reactor) Retractions() (ids []module.ProposalID) {
+// fits. Otherwise members that approve two spends in different orders would use up their limits for different spends,
+// and neither spend might get enough votes (V3).
+func (r *Reactor) Retractions() []module.ProposalID {
 	i := slices.IndexFunc(r.reviews, func(v *review) bool { return v.claimed > 0 })
 	if i < 0 || r.cfg.Limits.Daily == 0 {
 		return nil
 	}
+
+	var ids []module.ProposalID
 	excess := r.Used() + r.reviews[i].claimed - r.cfg.Limits.Daily
 	for _, v := range slices.Backward(r.reviews[i+1:]) {
 		if excess > 0 && v.isYes && !v.isOverride {
-			ids, excess = append(ids, v.id), excess-v.promised
+			ids = append(ids, v.id)
+			excess -= v.promised
 		}
 	}
 	return ids

@@ -14,5 +14,5 @@
 //	          the validator's Later; the operator, if the member has no validator
 //
 // The reactor emits the events [Validate] and [ValidationCancelled]. Labels such as V2 refer to the rules in
-// docs/spec/policy.md.
+// docs/spec/policy.md, and P9 is in docs/spec/hub.md.
 package policy

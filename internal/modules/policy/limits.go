@@ -61,17 +61,22 @@ func (l Limits) check(network bitcoin.Network, s Spend) error {
 	if err := l.checkPayees(network, s); err != nil {
 		return err
 	}
-	leaving := s.Leaving()
-	for _, limit := range []struct {
-		amount bitcoin.Sat
-		err    error
-	}{{l.Spend, ErrSpendLimit}, {l.Daily, ErrDailyLimit}} {
-		if s.Rest != nil && limit.amount > 0 {
-			return restExceeds(limit.err, limit.amount)
-		}
-		if exceeds(leaving, limit.amount) {
-			return fmt.Errorf("the total of %v is %w, %v", leaving, limit.err, limit.amount)
-		}
+	if err := checkTotal(s, l.Spend, ErrSpendLimit); err != nil {
+		return err
+	}
+	return checkTotal(s, l.Daily, ErrDailyLimit)
+}
+
+// checkTotal returns an error that wraps errLimit if a spend may take more than limit out of the federation.
+func checkTotal(s Spend, limit bitcoin.Sat, errLimit error) error {
+	if limit <= 0 {
+		return nil
+	}
+	if s.Rest != nil {
+		return restExceeds(errLimit, limit)
+	}
+	if leaving := s.Leaving(); leaving > limit {
+		return fmt.Errorf("the total of %v is %w, %v", leaving, errLimit, limit)
 	}
 	return nil
 }
@@ -81,6 +86,7 @@ func (l Limits) checkPayees(network bitcoin.Network, s Spend) error {
 		_, found := slices.BinarySearchFunc(l.Allowed, script, bytes.Compare)
 		return found || len(l.Allowed) == 0 || s.Kind == KindPayday
 	}
+
 	paid := make(map[string]bitcoin.Sat) // the limit is for a script, however many outputs pay it
 	for _, payee := range s.Payees {
 		if !isAllowed(payee.Script) {
@@ -96,17 +102,18 @@ func (l Limits) checkPayees(network bitcoin.Network, s Spend) error {
 		}
 		paid[string(payee.Script)] = amount
 	}
-	switch {
-	case s.Rest == nil:
-	case !isAllowed(s.Rest):
+
+	if s.Rest == nil {
+		return nil
+	}
+	if !isAllowed(s.Rest) {
 		return fmt.Errorf("%s is %w", describeScript(network, s.Rest), ErrNotAllowed)
-	case l.Payee > 0:
+	}
+	if l.Payee > 0 {
 		return restExceeds(ErrPayeeLimit, l.Payee)
 	}
 	return nil
 }
-
-func exceeds(amount, limit bitcoin.Sat) bool { return limit > 0 && amount > limit }
 
 func restExceeds(err error, limit bitcoin.Sat) error {
 	return fmt.Errorf(`the amount "rest" is unknown, so it counts as %w, %v`, err, limit)

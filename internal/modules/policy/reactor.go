@@ -135,7 +135,8 @@ func (r *Reactor) SetLimits(limits Limits) error {
 	if err := limits.Validate(); err != nil {
 		return err
 	}
-	r.cfg.Limits, r.changed = limits.sorted(), true
+	r.cfg.Limits = limits.sorted()
+	r.changed = true
 	return nil
 }
 
@@ -150,8 +151,10 @@ func (r *Reactor) Check(spend Spend) error { return r.cfg.Limits.check(r.cfg.Net
 // CountVotes also reads the operator's approvals from the log. A member without a validator needs one to vote yes (V4).
 func (r *Reactor) CountVotes(local module.Local, spendOf func(module.Motion) (Spend, bool)) {
 	for _, proposal := range local.Proposals() {
-		yes, no := slices.Contains(proposal.Yes, local.Self()), slices.Contains(proposal.No, local.Self())
+		yes := slices.Contains(proposal.Yes, local.Self())
+		no := slices.Contains(proposal.No, local.Self())
 		r.operatorApproved[proposal.ID] = slices.Contains(proposal.Backers, local.Self())
+
 		v := r.find(proposal.ID)
 		if v == nil {
 			if spend, ok := spendOf(proposal.Motion); ok {
@@ -167,13 +170,15 @@ func (r *Reactor) CountVotes(local module.Local, spendOf func(module.Motion) (Sp
 // noteVote takes this member's vote on a spend from the log.
 func (r *Reactor) noteVote(v *review, yes, no bool) {
 	switch {
-	case yes && !v.isYes:
+	case yes && !v.isYes: // A yes vote has reached the log.
 		v.isOverride = !v.approved && (v.wait.Reason != "" || v.refusal != nil || r.Check(v.spend) != nil)
-	case !yes && v.isYes:
-		v.approved, v.isOverride = false, false
-	case !yes && !no:
+	case !yes && v.isYes: // The yes vote was taken back.
+		v.approved = false
+		v.isOverride = false
+	case !yes && !no: // This member has not voted.
 		return
 	}
+
 	v.isYes = yes
 	v.wait = module.Wait{}
 	v.validation.wanted = false
@@ -193,6 +198,7 @@ func (r *Reactor) ReviewSpend(local module.Local, proposal module.Motion, spend 
 	v.wait = module.Wait{}
 	v.validation.wanted = false
 	v.claimed = 0
+
 	if v.refusal == nil && !v.approved {
 		err := r.Check(spend)
 		if err != nil && spend.Kind == KindPayday {
@@ -208,54 +214,68 @@ func (r *Reactor) ReviewSpend(local module.Local, proposal module.Motion, spend 
 	if v.refusal != nil {
 		return v.refusal
 	}
-	v.wait = r.obstacle(local, v)
-	if v.wait.Reason != "" {
-		v.validation.wanted = v.wait.Reason == WaitValidator
-		return &undecided{v.wait}
+
+	if wait, mustWait := r.obstacle(local, v); mustWait {
+		v.wait = wait
+		v.validation.wanted = wait.Reason == WaitValidator
+		return &undecided{wait}
 	}
+
+	// Only this member's votes for newer spends can still be in the way. The claim makes Retractions take them back.
 	if !v.approved {
-		v.wait = r.dailyWait(local, spend, 0)
-		if v.wait.Reason != "" {
+		if wait, mustWait := r.dailyWait(local, spend, 0); mustWait {
+			v.wait = wait
 			v.claimed = spend.Leaving()
-			return &undecided{v.wait}
+			return &undecided{wait}
 		}
 	}
+
 	v.approved = true
 	r.promise(v, true)
 	return nil
 }
 
-// obstacle returns the reason why this member cannot yet approve a spend that is within its limits. The Reason field is
-// empty if at most this member's votes for newer spends are in the way.
-func (r *Reactor) obstacle(local module.Local, v *review) module.Wait {
-	wait := func(reason, until string, args ...any) module.Wait { return ownWait(local, reason, until, args...) }
-	if hold := r.hold(local, v.spend, r.precedence(v)); hold.Reason == WaitHeld || (hold.Reason != "" && !v.approved) {
-		return hold
+// obstacle returns the reason why this member cannot yet approve a spend that is within its limits. It returns false
+// if at most this member's votes for newer spends are in the way.
+func (r *Reactor) obstacle(local module.Local, v *review) (module.Wait, bool) {
+	// A pause delays even a vote that the policy has approved (V2). The daily limit does not, because that spend
+	// already counts against it.
+	wait, isHeld := r.hold(local, v.spend, r.precedence(v))
+	if isHeld && (wait.Reason == WaitHeld || !v.approved) {
+		return wait, true
 	}
 	if v.approved {
-		return module.Wait{}
+		return module.Wait{}, false
 	}
-	switch q := &v.validation; {
-	case r.NeedsOperator(v.id, v.author) && v.spend.FollowsObjection:
-		return wait(WaitOperator, "the operator approves, because an earlier %s was refused or cancelled", v.spend.Kind)
-	case r.NeedsOperator(v.id, v.author):
-		return wait(WaitOperator, "the operator approves")
-	case !r.cfg.HasValidator || q.approved:
-		return module.Wait{}
-	case q.reason != "":
-		return wait(WaitValidator, "the validator approves; its last answer was: %s", q.reason)
+
+	if r.NeedsOperator(v.id, v.author) {
+		if v.spend.FollowsObjection {
+			const until = "the operator approves, because an earlier %s was refused or cancelled"
+			return ownWait(local, WaitOperator, until, v.spend.Kind), true
+		}
+		return ownWait(local, WaitOperator, "the operator approves"), true
 	}
-	return wait(WaitValidator, "the validator answers")
+
+	if !r.cfg.HasValidator || v.validation.approved {
+		return module.Wait{}, false
+	}
+	if reason := v.validation.reason; reason != "" {
+		return ownWait(local, WaitValidator, "the validator approves; its last answer was: %s", reason), true
+	}
+	return ownWait(local, WaitValidator, "the validator answers"), true
 }
 
 // Hold reports whether a pause, this member's Bitcoin node or the daily limit would delay the spend now. If so, the
 // result describes the delay. Otherwise its Reason field is empty.
-func (r *Reactor) Hold(local module.Local, spend Spend) module.Wait { return r.hold(local, spend, 0) }
+func (r *Reactor) Hold(local module.Local, spend Spend) module.Wait {
+	wait, _ := r.hold(local, spend, 0)
+	return wait
+}
 
 // hold is Hold with a correction to the used part of the daily limit.
-func (r *Reactor) hold(local module.Local, spend Spend, correction bitcoin.Sat) module.Wait {
+func (r *Reactor) hold(local module.Local, spend Spend, correction bitcoin.Sat) (wait module.Wait, isHeld bool) {
 	if err := r.cfg.Guard.MaySpend(local); err != nil {
-		return ownWait(local, WaitHeld, "this member may spend again (%v)", err)
+		return ownWait(local, WaitHeld, "this member may spend again (%v)", err), true
 	}
 	return r.dailyWait(local, spend, correction)
 }
@@ -263,8 +283,17 @@ func (r *Reactor) hold(local module.Local, spend Spend, correction bitcoin.Sat) 
 // NeedsOperator reports whether this member's vote for a proposal still depends on its operator's approval (V4).
 // author is empty for a draft, which is a proposal that a module has opened.
 func (r *Reactor) NeedsOperator(id module.ProposalID, author module.MemberID) bool {
+	if r.operatorApproved[id] {
+		return false
+	}
+	isDraft := author == ""
+	if !isDraft && !r.cfg.HasValidator {
+		return true
+	}
+
+	// Members have objected to an earlier draft, and an automatic vote for the next one would undo that decision.
 	v := r.find(id)
-	return !r.operatorApproved[id] && (!r.cfg.HasValidator && author != "" || v != nil && v.spend.FollowsObjection)
+	return v != nil && v.spend.FollowsObjection
 }
 
 func ownWait(local module.Local, reason, until string, args ...any) module.Wait {
@@ -339,7 +368,7 @@ func (r *Reactor) Review(module.Local, module.Motion) error { return errNotInLog
 func (r *Reactor) Start([]protocols.Record) error { return nil }
 
 // Handle implements [module.Service].
-func (r *Reactor) Handle(module.Local, module.Input) (fx module.Effects) { return fx }
+func (r *Reactor) Handle(module.Local, module.Input) module.Effects { return module.Effects{} }
 
 // Advance implements [module.Service]. It emits the [Validate] and [ValidationCancelled] events that are due.
 func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, deadline protocols.Time) {
@@ -347,21 +376,28 @@ func (r *Reactor) Advance(local module.Local) (fx module.Effects, changed bool, 
 	for _, ticket := range r.cancelled {
 		fx.Out = append(fx.Out, ValidationCancelled{ticket})
 	}
-	changed, r.changed, r.cancelled = r.changed, false, nil
+	r.cancelled = nil
+
+	changed = r.changed
+	r.changed = false
 	deadline = r.ask(local.Now(), &fx)
 	return fx, changed, deadline
 }
 
 // Waits implements [module.Waiter]. It lists the spends on which this member has not voted.
-func (r *Reactor) Waits(local module.Local) (waits []module.Wait) {
+func (r *Reactor) Waits(local module.Local) []module.Wait {
+	var waits []module.Wait
 	for _, v := range r.reviews {
-		if v.wait.Reason != "" && local.IsOpen(v.id) {
-			wait := v.wait
-			wait.Subject = fmt.Sprint("proposal ", v.id)
-			waits = append(waits, wait)
-			if wait.Reason == WaitOperator && v.spend.FollowsObjection { // Nobody expects a draft to need the operator.
-				waits = append(waits, ownWait(local, WaitRefused, "the operators decide on proposal %d", v.id))
-			}
+		if v.wait.Reason == "" || !local.IsOpen(v.id) {
+			continue
+		}
+		wait := v.wait
+		wait.Subject = fmt.Sprint("proposal ", v.id)
+		waits = append(waits, wait)
+
+		// Drafts normally pass without the operator, so this exception gets a wait of its own (V2).
+		if wait.Reason == WaitOperator && v.spend.FollowsObjection {
+			waits = append(waits, ownWait(local, WaitRefused, "the operators decide on proposal %d", v.id))
 		}
 	}
 	return waits

@@ -54,6 +54,7 @@ func (s Spend) clone() Spend {
 	for i := range s.Payees {
 		s.Payees[i].Script = bytes.Clone(s.Payees[i].Script)
 	}
-	s.Rest, s.Context = bytes.Clone(s.Rest), bytes.Clone(s.Context)
+	s.Rest = bytes.Clone(s.Rest)
+	s.Context = bytes.Clone(s.Context)
 	return s
 }

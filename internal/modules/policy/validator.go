@@ -84,45 +84,59 @@ func (r *Reactor) ask(now protocols.Time, fx *module.Effects) protocols.Time {
 	for _, v := range r.tickets {
 		asking[v.author]++
 	}
+
 	deadline := protocols.Never
 	for _, v := range r.reviews {
-		switch q := &v.validation; {
-		case !q.wanted || q.ticket != 0:
-		case q.retryAt > now:
-			deadline = min(deadline, q.retryAt)
-		case asking[v.author] < MaxValidations:
-			asking[v.author]++
-			r.lastTicket++
-			q.ticket, r.tickets[r.lastTicket] = r.lastTicket, v
-			event := Validate{Ticket: q.ticket, Proposal: v.id, Author: v.author, Spend: v.spend.clone()}
-			fx.Out = append(fx.Out, event)
+		query := &v.validation
+		if !query.wanted || query.ticket != 0 {
+			continue
 		}
+		if query.retryAt > now {
+			deadline = min(deadline, query.retryAt)
+			continue
+		}
+		if asking[v.author] >= MaxValidations {
+			continue // One author must not keep the validator from the proposals of the others (V5).
+		}
+
+		asking[v.author]++
+		r.lastTicket++
+		query.ticket = r.lastTicket
+		r.tickets[query.ticket] = v
+		event := Validate{Ticket: query.ticket, Proposal: v.id, Author: v.author, Spend: v.spend.clone()}
+		fx.Out = append(fx.Out, event)
 	}
 	return deadline
 }
 
 // Verdict answers a [Validate] event. It ignores a ticket that is unknown or has been answered. An invalid vote counts
 // as Refuse. The returned effects are empty, because the member votes in the next call of [Reactor.ReviewSpend].
-func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) (fx module.Effects) {
+func (r *Reactor) Verdict(local module.Local, ticket Ticket, verdict Verdict) module.Effects {
 	v := r.tickets[ticket]
 	if v == nil {
-		return fx
+		return module.Effects{}
 	}
+
 	delete(r.tickets, ticket)
-	q, reason := &v.validation, printable(verdict.Reason)
-	q.ticket = 0
-	q.wanted = false
+	query := &v.validation
+	query.ticket = 0
+	query.wanted = false
 	r.changed = true
-	switch {
-	case verdict.Vote == Approve:
-		q.approved = true
-	case verdict.Vote == Later:
-		q.backoff = min(max(2*q.backoff, firstRetry), lastRetry)
-		q.retryAt, q.reason = local.Now()+q.backoff, reason
-	case v.refusal == nil:
-		v.refusal = fmt.Errorf("%w: %s", ErrValidator, reason)
+
+	reason := printable(verdict.Reason)
+	switch verdict.Vote {
+	case Approve:
+		query.approved = true
+	case Later:
+		query.backoff = min(max(2*query.backoff, firstRetry), lastRetry)
+		query.retryAt = local.Now() + query.backoff
+		query.reason = reason
+	default:
+		if v.refusal == nil {
+			v.refusal = fmt.Errorf("%w: %s", ErrValidator, reason)
+		}
 	}
-	return fx
+	return module.Effects{}
 }
 
 // printable returns a reason that is safe to show in a terminal or a log.
