@@ -117,10 +117,14 @@ func (m escrow) Admitted(n membership.Node) {
 	a := &account{holder: holderOf(n.Card), refund: n.Card.Refund, admission: n.Admission, replaces: n.Replaces}
 	for _, earlier := range m.accounts {
 		if earlier.holder.BondKey == a.holder.BondKey { // both admissions derive the same scripts
-			a.addresses, a.key, earlier.addresses = earlier.addresses, earlier.key, nil
+			a.addresses = earlier.addresses
+			a.key = earlier.key
+			earlier.addresses = nil
 		}
 	}
-	m.accounts, m.scanned = append(m.accounts, a), 0
+
+	m.accounts = append(m.accounts, a)
+	m.scanned = needsScan
 	m.revision++
 }
 
@@ -130,12 +134,15 @@ func (m escrow) Removing(node membership.Node, isFormer bool) {
 	if a == nil {
 		return
 	}
+
 	a.hasCause = true
 	a.isFormer = a.isFormer || isFormer
-	m.scanned = 0
+	m.scanned = needsScan
+
 	for _, cause := range node.Causes {
 		if cause.Reason == membership.Left && !a.hasLeft {
-			a.hasLeft, a.leftAt = true, m.chain.MaxHeight()
+			a.hasLeft = true
+			a.leftAt = m.chain.MaxHeight()
 		}
 		a.offence = m.worse(a.offence, offenceOf(cause))
 		for _, earlier := range m.accounts { // a proof of cheating applies to all admissions of the node
@@ -152,8 +159,11 @@ func (m escrow) IsUnbonded(id module.MemberID) bool {
 	return a != nil && m.owesDeposit(a)
 }
 
+// owesDeposit reports whether a node needs a bond and has no deposit, although there is a treasury key to pay to.
 func (m *Module) owesDeposit(a *account) bool {
-	return m.key != [33]byte{} && a.deposit == wire.OutPoint{} && m.needsBond(a)
+	hasKey := m.key != [33]byte{}
+	hasDeposit := a.deposit != wire.OutPoint{}
+	return hasKey && !hasDeposit && m.needsBond(a)
 }
 
 // needsBond reports whether a node wants to stay, and has no bond.

@@ -22,27 +22,34 @@ func CloseProposal(network bitcoin.Network, reserveTo string) ([]byte, error) {
 }
 
 // ParseProposal returns the address that a [CloseProposal] names, or [ErrMalformed].
-func ParseProposal(network bitcoin.Network, body []byte) (reserveTo string, _ error) {
+func ParseProposal(network bitcoin.Network, body []byte) (reserveTo string, err error) {
 	if _, err := bitcoin.TypeOf(body); err != nil {
 		return "", ErrMalformed
 	}
 	return bitcoin.EncodeAddress(network, body)
 }
 
-// checkClose checks a closing (B14). It derives the module's own scripts only while the proposal is being opened,
-// because a faulty member could keep many proposals open.
+// checkClose checks a proposal to close the federation (B14).
 func (m *Module) checkClose(p module.Motion) error {
-	switch reserveTo, err := ParseProposal(m.federation.Network, p.Body); {
-	case err != nil:
+	reserveTo, err := ParseProposal(m.federation.Network, p.Body)
+	if err != nil {
 		return err
-	case reserveTo == m.reserveTo:
+	}
+	if reserveTo == m.reserveTo {
 		return module.Decided(ErrClosed)
-	case m.isClosing():
+	}
+	if m.isClosing() {
 		return fmt.Errorf("%w, and the fee reserve goes to %s", ErrClosed, m.reserveTo)
-	case m.treasury.IsRetired(p.Body):
+	}
+	if m.treasury.IsRetired(p.Body) {
 		return fmt.Errorf("%w: former members can spend from its retired key; name an address of a wallet",
 			bitcoin.ErrAddress)
-	case p.ID == 0 && (m.isDepositScript(p.Body) || m.isDonationScript(p.Body)):
+	}
+
+	// Deriving the module's own scripts is slow, and a faulty member could keep many proposals open. So this check
+	// runs only when a proposal is opened.
+	isOpening := p.ID == 0
+	if isOpening && (m.isDepositScript(p.Body) || m.isDonationScript(p.Body)) {
 		return fmt.Errorf("%w: it receives deposits or donations; name an address of a wallet", bitcoin.ErrAddress)
 	}
 	return nil
@@ -59,27 +66,39 @@ func (m *Module) close(p module.Motion) error {
 	if err := m.checkClose(p); err != nil {
 		return err
 	}
-	m.reserveTo, _ = ParseProposal(m.federation.Network, p.Body)
-	m.scanned = 0
+	m.reserveTo, _ = ParseProposal(m.federation.Network, p.Body) // checkClose has parsed the same body
+	m.scanned = needsScan
 	return nil
 }
 
 // isClosing reports whether the operators have decided to close the federation.
 func (s *state) isClosing() bool { return s.reserveTo != "" }
 
-// awaitedPayment returns the end of the sentence "The last transition waits until", or "". It waits for other modules,
-// because the bonds are the reason for members to go on signing. It waits for no sweep, which anybody can cause,
-// and for no renewal of a pool's UTXO, whose budget may never reach the market's fee.
-func (m *Module) awaitedPayment() string {
+// isLastDue reports whether the next transition is the last one, which refunds all bonds (B14).
+func (m *Module) isLastDue() bool {
+	if !m.isClosing() {
+		return false
+	}
+	_, isWaiting := m.awaitedPayment()
+	return !isWaiting
+}
+
+// awaitedPayment reports whether a payment of another module delays the last transition. until completes the sentence
+// "The last transition waits until".
+//
+// The bonds are the members' incentive to go on signing, so they are refunded after the other payments. Sweeps do not
+// count, because anybody can cause one. Nor do renewals of a pool's UTXO, whose budget may never reach the market's
+// fee.
+func (m *Module) awaitedPayment() (until string, isWaiting bool) {
 	for _, p := range m.wallet.Unconfirmed("") {
 		if p.Owner != Name && !paysNobody(p.Attempts[0]) {
-			return fmt.Sprintf("payment %d confirms", p.ID)
+			return fmt.Sprintf("payment %d confirms", p.ID), true
 		}
 	}
 	if id, ok := m.treasury.FirstQueued(); ok {
-		return fmt.Sprintf("payout %q is paid, or the operators cancel it", id)
+		return fmt.Sprintf("payout %q is paid, or the operators cancel it", id), true
 	}
-	return ""
+	return "", false
 }
 
 // paysNobody reports whether an attempt only moves funds to one output of their owner.
@@ -90,16 +109,17 @@ func paysNobody(a wallet.Attempt) bool {
 // SetPool makes [Module.Closing] wait for the paydays of a pool. owed returns what they have yet to pay.
 func (m *Module) SetPool(owed func() bitcoin.Sat) { m.owedToMiners = owed }
 
-// awaitedFunds returns the end of the sentence "The members must run until", or "" if the treasury and the pool are
-// paid out.
-func (m *Module) awaitedFunds() string {
+// awaitedFunds reports whether the treasury or the pool has yet to be paid out. until completes the sentence "The
+// members must run until".
+func (m *Module) awaitedFunds() (until string, isWaiting bool) {
 	if left := m.treasury.Remaining(); left >= bond.MinAmount {
-		return fmt.Sprintf("the operators approve any sweep of a retired key, and pay out the treasury's %v", left)
+		until = fmt.Sprintf("the operators approve any sweep of a retired key, and pay out the treasury's %v", left)
+		return until, true
 	}
 	if m.owedToMiners != nil && m.owedToMiners() >= bond.MinAmount {
-		return fmt.Sprintf("the operators have closed the pool, and paydays have paid its %v", m.owedToMiners())
+		return fmt.Sprintf("the operators have closed the pool, and paydays have paid its %v", m.owedToMiners()), true
 	}
-	return ""
+	return "", false
 }
 
 // hasEnded reports whether the federation is closing, and needs no further transition.
@@ -114,14 +134,20 @@ func (m *Module) hasEnded() bool {
 // isDone is true once blocks hold the last transition and the returns that are worth waiting for, and the treasury and
 // the pool are paid out (B14).
 func (m *Module) Closing() (reserveTo string, isDone bool) {
-	return m.reserveTo, m.hasEnded() && m.awaitedFunds() == "" &&
-		!slices.ContainsFunc(m.dueReturns(), m.delaysClosing)
+	if !m.hasEnded() {
+		return m.reserveTo, false
+	}
+	if _, isWaiting := m.awaitedFunds(); isWaiting {
+		return m.reserveTo, false
+	}
+	return m.reserveTo, !slices.ContainsFunc(m.dueReturns(), m.delaysClosing)
 }
 
-// delaysClosing reports whether the members must keep running for a return. Anybody can cause a small return whose fee
-// never falls far enough.
+// delaysClosing reports whether the members must keep running for a return. Apart from refunds, a small return counts
+// only if it is worth its fee. Otherwise anybody could delay the closing for ever by a tiny payment (B14).
 func (m *Module) delaysClosing(r Return) bool {
 	script, isPayable := m.payee(r)
 	rate := m.wallet.CalmRate()
-	return isPayable && (r.Lock.Path == bond.BondPath || r.Value >= bond.MinAmount || r.isWorthItsFee(script, rate))
+	isRefund := r.Lock.Path == bond.BondPath
+	return isPayable && (isRefund || r.Value >= bond.MinAmount || r.isWorthItsFee(script, rate))
 }

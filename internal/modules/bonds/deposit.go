@@ -2,6 +2,7 @@ package bonds
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"github.com/btcsuite/btcd/wire/v2"
@@ -20,13 +21,16 @@ func (m *Module) offerAddresses() {
 	if key, ok := m.chain.CurrentKey(); ok {
 		m.key = key.PublicKey()
 	}
+
 	for _, a := range m.accounts {
 		if a.key == m.key || !m.owesDeposit(a) {
 			continue
 		}
 		if address, err := m.federation.DepositLock(m.key, a.holder.BondKey).Output(); err == nil {
-			m.chain.WatchScript(chainstate.Watch{Script: address.Script, Owner: Name, Key: m.key, Path: bond.DepositPath})
-			a.addresses, a.key = append(a.addresses, address.Script), m.key
+			watch := chainstate.Watch{Script: address.Script, Owner: Name, Key: m.key, Path: bond.DepositPath}
+			m.chain.WatchScript(watch)
+			a.addresses = append(a.addresses, address.Script)
+			a.key = m.key
 		}
 	}
 }
@@ -44,26 +48,43 @@ func (m *Module) depositAddress(a *account) string {
 func (m *Module) scan() {
 	payers := make(map[string]*account)
 	for _, a := range m.accounts {
-		a.deposit, a.surplus = wire.OutPoint{}, nil
+		a.deposit = wire.OutPoint{}
+		a.surplus = nil
 		for _, script := range a.addresses {
 			payers[string(script)] = a
 		}
 	}
+
 	m.donations = nil
 	for outputs := range m.chain.ByAddress(Name) {
-		short := 0 // outputs of this address that can only be surplus
-		for output := range outputs {
-			if _, isLive := m.chain.Key(output.Key); !isLive || output.Value < minValue || short == maxSurplus {
-				break
+		m.scanAddress(outputs, payers)
+	}
+}
+
+// scanAddress considers the UTXOs of one address, which come largest first. Anybody can pay to the address, so the scan
+// stops as soon as no smaller UTXO can matter. payers holds the accounts by the scripts of their deposit addresses.
+func (m *Module) scanAddress(outputs iter.Seq[chainstate.Output], payers map[string]*account) {
+	tooSmall := 0 // outputs that can only be surplus
+	for output := range outputs {
+		_, isLive := m.chain.Key(output.Key)
+		if !isLive || output.Value < minValue || tooSmall == maxSurplus {
+			return
+		}
+
+		if a := payers[string(output.Script)]; a != nil {
+			m.considerDeposit(a, output)
+			if output.Value < m.params.Deposit() {
+				tooSmall++
 			}
-			if a := payers[string(output.Script)]; a != nil {
-				m.considerDeposit(a, output)
-				if output.Value < m.params.Deposit() {
-					short++
-				}
-			} else if output.Path != bond.DonationPath || !m.considerDonation(output) {
-				break
-			}
+			continue
+		}
+
+		if output.Path != bond.DonationPath {
+			return
+		}
+		wantsSmaller := m.considerDonation(output)
+		if !wantsSmaller {
+			return
 		}
 	}
 }
@@ -74,7 +95,9 @@ func (m *Module) considerDeposit(a *account, output chainstate.Output) {
 		m.considerSurplus(a, output)
 		return
 	}
-	switch best, ok := m.chain.Output(a.deposit); {
+
+	best, ok := m.chain.Output(a.deposit)
+	switch {
 	case !ok:
 		a.deposit = output.OutPoint
 	case output.Height < best.Height:
@@ -101,6 +124,7 @@ func (m *Module) considerSurplus(a *account, output chainstate.Output) {
 	if p, isReserved := m.wallet.ReservedBy(output.OutPoint); isReserved && m.isTransition(p) {
 		return
 	}
+
 	value := func(at wire.OutPoint) bitcoin.Sat {
 		output, _ := m.chain.Output(at)
 		return output.Value
@@ -120,6 +144,7 @@ func (m *Module) considerDonation(output chainstate.Output) bool {
 	if !m.wallet.IsFree(output) && !m.hasEnded() {
 		return true
 	}
+
 	m.donations = append(m.donations, bond.Donation{OutPoint: output.OutPoint, Value: output.Value, Key: output.Key})
 	slices.SortStableFunc(m.donations, func(a, b bond.Donation) int { return cmp.Compare(b.Value, a.Value) })
 	m.donations = m.donations[:min(len(m.donations), bond.MaxDonations)]
@@ -138,12 +163,17 @@ func (m *Module) age(height bitcoin.Height) int { return int(m.chain.MaxHeight()
 // newBond returns the bond that a node's deposit can become now.
 func (m *Module) newBond(a *account) (bond.Bond, bool) {
 	output, ok := m.chain.Output(a.deposit)
-	if !ok || !m.needsBond(a) || m.isExpired(output.Height) ||
-		m.chain.Depth(output.Height) < bond.Confirmations || !m.wallet.IsFree(output) {
+	if !ok || !m.needsBond(a) || m.isExpired(output.Height) {
 		return bond.Bond{}, false
 	}
+	if m.chain.Depth(output.Height) < bond.Confirmations || !m.wallet.IsFree(output) {
+		return bond.Bond{}, false
+	}
+
 	return bond.Bond{
-		Holder: a.holder, Admission: a.admission, Value: output.Value - m.params.EntryFee,
-		Deposit: bond.Deposit{OutPoint: output.OutPoint, Key: output.Key},
+		Holder:    a.holder,
+		Admission: a.admission,
+		Value:     output.Value - m.params.EntryFee,
+		Deposit:   bond.Deposit{OutPoint: output.OutPoint, Key: output.Key},
 	}, true
 }

@@ -4,7 +4,7 @@
 // into a bond, and only then does the applicant receive shares. After a member has left, a transition refunds its bond,
 // less any fine, and a further payment returns the refund to the address on the member's card. If the federation stops,
 // each member withdraws its bond alone. Package bitcoin/bond has the scripts and transactions, and all that an outsider
-// needs to verify them. The rules B1 to B14 are in docs/spec/bonds.md.
+// needs to verify them. The rules B1 to B14 are in docs/spec/bonds.md, and W13 is in docs/spec/wallet.md.
 //
 // The [Module] remembers only what the chain cannot tell: which nodes there are, and what they have done wrong. The
 // next transition follows from these facts and from the newest transition in the chain. So it does not matter which

@@ -26,14 +26,16 @@ func endorsementKey(descriptor module.Hash, founder int) string {
 func (m *Module) Apply(_ module.Env, from module.MemberID, statement []byte) error {
 	var e endorsement
 	founder := slices.Index(m.founders, from)
-	switch {
-	case !codec.Read(statement, e.layout) || founder < 0:
+	if !codec.Read(statement, e.layout) || founder < 0 {
 		return ErrMalformed
-	case !slices.Contains(m.firsts, e.descriptor):
+	}
+	if !slices.Contains(m.firsts, e.descriptor) {
 		return ErrStale
-	case m.hasEndorsed(e.descriptor, founder):
+	}
+	if m.hasEndorsed(e.descriptor, founder) {
 		return nil
 	}
+
 	signed := bond.Endorsement{Founder: founder, Signature: e.signature}
 	if !m.federation.IsEndorsed(e.descriptor, signed) {
 		return fmt.Errorf("bonds: endorsement: %w", module.ErrForged)
@@ -48,7 +50,8 @@ func (m *Module) hasEndorsed(descriptor module.Hash, founder int) bool {
 }
 
 // endorsementsOf returns the endorsements of a descriptor, in the order of the founders.
-func (m *Module) endorsementsOf(descriptor module.Hash) (list []bond.Endorsement) {
+func (m *Module) endorsementsOf(descriptor module.Hash) []bond.Endorsement {
+	var list []bond.Endorsement
 	for _, e := range m.endorsements.Prefix(string(descriptor[:])) {
 		list = append(list, e)
 	}

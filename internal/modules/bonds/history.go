@@ -57,6 +57,7 @@ func (m *Module) lastAtDepth(depth int) *record {
 // bondAt returns the bond that a transition in the chain has created at an outpoint.
 func (m *Module) bondAt(at wire.OutPoint) (bond.Bond, bool) {
 	for _, r := range m.history.All() {
+		// Output 0 is the state output, and the bonds follow it.
 		if r.TxID == at.Hash && at.Index > 0 && int64(at.Index) <= int64(len(r.Descriptor.Bonds)) {
 			return r.Descriptor.Bonds[at.Index-1], true
 		}
@@ -90,6 +91,7 @@ func (m *Module) History() []Transition {
 		if m.chain.Depth(r.Height) < bond.Confirmations {
 			break
 		}
+
 		t := Transition{State: r.State, Height: r.Height, federation: m.federation}
 		t.spec = bond.Transition{Previous: previous, Descriptor: r.Descriptor, Donations: r.donations}
 		if previous == nil {
@@ -101,7 +103,9 @@ func (m *Module) History() []Transition {
 				t.exits = append(t.exits, exit{released, height})
 			}
 		}
-		history, previous = append(history, t), &r.State
+
+		history = append(history, t)
+		previous = &r.State
 	}
 	return history
 }
@@ -123,15 +127,22 @@ func (t Transition) Prove(node Blocks) (*bond.Proof, error) {
 	if err != nil {
 		return nil, fmt.Errorf("bonds: proof of transition %d: %w", t.Descriptor.Number, err)
 	}
+
 	proof := &bond.Proof{
-		Descriptor: t.Descriptor, Donations: t.spec.Donations, Inclusion: inclusion, Endorsements: t.endorsements,
+		Descriptor:   t.Descriptor,
+		Donations:    t.spec.Donations,
+		Inclusion:    inclusion,
+		Endorsements: t.endorsements,
 	}
 	for _, x := range t.exits {
-		switch inclusion, tx, err := findSpend(node, x.height, x.OutPoint); {
-		case errors.Is(err, bond.ErrInclusion): // a reorganisation has undone the exit
-		case err != nil:
+		inclusion, tx, err := findSpend(node, x.height, x.OutPoint)
+		if errors.Is(err, bond.ErrInclusion) {
+			continue // A reorganisation has undone the exit.
+		}
+		if err != nil {
 			return nil, fmt.Errorf("bonds: proof of the exit of %s: %w", x.Name, err)
-		case t.federation.IsExit(tx, t.spec.Previous, x.Release):
+		}
+		if t.federation.IsExit(tx, t.spec.Previous, x.Release) {
 			proof.Exits = append(proof.Exits, inclusion)
 		}
 	}

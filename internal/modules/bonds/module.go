@@ -102,20 +102,28 @@ type state struct {
 	// key is the treasury key under which deposit addresses are offered. It is zero before the first key.
 	key [33]byte
 
-	// scanned is the chain's revision at the last scan of its outputs. It is 0 if an account has changed since.
+	// scanned is the chain's revision at the last scan of its outputs, or needsScan.
 	scanned uint64
 
 	// revision increases when an account is opened, a transition gets an attempt or ends, or refunding shrinks.
 	revision uint64
 }
 
+// needsScan is the value of state.scanned after an account has changed or the federation was closed.
+const needsScan = 0
+
 // New returns the module of a federation without transitions, and registers it with the modules below. The params must
 // have passed [Params.Check].
 func New(charter *membership.Charter, members Membership, keys Keys, chain *chainstate.Module, wallet *wallet.Module,
 	treasury Treasury, params Params) *Module {
 	m := &Module{
-		federation: newFederation(charter, chain.Network(), params.Terms), founders: charter.Committee().Members,
-		params: params, keys: keys, chain: chain, wallet: wallet, treasury: treasury,
+		federation:   newFederation(charter, chain.Network(), params.Terms),
+		founders:     charter.Committee().Members,
+		params:       params,
+		keys:         keys,
+		chain:        chain,
+		wallet:       wallet,
+		treasury:     treasury,
 		history:      blobmap.WithLayout(func(r **record, c *codec.Codec) { codec.New(c, r).layout(c) }),
 		exits:        blobmap.WithLayout(func(height *bitcoin.Height, c *codec.Codec) { codec.Int(c, 4, height) }),
 		endorsements: blobmap.WithLayout((*bond.Endorsement).Layout),
@@ -124,6 +132,7 @@ func New(charter *membership.Charter, members Membership, keys Keys, chain *chai
 	for _, card := range charter.Founders {
 		m.accounts = append(m.accounts, &account{holder: holderOf(card), refund: card.Refund})
 	}
+
 	members.SetGate(escrow{m})
 	chain.WatchBranch(Name, bond.DonationPath.Branch, bond.DonationPath.Index+1)
 	wallet.AddOwner(Name, owner{m})
@@ -154,6 +163,7 @@ func (m *Module) Decide(env module.Env, p module.Motion) error {
 	if p.Kind == module.Proposal {
 		return m.close(p)
 	}
+
 	terms, first, err := m.checkObservation(env, p)
 	if err != nil {
 		return err
@@ -162,8 +172,9 @@ func (m *Module) Decide(env module.Env, p module.Motion) error {
 	if err != nil {
 		return fmt.Errorf("bonds: %w", err)
 	}
+
 	m.payments = append(m.payments, id)
-	payment, _ := m.wallet.Payment(id)
+	payment, _ := m.wallet.Payment(id) // it has just begun
 	owner{m}.Attempted(env, payment)
 	return nil
 }
@@ -174,6 +185,7 @@ func (m *Module) EndEntry(env module.Env) {
 	if m.scanned == m.chain.Revision() {
 		return
 	}
+
 	m.scanned = m.chain.Revision()
 	m.scan()
 	m.offerAddresses()
@@ -203,7 +215,12 @@ func (m *Module) Load(view module.View) error {
 
 // Snapshot returns the state without the content of its blobs. It has about 350 bytes for each admission.
 func (m *Module) Snapshot() []byte {
-	s := snapshot{m.state, m.history.Blobs(), m.exits.Blobs(), m.endorsements.Blobs()}
+	s := snapshot{
+		state:        m.state,
+		history:      m.history.Blobs(),
+		exits:        m.exits.Blobs(),
+		endorsements: m.endorsements.Blobs(),
+	}
 	return codec.Write(s.layout)
 }
 
@@ -213,6 +230,7 @@ func (m *Module) Restore(raw []byte) error {
 	if err := codec.Parse(raw, s.layout); err != nil {
 		return fmt.Errorf("bonds: snapshot: %w", err)
 	}
+
 	m.state = s.state
 	m.history.Restore(s.history)
 	m.exits.Restore(s.exits)

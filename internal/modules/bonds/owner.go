@@ -63,6 +63,7 @@ func (m *Module) attempt(t bond.Transition, quote wallet.Quote) (wallet.Attempt,
 	if err != nil {
 		return wallet.Attempt{}, fmt.Errorf("bonds: %w", err)
 	}
+
 	n := note{t.Descriptor, t.Donations}
 	a := wallet.Attempt{Tx: tx, Note: codec.Write(n.layout)}
 	for i, in := range m.federation.Inputs(t) {
@@ -82,8 +83,12 @@ func isRenewal(last, next *bond.Descriptor) bool {
 
 func inputOf(u bond.UTXO, script bond.Output) wallet.Input {
 	return wallet.Input{
-		OutPoint: u.OutPoint, Value: u.Value, Script: script.Script,
-		Key: u.Lock.Key, Tweaks: script.Tweaks, XOnly: script.XOnly,
+		OutPoint: u.OutPoint,
+		Value:    u.Value,
+		Script:   script.Script,
+		Key:      u.Lock.Key,
+		Tweaks:   script.Tweaks,
+		XOnly:    script.XOnly,
 	}
 }
 
@@ -101,9 +106,11 @@ func (m owner) Bump(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error
 // Rebuild returns the newest attempt without the bonds, deposits and donations that are no longer unspent (B6). It adds
 // new donations, so a donation can rescue a transition whose fee has used up the fee reserve.
 func (m owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, error) {
-	if a := p.Newest(); !m.isTransition(p) {
+	if !m.isTransition(p) {
+		a := p.Newest()
 		return m.returnAttempt(a.Inputs[0], a.Tx.TxOut[0].PkScript, string(a.Note), quote)
 	}
+
 	n := noteOf(p.Newest())
 	t := bond.Transition{Descriptor: n.descriptor, Donations: m.withDonations(n.donations)}
 	if n.descriptor.Number > 0 {
@@ -113,6 +120,8 @@ func (m owner) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, er
 		}
 		t.Previous = &previous.State
 	}
+
+	// The input for a bond is its output in the previous transition, or its deposit if the bond is new.
 	isGone := func(b bond.Bond) bool {
 		if t.Previous != nil {
 			if i := slices.Index(t.Previous.Descriptor.Bonds, b); i >= 0 {
@@ -131,6 +140,7 @@ func (m owner) Attempted(env module.Env, p wallet.Payment) {
 	if !m.isTransition(p) {
 		return
 	}
+
 	state := stateOf(p.Newest())
 	if hash := state.Descriptor.Hash(); state.Descriptor.Number == 0 && !slices.Contains(m.firsts, hash) {
 		m.firsts = append(m.firsts, hash)
@@ -144,6 +154,7 @@ func (m owner) Confirmed(env module.Env, p wallet.Payment) {
 	if !m.isTransition(p) {
 		return
 	}
+
 	r := &record{State: stateOf(p.Mined()), Height: p.Height, donations: noteOf(p.Mined()).donations}
 	m.history.Set(recordKey(int(r.Descriptor.Number)), r)
 	if i, ok := slices.BinarySearch(m.refunding, r.Descriptor.Number); !ok && len(r.Descriptor.Refunds) > 0 {
@@ -168,8 +179,10 @@ func (m owner) Ended(_ module.Env, p wallet.Payment) {
 	if !m.isTransition(p) {
 		return
 	}
+
 	m.payments = slices.DeleteFunc(m.payments, func(id wallet.PaymentID) bool { return id == p.ID })
 	m.revision++
+
 	open := m.openAttempts()
 	for _, a := range p.Attempts {
 		// Attempts with the same state output have the same descriptor, and so the same scripts.
@@ -180,13 +193,15 @@ func (m owner) Ended(_ module.Env, p wallet.Payment) {
 			}
 		}
 	}
+
 	if noteOf(p.Newest()).descriptor.Number == 0 {
 		m.dropEndorsements()
 	}
 }
 
 // openAttempts returns the attempts of all transitions that have not ended.
-func (m *Module) openAttempts() (attempts []wallet.Attempt) {
+func (m *Module) openAttempts() []wallet.Attempt {
+	var attempts []wallet.Attempt
 	for _, id := range m.payments {
 		p, _ := m.wallet.Payment(id)
 		attempts = append(attempts, p.Attempts...)
@@ -221,10 +236,12 @@ func (m owner) Spent(env module.Env, block *chainstate.Block, tx chainstate.Tx) 
 	delays := map[bitcoin.Path]uint16{bond.BondPath: m.params.Delay, bond.DepositPath: m.params.DepositDelay}
 	spends := slices.DeleteFunc(slices.Clone(tx.Spends), func(o chainstate.Output) bool { return o.Owner != Name })
 	for _, output := range spends {
-		if delay, hasOwner := delays[output.Path]; !hasOwner || block.Height-output.Height < bitcoin.Height(delay) {
+		delay, hasOwner := delays[output.Path]
+		if !hasOwner || block.Height-output.Height < bitcoin.Height(delay) {
 			return wallet.Explanation{}, false
 		}
 	}
+
 	for _, output := range spends {
 		if b, ok := m.bondAt(output.OutPoint); ok {
 			m.exits.Set(output.OutPoint.String(), block.Height)

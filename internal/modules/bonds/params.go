@@ -35,20 +35,24 @@ type Params struct {
 func DefaultParams(amount bitcoin.Sat) Params {
 	return Params{
 		Terms: bond.Terms{
-			Amount: amount, EntryFee: 50_000, Delay: 4320, DepositDelay: 4032,
-			Fines: bond.Fines{Silence: 500, Fault: 2000, Equivocation: bond.WholeBond},
+			Amount:       amount,
+			EntryFee:     50_000,
+			Delay:        4320,
+			DepositDelay: 4032,
+			Fines:        bond.Fines{Silence: 500, Fault: 2000, Equivocation: bond.WholeBond},
 		},
-		Renewal: 2880, LeaveTimeout: 4320,
+		Renewal:      2880,
+		LeaveTimeout: 4320,
 	}
 }
 
 // Check returns an error that wraps [bond.ErrTerms] if no federation can work with the settings.
 func (p Params) Check() error {
-	switch {
-	case p.Renewal < bond.Confirmations || int(p.Renewal)+bond.Confirmations > int(p.Delay):
+	if p.Renewal < bond.Confirmations || int(p.Renewal)+bond.Confirmations > int(p.Delay) {
 		return fmt.Errorf("%w: the renewal must be at least %d blocks after a transition and before the delay ends",
 			bond.ErrTerms, bond.Confirmations)
-	case p.LeaveTimeout == 0:
+	}
+	if p.LeaveTimeout == 0 {
 		return fmt.Errorf("%w: the leave time-out must be at least one block", bond.ErrTerms)
 	}
 	return p.Terms.Check()

@@ -39,10 +39,10 @@ func (m *Module) observation() []byte {
 
 // checkObservation returns the payment that a motion begins.
 func (m *Module) checkObservation(view module.View, p module.Motion) (wallet.Terms, wallet.Attempt, error) {
-	switch {
-	case p.Kind != module.Observation:
+	if p.Kind != module.Observation {
 		return wallet.Terms{}, wallet.Attempt{}, ErrMalformed
-	case !slices.Equal(p.Body, m.observation()):
+	}
+	if !slices.Equal(p.Body, m.observation()) {
 		return wallet.Terms{}, wallet.Attempt{}, ErrStale
 	}
 	return m.nextPayment(view.Committee())
@@ -59,6 +59,9 @@ func (m *Module) nextPayment(committee module.Committee) (wallet.Terms, wallet.A
 	if err != nil {
 		return wallet.Terms{}, wallet.Attempt{}, err
 	}
+
+	// A reserve that cannot pay the quoted rate is reported as such, unless the wallet lets the transition begin with
+	// a lower fee, because the exits are about to open (B9).
 	reserve, weight := m.federation.Measure(t)
 	first, err := m.attempt(t, quote)
 	missing := quote.Rate.Fee(weight) - budget(reserve)
@@ -68,6 +71,7 @@ func (m *Module) nextPayment(committee module.Committee) (wallet.Terms, wallet.A
 	if err != nil {
 		return wallet.Terms{}, wallet.Attempt{}, err
 	}
+
 	terms := wallet.Terms{Owner: Name, Exempt: true}
 	if t.Previous != nil {
 		terms.Conflict = t.Previous.OutPoint()
@@ -88,21 +92,29 @@ func (m *Module) plan(committee module.Committee) (bond.Transition, error) {
 	if !ok || key.Committee != committee.Number {
 		return bond.Transition{}, errKey
 	}
+
 	d := &bond.Descriptor{Federation: m.federation.ID, Key: [33]byte(key.Public), Committee: committee.Number}
-	isLast := m.isClosing() && m.awaitedPayment() == ""
+	isLast := m.isLastDue()
 	m.listBonds(d, last, isLast)
 	t := bond.Transition{Descriptor: d}
-	switch {
-	case last == nil && (len(d.Bonds) == 0 || len(m.awaitedMembers(committee)) > 0):
-		return bond.Transition{}, errFounders
-	case last == nil:
-	case !isLast && isRenewal(last.Descriptor, d) && m.age(last.Height) < int(m.params.Renewal):
-		return bond.Transition{}, errNotDue
-	case m.chain.Depth(last.Height) < bond.Confirmations:
-		return bond.Transition{}, errShallow
-	default:
-		t.Previous, d.Number, d.Previous = &last.State, last.Descriptor.Number+1, last.Descriptor.Hash()
+
+	if last == nil {
+		if len(d.Bonds) == 0 || len(m.awaitedMembers(committee)) > 0 {
+			return bond.Transition{}, errFounders
+		}
+	} else {
+		onlyRenews := !isLast && isRenewal(last.Descriptor, d)
+		if onlyRenews && m.age(last.Height) < int(m.params.Renewal) {
+			return bond.Transition{}, errNotDue
+		}
+		if m.chain.Depth(last.Height) < bond.Confirmations {
+			return bond.Transition{}, errShallow
+		}
+		t.Previous = &last.State
+		d.Number = last.Descriptor.Number + 1
+		d.Previous = last.Descriptor.Hash()
 	}
+
 	for _, id := range committee.Members {
 		if a := m.active(id); a != nil && !isLast {
 			d.Members = append(d.Members, a.holder)
@@ -121,6 +133,7 @@ func (m *Module) checkIdle(last *record) error {
 		}
 		return nil
 	}
+
 	if !m.isUnspent(last.OutPoint()) {
 		return errStateSpent
 	}
@@ -134,15 +147,18 @@ func (m *Module) checkIdle(last *record) error {
 func (m *Module) listBonds(d *bond.Descriptor, last *record, refundAll bool) {
 	if last != nil {
 		for i, b := range last.Descriptor.Bonds {
-			switch a := m.ownerOf(b); {
-			case !m.isUnspent(last.BondOutPoint(i)): // its owner has exited (B6)
-			case refundAll || m.isRefundDue(a):
+			if !m.isUnspent(last.BondOutPoint(i)) {
+				continue // Its owner has exited (B6).
+			}
+			a := m.ownerOf(b)
+			if refundAll || m.isRefundDue(a) {
 				d.Refunds = append(d.Refunds, bond.Refund{Bond: b, Offence: a.offence})
-			default:
+			} else {
 				d.Bonds = append(d.Bonds, b)
 			}
 		}
 	}
+
 	for _, a := range m.accounts {
 		if b, ok := m.newBond(a); ok {
 			d.Bonds = append(d.Bonds, b)
@@ -158,15 +174,20 @@ func (m *Module) isRefundDue(a *account) bool {
 // awaitedMembers returns the members for whose deposits the first transition waits. It omits a member that is being
 // removed. It also omits a member whose replacement has paid a deposit, because that replacement cannot join until a
 // transition has confirmed.
-func (m *Module) awaitedMembers(committee module.Committee) (ids []module.MemberID) {
+func (m *Module) awaitedMembers(committee module.Committee) []module.MemberID {
 	isReady := func(a *account) bool {
 		_, ok := m.newBond(a)
 		return ok
 	}
+
+	var ids []module.MemberID
 	for _, id := range committee.Members {
-		isReplacement := func(a *account) bool { return a.replaces == id && isReady(a) }
 		a := m.active(id)
-		if a != nil && !a.hasCause && !isReady(a) && !slices.ContainsFunc(m.accounts, isReplacement) {
+		if a == nil || a.hasCause || isReady(a) {
+			continue
+		}
+		isReplacement := func(other *account) bool { return other.replaces == id && isReady(other) }
+		if !slices.ContainsFunc(m.accounts, isReplacement) {
 			ids = append(ids, id)
 		}
 	}
@@ -178,7 +199,8 @@ func (m *Module) withDonations(earlier []bond.Donation) []bond.Donation {
 	list := slices.DeleteFunc(slices.Clone(earlier), func(d bond.Donation) bool { return !m.isUnspent(d.OutPoint) })
 	for _, d := range m.donations {
 		output, ok := m.chain.Output(d.OutPoint)
-		if ok && m.wallet.IsFree(output) && !m.chain.IsRetired(d.Key) && len(list) < bond.MaxDonations {
+		isSpendable := ok && m.wallet.IsFree(output) && !m.chain.IsRetired(d.Key)
+		if isSpendable && len(list) < bond.MaxDonations {
 			list = append(list, d)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 // ReactorConfig configures a [Reactor]. No field may be nil.
 type ReactorConfig struct {
-	// Chain reports whether the state has caught up with this member's Bitcoin node. It is the *chain.Reactor.
+	// Chain reports whether the state has caught up with this member's Bitcoin node. It is the *chainstate.Reactor.
 	Chain interface{ Ready() error }
 
 	// Host is this member's host key, with which a founder endorses the first descriptor.
@@ -45,6 +45,7 @@ func (r *Reactor) Desired(local module.Local) (statements, observations [][]byte
 	if !local.Committee().Has(local.Self()) {
 		return nil, nil
 	}
+
 	if r.cfg.Chain.Ready() == nil {
 		if _, _, err := r.state.nextPayment(local.Committee()); err == nil {
 			observations = append(observations, r.state.observation())

@@ -22,7 +22,7 @@ const (
 	// does not look at smaller outputs, so dust costs it no time.
 	minValue bitcoin.Sat = 1000
 
-	// reserveName is the owner of the fee reserve. No name of a node has a space.
+	// reserveName is the Return.Owner of the fee reserve. It cannot be the name of a node, because it has a space.
 	reserveName = "fee reserve"
 
 	// No return begins while the module has this many unconfirmed payments. Anybody can cause small returns, so they
@@ -61,27 +61,39 @@ type Return struct {
 func (m *Module) Returns() []Return {
 	returns := m.dueReturns()
 	for i, r := range returns {
-		if p, isReserved := m.wallet.ReservedBy(r.OutPoint); isReserved && !p.State.IsUnconfirmed() {
-			returns[i].Until = fmt.Sprintf("block %d makes payment %d final", p.Height+chainstate.FinalDepth-1, p.ID)
-		} else if isReserved {
-			returns[i].Until = fmt.Sprintf("transaction %v confirms", p.Newest().TxID)
-		} else if _, returns[i].Until = m.planReturn(r); returns[i].Until == "" {
-			returns[i].Until = "the next block arrives"
-		}
+		returns[i].Until = m.returnWait(r)
 	}
 	return returns
 }
 
+// returnWait returns the text for Return.Until.
+func (m *Module) returnWait(r Return) string {
+	if p, isReserved := m.wallet.ReservedBy(r.OutPoint); isReserved {
+		if p.State.IsUnconfirmed() {
+			return fmt.Sprintf("transaction %v confirms", p.Newest().TxID)
+		}
+		return fmt.Sprintf("block %d makes payment %d final", p.Height+chainstate.FinalDepth-1, p.ID)
+	}
+
+	if _, until, canBegin := m.planReturn(r); !canBegin {
+		return until
+	}
+	return "the next block arrives"
+}
+
 // dueReturns is [Module.Returns] without Return.Until.
-func (m *Module) dueReturns() (returns []Return) {
+func (m *Module) dueReturns() []Return {
+	var returns []Return
 	add := func(u bond.UTXO, owner, address, reason string) {
 		if u.Value >= minValue && m.isUnspent(u.OutPoint) {
 			returns = append(returns, Return{UTXO: u, Owner: owner, Address: address, Reason: reason})
 		}
 	}
+
 	for _, r := range m.refunds() {
 		add(r.output, r.Name, m.ownerOf(r.Bond).refund.Address, "refund")
 	}
+
 	if last := m.last(); last != nil && m.hasEnded() {
 		add(m.federation.Outputs(&last.State)[0], reserveName, m.reserveTo, "closing")
 	}
@@ -89,10 +101,12 @@ func (m *Module) dueReturns() (returns []Return) {
 		u := bond.UTXO{OutPoint: d.OutPoint, Value: d.Value, Lock: m.federation.DonationLock(d.Key)}
 		if m.hasEnded() {
 			add(u, reserveName, m.reserveTo, "closing")
-		} else if m.chain.IsRetired(d.Key) { // former members could spend it from under each transition
+		} else if m.chain.IsRetired(d.Key) {
+			// Former members may hold that key, and could break a transition by double-spending the donation (B9).
 			add(u, reserveName, m.donationAddress(), "donation to a retired key")
 		}
 	}
+
 	for _, a := range m.accounts {
 		for _, at := range a.surplus {
 			output, _ := m.chain.Output(at)
@@ -126,7 +140,7 @@ func (m *Module) beginReturns(env module.Env) {
 		if _, isReserved := m.wallet.ReservedBy(r.OutPoint); isReserved {
 			continue
 		}
-		if first, until := m.planReturn(r); until == "" {
+		if first, _, canBegin := m.planReturn(r); canBegin {
 			_, _ = m.wallet.Begin(env, returnTerms, first) // planReturn has called CheckBegin
 		}
 	}
@@ -134,30 +148,38 @@ func (m *Module) beginReturns(env module.Env) {
 
 var returnTerms = wallet.Terms{Owner: Name, Exempt: true}
 
-// planReturn returns the first attempt of a return, or else the text for Return.Until.
-func (m *Module) planReturn(r Return) (_ wallet.Attempt, until string) {
+// planReturn returns the first attempt of a return if that can begin now, and otherwise the text for Return.Until.
+func (m *Module) planReturn(r Return) (first wallet.Attempt, until string, canBegin bool) {
+	script, isPayable := m.payee(r)
+	if !isPayable {
+		return wallet.Attempt{}, "its owner exits, because the address is invalid or is a deposit address", false
+	}
+
+	// If a reorganisation put a transition back into the mempool, the payee of a return that descends from it could
+	// pin it. So a return spends only an output that is deep in the chain (B13).
+	output, _ := m.chain.Output(r.OutPoint) // dueReturns lists only unspent outputs
+	if !m.wallet.IsMature(output) || m.chain.Depth(output.Height) < bond.Confirmations {
+		return wallet.Attempt{}, "it has enough confirmations", false
+	}
+
+	quote, err := m.wallet.Quote(r.OutPoint)
+	if err != nil || !r.isWorthItsFee(script, quote.Rate) {
+		return wallet.Attempt{}, fmt.Sprintf("the fee falls to %v", bond.MaxReturnFee(r.Value)), false
+	}
+
 	limit := maxReturns
 	if r.Value < bond.MinAmount {
 		limit = maxSmallReturns
 	}
-	script, isPayable := m.payee(r)
-	quote, noRate := m.wallet.Quote(r.OutPoint)
-	switch output, _ := m.chain.Output(r.OutPoint); {
-	case !isPayable:
-		return wallet.Attempt{}, "its owner exits, because the address is invalid or is a deposit address"
-	case !m.wallet.IsMature(output) || m.chain.Depth(output.Height) < bond.Confirmations:
-		// If a reorganisation undid the transition, the payee of its return could pin it.
-		return wallet.Attempt{}, "it has enough confirmations"
-	case noRate != nil || !r.isWorthItsFee(script, quote.Rate):
-		return wallet.Attempt{}, fmt.Sprintf("the fee falls to %v", bond.MaxReturnFee(r.Value))
-	case len(m.wallet.Unconfirmed(Name)) >= limit:
-		return wallet.Attempt{}, "other returns confirm"
+	if len(m.wallet.Unconfirmed(Name)) >= limit {
+		return wallet.Attempt{}, "other returns confirm", false
 	}
-	first, err := m.firstReturn(r, script, quote)
+
+	first, err = m.firstReturn(r, script, quote)
 	if err != nil {
-		return wallet.Attempt{}, fmt.Sprintf("this problem is resolved: %v", err)
+		return wallet.Attempt{}, fmt.Sprintf("this problem is resolved: %v", err), false
 	}
-	return first, ""
+	return first, "", true
 }
 
 // payee returns the scriptPubKey of a return's address, and whether the return may pay it. A payment to a deposit
@@ -196,7 +218,8 @@ func (m *Module) firstReturn(r Return, to []byte, quote wallet.Quote) (wallet.At
 func (m *Module) returnAttempt(in wallet.Input, to []byte, owner string, quote wallet.Quote) (wallet.Attempt, error) {
 	a := m.wallet.NewAttempt([]wallet.Input{in}, []*wire.TxOut{{PkScript: to}})
 	fee, err := quote.Fee(a.Weight(), bond.MaxReturnFee(in.Value))
-	a.Tx.TxOut[0].Value, a.Note = int64(in.Value-fee), []byte(owner)
+	a.Tx.TxOut[0].Value = int64(in.Value - fee)
+	a.Note = []byte(owner)
 	return a, err
 }
 
@@ -210,12 +233,15 @@ type refund struct {
 }
 
 // refunds returns the refunds of the transitions in m.refunding.
-func (m *Module) refunds() (list []refund) {
+func (m *Module) refunds() []refund {
+	var list []refund
 	for _, number := range m.refunding {
 		t := m.record(int(number))
 		if t == nil {
 			continue
 		}
+
+		// The refunds follow the state output and the bonds.
 		outputs := m.federation.Outputs(&t.State)[1+len(t.Descriptor.Bonds):]
 		for _, ended := range t.Descriptor.Refunds {
 			r := refund{Refund: ended, transition: t}
@@ -238,6 +264,7 @@ func (m *Module) forgetRefunds() {
 			open = append(open, r.transition.Descriptor.Number)
 		}
 	}
+
 	open = slices.Compact(open)
 	if len(open) < len(m.refunding) {
 		m.refunding = open

@@ -9,6 +9,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
+	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
@@ -75,17 +76,30 @@ func (m *Module) Bonds() []Status {
 }
 
 func (m *Module) status(a *account, refunds []refund) Status {
-	s := Status{ID: a.id(), Holder: a.holder, Stage: Missing, IsFormer: a.isFormer, Offence: a.offence}
-	s.DepositAddress, s.RefundAddress = m.depositAddress(a), a.refund.Address
+	s := Status{
+		ID:             a.id(),
+		Holder:         a.holder,
+		Stage:          Missing,
+		DepositAddress: m.depositAddress(a),
+		RefundAddress:  a.refund.Address,
+		IsFormer:       a.isFormer,
+		Offence:        a.offence,
+	}
+
 	if m.hasBond(a) {
 		last := m.last()
-		s.Stage, s.Height = Locked, last.Height
+		s.Height = last.Height
+		s.Stage = Locked
 		if m.isRefundDue(a) || m.isClosing() {
 			s.Stage = RefundDue
 		}
-		s.describe(m.federation.Outputs(&last.State)[1+slices.IndexFunc(last.Descriptor.Bonds, a.owns)])
+		bondOutputs := m.federation.Outputs(&last.State)[1:] // without the state output
+		s.describe(bondOutputs[slices.IndexFunc(last.Descriptor.Bonds, a.owns)])
 		s.Fine = m.params.Fine(a.offence, s.Value)
-	} else if i := slices.IndexFunc(refunds, func(r refund) bool { return a.owns(r.Bond) }); i >= 0 {
+		return s
+	}
+
+	if i := slices.IndexFunc(refunds, func(r refund) bool { return a.owns(r.Bond) }); i >= 0 {
 		r := refunds[i]
 		s.Stage = Refunded
 		s.Height = r.transition.Height
@@ -96,18 +110,28 @@ func (m *Module) status(a *account, refunds []refund) Status {
 			s.Stage = Returning
 			s.describe(r.output)
 		}
-	} else if !m.needsBond(a) {
+		return s
+	}
+
+	if !m.needsBond(a) {
 		s.Stage = None
-	} else if output, ok := m.chain.Output(a.deposit); ok {
-		s.Stage, s.Height = Deposited, output.Height
+		return s
+	}
+
+	if output, ok := m.chain.Output(a.deposit); ok {
+		s.Stage = Deposited
+		s.Height = output.Height
 		lock := m.federation.DepositLock(output.Key, a.holder.BondKey)
 		s.describe(bond.UTXO{OutPoint: output.OutPoint, Value: output.Value, Lock: lock})
 	}
 	return s
 }
 
+// describe fills in the fields about an unspent output. s.Height must be set.
 func (s *Status) describe(u bond.UTXO) {
-	s.OutPoint, s.Value, s.ExitHeight = u.OutPoint, u.Value, s.Height+bitcoin.Height(u.Lock.Delay)
+	s.OutPoint = u.OutPoint
+	s.Value = u.Value
+	s.ExitHeight = s.Height + bitcoin.Height(u.Lock.Delay)
 }
 
 // maxClaimedDeposits is the largest number of unspent deposits that Claims returns. The limit is needed because anybody
@@ -124,11 +148,13 @@ func (m *Module) Claims(bondKey [32]byte) []bond.UTXO {
 		for _, u := range m.federation.Outputs(s) {
 			_, isTracked := m.chain.Output(u.OutPoint) // a spent bond is tracked until the spend is final
 			isGone := isFinal && u.Lock.Path == bond.BondPath && !isTracked
-			if u.Lock.Delay > 0 && u.Lock.Owner == bondKey && !isGone && !slices.Contains(claims, u) {
+			isOwn := u.Lock.Delay > 0 && u.Lock.Owner == bondKey
+			if isOwn && !isGone && !slices.Contains(claims, u) {
 				claims = append(claims, u)
 			}
 		}
 	}
+
 	for _, r := range m.history.All() {
 		add(&r.State, true)
 	}
@@ -136,8 +162,13 @@ func (m *Module) Claims(bondKey [32]byte) []bond.UTXO {
 	for _, a := range open {
 		add(new(stateOf(a)), false)
 	}
+	return m.appendDeposits(claims, bondKey, open)
+}
 
-	scripts := make(map[[33]byte][]byte)
+// appendDeposits appends the deposits of a bond key to claims: the largest unspent ones, and those that the attempts in
+// open spend.
+func (m *Module) appendDeposits(claims []bond.UTXO, bondKey [32]byte, open []wallet.Attempt) []bond.UTXO {
+	scripts := make(map[[33]byte][]byte) // caches the deposit script under each treasury key
 	asDeposit := func(at wire.OutPoint, value bitcoin.Sat, key [33]byte, script []byte) (bond.UTXO, bool) {
 		u := bond.UTXO{OutPoint: at, Value: value, Lock: m.federation.DepositLock(key, bondKey)}
 		if _, ok := scripts[key]; !ok {
@@ -146,6 +177,7 @@ func (m *Module) Claims(bondKey [32]byte) []bond.UTXO {
 		}
 		return u, bytes.Equal(script, scripts[key])
 	}
+
 	var deposits []bond.UTXO
 	for outputs := range m.chain.ByAddress(Name) {
 		limit := len(deposits) + maxClaimedDeposits
@@ -159,6 +191,7 @@ func (m *Module) Claims(bondKey [32]byte) []bond.UTXO {
 	}
 	slices.SortStableFunc(deposits, func(a, b bond.UTXO) int { return cmp.Compare(b.Value, a.Value) })
 	claims = append(claims, deposits[:min(len(deposits), maxClaimedDeposits)]...)
+
 	for _, a := range open { // a reorganisation can bring back a deposit that a transition has spent
 		for _, in := range a.Inputs {
 			if u, ok := asDeposit(in.OutPoint, in.Value, in.Key, in.Script); ok && !slices.Contains(claims, u) {
@@ -220,16 +253,19 @@ func (m *Module) donationAddress() string {
 }
 
 // reserveAmounts is [Module.Reserve] without the address. It is cheap enough to be called after every input.
-func (m *Module) reserveAmounts() (r Reserve) {
+func (m *Module) reserveAmounts() Reserve {
+	var r Reserve
 	for _, d := range m.donations {
 		r.Donations += d.Value
 	}
+
 	if last := m.last(); last != nil && !last.Descriptor.IsLast() {
 		rate, _ := m.chain.FeeRate()
 		renewal := bond.Transition{Previous: &last.State, Descriptor: &bond.Descriptor{Bonds: last.Descriptor.Bonds}}
 		_, weight := m.federation.Measure(renewal)
-		r.Value, r.RenewalFee = last.Reserve, rate.Fee(weight)
-		r.isEnding = m.isClosing() && m.awaitedPayment() == ""
+		r.Value = last.Reserve
+		r.RenewalFee = rate.Fee(weight)
+		r.isEnding = m.isLastDue()
 		r.RenewalHeight = last.Height + bitcoin.Height(m.params.Renewal) - 1
 	}
 	return r

@@ -65,11 +65,12 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	case errors.Is(err, errReserve):
 		add(WaitReserve, nil, "fees fall or somebody donates to %s (%v)", m.donationAddress(), err)
 	case errors.Is(err, errNotDue) && m.isClosing() && !m.hasEnded():
-		add(WaitClosing, nil, "%s; the last transition then refunds all bonds", m.awaitedPayment())
-	case m.hasEnded() && m.awaitedFunds() != "":
-		add(WaitClosing, nil, "%s", m.awaitedFunds())
+		until, _ := m.awaitedPayment() // nothing else keeps the last transition from being due
+		add(WaitClosing, nil, "%s; the last transition then refunds all bonds", until)
 	case m.hasEnded():
-		if due := xslices.Find(m.Returns(), m.delaysClosing); due.Value > 0 {
+		if until, isWaiting := m.awaitedFunds(); isWaiting {
+			add(WaitClosing, nil, "%s", until)
+		} else if due := xslices.Find(m.Returns(), m.delaysClosing); due.Value > 0 {
 			add(WaitClosing, nil, "all returns confirm; that of %v (%s) waits until %s",
 				due.Value, due.Owner, due.Until)
 		}
@@ -84,7 +85,9 @@ func (r *Reactor) Waits(local module.Local) []module.Wait {
 	}
 
 	if first := m.record(0); first != nil {
-		if have, need := len(m.endorsementsOf(first.Descriptor.Hash())), m.federation.Endorsers(); have < need {
+		have := len(m.endorsementsOf(first.Descriptor.Hash()))
+		need := m.federation.Endorsers()
+		if have < need {
 			add(WaitEndorsements, nil, "%d founders have endorsed the first descriptor; %d have so far", need, have)
 		}
 	}
