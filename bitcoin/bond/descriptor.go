@@ -104,17 +104,19 @@ func (d *Descriptor) IsLast() bool { return len(d.Members) == 0 }
 // Renewal returns the descriptor that follows d if neither the committee nor the set of bonds changes.
 func (d *Descriptor) Renewal() *Descriptor {
 	next := *d
-	next.Number, next.Previous, next.Refunds = d.Number+1, d.Hash(), nil
+	next.Number = d.Number + 1
+	next.Previous = d.Hash()
+	next.Refunds = nil
 	return &next
 }
 
-// Hash returns the tagged hash of the binary form.
+// Hash returns the tagged hash of the encoding.
 func (d *Descriptor) Hash() [32]byte { return memberkey.Hash(tagDescriptor, d.Bytes()) }
 
-// Bytes returns the binary form, which [DecodeDescriptor] reads.
+// Bytes returns the encoding, which [DecodeDescriptor] reads.
 func (d *Descriptor) Bytes() []byte { return codec.Write(d.Layout) }
 
-// DecodeDescriptor reads the binary form of a descriptor. It does not check the content. An error wraps
+// DecodeDescriptor reads the encoding of a descriptor. It does not check the content. An error wraps
 // [ErrDescriptor].
 func DecodeDescriptor(raw []byte) (*Descriptor, error) {
 	d := new(Descriptor)
@@ -158,27 +160,21 @@ func (d *Descriptor) spends(previous Bond) bool {
 
 // checkDescriptor returns an error unless d can follow the previous descriptor, which is nil for the first.
 func (f *Federation) checkDescriptor(previous, d *Descriptor) error {
-	switch {
-	case d.Federation != f.ID:
+	if d.Federation != f.ID {
 		return descriptorErrorf("it belongs to federation %x", d.Federation)
-	case (d.IsLast() && len(d.Bonds) > 0) || max(len(d.Members), len(d.Bonds), len(d.Refunds)) > maxHolders:
+	}
+	closesWithBonds := d.IsLast() && len(d.Bonds) > 0
+	if closesWithBonds || max(len(d.Members), len(d.Bonds), len(d.Refunds)) > maxHolders {
 		return descriptorErrorf("it has %d members, %d bonds and %d refunds",
 			len(d.Members), len(d.Bonds), len(d.Refunds))
-	case previous == nil && (d.Number != 0 || d.Previous != [32]byte{} || len(d.Bonds) == 0):
-		return descriptorErrorf("the first descriptor must have number 0, no predecessor, and a bond")
-	case previous == nil:
-		previous = new(Descriptor)
-	case previous.IsLast() || d.Number != previous.Number+1 || d.Previous != previous.Hash():
-		return descriptorErrorf("it does not follow descriptor %d", previous.Number)
-	case d.Key == previous.Key &&
-		(d.Committee != previous.Committee || (!d.IsLast() && !slices.Equal(d.Members, previous.Members))):
-		return descriptorErrorf("it repeats the key with another committee")
-	case d.Key != previous.Key && d.Committee <= previous.Committee:
-		return descriptorErrorf("its new key does not belong to a later committee")
+	}
+	if err := d.checkFollows(previous); err != nil {
+		return err
 	}
 	if err := checkHolders(d.Members); err != nil {
 		return err
 	}
+
 	holders := make([]Holder, len(d.Bonds))
 	for i, b := range d.Bonds {
 		if b.Value < f.Terms.Amount || b.Value > bitcoin.MaxMoney {
@@ -186,14 +182,44 @@ func (f *Federation) checkDescriptor(previous, d *Descriptor) error {
 		}
 		holders[i] = b.Holder
 	}
+
 	for i, r := range d.Refunds {
 		isSame := func(other Refund) bool { return other.Bond == r.Bond }
-		if !slices.Contains(previous.Bonds, r.Bond) || slices.Contains(d.Bonds, r.Bond) ||
-			slices.ContainsFunc(d.Refunds[:i], isSame) || r.Offence > Equivocation {
+		wasBond := previous != nil && slices.Contains(previous.Bonds, r.Bond)
+		isKept := slices.Contains(d.Bonds, r.Bond)
+		isRepeated := slices.ContainsFunc(d.Refunds[:i], isSame)
+		if !wasBond || isKept || isRepeated || r.Offence > Equivocation {
 			return descriptorErrorf("refund %d does not end a bond of the previous descriptor", i)
 		}
 	}
 	return checkHolders(holders)
+}
+
+// checkFollows checks that d continues the history that ends with previous, or begins one if previous is nil. Each key
+// was made by one committee, so a key repeats only with that committee, and a new key belongs to a later one (B7).
+func (d *Descriptor) checkFollows(previous *Descriptor) error {
+	if previous == nil {
+		if d.Number != 0 || d.Previous != [32]byte{} || len(d.Bonds) == 0 {
+			return descriptorErrorf("the first descriptor must have number 0, no predecessor, and a bond")
+		}
+		return nil
+	}
+	if previous.IsLast() || d.Number != previous.Number+1 || d.Previous != previous.Hash() {
+		return descriptorErrorf("it does not follow descriptor %d", previous.Number)
+	}
+
+	if d.Key != previous.Key {
+		if d.Committee <= previous.Committee {
+			return descriptorErrorf("its new key does not belong to a later committee")
+		}
+		return nil
+	}
+
+	hasOtherMembers := !d.IsLast() && !slices.Equal(d.Members, previous.Members) // the last descriptor lists none
+	if d.Committee != previous.Committee || hasOtherMembers {
+		return descriptorErrorf("it repeats the key with another committee")
+	}
+	return nil
 }
 
 // checkHolders checks that the names are safe to print, and that no node is listed twice.

@@ -29,12 +29,13 @@ type Exit struct {
 // fee rate to build a replacement (RBF). Errors wrap [ErrExit], [bitcoin.ErrAddress] or [bitcoin.ErrFeeRate].
 func NewExit(from UTXO, to []byte, rate bitcoin.SatPerKWU) (*Exit, error) {
 	output, err := from.Lock.Output()
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrExit, err)
-	case output.Leaf == nil:
+	}
+	if output.Leaf == nil {
 		return nil, fmt.Errorf("%w: the output has no owner", ErrExit)
-	case rate < bitcoin.LowestFeeRate || rate > bitcoin.MaxFeeRate:
+	}
+	if rate < bitcoin.LowestFeeRate || rate > bitcoin.MaxFeeRate {
 		return nil, fmt.Errorf("%w: %v is not between %v and %v",
 			bitcoin.ErrFeeRate, rate, bitcoin.LowestFeeRate, bitcoin.MaxFeeRate)
 	}
@@ -42,10 +43,12 @@ func NewExit(from UTXO, to []byte, rate bitcoin.SatPerKWU) (*Exit, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	tx := wire.NewMsgTx(2) // BIP 68 needs version 2 or later
 	tx.AddTxIn(&wire.TxIn{PreviousOutPoint: from.OutPoint, Sequence: uint32(from.Lock.Delay)})
 	tx.AddTxOut(wire.NewTxOut(0, to))
-	x := &Exit{tx, output, *wire.NewTxOut(int64(from.Value), output.Script)}
+	x := &Exit{Tx: tx, output: output, prevout: *wire.NewTxOut(int64(from.Value), output.Script)}
+
 	rest := from.Value - rate.Fee(x.Weight())
 	if !from.Value.Valid() || rest < kind.Dust() {
 		return nil, fmt.Errorf("%w: %v cannot pay the fee at %v", ErrExit, from.Value, rate)
@@ -83,6 +86,7 @@ func (x *Exit) Sign(owner Signer, aux [32]byte) (*wire.MsgTx, error) {
 	if err != nil {
 		return nil, fmt.Errorf("sign the exit: %w", err)
 	}
+
 	tx := x.Tx.Copy()
 	tx.TxIn[0].Witness = x.witness(signature[:])
 	if err := bitcoin.Verify(tx, []*wire.TxOut{&x.prevout}); err != nil {
@@ -91,7 +95,7 @@ func (x *Exit) Sign(owner Signer, aux [32]byte) (*wire.MsgTx, error) {
 	return tx, nil
 }
 
-// EncodeUTXOs returns the binary form of a list of outputs, which holds no secret. With this list and its bond key, an
+// EncodeUTXOs returns the encoding of a list of outputs, which holds no secret. With this list and its bond key, an
 // owner can exit without the federation's log.
 func EncodeUTXOs(list []UTXO) []byte { return codec.Write(utxosLayout(&list)) }
 

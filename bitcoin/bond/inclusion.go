@@ -43,26 +43,33 @@ type Inclusion struct {
 // NewInclusion returns the proof for the transaction of a block that spends an output. An error wraps [ErrInclusion].
 func NewInclusion(block *wire.MsgBlock, height bitcoin.Height, spent wire.OutPoint) (*Inclusion, error) {
 	index := slices.IndexFunc(block.Transactions, func(tx *wire.MsgTx) bool { return inputOf(tx, spent) != nil })
-	if index < 1 {
+	if index < 1 { // index 0 is the coinbase, which spends nothing
 		return nil, fmt.Errorf("%w: block %d does not spend %v", ErrInclusion, height, spent)
 	}
 	coinbase := block.Transactions[0]
 	if len(coinbase.TxIn) != 1 || len(coinbase.TxIn[0].Witness) != 1 || len(coinbase.TxIn[0].Witness[0]) != 32 {
 		return nil, fmt.Errorf("%w: block %d has no witnesses", ErrInclusion, height)
 	}
-	txids, wtxids := make([][32]byte, len(block.Transactions)), make([][32]byte, len(block.Transactions))
+
+	txids := make([][32]byte, len(block.Transactions))
+	wtxids := make([][32]byte, len(block.Transactions))
 	for i, tx := range block.Transactions {
-		txids[i], wtxids[i] = tx.TxHash(), tx.WitnessHash()
+		txids[i] = tx.TxHash()
+		wtxids[i] = tx.WitnessHash()
 	}
-	wtxids[0] = [32]byte{} // BIP 141
+	wtxids[0] = [32]byte{} // BIP 141 defines the wtxid of the coinbase as zero
 
 	var rawTx, rawCoinbase bytes.Buffer
 	_ = block.Transactions[index].Serialize(&rawTx) // a bytes.Buffer does not fail
 	_ = coinbase.SerializeNoWitness(&rawCoinbase)
 	return &Inclusion{
-		Height: height, Tx: rawTx.Bytes(), Index: uint32(index),
-		Coinbase: rawCoinbase.Bytes(), Reserved: [32]byte(coinbase.TxIn[0].Witness[0]),
-		Branch: merkleBranch(wtxids, index), CoinbaseBranch: merkleBranch(txids, 0),
+		Height:         height,
+		Tx:             rawTx.Bytes(),
+		Index:          uint32(index),
+		Coinbase:       rawCoinbase.Bytes(),
+		Reserved:       [32]byte(coinbase.TxIn[0].Witness[0]),
+		Branch:         merkleBranch(wtxids, index),
+		CoinbaseBranch: merkleBranch(txids, 0),
 	}, nil
 }
 
@@ -70,18 +77,24 @@ func NewInclusion(block *wire.MsgBlock, height bitcoin.Height, spent wire.OutPoi
 // block commits to, because a forged transaction could announce millions of inputs.
 func (p *Inclusion) verify(headers Headers) (*wire.MsgTx, error) {
 	header, ok := headers(p.Height)
-	if _, isDeep := headers(p.Height + Confirmations - 1); !ok || !isDeep {
+	_, isDeep := headers(p.Height + Confirmations - 1)
+	if !ok || !isDeep {
 		return nil, fmt.Errorf("%w: height %d has fewer than %d confirmations", ErrInclusion, p.Height, Confirmations)
 	}
+
+	// The header must commit to the coinbase.
 	root, ok := merkleRoot(p.Coinbase, 0, p.CoinbaseBranch)
 	if !ok || root != header.MerkleRoot || !isCoinbase(p.Coinbase) {
 		return nil, fmt.Errorf("%w: the proof is about another block at height %d", ErrInclusion, p.Height)
 	}
+
+	// The coinbase must commit to the transaction and its witnesses.
 	root, ok = merkleRoot(p.Tx, p.Index, p.Branch)
 	commitment := merkleParent(root, p.Reserved)
 	if !ok || len(p.Branch) != len(p.CoinbaseBranch) || !bytes.Equal(witnessCommitment(p.Coinbase), commitment[:]) {
 		return nil, fmt.Errorf("%w: block %d does not commit to it", ErrInclusion, p.Height)
 	}
+
 	tx := new(wire.MsgTx)
 	if err := tx.Deserialize(bytes.NewReader(p.Tx)); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInclusion, err)
@@ -111,17 +124,20 @@ func inputOf(tx *wire.MsgTx, spent wire.OutPoint) *wire.TxIn {
 }
 
 // merkleBranch returns the siblings on the way from leaf i to the root. A level of odd length repeats its last node.
-func merkleBranch(level [][32]byte, i int) (branch [][32]byte) {
+func merkleBranch(level [][32]byte, i int) [][32]byte {
+	var branch [][32]byte
 	for len(level) > 1 {
 		if len(level)%2 == 1 {
 			level = append(level, level[len(level)-1])
 		}
 		branch = append(branch, level[i^1])
+
 		parents := make([][32]byte, len(level)/2)
 		for j := range parents {
 			parents[j] = merkleParent(level[2*j], level[2*j+1])
 		}
-		level, i = parents, i/2
+		level = parents
+		i /= 2
 	}
 	return branch
 }
@@ -152,6 +168,7 @@ func merkleParent(left, right [32]byte) [32]byte {
 // rejects a transaction of 64 bytes, which could be an inner node of the Merkle tree.
 func isCoinbase(raw []byte) bool {
 	const versionSize = 4
+	// The number of inputs, and then the outpoint: a zero hash and the highest index.
 	input := slices.Concat([]byte{1}, make([]byte, 32), []byte{0xff, 0xff, 0xff, 0xff})
 	return len(raw) > versionSize && len(raw) != 64 && bytes.HasPrefix(raw[versionSize:], input)
 }

@@ -60,10 +60,10 @@ func (e *Endorsement) Layout(c *codec.Codec) {
 	c.Fixed(e.Signature[:])
 }
 
-// Bytes returns the binary form of the proof, which [DecodeProof] reads.
+// Bytes returns the encoding of the proof, which [DecodeProof] reads.
 func (p *Proof) Bytes() []byte { return codec.Write(p.layout) }
 
-// DecodeProof reads the binary form of a proof. It verifies nothing. An error wraps [ErrProof].
+// DecodeProof reads the encoding of a proof. It verifies nothing. An error wraps [ErrProof].
 func DecodeProof(raw []byte) (*Proof, error) {
 	if len(raw) > MaxProofSize {
 		return nil, fmt.Errorf("%w: it has more than %d bytes", ErrProof, MaxProofSize)

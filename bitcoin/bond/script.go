@@ -38,7 +38,14 @@ type Lock struct {
 
 // DepositLock returns the lock to which the owner of a bond key pays a deposit under a treasury key.
 func (f *Federation) DepositLock(key [33]byte, owner [32]byte) Lock {
-	return Lock{f.Network, key, bitcoin.ChainCode(f.ID, key), DepositPath, owner, f.Terms.DepositDelay}
+	return Lock{
+		Network:   f.Network,
+		Key:       key,
+		ChainCode: bitcoin.ChainCode(f.ID, key),
+		Path:      DepositPath,
+		Owner:     owner,
+		Delay:     f.Terms.DepositDelay,
+	}
 }
 
 // DonationLock returns the lock of the outputs through which anybody can add to the fee reserve.
@@ -55,7 +62,14 @@ func (f *Federation) stateLock(d *Descriptor) Lock {
 
 // bondLock returns the lock of an owner's bond or refund. state is the lock of the same transition's state output.
 func (f *Federation) bondLock(state Lock, owner [32]byte) Lock {
-	return Lock{f.Network, state.Key, state.ChainCode, BondPath, owner, f.Terms.Delay}
+	return Lock{
+		Network:   f.Network,
+		Key:       state.Key,
+		ChainCode: state.ChainCode,
+		Path:      BondPath,
+		Owner:     owner,
+		Delay:     f.Terms.Delay,
+	}
 }
 
 func (l *Lock) layout(c *codec.Codec) {
@@ -84,12 +98,15 @@ type Output struct {
 func (l Lock) Output() (Output, error) { return make(deriver).output(l) }
 
 // Derive is [Lock.Output] for many locks. It is faster, because the bonds of a transition share their internal key.
-func Derive(locks []Lock) (outputs []Output, err error) {
-	outputs, d := make([]Output, len(locks)), make(deriver)
+func Derive(locks []Lock) ([]Output, error) {
+	outputs := make([]Output, len(locks))
+	cache := make(deriver)
 	for i, l := range locks {
-		if outputs[i], err = d.output(l); err != nil {
+		output, err := cache.output(l)
+		if err != nil {
 			return nil, err
 		}
+		outputs[i] = output
 	}
 	return outputs, nil
 }
@@ -125,25 +142,31 @@ func (d deriver) output(l Lock) (Output, error) {
 	if o, ok := d[l]; ok {
 		return o, nil
 	}
+
 	o, err := d.internal(Lock{Network: l.Network, Key: l.Key, ChainCode: l.ChainCode, Path: l.Path})
 	if err != nil || l.Delay == 0 {
 		return o, err
 	}
+
 	o.Lock = l
-	if o.Leaf, err = OwnerLeaf(l.Owner, l.Delay); err != nil {
+	o.Leaf, err = OwnerLeaf(l.Owner, l.Delay)
+	if err != nil {
 		return Output{}, err
 	}
-	if o.Derived, o.Control, err = o.WithLeaf(l.Network, o.Leaf); err != nil {
+	o.Derived, o.Control, err = o.WithLeaf(l.Network, o.Leaf)
+	if err != nil {
 		return Output{}, err
 	}
 	d[l] = o
 	return o, nil
 }
 
+// internal returns the key-path-only output of a lock that has no owner.
 func (d deriver) internal(l Lock) (Output, error) {
 	if o, ok := d[l]; ok {
 		return o, nil
 	}
+
 	root, err := bitcoin.NewKey(l.Network, l.Key, l.ChainCode)
 	if err != nil {
 		return Output{}, err
@@ -156,4 +179,5 @@ func (d deriver) internal(l Lock) (Output, error) {
 	return d[l], nil
 }
 
+// isXOnly reports whether key is the x coordinate of a point on the curve.
 func isXOnly(key [32]byte) bool { return memberkey.ValidPublic(append([]byte{2}, key[:]...)) }

@@ -93,16 +93,19 @@ func (t Terms) Repayment(r Refund) bitcoin.Sat {
 
 // Check returns an error that wraps [ErrTerms] if no federation can work under the terms.
 func (t Terms) Check() error {
-	switch {
-	case t.Amount < MinAmount || t.Amount > bitcoin.MaxMoney:
+	if t.Amount < MinAmount || t.Amount > bitcoin.MaxMoney {
 		return fmt.Errorf("%w: a bond of %v, and the minimum is %v", ErrTerms, t.Amount, MinAmount)
-	case t.EntryFee < 0 || t.EntryFee > bitcoin.MaxMoney-t.Amount:
+	}
+	if t.EntryFee < 0 || t.EntryFee > bitcoin.MaxMoney-t.Amount {
 		return fmt.Errorf("%w: an entry fee of %v", ErrTerms, t.EntryFee)
-	case t.Delay <= 2*Confirmations:
+	}
+	if t.Delay <= 2*Confirmations {
 		return fmt.Errorf("%w: the delay of a bond must exceed %d blocks", ErrTerms, 2*Confirmations)
-	case t.DepositDelay/2 <= Confirmations:
+	}
+	if t.DepositDelay/2 <= Confirmations {
 		return fmt.Errorf("%w: half the delay of a deposit must exceed %d blocks", ErrTerms, Confirmations)
-	case max(t.Fines.Silence, t.Fines.Fault, t.Fines.Equivocation) > WholeBond:
+	}
+	if max(t.Fines.Silence, t.Fines.Fault, t.Fines.Equivocation) > WholeBond {
 		return fmt.Errorf("%w: a fine exceeds the bond", ErrTerms)
 	}
 	return nil

@@ -81,14 +81,15 @@ func (f *Federation) Inputs(t Transition) []UTXO {
 			}
 		}
 	}
+
 	for _, b := range t.Descriptor.Bonds {
 		if !slices.Contains(previousBonds, b) {
 			lock := f.DepositLock(b.Deposit.Key, b.BondKey)
-			inputs = append(inputs, UTXO{b.Deposit.OutPoint, b.Value + f.Terms.EntryFee, lock})
+			inputs = append(inputs, UTXO{OutPoint: b.Deposit.OutPoint, Value: b.Value + f.Terms.EntryFee, Lock: lock})
 		}
 	}
 	for _, d := range t.Donations {
-		inputs = append(inputs, UTXO{d.OutPoint, d.Value, f.DonationLock(d.Key)})
+		inputs = append(inputs, UTXO{OutPoint: d.OutPoint, Value: d.Value, Lock: f.DonationLock(d.Key)})
 	}
 	return inputs
 }
@@ -101,8 +102,10 @@ func (f *Federation) Inputs(t Transition) []UTXO {
 func (f *Federation) Outputs(s *State) []UTXO {
 	var outputs []UTXO
 	add := func(value bitcoin.Sat, lock Lock) {
-		outputs = append(outputs, UTXO{wire.OutPoint{Hash: s.TxID, Index: uint32(len(outputs))}, value, lock})
+		outPoint := wire.OutPoint{Hash: s.TxID, Index: uint32(len(outputs))}
+		outputs = append(outputs, UTXO{OutPoint: outPoint, Value: value, Lock: lock})
 	}
+
 	state := f.stateLock(s.Descriptor)
 	add(s.Reserve, state)
 	for _, b := range s.Descriptor.Bonds {
@@ -119,9 +122,13 @@ func (f *Federation) Outputs(s *State) []UTXO {
 // Measure returns the fee reserve that a transition would leave without a fee, and the weight of its signed
 // transaction. It is much faster than [Builder.Build], and checks nothing.
 func (f *Federation) Measure(t Transition) (reserve bitcoin.Sat, weight bitcoin.Weight) {
-	inputs, outputs := f.Inputs(t), f.Outputs(&State{Descriptor: t.Descriptor})
+	inputs := f.Inputs(t)
+	outputs := f.Outputs(&State{Descriptor: t.Descriptor})
+
+	// The weight depends only on the number of inputs and the sizes of the outputs, so no script has to be derived.
 	outline := wire.MsgTx{TxIn: make([]*wire.TxIn, len(inputs))}
-	taproot := &wire.TxOut{PkScript: make([]byte, 34)}
+	const p2trSize = 34
+	taproot := &wire.TxOut{PkScript: make([]byte, p2trSize)}
 	for _, in := range inputs {
 		reserve += in.Value
 	}
@@ -152,6 +159,7 @@ func (b *Builder) Build(t Transition, version int32, fee bitcoin.Sat) (*wire.Msg
 	if len(b.scripts) >= maxScripts {
 		clear(b.scripts)
 	}
+
 	var previous *Descriptor
 	if t.Previous != nil {
 		previous = t.Previous.Descriptor
@@ -192,15 +200,18 @@ func checkInputs(inputs []UTXO) error {
 	var total bitcoin.Sat
 	seen := make(map[wire.OutPoint]bool, len(inputs))
 	for _, in := range inputs {
-		switch {
-		case seen[in.OutPoint]:
+		if seen[in.OutPoint] {
 			return fmt.Errorf("%w: it spends %v twice", ErrTransition, in.OutPoint)
-		case in.Lock.Key == [33]byte{}:
+		}
+		if in.Lock.Key == [33]byte{} {
 			return fmt.Errorf("%w: input %v has no treasury key", ErrTransition, in.OutPoint)
-		case !in.Value.Valid() || total+in.Value > bitcoin.MaxMoney:
+		}
+		if !in.Value.Valid() || total+in.Value > bitcoin.MaxMoney {
 			return fmt.Errorf("%w: input %v has %v", ErrTransition, in.OutPoint, in.Value)
 		}
-		seen[in.OutPoint], total = true, total+in.Value
+
+		seen[in.OutPoint] = true
+		total += in.Value
 	}
 	return nil
 }

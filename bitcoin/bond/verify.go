@@ -50,6 +50,7 @@ func (f *Federation) Verify(proofs []*Proof, headers Headers) ([]Verified, error
 	if err := f.checkEndorsements(proofs[0]); err != nil {
 		return nil, err
 	}
+
 	var history []Verified
 	var previous *State
 	committees := make(map[[33]byte]uint32) // by the key that each has made
@@ -58,12 +59,15 @@ func (f *Federation) Verify(proofs []*Proof, headers Headers) ([]Verified, error
 		if err != nil {
 			return nil, fmt.Errorf("transition %d: %w", i, err)
 		}
+
 		d := p.Descriptor
 		if number, ok := committees[d.Key]; ok && number != d.Committee {
 			return nil, fmt.Errorf("transition %d: %w", i, descriptorErrorf("it has the key of committee %d", number))
 		}
 		committees[d.Key] = d.Committee
-		history, previous = append(history, v), &v.State
+
+		history = append(history, v)
+		previous = &v.State
 	}
 	return history, nil
 }
@@ -71,14 +75,18 @@ func (f *Federation) Verify(proofs []*Proof, headers Headers) ([]Verified, error
 // Endorsers returns how many founders must endorse the first descriptor: two thirds, rounded up.
 func (f *Federation) Endorsers() int { return (2*len(f.Founders) + 2) / 3 }
 
+// checkEndorsements checks that enough distinct founders have signed the descriptor of the first proof. The charter is
+// older than any treasury key, so without this check anybody could start a false history from a genuine charter (B7).
 func (f *Federation) checkEndorsements(p *Proof) error {
-	hash, founders := p.Descriptor.Hash(), make(map[int]bool)
+	hash := p.Descriptor.Hash()
+	founders := make(map[int]bool)
 	for _, e := range p.Endorsements {
 		if founders[e.Founder] || !f.IsEndorsed(hash, e) {
 			return fmt.Errorf("%w: the endorsement of founder %d is repeated or invalid", ErrProof, e.Founder)
 		}
 		founders[e.Founder] = true
 	}
+
 	if need := max(1, f.Endorsers()); len(founders) < need {
 		return fmt.Errorf("%w: %d founders endorse the first descriptor, but %d must", ErrProof, len(founders), need)
 	}
@@ -94,10 +102,12 @@ func (f *Federation) verifyTransition(previous *State, p *Proof, headers Headers
 	if len(tx.TxOut) == 0 || len(p.Donations) > MaxDonations {
 		return Verified{}, fmt.Errorf("%w: it has no outputs or too many donations", ErrProof)
 	}
-	t := Transition{previous, p.Descriptor, p.Donations}
+
+	t := Transition{Previous: previous, Descriptor: p.Descriptor, Donations: p.Donations}
 	reserve, _ := f.Measure(t)
-	v := Verified{State: State{p.Descriptor, tx.TxHash(), bitcoin.Sat(tx.TxOut[0].Value)}, Height: p.Inclusion.Height}
-	v.Fee = reserve - v.Reserve
+	state := State{Descriptor: p.Descriptor, TxID: tx.TxHash(), Reserve: bitcoin.Sat(tx.TxOut[0].Value)}
+	v := Verified{State: state, Height: p.Inclusion.Height, Fee: reserve - state.Reserve}
+
 	want, scripts, err := f.NewBuilder().Build(t, tx.Version, v.Fee)
 	if err != nil {
 		return Verified{}, err
@@ -129,6 +139,7 @@ func checkSignatures(tx *wire.MsgTx, inputs []UTXO, scripts []Output) error {
 		}
 		prevouts[i] = wire.NewTxOut(int64(inputs[i].Value), scripts[i].Script)
 	}
+
 	if err := bitcoin.Verify(tx, prevouts); err != nil {
 		return fmt.Errorf("%w: %w", ErrProof, err)
 	}
@@ -153,10 +164,12 @@ func (f *Federation) verifyExits(previous *State, p *Proof, headers Headers) ([]
 }
 
 // Released returns the bonds of the previous state that the transition does not spend.
-func (t Transition) Released() (released []Release) {
+func (t Transition) Released() []Release {
 	if t.Previous == nil {
 		return nil
 	}
+
+	var released []Release
 	for i, b := range t.Previous.Descriptor.Bonds {
 		if !t.Descriptor.spends(b) {
 			released = append(released, Release{Bond: b, OutPoint: t.Previous.BondOutPoint(i)})
