@@ -45,6 +45,7 @@ func checkTransactions(hash chainhash.Hash, block *wire.MsgBlock) error {
 	if len(block.Transactions) == 0 || !blockchain.IsCoinBaseTx(block.Transactions[0]) {
 		return errors.New("its first transaction is not a coinbase")
 	}
+
 	leaves := make([]chainhash.Hash, len(block.Transactions))
 	for i, tx := range block.Transactions {
 		leaves[i] = tx.TxHash()
@@ -52,6 +53,7 @@ func checkTransactions(hash chainhash.Hash, block *wire.MsgBlock) error {
 			return fmt.Errorf("transaction %v pays a negative amount or more than 21 million BTC", leaves[i])
 		}
 	}
+
 	root, mutated := merkleRoot(leaves)
 	if root != block.Header.MerkleRoot {
 		return errors.New("its transactions have another Merkle root")
@@ -92,8 +94,12 @@ func merkleRoot(level []chainhash.Hash) (root chainhash.Hash, mutated bool) {
 	for len(level) > 1 {
 		next := level[:0]
 		for i := 0; i < len(level); i += 2 {
-			left, right := level[i], level[min(i+1, len(level)-1)]
-			mutated = mutated || (i+1 < len(level) && left == right)
+			left := level[i]
+			right := left // a level of odd length repeats its last node
+			if i+1 < len(level) {
+				right = level[i+1]
+				mutated = mutated || left == right
+			}
 			next = append(next, chainhash.DoubleHashH(append(left[:], right[:]...)))
 		}
 		level = next

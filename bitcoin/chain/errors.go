@@ -39,8 +39,12 @@ const (
 )
 
 var readyNames = [...]string{
-	Unreachable: "unreachable", Syncing: "syncing", WrongNetwork: "wrong network",
-	OtherRules: "on another chain", InvalidChain: "on an invalid chain", Restricted: "restricted",
+	Unreachable:  "unreachable",
+	Syncing:      "syncing",
+	WrongNetwork: "wrong network",
+	OtherRules:   "on another chain",
+	InvalidChain: "on an invalid chain",
+	Restricted:   "restricted",
 }
 
 func (k ReadyKind) String() string {

@@ -62,7 +62,8 @@ func (c *headerChain) prepend(header *wire.BlockHeader) bool {
 	if entry.hash != c.missing {
 		return false
 	}
-	c.below, c.missing = append(c.below, entry), header.PrevBlock
+	c.below = append(c.below, entry)
+	c.missing = header.PrevBlock
 	return true
 }
 
@@ -74,6 +75,7 @@ func (c *headerChain) connect(height int32, header *wire.BlockHeader, now time.T
 	if c.contains(BlockID{height, entry.hash}) {
 		return nil
 	}
+
 	err := blockchain.CheckBlockHeaderSanity(header, c.params.PowLimit, fixedTime{now: now}, blockchain.BFNone)
 	if err == nil {
 		const skipCheckpoints = true // btcd's are older than ours
@@ -87,6 +89,7 @@ func (c *headerChain) connect(height int32, header *wire.BlockHeader, now time.T
 	if err != nil {
 		return err
 	}
+
 	c.above = append(c.above[:height-c.checkpoint.Height-1], entry)
 	return nil
 }

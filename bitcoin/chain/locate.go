@@ -40,16 +40,20 @@ func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]Loca
 	if err := checkInBestChain(ctx, b, at); err != nil {
 		return nil, err
 	}
+
+	// Ask the node which outputs are unspent, and in which blocks they are.
 	out := make([]Located, len(wanted))
-	claimed := make(map[int32]map[wire.OutPoint]int) // keyed by the height that the node reports
+	claimed := make(map[int32]map[wire.OutPoint]int) // indices into out, by the height that the node reports
 	for i, w := range wanted {
 		out[i].OutPoint = w.OutPoint
 		o, tip, err := unspent(ctx, b, w.OutPoint, at)
 		if errors.Is(err, ErrNotFound) {
 			continue
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, err
 		}
+
 		height := tip.Height - o.Confirmations + 1
 		if height <= at.Height && !w.excludes(height, o.PkScript) {
 			if claimed[height] == nil {
@@ -58,11 +62,14 @@ func Locate(ctx context.Context, b Backend, at BlockID, wanted []Wanted) ([]Loca
 			claimed[height][w.OutPoint] = i
 		}
 	}
+
 	for height, outputs := range claimed {
 		if err := readOutputs(ctx, b, height, outputs, out); err != nil {
 			return nil, err
 		}
 	}
+
+	// The blocks were read by height, so a reorganisation since the first check could have replaced them.
 	return out, checkInBestChain(ctx, b, at)
 }
 
@@ -81,6 +88,7 @@ func readOutputs(ctx context.Context, b Backend, height int32, index map[wire.Ou
 	if err := checkTransactions(hash, block); err != nil {
 		return fmt.Errorf("block %v: %w: %w", hash, ErrCorrupt, err)
 	}
+
 	locateIn(block, height, index, out)
 	for op, i := range index {
 		if out[i].Height != height {
@@ -102,18 +110,21 @@ func unspent(ctx context.Context, b Backend, op wire.OutPoint, at BlockID) (Outp
 		if err != nil || o.AsOf == tip.Hash {
 			return o, tip, err
 		}
-		if tip, err = b.Tip(ctx); err != nil || o.AsOf == tip.Hash {
+		tip, err = b.Tip(ctx)
+		if err != nil || o.AsOf == tip.Hash {
 			return o, tip, err
 		}
 	}
 	return Output{}, tip, fmt.Errorf("output %v is never reported as of the node's tip: %w", op, errContradiction)
 }
 
+// locateIn fills in the entries of out whose outputs the block creates. index maps an outpoint to its entry.
 func locateIn(block *wire.MsgBlock, height int32, index map[wire.OutPoint]int, out []Located) {
 	byTx := make(map[chainhash.Hash]bool, len(index))
 	for op := range index {
 		byTx[op.Hash] = true
 	}
+
 	for _, tx := range block.Transactions {
 		txid := tx.TxHash()
 		for _, in := range tx.TxIn {
@@ -126,7 +137,9 @@ func locateIn(block *wire.MsgBlock, height int32, index map[wire.OutPoint]int, o
 		}
 		for vout, o := range tx.TxOut {
 			if i, ok := index[wire.OutPoint{Hash: txid, Index: uint32(vout)}]; ok {
-				out[i].Value, out[i].PkScript, out[i].Height = o.Value, append([]byte(nil), o.PkScript...), height
+				out[i].Value = o.Value
+				out[i].PkScript = append([]byte(nil), o.PkScript...)
+				out[i].Height = height
 			}
 		}
 	}

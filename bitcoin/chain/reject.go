@@ -19,7 +19,14 @@ const (
 )
 
 var rejectNames = [...]string{
-	"other", "missing inputs", "conflict", "immature coinbase", "not final", "nonstandard", "fee", "invalid",
+	RejectOther:         "other",
+	RejectMissingInputs: "missing inputs",
+	RejectConflict:      "conflict",
+	RejectImmature:      "immature coinbase",
+	RejectNotFinal:      "not final",
+	RejectNonstandard:   "nonstandard",
+	RejectFee:           "fee",
+	RejectInvalid:       "invalid",
 }
 
 func (k RejectKind) String() string {
@@ -122,15 +129,19 @@ var rejections = []struct {
 	{"sigop", RejectNonstandard},
 }
 
+// alreadyKnown holds the phrases, in lower case, with which nodes report that they have a transaction already.
+var alreadyKnown = []string{
+	"already have transaction", "already exists in blockchain", "txn-already-in-mempool",
+	"txn-already-known", "already in block chain", "already in utxo set",
+}
+
 // Rejection converts a node's error message to a *[RejectedError]. It returns nil if the message means that the node
 // already has the transaction, because Submit is idempotent.
 func Rejection(reason string) error {
 	reason = reason[:min(len(reason), maxReason)]
 	lower := strings.ToLower(reason)
-	for _, known := range []string{
-		"already have transaction", "already exists in blockchain", "txn-already-in-mempool",
-		"txn-already-known", "already in block chain", "already in utxo set",
-	} {
+
+	for _, known := range alreadyKnown {
 		if strings.Contains(lower, known) {
 			return nil
 		}

@@ -86,9 +86,11 @@ func (v *Verified) Ready(ctx context.Context) error {
 	if err := v.HeaderSource.Ready(ctx); err != nil {
 		return err
 	}
+
 	tip, err := v.verified(ctx, v.HeaderSource.Tip)
 	var notReady *NotReadyError
-	switch highest := v.highest.Load(); {
+	highest := v.highest.Load()
+	switch {
 	case err == nil:
 		return nil
 	case errors.As(err, &notReady):
@@ -140,21 +142,25 @@ func (v *Verified) verify(ctx context.Context, id BlockID) error {
 	if id.Height < 0 {
 		return invalidChain("it names a block at height %d", id.Height)
 	}
+
 	select {
 	case v.turn <- struct{}{}:
 		defer func() { <-v.turn }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+
 	c := v.headers
 	if c.contains(id) {
 		return nil
 	}
+
 	// The rules look back at most one difficulty period.
 	lookBack := max(0, c.checkpoint.Height-rules{c.params}.BlocksPerRetarget())
 	if err := v.descend(ctx, min(id.Height, lookBack)); err != nil {
 		return err
 	}
+
 	if id.Height > c.checkpoint.Height {
 		return v.ascend(ctx, id)
 	}
@@ -180,6 +186,7 @@ func (v *Verified) descend(ctx context.Context, height int32) error {
 		if len(headers) != int(count) {
 			return errContradiction
 		}
+
 		for _, header := range slices.Backward(headers) {
 			if !c.prepend(&header) {
 				return v.lacksCheckpoint()
@@ -194,8 +201,11 @@ func (v *Verified) descend(ctx context.Context, height int32) error {
 func (v *Verified) ascend(ctx context.Context, id BlockID) error {
 	c := v.headers
 	defer func() { v.highest.Store(c.highest()) }()
+
 	parent := min(c.highest(), id.Height-1) // the height on which the next headers build
-	for step, connected := int32(1), false; parent < id.Height; {
+	step := int32(1)                        // how far to step back next
+	connected := false                      // whether the node's headers have joined ours
+	for parent < id.Height {
 		count := int(min(id.Height-parent, MaxHeaders))
 		headers, err := v.Headers(ctx, parent+1, count)
 		// Do not return ErrNotFound, because the caller would conclude that the node has no block at id.Height.
@@ -205,13 +215,16 @@ func (v *Verified) ascend(ctx context.Context, id BlockID) error {
 		if err != nil {
 			return err
 		}
+
 		if !connected && headers[0].PrevBlock != c.at(parent).hash {
 			if parent == c.checkpoint.Height {
 				return v.lacksCheckpoint()
 			}
-			parent, step = max(c.checkpoint.Height, parent-step), 2*step
+			parent = max(c.checkpoint.Height, parent-step)
+			step *= 2
 			continue
 		}
+
 		connected = true
 		now := v.now().Add(clockSkew)
 		for _, header := range headers {
@@ -225,6 +238,7 @@ func (v *Verified) ascend(ctx context.Context, id BlockID) error {
 		}
 		v.highest.Store(c.highest())
 	}
+
 	if !c.contains(id) {
 		return errContradiction
 	}

@@ -16,6 +16,7 @@ func (w *Wakeups) Subscribe() (changed <-chan struct{}, stop func()) {
 	if w.all == nil {
 		w.all = map[chan struct{}]bool{}
 	}
+
 	ch := make(chan struct{}, 1)
 	w.all[ch] = true
 	return ch, func() {

@@ -17,9 +17,11 @@ func NextBlock(parent chainhash.Hash, height int32, txs ...*wire.MsgTx) *wire.Ms
 	coinbase := wire.NewMsgTx(2)
 	coinbase.AddTxIn(&wire.TxIn{PreviousOutPoint: wire.OutPoint{Index: wire.MaxPrevOutIndex}, Sequence: uint32(height)})
 	coinbase.AddTxOut(wire.NewTxOut(0, Script()))
+
 	block := &wire.MsgBlock{Transactions: append([]*wire.MsgTx{coinbase}, txs...)}
 	all := btcutil.NewBlock(block).Transactions()
 	mining.AddWitnessCommitment(all[0], all) // appends to the coinbase
+
 	block.Header = wire.BlockHeader{
 		PrevBlock:  parent,
 		MerkleRoot: blockchain.CalcMerkleRoot(btcutil.NewBlock(block).Transactions(), false),

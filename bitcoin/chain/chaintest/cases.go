@@ -25,7 +25,8 @@ func (s *suite) testReady(t *testing.T) {
 }
 
 func (s *suite) testBlocks(t *testing.T) {
-	ctx, b := testContext(t), s.Backend
+	ctx := testContext(t)
+	b := s.Backend
 	if got := must(b.BlockHashAt(ctx, 0))(t); got != *chaincfg.RegressionNetParams.GenesisHash {
 		t.Errorf("genesis block is %v", got)
 	}
@@ -33,6 +34,7 @@ func (s *suite) testBlocks(t *testing.T) {
 	if tip.Height != 110 {
 		t.Fatalf("tip at height %d, want 110", tip.Height)
 	}
+
 	var parent chainhash.Hash
 	for h := range tip.Height + 1 {
 		hash := must(b.BlockHashAt(ctx, h))(t)
@@ -72,6 +74,7 @@ func (s *suite) testFunding(t *testing.T) {
 	funded := utxo{outpoint(fund, 0), *fund.TxOut[0]}
 	_, err := s.output(t, funded)
 	wantErr(t, "unconfirmed output", err, chain.ErrNotFound)
+
 	for depth := int32(1); depth <= 3; depth++ {
 		s.mine(t, 1)
 		got := must(s.output(t, funded))(t)
@@ -82,26 +85,32 @@ func (s *suite) testFunding(t *testing.T) {
 			t.Errorf("%d confirmations as of %v, want %d as of the tip", got.Confirmations, got.AsOf, depth)
 		}
 	}
+
 	coinbase := must(s.output(t, s.coinbases[len(s.coinbases)-1]))(t)
 	if !coinbase.Coinbase || coinbase.Confirmations != 1 {
 		t.Errorf("newest coinbase = %+v, want a coinbase with 1 confirmation", coinbase)
 	}
-	for name, op := range map[string]wire.OutPoint{
+	unknown := map[string]wire.OutPoint{
 		"unknown transaction": {Hash: chainhash.Hash{9}},
 		"unknown index":       outpoint(fund, 7),
-	} {
+	}
+
+	for name, op := range unknown {
 		_, err := s.output(t, utxo{op, *fund.TxOut[0]})
 		wantErr(t, name, err, chain.ErrNotFound)
 	}
 }
 
 func (s *suite) testSubmit(t *testing.T) {
-	ctx, b := testContext(t), s.Backend
+	ctx := testContext(t)
+	b := s.Backend
 	c := s.mature(t)
 	tx := spend(t, c, minFee)
+
 	if err := b.Test(ctx, tx); err != nil {
 		t.Errorf("test: %v", err)
 	}
+
 	for range 2 { // the second time the node has it already
 		s.submit(t, tx)
 	}
@@ -122,9 +131,11 @@ func (s *suite) testSubmit(t *testing.T) {
 	change := utxo{outpoint(tx, 0), *tx.TxOut[0]}
 	_, err := s.output(t, c)
 	wantErr(t, "spent output", err, chain.ErrNotFound)
+
 	if err := b.Submit(ctx, tx); err != nil {
 		t.Errorf("submit of a mined transaction: %v", err)
 	}
+
 	s.mine(t, 5)
 	if got := must(s.output(t, change))(t); got.Confirmations != 6 {
 		t.Errorf("%d confirmations, want 6", got.Confirmations)
@@ -152,8 +163,10 @@ func (s *suite) testDoubleSpend(t *testing.T) {
 	c := s.mature(t)
 	first := spend(t, c, 10*minFee)
 	second := spend(t, c, minFee, wire.NewTxOut(10_000, Script()))
+
 	s.submit(t, first)
 	s.refused(t, second, chain.RejectConflict)
+
 	block := must(s.Backend.Block(testContext(t), s.mine(t, 1)[0]))(t)
 	if len(block.Transactions) != 2 || block.Transactions[1].TxHash() != first.TxHash() {
 		t.Error("the mined block does not hold exactly the first spend")
@@ -162,11 +175,13 @@ func (s *suite) testDoubleSpend(t *testing.T) {
 }
 
 func (s *suite) testReplacement(t *testing.T) {
-	ctx, c := testContext(t), s.mature(t)
+	ctx := testContext(t)
+	c := s.mature(t)
 	cheap, expensive := spend(t, c, minFee), spend(t, c, 10*minFee)
 	for _, tx := range []*wire.MsgTx{cheap, expensive} {
 		s.submit(t, tx)
 	}
+
 	block := must(s.Backend.Block(ctx, s.mine(t, 1)[0]))(t)
 	if len(block.Transactions) != 2 || block.Transactions[1].TxHash() != expensive.TxHash() {
 		t.Error("the mined block does not hold exactly the replacement")
@@ -183,6 +198,7 @@ func (s *suite) testRejections(t *testing.T) {
 		edit(tx)
 		return sign(t, tx, c)
 	}
+
 	badSig := spend(t, c, minFee)
 	badSig.TxIn[0].Witness[0][40] ^= 1
 	unsigned := spend(t, c, 0)
@@ -190,7 +206,7 @@ func (s *suite) testRejections(t *testing.T) {
 	nowhere := c
 	nowhere.Hash = chainhash.Hash{1}
 
-	for _, test := range []struct {
+	tests := []struct {
 		name string
 		tx   *wire.MsgTx
 		kind chain.RejectKind
@@ -207,11 +223,17 @@ func (s *suite) testRejections(t *testing.T) {
 		{"lock time ahead", change(func(tx *wire.MsgTx) { tx.LockTime = uint32(height) + 1 }), chain.RejectNotFinal},
 		{"relative lock ahead", change(func(tx *wire.MsgTx) { tx.TxIn[0].Sequence = uint32(confirmations) + 1 }),
 			chain.RejectNotFinal},
-	} {
+	}
+
+	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) { s.refused(t, test.tx, test.kind) })
 	}
+
 	// Both time locks allow the transaction exactly at their boundary.
-	tx := change(func(tx *wire.MsgTx) { tx.LockTime, tx.TxIn[0].Sequence = uint32(height), uint32(confirmations) })
+	tx := change(func(tx *wire.MsgTx) {
+		tx.LockTime = uint32(height)
+		tx.TxIn[0].Sequence = uint32(confirmations)
+	})
 	s.submit(t, tx)
 	s.mine(t, 1)
 }
@@ -242,11 +264,13 @@ func (s *suite) testWrongNetwork(t *testing.T) {
 	if s.AsNetwork == nil {
 		t.Skip("this backend makes its own network")
 	}
+
 	b := must(s.AsNetwork(&chaincfg.MainNetParams))(t)
 	calls := map[string]error{"ready": b.Ready(testContext(t))}
 	_, calls["tip"] = b.Tip(testContext(t))
 	_, calls["output"] = b.Output(testContext(t), s.coinbases[0].OutPoint)
 	calls["submit"] = b.Submit(testContext(t), spend(t, s.coinbases[0], minFee))
+
 	for name, err := range calls {
 		var notReady *chain.NotReadyError
 		if !errors.As(err, &notReady) || notReady.Kind != chain.WrongNetwork {
@@ -256,11 +280,14 @@ func (s *suite) testWrongNetwork(t *testing.T) {
 }
 
 func (s *suite) testDead(t *testing.T) {
-	op, tx := s.coinbases[0].OutPoint, spend(t, s.coinbases[0], minFee)
+	op := s.coinbases[0].OutPoint
+	tx := spend(t, s.coinbases[0], minFee)
 	if err := s.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	b, calls := s.Backend, map[string]error{}
+
+	b := s.Backend
+	calls := map[string]error{}
 	ctx := testContext(t) // one time-out for all calls, because each must fail quickly
 	_, calls["tip"] = b.Tip(ctx)
 	_, calls["block hash"] = b.BlockHashAt(ctx, 1)
@@ -272,6 +299,7 @@ func (s *suite) testDead(t *testing.T) {
 	_, calls["fee rate"] = b.FeeRate(ctx, 6)
 	ready := b.Ready(ctx)
 	calls["ready"] = ready
+
 	for name, err := range calls {
 		wantErr(t, name, err, chain.ErrUnavailable)
 	}

@@ -47,7 +47,8 @@ const callTimeout = 90 * time.Second
 func Run(t *testing.T, start func(t *testing.T) *Node) {
 	s := &suite{Node: start(t)}
 	s.mine(t, 110) // 10 mature coinbases
-	for _, c := range []struct {
+
+	cases := []struct {
 		name string
 		run  func(*suite, *testing.T)
 	}{
@@ -66,7 +67,9 @@ func Run(t *testing.T, start func(t *testing.T) *Node) {
 		{"cancelled context", (*suite).testCancelled},
 		{"wrong network", (*suite).testWrongNetwork},
 		{"dead node", (*suite).testDead}, // last
-	} {
+	}
+
+	for _, c := range cases {
 		if !t.Run(c.name, func(t *testing.T) { c.run(s, t) }) {
 			return // later cases build on the chain of this one
 		}
@@ -115,6 +118,7 @@ func (s *suite) mine(t *testing.T, n int) []chainhash.Hash {
 	if len(hashes) != n {
 		t.Fatalf("mined %d blocks, want %d", len(hashes), n)
 	}
+
 	for _, hash := range hashes {
 		coinbase := must(s.Backend.Block(testContext(t), hash))(t).Transactions[0]
 		s.coinbases = append(s.coinbases, utxo{
@@ -166,6 +170,7 @@ func (s *suite) reorg(t *testing.T, depth int32) (old []chain.BlockID, fresh []c
 	for h := tip.Height; h > tip.Height-depth; h-- {
 		old = append(old, chain.BlockID{Height: h, Hash: must(s.Backend.BlockHashAt(testContext(t), h))(t)})
 	}
+
 	if err := s.Invalidate(old[depth-1].Hash); err != nil {
 		t.Fatal(err)
 	}

@@ -17,6 +17,7 @@ func (s *suite) testRelayPolicy(t *testing.T) {
 	if verified, ok := backend.(*chain.Verified); ok {
 		backend = verified.HeaderSource
 	}
+
 	var policy chain.RelayPolicy
 	if relayer, ok := backend.(chain.Relayer); ok {
 		policy = must(relayer.RelayPolicy(testContext(t), 3))(t)
@@ -24,6 +25,7 @@ func (s *suite) testRelayPolicy(t *testing.T) {
 	if policy.EnforcesTRUC != s.EnforcesTRUC {
 		t.Fatalf("EnforcesTRUC = %v, want %v", policy.EnforcesTRUC, s.EnforcesTRUC)
 	}
+
 	if s.EnforcesTRUC {
 		t.Run("limits of TRUC", s.testTRUCLimits)
 		t.Run("sibling eviction", s.testSiblingEviction)
@@ -64,6 +66,7 @@ func (s *suite) testTRUCLimits(t *testing.T) {
 	s.refused(t, truc(t, c, 20_000, padding(230)...), chain.RejectNonstandard) // 10,001 vB
 	parent := truc(t, c, 20_000, padding(229)...)
 	s.submit(t, parent)
+
 	change := outputOf(parent, 229)
 	s.refused(t, spend(t, change, 2000), chain.RejectNonstandard)
 	s.refused(t, truc(t, change, 2000, padding(21)...), chain.RejectNonstandard) // 1,014 vB
@@ -82,6 +85,8 @@ func (s *suite) testSiblingEviction(t *testing.T) {
 	parent := truc(t, s.mature(t), 2000, padding(1)...)
 	s.submit(t, parent)
 	s.submit(t, truc(t, outputOf(parent, 0), 2000))
+
+	// The sibling must pay the fee of the child that it evicts, and 1 sat/vB for its own 111 vB.
 	s.refused(t, truc(t, outputOf(parent, 1), 2110), chain.RejectConflict)
 	sibling := truc(t, outputOf(parent, 1), 2111)
 	s.submit(t, sibling)
@@ -94,6 +99,8 @@ func (s *suite) testPinnedReplacement(t *testing.T) {
 	pin := truc(t, outputOf(parent, 0), 9000, padding(20)...)
 	s.submit(t, parent)
 	s.submit(t, pin)
+
+	// The replacement must pay the fees of parent and child, and 1 sat/vB for its own 111 vB.
 	s.refused(t, truc(t, c, 10_110), chain.RejectConflict)
 	replacement := truc(t, c, 10_111)
 	if err := s.Backend.Test(testContext(t), replacement); err != nil {
@@ -125,7 +132,8 @@ func (s *suite) testAnchor(t *testing.T) {
 	child := truc(t, change, 1000)
 	child.AddTxIn(wire.NewTxIn(&anchor.OutPoint, nil, nil))
 	prevouts := txscript.NewMultiPrevOutFetcher(map[wire.OutPoint]*wire.TxOut{
-		anchor.OutPoint: &anchor.TxOut, change.OutPoint: &change.TxOut,
+		anchor.OutPoint: &anchor.TxOut,
+		change.OutPoint: &change.TxOut,
 	})
 	child.TxIn[0].Witness = must(txscript.TaprootWitnessSignature(child, txscript.NewTxSigHashes(child, prevouts), 0,
 		change.Value, change.PkScript, txscript.SigHashDefault, miner()))(t)

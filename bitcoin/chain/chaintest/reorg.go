@@ -14,6 +14,7 @@ func (s *suite) testReorg(t *testing.T, depth int32) {
 	s.mine(t, int(depth)) // these blocks will be replaced
 	ctx := testContext(t)
 	old, fresh := s.reorg(t, depth)
+
 	var best []chainhash.Hash
 	tip := s.tip(t)
 	for height := old[depth-1].Height; height <= tip.Height; height++ {
@@ -26,6 +27,7 @@ func (s *suite) testReorg(t *testing.T, depth int32) {
 	if !slices.Equal(best, fresh) || tip.Hash != fresh[depth] {
 		t.Errorf("after the reorganisation the chain has %v and the tip %v, want %v", best, tip, fresh)
 	}
+
 	_, err := chain.Locate(ctx, s.Backend, old[0], nil)
 	wantErr(t, "Locate at the replaced tip", err, chain.ErrFork)
 }
@@ -36,12 +38,14 @@ func (s *suite) testReorgMempool(t *testing.T) {
 	tx := spend(t, c, minFee)
 	s.submit(t, tx)
 	change := utxo{outpoint(tx, 0), *tx.TxOut[0]}
+
 	lost := s.mine(t, 1)[0]
 	if err := s.Invalidate(lost); err != nil {
 		t.Fatal(err)
 	}
 	_, err := s.output(t, change)
 	wantErr(t, "output of a lost block", err, chain.ErrNotFound)
+
 	s.submit(t, tx)
 	s.mine(t, 2)
 	if got := must(s.output(t, change))(t); got.Confirmations != 2 {

@@ -2,6 +2,7 @@ package chaintest
 
 import (
 	"bytes"
+	"context"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -31,7 +32,8 @@ func Handler(b chain.Backend) http.Handler {
 		var one call
 		var batch []call
 		var reply any
-		switch err := json.NewDecoder(r.Body).Decode(&body); {
+		err := json.NewDecoder(r.Body).Decode(&body)
+		switch {
 		case err == nil && json.Unmarshal(body, &one) == nil:
 			reply = one.answer(r, b)
 		case err == nil && json.Unmarshal(body, &batch) == nil:
@@ -51,7 +53,7 @@ func Handler(b chain.Backend) http.Handler {
 type call struct {
 	ID     json.RawMessage
 	Method string
-	Params []json.RawMessage
+	Params params
 }
 
 type answer struct {
@@ -62,16 +64,26 @@ type answer struct {
 
 func (c call) answer(r *http.Request, b chain.Backend) answer {
 	out := answer{ID: c.ID}
-	result, err := serve(r, b, c.Method, c.Params)
+	result, err := serve(r.Context(), b, c.Method, c.Params)
 	if err == nil {
 		out.Result = result
 	} else if !errors.As(err, &out.Error) {
-		out.Error = &rpcError{-1, err.Error()}
+		out.Error = &rpcError{codeMisc, err.Error()}
 	}
 	return out
 }
 
-// rpcError has the codes of Bitcoin Core's rpc/protocol.h.
+// The error codes of Bitcoin Core's rpc/protocol.h.
+const (
+	codeMisc         = -1
+	codeNotFound     = -5
+	codeInvalidParam = -8
+	codeDecodeFailed = -22
+	codeTxRejected   = -26
+	codeNoMethod     = -32601
+)
+
+// An rpcError is an error as JSON-RPC reports it.
 type rpcError struct {
 	Code    int    `json:"code"`
 	Message string `json:"message"`
@@ -79,25 +91,8 @@ type rpcError struct {
 
 func (e *rpcError) Error() string { return e.Message }
 
-func serve(r *http.Request, b chain.Backend, method string, params []json.RawMessage) (any, error) {
-	ctx := r.Context()
-	arg := func(i int, to any) error {
-		if i >= len(params) || json.Unmarshal(params[i], to) != nil {
-			return &rpcError{-8, fmt.Sprintf("parameter %d", i)}
-		}
-		return nil
-	}
-	id := func(i int) (chainhash.Hash, error) {
-		var text string
-		if err := arg(i, &text); err != nil {
-			return chainhash.Hash{}, err
-		}
-		h, err := chainhash.NewHashFromStr(text)
-		if err != nil {
-			return chainhash.Hash{}, &rpcError{-8, err.Error()}
-		}
-		return *h, nil
-	}
+// serve returns the result of one call.
+func serve(ctx context.Context, b chain.Backend, method string, args params) (any, error) {
 	switch method {
 	case "getblockchaininfo":
 		tip, err := b.Tip(ctx)
@@ -105,103 +100,168 @@ func serve(r *http.Request, b chain.Backend, method string, params []json.RawMes
 	case "getnetworkinfo", "getmempoolinfo":
 		return struct{}{}, nil
 	case "getblockhash":
-		var height int32
-		if err := arg(0, &height); err != nil {
-			return nil, err
-		}
-		h, err := b.BlockHashAt(ctx, height)
-		return h.String(), missing(err, -8)
+		return getBlockHash(ctx, b, args)
 	case "getblockheader":
-		h, err := id(0)
-		if err != nil {
-			return nil, err
-		}
-		header, err := b.Header(ctx, h)
-		if err != nil {
-			return nil, missing(err, -5)
-		}
-		var buf bytes.Buffer
-		err = header.Serialize(&buf)
-		return hex.EncodeToString(buf.Bytes()), err
+		return getBlockHeader(ctx, b, args)
 	case "getblock":
-		h, err := id(0)
-		if err != nil {
-			return nil, err
-		}
-		block, err := b.Block(ctx, h)
-		if err != nil {
-			return nil, missing(err, -5)
-		}
-		var buf bytes.Buffer
-		err = block.Serialize(&buf)
-		return hex.EncodeToString(buf.Bytes()), err
+		return getBlock(ctx, b, args)
 	case "gettxout":
-		h, err := id(0)
-		var index uint32
-		if err = errors.Join(err, arg(1, &index)); err != nil {
-			return nil, err
-		}
-		out, err := b.Output(ctx, wire.OutPoint{Hash: h, Index: index})
-		if errors.Is(err, chain.ErrNotFound) {
-			return nil, nil
-		}
-		return map[string]any{"bestblock": out.AsOf.String(), "confirmations": out.Confirmations,
-			"coinbase":     out.Coinbase,
-			"value":        json.Number(fmt.Sprintf("%d.%08d", out.Value/1e8, out.Value%1e8)),
-			"scriptPubKey": map[string]string{"hex": hex.EncodeToString(out.PkScript)}}, err
+		return getTxOut(ctx, b, args)
 	case "gettxspendingprevout":
-		var query []struct {
-			TxID string
-			Vout uint32
-		}
-		if err := arg(0, &query); err != nil || len(query) != 1 {
-			return nil, &rpcError{-8, "one output at a time"}
-		}
-		answer := map[string]any{"txid": query[0].TxID, "vout": query[0].Vout}
-		h, err := chainhash.NewHashFromStr(query[0].TxID)
-		if err != nil {
-			return nil, &rpcError{-8, err.Error()}
-		}
-		if out, err := b.Output(ctx, wire.OutPoint{Hash: *h, Index: query[0].Vout}); err == nil && out.Spender != nil {
-			answer["spendingtxid"] = out.Spender.String()
-		}
-		return []any{answer}, nil
+		return getTxSpendingPrevout(ctx, b, args)
 	case "sendrawtransaction":
-		tx, err := rawTx(arg)
-		if err != nil {
-			return nil, err
-		}
-		var rejected *chain.RejectedError
-		if err := b.Submit(ctx, tx); errors.As(err, &rejected) {
-			return nil, &rpcError{-26, rejected.Reason}
-		} else if err != nil {
-			return nil, err
-		}
-		return tx.TxHash().String(), nil
+		return sendRawTransaction(ctx, b, args)
 	case "estimatesmartfee":
 		rate, err := b.FeeRate(ctx, 6)
 		perKvB := 4 * int64(rate)
-		return map[string]any{"feerate": json.Number(fmt.Sprintf("%d.%08d", perKvB/1e8, perKvB%1e8))}, err
+		return map[string]any{"feerate": inBTC(perKvB)}, err
 	}
-	return nil, &rpcError{-32601, "Method not found"}
+	return nil, &rpcError{codeNoMethod, "Method not found"}
 }
 
-func rawTx(arg func(int, any) error) (*wire.MsgTx, error) {
-	var text string
-	if err := arg(0, &text); err != nil {
+func getBlockHash(ctx context.Context, b chain.Backend, args params) (any, error) {
+	var height int32
+	if err := args.decode(0, &height); err != nil {
 		return nil, err
 	}
+	hash, err := b.BlockHashAt(ctx, height)
+	return hash.String(), missing(err, codeInvalidParam)
+}
+
+func getBlockHeader(ctx context.Context, b chain.Backend, args params) (any, error) {
+	hash, err := args.hash()
+	if err != nil {
+		return nil, err
+	}
+	header, err := b.Header(ctx, hash)
+	if err != nil {
+		return nil, missing(err, codeNotFound)
+	}
+
+	var buf bytes.Buffer
+	err = header.Serialize(&buf)
+	return hex.EncodeToString(buf.Bytes()), err
+}
+
+func getBlock(ctx context.Context, b chain.Backend, args params) (any, error) {
+	hash, err := args.hash()
+	if err != nil {
+		return nil, err
+	}
+	block, err := b.Block(ctx, hash)
+	if err != nil {
+		return nil, missing(err, codeNotFound)
+	}
+
+	var buf bytes.Buffer
+	err = block.Serialize(&buf)
+	return hex.EncodeToString(buf.Bytes()), err
+}
+
+func getTxOut(ctx context.Context, b chain.Backend, args params) (any, error) {
+	txid, hashErr := args.hash()
+	var index uint32
+	indexErr := args.decode(1, &index)
+	if err := errors.Join(hashErr, indexErr); err != nil {
+		return nil, err
+	}
+
+	out, err := b.Output(ctx, wire.OutPoint{Hash: txid, Index: index})
+	if errors.Is(err, chain.ErrNotFound) {
+		return nil, nil // a real node answers null
+	}
+	return map[string]any{
+		"bestblock":     out.AsOf.String(),
+		"confirmations": out.Confirmations,
+		"coinbase":      out.Coinbase,
+		"value":         inBTC(out.Value),
+		"scriptPubKey":  map[string]string{"hex": hex.EncodeToString(out.PkScript)},
+	}, err
+}
+
+func getTxSpendingPrevout(ctx context.Context, b chain.Backend, args params) (any, error) {
+	var query []struct {
+		TxID string
+		Vout uint32
+	}
+	if err := args.decode(0, &query); err != nil || len(query) != 1 {
+		return nil, &rpcError{codeInvalidParam, "one output at a time"}
+	}
+	txid, err := chainhash.NewHashFromStr(query[0].TxID)
+	if err != nil {
+		return nil, &rpcError{codeInvalidParam, err.Error()}
+	}
+
+	result := map[string]any{"txid": query[0].TxID, "vout": query[0].Vout}
+	out, err := b.Output(ctx, wire.OutPoint{Hash: *txid, Index: query[0].Vout})
+	if err == nil && out.Spender != nil {
+		result["spendingtxid"] = out.Spender.String()
+	}
+	return []any{result}, nil
+}
+
+func sendRawTransaction(ctx context.Context, b chain.Backend, args params) (any, error) {
+	tx, err := args.tx()
+	if err != nil {
+		return nil, err
+	}
+
+	err = b.Submit(ctx, tx)
+	var rejected *chain.RejectedError
+	if errors.As(err, &rejected) {
+		return nil, &rpcError{codeTxRejected, rejected.Reason}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return tx.TxHash().String(), nil
+}
+
+// inBTC formats an amount in satoshi as nodes do in JSON.
+func inBTC(sat int64) json.Number { return json.Number(fmt.Sprintf("%d.%08d", sat/1e8, sat%1e8)) }
+
+// params holds the positional parameters of a call.
+type params []json.RawMessage
+
+func (p params) decode(i int, to any) error {
+	if i >= len(p) || json.Unmarshal(p[i], to) != nil {
+		return &rpcError{codeInvalidParam, fmt.Sprintf("parameter %d", i)}
+	}
+	return nil
+}
+
+// hash decodes the first parameter as the hash of a block or a transaction.
+func (p params) hash() (chainhash.Hash, error) {
+	var text string
+	if err := p.decode(0, &text); err != nil {
+		return chainhash.Hash{}, err
+	}
+	hash, err := chainhash.NewHashFromStr(text)
+	if err != nil {
+		return chainhash.Hash{}, &rpcError{codeInvalidParam, err.Error()}
+	}
+	return *hash, nil
+}
+
+// tx decodes the first parameter as a transaction in hex.
+func (p params) tx() (*wire.MsgTx, error) {
+	var text string
+	if err := p.decode(0, &text); err != nil {
+		return nil, err
+	}
+
 	raw, err := hex.DecodeString(text)
 	tx := new(wire.MsgTx)
 	if err == nil {
 		err = tx.Deserialize(bytes.NewReader(raw))
 	}
 	if err != nil {
-		return nil, &rpcError{-22, "TX decode failed"}
+		return nil, &rpcError{codeDecodeFailed, "TX decode failed"}
 	}
 	return tx, nil
 }
 
+// missing gives chain.ErrNotFound an error code, and returns other errors unchanged.
 func missing(err error, code int) error {
 	if errors.Is(err, chain.ErrNotFound) {
 		return &rpcError{code, err.Error()}

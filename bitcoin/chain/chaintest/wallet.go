@@ -55,6 +55,7 @@ func spend(t *testing.T, c utxo, fee int64, outs ...*wire.TxOut) *wire.MsgTx {
 	tx := wire.NewMsgTx(2)
 	tx.AddTxIn(wire.NewTxIn(&c.OutPoint, nil, nil))
 	tx.TxIn[0].Sequence = replaceable
+
 	change := c.Value - fee
 	for _, out := range outs {
 		tx.AddTxOut(out)

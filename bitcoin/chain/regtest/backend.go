@@ -86,6 +86,7 @@ func (c *Chain) Output(ctx context.Context, op wire.OutPoint) (out chain.Output,
 		if entry == nil || entry.IsSpent() {
 			return fmt.Errorf("unspent output %v: %w", op, chain.ErrNotFound)
 		}
+
 		best := c.chain.BestSnapshot()
 		out = chain.Output{
 			Value:         entry.Amount(),

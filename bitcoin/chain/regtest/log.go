@@ -54,6 +54,7 @@ func openLog(path string, replay func(recordKind, []byte) error) (*blockLog, err
 	if err != nil {
 		return nil, err
 	}
+
 	l := &blockLog{f: f}
 	if err := l.load(replay); err != nil {
 		return nil, errors.Join(fmt.Errorf("replay %s: %w", path, err), f.Close())
@@ -67,7 +68,7 @@ func openLog(path string, replay func(recordKind, []byte) error) (*blockLog, err
 
 func (l *blockLog) load(replay func(recordKind, []byte) error) error {
 	r := bufio.NewReaderSize(l.f, 1<<20)
-	var end int64
+	var end int64 // the offset after the last intact record
 	for {
 		kind, payload, err := readRecord(r)
 		if errors.Is(err, io.EOF) {
@@ -82,11 +83,13 @@ func (l *blockLog) load(replay func(recordKind, []byte) error) error {
 		if err != nil {
 			return fmt.Errorf("at offset %d: %w", end, err)
 		}
+
 		if err := replay(kind, payload); err != nil {
 			return fmt.Errorf("at offset %d: %w", end, err)
 		}
 		end += int64(recordHeader + len(payload) + recordTrailer)
 	}
+
 	_, err := l.f.Seek(end, io.SeekStart)
 	return err
 }
@@ -101,10 +104,12 @@ func readRecord(r *bufio.Reader) (recordKind, []byte, error) {
 		}
 		return 0, nil, err
 	}
-	kind, size := recordKind(head[0]), binary.BigEndian.Uint32(head[1:])
+	kind := recordKind(head[0])
+	size := binary.BigEndian.Uint32(head[1:])
 	if size > maxRecord || kind < recordBlock || kind > recordReconsider {
 		return 0, nil, fmt.Errorf("record header %x is invalid", head)
 	}
+
 	// Do not allocate size bytes in advance, because the length of a torn record may be wrong.
 	body, err := io.ReadAll(io.LimitReader(r, int64(size)+recordTrailer))
 	if err != nil {
@@ -113,6 +118,7 @@ func readRecord(r *bufio.Reader) (recordKind, []byte, error) {
 	if int64(len(body)) < int64(size)+recordTrailer {
 		return 0, nil, errTorn
 	}
+
 	payload := body[:size]
 	sum := crc32.Update(crc32.Checksum(head[:], castagnoli), castagnoli, payload)
 	if sum != binary.BigEndian.Uint32(body[size:]) {

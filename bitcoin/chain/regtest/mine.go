@@ -54,6 +54,7 @@ func (c *Chain) MinePaying(pay func(value int64) []*wire.TxOut) (hash chainhash.
 		if err != nil {
 			return err
 		}
+
 		coinbase := b.Transactions[0]
 		outputs := pay(coinbase.TxOut[0].Value)
 		coinbase.TxOut = append(outputs, coinbase.TxOut[1:]...)
@@ -79,6 +80,7 @@ func (c *Chain) MineTxs(payTo []byte, txs ...*wire.MsgTx) (hash chainhash.Hash, 
 		if err != nil {
 			return err
 		}
+
 		all := []*btcutil.Tx{btcutil.NewTx(b.Transactions[0])}
 		for _, tx := range txs {
 			b.Transactions = append(b.Transactions, tx)
@@ -99,6 +101,7 @@ func (c *Chain) solve(b *wireBlock, payTo []byte) (chainhash.Hash, error) {
 	if err := b.generator.UpdateExtraNonce(b.MsgBlock, b.height, c.mined+1); err != nil {
 		return chainhash.Hash{}, fmt.Errorf("finish coinbase: %w", err)
 	}
+
 	target := blockchain.CompactToBig(b.Header.Bits)
 	for ; ; b.Header.Nonce++ {
 		hash := b.Header.BlockHash()
@@ -109,12 +112,14 @@ func (c *Chain) solve(b *wireBlock, payTo []byte) (chainhash.Hash, error) {
 			return chainhash.Hash{}, fmt.Errorf("no nonce solves the block at height %d", b.height)
 		}
 	}
+
 	block := btcutil.NewBlock(b.MsgBlock)
 	if err := c.process(block); err != nil {
 		return chainhash.Hash{}, chain.Rejection(err.Error())
 	}
 	c.clock.advance(BlockSpacing)
 	c.mined++
+
 	if c.log != nil {
 		var buf bytes.Buffer
 		if err := b.Serialize(&buf); err != nil {

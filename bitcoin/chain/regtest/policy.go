@@ -35,6 +35,7 @@ func (c *Chain) offer(tx *btcutil.Tx, keep bool) error {
 	if err := c.checkTRUC(tx); err != nil {
 		return chain.Rejection("TRUC-violation, " + err.Error())
 	}
+
 	// btcd supports neither full RBF nor sibling eviction. So remove the conflicting transactions before btcd checks
 	// tx, and restore them unless tx replaces them.
 	conflicts := c.conflicts(tx)
@@ -43,19 +44,25 @@ func (c *Chain) offer(tx *btcutil.Tx, keep bool) error {
 	for _, other := range evicted {
 		c.pool.RemoveTransaction(other, false)
 	}
+
 	result, err := c.pool.CheckMempoolAcceptance(tx)
 	switch {
 	case err != nil:
+		// btcd's own reason is reported below.
 	case len(result.MissingParents) > 0:
 		err = errors.New("missing-inputs")
 	case len(conflicts) > 0:
 		err = c.checkReplacement(tx, int64(result.TxFee), conflicts, fees)
 	}
+
 	if err == nil && keep {
-		if _, err = c.pool.ProcessTransaction(tx, false, true, 0); err == nil {
+		_, err = c.pool.ProcessTransaction(tx, false, true, 0)
+		if err == nil {
 			return nil
 		}
 	}
+
+	// tx stays out of the pool, so it replaces nothing.
 	c.readmit(slices.Collect(maps.Values(evicted)))
 	if err != nil {
 		return chain.Rejection(err.Error())
@@ -65,20 +72,24 @@ func (c *Chain) offer(tx *btcutil.Tx, keep bool) error {
 
 // checkTRUC applies rules 2 to 5 of BIP 431, except for the limit of one child, which the method conflicts enforces.
 func (c *Chain) checkTRUC(tx *btcutil.Tx) error {
-	parents, size := c.parents(tx), mempool.GetTxVirtualSize(tx)
+	parents := c.parents(tx)
+	size := mempool.GetTxVirtualSize(tx)
 	for _, parent := range parents {
 		if isTRUC(parent) != isTRUC(tx) {
 			return errors.New("a transaction and its unconfirmed parents must all have version 3, or none of them")
 		}
 	}
-	switch {
-	case !isTRUC(tx):
+
+	if !isTRUC(tx) {
 		return nil
-	case size > maxTRUCSize:
+	}
+	if size > maxTRUCSize {
 		return fmt.Errorf("the transaction has %d vB, and the limit is %d", size, maxTRUCSize)
-	case len(parents) > 0 && size > maxTRUCChildSize:
+	}
+	if len(parents) > 0 && size > maxTRUCChildSize {
 		return fmt.Errorf("the child has %d vB, and the limit is %d", size, maxTRUCChildSize)
 	}
+
 	ancestors := len(parents)
 	for _, parent := range parents {
 		ancestors += len(c.parents(parent))
@@ -113,7 +124,9 @@ func (c *Chain) checkReplacement(tx *btcutil.Tx, fee int64, conflicts txSet, fee
 	if len(fees) > mempool.MaxReplacementEvictions {
 		return errors.New("too many potential replacements")
 	}
-	size, newParents := mempool.GetTxVirtualSize(tx), c.parents(tx)
+
+	size := mempool.GetTxVirtualSize(tx)
+	newParents := c.parents(tx)
 	for id, other := range conflicts {
 		if fee*1000/size <= fees[id]*1000/mempool.GetTxVirtualSize(other) {
 			return errors.New("insufficient fee, the fee rate is not above that of a conflicting transaction")
@@ -125,6 +138,7 @@ func (c *Chain) checkReplacement(tx *btcutil.Tx, fee int64, conflicts txSet, fee
 	if len(newParents) > 0 {
 		return errors.New("replacement-adds-unconfirmed")
 	}
+
 	needed := size * int64(mempool.DefaultMinRelayTxFee) / 1000
 	for _, evicted := range fees {
 		needed += evicted

@@ -50,7 +50,8 @@ const (
 	utxoCache = 16 << 20
 	// sigCacheEntries and hashCacheEntries only save verifying a transaction twice,
 	// once in the pool and once in its block.
-	sigCacheEntries, hashCacheEntries = 1000, 1000
+	sigCacheEntries  = 1000
+	hashCacheEntries = 1000
 )
 
 var errClosed = fmt.Errorf("regtest chain is closed: %w", chain.ErrUnavailable)
@@ -94,7 +95,8 @@ func Open(dir string) (*Chain, error) {
 	return c, nil
 }
 
-func (c *Chain) open() (err error) {
+func (c *Chain) open() error {
+	var err error
 	if c.temp {
 		c.dir, err = os.MkdirTemp("", "regtest-")
 	} else {
@@ -103,13 +105,16 @@ func (c *Chain) open() (err error) {
 	if err != nil {
 		return err
 	}
+
 	cache := filepath.Join(c.dir, cacheDB)
 	if err := os.RemoveAll(cache); err != nil {
 		return err
 	}
-	if c.db, err = database.Create("ffldb", cache, c.params.Net); err != nil {
+	c.db, err = database.Create("ffldb", cache, c.params.Net)
+	if err != nil {
 		return err
 	}
+
 	c.sigs = txscript.NewSigCache(sigCacheEntries)
 	c.hashes = txscript.NewHashCache(hashCacheEntries)
 	c.chain, err = blockchain.New(&blockchain.Config{
@@ -123,6 +128,7 @@ func (c *Chain) open() (err error) {
 	if err != nil {
 		return err
 	}
+
 	c.pool = newPool(c)
 	c.chain.Subscribe(c.onBlock)
 	if c.temp {
@@ -188,6 +194,7 @@ func (c *Chain) change(ctx context.Context, f func() error) error {
 	if c.closed {
 		return errClosed
 	}
+
 	before := c.chain.BestSnapshot().Hash
 	err := f()
 	if c.log != nil {
@@ -196,6 +203,7 @@ func (c *Chain) change(ctx context.Context, f func() error) error {
 			return errors.Join(syncErr, c.release())
 		}
 	}
+
 	if c.chain.BestSnapshot().Hash != before {
 		c.subs.Wake()
 	}
@@ -209,6 +217,7 @@ func (c *Chain) replay(kind recordKind, payload []byte) error {
 		if err != nil {
 			return fmt.Errorf("parse logged block: %w", err)
 		}
+
 		c.clock.advanceTo(block.MsgBlock().Header.Timestamp)
 		if err := c.process(block); err != nil {
 			return err
@@ -217,6 +226,7 @@ func (c *Chain) replay(kind recordKind, payload []byte) error {
 		c.mined++
 		return nil
 	}
+
 	hash, err := chainhash.NewHash(payload)
 	if err != nil {
 		return fmt.Errorf("parse logged hash: %w", err)

@@ -50,18 +50,21 @@ func (c *Client) BlockHashAt(ctx context.Context, height int32) (chainhash.Hash,
 func (c *Client) Block(ctx context.Context, id chainhash.Hash) (*wire.MsgBlock, error) {
 	var raw hexBytes
 	err := c.ask(ctx, &raw, "getblock", id.String(), 0)
-	if pruned(err) {
+	if isPruned(err) {
 		err = c.refetch(ctx, &raw, id)
 	}
-	if pruned(err) {
+	if isPruned(err) {
 		return nil, fmt.Errorf("the node has deleted block %v, which this member needs, "+
 			"and no peer sent it again: connect the node to a peer that has all blocks, "+
 			"or set prune=0 there and start it with -reindex: %w", id, chain.ErrUnavailable)
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, notFound(err, codeNotFound)
 	}
+
 	block, err := decodeBlock(raw)
 	if err != nil || block.BlockHash() != id {
+		// The block may belong to a chain that has split off Bitcoin. Header recognizes that, and explains it.
 		var other *chain.NotReadyError
 		if _, err := c.Header(ctx, id); errors.As(err, &other) {
 			return nil, other
@@ -84,6 +87,7 @@ func (c *Client) refetch(ctx context.Context, raw *hexBytes, id chainhash.Hash) 
 	if err := c.ask(ctx, &peers, "getpeerinfo"); err != nil {
 		return err
 	}
+
 	again := time.NewTicker(pause)
 	defer again.Stop()
 	asked := 0
@@ -96,8 +100,9 @@ func (c *Client) refetch(ctx context.Context, raw *hexBytes, id chainhash.Hash) 
 		if err := c.ask(ctx, &struct{}{}, "getblockfrompeer", id.String(), peers[i].ID); isRestricted(err) {
 			return err
 		}
+
 		for begin := time.Now(); time.Since(begin) < peerTimeout; {
-			if err := c.ask(ctx, raw, "getblock", id.String(), 0); !pruned(err) {
+			if err := c.ask(ctx, raw, "getblock", id.String(), 0); !isPruned(err) {
 				return err
 			}
 			select {
@@ -128,10 +133,12 @@ func (c *Client) Output(ctx context.Context, op wire.OutPoint) (chain.Output, er
 	if answer == nil {
 		return chain.Output{}, fmt.Errorf("unspent output %v: %w", op, chain.ErrNotFound)
 	}
+
 	value, err := satoshis(answer.Value)
 	if err != nil || answer.Confirmations < 1 || answer.Best == (hash{}) {
 		return chain.Output{}, fmt.Errorf("output %v is malformed: %w", op, chain.ErrUnavailable)
 	}
+
 	spender, err := c.spender(ctx, op)
 	if err != nil {
 		return chain.Output{}, err
@@ -174,6 +181,7 @@ func (c *Client) Submit(ctx context.Context, tx *wire.MsgTx) error {
 	if !errors.As(err, &answer) {
 		return err
 	}
+
 	switch answer.Code {
 	case codeTxKnown:
 		return nil
@@ -196,6 +204,7 @@ func (c *Client) Test(ctx context.Context, tx *wire.MsgTx) error {
 	if err := c.ask(ctx, &verdicts, "testmempoolaccept", []string{encodeTx(tx)}, maxFeeRate); err != nil {
 		return err
 	}
+
 	if len(verdicts) != 1 {
 		return fmt.Errorf("node answers %d verdicts for one transaction: %w", len(verdicts), chain.ErrUnavailable)
 	}
@@ -227,6 +236,7 @@ func (c *Client) FeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU, er
 	if !node.smartFee {
 		return 0, fmt.Errorf("estimate fee: %w", chain.ErrUnsupported)
 	}
+
 	var estimate struct {
 		Rate json.Number `json:"feerate"` // BTC per 1000 vB; absent without data
 	}
@@ -234,11 +244,14 @@ func (c *Client) FeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU, er
 	var answer *rpcError
 	if errors.As(err, &answer) && answer.Code == codeInternal { // "fee estimation disabled": -blocksonly
 		return 0, fmt.Errorf("%w: %s", chain.ErrNotFound, err.Error())
-	} else if err != nil {
+	}
+	if err != nil {
 		return 0, err
 	}
+
 	if estimate.Rate == "" {
-		if estimate.Rate, err = c.mempoolFloor(ctx); err != nil {
+		estimate.Rate, err = c.mempoolFloor(ctx)
+		if err != nil {
 			return 0, fmt.Errorf("fee estimate for %d blocks: %w", target, err)
 		}
 	}
@@ -256,18 +269,20 @@ func (c *Client) mempoolFloor(ctx context.Context) (json.Number, error) {
 	if err := c.ask(ctx, &pool, "getmempoolinfo"); err != nil {
 		return "", err
 	}
+
 	relay, err := satoshis(cmp.Or(pool.Relay, "0"))
 	if err != nil {
 		return "", fmt.Errorf("minimum relay fee is malformed: %w", chain.ErrUnavailable)
 	}
-	if pool.Least == "" || (pool.Least == pool.Relay && bitcoin.SatPerKWU(relay/4) <= bitcoin.MinFeeRate) {
+	isUsual := pool.Least == pool.Relay && bitcoin.SatPerKWU(relay/4) <= bitcoin.MinFeeRate
+	if pool.Least == "" || isUsual {
 		return "", chain.ErrNotFound
 	}
 	return pool.Least, nil
 }
 
-// pruned reports whether err means that the node has pruned the requested block.
-func pruned(err error) bool {
+// isPruned reports whether err means that the node has pruned the requested block.
+func isPruned(err error) bool {
 	var answer *rpcError
 	return errors.As(err, &answer) && strings.Contains(answer.Message, "pruned")
 }

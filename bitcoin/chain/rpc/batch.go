@@ -17,6 +17,7 @@ func askEach[T any](ctx context.Context, c *Client, method string, count int, pa
 	if count == 1 { // the usual case, a new block, needs no batch
 		return results, c.ask(ctx, &results[0], method, params(0)...)
 	}
+
 	requests := make([]request, count)
 	for i := range requests {
 		requests[i] = newRequest(i, method, params(i))
@@ -35,15 +36,20 @@ func decodeBatch(body []byte, count int, result func(id int) any) error {
 	if token, err := decoder.Token(); err != nil || token != json.Delim('[') {
 		return malformed
 	}
+
 	answered := make([]bool, count)
 	for range count {
 		var answer struct {
 			ID int `json:"id"`
 			envelope
 		}
-		if decoder.Decode(&answer) != nil || answer.ID < 0 || answer.ID >= count || answered[answer.ID] {
+		if err := decoder.Decode(&answer); err != nil {
 			return malformed
 		}
+		if answer.ID < 0 || answer.ID >= count || answered[answer.ID] {
+			return malformed
+		}
+
 		answered[answer.ID] = true
 		if err := answer.open(result(answer.ID)); err != nil {
 			return err

@@ -30,11 +30,12 @@ func countsFit(raw []byte) bool {
 	w.times(w.count(), func() {
 		w.skip(4) // version
 		inputs := w.count()
-		witness := inputs == 0
-		if witness {
+		hasWitness := inputs == 0 // this zero is the SegWit marker, and the real count follows the flag
+		if hasWitness {
 			w.skip(1) // flag
 			inputs = w.count()
 		}
+
 		w.times(inputs, func() {
 			w.skip(36)        // outpoint
 			w.skip(w.count()) // script
@@ -44,8 +45,12 @@ func countsFit(raw []byte) bool {
 			w.skip(8)         // value
 			w.skip(w.count()) // script
 		})
-		if witness {
-			w.times(inputs, func() { w.times(w.count(), func() { w.skip(w.count()) }) })
+
+		if hasWitness {
+			w.times(inputs, func() {
+				items := w.count()
+				w.times(items, func() { w.skip(w.count()) })
+			})
 		}
 		w.skip(4) // lock time
 	})
@@ -69,7 +74,7 @@ func (w *walker) skip(n uint64) {
 		w.failed = true
 		return
 	}
-	_, _ = w.r.Seek(int64(n), io.SeekCurrent) // within the slice
+	_, _ = w.r.Seek(int64(n), io.SeekCurrent) // it cannot fail, because the position is within the slice
 }
 
 func (w *walker) times(n uint64, item func()) {

@@ -42,11 +42,13 @@ func (c *Client) connections() (*http.Client, error) {
 			return nil, fmt.Errorf("read node certificate: %w", err)
 		}
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.http.Client != nil && bytes.Equal(cert, c.http.cert) && time.Since(c.http.opened) < connectionLifetime {
 		return c.http.Client, nil
 	}
+
 	transport := &http.Transport{
 		// No proxy: the node is local or reached over a private link.
 		DialContext:            c.dial,
@@ -67,15 +69,17 @@ func (c *Client) connections() (*http.Client, error) {
 			ClientSessionCache: tls.NewLRUClientSessionCache(1),
 		}
 	}
+
 	if c.http.Client != nil {
 		c.forgetLocked()
 	}
-	c.http = connections{opened: time.Now(), cert: cert, Client: &http.Client{
+	client := &http.Client{
 		Transport: transport,
 		// A redirect would send the credentials elsewhere.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
-	return c.http.Client, nil
+	}
+	c.http = connections{Client: client, opened: time.Now(), cert: cert}
+	return client, nil
 }
 
 // CheckCertFile returns the error that New would give for a Config.CertFile that is not empty.
@@ -105,7 +109,8 @@ func (c *Client) forget() {
 }
 
 func (c *Client) forgetLocked() {
-	c.node, c.permitted = nil, 0
+	c.node = nil
+	c.permitted = 0
 	c.http.CloseIdleConnections()
 }
 

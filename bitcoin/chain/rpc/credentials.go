@@ -31,6 +31,7 @@ func (c *Client) credentials() (login, error) {
 		}
 		return login{user, password}, nil
 	}
+
 	if c.cfg.PasswordFile == "" {
 		return login{user: c.cfg.User}, nil
 	}

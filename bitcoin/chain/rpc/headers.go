@@ -36,15 +36,18 @@ func (c *Client) Headers(ctx context.Context, first int32, count int) ([]wire.Bl
 	if err != nil {
 		return nil, notFound(err, codeMisc, codeInvalidParam)
 	}
+
 	raws, err := askEach[hexBytes](ctx, c, "getblockheader", count, func(i int) []any {
 		return []any{chainhash.Hash(ids[i]).String(), false}
 	})
 	if err != nil {
 		return nil, notFound(err, codeNotFound)
 	}
+
 	headers := make([]wire.BlockHeader, count)
 	for i, raw := range raws {
-		if headers[i], err = decodeHeader(raw, chainhash.Hash(ids[i])); err != nil {
+		headers[i], err = decodeHeader(raw, chainhash.Hash(ids[i]))
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -60,6 +63,7 @@ func decodeHeader(raw []byte, id chainhash.Hash) (wire.BlockHeader, error) {
 				"and members follow the chain with SHA-256",
 		}
 	}
+
 	var header wire.BlockHeader
 	r := bytes.NewReader(raw)
 	if err := header.Deserialize(r); err != nil || r.Len() > 0 || header.BlockHash() != id {

@@ -48,12 +48,14 @@ func (c *Client) checkPermissions(ctx context.Context, pruned bool) error {
 	if pruned {
 		needed = slices.Concat(methods, prunedMethods)
 	}
+
 	c.mu.Lock()
 	checked := c.permitted >= len(needed)
 	c.mu.Unlock()
 	if checked {
 		return nil
 	}
+
 	var denied []string
 	for _, method := range needed {
 		// Nodes check the permission before the arguments, and no method does anything with this argument.
@@ -69,6 +71,7 @@ func (c *Client) checkPermissions(ctx context.Context, pruned bool) error {
 	if len(denied) > 0 {
 		return restricted(denied...)
 	}
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.permitted = len(needed)

@@ -28,6 +28,7 @@ func (c *Client) RelayPolicy(ctx context.Context, target int) (chain.RelayPolicy
 		rate, err := c.btcdFeeRate(ctx, target)
 		return chain.RelayPolicy{FeeRate: rate}, err
 	}
+
 	var software struct {
 		Version int    `json:"version"`
 		Agent   string `json:"subversion"`
@@ -35,6 +36,7 @@ func (c *Client) RelayPolicy(ctx context.Context, target int) (chain.RelayPolicy
 	if err := c.ask(ctx, &software, "getnetworkinfo"); err != nil {
 		return chain.RelayPolicy{}, err
 	}
+
 	var pool struct {
 		Floor json.Number `json:"mempoolminfee"`
 		TRUC  string      `json:"truc_policy"` // Knots only
@@ -42,6 +44,7 @@ func (c *Client) RelayPolicy(ctx context.Context, target int) (chain.RelayPolicy
 	if err := c.ask(ctx, &pool, "getmempoolinfo"); err != nil {
 		return chain.RelayPolicy{}, err
 	}
+
 	floor, err := feeRate(cmp.Or(pool.Floor, "0"))
 	if err != nil {
 		return chain.RelayPolicy{}, err
@@ -53,6 +56,7 @@ func (c *Client) RelayPolicy(ctx context.Context, target int) (chain.RelayPolicy
 	if rate != 0 || floor > bitcoin.MinFeeRate {
 		rate = max(rate, floor)
 	}
+
 	isCore := pool.TRUC == "" && !strings.Contains(software.Agent, "Knots")
 	enforces := pool.TRUC == "enforce" || (isCore && software.Version >= trucRelease)
 	return chain.RelayPolicy{EnforcesTRUC: enforces, FeeRate: rate}, nil
@@ -69,9 +73,10 @@ func (c *Client) btcdFeeRate(ctx context.Context, target int) (bitcoin.SatPerKWU
 		return 0, nil
 	case err != nil:
 		return 0, err
-	case strings.HasPrefix(estimate.String(), "-"):
+	case strings.HasPrefix(estimate.String(), "-"): // a negative value stands for no estimate
 		return 0, nil
 	}
+
 	rate, err := feeRate(estimate)
 	if rate == 0 {
 		return 0, err

@@ -75,6 +75,7 @@ type Client struct {
 	url  *url.URL // cfg.URL
 	dial dialFunc
 
+	// mu guards the fields below.
 	mu   sync.Mutex
 	http connections
 	// node caches the result of identify. It is nil before the first contact. It is reset after each connection
@@ -98,6 +99,7 @@ func New(cfg Config) (*Client, error) {
 	if cfg.Params == nil {
 		return nil, errors.New("node has no network")
 	}
+
 	cfg.Timeout = cmp.Or(cfg.Timeout, DefaultTimeout)
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -138,6 +140,7 @@ func (c *Client) identify(ctx context.Context) (identity, error) {
 	if known != nil {
 		return *known, nil
 	}
+
 	var genesis hash
 	if err := c.call(ctx, &genesis, "getblockhash", 0); err != nil {
 		return identity{}, err
@@ -149,11 +152,13 @@ func (c *Client) identify(ctx context.Context) (identity, error) {
 				chainhash.Hash(genesis), c.cfg.Params.Name, want),
 		}
 	}
+
 	// Bitcoin Core implements getnetworkinfo, and btcd does not.
 	err := c.call(ctx, &struct{}{}, "getnetworkinfo")
 	if err != nil && !isMissing(err) {
 		return identity{}, err
 	}
+
 	found := identity{smartFee: err == nil}
 	c.mu.Lock()
 	c.node = &found
@@ -161,6 +166,7 @@ func (c *Client) identify(ctx context.Context) (identity, error) {
 	return found, nil
 }
 
+// The schedule of retry.
 const (
 	tries = 3
 	pause = 50 * time.Millisecond // the pause after the first attempt; it is doubled after the second
@@ -183,6 +189,7 @@ func (c *Client) retry(ctx context.Context, call func() error) error {
 		if try == tries || !errors.Is(err, errNoAnswer) || errors.Is(err, context.DeadlineExceeded) {
 			return err
 		}
+
 		select {
 		case <-time.After(time.Duration(try) * pause):
 		case <-ctx.Done():
@@ -202,8 +209,12 @@ func (c *Client) Ready(ctx context.Context) error {
 	}
 	err := c.ask(ctx, &info, "getblockchaininfo")
 	if err == nil || isRestricted(err) {
-		err = cmp.Or(c.checkPermissions(ctx, info.Pruned), err)
+		// Prefer the error that lists all denied methods to the one that names only this method.
+		if permissionErr := c.checkPermissions(ctx, info.Pruned); permissionErr != nil {
+			err = permissionErr
+		}
 	}
+
 	var notReady *chain.NotReadyError
 	var rpcErr *rpcError
 	switch {
@@ -213,17 +224,24 @@ func (c *Client) Ready(ctx context.Context) error {
 		return &chain.NotReadyError{Kind: chain.Syncing, Detail: "starting: " + rpcErr.shown, Err: err}
 	case err != nil:
 		return &chain.NotReadyError{Kind: chain.Unreachable, Detail: err.Error(), Err: err}
-	case info.Blocks < info.Headers-1: // a lag of one block is normal while that block is validated
+	}
+
+	if info.Blocks < info.Headers-1 { // a lag of one block is normal while that block is validated
 		return syncing("block %d of %d", info.Blocks, info.Headers)
-	case c.cfg.Params.Net == wire.MainNet && info.Blocks >= splitHeight-1 && info.Blocks < splitWorkHeight:
-		return &chain.NotReadyError{Kind: chain.OtherRules,
-			Detail: fmt.Sprintf("it stands still at block %d, where nodes that enforce BIP 110 "+
-				"left Bitcoin in August 2026", info.Blocks)}
-	case info.Initial:
+	}
+	isAtSplit := info.Blocks >= splitHeight-1 && info.Blocks < splitWorkHeight
+	if c.cfg.Params.Net == wire.MainNet && isAtSplit {
+		detail := fmt.Sprintf("it stands still at block %d, where nodes that enforce BIP 110 "+
+			"left Bitcoin in August 2026", info.Blocks)
+		return &chain.NotReadyError{Kind: chain.OtherRules, Detail: detail}
+	}
+	if info.Initial {
 		return syncing("initial block download, at block %d", info.Blocks)
-	case c.cfg.MaxTipAge == 0:
+	}
+	if c.cfg.MaxTipAge == 0 {
 		return nil
 	}
+
 	header, err := c.Header(ctx, chainhash.Hash(info.Best))
 	if errors.As(err, &notReady) {
 		return notReady

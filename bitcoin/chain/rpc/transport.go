@@ -68,8 +68,10 @@ func (e *rpcError) Is(target error) bool { return target == chain.ErrUnavailable
 // returns codeMisc instead of codeNoMethod.
 func isMissing(err error) bool {
 	var e *rpcError
-	return errors.As(err, &e) && (e.Code == codeNoMethod ||
-		(e.Code == codeMisc && strings.Contains(e.Message, "unimplemented")))
+	if !errors.As(err, &e) {
+		return false
+	}
+	return e.Code == codeNoMethod || (e.Code == codeMisc && strings.Contains(e.Message, "unimplemented"))
 }
 
 // request is one JSON-RPC call.
@@ -104,6 +106,7 @@ func (c *Client) exchange(ctx context.Context, method string, requests any, limi
 	if err != nil {
 		return fmt.Errorf("encode %s: %w", method, err)
 	}
+
 	callCtx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
 	login, err := c.credentials()
@@ -117,9 +120,11 @@ func (c *Client) exchange(ctx context.Context, method string, requests any, limi
 	if err == nil {
 		return nil
 	}
+
 	var answer *rpcError
 	refused := errors.As(err, &answer)
-	if errors.Is(err, errForbidden) || (refused && strings.Contains(answer.Message, "limited user not authorized")) {
+	isLimitedUser := refused && strings.Contains(answer.Message, "limited user not authorized") // btcd's rpclimituser
+	if errors.Is(err, errForbidden) || isLimitedUser {
 		c.forget() // so that Ready checks the permissions again
 		return restricted(method)
 	}
@@ -127,6 +132,7 @@ func (c *Client) exchange(ctx context.Context, method string, requests any, limi
 		answer.shown = c.secrets(login).Text(answer.Message)
 		return fmt.Errorf("%s: %w", method, answer)
 	}
+
 	c.forget()
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -147,6 +153,7 @@ func (c *Client) post(ctx context.Context, login login, payload []byte, limit in
 	if login.user != "" || login.password != "" {
 		req.SetBasicAuth(login.user, login.password)
 	}
+
 	client, err := c.connections()
 	if err != nil {
 		return nil, err
@@ -156,6 +163,7 @@ func (c *Client) post(ctx context.Context, login login, payload []byte, limit in
 		return nil, fmt.Errorf("%w at %s: %w", errNoAnswer, redact.URL(c.cfg.URL), c.secrets(login).Error(err))
 	}
 	defer resp.Body.Close()
+
 	switch resp.StatusCode {
 	case http.StatusOK, http.StatusInternalServerError, http.StatusNotFound, http.StatusBadRequest:
 		// Core also uses these error statuses for answers that hold a JSON-RPC error.
@@ -168,6 +176,7 @@ func (c *Client) post(ctx context.Context, login login, payload []byte, limit in
 	default:
 		return nil, fmt.Errorf("node answers HTTP %d", resp.StatusCode)
 	}
+
 	body, err := io.ReadAll(io.LimitReader(resp.Body, int64(limit)+1))
 	if err != nil {
 		return nil, c.secrets(login).Error(err)
