@@ -30,6 +30,7 @@ func ParseAddress(network Network, s string) ([]byte, error) {
 	if network == 0 {
 		return nil, ErrNoNetwork
 	}
+
 	script, networks, err := decodeAddress(s)
 	if err != nil {
 		return nil, explainNonAddress(s, err)
@@ -78,6 +79,7 @@ func decodeAddress(s string) (script []byte, networks []Network, err error) {
 	if len(s) > maxAddress {
 		return nil, nil, errors.New("is longer than any address")
 	}
+
 	if prefix, words, checksum, err := bech32.DecodeGeneric(s); err == nil {
 		networks = networksWhere(func(n Network) bool { return n.Params().Bech32HRPSegwit == prefix })
 		if len(networks) == 0 {
@@ -86,6 +88,7 @@ func decodeAddress(s string) (script []byte, networks []Network, err error) {
 		script, err = witnessScript(words, checksum)
 		return script, networks, err
 	}
+
 	hash, version, err := base58.CheckDecode(s)
 	if err != nil {
 		return nil, nil, errors.New("is mistyped, incomplete or not an address: it has no valid checksum")
@@ -94,11 +97,12 @@ func decodeAddress(s string) (script []byte, networks []Network, err error) {
 	scriptHash := networksWhere(func(n Network) bool { return n.Params().ScriptHashAddrID == version })
 	switch {
 	case len(hash) == 20 && len(keyHash) > 0:
-		return slices.Concat([]byte{txscript.OP_DUP, txscript.OP_HASH160, txscript.OP_DATA_20}, hash,
-			[]byte{txscript.OP_EQUALVERIFY, txscript.OP_CHECKSIG}), keyHash, nil
+		prefix := []byte{txscript.OP_DUP, txscript.OP_HASH160, txscript.OP_DATA_20}
+		suffix := []byte{txscript.OP_EQUALVERIFY, txscript.OP_CHECKSIG}
+		return slices.Concat(prefix, hash, suffix), keyHash, nil
 	case len(hash) == 20 && len(scriptHash) > 0:
-		return slices.Concat([]byte{txscript.OP_HASH160, txscript.OP_DATA_20}, hash,
-			[]byte{txscript.OP_EQUAL}), scriptHash, nil
+		prefix := []byte{txscript.OP_HASH160, txscript.OP_DATA_20}
+		return slices.Concat(prefix, hash, []byte{txscript.OP_EQUAL}), scriptHash, nil
 	}
 	return nil, nil, errors.New("is not a Bitcoin address; it may be one of another currency")
 }
@@ -108,22 +112,37 @@ func witnessScript(words []byte, checksum bech32.Version) ([]byte, error) {
 	if len(words) == 0 || words[0] > 16 {
 		return nil, errors.New("has no witness version from 0 to 16")
 	}
+
 	version := words[0]
 	program, err := bech32.ConvertBits(words[1:], 5, 8, false)
-	switch size := len(program); {
-	case err != nil:
+	if err != nil {
 		return nil, errors.New("has invalid padding")
-	case size < 2 || size > 40 || (version == 0 && size != 20 && size != 32):
-		return nil, fmt.Errorf("has a program of %d bytes, which witness version %d does not allow", size, version)
-	case (version == 0) != (checksum == bech32.Version0):
-		return nil, fmt.Errorf("has the wrong kind of checksum for witness version %d (BIP 350)", version)
-	case version > 0:
-		version += txscript.OP_1 - 1
 	}
-	return append([]byte{version, byte(len(program))}, program...), nil
+	size := len(program)
+	if !isProgramSize(version, size) {
+		return nil, fmt.Errorf("has a program of %d bytes, which witness version %d does not allow", size, version)
+	}
+	if (version == 0) != (checksum == bech32.Version0) {
+		return nil, fmt.Errorf("has the wrong kind of checksum for witness version %d (BIP 350)", version)
+	}
+
+	opcode := byte(txscript.OP_0)
+	if version > 0 {
+		opcode = txscript.OP_1 + version - 1
+	}
+	return append([]byte{opcode, byte(size)}, program...), nil
 }
 
-func networksWhere(match func(Network) bool) (out []Network) {
+// isProgramSize reports whether BIP 141 allows a witness program of this version to have size bytes.
+func isProgramSize(version byte, size int) bool {
+	if version == 0 {
+		return size == 20 || size == 32 // P2WPKH or P2WSH
+	}
+	return size >= 2 && size <= 40
+}
+
+func networksWhere(match func(Network) bool) []Network {
+	var out []Network
 	for n := Mainnet; n.Valid(); n++ {
 		if match(n) {
 			out = append(out, n)
@@ -151,6 +170,7 @@ func EncodeAddress(network Network, script []byte) (string, error) {
 		version := script[0] - (txscript.OP_1 - 1)
 		return bech32.EncodeM(network.Params().Bech32HRPSegwit, append([]byte{version}, words...))
 	}
+
 	if _, ok := ScriptTypeOf(script); !ok {
 		return "", fmt.Errorf("%w: script has no address", ErrAddress)
 	}

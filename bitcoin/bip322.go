@@ -38,7 +38,8 @@ func BIP322Sighash(script, message []byte) ([32]byte, error) {
 // EncodeBIP322 returns the "simple" signature of BIP 322 for a signature of BIP322Sighash: [BIP322Prefix], and the
 // witness in base64.
 func EncodeBIP322(signature [64]byte) string {
-	return BIP322Prefix + base64.StdEncoding.EncodeToString(append([]byte{1, 64}, signature[:]...))
+	witness := append([]byte{1, 64}, signature[:]...) // one element of 64 bytes
+	return BIP322Prefix + base64.StdEncoding.EncodeToString(witness)
 }
 
 // VerifyBIP322 checks a "simple" signature of BIP 322, with or without its prefix. script is the scriptPubKey of the
@@ -55,6 +56,7 @@ func VerifyBIP322(script, message []byte, signature string) error {
 	if err := checkSignsAll(script, witness); err != nil {
 		return fmt.Errorf("%w: %w", ErrBIP322, err)
 	}
+
 	tx, spent := bip322ToSign(script, message)
 	tx.TxIn[0].Witness = witness
 	if err := Verify(tx, []*wire.TxOut{spent}); err != nil {
@@ -66,19 +68,22 @@ func VerifyBIP322(script, message []byte, signature string) error {
 // checkSignsAll returns an error unless each signature in a witness covers the whole transaction. The script engine
 // does not check that, so only scripts whose signatures have known positions are supported.
 func checkSignsAll(script []byte, witness wire.TxWitness) error {
-	signatures, last := witness[:1], len(witness)-1
+	signatures := witness[:1]
+	last := len(witness) - 1
 	switch {
 	case txscript.IsPayToTaproot(script) && last == 0:
 		if len(witness[0]) == 64 {
 			return nil // SIGHASH_DEFAULT
 		}
 	case txscript.IsPayToWitnessPubKeyHash(script):
+		// The witness is one signature and its public key.
 	case txscript.IsPayToWitnessScriptHash(script) && last > 1 &&
 		txscript.GetScriptClass(witness[last]) == txscript.MultiSigTy:
-		signatures = witness[1:last]
+		signatures = witness[1:last] // between the dummy element and the script
 	default:
 		return errors.New("only Taproot key paths, P2WPKH and P2WSH multisig are supported")
 	}
+
 	for _, signature := range signatures {
 		if !bytes.HasSuffix(signature, []byte{byte(txscript.SigHashAll)}) {
 			return errSighashType
@@ -88,13 +93,22 @@ func checkSignsAll(script []byte, witness wire.TxWitness) error {
 }
 
 // parseWitness decodes a witness of at least one element from base64.
-func parseWitness(text string) (witness wire.TxWitness, ok bool) {
+func parseWitness(text string) (wire.TxWitness, bool) {
+	// The longest supported witness is that of a multisig: a dummy element, the signatures and the script.
+	const maxElements = txscript.MaxPubKeysPerMultiSig + 2
+
 	raw, err := base64.StdEncoding.Strict().DecodeString(text)
-	if err != nil || len(raw) == 0 || raw[0] < 1 || raw[0] > txscript.MaxPubKeysPerMultiSig+2 {
+	if err != nil || len(raw) == 0 {
 		return nil, false
 	}
+	count := raw[0]
+	if count < 1 || count > maxElements {
+		return nil, false
+	}
+
+	var witness wire.TxWitness
 	r := bytes.NewReader(raw[1:])
-	for range raw[0] {
+	for range count {
 		element, err := wire.ReadVarBytes(r, 0, maxBIP322Script, "witness element")
 		if err != nil {
 			return nil, false
@@ -116,8 +130,10 @@ func bip322ToSign(script, message []byte) (toSign *wire.MsgTx, spent *wire.TxOut
 		}},
 		TxOut: []*wire.TxOut{spent},
 	}
-	return &wire.MsgTx{
+
+	toSign = &wire.MsgTx{
 		TxIn:  []*wire.TxIn{{PreviousOutPoint: wire.OutPoint{Hash: toSpend.TxHash()}}},
 		TxOut: []*wire.TxOut{wire.NewTxOut(0, []byte{txscript.OP_RETURN})},
-	}, spent
+	}
+	return toSign, spent
 }

@@ -31,8 +31,12 @@ func parsePoint(compressed [33]byte) (point, error) {
 
 // onCurve reports whether 32 bytes are the x coordinate of a point.
 func onCurve(x []byte) bool {
+	if len(x) != 32 {
+		return false
+	}
 	var value, y btcec.FieldVal
-	return len(x) == 32 && !value.SetByteSlice(x) && btcec.DecompressY(&value, false, &y)
+	overflows := value.SetByteSlice(x)
+	return !overflows && btcec.DecompressY(&value, false, &y)
 }
 
 func (p point) bytes() [33]byte { return p.compressed }
@@ -43,7 +47,7 @@ func (p point) x() [32]byte { return [32]byte(p.compressed[1:]) }
 func (p point) even() point {
 	if p.affine.Y.IsOdd() {
 		p.affine.Y.Negate(1).Normalize()
-		p.compressed[0] = 2
+		p.compressed[0] = 2 // the prefix for an even y
 	}
 	return p
 }
@@ -55,6 +59,7 @@ func (p point) addBase(tweak [32]byte) (point, error) {
 	if overflow := t.SetBytes(&tweak); overflow != 0 {
 		return point{}, ErrIndex
 	}
+
 	var q, r btcec.JacobianPoint
 	btcec.ScalarBaseMultNonConst(&t, &q)
 	btcec.AddNonConst(&p.affine, &q, &r)
@@ -62,9 +67,11 @@ func (p point) addBase(tweak [32]byte) (point, error) {
 		return point{}, ErrIndex
 	}
 	r.ToAffine()
-	return point{[33]byte(btcec.NewPublicKey(&r.X, &r.Y).SerializeCompressed()), r}, nil
+	compressed := btcec.NewPublicKey(&r.X, &r.Y).SerializeCompressed()
+	return point{compressed: [33]byte(compressed), affine: r}, nil
 }
 
+// execute verifies input i with the script engine.
 func execute(
 	tx *wire.MsgTx, i int, prevout *wire.TxOut, shared *txscript.TxSigHashes,
 	f txscript.PrevOutputFetcher, valid *txscript.SigCache,

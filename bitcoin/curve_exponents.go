@@ -53,6 +53,7 @@ func execute(
 	if !txscript.IsPayToTaproot(prevout.PkScript) || len(tx.TxIn[i].Witness) != 1 {
 		return runScripts(tx, i, prevout, shared, f, valid)
 	}
+
 	hash, err := txscript.CalcTaprootSignatureHash(shared, txscript.SigHashDefault, tx, i, f)
 	if err != nil {
 		return err

@@ -41,6 +41,7 @@ func descriptorChecksum(s string) (string, bool) {
 			}
 		}
 	}
+
 	// The low 5 bits of each character's position form one symbol. The high bits of every three characters form another
 	// symbol.
 	group, size := 0, 0
@@ -60,6 +61,7 @@ func descriptorChecksum(s string) (string, bool) {
 	if size > 0 {
 		feed(uint64(group))
 	}
+
 	for range 8 {
 		feed(0)
 	}

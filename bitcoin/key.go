@@ -95,6 +95,7 @@ func NewKey(network Network, pub [33]byte, chainCode [32]byte) (Key, error) {
 	if err != nil {
 		return Key{}, fmt.Errorf("threshold key: %w", err)
 	}
+
 	k := Key{network: network, root: node{root, chainCode}}
 	for i := range k.branches {
 		k.branches[i] = sync.OnceValues(func() (step, error) { return k.root.child(uint32(i)) })
@@ -144,6 +145,7 @@ func (k Key) Derive(p Path) (Derived, error) {
 	if k.branches[p.Branch] == nil {
 		return Derived{}, fmt.Errorf("%w %v: the key is empty", ErrPath, p)
 	}
+
 	branch, err := k.branches[p.Branch]()
 	if err != nil {
 		return Derived{}, err
@@ -152,6 +154,7 @@ func (k Key) Derive(p Path) (Derived, error) {
 	if err != nil {
 		return Derived{}, err
 	}
+
 	d := Derived{Path: p, InternalKey: leaf.point.x()}
 	// The internal key is tweaked even though there is no script tree. BIP 341 recommends this, because an untweaked
 	// key could hide a script path.
@@ -160,11 +163,13 @@ func (k Key) Derive(p Path) (Derived, error) {
 	if err != nil {
 		return Derived{}, err
 	}
+
 	d.OutputKey = out.x()
 	d.Script = p2tr(d.OutputKey)
 	d.Tweaks = [][32]byte{branch.tweak, leaf.tweak, tapTweak}
 	d.XOnly = []bool{false, false, true}
-	if d.Address, err = EncodeAddress(k.network, d.Script); err != nil {
+	d.Address, err = EncodeAddress(k.network, d.Script)
+	if err != nil {
 		return Derived{}, err
 	}
 	return d, nil
@@ -177,9 +182,10 @@ func (n node) child(index uint32) (step, error) {
 	mac.Write(parent[:])
 	mac.Write(binary.BigEndian.AppendUint32(nil, index))
 	i := mac.Sum(nil)
+
 	tweak := [32]byte(i[:32])
 	child, err := n.point.addBase(tweak)
-	return step{node{child, [32]byte(i[32:])}, tweak}, err
+	return step{node: node{point: child, chain: [32]byte(i[32:])}, tweak: tweak}, err
 }
 
 // taproot implements taproot_tweak_pubkey of BIP 341. It returns the tweak t = TapTweak(P || root) and the output key Q

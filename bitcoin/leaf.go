@@ -16,14 +16,18 @@ func (d Derived) WithLeaf(network Network, script []byte) (out Derived, control 
 	if err != nil {
 		return Derived{}, nil, err
 	}
+
 	out = d
-	out.Tweaks, out.XOnly = slices.Clone(d.Tweaks), slices.Clone(d.XOnly)
+	out.Tweaks = slices.Clone(d.Tweaks)
+	out.XOnly = slices.Clone(d.XOnly)
 	out.OutputKey = [32]byte(key[1:])
 	out.Script = p2tr(out.OutputKey)
 	out.Tweaks[len(out.Tweaks)-1] = tweak
-	if out.Address, err = EncodeAddress(network, out.Script); err != nil {
+	out.Address, err = EncodeAddress(network, out.Script)
+	if err != nil {
 		return Derived{}, nil, err
 	}
+
 	parity := key[0] & 1
 	return out, append([]byte{byte(txscript.BaseLeafVersion) | parity}, d.InternalKey[:]...), nil
 }

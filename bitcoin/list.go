@@ -70,25 +70,29 @@ func NewPayoutListWithRest(network Network, id string, payees []Payee, rest []by
 
 // check verifies the invariants of a list. Every list that this package returns without an error satisfies them.
 func (l PayoutList) check() error {
-	switch {
-	case !l.Network.Valid():
+	if !l.Network.Valid() {
 		return fmt.Errorf("%w: %v", ErrFormat, l.Network)
-	case len(l.Payees) == 0 && l.Rest == nil:
+	}
+	if len(l.Payees) == 0 && l.Rest == nil {
 		return ErrNoPayees
-	case len(l.Payees) > MaxPayees:
+	}
+	if len(l.Payees) > MaxPayees {
 		return fmt.Errorf("%w: %d, at most %d fit into a transaction", ErrTooManyPayees, len(l.Payees), MaxPayees)
 	}
 	if err := CheckPayoutID(l.PayoutID); err != nil {
 		return err
 	}
+
 	for i, p := range l.Payees {
 		if err := checkPayee(p.Script, p.Amount); err != nil {
 			return err
 		}
-		if (i > 0 && bytes.Compare(l.Payees[i-1].Script, p.Script) >= 0) || bytes.Equal(p.Script, l.Rest) {
+		isOutOfOrder := i > 0 && bytes.Compare(l.Payees[i-1].Script, p.Script) >= 0 // or repeated
+		if isOutOfOrder || bytes.Equal(p.Script, l.Rest) {
 			return ErrDuplicatePayee
 		}
 	}
+
 	if l.Rest != nil {
 		if _, err := DustLimit(l.Rest); err != nil {
 			return err

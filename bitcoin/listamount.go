@@ -22,7 +22,11 @@ var (
 // columnUnits maps each allowed heading of a CSV file's amount column to its unit. They are the units that Electrum
 // offers.
 var columnUnits = map[string]unit{
-	"btc": unitBTC, "mbtc": {"mBTC", 5}, "bits": {"bits", 2}, "sats": unitSat, "sat": unitSat,
+	"btc":  unitBTC,
+	"mbtc": {"mBTC", 5},
+	"bits": {"bits", 2},
+	"sats": unitSat,
+	"sat":  unitSat,
 }
 
 // parse converts a decimal number in the unit u to satoshi, without floating-point arithmetic. The number must be a
@@ -32,12 +36,14 @@ func (u unit) parse(s string) (Sat, error) {
 		err := fmt.Errorf("%w: %s is Electrum's sign for all that is left", ErrAmount, quote(s))
 		return 0, hint.Add(err, `write the amount, or the word "rest" if you mean to empty the wallet`)
 	}
+
 	whole, decimals, _ := strings.Cut(withoutExponent(s), ".")
 	// Surplus zeros change nothing, except that "600.000" means 600,000 in many countries.
 	if len(decimals) > u.decimals && len(decimals) != 3 {
 		decimals = strings.TrimRight(decimals, "0")
 	}
-	if whole == "" || strings.HasSuffix(s, ".") || len(decimals) > u.decimals || !isDigits(whole+decimals) {
+	isNumber := whole != "" && !strings.HasSuffix(s, ".") && isDigits(whole+decimals)
+	if !isNumber || len(decimals) > u.decimals {
 		if u.decimals == 0 {
 			return 0, fmt.Errorf("%w: %s is not a positive whole number of %s", ErrAmount, quote(s), u.name)
 		}
@@ -45,7 +51,9 @@ func (u unit) parse(s string) (Sat, error) {
 			ErrAmount, quote(s), u.name, u.decimals)
 		return 0, hint.Add(err, "write digits with a decimal point, as in 0.25, and round to whole satoshi")
 	}
-	v, err := strconv.ParseInt(whole+decimals+strings.Repeat("0", u.decimals-len(decimals)), 10, 64)
+
+	padding := strings.Repeat("0", u.decimals-len(decimals))
+	v, err := strconv.ParseInt(whole+decimals+padding, 10, 64)
 	if err != nil || Sat(v) > MaxMoney {
 		err := fmt.Errorf("%w: %s %s is more than all bitcoin", ErrAmount, quote(s), u.name)
 		return 0, hint.Add(err, "check the amount and its unit")
@@ -62,10 +70,14 @@ func isDigits(s string) bool { return s != "" && strings.Trim(s, "0123456789") =
 // texts unchanged. That includes positive exponents, with which spreadsheets print large numbers after rounding them.
 func withoutExponent(s string) string {
 	mantissa, exponent, _ := strings.Cut(strings.ToLower(s), "e-")
-	whole, decimals, dot := strings.Cut(mantissa, ".")
 	shift, err := strconv.Atoi(exponent)
-	if err != nil || shift < 1 || shift > unitBTC.decimals ||
-		len(whole) != 1 || !isDigits(whole) || (dot && !isDigits(decimals)) {
+	if err != nil || shift < 1 || shift > unitBTC.decimals {
+		return s
+	}
+
+	whole, decimals, hasPoint := strings.Cut(mantissa, ".")
+	isOneDigit := len(whole) == 1 && isDigits(whole)
+	if !isOneDigit || (hasPoint && !isDigits(decimals)) {
 		return s
 	}
 	return "0." + strings.Repeat("0", shift-1) + whole + decimals

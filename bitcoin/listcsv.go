@@ -24,19 +24,20 @@ func (p *listParser) parseCSV(data []byte) {
 	r := csv.NewReader(bytes.NewReader(data))
 	r.FieldsPerRecord = -1 // the payout ID row is shorter; rows are checked below
 	c := &csvList{listParser: p}
+
 	for !p.stopped {
 		row, err := r.Read()
 		var bad *csv.ParseError
 		switch {
 		case errors.Is(err, io.EOF):
 			if c.columns == 0 {
-				p.fail(0, fmt.Errorf("%w: no header row", ErrFormat))
+				p.fail(wholeFile, fmt.Errorf("%w: no header row", ErrFormat))
 			}
 			return
 		case errors.As(err, &bad):
 			p.fail(bad.StartLine, fmt.Errorf("%w: %w", ErrFormat, bad.Err))
 		case err != nil: // unreachable: reading from memory does not fail
-			p.stop(0, fmt.Errorf("%w: %w", ErrFormat, err))
+			p.stop(wholeFile, fmt.Errorf("%w: %w", ErrFormat, err))
 		default:
 			line, _ := r.FieldPos(0)
 			c.row(line, row)
@@ -56,12 +57,14 @@ func (c *csvList) row(line int, row []string) {
 	if len(row) == 0 {
 		return
 	}
+
 	if c.columns == 0 {
 		c.cells = cells
 		if c.preamble(line, row) {
 			return
 		}
 	}
+
 	// A row must not have more cells than the header, even if the extra cells are empty. Without this check, the amount
 	// "600,000" followed by an empty label would be read as the amount 600 with the label "000".
 	if cells < c.columns || cells > c.cells || len(row) > c.columns {
@@ -70,32 +73,39 @@ func (c *csvList) row(line int, row []string) {
 		c.fail(line, hint.Add(err, "separate columns by commas, and write no comma inside an amount"))
 		return
 	}
+
 	row = append(row, make([]string, c.columns-len(row))...)
 	label := strings.Join(row[2:], "")
 	if strings.Contains(label, "\n") { // two stray quotation marks would turn the payees between them into a label
 		err := fmt.Errorf("%w: the label %s has several lines", ErrFormat, quote(label))
 		c.fail(line, hint.Add(err, "close its quotation mark on the same line"))
 	}
-	c.add(line, row[0], c.rowAmount(line, row[1]), label)
+	amount := c.rowAmount(line, row[1])
+	c.add(line, row[0], amount, label)
 }
 
 // preamble reads a row that comes before the first payee. It returns false if the row is the first payee.
 func (c *csvList) preamble(line int, row []string) bool {
 	is := func(i int, name string) bool { return strings.EqualFold(row[i], name) }
+	endsInAmount := len(row) == 2 && (strings.ContainsAny(row[1], "0123456789!") || isRest(row[1]))
+	hasHeaderShape := len(row) == 2 || (len(row) == 3 && is(2, "label"))
+
 	switch {
 	case len(row) == 2 && is(0, "id") && !c.sawPayoutID:
 		c.setPayoutID(line, row[1])
 		c.sawPayoutID = true
 		return true
-	case len(row) == 2 && !is(0, "id") && (strings.ContainsAny(row[1], "0123456789!") || isRest(row[1])):
+	case endsInAmount && !is(0, "id"):
 		c.columns = 2
 		return false
-	case (len(row) == 2 || (len(row) == 3 && is(2, "label"))) && is(0, "address"):
+	case hasHeaderShape && is(0, "address"):
 		if u, ok := columnUnits[strings.ToLower(row[1])]; ok {
-			c.columns, c.unit = len(row), u
+			c.columns = len(row)
+			c.unit = u
 			return true
 		}
 	}
+
 	err := fmt.Errorf("%w: %s is not a header that names a unit", ErrFormat, quote(strings.Join(row, ",")))
 	c.stop(line, err)
 	return true
@@ -108,13 +118,14 @@ func (c *csvList) rowAmount(line int, text string) Sat {
 	if c.unit != (unit{}) {
 		return c.amount(line, c.unit, text)
 	}
+
 	plain := withoutExponent(text)
 	whole, decimals, _ := strings.Cut(plain, ".")
 	if isDigits(whole+decimals) && (len(decimals) != unitBTC.decimals || plain != text) {
 		err := fmt.Errorf("%w: the list names no unit, and %s could be BTC or a smaller unit", ErrAmount, quote(text))
 		c.failUnit(line, hint.Add(err, `put one of the lines "address,btc", "address,mbtc", "address,bits" or `+
 			`"address,sats" above the payees; Electrum counts in the unit that it shows, by default mBTC`))
-		return 0
+		return invalidAmount
 	}
 	return c.amount(line, unitBTC, text)
 }

@@ -37,7 +37,9 @@ func (e *ListError) Error() string {
 		}
 		lines = append(lines, fmt.Sprintf("%s: %v: %s", where, p.Err, p.Fix))
 	}
-	switch n := len(e.Problems); {
+
+	n := len(e.Problems)
+	switch {
 	case n == MaxListProblems:
 		lines = append(lines, fmt.Sprintf("%s: stopped reading after %d problems: %s", e.File, n, e.Hint()))
 	case n > 1:
@@ -81,12 +83,15 @@ var fixes = []struct {
 		`or JSON {"payouts":[{"address":"...","sats":1000}]}`},
 }
 
+// fixFor returns the hint that an error carries, or else the default advice for its kind.
 func fixFor(err error) string {
-	fix := hint.Of(err)
+	if fix := hint.Of(err); fix != "" {
+		return fix
+	}
 	for _, f := range fixes {
-		if fix == "" && errors.Is(err, f.err) {
-			fix = f.fix
+		if errors.Is(err, f.err) {
+			return f.fix
 		}
 	}
-	return fix
+	return ""
 }

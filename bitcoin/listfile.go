@@ -18,7 +18,7 @@ import (
 //
 //	{"id": "week 47", "payouts": [{"address": "bc1...", "sats": 1000, "label": "alice"}]}
 //	{"id": "week 47", "bc1...": 0.25}    Bitcoin Core's sendmany, in BTC
-//	[["bc1...", 0.25]]                          Electrum's paytomany command, in BTC
+//	[["bc1...", 0.25]]                   Electrum's paytomany command, in BTC
 //
 // An amount in BTC needs a decimal point there, because other programs write satoshi in the same form. Unknown columns
 // and keys are errors, as is a payee that appears twice.
@@ -32,7 +32,7 @@ func ParseList(network Network, name string, data []byte) (PayoutList, error) {
 		if err == nil {
 			return list, nil
 		}
-		p.fail(0, err)
+		p.fail(wholeFile, err)
 	}
 	return PayoutList{}, &ListError{name, p.problems}
 }
@@ -51,12 +51,15 @@ type listParser struct {
 	unitless bool // an amount whose unit is unclear was reported
 }
 
+// wholeFile is the line number of a problem that concerns no single line.
+const wholeFile = 0
+
 // fail records a problem if err is not nil.
 func (p *listParser) fail(line int, err error) {
 	if err == nil || p.stopped {
 		return
 	}
-	p.problems = append(p.problems, ListProblem{line, err, fixFor(err)})
+	p.problems = append(p.problems, ListProblem{Line: line, Err: err, Fix: fixFor(err)})
 	p.stopped = len(p.problems) == MaxListProblems
 }
 
@@ -77,13 +80,14 @@ func (p *listParser) failUnit(line int, err error) {
 
 func (p *listParser) parse(data []byte) {
 	if len(data) > MaxListFile {
-		p.stop(0, fmt.Errorf("%w: larger than %d bytes", ErrTooManyPayees, MaxListFile))
+		p.stop(wholeFile, fmt.Errorf("%w: larger than %d bytes", ErrTooManyPayees, MaxListFile))
 		return
 	}
-	if i := invalidUTF8(data); i >= 0 {
+	if i, found := findInvalidUTF8(data); found {
 		p.stop(lineAt(data, i), hint.Add(fmt.Errorf("%w: not UTF-8 text", ErrFormat), "save the file as UTF-8"))
 		return
 	}
+
 	data = bytes.TrimPrefix(data, []byte("\ufeff")) // spreadsheets begin files with a byte order mark
 	if text := bytes.TrimLeft(data, " \t\r\n"); len(text) > 0 && (text[0] == '{' || text[0] == '[') {
 		p.parseJSON(data)
@@ -99,29 +103,36 @@ func (p *listParser) setPayoutID(line int, text string) {
 	p.id = text
 }
 
-// restAmount is the value that listParser.amount returns for the word "rest", and that listParser.add recognizes.
-const restAmount Sat = -1
+// The special values that the parsers of amounts return, and that listParser.add recognizes.
+const (
+	invalidAmount Sat = 0  // the problem has been recorded already
+	restAmount    Sat = -1 // the word "rest"
+)
 
 func isRest(text string) bool { return strings.EqualFold(text, "rest") }
 
-// amount parses an amount. If the amount is invalid, it records the problem and returns 0.
+// amount parses an amount. If the amount is invalid, it records the problem and returns invalidAmount.
 func (p *listParser) amount(line int, u unit, text string) Sat {
 	if isRest(text) {
 		return restAmount
 	}
 	amount, err := u.parse(text)
-	p.fail(line, err)
+	if err != nil {
+		p.fail(line, err)
+		return invalidAmount
+	}
 	return amount
 }
 
-// add validates one row and adds it to the list. An amount of 0 means that the amount was invalid and has already been
-// reported. The address is checked in that case too.
+// add validates one row and adds it to the list. It checks the address even if the amount is invalidAmount, so that
+// both problems are reported at once.
 func (p *listParser) add(line int, addr string, amount Sat, label string) {
 	p.rows++
 	if p.rows > MaxPayees {
 		p.stop(line, fmt.Errorf("%w: at most %d fit into a transaction", ErrTooManyPayees, MaxPayees))
 		return
 	}
+
 	script, err := ParseAddress(p.network, addr)
 	if err != nil {
 		p.fail(line, err)
@@ -132,31 +143,35 @@ func (p *listParser) add(line int, addr string, amount Sat, label string) {
 	} else {
 		p.lines[string(script)] = line
 	}
-	switch {
-	case amount == 0:
+
+	switch amount {
+	case invalidAmount:
 		return
-	case amount == restAmount:
+	case restAmount:
 		if p.rest != nil {
 			p.fail(line, fmt.Errorf("%w: line %d has it too", ErrRest, p.lines[string(p.rest)]))
 		}
 		p.rest = script
 		return
 	}
+
 	p.fail(line, checkPayee(script, amount))
 	total, err := sum([]Sat{p.total, amount}, func(s Sat) Sat { return s })
 	p.fail(line, err)
-	p.total, p.payees = total, append(p.payees, Payee{script, amount, label})
+	p.total = total
+	p.payees = append(p.payees, Payee{Script: script, Amount: amount, Label: label})
 }
 
-func invalidUTF8(data []byte) int {
+// findInvalidUTF8 returns the offset of the first byte that is not valid UTF-8.
+func findInvalidUTF8(data []byte) (offset int, found bool) {
 	for i := 0; i < len(data); {
 		r, size := utf8.DecodeRune(data[i:])
 		if r == utf8.RuneError && size == 1 {
-			return i
+			return i, true
 		}
 		i += size
 	}
-	return -1
+	return 0, false
 }
 
 // lineAt returns the number of the line that contains the byte at offset, counting from 1.

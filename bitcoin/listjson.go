@@ -20,19 +20,23 @@ type jsonList struct {
 	*listParser
 	data []byte
 	dec  *json.Decoder
-	seen int // past is the number of newlines in data[:seen]
-	past int
+
+	// The method line has found this many newlines in data[:scanned].
+	newlines int
+	scanned  int
 }
 
 func (p *listParser) parseJSON(data []byte) {
 	dec := json.NewDecoder(bytes.NewReader(data))
 	dec.UseNumber() // a float64 cannot hold every amount
 	j := &jsonList{listParser: p, data: data, dec: dec}
+
 	if j.token() == json.Delim('[') {
 		j.elements(j.pair)
 	} else {
 		j.document()
 	}
+
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
 		j.bad("text after the end of the list")
 	}
@@ -43,12 +47,13 @@ func (p *listParser) parseJSON(data []byte) {
 func (j *jsonList) document() {
 	known := make(map[string]bool)
 	sendmany := false
+
 	j.elements(func() {
-		key, _ := j.token().(string)
+		key, _ := j.token().(string) // a key is a string, unless the parser has stopped
 		line := j.line()
 		switch {
 		case known[key]:
-			j.scalar()
+			j.scalar() // skip the value
 			j.bad("repeated key %s", quote(key))
 		case key == "id":
 			known[key] = true
@@ -66,6 +71,7 @@ func (j *jsonList) document() {
 				j.bad("unknown key %s, or an address without an amount", quote(key))
 				return
 			}
+
 			sendmany = true
 			j.add(line, key, j.btc(amount), "")
 		}
@@ -77,13 +83,15 @@ func (j *jsonList) payout() {
 	j.expect('{')
 	var addr, label string
 	var amount Sat
-	before, seen := len(j.problems), make(map[string]bool)
+	problemsBefore := len(j.problems)
+	seen := make(map[string]bool)
+
 	j.elements(func() {
-		key, _ := j.token().(string)
+		key, _ := j.token().(string) // a key is a string, unless the parser has stopped
 		switch {
 		case seen[key] || (key != "address" && key != "sats" && key != "label"):
 			j.bad("unknown or repeated key %s", quote(key))
-			j.scalar()
+			j.scalar() // skip the value
 		case key == "address":
 			addr = j.text(key)
 		case key == "label":
@@ -93,7 +101,9 @@ func (j *jsonList) payout() {
 		}
 		seen[key] = true
 	})
-	switch wellFormed := len(j.problems) == before; {
+
+	wellFormed := len(j.problems) == problemsBefore
+	switch {
 	case addr != "" && seen["sats"]:
 		j.add(j.line(), addr, amount, label)
 	case wellFormed:
@@ -106,6 +116,7 @@ func (j *jsonList) pair() {
 	j.expect('[')
 	var values []json.Token
 	j.elements(func() { values = append(values, j.scalar()) })
+
 	if len(values) == 2 {
 		addr, isText := values[0].(string)
 		if amount, ok := numberText(values[1]); ok && isText {
@@ -117,13 +128,13 @@ func (j *jsonList) pair() {
 }
 
 // btc parses an amount in BTC as Bitcoin Core and Electrum write it. If the amount is invalid, it records the problem
-// and returns 0.
+// and returns invalidAmount.
 func (j *jsonList) btc(text string) Sat {
 	if isDigits(text) { // lnd's sendmany, for example, uses the same format with satoshi
 		err := fmt.Errorf("%w: %s has no decimal point, so it could be BTC or satoshi", ErrAmount, quote(text))
 		j.failUnit(j.line(), hint.Add(err, `if the list is in BTC, write whole amounts as in 2.0; `+
 			`if it is in satoshi, use CSV with the header "address,sats"`))
-		return 0
+		return invalidAmount
 	}
 	return j.amount(j.line(), unitBTC, text)
 }
@@ -136,7 +147,7 @@ func (j *jsonList) sats() Sat {
 	n, ok := token.(json.Number)
 	if !ok {
 		j.fail(j.line(), fmt.Errorf("%w: sats must be a number", ErrAmount))
-		return 0
+		return invalidAmount
 	}
 	return j.amount(j.line(), unitSat, n.String())
 }
@@ -209,11 +220,12 @@ func (j *jsonList) token() json.Token {
 // stopped, so that the file is scanned only once.
 func (j *jsonList) line() int {
 	end := int(j.dec.InputOffset())
-	j.past += bytes.Count(j.data[j.seen:end], []byte("\n"))
-	j.seen = end
-	return 1 + j.past
+	j.newlines += bytes.Count(j.data[j.scanned:end], []byte("\n"))
+	j.scanned = end
+	return 1 + j.newlines
 }
 
+// bad records an ErrFormat on the current line.
 func (j *jsonList) bad(format string, args ...any) {
 	j.fail(j.line(), fmt.Errorf("%w: %s", ErrFormat, fmt.Sprintf(format, args...)))
 }

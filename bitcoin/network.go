@@ -42,6 +42,7 @@ func ParseNetwork(name string) (Network, error) {
 	if name == "" {
 		return 0, ErrNoNetwork
 	}
+
 	var known []string
 	for n := Mainnet; n.Valid(); n++ {
 		if name == networks[n].name {

@@ -36,13 +36,16 @@ func DecodePSBT(data []byte) (*PSBT, error) {
 	if hasTooManyFields(data) {
 		return nil, fmt.Errorf("%w: %w", ErrPSBT, errPSBTFields)
 	}
-	var packet *psbt.Packet
-	if data, err = psbtVersion0(data); err == nil {
-		packet, err = readPacket(data)
-	}
+
+	data, err = psbtVersion0(data)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
 	}
+	packet, err := readPacket(data)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
+	}
+
 	if packet.UnsignedTx.SerializeSizeStripped() > MaxTxSize {
 		return nil, fmt.Errorf("%w: %d bytes, nodes relay at most %d",
 			ErrTx, packet.UnsignedTx.SerializeSizeStripped(), MaxTxSize)
@@ -55,6 +58,7 @@ func binaryPSBT(data []byte) ([]byte, error) {
 	if len(data) > base64.StdEncoding.EncodedLen(MaxPSBT) {
 		return nil, fmt.Errorf("%w: larger than %d bytes", ErrPSBT, MaxPSBT)
 	}
+
 	if !bytes.HasPrefix(data, psbtMagic) {
 		text := bytes.TrimSpace(data)
 		binary := make([]byte, base64.StdEncoding.DecodedLen(len(text)))
@@ -64,6 +68,7 @@ func binaryPSBT(data []byte) ([]byte, error) {
 		}
 		data = binary[:n]
 	}
+
 	if len(data) > MaxPSBT {
 		return nil, fmt.Errorf("%w: larger than %d bytes", ErrPSBT, MaxPSBT)
 	}
@@ -82,6 +87,7 @@ func EncodePSBT(packet *psbt.Packet) (data []byte, err error) {
 		return nil, fmt.Errorf("%w: it describes %d inputs and %d outputs, but its transaction has %d and %d",
 			ErrPSBT, len(packet.Inputs), len(packet.Outputs), len(tx.TxIn), len(tx.TxOut))
 	}
+
 	defer func() {
 		if cause := recover(); cause != nil { // btcd checks none of a packet's many pointers
 			err = fmt.Errorf("%w: one of its lists has an incomplete element: %v", ErrPSBT, cause)
@@ -101,20 +107,24 @@ func (p *PSBT) Shrink(limit int) ([]byte, error) {
 	if err := p.checkParents(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrPSBT, err)
 	}
+
 	small := *p.packet
 	small.Inputs = slices.Clone(small.Inputs)
 	data, err := EncodePSBT(&small)
-	for _, all := range []bool{false, true} {
+	for _, taprootOnly := range []bool{true, false} {
 		if err != nil || len(data) <= limit {
 			break
 		}
 		for i := range small.Inputs {
-			if spent := p.Spent(i); spent != nil && (all || txscript.IsPayToTaproot(spent.PkScript)) {
-				small.Inputs[i].WitnessUtxo, small.Inputs[i].NonWitnessUtxo = spent, nil
+			spent := p.Spent(i)
+			if spent != nil && (!taprootOnly || txscript.IsPayToTaproot(spent.PkScript)) {
+				small.Inputs[i].WitnessUtxo = spent
+				small.Inputs[i].NonWitnessUtxo = nil
 			}
 		}
 		data, err = EncodePSBT(&small)
 	}
+
 	if len(data) > limit {
 		return nil, fmt.Errorf("%w: %d bytes without its previous transactions, at most %d are allowed",
 			ErrPSBT, len(data), limit)
@@ -129,7 +139,8 @@ func (p *PSBT) checkParents() error {
 		if in.NonWitnessUtxo == nil {
 			continue
 		}
-		if out := p.parentOutput(i); out == nil || (in.WitnessUtxo != nil && !equalOutputs(out, in.WitnessUtxo)) {
+		out := p.parentOutput(i)
+		if out == nil || (in.WitnessUtxo != nil && !equalOutputs(out, in.WitnessUtxo)) {
 			return fmt.Errorf("input %d contradicts its previous transaction", i)
 		}
 	}
@@ -149,7 +160,8 @@ func (p *PSBT) Spent(input int) *wire.TxOut {
 
 // parentOutput returns the spent output from an input's previous transaction, or nil if that is missing or wrong.
 func (p *PSBT) parentOutput(input int) *wire.TxOut {
-	tx, op := p.packet.Inputs[input].NonWitnessUtxo, p.Tx().TxIn[input].PreviousOutPoint
+	tx := p.packet.Inputs[input].NonWitnessUtxo
+	op := p.Tx().TxIn[input].PreviousOutPoint
 	if tx == nil || int64(op.Index) >= int64(len(tx.TxOut)) || tx.TxHash() != op.Hash {
 		return nil
 	}
@@ -172,11 +184,14 @@ func (p *PSBT) Extract() (*wire.MsgTx, error) {
 			return nil, fmt.Errorf("%w: input %d lacks the output that it spends", ErrPSBT, i)
 		}
 		prevouts = append(prevouts, spent)
+
 		sig := in.TaprootKeySpendSig
-		if w := in.FinalScriptWitness; len(w) == 66 && w[0] == 1 && w[1] == 64 {
-			sig = w[2:] // one element of 64 bytes
-		} else if w != nil {
-			return nil, fmt.Errorf("%w: input %d has a witness that is not one 64-byte signature", ErrPSBT, i)
+		if witness := in.FinalScriptWitness; witness != nil {
+			isOneSignature := len(witness) == 2+64 && witness[0] == 1 && witness[1] == 64 // count, length, bytes
+			if !isOneSignature {
+				return nil, fmt.Errorf("%w: input %d has a witness that is not one 64-byte signature", ErrPSBT, i)
+			}
+			sig = witness[2:]
 		}
 		if len(sig) != 64 {
 			return nil, fmt.Errorf("%w: input %d has no 64-byte signature", ErrPSBT, i)

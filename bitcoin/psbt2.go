@@ -42,10 +42,11 @@ const anySize = -1
 
 var errPSBTEnd = errors.New("it ends too early")
 
-// A psbtMap is one key-value map of a PSBT: the global map, or the map of an input or output. Its keys and values are
-// slices of the data that was parsed.
+// A psbtMap is one key-value map of a PSBT: the global map, or the map of an input or output. Each element is a key
+// followed by its value. Both are slices of the data that was parsed.
 type psbtMap [][2][]byte
 
+// readPSBTMap reads one map and the empty key that ends it. The unread bytes of r must be the end of data.
 func readPSBTMap(r *bytes.Reader, data []byte) (psbtMap, error) {
 	next := func() ([]byte, error) {
 		n, err := wire.ReadVarInt(r, 0)
@@ -56,6 +57,7 @@ func readPSBTMap(r *bytes.Reader, data []byte) (psbtMap, error) {
 		_, err = r.Seek(int64(n), io.SeekCurrent)
 		return data[at : at+int(n)], err
 	}
+
 	var m psbtMap
 	for {
 		key, err := next()
@@ -92,20 +94,23 @@ func hasTooManyFields(data []byte) bool {
 
 // take removes the field whose key is the single byte kind, and returns its value. It returns nil if there is no such
 // field.
-func (m *psbtMap) take(kind byte, size int) (value []byte, err error) {
+func (m *psbtMap) take(kind byte, size int) ([]byte, error) {
+	var found []byte
 	rest := (*m)[:0]
 	for _, field := range *m {
-		switch {
-		case len(field[0]) != 1 || field[0][0] != kind:
+		key, value := field[0], field[1]
+		if len(key) != 1 || key[0] != kind {
 			rest = append(rest, field)
-		case value != nil || (size != anySize && len(field[1]) != size):
-			return nil, fmt.Errorf("field %#x is repeated or has the wrong size", kind)
-		default:
-			value = field[1] // an empty value is not nil
+			continue
 		}
+		if found != nil || (size != anySize && len(value) != size) {
+			return nil, fmt.Errorf("field %#x is repeated or has the wrong size", kind)
+		}
+		found = value // an empty value is not nil
 	}
+
 	*m = rest
-	return value, nil
+	return found, nil
 }
 
 // need is like take, but returns an error if the field is missing.
@@ -137,13 +142,15 @@ func psbtVersion0(data []byte) ([]byte, error) {
 	if slices.ContainsFunc(global, isUnsignedTx) {
 		return data, nil
 	}
+
 	version, err := global.need(globalVersion, 4)
-	if err == nil && binary.LittleEndian.Uint32(version) != 2 {
-		err = fmt.Errorf("version %d of the format is not known", binary.LittleEndian.Uint32(version))
-	}
 	if err != nil {
 		return nil, err
 	}
+	if number := binary.LittleEndian.Uint32(version); number != 2 {
+		return nil, fmt.Errorf("version %d of the format is not known", number)
+	}
+
 	txVersion, err1 := global.need(globalTxVersion, 4)
 	fallback, err2 := global.take(globalLockTime, 4)
 	inputs, err3 := global.needCount(globalInputs)
@@ -152,6 +159,8 @@ func psbtVersion0(data []byte) ([]byte, error) {
 	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
 		return nil, err
 	}
+
+	// Move the fields that describe the transaction into tx, and copy all other fields to rest.
 	tx := wire.NewMsgTx(int32(binary.LittleEndian.Uint32(txVersion)))
 	var rest bytes.Buffer
 	var locks lockTimes
@@ -167,6 +176,7 @@ func psbtVersion0(data []byte) ([]byte, error) {
 		tx.AddTxIn(in)
 		m.write(&rest)
 	}
+
 	for range outputs {
 		m, err := readPSBTMap(r, data)
 		if err != nil {
@@ -180,28 +190,34 @@ func psbtVersion0(data []byte) ([]byte, error) {
 		tx.AddTxOut(wire.NewTxOut(int64(binary.LittleEndian.Uint64(amount)), script))
 		m.write(&rest)
 	}
-	if tx.LockTime, err = locks.choose(fallback); err != nil {
+
+	tx.LockTime, err = locks.choose(fallback)
+	if err != nil {
 		return nil, err
 	}
+
 	var out bytes.Buffer
 	out.Write(psbtMagic)
-	append(psbtMap{{{globalUnsignedTx}, encodeTx(tx)}}, global...).write(&out)
+	global = append(psbtMap{{{globalUnsignedTx}, encodeTx(tx)}}, global...)
+	global.write(&out)
 	out.Write(rest.Bytes())
-	_, _ = r.WriteTo(&out) // keep any trailing bytes, so that the decoder of version 0 rejects them
+	// Keep any trailing bytes, so that the decoder of version 0 rejects them.
+	_, _ = r.WriteTo(&out) // a bytes.Buffer does not fail
 	return out.Bytes(), nil
 }
 
-// notVersion0 returns an error if a PSBT of version 0 has fields that only version 2 has.
-func notVersion0(p *psbt.Packet) error {
+// checkVersion0Fields returns an error if a PSBT of version 0 has fields that only version 2 has.
+func checkVersion0Fields(p *psbt.Packet) error {
 	for _, u := range p.Unknowns {
 		if bytes.Equal(u.Key, []byte{globalVersion}) && bytes.Equal(u.Value, make([]byte, 4)) {
-			continue
+			continue // a PSBT may state that its version is 0
 		}
 		if len(u.Key) == 1 && (u.Key[0] == globalVersion ||
 			(u.Key[0] >= globalTxVersion && u.Key[0] <= globalModifiable)) {
 			return fmt.Errorf("it is of version 0 and has field %#x of version 2", u.Key[0])
 		}
 	}
+
 	for i, in := range p.Inputs {
 		for _, u := range in.Unknowns {
 			if len(u.Key) == 1 && u.Key[0] >= inTxID && u.Key[0] <= inHeightLock {
@@ -209,6 +225,7 @@ func notVersion0(p *psbt.Packet) error {
 			}
 		}
 	}
+
 	for i, out := range p.Outputs {
 		for _, u := range out.Unknowns {
 			if len(u.Key) == 1 && (u.Key[0] == outAmount || u.Key[0] == outScript) {
@@ -245,6 +262,7 @@ func (m *psbtMap) input(locks *lockTimes) (*wire.TxIn, error) {
 	if err := errors.Join(err1, err2, err3, err4, err5); err != nil {
 		return nil, err
 	}
+
 	in := &wire.TxIn{
 		PreviousOutPoint: wire.OutPoint{Hash: [32]byte(txid), Index: binary.LittleEndian.Uint32(index)},
 		Sequence:         wire.MaxTxInSequenceNum,
@@ -271,6 +289,7 @@ func (l *lockTimes) add(time, height []byte) error {
 	l.some = true
 	l.noTime = l.noTime || time == nil
 	l.noHeight = l.noHeight || height == nil
+
 	if time != nil {
 		t := binary.LittleEndian.Uint32(time)
 		if t < txscript.LockTimeThreshold {

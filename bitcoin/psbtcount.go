@@ -25,12 +25,14 @@ func checkPSBTCounts(data []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
+
 		for _, field := range m {
 			if string(field[0]) != txKey {
 				continue
 			}
 			s := txScanner{rest: field[1]}
-			if n := s.scan(!isGlobal); isGlobal {
+			n := s.scan(!isGlobal)
+			if isGlobal {
 				inputs = max(inputs, n)
 			}
 			if s.isShort {
@@ -49,12 +51,21 @@ type txScanner struct {
 
 // scan skips the transaction up to its lock time, and returns the number of inputs.
 func (s *txScanner) scan(allowsWitness bool) (inputs uint64) {
-	const version, marker, outpoint, sequence, amount = 4, 2, 36, 4, 8
+	// The sizes of the fixed fields, in bytes.
+	const (
+		version  = 4
+		marker   = 2 // with the flag
+		outpoint = 36
+		sequence = 4
+		amount   = 8
+	)
+
 	s.skip(version)
 	hasWitness := allowsWitness && bytes.HasPrefix(s.rest, []byte{wire.TxFlagMarker})
 	if hasWitness {
 		s.skip(marker)
 	}
+
 	inputs = s.count()
 	s.skipScripts(inputs, outpoint, sequence)
 	s.skipScripts(s.count(), amount, 0)
@@ -76,13 +87,15 @@ func (s *txScanner) skipScripts(n, before, after uint64) {
 func (s *txScanner) count() uint64 {
 	r := bytes.NewReader(s.rest)
 	n, err := wire.ReadVarInt(r, 0)
-	s.rest, s.isShort = s.rest[len(s.rest)-r.Len():], s.isShort || err != nil
+	s.rest = s.rest[len(s.rest)-r.Len():]
+	s.isShort = s.isShort || err != nil
 	return n
 }
 
 func (s *txScanner) skip(n uint64) {
 	if n > uint64(len(s.rest)) {
-		s.rest, s.isShort = nil, true
+		s.rest = nil
+		s.isShort = true
 		return
 	}
 	s.rest = s.rest[n:]

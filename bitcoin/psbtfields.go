@@ -44,6 +44,7 @@ func readPacket(data []byte) (*psbt.Packet, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r := bytes.NewReader(data)
 	packet, err := psbt.NewFromRawBytes(r, false)
 	if err != nil {
@@ -52,26 +53,31 @@ func readPacket(data []byte) (*psbt.Packet, error) {
 	if r.Len() != 0 {
 		return nil, fmt.Errorf("%d bytes after its end", r.Len())
 	}
+
 	for _, f := range withheld {
 		if err := f.putInto(packet); err != nil {
 			return nil, err
 		}
 	}
-	return packet, notVersion0(packet)
+	return packet, checkVersion0Fields(packet)
 }
 
 // withholdFields separates the PSBT that btcd gets from the fields that it must not see. It refuses repeated keys,
 // because another decoder could choose the other value.
 func withholdFields(data []byte, inputs int) (rest []byte, withheld []psbtField, err error) {
-	out, r := bytes.NewBuffer(slices.Clone(psbtMagic)), bytes.NewReader(data[len(psbtMagic):])
+	out := bytes.NewBuffer(slices.Clone(psbtMagic))
+	r := bytes.NewReader(data[len(psbtMagic):])
 	for place := (psbtPlace{0, inputs}); r.Len() > 0; place.index++ {
 		m, err := readPSBTMap(r, data)
 		if err != nil {
 			return nil, nil, fmt.Errorf("%v: %w", place, err)
 		}
-		kept, seen := m[:0], make(map[string]bool)
+
+		kept := m[:0]
+		seen := make(map[string]bool)
 		for _, pair := range m {
-			switch f := (psbtField{place, pair[0], pair[1]}); {
+			f := psbtField{place: place, key: pair[0], value: pair[1]}
+			switch {
 			case seen[string(f.key)]:
 				return nil, nil, fmt.Errorf("%v: field %#x is repeated", place, f.key[0])
 			case f.isWithheld():
@@ -81,7 +87,7 @@ func withholdFields(data []byte, inputs int) (rest []byte, withheld []psbtField,
 			default:
 				kept = append(kept, pair)
 			}
-			seen[string(pair[0])] = true
+			seen[string(f.key)] = true
 		}
 		kept.write(out)
 	}
@@ -94,8 +100,13 @@ func (f psbtField) isSpentOutput() bool {
 	return f.place.isInput() && bytes.Equal(f.key, []byte{byte(psbt.WitnessUtxoType)})
 }
 
+// isWithheld reports whether btcd's decoder could refuse or misread the field.
 func (f psbtField) isWithheld() bool {
-	const xpubSize, firstWideType = 78, 0xfd
+	const (
+		xpubSize      = 78
+		firstWideType = 0xfd // a type is a compact size, which takes several bytes from this prefix on
+	)
+
 	if f.place.index == 0 && f.key[0] == byte(psbt.XPubType) {
 		// Wallets write xpubs whose depth does not fit their path. No signature depends on an xpub.
 		if len(f.key) != 1+xpubSize {
@@ -104,6 +115,7 @@ func (f psbtField) isWithheld() bool {
 		_, err := psbt.ReadXPub(slices.Clone(f.key[1:]), f.value) // it appends to its argument
 		return err != nil
 	}
+
 	// btcd cuts a type to one byte, so an unknown field could reach a validator as an amount or a sighash type. It also
 	// assumes that a spent output's script has 1 to 252 bytes.
 	return f.key[0] >= firstWideType || f.isSpentOutput()
@@ -112,11 +124,13 @@ func (f psbtField) isWithheld() bool {
 // putInto adds a withheld field to the decoded PSBT.
 func (f psbtField) putInto(packet *psbt.Packet) error {
 	unknowns := &packet.Unknowns
-	switch i := f.place.index - 1; {
+	i := f.place.index - 1 // the position among the inputs and then the outputs
+	switch {
 	case f.isSpentOutput():
 		s := txScanner{rest: f.value}
 		s.skip(8) // the amount
-		if size := s.count(); s.isShort || size != uint64(len(s.rest)) {
+		size := s.count()
+		if s.isShort || size != uint64(len(s.rest)) {
 			return fmt.Errorf("%v: field %#x is not an output", f.place, f.key[0])
 		}
 		packet.Inputs[i].WitnessUtxo = wire.NewTxOut(int64(binary.LittleEndian.Uint64(f.value)), bytes.Clone(s.rest))

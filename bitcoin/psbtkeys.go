@@ -33,8 +33,12 @@ func (s keySet) add(key ownKey) {
 // A keyFinder finds the keys of a root that the inputs of one PSBT use. It derives each key itself, so a false field
 // cannot make a key ours.
 type keyFinder struct {
-	root                          Root
-	derivations, guesses, retries int // computed so far
+	root Root
+
+	// These counters bound the curve arithmetic that an untrusted PSBT can cause.
+	derivations int // derivations with our fingerprint, and keys that search has found; too many are an error
+	guesses     int // all other derivations; those beyond the limit are ignored
+	retries     int // shorter suffixes of paths; those beyond the limit are ignored
 
 	// searched holds the internal keys of the searched addresses, and byScript holds them by the scripts of tr() and
 	// rawtr(). Both are nil until they are needed.
@@ -44,8 +48,11 @@ type keyFinder struct {
 
 // named returns the root and the keys of ours to which the derivations of an input lead.
 func (f *keyFinder) named(in *psbt.PInput) ([]ownKey, error) {
-	keys, fingerprint := []ownKey{{TweakedKey: TweakedKey{point: f.root.node.point}}}, f.root.Fingerprint()
+	keys := []ownKey{{TweakedKey: TweakedKey{point: f.root.node.point}}}
+	fingerprint := f.root.Fingerprint()
 	ours := binary.LittleEndian.Uint32(fingerprint[:])
+
+	// guess follows a derivation that may belong to another owner, so a mismatch is not an error.
 	guess := func(path []uint32, public []byte) {
 		f.guesses++
 		if f.guesses <= MaxPSBTSignatures {
@@ -53,11 +60,13 @@ func (f *keyFinder) named(in *psbt.PInput) ([]ownKey, error) {
 			keys = append(keys, tried...)
 		}
 	}
+
 	for _, d := range in.TaprootBip32Derivation {
 		if d.MasterKeyFingerprint != ours {
 			guess(d.Bip32Path, d.XOnlyPubKey)
 			continue
 		}
+
 		f.derivations++
 		if f.derivations > MaxPSBTSignatures {
 			return nil, fmt.Errorf("more than %d derivations name this key", MaxPSBTSignatures)
@@ -68,26 +77,31 @@ func (f *keyFinder) named(in *psbt.PInput) ([]ownKey, error) {
 		}
 		keys = append(keys, tried...)
 	}
+
 	for _, d := range in.Bip32Derivation {
 		guess(d.Bip32Path, d.PubKey)
 	}
 	return keys, nil
 }
 
-// follow derives the ends of a path, longest first, because a wallet may have put an invented origin before the root.
-// If one gives public, which is x-only or compressed, it returns that key and true. Otherwise it returns all it tried.
+// follow derives the unhardened suffixes of a path, longest first, because a wallet may have put an invented origin
+// before the root. If one gives public, which is x-only or compressed, it returns that key and true. Otherwise it
+// returns all keys that it has tried, except the root.
 func (f *keyFinder) follow(path []uint32, public []byte) (tried []ownKey, ok bool) {
 	start := len(path)
 	for start > max(0, len(path)-MaxDepth) && path[start-1] < hardened {
 		start--
 	}
+
 	for ; start <= len(path); start++ {
-		if len(tried) > 0 && start < len(path) { // the caller counts the first, and the root costs nothing
+		// The caller has counted the first suffix, and the empty suffix is the root, which needs no derivation.
+		if len(tried) > 0 && start < len(path) {
 			f.retries++
 			if f.retries > MaxPSBTSignatures {
 				continue
 			}
 		}
+
 		derived, err := f.root.Derive(path[start:])
 		if err != nil {
 			break
@@ -104,16 +118,19 @@ func (f *keyFinder) follow(path []uint32, public []byte) (tried []ownKey, ok boo
 }
 
 // search returns the keys of the searched addresses that occur in an input. script is that of the spent output.
-func (f *keyFinder) search(in *psbt.PInput, script []byte) (keys []ownKey, err error) {
+func (f *keyFinder) search(in *psbt.PInput, script []byte) ([]ownKey, error) {
 	if !txscript.IsPayToTaproot(script) {
 		return nil, nil
 	}
 	if f.searched == nil {
-		f.searched, f.byScript = make(keySet), make(map[string]ownKey)
+		f.searched = make(keySet)
+		f.byScript = make(map[string]ownKey)
 		if err := errors.Join(f.deriveBranch(Receive), f.deriveBranch(Change)); err != nil {
 			return nil, err
 		}
 	}
+
+	var keys []ownKey
 	if key, ok := f.byScript[string(script)]; ok {
 		keys = append(keys, key)
 	}
@@ -123,6 +140,7 @@ func (f *keyFinder) search(in *psbt.PInput, script []byte) (keys []ownKey, err e
 	for _, leaf := range in.TaprootLeafScript {
 		keys = append(keys, pushedKeys(leaf.Script, f.searched)...)
 	}
+
 	f.derivations += len(keys)
 	if f.derivations > 2*MaxPSBTSignatures {
 		return nil, fmt.Errorf("our keys occur more than %d times", 2*MaxPSBTSignatures)
@@ -130,12 +148,14 @@ func (f *keyFinder) search(in *psbt.PInput, script []byte) (keys []ownKey, err e
 	return keys, nil
 }
 
+// deriveBranch adds the first searchedAddresses keys of a branch to f.searched and f.byScript.
 func (f *keyFinder) deriveBranch(b Branch) error {
 	branch, err := f.root.node.child(uint32(b))
 	if err != nil {
 		return err
 	}
 	parent := TweakedKey{}.tweaked(branch.point, branch.tweak, false)
+
 	for index := range uint32(searchedAddresses) {
 		child, err := branch.child(index)
 		if err != nil {
@@ -146,8 +166,10 @@ func (f *keyFinder) deriveBranch(b Branch) error {
 		if err != nil {
 			return err
 		}
+
 		f.searched.add(key)
-		f.byScript[string(output.Script())], f.byScript[string(key.Script())] = key, key
+		f.byScript[string(output.Script())] = key
+		f.byScript[string(key.Script())] = key
 	}
 	return nil
 }

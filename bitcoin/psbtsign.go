@@ -66,6 +66,7 @@ func (p *PSBT) Slots(root Root) ([]Slot, error) {
 			return nil, fmt.Errorf("%w: input %d: %w", ErrPSBT, i, err)
 		}
 	}
+
 	if len(f.slots) == 0 && f.incomplete != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNothingToSign, f.incomplete)
 	}
@@ -82,6 +83,7 @@ func (p *PSBT) WithSignatures(slots []Slot, signatures [][]byte) ([]byte, error)
 	if len(signatures) != len(slots) {
 		return nil, fmt.Errorf("%w: %d signatures for %d slots", ErrSignature, len(signatures), len(slots))
 	}
+
 	signed := *p.packet
 	signed.Inputs = slices.Clone(signed.Inputs)
 	for i, slot := range slots {
@@ -93,9 +95,14 @@ func (p *PSBT) WithSignatures(slots []Slot, signatures [][]byte) ([]byte, error)
 			}
 			continue
 		}
-		key, leaf := slot.Key.PublicKey(), txscript.NewBaseTapLeaf(slot.Leaf).TapHash()
+
+		key := slot.Key.PublicKey()
+		leaf := txscript.NewBaseTapLeaf(slot.Leaf).TapHash()
 		added := &psbt.TaprootScriptSpendSig{
-			XOnlyPubKey: key[:], LeafHash: leaf[:], Signature: slices.Clone(signatures[i]), SigHash: slot.SighashType,
+			XOnlyPubKey: key[:],
+			LeafHash:    leaf[:],
+			Signature:   slices.Clone(signatures[i]),
+			SigHash:     slot.SighashType,
 		}
 		others := slices.DeleteFunc(slices.Clone(in.TaprootScriptSpendSig), added.EqualKey)
 		in.TaprootScriptSpendSig = append(others, added)
@@ -119,6 +126,7 @@ func newSlotFinder(p *PSBT, root Root) (*slotFinder, error) {
 	if err := p.checkParents(); err != nil {
 		return nil, err
 	}
+
 	f := &slotFinder{psbt: p, keys: keyFinder{root: root}, prevouts: txscript.NewMultiPrevOutFetcher(nil)}
 	spent := make([]*wire.TxOut, len(p.Tx().TxIn))
 	for i, in := range p.Tx().TxIn {
@@ -129,6 +137,7 @@ func newSlotFinder(p *PSBT, root Root) (*slotFinder, error) {
 		}
 		f.prevouts.AddPrevOut(in.PreviousOutPoint, spent[i])
 	}
+
 	// Validators add up these amounts, so the sums must not overflow.
 	value := func(o *wire.TxOut) Sat { return Sat(o.Value) }
 	if _, err := sum(spent, value); err != nil {
@@ -137,24 +146,33 @@ func newSlotFinder(p *PSBT, root Root) (*slotFinder, error) {
 	if _, err := sum(p.Tx().TxOut, value); err != nil {
 		return nil, errors.New("the amounts of its outputs are negative or exceed 21 million BTC")
 	}
+
 	f.shared = txscript.NewTxSigHashes(p.Tx(), f.prevouts)
 	return f, nil
 }
 
+// addInput adds the slots of input i, unless that input is finalized.
 func (f *slotFinder) addInput(i int) error {
 	in := &f.psbt.packet.Inputs[i]
 	if in.FinalScriptWitness != nil || in.FinalScriptSig != nil {
 		return nil
 	}
+
 	keys, err := f.keys.named(in)
 	if err != nil {
 		return err
 	}
 	before := len(f.slots)
-	if err := f.addPaths(i, keys); err != nil || len(f.slots) > before {
+	if err := f.addPaths(i, keys); err != nil {
 		return err
 	}
-	if keys, err = f.keys.search(in, f.spent(i).PkScript); err != nil {
+	if len(f.slots) > before {
+		return nil
+	}
+
+	// The derivations lead to no key that signs here, so try the keys of the first addresses.
+	keys, err = f.keys.search(in, f.spent(i).PkScript)
+	if err != nil {
 		return err
 	}
 	return f.addPaths(i, keys)
@@ -162,11 +180,14 @@ func (f *slotFinder) addInput(i int) error {
 
 // addPaths adds a slot for the key path and for each leaf of input i that one of the candidates can sign.
 func (f *slotFinder) addPaths(i int, candidates []ownKey) error {
-	in, script, before := &f.psbt.packet.Inputs[i], f.spent(i).PkScript, len(f.slots)
+	in := &f.psbt.packet.Inputs[i]
+	script := f.spent(i).PkScript
+	before := len(f.slots)
 	keys := make(keySet)
 	for _, key := range candidates {
 		keys.add(key)
 	}
+
 	internal, ownInternal := keys[string(in.TaprootInternalKey)]
 	if ownInternal {
 		candidates = []ownKey{internal}
@@ -179,6 +200,7 @@ func (f *slotFinder) addPaths(i int, candidates []ownKey) error {
 			return err
 		}
 	}
+
 	seen := make(map[string]bool) // a tree may hold one script twice, and one signature serves both leaves
 	for _, leaf := range in.TaprootLeafScript {
 		signers := pushedKeys(leaf.Script, keys)
@@ -195,6 +217,7 @@ func (f *slotFinder) addPaths(i int, candidates []ownKey) error {
 			}
 		}
 	}
+
 	if ownInternal && len(f.slots) == before {
 		return errors.New("the spent output is missing, or does not follow from our internal key and the Merkle root")
 	}
@@ -208,7 +231,8 @@ func (f *slotFinder) spent(i int) *wire.TxOut {
 
 // add computes the sighash of one slot. leaf is nil for the key path.
 func (f *slotFinder) add(i int, key ownKey, leaf []byte) error {
-	tx, hashType := f.psbt.Tx(), f.psbt.packet.Inputs[i].SighashType
+	tx := f.psbt.Tx()
+	hashType := f.psbt.packet.Inputs[i].SighashType
 	if len(f.slots) == MaxPSBTSignatures {
 		return fmt.Errorf("the PSBT needs more than %d signatures", MaxPSBTSignatures)
 	}
@@ -219,6 +243,7 @@ func (f *slotFinder) add(i int, key ownKey, leaf []byte) error {
 	if f.incomplete != nil && hashType&txscript.SigHashAnyOneCanPay == 0 {
 		return fmt.Errorf("its signature covers the spent outputs of all inputs, and %w", f.incomplete)
 	}
+
 	var hash []byte
 	var err error
 	if leaf == nil {
@@ -230,19 +255,27 @@ func (f *slotFinder) add(i int, key ownKey, leaf []byte) error {
 	if err != nil {
 		return err
 	}
+
 	f.slots = append(f.slots, Slot{
-		Input: i, Spent: *f.spent(i), Path: key.path, Leaf: leaf,
-		SighashType: hashType, Key: key.TweakedKey, Sighash: [32]byte(hash),
+		Input:       i,
+		Spent:       *f.spent(i),
+		Path:        key.path,
+		Leaf:        leaf,
+		SighashType: hashType,
+		Key:         key.TweakedKey,
+		Sighash:     [32]byte(hash),
 	})
 	return nil
 }
 
 // pushedKeys returns the keys that a script pushes, or whose hashes it pushes, each once, in the order of the script.
-func pushedKeys(script []byte, keys keySet) (pushed []ownKey) {
+func pushedKeys(script []byte, keys keySet) []ownKey {
+	var pushed []ownKey
 	seen := make(map[[32]byte]bool)
 	for tokens := txscript.MakeScriptTokenizer(0, script); tokens.Next(); {
 		if key, ok := keys[string(tokens.Data())]; ok && !seen[key.PublicKey()] {
-			pushed, seen[key.PublicKey()] = append(pushed, key), true
+			pushed = append(pushed, key)
+			seen[key.PublicKey()] = true
 		}
 	}
 	return pushed
@@ -251,8 +284,10 @@ func pushedKeys(script []byte, keys keySet) (pushed []ownKey) {
 // commitsTo reports whether a leaf's control block proves that it is part of the output with this scriptPubKey.
 func commitsTo(script []byte, leaf *psbt.TaprootTapLeafScript) bool {
 	control, err := txscript.ParseControlBlock(leaf.ControlBlock)
-	return err == nil && control.LeafVersion == leaf.LeafVersion && txscript.IsPayToTaproot(script) &&
-		txscript.VerifyTaprootLeafCommitment(control, script[2:], leaf.Script) == nil
+	if err != nil || control.LeafVersion != leaf.LeafVersion || !txscript.IsPayToTaproot(script) {
+		return false
+	}
+	return txscript.VerifyTaprootLeafCommitment(control, script[2:], leaf.Script) == nil
 }
 
 // CommittedFee returns the fee of a PSBT if the signatures of all slots commit to it, and otherwise 0.
@@ -277,11 +312,17 @@ type OtherInput struct {
 }
 
 // OtherInputs returns the inputs of a PSBT that have none of its slots, in order.
-func OtherInputs(packet *psbt.Packet, slots []Slot) (others []OtherInput) {
-	isSigned, isCovered := make(map[int]bool), false
+func OtherInputs(packet *psbt.Packet, slots []Slot) []OtherInput {
+	isSigned := make(map[int]bool)
+	isCovered := false // whether some signature commits to the spent outputs of all inputs
 	for _, s := range slots {
-		isSigned[s.Input], isCovered = true, isCovered || s.SighashType&txscript.SigHashAnyOneCanPay == 0
+		isSigned[s.Input] = true
+		if s.SighashType&txscript.SigHashAnyOneCanPay == 0 {
+			isCovered = true
+		}
 	}
+
+	var others []OtherInput
 	for i := range packet.Inputs {
 		if isSigned[i] {
 			continue

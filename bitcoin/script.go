@@ -37,7 +37,14 @@ func (t ScriptType) String() string {
 func (t ScriptType) Dust() Sat {
 	// An output has 8 bytes of amount, 1 byte of length, and the script. An input counts as 148 bytes, or as 67 bytes
 	// if it has a witness.
-	return [...]Sat{0, 3 * (34 + 148), 3 * (32 + 148), 3 * (31 + 67), 3 * (43 + 67), 3 * (43 + 67)}[t]
+	limits := [...]Sat{
+		P2PKH:  3 * (34 + 148),
+		P2SH:   3 * (32 + 148),
+		P2WPKH: 3 * (31 + 67),
+		P2WSH:  3 * (43 + 67),
+		P2TR:   3 * (43 + 67),
+	}
+	return limits[t]
 }
 
 // maxProgram is the size in bytes of the longest witness program that the federation pays. BIP 350 allows 40 bytes, but

@@ -73,9 +73,12 @@ func preverify(
 			list = append(list, memberkey.Signed{Key: [32]byte(prevout.PkScript[2:]), Msg: hash, Sig: witness[0]})
 		}
 	}
-	cache, all := txscript.NewSigCache(uint(len(list))), memberkey.VerifyAll(list)
+
+	// A failed batch does not show which signature is invalid, so the signatures are then checked one by one.
+	cache := txscript.NewSigCache(uint(len(list)))
+	allValid := memberkey.VerifyAll(list)
 	for i, s := range list {
-		if !all && !memberkey.VerifyAll(list[i:i+1]) {
+		if !allValid && !memberkey.VerifyAll(list[i:i+1]) {
 			break
 		}
 		cache.Add(chainhash.Hash(s.Msg), s.Sig, s.Key[:])
@@ -95,9 +98,11 @@ func verify(tx *wire.MsgTx, prevouts []*wire.TxOut, fast bool) error {
 	if len(prevouts) != len(tx.TxIn) {
 		return fmt.Errorf("%w: %d inputs, %d outputs to spend", ErrTx, len(tx.TxIn), len(prevouts))
 	}
+
 	bare := tx.Copy()
 	for _, in := range bare.TxIn {
-		in.Witness, in.SignatureScript = nil, nil
+		in.Witness = nil
+		in.SignatureScript = nil
 	}
 	if err := checkUnsigned(bare); err != nil {
 		return err
@@ -105,6 +110,7 @@ func verify(tx *wire.MsgTx, prevouts []*wire.TxOut, fast bool) error {
 	if err := checkValues(tx, prevouts); err != nil {
 		return err
 	}
+
 	f := fetcher(tx, prevouts)
 	shared := txscript.NewTxSigHashes(tx, f)
 	var valid *txscript.SigCache

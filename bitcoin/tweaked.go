@@ -37,7 +37,9 @@ func (r Root) Derive(path []uint32) (TweakedKey, error) {
 	if len(path) > MaxDepth {
 		return TweakedKey{}, fmt.Errorf("%w: %d steps, at most %d are allowed", ErrPath, len(path), MaxDepth)
 	}
-	key, parent := TweakedKey{point: r.node.point}, r.node
+
+	key := TweakedKey{point: r.node.point}
+	parent := r.node
 	for _, index := range path {
 		if index >= hardened {
 			return TweakedKey{}, fmt.Errorf("%w: a threshold key has no hardened children", ErrPath)
@@ -46,7 +48,8 @@ func (r Root) Derive(path []uint32) (TweakedKey, error) {
 		if err != nil {
 			return TweakedKey{}, err
 		}
-		key, parent = key.tweaked(child.point, child.tweak, false), child.node
+		key = key.tweaked(child.point, child.tweak, false)
+		parent = child.node
 	}
 	return key, nil
 }
@@ -83,5 +86,9 @@ func (k TweakedKey) Taproot(merkleRoot []byte) (TweakedKey, error) {
 
 // tweaked returns the key that is one tweak further from the root. It shares no memory with k.
 func (k TweakedKey) tweaked(result point, tweak [32]byte, xOnly bool) TweakedKey {
-	return TweakedKey{result, append(slices.Clip(k.Tweaks), tweak), append(slices.Clip(k.XOnly), xOnly)}
+	return TweakedKey{
+		point:  result,
+		Tweaks: append(slices.Clip(k.Tweaks), tweak),
+		XOnly:  append(slices.Clip(k.XOnly), xOnly),
+	}
 }
