@@ -26,6 +26,7 @@ func (c Config) Extend(ctx context.Context, base member.Config, charter *members
 	if c.Chain == nil {
 		return nil, ErrNoChain
 	}
+
 	network, err := bitcoin.ParseNetwork(charter.Network)
 	if err != nil {
 		return nil, err
@@ -41,11 +42,20 @@ func (c Config) Extend(ctx context.Context, base member.Config, charter *members
 	if err != nil {
 		return nil, err
 	}
+
 	node := chainnode.New(ctx, c.Chain, network)
 	newTips, unsubscribe := node.Subscribe()
 	context.AfterFunc(ctx, unsubscribe)
-	f := &Funds{cfg: c, dir: base.Dir, log: base.Log, newTips: newTips, labels: newAddressIndex(), claimsAreStale: true}
-	f.refund = card.Refund.Address
+
+	f := &Funds{
+		cfg:            c,
+		dir:            base.Dir,
+		refund:         card.Refund.Address,
+		log:            base.Log,
+		newTips:        newTips,
+		labels:         newAddressIndex(),
+		claimsAreStale: true,
+	}
 	f.wiring = &wiring.BitcoinConfig{
 		Node:         &loggedNode{Node: node, lifetime: ctx, log: base.Log},
 		FeeMax:       c.FeeMax,
@@ -53,18 +63,22 @@ func (c Config) Extend(ctx context.Context, base member.Config, charter *members
 		Limits:       limits,
 		HasValidator: c.SpendValidator != nil,
 	}
+
 	if terms.Pool != nil {
-		if f.wiring.Pool, err = c.Pool.config(ctx, base.Dir, base.Log); err != nil {
+		f.wiring.Pool, err = c.Pool.config(ctx, base.Dir, base.Log)
+		if err != nil {
 			return nil, err
 		}
 	}
-	if f.ledgerFile, err = base.Dir.OpenLedger(); err != nil {
+	f.ledgerFile, err = base.Dir.OpenLedger()
+	if err != nil {
 		return nil, err
 	}
 	return hooks{f}, nil
 }
 
-// milliseconds rounds up, because zero selects a default.
+// milliseconds converts a duration to the core's unit. It rounds up, because a short duration that became zero would
+// select the default of its setting.
 func milliseconds(d time.Duration) protocols.Time {
 	return protocols.Time((d + time.Millisecond - 1).Milliseconds())
 }

@@ -17,6 +17,7 @@ func (ps Payouts) Cancel(ctx context.Context, id string) (wallet.Cancellation, e
 	if err := ps.f.decideCancel(ctx, treasury.Name, proposal); err != nil {
 		return wallet.NotCancelled, err
 	}
+
 	p, err := ps.Payout(ctx, id)
 	if err != nil {
 		return wallet.NotCancelled, &member.UnknownOutcomeError{Err: err}
@@ -29,6 +30,7 @@ func (w Wallet) Cancel(ctx context.Context, id wallet.PaymentID) (wallet.Cancell
 	if err := w.f.decideCancel(ctx, wallet.Name, wallet.CancelProposal(id)); err != nil {
 		return wallet.NotCancelled, err
 	}
+
 	p, err := w.Payment(ctx, id)
 	if err != nil {
 		return wallet.NotCancelled, &member.UnknownOutcomeError{Err: err}
@@ -36,7 +38,8 @@ func (w Wallet) Cancel(ctx context.Context, id wallet.PaymentID) (wallet.Cancell
 	return p.Cancellation(), nil
 }
 
-// decideCancel does not wait for this member's Bitcoin node, because a cancellation races the next block.
+// decideCancel approves a cancellation and waits for the decision. It does not wait for this member's Bitcoin node,
+// because the next block may confirm the payment.
 func (f *Funds) decideCancel(ctx context.Context, moduleName string, proposal []byte) error {
 	if err := f.await(ctx, func(t turn) (bool, error) { return true, t.checkMoney() }); err != nil {
 		return err

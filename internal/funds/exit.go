@@ -56,6 +56,7 @@ func Exit(ctx context.Context, c member.Config, order ExitOrder) ([]ExitTx, erro
 	if !ok {
 		return nil, ErrNoFunds
 	}
+
 	federation, err := bonds.FederationOf(charter)
 	if err != nil {
 		return nil, err
@@ -67,6 +68,7 @@ func Exit(ctx context.Context, c member.Config, order ExitOrder) ([]ExitTx, erro
 	if funds.Chain == nil {
 		return nil, ErrNoChain
 	}
+
 	keys, err := c.Dir.Keys(c.Passphrase)
 	if err != nil {
 		return nil, err
@@ -75,6 +77,7 @@ func Exit(ctx context.Context, c member.Config, order ExitOrder) ([]ExitTx, erro
 	if err != nil {
 		return nil, err
 	}
+
 	owner := keys.Bond.Public()
 	s := &claimSearch{
 		node:       chainnode.New(ctx, funds.Chain, federation.Network),
@@ -85,6 +88,7 @@ func Exit(ctx context.Context, c member.Config, order ExitOrder) ([]ExitTx, erro
 	if err := s.run(c.Dir, order); err != nil {
 		return nil, err
 	}
+
 	if order.FeeRate == 0 {
 		order.FeeRate = s.status.FeeRate
 		if order.FeeRate == 0 {
@@ -92,8 +96,9 @@ func Exit(ctx context.Context, c member.Config, order ExitOrder) ([]ExitTx, erro
 		}
 	}
 
+	// All exits are signed before the first is sent, so that an error means that nothing was sent.
 	var exits []ExitTx
-	for _, claim := range s.found { // all are signed first, so that an error sends nothing
+	for _, claim := range s.found {
 		exit, err := bond.NewExit(claim.UTXO, to, order.FeeRate)
 		var tx *wire.MsgTx
 		if err == nil {
@@ -106,14 +111,17 @@ func Exit(ctx context.Context, c member.Config, order ExitOrder) ([]ExitTx, erro
 		}
 		exits = append(exits, ExitTx{Tx: tx, ValidFrom: claim.height + bitcoin.Height(claim.Lock.Delay), Err: err})
 	}
+
 	for i := range exits {
-		switch exit := &exits[i]; {
-		case exit.Err != nil:
-		case exit.ValidFrom > s.status.Height+1:
-			exit.Err = fmt.Errorf("%w: block %d is the first that can spend it", ErrTooEarly, exit.ValidFrom)
-		default:
-			exit.Err = s.node.Submit(exit.Tx)
+		exit := &exits[i]
+		if exit.Err != nil {
+			continue
 		}
+		if exit.ValidFrom > s.status.Height+1 {
+			exit.Err = fmt.Errorf("%w: block %d is the first that can spend it", ErrTooEarly, exit.ValidFrom)
+			continue
+		}
+		exit.Err = s.node.Submit(exit.Tx)
 	}
 	return exits, nil
 }
@@ -125,6 +133,7 @@ type claimSearch struct {
 	owner      [32]byte
 	birthday   bitcoin.Height // where the search begins if the folder has no claims, as after a restore
 
+	// The method run sets these fields.
 	status chainstate.NodeStatus
 	found  []unspentClaim
 }
@@ -135,12 +144,16 @@ type unspentClaim struct {
 }
 
 // run fills s.found, or returns an error.
-func (s *claimSearch) run(dir datadir.Dir, order ExitOrder) (err error) {
-	if s.status, err = s.node.Status(); err != nil {
+func (s *claimSearch) run(dir datadir.Dir, order ExitOrder) error {
+	var err error
+	s.status, err = s.node.Status()
+	if err != nil {
 		return fmt.Errorf("ask the Bitcoin node: %w", err)
-	} else if !s.status.Synced {
+	}
+	if !s.status.Synced {
 		return fmt.Errorf("the Bitcoin node is still syncing, at block %d", s.status.Height)
 	}
+
 	lastSeen, claims, err := dir.Claims()
 	if err != nil && !errors.Is(err, datadir.ErrClaimsDamaged) { // the scan needs no claims
 		return err
@@ -154,7 +167,9 @@ func (s *claimSearch) run(dir datadir.Dir, order ExitOrder) (err error) {
 	// Only a bond or a deposit of the full amount ends the search, so dust from a third party cannot hide the bond.
 	isFull := func(c unspentClaim) bool { return c.Value >= s.federation.Terms.Amount }
 	if !slices.ContainsFunc(s.found, isFull) {
-		if err := s.scan(dir, max(s.birthday, lastSeen-min(lastSeen, chainstate.FinalDepth))); err != nil {
+		// A reorganisation may have replaced the blocks that were not final when the claims were saved.
+		from := max(s.birthday, lastSeen-min(lastSeen, chainstate.FinalDepth))
+		if err := s.scan(dir, from); err != nil {
 			return err
 		}
 	}
@@ -173,9 +188,11 @@ func (s *claimSearch) try(at wire.OutPoint, lock bond.Lock) error {
 	if !isUnspent || slices.ContainsFunc(s.found, func(c unspentClaim) bool { return c.OutPoint == at }) {
 		return nil
 	}
+
 	output, err := lock.Output()
 	if err == nil && lock.Owner == s.owner && bytes.Equal(output.Script, utxo.Script) {
-		s.found = append(s.found, unspentClaim{bond.UTXO{OutPoint: at, Value: utxo.Value, Lock: lock}, utxo.Height})
+		claim := bond.UTXO{OutPoint: at, Value: utxo.Value, Lock: lock}
+		s.found = append(s.found, unspentClaim{UTXO: claim, height: utxo.Height})
 	}
 	return nil
 }
@@ -187,9 +204,11 @@ func (s *claimSearch) scan(dir datadir.Dir, from bitcoin.Height) error {
 	if file == nil && err == nil && len(s.found) == 0 {
 		return hint.Add(errors.New("cannot search for the bond: the data folder has no recovery.json"),
 			"copy that file into the folder, from your backup or from any member")
-	} else if file == nil {
+	}
+	if file == nil {
 		return err
 	}
+
 	isForeign := func(lock bond.Lock) bool { return lock.Owner != s.owner }
 	outputs, err := bond.Derive(slices.DeleteFunc(file.BondLocks(s.owner), isForeign))
 	if err != nil {
@@ -199,6 +218,7 @@ func (s *claimSearch) scan(dir datadir.Dir, from bitcoin.Height) error {
 	for _, output := range outputs {
 		locks[string(output.Script)] = output.Lock
 	}
+
 	for height := from; height <= s.status.Height; height++ {
 		var block *wire.MsgBlock
 		hash, err := s.node.BlockHash(height)
@@ -209,6 +229,7 @@ func (s *claimSearch) scan(dir datadir.Dir, from bitcoin.Height) error {
 			return hint.Add(fmt.Errorf("search block %d for the bond: %w", height, err),
 				"with a pruned node, use 'frostfed rescue bond exit', which needs no old blocks")
 		}
+
 		for _, tx := range block.Transactions {
 			for i, out := range tx.TxOut {
 				lock, ok := locks[string(out.PkScript)]

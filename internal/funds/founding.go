@@ -28,6 +28,7 @@ func (c Config) Modules(ctx context.Context, network string) ([]membership.Modul
 	if err != nil {
 		return nil, err
 	}
+
 	specs := wiring.BitcoinModules(params)
 	if terms.Bonds != nil {
 		specs = append(specs, membership.ModuleSpec{Name: bonds.Name, Version: 1, Params: terms.Bonds.Encode()})
@@ -38,6 +39,7 @@ func (c Config) Modules(ctx context.Context, network string) ([]membership.Modul
 		}
 		specs = append(specs, membership.ModuleSpec{Name: hub.Name, Version: 1, Params: terms.Pool.Encode()})
 	}
+
 	_, err = TermsOf(specs) // so that no charter is written that Open would refuse
 	return specs, err
 }
@@ -53,28 +55,36 @@ func chainParams(ctx context.Context, b chain.Backend, networkName string, terms
 	if err != nil {
 		return params, err
 	}
+
 	// The network comes first, because the later checks would blame the node's chain or the birthday.
-	if genesis, err := b.BlockHashAt(ctx, 0); err != nil {
+	genesis, err := b.BlockHashAt(ctx, 0)
+	if err != nil {
 		return params, fmt.Errorf("ask the Bitcoin node: %w", err)
-	} else if genesis != *network.Params().GenesisHash {
+	}
+	if genesis != *network.Params().GenesisHash {
 		return params, fmt.Errorf("the Bitcoin node is not on the network %v", network)
 	}
+
 	node := chainnode.New(ctx, b, network)
 	status, err := node.Status()
 	if err != nil {
 		return params, fmt.Errorf("ask the Bitcoin node: %w", err)
 	}
+
 	newest := status.Height - min(status.Height, chainstate.FinalDepth-1)
-	switch {
-	case !status.Synced:
+	if !status.Synced {
 		return params, fmt.Errorf("the Bitcoin node is still syncing, at block %d", status.Height)
-	case terms.Birthday > newest:
+	}
+	if terms.Birthday > newest {
 		return params, fmt.Errorf("%w: block %d needs %d confirmations; the newest such block is %d",
 			ErrBirthday, terms.Birthday, chainstate.FinalDepth, newest)
-	case terms.Birthday == 0 && network != bitcoin.Regtest:
+	}
+	if terms.Birthday == 0 && network != bitcoin.Regtest {
 		return params, fmt.Errorf("%w: the members would read the whole chain; choose block %d", ErrBirthday, newest)
 	}
-	if params.BirthdayHash, err = node.BlockHash(terms.Birthday); err != nil {
+
+	params.BirthdayHash, err = node.BlockHash(terms.Birthday)
+	if err != nil {
 		return params, fmt.Errorf("ask the Bitcoin node for block %d: %w", terms.Birthday, err)
 	}
 	return params, nil
@@ -96,12 +106,13 @@ func (c Config) CheckBirthday(ctx context.Context, plan membership.Plan) error {
 // CheckCards implements [member.Funds].
 func (Config) CheckCards(plan membership.Plan, cards ...*membership.Card) error {
 	if terms, err := wiring.ParamsOf(plan.Modules, bonds.Name, bonds.DecodeParams); terms == nil {
-		return err
+		return err // nil in a federation without bonds
 	}
 	network, err := bitcoin.ParseNetwork(plan.Network)
 	if err != nil {
 		return err
 	}
+
 	var problems []error
 	for _, card := range cards {
 		problems = append(problems, bonds.CheckCard(network, card))

@@ -6,6 +6,8 @@
 //
 // The loop calls back through a [member.Extension]: to save the ledger and the claims, to decide about spends
 // (spend.go), and for what people see (status.go and notice.go). Package wiring adds the modules to the core.
+//
+// Labels refer to the rules in docs/spec: B13 to bonds.md, T8 to treasury.md, and W16 and W18 to wallet.md.
 package funds
 
 import (
@@ -24,6 +26,7 @@ import (
 
 // Funds has the operations on money of one member.
 type Funds struct {
+	// Config.Extend and hooks.Attach set these fields before the loop starts, and they never change afterwards.
 	cfg     Config
 	dir     datadir.Dir
 	refund  string // the refund address on the card in dir
@@ -39,7 +42,7 @@ type Funds struct {
 	// Only the loop uses the fields below.
 	fetcher        *ledger.Fetcher
 	labels         addressIndex
-	claimsAreStale bool
+	claimsAreStale bool // whether the claims may have changed since saveClaims last stored them
 }
 
 // Of returns the funds of a member. If its federation only signs, all operations fail.
@@ -66,7 +69,8 @@ func (f *Funds) await(ctx context.Context, step func(turn) (bool, error)) error 
 type hooks struct{ *Funds }
 
 func (h hooks) Attach(inner *member.Member) core.Extension {
-	h.loop, h.journal = inner, ledger.NewJournal(h.ledgerFile)
+	h.loop = inner
+	h.journal = ledger.NewJournal(h.ledgerFile)
 	h.fetcher = ledger.NewFetcher(h.journal, h.mayReadLedger)
 	h.wiring.Ledger = h.fetcher
 	h.b = wiring.New(h.wiring)
@@ -78,5 +82,7 @@ func (h hooks) Start() { go h.followTips() }
 func (h hooks) Close() error { return h.ledgerFile.Close() }
 
 func (h hooks) Save(events []module.Event) error {
-	return errors.Join(h.saveLedger(events), h.saveClaims(events))
+	ledgerErr := h.saveLedger(events)
+	claimsErr := h.saveClaims(events)
+	return errors.Join(ledgerErr, claimsErr)
 }

@@ -54,30 +54,41 @@ func (l Ledger) Rows(ctx context.Context, q LedgerQuery) (member.Page[LedgerRow]
 		l.f.labels.update(t)
 		return l.f.labels.scripts(t.Bitcoin.Chain.Network(), q.Address, q.Label), nil
 	})
-	if err != nil || (len(q.Scripts) == 0 && (q.Address != "" || q.Label != "")) {
+	if err != nil {
 		return member.Page[LedgerRow]{}, err
 	}
+	if len(q.Scripts) == 0 && (q.Address != "" || q.Label != "") {
+		return member.Page[LedgerRow]{}, nil // no address matches, and a query without scripts would select all rows
+	}
+
 	rows, more, err := l.read(ctx, q)
 	if err != nil {
 		return member.Page[LedgerRow]{}, err
 	}
+
 	return queryMoney(ctx, l.f, func(t turn) (member.Page[LedgerRow], error) {
 		l.f.labels.update(t)
-		return member.Page[LedgerRow]{More: more, Items: xslices.Map(rows, func(row ledger.Row) LedgerRow {
-			for i, id := range row.Approvers {
-				if row.Names[i] == "" {
-					row.Names[i] = peer.ID(id).String()
-				}
-			}
-			address, _ := bitcoin.EncodeAddress(t.Bitcoin.Chain.Network(), row.Script) // a spend has no script
-			return LedgerRow{
-				Row:     row,
-				Address: address,
-				Label:   l.f.labels.labels[address],
-				Retired: t.Bitcoin.Chain.IsRetired(row.Key),
-			}
-		})}, nil
+		items := xslices.Map(rows, func(row ledger.Row) LedgerRow { return l.describe(t, row) })
+		return member.Page[LedgerRow]{Items: items, More: more}, nil
 	})
+}
+
+// describe adds the address and its label to a row. An approver without a name is shown by its peer ID.
+func (l Ledger) describe(t turn, row ledger.Row) LedgerRow {
+	for i, id := range row.Approvers {
+		if row.Names[i] == "" {
+			row.Names[i] = peer.ID(id).String()
+		}
+	}
+
+	// A spend has no script, so the encoding fails and leaves the address empty.
+	address, _ := bitcoin.EncodeAddress(t.Bitcoin.Chain.Network(), row.Script)
+	return LedgerRow{
+		Row:     row,
+		Address: address,
+		Label:   l.f.labels.labels[address],
+		Retired: t.Bitcoin.Chain.IsRetired(row.Key),
+	}
 }
 
 // Deposits returns the next deposits to the treasury that an application may credit (W18). They follow the row with the
@@ -99,8 +110,11 @@ func (l Ledger) Deposits(ctx context.Context, after uint64, confirmations int) (
 		}
 
 		for _, row := range page.Items {
-			if int(status.Height)-int(row.Height)+1 < confirmations {
-				return deposits, nil // A later row may be a deeper import, but the caller would then skip this one.
+			depth := int(status.Height) - int(row.Height) + 1
+			if depth < confirmations {
+				// A later row may be an import that is deep enough. But the caller continues after the last row that
+				// it gets, so returning that row would make it skip this one.
+				return deposits, nil
 			}
 			if !row.Retired {
 				deposits = append(deposits, row)
@@ -121,11 +135,15 @@ func (l Ledger) read(ctx context.Context, q LedgerQuery) (rows []ledger.Row, mor
 		patient, cancel = context.WithTimeout(ctx, q.Patience)
 		defer cancel()
 	}
+
 	for {
 		before, _ := l.f.journal.Span()
-		if rows, more, err = l.f.journal.Rows(ctx, q.Query); !errors.Is(err, ledger.ErrIncomplete) {
+		rows, more, err = l.f.journal.Rows(ctx, q.Query)
+		if !errors.Is(err, ledger.ErrIncomplete) {
 			return rows, more, err
 		}
+
+		// Wait until the journal is complete, or the range of its readable rows has changed.
 		err = l.f.await(patient, func(turn) (bool, error) {
 			after, _ := l.f.journal.Span()
 			return after == 0 || after != before, nil
@@ -147,15 +165,16 @@ func (l Ledger) Await(ctx context.Context, n uint64) error {
 	})
 }
 
-// saveLedger writes the rows of a batch. It must precede the batch's records: a checkpoint among them ends the replay
-// of these rows, so a power failure at all members would lose them for ever.
+// saveLedger writes the rows of a batch of events. It must run before the batch's records are stored, because these may
+// include a checkpoint, after which a restart does not produce the rows again. In the other order, a power failure at
+// all members could lose the rows for ever.
 func (f *Funds) saveLedger(events []module.Event) error {
 	if !f.loop.Core().IsTrusted() {
 		return nil
 	}
 	hasSkipped, err := f.journal.Append(f.b.Wallet.Head(), events)
 	if hasSkipped {
-		f.loop.Core().Wake()
+		f.loop.Core().Wake() // so that the fetcher looks for the skipped rows
 	}
 	return err
 }
@@ -186,7 +205,7 @@ func (x *addressIndex) update(t turn) {
 }
 
 // scripts returns the scripts of the addresses that match an address and a label, of which one may be empty.
-func (x *addressIndex) scripts(network bitcoin.Network, address, label string) (scripts [][]byte) {
+func (x *addressIndex) scripts(network bitcoin.Network, address, label string) [][]byte {
 	addresses := x.addresses[label]
 	if address != "" {
 		if label != "" && !slices.Contains(addresses, address) {
@@ -194,6 +213,8 @@ func (x *addressIndex) scripts(network bitcoin.Network, address, label string) (
 		}
 		addresses = []string{address}
 	}
+
+	var scripts [][]byte
 	for _, text := range addresses {
 		if script, err := bitcoin.ParseAddress(network, text); err == nil {
 			scripts = append(scripts, script)

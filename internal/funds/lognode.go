@@ -23,6 +23,7 @@ func (n *loggedNode) Status() (chainstate.NodeStatus, error) {
 	status, err := n.Node.Status()
 	switch {
 	case n.lifetime.Err() != nil:
+		// The member is stopping, so the result says nothing about the node.
 	case err != nil:
 		n.note(slog.LevelWarn, "the Bitcoin node does not answer, or cannot be used", "err", err)
 	case !status.Synced:

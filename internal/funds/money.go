@@ -22,10 +22,10 @@ func (f *Funds) Err() error {
 
 // checkMoney returns an error unless t.Bitcoin may be shown to the caller.
 func (t turn) checkMoney() error {
-	switch {
-	case t.Bitcoin == nil:
+	if t.Bitcoin == nil {
 		return ErrNoFunds
-	case !t.IsTrusted():
+	}
+	if !t.IsTrusted() {
 		return member.ErrUnverified
 	}
 	return nil
@@ -34,14 +34,17 @@ func (t turn) checkMoney() error {
 // queryMoney has the loop run a function that needs t.Bitcoin once, and returns its result.
 func queryMoney[T any](ctx context.Context, f *Funds, call func(t turn) (T, error)) (T, error) {
 	var result T
-	err := f.await(ctx, func(t turn) (_ bool, err error) {
-		if err = t.checkMoney(); err == nil {
-			result, err = call(t)
+	err := f.await(ctx, func(t turn) (bool, error) {
+		err := t.checkMoney()
+		if err != nil {
+			return true, err
 		}
+		result, err = call(t)
 		return true, err
 	})
 	if err != nil {
-		return *new(T), err
+		var zero T
+		return zero, err
 	}
 	return result, nil
 }
@@ -72,6 +75,7 @@ func (f *Funds) followTips() {
 		case <-f.loop.Done():
 			return
 		}
+
 		_ = f.await(context.Background(), func(t turn) (bool, error) { // fails only if the member has stopped
 			effects, err := t.Call(t.Now, chainstate.Name, func(module.Local) (module.Effects, error) {
 				t.Bitcoin.ChainReactor.Wake()

@@ -12,8 +12,13 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-var detail, info = member.NoticeAt(slog.LevelDebug), member.NoticeAt(slog.LevelInfo)
-var warning, alarm = member.NoticeAt(slog.LevelWarn), member.NoticeAt(slog.LevelError)
+// The constructors of notices, by log level.
+var (
+	detail  = member.NoticeAt(slog.LevelDebug)
+	info    = member.NoticeAt(slog.LevelInfo)
+	warning = member.NoticeAt(slog.LevelWarn)
+	alarm   = member.NoticeAt(slog.LevelError)
+)
 
 func (hooks) Describe(event module.Event) member.Notice {
 	switch e := event.(type) {

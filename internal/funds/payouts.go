@@ -48,12 +48,14 @@ func (ps Payouts) Pay(ctx context.Context, list bitcoin.PayoutList, forValidator
 	if err != nil {
 		return Payout{}, err
 	}
+
 	if err := ps.f.readyForMoney(ctx); err != nil {
 		return Payout{}, err
 	}
 	if err := ps.f.loop.Decide(ctx, treasury.Name, proposal); err != nil {
 		return Payout{}, err
 	}
+
 	payout, err := ps.Payout(context.WithoutCancel(ctx), list.PayoutID) // it is accepted, even if ctx has ended since
 	if err != nil {
 		return Payout{}, &member.UnknownOutcomeError{Err: err}
@@ -87,9 +89,11 @@ func (ps Payouts) NextPayout(ctx context.Context, id string, last Payout) (Payou
 		next = t.payout(p)
 		return !reflect.DeepEqual(next, last), nil
 	})
+
 	if errors.Is(err, context.DeadlineExceeded) && len(last.Waits) > 0 {
 		return last, member.WithWaits(err, last.Waits)
-	} else if err != nil {
+	}
+	if err != nil {
 		return last, ps.f.loop.Explain(err)
 	}
 	return next, nil
@@ -129,17 +133,22 @@ func (ps Payouts) Forecast(ctx context.Context, proposal []byte) (Forecast, erro
 	if err != nil {
 		return Forecast{}, err
 	}
-	return queryMoney(ctx, ps.f, func(t turn) (out Forecast, _ error) {
-		b, local := t.Bitcoin, t.Local(treasury.Name)
+
+	return queryMoney(ctx, ps.f, func(t turn) (Forecast, error) {
+		var out Forecast
+		b := t.Bitcoin
+		local := t.Local(treasury.Name)
 		out.Spend, _ = b.Treasury.Spend(proposal) // it fails only if the module refuses the proposal
 		if p, ok := b.Treasury.Payout(decoded.PayoutID); ok {
 			out.Earlier = new(t.payout(p))
 		}
+
 		err := b.Treasury.Check(local, module.Motion{Kind: module.Proposal, Body: proposal, Author: t.Self})
 		out.IsDuplicate = errors.Is(err, treasury.ErrDuplicate)
 		if out.IsDuplicate {
 			return out, nil
 		}
+
 		out.Refusal = cmp.Or(err, b.Policy.Check(out.Spend))
 		if !t.Replica.Committee().Has(t.Self) {
 			out.Refusal = member.ErrNotMember
@@ -156,11 +165,13 @@ func (t turn) payout(p treasury.Payout) Payout {
 	if p.State.IsFinal() {
 		return payout
 	}
+
 	b := t.Bitcoin
 	payout.Waits = xslices.Map(b.TreasuryReactor.PayoutWaits(t.Local(treasury.Name), p.ID), t.NameWait)
 	if list, ok := b.Treasury.List(p.ID); ok {
 		payout.List = &list
 	}
+
 	for i, part := range p.Parts {
 		if part.State == treasury.Paying {
 			status, _ := b.WalletReactor.Status(t.Local(wallet.Name), part.Payment)

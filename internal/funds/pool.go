@@ -39,7 +39,8 @@ func (f *Funds) hasPool() bool { return f.b != nil && f.b.Hub != nil }
 // queryPool is queryMoney for a function that needs the module hub.
 func queryPool[T any](ctx context.Context, f *Funds, call func(turn, *hub.Module) (T, error)) (T, error) {
 	if !f.hasPool() {
-		return *new(T), cmp.Or(f.Err(), ErrNoPool)
+		var zero T
+		return zero, cmp.Or(f.Err(), ErrNoPool)
 	}
 	return queryMoney(ctx, f, func(t turn) (T, error) { return call(t, t.Bitcoin.Hub) })
 }
@@ -50,8 +51,10 @@ func (pl Pool) Address(ctx context.Context) (string, error) {
 	if !pl.f.hasPool() {
 		return "", cmp.Or(pl.f.Err(), ErrNoPool)
 	}
+
 	var address string
-	err := pl.f.await(ctx, func(t turn) (ok bool, _ error) {
+	err := pl.f.await(ctx, func(t turn) (bool, error) {
+		var ok bool
 		address, ok = t.Bitcoin.Hub.Address()
 		return ok && t.IsTrusted(), nil
 	})
@@ -154,9 +157,11 @@ func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Tab
 	if err := pl.f.loop.Ready(ctx); err != nil {
 		return err
 	}
+
 	var hasVoted bool
 	var revision int // of the reward when this member voted
-	var stepErr error
+
+	// The first run of step casts the vote. Later runs wait for the outcome.
 	step := func(t turn) (bool, error) {
 		if hasVoted && t.Bitcoin.HubReactor.AwaitsOperators(reward, t.Self, t.Replica.Committee().Threshold()) {
 			return true, nil
@@ -164,7 +169,9 @@ func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Tab
 		if hasVoted && len(t.Events) == 0 {
 			return false, nil
 		}
-		rewards, reactor := t.Bitcoin.Hub.Rewards(), t.Bitcoin.HubReactor
+
+		rewards := t.Bitcoin.Hub.Rewards()
+		reactor := t.Bitcoin.HubReactor
 		i := slices.IndexFunc(rewards, func(r hub.Reward) bool { return r.OutPoint == reward })
 		switch {
 		case i < 0 && hasVoted: // the table may have been decided just before the payday
@@ -174,6 +181,9 @@ func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Tab
 		case hasVoted && rewards[i].Revision == revision:
 			return false, nil
 		}
+
+		// Either this member has not voted yet, or a new table has been decided since its vote. In the second case,
+		// the reactor's answer shows whether that is the same table.
 		err := t.callReactor(hub.Name, func() error { return reactor.Correct(reward, table) })
 		switch {
 		case errors.Is(err, hub.ErrStale): // the reward has this table
@@ -182,14 +192,19 @@ func (pl Pool) Correct(ctx context.Context, reward wire.OutPoint, table pool.Tab
 			reactor.WithdrawCorrection(reward) // the operator has not seen the table that this vote would replace
 			return true, ErrOtherTable
 		}
-		hasVoted, revision = err == nil, rewards[i].Revision
+		hasVoted = err == nil
+		revision = rewards[i].Revision
 		return false, err
 	}
-	err := pl.f.await(ctx, func(t turn) (done bool, _ error) {
+
+	var stepErr error
+	err := pl.f.await(ctx, func(t turn) (bool, error) {
+		var done bool
 		done, stepErr = step(t)
 		return done, stepErr
 	})
 	if err != nil && stepErr == nil && hasVoted {
+		// The wait was interrupted after the vote, which may still decide the table.
 		return &member.UnknownOutcomeError{Err: pl.f.loop.Explain(err)}
 	}
 	return err

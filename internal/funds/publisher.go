@@ -44,6 +44,7 @@ func (p PoolConfig) config(ctx context.Context, dir datadir.Dir, log *slog.Logge
 	if err != nil {
 		return wiring.PoolConfig{}, fmt.Errorf("make the pool's public folder: %w", err)
 	}
+
 	cfg := wiring.PoolConfig{
 		Publisher:    newPublisher(folder, dir.UnneededPath(), log),
 		MaxAccounts:  p.MaxAccounts,
@@ -64,6 +65,7 @@ type source struct {
 func (s source) Shares(block chainhash.Hash) (pool.Shares, error) {
 	ctx, cancel := context.WithTimeout(s.lifetime, sourceTimeout)
 	defer cancel()
+
 	var shares pool.Shares
 	done := make(chan error, 1)
 	go func() {
@@ -76,6 +78,7 @@ func (s source) Shares(block chainhash.Hash) (pool.Shares, error) {
 		}()
 		shares, err = s.shares(ctx, block)
 	}()
+
 	select {
 	case err := <-done:
 		return shares, err
@@ -103,7 +106,10 @@ type publisher struct {
 func newPublisher(folder, unneededPath string, log *slog.Logger) *publisher {
 	p := &publisher{folder: watchtower.Folder(folder), log: log, unneededPath: unneededPath, pruned: time.Now()}
 	raw, err := durable.Read(unneededPath, maxUnneededSize)
-	if err != nil || json.Unmarshal(raw, &p.unneeded) != nil {
+	if err == nil {
+		err = json.Unmarshal(raw, &p.unneeded)
+	}
+	if err != nil {
 		p.unneeded = nil // the grace period of every file starts again
 	}
 	return p
@@ -128,7 +134,7 @@ func (p *publisher) Retain(names []string) {
 }
 
 // prune deletes the files that have not been needed for the grace period. It touches only file names that the pool
-// could have written.
+// could have written. needed must be sorted.
 func (p *publisher) prune(now time.Time, needed []string) error {
 	present, err := fs.Glob(os.DirFS(string(p.folder)), "*/*")
 	problems := []error{err}
@@ -138,6 +144,7 @@ func (p *publisher) prune(now time.Time, needed []string) error {
 		if _, isNeeded := slices.BinarySearch(needed, name); isNeeded || !isOurs {
 			continue
 		}
+
 		age, isKnown := p.unneeded[name]
 		if isKnown {
 			age += now.Sub(p.pruned)
@@ -148,7 +155,9 @@ func (p *publisher) prune(now time.Time, needed []string) error {
 			problems = append(problems, p.folder.Remove(name))
 		}
 	}
-	p.unneeded, p.pruned = unneeded, now
+
+	p.unneeded = unneeded
+	p.pruned = now
 	raw, err := json.Marshal(unneeded)
 	if err == nil {
 		err = durable.Replace(p.unneededPath, raw, 0o600)

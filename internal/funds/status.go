@@ -21,8 +21,11 @@ func (h hooks) Preview(moduleName string) *member.Preview {
 }
 
 func (h hooks) Facts() member.Facts {
-	f := member.Facts{Network: h.b.Chain.Network(), HasBonds: h.hasBonds()}
-	f.ValidatesSpends = h.cfg.SpendValidator != nil
+	f := member.Facts{
+		Network:         h.b.Chain.Network(),
+		HasBonds:        h.hasBonds(),
+		ValidatesSpends: h.cfg.SpendValidator != nil,
+	}
 	if f.HasBonds {
 		f.FinePoints = h.b.Bonds.Params().Fines.Silence
 	}
@@ -30,12 +33,16 @@ func (h hooks) Facts() member.Facts {
 }
 
 func (h hooks) Waits(t member.Turn) []member.Wait {
-	return xslices.Map(append(h.fetcher.Waits(t.Local(wallet.Name)), h.refundWaits(t)...), t.NameWait)
+	waits := h.fetcher.Waits(t.Local(wallet.Name))
+	waits = append(waits, h.refundWaits(t)...)
+	return xslices.Map(waits, t.NameWait)
 }
 
-func (h hooks) PendingSteps(t member.Turn, waits []member.Wait) (steps []member.PendingStep) {
+func (h hooks) PendingSteps(t member.Turn, waits []member.Wait) []member.PendingStep {
+	var steps []member.PendingStep
 	for _, w := range waits {
-		step, members := member.PendingStep{Reason: w.Reason}, w.Members
+		step := member.PendingStep{Reason: w.Reason}
+		members := w.Members
 		switch w.Reason {
 		case chainstate.WaitBehind, chainstate.WaitImport:
 			members = t.Replica.MissingVoters(chainstate.Name)
@@ -43,42 +50,53 @@ func (h hooks) PendingSteps(t member.Turn, waits []member.Wait) (steps []member.
 		case chainstate.WaitNodeBehind, chainstate.WaitFork:
 			members = []module.MemberID{t.Self}
 		case chainstate.WaitFees:
+			// The wait itself names the members.
 		default:
 			continue
 		}
-		for _, step.Member = range members {
+
+		for _, id := range members {
+			step.Member = id
 			steps = append(steps, step)
 		}
 	}
 	return slices.Concat(steps, h.pendingPaymentSteps(t), t.PendingSigningSteps(hub.WaitWills, hub.Name))
 }
 
-// pendingPaymentSteps returns the pending steps in the wallet's signing tasks. Pauses have their own diagnosis, so in a
-// task to which they apply they excuse the paused members, and everybody if too few remain to sign.
+// pendingPaymentSteps returns the pending steps in the wallet's signing tasks. Pauses have their own diagnosis. So in a
+// task that pauses stop, it omits the steps of paused members, and all steps if too few members remain to sign.
 func (h hooks) pendingPaymentSteps(t member.Turn) []member.PendingStep {
-	isPaused := func(id module.MemberID) bool { _, ok := t.Pauses.Of(id); return ok }
+	isPaused := func(id module.MemberID) bool {
+		_, ok := t.Pauses.Of(id)
+		return ok
+	}
 	c := t.Replica.Committee()
 	tooFew := len(c.Members)-xslices.Count(c.Members, isPaused) < c.Threshold()
+
 	steps := t.PendingSigningSteps(wallet.WaitSignature, wallet.Name)
 	return slices.DeleteFunc(steps, func(step member.PendingStep) bool {
 		return (tooFew || isPaused(step.Member)) && !h.b.IsExempt(h.b.WalletReactor, module.SigningTask{ID: step.Task})
 	})
 }
 
-func (h hooks) Usage(t member.Turn) (usage []member.Usage) {
-	add := func(bound string, used, limit int) {
-		usage = append(usage, member.Usage{Bound: bound, Used: int64(used), Limit: int64(limit)})
-	}
+func (h hooks) Usage(t member.Turn) []member.Usage {
 	if !t.IsTrusted() {
-		return usage
+		return nil
 	}
 
-	b, unconfirmed, most := h.b, make(map[string]int), 0
+	b := h.b
+	unconfirmed := make(map[string]int) // by the module that owns the payments
+	most := 0
 	for _, p := range b.Wallet.Unconfirmed("") {
 		unconfirmed[p.Owner]++
 		most = max(most, unconfirmed[p.Owner])
 	}
 	inBlock, unpaid := b.Treasury.QuotaUsed(t.Self)
+
+	var usage []member.Usage
+	add := func(bound string, used, limit int) {
+		usage = append(usage, member.Usage{Bound: bound, Used: int64(used), Limit: int64(limit)})
+	}
 	add("unconfirmed_payments", most, wallet.MaxUnconfirmed)
 	add("unpaid_addresses", int(unpaid), int(b.Treasury.Quota().Unpaid))
 	add("addresses_per_block", int(inBlock), int(b.Treasury.Quota().PerBlock(t.Replica.Committee())))

@@ -16,7 +16,8 @@ import (
 
 // HasModule implements [member.Funds].
 func (Config) HasModule(name string) bool {
-	return slices.Contains([]string{chainstate.Name, wallet.Name, policy.Name, treasury.Name, bonds.Name, hub.Name}, name)
+	names := []string{chainstate.Name, wallet.Name, policy.Name, treasury.Name, bonds.Name, hub.Name}
+	return slices.Contains(names, name)
 }
 
 // Terms are what the founders of a federation that holds bitcoin agree on. The public package documents the fields.
@@ -33,11 +34,14 @@ func TermsOf(specs []membership.ModuleSpec) (*Terms, error) {
 	if params == nil {
 		return nil, err
 	}
+
 	terms := &Terms{Birthday: params.Birthday, GapLimit: params.GapLimit}
-	if terms.Bonds, err = wiring.ParamsOf(specs, bonds.Name, bonds.DecodeParams); err != nil {
+	terms.Bonds, err = wiring.ParamsOf(specs, bonds.Name, bonds.DecodeParams)
+	if err != nil {
 		return nil, err
 	}
-	if terms.Pool, err = wiring.ParamsOf(specs, hub.Name, hub.DecodeParams); err != nil {
+	terms.Pool, err = wiring.ParamsOf(specs, hub.Name, hub.DecodeParams)
+	if err != nil {
 		return nil, err
 	}
 	return terms, nil

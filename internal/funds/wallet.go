@@ -39,12 +39,15 @@ func (w Wallet) NewAddress(ctx context.Context, requestID, label string) (treasu
 	}
 
 	var address treasury.Address
-	isReserved := func(isSent bool) (ok bool, _ error) {
-		if !isSent { // no error may follow the submission
+	isReserved := func(isSent bool) (bool, error) {
+		// An error tells the caller that nothing has changed, so this check ends once the statement has been sent.
+		if !isSent {
 			if err := w.checkReceiving(); err != nil {
 				return true, fmt.Errorf("%w, so this member hands out no address", err)
 			}
 		}
+
+		var ok bool
 		address, ok = w.f.b.Treasury.Reservation(requestID, label)
 		return ok, nil
 	}
@@ -116,6 +119,7 @@ func (w Wallet) UTXOs(ctx context.Context, account string, after wire.OutPoint, 
 				}
 			}
 		}
+
 		return member.PageOf(later, limit, func(output chainstate.Output) UTXO {
 			payment, _ := t.Bitcoin.Wallet.ReservedBy(output.OutPoint)
 			return UTXO{Output: output, Depth: t.Bitcoin.Chain.Depth(output.Height), Payment: payment.ID}
@@ -147,7 +151,8 @@ func (w Wallet) Payment(ctx context.Context, id wallet.PaymentID) (Payment, erro
 // Payments returns the payments of all modules that no block has decided, and the cancelled payments that have not
 // ended, oldest first.
 func (w Wallet) Payments(ctx context.Context) ([]Payment, error) {
-	return queryMoney(ctx, w.f, func(t turn) (list []Payment, _ error) {
+	return queryMoney(ctx, w.f, func(t turn) ([]Payment, error) {
+		var list []Payment
 		for p := range t.Bitcoin.Wallet.Payments() {
 			if p.State.IsUnconfirmed() || p.Cancellation() != wallet.NotCancelled {
 				list = append(list, t.payment(p.ID))
@@ -204,11 +209,15 @@ func (w Wallet) ChainStatus(ctx context.Context) (ChainStatus, error) {
 	return queryMoney(ctx, w.f, func(t turn) (ChainStatus, error) {
 		b := t.Bitcoin
 		s := ChainStatus{
-			FeeMax: b.Chain.FeeMax(), RelaysTRUC: b.Chain.RelaysTRUC(),
+			FeeMax:        b.Chain.FeeMax(),
+			RelaysTRUC:    b.Chain.RelaysTRUC(),
 			Held:          b.WalletReactor.MaySpend(t.Local(wallet.Name)),
-			UnknownSpends: b.Wallet.UnknownSpends(), Quota: b.Treasury.Quota(),
-			Watched: b.Chain.Watched(bitcoin.Receive), Extents: b.Chain.Extents(),
+			UnknownSpends: b.Wallet.UnknownSpends(),
+			Quota:         b.Treasury.Quota(),
+			Watched:       b.Chain.Watched(bitcoin.Receive),
+			Extents:       b.Chain.Extents(),
 		}
+
 		for _, public := range b.Chain.TreasuryKeys() {
 			key, _ := b.Chain.Key(public)
 			s.Keys = append(s.Keys, key)
@@ -216,6 +225,7 @@ func (w Wallet) ChainStatus(ctx context.Context) (ChainStatus, error) {
 		if key, ok := b.Chain.CurrentKey(); ok {
 			s.CurrentKey = key.PublicKey()
 		}
+
 		s.IsBehind = b.ChainReactor.Ready() != nil
 		s.Height, s.Hash = b.Chain.Tip()
 		s.FeeRate, _ = b.Chain.FeeRate()
@@ -229,6 +239,7 @@ func (w Wallet) AwaitBlock(ctx context.Context, condition func(bitcoin.Height, c
 	if w.f.b == nil {
 		return ErrNoFunds
 	}
+
 	var height bitcoin.Height
 	var block chainhash.Hash
 	for {

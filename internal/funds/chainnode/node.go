@@ -1,7 +1,7 @@
 // Package chainnode connects the modules' reactors to a Bitcoin backend.
 //
-// Modules are pure, so they know a node only as the interface [chainstate.Node], which has no contexts. A [Node] adds what
-// that interface leaves to the shell: it bounds each call, verifies the headers of a full node from a checkpoint, and
+// Modules are pure, so they know a node only as the interface [chainstate.Node], which has no contexts. A [Node] adds
+// what that interface leaves out: it bounds each call, verifies the headers of a full node from a checkpoint, and
 // checks each block against its hash.
 package chainnode
 
@@ -65,24 +65,27 @@ func (n *Node) Subscribe() (changed <-chan struct{}, stop func()) {
 	return nil, func() {}
 }
 
-// Status implements [chainstate.Node]. It returns a *NotReadyError of package bitcoin/chain for a node that cannot be used
-// for any other reason than that it is syncing.
+// Status implements [chainstate.Node]. It returns a *[chain.NotReadyError] if the node cannot be used, unless the node
+// is merely syncing.
 func (n *Node) Status() (chainstate.NodeStatus, error) {
 	ctx, cancel := context.WithTimeout(n.lifetime, timeout)
 	defer cancel()
+
 	err := n.verified.Ready(ctx)
 	var notReady *chain.NotReadyError
 	if errors.As(err, &notReady) && notReady.Kind == chain.Syncing {
-		// The height is only shown to the operator. A node that is starting reports no height.
+		// A node that is starting has no tip yet. That error is ignored, because only the operator sees this height.
 		tip, _ := n.raw.Tip(ctx)
 		return chainstate.NodeStatus{Height: bitcoin.Height(tip.Height), Progress: notReady.Detail}, nil
 	}
 	if err != nil {
 		return chainstate.NodeStatus{}, err
 	}
+
 	var policy chain.RelayPolicy
 	if relayer, ok := n.raw.(chain.Relayer); ok {
-		if policy, err = relayer.RelayPolicy(ctx, feeTarget); err != nil {
+		policy, err = relayer.RelayPolicy(ctx, feeTarget)
+		if err != nil {
 			return chainstate.NodeStatus{}, err
 		}
 	}
@@ -128,18 +131,22 @@ func (n *Node) Unspent(op wire.OutPoint) (chainstate.UTXO, bool, error) {
 		out, err := n.raw.Output(ctx, op)
 		if errors.Is(err, chain.ErrNotFound) {
 			return chainstate.UTXO{}, false, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return chainstate.UTXO{}, false, err
 		}
+
 		tip, err := n.verified.Tip(ctx)
-		switch {
-		case err != nil:
+		if err != nil {
 			return chainstate.UTXO{}, false, err
-		case tip.Hash != out.AsOf:
-			continue
-		case out.Confirmations < 1 || out.Confirmations > tip.Height:
+		}
+		if tip.Hash != out.AsOf {
+			continue // the confirmations count from another tip, so they do not give the height
+		}
+		if out.Confirmations < 1 || out.Confirmations > tip.Height {
 			return chainstate.UTXO{}, false, errors.New("the node reports an impossible number of confirmations")
 		}
+
 		return chainstate.UTXO{
 			Value:    bitcoin.Sat(out.Value),
 			Script:   out.PkScript,
@@ -150,7 +157,7 @@ func (n *Node) Unspent(op wire.OutPoint) (chainstate.UTXO, bool, error) {
 	return chainstate.UTXO{}, false, errors.New("the node's tip keeps changing")
 }
 
-// Submit implements [chainstate.Node]. A refusal is a *RejectedError of package bitcoin/chain.
+// Submit implements [chainstate.Node]. A refusal is a *[chain.RejectedError].
 func (n *Node) Submit(tx *wire.MsgTx) error {
 	ctx, cancel := context.WithTimeout(n.lifetime, timeout)
 	defer cancel()

@@ -89,8 +89,9 @@ type peer struct {
 	budget protocols.Bucket // in bytes
 }
 
-// turn returns how long this member waits for the peer alone. It follows the peer's last answer. With a fixed time, a
-// thin line would carry each chunk once from every member.
+// turn returns how long this member waits for the peer before it also asks another. The time grows with that of the
+// peer's last answer. A fixed time would always expire on a slow link, which would then carry each chunk once from
+// every member.
 func (p *peer) turn() protocols.Time { return min(max(2*p.took, patience), maxPatience) }
 
 // The results of jobs.
@@ -122,7 +123,8 @@ func (f *Fetcher) peer(id module.MemberID) *peer {
 }
 
 // Handle processes an input.
-func (f *Fetcher) Handle(local module.Local, input module.Input) (out module.Effects) {
+func (f *Fetcher) Handle(local module.Local, input module.Input) module.Effects {
+	var out module.Effects
 	switch input := input.(type) {
 	case module.PeerUp:
 		p := f.peer(input.Peer)
@@ -140,19 +142,25 @@ func (f *Fetcher) Handle(local module.Local, input module.Input) (out module.Eff
 }
 
 // receive takes a message. An answer counts even if it is late and partly known. Otherwise a faulty member could
-// void each answer on a slow line by sending one row first.
+// void each answer on a slow link by sending one row first.
 func (f *Fetcher) receive(now protocols.Time, p *peer, body []byte, out *module.Effects) {
 	var m message
-	switch {
-	case !codec.Read(body, m.layout):
+	if !codec.Read(body, m.layout) {
 		out.Blame(p.id, FaultMessage, "malformed message")
+		return
+	}
+
+	switch {
 	case !m.isAnswer:
 		p.wanted = m.end
 	case m.end != p.asked || p.answer != nil:
+		// This member has no such open question, or has the answer already.
 	case len(m.rows) == 0:
-		p.asked, p.notBefore = wallet.Head{}, now+patience
+		p.asked = wallet.Head{}
+		p.notBefore = now + patience
 	default:
-		p.answer, p.took = m.rows, now-p.askedAt
+		p.answer = m.rows
+		p.took = now - p.askedAt
 	}
 }
 
@@ -187,22 +195,30 @@ func (f *Fetcher) finish(now protocols.Time, result any, out *module.Effects) {
 
 // Advance asks for the next missing rows, and answers the next question.
 func (f *Fetcher) Advance(local module.Local) (out module.Effects, changed bool, deadline protocols.Time) {
-	deadline = min(f.fetch(local, &out), f.serve(local.Now(), &out))
-	return out, false, deadline
+	fetchDeadline := f.fetch(local, &out)
+	serveDeadline := f.serve(local.Now(), &out)
+	return out, false, min(fetchDeadline, serveDeadline)
 }
 
+// fetch takes the next step towards a complete journal: it stores an answer that has arrived, or else looks for the
+// missing rows in the file, or else asks a peer for them.
 func (f *Fetcher) fetch(local module.Local, out *module.Effects) (deadline protocols.Time) {
 	for _, p := range f.peers {
-		if end, data := p.asked, p.answer; data != nil && !f.isFetching {
-			p.asked, p.answer = wallet.Head{}, nil
+		if p.answer != nil && !f.isFetching {
+			end, data := p.asked, p.answer
+			p.asked = wallet.Head{}
+			p.answer = nil
 			f.startFetching(out, func() any { return filled{p, f.journal.fill(end, data)} })
 		}
 	}
+
 	gap, rows := f.journal.missing()
 	switch {
 	case f.isFetching:
+		// Only one job fetches at a time.
 	case rows == 0:
-		f.lacking, f.source = wallet.Head{}, nil
+		f.lacking = wallet.Head{}
+		f.source = nil
 		for _, p := range f.peers {
 			p.waited = 0
 		}
@@ -224,10 +240,14 @@ func (f *Fetcher) ask(local module.Local, out *module.Effects) (deadline protoco
 		}
 		p.waited += 1 + now - p.askedAt
 	}
-	f.source, deadline = nil, protocols.Never
+
+	f.source = nil
+	deadline = protocols.Never
 	for _, id := range local.Committee().Members {
-		switch p := f.peers[id]; {
+		p := f.peers[id]
+		switch {
 		case p == nil || !p.isUp || p.asked.Rows > 0:
+			// The member cannot be reached, or has not answered its last question.
 		case now < p.notBefore:
 			deadline = min(deadline, p.notBefore)
 		case f.source == nil || p.waited < f.source.waited:
@@ -237,8 +257,11 @@ func (f *Fetcher) ask(local module.Local, out *module.Effects) (deadline protoco
 	if f.source == nil {
 		return deadline
 	}
-	f.source.asked, f.source.askedAt = f.lacking, now
-	(&message{end: f.lacking}).sendTo(f.source.id, out)
+
+	f.source.asked = f.lacking
+	f.source.askedAt = now
+	question := message{end: f.lacking}
+	question.sendTo(f.source.id, out)
 	return now + f.source.turn()
 }
 
@@ -251,14 +274,19 @@ func (f *Fetcher) serve(now protocols.Time, out *module.Effects) (deadline proto
 			next = p
 		}
 	}
+
 	if next == nil || f.isServing {
 		return protocols.Never
 	}
 	if !next.budget.Take(now, chunkSize) {
 		return next.budget.When(chunkSize)
 	}
-	result, mayRead := served{next.id, message{isAnswer: true, end: next.wanted}}, f.mayRead(next.id)
-	f.isServing, next.wanted = true, wallet.Head{}
+
+	// A peer that is not entitled to the ledger gets an answer without rows.
+	result := served{to: next.id, answer: message{isAnswer: true, end: next.wanted}}
+	mayRead := f.mayRead(next.id)
+	f.isServing = true
+	next.wanted = wallet.Head{}
 	out.Work = append(out.Work, protocols.Job{ID: "serve", Run: func() any {
 		if mayRead {
 			result.answer.rows = f.journal.read(result.answer.end).data
@@ -278,6 +306,7 @@ func (f *Fetcher) Waits(local module.Local) []module.Wait {
 		until := fmt.Sprintf("this member can %v", f.err)
 		return []module.Wait{{Reason: WaitRows, Until: until, Members: []module.MemberID{local.Self()}}}
 	}
+
 	isSelf := func(id module.MemberID) bool { return id == local.Self() }
 	return []module.Wait{{
 		Reason:  WaitRows,

@@ -37,6 +37,7 @@ var seed = maphash.MakeSeed()
 
 func termOf(value []byte) term { return term(maphash.Bytes(seed, value)) }
 
+// add sets the filter's bits for a term. Their positions are the term's lowest digits in base filterBits.
 func (s *segment) add(t term) {
 	for range filterHashes {
 		s.filter[t%filterBits/8] |= 1 << (t % 8)
@@ -67,15 +68,18 @@ func (j *Journal) index(r run) {
 		if row.Number > s.end.Rows {
 			s.end = row.head
 		}
+
 		values := [][]byte{[]byte(row.Account), []byte(row.Kind), []byte(row.Reference), row.TxID[:], row.Script}
 		for _, value := range values {
 			s.add(termOf(value))
 		}
+
 		if row.IsReversal {
 			if s.highest == 0 {
 				s.lowest = row.Height
 			}
-			s.lowest, s.highest = min(s.lowest, row.Height), max(s.highest, row.Height)
+			s.lowest = min(s.lowest, row.Height)
+			s.highest = max(s.highest, row.Height)
 		}
 	}
 }

@@ -54,6 +54,7 @@ func (j *Journal) Append(head wallet.Head, events []module.Event) (hasSkipped bo
 	if head.Rows <= known {
 		return false, nil
 	}
+
 	var data []byte
 	for _, event := range events {
 		switch e := event.(type) {
@@ -63,15 +64,18 @@ func (j *Journal) Append(head wallet.Head, events []module.Event) (hasSkipped bo
 			data = append(data, e.Row...)
 		}
 	}
+
 	r := verify(head, data)
 	if err := j.write(r); err != nil {
 		return false, err
 	}
+
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.head = head
 	j.segments = append(j.segments, make([]segment, segmentOf(head.Rows)+1-len(j.segments))...)
 	j.index(r)
+
 	hasSkipped = r.start.Rows > known
 	if hasSkipped {
 		j.widenGap(known, r.start)
@@ -112,10 +116,12 @@ func (j *Journal) narrowGap(r run) {
 	if j.gap.Rows <= r.start.Rows || j.gap.Rows > r.end.Rows {
 		return
 	}
+
 	j.index(r)
 	j.gap = r.start
 	if j.gap.Rows <= j.intact {
-		j.intact, j.gap = 0, wallet.Head{}
+		j.intact = 0
+		j.gap = wallet.Head{}
 	}
 }
 
@@ -156,10 +162,13 @@ type run struct {
 
 // verify returns the longest run at the end of data that leads up to a head.
 func verify(end wallet.Head, data []byte) run {
-	r, rest := run{start: end, end: end}, data
+	r := run{start: end, end: end}
+	rest := data
 	for {
-		row, ok := Row{Number: r.start.Rows, head: r.start}, false
-		if row.Row, rest, ok = r.start.Pop(rest); !ok {
+		row := Row{Number: r.start.Rows, head: r.start}
+		var ok bool
+		row.Row, rest, ok = r.start.Pop(rest) // on success, this moves r.start back by one row
+		if !ok {
 			r.data = data[len(rest):]
 			return r
 		}
@@ -170,7 +179,8 @@ func verify(end wallet.Head, data []byte) run {
 // read returns up to chunkSize bytes of the rows in the file that lead up to a head, which may come from a peer.
 func (j *Journal) read(end wallet.Head) run {
 	data := make([]byte, min(end.Size, chunkSize))
-	_, _ = j.file.ReadAt(data, int64(end.Size)-int64(len(data))) // What cannot be read does not verify.
+	// An error is ignored, because bytes that were not read fail the verification and count as missing rows.
+	_, _ = j.file.ReadAt(data, int64(end.Size)-int64(len(data)))
 	return verify(end, data)
 }
 

@@ -57,18 +57,39 @@ type Query struct {
 
 // matches reports whether a row has the values that the query asks for.
 func (q Query) matches(r Row) bool {
+	if q.Account != "" && q.Account != r.Account {
+		return false
+	}
+	if q.Kind != "" && q.Kind != r.Kind {
+		return false
+	}
+	if q.Reference != "" && q.Reference != r.Reference {
+		return false
+	}
+	if q.TxID != (chainhash.Hash{}) && q.TxID != r.TxID {
+		return false
+	}
+	if q.IsReversal && !r.IsReversal {
+		return false
+	}
+
 	isPaid := func(script []byte) bool { return bytes.Equal(script, r.Script) }
-	return (q.Account == "" || q.Account == r.Account) && (q.Kind == "" || q.Kind == r.Kind) &&
-		(q.Reference == "" || q.Reference == r.Reference) && (q.TxID == chainhash.Hash{} || q.TxID == r.TxID) &&
-		(!q.IsReversal || r.IsReversal) && (len(q.Scripts) == 0 || slices.ContainsFunc(q.Scripts, isPaid))
+	return len(q.Scripts) == 0 || slices.ContainsFunc(q.Scripts, isPaid)
 }
 
 // mayMatch reports whether a segment can hold a row that matches.
 func (q Query) mayMatch(s segment) bool {
 	mayHave := func(value []byte) bool { return len(value) == 0 || s.mayHave(termOf(value)) }
-	return mayHave([]byte(q.Account)) && mayHave([]byte(q.Kind)) && mayHave([]byte(q.Reference)) &&
-		(q.TxID == chainhash.Hash{} || mayHave(q.TxID[:])) &&
-		(!q.IsReversal || s.highest > 0) && (len(q.Scripts) == 0 || slices.ContainsFunc(q.Scripts, mayHave))
+	if !mayHave([]byte(q.Account)) || !mayHave([]byte(q.Kind)) || !mayHave([]byte(q.Reference)) {
+		return false
+	}
+	if q.TxID != (chainhash.Hash{}) && !mayHave(q.TxID[:]) {
+		return false
+	}
+	if q.IsReversal && s.highest == 0 { // the segment has no reversal
+		return false
+	}
+	return len(q.Scripts) == 0 || slices.ContainsFunc(q.Scripts, mayHave)
 }
 
 // Rows returns a page of the ledger, and whether further rows match. It never skips a row: the error is ErrIncomplete,
@@ -77,6 +98,7 @@ func (j *Journal) Rows(ctx context.Context, q Query) (page []Row, more bool, err
 	if q.Limit <= 0 || q.Limit > MaxPage {
 		q.Limit = MaxPage
 	}
+
 	r := reader{Journal: j}
 	r.after, r.last = j.Span()
 	after, last := r.after, r.last // the rows to search
@@ -84,11 +106,13 @@ func (j *Journal) Rows(ctx context.Context, q Query) (page []Row, more bool, err
 	case q.NewestFirst && q.After > 0:
 		last = min(last, q.After-1)
 	case q.NewestFirst:
+		// The search begins at the newest row.
 	case q.After < after:
 		return nil, false, ErrIncomplete
 	default:
 		after = q.After
 	}
+
 	isUnwanted := func(row Row) bool { return row.Number <= after || row.Number > last || !q.matches(row) }
 	for n := 0; after < last && n <= segmentOf(last)-segmentOf(after+1); n++ {
 		i := segmentOf(after+1) + n
@@ -98,6 +122,7 @@ func (j *Journal) Rows(ctx context.Context, q Query) (page []Row, more bool, err
 		if !q.mayMatch(j.segment(i)) {
 			continue
 		}
+
 		rows := slices.DeleteFunc(r.load(ctx, i), isUnwanted)
 		r.findReversals(ctx, i, rows)
 		if q.HideReversed {
@@ -107,6 +132,7 @@ func (j *Journal) Rows(ctx context.Context, q Query) (page []Row, more bool, err
 		if r.err != nil {
 			return nil, false, r.err
 		}
+
 		if !q.NewestFirst {
 			slices.Reverse(rows)
 		}
@@ -115,6 +141,8 @@ func (j *Journal) Rows(ctx context.Context, q Query) (page []Row, more bool, err
 			return page[:q.Limit], true, nil
 		}
 	}
+
+	// A search towards older rows has ended at the unverified rows, which may match too.
 	if q.NewestFirst && r.after > 0 {
 		return nil, false, ErrIncomplete
 	}
@@ -134,6 +162,7 @@ func (r *reader) load(ctx context.Context, i int) (rows []Row) {
 	if r.err != nil {
 		return nil
 	}
+
 	after := max(r.after, uint64(i)*segmentRows)
 	for end := r.segment(i).end; end.Rows > after; {
 		found := r.read(end)
@@ -144,7 +173,8 @@ func (r *reader) load(ctx context.Context, i int) (rows []Row) {
 			r.err = ErrIncomplete
 			return nil
 		}
-		rows, end = append(rows, found.rows...), found.start
+		rows = append(rows, found.rows...)
+		end = found.start
 	}
 	return slices.DeleteFunc(rows, func(row Row) bool { return row.Number <= after || row.Number > r.last })
 }

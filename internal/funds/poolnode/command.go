@@ -25,9 +25,11 @@ const (
 func Command(path string) Source {
 	return func(ctx context.Context, block chainhash.Hash) (pool.Shares, error) {
 		cmd := process.Command(ctx, path, block.String())
-		stdout, stderr := &head{max: maxAnswer}, &tail{}
+		stdout := &head{max: maxAnswer}
+		stderr := &tail{}
 		cmd.Stdout, cmd.Stderr = stdout, stderr
 		err := cmd.Run()
+
 		exit, _ := errors.AsType[*exec.ExitError](err)
 		switch {
 		case ctx.Err() != nil:

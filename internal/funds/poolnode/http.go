@@ -29,8 +29,8 @@ const ProblemHeader = "Frostfed-Problem"
 // no error.
 func HTTP(pattern string) (Source, error) {
 	u, err := url.Parse(strings.ReplaceAll(pattern, placeholder, "0"))
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" ||
-		!strings.Contains(pattern, placeholder) {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != ""
+	if !isHTTP || !strings.Contains(pattern, placeholder) {
 		// The text of err would repeat a password in the URL.
 		return nil, hint.New("the pool node's URL must be an http or https URL that contains "+placeholder,
 			"write it like http://127.0.0.1:46884/weights/"+placeholder)
@@ -39,6 +39,7 @@ func HTTP(pattern string) (Source, error) {
 		return nil, hint.New("the pool node's URL contains a password",
 			"serve the weights on a private address without a password, or fetch them with a command")
 	}
+
 	client := &http.Client{
 		// The node is local or on a private link, so no proxy is used.
 		Transport: &http.Transport{
@@ -47,6 +48,7 @@ func HTTP(pattern string) (Source, error) {
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
+
 	return func(ctx context.Context, block chainhash.Hash) (pool.Shares, error) {
 		body, err := get(ctx, client, strings.ReplaceAll(pattern, placeholder, block.String()))
 		if ctx.Err() != nil {
@@ -65,6 +67,7 @@ func get(ctx context.Context, client *http.Client, address string) ([]byte, erro
 	if err != nil {
 		return nil, hint.New("the pool node's URL is invalid", "check pool.url")
 	}
+
 	failed := func(err error) error {
 		err = fmt.Errorf("ask the pool node at %s: %w", redact.URL(address), redact.InURL(request.URL).Error(err))
 		return hint.Add(err, "check that it runs, and check pool.url")
@@ -74,6 +77,7 @@ func get(ctx context.Context, client *http.Client, address string) ([]byte, erro
 		return nil, failed(err)
 	}
 	defer response.Body.Close()
+
 	if problem := response.Header.Get(ProblemHeader); problem != "" {
 		return nil, hint.Add(fmt.Errorf("the pool node reports %.300q", problem), "see the pool node's log")
 	}
@@ -85,6 +89,7 @@ func get(ctx context.Context, client *http.Client, address string) ([]byte, erro
 		return nil, hint.Add(fmt.Errorf("the pool node answers with HTTP status %d", status),
 			"check pool.url and the pool node's log")
 	}
+
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxAnswer+1))
 	if err != nil {
 		return nil, failed(err)

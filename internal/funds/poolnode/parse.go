@@ -40,9 +40,11 @@ func Parse(data []byte) (Answer, error) {
 	if len(data) > maxAnswer {
 		return Answer{}, tooLarge()
 	}
+
 	data = bytes.TrimPrefix(data, []byte("\ufeff")) // some tools begin files with a byte order mark
 	r := &jsonReader{data: data, dec: json.NewDecoder(bytes.NewReader(data))}
 	r.dec.UseNumber() // a float64 cannot hold every weight
+
 	var answer Answer
 	version := uint64(0)
 	r.object(map[string]func(){
@@ -55,16 +57,19 @@ func Parse(data []byte) (Answer, error) {
 	if _, err := r.dec.Token(); r.err == nil && !errors.Is(err, io.EOF) {
 		r.fail(hint.New("text after the closing brace", "print one JSON object and nothing else"))
 	}
-	switch {
-	case r.err != nil:
+
+	if r.err != nil {
 		return Answer{}, r.err
-	case version != 1:
+	}
+	if version != 1 {
 		return Answer{}, hint.New("the version of the pool's answer is missing or unknown",
 			`add "version": 1, or update frostfed`)
-	case (answer.Weights == nil) == (answer.Credits == nil):
+	}
+	if (answer.Weights == nil) == (answer.Credits == nil) {
 		return Answer{}, hint.New("the pool's answer must have weights or credits, and not both",
 			"give weights, or credits if the pool has its own rules")
-	case answer.Credits != nil && answer.Fees != nil:
+	}
+	if answer.Credits != nil && answer.Fees != nil {
 		return Answer{}, hint.New("the pool's answer has both credits and fees", "remove the fees")
 	}
 	return answer, nil
@@ -83,17 +88,19 @@ type table struct {
 
 func (t *table) add(name, number string) error {
 	n, err := parseNumber(number)
-	_, twice := t.rows[name]
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case twice:
+	}
+	if _, twice := t.rows[name]; twice {
 		return hint.Add(fmt.Errorf("%q appears twice", clip(name)), "add its numbers up in one row")
-	case len(t.rows) == maxRows:
+	}
+	if len(t.rows) == maxRows {
 		return hint.Add(fmt.Errorf("there are more than %d rows", maxRows), "add up the workers of each miner")
-	case n > math.MaxInt64-t.sum:
+	}
+	if n > math.MaxInt64-t.sum {
 		return hint.New("the sum is 2^63 or more", "divide all weights by the same number")
 	}
+
 	t.rows[name] = n
 	t.sum += n
 	return nil
@@ -186,7 +193,7 @@ func (r *jsonReader) digits() string {
 	if n, ok := token.(json.Number); ok {
 		return n.String()
 	}
-	s, _ := token.(string)
+	s, _ := token.(string) // any other token gives the empty string, which parseNumber refuses
 	return s
 }
 
@@ -198,7 +205,8 @@ func (r *jsonReader) number() uint64 {
 	return n
 }
 
-func (r *jsonReader) hash() (h chainhash.Hash) {
+func (r *jsonReader) hash() chainhash.Hash {
+	var h chainhash.Hash
 	s := r.text()
 	if err := chainhash.Decode(&h, s); err != nil || len(s) != 2*len(h) {
 		r.fail(hint.Add(fmt.Errorf("%q is not the hash of a block", clip(s)),
@@ -211,12 +219,14 @@ func (r *jsonReader) table() map[string]uint64 {
 	t := &table{rows: map[string]uint64{}}
 	r.delim('{')
 	for r.more() {
-		name, number := r.text(), r.digits()
+		name := r.text()
+		number := r.digits()
 		if err := t.add(name, number); err != nil {
 			r.fail(err)
 		}
 	}
 	r.delim('}')
+
 	rows, err := t.done()
 	if err != nil {
 		r.fail(err)
@@ -246,8 +256,9 @@ func (r *jsonReader) fees() map[string]bitcoin.Sat {
 
 // clip keeps long input short in errors.
 func clip(s string) string {
-	if len(s) > 40 {
-		return strings.ToValidUTF8(s[:40], "") + "…"
+	const maxShown = 40 // bytes
+	if len(s) > maxShown {
+		return strings.ToValidUTF8(s[:maxShown], "") + "…"
 	}
 	return s
 }

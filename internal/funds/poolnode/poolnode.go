@@ -26,7 +26,8 @@ type Source func(ctx context.Context, block chainhash.Hash) (pool.Shares, error)
 // Probe tests the source before the pool has found a block. It asks about a block that cannot exist, and returns nil
 // if the pool node says that it does not know that block.
 func (s Source) Probe(ctx context.Context) error {
-	switch _, err := s(ctx, chainhash.Hash{}); {
+	_, err := s(ctx, chainhash.Hash{})
+	switch {
 	case errors.Is(err, ErrNotYet):
 		return nil
 	case err != nil:

@@ -1,9 +1,11 @@
 // Package wiring connects the modules for money to each other and to a core. It is as pure as the core, so the
 // simulator runs the same wiring as a member.
 //
-// [New] returns a [Bitcoin] for core.Config.Extension. When the core starts, it creates chain, wallet, policy and
+// [New] returns a [Bitcoin] for core.Config.Extension. When the core starts, it creates chainstate, wallet, policy and
 // treasury, and then bonds and hub if the charter lists them. Each builds only on earlier ones. The extension also
 // tells the core what a paused member still signs, and what the recovery file needs to find the money.
+//
+// The rule W23 is in docs/spec/wallet.md, and P14 is in docs/spec/hub.md.
 package wiring
 
 import (
@@ -127,20 +129,36 @@ func (b *Bitcoin) Modules(c core.Base) ([]module.Instance, error) {
 	}
 
 	b.Chain = chainstate.New(c.Keys, network, *params)
-	b.ChainReactor = chainstate.NewReactor(b.Chain, chainstate.ReactorConfig{Node: cfg.Node, FeeMax: cfg.FeeMax, Poll: cfg.Poll})
+	b.ChainReactor = chainstate.NewReactor(b.Chain, chainstate.ReactorConfig{
+		Node:   cfg.Node,
+		FeeMax: cfg.FeeMax,
+		Poll:   cfg.Poll,
+	})
+
 	b.Wallet = wallet.New(b.Chain)
 	b.Wallet.SetNames(c.Name)
 	b.WalletReactor = wallet.NewReactor(b.Wallet, wallet.ReactorConfig{
-		Chain: b.ChainReactor, Node: cfg.Node, Pauses: c.Pauses, Name: c.Name,
+		Chain:  b.ChainReactor,
+		Node:   cfg.Node,
+		Pauses: c.Pauses,
+		Name:   c.Name,
 	})
+
 	b.Policy = policy.NewReactor(policy.ReactorConfig{
-		Network: network, Wallet: b.Wallet, Guard: b.WalletReactor, Limits: cfg.Limits, HasValidator: cfg.HasValidator,
+		Network:      network,
+		Wallet:       b.Wallet,
+		Guard:        b.WalletReactor,
+		Limits:       cfg.Limits,
+		HasValidator: cfg.HasValidator,
 	})
+
 	b.Treasury = treasury.New(b.Chain, b.Wallet)
 	c.Membership.SetHold(b.Treasury.CheckSweeps)
 	b.TreasuryReactor = treasury.NewReactor(b.Treasury, treasury.ReactorConfig{
-		Policy: b.Policy, Wallet: b.WalletReactor,
+		Policy: b.Policy,
+		Wallet: b.WalletReactor,
 	})
+
 	instances := []module.Instance{
 		{Module: b.Chain, Reactor: b.ChainReactor},
 		{Module: b.Wallet, Reactor: b.WalletReactor},
@@ -178,13 +196,21 @@ func (b *Bitcoin) hubModule(c core.Base) ([]module.Instance, error) {
 	if pool.Publisher == nil {
 		return nil, ErrNoPublisher
 	}
+
 	b.Hub = hub.New(c.Charter, b.Chain, b.Wallet, *params)
 	if b.Bonds != nil {
 		b.Bonds.SetPool(b.Hub.Owed)
 	}
 	b.HubReactor = hub.NewReactor(b.Hub, hub.ReactorConfig{
-		Chain: b.ChainReactor, Wallet: b.WalletReactor, Policy: b.Policy, Node: b.cfg.Node, Sign: c.Sign,
-		Source: pool.Source, Publisher: pool.Publisher, MaxAccounts: pool.MaxAccounts, PublishDelay: pool.PublishDelay,
+		Chain:        b.ChainReactor,
+		Wallet:       b.WalletReactor,
+		Policy:       b.Policy,
+		Node:         b.cfg.Node,
+		Sign:         c.Sign,
+		Source:       pool.Source,
+		Publisher:    pool.Publisher,
+		MaxAccounts:  pool.MaxAccounts,
+		PublishDelay: pool.PublishDelay,
 	})
 	return []module.Instance{{Module: b.Hub, Reactor: b.HubReactor}}, nil
 }
@@ -204,7 +230,8 @@ func ParamsOf[P any](specs []membership.ModuleSpec, name string, decode func([]b
 
 // treasuryBranches returns ranges that contain every address that was ever watched. Their sizes are powers of two, so
 // that new addresses seldom make the recovery file stale.
-func (b *Bitcoin) treasuryBranches() (branches []recovery.Branch) {
+func (b *Bitcoin) treasuryBranches() []recovery.Branch {
+	var branches []recovery.Branch
 	for number, count := range b.Chain.Extents() {
 		if count > 0 {
 			rounded := uint32(1) << bits.Len32(count-1)
@@ -241,7 +268,8 @@ func (b *Bitcoin) IsExempt(signer module.Signer, task module.SigningTask) bool {
 }
 
 // RecoveryRevision implements [core.Extension].
-func (b *Bitcoin) RecoveryRevision() (revision uint64) {
+func (b *Bitcoin) RecoveryRevision() uint64 {
+	var revision uint64
 	for _, branch := range b.treasuryBranches() {
 		revision += uint64(bits.Len32(branch.Count))
 	}
