@@ -1,0 +1,276 @@
+package diagnosis
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/protocols/consensus"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// diagnoseHalt explains why this node takes no part in a log that advances. It returns false if the node takes part,
+// or if the remedies of its waits are the better explanation.
+func (r report) diagnoseHalt() (Diagnosis, bool) {
+	if r.Role == member.RoleDeparted {
+		return r.word(levelWarning, "departed", "this node has left the federation, or was removed",
+			"you may end its daemon with 'frostfed admin stop'"), true
+	}
+	if r.isHealthy() || r.Log.Stopped != nil {
+		return Diagnosis{}, false
+	}
+
+	absent := r.membersWhere(isAbsent)
+	if d, ok := r.diagnoseFounding(absent); ok {
+		return d, true
+	}
+
+	reason := r.HealthWait.Reason
+	switch {
+	case r.Role == member.RoleOutsider && reason == member.WaitAdmission:
+		return r.word(levelWarning, member.WaitAdmission, "this node is not admitted yet",
+			"you must send the output of 'frostfed admin card' to the operators, who run 'frostfed member admit'"), true
+	case r.Role == member.RoleOutsider && reason != replica.WaitVoting:
+		return r.diagnoseIssuer(), true
+	case reason == replica.WaitQuorum:
+		return r.diagnoseQuorum(absent), true
+	case reason == replica.WaitVoting:
+		return r.diagnoseAbstention(absent), true
+	case reason == replica.WaitSnapshot:
+		return r.word(levelWarning, replica.WaitSnapshot, "this member is far behind, and needs a snapshot",
+			"if this lasts, you must ask {operators} whether it was removed", r.HealthWait.Members...), true
+	case reason == replica.WaitCommand && r.Role != member.RoleApplicant && r.Committee.Number > 0:
+		return r.diagnoseStall(absent), true
+	case r.Role == member.RoleApplicant && !r.isSpare() && r.isCeremonyHeldUp():
+		// An applicant does not test the log, so it cannot know whether the log stands still. In that case a missing
+		// step would be nobody's fault, and no rotation could pass. So it refers to the members' status (R10).
+		action := "you must keep the daemon running, " +
+			"and the members' operators must do what 'frostfed status' says there"
+		return r.word(levelWarning, "applicant", "this node's admission is held up", action), true
+	}
+	return Diagnosis{}, false
+}
+
+// diagnoseFounding explains a founding in which some founders take no part. It returns false in any other situation.
+func (r report) diagnoseFounding(absent []module.MemberID) (Diagnosis, bool) {
+	isFounding := r.Role == member.RoleMember && r.Committee.Number == 0
+	if !isFounding {
+		return Diagnosis{}, false
+	}
+	if len(absent) > 0 {
+		action := steps(r.reconnect(absent), "if it runs, "+compareCharters)
+		return r.word(levelWarning, "founders_missing", "the founding waits for {members}", action, absent...), true
+	}
+
+	unheard := r.unheardFounders()
+	allTakePart := len(unheard) == 0 && r.Log.Slot != 0
+	if allTakePart || r.IsRestored {
+		return Diagnosis{}, false
+	}
+	const cause = "the founding waits for {members}, online but not taking part"
+	action := steps(
+		"if this lasts, "+compareCharters,
+		"a founder with another charter must start again with 'frostfed init'",
+		"that founder then needs 'frostfed member admit --replace', or a new founding",
+	)
+	return r.word(levelWarning, "charter", cause, action, unheard...), true
+}
+
+// diagnoseQuorum explains a log for which too few members are online.
+func (r report) diagnoseQuorum(absent []module.MemberID) Diagnosis {
+	if r.MajorityKeys > 0 && r.signers() >= r.majority() {
+		return r.diagnoseMajority(absent)
+	}
+
+	cause := "too few members are online"
+	if r.isAlone(absent) {
+		cause = "no other member answers"
+	}
+	return r.word(levelProblem, replica.WaitQuorum, cause, r.reconnect(absent)+ifLost, absent...)
+}
+
+// isAlone reports whether there are several other members, and all of them are absent.
+func (r report) isAlone(absent []module.MemberID) bool {
+	return len(absent) > 1 && len(absent) == len(r.Members)-1
+}
+
+// reconnect returns the action that brings absent members back. If nobody answers, the fault may be this machine's.
+func (r report) reconnect(absent []module.MemberID) string {
+	if r.isAlone(absent) {
+		return "you must check this machine's network, or {operators} must start the daemon"
+	}
+	return startDaemon
+}
+
+// diagnoseMajority explains a federation whose majority keys sign while the log has no quorum (K11).
+func (r report) diagnoseMajority(absent []module.MemberID) Diagnosis {
+	const cause = "majority keys still sign, but too few members are online to vote"
+	if r.OtherKeys > 0 {
+		return r.word(levelProblem, replica.WaitQuorum, cause+" or to use other keys", startDaemon+ifLost, absent...)
+	}
+	return r.word(levelWarning, replica.WaitQuorum, cause, startDaemon+ifLost, absent...)
+}
+
+// isCeremonyHeldUp reports whether a key ceremony lacks echoes, or is stuck in one of its steps.
+func (r report) isCeremonyHeldUp() bool {
+	_, lacksEchoes := r.wait(keys.WaitEchoes)
+	steps := []string{keys.WaitGeneration, keys.WaitDealings, keys.WaitTranscript, keys.WaitAcks}
+	return lacksEchoes || slices.ContainsFunc(steps, func(step string) bool { return len(r.Stuck[step]) > 0 })
+}
+
+const (
+	startDaemon     = "{operators} must start the daemon, or run 'frostfed doctor'"
+	ifLost          = "; for a lost member, see docs/run/recover.md"
+	compareCharters = "all founders must compare 'frostfed admin charter'"
+)
+
+// unheardFounders returns the founders that have sent nothing, or nothing that the key generation accepts.
+func (r report) unheardFounders() []module.MemberID {
+	silent, _ := r.wait(membership.WaitFounders)
+	return r.membersWhere(func(p member.Peer) bool {
+		return slices.Contains(silent.Members, p.ID) || slices.Contains(r.Stuck[keys.WaitGeneration], p.ID)
+	})
+}
+
+// diagnoseIssuer explains a node that has no trusted state, and waits for the log from the issuer of its invitation.
+//
+// Entries that it has stored may be false, and would then keep it from taking those of the next issuer. So it needs an
+// empty database before it tries another invitation (R11). A restored member gets that advice even if Log.Committed is
+// 0, because it may have stored closing entries, which that number omits.
+func (r report) diagnoseIssuer() Diagnosis {
+	if !r.IsRestored && r.Log.Committed == 0 {
+		return r.word(levelWarning, "issuer", "this node waits for the log from any of {members}",
+			steps(
+				"if this lasts for minutes, the invitation may be old or false, and you must stop your daemon",
+				"then run 'frostfed join' with a new invitation or with --federation",
+			), r.HealthWait.Members...)
+	}
+
+	level := levelWarning
+	cause := "this node waits for the log from {members}"
+	if r.IsRestored {
+		level = levelProblem
+		cause = "this member was restored, and waits for the log from {members}"
+	}
+	action := steps(
+		"{operators} must keep the daemon running",
+		"if this lasts for minutes, you must get an invitation of another member",
+		"then stop your daemon, move state/ out of the data folder, and run 'frostfed join --restored'",
+		"if no member has a database, see 'frostfed rescue'",
+	)
+	return r.word(level, "issuer", cause, action, r.HealthWait.Members...)
+}
+
+// diagnoseAbstention explains why this member does not vote although t members answer. Forced voting can make a member
+// vote twice, so it is named only where waiting may not help (A10, A11).
+func (r report) diagnoseAbstention(absent []module.MemberID) Diagnosis {
+	const (
+		kind = replica.WaitVoting
+		old  = "this member does not vote, because its database was restored"
+	)
+	isOld := errors.Is(r.Log.NotVoting, consensus.ErrRestored) || errors.Is(r.Log.NotVoting, consensus.ErrOlder)
+	isVoteNeeded := len(r.Members)-len(absent) <= r.Committee.Threshold() // the others that answer are no quorum
+
+	switch {
+	case errors.Is(r.Log.NotVoting, consensus.ErrForked):
+		return r.word(levelProblem, kind, "the log has forked, through forgotten votes or faulty members", steps(
+			"you must stop the applications, run 'frostfed admin pause', and keep the data folder",
+			"call the other operators, and follow 'If the log has forked' in docs/run/recover.md",
+		))
+	case errors.Is(r.Log.NotVoting, consensus.ErrCopied):
+		return r.word(levelProblem, kind, "a second process has voted as this member", steps(
+			"you must stop that process for good",
+			"if there is none, the data folder may be old: stop your daemon, and run 'frostfed join --restored'",
+			"then see 'frostfed admin force-voting --help'",
+		))
+	case errors.Is(r.Log.NotVoting, consensus.ErrForced):
+		const cause = "this member was forced to vote, and first sits out some rounds"
+		action := "you must keep the daemon running; this can take a minute for each member of the federation"
+		if len(absent) > 0 {
+			action = steps(action, "{operators} must start the daemon if possible, which lowers the risk of a fork")
+		}
+		return r.word(levelProblem, kind, cause, action, absent...)
+	case isOld && r.IsRestoredSpare:
+		return r.diagnoseSeatedRestoredSpare(absent)
+	case isOld && len(r.Stuck[kind]) > 0:
+		return r.word(levelProblem, "deadlock", "the log stands still, and "+old, r.endDeadlock(absent), absent...)
+	case isOld && len(absent) > 0 && isVoteNeeded:
+		action := steps(bringBack, r.weighFork(), refuseOldOrders, "see 'frostfed admin force-voting --help'")
+		return r.word(levelProblem, kind, old, action, absent...)
+	case isOld:
+		return r.word(levelProblem, kind, old,
+			"you must look again in two minutes; if the others decide no entry by then, this says what to do")
+	}
+
+	d := r.word(levelProblem, kind, "this member does not vote yet", "if this lasts, you must run 'frostfed doctor'")
+	d.Detail = detail(r.HealthWait)
+	return d
+}
+
+// diagnoseSeatedRestoredSpare explains a restored spare that has got a seat. It never advises forced voting (M12).
+func (r report) diagnoseSeatedRestoredSpare(absent []module.MemberID) Diagnosis {
+	const cause = "this member was restored as a spare, and does not vote until the others decide an entry"
+	advice := []string{"you must keep the daemon running"}
+	if len(absent) > 0 {
+		advice = append(advice, startDaemon)
+	}
+	advice = append(advice, "if too few other members can ever vote again, see docs/run/recover.md")
+	return r.word(levelProblem, replica.WaitVoting, cause, steps(advice...), absent...)
+}
+
+// These steps come before forced voting.
+const (
+	bringBack       = "{operators} must start the daemon; go on only if that is impossible"
+	refuseOldOrders = "all must stop the applications, and make validators refuse orders that may have been signed"
+)
+
+// weighFork is the step that says when forced voting can fork the log (A11).
+func (r report) weighFork() string {
+	const format = "weigh the risk: forcing can fork the log if %d members are restored, absent, slow or dishonest"
+	return fmt.Sprintf(format, r.Committee.Threshold())
+}
+
+// endDeadlock advises a restored member whose log stands still. The operators must compare their logs, because this
+// member alone cannot tell a halted log from a censored or a false one.
+func (r report) endDeadlock(absent []module.MemberID) string {
+	var advice []string
+	if len(absent) > 0 {
+		advice = append(advice, bringBack)
+	}
+	advice = append(advice,
+		fmt.Sprintf("you must ask all who have not restored whether their logs stand still at %d entries", r.Log.Slot),
+		"if not, or if all have restored, stop here and see 'Force voting' in docs/run/recover.md",
+		r.weighFork(),
+		refuseOldOrders,
+		"one restored operator must run 'frostfed admin force-voting'",
+		"the next does so only if that member's votes do not move the log",
+	)
+	return steps(advice...)
+}
+
+// diagnoseStall explains a log that stands still although t members answer and this member votes.
+func (r report) diagnoseStall(absent []module.MemberID) Diagnosis {
+	const kind = "stalled"
+	if _, isLimited := r.wait(replica.WaitBudget); isLimited {
+		return r.word(levelWarning, replica.WaitBudget, "this member has reached its rate limit for the log",
+			"if this lasts, you must send it fewer requests")
+	}
+
+	idle := r.membersWhere(func(p member.Peer) bool { return p.Connected && slices.Contains(r.Log.Awaited, p.ID) })
+	cause := "the log stands still"
+	action := "all operators must run 'frostfed status'"
+	if len(idle) > 0 {
+		cause += ", with {members} online but not voting"
+		action = "{operators} must do what 'frostfed status' says there"
+	}
+
+	d := r.word(levelProblem, kind, cause, action, idle...)
+	if len(absent) > 0 {
+		d.Action += ", or " + r.operators(absent) + " must start the daemon"
+	}
+	return d
+}

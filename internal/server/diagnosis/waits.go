@@ -1,0 +1,143 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/internal/member"
+	"github.com/frostfed/frostfed/internal/modules/keys"
+	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/protocols/replica"
+)
+
+// A finding is a remedy together with what the report's waits say about it.
+type finding struct {
+	remedy
+	members []module.MemberID // whom the waits name; a member may repeat
+	stuckOn []module.MemberID // who has held up the waits for too long; a member may repeat
+	details []string          // one for each wait
+}
+
+// diagnoseWaits returns one diagnosis for each remedy in a table that has waits. stuck is Report.Stuck, or nil if
+// nobody is to be blamed for a delay.
+func (r report) diagnoseWaits(table []remedy, stuck map[string][]module.MemberID) []Diagnosis {
+	var all []Diagnosis
+	for _, remedy := range table {
+		f := r.gather(remedy, stuck)
+		if len(f.details) == 0 || r.isSuperseded(f, stuck) {
+			continue
+		}
+
+		f = r.adapt(f)
+		slices.Sort(f.members)
+		d := r.word(f.level, f.kind(), f.cause, f.action, slices.Compact(f.members)...)
+		d.Detail = strings.Join(f.details, "; ")
+		all = append(all, d)
+	}
+	return all
+}
+
+// gather collects the waits to which a remedy applies.
+func (r report) gather(remedy remedy, stuck map[string][]module.MemberID) finding {
+	f := finding{remedy: remedy}
+	for _, w := range r.Waits {
+		if slices.Contains(remedy.reasons, WaitReason(w.Reason)) {
+			f.members = append(f.members, w.Members...)
+			f.stuckOn = append(f.stuckOn, stuck[w.Reason]...)
+			f.details = append(f.details, detail(w.Wait))
+		}
+	}
+	return f
+}
+
+// isStuck reports whether the remedy's variant for a long delay applies.
+func (f finding) isStuck() bool { return len(f.stuckOn) > 0 && f.stuck != nil }
+
+// isSuperseded reports whether a finding would repeat or contradict another diagnosis.
+func (r report) isSuperseded(f finding, stuck map[string][]module.MemberID) bool {
+	switch {
+	case f.reasons[0] == pb.Wait_REASON_DEPOSIT_MISSING:
+		// Nobody must be told to pay a deposit while the members have the wrong refund address.
+		return slices.ContainsFunc(r.Waits, func(w member.Wait) bool {
+			return WaitReason(w.Reason) == pb.Wait_REASON_REFUND_ADDRESS
+		})
+
+	case f.kind() == membership.WaitReconfiguration:
+		// This remedy would say that nobody must act, although a ceremony with stuck echoes needs a restart.
+		return len(f.stuckOn) == 0 && len(stuck[keys.WaitEchoes]) > 0
+
+	case f.kind() == membership.WaitSpare:
+		// If this node is the spare, diagnoseSpare says what to do.
+		return slices.Contains(f.members, r.Self)
+
+	case f.reasons[0] == pb.Wait_REASON_SIGNERS && !f.isStuck():
+		// At a proposer, the diagnosis of the missing approvals may already name all these members.
+		approvals, isProposer := r.wait(signer.WaitApprovals)
+		isOther := func(id module.MemberID) bool { return !slices.Contains(approvals.Members, id) }
+		return isProposer && !slices.ContainsFunc(f.members, isOther)
+	}
+	return false
+}
+
+// adapt fits the general advice of a finding to the rest of the report.
+func (r report) adapt(f finding) finding {
+	switch {
+	case f.isStuck():
+		f.remedy = *f.stuck
+		f.members = f.stuckOn
+
+	case f.kind() == membership.WaitReconfiguration:
+		// A ceremony needs everybody. So absent nodes are the cause, and the other awaited nodes are only slower.
+		if absent := absentAmong(slices.Concat(r.Members, r.Applicants), f.members); len(absent) > 0 {
+			f.action = startDaemon
+			f.members = absent
+		}
+
+	case f.reasons[0] == pb.Wait_REASON_SIGNERS:
+		_, isProposer := r.wait(signer.WaitApprovals)
+		_, hasAnswered := r.wait(signer.WaitProposer)
+		if isProposer || hasAnswered {
+			f.action = "operators who see a request to sign in 'frostfed proposal list' must answer it"
+		}
+
+	case f.kind() == replica.WaitVotes:
+		// The waits cover all open proposals, but the cause describes only the one that is closest to passing.
+		if len(r.MissingVoters) > 0 {
+			f.members = slices.Clone(r.MissingVoters)
+		}
+		f.cause = r.votesCause()
+		f.action = r.askOnline(f.action, f.members)
+
+	case f.kind() == signer.WaitApprovals:
+		f.action = r.askOnline(f.action, f.members)
+	}
+	return f
+}
+
+func (r report) votesCause() string {
+	if r.MissingVotes > 1 {
+		return fmt.Sprintf("a proposal needs %d more approvals", r.MissingVotes)
+	}
+	return oneMoreApproval
+}
+
+// askOnline addresses an action to those of the members that are online, because the others cannot see the question.
+func (r report) askOnline(action string, members []module.MemberID) string {
+	online := r.membersWhere(func(p member.Peer) bool { return p.Connected && slices.Contains(members, p.ID) })
+	if len(online) == 0 && len(members) > 0 {
+		return startDaemon
+	}
+	return strings.ReplaceAll(action, "{operators}", r.operators(online))
+}
+
+// detail describes a wait for Diagnosis.Detail.
+func detail(w module.Wait) string {
+	if w.Subject == "" {
+		return "until " + w.Until
+	}
+	return "for " + w.Subject + ", until " + w.Until
+}
