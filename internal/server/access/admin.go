@@ -32,13 +32,14 @@ func checkRight(right pb.Right) error {
 }
 
 func (s adminService) CreateToken(_ context.Context, r *pb.CreateTokenRequest) (*pb.CreateTokenResponse, error) {
-	lifetime := r.GetTtl().AsDuration()
-	switch {
-	case !tokenName.MatchString(r.Name):
+	if !tokenName.MatchString(r.Name) {
 		return nil, invalid("the name %q is not 1 to 32 letters, digits and the characters \"._-\"", r.Name)
-	case lifetime < time.Second || lifetime > maxTokenLifetime:
+	}
+	lifetime := r.GetTtl().AsDuration()
+	if lifetime < time.Second || lifetime > maxTokenLifetime {
 		return nil, invalid("a token is valid for between a second and ten years")
-	case len(r.SigningKeys) > maxSigningKeys:
+	}
+	if len(r.SigningKeys) > maxSigningKeys {
 		return nil, invalid("a token names at most %d keys", maxSigningKeys)
 	}
 	if err := checkRight(r.Right); err != nil {
@@ -49,6 +50,7 @@ func (s adminService) CreateToken(_ context.Context, r *pb.CreateTokenRequest) (
 			return nil, invalid("%q is not the name of a key", key)
 		}
 	}
+
 	token, secret, err := s.tokens.create(r.Name, r.Right, r.SigningKeys, lifetime)
 	return &pb.CreateTokenResponse{Token: token, Secret: secret}, err
 }
@@ -58,18 +60,22 @@ func (s adminService) ListTokens(context.Context, *pb.ListTokensRequest) (*pb.Li
 }
 
 func (s adminService) RevokeToken(ctx context.Context, r *pb.RevokeTokenRequest) (*pb.Token, error) {
-	if r.Name == "" { // which is the credential of the operator's socket
+	if r.Name == "" { // the empty credential stands for the operator's socket
 		return nil, invalid("the name of the token is missing")
 	}
+
 	token, err := s.tokens.revoke(r.Name)
 	if err != nil {
 		return nil, err
 	}
 	s.tokens.drain(r.Name)
-	if err := s.revoke(context.WithoutCancel(ctx), r.Name); err != nil { // a token may revoke itself
+
+	// A token may revoke itself, which has just ended ctx.
+	if err := s.revoke(context.WithoutCancel(ctx), r.Name); err != nil {
 		return nil, refuse(pb.ErrorInfo_REASON_OUTCOME_UNKNOWN, "revoke it again until that succeeds",
 			"no token named %q works, but taking back its approvals is pending: %v", r.Name, err)
 	}
+
 	if token == nil { // Approvals outlast a forgotten credential, such as a session before a restart.
 		return nil, refuse(pb.ErrorInfo_REASON_NOT_FOUND, "list the tokens",
 			"no token or session is named %q; if there was one, its approvals are taken back, "+
@@ -85,6 +91,7 @@ func (s adminService) CreateSession(_ context.Context, r *pb.CreateSessionReques
 	if s.cfg.PageFiles == nil {
 		return nil, rejected(errors.New("this member has no page"), "set PageFiles; see package server/page")
 	}
+
 	url, fingerprint, err := s.openPage()
 	if err != nil {
 		return nil, rejected(err, "check the page's address in the member's configuration")
@@ -98,9 +105,11 @@ func (s adminService) TradeSession(ctx context.Context, r *pb.TradeSessionReques
 	if err != nil {
 		return nil, err
 	}
+
 	// This call needs no token. The audit log records it only if the one-time secret was valid, so that
 	// unauthenticated callers cannot fill the log.
-	c := caller{&grant{Name: session.Name}, ctx.Value(callerKey{}).(caller).request}
+	request := ctx.Value(callerKey{}).(caller).request
+	c := caller{grant: &grant{Name: session.Name}, request: request}
 	e := newEntry(c, rpc.AdminServiceTradeSessionProcedure, nil)
 	_ = s.audit.begin(e) // the error is logged, and the operator needs the session to pause from the page
 	s.audit.finish(e, nil, nil)
@@ -111,9 +120,10 @@ func (s adminService) Reload(ctx context.Context, _ *pb.ReloadRequest) (*pb.Relo
 	if s.cfg.Reload == nil {
 		return nil, errUnsupported("reload its configuration")
 	}
+
 	var applied, needsRestart []string
 	err := logging.Catch(s.cfg.Log, "API.Reload", func() (err error) {
-		// The hook's own calls to the member are the program's, not the caller's.
+		// The caller is removed from the context, so that the hook's own calls to the member count as the program's.
 		applied, needsRestart, err = s.cfg.Reload(context.WithValue(ctx, callerKey{}, nil))
 		return err
 	})
@@ -128,7 +138,10 @@ func (s adminService) Stop(context.Context, *pb.StopRequest) (*pb.StopResponse, 
 		return nil, errUnsupported("stop on request")
 	}
 	go func() { // the hook may call Close, which waits for this call
-		_ = logging.Catch(s.cfg.Log, "API.Stop", func() error { s.cfg.Stop(); return nil }) // the error is logged
+		_ = logging.Catch(s.cfg.Log, "API.Stop", func() error { // the error is logged
+			s.cfg.Stop()
+			return nil
+		})
 	}()
 	return new(pb.StopResponse), nil
 }

@@ -95,8 +95,8 @@ func (a auditor) finish(e entry, response connect.AnyResponse, err error) {
 		result = connect.CodeOf(err).String()
 	} else if response != nil {
 		for field, value := range response.Any().(proto.Message).ProtoReflect().Range {
-			if s := subject(field, value); slices.Contains(resultFields, field.Name()) &&
-				!slices.Contains(e.subjects, s) {
+			s := subject(field, value)
+			if slices.Contains(resultFields, field.Name()) && !slices.Contains(e.subjects, s) {
 				e.subjects = append(e.subjects, s)
 			}
 		}
@@ -113,10 +113,15 @@ func (a auditor) record(c caller, procedure string, err error) {
 }
 
 // subjectsOf returns the subjects that are set in a message. The case of a oneof becomes "change=create_key".
-func subjectsOf(m protoreflect.Message) (subjects []string) {
+func subjectsOf(m protoreflect.Message) []string {
+	var subjects []string
 	for field, value := range m.Range {
-		switch oneof := field.ContainingOneof(); {
-		case field.IsList() || field.IsMap():
+		if field.IsList() || field.IsMap() {
+			continue
+		}
+
+		oneof := field.ContainingOneof()
+		switch {
 		case field.Message() == nil:
 			if slices.Contains(subjectFields, field.Name()) {
 				subjects = append(subjects, subject(field, value))

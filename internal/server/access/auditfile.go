@@ -26,6 +26,7 @@ type auditFiles struct {
 func (a *auditFiles) append(caller, line string) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+
 	if err := os.MkdirAll(a.dir, 0o700); err != nil {
 		return err
 	}
@@ -35,6 +36,7 @@ func (a *auditFiles) append(caller, line string) error {
 			return err
 		}
 	}
+
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
 		return err

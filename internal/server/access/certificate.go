@@ -67,7 +67,9 @@ func (s *Server) newCertificate(listener string) *certificate {
 	if s.cfg.CertFile != "" {
 		c.certFile, c.keyFile = s.cfg.path(s.cfg.CertFile), s.cfg.path(s.cfg.KeyFile)
 	} else {
-		c.certFile, c.keyFile, c.isSelfSigned = s.cfg.path(CertFile), s.cfg.path(KeyFile), true
+		c.certFile = s.cfg.path(CertFile)
+		c.keyFile = s.cfg.path(KeyFile)
+		c.isSelfSigned = true
 		c.ips = append(reachedAt(s.cfg.Listen), reachedAt(s.cfg.Page)...) // both listeners use these files
 	}
 	return c
@@ -86,7 +88,7 @@ func CheckHost(host string) error {
 }
 
 // reachedAt returns the IP addresses at which callers reach a listener with a configured address, which may be empty.
-func reachedAt(address string) (all []net.IP) {
+func reachedAt(address string) []net.IP {
 	at, err := net.ResolveTCPAddr("tcp", address)
 	if address == "" || err != nil { // listening reports the error
 		return nil
@@ -94,6 +96,8 @@ func reachedAt(address string) (all []net.IP) {
 	if at.IP != nil && !at.IP.IsUnspecified() {
 		return []net.IP{at.IP}
 	}
+
+	var all []net.IP
 	addrs, _ := net.InterfaceAddrs() // without them the certificate is still valid for names
 	for _, a := range addrs {
 		if network, ok := a.(*net.IPNet); ok {
@@ -147,7 +151,8 @@ func (c *certificate) reload(ctx context.Context) {
 
 func (c *certificate) checkExpiry(ctx context.Context) {
 	expires := c.current.Load().Leaf.NotAfter
-	switch left := time.Until(expires); {
+	left := time.Until(expires)
+	switch {
 	case left < 0:
 		c.report(ctx, slog.LevelError, "the TLS certificate has expired", "expires", expires)
 	case left < certWarning:
@@ -155,6 +160,7 @@ func (c *certificate) checkExpiry(ctx context.Context) {
 	}
 }
 
+// report logs a problem, unless it has been logged for this certificate within certReminder.
 func (c *certificate) report(ctx context.Context, level slog.Level, message string, attrs ...any) {
 	if time.Since(c.reported[message]) >= certReminder {
 		c.reported[message] = time.Now()
@@ -173,6 +179,7 @@ func (c *certificate) read() (*tls.Certificate, error) {
 	if !c.isSelfSigned {
 		return loadCertificate(c.certFile, c.keyFile, c.hosts)
 	}
+
 	selfSigning.Lock()
 	defer selfSigning.Unlock()
 	if _, err := os.Stat(c.certFile); !errors.Is(err, fs.ErrNotExist) {
@@ -205,6 +212,7 @@ func (c *certificate) selfSign(expires time.Time) error {
 	if err != nil {
 		return err
 	}
+
 	template := &x509.Certificate{
 		// Node.js tries only the first trusted certificate with a given subject.
 		Subject:               pkix.Name{CommonName: SubjectPrefix + rand.Text()},
@@ -223,6 +231,7 @@ func (c *certificate) selfSign(expires time.Time) error {
 			template.DNSNames = append(template.DNSNames, host)
 		}
 	}
+
 	cert, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return err
@@ -231,6 +240,7 @@ func (c *certificate) selfSign(expires time.Time) error {
 	if err != nil {
 		return err
 	}
+
 	// The key comes first, so that a certificate never exists without its key.
 	err = durable.Replace(c.keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret}), 0o600)
 	if err != nil {

@@ -43,25 +43,28 @@ type entrance struct {
 
 // operatorEntrance gives all rights to a caller without a token, and otherwise the right of the token.
 func (s *Server) operatorEntrance() entrance {
-	return entrance{checkSocketHost, func(r *http.Request) (*grant, error) {
+	identify := func(r *http.Request) (*grant, error) {
 		if r.Header.Get("Authorization") == "" {
 			return operatorGrant, nil
 		}
 		return s.bearer(r)
-	}}
+	}
+	return entrance{checkHost: checkSocketHost, identify: identify}
 }
 
 // tokenEntrance is for TCP listeners.
 func (s *Server) tokenEntrance() entrance {
-	return entrance{func(host string) error {
-		isHost := func(name string) bool { return strings.EqualFold(name, host) }
-		// DNS rebinding needs a name that the attacker controls, unlike an IP address or a name under "localhost".
-		isLocal := host == "localhost" || strings.HasSuffix(host, ".localhost")
-		if isLocal || net.ParseIP(host) != nil || slices.ContainsFunc(s.cfg.Hosts, isHost) {
-			return nil
-		}
-		return errHost(host, "if that is a name of the member, add it to the hosts of its API")
-	}, s.bearer}
+	return entrance{checkHost: s.checkTCPHost, identify: s.bearer}
+}
+
+func (s *Server) checkTCPHost(host string) error {
+	isHost := func(name string) bool { return strings.EqualFold(name, host) }
+	// DNS rebinding needs a name that the attacker controls, unlike an IP address or a name under "localhost".
+	isLocal := host == "localhost" || strings.HasSuffix(host, ".localhost")
+	if isLocal || net.ParseIP(host) != nil || slices.ContainsFunc(s.cfg.Hosts, isHost) {
+		return nil
+	}
+	return errHost(host, "if that is a name of the member, add it to the hosts of its API")
 }
 
 func checkSocketHost(host string) error {
@@ -105,6 +108,7 @@ func (s *Server) admit(e entrance, r *http.Request) (*grant, error) {
 	if sameOrigin.Check(r) != nil {
 		return nil, errOrigin
 	}
+
 	g, err := e.identify(r)
 	switch {
 	case needOf(r.URL.Path) == anybody:
@@ -112,14 +116,16 @@ func (s *Server) admit(e entrance, r *http.Request) (*grant, error) {
 	case err != nil:
 		return nil, err
 	}
+
 	if err := toStatus(g.checkMethod(r.URL.Path)); err != nil {
 		s.audit.record(caller{g, r}, r.URL.Path, err)
 		return nil, err
 	}
-	switch {
-	case g == operatorGrant:
+
+	if g == operatorGrant {
 		return g, nil
-	case isCompressed(r.Header, r.URL.Query()):
+	}
+	if isCompressed(r.Header, r.URL.Query()) {
 		return nil, invalid("only the operator's socket accepts compressed requests")
 	}
 	return g, checkValues(r)
@@ -135,6 +141,7 @@ func (s *Server) enter(e entrance) http.Handler {
 			_ = errorWriter.Write(w, r, toStatus(err)) // the caller may be gone
 			return
 		}
+
 		w.Header().Set("X-Accel-Buffering", "no") // or nginx would hold back the messages of a stream
 		ctx, cancel := g.during(r.Context())
 		defer cancel()

@@ -20,7 +20,7 @@ type refusal struct {
 func (r *refusal) Error() string { return r.text }
 
 func refuse(reason pb.ErrorInfo_Reason, hint, format string, args ...any) *refusal {
-	return &refusal{reason, fmt.Sprintf(format, args...), hint}
+	return &refusal{reason: reason, text: fmt.Sprintf(format, args...), hint: hint}
 }
 
 func invalid(format string, args ...any) error {
@@ -85,8 +85,12 @@ func toStatus(err error) error {
 	if err == nil || errors.As(err, new(*connect.Error)) {
 		return err
 	}
-	r := refuse(pb.ErrorInfo_REASON_INTERNAL, "check the member's log and its data folder", "%v", err)
-	errors.As(err, &r)
+
+	r, ok := errors.AsType[*refusal](err)
+	if !ok {
+		r = refuse(pb.ErrorInfo_REASON_INTERNAL, "check the member's log and its data folder", "%v", err)
+	}
+
 	info := &pb.ErrorInfo{Reason: r.reason, Hint: clip(r.hint, maxErrorText)}
 	status := connect.NewError(codes[r.reason], fmt.Errorf("%s; %s", clip(r.text, maxErrorText), info.Hint))
 	if detail, err := connect.NewErrorDetail(info); err == nil { // fails only for invalid UTF-8, which clip removes

@@ -25,25 +25,33 @@ func (g guard) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		if !isOutside {
 			return next(ctx, request)
 		}
-		if check, ok := request.Any().(*pb.CheckHealthRequest); ok && (c.Right < admin || len(c.SigningKeys) > 0) {
+
+		isFullAdmin := c.Right >= admin && len(c.SigningKeys) == 0
+		if check, ok := request.Any().(*pb.CheckHealthRequest); ok && !isFullAdmin {
 			return g.checkHealth(ctx, check)
 		}
+
+		// A refused call does not return at once, because its result must still be logged.
 		err = g.restrict(ctx, c, request.Any())
 		if c.approving != nil && mayApprove(request.Any()) {
+			// A revocation waits for this call, so that it can take back whatever the call approves.
 			release, ended := c.hold()
 			defer release()
 			err = cmp.Or(ended, err)
 		}
+
 		if procedure := request.Spec().Procedure; isAudited(procedure, request.Any()) {
 			e := newEntry(c, procedure, request.Any())
 			defer func() { g.audit.finish(e, response, err) }()
 			if err == nil {
 				err = g.audit.begin(e)
 			}
-			if errors.Is(err, errAudit) && (c.grant == operatorGrant || g.isBrake(ctx, request.Any())) {
+			// A broken audit log must not lock out the operator, nor keep anybody from stopping something.
+			if errors.Is(err, errAudit) && (c.grant == operatorGrant || g.stopsSomething(ctx, request.Any())) {
 				err = nil
 			}
 		}
+
 		if err == nil {
 			response, err = next(ctx, request)
 		}
@@ -63,8 +71,9 @@ func mayApprove(request any) bool {
 	return false
 }
 
-// isBrake reports whether a request serves to stop something. No damaged file may disable such a call.
-func (g guard) isBrake(ctx context.Context, request any) bool {
+// stopsSomething reports whether a request serves to stop something, such as a spend or a stolen token. Such a call
+// must work even if the audit log cannot be written.
+func (g guard) stopsSomething(ctx context.Context, request any) bool {
 	var p *pb.Proposal
 	switch r := request.(type) {
 	case *pb.PauseRequest, *pb.StopRequest, *pb.RevokeTokenRequest, *pb.RejectProposalRequest,
@@ -79,7 +88,7 @@ func (g guard) isBrake(ctx context.Context, request any) bool {
 	case *pb.ApproveRequest:
 		p = r.Proposal
 		if r.Name != "" {
-			p, _ = g.member.GetProposal(ctx, &pb.GetProposalRequest{Name: r.Name}) // an unknown proposal is no brake
+			p, _ = g.member.GetProposal(ctx, &pb.GetProposalRequest{Name: r.Name}) // an unknown proposal stops nothing
 		}
 	}
 	return p.GetCancel() != nil || p.GetRetireKey() != nil
@@ -91,7 +100,9 @@ func (g guard) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.S
 		if !isOutside {
 			return next(ctx, conn)
 		}
-		err := explainEnd(ctx, next(ctx, keyedStream{conn, c.grant}))
+
+		err := next(ctx, keyedStream{conn, c.grant})
+		err = explainEnd(ctx, err)
 		if _, isListed := needs[conn.Spec().Procedure]; isListed {
 			g.audit.record(c, conn.Spec().Procedure, err)
 		}
@@ -131,6 +142,8 @@ func (g guard) restrict(ctx context.Context, c caller, request any) error {
 	if r, ok := request.(*pb.CreateSigningRequestRequest); ok && (c.Right == propose || len(c.SigningKeys) > 0) {
 		r.RequestId = c.ownID(r.RequestId)
 	}
+
+	// A caller that only proposes may end only what it has created itself, and what the operator has not approved.
 	if c.Right != propose {
 		return nil
 	}
@@ -139,26 +152,36 @@ func (g guard) restrict(ctx context.Context, c caller, request any) error {
 		r.RequestId = c.ownID(r.RequestId)
 	case *pb.WithdrawProposalRequest:
 		p, err := g.member.GetProposal(ctx, &pb.GetProposalRequest{Name: r.Name})
-		return cmp.Or(forward(err), c.checkOwner(r.Name, p.GetRequestId(), p.GetOperatorApproved()))
+		if err != nil {
+			return forward(err)
+		}
+		return c.checkOwner(r.Name, p.GetRequestId(), p.GetOperatorApproved())
 	case *pb.CancelSigningRequestRequest:
 		s, err := g.member.GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: r.Name})
-		return cmp.Or(forward(err), c.checkOwner(r.Name, s.GetRequestId(), s.GetOperatorApproved()))
+		if err != nil {
+			return forward(err)
+		}
+		return c.checkOwner(r.Name, s.GetRequestId(), s.GetOperatorApproved())
 	}
 	return nil
 }
 
 // restrictVote allows only the approval of a spend, which the member's policy bounds, or of a cancellation. Other
-// changes, such as a new member, can lead around every limit and pause.
-func (g guard) restrictVote(ctx context.Context, r *pb.ApproveRequest) (err error) {
+// changes, such as a new member, can be used to bypass every limit and pause.
+func (g guard) restrictVote(ctx context.Context, r *pb.ApproveRequest) error {
 	p := r.Proposal
 	if r.Name != "" {
+		var err error
 		if p, err = g.member.GetProposal(ctx, &pb.GetProposalRequest{Name: r.Name}); err != nil {
 			return forward(err)
 		}
 		if p.State != pb.Proposal_STATE_OPEN {
-			return nil // It takes no more votes and may have lost its content, but a repeated call must learn its end.
+			// An ended proposal may have lost its content. It takes no more votes, so the call is harmless, and a
+			// caller that repeats its approval must learn the outcome.
+			return nil
 		}
 	}
+
 	switch p.GetChange().(type) {
 	case *pb.Proposal_CreatePayout_, *pb.Proposal_Sweep_, *pb.Proposal_Payday_, *pb.Proposal_Cancel_:
 		return nil

@@ -43,6 +43,7 @@ func (s *Server) currentTest() *logTest {
 			return last
 		}
 	}
+
 	test := &logTest{done: make(chan struct{})}
 	s.tests.last = test
 	s.wg.Go(func() {
@@ -59,14 +60,17 @@ func (s *Server) checkHealth(ctx context.Context, request *pb.CheckHealthRequest
 	if request.Timeout != nil {
 		timeout = time.After(request.Timeout.AsDuration())
 	}
+
 	response := new(pb.CheckHealthResponse)
 	test := s.currentTest()
 	select {
 	case <-test.done:
-		response.Healthy, response.Latency = test.response.GetHealthy(), test.response.GetLatency()
+		response.Healthy = test.response.GetHealthy()
+		response.Latency = test.response.GetLatency()
 	case <-timeout:
 	case <-ctx.Done():
 	}
+
 	var err error
 	if response.Status, err = s.member.GetStatus(ctx, new(pb.GetStatusRequest)); err != nil {
 		return nil, explainEnd(ctx, forward(err))

@@ -50,8 +50,10 @@ func (s *Server) pageServer() httpd.Server {
 	mux.Handle("/"+rpc.FundsServiceName+"/", server.Handler)
 	mux.Handle("/"+rpc.AdminServiceName+"/", server.Handler)
 	mux.Handle("/", s.cfg.PageFiles)
+	server.Handler = mux
+
 	// A browser asks for all files at once and without a token, which an anonymous HTTP/2 connection may not do.
-	server.Handler, server.HTTP2 = mux, false
+	server.HTTP2 = false
 	return server
 }
 
@@ -69,26 +71,32 @@ func (s *Server) serveAtNewOrigin(server httpd.Server) (url string, err error) {
 		s.cfg.Log.Info("serving the API to callers with a token", "listener", server.Name, "address", l.Addr().String())
 		s.wg.Go(func() { s.serve(s.ctx, server, l) })
 	}
+
 	name := strings.ToLower(rand.Text()[:10]) // 50 bits
 	return fmt.Sprintf("http://%s.localhost:%d", name, portOf(listeners[0])), nil
 }
 
 // listenOnLoopback takes one free port on both 127.0.0.1 and ::1, because a browser may connect to either.
-func listenOnLoopback(listen func(network, address string) (net.Listener, error)) (_ []net.Listener, err error) {
-	for range 3 {
-		var v4, v6 net.Listener
-		if v4, err = listen("tcp4", "127.0.0.1:0"); err != nil {
+func listenOnLoopback(listen func(network, address string) (net.Listener, error)) ([]net.Listener, error) {
+	const attempts = 3 // a port that is free for IPv4 may be taken for IPv6
+
+	var lastErr error
+	for range attempts {
+		v4, err := listen("tcp4", "127.0.0.1:0")
+		if err != nil {
 			return nil, err
 		}
-		switch v6, err = listen("tcp6", fmt.Sprint("[::1]:", portOf(v4))); {
+
+		v6, err := listen("tcp6", fmt.Sprint("[::1]:", portOf(v4)))
+		switch {
 		case err == nil:
 			return []net.Listener{v4, v6}, nil
 		case errors.Is(err, syscall.EADDRNOTAVAIL), errors.Is(err, syscall.EAFNOSUPPORT): // The machine has no IPv6.
 			return []net.Listener{v4}, nil
 		}
-		err = errors.Join(err, v4.Close())
+		lastErr = errors.Join(err, v4.Close())
 	}
-	return nil, err
+	return nil, lastErr
 }
 
 func portOf(l net.Listener) int { return l.Addr().(*net.TCPAddr).Port }

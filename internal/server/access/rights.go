@@ -105,7 +105,7 @@ var needs = map[string]pb.Right{
 	rpc.AdminServiceStopProcedure:         admin,
 	rpc.MemberServiceLeaveProcedure:       admin,
 	rpc.MemberServiceForceVotingProcedure: admin,
-	rpc.MemberServiceResumeProcedure:      admin, // a pause is also the answer to a stolen token
+	rpc.MemberServiceResumeProcedure:      admin, // or a stolen token could end the pause that was meant to stop it
 
 	rpc.FundsServiceCorrectRewardProcedure:      admin, // a vote on who owns a reward
 	rpc.FundsServiceWithdrawCorrectionProcedure: admin, // the member then votes for its own table again
@@ -125,16 +125,19 @@ func needOf(procedure string) pb.Right {
 // signingMethods are the only methods above the right read that a token with keys may call. signing.go holds each of
 // them to those keys.
 var signingMethods = []string{
-	rpc.MemberServiceAnswerSigningRequestProcedure, rpc.MemberServiceCancelSigningRequestProcedure,
-	rpc.MemberServiceCreateSigningRequestProcedure, rpc.MemberServiceStreamSigningRequestsProcedure,
+	rpc.MemberServiceAnswerSigningRequestProcedure,
+	rpc.MemberServiceCancelSigningRequestProcedure,
+	rpc.MemberServiceCreateSigningRequestProcedure,
+	rpc.MemberServiceStreamSigningRequestsProcedure,
 }
 
 // checkMethod returns an error if the caller may not call a method, whatever the request holds.
 func (g *grant) checkMethod(procedure string) error {
-	switch need := needOf(procedure); {
-	case g.Right < need:
+	need := needOf(procedure)
+	if g.Right < need {
 		return errRight(clip(path.Base(procedure), maxSubject), need)
-	case len(g.SigningKeys) > 0 && need > read && !slices.Contains(signingMethods, procedure):
+	}
+	if len(g.SigningKeys) > 0 && need > read && !slices.Contains(signingMethods, procedure) {
 		return refuse(rightMissing, "use a token without keys", "a token with keys is only for signing requests")
 	}
 	return nil
@@ -161,10 +164,11 @@ var largeBodies = map[string]int64{
 
 // maxBody returns how much of a request's body is read. That is nothing if the caller may not make the call.
 func maxBody(right pb.Right, procedure string) int64 {
-	switch need, isListed := needs[procedure]; {
-	case !isListed || right < need:
+	need, isListed := needs[procedure]
+	if !isListed || right < need {
 		return 0
-	case need == anybody:
+	}
+	if need == anybody {
 		return anonymousBody
 	}
 	return max(smallBody, largeBodies[procedure])
@@ -172,10 +176,13 @@ func maxBody(right pb.Right, procedure string) int64 {
 
 // isCompressed reports whether a request is compressed, which would let it grow beyond maxBody.
 func isCompressed(header http.Header, query url.Values) bool {
-	for _, name := range []string{
-		header.Get("Content-Encoding"), header.Get("Connect-Content-Encoding"), header.Get("Grpc-Encoding"),
+	encodings := []string{
+		header.Get("Content-Encoding"),
+		header.Get("Connect-Content-Encoding"),
+		header.Get("Grpc-Encoding"),
 		query.Get("compression"),
-	} {
+	}
+	for _, name := range encodings {
 		if name != "" && name != "identity" {
 			return true
 		}

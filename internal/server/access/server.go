@@ -4,7 +4,7 @@
 // gives the right that the method needs (rights.go). The guard checks the content, and records the call in the audit
 // log before it runs (guard.go). Package httpd keeps each listener within its budget.
 //
-// The package knows the member only through its API.
+// The package knows the member only through its API. Labels such as G18 refer to the rules in docs/spec/signer.md.
 package access
 
 import (
@@ -45,7 +45,7 @@ const (
 type Config struct {
 	Settings
 
-	Dir string
+	Dir string // the data folder
 
 	Stopped    error                 // the error of calls that Close ends
 	Log        *slog.Logger          // nil: no log
@@ -82,7 +82,7 @@ func (c Config) CheckFiles() error {
 	var err error
 	if c.CertFile != "" && c.KeyFile != "" {
 		_, err = loadCertificate(c.path(c.CertFile), c.path(c.KeyFile), c.Hosts)
-	} else if _, missing := os.Stat(c.path(CertFile)); missing == nil {
+	} else if _, statErr := os.Stat(c.path(CertFile)); statErr == nil {
 		if _, err = loadCertificate(c.path(CertFile), c.path(KeyFile), c.Hosts); err != nil {
 			err = hint.Add(err, "delete %s and %s, start the member, and give its new certificate to the clients",
 				c.path(CertFile), KeyFile)
@@ -143,10 +143,12 @@ func New(cfg Config) *Server {
 		cfg.SetProblem = func(string, error) {}
 	}
 	cfg.Hosts = slices.Clone(cfg.Hosts)
-	s := &Server{cfg: cfg, limits: httpd.NewMetrics(), expiry: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+
+	expiry := prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "frostfed_tls_expiry_timestamp_seconds",
 		Help: "Unix time at which the TLS certificate of a listener expires.",
-	}, []string{"listener"})}
+	}, []string{"listener"})
+	s := &Server{cfg: cfg, limits: httpd.NewMetrics(), expiry: expiry}
 	if cfg.Registerer != nil {
 		cfg.Registerer.MustRegister(s.limits, s.expiry)
 	}
@@ -166,6 +168,7 @@ func (s *Server) Start(h Handlers) error {
 	if !s.cfg.Socket && s.cfg.Listen == "" {
 		return nil
 	}
+
 	err := s.open(h)
 	if err != nil {
 		return err
@@ -176,13 +179,19 @@ func (s *Server) Start(h Handlers) error {
 			return err
 		}
 	}
+
 	if !s.cfg.Socket {
 		return nil
 	}
-	return s.serveSocket(httpd.Server{
-		Name: "socket", Handler: s.enter(s.operatorEntrance()), HTTP2: true, Trusted: true, Stopped: s.cfg.Stopped,
-		Log: s.cfg.Log,
-	}, s.cfg.path(client.SocketName))
+	socket := httpd.Server{
+		Name:    "socket",
+		Handler: s.enter(s.operatorEntrance()),
+		HTTP2:   true,
+		Trusted: true,
+		Stopped: s.cfg.Stopped,
+		Log:     s.cfg.Log,
+	}
+	return s.serveSocket(socket, s.cfg.path(client.SocketName))
 }
 
 // open reads the tokens and assembles the services.
@@ -195,6 +204,7 @@ func (s *Server) open(h Handlers) error {
 		log:        s.cfg.Log,
 		setProblem: s.cfg.SetProblem,
 	}
+
 	mux := http.NewServeMux()
 	mux.Handle("/", h.API)
 	mux.Handle(rpc.NewAdminServiceHandler(adminService{s},
@@ -222,8 +232,14 @@ func (s *Server) Close() error {
 func (s *Server) budgeted(name string) httpd.Server {
 	e := s.tokenEntrance()
 	return httpd.Server{
-		Name: name, Handler: s.enter(e), HTTP2: true, Identify: e.budget, Refuse: writeLimit,
-		Stopped: s.cfg.Stopped, Log: s.cfg.Log, Metrics: s.limits,
+		Name:     name,
+		Handler:  s.enter(e),
+		HTTP2:    true,
+		Identify: e.budget,
+		Refuse:   writeLimit,
+		Stopped:  s.cfg.Stopped,
+		Log:      s.cfg.Log,
+		Metrics:  s.limits,
 	}
 }
 
@@ -243,6 +259,7 @@ func (s *Server) serveTLS(server httpd.Server, address string, cert *certificate
 	if server.TLS, err = cert.load(); err != nil {
 		return "", errors.Join(err, listener.Close())
 	}
+
 	s.wg.Go(func() { cert.watch(s.ctx) })
 	s.cfg.Log.Info("serving the API to callers with a token", "listener", server.Name, "address", at.String(),
 		"certificate", cert.certFile, "sha256", cert.fingerprint())
@@ -268,7 +285,10 @@ func (s *Server) serveMetrics(handler http.Handler) error {
 func againstRebinding(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		at, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-		if host := hostOf(r); (!ok || at.IP.IsLoopback()) && host != "localhost" && !net.ParseIP(host).IsLoopback() {
+		mayBeOnLoopback := !ok || at.IP.IsLoopback()
+		host := hostOf(r)
+		namesLoopback := host == "localhost" || net.ParseIP(host).IsLoopback()
+		if mayBeOnLoopback && !namesLoopback {
 			http.Error(w, "this Host is not served here", http.StatusForbidden)
 			return
 		}

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -27,6 +26,7 @@ func (g guard) restrictKeys(ctx context.Context, c caller, request any) error {
 	if len(c.SigningKeys) == 0 {
 		return nil
 	}
+
 	var name string
 	switch r := request.(type) {
 	case *pb.CreateSigningRequestRequest:
@@ -38,8 +38,12 @@ func (g guard) restrictKeys(ctx context.Context, c caller, request any) error {
 	default:
 		return nil
 	}
+
 	s, err := g.member.GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: name})
-	return cmp.Or(forward(err), c.checkKey(s.GetKey()))
+	if err != nil {
+		return forward(err)
+	}
+	return c.checkKey(s.GetKey())
 }
 
 // conceal removes the content of the signing requests in a response that the caller may not read. A message with its
@@ -59,9 +63,19 @@ func (g *grant) conceal(response any) {
 			verdict.Explanation = ""
 		}
 		*r = pb.SigningRequest{ // A new field stays hidden until it is listed here.
-			Name: r.Name, State: r.State, Key: r.Key, Proposer: r.Proposer, Verdicts: r.Verdicts, Wait: r.Wait,
-			Reference: r.Reference, Failure: r.Failure, AwaitsOperator: r.AwaitsOperator, StopOutcome: r.StopOutcome,
-			CreateTime: r.CreateTime, ExpireTime: r.ExpireTime, EndTime: r.EndTime,
+			Name:           r.Name,
+			State:          r.State,
+			Key:            r.Key,
+			Proposer:       r.Proposer,
+			Verdicts:       r.Verdicts,
+			Wait:           r.Wait,
+			Reference:      r.Reference,
+			Failure:        r.Failure,
+			AwaitsOperator: r.AwaitsOperator,
+			StopOutcome:    r.StopOutcome,
+			CreateTime:     r.CreateTime,
+			ExpireTime:     r.ExpireTime,
+			EndTime:        r.EndTime,
 		}
 	}
 }

@@ -35,6 +35,7 @@ func listenUnix(path string) (net.Listener, error) {
 	if err := removeStale(path); err != nil {
 		return nil, err
 	}
+
 	listener, err := net.Listen("unix", path)
 	if err != nil {
 		return nil, err
@@ -56,6 +57,7 @@ func removeStale(path string) error {
 	case info.Mode().Type() != fs.ModeSocket:
 		return hint.Add(fmt.Errorf("%s exists and is not a socket", path), "move it away")
 	}
+
 	conn, err := net.Dial("unix", path)
 	if err == nil {
 		_ = conn.Close() // nothing was sent
@@ -74,11 +76,16 @@ func (s *Server) serveSocket(server httpd.Server, path string) error {
 	if err != nil {
 		return err
 	}
+
 	s.wg.Go(func() {
 		for s.serveUntilDeleted(server, listener, path) {
 			s.cfg.Log.Warn("the socket was deleted; creating it again", "socket", path)
-			var err error
-			for listener, err = listenUnix(path); err != nil; listener, err = listenUnix(path) {
+			for {
+				var err error
+				listener, err = listenUnix(path)
+				if err == nil {
+					break
+				}
 				if !repeat.Pause(s.ctx, socketCheckInterval) { // the folder may be missing too
 					return
 				}

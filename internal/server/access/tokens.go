@@ -67,7 +67,12 @@ func newGrant(name string, right pb.Right, now time.Time, lifetime time.Duration
 	secret = rand.Text()
 	hash := sha256.Sum256([]byte(secret))
 	return &grant{
-		Name: name, Hash: hash[:], Right: right, Created: now, Expires: now.Add(lifetime), revoked: make(chan struct{}),
+		Name:      name,
+		Hash:      hash[:],
+		Right:     right,
+		Created:   now,
+		Expires:   now.Add(lifetime),
+		revoked:   make(chan struct{}),
 		approving: new(sync.RWMutex),
 	}, secret
 }
@@ -110,7 +115,8 @@ func (g *grant) during(ctx context.Context) (context.Context, context.CancelFunc
 }
 
 // find returns the grant of a secret, or nil. It compares the secret with all grants, in constant time.
-func find(grants []*grant, secret string) (found *grant) {
+func find(grants []*grant, secret string) *grant {
+	var found *grant
 	hash := sha256.Sum256([]byte(secret))
 	for _, g := range grants {
 		if subtle.ConstantTimeCompare(hash[:], g.Hash) == 1 {
@@ -159,12 +165,14 @@ type tokenFile struct {
 	Tokens   json.RawMessage `json:"tokens"`
 }
 
-func parseTokens(file []byte) (saved []*grant, err error) {
+func parseTokens(file []byte) ([]*grant, error) {
 	var f tokenFile
 	if json.Unmarshal(file, &f) != nil || crc32.ChecksumIEEE(f.Tokens) != f.Checksum {
 		return nil, errors.New("the file is damaged")
 	}
+
 	// A field of a later release may restrict a token, so it must not be skipped.
+	var saved []*grant
 	if err := strictjson.Object(file, map[string]any{"crc32": &f.Checksum, "tokens": &saved}); err != nil {
 		return nil, fmt.Errorf("a later release may have written it: %w", err)
 	}
@@ -172,7 +180,8 @@ func parseTokens(file []byte) (saved []*grant, err error) {
 		if g == nil || !tokenName.MatchString(g.Name) || g.Right < read || g.Right > admin {
 			return nil, fmt.Errorf("token %d is damaged", i+1)
 		}
-		g.revoked, g.approving = make(chan struct{}), new(sync.RWMutex)
+		g.revoked = make(chan struct{})
+		g.approving = new(sync.RWMutex)
 	}
 	return saved, nil
 }
@@ -197,18 +206,21 @@ func (t *tokens) create(
 ) (*pb.Token, string, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	now := t.now()
 	saved := slices.DeleteFunc(slices.Clone(t.saved), func(g *grant) bool {
-		// A token that has ended is kept only so that its holder learns why.
+		// A token that has ended is kept only so that its holder learns why. It goes once its name or place is needed.
 		return g.check(now) != nil && (g.Name == name || len(t.saved) >= maxTokens)
 	})
-	switch {
-	case slices.ContainsFunc(saved, func(g *grant) bool { return g.Name == name }):
+
+	if slices.ContainsFunc(saved, func(g *grant) bool { return g.Name == name }) {
 		return nil, "", refuse(pb.ErrorInfo_REASON_NAME_TAKEN, "choose another name, or revoke that token",
 			"a valid token has the name %q", name)
-	case len(saved) >= maxTokens:
+	}
+	if len(saved) >= maxTokens {
 		return nil, "", refuse(pb.ErrorInfo_REASON_LIMIT_REACHED, "revoke a token", "there are %d tokens", maxTokens)
 	}
+
 	g, secret := newGrant(name, right, now, lifetime)
 	g.SigningKeys = signingKeys
 	saved = append(saved, g)
@@ -223,14 +235,19 @@ func (t *tokens) create(
 func (t *tokens) revoke(name string) (*pb.Token, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
 	all := slices.Concat(t.saved, t.sessions, t.pending)
 	i := slices.IndexFunc(all, func(g *grant) bool { return g.Name == name })
 	if i < 0 {
 		return nil, nil
 	}
+
+	// A token, unlike a session, is in the file. A revoked copy is written first, so a failed write changes nothing.
 	if i < len(t.saved) {
-		saved, revoked := slices.Clone(t.saved), *all[i]
-		saved[i], revoked.Revoked = &revoked, true
+		revoked := *all[i]
+		revoked.Revoked = true
+		saved := slices.Clone(t.saved)
+		saved[i] = &revoked
 		if err := t.write(saved); err != nil {
 			return nil, err
 		}
@@ -239,7 +256,8 @@ func (t *tokens) revoke(name string) (*pb.Token, error) {
 	return t.describe(all[i]), nil
 }
 
-// hold keeps [tokens.drain] waiting until release is called. It fails if the grant is revoked.
+// hold keeps [tokens.drain] waiting until release is called. It fails if the grant is revoked, and the caller must
+// call release even then.
 func (g *grant) hold() (release func(), err error) {
 	g.approving.RLock()
 	select {
@@ -255,7 +273,9 @@ func (t *tokens) drain(name string) {
 	t.mu.Lock()
 	all := slices.Concat(t.saved, t.sessions)
 	t.mu.Unlock()
+
 	if i := slices.IndexFunc(all, func(g *grant) bool { return g.Name == name }); i >= 0 {
+		// Each such call holds a read lock, so getting the write lock means that they have all returned.
 		all[i].approving.Lock()
 		defer all[i].approving.Unlock()
 	}
@@ -279,6 +299,7 @@ func (t *tokens) trade(secret string) (session *pb.Token, token string, err erro
 	if pending == nil || pending.check(t.now()) != nil {
 		return nil, "", errSecret
 	}
+
 	t.pending = slices.DeleteFunc(t.pending, func(g *grant) bool { return g == pending })
 	g, token := newGrant(pending.Name, pending.Right, t.now(), sessionLifetime)
 	t.sessions = push(t.sessions, g)
@@ -305,9 +326,11 @@ func (t *tokens) lookUp(token string) (*grant, error) {
 	return g, g.check(t.now())
 }
 
-func (t *tokens) list() (list []*pb.Token) {
+func (t *tokens) list() []*pb.Token {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
+	var list []*pb.Token
 	for _, g := range slices.Concat(t.saved, t.sessions, t.pending) {
 		list = append(list, t.describe(g))
 	}
@@ -338,7 +361,11 @@ func (t *tokens) describe(g *grant) *pb.Token {
 		state = pb.Token_STATE_PENDING
 	}
 	return &pb.Token{
-		Name: g.Name, Right: g.Right, SigningKeys: g.SigningKeys, State: state,
-		CreateTime: timestamppb.New(g.Created), ExpireTime: timestamppb.New(g.Expires),
+		Name:        g.Name,
+		Right:       g.Right,
+		SigningKeys: g.SigningKeys,
+		State:       state,
+		CreateTime:  timestamppb.New(g.Created),
+		ExpireTime:  timestamppb.New(g.Expires),
 	}
 }

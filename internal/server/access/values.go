@@ -30,6 +30,7 @@ func checkValues(r *http.Request) error {
 	if limit == 0 || r.Body == nil {
 		return nil
 	}
+
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return invalid("read the request: %v", err)
@@ -48,6 +49,7 @@ func countValues(procedure, contentType string, body []byte) int {
 	if strings.Contains(mediaType, "json") {
 		return bytes.Count(body, []byte("{")) + bytes.Count(body, []byte(","))
 	}
+
 	service, method := path.Split(procedure)
 	d, err := protoregistry.GlobalFiles.FindDescriptorByName(
 		protoreflect.FullName(strings.Trim(service, "/") + "." + method))
@@ -55,6 +57,7 @@ func countValues(procedure, contentType string, body []byte) int {
 	if err != nil || !ok {
 		return len(body)
 	}
+
 	if strings.Contains(mediaType, "grpc") && len(body) >= envelopeSize {
 		if int(binary.BigEndian.Uint32(body[1:])) != len(body)-envelopeSize { // Connect would decode a second message
 			return len(body)
@@ -66,7 +69,8 @@ func countValues(procedure, contentType string, body []byte) int {
 
 // countFields counts the fields of an encoded message, including nested fields. Each byte that is not understood
 // counts as a field.
-func countFields(message protoreflect.MessageDescriptor, data []byte, depth int) (count int) {
+func countFields(message protoreflect.MessageDescriptor, data []byte, depth int) int {
+	count := 0
 	for len(data) > 0 {
 		number, wireType, size := protowire.ConsumeField(data)
 		if size < 0 || depth == 0 {
@@ -75,7 +79,7 @@ func countFields(message protoreflect.MessageDescriptor, data []byte, depth int)
 		count++
 		if f := message.Fields().ByNumber(number); f != nil && f.Message() != nil && wireType == protowire.BytesType {
 			_, _, tagSize := protowire.ConsumeTag(data)
-			nested, _ := protowire.ConsumeBytes(data[tagSize:])
+			nested, _ := protowire.ConsumeBytes(data[tagSize:]) // ConsumeField has checked the length
 			count += countFields(f.Message(), nested, depth-1)
 		}
 		data = data[size:]

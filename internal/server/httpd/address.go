@@ -19,8 +19,10 @@ func ClientAddr(r *http.Request) netip.Addr {
 	if len(lines) == 0 || (!peer.IsLoopback() && !peer.IsPrivate()) {
 		return peer
 	}
+
 	line := lines[len(lines)-1]
-	forwarded, err := netip.ParseAddr(strings.TrimSpace(line[strings.LastIndexByte(line, ',')+1:]))
+	lastEntry := line[strings.LastIndexByte(line, ',')+1:]
+	forwarded, err := netip.ParseAddr(strings.TrimSpace(lastEntry))
 	if err != nil {
 		return peer
 	}

@@ -66,10 +66,14 @@ func (c *conn) Read(p []byte) (int, error) {
 
 // pay waits for a turn and charges FlatCost. It returns early if the connection is authenticated or closed.
 func (c *conn) pay() {
-	if c.anonymous.Err() == nil && c.class.queue.acquire(c.anonymous, c.client) == nil {
-		c.charged.Add(int64(FlatCost))
-		c.class.queue.release(c.client, FlatCost)
+	if c.anonymous.Err() != nil {
+		return
 	}
+	if err := c.class.queue.acquire(c.anonymous, c.client); err != nil {
+		return
+	}
+	c.charged.Add(int64(FlatCost))
+	c.class.queue.release(c.client, FlatCost)
 }
 
 func (c *conn) Write(p []byte) (int, error) {
@@ -95,6 +99,7 @@ func (c *conn) Close() error {
 		c.endRequests()
 	}
 	c.mu.Unlock()
+
 	err := c.Conn.Close()
 	c.endAnonymous()
 	return err
@@ -109,7 +114,7 @@ func (c *conn) drop(limit *Limit) {
 		_, _ = fmt.Fprintf(c.Conn, "HTTP/1.1 %d %s\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n%s\n",
 			limit.Status, http.StatusText(limit.Status), limit.Message)
 	}
-	_ = c.Close()
+	_ = c.Close() // it may be closed already
 }
 
 // join moves the connection to a pool.
@@ -132,6 +137,7 @@ func (c *conn) authenticate(caller string) {
 	c.lifetime.Stop()
 	c.detach()
 	c.mu.Unlock()
+
 	if first {
 		c.class.queue.refund(c.client, time.Duration(c.charged.Swap(0)))
 		c.listener.remember(c.client)

@@ -87,27 +87,59 @@ type Limit struct {
 func (l *Limit) Error() string { return l.Message }
 
 var (
-	limitConnections = &Limit{"connections", http.StatusServiceUnavailable,
-		"the server has too many connections, and this client has the most; use fewer connections"}
-	limitSlowRequest = &Limit{"slow_request", http.StatusRequestTimeout,
-		"the request did not arrive in time; send it again"}
-	limitSlowReader = &Limit{"slow_reader", http.StatusRequestTimeout,
-		"the client stopped reading the response"}
-	limitUnread = &Limit{"unread_responses", http.StatusServiceUnavailable,
-		"too many responses wait to be read, and this client has the most"}
-	limitStreams = &Limit{"streams", http.StatusTooManyRequests,
-		"too many requests without a valid token on one connection"}
-	limitCalls = &Limit{"calls", http.StatusTooManyRequests,
-		fmt.Sprintf("this caller has %d calls in progress; wait until a call ends", MaxCalls)}
-	limitUpload = &Limit{"upload", http.StatusTooManyRequests,
-		fmt.Sprintf("this caller's calls in progress have %d MiB together; wait until a call ends", maxUpload>>20)}
-	limitClientWaiting = &Limit{"client_queue", http.StatusTooManyRequests,
-		fmt.Sprintf("%d requests from this address are waiting; send fewer requests at once", maxClientWaiting)}
-	limitBusy = &Limit{"busy", http.StatusServiceUnavailable,
-		"the server has used up its time for anonymous requests; try again in a few seconds"}
+	limitConnections = &Limit{
+		Name:    "connections",
+		Status:  http.StatusServiceUnavailable,
+		Message: "the server has too many connections, and this client has the most; use fewer connections",
+	}
+	limitSlowRequest = &Limit{
+		Name:    "slow_request",
+		Status:  http.StatusRequestTimeout,
+		Message: "the request did not arrive in time; send it again",
+	}
+	limitSlowReader = &Limit{
+		Name:    "slow_reader",
+		Status:  http.StatusRequestTimeout,
+		Message: "the client stopped reading the response",
+	}
+	limitUnread = &Limit{
+		Name:    "unread_responses",
+		Status:  http.StatusServiceUnavailable,
+		Message: "too many responses wait to be read, and this client has the most",
+	}
+	limitStreams = &Limit{
+		Name:    "streams",
+		Status:  http.StatusTooManyRequests,
+		Message: "too many requests without a valid token on one connection",
+	}
+	limitCalls = &Limit{
+		Name:    "calls",
+		Status:  http.StatusTooManyRequests,
+		Message: fmt.Sprintf("this caller has %d calls in progress; wait until a call ends", MaxCalls),
+	}
+	limitUpload = &Limit{
+		Name:   "upload",
+		Status: http.StatusTooManyRequests,
+		Message: fmt.Sprintf("this caller's calls in progress have %d MiB together; wait until a call ends",
+			maxUpload>>20),
+	}
+	limitClientWaiting = &Limit{
+		Name:   "client_queue",
+		Status: http.StatusTooManyRequests,
+		Message: fmt.Sprintf("%d requests from this address are waiting; send fewer requests at once",
+			maxClientWaiting),
+	}
+	limitBusy = &Limit{
+		Name:    "busy",
+		Status:  http.StatusServiceUnavailable,
+		Message: "the server has used up its time for anonymous requests; try again in a few seconds",
+	}
 )
 
 func limitBody(most int64) *Limit {
-	return &Limit{"body_size", http.StatusRequestEntityTooLarge,
-		fmt.Sprintf("the request is larger than %d bytes, the limit for this caller and method", most)}
+	return &Limit{
+		Name:    "body_size",
+		Status:  http.StatusRequestEntityTooLarge,
+		Message: fmt.Sprintf("the request is larger than %d bytes, the limit for this caller and method", most),
+	}
 }

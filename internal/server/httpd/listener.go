@@ -33,7 +33,9 @@ type class struct {
 
 func newListener(ctx context.Context, l net.Listener, s Server) *listener {
 	return &listener{
-		Listener: l, Server: s, stopping: ctx,
+		Listener:      l,
+		Server:        s,
+		stopping:      ctx,
 		unknown:       class{conns: newPool(MaxAnonymous)},
 		known:         class{conns: newPool(MaxAnonymous)},
 		authenticated: newPool(MaxAuthenticated),
@@ -54,17 +56,21 @@ func (l *listener) Accept() (net.Conn, error) {
 	if tcp, ok := raw.(*net.TCPConn); ok {
 		_ = tcp.SetWriteBuffer(sendBuffer) // fails only if the client is gone
 	}
+
 	client := clientKey(parsePeer(raw.RemoteAddr().String()))
 	c := &conn{Conn: raw, listener: l, client: client, class: l.classOf(client)}
-	c.credit, c.release = readPortion, func() {}
+	c.credit = readPortion
+	c.release = func() {}
 	if since, full := c.class.conns.fullSince(); full {
 		repeat.Pause(l.stopping, time.Until(since.Add(minTurnover)))
 	}
+
 	c.anonymous, c.endAnonymous = context.WithCancel(context.Background())
 	c.mu.Lock()
 	c.lifetime = time.AfterFunc(anonymousTimeout, func() { c.drop(limitSlowRequest) })
-	c.detach = context.AfterFunc(l.stopping, func() { _ = c.Close() })
+	c.detach = context.AfterFunc(l.stopping, func() { _ = c.Close() }) // it may be closed already
 	c.mu.Unlock()
+
 	c.join(c.class.conns, client)
 	return c, nil
 }
@@ -86,6 +92,7 @@ func (l *listener) remember(client string) {
 	if len(l.knownSince) <= maxKnown {
 		return
 	}
+
 	oldest := client
 	for other, since := range l.knownSince {
 		if since.Before(l.knownSince[oldest]) {

@@ -35,18 +35,23 @@ func (p *paced) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.handler.ServeHTTP(w, r)
 		return
 	}
-	defer c.suspendLifetime()()
+
+	resume := c.suspendLifetime()
+	defer resume()
+
 	client := clientKey(ClientAddr(r))
 	response, err := p.run(r, client)
 	if err != nil {
-		limit := (*Limit)(nil)
+		var limit *Limit
 		if !errors.As(err, &limit) {
 			panic(http.ErrAbortHandler) // the client is gone, or the server stops
 		}
 		c.listener.refuse(w, r, limit)
 		return
 	}
-	defer p.unread.add(client, response.body.Cap(), func() { c.drop(limitUnread) })()
+
+	release := p.unread.add(client, response.body.Cap(), func() { c.drop(limitUnread) })
+	defer release()
 	maps.Copy(w.Header(), response.header)
 	w.Header().Set("Content-Length", strconv.Itoa(response.body.Len()))
 	w.WriteHeader(response.status)
@@ -60,10 +65,12 @@ func (p *paced) run(r *http.Request, client string) (*bufferedResponse, error) {
 	if err := p.queue.acquire(wait, client); err != nil {
 		return nil, err
 	}
+
 	begin := time.Now()
 	defer func() { p.queue.release(client, min(time.Since(begin), p.maxCost)) }()
 	ctx, cancel := context.WithTimeout(r.Context(), turnTimeout)
 	defer cancel()
+
 	response := &bufferedResponse{header: make(http.Header), status: http.StatusOK}
 	p.handler.ServeHTTP(response, r.WithContext(ctx))
 	return response, nil

@@ -29,7 +29,8 @@ func newPool(capacity int) *pool { return &pool{capacity: capacity, owned: make(
 // add records a claim, and evicts claims until the rest fits or only one is left. It may evict the new claim.
 // Calling release more than once, or after the eviction, has no effect.
 func (p *pool) add(owner string, size int, evict func()) (release func()) {
-	c := &claim{owner, size, time.Now(), evict}
+	c := &claim{owner: owner, size: size, since: time.Now(), evict: evict}
+
 	var victims []*claim
 	p.mu.Lock()
 	p.claims = append(p.claims, c)
@@ -42,6 +43,8 @@ func (p *pool) add(owner string, size int, evict func()) (release func()) {
 		victims = append(victims, victim)
 	}
 	p.mu.Unlock()
+
+	// Evicting closes a connection, which releases its claim and so needs the lock.
 	for _, victim := range victims {
 		victim.evict()
 	}
@@ -52,6 +55,7 @@ func (p *pool) add(owner string, size int, evict func()) (release func()) {
 	}
 }
 
+// remove forgets a claim, if the pool still has it. The caller holds the lock.
 func (p *pool) remove(c *claim) {
 	i := slices.Index(p.claims, c)
 	if i < 0 {

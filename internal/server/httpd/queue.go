@@ -42,6 +42,7 @@ func (q *queue) acquire(ctx context.Context, client string) error {
 		return nil
 	case <-ctx.Done():
 	}
+
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if i := slices.Index(q.waiting, w); i >= 0 {
@@ -71,6 +72,7 @@ func (q *queue) enqueue(w *waiter) *Limit {
 			return limitBusy
 		}
 	}
+
 	q.waiting = append(q.waiting, w)
 	q.dispatch()
 	return nil
@@ -91,6 +93,8 @@ func (q *queue) refund(client string, cost time.Duration) {
 	q.charge(client, -cost)
 }
 
+// charge postpones the next turn of all clients, and that of this client, in proportion to cost. The caller holds the
+// lock.
 func (q *queue) charge(client string, cost time.Duration) {
 	floor := time.Now().Add(-Window)
 	if q.clientReady == nil {
@@ -110,6 +114,7 @@ func (q *queue) dispatch() {
 	if q.busy || len(q.waiting) == 0 {
 		return
 	}
+
 	now := time.Now()
 	var next time.Time
 	for i, w := range q.waiting {
@@ -140,7 +145,8 @@ func (q *queue) grant(i int) {
 			others = append(others, w)
 		}
 	}
-	q.waiting, q.busy = append(others, same...), true
+	q.waiting = slices.Concat(others, same)
+	q.busy = true
 	close(chosen.turn)
 }
 

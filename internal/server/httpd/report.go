@@ -32,6 +32,7 @@ func (l *listener) report(limit *Limit, client string) {
 	if l.Metrics != nil {
 		l.Metrics.WithLabelValues(l.Name, limit.Name).Inc()
 	}
+
 	l.mu.Lock()
 	due := time.Since(l.logged[limit.Name]) >= logInterval
 	if due {

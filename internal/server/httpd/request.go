@@ -21,6 +21,7 @@ func (l *listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if l.Identify != nil {
 		caller = l.Identify(r)
 	}
+
 	r = r.WithContext(r.Context()) // a copy, because net/http still needs the original body
 	out := &response{ResponseWriter: w, control: http.NewResponseController(w), conn: c}
 	l.serve(out, r, caller)
@@ -43,22 +44,23 @@ func (l *listener) serve(out *response, r *http.Request, caller Caller) {
 	}
 
 	out.conn.authenticate(caller.Name)
-	limit := l.reserve(caller.Name, usage{calls: 1})
-	if limit == nil {
-		defer l.free(caller.Name, usage{calls: 1})
-		if caller.Duplex && r.ProtoMajor == 2 {
-			l.serveDuplex(out, r, caller)
-			return
-		}
-		limit = l.readBody(out, r, caller)
-	} else {
+	if limit := l.reserve(caller.Name, usage{calls: 1}); limit != nil {
 		out.ignoreBody(r)
+		l.serveAnonymous(out, r, func() { l.refuse(out, r, limit) })
+		return
 	}
-	if limit != nil {
+	defer l.free(caller.Name, usage{calls: 1})
+
+	if caller.Duplex && r.ProtoMajor == 2 {
+		l.serveDuplex(out, r, caller)
+		return
+	}
+	if limit := l.readBody(out, r, caller); limit != nil {
 		l.serveAnonymous(out, r, func() { l.refuse(out, r, limit) })
 		return
 	}
 	defer l.free(caller.Name, usage{upload: r.ContentLength})
+
 	out.caller = caller.Name
 	l.Handler.ServeHTTP(out, r)
 }
@@ -79,8 +81,9 @@ func (l *listener) serveDuplex(out *response, r *http.Request, caller Caller) {
 // serveAnonymous calls serve for a request that counts against no caller. It is the last request of its connection.
 func (l *listener) serveAnonymous(w *response, r *http.Request, serve func()) {
 	c := w.conn
+	streams := c.streams.Add(1)
 	defer c.streams.Add(-1)
-	if c.streams.Add(1) > maxAnonymousStreams {
+	if streams > maxAnonymousStreams {
 		if c.anonymous.Err() == nil {
 			c.drop(limitStreams)
 		} else {
@@ -88,6 +91,7 @@ func (l *listener) serveAnonymous(w *response, r *http.Request, serve func()) {
 		}
 		panic(http.ErrAbortHandler) // resets the stream: a response would stay in memory until the client reads it
 	}
+
 	w.Header().Set("Connection", "close") // in HTTP/2 this sends GOAWAY, and requests in progress go on
 	serve()
 	if r.ProtoMajor == 2 && w.wroteBody {
@@ -100,19 +104,23 @@ func (l *listener) serveAnonymous(w *response, r *http.Request, serve func()) {
 func (l *listener) readBody(w *response, r *http.Request, caller Caller) *Limit {
 	if caller.MaxBody == 0 {
 		w.ignoreBody(r)
-		r.Body, r.ContentLength = http.NoBody, 0
+		r.Body = http.NoBody
+		r.ContentLength = 0
 		return nil
 	}
 	if r.ContentLength > caller.MaxBody {
 		w.ignoreBody(r)
 		return limitBody(caller.MaxBody)
 	}
+
 	in := &upload{body: r.Body, listener: l, caller: caller}
 	body, err := io.ReadAll(in)
 	if err == nil {
-		r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), in.size
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		r.ContentLength = in.size
 		return nil
 	}
+
 	l.free(caller.Name, usage{upload: in.size})
 	w.ignoreBody(r)
 	var limit *Limit
@@ -126,7 +134,10 @@ func (l *listener) readBody(w *response, r *http.Request, caller Caller) *Limit 
 }
 
 // errBrokenBody is refused like a limit, but is not counted as one.
-var errBrokenBody = &Limit{"", http.StatusBadRequest, "the body of the request is incomplete; send it again"}
+var errBrokenBody = &Limit{
+	Status:  http.StatusBadRequest,
+	Message: "the body of the request is incomplete; send it again",
+}
 
 // An upload reads a body, and reserves the bytes as they arrive.
 type upload struct {
@@ -154,6 +165,7 @@ func (l *listener) reserve(caller string, more usage) *Limit {
 	if caller == "" {
 		return nil
 	}
+
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	u := l.usage[caller]

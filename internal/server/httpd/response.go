@@ -23,13 +23,16 @@ type response struct {
 func (w *response) Write(p []byte) (written int, err error) {
 	w.wroteBody = true
 	if w.caller != "" && len(p) > 0 {
-		defer w.conn.listener.unread.add(w.caller, cap(p), func() { w.conn.drop(limitUnread) })()
+		release := w.conn.listener.unread.add(w.caller, cap(p), func() { w.conn.drop(limitUnread) })
+		defer release()
 	}
+
 	for len(p) > 0 && err == nil {
 		var n int
 		w.setDeadline()
 		n, err = w.ResponseWriter.Write(p[:min(len(p), writeChunk)])
-		written, p = written+n, p[n:]
+		written += n
+		p = p[n:]
 	}
 	w.finishWrite(err)
 	return written, err
@@ -71,8 +74,13 @@ func (w *response) linger(ctx context.Context) {
 	if err != nil {
 		panic(http.ErrAbortHandler)
 	}
-	defer func() { _ = c.Close() }()
-	if half, ok := c.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
+	defer func() { _ = c.Close() }() // it may be closed already
+
+	half, ok := c.(interface{ CloseWrite() error })
+	if !ok {
+		return
+	}
+	if err := half.CloseWrite(); err == nil {
 		repeat.Pause(ctx, lingerTime)
 	}
 }

@@ -55,14 +55,17 @@ func (s Server) Serve(ctx context.Context, l net.Listener) error {
 	if s.Log == nil {
 		s.Log = slog.New(slog.DiscardHandler)
 	}
+
 	requests, endRequests := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer endRequests(nil)
 	server := s.httpServer()
 	server.BaseContext = func(net.Listener) context.Context { return requests }
 	if !s.Trusted {
 		limited := newListener(ctx, l, s)
-		l, server.Handler = limited, limited
+		l = limited
+		server.Handler = limited
 	}
+
 	served := make(chan error, 1)
 	go func() {
 		if s.TLS != nil {
@@ -76,10 +79,11 @@ func (s Server) Serve(ctx context.Context, l net.Listener) error {
 		return fmt.Errorf("serve %s: %w", s.Name, errors.Join(err, server.Close()))
 	case <-ctx.Done():
 	}
+
 	endRequests(s.Stopped)
 	timeout, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
-	if server.Shutdown(timeout) != nil {
+	if err := server.Shutdown(timeout); err != nil {
 		// Any client can cause this by not reading, so it must not change the exit code of the process.
 		_ = server.Close()
 	}
@@ -108,10 +112,14 @@ func (s Server) httpServer() *http.Server {
 	if s.Trusted {
 		return server
 	}
+
 	server.ReadTimeout = bodyTimeout
 	server.HTTP2 = &http.HTTP2Config{
-		MaxConcurrentStreams: MaxStreams, MaxReadFrameSize: 16 << 10, WriteByteTimeout: writeTimeout,
-		MaxReceiveBufferPerConnection: 256 << 10, MaxReceiveBufferPerStream: 256 << 10,
+		MaxConcurrentStreams:          MaxStreams,
+		MaxReadFrameSize:              16 << 10,
+		WriteByteTimeout:              writeTimeout,
+		MaxReceiveBufferPerConnection: 256 << 10,
+		MaxReceiveBufferPerStream:     256 << 10,
 	}
 	server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		if secure, ok := c.(*tls.Conn); ok {

@@ -39,9 +39,11 @@ func (l *Listener) Dial(from string) net.Conn {
 	far, server := net.Pipe()
 	go forward(far, near)
 	go forward(near, far)
-	context.AfterFunc(l.t.Context(), func() { _ = client.Close() })
+	context.AfterFunc(l.t.Context(), func() { _ = client.Close() }) // closing a pipe never fails
+
+	remote := net.TCPAddrFromAddrPort(netip.AddrPortFrom(netip.MustParseAddr(from), 1))
 	select {
-	case l.conns <- conn{server, net.TCPAddrFromAddrPort(netip.AddrPortFrom(netip.MustParseAddr(from), 1))}:
+	case l.conns <- conn{Conn: server, from: remote}:
 	case <-l.closed:
 		_ = server.Close()
 	}
