@@ -77,7 +77,7 @@ func errorText(err error) string {
 	return err.Error()
 }
 
-// clamp converts a number that a faulty member may have chosen.
+// clamp converts a number that a faulty member may have chosen, so that a huge one does not become negative.
 func clamp[T ~uint32](n T) int32 { return int32(min(n, math.MaxInt32)) }
 
 // perKVB converts a fee rate to the unit of Bitcoin Core's RPC, in satoshis.

@@ -17,6 +17,7 @@ func (s *fundsService) GetBondStatus(ctx context.Context, _ *pb.GetBondStatusReq
 	if err != nil {
 		return nil, err
 	}
+
 	terms, reserve := b.Params, b.Reserve
 	return &pb.BondStatus{
 		BondSat:             int64(terms.Amount),
@@ -43,8 +44,12 @@ func (s *fundsService) GetBondStatus(ctx context.Context, _ *pb.GetBondStatusReq
 
 func newReturn(r bonds.Return) *pb.BondStatus_Return {
 	return &pb.BondStatus_Return{
-		Owner: r.Owner, Outpoint: r.OutPoint.String(), ValueSat: int64(r.Value), Address: r.Address,
-		Reason: r.Reason, Until: r.Until,
+		Owner:    r.Owner,
+		Outpoint: r.OutPoint.String(),
+		ValueSat: int64(r.Value),
+		Address:  r.Address,
+		Reason:   r.Reason,
+		Until:    r.Until,
 	}
 }
 
@@ -57,9 +62,11 @@ func (s *fundsService) ListBonds(ctx context.Context, request *pb.ListBondsReque
 	if err != nil {
 		return nil, err
 	}
+
 	// A node can be admitted again while its old bond awaits its refund, so the name alone is no cursor.
 	cursor := func(b *pb.Bond) string { return b.Member.Name + b.Outpoint }
-	p.addByName(xslices.Map(b.Nodes, func(n bonds.Status) *pb.Bond { return newBond(n, b.Params.Deposit()) }), cursor)
+	all := xslices.Map(b.Nodes, func(n bonds.Status) *pb.Bond { return newBond(n, b.Params.Deposit()) })
+	p.addByName(all, cursor)
 	return &pb.ListBondsResponse{Bonds: p.items, NextPageToken: p.next}, nil
 }
 
@@ -90,6 +97,7 @@ func (s *fundsService) GetTransition(ctx context.Context, request *pb.GetTransit
 	if err != nil {
 		return nil, err
 	}
+
 	t, proof, err := s.funds.Bonds().ProvenTransition(ctx, uint32(number))
 	if err != nil {
 		return nil, err
@@ -106,6 +114,7 @@ func (s *fundsService) ListTransitions(
 	if err != nil {
 		return nil, err
 	}
+
 	fetch := func(from uint64, limit int) (member.Page[bonds.Transition], error) {
 		return s.funds.Bonds().Transitions(ctx, uint32(from), limit)
 	}
@@ -127,7 +136,10 @@ func newTransition(t bonds.Transition) *pb.Transition {
 	}
 	for i, b := range d.Bonds {
 		out.Bonds = append(out.Bonds, &pb.Transition_Holding{
-			DisplayName: b.Name, BondKey: b.BondKey[:], Outpoint: t.BondOutPoint(i).String(), ValueSat: int64(b.Value),
+			DisplayName: b.Name,
+			BondKey:     b.BondKey[:],
+			Outpoint:    t.BondOutPoint(i).String(),
+			ValueSat:    int64(b.Value),
 		})
 	}
 	return out
@@ -140,14 +152,18 @@ func (s *fundsService) GetExitData(ctx context.Context, request *pb.GetExitDataR
 	} else if len(given) > 0 {
 		return nil, invalid("bond_key has %d bytes instead of %d", len(given), len(key))
 	}
+
 	claims, err := s.funds.Bonds().Claims(ctx, key)
 	if err != nil {
 		return nil, err
 	}
+
 	out := &pb.ExitData{Data: bond.EncodeUTXOs(claims)}
 	for _, u := range claims {
 		out.Claims = append(out.Claims, &pb.ExitData_Claim{
-			Outpoint: u.OutPoint.String(), ValueSat: int64(u.Value), DelayBlocks: int32(u.Lock.Delay),
+			Outpoint:    u.OutPoint.String(),
+			ValueSat:    int64(u.Value),
+			DelayBlocks: int32(u.Lock.Delay),
 		})
 	}
 	return out, nil

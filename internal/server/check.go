@@ -16,7 +16,8 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 )
 
-// A faulty member can open many orders under one payout ID, and each can differ in thousands of rows.
+// These limits bound a response, because a faulty member can open many orders under one payout ID, and each can differ
+// in thousands of rows.
 const (
 	maxConflicts    = 8
 	maxConflictRows = 100
@@ -37,6 +38,7 @@ func (s *fundsService) CheckPayout(
 	if err != nil {
 		return nil, err
 	}
+
 	f, err := s.funds.Payouts().Forecast(ctx, body)
 	if err != nil {
 		return nil, err
@@ -47,18 +49,24 @@ func (s *fundsService) CheckPayout(
 	}
 
 	out := &pb.CheckPayoutResponse{
-		Payees: xslices.Map(f.Spend.Payees, r.payee), AmountSat: int64(f.Spend.Leaving() - f.Spend.Fee),
-		FeeSat: int64(f.Spend.Fee), MissingSat: int64(f.Missing), OwnWait: r.wait(f.Hold),
+		Payees:     xslices.Map(f.Spend.Payees, r.payee),
+		AmountSat:  int64(f.Spend.Leaving() - f.Spend.Fee),
+		FeeSat:     int64(f.Spend.Fee),
+		MissingSat: int64(f.Missing),
+		OwnWait:    r.wait(f.Hold),
 	}
 	if f.Refusal != nil {
 		class := classOf(f.Refusal)
-		out.Refusal, out.RefusalInfo = f.Refusal.Error(), &pb.ErrorInfo{Reason: class.reason, Hint: class.hint}
+		out.Refusal = f.Refusal.Error()
+		out.RefusalInfo = &pb.ErrorInfo{Reason: class.reason, Hint: class.hint}
 	}
+
 	if f.Earlier != nil && f.IsDuplicate {
 		out.Accepted = r.payout(*f.Earlier)
 	} else if f.Earlier != nil && !f.Earlier.CancelApproved { // a cancellation is no difference between orders
 		out.Conflicts = append(out.Conflicts, r.conflictWithPayout(own, *f.Earlier))
 	}
+
 	rivals := open[own.PayoutID]
 	if i := slices.IndexFunc(rivals, func(o openOrder) bool { return bytes.Equal(o.proposal.Body, body) }); i >= 0 {
 		out.Proposal = proposalName(rivals[i].proposal.ID)
@@ -96,7 +104,8 @@ func (r roster) appendConflicts(
 	for _, rival := range rivals {
 		if len(conflicts) < maxConflicts && !bytes.Equal(rival.proposal.Body, body) {
 			c := r.compareOrders(own, rival.content)
-			c.Other, c.OtherAuthor = proposalName(rival.proposal.ID), archivedRef(rival.proposal.Author)
+			c.Other = proposalName(rival.proposal.ID)
+			c.OtherAuthor = archivedRef(rival.proposal.Author)
 			conflicts = append(conflicts, c)
 		}
 	}
@@ -111,23 +120,27 @@ func (r roster) conflictWithPayout(own treasury.Proposal, p funds.Payout) *pb.Or
 			Context: own.Context, // the state does not keep the context
 		})
 	}
-	c.Other, c.OtherAuthor = payoutCollection+p.ID, r.ref(p.Author)
+	c.Other = payoutCollection + p.ID
+	c.OtherAuthor = r.ref(p.Author)
 	return c
 }
 
 // compareOrders returns the differences between two orders.
 func (r roster) compareOrders(own, other treasury.Proposal) *pb.OrderConflict {
 	c := new(pb.OrderConflict)
-	var differences []string
-	note := func(differs bool, format string, args ...any) {
-		if differs {
-			differences = append(differences, fmt.Sprintf(format, args...))
-		}
-	}
 	c.Rows, c.RowCount = r.compareLists(own.List, other.List)
-	note(c.RowCount == 1, "1 row differs")
-	note(c.RowCount > 1, "%d rows differ", c.RowCount)
-	note(!bytes.Equal(own.Context, other.Context), "the contexts differ")
+
+	var differences []string
+	switch {
+	case c.RowCount == 1:
+		differences = append(differences, "1 row differs")
+	case c.RowCount > 1:
+		differences = append(differences, fmt.Sprintf("%d rows differ", c.RowCount))
+	}
+	if !bytes.Equal(own.Context, other.Context) {
+		differences = append(differences, "the contexts differ")
+	}
+
 	c.Description = strings.Join(differences, "; ")
 	return c
 }
@@ -141,6 +154,7 @@ func (r roster) compareLists(own, other bitcoin.PayoutList) (rows []*pb.OrderCon
 		}
 		return byScript[string(script)]
 	}
+
 	for _, payee := range own.Payees {
 		row(payee.Script).AmountSat = int64(payee.Amount)
 	}
@@ -153,6 +167,7 @@ func (r roster) compareLists(own, other bitcoin.PayoutList) (rows []*pb.OrderCon
 	if other.Rest != nil {
 		row(other.Rest).OtherRest = true
 	}
+
 	for _, script := range slices.Sorted(maps.Keys(byScript)) {
 		if d := byScript[script]; d.AmountSat != d.OtherAmountSat || d.Rest != d.OtherRest {
 			count++

@@ -72,10 +72,12 @@ func checkKnown(request proto.Message) error {
 		if last.Step.Kind() == protopath.UnknownAccessStep {
 			return fmt.Errorf("unknown field in %v; %s", p.Path[:p.Len()-1], advice)
 		}
+
 		number, isEnum := last.Value.Interface().(protoreflect.EnumNumber)
 		if !isEnum {
 			return nil
 		}
+
 		field := last.Step.FieldDescriptor()
 		if field == nil { // The value is an element of a list. The API has no maps.
 			field = p.Index(-2).Step.FieldDescriptor()
@@ -91,7 +93,8 @@ func checkKnown(request proto.Message) error {
 // string that is not UTF-8 would keep a whole page from being encoded. The API has no maps.
 func makePrintable(m protoreflect.Message) {
 	m.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
-		switch isMessage := field.Message() != nil; {
+		isMessage := field.Message() != nil
+		switch {
 		case isMessage && field.IsList():
 			for i := range value.List().Len() {
 				makePrintable(value.List().Get(i).Message())
@@ -131,7 +134,7 @@ func timestamp(date int64) *timestamppb.Timestamp {
 	return timestamppb.New(time.UnixMilli(min(max(date, 0), lastDate)))
 }
 
-// enumOf returns the value of an enum that has a name after its prefix, in any case, or 0 if there is none.
+// enumOf returns the value of an enum that is called prefix followed by name in upper case, or 0 if there is none.
 func enumOf[E interface {
 	~int32
 	protoreflect.Enum

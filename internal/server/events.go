@@ -31,15 +31,19 @@ func (s *service) streamEvents(ctx context.Context, request *pb.StreamEventsRequ
 	if err != nil {
 		return err
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	events := s.member.Subscribe(ctx)
 
 	started := newEvent(pb.Event_TYPE_STARTED, "", "the stream has begun")
 	started.EventTime = timestamppb.Now()
-	if err := cmp.Or(s.member.Err(), send(started)); err != nil {
+	stopped := s.member.Err()
+	sendErr := send(started)
+	if err := cmp.Or(stopped, sendErr); err != nil {
 		return err
 	}
+
 	for event := range events {
 		var batch []*pb.Event
 		if event.Lost > 0 {
@@ -48,6 +52,7 @@ func (s *service) streamEvents(ctx context.Context, request *pb.StreamEventsRequ
 		if e := eventOf(event.Notice); e != nil && (e.Type == pb.Event_TYPE_MISSED || f.matches(e)) {
 			batch = append(batch, e)
 		}
+
 		for _, e := range batch {
 			e.EventTime = timestamppb.New(event.Time)
 			if err := send(e); err != nil {

@@ -38,6 +38,7 @@ func (s *service) ListEvidence(ctx context.Context, request *pb.ListEvidenceRequ
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errInternal, err)
 	}
+
 	for _, id := range ids {
 		if _, err := hashID("", id); err != nil || id < p.from {
 			continue
@@ -45,6 +46,7 @@ func (s *service) ListEvidence(ctx context.Context, request *pb.ListEvidenceRequ
 		if err := ctx.Err(); err != nil { // verifying a file can be slow
 			return nil, err
 		}
+
 		e, err := s.evidence(r, id)
 		if err != nil {
 			return nil, err
@@ -66,14 +68,18 @@ func (s *service) evidence(r roster, id string) (*pb.Evidence, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errInternal, err)
 	}
+
 	out := &pb.Evidence{Name: evidenceCollection + id, CreateTime: timestamppb.New(written), Pem: file}
-	switch verdict, err := verify(file); {
+	verdict, err := verify(file)
+	switch {
 	case err != nil:
 		out.VerificationError = err.Error()
 	case verdict.Federation != r.committee.Federation:
 		out.VerificationError = fmt.Sprintf("it is about the federation %x", verdict.Federation)
 	default:
-		out.Culprit, out.Offence, out.Summary = r.ref(verdict.Culprit), verdict.Kind, verdict.Summary
+		out.Culprit = r.ref(verdict.Culprit)
+		out.Offence = verdict.Kind
+		out.Summary = verdict.Summary
 	}
 	return out, nil
 }

@@ -35,33 +35,40 @@ func parseFilter(text string, message protoreflect.MessageDescriptor, fields ...
 		if _, isRepeated := f[name]; isRepeated || !slices.Contains(fields, name) {
 			return nil, invalid("filter: only the fields %s are allowed, each once", strings.Join(fields, ", "))
 		}
+
 		path := pathOf(message, name)
 		value, ok := valueOf(path[len(path)-1], literal)
 		if !ok {
 			return nil, invalid("filter: %.40s is not a value of the field %s", literal, name)
 		}
-		f[name], text = condition{path, value}, text[len(match[0]):]
+		f[name] = condition{path, value}
+		text = text[len(match[0]):]
 	}
 	return f, nil
 }
 
-func pathOf(message protoreflect.MessageDescriptor, name string) (path []protoreflect.FieldDescriptor) {
+// pathOf resolves a dotted name such as "author.name". The message must have that field.
+func pathOf(message protoreflect.MessageDescriptor, name string) []protoreflect.FieldDescriptor {
+	var path []protoreflect.FieldDescriptor
 	for step := range strings.SplitSeq(name, ".") {
 		field := message.Fields().ByName(protoreflect.Name(step))
-		path, message = append(path, field), field.Message()
+		path = append(path, field)
+		message = field.Message()
 	}
 	return path
 }
 
 // valueOf converts a literal for a field that is an enum, a bool, an int32 or a string.
-func valueOf(field protoreflect.FieldDescriptor, literal string) (_ protoreflect.Value, ok bool) {
+func valueOf(field protoreflect.FieldDescriptor, literal string) (protoreflect.Value, bool) {
 	if strings.HasPrefix(literal, `"`) {
 		var err error
 		if literal, err = strconv.Unquote(literal); err != nil {
 			return protoreflect.Value{}, false
 		}
 	}
-	switch kind := field.Kind(); {
+
+	kind := field.Kind()
+	switch {
 	case field.Enum() != nil:
 		value := field.Enum().Values().ByName(protoreflect.Name(literal))
 		if value == nil || value.Number() == 0 {

@@ -22,6 +22,7 @@ func (c inProcess) Do(request *http.Request) (*http.Response, error) {
 		w.WriteHeader(http.StatusOK)
 		writer.CloseWithError(nil)
 	}()
+
 	<-w.begun // every handler returns soon after its context has ended
 	w.response.Body = responseBody{reader, cancel}
 	return w.response, nil

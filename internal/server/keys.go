@@ -48,10 +48,13 @@ func (s *service) ListKeys(ctx context.Context, request *pb.ListKeysRequest) (*p
 	if err != nil {
 		return nil, err
 	}
+
 	all, err := s.member.DecidedKeys(ctx)
 	if err != nil {
 		return nil, err
 	}
+
+	// Terms that cannot be read count as no terms, which only hides keys from this list.
 	if terms, _ := funds.TermsOf(s.member.Charter.Modules); terms == nil {
 		// A federation that only signs has treasury keys too, but they hold nothing.
 		all = slices.DeleteFunc(all, func(k keys.Key) bool { return k.Kind == keys.Treasury })
@@ -60,6 +63,7 @@ func (s *service) ListKeys(ctx context.Context, request *pb.ListKeysRequest) (*p
 	if err != nil {
 		return nil, err
 	}
+
 	convert := func(key keys.Key) *pb.Key { return s.newKey(key, watermarks[key.Name]) }
 	p.addByName(xslices.Map(all, convert), (*pb.Key).GetName)
 	return &pb.ListKeysResponse{Keys: p.items, NextPageToken: p.next}, nil
@@ -85,20 +89,25 @@ func (s *service) ListAddresses(
 		return nil, err
 	}
 
-	last, branch := uint64(math.MaxInt32), bitcoin.Receive
+	last := uint64(math.MaxInt32)
+	branch := bitcoin.Receive
 	if c, ok := p.filter["index"]; ok {
 		first, last = uint64(c.value.Int()), uint64(c.value.Int())
 	}
 	if c, ok := p.filter["change"]; ok && c.value.Bool() {
 		branch = bitcoin.Change
 	}
+
 	for index := first; index <= last; index++ {
 		derived, err := root.Derive(bitcoin.Path{Branch: branch, Index: uint32(index)})
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", errInternal, err)
 		}
 		address := &pb.Address{
-			Address: derived.Address, Change: branch == bitcoin.Change, Index: int32(index), Script: derived.Script,
+			Address: derived.Address,
+			Change:  branch == bitcoin.Change,
+			Index:   int32(index),
+			Script:  derived.Script,
 		}
 		if !p.add(index, address) {
 			break
@@ -116,6 +125,7 @@ func (s *service) key(ctx context.Context, name string) (keys.Key, error) {
 	if err != nil {
 		return keys.Key{}, err
 	}
+
 	for _, key := range all {
 		if key.Name == id {
 			return key, nil
@@ -124,11 +134,16 @@ func (s *service) key(ctx context.Context, name string) (keys.Key, error) {
 	return keys.Key{}, fmt.Errorf("%.100s: %w", name, errNotFound)
 }
 
-// newKey converts a key. It shows the public key only once people may rely on the key (K6).
+// newKey converts a key. It shows the public key only once the key is usable, so that nobody relies on a key before
+// the committee has proved that it can sign with it (K6).
 func (s *service) newKey(key keys.Key, watermark string) *pb.Key {
 	out := &pb.Key{
-		Name: keyCollection + key.Name, Kind: enumOf[pb.Key_Kind]("KIND_", key.Kind.String()), Suite: suites[key.Suite],
-		Majority: key.Majority, Once: key.Once, LowWatermark: watermark,
+		Name:         keyCollection + key.Name,
+		Kind:         enumOf[pb.Key_Kind]("KIND_", key.Kind.String()),
+		Suite:        suites[key.Suite],
+		Majority:     key.Majority,
+		Once:         key.Once,
+		LowWatermark: watermark,
 	}
 	switch {
 	case key.Public == nil:
@@ -136,9 +151,11 @@ func (s *service) newKey(key keys.Key, watermark string) *pb.Key {
 	case !key.Usable:
 		out.State = pb.Key_STATE_PROVING
 	default:
-		out.State, out.PublicKey, out.FirstCommittee = pb.Key_STATE_USABLE, key.Public, int64(key.Committee)
+		out.State = pb.Key_STATE_USABLE
+		out.PublicKey = key.Public
+		out.FirstCommittee = int64(key.Committee)
 		if key.Suite == keys.Bitcoin {
-			out.PublicKey = key.Public[1:]
+			out.PublicKey = key.Public[1:] // the x-only key of BIP 340
 		}
 		if key.Retired {
 			out.State = pb.Key_STATE_RETIRED

@@ -22,7 +22,8 @@ func (s *fundsService) ListLedgerEntries(
 	ctx context.Context, request *pb.ListLedgerEntriesRequest,
 ) (*pb.ListLedgerEntriesResponse, error) {
 	q := funds.LedgerQuery{Patience: ledgerPatience}
-	q.NewestFirst, q.HideReversed = request.GetNewestFirst(), request.GetHideReversed()
+	q.NewestFirst = request.GetNewestFirst()
+	q.HideReversed = request.GetHideReversed()
 	p, err := newPage[*pb.LedgerEntry](request, fmt.Sprint(q.NewestFirst, q.HideReversed),
 		"account", "kind", "txid", "address", "label", "reference", "reversal")
 	if err != nil {
@@ -31,6 +32,7 @@ func (s *fundsService) ListLedgerEntries(
 	if err := narrowLedgerQuery(&q, p.filter); err != nil {
 		return nil, err
 	}
+
 	fetch := func(after uint64, limit int) (member.Page[funds.LedgerRow], error) {
 		q.After, q.Limit = after, limit
 		return s.funds.Ledger().Rows(ctx, q)
@@ -40,13 +42,17 @@ func (s *fundsService) ListLedgerEntries(
 }
 
 // narrowLedgerQuery passes the conditions of a filter to the ledger's indexes. The page still applies the whole filter.
-func narrowLedgerQuery(q *funds.LedgerQuery, f filter) (err error) {
-	q.Account, q.Reference = f.text("account"), f.text("reference")
-	q.Address, q.Label = f.text("address"), f.text("label")
+func narrowLedgerQuery(q *funds.LedgerQuery, f filter) error {
+	q.Account = f.text("account")
+	q.Reference = f.text("reference")
+	q.Address = f.text("address")
+	q.Label = f.text("label")
 	q.IsReversal = f.is("reversal", protoreflect.ValueOfBool(true))
 	if c, ok := f["kind"]; ok {
 		q.Kind = strings.ToLower(strings.TrimPrefix(pb.LedgerEntry_Kind(c.value.Enum()).String(), "KIND_"))
 	}
+
+	var err error
 	if txid := f.text("txid"); txid != "" {
 		q.TxID, err = parseTxID(txid)
 	}
@@ -67,21 +73,26 @@ func (s *fundsService) streamLedger(
 	if request.GetAfterNumber() < 0 {
 		return invalid("after_number is negative")
 	}
+
 	var q funds.LedgerQuery
-	q.After, q.Limit = uint64(request.GetAfterNumber()), maxPageSize
+	q.After = uint64(request.GetAfterNumber())
+	q.Limit = maxPageSize
 	for {
 		rows, err := s.funds.Ledger().Rows(ctx, q)
 		if err != nil {
 			return err
 		}
+
 		response := &pb.StreamLedgerResponse{CaughtUp: !rows.More}
 		for _, row := range rows.Items {
-			response.LedgerEntries, q.After = append(response.LedgerEntries, ledgerEntry(row)), row.Number
+			response.LedgerEntries = append(response.LedgerEntries, ledgerEntry(row))
+			q.After = row.Number
 		}
 		makePrintable(response.ProtoReflect())
 		if err := send(response); err != nil {
 			return err
 		}
+
 		if err := s.funds.Ledger().Await(ctx, q.After); err != nil {
 			return err
 		}
@@ -93,6 +104,7 @@ func ledgerEntry(row funds.LedgerRow) *pb.LedgerEntry {
 	if row.IsReversal {
 		sign = -1
 	}
+
 	e := &pb.LedgerEntry{
 		Number:     int64(row.Number),
 		Account:    row.Account,

@@ -33,8 +33,8 @@ type listRequest interface {
 
 // A page collects the response of a List call (AIP-158).
 //
-// A token holds the cursor of the first item that did not fit. It is no offset, so items that come or go between two
-// calls never make the caller miss or repeat another item, and it survives a restart.
+// A token holds the cursor of the first item that did not fit. The cursor is not an offset, so items that come or go
+// between two calls never make the caller miss or repeat another item. A token also survives a restart.
 type page[T proto.Message] struct {
 	size   int
 	filter filter
@@ -57,16 +57,18 @@ func newPage[T proto.Message](request listRequest, parent string, fields ...stri
 	if err != nil {
 		return nil, err
 	}
+
 	sum := module.Sum(tagQuery, []byte(string(descriptor.FullName())+"\n"+parent+"\n"+request.GetFilter()))
 	size := min(int(cmp.Or(request.GetPageSize(), defaultPageSize)), maxPageSize)
 	p := &page[T]{size: size, filter: f, query: string(sum[:8])}
 
 	if token := request.GetPageToken(); token != "" {
 		raw, err := base64.RawURLEncoding.DecodeString(token)
-		var isOurs bool
-		if p.from, isOurs = strings.CutPrefix(string(raw), p.query); err != nil || !isOurs {
+		from, isOurs := strings.CutPrefix(string(raw), p.query)
+		if err != nil || !isOurs {
 			return nil, errPageToken
 		}
+		p.from = from
 	}
 	return p, nil
 }
@@ -91,7 +93,8 @@ func (p *page[T]) add(cursor any, item T) bool {
 		p.continueAt(cursor)
 		return false
 	}
-	p.items, p.bytes = append(p.items, item), p.bytes+proto.Size(item)
+	p.items = append(p.items, item)
+	p.bytes += proto.Size(item)
 	return true
 }
 
@@ -105,6 +108,8 @@ func fill[S any, T proto.Message](
 	if err != nil {
 		return err
 	}
+
+	// One item more than fits shows whether there is a next page. Further fetches replace what the filter has dropped.
 	for limit := p.size + 1; ; limit = member.MaxPage {
 		fetched, err := fetch(from, limit)
 		if err != nil {
@@ -132,7 +137,10 @@ func (p *page[T]) continueAt(cursor any) {
 func (p *page[T]) addByName(items []T, name func(T) string) {
 	slices.SortFunc(items, func(a, b T) int { return strings.Compare(name(a), name(b)) })
 	for _, item := range items {
-		if name(item) >= p.from && !p.add(name(item), item) {
+		if name(item) < p.from {
+			continue
+		}
+		if !p.add(name(item), item) {
 			return
 		}
 	}

@@ -22,7 +22,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// A roster is a copy of who belongs to the federation.
+// A roster is a snapshot of who belongs to the federation, and of what else is needed to convert its resources.
 type roster struct {
 	committee module.Committee
 	names     map[module.MemberID]string
@@ -33,7 +33,13 @@ type roster struct {
 }
 
 func newRoster(d member.Directory) roster {
-	return roster{d.Committee, d.Names, d.Staying, d.Network, d.HasBonds}
+	return roster{
+		committee: d.Committee,
+		names:     d.Names,
+		staying:   d.Staying,
+		network:   d.Network,
+		hasBonds:  d.HasBonds,
+	}
 }
 
 func (s *service) roster(ctx context.Context) (roster, error) {
@@ -77,9 +83,11 @@ func (s *service) ListMembers(ctx context.Context, request *pb.ListMembersReques
 	return &pb.ListMembersResponse{Members: p.items, NextPageToken: p.next}, nil
 }
 
-func (s *service) members(ctx context.Context) (members []*pb.Member, err error) {
+func (s *service) members(ctx context.Context) ([]*pb.Member, error) {
 	all, err := s.member.Nodes(ctx)
 	connections := s.connections()
+
+	var members []*pb.Member
 	add := func(role pb.Role, nodes []membership.Node) {
 		for _, n := range nodes {
 			m := s.memberMessage(newRoster(all.Directory), all.Links, role, n)
@@ -88,6 +96,7 @@ func (s *service) members(ctx context.Context) (members []*pb.Member, err error)
 			members = append(members, m)
 		}
 	}
+
 	add(pb.Role_ROLE_MEMBER, all.Members)
 	add(pb.Role_ROLE_APPLICANT, all.Applicants)
 	add(pb.Role_ROLE_DEPARTED, all.Former)
@@ -104,7 +113,8 @@ func (s *service) connections() map[module.MemberID]*pb.Connection {
 	all := make(map[module.MemberID]*pb.Connection)
 	for _, info := range s.member.Host.Peers() {
 		c := &pb.Connection{Path: connectionPaths[info.Path], Address: info.Addr, LastError: info.LastError}
-		c.NeedsRelay, c.Relays = info.NeedsRelay, xslices.Map(info.Relays, peerText)
+		c.NeedsRelay = info.NeedsRelay
+		c.Relays = xslices.Map(info.Relays, peerText)
 		if !info.LastSeen.IsZero() {
 			c.LastSeenTime = timestamppb.New(info.LastSeen)
 		}
@@ -115,8 +125,12 @@ func (s *service) connections() map[module.MemberID]*pb.Connection {
 
 func (s *service) memberMessage(r roster, links []channels.Status, role pb.Role, n membership.Node) *pb.Member {
 	m := &pb.Member{
-		Name: memberName(n.ID), DisplayName: n.Card.Name, Role: role, Card: n.Card.String(),
-		Replaces: r.ref(n.Replaces), Spare: n.Spare,
+		Name:        memberName(n.ID),
+		DisplayName: n.Card.Name,
+		Role:        role,
+		Card:        n.Card.String(),
+		Replaces:    r.ref(n.Replaces),
+		Spare:       n.Spare,
 	}
 	if role == pb.Role_ROLE_MEMBER && n.Departing {
 		m.Role = pb.Role_ROLE_LEAVING
@@ -157,6 +171,7 @@ func (s *service) Leave(ctx context.Context, request *pb.LeaveRequest) (*pb.Leav
 	if err := s.checkSelf(request.GetName()); err != nil {
 		return nil, err
 	}
+
 	if request.GetPreviewOnly() {
 		p, err := s.member.PreviewLeave(ctx)
 		if err != nil {
@@ -164,6 +179,7 @@ func (s *service) Leave(ctx context.Context, request *pb.LeaveRequest) (*pb.Leav
 		}
 		return &pb.LeaveResponse{Preview: membersPreview(p)}, nil
 	}
+
 	if err := s.member.Leave(ctx); err != nil {
 		return nil, explainOutcome(err, "", "")
 	}
@@ -176,7 +192,8 @@ func (s *service) ForceVoting(
 	if err := s.checkSelf(request.GetName()); err != nil {
 		return nil, err
 	}
-	return new(pb.ForceVotingResponse), explainOutcome(s.member.ForceVoting(ctx), "", "")
+	err := s.member.ForceVoting(ctx)
+	return new(pb.ForceVotingResponse), explainOutcome(err, "", "")
 }
 
 func (s *service) checkSelf(name string) error {
@@ -201,15 +218,22 @@ func (s *service) ListCommittees(
 	if err != nil {
 		return nil, err
 	}
+
 	var previous []archive.Node
 	for _, c := range committees {
 		item := &pb.Committee{
-			Number: int64(c.Number), Threshold: int32(c.Threshold), Members: xslices.Map(c.Members, archivedRef),
-			JoinedMembers: refsWithout(c.Members, previous), DepartedMembers: refsWithout(previous, c.Members),
-			StartTime: timestamp(c.Start),
+			Number:          int64(c.Number),
+			Threshold:       int32(c.Threshold),
+			Members:         xslices.Map(c.Members, archivedRef),
+			JoinedMembers:   refsWithout(c.Members, previous),
+			DepartedMembers: refsWithout(previous, c.Members),
+			StartTime:       timestamp(c.Start),
 		}
 		previous = c.Members
-		if uint64(c.Number) >= from && !p.add(c.Number, item) {
+		if uint64(c.Number) < from {
+			continue
+		}
+		if !p.add(c.Number, item) {
 			break
 		}
 	}
@@ -217,7 +241,8 @@ func (s *service) ListCommittees(
 }
 
 // refsWithout returns the references to the nodes that are not excluded.
-func refsWithout(nodes, excluded []archive.Node) (refs []*pb.MemberRef) {
+func refsWithout(nodes, excluded []archive.Node) []*pb.MemberRef {
+	var refs []*pb.MemberRef
 	for _, n := range nodes {
 		if !slices.ContainsFunc(excluded, func(e archive.Node) bool { return e.ID == n.ID }) {
 			refs = append(refs, archivedRef(n))

@@ -22,6 +22,7 @@ func (r roster) encodeMoneyChange(p *pb.Proposal) (moduleName string, body []byt
 	case *pb.Proposal_CreatePayout_:
 		body, err = r.encodeOrder(change.CreatePayout.GetPayoutId(), change.CreatePayout.GetOrder())
 		return treasury.Name, body, err
+
 	case *pb.Proposal_Cancel_:
 		target := change.Cancel.GetTarget()
 		if strings.HasPrefix(target, paymentCollection) {
@@ -33,6 +34,7 @@ func (r roster) encodeMoneyChange(p *pb.Proposal) (moduleName string, body []byt
 			body, err = treasury.CancelProposal(id)
 		}
 		return treasury.Name, body, err
+
 	case *pb.Proposal_CloseFederation_:
 		if !r.hasBonds {
 			return "", nil, funds.ErrNoBonds
@@ -41,26 +43,33 @@ func (r roster) encodeMoneyChange(p *pb.Proposal) (moduleName string, body []byt
 			return "", nil, invalid("reserve_address: %v", err)
 		}
 		return bonds.Name, body, nil
+
 	case *pb.Proposal_RaiseAddressQuota:
 		q := change.RaiseAddressQuota // a negative number becomes too large, which WatchProposal refuses
 		quota := treasury.Quota{GapLimit: uint32(q.GetGapLimit()), Unpaid: uint32(q.GetUnpaid())}
 		body, err = treasury.WatchProposal(quota)
 		return treasury.Name, body, err
+
 	case *pb.Proposal_ResumeSpending_:
 		txid, err := parseTxID(change.ResumeSpending.GetTxid())
 		return wallet.Name, wallet.ResumeProposal(txid), err
+
 	case *pb.Proposal_AbandonPayment_:
 		id, err := numberID(paymentCollection, change.AbandonPayment.GetPayment(), 64)
 		return wallet.Name, wallet.AbandonProposal(wallet.PaymentID(id)), err
+
 	case *pb.Proposal_BumpFee_:
 		id, err := numberID(paymentCollection, change.BumpFee.GetPayment(), 64)
 		rate := change.BumpFee.GetFeeRateSatPerKvb()
 		if rate <= 0 || rate > perKVB(bitcoin.MaxFeeRate) {
 			return "", nil, invalid("fee_rate_sat_per_kvb must be from 1 to %d", perKVB(bitcoin.MaxFeeRate))
 		}
-		return wallet.Name, wallet.BumpProposal(wallet.PaymentID(id), bitcoin.SatPerKWU((rate+3)/4)), err
+		perKWU := bitcoin.SatPerKWU((rate + 3) / 4) // the inverse of perKVB, rounded up
+		return wallet.Name, wallet.BumpProposal(wallet.PaymentID(id), perKWU), err
+
 	case *pb.Proposal_ClosePool_:
 		return hub.Name, hub.CloseProposal(), nil
+
 	case *pb.Proposal_ImportOutputs_:
 		body, err = encodeImports(change.ImportOutputs.GetOutputs())
 		return chainstate.Name, body, err
@@ -68,12 +77,14 @@ func (r roster) encodeMoneyChange(p *pb.Proposal) (moduleName string, body []byt
 	return "", nil, invalid("only the federation itself proposes sweeps and paydays")
 }
 
-func encodeImports(outputs []*pb.Proposal_ImportOutputs_Output) (_ []byte, err error) {
+func encodeImports(outputs []*pb.Proposal_ImportOutputs_Output) ([]byte, error) {
 	if len(outputs) == 0 || len(outputs) > chainstate.MaxImports {
 		return nil, invalid("an import has 1 to %d outputs", chainstate.MaxImports)
 	}
+
 	imports := make([]chainstate.Import, len(outputs))
 	for i, o := range outputs {
+		var err error
 		if imports[i].OutPoint, err = parseOutPoint(o.GetOutpoint()); err != nil {
 			return nil, err
 		}
@@ -111,7 +122,9 @@ func (r roster) setMoneyChange(p *pb.Proposal, moduleName string, body []byte) {
 		}
 		if d := parsed.Payday; d != nil {
 			p.Change = &pb.Proposal_Payday_{Payday: &pb.Proposal_Payday{
-				Height: clamp(d.Height), PayeeCount: int32(d.Payees), AmountSat: int64(d.Amount),
+				Height:     clamp(d.Height),
+				PayeeCount: int32(d.Payees),
+				AmountSat:  int64(d.Amount),
 			}}
 		}
 	}
@@ -153,6 +166,9 @@ func setWalletChange(p *pb.Proposal, parsed wallet.Proposal) {
 
 func newImport(i chainstate.Import) *pb.Proposal_ImportOutputs_Output {
 	return &pb.Proposal_ImportOutputs_Output{
-		Outpoint: i.OutPoint.String(), TreasuryKey: i.Key[:], Branch: clamp(i.Path.Branch), Index: clamp(i.Path.Index),
+		Outpoint:    i.OutPoint.String(),
+		TreasuryKey: i.Key[:],
+		Branch:      clamp(i.Path.Branch),
+		Index:       clamp(i.Path.Index),
 	}
 }

@@ -123,10 +123,10 @@ func badName(name, pattern string) error {
 // requestID checks the request_id of a Create call (AIP-155), and generates an ID if it is empty. Every error about an
 // unknown outcome can therefore include the ID with which the caller can repeat the call safely.
 func requestID(given string) (string, error) {
-	switch {
-	case given == "":
+	if given == "" {
 		return rand.Text(), nil
-	case len(given) > archive.MaxRequestID || given != printable(given):
+	}
+	if len(given) > archive.MaxRequestID || given != printable(given) {
 		return "", invalid("request_id must be printable text of at most %d bytes", archive.MaxRequestID)
 	}
 	return given, nil

@@ -17,7 +17,7 @@ func (r roster) notices(report member.Report) []*pb.Notice {
 	return xslices.Map(report.Notices, func(n membership.Notice) *pb.Notice { return r.notice(n, report.Applicants) })
 }
 
-// notice words a notice, and adds the commands that resolve it (M9).
+// notice puts a notice about a failed member into words, and adds the commands that resolve it (M9).
 func (r roster) notice(n membership.Notice, applicants []member.Peer) *pb.Notice {
 	out := &pb.Notice{Member: r.ref(n.Member.NodeID()), Text: n.Member.Name + " " + n.Problem + ".", Due: n.Due}
 	if !n.Proved {
@@ -25,7 +25,8 @@ func (r roster) notice(n membership.Notice, applicants []member.Peer) *pb.Notice
 	}
 	out.Text += sparesText(applicants)
 
-	name, t := r.argument(n.Member), r.committee.Threshold()
+	name := r.argument(n.Member)
+	t := r.committee.Threshold()
 	admit := &pb.Notice_Step{
 		Text:    fmt.Sprintf("Then %d operators admit the newcomer's card", t),
 		Command: "frostfed member admit CARD --replace " + name,
@@ -45,6 +46,7 @@ func (r roster) notice(n membership.Notice, applicants []member.Peer) *pb.Notice
 		},
 		admit,
 	}
+
 	if n.HasSpare {
 		out.Steps[0] = &pb.Notice_Step{
 			Text:    "To replace it now, which keeps the threshold, look up the card of a spare",
@@ -54,10 +56,13 @@ func (r roster) notice(n membership.Notice, applicants []member.Peer) *pb.Notice
 	}
 	if n.Irreplaceable {
 		out.Text += " It cannot be replaced, because a newcomer cannot pay its deposit before the first key exists."
-		out.Steps, remove.Text = nil, fmt.Sprintf("%d operators can remove it, which weakens the federation", t)
+		out.Steps = nil
+		remove.Text = fmt.Sprintf("%d operators can remove it, which weakens the federation", t)
 	}
+
 	switch {
 	case len(r.staying) <= membership.MinMembers:
+		// Too few members would remain after a removal.
 	case n.RemoveAfter != nil:
 		out.Text += " Members are removed one at a time, so decide about " + n.RemoveAfter.Name + " first."
 	default:

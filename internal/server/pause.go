@@ -8,14 +8,17 @@ import (
 )
 
 func (s *service) Pause(ctx context.Context, request *pb.PauseRequest) (*pb.PauseResponse, error) {
-	return new(pb.PauseResponse), explainOutcome(s.member.Pause(ctx, request.GetReason()), "", "")
+	err := s.member.Pause(ctx, request.GetReason())
+	return new(pb.PauseResponse), explainOutcome(err, "", "")
 }
 
 func (s *service) Resume(ctx context.Context, _ *pb.ResumeRequest) (*pb.ResumeResponse, error) {
-	return new(pb.ResumeResponse), explainOutcome(s.member.Resume(ctx), "", "")
+	err := s.member.Resume(ctx)
+	return new(pb.ResumeResponse), explainOutcome(err, "", "")
 }
 
-func (r roster) pauses(members []member.Peer) (pauses []*pb.Status_Pause) {
+func (r roster) pauses(members []member.Peer) []*pb.Status_Pause {
+	var pauses []*pb.Status_Pause
 	for _, p := range members {
 		if p.Paused {
 			pauses = append(pauses, &pb.Status_Pause{Member: r.ref(p.ID), Reason: p.PauseReason})

@@ -15,18 +15,23 @@ func (s *fundsService) ParsePayoutList(
 	if err != nil {
 		return nil, err
 	}
+
 	list, err := bitcoin.ParseList(r.network, "list", []byte(request.GetText()))
 	if err == nil {
 		return &pb.ParsePayoutListResponse{Order: r.order(list), PayoutId: list.PayoutID}, nil
 	}
+
 	var bad *bitcoin.ListError
 	if !errors.As(err, &bad) {
 		return nil, err
 	}
 	response := new(pb.ParsePayoutListResponse)
 	for _, p := range bad.Problems {
-		response.Problems = append(response.Problems,
-			&pb.ParsePayoutListResponse_Problem{Line: int32(p.Line), Description: p.Err.Error(), Hint: p.Fix})
+		response.Problems = append(response.Problems, &pb.ParsePayoutListResponse_Problem{
+			Line:        int32(p.Line),
+			Description: p.Err.Error(),
+			Hint:        p.Fix,
+		})
 	}
 	return response, nil
 }

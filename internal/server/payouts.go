@@ -34,24 +34,30 @@ func (r roster) encodeOrder(id string, o *pb.Order) ([]byte, error) {
 	return treasury.PayoutProposal(list, o.GetContext())
 }
 
-func (r roster) parseList(id string, o *pb.Order) (list bitcoin.PayoutList, err error) {
+func (r roster) parseList(id string, o *pb.Order) (bitcoin.PayoutList, error) {
 	if len(o.GetPayees()) > bitcoin.MaxPayees {
-		return list, invalid("an order has at most %d payees", bitcoin.MaxPayees)
+		return bitcoin.PayoutList{}, invalid("an order has at most %d payees", bitcoin.MaxPayees)
 	}
+
 	payees := make([]bitcoin.Payee, len(o.GetPayees()))
 	for i, payee := range o.GetPayees() {
-		payees[i].Amount = bitcoin.Sat(payee.GetAmountSat())
-		if payees[i].Script, err = r.parseAddress(fmt.Sprintf("payees[%d]", i), payee.GetAddress()); err != nil {
-			return list, err
+		script, err := r.parseAddress(fmt.Sprintf("payees[%d]", i), payee.GetAddress())
+		if err != nil {
+			return bitcoin.PayoutList{}, err
 		}
+		payees[i] = bitcoin.Payee{Script: script, Amount: bitcoin.Sat(payee.GetAmountSat())}
 	}
+
 	var rest []byte
 	if o.GetRestAddress() != "" {
+		var err error
 		if rest, err = r.parseAddress("rest_address", o.RestAddress); err != nil {
-			return list, err
+			return bitcoin.PayoutList{}, err
 		}
 	}
-	if list, err = bitcoin.NewPayoutListWithRest(r.network, id, payees, rest); err != nil {
+
+	list, err := bitcoin.NewPayoutListWithRest(r.network, id, payees, rest)
+	if err != nil {
 		return list, invalid("order: %v", err)
 	}
 	return list, nil
@@ -80,6 +86,7 @@ func (s *fundsService) ListPayouts(
 	if err != nil {
 		return nil, err
 	}
+
 	fetch := func(after uint64, limit int) (member.Page[funds.Payout], error) {
 		q := treasury.Query{After: after, NewestFirst: request.GetNewestFirst(), Selects: p.filter.allowsClass}
 		return s.funds.Payouts().List(ctx, q, limit)
@@ -96,7 +103,9 @@ func (f filter) allowsClass(c treasury.Class) bool {
 	hasEnded := c.Final != 0
 	if condition, ok := f["state"]; ok {
 		wanted := pb.Payout_State(condition.value.Enum())
-		if (hasEnded || wanted >= pb.Payout_STATE_PAID) && wanted != payoutState(c.Final) {
+		wantsEnded := wanted >= pb.Payout_STATE_PAID
+		// A class records only a final state, so it cannot tell the earlier states apart.
+		if (hasEnded || wantsEnded) && wanted != payoutState(c.Final) {
 			return false
 		}
 	}
@@ -113,12 +122,17 @@ func (s *fundsService) WaitPayout(ctx context.Context, request *pb.WaitPayoutReq
 	if _, ok := pb.Payout_State_name[int32(wanted)]; !ok {
 		return nil, invalid("%d is not a state", wanted)
 	}
-	err = waitUpTo(ctx, request.GetTimeout(), defaultWait, func(ctx context.Context) (err error) {
+
+	err = waitUpTo(ctx, request.GetTimeout(), defaultWait, func(ctx context.Context) error {
 		var p funds.Payout
-		for err == nil && payoutState(p.State) < wanted && !p.State.IsFinal() {
-			p, err = s.funds.Payouts().NextPayout(ctx, id, p)
+		for payoutState(p.State) < wanted && !p.State.IsFinal() {
+			next, err := s.funds.Payouts().NextPayout(ctx, id, p)
+			if err != nil {
+				return err
+			}
+			p = next
 		}
-		return err
+		return nil
 	})
 	if err != nil {
 		return nil, err
@@ -183,7 +197,8 @@ func nodeAnswer(b wallet.Broadcast) *pb.NodeAnswer {
 	// The inputs are gone if an earlier attempt is in a block that the federation has not processed yet. That calls for
 	// no action, so only the payment's wait mentions it.
 	if r, ok := errors.AsType[*chain.RejectedError](b.Refusal); ok && r.Kind == chain.RejectMissingInputs {
-		b.Sent, b.Refusal = b.Accepted, nil
+		b.Sent = b.Accepted
+		b.Refusal = nil
 	}
 	if optional(b.Sent) == "" {
 		return nil
@@ -204,6 +219,7 @@ func (s *fundsService) GetPayment(ctx context.Context, request *pb.GetPaymentReq
 	if err != nil {
 		return nil, err
 	}
+
 	out := r.payment(p)
 	if p.Tx != nil {
 		var raw bytes.Buffer
@@ -234,8 +250,13 @@ func (s *fundsService) ListPayments(
 	if err != nil {
 		return nil, err
 	}
+
 	for _, payment := range payments {
-		if id := uint64(payment.ID); id >= from && !p.add(id, r.payment(payment)) {
+		id := uint64(payment.ID)
+		if id < from {
+			continue
+		}
+		if !p.add(id, r.payment(payment)) {
 			break
 		}
 	}
@@ -249,7 +270,10 @@ func (r roster) payment(p funds.Payment) *pb.Payment {
 		State:   enumOf[pb.Payment_State]("STATE_", p.State.String()),
 		Attempts: xslices.Map(p.Attempts, func(a wallet.Attempt) *pb.Payment_Attempt {
 			return &pb.Payment_Attempt{
-				Txid: a.TxID.String(), FeeSat: int64(a.Fee()), Weight: int32(a.Weight()), StartHeight: int32(a.Since),
+				Txid:        a.TxID.String(),
+				FeeSat:      int64(a.Fee()),
+				Weight:      int32(a.Weight()),
+				StartHeight: int32(a.Since),
 			}
 		}),
 		Height:       int32(p.Height),

@@ -14,11 +14,16 @@ func peerText(id protocols.NodeID) string { return peer.ID(id).String() }
 func (s *service) peering() *pb.Peering {
 	reach := s.member.Host.Reach()
 	return &pb.Peering{
-		PublicNetwork: reach.PublicNetwork, Dialable: reach.Public, DhtServerCount: int32(reach.DHTServers),
-		Relays: xslices.Map(reach.Relays, peerText),
+		PublicNetwork:  reach.PublicNetwork,
+		Dialable:       reach.Public,
+		DhtServerCount: int32(reach.DHTServers),
+		Relays:         xslices.Map(reach.Relays, peerText),
 		Seeds: xslices.Map(s.member.Host.Seeds(), func(seed p2p.SeedInfo) *pb.Seed {
 			return &pb.Seed{
-				Address: seed.Addrs[0], PeerId: peerText(seed.ID), Connected: seed.Connected, Problem: seed.LastError,
+				Address:   seed.Addrs[0],
+				PeerId:    peerText(seed.ID),
+				Connected: seed.Connected,
+				Problem:   seed.LastError,
 			}
 		}),
 	}

@@ -26,6 +26,7 @@ func (s *fundsService) GetPool(ctx context.Context, _ *pb.GetPoolRequest) (*pb.P
 	if err != nil {
 		return nil, err
 	}
+
 	out := &pb.Pool{
 		Address:          p.Address,
 		NextPaydayHeight: int32(p.NextPayday),
@@ -68,6 +69,7 @@ func (s *fundsService) GetMiner(ctx context.Context, request *pb.GetMinerRequest
 	if err != nil {
 		return nil, err
 	}
+
 	b, err := s.funds.Pool().Account(ctx, id)
 	if err != nil {
 		return nil, err
@@ -172,7 +174,9 @@ func (r roster) reward(w funds.Reward) *pb.Reward {
 		Revision:  int32(w.Revision),
 		Reports: xslices.Map(w.Reports, func(report hub.Report) *pb.Reward_Report {
 			return &pb.Reward_Report{
-				Member: r.ref(report.Member), Problem: problems[report.Problem], TableId: optional(report.Table),
+				Member:  r.ref(report.Member),
+				Problem: problems[report.Problem],
+				TableId: optional(report.Table),
 			}
 		}),
 		OwnProblem: errorText(w.Problem),
@@ -190,6 +194,7 @@ func (s *fundsService) ListTableRows(
 	if err != nil {
 		return nil, err
 	}
+
 	// The tokens are bound to the table, so that no listing mixes two revisions.
 	p, err := newPage[*pb.TableRow](request, table.ID().String(), "miner")
 	if err != nil {
@@ -199,6 +204,7 @@ func (s *fundsService) ListTableRows(
 	if err != nil {
 		return nil, err
 	}
+
 	for i := from; i < uint64(len(table)); i++ {
 		if !p.add(i, r.tableRow(table[i])) {
 			break
@@ -220,6 +226,7 @@ func (s *fundsService) table(ctx context.Context, parent string, isMismatched bo
 		}
 		return table, err
 	}
+
 	asUTXO, utxoErr := outPointID(poolUTXOCollection, parent)
 	asReward, rewardErr := outPointID(rewardCollection, parent)
 	if utxoErr != nil && rewardErr != nil {
@@ -229,7 +236,10 @@ func (s *fundsService) table(ctx context.Context, parent string, isMismatched bo
 		return table, err
 	}
 	return s.funds.Pool().TableOf(ctx, func(u hub.UTXO) bool {
-		return (utxoErr == nil && u.OutPoint == asUTXO) || (rewardErr == nil && optional(u.Reward) == asReward.String())
+		if utxoErr == nil && u.OutPoint == asUTXO {
+			return true
+		}
+		return rewardErr == nil && optional(u.Reward) == asReward.String()
 	})
 }
 
@@ -264,6 +274,7 @@ func (s *fundsService) CorrectReward(ctx context.Context, request *pb.CorrectRew
 	if err != nil {
 		return nil, err
 	}
+
 	if err := s.funds.Pool().Correct(ctx, op, table); err != nil {
 		return nil, explainOutcome(err, "", "")
 	}
@@ -283,7 +294,8 @@ func (r roster) parseTable(rows []*pb.TableRow) (pool.Table, error) {
 		if a.Amount < 1 || a.Amount > room {
 			return nil, invalid("table_rows[%d] needs a valid amount", i)
 		}
-		accounts[i], room = a, room-a.Amount
+		accounts[i] = a
+		room -= a.Amount
 	}
 	return pool.NewTable(accounts), nil
 }
@@ -295,5 +307,6 @@ func (s *fundsService) WithdrawCorrection(
 	if err != nil {
 		return nil, err
 	}
-	return new(pb.WithdrawCorrectionResponse), explainOutcome(s.funds.Pool().WithdrawCorrection(ctx, op), "", "")
+	err = s.funds.Pool().WithdrawCorrection(ctx, op)
+	return new(pb.WithdrawCorrectionResponse), explainOutcome(err, "", "")
 }

@@ -24,8 +24,10 @@ const proposalLifetime = 7 * 24 * time.Hour
 func (s *service) Approve(ctx context.Context, request *pb.ApproveRequest) (*pb.Proposal, error) {
 	a := member.Approval{Override: request.GetOverridePolicy(), Weaken: request.GetWeaken(), Wait: request.GetWait()}
 	r, err := s.roster(ctx)
+	if err != nil {
+		return nil, err
+	}
 	switch {
-	case err != nil:
 	case request.GetName() == "":
 		a.Change, err = r.change(request.GetProposal())
 	case request.GetProposal() == nil:
@@ -36,14 +38,17 @@ func (s *service) Approve(ctx context.Context, request *pb.ApproveRequest) (*pb.
 	if err != nil {
 		return nil, err
 	}
+
 	given := request.GetProposal()
 	a.Credential = access.Credential(ctx)
 	if a.Credential != "" && a.Proposal != 0 {
 		given, _ = s.proposal(ctx, a.Proposal) // Approve reports an unknown proposal.
 	}
-	if given.GetCancel() != nil { // One brake must not undo another.
+	if given.GetCancel() != nil {
+		// Revoking a credential takes back its approvals. That must not undo a cancellation, which stops a spend.
 		a.Credential = ""
 	}
+
 	id, err := s.member.Approve(ctx, a)
 	if err != nil {
 		return nil, explainOutcome(err, proposalCollection, "")
@@ -59,12 +64,12 @@ func (s *service) Approve(ctx context.Context, request *pb.ApproveRequest) (*pb.
 func decidedBefore() *pb.Proposal { return &pb.Proposal{State: pb.Proposal_STATE_APPROVED} }
 
 // change converts the fields of p that a caller sets.
-func (r roster) change(p *pb.Proposal) (c member.Change, err error) {
-	if p.GetExpireTime() != nil { // the caller would rely on it
-		return c, invalid("leave expire_time unset, because every proposal expires after seven days")
+func (r roster) change(p *pb.Proposal) (member.Change, error) {
+	if p.GetExpireTime() != nil { // ignoring it would let the caller rely on an expiry that does not hold
+		return member.Change{}, invalid("leave expire_time unset, because every proposal expires after seven days")
 	}
-	c.Module, c.Body, err = r.encodeChange(p)
-	return c, err
+	moduleName, body, err := r.encodeChange(p)
+	return member.Change{Module: moduleName, Body: body}, err
 }
 
 func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposalRequest) (*pb.Proposal, error) {
@@ -73,13 +78,16 @@ func (s *service) CreateProposal(ctx context.Context, request *pb.CreateProposal
 	if o.RequestID, err = requestID(request.GetRequestId()); err != nil {
 		return nil, err
 	}
-	r, err := s.roster(ctx) // first, because no error may follow the change
+
+	// The roster is read first, because an error after the change would tell the caller that nothing has changed.
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if request.GetPreviewOnly() {
 		return s.previewProposal(ctx, r, request.GetProposal())
 	}
+
 	if o.Change, err = r.change(request.GetProposal()); err != nil {
 		return nil, err
 	}
@@ -115,6 +123,7 @@ func (s *service) ListProposals(
 	if err != nil {
 		return nil, err
 	}
+
 	q := archive.ProposalQuery{NewestFirst: request.GetNewestFirst(), RequestID: p.filter.text("request_id")}
 	q.OpenOnly = p.filter.is("state", protoreflect.ValueOfEnum(pb.Proposal_STATE_OPEN.Number())) ||
 		p.filter.is("awaits_operator", protoreflect.ValueOfBool(true))
@@ -128,7 +137,9 @@ func (s *service) ListProposals(
 	if err != nil {
 		return nil, err
 	}
-	return &pb.ListProposalsResponse{Proposals: p.items, NextPageToken: p.next}, s.addConflicts(ctx, r, p.items...)
+
+	err = s.addConflicts(ctx, r, p.items...)
+	return &pb.ListProposalsResponse{Proposals: p.items, NextPageToken: p.next}, err
 }
 
 func (s *service) RejectProposal(ctx context.Context, request *pb.RejectProposalRequest) (*pb.Proposal, error) {
@@ -152,11 +163,14 @@ func (s *service) answer(
 	if err != nil {
 		return nil, err
 	}
+
 	actErr := act(id)
 	if actErr != nil && !errors.Is(actErr, replica.ErrNotOpen) {
 		return nil, explainOutcome(actErr, proposalCollection, "")
 	}
-	switch p, err := s.proposal(ctx, id); {
+
+	p, err := s.proposal(ctx, id)
+	switch {
 	case err != nil && actErr == nil:
 		return nil, explainOutcome(afterChange(err, id), proposalCollection, "")
 	case err != nil:
@@ -192,7 +206,8 @@ func (s *service) proposal(ctx context.Context, id module.ProposalID) (*pb.Propo
 		return nil, err
 	}
 	out := r.proposal(p, s.self())
-	return out, s.addConflicts(ctx, r, out)
+	err = s.addConflicts(ctx, r, out)
+	return out, err
 }
 
 // addConflicts gives each open proposal of a payout its conflicts with the other open proposals.
@@ -201,6 +216,7 @@ func (s *service) addConflicts(ctx context.Context, r roster, proposals ...*pb.P
 	if !slices.ContainsFunc(proposals, isOpenOrder) {
 		return nil
 	}
+
 	open, err := s.openOrders(ctx)
 	for _, p := range proposals {
 		rivals := open[p.GetCreatePayout().GetPayoutId()]
@@ -239,6 +255,7 @@ func (r roster) proposal(p member.Proposal, self module.MemberID) *pb.Proposal {
 	if p.Outcome == archive.Open {
 		out.Preview = previewOf(out, p.Preview)
 	}
+
 	isSelf := func(n archive.Node) bool { return n.ID == self }
 	if slices.ContainsFunc(p.Yes, isSelf) {
 		out.OwnVote = pb.Vote_VOTE_YES

@@ -2,6 +2,9 @@
 //
 // The handlers only translate. They hold no state, and all that must survive a restart belongs to the member. The files
 // in api/proto define the API, and docs/library/api.md states its rules.
+//
+// Labels in comments refer to the rules in docs/spec: G to signer.md, K to keys.md, M to membership.md, R to replica.md
+// and X to rescue.md.
 package server
 
 import (
@@ -53,6 +56,7 @@ func New(m *member.Member, listeners *access.Server) *Server {
 	)
 	mux.Handle(frostfedv1connect.NewMemberServiceHandler(&service{member: m, access: listeners}, options))
 	mux.Handle(newFundsHandler(m, options))
+
 	reflector := grpcreflect.NewStaticReflector(
 		frostfedv1connect.MemberServiceName, frostfedv1connect.FundsServiceName, frostfedv1connect.AdminServiceName)
 	limits := connect.WithHandlerOptions(
@@ -81,7 +85,8 @@ func (s *Server) Handler() http.Handler { return s.handler }
 // like any other client and shares no memory with the member.
 func (s *Server) Client() *client.Client {
 	const url = "http://frostfed"
-	c, uncompressed := inProcess{s.handler}, connect.WithAcceptCompression("gzip", nil, nil)
+	c := inProcess{s.handler}
+	uncompressed := connect.WithAcceptCompression("gzip", nil, nil)
 	return &client.Client{
 		MemberServiceClient: frostfedv1connect.NewMemberServiceClient(c, url, uncompressed),
 		FundsServiceClient:  frostfedv1connect.NewFundsServiceClient(c, url, uncompressed),
@@ -110,5 +115,6 @@ func withMargin(ctx context.Context) (context.Context, context.CancelFunc) {
 	if !ok {
 		return context.WithCancel(ctx)
 	}
-	return context.WithDeadline(ctx, deadline.Add(-min(time.Until(deadline)/4, maxMargin)))
+	margin := min(time.Until(deadline)/4, maxMargin)
+	return context.WithDeadline(ctx, deadline.Add(-margin))
 }

@@ -26,13 +26,17 @@ func (s *service) decodedRequest(ctx context.Context, status signer.Status) (*pb
 	}
 	out := r.signingRequest(status)
 	if status.Decoded != nil {
-		// The roster has no network without a treasury. If the charter has none, no PSBT is decoded (G12).
+		// The roster has no network without a treasury, so the charter's is used. An error does not matter: if the
+		// charter has no network either, no PSBT is decoded, and so no address is needed (G12).
 		r.network, _ = bitcoin.ParseNetwork(s.member.Charter.Network)
 		out.Decoded, err = r.decodedPayload(status.Payload, status.Decoded)
 	}
 	if f := fileOf(out); f != nil && out.Decoded != nil {
 		out.Decoded.Sshsig = &pb.DecodedPayload_Sshsig{
-			Namespace: f.Namespace, HashAlgorithm: f.Algorithm, Hash: f.Hash, GitObject: f.GitObject,
+			Namespace:     f.Namespace,
+			HashAlgorithm: f.Algorithm,
+			Hash:          f.Hash,
+			GitObject:     f.GitObject,
 		}
 	}
 	return out, err
@@ -43,6 +47,7 @@ func (r roster) decodedPayload(payload signer.Payload, d *signer.Decoded) (*pb.D
 	if payload.Kind != signer.PSBT {
 		return out, nil
 	}
+
 	packet, err := payload.Packet()
 	if err != nil {
 		return nil, err
@@ -51,23 +56,33 @@ func (r roster) decodedPayload(payload signer.Payload, d *signer.Decoded) (*pb.D
 	if err != nil {
 		return nil, err
 	}
+
 	tx := packet.UnsignedTx
-	out.Txid, out.TxVersion, out.LockTime = tx.TxID(), uint32(tx.Version), tx.LockTime
+	out.Txid = tx.TxID()
+	out.TxVersion = uint32(tx.Version)
+	out.LockTime = tx.LockTime
 	out.FeeSat = int64(bitcoin.CommittedFee(packet, d.Slots))
+
 	input := func(i int, spent wire.TxOut) *pb.DecodedPayload_Input {
 		return &pb.DecodedPayload_Input{
-			Index: int32(i), Outpoint: tx.TxIn[i].PreviousOutPoint.String(), Sequence: tx.TxIn[i].Sequence,
-			AmountSat: spent.Value, Script: spent.PkScript,
+			Index:     int32(i),
+			Outpoint:  tx.TxIn[i].PreviousOutPoint.String(),
+			Sequence:  tx.TxIn[i].Sequence,
+			AmountSat: spent.Value,
+			Script:    spent.PkScript,
 		}
 	}
 	for _, slot := range d.Slots {
 		in := input(slot.Input, slot.Spent)
-		in.Path, in.Leaf, in.SighashType = slot.Path, slot.Leaf, uint32(slot.SighashType)
+		in.Path = slot.Path
+		in.Leaf = slot.Leaf
+		in.SighashType = uint32(slot.SighashType)
 		out.Inputs = append(out.Inputs, in)
 	}
 	for _, other := range bitcoin.OtherInputs(packet, d.Slots) {
 		out.OtherInputs = append(out.OtherInputs, input(other.Input, other.Spent))
 	}
+
 	checks := 0
 	for i, o := range tx.TxOut {
 		output := &pb.DecodedPayload_Output{Address: r.address(o.PkScript), Script: o.PkScript, AmountSat: o.Value}
@@ -82,10 +97,11 @@ func (r roster) decodedPayload(payload signer.Payload, d *signer.Decoded) (*pb.D
 
 // ownPath returns the path of the descriptor's address that a derivation claims, if that address has the script.
 func ownPath(root bitcoin.Root, claim *psbt.TaprootBip32Derivation, script []byte) []uint32 {
-	path := claim.Bip32Path[max(0, len(claim.Bip32Path)-2):]
-	if len(path) != 2 || path[0] > 1 || path[1] >= ownAddresses {
+	path := claim.Bip32Path[max(0, len(claim.Bip32Path)-2):] // the branch and the index
+	if len(path) != 2 || path[0] > uint32(bitcoin.Change) || path[1] >= ownAddresses {
 		return nil
 	}
+
 	key, err := root.Derive(path)
 	if err == nil {
 		key, err = key.Taproot(nil)

@@ -24,14 +24,21 @@ func (r roster) wait(w module.Wait) *pb.Wait {
 		return nil
 	}
 	return &pb.Wait{
-		Reason: diagnosis.WaitReason(w.Reason), Subject: w.Subject, EndingEvent: w.Until,
-		Members: xslices.Map(w.Members, r.ref),
+		Reason:      diagnosis.WaitReason(w.Reason),
+		Subject:     w.Subject,
+		EndingEvent: w.Until,
+		Members:     xslices.Map(w.Members, r.ref),
 	}
 }
 
 func (r roster) diagnosis(d diagnosis.Diagnosis) *pb.Diagnosis {
 	return &pb.Diagnosis{
-		Level: d.Level, Kind: d.Kind, Cause: d.Cause, Action: d.Action, Steps: d.Steps, Detail: d.Detail,
+		Level:   d.Level,
+		Kind:    d.Kind,
+		Cause:   d.Cause,
+		Action:  d.Action,
+		Steps:   d.Steps,
+		Detail:  d.Detail,
 		Members: xslices.Map(d.Members, r.ref),
 	}
 }
@@ -47,10 +54,12 @@ func waitUpTo(
 			return invalid("timeout is negative or out of range")
 		}
 	}
+
 	limited, cancel := withMargin(ctx)
 	defer cancel()
 	limited, cancel = context.WithTimeout(limited, limit)
 	defer cancel()
+
 	if err := wait(limited); limited.Err() == nil {
 		return err
 	}

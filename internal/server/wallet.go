@@ -73,7 +73,9 @@ func (s *fundsService) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatu
 		TreasuryKeys: xslices.Map(c.Keys, func(key bitcoin.Key) *pb.WalletStatus_TreasuryKey {
 			public := key.PublicKey()
 			return &pb.WalletStatus_TreasuryKey{
-				PublicKey: public[:], OutputDescriptor: key.Descriptor(), Current: public == c.CurrentKey,
+				PublicKey:              public[:],
+				OutputDescriptor:       key.Descriptor(),
+				Current:                public == c.CurrentKey,
 				OtherOutputDescriptors: otherDescriptors(key, c.Extents),
 			}
 		}),
@@ -81,7 +83,8 @@ func (s *fundsService) GetWalletStatus(ctx context.Context, _ *pb.GetWalletStatu
 }
 
 // otherDescriptors returns the descriptors of the branches in use that key.Descriptor leaves out.
-func otherDescriptors(key bitcoin.Key, extents [bitcoin.Branches]uint32) (descriptors []string) {
+func otherDescriptors(key bitcoin.Key, extents [bitcoin.Branches]uint32) []string {
+	var descriptors []string
 	for branch := bitcoin.Change + 1; branch < bitcoin.Branches; branch++ {
 		if extents[branch] > 0 {
 			descriptors = append(descriptors, key.BranchDescriptor(branch))
@@ -117,11 +120,14 @@ func (s *fundsService) CreateReceivingAddress(
 	if err != nil {
 		return nil, err
 	}
+
 	label := request.GetReceivingAddress().GetLabel()
 	if label != "" {
 		id = request.GetRequestId() // the label alone names an address
 	}
-	r, err := s.roster(ctx) // first, because no error may follow the change
+
+	// The roster is read first, because an error after the change would tell the caller that nothing has changed.
+	r, err := s.roster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -183,7 +189,9 @@ func (s *fundsService) ListUtxos(ctx context.Context, request *pb.ListUtxosReque
 	if err != nil {
 		return nil, err
 	}
-	for limit, hasMore := p.size+1, true; hasMore && p.next == ""; limit = member.MaxPage {
+
+	// This loop is that of fill, with outpoints as cursors.
+	for limit := p.size + 1; ; limit = member.MaxPage {
 		fetched, err := s.funds.Wallet().UTXOs(ctx, account, after, limit)
 		if err != nil {
 			return nil, err
@@ -194,7 +202,9 @@ func (s *fundsService) ListUtxos(ctx context.Context, request *pb.ListUtxosReque
 			}
 			after = u.OutPoint
 		}
-		hasMore = fetched.More
+		if !fetched.More || p.next != "" {
+			break
+		}
 	}
 	return &pb.ListUtxosResponse{Utxos: p.items, NextPageToken: p.next}, nil
 }

@@ -21,7 +21,7 @@ var header = []string{
 // Write writes a header and one row for each entry. Times are in UTC, and amounts in BTC with eight decimals.
 func Write(w io.Writer, entries []*pb.LedgerEntry) error {
 	out := csv.NewWriter(w)
-	_ = out.Write(header) // Error reports it
+	_ = out.Write(header) // out.Error reports the errors of all writes
 	for _, e := range entries {
 		var blockTime string
 		if e.BlockTime != nil {
@@ -32,11 +32,23 @@ func Write(w io.Writer, entries []*pb.LedgerEntry) error {
 			approvers = append(approvers, m.DisplayName)
 		}
 		_ = out.Write([]string{
-			strconv.FormatInt(e.Number, 10), blockTime, strconv.Itoa(int(e.Height)), text(e.Account), Kind(e),
-			btc(e.InSat), btc(e.OutSat), btc(e.FeeSat), text(e.Reference), text(e.Label), e.Address,
-			e.Txid, text(strings.Join(approvers, " ")), strconv.FormatBool(e.Reversal),
+			strconv.FormatInt(e.Number, 10),
+			blockTime,
+			strconv.Itoa(int(e.Height)),
+			text(e.Account),
+			Kind(e),
+			btc(e.InSat),
+			btc(e.OutSat),
+			btc(e.FeeSat),
+			text(e.Reference),
+			text(e.Label),
+			e.Address,
+			e.Txid,
+			text(strings.Join(approvers, " ")),
+			strconv.FormatBool(e.Reversal),
 		})
 	}
+
 	out.Flush()
 	return out.Error()
 }
@@ -59,7 +71,10 @@ func text(cell string) string {
 			b.WriteByte('\'')
 		}
 		b.WriteRune(r)
-		atStart = r == ';' || r == ',' || (atStart && (r == ' ' || r == '"'))
+
+		isSeparator := r == ';' || r == ','
+		isPadding := r == ' ' || r == '"'
+		atStart = isSeparator || (atStart && isPadding)
 	}
 	return b.String()
 }

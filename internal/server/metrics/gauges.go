@@ -86,8 +86,10 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	s := c.last.Load()
 	failures := s.failures()
 	for _, check := range checks {
-		setFlag(ch, unready, slices.ContainsFunc(failures, func(f failure) bool { return f.Check == check }), check)
+		hasFailed := slices.ContainsFunc(failures, func(f failure) bool { return f.Check == check })
+		setFlag(ch, unready, hasFailed, check)
 	}
+
 	if s.status != nil {
 		s.collectStatus(ch)
 		s.collectMembers(ch)
@@ -120,6 +122,7 @@ func (s *sample) collectStatus(ch chan<- prometheus.Metric) {
 			set(ch, diagnosis, 1, label(d.Level, "LEVEL_"), d.Kind, sentence(d))
 		}
 	}
+
 	counts := make(map[pb.Wait_Reason]int)
 	for _, w := range status.Waits {
 		counts[w.Reason]++
@@ -129,10 +132,12 @@ func (s *sample) collectStatus(ch chan<- prometheus.Metric) {
 			set(ch, waits, counts[reason], label(reason, "REASON_"))
 		}
 	}
+
 	for _, u := range status.Usage {
 		set(ch, used, u.Used, label(u.Bound, "BOUND_"))
 		set(ch, limit, u.Limit, label(u.Bound, "BOUND_"))
 	}
+
 	set(ch, paused, len(status.Pauses))
 	set(ch, recoverySerial, status.Recovery.GetSerial())
 	setFlag(ch, recoveryStale, status.Recovery.GetCopyFailure() != "")
@@ -190,6 +195,7 @@ func (s *sample) collectWallet(ch chan<- prometheus.Metric) {
 	for _, account := range s.balance.GetAccounts() {
 		set(ch, balance, account.ValueSat, account.Account)
 	}
+
 	var age int32
 	unconfirmed := 0
 	for _, payment := range s.payments.GetPayments() {

@@ -2,6 +2,8 @@
 //
 // A Monitor polls the member's API at its own pace, and requests get the last sample. So no scrape reaches the event
 // loop or adds an entry to the log, however often it comes.
+//
+// Labels such as B14 refer to the rules in docs/spec/bonds.md.
 package metrics
 
 import (
@@ -57,6 +59,7 @@ func Start(member *client.Client, registry *prometheus.Registry) *Monitor {
 			m.events.WithLabelValues(label(t, "TYPE_"))
 		}
 	}
+
 	m.last.Store(&sample{err: errStarting})
 	registry.MustRegister(collector{&m.last}, m.events, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))

@@ -33,6 +33,7 @@ type sample struct {
 func takeSample(ctx context.Context, member *client.Client) *sample {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
+
 	s := new(sample)
 	s.status = get(ctx, s, member.GetStatus, new(pb.GetStatusRequest))
 	s.members = get(ctx, s, member.ListMembers, &pb.ListMembersRequest{PageSize: maxItems})
@@ -44,6 +45,7 @@ func takeSample(ctx context.Context, member *client.Client) *sample {
 	s.bonds = get(ctx, s, member.GetBondStatus, new(pb.GetBondStatusRequest))
 	s.pool = get(ctx, s, member.GetPool, new(pb.GetPoolRequest))
 	s.rewards = get(ctx, s, member.ListRewards, &pb.ListRewardsRequest{PageSize: maxItems, Filter: "decided = false"})
+
 	if s.err != nil {
 		return &sample{err: s.err}
 	}
@@ -58,7 +60,8 @@ func get[Request, Response any](
 		return nil
 	}
 	response, err := call(ctx, request)
-	if connect.CodeOf(err) != connect.CodeFailedPrecondition { // the part is not in the charter, or does not exist yet
+	// A failed precondition does not fail the poll: that part is not in the charter, or does not exist yet.
+	if connect.CodeOf(err) != connect.CodeFailedPrecondition {
 		s.err = err
 	}
 	return response

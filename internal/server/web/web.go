@@ -54,8 +54,11 @@ var loaded = sync.OnceValue(func() map[string]file {
 	// Embedded files can always be read, so an error means that the name is a folder.
 	_ = fs.WalkDir(files, ".", func(name string, _ fs.DirEntry, _ error) error {
 		if content, err := fs.ReadFile(files, name); err == nil {
-			compressed := sync.OnceValue(func() []byte { return compress(content) })
-			all[name] = file{content, fmt.Sprintf(`W/"%x"`, sha256.Sum256(content)), compressed}
+			all[name] = file{
+				content:    content,
+				etag:       fmt.Sprintf(`W/"%x"`, sha256.Sum256(content)),
+				compressed: sync.OnceValue(func() []byte { return compress(content) }),
+			}
 		}
 		return nil
 	})
@@ -78,6 +81,7 @@ func serve(page string) http.Handler {
 			http.NotFound(w, r)
 			return
 		}
+
 		h := w.Header()
 		h.Set("Content-Security-Policy", Policy+"; frame-ancestors 'none'") // a <meta> cannot say frame-ancestors
 		h.Set("Referrer-Policy", "no-referrer")
@@ -88,6 +92,7 @@ func serve(page string) http.Handler {
 		h.Set("ETag", f.etag)
 		r.Header.Del("Range") // thousands of ranges would make the response much larger than the file
 		h.Set("Vary", "Accept-Encoding")
+
 		content := f.content
 		if isText(name) && acceptsGzip(r) {
 			h.Set("Content-Encoding", "gzip")
@@ -103,5 +108,6 @@ func isText(name string) bool {
 
 // acceptsGzip reports whether the request names gzip without a weight, as all browsers do.
 func acceptsGzip(r *http.Request) bool {
-	return slices.Contains(strings.Split(strings.ReplaceAll(r.Header.Get("Accept-Encoding"), " ", ""), ","), "gzip")
+	encodings := strings.ReplaceAll(r.Header.Get("Accept-Encoding"), " ", "")
+	return slices.Contains(strings.Split(encodings, ","), "gzip")
 }
