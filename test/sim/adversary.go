@@ -104,7 +104,7 @@ type agent struct {
 	// sendAt is when the agent will send what it is holding back.
 	sendAt Time
 
-	// moves counts the planned moves. Only the newest plan holds.
+	// moves counts the calls of planMove. Each call cancels the move that the previous call has planned.
 	moves int
 
 	// pins and outdatedMined count the pins that the mempool has accepted, and the outdated attempts that were mined.
@@ -114,11 +114,13 @@ type agent struct {
 	chances int
 }
 
+// A round identifies one round of the agreement on one slot.
 type round struct {
 	committee, slot uint64
 	number          uint32
 }
 
+// A commandName identifies a command's place in its author's sequence. Several versions may compete for that place.
 type commandName struct {
 	committee uint64
 	author    int
@@ -131,10 +133,16 @@ func (w *World) Corrupt(n *Node, tactics ...Tactic) {
 	if n.agent == nil {
 		w.goals.faults++
 		n.agent = &agent{
-			world: w, node: n, transportDisk: drive.Disk{},
-			proposals: make(map[round][]byte), firstCommands: make(map[commandName]command),
-			digests: make(map[string][]byte), parts: make(map[[32]byte][]byte),
+			world:         w,
+			node:          n,
+			transportDisk: drive.Disk{},
+			proposals:     make(map[round][]byte),
+			firstCommands: make(map[commandName]command),
+			digests:       make(map[string][]byte),
+			parts:         make(map[[32]byte][]byte),
 		}
+
+		// The proxy takes over the node's transport, so it begins with the records of that transport.
 		n.flush(len(n.deferred))
 		for key, value := range n.disk {
 			if key, ok := strings.CutPrefix(key, "peers/"); ok {
@@ -142,6 +150,7 @@ func (w *World) Corrupt(n *Node, tactics ...Tactic) {
 			}
 		}
 	}
+
 	n.Stop()
 	n.agent.tactics = tactics
 	n.Start()
@@ -161,7 +170,8 @@ func (a *agent) planMove() {
 	w := a.world
 	a.moves++
 	plan := a.moves
-	w.After(min(Hour, Second/2+(w.Now()-w.goals.lastSet)/4), func() {
+	delay := min(Hour, Second/2+(w.Now()-w.goals.lastSet)/4)
+	w.After(delay, func() {
 		if plan == a.moves && !a.node.isGone {
 			a.move()
 			a.planMove()
@@ -179,24 +189,28 @@ func (a *agent) move() {
 
 // remember keeps a message of another node for later replay, and shows it to the tactics.
 func (a *agent) remember(m channels.Received) {
-	const memory = 2000
+	const memory = 2000 // messages; beyond that, each new one replaces a random one
 	m.Body = bytes.Clone(m.Body)
+
 	for _, t := range a.tactics {
 		if t.receive != nil {
 			t.receive(a, m)
 		}
 	}
+
 	a.rememberPart(m.Protocol, m.Body)
 	if _, _, ok := parseOutline(m.Protocol, m.Body); ok {
 		a.lastOutline = m
 	}
+
 	if len(a.received) < memory {
 		a.received = append(a.received, m)
 	} else {
 		a.received[a.world.random.IntN(memory)] = m
 	}
+
 	if cmd, committee, ok := parseCommand(m.Protocol, m.Body); ok {
-		name := commandName{committee, cmd.Author, cmd.Seq}
+		name := commandName{committee: committee, author: cmd.Author, seq: cmd.Seq}
 		if _, isKnown := a.firstCommands[name]; !isKnown && a.world.byID[m.From].IsHonest() {
 			a.firstCommands[name] = cmd
 		}
@@ -214,15 +228,18 @@ func (a *agent) intercept(m message) {
 	}
 	if cmd, number, ok := parseCommand(m.protocol, m.body); ok {
 		committee := a.committee(number)
-		a.lastCommand, a.lastCommandFrom = cmd, committee.ID
+		a.lastCommand = cmd
+		a.lastCommandFrom = committee.ID
 		a.sendCommand(m.to, committee, cmd, false)
 		return
 	}
+
 	if relay, ok := parseLog(m.protocol, m.body, logRelay); ok {
 		a.lastRelay = relay.body
 		a.sendRelay(m.to)
 		return
 	}
+
 	if v, ok := parseVote(m.protocol, m.body); ok && v.kind == prevote {
 		m.body = a.rewriteProposal(v)
 	}
@@ -253,6 +270,7 @@ func (a *agent) transmit(m message) {
 	if len(m.body) == 0 {
 		return
 	}
+
 	n.after(m.delay, func() {
 		n.Do(func(now Time) core.Effects {
 			envelope := protocols.Envelope{To: m.to.ID, Protocol: m.protocol, Body: m.body}
@@ -294,6 +312,7 @@ func (a *agent) editStatement(op *replica.Op) bool {
 			return false
 		}
 	}
+
 	s, ok := parseKeysStatement(*op)
 	if !ok {
 		return true
@@ -316,15 +335,18 @@ func (a *agent) votesFor(observation module.Hash) bool {
 // editCommand returns what the tactics make of a command, and false if they have held back all that is new in it.
 func (a *agent) editCommand(committee module.Committee, cmd command) (command, bool) {
 	ops, observations := cmd.Ops, cmd.Observations
-	cmd.Ops, cmd.Observations = nil, filter(observations, a.votesFor)
+	cmd.Ops = nil
+	cmd.Observations = filter(observations, a.votesFor)
 	for _, op := range ops {
 		if a.editStatement(&op) {
 			cmd.Ops = append(cmd.Ops, op)
 		}
 	}
+
 	applied := a.world.ledger.lastCommands[a.node]
 	isHeartbeat := len(ops) == 0 && len(cmd.Observations) == len(observations)
 	isNew := isHeartbeat || len(cmd.Ops) > 0 || !slices.Equal(cmd.Observations, applied.Observations)
+
 	for _, t := range a.tactics {
 		if t.command != nil {
 			t.command(a, &cmd)
@@ -334,11 +356,16 @@ func (a *agent) editCommand(committee module.Committee, cmd command) (command, b
 	return cmd, isNew
 }
 
+// sendCommand sends what the tactics make of a command. If they have held back all that is new in it, the command is
+// sent only if evenIfIdle is true.
 func (a *agent) sendCommand(to *Node, committee module.Committee, cmd command, evenIfIdle bool) {
-	if cmd, isNew := a.editCommand(committee, cmd); isNew || evenIfIdle {
-		m := logMessage{kind: logCommand, number: uint64(committee.Number), body: codec.Write(cmd.layout)}
-		a.send(message{to: to, protocol: protocols.Log, body: m.encode()})
+	edited, isNew := a.editCommand(committee, cmd)
+	if !isNew && !evenIfIdle {
+		return
 	}
+
+	m := logMessage{kind: logCommand, number: uint64(committee.Number), body: codec.Write(edited.layout)}
+	a.send(message{to: to, protocol: protocols.Log, body: m.encode()})
 }
 
 // sendRelay sends the node's newest statement as a guest, unless a tactic holds it back.
@@ -355,6 +382,7 @@ func (a *agent) sendNextCommand() {
 	if a.node.process == nil {
 		return
 	}
+
 	l := &a.world.ledger
 	cmd := command{
 		Author:       slices.Index(l.committee.Members, a.node.ID),
@@ -364,6 +392,7 @@ func (a *agent) sendNextCommand() {
 	if a.lastCommandFrom == l.committee.ID && a.lastCommand.Seq == cmd.Seq {
 		cmd = a.lastCommand
 	}
+
 	for _, to := range filter(a.others(), (*Node).IsMember) {
 		if cmd.Author >= 0 {
 			a.sendCommand(to, l.committee, cmd, true)
@@ -378,16 +407,19 @@ func (a *agent) sendNextCommand() {
 func (a *agent) rewriteProposal(v vote) []byte {
 	raw, isRewritten := a.proposals[v.round]
 	if !isRewritten && v.newEntry() != nil {
-		raw, isRewritten = a.editEntry(a.committee(v.round.committee), v.newEntry()), true
+		raw = a.editEntry(a.committee(v.round.committee), v.newEntry())
+		isRewritten = true
 		a.proposals[v.round] = raw
 	}
-	switch {
-	case isRewritten && raw == nil:
-		return nil
-	case isRewritten:
-		v = v.proposing(raw)
-		v.signature = a.sign(v.preimage(a.committee(v.round.committee).ID, a.node.ID))
+	if !isRewritten {
+		return v.encode()
 	}
+	if raw == nil {
+		return nil
+	}
+
+	v = v.proposing(raw)
+	v.signature = a.sign(v.preimage(a.committee(v.round.committee).ID, a.node.ID))
 	return v.encode()
 }
 
@@ -395,8 +427,9 @@ func (a *agent) rewriteProposal(v vote) []byte {
 func (a *agent) editEntry(committee module.Committee, raw []byte) []byte {
 	e := must.Get(decodeEntry(raw))
 	if len(e.commands) == 0 {
-		return raw // A closing entry leaves no choice.
+		return raw // A closing entry has no commands that a tactic could change.
 	}
+
 	var commands []command
 	for _, cmd := range e.commands {
 		isNew := true
@@ -407,12 +440,16 @@ func (a *agent) editEntry(committee module.Committee, raw []byte) []byte {
 			commands = append(commands, cmd)
 		}
 	}
+
 	for _, t := range a.tactics {
 		if t.propose != nil {
 			commands = t.propose(a, commands)
 		}
 	}
-	for e.commands = commands; len(e.commands) > 0; e.commands = e.commands[1:] {
+
+	// The tactics may have made the entry too large. It then loses its first commands until it fits.
+	for first := range commands {
+		e.commands = commands[first:]
 		if raw := e.encode(); len(raw) <= maxEntry {
 			return raw
 		}

@@ -65,9 +65,12 @@ type address struct {
 func newAudit(e *economy) audit {
 	_, genesis := e.market.Tip()
 	return audit{
-		economy: e, tip: genesis,
-		scripts: make(map[string]address), blocks: make(map[chainhash.Hash]bool),
-		booked: make(map[string]bitcoin.Sat), reports: make(map[*Node]bitcoin.SatPerKWU),
+		economy:  e,
+		tip:      genesis,
+		scripts:  make(map[string]address),
+		blocks:   make(map[chainhash.Hash]bool),
+		booked:   make(map[string]bitcoin.Sat),
+		reports:  make(map[*Node]bitcoin.SatPerKWU),
 		attempts: make(map[chainhash.Hash]*attempt),
 	}
 }
@@ -101,7 +104,8 @@ func (a *audit) record(event module.Event) {
 		a.addAttempt(event.Payment)
 	case wallet.StateChanged:
 		p := a.payments[event.Payment.ID-1]
-		p.state, p.height = event.Payment.State, event.Payment.Height
+		p.state = event.Payment.State
+		p.height = event.Payment.Height
 		w.logf("slot %d: %v is %v", w.Entries()-1, p, p.state)
 	}
 }
@@ -112,6 +116,7 @@ func (a *audit) addKey(key keys.Key) {
 	for _, utxo := range a.unspent(treasury.Name) {
 		a.requireSweep(utxo.OutPoint, utxo.Value)
 	}
+
 	for index := range uint32(treasury.ChangeAddresses) {
 		a.derive(len(a.keys)-1, bitcoin.Path{Branch: bitcoin.Change, Index: index})
 	}
@@ -125,13 +130,15 @@ func (a *audit) derive(key int, path bitcoin.Path) []byte {
 		added.account = hub.Name
 	}
 	if _, isKnown := a.scripts[string(added.script)]; !isKnown {
-		a.scripts[string(added.script)], a.ours = added, append(a.ours, added)
+		a.scripts[string(added.script)] = added
+		a.ours = append(a.ours, added)
 	}
 	return added.script
 }
 
 // unspent returns an account's UTXOs in the best chain, without dust.
-func (a *audit) unspent(account string) (utxos []market.TXO) {
+func (a *audit) unspent(account string) []market.TXO {
+	var utxos []market.TXO
 	for _, address := range a.ours {
 		for _, utxo := range a.outputsTo(address.script) {
 			if a.ownerOf(utxo.OutPoint, address) == account {
@@ -167,12 +174,13 @@ func (a *audit) checkMined(tx *wire.MsgTx, id chainhash.Hash) {
 			a.world.failf("S3: transaction %v pays a row for the second time", id)
 		}
 	}
+
 	if mined := a.attempts[id]; mined != nil && mined.payment.wait == 0 {
 		mined.payment.wait = int(a.market.Height() - mined.payment.begunAt)
 	}
 }
 
-// A feeReport is the statement of package chain.
+// A feeReport is the statement of package chainstate.
 type feeReport struct {
 	rate, feeMax bitcoin.SatPerKWU
 	relaysTRUC   bool
@@ -185,12 +193,18 @@ func (r *feeReport) layout(c *codec.Codec) {
 
 // recordOp takes an operation of the newest entry, before its events.
 func (a *audit) recordOp(author *Node, op replica.Op) {
-	var r feeReport
-	if raw, ok := statementOf(op, chainstate.Name); ok && author.IsHonest() && codec.Read(raw, r.layout) {
-		a.reports[author] = r.rate
-		if a.tip == a.market.BlockAt(0).BlockHash() {
-			a.boundRate() // The first rate does not wait for a block.
-		}
+	raw, ok := statementOf(op, chainstate.Name)
+	if !ok || !author.IsHonest() {
+		return
+	}
+	var report feeReport
+	if !codec.Read(raw, report.layout) {
+		return
+	}
+
+	a.reports[author] = report.rate
+	if a.tip == a.market.BlockAt(0).BlockHash() {
+		a.boundRate() // The state sets its first fee rate without waiting for a block.
 	}
 }
 
@@ -203,6 +217,7 @@ func (a *audit) boundRate() {
 			rates = append(rates, max(rate, bitcoin.MinFeeRate)) // A node without an estimate reports 0.
 		}
 	}
+
 	if len(rates) < a.world.Committee().Threshold() && a.highRate > 0 {
 		rates = append(rates, a.lowRate, a.highRate)
 	}
@@ -217,10 +232,13 @@ func (a *audit) checkState(n *Node) {
 		return
 	}
 	a.checkedTip = a.tip
-	w, b := a.world, wiring.Of(n.Core)
-	if rate := b.Chain.MarketRate(); rate != 0 && (rate < a.lowRate || rate > a.highRate) {
+
+	w := a.world
+	modules := wiring.Of(n.Core)
+	if rate := modules.Chain.MarketRate(); rate != 0 && (rate < a.lowRate || rate > a.highRate) {
 		w.failf("I4: the fee rate is %v, and honest members estimate %v to %v", rate, a.lowRate, a.highRate)
 	}
+
 	for _, account := range []string{treasury.Name, hub.Name} {
 		var balance bitcoin.Sat
 		for _, utxo := range a.unspent(account) {
@@ -230,17 +248,19 @@ func (a *audit) checkState(n *Node) {
 			w.failf("the ledger of %s adds up to %v, and the chain holds %v", account, a.booked[account], balance)
 		}
 	}
+
 	for _, p := range filter(a.payments, (*payment).isUnconfirmed) {
-		if status, _ := b.WalletReactor.Status(n.local(wallet.Name), p.id); status.Wait.Reason == "" {
+		if status, _ := modules.WalletReactor.Status(n.local(wallet.Name), p.id); status.Wait.Reason == "" {
 			w.failf("I5: %v shows no reason why %v waits", n, p)
 		}
 	}
 	for _, p := range a.clients.payouts {
 		isWaiting := p.State == treasury.Queued || p.State == treasury.Paying
-		if isWaiting && len(b.TreasuryReactor.PayoutWaits(n.local(treasury.Name), p.ID)) == 0 && !p.isCancelled {
+		if isWaiting && len(modules.TreasuryReactor.PayoutWaits(n.local(treasury.Name), p.ID)) == 0 && !p.isCancelled {
 			w.failf("I5: %v shows no reason why the payout %q waits", n, p.ID)
 		}
 	}
+
 	a.checkFeeAlerts(n)
 	a.checkCancellations(n)
 	a.pool.checkAccounts(n)
@@ -250,10 +270,12 @@ func (n *Node) local(name string) module.Local { return n.Core.Replica.Local(n.N
 
 // blocksToFinality returns the number of blocks until every payment that a conflict has ruled out is finally dead,
 // and every cancelled sweep or payday has released its inputs.
-func (a *audit) blocksToFinality() (blocks int) {
+func (a *audit) blocksToFinality() int {
+	blocks := 0
 	for _, p := range a.payments {
 		if depth := max(p.conflictDepth(), p.cancellationDepth()); depth > 0 {
-			// The deepest conflict may be a double spend of a deposit, and W8 counts only the federation's outputs.
+			// The deepest conflict may be a double spend of a deposit. The wallet counts only conflicts over the
+			// federation's own outputs (W8), so it may have to wait longer.
 			if p.state == wallet.Conflicted && p.height <= a.market.Height() {
 				depth = min(depth, int(a.market.Height()-p.height)+1)
 			}

@@ -80,10 +80,12 @@ func (b *board) Decide(env module.Env, p module.Motion) error {
 	if err := b.Check(env, p); err != nil {
 		return err
 	}
+
 	b.absorb(p.Body)
 	if p.Kind == module.Proposal {
 		return nil
 	}
+
 	if len(b.news) == keptNews {
 		b.absorb(env.Blob(b.news[0]))
 		b.news = slices.Clone(b.news[1:])
@@ -125,7 +127,11 @@ func (r boardReactor) Review(_ module.Local, proposal module.Motion) error {
 // approves is the node's policy. Bit i of the first byte of a notice or a message says whether the nodes at the
 // positions i, i+8 and so on approve it.
 func (n *Node) approves(text []byte) bool {
-	return len(text) > 0 && text[0]>>(slices.Index(n.world.Nodes, n)%8)&1 == 1
+	if len(text) == 0 {
+		return false
+	}
+	bit := slices.Index(n.world.Nodes, n) % 8
+	return text[0]&(1<<bit) != 0
 }
 
 // Publish lets a news item of some size happen outside the federation. It reaches each node within lag.
@@ -133,6 +139,7 @@ func (w *World) Publish(size int, lag Time) {
 	w.news = append(w.news, w.randomBytes(size))
 	count := len(w.news)
 	w.logf("news item %d has %d bytes", count, size)
+
 	for _, n := range w.Nodes {
 		w.After(w.draw(Range{0, lag}), func() { n.seeNews(count) })
 	}
@@ -177,6 +184,7 @@ func (w *World) Upgrade(lag Time) {
 		}
 		w.After(Minute, stepIn)
 	}
+
 	w.After(lag+Minute, stepIn)
 	w.expect("the upgrade takes effect", lag+2*logLimit+2*w.cfg.Operators.Max, isDone)
 }

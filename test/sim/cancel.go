@@ -22,7 +22,9 @@ func (a *audit) followCancellation(t *attempt, state wallet.Payment) {
 	if t.cancels && state.Owner == hub.Name {
 		a.pool.renewals = append(a.pool.renewals, state.Conflict)
 	}
-	if a.cancelsNext && len(state.Attempts) == 1 && len(t.payees) == 0 && !state.Exempt {
+
+	beginsDraft := len(state.Attempts) == 1 && len(t.payees) == 0 && !state.Exempt
+	if a.cancelsNext && beginsDraft {
 		a.cancelsNext = false
 		w.Jam(2, bitcoin.PerVByte(10))
 		w.After(0, func() { w.Propose(w.Author(), wallet.Name, wallet.CancelProposal(state.ID)) })
@@ -43,20 +45,22 @@ func (e *economy) followUpCancellations() {
 	if e.world.cfg.IgnoreAlerts {
 		return
 	}
+
 	for _, n := range filter(e.world.Members(), func(n *Node) bool { return n.isCorrect() && n.isCaughtUp() }) {
-		b := wiring.Of(n.Core)
+		modules := wiring.Of(n.Core)
 		for _, p := range slices.Clone(e.world.ledger.open) {
-			if p.Author == "" && b.Policy.NeedsOperator(p.ID, p.Author) {
+			if p.Author == "" && modules.Policy.NeedsOperator(p.ID, p.Author) {
 				n.try(func() (replica.Ticket, error) { return n.Core.Replica.Back(n.Now(), p.ID, replica.Back) })
 			}
 		}
+
 		if e.pool == nil {
 			continue
 		}
-		for _, r := range b.Hub.Rewards() {
-			if table := b.Hub.CancelledTable(r.OutPoint); len(table) > 0 {
+		for _, r := range modules.Hub.Rewards() {
+			if table := modules.Hub.CancelledTable(r.OutPoint); len(table) > 0 {
 				n.call(hub.Name, func(module.Local) module.Effects {
-					_ = b.HubReactor.Correct(r.OutPoint, table) // The operator tries again with the next block.
+					_ = modules.HubReactor.Correct(r.OutPoint, table) // The operator tries again with the next block.
 					return module.Effects{}
 				})
 			}
@@ -78,29 +82,37 @@ func (p *payment) cancellationDepth() int {
 
 // checkCancellations checks that what a node says about each cancellation agrees with the chain (W16).
 func (a *audit) checkCancellations(n *Node) {
-	b := wiring.Of(n.Core)
+	modules := wiring.Of(n.Core)
 	for _, p := range a.clients.payouts {
-		if status, _ := b.Treasury.Payout(p.ID); status.CancelApproved {
-			isPaid := slices.ContainsFunc(p.payees, func(to bitcoin.Payee) bool { return a.received(to.Script) > 0 })
-			isOpen := slices.ContainsFunc(status.Parts, func(part treasury.Part) bool {
-				state, _ := b.Wallet.Payment(part.Payment)
-				return state.State.IsUnconfirmed()
-			})
-			late := wallet.CancellationFailed
-			if slices.ContainsFunc(p.payees, func(to bitcoin.Payee) bool { return a.received(to.Script) == 0 }) {
-				late = wallet.CancellationPartial
-			}
-			if (isPaid && !isOpen) != (status.Cancellation == late) ||
-				(!isPaid && status.Cancellation == wallet.CancellationFailed) {
-				a.world.failf("W16: the cancellation of %q is %s; a row is paid: %t", p.ID, status.Cancellation, isPaid)
-			}
+		status, _ := modules.Treasury.Payout(p.ID)
+		if !status.CancelApproved {
+			continue
+		}
+
+		isPaid := slices.ContainsFunc(p.payees, func(to bitcoin.Payee) bool { return a.received(to.Script) > 0 })
+		isOpen := slices.ContainsFunc(status.Parts, func(part treasury.Part) bool {
+			state, _ := modules.Wallet.Payment(part.Payment)
+			return state.State.IsUnconfirmed()
+		})
+		lateResult := wallet.CancellationFailed
+		if slices.ContainsFunc(p.payees, func(to bitcoin.Payee) bool { return a.received(to.Script) == 0 }) {
+			lateResult = wallet.CancellationPartial
+		}
+
+		wasLate := isPaid && !isOpen
+		saysLate := status.Cancellation == lateResult
+		failsWithoutPayment := !isPaid && status.Cancellation == wallet.CancellationFailed
+		if wasLate != saysLate || failsWithoutPayment {
+			a.world.failf("W16: the cancellation of %q is %s; a row is paid: %t", p.ID, status.Cancellation, isPaid)
 		}
 	}
+
 	for _, p := range filter(a.payments, (*payment).isCancelledDraft) {
-		state, isOpen := b.Wallet.Payment(p.id)
+		state, isOpen := modules.Wallet.Payment(p.id)
 		depth := p.cancellationDepth()
 		isVoid := state.State == wallet.Conflicted && a.market.Depth(state.Conflict.Hash) == 0
-		if isOpen && (depth > 0 || isVoid) != (state.Cancellation() == wallet.CancellationSucceeded) {
+		hasSucceeded := depth > 0 || isVoid
+		if isOpen && hasSucceeded != (state.Cancellation() == wallet.CancellationSucceeded) {
 			a.world.failf("W16: the cancellation of %v is %s at a depth of %d", p, state.Cancellation(), depth)
 		}
 	}

@@ -39,24 +39,30 @@ var ForgeComplaints = Tactic{Name: "forge complaints", command: func(a *agent, c
 // Package reshare complains only about bad shares, so the agent shows it a spoiled copy. That takes the dealer's
 // secret, but the complaint does not depend on that secret: the receiver could compute it alone.
 func (a *agent) falseComplaint(d dealing) []byte {
-	w, session := a.world, a.resharing()
+	w := a.world
+	session := a.resharing()
 	self := slices.Index(w.ledger.ceremony.Participants, a.node.ID)
 	if session == nil || self < 0 || !d.dealer.IsHonest() {
 		return nil
 	}
+
 	dealer := slices.Index(w.Committee().Members, d.dealer.ID)
 	dealerSecret, secret := d.dealer.keys.Host.Secret(), a.node.keys.Host.Secret()
-	spoiled := must.Get(session.CheckDealing(dealer, must.Get(cheat.Spoil(session, dealer, dealerSecret[:], d.body, self))))
+	badDealing := must.Get(cheat.Spoil(session, dealer, dealerSecret[:], d.body, self))
+	spoiled := must.Get(session.CheckDealing(dealer, badDealing))
 	return must.Get(session.Complain([]*reshare.Dealing{spoiled}, secret[:], [32]byte{}))
 }
 
 // CheatInResharing deals a bad share to one honest receiver, preferably to one that is offline.
 var CheatInResharing = Tactic{Name: "cheat in resharing", statement: func(a *agent, s *keysStatement) bool {
-	w, session := a.world, a.resharing()
+	w := a.world
+	session := a.resharing()
 	if s.kind != keysDealing || s.session != 0 || session == nil || s.ceremony != w.ledger.ceremony.Number {
 		return true
 	}
-	dealer, secret := slices.Index(w.Committee().Members, a.node.ID), a.node.keys.Host.Secret()
+
+	dealer := slices.Index(w.Committee().Members, a.node.ID)
+	secret := a.node.keys.Host.Secret()
 	s.body = must.Get(cheat.Spoil(session, dealer, secret[:], s.body, a.victim()))
 	s.signature = a.sign(evidence.DealingPreimage(w.Charter.ID(), session.ID(), s.body))
 	return true
@@ -77,7 +83,9 @@ func (a *agent) victim() int {
 // resharing returns the first session of the running reconfiguration, which holds the treasury keys. It returns nil if
 // there is none, or if the Core is at another ceremony than the ledger.
 func (a *agent) resharing() *reshare.Session {
-	w, c, started := a.world, a.node.Core, a.world.ledger.ceremony
+	w := a.world
+	c := a.node.Core
+	started := a.world.ledger.ceremony
 	if c == nil || started.Inherited == 0 || c.Replica.Committee().ID != w.Committee().ID {
 		return nil
 	}
@@ -85,6 +93,7 @@ func (a *agent) resharing() *reshare.Session {
 	if !slices.Equal(change.Target, started.Participants) || len(c.Keys.Keys()) != started.Inherited {
 		return nil
 	}
+
 	receivers := w.nodes(w.ledger.ceremony.Participants)
 	params := reshare.Params{
 		Federation:   w.Charter.ID(),
@@ -93,6 +102,7 @@ func (a *agent) resharing() *reshare.Session {
 		NewThreshold: protocols.Threshold(len(receivers)),
 		Receivers:    xslices.Map(receivers, func(n *Node) [33]byte { return n.Card.Host }),
 	}
+
 	local := c.Replica.Local(a.node.Now(), keys.Name)
 	isInFirst := func(key keys.Key) bool { return key.Suite == keys.Bitcoin && !key.Majority }
 	for _, key := range filter(c.Keys.Keys(), isInFirst) {
@@ -105,21 +115,29 @@ func (a *agent) resharing() *reshare.Session {
 var CheatInKeyGeneration = Tactic{Name: "cheat in key generation", send: func(a *agent, m *message) {
 	started := a.world.ledger.ceremony
 	b, ok := parseBroadcast(m.protocol, m.body)
-	switch {
-	case !ok || started.Key.Suite != keys.Bitcoin:
-	case (b.kind != echoSend && b.sender == a.node.ID) || b.ceremony != started.Number:
-		m.body = nil // An echo of the Core's own dealing would prove two broadcasts instead.
-	case b.kind == echoSend && strings.HasSuffix(b.topic, "/dealing"):
-		ceremony := a.ceremony()
-		hostKeys := xslices.Map(ceremony.Participants, func(p dkg.Member) []byte { return p.HostKey[:] })
-		hosts := must.Get(chilldkg.NewSessionParams(hostKeys, started.Key.Threshold(len(hostKeys))))
-		secret, id := a.node.keys.Host.Secret(), ceremony.ID()
-		victim := slices.IndexFunc(a.world.nodes(started.Participants), (*Node).IsHonest)
-		isVictim := func(i int) bool { return i == victim }
-		b.payload = must.Get(dkgcheat.Deal(secret[:], hosts, hosts.SessionID(id, 0), id[:], isVictim))
-		b.signature = a.sign(b.preimage(id, a.node.ID))
-		m.body = b.encode()
+	if !ok || started.Key.Suite != keys.Bitcoin {
+		return
 	}
+	concernsOwnBroadcast := b.kind != echoSend && b.sender == a.node.ID
+	if concernsOwnBroadcast || b.ceremony != started.Number {
+		m.body = nil // An echo of the Core's own dealing would prove two broadcasts instead.
+		return
+	}
+	if b.kind != echoSend || !strings.HasSuffix(b.topic, "/dealing") {
+		return
+	}
+
+	ceremony := a.ceremony()
+	hostKeys := xslices.Map(ceremony.Participants, func(p dkg.Member) []byte { return p.HostKey[:] })
+	hosts := must.Get(chilldkg.NewSessionParams(hostKeys, started.Key.Threshold(len(hostKeys))))
+	secret := a.node.keys.Host.Secret()
+	id := ceremony.ID()
+	victim := slices.IndexFunc(a.world.nodes(started.Participants), (*Node).IsHonest)
+	isVictim := func(i int) bool { return i == victim }
+
+	b.payload = must.Get(dkgcheat.Deal(secret[:], hosts, hosts.SessionID(id, 0), id[:], isVictim))
+	b.signature = a.sign(b.preimage(id, a.node.ID))
+	m.body = b.encode()
 }}
 
 // BroadcastTwice gives one node another version of each of its broadcasts in a key generation.
@@ -143,39 +161,53 @@ func (a *agent) ceremony() evidence.Ceremony {
 // SignBadly attests to wrong partial signatures.
 var SignBadly = Tactic{Name: "sign badly", send: func(a *agent, m *message) {
 	s, ok := parseSigning(m.protocol, m.body)
-	switch {
-	case ok && s.kind == wiretap.Ready:
+	if !ok {
+		return
+	}
+
+	switch s.kind {
+	case wiretap.Ready:
 		a.digests[string(s.batch)] = bytes.Clone(s.rest[:32])
-	case ok && s.kind == wiretap.PSig:
+	case wiretap.PSig:
+		// The slices of s point into the message, so the agent parses its copy, and edits that in place.
 		m.body = bytes.Clone(m.body)
 		s, _ = parseSigning(m.protocol, m.body)
-		ref, attestation, partials := s.rest[:32], s.rest[32:96], s.rest[99:]
+
+		// ref [32] | attestation [64] | the list's header [3] | partial signatures
+		ref := s.rest[:32]
+		attestation := s.rest[32:96]
+		partials := s.rest[99:]
+
 		partials[16] ^= 1
 		signature := a.sign(attestationPreimage(a.node.ID, a.digests[string(s.batch)], ref, partials))
 		copy(attestation, signature[:])
 	}
 }}
 
-// VoteTwice casts two votes in each round around a switch. As the leader it proposes another entry to every second
+// VoteTwice casts two votes in each round around a handover. As the leader it proposes another entry to every second
 // member, and precommits each version at once.
 var VoteTwice = Tactic{Name: "vote twice", send: func(a *agent, m *message) {
 	w := a.world
 	v, ok := parseVote(m.protocol, m.body)
 	_, isChanging := a.node.Core.Membership.Reconfiguration()
-	if !ok || (!isChanging && v.round.slot > w.ledger.handoverSlot+3) {
+	isNearHandover := isChanging || v.round.slot <= w.ledger.handoverSlot+3
+	if !ok || !isNearHandover {
 		return
 	}
+
 	committee := a.committee(v.round.committee)
 	signed := func(v vote) []byte {
 		v.signature = a.sign(v.preimage(committee.ID, a.node.ID))
 		return v.encode()
 	}
+
 	second := vote{kind: v.kind, round: v.round, hash: [32]byte{1}}
 	if raw := v.newEntry(); raw != nil {
 		if slices.Index(a.others(), m.to)%2 == 1 {
 			v = v.proposing(a.rivalEntry(raw, committee.ID))
 		}
-		m.body, second = signed(v), vote{kind: precommit, round: v.round, hash: v.hash}
+		m.body = signed(v)
+		second = vote{kind: precommit, round: v.round, hash: v.hash}
 	}
 	a.transmit(message{to: m.to, protocol: m.protocol, body: signed(second), delay: m.delay + 1})
 }}
@@ -187,6 +219,7 @@ func (a *agent) rivalEntry(raw []byte, committee [32]byte) []byte {
 	if len(e.commands) == 0 || author < 0 {
 		return raw
 	}
+
 	cmd := command{Author: author, Seq: a.world.ledger.lastCommands[a.node].Seq + 1, Ops: []replica.Op{{}}}
 	cmd.Signature = a.sign(cmd.preimage(committee))
 	e.commands = []command{cmd}

@@ -57,8 +57,11 @@ type clients struct {
 
 func newClients(e *economy) clients {
 	return clients{
-		economy: e, rows: make(map[string]*row), approvals: make(map[module.ProposalID][]*Node),
-		openedIn: make(map[module.ProposalID]int), pausedIn: make(map[*Node]int),
+		economy:    e,
+		rows:       make(map[string]*row),
+		approvals:  make(map[module.ProposalID][]*Node),
+		openedIn:   make(map[module.ProposalID]int),
+		pausedIn:   make(map[*Node]int),
 		resumed:    make(map[*Node]bool),
 		abandoning: make(map[*payment]*Proposal),
 	}
@@ -85,6 +88,7 @@ type Payout struct {
 	askedAt Time
 }
 
+// A row is one payee of a payout.
 type row struct {
 	payout   *Payout
 	amount   bitcoin.Sat
@@ -128,8 +132,10 @@ func (w *World) Deposit(script []byte, amount bitcoin.Sat) wire.OutPoint {
 
 // DepositToNewAddress makes a member reserve an address, and a third party pay to it.
 func (w *World) DepositToNewAddress(n *Node, amount bitcoin.Sat) {
-	token, isPaid := fmt.Sprintf("%x", w.randomBytes(8)), false
+	token := fmt.Sprintf("%x", w.randomBytes(8))
+	isPaid := false
 	isNeeded := func() bool { return !isPaid && !n.isGone && !w.ledger.hasLeft(n) }
+
 	var ask func()
 	ask = func() {
 		if !isNeeded() {
@@ -139,17 +145,21 @@ func (w *World) DepositToNewAddress(n *Node, amount bitcoin.Sat) {
 		if !n.isCaughtUp() {
 			return
 		}
+
 		if address, ok := wiring.Of(n.Core).Treasury.Reservation(token, ""); ok {
-			a, path := &w.economy.audit, bitcoin.Path{Branch: bitcoin.Receive, Index: address.Index}
+			a := &w.economy.audit
+			path := bitcoin.Path{Branch: bitcoin.Receive, Index: address.Index}
 			key := slices.IndexFunc(a.keys, func(key bitcoin.Key) bool { return key.PublicKey() == address.Key })
 			w.Deposit(a.derive(key, path), amount)
 			isPaid = true
 			return
 		}
+
 		n.try(func() (replica.Ticket, error) {
 			return n.Core.Replica.Submit(n.Now(), treasury.Name, must.Get(treasury.ReserveStatement(token, "")))
 		})
 	}
+
 	ask()
 	w.economy.require(fmt.Sprintf("%v gets an address", n), confirmationLimit, func() bool { return !isNeeded() })
 }
@@ -158,7 +168,7 @@ func (w *World) DepositToNewAddress(n *Node, amount bitcoin.Sat) {
 func (n *Node) try(act func() (replica.Ticket, error)) {
 	if n.process != nil {
 		n.Do(func(Time) core.Effects {
-			_, _ = act()
+			_, _ = act() // The caller judges by the log, so it needs neither the ticket nor the error.
 			return core.Effects{}
 		})
 	}
@@ -207,6 +217,7 @@ func (p *Payout) submit() {
 	if p.approvers != everybody || p.State != 0 {
 		return
 	}
+
 	open := xslices.Find(w.ledger.open, func(r replica.Proposal) bool { return r.Key == p.ID })
 	if n := w.byID[open.Author]; n != nil && n.IsHonest() {
 		if w.Now() > p.askedAt+patience {
@@ -214,6 +225,7 @@ func (p *Payout) submit() {
 		}
 		return
 	}
+
 	n := w.Author()
 	n.try(func() (replica.Ticket, error) {
 		p.askedAt = w.Now()
@@ -231,25 +243,35 @@ func (w *World) Cancel(p *Payout) *Proposal {
 
 // Pause lets a member's operator pause for some time. That suspends the deadlines of all that a pause may hold up.
 func (w *World) Pause(n *Node, d Time) {
-	c, end := &w.economy.clients, w.Now()+d
+	c := &w.economy.clients
+	end := w.Now() + d
 	if slices.Contains(c.pausing, n) {
 		return
 	}
+
 	w.logf("%v pauses for %v", n, duration(d))
 	c.pausing = append(c.pausing, n)
-	var order func()
 	delete(c.resumed, n)
+
+	// The operator repeats each order until the log shows it.
+	var order func()
 	order = func() {
-		isDue, isShown := w.Now() < end, c.pausedIn[n] > 0
-		if n.isGone || w.ledger.hasLeft(n) || (w.Now() >= end+2*retryDelay && c.resumed[n] && !isShown) {
+		isDue := w.Now() < end
+		isShown := c.pausedIn[n] > 0
+		isOver := w.Now() >= end+2*retryDelay && c.resumed[n] && !isShown
+		if n.isGone || w.ledger.hasLeft(n) || isOver {
 			c.pausing = filter(c.pausing, func(other *Node) bool { return other != n })
 			return
 		}
-		n.call(pause.Name, func(local module.Local) (fx module.Effects) {
-			if _, isPaused := n.Core.Pauses.Of(n.ID); isDue && !isPaused {
-				fx, _ = n.Core.Pauses.Pause(local, "a drill") // The reason is valid.
+
+		n.call(pause.Name, func(local module.Local) module.Effects {
+			var fx module.Effects
+			_, isPaused := n.Core.Pauses.Of(n.ID)
+			if isDue && !isPaused {
+				fx, _ = n.Core.Pauses.Pause(local, "a drill") // The reason is valid, so there is no error.
 			} else if !isDue && (isPaused || !c.resumed[n]) {
-				fx, c.resumed[n] = n.Core.Pauses.Resume(local), true
+				fx = n.Core.Pauses.Resume(local)
+				c.resumed[n] = true
 			}
 			return fx
 		})
@@ -307,7 +329,7 @@ func (c *clients) payout(payoutID string) *Payout {
 // isSpend reports whether a proposal is for the validators rather than for the operators.
 func isSpend(proposal replica.Proposal) bool {
 	if proposal.Module == treasury.Name {
-		r, _ := treasury.ParseProposal(proposal.Body)
+		r, _ := treasury.ParseProposal(proposal.Body) // The treasury checks each proposal before the log opens it.
 		return r.Action == treasury.PayList || r.Action == treasury.Sweep
 	}
 	return proposal.Module == hub.Name && proposal.Author == ""
@@ -321,7 +343,8 @@ func (c *clients) hasApproved(n *Node, proposal module.ProposalID) bool {
 // validateSpend runs the node's validator. It approves drafts, and the exact rows of a payout that a client has
 // requested. The validator of a faulty node approves everything.
 func (n *Node) validateSpend(event policy.Validate) {
-	w, c := n.world, &n.world.economy.clients
+	w := n.world
+	c := &n.world.economy.clients
 	if c.areValidatorsSilent {
 		n.after(retryDelay, func() { n.validateSpend(event) })
 		return
@@ -332,6 +355,7 @@ func (n *Node) validateSpend(event policy.Validate) {
 		p := c.payout(event.Spend.Reference)
 		isWanted := p != nil && n.approves([]byte{p.approvers}) && bytes.Equal(event.Spend.Rest, p.rest) &&
 			slices.EqualFunc(p.payees, event.Spend.Payees, isSame)
+
 		verdict := policy.Verdict{Vote: policy.Refuse}
 		if isWanted || event.Author == "" || !n.IsHonest() {
 			verdict.Vote = policy.Approve
@@ -340,6 +364,7 @@ func (n *Node) validateSpend(event policy.Validate) {
 		if isWanted {
 			p.approvedBy = append(p.approvedBy, n)
 		}
+
 		n.call(policy.Name, func(local module.Local) module.Effects {
 			return wiring.Of(n.Core).Policy.Verdict(local, event.Ticket, verdict)
 		})

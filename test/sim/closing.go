@@ -27,10 +27,12 @@ func (w *World) Close() {
 			})
 		}
 	}
+
 	if e.Pool {
 		w.MineReward()
 		w.insist(hub.Name, hub.CloseProposal(), anyMember(func(b *wiring.Bitcoin) bool { return b.Hub.IsClosing() }))
 	}
+
 	isClosed := anyMember(func(b *wiring.Bitcoin) bool {
 		if b.Bonds == nil {
 			return b.Hub == nil || b.Hub.Owed() < bond.MinAmount
@@ -38,6 +40,7 @@ func (w *World) Close() {
 		_, isDone := b.Bonds.Closing()
 		return isDone
 	})
+
 	if e.Bonds {
 		e.escrow.isClosing = true
 		proposal := must.Get(bonds.CloseProposal(bitcoin.Regtest, market.Address(heir)))
@@ -49,12 +52,14 @@ func (w *World) Close() {
 			e.escrow.requireRefund(n)
 		}
 	}
+
 	w.Settle()
 	if !isClosed() {
 		w.Mine(chainstate.FinalDepth)
 		e.require("the federation is closed", paydayEvery+paymentLimit, isClosed)
 		w.Settle()
 	}
+
 	for _, utxo := range e.audit.unspent(hub.Name) {
 		if utxo.Value >= bond.MinAmount {
 			w.failf("B14: the federation is closed, but the pool holds %v", utxo.Value)

@@ -29,7 +29,10 @@ func (w *World) checkRemoval(n *Node, reason membership.Reason) {
 // checkSeats checks that at most f nodes of a target are faulty. Every target counts, because its nodes receive shares
 // whether or not it takes over.
 func (w *World) checkSeats(target []*Node) {
-	faulty, n, t := colluders(target), len(target), protocols.Threshold(len(target))
+	faulty := colluders(target)
+	n := len(target)
+	t := protocols.Threshold(n)
+
 	var power string
 	switch {
 	case len(faulty) >= t:

@@ -60,6 +60,7 @@ func (cmd *command) preimage(committee module.Hash) []byte {
 	return codec.Append(slices.Concat([]byte("frostfed/v1/replica/command"), committee[:]), cmd.signedLayout)
 }
 
+// size returns a little more than the size of the command's encoding, in bytes.
 func (cmd *command) size() int {
 	size := 100 + 32*len(cmd.Observations)
 	for _, op := range cmd.Ops {
@@ -69,13 +70,16 @@ func (cmd *command) size() int {
 }
 
 // relayedPayload returns what follows the guest's ID and signature in a relayed statement.
-func relayedPayload(relay []byte) []byte { return relay[1+int(relay[0])+64:] }
+func relayedPayload(relay []byte) []byte {
+	idSize := 1 + int(relay[0])
+	return relay[idSize+consensus.SignatureSize:]
+}
 
 func guestPreimage(committee module.Hash, guest module.MemberID, payload []byte) []byte {
 	return slices.Concat([]byte("frostfed/v1/replica/guest statement"), committee[:], named(string(guest)), payload)
 }
 
-// named returns data behind the name of a module.
+// named returns a name behind its length in one byte, followed by data.
 func named(name string, data ...[]byte) []byte {
 	return slices.Concat([]byte{byte(len(name))}, []byte(name), slices.Concat(data...))
 }
@@ -92,7 +96,12 @@ func statementOf(op replica.Op, name string) ([]byte, bool) {
 
 // openOp opens a proposal without key, deadline or parts, and with its author's approval.
 func openOp(name string, proposal []byte) replica.Op {
-	options := []byte{9: 1, 10: 0}
+	options := []byte{
+		0,                      // the length of the key
+		0, 0, 0, 0, 0, 0, 0, 0, // the deadline
+		1, // the author's support
+		0, // the number of parts
+	}
 	return replica.Op{Kind: replica.OpOpen, Body: string(named(name, options, proposal))}
 }
 
@@ -211,11 +220,12 @@ func (v vote) preimage(committee module.Hash, voter module.MemberID) []byte {
 }
 
 func roundChange(r round) []byte {
-	return logMessage{kind: logAgreement, number: r.committee, body: codec.Write(func(c *codec.Codec) {
+	body := codec.Write(func(c *codec.Codec) {
 		c.Const(kindRoundChange)
 		codec.Number(c, &r.slot)
 		codec.Number(c, &r.number)
-	})}.encode()
+	})
+	return logMessage{kind: logAgreement, number: r.committee, body: body}.encode()
 }
 
 // Kinds of messages of package echo.
@@ -277,7 +287,10 @@ type signingMessage struct {
 const committeeSize = 4
 
 func parseSigning(p protocols.Protocol, raw []byte) (s signingMessage, ok bool) {
-	ok = p == protocols.Sign && len(raw) > committeeSize && codec.Read(raw[committeeSize:], func(c *codec.Codec) {
+	if p != protocols.Sign || len(raw) <= committeeSize {
+		return signingMessage{}, false
+	}
+	ok = codec.Read(raw[committeeSize:], func(c *codec.Codec) {
 		codec.Int(c, 1, &s.kind)
 		c.Next(32+4, &s.batch)
 		c.Rest(&s.rest)

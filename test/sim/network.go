@@ -48,7 +48,8 @@ func (net *network) link(a, b *Node) *link {
 	l := net.links[[2]*Node{a, b}]
 	if l == nil {
 		l = &link{ends: [2]*Node{a, b}}
-		net.links[[2]*Node{a, b}], net.links[[2]*Node{b, a}] = l, l
+		net.links[[2]*Node{a, b}] = l
+		net.links[[2]*Node{b, a}] = l
 	}
 	return l
 }
@@ -106,6 +107,7 @@ func (net *network) rewire() {
 			if l.cuts > 0 || l.stalledUntil > net.world.Now() {
 				cutOff = append(cutOff, a, b)
 			}
+
 			isWanted := l.isUsable() && net.mayLink(a, b, nodes[i+1:j])
 			switch {
 			case l.connection != nil && !isWanted:
@@ -120,16 +122,23 @@ func (net *network) rewire() {
 
 func (l *link) isUsable() bool {
 	a, b := l.ends[0], l.ends[1]
-	return l.cuts == 0 && a.process != nil && b.process != nil && a.isAdmitted && b.isAdmitted &&
-		(slices.Contains(a.process.roster, b.ID) || slices.Contains(b.process.roster, a.ID))
+	areRunning := a.process != nil && b.process != nil
+	areAdmitted := a.isAdmitted && b.isAdmitted
+	if l.cuts != 0 || !areRunning || !areAdmitted {
+		return false
+	}
+	return slices.Contains(a.process.roster, b.ID) || slices.Contains(b.process.roster, a.ID)
 }
 
 // mayLink reports whether the topology allows a link. A line closes the gap that a node leaves for ever. It consists of
 // honest nodes, because the fault model requires that they are connected among themselves. A newcomer b knows only the
 // members in its invitation, so other non-members do not stand between it and them.
 func (net *network) mayLink(a, b *Node, between []*Node) bool {
+	if !net.world.cfg.Line || !a.IsHonest() || !b.IsHonest() {
+		return true
+	}
 	isInLine := func(n *Node) bool { return n.isCorrect() && n.isAdmitted && (n.IsMember() || b.IsMember()) }
-	return !net.world.cfg.Line || !a.IsHonest() || !b.IsHonest() || !slices.ContainsFunc(between, isInLine)
+	return !slices.ContainsFunc(between, isInLine)
 }
 
 // connect dials, which takes a round trip.
@@ -137,6 +146,7 @@ func (net *network) connect(l *link) {
 	w := net.world
 	c := &connection{processes: [2]*process{l.ends[0].process, l.ends[1].process}}
 	l.connection = c
+
 	busy := max(0, l.lastArrival[0]-w.Now(), l.lastArrival[1]-w.Now())
 	w.After(busy+2*w.draw(w.cfg.Latency), func() {
 		if l.connection != c {
@@ -151,7 +161,8 @@ func (net *network) connect(l *link) {
 
 // disconnect ends a connection. Unless the link is cut, what a dead process has sent still arrives.
 func (net *network) disconnect(l *link) {
-	w, c := net.world, l.connection
+	w := net.world
+	c := l.connection
 	c.isCut = l.cuts > 0
 	for end, n := range l.ends {
 		if c.isOpen && n.process == c.processes[end] {
@@ -164,7 +175,8 @@ func (net *network) disconnect(l *link) {
 
 // send puts a frame on its link, or drops it if there is no connection.
 func (net *network) send(from *Node, frame protocols.Envelope) {
-	w, to := net.world, net.world.byID[frame.To]
+	w := net.world
+	to := w.byID[frame.To]
 	l := net.link(from, to)
 	c := l.connection
 	if c == nil || !c.isOpen {
@@ -191,7 +203,8 @@ func (net *network) send(from *Node, frame protocols.Envelope) {
 
 // carry takes a frame through the sender's uplink, and over an open connection.
 func (net *network) carry(from, to *Node, frame protocols.Envelope) {
-	w, l := net.world, net.link(from, to)
+	w := net.world
+	l := net.link(from, to)
 	c := l.connection
 	from.transmit(l, frame, func() {
 		net.deliver(l, slices.Index(l.ends[:], to), w.draw(w.cfg.Latency), func(m machine) core.Effects {
@@ -205,7 +218,8 @@ func (net *network) carry(from, to *Node, frame protocols.Envelope) {
 
 // deliver gives an input to the process at one end of a link, after a delay and after all earlier inputs of that link.
 func (net *network) deliver(l *link, end int, delay Time, input func(machine) core.Effects) {
-	now, n := net.world.Now(), l.ends[end]
+	now := net.world.Now()
+	n := l.ends[end]
 	l.lastArrival[end] = max(l.lastArrival[end], now+delay)
 	n.after(l.lastArrival[end]-now, func() { n.receive(input) })
 }

@@ -19,6 +19,7 @@ type outline struct {
 	parts   []entryPart
 }
 
+// An entryPart is a part of an outline. A large part has only its hash, and a small part only its data.
 type entryPart struct {
 	size int
 	hash [32]byte
@@ -107,19 +108,23 @@ var WithholdParts = Tactic{Name: "withhold parts", send: func(a *agent, m *messa
 	if _, ok := parsePart(m.protocol, m.body); ok {
 		m.body = nil
 	}
+
 	v, ok := parseVote(m.protocol, m.body)
 	part := slices.Clone(v.newEntry())
 	if !ok || len(part) < consensus.MinNamedPart {
 		return
 	}
+
 	o := outline{entry: v.hash, parts: []entryPart{{size: len(part), hash: consensus.HashPart(part)}}}
 	v.proposal = codec.Write(o.layout)
 	m.body = v.encode()
+
 	if w.chance(4) {
 		part[0]++
 	}
 	if !w.chance(4) {
-		body, delay := agreementMessage(kindPart, v.round, part), m.delay+pick(w, []Time{1, 1, Second / 4, Second})
+		body := agreementMessage(kindPart, v.round, part)
+		delay := m.delay + pick(w, []Time{1, 1, Second / 4, Second})
 		a.transmit(message{to: m.to, protocol: m.protocol, body: body, delay: delay})
 	}
 }}
@@ -130,6 +135,7 @@ var WantAllParts = Tactic{Name: "want all parts", move: func(a *agent) {
 	if !ok {
 		return
 	}
+
 	want := agreementMessage(kindWant, v.round, codec.Write(func(c *codec.Codec) {
 		c.Fixed(o.entry[:])
 		codec.List(c, 1, &o.parts, func(p *entryPart) { c.Fixed(p.hash[:]) })
@@ -147,9 +153,11 @@ var ForgeOutlines = Tactic{Name: "forge outlines", send: func(a *agent, m *messa
 	if !ok || v.kind != prevote || !a.world.chance(2) {
 		return
 	}
+
 	o := outline{round: v.round.number, sigs: v.signature[:], entry: v.hash, parts: []entryPart{{size: maxEntry}}}
 	o.signers.Add(0)
-	forged, next := codec.Write(o.layout), v.round
+	forged := codec.Write(o.layout)
+	next := v.round
 	next.number++
 	a.transmit(message{to: m.to, protocol: m.protocol, body: agreementMessage(kindDecision, v.round, forged)})
 	a.transmit(message{to: m.to, protocol: m.protocol, body: append(roundChange(next), forged...)})
@@ -162,6 +170,7 @@ var ForgeNotices = Tactic{Name: "forge notices", send: func(a *agent, m *message
 	if !ok {
 		return
 	}
+
 	notice.body = slices.Clone(notice.body) // author u8 | hash [32]
 	switch a.world.random.IntN(4) {
 	case 0:
@@ -178,7 +187,8 @@ var ForgeNotices = Tactic{Name: "forge notices", send: func(a *agent, m *message
 // SplitHolders gives each member another version of each command, so large that a quorum must hold it (R8). It also
 // claims to each member that it holds whatever that member holds, which helps the commands of its colluders.
 var SplitHolders = Tactic{
-	Name: "split holders", isCostly: true,
+	Name:     "split holders",
+	isCostly: true,
 	command: func(a *agent, cmd *command) {
 		if cmd.size() < replica.MaxStatementSize-largeCommand {
 			cmd.Ops = append(cmd.Ops, replica.Op{Body: string(a.world.randomBytes(largeCommand))})

@@ -22,6 +22,7 @@ import (
 const (
 	maxFirstAttempt = 9000
 	maxPin          = 1000
+	outputSize      = 43 // of a P2TR output
 )
 
 // A payment is the audit's record of a wallet.Payment.
@@ -94,16 +95,19 @@ func (a *audit) ceiling(t *attempt) bitcoin.Sat {
 
 // addAttempt checks the newest attempt of a payment.
 func (a *audit) addAttempt(state wallet.Payment) {
-	w, newest := a.world, state.Newest()
+	w := a.world
+	newest := state.Newest()
 	if int(state.ID) > len(a.payments) {
 		a.addPayment(state)
 	}
 	p := a.payments[state.ID-1]
+
 	t := &attempt{payment: p, id: newest.Tx.TxHash(), tx: newest.Tx.Copy(), entry: w.Entries()}
 	for _, in := range t.tx.TxIn {
 		in.Witness = wire.TxWitness{make([]byte, 64)}
 		t.input += a.checkInput(t, in.PreviousOutPoint)
 	}
+
 	t.fee = t.input
 	for _, out := range t.tx.TxOut {
 		t.fee -= bitcoin.Sat(out.Value)
@@ -114,17 +118,21 @@ func (a *audit) addAttempt(state wallet.Payment) {
 	}
 	w.logf("slot %d: attempt %d of %v is %v: %d inputs, %d outputs, %v for %d vB",
 		w.Entries()-1, len(p.attempts)+1, p, t.id, len(t.tx.TxIn), len(t.tx.TxOut), t.fee, market.Size(t.tx))
+
 	if !spends(t.tx, p.conflict) {
 		w.failf("I1: attempt %v of %v lacks the input that the other attempts share", t.id, p)
 	}
 	if p.owner == bonds.Name {
 		w.After(0, func() { a.escrow.checkReturn(t) }) // The event of a transition comes later.
 	}
-	a.checkForm(t)
+	a.checkRelayable(t)
 	a.followCancellation(t, state)
 	a.checkFee(t)
 	a.checkBid(t)
-	p.attempts, p.state, a.attempts[t.id] = append(p.attempts, t), wallet.Pending, t
+
+	p.attempts = append(p.attempts, t)
+	p.state = wallet.Pending
+	a.attempts[t.id] = t
 }
 
 // addPayment sets the deadline of a new payment (I3). It applies while the budget allows the ceiling. The smallest
@@ -132,17 +140,24 @@ func (a *audit) addAttempt(state wallet.Payment) {
 func (a *audit) addPayment(state wallet.Payment) {
 	p := &payment{audit: a, id: state.ID, owner: state.Owner, conflict: state.Conflict, begunAt: a.market.Height()}
 	a.payments = append(a.payments, p)
-	a.require(fmt.Sprintf("%v is in a block (I3)", p), confirmationLimit, func() bool {
-		return p.hasEnded() || p.mined() != nil || p.conflictDepth() > 0 || p.newest().input < 20*a.ceiling(p.newest())
-	}).ignoresPauses = state.Exempt
+
+	confirmed := a.require(fmt.Sprintf("%v is in a block (I3)", p), confirmationLimit, func() bool {
+		if p.hasEnded() || p.mined() != nil || p.conflictDepth() > 0 {
+			return true
+		}
+		return p.newest().input < 20*a.ceiling(p.newest()) // The budget may be below the ceiling.
+	})
+	confirmed.ignoresPauses = state.Exempt
 }
 
 // checkInput checks that an input was deep enough (I2) and belongs to the payment's owner. It returns the value.
 func (a *audit) checkInput(t *attempt, outpoint wire.OutPoint) bitcoin.Sat {
-	w, source := a.world, a.txs[outpoint.Hash]
+	w := a.world
+	source := a.txs[outpoint.Hash]
 	if source == nil {
 		w.failf("I2: attempt %v spends %v, which has never been in a block", t.id, outpoint)
 	}
+
 	needed := chainstate.SafeDepth
 	switch {
 	case blockchain.IsCoinBaseTx(source.tx):
@@ -153,6 +168,7 @@ func (a *audit) checkInput(t *attempt, outpoint wire.OutPoint) bitcoin.Sat {
 	if depth := max(source.deepest, a.market.Depth(outpoint.Hash)); depth < needed {
 		w.failf("I2: attempt %v spends %v at a depth of %d, want %d", t.id, outpoint, depth, needed)
 	}
+
 	out := source.tx.TxOut[outpoint.Index]
 	if from, ok := a.scripts[string(out.PkScript)]; ok && a.ownerOf(outpoint, from) != t.payment.owner {
 		w.failf("S2: %v spends %v, which belongs to %s", t.payment, outpoint, a.ownerOf(outpoint, from))
@@ -163,13 +179,17 @@ func (a *audit) checkInput(t *attempt, outpoint wire.OutPoint) bitcoin.Sat {
 // checkPayee checks that money leaves only as honest members have approved (S2), and that no other attempt which pays
 // the same row can confirm as well (I1).
 func (a *audit) checkPayee(t *attempt, out *wire.TxOut) {
-	w, r := a.world, a.clients.rows[string(out.PkScript)]
-	switch {
-	case t.payment.owner == hub.Name && a.pool.isMiner(out.PkScript):
+	if t.payment.owner == hub.Name && a.pool.isMiner(out.PkScript) {
 		return
-	case t.payment.owner != treasury.Name || r == nil || !r.allows(bitcoin.Sat(out.Value)) || !r.payout.isApproved():
+	}
+
+	w := a.world
+	r := a.clients.rows[string(out.PkScript)]
+	isRequested := t.payment.owner == treasury.Name && r != nil && r.allows(bitcoin.Sat(out.Value))
+	if !isRequested || !r.payout.isApproved() {
 		w.failf("S2: attempt %v of %v pays %d sat that nobody has approved", t.id, t.payment, out.Value)
 	}
+
 	for _, other := range r.attempts {
 		isShared := func(in *wire.TxIn) bool { return spends(t.tx, in.PreviousOutPoint) }
 		isLost := func(in *wire.TxIn) bool {
@@ -183,17 +203,21 @@ func (a *audit) checkPayee(t *attempt, out *wire.TxOut) {
 	r.attempts = append(r.attempts, t)
 }
 
-// checkForm checks that nodes relay an attempt, and that a pin cannot be large (I2).
-func (a *audit) checkForm(t *attempt) {
-	err, size := market.CheckStandard(t.tx), market.Size(t.tx)
-	if err != nil || t.tx.Version != 3 || (len(t.payment.attempts) == 0 && size > maxFirstAttempt) {
+// checkRelayable checks that nodes relay an attempt, and that it is a TRUC transaction, which keeps pins small (I2).
+func (a *audit) checkRelayable(t *attempt) {
+	const trucVersion = 3
+	err := market.CheckStandard(t.tx)
+	size := market.Size(t.tx)
+	isTooLarge := len(t.payment.attempts) == 0 && size > maxFirstAttempt
+	if err != nil || t.tx.Version != trucVersion || isTooLarge {
 		a.world.failf("I2: attempt %v has version %d and %d vB (%v)", t.id, t.tx.Version, size, err)
 	}
 }
 
 // checkFee checks the limits of a fee (I4). An attempt that cancels rows must outbid the last attempt at any rate.
 func (a *audit) checkFee(t *attempt) {
-	p, size := t.payment, market.Size(t.tx)
+	p := t.payment
+	size := market.Size(t.tx)
 	limit := a.ceiling(t)
 	switch {
 	case len(p.attempts) == 0:
@@ -201,8 +225,9 @@ func (a *audit) checkFee(t *attempt) {
 	case !slices.Equal(p.newest().payees, t.payees) || t.cancels != p.newest().cancels:
 		p.outbid = p.newest().fee
 	}
+
 	// Change that would be dust goes to the fee, and so does the fee that its output would have cost.
-	slack := bitcoin.P2TR.Dust() + feeFor(a.highRate, 2*43)
+	slack := bitcoin.P2TR.Dust() + feeFor(a.highRate, 2*outputSize)
 	limit = p.outbid + min(limit, feeFor(chainstate.DefaultFeeMax, size))
 	if t.fee > limit+slack {
 		a.world.failf("I4: attempt %v of %v pays %v, and the limit is %v", t.id, p, t.fee, limit)
@@ -212,13 +237,15 @@ func (a *audit) checkFee(t *attempt) {
 // checkSigned checks a transaction for which somebody has the signatures. It must be an attempt (S2), so members send
 // no will. It must not have been signed while too many members were paused (I8).
 func (a *audit) checkSigned(tx *wire.MsgTx) {
-	w, t := a.world, a.attempts[tx.TxHash()]
-	switch {
-	case t == nil:
+	w := a.world
+	t := a.attempts[tx.TxHash()]
+	if t == nil {
 		w.failf("S2: a member has signed the transaction %v, which the log has not made", tx.TxHash())
-	case t.signed != nil:
+	}
+	if t.signed != nil {
 		return
 	}
+
 	t.signed = tx.Copy()
 	if !t.mayBeSigned() {
 		w.failf("I8: attempt %v of %v was signed while too many members were paused", t.id, t.payment)

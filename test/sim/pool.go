@@ -88,28 +88,37 @@ func (w *World) MineReward() []byte {
 			p.miners = append(p.miners, name)
 		}
 	}
-	key := max(0, len(p.audit.keys)-1-w.random.IntN(4)/3)
+
+	key := max(0, len(p.audit.keys)-1)
+	if w.random.IntN(4) == 3 { // One reward in four pays the previous key.
+		key = max(0, key-1)
+	}
 	output := market.Output(p.audit.derive(key, bitcoin.Path{Branch: bitcoin.Pool}), value)
 	block := p.mine(market.Template{Coinbase: []*wire.TxOut{output}})
-	r.outpoint, r.block = outPoint(block.Transactions[0].TxHash(), 0), block.BlockHash()
+	r.outpoint = outPoint(block.Transactions[0].TxHash(), 0)
+	r.block = block.BlockHash()
 	p.rewards = append(p.rewards, r)
+
 	if len(p.rewards) == 1 {
-		d := p.require("the watchtower has a will for each large UTXO of the pool", confirmationLimit, p.hasAllWills)
-		d.isStanding, d.ignoresPauses = true, true
+		wills := p.require("the watchtower has a will for each large UTXO of the pool",
+			confirmationLimit, p.hasAllWills)
+		wills.isStanding = true
+		wills.ignoresPauses = true
 	}
 	p.announce(1)
 	w.logf("block %d pays %v to the pool", p.market.Height(), value)
-	d := p.require(fmt.Sprintf("the %s is paid", own), paydayEvery+paymentLimit, func() bool {
+
+	paid := p.require(fmt.Sprintf("the %s is paid", own), paydayEvery+paymentLimit, func() bool {
 		return p.market.Depth(r.outpoint.Hash) < chainstate.FinalDepth || p.received(market.Script(own)) > 0
 	})
-	d.isStanding = true // It holds for long before the reward is mature.
+	paid.isStanding = true // It holds while the reward is immature, and must not end during that time.
 	return market.Script(own)
 }
 
 // scriptOf returns the script of a miner.
 func scriptOf(miner string) []byte {
 	address, _, _ := strings.Cut(miner, ".")
-	script, _ := bitcoin.ParseAddress(bitcoin.Regtest, address)
+	script, _ := bitcoin.ParseAddress(bitcoin.Regtest, address) // MineReward uses only valid addresses.
 	return script
 }
 
@@ -123,7 +132,8 @@ func (p *miningPool) isRenewal(t *attempt) bool {
 }
 
 // credit returns what a miner has earned with the rewards in the best chain that have a table.
-func (p *miningPool) credit(miner string) (sum bitcoin.Sat) {
+func (p *miningPool) credit(miner string) bitcoin.Sat {
+	var sum bitcoin.Sat
 	for _, r := range p.rewards {
 		if r.hasTable && p.market.Depth(r.outpoint.Hash) > 0 {
 			sum += bitcoin.Sat(r.weights[miner])
@@ -140,6 +150,7 @@ func (s poolNode) Shares(block chainhash.Hash) (pool.Shares, error) {
 	if r == nil {
 		return pool.Shares{}, errors.New("the pool has not found this block")
 	}
+
 	weights := maps.Clone(r.weights)
 	if !s.node.IsHonest() {
 		weights[market.Address("adversary")] = uint64(10 * BTC)
@@ -152,6 +163,7 @@ func (p *miningPool) record(event module.Event) {
 	if p == nil {
 		return
 	}
+
 	switch event := event.(type) {
 	case chainstate.Extended:
 		p.height = max(p.height, event.Height)
@@ -178,7 +190,9 @@ func (p *miningPool) checkAccounts(n *Node) {
 	if p == nil {
 		return
 	}
-	w, owned := p.world, make(map[pool.AccountID]bitcoin.Sat)
+
+	w := p.world
+	owned := make(map[pool.AccountID]bitcoin.Sat)
 	for _, utxo := range p.audit.unspent(hub.Name) {
 		table := wiring.Of(n.Core).Hub.Table(utxo.OutPoint)
 		if len(table) > 0 && table.Sum() != utxo.Value {
@@ -193,9 +207,12 @@ func (p *miningPool) checkAccounts(n *Node) {
 			owned[account.ID] += account.Amount // The operators will give it back.
 		}
 	}
+
 	for _, miner := range p.miners {
-		id, credit := pool.ParseAccount(bitcoin.Regtest, miner), p.credit(miner)
-		has, least := owned[id]+p.received(scriptOf(miner)), credit*7/10
+		id := pool.ParseAccount(bitcoin.Regtest, miner)
+		credit := p.credit(miner)
+		has := owned[id] + p.received(scriptOf(miner))
+		least := credit * 7 / 10
 		switch {
 		case p.mayOpen && credit < largeUTXO:
 			least = 0 // A will gives a carry below the dust limit to its fee.
@@ -207,6 +224,7 @@ func (p *miningPool) checkAccounts(n *Node) {
 		}
 		delete(owned, id)
 	}
+
 	if len(owned) > 0 {
 		w.failf("I7: %d accounts own money that they have not earned", len(owned))
 	}
@@ -247,10 +265,12 @@ func (p *miningPool) mirror(n *Node) {
 			p.store = make(folder)
 			p.watchtower = must.Get(pool.NewWatchtower(federation, p.store))
 		}
+
 		id := must.Get(pool.FetchLatest(n.folder))
 		if latest, _ := p.watchtower.Latest(); id == latest {
 			return
 		}
+
 		statement, err := pool.FetchStatement(n.folder, federation, id)
 		isNewer := false
 		if err == nil {
@@ -291,10 +311,13 @@ func (p *miningPool) sendWills() {
 	if p == nil || p.watchtower == nil {
 		return
 	}
+
 	txs, err := p.watchtower.Due(p, p.market.Height(), p.market.Fees().Estimate)
-	if err = errors.Join(err, p.watchtower.Prune(p, p.market.Height())); err != nil {
+	pruneErr := p.watchtower.Prune(p, p.market.Height())
+	if err := errors.Join(err, pruneErr); err != nil {
 		p.world.failf("the watchtower fails: %v", err)
 	}
+
 	for _, tx := range txs {
 		if utxo, _ := p.market.TXO(tx.TxIn[0].PreviousOutPoint); utxo.Value >= largeUTXO && !p.mayOpen {
 			p.world.failf("I9: the will of %v is open although the members run", utxo.OutPoint)
@@ -309,7 +332,8 @@ func (p *miningPool) checkWills() {
 		return
 	}
 	for _, miner := range p.miners {
-		credit, paid := p.credit(miner), p.received(scriptOf(miner))
+		credit := p.credit(miner)
+		paid := p.received(scriptOf(miner))
 		if paid > credit || (credit >= largeUTXO && paid < credit*7/10) {
 			p.world.failf("I10: the miner %q has earned %v, and has received %v", miner, credit, paid)
 		}
@@ -324,6 +348,7 @@ func (w *World) StopForEver() {
 	for _, n := range w.Nodes {
 		n.SwitchOff()
 	}
+
 	w.SetFeeRate(bitcoin.MinFeeRate) // so that all that the members have sent confirms
 	w.minePastTimeLocks()
 	e.pool.checkWills()

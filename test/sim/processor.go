@@ -47,7 +47,8 @@ func (w *World) timed(f func()) time.Duration {
 
 // compute calls f in the event loop.
 func (n *Node) compute(f func()) {
-	p, took := n.process.processor, n.world.timed(f)
+	p := n.process.processor
+	took := n.world.timed(f)
 	if p != nil {
 		p.used += took
 		p.loopBusyUntil = max(p.loopBusyUntil, duration(n.world.Now())) + took
@@ -56,7 +57,8 @@ func (n *Node) compute(f func()) {
 
 // receive handles an input from a link, at once unless the process has a processor.
 func (n *Node) receive(input func(machine) core.Effects) {
-	w, p := n.world, n.process.processor
+	w := n.world
+	p := n.process.processor
 	if p == nil {
 		n.carryOut(input(n.process.machine))
 		return
@@ -74,15 +76,19 @@ func (p *processor) nextBatch(w *World, deadline Time) Time {
 }
 
 // runBatch gives the process its waiting inputs and a tick.
-func (n *Node) runBatch(now Time) (out core.Effects) {
-	m, p := n.process.machine, n.process.processor
+func (n *Node) runBatch(now Time) core.Effects {
+	m := n.process.machine
+	p := n.process.processor
 	if p == nil || len(p.inbox) == 0 {
 		return m.Tick(now)
 	}
+
+	var out core.Effects
 	for _, input := range p.inbox {
 		out.Append(input(m))
 	}
-	p.inbox, p.lastRead = nil, n.world.Now()
+	p.inbox = nil
+	p.lastRead = n.world.Now()
 	out.Append(m.Tick(now))
 	return out
 }
@@ -90,16 +96,19 @@ func (n *Node) runBatch(now Time) (out core.Effects) {
 // schedule plans the frames and the jobs of a batch for the time at which the loop has computed and committed it. It
 // returns the rest of the batch.
 func (p *processor) schedule(n *Node, batch core.Effects) core.Effects {
-	w, frames := n.world, batch.Send
+	w := n.world
+	frames := batch.Send
 	p.loopBusyUntil = max(p.loopBusyUntil, duration(w.Now()))
 	if protocols.MustSync(batch.Persist) {
 		p.loopBusyUntil += commitTime
 	}
+
 	n.after(w.until(p.loopBusyUntil), func() {
 		for _, frame := range frames {
 			w.network.send(n, frame)
 		}
 	})
+
 	for _, job := range batch.Work {
 		var result any
 		took := w.timed(func() { result = job.Run() })
@@ -109,6 +118,8 @@ func (p *processor) schedule(n *Node, batch core.Effects) core.Effects {
 			n.Do(func(now Time) core.Effects { return n.process.machine.Done(now, job.ID, result) })
 		})
 	}
-	batch.Send, batch.Work = nil, nil
+
+	batch.Send = nil
+	batch.Work = nil
 	return batch
 }

@@ -32,38 +32,48 @@ type proxy struct {
 
 // newProxy wraps a Core, and translates the effects of its start.
 func newProxy(a *agent, c *core.Core, started core.Effects) (*proxy, core.Effects) {
-	n, w := a.node, a.world
+	n := a.node
+	w := a.world
 	outer, _, err := channels.New(0, channels.Config{
-		Self: n.ID, Federation: w.Charter.ID(), Identity: n.keys.Identity, OverlaySecret: n.keys.OverlaySecret,
-		Rand: rand.NewChaCha8([32]byte(w.randomBytes(32))),
+		Self:          n.ID,
+		Federation:    w.Charter.ID(),
+		Identity:      n.keys.Identity,
+		OverlaySecret: n.keys.OverlaySecret,
+		Rand:          rand.NewChaCha8([32]byte(w.randomBytes(32))),
 	}, a.transportDisk.Records())
 	p := &proxy{agent: a, core: c, inner: make(map[module.MemberID]*acked.Machine), outer: must.Get(outer, err)}
+
 	var out core.Effects
 	p.fromCore(0, started, &out)
 	return p, out
 }
 
-func (p *proxy) Step(now Time, from module.MemberID, protocol protocols.Protocol, frame []byte) (out core.Effects) {
+func (p *proxy) Step(now Time, from module.MemberID, protocol protocols.Protocol, frame []byte) core.Effects {
+	var out core.Effects
 	p.fromOuter(now, p.outer.Step(now, from, protocol, frame), &out)
 	return out
 }
 
-func (p *proxy) LinkUp(now Time, id module.MemberID) (out core.Effects) {
+func (p *proxy) LinkUp(now Time, id module.MemberID) core.Effects {
+	var out core.Effects
 	p.fromOuter(now, p.outer.LinkUp(now, id), &out)
 	return out
 }
 
-func (p *proxy) LinkDown(now Time, id module.MemberID) (out core.Effects) {
+func (p *proxy) LinkDown(now Time, id module.MemberID) core.Effects {
+	var out core.Effects
 	p.fromOuter(now, p.outer.LinkDown(now, id), &out)
 	return out
 }
 
-func (p *proxy) Done(now Time, jobID string, result any) (out core.Effects) {
+func (p *proxy) Done(now Time, jobID string, result any) core.Effects {
+	var out core.Effects
 	p.fromCore(now, p.core.Done(now, jobID, result), &out)
 	return out
 }
 
-func (p *proxy) Tick(now Time) (out core.Effects) {
+func (p *proxy) Tick(now Time) core.Effects {
+	var out core.Effects
 	for _, id := range slices.Sorted(maps.Keys(p.inner)) {
 		for _, frame := range p.inner[id].Tick(now).Send {
 			p.fromCore(now, p.core.Step(now, id, frame.Protocol, frame.Body), &out)
@@ -86,9 +96,11 @@ func (p *proxy) Deadline() Time {
 
 // fromOuter passes on to the Core what the network brings.
 func (p *proxy) fromOuter(now Time, effects channels.Effects, out *core.Effects) {
-	w, self := p.agent.world, p.agent.node.ID
+	w := p.agent.world
+	self := p.agent.node.ID
 	_ = p.agent.transportDisk.Commit(effects.Persist) // A virtual disk never fails.
 	out.Send = append(out.Send, p.agent.editFrames(effects.Send)...)
+
 	for _, event := range effects.Out {
 		switch event := event.(type) {
 		case channels.Up:
@@ -119,17 +131,20 @@ func (p *proxy) fromCore(now Time, effects core.Effects, out *core.Effects) {
 			p.setRoster(now, roster.Peers, out)
 		}
 	}
+
 	for _, frame := range frames {
 		inner := p.inner[frame.To]
 		if inner == nil || frame.Protocol == protocols.Overlay {
 			continue
 		}
 		for _, event := range inner.Step(now, p.agent.node.ID, frame.Protocol, frame.Body).Out {
-			switch m, ok := event.(acked.Received); {
-			case !ok:
-			case m.Protocol == protocols.Federation:
+			m, ok := event.(acked.Received)
+			if !ok {
+				continue
+			}
+			if m.Protocol == protocols.Federation {
 				inner.Send(now, m.From, m.Protocol, m.Body) // Each peer seems to have the Core's own roster.
-			default:
+			} else {
 				p.agent.intercept(message{to: p.agent.world.byID[frame.To], protocol: m.Protocol, body: m.Body})
 			}
 		}

@@ -23,26 +23,33 @@ const scenarioLength = 12
 // RandomConfig returns the world of a seed.
 func RandomConfig(seed uint64) Config {
 	random := rand.New(rand.NewPCG(seed, 1))
-	founders := []int{2, 3, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 5, 5, 7} // The cost of an entry grows with the square.
+
+	// Most worlds are small, because the cost of an entry grows with the square of the number of members.
+	founders := []int{2, 3, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 4, 5, 5, 7}
 	cfg := Config{
 		Seed:      seed,
-		Founders:  founders[random.IntN(len(founders))],
+		Founders:  pickWith(random, founders),
 		Line:      random.IntN(8) == 0,
-		Latency:   []Range{{1, 5}, {10, 50}, {10, 50}, {20, 200}}[random.IntN(4)],
+		Latency:   pickWith(random, []Range{{1, 5}, {10, 50}, {10, 50}, {20, 200}}),
 		Detection: Range{0, Time(random.IntN(2)) * 10 * Second},
 		Jobs:      Range{0, Time(random.IntN(3)) * Second},
 		Tuning:    core.Tuning{KeepEntries: 8 << random.IntN(3), KeepTime: 1},
 	}
+
 	if !cfg.Line && random.IntN(6) == 0 {
-		cfg.Validators, cfg.Operators = Range{0, 3 * Minute}, Range{0, 4 * Hour}
+		cfg.Validators = Range{0, 3 * Minute}
+		cfg.Operators = Range{0, 4 * Hour}
 	} else {
 		// Even an idle network sends frames, most of all a line. Short time-outs make most worlds cheap.
 		cfg.Tuning.Timeouts = membership.Timeouts{
-			Silence: 20 * Minute, MemberSteps: 20 * Minute, ApplicantSteps: 10 * Minute,
+			Silence:        20 * Minute,
+			MemberSteps:    20 * Minute,
+			ApplicantSteps: 10 * Minute,
 		}
 		cfg.Tuning.Heartbeat = 2 * Minute
 	}
-	cfg.Uplink = []int{0, 0, 10 * Mbit, 100 * Mbit}[random.IntN(4)]
+
+	cfg.Uplink = pickWith(random, []int{0, 0, 10 * Mbit, 100 * Mbit})
 	cfg.Tuning.KeepBindings = 1 + random.IntN(4)
 	return cfg
 }
@@ -56,26 +63,31 @@ func Play(t testing.TB, cfg Config) *World {
 	s.OnEvent = s.disturbAtEvent
 	s.disturb()
 	s.Settle()
+
 	s.NewKey("k", keys.Bitcoin, keys.Options{})
 	s.NewKey("once", keys.Bitcoin, keys.Options{Once: true})
 	s.Settle()
+
 	for range scenarioLength {
 		if s.chance(3) {
 			s.race() // so that the episode strikes in the middle of it
 		}
-		pick(s.World, append(s.episodes(), s.addSuccessor, s.addSuccessor))()
+		episode := pick(s.World, append(s.episodes(), s.addSuccessor, s.addSuccessor))
+		episode()
 		if s.chance(5) {
 			s.Settle()
 		} else {
 			s.Run(s.draw(Range{0, 40 * cfg.Latency.Max}))
 		}
 	}
+
 	s.Settle()
 	if n := s.fragile; n != nil {
 		s.Until("the sleeper is back", 365*Day, func() bool { return !n.isAsleep })
 		s.Run(Second)
 		s.Settle()
 	}
+
 	s.repeatOrders()
 	for _, key := range s.signerKeys() {
 		s.Sign(s.Author(), key.Name)
@@ -92,6 +104,7 @@ type scenario struct {
 	fragile *Node
 	backup  drive.Disk
 
+	// eventDisturbances counts the disturbances that disturbAtEvent has caused.
 	eventDisturbances int
 
 	// hasSeries is true if the scenario makes keys that sign once.
@@ -106,16 +119,21 @@ func (s *scenario) cast() {
 	order := s.random.Perm(len(s.Nodes))
 	for _, i := range order[:s.Committee().MaxFaulty()] {
 		if s.fragile == nil && s.chance(4) {
-			s.fragile, s.backup = s.Nodes[i], s.Nodes[i].Backup()
+			s.fragile = s.Nodes[i]
+			s.backup = s.Nodes[i].Backup()
 		} else {
 			s.Corrupt(s.Nodes[i], s.patientTactics()...)
 		}
 	}
 }
 
+// patientTactics draws the tactics of one faulty node. Costly ones are rare, and absent from worlds with money.
 func (s *scenario) patientTactics() []Tactic {
 	tactics := filter(PatientTactics(), func(t Tactic) bool {
-		return s.chance(2) && (!t.isCostly || (s.economy == nil && s.chance(4)))
+		if !s.chance(2) {
+			return false
+		}
+		return !t.isCostly || (s.economy == nil && s.chance(4))
 	})
 	if s.hasSeries {
 		tactics = append(tactics, attackBindings)
@@ -126,6 +144,7 @@ func (s *scenario) patientTactics() []Tactic {
 	return tactics
 }
 
+// episodes returns what may happen in this world. An episode that is listed several times is drawn more often.
 func (s *scenario) episodes() []func() {
 	return []func(){
 		s.sign, s.sign, s.sign, s.post, s.publish, s.publish, s.newKey, s.retire,
@@ -243,6 +262,7 @@ func (s *scenario) leave() {
 	if len(staying) < 4 {
 		return
 	}
+
 	n := pick(s.World, staying)
 	switch {
 	case n.IsHonest() && s.chance(2):
@@ -269,15 +289,19 @@ func (s *scenario) escalate() {
 	if len(faulty) == 0 {
 		return
 	}
+
 	n := pick(s.World, faulty)
 	if s.chance(8) {
 		n.SwitchOff()
 	} else {
-		s.Corrupt(n, append(s.patientTactics(), pick(s.World, []Tactic{
+		patient := s.patientTactics()
+		attack := pick(s.World, []Tactic{
 			AcknowledgeLast, NeverAcknowledge, BroadcastToFew, BroadcastSelectively, HideBehindBundles,
 			CheatInResharing, CheatInKeyGeneration, BroadcastTwice, SignBadly, VoteTwice,
-		}))...)
+		})
+		s.Corrupt(n, append(patient, attack)...)
 	}
+
 	s.leaving = append(s.leaving, n)
 	pick(s.World, []func(){s.rotate, s.rotate, s.newKey, s.sign})()
 }
@@ -308,14 +332,18 @@ func (s *scenario) partition() {
 
 // restore gives the fragile node an old disk, or takes a newer backup.
 func (s *scenario) restore() {
-	switch n := s.fragile; {
-	case n == nil || n.isGone:
-	case s.chance(3):
-		s.backup = n.Backup()
-	default:
-		n.Restore(s.backup, !s.chance(4))
-		s.After(s.outage(), n.Start)
+	n := s.fragile
+	if n == nil || n.isGone {
+		return
 	}
+	if s.chance(3) {
+		s.backup = n.Backup()
+		return
+	}
+
+	isDeclared := !s.chance(4)
+	n.Restore(s.backup, isDeclared)
+	s.After(s.outage(), n.Start)
 }
 
 func (s *scenario) stopAll() {
@@ -330,10 +358,12 @@ func (w *World) StopAll(lag Time) {
 	for _, n := range w.Nodes {
 		n.Crash()
 	}
+
 	if w.economy != nil {
 		w.minePastTimeLocks()
 	}
 	w.Run(30 * Day)
+
 	w.isStopped = false
 	for _, n := range w.Nodes {
 		w.After(w.draw(Range{0, lag}), n.Start)

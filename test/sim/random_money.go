@@ -15,18 +15,26 @@ import (
 
 // RandomMoneyConfig returns the world with money of a seed.
 func RandomMoneyConfig(seed uint64) Config {
-	cfg, random := RandomConfig(seed), rand.New(rand.NewPCG(seed, 2))
-	cfg.Line, cfg.Founders = false, max(4, cfg.Founders)
-	cfg.Validators, cfg.Operators = Range{0, Time(random.IntN(3)) * 5 * Second}, Range{0, 20 * Second}
+	cfg := RandomConfig(seed)
+	random := rand.New(rand.NewPCG(seed, 2))
+	cfg.Line = false
+	cfg.Founders = max(4, cfg.Founders)
+	cfg.Validators = Range{0, Time(random.IntN(3)) * 5 * Second}
+	cfg.Operators = Range{0, 20 * Second}
 	cfg.Tuning.Timeouts = membership.Timeouts{
-		Silence: 20 * Minute, MemberSteps: 20 * Minute, ApplicantSteps: 10 * Minute,
+		Silence:        20 * Minute,
+		MemberSteps:    20 * Minute,
+		ApplicantSteps: 10 * Minute,
 	}
 	cfg.Tuning.Heartbeat = 2 * Minute
+
 	cfg.Money = &Money{
-		Bonds: random.IntN(2) == 0, Pool: random.IntN(2) == 0,
-		SpikeInterval: []int{0, 30, 100}[random.IntN(3)], Propagation: Range{0, Time(random.IntN(3)) * 4 * Second},
+		Bonds:         random.IntN(2) == 0,
+		Pool:          random.IntN(2) == 0,
+		SpikeInterval: pickWith(random, []int{0, 30, 100}),
+		Propagation:   Range{0, Time(random.IntN(3)) * 4 * Second},
 	}
-	cfg.Money.Limits = []policy.Limits{{}, {Payee: BTC / 2}, {Spend: 2 * BTC}, {Daily: 4 * BTC}}[random.IntN(4)]
+	cfg.Money.Limits = pickWith(random, []policy.Limits{{}, {Payee: BTC / 2}, {Spend: 2 * BTC}, {Daily: 4 * BTC}})
 	return cfg
 }
 
@@ -50,14 +58,17 @@ func PlayMoney(t testing.TB, cfg Config, episodes int) *World {
 	s.Settle()
 	s.reward()
 	s.Fund()
+
 	for range episodes {
-		pick(s.World, s.episodes())()
+		episode := pick(s.World, s.episodes())
+		episode()
 		if s.chance(6) {
 			s.Settle()
 		} else {
 			s.Run(s.draw(Range{0, pick(s.World, []Time{40 * cfg.Latency.Max, 4 * blockInterval})}))
 		}
 	}
+
 	s.pay()
 	s.PayEveryAddress()
 	s.Consolidate()
@@ -67,6 +78,7 @@ func PlayMoney(t testing.TB, cfg Config, episodes int) *World {
 			s.Close()
 		}
 	}
+
 	s.Mine(chainstate.FinalDepth)
 	s.Run(s.draw(Range{0, 3 * blockInterval}))
 	s.StopForEver()
@@ -105,6 +117,7 @@ func (s *moneyScenario) cancel() {
 		s.rotate()
 		return
 	}
+
 	if s.chance(2) {
 		s.jam()
 		s.Run(blockInterval)
@@ -121,7 +134,10 @@ func (s *moneyScenario) deposit() {
 		s.DepositToNewAddress(s.Author(), amount)
 		return
 	}
-	s.deposits = append(s.deposits, s.Deposit(s.addressOf(s.random.IntN(len(s.economy.audit.keys))), amount))
+
+	key := s.random.IntN(len(s.economy.audit.keys))
+	deposit := s.Deposit(s.addressOf(key), amount)
+	s.deposits = append(s.deposits, deposit)
 	if s.chance(2) {
 		s.Mine(chainstate.SafeDepth)
 	}
@@ -175,14 +191,21 @@ func (s *moneyScenario) reorganise() {
 	if s.reorgs > 1 && (e.Bonds || e.Pool) {
 		s.Settle()
 	}
+
 	victims := slices.Clone(s.deposits)
 	for _, n := range filter(s.Nodes, func(n *Node) bool { return !n.IsHonest() && e.Bonds }) {
 		victims = append(victims, e.escrow.deposits[n])
 	}
-	switch {
-	case s.chance(2) && s.SwapAttempt():
-	case s.chance(2) && len(victims) > 0 && s.DoubleSpend(pick(s.World, victims)):
-	default:
+
+	// The two attacks are not always possible. A plain reorganisation then takes their place.
+	isDone := false
+	if s.chance(2) {
+		isDone = s.SwapAttempt()
+	}
+	if !isDone && s.chance(2) && len(victims) > 0 {
+		isDone = s.DoubleSpend(pick(s.World, victims))
+	}
+	if !isDone {
 		s.Reorg(pick(s.World, []int{1, 2, 7, 1 + s.random.IntN(chainstate.FinalDepth-1), chainstate.FinalDepth - 1}))
 	}
 }

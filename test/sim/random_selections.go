@@ -23,11 +23,12 @@ func PlaySelections(t testing.TB, cfg Config) *World {
 	s := newOutageScenario(t, cfg)
 	s.outsiders = 0 // The lists use up f, so the operators admit only honest nodes.
 	episodes := append(s.episodes(), s.removeSome, s.admitOne, s.selectRival, s.selectRival, s.selectTakeover)
+
 	for i := 0; i < scenarioLength && len(s.authors()) > 0; i++ {
 		if i%2 == 0 {
 			s.play(func() { s.Select(s.Members(), s.drawList()) })
 		} else {
-			s.play(episodes[s.plan.IntN(len(episodes))])
+			s.play(pickWith(s.plan, episodes))
 		}
 	}
 	return s.finish()
@@ -37,19 +38,25 @@ func PlaySelections(t testing.TB, cfg Config) *World {
 // rules of M10, and its honest newcomers sometimes never arrive.
 func (s *outageScenario) drawList() []*Node {
 	list := filter(s.Nodes, func(n *Node) bool { return n.isAdmitted && !s.ledger.hasLeft(n) && !s.ledger.hasCause[n] })
-	omitted := s.sample([][]*Node{list, colluders(list)}[s.plan.IntN(2)], s.plan.IntN(3))
+	omittable := pickWith(s.plan, [][]*Node{list, colluders(list)})
+	omitted := s.sample(omittable, s.plan.IntN(3))
 	list = filter(list, func(n *Node) bool { return !slices.Contains(omitted, n) })
-	size := max(len(list), min(maxListed, len(list)+min(s.plan.IntN(4), len(list)/2)))
+
+	newSeats := min(s.plan.IntN(4), len(list)/2)
+	size := max(len(list), min(maxListed, len(list)+newSeats))
 	for len(colluders(list)) > protocols.MaxFaulty(size) {
 		size++
 	}
-	for isBlocked := s.plan.IntN(2) == 0; len(list) < size; {
+
+	isBlocked := s.plan.IntN(2) == 0 // whether the first honest newcomer never arrives
+	for len(list) < size {
 		n := s.Candidate()
 		if len(colluders(list)) < protocols.MaxFaulty(size) {
 			s.Corrupt(n, s.tactics...)
 		} else if isBlocked {
 			n.SwitchOff()
-			s.healedAt, isBlocked = max(s.healedAt, s.Now()+shortTimeout), false
+			s.healedAt = max(s.healedAt, s.Now()+shortTimeout)
+			isBlocked = false
 		}
 		list = append(list, n)
 	}

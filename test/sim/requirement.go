@@ -48,48 +48,54 @@ type requirements struct {
 
 // require adds a requirement. It ends once it has held for so long that no reorganisation can undo it.
 func (e *economy) require(what string, limit int, holds func() bool) *requirement {
-	d := &requirement{what: what, limit: limit, holds: holds, owedAt: e.market.Height()}
-	e.requirements.open = append(e.requirements.open, d)
-	return d
+	r := &requirement{what: what, limit: limit, holds: holds, owedAt: e.market.Height()}
+	e.requirements.open = append(e.requirements.open, r)
+	return r
 }
 
 // restart gives every requirement its whole limit again.
-func (ds *requirements) restart() {
-	for _, d := range ds.open {
-		d.waited = 0
+func (rs *requirements) restart() {
+	for _, r := range rs.open {
+		r.waited = 0
 	}
 }
 
 // owed returns the requirements that do not hold.
 func (e *economy) owed() []*requirement {
-	return filter(e.requirements.open, func(d *requirement) bool { return !d.holds() })
+	return filter(e.requirements.open, func(r *requirement) bool { return !r.holds() })
 }
 
 // checkRequirements counts the next block against each requirement that does not hold, and reports whether there is
 // such a requirement.
 func (e *economy) checkRequirements() bool {
-	owed, height := e.owed(), e.market.Height()
+	owed := e.owed()
+	height := e.market.Height()
 	isFair := len(owed) > 0 && e.isFair()
 	isHeld := isFair && (len(e.clients.pausing) > 0 || e.hasPolicyAlert())
-	for _, d := range e.requirements.open {
-		if !slices.Contains(owed, d) {
-			d.waited, d.blocks = 0, 0
+
+	for _, r := range e.requirements.open {
+		if !slices.Contains(owed, r) {
+			r.waited = 0
+			r.blocks = 0
 			continue
 		}
-		d.owedAt = height
-		if isFair && (d.ignoresPauses || !isHeld) {
-			d.waited++
+
+		r.owedAt = height
+		if isFair && (r.ignoresPauses || !isHeld) {
+			r.waited++
 		}
-		if d.waited > d.limit {
-			e.world.failf("liveness: after %d fair blocks, still waiting until %s", d.limit, d.what)
+		if r.waited > r.limit {
+			e.world.failf("liveness: after %d fair blocks, still waiting until %s", r.limit, r.what)
 		}
-		d.blocks++
-		if d.blocks > unfairLimit {
-			e.world.failf("liveness: after %d blocks, still waiting until %s", unfairLimit, d.what)
+
+		r.blocks++
+		if r.blocks > unfairLimit {
+			e.world.failf("liveness: after %d blocks, still waiting until %s", unfairLimit, r.what)
 		}
 	}
-	e.requirements.open = slices.DeleteFunc(e.requirements.open, func(d *requirement) bool {
-		return !d.isStanding && height > d.owedAt+2*chainstate.FinalDepth
+
+	e.requirements.open = slices.DeleteFunc(e.requirements.open, func(r *requirement) bool {
+		return !r.isStanding && height > r.owedAt+2*chainstate.FinalDepth
 	})
 	return len(owed) > 0
 }
@@ -103,9 +109,14 @@ func (e *economy) checkRequirements() bool {
 //
 // Nothing that the faulty members do in the log, in signing or in the mempool makes a block unfair.
 func (e *economy) isFair() bool {
-	w, clearing := e.world, e.market.Fees().Clearing
-	if w.Now()-max(w.goals.calmSince, e.requirements.disturbedAt) < blockInterval ||
-		max(clearing, e.audit.highRate) > chainstate.DefaultFeeMax || e.isSpike() {
+	w := e.world
+	disturbedAt := max(w.goals.calmSince, e.requirements.disturbedAt)
+	if w.Now()-disturbedAt < blockInterval {
+		return false
+	}
+
+	clearing := e.market.Fees().Clearing
+	if max(clearing, e.audit.highRate) > chainstate.DefaultFeeMax || e.isSpike() {
 		return false
 	}
 	return clearing <= max(e.audit.lowRate, e.market.Fees().Floor) && e.audit.blocksToFinality() == 0

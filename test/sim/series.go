@@ -23,7 +23,12 @@ func (o order) reference() string {
 	if o == 0 {
 		return ""
 	}
-	return fmt.Sprint(8+o/2) + []string{"", "/b"}[o%2]
+
+	number := fmt.Sprint(8 + o/2)
+	if o%2 == 1 {
+		return number + "/b"
+	}
+	return number
 }
 
 func (w *World) newOrder() order {
@@ -55,6 +60,7 @@ func (a *agent) forgeBinding(op replica.Op) replica.Op {
 		codec.Bytes(c, 1, &reference)
 		c.Rest(&rest)
 	}
+
 	isBinding := op.Kind == replica.OpOpen && codec.Read([]byte(op.Body), layout) && name == signer.Name
 	if number, isOdd := strings.CutSuffix(reference, "/b"); isBinding && isOdd && a.forgeries < maxForgeries {
 		a.forgeries++
@@ -77,6 +83,7 @@ func (s *scenario) race() {
 		return
 	}
 	ask := func(n *Node, o order) *Signing { return s.ask(n, pick(s.World, live), o, s.newMessage(everybody)) }
+
 	for range 1 + s.random.IntN(2) {
 		o := s.newOrder()
 		s.expectEnd(ask(s.Author(), o))
@@ -118,6 +125,7 @@ func (w *World) checkSeries(s *Signing) {
 	if s.State == signer.Signed && rival != nil {
 		w.failf("G14: %q has signed the reference %q after %q", s.Key.Name, s.order.reference(), rival.Key.Name)
 	}
+
 	higher := make(map[order]bool)
 	for _, o := range series {
 		if o.order > s.order && len(o.approvers) > 0 {

@@ -99,6 +99,7 @@ func (s *Signing) submit() {
 		return
 	}
 	n.world.After(retryDelay, s.submit)
+
 	params := signer.RequestParams{
 		Key:            s.Key.Name,
 		Payload:        signer.Payload{Kind: signer.RFC9591, Data: s.Message},
@@ -108,8 +109,11 @@ func (s *Signing) submit() {
 	if s.Key.Suite == keys.Bitcoin {
 		params.Payload.Kind = signer.BIP340
 	}
+
 	var status signer.Status
-	err := n.callSigner(func(local module.Local) (effects module.Effects, err error) {
+	err := n.callSigner(func(local module.Local) (module.Effects, error) {
+		var effects module.Effects
+		var err error
 		status, effects, err = n.Core.Signer.Request(local, params)
 		return effects, err
 	})
@@ -117,6 +121,7 @@ func (s *Signing) submit() {
 	case errors.Is(err, signer.ErrInvalid) || errors.Is(err, signer.ErrIdempotency):
 		n.world.failf("%v cannot propose a message: %v", n, err)
 	case err != nil:
+		// The next call, which is already planned, tries again.
 	case status.State != signer.Open:
 		n.finishSigning(status)
 	case status.Wait.Reason == "":
@@ -124,8 +129,10 @@ func (s *Signing) submit() {
 	}
 }
 
-func (n *Node) callSigner(call func(module.Local) (module.Effects, error)) (err error) {
-	n.Do(func(now Time) (effects core.Effects) {
+func (n *Node) callSigner(call func(module.Local) (module.Effects, error)) error {
+	var err error
+	n.Do(func(now Time) core.Effects {
+		var effects core.Effects
 		effects, err = n.Core.Call(now, signer.Name, call)
 		return effects
 	})
@@ -151,9 +158,11 @@ func (n *Node) validate(event signer.Validate) {
 				s.approvers = append(s.approvers, n)
 			}
 		}
-		if err := n.callSigner(func(local module.Local) (module.Effects, error) {
+
+		err := n.callSigner(func(local module.Local) (module.Effects, error) {
 			return n.Core.Signer.Verdict(local, event.Ticket, verdict), nil
-		}); err != nil && !errors.Is(err, core.ErrStopped) {
+		})
+		if err != nil && !errors.Is(err, core.ErrStopped) {
 			w.failf("%v cannot accept a verdict: %v", n, err)
 		}
 	})
@@ -166,16 +175,19 @@ func (n *Node) finishSigning(status signer.Status) {
 	if s == nil || s.State != signer.Open {
 		return
 	}
+
 	s.State, s.Signature = status.State, status.Result
 	if s.Key.Once {
 		w.checkSeries(s)
 	}
+
 	switch {
 	case s.State == signer.Signed:
 		w.checkSignature(s)
 	case s.State == signer.Superseded, s.State == signer.Overtaken:
 		s.winner = status.Winner.Payload.Data
 	case w.isSafetyOnly, s.State == signer.Expired && w.date() >= status.Deadline:
+		// The request may fail: the world promises no progress, or the deadline has really passed.
 	case n.IsHonest() && s.Message[0] == everybody && s.isPossible():
 		w.failf("a signing request that all approve has ended at %v as %v: %s", n, s.State, status.Reason)
 	}
@@ -190,6 +202,7 @@ func (w *World) checkSignature(s *Signing) {
 	if !isValid {
 		w.failf("the signature by %q on %x does not verify", s.Key.Name, s.Message)
 	}
+
 	couldSign := func(c module.Committee) bool { return w.support(c, s.approvers) >= s.Key.Threshold(len(c.Members)) }
 	if !slices.ContainsFunc(w.ledger.committees, couldSign) {
 		w.failf("S2: %q has signed %x, which only %v have approved", s.Key.Name, s.Message, s.approvers)

@@ -36,7 +36,13 @@ var BankSignatures = Tactic{Name: "bank signatures", move: (*agent).bank, mine: 
 	for _, p := range e.audit.payments {
 		for _, t := range p.attempts {
 			isOutdated := t != p.newest() || p.state != wallet.Pending
-			if t.signed != nil && isOutdated && p.mined() == nil && a.world.chance(2) && e.mineAlone(t.signed) {
+			isUsable := t.signed != nil && isOutdated && p.mined() == nil
+			if !isUsable || !a.world.chance(2) {
+				continue
+			}
+
+			isMined := e.mineAlone(t.signed)
+			if isMined {
 				a.world.logf("%v has the outdated attempt %v mined", a.node, t.id)
 				a.outdatedMined++
 			}
@@ -46,7 +52,8 @@ var BankSignatures = Tactic{Name: "bank signatures", move: (*agent).bank, mine: 
 
 // bank takes the signed attempts out of the node's own Core.
 func (a *agent) bank() {
-	n, audit := a.node, &a.world.economy.audit
+	n := a.node
+	audit := &a.world.economy.audit
 	n.Bitcoin.NoRelay = true
 	for _, p := range filter(audit.payments, (*payment).isUnconfirmed) {
 		if n.process == nil || p.newest().signed != nil {
@@ -66,12 +73,16 @@ var Pin = Tactic{Name: "pin", watchMempool: func(a *agent) {
 	for _, fees := range e.upcoming {
 		below = min(below, fees.Clearing)
 	}
+
 	for _, p := range filter(e.audit.payments, (*payment).isUnconfirmed) {
 		for _, t := range p.attempts {
 			i := slices.IndexFunc(t.tx.TxOut, func(out *wire.TxOut) bool {
 				return slices.Contains(t.payees, string(out.PkScript))
 			})
-			if i >= 0 && e.market.InMempool(t.id) && e.market.Pin(outPoint(t.id, i), below) == nil {
+			if i < 0 || !e.market.InMempool(t.id) {
+				continue
+			}
+			if err := e.market.Pin(outPoint(t.id, i), below); err == nil {
 				a.pins++
 			}
 		}
@@ -92,12 +103,15 @@ var GrabAddresses = Tactic{Name: "grab addresses", command: func(a *agent, cmd *
 	if !a.takesChance() {
 		return
 	}
+
 	for range gapLimit / 2 {
 		reservation := must.Get(treasury.ReserveStatement(fmt.Sprintf("%x", w.randomBytes(8)), ""))
 		cmd.Ops = append(cmd.Ops, statementOp(treasury.Name, reservation))
 	}
-	isPausedWithoutReason := append(binary.BigEndian.AppendUint64(nil, uint64(w.Now())), byte(w.random.IntN(2)), 0)
-	cmd.Ops = append(cmd.Ops, statementOp(pause.Name, isPausedWithoutReason))
+
+	// serial u64 | paused u8 | an empty reason
+	pauseOrder := append(binary.BigEndian.AppendUint64(nil, uint64(w.Now())), byte(w.random.IntN(2)), 0)
+	cmd.Ops = append(cmd.Ops, statementOp(pause.Name, pauseOrder))
 }}
 
 // Embezzle opens well-formed proposals that no honest member or only some honest members approve, and repeats proposals
@@ -116,15 +130,19 @@ func (a *agent) takesChance() bool {
 }
 
 func (a *agent) theftOp() replica.Op {
-	w, e := a.world, a.world.economy
+	w := a.world
+	e := a.world.economy
 	thief := market.Script("adversary")
-	utxo := pick(w, append(e.audit.unspent(pick(w, []string{treasury.Name, hub.Name})), market.TXO{Value: BTC}))
+	account := pick(w, []string{treasury.Name, hub.Name})
+	utxo := pick(w, append(e.audit.unspent(account), market.TXO{Value: BTC}))
+
 	const maxPayouts = 20
 	if len(e.clients.payouts) == 0 || (len(e.clients.payouts) < maxPayouts && w.chance(8)) {
 		e.clients.newPayout(1, BTC/100, byte(w.random.IntN(everybody)))
 	}
 	payout := pick(w, e.clients.payouts)
 	list := payout.list()
+
 	switch w.random.IntN(10) {
 	case 0:
 		list = must.Get(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, list.PayoutID, list.Payees, thief))
@@ -147,7 +165,8 @@ func (a *agent) theftOp() replica.Op {
 var Exit = Tactic{Name: "exit", mine: func(a *agent) {
 	if s := a.world.economy.escrow; s != nil {
 		for _, tx := range s.exits(a.node) {
-			if s.mineAlone(tx) {
+			isMined := s.mineAlone(tx)
+			if isMined {
 				a.world.logf("%v exits in %v", a.node, tx.TxHash())
 			}
 		}
@@ -165,15 +184,20 @@ func (w *World) SendDust(count int) {
 		}
 		outputs = append(outputs, market.Output(script, bitcoin.Sat(1+w.random.IntN(1000))))
 	}
+
 	w.logf("a third party sends %d outputs of dust", count)
-	w.economy.outsiders.dust[w.Market().PayMany(outputs...).TxHash()] = true
+	tx := w.Market().PayMany(outputs...)
+	w.economy.outsiders.dust[tx.TxHash()] = true
 }
 
 // DoubleSpend reverses a third party's confirmed payment by a reorganisation. It returns false if that is impossible,
 // for example because the payment is final.
 func (w *World) DoubleSpend(deposit wire.OutPoint) bool {
 	depth := w.Market().Depth(deposit.Hash)
-	return depth > 0 && depth < chainstate.FinalDepth && w.Reorg(depth, w.Market().DoubleSpend(deposit.Hash))
+	if depth <= 0 || depth >= chainstate.FinalDepth {
+		return false
+	}
+	return w.Reorg(depth, w.Market().DoubleSpend(deposit.Hash))
 }
 
 // SwapAttempt reorganises the chain so that another signed attempt of a confirmed payment takes the place of the
@@ -185,7 +209,13 @@ func (w *World) SwapAttempt() bool {
 			if mined == nil || t == mined || t.signed == nil {
 				continue
 			}
-			if depth := w.Market().Depth(mined.id); depth < chainstate.FinalDepth && w.Reorg(depth, t.signed) {
+			depth := w.Market().Depth(mined.id)
+			if depth >= chainstate.FinalDepth {
+				continue
+			}
+
+			isSwapped := w.Reorg(depth, t.signed)
+			if isSwapped {
 				return true
 			}
 		}

@@ -19,8 +19,8 @@ const (
 	packetOverhead = 4 + 12 + 18 + 52
 )
 
-// An uplink is the line through which all frames of a node leave. Its connections take turns packet by packet, as those
-// of TCP roughly do, so a large frame holds up only the later frames to the same peer.
+// An uplink carries all frames that leave a node. Its connections take turns packet by packet, as those of TCP roughly
+// do, so a large frame holds up only the later frames to the same peer.
 type uplink struct {
 	// flows holds the connections that have frames to send, in the order of their turns.
 	flows []*flow
@@ -57,6 +57,7 @@ func (n *Node) transmit(l *link, frame protocols.Envelope, depart func()) {
 		depart()
 		return
 	}
+
 	u := &n.uplink
 	if frame.Protocol != protocols.Overlay {
 		u.frames++
@@ -66,7 +67,8 @@ func (n *Node) transmit(l *link, frame protocols.Envelope, depart func()) {
 		f = &flow{link: l, connection: l.connection}
 		u.flows = append(u.flows, f)
 	}
-	f.frames = append(f.frames, queuedFrame{frame.Protocol, len(frame.Body), depart})
+	f.frames = append(f.frames, queuedFrame{protocol: frame.Protocol, unsent: len(frame.Body), depart: depart})
+
 	if !u.isPlanned {
 		u.busyUntil = max(u.busyUntil, duration(n.world.Now()))
 		u.drain(n.world)
@@ -81,6 +83,7 @@ func (u *uplink) drain(w *World) {
 		if f.link.connection != f.connection {
 			continue
 		}
+
 		frame := &f.frames[0]
 		size := min(frame.unsent, packetSize) + packetOverhead
 		end := u.busyUntil + time.Duration(8*size)*time.Second/time.Duration(w.cfg.Uplink)
@@ -89,10 +92,13 @@ func (u *uplink) drain(w *World) {
 			w.After(wait, func() { u.drain(w) })
 			return
 		}
-		u.busyUntil, u.sent = end, u.sent+size
+
+		u.busyUntil = end
+		u.sent += size
 		if frame.protocol == protocols.Overlay {
 			u.sentOnOverlay += size
 		}
+
 		frame.unsent -= packetSize
 		if frame.unsent <= 0 {
 			frame.depart()

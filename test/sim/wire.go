@@ -32,8 +32,9 @@ func (e *entry) layout(c *codec.Codec) {
 
 func (e entry) encode() []byte { return codec.Write(e.layout) }
 
-func decodeEntry(raw []byte) (e entry, err error) {
-	err = codec.Parse(raw, e.layout)
+func decodeEntry(raw []byte) (entry, error) {
+	var e entry
+	err := codec.Parse(raw, e.layout)
 	return e, err
 }
 
@@ -84,12 +85,14 @@ type keyRecord struct {
 	data       []byte
 }
 
-func decodeKeyRecord(raw []byte) (r keyRecord, err error) {
-	err = codec.Parse(raw, func(c *codec.Codec) {
+func decodeKeyRecord(raw []byte) (keyRecord, error) {
+	var r keyRecord
+	err := codec.Parse(raw, func(c *codec.Codec) {
 		codec.List(c, 1, &r.keys, func(key *reshare.Key) {
 			codec.Bytes(c, 1, &key.Public)
 			codec.List(c, 1, &key.PublicShares, func(share *[]byte) { c.Next(len(key.Public), share) })
 		})
+
 		var isGenerated bool
 		c.Bool(&isGenerated)
 		if isGenerated {
@@ -122,6 +125,7 @@ func (r keyRecord) open(n *Node) error {
 		_, err := dkg.RecoverShare(*r.generation, r.data, secret)
 		return err
 	}
+
 	transcript, err := reshare.OpenRecord(r.data)
 	if err != nil {
 		return err

@@ -127,7 +127,7 @@ type World struct {
 	// isStopped keeps all nodes from starting.
 	isStopped bool
 
-	// isSafetyOnly is set by checkOnlySafety.
+	// isSafetyOnly is true once checkOnlySafety has lifted all deadlines.
 	isSafetyOnly bool
 
 	release uint32 // that of new nodes; see Node.release
@@ -142,12 +142,16 @@ type World struct {
 func New(t testing.TB, cfg Config) *World {
 	w := &World{t: t, cfg: cfg.withDefaults(), release: 1, random: rand.New(rand.NewPCG(cfg.Seed, 0))}
 	w.cfg.Tuning.Verify = w.cachedVerify()
-	w.byID, w.nonces = make(map[module.MemberID]*Node), wiretap.NewNonces()
+	w.byID = make(map[module.MemberID]*Node)
+	w.nonces = wiretap.NewNonces()
 	w.agenda = make(map[Time][]func())
 	w.network = network{world: w, links: make(map[[2]*Node]*link)}
+
 	for range cfg.Founders {
-		w.addNode().isAdmitted = true
+		founder := w.addNode()
+		founder.isAdmitted = true
 	}
+
 	cards := xslices.Map(w.Nodes, func(n *Node) *membership.Card { return n.Card })
 	modules := core.BuiltinModules()
 	if cfg.Money != nil {
@@ -158,6 +162,7 @@ func New(t testing.TB, cfg Config) *World {
 	w.Charter = must.Get(membership.NewCharter("sim", "regtest", cards, modules))
 	w.Nodes = w.nodes(w.Charter.Committee().Members)
 	w.ledger = newLedger(w)
+
 	for _, n := range w.Nodes {
 		n.Start()
 	}
@@ -172,6 +177,7 @@ func (w *World) cachedVerify() protocols.Verify {
 		took    time.Duration
 	}
 	results := make(map[[sha256.Size]byte]result)
+
 	return func(member module.MemberID, preimage, signature []byte) bool {
 		key := sha256.Sum256(named(string(member), named(string(signature), preimage)))
 		r, isKnown := results[key]
@@ -216,6 +222,8 @@ func (w *World) Until(what string, limit Time, done func() bool) Time {
 	return w.Now() - start
 }
 
+// run lets time pass until done returns true or limit has passed, and reports whether done has ended it. It may stop
+// between two calls of one instant, and then leaves the remaining calls to the next run.
 func (w *World) run(limit Time, done func() bool) bool {
 	return w.clock.Until(w.Now()+limit, done, w.nextTick, func(at Time) {
 		for len(w.agenda[at]) > 0 {
@@ -254,7 +262,7 @@ func (w *World) date() int64 { return firstDate + int64(w.Now()) }
 
 func (w *World) draw(r Range) Time { return r.Min + Time(w.random.Int64N(int64(r.Max-r.Min)+1)) }
 
-// chance returns true once in n calls.
+// chance returns true with a probability of 1/n.
 func (w *World) chance(n int) bool { return w.random.IntN(n) == 0 }
 
 func (w *World) randomBytes(n int) []byte {
@@ -274,10 +282,12 @@ func (w *World) logf(format string, args ...any) {
 	}
 }
 
-// failf ends the test, and shows what led to the failure and what each node is waiting for.
+// failf ends the test, and shows what led to the failure and what each node is waiting for. It returns only in the
+// tests of forks, which replace w.t in order to go on after a violation.
 func (w *World) failf(format string, args ...any) {
 	w.t.Helper()
-	lines := slices.Clone(w.journal[max(0, len(w.journal)-40):])
+	const shownLines = 40
+	lines := slices.Clone(w.journal[max(0, len(w.journal)-shownLines):])
 	for _, n := range w.Nodes {
 		lines = append(lines, n.describe())
 	}
