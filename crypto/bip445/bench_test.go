@@ -34,9 +34,11 @@ func eachSize(b *testing.B, f func(b *testing.B, x *bench)) {
 			if x.set, err = x.group.SignerSet(x.ids); err != nil {
 				b.Fatal(err)
 			}
+
 			var secs []*SecNonce
 			secs, x.pubs = x.nonces(b, x.ids, 1)
-			x.signer, x.nonce = x.signers[x.ids[t-1]], secs[t-1]
+			x.signer = x.signers[x.ids[t-1]]
+			x.nonce = secs[t-1]
 			x.k = *x.nonce.secret
 			for i := range x.pubs {
 				x.raw = append(x.raw, x.pubs[i].enc[:])
@@ -44,6 +46,7 @@ func eachSize(b *testing.B, f func(b *testing.B, x *bench)) {
 			x.agg = NonceAgg(x.pubs)
 			s := mustSession(b, x.set, x.group.TweakCtx(), x.agg, x.msg)
 			x.psigs = x.dealt.psigs(b, s, secs)
+
 			b.ReportAllocs()
 			f(b, x)
 		})
@@ -131,7 +134,8 @@ func BenchmarkNewSignerSet(b *testing.B) {
 // from bytes, session, partial signature, self-verification.
 func BenchmarkSign(b *testing.B) {
 	eachSize(b, func(b *testing.B, x *bench) {
-		enc, key := x.agg.Bytes(), x.group.TweakCtx()
+		enc := x.agg.Bytes()
+		key := x.group.TweakCtx()
 		for b.Loop() {
 			x.refill()
 			agg, err := ParseAggNonce(enc[:])

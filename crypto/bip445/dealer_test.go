@@ -26,6 +26,7 @@ func deal(t testing.TB, threshold, n int, seed uint64) *dealt {
 	for i := range coefficients {
 		coefficients[i] = secp.ReduceScalar(testBytes("coefficient", seed, uint64(i)))
 	}
+
 	d := &dealt{info: ThresholdInfo{T: threshold, ThreshPK: secp.SecretBaseMul(coefficients[0]).Bytes()}}
 	for id := range n {
 		var f secp.Scalar
@@ -42,6 +43,7 @@ func deal(t testing.TB, threshold, n int, seed uint64) *dealt {
 		d.shares = append(d.shares, b[:])
 		d.info.PubShares = append(d.info.PubShares, pub[:])
 	}
+
 	var err error
 	if d.group, err = NewGroup(d.info); err != nil {
 		t.Fatal(err)

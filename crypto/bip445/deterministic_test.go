@@ -46,6 +46,7 @@ func deterministicSign(v vector) (pubnonce [66]byte, psig [32]byte, err error) {
 	if v.AuxRand != nil {
 		w = maskSecret(&w, (*[32]byte)(v.AuxRand))
 	}
+
 	// w ‖ b4(id) ‖ b4(u)‖ids ‖ b1‖aggothernonce ‖ xb(Q) ‖ b8‖m ‖ b1(c)
 	input := append([]byte(nil), w[:]...)
 	input = binary.BigEndian.AppendUint32(input, uint32(*v.SignerID))
@@ -63,6 +64,7 @@ func deterministicSign(v vector) (pubnonce [66]byte, psig [32]byte, err error) {
 	if nonce == nil {
 		return pubnonce, psig, precondition("nonce is zero")
 	}
+
 	pub := nonce.secret.pub
 	all := []PubNonce{pub}
 	if v.AggOtherNonce != nil {
@@ -72,6 +74,7 @@ func deterministicSign(v vector) (pubnonce [66]byte, psig [32]byte, err error) {
 		}
 		all = append(all, other)
 	}
+
 	s, err := NewSession(set, key, NonceAgg(all), v.Msg)
 	if err != nil {
 		return pubnonce, psig, err

@@ -94,7 +94,8 @@ func toyKey(t *testing.T, poly []int, n int) (group *Group, signers []*Signer, o
 	zero := poly[0] == 0
 	for id := range n {
 		y := eval(poly, id)
-		b, pub := encode(y), secp.SecretBaseMul(scalar(y)).BytesOrInfinity()
+		b := encode(y)
+		pub := secp.SecretBaseMul(scalar(y)).BytesOrInfinity()
 		ti.PubShares = append(ti.PubShares, pub[:])
 		s, err := NewSigner(id, b[:])
 		if (err == nil) != (y != 0) {
@@ -106,6 +107,7 @@ func toyKey(t *testing.T, poly []int, n int) (group *Group, signers []*Signer, o
 		signers = append(signers, s)
 		zero = zero || y == 0
 	}
+
 	group, err := NewGroup(ti)
 	if (err == nil) == zero {
 		t.Fatalf("polynomial %v for %d participants: error %v, want an error only for a zero key or share",
@@ -157,12 +159,15 @@ func TestEveryPartialSignature(t *testing.T) {
 			tuples(4, q-1, func(v []int) {
 				k1, k2, b, e := v[0]+1, v[1]+1, v[2]+1, v[3]+1
 				for flags := range 8 {
-					oddR, oddQ, gacc := flags&1 == 1, flags&2 == 2, flags&4 == 4
+					oddR := flags&1 == 1
+					oddQ := flags&2 == 2
+					gacc := flags&4 == 4
 					s := Session{set: set, b: scalar(b), e: scalar(e), oddR: oddR, key: TweakCtx{gacc: gacc}}
 					s.key.enc[0] = 2
 					if oddQ {
 						s.key.enc[0] = 3
 					}
+
 					want := mod(k1 + b*k2)
 					if oddR {
 						want = mod(-want)
@@ -172,6 +177,7 @@ func TestEveryPartialSignature(t *testing.T) {
 					} else {
 						want = mod(want + e*lambda*d)
 					}
+
 					nonce := newSecNonce(scalar(k1), scalar(k2))
 					pub := nonce.secret.pub
 					psig, err := signer.Sign(&s, nonce)
@@ -181,6 +187,7 @@ func TestEveryPartialSignature(t *testing.T) {
 					if _, err := signer.Sign(&s, nonce); !errors.Is(err, ErrNonceUsed) {
 						t.Fatalf("second use of a nonce: %v", err)
 					}
+
 					for z := range q {
 						if err := s.PartialSigVerify(position, pub, encode(z)); (err == nil) != (z == want) {
 							t.Fatalf("d=%d %v flags %d: %d verifies: %v, want %d", d, v, flags, z, err, want)
@@ -223,6 +230,7 @@ func sign(t *testing.T, r *hashReader, set *SignerSet, key TweakCtx, signers []*
 		for i := range secs {
 			secs[i], x.pubs[i] = r.nonce(t)
 		}
+
 		agg := NonceAgg(x.pubs)
 		var err error
 		x.s, err = NewSession(set, key, agg, msg)
@@ -238,6 +246,7 @@ func sign(t *testing.T, r *hashReader, set *SignerSet, key TweakCtx, signers []*
 			}
 			continue
 		}
+
 		r.n++
 		for i := range secs {
 			psig, err := signers[i].Sign(&x.s, secs[i])
@@ -246,6 +255,7 @@ func sign(t *testing.T, r *hashReader, set *SignerSet, key TweakCtx, signers []*
 			}
 			x.psigs = append(x.psigs, psig)
 		}
+
 		// R = O is replaced by G, for which no honest nonces can answer.
 		if agg.r[0].Add(secp.MulVartime(x.s.b, agg.r[1])).IsInfinity() {
 			if _, err := x.s.PartialSigAgg(x.psigs); set.shares != nil && !errors.Is(err, ErrInvalidSignature) {
@@ -269,12 +279,15 @@ func at(signers []*Signer, ids []int) []*Signer {
 // t <= 3, every set of at least t of n <= 5 signers, and tweaks of all values
 // and modes, and then every single lie about a partial signature.
 func TestEverySigning(t *testing.T) {
-	r, covered, sessions := &hashReader{}, coverage{}, 0
+	r := &hashReader{}
+	covered := coverage{}
+	sessions := 0
 	msg := []byte("message")
-	for _, c := range []struct{ t, n, everyTweak int }{
+	tests := []struct{ t, n, everyTweak int }{
 		{1, 1, 1}, {1, 2, 1}, {1, 3, 1}, {1, 4, 1}, {2, 2, 1}, {2, 3, 1}, {2, 4, 1}, {2, 5, 5}, {3, 3, 13}, {3, 4, 29},
 		{3, 5, 31},
-	} {
+	}
+	for _, c := range tests {
 		turn := 0
 		tuples(c.t, q, func(poly []int) {
 			group, signers, ok := toyKey(t, poly, c.n)
@@ -295,6 +308,7 @@ func TestEverySigning(t *testing.T) {
 					if !ok {
 						continue
 					}
+
 					x := sign(t, r, set, key, at(signers, ids), msg)
 					covered.note(&x.s)
 					sessions++
@@ -311,6 +325,7 @@ func TestEverySigning(t *testing.T) {
 			}
 		})
 	}
+
 	if want := (q - 1) * (q - 1) * 8; len(covered) != want {
 		t.Errorf("met %d combinations of b, e and parities, want all %d", len(covered), want)
 	}
@@ -382,8 +397,10 @@ func TestEveryCoalitionOfCheaters(t *testing.T) {
 				t.Fatal(err)
 			}
 			x := sign(t, r, set, group.TweakCtx(), at(signers, ids), []byte("message"))
+
 			tuples(len(ids), q, func(offsets []int) {
-				psigs, sum := make([][32]byte, len(offsets)), 0
+				psigs := make([][32]byte, len(offsets))
+				sum := 0
 				var want []int
 				for i, offset := range offsets {
 					psigs[i] = encode(int(x.psigs[i][31]) + offset)
@@ -392,6 +409,7 @@ func TestEveryCoalitionOfCheaters(t *testing.T) {
 						want = append(want, i)
 					}
 				}
+
 				_, err := x.s.PartialSigAgg(psigs)
 				if (err == nil) != (mod(sum) == 0) {
 					t.Fatalf("offsets %v: error %v, want none exactly if they add up to 0", offsets, err)
@@ -411,8 +429,11 @@ func TestEveryCoalitionOfCheaters(t *testing.T) {
 // if the weighted differences of the shares vanish, which in the toy group
 // happens once in 13 times and in the real one never.
 func TestEveryMixOfTwoKeys(t *testing.T) {
-	r, mixed, valid := &hashReader{}, 0, 0
+	r := &hashReader{}
+	mixed, valid := 0, 0
 	msg := []byte("message")
+
+	// mix signs for the key of f. The signers whose bit is set in foreign use their shares of g.
 	mix := func(f, g, ids []int, foreign int) {
 		group, signers, ok := toyKey(t, f, len(f)+1)
 		_, others, ok2 := toyKey(t, g, len(f)+1)
@@ -428,7 +449,9 @@ func TestEveryMixOfTwoKeys(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		mixedSigners, difference := at(signers, ids), 0
+
+		mixedSigners := at(signers, ids)
+		difference := 0
 		var want []int
 		for i, id := range ids {
 			if foreign>>i&1 == 0 {
@@ -445,6 +468,7 @@ func TestEveryMixOfTwoKeys(t *testing.T) {
 				}
 			}
 		}
+
 		x := sign(t, r, blind, group.TweakCtx(), mixedSigners, msg)
 		_, err = x.s.PartialSigAgg(x.psigs)
 		if (err == nil) != (mod(difference) == 0) {
@@ -454,11 +478,13 @@ func TestEveryMixOfTwoKeys(t *testing.T) {
 			valid++
 		}
 		mixed++
+
 		x.s.set = set
 		if got, err := x.s.Culprits(x.pubs, x.psigs); err != nil || !slices.Equal(got, want) {
 			t.Fatalf("keys %v and %v, signers %v, foreign %b: culprits %v, want %v", f, g, ids, foreign, got, want)
 		}
 	}
+
 	tuples(2, q, func(f []int) {
 		tuples(2, q, func(g []int) {
 			mix(f, g, []int{2, 0}, 1+(f[0]+g[0])%2)
@@ -469,6 +495,7 @@ func TestEveryMixOfTwoKeys(t *testing.T) {
 			mix([]int{4, 1, 9}, g, []int{3, 0, 1}, foreign)
 		}
 	})
+
 	t.Logf("%d of %d mixes are signatures by coincidence", valid, mixed)
 	if valid*q < mixed/2 || valid*q > mixed*2 {
 		t.Errorf("%d of %d mixes are signatures, want about one in %d", valid, mixed, q)
@@ -479,7 +506,8 @@ func TestEveryMixOfTwoKeys(t *testing.T) {
 // Interpolation must agree exactly. NewGroup's random sum must accept every valid tuple, and an invalid tuple only with
 // probability 1/q, where q is the order of the group.
 func TestEveryThresholdInfo(t *testing.T) {
-	for _, c := range [][2]int{{1, 1}, {1, 2}, {1, 3}, {2, 2}, {2, 3}, {3, 3}} {
+	sizes := [][2]int{{1, 1}, {1, 2}, {1, 3}, {2, 2}, {2, 3}, {3, 3}}
+	for _, c := range sizes {
 		threshold, n := c[0], c[1]
 		wrong, accepted := 0, 0
 		ids := []int{0, 1, 2}[:n]
@@ -493,6 +521,7 @@ func TestEveryThresholdInfo(t *testing.T) {
 				b := secp.SecretBaseMul(scalar(y)).Bytes()
 				ti.PubShares = append(ti.PubShares, b[:])
 			}
+
 			sum := 0
 			for i := range ids {
 				sum += coefficient(ids, i) * logs[i+1]
@@ -502,6 +531,7 @@ func TestEveryThresholdInfo(t *testing.T) {
 				t.Fatalf("signer set with logarithms %v: error %v, want none exactly if the shares give the key",
 					logs, err)
 			}
+
 			right := interpolates(logs, threshold)
 			err = ti.Validate()
 			switch {
@@ -514,6 +544,7 @@ func TestEveryThresholdInfo(t *testing.T) {
 				}
 			}
 		})
+
 		if accepted*(q-3) > wrong || accepted*(q+3) < wrong {
 			t.Errorf("t=%d, n=%d: %d of %d wrong groups are accepted, want about one in %d",
 				threshold, n, accepted, wrong, q)

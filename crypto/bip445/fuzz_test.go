@@ -118,6 +118,7 @@ func FuzzSession(f *testing.F) {
 	good := agg.Bytes()
 	f.Add([]byte{0, 2}, good[:], []byte("m"), make([]byte, 32), true)
 	f.Add([]byte{0, 0}, make([]byte, 66), []byte{}, make([]byte, 31), false)
+
 	f.Fuzz(func(t *testing.T, idBytes, aggnonce, msg, tweak []byte, xonly bool) {
 		ids := make([]int, len(idBytes))
 		for i, b := range idBytes {
@@ -135,6 +136,7 @@ func FuzzSession(f *testing.F) {
 		if err != nil {
 			return
 		}
+
 		s, err := NewSession(set, key, a, msg)
 		if err != nil {
 			t.Fatal(err)
@@ -163,10 +165,12 @@ func FuzzPartialSig(f *testing.F) {
 		f.Fatal(err)
 	}
 	honest := d.psigs(f, &s, secs)
+
 	f.Add(honest[0][:])
 	f.Add(honest[1][:])
 	f.Add(make([]byte, 32))
 	f.Add(bytes.Repeat([]byte{0xff}, 32))
+
 	f.Fuzz(func(t *testing.T, b []byte) {
 		psigs := [][32]byte{{}, honest[1]}
 		copy(psigs[0][:], b)
@@ -174,15 +178,17 @@ func FuzzPartialSig(f *testing.F) {
 		if (err == nil) != (psigs[0] == honest[0]) {
 			t.Fatalf("verifying partial signature %x: error %v, want none for the honest one only", psigs[0], err)
 		}
+
 		var blame *ContributionError
 		sig, aggErr := s.PartialSigAgg(psigs)
-		switch {
-		case (aggErr == nil) != (err == nil):
+		if (aggErr == nil) != (err == nil) {
 			t.Fatalf("partial signature %x: verifying gives %v and aggregating %v, want both or neither to fail",
 				psigs[0], err, aggErr)
-		case aggErr == nil && !s.key.Verify([]byte("m"), sig[:]):
+		}
+		if aggErr == nil && !s.key.Verify([]byte("m"), sig[:]) {
 			t.Fatal("aggregate is invalid")
-		case errors.As(aggErr, &blame) && blame.Index != 0:
+		}
+		if errors.As(aggErr, &blame) && blame.Index != 0 {
 			t.Fatalf("the error blames signer %d, want 0", blame.Index)
 		}
 	})

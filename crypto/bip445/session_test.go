@@ -61,6 +61,7 @@ func TestAnyThresholdSigns(t *testing.T) {
 				rt.Fatal(err)
 			}
 		}
+
 		set, err := d.group.SignerSet(ids)
 		if err != nil {
 			rt.Fatal(err)
@@ -69,11 +70,13 @@ func TestAnyThresholdSigns(t *testing.T) {
 		agg := NonceAgg(pubs)
 		s := mustSession(rt, set, key, agg, msg)
 		psigs := d.psigs(t, s, secs)
+
 		for i := range psigs {
 			if err := s.PartialSigVerify(i, pubs[i], psigs[i]); err != nil {
 				rt.Fatal(err)
 			}
 		}
+
 		sig, err := s.PartialSigAgg(psigs)
 		if err != nil {
 			rt.Fatal(err)
@@ -131,6 +134,8 @@ func TestCancelledNoncesExposeTheCulprit(t *testing.T) {
 		t.Fatal(err)
 	}
 	secs, pubs := d.nonces(t, ids, 1)
+
+	// Mallory's public nonce is the negated sum of the other two.
 	const mallory = 2
 	var enc []byte
 	for i := range 2 {
@@ -140,6 +145,7 @@ func TestCancelledNoncesExposeTheCulprit(t *testing.T) {
 	if pubs[mallory], err = ParsePubNonce(enc); err != nil {
 		t.Fatal(err)
 	}
+
 	agg := NonceAgg(pubs)
 	if agg.Bytes() != [AggNonceSize]byte{} {
 		t.Fatal("aggregate nonce is not infinity")
@@ -148,6 +154,7 @@ func TestCancelledNoncesExposeTheCulprit(t *testing.T) {
 	if g := secp.Generator().X(); s.r != g {
 		t.Fatal("R is not G")
 	}
+
 	psigs := d.psigs(t, s, secs)
 	if _, err := s.PartialSigAgg(psigs); !errors.Is(err, ErrInvalidSignature) {
 		t.Fatalf("PartialSigAgg: error %v, want ErrInvalidSignature", err)
@@ -167,11 +174,13 @@ func TestCulpritsExactly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	rapid.Check(t, func(rt *rapid.T) {
 		secs, pubs := d.nonces(t, ids, rapid.Uint64().Draw(rt, "seed"))
 		s := mustSession(rt, set, d.group.TweakCtx(), NonceAgg(pubs), []byte("m"))
 		psigs := d.psigs(t, s, secs)
 		honest := slices.Clone(psigs)
+
 		var want []int
 		for i := range psigs {
 			switch rapid.IntRange(0, 4).Draw(rt, "damage") {
@@ -190,10 +199,12 @@ func TestCulpritsExactly(t *testing.T) {
 			}
 			want = append(want, i)
 		}
+
 		got, err := s.Culprits(pubs, psigs)
 		if err != nil || !slices.Equal(got, want) {
 			rt.Fatalf("culprits %v (%v), want %v", got, err, want)
 		}
+
 		// Damages can cancel in the sum (all shares rotated, two bits flipped):
 		// the signature is then valid although the shares are not.
 		if _, err := s.PartialSigAgg(psigs); (err == nil) != (sum(rt, psigs) == sum(rt, honest)) {
@@ -239,11 +250,13 @@ func TestMisuseIsAnError(t *testing.T) {
 	}
 	_, pubs := d.nonces(t, ids, 1)
 	agg := NonceAgg(pubs)
+
 	for name, key := range map[string]TweakCtx{"other key": other.group.TweakCtx(), "zero context": {}} {
 		if _, err := NewSession(set, key, agg, nil); !errors.Is(err, ErrPrecondition) {
 			t.Errorf("NewSession with %s: error %v, want ErrPrecondition", name, err)
 		}
 	}
+
 	s := mustSession(t, set, d.group.TweakCtx(), agg, nil)
 	for _, index := range []int{-1, 2, 1 << 40} {
 		if err := s.PartialSigVerify(index, pubs[0], [32]byte{}); !errors.Is(err, ErrPrecondition) {
@@ -256,6 +269,7 @@ func TestMisuseIsAnError(t *testing.T) {
 	if _, err := s.Culprits(pubs, nil); !errors.Is(err, ErrPrecondition) {
 		t.Errorf("culprits without partial signatures: %v", err)
 	}
+
 	bare, err := NewSignerSet(2, 3, d.info.ThreshPK[:], ids, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -267,6 +281,7 @@ func TestMisuseIsAnError(t *testing.T) {
 	if err := s.PartialSigVerify(0, PubNonce{}, [32]byte{}); err == nil {
 		t.Error("verified with a zero nonce")
 	}
+
 	var ce *ContributionError
 	s = mustSession(t, set, d.group.TweakCtx(), agg, nil)
 	if err := s.PartialSigVerify(0, PubNonce{}, [32]byte{}); !errors.As(err, &ce) {

@@ -94,11 +94,13 @@ func interpolates(ti ThresholdInfo) bool {
 		if err != nil {
 			return false
 		}
-		ids, points = append(ids, id), append(points, p)
+		ids = append(ids, id)
+		points = append(points, p)
 	}
 	if len(ids) < ti.T {
 		return false
 	}
+
 	at := func(x int) secp.Point { // Σ Π (x-id_k)/(id_i-id_k)·P_i
 		var sum secp.Point
 		for i := range ti.T {
@@ -112,6 +114,7 @@ func interpolates(ti ThresholdInfo) bool {
 		}
 		return sum
 	}
+
 	for i := ti.T; i < len(ids); i++ {
 		if !at(ids[i]).Equal(points[i]) {
 			return false
@@ -137,6 +140,7 @@ func TestOneSumMatchesInterpolationRule(t *testing.T) {
 		d := deal(t, threshold, n, rapid.Uint64().Draw(rt, "seed"))
 		ti := d.info
 		ti.PubShares = slices.Clone(ti.PubShares)
+
 		pick := func(name string) int { return rapid.IntRange(0, n-1).Draw(rt, name) }
 		shift := func(id int, by secp.Point) {
 			p, err := secp.ParsePoint(ti.PubShares[id])
@@ -149,6 +153,7 @@ func TestOneSumMatchesInterpolationRule(t *testing.T) {
 				ti.PubShares[id] = enc[:]
 			}
 		}
+
 		switch rapid.IntRange(0, 7).Draw(rt, "damage") {
 		case 0: // none
 		case 1:
@@ -169,6 +174,7 @@ func TestOneSumMatchesInterpolationRule(t *testing.T) {
 		case 7:
 			ti.T = rapid.IntRange(1, n).Draw(rt, "other t")
 		}
+
 		err := ti.Validate()
 		if want := interpolates(ti); (err == nil) != want {
 			rt.Fatalf("verdict %v, rule of the BIP: %v", err, want)

@@ -29,6 +29,7 @@ func TestAllParities(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		ids := []int{0, 2}
 		set, err := d.group.SignerSet(ids)
 		if err != nil {
@@ -41,6 +42,7 @@ func TestAllParities(t *testing.T) {
 		}
 		seen[[4]bool{base.Parity() == 1, middle.Parity() == 1, key.Parity() == 1, s.oddR}] = true
 	}
+
 	if len(seen) != 16 {
 		t.Fatalf("only %d of 16 combinations occurred", len(seen))
 	}

@@ -220,13 +220,18 @@ func TestNonceGenVectors(t *testing.T) {
 	vectortest.Load(t, file, "fd7a2c03a0f7039b74c757c0a3d2bf9de0afab7cf9d57a3939c862ea80c38322", &g)
 	ran := g.each(t, g.Valid, func(t *testing.T, name string, v vector) {
 		n, pub, err := NonceGen(bytes.NewReader(v.Rand), NonceInput{
-			SecShare: v.SecShare, SignerID: v.SignerID, PubShare: v.PubShare,
-			XonlyPK: v.ThreshPKXonly, Msg: v.Msg, Extra: v.ExtraIn,
+			SecShare: v.SecShare,
+			SignerID: v.SignerID,
+			PubShare: v.PubShare,
+			XonlyPK:  v.ThreshPKXonly,
+			Msg:      v.Msg,
+			Extra:    v.ExtraIn,
 		})
 		if err != nil {
 			t.Errorf("%s: generating the nonce: %v", name, err)
 			return
 		}
+
 		k1, k2 := n.secret.k[0].Bytes(), n.secret.k[1].Bytes()
 		enc := pub.Bytes()
 		if !bytes.Equal(append(k1[:], k2[:]...), v.Expected[0]) {
@@ -272,6 +277,7 @@ func TestSignVerifyVectors(t *testing.T) {
 	}
 	vectortest.Load(t, file, "59ca46fd7ddb4c981ad892cb3d9a6d91a97d22abc80e0797ee71c4473edd8f49", &f)
 	ran := 0
+
 	// verify runs the verifier of the BIP, which aggregates the nonces itself.
 	verify := func(v vector, index int, psig []byte) error {
 		var nonces []PubNonce
@@ -286,11 +292,12 @@ func TestSignVerifyVectors(t *testing.T) {
 		if index < 0 || index >= len(nonces) {
 			return precondition("no signer at index %d", index)
 		}
-		if len(psig) != PartialSigSize { // the type says so
+		if len(psig) != PartialSigSize { // PartialSigVerify takes an array, so it cannot check the length
 			return &ContributionError{index, ContribPartial}
 		}
 		return s.PartialSigVerify(index, nonces[index], [32]byte(psig))
 	}
+
 	for _, g := range f.Groups {
 		ran += g.each(t, g.Valid, func(t *testing.T, name string, v vector) {
 			psig, err := v.sign()
@@ -313,10 +320,12 @@ func TestSignVerifyVectors(t *testing.T) {
 				}
 			}
 		})
+
 		ran += g.each(t, g.SignError, func(t *testing.T, name string, v vector) {
 			_, err := v.sign()
 			v.Error.check(t, name, err)
 		})
+
 		ran += g.each(t, g.VerifyFail, func(t *testing.T, name string, v vector) {
 			want := ContributionError{v.SignerIndex, ContribPartial}
 			var ce *ContributionError
@@ -371,6 +380,7 @@ func TestSigAggVectors(t *testing.T) {
 		Groups []group `json:"test_groups"`
 	}
 	vectortest.Load(t, file, "9e35f3afba68cf24d69af9434946cac2f6ea72079a6c65cffea4bf11502a4328", &f)
+
 	ran := 0
 	aggregate := func(v vector) ([]byte, error) {
 		s, err := v.session(v.parsedAggNonce)
@@ -379,7 +389,7 @@ func TestSigAggVectors(t *testing.T) {
 		}
 		psigs := make([][32]byte, len(v.PSigs))
 		for i, p := range v.PSigs {
-			if len(p) != PartialSigSize { // the type says so
+			if len(p) != PartialSigSize { // PartialSigAgg takes arrays, so it cannot check the length
 				return nil, &ContributionError{i, ContribPartial}
 			}
 			psigs[i] = [32]byte(p)
@@ -387,6 +397,7 @@ func TestSigAggVectors(t *testing.T) {
 		sig, err := s.PartialSigAgg(psigs)
 		return sig[:], err
 	}
+
 	for _, g := range f.Groups {
 		ran += g.each(t, g.Valid, func(t *testing.T, name string, v vector) {
 			sig, err := aggregate(v)
@@ -397,6 +408,7 @@ func TestSigAggVectors(t *testing.T) {
 			if !bytes.Equal(sig, v.Expected[0]) {
 				t.Errorf("%s: got %x, want %x", name, sig, v.Expected[0])
 			}
+
 			key, err := v.tweakedKey()
 			if err != nil {
 				t.Fatalf("%s: tweaking the key: %v", name, err)
@@ -409,6 +421,7 @@ func TestSigAggVectors(t *testing.T) {
 				t.Errorf("%s: signature is invalid under the tweaked key", name)
 			}
 		})
+
 		ran += g.each(t, g.Error, func(t *testing.T, name string, v vector) {
 			_, err := aggregate(v)
 			v.Error.check(t, name, err)

@@ -54,7 +54,8 @@ func BenchmarkCombine(b *testing.B) {
 // BenchmarkStep2 decrypts and checks the share and signs.
 func BenchmarkStep2(b *testing.B) {
 	eachSize(b, func(b *testing.B, f *fixture, dealings [][]byte) {
-		round, last := f.combine(b, dealings), f.params.N()-1
+		round := f.combine(b, dealings)
+		last := f.params.N() - 1
 		for b.Loop() {
 			_, _, err := round.Step2(f.keys[last], dealings[last], bytes32("aux"))
 			must.Do(b, err)
@@ -65,7 +66,8 @@ func BenchmarkStep2(b *testing.B) {
 // BenchmarkFinalize verifies the certificate.
 func BenchmarkFinalize(b *testing.B) {
 	eachSize(b, func(b *testing.B, f *fixture, dealings [][]byte) {
-		round, last := f.combine(b, dealings), f.params.N()-1
+		round := f.combine(b, dealings)
+		last := f.params.N() - 1
 		state, _, err := round.Step2(f.keys[last], dealings[last], bytes32("aux"))
 		must.Do(b, err)
 		_, recovery := f.run(b, dealings)

@@ -24,6 +24,7 @@ func TestCoordinatorStep1Vectors(t *testing.T) {
 		}
 	}
 	vectortest.Load(t, file, "3fd30866574d4db9bc209d183b9918112c94c539b8327ab3d366374422a435d8", &v)
+
 	ran := 0
 	for _, g := range v.TestGroups {
 		for _, c := range join(g.ValidTestCases, g.ErrorTestCases) {
@@ -77,6 +78,7 @@ func TestCoordinatorFinalizeVectors(t *testing.T) {
 		}
 	}
 	vectortest.Load(t, file, "3e2b94fe2413b26dcbd7c76d3b33b54d860d468e6b859b1f0b8e47a7a61473e6", &v)
+
 	ran := 0
 	for _, g := range v.TestGroups {
 		state, cmsg1, err := CoordinatorStep1(raw(g.Pmsgs1), g.Params.must(t))
@@ -84,6 +86,7 @@ func TestCoordinatorFinalizeVectors(t *testing.T) {
 			t.Fatal(err)
 		}
 		equal(t, "cmsg1", cmsg1, g.Cmsg1)
+
 		for _, c := range join(g.ValidTestCases, g.ErrorTestCases) {
 			ran++
 			t.Run(c.name(), func(t *testing.T) {

@@ -127,6 +127,8 @@ func TestSteeredVictim(t *testing.T) {
 	f := newFixture(t, 3, n, 1)
 	dealings := f.dealAll(t)
 	opened := f.open(t, dealings)
+
+	// Mallory chooses its commitments last, so that the victim's public share becomes the point at infinity.
 	m := f.mallory(mallory)
 	m.change = func(coms []secp.Point, _ []secp.Scalar) {
 		sum := slices.Clone(coms)
@@ -143,17 +145,20 @@ func TestSteeredVictim(t *testing.T) {
 		coms[1] = coms[1].Sub(secp.MulVartime(secp.ScalarFromUint(victim+1).InverseVartime(), y))
 	}
 	dealings[mallory] = m.deal(t)
+
 	round, err := Combine(f.open(t, dealings))
 	must.Do(t, err)
 	if !slices.Equal(round.UnusableShares(), []int{victim}) {
 		t.Fatalf("the public share of %d is not infinite", victim)
 	}
+
 	for id := range mallory {
 		_, _, err := round.Step2(f.keys[id], dealings[id], bytes32("aux"))
 		bad, ok := errors.AsType[*BadSharesError](err)
 		if !ok || !slices.Equal(bad.Dealers, []int{mallory}) {
 			t.Fatalf("participant %d: error %v, want a BadSharesError about the cheat", id, err)
 		}
+
 		complaint, err := round.Complain(f.keys[id], mallory, bytes32("aux"))
 		must.Do(t, err)
 		guilty, err := f.params.ResolveComplaint(f.session, id, complaint, dealings[mallory])
@@ -194,6 +199,7 @@ func TestBadShares(t *testing.T) {
 		dealings := f.dealAll(t)
 		dealings[cheat] = m.deal(t)
 		round := f.combine(t, dealings)
+
 		for id := range n {
 			state, sig, err := round.Step2(f.keys[id], dealings[id], bytes32("aux"))
 			if !slices.Contains(victims, id) {
@@ -206,16 +212,19 @@ func TestBadShares(t *testing.T) {
 				}
 				continue
 			}
+
 			var bad *BadSharesError
 			if !errors.As(err, &bad) || !slices.Equal(bad.Dealers, []int{cheat}) || state != nil || sig != nil {
 				t.Fatalf("participant %d: error %v, want only a BadSharesError about the cheat", id, err)
 			}
+
 			complaint, err := round.Complain(f.keys[id], cheat, bytes32("aux"))
 			must.Do(t, err)
 			guilty, err := f.params.ResolveComplaint(f.session, id, complaint, dealings[cheat])
 			if err != nil || guilty != cheat {
 				t.Errorf("ResolveComplaint = %d, %v; want the cheat", guilty, err)
 			}
+
 			_, gotErr := f.params.ResolveComplaint(f.session, (id+1)%n, complaint, dealings[cheat])
 			if !errors.Is(gotErr, ErrMalformed) {
 				t.Errorf("complaint in the name of another: %v", gotErr)
@@ -271,25 +280,30 @@ func TestStep2Guards(t *testing.T) {
 	f := newFixture(t, 2, 3, 1)
 	dealings := f.dealAll(t)
 	round := f.combine(t, dealings)
-	for _, c := range []struct {
+
+	aux := bytes32("aux")
+	tests := []struct {
 		name          string
 		key, own, aux []byte
 		want          error
 	}{
-		{"own dealing replaced", f.keys[0], dealings[1], bytes32("aux"), ErrOwnMessage},
-		{"foreign key", bytes32("outsider"), dealings[0], bytes32("aux"), ErrHostSeckey},
-		{"short key", f.keys[0][1:], dealings[0], bytes32("aux"), ErrMalformed},
-		{"short aux", f.keys[0], dealings[0], nil, ErrMalformed},
-	} {
+		{name: "own dealing replaced", key: f.keys[0], own: dealings[1], aux: aux, want: ErrOwnMessage},
+		{name: "foreign key", key: bytes32("outsider"), own: dealings[0], aux: aux, want: ErrHostSeckey},
+		{name: "short key", key: f.keys[0][1:], own: dealings[0], aux: aux, want: ErrMalformed},
+		{name: "short aux", key: f.keys[0], own: dealings[0], aux: nil, want: ErrMalformed},
+	}
+	for _, c := range tests {
 		if _, _, err := round.Step2(c.key, c.own, c.aux); !errors.Is(err, c.want) {
 			t.Errorf("Step2 (%s): error %v, want %v", c.name, err, c.want)
 		}
 	}
+
 	for _, accused := range []int{-1, 0, 3} {
 		if _, err := round.Complain(f.keys[0], accused, bytes32("aux")); !errors.Is(err, ErrMalformed) {
 			t.Errorf("complaint about %d: got %v", accused, err)
 		}
 	}
+
 	if _, err := f.params.Deal(f.keys[0], f.session, make([]byte, 32)); !errors.Is(err, ErrRandomness) {
 		t.Errorf("zero randomness: got %v", err)
 	}
@@ -300,13 +314,15 @@ func TestCertificate(t *testing.T) {
 	f := newFixture(t, 2, 3, 1)
 	dealings := f.dealAll(t)
 	round := f.combine(t, dealings)
-	states, sigs := make([]*ParticipantState2, 3), make([][]byte, 3)
+	states := make([]*ParticipantState2, 3)
+	sigs := make([][]byte, 3)
 	for i := range states {
 		var err error
 		states[i], sigs[i], err = round.Step2(f.keys[i], dealings[i], bytes32("aux"))
 		must.Do(t, err)
 		must.Do(t, f.params.VerifyCertSig(i, round.EqInput(), sigs[i]))
 	}
+
 	s := states[0]
 	wantFaulty(t, s.AddCertSig(1, sigs[2]), 1)
 	wantFaulty(t, s.AddCertSig(1, sigs[1][:63]), 1)
@@ -315,6 +331,7 @@ func TestCertificate(t *testing.T) {
 	if _, _, ok := s.Finish(); ok {
 		t.Fatal("finished without a signature")
 	}
+
 	must.Do(t, s.AddCertSig(2, sigs[2]))
 	out, recovery, ok := s.Finish()
 	if !ok {
@@ -323,6 +340,7 @@ func TestCertificate(t *testing.T) {
 	if !bytes.Equal(recovery[:len(recovery)-3*64], round.EqInput()) {
 		t.Error("recovery data does not begin with eq_input")
 	}
+
 	s.Wipe()
 	if !bytes.Equal(out.SecShare.Bytes(), make([]byte, 32)) {
 		t.Error("share survives Wipe")
@@ -341,6 +359,7 @@ func TestInvestigation(t *testing.T) {
 	for i, d := range dealings {
 		pmsgs1[i] = d[:f.params.pmsg1Size()]
 	}
+
 	_, cmsg1, err := CoordinatorStep1(pmsgs1, f.params)
 	must.Do(t, err)
 	cinvs, err := CoordinatorInvestigate(pmsgs1, f.params)
@@ -355,10 +374,12 @@ func TestInvestigation(t *testing.T) {
 		}
 		return unknown
 	}
+
 	var either *FaultyParticipantOrCoordinatorError
 	if err := ParticipantInvestigate(step2(cmsg1), cinvs[0]); !errors.As(err, &either) || either.Participant != 2 {
 		t.Errorf("cheating participant: got %v", err)
 	}
+
 	// The coordinator changes E_0, the first of the last three scalars.
 	fiddled := bytes.Clone(cmsg1)
 	fiddled[len(fiddled)-3*32+31] ^= 1
@@ -366,6 +387,7 @@ func TestInvestigation(t *testing.T) {
 	if err := ParticipantInvestigate(step2(fiddled), cinvs[0]); !errors.As(err, &coordinator) {
 		t.Errorf("cheating coordinator: got %v", err)
 	}
+
 	if err := ParticipantInvestigate(step2(cmsg1), cinvs[0][1:]); !errors.Is(err, ErrMalformed) {
 		t.Errorf("short message: got %v", err)
 	}
@@ -394,11 +416,13 @@ func TestOpenDealingsConvictsAll(t *testing.T) {
 				dealings[id] = dealings[id][1:]
 			}
 		}
+
 		_, err := OpenDealings(f.params, f.session, dealings)
 		var faults *FaultyParticipantsError
 		if !errors.As(err, &faults) {
 			t.Fatalf("OpenDealings with the cheats %v: error %v, want a FaultyParticipantsError", culprits, err)
 		}
+
 		var got []int
 		for _, fault := range faults.Faults {
 			got = append(got, fault.Participant)
@@ -410,6 +434,7 @@ func TestOpenDealingsConvictsAll(t *testing.T) {
 		}
 		wantFaulty(t, err, culprits[0])
 	}
+
 	if _, err := OpenDealings(f.params, f.session, nil); !errors.Is(err, ErrMalformed) {
 		t.Errorf("no dealings: got %v", err)
 	}

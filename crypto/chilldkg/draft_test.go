@@ -213,6 +213,7 @@ func ParticipantStep2(
 	if keyID != id {
 		return nil, nil, fmt.Errorf("%w: it is not the one of step 1", ErrHostSeckey)
 	}
+
 	m, err := params.parseCmsg1(cmsg1)
 	if err != nil {
 		return nil, nil, err
@@ -232,6 +233,7 @@ func ParticipantStep2(
 			Participant: j, Reason: "commitment to zero or invalid proof of possession",
 		}
 	}
+
 	keys, err := a.publicKeys()
 	if err != nil {
 		return nil, nil, err
@@ -365,7 +367,9 @@ func ParticipantInvestigate(failure *UnknownFaultyParticipantOrCoordinatorError,
 	if r.err != nil {
 		return r.err
 	}
-	sum, pubsum := secp.Scalar{}, secp.Infinity()
+
+	sum := secp.Scalar{}
+	pubsum := secp.Infinity()
 	for j := range inv.n {
 		sum = sum.Add(shares[j])
 		pubsum = pubsum.Add(pubshares[j])
@@ -376,6 +380,7 @@ func ParticipantInvestigate(failure *UnknownFaultyParticipantOrCoordinatorError,
 	if !pubsum.Equal(inv.pubshare) {
 		return &FaultyCoordinatorError{Reason: "partial public shares do not add up to the public share"}
 	}
+
 	for j := range inv.n {
 		share := shares[j].Sub(inv.pads[j])
 		valid := secp.SecretBaseMul(share).Equal(pubshares[j])
@@ -388,6 +393,7 @@ func ParticipantInvestigate(failure *UnknownFaultyParticipantOrCoordinatorError,
 			return &FaultyParticipantOrCoordinatorError{Participant: j, Reason: "invalid partial secret share"}
 		}
 	}
+
 	// Valid parts with these sums would have passed step 2.
 	return &FaultyCoordinatorError{Reason: "investigation contradicts the failure"}
 }

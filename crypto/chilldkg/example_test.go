@@ -35,6 +35,7 @@ func Example() {
 		broadcast[i], err = params.Deal(key, session, random())
 		check(err)
 	}
+
 	var recoveryData, certificate []byte
 	for i, key := range keys {
 		dealings, err := chilldkg.OpenDealings(params, session, broadcast)
@@ -43,9 +44,11 @@ func Example() {
 		check(err)
 		sig, err := round.Certify(key, broadcast[i], random())
 		check(err)
-		recoveryData, certificate = round.EqInput(), append(certificate, sig[:]...)
+		recoveryData = round.EqInput()
+		certificate = append(certificate, sig[:]...)
 	}
 	recoveryData = append(recoveryData, certificate...)
+
 	for i, key := range keys {
 		out, _, err := chilldkg.Recover(key, recoveryData)
 		check(err)

@@ -158,6 +158,7 @@ func (f *toy) deal(id int, poly []int, nu int, offsets map[int]int) []byte {
 		}
 		return err
 	})
+
 	b = append(b, nonce[:]...)
 	for j := range p.N() {
 		pad := p.selfPad(scalar(id+1), nonce, id)
@@ -166,6 +167,7 @@ func (f *toy) deal(id int, poly []int, nu int, offsets map[int]int) []byte {
 		}
 		b = appendScalars(b, []secp.Scalar{pad.Add(scalar(eval(poly, j) + offsets[j]))})
 	}
+
 	var pok [64]byte
 	f.again(func(random []byte) (err error) {
 		pok, err = noncePoK.Sign(scalar(nu), noncePoKMessage(f.session, id, b), [32]byte(random))
@@ -218,13 +220,15 @@ func (f *toy) complain(r *Round1, id, accused int) (complaint []byte) {
 // finish runs the session to its end.
 func (f *toy) finish(r *Round1) (outs []*Output, recovery []byte) {
 	n := f.params.N()
-	states, sigs := make([]*ParticipantState2, n), make([][]byte, n)
+	states := make([]*ParticipantState2, n)
+	sigs := make([][]byte, n)
 	for id := range n {
 		var bad []int
 		if states[id], sigs[id], bad = f.step2(r, id); bad != nil {
 			f.Fatalf("%d accuses %v of honest dealings", id, bad)
 		}
 	}
+
 	for _, s := range states {
 		for id, sig := range sigs {
 			if err := s.AddCertSig(id, sig); err != nil {
@@ -235,7 +239,8 @@ func (f *toy) finish(r *Round1) (outs []*Output, recovery []byte) {
 		if !ok || (recovery != nil && !bytes.Equal(data, recovery)) {
 			f.Fatal("certificate is incomplete or differs")
 		}
-		outs, recovery = append(outs, out), data
+		outs = append(outs, out)
+		recovery = data
 	}
 	return outs, recovery
 }
@@ -246,9 +251,10 @@ func (f *toy) finish(r *Round1) (outs []*Output, recovery []byte) {
 // Else every t shares interpolate to the key, which they can sign with, and
 // recovery data gives each share again.
 func TestEveryPolynomial(t *testing.T) {
-	for _, c := range [][2]int{
+	sizes := [][2]int{
 		{1, 1}, {1, 2}, {1, 3}, {1, 4}, {1, 5}, {2, 2}, {2, 3}, {2, 4}, {2, 5}, {3, 3}, {3, 4}, {3, 5},
-	} {
+	}
+	for _, c := range sizes {
 		threshold, n := c[0], c[1]
 		f := newToy(t, threshold, n)
 		others := make([][]byte, n)
@@ -260,6 +266,7 @@ func TestEveryPolynomial(t *testing.T) {
 				sum[k] += poly[k]
 			}
 		}
+
 		keys, degenerate := 0, 0
 		tuples(threshold, func(poly []int) {
 			if poly[0] == 0 {
@@ -271,6 +278,7 @@ func TestEveryPolynomial(t *testing.T) {
 			for k := range total {
 				total[k] = mod(sum[k] + poly[k])
 			}
+
 			round, err := f.combine(dealings)
 			zero := total[0] == 0
 			if !zero {
@@ -281,6 +289,7 @@ func TestEveryPolynomial(t *testing.T) {
 			if (err != nil) != zero {
 				t.Fatalf("polynomial %v: error %v, want an error exactly for a degenerate key", total, err)
 			}
+
 			infinite := -1
 			for id := n - 1; id >= 0; id-- {
 				if eval(total, id) == 0 {
@@ -301,6 +310,7 @@ func TestEveryPolynomial(t *testing.T) {
 				}
 				return
 			}
+
 			outs, recovery := f.finish(round)
 			f.check(total, outs, recovery)
 			keys++
@@ -308,6 +318,7 @@ func TestEveryPolynomial(t *testing.T) {
 				f.sign(outs)
 			}
 		})
+
 		if keys < degenerate/2 || keys == 0 {
 			t.Errorf("t=%d, n=%d: %d keys, %d degenerate", threshold, n, keys, degenerate)
 		}
@@ -317,7 +328,8 @@ func TestEveryPolynomial(t *testing.T) {
 // check checks the outputs of a session against the polynomial they are of.
 func (f *toy) check(poly []int, outs []*Output, recovery []byte) {
 	f.Helper()
-	n, key := f.params.N(), secp.SecretBaseMul(scalar(poly[0])).Bytes()
+	n := f.params.N()
+	key := secp.SecretBaseMul(scalar(poly[0])).Bytes()
 	for id, out := range outs {
 		again, _, err := Recover(f.keys[id], recovery)
 		if err != nil {
@@ -325,8 +337,11 @@ func (f *toy) check(poly []int, outs []*Output, recovery []byte) {
 		}
 		for _, o := range []*Output{out, again} {
 			share := scalar(eval(poly, id)).Bytes()
-			if o.ThreshPK != key || !bytes.Equal(o.SecShare.Bytes(), share[:]) {
-				f.Fatalf("key or share of %d of %v", id, poly)
+			if o.ThreshPK != key {
+				f.Fatalf("polynomial %v: participant %d has the key %x, want %x", poly, id, o.ThreshPK, key)
+			}
+			if got := o.SecShare.Bytes(); !bytes.Equal(got, share[:]) {
+				f.Fatalf("polynomial %v: participant %d has the share %x, want %x", poly, id, got, share)
 			}
 			for j := range n {
 				if o.PubShares[j] != secp.SecretBaseMul(scalar(eval(poly, j))).Bytes() {
@@ -335,6 +350,7 @@ func (f *toy) check(poly []int, outs []*Output, recovery []byte) {
 			}
 		}
 	}
+
 	for _, ids := range subsets(f.params.T(), n) {
 		var sum secp.Scalar
 		for i, lambda := range shamir.Lagrange(ids) {
@@ -382,8 +398,10 @@ func (f *toy) signWith(set *bip445.SignerSet, key bip445.TweakCtx, signers []*bi
 	f.Helper()
 	msg := []byte("message")
 	for range 40 {
-		secs, pubs := make([]*bip445.SecNonce, len(signers)), make([]bip445.PubNonce, len(signers))
+		secs := make([]*bip445.SecNonce, len(signers))
+		pubs := make([]bip445.PubNonce, len(signers))
 		for i := range signers {
+			// In the toy group a nonce is often zero. NonceGen then fails, and the signer draws again.
 			for secs[i] == nil {
 				secs[i], pubs[i], _ = bip445.NonceGen(bytes.NewReader(f.draw()), bip445.NonceInput{})
 			}
@@ -392,12 +410,14 @@ func (f *toy) signWith(set *bip445.SignerSet, key bip445.TweakCtx, signers []*bi
 		if err != nil {
 			continue
 		}
+
 		psigs := make([][32]byte, len(signers))
 		for i := range signers {
 			if psigs[i], err = signers[i].Sign(&s, secs[i]); err != nil {
 				f.Fatal(err)
 			}
 		}
+
 		if sig, err := s.PartialSigAgg(psigs); err == nil {
 			if !key.Verify(msg, sig[:]) {
 				f.Fatal("signature does not verify")
@@ -448,6 +468,7 @@ func TestFewerSharesRevealNothing(t *testing.T) {
 					}
 					count[view][poly[0]]++
 				})
+
 				each := 1 // polynomials for one view and secret: q^(t-1-k)
 				for range threshold - 1 - k {
 					each *= q
@@ -479,6 +500,7 @@ func TestEveryBadShare(t *testing.T) {
 	others := make([][]byte, n)
 	others[1], _ = f.honest(1)
 	others[2], _ = f.honest(2)
+
 	convictions := 0
 	tuples(2, func(poly []int) {
 		if poly[0] == 0 {
@@ -498,16 +520,21 @@ func TestEveryBadShare(t *testing.T) {
 			if err != nil {
 				return // no key whatever the shares: TestEveryPolynomial
 			}
+
 			for id := range n {
 				state, _, bad := f.step2(round, id)
 				cheated := offsets[id] != 0
-				if cheated != slices.Equal(bad, []int{cheat}) || (state != nil) != (!cheated && round.keys != nil) {
+				if signs, want := state != nil, !cheated && round.keys != nil; signs != want {
+					t.Fatalf("offsets %v: participant %d signs = %t, want %t", offsets, id, signs, want)
+				}
+				if cheated != slices.Equal(bad, []int{cheat}) {
 					t.Fatalf("offsets %v: participant %d accuses %v, want the cheat exactly if the share is bad",
 						offsets, id, bad)
 				}
 				if id == cheat {
 					continue
 				}
+
 				complaint := f.complain(round, id, cheat)
 				if (complaint != nil) != cheated {
 					t.Fatalf("offsets %v: complaint of %d: %x", offsets, id, complaint)
@@ -518,6 +545,7 @@ func TestEveryBadShare(t *testing.T) {
 				if complaint == nil {
 					continue
 				}
+
 				guilty, err := f.params.ResolveComplaint(f.session, id, complaint, dealings[cheat])
 				if err != nil || guilty != cheat {
 					t.Fatalf("offsets %v: %d is guilty, %v", offsets, guilty, err)
@@ -546,16 +574,19 @@ func TestEveryPairOfBadShares(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		var want []int
 		for id, offset := range offsets {
 			if offset != 0 && mod(offsets[0]+offsets[1]) != 0 {
 				want = append(want, id)
 			}
 		}
+
 		_, _, bad := f.step2(round, victim)
 		if !slices.Equal(bad, want) {
 			t.Fatalf("offsets %v: accused are %v, want %v", offsets, bad, want)
 		}
+
 		for _, id := range bad {
 			guilty, err := f.params.ResolveComplaint(f.session, victim, f.complain(round, victim, id), dealings[id])
 			if err != nil || guilty != id {
@@ -574,6 +605,7 @@ func TestEveryFalseComplaint(t *testing.T) {
 	H := f.params.points[complainant]
 	msg := secp.NewTag("frostfed/v1/complaint").Hash(f.session[:], b4(complainant), b4(accused))
 	tag := secp.NewTag("BIP0374/challenge")
+
 	complaints, coincidences := 0, 0
 	for nu := 1; nu < q; nu++ {
 		poly := []int{nu, mod(5 * nu)}
@@ -582,6 +614,7 @@ func TestEveryFalseComplaint(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		truth := mod(nu * (complainant + 1))
 		for claim := 1; claim < q; claim++ {
 			S := secp.SecretBaseMul(scalar(claim))
@@ -601,6 +634,7 @@ func TestEveryFalseComplaint(t *testing.T) {
 				b := appendPoints(append(b4(complainant), b4(accused)...), []secp.Point{S})
 				b = append(b, hash[:]...)
 				b = appendScalars(b, []secp.Scalar{scalar(s)})
+
 				want := complainant
 				if hit && looksBad {
 					if claim == truth {
@@ -609,6 +643,7 @@ func TestEveryFalseComplaint(t *testing.T) {
 					want = accused
 					coincidences++
 				}
+
 				complaints++
 				guilty, err := f.params.ResolveComplaint(f.session, complainant, b, dealing)
 				if err != nil || guilty != want {

@@ -122,7 +122,9 @@ func (m *mallory) deal(t testing.TB) []byte {
 	must.Do(t, err)
 	nu := secp.ReduceScalar([32]byte(bytes32("mallory's nonce %d", m.id)))
 	nonce := secp.SecretBaseMul(nu).Bytes()
-	coms, shares := make([]secp.Point, p.t), make([]secp.Scalar, p.N())
+
+	coms := make([]secp.Point, p.t)
+	shares := make([]secp.Scalar, p.N())
 	for k, a := range m.coeffs {
 		coms[k] = secp.SecretBaseMul(a)
 	}
@@ -130,6 +132,7 @@ func (m *mallory) deal(t testing.TB) []byte {
 		shares[j] = evalSecret(m.coeffs, j)
 	}
 	m.change(coms, shares)
+
 	for j := range shares {
 		if j == m.id {
 			shares[j] = shares[j].Add(p.selfPad(h, nonce, j))
@@ -137,11 +140,13 @@ func (m *mallory) deal(t testing.TB) []byte {
 			shares[j] = shares[j].Add(p.ecdhPad(secp.ECDH(nu, p.points[j]), nonce, j))
 		}
 	}
+
 	proof, err := pop.Sign(m.coeffs[0], b4(m.popID), [32]byte{})
 	if m.coeffs[0].IsZero() {
 		err = nil // the proof of 0 is 64 zero bytes
 	}
 	must.Do(t, err)
+
 	b := appendPoints(nil, coms)
 	b = append(b, proof[:]...)
 	b = append(b, nonce[:]...)

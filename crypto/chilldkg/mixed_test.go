@@ -61,6 +61,7 @@ func TestMixedSharesNeverSign(t *testing.T) {
 			foreign := rapid.SliceOfNDistinct(rapid.IntRange(0, len(ids)-1), 0, len(ids), rapid.ID[int]).
 				Draw(t, "foreign")
 			slices.Sort(foreign)
+
 			group := groupOf(t, own[0])
 			threshPK := group.ThreshPK()
 			set, err := group.SignerSet(ids)
@@ -74,7 +75,8 @@ func TestMixedSharesNeverSign(t *testing.T) {
 
 			msg := []byte("message")
 			signers := make([]*bip445.Signer, len(ids))
-			secs, pubs := make([]*bip445.SecNonce, len(ids)), make([]bip445.PubNonce, len(ids))
+			secs := make([]*bip445.SecNonce, len(ids))
+			pubs := make([]bip445.PubNonce, len(ids))
 			spare := make([]*bip445.SecNonce, len(ids))
 			for i, id := range ids {
 				source := own
@@ -88,11 +90,12 @@ func TestMixedSharesNeverSign(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if spare[i], _, err = bip445.NonceGen(bytes.NewReader(bytes32("nonce %d", i)),
-					bip445.NonceInput{}); err != nil {
+				spare[i], _, err = bip445.NonceGen(bytes.NewReader(bytes32("nonce %d", i)), bip445.NonceInput{})
+				if err != nil {
 					t.Fatal(err)
 				}
 			}
+
 			knowing, err := bip445.NewSession(set, group.TweakCtx(), bip445.NonceAgg(pubs), msg)
 			if err != nil {
 				t.Fatal(err)
@@ -101,6 +104,7 @@ func TestMixedSharesNeverSign(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			psigs := make([][32]byte, len(ids))
 			for i, signer := range signers {
 				_, err := signer.Sign(&knowing, spare[i])
@@ -111,6 +115,7 @@ func TestMixedSharesNeverSign(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			_, err = knowing.PartialSigAgg(psigs)
 			if mixed := errors.Is(err, bip445.ErrInvalidSignature); mixed != (len(foreign) > 0) {
 				t.Fatalf("foreign shares at %v: error %v, want ErrInvalidSignature exactly if there are any",
@@ -127,7 +132,8 @@ func TestMixedSharesNeverSign(t *testing.T) {
 // NewGroup rejects a mix of the public shares of two epochs.
 func TestMixedPublicSharesAreNoGroup(t *testing.T) {
 	f := newFixture(t, 2, 4, 1)
-	a, b := f.generate(t, 1, 0)[0], f.generate(t, 1, 1)[0]
+	a := f.generate(t, 1, 0)[0]
+	b := f.generate(t, 1, 1)[0]
 	for mask := 1; mask < 1<<4; mask++ {
 		ti := bip445.ThresholdInfo{T: 2, ThreshPK: a.ThreshPK}
 		for id := range 4 {

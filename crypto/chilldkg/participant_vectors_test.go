@@ -21,6 +21,7 @@ func TestParticipantStep1Vectors(t *testing.T) {
 		TestGroups []struct{ ValidTestCases, ErrorTestCases []testCase }
 	}
 	vectortest.Load(t, file, "190d898fc542b65c3c1e5104dab51437613e66e893be781ff72c2bafdf392ea5", &v)
+
 	ran := 0
 	for _, g := range v.TestGroups {
 		for _, c := range join(g.ValidTestCases, g.ErrorTestCases) {
@@ -76,6 +77,7 @@ func TestParticipantStep2Vectors(t *testing.T) {
 		}
 	}
 	vectortest.Load(t, file, "3b9268c351ad6f53258bbac502c461c39bc8a3283daf23dd9cec589a49079340", &v)
+
 	ran := 0
 	for _, g := range v.TestGroups {
 		state := g.step1(t)
@@ -89,6 +91,7 @@ func TestParticipantStep2Vectors(t *testing.T) {
 				if c.AuxRand != nil {
 					auxRand = c.AuxRand
 				}
+
 				_, pmsg2, err := ParticipantStep2(hostseckey, state, c.Cmsg1, auxRand)
 				if c.ExpectedPmsg2 == nil {
 					c.ExpectedError.check(t, err)
@@ -122,6 +125,7 @@ func TestParticipantFinalizeVectors(t *testing.T) {
 		}
 	}
 	vectortest.Load(t, file, "3beb39aa234072dc6c4fb401943737efca3e9dfab14d0725dee372a069385910", &v)
+
 	ran := 0
 	for _, g := range v.TestGroups {
 		state, pmsg2, err := ParticipantStep2(g.Hostseckey, g.step1(t), g.Cmsg1, g.AuxRand)
@@ -129,6 +133,7 @@ func TestParticipantFinalizeVectors(t *testing.T) {
 			t.Fatal(err)
 		}
 		equal(t, "pmsg2", pmsg2, g.Pmsg2)
+
 		for _, c := range join(g.ValidTestCases, g.ErrorTestCases) {
 			ran++
 			t.Run(c.name(), func(t *testing.T) {

@@ -67,6 +67,7 @@ func TestSessionWithAndWithoutCoordinator(t *testing.T) {
 		if !bytes.Equal(recovery, recovery2) {
 			rt.Fatal("recovery data differ")
 		}
+
 		for i, out := range outs {
 			same(rt, out, public, false)
 			final, _, err := ParticipantFinalize(states[i], cmsg2)
@@ -84,10 +85,10 @@ func TestSessionWithAndWithoutCoordinator(t *testing.T) {
 				rt.Fatalf("public share %d does not belong to its share", i)
 			}
 		}
+
 		ids := rapid.Permutation(upTo(n)).Draw(rt, "signers")[:threshold]
 		secret := interpolate(ids, func(id int) secp.Scalar {
-			s, _ := secp.ParseScalar(outs[id].SecShare.Bytes())
-			return s
+			return must.Get(secp.ParseScalar(outs[id].SecShare.Bytes()))
 		})
 		if secp.SecretBaseMul(secret).Bytes() != public.ThreshPK {
 			rt.Fatalf("shares of %v do not make the key", ids)

@@ -54,20 +54,23 @@ func TestSessionVectors(t *testing.T) {
 				}
 				equal(t, "pmsg1", pmsg1, s.Pmsgs1[i])
 			}
+
 			coordinator, cmsg1, err := CoordinatorStep1(raw(s.Pmsgs1), params)
 			if err != nil {
 				t.Fatal(err)
 			}
 			equal(t, "cmsg1", cmsg1, s.Cmsg1)
+
 			states2 := make([]*ParticipantState2, s.N)
 			for i := range states {
 				var pmsg2 []byte
-				if states2[i], pmsg2, err = ParticipantStep2(s.Hostseckeys[i], states[i], cmsg1,
-					s.AuxRands[i]); err != nil {
+				states2[i], pmsg2, err = ParticipantStep2(s.Hostseckeys[i], states[i], cmsg1, s.AuxRands[i])
+				if err != nil {
 					t.Fatal(err)
 				}
 				equal(t, "pmsg2", pmsg2, s.Pmsgs2[i])
 			}
+
 			cmsg2, out, recovery, err := CoordinatorFinalize(coordinator, raw(s.Pmsgs2))
 			if err != nil {
 				t.Fatal(err)
@@ -75,6 +78,7 @@ func TestSessionVectors(t *testing.T) {
 			public := vectorOutput{ThreshPK: s.ThreshPK, PubShares: s.PubShares}
 			public.check(t, out, s.T)
 			equal(t, "recovery data", recovery, s.RecoveryData)
+
 			for i := range states2 {
 				want := public
 				want.SecShare = s.SecShares[i]
@@ -84,6 +88,7 @@ func TestSessionVectors(t *testing.T) {
 				}
 				want.check(t, out, s.T)
 				equal(t, "recovery data", recovery, s.RecoveryData)
+
 				ack, err := RecoveryAckSign(s.Hostseckeys[i], params, recovery, s.AckAuxRands[i])
 				if err != nil {
 					t.Fatal(err)
@@ -92,12 +97,14 @@ func TestSessionVectors(t *testing.T) {
 				if err := RecoveryAckVerify(params, i, recovery, ack[:]); err != nil {
 					t.Error(err)
 				}
+
 				recovered, _, err := Recover(s.Hostseckeys[i], recovery)
 				if err != nil {
 					t.Fatal(err)
 				}
 				want.check(t, recovered, s.T)
 			}
+
 			recovered, _, err := Recover(nil, recovery)
 			if err != nil {
 				t.Fatal(err)
@@ -131,6 +138,7 @@ func TestComplaintVectors(t *testing.T) {
 		}
 	}
 	vectortest.Load(t, file, "c146e06f058a2c63623c439357778ffbf48bbe49838820877d59efae7d1bf256", &v)
+
 	params := vectorParams{Hostpubkeys: v.Hostpubkeys, T: v.T}.must(t)
 	hash := params.Hash()
 	equal(t, "params hash", hash[:], v.ParamsHash)
@@ -144,6 +152,7 @@ func TestComplaintVectors(t *testing.T) {
 	if !ok {
 		t.Fatal("complainant is not a participant")
 	}
+
 	made := 0
 	for _, c := range v.Cases {
 		t.Run(fmt.Sprintf("%d %s", c.TcID, c.Comment), func(t *testing.T) {
@@ -161,6 +170,7 @@ func TestComplaintVectors(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			guilty, err := params.ResolveComplaint(session, sender, c.Complaint, m1s[accused])
 			if err != nil {
 				t.Fatal(err)
@@ -179,6 +189,7 @@ func TestComplaintVectors(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			complaint, err := round.Complain(v.HostseckeyComplaint, accused, v.AuxRandComplaint)
 			if errors.Is(err, ErrShareValid) {
 				if c.ExpectedGuilt == "accused" {
@@ -195,6 +206,7 @@ func TestComplaintVectors(t *testing.T) {
 			}
 		})
 	}
+
 	if made == 0 {
 		t.Error("no complaint was made")
 	}

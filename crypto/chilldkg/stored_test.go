@@ -144,16 +144,20 @@ func newStoredSession(tb testing.TB, t, n int) *storedSession {
 	for i, key := range f.keys {
 		pubkey, err := HostPubkeyGen(key)
 		must.Do(tb, err)
-		s.keys, s.pubkeys = append(s.keys, key), append(s.pubkeys, pubkey[:])
+		s.keys = append(s.keys, key)
+		s.pubkeys = append(s.pubkeys, pubkey[:])
 		s.randoms = append(s.randoms, bytes32("stored random %d of %d", i, n))
 		s.auxRands = append(s.auxRands, bytes32("stored aux %d of %d", i, n))
 		state, pmsg1, err := ParticipantStep1(key, s.params, s.randoms[i])
 		must.Do(tb, err)
-		states, s.pmsgs1 = append(states, state), append(s.pmsgs1, pmsg1)
+		states = append(states, state)
+		s.pmsgs1 = append(s.pmsgs1, pmsg1)
 	}
+
 	coordinator, cmsg1, err := CoordinatorStep1(raw(s.pmsgs1), s.params)
 	must.Do(tb, err)
 	s.cmsg1 = cmsg1
+
 	var share hexBytes
 	for i, state := range states {
 		state2, pmsg2, err := ParticipantStep2(s.keys[i], state, cmsg1, s.auxRands[i])
@@ -163,9 +167,12 @@ func newStoredSession(tb testing.TB, t, n int) *storedSession {
 			share = state2.out.SecShare.Bytes()
 		}
 	}
+
 	cmsg2, out, recoveryData, err := CoordinatorFinalize(coordinator, raw(s.pmsgs2))
 	must.Do(tb, err)
-	s.cmsg2, s.recoveryData = cmsg2, recoveryData
+	s.cmsg2 = cmsg2
+	s.recoveryData = recoveryData
+
 	var pubshares []hexBytes
 	for _, y := range out.PubShares {
 		pubshares = append(pubshares, y[:])
@@ -183,7 +190,8 @@ func (s *storedSession) badParams(fields ...any) []object {
 		keys := append(slices.Clone(s.pubkeys[:s.n-1]), last)
 		return append([]any{"params", object{"hostpubkeys": keys, "t": t}}, fields...)
 	}
-	count, last := object{"type": "ThresholdOrCountError"}, s.n-1
+	count := object{"type": "ThresholdOrCountError"}
+	last := s.n - 1
 	return []object{
 		fails("t is 0", count, with(0, s.pubkeys[last])...),
 		fails("t exceeds n", count, with(s.n+1, s.pubkeys[last])...),
@@ -215,7 +223,8 @@ func (s *storedSession) paramsHash() object {
 }
 
 func (s *storedSession) participantStep1() object {
-	key, random := s.keys[1], s.randoms[1]
+	key := s.keys[1]
+	random := s.randoms[1]
 	step := func(comment string, err object, key, random hexBytes) object {
 		return fails(comment, err, "hostseckey", key, "random", random, "params", s.paramsJSON())
 	}
@@ -235,8 +244,11 @@ func (s *storedSession) participantStep1() object {
 // participant returns the fields that describe participant 1 after step 1.
 func (s *storedSession) participant() object {
 	return object{
-		"params": s.paramsJSON(), "hostseckey": s.keys[1], "random": s.randoms[1], "auxRand": s.auxRands[1],
-		"pmsg1": s.pmsgs1[1],
+		"params":     s.paramsJSON(),
+		"hostseckey": s.keys[1],
+		"random":     s.randoms[1],
+		"auxRand":    s.auxRands[1],
+		"pmsg1":      s.pmsgs1[1],
 	}
 }
 
@@ -246,7 +258,8 @@ func (s *storedSession) participantStep2() object {
 	pops := sums + pointSize*(s.t-1)
 	nonces := pops + sigSize*s.n
 	shares := nonces + pointSize*s.n
-	m, infinity := s.cmsg1, make([]byte, pointSize)
+	m := s.cmsg1
+	infinity := make([]byte, pointSize)
 	g := s.participant()
 	g["validTestCases"] = []object{{"cmsg1": m, "expectedPmsg2": s.pmsgs2[1]}}
 	g["errorTestCases"] = []object{
@@ -269,7 +282,8 @@ func (s *storedSession) participantStep2() object {
 func (s *storedSession) participantFinalize() object {
 	m := s.cmsg2
 	g := s.participant()
-	g["cmsg1"], g["pmsg2"] = s.cmsg1, s.pmsgs2[1]
+	g["cmsg1"] = s.cmsg1
+	g["pmsg2"] = s.pmsgs2[1]
 	g["validTestCases"] = []object{
 		{"cmsg2": m, "expectedOutput": object{"dkgOutput": s.private, "recoveryData": s.recoveryData}},
 	}
@@ -321,7 +335,8 @@ func (s *storedSession) indices(last ...int) []int {
 }
 
 func (s *storedSession) coordinatorStep1() object {
-	all, last := s.indices(s.n-1), s.pmsgs1[s.n-1]
+	all := s.indices(s.n - 1)
+	last := s.pmsgs1[s.n-1]
 	return object{
 		"pmsg1Pool":      append(slices.Clone(s.pmsgs1), last[:len(last)-1]),
 		"validTestCases": []object{{"pmsg1Indices": all, "params": s.paramsJSON(), "expectedCmsg1": s.cmsg1}},
@@ -333,9 +348,12 @@ func (s *storedSession) coordinatorStep1() object {
 }
 
 func (s *storedSession) coordinatorFinalize() object {
-	last, faulty := s.pmsgs2[s.n-1], object{"type": "FaultyParticipantError", "participantId": s.n - 1}
+	last := s.pmsgs2[s.n-1]
+	faulty := object{"type": "FaultyParticipantError", "participantId": s.n - 1}
 	return object{
-		"params": s.paramsJSON(), "pmsgs1": s.pmsgs1, "cmsg1": s.cmsg1,
+		"params":    s.paramsJSON(),
+		"pmsgs1":    s.pmsgs1,
+		"cmsg1":     s.cmsg1,
 		"pmsg2Pool": append(slices.Clone(s.pmsgs2), last[1:], flipped(last, sigSize-1)),
 		"validTestCases": []object{{
 			"pmsg2Indices":   s.indices(s.n - 1),
@@ -361,7 +379,8 @@ func (s *storedSession) coordinatorInvestigate() object {
 }
 
 func (s *storedSession) recovery() object {
-	key, data := s.keys[1], s.recoveryData
+	key := s.keys[1]
+	data := s.recoveryData
 	certificate := len(data) - sigSize*s.n
 	valid := func(key any, output object) object {
 		want := object{"dkgOutput": output, "params": s.paramsJSON()}

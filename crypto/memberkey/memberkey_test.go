@@ -24,8 +24,11 @@ func TestDeriveGolden(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	host, bond, overlay := k.Host.Public(), k.Bond.Public(), k.OverlayPublic()
-	for _, r := range []struct {
+	host := k.Host.Public()
+	bond := k.Bond.Public()
+	overlay := k.OverlayPublic()
+
+	tests := []struct {
 		name string
 		got  []byte
 		want string
@@ -37,7 +40,8 @@ func TestDeriveGolden(t *testing.T) {
 		{"host", host[:], "0288e019c84b9180ef8a11d52218aff3d2e2da40fbe96a54f7142c081681a1e334"},
 		{"bond", bond[:], "0213b40e766b603989e1246e14f7391850952faa8b6fb7fa4e7f80ba6a06c7a1a8"},
 		{"overlay", overlay[:], "2fe79ef8147c653456999793c98145a01a65e0a5447856204412ce6d86fcc637"},
-	} {
+	}
+	for _, r := range tests {
 		if hex.EncodeToString(r.got) != r.want {
 			t.Errorf("%s = %x, want %s", r.name, r.got, r.want)
 		}
@@ -119,26 +123,33 @@ func TestVerifyAll(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		msg, public := []byte{byte(i)}, keys.Host.Public()
+		msg := []byte{byte(i)}
+		public := keys.Host.Public()
 		sig, err := keys.Host.Sign(msg, [32]byte{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		list = append(list, Signed{[32]byte(public[1:]), msg, sig[:]})
+		list = append(list, Signed{Key: [32]byte(public[1:]), Msg: msg, Sig: sig[:]})
+	}
+
+	spoilers := map[string]func(*Signed){
+		"another message": func(s *Signed) { s.Msg = nil },
+		"another key": func(s *Signed) {
+			if s.Key == list[0].Key {
+				s.Key = list[3].Key
+			} else {
+				s.Key = list[0].Key
+			}
+		},
+		"no key":    func(s *Signed) { s.Key = [32]byte{} },
+		"too short": func(s *Signed) { s.Sig = s.Sig[:63] },
 	}
 	for n := range len(list) + 1 {
 		if !VerifyAll(list[:n]) {
 			t.Errorf("%d valid signatures are refused", n)
 		}
 		for i := range n {
-			for name, spoil := range map[string]func(*Signed){
-				"another message": func(s *Signed) { s.Msg = nil },
-				"another key": func(s *Signed) {
-					s.Key = list[map[bool]int{true: 3, false: 0}[s.Key == list[0].Key]].Key
-				},
-				"no key":    func(s *Signed) { s.Key = [32]byte{} },
-				"too short": func(s *Signed) { s.Sig = s.Sig[:63] },
-			} {
+			for name, spoil := range spoilers {
 				bad := slices.Clone(list[:n])
 				spoil(&bad[i])
 				if VerifyAll(bad) {

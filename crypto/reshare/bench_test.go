@@ -15,8 +15,10 @@ func BenchmarkResharing(b *testing.B) {
 		c := newCommittee(suite, 0, 11, 16)
 		c.generateKey()
 		h := c.handOver(11, 16)
-		dealing, dealings := h.deal(0), h.dealings(last(11, 16)...)
+		dealing := h.deal(0)
+		dealings := h.dealings(last(11, 16)...)
 		transcript := must.Get(h.Combine(dealings))
+
 		run := func(step string, f func()) {
 			b.Run(fmt.Sprintf("suite=%d/%s", suite, step), func(b *testing.B) {
 				for b.Loop() {

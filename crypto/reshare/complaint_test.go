@@ -20,11 +20,13 @@ func TestBadShareConvictsItsDealer(t *testing.T) {
 		for k := range h.keys {
 			dealings := append(h.dealings(0), h.dealBadShare(dealer, victim, k))
 			transcript := must.Get(h.Combine(dealings))
+
 			for j, secret := range h.to.hostSecrets {
 				if _, err := transcript.Acknowledge(secret, [32]byte{}); errors.Is(err, ErrShare) != (j == victim) {
 					t.Errorf("key %d: Acknowledge by receiver %d = %v, want ErrShare for the victim only", k, j, err)
 				}
 			}
+
 			b := must.Get(h.Complain(dealings, h.to.hostSecrets[victim], [32]byte{}))
 			if by, about, ok := h.ComplaintParties(b); !ok || by != victim || about != dealer {
 				t.Errorf("key %d: ComplaintParties = %d, %d, %t, want %d, %d, true", k, by, about, ok, victim, dealer)
@@ -38,6 +40,7 @@ func TestBadShareConvictsItsDealer(t *testing.T) {
 				}
 			}
 		}
+
 		if err := h.complete(h.dealings(0, 1)).sign(0, []int{1, 2, 3}, h.from.keys[0].Public); err != nil {
 			t.Errorf("signing after the next dealing: %v, want a signature", err)
 		}
@@ -63,7 +66,8 @@ func TestWrongConstantTermIsABadShareForAll(t *testing.T) {
 // complaint with a changed byte, and for a true complaint in a later session.
 func TestFalseComplaintConvictsNobody(t *testing.T) {
 	h := newHandover(Bitcoin)
-	honest, host := h.dealings(0)[0], must.Get(secp.ParseScalar(h.to.hostSecrets[1]))
+	honest := h.dealings(0)[0]
+	host := must.Get(secp.ParseScalar(h.to.hostSecrets[1]))
 	unfounded := must.Get(complaint.Make(host, h.ID(), 1, len(h.hostKeys), honest.nonce, [32]byte{}))
 	if err := h.VerifyComplaint(honest, unfounded); !errors.Is(err, ErrComplaint) {
 		t.Errorf("VerifyComplaint about good shares = %v, want ErrComplaint", err)

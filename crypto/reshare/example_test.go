@@ -22,7 +22,8 @@ func Example() {
 		Keys:         []reshare.Key{{Public: public[:], PublicShares: [][]byte{public[:]}}},
 		NewThreshold: 2,
 	}
-	dealerSecret, receiverSecrets := random(), [][]byte{random(), random(), random()}
+	dealerSecret := random()
+	receiverSecrets := [][]byte{random(), random(), random()}
 	for _, secret := range receiverSecrets {
 		params.Receivers = append(params.Receivers, must(chilldkg.HostPubkeyGen(secret)))
 	}

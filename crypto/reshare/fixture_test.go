@@ -64,6 +64,7 @@ func (c *committee) generateKey() {
 		hostKeys = append(hostKeys, key[:])
 	}
 	hosts := must.Get(chilldkg.NewSessionParams(hostKeys, c.t))
+
 	var id chilldkg.SessionID
 	deal := hosts.Deal
 	if c.suite != Bitcoin {
@@ -73,20 +74,26 @@ func (c *committee) generateKey() {
 	for _, secret := range c.hostSecrets {
 		dealings = append(dealings, must.Get(deal(secret, id, bytes32("key ", c.number, len(c.keys)))))
 	}
+
 	var round interface {
 		EqInput() []byte
 		Certify(hostSecret, dealing, aux []byte) ([64]byte, error)
 	}
 	if c.suite == Bitcoin {
-		round = must.Get(chilldkg.Combine(must.Get(chilldkg.OpenDealings(hosts, id, dealings))))
+		opened := must.Get(chilldkg.OpenDealings(hosts, id, dealings))
+		round = must.Get(chilldkg.Combine(opened))
 	} else {
-		round = must.Get(rfc9591.Combine(must.Get(rfc9591.OpenDealings(must.Get(rfc9591.NewParams(c.suite, hosts)), id, dealings))))
+		params := must.Get(rfc9591.NewParams(c.suite, hosts))
+		opened := must.Get(rfc9591.OpenDealings(params, id, dealings))
+		round = must.Get(rfc9591.Combine(opened))
 	}
+
 	recoveryData := round.EqInput()
 	for i, secret := range c.hostSecrets {
 		sig := must.Get(round.Certify(secret, dealings[i], bytes32("aux")))
 		recoveryData = append(recoveryData, sig[:]...)
 	}
+
 	for i, secret := range c.hostSecrets {
 		key, share := recoverKey(c.suite, secret, recoveryData)
 		c.shares[i] = append(c.shares[i], share)
@@ -115,8 +122,13 @@ type handover struct {
 func (c *committee) handOver(t, n int) *handover {
 	h := &handover{from: c, to: newCommittee(c.suite, c.number+1, t, n)}
 	h.params = Params{
-		Suite: c.suite, Federation: [32]byte{1}, Ceremony: h.to.number,
-		OldThreshold: c.t, Keys: c.keys, NewThreshold: t, Receivers: h.to.hostKeys(),
+		Suite:        c.suite,
+		Federation:   [32]byte{1},
+		Ceremony:     h.to.number,
+		OldThreshold: c.t,
+		Keys:         c.keys,
+		NewThreshold: t,
+		Receivers:    h.to.hostKeys(),
 	}
 	h.Session = must.Get(NewSession(h.params))
 	return h

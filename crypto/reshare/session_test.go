@@ -17,7 +17,8 @@ import (
 
 func (h *handover) changedParams(change func(*Params)) Params {
 	p := h.params
-	p.Keys, p.Receivers = cloneKeys(p.Keys), slices.Clone(p.Receivers)
+	p.Keys = cloneKeys(p.Keys)
+	p.Receivers = slices.Clone(p.Receivers)
 	change(&p)
 	return p
 }
@@ -49,7 +50,8 @@ func TestDealingIsBoundToEveryParameter(t *testing.T) {
 // TestInvalidParametersAreRefused checks the limits of rule D1.
 func TestInvalidParametersAreRefused(t *testing.T) {
 	h := newHandover(Bitcoin)
-	for name, change := range map[string]func(*Params){
+
+	changes := map[string]func(*Params){
 		"unknown suite":           func(p *Params) { p.Suite = 5 },
 		"points of another suite": func(p *Params) { p.Suite = rfc9591.Ed25519 },
 		"old threshold 0":         func(p *Params) { p.OldThreshold = 0 },
@@ -69,7 +71,8 @@ func TestInvalidParametersAreRefused(t *testing.T) {
 		"too many dealers": func(p *Params) {
 			p.Keys = []Key{{p.Keys[0].Public, slices.Repeat(p.Keys[0].PublicShares[:1], MaxMembers+1)}}
 		},
-	} {
+	}
+	for name, change := range changes {
 		if _, err := NewSession(h.changedParams(change)); !errors.Is(err, ErrParams) {
 			t.Errorf("NewSession with %s = %v, want ErrParams", name, err)
 		}
@@ -80,11 +83,13 @@ func TestInvalidParametersAreRefused(t *testing.T) {
 func TestDealingIsDeterministic(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		h := newHandover(suite)
-		first, before := h.deal(0), h.dealings(0)[0]
+		first := h.deal(0)
+		before := h.dealings(0)[0]
 		h.Session = must.Get(ParseSession(h.Bytes()))
 		if again := h.deal(0); !bytes.Equal(again, first) {
 			t.Errorf("dealing after a restart = %x, want %x", again, first)
 		}
+
 		h.Session = must.Get(NewSession(h.changedParams(func(p *Params) { p.Ceremony++ })))
 		seen := make(map[string]bool)
 		for _, d := range []*Dealing{before, h.dealings(0)[0]} {
@@ -104,8 +109,10 @@ func TestDealingIsDeterministic(t *testing.T) {
 func TestDealerChecksItsShares(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		h := newHandover(suite)
-		host, own := h.from.hostSecrets[0], h.from.shares[0]
-		for name, row := range map[string]struct {
+		host := h.from.hostSecrets[0]
+		own := h.from.shares[0]
+
+		tests := map[string]struct {
 			dealer int
 			host   []byte
 			shares [][]byte
@@ -117,7 +124,8 @@ func TestDealerChecksItsShares(t *testing.T) {
 			"a negative index":       {-1, host, own, ErrDealer},
 			"an index too large":     {3, host, own, ErrDealer},
 			"a zero host key":        {0, make([]byte, 32), own, ErrHostKey},
-		} {
+		}
+		for name, row := range tests {
 			if _, err := h.Deal(row.dealer, row.host, row.shares); !errors.Is(err, row.want) {
 				t.Errorf("Deal with %s = %v, want %v", name, err, row.want)
 			}

@@ -23,9 +23,12 @@ func (c *committee) sign(k int, signers []int, public []byte) error {
 	if c.suite == Bitcoin {
 		return c.signBitcoin(k, signers, public)
 	}
-	key, message := must.Get(c.keys[k].RFC9591(c.suite, c.t)), []byte("message")
-	shares, nonces := make([]*rfc9591.Share, len(signers)), make([]*rfc9591.Nonce, len(signers))
-	commitments, partials := make([][]byte, len(signers)), make([][]byte, len(signers))
+	key := must.Get(c.keys[k].RFC9591(c.suite, c.t))
+	message := []byte("message")
+	shares := make([]*rfc9591.Share, len(signers))
+	nonces := make([]*rfc9591.Nonce, len(signers))
+	commitments := make([][]byte, len(signers))
+	partials := make([][]byte, len(signers))
 	for i, id := range signers {
 		var err error
 		if shares[i], err = key.NewShare(id, c.shares[id][k]); err != nil {
@@ -35,6 +38,7 @@ func (c *committee) sign(k int, signers []int, public []byte) error {
 			return err
 		}
 	}
+
 	session := must.Get(key.NewSession(signers, commitments, message))
 	for i := range signers {
 		partials[i] = must.Get(session.Sign(shares[i], nonces[i]))
@@ -47,24 +51,30 @@ func (c *committee) sign(k int, signers []int, public []byte) error {
 
 // signBitcoin verifies with btcec.
 func (c *committee) signBitcoin(k int, signers []int, public []byte) error {
-	group, message := must.Get(bip445.NewGroup(c.keys[k].BIP445(c.t))), bytes32("message")
+	group := must.Get(bip445.NewGroup(c.keys[k].BIP445(c.t)))
+	message := bytes32("message")
 	set, err := group.SignerSet(signers)
 	if err != nil {
 		return err
 	}
-	secretNonces, nonces := make([]*bip445.SecNonce, len(signers)), make([]bip445.PubNonce, len(signers))
+
+	secretNonces := make([]*bip445.SecNonce, len(signers))
+	nonces := make([]bip445.PubNonce, len(signers))
 	for i := range signers {
 		if secretNonces[i], nonces[i], err = bip445.NonceGen(rand.Reader, bip445.NonceInput{}); err != nil {
 			return err
 		}
 	}
+
 	session := must.Get(bip445.NewSession(set, group.TweakCtx(), bip445.NonceAgg(nonces), message))
 	partials := make([][bip445.PartialSigSize]byte, len(signers))
 	for i, id := range signers {
-		if partials[i], err = must.Get(bip445.NewSigner(id, c.shares[id][k])).Sign(&session, secretNonces[i]); err != nil {
+		signer := must.Get(bip445.NewSigner(id, c.shares[id][k]))
+		if partials[i], err = signer.Sign(&session, secretNonces[i]); err != nil {
 			return err
 		}
 	}
+
 	sig := must.Get(session.PartialSigAgg(partials))
 	if !must.Get(schnorr.ParseSignature(sig[:])).Verify(message, must.Get(schnorr.ParsePubKey(public[1:]))) {
 		return errSignature
@@ -82,7 +92,8 @@ func TestKeysSignAfterRepeatedResharing(t *testing.T) {
 		for _, size := range []struct{ t, n int }{{4, 5}, {2, 2}, {5, 7}, {3, 4}} {
 			c.generateKey()
 			public = append(public, c.keys[len(public)].Public)
-			old, h := c, c.handOver(size.t, size.n)
+			old := c
+			h := c.handOver(size.t, size.n)
 			c = h.complete(h.dealings(last(old.t, len(old.hostSecrets))...))
 			for k := range public {
 				for _, signers := range [][]int{last(c.t, c.t), last(c.t, size.n)} {
@@ -91,6 +102,7 @@ func TestKeysSignAfterRepeatedResharing(t *testing.T) {
 					}
 				}
 			}
+
 			own := c.shares[0][0]
 			c.shares[0][0] = old.shares[0][0]
 			if c.sign(0, last(c.t, c.t), public[0]) == nil {
@@ -110,12 +122,14 @@ func TestZeroShareHarmsOnlyItsOwner(t *testing.T) {
 		honest := h.dealings(1)[0]
 		first := must.Get(h.Combine([]*Dealing{h.dealPolynomials(0, func([][]scalar) {}), honest}))
 		_, shares, err := first.Shares(h.to.hostSecrets[receiver])
-		excess := must.Get(h.group.parseScalar(must.Get(shares, err)[0]))
+		must.Do(t, err)
+		excess := must.Get(h.group.parseScalar(shares[0]))
 		// Dealer 0 has weight 2 among dealers 0 and 1, and lagrange({0, 2})[1] is -1/2.
 		correction := excess.mul(h.group.lagrange([]int{0, 2})[1])
 		faulty := h.dealPolynomials(0, func(polynomials [][]scalar) { polynomials[0][1].add(correction) })
 
-		c, public := h.complete([]*Dealing{faulty, honest}), h.from.keys[0].Public
+		c := h.complete([]*Dealing{faulty, honest})
+		public := h.from.keys[0].Public
 		if share := c.shares[receiver][0]; !bytes.Equal(share, make([]byte, scalarSize)) {
 			t.Fatalf("the faulty member's share = %x, want zero", share)
 		}
@@ -125,6 +139,7 @@ func TestZeroShareHarmsOnlyItsOwner(t *testing.T) {
 		if c.sign(0, []int{0, 1, 2}, public) == nil {
 			t.Error("signing with the zero share succeeded, want an error")
 		}
+
 		next := c.handOver(2, 3)
 		if err := next.complete(next.dealings(0, 1, 2)).sign(0, []int{0, 1}, public); err != nil {
 			t.Errorf("signing after the zero share was dealt: %v, want a signature", err)

@@ -144,8 +144,11 @@ func (l *vectorLog) dealing(step vectorStep) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	l.compare(step, must.Get(l.session.Deal(step.Sender, l.Old.HostSecrets[step.Sender], plain(l.Old.Shares[step.Sender]))))
-	l.dealt[step.Sender], l.dealings = true, append(l.dealings, d)
+
+	shares := plain(l.Old.Shares[step.Sender])
+	l.compare(step, must.Get(l.session.Deal(step.Sender, l.Old.HostSecrets[step.Sender], shares)))
+	l.dealt[step.Sender] = true
+	l.dealings = append(l.dealings, d)
 	return "taken", nil
 }
 
@@ -200,19 +203,26 @@ func TestCeremonyVectors(t *testing.T) {
 
 func runCeremony(t *testing.T, v vectorCeremony) {
 	params := Params{
-		Federation: [32]byte(v.Federation), Ceremony: v.Ceremony,
-		OldThreshold: v.Old.T, Keys: v.Old.Keys.keys(), NewThreshold: v.New.T,
+		Federation:   [32]byte(v.Federation),
+		Ceremony:     v.Ceremony,
+		OldThreshold: v.Old.T,
+		Keys:         v.Old.Keys.keys(),
+		NewThreshold: v.New.T,
 	}
 	for _, secret := range v.New.HostSecrets {
 		params.Receivers = append(params.Receivers, must.Get(chilldkg.HostPubkeyGen(secret)))
 	}
 	log := &vectorLog{
-		t: t, vectorCeremony: v, session: must.Get(NewSession(params)),
-		dealt: map[int]bool{}, acks: map[int][AckSize]byte{},
+		t:              t,
+		vectorCeremony: v,
+		session:        must.Get(NewSession(params)),
+		dealt:          map[int]bool{},
+		acks:           map[int][AckSize]byte{},
 	}
 	if id := log.session.ID(); !bytes.Equal(id[:], v.Session) {
 		t.Fatalf("session ID = %x, want %x", id, v.Session)
 	}
+
 	for i, step := range v.Log {
 		got, err := log.apply(step)
 		if name, refused := strings.CutPrefix(step.Result, "refused: "); refused {
@@ -223,6 +233,7 @@ func runCeremony(t *testing.T, v vectorCeremony) {
 			t.Fatalf("step %d, a %s = %q, %v, want %q", i, step.Kind, got, err, step.Result)
 		}
 	}
+
 	if v.Result == nil {
 		if log.record != nil {
 			t.Fatal("the ceremony completed, want no record")
@@ -232,6 +243,7 @@ func runCeremony(t *testing.T, v vectorCeremony) {
 	if !bytes.Equal(log.record, v.Result.Record) {
 		t.Fatalf("record = %x, want %x", log.record, v.Result.Record)
 	}
+
 	transcript := must.Get(OpenRecord(log.record))
 	if got, want := transcript.Keys(), v.Result.Keys.keys(); !reflect.DeepEqual(got, want) {
 		t.Errorf("new keys = %x, want %x", got, want)

@@ -19,7 +19,8 @@ import (
 // TestSuitesAreSeparate: with the same host keys, ceremony and randomness,
 // sessions of two suites have nothing in common, nor with ChillDKG's.
 func TestSuitesAreSeparate(t *testing.T) {
-	sessions, secrets := make(map[chilldkg.SessionID]Suite), make(map[string]Suite)
+	sessions := make(map[chilldkg.SessionID]Suite)
+	secrets := make(map[string]Suite)
 	for _, suite := range Suites() {
 		f := newFixture(t, suite, 2, 3)
 		if other, seen := sessions[f.session]; seen ||
@@ -35,6 +36,7 @@ func TestSuitesAreSeparate(t *testing.T) {
 			secrets[string(s.secret)] = suite
 		}
 	}
+
 	// Both groups have the same curve and order; the shares differ all the same.
 	f := newFixture(t, Secp256k1, 2, 3)
 	session := f.params.Hosts().SessionID([32]byte(bytes32("ceremony")), 0)
@@ -50,6 +52,7 @@ func TestSuitesAreSeparate(t *testing.T) {
 	must.Do(t, err)
 	_, err = round.Certify(f.keys[0], dealings[0], bytes32("aux"))
 	must.Do(t, err)
+
 	if _, err := OpenDealings(f.params, f.session, dealings); err == nil {
 		t.Error("dealings of ChillDKG open as dealings of RFC 9591")
 	}
@@ -80,7 +83,9 @@ func TestBadDealings(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		f := newFixture(t, suite, 2, 3)
 		honest := f.dealAll(t)
-		size, scalars := suite.PublicKeySize(), f.params.bodySize()-scalarSize*3
+
+		size := suite.PublicKeySize()
+		scalars := f.params.bodySize() - scalarSize*3
 		with := func(change func(m *mallory)) []byte {
 			m := f.mallory(1)
 			change(m)
@@ -91,6 +96,7 @@ func TestBadDealings(t *testing.T) {
 			copy(b[at:], with)
 			return b
 		}
+
 		g := suite.group()
 		cases := map[string][]byte{
 			"empty":                   {},
@@ -116,6 +122,7 @@ func TestBadDealings(t *testing.T) {
 				}
 			}),
 		}
+
 		for name, dealing := range cases {
 			_, err := OpenDealings(f.params, f.session, [][]byte{honest[0], dealing, honest[2]})
 			var faults *chilldkg.FaultyParticipantsError
@@ -123,9 +130,9 @@ func TestBadDealings(t *testing.T) {
 				t.Errorf("OpenDealings (%s): error %v, want one fault, of participant 1", name, err)
 			}
 		}
-		if _, err := OpenDealings(f.params, f.session, [][]byte{
-			honest[0], with(func(*mallory) {}), honest[2],
-		}); err != nil {
+
+		unchanged := with(func(*mallory) {})
+		if _, err := OpenDealings(f.params, f.session, [][]byte{honest[0], unchanged, honest[2]}); err != nil {
 			t.Errorf("mallory deals as the others do: %v", err)
 		}
 		if _, err := OpenDealings(f.params, f.session, honest[:2]); !errors.Is(err, chilldkg.ErrMalformed) {
@@ -147,6 +154,7 @@ func TestBadShares(t *testing.T) {
 		}
 		dealings[3] = m.deal(t)
 		round := f.combine(t, dealings)
+
 		for id := range 4 {
 			_, err := round.Certify(f.keys[id], dealings[id], bytes32("aux"))
 			if id == 1 || id == 3 {
@@ -157,10 +165,12 @@ func TestBadShares(t *testing.T) {
 				}
 				continue
 			}
+
 			var bad *chilldkg.BadSharesError
 			if !errors.As(err, &bad) || !slices.Equal(bad.Dealers, []int{3}) {
 				t.Fatalf("participant %d: error %v, want a BadSharesError about dealer 3", id, err)
 			}
+
 			c, err := round.Complain(f.keys[id], 3, bytes32("aux"))
 			must.Do(t, err)
 			if guilty, err := f.params.ResolveComplaint(f.session, id, c, dealings[3]); err != nil || guilty != 3 {
@@ -170,6 +180,7 @@ func TestBadShares(t *testing.T) {
 			if !errors.Is(gotErr, chilldkg.ErrMalformed) {
 				t.Errorf("complaint in the name of another: %v", gotErr)
 			}
+
 			for _, at := range []int{8, 41, 73} { // S, and both halves of the proof
 				forged := bytes.Clone(c)
 				forged[at+5] ^= 1
@@ -217,13 +228,14 @@ func TestFalseComplaint(t *testing.T) {
 // public share of an honest participant the identity, or that of another. Her
 // victim finds her share wrong and convicts her; nobody convicts the victim.
 func TestFraming(t *testing.T) {
-	for name, frame := range map[string]func(g ecc.Group, rest, coms []*ecc.Element){
+	attacks := map[string]func(g ecc.Group, rest, coms []*ecc.Element){
 		"identity": func(g ecc.Group, rest, coms []*ecc.Element) {
 			// Y_0 = K_0 + K_1: choose C_1 so that it is O.
 			coms[1] = rest[0].Copy().Add(coms[0]).Add(rest[1]).Negate()
 		},
 		"equal shares": func(_ ecc.Group, rest, coms []*ecc.Element) { coms[1] = rest[1].Copy().Negate() },
-	} {
+	}
+	for name, frame := range attacks {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, Ed25519, 2, 3)
 			dealings := f.dealAll(t)
@@ -233,6 +245,7 @@ func TestFraming(t *testing.T) {
 				rest[0].Add(d.coms[0])
 				rest[1].Add(d.coms[1])
 			}
+
 			m := f.mallory(2)
 			m.change = func(coms []*ecc.Element, _ []*ecc.Scalar) { frame(g.Group, rest, coms) }
 			dealings[2] = m.deal(t)
@@ -240,11 +253,13 @@ func TestFraming(t *testing.T) {
 			if round.keys.usable[0] {
 				t.Fatal("the attack does not work")
 			}
+
 			_, err := round.Certify(f.keys[0], dealings[0], bytes32("aux"))
 			var bad *chilldkg.BadSharesError
 			if !errors.As(err, &bad) || !slices.Equal(bad.Dealers, []int{2}) {
 				t.Fatalf("Certify by the victim: error %v, want a BadSharesError about dealer 2", err)
 			}
+
 			c, err := round.Complain(f.keys[0], 2, bytes32("aux"))
 			must.Do(t, err)
 			if guilty, err := f.params.ResolveComplaint(f.session, 0, c, dealings[2]); err != nil || guilty != 2 {
@@ -259,6 +274,8 @@ func TestUselessOwnShare(t *testing.T) {
 	f := newFixture(t, Ristretto255, 2, 3)
 	dealings := f.dealAll(t)
 	round := f.combine(t, dealings)
+
+	// Participant 2 deals itself the negated sum of the shares from the others, so that its share becomes zero.
 	share, pads := round.aggregate.decrypt(2, mustScalar(t, f.keys[2]))
 	own := round.dealings[2].shares[2].Copy().Subtract(pads[2])
 	dealt := share.Subtract(own)
@@ -270,6 +287,7 @@ func TestUselessOwnShare(t *testing.T) {
 	if !slices.Equal(round.UnusableShares(), []int{2}) {
 		t.Fatalf("usable shares = %v, want all but that of participant 2", round.keys.usable)
 	}
+
 	data := round.EqInput()
 	for id, key := range f.keys {
 		sig, err := round.Certify(key, dealings[id], bytes32("aux"))
@@ -279,6 +297,7 @@ func TestUselessOwnShare(t *testing.T) {
 		must.Do(t, err)
 		data = append(data, sig[:]...)
 	}
+
 	out, _, err := Recover(f.keys[0], data)
 	must.Do(t, err)
 	other, _, err := Recover(f.keys[1], data)
@@ -300,28 +319,34 @@ func TestGuards(t *testing.T) {
 	f := newFixture(t, Ed25519, 2, 3)
 	dealings := f.dealAll(t)
 	round := f.combine(t, dealings)
-	for _, c := range []struct {
+
+	aux := bytes32("aux")
+	tests := []struct {
 		name          string
 		key, own, aux []byte
 		want          error
 	}{
-		{"own dealing replaced", f.keys[0], dealings[1], bytes32("aux"), chilldkg.ErrOwnMessage},
-		{"foreign key", bytes32("outsider"), dealings[0], bytes32("aux"), chilldkg.ErrHostSeckey},
-		{"short key", f.keys[0][1:], dealings[0], bytes32("aux"), chilldkg.ErrMalformed},
-		{"short aux", f.keys[0], dealings[0], nil, chilldkg.ErrMalformed},
-	} {
+		{name: "own dealing replaced", key: f.keys[0], own: dealings[1], aux: aux, want: chilldkg.ErrOwnMessage},
+		{name: "foreign key", key: bytes32("outsider"), own: dealings[0], aux: aux, want: chilldkg.ErrHostSeckey},
+		{name: "short key", key: f.keys[0][1:], own: dealings[0], aux: aux, want: chilldkg.ErrMalformed},
+		{name: "short aux", key: f.keys[0], own: dealings[0], aux: nil, want: chilldkg.ErrMalformed},
+	}
+	for _, c := range tests {
 		if _, err := round.Certify(c.key, c.own, c.aux); !errors.Is(err, c.want) {
 			t.Errorf("Certify (%s): error %v, want %v", c.name, err, c.want)
 		}
 	}
+
 	for _, accused := range []int{-1, 0, 3} {
 		if _, err := round.Complain(f.keys[0], accused, bytes32("aux")); !errors.Is(err, chilldkg.ErrMalformed) {
 			t.Errorf("complaint about %d: got %v", accused, err)
 		}
 	}
+
 	if _, err := f.params.Deal(f.keys[0], f.session, make([]byte, 32)); !errors.Is(err, chilldkg.ErrRandomness) {
 		t.Errorf("zero randomness: got %v", err)
 	}
+
 	one, err := chilldkg.NewSessionParams([][]byte{hostOf(f, 0), hostOf(f, 1)}, 1)
 	must.Do(t, err)
 	if _, err := NewParams(Ed25519, one); !errors.Is(err, chilldkg.ErrThresholdOrCount) {
@@ -345,17 +370,27 @@ func TestRecovery(t *testing.T) {
 		f := newFixture(t, suite, 2, 3)
 		data := f.certify(t, f.dealAll(t))
 		if len(data) != f.params.RecoverySize() {
-			t.Fatal("size of recovery data")
+			t.Fatalf("recovery data has %d bytes, want %d", len(data), f.params.RecoverySize())
 		}
+
 		out, p, err := Recover(nil, data)
 		must.Do(t, err)
-		if out.Share != nil || p.Suite() != suite ||
-			p.Hosts().Hash() != f.params.Hosts().Hash() || out.Session != f.session {
-			t.Error("recovered without a key")
+		if out.Share != nil {
+			t.Error("Recover without a host key returned a share, want none")
+		}
+		if p.Suite() != suite {
+			t.Errorf("recovered suite = %v, want %v", p.Suite(), suite)
+		}
+		if got, want := p.Hosts().Hash(), f.params.Hosts().Hash(); got != want {
+			t.Errorf("hash of the recovered parameters = %x, want %x", got, want)
+		}
+		if out.Session != f.session {
+			t.Errorf("recovered session = %x, want %x", out.Session, f.session)
 		}
 		if _, _, err := Recover(bytes32("outsider"), data); !errors.Is(err, chilldkg.ErrHostSeckey) {
 			t.Errorf("Recover by an outsider: error %v, want ErrHostSeckey", err)
 		}
+
 		step := max(1, len(data)/97)
 		for at := 0; at < len(data); at += step {
 			changed := bytes.Clone(data)

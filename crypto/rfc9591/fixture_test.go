@@ -134,6 +134,7 @@ func (m *mallory) deal(t testing.TB) []byte {
 	nonce := secp.SecretBaseMul(nu).Bytes()
 	h, err := secp.ParseScalarNonZero(m.f.keys[m.id])
 	must.Do(t, err)
+
 	var coms []*ecc.Element
 	var shares []*ecc.Scalar
 	for _, a := range m.coeffs {
@@ -143,6 +144,7 @@ func (m *mallory) deal(t testing.TB) []byte {
 		shares = append(shares, evalSecret(m.coeffs, j))
 	}
 	m.change(coms, shares)
+
 	b := []byte{byte(p.suite)}
 	for _, c := range coms {
 		b = append(b, c.Encode()...)
@@ -156,6 +158,7 @@ func (m *mallory) deal(t testing.TB) []byte {
 		}
 		b = append(b, share.Add(pad).Encode()...)
 	}
+
 	pok, err := noncePoK.Sign(nu, noncePoKMessage(m.f.session, m.id, b), [32]byte{})
 	must.Do(t, err)
 	return append(b, pok[:]...)

@@ -33,19 +33,26 @@ func signed(t testing.TB, key *Key, shares []*Share, message []byte) (*Session, 
 	for _, s := range shares {
 		nonce, com, err := key.NewNonce(s, random(fmt.Sprint("nonce ", s.id)))
 		must.Do(t, err)
-		ids, nonces, coms = append(ids, s.id), append(nonces, nonce), append(coms, com)
+		ids = append(ids, s.id)
+		nonces = append(nonces, nonce)
+		coms = append(coms, com)
 	}
 	session, err := key.NewSession(ids, coms, message)
 	must.Do(t, err)
+
 	var sigs [][]byte
 	for i, s := range shares {
 		sig, err := session.Sign(s, nonces[i])
 		must.Do(t, err)
-		if !session.Verify(s.id, sig) || session.Verify((s.id+1)%key.N(), sig) {
-			t.Error("verification of a signature share")
+		if !session.Verify(s.id, sig) {
+			t.Errorf("the signature share of participant %d is invalid, want it valid", s.id)
+		}
+		if other := (s.id + 1) % key.N(); session.Verify(other, sig) {
+			t.Errorf("the signature share of participant %d is valid for %d, want it invalid", s.id, other)
 		}
 		sigs = append(sigs, sig)
 	}
+
 	sig, err := session.Aggregate(sigs)
 	must.Do(t, err)
 	if !Verify(key.Suite(), key.PublicKey(), message, sig) {
@@ -102,9 +109,11 @@ func TestNonceSignsOnce(t *testing.T) {
 	must.Do(t, err)
 	elsewhere, err := key.NewSession([]int{1, 0}, [][]byte{other, unknown}, []byte("two"))
 	must.Do(t, err)
+
 	if _, err := session.Sign(shares[2], foreign); !errors.Is(err, ErrNonce) {
 		t.Errorf("signer outside the session: %v", err)
 	}
+
 	_, err = session.Sign(shares[0], nonce)
 	must.Do(t, err)
 	for _, s := range []*Session{session, elsewhere} {
@@ -112,6 +121,7 @@ func TestNonceSignsOnce(t *testing.T) {
 			t.Errorf("second signature with a nonce: %v", err)
 		}
 	}
+
 	// A refused session uses a nonce up too.
 	fresh, _, err := key.NewNonce(shares[0], random("d"))
 	must.Do(t, err)
@@ -121,6 +131,7 @@ func TestNonceSignsOnce(t *testing.T) {
 	if fresh.nonce != nil {
 		t.Error("nonce is kept")
 	}
+
 	// Callers at the same moment get one signature between them.
 	nonce, com, err = key.NewNonce(shares[0], random("e"))
 	must.Do(t, err)
@@ -153,29 +164,43 @@ func TestSessionGuards(t *testing.T) {
 			must.Do(t, err)
 			coms = append(coms, com)
 		}
-		for name, ids := range map[string][]int{
-			"too few": {0}, "twice": {1, 1}, "negative": {-1, 0}, "beyond": {0, 3}, "too many": {0, 1, 2, 0},
-		} {
+
+		badSigners := map[string][]int{
+			"too few":  {0},
+			"twice":    {1, 1},
+			"negative": {-1, 0},
+			"beyond":   {0, 3},
+			"too many": {0, 1, 2, 0},
+		}
+		for name, ids := range badSigners {
 			if _, err := key.NewSession(ids, slices.Repeat(coms[:1], len(ids)), nil); !errors.Is(err, ErrSigners) {
 				t.Errorf("NewSession (%s): error %v, want ErrSigners", name, err)
 			}
 		}
+
 		size := suite.PublicKeySize()
 		base := suite.group().Base().Encode()
-		for name, bad := range map[string][]byte{
-			"empty": nil, "short": coms[1][1:], "identity": append(make([]byte, size), coms[1][size:]...),
+		badCommitments := map[string][]byte{
+			"empty":       nil,
+			"short":       coms[1][1:],
+			"identity":    append(make([]byte, size), coms[1][size:]...),
 			"second half": append(bytes.Clone(coms[1][:size]), bytes.Repeat([]byte{0xff}, size)...),
 			"generator":   append(bytes.Clone(base), coms[1][size:]...),
-		} {
+		}
+		for name, bad := range badCommitments {
 			_, err := key.NewSession([]int{0, 1}, [][]byte{coms[0], bad}, nil)
 			if e := new(CommitmentError); !errors.As(err, &e) || e.Index != 1 || key.CheckCommitment(bad) {
 				t.Errorf("NewSession (%s): error %v, want a CommitmentError at index 1", name, err)
 			}
 		}
-		for name, bad := range map[string][]byte{
-			"zero": make([]byte, 32), "short": sigs[0][1:], "too large": bytes.Repeat([]byte{0xff}, 32),
+
+		badShares := map[string][]byte{
+			"zero":       make([]byte, 32),
+			"short":      sigs[0][1:],
+			"too large":  bytes.Repeat([]byte{0xff}, 32),
 			"of another": sigs[0],
-		} {
+		}
+		for name, bad := range badShares {
 			if session.Verify(1, bad) {
 				t.Errorf("the signature share (%s) verifies, want it invalid", name)
 			}
@@ -222,6 +247,7 @@ func TestSharesStayInside(t *testing.T) {
 			t.Errorf("field %s is exported", typ.Elem().Field(i).Name)
 		}
 	}
+
 	var methods []string
 	for i := range typ.NumMethod() {
 		methods = append(methods, typ.Method(i).Name)
@@ -229,14 +255,14 @@ func TestSharesStayInside(t *testing.T) {
 	if want := []string{"Bytes", "Format", "ID", "MarshalJSON", "Suite", "Wipe"}; !slices.Equal(methods, want) {
 		t.Errorf("methods are %v, reviewed are %v", methods, want)
 	}
+
 	if _, err := json.Marshal(shares[0]); !errors.Is(err, ErrSecret) {
 		t.Errorf("JSON of a share: %v", err)
 	}
+
 	secret := shares[0].secret
-	nonce, _, err := func() (*Nonce, []byte, error) {
-		key, s := newFixture(t, Ed25519, 2, 3).run(t)
-		return key.NewNonce(s[0], random("x"))
-	}()
+	key, otherShares := newFixture(t, Ed25519, 2, 3).run(t)
+	nonce, _, err := key.NewNonce(otherShares[0], random("x"))
 	must.Do(t, err)
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%x", "%d"} {
 		if out := fmt.Sprintf(verb, shares[0]); out != "(secret share)" ||

@@ -17,6 +17,7 @@ func TestKeyGenerationRefusesWithTheReason(t *testing.T) {
 	f := newFixture(t, Ristretto255, 2, 2)
 	dealings := f.dealAll(t)
 	round := f.combine(t, dealings)
+
 	combine := func(dealings ...*Dealing) error { return refusal.Of(Combine(dealings)) }
 	first := round.dealings[0]
 	foreign := func(suite Suite, n int, session chilldkg.SessionID) *Dealing {
@@ -24,6 +25,7 @@ func TestKeyGenerationRefusesWithTheReason(t *testing.T) {
 		g.session = session
 		return g.combine(t, g.dealAll(t)).dealings[1]
 	}
+
 	withSecretKey := func(key uint64) error {
 		a, b := f.mallory(0), f.mallory(1)
 		b.coeffs[0].SetUInt64(key).Subtract(a.coeffs[0])
@@ -31,6 +33,7 @@ func TestKeyGenerationRefusesWithTheReason(t *testing.T) {
 		must.Do(t, err)
 		return combine(opened...)
 	}
+
 	recoverChanged := func(at int, bits byte) error {
 		eqInput := bytes.Clone(round.EqInput())
 		eqInput[at] ^= bits
@@ -42,6 +45,7 @@ func TestKeyGenerationRefusesWithTheReason(t *testing.T) {
 		}
 		return refusal.Of(Recover(f.keys[1], data))
 	}
+
 	sig, err := round.Certify(f.keys[0], dealings[0], bytes32("aux"))
 	must.Do(t, err)
 
@@ -73,6 +77,7 @@ func TestKeysRefuseWithTheReason(t *testing.T) {
 		b[at] = value
 		return refusal.Of(ParseKey(b))
 	}
+
 	// Neither of these keys has a usable share for participant 2.
 	smaller, err := NewKey(suite, 2, key.PublicKey(), key.shares[:2])
 	must.Do(t, err)
@@ -82,7 +87,9 @@ func TestKeysRefuseWithTheReason(t *testing.T) {
 	must.Do(t, err)
 	_, commitment, err := key.NewNonce(shares[0], random("nonce"))
 	must.Do(t, err)
-	commitments, secret, stuck := [][]byte{commitment, commitment}, shares[0].secret, bytes.NewReader(make([]byte, 64))
+	commitments := [][]byte{commitment, commitment}
+	secret := shares[0].secret
+	stuck := bytes.NewReader(make([]byte, 64))
 
 	refusal.Check(t, refusal.Table{
 		{"an unknown suite", newKey(0, 2, key.shares), ErrSuite.Error()},

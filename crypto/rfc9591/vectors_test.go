@@ -99,6 +99,7 @@ func (v *vector) run(t *testing.T, suite Suite) (cases int) {
 	if v.Config.Max != "3" || v.Config.Min != "2" {
 		t.Fatalf("vectors for %s of %s", v.Config.Min, v.Config.Max)
 	}
+
 	g := suite.group()
 	secret, err := suite.scalar(v.Inputs.Secret)
 	must.Do(t, err)
@@ -119,6 +120,7 @@ func (v *vector) run(t *testing.T, suite Suite) (cases int) {
 	for i := range shares {
 		same(fmt.Sprint("interpolated share ", i), line(secret, public, i), key.PublicShare(i))
 	}
+
 	var ids []int
 	var nonces []*Nonce
 	var coms [][]byte
@@ -132,8 +134,11 @@ func (v *vector) run(t *testing.T, suite Suite) (cases int) {
 		size := suite.PublicKeySize()
 		same("hiding commitment", com[:size], o.HidingCom)
 		same("binding commitment", com[size:], o.BindingCom)
-		ids, nonces, coms = append(ids, id), append(nonces, nonce), append(coms, com)
+		ids = append(ids, id)
+		nonces = append(nonces, nonce)
+		coms = append(coms, com)
 	}
+
 	session, err := key.NewSession(ids, coms, v.Inputs.Message)
 	must.Do(t, err)
 	var sigs [][]byte
@@ -146,6 +151,7 @@ func (v *vector) run(t *testing.T, suite Suite) (cases int) {
 		same("signature share", sig, o.Share)
 		sigs = append(sigs, sig)
 	}
+
 	sig, err := session.Aggregate(sigs)
 	must.Do(t, err)
 	same("signature", sig, v.Final.Sig)

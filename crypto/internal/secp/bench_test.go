@@ -73,7 +73,8 @@ func BenchmarkECDH(b *testing.B) {
 		}
 	})
 	b.Run("impl=btcec", func(b *testing.B) {
-		k, p := btcecScalar(benchScalar), btcecPoint(benchPoint)
+		k := btcecScalar(benchScalar)
+		p := btcecPoint(benchPoint)
 		for b.Loop() {
 			var r btcec.JacobianPoint
 			btcec.ScalarMultNonConst(k, &p, &r)
@@ -108,7 +109,8 @@ func BenchmarkMultiMulVartime(b *testing.B) {
 		k, p := benchScalar, benchPoint
 		for i := range n {
 			ks[i], ps[i] = k, p
-			k, p = k.Mul(benchScalar), p.Add(benchPoint)
+			k = k.Mul(benchScalar)
+			p = p.Add(benchPoint)
 		}
 		b.Run(fmt.Sprintf("n=%d", n), func(b *testing.B) {
 			b.ReportAllocs()
@@ -121,7 +123,8 @@ func BenchmarkMultiMulVartime(b *testing.B) {
 
 func BenchmarkTagHash(b *testing.B) {
 	b.ReportAllocs()
-	tag, part := NewTag("BIP0340/challenge"), make([]byte, 32)
+	tag := NewTag("BIP0340/challenge")
+	part := make([]byte, 32)
 	for b.Loop() {
 		tag.Hash(part, part, part)
 	}
@@ -135,6 +138,7 @@ func BenchmarkSchnorr(b *testing.B) {
 	}
 	pub := SecretBaseMul(benchScalar)
 	x := pub.X()
+
 	b.Run("op=sign", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
@@ -151,6 +155,7 @@ func BenchmarkSchnorr(b *testing.B) {
 			}
 		}
 	})
+
 	for _, n := range []int{5, 10, 20, 50, 100} {
 		items := make([]BatchItem, n)
 		for i := range items {
@@ -159,8 +164,9 @@ func BenchmarkSchnorr(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			items[i] = BatchItem{SecretBaseMul(d), msg, sig[:]}
+			items[i] = BatchItem{Pubkey: SecretBaseMul(d), Msg: msg, Sig: sig[:]}
 		}
+
 		b.Run(fmt.Sprintf("op=batch/n=%d", n), func(b *testing.B) {
 			for b.Loop() {
 				if !BIP340.VerifyBatch(items) {

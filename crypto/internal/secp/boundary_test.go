@@ -96,6 +96,7 @@ func TestBoundaryCrossingsAreReviewed(t *testing.T) {
 			return err
 		}
 		files++
+
 		for _, spec := range file.Imports {
 			imported, err := strconv.Unquote(spec.Path.Value)
 			if err != nil {
@@ -120,6 +121,7 @@ func TestBoundaryCrossingsAreReviewed(t *testing.T) {
 	if files < len(crossings) {
 		t.Fatalf("read only %d files", files)
 	}
+
 	for _, rel := range slices.Sorted(maps.Keys(used)) {
 		if reviewed := crossings[rel].functions; used[rel] != reviewed {
 			t.Errorf("%s uses [%s], reviewed are [%s]: see crossings", rel, used[rel], reviewed)
@@ -215,7 +217,8 @@ var btcecSecrets = []string{
 // TestNoSecretKeyIsGivenToBtcec reads the rest of the module, which uses btcec for public keys. Tests and their helper
 // packages may make throwaway keys with it.
 func TestNoSecretKeyIsGivenToBtcec(t *testing.T) {
-	module, files := os.DirFS(filepath.Join("..", "..", "..")), 0
+	module := os.DirFS(filepath.Join("..", "..", ".."))
+	files := 0
 	err := fs.WalkDir(module, ".", func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:

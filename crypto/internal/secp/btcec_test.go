@@ -49,8 +49,10 @@ func same(p Point, q *btcec.JacobianPoint) bool {
 // compare checks all arithmetic on two scalars and the points they give.
 func compare(t interface{ Fatal(...any) }, a, b Scalar) {
 	ba, bb := btcecScalar(a), btcecScalar(b)
-	p, q := SecretBaseMul(a), secretMul(b, SecretBaseMul(a))
+	p := SecretBaseMul(a)
+	q := secretMul(b, SecretBaseMul(a))
 	bp, bq := btcecPoint(p), btcecPoint(q)
+
 	var r btcec.JacobianPoint
 	btcec.ScalarBaseMultNonConst(ba, &r)
 	if !same(p, &r) {
@@ -64,6 +66,7 @@ func compare(t interface{ Fatal(...any) }, a, b Scalar) {
 	if !same(p.Add(q), &r) {
 		t.Fatal("P+Q differs")
 	}
+
 	var aG, bQ btcec.JacobianPoint
 	btcec.ScalarBaseMultNonConst(ba, &aG)
 	btcec.ScalarMultNonConst(bb, &bq, &bQ)
@@ -72,16 +75,24 @@ func compare(t interface{ Fatal(...any) }, a, b Scalar) {
 		t.Fatal("aG+bQ differs")
 	}
 	comparePublic(t, a, b, p)
+
 	var sum, product, neg btcec.ModNScalar
 	sum.Add2(ba, bb)
 	product.Mul2(ba, bb)
 	neg.NegateVal(ba)
-	if a.Add(b).Bytes() != sum.Bytes() || a.Mul(b).Bytes() != product.Bytes() || a.Neg().Bytes() != neg.Bytes() {
-		t.Fatal("scalar arithmetic differs")
+	if got, want := a.Add(b).Bytes(), sum.Bytes(); got != want {
+		t.Fatal("a+b is", got, "want", want)
+	}
+	if got, want := a.Mul(b).Bytes(), product.Bytes(); got != want {
+		t.Fatal("a*b is", got, "want", want)
+	}
+	if got, want := a.Neg().Bytes(), neg.Bytes(); got != want {
+		t.Fatal("-a is", got, "want", want)
 	}
 	if !a.Sub(b).Equal(a.Add(b.Neg())) || !a.NegIf(true).Equal(a.Neg()) || !a.NegIf(false).Equal(a) {
 		t.Fatal("scalar identities fail")
 	}
+
 	var inverse btcec.ModNScalar
 	inverse.InverseValNonConst(ba)
 	if a.InverseVartime().Bytes() != inverse.Bytes() {
@@ -99,22 +110,28 @@ func comparePublic(t interface{ Fatal(...any) }, a, b Scalar, p Point) {
 			t.Fatal(name, "differs from btcec for the scalars", a.Bytes(), b.Bytes())
 		}
 	}
-	ab, q := a.Mul(b), BaseMulVartime(b)
+	ab := a.Mul(b)
+	q := BaseMulVartime(b)
 	check("BaseMulVartime", q, b)
 	small := b.Bytes()[31]
 	check("MulSmallVartime", MulSmallVartime(uint32(small), p), a.Mul(ScalarFromUint(uint64(small))))
 
 	// The terms are b^(i+1)·(p+iq).
 	const many = 40
-	ks, ps, logs := []Scalar{b}, []Point{p}, []Scalar{a}
+	ks := []Scalar{b}
+	ps := []Point{p}
+	logs := []Scalar{a}
 	sum := ab
 	for i := 1; i < many; i++ {
-		ks, ps, logs = append(ks, ks[i-1].Mul(b)), append(ps, ps[i-1].Add(q)), append(logs, logs[i-1].Add(b))
+		ks = append(ks, ks[i-1].Mul(b))
+		ps = append(ps, ps[i-1].Add(q))
+		logs = append(logs, logs[i-1].Add(b))
 		sum = sum.Add(ks[i].Mul(logs[i]))
 		if i == 2 || i == many-1 {
 			check("MultiMulVartime", MultiMulVartime(ks, ps), sum)
 		}
 	}
+
 	for i := range 3 {
 		ps[i] = ps[i].Normalized()
 	}
@@ -157,7 +174,8 @@ func decode(t *testing.T, b []byte) {
 		t.Fatalf("ParsePoint(%x): error %v, want accepted = %v", b, err, want)
 	}
 	if err == nil {
-		enc, y := p.Bytes(), p.v.UncompressedBytes()[PointSize:]
+		enc := p.Bytes()
+		y := p.v.UncompressedBytes()[PointSize:]
 		if !bytes.Equal(enc[:], b) || !bytes.Equal(enc[:], ref.SerializeCompressed()) {
 			t.Fatalf("point %x re-encodes as %x", b, enc)
 		}
@@ -165,6 +183,7 @@ func decode(t *testing.T, b []byte) {
 			t.Fatalf("y of %x is %x, want %x", b, y, ry)
 		}
 	}
+
 	q, err := ParsePointOrInfinity(b)
 	zero := len(b) == 33 && bytes.Equal(b, make([]byte, 33))
 	if want := zero || (refErr == nil && len(b) == 33); (err == nil) != want {
@@ -175,6 +194,7 @@ func decode(t *testing.T, b []byte) {
 			t.Fatalf("point %x re-encodes as %x", b, enc)
 		}
 	}
+
 	s, err := ParseScalar(b)
 	var rs btcec.ModNScalar
 	if want := len(b) == 32 && !rs.SetByteSlice(b); (err == nil) != want {
@@ -188,6 +208,7 @@ func decode(t *testing.T, b []byte) {
 			t.Fatalf("ParseScalarNonZero(%x): error %v, want an error exactly for 0", b, err)
 		}
 	}
+
 	_, err = LiftX(b)
 	if _, refErr := schnorr.ParsePubKey(b); (err == nil) != (refErr == nil) {
 		t.Fatalf("LiftX(%x): %v, btcec: %v", b, err, refErr)
@@ -272,6 +293,7 @@ func TestSchnorrAgainstBtcec(t *testing.T) {
 		copy(aux[:], rapid.SliceOfN(rapid.Byte(), 32, 32).Draw(t, "aux"))
 		db := d.Bytes()
 		priv, pub := btcec.PrivKeyFromBytes(db[:])
+
 		ours, err := BIP340.Sign(d, msg[:], aux)
 		if err != nil {
 			t.Fatal(err)
@@ -283,10 +305,12 @@ func TestSchnorrAgainstBtcec(t *testing.T) {
 		if !bytes.Equal(ours[:], theirs.Serialize()) {
 			t.Fatal("signatures differ")
 		}
+
 		x := schnorr.SerializePubKey(pub)
 		if !BIP340.Verify(x, msg[:], theirs.Serialize()) {
 			t.Fatal("btcec's signature is refused")
 		}
+
 		msg[0] ^= 1
 		if BIP340.Verify(x, msg[:], ours[:]) || theirs.Verify(msg[:], pub) {
 			t.Fatal("signature of another message is accepted")

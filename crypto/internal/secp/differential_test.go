@@ -48,7 +48,8 @@ func extreme(rng *rand.Rand) (a fe) {
 		a = near[rng.IntN(len(near))]
 		var by fe
 		by[rng.IntN(2)] = uint64(rng.IntN(8)) << (32 * rng.IntN(2))
-		add, c := bits.Add64, uint64(0)
+		add := bits.Add64
+		c := uint64(0)
 		if rng.IntN(2) == 0 {
 			add = bits.Sub64
 		}
@@ -83,7 +84,8 @@ func TestMultiplicationIsThatOfOthers(t *testing.T) {
 	lambda := minusLambda.Neg()
 	for range cases(200, 20_000) {
 		base := extremeScalar(rng)
-		ks, ps := make([]Scalar, 1+rng.IntN(4)), make([]Point, 0, 4)
+		ks := make([]Scalar, 1+rng.IntN(4))
+		ps := make([]Point, 0, 4)
 		logs := make([]Scalar, len(ks))
 		var sum Scalar
 		for i := range ks {
@@ -99,12 +101,13 @@ func TestMultiplicationIsThatOfOthers(t *testing.T) {
 				ks[i] = ks[i-1].NegIf(rng.IntN(2) == 0)
 			}
 			p := SecretBaseMul(logs[i])
-			if rng.IntN(2) == 0 { // in another form
+			if rng.IntN(2) == 0 { // the same point with other projective coordinates
 				p = p.Add(benchPoint).Sub(benchPoint)
 			}
 			ps = append(ps, p)
 			sum = sum.Add(ks[i].Mul(logs[i]))
 		}
+
 		want := SecretBaseMul(sum)
 		fail := func(name string) {
 			t.Fatalf("%s differs from the reference for scalars %x and points %x G", name, encoded(ks), encoded(logs))
@@ -115,11 +118,13 @@ func TestMultiplicationIsThatOfOthers(t *testing.T) {
 		if !BaseMulVartime(sum).Equal(want) {
 			fail("multiple of G")
 		}
+
 		var btcecs btcec.JacobianPoint
 		btcec.ScalarBaseMultNonConst(btcecScalar(sum), &btcecs)
 		if !same(want, &btcecs) {
 			fail("btcec")
 		}
+
 		one := secretMul(ks[0], ps[0])
 		if !MulVartime(ks[0], ps[0]).Equal(one) {
 			fail("the first product")

@@ -14,11 +14,13 @@ import (
 func TestDLEQProofs(t *testing.T) {
 	level.FewCases(t)
 	rapid.Check(t, func(t *rapid.T) {
-		a, B := drawScalar(t, "a"), drawPoint(t, "B")
+		a := drawScalar(t, "a")
+		B := drawPoint(t, "B")
 		var m *[32]byte
 		if rapid.Bool().Draw(t, "message") {
 			m = &[32]byte{1}
 		}
+
 		proof, A, C, err := DLEQProve(a, B, [32]byte{7}, m)
 		if a.IsZero() || B.IsInfinity() {
 			if err == nil {
@@ -29,20 +31,28 @@ func TestDLEQProofs(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !A.Equal(SecretBaseMul(a)) || !C.Equal(secretMul(a, B)) || !DLEQVerify(A, B, C, proof[:], m) {
+		if want := SecretBaseMul(a); !A.Equal(want) {
+			t.Fatalf("A = %x, want %x", A.BytesOrInfinity(), want.BytesOrInfinity())
+		}
+		if want := secretMul(a, B); !C.Equal(want) {
+			t.Fatalf("C = %x, want %x", C.BytesOrInfinity(), want.BytesOrInfinity())
+		}
+		if !DLEQVerify(A, B, C, proof[:], m) {
 			t.Fatal("own proof is refused")
 		}
+
 		other := [32]byte{2}
 		bad := proof
 		bad[rapid.IntRange(0, 63).Draw(t, "byte")] ^= 1
-		for name, ok := range map[string]bool{
+		accepted := map[string]bool{
 			"another message": DLEQVerify(A, B, C, proof[:], &other),
 			"altered proof":   DLEQVerify(A, B, C, bad[:], m),
 			"C negated":       DLEQVerify(A, B, C.Neg(), proof[:], m),
 			"C shifted":       DLEQVerify(A, B, C.Add(Generator()), proof[:], m),
 			"A negated":       DLEQVerify(A.Neg(), B, C, proof[:], m),
 			"all negated":     DLEQVerify(A.Neg(), B, C.Neg(), proof[:], m),
-		} {
+		}
+		for name, ok := range accepted {
 			if ok {
 				t.Fatal(name + " is accepted")
 			}
@@ -50,22 +60,24 @@ func TestDLEQProofs(t *testing.T) {
 	})
 }
 
-// TestDLEQHostileInputs are values that libraries crash on or reduce.
+// TestDLEQHostileInputs tries values on which a careless verifier would crash, or which it would reduce.
 func TestDLEQHostileInputs(t *testing.T) {
 	a := ScalarFromUint(5)
 	proof, A, C, err := DLEQProve(a, Generator(), [32]byte{}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	G, O := Generator(), Infinity()
+	G := Generator()
+	O := Infinity()
 	if !DLEQVerify(A, G, C, proof[:], nil) {
 		t.Fatal("own proof is refused")
 	}
+
 	ones := bytes.Repeat([]byte{0xff}, 32)
 	// s + order is the same s modulo the order; it is refused because a second
 	// encoding of a proof must not exist.
 	orderBytes := unhex(t, order)
-	for name, ok := range map[string]bool{
+	accepted := map[string]bool{
 		"A infinity":   DLEQVerify(O, G, C, proof[:], nil),
 		"B infinity":   DLEQVerify(A, O, C, proof[:], nil),
 		"C infinity":   DLEQVerify(A, G, O, proof[:], nil),
@@ -77,7 +89,8 @@ func TestDLEQHostileInputs(t *testing.T) {
 		"s all ones":   DLEQVerify(A, G, C, append(bytes.Clone(proof[:32]), ones...), nil),
 		"short":        DLEQVerify(A, G, C, proof[:63], nil),
 		"empty":        DLEQVerify(A, G, C, nil, nil),
-	} {
+	}
+	for name, ok := range accepted {
 		if ok {
 			t.Errorf("%s is accepted", name)
 		}

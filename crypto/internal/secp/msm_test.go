@@ -21,8 +21,10 @@ func TestMultiMulMatchesSum(t *testing.T) {
 		var ps []Point
 		var want Point
 		for len(ks) < n {
-			k, p := drawScalar(t, "k"), drawPoint(t, "p")
-			ks, ps = append(ks, k), append(ps, p)
+			k := drawScalar(t, "k")
+			p := drawPoint(t, "p")
+			ks = append(ks, k)
+			ps = append(ps, p)
 			want = want.Add(secretMul(k, p))
 			switch rapid.IntRange(0, 3).Draw(t, "next") {
 			case 1:
@@ -32,9 +34,11 @@ func TestMultiMulMatchesSum(t *testing.T) {
 			case 3:
 				continue
 			}
-			ks, ps = append(ks, k), append(ps, p)
+			ks = append(ks, k)
+			ps = append(ps, p)
 			want = want.Add(secretMul(k, p))
 		}
+
 		if !MultiMulVartime(ks, ps).Equal(want) {
 			t.Fatalf("sum of %d terms differs", len(ks))
 		}
@@ -43,13 +47,18 @@ func TestMultiMulMatchesSum(t *testing.T) {
 
 // TestLongSum has more terms than are summed up at once.
 func TestLongSum(t *testing.T) {
-	ks, ps := make([]Scalar, 2*maxTerms+3), make([]Point, 2*maxTerms+3)
-	k, p, sum := benchScalar, benchPoint, Scalar{}
+	ks := make([]Scalar, 2*maxTerms+3)
+	ps := make([]Point, 2*maxTerms+3)
+	k := benchScalar
+	p := benchPoint
+	sum := Scalar{}
 	for i := range ks {
-		ks[i], ps[i] = k, secretMul(k, p)
+		ks[i] = k
+		ps[i] = secretMul(k, p)
 		sum = sum.Add(k.Mul(k))
 		k = k.Mul(benchScalar)
 	}
+
 	if !MultiMulVartime(ks, ps).Equal(secretMul(sum, p)) {
 		t.Error("the sum differs")
 	}
@@ -99,8 +108,9 @@ func TestVerifyBatchMatchesSingle(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			items[i] = BatchItem{SecretBaseMul(d), msg, sig[:]}
+			items[i] = BatchItem{Pubkey: SecretBaseMul(d), Msg: msg, Sig: sig[:]}
 		}
+
 		want := true
 		if n > 0 && rapid.Bool().Draw(t, "damage") {
 			it := &items[rapid.IntRange(0, n-1).Draw(t, "victim")]
@@ -116,6 +126,7 @@ func TestVerifyBatchMatchesSingle(t *testing.T) {
 			}
 			want = false
 		}
+
 		if got := BIP340.VerifyBatch(items); got != want {
 			t.Fatalf("batch of %d: valid = %v, want %v", n, got, want)
 		}
@@ -132,17 +143,19 @@ func TestVerifyBatchRejectsCancellingErrors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		items[i] = BatchItem{SecretBaseMul(d), nil, sig[:]}
+		items[i] = BatchItem{Pubkey: SecretBaseMul(d), Msg: nil, Sig: sig[:]}
 	}
 	if !BIP340.VerifyBatch(items) {
 		t.Fatal("valid batch is refused")
 	}
+
 	seed, _, _ := BIP340.batchSeed(items)
 	one := ScalarFromUint(1)
-	for name, by := range map[string][2]Scalar{
+	shifts := map[string][2]Scalar{
 		"plain sum":          {one, one.Neg()},
 		"known coefficients": {batchCoefficient(&seed, 4), batchCoefficient(&seed, 3).Neg()},
-	} {
+	}
+	for name, by := range shifts {
 		changed := slices.Clone(items)
 		for i := range by {
 			sig := slices.Clone(items[3+i].Sig)

@@ -23,8 +23,11 @@ func drawPoint(t *rapid.T, name string) Point { return SecretBaseMul(drawScalar(
 // TestMultiplicationsAgree computes the same multiple on every path.
 func TestMultiplicationsAgree(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		a, b, p := drawScalar(t, "a"), drawScalar(t, "b"), drawPoint(t, "p")
-		aG, bP := SecretBaseMul(a), secretMul(b, p)
+		a := drawScalar(t, "a")
+		b := drawScalar(t, "b")
+		p := drawPoint(t, "p")
+		aG := SecretBaseMul(a)
+		bP := secretMul(b, p)
 		if !aG.Equal(secretMul(a, Generator())) || !aG.Equal(BaseMulVartime(a)) ||
 			!aG.Equal(MulVartime(a, Generator())) {
 			t.Fatal("aG differs between the paths")
@@ -32,11 +35,13 @@ func TestMultiplicationsAgree(t *testing.T) {
 		if !bP.Equal(MulVartime(b, p)) {
 			t.Fatal("bP differs between the paths")
 		}
+
 		want := aG.Add(bP)
 		if !want.Equal(DoubleMulVartime(a, b, p)) ||
 			!want.Equal(MultiMulVartime([]Scalar{a, b}, []Point{Generator(), p})) {
 			t.Fatal("aG+bP differs between the paths")
 		}
+
 		k := rapid.Uint32Range(0, 300).Draw(t, "k")
 		if !MulSmallVartime(k, p).Equal(MulVartime(ScalarFromUint(uint64(k)), p)) {
 			t.Fatal("kP differs for small k")
@@ -84,6 +89,7 @@ func TestSignVerify(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		pub := SecretBaseMul(d)
 		x := pub.X()
 		if !BIP340.Verify(x[:], msg, sig[:]) || !BIP340.VerifyPoint(pub, msg, sig[:]) ||
@@ -93,6 +99,7 @@ func TestSignVerify(t *testing.T) {
 		if NewSchnorr("other").Verify(x[:], msg, sig[:]) {
 			t.Fatal("signature is valid under another tag")
 		}
+
 		bad := sig
 		bad[rapid.IntRange(0, 63).Draw(t, "byte")] ^= 1 << rapid.IntRange(0, 7).Draw(t, "bit")
 		if BIP340.Verify(x[:], msg, bad[:]) {

@@ -24,7 +24,9 @@ func checkSecret(t *testing.T, k Scalar, p Point) {
 	if SecretMatches(k, public.Add(generator)) || (!k.IsZero() && SecretMatches(k, public.Neg())) {
 		t.Fatalf("SecretMatches(%x, another point) = true, want false", k.Bytes())
 	}
-	product, bp := secretMul(k, p), btcecPoint(p)
+
+	product := secretMul(k, p)
+	bp := btcecPoint(p)
 	btcec.ScalarMultNonConst(btcecScalar(k), &bp, &want)
 	if !same(product, &want) {
 		t.Fatalf("secretMul(%x, %x) = %x, which differs from btcec",
@@ -33,6 +35,7 @@ func checkSecret(t *testing.T, k Scalar, p Point) {
 	if product.IsInfinity() {
 		return
 	}
+
 	key := sha256.Sum256(btcec.NewPublicKey(&want.X, &want.Y).SerializeCompressed())
 	if got, revealed := ECDH(k, p), RevealedECDH(product); got != key || revealed != key {
 		t.Fatalf("ECDH(%x, %x) = %x and RevealedECDH = %x, want %x", k.Bytes(), p.Bytes(), got, revealed, key)

@@ -33,8 +33,10 @@ func TestTiming(t *testing.T) {
 		ECDH(k, p)
 		return p
 	}
-	one, sparse := ScalarFromUint(1), ReduceScalar([32]byte{16: 1})
-	for _, c := range []struct {
+	one := ScalarFromUint(1)
+	sparse := ReduceScalar([32]byte{16: 1})
+
+	tests := []struct {
 		name     string
 		mul      func(Scalar) Point
 		fixed    Scalar
@@ -51,7 +53,8 @@ func TestTiming(t *testing.T) {
 			"MultiMulVartime, one bit",
 			func(k Scalar) Point { return MultiMulVartime([]Scalar{k, one}, []Point{p, p}) }, sparse, true,
 		},
-	} {
+	}
+	for _, c := range tests {
 		got := timeDifference(c.mul, c.fixed, *timing)
 		t.Logf("%-26s |t| = %.1f", c.name, got)
 		if (got > leak) != c.variable {
@@ -72,6 +75,7 @@ func timeDifference(mul func(Scalar) Point, fixed Scalar, n int) float64 {
 	all := make([]measurement, n)
 	secrets := make([]Scalar, 1000) // a copy for each: both classes are read alike
 	var sink Point
+
 	for i := range all {
 		j := i % len(secrets)
 		if j == 0 {
@@ -88,11 +92,13 @@ func timeDifference(mul func(Scalar) Point, fixed Scalar, n int) float64 {
 			}
 			debug.FreeOSMemory() // collects the garbage of the last thousand
 		}
+
 		begin := time.Now()
 		sink = mul(secrets[j])
 		all[i].d = time.Since(begin)
 	}
 	_ = sink
+
 	slices.SortFunc(all, func(a, b measurement) int { return int(a.d - b.d) })
 	worst := 0.0
 	for _, percent := range []int{25, 50, 75, 90, 99, 100} {

@@ -12,7 +12,8 @@ import (
 // addition formulas, like all for curves y² = x³+b, do not contain b.
 func affine(k uint8) (p btcec.JacobianPoint) {
 	if k != 0 {
-		x, y := Point{Scalar{k}}.X(), Point{Scalar{k}}.Y()
+		x := Point{Scalar{k}}.X()
+		y := Point{Scalar{k}}.Y()
 		p.X.SetBytes(&x)
 		p.Y.SetBytes(&y)
 		p.Z.SetInt(1)
@@ -124,6 +125,7 @@ func TestEverySignature(t *testing.T) {
 		if valid != 6 {
 			t.Errorf("key %d has %d signatures, want one for each even R", d, valid)
 		}
+
 		for aux := range byte(50) {
 			sig, err := BIP340.Sign(Scalar{d}, msg, [32]byte{aux})
 			if err == nil && !BIP340.VerifyPoint(pub, msg, sig[:]) {
@@ -151,6 +153,7 @@ func TestEveryDLEQProof(t *testing.T) {
 						if r1.IsZero() || r2.IsZero() {
 							continue
 						}
+
 						R1, R2 := Point{r1}, Point{r2}
 						challenges[[2]Point{R1, R2}]++
 						hash := dleqHash(A, B, C, generator, R1, R2, nil)
@@ -167,6 +170,7 @@ func TestEveryDLEQProof(t *testing.T) {
 						}
 					}
 				}
+
 				most := 1
 				if int(c) == int(a)*int(b)%ToyOrder {
 					most = ToyOrder

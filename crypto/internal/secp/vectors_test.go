@@ -48,13 +48,17 @@ func TestBIP340Vectors(t *testing.T) {
 		shipped := filepath.Join(dir, "secec", "bitcoin", "testdata", "bip-0340-test-vectors.csv")
 		data = vectortest.Pinned(t, file, shipped, "34c9d1d9c3a88d524bc80778540dc43f8306ec249a7485293063c376db851c2d")
 	}
+
 	ran := 0
 	for _, v := range rows(t, data) {
 		name := "#" + v["index"] + " " + v["comment"]
-		pub, msg, sig := unhex(t, v["public key"]), unhex(t, v["message"]), unhex(t, v["signature"])
+		pub := unhex(t, v["public key"])
+		msg := unhex(t, v["message"])
+		sig := unhex(t, v["signature"])
 		if got, want := BIP340.Verify(pub, msg, sig), v["verification result"] == "TRUE"; got != want {
 			t.Errorf("%s: valid = %v, want %v", name, got, want)
 		}
+
 		if v["secret key"] != "" {
 			d, err := ParseScalarNonZero(unhex(t, v["secret key"]))
 			if err != nil {
