@@ -95,6 +95,7 @@ func (c *ceremony) start(i int) {
 	if err != nil {
 		c.Fatalf("starting node %d: %v", i, err)
 	}
+
 	c.nodes[i] = &node{Machine: m}
 	c.handle(i, e)
 	for _, msg := range c.sent {
@@ -137,7 +138,8 @@ func (c *ceremony) broadcast(sender int, p part, payload []byte) {
 		}
 		return
 	}
-	msg := message{sender, p, payload}
+
+	msg := message{sender: sender, part: p, payload: payload}
 	c.sent = append(c.sent, msg)
 	for i := range c.nodes {
 		c.deliver(i, msg)
@@ -145,7 +147,8 @@ func (c *ceremony) broadcast(sender int, p part, payload []byte) {
 }
 
 func (c *ceremony) deliver(to int, msg message) {
-	b, topic := c.sign(msg.sender, msg.part, msg.payload), c.topics[msg.part]
+	b := c.sign(msg.sender, msg.part, msg.payload)
+	topic := c.topics[msg.part]
 	c.later(to, func(nd *node) Effects { return nd.Delivered(nodeID(msg.sender), topic, b.payload, b.sig) })
 }
 
@@ -208,8 +211,11 @@ func (c *ceremony) wantRecord() []byte {
 func (c *ceremony) wantBlocked(by ...int) {
 	c.Helper()
 	for i, nd := range c.nodes {
-		if got, want := nd.Waiting(), xslices.Map(by, nodeID); !slices.Equal(got, want) || nd.Record() != nil {
-			c.Fatalf("node %d waits for %v (record: %t), want %v and no record", i, got, nd.Record() != nil, want)
+		if got, want := nd.Waiting(), xslices.Map(by, nodeID); !slices.Equal(got, want) {
+			c.Fatalf("node %d waits for %v, want %v", i, got, want)
+		}
+		if nd.Record() != nil {
+			c.Fatalf("node %d has a record, want none", i)
 		}
 	}
 }
@@ -224,10 +230,15 @@ func (c *ceremony) wantFault(culprit int, kind string, provable bool) {
 		if len(nd.faults) != 1 || nd.faults[0].Culprit != nodeID(culprit) || nd.faults[0].Kind != kind {
 			c.Fatalf("node %d reported %+v, want one %s of node %d", i, nd.faults, kind, culprit)
 		}
-		got, err := VerifyProof(c.Participants, testNotary, nd.faults[0].Proof)
+
+		proof := nd.faults[0].Proof
+		got, err := VerifyProof(c.Participants, testNotary, proof)
 		want := Conviction{Culprit: nodeID(culprit), Kind: kind, Ceremony: c.Ceremony, Session: c.id}
-		if (provable && got != want) || (!provable && nd.faults[0].Proof != nil) {
-			c.Fatalf("the proof of node %d shows %+v (%v), want %+v (provable: %t)", i, got, err, want, provable)
+		if provable && got != want {
+			c.Fatalf("the proof of node %d shows %+v (%v), want %+v", i, got, err, want)
+		}
+		if !provable && proof != nil {
+			c.Fatalf("node %d has a proof of %d bytes, want none", i, len(proof))
 		}
 	}
 }

@@ -39,8 +39,10 @@ func Example() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		machines[id], queue = m, append(queue, step{id, effects})
+		machines[id] = m
+		queue = append(queue, step{id, effects})
 	}
+
 	for ; len(queue) > 0; queue = queue[1:] {
 		s := queue[0]
 		for _, job := range s.effects.Work {

@@ -23,6 +23,7 @@ func (c *ceremony) dealBadShare(dealer, victim int) []byte {
 // accuse returns a well-formed complaint about a dealing, with an invalid proof of decryption.
 func (c *ceremony) accuse(author, accused int, dealing []byte) []byte {
 	body := make([]byte, chilldkg.ComplaintSize)
+	// The body begins with the indices of both parties, as four bytes each. A point follows.
 	body[3], body[7] = byte(author), byte(accused)
 	copy(body[8:], c.Participants[0].HostKey[:])
 	a := accusation{body: body, dealing: testNotary.Hash(dealing)}
@@ -34,9 +35,11 @@ func TestMalformedDealingConvictsItsSender(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		params, earlier := testParams(suite, 4), testParams(suite, 4)
 		earlier.Ceremony[0]++
-		honest, old := newCeremony(t, params, 1).run(), newCeremony(t, earlier, 1).run()
+		honest := newCeremony(t, params, 1).run()
+		old := newCeremony(t, earlier, 1).run()
 		size := len(honest.payload(mallory, partDealing))
-		for name, spoil := range map[string]func([]byte) []byte{
+
+		spoilings := map[string]func([]byte) []byte{
 			"empty":            func([]byte) []byte { return []byte{} },
 			"short":            func(d []byte) []byte { return d[:size-1] },
 			"long":             func(d []byte) []byte { return append(bytes.Clone(d), 0) },
@@ -46,7 +49,9 @@ func TestMalformedDealingConvictsItsSender(t *testing.T) {
 			"proof of nonce":   flip(size - 1),
 			"another's":        func([]byte) []byte { return honest.payload(0, partDealing) },
 			"earlier ceremony": func([]byte) []byte { return old.payload(mallory, partDealing) },
-		} {
+		}
+
+		for name, spoil := range spoilings {
 			t.Run(name, func(t *testing.T) {
 				c := newCeremony(t, params, 2)
 				c.replace(mallory, partDealing, spoil)
@@ -71,6 +76,7 @@ func TestBadShareConvictsTheDealerAndNotTheVictim(t *testing.T) {
 		c := newCeremony(t, testParams(suite, 4), 1)
 		c.replace(mallory, partDealing, func([]byte) []byte { return c.dealBadShare(mallory, victim) })
 		c.run().wantBlocked(mallory)
+
 		c.start(victim)
 		c.run().wantBlocked(mallory)
 		c.wantFault(mallory, FaultShare, true)
@@ -88,6 +94,7 @@ func TestComplaintDoesNotDependOnTheDealersSignature(t *testing.T) {
 	c.replace(mallory, partDealing, func([]byte) []byte { return c.dealBadShare(mallory, victim) })
 	first := c.run().payload(victim, partComplaint)
 
+	// The victim loses its disk, and receives only the dealings again.
 	sent := c.sent
 	c.sent = nil
 	c.start(victim)
@@ -101,7 +108,12 @@ func TestComplaintDoesNotDependOnTheDealersSignature(t *testing.T) {
 		}
 		c.handle(victim, c.nodes[victim].Delivered(nodeID(msg.sender), c.topics[partDealing], b.payload, b.sig))
 	}
-	if second := c.run().payload(victim, partComplaint); first == nil || !bytes.Equal(second, first) {
+
+	second := c.run().payload(victim, partComplaint)
+	if first == nil {
+		t.Fatal("the victim did not complain")
+	}
+	if !bytes.Equal(second, first) {
 		t.Errorf("complaint after the loss of the disk = %x, want the first complaint %x", second, first)
 	}
 }
@@ -122,8 +134,9 @@ func TestFalseComplaintConvictsItsAuthor(t *testing.T) {
 		about := func(accused int) []byte {
 			return honest.accuse(mallory, accused, honest.payload(accused, partDealing))
 		}
+
 		const undelivered = "undelivered dealing"
-		for name, complaint := range map[string][]byte{
+		complaints := map[string][]byte{
 			"unfounded":         about(2),
 			"empty":             {},
 			"short":             about(2)[1:],
@@ -132,7 +145,9 @@ func TestFalseComplaintConvictsItsAuthor(t *testing.T) {
 			"descending":        slices.Concat(about(3), about(2)),
 			"in another's name": honest.accuse(0, 2, honest.payload(2, partDealing)),
 			undelivered:         honest.accuse(mallory, 2, honest.dealBadShare(2, mallory)),
-		} {
+		}
+
+		for name, complaint := range complaints {
 			t.Run(name, func(t *testing.T) {
 				c := newCeremony(t, params, 2)
 				c.replace(mallory, partSignature, silence)
@@ -180,13 +195,17 @@ func TestOnlyTheOwnerOfAnUnusableShareOwes(t *testing.T) {
 	for _, nd := range c.nodes {
 		nd.session.scheme = steeredScheme{nd.session.scheme}
 	}
+
 	c.run().wantBlocked(1)
 	c.wantNoFaults()
 	if slices.ContainsFunc(c.sent, func(msg message) bool { return msg.part == partSignature }) {
 		t.Error("a participant signed a key with an unusable share")
 	}
-	for i := range 4 { // Even if all of them sign, nobody takes the key.
-		secret, total := hostSecret(i), c.nodes[i].sum
+
+	// Even if all of them sign, nobody takes the key.
+	for i := range 4 {
+		secret := hostSecret(i)
+		total := c.nodes[i].sum
 		sig := must.Get(total.round.Certify(secret[:], c.payload(i, partDealing), make([]byte, 32)))
 		c.broadcast(i, partSignature, sig[:])
 	}
@@ -199,8 +218,10 @@ func genuineProofs(tb testing.TB) (*ceremony, [][]byte) {
 	c := newCeremony(tb, testParams(Bitcoin, 3), 1)
 	c.replace(1, partDealing, func([]byte) []byte { return c.dealBadShare(1, 2) })
 	c.run()
+
 	junk := []byte("junk")
-	complaint, signature := c.sign(1, partComplaint, junk), testNotary.receipt(c.sign(1, partSignature, junk))
+	complaint := c.sign(1, partComplaint, junk)
+	signature := testNotary.receipt(c.sign(1, partSignature, junk))
 	return c, [][]byte{
 		c.nodes[0].faults[0].Proof,
 		c.encodeProof(proof{claim: claimDealing, sender: 1, broadcast: c.sign(1, partDealing, junk)}),
@@ -230,13 +251,16 @@ func TestHonestBroadcastsProveNothing(t *testing.T) {
 	secret := hostSecret(1)
 	second := c.sign(1, partDealing, must.Get(c.scheme.Deal(secret[:], c.id, secret[:])))
 	receipt := testNotary.receipt(dealing)
-	for name, p := range map[string]proof{
+
+	proofs := map[string]proof{
 		"dealing":                    {claim: claimDealing, broadcast: dealing},
 		"complaint":                  {claim: claimComplaint, broadcast: complaint},
 		"complaint as dealing":       {claim: claimDealing, broadcast: complaint},
 		"dealing as signature":       {claim: claimSigned, broadcast: complaint, signature: receipt},
 		"the cheat's second dealing": {claim: claimAccusation, broadcast: complaint, accused: 1, dealing: second},
-	} {
+	}
+
+	for name, p := range proofs {
 		p.sender = 2
 		if got, err := VerifyProof(c.Participants, testNotary, c.encodeProof(p)); !errors.Is(err, ErrProof) {
 			t.Errorf("%s: VerifyProof = %+v, %v; want ErrProof", name, got, err)

@@ -25,11 +25,13 @@ func TestRecordDoesNotDependOnTheOrderOfInputs(t *testing.T) {
 func TestRestartAtAnyStepLeadsToTheSameRecord(t *testing.T) {
 	params := testParams(Bitcoin, 2)
 	want := newCeremony(t, params, 0).run().wantRecord()
-	for steps, running := 0, true; running; steps++ {
+	running := true
+	for steps := 0; running; steps++ {
 		c := newCeremony(t, params, 0)
 		for range steps {
 			running = c.step()
 		}
+
 		c.start(0)
 		c.run().wantNoFaults()
 		if !bytes.Equal(c.wantRecord(), want) {
@@ -55,8 +57,12 @@ func TestEverybodyOwesADealingAtTheStart(t *testing.T) {
 func TestLateSignatureCompletesTheCeremony(t *testing.T) {
 	c := newCeremony(t, testParams(Bitcoin, 4), 1)
 	var late []byte
-	c.replace(2, partSignature, func(sig []byte) []byte { late = sig; return nil })
+	c.replace(2, partSignature, func(sig []byte) []byte {
+		late = sig
+		return nil
+	})
 	c.run().wantBlocked(2)
+
 	c.broadcast(2, partSignature, late)
 	c.run().wantRecord()
 }
@@ -65,14 +71,17 @@ func TestForeignAndRepeatedInputsAreIgnored(t *testing.T) {
 	c := newCeremony(t, testParams(Bitcoin, 3), 1)
 	c.replace(1, partSignature, silence)
 	m := c.run().nodes[0]
+
 	other := must.Get(newSession(testParams(rfc9591.Ed25519, 3)))
-	for name, e := range map[string]Effects{
+	ignored := map[string]Effects{
 		"observer":      m.Delivered(nodeID(3), c.topics[partSignature], nil, [64]byte{}),
 		"other suite":   m.Delivered(nodeID(1), other.topics[partSignature], nil, [64]byte{}),
 		"unknown topic": m.Delivered(nodeID(1), c.topics[partSignature]+"2", nil, [64]byte{}),
 		"repeated":      m.Delivered(nodeID(1), c.topics[partDealing], nil, [64]byte{}),
 		"unknown job":   m.Done("dkg/other/deal", 5),
-	} {
+	}
+
+	for name, e := range ignored {
 		if len(e.Work)+len(e.Out)+len(e.Faults) > 0 {
 			t.Errorf("%s: effects = %+v, want none", name, e)
 		}
@@ -81,7 +90,7 @@ func TestForeignAndRepeatedInputsAreIgnored(t *testing.T) {
 }
 
 func TestNewRefusesInvalidConfigurations(t *testing.T) {
-	for name, spoil := range map[string]func(*Config){
+	spoilings := map[string]func(*Config){
 		"no participants":   func(c *Config) { c.Participants = nil },
 		"repeated ID":       func(c *Config) { c.Participants[2].ID = nodeID(1) },
 		"repeated host key": func(c *Config) { c.Participants[2].HostKey = member(1).HostKey },
@@ -92,7 +101,9 @@ func TestNewRefusesInvalidConfigurations(t *testing.T) {
 		"half a notary":     func(c *Config) { c.Notary.Verify = nil },
 		"no host secret":    func(c *Config) { c.HostSecret = nil },
 		"wrong host secret": func(c *Config) { c.Self = nodeID(1) },
-	} {
+	}
+
+	for name, spoil := range spoilings {
 		secret := func() [32]byte { return hostSecret(0) }
 		cfg := Config{Params: testParams(Bitcoin, 3), Self: nodeID(0), HostSecret: secret, Notary: testNotary}
 		spoil(&cfg)
@@ -111,14 +122,23 @@ func FuzzDelivered(f *testing.F) {
 	f.Add(uint8(partDealing), honest.payload(mallory, partDealing))
 	f.Add(uint8(partSignature), honest.payload(mallory, partSignature))
 	f.Add(uint8(partComplaint), honest.accuse(mallory, 2, honest.payload(2, partDealing)))
+
 	f.Fuzz(func(t *testing.T, which uint8, payload []byte) {
-		c, p := newCeremony(t, params, uint64(which)), part(which)%numParts
-		c.replace(mallory, min(p, partSignature), silence)
+		c := newCeremony(t, params, uint64(which))
+		p := part(which) % numParts
+		withheld := p
+		if p == partComplaint {
+			withheld = partSignature // a complaint takes the place of the signature
+		}
+		c.replace(mallory, withheld, silence)
 		c.broadcast(mallory, p, append([]byte{}, payload...))
-		if c.run().nodes[0].Record() != nil {
+		c.run()
+
+		if c.nodes[0].Record() != nil {
 			must.Get(VerifyRecord(params, c.wantRecord()))
 			return
 		}
+
 		c.wantBlocked(mallory)
 		for _, fault := range slices.Concat(c.nodes[0].faults, c.nodes[3].faults) {
 			if fault.Culprit != nodeID(mallory) {

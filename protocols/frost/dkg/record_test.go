@@ -20,16 +20,25 @@ func TestEveryParticipantRecoversItsShareFromTheRecord(t *testing.T) {
 		c := newCeremony(t, testParams(suite, 3), 1).run()
 		c.wantNoFaults()
 		record := c.wantRecord()
+
 		key, err := VerifyRecord(c.Params, record)
 		if err != nil || len(key.PublicShares) != 3 {
 			t.Fatalf("suite %d: VerifyRecord = %d public shares, %v; want 3", suite, len(key.PublicShares), err)
 		}
+
 		for i := range c.Participants {
 			share, err := RecoverShare(c.Params, record, hostSecret(i))
-			if err != nil || !matches(c.Params, key, i, share) || matches(c.Params, key, (i+1)%3, share) {
-				t.Errorf("suite %d: the share of node %d (%v) does not match exactly its public share", suite, i, err)
+			if err != nil {
+				t.Fatalf("suite %d: RecoverShare for node %d: %v", suite, i, err)
+			}
+			if !matches(c.Params, key, i, share) {
+				t.Errorf("suite %d: the share of node %d does not match its public share", suite, i)
+			}
+			if matches(c.Params, key, (i+1)%3, share) {
+				t.Errorf("suite %d: the share of node %d matches the next node's public share", suite, i)
 			}
 		}
+
 		if _, err := RecoverShare(c.Params, record, hostSecret(9)); !errors.Is(err, chilldkg.ErrHostSeckey) {
 			t.Errorf("suite %d: RecoverShare for an outsider = %v, want ErrHostSeckey", suite, err)
 		}
@@ -57,15 +66,18 @@ func TestRecordOfAnEarlierCeremonyIsRefused(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
 		earlier, later := testParams(suite, 4), testParams(suite, 4)
 		later.Ceremony[0]++
-		old, fresh := newCeremony(t, earlier, 1).run().wantRecord(), newCeremony(t, later, 1).run().wantRecord()
+		old := newCeremony(t, earlier, 1).run().wantRecord()
+		fresh := newCeremony(t, later, 1).run().wantRecord()
 		if bytes.Equal(must.Get(VerifyRecord(earlier, old)).Public, must.Get(VerifyRecord(later, fresh)).Public) {
 			t.Fatal("two ceremonies generated the same key")
 		}
+
 		replays := [][]byte{old}
 		if suite == Bitcoin { // the old certificate with the new binding
 			size := must.Get(newSession(later)).hosts.RecoverySize()
 			replays = append(replays, slices.Concat(old[:size], fresh[size:]))
 		}
+
 		for i, replay := range replays {
 			if _, err := VerifyRecord(later, replay); !errors.Is(err, ErrRecord) {
 				t.Errorf("VerifyRecord of replay %d = %v, want ErrRecord", i, err)
@@ -77,16 +89,19 @@ func TestRecordOfAnEarlierCeremonyIsRefused(t *testing.T) {
 // A faulty member runs a ceremony among host keys of its own, under the session ID of the real ceremony.
 func TestRecordOfOtherHostKeysIsRefused(t *testing.T) {
 	eachSuite(t, func(t *testing.T, suite Suite) {
-		genuine, forged := must.Get(newSession(testParams(suite, 2))), testParams(suite, 2)
+		genuine := must.Get(newSession(testParams(suite, 2)))
+		forged := testParams(suite, 2)
 		forged.Participants = []Member{member(10), member(11)}
 		s := must.Get(newSession(forged))
 		secrets := [][32]byte{hostSecret(10), hostSecret(11)}
+
 		var dealings [][]byte
 		var opened []openedDealing
 		for i, secret := range secrets {
 			dealings = append(dealings, must.Get(s.scheme.Deal(secret[:], genuine.id, secret[:])))
 			opened = append(opened, must.Get(s.scheme.open(genuine.id, i, dealings[i])))
 		}
+
 		total := s.add(opened)
 		record := total.eqInput
 		for i, secret := range secrets {
@@ -94,6 +109,7 @@ func TestRecordOfOtherHostKeysIsRefused(t *testing.T) {
 			record = append(record, sig[:]...)
 		}
 		record = append(record, total.binding...)
+
 		if _, _, err := s.scheme.recover(genuine.id, record, nil); err != nil {
 			t.Fatalf("the forged record is not even valid for its own host keys: %v", err)
 		}
@@ -111,6 +127,7 @@ func TestChangedRecordIsRefused(t *testing.T) {
 		for i := 0; i < len(record); i += level.Pick(5, 1, 1) {
 			changed = append(changed, flip(i)(record))
 		}
+
 		for i, bad := range changed {
 			if _, err := VerifyRecord(params, bad); !errors.Is(err, ErrRecord) {
 				t.Fatalf("VerifyRecord of change %d = %v, want ErrRecord", i, err)
@@ -119,6 +136,7 @@ func TestChangedRecordIsRefused(t *testing.T) {
 	})
 }
 
+// flip returns a function that copies its argument and changes one bit of byte i.
 func flip(i int) func([]byte) []byte {
 	return func(b []byte) []byte {
 		b = bytes.Clone(b)
@@ -134,6 +152,7 @@ func FuzzVerifyRecord(f *testing.F) {
 		records = append(records, newCeremony(f, p, 1).run().wantRecord())
 		f.Add(records[len(records)-1])
 	}
+
 	f.Fuzz(func(t *testing.T, record []byte) {
 		for i, p := range params {
 			if _, err := VerifyRecord(p, record); (err == nil) != bytes.Equal(record, records[i]) {

@@ -34,6 +34,7 @@ func (w *world) propose(requests int) float64 {
 			w.Do(i, nd.M.Approve(w.Now, reqID(r), w.keys[i].ID, w.asked[reqID(r)], name(0)))
 		}
 	}
+
 	w.Until(600_000, func() bool { return len(w.nodes[0].signed) == requests })
 	for r := range byte(requests) {
 		w.mustSign(reqID(r), 0)
@@ -61,13 +62,15 @@ var spoilings = map[string]spoiling{
 // spoilSessions makes the members 1 to f faulty. They never coordinate, are a little faster than the others, and use
 // only one signer to spoil each session. They do so at every coordinator.
 func (w *world) spoilSessions(f int, spoil spoiling) {
-	spoiled, delay := make(map[string]bool), w.Delay
+	spoiled := make(map[string]bool)
+	delay := w.Delay
 	w.Delay = func(from, to int) protocols.Time {
 		if from >= 1 && from <= f {
 			return delay(from, to) - 5
 		}
 		return delay(from, to)
 	}
+
 	for _, nd := range w.nodes[1 : 1+f] {
 		silent := make(map[string]bool)
 		nd.tamper = func(to int, msg *message) []*message {
@@ -78,8 +81,10 @@ func (w *world) spoilSessions(f int, spoil spoiling) {
 			if msg.kind != kindPSig || spoiled[fmt.Sprint(w.signs[msg.ref].list)] {
 				return []*message{msg}
 			}
+
 			instead := spoil(w, nd.id, to, msg)
-			spoiled[fmt.Sprint(w.signs[msg.ref].list)], silent[conversation] = true, instead == nil
+			spoiled[fmt.Sprint(w.signs[msg.ref].list)] = true
+			silent[conversation] = instead == nil
 			return instead
 		}
 	}
@@ -94,10 +99,14 @@ func TestRoundTripsUnderAttack(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newTimedWorld(t, n)
 			w.spoilSessions(f, spoil)
-			trips, sessions := w.propose(1), w.nodes[0].sessions[reqID(0)]
+			trips := w.propose(1)
+			sessions := w.nodes[0].sessions[reqID(0)]
 			t.Logf("%d members: %.1f round trips, %d sessions", n, trips, sessions)
-			if trips > float64(f+6) || sessions != f+1 {
-				t.Errorf("want at most %d round trips, and %d sessions", f+6, f+1)
+			if trips > float64(f+6) {
+				t.Errorf("%.1f round trips, want at most %d", trips, f+6)
+			}
+			if sessions != f+1 {
+				t.Errorf("%d sessions, want %d", sessions, f+1)
 			}
 		})
 	}
@@ -107,13 +116,16 @@ func TestRoundTripsUnderAttack(t *testing.T) {
 func TestOverloadedMembersDoNoWorkInAdvance(t *testing.T) {
 	const n, requests = 10, 4
 	for faulty, limit := range []uint64{76, 316, 504} {
-		w, jobs := newTimedWorld(t, n), uint64(0)
+		w := newTimedWorld(t, n)
+		jobs := uint64(0)
 		for _, nd := range w.nodes {
 			nd.M.inlineLimit = 0
 		}
 		w.queueJobs(2 * trip)
 		w.spoilSessions(faulty, withhold)
+
 		w.propose(requests)
+
 		for _, nd := range w.nodes {
 			jobs += nd.M.lastJob
 		}
@@ -136,6 +148,7 @@ func TestLostAnswerIsRepeatedBeforeTheNextNonces(t *testing.T) {
 		}
 		return []*message{msg}
 	}
+
 	w.hurry(1, 2, 6)
 	w.propose(1)
 	if sessions := w.nodes[0].sessions[reqID(0)]; sessions != 3 || len(answers) != 3 {

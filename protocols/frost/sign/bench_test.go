@@ -11,11 +11,13 @@ import (
 // BenchmarkSignature measures one whole signature: the work of all n members together, from Approve to Signed
 // everywhere.
 func BenchmarkSignature(b *testing.B) {
-	for _, size := range [][2]int{{3, 5}, {7, 10}, {14, 20}, {34, 50}, {67, 100}} {
-		b.Run(fmt.Sprintf("%d-of-%d", size[0], size[1]), func(b *testing.B) {
-			w := newWorld(b, 30, size[0], size[1], nil)
+	sizes := []struct{ t, n int }{{3, 5}, {7, 10}, {14, 20}, {34, 50}, {67, 100}}
+	for _, size := range sizes {
+		b.Run(fmt.Sprintf("%d-of-%d", size.t, size.n), func(b *testing.B) {
+			w := newWorld(b, 30, size.t, size.n, nil)
 			w.Delay = func(int, int) protocols.Time { return 1 }
 			items := w.items(1)
+
 			b.ReportAllocs()
 			n := 0
 			for b.Loop() {
@@ -44,14 +46,17 @@ func BenchmarkBatch(b *testing.B) {
 	}
 	items := w.items(count)
 	id := requestID{}
+
 	for b.Loop() {
 		id[0]++
 		began := w.Now
-		w.sent, w.bytes = 0, 0
+		w.sent = 0
+		w.bytes = 0
 		w.approveAll(id, items)
 		w.Until(600_000, func() bool {
 			return !slices.ContainsFunc(w.nodes, func(nd *node) bool { return nd.signed[id] == nil })
 		})
+
 		b.ReportMetric(float64(w.Now-began), "clock-ms")
 		b.ReportMetric(float64(w.sent)/count, "msgs/sig")
 		b.ReportMetric(float64(w.bytes)/count, "wire-B/sig")

@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/rfc9591"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // impatient makes a coordinator open a session whenever t members are ready, exactly as in the ROAST paper.
@@ -30,16 +31,22 @@ func TestInvalidPartialSignatureIsAttributed(t *testing.T) {
 			s.Negate().PutBytesUnchecked(m.list[0])
 		},
 	}
+
 	for what, attack := range attacks {
 		for _, tune := range []func(*Machine){nil, impatient} {
 			t.Run(what, func(t *testing.T) {
 				w := newWorld(t, 6, 4, 5, tune)
 				id := reqID(1)
 				culprit := w.ranked(id)[1]
-				w.nodes[culprit].tamper = w.byzantine(culprit, func(_ int, m *message) bool { attack(m); return true })
+				w.nodes[culprit].tamper = w.byzantine(culprit, func(_ int, m *message) bool {
+					attack(m)
+					return true
+				})
 				w.hurry(culprit)
+
 				w.approveAll(id, w.items(2))
 				w.Run(30_000)
+
 				w.mustSign(id)
 				kind := FaultBadPartial
 				if what == "one too few" || what == "too long" {
@@ -59,6 +66,7 @@ func TestInvalidSignatureShareIsProvable(t *testing.T) {
 		culprit := w.ranked(id)[1]
 		w.nodes[culprit].tamper = w.byzantine(culprit, flip)
 		w.hurry(culprit)
+
 		w.approveAll(id, w.items(1))
 		w.Run(30_000)
 		w.mustSign(id)
@@ -73,12 +81,22 @@ var attacks = map[string]func(w *world, from, to int, msg *message) []*message{
 	"never coordinates": func(_ *world, _, _ int, msg *message) []*message { return drop(msg, kindSign) },
 	"keeps the result":  func(_ *world, _, _ int, msg *message) []*message { return drop(msg, kindDone) },
 	"cheats some": func(w *world, from, to int, msg *message) []*message {
-		return w.byzantine(from, func(to int, msg *message) bool { return to%2 == 0 || flip(to, msg) })(to, msg)
+		cheat := func(to int, msg *message) bool {
+			if to%2 != 0 {
+				flip(to, msg)
+			}
+			return true
+		}
+		return w.byzantine(from, cheat)(to, msg)
 	},
 	"cheats sometimes": func(w *world, from, to int, msg *message) []*message {
-		return w.byzantine(from, func(to int, msg *message) bool {
-			return w.rng.Uint64()%2 == 0 || flip(to, msg)
-		})(to, msg)
+		cheat := func(to int, msg *message) bool {
+			if w.rng.Uint64()%2 != 0 {
+				flip(to, msg)
+			}
+			return true
+		}
+		return w.byzantine(from, cheat)(to, msg)
 	},
 	"does not attest": func(_ *world, _, _ int, msg *message) []*message {
 		if msg.kind == kindPSig {
@@ -104,7 +122,8 @@ var attacks = map[string]func(w *world, from, to int, msg *message) []*message{
 			r := m.requests[msg.batch.request]
 			msg = &message{kind: kindReady, batch: msg.batch, digest: r.batches[msg.batch.first/maxBatch].digest}
 			for _, target := range r.targets {
-				_, public, _ := target.nonce(w.rng)
+				_, public, err := target.nonce(w.rng)
+				must.Do(w, err)
 				msg.list = append(msg.list, public)
 			}
 		}
@@ -158,16 +177,22 @@ func TestByzantineMembersCannotPreventSigning(t *testing.T) {
 	for what, attack := range attacks {
 		t.Run(what, func(t *testing.T) {
 			for seed := uint64(0); seed < 4; seed += stride() {
-				w := newWorld(t, seed, 3, 5, []func(*Machine){nil, impatient}[seed%2])
+				var tune func(*Machine)
+				if seed%2 == 1 {
+					tune = impatient
+				}
+				w := newWorld(t, seed, 3, 5, tune)
 				id := reqID(byte(seed))
 				culprits := w.ranked(id)[seed%3 : seed%3+2]
 				for _, i := range culprits {
 					w.nodes[i].tamper = func(to int, msg *message) []*message { return attack(w, i, to, msg) }
 				}
+
 				w.approveAll(id, w.items(2))
 				w.Run(120_000)
 				w.mustSign(id)
-				limit := 5 - 3 + 1
+
+				limit := 5 - 3 + 1 // n-t+1
 				if what == "restarts for ever" {
 					limit += maxNonceLosses * len(culprits)
 				}
@@ -204,15 +229,22 @@ func TestSessionBound(t *testing.T) {
 			d := slow(from, to)
 			return d * d
 		}
+
 		for i := range culprits {
 			w.nodes[i].tamper = w.byzantine(i, func(to int, m *message) bool {
-				return w.rng.Uint64()%2 == 0 || (flip(to, m) && w.rng.Uint64()%4 != 0)
+				if w.rng.Uint64()%2 == 0 {
+					return true // an honest answer
+				}
+				flip(to, m)
+				return w.rng.Uint64()%4 != 0 // a quarter of the wrong answers are dropped
 			})
 		}
+
 		id := reqID(byte(seed))
 		w.approveAll(id, w.items(1))
 		w.Run(200_000)
 		w.mustSign(id)
+
 		for i, nd := range w.nodes {
 			if nd.sessions[id] > n-threshold+1 {
 				t.Errorf("seed %d, %d of %d, %d culprits: member %d started %d sessions",
@@ -231,7 +263,8 @@ func TestSessionBound(t *testing.T) {
 func TestInconsistentItems(t *testing.T) {
 	for _, odd := range []int{1, 2} {
 		w := newWorld(t, 11, 2, 3, nil)
-		id, items := reqID(1), w.items(2)
+		id := reqID(1)
+		items := w.items(2)
 		order := w.ranked(id)
 		for i, member := range order {
 			mine := cloneItems(items)
@@ -240,8 +273,10 @@ func TestInconsistentItems(t *testing.T) {
 			}
 			w.Do(member, w.nodes[member].M.Approve(0, id, w.keys[member].ID, mine, ""))
 		}
+
 		w.asked[id] = items
 		w.Run(30_000)
+
 		if odd == 1 {
 			w.mustSign(id, order[0], order[1])
 		}
@@ -264,10 +299,14 @@ func TestFaultyMemberIsAskedLast(t *testing.T) {
 	w := newWorld(t, 6, 3, 5, nil)
 	const culprit = 2
 	cheated := 0
-	w.nodes[culprit].tamper = w.byzantine(culprit, func(to int, m *message) bool { cheated++; return flip(to, m) })
+	w.nodes[culprit].tamper = w.byzantine(culprit, func(to int, m *message) bool {
+		cheated++
+		return flip(to, m)
+	})
 	for i, nd := range w.nodes {
 		nd.M.peers[culprit].faulty = i != culprit
 	}
+
 	for k := range byte(6) {
 		w.approveAll(reqID(k), w.items(1))
 		w.Run(1_900) // the coordinator's time-out
@@ -276,6 +315,8 @@ func TestFaultyMemberIsAskedLast(t *testing.T) {
 	if cheated > 0 {
 		t.Errorf("a proven culprit was asked %d times", cheated)
 	}
+
+	// With two members down, the threshold needs the culprit.
 	w.nodes[culprit].tamper = nil
 	w.Stop(0)
 	w.Stop(1)
@@ -287,12 +328,15 @@ func TestFaultyMemberIsAskedLast(t *testing.T) {
 // The honest members get a thousand signatures although the first coordinators are Byzantine. Below level long,
 // 10 members sign twenty items.
 func TestThousandSignaturesDespiteByzantineMembers(t *testing.T) {
-	n, faulty, items := 10, 3, 20
+	n := 10
+	faulty := 3
+	items := 20
 	if level.AtLeast(level.Long) {
 		n = 50
 		faulty = 16
 		items = 1000
 	}
+
 	w := newWorld(t, 1, protocols.Threshold(n), n, nil)
 	id := reqID(1)
 	bad := w.ranked(id)[:faulty]
@@ -306,11 +350,13 @@ func TestThousandSignaturesDespiteByzantineMembers(t *testing.T) {
 			return attacks[ways[k%len(ways)]](w, i, to, msg)
 		}
 	}
+
 	w.approveAll(id, w.items(items))
 	w.Until(3_600_000, func() bool {
 		return !slices.ContainsFunc(w.nodes, func(nd *node) bool { return nd.tamper == nil && nd.signed[id] == nil })
 	})
 	w.mustSign(id)
+
 	named := 0
 	for i, nd := range w.nodes {
 		for _, f := range nd.faults {
@@ -332,11 +378,13 @@ func TestFalseSignaturesOfAMemberAreVerifiedOnce(t *testing.T) {
 	id := reqID(1)
 	w.approve(0, id, w.items(1))
 	w.Run(100)
+
 	done := message{kind: kindDone, batch: batchID{request: id}, list: [][]byte{make([]byte, 64)}}
 	for range 10 {
 		w.Do(0, w.nodes[0].M.Step(w.Now, name(1), done.encode()))
 		w.Run(100)
 	}
+
 	if got := len(w.nodes[0].faults); got != 1 {
 		t.Errorf("ten false DONE messages were verified %d times, want once", got)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"github.com/btcsuite/btcd/chainhash/v2"
 	"github.com/btcsuite/btcd/txscript/v2"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // dealBitcoin shares a random key with a trusted dealer. Of the n members, only the participants get shares.
@@ -28,6 +29,7 @@ func dealBitcoin(seed uint64, t, n int, participants []int) []Key {
 		rng.Read(b[:])
 		poly[i] = new(big.Int).Mod(new(big.Int).SetBytes(b[:]), order)
 	}
+
 	at := func(x int) []byte {
 		y := new(big.Int)
 		for i := len(poly) - 1; i >= 0; i-- {
@@ -39,12 +41,14 @@ func dealBitcoin(seed uint64, t, n int, participants []int) []Key {
 		_, pub := btcec.PrivKeyFromBytes(secret)
 		return [33]byte(pub.SerializeCompressed())
 	}
+
 	k := Key{ID: [32]byte{7}}
 	share := BitcoinShare{T: t, ThreshPK: public(at(0))}
 	for place, member := range participants {
 		k.Participants = append(k.Participants, name(member))
 		share.PubShares = append(share.PubShares, public(at(place+1)))
 	}
+
 	keys := make([]Key, n)
 	for place, member := range participants {
 		share.SecShare = at(place + 1)
@@ -63,45 +67,36 @@ func dealSuite(tb testing.TB, suite rfc9591.Suite, t, n int) []Key {
 	if generated[id] != nil {
 		return generated[id]
 	}
-	must := func(err error) {
-		if err != nil {
-			tb.Helper()
-			tb.Fatal(err)
-		}
-	}
+
 	seed := func(what string, i int) []byte { return fmt.Appendf(nil, "%-28s%04d", what, i) }
 	var pubs, dealings [][]byte
 	for i := range n {
-		pub, err := chilldkg.HostPubkeyGen(seed("host", i))
-		must(err)
+		pub := must.Get(chilldkg.HostPubkeyGen(seed("host", i)))
 		pubs = append(pubs, pub[:])
 	}
-	hosts, err := chilldkg.NewSessionParams(pubs, t)
-	must(err)
-	params, err := rfc9591.NewParams(suite, hosts)
-	must(err)
+
+	hosts := must.Get(chilldkg.NewSessionParams(pubs, t))
+	params := must.Get(rfc9591.NewParams(suite, hosts))
 	session := params.SessionID([32]byte{1}, 0)
 	for i := range n {
-		d, err := params.Deal(seed("host", i), session, seed("random", i))
-		must(err)
+		d := must.Get(params.Deal(seed("host", i), session, seed("random", i)))
 		dealings = append(dealings, d)
 	}
-	opened, err := rfc9591.OpenDealings(params, session, dealings)
-	must(err)
-	round, err := rfc9591.Combine(opened)
-	must(err)
+
+	opened := must.Get(rfc9591.OpenDealings(params, session, dealings))
+	round := must.Get(rfc9591.Combine(opened))
 	data := round.EqInput()
 	k := Key{ID: [32]byte{9}}
 	for i := range n {
-		sig, err := round.Certify(seed("host", i), dealings[i], seed("aux", i))
-		must(err)
+		sig := must.Get(round.Certify(seed("host", i), dealings[i], seed("aux", i)))
 		data = append(data, sig[:]...)
 		k.Participants = append(k.Participants, name(i))
 	}
+
 	keys := make([]Key, n)
 	for i := range n {
 		out, _, err := rfc9591.Recover(seed("host", i), data)
-		must(err)
+		must.Do(tb, err)
 		keys[i] = k
 		keys[i].Share = SuiteShare{out.Key, out.Share}
 	}
@@ -141,7 +136,8 @@ func makeItems(keys []Key, rng *rand.ChaCha8, k int) []Item {
 		for _, key := range keys {
 			if share, ok := key.Share.(BitcoinShare); ok && i%2 == 1 {
 				tweak := chainhash.TaggedHash(chainhash.TagTapTweak, share.ThreshPK[1:])
-				out[i].Tweaks, out[i].XOnly = [][32]byte{*tweak}, []bool{true}
+				out[i].Tweaks = [][32]byte{*tweak}
+				out[i].XOnly = []bool{true}
 				break
 			}
 		}

@@ -29,7 +29,10 @@ func Example() {
 	members := []protocols.NodeID{"alice", "bob"}
 	identities := make(map[protocols.NodeID]ed25519.PublicKey)
 	machines := make(map[protocols.NodeID]*sign.Machine)
-	keyID, requestID, message := [32]byte{1}, [32]byte{2}, sha256.Sum256([]byte("hello"))
+	keyID := [32]byte{1}
+	requestID := [32]byte{2}
+	message := sha256.Sum256([]byte("hello"))
+
 	for i, id := range members {
 		public, secret, err := ed25519.GenerateKey(nil)
 		if err != nil {
@@ -42,11 +45,13 @@ func Example() {
 			Sign:    func(b []byte) ([64]byte, error) { return [64]byte(ed25519.Sign(secret, b)), nil },
 			Verify:  func(id protocols.NodeID, b, sig []byte) bool { return ed25519.Verify(identities[id], b, sig) },
 		}))
+
 		share.SecShare = scalar(byte(10 + 3*i))
 		if err := m.AddKey(sign.Key{ID: keyID, Participants: members, Share: share}); err != nil {
 			log.Fatal(err)
 		}
-		identities[id], machines[id] = public, m
+		identities[id] = public
+		machines[id] = m
 		queue = append(queue, step{id, m.Approve(0, requestID, keyID, []sign.Item{{Message: message[:]}}, "")})
 	}
 

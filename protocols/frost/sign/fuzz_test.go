@@ -10,21 +10,22 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/alloc"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/wireform"
 )
 
 // samples returns at least one message of each kind.
 func samples() []message {
 	list := func(k, size int) [][]byte { return slices.Repeat([][]byte{bytes.Repeat([]byte{7}, size)}, k) }
-	l := batchID{reqID(1), 64}
+	b := batchID{reqID(1), 64}
 	return []message{
-		{kind: kindReady, batch: l, digest: [32]byte{1}},
-		{kind: kindReady, batch: l, digest: [32]byte{1}, list: list(2, 66)},
-		{kind: kindNeed, batch: l},
-		{kind: kindSign, batch: l, ref: [32]byte{2}, signers: []int{0, 3, 127}, list: list(1, 66)},
-		{kind: kindSign, batch: l, ref: [32]byte{2}, signers: []int{0, 1}, list: list(2, 128)},
-		{kind: kindPSig, batch: l, ref: [32]byte{3}, attestation: [64]byte{4}, list: list(maxBatch, 32)},
-		{kind: kindDone, batch: l, list: list(3, 64)},
+		{kind: kindReady, batch: b, digest: [32]byte{1}},
+		{kind: kindReady, batch: b, digest: [32]byte{1}, list: list(2, 66)},
+		{kind: kindNeed, batch: b},
+		{kind: kindSign, batch: b, ref: [32]byte{2}, signers: []int{0, 3, 127}, list: list(1, 66)},
+		{kind: kindSign, batch: b, ref: [32]byte{2}, signers: []int{0, 1}, list: list(2, 128)},
+		{kind: kindPSig, batch: b, ref: [32]byte{3}, attestation: [64]byte{4}, list: list(maxBatch, 32)},
+		{kind: kindDone, batch: b, list: list(3, 64)},
 	}
 }
 
@@ -35,6 +36,7 @@ func TestWire(t *testing.T) {
 		if err != nil || !bytes.Equal(got.encode(), raw) {
 			t.Fatalf("decoding a message of kind %d: error %v, want the same message", m.kind, err)
 		}
+
 		for cut := range raw {
 			if _, err := decode(raw[:cut]); !errors.Is(err, ErrMalformed) {
 				t.Errorf("kind %d cut at %d: %v", m.kind, cut, err)
@@ -48,8 +50,12 @@ func TestWire(t *testing.T) {
 
 func TestWireRefuses(t *testing.T) {
 	sign := samples()[3]
-	with := func(change func(*message)) message { m := sign; change(&m); return m }
-	for what, m := range map[string]message{
+	with := func(change func(*message)) message {
+		m := sign
+		change(&m)
+		return m
+	}
+	invalid := map[string]message{
 		"no signers":         with(func(m *message) { m.signers = nil }),
 		"signer twice":       with(func(m *message) { m.signers = []int{1, 1} }),
 		"signers descending": with(func(m *message) { m.signers = []int{2, 1} }),
@@ -60,7 +66,9 @@ func TestWireRefuses(t *testing.T) {
 		"no batch":           with(func(m *message) { m.batch.first = 1 }),
 		"batch too far":      with(func(m *message) { m.batch.first = maxItems }),
 		"no such kind":       with(func(m *message) { m.kind = kindDone + 1 }),
-	} {
+	}
+
+	for what, m := range invalid {
 		if _, err := decode(m.encode()); !errors.Is(err, ErrMalformed) {
 			t.Errorf("decoding %s: error %v, want ErrMalformed", what, err)
 		}
@@ -103,23 +111,28 @@ func hostileStream(t *testing.T, input []byte) {
 	if len(input) == 0 {
 		return
 	}
+
 	w := newWorld(t, 21, 2, 3, func(m *Machine) { m.fixedTurnTime = 1 })
-	id, items := reqID(1), w.items(2)
+	id := reqID(1)
+	items := w.items(2)
 	w.asked[id] = items
 	w.Do(0, w.nodes[0].M.Approve(w.Now, id, w.keys[0].ID, items, ""))
 	w.nodes[1].tamper = mute
 	m := w.nodes[0].M
+
 	if input[0] == 0 {
 		w.Do(0, m.Step(w.Now, name(1), input[1:]))
 	} else {
 		w.Run(2) // it made nonces for every coordinator
 		for i := 0; i+1 < len(input); i += 2 {
 			if msg := w.patched(id, input[i], input[i+1]); msg != nil {
-				w.signs[msg.hash()], w.pubs[noncesHash(msg.list)] = msg, msg.list
+				w.signs[msg.hash()] = msg
+				w.pubs[noncesHash(msg.list)] = msg.list
 				w.Do(0, m.Step(w.Now, name(1), msg.encode()))
 			}
 		}
 	}
+
 	w.approve(2, id, items)
 	w.Run(20_000)
 	w.mustSign(id, 0, 2)
@@ -132,15 +145,18 @@ func (w *world) patched(id requestID, kind, v byte) *message {
 	if r == nil {
 		return nil
 	}
-	l := r.batches[0]
-	msg := &message{kind: 1 + kind%kindDone, batch: l.name, digest: l.digest, signers: []int{0, 1}}
-	pubNonces := func() (out [][]byte) {
+	b := r.batches[0]
+	msg := &message{kind: 1 + kind%kindDone, batch: b.name, digest: b.digest, signers: []int{0, 1}}
+	pubNonces := func() [][]byte {
+		var out [][]byte
 		for _, target := range r.targets {
-			_, public, _ := target.nonce(w.rng)
+			_, public, err := target.nonce(w.rng)
+			must.Do(w, err)
 			out = append(out, public)
 		}
 		return out
 	}
+
 	switch msg.kind {
 	case kindReady:
 		if v%4 != 0 {
@@ -148,12 +164,12 @@ func (w *world) patched(id requestID, kind, v byte) *message {
 		}
 	case kindSign:
 		msg.list = pubNonces()
-		if o := l.offers[1]; o != nil && v%4 != 0 {
+		if o := b.offers[1]; o != nil && v%4 != 0 {
 			msg.ref = noncesHash(o.pubNonces)
 		}
 	case kindPSig:
 		msg.list = [][]byte{make([]byte, 32), make([]byte, 32)}[:1+v%2]
-		if s := l.states[1].session; s != nil && s.signMsgs != nil {
+		if s := b.states[1].session; s != nil && s.signMsgs != nil {
 			msg.ref = s.signMsgs[s.position(1)].hash()
 		}
 	case kindDone:
@@ -163,9 +179,9 @@ func (w *world) patched(id requestID, kind, v byte) *message {
 }
 
 func TestWireForm(t *testing.T) {
-	var forms [][]byte
+	var encodings [][]byte
 	for _, m := range samples() {
-		forms = append(forms, m.encode())
+		encodings = append(encodings, m.encode())
 	}
-	wireform.Hold(t, forms, protocols.Sign)
+	wireform.Hold(t, encodings, protocols.Sign)
 }

@@ -28,6 +28,7 @@ func TestTakeover(t *testing.T) {
 				}
 			}
 		}
+
 		w.approveAll(id, w.items(3))
 		w.Run(1_500)
 		if known {
@@ -49,6 +50,7 @@ func TestLaggingCoordinatorIsPassedOver(t *testing.T) {
 		m.cfg.Estimate = func(peer protocols.NodeID) protocols.Estimate {
 			return protocols.Estimate{Measured: true, Owes: peer == name(0)}
 		}
+
 		m.Approve(now, reqID(1), w.keys[1].ID, w.items(1), name(0))
 		if m.open[0].turn != want {
 			t.Errorf("at %d ms the member has turned to %d coordinators, want %d", now, m.open[0].turn, want)
@@ -64,6 +66,7 @@ func TestFalseHintExcludesNobody(t *testing.T) {
 			w.Do(i, nd.M.PeerDown(w.Now, peer))
 		}
 	}
+
 	w.approveAll(reqID(1), w.items(1))
 	w.Run(10_000)
 	w.mustSign(reqID(1))
@@ -73,15 +76,18 @@ func TestFalseHintExcludesNobody(t *testing.T) {
 // If the first coordinator does not approve, the other members sign after the coordinator's time-out.
 func TestCoordinatorThatDoesNotApprove(t *testing.T) {
 	w := newWorld(t, 4, 3, 4, nil)
-	id, items := reqID(1), w.items(1)
+	id := reqID(1)
+	items := w.items(1)
 	first := w.ranked(id)[0]
 	for i, nd := range w.nodes {
 		if i != first {
 			w.Do(i, nd.M.Approve(w.Now, id, w.keys[i].ID, items, ""))
 		}
 	}
+
 	w.Run(1_500)
 	w.mustNotSign(id)
+
 	w.Run(2 * delta)
 	for i, nd := range w.nodes {
 		if signed := nd.signed[id] != nil; signed != (i != first) {
@@ -95,7 +101,8 @@ func TestCoordinatorThatDoesNotApprove(t *testing.T) {
 func TestDoneWithheld(t *testing.T) {
 	for i := range byte(6) { // each request has a different order of coordinators
 		w := newWorld(t, 3, 2, 4, nil)
-		id, items := reqID(i), w.items(1)
+		id := reqID(i)
+		items := w.items(1)
 		order := w.ranked(id)
 		w.nodes[order[0]].tamper = func(to int, msg *message) []*message {
 			if to == order[1] && msg.kind == kindDone {
@@ -103,18 +110,20 @@ func TestDoneWithheld(t *testing.T) {
 			}
 			return []*message{msg}
 		}
+
 		w.approve(order[0], id, items)
 		w.approve(order[1], id, items)
 		w.Run(10_000)
+
 		w.approve(order[2], id, items)
 		w.Run(1_000)
 		w.mustSign(id, order[:3]...)
 	}
 }
 
-// A member is lost while a request is signed, at every possible moment, and in each role. It dies; or it restarts; or
-// only messages are lost. With t = n nobody can do without it, and it costs no coordinator its turn unless it was that
-// coordinator itself. At the default level the roles take turns from moment to moment.
+// While a request is signed, a member dies, restarts or loses its messages, at every possible moment and in each role.
+// In the last two cases t = n, so the others need that member. They must still finish within the first coordinator's
+// time-out, unless that coordinator itself has restarted. At the default level each moment tests only one role.
 func TestLostAtEveryMoment(t *testing.T) {
 	for after := range protocols.Time(24) {
 		for rank := range 3 {
@@ -127,6 +136,7 @@ func TestLostAtEveryMoment(t *testing.T) {
 				victim := w.ranked(id)[rank]
 				w.approveAll(id, w.items(1))
 				w.Run(7 * after)
+
 				limit := protocols.Time(1_700)
 				switch how {
 				case "dies":
@@ -141,6 +151,7 @@ func TestLostAtEveryMoment(t *testing.T) {
 					w.cutOff(victim)
 				}
 				w.Run(limit)
+
 				t.Run(fmt.Sprintf("coordinator %d %s after %d", rank, how, 7*after), func(t *testing.T) {
 					w.TB = t
 					w.mustSign(id)
@@ -161,6 +172,7 @@ func TestCoordinatorDiesWhenDone(t *testing.T) {
 	first := w.ranked(id)[0]
 	w.approveAll(id, w.items(1))
 	w.Until(10_000, func() bool { return w.nodes[first].signed[id] != nil })
+
 	w.Lose(func(from, _ int) bool { return from == first })
 	w.restart(first)
 	w.Run(10_000)
@@ -187,11 +199,13 @@ func TestAllCoordinateAtOnce(t *testing.T) {
 // member approves.
 func TestTooFew(t *testing.T) {
 	w := newWorld(t, 10, 4, 5, impatient)
-	id, items := reqID(1), w.items(2)
+	id := reqID(1)
+	items := w.items(2)
 	order := w.ranked(id)
 	for _, i := range order[2:] {
 		w.approve(i, id, items)
 	}
+
 	w.Run(600_000)
 	w.mustNotSign(id)
 	for _, i := range order[2:] {
@@ -203,9 +217,11 @@ func TestTooFew(t *testing.T) {
 			t.Errorf("member %d made nonces for %d coordinators", i, made)
 		}
 	}
+
 	w.approve(order[1], id, items)
 	w.Run(10_000)
 	w.mustSign(id, order[1:]...)
+
 	w.approve(order[0], id, items)
 	w.Run(1_000)
 	w.mustSign(id)
@@ -225,6 +241,7 @@ func TestRestarts(t *testing.T) {
 			w.Run(protocols.Time(w.rng.Uint64() % 120))
 			w.restart(int(w.rng.Uint64()%4), reqID(1))
 		}
+
 		w.Run(120_000)
 		w.mustSign(reqID(1))
 		w.mustNotBlame()
@@ -237,17 +254,20 @@ func TestChaos(t *testing.T) {
 	for seed := range level.Pick[uint64](3, 12, 12) {
 		w := newWorld(t, 100+seed, 3, 5, func(m *Machine) { m.inlineLimit = 0 })
 		w.nodes[4].tamper = w.byzantine(4, func(to int, m *message) bool {
-			return flip(to, m) && w.rng.Uint64()%2 == 0
+			flip(to, m)
+			return w.rng.Uint64()%2 == 0 // half of the answers are dropped
 		})
 		ids := []requestID{reqID(0), reqID(1), reqID(2)}
 		for _, id := range ids {
 			w.approveAll(id, w.items(1))
 		}
+
 		for range 4 {
 			w.Run(protocols.Time(w.rng.Uint64() % 200))
 			w.restart(0, ids...)
 			w.cutOff(1)
 		}
+
 		w.Run(60_000)
 		for _, id := range ids {
 			w.mustSign(id)
@@ -267,10 +287,12 @@ func TestChaos(t *testing.T) {
 func TestGivenUpAndApprovedAgain(t *testing.T) {
 	for after := range protocols.Time(20) {
 		w := newWorld(t, 22, 3, 3, nil)
-		id, items := reqID(1), w.items(1)
+		id := reqID(1)
+		items := w.items(1)
 		c := w.ranked(id)[int(after)%3]
 		w.approveAll(id, items)
 		w.Run(8 * after)
+
 		w.Do(c, w.nodes[c].M.Cancel(w.Now, id))
 		w.Run(after % 5 * 10)
 		w.approve(c, id, items)
@@ -304,6 +326,7 @@ func TestBurst(t *testing.T) {
 		}
 		return 50
 	}
+
 	messages := 30
 	if level.AtLeast(level.Long) {
 		messages = 500
@@ -316,6 +339,7 @@ func TestBurst(t *testing.T) {
 			w.approveAll(reqID(0), payout)
 		}
 	}
+
 	w.Run(4 * 50)
 	w.mustSign(reqID(0))
 	for k := range messages {
@@ -334,6 +358,7 @@ func TestDeterministic(t *testing.T) {
 			ids = append(ids, reqID(i))
 			w.approveAll(ids[i], w.items(3))
 		}
+
 		w.Run(120)
 		w.restart(1, ids...)
 		w.Run(60_000)
@@ -342,6 +367,7 @@ func TestDeterministic(t *testing.T) {
 		}
 		return w.trace
 	}
+
 	if a, b := run(), run(); a != b {
 		t.Errorf("two runs have the traces %x and %x, want the same", a, b)
 	}
@@ -349,9 +375,14 @@ func TestDeterministic(t *testing.T) {
 
 // TestTraffic checks the network cost of one signature: READY, SIGN, PSIG and DONE.
 func TestTraffic(t *testing.T) {
-	for _, row := range []struct{ t, n, messages, bytes int }{
-		{3, 4, 10, 0}, {4, 5, 14, 0}, {7, 10, 30, 0}, {34, 50, 164, 0},
-	} {
+	tests := []struct{ t, n, messages int }{
+		{t: 3, n: 4, messages: 10},
+		{t: 4, n: 5, messages: 14},
+		{t: 7, n: 10, messages: 30},
+		{t: 34, n: 50, messages: 164},
+	}
+
+	for _, row := range tests {
 		w := newWorld(t, 1, row.t, row.n, nil)
 		w.Delay = func(from, to int) protocols.Time {
 			if from == to {
@@ -359,33 +390,46 @@ func TestTraffic(t *testing.T) {
 			}
 			return 50
 		}
+
 		id := reqID(1)
 		w.approveAll(id, w.items(1))
 		w.Until(10_000, func() bool {
 			return !slices.ContainsFunc(w.nodes, func(nd *node) bool { return nd.signed[id] == nil })
 		})
+
 		t.Logf("%d of %d: %d messages, %d bytes, %d delays", row.t, row.n, w.sent, w.bytes, w.Now/50)
-		if w.sent != row.messages || w.Now != 4*50 {
-			t.Errorf("%d messages, want %d; %d ms", w.sent, row.messages, w.Now)
+		if w.sent != row.messages {
+			t.Errorf("%d messages, want %d", w.sent, row.messages)
+		}
+		if w.Now != 4*50 {
+			t.Errorf("signing took %d ms, want four delays of 50 ms", w.Now)
 		}
 	}
 }
 
 // Every member that signs learns who holds up a request, whichever step is missing.
 func TestAwaitedNamesWhoOwesAStep(t *testing.T) {
-	for step, withhold := range map[string]func(*message) bool{
+	withholdings := map[string]func(*message) bool{
 		"approval": func(*message) bool { return true },
-		"nonces":   func(msg *message) bool { msg.list = nil; return msg.kind != kindReady },
+		"nonces": func(msg *message) bool {
+			msg.list = nil
+			return msg.kind != kindReady
+		},
 		"right digest": func(msg *message) bool {
 			msg.digest[0] ^= byte(len(msg.list)) // so it approves first, and is excluded when it sends nonces
 			return msg.kind != kindReady
 		},
 		"partial signature": func(msg *message) bool { return msg.kind != kindReady },
-	} {
-		w, id := newWorld(t, 4, 3, 3, nil), reqID(1)
+	}
+
+	for step, withhold := range withholdings {
+		w := newWorld(t, 4, 3, 3, nil)
+		id := reqID(1)
 		w.nodes[2].tamper = func(_ int, msg *message) []*message { return slices.DeleteFunc([]*message{msg}, withhold) }
+
 		w.approveAll(id, w.items(1))
 		w.Run(60_000)
+
 		for i, nd := range w.nodes[:2] {
 			if got := nd.M.Awaited(id); !slices.Equal(got, []protocols.NodeID{name(2)}) {
 				t.Errorf("without the %s of %s, member %d awaits %v", step, name(2), i, got)

@@ -53,6 +53,7 @@ func TestNamedCoordinatorThatIsDownIsSkipped(t *testing.T) {
 	for i := 1; i < 4; i++ {
 		w.Do(i, w.nodes[i].M.PeerDown(w.Now, name(0)))
 	}
+
 	w.approveWithCoordinator(id, w.items(1), 0)
 	w.Run(4*hop + 1)
 	w.mustSign(id)

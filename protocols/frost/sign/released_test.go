@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A coordinator can keep an honest member's attestation for ever, and present it as a proof after an upgrade. A release
@@ -13,9 +15,7 @@ import (
 func TestHonestAnswersOfEarlierReleasesConvictNobody(t *testing.T) {
 	for scheme := range duelKeys(t) {
 		proof, err := os.ReadFile("testdata/honest-0.2.0-" + scheme + ".bin")
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		// The reason shows that the file passes all other checks. It changes with the tag of digestItems.
 		const want = "the partial signatures are valid"
 		if _, err := VerifyProof([32]byte{1}, proof, verifyHost); err == nil || !strings.Contains(err.Error(), want) {

@@ -13,9 +13,11 @@ import (
 // The machine answers messages about a finished request with its signatures, and does not sign it again.
 func TestHistory(t *testing.T) {
 	w := newWorld(t, 16, 2, 3, nil)
-	id, items := reqID(4), w.items(1)
+	id := reqID(4)
+	items := w.items(1)
 	w.approveAll(id, items)
 	w.Run(20_000)
+
 	m := w.nodes[0].M
 	w.nodes[0].signed = make(map[requestID][][]byte)
 	fx := m.Approve(w.Now, id, w.keys[0].ID, items, "")
@@ -24,11 +26,13 @@ func TestHistory(t *testing.T) {
 	}
 	w.Do(0, fx)
 	w.mustSign(id, 0)
+
 	// Approving the same request ID with different items fails.
 	fx = m.Approve(w.Now, id, w.keys[0].ID, w.items(1), "")
 	if f, ok := fx.Out[0].(Failed); !ok || f.Reason != ReasonInconsistent {
 		t.Errorf("events = %+v, want Failed as inconsistent", fx.Out)
 	}
+
 	// A peer gets a limited number of answers, and Resync resets the limit.
 	ask := message{kind: kindReady, batch: batchID{request: id}}
 	for range 2 {
@@ -41,25 +45,32 @@ func TestHistory(t *testing.T) {
 		}
 		w.Do(0, m.Resync(w.Now, name(1)))
 	}
+
 	for i := range maxHistory {
 		m.remember(&finished{batch: batchID{request: requestID{1, byte(i), byte(i >> 8)}}})
 	}
-	if len(m.finished) != maxHistory || len(m.oldest) != maxHistory || m.finished[batchID{request: id}] != nil {
-		t.Errorf("%d batches are kept", len(m.finished))
+	if len(m.finished) != maxHistory || len(m.oldest) != maxHistory {
+		t.Errorf("%d batches are kept and %d are listed, want %d", len(m.finished), len(m.oldest), maxHistory)
+	}
+	if m.finished[batchID{request: id}] != nil {
+		t.Error("the oldest batch is kept, want it dropped")
 	}
 }
 
 // After all signers have restarted, a late member gets the signatures that their callers have stored.
 func TestLateMemberGetsStoredSignatures(t *testing.T) {
 	w := newWorld(t, 17, 2, 4, nil)
-	id, items := reqID(1), w.items(70)
+	id := reqID(1)
+	items := w.items(70)
 	w.Stop(3)
 	w.approveAll(id, items)
 	w.Run(60_000)
+
 	for i := range 3 {
 		w.Stop(i)
 		w.Start(i)
 	}
+
 	w.Start(3)
 	w.approve(3, id, items)
 	w.Run(20_000)
@@ -70,11 +81,13 @@ func TestLateMemberGetsStoredSignatures(t *testing.T) {
 // A member that lost everything but its approvals gets the signatures from the others.
 func TestServed(t *testing.T) {
 	w := newWorld(t, 9, 2, 4, nil)
-	id, items := reqID(1), w.items(70)
+	id := reqID(1)
+	items := w.items(70)
 	order := w.ranked(id)
 	w.Stop(order[3])
 	w.approveAll(id, items)
 	w.Run(60_000)
+
 	w.Start(order[3])
 	w.approve(order[3], id, items)
 	w.Run(4_000)
@@ -85,14 +98,16 @@ func TestServed(t *testing.T) {
 // Approve reports why it rejects a request.
 func TestApproveRefuses(t *testing.T) {
 	w := newWorld(t, 18, 1, 2, nil)
-	m, key := w.nodes[0].M, w.keys[0].ID
+	m := w.nodes[0].M
+	key := w.keys[0].ID
 	good := w.items(1)
 	change := func(f func(*Item)) []Item {
 		items := cloneItems(good)
 		f(&items[0])
 		return items
 	}
-	for what, row := range map[string]struct {
+
+	tests := map[string]struct {
 		key    [32]byte
 		items  []Item
 		reason string
@@ -102,10 +117,13 @@ func TestApproveRefuses(t *testing.T) {
 		"too many items": {key, slices.Repeat(good, maxItems+1), ReasonInvalid},
 		"message":        {key, change(func(it *Item) { it.Message = []byte("hello") }), ReasonInvalid},
 		"tweak range": {key, change(func(it *Item) {
-			it.Tweaks, it.XOnly = [][32]byte{[32]byte(bytes.Repeat([]byte{255}, 32))}, []bool{false}
+			it.Tweaks = [][32]byte{[32]byte(bytes.Repeat([]byte{255}, 32))}
+			it.XOnly = []bool{false}
 		}), ReasonInvalid},
 		"tweak modes": {key, change(func(it *Item) { it.XOnly = []bool{true} }), ReasonInvalid},
-	} {
+	}
+
+	for what, row := range tests {
 		fx := m.Approve(w.Now, reqID(1), row.key, row.items, "")
 		if f, ok := fx.Out[0].(Failed); !ok || f.Reason != row.reason {
 			t.Errorf("Approve (%s): events %+v, want Failed as %s", what, fx.Out, row.reason)
@@ -117,7 +135,7 @@ func TestApproveRefuses(t *testing.T) {
 func TestAddKeyRefuses(t *testing.T) {
 	w := newKeyWorld(t, 20, dealBitcoin(20, 2, 4, []int{0, 1, 3}), nil)
 	foreign := w.keys[1].Share.(BitcoinShare).SecShare
-	for what, change := range map[string]func(*Key, *BitcoinShare){
+	changes := map[string]func(*Key, *BitcoinShare){
 		"negated":       func(_ *Key, s *BitcoinShare) { s.ThreshPK[0] ^= 1 },
 		"foreign share": func(_ *Key, s *BitcoinShare) { s.SecShare = foreign },
 		"zero share":    func(_ *Key, s *BitcoinShare) { s.SecShare = make([]byte, 32) },
@@ -130,20 +148,28 @@ func TestAddKeyRefuses(t *testing.T) {
 		"without me": func(k *Key, _ *BitcoinShare) {
 			k.Participants = []protocols.NodeID{name(1), name(2), name(3)}
 		},
-		"nobody":          func(k *Key, _ *BitcoinShare) { k.Participants = nil },
-		"another's place": func(k *Key, s *BitcoinShare) { k.Participants, s.SecShare = k.Participants[:2], foreign },
-	} {
+		"nobody": func(k *Key, _ *BitcoinShare) { k.Participants = nil },
+		"another's place": func(k *Key, s *BitcoinShare) {
+			k.Participants = k.Participants[:2]
+			s.SecShare = foreign
+		},
+	}
+
+	for what, change := range changes {
 		k := w.keys[0]
 		share := k.Share.(BitcoinShare)
-		k.ID, k.Participants = [32]byte{42}, slices.Clone(k.Participants)
+		k.ID = [32]byte{42}
+		k.Participants = slices.Clone(k.Participants)
 		change(&k, &share)
 		k.Share = share
+
 		if err := w.nodes[0].M.AddKey(k); err == nil {
 			t.Errorf("AddKey (%s) succeeds, want an error", what)
 		}
 	}
-	if s := fmt.Sprintf("%v %+v %#v", w.keys[0], w.keys[0], w.keys[0]); bytes.Contains([]byte(s),
-		[]byte(fmt.Sprint(foreign[:4]))) || len(s) > 1000 {
+
+	s := fmt.Sprintf("%v %+v %#v", w.keys[0], w.keys[0], w.keys[0])
+	if bytes.Contains([]byte(s), []byte(fmt.Sprint(foreign[:4]))) || len(s) > 1000 {
 		t.Errorf("a key prints as %s", s)
 	}
 }
@@ -153,7 +179,7 @@ const delta = 4 * protocols.InitialBound
 
 func TestConfig(t *testing.T) {
 	w := newWorld(t, 7, 2, 2, nil)
-	for what, change := range map[string]func(*Config){
+	changes := map[string]func(*Config){
 		"non-member":    func(c *Config) { c.Self = "z" },
 		"twice":         func(c *Config) { c.Members[1] = c.Members[0] },
 		"nobody":        func(c *Config) { c.Members = nil },
@@ -162,7 +188,9 @@ func TestConfig(t *testing.T) {
 		"no signature":  func(c *Config) { c.Sign = nil },
 		"no verifier":   func(c *Config) { c.Verify = nil },
 		"long name":     func(c *Config) { c.Members[1] = protocols.NodeID(make([]byte, protocols.MaxNodeID+1)) },
-	} {
+	}
+
+	for what, change := range changes {
 		cfg := w.config(0)
 		change(&cfg)
 		if _, err := New(cfg); !errors.Is(err, ErrConfig) {

@@ -9,9 +9,19 @@ import (
 )
 
 func TestSignatures(t *testing.T) {
-	for _, row := range []struct{ t, n, items int }{
-		{1, 1, 1}, {1, 3, 1}, {2, 3, 1}, {3, 4, 2}, {4, 5, 20}, {5, 7, 1}, {1, 1, 130}, {2, 2, 64}, {2, 3, 65},
-	} {
+	tests := []struct{ t, n, items int }{
+		{1, 1, 1},
+		{1, 3, 1},
+		{2, 3, 1},
+		{3, 4, 2},
+		{4, 5, 20},
+		{5, 7, 1},
+		{1, 1, 130},
+		{2, 2, 64},
+		{2, 3, 65},
+	}
+
+	for _, row := range tests {
 		t.Run(fmt.Sprintf("%d-of-%d/%d", row.t, row.n, row.items), func(t *testing.T) {
 			w := newWorld(t, 1, row.t, row.n, nil)
 			id := reqID(1)
@@ -19,6 +29,7 @@ func TestSignatures(t *testing.T) {
 			w.Run(60_000)
 			w.mustSign(id)
 			w.mustNotBlame()
+
 			batches := (row.items + maxBatch - 1) / maxBatch
 			for i, nd := range w.nodes {
 				// Batches go to the members in turn.

@@ -27,6 +27,7 @@ func TestOverloadOpensNoFurtherSessions(t *testing.T) {
 	for _, suite := range rfc9591.Suites() {
 		schemes[suite.String()] = dealSuite(t, suite, 2, 3)
 	}
+
 	for scheme, keys := range schemes {
 		for _, isSilent := range []bool{false, true} {
 			w := newKeyWorld(t, 1, keys, func(m *Machine) { m.inlineLimit = 0 })
@@ -36,10 +37,12 @@ func TestOverloadOpensNoFurtherSessions(t *testing.T) {
 				w.Stop(0)
 				witness = 1
 			}
+
 			for i := range byte(requests) {
 				w.approveWithCoordinator(reqID(i), w.items(1), 0)
 			}
 			w.Until(100_000, func() bool { return len(w.nodes[witness].signed) == requests })
+
 			sessions := 0
 			for i := range byte(requests) {
 				w.mustSign(reqID(i), witness)

@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/sim/drivetest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A world is a simulated network of signing members. Links preserve the order of messages, as package acked does.
@@ -19,9 +20,9 @@ type world struct {
 	*drivetest.World[*Machine, Event]
 	rng   *rand.ChaCha8 // for the machines and the Byzantine members
 	nodes []*node
-	keys  []Key // by member; Share is nil in those that have none
-	tune  func(*Machine)
-	trace [32]byte
+	keys  []Key          // by member; Share is nil in those that have none
+	tune  func(*Machine) // adjusts each machine when it starts; may be nil
+	trace [32]byte       // a running hash of all messages, faults and signatures
 
 	sent, bytes int // messages on the network, and their length
 
@@ -57,10 +58,17 @@ func newKeyWorld(tb testing.TB, seed uint64, keys []Key, tune func(*Machine)) *w
 	binary.BigEndian.PutUint64(s[:], seed)
 	w := &world{
 		World: drivetest.New[*Machine, Event](tb, seed, xslices.Map(all(len(keys)), name)...),
-		rng:   rand.NewChaCha8(s), tune: tune, keys: keys,
-		asked: make(map[requestID][]Item), made: make(map[string]string), pubs: make(map[[32]byte][][]byte),
-		signs: make(map[[32]byte]*message), spent: make(map[string][32]byte), valid: make(map[string]bool),
+		rng:   rand.NewChaCha8(s),
+		tune:  tune,
+		keys:  keys,
+		asked: make(map[requestID][]Item),
+		made:  make(map[string]string),
+		pubs:  make(map[[32]byte][][]byte),
+		signs: make(map[[32]byte]*message),
+		spent: make(map[string][32]byte),
+		valid: make(map[string]bool),
 	}
+
 	w.Restore = w.startProcess
 	w.Send = w.send
 	w.Out = w.event
@@ -68,9 +76,15 @@ func newKeyWorld(tb testing.TB, seed uint64, keys []Key, tune func(*Machine)) *w
 		w.nodes[i].faults = append(w.nodes[i].faults, f)
 		w.hash([]byte(f.Kind), []byte(f.Culprit))
 	}
+
 	for i, nd := range w.Nodes {
-		w.nodes = append(w.nodes, &node{Node: nd, id: i, signed: make(map[requestID][][]byte),
-			failed: make(map[requestID]string), sessions: make(map[requestID]int)})
+		w.nodes = append(w.nodes, &node{
+			Node:     nd,
+			id:       i,
+			signed:   make(map[requestID][][]byte),
+			failed:   make(map[requestID]string),
+			sessions: make(map[requestID]int),
+		})
 	}
 	for i := range keys {
 		w.Start(i)
@@ -78,7 +92,9 @@ func newKeyWorld(tb testing.TB, seed uint64, keys []Key, tune func(*Machine)) *w
 	return w
 }
 
-func all(n int) (members []int) {
+// all returns the members 0 to n-1.
+func all(n int) []int {
+	var members []int
 	for i := range n {
 		members = append(members, i)
 	}
@@ -87,7 +103,9 @@ func all(n int) (members []int) {
 
 func name(i int) protocols.NodeID { return protocols.NodeID(fmt.Sprintf("member-%03d", i)) }
 
-func index(member protocols.NodeID) (i int) {
+// index is the inverse of name. It returns -1 for any other ID.
+func index(member protocols.NodeID) int {
+	var i int
 	if _, err := fmt.Sscanf(string(member), "member-%d", &i); err != nil {
 		return -1
 	}
@@ -95,30 +113,34 @@ func index(member protocols.NodeID) (i int) {
 }
 
 func (w *world) config(i int) Config {
-	cfg := Config{Self: name(i), Rand: w.rng, Committee: [32]byte{1}, Verify: verifyHost,
-		Sign: func(p []byte) ([64]byte, error) { return [64]byte(hostSign(name(i), p)), nil }}
+	cfg := Config{
+		Self:      name(i),
+		Rand:      w.rng,
+		Committee: [32]byte{1},
+		Verify:    verifyHost,
+		Sign:      func(p []byte) ([64]byte, error) { return [64]byte(hostSign(name(i), p)), nil },
+	}
 	for j := range w.keys {
 		cfg.Members = append(cfg.Members, name(j))
 	}
 	return cfg
 }
 
-var hostSign, verifyHost = drivetest.Sign, drivetest.Verify
+var (
+	hostSign   = drivetest.Sign
+	verifyHost = drivetest.Verify
+)
 
 func (w *world) startProcess(i int, _ []protocols.Record) (*Machine, effects) {
 	w.Helper()
 	w.nodes[i].starts++
 	m, err := New(w.config(i))
-	if err != nil {
-		w.Fatal(err)
-	}
+	must.Do(w, err)
 	if w.tune != nil {
 		w.tune(m)
 	}
 	if w.keys[i].Share != nil {
-		if err := m.AddKey(w.keys[i]); err != nil {
-			w.Fatal(err)
-		}
+		must.Do(w, m.AddKey(w.keys[i]))
 	}
 	return m, effects{}
 }
@@ -156,15 +178,18 @@ func (w *world) send(i, to int, env protocols.Envelope) {
 	if err != nil || !bytes.Equal(msg.encode(), env.Body) {
 		w.Fatalf("member %d sends what does not decode, or encodes differently: %v", i, err)
 	}
+
 	messages := []*message{&msg}
 	if tamper := w.nodes[i].tamper; tamper != nil {
 		messages = tamper(to, &msg)
 	} else {
 		w.watch(i, to, &msg)
 	}
+
 	for _, msg := range messages {
 		body := msg.encode()
-		w.sent, w.bytes = w.sent+1, w.bytes+len(body)
+		w.sent++
+		w.bytes += len(body)
 		switch msg.kind {
 		case kindReady:
 			w.pubs[noncesHash(msg.list)] = msg.list
@@ -197,6 +222,7 @@ func (w *world) watch(from, to int, msg *message) {
 	if _, measured := w.TB.(*testing.B); measured {
 		return
 	}
+
 	switch msg.kind {
 	case kindReady:
 		for i, public := range msg.list {
@@ -211,6 +237,7 @@ func (w *world) watch(from, to int, msg *message) {
 		if sign == nil {
 			w.Fatalf("member %d answers a SIGN that nobody sent", from)
 		}
+
 		pairs := fmt.Sprint(from, sign.ref)
 		if before, used := w.spent[pairs]; used && before != msg.ref {
 			w.Fatalf("member %d used a pair of nonces for two challenges", from)
@@ -225,17 +252,27 @@ func (w *world) watch(from, to int, msg *message) {
 // statement returns the statement that the signer of a PSIG must attest to. It uses only the observed messages and the
 // test's own items.
 func (w *world) statement(signer int, msg *message) *statement {
-	sign, items := w.signs[msg.ref], w.asked[msg.batch.request]
+	sign := w.signs[msg.ref]
+	items := w.asked[msg.batch.request]
 	if sign == nil || items == nil {
 		return nil // the test itself plays the coordinator
 	}
+
 	key := w.nodes[signer].M.keys[w.keys[signer].ID]
 	st := &statement{
-		committee: [32]byte{1}, signer: name(signer), group: key.group, batch: msg.batch, signerIDs: sign.signers,
+		committee: [32]byte{1},
+		signer:    name(signer),
+		group:     key.group,
+		batch:     msg.batch,
+		signerIDs: sign.signers,
 	}
 	for i := range min(len(msg.list), len(sign.list)) {
-		st.items = append(st.items,
-			signedItem{items[msg.batch.first+i], sign.list[i], w.pubs[sign.ref][i], msg.list[i]})
+		st.items = append(st.items, signedItem{
+			item:      items[msg.batch.first+i],
+			aggNonces: sign.list[i],
+			nonce:     w.pubs[sign.ref][i],
+			psig:      msg.list[i],
+		})
 	}
 	return st
 }
@@ -258,7 +295,8 @@ func (w *world) approveAll(id requestID, items []Item) {
 	}
 }
 
-// mustSign checks that the members have valid signatures, by a verifier that is not the machine's.
+// mustSign checks that the members have valid signatures, by a verifier that is not the machine's. Without members, it
+// checks all honest participants that are running.
 func (w *world) mustSign(id requestID, members ...int) {
 	w.Helper()
 	if members == nil {
@@ -268,6 +306,7 @@ func (w *world) mustSign(id requestID, members ...int) {
 			}
 		}
 	}
+
 	items := w.asked[id]
 	for _, i := range members {
 		sigs := w.nodes[i].signed[id]
@@ -315,6 +354,7 @@ func (w *world) mustBlame(kind string, culprits ...int) {
 			}
 		}
 	}
+
 	if len(found) != len(culprits) {
 		w.Errorf("%d members are blamed, want %v", len(found), culprits)
 	}
@@ -332,11 +372,16 @@ func (w *world) mustProve(f protocols.Fault) {
 	if err != nil {
 		w.Fatalf("proof against %q: %v", f.Culprit, err)
 	}
+
+	if c.Culprit != f.Culprit {
+		w.Errorf("the proof convicts %q, want %q", c.Culprit, f.Culprit)
+	}
+	if want := publicKey(w.keys[index(f.Culprit)]); !bytes.Equal(c.PublicKey, want) {
+		w.Errorf("the proof shows the key %x, want %x", c.PublicKey, want)
+	}
 	items := w.asked[c.Request]
-	if c.Culprit != f.Culprit || !bytes.Equal(c.PublicKey, publicKey(w.keys[index(f.Culprit)])) ||
-		c.Item >= len(items) ||
-		!bytes.Equal(c.Message, items[c.Item].Message) {
-		w.Errorf("the proof shows %v", c)
+	if c.Item >= len(items) || !bytes.Equal(c.Message, items[c.Item].Message) {
+		w.Errorf("the proof shows the message %x, want item %d of the request", c.Message, c.Item)
 	}
 }
 
@@ -389,13 +434,18 @@ func (w *world) byzantine(i int, change func(to int, msg *message) bool) func(in
 }
 
 // flip changes one bit of a partial signature.
-func flip(_ int, msg *message) bool { msg.list[0][9] ^= 1; return true }
+func flip(_ int, msg *message) bool {
+	msg.list[0][9] ^= 1
+	return true
+}
 
 func cloneItems(items []Item) []Item {
 	out := slices.Clone(items)
 	for i := range out {
 		it := &out[i]
-		it.Message, it.Tweaks, it.XOnly = bytes.Clone(it.Message), slices.Clone(it.Tweaks), slices.Clone(it.XOnly)
+		it.Message = bytes.Clone(it.Message)
+		it.Tweaks = slices.Clone(it.Tweaks)
+		it.XOnly = slices.Clone(it.XOnly)
 	}
 	return out
 }
