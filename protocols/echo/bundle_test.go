@@ -18,7 +18,8 @@ func bundleOf(vote byte, payloads ...string) message {
 	b := message{kind: kindBundle, topic: "topic", vote: vote, senders: newBitmap(len(names))}
 	var hashes []byte
 	for i, payload := range payloads {
-		if hash := HashPayload([]byte(payload)); payload != "" {
+		if payload != "" {
+			hash := HashPayload([]byte(payload))
 			b.senders.add(i)
 			hashes = append(hashes, hash[:]...)
 		}
@@ -51,6 +52,7 @@ func TestHonestRoundCostsThreeMessagesForEachPeerAndNoWait(t *testing.T) {
 	c.deal(7)
 	c.run()
 	c.wantRound(7, "abcdefg")
+
 	c.Run(10 * pullAfter)
 	if want := map[byte]int{kindSend: 7 * 6, kindBundle: 2 * 7 * 6}; !maps.Equal(c.sent, want) {
 		t.Errorf("messages by kind = %v, want %v", c.sent, want)
@@ -62,12 +64,14 @@ func TestLateSenderAndRestartCauseNoSingleVotes(t *testing.T) {
 	c.deal(3)
 	c.Run(2 * hold)
 	c.wantRound(4, "abc")
-	c.delivered[0] = nil
-	c.Start(0)
+
+	c.delivered[alice] = nil
+	c.Start(alice)
 	for i, m := range c.machines {
 		c.Do(i, m.Resync(c.Now, "alice"))
 	}
 	c.Run(10 * pullAfter)
+
 	c.deal(4)
 	c.run()
 	c.wantRound(4, "abcd")
@@ -80,12 +84,14 @@ func TestLateSenderAndRestartCauseNoSingleVotes(t *testing.T) {
 // He backs his story with bundles to some of them, repeats these to keep timers from expiring, and answers nothing.
 func TestFaultySenderNeitherStallsNorSplitsARound(t *testing.T) {
 	versions := []string{"", "x", "y"}
-	for choice := range 27 * 8 {
+	const deals, subsets = 3 * 3 * 3, 2 * 2 * 2 // each of three members gets one of three versions, and bundles or none
+	for choice := range deals * subsets {
 		given := []string{versions[choice%3], versions[choice/3%3], versions[choice/9%3]}
-		backed := bitmap{byte(choice / 27)}
+		backed := bitmap{byte(choice / deals)}
 		c := newCluster(t, 4).reconfigure(bundled)
 		c.mute["dave"] = true
 		c.deal(3)
+
 		for range (3*hold + 3*pullAfter) / hold {
 			for i, payload := range given {
 				if payload != "" {
@@ -100,13 +106,15 @@ func TestFaultySenderNeitherStallsNorSplitsARound(t *testing.T) {
 			}
 			c.Run(hold)
 		}
+
 		want := "abc"
-		for _, d := range c.delivered[0] {
+		for _, d := range c.delivered[alice] {
 			if d.Sender == "dave" {
 				want += string(d.Payload)
 			}
 		}
 		c.wantRound(3, want)
+
 		var proofs []string
 		if slices.Contains(given, "x") && slices.Contains(given, "y") {
 			proofs = slices.Repeat([]string{FaultEquivocation}, 3)
@@ -124,8 +132,10 @@ func TestOnePeerExplainsTheBundlesAboutAWithheldPayload(t *testing.T) {
 	for i := 1; i < 6; i++ {
 		c.step(i, "grace", sendOf("grace", "topic", "g"))
 	}
+
 	c.Run(pullAfter)
 	c.wantRound(6, "abcdefg")
+
 	c.Run(10 * pullAfter)
 	if c.sent[kindUnbundle] != 1 {
 		t.Errorf("%d peers were asked for single votes, want 1", c.sent[kindUnbundle])
@@ -133,31 +143,41 @@ func TestOnePeerExplainsTheBundlesAboutAWithheldPayload(t *testing.T) {
 }
 
 func TestForgetfulMemberDeliversARoundWithoutEchoing(t *testing.T) {
-	c := newCluster(t, 4).reconfigure(func(cfg *Config) { cfg.Bundle, cfg.Forgetful = true, cfg.Self == "dave" })
+	c := newCluster(t, 4).reconfigure(func(cfg *Config) {
+		cfg.Bundle = true
+		cfg.Forgetful = cfg.Self == "dave"
+	})
+
 	c.deal(3)
 	c.Run(2 * hold)
 	c.wantRound(4, "abc")
-	if echoes, readies := votes(c.machines[0], "bob", "topic"); echoes != 3 || readies != 4 {
+	if echoes, readies := votes(c.machines[alice], "bob", "topic"); echoes != 3 || readies != 4 {
 		t.Errorf("alice has %d ECHOs and %d READYs, want 3 and 4", echoes, readies)
 	}
 }
 
 func TestFaultyPeerGetsLittleWorkOutOfBundles(t *testing.T) {
 	c := newCluster(t, 4).reconfigure(func(cfg *Config) {
-		cfg.Bundle, cfg.Admit = true, func(_ protocols.NodeID, topic string) bool { return topic == "topic" }
+		cfg.Bundle = true
+		cfg.Admit = func(_ protocols.NodeID, topic string) bool { return topic == "topic" }
 	})
 	c.deal(4)
 	c.run()
+
 	clear(c.sent)
 	for _, topic := range []string{"topic", "topic", "other"} {
-		c.step(0, "dave", message{kind: kindUnbundle, topic: topic}.encode())
+		c.step(alice, "dave", message{kind: kindUnbundle, topic: topic}.encode())
 	}
 	for _, senders := range []bitmap{{}, {1 << 4}, {1, 0}} {
-		c.step(0, "dave", message{kind: kindBundle, topic: "topic", vote: kindEcho, senders: senders}.encode())
+		c.step(alice, "dave", message{kind: kindBundle, topic: "topic", vote: kindEcho, senders: senders}.encode())
 	}
 	c.Run(10 * pullAfter)
-	if want := map[byte]int{kindEcho: 4, kindReady: 4}; !maps.Equal(c.sent, want) || len(c.machines[0].rounds) != 1 {
-		t.Errorf("messages by kind = %v in %d rounds, want %v in one", c.sent, len(c.machines[0].rounds), want)
+
+	if want := map[byte]int{kindEcho: 4, kindReady: 4}; !maps.Equal(c.sent, want) {
+		t.Errorf("messages by kind = %v, want %v", c.sent, want)
+	}
+	if got := len(c.machines[alice].rounds); got != 1 {
+		t.Errorf("alice has %d rounds, want 1", got)
 	}
 	if want := slices.Repeat([]string{FaultMalformed}, 3); !slices.Equal(c.kinds(), want) {
 		t.Errorf("faults = %v, want %v", c.kinds(), want)

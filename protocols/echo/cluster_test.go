@@ -6,11 +6,15 @@ import (
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/sim/drivetest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var ceremony = [32]byte{1, 2, 3}
 
-var sign, verify = drivetest.Sign, drivetest.Verify
+var (
+	sign   = drivetest.Sign
+	verify = drivetest.Verify
+)
 
 func signedBy(sender protocols.NodeID, topic, payload string) signed {
 	h := HashPayload([]byte(payload))
@@ -23,7 +27,10 @@ func proofOf(sender protocols.NodeID, topic, a, b string) []byte {
 
 func sendOf(sender protocols.NodeID, topic, payload string) []byte {
 	return message{
-		kind: kindSend, topic: topic, sig: signedBy(sender, topic, payload).sig, payload: []byte(payload),
+		kind:    kindSend,
+		topic:   topic,
+		sig:     signedBy(sender, topic, payload).sig,
+		payload: []byte(payload),
 	}.encode()
 }
 
@@ -34,30 +41,46 @@ func voteOf(kind byte, sender protocols.NodeID, topic, payload string) []byte {
 
 var names = []protocols.NodeID{"alice", "bob", "carol", "dave", "erin", "frank", "grace"}
 
+// The positions of the first members in names, and so in a cluster.
+const (
+	alice = iota
+	bob
+	carol
+	dave
+)
+
 // cluster is n machines whose messages arrive in order and at once.
 type cluster struct {
 	*drivetest.World[*Machine, Delivered]
 	machines  []*Machine
 	delivered [][]Delivered
 	faults    []protocols.Fault
-	sent      map[byte]int
+	sent      map[byte]int              // the number of messages, by kind
 	adjust    func(*Config)             // see reconfigure
 	mute      map[protocols.NodeID]bool // nothing from or to them arrives
 }
 
 func config(n int, self protocols.NodeID) Config {
 	return Config{
-		Ceremony: ceremony, Self: self, Members: names[:n],
-		Sign:   func(p []byte) ([64]byte, error) { return [64]byte(sign(self, p)), nil },
-		Verify: verify,
+		Ceremony: ceremony,
+		Self:     self,
+		Members:  names[:n],
+		Sign:     func(p []byte) ([64]byte, error) { return [64]byte(sign(self, p)), nil },
+		Verify:   verify,
 	}
 }
 
 // newCluster makes n machines; guests are those whose votes do not count.
 func newCluster(t testing.TB, n int, guests ...protocols.NodeID) *cluster {
 	t.Helper()
-	c := &cluster{World: drivetest.New[*Machine, Delivered](t, 0, names[:n]...), machines: make([]*Machine, n),
-		delivered: make([][]Delivered, n), sent: map[byte]int{}, mute: map[protocols.NodeID]bool{}}
+	c := &cluster{
+		World:     drivetest.New[*Machine, Delivered](t, 0, names[:n]...),
+		machines:  make([]*Machine, n),
+		delivered: make([][]Delivered, n),
+		sent:      map[byte]int{},
+		mute:      map[protocols.NodeID]bool{},
+	}
+
 	c.Delay = func(int, int) protocols.Time { return 0 }
 	c.Restore = func(i int, records []protocols.Record) (*Machine, Effects) {
 		cfg := config(n, names[i])
@@ -66,9 +89,7 @@ func newCluster(t testing.TB, n int, guests ...protocols.NodeID) *cluster {
 			c.adjust(&cfg)
 		}
 		m, e, err := Restore(cfg, records)
-		if err != nil {
-			c.Fatal(err)
-		}
+		must.Do(c, err)
 		c.machines[i] = m
 		return m, e
 	}
@@ -83,6 +104,7 @@ func newCluster(t testing.TB, n int, guests ...protocols.NodeID) *cluster {
 	}
 	c.Out = func(i int, d Delivered) { c.delivered[i] = append(c.delivered[i], d) }
 	c.Fault = func(_ int, f protocols.Fault) { c.faults = append(c.faults, f) }
+
 	for i := range n {
 		c.Start(i)
 	}
@@ -103,9 +125,7 @@ func bundled(cfg *Config) { cfg.Bundle = true }
 func (c *cluster) broadcast(i int, topic, payload string) {
 	c.Helper()
 	e, err := c.machines[i].Broadcast(c.Now, topic, []byte(payload))
-	if err != nil {
-		c.Fatal(err)
-	}
+	must.Do(c, err)
 	c.Do(i, e)
 }
 
@@ -140,6 +160,7 @@ func votes(m *Machine, sender protocols.NodeID, topic string) (echoes, readies i
 	return echoes, readies
 }
 
+// kinds returns the kinds of all reported faults, in order.
 func (c *cluster) kinds() []string {
 	var out []string
 	for _, f := range c.faults {

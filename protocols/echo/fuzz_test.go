@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/alloc"
 	_ "github.com/frostfed/frostfed/test/testutil/fixed"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/wireform"
 )
 
@@ -61,24 +62,23 @@ func FuzzVerifyEquivocation(f *testing.F) {
 
 func FuzzDecodeVotes(f *testing.F) {
 	c := newCluster(f, 4)
-	e, err := c.machines[0].Broadcast(0, "topic", []byte("payload"))
-	if err != nil {
-		f.Fatal(err)
-	}
+	e, err := c.machines[alice].Broadcast(0, "topic", []byte("payload"))
+	must.Do(f, err)
 	for _, r := range e.Persist {
 		f.Add(r.Value)
 	}
+
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var err error
 		alloc.Limit(t, len(b), 16, 0, func() { _, _, err = decodeVotes(b) })
 		if err != nil && !errors.Is(err, ErrRecord) {
 			t.Fatalf("untyped error %v", err)
 		}
+
 		// A corrupt record is an error, never a panic.
-		cfg := c.machines[0].cfg
-		if _, _, err := Restore(cfg, []protocols.Record{
-			{Key: recordVotes + "00", Value: b},
-		}); !errors.Is(err, ErrRecord) {
+		cfg := c.machines[alice].cfg
+		records := []protocols.Record{{Key: recordVotes + "00", Value: b}}
+		if _, _, err := Restore(cfg, records); !errors.Is(err, ErrRecord) {
 			t.Fatalf("record under a foreign key: %v", err)
 		}
 	})
@@ -93,7 +93,7 @@ func FuzzStep(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, a, b []byte) {
 		for _, bundle := range []bool{false, true} {
-			m := newCluster(t, 4).reconfigure(func(cfg *Config) { cfg.Bundle = bundle }).machines[1]
+			m := newCluster(t, 4).reconfigure(func(cfg *Config) { cfg.Bundle = bundle }).machines[bob]
 			for i, raw := range [][]byte{a, b, a} {
 				now := protocols.Time(i) * pullAfter
 				for _, from := range names[:4] {
@@ -129,13 +129,16 @@ func TestEncodeDecode(t *testing.T) {
 		if m.hasPayload() {
 			m.payload = rapid.SliceOfN(rapid.Byte(), 0, 300).Draw(t, "payload")
 		}
+
 		got, err := decode(m.encode())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got.kind != m.kind || got.sender != m.sender || got.topic != m.topic ||
-			got.vote != m.vote || !bytes.Equal(got.senders, m.senders) ||
-			got.hash != m.hash || got.sig != m.sig || !bytes.Equal(got.payload, m.payload) {
+
+		sameHeader := got.kind == m.kind && got.sender == m.sender && got.topic == m.topic
+		sameBundle := got.vote == m.vote && bytes.Equal(got.senders, m.senders)
+		sameContent := got.hash == m.hash && got.sig == m.sig && bytes.Equal(got.payload, m.payload)
+		if !sameHeader || !sameBundle || !sameContent {
 			t.Fatalf("got %+v want %+v", got, m)
 		}
 	})
@@ -143,12 +146,15 @@ func TestEncodeDecode(t *testing.T) {
 
 func TestMaxPayload(t *testing.T) {
 	m := message{
-		kind: kindPayload, sender: protocols.NodeID(make([]byte, protocols.MaxNodeID)),
-		topic: string(make([]byte, MaxTopic)), payload: make([]byte, MaxPayload),
+		kind:    kindPayload,
+		sender:  protocols.NodeID(make([]byte, protocols.MaxNodeID)),
+		topic:   string(make([]byte, MaxTopic)),
+		payload: make([]byte, MaxPayload),
 	}
 	if _, err := decode(m.encode()); err != nil {
 		t.Fatal(err)
 	}
+
 	m.payload = append(m.payload, 0)
 	if _, err := decode(m.encode()); !errors.Is(err, errMessage) {
 		t.Fatalf("one byte too many: %v", err)
@@ -156,9 +162,9 @@ func TestMaxPayload(t *testing.T) {
 }
 
 func TestWireForm(t *testing.T) {
-	var forms [][]byte
+	var encodings [][]byte
 	for _, m := range samples() {
-		forms = append(forms, m.encode())
+		encodings = append(encodings, m.encode())
 	}
-	wireform.Hold(t, forms, protocols.Echo)
+	wireform.Hold(t, encodings, protocols.Echo)
 }

@@ -29,6 +29,7 @@ func TestConfig(t *testing.T) {
 		{"no sign", func(c *Config) { c.Sign = nil }},
 		{"no verify", func(c *Config) { c.Verify = nil }},
 	}
+
 	for _, r := range rows {
 		c := config(4, "alice")
 		r.change(&c)
@@ -42,14 +43,16 @@ func TestBroadcast(t *testing.T) {
 	for n := 1; n <= 7; n++ {
 		for _, payload := range []string{"", "payload"} {
 			c := newCluster(t, n)
-			c.broadcast(0, "topic", payload)
+			c.broadcast(alice, "topic", payload)
 			c.run()
+
 			for i := range n {
 				c.wantDelivered(payload, i)
 			}
 			if len(c.faults) > 0 {
 				t.Errorf("n=%d: %+v", n, c.faults)
 			}
+
 			// Each member receives the payload once, and each vote of every other member once.
 			want := map[byte]int{kindSend: n - 1, kindEcho: n * (n - 1), kindReady: n * (n - 1)}
 			for k, v := range want {
@@ -63,34 +66,36 @@ func TestBroadcast(t *testing.T) {
 
 func TestBroadcastErrors(t *testing.T) {
 	refuse := errors.New("key locked")
+	admitNothing := func(m *Machine) {
+		m.cfg.Admit = func(protocols.NodeID, string) bool { return false }
+	}
+	lockKey := func(m *Machine) {
+		m.cfg.Sign = func([]byte) ([64]byte, error) { return [64]byte{}, refuse }
+	}
+
 	rows := []struct {
 		name           string
 		topic, payload string
 		change         func(*Machine)
 		want           error
 	}{
-		{"no topic", "", "x", nil, ErrTopic},
-		{"long topic", string(make([]byte, MaxTopic+1)), "x", nil, ErrTopic},
-		{
-			"over", "old", "x", func(m *Machine) { m.cfg.Admit = func(protocols.NodeID, string) bool { return false } },
-			ErrTopic,
-		},
-		{"large", "t", string(make([]byte, MaxPayload+1)), nil, ErrPayload},
-		{"other payload", "used", "x", nil, ErrConflict},
-		{"same payload", "used", "first", nil, nil},
-		{
-			"signer refuses", "t", "x", func(m *Machine) {
-				m.cfg.Sign = func([]byte) (sig [64]byte, err error) { return sig, refuse }
-			}, refuse,
-		},
+		{name: "no topic", topic: "", payload: "x", want: ErrTopic},
+		{name: "long topic", topic: string(make([]byte, MaxTopic+1)), payload: "x", want: ErrTopic},
+		{name: "not admitted", topic: "old", payload: "x", change: admitNothing, want: ErrTopic},
+		{name: "large", topic: "t", payload: string(make([]byte, MaxPayload+1)), want: ErrPayload},
+		{name: "other payload", topic: "used", payload: "x", want: ErrConflict},
+		{name: "same payload", topic: "used", payload: "first", want: nil},
+		{name: "signer refuses", topic: "t", payload: "x", change: lockKey, want: refuse},
 	}
+
 	for _, r := range rows {
 		c := newCluster(t, 4)
-		m := c.machines[0]
-		c.broadcast(0, "used", "first")
+		m := c.machines[alice]
+		c.broadcast(alice, "used", "first")
 		if r.change != nil {
 			r.change(m)
 		}
+
 		before := len(m.instances)
 		e, err := m.Broadcast(0, r.topic, []byte(r.payload))
 		if !errors.Is(err, r.want) {
@@ -106,18 +111,19 @@ func TestBroadcastErrors(t *testing.T) {
 // to sign a different payload for that topic, but may repeat the same payload.
 func TestForgottenOwnBroadcast(t *testing.T) {
 	c := newCluster(t, 4)
-	c.step(0, "bob", voteOf(kindEcho, "alice", "topic", "before"))
-	if _, err := c.machines[0].Broadcast(0, "topic", []byte("after")); !errors.Is(err, ErrConflict) {
+	c.step(alice, "bob", voteOf(kindEcho, "alice", "topic", "before"))
+	if _, err := c.machines[alice].Broadcast(0, "topic", []byte("after")); !errors.Is(err, ErrConflict) {
 		t.Fatalf("signed a second payload: %v", err)
 	}
-	c.broadcast(0, "topic", "before")
+
+	c.broadcast(alice, "topic", "before")
 	c.run()
-	c.wantDelivered("before", 0, 1, 2, 3)
+	c.wantDelivered("before", alice, bob, carol, dave)
 
 	c = newCluster(t, 4)
-	c.step(0, "bob", voteOf(kindEcho, "alice", "topic", "one"))
-	c.step(0, "carol", voteOf(kindEcho, "alice", "topic", "two"))
-	if _, err := c.machines[0].Broadcast(0, "topic", []byte("one")); !errors.Is(err, ErrConflict) {
+	c.step(alice, "bob", voteOf(kindEcho, "alice", "topic", "one"))
+	c.step(alice, "carol", voteOf(kindEcho, "alice", "topic", "two"))
+	if _, err := c.machines[alice].Broadcast(0, "topic", []byte("one")); !errors.Is(err, ErrConflict) {
 		t.Errorf("repeating one of two forgotten payloads: %v, want ErrConflict", err)
 	}
 }
@@ -128,56 +134,137 @@ func TestFaults(t *testing.T) {
 		body []byte
 	}
 	other := message{
-		kind: kindEcho, sender: "alice", topic: "t", hash: HashPayload([]byte("z")),
-		sig: signedBy("alice", "t", "a").sig,
+		kind:   kindEcho,
+		sender: "alice",
+		topic:  "t",
+		hash:   HashPayload([]byte("z")),
+		sig:    signedBy("alice", "t", "a").sig,
 	}.encode()
 	stolen := message{kind: kindSend, topic: "u", sig: signedBy("alice", "t", "a").sig, payload: []byte("a")}.encode()
+
 	rows := []struct {
 		name    string
 		inputs  []in
 		culprit protocols.NodeID
 		want    []string
 	}{
-		{"garbage", []in{{"alice", []byte{9}}}, "alice", []string{FaultMalformed}},
-		{"non-member", []in{{"mallory", sendOf("mallory", "t", "a")}}, "mallory", []string{FaultNotMember}},
-		{"vote for a non-member", []in{{"carol", voteOf(kindEcho, "mallory", "t", "a")}},
-			"carol", []string{FaultNotMember}},
-		{"vote without signature", []in{{"carol", other}}, "carol", []string{FaultBadSignature}},
-		{"SEND signed by another", []in{{"carol", sendOf("alice", "t", "a")}}, "carol", []string{FaultBadSignature}},
-		{"signature of another topic", []in{{"alice", stolen}}, "alice", []string{FaultBadSignature}},
-		{"bad signature, live instance, repeated",
-			[]in{{"alice", sendOf("alice", "t", "a")}, {"carol", other}, {"carol", other}}, "carol",
-			[]string{FaultBadSignature}},
-		{"bad SEND after a vote",
-			[]in{
+		{
+			name:    "garbage",
+			inputs:  []in{{"alice", []byte{9}}},
+			culprit: "alice",
+			want:    []string{FaultMalformed},
+		},
+		{
+			name:    "non-member",
+			inputs:  []in{{"mallory", sendOf("mallory", "t", "a")}},
+			culprit: "mallory",
+			want:    []string{FaultNotMember},
+		},
+		{
+			name:    "vote for a non-member",
+			inputs:  []in{{"carol", voteOf(kindEcho, "mallory", "t", "a")}},
+			culprit: "carol",
+			want:    []string{FaultNotMember},
+		},
+		{
+			name:    "vote without signature",
+			inputs:  []in{{"carol", other}},
+			culprit: "carol",
+			want:    []string{FaultBadSignature},
+		},
+		{
+			name:    "SEND signed by another",
+			inputs:  []in{{"carol", sendOf("alice", "t", "a")}},
+			culprit: "carol",
+			want:    []string{FaultBadSignature},
+		},
+		{
+			name:    "signature of another topic",
+			inputs:  []in{{"alice", stolen}},
+			culprit: "alice",
+			want:    []string{FaultBadSignature},
+		},
+		{
+			name: "bad signature, live instance, repeated",
+			inputs: []in{
+				{"alice", sendOf("alice", "t", "a")},
+				{"carol", other},
+				{"carol", other},
+			},
+			culprit: "carol",
+			want:    []string{FaultBadSignature},
+		},
+		{
+			name: "bad SEND after a vote",
+			inputs: []in{
 				{"carol", voteOf(kindEcho, "alice", "t", "b")},
 				{"alice", message{kind: kindSend, topic: "t", payload: []byte("a")}.encode()},
-			}, "alice", []string{FaultBadSignature}},
-		{"votes twice the same",
-			[]in{{"carol", voteOf(kindEcho, "alice", "t", "a")}, {"carol", voteOf(kindEcho, "alice", "t", "a")}}, "",
-			nil},
-		{"second vote with a forged signature",
-			[]in{{"carol", voteOf(kindEcho, "alice", "t", "a")}, {"carol", other}}, "carol", []string{FaultConflict}},
-		{"two SENDs",
-			[]in{
+			},
+			culprit: "alice",
+			want:    []string{FaultBadSignature},
+		},
+		{
+			name: "votes twice the same",
+			inputs: []in{
+				{"carol", voteOf(kindEcho, "alice", "t", "a")},
+				{"carol", voteOf(kindEcho, "alice", "t", "a")},
+			},
+			culprit: "",
+			want:    nil,
+		},
+		{
+			name: "second vote with a forged signature",
+			inputs: []in{
+				{"carol", voteOf(kindEcho, "alice", "t", "a")},
+				{"carol", other},
+			},
+			culprit: "carol",
+			want:    []string{FaultConflict},
+		},
+		{
+			name: "two SENDs",
+			inputs: []in{
 				{"alice", sendOf("alice", "t", "a")}, {"alice", sendOf("alice", "t", "b")},
 				{"alice", sendOf("alice", "t", "c")},
-			}, "alice", []string{FaultEquivocation}},
-		{"SEND against an ECHO",
-			[]in{{"carol", voteOf(kindEcho, "alice", "t", "b")}, {"alice", sendOf("alice", "t", "a")}}, "alice",
-			[]string{FaultEquivocation}},
-		{"two ECHOs of two members",
-			[]in{{"carol", voteOf(kindEcho, "alice", "t", "a")}, {"dave", voteOf(kindEcho, "alice", "t", "b")}},
-			"alice", []string{FaultEquivocation}},
-		{"two READYs of two members",
-			[]in{{"carol", voteOf(kindReady, "alice", "t", "a")}, {"dave", voteOf(kindReady, "alice", "t", "b")}},
-			"alice", []string{FaultEquivocation}},
+			},
+			culprit: "alice",
+			want:    []string{FaultEquivocation},
+		},
+		{
+			name: "SEND against an ECHO",
+			inputs: []in{
+				{"carol", voteOf(kindEcho, "alice", "t", "b")},
+				{"alice", sendOf("alice", "t", "a")},
+			},
+			culprit: "alice",
+			want:    []string{FaultEquivocation},
+		},
+		{
+			name: "two ECHOs of two members",
+			inputs: []in{
+				{"carol", voteOf(kindEcho, "alice", "t", "a")},
+				{"dave", voteOf(kindEcho, "alice", "t", "b")},
+			},
+			culprit: "alice",
+			want:    []string{FaultEquivocation},
+		},
+		{
+			name: "two READYs of two members",
+			inputs: []in{
+				{"carol", voteOf(kindReady, "alice", "t", "a")},
+				{"dave", voteOf(kindReady, "alice", "t", "b")},
+			},
+			culprit: "alice",
+			want:    []string{FaultEquivocation},
+		},
 	}
+
 	for _, r := range rows {
 		c := newCluster(t, 4)
 		for _, x := range r.inputs {
-			c.step(1, x.from, x.body)
+			c.step(bob, x.from, x.body)
 		}
+
 		if got := c.kinds(); !slices.Equal(got, r.want) {
 			t.Errorf("%s: %v, want %v", r.name, got, r.want)
 			continue
@@ -191,7 +278,7 @@ func TestFaults(t *testing.T) {
 				t.Errorf("%s: proof: %v", r.name, gotErr)
 			}
 		}
-		checkValues(t, c.machines[1])
+		checkValues(t, c.machines[bob])
 	}
 }
 
@@ -201,15 +288,17 @@ func TestConflictingVotes(t *testing.T) {
 	for _, kind := range []byte{kindEcho, kindReady} {
 		c := newCluster(t, 4)
 		for _, p := range []string{"a", "b", "c", "b"} {
-			c.step(1, "carol", voteOf(kind, "alice", "t", p))
+			c.step(bob, "carol", voteOf(kind, "alice", "t", p))
 		}
+
 		if got := c.kinds(); !slices.Equal(got, []string{FaultConflict, FaultEquivocation}) {
 			t.Fatalf("kinds of faults = %v, want FaultConflict and FaultEquivocation", got)
 		}
 		if c.faults[0].Culprit != "carol" || c.faults[0].Proof != nil || c.faults[1].Culprit != "alice" {
 			t.Fatalf("faults = %+v, want carol's without a proof, then alice's", c.faults)
 		}
-		in := c.machines[1].instances[key{"alice", "t"}]
+
+		in := c.machines[bob].instances[key{"alice", "t"}]
 		if len(in.values) != 1 || in.values[0].echoes+in.values[0].readies != 1 {
 			t.Fatalf("values of the instance = %+v, want one with one vote", in.values)
 		}
@@ -225,9 +314,14 @@ func TestVerifyEquivocation(t *testing.T) {
 	if !bytes.Equal(good, proofOf("alice", "t", "b", "a")) {
 		t.Error("the proof depends on the order of discovery")
 	}
-	half := len(good) - 2*(32+SignatureSize)
-	swapped := slices.Concat(good[:half], good[half+96:], good[half:half+96])
-	same := slices.Concat(good[:half+96], good[half:half+96])
+
+	const valueSize = 32 + SignatureSize
+	start := len(good) - 2*valueSize
+	header := good[:start]
+	first, second := good[start:start+valueSize], good[start+valueSize:]
+	swapped := slices.Concat(header, second, first)
+	same := slices.Concat(header, first, first)
+
 	for i := range good {
 		bad := bytes.Clone(good)
 		bad[i] ^= 1
@@ -235,14 +329,21 @@ func TestVerifyEquivocation(t *testing.T) {
 			t.Errorf("byte %d changed: %v", i, err)
 		}
 	}
-	for name, bad := range map[string][]byte{
-		"empty": nil, "short": good[:len(good)-1], "long": append(bytes.Clone(good), 0), "unsorted": swapped,
+
+	badProofs := map[string][]byte{
+		"empty":     nil,
+		"short":     good[:len(good)-1],
+		"long":      append(bytes.Clone(good), 0),
+		"unsorted":  swapped,
 		"one value": same,
-	} {
+	}
+
+	for name, bad := range badProofs {
 		if _, err := VerifyEquivocation(ceremony, bad, verify); !errors.Is(err, ErrProof) {
 			t.Errorf("verifying a bad proof (%s): error %v, want ErrProof", name, err)
 		}
 	}
+
 	if _, err := VerifyEquivocation([32]byte{9}, good, verify); !errors.Is(err, ErrProof) {
 		t.Errorf("verifying the proof in another ceremony: %v, want ErrProof", err)
 	}

@@ -6,9 +6,10 @@ import "testing"
 // for no other broadcast.
 func TestDeliveredProvesItself(t *testing.T) {
 	c := newCluster(t, 4)
-	c.broadcast(1, "topic", "payload")
+	c.broadcast(bob, "topic", "payload")
 	c.run()
-	m, e, err := Restore(c.machines[0].cfg, c.Nodes[0].Disk.Records())
+
+	m, e, err := Restore(c.machines[alice].cfg, c.Nodes[alice].Disk.Records())
 	if err != nil || m == nil {
 		t.Fatal(err)
 	}
@@ -19,6 +20,7 @@ func TestDeliveredProvesItself(t *testing.T) {
 	if len(all) != 5 {
 		t.Fatalf("%d deliveries, want 5", len(all))
 	}
+
 	for _, d := range all {
 		holds := func() bool {
 			return VerifyBroadcast(ceremony, d.Sender, d.Topic, d.Hash, d.Signature[:], verify)
@@ -26,7 +28,7 @@ func TestDeliveredProvesItself(t *testing.T) {
 		if d.Hash != HashPayload(d.Payload) || !holds() {
 			t.Fatalf("delivered %+v, want the hash of its payload and a valid signature", d)
 		}
-		for name, change := range map[string]func(){
+		changes := map[string]func(){
 			"sender":       func() { d.Sender = "alice" },
 			"no sender":    func() { d.Sender = "" },
 			"topic":        func() { d.Topic = "other" },
@@ -35,7 +37,9 @@ func TestDeliveredProvesItself(t *testing.T) {
 			"other hash":   func() { d.Hash = HashPayload([]byte("other")) },
 			"signature":    func() { d.Signature[63] ^= 1 },
 			"no signature": func() { d.Signature = [SignatureSize]byte{} },
-		} {
+		}
+
+		for name, change := range changes {
 			kept := d
 			change()
 			if holds() {
@@ -43,6 +47,7 @@ func TestDeliveredProvesItself(t *testing.T) {
 			}
 			d = kept
 		}
+
 		if VerifyBroadcast([32]byte{9}, d.Sender, d.Topic, d.Hash, d.Signature[:], verify) {
 			t.Error("the signature verifies in another ceremony")
 		}

@@ -16,13 +16,14 @@ import (
 // make members deliver different payloads.
 func TestEchoesAreComparedByContent(t *testing.T) {
 	c := newCluster(t, 4)
-	c.step(1, "dave", sendOf("dave", "t", "a")) // bob's own ECHO is for a
-	c.step(1, "alice", voteOf(kindEcho, "dave", "t", "b"))
-	c.step(1, "carol", voteOf(kindEcho, "dave", "t", "c"))
-	if echoes, readies := votes(c.machines[1], "dave", "t"); echoes != 3 || readies != 0 {
-		t.Fatalf("%d ECHOs, %d READYs", echoes, readies)
+	c.step(bob, "dave", sendOf("dave", "t", "a")) // bob's own ECHO is for a
+	c.step(bob, "alice", voteOf(kindEcho, "dave", "t", "b"))
+	c.step(bob, "carol", voteOf(kindEcho, "dave", "t", "c"))
+	if echoes, readies := votes(c.machines[bob], "dave", "t"); echoes != 3 || readies != 0 {
+		t.Fatalf("bob has %d ECHOs and %d READYs, want 3 and 0", echoes, readies)
 	}
-	c.step(1, "dave", voteOf(kindEcho, "dave", "t", "a"))
+
+	c.step(bob, "dave", voteOf(kindEcho, "dave", "t", "a"))
 	if c.sent[kindReady] != 0 {
 		t.Fatal("READY after two ECHOs for the same payload")
 	}
@@ -42,7 +43,8 @@ func TestSilentMembersDoNotBlock(t *testing.T) {
 					live = append(live, i)
 				}
 			}
-			c.broadcast(0, "topic", "payload")
+
+			c.broadcast(alice, "topic", "payload")
 			c.run()
 			c.wantDelivered("payload", live...)
 		}
@@ -62,42 +64,54 @@ func TestStalledMemberDoesNotFreezeBroadcasts(t *testing.T) {
 			t.Errorf("%s delivered %d of 20", names[i], len(c.delivered[i]))
 		}
 	}
+
 	// When dave is back, Resync alone brings him everything.
 	c.mute["dave"] = false
 	for i := range 3 {
 		c.Do(i, c.machines[i].Resync(0, "dave"))
 	}
 	c.run()
-	if len(c.delivered[3]) != 20 {
-		t.Errorf("dave delivered %d of 20", len(c.delivered[3]))
+	if len(c.delivered[dave]) != 20 {
+		t.Errorf("dave delivered %d of 20", len(c.delivered[dave]))
 	}
 }
 
 // A vote counts for the peer that the channel has authenticated, and counts once however often it is repeated.
 func TestOneVotePerMember(t *testing.T) {
 	c := newCluster(t, 4)
-	c.step(1, "alice", sendOf("alice", "t", "a"))
+	c.step(bob, "alice", sendOf("alice", "t", "a"))
 	for range 10 {
-		c.step(1, "dave", voteOf(kindReady, "alice", "t", "a"))
-		c.step(1, "dave", voteOf(kindEcho, "alice", "t", "a"))
+		c.step(bob, "dave", voteOf(kindReady, "alice", "t", "a"))
+		c.step(bob, "dave", voteOf(kindEcho, "alice", "t", "a"))
 	}
-	if _, readies := votes(c.machines[1], "alice", "t"); readies != 1 || len(c.delivered[1]) > 0 {
-		t.Fatalf("%d READYs, delivered %v", readies, c.delivered[1])
+
+	if _, readies := votes(c.machines[bob], "alice", "t"); readies != 1 {
+		t.Fatalf("bob has %d READYs, want 1", readies)
+	}
+	if len(c.delivered[bob]) > 0 {
+		t.Fatalf("bob has delivered %v, want nothing", c.delivered[bob])
 	}
 }
 
 // With four members the quorums of ECHO and of delivery are the same number, so only other sizes tell them apart.
 func TestQuorumsAtEverySize(t *testing.T) {
-	for _, want := range []struct{ n, echoes, readies, delivery int }{
-		{4, 3, 2, 3}, {5, 4, 2, 3}, {6, 4, 2, 3}, {7, 5, 3, 5},
-	} {
+	quorums := []struct{ n, echoes, readies, delivery int }{
+		{n: 4, echoes: 3, readies: 2, delivery: 3},
+		{n: 5, echoes: 4, readies: 2, delivery: 3},
+		{n: 6, echoes: 4, readies: 2, delivery: 3},
+		{n: 7, echoes: 5, readies: 3, delivery: 5},
+	}
+
+	for _, want := range quorums {
 		for kind, needed := range map[byte]int{kindEcho: want.echoes - 1, kindReady: want.readies} {
-			c, self := newCluster(t, want.n), want.n-1
+			c := newCluster(t, want.n)
+			self := want.n - 1
 			c.step(self, "alice", sendOf("alice", "t", "a")) // so its own ECHO counts too
 			for i, peer := range names[:self] {
 				c.step(self, peer, voteOf(kind, "alice", "t", "a"))
 				_, readies := votes(c.machines[self], "alice", "t")
-				isReady, hasDelivered := c.sent[kindReady] > 0, len(c.delivered[self]) > 0
+				isReady := c.sent[kindReady] > 0
+				hasDelivered := len(c.delivered[self]) > 0
 				if isReady != (i+1 >= needed) || hasDelivered != (readies >= want.delivery) {
 					t.Errorf("after %d votes of kind %d: ready = %t, delivered = %t; want the quorums %+v",
 						i+1, kind, isReady, hasDelivered, want)
@@ -110,11 +124,15 @@ func TestQuorumsAtEverySize(t *testing.T) {
 // A later message must not replace an earlier one: the first SEND is final.
 func TestFirstPayloadIsFinal(t *testing.T) {
 	c := newCluster(t, 4)
-	c.step(1, "dave", sendOf("dave", "t", "first"))
-	c.step(1, "dave", sendOf("dave", "t", "second"))
-	in := c.machines[1].instances[key{"dave", "t"}]
-	if string(in.payload) != "first" || c.sent[kindEcho] != 3 {
-		t.Fatalf("holds %q after %d ECHOs", in.payload, c.sent[kindEcho])
+	c.step(bob, "dave", sendOf("dave", "t", "first"))
+	c.step(bob, "dave", sendOf("dave", "t", "second"))
+
+	in := c.machines[bob].instances[key{"dave", "t"}]
+	if string(in.payload) != "first" {
+		t.Fatalf("bob holds %q, want the first payload", in.payload)
+	}
+	if c.sent[kindEcho] != 3 {
+		t.Fatalf("bob has sent %d ECHOs, want 3", c.sent[kindEcho])
 	}
 }
 
@@ -130,13 +148,14 @@ func TestReplayFromAnotherFederation(t *testing.T) {
 		all = append(all, drivetest.Event{From: from, To: to, Body: e.Body})
 		send(from, to, e)
 	}
-	elsewhere.broadcast(0, "topic", "payload")
+	elsewhere.broadcast(alice, "topic", "payload")
 	elsewhere.run()
+
 	c := newCluster(t, 4)
 	for _, q := range all {
 		c.step(q.To, names[q.From], q.Body)
 	}
-	if len(c.Queue) != 0 || len(c.machines[1].instances) != 0 || len(c.faults) != len(all) {
+	if len(c.Queue) != 0 || len(c.machines[bob].instances) != 0 || len(c.faults) != len(all) {
 		t.Fatalf("%d of %d messages refused", len(c.faults), len(all))
 	}
 }
@@ -145,12 +164,17 @@ func TestReplayFromAnotherFederation(t *testing.T) {
 // deliver, or none does.
 func TestSenderDiesAtEachSend(t *testing.T) {
 	for _, n := range []int{4, 7} {
-		for k, sends := 0, 1; k <= sends; k++ {
+		sends := 1 // the first run finds the true number
+		for k := 0; k <= sends; k++ {
 			c := newCluster(t, n)
-			c.Crash = func(_ int, e Effects) int { sends = len(e.Send); return 1 + k }
-			c.broadcast(0, "topic", "payload")
+			c.Crash = func(_ int, e Effects) int {
+				sends = len(e.Send)
+				return 1 + k
+			}
+			c.broadcast(alice, "topic", "payload")
 			c.Crash = nil
 			c.run()
+
 			total := 0
 			for i := 1; i < n; i++ {
 				total += len(c.delivered[i])
@@ -187,6 +211,7 @@ func TestCrashAtEachStep(t *testing.T) {
 			}
 		}
 	}
+
 	if steps < 60 {
 		t.Fatalf("only %d crashes tried", steps)
 	}
@@ -204,16 +229,25 @@ func crashAt(c *cluster, victim, at int, mode string) (crashed bool) {
 			return -1
 		}
 		crashed = true
-		return map[string]int{"before commit": 0, "before send": 1, "half sent": 1 + len(e.Send)/2}[mode]
+		switch mode {
+		case "before commit":
+			return 0
+		case "before send":
+			return 1
+		default: // half sent
+			return 1 + len(e.Send)/2
+		}
 	}
+
 	revive := func() {
 		c.Start(victim)
 		for j, m := range c.machines {
 			c.Do(j, m.Resync(c.Now, names[victim]))
 		}
 	}
+
 	for {
-		c.broadcast(0, "topic", "payload")
+		c.broadcast(alice, "topic", "payload")
 		if c.Up(victim) {
 			break
 		}
@@ -244,6 +278,7 @@ func TestEverySplit(t *testing.T) {
 		{"fewer READYs to deliver", func(m *Machine) { m.deliveryQuorum-- }, false},
 		{"more READYs to deliver", func(m *Machine) { m.deliveryQuorum++ }, false},
 	}
+
 	var sends, echoes, readies [3][]byte
 	for v, payload := range []string{1: "a", 2: "b"} {
 		if v > 0 {
@@ -252,6 +287,7 @@ func TestEverySplit(t *testing.T) {
 			readies[v] = voteOf(kindReady, "dave", "t", payload)
 		}
 	}
+
 	const all = 3 * 3 * 3 * 3 * 3 * 3 * 3 * 3 * 3
 	for _, r := range rows {
 		stride := 7
@@ -265,6 +301,8 @@ func TestEverySplit(t *testing.T) {
 			for _, m := range c.machines {
 				r.change(m)
 			}
+
+			// Each digit of way in base 3 chooses one message of dave to one member. Digit 0 stands for no message.
 			rest := way
 			for _, kind := range [][3][]byte{sends, echoes, readies} {
 				for i := range 3 {
@@ -275,7 +313,9 @@ func TestEverySplit(t *testing.T) {
 				}
 			}
 			c.Until(1000*pullAfter, c.Quiet) // some mutants pull for ever
-			values, total := map[string]bool{}, 0
+
+			values := map[string]bool{}
+			total := 0
 			for i := range 3 {
 				for _, d := range c.delivered[i] {
 					values[string(d.Payload)] = true
@@ -286,6 +326,7 @@ func TestEverySplit(t *testing.T) {
 				bad++
 			}
 		}
+
 		if (bad == 0) != r.ok {
 			t.Errorf("%s: %d violations", r.name, bad)
 		}

@@ -8,38 +8,47 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestRestore(t *testing.T) {
 	c := newCluster(t, 4)
-	c.broadcast(0, "mine", "one")
-	c.broadcast(1, "other", "two")
+	c.broadcast(alice, "mine", "one")
+	c.broadcast(bob, "other", "two")
 	c.run()
-	c.step(0, "carol", sendOf("carol", "open", "three")) // not delivered
-	m, e, err := Restore(c.machines[0].cfg, c.Nodes[0].Disk.Records())
-	if err != nil {
-		t.Fatal(err)
-	}
+	c.step(alice, "carol", sendOf("carol", "open", "three")) // not delivered
+
+	m, e, err := Restore(c.machines[alice].cfg, c.Nodes[alice].Disk.Records())
+	must.Do(t, err)
+
 	want := []string{"alice mine one", "bob other two"}
 	var got []string
 	for _, d := range e.Out {
 		got = append(got, fmt.Sprintf("%s %s %s", d.Sender, d.Topic, d.Payload))
 	}
 	slices.Sort(got)
-	if !slices.Equal(got, want) || len(e.Persist) != 0 || len(e.Faults) != 0 {
-		t.Fatalf("restoring delivers %v with effects %+v, want %v and no records or faults", got, e, want)
+	if !slices.Equal(got, want) {
+		t.Fatalf("restoring delivers %v, want %v", got, want)
 	}
-	if !reflect.DeepEqual(durable(m), durable(c.machines[0])) || len(durable(m)) != 3 {
-		t.Fatalf("restored state = %v, want the 3 entries of %v", durable(m), durable(c.machines[0]))
+	if len(e.Persist) != 0 || len(e.Faults) != 0 {
+		t.Fatalf("restoring has the effects %+v, want no records or faults", e)
 	}
+	if !reflect.DeepEqual(durable(m), durable(c.machines[alice])) || len(durable(m)) != 3 {
+		t.Fatalf("restored state = %v, want the 3 entries of %v", durable(m), durable(c.machines[alice]))
+	}
+
 	// Alice repeats all her votes, and the SEND of her own broadcast.
 	sent := map[byte]int{}
 	for _, env := range m.Tick(0).Send {
 		sent[env.Body[0]]++
 	}
-	if sent[kindSend] != 3 || sent[kindEcho] != 9 || sent[kindReady] != 6 || m.Deadline() != protocols.Never {
-		t.Fatalf("%v, next at %d", sent, m.Deadline())
+	if sent[kindSend] != 3 || sent[kindEcho] != 9 || sent[kindReady] != 6 {
+		t.Fatalf("messages by kind = %v, want 3 SENDs, 9 ECHOs and 6 READYs", sent)
 	}
+	if m.Deadline() != protocols.Never {
+		t.Fatalf("deadline after the replay = %d, want Never", m.Deadline())
+	}
+
 	if e, err := m.Broadcast(0, "mine", []byte("one")); err != nil || len(e.Send) != 0 {
 		t.Fatalf("repeating a broadcast after the restore = %+v, %v; want nothing sent and no error", e, err)
 	}
@@ -52,12 +61,13 @@ func TestRestore(t *testing.T) {
 // sends it to all members again.
 func TestForgottenBroadcast(t *testing.T) {
 	c := newCluster(t, 4)
-	c.Stop(2)
-	c.Stop(3)
-	c.broadcast(0, "t", "one")
+	c.Stop(carol)
+	c.Stop(dave)
+	c.broadcast(alice, "t", "one")
 	c.run()
-	c.Stop(0)
-	clear(c.Nodes[0].Disk)
+
+	c.Stop(alice)
+	clear(c.Nodes[alice].Disk)
 	for _, i := range []int{0, 2, 3} {
 		c.Start(i)
 	}
@@ -67,10 +77,11 @@ func TestForgottenBroadcast(t *testing.T) {
 		}
 	}
 	c.run()
-	if _, err := c.machines[0].Broadcast(c.Now, "t", []byte("two")); !errors.Is(err, ErrConflict) {
+
+	if _, err := c.machines[alice].Broadcast(c.Now, "t", []byte("two")); !errors.Is(err, ErrConflict) {
 		t.Errorf("broadcasting another payload for the topic: %v, want ErrConflict", err)
 	}
-	c.wantDelivered("one", 0, 1, 2, 3)
+	c.wantDelivered("one", alice, bob, carol, dave)
 }
 
 func TestRestoreErrors(t *testing.T) {
@@ -89,25 +100,28 @@ func TestRestoreErrors(t *testing.T) {
 		{"empty value", func(_, p *protocols.Record) { p.Value = nil }},
 		{"payload with only a READY", func(v, _ *protocols.Record) {
 			c := newCluster(t, 4)
-			c.step(0, "bob", voteOf(kindReady, "alice", "t", "payload"))
-			c.step(0, "carol", voteOf(kindReady, "alice", "t", "payload"))
-			*v = c.Nodes[0].Disk.Records()[0]
+			c.step(alice, "bob", voteOf(kindReady, "alice", "t", "payload"))
+			c.step(alice, "carol", voteOf(kindReady, "alice", "t", "payload"))
+			*v = c.Nodes[alice].Disk.Records()[0]
 		}},
 	}
+
 	for _, r := range rows {
 		c := newCluster(t, 4)
-		c.broadcast(0, "t", "payload")
-		records := c.Nodes[0].Disk.Records()
+		c.broadcast(alice, "t", "payload")
+		records := c.Nodes[alice].Disk.Records()
+		// Descending order puts the vote record before the payload record.
 		slices.SortFunc(records, func(a, b protocols.Record) int { return int(b.Key[0]) - int(a.Key[0]) })
 		r.change(&records[0], &records[1])
-		if _, _, err := Restore(c.machines[0].cfg, records); !errors.Is(err, ErrRecord) {
+		if _, _, err := Restore(c.machines[alice].cfg, records); !errors.Is(err, ErrRecord) {
 			t.Errorf("Restore (%s): error %v, want ErrRecord", r.name, err)
 		}
 	}
+
 	c := newCluster(t, 5)
 	c.broadcast(4, "t", "x")
 	c.run()
-	if _, _, err := Restore(config(4, "alice"), c.Nodes[0].Disk.Records()); !errors.Is(err, ErrRecord) {
+	if _, _, err := Restore(config(4, "alice"), c.Nodes[alice].Disk.Records()); !errors.Is(err, ErrRecord) {
 		t.Errorf("a sender that is no member: %v", err)
 	}
 	if _, _, err := Restore(Config{}, nil); !errors.Is(err, ErrConfig) {
@@ -118,7 +132,6 @@ func TestRestoreErrors(t *testing.T) {
 // Dave has made alice deliver one payload with the help of carol, who has lost her records since. With a second echo of
 // carol, bob would deliver another payload.
 func TestForgetfulMemberDoesNotEchoASecondPayload(t *testing.T) {
-	const alice, bob, carol = 0, 1, 2
 	c := newCluster(t, 4)
 	deal := func(payload string, receivers ...int) {
 		for _, i := range receivers {
@@ -128,7 +141,9 @@ func TestForgetfulMemberDoesNotEchoASecondPayload(t *testing.T) {
 		}
 		c.run()
 	}
-	c.mute["dave"], c.mute["bob"] = true, true
+
+	c.mute["dave"] = true
+	c.mute["bob"] = true
 	deal("one", alice, carol)
 	c.wantDelivered("one", alice)
 
@@ -136,7 +151,8 @@ func TestForgetfulMemberDoesNotEchoASecondPayload(t *testing.T) {
 	clear(c.Nodes[carol].Disk)
 	c.Start(carol)
 	c.machines[carol].cfg.Forgetful = true
-	c.mute["alice"], c.mute["bob"] = true, false
+	c.mute["alice"] = true
+	c.mute["bob"] = false
 	deal("two", bob, carol)
 	if len(c.delivered[bob]) > 0 {
 		t.Errorf("bob delivered %q after alice delivered %q", c.delivered[bob][0].Payload, "one")
@@ -146,10 +162,10 @@ func TestForgetfulMemberDoesNotEchoASecondPayload(t *testing.T) {
 func TestForgetfulMemberSendsAndDelivers(t *testing.T) {
 	for sender := range 2 {
 		c := newCluster(t, 4)
-		c.machines[0].cfg.Forgetful = true
+		c.machines[alice].cfg.Forgetful = true
 		c.broadcast(sender, "topic", "one")
 		c.Run(10_000)
-		c.wantDelivered("one", 0, 1, 2, 3)
+		c.wantDelivered("one", alice, bob, carol, dave)
 	}
 }
 
@@ -162,6 +178,7 @@ func TestSenderIsNotHeldUpByItself(t *testing.T) {
 		c.step(i, "dave", sendOf("dave", "topic", "one"))
 	}
 	c.Run(10_000)
+
 	for i, m := range c.machines[:3] {
 		for forgetful, want := range map[protocols.NodeID]int{"carol": 1, "dave": 0} {
 			if got := m.HeldUpBy([]protocols.NodeID{forgetful}); len(got) != want {

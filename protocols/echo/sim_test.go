@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A world simulates n members, of which the last few are Byzantine. Links reorder and duplicate messages. They also
@@ -18,30 +19,44 @@ type world struct {
 	*cluster
 	honest int
 
-	plan      [][2]string         // member and topic of each honest broadcast
-	began     map[[2]string]bool  // ... that was begun
+	plan      []planned           // the honest broadcasts
+	began     map[planned]bool    // those that have begun
 	votes     map[string]Hash     // the votes of honest members, by member, kind and instance
 	result    map[string][]string // what honest members delivered, by instance and member
 	adversary *adversary
 }
 
+// planned is a broadcast that an honest member makes at a random time.
+type planned struct {
+	member int
+	topic  string
+}
+
 func newWorld(t *testing.T, seed uint64, n, honest int, guests ...protocols.NodeID) *world {
-	w := &world{cluster: newCluster(t, n, guests...), honest: honest,
-		began: map[[2]string]bool{}, votes: map[string]Hash{}, result: map[string][]string{}}
+	w := &world{
+		cluster: newCluster(t, n, guests...),
+		honest:  honest,
+		began:   map[planned]bool{},
+		votes:   map[string]Hash{},
+		result:  map[string][]string{},
+	}
 	w.Rand = rand.New(rand.NewPCG(seed, 1))
 	w.adversary = &adversary{w: w, known: map[key][]signed{}}
 	for i := range w.honest {
-		w.plan = append(w.plan, [2]string{fmt.Sprint(i), "topic"})
+		w.plan = append(w.plan, planned{i, "topic"})
 	}
-	w.plan = append(w.plan, [2]string{"0", "second"})
+	w.plan = append(w.plan, planned{alice, "second"})
+
 	w.Delay = func(int, int) protocols.Time { return protocols.Time(1 + w.Rand.IntN(200)) }
-	w.Swap, w.Repeat = true, 1.0/8
+	w.Swap = true
+	w.Repeat = 1.0 / 8
 	w.Crash = func(_ int, e Effects) int {
 		if w.Rand.IntN(60) > 0 {
 			return -1
 		}
 		return w.Rand.IntN(len(e.Send) + 2)
 	}
+
 	w.Send = w.transmit
 	w.Out = func(i int, d Delivered) {
 		k := fmt.Sprintf("%s/%s", d.Sender, d.Topic)
@@ -63,11 +78,11 @@ func newWorld(t *testing.T, seed uint64, n, honest int, guests ...protocols.Node
 // transmit sends a message. It checks that an honest member's vote is on its disk and matches its earlier votes.
 func (w *world) transmit(i, to int, e protocols.Envelope) {
 	m, err := decode(e.Body)
-	if err != nil {
-		w.Fatal(err)
-	}
+	must.Do(w, err)
+
 	if m.kind == kindSend {
-		m.sender, m.hash = names[i], HashPayload(m.payload)
+		m.sender = names[i]
+		m.hash = HashPayload(m.payload)
 	}
 	if m.kind == kindBundle {
 		w.checkBundle(i, m)
@@ -75,9 +90,9 @@ func (w *world) transmit(i, to int, e protocols.Envelope) {
 	if m.hasSig() {
 		k := key{m.sender, m.topic}
 		_, own, err := decodeVotes(w.Nodes[i].Disk[recordVotes+k.id()])
-		slot := 0
+		slot := storedEcho
 		if m.kind == kindReady {
-			slot = 1
+			slot = storedReady
 		}
 		if err != nil || own[slot] == nil || own[slot].hash != m.hash {
 			w.Fatalf("%s sends a message of kind %d before its vote is durable", names[i], m.kind)
@@ -88,6 +103,7 @@ func (w *world) transmit(i, to int, e protocols.Envelope) {
 		}
 		w.votes[vote] = m.hash
 	}
+
 	if to >= w.honest {
 		w.adversary.learn(e.Body)
 	} else {
@@ -99,6 +115,7 @@ func (w *world) transmit(i, to int, e protocols.Envelope) {
 func (w *world) checkBundle(i int, b message) {
 	var hashes []byte
 	for j := range w.machines {
+		// A missing record fails to decode and yields no votes. If the bundle names one, the hashes differ below.
 		_, own, _ := decodeVotes(w.Nodes[i].Disk[recordVotes+key{names[j], b.topic}.id()])
 		if vote := own[b.vote-kindEcho]; vote != nil && b.senders.has(j) {
 			hashes = append(hashes, vote.hash[:]...)
@@ -111,12 +128,14 @@ func (w *world) checkBundle(i int, b message) {
 
 // checkVotesArrived checks what Bracha's proof needs: each honest member has each vote of the others, and no other.
 func (w *world) checkVotesArrived() {
-	vote := func(at, of int, k key, kind byte) (hash Hash) {
-		if in := w.machines[at].instances[k]; in != nil && in.votes(kind)[of] != none {
-			hash = in.values[in.votes(kind)[of]].hash
+	vote := func(at, of int, k key, kind byte) Hash {
+		in := w.machines[at].instances[k]
+		if in == nil || in.votes(kind)[of] == none {
+			return Hash{}
 		}
-		return hash
+		return in.values[in.votes(kind)[of]].hash
 	}
+
 	for i := range w.honest {
 		for k := range w.machines[i].instances {
 			for j := range w.honest {
@@ -141,25 +160,29 @@ func (w *world) restart(i int) {
 			w.Do(j, w.machines[j].Resync(w.Now, names[i]))
 		}
 	}
+
 	for _, b := range w.plan {
-		if b[0] == fmt.Sprint(i) && w.began[b] {
+		if b.member == i && w.began[b] {
 			w.begin(b)
 		}
 	}
 }
 
 // begin makes the application call Broadcast, again after each restart.
-func (w *world) begin(b [2]string) {
-	if i := int(b[0][0] - '0'); w.Up(i) {
+func (w *world) begin(b planned) {
+	if w.Up(b.member) {
 		w.began[b] = true
-		w.broadcast(i, b[1], "payload of "+b[0]+b[1])
+		w.broadcast(b.member, b.topic, fmt.Sprintf("payload of %d%s", b.member, b.topic))
 	}
 }
 
+// step lets some time pass, and then causes one random event.
 func (w *world) step() {
 	w.Run(protocols.Time(w.Rand.IntN(100)))
 	i, j := w.Rand.IntN(w.honest), w.Rand.IntN(w.honest)
-	switch r := w.Rand.IntN(20); {
+	r := w.Rand.IntN(20)
+
+	switch {
 	case !w.Up(i):
 		w.restart(i)
 	case r < 4:
@@ -175,6 +198,7 @@ func (w *world) step() {
 	}
 }
 
+// settle ends the crashes, lets all broadcasts finish, and checks the outcome.
 func (w *world) settle() {
 	w.Crash = nil
 	for i := range w.honest {
@@ -185,6 +209,7 @@ func (w *world) settle() {
 	for _, b := range w.plan {
 		w.begin(b)
 	}
+
 	w.Until(1000*pullAfter, w.Quiet)
 	if !w.Quiet() {
 		w.Fatal("the traffic does not stop")
@@ -193,15 +218,16 @@ func (w *world) settle() {
 	w.checkVotesArrived()
 }
 
+// verdict checks validity, agreement and totality.
 func (w *world) verdict() {
 	for _, b := range w.plan {
-		i := int(b[0][0] - '0')
-		if len(w.result[fmt.Sprintf("%s/%s", names[i], b[1])]) == 0 {
+		if len(w.result[fmt.Sprintf("%s/%s", names[b.member], b.topic)]) == 0 {
 			w.Fatalf("validity: nobody delivered %v", b)
 		}
 	}
+
 	for k, got := range w.result {
-		payload := got[0][2:]
+		payload := got[0][2:] // each result is the member's digit, a colon and the payload
 		who := map[byte]bool{}
 		for _, g := range got {
 			who[g[0]] = true
@@ -213,6 +239,7 @@ func (w *world) verdict() {
 			w.Fatalf("totality: %s: %q", k, got)
 		}
 	}
+
 	for i := range w.honest {
 		checkValues(w.TB.(*testing.T), w.machines[i])
 		w.compareRestored(i)
@@ -241,9 +268,7 @@ func durable(m *Machine) map[key]string {
 // compareRestored checks that Restore reproduces the durable state of the running machine.
 func (w *world) compareRestored(i int) {
 	m, _, err := Restore(w.machines[i].cfg, w.Nodes[i].Disk.Records())
-	if err != nil {
-		w.Fatal(err)
-	}
+	must.Do(w, err)
 	live, back := durable(w.machines[i]), durable(m)
 	if fmt.Sprint(live) != fmt.Sprint(back) {
 		w.Fatalf("live     %v\nrestored %v", live, back)
@@ -260,33 +285,39 @@ type adversary struct {
 
 var forgeries = []string{"forged", "also forged", "payload of 0topic"}
 
-func (l *adversary) learn(body []byte) {
+func (a *adversary) learn(body []byte) {
 	m, err := decode(body)
 	if err != nil || (m.kind != kindEcho && m.kind != kindReady) {
 		return
 	}
-	l.add(key{m.sender, m.topic}, signed{m.hash, m.sig})
+	a.add(key{m.sender, m.topic}, signed{m.hash, m.sig})
 }
 
-func (l *adversary) add(k key, s signed) {
-	if len(l.known[k]) == 0 {
-		l.keys = append(l.keys, k)
+func (a *adversary) add(k key, s signed) {
+	if len(a.known[k]) == 0 {
+		a.keys = append(a.keys, k)
 	}
-	if !slices.Contains(l.known[k], s) {
-		l.known[k] = append(l.known[k], s)
+	if !slices.Contains(a.known[k], s) {
+		a.known[k] = append(a.known[k], s)
 	}
 }
 
-func (l *adversary) act() {
-	w, rng := l.w, l.w.Rand
-	from, to := w.honest+rng.IntN(len(w.Nodes)-w.honest), rng.IntN(w.honest)
+// act sends one random message from a Byzantine member to an honest member.
+func (a *adversary) act() {
+	w := a.w
+	rng := a.w.Rand
+	from := w.honest + rng.IntN(len(w.Nodes)-w.honest)
+	to := rng.IntN(w.honest)
 	me := names[from]
+
 	forged := forgeries[rng.IntN(len(forgeries))]
 	topic := []string{"topic", "other"}[rng.IntN(2)]
 	own := signedBy(me, topic, forged)
-	l.add(key{me, topic}, own)
-	k := l.keys[rng.IntN(len(l.keys))]
-	s := l.known[k][rng.IntN(len(l.known[k]))]
+	a.add(key{me, topic}, own)
+
+	k := a.keys[rng.IntN(len(a.keys))]
+	s := a.known[k][rng.IntN(len(a.known[k]))]
+
 	var body []byte
 	switch rng.IntN(11) {
 	case 0, 1:
@@ -320,13 +351,17 @@ func (l *adversary) act() {
 
 func TestSimulation(t *testing.T) {
 	seeds := level.Pick[uint64](4, 60, 600)
-	for _, row := range []struct {
+	tests := []struct {
 		n, honest int
 		guests    []protocols.NodeID
 	}{
-		{4, 3, nil}, {5, 4, nil}, {7, 5, nil},
+		{4, 3, nil},
+		{5, 4, nil},
+		{7, 5, nil},
 		{7, 4, []protocols.NodeID{names[0], names[5], names[6]}}, // Byzantine: one member and two guests
-	} {
+	}
+
+	for _, row := range tests {
 		for seed := range seeds {
 			t.Run(fmt.Sprintf("n=%d,guests=%d/%d", row.n, len(row.guests), seed), func(t *testing.T) {
 				w := newWorld(t, seed, row.n, row.honest, row.guests...)
