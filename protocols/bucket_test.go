@@ -17,27 +17,34 @@ func TestBucket(t *testing.T) {
 		for range 200 {
 			now += rapid.Int64Range(0, 3000).Draw(t, "wait")
 			n := rapid.Int64Range(1, burst).Draw(t, "n")
-			had := b
-			left := had.Left(Time(now))
-			if ok := b.Take(Time(now), n); ok != (left >= n) {
+			before := b
+			left := before.Left(Time(now))
+
+			ok := b.Take(Time(now), n)
+			if ok != (left >= n) {
 				t.Fatalf("Take(%d) with %d tokens left = %v, want true exactly if enough are left", n, left, ok)
-			} else if ok {
-				taken += n
-			} else if at := b.When(n); had.Left(at-1) >= n || had.Left(at) < n {
-				t.Fatalf("at %d there are not %d for the first time", at, n)
 			}
+			if ok {
+				taken += n
+			} else if at := b.When(n); before.Left(at-1) >= n || before.Left(at) < n {
+				t.Fatalf("When(%d) = %d, want the first time with that many tokens", n, at)
+			}
+
 			if taken*1000 > burst*1000+now*rate {
 				t.Fatalf("%d taken in %d ms", taken, now)
 			}
 			if left < 0 || left > burst {
-				t.Fatal(left)
+				t.Fatalf("Left = %d, want 0 to %d", left, burst)
 			}
 		}
-		if b.Left(1<<60) != burst {
-			t.Fatal("not full after a long time")
+
+		const muchLater = 1 << 60
+		if left := b.Left(muchLater); left != burst {
+			t.Fatalf("Left after a long time = %d, want %d", left, burst)
 		}
-		b.Spend(1<<60, burst+10)
-		if left := b.Left(1 << 60); left != -10 {
+
+		b.Spend(muchLater, burst+10)
+		if left := b.Left(muchLater); left != -10 {
 			t.Fatalf("Left = %d, want -10", left)
 		}
 	})

@@ -8,14 +8,20 @@ func TestEstimateFollowsRoundTrips(t *testing.T) {
 	if got := e.Bound(); got != InitialBound {
 		t.Errorf("bound before any measurement = %d ms, want %d ms", got, InitialBound)
 	}
-	for _, step := range []struct {
+	steps := []struct {
 		rtt         Time
 		times       int
 		least, most Time
 	}{
-		{200, 1, 600, 600}, {200, 20, 400, 400}, {1000, 1, 1000, 1200}, {1000, 60, 1980, 2000},
-		{1, 100, MinBound, MinBound}, {3_600_000, 1, MaxBound, MaxBound},
-	} {
+		{rtt: 200, times: 1, least: 600, most: 600},
+		{rtt: 200, times: 20, least: 400, most: 400},
+		{rtt: 1000, times: 1, least: 1000, most: 1200},
+		{rtt: 1000, times: 60, least: 1980, most: 2000},
+		{rtt: 1, times: 100, least: MinBound, most: MinBound},
+		{rtt: 3_600_000, times: 1, least: MaxBound, most: MaxBound},
+	}
+
+	for _, step := range steps {
 		for range step.times {
 			e.Observe(0, step.rtt)
 		}
@@ -28,9 +34,13 @@ func TestEstimateFollowsRoundTrips(t *testing.T) {
 
 // TestStaleEstimateYieldsOnlyToAFasterRoundTrip checks rule E1.
 func TestStaleEstimateYieldsOnlyToAFasterRoundTrip(t *testing.T) {
-	for _, c := range []struct{ age, rtt, want Time }{
-		{staleAfter - 1, 200, 900}, {staleAfter, 200, 200}, {staleAfter, 1800, 1100},
-	} {
+	tests := []struct{ age, rtt, want Time }{
+		{staleAfter - 1, 200, 900},
+		{staleAfter, 200, 200},
+		{staleAfter, 1800, 1100},
+	}
+
+	for _, c := range tests {
 		var e Estimate
 		e.Observe(5, 1000)
 		e.Observe(5+c.age, c.rtt)
@@ -51,7 +61,13 @@ func estimatorOf(rtts map[NodeID]Time) Estimator {
 
 // TestFaultyMembersCannotSetThePace checks rule E2: whatever x and y do, the pace is that of an honest member.
 func TestFaultyMembersCannotSetThePace(t *testing.T) {
-	for _, c := range []struct{ faulty, want Time }{{0, 2 * 110}, {125, 2 * 125}, {3_600_000, 2 * 130}} {
+	tests := []struct{ faulty, want Time }{
+		{0, 2 * 110},
+		{125, 2 * 125},
+		{3_600_000, 2 * 130},
+	}
+
+	for _, c := range tests {
 		estimate := estimatorOf(map[NodeID]Time{"a": 100, "b": 110, "c": 120, "d": 130, "x": c.faulty, "y": c.faulty})
 		if got := estimate.Pace("self", seven).Bound; got != c.want {
 			t.Errorf("bound with two members that answer after %d ms = %d ms, want %d ms", c.faulty, got, c.want)
@@ -72,7 +88,8 @@ func TestOnlyMembersOutsideTheQuorumLag(t *testing.T) {
 	rtts := map[NodeID]Time{"a": 100, "b": 100, "c": 100, "d": 100, "x": 250, "y": 251}
 	estimate := Estimator(func(id NodeID) Estimate {
 		e := estimatorOf(rtts)(id)
-		e.Owes, e.OwesSince = id == "d", 7000
+		e.Owes = id == "d"
+		e.OwesSince = 7000
 		return e
 	})
 	for id, want := range map[NodeID]Time{"a": Never, "d": 7200, "x": Never, "y": 0} {
@@ -80,6 +97,7 @@ func TestOnlyMembersOutsideTheQuorumLag(t *testing.T) {
 			t.Errorf("%s lags from %d, want %d", id, got, want)
 		}
 	}
+
 	rtts = map[NodeID]Time{"a": 100, "d": 100, "y": 4000}
 	for _, estimate := range []Estimator{estimate, nil} {
 		if p := estimate.Pace("self", seven); p.Bound != InitialBound || p.LagsFrom("y") != Never {

@@ -7,21 +7,30 @@ import (
 )
 
 func TestQuorums(t *testing.T) {
-	rows := []struct{ n, f, echo, amplify, deliver, threshold int }{
-		{1, 0, 1, 1, 1, 1},
-		{2, 0, 2, 1, 1, 2},
-		{3, 0, 2, 1, 1, 2},
-		{4, 1, 3, 2, 3, 3},
-		{5, 1, 4, 2, 3, 4},
-		{7, 2, 5, 3, 5, 5},
-		{10, 3, 7, 4, 7, 7},
-		{128, 42, 86, 43, 85, 86},
+	type quorums struct{ n, f, echo, amplify, deliver, threshold int }
+	rows := []quorums{
+		{n: 1, f: 0, echo: 1, amplify: 1, deliver: 1, threshold: 1},
+		{n: 2, f: 0, echo: 2, amplify: 1, deliver: 1, threshold: 2},
+		{n: 3, f: 0, echo: 2, amplify: 1, deliver: 1, threshold: 2},
+		{n: 4, f: 1, echo: 3, amplify: 2, deliver: 3, threshold: 3},
+		{n: 5, f: 1, echo: 4, amplify: 2, deliver: 3, threshold: 4},
+		{n: 7, f: 2, echo: 5, amplify: 3, deliver: 5, threshold: 5},
+		{n: 10, f: 3, echo: 7, amplify: 4, deliver: 7, threshold: 7},
+		{n: 128, f: 42, echo: 86, amplify: 43, deliver: 85, threshold: 86},
 	}
-	for _, r := range rows {
-		if MaxFaulty(r.n) != r.f || EchoQuorum(r.n) != r.echo || ReadyAmplification(r.n) != r.amplify ||
-			DeliveryQuorum(r.n) != r.deliver || Threshold(r.n) != r.threshold {
-			t.Errorf("n=%d: got f=%d echo=%d amplify=%d deliver=%d t=%d", r.n, MaxFaulty(r.n), EchoQuorum(r.n),
-				ReadyAmplification(r.n), DeliveryQuorum(r.n), Threshold(r.n))
+
+	for _, want := range rows {
+		n := want.n
+		got := quorums{
+			n:         n,
+			f:         MaxFaulty(n),
+			echo:      EchoQuorum(n),
+			amplify:   ReadyAmplification(n),
+			deliver:   DeliveryQuorum(n),
+			threshold: Threshold(n),
+		}
+		if got != want {
+			t.Errorf("quorums = %+v, want %+v", got, want)
 		}
 	}
 }
@@ -55,14 +64,18 @@ func TestMembers(t *testing.T) {
 		for _, i := range want {
 			s.Add(i)
 		}
+
 		got := 0
 		for i := range MaxMembers {
 			if s.Has(i) {
 				got++
 			}
 		}
-		if got != len(want) || s.Len() != len(want) {
-			t.Fatalf("%d and %d of %d members", got, s.Len(), len(want))
+		if got != len(want) {
+			t.Fatalf("Has is true for %d members, want %d", got, len(want))
+		}
+		if s.Len() != len(want) {
+			t.Fatalf("Len = %d, want %d", s.Len(), len(want))
 		}
 	})
 }

@@ -29,12 +29,14 @@ func TestWindow(t *testing.T) {
 					0, 1, 63, 64, 65, windowSize - 1, windowSize, windowSize + 63, windowSize + 64, 1 << 31,
 				}).Draw(t, "on")
 			}))
+
 		for range 200 {
 			c := counters.Draw(t, "counter")
 			want := !seen[c] && c+windowSize >= next
 			if got := w.Fresh(c); got != want {
 				t.Fatalf("counter %d of %d: fresh %v, want %v", c, next, got, want)
 			}
+
 			if want {
 				w.Mark(c)
 				seen[c] = true

@@ -52,17 +52,20 @@ func mustProveNothing(t *testing.T, what string, e *Evidence) {
 	}
 }
 
-// TestEveryOffenceConvictsFromTheFileAlone checks rule D11, and the same for every other kind of evidence.
+// TestEveryOffenceConvictsFromTheFileAlone checks rule D11 of docs/spec/resharing.md, and the same for every other kind
+// of evidence.
 func TestEveryOffenceConvictsFromTheFileAlone(t *testing.T) {
 	seen := make(map[module.Hash]bool)
 	eachKind(t, func(t *testing.T, kind string, e *Evidence) {
 		verdict, err := must.Get(Parse(e.PEM())).Verify(protocols.VerifyIdentity)
-		if err != nil || verdict.Culprit != ids[culprit] || verdict.Kind != kind || verdict.Federation != federation {
-			t.Fatalf("Verify = %+v, %v, want a verdict against member %d in this federation", verdict, err, culprit)
+		must.Succeed(t, "Verify", err)
+		if verdict.Culprit != ids[culprit] || verdict.Kind != kind || verdict.Federation != federation {
+			t.Fatalf("Verify = %+v, want a verdict against member %d in this federation", verdict, culprit)
 		}
 		if direct := must.Get(e.Verify(protocols.VerifyIdentity)); direct != verdict {
 			t.Errorf("verdict before encoding = %+v, want %+v", direct, verdict)
 		}
+
 		if seen[verdict.ID] {
 			t.Errorf("ID %v is that of another kind, want a new one", verdict.ID)
 		}
@@ -82,6 +85,7 @@ func TestChangedEvidenceProvesNothing(t *testing.T) {
 				t.Fatalf("Verify with a change of byte %d of %d = %+v, want an error", i, len(original), verdict)
 			}
 		}
+
 		for _, changed := range [][]byte{original[:len(original)-1], append(original, 0)} {
 			if verdict, err := verifyBytes(changed); err == nil {
 				t.Errorf("Verify of %d instead of %d bytes = %+v, want an error", len(changed), len(original), verdict)
@@ -93,7 +97,7 @@ func TestChangedEvidenceProvesNothing(t *testing.T) {
 // TestInventedScopeProvesNothing moves true proofs into well-formed scopes that the culprit never signed.
 func TestInventedScopeProvesNothing(t *testing.T) {
 	all := allEvidence()
-	for name, change := range map[string]func(*Ceremony){
+	changes := map[string]func(*Ceremony){
 		"another federation": func(c *Ceremony) { c.Federation[0]++ },
 		"another number":     func(c *Ceremony) { c.Number++ },
 		"a missing member":   func(c *Ceremony) { c.Participants = c.Participants[:3] },
@@ -102,14 +106,19 @@ func TestInventedScopeProvesNothing(t *testing.T) {
 		"an honest scapegoat": func(c *Ceremony) {
 			c.Participants[0].ID, c.Participants[culprit].ID = ids[culprit], ids[0]
 		},
-	} {
+	}
+
+	for name, change := range changes {
 		invented := ceremony
 		invented.Participants = slices.Clone(ceremony.Participants)
 		change(&invented)
 		inventedIDs := xslices.Map(invented.Participants, func(p Participant) module.MemberID { return p.ID })
+		// The true committee's number is two below the ceremony's.
 		inventedCommittee := module.NewCommittee(invented.Federation, uint32(invented.Number-2), inventedIDs)
+
 		for kind, e := range all {
-			e.ceremony, e.committee = invented, inventedCommittee
+			e.ceremony = invented
+			e.committee = inventedCommittee
 			isCommittee := e.source == sourceSign || e.source == sourceConsensus
 			if e.source == sourceReshare || (isCommittee && inventedCommittee.ID == committee.ID) {
 				continue // the change does not concern this scope
@@ -123,7 +132,8 @@ func TestInventedScopeProvesNothing(t *testing.T) {
 // the session, the dealer's index and the dealer's name.
 func TestHonestDealerCannotBeFramed(t *testing.T) {
 	honest, bad := newResharing(true), newResharing(false)
-	complaint, dealer := bad.complaint(), ids[culprit]
+	complaint := bad.complaint()
+	dealer := ids[culprit]
 
 	// Both dealings have the same nonce, so the proof in the complaint is true for the honest dealing too.
 	mustProveNothing(t, "good shares", FromDealing(honest.session, dealer, honest.dealing, honest.sig, complaint))
@@ -131,7 +141,7 @@ func TestHonestDealerCannotBeFramed(t *testing.T) {
 	mustProveNothing(t, "a scapegoat", FromDealing(bad.session, ids[0], bad.dealing, bad.sig, complaint))
 
 	otherIndex := bytes.Clone(complaint)
-	otherIndex[7]++
+	otherIndex[7]++ // the last byte of the dealer's index
 	mustProveNothing(t, "another index", FromDealing(honest.session, dealer, honest.dealing, honest.sig, otherIndex))
 
 	// Against another public share, every share of the honest dealing would look bad.
@@ -154,19 +164,27 @@ func TestProofsOfOneOffenceHaveOneID(t *testing.T) {
 		e, _ := FromCommittee(scope, doubleVotes(members[signer], scope, slots...))
 		return must.Get(e.Verify(protocols.VerifyIdentity)).ID
 	}
+
 	first := id(culprit, committee, 3, 4)
 	if again := id(culprit, committee, 8, 9); again != first {
 		t.Errorf("ID of a second proof = %v, want %v", again, first)
 	}
-	if id(0, committee, 3, 4) == first || id(culprit, module.NewCommittee(federation, 6, ids), 3, 4) == first {
-		t.Errorf("another culprit or committee has the ID %v, want another", first)
+	if id(0, committee, 3, 4) == first {
+		t.Errorf("another culprit has the ID %v, want another", first)
+	}
+	if id(culprit, module.NewCommittee(federation, 6, ids), 3, 4) == first {
+		t.Errorf("another committee has the ID %v, want another", first)
 	}
 }
 
 func TestSuspicionIsNoEvidence(t *testing.T) {
-	for _, fault := range []protocols.Fault{
-		{Kind: dkg.FaultComplaint}, {Kind: sign.FaultBadPartial}, {Kind: consensus.FaultTwoVotes, Proof: []byte{1}},
-	} {
+	faults := []protocols.Fault{
+		{Kind: dkg.FaultComplaint},
+		{Kind: sign.FaultBadPartial},
+		{Kind: consensus.FaultTwoVotes, Proof: []byte{1}},
+	}
+
+	for _, fault := range faults {
 		_, inCeremony := FromCeremony(ceremony, fault)
 		_, inCommittee := FromCommittee(committee, fault)
 		if inCeremony || inCommittee {
@@ -191,17 +209,21 @@ func TestParseTakesExactlyOneBlock(t *testing.T) {
 	if got, err := Parse([]byte(mailed)); err != nil || !bytes.Equal(got.Bytes(), e.Bytes()) {
 		t.Errorf("Parse of a mailed file = %v, want the same evidence", err)
 	}
-	for name, text := range map[string]string{
+
+	malformed := map[string]string{
 		"nothing":      "",
 		"two blocks":   file + file,
 		"a header":     strings.Replace(file, "-\n", "-\nCulprit: alice\n\n", 1),
 		"another type": strings.ReplaceAll(file, "EVIDENCE", "CHARTER"),
 		"a huge file":  file + strings.Repeat("\n", MaxFileSize),
-	} {
+	}
+
+	for name, text := range malformed {
 		if _, err := Parse([]byte(text)); !errors.Is(err, ErrMalformed) {
 			t.Errorf("Parse of %s = %v, want ErrMalformed", name, err)
 		}
 	}
+
 	if _, err := Decode(append(e.Bytes(), make([]byte, MaxSize)...)); !errors.Is(err, ErrMalformed) {
 		t.Errorf("Decode of more than MaxSize = %v, want ErrMalformed", err)
 	}
@@ -214,6 +236,7 @@ func FuzzEvidence(f *testing.F) {
 		f.Add(all[kind].Bytes())
 	}
 	f.Add(all[KindBadDealing].PEM())
+
 	f.Fuzz(func(t *testing.T, b []byte) {
 		e, err := Decode(b)
 		if err == nil && !bytes.Equal(e.Bytes(), b) {
@@ -224,6 +247,7 @@ func FuzzEvidence(f *testing.F) {
 				return
 			}
 		}
+
 		verdict, err := e.Verify(protocols.VerifyIdentity)
 		if err == nil && (verdict.Culprit != ids[culprit] || verdict.Federation != federation) {
 			t.Fatalf("verdict = %+v, want an error or the true culprit", verdict)

@@ -22,7 +22,8 @@ func Example() {
 			log.Fatal(err)
 		}
 		id := protocols.IDOf(public)
-		secrets[id], ceremony.Participants = secret, append(ceremony.Participants, evidence.Participant{ID: id})
+		secrets[id] = secret
+		ceremony.Participants = append(ceremony.Participants, evidence.Participant{ID: id})
 		return id
 	}
 	alice, mallory := addParticipant(), addParticipant()

@@ -46,9 +46,11 @@ type keyGeneration struct {
 
 // generateKey runs the ceremony. For the culprit's broadcast number i, tamper returns what it broadcasts instead.
 func generateKey(tamper func(i int, b dkg.Broadcast) []dkg.Broadcast) *keyGeneration {
-	run, machines := new(keyGeneration), make([]*dkg.Machine, size)
+	run := new(keyGeneration)
+	machines := make([]*dkg.Machine, size)
 	var queue []func()
 	var handle func(i int, effects dkg.Effects)
+
 	deliver := func(from int, b dkg.Broadcast) {
 		// A member that broadcasts to itself alone delivers at once, with its real signature.
 		sig := must.Get(members[from].echo(ids[from]).Broadcast(0, b.Topic, b.Payload)).Out[0].Signature
@@ -56,6 +58,7 @@ func generateKey(tamper func(i int, b dkg.Broadcast) []dkg.Broadcast) *keyGenera
 			queue = append(queue, func() { handle(i, machines[i].Delivered(ids[from], b.Topic, b.Payload, sig)) })
 		}
 	}
+
 	handle = func(i int, effects dkg.Effects) {
 		run.faults = append(run.faults, effects.Faults...)
 		for _, job := range effects.Work {
@@ -76,14 +79,18 @@ func generateKey(tamper func(i int, b dkg.Broadcast) []dkg.Broadcast) *keyGenera
 			}
 		}
 	}
+
 	for i, m := range members {
 		machine, effects, err := dkg.New(dkg.Config{
-			Params: dkgParams, Self: m.ID, Notary: ceremony.Notary(protocols.VerifyIdentity),
+			Params:     dkgParams,
+			Self:       m.ID,
+			Notary:     ceremony.Notary(protocols.VerifyIdentity),
 			HostSecret: func() [32]byte { return [32]byte(m.hostSecret) },
 		})
 		machines[i] = must.Get(machine, err)
 		handle(i, effects)
 	}
+
 	for i := 0; i < len(queue); i++ {
 		queue[i]()
 	}
@@ -106,6 +113,7 @@ func keyGenerationFaults() []protocols.Fault {
 	malformed := replace(0, func(b dkg.Broadcast) []dkg.Broadcast {
 		return []dkg.Broadcast{{Topic: b.Topic, Payload: b.Payload[1:]}}
 	})
+
 	badShare := replace(0, func(b dkg.Broadcast) []dkg.Broadcast {
 		hostKeys := xslices.Map(members, func(m member) []byte { return m.HostKey[:] })
 		hosts := must.Get(chilldkg.NewSessionParams(hostKeys, threshold))
@@ -113,6 +121,7 @@ func keyGenerationFaults() []protocols.Fault {
 			bytes32("random"), func(id int) bool { return id == victim }))
 		return []dkg.Broadcast{b}
 	})
+
 	complaint := dkg.Broadcast{Topic: badShare.sent[victim][1].Topic, Payload: []byte("no reason")}
 	falseComplaint := replace(1, func(dkg.Broadcast) []dkg.Broadcast { return []dkg.Broadcast{complaint} })
 	both := replace(0, func(b dkg.Broadcast) []dkg.Broadcast {
@@ -131,19 +140,29 @@ func (m member) share() []byte {
 	return must.Get(dkg.RecoverShare(dkgParams, keyRecord, [32]byte(m.hostSecret)))
 }
 
-// badPartialSignature lets the victim coordinate a session in which the culprit vouches for a wrong partial signature.
+// badPartialSignature lets the victim coordinate a session in which the culprit attests to a wrong partial signature.
 func badPartialSignature() protocols.Fault {
 	machines := make([]*sign.Machine, threshold) // exactly t members are online, so the culprit must sign
 	for i, m := range members[:threshold] {
 		machines[i] = must.Get(sign.New(sign.Config{
-			Self: m.ID, Members: ids, Committee: committee.ID, Rand: rand.NewChaCha8([32]byte{byte(i)}),
-			Sign: m.sign, Verify: protocols.VerifyIdentity,
+			Self:      m.ID,
+			Members:   ids,
+			Committee: committee.ID,
+			Rand:      rand.NewChaCha8([32]byte{byte(i)}),
+			Sign:      m.sign,
+			Verify:    protocols.VerifyIdentity,
 		}))
-		must.Get(0, machines[i].AddKey(sign.Key{Participants: ids, Share: sign.BitcoinShare{
-			T: threshold, ThreshPK: [33]byte(key.Public), SecShare: m.share(),
+		share := sign.BitcoinShare{
+			T:         threshold,
+			ThreshPK:  [33]byte(key.Public),
+			SecShare:  m.share(),
 			PubShares: xslices.Map(key.PublicShares, func(b []byte) [33]byte { return [33]byte(b) }),
-		}}))
+		}
+		if err := machines[i].AddKey(sign.Key{Participants: ids, Share: share}); err != nil {
+			panic(err)
+		}
 	}
+
 	var faults []protocols.Fault
 	var queue []func()
 	var handle func(i int, effects protocols.Effects[sign.Event])
@@ -162,6 +181,7 @@ func badPartialSignature() protocols.Fault {
 			}
 		}
 	}
+
 	items := []sign.Item{{Message: bytes32("message")}}
 	for i, machine := range machines {
 		handle(i, machine.Approve(0, [32]byte{9}, [32]byte{}, items, ids[victim]))
@@ -176,14 +196,22 @@ func badPartialSignature() protocols.Fault {
 type partialForger struct{ digest []byte }
 
 func (f *partialForger) tamper(msg []byte) []byte {
-	const ready, partial, header = 1, 4, 1 + 32 + 4
+	const (
+		ready   = 1
+		partial = 4
+		header  = 1 + 32 + 4 // the kind, the request and the first item
+	)
+
 	msg = bytes.Clone(msg)
-	switch body := msg[header:]; msg[0] {
+	body := msg[header:]
+	switch msg[0] {
 	case ready:
 		f.digest = body[:32]
 	case partial:
 		const tag = "frostfed/v1/sign/psig"
-		ref, attestation, psig := body[:32], body[32:96], body[len(body)-32:]
+		ref := body[:32]
+		attestation := body[32:96]
+		psig := body[len(body)-32:]
 		psig[31] ^= 1
 		hash := module.Sum(tag, slices.Concat(sized(string(ids[culprit])), f.digest, ref, psig))
 		sig := must.Get(members[culprit].sign(append([]byte(tag), hash[:]...)))
@@ -206,6 +234,7 @@ func doubleVotes(signer member, scope module.Committee, slots ...uint64) protoco
 	return protocols.Fault{Culprit: signer.ID, Kind: consensus.FaultDoubleVotes, Proof: proof}
 }
 
+// sized returns s behind its length in one byte.
 func sized(s string) []byte { return append([]byte{byte(len(s))}, s...) }
 
 // A resharing is the culprit's signed dealing in a session that renews the committee's shares.
@@ -218,10 +247,14 @@ type resharing struct {
 
 func newResharing(honest bool) *resharing {
 	r := &resharing{params: reshare.Params{
-		Federation: federation, Ceremony: 8, OldThreshold: threshold, NewThreshold: threshold,
-		Keys:      []reshare.Key{{Public: key.Public, PublicShares: slices.Clone(key.PublicShares)}},
-		Receivers: xslices.Map(members, func(m member) [33]byte { return m.HostKey }),
+		Federation:   federation,
+		Ceremony:     8,
+		OldThreshold: threshold,
+		NewThreshold: threshold,
+		Keys:         []reshare.Key{{Public: key.Public, PublicShares: slices.Clone(key.PublicShares)}},
+		Receivers:    xslices.Map(members, func(m member) [33]byte { return m.HostKey }),
 	}}
+
 	dealer := members[culprit]
 	r.session = must.Get(reshare.NewSession(r.params))
 	r.dealing = must.Get(r.session.Deal(culprit, dealer.hostSecret, [][]byte{dealer.share()}))

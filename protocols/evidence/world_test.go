@@ -27,7 +27,8 @@ var (
 	ids        = xslices.Map(members, func(m member) module.MemberID { return m.ID })
 	committee  = module.NewCommittee(federation, 5, ids)
 	ceremony   = Ceremony{
-		Federation: federation, Number: 7,
+		Federation:   federation,
+		Number:       7,
 		Participants: xslices.Map(members, func(m member) Participant { return m.Participant }),
 	}
 )
@@ -38,7 +39,8 @@ type member struct {
 	hostSecret []byte
 }
 
-func newMembers() (list []member) {
+func newMembers() []member {
+	var list []member
 	for i := range size {
 		m := member{identity: ed25519.NewKeyFromSeed(bytes32("identity ", i)), hostSecret: bytes32("host ", i)}
 		m.ID = protocols.IDOf(ed25519.PublicKey(m.identity[ed25519.SeedSize:]))
@@ -55,8 +57,12 @@ func (m member) sign(preimage []byte) ([64]byte, error) {
 // echo returns a broadcast machine of this member in the ceremony.
 func (m member) echo(among ...module.MemberID) *echo.Machine {
 	return must.Get(echo.New(echo.Config{
-		Ceremony: ceremony.ID(), Self: m.ID, Members: among, Sign: m.sign, Verify: protocols.VerifyIdentity,
-		Admit: func(protocols.NodeID, string) bool { return true },
+		Ceremony: ceremony.ID(),
+		Self:     m.ID,
+		Members:  among,
+		Sign:     m.sign,
+		Verify:   protocols.VerifyIdentity,
+		Admit:    func(protocols.NodeID, string) bool { return true },
 	}))
 }
 
