@@ -3,6 +3,7 @@ package acked
 import (
 	"bytes"
 	"errors"
+	"reflect"
 	"slices"
 	"testing"
 
@@ -16,8 +17,14 @@ import (
 
 // seeds are one valid frame of each shape, and near misses.
 func seeds() [][]byte {
-	data := frame{kind: kindData, incarnations: incarnationsOf(7, 9), ack: 3, held: 5, seq: 4,
-		segments: []segment{{false, []byte("whole")}, {true, []byte("begin")}}}.encode()
+	data := frame{
+		kind:         kindData,
+		incarnations: incarnationsOf(7, 9),
+		ack:          3,
+		held:         5,
+		seq:          4,
+		segments:     []segment{{false, []byte("whole")}, {true, []byte("begin")}},
+	}.encode()
 	return [][]byte{
 		frame{kind: kindHello, from: 7, ping: 1}.encode(),
 		frame{kind: kindHello, from: 7, to: 9, ping: 1, pong: 2}.encode(),
@@ -56,6 +63,7 @@ func TestDecodeErrors(t *testing.T) {
 	zero := make([]byte, 8)
 	high := []byte{0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 1} // 2^63
 	insert := func(b []byte, at int, v ...byte) []byte { return slices.Concat(b[:at], v, b[at+1:]) }
+
 	rows := []struct {
 		name string
 		b    []byte
@@ -81,11 +89,13 @@ func TestDecodeErrors(t *testing.T) {
 		{"segment after an unfinished one", append(with(data, header, 1), data[header:]...)},
 		{"too long", make([]byte, MaxFrame+1)},
 	}
+
 	for _, r := range rows {
 		if _, err := decode(r.b); !errors.Is(err, errFrame) {
 			t.Errorf("decoding %s: error %v, want errFrame", r.name, err)
 		}
 	}
+
 	for _, b := range [][]byte{hello, ack, data} {
 		if _, err := decode(b); err != nil {
 			t.Errorf("decoding the valid frame %x: %v", b, err)
@@ -95,28 +105,25 @@ func TestDecodeErrors(t *testing.T) {
 
 func TestEncodeDecode(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		want := frame{kind: kindData, incarnations: rapid.Uint64().Draw(t, "incarnations"),
-			ack: rapid.Uint64Max(maxSeq-1).Draw(t, "ack"), held: rapid.Uint64Max(1<<(window-1)-1).Draw(t, "held"),
-			seq: rapid.Uint64Max(maxSeq-1).Draw(t, "seq")}
+		want := frame{
+			kind:         kindData,
+			incarnations: rapid.Uint64().Draw(t, "incarnations"),
+			ack:          rapid.Uint64Max(maxSeq-1).Draw(t, "ack"),
+			held:         rapid.Uint64Max(1<<(window-1)-1).Draw(t, "held"),
+			seq:          rapid.Uint64Max(maxSeq-1).Draw(t, "seq"),
+		}
 		for i := range rapid.IntRange(1, 5).Draw(t, "segments") {
-			want.segments = append(want.segments, segment{
-				false, bytes.Repeat([]byte{byte(i)}, rapid.IntRange(1, 300).Draw(t, "len")),
-			})
+			size := rapid.IntRange(1, 300).Draw(t, "len")
+			want.segments = append(want.segments, segment{data: bytes.Repeat([]byte{byte(i)}, size)})
 		}
 		want.segments[len(want.segments)-1].more = rapid.Bool().Draw(t, "more")
+
 		got, err := decode(want.encode())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got.incarnations != want.incarnations || got.ack != want.ack || got.held != want.held ||
-			got.seq != want.seq || len(got.segments) != len(want.segments) {
-			t.Fatalf("got %+v want %+v", got, want)
-		}
-		for i := range got.segments {
-			if got.segments[i].more != want.segments[i].more ||
-				!bytes.Equal(got.segments[i].data, want.segments[i].data) {
-				t.Fatalf("segment %d differs", i)
-			}
+		if !reflect.DeepEqual(got, want) {
+			t.Fatalf("decoded %+v, want %+v", got, want)
 		}
 	})
 }
@@ -134,6 +141,7 @@ func FuzzStep(f *testing.F) {
 		greet(m, "mallory", 7)
 		m.Send(0, "mallory", protocols.Echo, []byte("x"))
 		m.Tick(0)
+
 		for i, raw := range [][]byte{a, b, a} {
 			now := protocols.Time(i)
 			e := m.Step(now, "mallory", protocols.Echo, raw)

@@ -2,6 +2,7 @@ package acked
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"reflect"
 	"slices"
@@ -26,6 +27,7 @@ func TestConfig(t *testing.T) {
 		{"protocol twice", func(c *Config) { c.Protocols = []protocols.Protocol{"a", "a"} }},
 		{"too many protocols", func(c *Config) { c.Protocols = make([]protocols.Protocol, MaxProtocols+1) }},
 	}
+
 	if _, err := New(good); err != nil {
 		t.Fatal(err)
 	}
@@ -47,20 +49,22 @@ func panics(f func()) (did bool) {
 
 func TestSendPanics(t *testing.T) {
 	m := mustNew(t, "alice", 1, "bob")
-	for _, r := range []struct {
+	tests := []struct {
 		name     string
 		to       protocols.NodeID
 		protocol protocols.Protocol
 		size     int
 		want     bool
 	}{
-		{"empty", "bob", protocols.Echo, 0, true},
-		{"too large", "bob", protocols.Echo, MaxMessage + 1, true},
-		{"unknown peer", "mallory", protocols.Echo, 1, true},
-		{"self", "alice", protocols.Echo, 1, true},
-		{"protocol", "bob", "chat/1", 1, true},
-		{"largest", "bob", protocols.Echo, MaxMessage, false},
-	} {
+		{name: "empty", to: "bob", protocol: protocols.Echo, size: 0, want: true},
+		{name: "too large", to: "bob", protocol: protocols.Echo, size: MaxMessage + 1, want: true},
+		{name: "unknown peer", to: "mallory", protocol: protocols.Echo, size: 1, want: true},
+		{name: "self", to: "alice", protocol: protocols.Echo, size: 1, want: true},
+		{name: "protocol", to: "bob", protocol: "chat/1", size: 1, want: true},
+		{name: "largest", to: "bob", protocol: protocols.Echo, size: MaxMessage, want: false},
+	}
+
+	for _, r := range tests {
 		if panics(func() { m.Send(0, r.to, r.protocol, make([]byte, r.size)) }) != r.want {
 			t.Errorf("Send (%s) panics: %v, want %v", r.name, !r.want, r.want)
 		}
@@ -77,9 +81,11 @@ func TestSizes(t *testing.T) {
 		for i := range want {
 			want[i] = byte(i * 7 >> 3)
 		}
+
 		p.send(p.alice, "bob", bytes.Clone(want))
 		p.send(p.alice, "bob", []byte("after"))
 		p.Run(0)
+
 		if got := bodies(p.events["bob"]); len(got) != 2 || !bytes.Equal(got[0], want) || string(got[1]) != "after" {
 			t.Errorf("size %d: got %d messages", size, len(got))
 		}
@@ -119,11 +125,13 @@ func TestSelectiveResend(t *testing.T) {
 		lost = lost || hit
 		return hit
 	}
+
 	p.send(p.alice, "bob", bytes.Repeat([]byte{1}, 3*fillBytes)) // four frames
 	p.Run(0)
 	if len(bodies(p.events["bob"])) != 0 {
 		t.Fatal("the message was delivered although a frame is missing")
 	}
+
 	p.Run(resendMin)
 	if len(bodies(p.events["bob"])) != 1 {
 		t.Fatal("the message was not delivered after the retransmission")
@@ -144,11 +152,13 @@ func TestLossUnderTraffic(t *testing.T) {
 		}
 		return lost
 	}
+
 	for i := range 8 {
 		p.send(p.alice, "bob", []byte{byte(i)})
 		p.Run(0)
 		p.Now += resendMin / 2
 	}
+
 	if got := len(bodies(p.events["bob"])); got != 8 {
 		t.Errorf("%d of 8 messages arrived", got)
 	}
@@ -164,6 +174,7 @@ func TestBackOff(t *testing.T) {
 	m.Tick(0)
 	greet(m, "bob", 2)
 	m.Send(0, "bob", protocols.Sign, []byte("x"))
+
 	var at []protocols.Time
 	for now := m.now; now < 130_000; now = m.Deadline() {
 		for range m.Tick(now).Send {
@@ -174,10 +185,12 @@ func TestBackOff(t *testing.T) {
 	if !reflect.DeepEqual(at, want) {
 		t.Fatalf("sent at %v, want %v", at, want)
 	}
+
 	m.PeerDown(121_500, "bob")
 	if e := m.Tick(200_000); len(e.Send) != 0 || m.Deadline() != protocols.Never {
 		t.Fatal("the machine sends, or has a deadline, while its only peer is down")
 	}
+
 	m.PeerUp(200_000, "bob")
 	if e := m.Tick(200_000); len(e.Send) != 1 || m.Deadline() != 201_000 {
 		t.Fatalf("%d envelopes after PeerUp, next at %d", len(e.Send), m.Deadline())
@@ -191,6 +204,7 @@ func TestStalledPeerDelaysNobody(t *testing.T) {
 	p.alice.PeerUp(0, "carol")
 	p.alice.Tick(0)
 	greet(p.alice, "carol", 9)
+
 	for i := range 10 {
 		for _, to := range []protocols.NodeID{"carol", "bob"} {
 			p.alice.Send(0, to, protocols.Echo, []byte{byte(i)})
@@ -205,6 +219,7 @@ func TestStalledPeerDelaysNobody(t *testing.T) {
 	if got := len(bodies(p.events["bob"])); got != 10 {
 		t.Fatalf("bob has %d of 10 messages while carol is silent", got)
 	}
+
 	var events []Event
 	for now := p.alice.Deadline(); now < carolDown; now = p.alice.Deadline() {
 		events = append(events, p.alice.Tick(now).Out...)
@@ -215,6 +230,7 @@ func TestStalledPeerDelaysNobody(t *testing.T) {
 	if s := p.alice.peers["carol"]; !s.stalled || s.attempts == 0 || s.messages != 10 {
 		t.Fatalf("state for carol = %+v, want stalled, with attempts and 10 messages", s)
 	}
+
 	e := p.alice.Step(carolDown, "carol", protocols.Echo,
 		frame{kind: kindAck, incarnations: incarnationsOf(9, 3), ack: 10}.encode())
 	if !reflect.DeepEqual(e.Out, []Event{Recovered{"carol"}}) {
@@ -237,6 +253,7 @@ func TestOverflow(t *testing.T) {
 		{"bytes", 100 << 10, 50, MaxOutboxBytes / (100 << 10)},
 		{"exactly full", 1, MaxOutbox, MaxOutbox},
 	}
+
 	for _, r := range rows {
 		p := newPair(t)
 		p.alice.PeerDown(0, "bob")
@@ -247,6 +264,7 @@ func TestOverflow(t *testing.T) {
 		if over := r.sent > r.wantArrived; s.lost != over || s.messages != r.wantArrived {
 			t.Errorf("%s: state for bob = %+v, want lost = %v and %d messages", r.name, s, over, r.wantArrived)
 		}
+
 		p.alice.PeerUp(0, "bob")
 		p.Run(0)
 		want := min(1, r.sent-r.wantArrived)
@@ -256,6 +274,7 @@ func TestOverflow(t *testing.T) {
 		if n := len(bodies(p.events["bob"])); n != r.wantArrived {
 			t.Errorf("%s: %d messages arrived, want %d", r.name, n, r.wantArrived)
 		}
+
 		p.send(p.alice, "bob", []byte("again"))
 		p.Run(0)
 		if got := bodies(p.events["bob"]); string(got[len(got)-1]) != "again" {
@@ -270,25 +289,27 @@ func TestRestart(t *testing.T) {
 	p := newPair(t)
 	p.send(p.alice, "bob", []byte("old"))
 	p.Run(0)
+
 	p.Now = 10_000
 	p.runBob(3)
 	p.events = map[protocols.NodeID][]Event{}
 	p.send(p.alice, "bob", []byte("lost"))
 	p.Run(0)
 	if !reflect.DeepEqual(p.events["alice"], []Event{Resumed{"bob"}}) {
-		t.Fatalf("alice: %v", p.events["alice"])
+		t.Fatalf("alice got %v, want one Resumed", p.events["alice"])
 	}
 	if len(p.events["bob"]) != 0 {
-		t.Fatalf("bob got %v", p.events["bob"])
+		t.Fatalf("bob got %v, want nothing", p.events["bob"])
 	}
+
 	p.send(p.alice, "bob", []byte("new"))
 	p.send(p.bob, "alice", []byte("hi"))
 	p.Run(0)
 	if got := bodies(p.events["bob"]); len(got) != 1 || string(got[0]) != "new" {
-		t.Fatalf("bob: %q", got)
+		t.Fatalf("bob got %q, want only the new message", got)
 	}
 	if got := bodies(p.events["alice"]); len(got) != 1 || string(got[0]) != "hi" {
-		t.Fatalf("alice: %q", got)
+		t.Fatalf("alice got %q, want only bob's greeting", got)
 	}
 }
 
@@ -303,12 +324,14 @@ func TestOldIncarnationCannotReturn(t *testing.T) {
 			}.encode(),
 			frame{kind: kindHello, from: 2, to: 1, ping: i + 1, pong: i + 1}.encode())
 	}
+
 	p.Now = 10_000
 	p.runBob(3)
 	p.Run(0)
 	if p.alice.peers["bob"].incarnation != 3 {
 		t.Fatal("alice did not accept bob's new incarnation")
 	}
+
 	challenges := p.alice.peers["bob"].challenges
 	p.events = map[protocols.NodeID][]Event{}
 	for _, raw := range old[:2*challenges] { // every response that Bob's old incarnation can have sent
@@ -320,6 +343,7 @@ func TestOldIncarnationCannotReturn(t *testing.T) {
 	if b := p.alice.peers["bob"].incarnation; b != 3 {
 		t.Fatalf("alice has accepted incarnation %d of bob, want 3", b)
 	}
+
 	p.send(p.bob, "alice", []byte("still here"))
 	p.Run(0)
 	if got := bodies(p.events["alice"]); len(got) != 1 || len(p.events["alice"]) != 1 {
@@ -334,6 +358,7 @@ func TestRapidRestartsAreRateLimited(t *testing.T) {
 	m.PeerUp(0, "mallory")
 	m.Tick(0)
 	greet(m, "mallory", 2)
+
 	resumed := 0
 	const seconds = 10
 	for now := protocols.Time(0); now < seconds*1000; now += 10 {
@@ -342,6 +367,7 @@ func TestRapidRestartsAreRateLimited(t *testing.T) {
 		m.Tick(now)
 		resumed += count[Resumed](greet(m, "mallory", incarnation))
 	}
+
 	if resumed != seconds { // The first restart does not wait for a second after the first contact.
 		t.Fatalf("Resumed %d times in %d seconds, want %d", resumed, seconds, seconds)
 	}
@@ -357,37 +383,45 @@ func TestFaults(t *testing.T) {
 	for i := range uint64(18) {
 		oversized = append(oversized, data(i, half))
 	}
+
 	rows := []struct {
 		name     string
-		from     protocols.NodeID
-		protocol protocols.Protocol
+		from     protocols.NodeID   // mallory by default
+		protocol protocols.Protocol // Echo by default
 		frames   [][]byte
 		want     string
 	}{
-		{"unknown peer", "eve", protocols.Echo, [][]byte{data(0, one)}, FaultNotPeer},
-		{"protocol", "mallory", "chat/1", [][]byte{data(0, one)}, FaultUnknownProtocol},
-		{"garbage", "mallory", protocols.Echo, [][]byte{{1, 2, 3}}, FaultMalformed},
-		{"too long", "mallory", protocols.Echo, [][]byte{make([]byte, MaxFrame+1)}, FaultMalformed},
+		{name: "unknown peer", from: "eve", frames: [][]byte{data(0, one)}, want: FaultNotPeer},
+		{name: "protocol", protocol: "chat/1", frames: [][]byte{data(0, one)}, want: FaultUnknownProtocol},
+		{name: "garbage", frames: [][]byte{{1, 2, 3}}, want: FaultMalformed},
+		{name: "too long", frames: [][]byte{make([]byte, MaxFrame+1)}, want: FaultMalformed},
 		{
-			"acknowledges an unsent frame", "mallory", protocols.Echo,
-			[][]byte{frame{kind: kindAck, incarnations: incarnationsOf(7, 9), ack: 1}.encode()}, FaultBadAck,
+			name:   "acknowledges an unsent frame",
+			frames: [][]byte{frame{kind: kindAck, incarnations: incarnationsOf(7, 9), ack: 1}.encode()},
+			want:   FaultBadAck,
 		},
 		{
-			"selectively acknowledges an unsent frame", "mallory", protocols.Echo,
-			[][]byte{frame{kind: kindAck, incarnations: incarnationsOf(7, 9), held: 1}.encode()}, FaultBadAck,
+			name:   "selectively acknowledges an unsent frame",
+			frames: [][]byte{frame{kind: kindAck, incarnations: incarnationsOf(7, 9), held: 1}.encode()},
+			want:   FaultBadAck,
 		},
 		{
-			"answers an unsent poll", "mallory", protocols.Echo,
-			[][]byte{frame{kind: kindReport, incarnations: incarnationsOf(7, 9), poll: 1}.encode()}, FaultBadAck,
+			name:   "answers an unsent poll",
+			frames: [][]byte{frame{kind: kindReport, incarnations: incarnationsOf(7, 9), poll: 1}.encode()},
+			want:   FaultBadAck,
 		},
-		{"beyond the window", "mallory", protocols.Echo, [][]byte{data(window, one)}, FaultWindow},
-		{"oversized", "mallory", protocols.Echo, oversized, FaultOversized},
+		{name: "beyond the window", frames: [][]byte{data(window, one)}, want: FaultWindow},
+		{name: "oversized", frames: oversized, want: FaultOversized},
 	}
+
 	for _, r := range rows {
+		r.from = cmp.Or(r.from, "mallory")
+		r.protocol = cmp.Or(r.protocol, protocols.Echo)
 		m := mustNew(t, "alice", 9, "mallory")
 		m.PeerUp(0, "mallory")
 		m.Tick(0)
 		greet(m, "mallory", 7)
+
 		var faults []protocols.Fault
 		for _, f := range r.frames {
 			e := m.Step(0, r.from, r.protocol, f)
@@ -396,6 +430,7 @@ func TestFaults(t *testing.T) {
 				t.Errorf("%s: delivered %v", r.name, e.Out)
 			}
 		}
+
 		if len(faults) != 1 || faults[0].Kind != r.want || faults[0].Culprit != r.from {
 			t.Errorf("%s: faults = %+v, want one %v of %s", r.name, faults, r.want, r.from)
 		}
@@ -408,16 +443,18 @@ func TestOversizedMessageIsSkipped(t *testing.T) {
 	m.PeerUp(0, "mallory")
 	m.Tick(0)
 	greet(m, "mallory", 7)
+
 	var got []Event
 	for i := range uint64(20) {
 		s := []segment{{i < 18, make([]byte, maxSegments-segmentHeader)}}
 		if i == 19 {
 			s = []segment{{false, []byte("next")}}
 		}
-		got = append(got,
-			m.Step(0, "mallory", protocols.Echo,
-				frame{kind: kindData, incarnations: incarnationsOf(7, 9), seq: i, segments: s}.encode()).Out...)
+		f := frame{kind: kindData, incarnations: incarnationsOf(7, 9), seq: i, segments: s}
+		e := m.Step(0, "mallory", protocols.Echo, f.encode())
+		got = append(got, e.Out...)
 	}
+
 	if b := bodies(got); len(b) != 1 || string(b[0]) != "next" {
 		t.Fatalf("%d messages were delivered, want only the message after the oversized one", len(b))
 	}
@@ -434,16 +471,19 @@ func TestEarlyFramesAreBounded(t *testing.T) {
 	for i := range tiny {
 		tiny[i].data = make([]byte, 1000)
 	}
+
 	for _, proto := range m.cfg.Protocols {
 		for i := range uint64(window - 1) {
 			m.Step(0, "mallory", proto,
 				frame{kind: kindData, incarnations: incarnationsOf(7, 9), seq: i + 1, segments: tiny}.encode())
 		}
 	}
+
 	p := m.peers["mallory"]
 	if p.early > earlyBytes || p.early == 0 {
 		t.Fatalf("%d bytes held", p.early)
 	}
+
 	var bits uint64
 	for _, l := range p.streams {
 		bits |= l.heldBits()
@@ -470,6 +510,7 @@ func TestRoundTripTime(t *testing.T) {
 	m.PeerUp(0, "bob")
 	m.Tick(0)
 	greet(m, "bob", 2)
+
 	seq := uint64(0)
 	trip := func(after protocols.Time, resend bool) Stats {
 		m.Send(m.now, "bob", protocols.Sign, []byte("x"))
@@ -484,18 +525,22 @@ func TestRoundTripTime(t *testing.T) {
 		s, _ := m.Stats("bob")
 		return s
 	}
+
 	if s, _ := m.Stats("bob"); s.Measured {
 		t.Error("the round trip is measured before anything was sent")
 	}
-	for _, r := range []struct {
+
+	trips := []struct {
 		after  protocols.Time
 		resend bool
 		want   protocols.Time
-	}{{80, false, 80}, {160, false, 90}, {5000, true, 90}, {90, false, 90}} {
+	}{{80, false, 80}, {160, false, 90}, {5000, true, 90}, {90, false, 90}}
+	for _, r := range trips {
 		if s := trip(r.after, r.resend); s.RTT != r.want || !s.Measured {
 			t.Errorf("after %d ms: %d, want %d", r.after, s.RTT, r.want)
 		}
 	}
+
 	m.PeerUp(m.now, "bob")
 	if s, _ := m.Stats("bob"); s.Measured {
 		t.Error("the round trip is still measured after PeerUp")
@@ -513,6 +558,7 @@ func TestLongRoundTripIsMeasured(t *testing.T) {
 	m.PeerUp(0, "bob")
 	m.Tick(0)
 	greet(m, "bob", 2)
+
 	for seq := range uint64(8) {
 		m.Send(m.now, "bob", protocols.Sign, []byte("x"))
 		answerAt := m.now + rtt
@@ -522,6 +568,7 @@ func TestLongRoundTripIsMeasured(t *testing.T) {
 		m.Step(answerAt, "bob", protocols.Sign,
 			frame{kind: kindAck, incarnations: incarnationsOf(2, 1), ack: seq + 1}.encode())
 	}
+
 	if s, _ := m.Stats("bob"); s.RTT != rtt || s.Owes {
 		t.Errorf("estimate after eight round trips of %d ms = %+v, want that time and nothing owed", rtt, s.Estimate)
 	}
@@ -536,6 +583,7 @@ func TestSlowForwarderCannotMakeAPeerLookSilent(t *testing.T) {
 		m.Tick(0)
 		greet(m, "bob", 2)
 		m.peers["bob"].measure(rtt)
+
 		for seq := range uint64(10) {
 			m.Send(m.now, "bob", protocols.Sign, []byte("x"))
 			want := 1
@@ -557,8 +605,10 @@ func TestSlowForwarderCannotMakeAPeerLookSilent(t *testing.T) {
 // second, once as a new process, while its outbox is always full. greedy returns the bytes sent to the peer.
 func greedy(t testing.TB, seconds protocols.Time) (bytes int) {
 	alice := mustNew(t, "alice", 1, "bob")
-	body, incarnation := make([]byte, 256<<10), uint64(1)
+	body := make([]byte, 256<<10)
+	incarnation := uint64(1)
 	alice.PeerUp(0, "bob")
+
 	for now := protocols.Time(0); now < seconds*1_000; now += 100 {
 		if now%500 == 0 {
 			alice.PeerDown(now, "bob")
@@ -582,7 +632,8 @@ func greedy(t testing.TB, seconds protocols.Time) (bytes int) {
 // No member can saturate the uplink of an honest member.
 func TestUploadIsBounded(t *testing.T) {
 	const seconds = 600
-	got, want := greedy(t, seconds), sendBurst+seconds*sendRate
+	const want = sendBurst + seconds*sendRate
+	got := greedy(t, seconds)
 	t.Logf("%d MB in %d s", got>>20, seconds)
 	if got > want+want/50 { // hellos and acknowledgements never wait
 		t.Errorf("%d bytes in %d s, want at most %d", got, seconds, want)
@@ -606,11 +657,16 @@ func TestQuiet(t *testing.T) {
 	p := newPair(t)
 	p.alice.SendQuietly(p.Now, "bob", protocols.Echo, []byte("x"))
 	p.Run(0)
-	if got := bodies(p.events["bob"]); len(got) != 1 || p.frames != 1 || p.alice.Deadline() != protocols.Never ||
-		p.bob.Deadline() != protocols.Never {
-		t.Fatalf("%d messages, %d frames, deadlines %d and %d", len(got), p.frames, p.alice.Deadline(),
-			p.bob.Deadline())
+	if got := len(bodies(p.events["bob"])); got != 1 {
+		t.Fatalf("%d messages have arrived, want 1", got)
 	}
+	if p.frames != 1 {
+		t.Fatalf("the message took %d frames, want 1", p.frames)
+	}
+	if d := min(p.alice.Deadline(), p.bob.Deadline()); d != protocols.Never {
+		t.Fatalf("deadline %d, want none", d)
+	}
+
 	p.Now += 2 * stallAfter
 	p.send(p.alice, "bob", []byte("y"))
 	p.Run(0)
@@ -694,6 +750,7 @@ func TestOverflowWithoutEnd(t *testing.T) {
 	if got := count[Resumed](p.events["alice"]); got != 1 {
 		t.Errorf("Resumed %d times within resumeMin, want 1", got)
 	}
+
 	p.Run(resumeMin)
 	if got := count[Resumed](p.events["alice"]); got != 2 {
 		t.Errorf("Resumed %d times after resumeMin, want 2", got)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestAddErrors(t *testing.T) {
@@ -18,9 +19,7 @@ func TestAddErrors(t *testing.T) {
 		}
 	}
 	m.Remove("mallory")
-	if err := m.Add("aaron", 4); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, m.Add("aaron", 4))
 	var order []protocols.NodeID
 	for _, p := range m.order {
 		order = append(order, p.id)
@@ -36,22 +35,22 @@ func TestRemoveAndAdd(t *testing.T) {
 	p := newPair(t)
 	p.send(p.alice, "bob", []byte("one"))
 	p.Run(0)
+
 	p.send(p.alice, "bob", []byte("dropped"))
 	p.alice.Remove("bob")
 	if !panics(func() { p.alice.Send(p.Now, "bob", protocols.Echo, []byte("x")) }) {
 		t.Fatal("Send to a removed peer did not panic")
 	}
-	if e := p.alice.Step(p.Now, "bob", protocols.Echo, []byte{1}); len(e.Faults) != 1 ||
-		e.Faults[0].Kind != FaultNotPeer {
+	e := p.alice.Step(p.Now, "bob", protocols.Echo, []byte{1})
+	if len(e.Faults) != 1 || e.Faults[0].Kind != FaultNotPeer {
 		t.Fatalf("effects of a removed peer's frame = %+v, want one FaultNotPeer", e)
 	}
 	if len(p.alice.Tick(p.Now).Send) != 0 || p.alice.Deadline() != protocols.Never {
 		t.Fatal("the machine sends, or has a deadline, after its only peer was removed")
 	}
+
 	p.Now += resendMin + 1 // an earlier restart would not be accepted
-	if err := p.alice.Add("bob", 99); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, p.alice.Add("bob", 99))
 	p.alice.PeerUp(p.Now, "bob")
 	p.send(p.alice, "bob", []byte("two"))
 	p.send(p.bob, "alice", []byte("three"))
@@ -64,6 +63,7 @@ func TestRemoveAndAdd(t *testing.T) {
 	if count[Resumed](p.events["bob"]) != 1 {
 		t.Error("bob did not get exactly one Resumed for the lost messages")
 	}
+
 	p.send(p.bob, "alice", []byte("four"))
 	p.Run(0)
 	got := bodies(p.events["alice"])

@@ -5,6 +5,7 @@ import (
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/sim/drivetest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const carolDown = 60_000 // longer than any back-off
@@ -12,9 +13,7 @@ const carolDown = 60_000 // longer than any back-off
 func mustNew(t testing.TB, self protocols.NodeID, incarnation uint64, peers ...protocols.NodeID) *Machine {
 	t.Helper()
 	m, err := New(Config{Self: self, Peers: peers, Incarnation: incarnation})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	return m
 }
 
@@ -44,9 +43,12 @@ func newPair(t *testing.T) *pair {
 
 func pairWith(t *testing.T, alice *Machine) *pair {
 	p := &pair{
-		World: drivetest.New[*node, Event](t, 0, members...), alice: alice, events: map[protocols.NodeID][]Event{},
+		World:  drivetest.New[*node, Event](t, 0, members...),
+		alice:  alice,
+		events: map[protocols.NodeID][]Event{},
 	}
 	p.Delay = func(int, int) protocols.Time { return 0 }
+
 	sent := map[[3]any]bool{} // by incarnations, stream and sequence number
 	p.Send = func(from, to int, e protocols.Envelope) {
 		f, err := decode(e.Body)
@@ -54,9 +56,11 @@ func pairWith(t *testing.T, alice *Machine) *pair {
 			t.Fatalf("frame of %d bytes: %v", len(e.Body), err)
 		}
 		p.frames++
-		if name := [3]any{f.incarnations, e.Protocol, f.seq}; sent[name] && f.hasSegments() {
-			p.resent++
-		} else if f.hasSegments() {
+		if f.hasSegments() {
+			name := [3]any{f.incarnations, e.Protocol, f.seq}
+			if sent[name] {
+				p.resent++
+			}
 			sent[name] = true
 		}
 		if p.drop == nil || !p.drop(members[from], f) {
@@ -65,6 +69,7 @@ func pairWith(t *testing.T, alice *Machine) *pair {
 	}
 	p.Out = func(i int, ev Event) { p.events[members[i]] = append(p.events[members[i]], ev) }
 	p.Fault = func(_ int, f protocols.Fault) { p.faults = append(p.faults, f) }
+
 	p.Nodes[0].M = &node{Machine: alice}
 	p.runBob(2)
 	alice.PeerUp(0, "bob")

@@ -21,7 +21,7 @@ func newLinkedPair(t *testing.T, rate int) *pair {
 	return p
 }
 
-// TestEachByteCrossesAWorkingLinkOnce checks rule E4 on lines so thin that acknowledgements wait for minutes behind the
+// TestEachByteCrossesAWorkingLinkOnce checks rule E4 on links so slow that acknowledgements wait for minutes behind the
 // data of the other direction. Stalled would make the protocols above send their messages again.
 func TestEachByteCrossesAWorkingLinkOnce(t *testing.T) {
 	for _, rate := range []int{2_000, 10_000, 125_000} {
@@ -39,10 +39,11 @@ func TestEachByteCrossesAWorkingLinkOnce(t *testing.T) {
 }
 
 // TestDirectLinkResendsOnlyWhatWasLost checks rule E4 for every way to lose some of the first eight frames, be they
-// data, acknowledgements, polls or reports. The line is so thin that several polls are under way at once.
+// data, acknowledgements, polls or reports. The link is so slow that several polls are under way at once.
 func TestDirectLinkResendsOnlyWhatWasLost(t *testing.T) {
 	for losses := range 1 << 8 {
-		p, lost := newLinkedPair(t, 4_000), 0
+		p := newLinkedPair(t, 4_000)
+		lost := 0
 		p.drop = func(_ protocols.NodeID, f frame) bool {
 			isLost := losses>>(p.frames-1)&1 == 1
 			if isLost && f.hasSegments() {
@@ -50,6 +51,7 @@ func TestDirectLinkResendsOnlyWhatWasLost(t *testing.T) {
 			}
 			return isLost
 		}
+
 		p.send(p.alice, "bob", make([]byte, fillBytes)) // two frames
 		p.Run(8 * resendMax)
 		if got := len(bodies(p.events["bob"])); got != 1 || p.resent != lost || p.alice.Deadline() != protocols.Never {

@@ -81,7 +81,8 @@ func (w *world) incarnation(i int, _ []protocols.Record) (*node, Effects) {
 	for _, p := range peers {
 		m.PeerUp(w.Now, p)
 	}
-	return &node{m, map[streamKey]uint32{}, map[streamKey]uint32{}, map[streamKey]uint32{}}, Effects{}
+	n := &node{Machine: m, sent: map[streamKey]uint32{}, from: map[streamKey]uint32{}, got: map[streamKey]uint32{}}
+	return n, Effects{}
 }
 
 // sendNext queues the next message of a stream. The message begins with the sender's incarnation, the protocol and its
@@ -91,7 +92,8 @@ func (w *world) sendNext(from, to int) {
 	if s := n.peers[members[to]]; s.messages > 200 || s.bytes > MaxOutboxBytes/2 {
 		return // overflow has its own test
 	}
-	k := streamKey{members[to], 0, streams[w.Rand.IntN(len(streams))]}
+
+	k := streamKey{peer: members[to], protocol: streams[w.Rand.IntN(len(streams))]}
 	size := 1 + w.Rand.IntN(50)
 	switch w.Rand.IntN(40) {
 	case 0:
@@ -99,11 +101,13 @@ func (w *world) sendNext(from, to int) {
 	case 1:
 		size = 1 + w.Rand.IntN(2<<10)
 	}
+
 	b := binary.BigEndian.AppendUint64(nil, n.cfg.Incarnation)
 	b = binary.BigEndian.AppendUint32(b, n.sent[k])
 	b = append(b, k.protocol...)
 	b = append(b, bytes.Repeat([]byte{byte(size)}, size)...)
 	n.sent[k]++
+
 	if w.Rand.IntN(2) == 0 {
 		n.SendQuietly(w.Now, k.peer, k.protocol, b)
 	} else {
@@ -118,8 +122,8 @@ func (w *world) event(i int, ev Event) {
 	case Received:
 		w.check(n, ev)
 	case Resumed:
-		for _, l := range streams {
-			k := streamKey{ev.Peer, 0, l}
+		for _, protocol := range streams {
+			k := streamKey{peer: ev.Peer, protocol: protocol}
 			n.from[k] = n.sent[k]
 		}
 	}
@@ -127,7 +131,8 @@ func (w *world) event(i int, ev Event) {
 
 // check verifies the guarantee that messages arrive without gaps or duplicates, for each pair of incarnations.
 func (w *world) check(n *node, r Received) {
-	incarnation, number := binary.BigEndian.Uint64(r.Body), binary.BigEndian.Uint32(r.Body[8:])
+	incarnation := binary.BigEndian.Uint64(r.Body)
+	number := binary.BigEndian.Uint32(r.Body[8:])
 	body := r.Body[12:]
 	if !bytes.HasPrefix(body, []byte(r.Protocol)) {
 		w.Fatalf("message of another protocol on %s", r.Protocol)
@@ -136,16 +141,18 @@ func (w *world) check(n *node, r Received) {
 	if !bytes.Equal(pad, bytes.Repeat(pad[:1], len(pad))) || byte(len(pad)) != pad[0] {
 		w.Fatal("message damaged")
 	}
-	k := streamKey{r.From, incarnation, r.Protocol}
+
+	k := streamKey{peer: r.From, incarnation: incarnation, protocol: r.Protocol}
 	want, known := n.got[k]
 	if !known {
 		sender := w.Nodes[w.Index(r.From)].M
 		if sender.cfg.Incarnation != incarnation {
 			want = number // the sender's process has stopped, and its state with it
 		} else {
-			want = sender.from[streamKey{n.cfg.Self, 0, r.Protocol}]
+			want = sender.from[streamKey{peer: n.cfg.Self, protocol: r.Protocol}]
 		}
 	}
+
 	if number != want {
 		w.Fatalf("%s got message %d of %v, want %d", n.cfg.Self, number, k, want)
 	}
@@ -156,7 +163,9 @@ func (w *world) step() {
 	w.Run(protocols.Time(w.Rand.IntN(60)))
 	i := w.Rand.IntN(len(members))
 	o := (i + 1 + w.Rand.IntN(len(members)-1)) % len(members)
-	switch r := w.Rand.IntN(200); {
+
+	r := w.Rand.IntN(200)
+	switch {
 	case r < 60:
 		w.sendNext(i, o)
 	case r < 64:
@@ -190,16 +199,21 @@ func (w *world) settle() {
 			w.Fatal("the traffic does not stop")
 		}
 	}
+
 	for i, id := range members {
 		n := w.Nodes[i].M
 		for k, sent := range n.sent {
 			to := w.Nodes[w.Index(k.peer)].M
-			if got := to.got[streamKey{id, n.cfg.Incarnation, k.protocol}]; sent > n.from[k] && got != sent {
+			got := to.got[streamKey{peer: id, incarnation: n.cfg.Incarnation, protocol: k.protocol}]
+			if sent > n.from[k] && got != sent {
 				w.Fatalf("%s got %d of %d messages of %s on %s", k.peer, got, sent, id, k.protocol)
 			}
 		}
 		for _, p := range n.order {
-			if p.messages != 0 || p.bytes != 0 || p.early != 0 || p.lost || p.stalled {
+			if p.lost || p.stalled {
+				w.Fatalf("%s still takes %s for overflowed or stalled: %+v", id, p.id, p)
+			}
+			if p.messages != 0 || p.bytes != 0 || p.early != 0 {
 				w.Fatalf("%s still has queued messages or buffered frames for %s: %+v", id, p.id, p)
 			}
 		}
