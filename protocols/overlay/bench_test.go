@@ -31,7 +31,8 @@ func BenchmarkRoutes(b *testing.B) {
 // BenchmarkOriginate signs a frame of 1 KiB and sends it to a neighbour.
 func BenchmarkOriginate(b *testing.B) {
 	w := newWorld(b, 1, 3).line(3)
-	m, body := w.nodes[0].Machine, make([]byte, 1<<10)
+	m := w.nodes[0].Machine
+	body := make([]byte, 1<<10)
 	for b.Loop() {
 		w.Now += 1000 // budgets are full again
 		if e := m.Originate(w.Now, id(2), body, 0); len(e.Send) != 1 {

@@ -24,6 +24,7 @@ func (w *world) corrupt(i int, behaviour string) {
 		if f.kind == kindLinkState {
 			return [][]byte{raw} // so that the routes lead through it
 		}
+
 		behaviour := behaviour
 		if behaviour == "mix" {
 			behaviour = behaviours[w.Rand.IntN(5)]
@@ -115,6 +116,7 @@ func TestByzantineForwarders(t *testing.T) {
 				byzantine = append(byzantine, i)
 				w.corrupt(i, behaviour)
 			}
+
 			for _, n := range w.nodes {
 				n.cfg.Faulty = b
 			}
@@ -123,11 +125,13 @@ func TestByzantineForwarders(t *testing.T) {
 				w.claimAllLinks(byzantine)
 			}
 			w.Run(20_000)
+
 			for pair := range 6 {
 				from, to := w.Rand.IntN(10), w.Rand.IntN(10)
 				if from == to || bad[from] || bad[to] {
 					continue
 				}
+
 				r, _ := w.nodes[from].Route(id(to))
 				for try := 1; try <= 2; try++ {
 					body := fmt.Sprint("pair ", pair, " try ", try)
@@ -149,6 +153,8 @@ func TestByzantineForwarders(t *testing.T) {
 					}
 				}
 			}
+
+			// Only Byzantine members may have been blamed.
 			for _, f := range w.faults {
 				var who, culprit int
 				var kind string
@@ -161,6 +167,7 @@ func TestByzantineForwarders(t *testing.T) {
 			}
 		}
 	}
+
 	if flooded < runs || routed < runs {
 		t.Errorf("only %d floods and %d sends over disjoint routes", flooded, routed)
 	}

@@ -18,14 +18,17 @@ func Example() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		members[i].Identity, keys = [32]byte(public), append(keys, key)
+		members[i].Identity = [32]byte(public)
+		keys = append(keys, key)
 	}
+
 	machines := make(map[protocols.NodeID]*overlay.Machine)
 	for i, member := range members {
 		// A real node persists the records in the effects of New before it sends a frame.
 		m, _, err := overlay.New(overlay.Config{
-			Members: members, Self: member.ID,
-			Sign: func(preimage []byte) [64]byte { return overlay.Sign(keys[i], preimage) },
+			Members: members,
+			Self:    member.ID,
+			Sign:    func(preimage []byte) [64]byte { return overlay.Sign(keys[i], preimage) },
 		})
 		if err != nil {
 			log.Fatal(err)

@@ -35,6 +35,7 @@ func FuzzDecode(f *testing.F) {
 	for _, s := range seeds(newWorld(f, 1, 4)) {
 		f.Add(s)
 	}
+
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var fr frame
 		var links []link
@@ -43,6 +44,7 @@ func FuzzDecode(f *testing.F) {
 			fr, errFr = decode(b)
 			links, errLi = decodeLinks(b, 0, protocols.MaxRoster)
 		})
+
 		if errFr == nil {
 			if again := append(fr.encode(), fr.signature...); !bytes.Equal(again, b) {
 				t.Fatalf("%x decodes, but re-encodes to %x", b, again)
@@ -50,6 +52,7 @@ func FuzzDecode(f *testing.F) {
 		} else if !errors.Is(errFr, errFrame) {
 			t.Fatal(errFr)
 		}
+
 		if errLi == nil {
 			if again := encodeLinks(links); !bytes.Equal(again, b) {
 				t.Fatalf("%x decodes, but re-encodes to %x", b, again)
@@ -70,7 +73,8 @@ func TestDecodeErrors(t *testing.T) {
 		return b
 	}
 	zero := make([]byte, 8)
-	for _, r := range []struct {
+
+	badFrames := []struct {
 		name string
 		b    []byte
 	}{
@@ -97,18 +101,21 @@ func TestDecodeErrors(t *testing.T) {
 		{"signature cut", good[:len(good)-1]},
 		{"more", append(bytes.Clone(good), 0)},
 		{"too long", make([]byte, MaxFrame+1)},
-	} {
+	}
+	for _, r := range badFrames {
 		if _, err := decode(r.b); !errors.Is(err, errFrame) {
 			t.Errorf("decoding a frame (%s): error %v, want errFrame", r.name, err)
 		}
 	}
+
 	for _, b := range [][]byte{good, flood} {
 		if _, err := decode(b); err != nil {
 			t.Error(err)
 		}
 	}
+
 	links := encodeLinks([]link{{1, 1}, {3, 16}})
-	for _, r := range []struct {
+	badLinks := []struct {
 		name string
 		b    []byte
 	}{
@@ -122,7 +129,8 @@ func TestDecodeErrors(t *testing.T) {
 		{"twice", with(links, 4, 0, 1)},
 		{"no cost", with(links, 3, 0)},
 		{"cost", with(links, 3, maxCost+1)},
-	} {
+	}
+	for _, r := range badLinks {
 		if _, err := decodeLinks(r.b, 0, 4); !errors.Is(err, errLinks) {
 			t.Errorf("decoding links (%s): error %v, want errLinks", r.name, err)
 		}
@@ -139,6 +147,7 @@ func FuzzStep(f *testing.F) {
 		f.Add(s, s, false)
 		f.Add(s, s, true)
 	}
+
 	f.Fuzz(func(t *testing.T, a, b []byte, sign bool) {
 		w := newWorld(t, 1, 4).line(4)
 		n := w.nodes[1]
@@ -147,20 +156,26 @@ func FuzzStep(f *testing.F) {
 			if sign && err == nil && (fr.src == 0 || fr.src == 2) { // members 1 and 3 are honest
 				raw = w.signed(int(fr.src), bytes.Clone(raw[:len(raw)-64]))
 			}
-			to, body := id(2), raw
+
+			// The only frame that member 1 may send.
+			to := id(2)
+			body := raw
 			switch {
 			case err != nil || n.outOfRange(fr.src):
 				body = nil
 			case fr.incarnation < n.sources[fr.src].incarnation: // see remind
-				to, body = id(0), n.sources[fr.src].newest
+				to = id(0)
+				body = n.sources[fr.src].newest
 			case fr.dst == 0 && (fr.kind == kindShortFlood || fr.kind == kindShortReply):
 				to = id(0)
 			}
+
 			w.Now += protocols.Time(i)
 			e := n.Step(w.Now, id(0), bytes.Clone(raw))
 			if len(e.Send) > 1 || (len(e.Send) == 1 && (e.Send[0].To != to || !bytes.Equal(e.Send[0].Body, body))) {
 				t.Fatalf("sends %+v, want at most %x to %s", e.Send, body, to)
 			}
+
 			events := 1
 			if fr.kind == kindLinkState {
 				events = 2 // members 2 and 3 can become unreachable together
@@ -174,6 +189,7 @@ func FuzzStep(f *testing.F) {
 				}
 			}
 		}
+
 		n.neighbours[2].muted = 0
 		e := n.Step(w.Now, id(2),
 			w.frame(3, frame{dst: 0, route: []uint16{3, 2, 1, 0}, incarnation: maxSeq - 1, seq: maxSeq - 1}))

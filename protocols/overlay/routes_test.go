@@ -72,6 +72,7 @@ func TestDisjointRoutes(t *testing.T) {
 		n := rapid.IntRange(2, 8).Draw(t, "n")
 		g := drawGraph(t, n)
 		k := rapid.IntRange(1, 5).Draw(t, "k")
+
 		routes := g.disjoint(0, uint16(n-1), k)
 		used := map[uint16]bool{}
 		for _, r := range routes {
@@ -90,6 +91,8 @@ func TestDisjointRoutes(t *testing.T) {
 				}
 			}
 		}
+
+		// A link between the ends is one route, which no set of members can cut.
 		without := make(graph, n)
 		most := 0
 		for a := range g {
@@ -105,6 +108,7 @@ func TestDisjointRoutes(t *testing.T) {
 		if want := min(k, most); len(routes) != want {
 			t.Fatalf("%d routes, want %d: %v", len(routes), want, routes)
 		}
+
 		if k == 1 && len(routes) == 1 {
 			var cost int
 			for i := 1; i < len(routes[0]); i++ {
@@ -114,6 +118,7 @@ func TestDisjointRoutes(t *testing.T) {
 				t.Fatalf("route %v costs %d, the cheapest %d", routes[0], cost, best)
 			}
 		}
+
 		if !slices.EqualFunc(routes, g.disjoint(0, uint16(n-1), k), slices.Equal[[]uint16]) {
 			t.Fatal("a second search of the same graph returned other routes")
 		}

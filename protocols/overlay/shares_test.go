@@ -9,9 +9,15 @@ import (
 // Two destinations draw all that they can, every millisecond. The third still gets a frame far above the burst as soon
 // as its share has paid for it, although it also sends small frames.
 func TestEachDestinationGetsItsShare(t *testing.T) {
-	const rate, burst, large, limit = 2_000, 6_000, 100_000, 3 * 100_000 / 2
+	const (
+		rate  = 2_000
+		burst = 6_000
+		large = 100_000
+		limit = 3 * large * 1000 / rate // the milliseconds in which a third of the rate pays for the large frame
+	)
 	for victim := range uint16(3) {
-		s, spent := newShares(rate, burst, 3), int64(0)
+		s := newShares(rate, burst, 3)
+		var spent int64
 		for now := protocols.Time(0); !s.take(now, victim, large, large); now++ {
 			for to := range uint16(3) {
 				if s.take(now, to, 10, 20) {

@@ -40,23 +40,29 @@ func newWorld(t testing.TB, seed uint64, n int) *world {
 		key := ed25519.NewKeyFromSeed(bytes.Repeat([]byte{byte(i + 1)}, 32))
 		w.keys = append(w.keys, key)
 		w.members = append(w.members, Member{ID: id(i), Identity: [32]byte(key.Public().(ed25519.PublicKey))})
-		w.nodes, ids = append(w.nodes, &node{}), append(ids, id(i))
+		w.nodes = append(w.nodes, &node{})
+		ids = append(ids, id(i))
 	}
+
 	w.World = drivetest.New[*Machine, Event](t, seed, ids...)
-	w.Now, w.Swap = 1_000_000, true
+	w.Now = 1_000_000
+	w.Swap = true
 	w.Delay = func(int, int) protocols.Time { return 5 + protocols.Time(w.Rand.IntN(20)) }
 	w.Restore = func(i int, records []protocols.Record) (*Machine, Effects) {
 		m, e, err := Restore(w.config(i), records)
 		if err != nil {
 			w.Fatal(err)
 		}
-		w.nodes[i].Machine, w.nodes[i].reached = m, map[protocols.NodeID]bool{}
+		w.nodes[i].Machine = m
+		w.nodes[i].reached = map[protocols.NodeID]bool{}
 		return m, e
 	}
-	w.Send, w.Out = w.hand, w.event
+	w.Send = w.hand
+	w.Out = w.event
 	w.Fault = func(i int, f protocols.Fault) {
 		w.faults = append(w.faults, fmt.Sprintf("%d blames %s: %s", i, f.Culprit, f.Kind))
 	}
+
 	for i := range n {
 		w.Start(i)
 	}
@@ -64,8 +70,12 @@ func newWorld(t testing.TB, seed uint64, n int) *world {
 }
 
 func (w *world) config(i int) Config {
-	return Config{Context: [32]byte{1, 2, 3}, Members: w.members, Self: id(i),
-		Sign: func(b []byte) [64]byte { return [64]byte(ed25519.Sign(w.keys[i], b)) }}
+	return Config{
+		Context: [32]byte{1, 2, 3},
+		Members: w.members,
+		Self:    id(i),
+		Sign:    func(b []byte) [64]byte { return [64]byte(ed25519.Sign(w.keys[i], b)) },
+	}
 }
 
 // startProcess starts a new process of a member, without any change in its neighbours' links.
