@@ -13,31 +13,31 @@ import (
 
 const minute = 60 * second
 
-// A line carries frames in order. Its value is the time at which it is free again.
-type line protocols.Time
+// A pipe carries the frames of a slow link in order. Its value is the time at which it is free again.
+type pipe protocols.Time
 
 // carry returns when a frame arrives at a rate in kB/s.
-func (l *line) carry(f frame, rate int) protocols.Time {
-	*l = line(max(protocols.Time(*l), f.at) + protocols.Time(len(f.body)/rate))
-	return protocols.Time(*l)
+func (p *pipe) carry(f frame, rate int) protocols.Time {
+	*p = pipe(max(protocols.Time(*p), f.at) + protocols.Time(len(f.body)/rate))
+	return protocols.Time(*p)
 }
 
 // A relay returns when a frame on one direction of a circuit arrives, or Never.
-type relay func(f frame, l *line) protocols.Time
+type relay func(f frame, p *pipe) protocols.Time
 
-func stall(frame, *line) protocols.Time { return protocols.Never }
+func stall(frame, *pipe) protocols.Time { return protocols.Never }
 
 func throttle(rate int) relay {
-	return func(f frame, l *line) protocols.Time { return l.carry(f, rate) }
+	return func(f frame, p *pipe) protocols.Time { return p.carry(f, rate) }
 }
 
 // passOnly holds back a frame that does not pass, and all behind it, because a gap would end the encrypted connection.
 func passOnly(passes func(frame) bool) relay {
-	return func(f frame, l *line) protocols.Time {
+	return func(f frame, p *pipe) protocols.Time {
 		if !passes(f) {
-			*l = line(protocols.Never)
+			*p = pipe(protocols.Never)
 		}
-		return max(f.at, protocols.Time(*l))
+		return max(f.at, protocols.Time(*p))
 	}
 }
 
@@ -71,14 +71,14 @@ func TestHonestRouteTakesOverFromACircuit(t *testing.T) {
 		{name: "passes small frames", relay: small},
 		{name: "passes only forth", relay: passOnly(func(f frame) bool { return f.from == 0 || f.to == 1 })},
 		{name: "passes only back", relay: passOnly(func(f frame) bool { return f.from == 1 || f.to == 0 })},
-		{name: "delays", relay: func(f frame, _ *line) protocols.Time { return f.at + 70*second }},
+		{name: "delays", relay: func(f frame, _ *pipe) protocols.Time { return f.at + 70*second }},
 		{name: "stalls and resets", relay: stall, resetEvery: second},
 		{name: "trickles and resets", relay: throttle(1), resetEvery: 9 * second},
 		{name: "passes small frames and resets", relay: small, resetEvery: 5 * second},
 		{name: "regains trust", relay: stall, again: true},
 		{name: "passes 8 kB a second beside a far route", relay: throttle(8), hop: 55},
 		{name: "passes 3 kB a second beside a very far route", relay: throttle(3), hop: 330},
-		{name: "delays a little", relay: func(f frame, _ *line) protocols.Time { return f.at + behindAfter/2 - 250 }},
+		{name: "delays a little", relay: func(f frame, _ *pipe) protocols.Time { return f.at + behindAfter/2 - 250 }},
 	}
 	graphs := []struct {
 		name     string
@@ -87,11 +87,17 @@ func TestHonestRouteTakesOverFromACircuit(t *testing.T) {
 		circuits [][2]int
 		faulty   []int // they forward nothing but link states
 	}{
-		{"one circuit", 3, []int{0, 2, 1}, [][2]int{{0, 1}}, nil},
-		{"on all short routes", 4, []int{0, 2, 3, 1}, [][2]int{{0, 1}, {0, 3}, {1, 2}}, nil},
-		{"beside an honest relay", 3, nil, [][2]int{{0, 1}}, nil},
-		{"inside a route", 4, []int{0, 2, 3, 1}, [][2]int{{1, 2}}, nil},
-		{"with an accomplice", 5, []int{0, 2, 3, 1, 4, 0}, [][2]int{{0, 1}}, []int{4}},
+		{name: "one circuit", nodes: 3, links: []int{0, 2, 1}, circuits: [][2]int{{0, 1}}},
+		{name: "on all short routes", nodes: 4, links: []int{0, 2, 3, 1}, circuits: [][2]int{{0, 1}, {0, 3}, {1, 2}}},
+		{name: "beside an honest relay", nodes: 3, circuits: [][2]int{{0, 1}}},
+		{name: "inside a route", nodes: 4, links: []int{0, 2, 3, 1}, circuits: [][2]int{{1, 2}}},
+		{
+			name:     "with an accomplice",
+			nodes:    5,
+			links:    []int{0, 2, 3, 1, 4, 0},
+			circuits: [][2]int{{0, 1}},
+			faulty:   []int{4},
+		},
 	}
 	loads := []struct {
 		name        string
@@ -107,27 +113,31 @@ func TestHonestRouteTakesOverFromACircuit(t *testing.T) {
 				}
 				t.Run(r.name+"/"+g.name+"/"+load.name, func(t *testing.T) {
 					w := newNetwork(t, g.nodes, upTo(g.nodes)).link(g.links...)
-					hostile, lines := r.early, [5][5]line{}
+					hostile := r.early
+					var pipes [5][5]pipe
 					w.tamper = func(f frame) []frame {
 						if slices.Contains(g.faulty, f.from) && len(f.body) > 256 {
 							return nil
 						}
 						if hostile && slices.Contains(g.circuits, f.ends()) {
-							f.at = r.relay(f, &lines[f.from][f.to])
+							f.at = r.relay(f, &pipes[f.from][f.to])
 						} else {
 							f.at += r.hop
 						}
 						return []frame{f}
 					}
+
 					open := func() {
-						clear(lines[:])
+						clear(pipes[:])
 						for _, c := range g.circuits {
 							w.openCircuit(c[0], c[1])
 						}
 					}
+
 					attack := func() {
 						var sent []string
-						hostile, w.nodes[1].inbox[0] = true, nil
+						hostile = true
+						w.nodes[1].inbox[0] = nil
 						for s := 0; len(w.nodes[1].inbox[0]) < load.count; s++ {
 							if got := len(w.nodes[1].inbox[0]); s-got >= 60 {
 								t.Fatalf("message %d has not arrived after a minute", got)
@@ -138,7 +148,10 @@ func TestHonestRouteTakesOverFromACircuit(t *testing.T) {
 							if s < load.count {
 								sent = append(sent, fmt.Sprint(s, strings.Repeat(".", load.size)))
 								w.nodes[0].Send(w.now, protocols.Envelope{
-									To: w.id(1), Protocol: protocols.Module, Body: []byte(sent[s]), Quiet: load.quiet,
+									To:       w.id(1),
+									Protocol: protocols.Module,
+									Body:     []byte(sent[s]),
+									Quiet:    load.quiet,
 								})
 							}
 							w.run(second)
@@ -147,6 +160,7 @@ func TestHonestRouteTakesOverFromACircuit(t *testing.T) {
 							t.Fatal("the messages have not arrived once and in order")
 						}
 					}
+
 					open()
 					if g.links == nil {
 						w.openCircuit(0, 2)
@@ -154,6 +168,7 @@ func TestHonestRouteTakesOverFromACircuit(t *testing.T) {
 					}
 					w.run(begin)
 					attack()
+
 					if r.again {
 						hostile = false
 						w.run(avoidFor + minute)
@@ -171,22 +186,27 @@ func TestHonestRouteTakesOverFromACircuit(t *testing.T) {
 	}
 }
 
-// A slow link stays in use, and carries each byte once, unless it is a circuit and a route has its own line.
+// A slow link stays in use, and carries each byte once, unless it is a circuit and a route has its own bandwidth.
 // Then it may carry a byte three times, but the message is no later.
 func TestThinLinkThatWorksIsKept(t *testing.T) {
-	for _, test := range []struct {
+	onlyToNode1 := func(f frame) int { return f.to % 2 }
+	shared := func(frame) int { return 1 }
+	separate := func(f frame) int { return f.to }
+	tests := []struct {
 		name    string
 		relayed bool
-		lineOf  func(frame) int // of a frame of node 0; line 0 is fast
+		pipeOf  func(frame) int // the pipe that a frame of node 0 passes, or 0 for none
 		route   []int
 		hop     protocols.Time // the extra delay of each link
 	}{
-		{"direct, beside a fast route", false, func(f frame) int { return f.to % 2 }, []int{0, 2, 1}, 0},
-		{"without a route", true, func(frame) int { return 1 }, []int{2, 1}, 0},
-		{"the route shares the uplink", true, func(frame) int { return 1 }, []int{0, 2, 1}, 0},
-		{"the route is as thin", true, func(f frame) int { return f.to }, []int{0, 2, 1}, 0},
-		{"the route is as thin, and far", true, func(f frame) int { return f.to }, []int{0, 2, 1}, 330},
-	} {
+		{name: "direct, beside a fast route", pipeOf: onlyToNode1, route: []int{0, 2, 1}},
+		{name: "without a route", relayed: true, pipeOf: shared, route: []int{2, 1}},
+		{name: "the route shares the uplink", relayed: true, pipeOf: shared, route: []int{0, 2, 1}},
+		{name: "the route is as thin", relayed: true, pipeOf: separate, route: []int{0, 2, 1}},
+		{name: "the route is as thin, and far", relayed: true, pipeOf: separate, route: []int{0, 2, 1}, hop: 330},
+	}
+
+	for _, test := range tests {
 		for _, rate := range []int{1, 4, 16} {
 			t.Run(fmt.Sprint(test.name, "/", rate, " kB a second"), func(t *testing.T) {
 				w := newNetwork(t, 3, upTo(3)).link(test.route...).link(0, 1)
@@ -194,25 +214,35 @@ func TestThinLinkThatWorksIsKept(t *testing.T) {
 					w.openCircuit(0, 1)
 				}
 				w.run(minute)
-				size, sent, lines := 60_000*rate, 0, [3]line{}
+
+				size := 60_000 * rate
+				sent := 0
+				var pipes [3]pipe
 				w.tamper = func(f frame) []frame {
 					f.at += test.hop
 					if f.from == 0 {
 						sent += len(f.body)
-						if test.lineOf(f) > 0 {
-							f.at = lines[test.lineOf(f)].carry(f, rate)
+						if test.pipeOf(f) > 0 {
+							f.at = pipes[test.pipeOf(f)].carry(f, rate)
 						}
 					}
 					return []frame{f}
 				}
+
 				w.send(0, 1, protocols.Module, strings.Repeat(".", size))
 				w.run(70 * second)
-				mayMove, limit := test.relayed && len(test.route) == 3, size+size/100+32_000
+
+				mayMove := test.relayed && len(test.route) == 3
+				if path := w.nodes[0].peer(w.id(1)).path; path != Direct && !mayMove {
+					t.Errorf("the path is %v, want direct", path)
+				}
+				if got := len(w.nodes[1].inbox[0]); got != 1 {
+					t.Errorf("%d messages have arrived, want 1", got)
+				}
+
+				limit := size + size/100 + 32_000
 				if strings.Contains(test.name, "as thin") {
 					limit = 3 * size
-				}
-				if path := w.nodes[0].peer(w.id(1)).path; path != Direct && !mayMove || len(w.nodes[1].inbox[0]) != 1 {
-					t.Errorf("the path is %v, and %d messages have arrived", path, len(w.nodes[1].inbox[0]))
 				}
 				if sent > limit {
 					t.Errorf("node 0 has sent %d bytes, want at most %d", sent, limit)
@@ -223,7 +253,7 @@ func TestThinLinkThatWorksIsKept(t *testing.T) {
 }
 
 func TestBypassEnds(t *testing.T) {
-	for name, event := range map[string]func(w *network){
+	events := map[string]func(w *network){
 		"with a direct connection": func(w *network) {
 			eachPair(upTo(2), func(i, j int) { w.handle(i, w.nodes[i].SetRelayed(w.now, w.id(j), false)) })
 		},
@@ -232,14 +262,17 @@ func TestBypassEnds(t *testing.T) {
 				w.run(second)
 			}
 		},
-	} {
+	}
+
+	for name, event := range events {
 		t.Run(name, func(t *testing.T) {
 			w := newNetwork(t, 3, upTo(3)).link(0, 2, 1)
 			w.openCircuit(0, 1)
-			var lines [2]line
-			w.run(minute).tamper = func(f frame) []frame {
+			var pipes [2]pipe
+			w.run(minute)
+			w.tamper = func(f frame) []frame {
 				if f.ends() == [2]int{0, 1} {
-					f.at = lines[f.from].carry(f, 4)
+					f.at = pipes[f.from].carry(f, 4)
 				} else if len(f.body) > 8_000 {
 					return nil
 				}
@@ -250,11 +283,14 @@ func TestBypassEnds(t *testing.T) {
 					t.Fatalf("the path of node 0 is %v, want %v", got, want)
 				}
 			}
+
 			w.send(0, 1, protocols.Module, strings.Repeat(".", 600_000))
 			w.run(behindAfter + second)
 			wantPath(Forwarded)
+
 			event(w)
 			wantPath(Direct)
+
 			for s := 0; len(w.run(second).nodes[1].inbox[0]) == 0; s++ {
 				if s > 200 { // the link alone needs 150 s
 					t.Fatal("the message has not arrived")
@@ -272,17 +308,21 @@ func TestEndsOfACircuitFindEachOther(t *testing.T) {
 		w := newNetwork(t, 3, upTo(3)).link(0, 2, 1)
 		w.openCircuit(0, 1)
 		healsAt := 2*minute + protocols.Time(r.IntN(400_000))
-		w.run(minute).tamper = func(f frame) []frame {
-			if f.ends() == [2]int{0, 1} || (w.now < healsAt && len(f.body) > []int{0, 256, 2_000}[seed%3]) {
+		largestPassed := []int{0, 256, 2_000}[seed%3]
+		w.run(minute)
+		w.tamper = func(f frame) []frame {
+			if f.ends() == [2]int{0, 1} || (w.now < healsAt && len(f.body) > largestPassed) {
 				return nil
 			}
 			return []frame{f}
 		}
+
 		for i := range 2 {
 			w.run(protocols.Time(r.IntN(30_000))).send(i, 1-i, protocols.Module, strings.Repeat(".", 20_000))
 		}
 		for len(w.nodes[0].inbox[1]) == 0 || len(w.nodes[1].inbox[0]) == 0 {
-			if w.run(second).now > healsAt+3*minute {
+			w.run(second)
+			if w.now > healsAt+3*minute {
 				t.Fatalf("seed %d: the messages have not arrived", seed)
 			}
 		}
@@ -293,18 +333,22 @@ func TestEndsOfACircuitFindEachOther(t *testing.T) {
 func TestSlowRouteTakesOverInTheEnd(t *testing.T) {
 	w := newNetwork(t, 3, upTo(3)).link(0, 2, 1)
 	w.openCircuit(0, 1)
-	w.run(minute).tamper = func(f frame) []frame {
+	w.run(minute)
+	w.tamper = func(f frame) []frame {
 		f.at += 4 * second
 		if f.ends() == [2]int{0, 1} {
 			return nil
 		}
 		return []frame{f}
 	}
-	for w.send(0, 1, protocols.Module, "vote"); len(w.nodes[1].inbox[0]) == 0; w.run(second) {
+
+	w.send(0, 1, protocols.Module, "vote")
+	for len(w.nodes[1].inbox[0]) == 0 {
 		if w.now > 15*minute {
 			t.Fatal("the message has not arrived")
 		}
 		w.send(0, 2, protocols.Log, "busy")
 		w.send(1, 2, protocols.Log, "busy")
+		w.run(second)
 	}
 }

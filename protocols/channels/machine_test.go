@@ -38,10 +38,12 @@ func TestSourceIsTheAuthorOfNeitherForgeriesNorReplays(t *testing.T) {
 		}
 		return []frame{f}
 	}
+
 	w.send(0, 2, protocols.Module, "hello")
 	w.run(3 * latency)
 	forged := slices.Clone(genuine)
 	forged[len(forged)-40]++
+
 	var authors []int
 	for _, body := range [][]byte{forged, genuine, genuine} {
 		receiver.Step(w.now, w.id(1), protocols.Overlay, slices.Clone(body))
@@ -62,7 +64,8 @@ func TestForwarderCarriesTheLargestMessageAndCannotReadIt(t *testing.T) {
 	}
 	message := strings.Repeat("a secret", MaxMessage/8)
 	w.send(0, 2, protocols.Module, message)
-	if got := w.run(2 * second).nodes[2].inbox[0]; len(got) != 1 || got[0] != message {
+	w.run(2 * second)
+	if got := w.nodes[2].inbox[0]; len(got) != 1 || got[0] != message {
 		t.Errorf("received %d messages, want exactly the message of %d bytes", len(got), len(message))
 	}
 }
@@ -105,15 +108,18 @@ func TestIdleBlackHoleIsNoticedAndEnds(t *testing.T) {
 	if downs := w.nodes[0].downs[2]; downs > 0 {
 		t.Fatalf("an idle peer was reported down %d times, want never", downs)
 	}
+
 	w.tamper = func(f frame) []frame {
 		if f.from == 2 || f.to == 2 {
 			return nil
 		}
 		return []frame{f}
 	}
-	if s := w.run(25*second).status(0, 2); w.nodes[0].up[2] || s.Path != Unreachable || !s.Silent {
+	w.run(25 * second)
+	if s := w.status(0, 2); w.nodes[0].up[2] || s.Path != Unreachable || !s.Silent {
 		t.Fatalf("status after 25 s = %+v, want down and silent", s)
 	}
+
 	w.tamper = nil
 	w.run(30*second).wantConnected(second, 0, 1, 2)
 }
@@ -122,9 +128,11 @@ func TestNeighbourThatDoesNotAcknowledgeIsDown(t *testing.T) {
 	w := newNetwork(t, 2, upTo(2)).link(0, 1).run(second)
 	w.tamper = func(frame) []frame { return nil }
 	w.send(0, 1, protocols.Module, "hello")
-	if s := w.run(15*second).status(0, 1); w.nodes[0].up[1] || !s.Silent {
+	w.run(15 * second)
+	if s := w.status(0, 1); w.nodes[0].up[1] || !s.Silent {
 		t.Fatalf("status after 15 s = %+v, want down and silent", s)
 	}
+
 	w.tamper = nil
 	w.run(30*second).wantConnected(second, 0, 1)
 }
@@ -135,7 +143,8 @@ func TestOverflowIsReportedAsUp(t *testing.T) {
 	for range acked.MaxOutbox + 1 {
 		w.send(0, 1, protocols.Module, "x")
 	}
-	if got := w.run(second).nodes[0].ups[1] - ups; got != 1 {
+	w.run(second)
+	if got := w.nodes[0].ups[1] - ups; got != 1 {
 		t.Errorf("%d Up events after an overflow, want 1", got)
 	}
 }
@@ -167,7 +176,7 @@ func TestNodeWithAnOldDiskIsForwardedAgain(t *testing.T) {
 // Node 1 is on the shortest route between nodes 0 and 2 of a ring, and it misbehaves during a roster change.
 func TestByzantineForwarderCannotSeparateHonestNodes(t *testing.T) {
 	var recorded []frame
-	for name, attack := range map[string]func(f frame) []frame{
+	attacks := map[string]func(f frame) []frame{
 		"drops": func(frame) []frame { return nil },
 		"drops all but link states": func(f frame) []frame {
 			const kindLinkState = 2
@@ -183,10 +192,13 @@ func TestByzantineForwarderCannotSeparateHonestNodes(t *testing.T) {
 		"replays": func(f frame) []frame {
 			recorded = append(recorded, f)
 			old := recorded[len(recorded)/2]
-			old.at, old.body = f.at, bytes.Clone(old.body)
+			old.at = f.at
+			old.body = bytes.Clone(old.body)
 			return []frame{old}
 		},
-	} {
+	}
+
+	for name, attack := range attacks {
 		t.Run(name, func(t *testing.T) {
 			w := newNetwork(t, 6, upTo(5), upTo(6)).link(0, 1, 2, 3, 4, 0).run(2 * second)
 			w.tamper = func(f frame) []frame {
@@ -195,7 +207,9 @@ func TestByzantineForwarderCannotSeparateHonestNodes(t *testing.T) {
 				}
 				return []frame{f}
 			}
+
 			w.wantConnected(4*second, 0, 2, 3, 4)
+
 			w.advance(3, 1)
 			w.link(3, 5).run(10*second).wantConnected(4*second, 0, 2, 3, 4, 5)
 			if got := w.nodes[2].inbox[0]; len(got) != 2 {
@@ -231,7 +245,9 @@ func TestMalformedMessagesAreFaults(t *testing.T) {
 	var e Effects
 	mallory.handleSealed(w.now, mallory.mesh, mallory.mesh.sealed.Send(w.now, w.id(2), []byte("junk"), 0), &e)
 	w.handle(0, e)
-	for i, nd := range w.run(second).nodes[1:] {
+	w.run(second)
+
+	for i, nd := range w.nodes[1:] {
 		if len(nd.faults) != 1 || nd.faults[0].Kind != FaultMalformed {
 			t.Errorf("node %d reported %+v, want one %s", 1+i, nd.faults, FaultMalformed)
 		}
@@ -336,14 +352,17 @@ func TestMissingLinkCausesNoFlood(t *testing.T) {
 // The node stops just after the first link states, so the routes to it stay for almost five seconds.
 func TestStoppedNodeCostsEachLinkAFewFrames(t *testing.T) {
 	const n = 8
-	w, frames := newNetwork(t, n, upTo(n)), 0
+	w := newNetwork(t, n, upTo(n))
+	frames := 0
 	eachPair(upTo(n), func(i, j int) { w.link(i, j) })
-	w.run(joinDelay + 10*latency).tamper = func(f frame) []frame {
+	w.run(joinDelay + 10*latency)
+	w.tamper = func(f frame) []frame {
 		if f.protocol == protocols.Overlay {
 			frames++
 		}
 		return []frame{f}
 	}
+
 	w.kill(0)
 	const most = 4 * (n - 1) * (n - 2) // a routed handshake, two short floods and a link state
 	w.run(9 * second)
@@ -355,8 +374,11 @@ func TestStoppedNodeCostsEachLinkAFewFrames(t *testing.T) {
 func TestNodeWithoutARouteCausesNoFlood(t *testing.T) {
 	w := newNetwork(t, 3, upTo(3)).link(0, 1, 2, 0).run(3 * second)
 	w.kill(2) // node 0 begins a handshake, because node 1 still claims its link
-	before := w.run(6 * second).nodes[0].mesh.overlay.Stats().Floods
-	if after := w.run(60 * second).nodes[0].mesh.overlay.Stats().Floods; before == 0 || after > before {
+	w.run(6 * second)
+	before := w.nodes[0].mesh.overlay.Stats().Floods
+
+	w.run(60 * second)
+	if after := w.nodes[0].mesh.overlay.Stats().Floods; before == 0 || after > before {
 		t.Errorf("%d floods while there was a route and %d later, want some and none", before, after-before)
 	}
 }
@@ -364,32 +386,41 @@ func TestNodeWithoutARouteCausesNoFlood(t *testing.T) {
 // TestBusyChannelDoesNotHideALossOnAnother checks rule E4 while acknowledgements keep restarting the peer's timer.
 func TestBusyChannelDoesNotHideALossOnAnother(t *testing.T) {
 	large := strings.Repeat(".", 5_000)
-	for name, test := range map[string]struct {
+	tests := map[string]struct {
 		links     []int
 		isForEver bool // the first hop loses every copy
 	}{
 		"a direct link loses a frame":    {links: []int{0, 2, 1, 3}},
 		"the only route loses a frame":   {links: []int{0, 1, 2, 3}},
 		"a forwarder drops large frames": {links: []int{0, 1, 2, 3, 0}, isForEver: true},
-	} {
-		for _, pair := range [][2]protocols.Protocol{
-			{protocols.Echo, protocols.Module}, {protocols.Module, protocols.Sign},
-		} {
+	}
+	pairs := [][2]protocols.Protocol{{protocols.Echo, protocols.Module}, {protocols.Module, protocols.Sign}}
+
+	for name, test := range tests {
+		for _, pair := range pairs {
 			t.Run(fmt.Sprint(name, pair), func(t *testing.T) {
-				w, hop := newNetwork(t, 4, upTo(4)).link(test.links...).run(10*second), -1
+				w := newNetwork(t, 4, upTo(4)).link(test.links...).run(10 * second)
+				hasLost := false
+				var hop int // the receiver of the first lost frame
 				w.tamper = func(f frame) []frame {
-					if len(f.body) > len(large) && (hop < 0 || (test.isForEver && f.to == hop)) {
+					if len(f.body) > len(large) && (!hasLost || (test.isForEver && f.to == hop)) {
+						hasLost = true
 						hop = f.to
 						return nil
 					}
 					return []frame{f}
 				}
+
 				w.send(0, 2, pair[0], large)
 				for end := w.now + 5*second; w.now < end; w.run(second / 2) {
 					w.send(0, 2, pair[1], "small")
 				}
-				if got := slices.Contains(w.nodes[2].inbox[0], large); hop < 0 || !got {
-					t.Errorf("a frame was lost: %t, and its message has arrived: %t; want both", hop >= 0, got)
+
+				if !hasLost {
+					t.Error("no frame was lost")
+				}
+				if !slices.Contains(w.nodes[2].inbox[0], large) {
+					t.Error("the large message has not arrived")
 				}
 				w.wantFaultsOnlyOf()
 			})
@@ -399,26 +430,32 @@ func TestBusyChannelDoesNotHideALossOnAnother(t *testing.T) {
 
 // TestThrottleLetsThePollOfAStuckChannelPass checks rule E4 when each poll is due together with an acknowledgement.
 func TestThrottleLetsThePollOfAStuckChannelPass(t *testing.T) {
-	w, large := newNetwork(t, 3, upTo(3)).link(0, 1, 2).run(10*second), strings.Repeat(".", 5_000)
-	healsAt, bulk := w.now+12*second, strings.Repeat(".", 200_000)
+	w := newNetwork(t, 3, upTo(3)).link(0, 1, 2).run(10 * second)
+	large := strings.Repeat(".", 5_000)
+	bulk := strings.Repeat(".", 200_000)
+	healsAt := w.now + 12*second
 	w.tamper = func(f frame) []frame {
 		if len(f.body) > len(large) && w.now < healsAt {
 			return nil
 		}
 		return []frame{f}
 	}
+
 	w.send(0, 2, protocols.Echo, large)
+	hasSentBulk := false
 	for ; w.now < healsAt+15*second; w.run(second / 2) {
 		w.send(0, 2, protocols.Module, "small")
 		w.run(2*latency).send(2, 0, protocols.Echo, "reply")
-		if w.now >= healsAt && bulk != "" {
+		if w.now >= healsAt && !hasSentBulk {
 			w.send(0, 2, protocols.Sign, bulk)
-			if !slices.Contains(w.run(second / 2).nodes[2].inbox[0], bulk) {
+			w.run(second / 2)
+			if !slices.Contains(w.nodes[2].inbox[0], bulk) {
 				t.Error("another channel is throttled too")
 			}
-			bulk = ""
+			hasSentBulk = true
 		}
 	}
+
 	if !slices.Contains(w.nodes[2].inbox[0], large) {
 		t.Error("the lost message has not arrived")
 	}
@@ -428,17 +465,22 @@ func TestThrottleLetsThePollOfAStuckChannelPass(t *testing.T) {
 // what node 2 sends just after a poll. It can recognise a poll, because that arrives as a flood or off the best route.
 func TestForwarderCannotSuppressTheReportsOfAStuckChannel(t *testing.T) {
 	for _, isAnswered := range []bool{false, true} {
-		w, large := newNetwork(t, 4, upTo(4)).link(0, 1, 2, 3, 0).run(10*second), strings.Repeat(".", 5_000)
-		forwarder, polls, dropsUntil := w.index(w.status(0, 2).Via[0]), 0, w.now
+		w := newNetwork(t, 4, upTo(4)).link(0, 1, 2, 3, 0).run(10 * second)
+		large := strings.Repeat(".", 5_000)
+		forwarder := w.index(w.status(0, 2).Via[0])
+		polls := 0
+		dropsUntil := w.now
 		w.tamper = func(f frame) []frame {
 			if attempts := w.nodes[0].acked.Attempts(w.id(2), protocols.Sign); attempts > polls {
-				polls, dropsUntil = attempts, w.now+3*latency+1
+				polls = attempts
+				dropsUntil = w.now + 3*latency + 1
 			}
 			if f.from == forwarder && (len(f.body) > len(large) || (f.to == 0 && w.now < dropsUntil)) {
 				return nil
 			}
 			return []frame{f}
 		}
+
 		w.send(0, 2, protocols.Sign, large)
 		hasArrived := func() bool { return slices.Contains(w.nodes[2].inbox[0], large) }
 		for end := w.now + 60*second; w.now < end && !hasArrived(); w.run(4 * latency) {
@@ -447,6 +489,7 @@ func TestForwarderCannotSuppressTheReportsOfAStuckChannel(t *testing.T) {
 				w.send(2, 0, protocols.Sign, "small")
 			}
 		}
+
 		if !hasArrived() {
 			t.Errorf("node 2 sends on the stuck channel: %t; nothing has arrived after %d polls", isAnswered, polls)
 		}
@@ -458,13 +501,15 @@ func TestCopiesDoNotFillAThinRoute(t *testing.T) {
 	const size, rate = 900_000, 8 // kB/s
 	for _, links := range [][]int{{0, 1, 2, 3}, {0, 1, 2, 3, 0}} {
 		w := newNetwork(t, 4, upTo(4)).link(links...).run(10 * second)
-		var lines [4][4]line
+		var pipes [4][4]pipe
 		w.tamper = func(f frame) []frame {
-			f.at = lines[f.from][f.to].carry(f, rate)
+			f.at = pipes[f.from][f.to].carry(f, rate)
 			return []frame{f}
 		}
+
 		w.send(0, 2, protocols.Module, strings.Repeat(".", size))
-		if len(w.run(size / rate * 3 / 2).nodes[2].inbox[0]) != 1 {
+		w.run(size / rate * 3 / 2)
+		if len(w.nodes[2].inbox[0]) != 1 {
 			t.Errorf("links %v: the message has not arrived in one and a half times its time on a link", links)
 		}
 	}

@@ -132,11 +132,13 @@ func (w *network) link(nodes ...int) *network {
 func (w *network) setLink(a, b int, up bool) {
 	for _, end := range [][2]int{{a, b}, {b, a}} {
 		w.links[end] = up
-		switch nd := w.nodes[end[0]]; {
-		case nd.Machine == nil:
-		case up:
+		nd := w.nodes[end[0]]
+		if nd.Machine == nil {
+			continue
+		}
+		if up {
 			w.handle(end[0], nd.LinkUp(w.now, w.id(end[1])))
-		default:
+		} else {
 			w.handle(end[0], nd.LinkDown(w.now, w.id(end[1])))
 		}
 	}
@@ -152,19 +154,29 @@ func (w *network) handle(i int, e Effects) {
 		nd.disk = e.Persist[len(e.Persist)-1:]
 	}
 	nd.faults = append(nd.faults, e.Faults...)
+
 	for _, envelope := range e.Send {
-		frames := []frame{{w.now + latency, i, w.index(envelope.To), envelope.Protocol, slices.Clone(envelope.Body)}}
-		if !w.links[[2]int{i, frames[0].to}] {
-			w.Fatalf("node %d sent a frame to node %d, to which it has no link", i, frames[0].to)
+		sent := frame{
+			at:       w.now + latency,
+			from:     i,
+			to:       w.index(envelope.To),
+			protocol: envelope.Protocol,
+			body:     slices.Clone(envelope.Body),
 		}
+		if !w.links[[2]int{i, sent.to}] {
+			w.Fatalf("node %d sent a frame to node %d, to which it has no link", i, sent.to)
+		}
+
+		frames := []frame{sent}
 		if w.tamper != nil {
-			frames = w.tamper(frames[0])
+			frames = w.tamper(sent)
 		}
 		for _, f := range frames {
 			at := sort.Search(len(w.inFlight), func(k int) bool { return w.inFlight[k].at > f.at })
 			w.inFlight = slices.Insert(w.inFlight, at, f)
 		}
 	}
+
 	for _, event := range e.Out {
 		switch event := event.(type) {
 		case Up:
@@ -223,15 +235,18 @@ func (w *network) run(duration protocols.Time) *network {
 				next = min(next, nd.Deadline())
 			}
 		}
+
 		switch {
 		case next > end:
 			w.now = end
 			return w
 		case next > w.now:
-			w.now, rounds = next, 0
+			w.now = next
+			rounds = 0
 		case rounds > 100:
 			w.Fatalf("at %d ms a deadline stays in the past", w.now)
 		}
+
 		for len(w.inFlight) > 0 && w.inFlight[0].at <= w.now {
 			f := w.inFlight[0]
 			w.inFlight = w.inFlight[1:]

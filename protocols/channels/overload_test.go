@@ -10,7 +10,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// An uplink is a node's line. Its links take turns, and each queues up to 256 KiB.
+// An uplink is a node's outgoing bandwidth. Its links take turns, and each queues up to 256 KiB.
 type uplink struct {
 	links [32]struct {
 		frames []frame
@@ -21,20 +21,31 @@ type uplink struct {
 
 func (u *uplink) push(f frame) {
 	if l := &u.links[f.to]; l.bytes < 256<<10 {
-		l.frames, l.bytes = append(l.frames, f), l.bytes+len(f.body)
+		l.frames = append(l.frames, f)
+		l.bytes += len(f.body)
 	}
 }
 
 // pop returns about so many bytes of frames, from the links that are open.
-func (u *uplink) pop(bytes int, isOpen func(to int) bool) (frames []frame) {
+func (u *uplink) pop(bytes int, isOpen func(to int) bool) []frame {
 	u.credit = min(u.credit, 0) + bytes
-	for idle := 0; idle < len(u.links) && u.credit > 0; idle++ {
+
+	var frames []frame
+	idle := 0 // the links in a row that had nothing to send
+	for idle < len(u.links) && u.credit > 0 {
 		u.turn = (u.turn + 1) % len(u.links)
-		if l := &u.links[u.turn]; len(l.frames) > 0 && isOpen(u.turn) {
-			f := l.frames[0]
-			frames, l.frames, idle = append(frames, f), l.frames[1:], -1
-			u.credit, l.bytes = u.credit-len(f.body), l.bytes-len(f.body)
+		l := &u.links[u.turn]
+		if len(l.frames) == 0 || !isOpen(u.turn) {
+			idle++
+			continue
 		}
+
+		f := l.frames[0]
+		l.frames = l.frames[1:]
+		l.bytes -= len(f.body)
+		u.credit -= len(f.body)
+		frames = append(frames, f)
+		idle = 0
 	}
 	return frames
 }
@@ -79,9 +90,11 @@ func TestTrafficSettlesAfterAPause(t *testing.T) {
 		{n: 13, rate: 8, gaps: 2},
 		{n: 13, rate: 32},
 	}
+
 	for _, test := range tests[:level.Pick(1, 4, len(tests))] {
 		t.Run(fmt.Sprintf("%+v", test), func(t *testing.T) {
-			w, uplinks := newNetwork(t, test.n, upTo(test.n)), make([]uplink, test.n)
+			w := newNetwork(t, test.n, upTo(test.n))
+			uplinks := make([]uplink, test.n)
 			isHubs := func(i, j int) bool { return test.hub && min(i, j) == 0 }
 			eachPair(upTo(test.n), func(i, j int) {
 				if j-i > test.gaps && test.n-(j-i) > test.gaps {
@@ -91,10 +104,13 @@ func TestTrafficSettlesAfterAPause(t *testing.T) {
 					}
 				}
 			})
-			w.run(2 * minute).tamper = func(f frame) []frame {
+
+			w.run(2 * minute)
+			w.tamper = func(f frame) []frame {
 				uplinks[f.from].push(f)
 				return nil
 			}
+
 			var sent [6]int // by minute
 			for at := protocols.Time(0); at < votes*10*second; at += step {
 				if at%(10*second) == 0 {
@@ -113,6 +129,7 @@ func TestTrafficSettlesAfterAPause(t *testing.T) {
 				}
 				w.run(step)
 			}
+
 			if capacity := test.n * test.rate * int(minute); sent[5] > capacity/4 {
 				t.Errorf("the nodes send %v bytes a minute, want a quarter of %d in the end", sent, capacity)
 			}
@@ -127,7 +144,7 @@ func TestTrafficSettlesAfterAPause(t *testing.T) {
 
 // Whatever loses messages while a peer is down, an Up event that is not Intact follows. A lost link loses none.
 func TestUpTellsWhetherMessagesWereLost(t *testing.T) {
-	for name, event := range map[string]func(*network){
+	events := map[string]func(*network){
 		"nothing":    func(*network) {},
 		"restart":    func(w *network) { w.start(1) },
 		"own reset":  func(w *network) { w.handle(0, w.nodes[0].Reset(w.now, w.id(1))) },
@@ -137,15 +154,24 @@ func TestUpTellsWhetherMessagesWereLost(t *testing.T) {
 				w.send(0, 1, protocols.Module, "more")
 			}
 		},
-	} {
+	}
+
+	for name, event := range events {
 		w := newNetwork(t, 2, upTo(2)).link(0, 1).run(minute)
 		w.setLink(0, 1, false)
 		w.send(0, 1, protocols.Module, "queued")
-		w.run(minute).nodes[0].resyncs = 0
+		w.run(minute)
+		w.nodes[0].resyncs = 0
+
 		event(w)
-		isLost := w.link(0, 1).run(minute).nodes[0].resyncs > 0
-		if isLost != (name != "nothing") || (!isLost && len(w.nodes[1].inbox[0]) != 1) {
-			t.Errorf("%s: loss reported: %t; %d messages have arrived", name, isLost, len(w.nodes[1].inbox[0]))
+		w.link(0, 1).run(minute)
+
+		isLost := w.nodes[0].resyncs > 0
+		if want := name != "nothing"; isLost != want {
+			t.Errorf("%s: loss reported: %t, want %t", name, isLost, want)
+		}
+		if got := len(w.nodes[1].inbox[0]); !isLost && got != 1 {
+			t.Errorf("%s: %d messages have arrived, want 1", name, got)
 		}
 	}
 }
@@ -168,7 +194,9 @@ func TestQuietMessageSurvivesItsCircuit(t *testing.T) {
 				}
 				return []frame{f}
 			}
-			if got := len(w.run(minute).nodes[1].inbox[0]); got != 2 {
+
+			w.run(minute)
+			if got := len(w.nodes[1].inbox[0]); got != 2 {
 				t.Errorf("%d bytes, node %d loses a frame: %d messages have arrived, want 2", size, loser, got)
 			}
 		}

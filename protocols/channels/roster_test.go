@@ -163,17 +163,25 @@ func TestNodesReconnectAfterRandomTrouble(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			w := newNetwork(t, 5, upTo(4), upTo(5), upTo(5)[1:], upTo(5)[2:], upTo(5)).link(0, 1, 2, 3, 4)
-			w.tamper = func(f frame) []frame { return []frame{f}[:min(1, random.IntN(10))] }
+			w.tamper = func(f frame) []frame {
+				if random.IntN(10) == 0 {
+					return nil
+				}
+				return []frame{f}
+			}
 			backups := xslices.Map(w.nodes, func(nd *node) []protocols.Record { return nd.disk })
+
 			for range 25 {
 				i, j := random.IntN(5), random.IntN(4)
-				switch nd := w.nodes[i]; random.IntN(5) {
+				nd := w.nodes[i]
+				switch random.IntN(5) {
 				case 0:
 					w.advance(i, min(nd.position+1, 4))
 				case 1:
 					w.kill(i)
 					if j == 0 {
-						nd.disk, nd.position = backups[i], 0
+						nd.disk = backups[i]
+						nd.position = 0
 					}
 					w.start(i)
 				case 2:
@@ -183,6 +191,7 @@ func TestNodesReconnectAfterRandomTrouble(t *testing.T) {
 				}
 				w.run(protocols.Time(random.IntN(3000)))
 			}
+
 			w.tamper = nil
 			w.advance(2, 4)
 			w.link(0, 1, 2, 3, 4).run(40*second).wantConnected(2*second, upTo(5)...)
