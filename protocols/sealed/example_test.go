@@ -17,11 +17,15 @@ func Example() {
 		rand.Read(secrets[i][:])
 		members[i].Overlay = sealed.PublicKey(&secrets[i])
 	}
+
 	machines := make(map[protocols.NodeID]*sealed.Machine)
 	for i, member := range members {
 		m, _, err := sealed.New(sealed.Config{
-			Members: members, Self: member.ID, Incarnation: 1, Rand: rand.Reader,
-			Secret: func() [32]byte { return secrets[i] },
+			Members:     members,
+			Self:        member.ID,
+			Incarnation: 1,
+			Rand:        rand.Reader,
+			Secret:      func() [32]byte { return secrets[i] },
 		})
 		if err != nil {
 			log.Fatal(err)

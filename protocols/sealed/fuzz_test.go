@@ -52,7 +52,7 @@ func FuzzDecode(f *testing.F) {
 func TestDecodeErrors(t *testing.T) {
 	first := append([]byte{kindFirst}, make([]byte, firstSize-1)...)
 	data := append(dataHead(7, 9), make([]byte, paddedSizes[1]+tagSize)...)
-	for _, r := range []struct {
+	badPackets := []struct {
 		name string
 		b    []byte
 	}{
@@ -65,29 +65,37 @@ func TestDecodeErrors(t *testing.T) {
 		{"data without header", data[:dataHeader-1]},
 		{"data of no padded size", data[:len(data)-1]},
 		{"data too long", make([]byte, dataHeader+12<<10+tagSize+1)},
-	} {
+	}
+	for _, r := range badPackets {
 		if _, err := decodePacket(r.b); !errors.Is(err, errPacket) {
 			t.Errorf("decoding a packet (%s): error %v, want errPacket", r.name, err)
 		}
 	}
-	with := func(p piece, f func(b []byte) []byte) []byte { return f(p.encode()) }
+
 	whole := piece{position: 0, count: 1, data: []byte("whole")}
-	for _, r := range []struct {
+	wholeWith := func(at int, value byte) []byte {
+		b := whole.encode()
+		b[at] = value
+		return b
+	}
+	const positionAt, countAt, lengthAt = 0, 1, 2
+	badPieces := []struct {
 		name string
 		b    []byte
 	}{
 		{"header cut", []byte{0, 1, 0}},
-		{"longer than it is", with(whole, func(b []byte) []byte { b[2] = 2; return b })},
-		{"padding not zero", with(whole, func(b []byte) []byte { b[255] = 1; return b })},
-		{"no padding", with(whole, func(b []byte) []byte { return b[:pieceHeader+5] })},
-		{"padded too far", with(whole, func(b []byte) []byte { return append(b, make([]byte, 1024-256)...) })},
-		{"position beyond count", with(whole, func(b []byte) []byte { b[0] = 1; return b })},
-		{"too many pieces", with(whole, func(b []byte) []byte { b[1] = maxPieces + 1; return b })},
-		{"a short piece before the last", with(whole, func(b []byte) []byte { b[1] = 2; return b })},
-		{"an empty message", with(piece{count: 1}, func(b []byte) []byte { return b })},
-		{"a confirmation with data", with(whole, func(b []byte) []byte { b[1] = 0; return b })},
-		{"a confirmation at position 1", with(piece{position: 1}, func(b []byte) []byte { return b })},
-	} {
+		{"longer than it is", wholeWith(lengthAt, 2)},
+		{"padding not zero", wholeWith(255, 1)},
+		{"no padding", whole.encode()[:pieceHeader+5]},
+		{"padded too far", append(whole.encode(), make([]byte, 1024-256)...)},
+		{"position beyond count", wholeWith(positionAt, 1)},
+		{"too many pieces", wholeWith(countAt, maxPieces+1)},
+		{"a short piece before the last", wholeWith(countAt, 2)},
+		{"an empty message", piece{count: 1}.encode()},
+		{"a confirmation with data", wholeWith(countAt, 0)},
+		{"a confirmation at position 1", piece{position: 1}.encode()},
+	}
+	for _, r := range badPieces {
 		if _, err := decodePiece(r.b); !errors.Is(err, errPacket) {
 			t.Errorf("decoding a piece (%s): error %v, want errPacket", r.name, err)
 		}
@@ -133,6 +141,7 @@ func FuzzStep(f *testing.F) {
 		f.Add(s, s, uint8(0))
 		f.Add(s, s, uint8(9))
 	}
+
 	f.Fuzz(func(t *testing.T, a, b []byte, at uint8) {
 		w := newWorld(t, 2)
 		forge := func(to, from int, raw []byte, at uint8) {
@@ -141,6 +150,7 @@ func FuzzStep(f *testing.F) {
 			if at&8 != 0 && len(raw) > 0 && p.initiation != nil {
 				raw = append(bytes.Clone(p.initiation.packet[:int(at)%len(p.initiation.packet)]), raw...)
 			}
+
 			e := n.Step(w.Now, names[from], bytes.Clone(raw))
 			for _, ev := range e.Out {
 				if o, ok := ev.(Opened); ok {
@@ -155,6 +165,7 @@ func FuzzStep(f *testing.F) {
 					s, maxUnconfirmed, maxEstablished+1)
 			}
 		}
+
 		w.nodes[alice].send(bob, "one")
 		forge(alice, bob, a, at)
 		forge(bob, alice, b, at)
@@ -166,6 +177,7 @@ func FuzzStep(f *testing.F) {
 		w.settle()
 		forge(bob, alice, a, at)
 		w.nodes[bob].expect(alice, "one")
+
 		w.nodes[bob].send(alice, "two")
 		w.settle()
 		w.nodes[alice].expect(bob, "two")

@@ -4,13 +4,15 @@ import "testing"
 
 // Forward secrecy rests on this, and so does the refusal of a recorded session after a restart.
 func TestEveryHandshakeHasNewEphemeralKeys(t *testing.T) {
-	w, seen := newWorld(t, 2), make(map[[keySize]byte]bool)
+	w := newWorld(t, 2)
+	seen := make(map[[keySize]byte]bool)
 	for range 2 {
 		w.restart(alice)
 		w.restart(bob)
 		w.nodes[alice].send(bob, "hello")
 		first := w.nodes[alice].take()[0].Body
 		w.nodes[bob].hand(alice, first)
+
 		for _, packet := range [][]byte{first, w.nodes[bob].take()[0].Body} {
 			key := [keySize]byte(packet[1:])
 			if seen[key] {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestRoundTrip(t *testing.T) {
@@ -48,6 +49,7 @@ func TestLossRepetitionReordering(t *testing.T) {
 		want = append(want, strings.Repeat(string(rune('a'+i)), 1+i*i))
 		w.nodes[alice].send(bob, want[i])
 	}
+
 	packets := w.nodes[alice].take()
 	slices.Reverse(packets)
 	slices.Reverse(want)
@@ -58,13 +60,18 @@ func TestLossRepetitionReordering(t *testing.T) {
 		w.nodes[bob].hand(alice, p.Body)
 		w.nodes[bob].hand(alice, p.Body)
 	}
+
 	got := map[string]int{}
 	for _, o := range w.nodes[bob].got {
 		got[string(o.Body)]++
 	}
 	for i, m := range want {
-		if n := got[m]; (n != 0 && i%4 == 0) || (n != 1 && i%4 != 0) {
-			t.Errorf("message %d arrived %d times", i, n)
+		wantCopies := 1
+		if i%4 == 0 {
+			wantCopies = 0
+		}
+		if got[m] != wantCopies {
+			t.Errorf("message %d arrived %d times, want %d", i, got[m], wantCopies)
 		}
 	}
 	if s := w.nodes[bob].stats(alice); s.Repeated != 30 {
@@ -86,6 +93,7 @@ func TestIntendedMember(t *testing.T) {
 			t.Errorf("mallory's counters = %+v, want 1 refused and none unconfirmed", s)
 		}
 	})
+
 	t.Run("answer of another member", func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.nodes[alice].send(bob, "for bob")
@@ -100,6 +108,7 @@ func TestIntendedMember(t *testing.T) {
 			t.Errorf("alice's counters = %+v, want 1 refused, 1 waiting and no session established", s)
 		}
 	})
+
 	t.Run("keys of the forwarder", func(t *testing.T) {
 		// Mallory impersonates Bob towards Alice, with her own overlay key.
 		w := newWorld(t, 3)
@@ -110,17 +119,20 @@ func TestIntendedMember(t *testing.T) {
 		cfg.Secret = func() [32]byte { return w.secrets[mallory] }
 		fake := &node{w: w, i: bob}
 		fake.with(cfg)
+
 		w.nodes[alice].send(bob, "for bob")
 		fake.hand(alice, w.nodes[alice].one(kindFirst))
 		if len(fake.take()) != 0 || fake.stats(alice).Refused != 1 {
 			t.Error("mallory could answer for bob")
 		}
+
 		fake.send(alice, "I am bob")
 		w.nodes[alice].hand(bob, fake.one(kindFirst))
 		if len(w.nodes[alice].take()) != 0 || len(w.nodes[alice].got) != 0 {
 			t.Error("mallory could begin as bob")
 		}
 	})
+
 	t.Run("a copied key", func(t *testing.T) {
 		// A card does not prove possession of its overlay key. Mallory copies Bob's key, and forwards Alice's packets
 		// for Mallory to Bob. Bob must not accept them.
@@ -128,22 +140,23 @@ func TestIntendedMember(t *testing.T) {
 		w.members[mallory].Overlay = w.members[bob].Overlay
 		for _, i := range []int{alice, bob} {
 			m, _, err := New(w.config(i))
-			if err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, err)
 			w.nodes[i].Machine = m
 		}
+
 		w.nodes[alice].send(mallory, "for mallory")
 		w.nodes[bob].hand(alice, w.nodes[alice].one(kindFirst))
 		if len(w.nodes[bob].take()) != 0 || w.nodes[bob].stats(alice).Refused != 1 {
 			t.Error("bob accepted a first message that was meant for mallory")
 		}
 	})
+
 	t.Run("data under another name", func(t *testing.T) {
 		w := open(t)
 		w.nodes[alice].send(mallory, "for mallory")
 		w.settle()
 		w.nodes[mallory].expect(alice, "for mallory")
+
 		w.nodes[alice].send(bob, "for bob")
 		data := w.nodes[alice].one(kindData)
 		w.nodes[mallory].hand(alice, data)
@@ -163,6 +176,7 @@ func TestReflection(t *testing.T) {
 	if s := w.nodes[alice].stats(bob); s.Refused != 1 || s.Unconfirmed != 0 {
 		t.Errorf("counters after a reflected first message = %+v, want 1 refused", s)
 	}
+
 	w.nodes[bob].hand(alice, first)
 	w.settle()
 	w.nodes[alice].send(bob, "more")
@@ -208,6 +222,7 @@ func TestRepeatedFirstMessage(t *testing.T) {
 	if again := w.nodes[bob].one(kindAnswer); !bytes.Equal(again, answer) {
 		t.Error("a repeated first message got a different answer")
 	}
+
 	w.nodes[bob].send(alice, "bob waits, too")
 	first := w.nodes[bob].one(kindFirst) // his own: the session is not confirmed
 	w.nodes[alice].hand(bob, answer)
@@ -256,12 +271,14 @@ func TestBadAnswers(t *testing.T) {
 		append([]byte{kindAnswer, genuine[1] ^ 1}, genuine[2:]...),                             // a key
 		append(bytes.Clone(genuine[:40]), append([]byte{genuine[40] ^ 1}, genuine[41:]...)...), // the payload
 	}
+
 	for i, b := range bad {
 		w.nodes[alice].hand(bob, b)
 		if s := w.nodes[alice].stats(bob); s.Refused != uint64(i+1) || s.Established {
 			t.Fatalf("bad answer %d: %+v", i, s)
 		}
 	}
+
 	w.nodes[alice].hand(bob, genuine)
 	w.settle()
 	w.nodes[bob].expect(alice, "one")
@@ -281,6 +298,7 @@ func TestBadFirstMessages(t *testing.T) {
 	if s := w.nodes[bob].stats(alice); s.Refused != 8 || s.Unconfirmed != 0 {
 		t.Fatalf("counters after bad first messages = %+v, want 8 refused and none unconfirmed", s)
 	}
+
 	w.Now += 1000
 	w.nodes[bob].hand(alice, genuine)
 	w.settle()
@@ -294,6 +312,7 @@ func TestForgedData(t *testing.T) {
 	w.nodes[bob].hand(alice, w.nodes[alice].one(kindFirst))
 	w.nodes[alice].hand(bob, w.nodes[bob].one(kindAnswer))
 	data := w.nodes[alice].one(kindData)
+
 	for _, counter := range []uint64{0, 1, 5000, maxCounter - 1, maxCounter, 1<<64 - 1} {
 		b := append(dataHead(sessionOf(data), counter), data[dataHeader:]...)
 		if counter == 0 {
@@ -307,6 +326,7 @@ func TestForgedData(t *testing.T) {
 	if n := w.nodes[bob].peers["alice"].sessions[0].window.Next(); n != 0 {
 		t.Fatalf("the window moved to %d", n)
 	}
+
 	w.nodes[bob].hand(alice, data)
 	w.nodes[bob].expect(alice, "one")
 }
@@ -334,6 +354,7 @@ func TestHandshakeIsRepeated(t *testing.T) {
 		len(firsts) != 1 {
 		t.Errorf("attempts %v, want %v; %d more first messages", tries, want, len(firsts))
 	}
+
 	// The answer is lost twice, and still only one session results.
 	var answers []int
 	for _, wait := range []protocols.Time{0, 0, retryMin} { // the second copy has taken another route
@@ -345,6 +366,7 @@ func TestHandshakeIsRepeated(t *testing.T) {
 	if want := []int{1, 1, 2}; !slices.Equal(answers, want) {
 		t.Errorf("attempts to answer %v, want %v", answers, want)
 	}
+
 	w.nodes[bob].hand(alice, first)
 	w.settle()
 	if s := w.nodes[bob].stats(alice); s.Sessions != 1 || s.Handshakes != 1 {
@@ -393,29 +415,37 @@ func TestSimultaneousOpen(t *testing.T) {
 		w := newWorld(t, 2)
 		w.nodes[alice].send(bob, "from alice")
 		w.nodes[bob].send(alice, "from bob")
-		a, b := w.nodes[alice].one(kindFirst), w.nodes[bob].one(kindFirst)
+		fromAlice := w.nodes[alice].one(kindFirst)
+		fromBob := w.nodes[bob].one(kindFirst)
+
 		for _, i := range order {
 			if i == alice {
-				w.nodes[alice].hand(bob, b)
+				w.nodes[alice].hand(bob, fromBob)
 			} else {
-				w.nodes[bob].hand(alice, a)
+				w.nodes[bob].hand(alice, fromAlice)
 			}
 		}
 		w.settle()
 		w.nodes[bob].expect(alice, "from alice")
 		w.nodes[alice].expect(bob, "from bob")
+
 		for i, n := range w.nodes {
 			p := n.order[0]
-			if len(p.sessions) != 2 || p.current.initiated != (i == alice) {
-				t.Errorf("%s sends on the session that bob began; %d sessions", names[i], len(p.sessions))
+			if len(p.sessions) != 2 {
+				t.Fatalf("%s has %d sessions, want 2", names[i], len(p.sessions))
+			}
+			if p.current.initiated != (i == alice) {
+				t.Errorf("%s sends on the session that bob began, want alice's", names[i])
 			}
 		}
+
 		w.Run(RetireAfter)
 		for _, n := range w.nodes {
 			if len(n.order[0].sessions) != 1 {
 				t.Error("the second session is kept after RetireAfter")
 			}
 		}
+
 		w.nodes[bob].send(alice, "later")
 		w.settle()
 		w.nodes[alice].expect(bob, "later")
@@ -482,12 +512,14 @@ func TestRekeying(t *testing.T) {
 	old := w.nodes[alice].peers["bob"].current
 	w.nodes[alice].send(bob, "on its way")
 	late := w.nodes[alice].one(kindData)
+
 	for i := protocols.Time(0); i < RekeyAfter; i += 60_000 {
 		w.nodes[bob].send(alice, "chat")
 		w.settle()
 		w.Run(60_000)
 	}
 	w.nodes[alice].got = nil
+
 	w.nodes[alice].send(bob, "under the old keys")
 	packets := w.nodes[alice].take()
 	if len(packets) != 2 || packets[0].Body[0] != kindFirst || packets[1].Body[0] != kindData {
@@ -497,18 +529,22 @@ func TestRekeying(t *testing.T) {
 		w.nodes[bob].hand(alice, p.Body)
 	}
 	w.nodes[bob].expect(alice, "under the old keys")
+
 	w.settle()
 	if w.nodes[alice].peers["bob"].current == old {
 		t.Fatal("alice still uses the old session after rekeying")
 	}
+
 	w.nodes[bob].hand(alice, late)
 	w.nodes[bob].expect(alice, "on its way")
+
 	w.nodes[bob].send(alice, "under the new keys")
 	if sessionOf(w.nodes[bob].out[0].Body) == old.own {
 		t.Error("bob sends under the old keys")
 	}
 	w.settle()
 	w.nodes[alice].expect(bob, "under the new keys")
+
 	w.Run(RetireAfter)
 	if n := len(w.nodes[bob].peers["alice"].sessions); n != 1 {
 		t.Errorf("%d sessions after RetireAfter, want 1", n)
@@ -548,6 +584,7 @@ func TestLastCounter(t *testing.T) {
 		}
 	}
 	w.nodes[bob].expect(alice, "last")
+
 	w.nodes[alice].send(bob, "waits")
 	if out := w.nodes[alice].take(); len(out) != 0 {
 		t.Fatalf("sent beyond the last counter: %+v", out)
@@ -609,6 +646,7 @@ func TestBounds(t *testing.T) {
 		w.nodes[bob].hand(alice, genuine)
 		w.nodes[bob].one(kindAnswer)
 	})
+
 	t.Run("unconfirmed", func(t *testing.T) {
 		w := newWorld(t, 2)
 		for range 20 {
@@ -622,6 +660,7 @@ func TestBounds(t *testing.T) {
 			t.Errorf("counters after unfinished handshakes = %+v, want %d unconfirmed", s, maxUnconfirmed)
 		}
 	})
+
 	t.Run("established", func(t *testing.T) {
 		w := newWorld(t, 2)
 		for range 20 {
@@ -638,6 +677,7 @@ func TestBounds(t *testing.T) {
 		w.settle()
 		w.nodes[alice].expect(bob, "to the last one")
 	})
+
 	t.Run("waiting", func(t *testing.T) {
 		w := newWorld(t, 2)
 		for range 10 {
@@ -653,6 +693,7 @@ func TestBounds(t *testing.T) {
 			t.Errorf("%d bytes in %d messages wait", p.bytes, len(p.waiting))
 		}
 	})
+
 	t.Run("unfinished messages", func(t *testing.T) {
 		w := open(t)
 		s := w.nodes[bob].peers["alice"].current
@@ -688,6 +729,7 @@ func TestFaults(t *testing.T) {
 		[]string{"alice malformed_packet"}) {
 		t.Error(got)
 	}
+
 	// Send a malformed plaintext under the correct keys.
 	s := w.nodes[alice].peers["bob"].current
 	head := dataHead(s.theirs, s.counter)
@@ -701,7 +743,7 @@ func TestFaults(t *testing.T) {
 
 func TestNew(t *testing.T) {
 	w := newWorld(t, 3)
-	for name, change := range map[string]func(*Config){
+	badConfigs := map[string]func(*Config){
 		"no randomness":  func(c *Config) { c.Rand = nil },
 		"no secret":      func(c *Config) { c.Secret = nil },
 		"another secret": func(c *Config) { c.Secret = func() [32]byte { return w.secrets[bob] } },
@@ -709,23 +751,28 @@ func TestNew(t *testing.T) {
 		"a member twice": func(c *Config) { c.Members = append(slices.Clone(c.Members), c.Members[bob]) },
 		"itself twice":   func(c *Config) { c.Members = append(slices.Clone(c.Members), c.Members[alice]) },
 		"too many members": func(c *Config) {
-			for c.Members = slices.Clone(c.Members); len(c.Members) <= protocols.MaxRoster; {
+			c.Members = slices.Clone(c.Members)
+			for len(c.Members) <= protocols.MaxRoster {
 				id := protocols.NodeID(fmt.Sprint(len(c.Members)))
 				c.Members = append(c.Members, Member{id, c.Members[bob].Overlay})
 			}
 		},
-	} {
+	}
+	for name, change := range badConfigs {
 		cfg := w.config(alice)
 		change(&cfg)
 		if _, _, err := New(cfg); !errors.Is(err, ErrConfig) {
 			t.Errorf("New (%s): error %v, want ErrConfig", name, err)
 		}
 	}
-	m, _, _ := New(w.config(alice))
-	for _, r := range []struct {
+
+	m, _, err := New(w.config(alice))
+	must.Do(t, err)
+	badSends := []struct {
 		to   protocols.NodeID
 		body []byte
-	}{{"eve", []byte("x")}, {"alice", []byte("x")}, {"bob", nil}, {"bob", make([]byte, MaxMessage+1)}} {
+	}{{"eve", []byte("x")}, {"alice", []byte("x")}, {"bob", nil}, {"bob", make([]byte, MaxMessage+1)}}
+	for _, r := range badSends {
 		func() {
 			defer func() {
 				if recover() == nil {
@@ -741,21 +788,29 @@ func TestNew(t *testing.T) {
 // unknown, and the other members are not affected.
 func TestUnusableKeys(t *testing.T) {
 	w := newWorld(t, 3)
-	for name, key := range map[string][32]byte{
-		"zero": {}, "one": {1},
+	keys := map[string][32]byte{
+		"zero": {},
+		"one":  {1},
 		"order 8": {0xe0, 0xeb, 0x7a, 0x7c, 0x3b, 0x41, 0xb8, 0xae, 0x16, 0x56, 0xe3, 0xfa, 0xf1, 0x9f, 0xc4, 0x6a,
 			0xda, 0x09, 0x8d, 0xeb, 0x9c, 0x32, 0xb1, 0xfd, 0x86, 0x62, 0x05, 0x16, 0x5f, 0x49, 0xb8, 0x00},
 		"ours": w.members[alice].Overlay,
-	} {
+	}
+
+	for name, key := range keys {
 		cfg := w.config(alice)
 		cfg.Members = slices.Clone(cfg.Members)
 		cfg.Members[mallory].Overlay = key
 		m, e, err := New(cfg)
-		if known := name != "zero"; err != nil || known != (len(e.Faults) == 1) ||
-			(known && (e.Faults[0].Culprit != "mallory" || e.Faults[0].Kind != FaultOverlayKey)) {
-			t.Fatalf("New with key %s: error %v, faults %+v; want no error, and mallory's FaultOverlayKey = %v",
-				name, err, e.Faults, known)
+		must.Succeed(t, "New with key "+name, err)
+
+		wantFault := name != "zero" // a missing key is no fault
+		if wantFault != (len(e.Faults) == 1) {
+			t.Fatalf("New with key %s: faults %+v; want a fault: %t", name, e.Faults, wantFault)
 		}
+		if wantFault && (e.Faults[0].Culprit != "mallory" || e.Faults[0].Kind != FaultOverlayKey) {
+			t.Fatalf("New with key %s: fault %+v, want mallory's FaultOverlayKey", name, e.Faults[0])
+		}
+
 		if e := m.Send(0, "mallory", []byte("x"), 0); len(e.Out) != 0 {
 			t.Errorf("sending to a member with key %s = %+v, want no packet", name, e)
 		}

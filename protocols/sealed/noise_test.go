@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/flynn/noise"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // These tests document the surprising behaviours of github.com/flynn/noise that this package works around. If a test
@@ -16,25 +18,25 @@ import (
 func pair(t *testing.T, pattern noise.HandshakePattern, prologues ...string) (i, r *noise.HandshakeState) {
 	t.Helper()
 	key := func(b byte) noise.DHKey {
-		k, err := suite.GenerateKeypair(bytes.NewReader(bytes.Repeat([]byte{b}, 32)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return k
+		return must.Get(suite.GenerateKeypair(bytes.NewReader(bytes.Repeat([]byte{b}, 32))))
 	}
 	ki, kr := key(1), key(2)
+
 	config := func(initiator bool, own, peer noise.DHKey, prologue string) *noise.HandshakeState {
-		cfg := noise.Config{CipherSuite: suite, Pattern: pattern, Initiator: initiator, StaticKeypair: own,
-			Prologue: []byte(prologue), Random: bytes.NewReader(bytes.Repeat([]byte{own.Public[0], 7}, 16))}
+		cfg := noise.Config{
+			CipherSuite:   suite,
+			Pattern:       pattern,
+			Initiator:     initiator,
+			StaticKeypair: own,
+			Prologue:      []byte(prologue),
+			Random:        bytes.NewReader(bytes.Repeat([]byte{own.Public[0], 7}, 16)),
+		}
 		if pattern.Name == "KK" {
 			cfg.PeerStatic = peer.Public
 		}
-		s, err := noise.NewHandshakeState(cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return s
+		return must.Get(noise.NewHandshakeState(cfg))
 	}
+
 	prologues = append(prologues, "p", "p")
 	return config(true, ki, kr, prologues[0]), config(false, kr, ki, prologues[1])
 }
@@ -65,7 +67,7 @@ func done(t *testing.T) (i1, i2, r1, r2 *noise.CipherState) {
 	read(t, r, m)
 	m, r1, r2 = write(t, r, "")
 	i1, i2 = read(t, i, m)
-	return
+	return i1, i2, r1, r2
 }
 
 // An ephemeral key of low order corrupts the state, so the valid message then fails too. This package builds a new

@@ -68,8 +68,14 @@ func public(t testing.TB, secret [32]byte) [32]byte {
 }
 
 func (w *world) config(i int) Config {
-	return Config{Context: [32]byte{1}, Members: w.members, Self: names[i],
-		Secret: func() [32]byte { return w.secrets[i] }, Incarnation: w.nodes[i].incarnation, Rand: w.rng}
+	return Config{
+		Context:     [32]byte{1},
+		Members:     w.members,
+		Self:        names[i],
+		Secret:      func() [32]byte { return w.secrets[i] },
+		Incarnation: w.nodes[i].incarnation,
+		Rand:        w.rng,
+	}
 }
 
 // restart gives a member a new process.
@@ -169,8 +175,11 @@ type stats struct {
 func (n *node) stats(peer int) stats {
 	p := n.peers[names[peer]]
 	s := stats{
-		Established: p.current != nil, Waiting: len(p.waiting), Handshakes: p.handshakes,
-		Repeated: p.repeated, Refused: p.refused,
+		Established: p.current != nil,
+		Waiting:     len(p.waiting),
+		Handshakes:  p.handshakes,
+		Repeated:    p.repeated,
+		Refused:     p.refused,
 	}
 	for _, session := range p.sessions {
 		if session.established {

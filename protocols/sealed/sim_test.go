@@ -29,24 +29,32 @@ func TestHistories(t *testing.T) {
 func history(t *testing.T, seed uint64) [32]byte {
 	w := newWorld(t, 3)
 	r := rand.New(rand.NewPCG(seed, 1))
-	w.Rand, w.Swap, w.Loss, w.Repeat = r, true, float64(r.IntN(4))/12, 1.0/12
+	w.Rand = r
+	w.Swap = true
+	w.Loss = float64(r.IntN(4)) / 12
+	w.Repeat = 1.0 / 12
 	w.Delay = func(int, int) protocols.Time { return protocols.Time(1 + r.IntN(1<<r.IntN(13))) }
 	w.Fault = func(int, protocols.Fault) {} // modified packets cause faults, because no overlay signs them here
-	sent, received, last := map[string]bool{}, map[string]int{}, map[string]bool{}
+
+	sent := map[string]bool{}
+	received := map[string]int{}
+	mustArrive := map[string]bool{}
 	trace := sha256.New()
 	const rounds, calm = 600, 400
 	round := 0
+
 	w.Out = func(i int, ev Event) {
 		switch ev := ev.(type) {
 		case Packet:
 			trace.Write(ev.Body)
-			to, body := w.Index(ev.To), bytes.Clone(ev.Body)
+			to := w.Index(ev.To)
+			body := bytes.Clone(ev.Body)
 			if round < calm {
 				switch r.IntN(12) {
 				case 0:
 					body[r.IntN(len(body))] ^= 1 << r.IntN(8)
 				case 1:
-					to = 3 - i - to
+					to = 3 - i - to // the third member
 				}
 			}
 			w.Carry(i, to, body)
@@ -61,6 +69,7 @@ func history(t *testing.T, seed uint64) [32]byte {
 			}
 		}
 	}
+
 	for ; round < rounds; round++ {
 		if round < calm {
 			w.Run([]protocols.Time{1, 50, 2_000, 40_000}[r.IntN(4)])
@@ -68,6 +77,7 @@ func history(t *testing.T, seed uint64) [32]byte {
 			w.Loss, w.Repeat = 0, 0
 			w.Run(1_000)
 		}
+
 		from := r.IntN(3)
 		to := (from + 1 + r.IntN(2)) % 3
 		if r.IntN(3) > 0 && round < rounds-60 {
@@ -76,15 +86,17 @@ func history(t *testing.T, seed uint64) [32]byte {
 				size = 1 + r.IntN(30_000)
 			}
 			message := fmt.Sprintf("%d>%d #%d %s", from, to, round, make([]byte, size))
-			sent[message], last[message] = true, round > calm+40 // by then the handshakes have finished
+			sent[message] = true
+			mustArrive[message] = round > calm+40 // by then the handshakes have finished
 			w.Do(from, w.nodes[from].Send(w.Now, names[to], []byte(message), 0))
 		}
 		if round < calm && r.IntN(40) == 0 {
 			w.restart(r.IntN(3))
 		}
 	}
-	for m, must := range last {
-		if must && received[m] != 1 {
+
+	for m, isRequired := range mustArrive {
+		if isRequired && received[m] != 1 {
 			t.Errorf("%.40q did not arrive although the faults had stopped", m)
 		}
 	}
