@@ -14,24 +14,18 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/test/testutil/alloc"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // keysOf returns the keys of test node i.
 func keysOf(i int) *memberkey.Keys {
-	keys, err := memberkey.Derive(bytes.Repeat([]byte{byte(i + 1)}, memberkey.SeedSize), 0)
-	if err != nil {
-		panic(err)
-	}
-	return keys
+	return must.Get(memberkey.Derive(bytes.Repeat([]byte{byte(i + 1)}, memberkey.SeedSize), 0))
 }
 
 // namedCard returns a card with the keys of test node i.
 func namedCard(i int, name string) *Card {
-	card, err := NewCard(keysOf(i), name, 1, []string{"/ip4/127.0.0.1/tcp/4001"}, func() [32]byte { return [32]byte{} })
-	if err != nil {
-		panic(err)
-	}
-	return card
+	addrs := []string{"/ip4/127.0.0.1/tcp/4001"}
+	return must.Get(NewCard(keysOf(i), name, 1, addrs, func() [32]byte { return [32]byte{} }))
 }
 
 // cardCache saves the time that signing takes. Tests in this package do not run in parallel.
@@ -57,20 +51,23 @@ func firstCards(n int) []*Card {
 func TestCardSurvivesLineBreaks(t *testing.T) {
 	text := cardOf(0).String()
 	got, err := ParseCard(" " + text[:70] + "\r\n" + text[70:] + "\n")
-	if err != nil || got.String() != text || got.Name != "node0" {
-		t.Fatalf("ParseCard of a wrapped card = %v, %v; want %s", got, err, text)
+	must.Do(t, err)
+
+	if got.String() != text {
+		t.Errorf("ParseCard of a wrapped card = %s, want %s", got, text)
+	}
+	if got.Name != "node0" {
+		t.Errorf("name = %q, want node0", got.Name)
 	}
 }
 
 func TestNodeIDIsTheLibp2pPeerID(t *testing.T) {
 	card := cardOf(0)
-	key, err := crypto.UnmarshalEd25519PublicKey(card.Identity[:])
-	if err != nil {
-		t.Fatal(err)
-	}
-	want, err := peer.IDFromPublicKey(key)
-	if err != nil || string(card.NodeID()) != string(want) {
-		t.Fatalf("NodeID = %x, but libp2p returns %x, %v", card.NodeID(), string(want), err)
+	key := must.Get(crypto.UnmarshalEd25519PublicKey(card.Identity[:]))
+	want := must.Get(peer.IDFromPublicKey(key))
+
+	if string(card.NodeID()) != string(want) {
+		t.Fatalf("NodeID = %x, but libp2p returns %x", card.NodeID(), string(want))
 	}
 }
 
@@ -86,6 +83,7 @@ func TestNoByteOfACardCanBeChanged(t *testing.T) {
 			t.Errorf("DecodeCard of the first %d bytes: error %v, want ErrCard", i, err)
 		}
 	}
+
 	if _, err := DecodeCard(append(raw, 0)); !errors.Is(err, ErrCard) {
 		t.Errorf("DecodeCard with a trailing byte: error %v, want ErrCard", err)
 	}
@@ -94,21 +92,24 @@ func TestNoByteOfACardCanBeChanged(t *testing.T) {
 // resigned returns the card of test node 0 after a change, with all the signatures that this node can make.
 func resigned(t *testing.T, change func(*Card)) *Card {
 	t.Helper()
-	card, keys := *cardOf(0), keysOf(0)
+	card := *cardOf(0)
+	keys := keysOf(0)
 	change(&card)
+
 	digest := card.digest()
 	identitySig := ed25519.Sign(keys.Identity, digest[:])
 	hostSig, hostErr := keys.Host.Sign(digest[:], [32]byte{})
 	bondSig, bondErr := keys.Bond.Sign(digest[:], [32]byte{})
-	if err := errors.Join(hostErr, bondErr); err != nil {
-		t.Fatal(err)
-	}
-	card.identitySig, card.hostSig, card.bondSig = [64]byte(identitySig), hostSig, bondSig
+	must.Do(t, errors.Join(hostErr, bondErr))
+
+	card.identitySig = [64]byte(identitySig)
+	card.hostSig = hostSig
+	card.bondSig = bondSig
 	return &card
 }
 
 func TestSignedCardWithABadFieldIsRefused(t *testing.T) {
-	for name, test := range map[string]struct {
+	cases := map[string]struct {
 		change func(*Card)
 		want   error
 	}{
@@ -128,7 +129,8 @@ func TestSignedCardWithABadFieldIsRefused(t *testing.T) {
 		"space in name":           {func(c *Card) { c.Name = "al ice" }, ErrCard},
 		"not a multiaddr":         {func(c *Card) { c.Addrs = []string{"example.org:4001"} }, ErrCard},
 		"too many addresses":      {func(c *Card) { c.Addrs = strings.Fields(strings.Repeat("/a ", 9)) }, ErrCard},
-	} {
+	}
+	for name, test := range cases {
 		if _, err := DecodeCard(resigned(t, test.change).Bytes()); !errors.Is(err, test.want) {
 			t.Errorf("DecodeCard with %s: error %v, want %v", name, err, test.want)
 		}
@@ -137,7 +139,7 @@ func TestSignedCardWithABadFieldIsRefused(t *testing.T) {
 
 func TestCardsThatShareANameOrAKeyAreNotDistinct(t *testing.T) {
 	other := cardOf(1)
-	for name, test := range map[string]struct {
+	cases := map[string]struct {
 		change func(*Card)
 		want   error
 	}{
@@ -145,10 +147,14 @@ func TestCardsThatShareANameOrAKeyAreNotDistinct(t *testing.T) {
 		"the name":         {func(c *Card) { c.Name = other.Name }, ErrNameTaken},
 		"the identity key": {func(c *Card) { c.Identity = other.Identity }, ErrKeyTaken},
 		"the host key":     {func(c *Card) { c.Host = other.Host }, ErrKeyTaken},
-		"a negated key":    {func(c *Card) { c.Host = other.Host; c.Host[0] ^= 1 }, ErrKeyTaken},
-		"the overlay key":  {func(c *Card) { c.Overlay = other.Overlay }, ErrKeyTaken},
-		"the bond key":     {func(c *Card) { c.Bond = other.Bond }, ErrKeyTaken},
-	} {
+		"a negated key": {func(c *Card) {
+			c.Host = other.Host
+			c.Host[0] ^= 1
+		}, ErrKeyTaken},
+		"the overlay key": {func(c *Card) { c.Overlay = other.Overlay }, ErrKeyTaken},
+		"the bond key":    {func(c *Card) { c.Bond = other.Bond }, ErrKeyTaken},
+	}
+	for name, test := range cases {
 		card := *cardOf(0)
 		test.change(&card)
 		if err := card.CheckDistinct([]*Card{cardOf(2), other}); !errors.Is(err, test.want) {
@@ -171,20 +177,22 @@ func FuzzParseCard(f *testing.F) {
 func TestNobodyElseCanChangeTheRefundAddress(t *testing.T) {
 	random := func() [32]byte { return [32]byte{} }
 	card, err := cardOf(0).WithRefundAddress(keysOf(0), "home", random)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	if parsed, err := ParseCard(card.String()); err != nil || parsed.Refund != card.Refund {
 		t.Fatalf("ParseCard = %+v, %v; want the refund address", parsed, err)
 	}
+
 	for _, address := range []string{"", "thief"} {
 		card.Refund.Address = address
 		if _, err := ParseCard(card.String()); !errors.Is(err, ErrCardSignature) {
 			t.Errorf("card with the refund address %q: error %v, want %v", address, err, ErrCardSignature)
 		}
 	}
+
 	// A rescue relies on the address's own signature, so not even the card's owner may leave it invalid.
-	if _, err := card.sign(keysOf(0), random); err != nil || !errors.Is(card.verify(), ErrCardSignature) {
-		t.Errorf("signed card with an unsigned refund address: errors %v and %v", err, card.verify())
+	_, err = card.sign(keysOf(0), random)
+	must.Do(t, err)
+	if err := card.verify(); !errors.Is(err, ErrCardSignature) {
+		t.Errorf("signed card with an unsigned refund address: error %v, want %v", err, ErrCardSignature)
 	}
 }

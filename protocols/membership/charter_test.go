@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/test/testutil/alloc"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var testModules = []ModuleSpec{{Name: "membership", Version: 1}, {Name: "keys", Version: 2, Params: []byte{0xab, 0xcd}}}
@@ -16,27 +17,24 @@ var testModules = []ModuleSpec{{Name: "membership", Version: 1}, {Name: "keys", 
 func charterOf(t testing.TB, n int) *Charter {
 	t.Helper()
 	charter, err := NewCharter("test federation", "regtest", firstCards(n), testModules)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	return charter
 }
 
 func textOf(t testing.TB, charter *Charter) []byte {
 	t.Helper()
 	text, err := charter.Text()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	return text
 }
 
-func TestCharterKeepsItsIDInBothForms(t *testing.T) {
+func TestCharterKeepsItsIDInBothEncodings(t *testing.T) {
 	charter := charterOf(t, 4)
 	text := textOf(t, charter)
 	if !bytes.Contains(text, []byte(charter.ID().String())) {
 		t.Errorf("the file does not show the ID %s:\n%s", charter.ID(), text)
 	}
+
 	if got, err := ParseCharter(text); err != nil || got.ID() != charter.ID() {
 		t.Errorf("ParseCharter = %v, %v; want the same charter", got, err)
 	}
@@ -47,7 +45,7 @@ func TestCharterKeepsItsIDInBothForms(t *testing.T) {
 
 func TestCharterIDCoversEverythingButTheOrderOfFounders(t *testing.T) {
 	id := charterOf(t, 4).ID()
-	for name, change := range map[string]func(*Charter){
+	changes := map[string]func(*Charter){
 		"order of founders": func(c *Charter) { slices.Reverse(c.Founders) },
 		"name":              func(c *Charter) { c.Name = "other" },
 		"network":           func(c *Charter) { c.Network = "signet" },
@@ -55,13 +53,13 @@ func TestCharterIDCoversEverythingButTheOrderOfFounders(t *testing.T) {
 		"order of modules":  func(c *Charter) { slices.Reverse(c.Modules) },
 		"version":           func(c *Charter) { c.Modules[0].Version++ },
 		"parameters":        func(c *Charter) { c.Modules[0].Params = []byte{0} },
-	} {
+	}
+	for name, change := range changes {
 		c := charterOf(t, 4)
 		change(c)
 		changed, err := NewCharter(c.Name, c.Network, c.Founders, c.Modules)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
+
 		if got, want := changed.ID() == id, name == "order of founders"; got != want {
 			t.Errorf("the ID stays the same after a change of the %s: %t, want %t", name, got, want)
 		}
@@ -76,7 +74,7 @@ func TestInvalidCharterFileIsExplained(t *testing.T) {
 	unsigned := *charter.Founders[0]
 	unsigned.hostSig = [64]byte{}
 
-	for want, text := range map[string]string{
+	textsByError := map[string]string{
 		`line 1: unknown key ["threshold"]`: "threshold = 3\n" + text,
 		"line 6, column":                    edit("'regtest'", ""),
 		`"moonnet" is not one of`:           edit("regtest", "moonnet"),
@@ -93,7 +91,8 @@ func TestInvalidCharterFileIsExplained(t *testing.T) {
 		"bytes of parameters":               edit("'abcd'", "'"+strings.Repeat("00", maxParamsSize+1)+"'"),
 		"1 to 16 modules, not 0":            text[:strings.Index(text, "[[module]]")],
 		"the file has more than":            strings.Repeat("#", maxCharterFileSize+1),
-	} {
+	}
+	for want, text := range textsByError {
 		_, err := ParseCharter([]byte(text))
 		if !errors.Is(err, ErrCharter) || !strings.Contains(err.Error(), want) {
 			t.Errorf("ParseCharter: error %v, want ErrCharter with %q", err, want)
@@ -106,7 +105,8 @@ func TestInvalidBinaryCharterIsRefused(t *testing.T) {
 	unsorted, lonely := charterOf(t, 3), charterOf(t, 3)
 	slices.Reverse(unsorted.Founders)
 	lonely.Founders = lonely.Founders[:1]
-	for name, raw := range map[string][]byte{
+
+	encodings := map[string][]byte{
 		"no bytes":          {},
 		"a missing byte":    raw[:len(raw)-1],
 		"a trailing byte":   append(bytes.Clone(raw), 0),
@@ -115,7 +115,8 @@ func TestInvalidBinaryCharterIsRefused(t *testing.T) {
 		"one founder":       lonely.Bytes(),
 		"a changed card":    bytes.Replace(raw, []byte("node0"), []byte("node9"), 1),
 		"too many bytes":    make([]byte, MaxCharterSize+1),
-	} {
+	}
+	for name, raw := range encodings {
 		if _, err := DecodeCharter(raw); !errors.Is(err, ErrCharter) {
 			t.Errorf("DecodeCharter with %s: error %v, want ErrCharter", name, err)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // testInvitation names a committee with a founder, a founder that has come back with a new card, and a newcomer.
@@ -16,26 +17,29 @@ func testInvitation(t testing.TB) *Invitation {
 	members := []*Card{cardOf(1), namedCard(0, "renamed"), cardOf(5)}
 	addrs := []string{"/dns4/example.org/tcp/4001/p2p/12D3Koo"}
 	invitation, err := NewInvitation(charterOf(t, 2), 7, members, idOf(1), addrs)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	return invitation
 }
 
 func TestInvitationNamesARecentCommittee(t *testing.T) {
 	sent := testInvitation(t)
 	got, err := ParseInvitation(sent.String() + "\n")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
+
 	want := module.NewCommittee(sent.Charter.ID(), 7, idsOf(sent.Members))
 	if got.Committee().ID != want.ID {
 		t.Errorf("committee of the invitation = %+v, want %+v", got.Committee(), want)
 	}
-	if !slices.EqualFunc(got.Members, sent.Members, (*Card).equal) || !slices.Equal(got.Addrs, sent.Addrs) ||
-		got.Issuer != sent.Issuer {
-		t.Errorf("ParseInvitation = %+v, want %+v", got, sent)
+	if !slices.EqualFunc(got.Members, sent.Members, (*Card).equal) {
+		t.Errorf("members = %v, want %v", got.Members, sent.Members)
 	}
+	if !slices.Equal(got.Addrs, sent.Addrs) {
+		t.Errorf("addresses = %q, want %q", got.Addrs, sent.Addrs)
+	}
+	if got.Issuer != sent.Issuer {
+		t.Errorf("issuer = %x, want %x", got.Issuer, sent.Issuer)
+	}
+
 	got.Issuer = idOf(5)
 	if got.Fingerprint() != sent.Fingerprint() {
 		t.Error("the fingerprint depends on the issuer")
@@ -56,7 +60,8 @@ func TestDamagedInvitationIsRefused(t *testing.T) {
 func TestImpossibleInvitationIsRefused(t *testing.T) {
 	unsigned := *cardOf(5)
 	unsigned.bondSig = [64]byte{}
-	for name, change := range map[string]func(*Invitation){
+
+	changes := map[string]func(*Invitation){
 		"one member":                 func(v *Invitation) { v.Members = v.Members[:1] },
 		"a member twice":             func(v *Invitation) { v.Members[2] = v.Members[0] },
 		"an unsigned card":           func(v *Invitation) { v.Members[2] = &unsigned },
@@ -65,7 +70,8 @@ func TestImpossibleInvitationIsRefused(t *testing.T) {
 		"an invalid address":         func(v *Invitation) { v.Addrs = []string{"example.org"} },
 		"too many addresses":         func(v *Invitation) { v.Addrs = slices.Repeat(v.Addrs, MaxInvitationAddrs+1) },
 		"a charter without a module": func(v *Invitation) { v.Charter.Modules = nil },
-	} {
+	}
+	for name, change := range changes {
 		invitation := testInvitation(t)
 		change(invitation)
 		if _, err := ParseInvitation(invitation.String()); !errors.Is(err, ErrInvitation) {
@@ -86,6 +92,7 @@ func FuzzParseInvitation(f *testing.F) {
 			}
 			return
 		}
+
 		again, err := ParseInvitation(invitation.String())
 		if err != nil || again.Committee().ID != invitation.Committee().ID {
 			t.Errorf("ParseInvitation of the invitation's own text = %v, %v; want the same committee", again, err)

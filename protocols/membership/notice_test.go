@@ -12,35 +12,50 @@ import (
 // depart by itself.
 func TestFollowingANoticeEndsIt(t *testing.T) {
 	culprit := []module.MemberID{idOf(1)}
-	for problem, cause := range map[string]func(*observer){
+	causes := map[string]func(*observer){
 		"asked to leave": func(o *observer) { o.leave(1) },
 		"cheated":        func(o *observer) { o.m.Convict(o.bench, idOf(1), "bad_dealing") },
-		"sent nothing":   func(o *observer) { o.talking = o.talking[1:]; o.wait(3 * day) },
-		"held up":        func(o *observer) { o.owing = culprit; o.wait(3 * day) },
-		"wait for it":    func(o *observer) { o.owing = culprit },
-		"no bond":        func(o *observer) { o.m.SetGate(&fakeEscrow{unbonded: culprit}); o.wait(7 * day) },
-	} {
-		for remedy, change := range map[string]module.Motion{"replace": replaceAt(1, 1, 9), "remove": removeAt(1, 1)} {
+		"sent nothing": func(o *observer) {
+			o.talking = o.talking[1:]
+			o.wait(3 * day)
+		},
+		"held up": func(o *observer) {
+			o.owing = culprit
+			o.wait(3 * day)
+		},
+		"wait for it": func(o *observer) { o.owing = culprit },
+		"no bond": func(o *observer) {
+			o.m.SetGate(&fakeEscrow{unbonded: culprit})
+			o.wait(7 * day)
+		},
+	}
+	remedies := map[string]module.Motion{"replace": replaceAt(1, 1, 9), "remove": removeAt(1, 1)}
+
+	for problem, cause := range causes {
+		for remedy, change := range remedies {
 			for _, n := range []int{4, 7} {
 				t.Run(fmt.Sprint(problem, "/", remedy, "/", n), func(t *testing.T) {
 					o := newObserver(newBench(t, n), 1, 2, 3, 4, 5, 6)
 					if got := o.reactor.Notices(culprit); len(got) != 1 || got[0].Due {
 						t.Fatalf("notices of a short absence = %+v, want one that is not due", got)
 					}
+
 					cause(o)
 					got := o.reactor.Notices(culprit)
 					if len(got) != 1 || !got[0].Due || !strings.Contains(got[0].Problem, problem) {
 						t.Fatalf("notices = %+v, want one that is due", got)
 					}
+
 					o.decide(change)
 					if got := o.reactor.Notices(culprit); got != nil {
 						t.Errorf("notices after the vote = %+v, want none", got)
 					}
 					o.wantWait(WaitTooFew)
 					o.wantWait(WaitOverdue)
+
 					o.complete()
 					if got := o.reactor.Waits(o); got != nil {
-						t.Errorf("waits after the switch = %+v, want none", got)
+						t.Errorf("waits after the handover = %+v, want none", got)
 					}
 				})
 			}
@@ -56,9 +71,11 @@ func TestNoticeOfAFounderOutlastsAReplacementThatCannotPay(t *testing.T) {
 	b.decide(b.replace(1, 9))
 	o := newObserver(b, 2, 3, 4)
 	o.owing = []module.MemberID{idOf(1)}
+
 	if got := o.reactor.Notices(o.owing); len(got) != 1 || !got[0].Due || !got[0].Irreplaceable {
 		t.Fatalf("notices = %+v, want one that is due and offers no replacement", got)
 	}
+
 	o.decide(o.remove(1))
 	o.complete()
 	if got := o.reactor.Notices([]module.MemberID{idOf(2)}); len(got) != 1 || got[0].Irreplaceable {

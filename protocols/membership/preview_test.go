@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestPreviewShowsTheCommitteeThatFollows checks rule M8 by carrying out each change after its preview.
 func TestPreviewShowsTheCommitteeThatFollows(t *testing.T) {
 	removal := func(remaining int) module.Motion { return proposal(RemoveProposal(1, idOf(0), remaining)) }
-	for name, c := range map[string]struct {
+	cases := map[string]struct {
 		n       int
 		leavers []int
 		change  module.Motion
@@ -23,26 +24,34 @@ func TestPreviewShowsTheCommitteeThatFollows(t *testing.T) {
 		"a removal that only lowers n-t":   {3, nil, removal(2), true},
 		"a removal that lowers t":          {5, nil, removal(4), true},
 		"a removal that frees two leavers": {7, []int{1, 2, 3}, removal(6), true},
-	} {
+	}
+	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, c.n)
 			for _, node := range c.leavers {
 				b.leave(node)
 			}
+
 			var p Preview
 			b.wantError("Preview", nil, func() (err error) {
 				p, err = b.m.Preview(c.change)
 				return err
 			})
-			if len(p.Before) != c.n || p.Weakens() != c.weakens {
-				t.Errorf("%d members before, and Weakens = %t; want %d, %t", len(p.Before), p.Weakens(), c.n, c.weakens)
+			if len(p.Before) != c.n {
+				t.Errorf("%d members before, want %d", len(p.Before), c.n)
 			}
+			if p.Weakens() != c.weakens {
+				t.Errorf("Weakens = %t, want %t", p.Weakens(), c.weakens)
+			}
+
 			b.decide(c.change)
 			b.complete()
 			b.wantTarget()
-			if !slices.Equal(idsOf(p.After), b.committee.Members) || !slices.Equal(idsOf(p.Waiting), b.m.waiting) {
-				t.Errorf("the preview has %d members, of which %d wait; the state has %d and %d",
-					len(p.After), len(p.Waiting), len(b.committee.Members), len(b.m.waiting))
+			if got := idsOf(p.After); !slices.Equal(got, b.committee.Members) {
+				t.Errorf("members in the preview = %x, want %x", got, b.committee.Members)
+			}
+			if got := idsOf(p.Waiting); !slices.Equal(got, b.m.waiting) {
+				t.Errorf("waiting members in the preview = %x, want %x", got, b.m.waiting)
 			}
 		})
 	}
@@ -52,17 +61,21 @@ func TestPreviewShowsTheCommitteeThatFollows(t *testing.T) {
 func TestPreviewCountsNoOtherApplicant(t *testing.T) {
 	b := newBench(t, 4)
 	b.decide(b.admit(4))
+
 	p, err := b.m.Preview(proposal(RemoveProposal(1, idOf(0), 3)))
-	if err != nil || !p.Weakens() {
-		t.Errorf("Weakens = %t with the error %v, want true", p.Weakens(), err)
+	must.Do(t, err)
+	if !p.Weakens() {
+		t.Error("Weakens = false, want true")
 	}
 	wantNodes(t, "members afterwards", idsOf(p.After), 1, 2, 3)
 	wantNodes(t, "other applicants", idsOf(p.Applicants), 4)
+
 	for remaining, want := range map[int]bool{4: false, 3: true} { // the applicant could be seated before the decision
 		if p, _ := b.m.Preview(proposal(RemoveProposal(1, idOf(4), remaining))); p.Weakens() != want {
 			t.Errorf("Weakens of the applicant's removal that names %d members = %t", remaining, !want)
 		}
 	}
+
 	if _, err := b.m.Preview(proposal(RemoveProposal(1, idOf(0), 4))); !errors.Is(err, ErrTooFew) {
 		t.Errorf("Preview of a removal that counts the applicant: %v, want %v", err, ErrTooFew)
 	}

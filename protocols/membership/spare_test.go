@@ -26,7 +26,8 @@ func (b *bench) call(spare, seat int) module.Motion {
 
 // newBenchWithSpares returns a federation with bonds, four members, and the spares erin and frank.
 func newBenchWithSpares(t *testing.T) (*bench, *fakeEscrow) {
-	b, escrow := newBench(t, 4), new(fakeEscrow)
+	b := newBench(t, 4)
+	escrow := new(fakeEscrow)
 	b.m.SetGate(escrow)
 	b.decide(b.admitSpare(erin), b.admitSpare(frank))
 	return b, escrow
@@ -76,6 +77,7 @@ func TestLateCallChangesNothing(t *testing.T) {
 		"a closing":              {func(_ *bench, e *fakeEscrow) { e.isClosed = true }, errBadApplicant},
 		"a hold":                 {func(b *bench, _ *fakeEscrow) { b.holdChanges() }, ErrHeld},
 	}
+
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			b, escrow := newBenchWithSpares(t)

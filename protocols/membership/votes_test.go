@@ -18,23 +18,26 @@ func TestOneVacancyGivesOneSeat(t *testing.T) {
 
 // TestVoteHoldsForOneCommittee checks rule M2. Each removal keeps f among six members, and would lower it among seven.
 func TestVoteHoldsForOneCommittee(t *testing.T) {
-	for name, change := range map[string]func(committee uint32) []byte{
+	changes := map[string]func(committee uint32) []byte{
 		"admit":   func(c uint32) []byte { return AdmitProposal(c, cardOf(7), "", 0) },
 		"replace": func(c uint32) []byte { return AdmitProposal(c, cardOf(7), idOf(0), 0) },
 		"remove":  func(c uint32) []byte { return RemoveProposal(c, idOf(0), 5) },
 		"fine":    func(c uint32) []byte { return RemoveProposalWithFine(c, idOf(0), 5) },
-	} {
+	}
+	for name, change := range changes {
 		t.Run(name, func(t *testing.T) {
 			b := newBench(t, 6)
 			b.decide(b.choose(0, 1, 2, 3, 4, 5, 6))
 			b.complete()
 			b.m.SetGate(&fakeEscrow{})
+
 			b.wantRefusal("a vote for the last committee", proposal(change(1)), ErrLapsed)
 			for _, other := range []uint32{1, 3} {
 				if err := b.m.Check(b, proposal(change(other))); err == nil || errors.Is(err, module.ErrDecided) {
 					t.Errorf("Check for committee %d = %v, want a failure", other, err)
 				}
 			}
+
 			b.decide(proposal(change(2)))
 			b.complete()
 			b.wantRefusal("a late approval", proposal(change(2)), module.ErrDecided)

@@ -25,7 +25,7 @@ func TestCodeIsReadAsPeopleWriteIt(t *testing.T) {
 	}
 	for _, code := range []Code{testCode, {Password: [5]byte{1, 1, 1, 1, 1}}} {
 		text := code.String()
-		for _, same := range []string{
+		spellings := []string{
 			text,
 			strings.ToLower(text),
 			" " + strings.ReplaceAll(text, "-", " ") + "\r\n",
@@ -33,7 +33,8 @@ func TestCodeIsReadAsPeopleWriteIt(t *testing.T) {
 			strings.ReplaceAll(text, "-", "\u2013"),
 			strings.NewReplacer("0", "o", "1", "l").Replace(text),
 			strings.NewReplacer("0", "O", "1", "I").Replace(text),
-		} {
+		}
+		for _, same := range spellings {
 			if got, err := ParseCode(same); err != nil || got != code {
 				t.Errorf("ParseCode(%q) = %v, %v; want %v", same, got, err, code)
 			}
@@ -59,6 +60,7 @@ func TestTypingErrorsInACodeAreNamed(t *testing.T) {
 		}
 	}
 	delete(mistyped, text)
+
 	for typed, want := range mistyped {
 		_, err := ParseCode(typed)
 		if !errors.Is(err, ErrCode) || !strings.Contains(err.Error(), want) {
@@ -76,6 +78,7 @@ func TestPasswordIsSaltedWithThePublicPart(t *testing.T) {
 	if got := hex.EncodeToString(secret.key[:]); got != testCodeKey {
 		t.Errorf("key of the code = %s, want %s", got, testCodeKey)
 	}
+
 	other := testCode
 	other.Host[7] ^= 1
 	if other.Secret() == secret {

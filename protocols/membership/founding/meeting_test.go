@@ -15,19 +15,16 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/testutil/alloc"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/wireform"
 )
 
 func newCard(t testing.TB, seed int, name string, addrs ...string) *membership.Card {
 	t.Helper()
 	keys, err := memberkey.Derive(bytes.Repeat([]byte{byte(seed)}, memberkey.SeedSize), 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	card, err := membership.NewCard(keys, name, 1, addrs, func() [32]byte { return [32]byte{} })
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	return card
 }
 
@@ -53,22 +50,22 @@ func newParty(t testing.TB, founders int, seed uint64) *party {
 	for i := range founders {
 		p.add(newCard(t, i+1, fmt.Sprintf("founder%d", i)))
 	}
-	var err error
-	if p.meeting, err = NewMeeting("host", p.cards[0].NodeID(), planFor(founders), p.secret); err != nil {
-		t.Fatal(err)
-	}
+
+	p.meeting = must.Get(NewMeeting("host", p.cards[0].NodeID(), planFor(founders), p.secret))
 	return p
 }
 
 // add starts another founder, and returns its index.
 func (p *party) add(card *membership.Card) int {
-	p.cards, p.founders = append(p.cards, card), append(p.founders, nil)
+	p.cards = append(p.cards, card)
+	p.founders = append(p.founders, nil)
 	p.restart(len(p.cards) - 1)
 	return len(p.cards) - 1
 }
 
 func (p *party) restart(i int) {
-	p.founders[i] = NewFounder(p.cards[i].NodeID(), "host", p.secret, func() (nonce [32]byte) {
+	p.founders[i] = NewFounder(p.cards[i].NodeID(), "host", p.secret, func() [32]byte {
+		var nonce [32]byte
 		for i := range nonce {
 			nonce[i] = byte(p.rand.Uint32())
 		}
@@ -113,7 +110,9 @@ func (p *party) mustPoll(founders ...int) {
 func (p *party) runUntil(step Step) {
 	p.t.Helper()
 	for range 200 * len(p.founders) {
-		if i := p.rand.IntN(len(p.founders)); p.rand.IntN(4) == 0 {
+		i := p.rand.IntN(len(p.founders))
+		isAnswerLost := p.rand.IntN(4) == 0
+		if isAnswerLost {
 			p.ask(i)
 		} else {
 			p.mustPoll(i)
@@ -129,14 +128,18 @@ func (p *party) runUntil(step Step) {
 func (p *party) commonCheck() string {
 	p.t.Helper()
 	want, err := membership.NewCharter("pool", "regtest", p.cards, planFor(0).Modules)
-	if err != nil {
-		p.t.Fatal(err)
-	}
+	must.Do(p.t, err)
 	_, wantCheck := p.founders[0].Charter()
 	for i, f := range p.founders {
 		charter, check := f.Charter()
-		if charter == nil || charter.ID() != want.ID() || check != wantCheck || len(check) != len("1234 5678") {
-			p.t.Fatalf("founder %d has charter %v and check %q, want %v and %q", i, charter, check, want, wantCheck)
+		if charter == nil || charter.ID() != want.ID() {
+			p.t.Fatalf("founder %d has the charter %v, want %v", i, charter, want)
+		}
+		if check != wantCheck {
+			p.t.Fatalf("founder %d has the check %q, want %q", i, check, wantCheck)
+		}
+		if len(check) != len("1234 5678") {
+			p.t.Fatalf("founder %d has the check %q, want two groups of four digits", i, check)
 		}
 	}
 	return wantCheck
@@ -157,6 +160,7 @@ func TestFoundersAdoptTheSameCharterDespiteLostAnswers(t *testing.T) {
 		p := newParty(t, n, 1)
 		p.runUntil(Adopted)
 		p.commonCheck()
+
 		for i := range n {
 			p.mustPoll(i)
 		}
@@ -171,11 +175,13 @@ func TestLargestAnswerFitsInto60KiB(t *testing.T) {
 	addr := "/" + strings.Repeat("a", 127)
 	card := newCard(t, 1, strings.Repeat("n", 32), slices.Repeat([]string{addr}, 8)...)
 	a := answer{plan: planFor(MaxFounders), roster: slices.Repeat(roster{{card: card.Bytes()}}, MaxFounders)}
-	a.plan.Name, a.plan.Modules = strings.Repeat("n", 64), nil
+	a.plan.Name = strings.Repeat("n", 64)
+	a.plan.Modules = nil
 	for i := range 16 {
 		spec := membership.ModuleSpec{Name: fmt.Sprintf("%064d", i), Version: 1, Params: make([]byte, 512)}
 		a.plan.Modules = append(a.plan.Modules, spec)
 	}
+
 	if size := len(Secret{}.seal(route{}, a.layout)); size > 60<<10 {
 		t.Errorf("the largest answer has %d bytes, want at most %d", size, 60<<10)
 	}
@@ -185,6 +191,7 @@ func TestWaitingNamesTheFoundersThatHaveNotAgreed(t *testing.T) {
 	p := newParty(t, 3, 1)
 	p.mustPoll(0, 1, 2, 0, 1, 2, 0, 1, 2, 0, 1) // all nonces are revealed, and founder 1 agrees
 	p.mustPoll(1)
+
 	done, missing := p.founders[1].Waiting()
 	slices.Sort(missing)
 	if done != 1 || !slices.Equal(missing, []string{"founder0", "founder2"}) {
@@ -199,16 +206,21 @@ func TestRestartOfAFounderChangesTheCheck(t *testing.T) {
 	if oldCheck == "" {
 		t.Fatal("founder 1 has no check yet")
 	}
+
 	p.restart(2)
 	p.mustPoll(2, 2)
 	p.runUntil(Adopted)
-	if check := p.commonCheck(); check == oldCheck || p.founders[1].rounds != 2 {
-		t.Errorf("check %s in round %d, want a new check in round 2", check, p.founders[1].rounds)
+
+	if check := p.commonCheck(); check == oldCheck {
+		t.Errorf("the check is still %s, want a new one", check)
+	}
+	if got := p.founders[1].rounds; got != 2 {
+		t.Errorf("founder 1 is in round %d, want 2", got)
 	}
 }
 
 func TestFoundingEndsWithAReason(t *testing.T) {
-	for name, test := range map[string]func(p *party){
+	stories := map[string]func(p *party){
 		"all seats are taken": func(p *party) {
 			p.runUntil(Revealed)
 			late := p.add(newCard(t, 9, "eve"))
@@ -258,20 +270,26 @@ func TestFoundingEndsWithAReason(t *testing.T) {
 			}
 			p.wantEnd(ErrUnsteady, 1, 0, 2)
 		},
-	} {
+	}
+	for name, test := range stories {
 		t.Run(name, func(t *testing.T) { test(newParty(t, 3, 1)) })
 	}
 }
 
 func TestSeatOfAFounderThatIsGoneIsFreed(t *testing.T) {
-	for name, leave := range map[string]func(p *party){
-		"it leaves":    func(p *party) { p.founders[1].Leave(); p.ask(1) },
+	departures := map[string]func(p *party){
+		"it leaves": func(p *party) {
+			p.founders[1].Leave()
+			p.ask(1)
+		},
 		"it is silent": func(p *party) { p.now += seatTimeout },
-	} {
+	}
+	for name, leave := range departures {
 		t.Run(name, func(t *testing.T) {
 			p := newParty(t, 3, 1)
 			p.mustPoll(1, 1)
 			leave(p)
+
 			p.cards[1] = newCard(t, 9, "founder1") // the same name with other keys
 			p.restart(1)
 			p.runUntil(Adopted)
@@ -292,12 +310,14 @@ func TestMessagesAreBoundToTheCodeAndToBothPeers(t *testing.T) {
 	p := newParty(t, 2, 1)
 	honest := p.founders[1]
 	eve := NewFounder("eve", "host", Secret{key: [32]byte{2}}, nil)
+
 	if p.meeting.Answer(0, "eve", eve.Question()) != nil {
 		t.Error("the meeting answers a peer with a wrong code")
 	}
 	if p.meeting.Answer(0, "eve", honest.Question()) != nil {
 		t.Error("the meeting answers a question that was copied from another peer")
 	}
+
 	if err := p.founders[0].Handle(p.ask(1)); !errors.Is(err, ErrAnswer) {
 		t.Errorf("Handle of the answer to another founder: error %v, want ErrAnswer", err)
 	}
@@ -323,11 +343,14 @@ func TestNonceIsRevealedForOnlyOneRoster(t *testing.T) {
 	p := newParty(t, 2, 1)
 	victim := p.founders[1]
 	revealed := map[[32]byte]bool{}
+
 	for round := 1; round <= maxRounds; round++ {
 		p.runUntil(Revealed)
 		revealed[victim.nonce] = true
+
 		fresh := newParty(t, 2, uint64(1+round))
-		p.meeting, p.founders[0] = fresh.meeting, fresh.founders[0]
+		p.meeting = fresh.meeting
+		p.founders[0] = fresh.founders[0]
 		if round < maxRounds {
 			p.mustPoll(1)
 			if revealed[victim.nonce] || bytes.Contains(victim.Question(), victim.nonce[:]) {
@@ -335,6 +358,7 @@ func TestNonceIsRevealedForOnlyOneRoster(t *testing.T) {
 			}
 		}
 	}
+
 	p.wantEnd(ErrUnsteady, 1)
 }
 
@@ -353,11 +377,15 @@ func TestByzantineMeetingIsDetected(t *testing.T) {
 			}
 		}
 	}
-	for name, tamper := range map[string]func(a *answer){
-		"another name":          func(a *answer) { a.plan.Name = "other" },
-		"other parameters":      func(a *answer) { a.plan.Modules[0].Params = nil },
-		"a short roster":        func(a *answer) { a.roster = a.roster[:min(len(a.roster), 1)] },
-		"other commitments":     onRoster(func(r roster) { r[0].commitment[0]++; r[1].commitment[0]++ }),
+
+	tamperings := map[string]func(a *answer){
+		"another name":     func(a *answer) { a.plan.Name = "other" },
+		"other parameters": func(a *answer) { a.plan.Modules[0].Params = nil },
+		"a short roster":   func(a *answer) { a.roster = a.roster[:min(len(a.roster), 1)] },
+		"other commitments": onRoster(func(r roster) {
+			r[0].commitment[0]++
+			r[1].commitment[0]++
+		}),
 		"another order":         onRoster(func(r roster) { slices.Reverse(r) }),
 		"a damaged card":        onRoster(func(r roster) { r[0].card[5]++ }),
 		"another damaged card":  onRoster(func(r roster) { r[1].card[5]++ }),
@@ -366,11 +394,13 @@ func TestByzantineMeetingIsDetected(t *testing.T) {
 		"another first nonce":   onNonce(0),
 		"another last nonce":    onNonce(1),
 		"nonces in wrong order": func(a *answer) { slices.Reverse(a.nonces) },
-	} {
+	}
+	for name, tamper := range tamperings {
 		p := newParty(t, 2, 1)
 		p.mustPoll(0, 1)
 		victim := p.founders[1]
 		toVictim := route{isAnswer: true, from: "host", to: victim.self}
+
 		var err error
 		for i := 0; i < 10 && err == nil; i++ {
 			p.mustPoll(0)
@@ -381,6 +411,7 @@ func TestByzantineMeetingIsDetected(t *testing.T) {
 			tamper(&a)
 			err = victim.Handle(p.secret.seal(toVictim, a.layout))
 		}
+
 		if !errors.Is(err, ErrDeceived) {
 			t.Errorf("answers with %s: error %v, want ErrDeceived", name, err)
 		}
@@ -388,7 +419,8 @@ func TestByzantineMeetingIsDetected(t *testing.T) {
 }
 
 // transcript returns all messages of a founding of two, without their MACs.
-func transcript(t testing.TB) (messages [][]byte) {
+func transcript(t testing.TB) [][]byte {
+	var messages [][]byte
 	p := newParty(t, 2, 1)
 	for range 5 {
 		for i, f := range p.founders {
@@ -403,7 +435,8 @@ func transcript(t testing.TB) (messages [][]byte) {
 
 func TestWireFormatIsStable(t *testing.T) {
 	refused := answer{plan: planFor(2), refusal: refusal{ErrTaken, "bob"}}
-	wireform.Hold(t, append(transcript(t), Secret{}.seal(route{true, "host", "bob"}, refused.layout)), "found/2")
+	toBob := route{isAnswer: true, from: "host", to: "bob"}
+	wireform.Hold(t, append(transcript(t), Secret{}.seal(toBob, refused.layout)), "found/2")
 }
 
 // FuzzMeeting sends arbitrary messages with a valid MAC, at every point of a founding.
@@ -416,10 +449,14 @@ func FuzzMeeting(f *testing.F) {
 		var a answer
 		var isQuestion, isAnswer bool
 		alloc.Limit(t, len(raw), 64, 0, func() {
-			isQuestion, isAnswer = codec.Read(raw, q.layout), codec.Read(raw, a.layout)
+			isQuestion = codec.Read(raw, q.layout)
+			isAnswer = codec.Read(raw, a.layout)
 		})
-		if isQuestion && !bytes.Equal(codec.Write(q.layout), raw) || isAnswer && !bytes.Equal(codec.Write(a.layout), raw) {
-			t.Errorf("the message %x has a second encoding", raw)
+		if isQuestion && !bytes.Equal(codec.Write(q.layout), raw) {
+			t.Errorf("the question %x has a second encoding", raw)
+		}
+		if isAnswer && !bytes.Equal(codec.Write(a.layout), raw) {
+			t.Errorf("the answer %x has a second encoding", raw)
 		}
 		if !isQuestion && !isAnswer {
 			return
@@ -429,12 +466,17 @@ func FuzzMeeting(f *testing.F) {
 		for i := range int(polls % 12) {
 			p.mustPoll(i % 2)
 		}
-		founder, verbatim := p.founders[1], func(c *codec.Codec) { c.Fixed(raw) }
-		reply := p.meeting.Answer(p.now, founder.self, p.secret.seal(route{false, founder.self, "host"}, verbatim))
+		founder := p.founders[1]
+		verbatim := func(c *codec.Codec) { c.Fixed(raw) }
+
+		toHost := route{from: founder.self, to: "host"}
+		reply := p.meeting.Answer(p.now, founder.self, p.secret.seal(toHost, verbatim))
 		if (reply != nil) != isQuestion {
 			t.Errorf("the message is a question: %t, but the meeting answers %x", isQuestion, reply)
 		}
-		err := founder.Handle(p.secret.seal(route{true, "host", founder.self}, verbatim))
+
+		toFounder := route{isAnswer: true, from: "host", to: founder.self}
+		err := founder.Handle(p.secret.seal(toFounder, verbatim))
 		if errors.Is(err, ErrAnswer) == isAnswer {
 			t.Errorf("the message is an answer: %t, but Handle returns %v", isAnswer, err)
 		}
