@@ -28,7 +28,8 @@ func Example() {
 			log.Fatal(err)
 		}
 		id := protocols.IDOf(public)
-		members, secrets[id] = append(members, id), secret
+		members = append(members, id)
+		secrets[id] = secret
 	}
 
 	type step struct {
@@ -50,12 +51,14 @@ func Example() {
 		if err != nil {
 			log.Fatal(err)
 		}
+
 		for _, peer := range members {
 			if peer != id {
 				effects.Append(m.PeerUp(0, peer))
 			}
 		}
-		machines[id], queue = m, append(queue, step{id, effects})
+		machines[id] = m
+		queue = append(queue, step{id, effects})
 	}
 
 	// record handles decisions at once, so that the next Tick does not propose the same entry for slot 2.

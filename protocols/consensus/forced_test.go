@@ -19,13 +19,17 @@ type ambush struct {
 }
 
 func newAmbush(t *testing.T, n int) *ambush {
-	w, f, quorum := newWorld(t, 1, n), protocols.MaxFaulty(n), protocols.Threshold(n)
+	w := newWorld(t, 1, n)
+	f := protocols.MaxFaulty(n)
+	quorum := protocols.Threshold(n)
 	a := &ambush{world: w, victim: w.nodes[f], locked: w.nodes[f+1 : quorum], other: w.nodes[n-1]}
 	for _, x := range w.nodes[f:] {
 		a.startBesideFaulty(x, false)
 	}
 	w.decide(1, 50)
-	hidden, rival := new(state).largeEntry(98, 1), new(state).entry(99, 1)
+
+	hidden := new(state).largeEntry(98, 1)
+	rival := new(state).entry(99, 1)
 	a.say(w.nodes[f:quorum], func(i int) *message { return a.prevote(i, 0, hidden) })
 	w.Run(50)
 	w.require(a.victim.M.own().precommit.exists() && a.other.M.prepared == nil, "a hidden decision")
@@ -175,15 +179,19 @@ func TestRoundsThatAForcedMemberSitsOut(t *testing.T) {
 		n.M.Learn(0, n.M.slot, encodeProof(withCertificate(entryA, kindPrecommit, n.M.slot, 0, 0, 2, 3)))
 		n.state.slot++
 	}
-	for story, test := range map[string]struct {
+
+	stories := map[string]struct {
 		play func(*node)
 		want uint32 // the first round with its prevote, if from then on members 0 and 3 ask for each round
 	}{
-		"all peers report":     {func(n *node) { ask(n, 1, 0, 2, 3) }, 2},
-		"a peer is silent":     {func(*node) {}, 6},
-		"a peer skips it":      {func(n *node) { ask(n, 2, 2) }, 6},
-		"all peers skip it":    {func(n *node) { ask(n, 2, 0, 2, 3) }, 10},
-		"forced a second time": {func(n *node) { ask(n, 1, 0, 2, 3); n.forceVoting() }, 2},
+		"all peers report":  {func(n *node) { ask(n, 1, 0, 2, 3) }, 2},
+		"a peer is silent":  {func(*node) {}, 6},
+		"a peer skips it":   {func(n *node) { ask(n, 2, 2) }, 6},
+		"all peers skip it": {func(n *node) { ask(n, 2, 0, 2, 3) }, 10},
+		"forced a second time": {func(n *node) {
+			ask(n, 1, 0, 2, 3)
+			n.forceVoting()
+		}, 2},
 		"a faulty peer leads it through past rounds": {func(n *node) {
 			ask(n, 10, 3)
 			for round := range uint32(10) {
@@ -194,9 +202,16 @@ func TestRoundsThatAForcedMemberSitsOut(t *testing.T) {
 			lock := withCertificate(n.state.largeEntry(0, 7), kindPrevote, 0, 0, 0, 2, 3)
 			n.receive(2, n.M.outlined(roundChange(0, 1, lock)))
 		}, 6},
-		"the next slot":       {decide, 1},
-		"the slot after that": {func(n *node) { decide(n); decide(n) }, 0},
-		"a late retry":        {func(n *node) { decide(n); decide(n); n.forceVoting() }, 0},
+		"the next slot": {decide, 1},
+		"the slot after that": {func(n *node) {
+			decide(n)
+			decide(n)
+		}, 0},
+		"a late retry": {func(n *node) {
+			decide(n)
+			decide(n)
+			n.forceVoting()
+		}, 0},
 		"forced for two slots": {func(n *node) {
 			n.receive(2, greeting(0, hash{}, signed(1, kindPrevote, 1, 0, entryA.hash)))
 			n.forceVoting()
@@ -204,11 +219,13 @@ func TestRoundsThatAForcedMemberSitsOut(t *testing.T) {
 			n.receive(2, roundChange(1, 4, nil)) // A certificate would be dropped, because the slot is not open.
 			decide(n)
 		}, 9},
-	} {
+	}
+	for story, test := range stories {
 		n := alone(t)
 		n.M.guard.restored = true
 		n.forceVoting()
 		test.play(n)
+
 		m := n.M
 		for m.round < 20 {
 			leader := m.leader(m.slot, m.round)
@@ -218,6 +235,7 @@ func TestRoundsThatAForcedMemberSitsOut(t *testing.T) {
 			}
 			ask(n, m.round+1, 0, 3)
 		}
+
 		if m.round != test.want {
 			t.Errorf("%s: first prevote in round %d, want %d", story, m.round, test.want)
 		}

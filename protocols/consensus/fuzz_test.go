@@ -27,7 +27,9 @@ func FuzzDecode(f *testing.F) {
 // FuzzProofs checks that only what the members have signed is accepted as a proof.
 func FuzzProofs(f *testing.F) {
 	f.Add(encodeProof(withCertificate(entryA, kindPrecommit, 7, 2, 0, 1, 3)))
-	f.Add(codec.Write((&doubleVotes{name(3), doubleVoteOf(3, 0), doubleVoteOf(3, 1)}).layout))
+	doubles := doubleVotes{culprit: name(3), first: doubleVoteOf(3, 0), second: doubleVoteOf(3, 1)}
+	f.Add(codec.Write(doubles.layout))
+
 	f.Fuzz(func(t *testing.T, proof []byte) {
 		entry, ok := VerifyProof(logID, fourMembers, drivetest.Verify, 7, proof)
 		if ok && !bytes.Equal(entry, entryA.data) {
@@ -45,12 +47,15 @@ func FuzzRestore(f *testing.F) {
 	w.decide(1, 1000)
 	w.filter = func(_, _ int, msg *message) bool { return msg.kind != kindPrecommit }
 	w.decide(1, 500)
-	n, double := w.nodes[1], doubleVoteOf(3, 0)
+
+	n := w.nodes[1]
+	double := doubleVoteOf(3, 0)
 	for _, key := range slices.Sorted(maps.Keys(n.Disk)) {
 		f.Add(key, n.Disk[key])
 	}
 	f.Add(keyGuard, record(keyGuard, new(guard).layout).Value)
 	f.Add(peerKey(keyDouble, 3), record(keyDouble, double.layout).Value)
+
 	stored := machineRecords(n.Disk.Shuffled(w.Rand))
 	f.Fuzz(func(t *testing.T, key string, value []byte) {
 		records := slices.DeleteFunc(slices.Clone(stored), func(r protocols.Record) bool { return r.Key == key })
@@ -80,10 +85,12 @@ func FuzzStep(f *testing.F) {
 		msg := largeMessages()[k]
 		f.Add(outlined(msg).encode(), partMessage(largeCommand(1)).encode(), []byte{0x00, 0x20, 0x02, 0x31, 0x00})
 	}
+
 	f.Fuzz(func(t *testing.T, a, b, script []byte) {
 		n := alone(t)
 		w := n.w
 		w.onFault = func(*node, protocols.Fault) {}
+
 		for _, s := range script[:min(len(script), 50)] {
 			w.Now += 300
 			from := name(int(s>>4) % 4)
@@ -93,13 +100,19 @@ func FuzzStep(f *testing.F) {
 			if s&4 != 0 {
 				n.M.PeerDown(w.Now, from)
 			}
-			n.do(n.M.Step(w.Now, from, bytes.Clone([][]byte{a, b}[s&1])))
+			raw := a
+			if s&1 != 0 {
+				raw = b
+			}
+			n.do(n.M.Step(w.Now, from, bytes.Clone(raw)))
 			n.tick()
+
 			for _, p := range n.M.peers {
 				if len(p.assemblies) > 3 || len(p.offers) > 3 {
 					t.Fatalf("a peer has %d assemblies and %d offers, want at most 3", len(p.assemblies), len(p.offers))
 				}
 			}
+
 			held := 0
 			for _, ballot := range slices.Concat(n.M.ballots[:]...) {
 				if x := ballot.proposal; x != nil {

@@ -15,6 +15,7 @@ func TestMemberOneSlotBehindGetsTheDecision(t *testing.T) {
 	late := w.nodes[3]
 	late.kill()
 	w.decide(1, 5000)
+
 	for _, n := range w.nodes {
 		n.stop()
 	}
@@ -31,11 +32,13 @@ func TestMemberFarBehindReportsAhead(t *testing.T) {
 	late := w.nodes[3]
 	late.kill()
 	w.decide(20, 100)
+
 	late.start()
 	w.Run(1000)
 	if !slices.Contains(late.events, Event(Ahead{Peer: name(0), Slot: 20})) || eventsOf[Decided](late.events) != nil {
 		t.Errorf("events = %+v, want Ahead for slot 20, and no Decided", late.events)
 	}
+
 	w.nodes[1].kill()
 	w.decide(1, 100)
 	w.wantAllApplied()
@@ -54,8 +57,11 @@ func TestMemberThatHasCaughtUpIsNotReminded(t *testing.T) {
 	w := newWorld(t, 1, 4).start()
 	w.decide(1, 5000)
 	m := w.nodes[0].M
+
 	for slot, want := range []int{1, 0} {
-		m.peers[3].slot, m.peers[3].latest, m.remindAt = uint64(slot), vote{}, 0
+		m.peers[3].slot = uint64(slot)
+		m.peers[3].latest = vote{}
+		m.remindAt = 0
 		var out Effects
 		m.remind(&out)
 		if len(out.Send) != want {
@@ -105,22 +111,30 @@ func TestLearnNeverGoesBack(t *testing.T) {
 func TestForkStopsVotingForEver(t *testing.T) {
 	w := newWorld(t, 1, 4).start()
 	w.decide(1, 5000)
-	n, other := w.nodes[1], withCertificate(entryB, kindPrecommit, 0, 5, 0, 2, 3)
+	n := w.nodes[1]
+	other := withCertificate(entryB, kindPrecommit, 0, 5, 0, 2, 3)
+
 	if got := sentKinds(n.receive(0, greeting(1, other.hash, vote{}))); !slices.Equal(got, []kind{kindDecision}) {
 		t.Errorf("greeted with another last entry: sent %v, want the decision", got)
 	}
+
 	n.do(n.receive(0, decision(0, other)))
 	if got := eventsOf[Forked](n.events); !slices.Equal(got, []Forked{{Slot: 0}}) {
 		t.Errorf("events = %+v, want Forked in slot 0", got)
 	}
+
 	n.do(n.M.ForceVoting(w.Now))
 	n.stop()
 	n.start()
 	clear(n.sent)
 	w.decide(1, 10_000)
 	w.wantAllApplied()
-	if err := n.M.View().Abstains; !errors.Is(err, ErrForked) || len(n.sent) > 0 {
-		t.Errorf("after ForceVoting and a restart: %d votes, reason %v; want none and %v", len(n.sent), err, ErrForked)
+
+	if err := n.M.View().Abstains; !errors.Is(err, ErrForked) {
+		t.Errorf("after ForceVoting and a restart: reason to abstain = %v, want %v", err, ErrForked)
+	}
+	if len(n.sent) > 0 {
+		t.Errorf("after ForceVoting and a restart: %d votes, want none", len(n.sent))
 	}
 }
 

@@ -34,12 +34,14 @@ func TestForgottenVoteMakesMemberAbstain(t *testing.T) {
 	n := w.nodes[2]
 	backup := maps.Clone(n.Disk)
 	w.decideAtOneMember(true)
+
 	n.rollBack(backup)
 	n.start()
 	n.M.PeerUp(w.Now, name(0))
 	w.inject(2, greeting(3, hash{}, vote{}))
 	w.Run(50)
 	wantAbstains(t, n, "in the slot of the forgotten vote", ErrOlder)
+
 	w.proposeAnotherEntry()
 	w.reconnect()
 	w.wantAllApplied()
@@ -53,11 +55,13 @@ func TestRestoredMemberTrustsNoGreeting(t *testing.T) {
 	n := w.nodes[2]
 	backup := maps.Clone(n.Disk)
 	w.decideAtOneMember(false)
+
 	n.rollBack(backup)
 	n.startAs(true)
 	n.M.PeerUp(w.Now, name(0))
 	w.inject(2, greeting(0, hash{}, vote{}))
 	w.Run(50)
+
 	w.proposeAnotherEntry()
 	w.reconnect()
 	w.wantAllApplied()
@@ -70,6 +74,7 @@ func TestRestoredMemberReportsTheRestore(t *testing.T) {
 	n := w.nodes[2]
 	backup := maps.Clone(n.Disk)
 	w.decideAtOneMember(true)
+
 	n.rollBack(backup)
 	n.startAs(true)
 	n.M.PeerUp(w.Now, name(0))
@@ -85,15 +90,18 @@ func TestRestoredMemberVotesAfterRecovered(t *testing.T) {
 	n := w.nodes[1]
 	backup := maps.Clone(n.Disk)
 	w.decide(20, 100)
+
 	n.rollBack(backup)
 	n.startAs(true)
 	w.Run(5000)
 	w.wantAllApplied()
 	wantAbstains(t, n, "after catching up", ErrRestored)
+
 	n.stop()
 	n.start()
 	w.Run(1000)
 	wantAbstains(t, n, "after another start", ErrRestored)
+
 	w.decide(1, 5000)
 	n.stop()
 	n.start()
@@ -106,15 +114,19 @@ func TestRestoredMemberVotesAfterRecovered(t *testing.T) {
 // if it comes in a decision before most greetings, or if a Byzantine member shows it late.
 func TestForgottenVoteIsNotTakenForASecondProcess(t *testing.T) {
 	forgotten := signed(1, kindPrecommit, 0, 0, entryA.hash)
-	for restored, second := range map[bool]*message{
-		false: decision(0, withCertificate(entryA, kindPrecommit, 0, 0, 0, 1, 2)),
-		true:  greeting(0, hash{}, forgotten),
-	} {
+	cases := []struct {
+		restored bool
+		second   *message
+	}{
+		{restored: false, second: decision(0, withCertificate(entryA, kindPrecommit, 0, 0, 0, 1, 2))},
+		{restored: true, second: greeting(0, hash{}, forgotten)},
+	}
+	for _, c := range cases {
 		n := newWorld(t, 1, 4).nodes[1]
-		n.startAs(restored)
+		n.startAs(c.restored)
 		n.receive(0, greeting(1, entryA.hash, vote{}))
-		n.do(n.M.Step(0, name(0), second.encode()))
-		wantAbstains(t, n, fmt.Sprintf("with Restored = %v", restored), ErrListening)
+		n.do(n.M.Step(0, name(0), c.second.encode()))
+		wantAbstains(t, n, fmt.Sprintf("with Restored = %v", c.restored), ErrListening)
 	}
 }
 
@@ -149,6 +161,7 @@ func TestSecondProcessIsNoticed(t *testing.T) {
 		}
 	}
 	w.decide(3, 500)
+
 	a := w.nodes[1]
 	b := newNode(w, 1, &drivetest.Node[*Machine]{ID: a.ID, Disk: maps.Clone(a.Disk)})
 	a.forgetful, b.forgetful = true, true
@@ -159,6 +172,7 @@ func TestSecondProcessIsNoticed(t *testing.T) {
 			w.connect(w.nodes[i], process)
 		}
 	}
+
 	w.nodes[1], w.Nodes[1] = b, b.Node
 	b.start()
 	w.Run(20)
@@ -169,6 +183,7 @@ func TestSecondProcessIsNoticed(t *testing.T) {
 			w.Run(200)
 		}
 	}
+
 	if x, y := a.M.abstains(), b.M.abstains(); !errors.Is(x, ErrCopied) && !errors.Is(y, ErrCopied) {
 		t.Errorf("reasons to abstain = %v and %v, want %v for a process", x, y, ErrCopied)
 	}

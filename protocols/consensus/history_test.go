@@ -29,7 +29,8 @@ type tally struct{ decided, laterRounds, ahead, older, forced int }
 func newHistory(t *testing.T, seed uint64) *world {
 	n := []int{4, 4, 7, 4, 5, 6, 3, 10, 2, 1}[seed%10]
 	w := newWorld(t, seed, n)
-	w.maxDelay, w.lossOneIn = 1+w.Rand.IntN(300), 3+w.Rand.IntN(20)
+	w.maxDelay = 1 + w.Rand.IntN(300)
+	w.lossOneIn = 3 + w.Rand.IntN(20)
 	w.hasParts = seed%3 == 0
 	for range w.Rand.IntN(protocols.MaxFaulty(n) + 1) {
 		a := &attacker{node: w.nodes[w.Rand.IntN(n)]}
@@ -52,17 +53,22 @@ func (w *world) runHistory(total *tally) {
 	w.disturb()
 	w.calmDown()
 	w.decide(1, 60_000)
+
 	for _, x := range w.honest() {
 		older := eventsOf[Older](x.events)
 		if forks := eventsOf[Forked](x.events); len(forks) > 0 || (len(older) > 0 && !x.forgetful) {
 			w.Errorf("%s reports %+v and %+v, want neither", x.ID, forks, older)
 		}
+
 		total.decided += len(x.log)
 		total.ahead += len(eventsOf[Ahead](x.events))
 		total.older += len(older)
 		for slot := range x.log {
-			total.laterRounds += int(min(1, x.decidedRound(uint64(slot))))
+			if x.decidedRound(uint64(slot)) > 0 {
+				total.laterRounds++
+			}
 		}
+
 		if x.forgetful && x.M.abstains() != nil {
 			total.forced++
 			x.do(x.M.ForceVoting(w.Now))
@@ -70,20 +76,24 @@ func (w *world) runHistory(total *tally) {
 			w.Run(protocols.Time(2*len(w.nodes)+1) * maxTimeout) // the rounds that it may sit out (A11)
 		}
 	}
+
 	w.Run(120_000)
 	w.wantAllApplied()
 }
 
 // disturb submits commands among random crashes and partitions, and puts at most one member back to an older disk.
 func (w *world) disturb() {
-	r, n := w.Rand, len(w.nodes)
+	r := w.Rand
+	n := len(w.nodes)
 	backups := make([]map[string][]byte, n)
 	mayRollBack := n > 2
 	byzantine := xslices.Count(w.nodes, func(x *node) bool { return x.byzantine != nil })
+
 	for range 300 {
 		w.Run(protocols.Time(r.IntN(400)))
 		x, y := w.nodes[r.IntN(n)], w.nodes[r.IntN(n)]
-		switch k := r.IntN(60); {
+		k := r.IntN(60)
+		switch {
 		case k < 20:
 			w.submit()
 		case k < 23:
@@ -109,7 +119,8 @@ func (w *world) disturb() {
 
 // calmDown ends all faults of the network and of honest members.
 func (w *world) calmDown() {
-	w.maxDelay, w.lossOneIn = min(w.maxDelay, 100), 0
+	w.maxDelay = min(w.maxDelay, 100)
+	w.lossOneIn = 0
 	for _, x := range w.nodes {
 		x.crash = noCrash
 		for _, y := range w.nodes {
@@ -135,11 +146,13 @@ func (a *attacker) distort(to int, body []byte) {
 		return
 	}
 	if a.slot != a.M.slot {
-		a.slot, a.manner = a.M.slot, r.IntN(7)
+		a.slot = a.M.slot
+		a.manner = r.IntN(7)
 	}
 	if kind(body[0]) == kindPart && r.IntN(2) == 0 {
 		return
 	}
+
 	switch a.manner {
 	case 0: // silent
 		return
@@ -167,6 +180,7 @@ func (a *attacker) equivocate(victim *node) {
 	if victim.M == nil || other == nil || other.slot != victim.M.slot {
 		return
 	}
+
 	slot, round := victim.M.slot, victim.M.round
 	if victim.M.leader(slot, round) == a.i && r.IntN(2) == 0 {
 		x := victim.state.entry(uint32(100+r.IntN(2)), victim.known...)
@@ -194,8 +208,10 @@ func (a *attacker) flap(victim *node) {
 // sendNonsense sends a message that should have no effect.
 func (a *attacker) sendNonsense(to int) {
 	r := a.w.Rand
-	slot, round := a.M.slot+uint64(r.IntN(5)), a.M.round+uint32(r.IntN(1000))
-	x, large := a.state.entry(1, 9999), a.state.largeEntry(1, 9999)
+	slot := a.M.slot + uint64(r.IntN(5))
+	round := a.M.round + uint32(r.IntN(1000))
+	x := a.state.entry(1, 9999)
+	large := a.state.largeEntry(1, 9999)
 	messages := []*message{
 		roundChange(slot, round, nil),
 		roundChange(slot, round, forged(x, a.M.quorum)),

@@ -42,6 +42,7 @@ func TestIdleCommitteeIsSilent(t *testing.T) {
 		w := newWorld(t, 1, n).start()
 		w.decide(10, 2000)
 		w.wantAllApplied()
+
 		before := w.messages
 		w.Run(1_000_000)
 		if w.messages != before || !w.Quiet() {
@@ -57,10 +58,12 @@ func TestOnlyValidProposalsArePrevoted(t *testing.T) {
 	if out := n.receive(0, proposal(0, 0, 0, entryA)); len(out.Send) > 0 || len(out.Faults) > 0 {
 		t.Errorf("while the host returns NotYet: sent %v, faults %v; want neither", sentKinds(out), out.Faults)
 	}
+
 	n.known = []uint32{1}
 	if out := n.M.Tick(0); len(out.Send) != 3 || !protocols.MustSync(out.Persist) {
 		t.Errorf("once the host returns Yes: sent %v, want three prevotes after a synchronous write", sentKinds(out))
 	}
+
 	if out := alone(t).receive(0, proposal(0, 0, 0, newEntry([]byte("invalid")))); len(out.Send) > 0 {
 		t.Errorf("for an invalid entry: sent %v, want nothing", sentKinds(out))
 	}
@@ -68,10 +71,12 @@ func TestOnlyValidProposalsArePrevoted(t *testing.T) {
 
 // TestBadMessagesAreFaults checks rule A14: each bad message is a fault of its sender, and of nobody else.
 func TestBadMessagesAreFaults(t *testing.T) {
-	prevoteA, prevoteB := voteMessage(2, kindPrevote, 0, 0, entryA), voteMessage(2, kindPrevote, 0, 0, entryB)
+	prevoteA := voteMessage(2, kindPrevote, 0, 0, entryA)
+	prevoteB := voteMessage(2, kindPrevote, 0, 0, entryB)
 	unsigned := &message{vote: vote{kind: kindPrevote, hash: entryB.hash}}
 	forgery := forged(entryA, 3)
-	for _, test := range []struct {
+
+	cases := []struct {
 		name, want string
 		from       int
 		messages   []*message
@@ -88,7 +93,8 @@ func TestBadMessagesAreFaults(t *testing.T) {
 		{"certificate for another leader", FaultMalformed, 3, []*message{roundChange(0, 2, forgery)}},
 		{"forged vote in a greeting", FaultBadSignature, 3, []*message{greeting(0, hash{}, unsigned.vote)}},
 		{"unknown kind", FaultMalformed, 3, []*message{{vote: vote{kind: 9}}}},
-	} {
+	}
+	for _, test := range cases {
 		t.Run(test.name, func(t *testing.T) {
 			n := alone(t)
 			var faults []protocols.Fault
@@ -100,6 +106,7 @@ func TestBadMessagesAreFaults(t *testing.T) {
 			}
 		})
 	}
+
 	if faults := alone(t).M.Step(0, "mallory", nil).Faults; len(faults) != 1 || faults[0].Kind != FaultNotMember {
 		t.Errorf("faults of a non-member = %+v, want one %s", faults, FaultNotMember)
 	}
@@ -127,6 +134,7 @@ func TestVotesSurviveCrashes(t *testing.T) {
 			}
 			w.Run(300)
 		}
+
 		w.calmDown()
 		w.Run(300_000)
 		w.wantAllApplied()
@@ -145,7 +153,7 @@ func TestVotesOfALaterSlotAreNotOverwritten(t *testing.T) {
 }
 
 func TestNewRefusesBadConfig(t *testing.T) {
-	for what, spoil := range map[string]func(*Config){
+	spoilers := map[string]func(*Config){
 		"no members":       func(c *Config) { c.Members = nil },
 		"too many members": func(c *Config) { c.Members = make([]protocols.NodeID, protocols.MaxMembers+1) },
 		"a member twice":   func(c *Config) { c.Members[0] = c.Members[2] },
@@ -153,7 +161,8 @@ func TestNewRefusesBadConfig(t *testing.T) {
 		"no Sign":          func(c *Config) { c.Sign = nil },
 		"no Verify":        func(c *Config) { c.Verify = nil },
 		"no Host":          func(c *Config) { c.Host = nil },
-	} {
+	}
+	for what, spoil := range spoilers {
 		cfg := alone(t).config()
 		spoil(&cfg)
 		if _, _, err := New(cfg, 0, nil, nil); !errors.Is(err, ErrConfig) {
@@ -175,9 +184,11 @@ func TestNewRefusesADamagedDiskWithTheReason(t *testing.T) {
 		n.w.require(start(0, nil, records[:2]...) == nil, "a stored lock")
 		return records[0], records[1]
 	}
+
 	_, olderPrepared := lock(0)
 	ballot, _ := lock(4)
 	proof := encodeProof(withCertificate(entryA, kindPrecommit, 0, 0, 0, 1, 2))
+
 	refusal.Check(t, refusal.Table{
 		{"a malformed proof", start(1, proof[:9]), "no proof of the slot before 1"},
 		{"a proof before slot 0", start(0, proof), "no proof of the slot before 0"},
@@ -191,18 +202,31 @@ func TestNewRefusesADamagedDiskWithTheReason(t *testing.T) {
 
 func TestViewShowsThatSigningFails(t *testing.T) {
 	n := alone(t)
-	sign, errNoKey := n.M.cfg.Sign, errors.New("no key")
-	noKey := func([]byte) (sig [64]byte, err error) { return sig, errNoKey }
+	sign := n.M.cfg.Sign
+	errNoKey := errors.New("no key")
+	noKey := func([]byte) ([64]byte, error) { return [64]byte{}, errNoKey }
+
 	n.M.cfg.Sign = noKey
-	if out := n.receive(0, proposal(0, 0, 0, entryA)); len(out.Send) > 0 || !errors.Is(n.M.View().Abstains, errNoKey) {
-		t.Errorf("without a key: sent %v, view %+v; want nothing, and the error", sentKinds(out), n.M.View())
+	out := n.receive(0, proposal(0, 0, 0, entryA))
+	if len(out.Send) > 0 {
+		t.Errorf("without a key: sent %v, want nothing", sentKinds(out))
 	}
+	if got := n.M.View().Abstains; !errors.Is(got, errNoKey) {
+		t.Errorf("without a key: reason to abstain = %v, want %v", got, errNoKey)
+	}
+
 	n.M.cfg.Sign = sign
-	if out, want := n.M.Tick(0), (View{Leader: name(0)}); len(out.Send) != 3 || n.M.View() != want {
-		t.Errorf("with the key: sent %v, view %+v; want three prevotes and %+v", sentKinds(out), n.M.View(), want)
+	out = n.M.Tick(0)
+	if len(out.Send) != 3 {
+		t.Errorf("with the key: sent %v, want three prevotes", sentKinds(out))
 	}
+	if got, want := n.M.View(), (View{Leader: name(0)}); got != want {
+		t.Errorf("with the key: view %+v, want %+v", got, want)
+	}
+
 	n.M.cfg.Sign = noKey
-	if out := n.receive(2, voteMessage(2, kindPrevote, 0, 0, entryA)); len(out.Persist) > 0 {
+	out = n.receive(2, voteMessage(2, kindPrevote, 0, 0, entryA))
+	if len(out.Persist) > 0 {
 		t.Errorf("without a key for the precommit: stored %v, want nothing", out.Persist)
 	}
 }
@@ -214,9 +238,11 @@ func TestCostOfAnEntry(t *testing.T) {
 		w := newWorld(t, 1, n)
 		w.maxDelay = 1
 		w.start()
+
 		w.messages, w.bytes = 0, 0
 		w.decide(1, 5000)
 		w.wantAllApplied()
+
 		checks := 0
 		for _, x := range w.nodes {
 			checks = max(checks, x.checks)

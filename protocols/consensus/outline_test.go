@@ -24,7 +24,8 @@ func largeMessages() map[kind]*message {
 func outlined(msg *message) *message { return (&Machine{cfg: Config{Host: new(node)}}).outlined(msg) }
 
 // receivers returns to whom the effects send a message of one kind.
-func receivers(out Effects, k kind) (ids []protocols.NodeID) {
+func receivers(out Effects, k kind) []protocols.NodeID {
+	var ids []protocols.NodeID
 	for _, e := range out.Send {
 		if kind(e.Body[0]) == k {
 			ids = append(ids, e.To)
@@ -45,6 +46,7 @@ func TestNoVoteWithoutTheWholeEntry(t *testing.T) {
 	if len(out.Send) > 0 || n.M.slot > 0 {
 		t.Fatalf("without the part: sent %v in slot %d, want nothing in slot 0", sentKinds(out), n.M.slot)
 	}
+
 	n.M.Supply(0, largeCommand(1))
 	if got := eventsOf[Decided](n.M.Tick(0).Out); len(got) != 1 || !slices.Equal(got[0].Entry, largeEntry.data) {
 		t.Errorf("with the part: decided %x, want the entry", got)
@@ -54,8 +56,10 @@ func TestNoVoteWithoutTheWholeEntry(t *testing.T) {
 func TestOutlineOfAnotherEntryIsAFault(t *testing.T) {
 	messages := largeMessages()
 	for _, k := range slices.Sorted(maps.Keys(messages)) { // so that a mutant always fails in the same way
-		n, msg := alone(t), messages[k]
+		n := alone(t)
+		msg := messages[k]
 		msg.outline = n.M.outlineOf(new(state).largeEntry(7, 1).data)
+
 		n.receive(0, msg)
 		out := n.receive(2, partMessage(largeCommand(1)))
 		if len(out.Faults) != 1 || out.Faults[0].Culprit != name(0) || len(out.Send) > 0 || n.M.slot > 0 {
@@ -67,9 +71,11 @@ func TestOutlineOfAnotherEntryIsAFault(t *testing.T) {
 // Each outline names the wrong entry, so a fault shows that the member has hashed the parts.
 func TestRepeatedOutlinesCostTheirSenderTheParts(t *testing.T) {
 	for k, msg := range largeMessages() {
-		n, command := alone(t), largeCommand(1)
+		n := alone(t)
+		command := largeCommand(1)
 		n.parts = map[hash][]byte{HashPart(command): command}
 		msg.outline = n.M.outlineOf(new(state).largeEntry(7, 1, 1).data)
+
 		wantHashed := func(when string, msg *message, times, want int) {
 			got := 0
 			for range times {
@@ -79,6 +85,7 @@ func TestRepeatedOutlinesCostTheirSenderTheParts(t *testing.T) {
 				t.Errorf("kind %d, %s: hashed %d entries, want %d", k, when, got, want)
 			}
 		}
+
 		wantHashed("outlines alone", msg, 20, maxLookups)
 		wantHashed("one of two equal parts", partMessage(command), 1, 0)
 		wantHashed("the other part", partMessage(command), 20, 1)
@@ -88,15 +95,18 @@ func TestRepeatedOutlinesCostTheirSenderTheParts(t *testing.T) {
 }
 
 func TestWantIsAnsweredOnce(t *testing.T) {
-	n, h := alone(t), HashPart(largeCommand(1))
+	n := alone(t)
+	h := HashPart(largeCommand(1))
 	n.known = nil
 	n.receive(2, largeMessages()[kindDecision])
+
 	var out Effects
 	for range 10 {
 		n.receive(0, greeting(0, hash{}, vote{}))
 		out.Append(n.receive(0, wantMessage(largeEntry, h, h, h)))
 		out.Append(n.receive(3, wantMessage(largeEntry, h))) // It was sent no outline.
 	}
+
 	if got := receivers(out, kindPart); !slices.Equal(got, fourMembers[:1]) {
 		t.Errorf("parts went to %q, want one part to member 0", got)
 	}
@@ -104,8 +114,10 @@ func TestWantIsAnsweredOnce(t *testing.T) {
 
 // The faulty member is the first to send the decision, and repeats it. Only the parts do not come.
 func TestWithheldDecisionComesFromAnotherPeer(t *testing.T) {
-	n, msg := alone(t), outlined(largeMessages()[kindDecision])
+	n := alone(t)
+	msg := outlined(largeMessages()[kindDecision])
 	n.known = nil
+
 	var out Effects
 	for _, i := range []int{0, 2, 3} {
 		out.Append(n.receive(i, msg))
@@ -114,6 +126,7 @@ func TestWithheldDecisionComesFromAnotherPeer(t *testing.T) {
 		n.w.Now += 50
 		out.Append(n.receive(0, msg))
 	}
+
 	out.Append(n.receive(2, partMessage(largeCommand(1))))
 	out.Append(n.M.Tick(maxTimeout))
 	if got, want := receivers(out, kindWant), []protocols.NodeID{name(0), name(2)}; !slices.Equal(got, want) {
@@ -161,7 +174,9 @@ func TestLockedEntryOutlastsItsParts(t *testing.T) {
 	w.decide(1, 500)
 	locked := w.nodes[2].M.prepared
 	w.require(locked != nil && w.nodes[1].M.prepared == nil && w.nodes[3].M.prepared == nil, "a single lock")
-	w.filter, w.hasParts = nil, false
+
+	w.filter = nil
+	w.hasParts = false
 	for _, n := range w.nodes {
 		n.stop()
 	}

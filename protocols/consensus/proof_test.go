@@ -24,9 +24,11 @@ func TestProofHoldsForOneSlotOfOneCommittee(t *testing.T) {
 	if _, ok := VerifyProof([32]byte{9}, fourMembers, drivetest.Verify, 7, proof); ok {
 		t.Error("VerifyProof accepts the proof for another committee with the same members")
 	}
+
 	otherEntry, otherRound := *genuine, *genuine
-	otherEntry.data, otherRound.round = entryB.data, 3
-	for what, x := range map[string]*entry{
+	otherEntry.data = entryB.data
+	otherRound.round = 3
+	falseProofs := map[string]*entry{
 		"another entry":  &otherEntry,
 		"another round":  &otherRound,
 		"another slot":   withCertificate(entryA, kindPrecommit, 8, 2, 0, 1, 3),
@@ -34,7 +36,8 @@ func TestProofHoldsForOneSlotOfOneCommittee(t *testing.T) {
 		"too few votes":  withCertificate(entryA, kindPrecommit, 7, 2, 0, 1),
 		"a non-member":   withCertificate(entryA, kindPrecommit, 7, 2, 0, 1, 4),
 		"no certificate": entryA,
-	} {
+	}
+	for what, x := range falseProofs {
 		if _, ok := VerifyProof(logID, fourMembers, drivetest.Verify, 7, encodeProof(x)); ok {
 			t.Errorf("VerifyProof accepts a proof with %s", what)
 		}
@@ -71,6 +74,7 @@ func TestDoubleVotesInTwoSlotsAreAProof(t *testing.T) {
 	var faults []protocols.Fault
 	w.onFault = func(_ *node, f protocols.Fault) { faults = append(faults, f) }
 	n := w.nodes[1]
+
 	for _, slot := range []uint64{0, 0, 1} {
 		for _, v := range doubleVoteOf(3, slot) {
 			n.do(n.M.Step(w.Now, name(3), (&message{vote: v}).encode()))
@@ -78,9 +82,11 @@ func TestDoubleVotesInTwoSlotsAreAProof(t *testing.T) {
 		n.stop()
 		n.start()
 	}
+
 	if len(faults) != 3 || faults[0].Proof != nil || faults[1].Proof != nil || faults[2].Kind != FaultDoubleVotes {
 		t.Fatalf("faults = %+v, want two without a proof and then %s", faults, FaultDoubleVotes)
 	}
+
 	if culprit, err := VerifyDoubleVotes(logID, faults[2].Proof, drivetest.Verify); culprit != name(3) || err != nil {
 		t.Errorf("VerifyDoubleVotes = %q, %v; want %q", culprit, err, name(3))
 	}
@@ -93,15 +99,17 @@ func TestDoubleVotesInTwoSlotsAreAProof(t *testing.T) {
 func TestHonestVotesAreNoProof(t *testing.T) {
 	first := doubleVoteOf(3, 0)
 	cast := signed(3, kindPrecommit, 1, 0, entryA.hash)
-	for what, second := range map[string]doubleVote{
+	cases := map[string]doubleVote{
 		"the same slot twice":   first,
 		"the same vote twice":   {cast, cast},
 		"two rounds":            {cast, signed(3, kindPrecommit, 1, 1, entryB.hash)},
 		"two slots":             {cast, signed(3, kindPrecommit, 2, 0, entryB.hash)},
 		"two kinds":             {cast, signed(3, kindPrevote, 1, 0, entryB.hash)},
 		"another member's vote": {cast, signed(2, kindPrecommit, 1, 0, entryB.hash)},
-	} {
-		proof := codec.Write((&doubleVotes{name(3), first, second}).layout)
+	}
+	for what, second := range cases {
+		doubles := doubleVotes{culprit: name(3), first: first, second: second}
+		proof := codec.Write(doubles.layout)
 		if _, err := VerifyDoubleVotes(logID, proof, drivetest.Verify); !errors.Is(err, ErrNoProof) {
 			t.Errorf("VerifyDoubleVotes with %s: %v, want %v", what, err, ErrNoProof)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const modelFile = "../../test/model/voting_rules.py"
@@ -53,7 +54,7 @@ func wantRunsOfTheModel(t *testing.T, prepare func(seed uint64) (w *world, run f
 // The replay must not accept everything, and the trace must hold what it checks.
 func TestReplayRefusesFalsifiedHistories(t *testing.T) {
 	level.Need(t, level.CI)
-	for want, falsify := range map[string]func(*change){
+	falsifications := map[string]func(*change){
 		"no steps lead to these votes":     func(c *change) { c.Valid = nil },
 		"a restart leads to another state": func(c *change) { c.Restart = true },
 		"the decision has no certificate": func(c *change) {
@@ -61,7 +62,8 @@ func TestReplayRefusesFalsifiedHistories(t *testing.T) {
 				c.Decision[1]++
 			}
 		},
-	} {
+	}
+	for want, falsify := range falsifications {
 		w := newWorld(t, 1, 4)
 		tr := w.trace(1)
 		w.start().decide(1, 100)
@@ -85,12 +87,12 @@ func replay(t *testing.T, traces ...*trace) (string, error) {
 			t.Fatal(err)
 		}
 	}
+
 	var lines bytes.Buffer
 	for _, tr := range traces {
-		if err := json.NewEncoder(&lines).Encode(tr); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, json.NewEncoder(&lines).Encode(tr))
 	}
+
 	cmd := exec.CommandContext(t.Context(), "python3", "-B", script)
 	cmd.Stdin = &lines
 	out, err := cmd.CombinedOutput()
@@ -126,16 +128,21 @@ func (w *world) trace(seed uint64) *trace {
 			tr.Changes = append(tr.Changes, change{Member: n.i, Faulty: true})
 		}
 	}
-	tracers, restore, crash := make([]*tracer, len(w.nodes)), w.Restore, w.Crash
+
+	tracers := make([]*tracer, len(w.nodes))
+	restore := w.Restore
+	crash := w.Crash
 	w.Restore = func(i int, records []protocols.Record) (*Machine, Effects) {
 		m, out := restore(i, records)
 		tracers[i] = &tracer{node: w.nodes[i], trace: tr, next: change{Restart: true}}
-		m.cfg.Host, m.cfg.Sign = tracers[i], tracers[i].sign
+		m.cfg.Host = tracers[i]
+		m.cfg.Sign = tracers[i].sign
 		if w.nodes[i].forgetful {
 			tr.Changes = append(tr.Changes, change{Member: i, Faulty: true})
 		}
 		return m, out
 	}
+
 	w.Crash = func(i int, out Effects) int {
 		steps := crash(i, out) // With 0 steps nothing is stored or sent, so the input has not happened.
 		if n := w.nodes[i]; steps != 0 && n.byzantine == nil && !n.forgetful {
@@ -170,7 +177,9 @@ func (r *tracer) Valid(now protocols.Time, entry []byte) Validity {
 
 func (r *tracer) sign(preimage []byte) ([SignatureSize]byte, error) {
 	var v vote
-	if !codec.Read(preimage[len(preimage)-len(codec.Write(v.signedLayout)):], v.signedLayout) || v.slot != r.M.slot {
+	voteSize := len(codec.Write(v.signedLayout))
+	isVote := codec.Read(preimage[len(preimage)-voteSize:], v.signedLayout)
+	if !isVote || v.slot != r.M.slot {
 		r.w.Fatalf("%s signs %x, want a vote of its open slot", r.ID, preimage)
 	}
 	r.next.Votes = append(r.next.Votes, [3]int{int(v.kind), int(v.round), r.trace.number(v.slot, v.hash)})
@@ -179,24 +188,33 @@ func (r *tracer) sign(preimage []byte) ([SignatureSize]byte, error) {
 
 // endInput adds the change to the trace, unless the model sees nothing of it.
 func (r *tracer) endInput(out Effects) {
-	m, own, c := r.M, r.M.own(), r.next
-	c.Member, c.Slot, c.State = r.i, m.slot, [6]int{int(m.round), -1, -1, -1, -1, -1}
+	m := r.M
+	own := r.M.own()
+	c := r.next
+	c.Member = r.i
+	c.Slot = m.slot
+	c.State = [6]int{int(m.round), -1, -1, -1, -1, -1}
 	if own.prevote.exists() {
 		c.State[1] = int(own.prevote.round)
 	}
 	if lock := own.precommit; lock.exists() {
-		c.State[2], c.State[3] = int(lock.round), r.trace.number(m.slot, lock.hash)
+		c.State[2] = int(lock.round)
+		c.State[3] = r.trace.number(m.slot, lock.hash)
 	}
 	if x := m.prepared; x != nil {
-		c.State[4], c.State[5] = int(x.round), r.trace.number(m.slot, x.hash)
+		c.State[4] = int(x.round)
+		c.State[5] = r.trace.number(m.slot, x.hash)
 	}
 	for _, d := range eventsOf[Decided](out.Out) {
 		c.Slot = d.Slot
 		c.Decision = &[3]int{int(kindPrecommit), int(m.last.round), r.trace.number(d.Slot, hashEntry(d.Entry))}
 	}
-	if c.Restart || c.Decision != nil || len(c.Valid)+len(c.Votes) > 0 || c.Slot != r.last.Slot ||
-		c.State != r.last.State {
+
+	hasActed := c.Restart || c.Decision != nil || len(c.Valid)+len(c.Votes) > 0
+	hasMoved := c.Slot != r.last.Slot || c.State != r.last.State
+	if hasActed || hasMoved {
 		r.trace.Changes = append(r.trace.Changes, c)
 	}
-	r.last, r.next = c, change{}
+	r.last = c
+	r.next = change{}
 }

@@ -48,6 +48,7 @@ func TestOnlyAnUndeclaredRollbackIsProved(t *testing.T) {
 			n.start()
 		}},
 	}
+
 	for title, story := range stories {
 		t.Run(title, func(t *testing.T) {
 			w := newWorld(t, 1, 4).start()
@@ -61,6 +62,7 @@ func TestOnlyAnUndeclaredRollbackIsProved(t *testing.T) {
 				}
 				return true
 			}
+
 			w.decide(5, 500)
 			w.require(len(votes) >= 5, "votes in several slots")
 

@@ -25,7 +25,8 @@ func newTimedWorld(t *testing.T, n int) *world {
 // timeToDecide submits a command, and returns how long it takes until all running honest members have applied it.
 func (w *world) timeToDecide() protocols.Time {
 	w.Helper()
-	start, honest := w.Now, w.honest()
+	start := w.Now
+	honest := w.honest()
 	w.submit()
 	w.Until(600_000, func() bool {
 		return !slices.ContainsFunc(honest, func(n *node) bool { return len(n.state.applied) < len(w.commands) })
@@ -43,6 +44,7 @@ func TestDeadLeadersCostOneMessageDelay(t *testing.T) {
 			for _, x := range w.nodes[:dead] {
 				x.kill()
 			}
+
 			for slot := range dead + 2 {
 				want := protocols.Time(4 * oneWay)
 				if slot < dead {
@@ -81,10 +83,12 @@ func TestTimeoutGrowsUntilMessagesArriveInTime(t *testing.T) {
 // TestSilentLeadersAreReplaced checks rule A5: with f members connected but silent, a slot takes at most f+1 rounds.
 func TestSilentLeadersAreReplaced(t *testing.T) {
 	for n := 4; n <= 10; n++ {
-		w, f := newWorld(t, 1, n).start(), protocols.MaxFaulty(n)
+		w := newWorld(t, 1, n).start()
+		f := protocols.MaxFaulty(n)
 		for _, x := range w.nodes[:f] {
 			x.stop()
 		}
+
 		for slot := range uint64(n) {
 			w.timeToDecide()
 			if round := w.nodes[f].decidedRound(slot); round > uint32(f) {
@@ -130,6 +134,7 @@ func TestFlappingMemberDelaysOnlyItsOwnRounds(t *testing.T) {
 		}
 		flap()
 	}
+
 	for slot := range 200 {
 		most := protocols.Time(4 * oneWay)
 		if slot%4 == 0 {
@@ -149,6 +154,7 @@ func TestIsolatedMemberSkipsNobody(t *testing.T) {
 	if out := n.M.Tick(0); len(out.Send) > 0 {
 		t.Errorf("with one peer of three reachable: sent %v, want nothing", sentKinds(out))
 	}
+
 	n.M.PeerUp(0, name(2))
 	if got, want := sentKinds(n.M.Tick(0)), []kind{kindRoundChange, kindRoundChange}; !slices.Equal(got, want) {
 		t.Errorf("with a quorum reachable: sent %v, want %v", got, want)
@@ -161,6 +167,7 @@ func TestRoundChangeIsRepeatedForLatecomer(t *testing.T) {
 	w := newWorld(t, 1, 4).start()
 	w.nodes[3].stop()
 	w.decide(8, 2000)
+
 	w.filter = func(_, _ int, msg *message) bool { return msg.kind != kindPrecommit }
 	w.submit()
 	w.Until(10_000, func() bool { return w.nodes[1].M.round == 1 && w.nodes[2].M.round == 1 })
@@ -168,6 +175,7 @@ func TestRoundChangeIsRepeatedForLatecomer(t *testing.T) {
 	w.filter = nil
 	w.Run(10_000)
 	w.require(w.nodes[1].M.own().roundChange == 2 && w.Quiet(), "two members that wait for round 2")
+
 	w.nodes[3].start()
 	w.Run(20_000)
 	w.wantAllApplied()
@@ -179,6 +187,7 @@ func TestRoundChangeIsRepeatedForOlderDisk(t *testing.T) {
 	w := newWorld(t, 1, 4).start()
 	backup := maps.Clone(w.nodes[3].Disk)
 	w.decide(8, 2000)
+
 	w.nodes[0].stop() // It leads the next slot.
 	w.filter = func(_, _ int, msg *message) bool { return msg.kind == kindRoundChange }
 	w.submit()
@@ -187,6 +196,7 @@ func TestRoundChangeIsRepeatedForOlderDisk(t *testing.T) {
 	w.Run(10_000)
 	ballots := w.nodes[1].M.ballots[0]
 	w.require(ballots[1].roundChange == 2 && ballots[3].roundChange == 1, "two members that wait for round 2")
+
 	w.filter = nil
 	w.nodes[3].start()
 	w.Run(20_000)

@@ -1,6 +1,10 @@
 package consensus
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
+)
 
 // This file has the shortest attack on each voting rule. Member 0 is Byzantine: it has no machine, and says what the
 // script says.
@@ -97,6 +101,7 @@ func TestOnlyALaterCertificateUnlocks(t *testing.T) {
 		n.receive(2, proposal(2, 0, 2, entryA))
 		n.receive(3, voteMessage(3, kindPrevote, 0, 2, entryA))
 		n.w.require(n.M.own().voted(kindPrecommit, 2), "a lock in round 2")
+
 		n.enter(4)
 		n.receive(0, proposal(0, 0, 4, withCertificate(entryB, kindPrevote, 0, certified, 0, 2, 3)))
 		if got := n.M.own().voted(kindPrevote, 4); got != want {
@@ -112,6 +117,7 @@ func TestForgedCertificateDoesNotUnlock(t *testing.T) {
 	n.receive(2, proposal(2, 0, 2, entryA))
 	n.receive(3, voteMessage(3, kindPrevote, 0, 2, entryA))
 	n.w.require(n.M.own().voted(kindPrecommit, 2), "a lock in round 2")
+
 	n.enter(4)
 	forged := withCertificate(entryB, kindPrevote, 0, 0, 0, 2, 3)
 	forged.round = 3
@@ -139,9 +145,7 @@ func TestRestartKeepsTheRoundOfTheLastVote(t *testing.T) {
 	n := alone(t)
 	n.enter(2)
 	restarted, _, err := New(n.M.cfg, 0, nil, n.receive(2, proposal(2, 0, 2, entryA)).Persist)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	if got := restarted.View().Round; got != 2 {
 		t.Errorf("the member restarts in round %d, want round 2", got)
 	}
@@ -155,7 +159,8 @@ func TestNoPrecommitAfterRoundChange(t *testing.T) {
 	w := scripted(t, slot)
 	attacked := map[uint32]bool{} // by round
 	w.filter = func(from, to int, msg *message) bool {
-		m, round := w.nodes[from].M, msg.round-1
+		m := w.nodes[from].M
+		round := msg.round - 1
 		leaves := msg.kind == kindRoundChange && m.own().voted(kindPrevote, round)
 		if leaves && !attacked[round] && m.leader(slot, msg.round) != from {
 			attacked[round] = true
@@ -164,6 +169,7 @@ func TestNoPrecommitAfterRoundChange(t *testing.T) {
 		}
 		return to != 2 || msg.entry == nil || msg.round > 0 // Member 2 misses the first proposal.
 	}
+
 	w.decide(1, 60_000)
 	w.require(attacked[0], "an attack in round 0")
 	w.wantAllApplied()
@@ -184,6 +190,7 @@ func TestMemberThatLeftTheRoundLearnsTheDecision(t *testing.T) {
 	w.Run(600)
 	left, locked := w.nodes[1].M.own(), w.nodes[2].M.own()
 	w.require(left.roundChange == 1 && locked.roundChange == 0 && locked.precommit.exists(), "an early round change")
+
 	precommit := voteMessage(0, kindPrecommit, 3, 0, w.nodes[2].M.prepared)
 	w.inject(2, precommit)
 	w.inject(3, precommit)

@@ -21,9 +21,10 @@ func TestSplitLocks(t *testing.T) {
 			s.run()
 			s.wantOneEntryInEachSlot()
 			s.wantAllApplied()
-			runs = runs + 1
-			splits = splits + s.splits
-			unlocks = unlocks + s.unlocks
+
+			runs++
+			splits += s.splits
+			unlocks += s.unlocks
 		})
 	}
 	t.Logf("%d rounds ended with split locks, and %d prevotes were against a lock", splits, unlocks)
@@ -53,9 +54,11 @@ type delayedMessage struct {
 func newSplitter(t *testing.T, seed uint64) *splitter {
 	n := []int{7, 4, 4, 5, 4}[seed%5]
 	s := &splitter{world: newWorld(t, seed, n), voters: make(map[vote][]int)}
-	s.maxDelay, s.onFault = 1, s.wantGuilty
+	s.maxDelay = 1
+	s.onFault = s.wantGuilty
 	for i := range protocols.MaxFaulty(n) {
-		s.faulty, s.nodes[i].byzantine = append(s.faulty, i), func(int, []byte) {}
+		s.faulty = append(s.faulty, i)
+		s.nodes[i].byzantine = func(int, []byte) {}
 	}
 	return s
 }
@@ -64,7 +67,9 @@ func (s *splitter) run() {
 	for _, n := range s.nodes[len(s.faulty):] {
 		s.restart(n)
 	}
-	for s.slot = range 4 {
+
+	for slot := range uint64(4) {
+		s.slot = slot
 		s.filter = s.intercept
 		s.delayed = nil
 		s.entries = nil
@@ -72,6 +77,7 @@ func (s *splitter) run() {
 		for range 10 {
 			s.playRound()
 		}
+
 		s.filter = nil
 		for i, a := range s.honest() {
 			for _, b := range s.honest()[:i] {
@@ -93,8 +99,9 @@ func (s *splitter) restart(n *node) {
 
 // intercept lets only greetings pass. It loses the precommits, so that nobody learns of a decision.
 func (s *splitter) intercept(from, to int, msg *message) bool {
-	if v := (vote{kind: msg.kind, slot: msg.slot, round: msg.round, hash: msg.hash}); v.kind <= kindPrecommit &&
-		!slices.Contains(s.voters[v], from) {
+	v := vote{kind: msg.kind, slot: msg.slot, round: msg.round, hash: msg.hash}
+	isVote := v.kind <= kindPrecommit
+	if isVote && !slices.Contains(s.voters[v], from) {
 		s.voters[v] = append(s.voters[v], from)
 		if lock := s.nodes[from].M.own().precommit; lock.exists() && lock.hash != v.hash {
 			s.unlocks++
@@ -103,8 +110,9 @@ func (s *splitter) intercept(from, to int, msg *message) bool {
 			s.entries = append(s.entries, msg.entry)
 		}
 	}
+
 	if to >= len(s.faulty) && (msg.kind == kindPrevote || msg.kind == kindRoundChange) {
-		s.delayed = append(s.delayed, delayedMessage{from, to, msg})
+		s.delayed = append(s.delayed, delayedMessage{from: from, to: to, message: msg})
 	}
 	return msg.kind == kindGreeting
 }
@@ -129,10 +137,13 @@ func (s *splitter) playRound() {
 	round := slices.Max(xslices.Map(honest, func(n *node) uint32 { return n.M.own().roundChange }))
 	leader := honest[0].M.leader(s.slot, round)
 	s.enter(round, leader)
+
 	for range 2 { // A faulty leader proposes twice, in case a restart has made a member forget its vote.
-		if x := s.chooseEntry(round); leader < len(s.faulty) {
+		x := s.chooseEntry(round)
+		if leader < len(s.faulty) {
 			for _, n := range honest {
-				s.delayed = append(s.delayed, delayedMessage{leader, n.i, proposal(leader, s.slot, round, x)})
+				msg := proposal(leader, s.slot, round, x)
+				s.delayed = append(s.delayed, delayedMessage{from: leader, to: n.i, message: msg})
 			}
 		}
 		s.release(func(d delayedMessage) bool { return d.kind == kindPrevote && d.entry != nil && !s.oneIn(4) })
@@ -140,6 +151,7 @@ func (s *splitter) playRound() {
 			s.restart(honest[s.Rand.IntN(len(honest))])
 		}
 	}
+
 	locks := make(map[hash]bool)
 	for _, n := range honest {
 		if s.oneIn(3) {
@@ -166,6 +178,7 @@ func (s *splitter) enter(round uint32, leader int) {
 			s.carry(i, n.i, msg.encode())
 		}
 	}
+
 	for range 2 {
 		s.release(func(d delayedMessage) bool { return d.kind == kindRoundChange && (d.entry == nil || s.oneIn(8)) })
 	}
@@ -225,8 +238,8 @@ func (s *splitter) chooseCertificate(before uint32) *entry {
 // wantOneEntryInEachSlot fails the test if the faulty members can prove another decision than the honest members'.
 func (s *splitter) wantOneEntryInEachSlot() {
 	for v, voters := range s.voters {
-		if v.kind == kindPrecommit && len(s.faulty)+len(voters) >= protocols.Threshold(len(s.nodes)) &&
-			v.hash != hashEntry(s.decided[v.slot]) {
+		hasQuorum := len(s.faulty)+len(voters) >= protocols.Threshold(len(s.nodes))
+		if v.kind == kindPrecommit && hasQuorum && v.hash != hashEntry(s.decided[v.slot]) {
 			s.Errorf("slot %d has a precommit certificate for another entry, from round %d", v.slot, v.round)
 		}
 	}

@@ -20,14 +20,16 @@ type sample struct {
 	encoded string
 }
 
-// samples returns a message of each form.
+// samples returns a message of each layout.
 func samples() []sample {
 	sig := [SignatureSize]byte(bytes.Repeat([]byte{0x77}, SignatureSize))
 	plain, certified := newEntry([]byte("entry")), newEntry([]byte("entry"))
-	certified.round, certified.sigs = 2, slices.Concat(sig[:], sig[:])
+	certified.round = 2
+	certified.sigs = slices.Concat(sig[:], sig[:])
 	certified.signers.Add(0)
 	certified.signers.Add(9)
-	prevote, precommit := vote{kindPrevote, 258, 3, plain.hash, sig}, vote{kindPrecommit, 258, 3, plain.hash, sig}
+	prevote := vote{kind: kindPrevote, slot: 258, round: 3, hash: plain.hash, sig: sig}
+	precommit := vote{kind: kindPrecommit, slot: 258, round: 3, hash: plain.hash, sig: sig}
 
 	h, s := hex.EncodeToString(plain.hash[:]), hex.EncodeToString(sig[:])
 	plainHex := " 00000000 00000000000000000000000000000000 00 656e747279"
@@ -56,12 +58,14 @@ func TestEncodingsAreAsDocumented(t *testing.T) {
 	if got := hashEntry([]byte("entry")); got != wantHash {
 		t.Errorf("hash of an entry = %x, want %x", got, wantHash)
 	}
+
 	v := vote{kind: kindPrevote, slot: 258, round: 3, hash: hash{9}}
 	want := "\x1afrostfed/v1/agreement vote" + string(logID[:]) + "\x03bob" +
 		"\x01" + "\x00\x00\x00\x00\x00\x00\x01\x02" + "\x00\x00\x00\x03" + string(v.hash[:])
 	if got := v.preimage(logID, "bob"); string(got) != want {
 		t.Errorf("preimage = %x, want %x", got, want)
 	}
+
 	for _, s := range samples() {
 		raw := s.msg.encode()
 		if got, want := hex.EncodeToString(raw), strings.ReplaceAll(s.encoded, " ", ""); got != want {
@@ -80,7 +84,8 @@ func TestMalformedMessagesDoNotDecode(t *testing.T) {
 		msg.outline = parts
 		return msg.encode()
 	}
-	for what, raw := range map[string][]byte{
+
+	malformed := map[string][]byte{
 		"an oversized outline":           outlined(part{size: MaxEntry}, part{size: MinNamedPart}),
 		"an empty part":                  outlined(part{size: MinNamedPart}, part{}),
 		"too many parts":                 outlined(slices.Repeat(outline{{size: MinNamedPart}}, MaxParts+1)...),
@@ -94,7 +99,8 @@ func TestMalformedMessagesDoNotDecode(t *testing.T) {
 		"an uncertified decision":        decision(0, entryA).encode(),
 		"a greeting that shows no vote":  greeting(0, hash{}, vote{kind: kindRoundChange}).encode(),
 		"a precommit with a byte behind": append(voteMessage(0, kindPrecommit, 0, 0, entryA).encode(), 0),
-	} {
+	}
+	for what, raw := range malformed {
 		if _, err := decode(raw); !errors.Is(err, errMessage) {
 			t.Errorf("decoding %s: %v, want %v", what, err, errMessage)
 		}

@@ -89,7 +89,8 @@ func (s *state) entry(salt uint32, commands ...uint32) *entry {
 	return newEntry(data)
 }
 
-func commandsOf(entry []byte) (commands []uint32) {
+func commandsOf(entry []byte) []uint32 {
+	var commands []uint32
 	for c := range slices.Chunk(entry[12:], 4) {
 		commands = append(commands, binary.BigEndian.Uint32(c))
 	}
@@ -109,7 +110,8 @@ func (s *state) has(command uint32) bool {
 func (s *state) apply(entry []byte) {
 	h := fnv.New64a()
 	h.Write(entry)
-	s.slot, s.checksum = s.slot+1, h.Sum64()
+	s.slot++
+	s.checksum = h.Sum64()
 	s.applied = append(s.applied, commandsOf(entry)...)
 	slices.Sort(s.applied)
 }
@@ -208,11 +210,16 @@ func (n *node) start() { n.startAs(false) }
 
 func (n *node) startAs(restored bool) {
 	w := n.w
-	n.crash, n.known, n.restored, n.fresh = noCrash, nil, restored, uint32(len(w.commands)+1)
+	n.crash = noCrash
+	n.known = nil
+	n.restored = restored
+	n.fresh = uint32(len(w.commands) + 1)
 	n.parts = make(map[hash][]byte)
+
 	involved := func(from, to int) bool { return from == n.i || to == n.i }
 	w.Lose(involved)
 	w.held = slices.DeleteFunc(w.held, func(e drivetest.Event) bool { return involved(e.From, e.To) })
+
 	w.Start(n.i)
 	clear(n.missed)
 	for _, other := range w.nodes {
@@ -238,12 +245,14 @@ func machineRecords(records []protocols.Record) []protocols.Record {
 }
 
 func (n *node) startProcess(records []protocols.Record) (*Machine, Effects) {
-	n.state, n.log = state{}, nil
+	n.state = state{}
+	n.log = nil
 	var last []byte
 	for n.Disk[logRecord(n.state.slot, nil).Key] != nil {
 		last = n.Disk[logRecord(n.state.slot, nil).Key]
 		n.apply(last)
 	}
+
 	m, out, err := New(n.config(), n.state.slot, last, machineRecords(records))
 	if err != nil {
 		n.w.Fatalf("starting %s: %v", n.ID, err)
@@ -253,7 +262,8 @@ func (n *node) startProcess(records []protocols.Record) (*Machine, Effects) {
 
 // apply applies the next entry, and checks the rule that matters most: one entry for each slot.
 func (n *node) apply(proof []byte) {
-	w, slot := n.w, n.state.slot
+	w := n.w
+	slot := n.state.slot
 	entry, ok := VerifyProof(logID, w.members(), drivetest.Verify, slot, proof)
 	if !ok {
 		w.Fatalf("%s has no valid proof for slot %d", n.ID, slot)
@@ -261,6 +271,7 @@ func (n *node) apply(proof []byte) {
 	if other, ok := w.decided[slot]; ok && !bytes.Equal(other, entry) {
 		w.Fatalf("%s decides %x in slot %d, and another member %x", n.ID, entry, slot, other)
 	}
+
 	w.decided[slot] = entry
 	n.log = append(n.log, proof)
 	n.state.apply(entry)
@@ -282,7 +293,8 @@ func (n *node) kill() {
 // rollBack stops the member and puts back an earlier copy of its disk.
 func (n *node) rollBack(disk map[string][]byte) {
 	n.stop()
-	n.Disk, n.forgetful = maps.Clone(disk), true
+	n.Disk = maps.Clone(disk)
+	n.forgetful = true
 }
 
 func (n *node) do(out Effects) { n.w.Do(n.i, out) }
@@ -293,10 +305,23 @@ func (n *node) decidedRound(slot uint64) uint32 { return decodeProof(n.log[slot]
 
 // survives implements drivetest.World.Crash.
 func (n *node) survives(out Effects) int {
-	if len(out.Persist) == 0 || (n.crash == whileSending && len(out.Send) == 0) {
-		return -1
+	const allSteps = -1
+	if len(out.Persist) == 0 {
+		return allSteps
 	}
-	return [...]int{noCrash: -1, beforeWrite: 0, afterWrite: 1, whileSending: 1 + len(out.Send)/2}[n.crash]
+
+	switch n.crash {
+	case beforeWrite:
+		return 0
+	case afterWrite:
+		return 1
+	case whileSending:
+		if len(out.Send) > 0 {
+			return 1 + len(out.Send)/2
+		}
+	case noCrash:
+	}
+	return allSteps
 }
 
 // send puts a message on the network, and fails the test if it is an honest member's second vote.
@@ -306,13 +331,17 @@ func (n *node) send(to int, envelope protocols.Envelope) {
 	if err != nil {
 		w.Fatalf("%s sends: %v", n.ID, err)
 	}
+
 	if msg.kind == kindPrevote || msg.kind == kindPrecommit {
 		step := vote{kind: msg.kind, slot: msg.slot, round: msg.round}
-		if h, ok := n.sent[step]; ok && h != msg.hash && n.byzantine == nil && (!n.forgetful || n.restored) {
+		// A member that has lost records counts as faulty, unless its operator has declared the restore (A10).
+		isHonest := n.byzantine == nil && (!n.forgetful || n.restored)
+		if h, ok := n.sent[step]; ok && h != msg.hash && isHonest {
 			w.Fatalf("%s votes twice in slot %d, round %d", n.ID, msg.slot, msg.round)
 		}
 		n.sent[step] = msg.hash
 	}
+
 	switch {
 	case n.byzantine != nil:
 		n.byzantine(to, envelope.Body)
@@ -353,6 +382,7 @@ func (n *node) fetchFrom(peer *node) {
 		if w.nodes[n.i] != n || peer.byzantine != nil || len(peer.log) <= len(n.log) {
 			return
 		}
+
 		var out Effects
 		for _, proof := range peer.log[len(n.log):] {
 			out.Persist = append(out.Persist, logRecord(n.state.slot, proof))
@@ -396,6 +426,7 @@ func newWorld(tb testing.TB, seed uint64, n int) *world {
 		w.nodes = append(w.nodes, newNode(w, i, w.Join(name(i))))
 		w.cut = append(w.cut, make([]bool, n))
 	}
+
 	w.onFault = func(by *node, f protocols.Fault) { tb.Errorf("%s reports %+v, want no fault", by.ID, f) }
 	w.Delay = func(int, int) protocols.Time { return protocols.Time(1 + w.Rand.IntN(w.maxDelay)) }
 	w.Restore = func(i int, records []protocols.Record) (*Machine, Effects) { return w.nodes[i].startProcess(records) }
@@ -538,7 +569,8 @@ func (w *world) wantAllApplied() {
 }
 
 // eventsOf returns the events of one type.
-func eventsOf[E Event](events []Event) (found []E) {
+func eventsOf[E Event](events []Event) []E {
+	var found []E
 	for _, event := range events {
 		if e, ok := event.(E); ok {
 			found = append(found, e)
