@@ -33,7 +33,8 @@ func TestAutomaticProposalsFollowTheReactors(t *testing.T) {
 	c.configure = func(i int, cfg *Config) {
 		m := &cfg.Modules[2]
 		reactors[i].Reactor = m.Reactor
-		m.Module, m.Reactor = automaticPayouts{m.Module.(*toyPayouts)}, &reactors[i]
+		m.Module = automaticPayouts{m.Module.(*toyPayouts)}
+		m.Reactor = &reactors[i]
 	}
 	c.onEvent = func(i int, event module.Event) {
 		switch event.(type) {
@@ -42,6 +43,8 @@ func TestAutomaticProposalsFollowTheReactors(t *testing.T) {
 		}
 	}
 	c.startAll()
+
+	// set makes member 0 list the proposals, and all members answer each review with the objection.
 	set := func(objection error, listed ...module.OwnProposal) {
 		reactors[0].listed = listed
 		for i := range reactors {
@@ -65,11 +68,18 @@ func TestAutomaticProposalsFollowTheReactors(t *testing.T) {
 	c.waitIdle()
 	want("after a restart", 1, 1)
 
-	_, opening := r.Open(c.Now, payoutName, rent.Body, OpenOptions{Support: BackAndVote})
-	_, vote := r.Vote(c.Now, 1, true)
-	_, backing := r.Back(c.Now, 1, BackAndVote)
-	if !errors.Is(opening, ErrAutomatic) || vote == nil || backing == nil || len(r.Proposals()) > 0 {
-		t.Errorf("an operator opens: %v, votes: %v, backs: %v, and sees %v", opening, vote, backing, r.Proposals())
+	_, err := r.Open(c.Now, payoutName, rent.Body, OpenOptions{Support: BackAndVote})
+	if !errors.Is(err, ErrAutomatic) {
+		t.Errorf("an operator opens: %v, want %v", err, ErrAutomatic)
+	}
+	if _, err := r.Vote(c.Now, 1, true); err == nil {
+		t.Error("an operator can vote, want an error")
+	}
+	if _, err := r.Back(c.Now, 1, BackAndVote); err == nil {
+		t.Error("an operator can back the proposal, want an error")
+	}
+	if got := r.Proposals(); len(got) > 0 {
+		t.Errorf("an operator sees %v, want no proposal", got)
 	}
 	if _, err := c.Nodes[0].M.Withdraw(c.Now, 1); !errors.Is(err, ErrNotOpen) {
 		t.Errorf("the author's operator withdraws: %v, want %v", err, ErrNotOpen)
@@ -86,14 +96,16 @@ func TestAutomaticProposalsFollowTheReactors(t *testing.T) {
 	c.Run(2*reopenDelay - 1)
 	want("after refusals", 0, 3)
 
-	rent.Key, rent.Deadline = module.Hash{3}, r.date()+int64(2*second)
+	rent.Key = module.Hash{3}
+	rent.Deadline = r.date() + int64(2*second)
 	set(module.ErrUndecided, rent)
 	c.Run(2*second - 1)
 	want("before the deadline", 1, 4)
 	c.Run(2 * second)
 	want("after the deadline", 0, 4)
 
-	rent.Key, rent.Deadline = module.Hash{2}, r.date()+int64(hour)
+	rent.Key = module.Hash{2}
+	rent.Deadline = r.date() + int64(hour)
 	set(nil, rent)
 	c.waitPaid("rent")
 	c.waitIdle()

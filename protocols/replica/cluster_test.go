@@ -146,7 +146,8 @@ func (c *cluster) config(i int) Config {
 	m := c.members[i]
 	m.roster = newToyRoster(c.founders.Members)
 	m.chain = newToyChain()
-	m.vault, m.vaultReactor = &toyVault{oldest: 1, newest: 1}, &vaultReactor{}
+	m.vault = &toyVault{oldest: 1, newest: 1}
+	m.vaultReactor = &vaultReactor{}
 	payouts := newToyPayouts(m.chain)
 	m.events = nil
 	m.tickets = make(map[Ticket]bool)
@@ -213,9 +214,11 @@ func (c *cluster) deliver(from, to int, envelope protocols.Envelope) {
 	c.Carry(from, to, envelope.Body)
 }
 
+// record notes an event of a node, and fails the test if the event breaks an invariant of the cluster.
 func (c *cluster) record(i int, event module.Event) {
 	m := c.members[i]
 	m.events = append(m.events, event)
+
 	switch event := event.(type) {
 	case Applied:
 		if event.Slot == uint64(len(c.states)) {
@@ -251,6 +254,7 @@ func (c *cluster) record(i int, event module.Event) {
 		}
 		m.paid[event.List.Reference] = event.List
 	}
+
 	if c.onEvent != nil {
 		c.onEvent(i, event)
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// recordedCluster returns a cluster with a pruned history, an open proposal and a switch, and one message of each kind
-// that its members have sent.
+// recordedCluster returns a cluster with a pruned history, an open proposal and a handover, and one message of each
+// kind that its members have sent.
 func recordedCluster(tb testing.TB) (*cluster, map[messageKind][]byte) {
 	c := newPruningCluster(tb, 4, 1)
 	messages := make(map[messageKind][]byte)
@@ -23,6 +23,7 @@ func recordedCluster(tb testing.TB) (*cluster, map[messageKind][]byte) {
 		messages[m.kind] = encode(m)
 		return false
 	}
+
 	c.open(1, vaultName, []byte("open"))
 	c.outrun(0)
 	c.change(admitProposal(idOf(c.addApplicant(0)), idOf(0)), 1, 2, 3)
@@ -39,16 +40,23 @@ func FuzzStep(f *testing.F) {
 		f.Add(messages[kind])
 	}
 	f.Add(c.Nodes[1].M.Successions(idOf(1), 0, answerSize))
-	want, pruned := c.status(1).State, encode(c.Nodes[2].M.server.extent(idOf(1)))
+
+	want := c.status(1).State
+	pruned := encode(c.Nodes[2].M.server.extent(idOf(1)))
 	member := c.Nodes[1].Disk.Shuffled(c.Rand)
-	c.drop = func(_, to int, m message) bool { // An outline for the member's open slot, and the part that it lacks.
+
+	// Add an outline for the member's open slot, and the part that it lacks. Precommits are dropped, so that no message
+	// can change the state.
+	const precommit = 2 // the first byte of that message of package consensus
+	c.drop = func(_, to int, m message) bool {
 		if to == 1 && m.kind == msgAgreement && len(m.body) > 200 {
 			f.Add(encode(m))
 		}
-		return m.kind == msgAgreement && m.body[0] == 2 // Without precommits, no message can change the state.
+		return m.kind == msgAgreement && m.body[0] == precommit
 	}
 	c.equivocate(2, 300)
 	c.Run(2 * second)
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, records := range [][]protocols.Record{member, nil} {
 			r, _, err := New(c.config(1), records)
@@ -60,11 +68,17 @@ func FuzzStep(f *testing.F) {
 				r.Step(0, id, pruned)
 			}
 			r.Tick(0)
+
 			r.Step(1, idOf(2), bytes.Clone(data))
 			r.LearnSuccessions(data)
 			r.Tick(1)
-			if s := r.Status(1); s.Stopped != nil || (records != nil && s.State != want) {
-				t.Errorf("after the message: state %v, stopped %v, want a running node at %v", s.State, s.Stopped, want)
+
+			status := r.Status(1)
+			if status.Stopped != nil {
+				t.Errorf("the message stops the node: %v", status.Stopped)
+			}
+			if records != nil && status.State != want {
+				t.Errorf("state after the message = %v, want %v", status.State, want)
 			}
 		}
 	})
@@ -77,14 +91,16 @@ func FuzzRecords(f *testing.F) {
 	keys := slices.Sorted(maps.Keys(disk))
 	kinds := []string{recordAgreement, recordBlob, recordCheckpoint, recordEntry, recordSeen, recordSuccession}
 	for _, kind := range kinds {
-		for _, key := range c.keys(1, kind)[:min(1, len(c.keys(1, kind)))] {
-			f.Add(uint8(slices.Index(keys, key)), disk[key])
+		if ofKind := c.keys(1, kind); len(ofKind) > 0 {
+			f.Add(uint8(slices.Index(keys, ofKind[0])), disk[ofKind[0]])
 		}
 	}
+
 	f.Fuzz(func(_ *testing.T, index uint8, value []byte) {
 		damaged := maps.Clone(disk)
 		damaged[keys[int(index)%len(keys)]] = value
 		maps.DeleteFunc(damaged, func(_ string, value []byte) bool { return len(value) == 0 })
+
 		if r, _, err := New(c.config(1), damaged.Shuffled(c.Rand)); err == nil {
 			r.PeerUp(0, idOf(2))
 			r.Tick(0)
@@ -98,25 +114,29 @@ func FuzzRecords(f *testing.F) {
 func FuzzOperations(f *testing.F) {
 	a := announcement{{vaultName, 1, 1}}
 	g := guestStatement{guest: idOf(4), payload: encodePayload(rosterName, nil)}
-	for _, ops := range [][]Op{
+	corpus := [][]Op{
 		{openList(f, "rent", 2), proposalOp(OpYes, 1), proposalOp(OpYes, 1), proposalOp(OpYes, 1)},
 		{vaultOp(vaultDraft, "draft"), proposalOp(OpNo, 1), vaultOp(vaultWithdraw, "\x01"), vaultOp(vaultPut, "blob")},
 		{statementOp(Name, codec.Write(a.layout)), openOp(Name, UpgradeProposal(ModuleVersion{vaultName, 2}))},
 		{openOp(rosterName, admitProposal(idOf(4), "")), newOp(OpRelay, g.layout), proposalOp(OpWithdraw, 1)},
-	} {
+	}
+	for _, ops := range corpus {
 		cmd := Command{Ops: ops}
 		f.Add(codec.Write(cmd.signedLayout))
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var cmd Command
 		if !codec.Read(data, cmd.signedLayout) || cmd.size() > MaxCommandSize {
 			return
 		}
+
 		s := newTestState(t)
 		visible := func() string {
 			modules := xslices.Map(s.modules(), module.Module.Snapshot)
 			return fmt.Sprint(modules, s.proposals.lastID, len(s.proposals.open))
 		}
+
 		for i, op := range cmd.Ops[:min(len(cmd.Ops), 64)] {
 			if s.isClosing() {
 				apply(t, s, opsByAuthor{})
@@ -133,6 +153,7 @@ func FuzzOperations(f *testing.F) {
 				t.Fatalf("operation %d changed the state and was skipped with %v", i, err)
 			}
 		}
+
 		if err := newTestState(t).restore(s.hash, s.snapshot()); err != nil {
 			t.Errorf("restore: %v", err)
 		}
@@ -145,11 +166,16 @@ func FuzzImage(f *testing.F) {
 	source := newTestState(f)
 	apply(f, source, busyEntries(f)[0])
 	f.Add(source.encoded.data)
+
 	f.Fuzz(func(t *testing.T, data []byte) {
-		blobs, encoded := source.snapshot(), newChunked(data)
+		blobs := source.snapshot()
+		encoded := newChunked(data)
 		encoded.store(blobs)
 		hash := blobs.add(encoded.root())
-		if s := newTestState(t); s.restore(hash, blobs) == nil && s.hash != hash {
+
+		s := newTestState(t)
+		err := s.restore(hash, blobs)
+		if err == nil && s.hash != hash {
 			t.Errorf("state hash = %v, want %v", s.hash, hash)
 		}
 	})

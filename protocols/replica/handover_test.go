@@ -65,7 +65,7 @@ func (c *cluster) waitCommittee(members ...int) {
 
 // TestReplaceAllFounders checks rules M6 and M7: the log outlives all its founders. Each newcomer starts with an empty
 // disk and follows the log through all earlier committees, whose members are gone. A block and a payout race each
-// switch, and in half of the runs members crash at random points.
+// handover, and in half of the runs members crash at random points.
 func TestReplaceAllFounders(t *testing.T) {
 	for _, n := range append(sizes(), 2) {
 		for seed := range seeds(2) {
@@ -129,20 +129,22 @@ func (c *cluster) crashOnce(candidates []int) {
 // certificate.
 func TestClosingCertificateShownToLeaverOnly(t *testing.T) {
 	const leaver, bad, informed, cutOff = 0, 1, 2, 3
-	const agreePrevote, agreeRoundChange = 1, 3 // the first bytes of these messages of package consensus
+	const prevote, roundChange = 1, 3 // the first bytes of these messages of package consensus
 	tests := []struct {
 		name            string
 		stopsAtHandover bool
 		wantProgress    bool
 	}{
 		{"leaver stays until it is released", false, true},
-		{"leaver stops at the switch, against M7", true, false},
+		{"leaver stops at the handover, against M7", true, false},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newCluster(t, 4, 1)
 			c.startAll()
 			newcomer := c.addApplicant(0)
+
 			isClosing := func(i int) bool { return c.Up(i) && c.Nodes[i].M.state.isClosing() }
 			hasHandedOver := func(i int) bool { return c.Nodes[i].M.state.committee.Number == 1 }
 			c.drop = func(from, to int, m message) bool {
@@ -151,18 +153,19 @@ func TestClosingCertificateShownToLeaverOnly(t *testing.T) {
 					return true // The network delays these messages, and PeerUp repeats them below.
 				case !isClosing(from) || m.kind != msgAgreement:
 					return false
-				case from == bad && to != leaver && m.body[0] != agreePrevote && m.body[0] != agreeRoundChange:
+				case from == bad && to != leaver && m.body[0] != prevote && m.body[0] != roundChange:
 					return true
 				}
 				return to == cutOff
 			}
+
 			c.change(admitProposal(idOf(newcomer), idOf(leaver)), 0, 1, 2)
 			c.Until(timeLimit, func() bool { return hasHandedOver(leaver) })
 			c.faulty[bad] = true
 			c.stop(bad)
 			c.Run(minute)
 			if !hasHandedOver(leaver) || hasHandedOver(informed) || hasHandedOver(cutOff) || hasHandedOver(newcomer) {
-				t.Fatal("the attack has failed: want the leaver alone to have switched")
+				t.Fatal("the attack has failed: want the leaver alone to have handed over")
 			}
 
 			c.drop = nil
@@ -172,6 +175,7 @@ func TestClosingCertificateShownToLeaverOnly(t *testing.T) {
 			c.reconnect()
 			c.submit(informed, payoutName, newList(t, "rent", 1, 100))
 			c.Run(timeLimit)
+
 			if _, got := c.members[newcomer].paid["rent"]; got != tt.wantProgress {
 				t.Errorf("paid under the new committee = %t, want %t", got, tt.wantProgress)
 			}
@@ -203,10 +207,10 @@ func TestProposalsSurviveHandover(t *testing.T) {
 		yes, no []int
 		want    Outcome
 	}{
-		{"enough votes for the new threshold", 1, []int{1, 2, 3}, nil, Approved},
-		{"the leaver's yes goes", 1, []int{leaver, 1, 2}, nil, stillOpen},
-		{"the leaver's no goes", 1, nil, []int{leaver}, stillOpen},
-		{"the leaver's proposal goes", leaver, []int{1, 2, 3}, nil, Orphaned},
+		{name: "enough votes for the new threshold", author: 1, yes: []int{1, 2, 3}, want: Approved},
+		{name: "the leaver's yes goes", author: 1, yes: []int{leaver, 1, 2}, want: stillOpen},
+		{name: "the leaver's no goes", author: 1, no: []int{leaver}, want: stillOpen},
+		{name: "the leaver's proposal goes", author: leaver, yes: []int{1, 2, 3}, want: Orphaned},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -216,11 +220,12 @@ func TestProposalsSurviveHandover(t *testing.T) {
 			c.vote(id, true, tt.yes...)
 			c.vote(id, false, tt.no...)
 			c.waitIdle()
+
 			c.leave(leaver)
 			c.waitCommittee(1, 2, 3, 4)
 			c.waitIdle()
 			if got := c.members[1].ended[id]; got != tt.want {
-				t.Fatalf("outcome after the switch = %q, want %q", got, tt.want)
+				t.Fatalf("outcome after the handover = %q, want %q", got, tt.want)
 			}
 
 			if tt.want == stillOpen {
@@ -233,8 +238,8 @@ func TestProposalsSurviveHandover(t *testing.T) {
 	}
 }
 
-// TestHandoverUnderAttack checks rule M6: the switch happens while faulty members attack the log. The faulty members keep
-// attacking and never acknowledge the ceremony. They must be voted out without any operator.
+// TestHandoverUnderAttack checks rule M6: the handover happens while faulty members attack the log. The faulty members
+// keep attacking and never acknowledge the ceremony. They must be voted out without any operator.
 func TestHandoverUnderAttack(t *testing.T) {
 	level.Need(t, level.CI)
 	for _, attack := range attacks {
@@ -280,7 +285,7 @@ func TestGuestStatementIsRelayed(t *testing.T) {
 }
 
 // TestRestoreAcrossHandovers checks rule M6: a restored member counts as restored in each committee that it opens.
-// Member 3 goes back to a disk from before two switches. It must find the present committee and vote in it again.
+// Member 3 goes back to a disk from before two handovers. It must find the present committee and vote in it again.
 func TestRestoreAcrossHandovers(t *testing.T) {
 	for seed := range seeds(2) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -288,20 +293,24 @@ func TestRestoreAcrossHandovers(t *testing.T) {
 			c.startAll()
 			backup := maps.Clone(c.Nodes[3].Disk)
 			for founder := range 2 {
-				c.change(admitProposal(idOf(c.addApplicant(3)), idOf(founder)), indexes(founder, founder+4)...)
+				newcomer := c.addApplicant(3)
+				c.change(admitProposal(idOf(newcomer), idOf(founder)), indexes(founder, founder+4)...)
 				c.waitCommittee(indexes(founder+1, founder+5)...)
 				c.waitIdle()
 			}
+
 			c.restore(3, backup)
 			c.waitCommittee(2, 3, 4, 5)
 			c.Until(timeLimit, func() bool { return c.Nodes[3].M.seat != nil })
 			if !c.Nodes[3].M.seat.agreement.View().Restored {
 				t.Error("agreement of the present committee: Restored = false, want true")
 			}
+
 			c.waitIdle()
 			if err := c.Nodes[3].M.seat.agreement.View().Abstains; err != nil {
 				t.Fatalf("restored member abstains: %v", err)
 			}
+
 			c.stop(2)
 			c.pay(3, "rent", 100)
 			c.waitPaid("rent")
@@ -357,7 +366,7 @@ func TestClosingEntryCannotBePutOff(t *testing.T) {
 	}
 	withCommand.NextCommittee = module.Hash{}
 	if got := s.validate(withCommand); !errors.Is(got, errWrongHash) {
-		t.Errorf("Validate(entry that puts off the switch) = %v, want %v", got, errWrongHash)
+		t.Errorf("Validate(entry that puts off the handover) = %v, want %v", got, errWrongHash)
 	}
 
 	old := sign(s.committee, Command{Seq: 1})

@@ -13,9 +13,11 @@ import (
 // TestStateHasExactlyTheListedBlobs checks rule R9 for a module that adds, drops, repeats and reorders its blobs: the
 // state does not depend on what was listed before.
 func TestStateHasExactlyTheListedBlobs(t *testing.T) {
-	s, random := newTestState(t), rand.New(rand.NewPCG(1, 0))
+	random := rand.New(rand.NewPCG(1, 0))
+	s := newTestState(t)
 	vault := s.installed[vaultName].(*toyVault)
 	env := (&execution{state: s}).env(vault)
+
 	for range 1000 {
 		for range random.IntN(5) {
 			hash := env.PutBlob([]byte{byte(random.IntN(16))})
@@ -23,9 +25,13 @@ func TestStateHasExactlyTheListedBlobs(t *testing.T) {
 		}
 		vault.blobs = slices.DeleteFunc(vault.blobs, func(module.Hash) bool { return random.IntN(4) == 0 })
 		s.seal()
+
 		want := slices.Compact(slices.SortedFunc(slices.Values(vault.blobs), compareHashes))
-		if held := xslices.SortedIDs(s.blobs); !slices.Equal(s.listing.sorted, want) || !slices.Equal(held, want) {
-			t.Fatalf("the state lists %v and holds %v, want %v", s.listing.sorted, held, want)
+		if !slices.Equal(s.listing.sorted, want) {
+			t.Fatalf("the state lists %v, want %v", s.listing.sorted, want)
+		}
+		if held := xslices.SortedIDs(s.blobs); !slices.Equal(held, want) {
+			t.Fatalf("the state holds %v, want %v", held, want)
 		}
 	}
 }

@@ -56,13 +56,21 @@ func TestLeaderTakesLongestWaitingAuthors(t *testing.T) {
 // TestRateOfSmallCommands checks rule R8: after its burst, an author's rate falls with the square of the committee's
 // size, and guests cause one command a second.
 func TestRateOfSmallCommands(t *testing.T) {
-	for _, tt := range []struct {
+	tests := []struct {
 		members int
 		kind    OpKind
 		want    int // per second
-	}{{4, OpStatement, 64}, {16, OpStatement, 4}, {128, OpStatement, 1}, {4, OpRelay, 1}} {
-		pool, got := newMempool(make([]uint64, tt.members)), 0
+	}{
+		{4, OpStatement, 64},
+		{16, OpStatement, 4},
+		{128, OpStatement, 1},
+		{4, OpRelay, 1},
+	}
+	for _, tt := range tests {
+		pool := newMempool(make([]uint64, tt.members))
 		pool[0].budget.Spend(0, authorBurst)
+
+		got := 0
 		for now := range second + 1 {
 			cmd := &Command{Seq: uint64(got + 1), Ops: []Op{{Kind: tt.kind}}}
 			pool.add(now, cmd, true)
@@ -71,6 +79,7 @@ func TestRateOfSmallCommands(t *testing.T) {
 				got++
 			}
 		}
+
 		if got != tt.want {
 			t.Errorf("%+v: %d commands in a second", tt, got)
 		}

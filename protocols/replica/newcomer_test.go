@@ -21,8 +21,10 @@ func TestNoPeerCanBlockANewcomer(t *testing.T) {
 	c.pay(0, "rent", 100)
 	c.waitPaid("rent")
 	c.waitIdle()
-	source, newcomer := c.Nodes[honest].M, c.addNode()
-	recent, last := source.Committee(), source.history.length()-1
+	source := c.Nodes[honest].M
+	newcomer := c.addNode()
+	recent := source.Committee()
+	last := source.history.length() - 1
 
 	forger, _ := c.newReplica(newcomer, nil)
 	firstEntry := byteList{certify(t, c.founders, 0, &Entry{PrevState: forger.state.hash})}
@@ -38,22 +40,32 @@ func TestNoPeerCanBlockANewcomer(t *testing.T) {
 	other := closing(0, 3, 2, 1, 0)
 	offering := func(o offer) message { return message{kind: msgSnapshot, body: codec.Write(o.layout)} }
 
-	c.configure = func(_ int, cfg *Config) { cfg.Recent, cfg.Issuer = recent, idOf(issuer) }
-	for name, lie := range map[string]message{
+	c.configure = func(_ int, cfg *Config) {
+		cfg.Recent = recent
+		cfg.Issuer = idOf(issuer)
+	}
+	lies := map[string]message{
 		"nothing":                    offering(offer{}),
 		"a false entry":              {kind: msgEntries, body: codec.Write(firstEntry.layout)},
 		"a snapshot of the founders": offering(offer{slot: 99, proof: falseProof}),
-		"a late switch": offering(offer{
-			successions: closing(999, 0, 1, 2, 3), slot: 99, proof: falseProof,
+		"a late handover": offering(offer{
+			successions: closing(999, 0, 1, 2, 3),
+			slot:        99,
+			proof:       falseProof,
 		}),
 		"another committee": offering(offer{
-			successions: other, slot: 99,
-			proof: certify(t, forger.lineage.successor(other[0]), 99, &Entry{PrevState: forger.state.hash}),
+			successions: other,
+			slot:        99,
+			proof:       certify(t, forger.lineage.successor(other[0]), 99, &Entry{PrevState: forger.state.hash}),
 		}),
 		"a genuine snapshot that never comes": offering(offer{
-			successions: closing(last-1, 0, 1, 2, 3), slot: last, proof: source.history.proof(last),
+			successions: closing(last-1, 0, 1, 2, 3),
+			slot:        last,
+			proof:       source.history.proof(last),
 		}),
-	} {
+	}
+
+	for name, lie := range lies {
 		r, _ := c.newReplica(newcomer, nil)
 		r.PeerUp(c.Now, idOf(issuer))
 		c.stepWith(r, issuer, message{kind: msgExtent, body: codec.Write((&extent{99, 100}).layout)})
@@ -90,18 +102,20 @@ func TestSnapshotMustConfirmItsClosingEntries(t *testing.T) {
 		c.waitCommittee(indexes(0, last)...)
 		c.Run(5 * second)
 	}
-	source, newcomer := c.Nodes[0].M, c.addNode()
+	source := c.Nodes[0].M
+	newcomer := c.addNode()
 	slot := source.history.newest()
 	blobs := byteList(slices.Collect(maps.Values(source.history.blobs.content)))
 
-	for name, forge := range map[string]func([]succession){
+	forgeries := map[string]func([]succession){
 		"genuine":          func([]succession) {},
 		"the first slot":   func(s []succession) { s[0].slot-- },
 		"the middle slot":  func(s []succession) { s[1].slot-- },
 		"the last slot":    func(s []succession) { s[2].slot-- },
 		"the first seats":  func(s []succession) { s[0].members = c.founders.Members[:4] },
 		"the middle seats": func(s []succession) { s[1].members = c.founders.Members[:4] },
-	} {
+	}
+	for name, forge := range forgeries {
 		o := offer{successions: slices.Clone(source.lineage.successions), slot: slot, proof: source.history.proof(slot)}
 		forge(o.successions)
 		claimed := &lineage{committees: []module.Committee{c.founders}}
@@ -110,23 +124,35 @@ func TestSnapshotMustConfirmItsClosingEntries(t *testing.T) {
 			o.successions[i].proof = certify(t, claimed.newest(), s.slot, closing)
 			claimed.append(s)
 		}
-		for _, node := range []int{newcomer, 3} {
-			c.configure = func(_ int, cfg *Config) { cfg.Recent, cfg.Restored = source.Committee(), node != newcomer }
+
+		const restored = 3
+		for _, node := range []int{newcomer, restored} {
+			c.configure = func(_ int, cfg *Config) {
+				cfg.Recent = source.Committee()
+				cfg.Restored = node == restored
+			}
 			r, _ := c.newReplica(node, nil)
 			for peer := range 3 {
 				r.PeerUp(c.Now, idOf(peer))
 				c.stepWith(r, peer, message{kind: msgExtent, body: codec.Write((&extent{slot, slot + 1}).layout)})
 			}
+
 			c.stepWith(r, 0, message{kind: msgSnapshot, body: codec.Write(o.layout)})
 			out := c.stepWith(r, 0, message{kind: msgBlobs, body: codec.Write(blobs.layout)})
+
 			want := name == "genuine"
 			isRefused := len(out.Faults) > 0
-			if node != newcomer { // It has stored the closing entries, and does not remember their sender.
+			if node == restored { // It has stored the closing entries, and does not remember their sender.
 				isRefused = len(eventsOf[Diverged](out.Out)) > 0
 			}
-			if r.IsTrusted() != want || isRefused == want || (len(out.Persist) > 0) != want {
-				t.Errorf("%s: node %d has trusted = %t, faults %v and %d new records",
-					name, node, r.IsTrusted(), out.Faults, len(out.Persist))
+			if r.IsTrusted() != want {
+				t.Errorf("%s: node %d: trusted = %t, want %t", name, node, r.IsTrusted(), want)
+			}
+			if isRefused == want {
+				t.Errorf("%s: node %d: refused = %t with faults %v, want %t", name, node, isRefused, out.Faults, !want)
+			}
+			if isStored := len(out.Persist) > 0; isStored != want {
+				t.Errorf("%s: node %d: stored = %t, want %t", name, node, isStored, want)
 			}
 		}
 	}
@@ -136,7 +162,7 @@ func TestSnapshotMustConfirmItsClosingEntries(t *testing.T) {
 // not take that for a release.
 func TestFormerMemberReturnsAsANewcomer(t *testing.T) {
 	const former = 5
-	for name, test := range map[string]struct {
+	tests := map[string]struct {
 		stopsAt func(module.Event) bool
 		stay    int // how many founders are left when it returns
 	}{
@@ -144,7 +170,8 @@ func TestFormerMemberReturnsAsANewcomer(t *testing.T) {
 		"stopped at the closing entry": {isEvent[HandedOver], 5},
 		"released":                     {isEvent[Released], 5},
 		"released two committees ago":  {isEvent[Released], 4},
-	} {
+	}
+	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			c := newCluster(t, 6, 1)
 			c.startAll()
@@ -163,7 +190,8 @@ func TestFormerMemberReturnsAsANewcomer(t *testing.T) {
 			c.Run(5 * second)
 
 			c.configure = func(_ int, cfg *Config) { cfg.Recent = recent }
-			c.drop, c.faulty[former] = nil, false
+			c.drop = nil
+			c.faulty[former] = false
 			c.onEvent = func(i int, _ module.Event) {
 				if i == former && c.Nodes[i].M.IsReleased() {
 					t.Fatal("the applicant is released")
@@ -193,14 +221,16 @@ func TestClosingEntryOvertakesASnapshot(t *testing.T) {
 		chain.append(s)
 	}
 	c.configure = func(_ int, cfg *Config) { cfg.Recent = chain.committees[1] }
-	for name, test := range map[string]struct {
+
+	tests := map[string]struct {
 		node, named int // named is the number of the committee in the snapshot
 		isOvertaken bool
 	}{
 		"not overtaken":           {newcomer, 1, false},
 		"it names its certifiers": {newcomer, 1, true},
 		"it names the successor":  {3, 2, true},
-	} {
+	}
+	for name, test := range tests {
 		forger, _ := c.newReplica(0, nil)
 		for i, s := range chain.successions[:test.named] {
 			forger.state.install(chain.committees[i+1], s.slot+1)
@@ -221,8 +251,12 @@ func TestClosingEntryOvertakesASnapshot(t *testing.T) {
 			r.LearnSuccessions(codec.Write((&offer{successions: chain.successions[1:]}).layout))
 		}
 		c.stepWith(r, 0, message{kind: msgBlobs, body: codec.Write(blobs.layout)})
-		if isRefused := r.Slot() == 0; isRefused != test.isOvertaken || r.stopped != nil {
-			t.Errorf("%s: refused = %t, stopped by %v; want %t and nil", name, isRefused, r.stopped, test.isOvertaken)
+
+		if isRefused := r.Slot() == 0; isRefused != test.isOvertaken {
+			t.Errorf("%s: refused = %t, want %t", name, isRefused, test.isOvertaken)
+		}
+		if r.stopped != nil {
+			t.Errorf("%s: stopped by %v, want a running node", name, r.stopped)
 		}
 	}
 }

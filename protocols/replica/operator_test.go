@@ -210,19 +210,23 @@ func TestFaultyReactorHarmsOnlyItsOwnModule(t *testing.T) {
 		{"large statement", desiring(lists{make([]byte, MaxStatementSize+1)}, nil), ErrTooLarge},
 		{"large observation", desiring(nil, lists{make([]byte, module.MaxBlobSize+1)}), ErrTooLarge},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newCluster(t, 4, 1)
 			c.startAll()
 			c.stop(3) // Every decision now needs member 0.
 			*c.members[0].vaultReactor = tt.reactor
+
 			id := c.open(1, vaultName, nil)
 			c.pay(1, "rent", 100)
 			c.waitPaid("rent")
+
 			if got := eventsOf[Failed](c.members[0].events); len(got) != 1 || !errors.Is(got[0].Err, tt.want) {
 				t.Errorf("Failed events = %v, want one with %v", got, tt.want)
 			}
 			c.wantWait(0, WaitProblem)
+
 			c.vote(id, true, 0, 1, 2)
 			c.waitEnded(id, Approved)
 		})
@@ -243,9 +247,19 @@ func TestStatusExplainsStalledLog(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
 	s := c.status(0)
-	if s.Slot != uint64(len(c.states)) || s.NotVoting != nil || len(s.Waits) > 0 || !c.founders.Has(s.Leader) {
-		t.Errorf("status when idle = %+v, want slot %d, a leader, and no waits", s, len(c.states))
+	if s.Slot != uint64(len(c.states)) {
+		t.Errorf("slot when idle = %d, want %d", s.Slot, len(c.states))
 	}
+	if s.NotVoting != nil {
+		t.Errorf("NotVoting when idle = %v, want nil", s.NotVoting)
+	}
+	if len(s.Waits) > 0 {
+		t.Errorf("waits when idle = %v, want none", s.Waits)
+	}
+	if !c.founders.Has(s.Leader) {
+		t.Errorf("leader when idle = %q, want a founder", s.Leader)
+	}
+
 	c.stop(2)
 	c.stop(3)
 	c.start(0)
@@ -258,6 +272,7 @@ func TestStatusExplainsStalledLog(t *testing.T) {
 	if got := c.status(0).NotVoting; !errors.Is(got, consensus.ErrListening) {
 		t.Errorf("NotVoting = %v, want %v", got, consensus.ErrListening)
 	}
+
 	c.start(2)
 	c.waitIdle()
 	if got := c.reasons(0); len(got) > 0 {
@@ -294,9 +309,11 @@ func TestForceVotingLetsRestoredMemberVote(t *testing.T) {
 func TestGuestCannotUseUpMembersBudgets(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
-	noisy, quiet := c.addNode(), c.addApplicant(0)
+	noisy := c.addNode()
+	quiet := c.addApplicant(0)
 	c.change(admitProposal(idOf(noisy), ""), 0, 1, 2)
 	c.change(admitProposal(idOf(quiet), ""), 0, 1, 2)
+
 	var flood func()
 	flood = func() {
 		g := guestStatement{guest: idOf(noisy), payload: encodePayload(rosterName, fmt.Append(nil, c.Now))}
@@ -309,6 +326,7 @@ func TestGuestCannotUseUpMembersBudgets(t *testing.T) {
 	flood()
 	before := len(c.states)
 	c.Run(90 * second)
+
 	if got := len(c.states) - before; got < 90 {
 		t.Fatalf("entries during the flood = %d, want at least 90", got)
 	}
@@ -317,9 +335,14 @@ func TestGuestCannotUseUpMembersBudgets(t *testing.T) {
 			t.Errorf("budget of member %d = %d bytes, want at least %d", i, got, want)
 		}
 	}
+
 	start := c.Now
-	if err := c.confirmed(quiet, c.leave(quiet)).Err; err != nil || c.Now-start > 3*second {
-		t.Errorf("the other guest's statement ended with %v after %d ms, want nil within 3 s", err, c.Now-start)
+	ticket := c.leave(quiet)
+	if err := c.confirmed(quiet, ticket).Err; err != nil {
+		t.Errorf("the other guest's statement ended with %v, want nil", err)
+	}
+	if took := c.Now - start; took > 3*second {
+		t.Errorf("the other guest's statement took %d ms, want at most 3 s", took)
 	}
 }
 
@@ -348,7 +371,7 @@ func TestLeaderGathersObservations(t *testing.T) {
 
 // TestLeaderGathersVotes checks rule R8: votes wait for a short delay unless they end a proposal.
 func TestLeaderGathersVotes(t *testing.T) {
-	for _, tt := range []struct {
+	tests := []struct {
 		name   string
 		yes    bool
 		voters []int
@@ -356,21 +379,27 @@ func TestLeaderGathersVotes(t *testing.T) {
 	}{
 		{"yes", true, []int{0, 1, 2}, Approved},
 		{"no", false, []int{0, 1}, Refused},
-	} {
+	}
+	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			c := newCluster(t, 4, 1)
 			c.Delay = func(int, int) protocols.Time { return 1 }
 			c.startAll()
 			id := c.open(0, vaultName, nil)
 			c.waitIdle()
-			before, start := len(c.states), c.Now
+
+			before := len(c.states)
+			start := c.Now
 			for _, voter := range tt.voters {
 				c.Run(20)
 				c.vote(id, tt.yes, voter)
 			}
 			c.waitEnded(id, tt.want)
-			if took, entries := c.Now-start, len(c.states)-before; took >= voteDelay || entries != 1 {
-				t.Errorf("the votes took %d ms and %d entries, want less than %d ms and 1", took, entries, voteDelay)
+			if took := c.Now - start; took >= voteDelay {
+				t.Errorf("the votes took %d ms, want less than %d ms", took, voteDelay)
+			}
+			if entries := len(c.states) - before; entries != 1 {
+				t.Errorf("the votes took %d entries, want 1", entries)
 			}
 
 			id = c.open(0, vaultName, nil)
@@ -395,6 +424,8 @@ func TestBadMessagesAreFaults(t *testing.T) {
 	altered := c.forge(1, nil)
 	altered.Nonce++
 	others := guestStatement{guest: idOf(2)}
+	othersRelay := message{kind: msgRelay, body: codec.Write(others.layout)}
+
 	tests := []struct {
 		name string
 		from int
@@ -405,12 +436,12 @@ func TestBadMessagesAreFaults(t *testing.T) {
 		{"unknown kind", 1, encode(message{kind: 99}), FaultBadMessage},
 		{"notice about nobody", 1, encode(r.seat.message(msgHold, []byte{0: 200, 32: 0})), FaultBadMessage},
 		{"malformed notice", 1, encode(r.seat.message(msgHold, nil)), FaultBadMessage},
-		{"malformed entries", 1, encode(message{msgEntries, 0, []byte{0xff}}), FaultBadMessage},
+		{"malformed entries", 1, encode(message{kind: msgEntries, body: []byte{0xff}}), FaultBadMessage},
 		{"malformed command", 1, encode(r.seat.message(msgCommand, nil)), FaultBadMessage},
 		{"altered command", 1, command(altered), FaultBadCommand},
 		{"large command", 1, command(c.forge(1, nil, Op{Body: strings.Repeat("x", MaxCommandSize)})), FaultBadCommand},
 		{"command from an outsider", 9, command(c.forge(1, nil)), consensus.FaultNotMember},
-		{"another guest's statement", 1, encode(message{msgRelay, 0, codec.Write(others.layout)}), FaultBadMessage},
+		{"another guest's statement", 1, encode(othersRelay), FaultBadMessage},
 	}
 	for _, tt := range tests {
 		got := r.Step(c.Now, idOf(tt.from), tt.data).Faults
@@ -418,6 +449,7 @@ func TestBadMessagesAreFaults(t *testing.T) {
 			t.Errorf("%s: faults = %v, want %s of the sender", tt.name, got, tt.want)
 		}
 	}
+
 	if got := r.mempool.batch(c.Now); len(got) > 0 {
 		t.Errorf("commands in the mempool = %d, want 0", len(got))
 	}

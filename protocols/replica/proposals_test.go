@@ -63,8 +63,8 @@ func TestPartsMustBeCompleteAndWithinQuota(t *testing.T) {
 	}
 }
 
-// TestLargeProposalSurvivesHandover checks rules R4, R8 and M6: a proposal that is sent more slowly than its author would
-// like neither delays that author's acknowledgement nor is lost at the switch.
+// TestLargeProposalSurvivesHandover checks rules R4, R8 and M6: a proposal that is sent more slowly than its author
+// would like neither delays that author's acknowledgement nor is lost at the handover.
 func TestLargeProposalSurvivesHandover(t *testing.T) {
 	c := newCluster(t, 5, 1)
 	c.startAll()
@@ -75,7 +75,7 @@ func TestLargeProposalSurvivesHandover(t *testing.T) {
 	c.leave(4)
 	c.waitCommittee(0, 1, 2, 3)
 	if c.members[0].tickets[ticket] {
-		t.Fatal("the proposal was complete before the switch, want it under way")
+		t.Fatal("the proposal was complete before the handover, want it under way")
 	}
 	result := c.confirmed(0, ticket)
 	if got := c.Nodes[0].M.Proposals(); result.Err != nil || len(got) != 1 || !bytes.Equal(got[0].Body, body) {
@@ -83,7 +83,7 @@ func TestLargeProposalSurvivesHandover(t *testing.T) {
 	}
 }
 
-// TestDraftIsVotedOnLikeAnyProposal checks rules R4 and M6: a draft has no author, outlives a switch, and can be
+// TestDraftIsVotedOnLikeAnyProposal checks rules R4 and M6: a draft has no author, outlives a handover, and can be
 // withdrawn only by its module.
 func TestDraftIsVotedOnLikeAnyProposal(t *testing.T) {
 	yes := func(id module.ProposalID) []Op { return []Op{proposalOp(OpYes, id)} }
@@ -131,27 +131,38 @@ func TestDraftIsVotedOnLikeAnyProposal(t *testing.T) {
 func TestEventsDescribeProposal(t *testing.T) {
 	c := newCluster(t, 4, 1)
 	c.startAll()
+
 	options := OpenOptions{Support: BackAndVote, Key: "order 17"}
-	id := c.confirmed(1, c.must(c.Nodes[1].M.Open(c.Now, vaultName, []byte("body"), options))).Proposal
+	ticket := c.must(c.Nodes[1].M.Open(c.Now, vaultName, []byte("body"), options))
+	id := c.confirmed(1, ticket).Proposal
 	want := Proposal{
-		ID: 1, Module: vaultName, Author: idOf(1), Body: []byte("body"), Key: options.Key,
-		Yes: []module.MemberID{idOf(1)},
+		ID:     1,
+		Module: vaultName,
+		Author: idOf(1),
+		Body:   []byte("body"),
+		Key:    options.Key,
+		Yes:    []module.MemberID{idOf(1)},
 	}
 	want.Backers = want.Yes
 	if got := eventsOf[Opened](c.members[1].events); !reflect.DeepEqual(got, []Opened{{want}}) {
 		t.Errorf("Opened = %+v, want %+v", got, want)
 	}
+
 	c.vote(id, false, 0)
 	c.Run(5 * second)
 	want.No = []module.MemberID{idOf(0)}
 	if got := c.Nodes[2].M.Proposals(); !reflect.DeepEqual(got, []Proposal{want}) {
 		t.Errorf("Proposals() = %+v, want %+v", got, want)
 	}
+
 	proposal := module.Motion{Kind: module.Proposal, Body: want.Body, ID: id, Author: want.Author}
-	own, other := c.Nodes[2].M.Local(c.Now, vaultName).Proposals(), c.Nodes[2].M.Local(c.Now, payoutName).Proposals()
 	visible := module.OpenProposal{Motion: proposal, Yes: want.Yes, No: want.No, Backers: want.Backers}
-	if !reflect.DeepEqual(own, []module.OpenProposal{visible}) || other != nil {
-		t.Errorf("proposals that the vault and another module see = %+v and %+v, want only the first", own, other)
+	own := c.Nodes[2].M.Local(c.Now, vaultName).Proposals()
+	if !reflect.DeepEqual(own, []module.OpenProposal{visible}) {
+		t.Errorf("proposals that the vault sees = %+v, want %+v", own, visible)
+	}
+	if got := c.Nodes[2].M.Local(c.Now, payoutName).Proposals(); got != nil {
+		t.Errorf("proposals that another module sees = %+v, want none", got)
 	}
 	if got, want := c.wantWait(2, WaitVotes).Members, c.founders.Members[2:]; !slices.Equal(got, want) {
 		t.Errorf("members that owe a vote = %q, want %q", got, want)
@@ -252,10 +263,17 @@ func TestWrongClockCastsNoVote(t *testing.T) {
 	}
 	c.startAll()
 	id := c.open(0, vaultName, nil)
-	for _, step := range []struct {
+
+	steps := []struct {
 		skew        int64
 		isConfirmed bool
-	}{{-jump, false}, {0, true}, {jump, false}, {jump, true}} {
+	}{
+		{-jump, false},
+		{0, true},
+		{jump, false},
+		{jump, true},
+	}
+	for _, step := range steps {
 		skew, isConfirmed = step.skew, step.isConfirmed
 		for i := range c.members {
 			c.start(i)
@@ -265,6 +283,7 @@ func TestWrongClockCastsNoVote(t *testing.T) {
 			t.Fatalf("proposals after %+v = %+v, want one without a no vote", step, got)
 		}
 	}
+
 	if _, err := c.Nodes[1].M.Vote(c.Now, id, true); !errors.Is(err, ErrExpired) {
 		t.Errorf("Vote(yes) while the wall clock is ahead = %v, want %v", err, ErrExpired)
 	}

@@ -13,7 +13,9 @@ var quorums = []struct{ n, t, f int }{{4, 3, 1}, {5, 4, 1}, {6, 4, 1}, {7, 5, 2}
 
 // TestUpgradeQuorumsAtEverySize checks rule U2.
 func TestUpgradeQuorumsAtEverySize(t *testing.T) {
-	a, upgrade := announcement{{vaultName, 1, 2}}, UpgradeProposal(ModuleVersion{vaultName, 2})
+	a := announcement{{name: vaultName, oldest: 1, newest: 2}}
+	upgrade := UpgradeProposal(ModuleVersion{vaultName, 2})
+
 	for _, q := range quorums {
 		r, _ := newCluster(t, q.n, 1).newReplica(0, nil)
 		for i := range q.n {

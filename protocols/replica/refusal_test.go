@@ -55,7 +55,9 @@ func TestDamagedRecordsAreRefused(t *testing.T) {
 	c.leave(4)
 	c.waitCommittee(0, 1, 2, 3)
 	c.outrun(0)
-	genuine, h := c.Nodes[0].Disk, c.Nodes[0].M.history
+	genuine := c.Nodes[0].Disk
+	h := c.Nodes[0].M.history
+
 	start := func(disk drive.Disk) error { return reasons.Of(New(c.config(0), disk.Shuffled(c.Rand))) }
 	without := func(keys ...string) drive.Disk {
 		disk := maps.Clone(genuine)
@@ -67,8 +69,11 @@ func TestDamagedRecordsAreRefused(t *testing.T) {
 		disk[key] = value
 		return start(disk)
 	}
-	blob, snapshots, closing := c.keys(0, recordBlob)[0], c.keys(0, recordCheckpoint), c.keys(0, recordSuccession)[0]
+	blob := c.keys(0, recordBlob)[0]
+	snapshots := c.keys(0, recordCheckpoint)
+	closing := c.keys(0, recordSuccession)[0]
 	snapshotAt := func(slot uint64) error { return with(numberedKey(recordCheckpoint, slot), genuine[snapshots[0]]) }
+
 	reasons.Check(t, reasons.Table{
 		{"a missing entry", start(without(c.keys(0, recordEntry)[1])), `record "entry/`},
 		{"a misplaced entry", with(numberedKey(recordEntry, h.newest()), h.proof(h.first)), "does not fit"},
@@ -96,8 +101,10 @@ func TestCertifiedSnapshotIsRefusedWithTheReason(t *testing.T) {
 	source.installed["chain"].(*toyChain).feeRate++
 	source.seal()
 	forgetful.installed["chain"] = forgetfulModule{forgetful.installed["chain"]}
-	blobs, image := source.snapshot(), source.encoded.data
+	blobs := source.snapshot()
+	image := source.encoded.data
 	recut := chunked{hashes: []module.Hash{blobs.add(image[:1]), blobs.add(image[1:])}}
+
 	reasons.Check(t, reasons.Table{
 		{"a malformed root", newTestState(t).restore(blobs.add([]byte{1}), blobs), errBadSnapshot.Error()},
 		{"other chunks", newTestState(t).restore(blobs.add(recut.root()), blobs), errBadSnapshot.Error()},
@@ -106,9 +113,11 @@ func TestCertifiedSnapshotIsRefusedWithTheReason(t *testing.T) {
 }
 
 func TestUpgradeIsRefusedWithTheReason(t *testing.T) {
-	s, next := newTestState(t), ModuleVersion{vaultName, 2}
+	s := newTestState(t)
+	next := ModuleVersion{vaultName, 2}
 	s.versions.decided = []ModuleVersion{next}
 	check := func(body []byte) error { return s.check(Name, module.Motion{Kind: module.Proposal, Body: body}) }
+
 	reasons.Check(t, reasons.Table{
 		{"a trailing byte", check(append(UpgradeProposal(next), 0)), ErrMalformed.Error()},
 		{"a second upgrade in one entry", check(UpgradeProposal(next)), ErrNotNewer.Error()},
@@ -119,7 +128,7 @@ func TestUpgradeIsRefusedWithTheReason(t *testing.T) {
 func TestOvertakenSnapshotIsNotInstalled(t *testing.T) {
 	const slot = 99
 	c := newCluster(t, 4, 1)
-	for name, test := range map[string]struct {
+	tests := map[string]struct {
 		meanwhile    func(*Replica)
 		gaps, faults int
 	}{
@@ -127,21 +136,35 @@ func TestOvertakenSnapshotIsNotInstalled(t *testing.T) {
 		"later entries":      {func(r *Replica) { r.state.slot = slot + 1 }, 0, 0},
 		"an earlier closing": {func(r *Replica) { r.lineage.append(succession{members: c.founders.Members}) }, 0, 1},
 		"a newer release":    {func(*Replica) { c.members[3].vault.oldest, c.members[3].vault.newest = 2, 2 }, 0, 0},
-	} {
+	}
+	for name, test := range tests {
 		r, _ := c.newReplica(3, nil)
 		test.meanwhile(r)
 		source := newTestState(t)
-		source.slot, source.committee = slot, r.lineage.newest()
+		source.slot = slot
+		source.committee = r.lineage.newest()
 		source.seal()
 		proof := certify(t, c.founders, slot, &Entry{PrevState: source.hash})
 		r.downloader.downloads[idOf(0)] = &download{
-			from: idOf(0), slot: slot, proof: proof, root: source.hash, blobs: source.snapshot(), lineage: r.lineage,
+			from:    idOf(0),
+			slot:    slot,
+			proof:   proof,
+			root:    source.hash,
+			blobs:   source.snapshot(),
+			lineage: r.lineage,
 		}
+
 		var out Effects
 		r.installSnapshot(c.Now, &out)
-		if len(eventsOf[Gap](out.Out)) != test.gaps || len(out.Faults) != test.faults || r.stopped != nil {
-			t.Errorf("after %s: events %v, faults %v, stopped by %v; want %d gaps and %d faults",
-				name, out.Out, out.Faults, r.stopped, test.gaps, test.faults)
+
+		if len(eventsOf[Gap](out.Out)) != test.gaps {
+			t.Errorf("after %s: events = %v, want %d gaps", name, out.Out, test.gaps)
+		}
+		if len(out.Faults) != test.faults {
+			t.Errorf("after %s: faults = %v, want %d", name, out.Faults, test.faults)
+		}
+		if r.stopped != nil {
+			t.Errorf("after %s: stopped by %v, want a running node", name, r.stopped)
 		}
 	}
 }
@@ -159,16 +182,19 @@ func TestGuestStatementBehindAForgeryStaysWaiting(t *testing.T) {
 }
 
 func TestObservationsBeyondTheLimitWait(t *testing.T) {
-	rs, d := reactorSet{state: newTestState(t)}, desire{blobs: make(blobSet)}
+	rs := reactorSet{state: newTestState(t)}
+	d := desire{blobs: make(blobSet)}
 	var problems problemSet
 	for i := range uint64(MaxObservations + 2) {
 		next := update{connect: []toyBlock{{Received: i}}}
 		problems.add("chain", "observation", rs.addObservation(&d, "chain", codec.Write(next.layout)))
 	}
+
 	if len(d.observations) != MaxObservations || len(problems.order) != 1 {
 		t.Fatalf("%d observations and the problems %v, want %d and one", len(d.observations), problems, MaxObservations)
 	}
 	reasons.Check(t, reasons.Table{{"too many observations", problems.first[problems.order[0]], "it must wait"}})
+
 	for size, want := range map[int]error{module.MaxBlobSize: nil, module.MaxBlobSize + 1: ErrTooLarge} {
 		if err := rs.addObservation(&d, "chain", make([]byte, size)); !errors.Is(err, want) {
 			t.Errorf("an observation of %d bytes: error %v, want %v", size, err, want)

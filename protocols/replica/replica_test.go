@@ -238,9 +238,11 @@ var attacks = []attack{
 		name: "votes changed in every entry",
 		command: func(c *cluster, bad, _ int) Command {
 			state := c.Nodes[bad].M.state
-			kind, observations := OpYes, state.observations[0]
+			kind := OpYes
+			observations := state.observations[0]
 			if state.slot%2 == 0 {
-				kind, observations = OpNo, nil
+				kind = OpNo
+				observations = nil
 			}
 			ops := xslices.Map(state.proposals.open, func(r *proposal) Op { return proposalOp(kind, r.id) })
 			return c.forge(bad, observations, ops...)
@@ -340,11 +342,12 @@ func TestFaultyMembersCannotExhaustVotes(t *testing.T) {
 				}
 			}
 			c.startAll()
+
 			var opens []Op
 			for i := range MaxOpenProposals + 1 {
 				opens = append(opens, openList(t, fmt.Sprint("junk ", i), 1))
 			}
-			attack{command: func(c *cluster, bad, _ int) Command {
+			churn := func(c *cluster, bad, _ int) Command {
 				var withdrawals []Op
 				for _, r := range c.Nodes[bad].M.state.proposals.open {
 					if r.author == idOf(bad) {
@@ -355,7 +358,8 @@ func TestFaultyMembersCannotExhaustVotes(t *testing.T) {
 					return c.forge(bad, nil, withdrawals...)
 				}
 				return c.forge(bad, nil, opens...)
-			}}.begin(c)
+			}
+			attack{command: churn}.begin(c)
 
 			for round := range min(3, seeds(1)) {
 				c.Run(second)
@@ -367,6 +371,7 @@ func TestFaultyMembersCannotExhaustVotes(t *testing.T) {
 					t.Errorf("payout %d took %d ms, want at most %d ms", round, got, limit)
 				}
 			}
+
 			proposals := &c.Nodes[0].M.state.proposals
 			if got, limit := len(proposals.open), len(c.faulty)*MaxOpenProposals; got > limit {
 				t.Errorf("open proposals = %d, want at most %d", got, limit)

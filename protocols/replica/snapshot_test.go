@@ -13,7 +13,7 @@ import (
 )
 
 // busyEntries returns entries that use all parts of the state: proposals with votes, a draft, a proposal in parts,
-// blobs, announcements, and a switch.
+// blobs, announcements, and a handover.
 func busyEntries(tb testing.TB) []opsByAuthor {
 	large := openOps(vaultName, filler("large", 2*chunkSize+5), OpenOptions{Key: "key", Support: BackAndVote})
 	announce := announcement{{vaultName, 1, 2}}

@@ -89,6 +89,7 @@ func TestEntryValidityIgnoresOperations(t *testing.T) {
 		{"unknown author", func(e *Entry) { e.Commands[0].Author = 4 }, errBadSignature},
 		{"other committee", func(e *Entry) { e.Commands[0] = sign(otherCommittee, e.Commands[0]) }, errBadSignature},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			s := newTestState(t)
@@ -133,6 +134,7 @@ func TestApplySkipsBadOperations(t *testing.T) {
 	}
 	rent := openList(t, "rent", 1)
 	outsider := guestStatement{guest: "outsider", payload: encodePayload("chain", make([]byte, 8))}
+
 	tests := []struct {
 		name   string
 		before []opsByAuthor
@@ -153,10 +155,12 @@ func TestApplySkipsBadOperations(t *testing.T) {
 		{"too many proposals", tooMany, rent, ErrOverQuota},
 		{"too many bytes", tooLarge, openList(t, "rent", 2400), ErrOverQuota},
 	}
+
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			s := newTestState(t)
 			apply(t, s, tt.before...)
+
 			events := apply(t, s, opsByAuthor{0: {tt.op}, 2: {rent}})
 			if got := eventsOf[Skipped](events); len(got) != 1 || got[0].Count != 1 || !errors.Is(got[0].Err, tt.want) {
 				t.Errorf("Skipped events = %v, want one operation with error %q", got, tt.want)
@@ -204,17 +208,22 @@ func TestProposalEndsOnce(t *testing.T) {
 // With four members, two thirds, 2f+1 and a majority are the same number, so only other sizes tell them apart.
 func TestDecisionsNeedTwoThirdsAtEverySize(t *testing.T) {
 	for n := 1; n <= 10; n++ {
-		committee, observed := newCommittee(n), make(tally, n)
+		committee := newCommittee(n)
+		observed := make(tally, n)
 		approving := proposal{votes: make(map[module.MemberID]OpKind)}
 		refusing := proposal{votes: make(map[module.MemberID]OpKind)}
 		for i, id := range committee.Members {
-			observed[i], approving.votes[id], refusing.votes[id] = []module.Hash{{1}}, OpYes, OpNo
+			observed[i] = []module.Hash{{1}}
+			approving.votes[id] = OpYes
+			refusing.votes[id] = OpNo
+
 			votes := i + 1
-			for what, c := range map[string]struct{ got, want bool }{
+			claims := map[string]struct{ got, want bool }{
 				"decide an observation": {len(observed.decisions(committee)) > 0, 3*votes >= 2*n},
 				"approve a proposal":    {approving.outcome(committee) == Approved, 3*votes >= 2*n},
 				"refuse a proposal":     {refusing.outcome(committee) == Refused, 3*votes > n},
-			} {
+			}
+			for what, c := range claims {
 				if c.got != c.want {
 					t.Errorf("%d of %d votes %s = %t, want %t", votes, n, what, c.got, c.want)
 				}

@@ -50,7 +50,7 @@ type toyRoster struct {
 	applicants []applicant       // in the order in which they enter; none is a member
 	admissions uint64            // number of admissions so far
 
-	// departing holds the members that go at the next switch. It grows until then, and leaves at least minMembers.
+	// departing holds the members that go at the next handover. It grows until then, and leaves at least minMembers.
 	departing []module.MemberID
 
 	// waiting holds the members that will depart once minSafeMembers would remain, oldest first. None is departing.
@@ -194,7 +194,7 @@ func (m *toyRoster) Decide(_ module.Env, p module.Motion) error {
 	return nil
 }
 
-// admit adds an applicant. One that replaces a member of the target goes to the head of the line: that member may be
+// admit adds an applicant. One that replaces a member of the target goes to the head of the queue: that member may be
 // blocking the ceremony, and the target may have room for only one applicant.
 func (m *toyRoster) admit(id, replaces module.MemberID) {
 	m.admissions++
@@ -264,7 +264,7 @@ func (m *toyRoster) NextMembers() []module.MemberID {
 	return m.target
 }
 
-// OnHandover ends the reconfiguration. Applicants that were not in the target keep their place in line.
+// OnHandover ends the reconfiguration. Applicants that were not in the target keep their place in the queue.
 func (m *toyRoster) OnHandover(env module.Env) {
 	committee := env.Committee()
 	m.members = slices.Clone(committee.Members)

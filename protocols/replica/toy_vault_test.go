@@ -61,7 +61,10 @@ func (v *toyVault) Apply(env module.Env, _ module.MemberID, statement []byte) er
 	if len(statement) == 0 {
 		return errVault
 	}
-	switch verb, argument := string(statement[:1]), statement[1:]; {
+
+	verb := string(statement[:1])
+	argument := statement[1:]
+	switch {
 	case verb == vaultPut:
 		if hash := env.PutBlob(argument); !slices.Contains(v.blobs, hash) {
 			v.blobs = append(v.blobs, hash)

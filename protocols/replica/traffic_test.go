@@ -52,7 +52,7 @@ func TestCommandsCrossEachLinkOnce(t *testing.T) {
 
 // TestLargeCommandIsRevisedOnlyToTakeBackAVote checks rule R6. The command has a statement and yes votes, and waits.
 func TestLargeCommandIsRevisedOnlyToTakeBackAVote(t *testing.T) {
-	for name, test := range map[string]struct {
+	tests := map[string]struct {
 		change   func(*cluster, module.ProposalID)
 		versions int
 	}{
@@ -65,7 +65,9 @@ func TestLargeCommandIsRevisedOnlyToTakeBackAVote(t *testing.T) {
 			c.desire(0, fmt.Sprint(vaultClear, id))
 		}, 1},
 		"the operator votes no": {func(c *cluster, id module.ProposalID) { c.vote(id, false, 0) }, 2},
-	} {
+	}
+
+	for name, test := range tests {
 		c := newCluster(t, 4, 1)
 		c.startAll()
 		ids := xslices.Map([]byte("abc"), func(b byte) module.ProposalID { return c.open(1, vaultName, []byte{b}) })
@@ -77,6 +79,7 @@ func TestLargeCommandIsRevisedOnlyToTakeBackAVote(t *testing.T) {
 			}
 			return m.kind == msgHold
 		}
+
 		c.members[0].vaultReactor.review = func(module.Motion) error { return nil }
 		c.desire(0, vaultClear)
 		c.submitPadded(0, largeSize)
@@ -85,6 +88,7 @@ func TestLargeCommandIsRevisedOnlyToTakeBackAVote(t *testing.T) {
 			test.change(c, id)
 			c.Run(second)
 		}
+
 		if versions != test.versions {
 			t.Errorf("%s: the command was sent %d times, want %d", name, versions, test.versions)
 		}
@@ -103,12 +107,20 @@ func TestPeerCannotKeepTheReactorsBusy(t *testing.T) {
 	g := guestStatement{guest: idOf(1)}
 	statement := newRelayed(g, 0)
 	samples := map[messageKind]message{msgRelay: statement.message()}
-	c.drop = func(_, _ int, m message) bool { samples[m.kind] = m; return false }
+	c.drop = func(_, _ int, m message) bool {
+		samples[m.kind] = m
+		return false
+	}
 	c.startAll()
 	c.confirmed(1, c.submitPadded(1, largeSize))
 	c.waitIdle()
-	r, consulted := c.Nodes[0].M, 0
-	c.members[0].vaultReactor.desired = func() (_, _ [][]byte) { consulted++; return nil, nil }
+
+	r := c.Nodes[0].M
+	consulted := 0
+	c.members[0].vaultReactor.desired = func() (_, _ [][]byte) {
+		consulted++
+		return nil, nil
+	}
 	repeat := func(name string, input func()) {
 		consulted = 0
 		for range 100 {
@@ -120,6 +132,7 @@ func TestPeerCannotKeepTheReactorsBusy(t *testing.T) {
 			t.Errorf("%s: the reactors were consulted %d times in 100 ms, want at most twice", name, consulted)
 		}
 	}
+
 	repeat("a resync", func() { r.PeerUp(c.Now, idOf(1)) })
 	for kind := range 256 {
 		m := samples[messageKind(kind)]
@@ -184,8 +197,10 @@ func TestEquivocatingAuthorSpoilsNoRound(t *testing.T) {
 	c.drop = func(from, _ int, m message) bool { // It casts no votes.
 		return from == bad && m.kind == msgAgreement && m.body[0] <= 2
 	}
+
 	for range 4 {
-		leader, slot := c.Index(c.status(1).Leader), len(c.states)
+		leader := c.Index(c.status(1).Leader)
+		slot := len(c.states)
 		c.equivocate(bad, 1000)
 		c.Run(4*rtt + 1)
 		if leader != bad && len(c.states) == slot {
@@ -196,13 +211,15 @@ func TestEquivocatingAuthorSpoilsNoRound(t *testing.T) {
 }
 
 // TestWithheldPartsStallNobody checks rule A15. A faulty member equivocates all the time, and gives parts to just
-// enough members for a decision. The victim restarts, catches up, is restored, and goes through a switch.
+// enough members for a decision. The victim restarts, catches up, is restored, and goes through a handover.
 func TestWithheldPartsStallNobody(t *testing.T) {
 	const bad, victim = 0, 3
 	for seed := range seeds(2) {
 		c := newCluster(t, 4, seed)
 		c.startAll()
-		backup, withheld := maps.Clone(c.Nodes[victim].Disk), 0
+		backup := maps.Clone(c.Nodes[victim].Disk)
+
+		withheld := 0
 		c.drop = func(from, to int, m message) bool {
 			if from != bad || to != victim {
 				return false
@@ -218,22 +235,37 @@ func TestWithheldPartsStallNobody(t *testing.T) {
 			c.After(protocols.Time(500+c.Rand.IntN(1000)), bad, attack)
 		}
 		attack()
-		for _, event := range []func(){
-			func() { c.stop(victim); c.start(victim) },
-			func() { c.stop(victim); c.Run(5 * second); c.start(victim) },
+
+		events := []func(){
+			func() {
+				c.stop(victim)
+				c.start(victim)
+			},
+			func() {
+				c.stop(victim)
+				c.Run(5 * second)
+				c.start(victim)
+			},
 			func() { c.restore(victim, backup) },
 			func() {
 				c.change(admitProposal(idOf(c.addApplicant(1)), idOf(1)), 1, 2, 3)
 				c.waitCommittee(0, 2, 3, 4)
 			},
-		} {
+		}
+		for _, event := range events {
 			event()
 			c.Run(3 * second)
+
 			start := c.Now
-			if err := c.confirmed(victim, c.submitPadded(victim, 1000)).Err; err != nil || c.Now-start > 5*second {
-				t.Errorf("seed %d: the victim's statement ended with %v after %d ms", seed, err, c.Now-start)
+			ticket := c.submitPadded(victim, 1000)
+			if err := c.confirmed(victim, ticket).Err; err != nil {
+				t.Errorf("seed %d: the victim's statement ended with %v, want nil", seed, err)
+			}
+			if took := c.Now - start; took > 5*second {
+				t.Errorf("seed %d: the victim's statement took %d ms, want at most 5 s", seed, took)
 			}
 		}
+
 		if withheld == 0 {
 			t.Errorf("seed %d: no part was withheld", seed)
 		}
@@ -278,9 +310,11 @@ func TestEquivocatingAuthorOnSlowUplinks(t *testing.T) {
 	give := func(c *cluster, size int, to ...int) {
 		c.inject(bad, c.forge(bad, nil, vaultOp(vaultClear, fmt.Sprintf("%*d", size, c.Now))), to...)
 	}
+
 	for _, n := range sizes() {
-		honest, f := []int{1, 2, 3, 4, 5, 6}[:n-1], protocols.MaxFaulty(n)
-		for _, tactic := range []struct {
+		honest := indexes(1, n)
+		f := protocols.MaxFaulty(n)
+		tactics := []struct {
 			name   string
 			do     func(*cluster)
 			copies int // for which an honest statement may have to wait
@@ -297,7 +331,9 @@ func TestEquivocatingAuthorOnSlowUplinks(t *testing.T) {
 				}
 				c.After(200, bad, func() { c.inject(bad, cmd, leader) })
 			}, 0},
-		} {
+		}
+
+		for _, tactic := range tactics {
 			c := newCluster(t, n, 1)
 			c.startAll()
 			c.limitUplinks()
@@ -308,6 +344,7 @@ func TestEquivocatingAuthorOnSlowUplinks(t *testing.T) {
 				c.After(4*second, bad, attack)
 			}
 			attack()
+
 			var worst protocols.Time
 			for range 6 {
 				c.Run(second)
@@ -315,6 +352,7 @@ func TestEquivocatingAuthorOnSlowUplinks(t *testing.T) {
 				c.confirmed(1, c.submitPadded(1, 1))
 				worst = max(worst, c.Now-start)
 			}
+
 			t.Logf("%d members, %s: %d ms", n, tactic.name, worst)
 			if most := 3*second + protocols.Time(tactic.copies*size/125); worst > most {
 				t.Errorf("an honest statement took %d ms, want at most %d ms", worst, most)
@@ -352,14 +390,16 @@ func TestLargeCommandFindsItsQuorum(t *testing.T) {
 
 // TestAnswerOnItsWayIsNotRepeated checks rule R9.
 func TestAnswerOnItsWayIsNotRepeated(t *testing.T) {
-	c, owes := newCluster(t, 4, 1), false
+	c := newCluster(t, 4, 1)
+	owes := false
 	c.configure = func(_ int, cfg *Config) {
 		cfg.Estimate = func(protocols.NodeID) protocols.Estimate { return protocols.Estimate{Owes: owes} }
 	}
 	c.startAll()
 	c.confirmed(0, c.submitPadded(0, largeSize))
 	r := c.Nodes[0].M
-	for _, step := range []struct {
+
+	steps := []struct {
 		when    string
 		do      func()
 		answers int
@@ -369,9 +409,11 @@ func TestAnswerOnItsWayIsNotRepeated(t *testing.T) {
 		{"after a new connection", func() { r.PeerUp(c.Now, idOf(1)) }, 1},
 		{"much later", func() { c.Now += repeatAfter }, 1},
 		{"after the acknowledgement", func() { owes = false }, 1},
-	} {
+	}
+	for _, step := range steps {
 		step.do()
-		if got := len(receivers(c.stepWith(r, 1, message{kind: msgEntryRequest}), msgEntries)); got != step.answers {
+		out := c.stepWith(r, 1, message{kind: msgEntryRequest})
+		if got := len(receivers(out, msgEntries)); got != step.answers {
 			t.Errorf("%s: %d answers, want %d", step.when, got, step.answers)
 		}
 	}

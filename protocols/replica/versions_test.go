@@ -40,10 +40,12 @@ func TestUpgradeFollowsLastAnnouncement(t *testing.T) {
 					t.Errorf("members that the upgrade waits for = %q, want %q", got, want)
 				}
 			}
+
 			releases[i] = release{version - 1, version}
 			c.start(i)
 			c.waitIdle()
 		}
+
 		c.vote(c.open(0, vaultName, []byte("body")), true, 0, 1, 2)
 		c.waitIdle()
 		for i, m := range c.members {
@@ -54,7 +56,8 @@ func TestUpgradeFollowsLastAnnouncement(t *testing.T) {
 			}
 		}
 	}
-	want := VersionStatus{ModuleVersion{vaultName, 3}, 2, 3}
+
+	want := VersionStatus{ModuleVersion: ModuleVersion{vaultName, 3}, Oldest: 2, Newest: 3}
 	if got := c.status(0).Versions; got[0].ModuleVersion != (ModuleVersion{Name, 1}) || got[len(got)-1] != want {
 		t.Errorf("Versions = %v, want the built-in module first and %v last", got, want)
 	}
@@ -77,11 +80,13 @@ func TestMemberWithoutVersionStops(t *testing.T) {
 	releases := map[int]release{0: newer, 1: newer, 2: older, behind: older}
 	c := newReleaseCluster(t, releases)
 	c.faulty[behind] = true
+
 	v := ModuleVersion{vaultName, newer.newest}
 	r := c.Nodes[0].M
 	if _, err := r.Open(c.Now, Name, UpgradeProposal(v), OpenOptions{}); !errors.Is(err, ErrNotAnnounced) {
 		t.Fatalf("Open(upgrade) with two new releases = %v, want %v", err, ErrNotAnnounced)
 	}
+
 	releases[2] = newer
 	c.start(2)
 	c.waitIdle()
@@ -129,14 +134,62 @@ func TestUpgradeNeedsAnnouncements(t *testing.T) {
 		version    ModuleVersion
 		want       error
 	}{
-		{"observation of all", 4, module.Observation, ModuleVersion{vaultName, 2}, nil},
-		{"observation of t", 3, module.Observation, ModuleVersion{vaultName, 2}, ErrNotAnnounced},
-		{"proposal of t", 3, module.Proposal, ModuleVersion{vaultName, 2}, nil},
-		{"proposal of fewer", 2, module.Proposal, ModuleVersion{vaultName, 2}, ErrNotAnnounced},
-		{"version in force", 4, module.Proposal, ModuleVersion{vaultName, 1}, ErrNotNewer},
-		{"skipped version", 4, module.Proposal, ModuleVersion{vaultName, 3}, ErrNotNewer},
-		{"new module by proposal", 3, module.Proposal, ModuleVersion{"bonds", 1}, ErrUnknownModule},
-		{"new module by observation", 4, module.Observation, ModuleVersion{"bonds", 1}, ErrUnknownModule},
+		{
+			name:       "observation of all",
+			announcers: 4,
+			kind:       module.Observation,
+			version:    ModuleVersion{vaultName, 2},
+			want:       nil,
+		},
+		{
+			name:       "observation of t",
+			announcers: 3,
+			kind:       module.Observation,
+			version:    ModuleVersion{vaultName, 2},
+			want:       ErrNotAnnounced,
+		},
+		{
+			name:       "proposal of t",
+			announcers: 3,
+			kind:       module.Proposal,
+			version:    ModuleVersion{vaultName, 2},
+			want:       nil,
+		},
+		{
+			name:       "proposal of fewer",
+			announcers: 2,
+			kind:       module.Proposal,
+			version:    ModuleVersion{vaultName, 2},
+			want:       ErrNotAnnounced,
+		},
+		{
+			name:       "version in force",
+			announcers: 4,
+			kind:       module.Proposal,
+			version:    ModuleVersion{vaultName, 1},
+			want:       ErrNotNewer,
+		},
+		{
+			name:       "skipped version",
+			announcers: 4,
+			kind:       module.Proposal,
+			version:    ModuleVersion{vaultName, 3},
+			want:       ErrNotNewer,
+		},
+		{
+			name:       "new module by proposal",
+			announcers: 3,
+			kind:       module.Proposal,
+			version:    ModuleVersion{"bonds", 1},
+			want:       ErrUnknownModule,
+		},
+		{
+			name:       "new module by observation",
+			announcers: 4,
+			kind:       module.Observation,
+			version:    ModuleVersion{"bonds", 1},
+			want:       ErrUnknownModule,
+		},
 	}
 	for _, tt := range tests {
 		s := newTestState(t)
@@ -144,6 +197,7 @@ func TestUpgradeNeedsAnnouncements(t *testing.T) {
 		for i := range tt.announcers {
 			apply(t, s, opsByAuthor{i: {statementOp(Name, codec.Write(a.layout))}})
 		}
+
 		proposal := module.Motion{Kind: tt.kind, Body: UpgradeProposal(tt.version)}
 		if got := s.check(Name, proposal); !errors.Is(got, tt.want) {
 			t.Errorf("%s: Check() = %v, want %v", tt.name, got, tt.want)
@@ -160,6 +214,7 @@ func TestFaultyMemberCannotFakeAnUpgrade(t *testing.T) {
 	if got := c.reasons(0); slices.Contains(got, WaitUpgrade) {
 		t.Errorf("waits after one announcement = %q, want no upgrade among them", got)
 	}
+
 	releases[2] = release{1, 2}
 	c.start(2)
 	c.waitIdle()
