@@ -33,15 +33,17 @@ func BenchmarkRoundTrip(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer bob.Close()
-	up := func(h *Host) {
+
+	awaitUp := func(h *Host) {
 		for e := range h.Events() {
 			if _, ok := e.(PeerUp); ok {
 				return
 			}
 		}
 	}
-	up(alice)
-	up(bob)
+	awaitUp(alice)
+	awaitUp(bob)
+
 	// The rate limit is not what is measured.
 	for _, h := range []*Host{alice, bob} {
 		h.members()[0].inbound.SetLimit(1 << 40)
@@ -53,6 +55,7 @@ func BenchmarkRoundTrip(b *testing.B) {
 			}
 		}
 	}()
+
 	for _, size := range benchSizes {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			b.SetBytes(int64(size))
@@ -85,6 +88,7 @@ func BenchmarkRawStream(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer s.Reset()
+
 	for _, size := range benchSizes {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			b.SetBytes(int64(size))
@@ -105,12 +109,13 @@ func BenchmarkRawStream(b *testing.B) {
 // BenchmarkFind measures how long a node with two seed nodes and the members' IDs needs to find the five members. The
 // level of the tests sets the size of the DHT.
 func BenchmarkFind(b *testing.B) {
-	o := newTestDHT(b, dhtServers()*4/5, dhtServers()/5, allAttacks)
-	_, ids := o.join()
+	d := newTestDHT(b, dhtServers()*4/5, dhtServers()/5, allAttacks)
+	_, ids := d.join()
 	var all []time.Duration
 	for i := 0; b.Loop(); i++ {
-		all = append(all, o.search(fmt.Sprint("eve", i), 210+i%40, ids))
+		all = append(all, d.search(fmt.Sprint("eve", i), 210+i%40, ids))
 	}
+
 	slices.Sort(all)
 	b.ReportMetric(float64(all[len(all)/2].Milliseconds()), "ms-median")
 	b.ReportMetric(float64(all[len(all)-1].Milliseconds()), "ms-worst")
@@ -120,6 +125,7 @@ func BenchmarkFind(b *testing.B) {
 func BenchmarkConnect(b *testing.B) {
 	alice := start(b, config(b, "alice", nil))
 	to := info(b, alice)
+
 	b.ReportAllocs()
 	before := cputime.Used()
 	for i := 0; b.Loop(); i++ { // each dial uses a new address, because limits are per address
@@ -146,6 +152,7 @@ func BenchmarkMemory(b *testing.B) {
 		runtime.ReadMemStats(&m)
 		return float64(m.HeapAlloc + m.StackInuse)
 	}
+
 	for b.Loop() {
 		empty := memory()
 		var alone []*node
@@ -157,6 +164,7 @@ func BenchmarkMemory(b *testing.B) {
 			h.stop()
 		}
 		alone = nil
+
 		names, ids := roster(b, n)
 		empty = memory()
 		nodes := []*node{start(b, config(b, names[0], ids))}
@@ -170,6 +178,7 @@ func BenchmarkMemory(b *testing.B) {
 		for _, h := range nodes {
 			h.stop()
 		}
+
 		b.ReportMetric(hosts/n/1000, "kB/host")
 		b.ReportMetric((mesh-hosts)/(n*(n-1))/1000, "kB/link-end")
 	}

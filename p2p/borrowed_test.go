@@ -16,7 +16,8 @@ import (
 // on returns the configuration of a member that runs on the application's host.
 func on(tb testing.TB, app host.Host, name string, members []peer.ID, seeds ...string) Config {
 	cfg := room(tb, name, members, seeds...)
-	cfg.Host, cfg.Listen = app, nil
+	cfg.Host = app
+	cfg.Listen = nil
 	return cfg
 }
 
@@ -25,6 +26,7 @@ func TestMemberRunsOnTheApplicationsHostAndLeavesItOpen(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		app := nonMember(t, "bob")
+
 		for run := 1; run <= 2; run++ {
 			bob := start(t, on(t, app, "bob", ids, alice.Addrs()[0]))
 			alice.awaitCount(PeerUp{ID: bob.ID()}, run)
@@ -32,6 +34,7 @@ func TestMemberRunsOnTheApplicationsHostAndLeavesItOpen(t *testing.T) {
 			if !app.ConnManager().IsProtected(alice.self, memberTag) {
 				t.Errorf("run %d: the connection to a member is not protected", run)
 			}
+
 			body := []byte{byte(run)}
 			alice.Send(bob.ID(), protocols.Echo, body)
 			bob.awaitEvent(Frame{From: alice.ID(), Protocol: protocols.Echo, Body: body})
@@ -60,6 +63,7 @@ func TestRemovedMemberIsDownAlthoughTheApplicationKeepsTheConnection(t *testing.
 		app := nonMember(t, "bob")
 		bob := start(t, on(t, app, "bob", ids, alice.Addrs()[0]))
 		alice.awaitUp(ids...)
+
 		bob.setMembers()
 		alice.awaitEvent(PeerDown{ID: bob.ID()})
 		if got := app.Network().Connectedness(alice.self); got != network.Connected {
@@ -75,11 +79,14 @@ func TestUnusableHostIsRefused(t *testing.T) {
 		start(t, on(t, busy, "bob", ids))
 		listening := config(t, "alice", ids)
 		listening.Host = nonMember(t, "alice")
-		for name, cfg := range map[string]Config{
+
+		tests := map[string]Config{
 			"another identity":      on(t, nonMember(t, "mallory"), "alice", ids),
 			"a second member":       on(t, busy, "bob", ids),
 			"with a listen address": listening,
-		} {
+		}
+
+		for name, cfg := range tests {
 			if _, err := New(t.Context(), cfg); !errors.Is(err, ErrHost) {
 				t.Errorf("New on a host with %s: error = %v, want ErrHost", name, err)
 			}
@@ -93,6 +100,7 @@ func TestAnswerersIncludePeersThatAreNoMembers(t *testing.T) {
 		alice := start(t, config(t, "alice", ids))
 		alice.HandleQuestions(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return nil })
 		bob := start(t, config(t, "bob", nil, alice.Addrs()[0]))
+
 		eventually(t, "bob finds that alice answers", func() bool {
 			return slices.Equal(bob.Answerers(HistoryProtocol), []protocols.NodeID{alice.ID()})
 		})

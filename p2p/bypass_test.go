@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/channels"
 	"github.com/frostfed/frostfed/protocols/sealed"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A talker runs package channels on a host, as a member does.
@@ -28,16 +29,15 @@ func newTalker(t *testing.T, cfg Config) *talker {
 	cfg.timing = defaultTiming
 	n := &talker{node: start(t, cfg)}
 	identity, err := cfg.Identity.Raw()
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	n.machine, _, err = channels.New(0, channels.Config{
-		Self: n.ID(), Identity: identity, Rand: rand.Reader,
+		Self:          n.ID(),
+		Identity:      identity,
+		Rand:          rand.Reader,
 		OverlaySecret: func() [32]byte { return overlaySecret(n.self) },
 	}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
+
 	n.machine.SetRoster(0, xslices.Map(cfg.Members, func(id peer.ID) channels.Peer {
 		secret := overlaySecret(id)
 		return channels.Peer{ID: protocols.NodeID(id), Overlay: sealed.PublicKey(&secret)}
@@ -51,6 +51,7 @@ func (n *talker) step(now protocols.Time) {
 	events := n.seen
 	n.seen = nil
 	n.mu.Unlock()
+
 	var fx channels.Effects
 	for _, event := range events {
 		switch event := event.(type) {
@@ -65,6 +66,7 @@ func (n *talker) step(now protocols.Time) {
 		}
 	}
 	fx.Append(n.machine.Tick(now))
+
 	for _, frame := range fx.Send {
 		n.Send(frame.To, frame.Protocol, frame.Body)
 	}
@@ -83,7 +85,8 @@ func TestMemberForwardsPastARelayThatTrickles(t *testing.T) {
 		bad := newHostileRelay(t, 1)
 		const carolAddr = "/ip4/51.15.0.2/tcp/7000"
 		seeds := []string{bad.addr, carolAddr + "/p2p/" + ids[2].String()}
-		alice, bob := newTalker(t, private(t, "alice", ids, seeds...)), newTalker(t, private(t, "bob", ids, seeds...))
+		alice := newTalker(t, private(t, "alice", ids, seeds...))
+		bob := newTalker(t, private(t, "bob", ids, seeds...))
 		alice.awaitEvent(PeerRelayed{ID: bob.ID(), Relayed: true})
 		cfg := config(t, "carol", ids)
 		cfg.Listen = []string{carolAddr}
@@ -99,10 +102,12 @@ func TestMemberForwardsPastARelayThatTrickles(t *testing.T) {
 			}
 		}
 		runAMinute()
+
 		bad.behaviour.Store(int32(trickles))
 		defer bad.behaviour.Store(int32(carries))
 		alice.machine.Send(now, protocols.Envelope{To: bob.ID(), Protocol: protocols.Log, Body: make([]byte, 300_000)})
 		runAMinute()
+
 		if bob.received != 1 {
 			t.Fatal("the message has not arrived after a minute")
 		}

@@ -14,7 +14,7 @@ func TestAddressesThatCannotWorkAreRefusedByName(t *testing.T) {
 		onion = "/onion3/vww6ybal4bd7szmgncyruucpgfkqahzddi37ktceo3ah7ngmcopnpyyd:9470"
 	)
 	checks := map[string]func(string, bool) error{"listen": CheckListen, "announce": CheckAnnounce, "seed": CheckSeed}
-	for _, c := range []struct {
+	tests := []struct {
 		use, addr string
 		quic      bool
 		want      string // part of the error; empty: accepted
@@ -46,8 +46,11 @@ func TestAddressesThatCannotWorkAreRefusedByName(t *testing.T) {
 		{"seed", "/ip4/192.0.2.1/tcp/9470" + id + "/p2p-circuit", false, "must end in /p2p/"},
 		{"seed", id, false, "is not a host with a port"},
 		{"seed", onion + id, false, "uses /onion3,"},
-	} {
-		switch err := checks[c.use](c.addr, c.quic); {
+	}
+
+	for _, c := range tests {
+		err := checks[c.use](c.addr, c.quic)
+		switch {
 		case c.want == "" && err != nil:
 			t.Errorf("%s %s: got %v, want no error", c.use, c.addr, err)
 		case c.want == "":

@@ -23,21 +23,21 @@ import (
 
 	"github.com/frostfed/frostfed/p2p/reach"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // These tests cover circuits through a single relay. Package protocols/overlay covers routes with several hops.
 
-// through returns the circuit address of a peer via a relay to which the dialer is connected.
-func through(relay, to peer.ID) ma.Multiaddr {
-	return ma.StringCast("/p2p/" + relay.String() + "/p2p-circuit/p2p/" + to.String())
+// through returns a peer with its circuit address via a relay to which the dialer is connected.
+func through(relay, to peer.ID) peer.AddrInfo {
+	addr := ma.StringCast("/p2p/" + relay.String() + "/p2p-circuit/p2p/" + to.String())
+	return peer.AddrInfo{ID: to, Addrs: []ma.Multiaddr{addr}}
 }
 
 // reserve connects h to a relay and makes a reservation there.
 func reserve(t *testing.T, h host.Host, at *node) {
 	t.Helper()
-	if err := h.Connect(deadline(t), info(t, at)); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, h.Connect(deadline(t), info(t, at)))
 	if _, err := client.Reserve(deadline(t), h, info(t, at)); err != nil {
 		t.Fatal(err)
 	}
@@ -48,20 +48,12 @@ func reserve(t *testing.T, h host.Host, at *node) {
 func askRelay(t *testing.T, h host.Host, relay peer.ID, request *pbv2.HopMessage) pbv2.Status {
 	t.Helper()
 	s, err := h.NewStream(network.WithAllowLimitedConn(deadline(t), "test"), relay, proto.ProtoIDv2Hop)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	t.Cleanup(func() { s.Reset() })
-	if err := s.SetDeadline(time.Now().Add(patience)); err != nil {
-		t.Fatal(err)
-	}
-	if err := util.NewDelimitedWriter(s).WriteMsg(request); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, s.SetDeadline(time.Now().Add(patience)))
+	must.Do(t, util.NewDelimitedWriter(s).WriteMsg(request))
 	var answer pbv2.HopMessage
-	if err := util.NewDelimitedReader(s, 4<<10).ReadMsg(&answer); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, util.NewDelimitedReader(s, 4<<10).ReadMsg(&answer))
 	return answer.GetStatus()
 }
 
@@ -83,24 +75,20 @@ func TestCircuitsAreNotNested(t *testing.T) {
 		carol, dave := relayClient(t, "carol"), relayClient(t, "dave")
 		reserve(t, bob.host, alice)
 		reserve(t, dave, bob)
-		if err := carol.Connect(deadline(t), info(t, alice)); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, carol.Connect(deadline(t), info(t, alice)))
+
 		// carol - alice - bob - dave
 		if got := askRelay(t, carol, alice.self, connectTo(dave.ID())); got != pbv2.Status_NO_RESERVATION {
 			t.Errorf("status of a circuit over two relays = %s, want NO_RESERVATION", got)
 		}
+
 		ctx := network.WithAllowLimitedConn(deadline(t), "test")
-		if err := carol.Connect(ctx, peer.AddrInfo{
-			ID: bob.self, Addrs: []ma.Multiaddr{through(alice.self, bob.self)},
-		}); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, carol.Connect(ctx, through(alice.self, bob.self)))
 		if got := askRelay(t, carol, bob.self, connectTo(dave.ID())); got != pbv2.Status_PERMISSION_DENIED {
 			t.Errorf("status of a circuit over a circuit = %s, want PERMISSION_DENIED", got)
 		}
-		if got := askRelay(t, carol, bob.self,
-			&pbv2.HopMessage{Type: pbv2.HopMessage_RESERVE.Enum()}); got != pbv2.Status_PERMISSION_DENIED {
+		reservation := &pbv2.HopMessage{Type: pbv2.HopMessage_RESERVE.Enum()}
+		if got := askRelay(t, carol, bob.self, reservation); got != pbv2.Status_PERMISSION_DENIED {
 			t.Errorf("status of a reservation over a circuit = %s, want PERMISSION_DENIED", got)
 		}
 	})
@@ -113,9 +101,8 @@ func TestCircuitsOfNonMembersAreCut(t *testing.T) {
 		alice := start(t, config(t, "alice", ids))
 		eve, mallory := relayClient(t, "eve"), relayClient(t, "mallory")
 		reserve(t, eve, alice)
-		if err := mallory.Connect(deadline(t), info(t, alice)); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, mallory.Connect(deadline(t), info(t, alice)))
+
 		received := make(chan int64, 1)
 		eve.SetStreamHandler("/test", func(s network.Stream) {
 			// The relay's reset discards unread bytes, so one byte is read before the flood begins.
@@ -124,21 +111,18 @@ func TestCircuitsOfNonMembersAreCut(t *testing.T) {
 			n, _ := io.Copy(io.Discard, s)
 			received <- first + n
 		})
+
 		ctx := network.WithAllowLimitedConn(deadline(t), "test")
-		if err := mallory.Connect(ctx,
-			peer.AddrInfo{ID: eve.ID(), Addrs: []ma.Multiaddr{through(alice.self, eve.ID())}}); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, mallory.Connect(ctx, through(alice.self, eve.ID())))
 		s, err := mallory.NewStream(ctx, eve.ID(), "/test")
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		if _, err := s.Write([]byte("!")); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := io.ReadFull(s, make([]byte, 1)); err != nil { // wait until the listener has responded
 			t.Fatal(err)
 		}
+
 		for err == nil {
 			_, err = s.Write(make([]byte, 4<<10))
 		}
@@ -154,7 +138,7 @@ func TestCircuitsOfNonMembersAreCut(t *testing.T) {
 			}
 		}
 		if refused != 1 {
-			t.Errorf("%d of %d circuits refused", refused, reach.NonMemberCircuits+1)
+			t.Errorf("%d of %d circuits refused, want 1", refused, reach.NonMemberCircuits+1)
 		}
 	})
 }
@@ -169,17 +153,15 @@ type evilRelay struct {
 	spoils bool   // flips a bit in all traffic
 }
 
-// mallory starts a seed node that runs an evilRelay.
-func mallory(t *testing.T, instead func(peer.ID) peer.ID) (*node, *evilRelay) {
+// startEvilRelay starts a seed node that runs an evilRelay.
+func startEvilRelay(t *testing.T, instead func(peer.ID) peer.ID) (*node, *evilRelay) {
 	cfg := config(t, "mallory", nil)
 	cfg.NoRelay = true // the evilRelay replaces the normal relay
 	seed := start(t, cfg)
 	evil := &evilRelay{Host: seed.host, instead: instead}
 	service, err := relay.New(evil, relay.WithInfiniteLimits(),
 		relay.WithReservationAddressFilter(func(ma.Multiaddr) bool { return true }))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	t.Cleanup(func() { service.Close() })
 	return seed, evil
 }
@@ -220,22 +202,20 @@ func (s tappedStream) Write(b []byte) (int, error) { return s.Stream.Write(s.rel
 func TestSplicedCircuitIsRefused(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
-		seed, _ := mallory(t, func(to peer.ID) peer.ID {
+		seed, _ := startEvilRelay(t, func(to peer.ID) peer.ID {
 			if to == ids[1] {
 				return ids[2]
 			}
 			return to
 		})
-		alice, bob, carol := start(t, private(t, "alice", ids)), start(t, private(t, "bob", ids)),
-			start(t, private(t, "carol", ids))
+		alice := start(t, private(t, "alice", ids))
+		bob := start(t, private(t, "bob", ids))
+		carol := start(t, private(t, "carol", ids))
 		reserve(t, bob.host, seed)
 		reserve(t, carol.host, seed)
-		if err := alice.host.Connect(deadline(t), info(t, seed)); err != nil {
-			t.Fatal(err)
-		}
-		err := alice.host.Connect(deadline(t), peer.AddrInfo{
-			ID: bob.self, Addrs: []ma.Multiaddr{through(seed.self, bob.self)},
-		})
+		must.Do(t, alice.host.Connect(deadline(t), info(t, seed)))
+
+		err := alice.host.Connect(deadline(t), through(seed.self, bob.self))
 		var mismatch sec.ErrPeerIDMismatch
 		if !errors.As(err, &mismatch) || mismatch.Expected != bob.self || mismatch.Actual != carol.self {
 			t.Fatalf("dialing bob through a relay that connects carol: %v, want a peer ID mismatch", err)
@@ -244,12 +224,9 @@ func TestSplicedCircuitIsRefused(t *testing.T) {
 			len(carol.host.Network().ConnsToPeer(alice.self)) != 0 {
 			t.Error("alice and carol are connected after the failed handshake")
 		}
+
 		// The same relay works for a peer that it does not redirect.
-		if err := alice.host.Connect(deadline(t), peer.AddrInfo{
-			ID: carol.self, Addrs: []ma.Multiaddr{through(seed.self, carol.self)},
-		}); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, alice.host.Connect(deadline(t), through(seed.self, carol.self)))
 	})
 }
 
@@ -258,7 +235,7 @@ func TestSplicedCircuitIsRefused(t *testing.T) {
 func TestCircuitIsEndToEnd(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
-		seed, evil := mallory(t, func(to peer.ID) peer.ID { return to })
+		seed, evil := startEvilRelay(t, func(to peer.ID) peer.ID { return to })
 		alice := start(t, private(t, "alice", ids, seed.Addrs()[0]))
 		bob := start(t, private(t, "bob", ids, seed.Addrs()[0]))
 		alice.awaitPath(bob.self, PathRelayed, seed.self)
@@ -271,6 +248,7 @@ func TestCircuitIsEndToEnd(t *testing.T) {
 			t.Fatal("send refused")
 		}
 		bob.awaitEvent(Frame{From: alice.ID(), Protocol: protocols.Sign, Body: secret})
+
 		tapped := evil.copied()
 		if len(tapped)-before < len(secret) {
 			t.Fatalf("only %d bytes passed the relay, want the whole frame", len(tapped)-before)
@@ -288,6 +266,7 @@ func TestCircuitIsEndToEnd(t *testing.T) {
 			alice.Send(bob.ID(), protocols.Sign, []byte("unchanged"))
 			return bob.frames() > 1
 		})
+
 		bob.await("nothing but what alice sent", func(events []Event) bool {
 			for _, e := range events {
 				f, ok := e.(Frame)

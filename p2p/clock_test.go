@@ -23,11 +23,13 @@ func TestClockIsReportedOnceAndAfterEachJump(t *testing.T) {
 				s.Write(encodePong(ping, statusOK, time.Now().Add(skew)))
 			}
 		})
+
 		alice := start(t, config(t, "alice", ids, addrs...))
 		for _, skew := range []time.Duration{0, 0, time.Hour, time.Hour, 0, 0, 0} {
 			skews <- skew
 		}
 		synctest.Wait()
+
 		alice.mu.Lock()
 		defer alice.mu.Unlock()
 		var got []time.Duration
@@ -43,13 +45,23 @@ func TestClockIsReportedOnceAndAfterEachJump(t *testing.T) {
 }
 
 func TestClockIsReportedOnEachConnectionUnlessDelayed(t *testing.T) {
-	h, l := new(Host), newLink("bob", nil)
-	for _, c := range []struct {
+	h := new(Host)
+	l := newLink("bob", nil)
+	tests := []struct {
 		epoch uint64
 		rtt   time.Duration
-		want  int
-	}{{0, 0, 0}, {1, maxClockRoundTrip + 1, 0}, {1, 0, 1}, {1, 0, 1}, {2, 0, 2}} {
-		l.reported, l.rtt = c.epoch, c.rtt
+		want  int // events so far
+	}{
+		{epoch: notReported, want: 0},
+		{epoch: 1, rtt: maxClockRoundTrip + 1, want: 0}, // a delayed answer
+		{epoch: 1, want: 1},
+		{epoch: 1, want: 1}, // the same reading again
+		{epoch: 2, want: 2}, // a new connection
+	}
+
+	for _, c := range tests {
+		l.reported = c.epoch
+		l.rtt = c.rtt
 		h.noteClock(t.Context(), l, 1, time.UnixMilli(1))
 		if len(l.inbox) != c.want {
 			t.Fatalf("%d events after %+v", len(l.inbox), c)

@@ -12,6 +12,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/circuitv2/proto"
 	"github.com/libp2p/go-libp2p/p2p/protocol/holepunch"
 	ma "github.com/multiformats/go-multiaddr"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // neverAnswer returns a stream handler that only reads, and a channel that is closed at its first request.
@@ -33,6 +35,7 @@ func wantPromptClose(t *testing.T, n *node, asked <-chan struct{}) {
 	case <-deadline(t).Done():
 		t.Fatal("no request has arrived")
 	}
+
 	began := time.Now()
 	n.stop()
 	if time.Since(began) > drainTimeout {
@@ -58,6 +61,7 @@ func TestCloseDoesNotWaitForAHole(t *testing.T) {
 		cfg.Announce = []string{"/ip4/51.15.2.1/tcp/7000"} // libp2p punches only with a public address
 		alice := start(t, cfg)
 		eventually(t, "alice has a reservation", func() bool { return alice.paths.HasSlot(relay.ID()) })
+
 		bob := relayClient(t, "bob")
 		handler, asked := neverAnswer()
 		bob.SetStreamHandler(holepunch.Protocol, handler)
@@ -65,9 +69,8 @@ func TestCloseDoesNotWaitForAHole(t *testing.T) {
 		eventually(t, "alice offers to punch", func() bool {
 			return slices.Contains(alice.host.Mux().Protocols(), holepunch.Protocol)
 		})
-		if err := bob.Connect(deadline(t), way); err != nil {
-			t.Fatal(err)
-		}
+
+		must.Do(t, bob.Connect(deadline(t), way))
 		wantPromptClose(t, alice, asked)
 	})
 }

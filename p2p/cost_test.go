@@ -20,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/bounds"
 	"github.com/frostfed/frostfed/test/testutil/cputime"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
 
@@ -32,16 +33,16 @@ func TestWorkOfNonMembers(t *testing.T) {
 	cfg.timing.question = time.Minute // a busy machine is slow to send a question byte by byte
 	alice := start(t, cfg)
 	alice.HandleQuestions(HistoryProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return nil })
+
 	dialed := 0
 	dial := func() *rawpeer.Conn { // limits are per address, too
 		dialed++
 		c, err := rawpeer.Dial(t.Context(), info(t, alice),
 			rawpeer.Options{From: netip.AddrFrom4([4]byte{127, 9, 1, byte(dialed)})})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		return c
 	}
+
 	check := checkTime(t)
 	total := 0.0
 	measure := func(what string, inSecond, count int, do func()) {
@@ -56,6 +57,7 @@ func TestWorkOfNonMembers(t *testing.T) {
 			each*float64(inSecond))
 		total += each * float64(inSecond)
 	}
+
 	measure("handshakes", nonMembersHandshakes, 50, func() {
 		for range 50 {
 			c := dial()
@@ -65,6 +67,7 @@ func TestWorkOfNonMembers(t *testing.T) {
 			c.Close()
 		}
 	})
+
 	conns := 2 * (2*n + 32)
 	measure("streams", nonMembersHandshakes*nonMemberStreamBurst+conns*nonMemberStreamRate, 10*100, func() {
 		for range 10 {
@@ -82,13 +85,12 @@ func TestWorkOfNonMembers(t *testing.T) {
 			}
 		}
 	})
+
 	c := dial()
 	defer c.Close()
 	measure("tiny frames", nonMembersBytes/(2*readCost), MaxQuestion, func() { // of each, header and body are read
 		s, err := c.Open(t.Context(), wireID(HistoryProtocol))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		question := append(binary.BigEndian.AppendUint32(nil, MaxQuestion), make([]byte, MaxQuestion)...)
 		for i := range question {
 			if _, err := s.Write(question[i : i+1]); err != nil {
@@ -97,27 +99,25 @@ func TestWorkOfNonMembers(t *testing.T) {
 		}
 		s.Close()
 	})
+
 	measure("requests to the DHT", conns*discovery.RequestRate, 100, func() {
 		s, err := c.Open(t.Context(), discovery.Protocol)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		defer s.Reset()
 		r, err := rawpeer.Agreed(s, discovery.Protocol)
-		if err != nil {
-			t.Fatal(err)
-		}
-		ask, answers := pbio.NewDelimitedWriter(s), pbio.NewDelimitedReader(r, 256<<10)
+		must.Do(t, err)
+
+		ask := pbio.NewDelimitedWriter(s)
+		answers := pbio.NewDelimitedReader(r, 256<<10)
 		for i := range 100 {
 			if err := ask.WriteMsg(kadpb.NewMessage(kadpb.Message_FIND_NODE,
 				binary.BigEndian.AppendUint32(nil, uint32(i)), 0)); err != nil {
 				t.Fatal(err)
 			}
-			if err := answers.ReadMsg(new(kadpb.Message)); err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, answers.ReadMsg(new(kadpb.Message)))
 		}
 	})
+
 	t.Logf("together %.0f checks, of %v each", total, check)
 	if total > bounds.NonMembersWork {
 		t.Errorf("non-members can cost as much as %.0f signature checks a second, want at most %d", total,
@@ -129,8 +129,11 @@ func TestWorkOfNonMembers(t *testing.T) {
 func checkTime(t testing.TB) time.Duration {
 	t.Helper()
 	const count = 500
-	key, message := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), []byte("message")
-	signer, sig := protocols.IDOf(key.Public().(ed25519.PublicKey)), ed25519.Sign(key, message)
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	message := []byte("message")
+	signer := protocols.IDOf(key.Public().(ed25519.PublicKey))
+	sig := ed25519.Sign(key, message)
+
 	began := cputime.Used()
 	for range count {
 		if !protocols.VerifyIdentity(signer, message, sig) {
@@ -147,6 +150,7 @@ func TestMemoryOfNonMembers(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 5)
 		alice := start(t, config(t, "alice", ids))
+
 		before := heap()
 		for i := range 250 {
 			c, err := rawpeer.Dial(deadline(t), info(t, alice),
@@ -160,7 +164,9 @@ func TestMemoryOfNonMembers(t *testing.T) {
 			}
 		}
 		synctest.Wait()
-		held, conns := heap()-before, len(alice.host.Network().Conns())
+
+		held := heap() - before
+		conns := len(alice.host.Network().Conns())
 		t.Logf("%d connections hold %d MiB, and %d MiB unread", conns, held>>20, nonMembersMemory(len(ids))>>20)
 		if conns < 30 {
 			t.Errorf("non-members have only %d connections", conns)
@@ -184,12 +190,15 @@ func TestMemoryOfOneMember(t *testing.T) {
 		}
 		alice := start(t, config(t, "alice", ids, addrs...))
 		alice.awaitUp(ids...)
-		before, sent := heap(), 0
+
+		before := heap()
+		sent := 0
 		for _, p := range Channels() {
 			for alice.Send(protocols.NodeID(bob.ID()), p, make([]byte, MaxFrame)) {
 				sent += MaxFrame
 			}
 		}
+
 		held := heap() - before
 		const unread = memberUnread + maxInbox*MaxFrame + bounds.MemberInbox
 		t.Logf("%d MiB wait and take %d, and %d MiB are not read", sent>>20, held>>20, unread>>20)

@@ -12,6 +12,8 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/protocol/ping"
 	ma "github.com/multiformats/go-multiaddr"
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // These tests cover the defaults of libp2p that do not suit a federation.
@@ -21,7 +23,8 @@ func ipv6(site int) string { return fmt.Sprintf("/ip6/2600:51:%d00::2/tcp/9470",
 // startAt runs a public node at an address.
 func startAt(t *testing.T, name, addr string, members ...peer.ID) *node {
 	cfg := config(t, name, members)
-	cfg.Listen, cfg.Reachability = []string{addr}, ReachPublic
+	cfg.Listen = []string{addr}
+	cfg.Reachability = ReachPublic
 	return start(t, cfg)
 }
 
@@ -29,12 +32,8 @@ func startAt(t *testing.T, name, addr string, members ...peer.ID) *node {
 func visit(t *testing.T, name, addr string, to *node) host.Host {
 	t.Helper()
 	h := nonMember(t, name)
-	if err := h.Network().Listen(ma.StringCast(addr)); err != nil {
-		t.Fatal(err)
-	}
-	if err := h.Connect(deadline(t), info(t, to)); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, h.Network().Listen(ma.StringCast(addr)))
+	must.Do(t, h.Connect(deadline(t), info(t, to)))
 	return h
 }
 
@@ -55,11 +54,13 @@ func TestFirstDialAfterAnOutageOfIPv6Succeeds(t *testing.T) {
 		alice := startAt(t, "alice", ipv6(1))
 		_, id := key(t, "bob")
 		bob := peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{ma.StringCast(ipv6(2))}}
+
 		for range 150 {
 			if alice.paths.Dial(t.Context(), bob) == nil {
 				t.Fatal("a dial succeeds before bob has started")
 			}
 		}
+
 		startAt(t, "bob", ipv6(2))
 		if err := alice.paths.Dial(t.Context(), bob); err != nil {
 			t.Error(err)
@@ -69,14 +70,19 @@ func TestFirstDialAfterAnOutageOfIPv6Succeeds(t *testing.T) {
 
 func TestNewNodeDialsBackOverIPv6OnceThatHasWorked(t *testing.T) {
 	virtually(t, func(t *testing.T) {
-		for addr, want := range map[[2]string]natpb.DialResponse_ResponseStatus{
-			{ipv6(1), ipv6(2)}: natpb.DialResponse_OK,
-			{"/ip4/51.1.0.2/tcp/9470", "/ip4/51.2.0.2/tcp/9470"}: natpb.DialResponse_E_DIAL_REFUSED,
-		} {
-			server := startAt(t, "seed", addr[0])
-			bob := visit(t, "bob", addr[1], server)
-			if got := askDialBack(t, bob, server.self, ma.StringCast(ipv6(2)).Bytes()); got != want {
-				t.Errorf("the server at %s answers %v, want %v", addr[0], got, want)
+		tests := []struct {
+			server, client string
+			want           natpb.DialResponse_ResponseStatus
+		}{
+			{ipv6(1), ipv6(2), natpb.DialResponse_OK},
+			{"/ip4/51.1.0.2/tcp/9470", "/ip4/51.2.0.2/tcp/9470", natpb.DialResponse_E_DIAL_REFUSED},
+		}
+
+		for _, test := range tests {
+			server := startAt(t, "seed", test.server)
+			bob := visit(t, "bob", test.client, server)
+			if got := askDialBack(t, bob, server.self, ma.StringCast(ipv6(2)).Bytes()); got != test.want {
+				t.Errorf("the server at %s answers %v, want %v", test.server, got, test.want)
 			}
 		}
 	})
@@ -84,13 +90,17 @@ func TestNewNodeDialsBackOverIPv6OnceThatHasWorked(t *testing.T) {
 
 func TestRelayAnswersPingAndHasMetrics(t *testing.T) {
 	virtually(t, func(t *testing.T) {
-		cfg, registry := config(t, "seed", nil), prometheus.NewRegistry()
+		cfg := config(t, "seed", nil)
+		registry := prometheus.NewRegistry()
 		cfg.Registerer = registry
-		seed, guest := start(t, cfg), nonMember(t, "guest")
+		seed := start(t, cfg)
+		guest := nonMember(t, "guest")
 		reserve(t, guest, seed)
+
 		if result := <-ping.Ping(deadline(t), guest, seed.self); result.Error != nil || result.RTT == 0 {
 			t.Errorf("ping = %+v, want a round trip", result)
 		}
+
 		families, err := registry.Gather()
 		for _, family := range families {
 			if family.GetName() == "libp2p_relaysvc_reservations_total" {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // numbered returns the ID of a node without a name.
@@ -34,37 +35,35 @@ func federationConfig(tb testing.TB, name string, members []peer.ID, seeds ...st
 	return cfg
 }
 
-// attacker starts a DHT server that responds to every request with the result of answer.
+// attacker starts a DHT server that responds to every request with the result of answer, or with garbage if
+// that is nil.
 func attacker(t testing.TB, name string, answer func(*kadpb.Message) *kadpb.Message) (host.Host, string) {
 	t.Helper()
 	h := nonMember(t, name)
 	h.SetStreamHandler(discovery.Protocol, func(s network.Stream) {
 		defer s.Close()
-		r, w := pbio.NewDelimitedReader(s, 1<<20), pbio.NewDelimitedWriter(s)
+		r := pbio.NewDelimitedReader(s, 1<<20)
+		w := pbio.NewDelimitedWriter(s)
 		for {
 			var q kadpb.Message
 			if r.ReadMsg(&q) != nil {
 				return
 			}
+
 			a := answer(&q)
 			if a == nil {
 				s.Write([]byte("\x05xxxxx"))
 				return
 			}
-			if w.WriteMsg(&kadpb.Message{
-				Type: q.GetType(), CloserPeers: a.CloserPeers, ProviderPeers: a.ProviderPeers,
-			}) != nil {
+			reply := &kadpb.Message{Type: q.GetType(), CloserPeers: a.CloserPeers, ProviderPeers: a.ProviderPeers}
+			if err := w.WriteMsg(reply); err != nil {
 				return
 			}
 		}
 	})
-	if err := h.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
-		t.Fatal(err)
-	}
-	full, err := peer.AddrInfoToP2pAddrs(host.InfoFromHost(h))
-	if err != nil {
-		t.Fatal(err)
-	}
+
+	must.Do(t, h.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")))
+	full := must.Get(peer.AddrInfoToP2pAddrs(host.InfoFromHost(h)))
 	return h, full[0].String()
 }
 
@@ -78,20 +77,23 @@ func TestMaliciousSeedNodes(t *testing.T) {
 			for port := range 2000 {
 				p.Addrs = append(p.Addrs, ma.StringCast(fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", 40_000+port)).Bytes())
 			}
-			flood.CloserPeers, flood.ProviderPeers = append(flood.CloserPeers, p), append(flood.ProviderPeers, p)
+			flood.CloserPeers = append(flood.CloserPeers, p)
+			flood.ProviderPeers = append(flood.ProviderPeers, p)
 		}
-		wrong := func(q *kadpb.Message) *kadpb.Message { // both members are here
+		wrong := func(q *kadpb.Message) *kadpb.Message { // claims that both members are at a dead address
 			p := []*kadpb.Message_Peer{}
 			for _, id := range ids {
 				p = append(p, &kadpb.Message_Peer{Id: []byte(id), Addrs: [][]byte{ma.StringCast(deadAddr).Bytes()}})
 			}
 			return &kadpb.Message{CloserPeers: p, ProviderPeers: p}
 		}
-		_, one := attacker(t, "attacker1", func(*kadpb.Message) *kadpb.Message { return flood })
-		_, two := attacker(t, "attacker2", wrong)
-		_, three := attacker(t, "attacker3", func(*kadpb.Message) *kadpb.Message { return nil })
+
+		_, flooder := attacker(t, "attacker1", func(*kadpb.Message) *kadpb.Message { return flood })
+		_, liar := attacker(t, "attacker2", wrong)
+		_, babbler := attacker(t, "attacker3", func(*kadpb.Message) *kadpb.Message { return nil })
 		honest := start(t, config(t, "seed", nil))
-		seeds := []string{one, two, three, honest.Addrs()[0]}
+		seeds := []string{flooder, liar, babbler, honest.Addrs()[0]}
+
 		alice := start(t, federationConfig(t, "alice", ids, seeds...))
 		bob := start(t, federationConfig(t, "bob", ids, seeds...))
 		alice.awaitUp(ids...)
@@ -108,38 +110,42 @@ func TestSeedByName(t *testing.T) {
 			"dnsaddr=" + deadAddr + "/p2p/" + numbered(t, 1).String(), "dnsaddr=/ip4/127.0.0.1/tcp/1", "v=spf1",
 			"dnsaddr=" + seed.Addrs()[0],
 		}}}
-		resolver, err := madns.NewResolver(madns.WithDefaultResolver(dns))
-		if err != nil {
-			t.Fatal(err)
-		}
+		resolver := must.Get(madns.NewResolver(madns.WithDefaultResolver(dns)))
 		named := func(name string) Config {
 			cfg := config(t, name, ids, "/dnsaddr/seeds.example")
 			cfg.resolver = resolver
 			return cfg
 		}
+
 		alice, bob := start(t, named("alice")), start(t, named("bob"))
 		alice.awaitUp(ids...)
 		bob.awaitUp(ids...)
-		if s := alice.Seeds(); len(s) != 1 || !s[0].Connected || s[0].ID != seed.ID() ||
-			s[0].Addrs[0] != "/dnsaddr/seeds.example" {
-			t.Errorf("unexpected state of the seed nodes: %+v", s)
+
+		seeds := alice.Seeds()
+		if len(seeds) != 1 {
+			t.Fatalf("seed nodes = %+v, want one", seeds)
+		}
+		if got := seeds[0]; !got.Connected || got.ID != seed.ID() {
+			t.Errorf("seed node = %+v, want a connection to %s", got, seed.self)
+		}
+		if got := seeds[0].Addrs[0]; got != "/dnsaddr/seeds.example" {
+			t.Errorf("address of the seed node = %s, want the configured name", got)
 		}
 	})
 }
 
 func TestSeedByNameFails(t *testing.T) {
 	virtually(t, func(t *testing.T) {
-		resolver, err := madns.NewResolver(madns.WithDefaultResolver(&madns.MockResolver{}))
-		if err != nil {
-			t.Fatal(err)
-		}
+		resolver := must.Get(madns.NewResolver(madns.WithDefaultResolver(&madns.MockResolver{})))
 		cfg := config(t, "alice", nil, "/dnsaddr/gone.example",
 			"/dnsaddr/two.example/p2p/"+numbered(t, 1).String(), "/dnsaddr/two.example/p2p/"+numbered(t, 2).String())
 		cfg.resolver = resolver
 		alice := start(t, cfg)
+
 		eventually(t, "the reason is shown", func() bool {
 			return strings.Contains(alice.Seeds()[0].LastError, "has no record")
 		})
+
 		const want = "\n/dnsaddr/two.example: the name does not resolve"
 		got := alice.AwaitDHT(deadline(t)).Error()
 		if strings.Count(got, "\n") != 2 || !strings.Contains(got, want) {
@@ -159,6 +165,7 @@ func TestServersAreRemembered(t *testing.T) {
 		cfg.AddrBook = saved
 		alice := start(t, cfg)
 		eventually(t, "alice remembers the other server", func() bool { return saved.len(other.self) > 0 })
+
 		alice.stop()
 		seed.stop()
 		bob := start(t, config(t, "bob", ids, other.Addrs()[0]))
@@ -179,12 +186,14 @@ func TestTableFillsAgain(t *testing.T) {
 			}
 			return &kadpb.Message{}
 		})
+
 		alice := start(t, config(t, "alice", nil, addr))
 		eventually(t, "alice is connected", func() bool { return alice.Seeds()[0].Connected })
 		eventually(t, "the server has failed", func() bool { return counter(t, alice.metrics.reentries) > 1 })
 		if alice.find.Serves(server.ID()) {
 			t.Fatal("a server that does not answer is in the table")
 		}
+
 		well.Store(true)
 		eventually(t, "the server is in the table", func() bool { return alice.find.Serves(server.ID()) })
 	})
@@ -197,12 +206,14 @@ func TestHugeRequestToDHT(t *testing.T) {
 		alice := start(t, config(t, "alice", nil))
 		mallory := nonMember(t, "mallory")
 		ping := []byte{2, 0x08, 0x05}
+
 		for _, huge := range []uint64{16<<10 + 1, network.MessageSizeMax, 1 << 62} {
 			s := open(t, mallory, alice, discovery.Protocol, ping)
 			var answer [3]byte
 			if _, err := io.ReadFull(s, answer[:]); err != nil || !bytes.Equal(answer[:], ping) {
 				t.Errorf("answer to a ping: %x, %v", answer, err)
 			}
+
 			if _, err := s.Write(binary.AppendUvarint(nil, huge)); err != nil {
 				t.Fatal(err)
 			}

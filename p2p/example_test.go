@@ -26,12 +26,16 @@ func Example() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		keys, members = append(keys, key), append(members, id)
+		keys = append(keys, key)
+		members = append(members, id)
 	}
+
 	start := func(key crypto.PrivKey, seeds []string) *p2p.Host {
 		host, err := p2p.New(context.Background(), p2p.Config{
-			Identity: key, Members: members, AllowLoopback: true,
-			Peering: p2p.Peering{Seeds: seeds, Listen: []string{"/ip4/127.0.0.1/tcp/0"}},
+			Identity:      key,
+			Members:       members,
+			AllowLoopback: true,
+			Peering:       p2p.Peering{Seeds: seeds, Listen: []string{"/ip4/127.0.0.1/tcp/0"}},
 		})
 		if err != nil {
 			log.Fatal(err)

@@ -18,15 +18,13 @@ import (
 	manet "github.com/multiformats/go-multiaddr/net"
 
 	"github.com/frostfed/frostfed/p2p/discovery"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // silentListener returns a socket at which connections open and get no answer, and its address.
 func silentListener(t *testing.T) (net.Listener, ma.Multiaddr) {
 	t.Helper()
-	listener, err := manet.Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := must.Get(manet.Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")))
 	t.Cleanup(func() { _ = listener.Close() })
 	return manet.NetListener(listener), listener.Multiaddr()
 }
@@ -50,12 +48,14 @@ func TestEndlessAnswerOfAWebSocketServerIsNotKeptInMemory(t *testing.T) {
 				_, err = conn.Write(chunk)
 			}
 		}()
+
 		prober, err := NewProber("test", false, proxy)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, err = prober.Dial(deadline(t), start(t, config(t, "bob", nil)).ID(), []string{addr.String() + "/ws"})
-		_, _ = prober.Close(), listener.Close()
+		must.Do(t, err)
+		bob := start(t, config(t, "bob", nil))
+		_, err = prober.Dial(deadline(t), bob.ID(), []string{addr.String() + "/ws"})
+		prober.Close()
+		listener.Close()
+
 		if got := <-sent; err == nil || got == 0 || got == enough {
 			t.Errorf("%s: the server has sent a header of %d MiB (error: %v), want an early end", name, got, err)
 		}
@@ -71,7 +71,8 @@ func TestProxyGetsNoNameFromANonMember(t *testing.T) {
 		"/dns4/bob.example.org/tcp/1", "/dns4/relay.example.org/tcp/1/p2p/" + relay.String() + "/p2p-circuit",
 	}}
 	alice := start(t, cfg)
-	for _, c := range []struct {
+
+	tests := []struct {
 		id   peer.ID
 		addr string
 		want bool
@@ -82,7 +83,9 @@ func TestProxyGetsNoNameFromANonMember(t *testing.T) {
 		{nobody, "/ip4/51.0.0.1/tcp/4001", true},
 		{ids[1], "/dns4/bob.example.org/tcp/1", true},
 		{relay, "/dns4/relay.example.org/tcp/1", true},
-	} {
+	}
+
+	for _, c := range tests {
 		if got := alice.gate.InterceptAddrDial(c.id, ma.StringCast(c.addr)); got != c.want {
 			t.Errorf("may dial %s at %s = %v, want %v", c.id, c.addr, got, c.want)
 		}
@@ -92,14 +95,16 @@ func TestProxyGetsNoNameFromANonMember(t *testing.T) {
 func TestUnresponsiveFalseAddressesDoNotCrowdOutTheTrueAddress(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		closeRouters(t)
-		bobs := atHome(t, 1, 2)
-		bobs.Members = nil
-		bobs.Listen = []string{"/ip4/51.1.0.1/tcp/9470"}
-		bobs.PublicNetwork = false
-		alices := atHome(t, 0, 2)
-		alices.Members, alices.PublicNetwork = nil, false
-		bob, alice := start(t, bobs), start(t, alices)
-		addrs := []ma.Multiaddr{ma.StringCast(bobs.Listen[0])}
+		bobConfig := atHome(t, 1, 2)
+		bobConfig.Members = nil
+		bobConfig.Listen = []string{"/ip4/51.1.0.1/tcp/9470"}
+		bobConfig.PublicNetwork = false
+		aliceConfig := atHome(t, 0, 2)
+		aliceConfig.Members = nil
+		aliceConfig.PublicNetwork = false
+		bob, alice := start(t, bobConfig), start(t, aliceConfig)
+
+		addrs := []ma.Multiaddr{ma.StringCast(bobConfig.Listen[0])}
 		for i := range 40 { // libp2p dials low ports first
 			addrs = append(addrs, ma.StringCast(fmt.Sprintf("/ip4/52.9.0.%d/tcp/1", i+1)))
 		}
@@ -130,9 +135,12 @@ func TestFastMaliciousServerDoesNotEndAPublicSearch(t *testing.T) {
 		ipfs := ipfsNetwork(t, 2)
 		alice := start(t, atHome(t, 0, 1, ipfs[0].seed))
 		eventually(t, "both servers are known", func() bool { return alice.find.Servers() == 2 })
-		sought, honest := numbered(t, 100), ma.StringCast("/ip4/52.1.0.1/tcp/9470")
+
+		sought := numbered(t, 100)
+		honest := ma.StringCast("/ip4/52.1.0.1/tcp/9470")
 		answerProviders(ipfs[0], 0, sought, ma.StringCast("/ip4/52.2.0.1/tcp/1"))
 		answerProviders(ipfs[1], 1500*time.Millisecond, sought, honest)
+
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if found, err := alice.find.Lookup(ctx, sought); !ma.Contains(found, honest) {

@@ -13,6 +13,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
 
@@ -27,25 +28,25 @@ func addressFlooder(tb testing.TB, to *node, i int, protocols ...string) *rawpee
 			m.ListenAddrs = append(m.ListenAddrs,
 				ma.StringCast(fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", 1+part*750+port)).Bytes())
 		}
-		raw, err := proto.Marshal(m)
-		if err != nil {
-			tb.Fatal(err)
-		}
+		raw := must.Get(proto.Marshal(m))
 		reply = append(binary.AppendUvarint(reply, uint64(len(raw))), raw...)
 	}
+
 	target := info(tb, to)
 	c, err := rawpeer.Dial(deadline(tb), target, rawpeer.Options{
 		Dialer: from(tb, netip.AddrFrom4([4]byte{127, 9, byte(i >> 8), byte(i)})),
-		Answer: func(s network.MuxedStream) { s.Write(reply); s.Close() },
+		Answer: func(s network.MuxedStream) {
+			s.Write(reply)
+			s.Close()
+		},
 	})
-	if err != nil {
-		tb.Fatal(err)
-	}
+	must.Do(tb, err)
 	return c
 }
 
 // addressFlooders returns the peers whose claimed addresses n has stored.
-func addressFlooders(n *node) (out []peer.ID) {
+func addressFlooders(n *node) []peer.ID {
+	var out []peer.ID
 	for _, id := range n.host.Network().Peers() {
 		if agent, _ := n.host.Peerstore().Get(id, "AgentVersion"); agent == "flooder" {
 			out = append(out, id)
@@ -60,6 +61,7 @@ func TestNonMembersAreForgotten(t *testing.T) {
 		alice := start(t, config(t, "alice", ids))
 		bob := start(t, config(t, "bob", ids, alice.Addrs()[0]))
 		alice.awaitUp(ids...)
+
 		const nonMembers = 20
 		var conns []*rawpeer.Conn
 		for i := range nonMembers {
@@ -68,9 +70,10 @@ func TestNonMembersAreForgotten(t *testing.T) {
 		eventually(t, "all addresses have arrived", func() bool { return len(addressFlooders(alice)) == nonMembers })
 		for _, id := range addressFlooders(alice) {
 			if known := alice.host.Peerstore().Addrs(id); len(known) < 100 || len(known) > 500 {
-				t.Errorf("%d addresses of a non-member are known", len(known))
+				t.Errorf("%d addresses of a non-member are known, want 100 to 500", len(known))
 			}
 		}
+
 		for _, c := range conns {
 			c.Close()
 		}

@@ -34,7 +34,7 @@ func (n *node) hasFrame(body []byte) bool {
 }
 
 // Alice forwards to bob all that one faulty source may send. Neither her own frames nor those of another source wait
-// long behind that, and a fast line carries all of it, however distant bob is.
+// long behind that, and a fast link carries all of it, however distant bob is.
 func TestForwardedFramesCrowdNobodyOut(t *testing.T) {
 	tests := []struct {
 		name       string
@@ -68,8 +68,10 @@ func TestForwardedFramesCrowdNobodyOut(t *testing.T) {
 					alice.Send(bob.ID(), protocols.Overlay, junk)
 					time.Sleep(attacks.Interval * time.Millisecond)
 				}
+
 				own := []byte("vote")
-				forwarded, small := sources[1].Next(attacks.Floods).Body, sources[2].Next(attacks.LinkStates).Body
+				forwarded := sources[1].Next(attacks.Floods).Body
+				small := sources[2].Next(attacks.LinkStates).Body
 				alice.Send(bob.ID(), protocols.Log, own)
 				alice.Send(bob.ID(), protocols.Overlay, forwarded)
 				alice.Send(bob.ID(), protocols.Overlay, small)

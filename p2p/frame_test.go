@@ -35,11 +35,13 @@ func FuzzReadFrame(f *testing.F) {
 	f.Add([]byte{0, 0, 0, 0})
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff, 1})
 	f.Add([]byte{0, 0, 0, 9, 1})
+
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, ids := roster(t, 1)
 		h := &Host{timing: fast}
 		l := newLink(ids[0], []protocols.Protocol{protocols.Echo})
 		s := &fakeStream{in: b}
+
 		var again []byte
 		for {
 			before := len(b) - len(s.in)
@@ -48,10 +50,12 @@ func FuzzReadFrame(f *testing.F) {
 				if !bytes.Equal(again, b[:before]) {
 					t.Fatalf("%x reads as %x", b[:before], again)
 				}
-				if rest := b[before:]; len(rest) == 0 && err != io.EOF {
+				rest := b[before:]
+				if len(rest) == 0 && err != io.EOF {
 					t.Fatalf("clean end reported as %v", err)
-				} else if len(rest) >= headerSize && bytes.Equal(rest[:headerSize], make([]byte, headerSize)) &&
-					!errors.Is(err, errFrameSize) {
+				}
+				isEmptyFrame := bytes.HasPrefix(rest, make([]byte, headerSize))
+				if isEmptyFrame && !errors.Is(err, errFrameSize) {
 					t.Fatalf("empty frame reported as %v", err)
 				}
 				return
@@ -71,6 +75,7 @@ func TestQueueBounds(t *testing.T) {
 	if n != maxQueueFrames {
 		t.Errorf("%d small frames fit, want %d", n, maxQueueFrames)
 	}
+
 	q = new(fifo)
 	n = 0
 	for fits(MaxFrame) {
@@ -85,8 +90,7 @@ func TestQueueBounds(t *testing.T) {
 }
 
 func TestInstances(t *testing.T) {
-	a, b := [instanceSize]byte{1}, [instanceSize]byte{2}
-	for name, test := range map[string]struct {
+	tests := map[string]struct {
 		observe []byte
 		want    bool
 	}{
@@ -101,7 +105,9 @@ func TestInstances(t *testing.T) {
 		"a new start beside two":        {[]byte{1, 2, 1, 2, 3, 1, 2}, true},
 		"inventing more than are kept":  {[]byte{1, 2, 3, 4, 5, 6, 1, 2}, false},
 		"nothing but zero, the default": {[]byte{0, 0, 0}, false},
-	} {
+	}
+
+	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			var in instances
 			for _, i := range test.observe {
@@ -112,14 +118,17 @@ func TestInstances(t *testing.T) {
 			}
 		})
 	}
+
+	// Two processes that keep alternating are reported only once.
+	a, b := [instanceSize]byte{1}, [instanceSize]byte{2}
 	l := &link{}
-	var news int
+	var reports int
 	for _, i := range [][instanceSize]byte{a, b, a, b, a, b} {
-		if _, n := l.observe(i); n {
-			news++
+		if _, newlyCloned := l.observe(i); newlyCloned {
+			reports++
 		}
 	}
-	if news != 1 {
-		t.Errorf("reported %d times, want once", news)
+	if reports != 1 {
+		t.Errorf("reported %d times, want once", reports)
 	}
 }

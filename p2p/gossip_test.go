@@ -16,6 +16,7 @@ import (
 
 	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // testRecords are address records of a format for tests: "record ID ISSUED ADDR...".
@@ -82,6 +83,7 @@ func TestMemberIntroducesMembers(t *testing.T) {
 		for _, n := range []*node{alice, bob, carol} {
 			n.awaitUp(ids...)
 		}
+
 		eventually(t, "carol saved an address record of bob", func() bool {
 			saved.mu.Lock()
 			defer saved.mu.Unlock()
@@ -89,10 +91,12 @@ func TestMemberIntroducesMembers(t *testing.T) {
 				return strings.HasPrefix(line, "record ")
 			})
 		})
+
 		carol.stop()
 		bob.stop()
 		moved := start(t, gossiping(t, "bob", ids, alice.Addrs()[0]))
 		alice.awaitCount(PeerUp{bob.ID()}, 2)
+
 		carol = start(t, carolConfig)
 		carol.awaitUp(ids...)
 		eventually(t, "carol knows where bob is, by his address record", func() bool {
@@ -105,7 +109,7 @@ func TestMemberIntroducesMembers(t *testing.T) {
 // Each member learns the address record of every other, also if it cannot connect to it. A full mesh passes none on.
 func TestAddressRecordsReachAllMembers(t *testing.T) {
 	names := []string{"alice", "bob", "carol", "dave", "erin"}
-	layouts := []struct {
+	topologies := []struct {
 		name     string
 		isLinked func(a, b int) bool
 		copies   int // how many times a member may receive each address record, on average
@@ -121,7 +125,7 @@ func TestAddressRecordsReachAllMembers(t *testing.T) {
 	}
 	address := func(i int) []string { return []string{fmt.Sprintf("/ip4/127.0.0.1/tcp/%d", 9000+i)} }
 
-	for _, layout := range layouts {
+	for _, topology := range topologies {
 		for _, pause := range []time.Duration{0, 5 * time.Second} {
 			run := func(t *testing.T) {
 				var nodes []*node
@@ -131,7 +135,7 @@ func TestAddressRecordsReachAllMembers(t *testing.T) {
 					cfg.Listen = address(i)
 					cfg.MemberAddrs = make(map[peer.ID][]string)
 					for j, id := range ids {
-						if layout.isLinked(i, j) {
+						if topology.isLinked(i, j) {
 							cfg.Neighbours = append(cfg.Neighbours, id)
 							cfg.MemberAddrs[id] = address(j)
 						}
@@ -149,12 +153,12 @@ func TestAddressRecordsReachAllMembers(t *testing.T) {
 					}
 					got := counter(t, n.metrics.addrRecords.WithLabelValues("new")) +
 						counter(t, n.metrics.addrRecords.WithLabelValues("known"))
-					if want := layout.copies * (len(ids) - 1); int(got) > want {
+					if want := topology.copies * (len(ids) - 1); int(got) > want {
 						t.Errorf("%s has received %v address records, want at most %d", names[i], got, want)
 					}
 				}
 			}
-			t.Run(fmt.Sprintf("%s, %v apart", layout.name, pause), func(t *testing.T) { virtually(t, run) })
+			t.Run(fmt.Sprintf("%s, %v apart", topology.name, pause), func(t *testing.T) { virtually(t, run) })
 		}
 	}
 }
@@ -168,17 +172,21 @@ func TestManyAddressRecordsOfOneMember(t *testing.T) {
 		bob := start(t, gossiping(t, "bob", ids, alice.Addrs()[0]))
 		alice.awaitUp(ids[:2]...)
 		bob.awaitUp(ids[:2]...)
-		received := func() (n float64) {
+
+		received := func() float64 {
+			n := 0.0
 			for _, outcome := range []string{"new", "known", "limited"} {
 				n += counter(t, bob.metrics.addrRecords.WithLabelValues(outcome))
 			}
 			return n
 		}
+
 		before := received()
 		for range 100 {
 			alice.find.HandleItem(ids[2], recordItem(recordText(ids[3], clock.Add(1), "/ip4/51.15.1.2/tcp/1")))
 			<-time.After(2 * fast.find.Gossip)
 		}
+
 		if n := received() - before; n == 0 || n > 4*8 {
 			t.Errorf("bob received %v address records, want 1 to 32", n)
 		}
@@ -191,7 +199,10 @@ type leavingBook struct {
 	leave func()
 }
 
-func (b *leavingBook) Save(protocols.NodeID, []string) error { b.leave(); return nil }
+func (b *leavingBook) Save(protocols.NodeID, []string) error {
+	b.leave()
+	return nil
+}
 
 // A member can send new address records of itself until the moment it is expelled.
 func TestMemberLeavesWhileItsAddressRecordIsSaved(t *testing.T) {
@@ -205,6 +216,7 @@ func TestMemberLeavesWhileItsAddressRecordIsSaved(t *testing.T) {
 			t.Error(err)
 		}
 	}
+
 	if !alice.find.HandleItem(ids[1], recordItem(recordText(ids[1], 10, "/ip4/51.15.1.2/tcp/1"))) {
 		t.Error("a good address record is a fault")
 	}
@@ -218,6 +230,7 @@ func TestOwnOlderAddressRecord(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, gossiping(t, "alice", ids))
+
 		ahead := clock.Load() + 1_000_000
 		alice.find.HandleItem(ids[1], recordItem(recordText(ids[0], ahead, "/ip4/51.15.1.2/tcp/1")))
 		eventually(t, "she signs a newer one", func() bool {
@@ -233,35 +246,45 @@ func TestPrivateAddressesAreForMembers(t *testing.T) {
 		_, ids := roster(t, 2)
 		lan := ma.StringCast("/ip4/192.168.7.7/tcp/9470")
 		cfg := gossiping(t, "alice", ids)
-		cfg.AllowLoopback, cfg.Reachability = false, ReachPublic
+		cfg.AllowLoopback = false
+		cfg.Reachability = ReachPublic
 		cfg.Announce = []string{lan.String(), "/ip4/51.15.1.2/tcp/9470"}
 		alice := start(t, cfg)
+
 		eve := nonMember(t, "eve")
 		at := peer.AddrInfo{
-			ID: alice.self, Addrs: ma.FilterAddrs(alice.host.Network().ListenAddresses(), manet.IsIPLoopback),
+			ID:    alice.self,
+			Addrs: ma.FilterAddrs(alice.host.Network().ListenAddresses(), manet.IsIPLoopback),
 		}
-		if err := eve.Connect(deadline(t), at); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, eve.Connect(deadline(t), at))
 		eventually(t, "eve learns the public address", func() bool {
 			return ma.Contains(eve.Peerstore().Addrs(alice.self), ma.StringCast("/ip4/51.15.1.2/tcp/9470"))
 		})
 		if ma.Contains(eve.Peerstore().Addrs(alice.self), lan) {
 			t.Error("a non-member has learnt the private address")
 		}
+
 		var addrs []string
-		eventually(t, "she has a record", func() bool { _, addrs = alice.recordOf(alice.self); return len(addrs) > 0 })
+		eventually(t, "she has a record", func() bool {
+			_, addrs = alice.recordOf(alice.self)
+			return len(addrs) > 0
+		})
 		if slices.Contains(addrs, lan.String()) {
 			t.Error("the address record names the private address")
 		}
+
 		bobConfig := gossiping(t, "bob", ids)
-		bobConfig.AllowLoopback, bobConfig.Reachability = false, ReachPublic
+		bobConfig.AllowLoopback = false
+		bobConfig.Reachability = ReachPublic
 		bobConfig.MemberAddrs = map[peer.ID][]string{alice.self: {at.Addrs[0].String()}}
 		bob := start(t, bobConfig)
 		bob.awaitUp(ids...)
 		eventually(t, "bob learns it", func() bool { return ma.Contains(bob.find.Addrs(alice.self), lan) })
-		if !bob.find.IsTrustedAddr(alice.self, lan) || bob.find.IsTrustedAddr(eve.ID(), lan) {
-			t.Error("want the private address trusted for alice, and not for eve")
+		if !bob.find.IsTrustedAddr(alice.self, lan) {
+			t.Error("the private address is not trusted for alice")
+		}
+		if bob.find.IsTrustedAddr(eve.ID(), lan) {
+			t.Error("the private address is trusted for eve")
 		}
 	})
 }
@@ -273,9 +296,8 @@ func TestPrivateAddressesAreNotDialed(t *testing.T) {
 		cfg.AllowLoopback = false
 		alice := start(t, cfg)
 		bait := nonMember(t, "mallory")
-		if err := bait.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, bait.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")))
+
 		err := alice.paths.Dial(deadline(t), peer.AddrInfo{ID: bait.ID(), Addrs: bait.Addrs()})
 		if err == nil || alice.paths.Connected(bait.ID()) {
 			t.Fatal("alice dialed a private address from a non-member")

@@ -20,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/p2p/reach"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -66,22 +67,18 @@ func key(tb testing.TB, name string) (crypto.PrivKey, peer.ID) {
 	tb.Helper()
 	seed := sha256.Sum256([]byte(name))
 	k, _, err := crypto.GenerateEd25519Key(bytes.NewReader(seed[:]))
-	if err != nil {
-		tb.Fatal(err)
-	}
-	id, err := peer.IDFromPrivateKey(k)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	must.Do(tb, err)
+	id := must.Get(peer.IDFromPrivateKey(k))
 	return k, id
 }
 
 // roster returns the names and IDs of n members.
 func roster(tb testing.TB, n int) (names []string, ids []peer.ID) {
-	for i := range n {
-		name := []string{"alice", "bob", "carol", "dave", "erin", "frank", "grace"}[i]
+	all := []string{"alice", "bob", "carol", "dave", "erin", "frank", "grace"}
+	for _, name := range all[:n] {
 		_, id := key(tb, name)
-		names, ids = append(names, name), append(ids, id)
+		names = append(names, name)
+		ids = append(ids, id)
 	}
 	return names, ids
 }
@@ -120,6 +117,7 @@ func start(tb testing.TB, cfg Config) *node {
 	if err != nil {
 		tb.Fatalf("new: %v", err)
 	}
+
 	n := &node{Host: h, tb: tb, changed: make(chan struct{}), done: make(chan struct{})}
 	go func() {
 		defer close(n.done)
@@ -149,7 +147,8 @@ func (n *node) await(what string, ok func([]Event) bool) {
 	defer cancel()
 	for {
 		n.mu.Lock()
-		fine, changed := ok(n.seen), n.changed
+		fine := ok(n.seen)
+		changed := n.changed
 		seen := len(n.seen)
 		n.mu.Unlock()
 		if fine {
@@ -216,6 +215,7 @@ func eventually(tb testing.TB, what string, ok func() bool) {
 	within(tb, patience, what, ok)
 }
 
+// within is like eventually, but fails after d.
 func within(tb testing.TB, d time.Duration, what string, ok func() bool) {
 	tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), d)
@@ -245,19 +245,15 @@ func bareHost(tb testing.TB, cfg barehost.Config) host.Host {
 		cfg.Transport = n.Transport()
 	}
 	h, err := barehost.New(cfg)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	must.Do(tb, err)
 	tb.Cleanup(func() { h.Close() })
 	return h
 }
 
+// info returns the ID and the first address of a node, for dialing it.
 func info(tb testing.TB, n *node) peer.AddrInfo {
 	tb.Helper()
-	i, err := peer.AddrInfoFromString(n.Addrs()[0])
-	if err != nil {
-		tb.Fatal(err)
-	}
+	i := must.Get(peer.AddrInfoFromString(n.Addrs()[0]))
 	return *i
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestFiveMembersFindEachOtherFromOneSeed(t *testing.T) {
@@ -23,15 +24,19 @@ func TestFiveMembersFindEachOtherFromOneSeed(t *testing.T) {
 		for _, n := range nodes {
 			n.awaitUp(ids...)
 		}
+
 		for i := range ids {
 			eventually(t, "every member is described", func() bool {
 				return !slices.ContainsFunc(nodes[i].Peers(), func(p PeerInfo) bool {
-					return !p.Up || !p.Connected || !p.Direct || p.Addr == "" || p.RTT <= 0 ||
-						p.LastSeen.IsZero() || !strings.HasPrefix(p.Agent, "frostfed-test/") || p.LastError != "" ||
-						p.Cloned
+					connected := p.Up && p.Connected && p.Direct && p.Addr != ""
+					measured := p.RTT > 0 && !p.LastSeen.IsZero()
+					identified := strings.HasPrefix(p.Agent, "frostfed-test/")
+					healthy := p.LastError == "" && !p.Cloned
+					return !connected || !measured || !identified || !healthy
 				})
 			})
 		}
+
 		for _, a := range nodes {
 			for _, b := range nodes {
 				if a == b {
@@ -56,7 +61,7 @@ func TestSeedNeedNotBeMember(t *testing.T) {
 		alice.awaitUp(ids...)
 		bob.awaitUp(ids...)
 		if s := alice.Seeds(); len(s) != 1 || !s[0].Connected || s[0].LastError != "" {
-			t.Errorf("unexpected state of the seed nodes: %+v", s)
+			t.Errorf("seed nodes = %+v, want one that is connected without an error", s)
 		}
 	})
 }
@@ -68,6 +73,7 @@ func TestFramesKeepOrderAndSize(t *testing.T) {
 		bob := start(t, config(t, "bob", ids, alice.Addrs()[0]))
 		alice.awaitUp(ids...)
 		bob.awaitUp(ids...)
+
 		var want []string
 		for i, size := range []int{1, 2, batchSize, MaxFrame - 1, MaxFrame, 7} {
 			body := make([]byte, size)
@@ -78,6 +84,7 @@ func TestFramesKeepOrderAndSize(t *testing.T) {
 				t.Fatalf("send %d bytes refused", size)
 			}
 		}
+
 		bob.await("all frames", func(events []Event) bool {
 			var got []string
 			for _, e := range events {
@@ -98,14 +105,10 @@ func TestFramesKeepOrderAndSize(t *testing.T) {
 func TestNewRefuses(t *testing.T) {
 	_, ids := roster(t, 2)
 	rsa, _, err := crypto.GenerateRSAKeyPair(2048, rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	rsaID, err := peer.IDFromPrivateKey(rsa)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, test := range map[string]struct {
+	must.Do(t, err)
+	rsaID := must.Get(peer.IDFromPrivateKey(rsa))
+
+	tests := map[string]struct {
 		change func(*Config)
 		want   error  // either the expected error,
 		text   string // or text that the error must contain
@@ -126,17 +129,23 @@ func TestNewRefuses(t *testing.T) {
 			c.Listen = append(c.Listen, "/ip4/127.0.0.1/udp/0/quic-v1")
 		}, text: "/ip4/127.0.0.1/udp/0/quic-v1"},
 		"broken address book": {change: func(c *Config) { c.AddrBook = brokenBook{} }, want: errBroken},
-	} {
+	}
+
+	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			cfg := config(t, "alice", ids)
 			test.change(&cfg)
+
 			h, err := New(t.Context(), cfg)
 			if err == nil {
 				h.Close()
 				t.Fatal("New succeeded, want an error")
 			}
-			if (test.want != nil && !errors.Is(err, test.want)) || !strings.Contains(err.Error(), test.text) {
-				t.Fatalf("unexpected result: error %v", err)
+			if test.want != nil && !errors.Is(err, test.want) {
+				t.Fatalf("New: %v, want %v", err, test.want)
+			}
+			if !strings.Contains(err.Error(), test.text) {
+				t.Fatalf("New: %v, want an error with %q", err, test.text)
 			}
 		})
 	}
@@ -154,9 +163,11 @@ func TestAnnouncedAddressesAreAdded(t *testing.T) {
 		cfg := config(t, "alice", nil)
 		cfg.Announce = []string{"/dns4/alice.example/tcp/7700"}
 		got := strings.Join(start(t, cfg).Addrs(), " ")
-		if !strings.Contains(got, "/ip4/127.0.0.1/tcp/") ||
-			!strings.Contains(got, "/dns4/alice.example/tcp/7700/p2p/") {
-			t.Fatalf("addresses: %s", got)
+		if !strings.Contains(got, "/ip4/127.0.0.1/tcp/") {
+			t.Fatalf("addresses = %s, want the listen address among them", got)
+		}
+		if !strings.Contains(got, "/dns4/alice.example/tcp/7700/p2p/") {
+			t.Fatalf("addresses = %s, want the announced address among them", got)
 		}
 	})
 }
@@ -168,6 +179,7 @@ func TestUseAfterClose(t *testing.T) {
 		bob := start(t, config(t, "bob", ids, alice.Addrs()[0]))
 		alice.awaitUp(ids...)
 		bob.awaitUp(ids...)
+
 		alice.stop()
 		if alice.Send(bob.ID(), protocols.Echo, []byte("late")) {
 			t.Error("a closed host accepts frames")

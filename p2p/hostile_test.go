@@ -24,24 +24,19 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // open connects mallory to n and opens a stream, on which she writes b.
 func open(t *testing.T, mallory host.Host, n *node, id protocol.ID, b []byte) network.Stream {
 	t.Helper()
-	if err := mallory.Connect(deadline(t), info(t, n)); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, mallory.Connect(deadline(t), info(t, n)))
 	s, err := mallory.NewStream(deadline(t), n.self, id)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	if _, err := s.Write(b); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.SetReadDeadline(time.Now().Add(patience)); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, s.SetReadDeadline(time.Now().Add(patience)))
 	return s
 }
 
@@ -60,15 +55,14 @@ func resetCode(t *testing.T, s network.Stream) network.StreamErrorCode {
 func counter(t *testing.T, c prometheus.Counter) float64 {
 	t.Helper()
 	var m dto.Metric
-	if err := c.Write(&m); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, c.Write(&m))
 	return m.GetCounter().GetValue()
 }
 
-func (n *node) frames() (count int) {
+func (n *node) frames() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	count := 0
 	for _, e := range n.seen {
 		if _, ok := e.(Frame); ok {
 			count++
@@ -82,15 +76,17 @@ func TestNonMemberIsRefusedAndCounted(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		mallory := nonMember(t, "mallory")
+
 		for i, id := range []protocol.ID{wireID(protocols.Echo), wireID(protocols.Sign), heartbeatID} {
 			s := open(t, mallory, alice, id, appendFrame(nil, []byte("let me in")))
 			if code := resetCode(t, s); code != network.StreamGated {
-				t.Errorf("%s: reset with %#x", id, code)
+				t.Errorf("%s: reset with %#x, want StreamGated", id, code)
 			}
 			if got := counter(t, alice.metrics.refused); got != float64(i+1) {
 				t.Errorf("refused %v streams, want %d", got, i+1)
 			}
 		}
+
 		if alice.frames() != 0 {
 			t.Error("a non-member's frame came through")
 		}
@@ -105,14 +101,15 @@ func TestNotListedByPeer(t *testing.T) {
 		_, ids := roster(t, 3)
 		alice := start(t, config(t, "alice", ids[2:]))               // does not know bob
 		bob := start(t, config(t, "bob", ids, alice.Addrs()[0]))     // thinks alice is a member
-		carol := start(t, config(t, "carol", ids, alice.Addrs()[0])) // both do
+		carol := start(t, config(t, "carol", ids, alice.Addrs()[0])) // she and alice list each other
 		carol.awaitUp(ids...)
+
 		eventually(t, "bob learns why", func() bool {
 			return bob.Peers()[0].LastError == errRefused.Error() || bob.Peers()[1].LastError == errRefused.Error()
 		})
 		for _, p := range bob.Peers() {
 			if p.ID == alice.ID() && (p.Up || !p.Connected) {
-				t.Errorf("alice, as bob sees her: %+v", p)
+				t.Errorf("alice, as bob sees her: %+v; want connected, but not up", p)
 			}
 		}
 		if bob.Send(alice.ID(), protocols.Echo, []byte("x")) {
@@ -128,19 +125,25 @@ func TestBadFrameSizeIsAFault(t *testing.T) {
 			virtually(t, func(t *testing.T) {
 				alice := start(t, config(t, "alice", ids))
 				bob := nonMember(t, "bob") // has a member's identity, but violates the protocol
+
 				s := open(t, bob, alice, wireID(protocols.Sign), binary.BigEndian.AppendUint32(nil, header))
 				if code := resetCode(t, s); code != network.StreamProtocolViolation {
 					t.Errorf("the stream was reset with the unexpected code %#x", code)
 				}
 				alice.awaitEvent(PeerFault{protocols.Fault{
-					Culprit: protocols.NodeID(bob.ID()), Kind: FaultFrameSize, Detail: string(protocols.Sign),
+					Culprit: protocols.NodeID(bob.ID()),
+					Kind:    FaultFrameSize,
+					Detail:  string(protocols.Sign),
 				}})
 				if got := counter(t, alice.metrics.faults.WithLabelValues(FaultFrameSize)); got != 1 {
-					t.Errorf("%v faults counted", got)
+					t.Errorf("%v faults counted, want 1", got)
 				}
+
 				open(t, bob, alice, wireID(protocols.Sign), appendFrame(nil, []byte("sorry")))
 				alice.awaitEvent(Frame{
-					From: protocols.NodeID(bob.ID()), Protocol: protocols.Sign, Body: []byte("sorry"),
+					From:     protocols.NodeID(bob.ID()),
+					Protocol: protocols.Sign,
+					Body:     []byte("sorry"),
 				})
 			})
 		})
@@ -152,11 +155,15 @@ func TestTruncatedFrameIsDiscarded(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		bob := nonMember(t, "bob")
+
 		whole := appendFrame(nil, []byte("one whole frame"))
 		s := open(t, bob, alice, wireID(protocols.Echo), append(whole, 0, 0, 1, 0, 'x'))
 		alice.awaitEvent(Frame{
-			From: protocols.NodeID(bob.ID()), Protocol: protocols.Echo, Body: []byte("one whole frame"),
+			From:     protocols.NodeID(bob.ID()),
+			Protocol: protocols.Echo,
+			Body:     []byte("one whole frame"),
 		})
+
 		s.CloseWrite()
 		resetCode(t, s)
 		if alice.frames() != 1 {
@@ -171,21 +178,18 @@ func TestHalfOpenFloodDoesNotBlockMembers(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
 		alice := start(t, config(t, "alice", ids))
-		target, err := manet.ToNetAddr(alice.host.Addrs()[0])
-		if err != nil {
-			t.Fatal(err)
-		}
+
+		target := must.Get(manet.ToNetAddr(alice.host.Addrs()[0]))
 		dialer := from(t, netip.AddrFrom4([4]byte{127, 0, 0, 2}))
 		for i := range 300 { // the limit is 2*(2n+32) = 76 in all
 			c, err := dialer.DialContext(deadline(t), "tcp", target.String())
-			if err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, err)
 			defer c.Close()
 			if i%2 == 0 {
 				c.Write([]byte("\x13/multistream/1.0")) // an error means that it was closed already
 			}
 		}
+
 		began := time.Now()
 		for _, name := range []string{"bob", "carol"} {
 			cfg := config(t, name, ids, alice.Addrs()[0])
@@ -211,40 +215,40 @@ func TestHalfOpenFloodAndNAT(t *testing.T) {
 
 func testHalfOpenFloodAndNAT(t *testing.T, seed bool) {
 	_, ids := roster(t, 2)
-	alices := config(t, "alice", ids)
+	aliceConfig := config(t, "alice", ids)
 	if seed {
-		alices.Members, alices.RelayFor = nil, ids[1:]
+		aliceConfig.Members = nil
+		aliceConfig.RelayFor = ids[1:]
 	}
-	alices.AddrBook = &memBook{saved: make(map[protocols.NodeID][]string)}
-	alice := start(t, alices)
-	bobs := config(t, "bob", ids, alice.Addrs()[0])
-	bobs.Listen = nil
-	bobs.transport = internetOf(t).TransportAt(netip.AddrFrom4([4]byte{127, 7, 7, 7}))
-	bob := start(t, bobs)
+	aliceConfig.AddrBook = &memBook{saved: make(map[protocols.NodeID][]string)}
+	alice := start(t, aliceConfig)
+
+	bobConfig := config(t, "bob", ids, alice.Addrs()[0])
+	bobConfig.Listen = nil
+	bobConfig.transport = internetOf(t).TransportAt(netip.AddrFrom4([4]byte{127, 7, 7, 7}))
+	bob := start(t, bobConfig)
 	connected := func() bool { return bob.paths.Connected(alice.self) && alice.paths.Connected(bob.self) }
 	eventually(t, "they meet", connected)
 	time.Sleep(time.Second) // until each knows the other's addresses
+
 	for _, restarts := range []string{"bob", "alice and bob"} {
 		bob.stop()
 		if restarts != "bob" {
-			alices.Listen = []string{alice.host.Addrs()[0].String()}
+			aliceConfig.Listen = []string{alice.host.Addrs()[0].String()}
 			alice.stop()
-			alice = start(t, alices)
+			alice = start(t, aliceConfig)
 		}
-		target, err := manet.ToNetAddr(alice.host.Addrs()[0])
-		if err != nil {
-			t.Fatal(err)
-		}
+
+		target := must.Get(manet.ToNetAddr(alice.host.Addrs()[0]))
 		for i := range 300 {
-			c, err := from(t, netip.AddrFrom4([4]byte{127, 0, 1, byte(1 + i%8)})).DialContext(deadline(t), "tcp",
-				target.String())
-			if err != nil {
-				t.Fatal(err)
-			}
+			dialer := from(t, netip.AddrFrom4([4]byte{127, 0, 1, byte(1 + i%8)}))
+			c, err := dialer.DialContext(deadline(t), "tcp", target.String())
+			must.Do(t, err)
 			defer c.Close()
 		}
+
 		began := time.Now()
-		bob = start(t, bobs)
+		bob = start(t, bobConfig)
 		eventually(t, "they meet again", connected)
 		if took := time.Since(began); took > 3*time.Second { // libp2p gives a handshake 15 s
 			t.Errorf("%s restarted: they met after %v", restarts, took)
@@ -257,10 +261,7 @@ func TestTLSOnlyPeerIsRefused(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		k, _ := key(t, "bob")
-		tls, err := libp2ptls.New(libp2ptls.ID, k, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		tls := must.Get(libp2ptls.New(libp2ptls.ID, k, nil))
 		bob := bareHost(t, barehost.Config{Identity: k, Security: tls})
 		if err := bob.Connect(deadline(t), info(t, alice)); err == nil {
 			t.Fatal("connected without noise")
@@ -272,10 +273,9 @@ func TestRSAPeerIsRefused(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		alice := start(t, config(t, "alice", nil))
 		k, _, err := crypto.GenerateKeyPair(crypto.RSA, 2048)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		mallory := bareHost(t, barehost.Config{Identity: k})
+
 		// The handshake ends for the dialer before the listener refuses, so Connect
 		// may succeed; identify, which needs an answer, may not.
 		mallory.Connect(deadline(t), info(t, alice))
@@ -295,9 +295,7 @@ func TestRSAPeerIsRefused(t *testing.T) {
 func puppet(t *testing.T, name string, answer bool) (host.Host, []string) {
 	t.Helper()
 	h := nonMember(t, name)
-	if err := h.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, h.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")))
 	h.SetStreamHandler(heartbeatID, func(s network.Stream) {
 		if answer {
 			answerPings(s)
@@ -305,10 +303,7 @@ func puppet(t *testing.T, name string, answer bool) (host.Host, []string) {
 		io.Copy(io.Discard, s)
 		s.Reset()
 	})
-	full, err := peer.AddrInfoToP2pAddrs(host.InfoFromHost(h))
-	if err != nil {
-		t.Fatal(err)
-	}
+	full := must.Get(peer.AddrInfoToP2pAddrs(host.InfoFromHost(h)))
 	return h, []string{full[0].String()}
 }
 
@@ -336,6 +331,7 @@ func TestSilentMemberIsDisconnected(t *testing.T) {
 			default:
 			}
 		}})
+
 		cfg := config(t, "alice", ids, addrs...)
 		cfg.timing.answer = 50 * time.Millisecond
 		alice := start(t, cfg)
@@ -346,6 +342,7 @@ func TestSilentMemberIsDisconnected(t *testing.T) {
 				t.Fatal("a member that answers nothing stays connected")
 			}
 		}
+
 		alice.mu.Lock()
 		defer alice.mu.Unlock()
 		for _, e := range alice.seen {
@@ -368,6 +365,7 @@ func TestLostHeartbeatIsTriedAgainSoon(t *testing.T) {
 			}
 			answerPings(s)
 		})
+
 		cfg := config(t, "alice", ids, addrs...)
 		cfg.timing.heartbeat = 2 * patience
 		alice := start(t, cfg)
@@ -397,6 +395,7 @@ func TestFullQueueDrops(t *testing.T) {
 		bob.SetStreamHandler(wireID(protocols.Echo), func(network.Stream) {}) // never reads
 		alice := start(t, config(t, "alice", ids, addrs...))
 		alice.awaitUp(ids...)
+
 		to := protocols.NodeID(bob.ID())
 		body := make([]byte, MaxFrame)
 		full := alice.metrics.drops.WithLabelValues(dropFull)
@@ -406,9 +405,10 @@ func TestFullQueueDrops(t *testing.T) {
 			}
 		}
 		if counter(t, full) != 1 {
-			t.Errorf("%v drops counted", counter(t, full))
+			t.Errorf("%v drops counted, want 1", counter(t, full))
 		}
-		for _, bad := range []struct {
+
+		badFrames := []struct {
 			to   protocols.NodeID
 			p    protocols.Protocol
 			body []byte
@@ -417,11 +417,14 @@ func TestFullQueueDrops(t *testing.T) {
 			{to, protocols.Echo, make([]byte, MaxFrame+1)},
 			{to, "echo/99", body},
 			{"nobody", protocols.Echo, body},
-		} {
+		}
+
+		for _, bad := range badFrames {
 			if alice.Send(bad.to, bad.p, bad.body) {
 				t.Errorf("sent %d bytes to %q on %s", len(bad.body), bad.to, bad.p)
 			}
 		}
+
 		if !alice.Send(to, protocols.Sign, []byte("x")) {
 			t.Error("a full queue of one protocol blocks another")
 		}
@@ -433,15 +436,14 @@ func TestFullQueueDrops(t *testing.T) {
 func TestFloodHoldsBackOnlyTheFlooder(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
-		alice, err := New(t.Context(), config(t, "alice", ids)) // events stay where they are
-		if err != nil {
-			t.Fatal(err)
-		}
+		alice, err := New(t.Context(), config(t, "alice", ids)) // unlike with start, nobody reads her events
+		must.Do(t, err)
 		defer alice.Close()
 		bob := start(t, config(t, "bob", ids, alice.Addrs()[0]))
 		carol := start(t, config(t, "carol", ids, alice.Addrs()[0]))
 		bob.awaitUp(ids...)
 		carol.awaitUp(ids...)
+
 		ctx := deadline(t)
 		next := func() Event {
 			select {
@@ -459,6 +461,7 @@ func TestFloodHoldsBackOnlyTheFlooder(t *testing.T) {
 				t.Fatalf("%T before PeerUp, PeerRelayed and PeerClock of both", e)
 			}
 		}
+
 		for sent := 0; bob.Send(alice.ID(), protocols.Echo, make([]byte, MaxFrame)); sent += MaxFrame {
 			if sent > 256<<20 {
 				t.Fatal("256 MiB were sent to a host that reads no events")
@@ -466,6 +469,7 @@ func TestFloodHoldsBackOnlyTheFlooder(t *testing.T) {
 		}
 		link := alice.link(bob.self)
 		eventually(t, "bob's inbox is full", func() bool { return len(link.inbox) == maxInbox })
+
 		if !carol.Send(alice.ID(), protocols.Echo, []byte("hello")) {
 			t.Fatal("carol cannot send")
 		}
@@ -489,6 +493,7 @@ func TestReadRateIsLimited(t *testing.T) {
 		h := &Host{timing: fast}
 		l := newLink(ids[1], []protocols.Protocol{protocols.Echo})
 		frame := appendFrame(nil, make([]byte, MaxFrame))
+
 		n := 0
 		for ; ; n++ {
 			// The read fails at once if its deadline comes before the bucket has enough tokens for the frame.
@@ -499,6 +504,7 @@ func TestReadRateIsLimited(t *testing.T) {
 				break
 			}
 		}
+
 		if burst := inboundBurst / (MaxFrame + frameCost); n < burst || n > 2*burst {
 			t.Errorf("read %d frames at once, want about %d", n, burst)
 		}

@@ -15,30 +15,35 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/bounds"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A wideArea is a federation with the default timing, public addresses and round trips of 100 ms, in virtual time.
 type wideArea struct {
-	t        *testing.T
-	ids      []peer.ID
-	configs  []Config
-	nodes    []*node
-	switched []atomic.Bool // the member's machine is switched off, and does not even refuse connections
+	t       *testing.T
+	ids     []peer.ID
+	configs []Config
+	nodes   []*node
+	isOff   []atomic.Bool // the member's machine is switched off, and does not even refuse connections
 }
 
 func newWideArea(t *testing.T, n int) *wideArea {
-	w := &wideArea{t: t, nodes: make([]*node, n), switched: make([]atomic.Bool, n)}
+	w := &wideArea{t: t, nodes: make([]*node, n), isOff: make([]atomic.Bool, n)}
 	net := internetOf(t)
 	net.Delay = 50 * time.Millisecond
-	net.Hole = func(to netip.AddrPort) bool { return w.switched[to.Addr().As4()[1]].Load() }
+	net.Hole = func(to netip.AddrPort) bool { return w.isOff[to.Addr().As4()[1]].Load() }
+
 	addrs := make(map[peer.ID][]string)
 	for i := range n {
 		_, id := key(t, fmt.Sprint("member", i))
-		w.ids, addrs[id] = append(w.ids, id), []string{fmt.Sprintf("/ip4/51.%d.0.2/tcp/9470", i)}
+		w.ids = append(w.ids, id)
+		addrs[id] = []string{fmt.Sprintf("/ip4/51.%d.0.2/tcp/9470", i)}
 	}
+
 	for i, id := range w.ids {
 		cfg := config(t, fmt.Sprint("member", i), w.ids)
-		cfg.timing, cfg.AllowLoopback = defaultTiming, false
+		cfg.timing = defaultTiming
+		cfg.AllowLoopback = false
 		cfg.Listen = addrs[id]
 		cfg.MemberAddrs = addrs
 		cfg.AddrRecords = testRecords{id}
@@ -46,6 +51,7 @@ func newWideArea(t *testing.T, n int) *wideArea {
 		w.configs = append(w.configs, cfg)
 		w.switchOn(i)
 	}
+
 	for _, n := range w.nodes {
 		n.awaitUp(w.ids...)
 	}
@@ -53,24 +59,27 @@ func newWideArea(t *testing.T, n int) *wideArea {
 }
 
 func (w *wideArea) switchOn(i int) {
-	w.switched[i].Store(false)
+	w.isOff[i].Store(false)
 	w.configs[i].Registerer = prometheus.NewRegistry()
 	w.nodes[i] = start(w.t, w.configs[i])
 }
 
 func (w *wideArea) switchOff(i int) {
-	w.switched[i].Store(true)
+	w.isOff[i].Store(true)
 	w.nodes[i].stop()
 }
 
 // idle lets time pass. It returns what each running member sends on average, in bytes a day, and how many look-ups
 // all of them make.
 func (w *wideArea) idle(span time.Duration) (bytesADay, lookups int) {
-	net, running := internetOf(w.t), 0
-	before, lookupsBefore := net.Sent(), w.lookups()
+	net := internetOf(w.t)
+	running := 0
+	before := net.Sent()
+	lookupsBefore := w.lookups()
 	<-time.After(span)
+
 	for i := range w.nodes {
-		if !w.switched[i].Load() {
+		if !w.isOff[i].Load() {
 			running++
 		}
 	}
@@ -78,12 +87,11 @@ func (w *wideArea) idle(span time.Duration) (bytesADay, lookups int) {
 	return int(each * float64(24*time.Hour) / float64(span)), w.lookups() - lookupsBefore
 }
 
-func (w *wideArea) lookups() (count int) {
+func (w *wideArea) lookups() int {
+	count := 0
 	for _, cfg := range w.configs {
 		families, err := cfg.Registerer.(*prometheus.Registry).Gather()
-		if err != nil {
-			w.t.Fatal(err)
-		}
+		must.Do(w.t, err)
 		for _, family := range families {
 			if family.GetName() == "frostfed_p2p_dht_lookup_seconds" {
 				for _, m := range family.GetMetric() {
@@ -111,6 +119,7 @@ func TestIdleTrafficOfSixteenMembers(t *testing.T) {
 				t.Errorf("%s: a member sends %d bytes a day, want at most %d", what, got, most)
 			}
 		}
+
 		check("all up", bounds.Idle)
 		for i := range 5 {
 			w.switchOff(i)
@@ -124,10 +133,12 @@ func TestLookupsForAnAbsentMemberBackOffAndAreShared(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		w := newWideArea(t, 6)
 		w.switchOff(0)
-		if _, got := w.idle(10 * time.Minute); got < searchers || got > 12*searchers {
+		_, got := w.idle(10 * time.Minute)
+		if got < searchers || got > 12*searchers {
 			t.Errorf("%d look-ups in the first 10 minutes, want %d to %d", got, searchers, 12*searchers)
 		}
-		if _, got := w.idle(30 * time.Minute); got < searchers || got > 4*searchers {
+		_, got = w.idle(30 * time.Minute)
+		if got < searchers || got > 4*searchers {
 			t.Errorf("%d look-ups in the next 30 minutes, want %d to %d", got, searchers, 4*searchers)
 		}
 
@@ -145,15 +156,21 @@ func TestLookupsForAnAbsentMemberBackOffAndAreShared(t *testing.T) {
 func TestManyAbsentMembersCauseNoMoreLookupsThanOne(t *testing.T) {
 	level.Need(t, level.CI)
 	virtually(t, func(t *testing.T) {
-		const members, running, span = 12, 6, 2 * time.Minute
+		const (
+			members = 12
+			running = 6
+			span    = 2 * time.Minute
+		)
 		w := newWideArea(t, members)
 		for i := running; i < members; i++ {
 			w.switchOff(i)
 		}
 		w.idle(30 * time.Second) // until the members have noticed
+
 		// Each running member sees running-1 members up, and so pauses that many seconds between two look-ups.
 		most := running * (1 + int(span/((running-1)*defaultTiming.searchSpacing)))
-		if _, got := w.idle(span); got == 0 || got > most {
+		_, got := w.idle(span)
+		if got == 0 || got > most {
 			t.Errorf("%d look-ups in %v, want 1 to %d", got, span, most)
 		} else {
 			t.Logf("%d look-ups in %v, of at most %d", got, span, most)
@@ -172,7 +189,7 @@ func TestAbsenceIsPaced(t *testing.T) {
 	start := time.Unix(1e9, 0)
 	last := start.Add(24 * time.Hour)
 	away := absence{since: start, dialed: last, lookedUp: last}
-	for _, c := range []struct {
+	tests := []struct {
 		after                             time.Duration
 		quorum, searcher, dial, lookingUp bool
 	}{
@@ -182,7 +199,9 @@ func TestAbsenceIsPaced(t *testing.T) {
 		{after: 15 * time.Minute, quorum: true, searcher: true, dial: true, lookingUp: true},
 		{after: 15 * time.Minute, dial: true, lookingUp: true},
 		{after: 6 * time.Hour, quorum: true, dial: true, lookingUp: true}, // the searchers may be faulty
-	} {
+	}
+
+	for _, c := range tests {
 		now := last.Add(c.after)
 		dial := away.dialIsDue(now, defaultTiming, c.quorum)
 		lookingUp := away.lookupIsDue(now, defaultTiming, c.quorum, c.searcher)
@@ -193,16 +212,22 @@ func TestAbsenceIsPaced(t *testing.T) {
 }
 
 func TestLostPathIsNoticedSoonerWithWork(t *testing.T) {
-	for _, c := range []struct {
+	tests := []struct {
 		name  string
 		sends bool
 		most  time.Duration
-	}{{"idle", false, 26 * time.Second}, {"with work", true, 16 * time.Second}} {
+	}{
+		{"idle", false, 26 * time.Second},
+		{"with work", true, 16 * time.Second},
+	}
+
+	for _, c := range tests {
 		t.Run(c.name, func(t *testing.T) {
 			virtually(t, func(t *testing.T) {
 				w := newWideArea(t, 2)
 				alice, bob := w.nodes[0], w.nodes[1]
 				w.idle(time.Minute + 2*time.Second) // until just after a heartbeat
+
 				internetOf(t).Forget()
 				w.switchOff(1)
 				if c.sends {
@@ -243,11 +268,13 @@ func TestMemberThatAnswersLateKeepsItsConnectionWhileItSends(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		w := newWideArea(t, 2)
 		alice, bob := w.nodes[0], w.nodes[1]
+
 		conn := ignorePings(bob, alice)
 		sendFor(4*maxPongWait, bob, alice)
 		if conn.IsClosed() {
 			t.Error("alice has closed the connection, although bob's frames arrive")
 		}
+
 		// Bob must really fall silent, because his own pings are signs of life too.
 		internetOf(t).Forget()
 		w.switchOff(1)
@@ -268,6 +295,7 @@ func TestRelayThatCarriesLittleAndNoPongIsLeft(t *testing.T) {
 		}
 		alice, bob := member("alice"), member("bob")
 		<-time.After(time.Minute)
+
 		ignorePings(bob, alice)
 		sendFor(4*maxPongWait, bob, alice)
 		if counter(t, alice.metrics.relays.WithLabelValues("slow")) == 0 {
@@ -278,12 +306,14 @@ func TestRelayThatCarriesLittleAndNoPongIsLeft(t *testing.T) {
 
 func TestTimeoutsFollowTheRoundTrip(t *testing.T) {
 	h := &Host{timing: defaultTiming}
-	for rtt, want := range map[time.Duration]time.Duration{
+	tests := map[time.Duration]time.Duration{
 		0:                      5 * time.Second, // not measured yet
 		100 * time.Millisecond: 1400 * time.Millisecond,
 		2 * time.Second:        9 * time.Second,
 		time.Hour:              21 * time.Second,
-	} {
+	}
+
+	for rtt, want := range tests {
 		if got := h.timeout(&link{rtt: rtt}, time.Second); got != want {
 			t.Errorf("time-out with a slack of 1s and a round trip of %v = %v, want %v", rtt, got, want)
 		}

@@ -23,6 +23,7 @@ import (
 	"github.com/frostfed/frostfed/p2p/reach"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 	"github.com/frostfed/frostfed/test/testutil/virtualnet"
 )
@@ -69,7 +70,8 @@ func enter(t *testing.T, founder, meeting *node) error {
 	return err
 }
 
-// A crowd is a group of attackers that repeat an attack until the test ends.
+// A crowd is a group of attackers that repeat an attack until the test ends. Attackers ignore errors, because the
+// node under attack is expected to refuse and disconnect them.
 type crowd struct {
 	t   *testing.T
 	ctx context.Context
@@ -100,7 +102,8 @@ func (c *crowd) halfOpen(to peer.AddrInfo) func(virtualnet.Dialer) {
 	return func(d virtualnet.Dialer) {
 		_, address, _ := manet.DialArgs(to.Addrs[0])
 		if conn, err := d.DialContext(c.ctx, "tcp", address); err == nil {
-			defer context.AfterFunc(c.ctx, func() { _ = conn.Close() })()
+			stop := context.AfterFunc(c.ctx, func() { _ = conn.Close() })
+			defer stop()
 			_, _ = io.Copy(io.Discard, conn)
 			_ = conn.Close()
 		}
@@ -127,7 +130,13 @@ func (c *crowd) connected(to peer.AddrInfo, act func(*rawpeer.Conn)) func(virtua
 func (c *crowd) askWrongly(conn *rawpeer.Conn) {
 	for {
 		s, err := conn.Open(c.ctx, wireID(FoundProtocol))
-		if err != nil || writeBody(s, []byte("a guess")) != nil || !repeat.Pause(c.ctx, 250*time.Millisecond) {
+		if err != nil {
+			return
+		}
+		if err := writeBody(s, []byte("a guess")); err != nil {
+			return
+		}
+		if !repeat.Pause(c.ctx, 250*time.Millisecond) {
 			return
 		}
 		_ = s.Reset()
@@ -145,7 +154,7 @@ func (c *crowd) holdStreams(conn *rawpeer.Conn) {
 // at its first attempt and keeps its connection.
 func TestNonMembersCannotKeepFoundersOut(t *testing.T) {
 	level.Need(t, level.CI)
-	for name, attack := range map[string]func(*crowd, peer.AddrInfo){
+	attacks := map[string]func(*crowd, peer.AddrInfo){
 		"handshakes from one address": func(c *crowd, to peer.AddrInfo) {
 			c.add(300, 1, c.halfOpen(to))
 		},
@@ -158,12 +167,15 @@ func TestNonMembersCannotKeepFoundersOut(t *testing.T) {
 		"wrong questions": func(c *crowd, to peer.AddrInfo) {
 			c.add(60, 60, c.connected(to, c.askWrongly))
 		},
-	} {
+	}
+
+	for name, attack := range attacks {
 		t.Run(name, func(t *testing.T) {
 			virtually(t, func(t *testing.T) {
 				meeting := hostMeeting(t, founderConfig(t, 0))
 				attack(newCrowd(t), info(t, meeting))
 				time.Sleep(time.Second) // virtual time
+
 				var wg sync.WaitGroup
 				for i := 1; i <= 8; i++ {
 					founder := start(t, founderConfig(t, i))
@@ -192,6 +204,7 @@ func TestFoundersAtOneAddressGetInByTryingAgain(t *testing.T) {
 		c := newCrowd(t)
 		c.add(300, 200, c.halfOpen(info(t, meeting)))
 		time.Sleep(time.Second) // virtual time
+
 		var wg sync.WaitGroup
 		for i := 1; i <= 8; i++ {
 			cfg := founderConfig(t, i)
@@ -220,12 +233,12 @@ func TestAdmittedFounderIsNotEvicted(t *testing.T) {
 		moveTo(t, &cfg, netip.MustParseAddr("127.9.0.1"))
 		founder := start(t, cfg)
 		_, err := founder.Ask(t.Context(), meeting.ID(), where(t, meeting), FoundProtocol, []byte(password))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
+
 		c := newCrowd(t)
 		c.add(2*lobbyPlaces, 1, c.halfOpen(info(t, meeting)))
 		time.Sleep(2 * time.Second) // virtual time
+
 		if !founder.paths.Connected(meeting.self) {
 			t.Error("non-members overfilled the lobby, and the admitted founder lost its connection; want it kept")
 		}
@@ -242,14 +255,11 @@ func TestLobbyClosesAConnectionThatSendsTooMuch(t *testing.T) {
 		meeting := hostMeeting(t, founderConfig(t, 0))
 		dialer := from(t, netip.AddrFrom4([4]byte{127, 9, 0, 1}))
 		conn, err := rawpeer.Dial(t.Context(), info(t, meeting), rawpeer.Options{Dialer: dialer})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		defer func() { _ = conn.Close() }()
 		s, err := conn.OpenSilent(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
+
 		_, _ = s.Write(make([]byte, lobbyBytes))
 		select {
 		case <-conn.Gone():
@@ -261,7 +271,8 @@ func TestLobbyClosesAConnectionThatSendsTooMuch(t *testing.T) {
 
 func TestPeerWithAnotherFingerprintIsNotTakenForTheHost(t *testing.T) {
 	virtually(t, func(t *testing.T) {
-		impostor, founder := hostMeeting(t, founderConfig(t, 0)), start(t, founderConfig(t, 1))
+		impostor := hostMeeting(t, founderConfig(t, 0))
+		founder := start(t, founderConfig(t, 1))
 		_, err := founder.LocateAt(t.Context(), protocols.Fingerprint{1}, where(t, impostor)[0])
 		if !errors.Is(err, ErrFingerprint) {
 			t.Errorf("LocateAt with the address of another peer: %v, want ErrFingerprint", err)
@@ -282,7 +293,8 @@ func TestNonMembersCannotHideTheMeetingInTheDHT(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		internetOf(t).Hole = func(to netip.AddrPort) bool { return to.Addr().As4()[1] == 66 }
 		seedConfig := config(t, "seed", nil)
-		seedConfig.Capacity, seedConfig.timing = protocols.MaxMembers, defaultTiming
+		seedConfig.Capacity = protocols.MaxMembers
+		seedConfig.timing = defaultTiming
 		seed := start(t, seedConfig)
 		meeting := hostMeeting(t, founderConfig(t, 0, seed.Addrs()[0]))
 		time.Sleep(3 * time.Second) // virtual time, in which the meeting announces itself
@@ -295,18 +307,13 @@ func TestNonMembersCannotHideTheMeetingInTheDHT(t *testing.T) {
 			identity, id := key(t, fmt.Sprint("squatter-", i))
 			dialer := from(t, netip.AddrFrom4([4]byte{127, byte(10 + i>>8), byte(i), 1}))
 			conn, err := rawpeer.Dial(t.Context(), info(t, seed), rawpeer.Options{Identity: identity, Dialer: dialer})
-			if err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, err)
 			s, err := conn.Open(t.Context(), discovery.Protocol)
-			if err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, err)
+
 			claim := kadpb.NewMessage(kadpb.Message_ADD_PROVIDER, fingerprintKey(meeting.ID()), 0)
 			claim.ProviderPeers = kadpb.RawPeerInfosToPBPeers([]peer.AddrInfo{{ID: id, Addrs: nowhere}})
-			if err := pbio.NewDelimitedWriter(s).WriteMsg(claim); err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, pbio.NewDelimitedWriter(s).WriteMsg(claim))
 			time.Sleep(50 * time.Millisecond)
 			_ = conn.Close()
 		}
@@ -323,17 +330,19 @@ func TestNonMembersCannotHideTheMeetingInTheDHT(t *testing.T) {
 				}
 				_ = s.Close()
 			})
-			if err := attacker.Connect(t.Context(), info(t, founder)); err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, attacker.Connect(t.Context(), info(t, founder)))
 			eventually(t, "the attacker is a server for the founder", func() bool {
 				return founder.find.Serves(attacker.ID())
 			})
 		}
+
 		begin := time.Now()
 		id, _, err := founder.Locate(t.Context(), meeting.ID().Fingerprint())
-		if took := time.Since(begin); err != nil || id != meeting.ID() || took > time.Second {
-			t.Errorf("Locate = %s, %v after %v; want %s within a second", peer.ID(id), err, took, meeting.self)
+		if err != nil || id != meeting.ID() {
+			t.Errorf("Locate = %s, %v; want %s", peer.ID(id), err, meeting.self)
+		}
+		if took := time.Since(begin); took > time.Second {
+			t.Errorf("Locate took %v, want at most a second", took)
 		}
 	})
 }
@@ -347,6 +356,7 @@ func TestMeetingIsFoundThroughAnotherSeed(t *testing.T) {
 		two := start(t, config(t, "two", nil, one.Addrs()[0]))
 		founder := start(t, founderConfig(t, 1, two.Addrs()[0]))
 		time.Sleep(time.Second)
+
 		if id, _, err := founder.Locate(t.Context(), meeting.ID().Fingerprint()); err != nil || id != meeting.ID() {
 			t.Errorf("Locate = %s, %v; want %s", peer.ID(id), err, meeting.self)
 		}
@@ -360,12 +370,14 @@ func TestMeetingIsFoundThroughAnotherSeed(t *testing.T) {
 func TestNonMembersCannotHoldAllCircuitsToTheMeeting(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		seedConfig := config(t, "seed", nil)
-		seedConfig.Capacity, seedConfig.timing = protocols.MaxMembers, defaultTiming
+		seedConfig.Capacity = protocols.MaxMembers
+		seedConfig.timing = defaultTiming
 		seed := start(t, seedConfig)
 		meeting := hostMeeting(t, founderConfig(t, 0, seed.Addrs()[0]))
 		if _, err := client.Reserve(t.Context(), meeting.host, info(t, seed)); err != nil {
 			t.Fatal(err)
 		}
+
 		circuit := []ma.Multiaddr{ma.StringCast(seed.Addrs()[0] + "/p2p-circuit")}
 		for i := range reach.NonMemberCircuits + 4 {
 			cfg := founderConfig(t, 100+i)
@@ -373,6 +385,7 @@ func TestNonMembersCannotHoldAllCircuitsToTheMeeting(t *testing.T) {
 			// It does not matter whether the relay refuses this attacker.
 			_ = start(t, cfg).paths.Dial(t.Context(), peer.AddrInfo{ID: meeting.self, Addrs: circuit})
 		}
+
 		for i := 1; i <= 4; i++ {
 			founder := start(t, founderConfig(t, i))
 			if _, err := founder.Ask(t.Context(), meeting.ID(), circuit, FoundProtocol, []byte(password)); err != nil {

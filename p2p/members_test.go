@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // room is like config, but leaves capacity for more members.
@@ -28,9 +29,7 @@ func (n *node) setMembers(members ...*node) {
 	for _, m := range members {
 		list = append(list, contact(m))
 	}
-	if err := n.SetMembers(list); err != nil {
-		n.tb.Fatal(err)
-	}
+	must.Do(n.tb, n.SetMembers(list))
 }
 
 // downs counts the PeerDown of a member so far.
@@ -79,8 +78,11 @@ func TestMembersComeAndGo(t *testing.T) {
 		carol.setMembers(alice, carol)
 		bob.awaitEvent(PeerDown{ID: alice.ID()})
 		bob.awaitEvent(PeerDown{ID: carol.ID()})
-		if alice.Send(bob.ID(), protocols.Echo, []byte("x")) || len(alice.Peers()) != 1 {
-			t.Error("alice still sends to the removed member, or lists him")
+		if alice.Send(bob.ID(), protocols.Echo, []byte("x")) {
+			t.Error("alice still sends to the removed member")
+		}
+		if got := len(alice.Peers()); got != 1 {
+			t.Errorf("alice lists %d members, want only carol", got)
 		}
 		eventually(t, "bob is refused", func() bool {
 			return bob.Peers()[0].LastError == errRefused.Error() || bob.Peers()[1].LastError == errRefused.Error()
@@ -113,6 +115,7 @@ func TestSetMembersRefuses(t *testing.T) {
 			_, id := key(t, fmt.Sprint("non-member ", i))
 			many = append(many, Member{ID: protocols.NodeID(id)})
 		}
+
 		if err := alice.SetMembers(many); !errors.Is(err, ErrCapacity) {
 			t.Errorf("SetMembers beyond the capacity: %v, want ErrCapacity", err)
 		}
@@ -122,15 +125,16 @@ func TestSetMembersRefuses(t *testing.T) {
 		if len(alice.Peers()) != 2 {
 			t.Error("a refused roster took effect")
 		}
+
 		// A malformed address in a card does not cause its member to be refused.
-		if err := alice.SetMembers([]Member{
-			{ID: many[0].ID, Addrs: []string{"nonsense"}}, many[0], {ID: alice.ID()},
-		}); err != nil {
+		untidy := []Member{{ID: many[0].ID, Addrs: []string{"nonsense"}}, many[0], {ID: alice.ID()}}
+		if err := alice.SetMembers(untidy); err != nil {
 			t.Error(err)
 		}
 		if got := alice.Peers(); len(got) != 1 || got[0].ID != many[0].ID {
-			t.Errorf("peers: %v", got)
+			t.Errorf("peers = %v, want only %s", got, peer.ID(many[0].ID))
 		}
+
 		alice.stop()
 		if err := alice.SetMembers(nil); err != nil {
 			t.Errorf("after Close: %v", err)
@@ -150,6 +154,7 @@ func TestMembersChangeUnderLoad(t *testing.T) {
 		for _, n := range nodes {
 			n.awaitUp(ids...)
 		}
+
 		stop := make(chan struct{})
 		var wg sync.WaitGroup
 		for i, n := range nodes {
@@ -166,12 +171,16 @@ func TestMembersChangeUnderLoad(t *testing.T) {
 				}
 			})
 		}
+
 		rng := rand.New(rand.NewPCG(1, 1))
 		for range 30 {
-			nodes[rng.IntN(3)].setMembers(nodes[:1+rng.IntN(3)]...)
+			n := nodes[rng.IntN(3)]
+			count := 1 + rng.IntN(3)
+			n.setMembers(nodes[:count]...)
 		}
 		close(stop)
 		wg.Wait()
+
 		for _, n := range nodes {
 			n.setMembers(nodes...)
 		}

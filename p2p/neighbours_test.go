@@ -11,22 +11,29 @@ import (
 func TestNeighbours(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 3)
-		next := func(name string, neighbours []peer.ID, seeds ...string) *node {
+		startWith := func(name string, neighbours []peer.ID, seeds ...string) *node {
 			cfg := config(t, name, ids, seeds...)
 			cfg.Neighbours = neighbours
 			return start(t, cfg)
 		}
-		bob := next("bob", nil)
-		alice := next("alice", []peer.ID{ids[1]}, bob.Addrs()...)
-		carol := next("carol", []peer.ID{}, append(alice.Addrs(), bob.Addrs()...)...)
-		dave := next("dave", nil, append(alice.Addrs(), bob.Addrs()...)...)
+		bob := startWith("bob", nil)
+		alice := startWith("alice", []peer.ID{ids[1]}, bob.Addrs()...)
+		carol := startWith("carol", []peer.ID{}, append(alice.Addrs(), bob.Addrs()...)...)
+		dave := startWith("dave", nil, append(alice.Addrs(), bob.Addrs()...)...)
 		alice.awaitUp(ids[1])
 		bob.awaitUp(ids[0])
+
 		// By now alice's and bob's addresses are known to all.
-		for _, pair := range []struct {
+		pairs := []struct {
 			n  *node
 			to peer.ID
-		}{{alice, ids[2]}, {carol, ids[0]}, {carol, ids[1]}} {
+		}{
+			{alice, carol.self},
+			{carol, alice.self},
+			{carol, bob.self},
+		}
+
+		for _, pair := range pairs {
 			eventually(t, "the node reports that the member is no neighbour", func() bool {
 				for _, p := range pair.n.Peers() {
 					if peer.ID(p.ID) == pair.to {
@@ -36,6 +43,7 @@ func TestNeighbours(t *testing.T) {
 				return false
 			})
 		}
+
 		// A node without a list of neighbours is refused by a node that has a list.
 		ctx := deadline(t)
 		if err := dave.host.Connect(ctx, info(t, alice)); err == nil {

@@ -18,13 +18,15 @@ func TestPeerSuppliedTextIsSanitized(t *testing.T) {
 		cfg.Agent = "\xff" + strings.Repeat("ä", 1000)
 		start(t, cfg)
 		alice.awaitUp(ids...)
+
 		eventually(t, "alice knows bob's software", func() bool { return alice.Peers()[0].Agent != "" })
 		if agent := alice.Peers()[0].Agent; !utf8.ValidString(agent) || len(agent) > peers.MaxLine {
 			t.Errorf("agent of %d bytes: %q", len(agent), agent)
 		}
 	})
-	if line := peers.Reason(errors.New("x" + strings.Repeat("ä", 1000))); !utf8.ValidString(line) ||
-		len(line) > peers.MaxLine {
+
+	line := peers.Reason(errors.New("x" + strings.Repeat("ä", 1000)))
+	if !utf8.ValidString(line) || len(line) > peers.MaxLine {
 		t.Errorf("error of %d bytes: %q", len(line), line)
 	}
 }

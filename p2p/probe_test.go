@@ -7,14 +7,13 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func prober(t *testing.T) *Prober {
 	t.Helper()
 	p, err := newProber(Config{Agent: "frostfed-test/prober", transport: internetOf(t).Transport()})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	t.Cleanup(func() {
 		if err := p.Close(); err != nil {
 			t.Error(err)
@@ -28,13 +27,19 @@ func TestProbe(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		p := prober(t)
+
 		// Nothing listens at the first address.
 		got, err := p.Dial(deadline(t), alice.ID(), []string{"/ip4/127.0.0.1/tcp/1", alice.Addrs()[0]})
-		if err != nil {
-			t.Fatal(err)
+		must.Do(t, err)
+
+		if want := "frostfed-test/alice"; got.Agent != want {
+			t.Errorf("Agent = %q, want %q", got.Agent, want)
 		}
-		if got.Agent != "frostfed-test/alice" || got.Took <= 0 || !strings.HasPrefix(alice.Addrs()[0], got.Addr) {
-			t.Errorf("got %+v", got)
+		if got.Took <= 0 {
+			t.Errorf("Took = %v, want a positive time", got.Took)
+		}
+		if !strings.HasPrefix(alice.Addrs()[0], got.Addr) {
+			t.Errorf("Addr = %s, want a prefix of %s", got.Addr, alice.Addrs()[0])
 		}
 		if err := got.CheckDHT(false); err != nil {
 			t.Errorf("CheckDHT of a public member: %v, want no error", err)
@@ -46,12 +51,20 @@ func TestProbeFindsAnotherPeer(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
-		_, err := prober(t).Dial(deadline(t), protocols.NodeID(ids[1]),
-			[]string{strings.Split(alice.Addrs()[0], "/p2p/")[0]})
+		aliceAddr := strings.Split(alice.Addrs()[0], "/p2p/")[0]
+		bob := protocols.NodeID(ids[1])
+
+		_, err := prober(t).Dial(deadline(t), bob, []string{aliceAddr})
+
 		var wrong *WrongPeerError
-		if !errors.As(err, &wrong) || wrong.Got != alice.ID() || wrong.Want != protocols.NodeID(ids[1]) ||
-			wrong.Addr == "" {
-			t.Errorf("got %v", err)
+		if !errors.As(err, &wrong) {
+			t.Fatalf("Dial: %v, want a WrongPeerError", err)
+		}
+		if wrong.Got != alice.ID() || wrong.Want != bob {
+			t.Errorf("Dial: %v, want alice in place of bob", err)
+		}
+		if wrong.Addr == "" {
+			t.Error("the error names no address")
 		}
 	})
 }
@@ -60,9 +73,7 @@ func TestProbeFails(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		// The listener is not a libp2p node, and closes the connection.
 		l, err := internetOf(t).Listen(netip.MustParseAddrPort("127.0.0.1:7000"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		defer l.Close()
 		go func() {
 			for {
@@ -73,19 +84,23 @@ func TestProbeFails(t *testing.T) {
 				c.Close()
 			}
 		}()
+
 		_, id := key(t, "alice")
 		p := prober(t)
-		for name, c := range map[string]struct{ addr, want string }{
+		tests := map[string]struct{ addr, want string }{
 			"nobody listens": {"/ip4/127.0.0.1/tcp/1", "connection refused"},
 			"another server": {"/ip4/127.0.0.1/tcp/7000", "dial /ip4/127.0.0.1/tcp/7000"},
 			"not an address": {"localhost", "unusable address"},
 			"no transport":   {"/ip4/127.0.0.1/udp/1/quic-v1", ""},
-		} {
+		}
+
+		for name, c := range tests {
 			_, err := p.Dial(deadline(t), protocols.NodeID(id), []string{c.addr})
 			if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n") {
 				t.Errorf("%s: got %v, want %q in one line", name, err, c.want)
 			}
 		}
+
 		if _, err := p.Dial(deadline(t), protocols.NodeID(id), nil); !errors.Is(err, ErrAddress) {
 			t.Errorf("without addresses: %v", err)
 		}

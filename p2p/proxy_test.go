@@ -18,6 +18,7 @@ import (
 	madns "github.com/multiformats/go-multiaddr-dns"
 	manet "github.com/multiformats/go-multiaddr/net"
 
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/socks"
 )
 
@@ -38,13 +39,14 @@ type testProxy struct {
 func startProxy(t *testing.T) *testProxy {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &testProxy{Proxy: Proxy{listener.Addr().String(), "alice", filepath.Join(t.TempDir(), "password")}}
-	if err := os.WriteFile(p.PasswordFile, []byte(proxyPassword+"\r\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
+	p := &testProxy{Proxy: Proxy{
+		Address:      listener.Addr().String(),
+		User:         "alice",
+		PasswordFile: filepath.Join(t.TempDir(), "password"),
+	}}
+	must.Do(t, os.WriteFile(p.PasswordFile, []byte(proxyPassword+"\r\n"), 0o600))
+
 	p.server.Login = "alice:" + proxyPassword
 	p.server.Dial = func(ctx context.Context, network, target string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, strings.Replace(target, hiddenName, "127.0.0.1", 1))
@@ -53,6 +55,7 @@ func startProxy(t *testing.T) *testProxy {
 		}
 		return conn, err
 	}
+
 	var serving sync.WaitGroup
 	serving.Go(func() { p.server.Serve(t.Context(), listener) })
 	t.Cleanup(serving.Wait)
@@ -63,10 +66,7 @@ func startProxy(t *testing.T) *testProxy {
 func proxied(t *testing.T, p Proxy, name string, members []peer.ID, seeds ...string) Config {
 	t.Helper()
 	cfg := config(t, name, members, seeds...)
-	resolver, err := madns.NewResolver(madns.WithDefaultResolver(forbiddenDNS{t}))
-	if err != nil {
-		t.Fatal(err)
-	}
+	resolver := must.Get(madns.NewResolver(madns.WithDefaultResolver(forbiddenDNS{t})))
 	cfg.Listen = nil
 	cfg.Proxy = p
 	cfg.resolver = resolver
@@ -95,14 +95,14 @@ func TestMemberWithAProxyShowsNoAddress(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			_, ids := roster(t, 2)
 			proxy := startProxy(t)
-			bobs := config(t, "bob", ids)
-			bobs.Listen[0] += suffix
-			bob := start(t, bobs)
-			alices := proxied(t, proxy.Proxy, "alice", ids, byHiddenName(bob))
+			bobConfig := config(t, "bob", ids)
+			bobConfig.Listen[0] += suffix
+			bob := start(t, bobConfig)
+			aliceConfig := proxied(t, proxy.Proxy, "alice", ids, byHiddenName(bob))
 			// A faulty member may supply addresses that would make Alice send a DNS query or a UDP packet.
 			bait := []string{"/dnsaddr/bait.example.org", "/ip4/127.0.0.1/udp/9/quic-v1"}
-			alices.MemberAddrs = map[peer.ID][]string{ids[1]: bait}
-			alice := start(t, alices)
+			aliceConfig.MemberAddrs = map[peer.ID][]string{ids[1]: bait}
+			alice := start(t, aliceConfig)
 			alice.awaitUp(ids...)
 			bob.awaitUp(ids...)
 
@@ -116,12 +116,17 @@ func TestMemberWithAProxyShowsNoAddress(t *testing.T) {
 					t.Errorf("bob has a connection from %s, want only connections from the proxy", from)
 				}
 			}
-			hasIP := func(a ma.Multiaddr) bool { _, err := manet.ToIP(a); return err == nil }
+
+			hasIP := func(a ma.Multiaddr) bool {
+				_, err := manet.ToIP(a)
+				return err == nil
+			}
 			known := slices.Concat(alice.host.Addrs(), alice.host.Network().ListenAddresses(),
 				bob.host.Peerstore().Addrs(ids[0]), bob.find.Addrs(ids[0]))
 			if slices.ContainsFunc(known, hasIP) {
 				t.Errorf("alice's addresses, as she and bob know them, are %v; want no IP address", known)
 			}
+
 			supported := alice.host.Mux().Protocols()
 			if slices.Contains(supported, holepunch.Protocol) ||
 				slices.Contains(supported, autonatv2.DialBackProtocol) {
@@ -133,13 +138,12 @@ func TestMemberWithAProxyShowsNoAddress(t *testing.T) {
 
 func TestMembersWithProxiesMeetThroughARelay(t *testing.T) {
 	_, ids := roster(t, 2)
-	proxy, relay := startProxy(t), start(t, config(t, "relay", nil))
-	for _, name := range []string{"alice", "bob"} {
-		member := start(t, proxied(t, proxy.Proxy, name, ids, byHiddenName(relay)))
-		if name == "bob" {
-			member.awaitPath(ids[0], PathRelayed, relay.self)
-		}
-	}
+	proxy := startProxy(t)
+	relay := start(t, config(t, "relay", nil))
+
+	alice := start(t, proxied(t, proxy.Proxy, "alice", ids, byHiddenName(relay)))
+	bob := start(t, proxied(t, proxy.Proxy, "bob", ids, byHiddenName(relay)))
+	bob.awaitPath(alice.self, PathRelayed, relay.self)
 }
 
 func TestSeedNodeThatOnlyTheProxyCanResolveServesTheDHT(t *testing.T) {
@@ -152,8 +156,10 @@ func TestSeedNodeThatOnlyTheProxyCanResolveServesTheDHT(t *testing.T) {
 
 func TestFailedProxyIsNotBypassed(t *testing.T) {
 	bob := start(t, config(t, "bob", nil))
-	wrongUser, gone := startProxy(t).Proxy, Proxy{Address: "127.0.0.1:1"}
+	wrongUser := startProxy(t).Proxy
+	gone := Proxy{Address: "127.0.0.1:1"}
 	wrongUser.User = "mallory"
+
 	for want, proxy := range map[string]Proxy{"authentication failed": wrongUser, "connection refused": gone} {
 		alice := start(t, proxied(t, proxy, "alice", nil, bob.Addrs()[0]))
 		eventually(t, "the seed has the error "+want, func() bool {
@@ -162,19 +168,21 @@ func TestFailedProxyIsNotBypassed(t *testing.T) {
 		if got := alice.Seeds()[0].LastError; strings.Contains(got, proxyPassword) {
 			t.Errorf("the seed's error is %q, want it without the password", got)
 		}
+
 		// A founder who enters a code dials with a prober.
 		_, err := alice.LocateAt(deadline(t), bob.ID().Fingerprint(), info(t, bob).Addrs[0])
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("LocateAt: error = %v, want %q", err, want)
 		}
 	}
+
 	if got := bob.host.Network().Conns(); len(got) > 0 {
 		t.Errorf("bob has the connections %v, want none", got)
 	}
 }
 
 func TestSettingsThatBypassTheProxyAreRefused(t *testing.T) {
-	for name, change := range map[string]func(*Config){
+	changes := map[string]func(*Config){
 		"listen":        func(c *Config) { c.Listen = []string{"/ip4/127.0.0.1/tcp/0"} },
 		"announce":      func(c *Config) { c.Announce = []string{"/ip4/192.0.2.1/tcp/9470"} },
 		"QUIC":          func(c *Config) { c.QUIC = true },
@@ -186,7 +194,9 @@ func TestSettingsThatBypassTheProxyAreRefused(t *testing.T) {
 		"login in URL":  func(c *Config) { c.Proxy.Address = "socks5://alice:secret@127.0.0.1:9050" },
 		"no address":    func(c *Config) { c.Proxy = Proxy{User: "alice"} },
 		"no password":   func(c *Config) { c.Proxy.User = "alice" },
-	} {
+	}
+
+	for name, change := range changes {
 		cfg := proxied(t, Proxy{Address: "127.0.0.1:9050"}, "alice", nil)
 		change(&cfg)
 		if _, err := New(t.Context(), cfg); !errors.Is(err, ErrProxy) || strings.Contains(err.Error(), "secret") {

@@ -15,16 +15,14 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
 
 // where returns the address of a node, without its ID.
 func where(t *testing.T, n *node) []ma.Multiaddr {
 	t.Helper()
-	a, err := ma.NewMultiaddr(strings.Split(n.Addrs()[0], "/p2p/")[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	a := must.Get(ma.NewMultiaddr(strings.Split(n.Addrs()[0], "/p2p/")[0]))
 	return []ma.Multiaddr{a}
 }
 
@@ -42,6 +40,7 @@ func TestNonMembersAsk(t *testing.T) {
 		if _, err := frank.Ask(t.Context(), alice.ID(), where(t, alice), HistoryProtocol, []byte("?")); err == nil {
 			t.Error("the question was answered before a handler was set")
 		}
+
 		alice.HandleQuestions(HistoryProtocol, func(_ context.Context, from protocols.NodeID, question []byte) []byte {
 			switch {
 			case from != frank.ID():
@@ -55,22 +54,29 @@ func TestNonMembersAsk(t *testing.T) {
 			}
 			return append([]byte("re: "), question...)
 		})
-		for question, want := range map[string]int{
-			"hello": len("re: hello"), "much": MaxAnswer, strings.Repeat("x", MaxQuestion): MaxQuestion + 4,
-		} {
+
+		tests := map[string]int{
+			"hello":                          len("re: hello"),
+			"much":                           MaxAnswer,
+			strings.Repeat("x", MaxQuestion): MaxQuestion + 4,
+		}
+
+		for question, want := range tests {
 			got, err := frank.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte(question))
 			if err != nil || len(got) != want {
 				t.Errorf("%.10q: %d bytes, %v; want %d", question, len(got), err, want)
 			}
 		}
+
 		for _, question := range []string{"nothing", "too much", strings.Repeat("x", MaxQuestion+1)} {
 			if got, err := frank.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte(question)); err == nil {
-				t.Errorf("%.10q: %d bytes", question, len(got))
+				t.Errorf("%.10q: %d bytes, want an error", question, len(got))
 			}
 		}
 		if alice.frames() != 0 || len(alice.Peers()) != 1 {
 			t.Error("the non-member reached the members")
 		}
+
 		alice.HandleQuestions(HistoryProtocol, nil)
 		if _, err := frank.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte("?")); err == nil {
 			t.Error("answered although the handler was removed")
@@ -93,7 +99,8 @@ func TestNonMembersAreLimited(t *testing.T) {
 		})
 		var busy, answered int
 		for range addressQuestionRate.Burst * 3 / 2 {
-			switch _, err := frank.Ask(t.Context(), alice.ID(), where(t, alice), HistoryProtocol, []byte("?")); {
+			_, err := frank.Ask(t.Context(), alice.ID(), where(t, alice), HistoryProtocol, []byte("?"))
+			switch {
 			case err == nil:
 				answered++
 			case errors.Is(err, ErrBusy):
@@ -101,13 +108,15 @@ func TestNonMembersAreLimited(t *testing.T) {
 			}
 		}
 		if busy == 0 || answered == 0 {
-			t.Errorf("%d answered, %d refused", answered, busy)
+			t.Errorf("%d answered, %d refused; want some of each", answered, busy)
 		}
+
 		for range addressQuestionRate.Burst / 2 { // For the network, an applicant is a member too.
 			if _, err := bob.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte("?")); err != nil {
 				t.Fatalf("a member at the same address asks: %v", err)
 			}
 		}
+
 		if !bob.Send(alice.ID(), protocols.Echo, []byte("still here")) {
 			t.Fatal("bob cannot send")
 		}
@@ -130,13 +139,12 @@ func TestQuietNonMembers(t *testing.T) {
 		if _, err := frank.Ask(t.Context(), alice.ID(), where(t, alice), HistoryProtocol, []byte("?")); err != nil {
 			t.Fatal(err)
 		}
+
 		var conns []*rawpeer.Conn
 		for range 10 {
 			c, err := rawpeer.Dial(deadline(t), info(t, alice),
 				rawpeer.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 0, 1}))})
-			if err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, err)
 			defer c.Close()
 			conns = append(conns, c)
 		}
@@ -152,6 +160,7 @@ func TestQuietNonMembers(t *testing.T) {
 			defer alice.nonMembers.mu.Unlock()
 			return alice.nonMembers.open[netip.MustParsePrefix("127.9.0.1/32")] == questionsPerIP
 		})
+
 		if _, err := frank.Ask(t.Context(), alice.ID(), nil, HistoryProtocol, []byte("?")); err != nil {
 			t.Errorf("silent non-members at another address: %v", err)
 		}
@@ -172,6 +181,7 @@ func TestNobodyUsesUpAMembersQuestions(t *testing.T) {
 			alice := start(t, cfg)
 			bob := start(t, config(t, "bob", honest, alice.Addrs()[0]))
 			bob.awaitUp(honest...)
+
 			var open atomic.Int32
 			alice.HandleQuestions(JoinProtocol, func(_ context.Context, from protocols.NodeID, _ []byte) []byte {
 				if from != bob.ID() {
@@ -180,23 +190,21 @@ func TestNobodyUsesUpAMembersQuestions(t *testing.T) {
 				}
 				return []byte("here")
 			})
+
 			for i, name := range attackers {
 				opts := rawpeer.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, byte(i), 1}))}
 				opts.Identity, _ = key(t, name)
 				c, err := rawpeer.Dial(deadline(t), info(t, alice), opts)
-				if err != nil {
-					t.Fatal(err)
-				}
+				must.Do(t, err)
 				defer c.Close()
 				for range questionsPerIP {
-					if s, err := c.Open(t.Context(), wireID(JoinProtocol)); err != nil {
-						t.Fatal(err)
-					} else if err := writeBody(s, []byte("?")); err != nil {
-						t.Fatal(err)
-					}
+					s, err := c.Open(t.Context(), wireID(JoinProtocol))
+					must.Do(t, err)
+					must.Do(t, writeBody(s, []byte("?")))
 				}
 			}
 			eventually(t, "their questions are open", func() bool { return open.Load() == maxQuestions })
+
 			if _, err := bob.Ask(t.Context(), alice.ID(), nil, JoinProtocol, []byte("?")); err != nil {
 				t.Errorf("attacked by %s: Ask = %v, want an answer", kind, err)
 			}
@@ -224,16 +232,16 @@ func TestNonMembersAnswerBadly(t *testing.T) {
 				s.Close()
 			}
 		})
-		if err := mallory.Connect(t.Context(), info(t, frank)); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, mallory.Connect(t.Context(), info(t, frank)))
+
 		for _, question := range []string{"long", "empty", "cut", "silence"} {
 			got, err := frank.Ask(t.Context(), protocols.NodeID(mallory.ID()), nil, HistoryProtocol, []byte(question))
 			if err == nil {
 				t.Errorf("answer to %s = %q, want an error", question, got)
 			}
-			if long := question == "long" || question == "empty"; long != errors.Is(err, ErrAnswer) {
-				t.Errorf("asking %s: error %v, want ErrAnswer = %v", question, err, long)
+			badSize := question == "long" || question == "empty"
+			if errors.Is(err, ErrAnswer) != badSize {
+				t.Errorf("asking %s: error %v, want ErrAnswer = %v", question, err, badSize)
 			}
 		}
 	})
@@ -251,9 +259,8 @@ func TestAskEndsWithItsContext(t *testing.T) {
 			}
 			giveUp()
 		})
-		if err := mallory.Connect(t.Context(), info(t, frank)); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, mallory.Connect(t.Context(), info(t, frank)))
+
 		begin := time.Now()
 		if got, err := frank.Ask(ctx, protocols.NodeID(mallory.ID()), nil, HistoryProtocol, []byte("?")); err == nil {
 			t.Errorf("answer after giving up = %q, want an error", got)
@@ -273,10 +280,14 @@ func FuzzReadBody(f *testing.F) {
 		if err != nil {
 			return
 		}
+		if len(body) == 0 || len(body) > MaxQuestion {
+			t.Fatalf("read %d bytes, want 1 to %d", len(body), MaxQuestion)
+		}
+
 		var again bytes.Buffer
-		if err := writeBody(&again, body); err != nil || !bytes.HasPrefix(data, again.Bytes()) || len(body) == 0 ||
-			len(body) > MaxQuestion {
-			t.Fatalf("read %d bytes of %d", len(body), len(data))
+		must.Do(t, writeBody(&again, body))
+		if !bytes.HasPrefix(data, again.Bytes()) {
+			t.Fatalf("the body encodes as %x, want a prefix of %x", again.Bytes(), data)
 		}
 	})
 }

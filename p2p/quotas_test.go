@@ -13,8 +13,13 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
+
+// nobody and nowhere tell newQuotas that no peer and no address belongs to a member.
+func nobody(peer.ID) bool       { return false }
+func nowhere(ma.Multiaddr) bool { return false }
 
 // The largest federation gets the connections and streams that it needs, however many resources non-members hold.
 func TestMembersHaveAQuota(t *testing.T) { synctest.Test(t, testMembersHaveAQuota) }
@@ -25,9 +30,7 @@ func testMembersHaveAQuota(t *testing.T) {
 	isMember := func(id peer.ID) bool { return id[0] == 'm' }
 	home := ma.StringCast("/ip4/192.0.2.1/tcp/9470")
 	q, err := newQuotas(n, Channels(), false, isMember, func(a ma.Multiaddr) bool { return a.Equal(home) })
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	defer q.Close()
 
 	// connect returns the scope of a new connection, and the error of the limit that it hit.
@@ -42,6 +45,7 @@ func testMembersHaveAQuota(t *testing.T) {
 		}
 		return c, nil
 	}
+
 	// stream does what yamux and then the swarm do for each new stream.
 	stream := func(c network.ConnManagementScope, id peer.ID, dir network.Direction) error {
 		span, err := c.PeerScope().BeginSpan()
@@ -56,6 +60,7 @@ func testMembersHaveAQuota(t *testing.T) {
 		return err
 	}
 
+	// Non-members take all the connections, streams and handshakes that they can get.
 	address := func(i int) ma.Multiaddr { return ma.StringCast(fmt.Sprintf("/ip4/198.51.%d.%d/tcp/1", i>>8, i&255)) }
 	conns, streams := 0, 0
 	turn := time.Tick(time.Second / nonMembersHandshakes) // as fast as they may
@@ -66,10 +71,12 @@ func testMembersHaveAQuota(t *testing.T) {
 		if err != nil {
 			break
 		}
-		for conns++; stream(c, id, network.DirInbound) == nil; {
+		conns++
+		for stream(c, id, network.DirInbound) == nil {
 			streams++
 		}
 	}
+
 	handshakes := 0
 	for i := 0; ; i++ {
 		<-turn
@@ -101,13 +108,11 @@ func TestNonMembersHaveARate(t *testing.T) {
 	address := func(i int) ma.Multiaddr {
 		return ma.StringCast(fmt.Sprintf("/ip4/198.%d.%d.%d/tcp/1", i>>16, i>>8&255, i&255))
 	}
-	nobody, nowhere := func(peer.ID) bool { return false }, func(ma.Multiaddr) bool { return false }
 	synctest.Test(t, func(t *testing.T) {
 		q, err := newQuotas(5, Channels(), false, nobody, nowhere)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		defer q.Close()
+
 		handshakes := 0
 		turn := time.Tick(time.Millisecond)
 		for i := range 1000 * seconds {
@@ -122,13 +127,9 @@ func TestNonMembersHaveARate(t *testing.T) {
 		}
 
 		c, err := q.OpenConnection(network.DirInbound, true, address(0))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		defer c.Done()
-		if err := c.SetPeer("non-member"); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, c.SetPeer("non-member"))
 		streams := 0
 		for range 1000 * seconds {
 			if span, err := c.PeerScope().BeginSpan(); err == nil {
@@ -142,12 +143,12 @@ func TestNonMembersHaveARate(t *testing.T) {
 		}
 
 		s := socket{endless{}, c.PeerScope().(peerOfConn)}
-		began, read := time.Now(), 0
-		for b := make([]byte, 64<<10); time.Since(began) < seconds*time.Second; {
+		began := time.Now()
+		read := 0
+		b := make([]byte, 64<<10)
+		for time.Since(began) < seconds*time.Second {
 			n, err := s.Read(b)
-			if err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, err)
 			read += n
 		}
 		if most := (1 + seconds) * nonMembersBytes; read > most+64<<10 || read < most/2 {
@@ -166,15 +167,16 @@ func TestStreamsWithoutEnd(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
+
 		for _, name := range []string{"mallory", "bob"} {
 			identity, _ := key(t, name)
 			c, err := rawpeer.Dial(deadline(t), info(t, alice), rawpeer.Options{
-				Identity: identity, Dialer: from(t, netip.AddrFrom4([4]byte{127, 0, 0, 9})),
+				Identity: identity,
+				Dialer:   from(t, netip.AddrFrom4([4]byte{127, 0, 0, 9})),
 			})
-			if err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, err)
 			defer c.Close()
+
 			for range 2 * nonMemberStreamBurst {
 				s, err := c.OpenSilent(deadline(t))
 				if err != nil {
@@ -182,6 +184,7 @@ func TestStreamsWithoutEnd(t *testing.T) {
 				}
 				s.Reset()
 			}
+
 			if name == "bob" {
 				eventually(t, "a member keeps its connection", func() bool {
 					_, err := c.Protocols(deadline(t))
@@ -209,6 +212,7 @@ func TestSilentStreamsKeepNobodyOut(t *testing.T) {
 		for _, n := range []*node{alice, bob, carol} {
 			n.awaitUp(ids...)
 		}
+
 		var floods []<-chan struct{}
 		for _, n := range []*node{alice, carol} {
 			for i := range 6 {
@@ -218,12 +222,13 @@ func TestSilentStreamsKeepNobodyOut(t *testing.T) {
 		for _, again := range floods {
 			<-again
 		}
+
 		bob.stop()
 		alice.awaitEvent(PeerDown{ID: bob.ID()})
 		began := time.Now()
 		start(t, config(t, "bob", ids, alice.Addrs()[0])).awaitUp(ids...)
 		if took := time.Since(began); took > 3*time.Second {
-			t.Errorf("a member was kept out for %v", took)
+			t.Errorf("a member was kept out for %v, want at most 3s", took)
 		}
 	})
 }
@@ -234,6 +239,7 @@ func flood(t *testing.T, n *node, at netip.Addr) <-chan struct{} {
 	target := info(t, n)
 	done, twice := make(chan struct{}), make(chan struct{})
 	t.Cleanup(func() { <-done })
+
 	go func() {
 		defer close(done)
 		again := time.NewTicker(2 * time.Second)

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // memBook is an AddrBook that outlives hosts, but not the test.
@@ -61,6 +62,7 @@ func TestRestartReconnects(t *testing.T) {
 			n.awaitUp(ids...)
 		}
 		eventually(t, "addresses are saved", func() bool { return saved.len(ids[0]) > 0 && saved.len(ids[2]) > 0 })
+
 		bob.stop()
 		alice.awaitEvent(PeerDown{bob.ID()})
 		carol.awaitEvent(PeerDown{bob.ID()})
@@ -91,7 +93,8 @@ func TestPowerFails(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		cfg := config(t, "alice", ids)
-		cfg.timing.heartbeat, cfg.timing.answer = 5*time.Second, 5*time.Second
+		cfg.timing.heartbeat = 5 * time.Second
+		cfg.timing.answer = 5 * time.Second
 		alice := start(t, cfg)
 		cfg = config(t, "bob", ids, alice.Addrs()[0])
 		bob := start(t, cfg)
@@ -100,6 +103,7 @@ func TestPowerFails(t *testing.T) {
 			alice.Send(bob.ID(), p, []byte("hello"))
 			bob.awaitEvent(Frame{From: alice.ID(), Protocol: p, Body: []byte("hello")})
 		}
+
 		internetOf(t).Forget()
 		bob.stop()
 
@@ -125,6 +129,7 @@ func TestDeadSeedIsReportedAndHarmless(t *testing.T) {
 		bob := start(t, cfg)
 		alice.awaitUp(ids...)
 		bob.awaitUp(ids...)
+
 		eventually(t, "the dead seed is reported", func() bool {
 			s := bob.Seeds()
 			return len(s) == 1 && !s[0].Connected && strings.Contains(s[0].LastError, deadAddr)
@@ -151,7 +156,7 @@ func TestOwnAddressAsSeed(t *testing.T) {
 		_, self := key(t, "alice")
 		alice := start(t, config(t, "alice", ids, deadAddr+"/p2p/"+self.String()))
 		if len(alice.Seeds()) != 0 {
-			t.Errorf("unexpected state of the seed nodes: %+v", alice.Seeds())
+			t.Errorf("seed nodes = %+v, want none", alice.Seeds())
 		}
 	})
 }
@@ -163,6 +168,7 @@ func TestLookup(t *testing.T) {
 		seed := start(t, config(t, "seed", nil))
 		alice := start(t, config(t, "alice", nil, seed.Addrs()[0]))
 		bob := start(t, config(t, "bob", nil, seed.Addrs()[0]))
+
 		eventually(t, "alice finds bob", func() bool {
 			alice.host.Network().ClosePeer(ids[1]) // a connected peer is not looked up
 			alice.host.Peerstore().ClearAddrs(ids[1])
@@ -178,6 +184,7 @@ func TestIdentityInUseTwice(t *testing.T) {
 		alice := start(t, config(t, "alice", ids))
 		one := start(t, config(t, "bob", ids, alice.Addrs()[0]))
 		one.awaitUp(ids...)
+
 		two := start(t, config(t, "bob", ids, alice.Addrs()[0]))
 		alice.awaitEvent(PeerFault{
 			protocols.Fault{Culprit: one.ID(), Kind: FaultCloned, Detail: "two processes send heartbeats alternately"},
@@ -185,7 +192,7 @@ func TestIdentityInUseTwice(t *testing.T) {
 		one.awaitEvent(IdentityInUse{Witness: alice.ID()})
 		two.awaitEvent(IdentityInUse{Witness: alice.ID()})
 		if p := alice.Peers()[0]; !p.Cloned {
-			t.Errorf("bob, as alice sees him: %+v", p)
+			t.Errorf("bob, as alice sees him: %+v; want Cloned", p)
 		}
 	})
 }
@@ -200,24 +207,28 @@ func TestMetrics(t *testing.T) {
 		bob := start(t, config(t, "bob", ids, alice.Addrs()[0]))
 		alice.awaitUp(ids...)
 		bob.awaitUp(ids...)
+
 		if !bob.Send(alice.ID(), protocols.Echo, []byte("12345")) {
 			t.Fatal("send refused")
 		}
-		alice.awaitEvent(Frame{bob.ID(), protocols.Echo, []byte("12345")})
+		alice.awaitEvent(Frame{From: bob.ID(), Protocol: protocols.Echo, Body: []byte("12345")})
 
 		eventually(t, "a round trip time", func() bool { return gather(t, reg)["frostfed_p2p_member_rtt_seconds"] > 0 })
 		got := gather(t, reg)
-		for name, want := range map[string]float64{
+		tests := map[string]float64{
 			"frostfed_p2p_members_up":   1,
 			"frostfed_p2p_member_up":    1,
 			"frostfed_p2p_public":       1,
 			"frostfed_p2p_frames_total": 1,
 			"frostfed_p2p_bytes_total":  5,
-		} {
+		}
+
+		for name, want := range tests {
 			if got[name] != want {
 				t.Errorf("%s = %v, want %v", name, got[name], want)
 			}
 		}
+
 		alice.stop()
 		for name := range gather(t, reg) {
 			if strings.HasPrefix(name, "frostfed_p2p_") {
@@ -230,10 +241,7 @@ func TestMetrics(t *testing.T) {
 // gather sums the values of each family.
 func gather(t *testing.T, reg *prometheus.Registry) map[string]float64 {
 	t.Helper()
-	families, err := reg.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	families := must.Get(reg.Gather())
 	out := make(map[string]float64)
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
@@ -251,6 +259,7 @@ func TestCloseDrains(t *testing.T) {
 		bob := start(t, config(t, "bob", ids, alice.Addrs()[0]))
 		alice.awaitUp(ids...)
 		bob.awaitUp(ids...)
+
 		const count = 16 // as many as fit in the inbox: those are sure to be read before the end
 		for i := range count {
 			if !bob.Send(alice.ID(), protocols.Echo, bytes.Repeat([]byte{byte(i)}, 32<<10)) {
@@ -258,6 +267,7 @@ func TestCloseDrains(t *testing.T) {
 			}
 		}
 		bob.stop()
+
 		alice.awaitEvent(PeerDown{bob.ID()})
 		alice.await("all frames", func(events []Event) bool {
 			got := 0
@@ -282,21 +292,24 @@ func TestPeerThatClosesAtOnceIsDialedWithBackOff(t *testing.T) {
 		open := make(chan struct{})
 		bob.Network().Notify(&network.NotifyBundle{ConnectedF: func(_ network.Network, c network.Conn) {
 			came++
-			switch {
-			case came == 1:
+			if came == 1 {
 				began = time.Now()
-				fallthrough
+			}
+			switch {
 			case came < times:
 				c.Close()
 			case came == times:
 				close(open)
 			}
 		}})
+
 		cfg := config(t, "alice", ids, addrs...)
-		cfg.timing.reach.MinRedial, cfg.timing.reach.MaxRedial = 50*time.Millisecond, 50*time.Millisecond
+		cfg.timing.reach.MinRedial = 50 * time.Millisecond
+		cfg.timing.reach.MaxRedial = 50 * time.Millisecond
 		alice := start(t, cfg)
 		alice.awaitUp(ids...)
 		<-open
+
 		if took := time.Since(began); took < (times-1)*25*time.Millisecond { // half of a delay is random
 			t.Errorf("dialed %d times within %v", times, took)
 		}
@@ -309,10 +322,9 @@ func TestCloseOutlastsLateIdentifications(t *testing.T) {
 	alice := start(t, config(t, "alice", ids))
 	start(t, config(t, "bob", ids, alice.Addrs()[0]))
 	alice.awaitUp(ids...)
+
 	emitter, err := alice.host.EventBus().Emitter(new(event.EvtPeerIdentificationCompleted))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	var emitted atomic.Bool
 	alice.host.Network().Notify(&network.NotifyBundle{DisconnectedF: func(_ network.Network, c network.Conn) {
 		done := make(chan struct{})
@@ -320,7 +332,9 @@ func TestCloseOutlastsLateIdentifications(t *testing.T) {
 			defer close(done)
 			for range 1000 { // more than any subscriber buffers
 				emitter.Emit(event.EvtPeerIdentificationCompleted{
-					Peer: c.RemotePeer(), Conn: c, ObservedAddr: c.LocalMultiaddr(),
+					Peer:         c.RemotePeer(),
+					Conn:         c,
+					ObservedAddr: c.LocalMultiaddr(),
 				})
 			}
 		}()
@@ -330,6 +344,7 @@ func TestCloseOutlastsLateIdentifications(t *testing.T) {
 		case <-time.After(patience):
 		}
 	}})
+
 	alice.stop()
 	if !emitted.Load() {
 		t.Error("events block while the host closes")

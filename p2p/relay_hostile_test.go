@@ -19,6 +19,7 @@ import (
 
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // behaviour is the behaviour of a hostileRelay.
@@ -52,6 +53,7 @@ func newHostileRelay(t *testing.T, i int) *hostileRelay {
 		m.Close()
 		m.busy.Wait()
 	})
+
 	m.SetStreamHandler(proto.ProtoIDv2Hop, func(s network.Stream) {
 		var request pbv2.HopMessage
 		if util.NewDelimitedReader(s, 4<<10).ReadMsg(&request) != nil {
@@ -64,31 +66,30 @@ func newHostileRelay(t *testing.T, i int) *hostileRelay {
 			expires := uint64(clock.Add(time.Hour).Unix())
 			slot := &pbv2.Reservation{Expire: &expires, Addrs: [][]byte{ma.StringCast(m.addr).Bytes()}}
 			util.NewDelimitedWriter(s).WriteMsg(&pbv2.HopMessage{
-				Type: pbv2.HopMessage_STATUS.Enum(), Status: pbv2.Status_OK.Enum(), Reservation: slot,
+				Type:        pbv2.HopMessage_STATUS.Enum(),
+				Status:      pbv2.Status_OK.Enum(),
+				Reservation: slot,
 			})
 			s.Close()
 			return
 		}
 		m.connect(s, peer.ID(request.GetPeer().GetId()))
 	})
-	if err := m.Network().Listen(ma.StringCast(fmt.Sprintf("/ip4/51.15.1.%d/tcp/7000", i))); err != nil {
-		t.Fatal(err)
-	}
-	full, err := peer.AddrInfoToP2pAddrs(host.InfoFromHost(m))
-	if err != nil {
-		t.Fatal(err)
-	}
+
+	must.Do(t, m.Network().Listen(ma.StringCast(fmt.Sprintf("/ip4/51.15.1.%d/tcp/7000", i))))
+	full := must.Get(peer.AddrInfoToP2pAddrs(host.InfoFromHost(m)))
 	m.addr = full[0].String()
 	return m
 }
 
 func (m *hostileRelay) is(x behaviour) bool { return behaviour(m.behaviour.Load()) == x }
 
-// connect opens the circuit that was requested on s, and treats it according to the relay's manner.
+// connect opens the circuit that was requested on s, and treats it according to the relay's behaviour.
 func (m *hostileRelay) connect(s network.Stream, to peer.ID) {
 	m.busy.Add(1)
 	defer m.busy.Done()
 	defer s.Reset()
+
 	ok := &pbv2.HopMessage{Type: pbv2.HopMessage_STATUS.Enum(), Status: pbv2.Status_OK.Enum()}
 	switch {
 	case m.is(ignores):
@@ -103,6 +104,7 @@ func (m *hostileRelay) connect(s network.Stream, to peer.ID) {
 		io.Copy(io.Discard, s)
 		return
 	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	out, err := m.NewStream(network.WithNoDial(ctx, "relay"), to, proto.ProtoIDv2Stop)
@@ -113,14 +115,20 @@ func (m *hostileRelay) connect(s network.Stream, to peer.ID) {
 		return
 	}
 	defer out.Reset()
+
 	from := util.PeerInfoToPeerV2(peer.AddrInfo{ID: s.Conn().RemotePeer()})
-	var answer pbv2.StopMessage
-	if util.NewDelimitedWriter(out).WriteMsg(&pbv2.StopMessage{
-		Type: pbv2.StopMessage_CONNECT.Enum(), Peer: from,
-	}) != nil ||
-		util.NewDelimitedReader(out, 4<<10).ReadMsg(&answer) != nil || util.NewDelimitedWriter(s).WriteMsg(ok) != nil {
+	request := &pbv2.StopMessage{Type: pbv2.StopMessage_CONNECT.Enum(), Peer: from}
+	if err := util.NewDelimitedWriter(out).WriteMsg(request); err != nil {
 		return
 	}
+	var answer pbv2.StopMessage
+	if err := util.NewDelimitedReader(out, 4<<10).ReadMsg(&answer); err != nil {
+		return
+	}
+	if err := util.NewDelimitedWriter(s).WriteMsg(ok); err != nil {
+		return
+	}
+
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -159,7 +167,7 @@ func (m *hostileRelay) carry(to io.Writer, from io.Reader) {
 // faulty relay for a while.
 func TestBadRelayIsLeft(t *testing.T) {
 	level.Need(t, level.CI)
-	for name, test := range map[string]struct {
+	tests := map[string]struct {
 		behaviour behaviour
 		reason    string
 	}{
@@ -169,13 +177,16 @@ func TestBadRelayIsLeft(t *testing.T) {
 		"trickles": {trickles, "slow"},
 		"garbles":  {garbles, "garbled"},
 		"babbles":  {babbles, "garbled"},
-	} {
+	}
+
+	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			virtually(t, func(t *testing.T) {
 				_, ids := roster(t, 2)
 				bad := newHostileRelay(t, 1)
 				seedConfig := config(t, "seed", nil)
-				seedConfig.Listen, seedConfig.RelayFor = []string{"/ip4/51.15.0.2/tcp/7000"}, ids
+				seedConfig.Listen = []string{"/ip4/51.15.0.2/tcp/7000"}
+				seedConfig.RelayFor = ids
 				_, seedID := key(t, "seed")
 				member := func(name string) *node {
 					cfg := private(t, name, ids, bad.addr, seedConfig.Listen[0]+"/p2p/"+seedID.String())
@@ -191,18 +202,21 @@ func TestBadRelayIsLeft(t *testing.T) {
 					if test.behaviour == babbles { // this relay misbehaves only on a new request
 						alice.host.Network().ClosePeer(bob.self)
 					}
-					return counter(t, alice.metrics.relays.WithLabelValues(test.reason))+counter(t,
-						bob.metrics.relays.WithLabelValues(test.reason)) > 0
+					byAlice := counter(t, alice.metrics.relays.WithLabelValues(test.reason))
+					byBob := counter(t, bob.metrics.relays.WithLabelValues(test.reason))
+					return byAlice+byBob > 0
 				}
 				if test.reason != "slow" { // a slow relay is tolerated while no other relay exists
 					within(t, 2*time.Minute, "a member reports the relay as "+test.reason, blamed)
 				}
+
 				begin := time.Now()
 				seed := start(t, seedConfig)
 				through := func(n, to *node) bool {
 					_, by, _ := n.paths.Path(to.self)
 					return n.Peers()[0].Up && by == seed.self
 				}
+
 				// The backlog delays each pong by more than maxPongWait, but does not fill yamux's send queue.
 				for i := 0; test.behaviour == trickles && !blamed(); i++ {
 					if time.Since(begin) > 5*maxPongWait {
@@ -214,6 +228,7 @@ func TestBadRelayIsLeft(t *testing.T) {
 						<-time.After(4 * time.Second)
 					}
 				}
+
 				within(t, 2*time.Minute, "they meet through another relay", func() bool {
 					return through(alice, bob) && through(bob, alice)
 				})
@@ -233,7 +248,8 @@ func TestReservationsOnBadRelaysAreGivenUp(t *testing.T) {
 		_, ids := roster(t, 2)
 		bad := []*hostileRelay{newHostileRelay(t, 1), newHostileRelay(t, 2)}
 		seedConfig := config(t, "seed", nil)
-		seedConfig.Listen, seedConfig.RelayFor = []string{"/ip4/51.15.0.2/tcp/7000"}, ids
+		seedConfig.Listen = []string{"/ip4/51.15.0.2/tcp/7000"}
+		seedConfig.RelayFor = ids
 		_, seedID := key(t, "seed")
 		member := func(name string) *node {
 			cfg := private(t, name, ids, bad[0].addr, bad[1].addr, seedConfig.Listen[0]+"/p2p/"+seedID.String())
@@ -245,6 +261,7 @@ func TestReservationsOnBadRelaysAreGivenUp(t *testing.T) {
 			return alice.Peers()[0].Up && bob.Peers()[0].Up && len(alice.paths.Slots()) == 2 &&
 				len(bob.paths.Slots()) == 2
 		})
+
 		for _, m := range bad {
 			m.behaviour.Store(int32(drops))
 		}
@@ -263,31 +280,32 @@ func TestRelayFloods(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		bad := newHostileRelay(t, 1)
-		alice, bob := start(t, private(t, "alice", ids, bad.addr)), start(t, private(t, "bob", ids, bad.addr))
+		alice := start(t, private(t, "alice", ids, bad.addr))
+		bob := start(t, private(t, "bob", ids, bad.addr))
 		alice.awaitUp(ids...)
 		bob.awaitUp(ids...)
+
 		const flood = 200
 		for i := range flood {
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			s, err := bad.NewStream(network.WithNoDial(ctx, "flood"), alice.self, proto.ProtoIDv2Stop)
-			if err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, err)
 			from := util.PeerInfoToPeerV2(peer.AddrInfo{ID: numbered(t, i)})
+			request := &pbv2.StopMessage{Type: pbv2.StopMessage_CONNECT.Enum(), Peer: from}
+			must.Do(t, util.NewDelimitedWriter(s).WriteMsg(request))
 			var answer pbv2.StopMessage
-			if err := util.NewDelimitedWriter(s).WriteMsg(&pbv2.StopMessage{
-				Type: pbv2.StopMessage_CONNECT.Enum(), Peer: from,
-			}); err != nil {
-				t.Fatal(err)
-			}
 			util.NewDelimitedReader(s, 4<<10).ReadMsg(&answer) // the result does not matter
 			s.Reset()
 			cancel()
 		}
+
 		if n := counter(t, alice.metrics.limited.WithLabelValues("circuits")); n < flood/2 {
-			t.Errorf("%v of %d connections were refused", n, flood)
+			t.Errorf("%v of %d connections were refused, want at least half", n, flood)
 		}
-		if !bob.Send(alice.ID(), protocols.Echo, []byte("still here")) || alice.downs(bob) > 0 {
+		if !bob.Send(alice.ID(), protocols.Echo, []byte("still here")) {
+			t.Error("bob cannot send")
+		}
+		if alice.downs(bob) > 0 {
 			t.Error("a member was lost")
 		}
 		alice.awaitEvent(Frame{From: bob.ID(), Protocol: protocols.Echo, Body: []byte("still here")})

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // These are a relay's limits for one circuit, in bytes per direction.
@@ -30,7 +32,8 @@ const (
 // private is the config of a member that nobody can dial: it does not listen.
 func private(tb testing.TB, name string, members []peer.ID, seeds ...string) Config {
 	cfg := config(tb, name, members, seeds...)
-	cfg.Listen, cfg.Reachability = nil, ReachPrivate
+	cfg.Listen = nil
+	cfg.Reachability = ReachPrivate
 	return cfg
 }
 
@@ -63,10 +66,15 @@ func TestPrivateMembersMeetThroughRelay(t *testing.T) {
 		bob.awaitPath(ids[0], PathRelayed, seed.self)
 
 		noise := false
-		for _, end := range []struct {
+		ends := []struct {
 			n  *node
 			to peer.ID
-		}{{alice, ids[1]}, {bob, ids[0]}} {
+		}{
+			{alice, bob.self},
+			{bob, alice.self},
+		}
+
+		for _, end := range ends {
 			for _, c := range end.n.host.Network().ConnsToPeer(end.to) {
 				if c.Stat().Direction == network.DirInbound { // libp2p reports the security protocol only at this end
 					noise = c.ConnState().Security == "/noise"
@@ -116,6 +124,7 @@ func TestRelayDies(t *testing.T) {
 		for _, n := range []*node{alice, bob, carol, dave} {
 			n.awaitUp(ids...)
 		}
+
 		_, by, _ := carol.paths.Path(dave.self)
 		first, second := alice, bob
 		if by == bob.self {
@@ -123,6 +132,7 @@ func TestRelayDies(t *testing.T) {
 		} else if by != alice.self {
 			t.Fatalf("carol reaches dave through %q", by)
 		}
+
 		first.stop()
 		carol.awaitPath(dave.self, PathRelayed, second.self)
 		dave.awaitPath(carol.self, PathRelayed, second.self)
@@ -144,15 +154,15 @@ func TestRelayedBecomesDirect(t *testing.T) {
 		bob := start(t, private(t, "bob", ids, seed.Addrs()[0]))
 		alice.awaitPath(bob.self, PathRelayed, seed.self)
 		bob.awaitPath(alice.self, PathRelayed, seed.self)
+
 		// Bob becomes reachable.
-		if err := bob.host.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, bob.host.Network().Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0")))
 		alice.awaitPath(bob.self, PathDirect, "")
 		eventually(t, "the relayed connection is closed", func() bool {
 			return len(alice.host.Network().ConnsToPeer(bob.self)) == 1 &&
 				len(bob.host.Network().ConnsToPeer(alice.self)) == 1
 		})
+
 		eventually(t, "alice sends", func() bool { return alice.Send(bob.ID(), protocols.Echo, []byte("direct")) })
 		bob.awaitEvent(Frame{From: alice.ID(), Protocol: protocols.Echo, Body: []byte("direct")})
 	})
@@ -168,32 +178,32 @@ func TestRelayLimits(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
-		for _, test := range []struct {
+		tests := []struct {
 			name  string
 			bytes uint64
-		}{{"bob", memberBytesRelayed}, {"mallory", nonMemberBytes}} {
+		}{
+			{"bob", memberBytesRelayed},
+			{"mallory", nonMemberBytes},
+		}
+
+		for _, test := range tests {
 			h := relayClient(t, test.name)
-			if err := h.Connect(deadline(t), info(t, alice)); err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, h.Connect(deadline(t), info(t, alice)))
 			slot, err := client.Reserve(deadline(t), h, info(t, alice))
-			if err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, err)
 			if slot.LimitData != test.bytes {
 				t.Errorf("%s may relay %d bytes, want %d", test.name, slot.LimitData, test.bytes)
 			}
 		}
+
 		// A non-member reaches the member, under the limits for non-members.
-		bob, eve := ids[1], relayClient(t, "eve")
-		if err := eve.Connect(deadline(t), info(t, alice)); err != nil {
-			t.Fatal(err)
-		}
+		bob := ids[1]
+		eve := relayClient(t, "eve")
+		must.Do(t, eve.Connect(deadline(t), info(t, alice)))
 		way := ma.StringCast(alice.Addrs()[0] + "/p2p-circuit/p2p/" + bob.String())
 		ctx := network.WithAllowLimitedConn(deadline(t), "test")
-		if err := eve.Connect(ctx, peer.AddrInfo{ID: bob, Addrs: []ma.Multiaddr{way}}); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, eve.Connect(ctx, peer.AddrInfo{ID: bob, Addrs: []ma.Multiaddr{way}}))
+
 		conn := eve.Network().ConnsToPeer(bob)[0]
 		if !conn.Stat().Limited {
 			t.Error("a non-member's circuit to a member is not limited")
@@ -207,9 +217,7 @@ func TestNoRelay(t *testing.T) {
 		cfg.NoRelay = true
 		alice := start(t, cfg)
 		mallory := relayClient(t, "mallory")
-		if err := mallory.Connect(deadline(t), info(t, alice)); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, mallory.Connect(deadline(t), info(t, alice)))
 		if _, err := client.Reserve(deadline(t), mallory, info(t, alice)); err == nil {
 			t.Fatal("a host with NoRelay granted a reservation")
 		}
@@ -222,11 +230,13 @@ func TestGarbageToRelay(t *testing.T) {
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
 		bob := relayClient(t, "bob")
-		for name, garbage := range map[string][]byte{
+		tests := map[string][]byte{
 			"too long":     {0xff, 0xff, 0xff, 0xff, 0x0f},
 			"endless size": bytes.Repeat([]byte{0xff}, 11),
 			"no protobuf":  {3, 0xff, 0xff, 0xff},
-		} {
+		}
+
+		for name, garbage := range tests {
 			resetCode(t, open(t, bob, alice, proto.ProtoIDv2Hop, garbage))
 			if _, err := client.Reserve(deadline(t), bob, info(t, alice)); err != nil {
 				t.Errorf("after %s: %v", name, err)
@@ -245,37 +255,29 @@ func TestReachabilityFollowsProof(t *testing.T) {
 		if alice.paths.Public() {
 			t.Fatal("the node is public before AutoNAT has confirmed an address")
 		}
+
 		prove, err := alice.host.EventBus().Emitter(new(event.EvtHostReachableAddrsChanged), eventbus.Stateful)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		defer prove.Close()
 		addr := ma.StringCast("/ip4/51.15.1.2/tcp/9470")
 		serves := func() bool {
 			protos := alice.host.Mux().Protocols()
-			hop, kad := false, false
-			for _, p := range protos {
-				hop = hop || p == proto.ProtoIDv2Hop
-				kad = kad || p == "/frostfed/kad/1.0.0"
-			}
+			hop := slices.Contains(protos, proto.ProtoIDv2Hop)
+			kad := slices.Contains(protos, "/frostfed/kad/1.0.0")
 			if hop != kad {
-				return !alice.paths.Public() // on the way
+				return !alice.paths.Public() // only one service has changed so far, so the caller must keep waiting
 			}
 			return hop
 		}
 		if serves() {
 			t.Fatal("a private node serves the DHT and relays")
 		}
-		if err := prove.Emit(event.EvtHostReachableAddrsChanged{Unknown: []ma.Multiaddr{addr}}); err != nil {
-			t.Fatal(err)
-		}
-		if err := prove.Emit(event.EvtHostReachableAddrsChanged{Reachable: []ma.Multiaddr{addr}}); err != nil {
-			t.Fatal(err)
-		}
+
+		must.Do(t, prove.Emit(event.EvtHostReachableAddrsChanged{Unknown: []ma.Multiaddr{addr}}))
+		must.Do(t, prove.Emit(event.EvtHostReachableAddrsChanged{Reachable: []ma.Multiaddr{addr}}))
 		eventually(t, "it serves once public", func() bool { return alice.paths.Public() && serves() })
-		if err := prove.Emit(event.EvtHostReachableAddrsChanged{Unreachable: []ma.Multiaddr{addr}}); err != nil {
-			t.Fatal(err)
-		}
+
+		must.Do(t, prove.Emit(event.EvtHostReachableAddrsChanged{Unreachable: []ma.Multiaddr{addr}}))
 		eventually(t, "it stops when private", func() bool { return !alice.paths.Public() && !serves() })
 	})
 }
@@ -284,7 +286,7 @@ func TestUnknownReachability(t *testing.T) {
 	cfg := config(t, "alice", nil)
 	cfg.Reachability = "maybe"
 	if _, err := New(context.Background(), cfg); !errors.Is(err, ErrReachability) {
-		t.Fatalf("unexpected result: error %v", err)
+		t.Fatalf("New: %v, want ErrReachability", err)
 	}
 }
 
@@ -293,15 +295,17 @@ func TestQUIC(t *testing.T) {
 	_, ids := roster(t, 2)
 	quic := func(name string, seeds ...string) Config {
 		cfg := config(t, name, ids, seeds...)
-		cfg.QUIC, cfg.Listen = true, []string{"/ip4/127.0.0.1/udp/0/quic-v1"}
+		cfg.QUIC = true
+		cfg.Listen = []string{"/ip4/127.0.0.1/udp/0/quic-v1"}
 		return cfg
 	}
+
 	alice := start(t, quic("alice"))
 	bob := start(t, quic("bob", alice.Addrs()[0]))
 	alice.awaitUp(ids...)
 	bob.awaitUp(ids...)
 	if addr := bob.Peers()[0].Addr; !strings.HasSuffix(addr, "/quic-v1") {
-		t.Errorf("connected to %s", addr)
+		t.Errorf("connected to %s, want a QUIC address", addr)
 	}
 }
 
@@ -310,21 +314,24 @@ func TestQUIC(t *testing.T) {
 func TestFirstSeedIsDialedByTCP(t *testing.T) {
 	both := func(name string, seeds ...string) Config {
 		cfg := config(t, name, nil, seeds...)
-		cfg.QUIC, cfg.Listen = true, append(cfg.Listen, "/ip4/127.0.0.1/udp/0/quic-v1")
+		cfg.QUIC = true
+		cfg.Listen = append(cfg.Listen, "/ip4/127.0.0.1/udp/0/quic-v1")
 		return cfg
 	}
+
 	seed := start(t, both("seed"))
 	alice := start(t, both("alice", seed.Addrs()...))
 	eventually(t, "the seed is connected", func() bool { return alice.paths.Direct(seed.self) != nil })
 	if at := alice.paths.Direct(seed.self).RemoteMultiaddr(); !strings.Contains(at.String(), "/tcp/") {
-		t.Errorf("connected at %v", at)
+		t.Errorf("connected at %v, want a TCP address", at)
 	}
 }
 
 func TestRepeatedListenAddressCountsOnce(t *testing.T) {
 	const addr = "/ip4/127.0.0.1/udp/0/quic-v1"
 	cfg := config(t, "alice", nil)
-	cfg.QUIC, cfg.Listen = true, []string{addr, addr + "/"}
+	cfg.QUIC = true
+	cfg.Listen = []string{addr, addr + "/"}
 	if got := start(t, cfg).Addrs(); len(got) != 1 {
 		t.Errorf("addresses = %q, want one", got)
 	}

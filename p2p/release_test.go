@@ -12,6 +12,7 @@ import (
 	"github.com/libp2p/go-libp2p/p2p/security/noise"
 	ma "github.com/multiformats/go-multiaddr"
 
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
 
@@ -19,31 +20,20 @@ import (
 // connection silently.
 func TestClosedConnectionsReleaseTheirResources(t *testing.T) {
 	virtually(t, func(t *testing.T) {
-		nobody, nowhere := func(peer.ID) bool { return false }, func(ma.Multiaddr) bool { return false }
 		rm, err := newQuotas(2, nil, false, nobody, nowhere)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		defer rm.Close()
+
 		k, id := key(t, "alice")
 		muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: muxer{yamux.DefaultTransport}}}
-		security, err := noise.New(noise.ID, k, muxers)
-		if err != nil {
-			t.Fatal(err)
-		}
+		security := must.Get(noise.New(noise.ID, k, muxers))
 		up, err := upgrader.New([]sec.SecureTransport{security}, muxers, nil, rm, nil,
 			upgrader.WithAcceptTimeout(3*patience)) // which would close it, too
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		tr, err := internetOf(t).Transport()(up, rm)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		l, err := tr.Listen(ma.StringCast("/ip4/127.0.0.1/tcp/0"))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		defer l.Close()
 		inbound := func() (n int) {
 			rm.nonMembers.peers.ViewSystem(func(s network.ResourceScope) error {
@@ -52,12 +42,12 @@ func TestClosedConnectionsReleaseTheirResources(t *testing.T) {
 			})
 			return n
 		}
+
 		c, err := rawpeer.Dial(deadline(t), peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{l.Multiaddr()}},
 			rawpeer.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 0, 1}))})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		eventually(t, "the connection is counted", func() bool { return inbound() == 1 })
+
 		c.Close()
 		eventually(t, "the connection is no longer counted", func() bool { return inbound() == 0 })
 	})

@@ -8,6 +8,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/host"
 
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // Two members are public, but cannot dial each other, as if one had only IPv4 and the other only IPv6.
@@ -97,9 +98,7 @@ func TestReservationsOutlastAWrongClockOfTheRelay(t *testing.T) {
 				cfg.Reachability = test.reachability
 				cfg.PublicNetwork = !test.isSeed
 				alice := start(t, cfg)
-				if err := alice.host.Connect(deadline(t), *host.InfoFromHost(relay)); err != nil {
-					t.Fatal(err)
-				}
+				must.Do(t, alice.host.Connect(deadline(t), *host.InfoFromHost(relay)))
 
 				for minute := 1; minute <= 130; minute++ {
 					pass(time.Minute)

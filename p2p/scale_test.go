@@ -26,6 +26,7 @@ import (
 	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // dhtServers returns the number of servers in a hostile DHT. A fifth of them are malicious.
@@ -67,41 +68,41 @@ var allAttacks = []attack{eclipse, poison, garbage, silence}
 // nodes and to some other nodes, from which they spread through the routing tables.
 func newTestDHT(tb testing.TB, honest, hostile int, attacks []attack) *testDHT {
 	tb.Helper()
-	o := &testDHT{TB: tb}
+	d := &testDHT{TB: tb}
 	for i := range honest {
-		cfg := o.config(fmt.Sprint("node-", i), i, nil)
+		cfg := d.config(fmt.Sprint("node-", i), i, nil)
 		if i < 2 {
 			cfg.Capacity = protocols.MaxMembers // the seed nodes serve many peers
 		}
 		n := start(tb, cfg)
-		o.honest = append(o.honest, n)
+		d.honest = append(d.honest, n)
 		if i < 2 {
-			o.seeds = append(o.seeds, n.Addrs()[0])
+			d.seeds = append(d.seeds, n.Addrs()[0])
 		}
 	}
+
 	near := nearest(tb, meetingPoint(federation), 5000, hostile/len(attacks)+1)
 	var hosts []host.Host
 	for i := range hostile {
 		k, _ := key(tb, fmt.Sprint("hostile-", i))
-		l := attacks[i%len(attacks)]
-		if l == eclipse {
+		kind := attacks[i%len(attacks)]
+		if kind == eclipse {
 			k = near[i/len(attacks)]
 		}
 		h := bareHost(tb, barehost.Config{Identity: k})
-		if err := h.Network().Listen(ma.StringCast(fmt.Sprintf("/ip4/127.2.0.%d/tcp/0", 1+i))); err != nil {
-			tb.Fatal(err)
-		}
-		h.SetStreamHandler(discovery.Protocol, func(s network.Stream) { o.answer(s, l) })
+		must.Do(tb, h.Network().Listen(ma.StringCast(fmt.Sprintf("/ip4/127.2.0.%d/tcp/0", 1+i))))
+		h.SetStreamHandler(discovery.Protocol, func(s network.Stream) { d.answer(s, kind) })
 		hosts = append(hosts, h)
-		o.hostile = append(o.hostile, peer.AddrInfo{ID: h.ID(), Addrs: h.Addrs()})
+		d.hostile = append(d.hostile, peer.AddrInfo{ID: h.ID(), Addrs: h.Addrs()})
 	}
+
 	var wg sync.WaitGroup
 	for i, h := range hosts {
 		wg.Go(func() {
 			for j := range 12 { // the seeds, and others
-				n := o.honest[j]
+				n := d.honest[j]
 				if j >= 2 {
-					n = o.honest[(i*7+j*11)%len(o.honest)]
+					n = d.honest[(i*7+j*11)%len(d.honest)]
 				}
 				ctx, cancel := context.WithTimeout(context.Background(), patience)
 				h.Connect(ctx, peer.AddrInfo{ID: n.self, Addrs: n.host.Addrs()}) // may be refused
@@ -110,12 +111,12 @@ func newTestDHT(tb testing.TB, honest, hostile int, attacks []attack) *testDHT {
 		})
 	}
 	wg.Wait()
-	return o
+	return d
 }
 
 // config returns the configuration of a node with its own address, 127.1.0.i+1.
-func (o *testDHT) config(name string, i int, members []peer.ID) Config {
-	cfg := config(o.TB, name, members, o.seeds...)
+func (d *testDHT) config(name string, i int, members []peer.ID) Config {
+	cfg := config(d.TB, name, members, d.seeds...)
 	cfg.timing = defaultTiming
 	cfg.Listen = []string{fmt.Sprintf("/ip4/127.1.0.%d/tcp/0", i+1)}
 	return cfg
@@ -128,22 +129,19 @@ func nearest(tb testing.TB, target []byte, tried, wanted int) []crypto.PrivKey {
 		k        crypto.PrivKey
 		distance []byte
 	}
+
 	to := sha256.Sum256(target) // Kademlia's distance is that of hashes
 	all := make([]candidate, tried)
 	for i := range all {
 		seed := sha256.Sum256(binary.BigEndian.AppendUint64([]byte("near"), uint64(i)))
 		k, _, err := crypto.GenerateEd25519Key(bytes.NewReader(seed[:]))
-		if err != nil {
-			tb.Fatal(err)
-		}
-		id, err := peer.IDFromPrivateKey(k)
-		if err != nil {
-			tb.Fatal(err)
-		}
+		must.Do(tb, err)
+		id := must.Get(peer.IDFromPrivateKey(k))
 		distance := sha256.Sum256([]byte(id))
 		subtle.XORBytes(distance[:], distance[:], to[:])
 		all[i] = candidate{k, distance[:]}
 	}
+
 	slices.SortFunc(all, func(a, b candidate) int { return bytes.Compare(a.distance, b.distance) })
 	var out []crypto.PrivKey
 	for _, c := range all[:wanted] {
@@ -153,48 +151,53 @@ func nearest(tb testing.TB, target []byte, tried, wanted int) []crypto.PrivKey {
 }
 
 // answer serves one stream of DHT requests with an attack.
-func (o *testDHT) answer(s network.Stream, l attack) {
+func (d *testDHT) answer(s network.Stream, kind attack) {
 	defer s.Reset()
-	r, w := pbio.NewDelimitedReader(s, 1<<20), pbio.NewDelimitedWriter(s)
+	r := pbio.NewDelimitedReader(s, 1<<20)
+	w := pbio.NewDelimitedWriter(s)
 	for {
 		var q kadpb.Message
 		if r.ReadMsg(&q) != nil {
 			return
 		}
-		o.mu.Lock()
-		o.asked[l]++
-		o.mu.Unlock()
-		a := &kadpb.Message{Type: q.Type, Key: q.Key, CloserPeers: wire(o.hostile)}
-		switch l {
+		d.mu.Lock()
+		d.asked[kind]++
+		d.mu.Unlock()
+
+		a := &kadpb.Message{Type: q.Type, Key: q.Key, CloserPeers: wire(d.hostile)}
+		switch kind {
 		case silence:
 			continue
 		case poison:
 			if q.GetType() == kadpb.Message_GET_PROVIDERS {
 				for i := range 60 {
-					id := numbered(o, 1000+i)
-					a.ProviderPeers = append(a.ProviderPeers,
-						wire([]peer.AddrInfo{
-							{ID: id, Addrs: []ma.Multiaddr{ma.StringCast(fmt.Sprintf("/ip4/127.3.0.%d/tcp/9", i+1))}},
-						})...)
+					id := numbered(d, 1000+i)
+					dead := ma.StringCast(fmt.Sprintf("/ip4/127.3.0.%d/tcp/9", i+1))
+					impostor := peer.AddrInfo{ID: id, Addrs: []ma.Multiaddr{dead}}
+					a.ProviderPeers = append(a.ProviderPeers, wire([]peer.AddrInfo{impostor})...)
 				}
 			}
 		case garbage:
 			a.CloserPeers = append(a.CloserPeers, &kadpb.Message_Peer{
-				Id: []byte("nobody"), Addrs: [][]byte{[]byte("nowhere")},
+				Id:    []byte("nobody"),
+				Addrs: [][]byte{[]byte("nowhere")},
 			})
 			a.CloserPeers[0] = &kadpb.Message_Peer{
-				Id:    []byte(o.honest[0].self),
+				Id:    []byte(d.honest[0].self),
 				Addrs: slices.Repeat([][]byte{ma.StringCast("/ip4/127.3.0.1/tcp/9").Bytes()}, 1000),
 			}
 			a.CloserPeers = a.CloserPeers[:min(len(a.CloserPeers), 20)]
 		}
+
 		if w.WriteMsg(a) != nil {
 			return
 		}
 	}
 }
 
-func wire(infos []peer.AddrInfo) (out []*kadpb.Message_Peer) {
+// wire converts the first 20 of infos into the peers of a DHT message.
+func wire(infos []peer.AddrInfo) []*kadpb.Message_Peer {
+	var out []*kadpb.Message_Peer
 	for _, i := range infos[:min(len(infos), 20)] {
 		p := &kadpb.Message_Peer{Id: []byte(i.ID), Connection: kadpb.Message_CONNECTED}
 		for _, a := range i.Addrs {
@@ -209,16 +212,17 @@ func wire(infos []peer.AddrInfo) (out []*kadpb.Message_Peer) {
 var federation = [32]byte{5}
 
 // join starts the five members of a federation, which know each other's IDs and the seed nodes.
-func (o *testDHT) join() (members []*node, ids []peer.ID) {
-	o.Helper()
-	names, ids := roster(o, 5)
+func (d *testDHT) join() (members []*node, ids []peer.ID) {
+	d.Helper()
+	names, ids := roster(d, 5)
 	for i, name := range names {
-		cfg := o.config(name, 200+i, ids)
+		cfg := d.config(name, 200+i, ids)
 		cfg.Federation = federation
-		members = append(members, start(o, cfg))
+		members = append(members, start(d, cfg))
 	}
+
 	for _, m := range members { // a hundred nodes keep a small machine busy
-		within(o, time.Minute, "members meet", func() bool {
+		within(d, time.Minute, "members meet", func() bool {
 			return !slices.ContainsFunc(m.Peers(), func(p PeerInfo) bool { return !p.Up })
 		})
 	}
@@ -226,13 +230,14 @@ func (o *testDHT) join() (members []*node, ids []peer.ID) {
 }
 
 // search starts a new node that knows the members' IDs, and returns how long it takes to connect to all of them.
-func (o *testDHT) search(name string, i int, ids []peer.ID) time.Duration {
-	o.Helper()
-	begin, cfg := time.Now(), o.config(name, i, ids)
+func (d *testDHT) search(name string, i int, ids []peer.ID) time.Duration {
+	d.Helper()
+	begin := time.Now()
+	cfg := d.config(name, i, ids)
 	cfg.Federation = federation
-	eve := start(o, cfg)
+	eve := start(d, cfg)
 	defer eve.stop()
-	within(o, time.Minute, "the members are found", func() bool {
+	within(d, time.Minute, "the members are found", func() bool {
 		return xslices.Count(eve.Peers(), func(p PeerInfo) bool { return p.Connected }) == len(ids)
 	})
 	return time.Since(begin)
@@ -254,25 +259,28 @@ func TestEclipsedFederation(t *testing.T) {
 
 func testLookup(t *testing.T, honest, hostile int, attacks []attack) {
 	begin := time.Now()
-	o := newTestDHT(t, honest, hostile, attacks)
+	d := newTestDHT(t, honest, hostile, attacks)
 	t.Logf("%d nodes up after %v", honest+hostile, time.Since(begin))
+
 	begin = time.Now()
-	_, ids := o.join()
+	_, ids := d.join()
 	t.Logf("five members up after %v", time.Since(begin))
+
 	for i := range 3 {
-		took := o.search(fmt.Sprint("eve", i), 210+i, ids)
+		took := d.search(fmt.Sprint("eve", i), 210+i, ids)
 		t.Logf("found within %v", took)
 		if took > 3*time.Second {
-			t.Errorf("the federation is found only after %v", took)
+			t.Errorf("the federation is found only after %v, want at most 3s", took)
 		}
 	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
+
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	t.Logf("questions that hostile servers got: %d by nodes that eclipse, %d poison, %d garbage, %d silence",
-		o.asked[eclipse], o.asked[poison], o.asked[garbage], o.asked[silence])
-	for _, l := range attacks {
-		if o.asked[l] == 0 {
-			t.Errorf("nobody asked a server that does attack %d", l)
+		d.asked[eclipse], d.asked[poison], d.asked[garbage], d.asked[silence])
+	for _, kind := range attacks {
+		if d.asked[kind] == 0 {
+			t.Errorf("nobody asked a server that does attack %d", kind)
 		}
 	}
 }
@@ -290,7 +298,8 @@ func testPoisoned(t *testing.T) {
 			a := new(kadpb.Message)
 			for _, id := range append([]peer.ID{peer.ID(q.Key)}, ids...) {
 				p := &kadpb.Message_Peer{Id: []byte(id), Addrs: [][]byte{ma.StringCast("/ip4/127.3.0.1/tcp/9").Bytes()}}
-				a.CloserPeers, a.ProviderPeers = append(a.CloserPeers, p), append(a.ProviderPeers, p)
+				a.CloserPeers = append(a.CloserPeers, p)
+				a.ProviderPeers = append(a.ProviderPeers, p)
 			}
 			return a
 		})
@@ -300,12 +309,15 @@ func testPoisoned(t *testing.T) {
 
 	member := func(i int, seeds ...string) Config {
 		cfg := gossiping(t, names[i], ids, seeds...)
-		cfg.Federation, cfg.timing = federation, defaultTiming
+		cfg.Federation = federation
+		cfg.timing = defaultTiming
 		return cfg
 	}
+
 	// First all members run with an honest seed node, and save the addresses that they learn.
 	seed := start(t, config(t, "seed", nil))
-	books, listen := make([]*memBook, len(names)), make([][]string, len(names))
+	books := make([]*memBook, len(names))
+	listen := make([][]string, len(names))
 	var nodes []*node
 	for i := range names {
 		cfg := member(i, seed.Addrs()[0])
@@ -317,6 +329,7 @@ func testPoisoned(t *testing.T) {
 		n.awaitUp(ids...)
 		listen[i] = []string{n.host.Addrs()[0].String()}
 	}
+
 	for i, n := range nodes {
 		for _, id := range ids {
 			eventually(t, "addresses are saved", func() bool { return id == n.self || books[i].len(id) > 0 })
@@ -326,11 +339,13 @@ func testPoisoned(t *testing.T) {
 		n.stop()
 	}
 
-	for name, know := range map[string]func(i int, cfg *Config){
+	sources := map[string]func(i int, cfg *Config){
 		"saved peers":           func(i int, cfg *Config) { cfg.AddrBook = books[i] },
 		"the charter's cards":   func(_ int, cfg *Config) { cfg.MemberAddrs = addrsOf(ids, listen) },
 		"one member introduces": func(_ int, cfg *Config) { cfg.MemberAddrs = addrsOf(ids[:1], listen) },
-	} {
+	}
+
+	for name, know := range sources {
 		begin := time.Now()
 		var again []*node
 		for i := range names {

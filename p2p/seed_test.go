@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/rawpeer"
 )
 
@@ -47,7 +48,7 @@ func (c *crowd) reserveSlot(conn *rawpeer.Conn) {
 // reservation, and a founder finds it at its first attempt.
 func TestNonMembersCannotKeepFoundersFromTheSeed(t *testing.T) {
 	level.Need(t, level.CI)
-	for name, attack := range map[string]func(*crowd, peer.AddrInfo){
+	attacks := map[string]func(*crowd, peer.AddrInfo){
 		"handshakes from 3 addresses": func(c *crowd, to peer.AddrInfo) {
 			c.add(600, 3, c.halfOpen(to))
 			time.Sleep(11 * time.Second) // virtual time; the attackers need it because of the rate limit
@@ -58,15 +59,19 @@ func TestNonMembersCannotKeepFoundersFromTheSeed(t *testing.T) {
 		"reservations from 17 addresses": func(c *crowd, to peer.AddrInfo) {
 			c.add(17*8, 17, c.connected(to, c.reserveSlot))
 		},
-	} {
+	}
+
+	for name, attack := range attacks {
 		t.Run(name, func(t *testing.T) {
 			virtually(t, func(t *testing.T) {
 				seed := start(t, configOfSeed(t))
 				attack(newCrowd(t), info(t, seed))
 				time.Sleep(250 * time.Millisecond) // virtual time
+
 				meeting := hostMeeting(t, founderConfig(t, 0, seed.Addrs()[0]))
 				founder := start(t, founderConfig(t, 1, seed.Addrs()[0]))
 				time.Sleep(time.Second) // in which the meeting announces itself
+
 				if _, _, err := founder.Locate(t.Context(), meeting.ID().Fingerprint()); err != nil {
 					t.Errorf("a founder looks for the meeting through a crowded seed: %v, want no error", err)
 				}
@@ -85,6 +90,7 @@ func TestSeedHoldsNoMoreStreamsThanPlacesAndKeepsItsMembers(t *testing.T) {
 		cfg := configOfSeed(t)
 		cfg.RelayFor = []peer.ID{member}
 		seed := start(t, cfg)
+
 		c := newCrowd(t)
 		for i := range 6*nonMembersPerIP + 1 {
 			options := rawpeer.Options{Dialer: from(t, netip.AddrFrom4([4]byte{127, 9, 0, byte(1 + i%7)}))}
@@ -99,6 +105,7 @@ func TestSeedHoldsNoMoreStreamsThanPlacesAndKeepsItsMembers(t *testing.T) {
 			c.holdDHTStreams(conn)
 			synctest.Wait()
 		}
+
 		streams := 0
 		for _, conn := range seed.host.Network().Conns() {
 			if conn.RemotePeer() != member {
@@ -116,26 +123,19 @@ func TestSeedHoldsNoMoreStreamsThanPlacesAndKeepsItsMembers(t *testing.T) {
 
 func TestVisitorOfASeedHasBytesOfItsOwn(t *testing.T) {
 	virtually(t, func(t *testing.T) {
-		nobody, nowhere := func(peer.ID) bool { return false }, func(ma.Multiaddr) bool { return false }
 		q, err := newQuotas(5, nil, false, nobody, nowhere)
-		if err == nil {
-			err = q.openSeedLobby()
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
+		must.Do(t, q.openSeedLobby())
 		defer func() { _ = q.Close() }()
 		c, err := q.OpenConnection(network.DirInbound, true, ma.StringCast("/ip4/192.0.2.1/tcp/1"))
-		if err == nil {
-			err = c.SetPeer("founder")
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
+		must.Do(t, c.SetPeer("founder"))
 		defer c.Done()
+
 		for range 10 { // other non-members have used up the bytes of the next seconds
 			q.bytes.ReserveN(time.Now(), nonMembersBytes)
 		}
+
 		s := socket{endless{}, c.PeerScope().(peerOfConn)}
 		for i, wantWait := range []bool{false, true} {
 			begin := time.Now()

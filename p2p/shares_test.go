@@ -17,20 +17,23 @@ import (
 
 	"github.com/frostfed/frostfed/p2p/discovery"
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // In these tests an attacker uses up a limit, and a member must still be served at its first attempt.
 
 func TestCircuitsOfOthersCannotSeparateMembers(t *testing.T) {
 	_, ids := roster(t, 3)
-	for name, c := range map[string]struct {
+	tests := map[string]struct {
 		attacker string
 		relayFor []peer.ID
 	}{
 		"a non-member at the members' relay":    {"mallory", ids},
 		"a member at the members' relay":        {"carol", ids},
 		"a non-member at a relay for everybody": {"mallory", nil},
-	} {
+	}
+
+	for name, c := range tests {
 		t.Run(name, func(t *testing.T) {
 			virtually(t, func(t *testing.T) {
 				cfg := config(t, "seed", nil)
@@ -39,14 +42,15 @@ func TestCircuitsOfOthersCannotSeparateMembers(t *testing.T) {
 				cfg = private(t, "alice", ids, seed.Addrs()[0])
 				cfg.timing = defaultTiming
 				alice := start(t, cfg)
+
 				// Alice cannot dial these two, and they do not dial her by themselves.
-				attacker, bob := nonMember(t, c.attacker), start(t, private(t, "bob", nil)).host
+				attacker := nonMember(t, c.attacker)
+				bob := start(t, private(t, "bob", nil)).host
 				for _, h := range []host.Host{attacker, bob} {
-					if err := h.Connect(deadline(t), info(t, seed)); err != nil {
-						t.Fatal(err)
-					}
+					must.Do(t, h.Connect(deadline(t), info(t, seed)))
 				}
 				time.Sleep(2 * time.Second)
+
 				for i := 0; counter(t, alice.metrics.limited.WithLabelValues("circuits")) == 0; i++ {
 					s, err := attacker.NewStream(deadline(t), seed.self, proto.ProtoIDv2Hop)
 					if err != nil || i == 100 {
@@ -58,7 +62,8 @@ func TestCircuitsOfOthersCannotSeparateMembers(t *testing.T) {
 						s.Reset()
 					}
 				}
-				to := peer.AddrInfo{ID: alice.self, Addrs: []ma.Multiaddr{through(seed.self, alice.self)}}
+
+				to := through(seed.self, alice.self)
 				if err := bob.Connect(deadline(t), to); err != nil {
 					t.Error(err)
 				}
@@ -77,6 +82,7 @@ func TestNonMembersCannotUseUpDialBacks(t *testing.T) {
 				askDialBack(t, mallory, alice.self)
 			}
 		}
+
 		bob := visit(t, "bob", ipv6(2), alice)
 		if got := askDialBack(t, bob, alice.self, ma.StringCast(ipv6(2)).Bytes()); got != natpb.DialResponse_OK {
 			t.Errorf("the member's request ends with %v, want OK", got)
@@ -92,7 +98,9 @@ func TestNonMembersCannotUseUpQuestions(t *testing.T) {
 		alice.HandleQuestions(HistoryProtocol, func(_ context.Context, _ protocols.NodeID, q []byte) []byte {
 			return q
 		})
-		bob, mallory := start(t, config(t, "bob", ids)), start(t, config(t, "mallory", nil))
+		bob := start(t, config(t, "bob", ids))
+		mallory := start(t, config(t, "mallory", nil))
+
 		for _, n := range []*node{mallory, bob} {
 			answers := 0
 			for ; answers < 2*addressQuestionRate.Burst; answers++ {
@@ -115,13 +123,23 @@ func TestNonMembersCannotUseUpDHTRequests(t *testing.T) {
 		internetOf(t).Delay = time.Microsecond // so that the limit hardly refills
 		_, ids := roster(t, 2)
 		alice := start(t, config(t, "alice", ids))
+
 		for _, name := range []string{"mallory", "bob"} {
 			s := open(t, nonMember(t, name), alice, discovery.Protocol, nil)
-			r, w := util.NewDelimitedReader(s, 4<<10), util.NewDelimitedWriter(s)
-			request, answers := kadpb.NewMessage(kadpb.Message_FIND_NODE, []byte{1}, 0), 0
-			for answers < 2*burst && w.WriteMsg(request) == nil && r.ReadMsg(new(kadpb.Message)) == nil {
+			r := util.NewDelimitedReader(s, 4<<10)
+			w := util.NewDelimitedWriter(s)
+			request := kadpb.NewMessage(kadpb.Message_FIND_NODE, []byte{1}, 0)
+			answers := 0
+			for answers < 2*burst {
+				if err := w.WriteMsg(request); err != nil {
+					break
+				}
+				if err := r.ReadMsg(new(kadpb.Message)); err != nil {
+					break
+				}
 				answers++
 			}
+
 			if answers < burst || answers == 2*burst {
 				t.Errorf("%s gets %d answers before a refusal, want about %d", name, answers, burst)
 			}

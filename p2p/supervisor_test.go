@@ -3,6 +3,8 @@ package p2p
 import (
 	"context"
 	"testing"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A dial that hangs, at a dead address or in the DHT, is canceled when the member dials this node. A supervisor that
@@ -12,7 +14,8 @@ func TestDialEndsWhenDialed(t *testing.T) {
 		alice := start(t, config(t, "alice", nil))
 		bob := nonMember(t, "bob")
 		l := newLink(bob.ID(), nil) // the test acts as this link's supervisor
-		dialing, done := make(chan struct{}), make(chan error, 1)
+		dialing := make(chan struct{})
+		done := make(chan error, 1)
 		go func() {
 			done <- alice.unlessDialed(deadline(t), l, func(ctx context.Context, _ *link) error {
 				close(dialing)
@@ -21,16 +24,16 @@ func TestDialEndsWhenDialed(t *testing.T) {
 			})
 		}()
 		<-dialing
+
 		l.wakeSupervisor() // a spurious wake-up
-		if err := bob.Connect(deadline(t), info(t, alice)); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, bob.Connect(deadline(t), info(t, alice)))
 		eventually(t, "bob is connected", func() bool { return alice.paths.Direct(bob.ID()) != nil })
 		select {
 		case err := <-done:
 			t.Fatalf("the dial ended before the supervisor was woken: %v", err)
 		default:
 		}
+
 		l.wakeSupervisor()
 		select {
 		case err := <-done:

@@ -13,112 +13,158 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// Two members fill a thin line, so that heartbeats and the updates of windows wait behind frames. No time-out may end a
-// stream or the connection while bytes arrive, but a line that has stopped must be given up.
-func TestThinLineLosesNothing(t *testing.T) {
-	for name, isMutual := range map[string]bool{"one way": false, "both ways": true} {
-		t.Run("direct, "+name, func(t *testing.T) {
-			if isMutual {
+const (
+	thinRate     = 1_000  // bytes per second: 1 Mbit/s shared by 125 peers
+	thinBodySize = 16_000 // bytes of each frame or message that fills the link
+)
+
+// A thinLink says how alice and bob are connected, and who sends.
+type thinLink struct {
+	relayed  bool
+	bothWays bool // otherwise only alice sends
+}
+
+// Two members fill a thin link, so that heartbeats and the updates of windows wait behind frames. No time-out may end a
+// stream or the connection while bytes arrive, but a link that has stopped must be given up.
+func TestThinLinkLosesNothing(t *testing.T) {
+	tests := map[string]thinLink{
+		"direct, one way":    {},
+		"direct, both ways":  {bothWays: true},
+		"relayed, one way":   {relayed: true},
+		"relayed, both ways": {relayed: true, bothWays: true},
+	}
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			if test.relayed || test.bothWays {
 				level.Need(t, level.CI)
 			}
-			fillThinLine(t, false, isMutual)
-		})
-		t.Run("relayed, "+name, func(t *testing.T) {
-			level.Need(t, level.CI)
-			fillThinLine(t, true, isMutual)
+			virtually(t, func(t *testing.T) { fillThinLink(t, test) })
 		})
 	}
+
 	t.Run("relayed, overfull", func(t *testing.T) {
 		level.Need(t, level.CI)
 		virtually(t, overfillThinCircuit)
 	})
 }
 
-// A circuit that is overfull in both directions is dropped and reopened, and package channels sends again what was in it.
+// startPair starts two members with the default timing. Nobody can dial bob. If relayed is set, nobody can dial alice
+// either, and they meet through a seed node.
+func startPair(t *testing.T, relayed bool) (alice, bob *node) {
+	_, ids := roster(t, 2)
+	run := func(cfg Config) *node {
+		cfg.timing = defaultTiming
+		cfg.RelayFor = ids
+		return start(t, cfg)
+	}
+
+	var seed *node
+	if relayed {
+		seed = run(config(t, "seed", nil))
+		alice = run(private(t, "alice", ids, seed.Addrs()[0]))
+	} else {
+		alice = run(config(t, "alice", ids))
+		seed = alice
+	}
+	bob = run(private(t, "bob", ids, seed.Addrs()[0]))
+	return alice, bob
+}
+
+func fillThinLink(t *testing.T, test thinLink) {
+	bursts := 1
+	framesPerBurst := 60
+	if test.relayed && test.bothWays {
+		// A circuit can fall silent when more than half of its window is in flight both ways, so stay below that.
+		bursts = level.Pick(3, 3, 8)
+		framesPerBurst = 7
+	}
+
+	// The link becomes thin only after the members have met, so that their time-outs are those of a fast link.
+	alice, bob := startPair(t, test.relayed)
+	time.Sleep(time.Minute)
+	internetOf(t).Throttle(thinRate)
+
+	body := make([]byte, thinBodySize)
+	transferTime := time.Duration(framesPerBurst*thinBodySize) * time.Second / thinRate
+	for range bursts {
+		for i := range framesPerBurst {
+			channel := Channels()[i%3]
+			alice.Send(bob.ID(), channel, body)
+			if test.bothWays {
+				bob.Send(alice.ID(), channel, body)
+			}
+		}
+		time.Sleep(2 * transferTime)
+	}
+
+	if downs := alice.downs(bob) + bob.downs(alice); downs > 0 {
+		t.Fatalf("a member was down %d times, want never:%s", downs, describe(alice.Peers()))
+	}
+	want := bursts * framesPerBurst
+	if got := bob.frames(); got != want {
+		t.Errorf("bob has received %d frames, want %d", got, want)
+	}
+	if got := alice.frames(); test.bothWays && got != want {
+		t.Errorf("alice has received %d frames, want %d", got, want)
+	}
+
+	// Now the link carries nothing at all.
+	internetOf(t).Forget()
+	alice.Send(bob.ID(), protocols.Log, body)
+	time.Sleep(20 * time.Second)
+	if alice.downs(bob) == 0 {
+		t.Error("a dead link is still up")
+	}
+}
+
+// A circuit that is overfull in both directions is dropped and reopened. Package channels sends again what was in it.
 func overfillThinCircuit(t *testing.T) {
-	const rate, messages, size = 1_000, 20, 16_000
+	const (
+		messagesPerBurst = 20
+		transferMillis   = messagesPerBurst * thinBodySize * 1000 / thinRate
+		stepMillis       = 250
+	)
 	bursts := level.Pick(1, 1, 3)
+
 	_, ids := roster(t, 2)
 	cfg := config(t, "seed", nil)
-	cfg.timing, cfg.RelayFor = defaultTiming, ids
+	cfg.timing = defaultTiming
+	cfg.RelayFor = ids
 	seed := start(t, cfg).Addrs()[0]
-	alice, bob := newTalker(t, private(t, "alice", ids, seed)), newTalker(t, private(t, "bob", ids, seed))
+	alice := newTalker(t, private(t, "alice", ids, seed))
+	bob := newTalker(t, private(t, "bob", ids, seed))
 	time.Sleep(time.Minute)
+
 	var now protocols.Time
 	downs := 0
-	for want := messages; want <= bursts*messages; want += messages {
-		for i := range messages {
-			p, body := []protocols.Protocol{protocols.Log, protocols.Module}[i%2], make([]byte, size)
-			alice.machine.Send(now, protocols.Envelope{To: bob.ID(), Protocol: p, Body: body})
-			bob.machine.Send(now, protocols.Envelope{To: alice.ID(), Protocol: p, Body: body})
+	for burst := 1; burst <= bursts; burst++ {
+		for i := range messagesPerBurst {
+			channel := protocols.Log
+			if i%2 == 1 {
+				channel = protocols.Module
+			}
+			body := make([]byte, thinBodySize)
+			alice.machine.Send(now, protocols.Envelope{To: bob.ID(), Protocol: channel, Body: body})
+			bob.machine.Send(now, protocols.Envelope{To: alice.ID(), Protocol: channel, Body: body})
 		}
-		for end := now + 10*messages*size*1000/rate; alice.received != want || bob.received != want; now += 250 {
+
+		want := burst * messagesPerBurst
+		end := now + 10*transferMillis
+		for alice.received != want || bob.received != want {
 			if now > end {
 				t.Fatalf("%d and %d messages have arrived, want %d", alice.received, bob.received, want)
 			}
-			internetOf(t).Throttle(rate) // new connections too
-			time.Sleep(250 * time.Millisecond)
+			internetOf(t).Throttle(thinRate) // at each step, so that new connections are thin too
+			time.Sleep(stepMillis * time.Millisecond)
 			downs += alice.downs(bob.node)
 			alice.step(now)
 			bob.step(now)
+			now += stepMillis
 		}
 	}
+
 	t.Logf("all messages have arrived after %d s and %d drops", now/1000, downs)
 	internetOf(t).Forget()
-}
-
-func fillThinLine(t *testing.T, isRelayed, isMutual bool) {
-	virtually(t, func(t *testing.T) {
-		const rate = 1_000 // 1 Mbit/s shared by 125 peers
-		bursts, frames := 1, 60
-		if isRelayed && isMutual {
-			bursts, frames = level.Pick(3, 3, 8), 7 // More than half of the circuit's window can silence it.
-		}
-		_, ids := roster(t, 2)
-		run := func(cfg Config) *node {
-			cfg.timing, cfg.RelayFor = defaultTiming, ids
-			return start(t, cfg)
-		}
-		var alice, seed *node
-		if isRelayed {
-			seed = run(config(t, "seed", nil))
-			alice = run(private(t, "alice", ids, seed.Addrs()[0]))
-		} else {
-			alice = run(config(t, "alice", ids))
-			seed = alice
-		}
-		bob := run(private(t, "bob", ids, seed.Addrs()[0]))
-		time.Sleep(time.Minute)
-		internetOf(t).Throttle(rate) // only now, so that the time-outs are those of a fast line
-		body, receivers := make([]byte, 16_000), []*node{bob}
-		if isMutual {
-			receivers = append(receivers, alice)
-		}
-		for range bursts {
-			for i := range frames {
-				p := Channels()[i%3]
-				alice.Send(bob.ID(), p, body)
-				if isMutual {
-					bob.Send(alice.ID(), p, body)
-				}
-			}
-			time.Sleep(time.Duration(2*frames*len(body)) * time.Second / rate)
-		}
-		if downs := alice.downs(bob) + bob.downs(alice); downs > 0 {
-			t.Fatalf("a member was down %d times, want never:%s", downs, describe(alice.Peers()))
-		}
-		for _, n := range receivers {
-			if got := n.frames(); got != bursts*frames {
-				t.Errorf("%d frames have arrived, want %d", got, bursts*frames)
-			}
-		}
-		internetOf(t).Forget()
-		alice.Send(bob.ID(), protocols.Log, body)
-		time.Sleep(20 * time.Second)
-		if alice.downs(bob) == 0 {
-			t.Error("a dead line is still up")
-		}
-	})
 }
 
 // A member that sends keep-alives, reads no gossip and never answers holds a round of gossip for maxPongWait, and the
@@ -128,23 +174,28 @@ func TestKeepAlivesAloneDoNotKeepAConnection(t *testing.T) {
 		_, ids := roster(t, 2)
 		cfg := config(t, "alice", ids)
 		cfg.timing = defaultTiming
-		alice, bob := start(t, cfg), nonMember(t, "bob")
+		alice := start(t, cfg)
+		bob := nonMember(t, "bob")
 		bob.SetStreamHandler(gossipID, func(network.Stream) {})
 		bob.SetStreamHandler(heartbeatID, func(s network.Stream) {
 			io.Copy(io.Discard, s)
 			s.Reset()
 		})
-		keepAlive := encodePing([instanceSize]byte{1}, 0)
-		s, begin := open(t, bob, alice, heartbeatID, keepAlive), time.Now()
-		isUpAt := func(d time.Duration) bool {
-			for ; time.Since(begin) < d; time.Sleep(5 * time.Second) {
+
+		keepAlive := encodePing([instanceSize]byte{1}, keepAliveSequence)
+		s := open(t, bob, alice, heartbeatID, keepAlive)
+		begin := time.Now()
+		keepAliveUntil := func(d time.Duration) {
+			for time.Since(begin) < d {
 				s.Write(keepAlive)
+				time.Sleep(5 * time.Second)
 			}
-			return alice.Peers()[0].Up
 		}
 		alice.awaitUp(ids...)
+
 		alice.sendGossip(bob.ID(), [][]byte{make([]byte, 1<<20)}) // more than a stream's window
-		if !isUpAt(maxUnanswered - time.Minute) {
+		keepAliveUntil(maxUnanswered - time.Minute)
+		if !alice.Peers()[0].Up {
 			t.Fatal("bob is down before maxUnanswered")
 		}
 		for _, s := range alice.host.Network().ConnsToPeer(bob.ID())[0].GetStreams() {
@@ -152,7 +203,9 @@ func TestKeepAlivesAloneDoNotKeepAConnection(t *testing.T) {
 				t.Error("a round of gossip still waits")
 			}
 		}
-		if isUpAt(maxUnanswered + time.Minute) {
+
+		keepAliveUntil(maxUnanswered + time.Minute)
+		if alice.Peers()[0].Up {
 			t.Error("bob is still up after maxUnanswered")
 		}
 	})
@@ -184,8 +237,12 @@ func TestWriteWaitsForItsWatcher(t *testing.T) {
 	virtually(t, func(t *testing.T) {
 		s := &lateStream{expiring: make(chan struct{})}
 		out := outbound{h: &Host{timing: defaultTiming}, l: newLink("bob", nil), s: s}
-		if err := out.writeAll(t.Context(), []byte("x")); err != nil || !s.isExpired.Load() {
-			t.Errorf("writeAll = %v, want nil after its watcher has ended", err)
+
+		if err := out.writeAll(t.Context(), []byte("x")); err != nil {
+			t.Errorf("writeAll = %v, want nil", err)
+		}
+		if !s.isExpired.Load() {
+			t.Error("writeAll has returned before its watcher has ended")
 		}
 		time.Sleep(time.Minute)
 	})

@@ -32,6 +32,7 @@ func TestWireFormsAreComplete(t *testing.T) {
 		cfg.AddrRecords = testRecords{ids[0]}
 		alice := start(t, cfg)
 		alice.HandleQuestions(FoundProtocol, func(context.Context, protocols.NodeID, []byte) []byte { return nil })
+
 		var supported []protocols.Protocol
 		for _, id := range alice.host.Mux().Protocols() {
 			if strings.HasPrefix(string(id), Prefix) {
