@@ -19,6 +19,7 @@ import (
 	ma "github.com/multiformats/go-multiaddr"
 
 	"github.com/frostfed/frostfed/internal/base/barehost"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/virtualnet"
 )
 
@@ -26,13 +27,11 @@ func TestConcurrentChecksOfAServerShareAnAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		internet := virtualnet.New(10 * time.Millisecond)
 		newHost := func() host.Host {
-			h, err := barehost.New(barehost.Config{Listen: true, Transport: internet.Transport()})
-			if err != nil {
-				t.Fatal(err)
-			}
+			h := must.Get(barehost.New(barehost.Config{Listen: true, Transport: internet.Transport()}))
 			t.Cleanup(func() { h.Close() })
 			return h
 		}
+
 		alice, bob := newHost(), newHost()
 		var requests atomic.Int64
 		bob.SetStreamHandler(Protocol, func(s network.Stream) {
@@ -40,9 +39,8 @@ func TestConcurrentChecksOfAServerShareAnAnswer(t *testing.T) {
 			requests.Add(1)
 			s.Write([]byte{2, 8, byte(kadpb.Message_FIND_NODE)}) // an answer without peers
 		})
-		if err := alice.Connect(t.Context(), *host.InfoFromHost(bob)); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, alice.Connect(t.Context(), *host.InfoFromHost(bob)))
+
 		sender := &requestSender{host: alice, protos: []protocol.ID{Protocol}, limit: time.Second}
 		check := kadpb.NewMessage(kadpb.Message_FIND_NODE, []byte(bob.ID()), 0)
 		sendTen := func(m *kadpb.Message) int64 {
@@ -79,8 +77,9 @@ func TestConcurrentChecksOfAServerShareAnAnswer(t *testing.T) {
 // A DHT answer is filtered or rejected if it exceeds the limits.
 func TestAnswersAreChecked(t *testing.T) {
 	badAnswers := 0
-	a := requestSender{badAnswers: func() { badAnswers++ }}
+	sender := requestSender{badAnswers: func() { badAnswers++ }}
 	request := kadpb.NewMessage(kadpb.Message_GET_PROVIDERS, []byte("key"), 0)
+
 	good := ma.StringCast("/ip4/51.15.1.2/tcp/1").Bytes()
 	bad := ma.StringCast("/ip4/192.168.1.1/tcp/1").Bytes()
 	one := func(addrs ...[]byte) *kadpb.Message_Peer {
@@ -90,60 +89,62 @@ func TestAnswersAreChecked(t *testing.T) {
 	for i := range many {
 		many[i] = ma.StringCast(fmt.Sprintf("/ip4/51.15.1.2/tcp/%d", i+1)).Bytes()
 	}
-	for name, test := range map[string]struct {
-		answer *kadpb.Message
-		peers  int // remaining CloserPeers; -1 if the answer is rejected
-		addrs  int // remaining addresses of the first peer
+	answerWith := func(closer ...*kadpb.Message_Peer) *kadpb.Message {
+		return &kadpb.Message{Type: request.Type, CloserPeers: closer}
+	}
+
+	tests := map[string]struct {
+		answer  *kadpb.Message
+		isBad   bool // it is counted as a bad answer
+		wantErr error
+		addrs   int // without an error one peer remains, which has this many addresses
 	}{
-		"honest": {
-			answer: &kadpb.Message{Type: request.Type, CloserPeers: []*kadpb.Message_Peer{one(good)}}, peers: 1,
-			addrs: 1,
-		},
-		"private addresses": {
-			answer: &kadpb.Message{Type: request.Type, CloserPeers: []*kadpb.Message_Peer{one(bad, good)}}, peers: 1,
-			addrs: 1,
-		},
-		"thousands of addresses": {
-			answer: &kadpb.Message{Type: request.Type, CloserPeers: []*kadpb.Message_Peer{one(many...)}}, peers: 1,
-			addrs: maxFound,
-		},
-		"garbage addresses": {
-			answer: &kadpb.Message{
-				Type: request.Type, CloserPeers: []*kadpb.Message_Peer{one([]byte("garbage"), nil)},
-			}, peers: 1,
-		},
+		"honest":                 {answer: answerWith(one(good)), addrs: 1},
+		"private addresses":      {answer: answerWith(one(bad, good)), addrs: 1},
+		"thousands of addresses": {answer: answerWith(one(many...)), isBad: true, addrs: maxFound},
+		"garbage addresses":      {answer: answerWith(one([]byte("garbage"), nil)), addrs: 0},
 		"no peer ID": {
-			answer: &kadpb.Message{
-				Type: request.Type, CloserPeers: []*kadpb.Message_Peer{{Id: []byte("nobody")}, {}, one(good)},
-			}, peers: 1, addrs: 1,
+			answer: answerWith(&kadpb.Message_Peer{Id: []byte("nobody")}, &kadpb.Message_Peer{}, one(good)),
+			isBad:  true,
+			addrs:  1,
 		},
 		"too many peers": {
-			answer: &kadpb.Message{Type: request.Type, CloserPeers: make([]*kadpb.Message_Peer, maxAnswerPeers+1)},
-			peers:  -1,
+			answer:  answerWith(make([]*kadpb.Message_Peer, maxAnswerPeers+1)...),
+			isBad:   true,
+			wantErr: errAnswer,
 		},
 		"too many providers": {
 			answer: &kadpb.Message{
-				Type: request.Type, ProviderPeers: make([]*kadpb.Message_Peer, maxAnswerProviders+1),
-			}, peers: -1,
+				Type:          request.Type,
+				ProviderPeers: make([]*kadpb.Message_Peer, maxAnswerProviders+1),
+			},
+			isBad:   true,
+			wantErr: errAnswer,
 		},
-		"another question": {answer: &kadpb.Message{Type: kadpb.Message_PING}, peers: -1},
-	} {
+		"another question": {answer: &kadpb.Message{Type: kadpb.Message_PING}, isBad: true, wantErr: errAnswer},
+	}
+
+	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			badAnswers = 0
-			err := a.check(request, test.answer)
-			if honest := name == "honest" || name == "private addresses" ||
-				name == "garbage addresses"; honest != (badAnswers == 0) {
-				t.Errorf("%d bad answers are counted", badAnswers)
+			err := sender.check(request, test.answer)
+
+			if isBad := badAnswers > 0; isBad != test.isBad {
+				t.Errorf("counted as a bad answer: %t, want %t", isBad, test.isBad)
 			}
-			if test.peers < 0 {
-				if !errors.Is(err, errAnswer) {
-					t.Fatalf("unexpected result: error %v", err)
-				}
+			if !errors.Is(err, test.wantErr) {
+				t.Fatalf("check = %v, want %v", err, test.wantErr)
+			}
+			if err != nil {
 				return
 			}
-			if err != nil || len(test.answer.CloserPeers) != test.peers ||
-				len(test.answer.CloserPeers[0].Addrs) != test.addrs {
-				t.Fatalf("error %v, left: %v", err, test.answer.CloserPeers)
+
+			left := test.answer.CloserPeers
+			if len(left) != 1 {
+				t.Fatalf("the peers %v are left, want one", left)
+			}
+			if got := len(left[0].Addrs); got != test.addrs {
+				t.Errorf("%d addresses are left, want %d", got, test.addrs)
 			}
 		})
 	}
@@ -151,8 +152,7 @@ func TestAnswersAreChecked(t *testing.T) {
 
 // Only public IP addresses are accepted from the DHT.
 func TestHints(t *testing.T) {
-	var all, public []ma.Multiaddr
-	for s, keep := range map[string]bool{
+	isKept := map[string]bool{
 		"/ip4/127.0.0.1/tcp/1":        false,
 		"/ip6/::1/tcp/1":              false,
 		"/ip6/fe80::1/tcp/1":          false,
@@ -163,13 +163,16 @@ func TestHints(t *testing.T) {
 		"/ip4/51.15.1.2/tcp/1":        true,
 		"/ip6/2a01:4f8::1/tcp/1":      true,
 		"/ip4/51.15.1.2/tcp/1/p2p/12D3KooWGzxzKZYveHXtpG6AsrUJBcWxHBFS2HsEoGTxrMLvKXtf/p2p-circuit": true,
-	} {
+	}
+	var all, public []ma.Multiaddr
+	for s, keep := range isKept {
 		a := ma.StringCast(s)
 		all = append(all, a)
 		if keep {
 			public = append(public, a)
 		}
 	}
+
 	if got := (hints{}).filter(slices.Clone(all)); !slices.EqualFunc(got, public, ma.Multiaddr.Equal) {
 		t.Errorf("the filter kept %v, want %v", got, public)
 	}
@@ -181,14 +184,16 @@ func TestHints(t *testing.T) {
 // An untrusted address is kept for hours, so its length must be limited.
 func TestLongAddresses(t *testing.T) {
 	const relay = "/ip4/51.15.1.2/udp/1/quic-v1/p2p/12D3KooWMbqTJHNZ8X9ma5taE9RPwWoyJg3yrMHRAvnNAWgmHeFP/p2p-circuit"
+	isGood := map[string]bool{
+		relay: true,
+		"/ip4/51.15.1.2/tcp/1" + strings.Repeat("/tls", 100):    false,
+		"/ip4/51.15.1.2/tcp/1/sni/" + strings.Repeat("a", 1000): false,
+	}
+
 	for _, h := range []hints{{local: true}, {}} {
-		for addr, want := range map[string]bool{
-			relay: true,
-			"/ip4/51.15.1.2/tcp/1" + strings.Repeat("/tls", 100):    false,
-			"/ip4/51.15.1.2/tcp/1/sni/" + strings.Repeat("a", 1000): false,
-		} {
-			if h.good(ma.StringCast(addr)) != want {
-				t.Errorf("%+v accepts %.40s: %v, want %v", h, addr, !want, want)
+		for addr, want := range isGood {
+			if got := h.good(ma.StringCast(addr)); got != want {
+				t.Errorf("%+v accepts %.40s: %v, want %v", h, addr, got, want)
 			}
 		}
 	}

@@ -18,38 +18,34 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/frostfed/frostfed/protocols"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // someone returns the ID of a node.
 func someone(tb testing.TB) peer.ID {
 	tb.Helper()
 	_, key, err := crypto.GenerateEd25519Key(rand.Reader)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	id, err := peer.IDFromPublicKey(key)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	return id
+	must.Do(tb, err)
+	return must.Get(peer.IDFromPublicKey(key))
 }
 
 // finder returns a Finder for the first of these members. It does not use the network.
 func finder(t *testing.T, store Store, members ...peer.ID) *Finder {
 	t.Helper()
 	f, err := New(Config{
-		Self: members[0], Log: slog.New(slog.DiscardHandler), Store: store, AddrRecords: unsigned{},
-		Members:  func() []peer.ID { return members[1:] },
-		IsMember: func(id peer.ID) bool { return slices.Contains(members[1:], id) },
-		IsUp:     func(peer.ID) bool { return true },
-		Found:    func(peer.ID) {},
+		Self:        members[0],
+		Log:         slog.New(slog.DiscardHandler),
+		Store:       store,
+		AddrRecords: unsigned{},
+		Members:     func() []peer.ID { return members[1:] },
+		IsMember:    func(id peer.ID) bool { return slices.Contains(members[1:], id) },
+		IsUp:        func(peer.ID) bool { return true },
+		Found:       func(peer.ID) {},
 		Metrics: Metrics{
 			AddrRecords: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "records"}, []string{"outcome"}),
 		},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	return f
 }
 
@@ -72,10 +68,7 @@ func TestGossipIsChecked(t *testing.T) {
 	alice, bob, carol, nonMember := someone(t), someone(t), someone(t), someone(t)
 	f := finder(t, nil, alice, bob, carol)
 	item := func(of peer.ID, issued uint64, addrs ...string) []byte {
-		text, err := json.Marshal(unsigned{of, issued, addrs})
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := must.Get(json.Marshal(unsigned{Of: of, Issued: issued, Addrs: addrs}))
 		return encodeRecord(string(text))
 	}
 	addr := func(i int) string { return fmt.Sprintf("/ip4/51.15.1.2/tcp/%d", i+1) }
@@ -83,55 +76,61 @@ func TestGossipIsChecked(t *testing.T) {
 	for i := range 50 {
 		many = append(many, addr(i))
 	}
-	for _, test := range []struct {
-		name string
-		item []byte
-		ok   bool
-		port int // of carol's first address afterwards
-		n    int
+	tooManyTags := append([]byte{itemAbsent}, make([]byte, (maxAbsent+1)*tagSize)...)
+	oneAddr := encodeAddrs([]ma.Multiaddr{ma.StringCast("/ip4/1.2.3.4")})[1:]
+	tooManyAddrs := append([]byte{itemAddrs}, bytes.Repeat(oneAddr, maxLearned+1)...)
+
+	// Bob sends these items to Alice, one after another.
+	tests := []struct {
+		name  string
+		item  []byte
+		ok    bool
+		first int // afterwards, Carol's first address is addr(first)
+		count int // of Carol's addresses
 	}{
-		{"an address record", item(carol, 10, addr(1)), true, 1, 1},
-		{"an older address record", item(carol, 9, addr(2)), true, 1, 1},
-		{"the same age", item(carol, 10, addr(3)), true, 1, 1},
-		{"a newer address record", item(carol, 11, addr(4)), true, 4, 1},
-		{"a non-member's address record", item(nonMember, 99, addr(5)), true, 4, 1},
-		{"our own address record, by another", item(alice, 99, addr(6)), true, 4, 1},
-		{"no address record", encodeRecord("hello"), true, 4, 1},
-		{"too long", encodeRecord(strings.Repeat("x", maxRecordText+1)), false, 4, 1},
-		{"many addresses", item(carol, 12, many...), true, 0, maxLearned},
-		{"garbage among them", item(carol, 13, "nowhere", addr(7)), true, 7, 1},
-		{"of a later version", []byte{77, 1, 2, 3}, true, 7, 1},
-		{"no address", []byte{itemAddrs, 0}, false, 7, 1},
-		{"half a tag", []byte{itemAbsent, 1, 2}, false, 7, 1},
-		{"too many tags", append([]byte{itemAbsent}, make([]byte, (maxAbsent+1)*tagSize)...), false, 7, 1},
-		{"cut off", []byte{itemAddrs, 9, 1}, false, 7, 1},
-		{"garbage address", []byte{itemAddrs, 1, 255}, false, 7, 1},
-		{
-			"too many addresses",
-			append([]byte{itemAddrs},
-				bytes.Repeat(encodeAddrs([]ma.Multiaddr{ma.StringCast("/ip4/1.2.3.4")})[1:], maxLearned+1)...), false,
-			7, 1,
-		},
-	} {
+		{name: "an address record", item: item(carol, 10, addr(1)), ok: true, first: 1, count: 1},
+		{name: "an older address record", item: item(carol, 9, addr(2)), ok: true, first: 1, count: 1},
+		{name: "the same age", item: item(carol, 10, addr(3)), ok: true, first: 1, count: 1},
+		{name: "a newer address record", item: item(carol, 11, addr(4)), ok: true, first: 4, count: 1},
+		{name: "a non-member's address record", item: item(nonMember, 99, addr(5)), ok: true, first: 4, count: 1},
+		{name: "our own address record, by another", item: item(alice, 99, addr(6)), ok: true, first: 4, count: 1},
+		{name: "no address record", item: encodeRecord("hello"), ok: true, first: 4, count: 1},
+		{name: "too long", item: encodeRecord(strings.Repeat("x", maxRecordText+1)), ok: false, first: 4, count: 1},
+		{name: "many addresses", item: item(carol, 12, many...), ok: true, first: 0, count: maxLearned},
+		{name: "garbage among them", item: item(carol, 13, "nowhere", addr(7)), ok: true, first: 7, count: 1},
+		{name: "of a later version", item: []byte{77, 1, 2, 3}, ok: true, first: 7, count: 1},
+		{name: "no address", item: []byte{itemAddrs, 0}, ok: false, first: 7, count: 1},
+		{name: "half a tag", item: []byte{itemAbsent, 1, 2}, ok: false, first: 7, count: 1},
+		{name: "too many tags", item: tooManyTags, ok: false, first: 7, count: 1},
+		{name: "cut off", item: []byte{itemAddrs, 9, 1}, ok: false, first: 7, count: 1},
+		{name: "garbage address", item: []byte{itemAddrs, 1, 255}, ok: false, first: 7, count: 1},
+		{name: "too many addresses", item: tooManyAddrs, ok: false, first: 7, count: 1},
+	}
+
+	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			if ok := f.HandleItem(bob, test.item); ok != test.ok {
 				t.Errorf("HandleItem = %v, want %v", ok, test.ok)
 			}
-			if got := f.Addrs(carol); len(got) != test.n || got[0].String() != addr(test.port) {
-				t.Errorf("carol's addresses: %v", got)
+
+			got := f.Addrs(carol)
+			if len(got) != test.count {
+				t.Fatalf("Carol's addresses are %v, want %d", got, test.count)
+			}
+			if want := addr(test.first); got[0].String() != want {
+				t.Errorf("Carol's first address is %v, want %s", got[0], want)
 			}
 		})
 	}
+
 	// A flood of address records is not verified.
 	for i := range 1000 {
 		f.HandleItem(bob, item(carol, uint64(100+i), addr(1)))
 	}
 	var limited dto.Metric
-	if err := f.cfg.Metrics.AddrRecords.WithLabelValues("limited").Write(&limited); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, f.cfg.Metrics.AddrRecords.WithLabelValues("limited").Write(&limited))
 	if n := limited.GetCounter().GetValue(); n < 700 {
-		t.Errorf("%v address records of 1000 were not looked at", n)
+		t.Errorf("%v address records of 1000 were not looked at, want at least 700", n)
 	}
 }
 
@@ -141,10 +140,7 @@ func TestWhichAddressRecordsArePassedOn(t *testing.T) {
 	f := finder(t, nil, alice, bob, carol, dave)
 	record := func(issued uint64, port int) []byte {
 		addrs := []string{fmt.Sprint("/ip4/51.15.1.2/tcp/", port)}
-		text, err := json.Marshal(unsigned{Of: bob, Issued: issued, Addrs: addrs})
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := must.Get(json.Marshal(unsigned{Of: bob, Issued: issued, Addrs: addrs}))
 		return encodeRecord(string(text))
 	}
 	steps := []struct {
@@ -196,8 +192,12 @@ func FuzzGossipAddrs(f *testing.F) {
 		if !ok {
 			return
 		}
-		if again := encodeAddrs(addrs)[1:]; len(addrs) > maxLearned || !bytes.Equal(again, b) {
-			t.Fatalf("%d addresses, encoded again %x, was %x", len(addrs), again, b)
+
+		if len(addrs) > maxLearned {
+			t.Fatalf("got %d addresses, want at most %d", len(addrs), maxLearned)
+		}
+		if again := encodeAddrs(addrs)[1:]; !bytes.Equal(again, b) {
+			t.Fatalf("encoded again as %x, want %x", again, b)
 		}
 	})
 }

@@ -13,6 +13,7 @@ func TestMaliciousMajorityDoesNotHideAnAddressInEverySearch(t *testing.T) {
 	for i := range maxFound {
 		r.addrs[string(ma.StringCast(fmt.Sprintf("/ip4/51.0.0.%d/tcp/1", i+1)).Bytes())] = 2
 	}
+
 	for range 100 { // each search misses the address with a chance of 1/3
 		if ma.Contains(r.best(), honest) {
 			return

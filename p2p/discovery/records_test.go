@@ -10,81 +10,99 @@ import (
 	"github.com/libp2p/go-libp2p/core/peer"
 
 	"github.com/frostfed/frostfed/internal/base/barehost"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // One node can have records under 16 keys, one network can have 32 records under a key, and the total is bounded. Early
 // records cannot lock out later providers.
 func TestProvidersAreBounded(t *testing.T) {
-	h, err := barehost.New(barehost.Config{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	h := must.Get(barehost.New(barehost.Config{}))
 	defer h.Close()
+
 	now := time.Now()
-	from := func(i int) netip.Prefix {
+	subnet := func(i int) netip.Prefix {
 		return netip.PrefixFrom(netip.AddrFrom4([4]byte{51, byte(i >> 8), byte(i), 0}), 24)
 	}
 	id := func(i int) peer.ID { return peer.ID(fmt.Sprintf("%06d", i)) }
+	record := func(id peer.ID, from netip.Prefix, delay time.Duration) provider {
+		return provider{info: peer.AddrInfo{ID: id}, net: from, at: now.Add(delay)}
+	}
+	honest := record("honest", subnet(7), 0)
 
-	p := newRecords(h, hints{}, nil)
-	for i := range 100 {
-		p.add(fmt.Sprint("key", i), provider{info: peer.AddrInfo{ID: "one"}, net: from(1), at: now})
-	}
-	if len(p.keys) != keysPerProvider || p.total != keysPerProvider {
-		t.Errorf("one provider has %d keys", len(p.keys))
-	}
+	t.Run("keys of one provider", func(t *testing.T) {
+		store := newRecords(h, hints{}, nil)
+		for i := range 100 {
+			store.add(fmt.Sprint("key", i), record("one", subnet(1), 0))
+		}
 
-	p = newRecords(h, hints{}, nil)
-	p.add("federation", provider{info: peer.AddrInfo{ID: "honest"}, net: from(7), at: now})
-	for i := range 1000 { // providers from one network
-		p.add("federation", provider{info: peer.AddrInfo{ID: id(i)}, net: from(1), at: now.Add(time.Duration(i))})
-	}
-	if n := len(p.keys["federation"]); n != providersPerNet+1 {
-		t.Errorf("%d providers after a flood from one network", n)
-	}
-	for i := range 2000 { // providers from a thousand networks
-		p.add("federation", provider{
-			info: peer.AddrInfo{ID: id(20_000 + i)}, net: from(10 + i%1000), at: now.Add(time.Duration(i)),
-		})
-	}
-	if n := len(p.keys["federation"]); n != providersPerKey || len(p.each) != n || p.total != n {
-		t.Errorf("%d providers, %d of them counted, %d in all", n, len(p.each), p.total)
-	}
-	// An answer includes providers from every network.
-	p = newRecords(h, hints{}, nil)
-	p.add("federation", provider{info: peer.AddrInfo{ID: "honest"}, net: from(7), at: now})
-	for i := range 6 * providersPerNet {
-		p.add("federation", provider{info: peer.AddrInfo{ID: id(i)}, net: from(100 + i/providersPerNet), at: now})
-	}
-	got := p.sample([]byte("federation"))
-	if len(got) != maxAnswerProviders ||
-		!slices.ContainsFunc(got, func(i peer.AddrInfo) bool { return i.ID == "honest" }) {
-		t.Errorf("%d providers in an answer, or the one of another network is not among them", len(got))
-	}
-	// A record expires unless it is refreshed.
-	p.add("federation", provider{
-		info: peer.AddrInfo{ID: "late"}, net: from(8), at: now.Add(providerValidity + time.Minute),
+		wantCount(t, "keys", len(store.keys), keysPerProvider)
+		wantCount(t, "records", store.total, keysPerProvider)
 	})
-	if p.total != 1 || len(p.keys["federation"]) != 1 {
-		t.Errorf("%d providers are left after their time", p.total)
-	}
-	// The total number of records is bounded.
-	p = newRecords(h, hints{}, nil)
-	for i := range maxProviders + 100 {
-		p.add(fmt.Sprint("key", i/4), provider{info: peer.AddrInfo{ID: id(i)}, net: from(i), at: now})
-	}
-	if p.total != maxProviders {
-		t.Errorf("%d providers in all", p.total)
-	}
-	// If one network fills the store, its records are evicted for those of other networks.
-	p = newRecords(h, hints{}, nil)
-	for i := range maxProviders + 100 {
-		p.add(fmt.Sprint("key", i/4), provider{info: peer.AddrInfo{ID: id(i)}, net: from(1), at: now})
-	}
-	p.add("federation", provider{info: peer.AddrInfo{ID: "honest"}, net: from(7), at: now})
-	if len(p.keys["federation"]) != 1 || p.total != maxProviders || p.nets[from(1)] != maxProviders-1 ||
-		len(p.nets) != 2 {
-		t.Errorf("%d providers of the federation, %d in all, %d of one network", len(p.keys["federation"]), p.total,
-			p.nets[from(1)])
+
+	t.Run("providers of one key", func(t *testing.T) {
+		store := newRecords(h, hints{}, nil)
+		store.add("federation", honest)
+
+		for i := range 1000 {
+			store.add("federation", record(id(i), subnet(1), time.Duration(i)))
+		}
+		wantCount(t, "providers after a flood from one network", len(store.keys["federation"]), providersPerNet+1)
+
+		for i := range 2000 {
+			store.add("federation", record(id(20_000+i), subnet(10+i%1000), time.Duration(i)))
+		}
+		wantCount(t, "providers after a flood from 1,000 networks", len(store.keys["federation"]), providersPerKey)
+		wantCount(t, "counted providers", len(store.each), providersPerKey)
+		wantCount(t, "records", store.total, providersPerKey)
+	})
+
+	t.Run("answers and expiry", func(t *testing.T) {
+		store := newRecords(h, hints{}, nil)
+		store.add("federation", honest)
+		for i := range 6 * providersPerNet {
+			store.add("federation", record(id(i), subnet(100+i/providersPerNet), 0))
+		}
+
+		// An answer includes providers from every network.
+		answer := store.sample([]byte("federation"))
+		wantCount(t, "providers in an answer", len(answer), maxAnswerProviders)
+		if !slices.ContainsFunc(answer, func(i peer.AddrInfo) bool { return i.ID == "honest" }) {
+			t.Error("the answer lacks the honest provider, which is alone in its network")
+		}
+
+		// A record expires unless it is refreshed.
+		store.add("federation", record("late", subnet(8), providerValidity+time.Minute))
+		wantCount(t, "records after the expiry", store.total, 1)
+		wantCount(t, "providers after the expiry", len(store.keys["federation"]), 1)
+	})
+
+	t.Run("records in total", func(t *testing.T) {
+		store := newRecords(h, hints{}, nil)
+		for i := range maxProviders + 100 {
+			store.add(fmt.Sprint("key", i/4), record(id(i), subnet(i), 0))
+		}
+
+		wantCount(t, "records", store.total, maxProviders)
+	})
+
+	t.Run("a network that fills the store makes room for others", func(t *testing.T) {
+		store := newRecords(h, hints{}, nil)
+		for i := range maxProviders + 100 {
+			store.add(fmt.Sprint("key", i/4), record(id(i), subnet(1), 0))
+		}
+
+		store.add("federation", honest)
+
+		wantCount(t, "providers of the federation", len(store.keys["federation"]), 1)
+		wantCount(t, "records", store.total, maxProviders)
+		wantCount(t, "records of the flooding network", store.nets[subnet(1)], maxProviders-1)
+		wantCount(t, "networks", len(store.nets), 2)
+	})
+}
+
+func wantCount(t *testing.T, what string, got, want int) {
+	t.Helper()
+	if got != want {
+		t.Errorf("got %d %s, want %d", got, what, want)
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 func TestWireForm(t *testing.T) {
 	addr := ma.StringCast("/ip4/192.0.2.1/tcp/9470")
+
 	t.Run("addresses", func(t *testing.T) {
 		var frames [][]byte
 		items := [][]byte{
@@ -27,24 +28,28 @@ func TestWireForm(t *testing.T) {
 		}
 		wireform.Hold(t, frames, "addresses/1")
 	})
+
 	t.Run("kad", func(t *testing.T) { // libp2p's messages under a name of ours
-		var forms [][]byte
-		for _, kind := range []kadpb.Message_MessageType{
+		var encodings [][]byte
+		kinds := []kadpb.Message_MessageType{
 			kadpb.Message_FIND_NODE, kadpb.Message_GET_PROVIDERS, kadpb.Message_ADD_PROVIDER,
-		} {
+		}
+		for _, kind := range kinds {
 			m := kadpb.NewMessage(kind, []byte("key"), 0)
 			m.ProviderPeers = kadpb.RawPeerInfosToPBPeers([]peer.AddrInfo{{ID: "peer", Addrs: []ma.Multiaddr{addr}}})
 			var b bytes.Buffer
 			if err := pbio.NewDelimitedWriter(&b).WriteMsg(m); err != nil {
 				t.Fatal(err)
 			}
-			forms = append(forms, b.Bytes())
+			encodings = append(encodings, b.Bytes())
 		}
-		wireform.Hold(t, forms, "kad/1.0.0")
+		wireform.Hold(t, encodings, "kad/1.0.0")
 	})
+
 	t.Run("meeting", func(t *testing.T) { // where members are found
 		wireform.Hold(t, [][]byte{meetingPoint([32]byte{1}).Bytes()}, meetingTag)
 	})
+
 	t.Run("fingerprint", func(t *testing.T) { // where the host of a founding is found
 		wireform.Hold(t, [][]byte{fingerprintKey([8]byte{1}).Bytes()}, fingerprintTag)
 	})

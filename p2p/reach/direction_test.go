@@ -36,16 +36,22 @@ func (emptyNetwork) ConnsToPeer(peer.ID) []network.Conn                         
 
 // A hole takes some of libp2p's concurrent dials, which non-members must not use up.
 func TestHolesArePunchedOnlyWithMembers(t *testing.T) {
-	w := &Manager{cfg: Config{IsMember: func(id peer.ID) bool { return id == "member" }}}
-	for id, want := range map[peer.ID]bool{"member": true, "stranger": false} {
+	manager := &Manager{cfg: Config{IsMember: func(id peer.ID) bool { return id == "member" }}}
+	isPunched := map[peer.ID]bool{"member": true, "stranger": false}
+
+	for id, want := range isPunched {
 		var initiates, responds bool
 		conn := inboundConn{from: id}
 		service := &network.NotifyBundle{ConnectedF: func(network.Network, network.Conn) { initiates = true }}
-		directedNotifiee{service, w}.Connected(emptyNetwork{}, conn)
-		h := directedHost{calledHost{stream: inboundStream{conn: conn}}, w}
+		directedNotifiee{service, manager}.Connected(emptyNetwork{}, conn)
+		h := directedHost{calledHost{stream: inboundStream{conn: conn}}, manager}
 		h.SetStreamHandler(holepunch.Protocol, func(network.Stream) { responds = true })
-		if initiates != want || responds != want {
-			t.Errorf("with a %s the node initiates: %t, and responds: %t", string(id), initiates, responds)
+
+		if initiates != want {
+			t.Errorf("with a %s the node initiates: %t, want %t", string(id), initiates, want)
+		}
+		if responds != want {
+			t.Errorf("with a %s the node responds: %t, want %t", string(id), responds, want)
 		}
 	}
 }

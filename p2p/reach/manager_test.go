@@ -13,12 +13,15 @@ import (
 func TestDialErrorDescribesADialedAddress(t *testing.T) {
 	bridge := swarm.TransportError{Address: ma.StringCast("/ip4/172.17.0.1/tcp/9470"), Cause: swarm.ErrDialToSelf}
 	other := swarm.TransportError{
-		Address: ma.StringCast("/ip4/192.168.0.7/tcp/9470"), Cause: errors.New("connection refused"),
+		Address: ma.StringCast("/ip4/192.168.0.7/tcp/9470"),
+		Cause:   errors.New("connection refused"),
 	}
-	for want, errs := range map[string][]swarm.TransportError{
+	tests := map[string][]swarm.TransportError{
 		"dial /ip4/192.168.0.7/tcp/9470: connection refused":            {bridge, other},
 		"dial /ip4/172.17.0.1/tcp/9470: this node has the same address": {bridge},
-	} {
+	}
+
+	for want, errs := range tests {
 		if got := ExplainDial(&swarm.DialError{DialErrors: errs}).Error(); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}

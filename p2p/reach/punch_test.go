@@ -17,8 +17,7 @@ func (c circuitOf) Stat() network.ConnStats { return c.meter.stat }
 func TestOnlyAQuietCircuitShowsThatItsRelayIsSlow(t *testing.T) {
 	first, renewed := newMeter(nil, 1), newMeter(nil, 2)
 	renewed.follows.Store(true)
-	var u Upkeep
-	for _, step := range []struct {
+	steps := []struct {
 		what  string
 		meter *meter
 		bytes int64
@@ -29,7 +28,10 @@ func TestOnlyAQuietCircuitShowsThatItsRelayIsSlow(t *testing.T) {
 		{"a heartbeat", first, 100, false},
 		{"a renewal", renewed, 4 << 10, true},
 		{"a heartbeat on the renewed circuit", renewed, 100, false},
-	} {
+	}
+
+	var u Upkeep
+	for _, step := range steps {
 		step.meter.sent.Add(step.bytes)
 		if got := u.wasBusy(circuitOf{meter: step.meter}); got != step.want {
 			t.Errorf("wasBusy after %s = %v, want %v", step.what, got, step.want)

@@ -8,15 +8,23 @@ import (
 
 // AutoRelay stops without an event when a node becomes public, so its last list of relays goes stale.
 func TestPublicNodeReportsNoSlotsOfAutoRelay(t *testing.T) {
-	for public, want := range map[bool]int{false: 1, true: 0} {
-		m := New(Config{Public: public})
+	tests := []struct {
+		public bool
+		want   int
+	}{
+		{public: false, want: 1},
+		{public: true, want: 0},
+	}
+
+	for _, test := range tests {
+		m := New(Config{Public: test.public})
 		m.relays = []peer.ID{"relay"}
 
-		if got := len(m.Slots()); got != want {
-			t.Errorf("public = %t: %d slots, want %d", public, got, want)
+		if got := len(m.Slots()); got != test.want {
+			t.Errorf("public = %t: %d slots, want %d", test.public, got, test.want)
 		}
-		if got := len(m.Reservations()); got != want {
-			t.Errorf("public = %t: %d reservations, want %d", public, got, want)
+		if got := len(m.Reservations()); got != test.want {
+			t.Errorf("public = %t: %d reservations, want %d", test.public, got, test.want)
 		}
 	}
 }
