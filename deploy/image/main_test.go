@@ -22,11 +22,13 @@ func TestImage(t *testing.T) {
 	if err := os.WriteFile(binary, []byte("a program"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
 	for _, to := range []string{first, second} {
 		if err := write(binary, "../../LICENSE", "arm64", "1.2.3", to); err != nil {
 			t.Fatal(err)
 		}
 	}
+	// A file that cannot be read is empty, which fails the comparison.
 	one, _ := os.ReadFile(first)
 	two, _ := os.ReadFile(second)
 	if len(one) == 0 || !bytes.Equal(one, two) {
@@ -45,7 +47,9 @@ func TestImage(t *testing.T) {
 		t.Errorf("the image is for %s and runs as %s, want arm64 and 65532:65532",
 			config.Architecture, config.Config.User)
 	}
-	files, bodies := make(map[string]*tar.Header), make(map[string][]byte)
+
+	files := make(map[string]*tar.Header)
+	bodies := make(map[string][]byte)
 	r := tar.NewReader(mutate.Extract(image))
 	for {
 		h, err := r.Next()
@@ -60,6 +64,7 @@ func TestImage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if !x509.NewCertPool().AppendCertsFromPEM(bodies["etc/ssl/certs/ca-certificates.crt"]) {
 		t.Error("the image has no root certificates where Go looks for them")
 	}

@@ -37,12 +37,14 @@ func fundedNode(t *testing.T, many uint32) (node, bitcoin.Sat) {
 	level.Need(t, level.CI)
 	n := node{kit.NewBitcoind(t, "-fallbackfee=0.0001", "-keypool=1"), t}
 	n.Start(t, "bcrt1qrp33g0q5c5txsp9arysrx4k6zdkfs4nce4xj0gdcccefvpysxf3qzf4jry")
+
 	var faucet string
 	n.call(new(any), "createwallet", "faucet")
 	n.call(&faucet, "getnewaddress")
 	n.call(new(any), "generatetoaddress", 1, faucet)
 	n.call(new(any), "generatetoaddress", 1, addressAt(currentKey, bitcoin.Pool, 0))
 	n.Mine(t, 100)
+
 	payees := make(map[string]string)
 	for key := range federation().Keys {
 		for branch := range bitcoin.Branches {
@@ -76,10 +78,12 @@ func TestBitcoindMinesARescueOfOverAThousandUTXOs(t *testing.T) {
 	n, total := fundedNode(t, MaxInputs)
 	n.call(new(any), "generatetoaddress", 1, addressAt(currentKey, bitcoin.Pool, 0))
 	n.Mine(t, 98)
+
 	s := must.Get(federation().Sweep(n.scan(), order(everybody())))
 	if len(s.Jobs) != 3 || len(s.LeftOut) != 1 {
 		t.Fatalf("%d plans leave out %v, want 3 plans and the immature coinbase", len(s.Jobs), s.LeftOut)
 	}
+
 	send := func(jobs []*Job, signers ...string) {
 		folder := newFolder(t, jobs...)
 		signAll(t, folder, signers...)
@@ -94,6 +98,7 @@ func TestBitcoindMinesARescueOfOverAThousandUTXOs(t *testing.T) {
 	send(s.Jobs, "alice", "bob", "carol", "erin")
 	total += s.LeftOut[0].Amount
 	send(must.Get(federation().Sweep(n.scan(), order(trio))).Jobs, trio...) // the coinbase has just matured
+
 	if got, left := n.received(), len(n.scan().UTXOs); got != total || left != 0 {
 		t.Errorf("the destination has %v and %d UTXOs are left, want %v and none", got, left, total)
 	}

@@ -57,11 +57,12 @@ func newBonded() bonded {
 		refund := must.Get(must.Get(memberkey.Derive(seedOf(name), 0)).SignRefundAddress(address, [32]byte{}))
 		file.Bonds.Holders = append(file.Bonds.Holders, bond.Owner{Holder: ownerOf(name), Refund: refund})
 	}
+
 	var utxos []UTXO
 	for _, output := range file.BondFederation().Outputs(&file.Bonds.States[0]) {
 		utxos = append(utxos, lockedBy(output.Lock, output.Value))
 	}
-	return bonded{must.Get(Open(&file)), utxos[0], utxos[1], utxos[2]}
+	return bonded{Federation: must.Get(Open(&file)), state: utxos[0], alice: utxos[1], frank: utxos[2]}
 }
 
 func lockedBy(lock bond.Lock, amount bitcoin.Sat) UTXO {
@@ -129,13 +130,16 @@ func TestSignersRefuseToPayABondToAnybodyElse(t *testing.T) {
 	b := newBonded()
 	thief := walletOf("alice")
 	treasury := sweep(trio, utxoAt(currentKey, bitcoin.Receive, 0, 50_000)).Jobs[0].Plan.Inputs[0]
-	for name, steal := range map[string]func(*Plan){
+	thefts := map[string]func(*Plan){
 		"another owner's refund": func(p *Plan) { p.Outputs[0].Script = thief },
 		"behind a treasury input": func(p *Plan) {
-			p.Inputs, p.Outputs[0] = []Input{treasury, p.Inputs[0]}, Output{thief, bondValue + 45_000}
+			p.Inputs = []Input{treasury, p.Inputs[0]}
+			p.Outputs[0] = Output{Script: thief, Amount: bondValue + 45_000}
 		},
 		"as a fee": func(p *Plan) { p.Outputs[0].Amount = bondValue*9/10 - 1 },
-	} {
+	}
+
+	for name, steal := range thefts {
 		plan := must.Get(b.Refunds(scanOf(b.frank), order(trio))).Jobs[0].Plan
 		steal(plan)
 		if _, err := b.Check(plan); !errors.Is(err, ErrPlan) || !strings.Contains(err.Error(), "owner") {
@@ -157,14 +161,21 @@ func TestForgedRecoveryFileCannotRedirectARefund(t *testing.T) {
 func TestPlanWithAFalseOwnerCannotSpendTheBond(t *testing.T) {
 	t.Parallel()
 	b := newBonded()
-	for name, falsify := range map[string]func(*Input){
+	lies := map[string]func(*Input){
 		"the planner as the owner": func(in *Input) { in.Owner = ownerOf("alice").BondKey },
-		"no owner":                 func(in *Input) { in.Owner, in.Delay = [32]byte{}, 0 },
-	} {
+		"no owner": func(in *Input) {
+			in.Owner = [32]byte{}
+			in.Delay = 0
+		},
+	}
+
+	for name, falsify := range lies {
 		plan := must.Get(b.Refunds(scanOf(b.frank), order(trio))).Jobs[0].Plan
 		falsify(&plan.Inputs[0])
 		plan.Outputs[0].Script = walletOf("alice")
-		if err := spends(signedByTrio(t, must.Get(b.Check(plan)))[0], b.frank); !errors.Is(err, bitcoin.ErrSignature) {
+
+		tx := signedByTrio(t, must.Get(b.Check(plan)))[0]
+		if err := spends(tx, b.frank); !errors.Is(err, bitcoin.ErrSignature) {
 			t.Errorf("%s: spending frank's bond returns %v, want an invalid signature", name, err)
 		}
 	}

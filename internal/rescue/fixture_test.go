@@ -105,9 +105,14 @@ func generatedKey(record, hostSecret []byte) (reshare.Key, []byte) {
 func inherit(federation [32]byte, record []byte) []byte {
 	key, _ := generatedKey(record, nil)
 	session := must.Get(reshare.NewSession(reshare.Params{
-		Federation: federation, Ceremony: 2, Keys: []reshare.Key{key},
-		OldThreshold: threshold, NewThreshold: threshold, Receivers: hostKeysOf(secondCommittee),
+		Federation:   federation,
+		Ceremony:     2,
+		Keys:         []reshare.Key{key},
+		OldThreshold: threshold,
+		NewThreshold: threshold,
+		Receivers:    hostKeysOf(secondCommittee),
 	}))
+
 	var dealings []*reshare.Dealing
 	for id, name := range firstCommittee[:threshold] {
 		_, share := generatedKey(record, hostSecretOf(name))
@@ -115,6 +120,7 @@ func inherit(federation [32]byte, record []byte) []byte {
 		dealings = append(dealings, must.Get(session.CheckDealing(id, dealing)))
 	}
 	transcript := must.Get(session.Combine(dealings))
+
 	var acks [][reshare.AckSize]byte
 	for _, name := range secondCommittee {
 		acks = append(acks, must.Get(transcript.Acknowledge(hostSecretOf(name), [32]byte{1})))
@@ -128,19 +134,30 @@ var federations = sync.OnceValues(func() (before, after *Federation) {
 	records := [][]byte{
 		generate("app", firstCommittee), generate("2", secondCommittee), generate("1", firstCommittee),
 	}
+
 	key := func(name string, position, record int, retired bool) recovery.Key {
 		public, _ := generatedKey(records[position], nil)
 		return recovery.Key{
-			Name: name, Treasury: name != "app", Retired: retired, Public: public.Public, Record: record,
+			Name:     name,
+			Treasury: name != "app",
+			Retired:  retired,
+			Public:   public.Public,
+			Record:   record,
 			Branches: []recovery.Branch{
-				{Number: bitcoin.Receive, Count: 1100}, {Number: bitcoin.Change, Count: 10},
+				{Number: bitcoin.Receive, Count: 1100},
+				{Number: bitcoin.Change, Count: 10},
 				{Number: bitcoin.Pool, Count: 1},
 			},
 		}
 	}
 	open := func(committee uint32, names []string, keys []recovery.Key, records ...recovery.Record) *Federation {
 		file := recovery.File{
-			Federation: id, Name: "test", Network: bitcoin.Regtest, Committee: committee, Keys: keys, Records: records,
+			Federation: id,
+			Name:       "test",
+			Network:    bitcoin.Regtest,
+			Committee:  committee,
+			Keys:       keys,
+			Records:    records,
 		}
 		for _, name := range names {
 			file.Members = append(file.Members, recovery.Member{Name: name, HostKey: hostOf(name).Public()})
@@ -150,6 +167,7 @@ var federations = sync.OnceValues(func() (before, after *Federation) {
 	generated := func(position int) recovery.Record {
 		return recovery.Record{Kind: recovery.ChillDKG, Data: records[position]}
 	}
+
 	before = open(1, firstCommittee,
 		[]recovery.Key{key("app", appKey, 0, false), key("treasury/1", retiredKey, 1, false)},
 		generated(appKey), generated(retiredKey))
@@ -184,7 +202,10 @@ func utxoOf(key *Key, branch bitcoin.Branch, index uint32, amount bitcoin.Sat) U
 	var txid chainhash.Hash
 	rand.Read(txid[:])
 	return UTXO{
-		OutPoint: wire.OutPoint{Hash: txid, Index: index}, Amount: amount, Script: derived.Script, Height: 1,
+		OutPoint:   wire.OutPoint{Hash: txid, Index: index},
+		Amount:     amount,
+		Script:     derived.Script,
+		Height:     1,
 		Descriptor: fmt.Sprintf("tr([%x%v]%x)#checksum", root.Fingerprint(), derived.Path, derived.InternalKey),
 	}
 }
@@ -237,7 +258,7 @@ type process struct {
 
 func start(t *testing.T, run func(context.Context, Progress) error) *process {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	p := &process{t, make(chan []*FileError, 100), make(chan error, 1), cancel}
+	p := &process{t: t, waits: make(chan []*FileError, 100), ended: make(chan error, 1), interrupt: cancel}
 	var running sync.WaitGroup
 	running.Go(func() { p.ended <- run(ctx, func(waiting []*FileError) { p.waits <- waiting }) })
 	t.Cleanup(running.Wait)

@@ -40,11 +40,15 @@ func TestSignersWaitForFilesThatArriveInParts(t *testing.T) {
 			}
 		}
 	}
+
+	// Half of Bob's nonce file is not enough to sign.
 	signers[erin].awaitReason("bob", ErrMissing)
 	signers[alice].awaitReason("bob", ErrMissing)
 	signers[bob].awaitReason("alice", ErrMissing)
 	carry(nonceFile, bob, 50, folders...)
 	signers[alice].awaitReason("bob", ErrIncomplete)
+
+	// With whole nonce files everybody signs, but the signature files arrive in part.
 	for author := range signers {
 		carry(nonceFile, author, 100, append(folders, central)...)
 	}
@@ -55,6 +59,8 @@ func TestSignersWaitForFilesThatArriveInParts(t *testing.T) {
 	if _, _, err := central.Finish(job); len(hint.Split(err)) != 3 || !errors.Is(err, ErrIncomplete) {
 		t.Fatalf("finish with three incomplete files: got %v, want each of them named", err)
 	}
+
+	// The rest arrives.
 	for author := range signers {
 		carry(signatureFile, author, 100, central)
 	}
@@ -71,6 +77,7 @@ func TestAnInterruptedSignerNeverUsesANonceAgain(t *testing.T) {
 	folder, job := smallRescue(t)
 	name := job.fileName(nonceFile, alice)
 	seen := make(map[string]bool)
+
 	for range 2 {
 		signer := startSigner(t, folder, "alice")
 		signer.awaitReason("bob", ErrMissing)
@@ -81,6 +88,7 @@ func TestAnInterruptedSignerNeverUsesANonceAgain(t *testing.T) {
 		if entries := must.Get(os.ReadDir(string(folder))); len(entries) != 2 {
 			t.Fatalf("the folder holds %v, want only the plan and the public nonces", entries)
 		}
+
 		file := must.Get(nonceFile.open(job.id, job.Signers[alice].HostKey, must.Get(folder.read(name))))
 		for point := range slices.Chunk(file.body, 33) {
 			if seen[string(point)] {
@@ -88,6 +96,7 @@ func TestAnInterruptedSignerNeverUsesANonceAgain(t *testing.T) {
 			}
 			seen[string(point)] = true
 		}
+
 		if err := <-startSigner(t, folder, "alice").ended; !blames(err, "alice", ErrInterrupted) {
 			t.Fatalf("signing the same plan again: got %v, want %v", err, ErrInterrupted)
 		}
@@ -108,12 +117,15 @@ func TestSecretNoncesSignOnlyOnce(t *testing.T) {
 
 func TestASignerRestoresItsLostNonceFileButNoticesASecondProcess(t *testing.T) {
 	folder, job := smallRescue(t)
-	a, name := must.Get(newAttempt(job, operator("alice"))), job.fileName(nonceFile, alice)
+	a := must.Get(newAttempt(job, operator("alice")))
+	name := job.fileName(nonceFile, alice)
+
 	folder.put(name, a.file[:50])
 	must.Get(folder.advance(a))
 	if !slices.Equal(must.Get(folder.read(name)), a.file) {
 		t.Error("alice has not restored her truncated nonce file")
 	}
+
 	folder.put(name, must.Get(newAttempt(job, operator("alice"))).file)
 	if _, err := folder.advance(a); !blames(err, "alice", ErrTwoNonces) {
 		t.Errorf("with the nonce file of her second process: got %v, want %v", err, ErrTwoNonces)
@@ -132,6 +144,7 @@ func TestABadFileIsRefusedWithItsReasonAndItsAuthor(t *testing.T) {
 		body[(at+len(body))%len(body)] ^= 0x80
 		return body
 	}
+
 	cases := []struct {
 		name   string
 		change func(k kind, j *Job, file, body []byte) []byte
@@ -149,9 +162,14 @@ func TestABadFileIsRefusedWithItsReasonAndItsAuthor(t *testing.T) {
 			return reseal(k, j.id, "bob", overwrite(b, 0))
 		}, ErrCheated},
 		{"signed with a wrong end", func(k kind, j *Job, _, b []byte) []byte { // a nonce, or a partial signature
-			return reseal(k, j.id, "bob", overwrite(b, map[kind]int{nonceFile: -33, signatureFile: -1}[k]))
+			at := -1
+			if k == nonceFile {
+				at = -33 // the first byte of the last point
+			}
+			return reseal(k, j.id, "bob", overwrite(b, at))
 		}, ErrCheated},
 	}
+
 	for _, c := range cases {
 		for _, k := range []kind{nonceFile, signatureFile} {
 			folder, job := smallRescue(t)
@@ -161,16 +179,19 @@ func TestABadFileIsRefusedWithItsReasonAndItsAuthor(t *testing.T) {
 					must.Get(folder.advance(a))
 				}
 			}
+
 			name := job.fileName(k, bob)
 			file := must.Get(folder.read(name))
-			folder.put(name, c.change(k, job, file, must.Get(k.open(job.id, job.Signers[bob].HostKey, file)).body))
+			body := must.Get(k.open(job.id, job.Signers[bob].HostKey, file)).body
+			folder.put(name, c.change(k, job, file, body))
 
 			var err error
 			if k == signatureFile {
 				_, _, err = folder.Finish(job)
 			} else {
 				var waiting []*FileError
-				if waiting, err = folder.advance(attempts[alice]); len(waiting) == 1 {
+				waiting, err = folder.advance(attempts[alice])
+				if len(waiting) == 1 {
 					err = waiting[0]
 				}
 				if _, missing := folder.read(job.fileName(signatureFile, alice)); !errors.Is(missing, ErrMissing) {

@@ -16,7 +16,8 @@ import (
 func TestAForgedPlanIsRefused(t *testing.T) {
 	_, job := smallRescue(t)
 	retired := federation().Keys[retiredKey]
-	for name, c := range map[string]struct {
+
+	cases := map[string]struct {
 		change func(*Plan)
 		want   error
 	}{
@@ -42,7 +43,9 @@ func TestAForgedPlanIsRefused(t *testing.T) {
 			p.Inputs[1].Key = retired.Public
 			p.Shares = hashShares([]*Key{job.Keys[0], retired})
 		}, ErrPlan},
-	} {
+	}
+
+	for name, c := range cases {
 		p := must.Get(ParsePlan(job.Plan.Bytes()))
 		c.change(p)
 		if _, err := federation().Check(p); !errors.Is(err, c.want) {

@@ -61,11 +61,14 @@ var mixedFederation = sync.OnceValue(func() *Federation {
 // This tests rules X6 and X7.
 func TestThreeOfFiveSignAMessageInEverySuite(t *testing.T) {
 	t.Parallel()
-	f, message, names := mixedFederation(), seedOf("our next key is"), []string{"alice", "carol", "erin"}
+	f := mixedFederation()
+	message := seedOf("our next key is")
+	names := []string{"alice", "carol", "erin"}
 	var operators []*Operator
 	for _, name := range names {
 		operators = append(operators, must.Get(f.Operator(seedOf(name))))
 	}
+
 	for _, key := range f.File.Keys[1:] {
 		folder := newFolder(t, must.Get(f.NewMessagePlan(names, must.Get(f.KeyNamed(key.Name)), message)))
 		j := must.Get(folder.Jobs(f))[0]
@@ -74,12 +77,14 @@ func TestThreeOfFiveSignAMessageInEverySuite(t *testing.T) {
 			attempts = append(attempts, must.Get(newAttempt(j, o)))
 			folder.put(j.fileName(nonceFile, signer), attempts[signer].file)
 		}
+
 		for _, a := range attempts {
 			must.Get(folder.advance(a))
 			if _, err := folder.advance(a); err == nil {
 				t.Errorf("%s: a nonce signs twice", key.Name)
 			}
 		}
+
 		_, path, err := folder.Finish(j)
 		check(err)
 		var isValid bool

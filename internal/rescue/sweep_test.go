@@ -20,9 +20,11 @@ func TestBackupsAloneSweepEveryBranchOfEveryKey(t *testing.T) {
 	for key := range federation().Keys {
 		for branch := range bitcoin.Branches {
 			u := utxoAt(key, branch, uint32(key), 1_000_000+bitcoin.Sat(branch))
-			utxos, prevouts[u.OutPoint] = append(utxos, u), wire.NewTxOut(int64(u.Amount), u.Script)
+			utxos = append(utxos, u)
+			prevouts[u.OutPoint] = wire.NewTxOut(int64(u.Amount), u.Script)
 		}
 	}
+
 	s := sweep(everybody(), utxos...)
 	if len(s.Jobs) != 2 || len(s.LeftOut) != 0 {
 		t.Fatalf("%d plans leave out %v, want one plan for each of 2 committees, and nothing", len(s.Jobs), s.LeftOut)
@@ -42,6 +44,7 @@ func TestBackupsAloneSweepEveryBranchOfEveryKey(t *testing.T) {
 			fee += prevouts[in.PreviousOutPoint].Value
 			delete(prevouts, in.PreviousOutPoint)
 		}
+
 		if err := bitcoin.Verify(tx, spent); err != nil {
 			t.Errorf("the script engine refuses %s: %v", j.Name, err)
 		}
@@ -81,12 +84,14 @@ func TestDescriptorsCoverThePoolAndAllOtherBranches(t *testing.T) {
 func TestASweepSaysWhatItLeavesOutAndWhy(t *testing.T) {
 	coinbase := func(height bitcoin.Height) UTXO {
 		u := utxoAt(currentKey, bitcoin.Receive, 0, 50e8)
-		u.Coinbase, u.Height = true, height
+		u.Coinbase = true
+		u.Height = height
 		return u
 	}
 	foreign := utxoAt(currentKey, bitcoin.Receive, 0, 1e6)
 	foreign.Script = utxoAt(currentKey, bitcoin.Receive, 1, 1e6).Script
 	inputFee := bitcoin.InputFee(bitcoin.PerVByte(10))
+
 	cases := []struct {
 		name string
 		utxo UTXO
@@ -103,10 +108,13 @@ func TestASweepSaysWhatItLeavesOutAndWhy(t *testing.T) {
 		{"a retired key's", utxoAt(retiredKey, bitcoin.Receive, 0, 1e6), ErrSigners,
 			"treasury/1 (retired) needs 3 of alice, bob, " + operator("carol").Name},
 	}
+
 	for _, c := range cases {
 		o := order(trio)
 		o.LeavePool = true
-		s := must.Get(federation().Sweep(must.Get(ParseScan(scanText(utxoAt(appKey, bitcoin.Receive, 0, 1e6), c.utxo))), o))
+		scan := must.Get(ParseScan(scanText(utxoAt(appKey, bitcoin.Receive, 0, 1e6), c.utxo)))
+		s := must.Get(federation().Sweep(scan, o))
+
 		var reason error
 		if len(s.LeftOut) > 0 {
 			reason = s.LeftOut[0].Reason
@@ -118,9 +126,11 @@ func TestASweepSaysWhatItLeavesOutAndWhy(t *testing.T) {
 			t.Errorf("%s: %d UTXOs are spent or left out, want 2", c.name, got)
 		}
 	}
+
 	if s := sweep(trio, utxoAt(appKey, bitcoin.Receive, 0, inputFee+1)); len(s.Jobs) != 0 || len(s.LeftOut) != 1 {
 		t.Errorf("a UTXO that cannot pay for a whole transaction gives %d plans, want it left out", len(s.Jobs))
 	}
+
 	s := sweep(trio, utxoAt(appKey, bitcoin.Receive, 1099, 1e6), utxoAt(appKey, bitcoin.Receive, 1100, 1e6))
 	if s.Unlisted != 1 {
 		t.Errorf("%d UTXOs count as beyond the recovery file, want 1", s.Unlisted)
@@ -131,8 +141,10 @@ func TestManyUTXOsMakeSeveralPlansWithTheLargestFirst(t *testing.T) {
 	t.Parallel()
 	utxos := slices.Repeat([]UTXO{utxoAt(currentKey, bitcoin.Receive, 0, 0)}, MaxInputs+2)
 	for i := range utxos {
-		utxos[i].OutPoint.Index, utxos[i].Amount = uint32(i), 10_000+bitcoin.Sat(i)
+		utxos[i].OutPoint.Index = uint32(i)
+		utxos[i].Amount = 10_000 + bitcoin.Sat(i)
 	}
+
 	jobs := sweep(trio, utxos...).Jobs
 	if len(jobs) != 2 || len(jobs[0].Plan.Inputs) != MaxInputs || jobs[1].Total != 10_001+10_000 {
 		t.Fatalf("%d plans, want a full plan and a plan with the two smallest UTXOs", len(jobs))

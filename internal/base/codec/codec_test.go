@@ -40,8 +40,15 @@ func (l *letter) layout(c *codec.Codec) {
 
 var (
 	full = letter{
-		2, -2, true, [4]byte{1, 2, 3, 4}, "bob", [][]byte{[]byte("a"), []byte("bc")},
-		[]*uint16{new(uint16), new(uint16)}, []uint8{5, 6}, []byte("xyz"),
+		kind:   2,
+		amount: -2,
+		urgent: true,
+		key:    [4]byte{1, 2, 3, 4},
+		to:     "bob",
+		words:  [][]byte{[]byte("a"), []byte("bc")},
+		stamps: []*uint16{new(uint16), new(uint16)},
+		pair:   []uint8{5, 6},
+		tail:   []byte("xyz"),
 	}
 	written = "\x07\x02\xff\xff\xff\xff\xff\xff\xff\xfe\x01\x01\x02\x03\x04\x03bob\x00\x02\x00\x00\x01a\x00\x00\x02bc" +
 		"\x00\x02\x00\x00\x00\x00\x05\x06xyz"
@@ -81,9 +88,17 @@ func TestItemsExtendToTheEndOfTheInput(t *testing.T) {
 	var got []uint16
 	layout := func(c *codec.Codec) { codec.Items(c, &got, func(n *uint16) { codec.Int(c, 2, n) }) }
 	const raw = "\x00\x01\x00\x02"
-	if !codec.Read([]byte(raw), layout) || !reflect.DeepEqual(got, []uint16{1, 2}) || string(codec.Write(layout)) != raw {
-		t.Errorf("read %v and wrote %q, want [1 2] and %q", got, codec.Write(layout), raw)
+
+	if !codec.Read([]byte(raw), layout) {
+		t.Error("Read refused two whole items")
 	}
+	if !reflect.DeepEqual(got, []uint16{1, 2}) {
+		t.Errorf("read %v, want [1 2]", got)
+	}
+	if again := codec.Write(layout); string(again) != raw {
+		t.Errorf("wrote %q, want %q", again, raw)
+	}
+
 	if codec.Read([]byte(raw[:3]), layout) {
 		t.Error("Read accepted half an item")
 	}
@@ -104,14 +119,21 @@ func TestParseReturnsTheKindOfError(t *testing.T) {
 
 // After an error every part reads as zero, regardless of the remaining input and of its previous value.
 func TestPartsAfterAnErrorAreZero(t *testing.T) {
-	for name, raw := range map[string]string{
+	inputs := map[string]string{
 		"early":              "\x01\x05\x05\x05\x05",
 		"in a number":        "\x00\x85\x00\x05\x05",
 		"too large a number": "\x00\x85\x05\x05\x05",
-	} {
-		number, size, flag := uint8(1), uint16(1), true
-		fixed, text, rest := [2]byte{1, 1}, "x", []byte{1}
-		if codec.Read([]byte(raw), func(c *codec.Codec) {
+	}
+
+	for name, raw := range inputs {
+		number := uint8(1)
+		size := uint16(1)
+		flag := true
+		fixed := [2]byte{1, 1}
+		text := "x"
+		rest := []byte{1}
+
+		ok := codec.Read([]byte(raw), func(c *codec.Codec) {
 			c.Const(0)
 			codec.Number(c, &number)
 			codec.Int(c, 1, &size)
@@ -119,9 +141,16 @@ func TestPartsAfterAnErrorAreZero(t *testing.T) {
 			c.Fixed(fixed[:])
 			codec.Bytes(c, 1, &text)
 			c.Rest(&rest)
-		}) || number != 0 || size != 0 || flag || fixed != [2]byte{} || text != "" || len(rest) > 0 {
-			t.Errorf("%s: read %d %d %v %v %q %v after the error, want a refusal and zero values",
-				name, number, size, flag, fixed, text, rest)
+		})
+
+		if ok {
+			t.Errorf("%s: the input is accepted, want a refusal", name)
+		}
+		if number != 0 || size != 0 || flag {
+			t.Errorf("%s: read %d %d %v after the error, want zero values", name, number, size, flag)
+		}
+		if fixed != [2]byte{} || text != "" || len(rest) > 0 {
+			t.Errorf("%s: read %v %q %v after the error, want zero values", name, fixed, text, rest)
 		}
 	}
 }

@@ -22,14 +22,17 @@ func TestCreateNeverReplacesAndReplaceLeavesNoTemporaryFile(t *testing.T) {
 			t.Errorf("mode %v, %v; want %v", info.Mode(), err, mode)
 		}
 	}
+
 	if err := Create(path, []byte("one"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	holds("one", 0o600)
+
 	if err := Create(path, []byte("two"), 0o600); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("Create over a file = %v, want %v", err, fs.ErrExist)
 	}
 	holds("one", 0o600)
+
 	if err := Replace(path, []byte("three"), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -37,6 +40,7 @@ func TestCreateNeverReplacesAndReplaceLeavesNoTemporaryFile(t *testing.T) {
 	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {
 		t.Errorf("the folder holds %v, %v; want only the file", entries, err)
 	}
+
 	if err := Replace(filepath.Join(dir, "none", "file"), nil, 0o600); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("Replace in a missing folder = %v, want %v", err, fs.ErrNotExist)
 	}

@@ -2,6 +2,7 @@ package filemode
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -11,37 +12,46 @@ import (
 func TestOwnGroupsAreTrustedAndOtherUsersAreNot(t *testing.T) {
 	const otherID = 54321
 	own := os.Getegid()
-	for _, c := range []struct {
+	cases := []struct {
 		mode             fs.FileMode
 		gid              int
 		private, writers error
 		exposed          bool
 	}{
-		{0o600, own, nil, nil, false},
-		{0o660, own, nil, nil, false}, // after Kubernetes applied fsGroup
-		{0o440, own, nil, nil, false},
-		{0o444, own, nil, nil, true}, // a Docker secret
-		{0o644, own, ErrReaders, nil, true},
-		{0o602, own, ErrReaders, ErrWriters, false},
-		{0o600, otherID, nil, nil, false},
-		{0o640, otherID, ErrReaders, nil, true},
-		{0o660, otherID, ErrReaders, ErrWriters, true},
-	} {
+		{mode: 0o600, gid: own},
+		{mode: 0o660, gid: own}, // after Kubernetes applied fsGroup
+		{mode: 0o440, gid: own},
+		{mode: 0o444, gid: own, exposed: true}, // a Docker secret
+		{mode: 0o644, gid: own, private: ErrReaders, exposed: true},
+		{mode: 0o602, gid: own, private: ErrReaders, writers: ErrWriters},
+		{mode: 0o600, gid: otherID},
+		{mode: 0o640, gid: otherID, private: ErrReaders, exposed: true},
+		{mode: 0o660, gid: otherID, private: ErrReaders, writers: ErrWriters, exposed: true},
+	}
+
+	for _, c := range cases {
 		if c.gid == otherID && os.Geteuid() != 0 {
 			t.Logf("mode %04o with a foreign group is not tried: only root can give files away", c.mode)
 			continue
 		}
+
 		file, link := filepath.Join(t.TempDir(), "file"), filepath.Join(t.TempDir(), "link")
 		err := errors.Join(os.WriteFile(file, nil, 0o600), os.Chown(file, -1, c.gid), os.Chmod(file, c.mode),
 			os.Symlink(file, link))
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		for _, path := range []string{file, link} {
-			private, writers, exposed := CheckPrivate(path), CheckWriters(path), Exposed(path)
-			if !errors.Is(private, c.private) || !errors.Is(writers, c.writers) || exposed != c.exposed {
-				t.Errorf("%s with mode %04o and group %d: CheckPrivate, CheckWriters, Exposed = %v, %v, %v; "+
-					"want %v, %v, %v", path, c.mode, c.gid, private, writers, exposed, c.private, c.writers, c.exposed)
+			what := fmt.Sprintf("%s with mode %04o and group %d", path, c.mode, c.gid)
+			if err := CheckPrivate(path); !errors.Is(err, c.private) {
+				t.Errorf("%s: CheckPrivate = %v, want %v", what, err, c.private)
+			}
+			if err := CheckWriters(path); !errors.Is(err, c.writers) {
+				t.Errorf("%s: CheckWriters = %v, want %v", what, err, c.writers)
+			}
+			if got := Exposed(path); got != c.exposed {
+				t.Errorf("%s: Exposed = %v, want %v", what, got, c.exposed)
 			}
 		}
 	}

@@ -13,14 +13,20 @@ import (
 
 func TestRunGivesUpOnADaemonThatHangsAndKeepsTheCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cause, begin := errors.New("disk failed"), time.Now()
+		cause := errors.New("disk failed")
+		begin := time.Now()
+
 		err := Run(t.Context(), func(_ context.Context, stop context.CancelCauseFunc) error {
 			stop(cause)
 			<-t.Context().Done()
 			return nil
 		})
-		if took := time.Since(begin); !errors.Is(err, ErrStopTimeout) || !errors.Is(err, cause) || took != StopTimeout {
-			t.Errorf("Run = %v after %v, want ErrStopTimeout and the cause after %v", err, took, StopTimeout)
+
+		if !errors.Is(err, ErrStopTimeout) || !errors.Is(err, cause) {
+			t.Errorf("Run = %v, want ErrStopTimeout and the cause", err)
+		}
+		if took := time.Since(begin); took != StopTimeout {
+			t.Errorf("Run took %v, want %v", took, StopTimeout)
 		}
 	})
 }
@@ -35,17 +41,20 @@ func TestWatchdogIsFedOnlyWhileTheProbeSucceeds(t *testing.T) {
 	s := Systemd{Env: func(key string) string { return env[key] }, Log: slog.New(slog.DiscardHandler)}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
+
 	probes := 0
 	s.Watchdog(ctx, func(context.Context) error {
 		probes++
 		if probes == 1 {
 			return nil
-		} else if probes == 4 {
+		}
+		if probes == 4 {
 			cancel()
 		}
 		return errors.New("the loop hangs")
 	})
 	s.Notify("STOPPING=1")
+
 	for _, want := range []string{"WATCHDOG=1", "STOPPING=1"} {
 		message := make([]byte, 64)
 		if n, _, err := manager.ReadFrom(message); err != nil || string(message[:n]) != want {

@@ -10,7 +10,8 @@ import (
 
 func TestUntilStopsAtSuccessErrorOrDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		begin, tries := time.Now(), 0
+		begin := time.Now()
+		tries := 0
 		third := func(last error) func() (bool, error) {
 			tries = 0
 			return func() (bool, error) {
@@ -21,12 +22,15 @@ func TestUntilStopsAtSuccessErrorOrDeadline(t *testing.T) {
 				return false, nil
 			}
 		}
+
 		if err := Until(t.Context(), time.Second, third(nil)); err != nil || time.Since(begin) != 2*time.Second {
 			t.Errorf("Until = %v after %v, want success after two pauses", err, time.Since(begin))
 		}
+
 		if err := Until(t.Context(), time.Second, third(errors.ErrUnsupported)); err != errors.ErrUnsupported {
 			t.Errorf("Until = %v, want the error of the third try", err)
 		}
+
 		ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
 		defer cancel()
 		if err := Until(ctx, time.Second, third(nil)); err != context.DeadlineExceeded || tries != 2 {
