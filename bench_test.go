@@ -24,6 +24,7 @@ func BenchmarkSign(b *testing.B) {
 			b.Error(err)
 		}
 	}
+
 	b.Run("sequential", func(b *testing.B) {
 		for b.Loop() {
 			sign(b)
@@ -50,7 +51,11 @@ func BenchmarkFlood(b *testing.B) {
 		var callers sync.WaitGroup
 		for range 600 {
 			callers.Go(func() {
-				for i := int(started.Add(1)); i <= count; i = int(started.Add(1)) {
+				for {
+					i := int(started.Add(1))
+					if i > count {
+						return
+					}
 					option := frostfed.WithIdempotencyKey(unit + strconv.Itoa(i))
 					if _, err := key.Sign(b.Context(), make([]byte, 32), option); err != nil {
 						b.Error(err)
@@ -62,6 +67,7 @@ func BenchmarkFlood(b *testing.B) {
 		callers.Wait()
 		b.ReportMetric(float64(liveMemory().HeapAlloc)/(1<<20), unit)
 	}
+
 	b.ResetTimer()
 	start := cputime.Used()
 	flood(b.N/10, "MiB-at-tenth")

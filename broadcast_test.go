@@ -24,16 +24,19 @@ func TestKeyGenerationBroadcastsOnEchosOwnStream(t *testing.T) {
 	for _, cfg := range configs {
 		must.Succeed(t, "Found", frostfed.Found(t.Context(), cfg, byCards(cards...)))
 	}
+
 	identity, err := frostfed.Identity(configs[0])
 	must.Succeed(t, "Identity", err)
 	recorder := &recordingHost{written: make(map[protocol.ID][]byte)}
 	recorder.Host, err = barehost.New(barehost.Config{Identity: identity, Listen: true})
 	must.Succeed(t, "start a host", err)
 	t.Cleanup(func() { must.Succeed(t, "close the host", recorder.Close()) })
-	configs[0].Host, configs[0].Listen = recorder, nil
+	configs[0].Host = recorder
+	configs[0].Listen = nil
 
 	alice := open(t, configs[0])
-	makeKey(t, "first", alice, open(t, configs[1], alice))
+	bob := open(t, configs[1], alice)
+	makeKey(t, "first", alice, bob)
 
 	// Each message of a broadcast names its topic.
 	want := []protocol.ID{"/frostfed/echo/1"}

@@ -8,14 +8,24 @@ import (
 )
 
 func TestFederationIDHasOneText(t *testing.T) {
-	want, text := frostfed.FederationID{0xab, 31: 1}, "ab"+strings.Repeat("0", 61)+"1"
+	want := frostfed.FederationID{0xab, 31: 1}
+	text := "ab" + strings.Repeat("0", 61) + "1"
 	if got, err := want.MarshalText(); string(got) != text || err != nil {
 		t.Errorf("MarshalText = %s, %v; want %s", got, err, text)
 	}
+
 	var id frostfed.FederationID
-	for _, given := range []string{text, "", text[2:], text + "0", text + "00", "x" + text[1:]} {
-		if err := id.UnmarshalText([]byte(given)); (err == nil) != (given == text) || id != want {
-			t.Errorf("UnmarshalText(%q) = %v with the ID %v, want only %s to be accepted", given, err, id, text)
+	if err := id.UnmarshalText([]byte(text)); err != nil || id != want {
+		t.Fatalf("UnmarshalText(%q) = %v with the ID %v, want %v", text, err, id, want)
+	}
+
+	malformed := []string{"", text[2:], text + "0", text + "00", "x" + text[1:]}
+	for _, given := range malformed {
+		if err := id.UnmarshalText([]byte(given)); err == nil {
+			t.Errorf("UnmarshalText(%q) succeeded, want an error", given)
+		}
+		if id != want {
+			t.Errorf("after UnmarshalText(%q) the ID is %v, want still %v", given, id, want)
 		}
 	}
 }

@@ -31,12 +31,15 @@ func TestReadmeShowsCodeThatCompiles(t *testing.T) {
 func checkGuide(t *testing.T, page, file string) {
 	source, err := os.ReadFile(file)
 	must.Succeed(t, "read the examples", err)
+
+	// The groups are an example's name, and its body without a first paragraph of one-line declarations.
 	function := regexp.MustCompile(`(?ms)^func (Example\w*)\(\) \{(?:(?:\n\tvar [^\n]*)+\n)?(\n.*?\n)\}$`)
 	examples := function.FindAllStringSubmatch(string(source), -1)
 	for _, example := range examples {
 		code := strings.ReplaceAll(example[2], "\n\t", "\n")
 		docblock.Check(t, page, example[1], "```go"+code+"```", *updateGuide)
 	}
+
 	text, err := os.ReadFile(page)
 	must.Succeed(t, "read the guide", err)
 	if got := strings.Count(string(text), "```go\n"); got != len(examples) {

@@ -37,6 +37,16 @@ func wantError(t *testing.T, action string, got, want error) {
 	}
 }
 
+func wantEqual[T comparable](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s = %v, want %v", what, got, want)
+	}
+}
+
+// errorOf drops the value of a call, so that the call fits into a table of errors.
+func errorOf(_ any, err error) error { return err }
+
 // wantUnknown checks that an error reports an unknown outcome, and returns the ID of the request.
 func wantUnknown(t *testing.T, action string, got, reason error) string {
 	t.Helper()
@@ -59,13 +69,16 @@ func newConfig(t *testing.T) frostfed.Config {
 }
 
 // initMembers makes a data folder for each name.
-func initMembers(t *testing.T, names ...string) (configs []frostfed.Config, cards []frostfed.Card) {
+func initMembers(t *testing.T, names ...string) ([]frostfed.Config, []frostfed.Card) {
 	t.Helper()
+	var configs []frostfed.Config
+	var cards []frostfed.Card
 	for _, name := range names {
 		cfg := newConfig(t)
 		card, err := frostfed.Init(cfg, name)
 		must.Succeed(t, "Init "+name, err)
-		configs, cards = append(configs, cfg), append(cards, card)
+		configs = append(configs, cfg)
+		cards = append(cards, card)
 	}
 	return configs, cards
 }
@@ -96,11 +109,14 @@ func together(n int, f func(i int) error) []error {
 // makeKey has all members approve a key, and returns it as a key of the first member.
 func makeKey(t *testing.T, name string, members ...*frostfed.Member) *frostfed.Key {
 	t.Helper()
-	ctx, keys := patient(t), make([]*frostfed.Key, len(members))
-	must.Succeed(t, "EnsureKey", errors.Join(together(len(members), func(i int) (err error) {
-		keys[i], err = members[i].EnsureKey(ctx, name)
+	ctx := patient(t)
+	keys := make([]*frostfed.Key, len(members))
+	errs := together(len(members), func(i int) error {
+		key, err := members[i].EnsureKey(ctx, name)
+		keys[i] = key
 		return err
-	})...))
+	})
+	must.Succeed(t, "EnsureKey", errors.Join(errs...))
 	return keys[0]
 }
 

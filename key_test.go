@@ -35,12 +35,15 @@ func newSpend(t *testing.T, public []byte) (*psbt.Packet, *wire.TxOut) {
 	must.Succeed(t, "parse the public key", err)
 	script, err := txscript.PayToTaprootScript(txscript.ComputeTaprootKeyNoScript(internal))
 	must.Succeed(t, "make the script", err)
+
 	tx := wire.NewMsgTx(2)
 	tx.AddTxIn(wire.NewTxIn(&wire.OutPoint{Index: 1}, nil, nil))
 	tx.AddTxOut(wire.NewTxOut(9_000, script))
+
 	packet, err := psbt.NewFromUnsignedTx(tx)
 	must.Succeed(t, "make the PSBT", err)
-	packet.Inputs[0].WitnessUtxo, packet.Inputs[0].TaprootInternalKey = wire.NewTxOut(10_000, script), public
+	packet.Inputs[0].WitnessUtxo = wire.NewTxOut(10_000, script)
+	packet.Inputs[0].TaprootInternalKey = public
 	return packet, packet.Inputs[0].WitnessUtxo
 }
 
@@ -59,17 +62,30 @@ func TestKeys(t *testing.T) {
 		r, _ := seen.Load(kind)
 		return r.(frostfed.Request)
 	}
-	ctx, m := patient(t), c.Member("member1")
-	key, edKey := c.EnsureKey("bridge"), c.EnsureKey("ca", frostfed.WithSuite(frostfed.Ed25519))
+
+	ctx := patient(t)
+	m := c.Member("member1")
+	key := c.EnsureKey("bridge")
+	edKey := c.EnsureKey("ca", frostfed.WithSuite(frostfed.Ed25519))
 
 	t.Run("the validator sees the hash, the proposer and the context", func(t *testing.T) {
 		deadline := time.Now().Add(time.Hour).Truncate(time.Millisecond)
 		order := frostfed.WithContextData([]byte("7"))
 		signAndVerify(t, key, key.PublicKey(), "raw", order, frostfed.WithDeadline(deadline))
+
 		r := last(frostfed.KindRaw)
-		if r.Proposer != "member1" || r.Key != "bridge" || string(r.Context) != "7" || !r.Deadline.Equal(deadline) ||
-			!bytes.Equal(r.Message, hash("raw")) || !bytes.Equal(r.PublicKey, key.PublicKey()) || len(r.ID) != 64 {
-			t.Errorf("the validator saw %+v, want what member1 has asked for", r)
+		wantEqual(t, "Proposer", r.Proposer, "member1")
+		wantEqual(t, "Key", r.Key, "bridge")
+		wantEqual(t, "Context", string(r.Context), "7")
+		wantEqual(t, "the length of ID", len(r.ID), 64)
+		if !r.Deadline.Equal(deadline) {
+			t.Errorf("Deadline = %v, want %v", r.Deadline, deadline)
+		}
+		if !bytes.Equal(r.Message, hash("raw")) {
+			t.Errorf("Message = %x, want %x", r.Message, hash("raw"))
+		}
+		if !bytes.Equal(r.PublicKey, key.PublicKey()) {
+			t.Errorf("PublicKey = %x, want %x", r.PublicKey, key.PublicKey())
 		}
 	})
 
@@ -77,26 +93,30 @@ func TestKeys(t *testing.T) {
 		packet, spent := newSpend(t, key.PublicKey())
 		signed, err := key.SignPSBT(ctx, packet)
 		must.Succeed(t, "SignPSBT", err)
+
 		must.Succeed(t, "finalize", psbt.MaybeFinalizeAll(signed))
 		tx, err := psbt.Extract(signed)
 		must.Succeed(t, "extract", err)
 		must.Succeed(t, "run the script", bitcoin.Verify(tx, []*wire.TxOut{spent}))
+
 		if packet.Inputs[0].TaprootKeySpendSig != nil {
 			t.Error("SignPSBT has changed its argument, want a copy")
 		}
-		if r := last(frostfed.KindPSBT); r.PSBT.UnsignedTx.TxHash() != tx.TxHash() || len(r.Slots) != 1 {
-			t.Errorf("the validator saw %+v, want the transaction with one slot", r)
-		}
+		r := last(frostfed.KindPSBT)
+		wantEqual(t, "the transaction that the validator saw", r.PSBT.UnsignedTx.TxHash(), tx.TxHash())
+		wantEqual(t, "the number of its slots", len(r.Slots), 1)
 	})
 
 	t.Run("a message verifies for the address of its index", func(t *testing.T) {
 		signature, err := key.SignMessage(ctx, 5, []byte("we hold this"))
 		must.Succeed(t, "SignMessage", err)
+
 		address, err := key.Address(5)
 		must.Succeed(t, "Address", err)
 		script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
 		must.Succeed(t, "parse the address", err)
 		must.Succeed(t, "verify", bitcoin.VerifyBIP322(script, []byte("we hold this"), signature))
+
 		if descriptor, err := key.Descriptor(); !strings.HasPrefix(descriptor, "tr(tpub") {
 			t.Errorf("Descriptor = %q, %v; want tr(tpub...)", descriptor, err)
 		}
@@ -107,7 +127,8 @@ func TestKeys(t *testing.T) {
 		must.Succeed(t, "Address", err)
 		script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
 		must.Succeed(t, "parse the address", err)
-		signAndVerify(t, key, script[2:], "child", frostfed.WithPath(0, 5), frostfed.WithTaproot(nil))
+		outputKey := script[2:] // after the witness version and the length
+		signAndVerify(t, key, outputKey, "child", frostfed.WithPath(0, 5), frostfed.WithTaproot(nil))
 
 		internal, err := schnorr.ParsePubKey(key.PublicKey())
 		must.Succeed(t, "parse the group key", err)
@@ -121,12 +142,14 @@ func TestKeys(t *testing.T) {
 	t.Run("an Ed25519 key signs a certificate", func(t *testing.T) {
 		signer, err := edKey.Signer(ctx)
 		must.Succeed(t, "Signer", err)
+
 		template := &x509.Certificate{SerialNumber: big.NewInt(1), IsCA: true, BasicConstraintsValid: true}
 		der, err := x509.CreateCertificate(rand.Reader, template, template, signer.Public(), signer)
 		must.Succeed(t, "CreateCertificate", err)
 		certificate, err := x509.ParseCertificate(der)
 		must.Succeed(t, "ParseCertificate", err)
 		must.Succeed(t, "verify", certificate.CheckSignatureFrom(certificate))
+
 		if _, err := signer.Sign(nil, make([]byte, 64), &ed25519.Options{Hash: crypto.SHA512}); err == nil {
 			t.Error("signing with Ed25519ph succeeded, want an error")
 		}
@@ -136,9 +159,10 @@ func TestKeys(t *testing.T) {
 		foreign, _ := newSpend(t, hash("another key 3"))
 		broken, _ := newSpend(t, key.PublicKey())
 		broken.UnsignedTx.TxOut[0] = nil
-		large, past := frostfed.WithContextData(make([]byte, 1<<20)), frostfed.WithDeadline(time.Time{})
-		errorOf := func(_ any, err error) error { return err }
-		for what, test := range map[string]struct{ got, want error }{
+		large := frostfed.WithContextData(make([]byte, 1<<20))
+		past := frostfed.WithDeadline(time.Time{})
+
+		tests := map[string]struct{ got, want error }{
 			"31 bytes":           {errorOf(key.Sign(ctx, make([]byte, 31))), frostfed.ErrInvalid},
 			"a large context":    {errorOf(key.Sign(ctx, hash(""), large)), frostfed.ErrInvalid},
 			"a past deadline":    {errorOf(key.Sign(ctx, hash(""), past)), frostfed.ErrInvalid},
@@ -160,12 +184,14 @@ func TestKeys(t *testing.T) {
 			"both options": {
 				errorOf(m.EnsureKey(ctx, "both", frostfed.WithMajority(), frostfed.WithOnce())), frostfed.ErrOptions,
 			},
-		} {
+		}
+		for what, test := range tests {
 			wantError(t, what, test.got, test.want)
 			if errors.As(test.got, new(*frostfed.UnknownOutcomeError)) {
 				t.Errorf("%s: error = %v, want a known outcome", what, test.got)
 			}
 		}
+
 		for _, name := range []string{"", "Upper", "treasury/1"} {
 			if _, err := m.EnsureKey(ctx, name); err == nil {
 				t.Errorf("EnsureKey(%q) succeeded, want an error", name)
@@ -181,6 +207,7 @@ func TestKeys(t *testing.T) {
 
 	t.Run("a retired key does not sign, and its name is not used again", func(t *testing.T) {
 		c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Retire(ctx, key.Name()) })
+
 		_, err := key.Sign(ctx, hash("retired"))
 		wantError(t, "Sign after Retire", err, frostfed.ErrUnknownKey)
 		_, err = key.Address(5)
@@ -191,10 +218,12 @@ func TestKeys(t *testing.T) {
 		wantError(t, "EnsureKey after Retire", err, frostfed.ErrUnknownKey)
 		_, err = m.Key(ctx, "bridge")
 		wantError(t, "Key after Retire", err, frostfed.ErrUnknownKey)
+
 		must.Succeed(t, "Retire the old key again", m.Retire(ctx, "bridge"))
 		for _, name := range []string{"", "never-made", "treasury/1"} {
 			wantError(t, "Retire "+name, m.Retire(ctx, name), frostfed.ErrUnknownKey)
 		}
+
 		keys, err := m.Keys(ctx)
 		if err != nil || len(keys) != 1 || keys[0].Name() != "ca" {
 			t.Errorf("Keys = %v, %v; want only ca", keys, err)
@@ -206,23 +235,29 @@ func TestValidators(t *testing.T) {
 	t.Parallel()
 	// The context of a request tells the validators what to do.
 	var postponed atomic.Int32
-	release, hanging, panicking := make(chan struct{}), make(chan string, 16), make(chan string, 64)
+	release := make(chan struct{})
+	hanging := make(chan string, 16)
+	panicking := make(chan string, 64)
 	defer close(release)
 	c := frostfedtest.NewCluster(t, 4, validators(func(name string) frostfed.Validator {
 		return func(_ context.Context, r frostfed.Request) error {
-			switch order := string(r.Context); {
+			order := string(r.Context)
+			switch {
 			case strings.Contains(order, name+" hangs"):
 				hanging <- r.ID
 				<-release // it ignores its context
 			case strings.Contains(order, name+" panics loudly"):
 				panicking <- r.ID
-				fallthrough
+				panic("a bug")
 			case strings.Contains(order, name+" panics"):
 				panic("a bug")
 			case strings.Contains(order, name+" refuses"):
 				return fmt.Errorf("%s dislikes it", name)
-			case strings.Contains(order, name+" postpones") && postponed.Add(1) == 1:
-				return fmt.Errorf("database: %w", frostfed.Later("not seen yet"))
+			case strings.Contains(order, name+" postpones"):
+				calls := postponed.Add(1)
+				if calls == 1 {
+					return fmt.Errorf("database: %w", frostfed.Later("not seen yet"))
+				}
 			}
 			return nil
 		}
@@ -259,6 +294,7 @@ func TestValidators(t *testing.T) {
 			}
 			cancel()
 		}()
+
 		_, err := key.Sign(ctx, hash("x"), order("member1 panics loudly, member3 panics loudly"))
 		wantUnknown(t, "Sign", err, context.Canceled)
 	})
@@ -267,9 +303,11 @@ func TestValidators(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var id string
 		go func() {
-			id, _ = <-hanging, <-hanging
+			id = <-hanging
+			<-hanging // the second validator has the same request
 			cancel()
 		}()
+
 		_, err := key.Sign(ctx, hash("x"), order("member2 hangs, member3 hangs"))
 		if got := wantUnknown(t, "Sign", err, context.Canceled); got != id {
 			t.Errorf("the error names request %q, want %q", got, id)
@@ -278,14 +316,18 @@ func TestValidators(t *testing.T) {
 
 	t.Run("validators that hang block neither other requests nor Close", func(t *testing.T) {
 		signAndVerify(t, key, key.PublicKey(), "beside", order("member4 refuses"))
+
 		result := make(chan error)
 		go func() {
 			_, err := key.Sign(patient(t), hash("x"), order("member1 hangs, member2 hangs"))
 			result <- err
 		}()
-		_, _ = <-hanging, <-hanging
+		<-hanging
+		<-hanging
+
 		m := c.Member("member1")
 		c.Stop("member1")
+
 		wantUnknown(t, "Sign during Close", <-result, frostfed.ErrClosed)
 		wantError(t, "Err", m.Err(), frostfed.ErrClosed)
 		_, err := m.Status(t.Context())
@@ -327,20 +369,29 @@ func TestRacingOrdersAreEachSignedOnce(t *testing.T) {
 		}
 		return nil
 	}))
-	public, names, ctx := c.EnsureKey("orders", frostfed.WithOnce()).PublicKey(), c.Names(), patient(t)
+	public := c.EnsureKey("orders", frostfed.WithOnce()).PublicKey()
+	names := c.Names()
+	ctx := patient(t)
 	keys := []*frostfed.Key{keyAt(t, c.Member(names[0]), "orders"), keyAt(t, c.Member(names[1]), "orders")}
+
 	var signed [orders][2][]byte
-	must.Succeed(t, "sign", errors.Join(together(2*orders, func(i int) error {
-		key, reference := keys[i%2], fmt.Sprint(i/2)
-		message, order := hash(reference+names[i%2]), frostfed.WithReference(reference)
+	errs := together(2*orders, func(i int) error {
+		number, proposer := i/2, i%2
+		key := keys[proposer]
+		reference := fmt.Sprint(number)
+		message := hash(reference + names[proposer])
+		order := frostfed.WithReference(reference)
+
 		signature, err := key.Sign(ctx, message, order)
 		if lost, ok := errors.AsType[*frostfed.SupersededError](err); ok {
 			message = lost.Winner.Message
 			signature, err = key.Sign(ctx, message, order)
 		}
-		signed[i/2][i%2] = message
+		signed[number][proposer] = message
 		return errors.Join(err, verify(public, message, signature))
-	})...))
+	})
+	must.Succeed(t, "sign", errors.Join(errs...))
+
 	for order, messages := range signed {
 		if !bytes.Equal(messages[0], messages[1]) {
 			t.Errorf("order %d is signed as %x and as %x", order, messages[0], messages[1])
@@ -351,14 +402,17 @@ func TestRacingOrdersAreEachSignedOnce(t *testing.T) {
 func TestKeyTellsItsOptions(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2)
-	for name, opt := range map[string]frostfed.KeyOption{
-		"majority": frostfed.WithMajority(), "once": frostfed.WithOnce(), "p256": frostfed.WithSuite(frostfed.P256),
-	} {
+	options := map[string]frostfed.KeyOption{
+		"majority": frostfed.WithMajority(),
+		"once":     frostfed.WithOnce(),
+		"p256":     frostfed.WithSuite(frostfed.P256),
+	}
+	for name, opt := range options {
 		c.EnsureKey(name, opt)
 		key := keyAt(t, c.Member("member2"), name)
-		got := [...]bool{key.Majority(), key.Once(), key.Suite() == frostfed.P256}
-		if want := [...]bool{name == "majority", name == "once", name == "p256"}; got != want {
-			t.Errorf("key %s: majority, once and P-256 = %v, want %v", name, got, want)
-		}
+
+		wantEqual(t, "Majority of key "+name, key.Majority(), name == "majority")
+		wantEqual(t, "Once of key "+name, key.Once(), name == "once")
+		wantEqual(t, "whether key "+name+" is P-256", key.Suite() == frostfed.P256, name == "p256")
 	}
 }

@@ -27,13 +27,16 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// This tests rule G12 for a charter without a network.
+// Without a Bitcoin network, keys sign hashes, but have no addresses and sign no PSBTs or BIP 322 messages (G12).
 func TestWithoutANetworkAllThatNeedsOneFails(t *testing.T) {
 	t.Parallel()
 	configs, cards := initMembers(t, "alice", "bob")
-	ctx, founding, withFunds := patient(t), frostfed.ByCards{Name: "test", Cards: cards}, configs[0]
+	ctx := patient(t)
+	founding := frostfed.ByCards{Name: "test", Cards: cards}
+	withFunds := configs[0]
 	withFunds.Funds = funds.New(funds.Config{Chain: struct{ chain.Backend }{}})
 	wantError(t, "Found with funds", frostfed.Found(ctx, withFunds, founding), frostfed.ErrNoNetwork)
+
 	for _, cfg := range configs {
 		var log strings.Builder
 		cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
@@ -42,34 +45,39 @@ func TestWithoutANetworkAllThatNeedsOneFails(t *testing.T) {
 			t.Errorf("Found logs %q, want to read that there is no network", &log)
 		}
 	}
+
 	alice := open(t, configs[0])
-	key := makeKey(t, "k", alice, open(t, configs[1], alice))
+	bob := open(t, configs[1], alice)
+	key := makeKey(t, "k", alice, bob)
 	signAndVerify(t, key, key.PublicKey(), "a hash needs no network")
 	must.Succeed(t, "Backup", frostfed.Backup(configs[0], filepath.Join(t.TempDir(), "backup")))
 
 	s, err := server.Start(alice, server.Config{})
 	must.Succeed(t, "start the server", err)
-	errorOf := func(_ any, err error) error { return err }
 	request := func(r *pb.SigningRequest) error {
 		r.Key = "keys/k"
 		return errorOf(s.Client().CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{SigningRequest: r}))
 	}
+
 	packet, _ := newSpend(t, key.PublicKey())
 	raw, err := bitcoin.EncodePSBT(packet)
 	must.Succeed(t, "encode the PSBT", err)
 	psbt := &pb.SigningRequest{Payload: &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: raw}}}
 	message := &pb.SigningRequest{Payload: &pb.SigningRequest_Bip322_{Bip322: &pb.SigningRequest_Bip322{}}}
 	addresses := &pb.ListAddressesRequest{Parent: "keys/k"}
-	for what, got := range map[string]struct{ library, api error }{
+
+	results := map[string]struct{ library, api error }{
 		"an address": {errorOf(key.Address(0)), errorOf(s.Client().ListAddresses(ctx, addresses))},
 		"a PSBT":     {errorOf(key.SignPSBT(ctx, packet)), request(psbt)},
 		"BIP 322":    {errorOf(key.SignMessage(ctx, 0, nil)), request(message)},
-	} {
+	}
+	for what, got := range results {
 		wantError(t, what, got.library, frostfed.ErrNoNetwork)
 		if client.ErrorInfo(got.api).GetReason() != pb.ErrorInfo_REASON_NOT_IN_CHARTER {
 			t.Errorf("%s through the API: error = %v, want REASON_NOT_IN_CHARTER", what, got.api)
 		}
 	}
+
 	wantError(t, "Descriptor", errorOf(key.Descriptor()), frostfed.ErrNoNetwork)
 	shown, err := s.Client().GetKey(ctx, &pb.GetKeyRequest{Name: "keys/k"})
 	if err != nil || shown.OutputDescriptor != "" {
@@ -84,6 +92,7 @@ func TestWithoutANetworkAllThatNeedsOneFails(t *testing.T) {
 		}
 		output, err := script.Output()
 		must.Succeed(t, "recover_keys.py", err)
+
 		var recovered []map[string]string
 		must.Succeed(t, "parse its output", json.Unmarshal(output, &recovered))
 		secret, err := hex.DecodeString(recovered[len(recovered)-1]["secret_key"])
@@ -105,6 +114,7 @@ func decryptSeed(t *testing.T, cfg frostfed.Config) string {
 	must.Succeed(t, "open the seed", err)
 	seed, err := io.ReadAll(reader)
 	must.Succeed(t, "decrypt the seed", err)
+
 	path := filepath.Join(t.TempDir(), "seed.txt")
 	must.Succeed(t, "write the seed", os.WriteFile(path, seed, 0o600))
 	return path

@@ -24,6 +24,7 @@ func TestInvitationThatTheMembersFilesContradictIsRefused(t *testing.T) {
 	must.Succeed(t, "Fingerprint", err)
 	parsed, err := membership.ParseInvitation(string(fresh))
 	must.Succeed(t, "ParseInvitation", err)
+
 	forge := func(number uint32, members ...*membership.Card) frostfed.Invitation {
 		v, err := membership.NewInvitation(parsed.Charter, number, members, members[0].NodeID(), nil)
 		must.Succeed(t, "NewInvitation", err)
@@ -32,7 +33,8 @@ func TestInvitationThatTheMembersFilesContradictIsRefused(t *testing.T) {
 		}
 		return frostfed.Invitation(v.String())
 	}
-	older, other := forge(0, parsed.Members...), forge(1, parsed.Members[1], parsed.Members[0])
+	older := forge(0, parsed.Members...)
+	other := forge(1, parsed.Members[1], parsed.Members[0])
 
 	cfg := c.Config("member1")
 	c.Stop("member1")
@@ -44,6 +46,7 @@ func TestInvitationThatTheMembersFilesContradictIsRefused(t *testing.T) {
 		}
 	}
 	wantRefusals("the recovery file")
+
 	cfg.RecoveryCopy = filepath.Join(t.TempDir(), "copy.json")
 	must.Succeed(t, "move the recovery file", os.Rename(filepath.Join(cfg.Dir, "recovery.json"), cfg.RecoveryCopy))
 	wantRefusals("its copy")
@@ -71,9 +74,11 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 4)
 	earlier := c.EnsureKey("earlier")
+
 	for _, name := range c.Names() {
 		c.Stop(name)
 	}
+
 	invitation, err := c.Start("member1").Invite(patient(t))
 	must.Succeed(t, "Invite", err)
 	c.Stop("member1")
@@ -81,10 +86,12 @@ func TestLogContinuesAfterAllMembersHaveRejoined(t *testing.T) {
 		must.Succeed(t, "Rejoin", frostfed.Rejoin(c.Config(name), invitation))
 		c.Start(name)
 	}
+
 	for _, name := range c.Names()[:3] {
 		must.Succeed(t, "ForceVoting", c.Member(name).ForceVoting(patient(t)))
 	}
 	c.Settle()
+
 	// This decision ends the restore of t members. They must not echo in a ceremony that begins before that (K2).
 	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Retire(ctx, earlier.Name()) })
 	c.EnsureKey("later")
@@ -95,7 +102,8 @@ func TestMemberSignsAgainFromTheLibrarysBackup(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 4)
 	public := c.EnsureKey("k").PublicKey()
-	cfg, path := c.Config("member4"), filepath.Join(t.TempDir(), "backup")
+	cfg := c.Config("member4")
+	path := filepath.Join(t.TempDir(), "backup")
 	must.Succeed(t, "Backup", frostfed.Backup(cfg, path))
 	wantError(t, "Backup to the same file", frostfed.Backup(cfg, path), backup.ErrExists)
 
@@ -104,11 +112,13 @@ func TestMemberSignsAgainFromTheLibrarysBackup(t *testing.T) {
 	opened, err := backup.Open(path, cfg.Passphrase)
 	must.Succeed(t, "open the backup", err)
 	must.Succeed(t, "restore the backup", opened.Restore(cfg.Dir, cfg.Passphrase, cfg.WorkFactor))
+
 	invitation, err := c.Member("member1").Invite(patient(t))
 	must.Succeed(t, "Invite", err)
 	must.Succeed(t, "Rejoin", frostfed.Rejoin(cfg, invitation))
 	c.Start("member4")
 	c.Settle()
+
 	c.Stop("member1")
 	signAndVerify(t, keyAt(t, c.Member("member4"), "k"), public, "the restored share is needed")
 }

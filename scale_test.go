@@ -21,6 +21,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/tcphook"
 	"github.com/frostfed/frostfed/test/testutil/cputime"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/virtualnet"
 )
 
@@ -48,17 +49,13 @@ func TestScale(t *testing.T) {
 	// A member checks that its address is free on the real machine. While this listener has the port, no other process
 	// can take it on all addresses.
 	reserved, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	defer reserved.Close()
 	port := reserved.Addr().(*net.TCPAddr).Port
 
 	for text := range strings.SplitSeq(cmp.Or(*sizes, "4"), ",") {
 		size, err := strconv.Atoi(text)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		synctest.Test(t, func(t *testing.T) {
 			c := &crowd{t: t, size: size, port: port, internet: virtualnet.New(roundTrip / 2)}
 			c.run()
@@ -105,9 +102,7 @@ func (c *crowd) run() {
 		c.finish("signature", time.Now())
 		return nil
 	}, frostfedtest.WithConfig(c.configure))
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	must.Do(c.t, err)
 }
 
 // configure gives a member its own IP address, which the others learn from its card, as daemons do.
@@ -194,8 +189,6 @@ func (w *keyWatcher) lastUsable() time.Time {
 // peakMemory returns the most bytes that this process has had resident.
 func peakMemory(t *testing.T) int64 {
 	var usage syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &usage); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
 	return int64(usage.Maxrss) << 10 //nolint:unconvert // The field has 32 bits on some processors.
 }

@@ -31,9 +31,11 @@ func byCards(cards ...frostfed.Card) frostfed.Founding {
 
 // foundByCode runs a founding in which the first member starts. It returns what each founder saw, and each error.
 func foundByCode(t *testing.T, configs []frostfed.Config, confirms func(i int) bool) ([]frostfed.Summary, []error) {
-	ctx, summaries := patient(t), make([]frostfed.Summary, len(configs))
+	ctx := patient(t)
+	summaries := make([]frostfed.Summary, len(configs))
 	codes := make(chan string, len(configs))
-	return summaries, together(len(configs), func(i int) error {
+
+	errs := together(len(configs), func(i int) error {
 		confirm := func(_ context.Context, s frostfed.Summary) (bool, error) {
 			summaries[i] = s
 			return confirms(i), nil
@@ -41,6 +43,7 @@ func foundByCode(t *testing.T, configs []frostfed.Config, confirms func(i int) b
 		if i > 0 {
 			return frostfed.Found(ctx, configs[i], frostfed.ByCode{Code: <-codes, Confirm: confirm})
 		}
+
 		defer close(codes)
 		show := func(code string) {
 			for range configs[1:] {
@@ -50,6 +53,7 @@ func foundByCode(t *testing.T, configs []frostfed.Config, confirms func(i int) b
 		how := frostfed.NewCode{Name: "test", Network: "signet", Founders: len(configs), Show: show, Confirm: confirm}
 		return frostfed.Found(ctx, configs[0], how)
 	})
+	return summaries, errs
 }
 
 func TestFoundersWithACodeSeeOneCheckAndThenSign(t *testing.T) {
@@ -57,11 +61,17 @@ func TestFoundersWithACodeSeeOneCheckAndThenSign(t *testing.T) {
 	configs, _ := initMembers(t, "alice", "bob", "carol")
 	summaries, errs := foundByCode(t, configs, func(int) bool { return true })
 	must.Succeed(t, "Found", errors.Join(errs...))
+
 	for i, s := range summaries {
-		founders := slices.Sorted(slices.Values(s.Founders))
-		if s.Check != summaries[0].Check || len(s.Check) != 9 || s.Name != "test" || s.Network != "signet" ||
-			!slices.Equal(founders, []string{"alice", "bob", "carol"}) {
-			t.Errorf("founder %d saw %+v, want three founders on signet with the check %q", i, s, summaries[0].Check)
+		founder := fmt.Sprint("founder ", i)
+		wantEqual(t, founder+": Check", s.Check, summaries[0].Check)
+		wantEqual(t, founder+": the length of Check", len(s.Check), len("1234 5678"))
+		wantEqual(t, founder+": Name", s.Name, "test")
+		wantEqual(t, founder+": Network", s.Network, "signet")
+
+		got := slices.Sorted(slices.Values(s.Founders))
+		if want := []string{"alice", "bob", "carol"}; !slices.Equal(got, want) {
+			t.Errorf("%s: Founders = %v, want %v", founder, got, want)
 		}
 	}
 
@@ -81,6 +91,7 @@ func TestNobodyIsFoundedIfOneFounderSeesAnotherCheck(t *testing.T) {
 	t.Parallel()
 	configs, _ := initMembers(t, "alice", "bob")
 	_, errs := foundByCode(t, configs, func(i int) bool { return i == 0 })
+
 	for i, cfg := range configs {
 		wantError(t, "Found", errs[i], founding.ErrDeclined)
 		_, err := frostfed.Open(t.Context(), cfg)
@@ -95,18 +106,21 @@ func TestSetupRefusesBadInputAndChangesNothing(t *testing.T) {
 	alice := configs[0]
 
 	empty := newConfig(t)
-	for what, change := range map[string]func(cfg *frostfed.Config, name *string){
+	badInits := map[string]func(cfg *frostfed.Config, name *string){
 		"a name with a space": func(_ *frostfed.Config, name *string) { *name = "a b" },
 		"no passphrase":       func(cfg *frostfed.Config, _ *string) { cfg.Passphrase = nil },
 		"no folder":           func(cfg *frostfed.Config, _ *string) { cfg.Dir = "" },
 		"a bad address":       func(cfg *frostfed.Config, _ *string) { cfg.Announce = []string{"example.org:1"} },
-	} {
-		cfg, name := empty, "dave"
+	}
+	for what, change := range badInits {
+		cfg := empty
+		name := "dave"
 		change(&cfg, &name)
 		if _, err := frostfed.Init(cfg, name); err == nil {
 			t.Errorf("Init with %s succeeded, want an error", what)
 		}
 	}
+
 	_, err := frostfed.Open(ctx, empty)
 	wantError(t, "Open of an empty folder", err, frostfed.ErrNotInitialized)
 	_, err = frostfed.Init(alice, "alice")
@@ -116,7 +130,7 @@ func TestSetupRefusesBadInputAndChangesNothing(t *testing.T) {
 	}
 
 	confirm := func(context.Context, frostfed.Summary) (bool, error) { return true, nil }
-	for what, how := range map[string]frostfed.Founding{
+	badFoundings := map[string]frostfed.Founding{
 		"nothing":                  nil,
 		"one card":                 byCards(cards[0]),
 		"a card twice":             byCards(cards[0], cards[0]),
@@ -125,11 +139,13 @@ func TestSetupRefusesBadInputAndChangesNothing(t *testing.T) {
 		"an unknown network":       frostfed.ByCards{Name: "test", Network: "moon", Cards: cards},
 		"a mistyped code":          frostfed.ByCode{Code: "1234", Confirm: confirm},
 		"no way to confirm":        frostfed.NewCode{Name: "test", Network: "regtest", Founders: 2},
-	} {
+	}
+	for what, how := range badFoundings {
 		if err := frostfed.Found(ctx, alice, how); err == nil {
 			t.Errorf("Found with %s succeeded, want an error", what)
 		}
 	}
+
 	if err := frostfed.Join(alice, "frostinvite1:AAAA"); err == nil {
 		t.Error("Join with a damaged invitation succeeded, want an error")
 	}
@@ -144,11 +160,13 @@ func TestSetupRefusesBadInputAndChangesNothing(t *testing.T) {
 	wrong.Passphrase = []byte("guess")
 	_, err = frostfed.Open(ctx, wrong)
 	wantError(t, "Open with a wrong passphrase", err, frostfed.ErrPassphrase)
+
 	wrong = alice
 	wrong.Seeds = []string{"nonsense"}
 	if _, err = frostfed.Open(ctx, wrong); err == nil {
 		t.Error("Open with a bad seed node succeeded, want an error")
 	}
+
 	open(t, alice)
 	_, err = frostfed.Open(ctx, alice)
 	wantError(t, "a second Open", err, frostfed.ErrLocked)
@@ -183,8 +201,10 @@ func TestMemberRunsOnTheApplicationsOwnHost(t *testing.T) {
 		t.Cleanup(func() { must.Succeed(t, "close the host", h.Close()) })
 		return h
 	}
+
 	cfg := configs[0]
-	cfg.Listen, cfg.Host = nil, newHost(nil)
+	cfg.Listen = nil
+	cfg.Host = newHost(nil)
 	_, err := frostfed.Open(t.Context(), cfg)
 	wantError(t, "Open on a host with another identity", err, frostfed.ErrHost)
 
@@ -194,6 +214,7 @@ func TestMemberRunsOnTheApplicationsOwnHost(t *testing.T) {
 	_, err = frostfed.Init(cfg, "alice")
 	wantError(t, "Init again, as a program may do at each start", err, frostfed.ErrInitialized)
 	must.Succeed(t, "Found again, with the host", frostfed.Found(t.Context(), cfg, byCards(cards...)))
+
 	alice := open(t, cfg)
 	bob := open(t, configs[1], alice)
 	key := makeKey(t, "first", alice, bob)
@@ -204,7 +225,9 @@ func TestMemberRunsOnTheApplicationsOwnHost(t *testing.T) {
 	if handlers := cfg.Host.Mux().Protocols(); slices.ContainsFunc(handlers, isOurs) {
 		t.Errorf("handlers after Close = %v, want none of frostfed", handlers)
 	}
-	signAndVerify(t, keyAt(t, open(t, cfg), "first"), key.PublicKey(), "on the same host again")
+
+	alice = open(t, cfg)
+	signAndVerify(t, keyAt(t, alice, "first"), key.PublicKey(), "on the same host again")
 }
 
 func TestLostDatabaseNeedsARejoinThatOutlastsAFailedOpen(t *testing.T) {
@@ -251,11 +274,14 @@ func TestSetupErrorsIncludeTheirHint(t *testing.T) {
 func TestRelativePathsSurviveChdir(t *testing.T) {
 	t.Chdir(t.TempDir())
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
-		cfg.Dir, cfg.RecoveryCopy = name, name+".json"
+		cfg.Dir = name
+		cfg.RecoveryCopy = name + ".json"
 	}))
+
 	t.Chdir(t.TempDir())
 	c.EnsureKey("orders")
 	c.Stop("member1") // waits for the files
+
 	if files, err := os.ReadDir("."); err != nil || len(files) > 0 {
 		t.Errorf("files in the new working directory = %v, %v; want none", files, err)
 	}
@@ -274,7 +300,8 @@ func TestFederationOfALaterReleaseGivesErrVersion(t *testing.T) {
 	wantError(t, "Found with an unknown module", frostfed.Found(t.Context(), withFunds, unknown), frostfed.ErrVersion)
 
 	later := frostfed.ByCharter{Text: bytes.Replace(text, []byte("version = 1\n"), []byte("version = 999\n"), 1)}
-	if err = frostfed.Found(t.Context(), configs[1], later); err == nil {
+	err = frostfed.Found(t.Context(), configs[1], later)
+	if err == nil {
 		_, err = frostfed.Open(t.Context(), configs[1])
 	}
 	wantError(t, "a later version of a module", err, frostfed.ErrVersion)

@@ -16,11 +16,13 @@ func TestRunReturnsTheFailureOfAMethodAndCleansUp(t *testing.T) {
 	var member *frostfed.Member
 	var dir string
 	err := frostfedtest.Run(t.Context(), 2, func(c *frostfedtest.Cluster) error {
-		member, dir = c.Member("member1"), c.Config("member1").Dir
+		member = c.Member("member1")
+		dir = c.Config("member1").Dir
 		c.Stop("nobody")
 		t.Error("the function went on after a failure")
 		return nil
 	})
+
 	if err == nil || !strings.Contains(err.Error(), "nobody is not running") {
 		t.Fatalf("Run: error = %v, want the failure of Stop", err)
 	}
@@ -38,7 +40,7 @@ func TestRunPassesOnAPanicOfTheProgram(t *testing.T) {
 			t.Errorf("panic = %v, want that of the program", got)
 		}
 	}()
-	_ = frostfedtest.Run(t.Context(), 2, func(*frostfedtest.Cluster) error { panic("a bug") })
+	_ = frostfedtest.Run(t.Context(), 2, func(*frostfedtest.Cluster) error { panic("a bug") }) // it does not return
 }
 
 func TestRunPreparesNoFurtherFounderAfterAnInterrupt(t *testing.T) {

@@ -29,7 +29,7 @@ func shortBonds() funds.BondTerms {
 // mineAlone mines without waiting for any member.
 func mineAlone(t *testing.T, c *frostfedtest.Cluster, blocks int) {
 	t.Helper()
-	_, err := c.Regtest().Mine(blocks, []byte{0x51})
+	_, err := c.Regtest().Mine(blocks, anybody)
 	must.Succeed(t, "Mine", err)
 }
 
@@ -40,6 +40,7 @@ func wantExit(t *testing.T, c *frostfedtest.Cluster, cfg frostfed.Config, amount
 	if err != nil || len(exits) != 1 || exits[0].Err != nil {
 		t.Fatalf("Exit = %+v, %v; want one transaction that the node has accepted", exits, err)
 	}
+
 	mineAlone(t, c, 1)
 	got := paidBy(t, c, addressOf("owner"), exits[0].Tx.TxHash())
 	if got >= amount || got < amount-1000 {
@@ -60,12 +61,15 @@ func TestMemberWithdrawsItsBondWhenTheFederationIsGone(t *testing.T) {
 	if err != nil || len(exits) != 1 || !errors.Is(exits[0].Err, funds.ErrTooEarly) {
 		t.Fatalf("Exit before the delay = %+v, %v; want one transaction that is too early", exits, err)
 	}
+
+	// The node refuses the exit one block too early, and accepts it for the next.
 	tip, err := c.Regtest().Tip(t.Context())
 	must.Succeed(t, "Tip", err)
 	mineAlone(t, c, int(exits[0].ValidFrom)-int(tip.Height)-2)
 	if c.Regtest().Test(t.Context(), exits[0].Tx) == nil {
 		t.Errorf("the node accepts the exit for block %d, want it valid only from the next", exits[0].ValidFrom-1)
 	}
+
 	mineAlone(t, c, 1)
 	wantExit(t, c, cfg, bondAmount)
 	_, err = funds.Exit(patient(t), cfg, order)
@@ -86,11 +90,14 @@ func wantReturned(t *testing.T, c *frostfedtest.Cluster, owner, address string, 
 	}
 }
 
-// TestBondsReturnAfterAReplacementAndAClosing checks rules B13 and B14.
+// A replaced member gets its bond back, and a closing returns the other bonds and the fee reserve (B13, B14 in
+// docs/spec/bonds.md).
 func TestBondsReturnAfterAReplacementAndAClosing(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBonds(shortBonds()))
-	_, err := funds.BondsOf(c.Member(c.Replace("member1"))).DepositAddress(patient(t))
+
+	newcomer := c.Member(c.Replace("member1"))
+	_, err := funds.BondsOf(newcomer).DepositAddress(patient(t))
 	wantError(t, "DepositAddress with a bond", err, funds.ErrNoDepositDue)
 	wantReturned(t, c, "member1", c.FundsConfig("member1").RefundAddress, bondAmount)
 
@@ -99,6 +106,7 @@ func TestBondsReturnAfterAReplacementAndAClosing(t *testing.T) {
 	})
 	_, err = funds.WalletOf(c.Member("member2")).Address(patient(t), "late")
 	wantError(t, "Address after the closing", err, funds.ErrFederationClosed)
+
 	for range 2 { // the last transition, and the returns
 		c.AwaitBroadcast()
 		c.Mine(6)
@@ -109,17 +117,19 @@ func TestBondsReturnAfterAReplacementAndAClosing(t *testing.T) {
 	wantReturned(t, c, "fee reserve", addressOf("heir"), 3*shortBonds().EntryFee)
 }
 
-// TestExitFindsABondThatWasRenewedWithoutItsOwner checks rule B10.
+// The other members renew the bonds twice while member3 is off, so its files do not name its bond's output (B10).
 func TestExitFindsABondThatWasRenewedWithoutItsOwner(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 3, frostfedtest.WithBonds(shortBonds()))
 	c.Stop("member3")
+
 	for range 2 {
 		c.Mine(int(shortBonds().Renewal))
 		c.AwaitBroadcast()
 		c.Mine(1)
 	}
+
 	c.Stop("member1")
 	c.Stop("member2")
 	mineAlone(t, c, int(shortBonds().Delay))
@@ -141,6 +151,7 @@ func TestApplicantWithdrawsADepositThatItHasNeverSeen(t *testing.T) {
 	must.Succeed(t, "Init", err)
 	must.Succeed(t, "Join", frostfed.Join(cfg, invitation))
 	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.Admit(ctx, 1, card) })
+
 	corrected := c.FundsConfig("erin")
 	corrected.RefundAddress = addressOf("corrected")
 	erin, err := frostfed.Open(t.Context(), withFunds(cfg, corrected))
@@ -152,6 +163,7 @@ func TestApplicantWithdrawsADepositThatItHasNeverSeen(t *testing.T) {
 	erin = c.Start("erin")
 	deposit, err := funds.BondsOf(erin).DepositAddress(patient(t))
 	must.Succeed(t, "DepositAddress", err)
+
 	c.Stop("erin")
 	c.Stop("member2")
 	c.Send(deposit.Address, deposit.Amount)

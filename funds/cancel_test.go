@@ -15,6 +15,7 @@ func TestCancelSaysWhetherItWorked(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin())
 	c.Fund(1_000_000)
+
 	var calls sync.WaitGroup
 	for _, m := range c.Members() {
 		calls.Go(func() {
@@ -30,6 +31,7 @@ func TestCancelSaysWhetherItWorked(t *testing.T) {
 		})
 	}
 	calls.Wait()
+
 	w := funds.WalletOf(c.Member("member1"))
 	_, err := w.CancelPayout(patient(t), "other")
 	wantError(t, "CancelPayout with another ID", err, funds.ErrUnknownPayout)
@@ -37,6 +39,7 @@ func TestCancelSaysWhetherItWorked(t *testing.T) {
 	wantError(t, "CancelPayment for a payout", err, funds.ErrCannotCancel)
 	_, err = w.CancelPayment(patient(t), 2)
 	wantError(t, "CancelPayment with another number", err, funds.ErrUnknownPayment)
+
 	c.AwaitBroadcast()
 	c.Mine(1)
 	if got, err := w.CancelPayout(patient(t), "mistake"); got != funds.CancellationSucceeded {

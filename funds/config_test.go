@@ -58,6 +58,7 @@ func TestFederationWithBitcoinNeedsAChainAndSoundTerms(t *testing.T) {
 		how := frostfed.ByCards{Name: "test", Network: network, Cards: []frostfed.Card{alice, careless}}
 		return frostfed.Found(t.Context(), withFunds(cfg, funds.Config{Chain: node, Terms: terms}), how)
 	}
+
 	wantError(t, "Found without a chain", found(nil, "regtest", funds.Terms{Birthday: 1}), funds.ErrNoChain)
 	wantError(t, "Found at depth 99", found(node, "regtest", funds.Terms{Birthday: 2}), funds.ErrBirthday)
 	wantError(t, "Found without a birthday", found(signetChain{node}, "signet", funds.Terms{}), funds.ErrBirthday)
@@ -65,6 +66,7 @@ func TestFederationWithBitcoinNeedsAChainAndSoundTerms(t *testing.T) {
 	wantError(t, "Found with tiny bonds", found(node, "regtest", tiny), bond.ErrTerms)
 	bonded := funds.Terms{Bonds: new(shortBonds())}
 	wantError(t, "Found without a refund address", found(node, "regtest", bonded), funds.ErrRefundAddress)
+
 	if err := found(node, "signet", funds.Terms{}); err == nil || !strings.Contains(err.Error(), "network signet") {
 		t.Errorf("Found on signet with a regtest node returned %v, want an error about the network", err)
 	}
@@ -132,23 +134,36 @@ type panickingChain struct{ *regtest.Chain }
 func (panickingChain) Subscribe() (<-chan struct{}, func()) { panic("a bug") }
 
 // foundByCode lets guest take part in a founding by host. It returns the guest's summary and error.
-func foundByCode(t *testing.T, host, guest frostfed.Config) (seen frostfed.Summary, err error) {
+func foundByCode(t *testing.T, host, guest frostfed.Config) (frostfed.Summary, error) {
 	ctx, cancel := context.WithCancel(patient(t))
 	defer cancel()
-	codes, hosted := make(chan string, 1), make(chan error)
+
+	codes := make(chan string, 1)
+	hosted := make(chan error)
 	go func() {
 		err := frostfed.Found(ctx, host, frostfed.NewCode{
-			Name: "test", Network: "regtest", Founders: 2, Show: func(code string) { codes <- code },
-			Confirm: func(context.Context, frostfed.Summary) (bool, error) { return true, nil },
+			Name:     "test",
+			Network:  "regtest",
+			Founders: 2,
+			Show:     func(code string) { codes <- code },
+			Confirm:  func(context.Context, frostfed.Summary) (bool, error) { return true, nil },
 		})
 		close(codes)
 		hosted <- err
 	}()
-	confirm := func(_ context.Context, s frostfed.Summary) (bool, error) { seen = s; return true, nil }
-	if err = frostfed.Found(ctx, guest, frostfed.ByCode{Code: <-codes, Confirm: confirm}); err != nil {
+
+	var seen frostfed.Summary
+	confirm := func(_ context.Context, s frostfed.Summary) (bool, error) {
+		seen = s
+		return true, nil
+	}
+	guestErr := frostfed.Found(ctx, guest, frostfed.ByCode{Code: <-codes, Confirm: confirm})
+	if guestErr != nil {
 		cancel()
 	}
-	return seen, cmp.Or(err, <-hosted)
+
+	hostErr := <-hosted
+	return seen, cmp.Or(guestErr, hostErr)
 }
 
 func TestFoundersWithACodeSeeTheTermsAndCheckTheBirthday(t *testing.T) {
@@ -160,6 +175,7 @@ func TestFoundersWithACodeSeeTheTermsAndCheckTheBirthday(t *testing.T) {
 	terms.Pool.Cut = pool.Cut{BasisPoints: 100, Script: append([]byte{0, 20}, make([]byte, 20)...)}
 	node := newChain(t, 0)
 	alice = withFunds(alice, funds.Config{Chain: node, Terms: terms})
+
 	_, err := foundByCode(t, alice, withFunds(bob, funds.Config{Chain: newChain(t, 1)}))
 	wantError(t, "Found on another chain", err, funds.ErrBirthday)
 
@@ -188,13 +204,14 @@ func filesIn(t *testing.T, dir string) map[string]string {
 
 func TestFundsThatDoNotFitTheFederationAreRefusedAndChangeNothing(t *testing.T) {
 	t.Parallel()
-	for advice, test := range map[string]struct {
+	tests := map[string]struct {
 		options []frostfedtest.Option
 		wrong   frostfed.Funds
 	}{
 		"set Config.Funds":    {options: []frostfedtest.Option{frostfedtest.WithBitcoin()}},
 		"remove Config.Funds": {wrong: funds.New(funds.Config{Chain: newChain(t, 0)})},
-	} {
+	}
+	for advice, test := range tests {
 		t.Run(advice, func(t *testing.T) {
 			t.Parallel()
 			c := frostfedtest.NewCluster(t, 2, test.options...)
@@ -204,9 +221,12 @@ func TestFundsThatDoNotFitTheFederationAreRefusedAndChangeNothing(t *testing.T) 
 			old := c.Config("member1")
 			charter, err := os.ReadFile(filepath.Join(old.Dir, "charter.toml"))
 			must.Succeed(t, "read the charter", err)
+
 			host, _ := newMember(t, "host", "")
 			fresh, _ := newMember(t, "fresh", "")
-			host.Funds, old.Funds, fresh.Funds = old.Funds, test.wrong, test.wrong
+			host.Funds = old.Funds
+			old.Funds = test.wrong
+			fresh.Funds = test.wrong
 			oldFiles, freshFiles := filesIn(t, old.Dir), filesIn(t, fresh.Dir)
 
 			errs := make(map[string]error)
@@ -215,6 +235,7 @@ func TestFundsThatDoNotFitTheFederationAreRefusedAndChangeNothing(t *testing.T) 
 			_, errs["Found by code"] = foundByCode(t, host, fresh)
 			errs["Found by charter"] = frostfed.Found(t.Context(), fresh, frostfed.ByCharter{Text: charter})
 			errs["Join"] = frostfed.Join(fresh, invitation)
+
 			for call, err := range errs {
 				if !errors.Is(err, frostfed.ErrFunds) || !strings.Contains(err.Error(), advice) {
 					t.Errorf("%s = %v, want ErrFunds with the advice %q", call, err, advice)
@@ -230,6 +251,7 @@ func TestFundsThatDoNotFitTheFederationAreRefusedAndChangeNothing(t *testing.T) 
 func TestEveryCallForMoneySaysThatTheFederationOnlySigns(t *testing.T) {
 	t.Parallel()
 	m := frostfedtest.NewCluster(t, 2).Member("member1")
+
 	for _, part := range []any{funds.WalletOf(m), funds.BondsOf(m), funds.PoolOf(m)} {
 		for method, call := range reflect.ValueOf(part).Methods() {
 			args := xslices.Map(slices.Collect(call.Type().Ins()), reflect.Zero)

@@ -22,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/protocols/module"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // wantFull reports each exported field in v that is zero, so that a new field cannot stay out of these tests.
@@ -53,21 +54,41 @@ func wantCopy[T any](t *testing.T, got, want T) {
 
 // fullTerms returns the same terms in both layers, with a different value in each field.
 func fullTerms() (Terms, funds.Terms) {
-	fines, cut := bond.Fines{Silence: 1, Fault: 2, Equivocation: 3}, pool.Cut{BasisPoints: 4, Script: []byte{5}}
-	outer, inner := Terms{Birthday: 6, GapLimit: 7}, funds.Terms{Birthday: 6, GapLimit: 7}
+	fines := bond.Fines{Silence: 1, Fault: 2, Equivocation: 3}
+	cut := pool.Cut{BasisPoints: 4, Script: []byte{5}}
+	outer := Terms{Birthday: 6, GapLimit: 7}
+	inner := funds.Terms{Birthday: 6, GapLimit: 7}
+
 	outer.Bonds = &BondTerms{
-		Amount: 10, EntryFee: 11, Delay: 12, DepositDelay: 13, Fines: fines, Renewal: 14, LeaveTimeout: 15,
+		Amount:       10,
+		EntryFee:     11,
+		Delay:        12,
+		DepositDelay: 13,
+		Fines:        fines,
+		Renewal:      14,
+		LeaveTimeout: 15,
 	}
 	inner.Bonds = &bonds.Params{
-		Terms:   bond.Terms{Amount: 10, EntryFee: 11, Delay: 12, DepositDelay: 13, Fines: fines},
-		Renewal: 14, LeaveTimeout: 15,
+		Terms:        bond.Terms{Amount: 10, EntryFee: 11, Delay: 12, DepositDelay: 13, Fines: fines},
+		Renewal:      14,
+		LeaveTimeout: 15,
 	}
+
 	outer.Pool = &PoolTerms{
-		PaydayEvery: 20, RenewAfter: 21, Cut: cut, MinCredit: 22, WillDelay: 23, RungDelay: 24, IdleAfter: 25,
+		PaydayEvery: 20,
+		RenewAfter:  21,
+		Cut:         cut,
+		MinCredit:   22,
+		WillDelay:   23,
+		RungDelay:   24,
+		IdleAfter:   25,
 	}
 	inner.Pool = &hub.Params{
-		PaydayEvery: 20, RenewAfter: 21, Cut: cut, MinCredit: 22,
-		Terms: pool.Terms{WillDelay: 23, RungDelay: 24, IdleAfter: 25},
+		PaydayEvery: 20,
+		RenewAfter:  21,
+		Cut:         cut,
+		MinCredit:   22,
+		Terms:       pool.Terms{WillDelay: 23, RungDelay: 24, IdleAfter: 25},
 	}
 	return outer, inner
 }
@@ -81,21 +102,32 @@ func TestTermsKeepEveryField(t *testing.T) {
 func TestConfigKeepsEveryField(t *testing.T) {
 	outer, inner := fullTerms()
 	cfg := Config{
-		Chain: new(regtest.Chain), Terms: outer, RefundAddress: "refund", ChainPoll: 1, FeeMax: 2,
-		Validator: func(context.Context, Spend) error { return nil },
-		Limits:    Limits{Payee: 3, Spend: 4, Daily: 5, Allowed: []string{"ann", "ben"}},
-		Pool:      PoolConfig{Folder: "public", MaxAccounts: 7, PublishDelay: 8},
+		Chain:         new(regtest.Chain),
+		Terms:         outer,
+		RefundAddress: "refund",
+		ChainPoll:     1,
+		FeeMax:        2,
+		Validator:     func(context.Context, Spend) error { return nil },
+		Limits:        Limits{Payee: 3, Spend: 4, Daily: 5, Allowed: []string{"ann", "ben"}},
+		Pool:          PoolConfig{Folder: "public", MaxAccounts: 7, PublishDelay: 8},
 	}
 	cfg.Pool.Shares = func(context.Context, chainhash.Hash) (pool.Shares, error) { return pool.Shares{}, nil }
 	wantFull(t, "Config", reflect.ValueOf(cfg))
+
 	got := opaque.Unwrap(New(cfg)).(funds.Config)
 	wantFull(t, "the copy of Config", reflect.ValueOf(got))
 
-	got.SpendValidator, got.Pool.Shares = nil, nil // functions cannot be compared
+	// Functions cannot be compared.
+	got.SpendValidator = nil
+	got.Pool.Shares = nil
 	want := funds.Config{
-		Chain: cfg.Chain, Terms: inner, Refund: "refund", ChainPoll: 1, FeeMax: 2,
-		Limits: funds.Limits{Payee: 3, Spend: 4, Daily: 5, Allowed: []string{"ann", "ben"}},
-		Pool:   funds.PoolConfig{Folder: "public", MaxAccounts: 7, PublishDelay: 8},
+		Chain:     cfg.Chain,
+		Terms:     inner,
+		Refund:    "refund",
+		ChainPoll: 1,
+		FeeMax:    2,
+		Limits:    funds.Limits{Payee: 3, Spend: 4, Daily: 5, Allowed: []string{"ann", "ben"}},
+		Pool:      funds.PoolConfig{Folder: "public", MaxAccounts: 7, PublishDelay: 8},
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("the copy is %+v, want %+v", got, want)
@@ -107,16 +139,26 @@ func TestSpendKeepsEveryField(t *testing.T) {
 	var addresses [3]string
 	for i := range scripts {
 		scripts[i] = append([]byte{0, 20, byte(i)}, make([]byte, 19)...)
-		addresses[i], _ = bitcoin.EncodeAddress(bitcoin.Regtest, scripts[i])
+		addresses[i] = must.Get(bitcoin.EncodeAddress(bitcoin.Regtest, scripts[i]))
 	}
 	inner := policy.Validate{Proposal: 1, Spend: policy.Spend{
-		Kind: policy.KindPayday, Reference: "may", Rest: scripts[0], Fee: 2, Context: []byte("why"),
-		Payees: []bitcoin.Payee{{Script: scripts[1], Amount: 3}, {Script: scripts[2], Amount: 4}},
+		Kind:      policy.KindPayday,
+		Reference: "may",
+		Rest:      scripts[0],
+		Fee:       2,
+		Context:   []byte("why"),
+		Payees:    []bitcoin.Payee{{Script: scripts[1], Amount: 3}, {Script: scripts[2], Amount: 4}},
 	}}
+
 	wantCopy(t, newSpend(inner, "ann", bitcoin.Regtest), Spend{
-		Proposal: 1, Proposer: "ann",
-		Kind: SpendPayday, Reference: "may", Rest: addresses[0], Fee: 2, Context: []byte("why"),
-		Payees: []Payee{{addresses[1], 3}, {addresses[2], 4}},
+		Proposal:  1,
+		Proposer:  "ann",
+		Kind:      SpendPayday,
+		Reference: "may",
+		Rest:      addresses[0],
+		Fee:       2,
+		Context:   []byte("why"),
+		Payees:    []Payee{{addresses[1], 3}, {addresses[2], 4}},
 	})
 }
 
@@ -126,13 +168,33 @@ func TestLedgerEntryKeepsEveryField(t *testing.T) {
 	row.IsReversal = true
 	row.Names = []string{"ann", "ben"}
 	row.Entry = wallet.Entry{
-		Account: hub.Name, Kind: hub.KindWill, In: 2, Out: 3, Fee: 4,
-		TxID: chainhash.Hash{5}, Height: 6, Time: 7, Reference: "may",
+		Account:   hub.Name,
+		Kind:      hub.KindWill,
+		In:        2,
+		Out:       3,
+		Fee:       4,
+		TxID:      chainhash.Hash{5},
+		Height:    6,
+		Time:      7,
+		Reference: "may",
 	}
+
 	wantCopy(t, newLedgerEntry(row), LedgerEntry{
-		Address: "address", Label: "label", Number: 1, Reversal: true, Approvers: []string{"ann", "ben"},
-		Account: AccountPool, Kind: EntryWill, In: -2, Out: -3, Fee: -4,
-		TxID: chainhash.Hash{5}, Height: 6, Time: time.Unix(7, 0), Reference: "may", Retired: true,
+		Address:   "address",
+		Label:     "label",
+		Number:    1,
+		Reversal:  true,
+		Approvers: []string{"ann", "ben"},
+		Account:   AccountPool,
+		Kind:      EntryWill,
+		In:        -2,
+		Out:       -3,
+		Fee:       -4,
+		TxID:      chainhash.Hash{5},
+		Height:    6,
+		Time:      time.Unix(7, 0),
+		Reference: "may",
+		Retired:   true,
 	})
 }
 
@@ -145,9 +207,13 @@ func TestPayoutKeepsEveryField(t *testing.T) {
 		{State: treasury.Paying, TxID: chainhash.Hash{3}},
 		{State: treasury.Paying, TxID: chainhash.Hash{3}},
 	}
+
 	wantCopy(t, newPayout(funds.Payout{Payout: inner, Waits: []member.Wait{wait}}), Payout{
-		ID: "may", State: PayoutPaying, Cancellation: CancellationPartial, TxIDs: []chainhash.Hash{{2}, {3}},
-		Waits: []frostfed.Wait{{Reason: "why", Subject: "what", Until: "when", Members: []string{"ann"}}},
+		ID:           "may",
+		State:        PayoutPaying,
+		Cancellation: CancellationPartial,
+		TxIDs:        []chainhash.Hash{{2}, {3}},
+		Waits:        []frostfed.Wait{{Reason: "why", Subject: "what", Until: "when", Members: []string{"ann"}}},
 	})
 }
 

@@ -28,11 +28,26 @@ func wantError(t *testing.T, action string, got, want error) {
 	}
 }
 
+func wantEqual[T comparable](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s = %v, want %v", what, got, want)
+	}
+}
+
+// anybody is the script OP_TRUE, for the rewards of blocks that a test mines itself.
+var anybody = []byte{0x51}
+
 // newMember makes the data folder of a member outside a cluster.
 func newMember(t *testing.T, name, refundAddress string) (frostfed.Config, frostfed.Card) {
 	t.Helper()
-	cfg := frostfed.Config{Dir: filepath.Join(t.TempDir(), name), Passphrase: []byte("only for tests"), WorkFactor: 10}
-	cfg.Listen, cfg.Funds = []string{"/ip4/127.0.0.1/tcp/0"}, funds.New(funds.Config{RefundAddress: refundAddress})
+	cfg := frostfed.Config{
+		Dir:        filepath.Join(t.TempDir(), name),
+		Passphrase: []byte("only for tests"),
+		WorkFactor: 10,
+		Listen:     []string{"/ip4/127.0.0.1/tcp/0"},
+		Funds:      funds.New(funds.Config{RefundAddress: refundAddress}),
+	}
 	card, err := frostfed.Init(cfg, name)
 	must.Succeed(t, "Init "+name, err)
 	return cfg, card

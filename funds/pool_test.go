@@ -44,13 +44,16 @@ func TestMinersAreCreditedInPublicAndPaid(t *testing.T) {
 	c.Mine(150)
 	c.AwaitBroadcast() // the fan-out
 	c.Mine(1)
-	page := c.AwaitBroadcast()[0]
+	batch := c.AwaitBroadcast()[0]
 	c.Mine(1)
-	for miner, want := range map[string]bitcoin.Sat{"ann": reward / 4 * 3, "ben": reward / 4} {
-		if got := paidBy(t, c, addressOf(miner), page.TxHash()); got >= want || got < want-1000 {
+
+	credits := map[string]bitcoin.Sat{"ann": reward / 4 * 3, "ben": reward / 4}
+	for miner, want := range credits {
+		if got := paidBy(t, c, addressOf(miner), batch.TxHash()); got >= want || got < want-1000 {
 			t.Errorf("%s got %v, want %v less a share of the fee", miner, got, want)
 		}
 	}
+
 	var left bitcoin.Sat
 	for _, row := range c.History(c.Member("member2")) {
 		left += row.In - row.Out - row.Fee

@@ -13,6 +13,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/crypto/reshare"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The files in testdata are real. older.json and recovery.json come from one federation of two members with bonds and
@@ -20,9 +21,7 @@ import (
 func read(t testing.TB, name string) []byte {
 	t.Helper()
 	text, err := os.ReadFile("testdata/" + name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	return text
 }
 
@@ -35,22 +34,19 @@ func mustParse(t testing.TB, name string) *File {
 	return f
 }
 
-// forge changes the JSON form of a file, and corrects its checksum.
+// forge changes the JSON of a file, and corrects its checksum. It returns text unchanged if that does not decode.
 func forge(t testing.TB, text []byte, change func(*fileJSON)) []byte {
 	t.Helper()
 	var j fileJSON
 	if err := json.Unmarshal(text, &j); err != nil {
 		return text
 	}
+
 	change(&j)
-	var err error
-	if j.Checksum, err = j.checksum(); err == nil {
-		text, err = json.Marshal(j)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return text
+	checksum, err := j.checksum()
+	must.Do(t, err)
+	j.Checksum = checksum
+	return must.Get(json.Marshal(j))
 }
 
 func TestStoredFilesParseAndEncodeToTheSameBytes(t *testing.T) {
@@ -64,13 +60,13 @@ func TestStoredFilesParseAndEncodeToTheSameBytes(t *testing.T) {
 func TestSeedOpensItsSharesFromEveryKindOfRecord(t *testing.T) {
 	f := mustParse(t, "recovery.json")
 	seed, err := hex.DecodeString(strings.TrimSpace(string(read(t, "seed.hex"))))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
+
 	shares, err := f.Shares(seed)
 	if err != nil {
 		t.Fatalf("opening the shares: %v", err)
 	}
+
 	var got []string
 	for _, share := range shares {
 		holder := f.MemberName(share.Key.Sharing.HostKeys[share.Index])
@@ -85,11 +81,17 @@ func TestSeedOpensItsSharesFromEveryKindOfRecord(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("shares = %q, want %q", got, want)
 	}
+
 	if _, err := mustParse(t, "foreign.json").Shares(seed); !errors.Is(err, ErrNoShares) {
 		t.Errorf("opening the shares of another federation = %v, want %v", err, ErrNoShares)
 	}
-	if _, err := f.Root(f.Keys[2]); err == nil || f.Keys[2].Suite == reshare.Bitcoin {
-		t.Errorf("the Ed25519 key has the suite %v and addresses, want neither Bitcoin nor addresses", f.Keys[2].Suite)
+
+	notary := f.Keys[2]
+	if notary.Suite == reshare.Bitcoin {
+		t.Error("the Ed25519 key has the suite Bitcoin")
+	}
+	if _, err := f.Root(notary); err == nil {
+		t.Error("Root of the Ed25519 key succeeded, want an error")
 	}
 }
 
@@ -107,9 +109,11 @@ func TestBondsAreSoughtUnderTreasuryKeysOnly(t *testing.T) {
 }
 
 func TestFilesAreOrderedByAge(t *testing.T) {
-	older, newer := mustParse(t, "older.json"), mustParse(t, "recovery.json")
-	if got := []int{older.Compare(newer), newer.Compare(newer), newer.Compare(older)}; !slices.IsSorted(got) ||
-		got[0] == 0 || got[2] == 0 {
+	older := mustParse(t, "older.json")
+	newer := mustParse(t, "recovery.json")
+
+	got := []int{older.Compare(newer), newer.Compare(newer), newer.Compare(older)}
+	if !slices.Equal(got, []int{-1, 0, 1}) {
 		t.Errorf("comparing older, equal and newer files = %v, want -1, 0 and 1", got)
 	}
 }
@@ -117,9 +121,8 @@ func TestFilesAreOrderedByAge(t *testing.T) {
 func TestDamagedMixedAndForgedFilesAreRefusedWithTheReason(t *testing.T) {
 	text := read(t, "recovery.json")
 	var foreign fileJSON
-	if err := json.Unmarshal(read(t, "foreign.json"), &foreign); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, json.Unmarshal(read(t, "foreign.json"), &foreign))
+
 	forged := func(change func(*fileJSON)) []byte { return forge(t, text, change) }
 	flipLast := func(b []byte) { b[len(b)-1] ^= 1 }
 	genuine := mustParse(t, "recovery.json")
@@ -129,8 +132,9 @@ func TestDamagedMixedAndForgedFilesAreRefusedWithTheReason(t *testing.T) {
 		return forged(func(j *fileJSON) { j.Bonds.States[0].Transition = d.Bytes() })
 	}
 	signerKey := [33]byte(genuine.Keys[3].Public)
+
 	const derived = "do not follow from its keys"
-	for _, c := range []struct {
+	tests := []struct {
 		name   string
 		text   []byte
 		reason string
@@ -147,7 +151,8 @@ func TestDamagedMixedAndForgedFilesAreRefusedWithTheReason(t *testing.T) {
 		{"other federation", forged(func(j *fileJSON) { j.Federation = foreign.Federation }), "belongs to federation"},
 		{"foreign record", forged(func(j *fileJSON) { j.Records[1] = foreign.Records[0] }), "not in its record"},
 		{"foreign key", forged(func(j *fileJSON) {
-			j.Records[1], j.Keys[1].Public = foreign.Records[0], foreign.Keys[0].Public
+			j.Records[1] = foreign.Records[0]
+			j.Keys[1].Public = foreign.Keys[0].Public
 		}), "other members"},
 		{"missing record", forged(func(j *fileJSON) { j.Records = j.Records[:1] }), "is missing"},
 		{"missing key", forged(func(j *fileJSON) { j.Keys = j.Keys[1:] }), "1 treasury keys"},
@@ -162,12 +167,16 @@ func TestDamagedMixedAndForgedFilesAreRefusedWithTheReason(t *testing.T) {
 		{"many elements", forged(func(j *fileJSON) { j.Name = strings.Repeat(",", len(text)) }), "not a recovery file"},
 		{"no addresses", forged(func(j *fileJSON) { j.Keys[0].Branches[0].Count = 0 }), "of 0 addresses"},
 		{"hardened addresses", forged(func(j *fileJSON) { j.Keys[0].Branches[0].Count = maxCount + 1 }), "no branch"},
-		{"no keys", forged(func(j *fileJSON) { j.Keys, j.Committee = nil, 0 }), "0 treasury keys"},
+		{"no keys", forged(func(j *fileJSON) {
+			j.Keys = nil
+			j.Committee = 0
+		}), "0 treasury keys"},
 		{"Ed25519 treasury", forged(func(j *fileJSON) { j.Keys[2].Treasury = true }), `treasury key "notary" is not`},
 		{"foreign bonds", transition(func(d *bond.Descriptor) { d.Federation[0]++ }), "bonds belongs to federation"},
 		{"bonds of an unknown key", transition(func(d *bond.Descriptor) { d.Key[0] ^= 1 }), "not a treasury key"},
 		{"bonds of a signer key", transition(func(d *bond.Descriptor) { d.Key = signerKey }), "not a treasury key"},
-	} {
+	}
+	for _, c := range tests {
 		if _, err := Parse(c.text); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), c.reason) {
 			t.Errorf("%s: Parse = %v, want %v with the reason %q", c.name, err, ErrInvalid, c.reason)
 		}
@@ -178,16 +187,16 @@ func FuzzParse(f *testing.F) {
 	f.Add(read(f, "older.json"))
 	f.Add(read(f, "recovery.json"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		_, _ = Summarize(text)
+		_, _ = Summarize(text) // it only must not panic
+
 		file, err := Parse(forge(t, text, func(*fileJSON) {})) // the fuzzer cannot find a checksum
 		if err != nil {
 			return
 		}
-		if text, err = file.Encode(); err == nil {
-			_, err = Parse(text)
-		}
-		if err != nil {
-			t.Errorf("encoding and parsing an accepted file: %v", err)
-		}
+
+		encoded, err := file.Encode()
+		must.Succeed(t, "encode an accepted file", err)
+		_, err = Parse(encoded)
+		must.Succeed(t, "parse it again", err)
 	})
 }

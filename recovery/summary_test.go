@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
@@ -15,9 +16,11 @@ func TestForgedNewerFileDoesNotCoverTheGenuineFile(t *testing.T) {
 	if err := genuine.Covers(mustParse(t, "older.json")); err != nil {
 		t.Errorf("a genuine later version: Covers = %v, want nil", err)
 	}
-	for name, change := range map[string]func(*File){
+
+	forgeries := map[string]func(*File){
 		"a signer key in place of a treasury key": func(f *File) {
-			f.Keys[3].Treasury, f.Bonds.States = true, nil
+			f.Keys[3].Treasury = true
+			f.Bonds.States = nil
 			f.Keys = slices.Delete(f.Keys, 1, 2)
 		},
 		"swapped names":   func(f *File) { f.Keys[2].Name, f.Keys[3].Name = f.Keys[3].Name, f.Keys[2].Name },
@@ -30,17 +33,16 @@ func TestForgedNewerFileDoesNotCoverTheGenuineFile(t *testing.T) {
 		"a branch twice": func(f *File) {
 			f.Keys[1].Branches = slices.Insert(f.Keys[1].Branches, 0, Branch{Count: 1})
 		},
-	} {
+	}
+	for name, change := range forgeries {
 		f := mustParse(t, "recovery.json")
 		f.Serial++
 		change(f)
 		text, err := f.Encode()
-		if err == nil {
-			f, err = Parse(text)
-		}
-		if err != nil {
-			t.Fatalf("%s: the forgery does not parse: %v", name, err)
-		}
+		must.Succeed(t, "encode "+name, err)
+		f, err = Parse(text)
+		must.Succeed(t, "parse "+name, err)
+
 		if err := f.Covers(genuine); !errors.Is(err, ErrNotCovered) {
 			t.Errorf("%s: Covers = %v, want %v", name, err, ErrNotCovered)
 		}
@@ -48,7 +50,8 @@ func TestForgedNewerFileDoesNotCoverTheGenuineFile(t *testing.T) {
 }
 
 func TestCoversGivesTheReason(t *testing.T) {
-	signer, treasury := Summary{keys: []keyJSON{{Name: "a"}}}, Summary{keys: []keyJSON{{Name: "a", Treasury: true}}}
+	signer := Summary{keys: []keyJSON{{Name: "a"}}}
+	treasury := Summary{keys: []keyJSON{{Name: "a", Treasury: true}}}
 	refusal.Check(t, refusal.Table{
 		{"another ID", Summary{federation: []byte{1}}.Covers(Summary{}), "another federation"},
 		{"another network", Summary{network: "signet"}.Covers(Summary{}), "another federation"},
@@ -61,19 +64,26 @@ func TestFullListOfRetiredKeysMayDropOnlyASignerKey(t *testing.T) {
 	for i := range MaxRetiredSigners {
 		full.keys = append(full.keys, keyJSON{Retired: true, Public: []byte{byte(i)}})
 	}
-	for isTreasury, want := range map[bool]error{false: nil, true: ErrNotCovered} {
-		older := Summary{keys: []keyJSON{{Name: "old", Treasury: isTreasury, Public: []byte("dropped")}}}
-		if err := full.Covers(older); !errors.Is(err, want) {
-			t.Errorf("dropping a key with Treasury = %t: Covers = %v, want %v", isTreasury, err, want)
-		}
+
+	older := Summary{keys: []keyJSON{{Name: "old", Public: []byte("dropped")}}}
+	if err := full.Covers(older); err != nil {
+		t.Errorf("dropping a signer key: Covers = %v, want nil", err)
+	}
+
+	older.keys[0].Treasury = true
+	if err := full.Covers(older); !errors.Is(err, ErrNotCovered) {
+		t.Errorf("dropping a treasury key: Covers = %v, want %v", err, ErrNotCovered)
 	}
 }
 
 func TestMemberCannotTakeTheNameOfAnotherHolder(t *testing.T) {
 	former := [33]byte{2, 0xab}
 	f := &File{Members: []Member{
-		{"alice", [33]byte{2, 1}}, {"Alice", [33]byte{2, 2}}, {fmt.Sprintf("%x", former[:8]), [33]byte{2, 3}},
+		{"alice", [33]byte{2, 1}},
+		{"Alice", [33]byte{2, 2}},
+		{fmt.Sprintf("%x", former[:8]), [33]byte{2, 3}},
 	}}
+
 	names := map[string]bool{f.MemberName(former): true}
 	for _, member := range f.Members {
 		names[strings.ToLower(f.MemberName(member.HostKey))] = true

@@ -30,6 +30,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/docblock"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var update = flag.Bool("update", false, "write the table in docs/run/reference.md")
@@ -72,13 +73,17 @@ func TestMetricsShowTheFederation(t *testing.T) {
 	c.Restart("member1") // so that the first sample is fresh
 	s := c.Server("member1")
 	status, err := s.Client().GetStatus(t.Context(), new(pb.GetStatusRequest))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
+
 	want := []string{
-		`frostfed_balance_sat{account="treasury"} 123456`, `frostfed_treasury_sat{state="spendable"} 123456`,
-		"frostfed_chain_lag_blocks 0\n", `frostfed_member_up{member="member2"} 1`, `frostfed_unready{check="log"} 0`,
-		`frostfed_events_total{type="member_faulty"} 0`, "frostfed_pool_undecided_rewards 0", "frostfed_p2p_frames",
+		`frostfed_balance_sat{account="treasury"} 123456`,
+		`frostfed_treasury_sat{state="spendable"} 123456`,
+		"frostfed_chain_lag_blocks 0\n",
+		`frostfed_member_up{member="member2"} 1`,
+		`frostfed_unready{check="log"} 0`,
+		`frostfed_events_total{type="member_faulty"} 0`,
+		"frostfed_pool_undecided_rewards 0",
+		"frostfed_p2p_frames",
 		`frostfed_signing_requests_total{key="login",outcome="refused"} 0`,
 	}
 	for _, u := range status.Usage {
@@ -95,9 +100,7 @@ func TestMetricsShowTheFederation(t *testing.T) {
 
 	applied := func() int64 {
 		status, err := s.Client().GetStatus(t.Context(), new(pb.GetStatusRequest))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		return status.Log.AppliedCount
 	}
 	const scrapes = 100
@@ -112,15 +115,12 @@ func TestMetricsShowTheFederation(t *testing.T) {
 	}
 
 	// Without a quorum the federation falls behind the chain. A pause must not hide that.
-	if _, err := s.Client().Pause(t.Context(), new(pb.PauseRequest)); err != nil {
-		t.Fatal(err)
-	}
+	must.Get(s.Client().Pause(t.Context(), new(pb.PauseRequest)))
 	c.Stop("member2")
-	if _, err := c.Regtest().Mine(3, []byte{txscript.OP_TRUE}); err != nil {
-		t.Fatal(err)
-	}
+	must.Get(c.Regtest().Mine(3, []byte{txscript.OP_TRUE}))
 	c.Restart("member1")
 	s = c.Server("member1")
+
 	await(t, s, "/readyz", http.StatusServiceUnavailable, `"check":"log"`, "has not reached the tip")
 	await(t, s, "/metrics", http.StatusOK, `frostfed_unready{check="log"} 1`, `frostfed_member_up{member="member2"} 0`)
 	await(t, s, "/metrics", http.StatusOK, `level="problem",text="too few members are online: the operator of member2`)
@@ -140,9 +140,7 @@ func TestMetricsShowASpareThatIsNotReadyUntilTheClosing(t *testing.T) {
 	t.Parallel()
 	c := frostfedtest.NewCluster(t, 2, withMetrics, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)))
 	card, err := frostfed.Init(c.Config("erin"), "erin")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 
 	c.Each(func(ctx context.Context, m *frostfed.Member) error { return m.AdmitSpare(ctx, 1, card) })
 	c.Restart("member1") // so that the first sample is fresh
@@ -170,23 +168,22 @@ func TestPageListsAllMetrics(t *testing.T) {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(member.NewSigningMetrics())
 	identity, _, err := crypto.GenerateEd25519Key(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	host, err := p2p.New(t.Context(), p2p.Config{
-		Identity: identity, Federation: [32]byte{1}, Registerer: registry,
-		Peering: p2p.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}},
+		Identity:   identity,
+		Federation: [32]byte{1},
+		Registerer: registry,
+		Peering:    p2p.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	defer host.Close()
-	defer access.New(access.Config{Registerer: registry}).Close()
+
+	listeners := access.New(access.Config{Registerer: registry})
+	defer listeners.Close()
 	absent, err := client.New(client.Target{Dir: t.TempDir()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer metrics.Start(absent, registry).Close()
+	must.Do(t, err)
+	monitor := metrics.Start(absent, registry)
+	defer monitor.Close()
 
 	descriptions := make(chan *prometheus.Desc)
 	go func() {
@@ -196,13 +193,14 @@ func TestPageListsAllMetrics(t *testing.T) {
 	var rows []string
 	for d := range descriptions {
 		if m := description.FindStringSubmatch(d.String()); m != nil {
-			help, _ := strconv.Unquote(m[2]) // it was quoted with %q
+			help := must.Get(strconv.Unquote(m[2])) // it was quoted with %q
 			labels := regexp.MustCompile(`\w+`).ReplaceAllString(strings.ReplaceAll(m[3], ",", ", "), "`$0`")
 			rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |\n", m[1], labels, help))
 		} else if strings.Contains(d.String(), `"frostfed_`) {
 			t.Errorf("cannot parse %v", d)
 		}
 	}
+
 	slices.Sort(rows)
 	table := "| metric | labels | meaning |\n|---|---|---|\n" + strings.Join(rows, "")
 	docblock.Check(t, "../docs/run/reference.md", "metrics", table, *update)

@@ -15,6 +15,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/server"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestMemberHasOneServerWhichStopsWithIt(t *testing.T) {
@@ -24,27 +25,24 @@ func TestMemberHasOneServerWhichStopsWithIt(t *testing.T) {
 	if connect.CodeOf(err) != connect.CodeUnimplemented {
 		t.Errorf("Stop inside the process = %v, want UNIMPLEMENTED", err)
 	}
+
 	c.Stop("member1")
 	cfg := c.Config("member1")
 	cfg.Metrics = true
 	m, err := frostfed.Open(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	defer m.Close()
+
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	defer taken.Close()
+
 	socket, err := client.New(client.Target{Dir: cfg.Dir})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	wantSocket := func(when string, want bool) {
 		t.Helper()
 		if _, err := socket.GetStatus(t.Context(), new(pb.GetStatusRequest)); (err == nil) != want {
-			t.Errorf("%s, a call over the socket returned %v", when, err)
+			t.Errorf("%s, a call over the socket returned %v, want success = %t", when, err, want)
 		}
 	}
 
@@ -52,6 +50,7 @@ func TestMemberHasOneServerWhichStopsWithIt(t *testing.T) {
 		t.Fatal("Start succeeded on a port that is taken")
 	}
 	wantSocket("after a failed start", false)
+
 	if _, err := server.Start(m, server.Config{Socket: true, Metrics: "127.0.0.1:0"}); err != nil {
 		t.Fatalf("Start after a failed start: %v", err)
 	}
@@ -60,9 +59,7 @@ func TestMemberHasOneServerWhichStopsWithIt(t *testing.T) {
 	}
 	wantSocket("after a second start", true)
 
-	if err := m.Close(); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, m.Close())
 	if _, err := os.Lstat(filepath.Join(cfg.Dir, client.SocketName)); err == nil {
 		t.Error("the socket has outlived the member")
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // startWithToken returns a federation, a client of member1's operator, and the secret of its token "reader".
@@ -29,15 +30,11 @@ func startWithToken(t *testing.T, lifetime time.Duration) (*frostfedtest.Cluster
 		cfg.Listen = "127.0.0.1:0"
 	}))
 	operator, err := client.New(client.Target{Dir: c.Config("member1").Dir})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 
 	request := &pb.CreateTokenRequest{Name: "reader", Right: pb.Right_RIGHT_READ, Ttl: durationpb.New(lifetime)}
 	token, err := operator.CreateToken(t.Context(), request)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	return c, operator, token.Secret
 }
 
@@ -74,9 +71,7 @@ func TestReflectionNeedsOnlyTheRightToRead(t *testing.T) {
 		t.Errorf("after 18 KiB of questions the error is %.200v, want a broken stream", err)
 	}
 
-	if _, err := operator.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Name: "reader"}); err != nil {
-		t.Fatal(err)
-	}
+	must.Get(operator.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Name: "reader"}))
 	kit.Eventually(t, "the stream ends with its token", func(context.Context) error {
 		if _, err := stream.ListServices(); err == nil {
 			return errors.New("it still answers")
@@ -90,18 +85,14 @@ func TestStatusWarnsOfATokenUntilItIsRevoked(t *testing.T) {
 	_, operator, _ := startWithToken(t, 14*24*time.Hour+time.Nanosecond)
 	warns := func() bool {
 		status, err := operator.GetStatus(t.Context(), new(pb.GetStatusRequest))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		return slices.ContainsFunc(status.Diagnoses, func(d *pb.Diagnosis) bool { return d.Kind == "token_expiry" })
 	}
 
 	if !warns() {
 		t.Error("the status does not warn of a token that has 14 days left")
 	}
-	if _, err := operator.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Name: "reader"}); err != nil {
-		t.Fatal(err)
-	}
+	must.Get(operator.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Name: "reader"}))
 	if warns() {
 		t.Error("the status still warns after the revocation")
 	}

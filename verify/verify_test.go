@@ -24,10 +24,12 @@ func TestSignaturesOfOtherLibrariesVerifyOnlyForTheirMessage(t *testing.T) {
 	message, other := chainhash.HashB([]byte("a")), chainhash.HashB([]byte("b"))
 	secp, _ := btcec.PrivKeyFromBytes(other)
 	edwards := ed25519.NewKeyFromSeed(other)
-	for suite, c := range map[string]struct{ key, signature []byte }{
+
+	tests := map[string]struct{ key, signature []byte }{
 		"bitcoin": {schnorr.SerializePubKey(secp.PubKey()), must.Get(schnorr.Sign(secp, message)).Serialize()},
 		"ed25519": {edwards.Public().(ed25519.PublicKey), ed25519.Sign(edwards, message)},
-	} {
+	}
+	for suite, c := range tests {
 		wantError(t, suite, verify.Signature(suite, c.key, message, c.signature), nil)
 		wantError(t, suite+", another message", verify.Signature(suite, c.key, other, c.signature), verify.ErrSignature)
 		wantError(t, suite+", bad key", verify.Signature(suite, c.key[1:], message, c.signature), verify.ErrSignature)

@@ -11,10 +11,11 @@ import (
 	"testing"
 
 	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestNewRefusesAddressesThatWouldExposeTheToken(t *testing.T) {
-	for address, want := range map[string]error{
+	tests := map[string]error{
 		"/run/api.sock":              nil,
 		"http://localhost:9472":      ErrPlainHTTP,
 		"http://[::1]:9472/":         ErrPlainHTTP,
@@ -26,10 +27,14 @@ func TestNewRefusesAddressesThatWouldExposeTheToken(t *testing.T) {
 		"https://example/?t=secret":  ErrAddress,
 		"https://example/#t=secret":  ErrAddress,
 		"https://example/the/secret": ErrAddress,
-	} {
+	}
+	for address, want := range tests {
 		_, err := New(Target{Address: address, Token: "secret"})
-		if !errors.Is(err, want) || (err != nil && strings.Contains(err.Error(), "secret")) {
-			t.Errorf("New(%q) = %v, want %v without the address", address, err, want)
+		if !errors.Is(err, want) {
+			t.Errorf("New(%q) = %v, want %v", address, err, want)
+		}
+		if err != nil && strings.Contains(err.Error(), "secret") {
+			t.Errorf("New(%q) = %v, want an error without the secret", address, err)
 		}
 	}
 }
@@ -49,15 +54,13 @@ func TestTokenDoesNotFollowARedirect(t *testing.T) {
 	defer other.Close()
 	member := httptest.NewTLSServer(http.RedirectHandler(other.URL, http.StatusTemporaryRedirect))
 	defer member.Close()
+
 	file := filepath.Join(t.TempDir(), "api.crt")
 	cert := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: member.Certificate().Raw})
-	if err := os.WriteFile(file, cert, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, os.WriteFile(file, cert, 0o600))
 	c, err := New(Target{Address: member.URL, Token: "secret", CertFile: file})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
+
 	if _, err := c.GetStatus(t.Context(), new(pb.GetStatusRequest)); err == nil {
 		t.Error("a redirect counts as an answer, want an error")
 	}

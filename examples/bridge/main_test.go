@@ -48,13 +48,16 @@ func TestProgramRefusesTheTheftAndMinesTheWithdrawal(t *testing.T) {
 }
 
 func TestUserGetsARefundOnlyAfterTheDelay(t *testing.T) {
-	ctx, node := t.Context(), newNode(t)
-	user, federation := must(btcec.NewPrivateKey()), must(btcec.NewPrivateKey())
+	ctx := t.Context()
+	node := newNode(t)
+	user := must(btcec.NewPrivateKey())
+	federation := must(btcec.NewPrivateKey())
 	tree := must(newTree(schnorr.SerializePubKey(federation.PubKey()), schnorr.SerializePubKey(user.PubKey())))
 	d := must(node.deposit(ctx, tree))
 
-	packet := d.spend(1, wire.NewTxOut(d.output.Value-fee, payTo("user")))
-	tx, leaf := packet.UnsignedTx, packet.Inputs[0].TaprootLeafScript[0]
+	packet := d.spend(refundLeaf, wire.NewTxOut(d.output.Value-fee, payTo("user")))
+	tx := packet.UnsignedTx
+	leaf := packet.Inputs[0].TaprootLeafScript[0]
 	tx.TxIn[0].Sequence = refundDelay
 	hashes := txscript.NewTxSigHashes(tx, txscript.NewCannedPrevOutputFetcher(d.output.PkScript, d.output.Value))
 	signature := must(txscript.RawTxInTapscriptSignature(tx, hashes, 0, d.output.Value, d.output.PkScript,
@@ -64,6 +67,8 @@ func TestUserGetsARefundOnlyAfterTheDelay(t *testing.T) {
 	if _, err := node.confirm(ctx, tx); err == nil || !strings.Contains(err.Error(), "non-BIP68-final") {
 		t.Fatalf("early refund: error = %v, want non-BIP68-final", err)
 	}
+
+	// The deposit has 101 confirmations already.
 	if _, _, err := node.mine(ctx, refundDelay-101, payTo("miner")); err != nil {
 		t.Fatal(err)
 	}
@@ -84,13 +89,14 @@ func TestValidators(t *testing.T) {
 			return err
 		}
 	}))
+
 	key := c.EnsureKey("bridge", frostfed.WithOnce())
 	tree := must(newTree(key.PublicKey(), schnorr.SerializePubKey(unspendable)))
 	d := deposit{tree: tree, outpoint: wire.OutPoint{Index: 1}, output: wire.NewTxOut(50_000, scriptOf(tree))}
 	payment := func() *wire.TxOut { return wire.NewTxOut(49_000, payTo("customer")) }
 	books.add("7", order{d, payment()}, c.Names()...)
 
-	for name, test := range map[string]struct {
+	tests := map[string]struct {
 		change func(*psbt.Packet)
 		reason string
 	}{
@@ -101,9 +107,10 @@ func TestValidators(t *testing.T) {
 			p.Inputs[0].WitnessUtxo = wire.NewTxOut(60_000, d.output.PkScript)
 		}, "misstates"},
 		"SIGHASH_NONE": {func(p *psbt.Packet) { p.Inputs[0].SighashType = txscript.SigHashNone }, "must cover"},
-	} {
+	}
+	for name, test := range tests {
 		t.Run(name+" is refused", func(t *testing.T) {
-			packet := d.spend(0, payment())
+			packet := d.spend(withdrawalLeaf, payment())
 			test.change(packet)
 			_, err := withdraw(t.Context(), key, packet, "7")
 			if !errors.Is(err, frostfed.ErrRefused) || !strings.Contains(err.Error(), test.reason) {
@@ -121,23 +128,26 @@ func TestValidators(t *testing.T) {
 
 	t.Run("members sign once the order has reached their books", func(t *testing.T) {
 		books.add("8", order{d, payment()}, "member1")
-		if _, err := withdraw(t.Context(), key, d.spend(0, payment()), "8"); err != nil {
+		if _, err := withdraw(t.Context(), key, d.spend(withdrawalLeaf, payment()), "8"); err != nil {
 			t.Errorf("withdraw: %v", err)
 		}
 	})
 
 	t.Run("a successor key signs only new orders", func(t *testing.T) {
 		books.add("9", order{d, payment()}, c.Names()...)
-		must(withdraw(t.Context(), key, d.spend(0, payment()), "9"))
+		must(withdraw(t.Context(), key, d.spend(withdrawalLeaf, payment()), "9"))
+
 		successor := c.EnsureKey("bridge/2", frostfed.WithOnce())
 		tree := must(newTree(successor.PublicKey(), schnorr.SerializePubKey(unspendable)))
 		moved := deposit{tree: tree, outpoint: wire.OutPoint{Index: 2}, output: wire.NewTxOut(50_000, scriptOf(tree))}
 		books.add("9", order{moved, payment()}, c.Names()...)
-		_, err := withdraw(t.Context(), successor, moved.spend(0, payment()), "9")
+
+		_, err := withdraw(t.Context(), successor, moved.spend(withdrawalLeaf, payment()), "9")
 		if lost, ok := errors.AsType[*frostfed.SupersededError](err); !ok || lost.Winner.Key != "bridge" {
 			t.Errorf("withdraw: error = %v, want the old key as the winner", err)
 		}
+
 		books.add("10", order{moved, payment()}, c.Names()...)
-		must(withdraw(t.Context(), successor, moved.spend(0, payment()), "10"))
+		must(withdraw(t.Context(), successor, moved.spend(withdrawalLeaf, payment()), "10"))
 	})
 }

@@ -15,17 +15,24 @@ import (
 func TestBooksCountEachEntryOnceAcrossRestarts(t *testing.T) {
 	serve := frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true })
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin(), serve)
-	dir, file := c.Config("member1").Dir, filepath.Join(t.TempDir(), "books.json")
+	dir := c.Config("member1").Dir
+	file := filepath.Join(t.TempDir(), "books.json")
+
 	catchUp := func() {
 		t.Helper()
 		balance, err := funds.WalletOf(c.Member("member1")).Balance(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
+
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error)
 		go func() { ended <- follow(ctx, dir, file) }()
-		defer func() { stop(); <-ended }()
+		defer func() {
+			stop()
+			<-ended
+		}()
+
 		want := int64(balance.Spendable + balance.Immature + balance.Reserved)
 		kit.Eventually(t, "the books have the wallet's balance", func(context.Context) error {
 			if b, err := load(file); err != nil || b.Balances["treasury"] != want {
@@ -34,6 +41,7 @@ func TestBooksCountEachEntryOnceAcrossRestarts(t *testing.T) {
 			return nil
 		})
 	}
+
 	c.Fund(1_000_000)
 	catchUp()
 

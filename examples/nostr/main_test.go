@@ -56,16 +56,25 @@ func TestValidators(t *testing.T) {
 		}
 	})
 
-	for reason, change := range map[string]func(signed, shown *event){
-		"not the ID":      func(signed, _ *event) { signed.Tags = [][]string{{"p", "somebody"}} },
-		"another author":  func(signed, shown *event) { signed.PubKey = strings.Repeat("11", 32); *shown = *signed },
-		"not a text note": func(signed, shown *event) { signed.Kind = 0; *shown = *signed },
-		"date is wrong":   func(signed, shown *event) { signed.CreatedAt -= 7200; *shown = *signed },
-	} {
+	// Each change spoils the event that is signed. The key is the reason for the refusal.
+	tests := map[string]struct {
+		change   func(*event)
+		isHidden bool // the validators are shown the event without the change
+	}{
+		"not the ID":      {change: func(e *event) { e.Tags = [][]string{{"p", "somebody"}} }, isHidden: true},
+		"another author":  {change: func(e *event) { e.PubKey = strings.Repeat("11", 32) }},
+		"not a text note": {change: func(e *event) { e.Kind = 0 }},
+		"date is wrong":   {change: func(e *event) { e.CreatedAt -= 7200 }},
+	}
+	for reason, test := range tests {
 		t.Run(reason, func(t *testing.T) {
 			signed := newNote(key, "hello")
 			shown := signed
-			change(&signed, &shown)
+			test.change(&signed)
+			if !test.isHidden {
+				shown = signed
+			}
+
 			_, err := sign(t.Context(), key, signed, shown)
 			if !errors.Is(err, frostfed.ErrRefused) || !strings.Contains(err.Error(), reason) {
 				t.Errorf("sign: error = %v, want a refusal that says %q", err, reason)

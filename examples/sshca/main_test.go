@@ -20,11 +20,13 @@ func TestOpenSSHAcceptsTheCertificate(t *testing.T) {
 	keygen := func(succeeds bool, args ...string) {
 		t.Helper()
 		cmd := exec.CommandContext(t.Context(), "ssh-keygen", args...)
-		cmd.Dir, cmd.Stdin = dir, strings.NewReader("hello")
+		cmd.Dir = dir
+		cmd.Stdin = strings.NewReader("hello")
 		if out, err := cmd.CombinedOutput(); (err == nil) != succeeds {
 			t.Fatalf("ssh-keygen %v: error %v, want success %v\n%s", args, err, succeeds, out)
 		}
 	}
+
 	keygen(true, "-t", "ed25519", "-N", "", "-f", "id")
 	allowed := bytes.NewBufferString("* cert-authority ")
 	if err := run(t.Context(), allowed, "alice", filepath.Join(dir, "id.pub")); err != nil {
@@ -35,6 +37,7 @@ func TestOpenSSHAcceptsTheCertificate(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	keygen(true, "-Y", "sign", "-n", "test", "-f", "id-cert.pub", "text")
 	keygen(true, "-Y", "verify", "-n", "test", "-f", "allowed", "-s", "text.sig", "-I", "alice")
 	keygen(false, "-Y", "verify", "-n", "test", "-f", "allowed", "-s", "text.sig", "-I", "root")
@@ -48,7 +51,8 @@ func TestValidator(t *testing.T) {
 		}
 		return public
 	}
-	for name, change := range map[string]func(*ssh.Certificate){
+
+	changes := map[string]func(*ssh.Certificate){
 		"good":        func(*ssh.Certificate) {},
 		"host":        func(c *ssh.Certificate) { c.CertType = ssh.HostCert },
 		"anybody":     func(c *ssh.Certificate) { c.ValidPrincipals = nil },
@@ -58,14 +62,20 @@ func TestValidator(t *testing.T) {
 		"false ID":    func(c *ssh.Certificate) { c.KeyId = "bob" },
 		"for ever":    func(c *ssh.Certificate) { c.ValidBefore = ssh.CertTimeInfinity },
 		"forwarding":  func(c *ssh.Certificate) { c.Extensions = map[string]string{"permit-port-forwarding": ""} },
-	} {
+	}
+	for name, change := range changes {
 		cert := newCertificate("alice", key(1))
 		cert.SignatureKey = key(2)
 		change(cert)
+
 		encoded := cert.Marshal() // ends with the length of the missing signature
 		request := frostfed.Request{Key: keyName, Kind: frostfed.KindRaw, Message: encoded[:len(encoded)-4]}
-		if err := (directory{"alice": key(1)}).validate(t.Context(), request); (err == nil) != (name == "good") {
-			t.Errorf("%s: validate = %v", name, err)
+		users := directory{"alice": key(1)}
+		err := users.validate(t.Context(), request)
+
+		wantApproval := name == "good"
+		if approved := err == nil; approved != wantApproval {
+			t.Errorf("%s: validate = %v, want approval = %t", name, err, wantApproval)
 		}
 	}
 }

@@ -15,50 +15,51 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/server"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestRevocationTakesBackEachKindOfApproval checks rule G18 through all layers from the listener to the signer.
 func TestRevocationTakesBackEachKindOfApproval(t *testing.T) {
 	t.Parallel()
 	dir, err := os.MkdirTemp("", "") // the path of t.TempDir is too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	must.Do(t, err)
+	t.Cleanup(func() { _ = os.RemoveAll(dir) }) // a leftover folder is no failure of the server
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithDir(dir),
 		frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) { cfg.Validator = nil }),
 		frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true }))
 	c.EnsureKey("k")
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	ctx, socket := t.Context(), filepath.Join(c.Config("member1").Dir, client.SocketName)
+
+	ctx := t.Context()
+	socket := filepath.Join(c.Config("member1").Dir, client.SocketName)
 	operator, err := client.New(client.Target{Address: socket})
-	check(err)
+	must.Do(t, err)
 	token, err := operator.CreateToken(ctx, &pb.CreateTokenRequest{
-		Name: "shop", Right: pb.Right_RIGHT_APPROVE, Ttl: durationpb.New(time.Hour),
+		Name:  "shop",
+		Right: pb.Right_RIGHT_APPROVE,
+		Ttl:   durationpb.New(time.Hour),
 	})
-	check(err)
+	must.Do(t, err)
 	shop, err := client.New(client.Target{Address: socket, Token: token.Secret})
-	check(err)
+	must.Do(t, err)
 
 	open := func(caller *client.Client, text string, approve bool) string {
 		payload := &pb.SigningRequest_Bip322_{Bip322: &pb.SigningRequest_Bip322{Message: []byte(text)}}
 		r, err := caller.CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{
-			SigningRequest: &pb.SigningRequest{Key: "keys/k", Payload: payload}, Approve: approve,
+			SigningRequest: &pb.SigningRequest{Key: "keys/k", Payload: payload},
+			Approve:        approve,
 		})
-		check(err)
+		must.Do(t, err)
 		return r.Name
 	}
-	created, answered, kept := open(shop, "a", true), open(shop, "b", false), open(operator, "c", true)
+	created := open(shop, "a", true)   // the shop approves it at once
+	answered := open(shop, "b", false) // the shop approves it later
+	kept := open(operator, "c", true)  // approved without the token
+
 	wantApproved := func(when string, approved ...string) {
 		t.Helper()
 		for _, name := range []string{created, answered, kept} {
 			r, err := operator.GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: name})
-			check(err)
+			must.Do(t, err)
 			if want := slices.Contains(approved, name); r.OperatorApproved != want {
 				t.Errorf("%s, {%v} is approved = %t, want %t", when, r.GetBip322(), r.OperatorApproved, want)
 			}
@@ -68,22 +69,27 @@ func TestRevocationTakesBackEachKindOfApproval(t *testing.T) {
 		_, err := shop.AnswerSigningRequest(ctx, &pb.AnswerSigningRequestRequest{Name: answered, Answer: a})
 		return err
 	}
+
 	for _, a := range []pb.Verdict_Answer{pb.Verdict_ANSWER_UNSPECIFIED, pb.Verdict_ANSWER_LATER, 99} {
 		if err := answer(a); connect.CodeOf(err) != connect.CodeInvalidArgument {
 			t.Errorf("the answer %v: %v, want an invalid argument", a, err)
 		}
 	}
 	wantApproved("after invalid answers", created, kept)
-	check(answer(pb.Verdict_ANSWER_APPROVE))
+
+	must.Do(t, answer(pb.Verdict_ANSWER_APPROVE))
 	wantApproved("after the answer", created, answered, kept)
+
 	_, err = operator.RevokeToken(ctx, &pb.RevokeTokenRequest{Name: "shop"})
-	check(err)
+	must.Do(t, err)
 	wantApproved("after the revocation", kept)
 
 	// An override only lifts a refusal. If the flag were lost, the call would approve.
 	_, err = operator.AnswerSigningRequest(ctx, &pb.AnswerSigningRequestRequest{
-		Name: answered, Answer: pb.Verdict_ANSWER_APPROVE, OverridePolicy: true,
+		Name:           answered,
+		Answer:         pb.Verdict_ANSWER_APPROVE,
+		OverridePolicy: true,
 	})
-	check(err)
+	must.Do(t, err)
 	wantApproved("after an override", kept)
 }
