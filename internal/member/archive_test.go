@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/internal/member/archive"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestRepeatedOpeningFindsAProposalThatEndedWhileItsAuthorWasAway(t *testing.T) {
@@ -29,7 +30,7 @@ func TestRepeatedOpeningFindsAProposalThatEndedWhileItsAuthorWasAway(t *testing.
 		f.start(3, nil)
 		time.AfterFunc(time.Second, func() { author.Set(func() { author.IsCut = false }) })
 		p, err := author.OpenOnce(f.context(), opening)
-		f.must(err)
+		must.Do(t, err)
 		f.pass()
 		all, err := f.nodes[0].allProposals(f.context())
 		if err != nil || p.ID != 1 || p.Outcome != replica.Refused || len(all) != 1 {

@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const (
@@ -39,7 +40,7 @@ func (f *federation) setClock(n *testNode, skew int64) {
 
 // TestWhichClocksAreConfirmedAndNamed checks rules E5 and E6 at member 0.
 func TestWhichClocksAreConfirmedAndNamed(t *testing.T) {
-	for name, test := range map[string]struct {
+	tests := map[string]struct {
 		n           int
 		skews       []int64 // in minutes, of member 0 and of the connected nodes; those from n on are not members
 		isConfirmed bool
@@ -56,10 +57,12 @@ func TestWhichClocksAreConfirmedAndNamed(t *testing.T) {
 		"one of three":                {3, []int64{0, 0, 9}, true, "peer_clock[2]"},
 		"one of two":                  {2, []int64{0, 9}, false, "own_clock[]peer_clock[1]"},
 		"applicants do not count":     {2, []int64{0, 0, 9, 9, 9}, true, ""},
-	} {
+	}
+	for name, test := range tests {
 		date := func(i int) int64 { return 1000*days + test.skews[i]*minutes }
 		c := clock{
-			wall: func() int64 { return date(0) }, now: func() protocols.Time { return connectTime },
+			wall:  func() int64 { return date(0) },
+			now:   func() protocols.Time { return connectTime },
 			peers: make(map[module.MemberID]int64),
 		}
 		var committee module.Committee
@@ -69,14 +72,19 @@ func TestWhichClocksAreConfirmedAndNamed(t *testing.T) {
 		for i := 1; i < len(test.skews); i++ {
 			c.peers[module.MemberID(fmt.Sprint(i))] = date(i) - int64(connectTime)
 		}
+
 		c.confirm(committee)
 		var waits strings.Builder
 		for _, w := range c.waits(committee) {
 			names := xslices.Map(w.Members, func(id module.MemberID) string { return string(id) })
 			fmt.Fprint(&waits, w.Reason, names)
 		}
-		if got := c.confirmedDate() != 0; got != test.isConfirmed || waits.String() != test.waits {
-			t.Errorf("%s: confirmed %t, waits %q; want %t, %q", name, got, &waits, test.isConfirmed, test.waits)
+
+		if got := c.confirmedDate() != 0; got != test.isConfirmed {
+			t.Errorf("%s: confirmed %t, want %t", name, got, test.isConfirmed)
+		}
+		if got := waits.String(); got != test.waits {
+			t.Errorf("%s: waits %q, want %q", name, got, test.waits)
 		}
 	}
 }
@@ -89,6 +97,7 @@ func TestFirstConnectionConfirmsNoClock(t *testing.T) {
 	if ok, waits := c.confirm(committee), c.waits(committee); ok || waits != nil {
 		t.Errorf("with f members: confirmed %t, waits %v; want neither", ok, waits)
 	}
+
 	c.peers["2"] = c.origin()
 	if !c.confirm(committee) {
 		t.Error("f+1 members do not confirm the clock")
@@ -101,33 +110,37 @@ func TestVoteOutlastsAJumpUnlessOthersConfirmIt(t *testing.T) {
 		n := f.nodes[3]
 		f.setClock(n, -8*days)
 		id, err := n.Approve(f.context(), Approval{Change: rotation})
-		f.must(err)
+		must.Do(t, err)
 		wantYes := func(when string) {
-			f.must(n.Probe(f.context()))
+			must.Do(t, n.Probe(f.context()))
 			f.pass()
 			all, err := n.allProposals(f.context())
-			f.must(err)
+			must.Do(t, err)
 			if len(all[0].Yes) != 1 {
 				t.Fatalf("proposal %s = %+v, want one yes vote", when, all[0])
 			}
 		}
+
 		f.setClock(n, 8*days)
 		wantYes("after a jump")
 		if err := n.approveNumber(f.context(), id); !strings.Contains(fmt.Sprint(err), "8 days ahead") {
 			t.Errorf("Approve = %v, want an error that names the clock", err)
 		}
+
 		n.stopLoop()
 		f.start(3, nil)
 		wantYes("after a start with a wrong clock")
+
 		f.setClock(n, 0)
 		wantYes("after the correction")
+
 		for _, n := range slices.Backward(f.nodes[:4]) { // as if all machines had been suspended
 			f.setClock(n, 8*days)
 		}
 		// The others' votes can end the proposal before this member has changed its own.
-		f.must(n.AwaitProposal(f.context(), id))
+		must.Do(t, n.AwaitProposal(f.context(), id))
 		all, err := n.allProposals(f.context())
-		f.must(err)
+		must.Do(t, err)
 		if all[0].Outcome != replica.Refused {
 			t.Errorf("proposal after all clocks have jumped = %+v, want it refused", all[0])
 		}
@@ -145,16 +158,15 @@ func TestSigningWithAWrongClock(t *testing.T) {
 			return signer.Verdict{Vote: signer.Approve}
 		}
 	}
+
 	inFederationWith(t, nil, approve, func(t *testing.T, f *federation) {
-		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
-			_, err := n.EnsureKey(ctx, "key", KeySpec{})
-			return err
-		})
+		f.ensureKey("key")
 		n := f.nodes[3]
 		p := signer.RequestParams{Key: "key", Payload: signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)}}
+
 		for _, proposer := range []*testNode{f.nodes[0], n} {
 			status, err := proposer.RequestSigning(f.context(), p)
-			f.must(err)
+			must.Do(t, err)
 			f.pass()
 			f.setClock(n, 8*days)
 			f.setClock(n, 0)
@@ -171,6 +183,7 @@ func TestSigningWithAWrongClock(t *testing.T) {
 		}
 		f.setClock(n, 11*minutes)
 		wantFailure(f.nodes[0], ErrAbandoned, "11 min ahead of the others (node3)")
+
 		n.stopLoop()
 		n.skew.Store(-11 * minutes)
 		f.start(3, nil)

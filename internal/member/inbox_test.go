@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/bounds"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A flooder always has another frame, which takes cost milliseconds.
@@ -24,27 +25,33 @@ type flooder struct {
 
 // TestPeersShareTheLoopByTime checks rule E7.
 func TestPeersShareTheLoopByTime(t *testing.T) {
-	for name, flooders := range map[string]map[module.MemberID]flooder{
+	tests := map[string]map[module.MemberID]flooder{
 		"alone":           {"a": {cost: 5, want: 50}},
 		"faulty":          {"a": {cost: 5, isFaulty: true, want: 5}, "b": {cost: 5, want: 50}},
 		"different costs": {"a": {cost: 2, want: 33}, "b": {cost: 20, want: 33}, "c": {cost: 200, want: 33}},
-	} {
+	}
+	for name, flooders := range tests {
 		const duration = 200_000
-		in, used := newInbox(), make(map[module.MemberID]protocols.Time)
+		in := newInbox()
+		used := make(map[module.MemberID]protocols.Time)
 		for id := range flooders {
 			in.put(0, p2p.Frame{From: id})
 		}
+
 		for now := protocols.Time(0); now < duration; now = max(now, in.readyAt()) {
 			event := in.next(now)
 			id := peerOf(event)
-			f, faults := flooders[id], []protocols.Fault{{Culprit: "another"}}
+			f := flooders[id]
+			faults := []protocols.Fault{{Culprit: "another"}}
 			if f.isFaulty {
 				faults[0].Culprit = id
 			}
-			now, used[id] = now+f.cost, used[id]+f.cost
+			now += f.cost
+			used[id] += f.cost
 			in.charge(now, event, id, time.Duration(f.cost)*time.Millisecond, faults)
 			in.put(now, event)
 		}
+
 		for id, f := range flooders {
 			if got := 100 * used[id] / duration; got < f.want-1 || got > f.want+1 {
 				t.Errorf("%s: %s gets %d %% of the time, want %d", name, id, got, f.want)
@@ -67,6 +74,7 @@ func TestIdlePeerIsNextButHasSavedNothing(t *testing.T) {
 			order += peerOf(event)
 		}
 	}
+
 	if order != "aaaaababab" {
 		t.Errorf("the order is %s, want aaaaababab", order)
 	}
@@ -81,6 +89,7 @@ func TestForwarderDoesNotPayForTheSource(t *testing.T) {
 	for range 3 {
 		in.charge(0, in.next(0), "source", time.Hour, nil)
 	}
+
 	in.put(0, p2p.Frame{From: "forwarder", Protocol: protocols.Log})
 	if frame, _ := in.next(0).(p2p.Frame); frame.Protocol != protocols.Log {
 		t.Error("the forwarder's own frame must wait")
@@ -88,8 +97,15 @@ func TestForwarderDoesNotPayForTheSource(t *testing.T) {
 	if waits := in.waits(0); len(waits) != 1 || !slices.Equal(waits[0].Members, []module.MemberID{"source"}) {
 		t.Errorf("the waits are %v, want one for the source", waits)
 	}
-	if !in.isOverdrawn(1999, "source") || in.isOverdrawn(2000, "source") || in.waits(overShareFor) != nil {
-		t.Error("the debt of three measurements does not last 2 s, or the wait does not end")
+
+	if !in.isOverdrawn(1999, "source") {
+		t.Error("the debt of three measurements lasts less than 2 s")
+	}
+	if in.isOverdrawn(2000, "source") {
+		t.Error("the debt of three measurements lasts more than 2 s")
+	}
+	if waits := in.waits(overShareFor); waits != nil {
+		t.Errorf("after overShareFor the waits are %v, want none", waits)
 	}
 }
 
@@ -99,14 +115,19 @@ func TestSuspensionOfTheProcessBlamesNoPeer(t *testing.T) {
 	for _, cost := range []time.Duration{time.Hour, maxBatchTime} {
 		in.charge(0, p2p.Frame{From: "a"}, "a", cost, nil)
 	}
-	if in.isOverdrawn(0, "a") || in.waits(0) != nil {
-		t.Error("one long measurement delays or names the peer")
+
+	if in.isOverdrawn(0, "a") {
+		t.Error("one long measurement delays the peer")
+	}
+	if waits := in.waits(0); waits != nil {
+		t.Errorf("after one long measurement the waits are %v, want none", waits)
 	}
 }
 
 // TestFullLaneKeepsTheStateOfTheLink checks the bound on memory of rule E7.
 func TestFullLaneKeepsTheStateOfTheLink(t *testing.T) {
-	in, frame := newInbox(), p2p.Frame{From: "a", Body: make([]byte, 1<<16)}
+	in := newInbox()
+	frame := p2p.Frame{From: "a", Body: make([]byte, 1<<16)}
 	link := []p2p.Event{p2p.PeerDown{ID: "a"}, p2p.PeerUp{ID: "a"}, p2p.PeerClock{ID: "a"}}
 	for range 1000 {
 		in.put(0, frame)
@@ -119,10 +140,15 @@ func TestFullLaneKeepsTheStateOfTheLink(t *testing.T) {
 			in.put(0, event)
 		}
 	}
-	events := in.laneOf(frame).flows[0].events
-	if in.bytes > maxLaneBytes || !slices.Equal(events[len(events)-3:], link) {
-		t.Errorf("the lane has %d bytes, or does not end with the newest events of the link", in.bytes)
+
+	if in.bytes > maxLaneBytes {
+		t.Errorf("the lane has %d bytes, want at most %d", in.bytes, maxLaneBytes)
 	}
+	events := in.laneOf(frame).flows[0].events
+	if !slices.Equal(events[len(events)-3:], link) {
+		t.Error("the lane does not end with the newest events of the link")
+	}
+
 	in = newInbox()
 	in.put(0, frame)
 	in.put(0, forwardedBy("a", 2))
@@ -131,6 +157,7 @@ func TestFullLaneKeepsTheStateOfTheLink(t *testing.T) {
 	if in.bytes != eventOverhead {
 		t.Error("the flood outlasts its connection")
 	}
+
 	in.forget(func(module.MemberID) bool { return true })
 	if in.readyAt() != protocols.Never || in.bytes != 0 {
 		t.Error("a forgotten peer has events")
@@ -145,12 +172,14 @@ func forwardedBy(id module.MemberID, source byte) p2p.Frame {
 
 // TestSourcesShareTheLaneOfTheirForwarder checks rule E7.
 func TestSourcesShareTheLaneOfTheirForwarder(t *testing.T) {
-	in, flood, honest := newInbox(), forwardedBy("a", 2), forwardedBy("a", 3)
+	in := newInbox()
+	flood, honest := forwardedBy("a", 2), forwardedBy("a", 3)
 	for range maxLaneBytes / eventOverhead {
 		in.put(0, flood)
 	}
 	in.put(0, honest)
 	in.put(0, flood)
+
 	in.next(0)
 	if frame, _ := in.next(0).(p2p.Frame); !slices.Equal(frame.Body, honest.Body) {
 		t.Error("the frame of another source is lost, or waits behind the flood")
@@ -159,7 +188,8 @@ func TestSourcesShareTheLaneOfTheirForwarder(t *testing.T) {
 
 // TestFullInboxDropsOnlyFromTheLargestLanes checks the bounds on memory of rule E7.
 func TestFullInboxDropsOnlyFromTheLargestLanes(t *testing.T) {
-	in, body := newInbox(), make([]byte, p2p.MaxFrame)
+	in := newInbox()
+	body := make([]byte, p2p.MaxFrame)
 	for i := range maxLinks - 1 {
 		for range 2 * maxLaneBytes / len(body) {
 			for _, p := range []protocols.Protocol{protocols.Log, protocols.Overlay} {
@@ -170,6 +200,7 @@ func TestFullInboxDropsOnlyFromTheLargestLanes(t *testing.T) {
 			t.Fatalf("%d peers hold %d bytes, want at most %d", i+1, in.bytes, limit)
 		}
 	}
+
 	honest := p2p.Frame{From: "honest", Body: body}
 	for range 3 {
 		in.put(0, honest)
@@ -195,15 +226,17 @@ func TestLoopNamesAndDelaysOnlyThePeerOverItsShare(t *testing.T) {
 		for _, from := range []*testNode{over, other} {
 			n.Incoming <- p2p.Frame{From: from.self, Protocol: protocols.Log, Body: []byte{0}}
 		}
+
 		start := time.Now()
 		for i, want := range []time.Duration{0, 2 * time.Second} {
-			f.must(n.Await(f.context(), func(Turn) (bool, error) { return len(n.faults) > i, nil }))
+			must.Do(t, n.Await(f.context(), func(Turn) (bool, error) { return len(n.faults) > i, nil }))
 			if got := time.Since(start).Round(100 * time.Millisecond); got != want {
 				t.Errorf("frame %d is handled after %v, want %v", i, got, want)
 			}
 		}
+
 		status, err := n.Status(f.context())
-		f.must(err)
+		must.Do(t, err)
 		wait := xslices.Find(status.Waits, func(w Wait) bool { return w.Reason == WaitOverShare })
 		if !slices.Equal(wait.Names, []string{over.Card.Name}) {
 			t.Errorf("the waits are %v, want one for %s", status.Waits, over.Card.Name)
@@ -214,19 +247,24 @@ func TestLoopNamesAndDelaysOnlyThePeerOverItsShare(t *testing.T) {
 // TestSourceOverItsShareCannotUseAForwarder checks rule E7.
 func TestSourceOverItsShareCannotUseAForwarder(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
-		n, forwarder := f.nodes[0], f.nodes[1].self
+		n := f.nodes[0]
+		forwarder := f.nodes[1].self
 		body := forwardedBy(forwarder, 0).Body
 		reachesCore := func() bool {
 			n.receive(p2p.Frame{From: "stranger"})
 			n.receive(p2p.Frame{From: forwarder, Protocol: protocols.Overlay, Body: body})
 			return n.core.Peers.LastAuthor() == forwarder
 		}
-		f.must(n.do(f.context(), func(Turn) error {
+
+		must.Do(t, n.do(f.context(), func(Turn) error {
 			source, _ := n.core.Peers.ClaimedSource(forwarder, protocols.Overlay, body)
-			before := reachesCore()
+			if !reachesCore() {
+				t.Errorf("the frame of %q does not reach the core, although its source has a budget", source)
+			}
+
 			overdraw(n.inbox, n.now(), source)
-			if !before || reachesCore() {
-				t.Errorf("the frame of %q must reach the core exactly while its source has a budget", source)
+			if reachesCore() {
+				t.Errorf("the frame of %q reaches the core, although its source has no budget", source)
 			}
 			return nil
 		}))
@@ -236,30 +274,43 @@ func TestSourceOverItsShareCannotUseAForwarder(t *testing.T) {
 // TestPeerDoesNotPayForNewEntries checks rule E7.
 func TestPeerDoesNotPayForNewEntries(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
-		n, frames := f.nodes[0], make(chan p2p.Event, 1<<12)
+		n := f.nodes[0]
+		frames := make(chan p2p.Event, 1<<12)
 		f.pass()
 		n.Set(func() { n.IsCut = true })
 		f.each(f.nodes[1:4], func(ctx context.Context, n *testNode) error { return n.Rotate(ctx, 1) })
-		f.must(n.do(f.context(), func(Turn) error {
+
+		must.Do(t, n.do(f.context(), func(Turn) error {
 			for _, peer := range f.nodes[1:4] {
 				n.core.Peers.Reset(n.now(), peer.self) // The votes are lost, so the node must fetch the entries.
 			}
-			n.Set(func() { n.IsCut, n.Incoming = false, frames }) // The test takes the place of the inbox.
+			n.Set(func() {
+				n.IsCut = false
+				n.Incoming = frames // The test takes the place of the inbox.
+			})
 			return nil
 		}))
-		for isNew, end := false, time.After(time.Minute); !isNew; {
+
+		end := time.After(time.Minute)
+		for isNew := false; !isNew; {
 			var frame p2p.Event
 			select {
 			case frame = <-frames:
 			case <-end:
 				t.Fatal("no frame adds an entry")
 			}
-			f.must(n.do(f.context(), func(Turn) error {
+
+			must.Do(t, n.do(f.context(), func(Turn) error {
 				before := n.core.Replica.Committed()
 				author := n.receive(frame)
 				isNew = n.core.Replica.Committed() > before
-				if isFree := author == ""; isFree != isNew || n.receive(frame) == "" {
-					t.Errorf("the frame adds an entry: %t, and is free: %t; its replay must not be free", isNew, isFree)
+				if isFree := author == ""; isFree != isNew {
+					t.Errorf("the frame adds an entry: %t, and is free: %t; want both or neither", isNew, isFree)
+				}
+
+				author = n.receive(frame)
+				if author == "" {
+					t.Error("the replay of the frame is free")
 				}
 				return nil
 			}))

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // signingSeries returns the values of a member's series, by "name label...". A histogram's value is its sum.
@@ -17,7 +18,7 @@ func (f *federation) signingSeries(n *testNode) map[string]float64 {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(n.SigningMetrics)
 	families, err := registry.Gather()
-	f.must(err)
+	must.Do(f.t, err)
 	series := make(map[string]float64)
 	for _, family := range families {
 		for _, m := range family.Metric {
@@ -38,11 +39,9 @@ func TestEachOutcomeIsCountedOnlyForALiveKey(t *testing.T) {
 			return signer.Verdict{Vote: signer.Later, Reason: FailedReason} // no failure, because it was interrupted
 		}
 	}
+
 	inFederationWith(t, nil, configure, func(t *testing.T, f *federation) {
-		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
-			_, err := n.EnsureKey(ctx, "key", KeySpec{})
-			return err
-		})
+		f.ensureKey("key")
 		n := f.nodes[0]
 		counter := func(s signer.State) string {
 			return "requests_total key " + strings.ReplaceAll(s.String(), " ", "_")
@@ -58,20 +57,27 @@ func TestEachOutcomeIsCountedOnlyForALiveKey(t *testing.T) {
 				t.Errorf("%s: series = %v, want %v", when, got, want)
 			}
 		}
+
 		status, err := n.RequestSigning(f.context(), signer.RequestParams{
-			Key: "key", Payload: signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)},
+			Key:     "key",
+			Payload: signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)},
 		})
-		f.must(err)
+		must.Do(t, err)
 		check("open")
+
 		_, err = n.CancelSigning(f.context(), status.ID)
-		f.must(err)
-		want["open_requests key"], want[counter(signer.Cancelled)] = 0, 1
+		must.Do(t, err)
+		want["open_requests key"] = 0
+		want[counter(signer.Cancelled)] = 1
 		check("cancelled")
 
-		status.Finished, want["duration_seconds key"] = status.Created+1500, 1.5
-		for _, status.State = range signer.Outcomes() {
-			for _, status.Key = range []string{"key", "invented"} {
-				f.must(n.do(f.context(), func(Turn) error {
+		status.Finished = status.Created + 1500
+		want["duration_seconds key"] = 1.5
+		for _, state := range signer.Outcomes() {
+			status.State = state
+			for _, key := range []string{"key", "invented"} {
+				status.Key = key
+				must.Do(t, n.do(f.context(), func(Turn) error {
 					n.handle(signer.Finished{Status: status})
 					return nil
 				}))

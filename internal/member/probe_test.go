@@ -13,11 +13,12 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/keys"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestProbeNeedsVotesAndNotOnlyConnections(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
-		f.must(f.nodes[0].Probe(f.context()))
+		must.Do(t, f.nodes[0].Probe(f.context()))
 		mute := func(isMute bool) {
 			for _, n := range f.nodes[2:4] {
 				n.Set(func() { n.IsMute = isMute })
@@ -33,7 +34,7 @@ func TestProbeNeedsVotesAndNotOnlyConnections(t *testing.T) {
 			}
 		}
 		mute(false)
-		f.must(f.nodes[0].Probe(f.context()))
+		must.Do(t, f.nodes[0].Probe(f.context()))
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/evidence"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A rigidNetwork cannot change its members.
@@ -20,7 +21,7 @@ func TestFailuresOfTheLoopShowInTheStatus(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		n := f.nodes[0]
 
-		f.must(n.do(f.context(), func(Turn) error {
+		must.Do(t, n.do(f.context(), func(Turn) error {
 			n.saveEvidence(new(evidence.Evidence))
 			n.network = rigidNetwork{n.network}
 			n.roster.isStale = true
@@ -29,7 +30,7 @@ func TestFailuresOfTheLoopShowInTheStatus(t *testing.T) {
 		f.pass()
 
 		status, err := n.Status(f.context())
-		f.must(err)
+		must.Do(t, err)
 		for _, want := range []string{"lacks a proof of cheating", "new members: no room"} {
 			if !strings.Contains(fmt.Sprint(status.Waits), want) {
 				t.Errorf("the waits are %v, want %q", status.Waits, want)

@@ -14,14 +14,21 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
+
+// ensureKey has the founders make a Bitcoin key without options.
+func (f *federation) ensureKey(name string) {
+	f.t.Helper()
+	f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
+		_, err := n.EnsureKey(ctx, name, KeySpec{})
+		return err
+	})
+}
 
 // messageRequest makes a key, and returns a request for its signature on a message.
 func (f *federation) messageRequest(message []byte) signer.RequestParams {
-	f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
-		_, err := n.EnsureKey(ctx, "key", KeySpec{})
-		return err
-	})
+	f.ensureKey("key")
 	return signer.RequestParams{Key: "key", Payload: signer.Payload{Kind: signer.BIP322, Data: message}}
 }
 
@@ -37,37 +44,52 @@ func inBackground(call func() error) chan error {
 // key waits, and a caller that gives up leaves nothing behind.
 func TestRequestsWaitInOrder(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
-		n, large := f.nodes[0], f.messageRequest(make([]byte, signer.MaxPayload-1))
-		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
-			_, err := n.EnsureKey(ctx, "other", KeySpec{})
-			return err
-		})
+		n := f.nodes[0]
+		large := f.messageRequest(make([]byte, signer.MaxPayload-1))
+		f.ensureKey("other")
 		n.Set(func() { n.IsMute = true })
 		small, keyed := large, large
-		small.Payload.Data, keyed.IdempotencyKey = []byte{1}, "first"
+		small.Payload.Data = []byte{1}
+		keyed.IdempotencyKey = "first"
 		request := func(ctx context.Context, p signer.RequestParams) chan error {
-			return inBackground(func() error { _, err := n.RequestSigning(ctx, p); return err })
+			return inBackground(func() error {
+				_, err := n.RequestSigning(ctx, p)
+				return err
+			})
 		}
+
+		// Three large requests leave no room for a fourth.
 		for _, p := range []signer.RequestParams{keyed, large, large} {
-			f.must(<-request(f.context(), p))
+			must.Do(t, <-request(f.context(), p))
 		}
 		short, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		first, impatient, last := request(f.context(), large), request(short, small), request(f.context(), small)
+		first := request(f.context(), large)
+		impatient := request(short, small)
+		last := request(f.context(), small)
+
 		err := <-impatient
-		if !errors.Is(err, context.DeadlineExceeded) || errors.As(err, new(*UnknownOutcomeError)) ||
-			!strings.Contains(err.Error(), "bring the approvals") {
-			t.Errorf("a call that gives up = %v, want a certain failure that names the wait", err)
+		if !errors.Is(err, context.DeadlineExceeded) || errors.As(err, new(*UnknownOutcomeError)) {
+			t.Fatalf("a call that gives up = %v, want a certain failure", err)
 		}
+		if !strings.Contains(err.Error(), "bring the approvals") {
+			t.Errorf("a call that gives up = %v, want it to name the wait", err)
+		}
+
+		// A retry and a request for another key both pass the queue.
 		status, err := n.RequestSigning(f.context(), keyed)
-		f.must(err)
+		must.Do(t, err)
 		synctest.Wait()
-		if waiting := n.view.queues.requests[requestClass{key: "key"}].Len(); len(first)+len(last) > 0 || waiting != 2 {
-			t.Fatalf("%d calls are in line, want 2", waiting)
+		if ended := len(first) + len(last); ended > 0 {
+			t.Fatalf("%d queued calls have ended, want none", ended)
 		}
-		f.must(<-request(f.context(), signer.RequestParams{Key: "other", Payload: small.Payload}))
+		if waiting := n.view.queues.requests[requestClass{key: "key"}].Len(); waiting != 2 {
+			t.Fatalf("%d calls are queued, want 2", waiting)
+		}
+		must.Do(t, <-request(f.context(), signer.RequestParams{Key: "other", Payload: small.Payload}))
+
 		_, err = n.CancelSigning(f.context(), status.ID)
-		f.must(errors.Join(err, <-first, <-last))
+		must.Do(t, errors.Join(err, <-first, <-last))
 	})
 }
 
@@ -109,26 +131,31 @@ func withSink(t *testing.T, test func(t *testing.T, f *federation)) {
 // calls are not slowed to one a second.
 func TestStatementsWaitForRoom(t *testing.T) {
 	withSink(t, func(t *testing.T, f *federation) {
-		n, ctx, results := f.nodes[0], f.context(), make(chan error, 600)
+		n := f.nodes[0]
+		ctx := f.context()
+		results := make(chan error, 600)
 		submit := func() error {
 			return n.SubmitUntil(ctx, "sink", nil, func(bool) (bool, error) { return false, nil })
 		}
+
 		n.Set(func() { n.IsMute = true })
 		for range cap(results) {
 			go func() { results <- submit() }()
 		}
 		synctest.Wait()
 		if n.view.queues.acts.Len() == 0 {
-			t.Error("no call is in line")
+			t.Error("no call is queued")
 		}
+
 		n.Set(func() { n.IsMute = false })
 		for range cap(results) {
-			f.must(<-results)
+			must.Do(t, <-results)
 		}
+
 		f.pass()
 		start := time.Now()
 		for range 100 {
-			f.must(submit())
+			must.Do(t, submit())
 		}
 		if took := time.Since(start); took > time.Second {
 			t.Errorf("100 sequential statements took %v on a network without delay", took)
@@ -139,7 +166,8 @@ func TestStatementsWaitForRoom(t *testing.T) {
 // TestProposalsWaitForQuota checks rule R6: each way to open a proposal waits, and a withdrawal passes them.
 func TestProposalsWaitForQuota(t *testing.T) {
 	withSink(t, func(t *testing.T, f *federation) {
-		n, ctx := f.nodes[0], f.context()
+		n := f.nodes[0]
+		ctx := f.context()
 		change := Change{Module: "sink", Body: []byte{1}}
 		open := func(id string, body []byte) chan error {
 			return inBackground(func() error {
@@ -147,17 +175,23 @@ func TestProposalsWaitForQuota(t *testing.T) {
 				return err
 			})
 		}
-		large, opened := open("large", make([]byte, replica.MaxOpenBytes)), open("small", []byte{2})
-		approved := inBackground(func() error { _, err := n.Approve(ctx, Approval{Change: change}); return err })
+
+		large := open("large", make([]byte, replica.MaxOpenBytes))
+		opened := open("small", []byte{2})
+		approved := inBackground(func() error {
+			_, err := n.Approve(ctx, Approval{Change: change})
+			return err
+		})
 		for range 4 { // The rate limit delays the large proposal.
 			f.pass()
 		}
-		f.must(<-large)
+		must.Do(t, <-large)
 		if len(approved)+len(opened) > 0 {
 			t.Fatal("a call has ended while the quota was used up")
 		}
-		f.must(n.Withdraw(ctx, 1))
-		f.must(errors.Join(<-approved, <-opened))
+
+		must.Do(t, n.Withdraw(ctx, 1))
+		must.Do(t, errors.Join(<-approved, <-opened))
 		if p, err := n.Proposal(ctx, 2); err != nil || p.Body[0] != 2 {
 			t.Errorf("the next proposal has the body %v, %v; want that of the first caller", p.Body, err)
 		}

@@ -10,11 +10,14 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-func (n *testNode) saveApprovals(lines []byte) (err error) {
+func (n *testNode) saveApprovals(lines []byte) error {
+	var err error
 	n.Set(func() {
-		if err = n.approvalsErr; err == nil {
+		err = n.approvalsErr
+		if err == nil {
 			n.approvals = append(n.approvals, lines...)
 		}
 	})
@@ -33,12 +36,18 @@ func TestNothingIsSignedWithoutARecord(t *testing.T) {
 			return signer.Verdict{Vote: signer.Approve}
 		}
 	}
+
 	inFederationWith(t, nil, configure, func(t *testing.T, f *federation) {
-		proposer, n, p := f.nodes[0], f.nodes[1], f.messageRequest([]byte("message"))
+		proposer, n := f.nodes[0], f.nodes[1]
+		p := f.messageRequest([]byte("message"))
 		proposer.isFull.Store(true)
 		n.isFull.Store(true)
 		f.pass()
-		signed := inBackground(func() error { _, err := proposer.Sign(f.context(), p); return err })
+
+		signed := inBackground(func() error {
+			_, err := proposer.Sign(f.context(), p)
+			return err
+		})
 		wantWait := func(n *testNode, text string, requests int) {
 			t.Helper()
 			f.pass()
@@ -49,24 +58,38 @@ func TestNothingIsSignedWithoutARecord(t *testing.T) {
 			}
 		}
 		wantWait(proposer, "frees disk space", 0)
+
 		proposer.isFull.Store(false)
 		wantWait(n, "frees disk space", 1)
+
 		n.Set(func() { n.approvalsErr = errors.New("read-only") })
 		n.isFull.Store(false)
 		wantWait(n, "read-only", 1)
+
 		n.Set(func() { n.approvalsErr = nil })
-		f.must(<-signed)
+		must.Do(t, <-signed)
 
 		f.pass()
 		var line ApprovalLine
-		f.must(json.Unmarshal(n.approvals, &line))
-		hash := fmt.Sprintf("%x", sha256.Sum256(p.Payload.Data))
-		if line.Time.IsZero() || line.Proposer != "node0" || line.Key != "key" || line.SHA256 != hash ||
-			strings.Trim(line.Digest, "0") == "" {
-			t.Errorf("record = %s, want the request of node0 with the hash %s", n.approvals, hash)
+		must.Do(t, json.Unmarshal(n.approvals, &line))
+		if line.Time.IsZero() {
+			t.Errorf("record = %s, want a time", n.approvals)
 		}
-		if len(f.nodes[3].approvals) > 0 || n.Member.disk.waits() != nil {
-			t.Error("a refusal was recorded, or the wait has not ended")
+		if line.Proposer != "node0" || line.Key != "key" {
+			t.Errorf("record = %s, want the request of node0 for the key", n.approvals)
+		}
+		if want := fmt.Sprintf("%x", sha256.Sum256(p.Payload.Data)); line.SHA256 != want {
+			t.Errorf("recorded hash = %s, want %s", line.SHA256, want)
+		}
+		if strings.Trim(line.Digest, "0") == "" {
+			t.Errorf("record = %s, want a digest", n.approvals)
+		}
+
+		if got := f.nodes[3].approvals; len(got) > 0 {
+			t.Errorf("the member that has refused has recorded %s, want nothing", got)
+		}
+		if waits := n.Member.disk.waits(); waits != nil {
+			t.Errorf("waits = %v, want none", waits)
 		}
 	})
 }
@@ -81,11 +104,15 @@ func TestOneProposerCannotFillTheRecord(t *testing.T) {
 	}
 	inFederationWith(t, nil, configure, func(t *testing.T, f *federation) {
 		p := f.messageRequest([]byte("message"))
-		sign := func(n *testNode) error { _, err := n.Sign(f.context(), p); return err }
-		f.must(sign(f.nodes[0]))
+		sign := func(n *testNode) error {
+			_, err := n.Sign(f.context(), p)
+			return err
+		}
+
+		must.Do(t, sign(f.nodes[0]))
 		if sign(f.nodes[0]) == nil {
 			t.Error("a request beyond the proposer's share was signed")
 		}
-		f.must(sign(f.nodes[1]))
+		must.Do(t, sign(f.nodes[1]))
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestOperatorWaitsBehindNoToken checks rule G6, also for an operator that has had to wait for its own reserve.
@@ -32,7 +33,7 @@ func testOperatorPassesToken(t *testing.T, tokenApproves bool) {
 		byToken.Credential = "builder"
 		byToken.Approve = tokenApproves
 		for range 3 {
-			f.must(<-request(byToken))
+			must.Do(f.t, <-request(byToken))
 		}
 		waiting := request(byToken)
 
@@ -42,7 +43,7 @@ func testOperatorPassesToken(t *testing.T, tokenApproves bool) {
 		byOperator.Approve = true
 		byOperator.Payload.Data = make([]byte, signer.MaxPayload-2)
 		first, err := n.RequestSigning(f.context(), byOperator)
-		f.must(err)
+		must.Do(f.t, err)
 
 		byOperator.Payload.Data = make([]byte, 1000)
 		second := request(byOperator)
@@ -51,12 +52,12 @@ func testOperatorPassesToken(t *testing.T, tokenApproves bool) {
 		}
 
 		_, err = n.CancelSigning(f.context(), first.ID)
-		f.must(err)
+		must.Do(f.t, err)
 		f.pass()
 		if len(second) == 0 {
 			t.Fatal("the operator still waits, although its reserve is free")
 		}
-		f.must(<-second)
+		must.Do(f.t, <-second)
 		if len(waiting) > 0 {
 			t.Error("the token's call has returned, although only the reserve was free")
 		}

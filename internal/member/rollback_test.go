@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/consensus"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestForgottenVoteEndsOldConsent checks rule A10 for each explanation of a vote that the database lacks.
@@ -35,7 +36,7 @@ func TestForgottenVoteEndsOldConsent(t *testing.T) {
 			n := f.nodes[i]
 			request.Payload.Data = []byte(n.Card.Name)
 			_, err := n.RequestSigning(f.context(), request)
-			f.must(err)
+			must.Do(t, err)
 
 			_ = n.do(f.context(), func(t Turn) error { // The next call reports a halt.
 				t.Effects.Out = append(t.Effects.Out, test.event)
@@ -66,14 +67,14 @@ func TestForcedMemberShowsAForgottenVoteInItsStatus(t *testing.T) {
 	inFederation(t, func(t *testing.T, f *federation) {
 		n := f.nodes[0]
 
-		f.must(n.do(f.context(), func(t Turn) error {
+		must.Do(t, n.do(f.context(), func(t Turn) error {
 			t.Effects.Out = append(t.Effects.Out, consensus.Older{Forced: true})
 			return nil
 		}))
 		f.pass()
 
 		status, err := n.Status(f.context())
-		f.must(err)
+		must.Do(t, err)
 		if want := "old copy"; !strings.Contains(fmt.Sprint(status.Waits), want) {
 			t.Errorf("the waits are %v, want %q", status.Waits, want)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestStuckCeremonyNamesWhoOwesAStep checks rule R10 for a member that nobody has asked for a report before.
@@ -45,7 +46,7 @@ func TestStalledLogSuggestsNoRemoval(t *testing.T) {
 			f.nodes[0].Incoming <- p2p.PeerDown{ID: f.nodes[3].Card.NodeID()}
 			f.pass()
 			if want > 0 {
-				f.must(f.nodes[0].Probe(f.context())) // the absent member may lead a round
+				must.Do(t, f.nodes[0].Probe(f.context())) // the absent member may lead a round
 			}
 			r, err := f.nodes[0].Report(f.context())
 			if err != nil || len(r.Notices) != want || (want == 0 && r.HealthWait.Reason != replica.WaitCommand) {
@@ -72,11 +73,9 @@ func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
 			return signer.Verdict{Vote: signer.Later, Reason: FailedReason}
 		}
 	}
+
 	inFederationWith(t, nil, configure, func(t *testing.T, f *federation) {
-		f.each(f.nodes[:4], func(ctx context.Context, n *testNode) error {
-			_, err := n.EnsureKey(ctx, "key", KeySpec{})
-			return err
-		})
+		f.ensureKey("key")
 		failures := func() float64 { return f.signingSeries(f.nodes[0])["validator_failures_total key"] }
 		for _, want := range []bool{true, false, true} {
 			before := failures()
@@ -85,8 +84,9 @@ func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
 				Payload:  signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)},
 				Deadline: time.Now().Add(time.Minute).UnixMilli(),
 			})
+
 			r, err := f.nodes[0].Report(f.context())
-			f.must(err)
+			must.Do(t, err)
 			if r.HasValidatorFailed != want {
 				t.Errorf("step %d: HasValidatorFailed = %t, want %t", step.Load(), !want, want)
 			}
@@ -95,10 +95,12 @@ func TestFailedValidatorIsDiagnosedUntilItAnswers(t *testing.T) {
 			}
 			step.Add(1)
 		}
+
 		p := signer.RequestParams{Key: "key", Payload: signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)}}
-		for _, p.Context = range [][]byte{nil, []byte("good")} {
+		for _, requestContext := range [][]byte{nil, []byte("good")} {
+			p.Context = requestContext
 			_, err := f.nodes[0].RequestSigning(f.context(), p)
-			f.must(err)
+			must.Do(t, err)
 			synctest.Wait()
 		}
 		if r, err := f.nodes[0].Report(f.context()); !r.HasValidatorFailed {

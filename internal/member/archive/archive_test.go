@@ -136,7 +136,10 @@ func TestFaultyAuthorPushesOutOnlyItsOwnProposals(t *testing.T) {
 	const last = 1500
 	for id := module.ProposalID(3); id <= last; id++ {
 		// Every other proposal is by this member, without a receipt.
-		author := []module.MemberID{"faulty", "self"}[id%2]
+		author := module.MemberID("faulty")
+		if id%2 == 1 {
+			author = "self"
+		}
 		b.decide(replica.Proposal{ID: id, Author: author, Body: make([]byte, MaxBody)})
 	}
 	b.decide(replica.Proposal{ID: last + 1, Author: "faulty", Body: make([]byte, MaxBody+1)})
@@ -201,7 +204,9 @@ func TestWrongClockDoesNotShortenTheRetention(t *testing.T) {
 	b.decide(b.send("decided", 1))
 	b.send("unanswered", 2)
 	b.jump = 100 * Retention
-	for _, b.date = range []int64{0, 10 * Retention, 11*Retention - 1, 11 * Retention} {
+
+	for _, date := range []int64{0, 10 * Retention, 11*Retention - 1, 11 * Retention} {
+		b.date = date
 		b.restart()
 		b.observe()
 		for _, id := range []string{"decided", "unanswered"} {

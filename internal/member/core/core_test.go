@@ -51,6 +51,7 @@ func newFederation(t testing.TB, n int, modules ...func(i int) module.Instance) 
 		aux := func() [32]byte { return [32]byte{} }
 		cards = append(cards, must.Get(membership.NewCard(secrets[i], fmt.Sprint("m", i), 0, nil, aux)))
 	}
+
 	specs := core.BuiltinModules()
 	for _, instance := range modules {
 		specs = append(specs, membership.ModuleSpec{Name: instance(0).Module.Name(), Version: 1})
@@ -66,8 +67,10 @@ func newFederation(t testing.TB, n int, modules ...func(i int) module.Instance) 
 			cfg.Modules = append(cfg.Modules, instance(i))
 		}
 		if f.invitation != nil && len(records) == 0 {
-			cfg.Invitation, cfg.Restored = f.invitation, i < n
+			cfg.Invitation = f.invitation
+			cfg.Restored = i < n
 		}
+
 		c, fx, err := core.New(f.Now, cfg, records)
 		if err != nil {
 			t.Fatalf("start member %d: %v", i, err)
@@ -79,6 +82,7 @@ func newFederation(t testing.TB, n int, modules ...func(i int) module.Instance) 
 		}
 		return &member{c}, fx
 	}
+
 	f.Send = func(from, to int, e protocols.Envelope) {
 		for channel, p := range channels {
 			if p == e.Protocol {
@@ -86,7 +90,9 @@ func newFederation(t testing.TB, n int, modules ...func(i int) module.Instance) 
 			}
 		}
 	}
-	f.Out, f.newcomer = f.handle, cards[n]
+	f.Out = f.handle
+	f.newcomer = cards[n]
+
 	for i := range n {
 		f.Start(i)
 	}
@@ -162,7 +168,7 @@ func TestOneKeySignsAfterFoundingHandoverAndRestart(t *testing.T) {
 	if got := f.Nodes[0].M.Replica.Committee().Number; got != 2 {
 		t.Fatalf("committee after the rotation = %d, want 2", got)
 	}
-	f.wantSignature(key, "after a switch")
+	f.wantSignature(key, "after a handover")
 
 	for i := range f.Nodes {
 		f.Stop(i)

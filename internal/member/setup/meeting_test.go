@@ -17,11 +17,13 @@ import (
 
 func TestFounderLearnsThatTheMeetingHasAnotherRelease(t *testing.T) {
 	var f Founder
-	f.Dir, f.Passphrase = datadir.Dir(t.TempDir()), []byte("only for tests")
+	f.Dir = datadir.Dir(t.TempDir())
+	f.Passphrase = []byte("only for tests")
 	f.Network.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
 	if _, err := f.Dir.Init("bob", "", f.Network, f.Passphrase, keystore.WorkFast); err != nil {
 		t.Fatal(err)
 	}
+
 	host, err := f.listen(t.Context(), ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), true)
 	if err != nil {
 		t.Fatal(err)
@@ -32,6 +34,7 @@ func TestFounderLearnsThatTheMeetingHasAnotherRelease(t *testing.T) {
 	if code.scheme, code.address, err = f.addressOf(host); err != nil {
 		t.Fatal(err)
 	}
+
 	if err := f.Enter(t.Context(), code.String()); !errors.Is(err, errOtherRelease) {
 		t.Errorf("Enter = %v, want %v", err, errOtherRelease)
 	}

@@ -69,12 +69,16 @@ func newSample(t testing.TB) *sample {
 		}
 	}
 	x.rewrite = append(x.rewrite, protocols.Record{Key: "large"})
+
 	must.Do(t, s.SavePeer("bob", []byte("/ip4/127.0.0.1/tcp/1")))
 	must.Do(t, s.Write(first))
 	must.Do(t, s.Write(put("vote/15", "second round")))
-	x.before, x.previous = dump(t, s), image(t, dir)
+	x.before = dump(t, s)
+	x.previous = image(t, dir)
+
 	must.Do(t, s.Write([]protocols.Record{{Key: "approval"}}))
-	x.want, x.image = dump(t, s), image(t, dir)
+	x.want = dump(t, s)
+	x.image = image(t, dir)
 	must.Do(t, s.view(func(tx *bolt.Tx) error {
 		if stats := tx.Bucket([]byte(bucketRecords)).Stats(); stats.BranchPageN == 0 || stats.LeafOverflowN == 0 {
 			return fmt.Errorf("the sample lacks a branch or an overflow page: %+v", stats)
@@ -82,6 +86,7 @@ func newSample(t testing.TB) *sample {
 		x.image = x.image[:tx.Size()+pageSize] // one page of the unused end is enough
 		return nil
 	}))
+
 	must.Do(t, s.Write(x.rewrite))
 	x.rewritten = dump(t, s)
 	return x
@@ -103,10 +108,12 @@ func (x *sample) try(t *testing.T, damage string, damaged []byte) {
 		}
 		return
 	}
+
 	x.harmless++
 	if got := dump(t, s); !maps.Equal(got, x.want) {
 		t.Fatalf("%s: it opens with entries %.20q, want %.20q", damage, got, x.want)
 	}
+
 	if err := s.Write(x.rewrite); err != nil {
 		t.Fatalf("%s: it opens, but the next write fails: %v", damage, err)
 	}
@@ -179,10 +186,14 @@ func (x *sample) structure(t *testing.T) []bool {
 func TestFlippedBitIsRefusedOrHarmless(t *testing.T) {
 	t.Parallel()
 	x := newSample(t)
-	for at, structure := range x.structure(t) {
-		sampled := at%(sectorSize-1) == 0 || (structure && at%3 == 0) || (level.AtLeast(level.Long) && at%31 == 0)
+	isLong := level.AtLeast(level.Long)
+
+	for at, isStructure := range x.structure(t) {
+		standsForSector := at%(sectorSize-1) == 0
+		standsForStructure := isStructure && at%3 == 0
+		isSampled := standsForSector || standsForStructure || (isLong && at%31 == 0)
 		for bit := range 8 {
-			if (sampled && bit == at/3%8) || (level.AtLeast(level.Long) && structure) {
+			if (isSampled && bit == at/3%8) || (isLong && isStructure) {
 				damaged := bytes.Clone(x.image)
 				damaged[at] ^= 1 << bit
 				x.try(t, fmt.Sprintf("bit %d of byte %d flipped", bit, at), damaged)
@@ -213,11 +224,12 @@ func TestLostOrMisplacedPageIsRefusedOrHarmless(t *testing.T) {
 
 // A lost write of a leaf leaves entries that each have a valid checksum.
 func TestMissingOrOutdatedEntryIsRefused(t *testing.T) {
-	for name, e := range map[string]entry{
+	tests := map[string]entry{
 		"missing":     newEntry(bucketRecords, "vote", nil),
 		"outdated":    newEntry(bucketRecords, "vote", []byte("first")),
 		"resurrected": newEntry(bucketRecords, "approval", []byte("yes")),
-	} {
+	}
+	for name, e := range tests {
 		dir := t.TempDir()
 		s := mustOpen(t, dir)
 		must.Do(t, s.Write(append(put("vote", "first"), put("approval", "yes")...)))
@@ -253,6 +265,7 @@ func TestPowerFailureDuringACommitStillStarts(t *testing.T) {
 	if native.Uint64(x.image[first+txIDOffset:]) > native.Uint64(x.image[second+txIDOffset:]) {
 		first, second = second, first
 	}
+
 	disk := append(bytes.Clone(x.previous), make([]byte, len(x.image))...)
 	try := func(when string, allowed ...map[string]string) {
 		s, err := Open(folderWith(t, disk), alice)
@@ -277,9 +290,11 @@ func TestPowerFailureDuringACommitStillStarts(t *testing.T) {
 		try(fmt.Sprintf("that leaves garbage in page %d", at/pageSize), allowed...)
 		copy(disk[at:], x.image[at:at+pageSize])
 	}
+
 	for at := metaPages * pageSize; at < len(x.image); at += pageSize {
 		tear(at, sectorSize, x.before)
 	}
+
 	tear(first, 8, x.before, x.want)
 	tear(second, 8, x.want)
 }
@@ -310,7 +325,7 @@ func TestFileChangedWhileOpenStopsTheStore(t *testing.T) {
 		_, err = f.WriteAt(data, int64(at))
 		return errors.Join(err, f.Close())
 	}
-	for name, change := range map[string]func(path string, older []byte) error{
+	changes := map[string]func(path string, older []byte) error{
 		"deleted":        func(path string, _ []byte) error { return os.Remove(path) },
 		"folder deleted": func(path string, _ []byte) error { return os.RemoveAll(filepath.Dir(path)) },
 		"emptied":        func(path string, _ []byte) error { return os.Truncate(path, 0) },
@@ -320,16 +335,20 @@ func TestFileChangedWhileOpenStopsTheStore(t *testing.T) {
 		"replaced": func(path string, older []byte) error {
 			return errors.Join(os.WriteFile(path+".new", older, 0o600), os.Rename(path+".new", path))
 		},
-	} {
-		for call, notice := range map[string]func(*Store) error{
-			"Write":     func(s *Store) error { return s.Write(put("a", "3")) },
-			"idle Sync": (*Store).Sync,
-		} {
+	}
+	calls := map[string]func(*Store) error{
+		"Write":     func(s *Store) error { return s.Write(put("a", "3")) },
+		"idle Sync": (*Store).Sync,
+	}
+
+	for name, change := range changes {
+		for call, notice := range calls {
 			t.Run(name+"/"+call, func(t *testing.T) {
 				dir := t.TempDir()
 				s := mustOpen(t, dir)
 				older := image(t, dir)
 				must.Do(t, s.Write(put("a", "2")))
+
 				must.Do(t, change(filepath.Join(dir, File), older))
 				for _, err := range []error{notice(s), s.Write(putDeferred("a", "4")), s.Close()} {
 					if !isRefusal(err) {

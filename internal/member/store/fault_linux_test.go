@@ -37,7 +37,8 @@ func newFaulty(t *testing.T, dir string) *faulty {
 
 // write commits one more record.
 func (f *faulty) write(size int) error {
-	key, value := fmt.Sprintf("k/%04d", len(f.want)), fmt.Sprint(len(f.want), strings.Repeat("x", size))
+	key := fmt.Sprintf("k/%04d", len(f.want))
+	value := fmt.Sprint(len(f.want), strings.Repeat("x", size))
 	err := f.Write([]protocols.Record{{Key: key, Value: []byte(value)}})
 	if err == nil {
 		f.want[key] = value

@@ -10,11 +10,7 @@ import (
 // TestShelvedRecordsAreReadOnDemand checks that a shelf shows committed, deferred and unwritten changes, and that Load
 // leaves it on the disk.
 func TestShelvedRecordsAreReadOnDemand(t *testing.T) {
-	s, err := Open(t.TempDir(), []byte("owner"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = s.Close() })
+	s := mustOpen(t, t.TempDir())
 	put := func(key, value string) protocols.Record {
 		return protocols.Record{Key: protocols.ShelfPrefix + key, Value: []byte(value), Deferred: true}
 	}
@@ -22,16 +18,19 @@ func TestShelvedRecordsAreReadOnDemand(t *testing.T) {
 		return protocols.Record{Key: protocols.ShelfPrefix + key, Deferred: true}
 	}
 	ordinary := protocols.Record{Key: "~~", Value: []byte("ordinary")}
-	for _, batch := range [][]protocols.Record{
+
+	batches := [][]protocols.Record{
 		{put("a", "a1"), put("b", "b1"), put("c", "c1"), put("d", "d1"), ordinary},
 		{drop("b"), put("e", "e2")},
-	} {
+	}
+	for _, batch := range batches {
 		if err := s.Write(batch); err != nil {
 			t.Fatal(err)
 		}
 	}
 	unwritten := []protocols.Record{drop("c"), put("d", "d3"), put("f", "f3"), put("g", "g3"), drop("g"), ordinary}
 	shelf := protocols.Shelf(s.Seek).After(unwritten)
+
 	var got []string
 	for r, _ := shelf(""); r.Key != ""; r, _ = shelf(r.Key + "\x00") {
 		got = append(got, string(r.Value))
@@ -39,6 +38,7 @@ func TestShelvedRecordsAreReadOnDemand(t *testing.T) {
 	if want := []string{"a1", "d3", "e2", "f3"}; !slices.Equal(got, want) {
 		t.Errorf("the shelf holds %q, want %q", got, want)
 	}
+
 	if records, err := s.Load(); len(records) != 1 || records[0].Key != ordinary.Key {
 		t.Errorf("Load = %v, %v; want only the ordinary record", records, err)
 	}

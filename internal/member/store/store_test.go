@@ -82,14 +82,22 @@ func TestLoadReturnsRecordsInOrderAfterReopening(t *testing.T) {
 	must.Do(t, s.Write([]protocols.Record{{Key: "c", Value: []byte{}}, {Key: "b", Value: []byte("2")}}))
 	must.Do(t, s.Write(append(put("a", "1"), protocols.Record{Key: "b"})))
 	must.Do(t, s.Close())
+
 	got, err := mustOpen(t, dir).Load()
-	if err != nil || len(got) != 2 || string(got[0].Value) != "1" || got[1].Key != "c" || got[1].Value == nil {
-		t.Fatalf("Load() = %v, %v; want a=1 and an empty c", got, err)
+	must.Do(t, err)
+	if len(got) != 2 {
+		t.Fatalf("Load() = %v, want two records", got)
+	}
+	if string(got[0].Value) != "1" {
+		t.Errorf("the first record = %v, want a=1", got[0])
+	}
+	if got[1].Key != "c" || got[1].Value == nil {
+		t.Errorf("the second record = %v, want an empty c", got[1])
 	}
 }
 
 func TestDeferredRecordsAreWrittenWithTheNextCommit(t *testing.T) {
-	for name, commit := range map[string]func(*Store) error{
+	commits := map[string]func(*Store) error{
 		"a record that is not deferred": func(s *Store) error { return s.Write([]protocols.Record{{Key: "x"}}) },
 		"a mixed batch": func(s *Store) error {
 			return s.Write([]protocols.Record{{Key: "x", Deferred: true}, {Key: "y"}})
@@ -109,13 +117,16 @@ func TestDeferredRecordsAreWrittenWithTheNextCommit(t *testing.T) {
 			synctest.Wait()
 			return nil
 		},
-	} {
+	}
+
+	for name, commit := range commits {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				dir := t.TempDir()
 				s := mustOpen(t, dir)
 				must.Do(t, s.Write(put("a", "old")))
 				before := image(t, dir)
+
 				must.Do(t, s.Write(putDeferred("a", "newer")))
 				last := putDeferred("a", "newest")
 				must.Do(t, s.Write(last))
@@ -123,6 +134,7 @@ func TestDeferredRecordsAreWrittenWithTheNextCommit(t *testing.T) {
 				if !bytes.Equal(image(t, dir), before) {
 					t.Error("deferred writes changed the file before a commit")
 				}
+
 				must.Do(t, commit(s))
 				wantRecords(t, "after "+name, image(t, dir), map[string]string{"a": "newest"})
 			})
@@ -186,7 +198,8 @@ func TestRefusedWriteChangesNothing(t *testing.T) {
 
 func TestLargeWritesSurviveKills(t *testing.T) {
 	t.Parallel()
-	dir, want := t.TempDir(), make(map[string]string)
+	dir := t.TempDir()
+	want := make(map[string]string)
 	for _, keys := range [][]string{{"a", "b"}, {"c"}} {
 		s := mustOpen(t, dir)
 		for _, key := range keys {
@@ -203,14 +216,19 @@ func TestIntactDatabaseIsNeverRefused(t *testing.T) {
 	t.Parallel()
 	rounds := level.Pick(21, 40, 400)
 	intN := rand.New(rand.NewPCG(1, 2)).IntN
-	dir, scratch, want := t.TempDir(), t.TempDir(), make(map[string]string)
+	dir, scratch := t.TempDir(), t.TempDir()
+	want := make(map[string]string)
 	s := mustOpen(t, dir)
+
 	for round := range rounds {
 		var batch []protocols.Record
-		first, count, deletes := intN(400), intN(400), intN(2) == 0
-		if round%20 == 19 {
-			first, count, deletes = 0, 800, true // nearly everything
+		first, count := intN(400), intN(400)
+		deletes := intN(2) == 0
+		if round%20 == 19 { // Delete nearly everything.
+			first, count = 0, 800
+			deletes = true
 		}
+
 		for i := first; i < first+count; i++ {
 			key := fmt.Sprintf("%04d%s", i, strings.Repeat("k", i%300)) // long keys make the tree deep
 			switch {
@@ -223,6 +241,7 @@ func TestIntactDatabaseIsNeverRefused(t *testing.T) {
 				batch = append(batch, put(key, want[key])...)
 			}
 		}
+
 		must.Do(t, s.Write(batch))
 		must.Do(t, os.WriteFile(filepath.Join(scratch, File), image(t, dir), 0o600))
 		if got, err := Read(scratch); err != nil || !maps.Equal(asMap(got.Records), want) {
@@ -233,7 +252,10 @@ func TestIntactDatabaseIsNeverRefused(t *testing.T) {
 
 func TestPeersAreSavedAndForgotten(t *testing.T) {
 	s := mustOpen(t, t.TempDir())
-	must.Do(t, errors.Join(s.SavePeer("bob", []byte("b")), s.SavePeer("carol", []byte("c")), s.SavePeer("bob", []byte{})))
+	must.Do(t, s.SavePeer("bob", []byte("b")))
+	must.Do(t, s.SavePeer("carol", []byte("c")))
+	must.Do(t, s.SavePeer("bob", []byte{}))
+
 	if got, err := s.LoadPeers(); err != nil || len(got) != 1 || string(got["carol"]) != "c" {
 		t.Errorf("LoadPeers() = %q, %v; want only carol", got, err)
 	}
@@ -252,7 +274,8 @@ func TestClosedStoreReturnsErrors(t *testing.T) {
 
 // BenchmarkCommit writes one record of the size of a vote and waits for the disk.
 func BenchmarkCommit(b *testing.B) {
-	s, vote := mustOpen(b, b.TempDir()), put("vote", strings.Repeat("v", 130))
+	s := mustOpen(b, b.TempDir())
+	vote := put("vote", strings.Repeat("v", 130))
 	for b.Loop() {
 		must.Do(b, s.Write(vote))
 	}

@@ -43,14 +43,16 @@ func TestKilledWhileChanging(t *testing.T) {
 		if err := Create(dir, seed, oldPhrase, WorkFast); err != nil {
 			t.Fatal(err)
 		}
+
 		cmd := exec.Command(os.Args[0])
 		cmd.Env = append(os.Environ(), "KEYSTORE_KILL_AT="+strconv.Itoa(step), "KEYSTORE_DIR="+dir)
 		out, err := cmd.CombinedOutput()
-		exit := (*exec.ExitError)(nil)
+		var exit *exec.ExitError
 		killed := errors.As(err, &exit) && exit.Sys().(syscall.WaitStatus).Signal() == syscall.SIGKILL
 		if err != nil && !killed {
 			t.Fatalf("step %d: %v\n%s", step, err, out)
 		}
+
 		phrase, which := oldPhrase, "old"
 		got, err := Open(dir, phrase)
 		if errors.Is(err, ErrPassphrase) {
@@ -61,6 +63,7 @@ func TestKilledWhileChanging(t *testing.T) {
 			t.Fatalf("Open after a kill at step %d = %x, %v; want the seed", step, got, err)
 		}
 		opened[which]++
+
 		if err := ChangePassphrase(dir, phrase, []byte("the third passphrase"), WorkFast); err != nil {
 			t.Fatalf("ChangePassphrase after a kill at step %d: %v", step, err)
 		}
@@ -72,6 +75,7 @@ func TestKilledWhileChanging(t *testing.T) {
 			break
 		}
 	}
+
 	if opened["old"] < 3 || opened["new"] < 2 {
 		t.Errorf("passphrases that opened the seed = %v, want the old at least 3 times and the new twice", opened)
 	}

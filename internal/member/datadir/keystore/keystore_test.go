@@ -77,12 +77,14 @@ func TestMissingExposedOrDamagedSeedIsRefused(t *testing.T) {
 		{"truncated", func(dir string) error { return os.Truncate(filepath.Join(dir, FileName), 100) }, ErrDamaged},
 		{"empty", func(dir string) error { return os.Truncate(filepath.Join(dir, FileName), 0) }, ErrDamaged},
 	}
+
 	for _, r := range rows {
 		t.Run(r.name, func(t *testing.T) {
 			dir := create(t)
 			if err := Check(dir); err != nil {
 				t.Fatalf("Check of an intact seed: %v", err)
 			}
+
 			if err := r.spoil(dir); err != nil {
 				t.Fatal(err)
 			}

@@ -44,9 +44,11 @@ func save(t *testing.T, dir, copyPath string, file *recovery.File) Status {
 }
 
 func TestNewerFileReplacesOlderFileButNeverTheReverse(t *testing.T) {
-	dir, copyPath := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
+	dir := t.TempDir()
+	copyPath := filepath.Join(t.TempDir(), "copy.json")
 	_, older := load(t, "older.json")
 	text, newer := load(t, "recovery.json")
+
 	for _, file := range []*recovery.File{older, newer, older} {
 		if status := save(t, dir, copyPath, file); status.CopyErr != nil {
 			t.Fatalf("saving serial number %d: the copy has failed: %v", file.Serial, status.CopyErr)
@@ -62,17 +64,21 @@ func TestNewerFileReplacesOlderFileButNeverTheReverse(t *testing.T) {
 	wantContent(t, copyPath, text, "the newer file")
 }
 
-// Founders that have all lost their databases can found the same federation again, with other keys.
+// Founders that have all lost their databases can create the same federation again, with other keys.
 func TestFileWithOtherKeysIsNeverDestroyed(t *testing.T) {
-	dir, copyPath := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
+	dir := t.TempDir()
+	copyPath := filepath.Join(t.TempDir(), "copy.json")
 	text, original := load(t, "older.json")
 	_, refounded := load(t, "foreign.json")
-	refounded.Federation, refounded.Serial = original.Federation, original.Serial+1
+	refounded.Federation = original.Federation
+	refounded.Serial = original.Serial + 1
+
 	save(t, dir, copyPath, original)
 	if status := save(t, dir, copyPath, refounded); !errors.Is(status.CopyErr, ErrForeign) {
 		t.Errorf("copying over a file with other keys = %v, want %v", status.CopyErr, ErrForeign)
 	}
 	wantContent(t, copyPath, text, "the original file")
+
 	aside, err := filepath.Glob(filepath.Join(dir, "recovery-replaced-*.json"))
 	if err != nil || len(aside) != 1 {
 		t.Fatalf("the files that were set aside = %q, %v, want one", aside, err)
@@ -85,13 +91,18 @@ func TestBadCopyPathIsReportedButDoesNotFailTheSave(t *testing.T) {
 	_, file := load(t, "older.json")
 	link := filepath.Join(t.TempDir(), "link")
 	must.Do(t, os.Symlink(dir, link))
-	for copyPath, want := range map[string]error{
+
+	tests := map[string]error{
 		filepath.Join(t.TempDir(), "unmounted", "copy.json"): fs.ErrNotExist,
 		filepath.Join(link, "copy.json"):                     ErrInside,
-	} {
-		got := save(t, dir, copyPath, file).CopyErr
-		if !errors.Is(got, want) || !errors.Is(CheckCopy(dir, copyPath), want) {
-			t.Errorf("copying to %s = %v, and CheckCopy = %v, want %v", copyPath, got, CheckCopy(dir, copyPath), want)
+	}
+	for copyPath, want := range tests {
+		status := save(t, dir, copyPath, file)
+		if !errors.Is(status.CopyErr, want) {
+			t.Errorf("copying to %s = %v, want %v", copyPath, status.CopyErr, want)
+		}
+		if err := CheckCopy(dir, copyPath); !errors.Is(err, want) {
+			t.Errorf("CheckCopy(%s) = %v, want %v", copyPath, err, want)
 		}
 	}
 }
@@ -107,6 +118,7 @@ func TestHangingCopyDoesNotBlockTheMember(t *testing.T) {
 				<-release
 			}
 		}
+
 		w := NewWriter(dir, filepath.Join(drive, "copy.json"), slog.New(slog.DiscardHandler))
 		defer func() {
 			close(release)
@@ -114,11 +126,14 @@ func TestHangingCopyDoesNotBlockTheMember(t *testing.T) {
 			<-w.done
 			durable.Step = step
 		}()
+
 		_, older := load(t, "older.json")
 		text, newer := load(t, "recovery.json")
 		must.Do(t, w.Save(older))
-		isHanging <- <-isHanging
+		<-isHanging
+		isHanging <- struct{}{} // While the token is there, no other write hangs.
 		must.Do(t, w.Save(newer))
+
 		wantContent(t, filepath.Join(dir, Name), text, "the newer file")
 		if w.Status().CopyErr == nil {
 			t.Error("the status shows a current copy, want a failure")
@@ -130,13 +145,16 @@ func TestHangingCopyDoesNotBlockTheMember(t *testing.T) {
 func TestForgedAgeDoesNotKeepNewKeysOrBondsOffTheDisk(t *testing.T) {
 	text, genuine := load(t, "recovery.json")
 	for original, name := range map[string]string{"older.json": Name, "recovery.json": BehindName} {
-		dir, copyPath := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
+		dir := t.TempDir()
+		copyPath := filepath.Join(t.TempDir(), "copy.json")
 		_, forged := load(t, original)
 		forged.Committee = 1000
 		forged.Serial = 1000
 		forged.Bonds.States = nil
+
 		save(t, dir, copyPath, forged)
 		save(t, dir, copyPath, genuine)
+
 		wantContent(t, filepath.Join(dir, name), text, "the genuine file")
 		if got, want := IsBehind(dir), name == BehindName; got != want {
 			t.Errorf("after a forgery of %s: IsBehind = %t, want %t", original, got, want)
@@ -145,9 +163,11 @@ func TestForgedAgeDoesNotKeepNewKeysOrBondsOffTheDisk(t *testing.T) {
 }
 
 func TestMemberThatHasCaughtUpIsNotBehind(t *testing.T) {
-	dir, copyPath := t.TempDir(), filepath.Join(t.TempDir(), "copy.json")
+	dir := t.TempDir()
+	copyPath := filepath.Join(t.TempDir(), "copy.json")
 	_, older := load(t, "older.json")
 	_, newer := load(t, "recovery.json")
+
 	for i, file := range []*recovery.File{newer, older, newer} {
 		save(t, dir, copyPath, file)
 		if IsBehind(dir) != (file == older) {
