@@ -27,8 +27,12 @@ func TestStateTracksPaymentsAndTheirSpends(t *testing.T) {
 
 	key, _ := c.CurrentKey()
 	want := Output{
-		OutPoint: outPoint(payment, 1), Value: 20_000, Height: 1, SpentBy: spend.TxHash(), SpentAt: 2,
-		Watch: Watch{Script: payment.TxOut[1].PkScript, Owner: owner, Key: key.PublicKey()},
+		OutPoint: outPoint(payment, 1),
+		Value:    20_000,
+		Height:   1,
+		SpentBy:  spend.TxHash(),
+		SpentAt:  2,
+		Watch:    Watch{Script: payment.TxOut[1].PkScript, Owner: owner, Key: key.PublicKey()},
 	}
 	want.Path.Index = 3
 	if got, _ := c.Output(want.OutPoint); !reflect.DeepEqual(got, want) {
@@ -37,10 +41,15 @@ func TestStateTracksPaymentsAndTheirSpends(t *testing.T) {
 	if got, _ := c.Output(outPoint(reward, 0)); !got.Coinbase || c.Depth(got.Height) != 2 {
 		t.Errorf("reward = %+v, want a coinbase output that is 2 deep", got)
 	}
+
 	wantBlock := &Block{Height: 2, Hash: c.chain[2].hash, Time: 1200}
 	wantBlock.Txs = []Tx{{ID: want.SpentBy, Spends: []Output{want}}}
-	if got := c.ledger.connected; len(got[0].Txs) != 2 || !reflect.DeepEqual(got[1], wantBlock) {
-		t.Errorf("observer got the blocks %+v and %+v, want two transactions and then %+v", got[0], got[1], wantBlock)
+	blocks := c.ledger.connected
+	if got := blocks[0].Txs; len(got) != 2 {
+		t.Errorf("the observer's first block has the transactions %+v, want two", got)
+	}
+	if !reflect.DeepEqual(blocks[1], wantBlock) {
+		t.Errorf("the observer's second block = %+v, want %+v", blocks[1], wantBlock)
 	}
 	c.wantBalance(50_000)
 }
@@ -128,11 +137,17 @@ func TestUTXOThatOneMemberSeesIsNotInTheState(t *testing.T) {
 // TestMemberDoesNotVoteForABlockThatItDidNotAskFor checks rule C2: a block must have the hash that was asked for.
 func TestMemberDoesNotVoteForABlockThatItDidNotAskFor(t *testing.T) {
 	c := newCluster(t)
-	m, other := c.members[0], c.chain.mine()
+	m := c.members[0]
+	other := c.chain.mine()
 	m.tamper = func(*wire.MsgBlock) *wire.MsgBlock { return other[1].MsgBlock }
+
 	c.showEach(c.chain.mine())
-	if wait := c.wantWait(m, WaitNode); m.observations() != nil || !strings.Contains(wait.Until, "a block other than") {
-		t.Errorf("the member lists %d observations and waits until %s", len(m.observations()), wait.Until)
+
+	if wait := c.wantWait(m, WaitNode); !strings.Contains(wait.Until, "a block other than") {
+		t.Errorf("the member waits until %q, want it to report the wrong block", wait.Until)
+	}
+	if got := m.observations(); got != nil {
+		t.Errorf("the member lists %d observations, want none", len(got))
 	}
 }
 
@@ -244,14 +259,21 @@ func TestReactorPollsAtItsInterval(t *testing.T) {
 	m := c.members[0]
 	m.Reactor = NewReactor(c.Module, ReactorConfig{Node: m.fakeNode, Poll: 700})
 	m.work()
-	m.chain, m.env.now = c.chain.mine(), 699
-	if _, _, deadline := m.Advance(m.env); deadline != 700 || m.observations() != nil {
-		t.Errorf("before the poll: deadline %d and %d observations, want 700 and none", deadline, len(m.observations()))
+
+	m.chain = c.chain.mine()
+	m.env.now = 699
+	if _, _, deadline := m.Advance(m.env); deadline != 700 {
+		t.Errorf("before the poll: deadline %d, want 700", deadline)
 	}
+	if got := m.observations(); got != nil {
+		t.Errorf("before the poll: %d observations, want none", len(got))
+	}
+
 	m.env.now = 700
 	if len(m.observations()) != 1 {
 		t.Errorf("after the poll: %d observations, want the new block", len(m.observations()))
 	}
+
 	if _, _, deadline := c.members[1].Advance(m.env); deadline != protocols.Never {
 		t.Errorf("a reactor that does not poll has the deadline %d", deadline)
 	}

@@ -238,8 +238,9 @@ func (c *cluster) settle() {
 }
 
 // step applies an entry with a command of each member, and reports whether anything has changed.
-func (c *cluster) step() (changed bool) {
+func (c *cluster) step() bool {
 	c.t.Helper()
+	changed := false
 	var observations [][]byte
 	votes := make(map[string]int)
 	for _, m := range c.members {
@@ -251,6 +252,7 @@ func (c *cluster) step() (changed bool) {
 			}
 			changed = true
 		}
+
 		for _, body := range desired {
 			if err := c.Check(c.env, asObservation(body)); err != nil || len(body) > module.MaxBlobSize-256 {
 				c.t.Fatalf("%s lists an observation of %d bytes that fails with: %v",
@@ -262,9 +264,11 @@ func (c *cluster) step() (changed bool) {
 			}
 		}
 	}
+
 	for _, body := range observations {
 		if c.Decide(c.env, asObservation(body)) == nil {
-			c.decided, changed = append(c.decided, body), true
+			c.decided = append(c.decided, body)
+			changed = true
 		}
 	}
 	c.endEntry()
@@ -288,7 +292,9 @@ func (c *cluster) endEntry() {
 	if c.skipsRestore {
 		return
 	}
-	restored, unspent := c.restored(), make(map[wire.OutPoint]bitcoin.Sat)
+
+	restored := c.restored()
+	unspent := make(map[wire.OutPoint]bitcoin.Sat)
 	for _, r := range restored.outputs.All() {
 		if !r.IsSpent() {
 			unspent[r.OutPoint] = r.Value

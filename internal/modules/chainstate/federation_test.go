@@ -21,8 +21,8 @@ type app struct {
 	node    *market.Node
 }
 
-// TestEveryMemberHasTheMarketsUTXOsThroughForksAndHandovers checks rule C1 with real blocks, and with a state of its own
-// at each member. One member's node lags, is down, or invents payments.
+// TestEveryMemberHasTheMarketsUTXOsThroughForksAndHandovers checks rule C1 with real blocks, and with a state of its
+// own at each member. One member's node lags, is down, or invents payments.
 func TestEveryMemberHasTheMarketsUTXOsThroughForksAndHandovers(t *testing.T) {
 	bitcoins := market.New(market.Config{})
 	var params chainstate.Params
@@ -33,6 +33,7 @@ func TestEveryMemberHasTheMarketsUTXOsThroughForksAndHandovers(t *testing.T) {
 		a.reactor = chainstate.NewReactor(a.state, chainstate.ReactorConfig{Node: a.node, Poll: protocols.Never})
 		return a, []module.Instance{{Module: a.state, Reactor: a.reactor}}
 	})
+
 	var scripts [][]byte
 	addAddress := func() {
 		key, _ := c.Members[1].App.state.CurrentKey()
@@ -47,10 +48,13 @@ func TestEveryMemberHasTheMarketsUTXOsThroughForksAndHandovers(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for step := range 40 {
 		faulty := c.Members[0].App.node
-		faulty.Lag, faulty.Down, faulty.Tamper = random.IntN(2), random.IntN(4) == 0, nil
+		faulty.Lag = random.IntN(2)
+		faulty.Down = random.IntN(4) == 0
+		faulty.Tamper = nil
 		if random.IntN(3) == 0 {
 			faulty.Tamper = func(b *wire.MsgBlock) { b.Transactions[0].AddTxOut(market.Output(scripts[0], 12_000)) }
 		}
+
 		switch {
 		case step%15 == 14:
 			c.Admit()
@@ -79,8 +83,11 @@ func TestEveryMemberHasTheMarketsUTXOsThroughForksAndHandovers(t *testing.T) {
 			for output := range m.App.state.Unspent("treasury") {
 				got[output.OutPoint] = output.Value
 			}
-			if !maps.Equal(got, want) || (i > 0 && !m.App.reactor.AtTip()) {
-				t.Fatalf("step %d: member %d has the UTXOs %v, want %v at the tip", step, i, got, want)
+			if !maps.Equal(got, want) {
+				t.Fatalf("step %d: member %d has the UTXOs %v, want %v", step, i, got, want)
+			}
+			if i > 0 && !m.App.reactor.AtTip() {
+				t.Fatalf("step %d: honest member %d is not at its node's tip", step, i)
 			}
 		}
 	}

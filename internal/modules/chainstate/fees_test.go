@@ -19,24 +19,57 @@ func (c *cluster) wantFeeRate(when string, satPerVByte int64) {
 
 // TestFeeRateIsAMedianThatOneMemberCannotMove checks rule C5. Rates are in sat/vB, and 0 means no estimate.
 func TestFeeRateIsAMedianThatOneMemberCannotMove(t *testing.T) {
-	for _, test := range []struct {
+	tests := []struct {
 		name          string
 		rates, limits [4]int64
 		rate, feeMax  int64
 	}{
-		{"honest members", [4]int64{10, 13, 12, 11}, [4]int64{100, 400, 300, 200}, 11, 200},
-		{"a high report", [4]int64{10, 11, 12, 9000}, [4]int64{100, 200, 300, 9000}, 11, 200},
-		{"a low report", [4]int64{10, 11, 12, 1}, [4]int64{100, 200, 300, 1}, 10, 100},
-		{"a market above the limit", [4]int64{90, 90, 90, 90}, [4]int64{50, 50, 50, 50}, 50, 50},
-		{"two estimates", [4]int64{10, 12, 0, 0}, [4]int64{50, 50, 50, 50}, 10, 50},
-		{"only a faulty member's estimate", [4]int64{0, 0, 0, 9000}, [4]int64{50, 50, 50, 50}, 1, 50},
-		{"no estimate", [4]int64{}, [4]int64{50, 50, 50, 50}, 1, 50},
-	} {
+		{
+			name:   "honest members",
+			rates:  [4]int64{10, 13, 12, 11},
+			limits: [4]int64{100, 400, 300, 200},
+			rate:   11,
+			feeMax: 200,
+		},
+		{
+			name:   "a high report",
+			rates:  [4]int64{10, 11, 12, 9000},
+			limits: [4]int64{100, 200, 300, 9000},
+			rate:   11,
+			feeMax: 200,
+		},
+		{
+			name:   "a low report",
+			rates:  [4]int64{10, 11, 12, 1},
+			limits: [4]int64{100, 200, 300, 1},
+			rate:   10,
+			feeMax: 100,
+		},
+		{
+			name:   "a market above the limit",
+			rates:  [4]int64{90, 90, 90, 90},
+			limits: [4]int64{50, 50, 50, 50},
+			rate:   50,
+			feeMax: 50,
+		},
+		{name: "two estimates", rates: [4]int64{10, 12, 0, 0}, limits: [4]int64{50, 50, 50, 50}, rate: 10, feeMax: 50},
+		{
+			name:   "only a faulty member's estimate",
+			rates:  [4]int64{0, 0, 0, 9000},
+			limits: [4]int64{50, 50, 50, 50},
+			rate:   1,
+			feeMax: 50,
+		},
+		{name: "no estimate", rates: [4]int64{}, limits: [4]int64{50, 50, 50, 50}, rate: 1, feeMax: 50},
+	}
+
+	for _, test := range tests {
 		c := newCluster(t)
 		for i, m := range c.members {
 			m.rate = bitcoin.PerVByte(test.rates[i])
 			m.cfg.FeeMax = bitcoin.PerVByte(test.limits[i])
 		}
+
 		c.mine()
 		c.wantFeeRate(test.name, test.rate)
 		if got := c.FeeMax(); got != bitcoin.PerVByte(test.feeMax) {

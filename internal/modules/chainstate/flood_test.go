@@ -93,14 +93,18 @@ func TestFloodRaisesTheMinimumButNotForOwnChangeOrImports(t *testing.T) {
 	c.show(c.chain.mine(flood).mine(small, spendTx([]wire.OutPoint{outPoint(own, 0)}, c.to(2, 400))))
 	balance := (floodStart-1)*DustLimit + 2*DustLimit + 400
 	c.wantBalance(balance)
-	want := []OutputsIgnored{{2, 500, 500 * DustLimit}, {3, 1, 2*DustLimit - 1}}
+	want := []OutputsIgnored{
+		{Height: 2, Count: 500, Total: 500 * DustLimit},
+		{Height: 3, Count: 1, Total: 2*DustLimit - 1},
+	}
 	if got := eventsOf[OutputsIgnored](c); !slices.Equal(got, want) {
 		t.Errorf("events = %+v, want %+v", got, want)
 	}
 	c.wantWait(c.members[0], WaitFlood)
 
 	// A member that has just started agrees with the others about the spend of an ignored output.
-	c.members[0], c.members[1].isDown = c.newMember(c.Module, "alice"), true
+	c.members[0] = c.newMember(c.Module, "alice")
+	c.members[1].isDown = true
 	c.mine(spendTx([]wire.OutPoint{ignored}))
 	c.wantTip(c.chain)
 

@@ -28,13 +28,14 @@ func FuzzModule(f *testing.F) {
 		{position: 1, creates: []filteredOutput{{value: 1000}}},
 		{position: 2, id: [32]byte{2}, spends: []wire.OutPoint{{}}},
 	}}
-	for _, seed := range []observation{
+	seeds := []observation{
 		{kind: kindBlocks, blocks: codec.Write(block.layout)},
 		{kind: kindPart, blocks: codec.Write(block.layout), isLast: true},
 		{kind: kindPart, blocks: []byte{1}},
 		{kind: kindRewind, fork: 1},
 		{kind: kindFound, number: 1, utxo: &UTXO{Value: 1000, Height: 1}},
-	} {
+	}
+	for _, seed := range seeds {
 		seed.filter = c.filter
 		body := seed.encode()
 		f.Add(uint8(module.Observation), append(body[:1], body[33:]...))
@@ -50,23 +51,28 @@ func FuzzModule(f *testing.F) {
 		if tip := c.tip().hash; p.Kind == module.Observation && len(body) > 0 {
 			p.Body = bytes.Join([][]byte{body[:1], tip[:], body[1:]}, nil)
 		}
-		before, events := c.Snapshot(), len(c.env.events)
+
+		before := c.Snapshot()
+		events := len(c.env.events)
 		var err error
 		if kind == 0 {
 			err = c.Apply(c.env, "alice", body)
 		} else {
 			checked := c.Check(c.env, p)
-			if err = c.Decide(c.env, p); (err == nil) != (checked == nil) {
+			err = c.Decide(c.env, p)
+			if (err == nil) != (checked == nil) {
 				t.Fatalf("Check = %v, but Decide = %v", checked, err)
 			}
 		}
 		c.endEntry()
+
 		if err != nil && (!bytes.Equal(c.Snapshot(), before) || len(c.env.events) != events) {
 			t.Fatalf("an operation that failed with %v has changed the state", err)
 		}
 		if !bytes.Equal(c.restored().Snapshot(), c.Snapshot()) {
 			t.Fatal("the state does not survive a snapshot")
 		}
+
 		if c.tip().height > 0 {
 			c.rewind(c.env, 0)
 		}

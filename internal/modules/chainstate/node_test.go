@@ -128,13 +128,16 @@ func (n *fakeNode) Block(hash chainhash.Hash) (*wire.MsgBlock, error) {
 	return n.chain[i].MsgBlock, nil
 }
 
-func (n *fakeNode) Unspent(op wire.OutPoint) (utxo UTXO, ok bool, err error) {
+func (n *fakeNode) Unspent(op wire.OutPoint) (UTXO, bool, error) {
 	if n.isDown || n.lacksOutputs {
 		return UTXO{}, false, errDown
 	}
 	if n.onUnspent != nil {
 		defer n.onUnspent()
 	}
+
+	var utxo UTXO
+	ok := false
 	for height, block := range n.chain {
 		for position, tx := range block.Transactions {
 			if slices.ContainsFunc(tx.TxIn, func(in *wire.TxIn) bool { return in.PreviousOutPoint == op }) {
@@ -142,8 +145,10 @@ func (n *fakeNode) Unspent(op wire.OutPoint) (utxo UTXO, ok bool, err error) {
 			}
 			if tx.TxHash() == op.Hash && int(op.Index) < len(tx.TxOut) {
 				out := tx.TxOut[op.Index]
-				utxo, ok = UTXO{Value: bitcoin.Sat(out.Value), Script: out.PkScript}, true
-				utxo.Height, utxo.Coinbase = bitcoin.Height(height), position == 0
+				utxo = UTXO{Value: bitcoin.Sat(out.Value), Script: out.PkScript}
+				ok = true
+				utxo.Height = bitcoin.Height(height)
+				utxo.Coinbase = position == 0
 			}
 		}
 	}

@@ -17,11 +17,13 @@ func TestObservationsAreRefusedWithTheReason(t *testing.T) {
 	if err := c.decideImport(c.importOf(wire.OutPoint{}, 0)); err != nil {
 		t.Fatal(err)
 	}
-	block, tip := codec.Write(new(filteredBlock).layout), c.tip().height
+
+	block := codec.Write(new(filteredBlock).layout)
+	tip := c.tip().height
 	found := func(height bitcoin.Height) observation {
 		return observation{kind: kindFound, number: c.imports[0].number, utxo: &UTXO{Value: 1000, Height: height}}
 	}
-	for name, test := range map[string]struct {
+	tests := map[string]struct {
 		observation
 		want error
 	}{
@@ -35,8 +37,11 @@ func TestObservationsAreRefusedWithTheReason(t *testing.T) {
 		"a fork at the tip":    {observation{kind: kindRewind, fork: tip}, ErrMalformed},
 		"an output at the tip": {found(tip), nil},
 		"an output above it":   {found(tip + 1), ErrMalformed},
-	} {
-		test.tip, test.filter = c.tip().hash, c.filter
+	}
+
+	for name, test := range tests {
+		test.tip = c.tip().hash
+		test.filter = c.filter
 		if err := c.Check(c.env, asObservation(test.encode())); !errors.Is(err, test.want) {
 			t.Errorf("%s: error %v, want %v", name, err, test.want)
 		}

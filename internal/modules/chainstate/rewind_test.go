@@ -84,13 +84,17 @@ func TestRewindMakesNoFinalBlockUndoable(t *testing.T) {
 func TestStateWaitsWhileNodesAreSplit(t *testing.T) {
 	c := newCluster(t)
 	c.mine()
-	a, b := c.chain.mine(), genesis.mineEmpty(2)
-	c.showEach(a, a, b, b)
+	extension := c.chain.mine()
+	fork := genesis.mineEmpty(2)
+
+	c.showEach(extension, extension, fork, fork)
+
 	c.wantTip(c.chain)
 	c.wantWait(c.members[0], WaitBehind)
 	c.wantWait(c.members[2], WaitFork)
-	c.showEach(a, b, b, b)
-	c.wantTip(b)
+
+	c.showEach(extension, fork, fork, fork)
+	c.wantTip(fork)
 }
 
 func TestNodesOnDifferentForksRewindToTheHighestFork(t *testing.T) {

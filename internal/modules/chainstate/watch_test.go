@@ -75,10 +75,12 @@ func TestWatchingAWatchedAddressVoidsNoVote(t *testing.T) {
 // TestRetiredKeyIsStillWatched checks rule C10: nothing leaves the state, and a payment raises an alert.
 func TestRetiredKeyIsStillWatched(t *testing.T) {
 	c := newCluster(t)
-	old, address := c.TreasuryKeys()[0], c.to(0, 400)
+	old := c.TreasuryKeys()[0]
+	address := c.to(0, 400)
 	c.WatchScript(Watch{Script: foreignScript(1), Owner: owner, Key: old})
 	c.keys.add()
 	c.mine(payTx(address))
+
 	c.keys.live[0].Retired = true
 	c.mine(payTx(address, wire.NewTxOut(5000, foreignScript(1)), c.to(0, 70_000)))
 	c.wantBalance(75_800)
@@ -88,15 +90,18 @@ func TestRetiredKeyIsStillWatched(t *testing.T) {
 	if !c.restored().IsRetired(old) {
 		t.Error("a snapshot has lost the retirement")
 	}
+
 	c.mine(payTx(address))
 	later := c.restored()
 	if waits := later.retiredWaits(); len(waits) != 1 || later.stray.value != 5000 {
 		t.Errorf("waits = %v, want one for the largest payment", waits)
 	}
+
 	later.maxHeight += strayWeek
 	if later.retiredWaits() != nil {
 		t.Error("the wait lasts for more than a week")
 	}
+
 	c.show(genesis.mineEmpty(5))
 	c.wantBalance(0)
 }

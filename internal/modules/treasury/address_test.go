@@ -23,6 +23,7 @@ func TestConcurrentCallersEachLearnTheirAddress(t *testing.T) {
 	submitAll := func() {
 		for _, requestID := range []string{"x", "y"} {
 			for _, m := range w.Members {
+				// The results are checked below, through Reservation.
 				_ = m.Submit(treasury.Name, must.Get(treasury.ReserveStatement(requestID, label(m, requestID))))
 			}
 		}
@@ -43,9 +44,14 @@ func TestConcurrentCallersEachLearnTheirAddress(t *testing.T) {
 			seen[a.Text] = true
 		}
 	}
-	events, all := moduletest.Only[treasury.Reserved](w.Events), slices.Collect(w.node().treasury.Addresses(0))
-	if len(events) != 8 || len(all) != 8 {
-		t.Errorf("there are %d events and %d addresses after each statement came twice, want 8", len(events), len(all))
+
+	events := moduletest.Only[treasury.Reserved](w.Events)
+	all := slices.Collect(w.node().treasury.Addresses(0))
+	if len(events) != 8 {
+		t.Errorf("there are %d events after each statement came twice, want 8", len(events))
+	}
+	if len(all) != 8 {
+		t.Errorf("there are %d addresses after each statement came twice, want 8", len(all))
 	}
 }
 
@@ -59,10 +65,12 @@ func TestLabelHasOneAddressForEachKey(t *testing.T) {
 		address, _ := m.App.treasury.Reservation("", "shop")
 		return address
 	}
+
 	first := ask(w.Members[0])
 	if got := ask(w.Members[1]); got != first {
 		t.Errorf("another member gets %+v, want %+v", got, first)
 	}
+
 	w.Rotate()
 	second := ask(w.Members[0])
 	w.retire(1)
@@ -70,6 +78,7 @@ func TestLabelHasOneAddressForEachKey(t *testing.T) {
 	if got := ask(w.Members[1]); got != second || !slices.Equal(scriptOf(got), w.script(bitcoin.Receive, 0)) {
 		t.Errorf("after the retirement the members get %+v and %+v, want the new key's first address", second, got)
 	}
+
 	w.fundAt(scriptOf(first), btc)
 	w.mine(1)
 	w.wantAllAtCurrentKey(1)
@@ -141,17 +150,19 @@ func TestUnpaidAddressesDoNotRefillWithTime(t *testing.T) {
 	watch := func(quota treasury.Quota) []byte { return must.Get(treasury.WatchProposal(quota)) }
 	w.wantRefusal(watch(treasury.Quota{GapLimit: gapLimit - 1, Unpaid: 5000}), treasury.ErrWatch)
 	w.MustDecide(treasury.Name, watch(treasury.Quota{GapLimit: 100, Unpaid: treasury.DefaultUnpaid}))
+
 	m := w.Members[0]
 	for range treasury.DefaultUnpaid / 50 {
 		w.Unchecked = true
 		w.Together(func() {
 			for range 50 {
-				_, _ = w.reserve(m)
+				_, _ = w.reserve(m) // A failure would show below, as a quota that is not used up.
 			}
 		})
 		w.mine(1)
 	}
 	w.Unchecked = false
+
 	wantQuota := func(when string, want error) {
 		t.Helper()
 		if _, err := w.reserve(m); !errors.Is(err, want) {

@@ -42,11 +42,14 @@ func TestCancelIsLeftToOperators(t *testing.T) {
 func TestCancelRacesAPaymentAndSparesItsOtherPayouts(t *testing.T) {
 	for _, originalWins := range []bool{false, true} {
 		w := newWorld(t, options{verifyScripts: true})
-		cancelled, kept := w.pay(list("cancelled", 50_000)), w.pay(list("kept", 60_000))
+		cancelled := w.pay(list("cancelled", 50_000))
+		kept := w.pay(list("kept", 60_000))
 		w.fund(btc)
+
 		w.cancel("cancelled")
 		w.wantWait("cancelled", treasury.WaitReplaced, "")
 		w.wantCancellation("cancelled", wallet.CancellationPending)
+
 		result := wallet.CancellationSucceeded
 		if originalWins {
 			result = wallet.CancellationFailed
@@ -55,6 +58,7 @@ func TestCancelRacesAPaymentAndSparesItsOtherPayouts(t *testing.T) {
 		w.mine(1)
 		w.wantPaid(kept)
 		w.wantCancellation("cancelled", result)
+
 		w.mine(wallet.FinalDepth + 2)
 		w.wantCancellation("cancelled", result)
 		w.wantState("kept", treasury.Paid)

@@ -64,19 +64,28 @@ func newWorld(t testing.TB, o options) *world {
 	w := &world{t: t, market: market.New(market.Config{VerifyScripts: o.verifyScripts})}
 	_, genesis := w.market.Tip()
 	build := func(base *moduletest.Base) (*node, []module.Instance) {
-		n, source := new(node), w.market.NewNode()
-		n.chain = chainstate.New(base.Keys, bitcoin.Regtest, chainstate.Params{BirthdayHash: genesis, GapLimit: gapLimit})
+		n := new(node)
+		source := w.market.NewNode()
+		params := chainstate.Params{BirthdayHash: genesis, GapLimit: gapLimit}
+		n.chain = chainstate.New(base.Keys, bitcoin.Regtest, params)
 		n.wallet = wallet.New(n.chain)
 		n.treasury = treasury.New(n.chain, n.wallet)
+
 		n.chainReactor = chainstate.NewReactor(n.chain, chainstate.ReactorConfig{Node: source, Poll: protocols.Never})
 		n.walletReactor = wallet.NewReactor(n.wallet, wallet.ReactorConfig{
-			Chain: n.chainReactor, Node: source, Pauses: base.Pauses,
+			Chain:  n.chainReactor,
+			Node:   source,
+			Pauses: base.Pauses,
 		})
 		n.policy = policy.NewReactor(policy.ReactorConfig{
-			Network: bitcoin.Regtest, Wallet: n.wallet, Guard: n.walletReactor,
-			Limits: o.limits, HasValidator: o.validate != nil,
+			Network:      bitcoin.Regtest,
+			Wallet:       n.wallet,
+			Guard:        n.walletReactor,
+			Limits:       o.limits,
+			HasValidator: o.validate != nil,
 		})
 		n.reactor = treasury.NewReactor(n.treasury, treasury.ReactorConfig{Policy: n.policy, Wallet: n.walletReactor})
+
 		return n, []module.Instance{
 			{Module: n.chain, Reactor: n.chainReactor},
 			{Module: n.wallet, Reactor: n.walletReactor},
@@ -84,6 +93,7 @@ func newWorld(t testing.TB, o options) *world {
 			{Module: n.treasury, Reactor: n.reactor},
 		}
 	}
+
 	w.Cluster = moduletest.New(t, moduletest.Config{Founders: o.founders}, build)
 	w.OnEvent = func(m *member, event module.Event) {
 		if question, ok := event.(policy.Validate); ok {

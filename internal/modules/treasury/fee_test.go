@@ -17,6 +17,7 @@ func TestSweepPaysAtMostAQuarter(t *testing.T) {
 		w, old := rotatedWorld(t, options{})
 		w.Unchecked = true
 		w.fundAt(old, value)
+
 		w.setRate(100)
 		w.mine(wallet.SpikeBlocks)
 		if sweep, _ := w.node().wallet.Payment(1); (sweep.Newest().Fee() >= market) != want {
@@ -30,11 +31,13 @@ func TestConsolidationFollowsTheMarketOnlyForAPayout(t *testing.T) {
 	w := newWorld(t, options{})
 	w.Unchecked = true
 	w.fund(repeat(300_000, treasury.ManyUTXOs+1)...)
+
 	w.setRate(10)
 	w.step(3)
 	if open := w.node().wallet.Unconfirmed(treasury.Name); len(open) != 1 || len(open[0].Attempts) != 1 {
 		t.Fatalf("%d payments are unconfirmed, want the consolidation with its first attempt", len(open))
 	}
+
 	w.pay(list("large", btc/2))
 	w.stepUntilConfirmed("large", 5)
 }
@@ -45,6 +48,7 @@ func TestLateApprovalConsolidatesNothingInASpike(t *testing.T) {
 	w.Unchecked = true
 	w.fund(repeat(300_000, treasury.ManyUTXOs+1)...)
 	draft := w.Proposals(treasury.Name)[0]
+
 	w.setRate(100)
 	if draft.IsOpen() {
 		t.Error("the draft of a consolidation is open at 100 sat/vB, want it withdrawn")
@@ -58,6 +62,7 @@ func TestConsolidationIgnoresAPayoutThatWaitsForOtherChange(t *testing.T) {
 	w.fund(append(repeat(30_000, treasury.ManyUTXOs), btc)...)
 	w.pay(list("first", btc/10))
 	w.pay(list("second", btc/10))
+
 	w.setRate(10)
 	w.stepUntilConfirmed("second", 5)
 	if sweep, _ := w.node().wallet.Payment(1); len(sweep.Attempts) != 1 {
@@ -71,10 +76,12 @@ func TestCancelledSweepKeepsItsValueAtHighFees(t *testing.T) {
 	w.fundAt(old, 12_000)
 	w.setRate(100)
 	w.mine(wallet.SpikeBlocks)
+
 	w.MustDecide(wallet.Name, wallet.CancelProposal(1))
 	w.pay(listWithRest("all"))
 	w.step(4)
 	w.wantState("all", treasury.Confirmed)
+
 	w.setRate(2)
 	w.step(1)
 	if got := w.ledger(wallet.KindCancellation); len(got) != 1 || got[0].Fee > 3000 {
@@ -96,61 +103,96 @@ func TestShortSpikeCostsLittle(t *testing.T) {
 		w.Rotate()
 		return func() { w.Approve(w.Proposals(treasury.Name)[0]) }
 	}
-	spiketest.Run(t, func(t testing.TB) (*world, spiketest.Federation[*node]) {
+
+	newFederation := func(t testing.TB) (*world, spiketest.Federation[*node]) {
 		w := newWorld(t, options{founders: 2, validate: always(policy.Later)})
 		w.Unchecked = true
 		return w, spiketest.Federation[*node]{
-			Cluster: w.Cluster, Market: w.market, Wallet: w.node().wallet, Sync: w.sync,
+			Cluster: w.Cluster,
+			Market:  w.market,
+			Wallet:  w.node().wallet,
+			Sync:    w.sync,
 		}
-	}, []spiketest.Payment[*world]{
+	}
+
+	payments := []spiketest.Payment[*world]{
 		{Kind: treasury.KindPayout, Size: 200, Prepare: pay(list("a", btc/10))},
 		{Kind: treasury.KindPayout, Variant: "of the rest", Size: 111, Prepare: pay(listWithRest("a"))},
 		{Kind: treasury.KindSweep, Size: 111, Prepare: sweep},
-		{Kind: treasury.KindSweep, Variant: "of a retired key", IsRace: true, Size: 111,
+		{
+			Kind:    treasury.KindSweep,
+			Variant: "of a retired key",
+			IsRace:  true,
+			Size:    111,
 			Prepare: func(w *world) func() {
 				begin := sweep(w)
 				w.retire(1)
 				return begin
-			}},
-		{Kind: wallet.KindCancellation, Variant: "of a sweep", IsRace: true, Size: 111,
+			},
+		},
+		{
+			Kind:    wallet.KindCancellation,
+			Variant: "of a sweep",
+			IsRace:  true,
+			Size:    111,
 			Prepare: func(w *world) func() {
 				sweep(w)()
 				return func() { w.MustDecide(wallet.Name, wallet.CancelProposal(1)) }
-			}},
-		{Kind: wallet.KindCancellation, Variant: "of a payout", IsRace: true, Size: 145, // also outbids a child
+			},
+		},
+		{
+			Kind:    wallet.KindCancellation,
+			Variant: "of a payout",
+			IsRace:  true,
+			Size:    145, // also outbids a child
 			Prepare: func(w *world) func() {
 				w.fund(repeat(100_000, 12)...)
 				w.pay(list("wrong", 1_000_000))
 				return func() { w.cancel("wrong") }
-			}},
-		{Kind: treasury.KindPayout, Variant: "beside a cancelled one", IsRace: true, Size: 270,
+			},
+		},
+		{
+			Kind:    treasury.KindPayout,
+			Variant: "beside a cancelled one",
+			IsRace:  true,
+			Size:    270,
 			Prepare: func(w *world) func() {
 				w.pay(list("right", 150_000))
 				w.pay(list("wrong", 1_000_000))
 				w.fund(repeat(100_000, 12)...)
 				return func() { w.cancel("wrong") }
-			}},
-		{Kind: treasury.KindPayout, Variant: "beside a small cancelled one", Size: 500,
+			},
+		},
+		{
+			Kind:    treasury.KindPayout,
+			Variant: "beside a small cancelled one",
+			Size:    500,
 			Prepare: func(w *world) func() {
 				w.pay(list("right", repeat(100_000, 10)...))
 				w.pay(list("wrong", 100_000))
 				w.fund(btc)
 				return func() { w.cancel("wrong") }
-			}},
-	})
+			},
+		},
+	}
+
+	spiketest.Run(t, newFederation, payments)
 }
 
 // TestReplacementThatCannotFollowFeesKeepsItsChange checks rules T4 and W13: the cancelled amount is not spent on a
 // bid that cannot confirm.
 func TestReplacementThatCannotFollowFeesKeepsItsChange(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
-	right, wrong := w.pay(list("right", repeat(100_000, 10)...)), w.pay(list("wrong", 100_000))
+	right := w.pay(list("right", repeat(100_000, 10)...))
+	wrong := w.pay(list("wrong", 100_000))
 	w.fund(1_110_000)
 	w.setRate(400)
 	w.mine(wallet.SpikeBlocks)
+
 	w.cancel("wrong")
 	w.setRate(2)
 	w.step(1)
+
 	w.wantPaid(right)
 	w.wantUnpaid(wrong)
 	if fee := w.payment("right").Mined().Fee(); fee > 3000 {
@@ -163,6 +205,7 @@ func TestRestInASpikeLeavesNothingBehind(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	w.fund(20_000, 1_000_000)
 	w.setRate(400)
+
 	w.pay(listWithRest("a"))
 	w.setRate(2)
 	w.step(4)
@@ -179,6 +222,7 @@ func TestCancellationInASpikeEmptiesARetiredKey(t *testing.T) {
 		old := w.script(bitcoin.Receive, 0)
 		w.fundAt(old, btc, btc)
 		w.pay(list("wrong", 3*btc/2))
+
 		w.setRate(400)
 		w.cancel("wrong")
 		w.Rotate()
@@ -187,16 +231,23 @@ func TestCancellationInASpikeEmptiesARetiredKey(t *testing.T) {
 		if w.market.Balance(old) != 0 {
 			t.Fatalf("%v stay reserved at the retired key", w.market.Balance(old))
 		}
+
 		if err := w.market.Reorg(2, w.payment("wrong").Attempts[winner].Tx); err != nil {
 			t.Fatal(err)
 		}
 		w.sync()
 		w.mine(wallet.FinalDepth)
 		w.step(2)
+
 		w.wantState("wrong", want)
-		b := w.node().treasury.Balance()
-		if b.Reserved > 0 || w.market.Balance(old) > 0 || len(w.ledger(wallet.KindUnknown)) > 0 {
-			t.Errorf("attempt %d leaves the balance %+v; waits: %v", winner, b, w.Members[0].Waits())
+		if b := w.node().treasury.Balance(); b.Reserved > 0 {
+			t.Errorf("attempt %d leaves %+v, want nothing reserved; waits: %v", winner, b, w.Members[0].Waits())
+		}
+		if got := w.market.Balance(old); got > 0 {
+			t.Errorf("attempt %d leaves %v at the retired key, want nothing", winner, got)
+		}
+		if got := w.ledger(wallet.KindUnknown); len(got) > 0 {
+			t.Errorf("attempt %d leads to the unknown spends %+v, want none", winner, got)
 		}
 	}
 }

@@ -66,6 +66,7 @@ func TestEachObstacleToASweepHoldsChangesUntilItIsCured(t *testing.T) {
 			},
 		},
 	}
+
 	for name, obstacle := range obstacles {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, obstacle.options)

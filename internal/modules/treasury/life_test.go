@@ -22,15 +22,19 @@ func TestRandomEmergenciesPayAtMostOnce(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			w := &life{
 				world:  newWorld(t, options{founders: 2}),
-				random: rand.New(rand.NewPCG(seed, 6)), signed: make(map[string]bool),
+				random: rand.New(rand.NewPCG(seed, 6)),
+				signed: make(map[string]bool),
 			}
-			w.Unchecked, w.addresses = true, [][]byte{w.script(bitcoin.Receive, 0)}
+			w.Unchecked = true
+			w.addresses = [][]byte{w.script(bitcoin.Receive, 0)}
 			w.payThree()
 			w.deposit()
+
 			for range 50 {
 				w.noteAttempts()
 				w.act()
 			}
+
 			w.finish()
 			w.checkPayouts()
 			w.checkFunds()

@@ -26,12 +26,14 @@ func TestApprovedListIsPaid(t *testing.T) {
 		return policy.Approve
 	}})
 	w.fund(btc)
+
 	l := list("week 47", 100_000, 200_000)
 	r := w.Members[2].Open(treasury.Name, must.Get(treasury.PayoutProposal(l, []byte("order 5"))))
 	if asked.Kind != policy.KindPayout || asked.Reference != "week 47" || asked.Leaving() != 300_000 ||
 		string(asked.Context) != "order 5" {
 		t.Errorf("the validator saw %+v, want the list with its context", asked)
 	}
+
 	w.wantWait("week 47", wallet.WaitUnconfirmed, "bumped after block")
 	w.mine(1)
 	w.wantPaid(l)
@@ -39,13 +41,23 @@ func TestApprovedListIsPaid(t *testing.T) {
 	w.wantState("week 47", treasury.Confirmed)
 	w.mine(1)
 
-	p, utxo := w.wantState("week 47", treasury.Paid), w.market.Received(l.Payees[0].Script)[0]
+	p := w.wantState("week 47", treasury.Paid)
+	utxo := w.market.Received(l.Payees[0].Script)[0]
 	want := treasury.Part{
-		To: 2, State: treasury.Paid, Amount: 300_000, Payment: 1, TxID: utxo.OutPoint.Hash, Height: utxo.Height,
+		To:      2,
+		State:   treasury.Paid,
+		Amount:  300_000,
+		Payment: 1,
+		TxID:    utxo.OutPoint.Hash,
+		Height:  utxo.Height,
 	}
-	if !slices.Equal(p.Parts, []treasury.Part{want}) || p.Proposal != r.ID || p.Author != w.Members[2].ID {
-		t.Errorf("status = %+v, want the part %+v and proposal %d of member 2", p, want, r.ID)
+	if !slices.Equal(p.Parts, []treasury.Part{want}) {
+		t.Errorf("parts = %+v, want only %+v", p.Parts, want)
 	}
+	if p.Proposal != r.ID || p.Author != w.Members[2].ID {
+		t.Errorf("status = %+v, want proposal %d of member 2", p, r.ID)
+	}
+
 	states := xslices.Map(moduletest.Only[treasury.PayoutChanged](w.Events),
 		func(e treasury.PayoutChanged) treasury.State { return e.Payout.State })
 	if want := []treasury.State{treasury.Paying, treasury.Confirmed, treasury.Paid}; !slices.Equal(states, want) {
@@ -100,7 +112,8 @@ func TestListsThatCannotBePaidAreRefused(t *testing.T) {
 		good := list("a", 1000, 2000).Payees
 		for _, l := range []bitcoin.PayoutList{
 			must.Get(bitcoin.NewPayoutListWithRest(bitcoin.Regtest, "a", good, bad)),
-			must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "a", append(good, bitcoin.Payee{Script: bad, Amount: 3000}))),
+			must.Get(bitcoin.NewPayoutList(bitcoin.Regtest, "a",
+				append(good, bitcoin.Payee{Script: bad, Amount: 3000}))),
 		} {
 			w.wantRefusal(proposal(l), treasury.ErrPayee)
 		}
@@ -230,10 +243,20 @@ func TestRestEmptiesTheTreasury(t *testing.T) {
 	for _, entry := range w.ledger(treasury.KindPayout) {
 		fees += entry.Fee
 	}
-	got, want, rest := w.market.Balance(l.Rest), btc+btc/2+btc/4-120_000-fees, w.payout("all").Parts[1]
-	if got != want || rest.Amount != want || rest.Amount >= first.Amount || len(w.utxos()) > 0 {
-		t.Errorf("the rest got %v, its part shows %v after %v, and %d UTXOs are left; want %v after a bump, and none",
-			got, rest.Amount, first.Amount, len(w.utxos()), want)
+	got := w.market.Balance(l.Rest)
+	want := btc + btc/2 + btc/4 - 120_000 - fees
+	rest := w.payout("all").Parts[1]
+	if got != want {
+		t.Errorf("the rest got %v, want %v", got, want)
+	}
+	if rest.Amount != want {
+		t.Errorf("its part shows %v, want %v", rest.Amount, want)
+	}
+	if rest.Amount >= first.Amount {
+		t.Errorf("its part shows %v, want less than the %v before the bump", rest.Amount, first.Amount)
+	}
+	if left := len(w.utxos()); left > 0 {
+		t.Errorf("%d UTXOs are left, want none", left)
 	}
 	w.wantWait("later", treasury.WaitFunds, "")
 }
@@ -245,13 +268,16 @@ func TestOlderKeysAreSpentFirstAndChangeIsSplit(t *testing.T) {
 	w.Rotate()
 	w.fund(btc)
 	w.pay(list("a", 50_000))
-	attempt, key := w.payment("a").Newest(), must.Get(currentKey(w))
+
+	attempt := w.payment("a").Newest()
+	key := must.Get(currentKey(w))
 	if len(attempt.Inputs) != 1 || attempt.Inputs[0].OutPoint.Hash != old.TxHash() {
 		t.Errorf("inputs = %+v, want the UTXO at the older key", attempt.Inputs)
 	}
 	if c := attempt.Change; len(c) != 2 || c[0].Key != key || c[1].Key != key || c[0].Path == c[1].Path {
 		t.Errorf("change = %+v, want two addresses of the current key", c)
 	}
+
 	w.fund(btc)
 	w.pay(list("b", 50_000))
 	if change := w.payment("b").Newest().Change; len(change) != 1 {
@@ -292,6 +318,7 @@ func TestAnyOldAttemptPaysOnce(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc, btc)
 	l := w.pay(list("a", 50_000))
+
 	w.setRate(10)
 	w.market.MineEmpty(2)
 	w.sync()
@@ -299,10 +326,12 @@ func TestAnyOldAttemptPaysOnce(t *testing.T) {
 	if len(attempts) < 2 {
 		t.Fatalf("the payment has %d attempts after a rise of fees, want a bump", len(attempts))
 	}
+
 	w.mineTx(attempts[0].Tx)
 	if p := w.wantState("a", treasury.Confirmed); p.Parts[0].TxID != attempts[0].TxID {
 		t.Errorf("the status names %v, want the attempt that is in the block", p.Parts[0].TxID)
 	}
+
 	if err := w.market.Reorg(1, w.market.Trust(attempts[1].Tx)); err != nil {
 		t.Fatal(err)
 	}
@@ -420,9 +449,13 @@ func TestBalanceDividesUpAllUTXOs(t *testing.T) {
 	w.mine(10)
 	w.pay(list("paying", 50_000))
 	w.pay(list("waiting", 5*btc))
+
 	want := treasury.Balance{
-		Spendable: 1_000_000, Immature: 3_000_000, Reserved: btc, Queued: 5 * btc,
-		Change: btc - 50_000 - w.payment("paying").Newest().Fee(),
+		Spendable: 1_000_000,
+		Immature:  3_000_000,
+		Reserved:  btc,
+		Queued:    5 * btc,
+		Change:    btc - 50_000 - w.payment("paying").Newest().Fee(),
 	}
 	if got := w.node().treasury.Balance(); got != want {
 		t.Errorf("balance = %+v, want %+v", got, want)

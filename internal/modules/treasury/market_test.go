@@ -51,7 +51,10 @@ func risingFees() (fees []market.Fees) {
 // TestPayoutsInRecordedMarkets checks rule W13. A real estimate stays high long after a spike, so a payout must not
 // wait for it and then pay it. The last row is the price of waiting, which docs/run/paying.md quotes.
 func TestPayoutsInRecordedMarkets(t *testing.T) {
-	const interval, lastStart = 6, 43 // The recorded estimates count as a spike until about block 47.
+	const (
+		interval  = 6
+		lastStart = 43 // The recorded estimates count as a spike until about block 47.
+	)
 	cases := []struct {
 		name       string
 		fees       []market.Fees
@@ -64,6 +67,7 @@ func TestPayoutsInRecordedMarkets(t *testing.T) {
 		{"spike of 30 blocks", recordedFees("30"), 32, 20},
 		{"rising fees", risingFees(), 70, 450},
 	}
+
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			w := calmAt(t, c.fees[0].Estimate, options{}, repeat(btc, 10)...)
@@ -78,16 +82,21 @@ func TestPayoutsInRecordedMarkets(t *testing.T) {
 					lists = append(lists, w.pay(list(fmt.Sprint("at block ", block), btc/10)))
 				}
 			}
+
 			for _, l := range lists {
 				w.wantPaid(l)
 				p, isOpen := w.node().wallet.Payment(w.payout(l.PayoutID).Parts[0].Payment)
 				if !isOpen { // It has confirmed 100 blocks ago, before fees were high.
 					continue
 				}
-				blocks, rate := int(p.Height-p.Attempts[0].Since), int64(p.Mined().Fee())/p.Mined().Weight().VBytes()
+				blocks := int(p.Height - p.Attempts[0].Since)
+				rate := int64(p.Mined().Fee()) / p.Mined().Weight().VBytes()
 				t.Logf("the payout %s waits %d blocks and pays %d sat/vB", l.PayoutID, blocks, rate)
-				if blocks > c.mostBlocks || rate > c.mostRate {
-					t.Errorf("want at most %d blocks and %d sat/vB", c.mostBlocks, c.mostRate)
+				if blocks > c.mostBlocks {
+					t.Errorf("it waits %d blocks, want at most %d", blocks, c.mostBlocks)
+				}
+				if rate > c.mostRate {
+					t.Errorf("it pays %d sat/vB, want at most %d", rate, c.mostRate)
 				}
 			}
 		})

@@ -33,15 +33,19 @@ func TestUndecidedListIsCheckedAgainOnlyAfterAChange(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc)
 	r := w.Members[1].Open(treasury.Name, proposal(list("p", slices.Repeat([]bitcoin.Sat{1000}, 100)...)))
-	n, local := w.node(), w.Voters()[0].Local(treasury.Name)
+	n := w.node()
+	local := w.Voters()[0].Local(treasury.Name)
 	motion := local.Proposals()[0].Motion
+
 	allocations := testing.AllocsPerRun(1, func() {
+		// Only the cost matters here, and not the verdicts.
 		_ = n.treasury.Check(local, motion)
 		_ = n.reactor.Review(local, motion)
 	})
 	if allocations > 30 {
 		t.Fatalf("reviewing a list again makes %v allocations, want at most 30, whatever its size", allocations)
 	}
+
 	w.pay(list("p", 2*btc))
 	if r.IsOpen() {
 		t.Error("the list is still open after a payout has taken its payout ID, want it refused")

@@ -14,15 +14,20 @@ func withHistory(count int) *Module {
 	m := &Module{book: newBook()}
 	for i := 1; i <= count; i++ {
 		p := &payout{
-			number: uint64(i), id: fmt.Sprint(i), author: module.MemberID(fmt.Sprint(i % 5)),
-			fixedRows: 1, queued: []span{{0, 1}},
+			number:    uint64(i),
+			id:        fmt.Sprint(i),
+			author:    module.MemberID(fmt.Sprint(i % 5)),
+			fixedRows: 1,
+			queued:    []span{{0, 1}},
 		}
 		m.book.put(p)
 		if i > count-10 {
 			continue
 		}
+
 		p = p.clone()
-		p.queued, p.parts = nil, []Part{{To: 1, State: Paid}}
+		p.queued = nil
+		p.parts = []Part{{To: 1, State: Paid}}
 		if i <= 10 {
 			p.parts[0].State = Cancelled
 		}
@@ -61,6 +66,7 @@ func TestSelectAgreesWithAScan(t *testing.T) {
 			if q.NewestFirst {
 				slices.Reverse(want)
 			}
+
 			for p := range m.Select(q.Query) {
 				got = append(got, p.Number)
 			}

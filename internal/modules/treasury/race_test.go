@@ -21,7 +21,8 @@ import (
 // spendOnwards lets the first payee of a payout spend its unconfirmed output.
 func (w *world) spendOnwards(l bitcoin.PayoutList, fee bitcoin.Sat) {
 	w.t.Helper()
-	a, payee := w.payment(l.PayoutID).Newest(), l.Payees[0]
+	a := w.payment(l.PayoutID).Newest()
+	payee := l.Payees[0]
 	index := slices.IndexFunc(a.Tx.TxOut, func(out *wire.TxOut) bool { return bytes.Equal(out.PkScript, payee.Script) })
 	child := w.market.Spend([]wire.OutPoint{{Hash: a.TxID, Index: uint32(index)}},
 		market.Output(market.Script("onwards"), payee.Amount-fee))
@@ -66,11 +67,13 @@ func TestRefusedCancellationAdvisesABumpThatWins(t *testing.T) {
 		w := calmAt(t, perVByte(10), options{}, btc)
 		wrong := w.pay(list("wrong", repeat(100_000, rows)...))
 		w.spendOnwards(wrong, 30_000)
+
 		for _, m := range w.Members {
 			m.Pause("incident")
 		}
 		w.cancel("wrong")
 		w.wantWait("wrong", wallet.WaitRefused, "bump payment 1 to")
+
 		rate := must.Get(strconv.ParseInt(advice.FindStringSubmatch(w.waits("wrong")[0].Until)[1], 10, 64))
 		p := w.payment("wrong")
 		outbid := int64(p.Attempts[0].Fee()) / p.Newest().Weight().VBytes()
@@ -78,6 +81,7 @@ func TestRefusedCancellationAdvisesABumpThatWins(t *testing.T) {
 		if err := w.Decide(wallet.Name, wallet.BumpProposal(1, tooHigh)).Err; !errors.Is(err, wallet.ErrRate) {
 			t.Errorf("a bump to %v: %v, want %v", tooHigh, err, wallet.ErrRate)
 		}
+
 		w.MustDecide(wallet.Name, wallet.BumpProposal(1, bitcoin.PerVByte(rate)))
 		w.wantWait("wrong", treasury.WaitReplaced, "")
 		w.step(1)

@@ -30,6 +30,7 @@ func TestPaidPayoutIDsAreKeptForEver(t *testing.T) {
 	w := newWorld(t, options{founders: 2})
 	w.fund(repeat(btc, 10)...)
 	first := w.pay(list("first", 50_000))
+
 	w.Unchecked = true
 	rounds := 4
 	if level.AtLeast(level.Long) {
@@ -41,6 +42,7 @@ func TestPaidPayoutIDsAreKeptForEver(t *testing.T) {
 	}
 	w.mine(wallet.FinalDepth)
 	w.Unchecked = false
+
 	newcomer := w.Admit()
 	w.Members[0].LoseDisk()
 	for _, m := range []*member{w.Members[0], newcomer} {
@@ -54,6 +56,7 @@ func TestPaidPayoutIDsAreKeptForEver(t *testing.T) {
 			t.Errorf("member %d knows %d paid payouts, want %d", m.Index, count, 1+rounds*1000)
 		}
 	}
+
 	w.wantRefusal(proposal(first), treasury.ErrDuplicate)
 	w.wantPaid(first)
 	if size := len(w.Snapshot(treasury.Name)); size > 3000 {
@@ -143,7 +146,8 @@ func BenchmarkPayout(b *testing.B) {
 			}
 		}
 	}
-	for _, c := range []struct {
+
+	cases := []struct {
 		name    string
 		history func(*world)
 	}{
@@ -164,14 +168,18 @@ func BenchmarkPayout(b *testing.B) {
 				}
 			}
 		}},
-	} {
+	}
+
+	for _, c := range cases {
 		b.Run(c.name, func(b *testing.B) {
 			w := newWorld(b, options{founders: 2})
 			w.Unchecked = true
 			w.fund(repeat(btc, 150)...)
 			c.history(w)
 			w.mine(1)
-			count, start := 0, cputime.Used()
+
+			count := 0
+			start := cputime.Used()
 			for ; b.Loop(); count++ {
 				id := fmt.Sprint(count)
 				w.pay(list(id, 10_000))
@@ -221,26 +229,33 @@ func BenchmarkAfterDust(b *testing.B) {
 // BenchmarkStart measures a member with 100,000 reserved addresses at 20 keys, from its start until it has read a
 // block. Each key has the default gap limit. Reserving the addresses takes over a minute; use -benchtime 1x.
 func BenchmarkStart(b *testing.B) {
-	const keyCount, perKey, perBlock = 20, 5000, chainstate.DefaultGapLimit / 2
+	const (
+		keyCount = 20
+		perKey   = 5000
+		perBlock = chainstate.DefaultGapLimit / 2
+	)
 	w := newWorld(b, options{founders: 2})
 	w.Unchecked = true
 	quota := treasury.Quota{GapLimit: chainstate.DefaultGapLimit, Unpaid: perKey}
 	w.MustDecide(treasury.Name, must.Get(treasury.WatchProposal(quota)))
+
 	for reserved := 0; reserved < keyCount*perKey; reserved += perBlock {
 		if reserved > 0 && reserved%perKey == 0 {
 			w.Rotate()
 		}
 		w.Together(func() {
 			for range perBlock {
-				_, _ = w.reserve(w.Members[0])
+				_, _ = w.reserve(w.Members[0]) // After a failure the last address is missing, which is checked below.
 			}
 		})
 		w.mine(1)
 	}
+
 	last, ok := w.node().treasury.Address(keyCount*perKey - 1)
 	if !ok {
 		b.Fatal("the last address was not reserved")
 	}
+
 	measure(b, func() {
 		w.Members[0].Restart()
 		w.market.Pay(scriptOf(last), btc)

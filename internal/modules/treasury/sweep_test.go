@@ -20,7 +20,8 @@ import (
 
 func (w *world) wantAllAtCurrentKey(count int) {
 	w.t.Helper()
-	key, utxos := must.Get(currentKey(w)), w.utxos()
+	key := must.Get(currentKey(w))
+	utxos := w.utxos()
 	if len(utxos) != count || slices.ContainsFunc(utxos, func(utxo chainstate.Output) bool { return utxo.Key != key }) {
 		w.t.Fatalf("the treasury has the UTXOs %+v, want %d, all at the current key", utxos, count)
 	}
@@ -71,7 +72,8 @@ func TestLatePaymentSurvivesALostDiskAndADeadMember(t *testing.T) {
 func TestOneMemberCannotBurnFees(t *testing.T) {
 	w := newWorld(t, options{})
 	w.fund(btc, btc)
-	faulty, utxo := w.Members[3], w.utxos()[0].OutPoint
+	faulty := w.Members[3]
+	utxo := w.utxos()[0].OutPoint
 	sweep := append(append([]byte{byte(treasury.Sweep), 1}, utxo.Hash[:]...), 0, 0, 0, byte(utxo.Index))
 	if r, err := treasury.ParseProposal(sweep); err != nil || !slices.Equal(r.UTXOs, outpoints(w.utxos()[:1])) {
 		t.Fatalf("the forged sweep decodes to %+v, %v", r, err)
@@ -84,6 +86,7 @@ func TestOneMemberCannotBurnFees(t *testing.T) {
 	if !r.IsOpen() || len(r.Yes) != 1 {
 		t.Errorf("a transfer to the federation itself has %d votes and the error %v, want one vote", len(r.Yes), r.Err)
 	}
+
 	w.step(3)
 	if got := w.node().treasury.Balance().Spendable; got != 2*btc {
 		t.Errorf("balance = %v, want all of %v", got, 2*btc)
@@ -93,9 +96,11 @@ func TestOneMemberCannotBurnFees(t *testing.T) {
 // TestDustIsNotSwept checks rule T11: third parties cannot make the federation pay for sweeps.
 func TestDustIsNotSwept(t *testing.T) {
 	w := newWorld(t, options{})
-	old, worthwhile := w.script(bitcoin.Receive, 0), treasury.SweepFactor*bitcoin.InputFee(bitcoin.PerVByte(2))
+	old := w.script(bitcoin.Receive, 0)
+	worthwhile := treasury.SweepFactor * bitcoin.InputFee(bitcoin.PerVByte(2))
 	w.Rotate()
 	w.fund(btc, btc)
+
 	w.fundAt(old, repeat(worthwhile-1, treasury.ManyUTXOs+50)...)
 	if drafts := w.Proposals(treasury.Name); len(drafts) > 0 {
 		t.Fatalf("the module has drafted %d sweeps of dust, want none", len(drafts))

@@ -34,18 +34,19 @@ func addInput(a *wallet.Attempt, in wallet.Input) {
 func TestBadAttemptsAreRefused(t *testing.T) {
 	w := newWorld(t)
 	lost := chainstate.Watch{Script: market.Script("lost"), Owner: shop, Key: [33]byte{2}}
-	if err := w.decide(func(t *toy, env module.Env) error {
+	err := w.decide(func(t *toy, env module.Env) error {
 		if _, ok := env.(dryRun); !ok {
 			t.chain.WatchScript(lost)
 		}
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
+	must.Do(t, err)
+
 	keyless := wallet.Input{OutPoint: w.market.Pay(lost.Script, 9000), Value: 9000, Key: lost.Key, Script: lost.Script}
 	banks := w.deposit(bank, 500_000)[0]
 	utxos := w.fund(shop, 3_000_000, 2_000_000, 1_000_000)
 	spent, reserved, free := utxos[0], utxos[1], utxos[2]
+
 	toy := w.app().shop
 	spentInput := toy.input(spent)
 	w.pay("alice", 2_900_000)
@@ -74,10 +75,12 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 			}
 		})
 	}
+
 	data := market.Output([]byte{0x6a, 1, 7}, 0)
 	if err := errors.Join(with(func(attempt) {}), with(func(a attempt) { a.Tx.AddTxOut(data) })); err != nil {
 		t.Errorf("valid attempts: %v, want no error", err)
 	}
+
 	unused := toy.watch(bitcoin.Path{Index: 7})
 	propose := func(body []byte) error {
 		return toy.wallet.Check(nil, module.Motion{Kind: module.Proposal, Body: body})
@@ -90,9 +93,19 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 		m.AddOwner(owner, toy)
 		return errors.Join(m.Restore(snapshot), m.Load(w.Members[0].Local(wallet.Name)))
 	}
+
+	onlyData := func(a attempt) {
+		a.Tx.TxOut = []*wire.TxOut{data}
+		a.Change = nil
+	}
+	offPath := chainstate.Output{Watch: chainstate.Watch{Key: unused.Key}}
+
 	const (
-		lacks, notOurs, differs = "lacks inputs or outputs", "not a confirmed, unspent UTXO", "has a different value"
-		overspends, notChange   = "spends more than its inputs", "change must be"
+		lacks      = "lacks inputs or outputs"
+		notOurs    = "not a confirmed, unspent UTXO"
+		differs    = "has a different value"
+		overspends = "spends more than its inputs"
+		notChange  = "change must be"
 	)
 	refusal.Check(t, refusal.Table{
 		{"no transaction", with(func(a attempt) { a.Tx = nil }), lacks},
@@ -135,7 +148,7 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 		{"version 2", with(func(a attempt) { a.Tx.Version = 2 }), "version 2"},
 		{"too large for TRUC", paying(330, 294, 3), "version 3"},
 		{"too large for relay", paying(3300, 294, 2), "vB is too large"},
-		{"too small for relay", with(func(a attempt) { a.Tx.TxOut, a.Change = []*wire.TxOut{data}, nil }), "fewer"},
+		{"too small for relay", with(onlyData), "fewer"},
 		{"a huge note", with(func(a attempt) { a.Note = make([]byte, wallet.MaxNoteSize+1) }), "to be stored"},
 		{"a huge record", with(func(a attempt) { a.Change = slices.Repeat(a.Change, 6000) }), "to be stored"},
 		{"a final sequence", with(func(a attempt) { a.Tx.TxIn[0].Sequence = math.MaxUint32 }), "sequence number"},
@@ -151,8 +164,7 @@ func TestBadAttemptsAreRefused(t *testing.T) {
 		{"a cancellation of no payment", propose(wallet.CancelProposal(99)), wallet.ErrUnknownPayment.Error()},
 		{"an owner that cannot cancel", propose(wallet.CancelProposal(open)), wallet.ErrCannotCancel.Error()},
 		{"a UTXO of an unknown key", refusal.Of(toy.wallet.Input(chainstate.Output{})), "not at a live key"},
-		{"a UTXO off its path", refusal.Of(toy.wallet.Input(chainstate.Output{Watch: chainstate.Watch{Key: unused.Key}})),
-			"does not follow from its path"},
+		{"a UTXO off its path", refusal.Of(toy.wallet.Input(offPath)), "does not follow from its path"},
 		{"a quote without a fee rate", refusal.Of(blank().Quote()), wallet.ErrNoFeeRate.Error()},
 		{"a snapshot of another owner", load(bank, toy.wallet.Snapshot()), "or its owner"},
 		{"a snapshot without attempts", load(shop, toy.wallet.SnapshotWithoutAttempts()), "lacks its attempts"},
@@ -166,6 +178,7 @@ func TestSharingAnotherInputIsNotEnough(t *testing.T) {
 	w.fund(shop, 1_000_000, 1_000_000)
 	p := w.payment(w.pay("alice", 1_500_000))
 	quote := must.Get(w.wallet().Quote())
+
 	for _, in := range p.Newest().Inputs {
 		want := wallet.ErrConflict
 		if in.OutPoint == p.Conflict {
@@ -175,7 +188,9 @@ func TestSharingAnotherInputIsNotEnough(t *testing.T) {
 		if err := w.wallet().CheckAddAttempt(shop, p.ID, next); !errors.Is(err, want) {
 			t.Errorf("an attempt that keeps only %v: %v, want %v", in.OutPoint, err, want)
 		}
-		next.Tx.TxOut, next.Cancels = next.Tx.TxOut[1:], true
+
+		next.Tx.TxOut = next.Tx.TxOut[1:]
+		next.Cancels = true
 		if err := w.wallet().CheckAddAttempt(shop, p.ID, next); !errors.Is(err, want) {
 			t.Errorf("a cancellation that keeps only %v: %v, want %v", in.OutPoint, err, want)
 		}
@@ -188,6 +203,7 @@ func TestBadBumpsAreRefused(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
 	id := w.pay("alice", 300_000)
+
 	type tamper = func(t *toy, p wallet.Payment, a *wallet.Attempt)
 	cases := []struct {
 		name   string
@@ -211,6 +227,7 @@ func TestBadBumpsAreRefused(t *testing.T) {
 			a.Tx.TxOut[1].Value -= 999
 		}, wallet.ErrFee},
 	}
+
 	w.idle(1)
 	for _, c := range cases {
 		w.script.tamper = c.tamper
@@ -220,6 +237,7 @@ func TestBadBumpsAreRefused(t *testing.T) {
 			t.Errorf("after a bump with %s the payment waits until %q, want the error %q", c.name, wait.Until, c.want)
 		}
 	}
+
 	w.mine(1)
 	w.wantPaid("alice", 300_000)
 }

@@ -139,12 +139,16 @@ func (t *toy) watch(path bitcoin.Path) chainstate.Watch {
 // build pays an order from the given inputs, and from as many free UTXOs as it needs. If the UTXOs run out, the fee
 // takes all that they can spare.
 func (t *toy) build(o order, inputs []wallet.Input, quote wallet.Quote) (wallet.Attempt, error) {
-	change, free := t.watch(bitcoin.Path{Branch: t.change}), t.wallet.Spendable(t.name)
+	change := t.watch(bitcoin.Path{Branch: t.change})
+	free := t.wallet.Spendable(t.name)
 	for inputs = slices.Clone(inputs); ; free = free[1:] {
 		outputs := []*wire.TxOut{market.Output(market.Script(o.payee), o.amount), market.Output(change.Script, 0)}
 		a := t.wallet.NewAttempt(inputs, outputs)
-		a.Change, a.Note = []chainstate.Watch{change}, codec.Write(o.layout)
-		spare, budget := a.Fee()-chainstate.DustLimit, bitcoin.MaxMoney
+		a.Change = []chainstate.Watch{change}
+		a.Note = codec.Write(o.layout)
+
+		spare := a.Fee() - chainstate.DustLimit
+		budget := bitcoin.MaxMoney
 		if len(free) == 0 {
 			budget = spare
 		}
@@ -174,12 +178,14 @@ func (t *toy) Rebuild(p wallet.Payment, quote wallet.Quote) (wallet.Attempt, err
 	return t.build(orderOf(p), t.wallet.Remaining(p.Newest()), quote)
 }
 
-func (*toy) Attempted(env module.Env, p wallet.Payment) { env.Emit(hook{"Attempted", p.ID, p.State}) }
-func (*toy) Confirmed(env module.Env, p wallet.Payment) { env.Emit(hook{"Confirmed", p.ID, p.State}) }
-func (*toy) Unconfirmed(env module.Env, p wallet.Payment) {
-	env.Emit(hook{"Unconfirmed", p.ID, p.State})
+func (*toy) Attempted(env module.Env, p wallet.Payment)   { emitHook(env, "Attempted", p) }
+func (*toy) Confirmed(env module.Env, p wallet.Payment)   { emitHook(env, "Confirmed", p) }
+func (*toy) Unconfirmed(env module.Env, p wallet.Payment) { emitHook(env, "Unconfirmed", p) }
+func (*toy) Ended(env module.Env, p wallet.Payment)       { emitHook(env, "Ended", p) }
+
+func emitHook(env module.Env, name string, p wallet.Payment) {
+	env.Emit(hook{name: name, payment: p.ID, state: p.State})
 }
-func (*toy) Ended(env module.Env, p wallet.Payment) { env.Emit(hook{"Ended", p.ID, p.State}) }
 
 func (t *toy) Describe(p wallet.Payment) []wallet.Memo {
 	if t.script.memos != nil {
@@ -225,25 +231,33 @@ func newWorldWith(t testing.TB, cfg moduletest.Config, verifyScripts bool) *worl
 		w.nodes[i] = w.market.NewNode()
 		w.nodes[i].OnSubmit = func(tx *wire.MsgTx, _ error) { w.submitted[tx.TxID()] = tx }
 	}
+
 	_, genesis := w.market.Tip()
 	w.Cluster = moduletest.New(t, cfg, func(base *moduletest.Base) (*app, []module.Instance) {
-		a, node := new(app), w.nodes[base.Index]
+		a := new(app)
+		node := w.nodes[base.Index]
 		a.chain = chainstate.New(base.Keys, bitcoin.Regtest, chainstate.Params{BirthdayHash: genesis})
 		own := chainstate.ReactorConfig{Node: node, FeeMax: feeMax, Poll: protocols.Never}
 		a.chainReactor = chainstate.NewReactor(a.chain, own)
 		a.wallet = wallet.New(a.chain)
 		a.reactor = wallet.NewReactor(a.wallet, wallet.ReactorConfig{
-			Chain: a.chainReactor, Node: node, Pauses: base.Pauses,
+			Chain:  a.chainReactor,
+			Node:   node,
+			Pauses: base.Pauses,
 		})
-		a.shop = &toy{shop, bitcoin.Change, a.chain, a.wallet, &w.script}
-		a.bank = &toy{bank, bitcoin.Pool, a.chain, a.wallet, &w.script}
+
+		a.shop = &toy{name: shop, change: bitcoin.Change, chain: a.chain, wallet: a.wallet, script: &w.script}
+		a.bank = &toy{name: bank, change: bitcoin.Pool, chain: a.chain, wallet: a.wallet, script: &w.script}
 		a.wallet.AddOwner(shop, a.shop)
 		a.wallet.AddOwner(bank, a.bank)
 		a.chain.WatchBranch(shop, bitcoin.Receive, 1)
 		a.chain.WatchBranch(bank, bitcoin.Pool, 1)
+
 		return a, []module.Instance{
-			{Module: a.chain, Reactor: a.chainReactor}, {Module: a.wallet, Reactor: a.reactor},
-			{Module: a.shop}, {Module: a.bank},
+			{Module: a.chain, Reactor: a.chainReactor},
+			{Module: a.wallet, Reactor: a.reactor},
+			{Module: a.shop},
+			{Module: a.bank},
 		}
 	})
 	return w

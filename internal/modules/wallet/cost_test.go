@@ -16,7 +16,12 @@ import (
 // includes the modules below the wallet and the test's cluster, but neither the agreement nor threshold signing. Each
 // repetition measures 75 payments, each in a block of its own, so that the earlier payments stay unsettled meanwhile.
 func BenchmarkPayment(b *testing.B) {
-	const members, payments, blocksPerDay = 2, 75, 144
+	const (
+		members      = 2
+		payments     = 75
+		blocksPerDay = 144
+	)
+
 	unsettled := func(n int) func(*world) {
 		return func(w *world) {
 			w.fundFlood(n)
@@ -26,6 +31,7 @@ func BenchmarkPayment(b *testing.B) {
 			}
 		}
 	}
+
 	tenYears := func(w *world) {
 		for range 3650 {
 			w.pay("alice", 1_000)
@@ -34,16 +40,24 @@ func BenchmarkPayment(b *testing.B) {
 			w.Events = nil
 		}
 	}
-	for _, c := range []struct {
+
+	cases := []struct {
 		name    string
 		history func(*world)
-	}{{"unsettled=10", unsettled(10)}, {"unsettled=5000", unsettled(5000)}, {"years=10", tenYears}} {
+	}{
+		{"unsettled=10", unsettled(10)},
+		{"unsettled=5000", unsettled(5000)},
+		{"years=10", tenYears},
+	}
+
+	for _, c := range cases {
 		b.Run(c.name, func(b *testing.B) {
 			var spent time.Duration
 			for range b.N {
 				w := newWorldWith(b, moduletest.Config{Founders: members, Unchecked: true}, false)
 				w.fund(shop, 1e9)
 				c.history(w)
+
 				runtime.GC()
 				start := cputime.Used()
 				for range payments {

@@ -42,7 +42,8 @@ func BumpObservation(id PaymentID, attempts int) []byte {
 
 // SnapshotWithoutAttempts returns a snapshot that does not list the blobs of the attempts.
 func (m *Module) SnapshotWithoutAttempts() []byte {
-	return codec.Write((&snapshot{m.state, m.payments.Blobs(), nil, m.booked.Blobs()}).layout)
+	s := snapshot{state: m.state, payments: m.payments.Blobs(), booked: m.booked.Blobs()}
+	return codec.Write(s.layout)
 }
 
 // The codecs of the values in blobs.

@@ -22,6 +22,7 @@ func TestFeesFollowTheFormula(t *testing.T) {
 	rate := bitcoin.PerVByte
 	first := func(r bitcoin.SatPerKWU) wallet.Quote { return wallet.Quote{Rate: r, Max: rate(100)} }
 	bump := func(r bitcoin.SatPerKWU, fee bitcoin.Sat) wallet.Quote { return first(r).Bumping(fee, 4*200) }
+
 	cases := []struct {
 		name         string
 		quote        wallet.Quote
@@ -29,41 +30,145 @@ func TestFeesFollowTheFormula(t *testing.T) {
 		budget, want bitcoin.Sat
 		limit        string
 	}{
-		{"first", first(rate(5)), 200, none, 1000, ""},
-		{"first with a budget below the market", first(rate(5)), 200, 700, 200, ""},
-		{"first with fee_max below the market", first(rate(101)), 200, none, 200, ""},
-		{"bump with a budget below the market", bump(rate(50), 1000), 200, 9999, 0, "the budget"},
-		{"bump with fee_max below the market", bump(rate(101), 1000), 200, none, 0, "fee_max"},
-		{"1,009 blocks before a lock ends", bump(rate(50), 1000).At(3311).WithLock(0, 4320), 200, 9999, 0, "budget"},
-		{"1,008 blocks before a lock ends", bump(rate(50), 1000).At(3312).WithLock(0, 4320), 200, 9999, 9999, ""},
-		{"fee_max before a lock ends", bump(rate(101), 1000).At(75).WithLock(0, 100), 200, none, 20_000, ""},
-		{"first that nodes do not relay", first(rate(5)), 200, 19, 0, "the budget"},
-		{"bump by half", bump(rate(5), 1000), 200, none, 1500, ""},
-		{"bump to the market", bump(rate(50), 1000), 200, none, 10_000, ""},
-		{"bump by the increment", bump(rate(1), 200), 200, none, 400, ""},
-		{"bump below 1 sat/vB", bump(25, 20), 200, none, 40, ""},
-		{"bump with added inputs", bump(rate(5), 2000), 400, none, 4001, ""},
-		{"bump to the ceiling", bump(rate(5), 6000), 200, none, 7000, ""},
-		{"bump above the ceiling", bump(rate(5), 6801), 200, none, 0, "the ceiling"},
-		{"bump to fee_max", bump(rate(90), 18_000), 200, none, 20_000, ""},
-		{"bump above fee_max", bump(rate(90), 19_900), 200, none, 0, "fee_max"},
-		{"bump to the budget", bump(rate(5), 1000), 200, 1200, 1200, ""},
-		{"bump above the budget", bump(rate(5), 1000), 200, 1199, 0, "the budget"},
-		{"first in a spike", first(rate(80)).InSpike(rate(15)), 200, none, 3000, ""},
-		{"first in a spike above fee_max", first(rate(101)).InSpike(rate(15)), 200, none, 200, ""},
-		{"bump in a spike", bump(rate(80), 2000).InSpike(rate(15)), 200, none, 3000, ""},
-		{"bump by less than half in a spike", bump(rate(80), 2001).InSpike(rate(15)), 200, none, 0, "spike"},
-		{"cancel without payees below 1 sat/vB", first(25).Cancelling(20, 800, false), 100, none, 120, ""},
-		{"cancel below 1 sat/vB", first(25).Cancelling(20, 800, true), 100, none, 1120, ""},
-		{"cancel with the largest child", first(rate(5)).Cancelling(1000, 800, true), 100, none, 6100, ""},
-		{"cancel with an ordinary child", first(rate(60)).Cancelling(1000, 800, true), 200, none, 13_200, ""},
-		{"cancel up to fee_max", first(rate(60)).Cancelling(1000, 800, true), 100, none, 11_000, ""},
+		{name: "first", quote: first(rate(5)), size: 200, budget: none, want: 1000},
+		{name: "first with a budget below the market", quote: first(rate(5)), size: 200, budget: 700, want: 200},
+		{name: "first with fee_max below the market", quote: first(rate(101)), size: 200, budget: none, want: 200},
+		{
+			name:   "bump with a budget below the market",
+			quote:  bump(rate(50), 1000),
+			size:   200,
+			budget: 9999,
+			want:   0,
+			limit:  "the budget",
+		},
+		{
+			name:   "bump with fee_max below the market",
+			quote:  bump(rate(101), 1000),
+			size:   200,
+			budget: none,
+			want:   0,
+			limit:  "fee_max",
+		},
+		{
+			name:   "1,009 blocks before a lock ends",
+			quote:  bump(rate(50), 1000).At(3311).WithLock(0, 4320),
+			size:   200,
+			budget: 9999,
+			want:   0,
+			limit:  "budget",
+		},
+		{
+			name:   "1,008 blocks before a lock ends",
+			quote:  bump(rate(50), 1000).At(3312).WithLock(0, 4320),
+			size:   200,
+			budget: 9999,
+			want:   9999,
+		},
+		{
+			name:   "fee_max before a lock ends",
+			quote:  bump(rate(101), 1000).At(75).WithLock(0, 100),
+			size:   200,
+			budget: none,
+			want:   20_000,
+		},
+		{
+			name:   "first that nodes do not relay",
+			quote:  first(rate(5)),
+			size:   200,
+			budget: 19,
+			want:   0,
+			limit:  "the budget",
+		},
+
+		{name: "bump by half", quote: bump(rate(5), 1000), size: 200, budget: none, want: 1500},
+		{name: "bump to the market", quote: bump(rate(50), 1000), size: 200, budget: none, want: 10_000},
+		{name: "bump by the increment", quote: bump(rate(1), 200), size: 200, budget: none, want: 400},
+		{name: "bump below 1 sat/vB", quote: bump(25, 20), size: 200, budget: none, want: 40},
+		{name: "bump with added inputs", quote: bump(rate(5), 2000), size: 400, budget: none, want: 4001},
+		{name: "bump to the ceiling", quote: bump(rate(5), 6000), size: 200, budget: none, want: 7000},
+		{
+			name:   "bump above the ceiling",
+			quote:  bump(rate(5), 6801),
+			size:   200,
+			budget: none,
+			want:   0,
+			limit:  "the ceiling",
+		},
+		{name: "bump to fee_max", quote: bump(rate(90), 18_000), size: 200, budget: none, want: 20_000},
+		{name: "bump above fee_max", quote: bump(rate(90), 19_900), size: 200, budget: none, want: 0, limit: "fee_max"},
+		{name: "bump to the budget", quote: bump(rate(5), 1000), size: 200, budget: 1200, want: 1200},
+		{
+			name:   "bump above the budget",
+			quote:  bump(rate(5), 1000),
+			size:   200,
+			budget: 1199,
+			want:   0,
+			limit:  "the budget",
+		},
+
+		{name: "first in a spike", quote: first(rate(80)).InSpike(rate(15)), size: 200, budget: none, want: 3000},
+		{
+			name:   "first in a spike above fee_max",
+			quote:  first(rate(101)).InSpike(rate(15)),
+			size:   200,
+			budget: none,
+			want:   200,
+		},
+		{name: "bump in a spike", quote: bump(rate(80), 2000).InSpike(rate(15)), size: 200, budget: none, want: 3000},
+		{
+			name:   "bump by less than half in a spike",
+			quote:  bump(rate(80), 2001).InSpike(rate(15)),
+			size:   200,
+			budget: none,
+			want:   0,
+			limit:  "spike",
+		},
+
+		{
+			name:   "cancel without payees below 1 sat/vB",
+			quote:  first(25).Cancelling(20, 800, false),
+			size:   100,
+			budget: none,
+			want:   120,
+		},
+		{
+			name:   "cancel below 1 sat/vB",
+			quote:  first(25).Cancelling(20, 800, true),
+			size:   100,
+			budget: none,
+			want:   1120,
+		},
+		{
+			name:   "cancel with the largest child",
+			quote:  first(rate(5)).Cancelling(1000, 800, true),
+			size:   100,
+			budget: none,
+			want:   6100,
+		},
+		{
+			name:   "cancel with an ordinary child",
+			quote:  first(rate(60)).Cancelling(1000, 800, true),
+			size:   200,
+			budget: none,
+			want:   13_200,
+		},
+		{
+			name:   "cancel up to fee_max",
+			quote:  first(rate(60)).Cancelling(1000, 800, true),
+			size:   100,
+			budget: none,
+			want:   11_000,
+		},
 	}
+
 	for _, c := range cases {
 		got, err := c.quote.Fee(4*c.size, c.budget)
+		if got != c.want {
+			t.Errorf("%s: the fee is %v, want %v", c.name, got, c.want)
+		}
 		isLimited := errors.Is(err, wallet.ErrAtLimit) && strings.Contains(err.Error(), c.limit)
-		if got != c.want || isLimited != (c.limit != "") {
-			t.Errorf("%s: the fee is %v with the error %v, want %v and the limit %q", c.name, got, err, c.want, c.limit)
+		if isLimited != (c.limit != "") {
+			t.Errorf("%s: the error is %v, want the limit %q", c.name, err, c.limit)
 		}
 	}
 }
@@ -169,7 +274,9 @@ func TestPaymentsConfirmInAMovingMarket(t *testing.T) {
 	}
 	w := newWorldWith(t, moduletest.Config{Unchecked: level.AtLeast(level.Long)}, false)
 	w.fund(shop, 5e8, 4e8, 3e8, 2e8, 1e8, 6e8, 7e8, 8e8, 9e8, 1e9)
-	forecast, began := market.NewForecast(1, 40), make(map[wallet.PaymentID]bitcoin.Height)
+
+	forecast := market.NewForecast(1, 40)
+	began := make(map[wallet.PaymentID]bitcoin.Height)
 	w.OnEvent = func(m *member, event module.Event) {
 		if added, ok := event.(wallet.AttemptAdded); ok {
 			rate, _ := m.App.chain.FeeRate()
@@ -178,11 +285,14 @@ func TestPaymentsConfirmInAMovingMarket(t *testing.T) {
 			}
 		}
 	}
+
 	var longest bitcoin.Height
 	for i := 0; i < blocks || len(w.wallet().Unconfirmed(shop)) > 0; i++ {
 		if i < blocks && i%4 == 0 {
-			began[w.pay(fmt.Sprint("payee", len(began)), 100_000)] = w.market.Height()
+			id := w.pay(fmt.Sprint("payee", len(began)), 100_000)
+			began[id] = w.market.Height()
 		}
+
 		fees := forecast.Next()
 		w.market.SetFees(fees)
 		for _, p := range w.wallet().Unconfirmed(shop) {
@@ -196,6 +306,7 @@ func TestPaymentsConfirmInAMovingMarket(t *testing.T) {
 		}
 		w.mine(1)
 	}
+
 	for i := range len(began) {
 		w.wantPaid(fmt.Sprint("payee", i), 100_000)
 	}

@@ -59,18 +59,25 @@ func TestMutatedOperationsAreHarmless(t *testing.T) {
 func FuzzDecode(f *testing.F) {
 	w := newBusyWorld(f)
 	p := w.payment(3)
-	for _, seed := range [][]byte{
-		w.wallet().Snapshot(), wallet.EncodePayment(&p), wallet.EncodeAttempt(p.Newest()), w.ledger()[3].Encode(),
-		wallet.AbandonProposal(3), w.Members[0].Records(wallet.Name)[0].Value,
-	} {
+	seeds := [][]byte{
+		w.wallet().Snapshot(),
+		wallet.EncodePayment(&p),
+		wallet.EncodeAttempt(p.Newest()),
+		w.ledger()[3].Encode(),
+		wallet.AbandonProposal(3),
+		w.Members[0].Records(wallet.Name)[0].Value,
+	}
+	for _, seed := range seeds {
 		f.Add(seed)
 	}
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		same := func(what string, encoded []byte) {
 			if !bytes.Equal(encoded, data) {
 				t.Errorf("%s decodes from %x and encodes to %x", what, data, encoded)
 			}
 		}
+
 		if w.wallet().Restore(data) == nil {
 			same("a snapshot", w.wallet().Snapshot())
 		}
@@ -83,6 +90,7 @@ func FuzzDecode(f *testing.F) {
 		if entry, err := wallet.DecodeEntry(data); err == nil {
 			same("an entry", entry.Encode())
 		}
+
 		reactor := wallet.NewReactor(w.wallet(), wallet.ReactorConfig{})
 		_, err := wallet.ParseProposal(data)
 		if (err != nil) != (reactor.Describe(data) == wallet.ErrMalformed.Error()) {

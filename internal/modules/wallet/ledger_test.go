@@ -26,24 +26,25 @@ func TestLedgerHasOneEntryForEachMovement(t *testing.T) {
 	w.market.MineReward(market.Output(w.address(bank), 50_000))
 	banks := w.deposit(bank, 30_000, 20_000)
 	w.fund(shop, 1_000_000)
+
 	err := w.decide(func(t *toy, env module.Env) error {
 		a := must.Get(t.build(order{payee: "alice", amount: 300_000}, nil, wallet.Quote{Rate: 1000, Max: feeMax}))
 		a.Tx.AddTxOut(market.Output(w.address(shop), 40_000))
 		a.Tx.TxOut[1].Value -= 40_000
 		return t.begin(env, wallet.Terms{Owner: shop}, a)
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	w.script.memos = []wallet.Memo{{Kind: "order", Reference: "a", Amount: 300_000}, {Kind: "order", Reference: "b"}}
 	w.mine(1)
+
 	w.script.expectsSpends = true
 	heir := market.Output(market.Script("heir"), 25_000)
 	w.force(w.market.Spend(banks[:1], heir, market.Output(w.address(bank), 4_500)))
 	w.script.expectsSpends = false
 	w.force(w.market.Spend(banks[1:], market.Output(market.Script("thief"), 19_000)))
 
-	got, want := xslices.Map(w.ledger(), summary), []string{
+	got := xslices.Map(w.ledger(), summary)
+	want := []string{
 		`bank mining_reward "" in=50000 out=0 fee=0`,
 		`bank deposit "" in=30000 out=0 fee=0`,
 		`bank deposit "" in=20000 out=0 fee=0`,
@@ -67,6 +68,7 @@ func TestHeadCommitsToEveryRow(t *testing.T) {
 	w.mine(1)
 	w.reorg(1)
 	w.mine(1)
+
 	var journal []byte
 	for _, event := range w.Events {
 		switch e := event.(type) {
@@ -76,7 +78,7 @@ func TestHeadCommitsToEveryRow(t *testing.T) {
 			journal = append(journal, e.Row...)
 		}
 	}
-	var got []bitcoin.Sat
+
 	head := w.wallet().Head()
 	for part, fromEnd := range map[string]int{"length": 4, "body": 20} {
 		damaged := slices.Clone(journal)
@@ -85,11 +87,16 @@ func TestHeadCommitsToEveryRow(t *testing.T) {
 			t.Errorf("a row with a damaged %s reads as %+v, want it refused", part, row)
 		}
 	}
+
+	var got []bitcoin.Sat
 	for row, rest, ok := head.Pop(journal); ok; row, rest, ok = head.Pop(rest) {
 		got = append(got, row.Net())
 	}
-	if want := []bitcoin.Sat{50_000, -50_000, 50_000}; !slices.Equal(got, want) || head != (wallet.Head{}) {
-		t.Errorf("the journal has the rows %v after %+v, want only %v", got, head, want)
+	if want := []bitcoin.Sat{50_000, -50_000, 50_000}; !slices.Equal(got, want) {
+		t.Errorf("the journal has the rows %v, want %v", got, want)
+	}
+	if head != (wallet.Head{}) {
+		t.Errorf("the head before the first row is %+v, want that of the empty journal", head)
 	}
 }
 
@@ -98,13 +105,18 @@ func TestLedgerNamesTheApprovers(t *testing.T) {
 	w := newWorld(t)
 	w.fund(shop, 1_000_000)
 	w.Members[2].Muted = true
+
 	proposal := w.Members[0].Open(shop, codec.Write((&order{payee: "alice", amount: 300_000}).layout))
 	w.Approve(proposal)
 	w.mine(1)
-	entry, want := w.ledger()[1], []module.MemberID{w.Members[0].ID, w.Members[1].ID, w.Members[3].ID}
-	if entry.Proposal != proposal.ID || !slices.Equal(entry.Approvers, want) {
-		t.Errorf("the entry names proposal %d and %q, want %d and %q",
-			entry.Proposal, entry.Approvers, proposal.ID, want)
+
+	entry := w.ledger()[1]
+	want := []module.MemberID{w.Members[0].ID, w.Members[1].ID, w.Members[3].ID}
+	if entry.Proposal != proposal.ID {
+		t.Errorf("the entry names proposal %d, want %d", entry.Proposal, proposal.ID)
+	}
+	if !slices.Equal(entry.Approvers, want) {
+		t.Errorf("the entry names the approvers %q, want %q", entry.Approvers, want)
 	}
 	if block := w.market.BlockAt(entry.Height); entry.Time != block.Header.Timestamp.Unix() {
 		t.Errorf("the entry has the time %d, want that of its block", entry.Time)
@@ -118,12 +130,14 @@ func TestImportedOutputIsUnbookedWithItsBlock(t *testing.T) {
 	watch := w.app().shop.watch(bitcoin.Path{Branch: bitcoin.Receive, Index: 5000})
 	will := w.market.Spend(w.fund(shop, 30_000), market.Output(watch.Script, 29_500))
 	w.force(will)
+
 	missed := chainstate.Import{OutPoint: wire.OutPoint{Hash: will.TxHash()}, Key: watch.Key, Path: watch.Path}
 	w.MustDecide(chainstate.Name, chainstate.ImportProposal([]chainstate.Import{missed}))
 	if balance := w.wallet().Balance(shop); balance != 29_500 {
 		t.Fatalf("after the import the balance is %v, want 29500 sat", balance)
 	}
 	w.wantBalanced("after the import")
+
 	w.reorg(1)
 	w.wantBalanced("after the reorganisation")
 }
@@ -136,10 +150,14 @@ func TestRandomHistoriesPayOnceAndStayBalanced(t *testing.T) {
 	if level.AtLeast(level.Long) {
 		seeds = 25
 	}
+
 	results := make(map[wallet.State]int)
 	for seed := range seeds {
-		w, random := newWorldWith(t, moduletest.Config{}, false), rand.New(rand.NewPCG(seed, 0))
-		deposits, payments := w.fund(shop, 400_000, 300_000), 0
+		w := newWorldWith(t, moduletest.Config{}, false)
+		random := rand.New(rand.NewPCG(seed, 0))
+		deposits := w.fund(shop, 400_000, 300_000)
+		payments := 0
+
 		for step := range 60 {
 			switch random.IntN(8) {
 			case 0:
@@ -158,6 +176,7 @@ func TestRandomHistoriesPayOnceAndStayBalanced(t *testing.T) {
 			}
 			w.wantBalanced(fmt.Sprintf("seed %d, step %d", seed, step))
 		}
+
 		w.mine(10)
 		w.skip(wallet.FinalDepth)
 		for _, event := range moduletest.Only[wallet.StateChanged](w.Events) {
@@ -169,6 +188,7 @@ func TestRandomHistoriesPayOnceAndStayBalanced(t *testing.T) {
 				results[p.State]++
 			}
 		}
+
 		for p := range w.wallet().Payments() {
 			if p.State != wallet.Orphaned && p.State != wallet.Broken {
 				t.Errorf("seed %d: payment %d is still %v", seed, p.ID, p.State)
@@ -196,6 +216,7 @@ func (w *world) attack(random *rand.Rand, deposit wire.OutPoint) {
 			}
 		}
 	}
+
 	random.Shuffle(len(candidates), func(i, j int) { candidates[i], candidates[j] = candidates[j], candidates[i] })
 	depth := 1 + random.IntN(min(8, int(w.market.Height())))
 	for _, tx := range candidates {
@@ -216,15 +237,19 @@ func TestOutflowCoversOpenPaymentsAndOneDay(t *testing.T) {
 			t.Fatalf("%s: the outflow is %v, want %v", when, got, want)
 		}
 	}
+
 	w.order(shop, order{payee: "bob", amount: 200_000, exempt: true})
 	id := w.pay("alice", 300_000)
 	w.idle(2)
 	first, second := w.payment(id).Attempts[0], w.payment(id).Attempts[1]
 	want("with two attempts", 300_000+second.Fee())
+
 	w.force(w.signed(first))
 	want("with the first attempt in a block", 300_000+first.Fee())
+
 	w.reorg(1)
 	want("after a reorganisation", 300_000+second.Fee())
+
 	w.force(w.signed(second))
 	w.skip(wallet.OutflowBlocks - 1)
 	want("at depth 144", 300_000+second.Fee())

@@ -70,6 +70,7 @@ func TestLimitOfAttemptsLeavesRoomToCancel(t *testing.T) {
 	w := newWorldWith(t, moduletest.Config{Founders: 2, Unchecked: true}, false)
 	w.fund(shop, 1_000_000)
 	id := w.pay("alice", 300_000)
+
 	fill := func(attempts int) {
 		t.Helper()
 		err := w.decide(func(t *toy, env module.Env) error {
@@ -85,6 +86,7 @@ func TestLimitOfAttemptsLeavesRoomToCancel(t *testing.T) {
 			t.Fatalf("adding attempts up to %d: %v", attempts, err)
 		}
 	}
+
 	fill(wallet.MaxAttempts/2 - 1)
 	w.market.SetFeeRate(bitcoin.PerVByte(50))
 	w.idle(4)
@@ -92,10 +94,12 @@ func TestLimitOfAttemptsLeavesRoomToCancel(t *testing.T) {
 	if wait := w.wantWait("after the last bump", id, wallet.WaitAtLimit); !strings.Contains(wait.Until, "attempts") {
 		t.Errorf("the payment waits until %q, want the limit of attempts", wait.Until)
 	}
+
 	fill(wallet.MaxAttempts)
 	if err := w.wallet().CheckAddAttempt(shop, id, w.payment(id).Newest()); !errors.Is(err, wallet.ErrTooManyAttempts) {
 		t.Errorf("one attempt too many: %v, want %v", err, wallet.ErrTooManyAttempts)
 	}
+
 	w.mine(1)
 	w.Members[1].Restart()
 	p, _ := w.Members[1].App.wallet.Payment(id)

@@ -104,13 +104,20 @@ func TestInputsOfAllAttemptsStayReserved(t *testing.T) {
 	deepest := w.deposit(shop, 100_000)[0]
 	utxos := w.fund(shop, 200_900, 50_000)
 	id := w.pay("alice", 300_000)
-	if p := w.payment(id); p.Conflict != deepest || p.Newest().Inputs[0].OutPoint != utxos[0] {
-		t.Fatalf("the conflict input is %v, want %v, which is deepest but not first", p.Conflict, deepest)
+
+	p := w.payment(id)
+	if p.Conflict != deepest {
+		t.Fatalf("the conflict input is %v, want the deepest input %v", p.Conflict, deepest)
 	}
+	if got := p.Newest().Inputs[0].OutPoint; got != utxos[0] {
+		t.Fatalf("the first input is %v, want %v, which is not the deepest", got, utxos[0])
+	}
+
 	w.idle(2)
 	if !w.payment(id).Newest().Spends(utxos[1]) {
 		t.Fatal("the bump has not added the last UTXO, although the others cannot pay for it")
 	}
+
 	wantReserved := func(owner string, want ...wire.OutPoint) {
 		t.Helper()
 		var got []wire.OutPoint
@@ -123,12 +130,15 @@ func TestInputsOfAllAttemptsStayReserved(t *testing.T) {
 	}
 	wantReserved(shop, utxos[0], deepest, utxos[1])
 	wantReserved(bank)
+
 	w.force(w.signed(w.payment(id).Attempts[0]))
 	wantReserved(shop, utxos[1])
+
 	w.skip(wallet.FinalDepth - 2)
 	if _, ok := w.wallet().ReservedBy(utxos[1]); !ok {
 		t.Error("an input of the second attempt is free while a reorganisation can still confirm that attempt")
 	}
+
 	w.skip(1)
 	if _, ok := w.wallet().ReservedBy(utxos[1]); ok {
 		t.Error("an input of the losing attempt is still reserved after the payment has ended")
@@ -174,6 +184,7 @@ func TestPaymentIsRebuiltWithoutALostInput(t *testing.T) {
 	conflict := w.fund(shop, 200_000)[0]
 	lost := w.fund(shop, 150_000)[0]
 	id := w.pay("alice", 300_000)
+
 	w.reorg(wallet.DepositDepth, w.market.DoubleSpend(lost.Hash))
 	w.wantState("without the second deposit", id, wallet.Broken)
 	w.wantWait("without the second deposit", id, wallet.WaitReorganised)
@@ -183,9 +194,11 @@ func TestPaymentIsRebuiltWithoutALostInput(t *testing.T) {
 	if a := w.payment(id).Newest(); !a.Spends(conflict) || a.Spends(lost) {
 		t.Fatalf("the rebuilt attempt spends %v, want the conflict input and not the lost input", a.Inputs)
 	}
-	if !slices.Contains(moduletest.Only[hook](w.Events), hook{"Attempted", id, wallet.Pending}) {
+	attempted := hook{name: "Attempted", payment: id, state: wallet.Pending}
+	if !slices.Contains(moduletest.Only[hook](w.Events), attempted) {
 		t.Error("the owner was not notified of the rebuilt attempt")
 	}
+
 	w.mine(1)
 	w.wantPaid("alice", 300_000)
 	w.idle(3)
@@ -264,12 +277,15 @@ func TestShortReorganisationKeepsAChainOfPayments(t *testing.T) {
 	parent := w.pay("alice", 100_000)
 	w.mine(1)
 	child := w.pay("bob", 100_000)
+
 	w.reorg(1)
 	w.wantState("after the reorganisation", child, wallet.Orphaned)
 	w.wantAttempts("after the reorganisation", parent, 1)
-	if !slices.Contains(moduletest.Only[hook](w.Events), hook{"Unconfirmed", parent, wallet.Confirmed}) {
+	unconfirmed := hook{name: "Unconfirmed", payment: parent, state: wallet.Confirmed}
+	if !slices.Contains(moduletest.Only[hook](w.Events), unconfirmed) {
 		t.Error("the owner was not notified that the attempt has left its block")
 	}
+
 	w.mine(2)
 	w.wantPaid("alice", 100_000)
 	w.wantPaid("bob", 100_000)
@@ -305,19 +321,21 @@ func TestReplacementRacesTheEarlierAttempts(t *testing.T) {
 		change := p.Newest().Change
 		a := t.wallet.NewAttempt(p.Newest().Inputs, []*wire.TxOut{market.Output(change[0].Script, 0)})
 		fee := must.Get(must.Get(t.wallet.QuoteReplacement(p)).Fee(a.Weight(), bitcoin.MaxMoney))
-		a.Change, a.Tx.TxOut[0].Value = change, int64(a.Fee()-fee)
+		a.Change = change
+		a.Tx.TxOut[0].Value = int64(a.Fee() - fee)
 		return t.addAttempt(env, id, a)
 	}
+
 	err := w.decide(func(t *toy, _ module.Env) error { return t.wallet.CheckAddAttempt(bank, id, wallet.Attempt{}) })
 	if !errors.Is(err, wallet.ErrUnknownPayment) {
 		t.Errorf("adding an attempt to another owner's payment: %v, want %v", err, wallet.ErrUnknownPayment)
 	}
-	if err := w.decide(cancel); err != nil {
-		t.Fatal(err)
-	}
+
+	must.Do(t, w.decide(cancel))
 	w.mine(1)
 	w.wantPaid("alice")
 	w.wantState("after the next block", id, wallet.Confirmed)
+
 	if err := w.decide(cancel); !errors.Is(err, wallet.ErrState) {
 		t.Errorf("adding an attempt while another is in a block: %v, want %v", err, wallet.ErrState)
 	}

@@ -43,23 +43,28 @@ func TestSignaturesLastUntilThePaymentEnds(t *testing.T) {
 	id := w.pay("alice", 300_000)
 	w.mine(1)
 	w.skip(50)
-	w.Members[0].RefusesToSign, w.Members[3].RefusesToSign = true, true
+
+	w.Members[0].RefusesToSign = true
+	w.Members[3].RefusesToSign = true
 	w.Members[1].Restart()
 	w.Members[2].LoseDisk()
 	if w.status(w.Members[2], id).Signed {
 		t.Fatal("a member without its disk still has the signatures")
 	}
+
 	w.reorg(51)
 	for _, m := range w.Members {
 		if _, ok := m.App.reactor.Transaction(id); !ok {
 			t.Errorf("after the reorganisation %v lacks the signed transaction", m)
 		}
 	}
+
 	w.mine(1)
 	w.skip(wallet.FinalDepth - 2)
 	if records := w.Members[1].Records(wallet.Name); len(records) != 1 {
 		t.Errorf("at depth 99 a member has %d records, want 1", len(records))
 	}
+
 	w.skip(1)
 	for _, m := range w.Members {
 		if records := m.Records(wallet.Name); len(records) != 0 {
@@ -143,20 +148,22 @@ func TestReplacementPassesAPauseOnlyIfItReleasesNothing(t *testing.T) {
 				w.pause(w.Members...)
 			}
 			decide := func(f func(*toy, module.Env) error) {
-				if err := w.decide(f); err != nil {
-					t.Fatal(err)
-				}
+				must.Do(t, w.decide(f))
 			}
+
 			decide(func(t *toy, env module.Env) error {
 				first := must.Get(t.build(order{payee: "alice", amount: 100_000}, nil, must.Get(t.wallet.Quote())))
 				second := must.Get(t.wallet.Input(t.wallet.Spendable(shop)[1]))
 				both := t.wallet.NewAttempt(append(first.Inputs, second),
 					append(first.Tx.TxOut, market.Output(market.Script("wrong"), second.Value-1000)))
-				both.Change, both.Note = first.Change, first.Note
+				both.Change = first.Change
+				both.Note = first.Note
 				return t.begin(env, wallet.Terms{Owner: shop}, both)
 			})
+
 			w.pause(w.Members...)
-			p, kept := w.payment(1), order{payee: "alice", amount: 100_000}
+			p := w.payment(1)
+			kept := order{payee: "alice", amount: 100_000}
 			w.market.Evict(p.Newest().TxID)
 			switch obstacle {
 			case "payee gets more":
@@ -165,6 +172,7 @@ func TestReplacementPassesAPauseOnlyIfItReleasesNothing(t *testing.T) {
 				theft := []*wire.TxOut{market.Output(market.Script("thief"), 300_000)}
 				w.force(w.market.Trust(w.wallet().NewAttempt(p.Newest().Inputs[1:], theft).Tx))
 			}
+
 			decide(func(t *toy, env module.Env) error {
 				inputs := t.wallet.Remaining(p.Newest())
 				return t.addAttempt(env, 1, must.Get(t.build(kept, inputs, must.Get(t.wallet.QuoteReplacement(p)))))
@@ -173,6 +181,7 @@ func TestReplacementPassesAPauseOnlyIfItReleasesNothing(t *testing.T) {
 				w.market.SetFeeRate(bitcoin.PerVByte(15)) // so that only a bump confirms
 			}
 			w.mine(4)
+
 			w.wantPaid("wrong")
 			if obstacle == "none" {
 				w.wantPaid("alice", kept.amount)

@@ -18,7 +18,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// The stages that a payment can have reached when the operators brake.
+// The stages that a payment can have reached when the operators try to stop it.
 const (
 	proposed = iota
 	queued
@@ -27,9 +27,10 @@ const (
 	inBlock
 )
 
-// TestEveryBrakeHolds checks rules T8, T11, V1, W11, W16 and W21 together. Level long runs every
-// cell, level ci all pairs of the three dimensions, and the default level the steps of an emergency.
-func TestEveryBrakeHolds(t *testing.T) {
+// TestEveryWayToStopAPaymentHolds checks rules T8, T11, V1, W11, W16 and W21 together. It combines the operators'
+// measures, the kinds of payment and the stages. Level long runs every combination, level ci all pairs of the three
+// dimensions, and the default level the steps of an emergency.
+func TestEveryWayToStopAPaymentHolds(t *testing.T) {
 	kinds := []struct {
 		name  string
 		wrong bitcoin.PayoutList
@@ -41,17 +42,22 @@ func TestEveryBrakeHolds(t *testing.T) {
 		{"rest", listWithRest("wrong")},
 		{"sweep", bitcoin.PayoutList{}},
 	}
-	for b, brakes := range moduletest.Brakes() {
+
+	for b, stops := range moduletest.Brakes() {
 		for k, kind := range kinds {
 			for stage, name := range []string{"proposed", "queued", "unsigned", "in the mempool", "in a block"} {
-				isEmergency := slices.Equal(brakes, []moduletest.Brake{moduletest.Pause, moduletest.Cancel}) &&
+				if stage == queued && kind.name == "sweep" {
+					continue // Sweeps have no queue.
+				}
+				isEmergency := slices.Equal(stops, []moduletest.Brake{moduletest.Pause, moduletest.Cancel}) &&
 					(stage == unsigned || stage == inMempool)
-				if (stage == queued && kind.name == "sweep") || // sweeps have no queue
-					(!isEmergency && !level.Pick(false, (b+k+stage)%(inBlock+1) == 0, true)) {
+				coversPair := (b+k+stage)%(inBlock+1) == 0
+				if !isEmergency && !level.Pick(false, coversPair, true) {
 					continue
 				}
-				t.Run(fmt.Sprint(brakes, " ", kind.name, " ", name), func(t *testing.T) {
-					newIncident(t, kind.name, kind.wrong, stage).check(brakes)
+
+				t.Run(fmt.Sprint(stops, " ", kind.name, " ", name), func(t *testing.T) {
+					newIncident(t, kind.name, kind.wrong, stage).check(stops)
 				})
 			}
 		}
@@ -76,7 +82,8 @@ func newIncident(t *testing.T, kind string, wrong bitcoin.PayoutList, stage int)
 		}
 		return policy.Approve
 	}})
-	w.Unchecked, w.funded = true, w.script(bitcoin.Receive, 0)
+	w.Unchecked = true
+	w.funded = w.script(bitcoin.Receive, 0)
 	for _, m := range w.Members {
 		m.App.walletReactor.SetHold(treasury.Name, func(module.Local, wallet.Payment) error {
 			if stage == unsigned && !w.goesOn {
@@ -85,6 +92,7 @@ func newIncident(t *testing.T, kind string, wrong bitcoin.PayoutList, stage int)
 			return nil
 		})
 	}
+
 	if kind == "large" {
 		w.setRate(15) // so that a small replacement pays far more than fee_max
 	}
@@ -95,6 +103,7 @@ func newIncident(t *testing.T, kind string, wrong bitcoin.PayoutList, stage int)
 		w.right = list("right", 50_000)
 		w.Members[0].Open(treasury.Name, proposal(w.right))
 	}
+
 	if stage != queued {
 		w.fundAt(w.funded, btc, btc)
 	}
@@ -110,12 +119,13 @@ func newIncident(t *testing.T, kind string, wrong bitcoin.PayoutList, stage int)
 	return w
 }
 
-func (w *incident) apply(brake moduletest.Brake) {
-	switch brake {
+func (w *incident) apply(stop moduletest.Brake) {
+	switch stop {
 	case moduletest.Pause:
 		for _, m := range w.Members {
 			m.Pause("wrong payment")
 		}
+
 	case moduletest.Cancel:
 		if w.stage == proposed {
 			if p := w.Proposals(treasury.Name)[0]; p.IsOpen() {
@@ -123,9 +133,14 @@ func (w *incident) apply(brake moduletest.Brake) {
 			}
 			return
 		}
-		name, body, want := treasury.Name, must.Get(treasury.CancelProposal("wrong")), treasury.ErrTooLate
+
+		name := treasury.Name
+		body := must.Get(treasury.CancelProposal("wrong"))
+		want := treasury.ErrTooLate
 		if w.kind == "sweep" {
-			name, body, want = wallet.Name, wallet.CancelProposal(1), wallet.ErrCannotCancel
+			name = wallet.Name
+			body = wallet.CancelProposal(1)
+			want = wallet.ErrCannotCancel
 		}
 		if w.stage != inBlock {
 			want = nil
@@ -136,6 +151,7 @@ func (w *incident) apply(brake moduletest.Brake) {
 		if w.kind != "sweep" && want == nil {
 			w.wantRefusal(proposal(w.wrong), treasury.ErrPayoutIDUsed)
 		}
+
 	case moduletest.Limit:
 		limits := policy.Limits{Payee: 50_000}
 		if w.kind == "sweep" {
@@ -146,6 +162,7 @@ func (w *incident) apply(brake moduletest.Brake) {
 				w.t.Fatal(err)
 			}
 		}
+
 	case moduletest.Retire:
 		if w.kind != "sweep" {
 			w.Rotate()
@@ -167,6 +184,7 @@ func (w *incident) goOn() {
 			w.t.Errorf("payment %d strands %v at a retired key", p.ID, utxo.Value)
 		}
 	}
+
 	if w.kind == "in a spike" {
 		w.setRate(2)
 	}
@@ -174,15 +192,17 @@ func (w *incident) goOn() {
 	w.step(2)
 }
 
-func (w *incident) check(brakes []moduletest.Brake) {
-	for _, brake := range brakes {
-		w.apply(brake)
+func (w *incident) check(stops []moduletest.Brake) {
+	for _, stop := range stops {
+		w.apply(stop)
 	}
+
 	has := func(b moduletest.Brake, lastStage int) bool {
-		return slices.Contains(brakes, b) && w.stage <= lastStage
+		return slices.Contains(stops, b) && w.stage <= lastStage
 	}
 	isHeld := has(moduletest.Pause, unsigned)
 	isStopped := has(moduletest.Cancel, inMempool) || has(moduletest.Limit, proposed)
+
 	w.goOn()
 	w.wantWrongPaid(!isHeld && !isStopped)
 	if isHeld {
@@ -204,7 +224,8 @@ func (w *incident) check(brakes []moduletest.Brake) {
 	if has(moduletest.Retire, queued) && !isStopped && len(w.ledger(treasury.KindSweep)) == 0 {
 		w.t.Error("the funds have left the retired key without a sweep")
 	}
-	if has(moduletest.Cancel, inMempool) && w.kind == "sweep" && !slices.Contains(brakes, moduletest.Limit) {
+
+	if has(moduletest.Cancel, inMempool) && w.kind == "sweep" && !slices.Contains(stops, moduletest.Limit) {
 		for _, m := range w.Members {
 			m.Back(w.Drafts(treasury.Name)[0])
 		}
@@ -240,12 +261,14 @@ func TestEveryOperatorLearnsThatAPauseHoldsAReplacement(t *testing.T) {
 	w.fund(btc)
 	w.Members[1].Pause("late")
 	w.Members[3].Stop()
+
 	w.cancel("wrong")
 	for _, m := range w.Running() {
 		if waits := fmt.Sprint(m.Waits()); !strings.Contains(waits, "cancel its other payouts too") {
 			t.Errorf("%v waits for %s, want the advice to cancel the rest", m, waits)
 		}
 	}
+
 	w.cancel("right")
 	w.step(1)
 	w.wantUnpaid(wrong)
