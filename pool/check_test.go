@@ -24,39 +24,58 @@ func checkMiner(t *testing.T, f *federation, id AccountID, node Node) *Report {
 type totals struct{ provisional, credited, inFlight, uncovered, unknown bitcoin.Sat }
 
 func totalsOf(r *Report) totals {
-	return totals{r.Provisional, r.Credited, r.InFlight, r.Uncovered, r.Unknown}
+	return totals{
+		provisional: r.Provisional,
+		credited:    r.Credited,
+		inFlight:    r.InFlight,
+		uncovered:   r.Uncovered,
+		unknown:     r.Unknown,
+	}
 }
 
 func TestCheckAddsUpAMinersUTXOsAndShowsWhatIsUndecided(t *testing.T) {
 	f := newFederation()
 	reward := utxoOf(1, Join(tableOf(450, each(50_000)), Table{{tiny, 400, 1}}))
 	carry := utxoOf(2, tableOf(3, func(i int) bitcoin.Sat { return []bitcoin.Sat{300, 1e6, 1e6}[i] }))
-	page, expected, undecided := utxoOf(3, tableOf(2, each(20_000))), utxoOf(4, tableOf(2, each(9000))), utxoOf(5, nil)
+	batch := utxoOf(3, tableOf(2, each(20_000)))
+	expected := utxoOf(4, tableOf(2, each(9000)))
+	undecided := utxoOf(5, nil)
 	undecided.Value = 777
-	f.state(10, f.add(t, reward, Provisional, 9), f.add(t, carry, Carry, 9), f.add(t, page, Batch, 9),
+	f.state(10, f.add(t, reward, Provisional, 9), f.add(t, carry, Carry, 9), f.add(t, batch, Batch, 9),
 		f.add(t, expected, Batch, 0), f.add(t, undecided, Undecided, 9))
-	node := newLedger(10, reward, carry, page, undecided)
-	for id, want := range map[AccountID]totals{
-		miner(0):   {50_000, 300, 20_000, 300, 777},
-		miner(449): {50_000, 0, 0, 0, 777},
-		miner(450): {0, 0, 0, 0, 777},
-		tiny:       {400, 0, 0, 400, 777},
-		NoAccount:  {0, 0, 0, 0, 777},
-	} {
-		if report := checkMiner(t, f, id, node); totalsOf(report) != want || report.Err() != nil {
-			t.Errorf("%s: totals %+v (%v), want %+v", address(id), totalsOf(report), report.Err(), want)
+	node := newLedger(10, reward, carry, batch, undecided)
+
+	cases := map[AccountID]totals{
+		miner(0):   {provisional: 50_000, credited: 300, inFlight: 20_000, uncovered: 300, unknown: 777},
+		miner(449): {provisional: 50_000, unknown: 777},
+		miner(450): {unknown: 777},
+		tiny:       {provisional: 400, uncovered: 400, unknown: 777},
+		NoAccount:  {unknown: 777},
+	}
+	for id, want := range cases {
+		report := checkMiner(t, f, id, node)
+		if err := report.Err(); err != nil {
+			t.Errorf("%s: %v, want no error", address(id), err)
+		}
+		if got := totalsOf(report); got != want {
+			t.Errorf("%s: totals %+v, want %+v", address(id), got, want)
 		}
 	}
 }
 
 func TestCheckDoesNotClaimThatAUTXOExists(t *testing.T) {
-	f, u := newFederation(), utxoOf(1, tableOf(2, each(50_000)))
+	f := newFederation()
+	u := utxoOf(1, tableOf(2, each(50_000)))
 	f.state(10, f.add(t, u, Carry, 9))
+
 	if got := checkMiner(t, f, miner(0), nil).UTXOs[0]; got.Unspent != NotChecked || got.Will != Passed {
 		t.Errorf("without a node: UTXO %v and will %v, want not checked and passed", got.Unspent, got.Will)
 	}
-	smaller, foreign := u, u
-	smaller.Value, foreign.Script = u.Value-1, newKey("thief").script()
+
+	smaller := u
+	smaller.Value--
+	foreign := u
+	foreign.Script = newKey("thief").script()
 	for _, node := range []*ledger{newLedger(10), newLedger(10, smaller), newLedger(10, foreign)} {
 		report := checkMiner(t, f, miner(0), node)
 		if got := report.UTXOs[0].Unspent; got != Failed || report.Credited != 0 || report.Err() == nil {
@@ -67,10 +86,14 @@ func TestCheckDoesNotClaimThatAUTXOExists(t *testing.T) {
 
 // TestCheckRefusesAWillOfAnotherUTXOOrKey lets the federation itself name wills that are worthless.
 func TestCheckRefusesAWillOfAnotherUTXOOrKey(t *testing.T) {
-	u, thief := utxoOf(1, tableOf(2, each(50_000))), newKey("thief")
-	foreign, richer, others := u, utxoOf(1, tableOf(2, each(60_000))), utxoOf(1, Table{{miner(1), u.Value, 1}})
+	u := utxoOf(1, tableOf(2, each(50_000)))
+	thief := newKey("thief")
+	foreign := u
+	richer := utxoOf(1, tableOf(2, each(60_000)))
+	others := utxoOf(1, Table{{miner(1), u.Value, 1}})
 	foreign.Script = thief.script()
-	for name, c := range map[string]struct {
+
+	cases := map[string]struct {
 		of  UTXO
 		key testKey
 	}{
@@ -79,12 +102,15 @@ func TestCheckRefusesAWillOfAnotherUTXOOrKey(t *testing.T) {
 		"another script":   {foreign, thief},
 		"another value":    {richer, poolKey},
 		"other payees":     {others, poolKey},
-	} {
+	}
+	for name, c := range cases {
 		f := newFederation()
-		e, will := f.add(t, u, Carry, 9), must.Get(NewWill(c.of, testTerms))
+		e := f.add(t, u, Carry, 9)
+		will := must.Get(NewWill(c.of, testTerms))
 		e.Will = will.ID()
 		f.files.write(c.key.signWill(will)...)
 		f.state(10, e)
+
 		report := checkMiner(t, f, miner(0), nil)
 		if got := report.UTXOs[0]; got.Will != Failed || got.Rungs != nil || report.Uncovered != 50_000 {
 			t.Errorf("a will with %s: %+v, want it to fail and to cover nothing", name, got)
@@ -93,12 +119,18 @@ func TestCheckRefusesAWillOfAnotherUTXOOrKey(t *testing.T) {
 }
 
 func TestCheckRefusesATableThatOwesMoreThanTheUTXOHolds(t *testing.T) {
-	f, u := newFederation(), utxoOf(1, tableOf(2, each(50_000)))
+	f := newFederation()
+	u := utxoOf(1, tableOf(2, each(50_000)))
 	e := f.add(t, u, Carry, 9)
 	e.Value--
 	f.state(10, e)
-	if report := checkMiner(t, f, miner(0), nil); report.UTXOs[0].Table != Failed || report.Unknown != e.Value {
+
+	report := checkMiner(t, f, miner(0), nil)
+	if report.UTXOs[0].Table != Failed {
 		t.Errorf("Check = %+v, want the table to fail", report.UTXOs[0])
+	}
+	if report.Unknown != e.Value {
+		t.Errorf("%d sat are unknown, want all %d", report.Unknown, e.Value)
 	}
 }
 
@@ -107,11 +139,17 @@ func TestShardMustMatchItsPlaceInTheIndex(t *testing.T) {
 	own := x.shardOf(miner(0))
 	data := Table{{miner(0), 5, 1}}.Encode()
 	data = append(data, noRoute[:]...)
-	for _, c := range []struct {
+
+	cases := []struct {
 		shard int
 		sum   bitcoin.Sat
 		valid bool
-	}{{own, 5, true}, {own, 4, false}, {own ^ 1, 5, false}} {
+	}{
+		{own, 5, true},
+		{own, 4, false},
+		{own ^ 1, 5, false},
+	}
+	for _, c := range cases {
 		x[c.shard].sum = c.sum
 		if _, err := x.decodeShard(data, c.shard); (err == nil) != c.valid {
 			t.Errorf("a row of shard %d in %+v: %v", own, c, err)
@@ -125,21 +163,25 @@ func TestEveryChangedOrMissingFileIsNoticed(t *testing.T) {
 	f.state(10, f.add(t, utxoOf(1, tableOf(2, each(15_000))), Carry, 9))
 	problem := func() error {
 		report, err := Check(f.files, Query{Federation: f.id, Miner: address(miner(0))})
-		if err == nil && report.Err() != nil && report.Credited != report.Uncovered {
+		if err != nil {
+			return err
+		}
+		if report.Err() != nil && report.Credited != report.Uncovered {
 			t.Fatalf("the report claims a will although %v", report.Err())
 		}
-		if err == nil {
-			err = report.Err()
-		}
-		return err
+		return report.Err()
 	}
-	if err := problem(); err != nil || len(f.files) != 7 {
-		t.Fatalf("the unchanged %d files: %v", len(f.files), err)
+
+	must.Succeed(t, "checking the unchanged files", problem())
+	if len(f.files) != 7 {
+		t.Fatalf("the federation has %d files, want 7", len(f.files))
 	}
+
 	for name, data := range maps.Clone(f.files) {
 		if !IsPublicName(name) {
 			t.Errorf("IsPublicName(%q) = false", name)
 		}
+
 		for i := 0; i < len(data); i += rounds(37, 1) {
 			data[i] ^= 0x10
 			if problem() == nil {
@@ -147,6 +189,7 @@ func TestEveryChangedOrMissingFileIsNoticed(t *testing.T) {
 			}
 			data[i] ^= 0x10
 		}
+
 		delete(f.files, name)
 		if err := problem(); err == nil || errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), name) {
 			t.Errorf("without %s: %v, want an error that names the file and claims no forgery", name, err)
@@ -157,21 +200,30 @@ func TestEveryChangedOrMissingFileIsNoticed(t *testing.T) {
 
 func TestStatementNeedsAKeyThatDescendsFromTheFounders(t *testing.T) {
 	thief := newKey("thief")
-	for name, forge := range map[string]func(*federation){
+	forgeries := map[string]func(*federation){
 		"two of four founders": func(f *federation) { f.chain.Endorsements = f.chain.Endorsements[:2] },
 		"one founder twice":    func(f *federation) { f.chain.Endorsements[2] = f.chain.Endorsements[0] },
 		"a non-founder":        func(f *federation) { f.chain.Endorsements[2] = f.endorse(thief, poolKey) },
-		"another first key":    func(f *federation) { f.chain.First, f.key = thief.public(), thief },
 		"another charter":      func(f *federation) { f.chain.Charter[2] ^= 1 },
-		"a self-certified key": func(f *federation) { f.key = thief; f.rotate(thief) },
+		"another first key": func(f *federation) {
+			f.chain.First = thief.public()
+			f.key = thief
+		},
+		"a self-certified key": func(f *federation) {
+			f.key = thief
+			f.rotate(thief)
+		},
 		"another signer": func(f *federation) {
 			f.key = thief
 			f.files[keyChainName(thief.public())] = f.chain.File().Data
 		},
-	} {
+	}
+
+	for name, forge := range forgeries {
 		f := newFederation()
 		forge(f)
 		f.state(10)
+
 		if _, err := Check(f.files, Query{Federation: f.id}); !errors.Is(err, ErrInvalid) {
 			t.Errorf("a statement that rests on %s: %v, want ErrInvalid", name, err)
 		}
@@ -179,13 +231,16 @@ func TestStatementNeedsAKeyThatDescendsFromTheFounders(t *testing.T) {
 }
 
 func TestKeyChainNeedsTwoThirdsOfTheFounders(t *testing.T) {
-	founders, cards := slices.Clone(testFounders), slices.Clone(testCharter.Founders)
+	founders := slices.Clone(testFounders)
+	cards := slices.Clone(testCharter.Founders)
+	random := func() [32]byte { return [32]byte{1} }
 	for _, name := range []string{"erin", "frank", "grace"} {
 		key := newKey(name)
 		founders = append(founders, key)
-		cards = append(cards, must.Get(membership.NewCard(key.keys, name, 1, nil, func() [32]byte { return [32]byte{1} })))
+		cards = append(cards, must.Get(membership.NewCard(key.keys, name, 1, nil, random)))
 		charter := must.Get(membership.NewCharter("pool", "regtest", cards, testCharter.Modules))
 		f := &federation{id: Hash(charter.ID()), chain: KeyChain{Charter: charter.Bytes(), First: poolKey.public()}}
+
 		for i, founder := range founders {
 			f.chain.Endorsements = append(f.chain.Endorsements, f.endorse(founder, poolKey))
 			want := 3*(i+1) >= 2*len(founders)
@@ -201,13 +256,17 @@ func TestEveryLinkOfAKeyChainIsChecked(t *testing.T) {
 	for _, name := range []string{"second", "third", "fourth"} {
 		f.rotate(newKey(name))
 	}
+
 	for i, c := range f.chain.Certificates {
 		if _, err := f.chain.Verify(f.id); err != nil || !f.chain.Contains(c.Key) {
 			t.Fatalf("the genuine chain: %v, want it valid and with key %d", err, i+1)
 		}
-		for what, signature := range map[string]*[64]byte{
-			"endorsement": &f.chain.Endorsements[i].Signature, "certificate": &f.chain.Certificates[i].Signature,
-		} {
+
+		signatures := map[string]*[64]byte{
+			"endorsement": &f.chain.Endorsements[i].Signature,
+			"certificate": &f.chain.Certificates[i].Signature,
+		}
+		for what, signature := range signatures {
 			signature[40] ^= 1
 			if _, err := f.chain.Verify(f.id); !errors.Is(err, ErrInvalid) {
 				t.Errorf("a forged %s %d: %v, want ErrInvalid", what, i, err)
@@ -223,8 +282,10 @@ func TestKnownKeyProtectsAgainstFormerMembers(t *testing.T) {
 	known := honest.key.public()
 	honest.rotate(newKey("third"))
 	honest.state(10)
+
 	former.rotate(newKey("thief"))
 	former.state(10)
+
 	query := Query{Federation: honest.id, KnownKey: known}
 	if _, err := Check(honest.files, query); err != nil {
 		t.Errorf("a statement by the known key's successor: %v", err)
@@ -236,17 +297,20 @@ func TestKnownKeyProtectsAgainstFormerMembers(t *testing.T) {
 
 func TestStatementListsEachUTXOOnceAndConsistently(t *testing.T) {
 	good := Entry{Value: 1000, Script: poolKey.script(), Height: 1, State: Carry, Index: Hash{1}}
-	for name, change := range map[string]func([]Entry){
+	changes := map[string]func([]Entry){
 		"the same outpoint":  func(e []Entry) { e[1].OutPoint.Index = 0 },
 		"too much money":     func(e []Entry) { e[1].Value = bitcoin.MaxMoney },
 		"another script":     func(e []Entry) { e[1].Script = miner(0).Script() },
 		"no table":           func(e []Entry) { e[1].Index = Hash{} },
 		"an undecided table": func(e []Entry) { e[1].State = Undecided },
 		"an unknown state":   func(e []Entry) { e[1].State = 9 },
-	} {
+	}
+
+	for name, change := range changes {
 		s := Statement{Entries: slices.Repeat([]Entry{good}, 2)}
 		s.Entries[1].OutPoint.Index = 1
 		must.Get(DecodeStatement(s.Files()[0].Data))
+
 		change(s.Entries)
 		if _, err := DecodeStatement(s.Files()[0].Data); !errors.Is(err, ErrInvalid) {
 			t.Errorf("a second entry with %s: %v, want ErrInvalid", name, err)

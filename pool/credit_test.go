@@ -34,12 +34,11 @@ func TestCreditsEqualThoseOfTheReferenceImplementation(t *testing.T) {
 		Arguments, Result json.RawMessage
 	}
 	decode := func(raw []byte, into any) {
-		if err := json.Unmarshal(raw, into); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, json.Unmarshal(raw, into))
 	}
 	decode(must.Get(os.ReadFile("testdata/credits.json")), &cases)
 	id := func(script any) AccountID { return ScriptAccount(must.Get(hex.DecodeString(script.(string)))) }
+
 	checked := 0
 	for _, c := range cases {
 		var in struct {
@@ -50,6 +49,7 @@ func TestCreditsEqualThoseOfTheReferenceImplementation(t *testing.T) {
 		var result map[string]bitcoin.Sat
 		decode(c.Arguments, &in)
 		decode(c.Result, &result)
+
 		shares := Shares{Weights: map[string]uint64{}, Fees: map[string]bitcoin.Sat{}}
 		for script, weight := range in.Weights {
 			shares.Weights[address(id(script))] = weight
@@ -61,6 +61,7 @@ func TestCreditsEqualThoseOfTheReferenceImplementation(t *testing.T) {
 		for _, out := range in.Outputs {
 			r.Outputs = append(r.Outputs, wire.NewTxOut(int64(out[0].(float64)), id(out[1]).Script()))
 		}
+
 		var got, want Table
 		for i, out := range r.Outputs {
 			r.Index = uint32(i)
@@ -74,6 +75,7 @@ func TestCreditsEqualThoseOfTheReferenceImplementation(t *testing.T) {
 				got = Join(got, table)
 			}
 		}
+
 		for script, amount := range result {
 			want = Join(want, Table{{ID: id(script), Amount: amount}})
 		}
@@ -82,6 +84,7 @@ func TestCreditsEqualThoseOfTheReferenceImplementation(t *testing.T) {
 			t.Errorf("%s: credits = %v, want %v", c.Case, got, want)
 		}
 	}
+
 	if checked < 8 {
 		t.Errorf("checked %d vectors, want at least 8", checked)
 	}
@@ -119,7 +122,8 @@ func TestLoginWithoutAnAddressCountsOnlyInTheCheck(t *testing.T) {
 func TestRewardBelowTheMinimumCreditHasAnOwner(t *testing.T) {
 	r := rewardOf(330)
 	r.MinCredit = 1000
-	got := must.Get(r.Credit(Shares{Credits: map[string]uint64{address(miner(0)): 20, address(miner(1)): 10, "typo": 300}}))
+	credits := map[string]uint64{address(miner(0)): 20, address(miner(1)): 10, "typo": 300}
+	got := must.Get(r.Credit(Shares{Credits: credits}))
 	if want := tableOf(1, each(330)); !slices.Equal(got, want) {
 		t.Errorf("Credit = %v, want %v", got, want)
 	}

@@ -11,24 +11,28 @@ import (
 
 // FuzzFiles gives any bytes to every decoder. What a decoder accepts must be written again as the same bytes.
 func FuzzFiles(f *testing.F) {
-	fed, store := newFederation(), folder{}
+	fed := newFederation()
+	store := folder{}
 	fed.rotate(newKey("second"))
 	u := utxoOf(1, tableOf(2, each(15_000)))
 	fed.state(10, fed.add(f, u, Carry, 9))
 	if err := poll(must.Get(NewWatchtower(fed.id, store)), fed.files); err != nil {
 		f.Fatal(err)
 	}
+
 	for _, data := range store {
 		f.Add(data)
 	}
 	f.Add(u.Table.Encode())
 	f.Add(fed.chain.Charter)
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		same := func(what string, layout func(*codec.Codec)) {
 			if again := codec.Write(layout); !bytes.Equal(again, data) {
 				t.Errorf("%s is read from %x and written as %x", what, data, again)
 			}
 		}
+
 		if table, err := DecodeTable(data); err == nil {
 			same("a table", table.layout)
 		}
@@ -37,7 +41,7 @@ func FuzzFiles(f *testing.F) {
 		}
 		if keys, err := DecodeKeyChain(data); err == nil {
 			same("a key chain", keys.layout)
-			_, _ = keys.Verify(fed.id)
+			_, _ = keys.Verify(fed.id) // must not panic
 		}
 		if x, err := decodeIndex(data, u.Value); err == nil {
 			same("an index", x.layout)
@@ -49,12 +53,14 @@ func FuzzFiles(f *testing.F) {
 			same("a part of a will", p.layout)
 			ref := partRef{id: p.id(), spends: p.txs[0].TxIn[0].PreviousOutPoint, prevout: u.txOut(), maxLevel: 2}
 			must.Get(ref.decode(data))
-			_ = ref.verify(p.txs[0])
+			_ = ref.verify(p.txs[0]) // must not panic
 			var raw bytes.Buffer
 			if err := p.txs[0].Serialize(&raw); err != nil || !bytes.HasPrefix(data[3:], raw.Bytes()) {
 				t.Errorf("the part %x does not hold Bitcoin's serialisation %x (%v)", data, raw.Bytes(), err)
 			}
 		}
+
+		// These may fail, but must not panic.
 		_, _, _ = readCharter(data)
 		_, _ = NewWatchtower(fed.id, folder{watchtowerStateName: data})
 	})

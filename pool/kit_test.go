@@ -51,7 +51,7 @@ var tiny = miner(1_000_001)
 func tableOf(n int, amount func(i int) bitcoin.Sat) Table {
 	accounts := make([]Account, n)
 	for i := range accounts {
-		accounts[i] = Account{miner(i), amount(i), 1}
+		accounts[i] = Account{ID: miner(i), Amount: amount(i), Credited: 1}
 	}
 	return NewTable(accounts)
 }
@@ -63,7 +63,9 @@ func randomTable(random *rand.Rand, n int) Table {
 	accounts := make([]Account, 1+random.IntN(n))
 	scale := 9 + random.IntN(18)
 	for i := range accounts {
-		accounts[i] = Account{miner(random.IntN(2 * n)), 1 + bitcoin.Sat(random.Int64N(2<<random.IntN(scale))), 1}
+		id := miner(random.IntN(2 * n))
+		amount := 1 + bitcoin.Sat(random.Int64N(2<<random.IntN(scale)))
+		accounts[i] = Account{ID: id, Amount: amount, Credited: 1}
 	}
 	return NewTable(accounts)
 }
@@ -102,7 +104,7 @@ func (k testKey) signWill(w *Will) []File {
 
 func utxoOf(number int, table Table) UTXO {
 	outpoint := wire.OutPoint{Hash: sha256.Sum256(fmt.Append(nil, "utxo", number)), Index: uint32(number)}
-	return UTXO{outpoint, table.Sum(), poolKey.script(), table}
+	return UTXO{OutPoint: outpoint, Value: table.Sum(), Script: poolKey.script(), Table: table}
 }
 
 // A folder is a Store and a Mirror in memory.
@@ -174,7 +176,8 @@ func newFederation() *federation {
 }
 
 func (f *federation) endorse(founder, key testKey) Endorsement {
-	message, identity := KeyMessage(f.id, 0, key.public()), founder.keys.Identity
+	message := KeyMessage(f.id, 0, key.public())
+	identity := founder.keys.Identity
 	return Endorsement{[32]byte(identity[32:]), [64]byte(ed25519.Sign(identity, message[:]))}
 }
 
@@ -234,7 +237,8 @@ type ledger struct {
 func newLedger(tip bitcoin.Height, utxos ...UTXO) *ledger {
 	l := &ledger{tip: tip, outputs: map[wire.OutPoint]*wire.TxOut{}, heights: map[wire.OutPoint]bitcoin.Height{}}
 	for _, u := range utxos {
-		l.outputs[u.OutPoint], l.heights[u.OutPoint] = u.txOut(), tip
+		l.outputs[u.OutPoint] = u.txOut()
+		l.heights[u.OutPoint] = tip
 	}
 	return l
 }
@@ -245,7 +249,8 @@ func (l *ledger) Output(at wire.OutPoint) (*Unspent, error) {
 	if out == nil {
 		return nil, nil
 	}
-	return &Unspent{bitcoin.Sat(out.Value), out.PkScript, uint32(l.tip-l.heights[at]) + 1}, nil
+	confirmations := uint32(l.tip-l.heights[at]) + 1
+	return &Unspent{Value: bitcoin.Sat(out.Value), Script: out.PkScript, Confirmations: confirmations}, nil
 }
 
 // mine adds a block with signed transactions of a will, after checking their scripts and locks.

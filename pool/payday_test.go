@@ -15,34 +15,48 @@ import (
 func audit(t *testing.T, tx *Transaction, inputs ...UTXO) {
 	t.Helper()
 	var before []Table
-	after, fee := []Table{tx.Charges}, bitcoin.Sat(0)
+	var fee bitcoin.Sat
 	for i, in := range inputs {
 		if tx.Tx.TxIn[i].PreviousOutPoint != in.OutPoint || bitcoin.Sat(tx.Prevouts[i].Value) != in.Value {
 			t.Fatalf("input %d is %v, want %v", i, tx.Tx.TxIn[i].PreviousOutPoint, in.OutPoint)
 		}
-		before, fee = append(before, in.Table), fee+in.Value
+		before = append(before, in.Table)
+		fee += in.Value
 	}
+
+	after := []Table{tx.Charges}
 	for i, out := range tx.Outputs {
-		value, script := bitcoin.Sat(tx.Tx.TxOut[i].Value), tx.Tx.TxOut[i].PkScript
+		value := bitcoin.Sat(tx.Tx.TxOut[i].Value)
+		script := tx.Tx.TxOut[i].PkScript
 		fee -= value
 		if out.Kind == OutputAnchor {
 			continue
 		}
+
 		owner := ScriptAccount(poolKey.script())
 		if out.Kind == OutputPayee {
 			owner = out.Owners[0].ID
 		}
-		if err := out.Owners.Validate(); err != nil || out.Owners.Sum() != value || value < owner.dustLimit() {
-			t.Fatalf("output %d has %d sat and its table %d (%v), want the same and no dust", i, value,
-				out.Owners.Sum(), err)
+		if err := out.Owners.Validate(); err != nil {
+			t.Fatalf("the table of output %d: %v", i, err)
+		}
+		if sum := out.Owners.Sum(); sum != value {
+			t.Fatalf("the table of output %d adds up to %d sat, want %d", i, sum, value)
+		}
+		if dust := owner.dustLimit(); value < dust {
+			t.Fatalf("output %d has %d sat, want at least %d", i, value, dust)
 		}
 		if ScriptAccount(script) != owner {
 			t.Fatalf("output %d pays %x, want %x", i, script, owner.Script())
 		}
 		after = append(after, out.Owners)
 	}
-	if size := bitcoin.SignedWeight(tx.Tx).VBytes(); fee != tx.Fee || size > 9000 {
-		t.Fatalf("the transaction pays %d sat for %d vB, want %d sat and at most 9,000 vB", fee, size, tx.Fee)
+
+	if fee != tx.Fee {
+		t.Fatalf("the transaction pays %d sat, want %d", fee, tx.Fee)
+	}
+	if size := bitcoin.SignedWeight(tx.Tx).VBytes(); size > 9000 {
+		t.Fatalf("the transaction has %d vB, want at most 9,000", size)
 	}
 	if !sameAmounts(Join(after...), Join(before...)) {
 		t.Fatalf("outputs and charges are %v, want the inputs' balances %v", Join(after...), Join(before...))
@@ -57,9 +71,8 @@ func sameAmounts(a, b Table) bool {
 func pay(t *testing.T, p *Payment, fee bitcoin.Sat) *Transaction {
 	t.Helper()
 	tx, err := p.Build(3, fee)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
+
 	audit(t, tx, p.inputs...)
 	if got := bitcoin.SignedWeight(tx.Tx); got != p.Weight() {
 		t.Fatalf("the transaction weighs %d, but Weight returned %d", got, p.Weight())
@@ -82,7 +95,7 @@ func TestEverySatoshiKeepsItsOwnerThroughRandomHistories(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range rounds(12, 250) {
 		random := rand.New(rand.NewPCG(uint64(seed), 0))
-		var waiting, pages []UTXO
+		var waiting, batches []UTXO
 		var credited, gone Table
 		book := func(tx *Transaction) {
 			gone = Join(gone, tx.Charges)
@@ -91,7 +104,7 @@ func TestEverySatoshiKeepsItsOwnerThroughRandomHistories(t *testing.T) {
 				case OutputPayee:
 					gone = Join(gone, out.Owners)
 				case OutputBatch:
-					pages = append(pages, tx.UTXO(i))
+					batches = append(batches, tx.UTXO(i))
 				case OutputCarry, OutputRenewed, OutputBranch:
 					waiting = append(waiting, tx.UTXO(i))
 				case OutputAnchor:
@@ -101,11 +114,14 @@ func TestEverySatoshiKeepsItsOwnerThroughRandomHistories(t *testing.T) {
 		anyFee := func(p *Payment) bitcoin.Sat {
 			return min(p.Budget(), bitcoin.Sat(random.Int64N(int64(2*p.Budget()+1))))
 		}
+
 		for step := range 25 {
-			switch action := random.IntN(6); {
+			action := random.IntN(6)
+			switch {
 			case action < 2 || len(waiting) == 0:
 				table := Join(randomTable(random, 600), Table{{miner(0), 400, 1}})
-				waiting, credited = append(waiting, utxoOf(step, table)), Join(credited, table)
+				waiting = append(waiting, utxoOf(step, table))
+				credited = Join(credited, table)
 			case action == 2:
 				rate := bitcoin.LowestFeeRate << random.IntN(8)
 				p, err := PlanPayday(waiting, rate, bitcoin.Height(random.IntN(2000)), testTerms, Limit{})
@@ -132,21 +148,22 @@ func TestEverySatoshiKeepsItsOwnerThroughRandomHistories(t *testing.T) {
 					book(will.Transaction(0))
 					seen["trunk"]++
 				}
-			case len(pages) > 0:
-				page := pages[0]
-				pages = pages[1:]
-				if will, err := NewBatchWill(page, testTerms); err == nil && random.IntN(2) == 0 {
-					auditWill(t, will, page)
+			case len(batches) > 0:
+				batch := batches[0]
+				batches = batches[1:]
+				if will, err := NewBatchWill(batch, testTerms); err == nil && random.IntN(2) == 0 {
+					auditWill(t, will, batch)
 					book(will.Transaction(random.IntN(len(will.Txs))))
 					seen["rung"]++
 				} else {
-					payment := must.Get(PayBatch(page))
+					payment := must.Get(PayBatch(batch))
 					book(pay(t, payment, anyFee(payment)))
-					seen["page"]++
+					seen["batch output"]++
 				}
 			}
+
 			all := gone
-			for _, u := range slices.Concat(waiting, pages) {
+			for _, u := range slices.Concat(waiting, batches) {
 				all = Join(all, u.Table)
 			}
 			if !sameAmounts(all, credited) {
@@ -154,6 +171,7 @@ func TestEverySatoshiKeepsItsOwnerThroughRandomHistories(t *testing.T) {
 			}
 		}
 	}
+
 	if len(seen) != 5 {
 		t.Errorf("the histories held %v, want all five kinds of transactions", seen)
 	}
@@ -164,11 +182,12 @@ func TestSmallestPayeeSurvivesTheHighestFeesAndLosesAtMost30Percent(t *testing.T
 	table := tableOf(5, func(i int) bitcoin.Sat { return []bitcoin.Sat{441, 495, 819, 810, 93_7500_0000}[i] })
 	p := must.Get(RebuildPayday([]UTXO{utxoOf(1, table)}, table))
 	fanOut := p.FanOut(poolKey.script())
-	page := must.Get(PayBatch(pay(t, fanOut, fanOut.Budget()).UTXO(0)))
-	for _, fee := range []bitcoin.Sat{0, 300, 600, 30_000, page.Budget()} {
-		tx := pay(t, page, fee)
+	batch := must.Get(PayBatch(pay(t, fanOut, fanOut.Budget()).UTXO(0)))
+
+	for _, fee := range []bitcoin.Sat{0, 300, 600, 30_000, batch.Budget()} {
+		tx := pay(t, batch, fee)
 		if len(tx.Outputs) != len(table) {
-			t.Fatalf("with a fee of %d sat the page has %d payees, want %d", fee, len(tx.Outputs), len(table))
+			t.Fatalf("with a fee of %d sat the batch output has %d payees, want %d", fee, len(tx.Outputs), len(table))
 		}
 		for i, out := range tx.Outputs {
 			if got, had := out.Owners[0].Amount, table[i].Amount; 10*got < 7*had {
@@ -176,7 +195,8 @@ func TestSmallestPayeeSurvivesTheHighestFeesAndLosesAtMost30Percent(t *testing.T
 			}
 		}
 	}
-	for _, payment := range []*Payment{fanOut, page} {
+
+	for _, payment := range []*Payment{fanOut, batch} {
 		for _, fee := range []bitcoin.Sat{-1, payment.Budget() + 1} {
 			if _, err := payment.Build(3, fee); !errors.Is(err, ErrBudget) {
 				t.Errorf("Build with a fee of %d sat: %v, want ErrBudget", fee, err)
@@ -186,10 +206,12 @@ func TestSmallestPayeeSurvivesTheHighestFeesAndLosesAtMost30Percent(t *testing.T
 }
 
 func TestPayeePaysForItsOwnOutputUpToOnePercent(t *testing.T) {
-	small, large := Account{miner(0), 10_000, 1}, Account{miner(4), 990_000, 1} // 31 vB each, of 131 vB
-	page := must.Get(PayBatch(utxoOf(1, NewTable([]Account{small, large}))))
+	// Each of the two outputs takes 31 vB of the transaction's 131 vB.
+	small := Account{ID: miner(0), Amount: 10_000, Credited: 1}
+	large := Account{ID: miner(4), Amount: 990_000, Credited: 1}
+	batch := must.Get(PayBatch(utxoOf(1, NewTable([]Account{small, large}))))
 	for rate, want := range map[bitcoin.Sat]bitcoin.Sat{2: 62 + 1, 100: 100 + 99} {
-		if got := pay(t, page, 131*rate).Charges.Find(small.ID).Amount; got != want {
+		if got := pay(t, batch, 131*rate).Charges.Find(small.ID).Amount; got != want {
 			t.Errorf("at %d sat/vB the small payee pays %d sat, want %d", rate, got, want)
 		}
 	}
@@ -199,13 +221,15 @@ func TestDonationToManyAddressesTakesNothingFromCreditedMiners(t *testing.T) {
 	miners := tableOf(rounds(2000, 20_000), each(2500))
 	accounts := make([]Account, rounds(21_000, 111_550))
 	for i := range accounts {
-		accounts[i] = Account{miner(1_000_000 + 4*i), 5000, 1} // P2WPKH
+		accounts[i] = Account{ID: miner(1_000_000 + 4*i), Amount: 5000, Credited: 1} // P2WPKH
 	}
 	donation := NewTable(accounts)
+
 	p := plan(t, 1, utxoOf(1, miners), utxoOf(2, donation))
 	if len(p.Batches) != 100 || len(p.Payees()) != MaxPaydayPayees {
-		t.Errorf("the payday has %d payees in %d pages, want 20,000 in 100", len(p.Payees()), len(p.Batches))
+		t.Errorf("the payday has %d payees in %d batch outputs, want 20,000 in 100", len(p.Payees()), len(p.Batches))
 	}
+
 	fanOut := p.FanOut(poolKey.script())
 	carry := pay(t, fanOut, fanOut.Budget()).UTXO(len(p.Batches)).Table
 	for _, a := range miners {
@@ -218,13 +242,15 @@ func TestDonationToManyAddressesTakesNothingFromCreditedMiners(t *testing.T) {
 func TestPaydayToTheLargestOutputsTakesUnderHalfAPercentOfADaysBlocks(t *testing.T) {
 	accounts := make([]Account, MaxPaydayPayees)
 	for i := range accounts {
-		accounts[i] = Account{miner(4*i + 1), 9000, 1} // P2WSH
+		accounts[i] = Account{ID: miner(4*i + 1), Amount: 9000, Credited: 1} // P2WSH
 	}
+
 	p := plan(t, 1, utxoOf(0, NewTable(accounts)))
 	weight := weightOf(MaxPaydayInputs, len(p.Batches)+1)
-	for _, page := range p.Batches {
-		weight += must.Get(PayBatch(utxoOf(1, page))).Weight()
+	for _, batch := range p.Batches {
+		weight += must.Get(PayBatch(utxoOf(1, batch))).Weight()
 	}
+
 	if limit := bitcoin.Weight(144 * 4_000_000 / 200); weight >= limit || weight < limit*99/100 {
 		t.Errorf("the payday weighs %d, want just under %d", weight, limit)
 	}
@@ -235,25 +261,32 @@ func TestLargestPaydayFitsATRUCTransaction(t *testing.T) {
 	for len(inputs) < MaxPaydayInputs {
 		inputs = append(inputs, utxoOf(len(inputs), Table{{tiny, 10, 1}}))
 	}
+
 	p := plan(t, 1, inputs...)
 	pay(t, p.FanOut(poolKey.script()), 10_000)
-	if len(p.Carry) != 2 || p.Carry[0].ID != miner(0) || p.Batches[0].Find(miner(MaxPaydayPayees)).Amount == 0 {
-		t.Errorf("the carry is %v, want the smallest miner and tiny, and the largest miner on page 0", p.Carry)
+
+	if len(p.Carry) != 2 || p.Carry[0].ID != miner(0) {
+		t.Errorf("the carry is %v, want the smallest miner and tiny", p.Carry)
+	}
+	if p.Batches[0].Find(miner(MaxPaydayPayees)).Amount == 0 {
+		t.Error("the first batch lacks the largest miner")
 	}
 }
 
 func TestPaydayThreshold(t *testing.T) {
-	rich := Account{miner(4), 1e8, 5000}
-	for _, c := range []struct {
+	rich := Account{ID: miner(4), Amount: 1e8, Credited: 5000}
+	cases := []struct {
 		account Account // its output costs 62 sat
 		paid    bool
 	}{
-		{Account{miner(0), 6200, 5000}, true},
-		{Account{miner(0), 6199, 5000}, false},
-		{Account{miner(0), 620, 4001}, false},
-		{Account{miner(0), 620, 4000}, true},
-		{Account{miner(0), 619, 4000}, false},
-	} {
+		{Account{ID: miner(0), Amount: 6200, Credited: 5000}, true},
+		{Account{ID: miner(0), Amount: 6199, Credited: 5000}, false},
+		{Account{ID: miner(0), Amount: 620, Credited: 4001}, false},
+		{Account{ID: miner(0), Amount: 620, Credited: 4000}, true},
+		{Account{ID: miner(0), Amount: 619, Credited: 4000}, false},
+	}
+
+	for _, c := range cases {
 		inputs := []UTXO{utxoOf(1, NewTable([]Account{rich, c.account}))}
 		p := must.Get(PlanPayday(inputs, bitcoin.PerVByte(2), 5000, testTerms, Limit{}))
 		if paid := p.Payees().Find(c.account.ID).Amount > 0; paid != c.paid {
@@ -270,19 +303,21 @@ func TestLargestPayeeFillsACarryThatWouldBeDust(t *testing.T) {
 }
 
 func TestNoPaydaySaysWhy(t *testing.T) {
-	for amount, want := range map[bitcoin.Sat]error{3000: ErrNoPayees, 17_899: ErrOverhead, 17_900: nil} {
+	cases := map[bitcoin.Sat]error{3000: ErrNoPayees, 17_899: ErrOverhead, 17_900: nil}
+	for amount, want := range cases {
 		_, err := PlanPayday([]UTXO{utxoOf(1, tableOf(1, each(amount)))}, bitcoin.MinFeeRate, 10, testTerms, Limit{})
 		if !errors.Is(err, want) {
 			t.Errorf("a payday for one balance of %d sat: %v, want %v", amount, err, want)
 		}
 	}
+
 	wrong := utxoOf(1, tableOf(1, each(1e6)))
 	wrong.Value++
 	_, planErr := PlanPayday([]UTXO{wrong}, bitcoin.MinFeeRate, 10, testTerms, Limit{})
-	_, pageErr := PayBatch(wrong)
+	_, batchErr := PayBatch(wrong)
 	_, renewErr := Renew(wrong, poolKey.script())
 	_, willErr := NewWill(wrong, testTerms)
-	for i, err := range []error{planErr, pageErr, renewErr, willErr} {
+	for i, err := range []error{planErr, batchErr, renewErr, willErr} {
 		if !errors.Is(err, ErrTable) {
 			t.Errorf("function %d with a table that does not add up: %v, want ErrTable", i, err)
 		}
@@ -294,14 +329,17 @@ func TestRebuiltPaydayPaysNobodyNew(t *testing.T) {
 	second := utxoOf(2, tableOf(3, func(i int) bitcoin.Sat { return []bitcoin.Sat{1e6, 100, 2000}[i] }))
 	third := utxoOf(3, Table{{miner(2), 1000, 1}})
 	p := plan(t, 1, first, second, third)
+
 	if again := must.Get(RebuildPayday(p.Inputs, p.Payees())); fmt.Sprint(again) != fmt.Sprint(p) {
 		t.Errorf("with the same inputs the payday is %v, want %v", again, p)
 	}
+
 	rebuilt := must.Get(RebuildPayday([]UTXO{second, third}, p.Payees()))
 	pay(t, rebuilt.FanOut(poolKey.script()), 500)
 	if got, want := rebuilt.Payees(), tableOf(1, each(1e6)); !slices.Equal(got, want) {
 		t.Errorf("without the first input the payees are %v, want %v", got, want)
 	}
+
 	tx := pay(t, must.Get(RebuildPayday([]UTXO{third}, p.Payees())).FanOut(poolKey.script()), 50)
 	if len(tx.Outputs) != 1 || tx.Outputs[0].Kind != OutputRenewed {
 		t.Errorf("without payees the fan-out has the outputs %v, want a renewal", tx.Outputs)
@@ -311,6 +349,7 @@ func TestRebuiltPaydayPaysNobodyNew(t *testing.T) {
 func TestRenewalOfAnUndecidedUTXO(t *testing.T) {
 	u := utxoOf(1, nil)
 	u.Value = 11_100
+
 	renewal := must.Get(Renew(u, newKey("next").script()))
 	tx := must.Get(renewal.Build(3, renewal.Budget()))
 	if got := tx.UTXO(0); got.Value != 11_100-555 || got.Table != nil || tx.Charges != nil {
@@ -331,25 +370,37 @@ func TestTheThresholdIsTheSmallestBalanceThatAPaydayPays(t *testing.T) {
 			}
 		}
 	}
+
 	if threshold, ok := Threshold(NoAccount, bitcoin.MinFeeRate); ok {
 		t.Errorf("NoAccount has the threshold %d, want none", threshold)
 	}
 }
 
-// A restarted member rebuilds the plan, so it must get the same pages although a limit has made many amounts equal.
+// A restarted member rebuilds the plan, so it must get the same batch outputs although a limit has made many amounts
+// equal.
 func TestLimitedPaydayKeepsTheRestAndCanBeRebuilt(t *testing.T) {
 	table := tableOf(3*BatchSize, each(10_000))
 	for i := range table {
 		table[i].Amount += bitcoin.Sat(i)
 	}
 	inputs := []UTXO{utxoOf(1, table)}
-	for _, limit := range []Limit{{Payee: 9000}, {Total: 4_507_000, Payee: 10_300}, {Total: table.Sum() - 1}} {
+
+	limits := []Limit{{Payee: 9000}, {Total: 4_507_000, Payee: 10_300}, {Total: table.Sum() - 1}}
+	for _, limit := range limits {
 		p := must.Get(PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms, limit))
-		if !limit.Allows(p) || p.Carry.Sum() < poolDust || !slices.Equal(Join(p.Payees(), p.Carry), table) {
+		if !limit.Allows(p) {
+			t.Errorf("%+v: the payday of %v exceeds the limit", limit, p.paid())
+		}
+		if p.Carry.Sum() < poolDust {
+			t.Errorf("%+v: the carry has %v, want at least %v", limit, p.Carry.Sum(), poolDust)
+		}
+		if !slices.Equal(Join(p.Payees(), p.Carry), table) {
 			t.Errorf("%+v: %v are paid and %v carried, of %v", limit, p.paid(), p.Carry.Sum(), table.Sum())
 		}
-		if again := must.Get(RebuildPayday(inputs, p.Payees())); !slices.EqualFunc(again.Batches, p.Batches, slices.Equal) {
-			t.Errorf("%+v: the rebuilt payday has other pages", limit)
+
+		again := must.Get(RebuildPayday(inputs, p.Payees()))
+		if !slices.EqualFunc(again.Batches, p.Batches, slices.Equal) {
+			t.Errorf("%+v: the rebuilt payday has other batch outputs", limit)
 		}
 	}
 }
@@ -361,10 +412,12 @@ func TestLargeBalancesDoNotUseUpALimit(t *testing.T) {
 	inputs := []UTXO{utxoOf(1, table)}
 	want := slices.Clone(table)
 	want[0].Amount, want[1].Amount = 510_000, 510_000
+
 	p := must.Get(PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms, Limit{Total: 2_000_000}))
 	if !slices.Equal(p.Payees(), want) {
 		t.Errorf("payees = %v, want %v", p.Payees(), want)
 	}
+
 	p = must.Get(PlanPayday(inputs, bitcoin.MinFeeRate, 10, testTerms, Limit{Total: 100_000}))
 	if p.paid() < 95_000 || p.paid() > 100_000 {
 		t.Errorf("a limit of 100000 sat pays %v, want nearly that much", p.paid())
@@ -380,13 +433,21 @@ func TestLimitIsUsedAndNeverExceeded(t *testing.T) {
 		for i := range table {
 			table[i].Amount = upTo(28)
 		}
-		inputs, rate := []UTXO{utxoOf(1, table)}, bitcoin.PerVByte(int64(upTo(4)))
+		inputs := []UTXO{utxoOf(1, table)}
+		rate := bitcoin.PerVByte(int64(upTo(4)))
 		limit := Limit{Total: 500_000 + upTo(30), Payee: 100_000 + upTo(30)}
+
 		due := must.Get(PlanPayday(inputs, rate, 10, testTerms, Limit{Payee: limit.Payee})).paid()
 		p := must.Get(PlanPayday(inputs, rate, 10, testTerms, limit))
-		if !limit.Allows(p) || p.paid() < min(due, limit.Total)*9/10 ||
-			!slices.Equal(Join(p.Payees(), p.Carry), table) {
-			t.Fatalf("%+v at %v: %v of %v are paid, and %v carried", limit, rate, p.paid(), due, p.Carry.Sum())
+
+		if !limit.Allows(p) {
+			t.Fatalf("%+v at %v: the payday of %v exceeds the limit", limit, rate, p.paid())
+		}
+		if least := min(due, limit.Total) * 9 / 10; p.paid() < least {
+			t.Fatalf("%+v at %v: %v are paid, want at least %v", limit, rate, p.paid(), least)
+		}
+		if !slices.Equal(Join(p.Payees(), p.Carry), table) {
+			t.Fatalf("%+v at %v: %v are paid and %v carried, of %v", limit, rate, p.paid(), p.Carry.Sum(), table.Sum())
 		}
 	}
 }

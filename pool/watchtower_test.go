@@ -48,15 +48,19 @@ func due(t *testing.T, wt *Watchtower, l *ledger, satPerVByte int64) []*wire.Msg
 }
 
 func TestOneWatchtowerPaysEveryPayableAccountAfterAllMembersAreGone(t *testing.T) {
-	f, store := newFederation(), folder{}
+	f := newFederation()
+	store := folder{}
 	reward := utxoOf(1, Join(tableOf(450, each(50_000)), Table{{tiny, 400, 1}}))
 	f.state(10, f.add(t, reward, Provisional, 10))
 	mustPoll(t, must.Get(NewWatchtower(f.id, store)), f.files)
 
-	wt, l := must.Get(NewWatchtower(f.id, store)), newLedger(10, reward) // The watchtower restarts, and no mirror answers.
+	// The watchtower restarts, and no mirror answers.
+	wt := must.Get(NewWatchtower(f.id, store))
+	l := newLedger(10, reward)
 	for l.tip < 10+bitcoin.Height(testTerms.WillDelay)+1 {
 		l.mine(t, due(t, wt, l, 1)...)
 	}
+
 	balances := l.balances()
 	for i := range 450 {
 		if got := balances.Find(miner(i)).Amount; got < 49_800 || got >= 50_000 {
@@ -92,9 +96,9 @@ func advance(t *testing.T, wt *Watchtower, l *ledger, blocks int, e Entry) (kept
 }
 
 func TestWatchtowerSendsTheCheapestOpenRungThatMeetsTheEstimate(t *testing.T) {
-	page := utxoOf(1, tableOf(3, each(1e6)))
-	_, wt, l, _ := keeping(t, page, Batch)
-	will := must.Get(NewBatchWill(page, testTerms))
+	batch := utxoOf(1, tableOf(3, each(1e6)))
+	_, wt, l, _ := keeping(t, batch, Batch)
+	will := must.Get(NewBatchWill(batch, testTerms))
 	for _, c := range []struct {
 		confirmations bitcoin.Height
 		estimate      int64
@@ -151,21 +155,24 @@ func TestWatchtowerFinishesAWillWhoseTrunkSomebodyElseSent(t *testing.T) {
 	f.state(l.tip)
 	mustPoll(t, wt, f.files)
 	if !advance(t, wt, l, 110, e) || len(due(t, wt, l, 1)) != 3 {
-		t.Error("the watchtower gave up three pages that are unspent")
+		t.Error("the watchtower gave up three batch outputs that are unspent")
 	}
 }
 
-func TestWatchtowerPaysAPageThatConfirmsAfterTheMembersAreGone(t *testing.T) {
-	f, page := newFederation(), utxoOf(1, tableOf(3, each(50_000)))
-	e := f.add(t, page, Batch, 0)
+func TestWatchtowerPaysABatchThatConfirmsAfterTheMembersAreGone(t *testing.T) {
+	f := newFederation()
+	batch := utxoOf(1, tableOf(3, each(50_000)))
+	e := f.add(t, batch, Batch, 0)
 	f.state(10, e)
 	wt := must.Get(NewWatchtower(f.id, folder{}))
 	mustPoll(t, wt, f.files)
+
 	advance(t, wt, newLedger(10), 500, e)
-	l := newLedger(510, page)
+	l := newLedger(510, batch)
 	advance(t, wt, l, int(testTerms.WillDelay), e)
+
 	if txs := due(t, wt, l, 1); len(txs) != 1 {
-		t.Errorf("the watchtower sends %d transactions for an expected page that confirmed late, want 1", len(txs))
+		t.Errorf("the watchtower sends %d transactions for a batch output that confirmed late, want 1", len(txs))
 	}
 }
 
@@ -194,7 +201,7 @@ func TestWatchtowerSendsOnlyTheCorrectedRungIfBothWillsHaveTheSameTrunk(t *testi
 	l.tip += 200
 	l.mine(t, due(t, wt, l, 1)...)
 	if txs := due(t, wt, l, 1); len(txs) != 1 || txs[0].TxHash() != must.Get(NewWill(right, testTerms)).Txs[1].ID {
-		t.Errorf("the watchtower sends %d transactions for the page, want only the corrected rung", len(txs))
+		t.Errorf("the watchtower sends %d transactions for the batch output, want only the corrected rung", len(txs))
 	}
 }
 
@@ -230,16 +237,19 @@ func TestWatchtowerNeverGoesBackToAnOlderStatementOrKey(t *testing.T) {
 
 func TestHostileMirrorCannotSpoilWhatAnHonestMirrorDelivers(t *testing.T) {
 	f := newFederation()
-	carry, page := utxoOf(1, tableOf(3, each(50_000))), utxoOf(2, tableOf(2, each(1e6)))
-	f.state(10, f.add(t, carry, Carry, 10), f.add(t, page, Batch, 10))
+	carry, batch := utxoOf(1, tableOf(3, each(50_000))), utxoOf(2, tableOf(2, each(1e6)))
+	f.state(10, f.add(t, carry, Carry, 10), f.add(t, batch, Batch, 10))
+
 	for name, data := range f.files {
-		hostile, store := maps.Clone(f.files), folder{}
+		hostile := maps.Clone(f.files)
+		store := folder{}
 		hostile[name] = slices.Clone(data)
 		hostile[name][len(data)-10] ^= 0x40
 		wt := must.Get(NewWatchtower(f.id, store))
 		if err := poll(wt, hostile); err == nil {
 			t.Errorf("the watchtower accepts a changed %s", name)
 		}
+
 		mustPoll(t, wt, f.files)
 		delete(store, watchtowerStateName)
 		if !maps.EqualFunc(store, f.files, bytes.Equal) {
@@ -258,7 +268,7 @@ func TestMirrorCannotLeaveOutTheCheapRungs(t *testing.T) {
 	}
 }
 
-func TestWatchtowerLooksUpNoPagesOfAUTXOThatAPaydaySpent(t *testing.T) {
+func TestWatchtowerLooksUpNoBatchesOfAUTXOThatAPaydaySpent(t *testing.T) {
 	u := utxoOf(1, tableOf(450, each(50_000)))
 	_, wt, l, _ := keeping(t, u, Provisional)
 	delete(l.outputs, u.OutPoint)

@@ -12,14 +12,16 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// auditWill audits each transaction of a will, and checks that each payable account is on exactly one page.
+// auditWill audits each transaction of a will, and checks that each payable account is in exactly one batch output.
 func auditWill(t *testing.T, w *Will, u UTXO) {
 	t.Helper()
 	outputs := map[wire.OutPoint]UTXO{u.OutPoint: u}
-	pages := map[wire.OutPoint]Table{}
+	batches := map[wire.OutPoint]Table{}
 	for i, summary := range w.Txs {
-		tx, in := w.Transaction(i), outputs[summary.Spends]
+		tx := w.Transaction(i)
+		in := outputs[summary.Spends]
 		audit(t, tx, in)
+
 		anchor := tx.Tx.TxOut[len(tx.Tx.TxOut)-1]
 		if tx.Tx.Version != 3 || anchor.Value != 240 || string(anchor.PkScript) != "\x51\x02\x4e\x73" {
 			t.Fatalf("transaction %d has version %d and ends with %v, want 3 and an anchor", i, tx.Tx.Version, anchor)
@@ -30,10 +32,11 @@ func auditWill(t *testing.T, w *Will, u UTXO) {
 		if floor := bitcoin.MinFeeRate.Fee(bitcoin.SignedWeight(tx.Tx)); tx.Fee < floor {
 			t.Fatalf("transaction %d pays %d sat, want at least %d", i, tx.Fee, floor)
 		}
+
 		if tx.Outputs[0].Kind == OutputPayee {
-			pages[in.OutPoint] = in.Table
+			batches[in.OutPoint] = in.Table
 			if len(tx.Outputs) != len(in.Table)+1 || 4*tx.Charges.Sum() > in.Value {
-				t.Fatalf("rung %d leaves out a payee, or costs more than a quarter of its page", i)
+				t.Fatalf("rung %d leaves out a payee, or costs more than a quarter of its batch output", i)
 			}
 			continue
 		}
@@ -42,14 +45,15 @@ func auditWill(t *testing.T, w *Will, u UTXO) {
 			outputs[at] = tx.utxo(at)
 		}
 	}
+
 	var payees []Account
-	for _, page := range pages {
-		payees = append(payees, page...)
+	for _, batch := range batches {
+		payees = append(payees, batch...)
 	}
 	paid := NewTable(payees)
 	for _, a := range u.Table {
 		if len(paid) != len(payees) || (a.Payable() && paid.Find(a.ID).Amount == 0) {
-			t.Fatalf("an account is on two pages, or the payable account %v is on none", a)
+			t.Fatalf("an account is in two batch outputs, or the payable account %v is in none", a)
 		}
 	}
 }
@@ -73,7 +77,7 @@ func TestLadderOpensStepByStepAsFarAsItsBudgetAllows(t *testing.T) {
 	}
 	want = []rung{{4032, 1}, {5040, 4}, {6048, 16}}
 	if got := ladder(must.Get(NewBatchWill(poor, DefaultTerms())), 0); !slices.Equal(got, want) {
-		t.Errorf("the will of a small page has the locks and rates %v, want %v", got, want)
+		t.Errorf("the will of a small batch output has the locks and rates %v, want %v", got, want)
 	}
 }
 
@@ -104,20 +108,26 @@ func TestTrunkPaysAtMostOnePercentAndLeavesTheCarryAlone(t *testing.T) {
 	}
 }
 
-func TestWillWithMoreThan200PagesHasTwoLevels(t *testing.T) {
+func TestWillWithMoreThan200BatchesHasTwoLevels(t *testing.T) {
 	level.Need(t, level.CI)
 	const n = BatchSize*BatchSize + 1
 	u := utxoOf(1, tableOf(n, func(i int) bitcoin.Sat { return (3*miner(i).dustLimit() + 1) / 2 }))
-	if will := must.Get(NewWill(u, testTerms)); will.root.level != 2 || len(will.root.children) != 2 {
+	will := must.Get(NewWill(u, testTerms))
+	if will.root.level != 2 || len(will.root.children) != 2 {
 		t.Fatalf("the trunk has level %d and %d children, want two branches", will.root.level, len(will.root.children))
-	} else if level.AtLeast(level.Long) {
+	}
+	if level.AtLeast(level.Long) {
 		auditWill(t, will, u)
 	}
-	f, l := newFederation(), newLedger(10, u)
+
+	f := newFederation()
+	l := newLedger(10, u)
 	f.state(10, f.add(t, u, Carry, 10))
 	wt := must.Get(NewWatchtower(f.id, folder{}))
 	mustPoll(t, wt, f.files)
+
 	l.tip += bitcoin.Height(testTerms.WillDelay)
+	// One block each takes the trunk, the branches and the rungs. Then nothing is left.
 	for _, want := range []int{1, 2, BatchSize + 1, 0} {
 		txs := due(t, wt, l, 1)
 		if len(txs) != want {
@@ -125,6 +135,7 @@ func TestWillWithMoreThan200PagesHasTwoLevels(t *testing.T) {
 		}
 		l.mine(t, txs...)
 	}
+
 	balances := l.balances()
 	for _, i := range []int{0, 1, 2, n - 1} {
 		got := checkMiner(t, f, miner(i), nil).UTXOs[0]

@@ -108,7 +108,7 @@ func TestBadWillsAndStatementsAreRefusedWithTheReasonAndNotStored(t *testing.T) 
 		{"another statement", "statements/", fileOf(otherStatement), "its hash or its signature is wrong"},
 		{"a truncated will", "/root-0", truncate, "ends too early"},
 		{"a forged will", "/root-0", flip, "its signature is wrong"},
-		{"a page of another will", "/root-0", fileOf(pool.WillFolder(otherWill) + "/root-0"), "does not belong"},
+		{"a ladder of another will", "/root-0", fileOf(pool.WillFolder(otherWill) + "/root-0"), "does not belong"},
 		{"a padded will", "/root-0", pad, "more than 65536 bytes"},
 		{"a forged table", "/index", flip, "not the index that the statement names"},
 	} {
@@ -144,6 +144,7 @@ func TestStaleAndForkedMirrorsAreNamedAndChangeNothing(t *testing.T) {
 	wt, config := newWatchtower(t, f, f.Folder)
 	mustSync(t, wt)
 	want := publicFiles(t, config.Folder)
+
 	config.Mirrors = []string{serve(t, earlierNumber.Folder), serve(t, earlierKey.Folder), serve(t, forked.Folder)}
 	wt = must.Get(watchtower.New(config))
 	for range 2 { // The second poll knows the statements already.
@@ -159,7 +160,8 @@ func TestStaleAndForkedMirrorsAreNamedAndChangeNothing(t *testing.T) {
 	}
 
 	// A new watchtower cannot tell the two chains apart, unless it knows a recent key.
-	config.Folder, config.KnownKey = watchtower.Folder(t.TempDir()), f.Key.Public()
+	config.Folder = watchtower.Folder(t.TempDir())
+	config.KnownKey = f.Key.Public()
 	config.Mirrors = config.Mirrors[2:]
 	err := must.Get(watchtower.New(config)).Sync(t.Context())
 	if got := publicFiles(t, config.Folder); !errors.Is(err, pool.ErrInvalid) || len(got) > 0 {
@@ -196,23 +198,40 @@ func TestHealthNamesEachProblemButNoHost(t *testing.T) {
 	wt, config := newWatchtower(t, f, f.Folder)
 	want := func(problems ...string) {
 		t.Helper()
-		_, _ = wt.Sync(t.Context()), wt.Send(t.Context()) // The status has the errors.
-		response, code := httptest.NewRecorder(), http.StatusOK
+		// The status has the errors of these two calls.
+		_ = wt.Sync(t.Context())
+		_ = wt.Send(t.Context())
+		response := httptest.NewRecorder()
 		wt.ServeHealth(response, nil)
+
+		code := http.StatusOK
 		if len(problems) > 0 {
 			code = http.StatusServiceUnavailable
 		}
+		if response.Code != code {
+			t.Errorf("the health has status %d, want %d", response.Code, code)
+		}
+		if got := wt.Status().Problems(); len(got) != len(problems) {
+			t.Errorf("the problems are %q, want %q", got, problems)
+		}
+
 		body := response.Body.String()
-		lacks := func(problem string) bool { return !strings.Contains(body, problem) }
-		if response.Code != code || len(wt.Status().Problems()) != len(problems) ||
-			slices.ContainsFunc(problems, lacks) || !lacks("127.0.0.1") {
-			t.Errorf("the health has status %d and says %s; want %d and %q", response.Code, body, code, problems)
+		for _, problem := range problems {
+			if !strings.Contains(body, problem) {
+				t.Errorf("the health says %s, want %q in it", body, problem)
+			}
+		}
+		if strings.Contains(body, "127.0.0.1") {
+			t.Errorf("the health says %s, want no host in it", body)
 		}
 	}
+
 	want("no statement", "no mirror")
+
 	f.Height = 100
 	f.Publish()
 	want("over two days old")
+
 	f.Height = 500
 	f.Publish(addCarry(f))
 	want()

@@ -1,7 +1,6 @@
 package watchtower_test
 
 import (
-	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -17,7 +16,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestWillOnBitcoind takes a will with two full pages through a real node's policy and consensus rules.
+// TestWillOnBitcoind takes a will with two full batch outputs through a real node's policy and consensus rules.
 func TestWillOnBitcoind(t *testing.T) {
 	ctx := t.Context()
 	node := kit.NewBitcoind(t)
@@ -29,9 +28,12 @@ func TestWillOnBitcoind(t *testing.T) {
 	u := reward(wire.OutPoint{Hash: coinbases[0].TxHash()}, bitcoin.Sat(coinbases[0].TxOut[0].Value), 2*pool.BatchSize)
 	member := watchtower.Folder(t.TempDir())
 	id, will := publish(t, member, u)
+
 	backend := must.Get(rpc.New(rpc.Config{
-		URL: "http://" + node.Addr, Params: bitcoin.Regtest.Params(),
-		User: kit.RPCUser, PasswordFile: node.PasswordFile(),
+		URL:          "http://" + node.Addr,
+		Params:       bitcoin.Regtest.Params(),
+		User:         kit.RPCUser,
+		PasswordFile: node.PasswordFile(),
 	}))
 	config := watchtower.Config{Federation: id, Mirrors: []string{serve(t, member)}, Backend: backend}
 	config.Folder = watchtower.Folder(t.TempDir())
@@ -40,7 +42,8 @@ func TestWillOnBitcoind(t *testing.T) {
 	}
 
 	signed := func(i int) *wire.MsgTx {
-		tx, signature := will.Transaction(i).Tx, sign(will.Txs[i].Sighash)
+		tx := will.Transaction(i).Tx
+		signature := sign(will.Txs[i].Sighash)
 		tx.TxIn[0].Witness = wire.TxWitness{signature[:]}
 		return tx
 	}
@@ -76,7 +79,8 @@ func TestWillOnBitcoind(t *testing.T) {
 		}
 	}
 
-	// Transaction 0 is the trunk, 1 to 5 are the rungs of the first page, and 6 to 10 those of the second page.
+	// Transaction 0 is the trunk, 1 to 5 are the rungs of the first batch output, and 6 to 10 those of the second batch
+	// output.
 	node.Mine(t, int(terms.WillDelay)-3)
 	wantLocked(0)
 	send(1)
@@ -126,7 +130,10 @@ func TestWatchtowerNoticesANodeThatDoesNotRelayWillsBeforeAnyWillOpens(t *testin
 			var node *kit.Bitcoin
 			if name == "btcd" {
 				node = kit.NewBtcd(t)
-			} else if node = kit.NewBitcoind(t, "-prune=550", "-disablewallet"); name == "mempooltruc=reject" {
+			} else {
+				node = kit.NewBitcoind(t, "-prune=550", "-disablewallet")
+			}
+			if name == "mempooltruc=reject" {
 				node.Conf = []string{name}
 			}
 			node.Start(t, must.Get(bitcoin.EncodeAddress(bitcoin.Regtest, poolScript())))
@@ -137,18 +144,25 @@ func TestWatchtowerNoticesANodeThatDoesNotRelayWillsBeforeAnyWillOpens(t *testin
 			if err := node.Call(t.Context(), &mempool, "getmempoolinfo"); err != nil {
 				t.Fatal(err)
 			}
+
 			config, _, _ := setUp(t)
 			config.Backend = must.Get(rpc.New(rpc.Config{
-				URL: "http://" + node.Addr, Params: bitcoin.Regtest.Params(),
-				User: kit.RPCUser, PasswordFile: node.PasswordFile(),
+				URL:          "http://" + node.Addr,
+				Params:       bitcoin.Regtest.Params(),
+				User:         kit.RPCUser,
+				PasswordFile: node.PasswordFile(),
 			}))
 			wt := must.Get(watchtower.New(config))
-			if err := errors.Join(wt.Sync(t.Context()), wt.Send(t.Context())); err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, wt.Sync(t.Context()))
+			must.Do(t, wt.Send(t.Context()))
+
 			relays := name != "btcd" && mempool.TRUC != "reject" // Bitcoin Core ignores that option of Knots.
-			if status := wt.Status(); (status.Relay == nil) != relays || (len(status.Problems()) == 0) != relays {
-				t.Errorf("the status is %+v, want healthy: %t", status, relays)
+			status := wt.Status()
+			if (status.Relay == nil) != relays {
+				t.Errorf("the probe's result is %v, want relaying: %t", status.Relay, relays)
+			}
+			if problems := status.Problems(); (len(problems) == 0) != relays {
+				t.Errorf("the problems are %q, want healthy: %t", problems, relays)
 			}
 			t.Logf("the probe's result: %v", wt.Status().Relay)
 		})

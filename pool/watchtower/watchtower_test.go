@@ -67,30 +67,42 @@ func publish(t *testing.T, folder watchtower.Folder, u pool.UTXO) (pool.Hash, *p
 		random := func() [32]byte { return [32]byte{1} }
 		cards = append(cards, must.Get(membership.NewCard(keys, fmt.Sprint("founder", i), 1, nil, random)))
 	}
-	charter := must.Get(membership.NewCharter("pool", "regtest", cards, []membership.ModuleSpec{{Name: "hub", Version: 1}}))
+	modules := []membership.ModuleSpec{{Name: "hub", Version: 1}}
+	charter := must.Get(membership.NewCharter("pool", "regtest", cards, modules))
 	id := pool.Hash(charter.ID())
+
 	keyChain := pool.KeyChain{Charter: charter.Bytes(), First: [32]byte(poolScript()[2:])}
 	message := pool.KeyMessage(id, 0, keyChain.First)
 	for _, keys := range founders {
 		keyChain.Endorsements = append(keyChain.Endorsements, pool.Endorsement{
-			Identity: [32]byte(keys.Identity[32:]), Signature: [64]byte(ed25519.Sign(keys.Identity, message[:])),
+			Identity:  [32]byte(keys.Identity[32:]),
+			Signature: [64]byte(ed25519.Sign(keys.Identity, message[:])),
 		})
 	}
+
 	will := must.Get(pool.NewWill(u, terms))
 	var signatures [][64]byte
 	for _, hash := range will.Sighashes() {
 		signatures = append(signatures, sign(hash))
 	}
 	index, files := pool.TableFiles(u.Table, will)
-	statement := pool.Statement{Federation: id, Signer: keyChain.First, Height: 1, Entries: []pool.Entry{{
-		OutPoint: u.OutPoint, Value: u.Value, Script: u.Script, Height: 1, State: pool.Provisional,
-		Index: index, Will: will.ID(),
-	}}}
-	statement.Signature = sign(statement.ID())
-	files = append(append(files, must.Get(will.Files(signatures))...), keyChain.File())
-	if err := folder.Publish(append(files, statement.Files()...)...); err != nil {
-		t.Fatal(err)
+
+	entry := pool.Entry{
+		OutPoint: u.OutPoint,
+		Value:    u.Value,
+		Script:   u.Script,
+		Height:   1,
+		State:    pool.Provisional,
+		Index:    index,
+		Will:     will.ID(),
 	}
+	statement := pool.Statement{Federation: id, Signer: keyChain.First, Height: 1, Entries: []pool.Entry{entry}}
+	statement.Signature = sign(statement.ID())
+
+	files = append(files, must.Get(will.Files(signatures))...)
+	files = append(files, keyChain.File())
+	files = append(files, statement.Files()...)
+	must.Do(t, folder.Publish(files...))
 	return id, will
 }
 
@@ -149,7 +161,8 @@ func setUp(t *testing.T) (watchtower.Config, *fakeNode, *pool.Will) {
 	node := &fakeNode{utxo: u, network: bitcoin.Regtest, sent: make(chan *wire.MsgTx, 1)}
 	member := watchtower.Folder(t.TempDir())
 	id, will := publish(t, member, u)
-	mirrors, folder := []string{serve(t, member)}, watchtower.Folder(t.TempDir())
+	mirrors := []string{serve(t, member)}
+	folder := watchtower.Folder(t.TempDir())
 	return watchtower.Config{Federation: id, Mirrors: mirrors, Folder: folder, Backend: node}, node, will
 }
 
@@ -157,19 +170,24 @@ func TestRunningWatchtowerSendsTheWillWhileOtherMirrorsHangOrFlood(t *testing.T)
 	config, node, will := setUp(t)
 	hanging := serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }))
 	flooding := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		for err := error(nil); err == nil; {
-			_, err = w.Write(make([]byte, 4096))
+		for {
+			if _, err := w.Write(make([]byte, 4096)); err != nil {
+				return
+			}
 		}
 	}))
 	config.Mirrors = append([]string{hanging, flooding}, config.Mirrors...)
-	config.Interval, config.Timeout = 10*time.Millisecond, time.Hour
+	config.Interval = 10 * time.Millisecond
+	config.Timeout = time.Hour
 	wt := must.Get(watchtower.New(config))
+
 	ctx, stop := context.WithCancel(t.Context())
 	stopped := make(chan struct{})
 	go func() {
 		wt.Run(ctx)
 		close(stopped)
 	}()
+
 	select {
 	case tx := <-node.sent:
 		if tx.TxHash() != will.Txs[0].ID {
@@ -192,7 +210,8 @@ func TestMinerChecksItsBalanceAtAWatchtowerOfAWatchtower(t *testing.T) {
 		}
 		config.Mirrors = []string{serve(t, wt.Handler())}
 	}
-	report, err := pool.Check(watchtower.HTTPMirror(t.Context(), nil, must.Get(url.Parse(config.Mirrors[0]))), pool.Query{
+	mirror := watchtower.HTTPMirror(t.Context(), nil, must.Get(url.Parse(config.Mirrors[0])))
+	report, err := pool.Check(mirror, pool.Query{
 		Federation: config.Federation, Node: watchtower.Node(t.Context(), node),
 		Miner: must.Get(bitcoin.EncodeAddress(bitcoin.Regtest, minerScript(3))),
 	})

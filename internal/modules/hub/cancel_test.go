@@ -23,25 +23,31 @@ func (w *world) wantCancellation(id wallet.PaymentID, want wallet.Cancellation) 
 	}
 }
 
-// TestCancellationCanLoseToTheFanOut checks rule P21: the payday then runs its course, and its page cannot be stopped.
+// TestCancellationCanLoseToTheFanOut checks rule P21: the payday then runs its course, and its batch output cannot be
+// stopped.
 func TestCancellationCanLoseToTheFanOut(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 1})
 	w.skip(99)
-	id, original := w.payments()[0].ID, w.market.Mempool()[0]
+	id := w.payments()[0].ID
+	original := w.market.Mempool()[0]
+
 	w.MustDecide(wallet.Name, wallet.CancelProposal(id))
 	err := w.Members[0].Check(wallet.Name, module.Proposal, wallet.CancelProposal(id))
 	if !errors.Is(err, module.ErrDecided) {
 		t.Errorf("cancelling twice: %v, want %v", err, module.ErrDecided)
 	}
+
 	w.sync()
 	w.mine(1)
 	w.reorg(1, original)
 	w.wantCancellation(id, wallet.CancellationFailed)
-	page := wallet.CancelProposal(w.payments()[0].ID)
-	if err := w.Decide(wallet.Name, page).Err; !errors.Is(err, wallet.ErrCannotCancel) {
-		t.Errorf("cancelling a page: %v, want %v", err, wallet.ErrCannotCancel)
+
+	batch := wallet.CancelProposal(w.payments()[0].ID)
+	if err := w.Decide(wallet.Name, batch).Err; !errors.Is(err, wallet.ErrCannotCancel) {
+		t.Errorf("cancelling a batch output: %v, want %v", err, wallet.ErrCannotCancel)
 	}
+
 	w.mine(1)
 	w.wantPaid("alice", btc, 1)
 	w.wantExactAccounts()
@@ -55,13 +61,16 @@ func TestOrphanedPaydayCanBeCancelled(t *testing.T) {
 		w := newWorld(t, setup{unchecked: true, limits: policy.Limits{Spend: btc}})
 		w.reward(2*btc, weights{"alice": 1})
 		w.skip(99)
-		first, parent := w.payments()[0].ID, w.market.Mempool()[0]
+		first := w.payments()[0].ID
+		parent := w.market.Mempool()[0]
 		w.mine(2)
 		w.skipTo(w.hub().NextPayday())
 		second := w.payments()[0].ID
+
 		w.reorg(w.market.Depth(parent.TxHash()))
 		w.MustDecide(wallet.Name, wallet.CancelProposal(second))
 		w.wantCancellation(second, wallet.CancellationPending)
+
 		if returns {
 			w.reorg(1, parent)
 		} else {
@@ -87,6 +96,7 @@ func TestCancellationFollowsARenewedReward(t *testing.T) {
 			trunk := wt.trunkOf(taken)
 			w.skip(100)
 			first := w.payments()[0].ID
+
 			w.market.MineEmpty(100)
 			w.reorg(1, trunk)
 			if second == "none" {
@@ -99,6 +109,7 @@ func TestCancellationFollowsARenewedReward(t *testing.T) {
 			renewal := w.market.Mempool()[slices.IndexFunc(w.market.Mempool(), isRenewal)]
 			w.reorg(w.market.Depth(trunk.TxHash()), renewal)
 			w.market.Evict(trunk.TxHash())
+
 			w.MustDecide(wallet.Name, wallet.CancelProposal(first))
 			if second == "cancelled" {
 				p, _ := w.Members[0].App.wallet.ReservedBy(wire.OutPoint{Hash: renewal.TxHash()})
@@ -107,6 +118,7 @@ func TestCancellationFollowsARenewedReward(t *testing.T) {
 			w.unpause()
 			w.sync()
 			w.mine(3)
+
 			if second != "paid" {
 				w.wantUnpaid("bob")
 				if got := w.hub().CancelledTable(renewed); !slices.Equal(got, w.credited[renewed]) {
@@ -115,6 +127,7 @@ func TestCancellationFollowsARenewedReward(t *testing.T) {
 				w.correct(renewed, w.credited[renewed], 0, 1)
 			}
 			w.correct(taken, w.credited[taken], 0, 1)
+
 			for range 2 {
 				w.skip(int(testParams.PaydayEvery))
 				w.mine(2)
@@ -154,7 +167,8 @@ func TestCancellationOutbidsAFanOutOfManyInputs(t *testing.T) {
 func TestApprovedPaydayReleasesNoOtherCarry(t *testing.T) {
 	level.Need(t, level.CI)
 	params := testParams
-	params.RenewAfter, params.Terms.WillDelay = 1000, 2000
+	params.RenewAfter = 1000
+	params.Terms.WillDelay = 2000
 	w := newWorld(t, setup{params: params, founders: 2, limits: policy.Limits{Payee: btc / 2}})
 	w.reward(btc, weights{"thief": 1})
 	reward := w.reward(btc, weights{"alice": 1})
@@ -162,9 +176,11 @@ func TestApprovedPaydayReleasesNoOtherCarry(t *testing.T) {
 	w.mine(2)
 	w.setLimits(policy.Limits{})
 	w.skipTo(w.hub().NextPayday())
+
 	w.MustDecide(wallet.Name, wallet.CancelProposal(w.payments()[0].ID))
 	w.mine(1)
 	w.correct(reward, w.credited[reward], 0, 1)
+
 	w.skipTo(w.hub().NextPayday())
 	w.Approve(w.Drafts(hub.Name)[0])
 	w.mine(3)

@@ -15,14 +15,14 @@ func TestClosingPaysTheSmallBalances(t *testing.T) {
 	w.reward(btc, weights{"alice": 99_989, "bob": 5, "carol": 5, "tiny": 1})
 	w.skip(99)
 	w.mine(1) // the fan-out
-	w.mine(1) // its page
+	w.mine(1) // its batch output
 	w.wantBalance("bob", hub.Balance{Credited: 5000})
 
 	w.MustDecide(hub.Name, hub.CloseProposal())
 	w.Members[0].Restart()
 	w.skip(int(w.hub().NextPayday() - w.market.Height()))
 	w.mine(1) // the fan-out
-	w.mine(1) // its page
+	w.mine(1) // its batch output
 	w.wantPaid("bob", 5000, 10)
 	w.wantPaid("tiny", 1000, 10)
 	if utxos := w.hub().UTXOs(); len(utxos) > 0 {

@@ -139,40 +139,60 @@ func newWorld(t testing.TB, s setup) *world {
 		s.params = testParams
 	}
 	w := &world{
-		t: t, market: market.New(market.Config{VerifyScripts: true}),
-		sites: make(map[int]*site), credited: make(map[wire.OutPoint]pool.Table),
+		t:        t,
+		market:   market.New(market.Config{VerifyScripts: true}),
+		sites:    make(map[int]*site),
+		credited: make(map[wire.OutPoint]pool.Table),
 	}
+
 	_, genesis := w.market.Tip()
 	build := func(base *moduletest.Base) (*app, []module.Instance) {
-		site, a := w.site(base.Index), new(app)
+		site := w.site(base.Index)
+		a := new(app)
 		a.chain = chainstate.New(base.Keys, bitcoin.Regtest, chainstate.Params{BirthdayHash: genesis})
 		a.wallet = wallet.New(a.chain)
 		a.chain.WatchBranch("treasury", bitcoin.Receive, 1)
 		a.hub = hub.New(base.Charter, a.chain, a.wallet, s.params)
+
 		reader := chainstate.NewReactor(a.chain, chainstate.ReactorConfig{Node: site.node, Poll: protocols.Never})
 		a.payer = wallet.NewReactor(a.wallet, wallet.ReactorConfig{
-			Chain: reader, Node: site.node, Pauses: base.Pauses,
+			Chain:  reader,
+			Node:   site.node,
+			Pauses: base.Pauses,
 		})
 		a.policy = policy.NewReactor(policy.ReactorConfig{
-			Network: bitcoin.Regtest, Wallet: a.wallet, Guard: a.payer, Limits: s.limits, HasValidator: s.hasValidator,
+			Network:      bitcoin.Regtest,
+			Wallet:       a.wallet,
+			Guard:        a.payer,
+			Limits:       s.limits,
+			HasValidator: s.hasValidator,
 		})
 		a.reactor = hub.NewReactor(a.hub, hub.ReactorConfig{
-			Chain: reader, Wallet: a.payer, Policy: a.policy,
-			Node: site.node, Source: site, Publisher: site.folder, MaxAccounts: s.maxAccounts,
+			Chain:       reader,
+			Wallet:      a.payer,
+			Policy:      a.policy,
+			Node:        site.node,
+			Source:      site,
+			Publisher:   site.folder,
+			MaxAccounts: s.maxAccounts,
 			Sign: func(preimage []byte) ([64]byte, error) {
 				return [64]byte(ed25519.Sign(base.Secrets.Identity, preimage)), nil
 			},
 		})
 		a.reader = reader
+
 		instance := module.Instance{Module: a.hub, Reactor: a.reactor}
 		if s.wrap != nil {
 			instance = s.wrap(base.Index, instance)
 		}
 		return a, []module.Instance{
-			{Module: a.chain, Reactor: reader}, {Module: a.wallet, Reactor: a.payer},
-			{Module: policy.Module{}, Reactor: a.policy}, instance,
+			{Module: a.chain, Reactor: reader},
+			{Module: a.wallet, Reactor: a.payer},
+			{Module: policy.Module{}, Reactor: a.policy},
+			instance,
 		}
 	}
+
 	w.Cluster = moduletest.New(t, moduletest.Config{Founders: s.founders, Unchecked: s.unchecked}, build)
 	return w
 }
@@ -421,7 +441,7 @@ type watchtower struct {
 
 func (w *world) newWatchtower() *watchtower {
 	store := newFolder()
-	return &watchtower{must.Get(pool.NewWatchtower(w.federation(), store)), w, store}
+	return &watchtower{Watchtower: must.Get(pool.NewWatchtower(w.federation(), store)), w: w, store: store}
 }
 
 func (wt *watchtower) poll() {
@@ -456,6 +476,7 @@ func (w *world) checkAccounts() map[pool.AccountID]bitcoin.Sat {
 			lost[id] -= utxo.Value
 		}
 	}
+
 	var held, booked bitcoin.Sat
 	for _, u := range w.hub().UTXOs() {
 		table := w.hub().Table(u.OutPoint)
@@ -470,6 +491,7 @@ func (w *world) checkAccounts() map[pool.AccountID]bitcoin.Sat {
 		}
 		held += u.Value
 	}
+
 	for _, event := range w.Events {
 		switch event := event.(type) {
 		case wallet.Booked:
@@ -481,6 +503,7 @@ func (w *world) checkAccounts() map[pool.AccountID]bitcoin.Sat {
 	if booked != held {
 		w.t.Fatalf("the ledger adds up to %d sat, and the UTXOs to %d", booked, held)
 	}
+
 	for id, amount := range lost {
 		if amount < 0 {
 			w.t.Fatalf("%s has %d sat more than it was credited", id.Text(bitcoin.Regtest), -amount)

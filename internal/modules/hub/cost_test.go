@@ -25,7 +25,8 @@ type stopwatch struct {
 // measure begins a measurement, and returns the function that ends it. The garbage collector is off meanwhile, because
 // it runs beside the loop and would be counted as part of it.
 func (s *stopwatch) measure(name string) (stop func()) {
-	percent, start := debug.SetGCPercent(-1), cputime.Used()
+	percent := debug.SetGCPercent(-1)
+	start := cputime.Used()
 	return func() {
 		if took := cputime.Used() - start; took > s.longest {
 			s.longest, s.name = took, name
@@ -123,7 +124,8 @@ func BenchmarkCredit(b *testing.B) {
 	}
 }
 
-// BenchmarkPayday measures a payday of three rewards of 100,000 miners, from its draft until its 100 pages are paid.
+// BenchmarkPayday measures a payday of three rewards of 100,000 miners, from its draft until its 100 batch outputs are
+// paid.
 func BenchmarkPayday(b *testing.B) {
 	for b.Loop() {
 		watch := new(stopwatch)

@@ -16,7 +16,8 @@ func Credits(reward wire.OutPoint, revision int, table pool.Table) (observations
 	var chunks [][]byte
 	id := cut(table, func(_ module.Hash, _ chunk, encoded []byte) { chunks = append(chunks, encoded) })
 	for _, encoded := range slices.Backward(chunks) {
-		observations = append(observations, encode(&credit{reward, revision, id, encoded}))
+		observation := credit{reward: reward, revision: revision, table: id, chunk: encoded}
+		observations = append(observations, encode(&observation))
 	}
 	return observations
 }
@@ -32,7 +33,9 @@ func Splice(head, body []byte) []byte {
 func CreditsTwice(reward wire.OutPoint, rows pool.Table) (first, second []byte) {
 	tail := (&chunk{rows: rows}).encode()
 	head := (&chunk{next: chunkID(tail), rows: rows}).encode()
-	return encode(&credit{reward, 0, chunkID(head), head}), encode(&credit{reward, 0, chunkID(head), tail})
+	first = encode(&credit{reward: reward, table: chunkID(head), chunk: head})
+	second = encode(&credit{reward: reward, table: chunkID(head), chunk: tail})
+	return first, second
 }
 
 // ForgeEndorsement applies a false endorsement to a copy of the module that has none yet.

@@ -12,9 +12,9 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestPageDoesNotBidItsBudgetInVain checks rules P11 and W13: only the approach of its will makes a page bid a budget
-// that is below the market's fee.
-func TestPageDoesNotBidItsBudgetInVain(t *testing.T) {
+// TestBatchDoesNotBidItsBudgetInVain checks rules P11 and W13: only the approach of its will makes the payment of a
+// batch output bid a budget that is below the market's fee.
+func TestBatchDoesNotBidItsBudgetInVain(t *testing.T) {
 	for _, isLong := range []bool{false, true} {
 		w := newWorld(t, setup{unchecked: true})
 		w.reward(50*8000, equalMiners(50))
@@ -26,7 +26,7 @@ func TestPageDoesNotBidItsBudgetInVain(t *testing.T) {
 		if isLong {
 			w.skip(int(testParams.Terms.WillDelay) * 3 / 4)
 			if a := w.payments()[0].Newest(); a.Fee() != a.Inputs[0].Value/4 {
-				t.Errorf("shortly before its will opens, a page bids %v, want its budget", a.Fee())
+				t.Errorf("shortly before its will opens, the payment bids %v, want its budget", a.Fee())
 			}
 			continue
 		}
@@ -42,7 +42,9 @@ func TestShortSpikeCostsLittle(t *testing.T) {
 		w.market.MineEmpty(blocks)
 		w.sync()
 	}
-	twoBlocks := func(w *world) func() { return func() { idle(w, 2) } }
+	twoBlocks := func(w *world) func() {
+		return func() { idle(w, 2) }
+	}
 	renewalAt := func(age int) func(*world) func() {
 		return func(w *world) func() {
 			w.pause(0, 1)
@@ -50,16 +52,22 @@ func TestShortSpikeCostsLittle(t *testing.T) {
 			return twoBlocks(w)
 		}
 	}
-	spiketest.Run(t, func(t testing.TB) (*world, spiketest.Federation[*app]) {
+
+	setUp := func(t testing.TB) (*world, spiketest.Federation[*app]) {
 		params := testParams
 		params.RenewAfter = 105 // long before the will opens
 		w := newWorld(t, setup{founders: 2, params: params, unchecked: true})
 		w.reward(btc, equalMiners(2))
 		w.skip(97)
 		return w, spiketest.Federation[*app]{
-			Cluster: w.Cluster, Market: w.market, Wallet: w.Members[0].App.wallet, Sync: w.sync,
+			Cluster: w.Cluster,
+			Market:  w.market,
+			Wallet:  w.Members[0].App.wallet,
+			Sync:    w.sync,
 		}
-	}, []spiketest.Payment[*world]{
+	}
+
+	payments := []spiketest.Payment[*world]{
 		{Kind: hub.KindFanOut, Size: 111, Prepare: twoBlocks},
 		{Kind: hub.KindBatch, Size: 160, Prepare: func(w *world) func() {
 			w.skip(2)
@@ -83,5 +91,7 @@ func TestShortSpikeCostsLittle(t *testing.T) {
 				w.sync()
 			}
 		}},
-	})
+	}
+
+	spiketest.Run(t, setUp, payments)
 }

@@ -32,6 +32,7 @@ func cancelAtRandom(t *testing.T, r *rand.Rand) {
 		w.skip(1 + r.IntN(15))
 	}
 	w.skip(75)
+
 	var kept []*wire.MsgTx
 	wasCancelled := make(map[wire.OutPoint]bool)
 	for range 40 {
@@ -39,6 +40,7 @@ func cancelAtRandom(t *testing.T, r *rand.Rand) {
 			wasCancelled[reward] = wasCancelled[reward] || len(w.hub().CancelledTable(reward)) > 0
 		}
 		kept = append(kept, w.market.Mempool()...)
+
 		switch r.IntN(12) {
 		case 0, 1, 2:
 			for _, p := range w.payments() {
@@ -62,7 +64,8 @@ func cancelAtRandom(t *testing.T, r *rand.Rand) {
 				w.MustDecide(keys.Name, keys.RetireProposal(all[len(all)-1].Name))
 			}
 		case 7:
-			reward, table := rewards[r.IntN(4)], weights{fmt.Sprint("carol", r.Uint32()): uint64(btc)}.table()
+			reward := rewards[r.IntN(4)]
+			table := weights{fmt.Sprint("carol", r.Uint32()): uint64(btc)}.table()
 			if wasCancelled[reward] { // The fan-out can still confirm, and pay the old table.
 				table = w.credited[reward]
 			}
@@ -74,6 +77,8 @@ func cancelAtRandom(t *testing.T, r *rand.Rand) {
 			w.skip([]int{1, 1, 20, 50}[r.IntN(4)])
 		}
 	}
+
+	// The operators close the pool, which must then pay out everything.
 	w.market.SetFeeRate(bitcoin.PerVByte(1))
 	w.MustDecide(hub.Name, hub.CloseProposal())
 	for i := 0; i < 30 && len(w.hub().UTXOs()) > 0; i++ {
@@ -89,9 +94,13 @@ func cancelAtRandom(t *testing.T, r *rand.Rand) {
 		}
 		w.skip(20)
 	}
+
 	w.Refusals = nil
 	w.wantExactAccounts()
-	if left := w.hub().UTXOs(); len(left) > 0 || count[wallet.UnknownSpendSeen](w) > 0 {
+	if n := count[wallet.UnknownSpendSeen](w); n > 0 {
+		t.Errorf("the wallet has seen %d unknown spends, want none", n)
+	}
+	if left := w.hub().UTXOs(); len(left) > 0 {
 		t.Errorf("left: %+v; waits: %v", left, w.Members[0].Waits())
 	}
 }

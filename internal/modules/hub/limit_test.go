@@ -14,7 +14,7 @@ import (
 // TestLimitSlowsPaydays checks rules P9 and P20: what exceeds a limit is paid on the next day. One member's tiny limit
 // slows nothing.
 func TestLimitSlowsPaydays(t *testing.T) {
-	for name, c := range map[string]struct {
+	cases := map[string]struct {
 		limits policy.Limits
 		first  bitcoin.Sat // what the large miner gets on the first day
 		others bitcoin.Sat // what other modules use of the daily limit
@@ -22,7 +22,9 @@ func TestLimitSlowsPaydays(t *testing.T) {
 		"daily": {policy.Limits{Daily: 3 * btc}, btc, btc},
 		"spend": {policy.Limits{Spend: 2 * btc}, btc, 0},
 		"payee": {policy.Limits{Payee: 2 * btc}, 2 * btc, 0},
-	} {
+	}
+
+	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, setup{unchecked: name != "spend", limits: c.limits})
 			for _, m := range w.Members {
@@ -31,13 +33,16 @@ func TestLimitSlowsPaydays(t *testing.T) {
 			if err := w.Members[3].App.policy.SetLimits(policy.Limits{Payee: 1, Spend: 1}); err != nil {
 				t.Fatal(err)
 			}
+
 			w.reward(4*btc, weights{"whale": 3, "alice": 1})
 			w.skip(99)
 			w.wantBalance("whale", hub.Balance{Credited: 3 * btc})
 			w.wantWait(0, hub.WaitLimit)
+
 			w.mine(2)
 			w.wantPaid("whale", c.first, 1)
 			w.wantPaid("alice", btc, 1)
+
 			w.skip(wallet.OutflowBlocks)
 			w.mine(2)
 			if got := w.market.Balance(market.Script("whale")); got < 3*btc-10_000 {

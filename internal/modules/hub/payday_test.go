@@ -167,7 +167,8 @@ func TestPaydayPassesEachMembersLimits(t *testing.T) {
 			w.reward(btc, weights{"alice": 1, "bob": 1})
 			w.skip(99)
 			w.mine(2)
-			drafted, decided := count[hub.PaydayDrafted](w), count[hub.PaydayDecided](w)
+			drafted := count[hub.PaydayDrafted](w)
+			decided := count[hub.PaydayDecided](w)
 			if drafted != 0 || decided != 0 {
 				t.Fatalf("%d paydays were drafted and %d decided, want none within such a limit", drafted, decided)
 			}
@@ -181,7 +182,8 @@ func TestPaydayPassesEachMembersLimits(t *testing.T) {
 			}
 			w.Settle()
 			w.skip(18)
-			for range 3 { // The payday counts once: as a fan-out, as an open page, and as a page in a block.
+			// The payday counts once: as a fan-out, and as the payment of its batch output before and in a block.
+			for range 3 {
 				if used := w.Members[0].App.policy.Used(); used < btc-1000 || used > btc+1000 {
 					t.Fatalf("%d sat count against the daily limit, want about 1 BTC", used)
 				}
@@ -226,12 +228,12 @@ func TestValidatorSeesThePaydaysRowsAndCanRefuse(t *testing.T) {
 	booked := moduletest.Only[wallet.Booked](w.Events)
 	last, proposal := booked[len(booked)-1].Entry, moduletest.Only[hub.PaydayDecided](w.Events)[0].Payday.Proposal
 	if last.Kind != hub.KindBatch || last.Reference != fmt.Sprint("payday/", proposal) || len(last.Approvers) < 3 {
-		t.Fatalf("the page's entry in the ledger = %+v, want payday %d with its approvers", last, proposal)
+		t.Fatalf("the batch output's entry in the ledger = %+v, want payday %d with its approvers", last, proposal)
 	}
 }
 
-// TestPauseStopsPaydaysAndUnsignedPages checks rule P9.
-func TestPauseStopsPaydaysAndUnsignedPages(t *testing.T) {
+// TestPauseStopsPaydaysAndUnsignedBatches checks rule P9.
+func TestPauseStopsPaydaysAndUnsignedBatches(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 1})
 	w.pause(0, 1)
@@ -250,27 +252,29 @@ func TestPauseStopsPaydaysAndUnsignedPages(t *testing.T) {
 	w.wantPaid("alice", btc, 1)
 }
 
-// TestPinnedPageHoldsUpNothingElse checks rule P10.
-func TestPinnedPageHoldsUpNothingElse(t *testing.T) {
+// TestPinnedBatchHoldsUpNothingElse checks rule P10.
+func TestPinnedBatchHoldsUpNothingElse(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, equalMiners(250))
 	w.skip(99)
 	w.mine(1)
-	pages := w.market.Mempool()
-	if len(pages) != 2 || len(pages[0].TxOut) != 125 || pages[0].Version != 3 {
-		t.Fatalf("the mempool holds %d transactions, want two TRUC pages of 125 payees", len(pages))
+	batches := w.market.Mempool()
+	if len(batches) != 2 || len(batches[0].TxOut) != 125 || batches[0].Version != 3 {
+		t.Fatalf("the mempool holds %d transactions, want two TRUC payments of 125 payees", len(batches))
 	}
-	if _, err := w.market.MineBlock(market.Template{Txs: pages[1:], IgnoreMempool: true}); err != nil {
+
+	if _, err := w.market.MineBlock(market.Template{Txs: batches[1:], IgnoreMempool: true}); err != nil {
 		t.Fatal(err)
 	}
 	w.market.SetFeeRate(bitcoin.PerVByte(5))
-	if err := w.market.Pin(wire.OutPoint{Hash: pages[0].TxHash()}, bitcoin.PerVByte(5)); err != nil {
+	if err := w.market.Pin(wire.OutPoint{Hash: batches[0].TxHash()}, bitcoin.PerVByte(5)); err != nil {
 		t.Fatal(err)
 	}
 	w.sync()
 	if utxos := w.hub().UTXOs(); len(utxos) != 1 {
-		t.Fatalf("UTXOs = %+v, want the pinned page alone", utxos)
+		t.Fatalf("UTXOs = %+v, want the pinned batch output alone", utxos)
 	}
+
 	w.mine(6)
 	for name := range equalMiners(250) {
 		w.wantPaid(name, btc/250, 1)
@@ -278,8 +282,8 @@ func TestPinnedPageHoldsUpNothingElse(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestFeeBumpKeepsInputsAndSmallestPayee checks rule P11: when fees rise, the fan-out and the page are replaced with
-// the same confirmed inputs and the same payees, including a payee that would no longer qualify.
+// TestFeeBumpKeepsInputsAndSmallestPayee checks rule P11: when fees rise, the fan-out and the batch output are replaced
+// with the same confirmed inputs and the same payees, including a payee that would no longer qualify.
 func TestFeeBumpKeepsInputsAndSmallestPayee(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.market.SetFeeRate(bitcoin.PerVByte(1))
@@ -302,8 +306,8 @@ func TestFeeBumpKeepsInputsAndSmallestPayee(t *testing.T) {
 	w.wantExactAccounts()
 }
 
-// TestOlderFanOutWinsAfterAReorganisation checks rules P11 and P17: the pages of whichever attempt confirms are paid,
-// each miner once, and the state forgets the rest.
+// TestOlderFanOutWinsAfterAReorganisation checks rules P11 and P17: the batch outputs of whichever attempt confirms are
+// paid, each miner once, and the state forgets the rest.
 func TestOlderFanOutWinsAfterAReorganisation(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 3, "bob": 1})
@@ -343,7 +347,8 @@ func TestRandomHistoriesKeepExactAccounts(t *testing.T) {
 }
 
 func runHistory(t *testing.T, seed uint64) {
-	w, random := newWorld(t, setup{unchecked: !level.AtLeast(level.Long)}), rand.New(rand.NewPCG(seed, 1))
+	w := newWorld(t, setup{unchecked: !level.AtLeast(level.Long)})
+	random := rand.New(rand.NewPCG(seed, 1))
 	wt := w.newWatchtower()
 	var paydays []bitcoin.Height
 	w.OnEvent = func(m *member, event module.Event) {
@@ -351,6 +356,7 @@ func runHistory(t *testing.T, seed uint64) {
 			paydays = append(paydays, m.App.chain.MaxHeight())
 		}
 	}
+
 	lastReward := bitcoin.Height(0)
 	for w.market.Height() < 400 {
 		switch random.IntN(12) {
@@ -380,11 +386,13 @@ func runHistory(t *testing.T, seed uint64) {
 		default:
 			w.skip(1 + random.IntN(15))
 		}
+
 		w.mine(1)
 		wt.poll()
 		wt.send(w.market)
 		w.wantExactAccounts()
 	}
+
 	credits := pool.Join(slices.Collect(maps.Values(w.credited))...)
 	for id, fees := range w.checkAccounts() {
 		if credit := credits.Find(id).Amount; fees > credit/20 {
@@ -396,8 +404,11 @@ func runHistory(t *testing.T, seed uint64) {
 			t.Errorf("paydays were decided at the heights %v, want them a day apart", paydays)
 		}
 	}
-	if wills := count[hub.WillExecuted](w); len(paydays) < 5 || wills > 0 {
-		t.Errorf("%d paydays and %d transactions of wills, want at least 5 and none", len(paydays), wills)
+	if len(paydays) < 5 {
+		t.Errorf("%d paydays were decided, want at least 5", len(paydays))
+	}
+	if wills := count[hub.WillExecuted](w); wills > 0 {
+		t.Errorf("%d transactions of wills have confirmed, want none", wills)
 	}
 }
 

@@ -18,6 +18,8 @@ func TestLimitsAndEndorsementsNeedTwoThirdsAtEverySize(t *testing.T) {
 			m.founders.Members = append(m.founders.Members, id)
 			m.setLimit(id, low)
 		}
+
+		// One founder after the other endorses the first key, and raises its limit.
 		for i, id := range m.founders.Members {
 			identity, _ := id.Identity()
 			m.endorsements = append(m.endorsements, pool.Endorsement{Identity: [32]byte(identity)})
@@ -25,6 +27,7 @@ func TestLimitsAndEndorsementsNeedTwoThirdsAtEverySize(t *testing.T) {
 				t.Errorf("founder %d could endorse a second time", i)
 			}
 			m.setLimit(id, high)
+
 			wantKeys, wantLimit := 0, low
 			if 3*(i+1) >= 2*n {
 				wantKeys, wantLimit = 1, high

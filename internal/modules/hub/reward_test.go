@@ -190,10 +190,13 @@ func TestLargeTableArrivesDespiteAFaultyMemberAndARestart(t *testing.T) {
 	w := newWorld(t, setup{})
 	op, block := w.mineReward(btc)
 	w.read()
-	want, shares := largeTable("a"), pool.Shares{Weights: make(map[string]uint64)}
+	want := largeTable("a")
+	shares := pool.Shares{Weights: make(map[string]uint64)}
 	for i, a := range want {
-		shares.Weights[a.ID.Text(bitcoin.Regtest)], want[i].Credited = 1, w.market.Height()
+		shares.Weights[a.ID.Text(bitcoin.Regtest)] = 1
+		want[i].Credited = w.market.Height()
 	}
+
 	if err := w.Observe(hub.Name, hub.Credits(op, 0, want)[0]); err != nil {
 		t.Fatal(err)
 	}
@@ -201,6 +204,7 @@ func TestLargeTableArrivesDespiteAFaultyMemberAndARestart(t *testing.T) {
 	w.setShares(block, weights{"mallory": 1}.shares(), 3)
 	w.Members[1].Restart()
 	w.sync()
+
 	if got := w.hub().Table(op); !slices.Equal(got, want) {
 		t.Fatalf("the table has %d rows, want the %d of the honest members", len(got), len(want))
 	}
@@ -362,11 +366,15 @@ func TestOnlyTheMinimumCreditOpensAnAccount(t *testing.T) {
 	params.MinCredit = 100
 	w := newWorld(t, setup{params: params})
 	w.reward(btc, weights{"alice": 1e8 - 199, "bob": 100, "carol": 99})
+
 	crumbs := equalMiners(1000)
-	crumbs["alice"], crumbs["bob"], crumbs["carol"] = 1e8-1100, 1, 99
+	crumbs["alice"] = 1e8 - 1100
+	crumbs["bob"] = 1
+	crumbs["carol"] = 99
 	if table := w.hub().Table(w.reward(btc, crumbs)); len(table) != 2 {
 		t.Fatalf("the table has %d rows, want those of alice and bob", len(table))
 	}
+
 	w.wantBalance("bob", hub.Balance{Provisional: 101})
 	w.wantBalance("carol", hub.Balance{})
 	if got := w.check(0, "carol").Statement.MinCredit; got != 100 {

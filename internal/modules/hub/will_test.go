@@ -58,7 +58,7 @@ func (wt *watchtower) trunkOf(op wire.OutPoint) *wire.MsgTx {
 }
 
 // TestFanOutIsRebuiltWhenAWillTakesAnInput checks rules P12 and P16: the miners of that input are paid from the will's
-// page, the others by the rebuilt fan-out, and nobody twice.
+// batch output, the others by the rebuilt fan-out, and nobody twice.
 func TestFanOutIsRebuiltWhenAWillTakesAnInput(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.reward(btc, weights{"alice": 1})
@@ -231,7 +231,7 @@ func TestFanOutIsSignedOnlyAfterItsWillsWerePublicForAMinute(t *testing.T) {
 	w.sites[0].folder.err = nil
 	w.Run(10 * moduletest.Second)
 	if report := w.check(0, "alice"); len(report.UTXOs) != 2 {
-		t.Fatalf("the statement lists %+v, want the reward and the expected page", report.UTXOs)
+		t.Fatalf("the statement lists %+v, want the reward and the expected batch output", report.UTXOs)
 	}
 	w.Run(publishedAt + hub.DefaultPublishDelay - 1 - w.Now())
 	if len(w.market.Mempool()) != 0 {
@@ -253,7 +253,9 @@ func TestOneWatchtowerPaysEveryoneWhenMembersVanishAtAnyStep(t *testing.T) {
 	w.credited[first] = weights{"alice": 1e8 - 30_000, "small": 30_000}.table()
 	w.correct(first, w.credited[first], 0, 1, 2)
 	w.reward(btc, weights{"bob": 6e7, "carol": 4e7 - 400, "tiny": 400})
-	wt, steps := w.newWatchtower(), 0
+
+	wt := w.newWatchtower()
+	steps := 0
 	wt.poll()
 	w.afterStep = func() {
 		steps++
@@ -262,6 +264,7 @@ func TestOneWatchtowerPaysEveryoneWhenMembersVanishAtAnyStep(t *testing.T) {
 		}
 		wt.poll()
 	}
+
 	w.skipTo(100) // The correction leads to a renewal.
 	w.market.SetFeeRate(bitcoin.PerVByte(5))
 	w.mine(4)
@@ -271,9 +274,13 @@ func TestOneWatchtowerPaysEveryoneWhenMembersVanishAtAnyStep(t *testing.T) {
 	w.reorg(1)
 	w.mine(2)
 	w.afterStep = nil
+
 	w.wantPaid("alice", btc, 1)
-	if renewals, paydays := count[hub.RenewalBegun](w), count[hub.PaydayDecided](w); renewals == 0 || paydays < 2 {
-		t.Fatalf("the history had %d renewals and %d paydays, want at least 1 and 2", renewals, paydays)
+	if count[hub.RenewalBegun](w) == 0 {
+		t.Fatal("the history had no renewal, want at least one")
+	}
+	if paydays := count[hub.PaydayDecided](w); paydays < 2 {
+		t.Fatalf("the history had %d paydays, want at least 2", paydays)
 	}
 }
 
@@ -325,7 +332,7 @@ func TestReturningMembersSendNoWill(t *testing.T) {
 }
 
 // TestMembersFinishAWillThatAWatchtowerHasBegun checks rule P16: the state books the trunk and a rung, pays the other
-// page itself, and keeps the carry.
+// batch output itself, and keeps the carry.
 func TestMembersFinishAWillThatAWatchtowerHasBegun(t *testing.T) {
 	w := newWorld(t, setup{})
 	miners := equalMiners(249)
@@ -360,14 +367,17 @@ func TestMembersFinishAWillThatAWatchtowerHasBegun(t *testing.T) {
 
 // TestWillThatRanToItsEndIsBooked checks rule P16. At level long the will has two levels.
 func TestWillThatRanToItsEndIsBooked(t *testing.T) {
-	miners, txs := 10, 1+1
+	miners := 10
+	txs := 1 + 1 // the trunk and one rung
 	if level.AtLeast(level.Long) {
-		miners, txs = pool.BatchSize*pool.BatchSize+1, 1+2+pool.BatchSize+1
+		miners = pool.BatchSize*pool.BatchSize + 1
+		txs = 1 + 2 + pool.BatchSize + 1 // the trunk, two branches, and one rung for each batch output
 	}
 	w := newWorld(t, setup{unchecked: level.AtLeast(level.Long)})
 	w.reward(10*btc, equalMiners(miners))
 	wt := w.newWatchtower()
 	wt.poll()
+
 	w.stopAll()
 	w.market.SetFeeRate(bitcoin.PerVByte(1))
 	w.market.Mine(200)
@@ -376,8 +386,12 @@ func TestWillThatRanToItsEndIsBooked(t *testing.T) {
 		w.market.Mine(1)
 	}
 	w.startAll()
-	if got, utxos := count[hub.WillExecuted](w), w.hub().UTXOs(); got != txs || len(utxos) > 0 {
-		t.Fatalf("the state saw %d transactions of the will and holds %d UTXOs, want %d and none", got, len(utxos), txs)
+
+	if got := count[hub.WillExecuted](w); got != txs {
+		t.Fatalf("the state saw %d transactions of the will, want %d", got, txs)
+	}
+	if utxos := w.hub().UTXOs(); len(utxos) > 0 {
+		t.Fatalf("the state holds %d UTXOs, want none", len(utxos))
 	}
 	w.wantNoUnknownSpend()
 	w.checkAccounts()
@@ -487,14 +501,17 @@ func TestMiningToAReplacedAddressWarns(t *testing.T) {
 // TestOldAddressWorksAndCertifiesTheNext checks rule P19.
 func TestOldAddressWorksAndCertifiesTheNext(t *testing.T) {
 	w := newWorld(t, setup{})
-	old, oldKey := w.script(), w.check(0, "alice").Statement.Signer
+	old := w.script()
+	oldKey := w.check(0, "alice").Statement.Signer
 	retire := keys.RetireProposal(w.Members[0].Keys.Keys()[0].Name)
+
 	w.Members[0].RefusesToSign, w.Members[1].RefusesToSign = true, true
 	w.Rotate()
 	w.wantWait(2, hub.WaitKeyChain)
 	if !slices.Equal(w.script(), old) {
 		t.Fatal("the address changed before the new key was certified")
 	}
+
 	w.MustDecide(keys.Name, retire)
 	if address, ok := w.hub().Address(); ok {
 		t.Fatalf("the pool offers the address %s of a retired key", address)
@@ -518,8 +535,11 @@ func TestOldAddressWorksAndCertifiesTheNext(t *testing.T) {
 	w.mine(3)
 	w.wantPaid("alice", btc, 1)
 	w.wantWait(0, chainstate.WaitRetired)
-	if alerts, n := count[chainstate.RetiredKeyPaid](w), count[hub.RenewalBegun](w); alerts != 1 || n != 1 {
-		t.Errorf("the reward at a retired key has caused %d alerts and %d renewals, want one of each", alerts, n)
+	if alerts := count[chainstate.RetiredKeyPaid](w); alerts != 1 {
+		t.Errorf("the reward at a retired key has caused %d alerts, want 1", alerts)
+	}
+	if renewals := count[hub.RenewalBegun](w); renewals != 1 {
+		t.Errorf("the reward at a retired key has caused %d renewals, want 1", renewals)
 	}
 }
 

@@ -27,9 +27,12 @@ var ann, ben, cay = pooltest.Miner("ann"), pooltest.Miner("ben"), pooltest.Miner
 type site struct {
 	*pooltest.Federation
 	*browser.Browser
-	t       *testing.T
-	link    string
-	entries []pool.Entry // a reward with 256 shards, a carry, a page, an undecided reward, and an expected page
+	t    *testing.T
+	link string
+
+	// entries holds a reward with 256 shards, a carry, a batch output, an undecided reward, and an expected batch
+	// output.
+	entries []pool.Entry
 }
 
 // otherMiners holds each form of address, and logins that only look like addresses of regtest.
@@ -53,6 +56,7 @@ func newSite(t *testing.T) *site {
 			owners[miner] = 9000
 		}
 	}
+
 	s := &site{Federation: f, t: t, entries: []pool.Entry{
 		f.Add(f.UTXO(owners), pool.Provisional),
 		f.Add(f.UTXO(map[string]bitcoin.Sat{ann: 31_000, ben: 20}), pool.Carry),
@@ -74,7 +78,9 @@ func newSite(t *testing.T) *site {
 			t.Error(err)
 		}
 	})
-	s.link, s.Browser = poolsite.Link(listener.Addr(), f.ID), browser.New(t)
+
+	s.link = poolsite.Link(listener.Addr(), f.ID)
+	s.Browser = browser.New(t)
 	return s
 }
 
@@ -186,12 +192,14 @@ func TestTheBrowserAndPackagePoolReachTheSameVerdicts(t *testing.T) {
 	s.Open(s.link)
 	s.AwaitText("All miners together")
 	compare := func(what, miner string) string {
-		got, want := s.inBrowser(miner), s.inGo(miner)
+		got := s.inBrowser(miner)
+		want := s.inGo(miner)
 		if got != want {
 			t.Errorf("%s: the browser finds\n%s\nand package pool finds\n%s", what, got, want)
 		}
 		return want
 	}
+
 	for _, miner := range append([]string{ann, ben, pooltest.Miner("unknown")}, otherMiners...) {
 		compare(miner, miner)
 	}
@@ -203,11 +211,16 @@ func TestTheBrowserAndPackagePoolReachTheSameVerdicts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{
-		pool.StatementName(latest), s.Chain.File().Name, pool.TableFolder(carry.Index) + "/index",
-		pool.TableFolder(carry.Index) + "/00", pool.WillFolder(carry.Will) + "/root",
+
+	names := []string{
+		pool.StatementName(latest),
+		s.Chain.File().Name,
+		pool.TableFolder(carry.Index) + "/index",
+		pool.TableFolder(carry.Index) + "/00",
+		pool.WillFolder(carry.Will) + "/root",
 		pool.WillFolder(carry.Will) + "/root-0",
-	} {
+	}
+	for _, name := range names {
 		path := filepath.Join(string(s.Folder), name)
 		original, err := os.ReadFile(path)
 		if err != nil {
@@ -218,6 +231,7 @@ func TestTheBrowserAndPackagePoolReachTheSameVerdicts(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+
 		// Counted from the end, these bytes lie in signatures, amounts and hashes.
 		for _, fromEnd := range []int{1, 12, 45, 110, len(original) / 2} {
 			changed := slices.Clone(original)

@@ -19,7 +19,8 @@ func TestOnlyThePageAndThePublicFilesAreServed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range []struct {
+
+	cases := []struct {
 		method, path string
 		status       int
 		body         string
@@ -32,8 +33,10 @@ func TestOnlyThePageAndThePublicFilesAreServed(t *testing.T) {
 		{http.MethodGet, "/member.html", http.StatusNotFound, ""},
 		{http.MethodPost, "/", http.StatusMethodNotAllowed, ""},
 		{http.MethodPut, "/latest", http.StatusMethodNotAllowed, ""},
-	} {
-		w, r := httptest.NewRecorder(), httptest.NewRequest(c.method, c.path, nil)
+	}
+	for _, c := range cases {
+		w := httptest.NewRecorder()
+		r := httptest.NewRequest(c.method, c.path, nil)
 		r.Header.Set("Range", "bytes=0-0,0-0") // is ignored
 		poolsite.Handler(folder).ServeHTTP(w, r)
 		if w.Code != c.status || !strings.Contains(w.Body.String(), c.body) {

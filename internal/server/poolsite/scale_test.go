@@ -41,9 +41,9 @@ type largePool struct {
 	miners []pool.AccountID
 	reward pool.Table
 
-	// carry and pages are the outputs of the last fan-out.
-	carry, pages []pool.UTXO
-	height       bitcoin.Height
+	// carry and batches are the outputs of the last fan-out.
+	carry, batches []pool.UTXO
+	height         bitcoin.Height
 }
 
 // newLargePool returns a pool whose miners have witness programs of this length. Their weights follow Zipf's law, so
@@ -67,27 +67,33 @@ func newLargePool(t *testing.T, programSize int) *largePool {
 
 func (p *largePool) newReward() pool.UTXO {
 	u := p.UTXO(nil)
-	u.Table, u.Value = p.reward, p.reward.Sum()
+	u.Table = p.reward
+	u.Value = p.reward.Sum()
 	return u
 }
 
 // day pays a day's rewards and the carry. It returns the weight of all its transactions, and the number of payees. The
 // fee rate is 1 sat/vB, at which the most miners are worth paying.
 func (p *largePool) day() (weight bitcoin.Weight, payees int) {
-	params, rate, inputs := hub.DefaultParams(), bitcoin.PerVByte(1), p.carry
+	params := hub.DefaultParams()
+	rate := bitcoin.PerVByte(1)
+	inputs := p.carry
 	for range blocksPerDay {
 		inputs = append(inputs, p.newReward())
 	}
+
 	p.height += bitcoin.Height(params.PaydayEvery)
 	payment := must.Get(pool.PlanPayday(inputs, rate, p.height, params.Terms, pool.Limit{})).FanOut(p.Key.Script())
 	weight = payment.Weight()
 	fanOut := must.Get(payment.Build(3, rate.Fee(weight)))
-	p.carry, p.pages = nil, nil
+
+	p.carry, p.batches = nil, nil
 	for i, out := range fanOut.Outputs {
 		if u := fanOut.UTXO(i); out.Kind == pool.OutputCarry {
 			p.carry = append(p.carry, u)
 		} else {
-			p.pages, payees = append(p.pages, u), payees+len(u.Table)
+			p.batches = append(p.batches, u)
+			payees += len(u.Table)
 			weight += must.Get(pool.PayBatch(u)).Weight()
 		}
 	}
@@ -101,11 +107,14 @@ func TestBlockSpaceOfPaydaysFor100000Miners(t *testing.T) {
 	// A P2WSH output is as large as a Taproot output, and no payable output is larger.
 	for name, programSize := range map[string]int{"P2WPKH": 20, "P2WSH": 32} {
 		t.Run(name, func(t *testing.T) {
-			p, heaviest, most := newLargePool(t, programSize), bitcoin.Weight(0), 0
+			p := newLargePool(t, programSize)
+			var heaviest bitcoin.Weight
+			most := 0
 			for range 14 {
 				weight, payees := p.day()
 				heaviest, most = max(heaviest, weight), max(most, payees)
 			}
+
 			percent := 100 * float64(heaviest) / (blockWeight * float64(hub.DefaultParams().PaydayEvery))
 			t.Logf("%.3f %% of block space", percent)
 			t.Logf("%d payees", most)
@@ -182,8 +191,8 @@ func serveMetered(t *testing.T, handler http.Handler) *meter {
 	return m
 }
 
-// TestPhoneLoadsLittleForEachUTXOOf100000Miners fails if the page loads 200 kB for a reward, a carry or a page. A
-// real browser visits a watchtower, and each visit begins with an empty cache.
+// TestPhoneLoadsLittleForEachUTXOOf100000Miners fails if the page loads 200 kB for a reward, a carry or a batch output.
+// A real browser visits a watchtower, and each visit begins with an empty cache.
 func TestPhoneLoadsLittleForEachUTXOOf100000Miners(t *testing.T) {
 	level.Need(t, level.Long)
 	p := newLargePool(t, 32)
@@ -191,14 +200,17 @@ func TestPhoneLoadsLittleForEachUTXOOf100000Miners(t *testing.T) {
 		p.day()
 	}
 	entries := []pool.Entry{
-		p.Add(p.newReward(), pool.Provisional), p.Add(p.carry[0], pool.Carry), p.Add(p.pages[0], pool.Batch),
+		p.Add(p.newReward(), pool.Provisional), p.Add(p.carry[0], pool.Carry), p.Add(p.batches[0], pool.Batch),
 	}
 	p.Publish(entries...)
 
 	folder := watchtower.Folder(t.TempDir())
 	wt := must.Get(watchtower.New(watchtower.Config{
-		Federation: p.ID, Folder: folder, Timeout: time.Hour, Backend: struct{ chain.Backend }{}, // Sync needs none
-		Mirrors: []string{"http://" + serveMetered(t, poolsite.Handler(p.Folder)).Addr().String()},
+		Federation: p.ID,
+		Folder:     folder,
+		Timeout:    time.Hour,
+		Backend:    struct{ chain.Backend }{}, // Sync needs none
+		Mirrors:    []string{"http://" + serveMetered(t, poolsite.Handler(p.Folder)).Addr().String()},
 	}))
 	start := time.Now()
 	if err := wt.Sync(t.Context()); err != nil {
@@ -206,25 +218,30 @@ func TestPhoneLoadsLittleForEachUTXOOf100000Miners(t *testing.T) {
 	}
 	t.Logf("%.3f s to copy", time.Since(start).Seconds())
 
-	// The largest miner's pages have all five rungs. The other miner's balance waits in the carry.
+	// The largest miner's batch outputs have all five rungs. The other miner's balance waits in the carry.
 	waiting := p.carry[0].Table[0]
 	for _, a := range p.carry[0].Table {
 		if a.Amount > waiting.Amount {
 			waiting = a
 		}
 	}
-	phone, perUTXO, perVisit, page := browser.New(t), 0, 0, 0
+
+	phone := browser.New(t)
+	var perUTXO, perVisit, page int // in bytes
 	for _, miner := range []pool.AccountID{p.miners[0], waiting.ID} {
 		site := serveMetered(t, poolsite.Handler(folder)) // another origin, for which nothing is cached
 		phone.Open(poolsite.Link(site.Addr(), p.ID) + "&miner=" + miner.Text(bitcoin.Regtest))
 		phone.AwaitText("Your balance at block", "valid from block")
 		phone.WantNoText("A check has failed", "This server lacks")
+
 		statement := site.below(pool.LatestName, "statements/", "keys/")
 		for _, e := range entries {
 			perUTXO = max(perUTXO, statement+site.below(pool.TableFolder(e.Index), pool.WillFolder(e.Will)))
 		}
-		perVisit, page = max(perVisit, site.below("")), site.below("")-statement-site.below("tables/", "wills/")
+		perVisit = max(perVisit, site.below(""))
+		page = site.below("") - statement - site.below("tables/", "wills/")
 	}
+
 	t.Logf("%.3f kB for the largest UTXO", float64(perUTXO)/1000)
 	t.Logf("%.3f kB for the page itself", float64(page)/1000)
 	t.Logf("%.3f kB for the first visit", float64(perVisit)/1000)

@@ -92,16 +92,24 @@ func New(t testing.TB) *Federation {
 	}
 	modules := []membership.ModuleSpec{{Name: "hub", Version: 1, Params: []byte("terms")}}
 	charter := must.Get(membership.NewCharter("northpool", "regtest", cards, modules))
+
 	f := &Federation{
-		ID: pool.Hash(charter.ID()), Folder: watchtower.Folder(t.TempDir()), Key: "pool",
-		Height: 1234, Block: chainhash.Hash{7}, Time: time.Now().Add(-3*time.Hour - time.Minute), t: t,
+		ID:     pool.Hash(charter.ID()),
+		Folder: watchtower.Folder(t.TempDir()),
+		Key:    "pool",
+		Height: 1234,
+		Block:  chainhash.Hash{7},
+		Time:   time.Now().Add(-3*time.Hour - time.Minute),
+		t:      t,
 	}
+
 	f.Chain = pool.KeyChain{Charter: charter.Bytes(), First: f.Key.Public()}
 	message := pool.KeyMessage(f.ID, 0, f.Chain.First)
 	for _, k := range founders[:2] {
 		identity := k.keys().Identity
 		f.Chain.Endorsements = append(f.Chain.Endorsements, pool.Endorsement{
-			Identity: [32]byte(identity[32:]), Signature: [64]byte(ed25519.Sign(identity, message[:])),
+			Identity:  [32]byte(identity[32:]),
+			Signature: [64]byte(ed25519.Sign(identity, message[:])),
 		})
 	}
 	return f
@@ -111,7 +119,8 @@ func New(t testing.TB) *Federation {
 func (f *Federation) Rotate(next Key) {
 	message := pool.KeyMessage(f.ID, uint32(len(f.Chain.Certificates)+1), next.Public())
 	certificate := pool.Certificate{Key: next.Public(), Signature: f.Key.Sign(message)}
-	f.Chain.Certificates, f.Key = append(f.Chain.Certificates, certificate), next
+	f.Chain.Certificates = append(f.Chain.Certificates, certificate)
+	f.Key = next
 }
 
 // UTXO returns a UTXO of the pool that is in no chain.
@@ -132,6 +141,7 @@ func (f *Federation) Add(u pool.UTXO, state pool.State) pool.Entry {
 	if state == pool.Undecided {
 		return e
 	}
+
 	newWill := pool.NewWill
 	if state == pool.Batch {
 		newWill = pool.NewBatchWill
@@ -147,6 +157,7 @@ func (f *Federation) Add(u pool.UTXO, state pool.State) pool.Entry {
 	} else if !errors.Is(err, pool.ErrNoWill) {
 		f.t.Fatal(err)
 	}
+
 	var files []pool.File
 	e.Index, files = pool.TableFiles(u.Table, will)
 	f.put(files...)
@@ -157,13 +168,18 @@ func (f *Federation) Add(u pool.UTXO, state pool.State) pool.Entry {
 func (f *Federation) Publish(entries ...pool.Entry) {
 	f.count++
 	s := &pool.Statement{
-		Federation: f.ID, Signer: f.Key.Public(), Number: uint64(f.count),
-		Height: f.Height, Block: f.Block, Time: f.Time.Unix(),
+		Federation: f.ID,
+		Signer:     f.Key.Public(),
+		Number:     uint64(f.count),
+		Height:     f.Height,
+		Block:      f.Block,
+		Time:       f.Time.Unix(),
 		Entries: slices.SortedFunc(slices.Values(entries), func(a, b pool.Entry) int {
 			return bitcoin.CompareOutPoints(a.OutPoint, b.OutPoint)
 		}),
 	}
 	s.Signature = f.Key.Sign(s.ID())
+
 	f.put(f.Chain.File())
 	f.put(s.Files()...)
 }

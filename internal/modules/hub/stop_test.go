@@ -17,7 +17,7 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
-// The stages that a fan-out can have reached when the operators brake.
+// The stages that a fan-out can have reached when the operators try to stop it.
 const (
 	notDrafted = iota
 	unsigned
@@ -25,20 +25,20 @@ const (
 	inBlock
 )
 
-// TestEveryBrakeHoldsAPayday checks rules P9, P21, W11 and W21 together. Level long runs every
+// TestEveryStopHoldsAPayday checks rules P9, P21, W11 and W21 together. Level long runs every
 // cell, level ci all pairs of the three dimensions, and the default level the steps of an emergency.
-func TestEveryBrakeHoldsAPayday(t *testing.T) {
+func TestEveryStopHoldsAPayday(t *testing.T) {
 	kinds := []string{"one reward", "two rewards", "a carry"}
-	for b, brakes := range moduletest.Brakes() {
+	for b, stops := range moduletest.Brakes() {
 		for k, kind := range kinds {
 			for stage, name := range []string{"not drafted", "unsigned", "in the mempool", "in a block"} {
-				isEmergency := slices.Equal(brakes, []moduletest.Brake{moduletest.Pause, moduletest.Cancel}) &&
+				isEmergency := slices.Equal(stops, []moduletest.Brake{moduletest.Pause, moduletest.Cancel}) &&
 					(stage == unsigned || stage == inMempool)
 				if !isEmergency && !level.Pick(false, (b+k+stage)%len(kinds) == 0, true) {
 					continue
 				}
-				t.Run(fmt.Sprint(brakes, " ", kind, " ", name), func(t *testing.T) {
-					newIncident(t, kind, stage).check(brakes)
+				t.Run(fmt.Sprint(stops, " ", kind, " ", name), func(t *testing.T) {
+					newIncident(t, kind, stage).check(stops)
 				})
 			}
 		}
@@ -57,24 +57,28 @@ type incident struct {
 
 func newIncident(t *testing.T, kind string, stage int) *incident {
 	params := testParams
-	params.RenewAfter, params.Terms.WillDelay = 1000, 2000
+	params.RenewAfter = 1000
+	params.Terms.WillDelay = 2000
 	w := &incident{world: newWorld(t, setup{params: params, founders: 2, unchecked: true}), stage: stage}
 	w.rewards = append(w.rewards, w.reward(btc, weights{"thief": 1}))
 	due := w.market.Height() + 99
-	switch kind {
-	case "two rewards":
-		w.rewards = append(w.rewards, w.reward(btc, weights{"thief": 1}))
-		fallthrough
-	case "a carry": // A limit holds back all of the first payday, or a half.
-		w.setLimits(map[string]policy.Limits{"two rewards": {Payee: 1}, "a carry": {Payee: btc / 2}}[kind])
+
+	payFirstDayWithin := func(limits policy.Limits) {
+		w.setLimits(limits)
 		w.skipTo(due)
 		w.mine(2)
 		w.setLimits(policy.Limits{})
 		due = w.hub().NextPayday()
 	}
-	if kind == "a carry" {
+	switch kind {
+	case "two rewards": // A limit holds back all of the first payday.
+		w.rewards = append(w.rewards, w.reward(btc, weights{"thief": 1}))
+		payFirstDayWithin(policy.Limits{Payee: 1})
+	case "a carry": // A limit holds back half of it.
+		payFirstDayWithin(policy.Limits{Payee: btc / 2})
 		w.rewards = nil
 	}
+
 	w.skipTo(due - 1)
 	if stage >= unsigned {
 		w.market.Mine(1)
@@ -99,8 +103,8 @@ func (w *world) setLimits(limits policy.Limits) {
 	w.Settle()
 }
 
-func (w *incident) apply(brake moduletest.Brake) {
-	switch brake {
+func (w *incident) apply(stop moduletest.Brake) {
+	switch stop {
 	case moduletest.Pause:
 		w.pause(0, 1)
 		w.isPaused = true
@@ -162,7 +166,7 @@ func (w *incident) passDay() {
 	w.mine(2)
 }
 
-func (w *incident) check(brakes []moduletest.Brake) {
+func (w *incident) check(stops []moduletest.Brake) {
 	before := w.market.Balance(market.Script("thief"))
 	wantPaid := func(want bool) {
 		w.t.Helper()
@@ -171,22 +175,25 @@ func (w *incident) check(brakes []moduletest.Brake) {
 		}
 	}
 	withWrongWills := w.hub().UTXOs()
-	for _, brake := range brakes {
-		w.apply(brake)
+
+	for _, stop := range stops {
+		w.apply(stop)
 	}
 	has := func(b moduletest.Brake, lastStage int) bool {
-		return slices.Contains(brakes, b) && w.stage <= lastStage
+		return slices.Contains(stops, b) && w.stage <= lastStage
 	}
 	isCancelled := has(moduletest.Cancel, inMempool) && w.stage != notDrafted
 	isStopped := isCancelled || w.isRejected || has(moduletest.Limit, notDrafted)
+
 	w.passDay()
 	if isCancelled {
 		w.passDay()
-		w.wantContained(slices.Contains(brakes, moduletest.Retire))
+		w.wantContained(slices.Contains(stops, moduletest.Retire))
 		w.skip(wallet.FinalDepth - 2*int(testParams.PaydayEvery))
 	}
 	w.passDay()
 	wantPaid(!isStopped && !has(moduletest.Pause, inMempool))
+
 	w.unpause()
 	w.passDay()
 	wantPaid(!isStopped)
@@ -199,6 +206,7 @@ func (w *incident) check(brakes []moduletest.Brake) {
 	w.setLimits(policy.Limits{})
 	w.passDay()
 	wantPaid(false)
+
 	if w.rewards == nil || w.isRejected {
 		w.wantWait(0, policy.WaitOperator)
 		w.wantWait(0, policy.WaitRefused)
@@ -209,12 +217,14 @@ func (w *incident) check(brakes []moduletest.Brake) {
 		wantPaid(true)
 		return
 	}
+
 	w.wantWait(0, hub.WaitUndecided)
 	for _, u := range withWrongWills {
 		if utxo, _ := w.market.TXO(u.OutPoint); utxo.SpentAt == 0 {
 			w.t.Errorf("the will of %v can still pay the wrong table", u.OutPoint)
 		}
 	}
+
 	for _, reward := range w.rewards {
 		if got := w.hub().CancelledTable(reward); !slices.Equal(got, w.credited[reward]) {
 			w.t.Errorf("the cancelled table is %v, want %v", got, w.credited[reward])
@@ -222,6 +232,7 @@ func (w *incident) check(brakes []moduletest.Brake) {
 		w.credited[reward] = weights{"alice": uint64(btc)}.table()
 		w.correct(reward, w.credited[reward], 0, 1)
 	}
+
 	w.passDay()
 	wantPaid(false)
 	if len(w.hub().UTXOs()) > 0 {
