@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/test/testutil/docblock"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var update = flag.Bool("update", false, "write the table in docs/run/reference.md")
@@ -24,9 +25,7 @@ var update = flag.Bool("update", false, "write the table in docs/run/reference.m
 func load(t *testing.T, text string, overrides ...func(*File)) (File, error) {
 	t.Helper()
 	dir := t.TempDir()
-	if err := os.WriteFile(Path(dir), []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, os.WriteFile(Path(dir), []byte(text), 0o600))
 	return Load(dir, overrides...)
 }
 
@@ -44,15 +43,18 @@ func TestEveryFieldHasOneSetting(t *testing.T) {
 		}
 	}
 	collect("File", reflect.ValueOf(&f).Elem())
+
 	m := &f.Funds
-	for _, setByDaemon := range []any{
+	setByDaemon := []any{
 		&f.Peering.PublicNetwork, &f.API.PageFiles, &f.API.Reload, &f.API.Stop, &m.Pool.Shares, &m.Pool.PublishDelay,
 		&m.ChainPoll, &m.FeeMax, &m.Limits.Payee, &m.Limits.Spend, &m.Limits.Daily,
 		&f.API.Socket, &m.Chain, &m.Validator, &m.RefundAddress,
 		&m.Terms.Birthday, &m.Terms.GapLimit, &m.Terms.Bonds, &m.Terms.Pool,
-	} {
-		delete(fields, setByDaemon)
 	}
+	for _, address := range setByDaemon {
+		delete(fields, address)
+	}
+
 	for _, s := range f.Settings() {
 		address := s.field.Addr().Interface()
 		if fields[address] == "" {
@@ -71,13 +73,16 @@ func TestWrittenFileLoadsUnchanged(t *testing.T) {
 		want.Policy.External = []string{"/bin/check", "a \"quoted\" \\ <argument>\n\x7f é"}
 		want.Policy.DailyLimit = "0.5btc"
 		dir := t.TempDir()
-		if err := want.Write(dir); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, want.Write(dir))
+
 		got, err := Load(dir)
-		isSame := slices.Equal(got.Policy.External, want.Policy.External) && slices.Equal(got.Text(), want.Text())
-		if err != nil || !isSame {
-			t.Errorf("Load on %s = %+v, %v; want %+v", network, got, err, want)
+		must.Succeed(t, "Load on "+network, err)
+
+		if !slices.Equal(got.Policy.External, want.Policy.External) {
+			t.Errorf("policy.external on %s = %q, want %q", network, got.Policy.External, want.Policy.External)
+		}
+		if !slices.Equal(got.Text(), want.Text()) {
+			t.Errorf("Load on %s = %+v, want %+v", network, got, want)
 		}
 	}
 }
@@ -85,12 +90,8 @@ func TestWrittenFileLoadsUnchanged(t *testing.T) {
 // A safeguard is already in the file, so its line is replaced. All other lines are appended.
 func TestSettingsCanBeAppendedToANewFile(t *testing.T) {
 	snippets := make(map[string]string)
-	pages, _ := filepath.Glob("../../../../docs/run/*.md") // the pattern is valid
-	for _, page := range pages {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
+	for _, page := range must.Get(filepath.Glob("../../../../docs/run/*.md")) {
+		text := must.Get(os.ReadFile(page))
 		for i, block := range regexp.MustCompile("(?s)```toml\n(.*?)```").FindAllSubmatch(text, -1) {
 			snippets[fmt.Sprint(filepath.Base(page), " block ", i+1)] = string(block[1])
 		}
@@ -98,17 +99,18 @@ func TestSettingsCanBeAppendedToANewFile(t *testing.T) {
 	if len(snippets) == 0 {
 		t.Fatal("the guides have no snippets")
 	}
-	f, dir := Default("signet"), t.TempDir()
+
+	f := Default("signet")
 	for _, s := range f.Settings() {
 		if s.Key != "network" && !s.isSafeguard() {
 			snippets[s.Key] = s.Key + " = " + s.Text()
 		}
 	}
-	err := f.Write(dir)
-	written, readErr := os.ReadFile(Path(dir))
-	if err := errors.Join(err, readErr); err != nil {
-		t.Fatal(err)
-	}
+
+	dir := t.TempDir()
+	must.Do(t, f.Write(dir))
+	written := must.Get(os.ReadFile(Path(dir)))
+
 	for name, snippet := range snippets {
 		text := string(written)
 		for _, key := range safeguards {
@@ -130,19 +132,32 @@ func TestLostLinesLiftNoSafeguard(t *testing.T) {
 	for _, network := range []string{"", "regtest"} {
 		want := Default(network)
 		if network != "" {
-			want.Policy = Policy{9, "1btc", "2btc", "3btc", nil, true, want.Policy.ExternalTimeout}
+			want.Policy = Policy{
+				FeeMax:          9,
+				PayeeLimit:      "1btc",
+				SpendLimit:      "2btc",
+				DailyLimit:      "3btc",
+				ExternalSpends:  true,
+				ExternalTimeout: want.Policy.ExternalTimeout,
+			}
 			want.Funds.Limits.Allowed = []string{"bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"}
 		}
 		want.Policy.External = []string{"/bin/check"}
-		whole, before := string(want.Text()), ""
+		whole := string(want.Text())
+
+		var before string // the text up to the damaged line
 		for line := range strings.SplitAfterSeq(whole, "\n") {
-			for _, text := range []string{before, before + "#" + whole[len(before):]} {
-				if err := os.WriteFile(Path(dir), []byte(text), 0o600); err != nil {
-					t.Fatal(err)
-				}
+			commentedOut := before + "#" + whole[len(before):]
+			for _, text := range []string{before, commentedOut} {
+				must.Do(t, os.WriteFile(Path(dir), []byte(text), 0o600))
+
 				got, err := LoadToRun(dir)
+
+				if text == whole && err != nil {
+					t.Errorf("LoadToRun of the whole file = %v, want nil", err)
+				}
 				isSame := fmt.Sprint(got.Policy, got.Funds.Limits) == fmt.Sprint(want.Policy, want.Funds.Limits)
-				if (!isSame && !errors.Is(err, ErrInvalid)) || (text == whole && err != nil) {
+				if !isSame && !errors.Is(err, ErrInvalid) {
 					t.Errorf("after damage at %q the policy is %v, %v; want %v", line, got.Policy, err, want.Policy)
 				}
 			}
@@ -153,14 +168,19 @@ func TestLostLinesLiftNoSafeguard(t *testing.T) {
 
 func TestMissingKeysHaveTheDefaultsOfTheNetwork(t *testing.T) {
 	f, err := load(t, "\ufeffnetwork = 'signet'") // with the byte order mark of some editors
-	if err != nil || f.Chain.URL != "http://127.0.0.1:38332" || f.Policy.FeeMax != 500 {
-		t.Errorf("Load = %+v, %v; want the defaults of signet", f, err)
+	must.Do(t, err)
+
+	if want := "http://127.0.0.1:38332"; f.Chain.URL != want {
+		t.Errorf("chain.url = %q, want %q", f.Chain.URL, want)
+	}
+	if f.Policy.FeeMax != 500 {
+		t.Errorf("policy.fee_max = %d, want 500", f.Policy.FeeMax)
 	}
 }
 
 func TestEachWrongValueIsNamedByItsKey(t *testing.T) {
 	const proxied = "listen = []\nproxy.address = '127.0.0.1:9050'\n"
-	for text, want := range map[string]string{
+	cases := map[string]string{
 		`lisen = []`:   `line 2: unknown key "lisen"`,
 		`quic = "yes"`: `line 2, column 8: key "quic": toml: cannot decode TOML string into type bool`,
 		`listen = []`:  "listen: an address is needed",
@@ -198,25 +218,37 @@ func TestEachWrongValueIsNamedByItsKey(t *testing.T) {
 		`policy.allow_list = ["bcrt1qw508d6qejxtd"]`:  "policy.allow_list: ",
 		`policy.external = [""]`:                      "policy.external: ",
 		`policy.external_spends = true`:               "needs policy.external",
-	} {
+	}
+	for text, want := range cases {
 		_, err := load(t, "network = 'mainnet'\n"+text)
-		if !errors.Is(err, ErrInvalid) || len(hint.Split(err)) != 1 || !strings.Contains(err.Error(), want) {
-			t.Errorf("Load of %s: %v; want one problem with %q", text, err, want)
-		} else if strings.Contains(err.Error(), "secret@") {
+
+		if !errors.Is(err, ErrInvalid) {
+			t.Errorf("Load of %s: %v; want ErrInvalid", text, err)
+			continue
+		}
+		if problems := hint.Split(err); len(problems) != 1 {
+			t.Errorf("Load of %s finds %q, want one problem", text, problems)
+		}
+		if !strings.Contains(err.Error(), want) {
+			t.Errorf("Load of %s: %v; want %q in it", text, err, want)
+		}
+		if strings.Contains(err.Error(), "secret@") {
 			t.Errorf("Load of %s repeats the password: %v", text, err)
 		}
 	}
 }
 
 func TestEachAddressMayBeHostAndPort(t *testing.T) {
-	kinds := []string{`^(Addresses|Seed nodes)`, `^IP address and port`, `^(For http: a )?URL`} // by description
-	for short, want := range map[string][3]string{
+	// A setting's description shows its kind of address. Each case has one expansion for each kind.
+	kinds := []string{`^(Addresses|Seed nodes)`, `^IP address and port`, `^(For http: a )?URL`}
+	cases := map[string][3]string{
 		"192.0.2.1:9":    {"/ip4/192.0.2.1/tcp/9", "192.0.2.1:9", "https://192.0.2.1:9"},
 		"[::1]:9":        {"/ip6/::1/tcp/9", "[::1]:9", "http://[::1]:9"},
 		"localhost:9":    {"/ip4/127.0.0.1/tcp/9", "127.0.0.1:9", "http://localhost:9"},
 		":9":             {"/ip4/0.0.0.0/tcp/9", "0.0.0.0:9", ":9"},
 		"a.org:9/tls/ws": {"/dns/a.org/tcp/9/tls/ws", "a.org:9/tls/ws", "https://a.org:9/tls/ws"},
-	} {
+	}
+	for short, want := range cases {
 		for i, s := range new(File).Settings() {
 			kind := slices.IndexFunc(kinds, func(k string) bool { return regexp.MustCompile(k).MatchString(s.Doc) })
 			if kind < 0 {
@@ -225,6 +257,7 @@ func TestEachAddressMayBeHostAndPort(t *testing.T) {
 				}
 				continue
 			}
+
 			format := "%q"
 			if s.field.Kind() == reflect.Slice {
 				format = "[%q]"
@@ -236,6 +269,7 @@ func TestEachAddressMayBeHostAndPort(t *testing.T) {
 					t.Errorf("%s = %s is read as %s, want %s", source, short, got, want[kind])
 				}
 			}
+
 			check(s.Key, s.Key+" = "+fmt.Sprintf(format, short), nil)
 			if s.Env != "" {
 				check(s.Env, "", map[string]string{s.Env: short})
@@ -248,10 +282,14 @@ func TestLoadListsAllProblemsWithTheirSource(t *testing.T) {
 	env := map[string]string{"FROSTFED_METRICS": "nowhere", "FROSTFED_LOG_LEVEL": "debug"}
 	f, err := load(t, "network = 'regtest'\nlog_level = 'loud'\ncolour = 1\npolicy.fee_max = 0",
 		func(f *File) { f.ApplyEnv(func(name string) string { return env[name] }) })
+
+	if f.LogLevel != "debug" {
+		t.Errorf("log_level = %q, want debug from the environment", f.LogLevel)
+	}
 	problems := hint.Split(err)
 	wants := []string{`toml: line 3: unknown key "colour"`, "environment applied: metrics", "toml: policy.fee_max"}
-	if len(problems) != len(wants) || f.LogLevel != "debug" {
-		t.Fatalf("Load = level %q, problems %q; want the environment's level and %q", f.LogLevel, problems, wants)
+	if len(problems) != len(wants) {
+		t.Fatalf("Load finds %q, want %q", problems, wants)
 	}
 	for i, want := range wants {
 		if !strings.Contains(problems[i].Error(), want) {
@@ -266,24 +304,32 @@ func TestReloadAppliesOnlyReloadableSettings(t *testing.T) {
 	next.Policy.DailyLimit = "1btc"
 	next.Policy.External = []string{"x"}
 	next.Seeds = []string{}
+
 	applied, restart := f.Reload(next)
-	if !slices.Equal(applied, []string{"log_level", "policy.daily_limit"}) ||
-		!slices.Equal(restart, []string{"policy.external"}) {
-		t.Errorf("Reload = %q, %q; want the level and the limit applied, and the validator left", applied, restart)
+
+	if want := []string{"log_level", "policy.daily_limit"}; !slices.Equal(applied, want) {
+		t.Errorf("applied keys = %q, want %q", applied, want)
 	}
-	if f.LogLevel != "debug" || f.Policy.DailyLimit != "1btc" || f.Policy.External != nil {
-		t.Errorf("settings after Reload = %+v, want only the applied keys changed", f)
+	if want := []string{"policy.external"}; !slices.Equal(restart, want) {
+		t.Errorf("keys that need a restart = %q, want %q", restart, want)
+	}
+	if f.LogLevel != "debug" {
+		t.Errorf("log_level = %q, want debug", f.LogLevel)
+	}
+	if f.Policy.DailyLimit != "1btc" {
+		t.Errorf("policy.daily_limit = %q, want 1btc", f.Policy.DailyLimit)
+	}
+	if f.Policy.External != nil {
+		t.Errorf("policy.external = %q, want it unchanged", f.Policy.External)
 	}
 }
 
 func TestBusyPortIsAProblemUnlessTheDaemonRuns(t *testing.T) {
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = taken.Close() }()
+	taken := must.Get(net.Listen("tcp", "127.0.0.1:0"))
+	defer taken.Close()
 	f := File{Peering: p2p.Peering{Listen: []string{"/ip4/127.0.0.1/tcp/0"}}}
 	f.API.Metrics = taken.Addr().String()
+
 	if err := f.CheckPorts(false); !errors.Is(err, ErrUnavailable) {
 		t.Errorf("CheckPorts = %v, want ErrUnavailable", err)
 	}
@@ -319,6 +365,7 @@ func TestAmountsNeedAUnitAndWholeSatoshi(t *testing.T) {
 			t.Errorf("%q = %d sat, %v; want %d", a, got, err, want)
 		}
 	}
+
 	for _, a := range []Amount{"5", "0sat", "-1btc", "1.5sat", "1e3sat", "0.000000001btc", "21000001btc", "btc"} {
 		if got, err := a.Sat(); err == nil {
 			t.Errorf("%q = %d sat, want an error", a, got)
@@ -328,7 +375,7 @@ func TestAmountsNeedAUnitAndWholeSatoshi(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
-		file, isDecoded, _ := decode(text)
+		file, isDecoded, _ := decode(text) // unknown keys are an error, but the other settings must still survive
 		if !isDecoded || file.Validate() != nil {
 			return
 		}
@@ -348,13 +395,17 @@ func TestReferenceListsAllSettings(t *testing.T) {
 			current = section
 			fmt.Fprintf(&table, "| **%s** | | %s |\n", section, sectionHelp[section])
 		}
-		standard, doc := "`"+s.Text()+"`", s.Doc
-		switch other := regtest.Settings()[i].Text(); {
+
+		standard := "`" + s.Text() + "`"
+		other := regtest.Settings()[i].Text()
+		switch {
 		case s.Key == "network" || s.Text() == `""` || s.Text() == "[]":
 			standard = ""
 		case other != s.Text():
 			standard += "; regtest: `" + other + "`"
 		}
+
+		doc := s.Doc
 		if s.Env != "" {
 			doc += " Variable: `" + s.Env + "`."
 		}
@@ -363,6 +414,7 @@ func TestReferenceListsAllSettings(t *testing.T) {
 		}
 		fmt.Fprintf(&table, "| `%s` | %s | %s |\n", s.Key, standard, doc)
 	}
+
 	docblock.Check(t, "../../../../docs/run/reference.md", "configuration", table.String(), *update)
 }
 
@@ -371,12 +423,12 @@ func TestSettingsOfEveryReleaseLoad(t *testing.T) {
 	if len(files) == 0 {
 		t.Fatalf("found no settings of a release: %v", err)
 	}
+
 	for _, file := range files {
-		text, err := os.ReadFile(file)
+		text := must.Get(os.ReadFile(file))
 		dir := t.TempDir()
-		if err := errors.Join(err, os.WriteFile(Path(dir), text, 0o600)); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, os.WriteFile(Path(dir), text, 0o600))
+
 		if _, err := Load(dir); err != nil {
 			t.Errorf("%s: %v", file, err)
 		}

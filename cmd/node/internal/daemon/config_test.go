@@ -9,20 +9,27 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A limit that is lost on the way causes no error, because the zero value allows everything.
 func TestEveryLimitOfTheFileReachesTheLibrary(t *testing.T) {
 	allowed := []string{"bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"}
 	f := config.Default("regtest")
-	f.Policy.PayeeLimit, f.Policy.SpendLimit = "1000sat", "2000sat"
+	f.Policy.PayeeLimit = "1000sat"
+	f.Policy.SpendLimit = "2000sat"
 	f.Policy.DailyLimit = "3000sat"
-	f.Policy.FeeMax, f.Funds.Limits.Allowed = 5, allowed
+	f.Policy.FeeMax = 5
+	f.Funds.Limits.Allowed = allowed
 
-	got, err := FundsConfig(t.TempDir(), f)
+	got := must.Get(FundsConfig(t.TempDir(), f))
+
 	want := funds.Limits{Payee: 1000, Spend: 2000, Daily: 3000, Allowed: allowed}
-	if err != nil || !reflect.DeepEqual(got.Limits, want) || got.FeeMax != bitcoin.PerVByte(5) {
-		t.Errorf("FundsConfig = %+v, %v, %v; want %+v and 5 sat/vB", got.Limits, got.FeeMax, err, want)
+	if !reflect.DeepEqual(got.Limits, want) {
+		t.Errorf("Limits = %+v, want %+v", got.Limits, want)
+	}
+	if got.FeeMax != bitcoin.PerVByte(5) {
+		t.Errorf("FeeMax = %v, want 5 sat/vB", got.FeeMax)
 	}
 }
 
@@ -37,8 +44,10 @@ func TestEveryFieldOfPeeringReachesTheLibrary(t *testing.T) {
 	for _, peering := range kit.EachField[p2p.Peering]() {
 		f := config.File{Peering: peering}
 		if peering.PublicNetwork {
-			f.PublicNetwork, f.Peering.PublicNetwork = config.Yes, false
+			f.PublicNetwork = config.Yes
+			f.Peering.PublicNetwork = false
 		}
+
 		cfg := reflect.ValueOf(Config("", f))
 		for field, want := range reflect.ValueOf(peering).Fields() {
 			if got := cfg.FieldByName(field.Name); !reflect.DeepEqual(got.Interface(), want.Interface()) {

@@ -15,22 +15,26 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A daemon that did not ask its program would approve sweeps and paydays unchecked, and leave the rest to its operator.
 func TestProgramOfTheFileDecidesRequestsAndSpends(t *testing.T) {
 	level.Need(t, level.CI)
-	dir, err := os.MkdirTemp("", "") // the path of t.TempDir is too long for a socket
-	if err != nil {
-		t.Fatal(err)
-	}
+	dir := must.Get(os.MkdirTemp("", "")) // the path of t.TempDir is too long for a socket
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithDir(dir), frostfedtest.WithBitcoin())
 	key := c.EnsureKey("k")
+
+	// member2 returns as a daemon whose program refuses everything.
 	c.Stop("member2")
-	cfg, f := c.Config("member2"), config.Default("regtest")
-	f.Listen, f.Seeds, f.Chain.URL = cfg.Listen, cfg.Seeds, chaintest.Serve(t, c.Regtest())
-	f.Policy.External, f.Policy.ExternalSpends = []string{"/bin/sh", "-c", `echo '{"allow":false}'`}, true
+	cfg := c.Config("member2")
+	f := config.Default("regtest")
+	f.Listen = cfg.Listen
+	f.Seeds = cfg.Seeds
+	f.Chain.URL = chaintest.Serve(t, c.Regtest())
+	f.Policy.External = []string{"/bin/sh", "-c", `echo '{"allow":false}'`}
+	f.Policy.ExternalSpends = true
 
 	ctx, stop := context.WithTimeout(t.Context(), kit.Patience)
 	var running sync.WaitGroup

@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/internal/base/filemode"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The member verifies the cards, so any text serves as a card here.
@@ -20,11 +21,19 @@ func TestFileNextCommitteeCountsOnlyForItsCommittee(t *testing.T) {
 	if Config(dir, config.File{}).NextCommittee != nil {
 		t.Error("the daemon selects without the setting")
 	}
+
 	path := filepath.Join(dir, "next.json")
 	next := Config(dir, config.File{NextCommittee: "next.json"}).NextCommittee
 	status := frostfed.Status{Committee: 3, Members: []frostfed.Peer{{Card: "a"}, {Card: "b"}}}
-	const good, damaged, stale = `{"after": 3, "cards": ["a", "b", "c"]}`, "must hold", "the present committee is 3"
-	for _, c := range []struct{ name, text, cards, err string }{
+
+	const (
+		good = `{"after": 3, "cards": ["a", "b", "c"]}`
+
+		// Parts of the expected errors.
+		damaged = "must hold"
+		stale   = "the present committee is 3"
+	)
+	cases := []struct{ name, text, cards, err string }{
 		{"current", good, "a b c", ""},
 		{"missing", "", "", "next_committee: "},
 		{"cancellation", `{"after": 3, "cards": ["b", "a"]}`, "b a", ""},
@@ -42,39 +51,50 @@ func TestFileNextCommitteeCountsOnlyForItsCommittee(t *testing.T) {
 		{"no cards", `{"after": 3, "cards": []}`, "", damaged},
 		{"huge", good + strings.Repeat(" ", maxSelectionSize), "", "at most"},
 		{"repaired", good, "a b c", ""},
-	} {
-		os.Remove(path)
+	}
+	for _, c := range cases {
+		must.Do(t, os.RemoveAll(path))
 		if c.text != "" {
-			if err := os.WriteFile(path, []byte(c.text), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, os.WriteFile(path, []byte(c.text), 0o600))
 		}
+
 		cards, err := next(t.Context(), status)
-		if fmt.Sprint(cards) != "["+c.cards+"]" || (err == nil) != (c.err == "") {
-			t.Errorf("%s: got %v and the error %v, want [%s] and %q", c.name, cards, err, c.cards, c.err)
-		} else if err != nil && (!strings.Contains(err.Error(), c.err) || !strings.Contains(err.Error(), path)) {
+
+		if fmt.Sprint(cards) != "["+c.cards+"]" {
+			t.Errorf("%s: cards = %v, want [%s]", c.name, cards, c.cards)
+		}
+		if (err == nil) != (c.err == "") {
+			t.Errorf("%s: error = %v, want %q", c.name, err, c.err)
+		}
+		if err != nil && (!strings.Contains(err.Error(), c.err) || !strings.Contains(err.Error(), path)) {
 			t.Errorf("%s: error = %v, want the path and %q", c.name, err, c.err)
 		}
 	}
+
 	for _, exposed := range []string{path, dir} {
-		os.Chmod(exposed, 0o777)
+		must.Do(t, os.Chmod(exposed, 0o777))
 		if _, err := next(t.Context(), status); filemode.Supported && !errors.Is(err, filemode.ErrWriters) {
 			t.Errorf("all users can write %s, and the error is %v", exposed, err)
 		}
-		os.Chmod(exposed, 0o700)
+		must.Do(t, os.Chmod(exposed, 0o700))
 	}
 }
 
 // A daemon does this every two seconds.
 func BenchmarkFileNextCommitteeOf100(b *testing.B) {
-	dir, s, status := b.TempDir(), Selection{After: 1}, frostfed.Status{Committee: 2}
+	s := Selection{After: 1}
+	status := frostfed.Status{Committee: 2}
 	for i := range 100 {
 		card := frostfed.Card(fmt.Sprintf("%0700d", i))
-		s.Cards, status.Members = append(s.Cards, card), append(status.Members, frostfed.Peer{Card: card})
+		s.Cards = append(s.Cards, card)
+		status.Members = append(status.Members, frostfed.Peer{Card: card})
 	}
-	text, _ := json.Marshal(map[string]any{"after": s.After, "cards": s.Cards})
-	os.WriteFile(filepath.Join(dir, "next.json"), text, 0o600)
+
+	dir := b.TempDir()
+	text := must.Get(json.Marshal(map[string]any{"after": s.After, "cards": s.Cards}))
+	must.Do(b, os.WriteFile(filepath.Join(dir, "next.json"), text, 0o600))
 	next := nextCommittee(dir, config.File{NextCommittee: "next.json"})
+
 	for b.Loop() {
 		if _, err := next(b.Context(), status); err != nil {
 			b.Fatal(err)

@@ -32,7 +32,10 @@ func TestHangingCheckIsAProblemAndHidesNoOtherCheck(t *testing.T) {
 			<-t.Context().Done()
 			return nil
 		}}
-		wantVerdicts(t, "runAll", runAll(t.Context(), time.Second, []probe{fine, hangs, fine}), OK, Problem, OK)
+
+		checks := runAll(t.Context(), time.Second, []probe{fine, hangs, fine})
+
+		wantVerdicts(t, "runAll", checks, OK, Problem, OK)
 	})
 }
 
@@ -56,11 +59,16 @@ func TestFullDiskIsReportedBeforeAWriteFails(t *testing.T) {
 }
 
 func TestFeesAreGreenOnlyWithAnEstimateAndWithTRUC(t *testing.T) {
-	good, bad := chain.RelayPolicy{EnforcesTRUC: true, FeeRate: 500}, chain.RelayPolicy{}
+	good := chain.RelayPolicy{EnforcesTRUC: true, FeeRate: 500}
+	bad := chain.RelayPolicy{}
 	wantVerdicts(t, "estimate", []Check{rateEstimate(good), rateEstimate(bad)}, OK, Warning)
-	for want, wallet := range map[Verdict]*pb.WalletStatus{
-		OK: {FeeRateSatPerKvb: 1000, UsesTruc: true}, Warning: {FeeRateSatPerKvb: 1000}, Skipped: nil,
-	} {
+
+	wallets := map[Verdict]*pb.WalletStatus{
+		OK:      {FeeRateSatPerKvb: 1000, UsesTruc: true},
+		Warning: {FeeRateSatPerKvb: 1000},
+		Skipped: nil,
+	}
+	for want, wallet := range wallets {
 		wantVerdicts(t, "pinning", []Check{ratePinning(good, wallet), ratePinning(bad, wallet)}, want, Warning)
 	}
 }
@@ -71,14 +79,20 @@ func TestClockIsComparedWithTheNewestBlocks(t *testing.T) {
 	for i := range medianSpan {
 		times = append(times, newest.Add(-time.Duration(i)*10*time.Minute))
 	}
-	for _, c := range []struct {
+
+	cases := []struct {
 		offset    time.Duration
 		isRegtest bool
 		want      Verdict
 	}{
-		{time.Hour, false, OK}, {-30 * time.Minute, false, OK}, {-time.Hour, false, Problem},
-		{3 * time.Hour, false, Warning}, {3 * time.Hour, true, OK}, {-3 * time.Hour, true, Problem},
-	} {
+		{offset: time.Hour, want: OK},
+		{offset: -30 * time.Minute, want: OK},
+		{offset: -time.Hour, want: Problem},
+		{offset: 3 * time.Hour, want: Warning},
+		{offset: 3 * time.Hour, isRegtest: true, want: OK},
+		{offset: -3 * time.Hour, isRegtest: true, want: Problem},
+	}
+	for _, c := range cases {
 		wantVerdicts(t, c.offset.String(), []Check{rateClock(newest.Add(c.offset), times, c.isRegtest)}, c.want)
 	}
 }

@@ -27,28 +27,45 @@ func TestDoctorNamesEachMachineOnWhichTheQuorumDepends(t *testing.T) {
 		}
 		return m
 	}
-	for name, c := range map[string]struct {
+
+	cases := map[string]struct {
 		own    []string // relays of this member, which needs two of the three other members
 		others []*pb.Member
 		want   []string // the subjects of the warnings
 	}{
-		"servers": {nil, []*pb.Member{public("b"), public("c"), public("d")}, nil},
+		"servers": {
+			others: []*pb.Member{public("b"), public("c"), public("d")},
+		},
 		"one seed node": {
-			[]string{"S"}, []*pb.Member{private("b", "S"), private("c", "S"), private("d", "S")},
-			[]string{"seed node /S"},
+			own:    []string{"S"},
+			others: []*pb.Member{private("b", "S"), private("c", "S"), private("d", "S")},
+			want:   []string{"seed node /S"},
 		},
-		"two relays":         {[]string{"S", "R"}, []*pb.Member{private("b", "S"), private("c"), private("d")}, nil},
-		"one member at risk": {nil, []*pb.Member{public("b"), public("c"), private("d", "R")}, nil},
+		"two relays": {
+			own:    []string{"S", "R"},
+			others: []*pb.Member{private("b", "S"), private("c"), private("d")},
+		},
+		"one member at risk": {
+			others: []*pb.Member{public("b"), public("c"), private("d", "R")},
+		},
 		"a third party's relay": {
-			nil, []*pb.Member{public("b"), private("c", "R"), private("d", "R")}, []string{"relay R"},
+			others: []*pb.Member{public("b"), private("c", "R"), private("d", "R")},
+			want:   []string{"relay R"},
 		},
-		"a member that relays": {nil, []*pb.Member{public("b"), public("c"), private("d", "b")}, []string{"member b"}},
-		"punched holes only":   {nil, []*pb.Member{private("b"), private("c"), private("d")}, []string{""}},
+		"a member that relays": {
+			others: []*pb.Member{public("b"), public("c"), private("d", "b")},
+			want:   []string{"member b"},
+		},
+		"punched holes only": {
+			others: []*pb.Member{private("b"), private("c"), private("d")},
+			want:   []string{""},
+		},
 		"a line behind a relay": {
-			nil, []*pb.Member{private("b", "R"), forwarded("c", "b"), forwarded("d", "b", "c")},
-			[]string{"relay R", "member b", "member c"},
+			others: []*pb.Member{private("b", "R"), forwarded("c", "b"), forwarded("d", "b", "c")},
+			want:   []string{"relay R", "member b", "member c"},
 		},
-	} {
+	}
+	for name, c := range cases {
 		status := &pb.Status{
 			Committee: &pb.Committee{Threshold: 3},
 			Peering:   &pb.Peering{Relays: c.own, Seeds: []*pb.Seed{{Address: "/S", PeerId: "S"}}},
@@ -56,9 +73,14 @@ func TestDoctorNamesEachMachineOnWhichTheQuorumDepends(t *testing.T) {
 		for _, m := range c.others {
 			status.Committee.Members = append(status.Committee.Members, &pb.MemberRef{Name: m.Name})
 		}
+
 		report := Report{Checks: newQuorumView(status, c.others).rateDependence()}
+
 		got := xslices.Map(report.With(Warning), func(c Check) string { return c.Subject })
-		if !slices.Equal(got, c.want) || len(report.Checks) == 0 {
+		if len(report.Checks) == 0 {
+			t.Errorf("%s: no findings, want at least one", name)
+		}
+		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: findings %+v, want warnings about %q", name, report.Checks, c.want)
 		}
 	}
@@ -66,8 +88,13 @@ func TestDoctorNamesEachMachineOnWhichTheQuorumDepends(t *testing.T) {
 
 func TestDoctorWarnsOfASeedNodeThatAnswersWithoutOurDHT(t *testing.T) {
 	checks := ratePeering(&pb.Peering{Seeds: []*pb.Seed{{Address: "/S", Connected: true, Problem: "it serves no DHT"}}})
-	if len(checks) != 1 || checks[0].Verdict != Warning || !strings.Contains(checks[0].Seen, "it serves no DHT") {
-		t.Errorf("findings %+v, want one warning with the cause", checks)
+
+	if len(checks) != 1 {
+		t.Fatalf("findings %+v, want one", checks)
+	}
+	wantVerdicts(t, "seed node", checks, Warning)
+	if !strings.Contains(checks[0].Seen, "it serves no DHT") {
+		t.Errorf("finding %q, want the cause in it", checks[0].Seen)
 	}
 }
 

@@ -19,10 +19,15 @@ func TestPoolNodeIsTestedBeforeTheFirstBlock(t *testing.T) {
 	}
 	node := httptest.NewServer(mux)
 	defer node.Close()
-	for url, want := range map[string]Verdict{
-		node.URL + "/ok": OK, node.URL + "/typo": Problem, node.URL + "/proxy": Problem, node.URL + "/any": Problem,
+
+	verdicts := map[string]Verdict{
+		node.URL + "/ok":     OK,
+		node.URL + "/typo":   Problem,
+		node.URL + "/proxy":  Problem,
+		node.URL + "/any":    Problem,
 		"http://127.0.0.1:1": Problem,
-	} {
+	}
+	for url, want := range verdicts {
 		e := exam{config: &config.File{Pool: config.Pool{Source: config.SourceHTTP, URL: url + "/{block}"}}}
 		wantVerdicts(t, url, e.askPoolNode(t.Context()), want)
 	}

@@ -12,7 +12,8 @@ func TestUpgradeCheckWarnsWhenTheVersionsInForceCanChange(t *testing.T) {
 	daemon := func(newest int64) *pb.Status {
 		return &pb.Status{Modules: []*pb.ModuleVersion{{Module: replica.Name, Current: 1, Oldest: 1, Newest: newest}}}
 	}
-	for _, test := range []struct {
+
+	tests := []struct {
 		name   string
 		status *pb.Status
 		want   Verdict
@@ -20,7 +21,8 @@ func TestUpgradeCheckWarnsWhenTheVersionsInForceCanChange(t *testing.T) {
 		{"the same release", daemon(1), OK},
 		{"going back from an announced version", daemon(2), Warning},
 		{"no daemon", nil, Warning},
-	} {
+	}
+	for _, test := range tests {
 		checks := rateVersions(inForce, test.status)
 		if got := checks[len(checks)-1]; got.Verdict != test.want {
 			t.Errorf("%s: the check = %+v, want the verdict %v", test.name, got, test.want)

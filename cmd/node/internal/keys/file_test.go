@@ -2,7 +2,6 @@ package keys
 
 import (
 	"crypto/ed25519"
-	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -13,35 +12,41 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestOnlyAValidSignatureIsSkipped(t *testing.T) {
 	key := func(letter string) ssh.Signer {
-		k, err := ssh.NewSignerFromKey(ed25519.NewKeyFromSeed([]byte(strings.Repeat(letter, ed25519.SeedSize))))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return k
+		seed := []byte(strings.Repeat(letter, ed25519.SeedSize))
+		return must.Get(ssh.NewSignerFromKey(ed25519.NewKeyFromSeed(seed)))
 	}
-	s, path := &fileSigning{namespace: "file", public: key("a").PublicKey()}, filepath.Join(t.TempDir(), "app")
-	s.App, s.Ctx = &cli.App{Err: io.Discard}, t.Context()
+	s := &fileSigning{namespace: "file", public: key("a").PublicKey()}
+	s.App = &cli.App{Err: io.Discard}
+	s.Ctx = t.Context()
+	path := filepath.Join(t.TempDir(), "app")
+	must.Do(t, os.WriteFile(path, []byte("new"), 0o600))
+
+	rows := []struct {
+		content, key, namespace string
+		isValid                 bool
+	}{
+		{"new", "a", "file", true},
+		{"old", "a", "file", false},
+		{"new", "b", "file", false},
+		{"new", "a", "git", false},
+	}
 	for _, hash := range sshsig.SupportedHashAlgorithms() {
-		for row, isValid := range map[struct{ content, key, namespace string }]bool{
-			{"new", "a", "file"}: true,
-			{"old", "a", "file"}: false,
-			{"new", "b", "file"}: false,
-			{"new", "a", "git"}:  false,
-		} {
-			sig, err := sshsig.Sign(strings.NewReader(row.content), key(row.key), hash, row.namespace)
-			if err != nil {
-				t.Fatal(err)
+		for _, row := range rows {
+			sig := must.Get(sshsig.Sign(strings.NewReader(row.content), key(row.key), hash, row.namespace))
+			must.Do(t, os.WriteFile(path+".sig", sshsig.Armor(sig), 0o600))
+
+			files, err := s.readUnsigned([]string{path})
+
+			if len(files) != 0 {
+				t.Errorf("%s, %v: %d files to sign, want none", hash, row, len(files))
 			}
-			err = os.WriteFile(path, []byte("new"), 0o600)
-			if err := errors.Join(err, os.WriteFile(path+".sig", sshsig.Armor(sig), 0o600)); err != nil {
-				t.Fatal(err)
-			}
-			if files, err := s.readUnsigned([]string{path}); len(files) != 0 || (err == nil) != isValid {
-				t.Errorf("%s, %v: %d files to sign, %v; want it skipped: %t", hash, row, len(files), err, isValid)
+			if (err == nil) != row.isValid {
+				t.Errorf("%s, %v: error = %v, want the file skipped: %t", hash, row, err, row.isValid)
 			}
 		}
 	}
