@@ -22,24 +22,29 @@ func BenchmarkFollow(b *testing.B) {
 	for n := range perJob {
 		text.WriteString(line(n, minerOf(n), 1, true))
 	}
+
 	timed := func(unit string, f func()) {
 		start := time.Now()
 		f()
 		b.ReportMetric(time.Since(start).Seconds(), unit)
 	}
+
 	for b.Loop() {
 		r := newRig(b, float64(*shareCount/2))
 		for job := range *shareCount / perJob {
 			r.write(job, text.String())
 		}
-		timed("follow-s", func() { check(r.poll(b.Context())) })
+		timed("follow-s", func() { must.Do(b, r.poll(b.Context())) })
+
 		block := chainhash.Hash{1} // A block has a lower hash than other shares.
 		r.write(len(r.files)-1, strings.Replace(plain(0), hashOf(0).String(), block.String(), 1))
 		r.height = r.files[len(r.files)-1].Height
 		timed("answer-s", func() { must.Get(r.ask(block)) })
+
 		r.restart()
-		timed("restart-s", func() { check(r.poll(b.Context())) })
+		timed("restart-s", func() { must.Do(b, r.poll(b.Context())) })
 	}
+
 	var memory runtime.MemStats
 	runtime.ReadMemStats(&memory)
 	b.ReportMetric(float64(memory.Sys)/1e6, "peak-MB")

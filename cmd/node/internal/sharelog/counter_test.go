@@ -38,16 +38,12 @@ const (
 	jobsPerHeight = 20
 )
 
-func check(err error) {
-	if err != nil {
-		panic(err)
-	}
-}
-
-func recordedBlock(height int) *wire.MsgBlock {
-	b, text := new(wire.MsgBlock), must.Get(os.ReadFile(fmt.Sprintf("testdata/block-%d.hex", height)))
-	check(b.Deserialize(hex.NewDecoder(bytes.NewReader(text))))
-	return b
+func recordedBlock(tb testing.TB, height int) *wire.MsgBlock {
+	tb.Helper()
+	text := must.Get(os.ReadFile(fmt.Sprintf("testdata/block-%d.hex", height)))
+	block := new(wire.MsgBlock)
+	must.Do(tb, block.Deserialize(hex.NewDecoder(bytes.NewReader(text))))
+	return block
 }
 
 // A rig is a counter with a log of its own, and is also its Bitcoin node.
@@ -55,11 +51,11 @@ type rig struct {
 	*Counter
 	tb testing.TB
 
-	best    map[int32]chainhash.Hash
-	height  int32          // at which ask puts its block
-	block   *wire.MsgBlock // the content of every block
-	failure error
-	calls   int
+	best    map[int32]chainhash.Hash // the node's best chain
+	height  int32                    // at which ask puts its block
+	block   *wire.MsgBlock           // the content of every block
+	failure error                    // returned with each known block hash
+	calls   int                      // how often the node was asked
 }
 
 func (r *rig) BlockHashAt(_ context.Context, height int32) (chainhash.Hash, error) {
@@ -77,21 +73,28 @@ func (r *rig) Block(context.Context, chainhash.Hash) (*wire.MsgBlock, error) {
 
 func newRig(tb testing.TB, window float64) *rig {
 	tb.Helper()
-	r := &rig{tb: tb, best: make(map[int32]chainhash.Hash), height: 1, block: recordedBlock(21)}
+	r := &rig{tb: tb, best: make(map[int32]chainhash.Hash), height: 1, block: recordedBlock(tb, 21)}
 	r.Counter = must.Get(Open(Config{
-		Logs: tb.TempDir(), Folder: tb.TempDir(), Window: window, MaxDiff: 1, Network: bitcoin.Regtest, Node: r,
-		Log: slog.New(slog.DiscardHandler),
+		Logs:    tb.TempDir(),
+		Folder:  tb.TempDir(),
+		Window:  window,
+		MaxDiff: 1,
+		Network: bitcoin.Regtest,
+		Node:    r,
+		Log:     slog.New(slog.DiscardHandler),
 	}))
-	tb.Cleanup(func() { _ = r.Close() })
+	tb.Cleanup(func() { _ = r.Close() }) // the folder is deleted anyway
 	return r
 }
 
 func (r *rig) restart() {
-	check(r.Close())
+	must.Do(r.tb, r.Close())
 	r.Counter = must.Get(Open(r.cfg))
 }
 
-func (r *rig) acceptLog() { check(os.WriteFile(filepath.Join(r.cfg.Folder, acceptName), nil, 0o600)) }
+func (r *rig) acceptLog() {
+	must.Do(r.tb, os.WriteFile(filepath.Join(r.cfg.Folder, acceptName), nil, 0o600))
+}
 
 // ask makes a share a block of the best chain, and asks for its weights after the next poll.
 func (r *rig) ask(block chainhash.Hash) ([]byte, error) {
@@ -101,16 +104,17 @@ func (r *rig) ask(block chainhash.Hash) ([]byte, error) {
 }
 
 func (r *rig) path(n int) string {
-	return filepath.Join(r.cfg.Logs, job{int32(1 + n/jobsPerHeight), firstJob + uint64(n)}.String())
+	j := job{Height: int32(1 + n/jobsPerHeight), ID: firstJob + uint64(n)}
+	return filepath.Join(r.cfg.Logs, j.String())
 }
 
 func jobText(n int) string { return strconv.FormatInt(firstJob+int64(n), 10) }
 
 func (r *rig) write(job int, text string) {
-	check(os.MkdirAll(filepath.Dir(r.path(job)), 0o700))
+	must.Do(r.tb, os.MkdirAll(filepath.Dir(r.path(job)), 0o700))
 	file := must.Get(os.OpenFile(r.path(job), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600))
 	must.Get(file.WriteString(strings.ReplaceAll(text, jobText(0), jobText(job))))
-	check(file.Close())
+	must.Do(r.tb, file.Close())
 }
 
 func (r *rig) wantWeights(block chainhash.Hash, want map[string]uint64) poolnode.Answer {
@@ -165,36 +169,46 @@ func plainWeights(shares uint64) map[string]uint64 {
 
 func TestRecordingGivesTheRecordedWeightsAndThePage(t *testing.T) {
 	r := newRig(t, 1)
-	r.cfg.Window, r.cfg.MaxDiff = 0.1, 0.002
+	r.cfg.Window = 0.1
+	r.cfg.MaxDiff = 0.002
 	r.restart()
-	check(os.CopyFS(r.cfg.Logs, os.DirFS("testdata/sharelog")))
+	must.Do(t, os.CopyFS(r.cfg.Logs, os.DirFS("testdata/sharelog")))
+
 	wantOnPage := []string{"cannot be paid", "nerdminer", "&lt;script&gt;"}
 	for _, height := range []int{21, 124, 126} {
-		r.block = recordedBlock(height)
-		want := must.Get(poolnode.Parse(must.Get(os.ReadFile(fmt.Sprintf("testdata/answer-%d.json", height)))))
+		r.block = recordedBlock(t, height)
+		recorded := must.Get(os.ReadFile(fmt.Sprintf("testdata/answer-%d.json", height)))
+		want := must.Get(poolnode.Parse(recorded))
 		sums := make(map[string]uint64)
 		for login, work := range want.Weights {
 			sums[r.addressOf(login)] += work
 		}
 		r.height = int32(height)
 		got := r.wantWeights(r.block.BlockHash(), sums)
+
 		reward := pool.Reward{Network: bitcoin.Regtest, Outputs: r.block.Transactions[0].TxOut}
 		table := must.Get(reward.Credit(got.Shares))
 		credit := table.Find(pool.ParseAccount(bitcoin.Regtest, recordedMiner)).Amount
 		wantOnPage = append(wantOnPage, fmt.Sprint("Block ", height), fmt.Sprintf("%.8f BTC", float64(credit)/1e8))
 	}
+
 	r.write(0, asking(0.002, line(0, "<script>", 1, true)))
 	r.restart()
-	check(r.poll(t.Context()))
+	must.Do(t, r.poll(t.Context()))
 	page := r.get("/?login=" + recordedMiner + "_rig2")
 	for _, want := range wantOnPage {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page lacks %q:\n%s", want, page)
 		}
 	}
+
 	for _, path := range []string{"/", "/?login=<script>", "/00000015/6b3231db00000001.sharelog"} {
-		if got := r.get(path); strings.Contains(got, "127.0.0.1") || strings.Contains(got, "<script>") {
-			t.Errorf("%s shows an IP address or a script:\n%s", path, got)
+		got := r.get(path)
+		if strings.Contains(got, "127.0.0.1") {
+			t.Errorf("%s shows an IP address:\n%s", path, got)
+		}
+		if strings.Contains(got, "<script>") {
+			t.Errorf("%s shows a script:\n%s", path, got)
 		}
 	}
 }
@@ -207,15 +221,19 @@ func TestSumsEqualACountFromScratch(t *testing.T) {
 		login string
 		work  uint64
 	}
-	r, random := newRig(t, 70), rand.New(rand.NewPCG(1, 2))
+	r := newRig(t, 70)
+	random := rand.New(rand.NewPCG(1, 2))
 	var jobs [7][]entry
 	asked := make(map[int]bool)
+
 	for round := range len(jobs) - 1 {
 		for range 60 {
-			job, e := round+random.IntN(2), entry{random.IntN(1e9), minerOf(random.IntN(9)), random.Uint64N(6)}
+			job := round + random.IntN(2)
+			e := entry{n: random.IntN(1e9), login: minerOf(random.IntN(9)), work: random.Uint64N(6)}
 			r.write(job, line(e.n, e.login, float64(max(1, e.work)), e.work > 0))
 			jobs[job] = append(jobs[job], e)
 		}
+
 		all := slices.Concat(jobs[:]...)
 		for _, last := range []int{len(all) - 1, 9 + round, 9 + random.IntN(len(all)-9)} {
 			want := make(map[string]uint64)
@@ -230,13 +248,18 @@ func TestSumsEqualACountFromScratch(t *testing.T) {
 				r.wantWeights(hashOf(n), want)
 			}
 		}
+
 		switch round {
-		case 1, 4:
-			r.cfg.Window = map[int]float64{1: 3, 4: 400}[round]
-			r.cfg.MaxDiff = float64(round)
+		case 1:
+			r.cfg.Window = 3
+			r.cfg.MaxDiff = 1
 			r.restart()
 		case 2:
 			r.acceptLog()
+		case 4:
+			r.cfg.Window = 400
+			r.cfg.MaxDiff = 4
+			r.restart()
 		}
 	}
 }
@@ -246,11 +269,15 @@ func TestDifficultyChosenAfterTheHashEarnsNoMore(t *testing.T) {
 	r := newRig(t, 1e15)
 	r.cfg.MaxDiff = 10
 	r.restart()
+
+	honest, cheater := minerOf(0), minerOf(1)
 	for n := range 100 {
 		reached := 100 / float64(1+n)
-		r.write(0, line(n, minerOf(0), reached, true)+asking(min(reached, 10), line(100+n, minerOf(1), reached, true)))
+		raised := asking(min(reached, 10), line(100+n, cheater, reached, true))
+		r.write(0, line(n, honest, reached, true)+raised)
 	}
-	r.wantWeights(hashOf(199), map[string]uint64{minerOf(0): 10, minerOf(1): 10})
+
+	r.wantWeights(hashOf(199), map[string]uint64{honest: 10, cheater: 10})
 }
 
 func TestDifficultyAboveMaxDiffStopsOnlyItsWindows(t *testing.T) {
@@ -258,6 +285,7 @@ func TestDifficultyAboveMaxDiffStopsOnlyItsWindows(t *testing.T) {
 	r.write(0, asking(2, line(0, recordedMiner, 2, true))+plain(1)+asking(9, line(2, "a", 1, false))+plain(3))
 	r.wantError(hashOf(1), "above --maxdiff")
 	r.wantWeights(hashOf(3), plainWeights(2))
+
 	r.cfg.MaxDiff = 2
 	r.restart()
 	r.wantWeights(hashOf(1), plainWeights(1))
@@ -269,24 +297,35 @@ func TestBlockGetsNoAnswerWhileNoShareReachesMaxDiff(t *testing.T) {
 	r.restart()
 	r.write(0, plain(0)+plain(1))
 	r.wantError(hashOf(1), "reaches --maxdiff")
+
 	r.cfg.MaxDiff = 1
 	r.restart()
 	r.wantWeights(hashOf(1), plainWeights(2))
 }
 
 func TestImpossibleSettingsAreRefused(t *testing.T) {
-	for _, pair := range [][2]float64{{2e4, 1e6}, {2e41, 1e6}, {0, 0}, {-1, -1}, {math.NaN(), 1}} {
-		if _, err := Open(Config{Window: pair[0], MaxDiff: pair[1]}); !strings.Contains(fmt.Sprint(err), "--window") {
-			t.Errorf("Open with %v = %v, want the settings refused", pair, err)
+	tests := []struct{ window, maxDiff float64 }{
+		{2e4, 1e6},
+		{2e41, 1e6},
+		{0, 0},
+		{-1, -1},
+		{math.NaN(), 1},
+	}
+	for _, test := range tests {
+		_, err := Open(Config{Window: test.window, MaxDiff: test.maxDiff})
+		if !strings.Contains(fmt.Sprint(err), "--window") {
+			t.Errorf("Open with %+v = %v, want the settings refused", test, err)
 		}
 	}
 }
 
 // An answer is stored for good, so one that is too large for the members would never be credited.
 func TestMinerCannotInflateAnAnswer(t *testing.T) {
-	r, padding := newRig(t, 99), strings.Repeat("<", 80)
+	r := newRig(t, 99)
+	padding := strings.Repeat("<", 80)
 	r.write(0, plain(0)+line(1, recordedMiner+padding, 2, true)+line(2, padding, 1, true)+line(3, "a", 1, true)+
 		plain(5)+line(4, minerOf(0), 1, true))
+
 	r.wantWeights(hashOf(4), map[string]uint64{recordedMiner: 3, "": 2, minerOf(0): 1})
 	if got := r.byAddress(1); !maps.Equal(got, plainWeights(3)) {
 		t.Errorf("byAddress = %v, want only the largest sum", got)
@@ -296,7 +335,7 @@ func TestMinerCannotInflateAnAnswer(t *testing.T) {
 func TestTornLineIsReportedAfterTheClockWentBack(t *testing.T) {
 	r := newRig(t, 9)
 	r.write(0, plain(0)[:99])
-	check(os.Chtimes(r.path(0), time.Time{}, time.Now().Add(time.Hour)))
+	must.Do(t, os.Chtimes(r.path(0), time.Time{}, time.Now().Add(time.Hour)))
 	r.wantError(hashOf(0), "is truncated")
 }
 
@@ -310,14 +349,17 @@ func TestMinersTextCannotImitateAField(t *testing.T) {
 
 // However the threads mix the pieces of long lines, and whenever the counter polls, the other lines count once.
 func TestLongLinesNeitherStopNorSkewTheCount(t *testing.T) {
-	padded := func(n, size int) (pieces []string) {
+	padded := func(n, size int) []string {
+		var pieces []string
 		text := strings.Replace(plain(n), "cpuminer", "cpuminer"+strings.Repeat("x", size-len(plain(n))), 1)
 		for piece := range slices.Chunk([]byte(text), maxLine) {
 			pieces = append(pieces, string(piece))
 		}
 		return pieces
 	}
-	r, random := newRig(t, 999), rand.New(rand.NewPCG(1, 2))
+	r := newRig(t, 999)
+	random := rand.New(rand.NewPCG(1, 2))
+
 	for round := range 20 {
 		threads := [][]string{padded(1, maxLine+1), padded(2, 9000), padded(3, maxLine), {plain(4), plain(5)}}
 		for len(threads) > 0 {
@@ -327,9 +369,10 @@ func TestLongLinesNeitherStopNorSkewTheCount(t *testing.T) {
 			if len(threads[i]) == 0 {
 				threads = slices.Delete(threads, i, i+1)
 			}
-			check(r.survey(t.Context()))
+			must.Do(t, r.survey(t.Context()))
 		}
 	}
+
 	block := padded(6, 5000)
 	r.write(19, block[0]+plain(7)+block[1])
 	r.wantWeights(hashOf(6), plainWeights(60))
@@ -348,18 +391,25 @@ func TestShareOfAnUnknownJobInTheNextFileStopsNothing(t *testing.T) {
 }
 
 func TestCopiedFileDoesNotCountTwice(t *testing.T) {
-	for reason, copied := range map[string]job{"repeats": {2, firstJob}, "not a share of that job": {1, firstJob + 1}} {
+	copies := map[string]job{
+		"repeats":                 {Height: 2, ID: firstJob},
+		"not a share of that job": {Height: 1, ID: firstJob + 1},
+	}
+	for reason, copied := range copies {
 		r := newRig(t, 9)
 		r.write(0, plain(0)+plain(1))
+
 		path := filepath.Join(r.cfg.Logs, copied.String())
-		check(errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.Link(r.path(0), path)))
+		must.Do(t, os.MkdirAll(filepath.Dir(path), 0o700))
+		must.Do(t, os.Link(r.path(0), path))
+
 		r.wantError(hashOf(1), reason)
 	}
 }
 
 func TestDamagedLogGivesAReasonAndNoWeights(t *testing.T) {
 	intact := plain(0) + plain(1)
-	for content, reason := range map[string]string{
+	reasons := map[string]string{ // by the file's new content
 		plain(0): "was truncated",
 		plain(0) + line(1, recordedMiner, 9, true): "was rewritten",
 		"":                                 "was deleted",
@@ -367,16 +417,19 @@ func TestDamagedLogGivesAReasonAndNoWeights(t *testing.T) {
 		intact + "127.0.0.1\n":             "is not a share",
 		intact + plain(2)[:400] + plain(3): "is not a share",
 		intact + plain(2)[:99] + strings.Repeat("\x00", maxLine) + plain(3)[99:]: "is not a share",
-	} {
+	}
+
+	for content, reason := range reasons {
 		t.Run(reason, func(t *testing.T) {
 			r := newRig(t, 10)
 			r.write(0, intact)
 			r.write(1, plain(99_000))
 			r.wantWeights(hashOf(1), plainWeights(2))
-			check(os.Remove(r.path(0)))
+
+			must.Do(t, os.Remove(r.path(0)))
 			if content != "" {
 				r.write(0, content)
-				check(os.Chtimes(r.path(0), time.Time{}, time.Now().Add(-maxDelay)))
+				must.Do(t, os.Chtimes(r.path(0), time.Time{}, time.Now().Add(-maxDelay)))
 			}
 			r.wantError(hashOf(99_000), reason)
 			r.restart()
@@ -385,13 +438,18 @@ func TestDamagedLogGivesAReasonAndNoWeights(t *testing.T) {
 
 			server := httptest.NewServer(r.Handler())
 			defer server.Close()
-			probed := fmt.Sprint(must.Get(poolnode.HTTP(server.URL + "/weights/{block}")).Probe(t.Context()))
+			source := must.Get(poolnode.HTTP(server.URL + "/weights/{block}"))
+			probed := fmt.Sprint(source.Probe(t.Context()))
 			for _, got := range []string{probed, r.get("/")} {
-				if !strings.Contains(got, "0.sharelog "+reason) || strings.Contains(got, "127.0.0.1") {
-					t.Errorf("a member or a miner sees %q, want the file and the reason, and nothing of the log", got)
+				if !strings.Contains(got, "0.sharelog "+reason) {
+					t.Errorf("a member or a miner sees %q, want the file and the reason %q", got, reason)
+				}
+				if strings.Contains(got, "127.0.0.1") {
+					t.Errorf("a member or a miner sees %q, want nothing of the log", got)
 				}
 			}
-			check(os.WriteFile(r.path(0), []byte(intact), 0o600))
+
+			must.Do(t, os.WriteFile(r.path(0), []byte(intact), 0o600))
 			r.wantWeights(hashOf(99_000), plainWeights(3))
 		})
 	}
@@ -405,6 +463,7 @@ func TestFileThatVanishedUnreadIsMissed(t *testing.T) {
 		r.wantError(hashOf(2), reason) // the beginning of the log
 		r.write(1, plain(1))
 		r.wantWeights(hashOf(2), plainWeights(2))
+
 		time.Sleep(maxAbsence / 2)
 		r.restart()
 		r.write(4, plain(4)) // The counter was not away for long, so job 3 had no shares.
@@ -430,6 +489,7 @@ func TestHalfWrittenShareIsAwaited(t *testing.T) {
 	r.write(1, line(2, recordedMiner, 1, false)) // a stale share that is a block
 	r.write(0, plain(0)+plain(1)[:99])
 	r.wantError(hashOf(2), errUnknown.Error())
+
 	r.write(0, plain(1)[99:])
 	r.wantWeights(hashOf(2), plainWeights(2))
 }
@@ -439,8 +499,9 @@ func TestOldFilesAndLoginsAreForgottenButAnswersStay(t *testing.T) {
 	r.write(0, line(0, "gone", 1, true)+plain(1))
 	r.write(1, plain(2)+plain(3)+plain(4))
 	r.best[1] = hashOf(1)
-	check(r.poll(t.Context())) // Nobody asks before the file is deleted.
-	check(os.Remove(r.path(0)))
+	must.Do(t, r.poll(t.Context())) // Nobody asks before the file is deleted.
+
+	must.Do(t, os.Remove(r.path(0)))
 	r.wantWeights(hashOf(3), plainWeights(2))
 	if page := r.get("/"); !strings.Contains(page, "folder 00000001") {
 		t.Errorf("the page does not say where the window begins:\n%s", page)
@@ -448,9 +509,11 @@ func TestOldFilesAndLoginsAreForgottenButAnswersStay(t *testing.T) {
 	if len(r.window.sums) != 1 {
 		t.Errorf("sums = %v, want only the login in the window", r.window.sums)
 	}
+
 	if _, err := Open(r.cfg); err == nil {
 		t.Fatal("a second counter has opened the folder")
 	}
+
 	r.wantError(hashOf(2), "was deleted, and a window reaches back")
 	r.cfg.Window = 9
 	r.restart()
@@ -458,6 +521,7 @@ func TestOldFilesAndLoginsAreForgottenButAnswersStay(t *testing.T) {
 		t.Errorf("the database has %d files, want 1", len(r.files))
 	}
 	r.wantError(hashOf(4), "was deleted, and a window reaches back")
+
 	r.acceptLog()
 	r.wantWeights(hashOf(4), plainWeights(3))
 	r.wantWeights(hashOf(1), map[string]uint64{recordedMiner: 1, "": 1})
@@ -469,7 +533,8 @@ func TestFileIsNeededUntilItsBlockHasAnAnswer(t *testing.T) {
 	r.write(1, plain(1))
 	r.failure = errors.New("down")
 	r.wantError(hashOf(0), errNode.Error())
-	check(os.Remove(r.path(0)))
+
+	must.Do(t, os.Remove(r.path(0)))
 	r.failure = nil
 	r.wantError(hashOf(0), "was deleted")
 }
@@ -479,12 +544,16 @@ func TestBlockThatEntersTheChainBelowTheTipIsAnswered(t *testing.T) {
 	for n := range 3 {
 		r.write(n*jobsPerHeight, plain(n))
 		r.best[int32(1+n)] = hashOf(100 + n)
-		check(r.poll(t.Context()))
+		must.Do(t, r.poll(t.Context()))
 	}
-	r.best[2], r.best[3] = hashOf(200), hashOf(201)
+
+	// A reorganisation replaces all three blocks. wantWeights supplies the lowest.
+	r.best[2] = hashOf(200)
+	r.best[3] = hashOf(201)
 	r.wantWeights(hashOf(0), plainWeights(1))
+
 	r.calls = 0
-	check(r.poll(t.Context()))
+	must.Do(t, r.poll(t.Context()))
 	if r.calls != 1 {
 		t.Errorf("an idle poll has asked the node %d times, want once", r.calls)
 	}
@@ -494,21 +563,24 @@ func TestPageListsOnlyRewardsOfTheBestChain(t *testing.T) {
 	r := newRig(t, 1)
 	wantRewards := func(want int) {
 		t.Helper()
-		check(r.poll(t.Context()))
+		must.Do(t, r.poll(t.Context()))
 		if got := r.view(recordedMiner).Rewards; len(got) != want {
 			t.Errorf("rewards = %v, want %d", got, want)
 		}
 	}
+
 	r.write(0, plain(0))
 	r.write(jobsPerHeight, plain(1))
 	r.acceptLog()
+
 	for range 2 {
 		r.best[1] = hashOf(0)
 		wantRewards(1)
 		r.best[1] = hashOf(100)
 		wantRewards(0)
 	}
-	check(os.Remove(r.path(0)))
+
+	must.Do(t, os.Remove(r.path(0)))
 	r.restart()
 	wantRewards(0)
 }
@@ -520,20 +592,25 @@ func TestBlockThatTheNodeLackedOnceIsAnswered(t *testing.T) {
 	r.write(jobsPerHeight, plain(1))
 	r.acceptLog()
 	r.best[2] = hashOf(200)
-	check(r.poll(t.Context()))
+	must.Do(t, r.poll(t.Context()))
 	r.wantWeights(hashOf(0), plainWeights(1))
 }
 
 func TestStrangerReachesNeitherTheNodeNorLocalPaths(t *testing.T) {
 	r := newRig(t, 2)
 	r.write(0, plain(0))
-	check(r.poll(t.Context()))
+	must.Do(t, r.poll(t.Context()))
+
 	r.calls = 0
 	question := "/weights/" + hashOf(0).String() // a share that is no block
-	if got := r.get(question); !strings.Contains(got, errUnknown.Error()) || r.calls > 0 {
-		t.Errorf("got %q after %d calls to the node, want no weights and no call", got, r.calls)
+	if got := r.get(question); !strings.Contains(got, errUnknown.Error()) {
+		t.Errorf("got %q, want %q", got, errUnknown)
 	}
-	check(os.RemoveAll(r.cfg.Logs))
+	if r.calls > 0 {
+		t.Errorf("the question has caused %d calls to the node, want none", r.calls)
+	}
+
+	must.Do(t, os.RemoveAll(r.cfg.Logs))
 	r.wantError(hashOf(0), errDisk.Error())
 	if got := r.get(question) + r.get("/"); strings.Contains(got, r.cfg.Logs) {
 		t.Errorf("a local path is public:\n%s", got)
