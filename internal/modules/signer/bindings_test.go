@@ -35,8 +35,10 @@ func (e *blobEnv) PutBlob(content []byte) module.Hash {
 
 func bindMotion(number int, payload Payload) module.Motion {
 	p := bindProposal{
-		key: "app", publicKey: appPublic.SerializeCompressed(), reference: fmt.Sprint(number),
-		payload: codec.Write(payload.layout),
+		key:       "app",
+		publicKey: appPublic.SerializeCompressed(),
+		reference: fmt.Sprint(number),
+		payload:   codec.Write(payload.layout),
 	}
 	return module.Motion{Kind: module.Proposal, Body: codec.Write(p.layout)}
 }
@@ -45,15 +47,18 @@ func bindMotion(number int, payload Payload) module.Motion {
 func TestBindingsOutliveTheirPayloads(t *testing.T) {
 	const count, dropped = keptPayloadBytes/MaxPayload + 1, 2
 	payload := func(i int) Payload { return Payload{Kind: PSBT, Data: bytes.Repeat([]byte{byte(i)}, MaxPayload)} }
-	n, env := newOnceCluster(t, 1).nodes[0], &blobEnv{blobs: make(map[module.Hash][]byte)}
+	n := newOnceCluster(t, 1).nodes[0]
+	env := &blobEnv{blobs: make(map[module.Hash][]byte)}
 	for i := range count {
 		n.cluster.decide(bindMotion(i, payload(i)), n)
 	}
+
 	n.cfg.Module.Store(env)
 	m := New(n, 0)
 	if err := errors.Join(m.Restore(n.cfg.Module.Snapshot()), m.Load(env)); err != nil {
 		t.Fatal(err)
 	}
+
 	for i := range count {
 		b, isBound := m.bindings.get("app", fmt.Sprint(i))
 		isKept := bytes.Equal(m.bindings.payload(b).Data, payload(i).Data)
@@ -72,23 +77,29 @@ func TestSeriesKeepsItsHighestBindings(t *testing.T) {
 		strings.Repeat("9", MaxReference),
 	}
 	names := [][]string{{"pay", "pay/2"}, {"pay/eu"}, {"pay2"}, {strings.Repeat("p", keys.MaxName)}} // by series
+
 	for seed := range uint64(20) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		m, env := New(nil, window), &blobEnv{blobs: make(map[module.Hash][]byte)}
+		m := New(nil, window)
+		env := &blobEnv{blobs: make(map[module.Hash][]byte)}
 		bound := make([][]int, len(names)) // indexes into ascending, in order
 		for range 100 {
-			s, i := random.IntN(len(names)), random.IntN(len(ascending))
-			key, dropped := names[s][random.IntN(len(names[s]))], len(bound[s])-window
+			s := random.IntN(len(names))
+			i := random.IntN(len(ascending))
+			key := names[s][random.IntN(len(names[s]))]
+			dropped := len(bound[s]) - window
 			isOvertaken := dropped > 0 && i <= bound[s][dropped-1]
 			b, isUsed := m.bindings.get(key, ascending[i])
 			if isUsed != (isOvertaken || slices.Contains(bound[s], i)) || (isUsed && b.isOvertaken() != isOvertaken) {
 				t.Fatalf("seed %d: reference %d at %s after %v: used: %v by %q", seed, i, key, bound[s], isUsed, b.key)
 			}
+
 			if !isUsed {
 				m.bindings.bind(bindProposal{key: key, reference: ascending[i]}, m.window)
 				bound[s] = append(bound[s], i)
 				slices.Sort(bound[s])
 			}
+
 			m.Store(env)
 			if err := errors.Join(m.Restore(m.Snapshot()), m.Load(env)); err != nil {
 				t.Fatal(err)
@@ -105,7 +116,8 @@ func FuzzBinding(f *testing.F) {
 	f.Add(bindMotion(7, hashRequest("a").Payload).Body)
 	f.Fuzz(func(t *testing.T, body []byte) {
 		n := newOnceCluster(t, 1).nodes[0]
-		m, motion := n.cfg.Module, module.Motion{Kind: module.Proposal, Body: body, Author: n.id}
+		m := n.cfg.Module
+		motion := module.Motion{Kind: module.Proposal, Body: body, Author: n.id}
 		if n.reactor.Review(n, motion) == nil || m.Apply(nil, n.id, body) == nil {
 			t.Error("the bytes are approved, or accepted as a statement")
 		}
@@ -119,7 +131,8 @@ func FuzzBinding(f *testing.F) {
 func BenchmarkEntryWithABinding(b *testing.B) {
 	for _, count := range []int{1000, 100_000} {
 		b.Run(fmt.Sprint(count), func(b *testing.B) {
-			m, env := newOnceCluster(b, 1).nodes[0].cfg.Module, &blobEnv{blobs: make(map[module.Hash][]byte)}
+			m := newOnceCluster(b, 1).nodes[0].cfg.Module
+			env := &blobEnv{blobs: make(map[module.Hash][]byte)}
 			number := 0
 			bind := func() {
 				number++
@@ -132,6 +145,7 @@ func BenchmarkEntryWithABinding(b *testing.B) {
 				bind()
 			}
 			m.Store(env)
+
 			for b.Loop() {
 				bind()
 				m.Store(env)
@@ -147,9 +161,11 @@ func BenchmarkEntryWithABinding(b *testing.B) {
 // memory of a finished request (G10). It fails if the heap grows once the window is full (G22).
 func BenchmarkHeapOfASeries(b *testing.B) {
 	const perEntry = 100
-	payload, random := hashRequest("a").Payload, rand.New(rand.NewPCG(1, 1))
+	payload := hashRequest("a").Payload
+	random := rand.New(rand.NewPCG(1, 1))
 	for b.Loop() {
-		m, env := newOnceCluster(b, 1).nodes[0].cfg.Module, &blobEnv{blobs: make(map[module.Hash][]byte)}
+		m := newOnceCluster(b, 1).nodes[0].cfg.Module
+		env := &blobEnv{blobs: make(map[module.Hash][]byte)}
 		count := 0
 		heapAt := func(references int) float64 {
 			for ; count < references; count += perEntry {
@@ -174,6 +190,7 @@ func BenchmarkHeapOfASeries(b *testing.B) {
 			b.ReportMetric(heap, fmt.Sprint("MiB-at-", references))
 			return heap
 		}
+
 		if early, late := heapAt(150_000), heapAt(650_000); late > 1.05*early {
 			b.Errorf("the heap grows from %.1f to %.1f MiB", early, late)
 		}

@@ -16,6 +16,7 @@ func TestRequestOutlastsAJumpOfTheClock(t *testing.T) {
 	proposer.jump = hour
 	c.run(minute)
 	proposer.wantState(id, Open)
+
 	proposer.jump, n.jump = 0, 0
 	c.run(2 * minute)
 	proposer.wantState(id, Signed)
@@ -25,12 +26,15 @@ func TestRequestOutlastsAJumpOfTheClock(t *testing.T) {
 func TestWrongClockDoesNotShortenTheRetention(t *testing.T) {
 	c := newCluster(t, 2, 2)
 	n := c.nodes[0]
-	n.jump, n.unconfirmed = -2*Retention, true
+	n.jump = -2 * Retention
+	n.unconfirmed = true
 	id := n.propose(hashRequest("a"))
 	c.run(4 * hop)
+
 	n.jump = 2 * Retention
 	n.restart()
 	c.run(hour)
+
 	n.unconfirmed = false
 	n.restart()
 	c.run(Retention - minute)
@@ -63,7 +67,8 @@ func TestApprovalsOutlastAWeekend(t *testing.T) {
 		first, sleeper, last := c.nodes[0], c.nodes[1], c.nodes[2]
 		approve := func(n *node) module.Hash {
 			p := hashRequest("a")
-			p.Approve, p.Deadline = true, n.Date()+7*day+second // The caller's clock is ahead.
+			p.Approve = true
+			p.Deadline = n.Date() + 7*day + second // The caller's clock is ahead.
 			return n.propose(p)
 		}
 		skip := func(duration int64) {
@@ -72,17 +77,21 @@ func TestApprovalsOutlastAWeekend(t *testing.T) {
 			}
 			c.run(2 * minute)
 		}
+
 		sleeper.disconnect()
 		friday := approve(first)
 		skip(3 * day)
 		first.unconfirmed = isUnconfirmed
 		first.restart()
-		monday, unapproved := approve(last), first.propose(hashRequest("b"))
+		monday := approve(last)
+		unapproved := first.propose(hashRequest("b"))
 		first.cancel(unapproved)
 
-		sleeper.skew, sleeper.jump = 0, 3*day
+		sleeper.skew = 0
+		sleeper.jump = 3 * day
 		sleeper.reconnect()
-		awake, byDefault := approve(sleeper), sleeper.propose(hashRequest("c"))
+		awake := approve(sleeper)
+		byDefault := sleeper.propose(hashRequest("c"))
 		c.run(minute)
 		last.wantState(monday, Signed)
 		sleeper.wantState(awake, Signed)
@@ -103,11 +112,14 @@ func TestApprovalsOutlastAWeekend(t *testing.T) {
 func TestSleepDoesNotShortenAnApproval(t *testing.T) {
 	for _, sleep := range []int64{0, hour, 2 * MaxLifetime} {
 		for asked, want := range map[int64]int64{0: 24 * hour, hour: hour, MaxLifetime + minute: MaxLifetime} {
-			n, p := newManualCluster(t).nodes[0], hashRequest("a")
-			n.jump, p.Approve = sleep, true
+			n := newManualCluster(t).nodes[0]
+			p := hashRequest("a")
+			n.jump = sleep
+			p.Approve = true
 			if asked != 0 {
 				p.Deadline = n.Date() + asked
 			}
+
 			n.propose(p)
 			if got := n.reactor.Approvals()[0].Deadline - n.Date(); got != want {
 				t.Errorf("after %d ms of sleep the approval lasts %d ms, want %d", sleep, got, want)
@@ -119,19 +131,24 @@ func TestSleepDoesNotShortenAnApproval(t *testing.T) {
 // TestApprovalLastsNoLongerThanAsked checks rule G21 for a request that another caller has opened for a week.
 func TestApprovalLastsNoLongerThanAsked(t *testing.T) {
 	for asked, want := range map[int64]int64{0: 24 * hour, hour: hour, MaxLifetime + minute: MaxLifetime} {
-		c, p := newManualCluster(t), hashRequest("a")
+		c := newManualCluster(t)
+		p := hashRequest("a")
 		n := c.nodes[0]
 		start := n.Date()
-		p.IdempotencyKey, p.Deadline = "a", start+MaxLifetime+minute
+		p.IdempotencyKey = "a"
+		p.Deadline = start + MaxLifetime + minute
 		n.propose(p)
+
 		for range 2 {
-			p.Approve, p.Deadline = true, 0
+			p.Approve = true
+			p.Deadline = 0
 			if asked != 0 {
 				p.Deadline = n.Date() + asked
 			}
 			n.propose(p)
 			c.run(second)
 		}
+
 		if got := n.reactor.Approvals(); len(got) != 1 || got[0].Deadline != start+want {
 			t.Errorf("after asking for %d ms the approvals are %+v, want one until %d", asked, got, start+want)
 		}
@@ -140,18 +157,24 @@ func TestApprovalLastsNoLongerThanAsked(t *testing.T) {
 
 // TestRevokedApprovalDoesNotProlongAnother checks rule G18 for a member that is behind, and so does not advance.
 func TestRevokedApprovalDoesNotProlongAnother(t *testing.T) {
-	c, p := newManualCluster(t), hashRequest("a")
+	c := newManualCluster(t)
+	p := hashRequest("a")
 	n := c.nodes[0]
-	p.IdempotencyKey, p.Approve = "a", true
-	p.Credential, p.Deadline = "long", n.Date()+hour
+	p.IdempotencyKey = "a"
+	p.Approve = true
+	p.Credential = "long"
+	p.Deadline = n.Date() + hour
 	n.propose(p)
-	p.Credential, p.Deadline = "short", n.Date()+minute
+	p.Credential = "short"
+	p.Deadline = n.Date() + minute
 	n.propose(p)
 	c.run(second)
+
 	n.reactor.Revoke("long")
 	if got := len(n.reactor.Signing(n)); got != 1 {
 		t.Fatalf("the member has %d signing tasks during the short approval, want 1", got)
 	}
+
 	n.skew += minute
 	if got := len(n.reactor.Signing(n)); got != 0 {
 		t.Errorf("the member has %d signing tasks after the short approval, want 0", got)

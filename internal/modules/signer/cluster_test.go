@@ -103,12 +103,16 @@ func newCluster(tb testing.TB, members, nodes int) *cluster {
 	c := &cluster{TB: tb, random: rand.NewChaCha8([32]byte{})}
 	for i := range nodes {
 		n := &node{
-			cluster: c, id: module.MemberID(fmt.Sprintf("member %02d", i)), disk: make(map[string][]byte),
-			keys: testKeys(), validator: always(Approve, ""),
+			cluster:   c,
+			id:        module.MemberID(fmt.Sprintf("member %02d", i)),
+			disk:      make(map[string][]byte),
+			keys:      testKeys(),
+			validator: always(Approve, ""),
 		}
 		n.cfg = Config{Keys: n, Module: New(n, 0), HasValidator: true, Shelf: n.disk.Seek}
 		c.nodes = append(c.nodes, n)
 	}
+
 	for _, n := range c.nodes {
 		n.committee = committeeOf(1, c.nodes[:members]...)
 		n.startProcess()
@@ -133,10 +137,12 @@ func setValidators(validator func(Validate) (Verdict, bool), nodes ...*node) {
 	}
 }
 
-// boot starts a new process from the disk.
+// startProcess starts a new process from the disk.
 func (n *node) startProcess() {
 	records := n.disk.Records()
-	n.reactor, n.hanging, n.down = NewReactor(n.cfg), nil, false
+	n.reactor = NewReactor(n.cfg)
+	n.hanging = nil
+	n.down = false
 	if err := n.reactor.Start(records); err != nil {
 		n.cluster.Fatalf("starting %s: %v", n.id, err)
 	}
@@ -150,9 +156,12 @@ func (n *node) handOverTo(committee module.Committee) {
 	n.tasks = nil
 	if committee.Has(n.id) {
 		machine, err := sign.New(sign.Config{
-			Self: n.id, Members: committee.Members, Committee: committee.ID, Rand: n.cluster.random,
-			Sign:   func(preimage []byte) ([64]byte, error) { return [64]byte(drivetest.Sign(n.id, preimage)), nil },
-			Verify: drivetest.Verify,
+			Self:      n.id,
+			Members:   committee.Members,
+			Committee: committee.ID,
+			Rand:      n.cluster.random,
+			Sign:      func(preimage []byte) ([64]byte, error) { return [64]byte(drivetest.Sign(n.id, preimage)), nil },
+			Verify:    drivetest.Verify,
 		})
 		if err == nil {
 			err = machine.AddKey(bitcoinShare(committee, n.id))
@@ -282,7 +291,7 @@ func (n *node) send(envelopes []protocols.Envelope) {
 	for _, envelope := range envelopes {
 		to := xslices.Find(c.nodes, func(peer *node) bool { return peer.id == envelope.To })
 		if !n.down && !to.down && (!envelope.Quiet || !c.losesQuiet) {
-			c.queue = append(c.queue, delivery{c.now + hop, n, to, envelope})
+			c.queue = append(c.queue, delivery{at: c.now + hop, from: n, to: to, Envelope: envelope})
 		}
 	}
 }
@@ -294,12 +303,14 @@ func (n *node) receive(from *node, body []byte) {
 
 // run lets time pass.
 func (c *cluster) run(duration protocols.Time) {
-	for end := c.now + duration; ; {
+	end := c.now + duration
+	for {
 		n := slices.MinFunc(c.nodes, func(a, b *node) int { return cmp.Compare(a.deadline(), b.deadline()) })
 		switch {
 		case len(c.queue) > 0 && c.queue[0].at <= min(end, n.deadline()):
 			d := c.queue[0]
-			c.now, c.queue = d.at, c.queue[1:]
+			c.now = d.at
+			c.queue = c.queue[1:]
 			if d.Protocol != protocols.Sign {
 				d.to.receive(d.from, d.Body)
 			} else if d.to.machine != nil {

@@ -42,7 +42,8 @@ func newWalk(n *node, seed uint64) *walk {
 	w := &walk{node: n, rng: rand.New(rand.NewPCG(seed, 0)), faulty: n.cluster.nodes[1].id}
 	clear(n.disk)
 	n.disconnect()
-	n.cfg.HasValidator, n.validator = seed%3 == 0, hang
+	n.cfg.HasValidator = seed%3 == 0
+	n.validator = hang
 	n.cfg.PauseOf = func(module.MemberID) (string, bool) { return "", w.model.IsPaused() }
 	n.cfg.PauseSerial = func() uint64 { return w.serial }
 	w.trace = []string{fmt.Sprint("seed ", seed)}
@@ -60,22 +61,28 @@ func (w *walk) tell(m message) {
 }
 
 func (w *walk) operatorSays(r Request, p AnswerParams) (StopOutcome, bool) {
-	brake, fx, err := w.reactor.Answer(w, r.ID, p)
+	outcome, fx, err := w.reactor.Answer(w, r.ID, p)
 	w.apply(fx)
-	return brake, err == nil
+	return outcome, err == nil
 }
 
 // step takes a step, which may concern the request r, and updates the model if it succeeds.
 func (w *walk) step(name string, r Request) {
 	w.trace = append(w.trace, fmt.Sprintf("%s %.4s/%.1x", name, r.ID, r.Payload.Data))
 	p := hashRequest(fmt.Sprint(w.rng.IntN(2)))
-	p.Deadline, p.Credential = w.Date()+int64(1+w.rng.IntN(5))*minute, fmt.Sprint(w.rng.IntN(2))
+	p.Deadline = w.Date() + int64(1+w.rng.IntN(5))*minute
+	p.Credential = fmt.Sprint(w.rng.IntN(2))
 	m := modelled(r)
+
 	switch name {
 	case "ask":
 		r = Request{
-			Proposer: w.faulty, Key: p.Key, PublicKey: w.keys[p.Key].Public, Payload: p.Payload, Deadline: p.Deadline,
-			serial: uint64(len(w.known)),
+			Proposer:  w.faulty,
+			Key:       p.Key,
+			PublicKey: w.keys[p.Key].Public,
+			Payload:   p.Payload,
+			Deadline:  p.Deadline,
+			serial:    uint64(len(w.known)),
 		}
 		r.ID = r.hash(w.committee.Federation)
 		w.known = append(w.known, r)
@@ -110,7 +117,9 @@ func (w *walk) step(name string, r Request) {
 	case "validate":
 		w.validate()
 	case "restart":
-		w.reactor, w.asked, w.cancelled = NewReactor(w.cfg), nil, nil
+		w.reactor = NewReactor(w.cfg)
+		w.asked = nil
+		w.cancelled = nil
 		if err := w.reactor.Start(w.disk.Records()); err != nil {
 			w.fatalf("Start: %v", err)
 		}
@@ -118,13 +127,15 @@ func (w *walk) step(name string, r Request) {
 	case "wait":
 		w.cluster.now += minute
 	default:
-		w.brake(name, r, p.Credential)
+		w.takeBack(name, r, p.Credential)
 	}
 	w.model.TakeBack(func(a consent.Approval) bool { return a.Deadline <= w.Date() })
 }
 
-func (w *walk) brake(name string, r Request, credential string) {
-	switch m := modelled(r); name {
+// takeBack takes one of the steps that can end approvals.
+func (w *walk) takeBack(name string, r Request, credential string) {
+	m := modelled(r)
+	switch name {
 	case "reject":
 		w.reject(r)
 	case "reject-undecoded": // an order that chance rarely finds
@@ -177,10 +188,12 @@ func (w *walk) reject(r Request) {
 	m := modelled(r)
 	isListed := slices.Contains(w.model.IDs(), m.ID)
 	before, _ := w.reactor.Get(w, r.ID)
-	switch brake, ok := w.operatorSays(r, AnswerParams{Verdict: Verdict{Vote: Refuse}}); {
-	case isListed && !ok, before.Decoded != nil && brake != InForce:
-		w.fatalf("the rejection reports %v", brake)
-	case isListed || brake == InForce:
+
+	outcome, ok := w.operatorSays(r, AnswerParams{Verdict: Verdict{Vote: Refuse}})
+	switch {
+	case isListed && !ok, before.Decoded != nil && outcome != InForce:
+		w.fatalf("the rejection reports %v", outcome)
+	case isListed || outcome == InForce:
 		w.model.Reject(m)
 	case ok:
 		// The member may not know the content, and then ends the key's other approvals too.
@@ -236,8 +249,11 @@ func (w *walk) check(hasSettled bool) int {
 		signs := slices.ContainsFunc(tasks, func(task module.SigningTask) bool { return task.ID == r.ID })
 		s, _ := w.reactor.Get(w, r.ID)
 		may := w.model.Allows(modelled(r)) && w.Date() < r.Deadline && s.Decoded != nil && s.StopOutcome == 0
-		if (signs && !may) || (hasSettled && may && !signs) {
-			w.fatalf("the member signs %.4s: %t, want %t", r.ID, signs, may)
+		if signs && !may {
+			w.fatalf("the member signs %.4s: true, want false", r.ID)
+		}
+		if hasSettled && may && !signs {
+			w.fatalf("the member signs %.4s: false, want true", r.ID)
 		}
 	}
 	if got, want := w.listed(), w.model.IDs(); !slices.Equal(got, want) {
@@ -248,9 +264,12 @@ func (w *walk) check(hasSettled bool) int {
 
 // TestAMemberSignsAndListsExactlyWhatHasConsent checks rules G17, G18, G20 and G21 against a model.
 func TestAMemberSignsAndListsExactlyWhatHasConsent(t *testing.T) {
-	n, walks, tasks := newCluster(t, 4, 4).nodes[0], level.Pick(200, 1000, 10_000), 0
+	n := newCluster(t, 4, 4).nodes[0]
+	walks := level.Pick(200, 1000, 10_000)
+	tasks := 0
 	for seed := range walks {
-		w, isBehind := newWalk(n, uint64(seed)), false
+		w := newWalk(n, uint64(seed))
+		isBehind := false
 		for range 60 {
 			recent := w.known[max(0, len(w.known)-3):]
 			w.step(walkSteps[w.rng.IntN(len(walkSteps))], recent[w.rng.IntN(len(recent))])
@@ -262,6 +281,7 @@ func TestAMemberSignsAndListsExactlyWhatHasConsent(t *testing.T) {
 				tasks += w.check(false)
 			}
 		}
+
 		w.advance()
 		w.step("validate", Request{})
 		w.check(true)

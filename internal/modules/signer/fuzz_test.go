@@ -12,7 +12,8 @@ import (
 
 // wantConsistent recounts what each proposer uses at a node.
 func (n *node) wantConsistent() {
-	r, want := n.reactor, NewReactor(n.cfg)
+	r := n.reactor
+	want := NewReactor(n.cfg)
 	for _, e := range r.open {
 		if e.review != nil {
 			want.charge(e, quotaUse{open: 1, bytes: e.size()})
@@ -32,13 +33,15 @@ func FuzzMessage(f *testing.F) {
 	data, _ := keyPathPSBT(1)
 	id := newCluster(f, 4, 4).nodes[0].propose(hashRequest("a"))
 	request := Request{Key: "app", PublicKey: appPublic.SerializeCompressed(), Deadline: startDate + minute}
-	for _, request.Payload = range []Payload{{Kind: PSBT, Data: data}, {Kind: BIP322, Path: []uint32{1}}} {
+	for _, payload := range []Payload{{Kind: PSBT, Data: data}, {Kind: BIP322, Path: []uint32{1}}} {
+		request.Payload = payload
 		f.Add(codec.Write((&message{typ: msgRequest, request: request}).layout))
 	}
 	for _, typ := range []messageType{msgEnd, msgInventory, msgVerdict, msgSignatures} {
 		m := message{typ: typ, id: id, verdict: Verdict{Refuse, "no"}, signatures: [][]byte{make([]byte, 64)}}
 		f.Add(codec.Write(m.layout))
 	}
+
 	f.Fuzz(func(t *testing.T, body []byte) {
 		c := newCluster(t, 4, 4)
 		faulty := c.nodes[3]
@@ -60,11 +63,13 @@ func FuzzMessage(f *testing.F) {
 func FuzzOperations(f *testing.F) {
 	f.Add([]byte{0, 7, 7, 8, 3, 12, 7, 21, 1, 15})
 	f.Add([]byte{10, 0, 16, 7, 14, 4, 1, 31, 5, 11, 0, 63})
+
 	f.Fuzz(func(t *testing.T, operations []byte) {
 		c := newCluster(t, 4, 4)
 		proposed := make(map[*node][]module.Hash)
 		for _, op := range operations[:min(len(operations), 64)] {
-			n, choice := c.nodes[op>>3&3], op>>5
+			n := c.nodes[op>>3&3]
+			choice := op >> 5
 			switch op & 7 {
 			case 0:
 				params := hashRequest("a")
@@ -92,6 +97,7 @@ func FuzzOperations(f *testing.F) {
 			}
 			n.wantConsistent()
 		}
+
 		c.run(11 * second)
 		for _, n := range c.nodes {
 			n.wantConsistent()

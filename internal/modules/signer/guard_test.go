@@ -20,10 +20,12 @@ func TestBadInputsAreRefusedWithTheReason(t *testing.T) {
 	n := c.nodes[0]
 	id := n.propose(order("7", "a")).String()
 	c.run(second)
-	motion, genuine := n.motion(), n.keys["app"]
+	motion := n.motion()
+	genuine := n.keys["app"]
 	if err := n.cfg.Module.Check(nil, motion); err != nil {
 		t.Fatal(err)
 	}
+
 	check := func(kind module.Kind, body []byte) error {
 		return n.cfg.Module.Check(nil, module.Motion{Kind: kind, Body: body})
 	}
@@ -39,6 +41,7 @@ func TestBadInputsAreRefusedWithTheReason(t *testing.T) {
 	large := &Request{Payload: Payload{Data: make([]byte, MaxOpenBytes+1)}}
 	incomplete := newOnceCluster(t, 2).nodes[0].cfg.Module
 	incomplete.bindings.maps()[0].Restore([]module.Hash{{1}})
+
 	refusal.Check(t, refusal.Table{
 		{"an observation", check(module.Observation, motion.Body), errNotBinding.Error()},
 		{"a truncated proposal", check(module.Proposal, motion.Body[:3]), errNotBinding.Error()},
@@ -55,7 +58,8 @@ func TestBadInputsAreRefusedWithTheReason(t *testing.T) {
 }
 
 func TestAnswersAreRefusedWithTheReason(t *testing.T) {
-	n, isPaused := newCluster(t, 2, 2).nodes[0], false
+	n := newCluster(t, 2, 2).nodes[0]
+	isPaused := false
 	n.cfg.HasValidator = false
 	n.cfg.PauseOf = func(module.MemberID) (string, bool) { return "audit", isPaused }
 	n.restart()
@@ -69,10 +73,12 @@ func TestAnswersAreRefusedWithTheReason(t *testing.T) {
 		subject := Subject{Reference: strconv.Itoa(i)}
 		n.reactor.addAnswer(Answer{Subject: subject, verdict: Verdict{Vote: Approve}, isStanding: true})
 	}
+
 	refusal.Check(t, refusal.Table{
 		{"an ended request alone", answer(AnswerParams{Verdict: Verdict{Vote: Refuse}, OnlyThis: true}), "has ended"},
 		{"a standing approval too many", approve(), "standing approvals"},
 	})
+
 	isPaused = true
 	refusal.Check(t, refusal.Table{
 		{"an override in a pause", answer(AnswerParams{Verdict: Verdict{Vote: Approve}, Override: true}), "is paused"},

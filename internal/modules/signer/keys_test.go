@@ -60,17 +60,20 @@ func (c *cluster) addSuiteKey(suite rfc9591.Suite) (public []byte) {
 		key := must.Get(chilldkg.HostPubkeyGen(seed("host", n)))
 		hostKeys = append(hostKeys, key[:])
 	}
+
 	params := must.Get(rfc9591.NewParams(suite, must.Get(chilldkg.NewSessionParams(hostKeys, committee.Threshold()))))
 	session := params.SessionID(committee.ID, 0)
 	for _, n := range c.nodes {
 		dealings = append(dealings, must.Get(params.Deal(seed("host", n), session, seed("random", n))))
 	}
+
 	round := must.Get(rfc9591.Combine(must.Get(rfc9591.OpenDealings(params, session, dealings))))
 	record := slices.Clone(round.EqInput())
 	for i, n := range c.nodes {
 		signature := must.Get(round.Certify(seed("host", n), dealings[i], seed("aux", n)))
 		record = append(record, signature[:]...)
 	}
+
 	for _, n := range c.nodes {
 		out, _, err := rfc9591.Recover(seed("host", n), record)
 		if err != nil {

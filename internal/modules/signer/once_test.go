@@ -67,21 +67,25 @@ func TestFirstDecisionWins(t *testing.T) {
 	lost, won := loser.propose(order("7", "a")), winner.propose(order("7", "b"))
 	c.run(minute)
 	loser.wantWait(lost, WaitBinding)
+
 	first, second := winner.motion(), loser.motion()
 	for _, n := range c.nodes {
 		if err := errors.Join(n.reactor.Review(n, first), n.reactor.Review(n, second)); err != nil || len(n.tasks) > 0 {
 			t.Fatalf("%s: review = %v, with %d signing tasks; want two yes votes and no task", n.id, err, len(n.tasks))
 		}
 	}
+
 	c.decide(first, c.nodes[1:]...)
 	winner.wantSignature(won)
 	loser.wantState(lost, Open)
+
 	c.decide(first, loser)
 	loser.restart()
 	got := loser.wantState(lost, Superseded).Winner
 	if got.ID != won || !got.Payload.equal(new(order("7", "b").Payload)) {
 		t.Errorf("winner = %+v, want request %v with its payload", got, won)
 	}
+
 	for _, n := range c.nodes {
 		if err := n.cfg.Module.Decide(nil, second); !errors.Is(err, errBound) || len(n.asked) != 2 {
 			t.Errorf("%s: second decision = %v after %d validations, want errBound after 2", n.id, err, len(n.asked))
@@ -103,7 +107,8 @@ func TestLoserGetsEveryWinnerSigned(t *testing.T) {
 		packet.Inputs[0] = in
 		return Payload{Kind: PSBT, Data: must.Get(bitcoin.EncodePSBT(packet))}
 	}
-	for name, row := range map[string]struct {
+
+	payloads := map[string]struct {
 		Payload
 		refusal string
 	}{
@@ -115,7 +120,8 @@ func TestLoserGetsEveryWinnerSigned(t *testing.T) {
 		"message with a root": {Payload{Kind: BIP322, Data: hash, MerkleRoot: hash}, "no Merkle root"},
 		"255 fields":          {withFields(255), ""},
 		"256 fields":          {withFields(256), "more than 256 fields"},
-	} {
+	}
+	for name, row := range payloads {
 		t.Run(name, func(t *testing.T) {
 			c := newOnceCluster(t, 2)
 			n, rival := c.nodes[0], c.nodes[1]
@@ -126,6 +132,7 @@ func TestLoserGetsEveryWinnerSigned(t *testing.T) {
 				}
 				return
 			}
+
 			rival.propose(RequestParams{Key: "app", Reference: "7", Payload: row.Payload})
 			c.run(2 * hop)
 			c.decide(rival.motion(), c.nodes...)
@@ -151,10 +158,13 @@ func TestSuccessorInheritsTheReferences(t *testing.T) {
 	n := c.nodes[0]
 	won := n.propose(order("7", "a"))
 	c.decide(n.motion(), n)
+
 	successor := n.keys["app"]
 	_, public := btcec.PrivKeyFromBytes([]byte("successor"))
-	successor.Name, successor.Public = "app/2", public.SerializeCompressed()
+	successor.Name = "app/2"
+	successor.Public = public.SerializeCompressed()
 	n.keys = map[string]keys.Key{successor.Name: successor}
+
 	for _, p := range []RequestParams{order("7", "a"), order("7", "b")} {
 		p.Key = successor.Name
 		if got := n.wantState(n.propose(p), Superseded).Winner; !reflect.DeepEqual(got, Winner{ID: won, Key: "app"}) {
@@ -166,10 +176,15 @@ func TestSuccessorInheritsTheReferences(t *testing.T) {
 // TestOvertakenRequestEnds checks rule G22 at each stage of a request, whose proposer is the last to see the watermark.
 // An earlier outcome stays, and no later request reaches a validator.
 func TestOvertakenRequestEnds(t *testing.T) {
-	for stage, want := range map[string]State{
-		"validating": Overtaken, "proposed": Overtaken, "bound": Overtaken,
-		"signed": Signed, "superseded": Superseded, "cancelled": Cancelled,
-	} {
+	outcomes := map[string]State{
+		"validating": Overtaken,
+		"proposed":   Overtaken,
+		"bound":      Overtaken,
+		"signed":     Signed,
+		"superseded": Superseded,
+		"cancelled":  Cancelled,
+	}
+	for stage, want := range outcomes {
 		t.Run(stage, func(t *testing.T) {
 			c := newOnceCluster(t, 2)
 			n, other := c.nodes[0], c.nodes[1]
@@ -177,6 +192,7 @@ func TestOvertakenRequestEnds(t *testing.T) {
 			if stage == "validating" {
 				other.validator = hang
 			}
+
 			p, rival := order("7", "a"), order("7", "b")
 			p.IdempotencyKey, rival.IdempotencyKey = "k", "k"
 			id := n.propose(p)
@@ -191,23 +207,39 @@ func TestOvertakenRequestEnds(t *testing.T) {
 			case "cancelled":
 				n.cancel(id)
 			}
+
 			for _, member := range []*node{other, n} {
 				c.decide(bindMotion(9, p.Payload), member)
 				c.decide(bindMotion(10, p.Payload), member)
 			}
 			n.restart()
+
 			got := n.wantState(n.propose(p), want)
-			if got.ID != id || got.Winner.Key != "" || (got.Reason == ErrOvertaken.Error()) != (want == Overtaken) ||
-				(got.StopOutcome == TooLate) != (want == Cancelled) {
-				t.Errorf("status of a retry = %+v", got)
+			if got.ID != id {
+				t.Errorf("a retry returns request %v, want %v", got.ID, id)
 			}
+			if got.Winner.Key != "" {
+				t.Errorf("a retry names the winner %+v, want none", got.Winner)
+			}
+			if (got.Reason == ErrOvertaken.Error()) != (want == Overtaken) {
+				t.Errorf("reason = %q in the state %v, want ErrOvertaken exactly if overtaken", got.Reason, want)
+			}
+			if (got.StopOutcome == TooLate) != (want == Cancelled) {
+				t.Errorf("outcome = %v in the state %v, want too_late exactly if cancelled", got.StopOutcome, want)
+			}
+
 			for _, late := range []RequestParams{order("7", "a"), rival, order("8", "a"), order("9", "a")} {
 				n.wantState(n.propose(late), Overtaken)
 			}
 			c.run(second)
-			mark, err := n.reactor.LowWatermark("app/2"), n.cfg.Module.Decide(nil, bindMotion(7, p.Payload))
-			if !errors.Is(err, errBound) || mark != "9" || len(other.asked) > 1 {
-				t.Errorf("late decision: %v, with the watermark %q after %d validations", err, mark, len(other.asked))
+			if got := n.reactor.LowWatermark("app/2"); got != "9" {
+				t.Errorf("watermark = %q, want 9", got)
+			}
+			if err := n.cfg.Module.Decide(nil, bindMotion(7, p.Payload)); !errors.Is(err, errBound) {
+				t.Errorf("late decision: %v, want %v", err, errBound)
+			}
+			if len(other.asked) > 1 {
+				t.Errorf("the validator was asked %d times, want at most once", len(other.asked))
 			}
 		})
 	}
@@ -224,13 +256,16 @@ func TestBindingReplacesVerdicts(t *testing.T) {
 	dead.disconnect()
 	setValidators(always(Refuse, "already paid"), c.nodes...)
 	slow.validator = hang
+
 	c.decide(motion, heir)
 	id := heir.propose(order("7", "a"))
 	c.run(second)
+
 	c.decide(motion, slow)
 	slow.do(slow.reactor.Verdict(slow, slow.cancelled[0], Verdict{Vote: Refuse}))
 	c.decide(motion, c.nodes[3:6]...)
 	c.run(minute)
+
 	heir.wantSignature(id)
 	if got := verdictOf(heir.wantState(id, Signed), c.nodes[3]); got != (Verdict{Approve, reasonBound}) {
 		t.Errorf("verdict of a member that has refused = %+v, want the binding as its reason", got)
@@ -249,33 +284,41 @@ func TestVoteIsOnlyForTheApprovedRequest(t *testing.T) {
 	proposer.restart()
 	c.run(2 * hop)
 	motion := proposer.motion()
+
 	wantVote := func(what string, n *node, motion module.Motion, isYes bool) {
 		t.Helper()
 		if err := n.reactor.Review(n, motion); (err == nil) != isYes {
 			t.Errorf("%s: review = %v, want a yes: %v", what, err, isYes)
 		}
 	}
+
 	wantVote("the approved request", voter, motion, true)
 	wantVote("after a refusal", refuser, motion, false)
-	for what, forged := range map[string]module.Motion{
+
+	forgeries := map[string]module.Motion{
 		"another author":   {Body: motion.Body, Author: refuser.id, Deadline: motion.Deadline},
 		"a later deadline": {Body: motion.Body, Author: proposer.id, Deadline: motion.Deadline + 1},
 		"no deadline":      {Body: motion.Body, Author: proposer.id},
-	} {
+	}
+	for what, forged := range forgeries {
 		wantVote(what, voter, forged, false)
 	}
+
 	for i := range motion.Body {
 		forged := motion
 		forged.Body = bytes.Clone(motion.Body)
 		forged.Body[i]++
 		wantVote("a changed byte", voter, forged, false)
 	}
+
 	voter.jump = DefaultLifetime
 	wantVote("after the deadline", voter, motion, false)
 	voter.jump = 0
+
 	voter.reactor.cfg.PauseOf = func(module.MemberID) (string, bool) { return "", true }
 	wantVote("during a pause (G17)", voter, motion, false)
 	voter.reactor.cfg.PauseOf = nil
+
 	proposer.cancel(id)
 	c.run(hop)
 	wantVote("after the cancellation", voter, motion, false)
@@ -305,22 +348,40 @@ func TestCancellingWithdrawsAtOnce(t *testing.T) {
 func TestReferenceMustFitTheKey(t *testing.T) {
 	once, plain := newOnceCluster(t, 2), newCluster(t, 2, 2)
 	long := strings.Repeat("7", MaxReference+1)
-	const layout = "NUMBER/TEXT"
-	for reference, reason := range map[string]string{
-		"7": "takes none", "": "give one", "7/7\n": "printable", long: "128 bytes",
-		"order 7": layout, "07": layout, "+7": layout, "-7": layout, "7 ": layout, "7.0": layout, "7/": layout, "/7": layout, "٧": layout,
-	} {
+	const syntax = "NUMBER/TEXT"
+	reasons := map[string]string{
+		"7":       "takes none",
+		"":        "give one",
+		"7/7\n":   "printable",
+		long:      "128 bytes",
+		"order 7": syntax,
+		"07":      syntax,
+		"+7":      syntax,
+		"-7":      syntax,
+		"7 ":      syntax,
+		"7.0":     syntax,
+		"7/":      syntax,
+		"/7":      syntax,
+		"٧":       syntax,
+	}
+	for reference, reason := range reasons {
 		c := once
 		if reference == "7" {
 			c = plain
 		}
-		proposer, n, p := c.nodes[0], c.nodes[1], order(reference, "a")
+		proposer := c.nodes[0]
+		n := c.nodes[1]
+		p := order(reference, "a")
 		_, _, err := proposer.reactor.Request(proposer, p)
 		if !errors.Is(err, ErrInvalid) || !errors.Is(err, ErrReference) || !strings.Contains(err.Error(), reason) {
 			t.Errorf("reference %q: error = %v, want ErrReference with %q", reference, err, reason)
 		}
+
 		m := message{typ: msgRequest, request: Request{
-			Key: p.Key, PublicKey: n.keys[p.Key].Public, Payload: p.Payload, Deadline: n.Date() + minute,
+			Key:       p.Key,
+			PublicKey: n.keys[p.Key].Public,
+			Payload:   p.Payload,
+			Deadline:  n.Date() + minute,
 			Reference: strings.ReplaceAll(reference, "\n", "?"),
 		}}
 		n.receive(proposer, bytes.ReplaceAll(codec.Write(m.layout), []byte("7?"), []byte("7\n")))
@@ -329,7 +390,8 @@ func TestReferenceMustFitTheKey(t *testing.T) {
 		}
 	}
 
-	n, p := once.nodes[0], order("7", "a")
+	n := once.nodes[0]
+	p := order("7", "a")
 	p.IdempotencyKey = "k"
 	n.propose(p)
 	p.Reference = "8"

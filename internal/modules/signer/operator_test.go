@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/crypto/rfc9591"
-	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/internal/base/signedfile"
 	"github.com/frostfed/frostfed/internal/base/xslices"
 	"github.com/frostfed/frostfed/protocols/module"
@@ -39,13 +38,15 @@ func (n *node) give(id module.Hash, p AnswerParams, want error) {
 }
 
 // questions returns the requests that await the operator after a cursor, and advances the cursor.
-func (n *node) questions(cursor *uint64) (ids []module.Hash) {
+func (n *node) questions(cursor *uint64) []module.Hash {
+	var ids []module.Hash
 	for {
 		id, next, _ := n.reactor.NextQuestion(*cursor)
 		if next == 0 {
 			return ids
 		}
-		ids, *cursor = append(ids, id), next
+		ids = append(ids, id)
+		*cursor = next
 	}
 }
 
@@ -57,15 +58,29 @@ func TestOperatorsApproveMinutesApart(t *testing.T) {
 		for _, i := range approvers {
 			c.nodes[approvers[0]].restart()
 			c.run(2 * minute)
-			if n := c.nodes[i]; !n.wantState(id, Open).AwaitsOperator || len(n.tasks) > 0 {
-				t.Fatalf("%s does not wait for its operator", n.id)
+
+			approver := c.nodes[i]
+			if !approver.wantState(id, Open).AwaitsOperator {
+				t.Fatalf("%s does not wait for its operator", approver.id)
 			}
-			c.nodes[i].answer(id, Approve, nil)
+			if len(approver.tasks) > 0 {
+				t.Fatalf("%s has %d signing tasks before its approval, want none", approver.id, len(approver.tasks))
+			}
+			approver.answer(id, Approve, nil)
 		}
+
 		c.run(minute)
 		c.nodes[0].wantState(id, Signed)
-		if n := c.nodes[1]; len(n.disk) > 0 || len(n.reactor.answers) > 0 || !n.asked[0].ByOperator {
-			t.Errorf("%s keeps %d records after the end, and has emitted %+v", n.id, len(n.disk), n.asked)
+
+		n := c.nodes[1]
+		if len(n.disk) > 0 {
+			t.Errorf("%s keeps %d records after the end, want none", n.id, len(n.disk))
+		}
+		if len(n.reactor.answers) > 0 {
+			t.Errorf("%s keeps the answers %v after the end, want none", n.id, n.reactor.answers)
+		}
+		if !n.asked[0].ByOperator {
+			t.Errorf("%s has emitted %+v, want ByOperator", n.id, n.asked[0])
 		}
 	}
 }
@@ -73,11 +88,14 @@ func TestOperatorsApproveMinutesApart(t *testing.T) {
 // TestARefusalIsFinal checks rule G18.
 func TestARefusalIsFinal(t *testing.T) {
 	c := newManualCluster(t)
-	id, n := c.nodes[0].propose(hashRequest("a")), c.nodes[1]
+	id := c.nodes[0].propose(hashRequest("a"))
+	n := c.nodes[1]
 	n.answer(id, Approve, ErrUnknownRequest)
+
 	c.run(hop)
 	n.wantWait(id, WaitOperator)
 	n.answer(id, Later, ErrInvalid)
+
 	n.answer(id, Refuse, nil)
 	n.restart()
 	c.run(2 * hop)
@@ -96,16 +114,21 @@ func TestARefusalIsFinal(t *testing.T) {
 // TestAWatcherMissesNoQuestion checks rule G18 for a request that becomes a question after a later request has.
 func TestAWatcherMissesNoQuestion(t *testing.T) {
 	c := newManualCluster(t)
-	n, committee, cursor := c.nodes[1], c.nodes[1].committee, new(uint64)
+	n := c.nodes[1]
+	committee := c.nodes[1].committee
+	cursor := new(uint64)
 	n.handOverTo(committeeOf(0, c.nodes[1:]...)) // its log does not show the first proposer yet
-	early, late := c.nodes[0].propose(hashRequest("a")), c.nodes[2].propose(hashRequest("b"))
+	early := c.nodes[0].propose(hashRequest("a"))
+	late := c.nodes[2].propose(hashRequest("b"))
 	c.run(hop)
+
 	got := n.questions(cursor)
 	n.handOverTo(committee)
 	got = append(got, n.questions(cursor)...)
 	if !slices.Equal(got, []module.Hash{late, early}) {
 		t.Errorf("the watcher has seen %v, want %v and %v", got, late, early)
 	}
+
 	n.answer(late, Approve, nil)
 	got = n.questions(new(uint64))
 	if !slices.Equal(got, []module.Hash{early}) {
@@ -115,18 +138,23 @@ func TestAWatcherMissesNoQuestion(t *testing.T) {
 
 // TestAProposerCannotEraseARefusal checks rule G18 for a proposer that ends a request and then sends it again.
 func TestAProposerCannotEraseARefusal(t *testing.T) {
-	for _, dc := range []drillCase{
-		{stage: "approved"}, {stage: "approved", isByHand: true},
-		{stage: "voted", isOnce: true}, {stage: "bound", isOnce: true, isByHand: true},
-	} {
+	cases := []drillCase{
+		{stage: "approved"},
+		{stage: "approved", isByHand: true},
+		{stage: "voted", isOnce: true},
+		{stage: "bound", isOnce: true, isByHand: true},
+	}
+	for _, dc := range cases {
 		for _, end := range []messageType{msgEnd, msgInventory} {
 			t.Run(fmt.Sprintf("%+v%v", dc, end), func(t *testing.T) {
 				d := newDrill(t, dc)
 				d.step("reject")
-				d.n.receive(d.peer, codec.Write((&message{typ: end, id: d.id}).layout))
+
+				d.n.receiveMessage(d.peer, message{typ: end, id: d.id})
 				d.n.restart()
 				d.run(2 * hop)
 				d.n.approve(d.n.hanging)
+
 				d.wantSigned("after the request has come again", false)
 				d.consent(ErrAnswered)
 			})
@@ -137,9 +165,11 @@ func TestAProposerCannotEraseARefusal(t *testing.T) {
 // TestHowFarAnAnswerReaches checks rules G18 and G21: each answer meets a second request, after the first has ended.
 func TestHowFarAnAnswerReaches(t *testing.T) {
 	first := hashRequest("a")
-	first.Reference, first.Deadline, first.Context = "7", startDate+hour, []byte("a name")
+	first.Reference = "7"
+	first.Deadline = startDate + hour
+	first.Context = []byte("a name")
 	yes, no := Verdict{Vote: Approve}, Verdict{Vote: Refuse}
-	for name, row := range map[string]struct {
+	cases := map[string]struct {
 		isStanding, hasValidator, isEarly bool
 		answers                           []AnswerParams
 		want, wantLater                   Vote // for an equal request: at once, and after the first deadline
@@ -149,18 +179,28 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 		"standing beside a validator": {isStanding: true, hasValidator: true, want: Later, wantLater: Later},
 		"refusal":                     {answers: []AnswerParams{{Verdict: no}}, want: Refuse, wantLater: Refuse},
 		"refusal before decoding": {
-			isEarly: true, answers: []AnswerParams{{Verdict: no}}, want: Refuse, wantLater: Refuse,
+			isEarly:   true,
+			answers:   []AnswerParams{{Verdict: no}},
+			want:      Refuse,
+			wantLater: Refuse,
 		},
 		"refusal of one": {
-			isStanding: true, answers: []AnswerParams{{Verdict: no, OnlyThis: true}}, want: Later, wantLater: Later,
+			isStanding: true,
+			answers:    []AnswerParams{{Verdict: no, OnlyThis: true}},
+			want:       Later,
+			wantLater:  Later,
 		},
 		"lifted refusal": {
-			isStanding: true, answers: []AnswerParams{{Verdict: no}, {Verdict: yes, Override: true}},
-			want: Later, wantLater: Later,
+			isStanding: true,
+			answers:    []AnswerParams{{Verdict: no}, {Verdict: yes, Override: true}},
+			want:       Later,
+			wantLater:  Later,
 		},
-	} {
+	}
+	for name, row := range cases {
 		t.Run(name, func(t *testing.T) {
-			c, p := newOnceCluster(t, 3), first
+			c := newOnceCluster(t, 3)
+			p := first
 			n, peer := c.nodes[0], c.nodes[1]
 			setValidators(always(Later, ""), c.nodes...)
 			n.cfg.HasValidator = row.hasValidator
@@ -170,12 +210,15 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 			n.restart()
 			ended := n.propose(p)
 			n.cancel(ended)
-			proposer, known := peer, n.keys
+
+			// The operator answers the first request.
+			proposer := peer
+			known := n.keys
 			p.Approve = row.isStanding
 			if p.Approve {
 				proposer = n
 			} else if row.isEarly {
-				n.keys = nil
+				n.keys = nil // Without the key, the member cannot decode the request.
 			}
 			id := proposer.propose(p)
 			c.run(2 * hop)
@@ -187,24 +230,41 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 			}
 			n.keys = known
 			n.settle()
-			n.receive(peer, codec.Write((&message{typ: msgEnd, id: id}).layout))
+
+			// None of these events may change how far the answer reaches.
+			n.receiveMessage(peer, message{typ: msgEnd, id: id})
 			n.do(n.reactor.Revoke("another token"))
 			_, fx, err := n.reactor.Withdraw(n, ended)
 			n.do(fx)
-			if !errors.Is(err, map[Vote]error{Approve: ErrApproved}[row.want]) {
-				t.Errorf("withdrawing an equal request: %v, while the vote is %v", err, row.want)
+			var wantErr error
+			if row.want == Approve {
+				wantErr = ErrApproved
+			}
+			if !errors.Is(err, wantErr) {
+				t.Errorf("withdrawing an equal request: %v, want %v", err, wantErr)
 			}
 			n.restart()
-			p.Approve, p.Deadline, p.Context = false, startDate+2*hour, []byte("another context")
-			reference, payload := p, p
-			reference.Reference, payload.Payload = "8", hashRequest("b").Payload
-			later := []module.Hash{peer.propose(p), peer.propose(reference), peer.propose(payload)}
-			reference.Context, payload.Context = first.Context, first.Context
-			rival, unrelated := peer.propose(payload), []module.Hash{later[2], peer.propose(reference)}
+
+			// The peer opens an equal request, and two that are not equal, all with another context.
+			p.Approve = false
+			p.Deadline = startDate + 2*hour
+			p.Context = []byte("another context")
+			otherReference := p
+			otherReference.Reference = "8"
+			otherPayload := p
+			otherPayload.Payload = hashRequest("b").Payload
+			later := []module.Hash{peer.propose(p), peer.propose(otherReference), peer.propose(otherPayload)}
+
+			// A rival has another payload, but both the reference and the context of the first request.
+			otherReference.Context = first.Context
+			otherPayload.Context = first.Context
+			rival := peer.propose(otherPayload)
+			unrelated := []module.Hash{later[2], peer.propose(otherReference)}
+			c.run(2 * hop)
+
 			isTold := func(id module.Hash) bool {
 				return NamesRival(verdictOf(peer.wantState(id, Open), n).Reason, nil)
 			}
-			c.run(2 * hop)
 			vote := func(id module.Hash) Vote { return verdictOf(n.wantState(id, Open), n).Vote }
 			for _, want := range []Vote{row.want, row.wantLater} {
 				if got := xslices.Map(later, vote); !slices.Equal(got, []Vote{want, Later, Later}) {
@@ -213,9 +273,11 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 				if list := n.reactor.Approvals(); (len(list) == 1) != (want == Approve) {
 					t.Errorf("standing approvals = %v while the vote is %v", list, want)
 				}
-				if isTold(rival) != (want == Approve) || slices.ContainsFunc(unrelated, isTold) {
-					t.Errorf("a rival is told: %v, and unrelated requests: %v, while the vote is %v",
-						isTold(rival), xslices.Map(unrelated, isTold), want)
+				if got := isTold(rival); got != (want == Approve) {
+					t.Errorf("a rival is told of the approval: %t, while the vote is %v", got, want)
+				}
+				if got := xslices.Map(unrelated, isTold); slices.Contains(got, true) {
+					t.Errorf("unrelated requests are told of the approval: %v, want none", got)
 				}
 				c.run(hour)
 			}
@@ -225,17 +287,20 @@ func TestHowFarAnAnswerReaches(t *testing.T) {
 
 // TestAForgedTagCannotBlockTheGenuineOne checks rule G13.
 func TestAForgedTagCannotBlockTheGenuineOne(t *testing.T) {
-	c, tag := newManualCluster(t), []byte("object 1")
+	c := newManualCluster(t)
+	tag := []byte("object 1")
 	c.addSuiteKey(rfc9591.Ed25519)
 	payload := Payload{Kind: RFC9591, Data: signedfile.Message(signedfile.Git, sum(tag))}
 	id := c.nodes[0].propose(RequestParams{Key: rfc9591.Ed25519.String(), Payload: payload, Context: tag})
 	c.run(hop)
+
 	n, forger := c.nodes[1], c.nodes[2]
 	for _, context := range []string{"", "object 2"} {
 		forged := n.wantState(id, Open).Request
-		forged.Proposer, forged.Context = forger.id, []byte(context)
+		forged.Proposer = forger.id
+		forged.Context = []byte(context)
 		forged.ID = forged.hash(n.committee.Federation)
-		n.receive(forger, codec.Write((&message{typ: msgRequest, request: forged}).layout))
+		n.receiveMessage(forger, message{typ: msgRequest, request: forged})
 		if got := verdictOf(n.wantState(forged.ID, Open), n); got.Reason != errGitObject.Error() {
 			t.Errorf("the context %q gets %+v, want %v", context, got, errGitObject)
 		}
@@ -246,7 +311,8 @@ func TestAForgedTagCannotBlockTheGenuineOne(t *testing.T) {
 
 // TestSimultaneousCommandsDoNotSplit checks rules G5 and G21.
 func TestSimultaneousCommandsDoNotSplit(t *testing.T) {
-	c, p := newManualCluster(t), hashRequest("a")
+	c := newManualCluster(t)
+	p := hashRequest("a")
 	p.Approve = true
 	requests := []module.Hash{c.nodes[0].propose(p), c.nodes[1].propose(p)}
 	c.run(23 * hour)
@@ -254,6 +320,7 @@ func TestSimultaneousCommandsDoNotSplit(t *testing.T) {
 	c.run(minute)
 	requests = append(requests, c.nodes[3].propose(hashRequest("a")))
 	c.run(minute)
+
 	for i, id := range requests {
 		c.nodes[i].wantState(id, Signed)
 	}
@@ -261,29 +328,40 @@ func TestSimultaneousCommandsDoNotSplit(t *testing.T) {
 	if len(n.asked) != len(requests) {
 		t.Errorf("%d uses of the approval are recorded, want %d", len(n.asked), len(requests))
 	}
+
 	n.cancel(requests[0])
 	if len(n.reactor.Approvals()) > 0 {
 		t.Error("the approval outlasts the cancellation of its signed request")
 	}
+
 	n.answer(requests[0], Refuse, nil)
 	for kind, want := range map[Kind]string{BIP340: requests[0].String(), PSBT: "must be reviewed"} {
 		p.Payload.Kind = kind
-		if _, fx, err := n.reactor.Request(n, p); !strings.Contains(fmt.Sprint(err), want) || len(fx.Persist) > 0 {
-			t.Errorf("approving a payload of kind %v: %v, want %q and no change", kind, err, want)
+		_, fx, err := n.reactor.Request(n, p)
+		if !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("approving a payload of kind %v: %v, want %q", kind, err, want)
+		}
+		if len(fx.Persist) > 0 {
+			t.Errorf("approving a payload of kind %v writes %d records, want none", kind, len(fx.Persist))
 		}
 	}
 }
 
 // TestProposersOfAMemberCannotCrowdOutItsOperator checks rule G6.
 func TestProposersOfAMemberCannotCrowdOutItsOperator(t *testing.T) {
-	n, p := newManualCluster(t).nodes[0], hashRequest("a")
+	n := newManualCluster(t).nodes[0]
+	p := hashRequest("a")
 	for range SharedOpen {
 		n.propose(p)
 	}
-	for _, p.Approve = range []bool{false, true} {
-		hasQuota := n.reactor.HasQuota(n, p)
-		if _, _, err := n.reactor.Request(n, p); hasQuota != p.Approve || (err == nil) != p.Approve {
-			t.Errorf("approved = %t: HasQuota = %t, Request = %v", p.Approve, hasQuota, err)
+
+	for _, isApproved := range []bool{false, true} {
+		p.Approve = isApproved
+		if got := n.reactor.HasQuota(n, p); got != isApproved {
+			t.Errorf("approved = %t: HasQuota = %t, want %t", isApproved, got, isApproved)
+		}
+		if _, _, err := n.reactor.Request(n, p); (err == nil) != isApproved {
+			t.Errorf("approved = %t: Request = %v, want success exactly if approved", isApproved, err)
 		}
 	}
 }

@@ -125,6 +125,7 @@ func TestLargePreviousTransactionIsLeftOut(t *testing.T) {
 	parent := &wire.MsgTx{TxIn: []*wire.TxIn{{SignatureScript: make([]byte, MaxPayload)}}, TxOut: spent}
 	packet.UnsignedTx.TxIn[0].PreviousOutPoint.Hash = parent.TxHash()
 	packet.Inputs[0] = psbt.PInput{NonWitnessUtxo: parent}
+
 	params := func() RequestParams {
 		payload := Payload{Kind: PSBT, Data: []byte(must.Get(packet.B64Encode()))}
 		return RequestParams{Key: "app", Payload: payload, IdempotencyKey: "once"}
@@ -135,6 +136,7 @@ func TestLargePreviousTransactionIsLeftOut(t *testing.T) {
 		}
 		return Verdict{Vote: Approve}, true
 	}
+
 	n := c.nodes[0]
 	id := n.propose(params())
 	c.run(4 * hop)
@@ -142,9 +144,11 @@ func TestLargePreviousTransactionIsLeftOut(t *testing.T) {
 	if err := bitcoin.Verify(tx, spent); err != nil {
 		t.Errorf("the script engine refuses the signed transaction: %v", err)
 	}
+
 	if again := n.propose(params()); again != id {
 		t.Errorf("a retry opened request %v, want %v", again, id)
 	}
+
 	packet.Inputs[0].WitnessUtxo = wire.NewTxOut(901, spent[0].PkScript)
 	if _, _, err := n.reactor.Request(n, params()); !errors.Is(err, bitcoin.ErrPSBT) {
 		t.Errorf("an amount that the previous transaction contradicts: error %v, want %v", err, bitcoin.ErrPSBT)
@@ -173,6 +177,7 @@ func TestValidatorSeesWhatWillBeSigned(t *testing.T) {
 		clear(v.Slots[0].Sighash[:])
 		return Verdict{Vote: Approve}, true
 	}
+
 	payload := Payload{Kind: PSBT, Data: data}
 	id := c.nodes[0].propose(RequestParams{Key: "app", Payload: payload, Context: []byte("order 17")})
 	c.run(4 * hop)
@@ -208,14 +213,16 @@ func TestRawHashCanSpendFunds(t *testing.T) {
 func TestInvalidRequestChangesNothing(t *testing.T) {
 	longKey := string(make([]byte, 300))
 	c := newCluster(t, 2, 3)
-	n, hash := c.nodes[0], make([]byte, 32)
+	n := c.nodes[0]
+	hash := make([]byte, 32)
 	unusable := n.keys["app"]
 	unusable.Usable = false
 	n.keys["new"] = unusable
 	raw := Payload{Kind: BIP340, Data: hash}
 	withPayload := func(p Payload) RequestParams { return RequestParams{Key: "app", Payload: p} }
 	data, _ := keyPathPSBT(1)
-	for name, test := range map[string]struct {
+
+	cases := map[string]struct {
 		params RequestParams
 		want   error
 	}{
@@ -235,13 +242,15 @@ func TestInvalidRequestChangesNothing(t *testing.T) {
 		"root, no tweak":  {withPayload(Payload{Kind: BIP340, Data: hash, MerkleRoot: hash}), ErrInvalid},
 		"PSBT with tweak": {withPayload(Payload{Kind: PSBT, Data: data, Taproot: true}), ErrInvalid},
 		"not a PSBT":      {withPayload(Payload{Kind: PSBT, Data: hash}), bitcoin.ErrPSBT},
-	} {
+	}
+	for name, test := range cases {
 		before := n.reactor.Usage(n)
 		_, fx, err := n.reactor.Request(n, test.params)
 		if !errors.Is(err, test.want) || len(fx.Persist)+len(fx.Send) > 0 || n.reactor.Usage(n) != before {
 			t.Errorf("%s: error %v and effects %+v, want %v and no change", name, err, fx, test.want)
 		}
 	}
+
 	outsider := c.nodes[2]
 	if _, _, err := outsider.reactor.Request(outsider, withPayload(raw)); !errors.Is(err, ErrNotMember) {
 		t.Errorf("request of a node outside the committee: error %v, want %v", err, ErrNotMember)

@@ -37,8 +37,11 @@ func (n *node) wantSignature(id module.Hash) {
 // receiveRequest delivers a request that a faulty proposer has made up, and returns its ID.
 func (n *node) receiveRequest(from *node, text string, change func(*Request)) module.Hash {
 	request := Request{
-		Proposer: from.id, Key: "app", PublicKey: appPublic.SerializeCompressed(), Payload: hashRequest(text).Payload,
-		Deadline: n.Date() + minute,
+		Proposer:  from.id,
+		Key:       "app",
+		PublicKey: appPublic.SerializeCompressed(),
+		Payload:   hashRequest(text).Payload,
+		Deadline:  n.Date() + minute,
 	}
 	if change != nil {
 		change(&request)
@@ -120,8 +123,10 @@ func TestFalseSignatureIsNotAResult(t *testing.T) {
 
 func TestOfferedSignaturesAreVerifiedOneAtATime(t *testing.T) {
 	c := newCluster(t, 4, 4)
-	n, jobs := c.nodes[0], 0
+	n := c.nodes[0]
+	jobs := 0
 	offer := message{typ: msgSignatures, id: n.propose(hashRequest("a")), signatures: [][]byte{make([]byte, 64)}}
+
 	for _, from := range c.nodes[1:] {
 		handled := n.reactor.Handle(n, module.Message{From: from.id, Body: codec.Write(offer.layout)})
 		advanced, _, _ := n.reactor.Advance(n)
@@ -201,7 +206,8 @@ func TestRequestsAreRepeatedOnlyAfterALoss(t *testing.T) {
 func TestRequestContinuesAcrossAHandover(t *testing.T) {
 	c := newCluster(t, 4, 5)
 	proposer, stays, refuses, departs, newcomer := c.nodes[0], c.nodes[1], c.nodes[2], c.nodes[3], c.nodes[4]
-	refuses.validator, departs.validator = hang, always(Refuse, "no")
+	refuses.validator = hang
+	departs.validator = always(Refuse, "no")
 	id := proposer.propose(hashRequest("a"))
 	c.run(minute)
 	proposer.wantState(id, Open)
@@ -244,7 +250,9 @@ func TestMemberWaitsForAKeyThatItLacks(t *testing.T) {
 	proposer, behind := c.nodes[0], c.nodes[1]
 	key := behind.keys["app"]
 	older, unusable := key, key
-	older.Public, unusable.Usable = append([]byte{key.Public[0] ^ 1}, key.Public[1:]...), false
+	older.Public = append([]byte{key.Public[0] ^ 1}, key.Public[1:]...)
+	unusable.Usable = false
+
 	wantWaiting := func(id module.Hash) {
 		t.Helper()
 		behind.settle()
@@ -254,6 +262,7 @@ func TestMemberWaitsForAKeyThatItLacks(t *testing.T) {
 			t.Fatalf("verdict = %+v after %d validations, want Later after none", got, len(behind.asked))
 		}
 	}
+
 	behind.keys["app"] = older
 	id := proposer.propose(hashRequest("a"))
 	wantWaiting(id)
@@ -261,6 +270,7 @@ func TestMemberWaitsForAKeyThatItLacks(t *testing.T) {
 	wantWaiting(id)
 	behind.keys["app"] = unusable
 	wantWaiting(id)
+
 	behind.keys["app"] = key
 	behind.settle()
 	c.run(3 * hop)
@@ -473,13 +483,17 @@ func TestFloodUsesOnlyItsProposersShare(t *testing.T) {
 // TestOnePSBTOfAProposerIsDecodedAtATime checks rule G6: a proposer cannot fill the driver's queue of jobs.
 func TestOnePSBTOfAProposerIsDecodedAtATime(t *testing.T) {
 	c := newCluster(t, 4, 4)
-	n, jobs := c.nodes[0], 0
+	n := c.nodes[0]
+	jobs := 0
 	data, _ := keyPathPSBT(1)
 	for serial := range uint64(6) {
 		from := c.nodes[1+serial%2]
 		m := message{typ: msgRequest, request: Request{
-			Key: "app", PublicKey: n.keys["app"].Public, Payload: Payload{Kind: PSBT, Data: data},
-			Deadline: n.Date() + minute, serial: serial,
+			Key:       "app",
+			PublicKey: n.keys["app"].Public,
+			Payload:   Payload{Kind: PSBT, Data: data},
+			Deadline:  n.Date() + minute,
+			serial:    serial,
 		}}
 		n.reactor.Handle(n, module.Message{From: from.id, Body: codec.Write(m.layout)})
 		fx, _, _ := n.reactor.Advance(n)
@@ -547,15 +561,18 @@ func TestCancelledRequestStaysCancelled(t *testing.T) {
 	setValidators(hang, c.nodes[2:]...)
 	id := proposer.propose(hashRequest("a"))
 	c.run(second)
+
 	away.disconnect()
 	proposer.cancel(id)
 	c.run(hop)
+
 	late.do(late.reactor.Verdict(late, late.hanging[0], Verdict{Vote: Approve}))
 	proposer.receiveMessage(late, message{typ: msgSignatures, id: id, signatures: [][]byte{signature}})
 	proposer.do(proposer.reactor.Signed(proposer, id, [][]byte{signature}))
 	proposer.restart()
 	away.reconnect()
 	c.run(hop)
+
 	if status := proposer.wantState(id, Cancelled); status.Result != nil {
 		t.Errorf("the cancelled request has result %x, want none", status.Result)
 	}
@@ -579,9 +596,11 @@ func TestCancelDoesNotUndoASignature(t *testing.T) {
 // content is an error.
 func TestIdempotencyKeySurvivesRestarts(t *testing.T) {
 	c := newCluster(t, 2, 2)
-	n, params := c.nodes[0], hashRequest("a")
+	n := c.nodes[0]
+	params := hashRequest("a")
 	params.IdempotencyKey = "order 17"
 	id := n.propose(params)
+
 	for _, want := range []State{Open, Signed} {
 		n.restart()
 		params.Deadline = n.Date() + hour
@@ -592,18 +611,21 @@ func TestIdempotencyKeySurvivesRestarts(t *testing.T) {
 		}
 		c.run(second)
 	}
-	for name, change := range map[string]func(*RequestParams){
+
+	changes := map[string]func(*RequestParams){
 		"key":     func(p *RequestParams) { p.Key = "other" },
 		"message": func(p *RequestParams) { p.Payload = hashRequest("b").Payload },
 		"tweak":   func(p *RequestParams) { p.Payload.Taproot = true },
 		"context": func(p *RequestParams) { p.Context = []byte("other") },
-	} {
+	}
+	for name, change := range changes {
 		other := params
 		change(&other)
 		if _, _, err := n.reactor.Request(n, other); !errors.Is(err, ErrIdempotency) {
 			t.Errorf("retry with another %s: error %v, want %v", name, err, ErrIdempotency)
 		}
 	}
+
 	if first, second := n.propose(hashRequest("a")), n.propose(hashRequest("a")); first == second {
 		t.Error("two requests without an idempotency key became one request")
 	}
@@ -613,16 +635,19 @@ func TestIdempotencyKeySurvivesRestarts(t *testing.T) {
 // the retention is over.
 func TestResultsAreKeptForTheWholeRetention(t *testing.T) {
 	c := newCluster(t, 2, 2)
-	n, params := c.nodes[0], hashRequest("a")
+	n := c.nodes[0]
+	params := hashRequest("a")
 	params.IdempotencyKey = "order 17"
 	id := n.propose(params)
 	c.run(4 * hop)
 	result := n.wantState(id, Signed).Result
+
 	n.restart()
 	c.run(Retention - 1)
 	if got := n.wantState(id, Signed).Result; !bytes.Equal(got, result) {
 		t.Errorf("result just before the end of the retention = %x, want %x", got, result)
 	}
+
 	c.run(1)
 	n.wantUnknown(id)
 	if len(n.disk) != 1 {
@@ -643,7 +668,8 @@ func TestListReturnsEachRequestOnce(t *testing.T) {
 	}
 	n.cancel(own[2])
 	foreign := c.nodes[1].propose(hashRequest("b"))
-	for _, test := range []struct {
+
+	cases := []struct {
 		query Query
 		want  []module.Hash
 	}{
@@ -651,7 +677,8 @@ func TestListReturnsEachRequestOnce(t *testing.T) {
 		{Query{PageSize: 1, Proposer: n.id}, own},
 		{Query{State: Cancelled}, own[2:3]},
 		{Query{Key: "other"}, nil},
-	} {
+	}
+	for _, test := range cases {
 		var got []module.Hash
 		for query, more := test.query, true; more; more = query.Cursor != 0 {
 			n.restart()

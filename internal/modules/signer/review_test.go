@@ -14,11 +14,14 @@ import (
 // TestApprovalEndsBeforeALongerRequest checks rule G21 for a machine that wakes up after the approval's deadline.
 func TestApprovalEndsBeforeALongerRequest(t *testing.T) {
 	c := newManualCluster(t)
-	n, brief := c.nodes[0], hashRequest("a")
-	brief.Approve, brief.Deadline = true, n.Date()+minute
+	n := c.nodes[0]
+	brief := hashRequest("a")
+	brief.Approve = true
+	brief.Deadline = n.Date() + minute
 	n.propose(brief)
 	c.nodes[1].propose(hashRequest("a"))
 	c.run(second)
+
 	for jump, want := range map[int64]int{0: 2, minute: 0} {
 		n.jump = jump
 		if got := len(n.reactor.Signing(n)); got != want {
@@ -29,10 +32,13 @@ func TestApprovalEndsBeforeALongerRequest(t *testing.T) {
 
 // TestLateVerdictDoesNotAnswerANewerValidation checks rule G17 for a validator that runs throughout a pause.
 func TestLateVerdictDoesNotAnswerANewerValidation(t *testing.T) {
-	n, serial := newCluster(t, 2, 2).nodes[0], uint64(0)
-	n.validator, n.cfg.PauseSerial = hang, func() uint64 { return serial }
+	n := newCluster(t, 2, 2).nodes[0]
+	serial := uint64(0)
+	n.validator = hang
+	n.cfg.PauseSerial = func() uint64 { return serial }
 	n.restart()
 	n.propose(hashRequest("a"))
+
 	serial += 2 // a pause and its end
 	n.settle()
 	for call, want := range []bool{false, true} {
@@ -55,6 +61,7 @@ func TestUnreadableRefusalStillRefuses(t *testing.T) {
 			return n.disk.Seek(from)
 		}
 		n.restart()
+
 		id := c.nodes[0].propose(hashRequest("a"))
 		c.run(second)
 		c.nodes[0].wantState(id, Refused)
@@ -64,9 +71,11 @@ func TestUnreadableRefusalStillRefuses(t *testing.T) {
 // TestPauseTakesBackEveryVote checks rule G17 with several open requests.
 func TestPauseTakesBackEveryVote(t *testing.T) {
 	c := newOnceCluster(t, 2)
-	proposer, n, serial := c.nodes[0], c.nodes[1], uint64(0)
+	proposer, n := c.nodes[0], c.nodes[1]
+	var serial uint64
 	n.cfg.PauseSerial = func() uint64 { return serial }
 	n.restart()
+
 	for _, reference := range []string{"1", "2", "3"} {
 		proposer.propose(order(reference, "a"))
 	}
@@ -77,6 +86,7 @@ func TestPauseTakesBackEveryVote(t *testing.T) {
 		open.ID = module.ProposalID(i + 1)
 		n.proposals = append(n.proposals, open)
 	}
+
 	n.validator = hang
 	for pauses, want := range [][]module.ProposalID{nil, {1, 2, 3}} {
 		serial = 2 * uint64(pauses) // each pause has ended
@@ -93,18 +103,24 @@ func TestProposerCountsVerdictsAtEverySize(t *testing.T) {
 	for n := 5; n <= 7; n++ {
 		for approvers := 3; approvers <= 5; approvers++ {
 			c := newOnceCluster(t, n)
-			proposer, isQuorum := c.nodes[0], 3*approvers >= 2*n
+			proposer := c.nodes[0]
+			isQuorum := 3*approvers >= 2*n
 			setValidators(hang, c.nodes[approvers:]...)
 			id := proposer.propose(order("1", "a"))
 			c.run(second)
 			if got := len(proposer.reactor.Proposing(proposer)) > 0; got != isQuorum {
 				t.Errorf("%d of %d approvals lead to a proposal = %t, want %t", approvers, n, got, isQuorum)
 			}
+
 			for _, other := range c.nodes[approvers:] {
 				other.do(other.reactor.Verdict(other, other.hanging[0], Verdict{Vote: Refuse}))
 			}
 			c.run(second)
-			proposer.wantState(id, map[bool]State{true: Open, false: Refused}[isQuorum])
+			want := Refused
+			if isQuorum {
+				want = Open
+			}
+			proposer.wantState(id, want)
 		}
 	}
 }
@@ -112,7 +128,8 @@ func TestProposerCountsVerdictsAtEverySize(t *testing.T) {
 // TestWithoutANetworkMembersRefuseAFaultyProposer checks rule G12 for a proposer that skips its own check.
 func TestWithoutANetworkMembersRefuseAFaultyProposer(t *testing.T) {
 	for kind, want := range map[Kind]State{BIP340: Signed, BIP322: Refused, PSBT: Refused} {
-		c, p := newCluster(t, 2, 2), hashRequest("a")
+		c := newCluster(t, 2, 2)
+		p := hashRequest("a")
 		faulty, honest := c.nodes[0], c.nodes[1]
 		honest.cfg.NoNetwork = true
 		honest.restart()
@@ -120,6 +137,7 @@ func TestWithoutANetworkMembersRefuseAFaultyProposer(t *testing.T) {
 		if kind == PSBT {
 			p.Payload.Data, _ = keyPathPSBT(1)
 		}
+
 		id := faulty.propose(p)
 		c.run(second)
 		verdict := verdictOf(faulty.wantState(id, want), honest)

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/frostfed/frostfed/internal/base/codec"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -23,7 +22,7 @@ type drillCase struct {
 	between string
 }
 
-// A drill is a request that needs both n and peer, and whose third member is away. The operator of n brakes.
+// A drill is a request that needs both n and peer, and whose third member is away. The operator of n stops it.
 type drill struct {
 	*cluster
 	drillCase
@@ -35,12 +34,15 @@ type drill struct {
 }
 
 func newDrill(t *testing.T, dc drillCase) *drill {
-	d, params := &drill{drillCase: dc}, hashRequest("a")
+	d := &drill{drillCase: dc}
+	params := hashRequest("a")
 	if dc.isOnce {
-		d.cluster, params.Reference = newOnceCluster(t, 3), "7"
+		d.cluster = newOnceCluster(t, 3)
+		params.Reference = "7"
 	} else {
 		d.cluster = newCluster(t, 3, 3)
 	}
+
 	n := d.nodes[0]
 	d.n = n
 	d.peer = d.nodes[1]
@@ -49,24 +51,32 @@ func newDrill(t *testing.T, dc drillCase) *drill {
 		d.proposer = n
 	}
 	d.nodes[2].disconnect()
+
 	n.cfg.HasValidator = !dc.isByHand
 	n.cfg.PauseOf = func(module.MemberID) (string, bool) { return "audit", d.isPaused }
 	n.cfg.PauseSerial = func() uint64 { return d.serial }
-	n.reactor.cfg, d.peer.validator = n.cfg, hang
+	n.reactor.cfg = n.cfg
+	d.peer.validator = hang
 	n.validator = func(v Validate) (Verdict, bool) { return Verdict{Vote: Approve}, v.ByOperator }
-	params.IdempotencyKey, params.Deadline = "first", startDate+DefaultLifetime
-	d.id, d.params = d.proposer.propose(params), params
+
+	params.IdempotencyKey = "first"
+	params.Deadline = startDate + DefaultLifetime
+	d.id = d.proposer.propose(params)
+	d.params = params
 	d.run(2 * hop)
+
 	if dc.isStanding {
-		params.Approve, params.Credential = true, "token"
+		params.Approve = true
+		params.Credential = "token"
 		if own := n.propose(params); own != d.id { // The others refuse it, and the approval stands.
 			for _, other := range d.nodes[1:] {
-				n.receive(other, codec.Write((&message{typ: msgVerdict, id: own, verdict: Verdict{Vote: Refuse}}).layout))
+				n.receiveMessage(other, message{typ: msgVerdict, id: own, verdict: Verdict{Vote: Refuse}})
 			}
 		}
 	} else if dc.stage != "asked" {
 		d.consent(nil)
 	}
+
 	switch dc.stage {
 	case "voting", "voted", "bound":
 		d.peer.approve(d.peer.hanging)
@@ -75,10 +85,11 @@ func newDrill(t *testing.T, dc drillCase) *drill {
 		if dc.stage == "bound" {
 			d.decide(n.proposals[0].Motion, n)
 		} else if n.reactor.Review(n, n.proposals[0].Motion) == nil && dc.stage == "voted" {
-			n.proposals[0].Yes, n.lastCommand = ids(n), d.now+1
+			n.proposals[0].Yes = ids(n)
+			n.lastCommand = d.now + 1
 		}
 	case "signed":
-		d.wantSigned("before any brake", true)
+		d.wantSigned("before any stop", true)
 	}
 	return d
 }
@@ -102,9 +113,11 @@ func (d *drill) step(name string) StopOutcome {
 	var status Status
 	var fx module.Effects
 	var err error
-	switch n := d.n; name {
+	n := d.n
+	switch name {
 	case "pause", "resume":
-		d.isPaused, d.serial = name == "pause", d.serial+1
+		d.isPaused = name == "pause"
+		d.serial++
 		status, err = n.reactor.Get(n, d.id)
 	case "revoke":
 		fx = n.reactor.Revoke("token")
@@ -116,10 +129,12 @@ func (d *drill) step(name string) StopOutcome {
 	if err != nil && !errors.Is(err, ErrUnknownRequest) {
 		d.Fatalf("%s: %v", name, err)
 	}
+
 	d.n.apply(fx)
 	if len(d.n.reactor.Signing(d.n)) > 0 {
 		d.Fatalf("the member still signs after the step %s", name)
 	}
+
 	switch d.between {
 	case "advance":
 		d.n.settle()
@@ -141,6 +156,7 @@ func (d *drill) advanceLog() {
 	if n.proposals == nil {
 		return
 	}
+
 	p := &n.proposals[0]
 	n.reactor.Desired(n)
 	if len(n.reactor.Retractions()) > 0 {
@@ -163,11 +179,13 @@ func (d *drill) wantSigned(when string, want bool) {
 	d.run(3 * hop)
 	d.advanceLog()
 	d.run(minute)
+
 	status := must.Get(d.proposer.reactor.Get(d.proposer, d.id))
 	_, isBound := d.n.cfg.Module.bindings.get(status.Key, "7")
 	if (status.State == Signed) != want || isBound != ((d.isOnce && want) || d.stage == "bound") {
 		d.Fatalf("%s: the request is %v, and bound: %v; want it signed: %v", when, status.State, isBound, want)
 	}
+
 	reason := verdictOf(status, d.n).Reason
 	isExplained := strings.Contains(reason, "audit") || strings.Contains(reason, "refused")
 	if d.isPaused && status.State == Open && !isExplained {
@@ -191,7 +209,8 @@ func (d *drill) wantedOutcome(steps []string) StopOutcome {
 }
 
 func (d *drill) check(steps []string) {
-	n, cursor := d.n, new(uint64)
+	n := d.n
+	cursor := new(uint64)
 	n.questions(cursor)
 	running := n.hanging
 	for i, step := range steps {
@@ -199,7 +218,9 @@ func (d *drill) check(steps []string) {
 			d.Errorf("the step %s reports %v, want %v", step, got, want)
 		}
 	}
-	isRejected, isCancelled := slices.Contains(steps, "reject"), slices.Contains(steps, "cancel")
+
+	isRejected := slices.Contains(steps, "reject")
+	isCancelled := slices.Contains(steps, "cancel")
 	isFinal := isRejected || isCancelled
 	if d.stage == "signed" {
 		return
@@ -210,6 +231,7 @@ func (d *drill) check(steps []string) {
 			d.Errorf("an approval during the pause: %v, want %v", err, ErrPaused)
 		}
 	}
+
 	if d.between != "nothing" {
 		d.wantSigned("after the steps", false)
 		isHeld := (d.isPaused || isRejected) && d.stage != "bound" && !isCancelled
@@ -217,14 +239,17 @@ func (d *drill) check(steps []string) {
 			d.Errorf("once the log has advanced, the status reports %v, want %v", got, InForce)
 		}
 	}
+
 	if d.isPaused {
 		d.step("resume")
 	}
 	if d.between == "restart" {
-		running, *cursor = nil, 0
+		running = nil
+		*cursor = 0
 	}
 	n.approve(running)
 	d.wantSigned("without new consent", !isFinal && d.stage == "bound")
+
 	switch {
 	case isCancelled:
 		d.consent(ErrUnknownRequest)
@@ -240,6 +265,7 @@ func (d *drill) check(steps []string) {
 	if list := n.reactor.Approvals(); len(list) > 0 {
 		d.Errorf("the approvals %v still stand", list)
 	}
+
 	d.run(DefaultLifetime)
 	d.wantSigned("after the deadline", !isFinal)
 	if isRejected {
@@ -257,6 +283,7 @@ func (d *drill) checkRetry() {
 	d.run(2 * hop)
 	d.consent(ErrAnswered)
 	d.wantSigned("after a retry", false)
+
 	d.n.give(rejected, AnswerParams{Verdict: Verdict{Vote: Approve}, Override: true}, nil)
 	d.consent(nil)
 	d.wantSigned("after an override", true)
@@ -285,26 +312,48 @@ func sequences(steps ...string) (all [][]string) {
 	return all
 }
 
-// TestEveryBrakeHolds checks rules G15, G17, G18, G20 and G21 where the model of consent does not reach: with a
-// binding, and after the signature. Only level long takes every cell.
-func TestEveryBrakeHolds(t *testing.T) {
-	stages := map[bool][]string{
-		false: {"signed"},
-		true:  {"asked", "approved", "voting", "voted", "bound", "signed"},
+// drillCases returns each combination of a way to approve, a role, a stage, and what follows each step.
+func drillCases() []drillCase {
+	waysToApprove := []drillCase{{}, {isByHand: true}, {isByHand: true, isStanding: true}}
+	stages := []drillCase{
+		{stage: "signed"},
+		{stage: "asked", isOnce: true},
+		{stage: "approved", isOnce: true},
+		{stage: "voting", isOnce: true},
+		{stage: "voted", isOnce: true},
+		{stage: "bound", isOnce: true},
+		{stage: "signed", isOnce: true},
 	}
-	cell, stride := 0, level.Pick(23, 3, 1)
-	for i := range 12 {
-		dc := drillCase{isOnce: i&1 != 0, isProposer: i&2 != 0, isByHand: i >= 4, isStanding: i >= 8}
-		for _, dc.stage = range stages[dc.isOnce] {
-			for _, dc.between = range []string{"advance", "restart", "nothing"} {
-				for _, steps := range dc.orders() {
-					cell++
-					if cell%stride != 0 || (dc.isStanding && dc.stage == "asked") {
-						continue
-					}
-					t.Run(fmt.Sprintf("%+v%v", dc, steps), func(t *testing.T) { newDrill(t, dc).check(steps) })
+
+	var cases []drillCase
+	for _, way := range waysToApprove {
+		for _, isProposer := range []bool{false, true} {
+			for _, dc := range stages {
+				for _, between := range []string{"advance", "restart", "nothing"} {
+					dc.isByHand = way.isByHand
+					dc.isStanding = way.isStanding
+					dc.isProposer = isProposer
+					dc.between = between
+					cases = append(cases, dc)
 				}
 			}
+		}
+	}
+	return cases
+}
+
+// TestEveryStopHolds checks rules G15, G17, G18, G20 and G21 where the model of consent does not reach: with a
+// binding, and after the signature. Only level long takes every cell.
+func TestEveryStopHolds(t *testing.T) {
+	stride := level.Pick(23, 3, 1)
+	cell := 0
+	for _, dc := range drillCases() {
+		for _, steps := range dc.orders() {
+			cell++
+			if cell%stride != 0 || (dc.isStanding && dc.stage == "asked") {
+				continue
+			}
+			t.Run(fmt.Sprintf("%+v%v", dc, steps), func(t *testing.T) { newDrill(t, dc).check(steps) })
 		}
 	}
 }

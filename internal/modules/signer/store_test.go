@@ -15,23 +15,34 @@ func TestFinishedRequestsUseNoMemoryAndNoQuota(t *testing.T) {
 	const count = maxPruned + 10
 	c := newCluster(t, 2, 2)
 	setValidators(always(Refuse, "no"), c.nodes...)
-	n, params := c.nodes[0], hashRequest("a")
+	n := c.nodes[0]
+	params := hashRequest("a")
 	params.Context = make([]byte, 2*MaxOpenBytes/count)
+
 	for i := range count {
 		params.IdempotencyKey = fmt.Sprint(i)
 		if status := n.wantState(n.propose(params), Refused); status.Context != nil || status.Payload.Data != nil {
 			t.Fatal("a refused request still shows content")
 		}
 	}
-	r, size := n.reactor, 0
+
+	r := n.reactor
+	size := 0
 	for _, value := range n.disk {
 		size += len(value)
 	}
 	held := len(r.byID) + len(r.open) + len(r.quotas) + len(r.keyQuotas) + len(r.store.byIdempotencyKey)
 	loaded := len(n.disk.Records())
-	if held != 0 || loaded != 1 || size > count<<10 {
-		t.Errorf("%d in memory, %d records to load, %d bytes; want 0, 1 and 1 KiB a request", held, loaded, size)
+	if held != 0 {
+		t.Errorf("%d items are in memory, want none", held)
 	}
+	if loaded != 1 {
+		t.Errorf("a start would load %d records, want 1", loaded)
+	}
+	if size > count<<10 {
+		t.Errorf("%d requests take %d bytes, want at most 1 KiB each", count, size)
+	}
+
 	c.run(Retention + second)
 	if len(n.disk) != 1 {
 		t.Errorf("%d records after the retention, want only the serial number", len(n.disk))
@@ -43,7 +54,8 @@ func TestFinishedRequestsUseNoMemoryAndNoQuota(t *testing.T) {
 func TestRetryAfterAnEnd(t *testing.T) {
 	for _, state := range []State{Expired, Refused, Cancelled} {
 		c := newCluster(t, 2, 2)
-		n, params := c.nodes[0], hashRequest("a")
+		n := c.nodes[0]
+		params := hashRequest("a")
 		params.IdempotencyKey = "order 17"
 		n.validator = hang
 		if state == Refused {
