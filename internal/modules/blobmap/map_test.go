@@ -51,7 +51,8 @@ func numbered(count int) *blobmap.Map[string] {
 
 func TestRestoredMapHasTheSameItemsAndBlobs(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	store, model := newBlobStore(), make(map[string]string)
+	store := newBlobStore()
+	model := make(map[string]string)
 	running, restored := newMap(), newMap()
 	for round := range 60 {
 		for range 100 {
@@ -70,15 +71,18 @@ func TestRestoredMapHasTheSameItemsAndBlobs(t *testing.T) {
 				restored.Set(key, value)
 			}
 		}
+
 		running.Store(store)
 		restored.Store(store)
 		if !slices.Equal(restored.Blobs(), running.Blobs()) {
 			t.Fatalf("round %d: the restored map has other blobs than the map that kept running", round)
 		}
+
 		restored.Restore(running.Blobs())
 		if err := restored.Load(store); err != nil {
 			t.Fatalf("round %d: Load: %v", round, err)
 		}
+
 		var keys []string
 		for key, value := range restored.All() {
 			if got, _ := running.Get(key); value != model[key] || got != value {
@@ -94,8 +98,10 @@ func TestRestoredMapHasTheSameItemsAndBlobs(t *testing.T) {
 }
 
 func TestChangeOfOneItemStoresOneSmallBlob(t *testing.T) {
-	m, store := numbered(20_000), newBlobStore()
+	m := numbered(20_000)
+	store := newBlobStore()
 	m.Store(store)
+
 	store.put = 0
 	m.Set("012345", "changed")
 	m.Store(store)
@@ -105,7 +111,8 @@ func TestChangeOfOneItemStoresOneSmallBlob(t *testing.T) {
 }
 
 func TestLoopMayDeleteAndAddItems(t *testing.T) {
-	m, store := numbered(3000), newBlobStore()
+	m := numbered(3000)
+	store := newBlobStore()
 	visited := 0
 	for key := range m.Prefix("00") {
 		visited++
@@ -135,12 +142,14 @@ func TestPrefixYieldsOnlyMatchingKeys(t *testing.T) {
 
 func FuzzLoad(f *testing.F) {
 	f.Fuzz(func(t *testing.T, blob []byte) {
-		m, store := newMap(), newBlobStore()
+		m := newMap()
+		store := newBlobStore()
 		blob = blob[:min(len(blob), 1<<10)]
 		m.Restore([]module.Hash{store.PutBlob(blob)})
 		if m.Load(store) != nil {
 			return
 		}
+
 		rebuilt := newMap()
 		for key, value := range m.All() {
 			rebuilt.Set(key, value)
@@ -153,13 +162,15 @@ func FuzzLoad(f *testing.F) {
 }
 
 func TestBadBlobsAreRefusedWithTheReason(t *testing.T) {
-	store, m := newBlobStore(), numbered(2)
+	store := newBlobStore()
+	m := numbered(2)
 	m.Store(store)
 	genuine := m.Blobs()[0]
 	load := func(blobs ...module.Hash) error {
 		m.Restore(blobs)
 		return m.Load(store)
 	}
+
 	refusal.Check(t, refusal.Table{
 		{"a missing blob", load(module.Hash{1}), "missing or malformed"},
 		{"a truncated blob", load(store.PutBlob(store.blobs[genuine][:150])), "missing or malformed"},

@@ -28,11 +28,16 @@ func (w *world) dust(m *member, count int) []*wire.TxOut {
 // outputs to the state without bound. A transition keeps its small state output.
 func TestExitIsNotExemptFromTheMinimum(t *testing.T) {
 	level.Need(t, level.CI)
-	w := newBonded(t, 2, func(p *bonds.Params) { p.Renewal, p.Delay, p.EntryFee = 100, 120, 800 })
+	w := newBonded(t, 2, func(p *bonds.Params) {
+		p.Renewal = 100
+		p.Delay = 120
+		p.EntryFee = 800
+	})
 	w.Unchecked = true
 	faulty := w.Members[1]
 	second := w.market.Pay(w.address(faulty).Script, w.params.Deposit())
 	w.mine(50)
+
 	for _, count := range []int{17_000, 17_000, 16_000} {
 		utxo := w.market.Fund(bitcoin.Sat(count) * 400)
 		w.mineTx(w.market.Spend([]wire.OutPoint{utxo.OutPoint}, w.dust(faulty, count)...))
@@ -40,6 +45,7 @@ func TestExitIsNotExemptFromTheMinimum(t *testing.T) {
 	if got := w.app().chain.MinValue(); got != 2*chainstate.DustLimit {
 		t.Fatalf("minimum after the flood = %v, want %v", got, 2*chainstate.DustLimit)
 	}
+
 	exit := w.market.Spend([]wire.OutPoint{second}, w.dust(faulty, 10)...)
 	w.mineTx(exit)
 	if _, isTracked := w.app().chain.Output(wire.OutPoint{Hash: exit.TxHash()}); isTracked {
@@ -71,7 +77,7 @@ func TestDustDoesNotInflateTheClaims(t *testing.T) {
 }
 
 // TestDepositOutlivesManyHandovers checks rule B1: while a deposit confirms, other nodes can join in any number of
-// switches, and each switch makes a new key.
+// handovers, and each handover makes a new key.
 func TestDepositOutlivesManyHandovers(t *testing.T) {
 	w := newBonded(t, 4)
 	applicant := w.Admit()
@@ -80,7 +86,7 @@ func TestDepositOutlivesManyHandovers(t *testing.T) {
 		w.Rotate()
 	}
 	w.mine(6)
-	w.wantStage(applicant, bonds.Deposited, "after four switches")
+	w.wantStage(applicant, bonds.Deposited, "after four handovers")
 	w.mine(6)
 	w.wantMember(applicant, true, "after its transition")
 }

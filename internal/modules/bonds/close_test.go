@@ -14,12 +14,13 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func (w *world) closeProposal(heir string) []byte {
 	w.t.Helper()
 	proposal, err := bonds.CloseProposal(bitcoin.Regtest, market.Address(heir))
-	w.must(err)
+	must.Do(w.t, err)
 	return proposal
 }
 
@@ -77,6 +78,7 @@ func TestClosingBeforeTheFirstTransition(t *testing.T) {
 	w.deposit(w.Members[0])
 	w.donate(30_000)
 	w.mine(6)
+
 	named := make(map[string]bitcoin.Sat)
 	for _, booked := range moduletest.Only[wallet.Booked](w.Events) {
 		named[booked.Entry.Reference] += booked.Entry.In
@@ -84,21 +86,25 @@ func TestClosingBeforeTheFirstTransition(t *testing.T) {
 	if named[w.Members[0].Card.Name] != w.params.Deposit() {
 		t.Errorf("the ledger's income by reference is %v, want the deposit under its owner's name", named)
 	}
+
 	w.MustDecide(bonds.Name, w.closeProposal("heir"))
 	w.wantRefunded(w.Members[0], w.params.Deposit())
 	if got := w.returnedTo("heir"); got != 30_000 {
 		t.Errorf("the heir has %v, want the donation", got)
 	}
 	w.wantClosed()
-	for name, proposal := range map[string][]byte{
+
+	proposals := map[string][]byte{
 		bonds.Name:      w.closeProposal("thief"),
 		membership.Name: membership.AdmitProposal(w.Committee().Number, w.NewNode().Card, "", 0),
-	} {
+	}
+	for name, proposal := range proposals {
 		err := w.Members[0].Check(name, module.Proposal, proposal)
 		if !errors.Is(err, bonds.ErrClosed) || errors.Is(err, module.ErrDecided) {
 			t.Errorf("proposal to %s after the closing: error %v, want %v", name, err, bonds.ErrClosed)
 		}
 	}
+
 	err := w.Members[0].Check(bonds.Name, module.Proposal, w.closeProposal("heir"))
 	if !errors.Is(err, module.ErrDecided) {
 		t.Errorf("the same closing again: error %v, want %v", err, module.ErrDecided)
@@ -113,7 +119,7 @@ func TestClosingRefusesTheAddressForDonations(t *testing.T) {
 	w.Rotate()
 	for _, address := range []string{old, w.app().bonds.Reserve().Address} {
 		proposal, err := bonds.CloseProposal(bitcoin.Regtest, address)
-		w.must(err)
+		must.Do(w.t, err)
 		if err := w.Members[0].Check(bonds.Name, module.Proposal, proposal); !errors.Is(err, bitcoin.ErrAddress) {
 			t.Errorf("closing to %s: error %v, want %v", address, err, bitcoin.ErrAddress)
 		}
@@ -149,6 +155,7 @@ func TestClosingWaitsOnlyForReturnsThatMatter(t *testing.T) {
 	w.market.SetFeeRate(bitcoin.PerVByte(200))
 	w.mine(1)
 	w.mine(6)
+
 	w.MustDecide(bonds.Name, w.closeProposal("heir"))
 	w.wantReturn(large, "no longer needed", "the fee falls")
 	if wait := w.wantWait(bonds.WaitClosing, true, "in a fee spike"); !strings.Contains(wait.Until, "the fee falls") {
@@ -157,6 +164,7 @@ func TestClosingWaitsOnlyForReturnsThatMatter(t *testing.T) {
 	if _, isDone := w.app().bonds.Closing(); isDone {
 		t.Error("the closing is done while a large deposit waits")
 	}
+
 	w.market.SetFeeRate(bitcoin.PerVByte(2))
 	w.mine(1)
 	w.wantRefunded(w.Members[0], 100_000)
@@ -172,7 +180,7 @@ func TestNoReturnPaysADepositAddress(t *testing.T) {
 	node := w.NewNode()
 	address := w.address(node)
 	card, err := node.Card.WithRefundAddress(node.Secrets, address.Address, func() [32]byte { return [32]byte{} })
-	w.must(err)
+	must.Do(w.t, err)
 	w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, card, "", 0))
 	w.Remove(node)
 	at := w.market.Pay(address.Script, amount)

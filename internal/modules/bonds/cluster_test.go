@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const (
@@ -72,7 +73,8 @@ func newWorld(t testing.TB, founders int, change ...func(*bonds.Params)) *world 
 		RefundAddress: func(name string) string { return market.Address("wallet of " + name) },
 	}
 	w.Cluster = moduletest.New(t, cfg, func(base *moduletest.Base) (*app, []module.Instance) {
-		a := &app{chain: chainstate.New(base.Keys, bitcoin.Regtest, chainstate.Params{BirthdayHash: genesis, GapLimit: 1})}
+		chainParams := chainstate.Params{BirthdayHash: genesis, GapLimit: 1}
+		a := &app{chain: chainstate.New(base.Keys, bitcoin.Regtest, chainParams)}
 		a.watcher = chainstate.NewReactor(a.chain, chainstate.ReactorConfig{Node: w.node, Poll: protocols.Never})
 		a.wallet = wallet.New(a.chain)
 		a.signer = wallet.NewReactor(a.wallet, wallet.ReactorConfig{
@@ -133,21 +135,14 @@ func (w *world) idle(blocks int) {
 func (w *world) mineTx(txs ...*wire.MsgTx) {
 	w.t.Helper()
 	_, err := w.market.MineBlock(market.Template{Txs: txs, IgnoreMempool: true})
-	w.must(err)
+	must.Do(w.t, err)
 	w.sync()
 }
 
 func (w *world) reorg(depth int, txs ...*wire.MsgTx) {
 	w.t.Helper()
-	w.must(w.market.Reorg(depth, txs...))
+	must.Do(w.t, w.market.Reorg(depth, txs...))
 	w.sync()
-}
-
-func (w *world) must(err error) {
-	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
 }
 
 // address returns a node's deposit address under the current key, whether it is offered or not.
@@ -155,7 +150,7 @@ func (w *world) address(m *member) bond.Output {
 	w.t.Helper()
 	key, _ := w.app().chain.CurrentKey()
 	address, err := w.app().bonds.Federation().DepositLock(key.PublicKey(), m.Card.Bond).Output()
-	w.must(err)
+	must.Do(w.t, err)
 	return address
 }
 
@@ -172,7 +167,7 @@ func (w *world) deposit(m *member) bond.Deposit {
 func (w *world) donate(value bitcoin.Sat) wire.OutPoint {
 	w.t.Helper()
 	script, err := bitcoin.ParseAddress(bitcoin.Regtest, w.app().bonds.Reserve().Address)
-	w.must(err)
+	must.Do(w.t, err)
 	return w.market.Pay(script, value)
 }
 
@@ -188,8 +183,8 @@ func (w *world) apply() (*member, bond.Deposit) {
 func (w *world) leave(m *member) {
 	w.t.Helper()
 	statement, err := m.Membership.LeaveStatement(m.ID)
-	w.must(err)
-	w.must(m.Submit(membership.Name, statement))
+	must.Do(w.t, err)
+	must.Do(w.t, m.Submit(membership.Name, statement))
 }
 
 // pending returns the only transaction in the mempool.
@@ -259,7 +254,7 @@ func (w *world) wantWait(reason string, want bool, when string) module.Wait {
 func (w *world) exit(m *member, claims []bond.UTXO, path bitcoin.Path) *wire.MsgTx {
 	w.t.Helper()
 	claims, err := bond.DecodeUTXOs(bond.EncodeUTXOs(claims))
-	w.must(err)
+	must.Do(w.t, err)
 	claims = slices.DeleteFunc(claims, func(u bond.UTXO) bool {
 		utxo, ok := w.market.TXO(u.OutPoint)
 		return !ok || utxo.SpentAt != 0 || u.Lock.Path != path
@@ -268,9 +263,9 @@ func (w *world) exit(m *member, claims []bond.UTXO, path bitcoin.Path) *wire.Msg
 		w.t.Fatalf("%v has %d unspent claims at %v, want 1", m, len(claims), path)
 	}
 	exit, err := bond.NewExit(claims[0], market.Script(m.String()), w.market.Fees().Clearing)
-	w.must(err)
+	must.Do(w.t, err)
 	tx, err := exit.Sign(&m.Secrets.Bond, [32]byte{})
-	w.must(err)
+	must.Do(w.t, err)
 	return tx
 }
 
@@ -311,13 +306,14 @@ func (w *world) verify(length int) []bond.Verified {
 	var proofs []*bond.Proof
 	for _, transition := range w.app().bonds.History() {
 		proof, err := transition.Prove(w.node)
-		w.must(err)
+		must.Do(w.t, err)
 		proof, err = bond.DecodeProof(proof.Bytes())
-		w.must(err)
+		must.Do(w.t, err)
 		proofs = append(proofs, proof)
 	}
+
 	federation, err := bonds.FederationOf(w.Charter)
-	w.must(err)
+	must.Do(w.t, err)
 	history, err := federation.Verify(proofs, func(height bitcoin.Height) (wire.BlockHeader, bool) {
 		if height > w.market.Height() {
 			return wire.BlockHeader{}, false

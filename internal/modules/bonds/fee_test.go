@@ -11,10 +11,16 @@ import (
 // TestShortSpikeCostsLittle checks rules W13, B9 and B13, with a fee reserve that could pay for the spike.
 func TestShortSpikeCostsLittle(t *testing.T) {
 	const transition = bonds.KindTransition
-	spiketest.Run(t, func(t testing.TB) (*world, spiketest.Federation[*app]) {
-		w := newBonded(t, 3, func(p *bonds.Params) { p.EntryFee, p.Delay, p.DepositDelay = 100_000, 120, 100 })
+	setUp := func(t testing.TB) (*world, spiketest.Federation[*app]) {
+		w := newBonded(t, 3, func(p *bonds.Params) {
+			p.EntryFee = 100_000
+			p.Delay = 120
+			p.DepositDelay = 100
+		})
 		return w, spiketest.Federation[*app]{Cluster: w.Cluster, Market: w.market, Wallet: w.app().wallet, Sync: w.sync}
-	}, []spiketest.Payment[*world]{
+	}
+
+	spiketest.Run(t, setUp, []spiketest.Payment[*world]{
 		{Kind: transition, Variant: "that renews", Size: 420, Prepare: func(w *world) func() {
 			w.idle(int(w.app().bonds.Reserve().RenewalHeight-w.market.Height()) - 2)
 			return func() { w.idle(2) }

@@ -100,28 +100,35 @@ func TestParamsMustLeaveTimeForRenewal(t *testing.T) {
 // TestRandomHistoriesVerify checks rules B7 and B12 on random sequences of joins, removals, fee bumps, kept
 // attempts, restarts and reorganisations. In the end every node is bonded or repaid, and nobody is repaid twice.
 func TestRandomHistoriesVerify(t *testing.T) {
-	seeds, moves := uint64(1), 12
-	if level.AtLeast(level.Long) {
-		seeds, moves = 8, 30
-	}
+	seeds := level.Pick[uint64](1, 1, 8)
+	moves := level.Pick(12, 12, 30)
 	for seed := range seeds {
 		random := rand.New(rand.NewPCG(seed, 1))
-		w := newBonded(t, 4, func(p *bonds.Params) { p.EntryFee, p.DepositDelay = 500_000, 2000 })
+		w := newBonded(t, 4, func(p *bonds.Params) {
+			p.EntryFee = 500_000
+			p.DepositDelay = 2000
+		})
 		w.Unchecked = seed > 0 || !level.AtLeast(level.Long)
+
 		var kept []*wire.MsgTx
 		base := w.market.Height()
 		for range moves {
 			kept = append(kept, w.market.Mempool()...)
 			w.act(random, kept, int(w.market.Height()-base))
 		}
+
 		for range 6 { // deposits can be reserved by a transition on a lost branch for 100 blocks
 			w.mine(25)
 			w.mine(6)
 		}
+
 		w.verify(len(w.app().bonds.History()))
 		for _, m := range w.Members {
-			isMember, isLocked, refund := w.Committee().Has(m.ID), w.status(m).Stage == bonds.Locked, w.refunded(m)
-			hasDeposit, want := w.hasUnspentClaim(m, bond.DepositPath), amount
+			isMember := w.Committee().Has(m.ID)
+			isLocked := w.status(m).Stage == bonds.Locked
+			refund := w.refunded(m)
+			hasDeposit := w.hasUnspentClaim(m, bond.DepositPath)
+			want := amount
 			if isMember || hasDeposit {
 				want = 0
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestFirstTransitionWaitsForAllFounders checks rules B1, B3, B7 and B11: deposits count from six confirmations, the
@@ -53,16 +54,22 @@ func TestFirstTransitionWaitsForAllFounders(t *testing.T) {
 // TestDepositIsCheckedAgainWithinAnEntry checks rule B1. Deposits are sorted out at the end of an entry, but blocks or
 // a leave can precede a transition in the same entry.
 func TestDepositIsCheckedAgainWithinAnEntry(t *testing.T) {
-	for name, test := range map[string]struct {
+	cases := map[string]struct {
 		blocks         int
 		leaves, isBond bool
-	}{"in time": {1, false, true}, "expired": {2, false, false}, "after a leave": {1, true, false}} {
+	}{
+		"in time":       {blocks: 1, isBond: true},
+		"expired":       {blocks: 2},
+		"after a leave": {blocks: 1, leaves: true},
+	}
+	for name, test := range cases {
 		w := newWorld(t, 2)
 		m := w.Members[0]
 		deposit := w.deposit(m)
 		w.mine(18)
 		w.deposit(w.Members[1])
 		w.mine(5)
+
 		m.Muted = true // stops the log
 		w.mine(test.blocks)
 		_, updates := m.App.watcher.Desired(m.Local(chainstate.Name))
@@ -73,11 +80,12 @@ func TestDepositIsCheckedAgainWithinAnEntry(t *testing.T) {
 			}
 			if test.leaves {
 				statement, err := m.Membership.LeaveStatement(m.ID)
-				w.must(err)
+				must.Do(w.t, err)
 				_ = m.Submit(membership.Name, statement)
 			}
 			_ = w.Observe(bonds.Name, make([]byte, 36)) // the first transition spends no state output
 		})
+
 		p, ok := m.App.wallet.ReservedBy(deposit.OutPoint)
 		if got := ok && len(p.Newest().Tx.TxOut) > 1; got != test.isBond { // a return has one output
 			t.Errorf("%s: the transition takes the deposit: %t, want %t", name, got, test.isBond)
@@ -128,7 +136,8 @@ func TestFounderThatNeverPaysIsRemovedOrReplaced(t *testing.T) {
 // TestSpareReplacesAFounderThatNeverPays checks rules B3 and M12: a call by hand counts like any replacement.
 func TestSpareReplacesAFounderThatNeverPays(t *testing.T) {
 	w := newWorld(t, 4)
-	miser, spare := w.Members[3], w.NewNode()
+	miser := w.Members[3]
+	spare := w.NewNode()
 	w.MustDecide(membership.Name, membership.SpareProposal(w.Committee().Number, spare.Card, 0))
 	for _, m := range append(w.Members[:3:3], spare) {
 		w.deposit(m)
@@ -270,15 +279,21 @@ func TestOnlyAMissingDepositTimesOut(t *testing.T) {
 // TestDepositIsFoundAgainAfterADeepReorganisation checks rule B1. Four treasury keys follow the key of a deposit before
 // a reorganisation moves that deposit to another block. The member must not have to pay twice.
 func TestDepositIsFoundAgainAfterADeepReorganisation(t *testing.T) {
-	w := newBonded(t, 4, func(p *bonds.Params) { p.Renewal, p.Delay, p.DepositDelay = 200, 300, 300 })
+	w := newBonded(t, 4, func(p *bonds.Params) {
+		p.Renewal = 200
+		p.Delay = 300
+		p.DepositDelay = 300
+	})
 	fork := w.market.Height()
 	newcomer, deposit := w.apply()
 	w.mine(6)
 	w.wantMember(newcomer, true, "after six confirmations")
+
 	for range 4 {
 		w.mine(6)
 		w.Rotate()
 	}
+
 	payment := w.market.Tx(deposit.OutPoint.Hash)
 	w.reorg(int(w.market.Height() - fork))
 	w.mineTx(payment)

@@ -17,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/sim/moduletest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A convicter is a module that convicts nodes, as package keys does for a bad dealing. Its statement is the
@@ -37,22 +38,22 @@ func (j convicter) Apply(env module.Env, from module.MemberID, statement []byte)
 
 func (w *world) convict(m *member, offence string) {
 	w.t.Helper()
-	w.must(w.Voters()[0].Submit("convicter", []byte(string(m.ID)+offence)))
+	must.Do(w.t, w.Voters()[0].Submit("convicter", []byte(string(m.ID)+offence)))
 }
 
-// TestLeaverIsRefundedAfterTheHandover checks rules B5 and B13: the refund waits for the switch and the new key, the
-// switch does not wait for Bitcoin, and the refund reaches the wallet of a leaver that is switched off.
+// TestLeaverIsRefundedAfterTheHandover checks rules B5 and B13: the refund waits for the handover and the new key, the
+// handover does not wait for Bitcoin, and the refund reaches the wallet of a leaver that is switched off.
 func TestLeaverIsRefundedAfterTheHandover(t *testing.T) {
 	w := newBonded(t, 5)
 	leaver := w.Members[4]
 	w.Holds = moduletest.Holds{Ceremonies: true, KeyProofs: true}
 	w.leave(leaver)
 	w.mine(6)
-	w.wantNoTransition("before the switch")
+	w.wantNoTransition("before the handover")
 	w.Holds.Ceremonies = false
 	w.Settle()
 	w.wantMember(leaver, false, "without a further block")
-	w.wantStage(leaver, bonds.RefundDue, "after the switch")
+	w.wantStage(leaver, bonds.RefundDue, "after the handover")
 	w.wantNoTransition("before the new key is usable")
 	w.wantWait(bonds.WaitTransition, true, "before the new key is usable")
 
@@ -242,10 +243,10 @@ func TestEveryMemberExitsWhenAllAreGone(t *testing.T) {
 		m.Stop()
 	}
 	_, err := w.market.MineBlock(market.Template{Txs: []*wire.MsgTx{hidden}, IgnoreMempool: true})
-	w.must(err)
+	must.Do(w.t, err)
 	w.market.Mine(59)
 	for i, m := range w.Members {
-		w.must(w.market.Submit(w.exit(m, saved[i], bond.BondPath)))
+		must.Do(w.t, w.market.Submit(w.exit(m, saved[i], bond.BondPath)))
 		w.market.Mine(1)
 		if got := w.market.Balance(market.Script(m.String())); got < amount-1000 {
 			t.Errorf("%v has withdrawn %v, want its bond of %v less a fee", m, got, amount)

@@ -23,7 +23,11 @@ func TestRandomLivesReturnEverything(t *testing.T) {
 }
 
 func liveAndClose(t *testing.T, r *rand.Rand) {
-	w := newWorld(t, 3, func(p *bonds.Params) { p.EntryFee, p.DepositDelay, p.Delay = 500_000, 120, 2000 })
+	w := newWorld(t, 3, func(p *bonds.Params) {
+		p.EntryFee = 500_000
+		p.DepositDelay = 120
+		p.Delay = 2000
+	})
 	w.Unchecked = true
 	offered := make(map[*member][][]byte)
 	deposits := make(map[wire.OutPoint]*member)
@@ -35,10 +39,12 @@ func liveAndClose(t *testing.T, r *rand.Rand) {
 			deposits[w.market.Pay(list[r.IntN(len(list))], value)] = m
 		}
 	}
+
 	for _, m := range w.Members {
 		pay(m, w.params.Deposit())
 	}
 	w.mine(6)
+
 	var kept []*wire.MsgTx
 	closeAt := r.IntN(45)
 	for move := range 45 {
@@ -46,7 +52,8 @@ func liveAndClose(t *testing.T, r *rand.Rand) {
 		if move == closeAt {
 			w.MustDecide(bonds.Name, w.closeProposal("heir"))
 		}
-		switch m := w.Members[r.IntN(len(w.Members))]; r.IntN(14) {
+		m := w.Members[r.IntN(len(w.Members))]
+		switch r.IntN(14) {
 		case 0:
 			if len(w.Members) < 6 && move < closeAt {
 				pay(w.Admit(), w.params.Deposit())
@@ -82,6 +89,7 @@ func liveAndClose(t *testing.T, r *rand.Rand) {
 			w.mine(1 + r.IntN(8))
 		}
 	}
+
 	w.market.SetFeeRate(bitcoin.PerVByte(1))
 	for range 14 {
 		w.mine(20)
@@ -92,6 +100,7 @@ func liveAndClose(t *testing.T, r *rand.Rand) {
 	if n := len(w.app().bonds.History()); n > 0 {
 		w.verify(n)
 	}
+
 	owed := make(map[*member]bitcoin.Sat)
 	for at, m := range deposits {
 		if txo, ok := w.market.TXO(at); ok {

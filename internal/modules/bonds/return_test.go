@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func (w *world) wantReturn(at wire.OutPoint, reason, until string) {
@@ -47,6 +48,7 @@ func TestShortAndDoubleDepositsAreShownAndReturned(t *testing.T) {
 	if address := w.status(eager).DepositAddress; address != "" {
 		t.Errorf("a node that has paid is told to pay to %s", address)
 	}
+
 	second := w.market.Pay(w.address(eager).Script, w.params.Deposit())
 	w.mine(1)
 	w.wantReturn(short, entryFee.String()+" short", "confirmations")
@@ -54,6 +56,7 @@ func TestShortAndDoubleDepositsAreShownAndReturned(t *testing.T) {
 	if wait := w.wantWait(bonds.WaitDeposit, true, "after a short deposit"); !strings.Contains(wait.Until, "short") {
 		t.Errorf("the wait ends when %q, which does not mention the short deposit", wait.Until)
 	}
+
 	w.deposit(stingy)
 	w.mine(6)
 	stingy.Restart()
@@ -63,6 +66,7 @@ func TestShortAndDoubleDepositsAreShownAndReturned(t *testing.T) {
 	if joined := w.verify(1)[0].Joined; len(joined) != 2 {
 		t.Errorf("the first transition bonds %v, want both founders", owners(joined))
 	}
+
 	extra := w.market.Pay(script, entryFee)
 	w.mine(1)
 	w.wantReturn(extra, "no longer needed", "confirmations") // "short" would ask a bonded member to pay more
@@ -141,9 +145,9 @@ func TestAdmissionNeedsARefundAddress(t *testing.T) {
 	secrets, aux := w.NewNode().Secrets, func() [32]byte { return [32]byte{} }
 	for _, address := range []string{"", "junk", "bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4"} {
 		card, err := membership.NewCard(secrets, "erin", 0, nil, aux)
-		w.must(err)
+		must.Do(w.t, err)
 		card, err = card.WithRefundAddress(secrets, address, aux)
-		w.must(err)
+		must.Do(w.t, err)
 		err = w.Members[0].Check(membership.Name, module.Proposal, membership.AdmitProposal(1, card, "", 0))
 		if !errors.Is(err, bonds.ErrRefundAddress) {
 			t.Errorf("admission with the refund address %q: error %v, want %v", address, err, bonds.ErrRefundAddress)

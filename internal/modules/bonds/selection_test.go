@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/bonds"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // choose decides a selection of the first founders and of newcomers.
@@ -31,18 +32,21 @@ func TestSelectedPayerWaitsForTheOther(t *testing.T) {
 	for _, end := range []string{"paid", "omitted leaves", "time-out", "cancelled", "payer leaves", "by hand"} {
 		t.Run(end, func(t *testing.T) {
 			w := newBonded(t, 5)
-			omitted, payer, other := w.Members[4], w.NewNode(), w.NewNode()
-			w.must(w.choose(4, payer, other))
+			omitted := w.Members[4]
+			payer := w.NewNode()
+			other := w.NewNode()
+			must.Do(w.t, w.choose(4, payer, other))
 			w.deposit(payer)
 			w.mineRounds(2)
 			w.wantStage(payer, bonds.Locked, "after twelve blocks")
 			w.wantMember(payer, false, "without the other newcomer")
+
 			seated, refunded := payer, omitted
 			switch end {
 			case "omitted leaves":
 				w.leave(omitted)
 				w.wantMember(omitted, false, "after its leave")
-				w.wantMember(payer, false, "after an unrelated switch")
+				w.wantMember(payer, false, "after an unrelated handover")
 				fallthrough
 			case "paid":
 				w.deposit(other)
@@ -55,9 +59,9 @@ func TestSelectedPayerWaitsForTheOther(t *testing.T) {
 				if w.choose(4, payer, other) == nil {
 					t.Fatal("the node that has timed out is selected again")
 				}
-				w.must(w.choose(4, payer))
+				must.Do(w.t, w.choose(4, payer))
 			case "cancelled":
-				w.must(w.choose(5))
+				must.Do(w.t, w.choose(5))
 				seated, refunded = omitted, payer
 			case "payer leaves":
 				w.leave(payer)
@@ -66,6 +70,7 @@ func TestSelectedPayerWaitsForTheOther(t *testing.T) {
 				w.Admit()
 				seated, refunded = omitted, payer
 			}
+
 			w.mineRounds(5)
 			w.wantMember(seated, true, "in the end")
 			w.wantMember(refunded, false, "in the end")
@@ -82,7 +87,7 @@ func TestSelectedPayerWaitsForTheOther(t *testing.T) {
 func TestClosingEndsASelection(t *testing.T) {
 	w := newBonded(t, 4)
 	payer := w.NewNode()
-	w.must(w.choose(4, payer, w.NewNode()))
+	must.Do(w.t, w.choose(4, payer, w.NewNode()))
 	w.deposit(payer)
 	w.mineRounds(2)
 	w.MustDecide(bonds.Name, w.closeProposal("reserve"))
@@ -95,14 +100,14 @@ func TestClosingEndsASelection(t *testing.T) {
 			t.Errorf("a list with %v: error %v, want ErrClosed", newcomer, err)
 		}
 	}
-	w.must(w.choose(4))
+	must.Do(w.t, w.choose(4))
 }
 
 // TestSelectionCannotReplaceAFounderThatNeverPays shows a limit of rules B3 and M10: the operators must remove it.
 func TestSelectionCannotReplaceAFounderThatNeverPays(t *testing.T) {
 	w := newWorld(t, 4)
 	newcomer := w.NewNode()
-	w.must(w.choose(3, newcomer))
+	must.Do(w.t, w.choose(3, newcomer))
 	for _, m := range append(w.Members[:3:3], newcomer) {
 		w.deposit(m)
 	}

@@ -28,15 +28,19 @@ func TestRenewalNeedsNoOperatorAndNoCeremony(t *testing.T) {
 	for _, m := range w.Members {
 		m.Pause("strike")
 	}
+
 	due := w.app().bonds.Reserve().RenewalHeight
 	w.mine(int(due - w.market.Height() - 1))
 	w.wantNoTransition("one block before the renewal")
+
 	w.node.Syncing = true
 	w.mine(1)
 	w.wantNoTransition("while the nodes are syncing")
+
 	w.node.Syncing = false
 	w.sync()
 	w.mine(6)
+
 	history := w.verify(2)
 	old, renewed := history[0], history[1]
 	if renewed.Height != old.Height+40 || renewed.Descriptor.Key != old.Descriptor.Key {
@@ -45,6 +49,7 @@ func TestRenewalNeedsNoOperatorAndNoCeremony(t *testing.T) {
 	if got, want := renewed.Descriptor, old.Descriptor.Renewal(); got.Hash() != want.Hash() {
 		t.Errorf("renewal = %+v, but an old recovery file expects %+v", got, want)
 	}
+
 	observation := w.History(bonds.Name)[len(w.History(bonds.Name))-1].Body
 	if err := w.Observe(bonds.Name, observation); !errors.Is(err, bonds.ErrStale) {
 		t.Errorf("the observation of the last transition again: error %v, want %v", err, bonds.ErrStale)
@@ -89,7 +94,8 @@ func TestReorganisationsRefundOnce(t *testing.T) {
 	w := newBonded(t, 5)
 	leaver := w.Members[4]
 	w.Rotate()
-	cheap, bumped := w.pending(), w.bump(3)
+	cheap := w.pending()
+	bumped := w.bump(3)
 	fork := w.market.Height()
 	w.mine(6)
 	w.leave(leaver)
@@ -167,11 +173,15 @@ func TestSecondFoundingWaitsForTheOperators(t *testing.T) {
 // TestDonationsFillTheFeeReserve checks rules B9 and B11: a transition waits while the reserve cannot pay, the status
 // gives an address, and an old address keeps working. Dust is left alone.
 func TestDonationsFillTheFeeReserve(t *testing.T) {
-	w := newBonded(t, 4, func(p *bonds.Params) { p.Renewal, p.Delay = 80, 120 })
+	w := newBonded(t, 4, func(p *bonds.Params) {
+		p.Renewal = 80
+		p.Delay = 120
+	})
 	w.wantWait(bonds.WaitReserve, false, "at 2 sat/vB")
 	w.market.SetFeeRate(bitcoin.PerVByte(40))
 	w.mine(1)
 	w.wantWait(bonds.WaitReserve, true, "at 40 sat/vB")
+
 	w.market.SetFeeRate(bitcoin.PerVByte(180))
 	w.mine(wallet.SpikeBlocks)
 	donation, dust := w.donate(500_000), w.donate(5_000)
@@ -182,10 +192,12 @@ func TestDonationsFillTheFeeReserve(t *testing.T) {
 	if address := w.app().bonds.Reserve().Address; !strings.Contains(wait.Until, address) {
 		t.Errorf("the wait ends when %q, which lacks the address %s", wait.Until, address)
 	}
+
 	w.mine(1)
 	if tx := w.pending(); !spends(tx, donation) || spends(tx, dust) {
 		t.Errorf("the transition spends the donation: %t, and the dust: %t", spends(tx, donation), spends(tx, dust))
 	}
+
 	w.mine(6)
 	w.wantWait(bonds.WaitReserve, false, "after the donation")
 	w.verify(2)

@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/sim/market"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // firstAddress returns the script of the first receiving address of the current key.
@@ -16,7 +17,7 @@ func (w *world) firstAddress() []byte {
 	w.t.Helper()
 	key, _ := w.app().chain.CurrentKey()
 	address, err := key.Derive(bitcoin.Path{Branch: bitcoin.Receive})
-	w.must(err)
+	must.Do(w.t, err)
 	return address.Script
 }
 
@@ -28,9 +29,9 @@ func (w *world) decidePayout(payee string, value bitcoin.Sat) {
 func (w *world) decideList(id string, payees ...bitcoin.Payee) {
 	w.t.Helper()
 	list, err := bitcoin.NewPayoutList(bitcoin.Regtest, id, payees)
-	w.must(err)
+	must.Do(w.t, err)
 	proposal, err := treasury.PayoutProposal(list, nil)
-	w.must(err)
+	must.Do(w.t, err)
 	w.MustDecide(treasury.Name, proposal)
 }
 
@@ -53,20 +54,25 @@ func TestPaymentsContinueDuringEveryChange(t *testing.T) {
 	if spends(w.pending(), income) {
 		t.Fatal("the transition spends a UTXO of the treasury")
 	}
+
 	w.Holds.Ceremonies = true
 	w.payOut("beside the transition", 10_000)
 	w.payOut("while the transition gets deeper", 10_000)
 	w.mine(4)
 	w.payOut("during the ceremony", 10_000)
-	w.Holds.Ceremonies, w.Holds.KeyProofs = false, true
+
+	w.Holds.Ceremonies = false
+	w.Holds.KeyProofs = true
 	w.payOut("before the new key is usable", 10_000)
 	w.wantMember(newcomer, true, "after the ceremony")
 	w.Holds.KeyProofs = false
 	w.payOut("beside the move to the new key", 10_000)
+
 	w.leave(w.Members[0])
 	w.payOut("after a departure", 10_000)
 	w.mine(4)
 	w.payOut("beside the refund", 10_000)
+
 	w.mine(5)
 	w.mine(1) // the return
 	w.wantStage(w.Members[0], bonds.Refunded, "in the end")
@@ -82,6 +88,7 @@ func TestFirstAddressOutlivesRenewalsAndReplacements(t *testing.T) {
 	if level.AtLeast(level.Long) {
 		replaced = w.Members[:4]
 	}
+
 	for _, founder := range replaced {
 		successor := w.NewNode()
 		w.MustDecide(membership.Name, membership.AdmitProposal(w.Committee().Number, successor.Card, founder.ID, 0))
@@ -94,6 +101,7 @@ func TestFirstAddressOutlivesRenewalsAndReplacements(t *testing.T) {
 		w.mine(34)
 		w.mine(6) // a renewal
 	}
+
 	w.market.Pay(first, 10_000_000)
 	w.mine(6)
 	w.payOut("from the first address", 9_000_000)

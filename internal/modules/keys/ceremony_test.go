@@ -30,7 +30,8 @@ func TestFoundersMakeTheFirstTreasuryKey(t *testing.T) {
 	for _, n := range sizes {
 		c := found(t, n)
 		key, ok := c.witness().state.Treasury()
-		if !ok || key.Name != "treasury/1" || key.Kind != Treasury || key.Suite != Bitcoin || key.Committee != 1 {
+		isBitcoinTreasury := key.Kind == Treasury && key.Suite == Bitcoin
+		if !ok || !isBitcoinTreasury || key.Name != "treasury/1" || key.Committee != 1 {
 			t.Fatalf("%d founders: Treasury = %+v, %t, want the Bitcoin key treasury/1 of committee 1", n, key, ok)
 		}
 		c.mustSign(key)
@@ -206,14 +207,16 @@ func TestCeremoniesSurviveCrashes(t *testing.T) {
 	seeds := level.Pick[uint64](1, 2, 50)
 	for seed := range seeds {
 		c := newCluster(t, 4, seed)
-		crashes, isDown := 0, false
+		crashes := 0
+		isDown := false
 		c.Crash = func(i int, e module.Effects) int {
 			concernsKeys := func(e protocols.Envelope) bool { return string(e.Body[:1]) == ofKeys }
 			isBusy := slices.ContainsFunc(e.Send, concernsKeys) || len(e.Work) > 0
 			if crashes == 0 || isDown || !isBusy || c.Rand.IntN(8) > 0 {
 				return -1
 			}
-			crashes, isDown = crashes-1, true
+			crashes--
+			isDown = true
 			c.After(0, -1, func() { c.stop(i) })
 			c.After(protocols.Time(100+c.Rand.IntN(200)), -1, func() {
 				c.start(i)
@@ -221,6 +224,7 @@ func TestCeremoniesSurviveCrashes(t *testing.T) {
 			})
 			return c.Rand.IntN(len(e.Send) + 2)
 		}
+
 		survive := func(name string) Key {
 			crashes = 6
 			c.waitUsable(name)
@@ -231,11 +235,13 @@ func TestCeremoniesSurviveCrashes(t *testing.T) {
 			c.Run(second)
 			return c.waitUsable(name)
 		}
+
 		c.startAll()
 		key := survive("treasury/1")
 		c.start(c.addNode())
 		c.admit(4, "")
 		survive("treasury/2")
+
 		c.mustSign(key)
 		for i, n := range c.Nodes {
 			for name := range n.Disk {
@@ -251,9 +257,9 @@ func TestCeremoniesSurviveCrashes(t *testing.T) {
 func TestNewKeyIsUsableOnlyAfterItHasSigned(t *testing.T) {
 	s := newStage(t)
 	s.complete()
-	s.wantIgnored("the key proof before the switch", 0, s.keyProof.encode())
+	s.wantIgnored("the key proof before the handover", 0, s.keyProof.encode())
 	if key, ok := s.state.Key("treasury/2"); ok {
-		t.Fatalf("key before the switch = %+v, want none", key)
+		t.Fatalf("key before the handover = %+v, want none", key)
 	}
 	s.handOver()
 
@@ -277,7 +283,7 @@ func TestNewKeyIsUsableOnlyAfterItHasSigned(t *testing.T) {
 	s.wantIgnored("a false proof for a usable key", 0, forged.encode())
 }
 
-// TestSignerKeyNeedsItsProofToo checks rule K6, also across a switch.
+// TestSignerKeyNeedsItsProofToo checks rule K6, also across a handover.
 func TestSignerKeyNeedsItsProofToo(t *testing.T) {
 	c := found(t, 2)
 	c.muteSigning = true
@@ -289,7 +295,7 @@ func TestSignerKeyNeedsItsProofToo(t *testing.T) {
 	c.witness().wantWait(WaitKeyProof)
 
 	c.decide(membership.Name, membership.RotateProposal(c.witness().replica.Committee().Number))
-	c.waitFor(timeLimit, "the switch", func(n *node) bool { return n.replica.Committee().Number == 2 })
+	c.waitFor(timeLimit, "the handover", func(n *node) bool { return n.replica.Committee().Number == 2 })
 	c.muteSigning = false
 	c.waitUsable("ssh")
 }
@@ -400,6 +406,6 @@ func TestUpgradeRestartsAnIncompleteCeremony(t *testing.T) {
 	s.state.Upgrade(s)
 	s.handOver()
 	if _, ok := s.state.Key("treasury/2"); !ok {
-		t.Error("an upgrade just before the switch has lost the fresh key")
+		t.Error("an upgrade just before the handover has lost the fresh key")
 	}
 }

@@ -281,7 +281,8 @@ func (c *cluster) admit(i int, replaces module.MemberID) {
 // join starts a new node, admits it, and waits for the committee that has it.
 func (c *cluster) join(replaces module.MemberID) {
 	c.Helper()
-	i, next := c.addNode(), c.witness().replica.Committee().Number+1
+	i := c.addNode()
+	next := c.witness().replica.Committee().Number + 1
 	c.start(i)
 	c.admit(i, replaces)
 	c.waitUsable(fmt.Sprint(TreasuryPrefix, next))
@@ -321,8 +322,12 @@ func (c *cluster) signWith(public, message []byte, signers []*node) (signature [
 	for _, n := range signers {
 		committee := n.replica.Committee()
 		machine, err := sign.New(sign.Config{
-			Self: n.id, Members: committee.Members, Committee: committee.ID, Sign: n.sign, Verify: drivetest.Verify,
-			Rand: rand.NewChaCha8(module.Sum("test nonces", fmt.Append(nil, c.Rand.Uint64()))),
+			Self:      n.id,
+			Members:   committee.Members,
+			Committee: committee.ID,
+			Sign:      n.sign,
+			Verify:    drivetest.Verify,
+			Rand:      rand.NewChaCha8(module.Sum("test nonces", fmt.Append(nil, c.Rand.Uint64()))),
 		})
 		key, ok := n.reactor.Share(public)
 		if err != nil || !ok {
@@ -335,6 +340,7 @@ func (c *cluster) signWith(public, message []byte, signers []*node) (signature [
 		items := []sign.Item{{Message: message}}
 		steps = append(steps, step{n.id, machine.Approve(0, [32]byte{1}, key.ID, items, signers[0].id)})
 	}
+
 	for ; len(steps) > 0; steps = steps[1:] {
 		from, effects := steps[0].from, steps[0].effects
 		for _, event := range effects.Out {
@@ -383,8 +389,10 @@ func (c *cluster) wantThreshold(key Key, holders []*node) {
 	for _, holder := range holders {
 		held, _ := holder.reactor.Share(key.Public)
 		shares[slices.Index(held.Participants, holder.id)] = held.Share.(sign.BitcoinShare).SecShare
-		secrets, n = append(secrets, interpolate(shares)), len(held.Participants)
+		secrets = append(secrets, interpolate(shares))
+		n = len(held.Participants)
 	}
+
 	genuine := secrets[len(secrets)-1] // The holders have just signed.
 	for i, secret := range secrets {
 		k := i + 1
@@ -560,11 +568,13 @@ func (n *node) Tick(now protocols.Time) module.Effects {
 	if !n.replica.UpToDate() {
 		return out
 	}
+
 	if n.index == 1 { // One node keeps dropping its caches, so that nothing outside the snapshot can matter.
 		if err := n.state.Restore(n.state.Snapshot()); err != nil {
 			n.cluster.Fatalf("Restore(Snapshot()): %v", err)
 		}
 	}
+
 	advance := func(prefix, name string, service module.Service) {
 		effects, changed, deadline := service.Advance(n.local(name))
 		out.Append(prefixed(prefix, effects))
@@ -575,6 +585,7 @@ func (n *node) Tick(now protocols.Time) module.Effects {
 	}
 	advance(ofKeys, Name, n.reactor)
 	advance(ofMembership, membership.Name, n.watchdog)
+
 	if err := n.reactor.failure(); err != nil && !n.isFaulty {
 		n.cluster.Fatalf("node %d has failed: %v", n.index, err)
 	}

@@ -23,6 +23,7 @@ func playCeremony(tb testing.TB) (moves []move) {
 		s.want("a move of the script", s.play(m), nil)
 		moves = append(moves, m)
 	}
+
 	play(move{from: 3, body: s.badDealing(0, 3, 4).encode()})
 	for index := range 2 {
 		for dealer := range 3 {
@@ -36,6 +37,7 @@ func playCeremony(tb testing.TB) (moves []move) {
 			play(move{from: receiver, body: s.ack(index, receiver).encode()})
 		}
 	}
+
 	play(move{body: s.keyRecords[3].encode()})
 	play(move{kind: module.Proposal, body: NewKeyProposal("bridge", Bitcoin, Options{})})
 	play(move{})
@@ -67,11 +69,14 @@ func FuzzModule(f *testing.F) {
 		inOrder = append(inOrder, byte(i), 0, 0)
 	}
 	f.Add(inOrder, []byte("arbitrary"))
+
 	f.Fuzz(func(t *testing.T, program, arbitrary []byte) {
 		s := newStage(t)
 		for program = program[:min(len(program), 3*64)]; len(program) >= 3; program = program[3:] {
-			m, argument := moves[int(program[0])%len(moves)], int(program[2])
-			switch change := program[1] % 8; {
+			m := moves[int(program[0])%len(moves)]
+			argument := int(program[2])
+			change := program[1] % 8
+			switch {
 			case change == 1:
 				m.from = argument % len(s.members)
 			case change == 2:
@@ -140,9 +145,12 @@ func FuzzReactor(f *testing.F) {
 	f.Add("3/v/corrupt", []byte{1}, codec.Write((&message{ceremony: 3, body: []byte{1, 1, 'x'}}).layout))
 	f.Fuzz(func(t *testing.T, key string, value, body []byte) {
 		s := newStage(t)
-		local, self, sender := stageLocal{s}, s.members[0], s.members[4].id
+		local := stageLocal{s}
+		self := s.members[0]
+		sender := s.members[4].id
 		r := NewReactor(s.state, ReactorConfig{HostSecret: self.secrets.Host.Secret, Sign: self.sign})
 		_ = r.Start([]protocols.Record{{Key: key, Value: value}}) // A refused record must not matter either.
+
 		r.Advance(local)
 		for _, fault := range r.Handle(local, module.Message{From: sender, Body: body}).Faults {
 			if fault.Culprit != sender {

@@ -13,7 +13,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/module"
 )
 
-// steadyStage returns a stage after the switch, with the keys treasury/1, ssh and treasury/2. The last is not usable.
+// steadyStage returns a stage after the handover, with the keys treasury/1, ssh and treasury/2. The last is not usable.
 func steadyStage(tb testing.TB) *stage {
 	s := newStage(tb)
 	s.complete()
@@ -64,14 +64,19 @@ func TestAllKeysOfASeriesSignOnceOrNone(t *testing.T) {
 		"pay": true, "pay/2": true, "pay/02": true, "pay/1/2": true,
 		"pay2": false, "pay/": false, "pay/v2": false, "pay/eu/1": false,
 	}
+	once := Options{Once: true}
+	pairs := []struct{ first, second Options }{{}, {first: once}, {second: once}, {first: once, second: once}}
+
 	for _, fate := range []string{"queued", "live", "retired"} {
-		for i := range 4 {
-			first, second := Key{Name: "pay/1", Kind: Signer, Options: Options{Once: i&1 != 0}}, Options{Once: i&2 != 0}
+		for _, pair := range pairs {
+			first := Key{Name: "pay/1", Kind: Signer, Options: pair.first}
+			second := pair.second
 			m := New(nil, nil)
 			m.keys = []Key{first}
 			switch fate {
 			case "queued":
-				m.keys, m.queue = nil, []Order{first.order()}
+				m.keys = nil
+				m.queue = []Order{first.order()}
 			case "retired":
 				m.retire(0)
 				m.retired = nil // as after MaxKeys further retirements
@@ -80,6 +85,7 @@ func TestAllKeysOfASeriesSignOnceOrNone(t *testing.T) {
 				}
 			}
 			m.queue = slices.Insert(m.queue, 0, Order{Name: "another"})
+
 			for name, isInSeries := range inSeries {
 				err := m.checkNewKey(Proposal{Name: name, Options: second})
 				want := isInSeries && first.Options != second

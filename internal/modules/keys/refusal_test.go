@@ -21,16 +21,19 @@ func TestRefusalsGiveTheirReason(t *testing.T) {
 		damaged.blobs[key.Record] = blob
 		return refusal.Of(RecoveryData(damaged, key))
 	}
+	withoutData := record{keys: genuine.keys, generation: genuine.generation}
 	r := NewReactor(s.state, ReactorConfig{})
+
 	refusal.Check(t, refusal.Table{
 		{"a complaint about its author", s.apply(0, complaint.encode()), ErrMalformed.Error()},
 		{"a stranger's acknowledgement", s.state.Apply(s, "stranger", ack.encode()), ErrSender.Error()},
 		{"an acknowledgement without a ceremony", idle.apply(0, ack.encode()), ErrStale.Error()},
 		{"a truncated record", stored(genuine.encode()[:40]), errRecord.Error()},
 		{"a record without keys", stored(record{}.encode()), errRecord.Error()},
-		{"a record without data", stored(record{genuine.keys, genuine.generation, nil}.encode()), errRecord.Error()},
+		{"a record without data", stored(withoutData.encode()), errRecord.Error()},
 		{"a padded number on disk", r.Start([]protocols.Record{{Key: "03/v/x"}}), "unknown record"},
 	})
+
 	if !s.state.IsGuest(s.state.running.participants[0].ID) || s.state.IsGuest("stranger") {
 		t.Error("the guests are not the participants of the ceremony")
 	}

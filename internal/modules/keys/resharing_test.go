@@ -121,9 +121,13 @@ func TestOnlyTheFirstValidDealingsOfMembersCount(t *testing.T) {
 	stolen := s.members[2].signDealing(params, good)
 	s.want("a stolen dealing, signed anew", s.apply(2, stolen.encode()), module.ErrForged)
 
-	unsigned, otherSession, otherCeremony, noSession := good, good, good, good
+	unsigned := good
+	otherSession := good
+	otherCeremony := good
+	noSession := good
 	unsigned.signature[0] ^= 1
-	otherSession.session, noSession.session = 1, 2
+	otherSession.session = 1
+	noSession.session = 2
 	otherCeremony.ceremony--
 	s.want("a dealing without its signature", s.apply(1, unsigned.encode()), module.ErrForged)
 	s.want("a dealing for another session", s.apply(1, otherSession.encode()), module.ErrForged)
@@ -153,7 +157,7 @@ func TestTranscriptIsDecidedOnceForItsDealings(t *testing.T) {
 	s.want("the transcript again", s.observe(observation), ErrStale)
 }
 
-// TestDealerThatCheatsAnOfflineMemberIsConvicted checks rules K4 and K5: the switch waits for the victim, which
+// TestDealerThatCheatsAnOfflineMemberIsConvicted checks rules K4 and K5: the handover waits for the victim, which
 // complains when it returns. The ceremony then completes with another dealing, and the cheat is removed.
 func TestDealerThatCheatsAnOfflineMemberIsConvicted(t *testing.T) {
 	const cheat, victim = 0, 3
@@ -169,6 +173,7 @@ func TestDealerThatCheatsAnOfflineMemberIsConvicted(t *testing.T) {
 	c.waitFor(timeLimit, "the key record", func(n *node) bool {
 		return n.state.running != nil && n.state.running.record != none
 	})
+
 	c.stop(victim)
 	c.members[victim].tamper = nil
 	c.setTamper(1, nil)
@@ -183,6 +188,7 @@ func TestDealerThatCheatsAnOfflineMemberIsConvicted(t *testing.T) {
 		}
 		return statements
 	})
+
 	c.waitOwing(victim)
 	c.witness().wantWait(WaitAcks, victim)
 	c.wantMembers(0, 1, 2, 3)
@@ -252,7 +258,7 @@ func TestConvictionLastsUntilTheHandover(t *testing.T) {
 	s.complete()
 	s.handOver()
 	if len(s.state.convicted) != 0 {
-		t.Errorf("convicted after the switch = %q, want nobody", s.state.convicted)
+		t.Errorf("convicted after the handover = %q, want nobody", s.state.convicted)
 	}
 }
 

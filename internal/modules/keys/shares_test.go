@@ -53,6 +53,7 @@ func TestNoSecretLeavesTheReactor(t *testing.T) {
 			public = fmt.Appendf(public, "%s", event)
 		}
 	}
+
 	var secrets [][]byte
 	collect := func(key Key) {
 		for _, n := range c.running() {
@@ -66,10 +67,12 @@ func TestNoSecretLeavesTheReactor(t *testing.T) {
 			t.Fatal("the test does not even see the public key")
 		}
 	}
+
 	c.startAll()
 	collect(c.waitUsable("treasury/1"))
 	c.decide(membership.Name, membership.RotateProposal(c.witness().replica.Committee().Number))
 	collect(c.waitUsable("treasury/2"))
+
 	for i, secret := range secrets {
 		if bytes.Contains(public, secret) {
 			t.Errorf("secret %d of %d has left its reactor", i, len(secrets))
@@ -77,7 +80,7 @@ func TestNoSecretLeavesTheReactor(t *testing.T) {
 	}
 }
 
-// TestShareIsAFreshCopyForTheCurrentCommittee checks rule K9: the caller may wipe a share, and a switch changes it.
+// TestShareIsAFreshCopyForTheCurrentCommittee checks rule K9: the caller may wipe a share, and a handover changes it.
 func TestShareIsAFreshCopyForTheCurrentCommittee(t *testing.T) {
 	c := found(t, 2)
 	bitcoinKey, _ := c.witness().state.Treasury()
@@ -94,7 +97,7 @@ func TestShareIsAFreshCopyForTheCurrentCommittee(t *testing.T) {
 	c.decide(membership.Name, membership.RotateProposal(c.witness().replica.Committee().Number))
 	c.waitUsable("treasury/2")
 	if after, _ := c.witness().reactor.Share(bitcoinKey.Public); after.ID == bitcoinShare.ID {
-		t.Errorf("ID of a share after a switch = %x, want a new one", after.ID)
+		t.Errorf("ID of a share after a handover = %x, want a new one", after.ID)
 	}
 }
 

@@ -67,13 +67,16 @@ func recordScript(tb testing.TB) *script {
 	for _, m := range c.members {
 		m.tamper = listen
 	}
+
 	c.startAll()
 	c.waitUsable("treasury/1")
 	c.newKey("ssh", rfc9591.Ed25519)
 	c.admit(c.addNode(), "")
 
 	n := c.witness()
-	s.members, s.committee, s.snapshot = c.members, n.replica.Committee(), n.state.Snapshot()
+	s.members = c.members
+	s.committee = n.replica.Committee()
+	s.snapshot = n.state.Snapshot()
 	s.change, _ = n.roster.Reconfiguration()
 	for _, hash := range n.state.Blobs() {
 		s.blobs[hash] = n.local(Name).Blob(hash)
@@ -133,7 +136,8 @@ func (s *stage) Convict(_ module.Env, id module.MemberID, _ string) {
 // unchangedByError runs an operation, and fails the test if it returns an error but had an effect.
 func (s *stage) unchangedByError(operation func() error) error {
 	s.Helper()
-	before, events := s.state.Snapshot(), len(s.events)
+	before := s.state.Snapshot()
+	events := len(s.events)
 	err := operation()
 	if err != nil && (!bytes.Equal(s.state.Snapshot(), before) || len(s.events) != events) {
 		s.Fatalf("an operation changed the state or emitted an event, and returned the error %q", err)
@@ -242,8 +246,11 @@ func (s *stage) respond(index, receiver int) response {
 func (s *stage) ack(index, receiver int) statement {
 	session, _ := s.session(index)
 	return statement{
-		op: opAck, ceremony: s.state.running.number, session: index,
-		subject: session.transcript, signature: *s.respond(index, receiver).ack,
+		op:        opAck,
+		ceremony:  s.state.running.number,
+		session:   index,
+		subject:   session.transcript,
+		signature: *s.respond(index, receiver).ack,
 	}
 }
 
@@ -289,7 +296,9 @@ func (m *member) spoil(params *reshare.Session, st statement, dealer, victim int
 	body[len(body)-32*(len(params.Receivers())-victim)+16] ^= 1
 
 	// The proof of knowledge is a BIP 340 signature by the encryption nonce, under tags of its own.
-	hostSecret, id, hash := m.secrets.Host.Secret(), params.ID(), sha256.Sum256(body)
+	hostSecret := m.secrets.Host.Secret()
+	id := params.ID()
+	hash := sha256.Sum256(body)
 	seed := memberkey.Hash("frostfed/v1/reshare seed", hostSecret[:], id[:])
 	secret, public := evenKey(memberkey.Hash("frostfed/v1/reshare nonce", seed[:]))
 	k, r := evenKey(hash)

@@ -156,12 +156,15 @@ func (w *world) wantDecided(r *moduletest.Proposal) {
 func TestEachLimitRefusesWhatExceedsIt(t *testing.T) {
 	alice, bob := market.Script("alice"), market.Script("bob")
 	spend := policy.Spend{
-		Kind: "refund", Fee: 10,
+		Kind:   "refund",
+		Fee:    10,
 		Payees: []bitcoin.Payee{{Script: alice, Amount: 60}, {Script: bob, Amount: 70}, {Script: alice, Amount: 40}},
 	}
-	payday, rest := spend, policy.Spend{Rest: bob}
+	payday := spend
+	rest := policy.Spend{Rest: bob}
 	payday.Kind = policy.KindPayday
-	for _, c := range []struct {
+
+	cases := []struct {
 		limits policy.Limits
 		spend  policy.Spend
 		want   error
@@ -179,7 +182,8 @@ func TestEachLimitRefusesWhatExceedsIt(t *testing.T) {
 		{policy.Limits{Payee: bitcoin.MaxMoney}, rest, policy.ErrPayeeLimit},
 		{policy.Limits{Spend: bitcoin.MaxMoney}, rest, policy.ErrSpendLimit},
 		{policy.Limits{Daily: bitcoin.MaxMoney}, rest, policy.ErrDailyLimit},
-	} {
+	}
+	for _, c := range cases {
 		reactor := policy.NewReactor(policy.ReactorConfig{Network: bitcoin.Regtest, Limits: c.limits})
 		if err := reactor.Check(c.spend); !errors.Is(err, c.want) {
 			t.Errorf("limits %+v: Check(%+v) = %v, want %v", c.limits, c.spend, err, c.want)
@@ -287,9 +291,11 @@ func TestSimultaneousSpendsShareTheDailyLimit(t *testing.T) {
 // TestOpenVotesCountAfterALostDisk checks rule V3: the member reads its open votes, also its operator's, from the log.
 func TestOpenVotesCountAfterALostDisk(t *testing.T) {
 	w := newWorld(t, policy.Limits{Daily: 1000}, nil)
-	m, first := w.Members[0], w.open("a", 700)
+	m := w.Members[0]
+	first := w.open("a", 700)
 	m.Vote(first, true)
 	m.LoseDisk()
+
 	second := w.open("b", 301)
 	w.wantWait(second, policy.WaitDailyLimit)
 	m.Vote(first, false)
@@ -371,13 +377,16 @@ func TestOneAuthorCannotOccupyTheValidator(t *testing.T) {
 
 func TestValidatorCannotChangeTheSpend(t *testing.T) {
 	w := newWorld(t, policy.Limits{}, always(0))
-	m, proposal := w.Members[0], w.open("a", 5)
+	m := w.Members[0]
+	proposal := w.open("a", 5)
 	spend, _ := spendOf(module.Motion{Body: proposal.Body})
 	spend.Context = []byte{1}
 	reactor := policy.NewReactor(policy.ReactorConfig{Wallet: w, Guard: w, HasValidator: true})
+
 	_ = reactor.ReviewSpend(m.Local("a"), module.Motion{ID: proposal.ID, Author: proposal.Author}, spend)
 	effects, _, _ := reactor.Advance(m.Local(policy.Name))
 	got := moduletest.Only[policy.Validate](effects.Out)[0].Spend
+
 	got.Context[0], got.Payees[0].Script[0] = 9, 9
 	if spend.Context[0] == 9 || spend.Payees[0].Script[0] == 9 {
 		t.Errorf("the validator's changes have reached the reactor's spend: %+v", spend)
