@@ -12,6 +12,8 @@ import (
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The test vectors of BIP 322. Both signatures are of "Hello World".
@@ -25,7 +27,7 @@ const (
 )
 
 func TestBIP322TransactionsMatchTheVectors(t *testing.T) {
-	script := noError(ParseAddress(Mainnet, bip322Segwit))
+	script := must.Get(ParseAddress(Mainnet, bip322Segwit))
 	for message, want := range map[string]string{
 		"":            "1e9654e951a5ba44c8604c4de6c67fd78a27e81dcadcfe1edf638ba3aaebaed6",
 		"Hello World": "88737ae86f2077145f93cc4b153ae9a1cb8d56afa511988c149c5c8c9d93bddf",
@@ -41,7 +43,7 @@ func TestBIP322VectorsVerifyOnlyForTheirAddressAndMessage(t *testing.T) {
 	for signer, signature := range signatures {
 		for address := range signatures {
 			for _, message := range []string{"Hello World", ""} {
-				err := VerifyBIP322(noError(ParseAddress(Mainnet, address)), []byte(message), signature)
+				err := VerifyBIP322(must.Get(ParseAddress(Mainnet, address)), []byte(message), signature)
 				if want := address == signer && message != ""; (err == nil) != want {
 					t.Errorf("signature of %s for %s and %q: error %v, want valid = %v",
 						signer, address, message, err, want)
@@ -53,19 +55,23 @@ func TestBIP322VectorsVerifyOnlyForTheirAddressAndMessage(t *testing.T) {
 
 func TestBIP322VectorsWithAndWithoutPrefix(t *testing.T) {
 	cases := make(map[string]int)
-	for line := range strings.Lines(string(noError(os.ReadFile("testdata/bip322.txt")))) {
+	for line := range strings.Lines(string(must.Get(os.ReadFile("testdata/bip322.txt")))) {
 		if strings.HasPrefix(line, "#") {
 			continue
 		}
 		f := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
-		section, script, message := f[0], noError(ParseAddress(Mainnet, f[1])), []byte(f[2])
+		section := f[0]
+		script := must.Get(ParseAddress(Mainnet, f[1]))
+		message := []byte(f[2])
 		cases[section]++
+
 		for _, signature := range []string{f[3], strings.TrimPrefix(f[3], "smp")} {
 			if err := VerifyBIP322(script, message, signature); (err == nil) != (section == "simple") {
 				t.Errorf("signature %.20s of the section %q: error %v", signature, section, err)
 			}
 		}
 	}
+
 	if cases["simple"] != 10 || cases["error"] != 36 {
 		t.Errorf("ran the cases %v, want 10 simple signatures and 36 errors", cases)
 	}
@@ -83,7 +89,7 @@ func TestBIP322MultisigMustSignAll(t *testing.T) {
 	} {
 		witness := []byte{5, 0}
 		for _, hashType := range hashTypes {
-			sig := noError(txscript.RawTxInWitnessSignature(tx, shared, 0, 0, multisig, hashType, rootSecret))
+			sig := must.Get(txscript.RawTxInWitnessSignature(tx, shared, 0, 0, multisig, hashType, rootSecret))
 			witness = slices.Concat(witness, []byte{byte(len(sig))}, sig)
 		}
 		witness = slices.Concat(witness, []byte{byte(len(multisig))}, multisig)
@@ -94,10 +100,12 @@ func TestBIP322MultisigMustSignAll(t *testing.T) {
 }
 
 func TestBIP322RefusesWeakSignatures(t *testing.T) {
-	script := noError(noError(testRoot().Derive(nil)).Taproot(nil)).Script()
-	message, secret := []byte("a message"), txscript.TweakTaprootPrivKey(*rootSecret, nil)
-	hash := noError(BIP322Sighash(script, message))
-	valid := EncodeBIP322([64]byte(noError(schnorr.Sign(secret, hash[:])).Serialize()))
+	script := must.Get(must.Get(testRoot().Derive(nil)).Taproot(nil)).Script()
+	message := []byte("a message")
+	secret := txscript.TweakTaprootPrivKey(*rootSecret, nil)
+	hash := must.Get(BIP322Sighash(script, message))
+	valid := EncodeBIP322([64]byte(must.Get(schnorr.Sign(secret, hash[:])).Serialize()))
+
 	if err := VerifyBIP322(script, message, valid); err != nil {
 		t.Fatalf("VerifyBIP322 of our own signature = %v, want nil", err)
 	}
@@ -108,17 +116,19 @@ func TestBIP322RefusesWeakSignatures(t *testing.T) {
 
 	tx, spent := bip322ToSign(script, message)
 	shared := txscript.NewTxSigHashes(tx, fetcher(tx, []*wire.TxOut{spent}))
-	none := noError(txscript.RawTxInTaprootSignature(tx, shared, 0, 0, script, nil, txscript.SigHashNone, rootSecret))
+	none := must.Get(txscript.RawTxInTaprootSignature(tx, shared, 0, 0, script, nil, txscript.SigHashNone, rootSecret))
 	encode := base64.StdEncoding.EncodeToString
-	for name, signature := range map[string]string{
+	weak := map[string]string{
 		"SIGHASH_NONE":   encode(append([]byte{1, 65}, none...)),
-		"trailing byte":  encode(append(noError(base64.StdEncoding.DecodeString(bare)), 0)),
+		"trailing byte":  encode(append(must.Get(base64.StdEncoding.DecodeString(bare)), 0)),
 		"empty witness":  encode([]byte{0}),
 		"empty element":  encode([]byte{1, 0}),
 		"invalid base64": "?",
 		"two prefixes":   "smp" + valid,
 		"other variant":  "ful" + bare,
-	} {
+	}
+
+	for name, signature := range weak {
 		if err := VerifyBIP322(script, message, signature); !errors.Is(err, ErrBIP322) {
 			t.Errorf("%s: error %v, want %v", name, err, ErrBIP322)
 		}
@@ -131,7 +141,7 @@ func FuzzBIP322(f *testing.F) {
 	f.Add(bip322TaprootSignature)
 	f.Fuzz(func(t *testing.T, signature string) {
 		for _, address := range []string{bip322Segwit, bip322Taproot} {
-			if VerifyBIP322(noError(ParseAddress(Mainnet, address)), []byte("never signed"), signature) == nil {
+			if VerifyBIP322(must.Get(ParseAddress(Mainnet, address)), []byte("never signed"), signature) == nil {
 				t.Errorf("%q verifies for %s", signature, address)
 			}
 		}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/frostfed/frostfed/crypto/memberkey"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/vectortest"
 )
 
@@ -37,7 +38,8 @@ func btcdKey(i int) *btcec.PrivateKey {
 func bip328FromBtcd(*testing.T) []bip328Case {
 	var cases []bip328Case
 	for i := range btcdCases {
-		key, version := btcdKey(i).PubKey().SerializeCompressed(), chaincfg.MainNetParams.HDPublicKeyID
+		key := btcdKey(i).PubKey().SerializeCompressed()
+		version := chaincfg.MainNetParams.HDPublicKeyID
 		xpub := hdkeychain.NewExtendedKey(version[:], key, bip328ChainCode[:], make([]byte, 4), 0, 0, false)
 		cases = append(cases, bip328Case{key, xpub.String()})
 	}
@@ -52,11 +54,13 @@ func bip341FromBtcd(t *testing.T) bip341 {
 			t.Fatalf("compute the cases with btcd: %v", err)
 		}
 	}
+
 	var (
 		outputs []bip341Output
 		spend   bip341Spend
 	)
-	tx, prevouts := wire.NewMsgTx(2), txscript.NewMultiPrevOutFetcher(nil)
+	tx := wire.NewMsgTx(2)
+	prevouts := txscript.NewMultiPrevOutFetcher(nil)
 	for i := range btcdCases {
 		var (
 			c      bip341Output
@@ -69,15 +73,19 @@ func bip341FromBtcd(t *testing.T) bip341 {
 		if leaves != nil {
 			tree := txscript.AssembleTaprootScriptTree(leaves...)
 			root := tree.RootNode.TapHash()
-			c.Intermediary.MerkleRoot, proofs = root[:], tree.LeafMerkleProofs
+			c.Intermediary.MerkleRoot = root[:]
+			proofs = tree.LeafMerkleProofs
 		}
-		internal, root := btcdKey(i).PubKey(), c.Intermediary.MerkleRoot
+
+		internal := btcdKey(i).PubKey()
+		root := c.Intermediary.MerkleRoot
 		for _, proof := range proofs {
 			block := proof.ToControlBlock(internal)
 			encoded, err := block.ToBytes()
 			check(err)
 			c.Expected.ScriptPathControlBlocks = append(c.Expected.ScriptPathControlBlocks, encoded)
 		}
+
 		c.Given.InternalPubkey = schnorr.SerializePubKey(internal)
 		c.Intermediary.Tweak = chainhash.TaggedHash(chainhash.TagTapTweak, c.Given.InternalPubkey, root)[:]
 		c.Intermediary.TweakedPubkey = schnorr.SerializePubKey(txscript.ComputeTaprootOutputKey(internal, root))
@@ -88,7 +96,8 @@ func bip341FromBtcd(t *testing.T) bip341 {
 		check(err)
 		outputs = append(outputs, c)
 
-		utxo, outpoint := bip341UTXO{c.Expected.ScriptPubKey, int64(10_000 + i)}, wire.OutPoint{Index: uint32(i)}
+		utxo := bip341UTXO{c.Expected.ScriptPubKey, int64(10_000 + i)}
+		outpoint := wire.OutPoint{Index: uint32(i)}
 		spend.Given.UtxosSpent = append(spend.Given.UtxosSpent, utxo)
 		prevouts.AddPrevOut(outpoint, wire.NewTxOut(utxo.AmountSats, utxo.ScriptPubKey))
 		tx.AddTxIn(wire.NewTxIn(&outpoint, nil, nil))
@@ -100,18 +109,23 @@ func bip341FromBtcd(t *testing.T) bip341 {
 	shared := txscript.NewTxSigHashes(tx, prevouts)
 	for i, c := range outputs {
 		var in bip341Input
-		in.Given.TxinIndex, in.Given.MerkleRoot = i, c.Intermediary.MerkleRoot
-		in.Intermediary.InternalPubkey, in.Intermediary.Tweak = c.Given.InternalPubkey, c.Intermediary.Tweak
+		in.Given.TxinIndex = i
+		in.Given.MerkleRoot = c.Intermediary.MerkleRoot
+		in.Intermediary.InternalPubkey = c.Given.InternalPubkey
+		in.Intermediary.Tweak = c.Intermediary.Tweak
 		hash, err := txscript.CalcTaprootSignatureHash(shared, txscript.SigHashDefault, tx, i, prevouts)
 		check(err)
 		in.Intermediary.SigHash = hash
 		spend.InputSpending = append(spend.InputSpending, in)
+
 		sig, err := schnorr.Sign(txscript.TweakTaprootPrivKey(*btcdKey(i), in.Given.MerkleRoot), hash)
 		check(err)
 		tx.TxIn[i].Witness = wire.TxWitness{sig.Serialize()}
 	}
+
 	check(tx.Serialize(&signed))
-	spend.Given.RawUnsignedTx, spend.Auxiliary.FullySignedTx = unsigned.Bytes(), signed.Bytes()
+	spend.Given.RawUnsignedTx = unsigned.Bytes()
+	spend.Auxiliary.FullySignedTx = signed.Bytes()
 	return bip341{outputs, []bip341Spend{spend}}
 }
 
@@ -122,16 +136,16 @@ func bip341FromBtcd(t *testing.T) bip341 {
 // The files are named by their hashes. An eighth of them run by default, and all at level ci.
 func TestVectorsTaprootOfBitcoinCore(t *testing.T) {
 	dir := filepath.Join(vectortest.PackageDir(t, "github.com/btcsuite/btcd/txscript/v2"), "data", "taproot-ref")
-	pattern, wantKeyPaths, wantScriptPaths := "[01]*", 6, 256
+	pattern := "[01]*"
+	wantKeyPaths := 6
+	wantScriptPaths := 256
 	if level.AtLeast(level.CI) {
 		pattern = "*"
 		wantKeyPaths = 54
 		wantScriptPaths = 1987
 	}
-	files, err := fs.Glob(os.DirFS(dir), pattern)
-	if err != nil {
-		t.Fatal(err)
-	}
+	files := must.Get(fs.Glob(os.DirFS(dir), pattern))
+
 	keyPaths, scriptPaths := 0, 0
 	for _, file := range files {
 		c := readCoreCase(t, filepath.Join(dir, file))
@@ -139,11 +153,14 @@ func TestVectorsTaprootOfBitcoinCore(t *testing.T) {
 			continue
 		}
 		tx, prevouts := c.decode(t)
-		script, witness := prevouts[c.Index].PkScript, c.Success.Witness
+		script := prevouts[c.Index].PkScript
+		witness := c.Success.Witness
 		if !txscript.IsPayToTaproot(script) || len(witness) == 0 {
 			continue
 		}
-		switch last := witness[len(witness)-1]; {
+
+		last := witness[len(witness)-1]
+		switch {
 		case len(witness) == 1 && len(last) == 64:
 			keyPaths++
 			hashes, err := sighashes(tx, prevouts)
@@ -162,6 +179,7 @@ func TestVectorsTaprootOfBitcoinCore(t *testing.T) {
 			}
 		}
 	}
+
 	t.Logf("vectors: Taproot: %d key-path and %d script-path spends, read from %s", keyPaths, scriptPaths, dir)
 	if keyPaths != wantKeyPaths || scriptPaths != wantScriptPaths {
 		t.Errorf("ran %d key-path and %d script-path spends, want %d and %d",
@@ -178,15 +196,13 @@ type coreCase struct {
 	Success        *struct{ Witness []hexBytes }
 }
 
-func readCoreCase(t *testing.T, file string) (c coreCase) {
+func readCoreCase(t *testing.T, file string) coreCase {
 	t.Helper()
-	data, err := os.ReadFile(file)
-	if err == nil {
-		err = json.Unmarshal(bytes.TrimRight(data, ",\n"), &c) // each file is an element of a list, with its comma
-	}
-	if err != nil {
-		t.Fatalf("read %s: %v", file, err)
-	}
+	data := must.Get(os.ReadFile(file))
+	data = bytes.TrimRight(data, ",\n") // each file is an element of a list, with its comma
+
+	var c coreCase
+	must.Succeed(t, "read "+file, json.Unmarshal(data, &c))
 	return c
 }
 

@@ -21,6 +21,7 @@ func FuzzParseList(f *testing.F) {
 	f.Add([]byte(a + ", 0.00100000\n"))
 	f.Add([]byte(`{"` + a + `":1.5e-05,"x":{"y":[1]}}`))
 	f.Add([]byte(`[["` + a + `","0.1"]]`))
+
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var l PayoutList
 		var err error
@@ -33,6 +34,7 @@ func FuzzParseList(f *testing.F) {
 			}
 			return
 		}
+
 		back, err := DecodePayoutList(l.Encode())
 		if err != nil || back.Hash() != l.Hash() {
 			t.Fatalf("parsed list does not decode: %v", err)

@@ -7,6 +7,8 @@ import (
 
 	"github.com/btcsuite/btcd/btcec/v2/schnorr"
 	"github.com/btcsuite/btcd/txscript/v2"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestWithLeaf compares the result with btcd's Taproot construction, for output keys of both parities.
@@ -14,19 +16,14 @@ func TestWithLeaf(t *testing.T) {
 	key := testKey(t)
 	parities := map[byte]int{}
 	for i := range uint32(12) {
-		d, err := key.Derive(Path{Bond, i})
-		if err != nil {
-			t.Fatal(err)
-		}
+		d := must.Get(key.Derive(Path{Bond, i}))
 		script := []byte{txscript.OP_1 + byte(i), txscript.OP_CHECKSEQUENCEVERIFY}
 		out, control, err := d.WithLeaf(Regtest, script)
 		if err != nil {
 			t.Fatal(err)
 		}
-		internal, err := schnorr.ParsePubKey(d.InternalKey[:])
-		if err != nil {
-			t.Fatal(err)
-		}
+
+		internal := must.Get(schnorr.ParsePubKey(d.InternalKey[:]))
 		tree := txscript.AssembleTaprootScriptTree(txscript.NewBaseTapLeaf(script))
 		root := tree.RootNode.TapHash()
 		want := txscript.ComputeTaprootOutputKey(internal, root[:])
@@ -38,6 +35,7 @@ func TestWithLeaf(t *testing.T) {
 			t.Errorf("%d: control block %x, want %x (%v)", i, control, b, err)
 		}
 		parities[control[0]&1]++
+
 		// The tweaks must produce the output key, and d must be unchanged.
 		if got := tweaked(testSecret, out).PubKey(); !bytes.Equal(schnorr.SerializePubKey(got), out.OutputKey[:]) {
 			t.Errorf("%d: tweaks lead to %x, want the output key", i, schnorr.SerializePubKey(got))
@@ -47,6 +45,7 @@ func TestWithLeaf(t *testing.T) {
 			t.Errorf("%d: the plain output was changed", i)
 		}
 	}
+
 	if len(parities) != 2 {
 		t.Errorf("only one parity was tried: %v", parities)
 	}

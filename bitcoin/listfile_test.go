@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // withPayees replaces <a> and <b> in a file by two addresses.
@@ -133,7 +135,7 @@ func TestExactAmountsAreReadInEveryFormat(t *testing.T) {
 	parse := func(file string) (PayoutList, error) {
 		return ParseList(Regtest, "f", []byte(strings.ReplaceAll(file, "<a>", testAddress(t, 4))))
 	}
-	want := noError(parse("address,sats\n<a>,5000"))
+	want := must.Get(parse("address,sats\n<a>,5000"))
 	for _, file := range []string{
 		"address,btc\n<a>,5e-05", "address,btc\n<a>,5.000000E-05", "address,btc\n<a>,0.000050000000",
 		"address,mbtc\n<a>,5e-2", "address,sats\n<a>,5000.0", `{"<a>": 0.000050000000}`,

@@ -12,6 +12,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // realNode is a bitcoind whose wallet watches a key by its descriptor.
@@ -24,14 +25,12 @@ type realNode struct {
 
 func startNode(t *testing.T) *realNode {
 	t.Helper()
-	n := &realNode{t, kit.NewBitcoind(t, "-fallbackfee=0.00002"), testKey(t), nil}
-	first, err := n.key.Derive(Path{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	n := &realNode{T: t, Bitcoin: kit.NewBitcoind(t, "-fallbackfee=0.00002"), key: testKey(t)}
+	first := must.Get(n.key.Derive(Path{}))
 	n.Start(t, first.Address)
 	n.coinbase = n.Block(t, n.Mine(t, 1)[0]).Transactions[0]
 	n.call(new(any), "generatetoaddress", 100, testAddress(t, 4))
+
 	// Create the wallet after mining, because a loaded wallet slows mining down with disk writes.
 	n.call(new(any), "createwallet", "watch", true) // without private keys
 	var imported []struct {
@@ -88,15 +87,15 @@ func (n *realNode) testAccept(tx *wire.MsgTx) (string, verdict) {
 // signPSBT signs and broadcasts a PSBT that the node's wallet created, and returns the transaction's ID.
 func (n *realNode) signPSBT(text string) chainhash.Hash {
 	n.Helper()
-	p := noError(DecodePSBT([]byte(text)))
-	slots := noError(p.Slots(Root{n.key.root}))
+	p := must.Get(DecodePSBT([]byte(text)))
+	slots := must.Get(p.Slots(Root{n.key.root}))
 	var signatures [][]byte
 	for _, slot := range slots {
 		secret := tweaked(testSecret, Derived{Tweaks: slot.Key.Tweaks, XOnly: slot.Key.XOnly})
-		signatures = append(signatures, noError(schnorr.Sign(secret, slot.Sighash[:])).Serialize())
+		signatures = append(signatures, must.Get(schnorr.Sign(secret, slot.Sighash[:])).Serialize())
 	}
-	signed := noError(p.WithSignatures(slots, signatures))
-	tx := noError(noError(DecodePSBT(signed)).Extract())
+	signed := must.Get(p.WithSignatures(slots, signatures))
+	tx := must.Get(must.Get(DecodePSBT(signed)).Extract())
 
 	var final struct{ Hex string }
 	n.call(&final, "finalizepsbt", base64.StdEncoding.EncodeToString(signed))
@@ -116,7 +115,7 @@ func TestBitcoind(t *testing.T) {
 	n.call(&addresses, "deriveaddresses", n.key.Descriptor(), [2]int{0, 4})
 	for branch := range addresses {
 		for index, got := range addresses[branch] {
-			if want := noError(n.key.Derive(Path{Branch(branch), uint32(index)})).Address; got != want {
+			if want := must.Get(n.key.Derive(Path{Branch(branch), uint32(index)})).Address; got != want {
 				t.Errorf("the node's address /%d/%d is %s, want %s", branch, index, got, want)
 			}
 		}
@@ -138,14 +137,16 @@ func TestBitcoind(t *testing.T) {
 func TestBitcoindTakesFutureWitnessVersions(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
-	s, funds := &testTx{tx: wire.NewMsgTx(TxVersion)}, n.coinbase.TxOut[0]
+	s := &testTx{tx: wire.NewMsgTx(TxVersion)}
+	funds := n.coinbase.TxOut[0]
 	s.addInput(t, wire.OutPoint{Hash: n.coinbase.TxHash()}, funds.Value, Path{})
 	scripts := [][]byte{futureScript(1, 20), futureScript(2, maxProgram), futureScript(16, 2)}
 	for _, script := range scripts {
-		s.tx.AddTxOut(wire.NewTxOut(int64(noError(DustLimit(script))), script))
+		s.tx.AddTxOut(wire.NewTxOut(int64(must.Get(DustLimit(script))), script))
 	}
 	s.tx.AddTxOut(wire.NewTxOut(funds.Value-2000, funds.PkScript))
 	tx := s.signed(t)
+
 	for i, script := range scripts {
 		below := tx.Copy()
 		below.TxOut[i].Value--

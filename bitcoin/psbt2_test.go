@@ -12,6 +12,8 @@ import (
 
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // version2 holds the maps of a version 2 PSBT, so that a test can edit them before encoding.
@@ -26,25 +28,18 @@ func le32(n uint32) []byte { return binary.LittleEndian.AppendUint32(nil, n) }
 func asVersion2(t testing.TB, data []byte) *version2 {
 	t.Helper()
 	r := bytes.NewReader(data[len(psbtMagic):])
-	next := func() psbtMap {
-		m, err := readPSBTMap(r, data)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return m
-	}
+	next := func() psbtMap { return must.Get(readPSBTMap(r, data)) }
+
 	global := next()
-	raw, err := global.need(globalUnsignedTx, anySize)
-	if err != nil {
-		t.Fatal(err)
-	}
+	raw := must.Get(global.need(globalUnsignedTx, anySize))
 	tx := new(wire.MsgTx)
-	if err := tx.DeserializeNoWitness(bytes.NewReader(raw)); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, tx.DeserializeNoWitness(bytes.NewReader(raw)))
+
 	v := &version2{global: append(global,
-		field(globalTxVersion, le32(uint32(tx.Version))), field(globalLockTime, le32(tx.LockTime)),
-		field(globalInputs, []byte{byte(len(tx.TxIn))}), field(globalOutputs, []byte{byte(len(tx.TxOut))}),
+		field(globalTxVersion, le32(uint32(tx.Version))),
+		field(globalLockTime, le32(tx.LockTime)),
+		field(globalInputs, []byte{byte(len(tx.TxIn))}),
+		field(globalOutputs, []byte{byte(len(tx.TxOut))}),
 		field(globalVersion, le32(2)))}
 	for _, in := range tx.TxIn {
 		v.ins = append(v.ins, append(next(), field(inTxID, in.PreviousOutPoint.Hash[:]),
@@ -84,17 +79,17 @@ func TestPSBTVersion2(t *testing.T) {
 // TestPSBTVersion2Vectors runs the test vectors of BIP 370. Each valid PSBT must be signable, and must keep its version
 // when it is signed.
 func TestPSBTVersion2Vectors(t *testing.T) {
-	file, err := os.ReadFile("testdata/bip370.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
+	file := must.Get(os.ReadFile("testdata/bip370.txt"))
 	valid, invalid := 0, 0
 	for line := range strings.Lines(string(file)) {
 		if strings.HasPrefix(line, "#") {
 			continue
 		}
 		f := strings.Split(strings.TrimSpace(line), "\t")
-		want, name, data := f[0], f[1], []byte(f[2])
+		want := f[0]
+		name := f[1]
+		data := []byte(f[2])
+
 		p, err := DecodePSBT(data)
 		if want == "invalid" {
 			invalid++
@@ -103,11 +98,13 @@ func TestPSBTVersion2Vectors(t *testing.T) {
 			}
 			continue
 		}
+
 		valid++
 		if err != nil || (want != "valid" && want != strconv.Itoa(int(p.Tx().LockTime))) {
 			t.Errorf("%s: %v, want lock time %s", name, err, want)
 		}
 	}
+
 	if valid != 23 || invalid != 25 {
 		t.Errorf("ran %d valid and %d invalid PSBTs, want 23 and 25", valid, invalid)
 	}
@@ -116,7 +113,7 @@ func TestPSBTVersion2Vectors(t *testing.T) {
 func TestPSBTVersion2LockTime(t *testing.T) {
 	const time = txscript.LockTimeThreshold
 	type needs struct{ time, height uint32 } // 0: none
-	for _, r := range []struct {
+	tests := []struct {
 		name   string
 		inputs []needs
 		want   uint32 // 0: refused
@@ -130,7 +127,9 @@ func TestPSBTVersion2LockTime(t *testing.T) {
 		{"a time and a height", []needs{{time, 0}, {0, 5}, {}}, 0},
 		{"a height as time", []needs{{5, 0}, {}, {}}, 0},
 		{"a time as height", []needs{{0, time}, {}, {}}, 0},
-	} {
+	}
+
+	for _, r := range tests {
 		v := asVersion2(t, mustPSBT(t, sampleTx(t), nil)) // of lock time 321
 		for i, n := range r.inputs {
 			if n.time != 0 {
@@ -140,9 +139,17 @@ func TestPSBTVersion2LockTime(t *testing.T) {
 				v.ins[i] = append(v.ins[i], field(inHeightLock, le32(n.height)))
 			}
 		}
+
 		p, err := DecodePSBT(v.bytes())
-		if (r.want == 0 && !errors.Is(err, ErrPSBT)) || (r.want != 0 && (err != nil || p.Tx().LockTime != r.want)) {
-			t.Errorf("%s: %v, want %d", r.name, err, r.want)
+		switch {
+		case r.want == 0:
+			if !errors.Is(err, ErrPSBT) {
+				t.Errorf("%s: error %v, want ErrPSBT", r.name, err)
+			}
+		case err != nil:
+			t.Errorf("%s: error %v, want the lock time %d", r.name, err, r.want)
+		case p.Tx().LockTime != r.want:
+			t.Errorf("%s: lock time %d, want %d", r.name, p.Tx().LockTime, r.want)
 		}
 	}
 }
@@ -152,7 +159,8 @@ func TestPSBTVersion2Refuses(t *testing.T) {
 	without := func(m *psbtMap, kind byte) {
 		*m = slices.DeleteFunc(*m, func(f [2][]byte) bool { return bytes.Equal(f[0], []byte{kind}) })
 	}
-	for name, edit := range map[string]func(*version2){
+
+	edits := map[string]func(*version2){
 		"no transaction version": func(v *version2) { without(&v.global, globalTxVersion) },
 		"no number of inputs":    func(v *version2) { without(&v.global, globalInputs) },
 		"no number of outputs":   func(v *version2) { without(&v.global, globalOutputs) },
@@ -176,7 +184,9 @@ func TestPSBTVersion2Refuses(t *testing.T) {
 			without(&v.global, globalInputs)
 			v.global = append(v.global, field(globalInputs, bytes.Repeat([]byte{255}, 9)))
 		},
-	} {
+	}
+
+	for name, edit := range edits {
 		v := asVersion2(t, old)
 		edit(v)
 		if _, err := DecodePSBT(v.bytes()); !errors.Is(err, ErrPSBT) {

@@ -9,6 +9,8 @@ import (
 	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestPSBTRoundTrip(t *testing.T) {
@@ -52,21 +54,16 @@ func mustSerialize(t testing.TB, packet *psbt.Packet) []byte {
 func TestPSBTExtract(t *testing.T) {
 	s := sampleTx(t)
 	sigs := s.signatures(t)
-	want, err := finish(s.tx, s.prevouts, sigs)
-	if err != nil {
-		t.Fatal(err)
-	}
+	want := must.Get(finish(s.tx, s.prevouts, sigs))
 	finished := mustPSBT(t, s, sigs)
 	// A signed PSBT that is not finalized yet has its signatures in TAP_KEY_SIG.
 	packet := mustPacket(t, mustPSBT(t, s, nil))
 	for i := range packet.Inputs {
 		packet.Inputs[i].TaprootKeySpendSig = sigs[i][:]
 	}
+
 	for name, data := range map[string][]byte{"finished": finished, "signed": mustSerialize(t, packet)} {
-		p, err := DecodePSBT(data)
-		if err != nil {
-			t.Fatal(err)
-		}
+		p := must.Get(DecodePSBT(data))
 		got, err := p.Extract()
 		if err != nil || got.WitnessHash() != want.WitnessHash() {
 			t.Errorf("extracting from the %s PSBT: error %v, want none and the transaction %v",
@@ -91,14 +88,12 @@ func TestPSBTExtract(t *testing.T) {
 		{"creates money", func(in *psbt.PInput) { in.WitnessUtxo.Value = 1 }, ErrTx},
 		{"negative", func(in *psbt.PInput) { in.WitnessUtxo.Value = -1 }, ErrTx},
 	}
+
 	for _, r := range rows {
 		t.Run(r.name, func(t *testing.T) {
 			packet := mustPacket(t, finished)
 			r.edit(&packet.Inputs[1])
-			p, err := DecodePSBT(mustSerialize(t, packet))
-			if err != nil {
-				t.Fatal(err)
-			}
+			p := must.Get(DecodePSBT(mustSerialize(t, packet)))
 			if _, err := p.Extract(); !errors.Is(err, r.want) {
 				t.Errorf("got %v, want %v", err, r.want)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/btcsuite/btcd/wire/v2"
 
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestKeyIsRecognizedHoweverAWalletWritesIt checks rule G12. A real wallet fills in each PSBT, and the node runs the
@@ -17,8 +18,9 @@ import (
 func TestKeyIsRecognizedHoweverAWalletWritesIt(t *testing.T) {
 	node := kit.NewBitcoind(t, "-keypool=1", "-unsafesqlitesync")
 	node.Start(t, testAddress(t, 4))
-	key := noError(NewKey(Regtest, [33]byte(rootPublic.SerializeCompressed()), rootChainCode))
+	key := must.Get(NewKey(Regtest, [33]byte(rootPublic.SerializeCompressed()), rootChainCode))
 	other := fmt.Sprintf("%x", otherPublic.SerializeCompressed()[1:])
+
 	forms := []string{ // all expressions that take a key in Taproot
 		"tr(KEY)", "rawtr(KEY)", "tr(KEY,pk(OTHER))", "tr(OTHER,pk(KEY))", "tr(OTHER,pkh(KEY))",
 		"tr(OTHER,multi_a(1,OTHER,KEY))", "tr(OTHER,sortedmulti_a(1,OTHER,KEY))",
@@ -26,8 +28,10 @@ func TestKeyIsRecognizedHoweverAWalletWritesIt(t *testing.T) {
 	}
 	origins := []string{"", "[deadbeef/86h/1h/0h]", "[00000000/1/2]", fmt.Sprintf("[%x/86h/1h/0h]", key.Fingerprint())}
 	isSearched := map[string]bool{"": true, "/1/99": true, "/5": false, "/0/5000": false, "/1/2/3/4/5/6/7/8": false}
+
 	for i, origin := range origins {
-		n, wallet := &realNode{T: t, Bitcoin: node}, fmt.Sprint("wallet", i)
+		n := &realNode{T: t, Bitcoin: node}
+		wallet := fmt.Sprint("wallet", i)
 		n.call(new(any), "createwallet", wallet, true)
 		for _, form := range forms {
 			for path, isSearched := range isSearched {
@@ -45,7 +49,8 @@ func TestKeyIsRecognizedHoweverAWalletWritesIt(t *testing.T) {
 					if len(slots) != 1 {
 						t.Fatalf("Slots gives %d signatures, %v; want 1", len(slots), err)
 					}
-					signed := noError(p.WithSignatures(slots, signSlots(slots)))
+
+					signed := must.Get(p.WithSignatures(slots, signSlots(slots)))
 					var final struct{ Complete bool }
 					n.call(&final, "finalizepsbt", base64.StdEncoding.EncodeToString(signed))
 					if !final.Complete {
@@ -69,7 +74,7 @@ func (n *realNode) walletPSBT(descriptor string) *PSBT {
 	}
 	var addresses []string
 	n.call(&addresses, "deriveaddresses", descriptor)
-	bare := encodePSBT(psbt.PInput{WitnessUtxo: wire.NewTxOut(1000, noError(ParseAddress(Regtest, addresses[0])))})
+	bare := encodePSBT(psbt.PInput{WitnessUtxo: wire.NewTxOut(1000, must.Get(ParseAddress(Regtest, addresses[0])))})
 	var filled struct{ PSBT string }
 	n.call(&filled, "walletprocesspsbt", base64.StdEncoding.EncodeToString(bare), false)
 	p, err := DecodePSBT([]byte(filled.PSBT))

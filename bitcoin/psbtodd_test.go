@@ -8,6 +8,8 @@ import (
 
 	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // bareInput returns an input that spends the address at a path, and has no field but the spent output.
@@ -18,17 +20,24 @@ func bareInput(path ...uint32) psbt.PInput {
 
 // TestOwnInputsAreFoundByTheirScripts checks rule G12 with the script engine.
 func TestOwnInputsAreFoundByTheirScripts(t *testing.T) {
-	near, _ := derivation(0, 3)
-	noInternalKey, electrum, otherOrigin := bareInput(7, 7, 7), bareInput(0, 5000), bareInput(1, 5000)
+	noInternalKey := bareInput(7, 7, 7)
 	_, noInternalKey.TaprootBip32Derivation = derivation(7, 7, 7)
+
+	electrum := bareInput(0, 5000)
 	far, path := derivation(0, 5000)
 	electrum.Bip32Derivation = []*psbt.Bip32Derivation{{
-		PubKey: far.SerializeCompressed(), MasterKeyFingerprint: path[0].MasterKeyFingerprint,
-		Bip32Path: path[0].Bip32Path,
+		PubKey:               far.SerializeCompressed(),
+		MasterKeyFingerprint: path[0].MasterKeyFingerprint,
+		Bip32Path:            path[0].Bip32Path,
 	}}
+
+	otherOrigin := bareInput(1, 5000)
 	_, path = derivation(1, 5000)
-	path[0].MasterKeyFingerprint, path[0].Bip32Path = 0, []uint32{hardened + 86, hardened, hardened, 1, 5000}
+	path[0].MasterKeyFingerprint = 0
+	path[0].Bip32Path = []uint32{hardened + 86, hardened, hardened, 1, 5000}
 	otherOrigin.TaprootBip32Derivation = path
+
+	near, _ := derivation(0, 3)
 	inputs := []psbt.PInput{
 		taprootInput(rootPublic), bareInput(), bareInput(0, 0), bareInput(1, 99), noInternalKey, electrum, otherOrigin,
 		taprootInput(near, checkSig(otherPublic)), taprootInput(otherPublic, checkSig(near)),
@@ -36,10 +45,12 @@ func TestOwnInputsAreFoundByTheirScripts(t *testing.T) {
 	foreign := len(inputs)
 	inputs = append(inputs, taprootInput(otherPublic, checkSig(otherPublic)))
 	inputs[foreign].TaprootBip32Derivation = path
+
 	signed := signPSBT(t, encodePSBT(inputs...))
 	if got := len(spends(signed.packet.Inputs[foreign])); got != 0 {
 		t.Errorf("another owner's input has %d signatures, want none", got)
 	}
+
 	var spent []*wire.TxOut
 	for _, in := range inputs {
 		spent = append(spent, in.WitnessUtxo)
@@ -58,7 +69,7 @@ func editedPSBT(edit func([]psbtMap)) []byte {
 	data := encodePSBT(taprootInput(rootPublic))
 	var maps []psbtMap
 	for r := bytes.NewReader(data[len(psbtMagic):]); r.Len() > 0; {
-		maps = append(maps, noError(readPSBTMap(r, data)))
+		maps = append(maps, must.Get(readPSBTMap(r, data)))
 	}
 	edit(maps)
 	b := bytes.NewBuffer(slices.Clone(psbtMagic))
@@ -73,7 +84,7 @@ func withField(place int, key, value []byte) []byte {
 }
 
 func TestFieldsOfOthersArePassedOnUnchanged(t *testing.T) {
-	want := noError(noError(DecodePSBT(encodePSBT(taprootInput(rootPublic)))).Slots(testRoot()))[0].Sighash
+	want := must.Get(must.Get(DecodePSBT(encodePSBT(taprootInput(rootPublic)))).Slots(testRoot()))[0].Sighash
 	wide := []byte{0xfd, 3, 1} // the type 0x103, whose low byte is that of an input's sighash type
 	for name, test := range map[string]struct {
 		place int
@@ -90,10 +101,10 @@ func TestFieldsOfOthersArePassedOnUnchanged(t *testing.T) {
 				t.Fatal(err)
 			}
 			signed := signPSBT(t, data)
-			if !bytes.Contains(noError(signed.Bytes()), slices.Concat(test.key, []byte{4}, le32(2))) {
+			if !bytes.Contains(must.Get(signed.Bytes()), slices.Concat(test.key, []byte{4}, le32(2))) {
 				t.Error("the signed PSBT lacks the field")
 			}
-			if got := noError(signed.Slots(testRoot()))[0].Sighash; got != want {
+			if got := must.Get(signed.Slots(testRoot()))[0].Sighash; got != want {
 				t.Errorf("sighash = %x, want %x as without the field", got, want)
 			}
 		})
@@ -149,13 +160,13 @@ func TestShrinkKeepsThePreviousTransactionsOfLegacyInputsLongest(t *testing.T) {
 		large := []*wire.TxIn{{SignatureScript: make([]byte, 1000)}}
 		return psbt.PInput{NonWitnessUtxo: &wire.MsgTx{TxIn: large, TxOut: []*wire.TxOut{out}}}
 	}
-	p := noError(DecodePSBT(encodePSBT(withParent(bareInput().WitnessUtxo), withParent(wire.NewTxOut(7, []byte{1})))))
-	sighash := noError(p.Slots(testRoot()))[0].Sighash
+	p := must.Get(DecodePSBT(encodePSBT(withParent(bareInput().WitnessUtxo), withParent(wire.NewTxOut(7, []byte{1})))))
+	sighash := must.Get(p.Slots(testRoot()))[0].Sighash
 	for limit, want := range map[int][2]bool{3000: {true, true}, 2000: {false, true}, 1000: {}} {
-		small := noError(DecodePSBT(noError(p.Shrink(limit))))
+		small := must.Get(DecodePSBT(must.Get(p.Shrink(limit))))
 		in := small.packet.Inputs
 		got := [2]bool{in[0].NonWitnessUtxo != nil, in[1].NonWitnessUtxo != nil}
-		if got != want || noError(small.Slots(testRoot()))[0].Sighash != sighash {
+		if got != want || must.Get(small.Slots(testRoot()))[0].Sighash != sighash {
 			t.Errorf("Shrink(%d) keeps the previous transactions %v, want %v and the same sighash", limit, got, want)
 		}
 	}

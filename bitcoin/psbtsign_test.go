@@ -14,6 +14,8 @@ import (
 	"github.com/btcsuite/btcd/psbt/v2"
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
+
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var (
@@ -22,26 +24,21 @@ var (
 	rootChainCode            = [32]byte{5}
 )
 
-func noError[T any](value T, err error) T {
-	if err != nil {
-		panic(err)
-	}
-	return value
-}
-
 func testRoot() Root {
-	return noError(NewRoot([33]byte(rootPublic.SerializeCompressed()), rootChainCode))
+	return must.Get(NewRoot([33]byte(rootPublic.SerializeCompressed()), rootChainCode))
 }
 
 // derivation derives a child of the root with btcd, and returns its key and its PSBT derivation field.
 func derivation(path ...uint32) (*btcec.PublicKey, []*psbt.TaprootBip32Derivation) {
 	key := hdkeychain.NewExtendedKey(nil, rootPublic.SerializeCompressed(), rootChainCode[:], nil, 0, 0, false)
 	for _, index := range path {
-		key = noError(key.Derive(index))
+		key = must.Get(key.Derive(index))
 	}
-	public, fingerprint := noError(key.ECPubKey()), testRoot().Fingerprint()
+	public := must.Get(key.ECPubKey())
+	fingerprint := testRoot().Fingerprint()
 	return public, []*psbt.TaprootBip32Derivation{{
-		XOnlyPubKey: schnorr.SerializePubKey(public), Bip32Path: path,
+		XOnlyPubKey:          schnorr.SerializePubKey(public),
+		Bip32Path:            path,
 		MasterKeyFingerprint: binary.LittleEndian.Uint32(fingerprint[:]),
 	}}
 }
@@ -64,12 +61,12 @@ func taprootInput(internal *btcec.PublicKey, scripts ...[]byte) psbt.PInput {
 		for i, proof := range tree.LeafMerkleProofs {
 			control := proof.ToControlBlock(internal)
 			in.TaprootLeafScript = append(in.TaprootLeafScript, &psbt.TaprootTapLeafScript{
-				ControlBlock: noError(control.ToBytes()), Script: scripts[i], LeafVersion: txscript.BaseLeafVersion,
+				ControlBlock: must.Get(control.ToBytes()), Script: scripts[i], LeafVersion: txscript.BaseLeafVersion,
 			})
 		}
 	}
 	output := txscript.ComputeTaprootOutputKey(internal, in.TaprootMerkleRoot)
-	in.WitnessUtxo = wire.NewTxOut(1000, noError(txscript.PayToTaprootScript(output)))
+	in.WitnessUtxo = wire.NewTxOut(1000, must.Get(txscript.PayToTaprootScript(output)))
 	return in
 }
 
@@ -84,9 +81,9 @@ func encodePSBT(inputs ...psbt.PInput) []byte {
 		}
 		tx.AddTxIn(&wire.TxIn{PreviousOutPoint: outpoint})
 	}
-	packet := noError(psbt.NewFromUnsignedTx(tx))
+	packet := must.Get(psbt.NewFromUnsignedTx(tx))
 	packet.Inputs = inputs
-	return noError((&PSBT{packet}).Bytes())
+	return must.Get((&PSBT{packet}).Bytes())
 }
 
 // signSlots signs as the holders of the root would: it applies each slot's tweaks to the secret key.
@@ -101,7 +98,7 @@ func signSlots(slots []Slot) (signatures [][]byte) {
 			scalar.SetBytes(&tweak)
 			secret.Add(&scalar)
 		}
-		signature := noError(schnorr.Sign(btcec.PrivKeyFromScalar(&secret), slot.Sighash[:]))
+		signature := must.Get(schnorr.Sign(btcec.PrivKeyFromScalar(&secret), slot.Sighash[:]))
 		signatures = append(signatures, signature.Serialize())
 	}
 	return signatures
@@ -109,12 +106,12 @@ func signSlots(slots []Slot) (signatures [][]byte) {
 
 func signPSBT(t *testing.T, data []byte) *PSBT {
 	t.Helper()
-	p := noError(DecodePSBT(data))
+	p := must.Get(DecodePSBT(data))
 	slots, err := p.Slots(testRoot())
 	if err != nil {
 		t.Fatalf("finding the slots: %v", err)
 	}
-	return noError(DecodePSBT(noError(p.WithSignatures(slots, signSlots(slots)))))
+	return must.Get(DecodePSBT(must.Get(p.WithSignatures(slots, signSlots(slots)))))
 }
 
 // spends returns a witness for each signature of an input. Each leaf must need one signature only.
@@ -202,12 +199,15 @@ func TestAnyoneCanPayNeedsNoOtherSpentOutputs(t *testing.T) {
 
 func TestSigningTwiceKeepsTheSignaturesOfOthers(t *testing.T) {
 	both := slices.Concat(checkSig(otherPublic), []byte{txscript.OP_VERIFY}, checkSig(rootPublic))
-	in, leaf := taprootInput(otherPublic, both), txscript.NewBaseTapLeaf(both).TapHash()
-	theirs := noError(schnorr.Sign(otherSecret, leaf[:])).Serialize()
+	in := taprootInput(otherPublic, both)
+	leaf := txscript.NewBaseTapLeaf(both).TapHash()
+	theirs := must.Get(schnorr.Sign(otherSecret, leaf[:])).Serialize()
 	in.TaprootScriptSpendSig = []*psbt.TaprootScriptSpendSig{
 		{XOnlyPubKey: schnorr.SerializePubKey(otherPublic), LeafHash: leaf[:], Signature: theirs},
 	}
-	signed := signPSBT(t, noError(signPSBT(t, encodePSBT(in)).Bytes()))
+
+	signed := signPSBT(t, must.Get(signPSBT(t, encodePSBT(in)).Bytes()))
+
 	var kept []byte
 	for _, s := range signed.packet.Inputs[0].TaprootScriptSpendSig {
 		if s.EqualKey(in.TaprootScriptSpendSig[0]) {
@@ -222,7 +222,7 @@ func TestSigningTwiceKeepsTheSignaturesOfOthers(t *testing.T) {
 // TestPSBTThatMisleadsIsNotSigned checks rule G12: an input that names the key and cannot be signed is an error.
 func TestPSBTThatMisleadsIsNotSigned(t *testing.T) {
 	child, _ := derivation(1)
-	for name, test := range map[string]struct {
+	tests := map[string]struct {
 		change func(other, ours *psbt.PInput)
 		want   error
 	}{
@@ -245,10 +245,12 @@ func TestPSBTThatMisleadsIsNotSigned(t *testing.T) {
 			smaller := wire.NewTxOut(1, in.WitnessUtxo.PkScript)
 			in.NonWitnessUtxo = &wire.MsgTx{TxIn: []*wire.TxIn{{}}, TxOut: []*wire.TxOut{smaller}}
 		}, ErrPSBT},
-	} {
+	}
+
+	for name, test := range tests {
 		other, ours := taprootInput(otherPublic), taprootInput(rootPublic)
 		test.change(&other, &ours)
-		if _, err := noError(DecodePSBT(encodePSBT(other, ours))).Slots(testRoot()); !errors.Is(err, test.want) {
+		if _, err := must.Get(DecodePSBT(encodePSBT(other, ours))).Slots(testRoot()); !errors.Is(err, test.want) {
 			t.Errorf("%s: error %v, want %v", name, err, test.want)
 		}
 	}
@@ -256,7 +258,7 @@ func TestPSBTThatMisleadsIsNotSigned(t *testing.T) {
 
 func TestSignaturesOfOnePSBTAreBounded(t *testing.T) {
 	inputs := slices.Repeat([]psbt.PInput{taprootInput(rootPublic, checkSig(rootPublic))}, MaxPSBTSignatures/2+1)
-	if _, err := noError(DecodePSBT(encodePSBT(inputs...))).Slots(testRoot()); !errors.Is(err, ErrPSBT) {
+	if _, err := must.Get(DecodePSBT(encodePSBT(inputs...))).Slots(testRoot()); !errors.Is(err, ErrPSBT) {
 		t.Errorf("%d inputs with two slots each: error %v, want %v", len(inputs), err, ErrPSBT)
 	}
 }
@@ -276,7 +278,7 @@ func FuzzSlots(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again := noError(signPSBT(t, data).Slots(testRoot())); len(again) != len(slots) {
+		if again := must.Get(signPSBT(t, data).Slots(testRoot())); len(again) != len(slots) {
 			t.Errorf("the signed PSBT has %d slots, want %d", len(again), len(slots))
 		}
 	})
@@ -294,7 +296,7 @@ func TestLargeLeafIsNotSignedByManyKeys(t *testing.T) {
 		}
 		in := taprootInput(otherPublic, script)
 		in.TaprootBip32Derivation = paths
-		if _, err := noError(DecodePSBT(encodePSBT(in))).Slots(testRoot()); !errors.Is(err, want) {
+		if _, err := must.Get(DecodePSBT(encodePSBT(in))).Slots(testRoot()); !errors.Is(err, want) {
 			t.Errorf("a leaf of %d bytes with %d of our keys: error %v, want %v", len(script), keys, err, want)
 		}
 	}
@@ -302,19 +304,23 @@ func TestLargeLeafIsNotSignedByManyKeys(t *testing.T) {
 
 // TestCountsInAPSBTAllocateNothing sends transactions that announce millions of elements and then end.
 func TestCountsInAPSBTAllocateNothing(t *testing.T) {
-	version, oneInput := []byte{2, 0, 0, 0}, append([]byte{1}, make([]byte, 41)...)
+	version := []byte{2, 0, 0, 0}
+	oneInput := append([]byte{1}, make([]byte, 41)...)
 	count := func(n uint32) []byte { return binary.LittleEndian.AppendUint32([]byte{0xfe}, n) }
 	unsigned := slices.Concat(version, oneInput, []byte{1}, make([]byte, 9+4))
-	for name, transactions := range map[string][][]byte{
+	tests := map[string][][]byte{
 		"inputs":            {slices.Concat(version, count(800_000))},
 		"outputs":           {slices.Concat(version, oneInput, count(3_700_000))},
 		"outputs of parent": {unsigned, slices.Concat(version, oneInput, count(3_700_000))},
 		"witness of parent": {unsigned, slices.Concat(version, []byte{0, 1}, oneInput, []byte{0}, count(4_000_000))},
-	} {
+	}
+
+	for name, transactions := range tests {
 		data := bytes.NewBuffer(slices.Clone(psbtMagic))
 		for _, tx := range transactions {
 			psbtMap{field(0, tx)}.write(data)
 		}
+
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		_, err := DecodePSBT(data.Bytes())

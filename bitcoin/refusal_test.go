@@ -10,6 +10,7 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
@@ -17,10 +18,12 @@ func TestRefusalsGiveTheirReason(t *testing.T) {
 	list := func(rest []byte, payees ...Payee) error {
 		return refusal.Of(NewPayoutListWithRest(Regtest, "", payees, rest))
 	}
-	script, s := testScript(1), sampleTx(t)
+	script := testScript(1)
+	s := sampleTx(t)
 	payee := Payee{Script: script, Amount: 1000}
 	bareKey := slices.Concat([]byte{33}, rootPublic.SerializeCompressed(), []byte{txscript.OP_CHECKSIG})
 	longWitness := base64.StdEncoding.EncodeToString(append([]byte{23}, make([]byte, 23)...))
+
 	refusal.Check(t, refusal.Table{
 		{"the address of a bare key", refusal.Of(EncodeAddress(Regtest, bareKey)), "has no address"},
 		{"a proof of funds", VerifyBIP322(script, nil, "pofAA=="), `"pof" is not supported`},
@@ -58,17 +61,21 @@ func TestPSBTsAreRefusedWithTheReason(t *testing.T) {
 	output := func(value int64, size int) error {
 		return changed(func(p *psbt.Packet) { p.UnsignedTx.TxOut[1] = wire.NewTxOut(value, make([]byte, size)) })
 	}
+
 	paddedCount := asVersion2(t, good)
 	for i, f := range paddedCount.global {
 		if f[0][0] == globalInputs {
 			paddedCount.global[i] = field(globalInputs, []byte{1, 0})
 		}
 	}
+
 	futureLeaf := taprootInput(otherPublic, checkSig(rootPublic))
 	futureLeaf.TaprootLeafScript[0].LeafVersion += 2
+
 	named := psbt.PInput{WitnessUtxo: wire.NewTxOut(1, []byte{1})}
 	_, named.TaprootBip32Derivation = derivation()
 	manyNamed := encodePSBT(slices.Repeat([]psbt.PInput{named}, MaxPSBTSignatures+1)...)
+
 	var script []byte
 	for index := range uint32(16) {
 		key, _ := derivation(0, index)
@@ -92,7 +99,7 @@ func TestPSBTsAreRefusedWithTheReason(t *testing.T) {
 		{"a leaf of a future version", slots(encodePSBT(futureLeaf)), ErrNothingToSign.Error()},
 		{"too many derivations", slots(manyNamed), "derivations name this key"},
 		{"too many keys in scripts", slots(manyUnnamed), "our keys occur more than"},
-		{"no signatures", refusal.Of(noError(DecodePSBT(good)).WithSignatures(make([]Slot, 1), nil)), "for 1 slots"},
+		{"no signatures", refusal.Of(must.Get(DecodePSBT(good)).WithSignatures(make([]Slot, 1), nil)), "for 1 slots"},
 	})
 	if err := slots(withField(0, []byte{globalVersion}, le32(0))); err != nil {
 		t.Errorf("a PSBT that states its version 0: error %v, want none", err)

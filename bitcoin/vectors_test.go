@@ -11,6 +11,7 @@ import (
 	"github.com/btcsuite/btcd/txscript/v2"
 	"github.com/btcsuite/btcd/wire/v2"
 
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/vectortest"
 )
 
@@ -140,20 +141,17 @@ func TestVectorsBIP341Outputs(t *testing.T) {
 func TestVectorsBIP341KeyPath(t *testing.T) {
 	var v bip341
 	loadVectors(t, bip341File, &v, bip341FromBtcd)
+
 	ran, defaults := 0, 0
 	for _, c := range v.KeyPathSpending {
 		tx := new(wire.MsgTx)
-		if err := tx.DeserializeNoWitness(bytes.NewReader(c.Given.RawUnsignedTx)); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, tx.DeserializeNoWitness(bytes.NewReader(c.Given.RawUnsignedTx)))
 		var prevouts []*wire.TxOut
 		for _, u := range c.Given.UtxosSpent {
 			prevouts = append(prevouts, wire.NewTxOut(u.AmountSats, u.ScriptPubKey))
 		}
-		ours, err := sighashes(tx, prevouts)
-		if err != nil {
-			t.Fatal(err)
-		}
+
+		ours := must.Get(sighashes(tx, prevouts))
 		f := fetcher(tx, prevouts)
 		for _, in := range c.InputSpending {
 			i := in.Given.TxinIndex
@@ -162,6 +160,7 @@ func TestVectorsBIP341KeyPath(t *testing.T) {
 				!bytes.Equal(p2tr([32]byte(out[1:])), prevouts[i].PkScript) {
 				t.Errorf("input %d: tweak %x, output key %x, %v", i, tweak, out, err)
 			}
+
 			// We sign with SIGHASH_DEFAULT only; the other types show that the
 			// prevouts reach the engine in the right order.
 			got, err := txscript.CalcTaprootSignatureHash(txscript.NewTxSigHashes(tx, f), in.Given.HashType, tx, i, f)
@@ -176,13 +175,13 @@ func TestVectorsBIP341KeyPath(t *testing.T) {
 			}
 			ran++
 		}
+
 		signed := new(wire.MsgTx)
-		if err := signed.Deserialize(bytes.NewReader(c.Auxiliary.FullySignedTx)); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, signed.Deserialize(bytes.NewReader(c.Auxiliary.FullySignedTx)))
 		if err := Verify(signed, prevouts); err != nil {
 			t.Errorf("Verify of the signed transaction = %v, want nil", err)
 		}
+
 		broken := c.InputSpending[len(c.InputSpending)-1].Given.TxinIndex
 		signed.TxIn[broken].Witness[0][0] ^= 1
 		var bad *SignatureError
@@ -190,6 +189,7 @@ func TestVectorsBIP341KeyPath(t *testing.T) {
 			t.Errorf("with a broken signature on input %d: %v", broken, err)
 		}
 	}
+
 	if defaults == 0 {
 		t.Error("no input with SIGHASH_DEFAULT was checked")
 	}

@@ -18,19 +18,23 @@ import (
 
 // TestOnlyTheOwnerExitsAndOnlyAfterTheDelay checks rule B10 for a bond and a deposit.
 func TestOnlyTheOwnerExitsAndOnlyAfterTheDelay(t *testing.T) {
-	h, home := found(t), market.Script("home")
+	h := found(t)
+	home := market.Script("home")
 	owner := holderOf(0).BondKey
 	locks := []bond.Lock{h.Outputs(h.last)[1].Lock, h.DepositLock(treasuryKey(1), owner)}
+
 	for _, lock := range locks {
 		utxo := bond.UTXO{OutPoint: h.market.Pay(must.Get(lock.Output()).Script, amount), Value: amount, Lock: lock}
 		exit := must.Get(bond.NewExit(utxo, home, bitcoin.PerVByte(2)))
 		if _, err := exit.Sign(&keysOf(1).Bond, [32]byte{}); !errors.Is(err, bitcoin.ErrSignature) {
 			t.Errorf("exit with another key: error %v, want %v", err, bitcoin.ErrSignature)
 		}
+
 		tx := must.Get(exit.Sign(&keysOf(0).Bond, [32]byte{}))
 		if got := exit.Weight().VBytes(); got != market.Size(tx) || tx.TxOut[0].Value != int64(amount)-2*got {
 			t.Errorf("exit of %d vB pays out %d, want %d vB at 2 sat/vB", got, tx.TxOut[0].Value, market.Size(tx))
 		}
+
 		h.market.Mine(int(lock.Delay) - 1)
 		if err := h.market.Submit(tx); !errors.Is(err, market.ErrSequenceLock) {
 			t.Errorf("exit before %d blocks: error %v, want %v", lock.Delay, err, market.ErrSequenceLock)
@@ -39,11 +43,13 @@ func TestOnlyTheOwnerExitsAndOnlyAfterTheDelay(t *testing.T) {
 		if err := h.market.Submit(tx); err != nil {
 			t.Errorf("exit after %d blocks: %v", lock.Delay, err)
 		}
+
 		exit.Tx.TxIn[0].Sequence--
 		if _, err := exit.Sign(&keysOf(0).Bond, [32]byte{}); err == nil {
 			t.Errorf("the script accepts a sequence below its delay of %d", lock.Delay)
 		}
 	}
+
 	if _, err := bond.NewExit(h.Outputs(h.last)[0], home, bitcoin.PerVByte(2)); !errors.Is(err, bond.ErrExit) {
 		t.Errorf("exit of the state output: error %v, want %v", err, bond.ErrExit)
 	}
@@ -86,7 +92,8 @@ func TestBitcoindWalletSignsTheExit(t *testing.T) {
 	private, _ := btcec.PrivKeyFromBytes(secret[:])
 	wif := must.Get(btcutil.NewWIF(private, bitcoin.Regtest.Params(), true))
 	text, _, _ := strings.Cut(output.Descriptor(), "#")
-	text = must.Get(bitcoin.WithChecksum(strings.Replace(text, hex.EncodeToString(output.Lock.Owner[:]), wif.String(), 1)))
+	text = strings.Replace(text, hex.EncodeToString(output.Lock.Owner[:]), wif.String(), 1)
+	text = must.Get(bitcoin.WithChecksum(text))
 	call(new(any), "createwallet", "owner")
 	call(new(any), "importdescriptors", []any{map[string]any{"desc": text, "timestamp": "now"}})
 

@@ -16,18 +16,26 @@ func TestScriptsNeverChange(t *testing.T) {
 	f := &bond.Federation{ID: [32]byte{1}, Network: bitcoin.Regtest, Terms: terms}
 	b := bond.Bond{Holder: holderOf(0), Admission: 2, Value: amount, Deposit: bond.Deposit{Key: treasuryKey(1)}}
 	d := &bond.Descriptor{
-		Federation: f.ID, Number: 3, Previous: [32]byte{4}, Key: treasuryKey(2), Committee: 5,
-		Members: []bond.Holder{holderOf(1)}, Bonds: []bond.Bond{b},
-		Refunds: []bond.Refund{{Bond: b, Offence: bond.Fault}},
+		Federation: f.ID,
+		Number:     3,
+		Previous:   [32]byte{4},
+		Key:        treasuryKey(2),
+		Committee:  5,
+		Members:    []bond.Holder{holderOf(1)},
+		Bonds:      []bond.Bond{b},
+		Refunds:    []bond.Refund{{Bond: b, Offence: bond.Fault}},
 	}
+
 	locks := []bond.Lock{f.DepositLock(d.Key, b.BondKey), f.DonationLock(d.Key)}
 	for _, output := range f.Outputs(&bond.State{Descriptor: d}) {
 		locks = append(locks, output.Lock)
 	}
+
 	got := fmt.Sprintf("endorsement %x\n", bond.EndorsementMessage(d.Hash()))
 	for i, name := range []string{"deposit", "donation", "state", "bond", "refund"} {
 		got += fmt.Sprintln(name, must.Get(locks[i].Output()).Address)
 	}
+
 	const want = `endorsement e550d19a59cf654863b567664db98c7a1d01d12a9df002300303bc35f18c4950
 deposit bcrt1p5j9dveg07zmh2exwel7egdt497wjhcracxlk43399h9duk0qpfss5tckgw
 donation bcrt1psqfqfkptflypm05yr3n8y4fhg2e8f78d6hw850kv8chvv5zu8veqlwf0tk
@@ -63,6 +71,7 @@ func FuzzProof(f *testing.F) {
 func FuzzDescriptor(f *testing.F) {
 	h := live(f)
 	f.Add(h.next().Descriptor.Bytes())
+
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		d, err := bond.DecodeDescriptor(raw)
 		if err != nil {
@@ -71,11 +80,13 @@ func FuzzDescriptor(f *testing.F) {
 		if !bytes.Equal(d.Bytes(), raw) {
 			t.Fatalf("the descriptor %x has another encoding", raw)
 		}
+
 		transition := bond.Transition{Previous: h.last, Descriptor: d}
 		tx, _, err := h.NewBuilder().Build(transition, 2, fee)
 		if err != nil {
 			return
 		}
+
 		var paid bitcoin.Sat
 		for _, in := range h.Inputs(transition) {
 			paid += in.Value
@@ -83,8 +94,11 @@ func FuzzDescriptor(f *testing.F) {
 		for _, out := range tx.TxOut {
 			paid -= bitcoin.Sat(out.Value)
 		}
-		if err := market.CheckStandard(tx); err != nil || paid != fee {
-			t.Errorf("the transition pays a fee of %v, want %v; standardness: %v", paid, fee, err)
+		if paid != fee {
+			t.Errorf("the transition pays a fee of %v, want %v", paid, fee)
+		}
+		if err := market.CheckStandard(tx); err != nil {
+			t.Errorf("CheckStandard of the transition = %v, want nil", err)
 		}
 	})
 }

@@ -24,8 +24,11 @@ const (
 )
 
 var terms = bond.Terms{
-	Amount: amount, EntryFee: 20_000, Delay: 20, DepositDelay: 30,
-	Fines: bond.Fines{Silence: 500, Fault: 2000, Equivocation: bond.WholeBond},
+	Amount:       amount,
+	EntryFee:     20_000,
+	Delay:        20,
+	DepositDelay: 30,
+	Fines:        bond.Fines{Silence: 500, Fault: 2000, Equivocation: bond.WholeBond},
 }
 
 func keysOf(node int) *memberkey.Keys {
@@ -83,7 +86,9 @@ func live(t testing.TB) *history {
 
 	next := h.next()
 	d := next.Descriptor
-	d.Key, d.Committee, d.Members = treasuryKey(2), 2, d.Members[:3]
+	d.Key = treasuryKey(2)
+	d.Committee = 2
+	d.Members = d.Members[:3]
 	d.Refunds = []bond.Refund{{Bond: d.Bonds[3], Offence: bond.Fault}}
 	d.Bonds = append(d.Bonds[:2], h.deposit(4))
 	donation := h.pay(h.DonationLock(treasuryKey(1)), 7000)
@@ -100,7 +105,8 @@ func (h *history) pay(lock bond.Lock, value bitcoin.Sat) wire.OutPoint {
 
 // deposit pays a node's deposit under the first key, and returns the bond that it becomes.
 func (h *history) deposit(node int) bond.Bond {
-	holder, key := holderOf(node), treasuryKey(1)
+	holder := holderOf(node)
+	key := treasuryKey(1)
 	at := h.pay(h.DepositLock(key, holder.BondKey), terms.Deposit())
 	return bond.Bond{Holder: holder, Value: amount, Deposit: bond.Deposit{OutPoint: at, Key: key}}
 }
@@ -108,7 +114,9 @@ func (h *history) deposit(node int) bond.Bond {
 // next returns a renewal, whose descriptor the caller may change.
 func (h *history) next() bond.Transition {
 	d := must.Get(bond.DecodeDescriptor(h.last.Descriptor.Bytes()))
-	d.Number, d.Previous, d.Refunds = d.Number+1, h.last.Descriptor.Hash(), nil
+	d.Number++
+	d.Previous = h.last.Descriptor.Hash()
+	d.Refunds = nil
 	return bond.Transition{Previous: h.last, Descriptor: d}
 }
 

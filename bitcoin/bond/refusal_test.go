@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/bond"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
@@ -20,11 +21,13 @@ func TestTermsAndExitsAreRefusedWithTheReason(t *testing.T) {
 		change(&changed)
 		return changed.Check()
 	}
+
 	owner := holderOf(0).BondKey
 	lock := (&bond.Federation{Network: bitcoin.Regtest, Terms: terms}).DepositLock(treasuryKey(1), owner)
 	exit := func(value bitcoin.Sat, rate bitcoin.SatPerKWU) error {
 		return refusal.Of(bond.NewExit(bond.UTXO{Value: value, Lock: lock}, market.Script("owner"), rate))
 	}
+
 	refusal.Check(t, refusal.Table{
 		{"a small bond", check(func(t *bond.Terms) { t.Amount = bond.MinAmount - 1 }), "a bond of"},
 		{"a huge bond", check(func(t *bond.Terms) { t.Amount = bitcoin.MaxMoney + 1 }), "a bond of"},
@@ -55,9 +58,12 @@ func TestTransitionsAreRefusedWithTheReason(t *testing.T) {
 		next.Donations = []bond.Donation{{Value: value, Key: key}}
 		return build(next)
 	}
+
 	closed := &bond.State{Descriptor: h.next().Descriptor}
-	closed.Descriptor.Members, closed.Descriptor.Bonds = nil, nil
+	closed.Descriptor.Members = nil
+	closed.Descriptor.Bonds = nil
 	afterClosing := bond.Transition{Previous: closed, Descriptor: closed.Descriptor.Renewal()}
+
 	refusal.Check(t, refusal.Table{
 		{"a later start", build(bond.Transition{Descriptor: h.next().Descriptor}), "must have number 0"},
 		{"a renewal after the closing", build(afterClosing), "does not follow"},
@@ -66,7 +72,8 @@ func TestTransitionsAreRefusedWithTheReason(t *testing.T) {
 		{"no name", changed(func(d *bond.Descriptor) { d.Bonds[0].Name = "" }), "not a name"},
 		{"a long name", changed(func(d *bond.Descriptor) { d.Bonds[0].Name = strings.Repeat("a", 33) }), "not a name"},
 		{"an unknown offence", changed(func(d *bond.Descriptor) {
-			d.Bonds, d.Refunds = d.Bonds[1:], []bond.Refund{{Bond: d.Bonds[0], Offence: bond.Equivocation + 1}}
+			d.Refunds = []bond.Refund{{Bond: d.Bonds[0], Offence: bond.Equivocation + 1}}
+			d.Bonds = d.Bonds[1:]
 		}), "refund 0"},
 		{"a donation without a key", donate(1000, [33]byte{}), "has no treasury key"},
 		{"a negative donation", donate(-1, treasuryKey(1)), "has -"},
@@ -80,10 +87,14 @@ func TestBlocksAreRefusedWithTheReason(t *testing.T) {
 	genuine := h.proofs[0].Inclusion
 	transition := h.market.BlockAt(genuine.Height).Transactions[genuine.Index]
 	parent := func(a, b [32]byte) chainhash.Hash { return chainhash.DoubleHashH(append(a[:], b[:]...)) }
+
+	// mined changes the transition or its coinbase, and verifies the proof from a block that commits to both.
 	mined := func(change func(coinbase, tx *wire.MsgTx)) error {
-		coinbase, tx := wire.NewMsgTx(2), transition.Copy()
+		coinbase := wire.NewMsgTx(2)
+		tx := transition.Copy()
 		coinbase.AddTxIn(wire.NewTxIn(&wire.OutPoint{Index: math.MaxUint32}, nil, [][]byte{make([]byte, 32)}))
 		change(coinbase, tx)
+
 		commitment := parent(parent([32]byte{}, tx.WitnessHash()), [32]byte{})
 		coinbase.AddTxOut(wire.NewTxOut(0, append([]byte{0x6a, 0x24, 0xaa, 0x21, 0xa9, 0xed}, commitment[:]...)))
 		block := &wire.MsgBlock{Transactions: []*wire.MsgTx{coinbase, tx}}
@@ -92,13 +103,13 @@ func TestBlocksAreRefusedWithTheReason(t *testing.T) {
 		if err != nil {
 			return err
 		}
+
 		proofs := h.copies()
 		proofs[0].Inclusion = inclusion
 		return refusal.Of(h.Verify(proofs, func(bitcoin.Height) (wire.BlockHeader, bool) { return block.Header, true }))
 	}
-	if err := mined(func(_, _ *wire.MsgTx) {}); err != nil {
-		t.Fatal(err)
-	}
+	must.Succeed(t, "verify the unchanged block", mined(func(_, _ *wire.MsgTx) {}))
+
 	witness := func(elements ...[]byte) error {
 		return mined(func(_, tx *wire.MsgTx) { tx.TxIn[0].Witness = elements })
 	}
@@ -108,6 +119,7 @@ func TestBlocksAreRefusedWithTheReason(t *testing.T) {
 		return refusal.Of(h.Verify(proofs, h.header))
 	}
 	later := func(at bitcoin.Height) (wire.BlockHeader, bool) { return wire.BlockHeader{}, at > genuine.Height }
+
 	refusal.Check(t, refusal.Table{
 		{"another transaction", mined(func(_, tx *wire.MsgTx) { tx.TxIn = tx.TxIn[1:] }), "does not spend"},
 		{"a coinbase without input", mined(func(c, _ *wire.MsgTx) { c.TxIn = nil }), "no witnesses"},

@@ -46,8 +46,9 @@ func TestChangedProofsAreRefused(t *testing.T) {
 	if index := h.proofs[1].Inclusion.Index; index != 4 {
 		t.Fatalf("the transition has index %d, want 4", index)
 	}
+
 	type proofs = []*bond.Proof
-	for name, test := range map[string]struct {
+	tests := map[string]struct {
 		change func(proofs)
 		want   error
 	}{
@@ -73,7 +74,9 @@ func TestChangedProofsAreRefused(t *testing.T) {
 
 		// The transition is the last of five transactions, so the tree repeats it (CVE-2012-2459).
 		"the repeated leaf": {func(p proofs) { p[1].Inclusion.Index = 5 }, bond.ErrInclusion},
-	} {
+	}
+
+	for name, test := range tests {
 		changed := h.copies()
 		test.change(changed)
 		if _, err := h.Verify(changed, h.header); !errors.Is(err, test.want) {
@@ -98,9 +101,11 @@ func TestFirstDescriptorNeedsTwoThirdsOfTheFounders(t *testing.T) {
 	p := h.proofs[0]
 	signature := must.Get(keysOf(3).Host.Sign(bond.EndorsementMessage(p.Descriptor.Hash()), [32]byte{}))
 	all := append(p.Endorsements, bond.Endorsement{Founder: 3, Signature: signature})
+
 	for n := 5; n <= 7; n++ {
 		h.Founders = append(h.Founders, keysOf(n-1).Host.Public())
-		for _, p.Endorsements = range [][]bond.Endorsement{all[:3], all} {
+		for _, endorsements := range [][]bond.Endorsement{all[:3], all} {
+			p.Endorsements = endorsements
 			want := 3*len(p.Endorsements) >= 2*n
 			if _, err := h.Verify(h.proofs, h.header); (err == nil) != want {
 				t.Errorf("%d of %d founders: error %v, want valid = %t", len(p.Endorsements), n, err, want)
@@ -113,13 +118,15 @@ func TestFirstDescriptorNeedsTwoThirdsOfTheFounders(t *testing.T) {
 // witnesses. Both branches lead to their roots, so only their lengths show that one of them starts at no leaf.
 func TestBranchesOfDifferentLengthsAreRefused(t *testing.T) {
 	h := found(t)
-	proofs, sibling := h.copies(), [32]byte{1}
+	proofs := h.copies()
+	sibling := [32]byte{1}
 	proofs[0].Inclusion.CoinbaseBranch = append(proofs[0].Inclusion.CoinbaseBranch, sibling)
 	deeper := func(height bitcoin.Height) (wire.BlockHeader, bool) {
 		header, ok := h.header(height)
 		header.MerkleRoot = chainhash.DoubleHashH(append(header.MerkleRoot[:], sibling[:]...))
 		return header, ok
 	}
+
 	if _, err := h.Verify(proofs, deeper); err == nil || !strings.Contains(err.Error(), "does not commit to it") {
 		t.Errorf("error %v, want that the block does not commit to the transition", err)
 	}
@@ -188,8 +195,10 @@ func TestTheftIsNotAnExit(t *testing.T) {
 func TestOldKeyCannotReturn(t *testing.T) {
 	h := live(t)
 	next := h.next()
-	next.Descriptor.Key, next.Descriptor.Committee = treasuryKey(1), 3
+	next.Descriptor.Key = treasuryKey(1)
+	next.Descriptor.Committee = 3
 	h.confirm(next)
+
 	if _, err := h.Verify(h.proofs, h.header); !errors.Is(err, bond.ErrDescriptor) {
 		t.Errorf("error %v, want %v", err, bond.ErrDescriptor)
 	}
@@ -200,7 +209,8 @@ func TestDescriptorMustFollowItsPredecessor(t *testing.T) {
 	h := found(t)
 	newcomer := h.deposit(4)
 	refund := func(d *bond.Descriptor, b bond.Bond) { d.Refunds = append(d.Refunds, bond.Refund{Bond: b}) }
-	for name, change := range map[string]func(d *bond.Descriptor){
+
+	changes := map[string]func(d *bond.Descriptor){
 		"another federation":          func(d *bond.Descriptor) { d.Federation[0]++ },
 		"a gap":                       func(d *bond.Descriptor) { d.Number++ },
 		"another predecessor":         func(d *bond.Descriptor) { d.Previous[0]++ },
@@ -208,14 +218,17 @@ func TestDescriptorMustFollowItsPredecessor(t *testing.T) {
 		"the key with other members":  func(d *bond.Descriptor) { d.Members = d.Members[:3] },
 		"the key with another number": func(d *bond.Descriptor) { d.Committee++ },
 		"a new key of that committee": func(d *bond.Descriptor) { d.Key = treasuryKey(2) },
-		"a key that is no point":      func(d *bond.Descriptor) { d.Key[0], d.Committee = 9, 2 },
-		"a small bond":                func(d *bond.Descriptor) { d.Bonds[0].Value-- },
-		"two bonds of one holder":     func(d *bond.Descriptor) { d.Bonds = append(d.Bonds, d.Bonds[0]) },
-		"a small last bond":           func(d *bond.Descriptor) { d.Bonds[3].Value-- },
-		"two bonds with one key":      func(d *bond.Descriptor) { d.Bonds[3].BondKey = d.Bonds[1].BondKey },
-		"an escape in a name":         func(d *bond.Descriptor) { d.Bonds[0].Name = "\x1b[2J" },
-		"a refund of a kept bond":     func(d *bond.Descriptor) { refund(d, d.Bonds[0]) },
-		"a refund of a deposit":       func(d *bond.Descriptor) { refund(d, newcomer) },
+		"a key that is no point": func(d *bond.Descriptor) {
+			d.Key[0] = 9
+			d.Committee = 2
+		},
+		"a small bond":            func(d *bond.Descriptor) { d.Bonds[0].Value-- },
+		"two bonds of one holder": func(d *bond.Descriptor) { d.Bonds = append(d.Bonds, d.Bonds[0]) },
+		"a small last bond":       func(d *bond.Descriptor) { d.Bonds[3].Value-- },
+		"two bonds with one key":  func(d *bond.Descriptor) { d.Bonds[3].BondKey = d.Bonds[1].BondKey },
+		"an escape in a name":     func(d *bond.Descriptor) { d.Bonds[0].Name = "\x1b[2J" },
+		"a refund of a kept bond": func(d *bond.Descriptor) { refund(d, d.Bonds[0]) },
+		"a refund of a deposit":   func(d *bond.Descriptor) { refund(d, newcomer) },
 		"a later double refund": func(d *bond.Descriptor) {
 			for _, i := range []int{0, 1, 2, 1} {
 				refund(d, d.Bonds[i])
@@ -227,7 +240,9 @@ func TestDescriptorMustFollowItsPredecessor(t *testing.T) {
 			refund(d, d.Bonds[0])
 			d.Bonds = d.Bonds[1:]
 		},
-	} {
+	}
+
+	for name, change := range changes {
 		next := h.next()
 		change(next.Descriptor)
 		if _, _, err := h.NewBuilder().Build(next, 3, fee); !errors.Is(err, bond.ErrDescriptor) {
@@ -239,6 +254,7 @@ func TestDescriptorMustFollowItsPredecessor(t *testing.T) {
 	if _, _, err := h.NewBuilder().Build(next, 3, h.last.Reserve-329); !errors.Is(err, bond.ErrTransition) {
 		t.Errorf("a fee that leaves dust: error %v, want %v", err, bond.ErrTransition)
 	}
+
 	twin := bond.Bond{Holder: holderOf(5), Value: amount, Deposit: newcomer.Deposit}
 	next.Descriptor.Bonds = append(next.Descriptor.Bonds, newcomer, twin)
 	if _, _, err := h.NewBuilder().Build(next, 3, fee); !errors.Is(err, bond.ErrTransition) {

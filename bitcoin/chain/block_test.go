@@ -48,7 +48,9 @@ func TestCheckBlockProperty(t *testing.T) {
 		if err := CheckBlock(hash, block); err != nil {
 			t.Fatalf("CheckBlock of a valid block = %v, want nil", err)
 		}
-		i, j := rapid.IntRange(0, n-1).Draw(t, "one"), rapid.IntRange(0, n-1).Draw(t, "other")
+
+		i := rapid.IntRange(0, n-1).Draw(t, "one")
+		j := rapid.IntRange(0, n-1).Draw(t, "other")
 		txs := block.Transactions
 		switch rapid.IntRange(0, 5).Draw(t, "change") {
 		case 0:
@@ -77,6 +79,7 @@ func TestCheckBlockProperty(t *testing.T) {
 		case 5:
 			hash[rapid.IntRange(0, 31).Draw(t, "byte")] ^= 1
 		}
+
 		if err := CheckBlock(hash, block); !errors.Is(err, ErrCorrupt) || !errors.Is(err, ErrUnavailable) {
 			t.Fatalf("CheckBlock of a changed block = %v, want ErrCorrupt", err)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // noScan is a backend that has only the blocks of the outputs in TestLocate, at heights 1 and 103.
@@ -44,57 +45,55 @@ func (b *busy) Output(ctx context.Context, op wire.OutPoint) (chain.Output, erro
 }
 
 func TestLocate(t *testing.T) {
-	c, err := regtest.Open("")
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := must.Get(regtest.Open(""))
 	t.Cleanup(func() { _ = c.Close() })
 	script := []byte{txscript.OP_TRUE}
-	if _, err := c.Mine(102, script); err != nil {
-		t.Fatal(err)
-	}
+	must.Get(c.Mine(102, script))
+
 	id := func(height int32) chain.BlockID {
-		hash, err := c.BlockHashAt(t.Context(), height)
-		if err != nil {
-			t.Fatal(err)
-		}
+		hash := must.Get(c.BlockHashAt(t.Context(), height))
 		return chain.BlockID{Height: height, Hash: hash}
 	}
 	coinbase := func(height int32) wire.OutPoint {
-		block, err := c.Block(t.Context(), id(height).Hash)
-		if err != nil {
-			t.Fatal(err)
-		}
+		block := must.Get(c.Block(t.Context(), id(height).Hash))
 		return wire.OutPoint{Hash: block.Transactions[0].TxHash()}
 	}
+
+	// Block 103 spends the coinbase of block 2.
 	spend := wire.NewMsgTx(2)
 	spend.AddTxIn(&wire.TxIn{PreviousOutPoint: coinbase(2)})
 	spend.AddTxOut(wire.NewTxOut(7_000, script))
-	if _, err := c.MineTxs(script, spend); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Mine(2, script); err != nil {
-		t.Fatal(err)
-	}
+	must.Get(c.MineTxs(script, spend))
+	must.Get(c.Mine(2, script))
 	made := wire.OutPoint{Hash: spend.TxHash()}
+
 	// Unspent outputs are found without a scan, even if new blocks have arrived meanwhile.
 	three := []chain.Wanted{{OutPoint: coinbase(1)}, {OutPoint: made}, {OutPoint: coinbase(2)}}
 	if got, err := chain.Locate(t.Context(), noScan{c}, id(102), three); err != nil ||
 		got[0].Height != 1 || got[1].Height != 0 || got[2].Height != 0 {
 		t.Errorf("Locate without a scan = %+v, %v; want the unspent outputs", got, err)
 	}
+
 	unrelated := []chain.Wanted{{OutPoint: coinbase(3), Script: []byte{txscript.OP_2}, First: 100}}
 	if got, err := chain.Locate(t.Context(), noScan{c}, id(102), unrelated); err != nil || got[0].Height != 0 {
 		t.Errorf("Locate of an old output with another script = %+v, %v, want none, without its block", got, err)
 	}
+
 	got, err := chain.Locate(t.Context(), c, id(105), append(three, chain.Wanted{OutPoint: wire.OutPoint{Index: 9}}))
-	if err != nil || got[0].Height != 1 || got[2].Height != 0 || got[3].Height != 0 ||
-		got[1].Height != 103 || got[1].Value != 7_000 || !slices.Equal(got[1].PkScript, script) {
-		t.Errorf("Locate at the tip = %+v, %v; want heights 1, 103 (7000 sat), 0 (spent) and 0", got, err)
+	must.Succeed(t, "Locate at the tip", err)
+	for i, want := range []int32{1, 103, 0, 0} { // the third output is spent, and the fourth is unknown
+		if got[i].Height != want {
+			t.Errorf("Locate at the tip: output %d has height %d, want %d", i, got[i].Height, want)
+		}
 	}
+	if got[1].Value != 7_000 || !slices.Equal(got[1].PkScript, script) {
+		t.Errorf("Locate at the tip = %+v, want 7000 sat to %x", got[1], script)
+	}
+
 	if _, err := chain.Locate(t.Context(), c, chain.BlockID{Height: 105}, three); !errors.Is(err, chain.ErrFork) {
 		t.Errorf("Locate at an unknown block = %v, want ErrFork", err)
 	}
+
 	got, err = chain.Locate(t.Context(), &busy{noScan{c}, 3}, id(104), []chain.Wanted{{OutPoint: made}})
 	if err != nil || got[0].Height != 103 {
 		t.Errorf("Locate while blocks arrive = %+v, %v; want the output", got, err)
@@ -111,26 +110,23 @@ func (o oneOutput) Output(context.Context, wire.OutPoint) (chain.Output, error) 
 
 func TestLocateTakesOutputsFromBlocksNotFromTheNode(t *testing.T) {
 	c := newChain(t, 10)
-	tip, err := c.Tip(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	block, err := c.Block(t.Context(), tip.Hash)
-	if err != nil {
-		t.Fatal(err)
-	}
+	tip := must.Get(c.Tip(t.Context()))
+	block := must.Get(c.Block(t.Context(), tip.Hash))
 	coinbase := block.Transactions[0]
-	mined, invented := wire.OutPoint{Hash: coinbase.TxHash()}, wire.OutPoint{Hash: chainhash.Hash{1}}
+	mined := wire.OutPoint{Hash: coinbase.TxHash()}
+	invented := wire.OutPoint{Hash: chainhash.Hash{1}}
 	locate := func(op wire.OutPoint, confirmations int32, asOf chainhash.Hash) ([]chain.Located, error) {
 		forged := chain.Output{Value: 1000e8, PkScript: []byte{1}, Confirmations: confirmations, AsOf: asOf}
 		return chain.Locate(t.Context(), oneOutput{c, forged}, tip, []chain.Wanted{{OutPoint: op}})
 	}
+
 	got, err := locate(mined, 1, tip.Hash)
 	want := coinbase.TxOut[0]
 	if err != nil || got[0].Value != want.Value || !slices.Equal(got[0].PkScript, want.PkScript) {
 		t.Errorf("Locate with a false value and script = %+v, %v, want those of the block", got, err)
 	}
-	for name, forged := range map[string]struct {
+
+	forgeries := map[string]struct {
 		op            wire.OutPoint
 		confirmations int32
 		asOf          chainhash.Hash
@@ -139,7 +135,9 @@ func TestLocateTakesOutputsFromBlocksNotFromTheNode(t *testing.T) {
 		"too many confirmations":           {mined, 6, tip.Hash},
 		"more confirmations than blocks":   {mined, 1 << 30, tip.Hash},
 		"an answer as of an unknown block": {mined, 1, chainhash.Hash{2}},
-	} {
+	}
+
+	for name, forged := range forgeries {
 		if got, err := locate(forged.op, forged.confirmations, forged.asOf); err == nil {
 			t.Errorf("Locate with %s = %+v, want an error", name, got)
 		}

@@ -92,7 +92,8 @@ const (
 // scaled returns the rules of a network with short periods and easy targets, and a node with its genesis block.
 func scaled(network chaincfg.Params) (*chaincfg.Params, *headerNode) {
 	network.TargetTimespan = period * spacing
-	network.PowLimitBits, network.PowLimit = easiest, blockchain.CompactToBig(easiest)
+	network.PowLimitBits = easiest
+	network.PowLimit = blockchain.CompactToBig(easiest)
 	network.BIP0034Height = 1
 	network.BIP0065Height = 1
 	network.BIP0066Height = 1
@@ -124,8 +125,11 @@ func wantInvalid(t *testing.T, v *Verified, n *headerNode, text string) {
 }
 
 func TestHeadersFollowTheRulesOfTheirNetwork(t *testing.T) {
-	mainnet, signet, regtest := chaincfg.MainNetParams, chaincfg.SigNetParams, chaincfg.RegressionNetParams
-	testnet3, testnet4 := chaincfg.TestNet3Params, chaincfg.TestNet4Params
+	mainnet := chaincfg.MainNetParams
+	signet := chaincfg.SigNetParams
+	regtest := chaincfg.RegressionNetParams
+	testnet3 := chaincfg.TestNet3Params
+	testnet4 := chaincfg.TestNet4Params
 	const (
 		valid      = ""
 		difficulty = "is not the expected value"
@@ -137,12 +141,16 @@ func TestHeadersFollowTheRulesOfTheirNetwork(t *testing.T) {
 		gap   time.Duration
 		bits  uint32
 	}
+
 	// Each of these ends the first difficulty period, which then lasted half, exactly, or 12 times its target time.
 	fast := []run{{period - 2, spacing / 2, harder}, {1, spacing, harder}}
 	slow := []run{{period - 1, 12 * spacing, harder}}
 	onTimeEndingLate := []run{{period - 2, spacing / 2, harder}, {1, 9 * spacing, easiest}}
-	then := func(first []run, next run) []run { return append(slices.Clone(first), next) }
-	for _, test := range []struct {
+	then := func(first []run, count int, gap time.Duration, bits uint32) []run {
+		return append(slices.Clone(first), run{count: count, gap: gap, bits: bits})
+	}
+
+	tests := []struct {
 		name    string
 		network chaincfg.Params
 		runs    []run
@@ -151,30 +159,33 @@ func TestHeadersFollowTheRulesOfTheirNetwork(t *testing.T) {
 		{"same target within a period", mainnet, []run{{5, spacing, harder}}, valid},
 		{"easier target within a period", mainnet, []run{{5, spacing, harder}, {1, spacing, easiest}}, difficulty},
 		{"target above the limit", mainnet, []run{{1, spacing, 0x207fffff}}, "higher than max"},
-		{"retarget", mainnet, then(fast, run{3, spacing, hardest}), valid},
-		{"retarget left out", mainnet, then(fast, run{1, spacing, harder}), difficulty},
-		{"retarget stops at the limit", mainnet, then(slow, run{1, spacing, easiest}), valid},
+		{"retarget", mainnet, then(fast, 3, spacing, hardest), valid},
+		{"retarget left out", mainnet, then(fast, 1, spacing, harder), difficulty},
+		{"retarget stops at the limit", mainnet, then(slow, 1, spacing, easiest), valid},
 		{"no exception for a late block", mainnet, []run{{1, late, easiest}}, difficulty},
 		{"before the median time", mainnet, []run{{11, spacing, harder}, {1, -5 * spacing, harder}}, "not after"},
 		{"after the median time", mainnet, []run{{11, spacing, harder}, {1, -4 * spacing, harder}}, valid},
 		{"two hours ahead", mainnet, []run{{1, now + 2*time.Hour, harder}}, valid},
 		{"three hours ahead", mainnet, []run{{1, now + 3*time.Hour, harder}}, "clock is behind"},
-		{"signet retargets", signet, then(fast, run{1, spacing, hardest}), valid},
+		{"signet retargets", signet, then(fast, 1, spacing, hardest), valid},
 		{"signet has no exception", signet, []run{{1, late, easiest}}, difficulty},
 		{"testnet4 late block", testnet4, []run{{2, late, easiest}, {1, spacing, harder}}, valid},
 		{"testnet4 after a late block", testnet4, []run{{2, late, easiest}, {1, spacing, easiest}}, difficulty},
-		{"testnet3 retargets from the last block", testnet3, then(onTimeEndingLate, run{1, spacing, easiest}), valid},
-		{"testnet4 retargets from the first block", testnet4, then(onTimeEndingLate, run{1, spacing, harder}), valid},
-		{"testnet4 block storm", testnet4, then(onTimeEndingLate, run{1, spacing, easiest}), difficulty},
-		{"testnet4 time warp", testnet4, then(onTimeEndingLate, run{1, -2 * spacing, harder}), "too early"},
+		{"testnet3 retargets from the last block", testnet3, then(onTimeEndingLate, 1, spacing, easiest), valid},
+		{"testnet4 retargets from the first block", testnet4, then(onTimeEndingLate, 1, spacing, harder), valid},
+		{"testnet4 block storm", testnet4, then(onTimeEndingLate, 1, spacing, easiest), difficulty},
+		{"testnet4 time warp", testnet4, then(onTimeEndingLate, 1, -2*spacing, harder), "too early"},
 		{"regtest never retargets", regtest, []run{{2 * period, time.Second, easiest}}, valid},
 		{"regtest has one target", regtest, []run{{1, spacing, harder}}, difficulty},
-	} {
+	}
+
+	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			params, n := scaled(test.network)
 			for _, r := range test.runs {
 				n.mine(r.count, r.gap, r.bits)
 			}
+
 			// The verdict must not depend on where the checkpoint is.
 			for _, checkpoint := range []int{0, len(n.headers) - 2} {
 				clock := func() time.Time { return n.headers[0].Timestamp.Add(now) }
@@ -306,6 +317,7 @@ func TestNoInvalidBlockIsNamedDuringReorganisations(t *testing.T) {
 		n := regtestNode(8)
 		v := verifyRegtest(n, 3)
 		invalid := map[chainhash.Hash]bool{} // with all descendants
+
 		branch := 0
 		reorganise := func(keep int, version int32) {
 			branch++
@@ -324,12 +336,14 @@ func TestNoInvalidBlockIsNamedDuringReorganisations(t *testing.T) {
 				reorganise(rapid.IntRange(4, len(n.headers)).Draw(t, "keep"), version)
 			}
 		}
+
 		for range 20 {
 			n.before()
 			if tip, err := v.Tip(context.Background()); err == nil && invalid[tip.Hash] {
 				t.Fatalf("Tip = %v, which is invalid or builds on an invalid block", tip)
 			}
 		}
+
 		n.before = nil
 		reorganise(4, 4)
 		if tip, err := v.Tip(context.Background()); err != nil || tip != n.id(len(n.headers)-1) {

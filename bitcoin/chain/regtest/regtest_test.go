@@ -16,6 +16,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/test/testutil/alloc"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // anyone is a script that needs no signature.
@@ -67,32 +68,22 @@ func TestSameCallsSameBlocks(t *testing.T) {
 // and the branch can still be reconsidered.
 func TestReopen(t *testing.T) {
 	dir := t.TempDir()
-	c, err := Open(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := must.Get(Open(dir))
 	old := mine(t, c, 10)
-	if err := c.Invalidate(old[5]); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, c.Invalidate(old[5]))
 	mine(t, c, 2)
-	want, now := tip(t, c), c.Time()
+	want := tip(t, c)
+	now := c.Time()
 	if want.Height != 7 {
 		t.Fatalf("height %d, want 7", want.Height)
 	}
 
 	// Simulate a crash by copying the log while the chain is still open.
 	crashed := t.TempDir()
-	log, err := os.ReadFile(filepath.Join(dir, logFile))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(crashed, logFile), log, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Close(); err != nil {
-		t.Fatal(err)
-	}
+	log := must.Get(os.ReadFile(filepath.Join(dir, logFile)))
+	must.Do(t, os.WriteFile(filepath.Join(crashed, logFile), log, 0o600))
+	must.Do(t, c.Close())
+
 	for _, dir := range []string{dir, crashed} {
 		c := open(t, dir)
 		if got := tip(t, c); got != want {
@@ -101,9 +92,8 @@ func TestReopen(t *testing.T) {
 		if !c.Time().Equal(now) {
 			t.Errorf("clock reopened at %v, want %v", c.Time(), now)
 		}
-		if err := c.Reconsider(old[5]); err != nil {
-			t.Fatal(err)
-		}
+
+		must.Do(t, c.Reconsider(old[5]))
 		if got := tip(t, c); got.Hash != old[9] {
 			t.Errorf("after Reconsider the tip is %v, want %v", got, old[9])
 		}
@@ -129,49 +119,40 @@ func TestFolderDeleted(t *testing.T) {
 
 func TestTornLogEnd(t *testing.T) {
 	dir := t.TempDir()
-	c, err := Open(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	c := must.Get(Open(dir))
 	hashes := mine(t, c, 3)
-	if err := c.Close(); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, c.Close())
 	path := filepath.Join(dir, logFile)
-	whole, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
+	whole := must.Get(os.ReadFile(path))
+
 	flipped := bytes.Clone(whole)
 	flipped[len(flipped)-1] ^= 1
-	for name, content := range map[string][]byte{
+	tornLogs := map[string][]byte{
 		"cut in payload":    whole[:len(whole)-20],
 		"cut in header":     append(bytes.Clone(whole), byte(recordBlock), 0),
 		"last sum is wrong": flipped,
-	} {
+	}
+
+	for name, content := range tornLogs {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
-			if err := os.WriteFile(filepath.Join(dir, logFile), content, 0o600); err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, os.WriteFile(filepath.Join(dir, logFile), content, 0o600))
 			c := open(t, dir)
 			if got := tip(t, c).Hash; got != hashes[1] && got != hashes[2] {
 				t.Errorf("tip %v is neither of the last two blocks", got)
 			}
+
 			mine(t, c, 1) // the log is usable again
 			want := tip(t, c)
-			if err := c.Close(); err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, c.Close())
 			if got := tip(t, open(t, dir)); got != want {
 				t.Errorf("second open at %v, want %v", got, want)
 			}
 		})
 	}
+
 	whole[recordHeader+10] ^= 1 // in the first of three records
-	if err := os.WriteFile(path, whole, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, os.WriteFile(path, whole, 0o600))
 	if c, err := Open(dir); err == nil {
 		t.Errorf("opened a log damaged in the middle, tip %v", tip(t, c))
 	}
@@ -214,6 +195,7 @@ func TestManyUsers(t *testing.T) {
 	c := open(t, "")
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+
 	var wg sync.WaitGroup
 	for range 5 {
 		changed, stop := c.Subscribe()
@@ -225,6 +207,7 @@ func TestManyUsers(t *testing.T) {
 					return
 				case <-changed:
 				}
+
 				id, err := c.Tip(ctx)
 				if err != nil {
 					return
@@ -238,6 +221,7 @@ func TestManyUsers(t *testing.T) {
 			}
 		})
 	}
+
 	for range 30 {
 		mine(t, c, 1)
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // answerGenesis is a regtest node that knows only getblockhash, and answers it with the genesis block.
@@ -38,10 +39,12 @@ func answerGenesis(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestMovedNameIsFollowed(t *testing.T) {
-	for name, leave := range map[string]func(*Client, *httptest.Server){
+	departures := map[string]func(*Client, *httptest.Server){
 		"the old node stops":   func(_ *Client, old *httptest.Server) { old.Close() },
 		"the old node runs on": func(c *Client, _ *httptest.Server) { c.http.opened = time.Time{} },
-	} {
+	}
+
+	for name, leave := range departures {
 		t.Run(name, func(t *testing.T) {
 			var reached atomic.Bool
 			old := httptest.NewServer(http.HandlerFunc(answerGenesis))
@@ -52,18 +55,15 @@ func TestMovedNameIsFollowed(t *testing.T) {
 			}))
 			defer moved.Close()
 
-			c, err := New(Config{URL: "http://node.invalid:8332", Params: &chaincfg.RegressionNetParams})
-			if err != nil {
-				t.Fatal(err)
-			}
+			c := must.Get(New(Config{URL: "http://node.invalid:8332", Params: &chaincfg.RegressionNetParams}))
 			var resolvesTo atomic.Pointer[httptest.Server]
 			resolvesTo.Store(old)
-			c.http, c.dial = connections{}, func(ctx context.Context, network, _ string) (net.Conn, error) {
+			c.http = connections{}
+			c.dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
 				return new(net.Dialer).DialContext(ctx, network, resolvesTo.Load().Listener.Addr().String())
 			}
-			if _, err := c.BlockHashAt(t.Context(), 0); err != nil {
-				t.Fatal(err)
-			}
+			must.Get(c.BlockHashAt(t.Context(), 0))
+
 			resolvesTo.Store(moved)
 			leave(c, old)
 			if _, err := c.BlockHashAt(t.Context(), 0); err != nil || !reached.Load() {
@@ -80,13 +80,11 @@ func TestReplacedCertificateIsTrusted(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		pair, err := tls.X509KeyPair(cert, key)
-		if err != nil {
-			t.Fatal(err)
-		}
+		pair := must.Get(tls.X509KeyPair(cert, key))
 		current.Store(&tls.Config{Certificates: []tls.Certificate{pair}, SessionTicketsDisabled: true})
 		return string(cert)
 	}
+
 	path := filepath.Join(t.TempDir(), "rpc.cert")
 	write(t, path, renew())
 	server := httptest.NewUnstartedServer(http.HandlerFunc(answerGenesis))
@@ -96,18 +94,16 @@ func TestReplacedCertificateIsTrusted(t *testing.T) {
 	}}
 	server.StartTLS()
 	defer server.Close()
-	c, err := New(Config{URL: server.URL, Params: &chaincfg.RegressionNetParams, CertFile: path})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.BlockHashAt(t.Context(), 0); err != nil {
-		t.Fatal(err)
-	}
+
+	c := must.Get(New(Config{URL: server.URL, Params: &chaincfg.RegressionNetParams, CertFile: path}))
+	must.Get(c.BlockHashAt(t.Context(), 0))
+
 	renewed := renew()
 	server.CloseClientConnections()
 	if _, err := c.BlockHashAt(t.Context(), 0); !errors.Is(err, chain.ErrUnavailable) {
 		t.Errorf("call to a node with an unknown certificate = %v, want ErrUnavailable", err)
 	}
+
 	write(t, path, renewed)
 	if _, err := c.BlockHashAt(t.Context(), 0); err != nil {
 		t.Errorf("call after the certificate file was replaced = %v, want nil", err)
@@ -122,18 +118,19 @@ func TestClientSurvivesRestartAndReindex(t *testing.T) {
 	if err != nil {
 		t.Skip(err)
 	}
-	dir, addr := t.TempDir(), kit.FreeAddress(t)
+
+	dir := t.TempDir()
+	addr := kit.FreeAddress(t)
 	_, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	params, cookie := &chaincfg.RegressionNetParams, filepath.Join(dir, "regtest", ".cookie")
-	c, err := New(Config{URL: "http://" + addr, Params: params, CookieFile: cookie})
-	if err != nil {
-		t.Fatal(err)
-	}
+	params := &chaincfg.RegressionNetParams
+	cookie := filepath.Join(dir, "regtest", ".cookie")
+	c := must.Get(New(Config{URL: "http://" + addr, Params: params, CookieFile: cookie}))
 
-	ctx, backend := t.Context(), verified(c)
+	ctx := t.Context()
+	backend := verified(c)
 	cookies := map[string]bool{}
 	for i, arg := range []string{"-server", "-server", "-reindex"} {
 		process := kit.Start(t, filepath.Join(dir, "log"), exec.Command(binary, arg, "-regtest", "-listen=0",
@@ -143,9 +140,8 @@ func TestClientSurvivesRestartAndReindex(t *testing.T) {
 			_, err := c.BlockHashAt(ctx, int32(5*i))
 			return err
 		})
-		if err := c.call(ctx, new(any), "generatetoaddress", 5, chaintest.Address(params)); err != nil {
-			t.Fatal(err)
-		}
+
+		must.Do(t, c.call(ctx, new(any), "generatetoaddress", 5, chaintest.Address(params)))
 		kit.Eventually(t, "the client sees the new blocks", func(ctx context.Context) error {
 			tip, err := backend.Tip(ctx)
 			if err != nil {
@@ -156,6 +152,7 @@ func TestClientSurvivesRestartAndReindex(t *testing.T) {
 			}
 			return c.Ready(ctx)
 		})
+
 		content, err := os.ReadFile(cookie)
 		if err != nil || cookies[string(content)] {
 			t.Fatalf("start %d wrote no new cookie (error %v)", i+1, err)

@@ -46,7 +46,8 @@ func TestErrorsHoldNoSecret(t *testing.T) {
 			}
 		}
 	}
-	for name, answer := range map[string]func(http.ResponseWriter, string){
+
+	servers := map[string]func(http.ResponseWriter, string){
 		"is down":             nil,
 		"is not HTTP":         raw("%s\r\n\r\n"),
 		"sends a bad header":  raw("HTTP/1.1 200 OK\r\n%s\r\n\r\n"),
@@ -64,7 +65,9 @@ func TestErrorsHoldNoSecret(t *testing.T) {
 		"echoes a number": func(w http.ResponseWriter, _ string) {
 			_, _ = fmt.Fprintf(w, `{"result":{"blocks":%s}}`, pathKey)
 		},
-	} {
+	}
+
+	for name, answer := range servers {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // most of the time goes into pauses between retries
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -76,20 +79,30 @@ func TestErrorsHoldNoSecret(t *testing.T) {
 			if answer == nil {
 				server.Close()
 			}
+
 			c, err := New(Config{
-				URL: server.URL + "/" + pathKey + "?key=" + queryKey, Params: &chaincfg.RegressionNetParams,
-				User: "user", PasswordFile: passwordFile,
+				URL:          server.URL + "/" + pathKey + "?key=" + queryKey,
+				Params:       &chaincfg.RegressionNetParams,
+				User:         "user",
+				PasswordFile: passwordFile,
 			})
 			if err != nil {
 				t.Fatal(err)
 			}
-			ctx, tx := t.Context(), wire.NewMsgTx(2)
-			for call, run := range map[string]func() error{
+
+			ctx := t.Context()
+			tx := wire.NewMsgTx(2)
+			calls := map[string]func() error{
 				"Ready":  func() error { return c.Ready(ctx) },
 				"Submit": func() error { return c.Submit(ctx, tx) },
 				"Test":   func() error { return c.Test(ctx, tx) },
-				"Header": func() error { _, err := c.Header(ctx, chainhash.Hash{}); return err },
-			} {
+				"Header": func() error {
+					_, err := c.Header(ctx, chainhash.Hash{})
+					return err
+				},
+			}
+
+			for call, run := range calls {
 				c.node = &identity{}
 				err := run()
 				if err == nil {

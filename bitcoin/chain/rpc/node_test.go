@@ -25,6 +25,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestBtcd runs the conformance suite against a real btcd, over TLS.
@@ -52,11 +53,11 @@ func TestBitcoind(t *testing.T) {
 }
 
 func startBtcd(t *testing.T, binary string) *chaintest.Node {
-	dir, addr := t.TempDir(), kit.FreeAddress(t)
+	dir := t.TempDir()
+	addr := kit.FreeAddress(t)
 	path := func(name string) string { return filepath.Join(dir, name) }
-	if err := os.WriteFile(path("password"), []byte("regtest\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, os.WriteFile(path("password"), []byte("regtest\n"), 0o600))
+
 	process := kit.Start(t, path("log"), exec.Command(binary,
 		"--regtest", "--rejectnonstd", "--limitfreerelay=0", "--utxocachemaxsize=16",
 		"--nolisten", "--nodnsseed", "--rpclisten="+addr,
@@ -64,25 +65,29 @@ func startBtcd(t *testing.T, binary string) *chaintest.Node {
 		"--miningaddr="+chaintest.Address(&chaincfg.RegressionNetParams),
 		"--configfile="+path("none.conf"), "--datadir="+path("data"), "--logdir="+path("logs")), nil)
 	return newNode(t, Config{
-		URL: "https://" + addr, User: "frostfed", PasswordFile: path("password"), CertFile: path("rpc.cert"),
+		URL:          "https://" + addr,
+		User:         "frostfed",
+		PasswordFile: path("password"),
+		CertFile:     path("rpc.cert"),
 	}, process, "RPC server listening on", "generate")
 }
 
 func startBitcoind(t *testing.T, binary string) *chaintest.Node {
-	dir, addr := t.TempDir(), kit.FreeAddress(t)
+	dir := t.TempDir()
+	addr := kit.FreeAddress(t)
 	_, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		t.Fatal(err)
 	}
 	// Knots needs this option to act like Core. Core ignores an unknown option only in a file.
-	if err := os.WriteFile(filepath.Join(dir, "bitcoin.conf"), []byte("mempooltruc=enforce\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, os.WriteFile(filepath.Join(dir, "bitcoin.conf"), []byte("mempooltruc=enforce\n"), 0o600))
+
 	process := kit.Start(t, filepath.Join(dir, "log"), exec.Command(binary,
 		"-regtest", "-server", "-printtoconsole", "-listen=0", "-acceptnonstdtxn=0", "-disablewallet",
 		"-datadir="+dir, "-rpcbind=127.0.0.1", "-rpcallowip=127.0.0.1", "-rpcport="+port), nil)
 	return newNode(t, Config{
-		URL: "http://" + addr, CookieFile: filepath.Join(dir, "regtest", ".cookie"),
+		URL:        "http://" + addr,
+		CookieFile: filepath.Join(dir, "regtest", ".cookie"),
 	}, process, "Done loading", "generatetoaddress", chaintest.Address(&chaincfg.RegressionNetParams))
 }
 
@@ -97,6 +102,7 @@ func newNode(t *testing.T, cfg Config, process *kit.Process, serves, generate st
 		}
 		return err
 	})
+
 	open := func(params *chaincfg.Params) (chain.Backend, error) {
 		cfg := cfg
 		cfg.Params = params
@@ -106,11 +112,9 @@ func newNode(t *testing.T, cfg Config, process *kit.Process, serves, generate st
 		}
 		return c, err
 	}
-	b, err := open(&chaincfg.RegressionNetParams)
-	if err != nil {
-		t.Fatal(err)
-	}
+	b := must.Get(open(&chaincfg.RegressionNetParams))
 	c := b.(*Client)
+
 	var ahead time.Duration
 	return &chaintest.Node{
 		Backend: verified(c),
@@ -131,7 +135,10 @@ func newNode(t *testing.T, cfg Config, process *kit.Process, serves, generate st
 			}
 			return err
 		},
-		Stop:      func() error { process.Kill(t); return nil },
+		Stop: func() error {
+			process.Kill(t)
+			return nil
+		},
 		AsNetwork: open,
 	}
 }
@@ -161,14 +168,15 @@ func TestPrunedNode(t *testing.T) {
 	full.Peer = kit.FreeAddress(t)
 	peer := full.Start(t, chaintest.Address(&chaincfg.RegressionNetParams))
 	full.Mine(t, 600)
+
 	node := kit.NewBitcoind(t, append(restrictedUser(documented(t, true)),
 		"-prune=1", "-fastprune", "-connect="+full.Peer)...)
 	node.Start(t, chaintest.Address(&chaincfg.RegressionNetParams))
 	node.InStep(t, full)
 	c := asRestrictedUser(t, node)
-	if err := errors.Join(c.Ready(t.Context()), node.Call(t.Context(), new(int), "pruneblockchain", 300)); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, c.Ready(t.Context()))
+	must.Do(t, node.Call(t.Context(), new(int), "pruneblockchain", 300))
+
 	at := func(height int32) error {
 		hash, err := verified(c).BlockHashAt(t.Context(), height)
 		if err == nil {
@@ -181,6 +189,7 @@ func TestPrunedNode(t *testing.T) {
 			t.Error(err)
 		}
 	}
+
 	peer.Kill(t)
 	kit.Eventually(t, "the node has no peer", func(ctx context.Context) error {
 		var peers int
@@ -218,14 +227,12 @@ func TestFullMempool(t *testing.T) {
 	anyone := []byte{txscript.OP_TRUE}
 	hash := sha256.Sum256(anyone)
 	script := append([]byte{txscript.OP_0, txscript.OP_DATA_32}, hash[:]...)
-	address, err := bitcoin.EncodeAddress(bitcoin.Regtest, script)
-	if err != nil {
-		t.Fatal(err)
-	}
+	address := must.Get(bitcoin.EncodeAddress(bitcoin.Regtest, script))
 	node := kit.NewBitcoind(t, "-maxmempool=5", "-checkmempool=0")
 	node.Start(t, address)
 	blocks := node.Mine(t, 180)[:80]
 	c := ofKit(t, node)
+
 	// pay spends the next UTXO to the given number of outputs, at a fee rate in sat/vB.
 	pay := func(outputs int, rate float64) *wire.MsgTx {
 		t.Helper()
@@ -234,9 +241,11 @@ func TestFullMempool(t *testing.T) {
 		}
 		coinbase := node.Block(t, blocks[0]).Transactions[0]
 		blocks = blocks[1:]
+
 		tx := wire.NewMsgTx(2)
 		tx.AddTxIn(&wire.TxIn{
-			PreviousOutPoint: wire.OutPoint{Hash: coinbase.TxHash()}, Witness: wire.TxWitness{anyone},
+			PreviousOutPoint: wire.OutPoint{Hash: coinbase.TxHash()},
+			Witness:          wire.TxWitness{anyone},
 		})
 		for range outputs {
 			tx.AddTxOut(wire.NewTxOut(1000, script))
@@ -245,24 +254,23 @@ func TestFullMempool(t *testing.T) {
 		tx.TxOut[0].Value = coinbase.TxOut[0].Value - int64(outputs-1)*1000 - int64(math.Ceil(rate*size))
 		return tx
 	}
+
+	// Fill the mempool until it raises its minimum fee rate.
 	for rate := 2.0; ; rate++ {
-		if err := c.Submit(t.Context(), pay(2300, rate)); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, c.Submit(t.Context(), pay(2300, rate)))
 		if _, err := c.FeeRate(t.Context(), 6); err == nil {
 			break
 		} else if !errors.Is(err, chain.ErrNotFound) {
 			t.Fatal(err)
 		}
 	}
+
 	var refused *chain.RejectedError
 	if err := c.Submit(t.Context(), pay(1, 1)); !errors.As(err, &refused) || refused.Kind != chain.RejectFee {
 		t.Errorf("Submit at 1 sat/vB = %v, want a rejection for its fee", err)
 	}
-	least, err := c.FeeRate(t.Context(), 6)
-	if err != nil {
-		t.Fatal(err)
-	}
+
+	least := must.Get(c.FeeRate(t.Context(), 6))
 	if err := c.Submit(t.Context(), pay(1, float64(least)/250)); err != nil {
 		t.Errorf("submitting at the estimated fee rate %v: %v", least, err)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain"
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // documented returns the whitelist that the documentation tells operators to use.
@@ -54,7 +55,8 @@ func restrictedUser(allowed []string) []string {
 func asRestrictedUser(t *testing.T, node *kit.Bitcoin) *Client {
 	t.Helper()
 	c := ofKit(t, node)
-	c.cfg.User, c.cfg.PasswordFile = restrictedName, filepath.Join(t.TempDir(), "password")
+	c.cfg.User = restrictedName
+	c.cfg.PasswordFile = filepath.Join(t.TempDir(), "password")
 	write(t, c.cfg.PasswordFile, restrictedPassword)
 	return c
 }
@@ -67,21 +69,17 @@ func TestDocumentedMethodsAreThoseInTheCode(t *testing.T) {
 	if got := documented(t, true); !slices.Equal(got, all) {
 		t.Errorf("documented whitelist of a pruned node = %v, want %v", got, all)
 	}
-	files, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
+
+	files := must.Get(filepath.Glob("*.go"))
 	call := regexp.MustCompile(`\b(?:ask|call|askEach\[\w+\])\(ctx, [^,]+, "(\w+)"`)
 	var called []string
 	for _, file := range slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "_test.go") }) {
-		source, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		source := must.Get(os.ReadFile(file))
 		for _, match := range call.FindAllSubmatch(source, -1) {
 			called = append(called, string(match[1]))
 		}
 	}
+
 	slices.Sort(called)
 	all = append(all, "estimatefee") // called only on btcd, which has no whitelist
 	slices.Sort(all)
@@ -97,19 +95,17 @@ func TestDocumentedWhitelistIsEnough(t *testing.T) {
 	node := kit.NewBitcoind(t, restrictedUser(documented(t, false))...)
 	node.Start(t, chaintest.Address(&chaincfg.RegressionNetParams))
 	node.Mine(t, 3)
-	ctx, c := t.Context(), asRestrictedUser(t, node)
+	ctx := t.Context()
+	c := asRestrictedUser(t, node)
 	if err := c.call(ctx, new(int), "getblockcount"); !isRestricted(err) {
 		t.Fatalf("a method outside the whitelist: error %v, want a restricted node", err)
 	}
+
 	b := verified(c)
-	tip, err := b.Tip(ctx)
-	if err = errors.Join(err, b.Ready(ctx)); err != nil {
-		t.Fatal(err)
-	}
-	block, err := b.Block(ctx, tip.Hash)
-	if err != nil {
-		t.Fatal(err)
-	}
+	tip := must.Get(b.Tip(ctx))
+	must.Do(t, b.Ready(ctx))
+	block := must.Get(b.Block(ctx, tip.Hash))
+
 	utxo := wire.OutPoint{Hash: block.Transactions[0].TxHash()}
 	if _, err := b.Output(ctx, utxo); err != nil {
 		t.Errorf("Output = %v, want nil", err)
@@ -117,6 +113,7 @@ func TestDocumentedWhitelistIsEnough(t *testing.T) {
 	if _, err := b.FeeRate(ctx, 6); !errors.Is(err, chain.ErrNotFound) {
 		t.Errorf("FeeRate of a new node = %v, want ErrNotFound", err)
 	}
+
 	tx := wire.NewMsgTx(2)
 	tx.AddTxIn(&wire.TxIn{PreviousOutPoint: utxo})
 	tx.AddTxOut(wire.NewTxOut(1000, chaintest.Script()))

@@ -20,6 +20,7 @@ import (
 
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/bitcoin/chain"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var regtestGenesis = chaincfg.RegressionNetParams.GenesisHash.String()
@@ -121,13 +122,20 @@ func TestReady(t *testing.T) {
 // TestNodeStuckAtTheSplitIsNotReady checks that Ready recognizes a node that enforces BIP 110. Its chain ends a few
 // blocks after the split, and after a restart it reports an initial block download.
 func TestNodeStuckAtTheSplitIsNotReady(t *testing.T) {
-	for height, kind := range map[int]chain.ReadyKind{
-		961_630: chain.Syncing, 961_631: chain.OtherRules, 961_639: chain.OtherRules, 961_640: chain.Syncing,
-	} {
+	kinds := map[int]chain.ReadyKind{
+		961_630: chain.Syncing,
+		961_631: chain.OtherRules,
+		961_639: chain.OtherRules,
+		961_640: chain.Syncing,
+	}
+
+	for height, kind := range kinds {
 		c := fakeNode(t, map[string]string{
 			"getblockchaininfo": fmt.Sprintf(`{"blocks":%d,"headers":%[1]d,"initialblockdownload":true}`, height),
 		})
-		c.cfg.Params, c.node = &chaincfg.MainNetParams, &identity{}
+		c.cfg.Params = &chaincfg.MainNetParams
+		c.node = &identity{}
+
 		var notReady *chain.NotReadyError
 		if err := c.Ready(t.Context()); !errors.As(err, &notReady) || notReady.Kind != kind {
 			t.Errorf("at block %d: %v, want %v", height, err, kind)
@@ -224,7 +232,8 @@ func TestBusyNode(t *testing.T) {
 
 // TestOtherNodeComesBack checks that the node's network is verified again after a failure.
 func TestOtherNodeComesBack(t *testing.T) {
-	genesis, up := regtestGenesis, true
+	genesis := regtestGenesis
+	up := true
 	c := fakeServer(t, Config{}, func(w http.ResponseWriter, r *http.Request) {
 		if !up {
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -232,17 +241,21 @@ func TestOtherNodeComesBack(t *testing.T) {
 		}
 		fmt.Fprintf(w, `{"result":%q}`, genesis)
 	})
-	ask := func() error { _, err := c.BlockHashAt(t.Context(), 1); return err }
+	ask := func() error {
+		_, err := c.BlockHashAt(t.Context(), 1)
+		return err
+	}
 	// Set the node's identity directly, because this fake returns only hashes and getnetworkinfo needs an object.
 	c.node = &identity{}
-	if err := ask(); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, ask())
+
 	up = false
 	if err := ask(); !errors.Is(err, chain.ErrUnavailable) {
 		t.Fatalf("call while the node is down = %v, want ErrUnavailable", err)
 	}
-	up, genesis = true, strings.Repeat("ab", 32)
+
+	up = true
+	genesis = strings.Repeat("ab", 32)
 	var notReady *chain.NotReadyError
 	if err := ask(); !errors.As(err, &notReady) || notReady.Kind != chain.WrongNetwork {
 		t.Errorf("call after the node changed its network = %v, want WrongNetwork", err)
@@ -260,18 +273,16 @@ func TestCredentials(t *testing.T) {
 	if _, err := c.BlockHashAt(t.Context(), 0); !errors.Is(err, chain.ErrUnavailable) {
 		t.Errorf("call without a cookie file = %v, want ErrUnavailable", err)
 	}
+
 	for _, secret := range []string{"one", "two"} { // Core restarted
-		if err := os.WriteFile(path, []byte("__cookie__:"+secret+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, os.WriteFile(path, []byte("__cookie__:"+secret+"\n"), 0o600))
 		c.node = &identity{}
-		if _, err := c.BlockHashAt(t.Context(), 0); err != nil {
-			t.Fatal(err)
-		}
+		must.Get(c.BlockHashAt(t.Context(), 0))
 		if user != "__cookie__" || password != secret {
 			t.Errorf("sent %s:%s, want %s", user, password, secret)
 		}
 	}
+
 	if err := os.WriteFile(path, []byte("\ufeffthree\r\n"), 0o600); err != nil { // as a Windows editor writes it
 		t.Fatal(err)
 	}
@@ -320,38 +331,45 @@ func TestFeeRate(t *testing.T) {
 // FuzzAnswers feeds one answer to every method: none may panic, and none may
 // return a block or header other than the one asked for.
 func FuzzAnswers(f *testing.F) {
-	for _, seed := range []string{
+	seeds := []string{
 		`null`, `""`, `"00"`, `[]`, `[{}]`, `[{"allowed":false,"reject-reason":"dust"}]`, `{"blocks":-1}`,
 		`{"bestblock":"` + regtestGenesis + `","confirmations":1,"value":1e-8,"scriptPubKey":{"hex":"51"}}`,
 		`"` + regtestGenesis + `"`, `"` + strings.Repeat("00", 80) + `"`, `{"feerate":1e400}`,
 		`[{"id":1,"result":"00"},{"id":0,"result":"01"}]`, `[{"id":2}]`, `[{"id":-1}]`,
-	} {
+	}
+
+	for _, seed := range seeds {
 		f.Add([]byte(seed))
 	}
+
 	f.Fuzz(func(t *testing.T, answer []byte) {
-		c, err := New(Config{URL: "http://unused.invalid", Params: &chaincfg.RegressionNetParams})
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := must.Get(New(Config{URL: "http://unused.invalid", Params: &chaincfg.RegressionNetParams}))
 		c.http.Transport = answerAlways(answer)
 		c.node = &identity{smartFee: true}
-		ctx, id, tx := t.Context(), chainhash.Hash{1}, wire.NewMsgTx(2)
+		ctx := t.Context()
+		id := chainhash.Hash{1}
+		tx := wire.NewMsgTx(2)
+
 		if h, err := c.Header(ctx, id); err == nil {
 			t.Errorf("accepted header %v", h)
 		}
+
 		c.node = &identity{smartFee: true} // a malformed answer makes the client discard the identity
 		_ = decodeBatch(answer, 2, func(int) any { return new(hexBytes) })
 		if b, err := c.Block(ctx, id); err == nil {
 			t.Errorf("accepted block %v", b)
 		}
+
 		c.node = &identity{smartFee: true}
 		if out, err := c.Output(ctx, wire.OutPoint{}); err == nil && (out.Confirmations < 1 || out.Value < 0) {
 			t.Errorf("accepted output %+v", out)
 		}
+
 		c.node = &identity{smartFee: true}
 		if tip, err := c.Tip(ctx); err == nil && tip.Height < 0 {
 			t.Errorf("accepted tip %v", tip)
 		}
+
 		for _, err := range []error{c.Ready(ctx), c.Submit(ctx, tx), c.Test(ctx, tx)} {
 			var rejected *chain.RejectedError
 			var notReady *chain.NotReadyError
