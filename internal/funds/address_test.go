@@ -8,6 +8,7 @@ import (
 
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestLabelGetsAnAddressWhileTheKeyChanges checks rule T9: a reservation can share its entry with the next key's proof.
@@ -16,13 +17,13 @@ func TestLabelGetsAnAddressWhileTheKeyChanges(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		const maxCalls = 190 // within a member's quarter of the gap limit
 		watch, err := treasury.WatchProposal(treasury.Quota{GapLimit: 800, Unpaid: treasury.DefaultUnpaid})
-		b.must(err)
+		must.Do(t, err)
 		b.decide(treasury.Name, watch)
 
 		for committee := uint32(1); committee <= 3; committee++ {
 			ctx := b.context()
 			first, err := b.nodes[0].Wallet().NewAddress(ctx, "", "")
-			b.must(err)
+			must.Do(t, err)
 
 			var callers sync.WaitGroup
 			for i, n := range b.nodes[:4] {

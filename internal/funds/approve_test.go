@@ -10,6 +10,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/protocols/replica"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func (n *testNode) approveNumber(ctx context.Context, id module.ProposalID) error {
@@ -28,7 +29,7 @@ func (f *federation) approveAt(nodes []*testNode, c member.Change) {
 
 func (b *bank) rent() member.Change {
 	body, err := treasury.PayoutProposal(b.list("rent", 100_000), nil)
-	b.must(err)
+	must.Do(b.t, err)
 	return member.Change{Module: treasury.Name, Body: body}
 }
 
@@ -47,31 +48,37 @@ func TestApprovalsThatOverlapAddUp(t *testing.T) {
 // The pauses delay the votes, so only the approvals are in the log when the callers go and a member restarts.
 func TestApprovalsOutlastAWithdrawalAndARestart(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
-		faulty, early := b.nodes[0], b.founders[2:]
+		faulty := b.nodes[0]
+		early := b.founders[2:]
 		b.each(early, func(ctx context.Context, n *testNode) error { return n.Pause(ctx, "audit") })
 		id := b.open(faulty, treasury.Name, b.rent().Body)
 		b.settle()
-		b.must(early[0].approveNumber(b.context(), id))
+		must.Do(t, early[0].approveNumber(b.context(), id))
 		b.approveAt(early[1:], b.rent())
+
 		if err := faulty.Withdraw(b.context(), id); !errors.Is(err, replica.ErrBacked) {
 			t.Fatalf("Withdraw = %v, want %v", err, replica.ErrBacked)
 		}
+
 		b.nodes[3].stopLoop()
 		b.start(3)
 		b.each(early, func(ctx context.Context, n *testNode) error { return n.Resume(ctx) })
-		b.must(<-b.startPay(b.nodes[1], b.list("rent", 100_000)))
+		must.Do(t, <-b.startPay(b.nodes[1], b.list("rent", 100_000)))
 	})
 }
 
 // A caller that is told of a failed payout may pay it in another way.
 func TestApprovalByNumberSucceedsIfADuplicateIsPaid(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
-		ctx, faulty, bait := b.context(), b.nodes[0], b.rent()
+		ctx := b.context()
+		faulty := b.nodes[0]
+		bait := b.rent()
 		_, err := faulty.OpenOnce(ctx, member.Opening{RequestID: "original", Change: bait})
-		b.must(err)
+		must.Do(t, err)
 		p, err := faulty.OpenOnce(ctx, member.Opening{RequestID: "bait", Change: bait})
-		b.must(err)
+		must.Do(t, err)
 		b.settle()
+
 		result := make(chan error, 1)
 		go func() {
 			_, err := b.nodes[3].Approve(ctx, member.Approval{Proposal: p.ID, Wait: true})
@@ -80,6 +87,7 @@ func TestApprovalByNumberSucceedsIfADuplicateIsPaid(t *testing.T) {
 		b.settle()
 		b.approveAt(b.nodes[:3], b.rent())
 		b.settle()
+
 		b.wantPayout("rent", treasury.Queued, 0)
 		if err := errors.Join(<-result, b.nodes[3].approveNumber(ctx, p.ID)); err != nil {
 			t.Errorf("Approve and its repetition = %v, want success", err)
@@ -90,7 +98,8 @@ func TestApprovalByNumberSucceedsIfADuplicateIsPaid(t *testing.T) {
 func TestRepeatedApprovalReportsNoFailureWhileItsVoteCounts(t *testing.T) {
 	shortLived := func(cfg *nodeConfig) { cfg.Core.Tuning.ProposalLifetime = 30_000 }
 	inBank(t, nil, shortLived, func(t *testing.T, b *bank) {
-		n, rent := b.nodes[0], b.rent()
+		n := b.nodes[0]
+		rent := b.rent()
 		b.approveAt(b.nodes[:2], rent)
 		repeat := func(reason error) {
 			_, err := n.Approve(b.context(), member.Approval{Change: rent})
@@ -98,9 +107,10 @@ func TestRepeatedApprovalReportsNoFailureWhileItsVoteCounts(t *testing.T) {
 				t.Errorf("Approve = %v, want an unknown outcome with the reason %q", err, reason)
 			}
 		}
-		b.must(n.Policy().SetLimits(b.context(), Limits{Payee: 1000}))
+
+		must.Do(t, n.Policy().SetLimits(b.context(), Limits{Payee: 1000}))
 		repeat(policy.ErrPayeeLimit)
-		b.must(n.Policy().SetLimits(b.context(), Limits{}))
+		must.Do(t, n.Policy().SetLimits(b.context(), Limits{}))
 
 		for _, other := range b.founders[1:] { // n cannot tell whether they have gone on without it
 			other.stopLoop()
@@ -113,12 +123,12 @@ func TestRepeatedApprovalReportsNoFailureWhileItsVoteCounts(t *testing.T) {
 func TestRefusedApprovalDoesNotBlockAWithdrawal(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		author, strict := b.nodes[0], b.nodes[1]
-		b.must(strict.Policy().SetLimits(b.context(), Limits{Payee: 1000}))
+		must.Do(t, strict.Policy().SetLimits(b.context(), Limits{Payee: 1000}))
 		id := b.open(author, treasury.Name, b.rent().Body)
 		b.settle()
 		if err := strict.approveNumber(b.context(), id); !errors.Is(err, member.ErrObjection) {
 			t.Fatalf("Approve = %v, want %v", err, member.ErrObjection)
 		}
-		b.must(author.Withdraw(b.context(), id))
+		must.Do(t, author.Withdraw(b.context(), id))
 	})
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/membertest"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A federation is a set of members on a network in memory. It runs on the virtual clock of package synctest.
@@ -59,32 +60,42 @@ func inFederation(
 func newFederation(t testing.TB, modules []membership.ModuleSpec, configure func(*nodeConfig)) *federation {
 	nodes, charter, err := membertest.New(modules)
 	f := &federation{t: t, charter: charter, configure: configure}
-	f.must(err)
+	must.Do(t, err)
 	for _, n := range nodes {
 		file, err := os.CreateTemp(t.TempDir(), "ledger")
-		f.must(err)
-		t.Cleanup(func() { f.must(file.Close()) })
+		must.Do(t, err)
+		t.Cleanup(func() { must.Do(t, file.Close()) })
 		f.nodes = append(f.nodes, &testNode{Node: n, ledger: file})
 	}
+
 	for i := range 4 {
 		f.start(i)
 	}
 	for _, n := range f.nodes[:4] {
-		f.must(n.Ready(f.context()))
+		must.Do(t, n.Ready(f.context()))
 	}
 	return f
 }
 
 // start runs a node from its disk, and links it to the nodes before it.
 func (f *federation) start(i int) {
-	n, log, date := f.nodes[i], slog.New(slog.DiscardHandler), func() int64 { return time.Now().UnixMilli() }
+	n := f.nodes[i]
+	log := slog.New(slog.DiscardHandler)
+	date := func() int64 { return time.Now().UnixMilli() }
 	n.Funds = &Funds{
-		dir: datadir.Dir(f.t.TempDir()), log: log, ledgerFile: n.ledger, labels: newAddressIndex(),
-		refund: n.Card.Refund.Address,
+		dir:        datadir.Dir(f.t.TempDir()),
+		log:        log,
+		ledgerFile: n.ledger,
+		labels:     newAddressIndex(),
+		refund:     n.Card.Refund.Address,
 	}
+
 	cfg := nodeConfig{Funds: n.Funds, LoopConfig: member.LoopConfig{
-		Core:    core.Config{Charter: f.charter, Keys: n.Secrets, Rand: rand.Reader, Date: date},
-		Records: n.Disk.Records(), Store: n, Log: log, Name: n.Card.Name,
+		Core:          core.Config{Charter: f.charter, Keys: n.Secrets, Rand: rand.Reader, Date: date},
+		Records:       n.Disk.Records(),
+		Store:         n,
+		Log:           log,
+		Name:          n.Card.Name,
 		SaveApprovals: func([]byte) error { return nil },
 		IsDiskFull:    func() bool { return false },
 		IsOverShare:   func(uint64) bool { return false },
@@ -96,19 +107,23 @@ func (f *federation) start(i int) {
 	if n.wiring != nil {
 		cfg.Extension = hooks{n.Funds}
 	}
+
 	var err error
 	n.Member, n.stopLoop, err = member.StartLoop(cfg.LoopConfig, n)
-	f.must(err)
+	must.Do(f.t, err)
 	f.t.Cleanup(n.stopLoop)
 	if n.wiring == nil {
 		n.loop = n.Member
 	}
 	go n.followTips()
+
+	link := func(local, remote *testNode) {
+		local.Incoming <- p2p.PeerUp{ID: remote.Card.NodeID()}
+		local.Incoming <- p2p.PeerClock{ID: remote.Card.NodeID(), Date: date(), At: time.Now()}
+	}
 	for _, peer := range f.nodes[:i] {
-		for _, link := range [][2]*testNode{{n, peer}, {peer, n}} {
-			link[0].Incoming <- p2p.PeerUp{ID: link[1].Card.NodeID()}
-			link[0].Incoming <- p2p.PeerClock{ID: link[1].Card.NodeID(), Date: date(), At: time.Now()}
-		}
+		link(n, peer)
+		link(peer, n)
 	}
 }
 
@@ -118,23 +133,17 @@ func (f *federation) context() context.Context {
 	return ctx
 }
 
-func (f *federation) must(err error) {
-	f.t.Helper()
-	if err != nil {
-		f.t.Fatal(err)
-	}
-}
-
 // each calls the nodes at once.
 func (f *federation) each(nodes []*testNode, call func(ctx context.Context, n *testNode) error) {
 	f.t.Helper()
-	ctx, errs := f.context(), make([]error, len(nodes))
+	ctx := f.context()
+	errs := make([]error, len(nodes))
 	var wg sync.WaitGroup
 	for i, n := range nodes {
 		wg.Go(func() { errs[i] = call(ctx, n) })
 	}
 	wg.Wait()
-	f.must(errors.Join(errs...))
+	must.Do(f.t, errors.Join(errs...))
 }
 
 // open has a node open a proposal without its vote, and returns the proposal's number.
@@ -142,7 +151,7 @@ func (f *federation) open(n *testNode, moduleName string, proposal []byte) modul
 	f.t.Helper()
 	change := member.Change{Module: moduleName, Body: proposal}
 	p, err := n.OpenOnce(f.context(), member.Opening{RequestID: rand.Text(), Change: change})
-	f.must(err)
+	must.Do(f.t, err)
 	return p.ID
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/wallet"
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func liveMegabytes() float64 {
@@ -27,34 +28,46 @@ func liveMegabytes() float64 {
 // BenchmarkLedger gives a running member a file with a million deposits, and the head that its state would have. It
 // reports how long the member verifies the file and how much its heap grows, and then reads pages of ten rows.
 func BenchmarkLedger(b *testing.B) {
-	const rows, maxMegabytes = 1_000_000, 4
+	const rows = 1_000_000
+	const maxMegabytes = 4
 	node := &bank{node: market.New(market.Config{}).NewNode()}
 	_, genesis := node.node.Market.Tip()
 	modules := wiring.BitcoinModules(chainstate.Params{BirthdayHash: genesis, GapLimit: 20})
 	f := newFederation(b, modules, func(cfg *nodeConfig) {
 		cfg.wiring = &wiring.BitcoinConfig{Node: node, Poll: protocols.Never}
 	})
-	n, txidOf := f.nodes[0], func(i int) chainhash.Hash { return chainhash.HashH(fmt.Append(nil, i)) }
+
+	n := f.nodes[0]
+	txidOf := func(i int) chainhash.Hash { return chainhash.HashH(fmt.Append(nil, i)) }
 	var head wallet.Head
 	file := bufio.NewWriter(n.ledger)
 	for i := range rows {
 		txid := txidOf(i)
-		_, _ = file.Write(head.Push(wallet.Row{Entry: wallet.Entry{ // Flush returns the error.
-			ID: txid.String() + ":0", TxID: txid, Account: "treasury", Kind: wallet.KindDeposit, In: 1000,
-			Script: append([]byte{0, 32}, txid[:]...),
-		}}))
+		entry := wallet.Entry{
+			ID:      txid.String() + ":0",
+			TxID:    txid,
+			Account: "treasury",
+			Kind:    wallet.KindDeposit,
+			In:      1000,
+			Script:  append([]byte{0, 32}, txid[:]...),
+		}
+		encoded := head.Push(wallet.Row{Entry: entry})
+		_, _ = file.Write(encoded) // Flush returns the error.
 	}
-	f.must(file.Flush())
+	must.Do(b, file.Flush())
 
-	before, start := liveMegabytes(), time.Now()
+	before := liveMegabytes()
+	start := time.Now()
 	_, err := n.journal.Append(head, nil)
-	f.must(err)
+	must.Do(b, err)
 	_, err = n.Ledger().Rows(b.Context(), LedgerQuery{})
-	f.must(err)
-	seconds, growth := time.Since(start).Seconds(), liveMegabytes()-before
+	must.Do(b, err)
+	seconds := time.Since(start).Seconds()
+	growth := liveMegabytes() - before
 	if growth > maxMegabytes {
 		b.Errorf("the heap has grown by %.1f MB, want at most %d", growth, maxMegabytes)
 	}
+
 	for name, q := range map[string]ledger.Query{"newest": {NewestFirst: true}, "txid": {TxID: txidOf(7)}} {
 		b.Run(name, func(b *testing.B) {
 			q.Limit = 10

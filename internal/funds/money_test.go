@@ -34,6 +34,7 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A bank is a federation that holds bitcoin. It is also the Bitcoin node of all members, and their public folder.
@@ -53,16 +54,19 @@ func inBank(t *testing.T, modules []membership.ModuleSpec, configure func(*nodeC
 	b.node = b.market.NewNode()
 	_, genesis := b.market.Tip()
 	modules = append(wiring.BitcoinModules(chainstate.Params{BirthdayHash: genesis, GapLimit: 20}), modules...)
+
 	inFederation(t, modules, func(cfg *nodeConfig) {
 		newTips := make(chan struct{}, 1)
-		b.newTips, cfg.newTips = append(b.newTips, newTips), newTips
+		b.newTips = append(b.newTips, newTips)
+		cfg.newTips = newTips
 		cfg.wiring = &wiring.BitcoinConfig{Node: b, Poll: protocols.Never}
 		cfg.wiring.Pool = wiring.PoolConfig{Publisher: b, PublishDelay: 1}
 		if configure != nil {
 			configure(cfg)
 		}
 	}, func(t *testing.T, f *federation) {
-		b.federation, b.founders = f, f.nodes[:4]
+		b.federation = f
+		b.founders = f.nodes[:4]
 		b.settle()
 		test(t, b)
 	})
@@ -126,14 +130,14 @@ func (b *bank) mine(blocks int) { b.change(func(m *market.Market) { m.Mine(block
 
 func (b *bank) script(address string) []byte {
 	script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
-	b.must(err)
+	must.Do(b.t, err)
 	return script
 }
 
 // fund pays an amount to a new address, and mines until it can be spent.
 func (b *bank) fund(amount bitcoin.Sat) (utxo wire.OutPoint) {
 	address, err := b.nodes[0].Wallet().NewAddress(b.context(), "", "")
-	b.must(err)
+	must.Do(b.t, err)
 	b.change(func(m *market.Market) {
 		utxo = m.Pay(b.script(address.Text), amount)
 		m.Mine(chainstate.SafeDepth)
@@ -144,7 +148,7 @@ func (b *bank) fund(amount bitcoin.Sat) (utxo wire.OutPoint) {
 func (b *bank) list(id string, amount bitcoin.Sat) bitcoin.PayoutList {
 	payees := []bitcoin.Payee{{Script: market.Script("payee"), Amount: amount}}
 	list, err := bitcoin.NewPayoutList(bitcoin.Regtest, id, payees)
-	b.must(err)
+	must.Do(b.t, err)
 	return list
 }
 
@@ -158,7 +162,8 @@ func (b *bank) payByAll(list bitcoin.PayoutList) {
 
 // startPay calls Pay beside the test, and lets the members act on it.
 func (b *bank) startPay(n *testNode, list bitcoin.PayoutList) <-chan error {
-	ctx, result := b.context(), make(chan error, 1)
+	ctx := b.context()
+	result := make(chan error, 1)
 	go func() {
 		_, err := n.Payouts().Pay(ctx, list, nil)
 		result <- err
@@ -204,7 +209,7 @@ func (b *bank) wantWait(n *testNode, reason string) {
 
 func (b *bank) openProposals() []archive.Proposal {
 	all, err := b.nodes[0].allProposals(b.context())
-	b.must(err)
+	must.Do(b.t, err)
 	return slices.DeleteFunc(all, func(p archive.Proposal) bool { return p.Outcome != archive.Open })
 }
 
@@ -212,9 +217,9 @@ func (b *bank) openProposals() []archive.Proposal {
 func (b *bank) wantBalancedLedger(n *testNode) []LedgerRow {
 	b.t.Helper()
 	page, err := n.Ledger().Rows(b.context(), LedgerQuery{})
-	b.must(err)
+	must.Do(b.t, err)
 	balance, err := n.Wallet().Balance(b.context())
-	b.must(err)
+	must.Do(b.t, err)
 	for _, row := range page.Items {
 		balance.Accounts[row.Account] -= row.Net()
 	}
@@ -268,7 +273,7 @@ func TestPayOverridesNoLimit(t *testing.T) {
 			return n.Policy().SetLimits(ctx, Limits{Daily: 200_000})
 		})
 		for _, result := range results {
-			b.must(<-result)
+			must.Do(t, <-result)
 		}
 		b.wantPayout("second", treasury.Queued, 0)
 	})
@@ -291,9 +296,9 @@ func TestPauseSurvivesARestartAndHoldsBackAPayout(t *testing.T) {
 			t.Errorf("Status shows %d paused members and the error %v, want 2", paused, err)
 		}
 
-		b.must(b.nodes[3].Resume(b.context()))
+		must.Do(t, b.nodes[3].Resume(b.context()))
 		for _, result := range results {
-			b.must(<-result)
+			must.Do(t, <-result)
 		}
 		b.mine(1)
 		b.wantPayout("rent", treasury.Confirmed, 100_000)
@@ -305,11 +310,11 @@ func TestCancelledPayoutIsNeverPaid(t *testing.T) {
 		b.payByAll(b.list("rent", 100_000))
 		b.wantWait(b.nodes[0], treasury.WaitFunds)
 		cancel, err := treasury.CancelProposal("rent")
-		b.must(err)
+		must.Do(t, err)
 		b.each(b.founders[:3], func(ctx context.Context, n *testNode) error {
 			return n.loop.Decide(ctx, treasury.Name, cancel)
 		})
-		b.must(b.nodes[3].loop.Decide(b.context(), treasury.Name, cancel)) // after the decision
+		must.Do(t, b.nodes[3].loop.Decide(b.context(), treasury.Name, cancel)) // after the decision
 		b.fund(1_000_000)
 		b.mine(1)
 		b.wantPayout("rent", treasury.Cancelled, 0)
@@ -333,12 +338,19 @@ func TestPayoutReservesItsUTXOUntilItConfirms(t *testing.T) {
 		var after wire.OutPoint
 		for _, wantMore := range []bool{true, false} {
 			page, err := b.nodes[0].Wallet().UTXOs(b.context(), treasury.Name, after, 1)
-			if err != nil || len(page.Items) != 1 || page.More != wantMore || page.Items[0].OutPoint == after ||
-				(page.Items[0].Payment == payment) != (page.Items[0].OutPoint == utxo) {
-				t.Fatalf("UTXOs after %v = %+v, %v; want the next of two, and only %v held", after, page, err, utxo)
+			if err != nil || len(page.Items) != 1 {
+				t.Fatalf("UTXOs after %v = %+v, %v; want one", after, page, err)
 			}
-			after = page.Items[0].OutPoint
+			got := page.Items[0]
+			if page.More != wantMore || got.OutPoint == after {
+				t.Fatalf("UTXOs after %v = %+v, want the next of two", after, page)
+			}
+			if isHeld := got.Payment == payment; isHeld != (got.OutPoint == utxo) {
+				t.Fatalf("the payment holds %v = %t, want it to hold only %v", got.OutPoint, isHeld, utxo)
+			}
+			after = got.OutPoint
 		}
+
 		b.mine(1)
 		b.wantPayout("rent", treasury.Confirmed, 100_000)
 	})
@@ -347,20 +359,21 @@ func TestPayoutReservesItsUTXOUntilItConfirms(t *testing.T) {
 func TestAddressBeyondTheGapLimitIsImportedOrWatched(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		var key bitcoin.Key
-		b.must(b.nodes[0].await(b.context(), func(t turn) (bool, error) {
+		must.Do(t, b.nodes[0].await(b.context(), func(t turn) (bool, error) {
 			key, _ = t.Bitcoin.Chain.CurrentKey()
 			return true, nil
 		}))
 		pay := func(index uint32) chainstate.Import {
 			i := chainstate.Import{Key: key.PublicKey(), Path: bitcoin.Path{Branch: bitcoin.Receive, Index: index}}
 			derived, err := key.Derive(i.Path)
-			b.must(err)
+			must.Do(t, err)
 			b.change(func(m *market.Market) {
 				i.OutPoint = m.Pay(derived.Script, 100_000)
 				m.Mine(1)
 			})
 			return i
 		}
+
 		missed := pay(30)
 		absent := missed
 		absent.OutPoint.Index = 99
@@ -370,7 +383,7 @@ func TestAddressBeyondTheGapLimitIsImportedOrWatched(t *testing.T) {
 		}
 
 		watch, err := treasury.WatchProposal(treasury.Quota{GapLimit: 40, Unpaid: 1000})
-		b.must(err)
+		must.Do(t, err)
 		b.decide(treasury.Name, watch)
 		pay(35)
 		if rows := b.wantBalancedLedger(b.nodes[2]); len(rows) != 2 {
@@ -386,7 +399,7 @@ func TestOperatorsResumeAfterAnUnknownSpend(t *testing.T) {
 		b.change(func(m *market.Market) {
 			theft = m.Spend([]wire.OutPoint{utxo}, market.Output(market.Script("thief"), 499_000))
 			_, err := m.MineBlock(market.Template{Txs: []*wire.MsgTx{theft}})
-			b.must(err)
+			must.Do(t, err)
 		})
 		b.wantWait(b.nodes[0], wallet.WaitUnknownSpend)
 		if _, err := b.nodes[0].Wallet().NewAddress(t.Context(), "", "shop"); !errors.Is(err, wallet.ErrUnknownSpend) {
@@ -400,7 +413,7 @@ func TestOperatorsResumeAfterAnUnknownSpend(t *testing.T) {
 			t.Errorf("ChainStatus after Resume = %+v, %v; want nothing held", status, err)
 		}
 		_, err := b.nodes[0].Wallet().NewAddress(b.context(), "", "shop")
-		b.must(err)
+		must.Do(t, err)
 		b.wantBalancedLedger(b.nodes[0])
 	})
 }
@@ -410,7 +423,7 @@ func TestAbandonedPaymentIsPaidFromOtherUTXOs(t *testing.T) {
 		utxo := b.fund(500_000)
 		b.payByAll(b.list("rent", 100_000))
 		payment := b.wantPayout("rent", treasury.Paying, 0).Parts[0].Payment
-		b.change(func(m *market.Market) { b.must(m.Reorg(chainstate.SafeDepth, m.DoubleSpend(utxo.Hash))) })
+		b.change(func(m *market.Market) { must.Do(t, m.Reorg(chainstate.SafeDepth, m.DoubleSpend(utxo.Hash))) })
 		b.fund(400_000)
 		b.wantWait(b.nodes[0], wallet.WaitReorganised)
 
@@ -429,6 +442,7 @@ func TestLedgerIsTheSameAfterASnapshotAndAfterItsLoss(t *testing.T) {
 	inBank(t, nil, func(cfg *nodeConfig) { cfg.Core.Tuning = core.Tuning{KeepEntries: 4, KeepTime: 1} },
 		func(t *testing.T, b *bank) {
 			b.fund(100_000)
+
 			b.nodes[3].stopLoop()
 			for _, n := range b.founders[:3] {
 				n.Incoming <- p2p.PeerDown{ID: b.nodes[3].Card.NodeID()}
@@ -439,21 +453,24 @@ func TestLedgerIsTheSameAfterASnapshotAndAfterItsLoss(t *testing.T) {
 			for len(b.nodes[3].Incoming) > 0 {
 				<-b.nodes[3].Incoming
 			}
+
 			b.start(3)
 			b.pass()
 			b.fund(300_000)
-			n, want := b.nodes[3], b.wantBalancedLedger(b.nodes[0])
+			n := b.nodes[3]
+			want := b.wantBalancedLedger(b.nodes[0])
 			if got := b.wantBalancedLedger(n); len(got) != 8 || !reflect.DeepEqual(got, want) {
 				t.Errorf("ledger after a snapshot = %+v, want the 8 rows %+v", got, want)
 			}
 
-			b.must(n.ledger.Truncate(0))
+			must.Do(t, n.ledger.Truncate(0))
 			n.Set(func() { n.IsMute = true })
 			_, err := n.Ledger().Rows(b.context(), LedgerQuery{Patience: time.Second})
 			b.wantWait(n, ledger.WaitRows)
 			if !errors.Is(err, ledger.ErrIncomplete) {
 				t.Errorf("Rows without peers = %v, want ErrIncomplete", err)
 			}
+
 			n.Set(func() { n.IsMute = false })
 			if got := b.wantBalancedLedger(n); !reflect.DeepEqual(got, want) {
 				t.Errorf("ledger after the loss of its file = %+v, want %+v", got, want)
@@ -474,7 +491,7 @@ func TestOnlyTheOwnerOfTheRegisteredRefundAddressIsAskedForADeposit(t *testing.T
 				t.Errorf("DepositAddress of node %d = %q, %v; want ErrRefundAddress only at node 0", i, address, err)
 			}
 			status, err := n.Bonds().Status(b.context())
-			b.must(err)
+			must.Do(t, err)
 			for _, s := range status.Nodes {
 				if want := i != 0 && s.ID == n.Card.NodeID(); (s.DepositAddress != "") != want {
 					t.Errorf("node %d shows the address %q for %s; want one: %t", i, s.DepositAddress, s.Name, want)
@@ -492,7 +509,7 @@ func TestOutsiderVerifiesTheProofOfTheFirstTransition(t *testing.T) {
 			var deposits []*wire.TxOut
 			for _, n := range b.founders {
 				address, amount, err := n.Bonds().DepositAddress(b.context())
-				b.must(err)
+				must.Do(t, err)
 				deposits = append(deposits, market.Output(b.script(address), amount))
 			}
 			b.change(func(m *market.Market) { m.PayMany(deposits...) })
@@ -504,9 +521,9 @@ func TestOutsiderVerifiesTheProofOfTheFirstTransition(t *testing.T) {
 			b.mine(bond.Confirmations)
 
 			_, proof, err := b.nodes[0].Bonds().ProvenTransition(b.context(), 0)
-			b.must(err)
+			must.Do(t, err)
 			federation, err := bonds.FederationOf(b.charter)
-			b.must(err)
+			must.Do(t, err)
 			history, err := federation.Verify([]*bond.Proof{proof}, func(h bitcoin.Height) (wire.BlockHeader, bool) {
 				defer b.lock()()
 				if h > b.market.Height() {
@@ -525,39 +542,44 @@ func TestOperatorsGiveARewardItsTable(t *testing.T) {
 	inBank(t, []membership.ModuleSpec{{Name: hub.Name, Version: 1, Params: hub.DefaultParams().Encode()}}, nil,
 		func(t *testing.T, b *bank) {
 			address, err := b.nodes[0].Pool().Address(b.context())
-			b.must(err)
+			must.Do(t, err)
 			b.change(func(m *market.Market) { m.MineReward(market.Output(b.script(address), 1_000_000)) })
 			rewards, err := b.nodes[0].Pool().Rewards(b.context())
 			if err != nil || len(rewards) != 1 || rewards[0].Revision != 0 {
 				t.Fatalf("Rewards = %+v, %v; want one reward without a table", rewards, err)
 			}
+
 			allTo := func(miner string) pool.Table {
 				return pool.NewTable([]pool.Account{{ID: pool.ScriptAccount(market.Script(miner)), Amount: 1_000_000}})
 			}
-			reward, ctx := rewards[0].OutPoint, b.context()
-			b.must(b.nodes[3].Pool().Correct(ctx, reward, allTo("mallory")))
+			reward := rewards[0].OutPoint
+			ctx := b.context()
+			must.Do(t, b.nodes[3].Pool().Correct(ctx, reward, allTo("mallory")))
 			for i, wantRevision := range []int{0, 0, 1} { // Only the last voter waits for the decision.
-				b.must(b.nodes[i].Pool().Correct(ctx, reward, allTo("ann")))
+				must.Do(t, b.nodes[i].Pool().Correct(ctx, reward, allTo("ann")))
 				if rewards, err = b.nodes[i].Pool().Rewards(ctx); err != nil || rewards[0].Revision != wantRevision {
 					t.Fatalf("Rewards after vote %d = %+v, %v; want revision %d", i, rewards, err, wantRevision)
 				}
 			}
+
 			b.settle()
-			b.must(b.nodes[3].Pool().Correct(ctx, reward, allTo("ann"))) // after the decision
+			must.Do(t, b.nodes[3].Pool().Correct(ctx, reward, allTo("ann"))) // after the decision
 			balance, err := b.nodes[3].Pool().Account(ctx, allTo("ann")[0].ID)
 			if err != nil || balance.Provisional != 1_000_000 {
 				t.Errorf("Account = %+v, %v; want the whole reward", balance, err)
 			}
 
 			// The others decide while a vote is on its way. That vote must not count against the new table.
-			late, result := b.nodes[3], make(chan error, 1)
+			late := b.nodes[3]
+			result := make(chan error, 1)
 			late.Set(func() { late.IsMute = true })
 			ctx = b.context()
 			go func() { result <- late.Pool().Correct(ctx, reward, allTo("mallory")) }()
 			synctest.Wait()
 			for _, n := range b.nodes[:3] {
-				b.must(n.Pool().Correct(ctx, reward, allTo("ben")))
+				must.Do(t, n.Pool().Correct(ctx, reward, allTo("ben")))
 			}
+
 			late.Set(func() { late.IsMute = false })
 			if err := <-result; !errors.Is(err, ErrOtherTable) {
 				t.Fatalf("Correct = %v, want ErrOtherTable", err)

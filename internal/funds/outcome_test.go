@@ -12,6 +12,7 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/policy"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/test/sim/market"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // wantNothingPaid mines a block, and checks that no payout exists or can still be approved.
@@ -19,7 +20,7 @@ func (b *bank) wantNothingPaid() {
 	b.t.Helper()
 	b.mine(1)
 	payouts, err := b.nodes[0].Payouts().List(b.context(), treasury.Query{}, 0)
-	b.must(err)
+	must.Do(b.t, err)
 	open := b.openProposals()
 	defer b.lock()()
 	if paid := b.market.Balance(market.Script("payee")); len(payouts.Items) > 0 || len(open) > 0 || paid != 0 {
@@ -51,7 +52,7 @@ func TestRefusedPayIsNotPaidWhenTheLimitIsLifted(t *testing.T) {
 func TestTimedOutPayNamesTheMissingVotesInOneShortLine(t *testing.T) {
 	inBank(t, nil, nil, func(t *testing.T, b *bank) {
 		b.payByAll(b.list("unfunded", 100_000)) // its wait does not concern the call
-		b.must(b.nodes[2].Pause(b.context(), "audit"))
+		must.Do(t, b.nodes[2].Pause(b.context(), "audit"))
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		_, err := b.nodes[0].Payouts().Pay(ctx, b.list("rent", 100_000), nil)

@@ -17,12 +17,14 @@ import (
 
 func TestPublicFileIsDeletedAWeekAfterItWasLastNeeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		folder, unneeded := t.TempDir(), filepath.Join(t.TempDir(), "unneeded.json")
+		folder := t.TempDir()
+		unneeded := filepath.Join(t.TempDir(), "unneeded.json")
 		start := func() *publisher { return newPublisher(folder, unneeded, slog.New(slog.DiscardHandler)) }
 		old, needed := pool.WillFolder(pool.Hash{1}), pool.WillFolder(pool.Hash{2})
 		again := pool.TableFolder(pool.Hash{3})
 		names := []string{old + "/root", needed + "/root", again + "/index", "site/index.html", pool.LatestName}
 		p := start()
+
 		publish := func(text string, names ...string) {
 			for _, name := range names {
 				if err := p.Publish([]pool.File{{Name: name, Data: []byte(text)}}); err != nil {
@@ -41,6 +43,7 @@ func TestPublicFileIsDeletedAWeekAfterItWasLastNeeded(t *testing.T) {
 				t.Errorf("%s, the files %q hold %q, want %q", when, names, got, want)
 			}
 		}
+
 		publish("a", names...)
 		<-time.After(2 * grace) // the member is offline, and its last statement needs all files
 		p.Retain([]string{needed})
@@ -52,6 +55,7 @@ func TestPublicFileIsDeletedAWeekAfterItWasLastNeeded(t *testing.T) {
 		p.Retain([]string{needed})
 		publish("b", again+"/index", pool.LatestName)
 		want("within the grace period", "a,a,a,a,b")
+
 		<-time.After(time.Second)
 		p.Retain([]string{needed})
 		want("after the grace period", ",a,a,a,b")

@@ -16,18 +16,21 @@ import (
 	"github.com/frostfed/frostfed/internal/modules/signer"
 	"github.com/frostfed/frostfed/internal/modules/treasury"
 	"github.com/frostfed/frostfed/internal/server/diagnosis"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // wantDiagnoses matches a node's lines "LEVEL cause: action" with a pattern that has as many lines.
 func (f *federation) wantDiagnoses(t *testing.T, node int, want string) {
 	t.Helper()
 	r, err := f.nodes[node].Report(f.context())
-	f.must(err)
+	must.Do(t, err)
 	var lines []string
 	for _, d := range diagnosis.Of(r) {
 		lines = append(lines, strings.TrimPrefix(fmt.Sprintf("%v %s: %s", d.Level, d.Cause, d.Action), "LEVEL_"))
 	}
-	got, forbidden := strings.Join(lines, "\n"), regexp.MustCompile("private|force-voting|member remove")
+
+	got := strings.Join(lines, "\n")
+	forbidden := regexp.MustCompile("private|force-voting|member remove")
 	if !regexp.MustCompile("^"+want+".*$").MatchString(got) || forbidden.MatchString(got) {
 		t.Errorf("the diagnoses are\n%s\nwant\n%s", got, want)
 	}
@@ -51,16 +54,19 @@ func (n *testNode) lose(prefixes ...string) {
 
 // TestStuckTransactionNamesOnlyItsOwnSigners checks rule R10 beside a request to sign that waits for another member.
 func TestStuckTransactionNamesOnlyItsOwnSigners(t *testing.T) {
-	inBank(t, nil, func(cfg *nodeConfig) {
+	approveAll := func(cfg *nodeConfig) {
 		cfg.Validator = func(context.Context, signer.Validate, string) signer.Verdict {
 			return signer.Verdict{Vote: signer.Approve}
 		}
-	}, func(t *testing.T, b *bank) {
+	}
+
+	inBank(t, nil, approveAll, func(t *testing.T, b *bank) {
 		b.fund(1_000_000)
 		b.each(b.founders, func(ctx context.Context, n *testNode) error {
 			_, err := n.EnsureKey(ctx, "key", member.KeySpec{})
 			return err
 		})
+
 		b.nodes[1].lose(kindPartial)
 		b.nodes[2].lose(kindSign, kindPartial)
 		b.nodes[3].lose(kindSign, kindReady) // so node0's sessions consist of the other three
@@ -69,13 +75,15 @@ func TestStuckTransactionNamesOnlyItsOwnSigners(t *testing.T) {
 			Payload:  signer.Payload{Kind: signer.BIP340, Data: make([]byte, 32)},
 			Deadline: time.Now().Add(10 * time.Minute).UnixMilli(),
 		})
-		b.must(err)
+		must.Do(t, err)
 		b.nodes[1].lose(kindPartial + string(request.ID[:]))
+
 		b.payByAll(b.list("rent", 100_000))
 		b.pass()
 		b.pass()
 		b.wantDiagnoses(t, 0, "WARNING a transaction stays unsigned without node2 and node3: the operators of")
-		b.must(b.nodes[3].Pause(b.context(), "audit"))
+
+		must.Do(t, b.nodes[3].Pause(b.context(), "audit"))
 		b.pass()
 		b.wantDiagnoses(t, 0, "WARNING with node3 paused.*\nWARNING a transaction stays unsigned without node2: ")
 	})
@@ -90,21 +98,24 @@ func TestPausesThatStopSigningBlameNobodyElse(t *testing.T) {
 		}
 		b.payByAll(b.list("rent", 100_000))
 		b.pass()
+
 		for _, n := range b.founders[2:] {
-			b.must(n.Pause(b.context(), "audit"))
+			must.Do(t, n.Pause(b.context(), "audit"))
 			n.lose()
 		}
 		for _, n := range b.founders[:2] {
 			b.pass()
-			b.must(n.Pause(b.context(), "audit"))
-			b.must(n.Resume(b.context()))
+			must.Do(t, n.Pause(b.context(), "audit"))
+			must.Do(t, n.Resume(b.context()))
 		}
+
 		b.pass()
 		b.pass()
 		for node := range 2 {
 			b.wantDiagnoses(t, node, "PROBLEM too few members sign, with node2 and node3 paused.*(\nOK .*)*")
 		}
-		b.must(b.nodes[2].Resume(b.context()))
+
+		must.Do(t, b.nodes[2].Resume(b.context()))
 		b.pass()
 		b.mine(6)
 		b.wantPayout("rent", treasury.Confirmed, 100_000)
@@ -123,7 +134,7 @@ func TestPausesExcuseNobodyFromACancellation(t *testing.T) {
 		b.payByAll(b.list("wrong", 100_000))
 		b.mine(1)
 		for _, n := range b.founders[2:] {
-			b.must(n.Pause(b.context(), "audit"))
+			must.Do(t, n.Pause(b.context(), "audit"))
 		}
 		b.each(b.founders, func(ctx context.Context, n *testNode) error {
 			_, err := n.Payouts().Cancel(ctx, "wrong")

@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/chaintest"
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 	"github.com/frostfed/frostfed/internal/modules/chainstate"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // openChain returns an embedded chain with three blocks, and their hashes.
@@ -34,25 +35,34 @@ func openChain(t *testing.T) (*regtest.Chain, []chainhash.Hash) {
 func TestNodeShowsItsBackend(t *testing.T) {
 	c, hashes := openChain(t)
 	node := New(t.Context(), c, bitcoin.Regtest)
-	want := chainstate.NodeStatus{Height: 3, Hash: hashes[2], Synced: true, RelaysTRUC: true, FeeRate: bitcoin.MinFeeRate}
+
+	want := chainstate.NodeStatus{
+		Height:     3,
+		Hash:       hashes[2],
+		Synced:     true,
+		RelaysTRUC: true,
+		FeeRate:    bitcoin.MinFeeRate,
+	}
 	if got, err := node.Status(); err != nil || got != want {
 		t.Errorf("Status = %+v, %v, want %+v", got, err, want)
 	}
 	if got, err := node.BlockHash(2); err != nil || got != hashes[1] {
 		t.Errorf("BlockHash(2) = %v, %v, want %v", got, err, hashes[1])
 	}
-	block, err := node.Block(hashes[1])
-	if err != nil {
-		t.Fatal(err)
-	}
+
+	block := must.Get(node.Block(hashes[1]))
 	reward := wire.OutPoint{Hash: block.Transactions[0].TxHash()}
 	utxo, ok, err := node.Unspent(reward)
-	if !ok || err != nil || utxo.Height != 2 || !utxo.Coinbase || !bytes.Equal(utxo.Script, chaintest.Script()) {
-		t.Errorf("Unspent of a reward = %+v, %v, %v, want the coinbase output of block 2", utxo, ok, err)
+	if !ok || err != nil {
+		t.Errorf("Unspent of a reward = %v, %v, want true and no error", ok, err)
+	}
+	if utxo.Height != 2 || !utxo.Coinbase || !bytes.Equal(utxo.Script, chaintest.Script()) {
+		t.Errorf("Unspent of a reward = %+v, want the coinbase output of block 2", utxo)
 	}
 	if _, ok, err := node.Unspent(wire.OutPoint{Index: 7}); ok || err != nil {
 		t.Errorf("Unspent of an unknown output = %v, %v, want false and no error", ok, err)
 	}
+
 	var rejected *chain.RejectedError
 	if err := node.Submit(block.Transactions[0]); !errors.As(err, &rejected) {
 		t.Errorf("Submit of a coinbase = %v, want a rejection", err)
@@ -121,7 +131,8 @@ func TestSyncingIsAStatusAndOtherTroubleIsAnError(t *testing.T) {
 	c, hashes := openChain(t)
 	b := &faultyBackend{Backend: c}
 	node := New(t.Context(), b, bitcoin.Regtest)
-	if got, err := node.Status(); err != nil || got != (chainstate.NodeStatus{Height: 3, Hash: hashes[2], Synced: true}) {
+	want := chainstate.NodeStatus{Height: 3, Hash: hashes[2], Synced: true}
+	if got, err := node.Status(); err != nil || got != want {
 		t.Errorf("Status without a mempool = %+v, %v, want no estimate and no TRUC", got, err)
 	}
 	b.notReady = &chain.NotReadyError{Kind: chain.Syncing, Detail: "block 3 of 9"}

@@ -77,14 +77,17 @@ func (n *node) do(out module.Effects) {
 	net := n.net
 	net.faults = append(net.faults, out.Faults...)
 	for _, job := range out.Work {
-		net.inputs = append(net.inputs, delivery{net.now, n.id, module.JobDone{ID: job.ID, Result: job.Run()}})
+		done := module.JobDone{ID: job.ID, Result: job.Run()}
+		net.inputs = append(net.inputs, delivery{at: net.now, to: n.id, input: done})
 	}
+
 	for _, e := range out.Send {
 		var m message
 		codec.Read(e.Body, m.layout)
 		n.sent += len(m.rows)
 		at := net.now + net.tamper(n.id, &m)
-		net.inputs = append(net.inputs, delivery{at, e.To, module.Message{From: n.id, Body: codec.Write(m.layout)}})
+		sent := module.Message{From: n.id, Body: codec.Write(m.layout)}
+		net.inputs = append(net.inputs, delivery{at: at, to: e.To, input: sent})
 	}
 }
 
@@ -178,8 +181,8 @@ func TestLateAnswersCount(t *testing.T) {
 	a.wantComplete(t)
 }
 
-// TestThinLineCarriesFewChunksTwice checks rule W23: once a member's speed is known, it alone is asked for a chunk.
-func TestThinLineCarriesFewChunksTwice(t *testing.T) {
+// TestSlowLinkCarriesFewChunksTwice checks rule W23: once a member's speed is known, it alone is asked for a chunk.
+func TestSlowLinkCarriesFewChunksTwice(t *testing.T) {
 	net, a := newNetwork(t, newHistory(2000, 1))
 	var freeAt protocols.Time
 	net.tamper = func(_ module.MemberID, m *message) protocols.Time {
@@ -249,18 +252,21 @@ func TestQuestionsCostOnlyTheAskersBudget(t *testing.T) {
 	net, a := newNetwork(t, newHistory(1000, 1))
 	a.Handle(a, module.PeerDown{Peer: "c"})
 	a.Handle(a, module.PeerDown{Peer: "d"})
-	b, question := net.nodes["b"], codec.Write((&message{end: net.head}).layout)
+	b := net.nodes["b"]
+	question := codec.Write((&message{end: net.head}).layout)
 	flood := func(from module.MemberID, duration protocols.Time) {
 		for range duration / tick {
 			b.do(b.Handle(b, module.Message{From: from, Body: question}))
 			net.run(tick)
 		}
 	}
+
 	flood("former", 500)
 	a.wantComplete(t)
 	if b.sent != len(net.data) {
 		t.Errorf("b has sent %d bytes, want only the %d for a", b.sent, len(net.data))
 	}
+
 	b.file.reads = 0
 	flood("c", 10_000)
 	if b.file.reads > (serveBurst+10*serveRate)/chunkSize {

@@ -50,14 +50,17 @@ func txidOf(n int) chainhash.Hash { return chainhash.HashH(fmt.Append(nil, n)) }
 
 // newHistory returns n rows. Reorganisations take back up to 300 entries, which return at other heights.
 func newHistory(n int, seed uint64) *history {
-	h, random := new(history), rand.New(rand.NewPCG(seed, 0))
-	var standing []uint64
-	undo := 0
+	h := new(history)
+	random := rand.New(rand.NewPCG(seed, 0))
+	var standing []uint64 // the numbers of the rows that are booked and not reversed
+	undo := 0             // how many rows the current reorganisation has yet to reverse
 	for i := range n {
 		if undo == 0 && i%450 == 449 {
 			undo = 1 + random.IntN(min(300, len(standing)))
 		}
-		row, k := Row{Number: uint64(i + 1)}, len(standing)
+
+		row := Row{Number: uint64(i + 1)}
+		k := len(standing)
 		if undo > 0 {
 			original := &h.rows[standing[k-1]-1]
 			row.Row = original.Row
@@ -65,22 +68,32 @@ func newHistory(n int, seed uint64) *history {
 			original.ReversedBy = row.Number
 			row.IsReversal = true
 			standing = standing[:k-1]
-			undo = undo - 1
+			undo--
 		} else {
 			row.Entry = wallet.Entry{
-				ID: fmt.Sprint(k), TxID: txidOf(k), Height: bitcoin.Height(1 + i/10), Script: []byte{byte(k / 20)},
-				Account: []string{"treasury", "hub"}[k%2], Kind: fmt.Sprint("kind", k/300),
-				Reference: fmt.Sprint(k / 3), In: bitcoin.Sat(random.IntN(1000)), Approvers: []module.MemberID{"id"},
+				ID:        fmt.Sprint(k),
+				TxID:      txidOf(k),
+				Height:    bitcoin.Height(1 + i/10),
+				Script:    []byte{byte(k / 20)},
+				Account:   []string{"treasury", "hub"}[k%2],
+				Kind:      fmt.Sprint("kind", k/300),
+				Reference: fmt.Sprint(k / 3),
+				In:        bitcoin.Sat(random.IntN(1000)),
+				Approvers: []module.MemberID{"id"},
 			}
-			row.Names, standing = []string{"name"}, append(standing, row.Number)
+			row.Names = []string{"name"}
+			standing = append(standing, row.Number)
 		}
+
 		encoded := h.head.Push(row.Row)
 		var event module.Event = wallet.Booked{Row: encoded}
 		row.head = h.head
 		if row.IsReversal {
 			event = wallet.Unbooked{Row: encoded}
 		}
-		h.rows, h.events, h.data = append(h.rows, row), append(h.events, event), append(h.data, encoded...)
+		h.rows = append(h.rows, row)
+		h.events = append(h.events, event)
+		h.data = append(h.data, encoded...)
 	}
 	return h
 }
@@ -100,6 +113,7 @@ func (h *history) wantRows(t *testing.T, j *Journal, q Query, selects func(Row) 
 	if q.NewestFirst {
 		slices.Reverse(want)
 	}
+
 	got := []Row{}
 	for {
 		page, more, err := j.Rows(t.Context(), q)
@@ -112,6 +126,7 @@ func (h *history) wantRows(t *testing.T, j *Journal, q Query, selects func(Row) 
 		}
 		q.After = page[len(page)-1].Number
 	}
+
 	if !reflect.DeepEqual(got, want) {
 		t.Fatalf("the %d rows of %+v differ from the %d rows of the history", len(got), q, len(want))
 	}
@@ -121,12 +136,14 @@ func all(Row) bool { return true }
 
 // TestQueriesAgreeWithTheHistory checks rule W22, for rows from events and from the file of an earlier process.
 func TestQueriesAgreeWithTheHistory(t *testing.T) {
-	h, file := newHistory(1500, 1), new(memory)
+	h := newHistory(1500, 1)
+	file := new(memory)
 	h.apply(t, NewJournal(file), 0, 800)
 	j := NewJournal(file)
 	h.apply(t, j, 700, 1500)
 	j.scan()
-	for q, selects := range map[*Query]func(Row) bool{
+
+	queries := map[*Query]func(Row) bool{
 		{}:                              all,
 		{Limit: segmentRows}:            all,
 		{Account: "hub", Kind: "kind1"}: func(r Row) bool { return r.Account == "hub" && r.Kind == "kind1" },
@@ -135,8 +152,11 @@ func TestQueriesAgreeWithTheHistory(t *testing.T) {
 		{Scripts: [][]byte{{30}, {0}}}:  func(r Row) bool { return r.Script[0] == 30 || r.Script[0] == 0 },
 		{IsReversal: true}:              func(r Row) bool { return r.IsReversal },
 		{HideReversed: true}:            func(r Row) bool { return r.Reverses+r.ReversedBy == 0 },
-	} {
-		for _, q.NewestFirst = range []bool{false, true} {
+	}
+
+	for q, selects := range queries {
+		for _, newestFirst := range []bool{false, true} {
+			q.NewestFirst = newestFirst
 			h.wantRows(t, j, *q, selects)
 		}
 	}
@@ -146,9 +166,11 @@ func TestQueriesAgreeWithTheHistory(t *testing.T) {
 
 // TestReadersNeverSkipAMissingRow checks rule W22.
 func TestReadersNeverSkipAMissingRow(t *testing.T) {
-	h, j := newHistory(400, 1), NewJournal(new(memory))
+	h := newHistory(400, 1)
+	j := NewJournal(new(memory))
 	h.apply(t, j, 0, 100)
 	h.apply(t, j, 300, 400)
+
 	for _, q := range []Query{{}, {After: 299}, {TxID: txidOf(200)}, {NewestFirst: true}} {
 		if _, _, err := j.Rows(t.Context(), q); !errors.Is(err, ErrIncomplete) {
 			t.Errorf("Rows(%+v) = %v, want ErrIncomplete", q, err)
@@ -161,8 +183,12 @@ func TestReadersNeverSkipAMissingRow(t *testing.T) {
 func TestRowsOfAnotherHistoryAreIgnored(t *testing.T) {
 	h, forged := newHistory(20, 1), newHistory(20, 2)
 	j := NewJournal(&memory{data: forged.data})
+
 	hasSkipped, err := j.Append(h.head, append(forged.events[:15], h.events[15:]...))
-	if lacking := j.scan(); err != nil || !hasSkipped || lacking.Rows != 15 {
-		t.Errorf("Append = %t, %v, and the file lacks %d rows; want it to lack 15", hasSkipped, err, lacking.Rows)
+	if err != nil || !hasSkipped {
+		t.Errorf("Append = %t, %v; want true and no error", hasSkipped, err)
+	}
+	if lacking := j.scan(); lacking.Rows != 15 {
+		t.Errorf("the file lacks %d rows, want 15", lacking.Rows)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/hint"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/test/testutil/alloc"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const answer = `{"version": 1, "fees": [{"address": "bc1qfee", "sat": 3146000}],
@@ -100,11 +101,9 @@ func TestHTTPAsksForTheBlockAndKeepsTheKeyOutOfErrors(t *testing.T) {
 		}
 	}))
 	defer server.Close()
+
 	at := func(path string) Source {
-		source, err := HTTP(server.URL + "/" + key + "/" + path + "/{block}")
-		if err != nil {
-			t.Fatal(err)
-		}
+		source := must.Get(HTTP(server.URL + "/" + key + "/" + path + "/{block}"))
 		return func(ctx context.Context, block chainhash.Hash) (pool.Shares, error) {
 			shares, err := source(ctx, block)
 			if err != nil && strings.Contains(err.Error(), key) {
@@ -113,11 +112,13 @@ func TestHTTPAsksForTheBlockAndKeepsTheKeyOutOfErrors(t *testing.T) {
 			return shares, err
 		}
 	}
+
 	wantAnswer(t, at("ok"))
 	wantError(t.Context(), t, at("later"), true, "202")
 	wantError(t.Context(), t, at("missing"), false, "404")
 	wantError(t.Context(), t, at("moved"), false, "302")
 	wantError(impatient(t), t, at("hangs"), false, "did not answer in time")
+
 	server.Close()
 	wantError(t.Context(), t, at("ok"), false, "ask the pool node")
 }
