@@ -20,12 +20,17 @@ func (b *bank) testBonds(t *testing.T) {
 	s := call(t, b.one.GetBondStatus, new(pb.GetBondStatusRequest))
 	locked := call(t, b.one.ListBonds, &pb.ListBondsRequest{Filter: "stage = STAGE_LOCKED"}).Bonds
 	transitions := call(t, b.one.ListTransitions, new(pb.ListTransitionsRequest)).Transitions
-	if s.BondSat != bondAmount || s.TransitionCount != 1 || len(locked) != 2 || len(transitions) != 1 ||
-		transitions[0].ReserveSat != s.ReserveSat || locked[0].Offence != pb.Bond_OFFENCE_NONE {
-		t.Fatalf("{%v}: bonds = %v, transitions = %v; want two bonds in a transition", s, locked, transitions)
+	if len(locked) != 2 || len(transitions) != 1 {
+		t.Fatalf("bonds = %v, transitions = %v; want two bonds in a transition", locked, transitions)
 	}
+	wantValue(t, "the amount of a bond", s.BondSat, bondAmount)
+	wantValue(t, "the number of transitions", s.TransitionCount, 1)
+	wantValue(t, "the transition's reserve", transitions[0].ReserveSat, s.ReserveSat)
+	wantValue(t, "the first bond's offence", locked[0].Offence, pb.Bond_OFFENCE_NONE)
+
 	b.wantProof(t, call(t, b.one.GetTransition, &pb.GetTransitionRequest{Name: transitions[0].Name}))
 	refuseNotFound(t, b.one.GetTransition, &pb.GetTransitionRequest{Name: "transitions/1"})
+
 	for _, l := range locked {
 		exit := call(t, b.client(l.Member.DisplayName).GetExitData, new(pb.GetExitDataRequest))
 		byKey := call(t, b.one.GetExitData, &pb.GetExitDataRequest{BondKey: l.BondKey})
@@ -38,27 +43,33 @@ func (b *bank) testBonds(t *testing.T) {
 	}
 	refuseInvalid(t, b.one.GetExitData, &pb.GetExitDataRequest{BondKey: []byte{1}})
 
-	cfg, refund := b.Config("erin"), b.FundsConfig("erin").RefundAddress
+	cfg := b.Config("erin")
+	refund := b.FundsConfig("erin").RefundAddress
 	card, err := frostfed.Init(cfg, "erin")
 	must.Succeed(t, "Init", err)
 	admit := &pb.Proposal_AdmitMember{Card: string(card), Committee: 1}
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_AdmitMember_{AdmitMember: admit}})
+
 	invitation, err := b.Member("member1").Invite(patient(t))
 	must.Succeed(t, "Invite", err)
 	must.Succeed(t, "Join", frostfed.Join(cfg, invitation))
 	_, err = funds.BondsOf(b.Start("erin")).DepositAddress(patient(t))
 	must.Succeed(t, "DepositAddress", err)
+
 	erin := call(t, b.client("erin").ListBonds, &pb.ListBondsRequest{Filter: "stage = STAGE_MISSING"}).Bonds[0]
 	b.Stop("erin")
 	if want := "bitcoin:" + erin.DepositAddress + "?amount=0.01050000"; erin.DepositUri != want {
 		t.Errorf("the URI of the deposit = %s, want %s", erin.DepositUri, want)
 	}
-	short, right := b.Send(erin.DepositAddress, bondAmount), b.Send(erin.DepositAddress, 1_050_000)
+
+	short := b.Send(erin.DepositAddress, bondAmount)
+	right := b.Send(erin.DepositAddress, 1_050_000)
 	b.Mine(1)
 	returns := call(t, b.one.GetBondStatus, new(pb.GetBondStatusRequest)).Returns
 	if len(returns) != 1 || returns[0].Outpoint != short.String() || returns[0].Address != refund {
 		t.Errorf("returns = %v, want the short deposit %v to %s", returns, short, refund)
 	}
+
 	deposited := &pb.ListBondsRequest{Filter: "stage = STAGE_DEPOSITED"}
 	until(t, b.one.ListBonds, deposited, func(r *pb.ListBondsResponse) bool {
 		return len(r.Bonds) == 1 && r.Bonds[0].Outpoint == right.String()

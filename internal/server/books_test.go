@@ -47,13 +47,16 @@ func TestBooks(t *testing.T) {
 	s := new(shop)
 	s.Cluster = frostfedtest.NewCluster(t, 2, frostfedtest.WithBitcoin(),
 		frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {
-			cfg.Chain, cfg.ChainPoll = refusingNode{cfg.Chain, &s.isRefusing}, 20*time.Millisecond
+			cfg.Chain = refusingNode{cfg.Chain, &s.isRefusing}
+			cfg.ChainPoll = 20 * time.Millisecond
 			cfg.Limits = funds.Limits{Payee: 3_000_000, Daily: 100_000_000}
 		}))
-	s.one, s.two, s.sums = s.client("member1"), s.client("member2"), make(map[string]int64)
+	s.one = s.client("member1")
+	s.two = s.client("member2")
+	s.sums = make(map[string]int64)
 	s.Fund(2_000_000)
 
-	for _, step := range []struct {
+	steps := []struct {
 		name string
 		run  func(*testing.T)
 	}{
@@ -64,8 +67,13 @@ func TestBooks(t *testing.T) {
 		{"reorganisations are reversed in the stream", s.testReorganisations},
 		{"addresses and payouts are created once across a restart", s.testRestart},
 		{"lists are filtered and reversed", s.testLists},
-	} {
-		if !t.Run(step.name, func(t *testing.T) { step.run(t); s.wantStreamBalanced(t) }) {
+	}
+	for _, step := range steps {
+		passed := t.Run(step.name, func(t *testing.T) {
+			step.run(t)
+			s.wantStreamBalanced(t)
+		})
+		if !passed {
 			return
 		}
 	}
@@ -136,8 +144,11 @@ func (s *shop) testConflict(t *testing.T) {
 	wantInbox(t, s.one, second)
 
 	want := &pb.OrderConflict{
-		Other: second.Name, OtherAuthor: second.Author, RowCount: 1, Description: "1 row differs; the contexts differ",
-		Rows: []*pb.OrderConflict_Row{{Address: address("ben"), AmountSat: 20_000, OtherAmountSat: 21_000}},
+		Other:       second.Name,
+		OtherAuthor: second.Author,
+		RowCount:    1,
+		Description: "1 row differs; the contexts differ",
+		Rows:        []*pb.OrderConflict_Row{{Address: address("ben"), AmountSat: 20_000, OtherAmountSat: 21_000}},
 	}
 	checked := s.check(t, "week 1", mine)
 	for what, got := range map[string][]*pb.OrderConflict{

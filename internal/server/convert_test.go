@@ -39,8 +39,9 @@ import (
 )
 
 // constants returns the string constants in the packages below some folders, for which wanted returns true.
-func constants(t *testing.T, wanted func(*ast.ValueSpec) bool, dirs ...string) (values []string) {
+func constants(t *testing.T, wanted func(*ast.ValueSpec) bool, dirs ...string) []string {
 	t.Helper()
+	var values []string
 	visit := func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
@@ -59,6 +60,7 @@ func constants(t *testing.T, wanted func(*ast.ValueSpec) bool, dirs ...string) (
 		}
 		return nil
 	}
+
 	for _, dir := range dirs {
 		if err := filepath.WalkDir(filepath.Join("../..", dir), visit); err != nil {
 			t.Fatal(err)
@@ -215,11 +217,14 @@ func TestChangesSurviveTheirEncoding(t *testing.T) {
 		}
 		return strconv.Quote(text)
 	}
-	txid, key := strings.Repeat("0123", 16), strings.Repeat("AgME", 11)
+
+	txid := strings.Repeat("0123", 16)
+	key := strings.Repeat("AgME", 11)
 	r := roster{network: bitcoin.Regtest, hasBonds: true}
 	changes := new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change")
 	isTested := map[protoreflect.Name]bool{"sweep": true, "payday": true} // only the federation proposes these
-	for _, text := range []string{
+
+	cases := []string{
 		`{"removeMember": {"member": ` + member + `, "remainingCount": 4, "fine": true, "committee": 3}}`,
 		`{"rotateShares": {"committee": 2}}`,
 		`{"createKey": {"keyId": "a", "suite": "SUITE_P256"}}`,
@@ -242,11 +247,13 @@ func TestChangesSurviveTheirEncoding(t *testing.T) {
 		`{"retireKey": {"key": "keys/a/b"}}`,
 		`{"upgradeModule": {"module": "keys", "version": 2}}`,
 		`{"admitMember": {"card": "` + newCard(t).String() + `", "replaces": ` + member + `}}`,
-	} {
+	}
+	for _, text := range cases {
 		want, got := new(pb.Proposal), new(pb.Proposal)
 		if err := protojson.Unmarshal([]byte(text), want); err != nil {
 			t.Fatal(err)
 		}
+
 		name, body, err := r.encodeChange(want)
 		r.setChange(got, name, body)
 		if err != nil || !proto.Equal(got, want) {
@@ -254,6 +261,7 @@ func TestChangesSurviveTheirEncoding(t *testing.T) {
 		}
 		isTested[want.ProtoReflect().WhichOneof(changes).Name()] = true
 	}
+
 	for i := range changes.Fields().Len() {
 		if name := changes.Fields().Get(i).Name(); !isTested[name] {
 			t.Errorf("the change %s has no row in this test", name)

@@ -32,9 +32,20 @@ func newFederation(t *testing.T) federation {
 	must.Succeed(t, "make the data folders", err)
 	t.Cleanup(func() { must.Succeed(t, "remove the data folders", os.RemoveAll(root)) })
 
-	return federation{frostfedtest.NewCluster(t, 4, frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
-		cfg.Dir, cfg.Validator = filepath.Join(root, name), validate
-	}), frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true }))}
+	configure := frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
+		cfg.Dir = filepath.Join(root, name)
+		cfg.Validator = validate
+	})
+	serve := frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true })
+	return federation{frostfedtest.NewCluster(t, 4, configure, serve)}
+}
+
+// wantValue checks one plain value, such as a field of a response.
+func wantValue[T comparable](t *testing.T, what string, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s = %v, want %v", what, got, want)
+	}
 }
 
 func (f federation) client(name string) *client.Client {

@@ -209,13 +209,15 @@ func (b *bank) wantBalanced(t *testing.T) {
 		}
 	}
 	must.Succeed(t, "read the ledger's stream", b.ledger.Err())
+
 	accounts := b.balance(t).Accounts
 	if len(accounts) != 3 {
 		t.Fatalf("accounts = %v, want bonds, hub and treasury", accounts)
 	}
 	for _, a := range accounts {
 		var unspent int64
-		for request := (&pb.ListUtxosRequest{Account: a.Account, PageSize: 1}); ; {
+		request := &pb.ListUtxosRequest{Account: a.Account, PageSize: 1}
+		for {
 			page := call(t, b.one.ListUtxos, request)
 			for _, u := range page.Utxos {
 				unspent += u.ValueSat

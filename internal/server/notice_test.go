@@ -42,12 +42,24 @@ func TestNoticeOffersNoRemovalThatAnotherWouldVoid(t *testing.T) {
 
 func TestPreviewWarnsOfANewcomerAtTheAddressOfAStayingMember(t *testing.T) {
 	addrs := []string{"/dns4/example.org/tcp/9470"}
-	old, newcomer := &membership.Card{Name: "dave", Addrs: addrs}, &membership.Card{Name: "erin", Addrs: addrs}
-	for want, after := range map[bool][]*membership.Card{true: {old, newcomer}, false: {newcomer}} {
+	old := &membership.Card{Name: "dave", Addrs: addrs}
+	newcomer := &membership.Card{Name: "erin", Addrs: addrs}
+	cases := []struct {
+		after []*membership.Card
+		warns bool
+	}{
+		{after: []*membership.Card{old, newcomer}, warns: true},
+		{after: []*membership.Card{newcomer}, warns: false},
+	}
+	for _, c := range cases {
 		var p member.Preview
-		p.Admit, p.Before, p.After = newcomer, []*membership.Card{old}, after
-		if got := strings.Join(membersPreview(&p).Warnings, " "); strings.Contains(got, "same address") != want {
-			t.Errorf("warnings = %q, want one about the address: %t", got, want)
+		p.Admit = newcomer
+		p.Before = []*membership.Card{old}
+		p.After = c.after
+
+		got := strings.Join(membersPreview(&p).Warnings, " ")
+		if strings.Contains(got, "same address") != c.warns {
+			t.Errorf("warnings = %q, want one about the address: %t", got, c.warns)
 		}
 	}
 }

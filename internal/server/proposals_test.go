@@ -22,12 +22,17 @@ func testVotes(t *testing.T, f federation) {
 	p := call(t, c.CreateProposal, keyRequest("voted", ""))
 	again := &pb.CreateProposalRequest{Proposal: &pb.Proposal{Change: p.Change}, Reuse: true}
 	wantEqual(t, "CreateProposal with reuse", call(t, c.CreateProposal, again), p)
+
 	p = call(t, c.Approve, &pb.ApproveRequest{Proposal: again.Proposal})
-	if p.State != pb.Proposal_STATE_OPEN || displayNames(p.YesVoters) != "member1" || p.RequestId == "" ||
-		!p.OperatorApproved ||
-		p.Wait.Reason != pb.Wait_REASON_VOTES || displayNames(p.Wait.Members) != "member2 member3 member4" {
-		t.Errorf("Approve = {%v}, want a request ID, the author's yes and a wait for the other members", p)
+	wantValue(t, "the state after Approve", p.State, pb.Proposal_STATE_OPEN)
+	wantValue(t, "the yes voters", displayNames(p.YesVoters), "member1")
+	wantValue(t, "operator_approved", p.OperatorApproved, true)
+	wantValue(t, "the wait's reason", p.Wait.GetReason(), pb.Wait_REASON_VOTES)
+	wantValue(t, "the awaited members", displayNames(p.Wait.GetMembers()), "member2 member3 member4")
+	if p.RequestId == "" {
+		t.Errorf("Approve = {%v}, want a request ID", p)
 	}
+
 	brief := &pb.WaitProposalRequest{Name: p.Name, Timeout: durationpb.New(time.Millisecond)}
 	wantEqual(t, "WaitProposal whose time is up", call(t, c.WaitProposal, brief), p)
 
@@ -97,7 +102,9 @@ func testRefusedProposals(t *testing.T, f federation) {
 }
 
 func testConcurrentCreation(t *testing.T, f federation) {
-	c, ctx := f.client("member1"), patient(t)
+	c := f.client("member1")
+	ctx := patient(t)
+
 	names := make([]string, 8)
 	var wg sync.WaitGroup
 	for i := range names {
@@ -110,6 +117,7 @@ func testConcurrentCreation(t *testing.T, f federation) {
 		})
 	}
 	wg.Wait()
+
 	if distinct := slices.Compact(slices.Clone(names)); len(distinct) != 1 {
 		t.Errorf("the calls have returned %v, want one proposal", names)
 	}

@@ -40,7 +40,9 @@ func TestReadsChangeNothing(t *testing.T) {
 	t.Parallel()
 	f := federation{frostfedtest.NewCluster(t, 2, frostfedtest.WithValidator(nil),
 		frostfedtest.WithBonds(funds.DefaultBondTerms(bondAmount)), frostfedtest.WithPool(funds.DefaultPoolTerms()))}
-	m, key, other := f.Member("member1"), f.EnsureKey("made"), f.client("member2")
+	m := f.Member("member1")
+	key := f.EnsureKey("made")
+	other := f.client("member2")
 	proposal := call(t, other.Approve, &pb.ApproveRequest{Proposal: newKey("proposed", pb.Suite_SUITE_BITCOIN)})
 	hash := &pb.SigningRequest_Bip340_{Bip340: &pb.SigningRequest_Bip340{Message: make([]byte, 32)}}
 	request := call(t, other.CreateSigningRequest, &pb.CreateSigningRequestRequest{
@@ -50,6 +52,7 @@ func TestReadsChangeNothing(t *testing.T) {
 		_, err := f.client("member1").GetSigningRequest(ctx, &pb.GetSigningRequestRequest{Name: request.Name})
 		return err
 	})
+
 	zeros := strings.Repeat("0", 64)
 	resources := []string{
 		"keys/made", "keys/proposed", "keys/missing", proposal.Name, "proposals/999", request.Name,
@@ -65,6 +68,7 @@ func TestReadsChangeNothing(t *testing.T) {
 			}
 		}
 	}
+
 	for _, part := range []any{m, key, funds.WalletOf(m), funds.BondsOf(m), funds.PoolOf(m)} {
 		typeName := fmt.Sprintf("%T", part)
 		for method, read := range reflect.ValueOf(part).Methods() {
@@ -76,8 +80,10 @@ func TestReadsChangeNothing(t *testing.T) {
 		}
 		wantUnchanged(typeName)
 	}
+
 	for _, name := range readRPCs() {
-		read, isUnderstood := reflect.ValueOf(f.client("member1")).MethodByName(name), false
+		read := reflect.ValueOf(f.client("member1")).MethodByName(name)
+		isUnderstood := false
 		for _, request := range requestsFor(t, read, resources) {
 			if connect.CodeOf(callBriefly(t, read, request)) != connect.CodeInvalidArgument {
 				isUnderstood = true
@@ -152,6 +158,7 @@ func requestsFor(t *testing.T, rpc reflect.Value, resources []string) (requests 
 func callBriefly(t *testing.T, method reflect.Value, arg any) error {
 	ctx, cancel := context.WithTimeout(t.Context(), readTime)
 	defer cancel()
+
 	var args []reflect.Value
 	for in := range method.Type().Ins() {
 		switch {
@@ -169,6 +176,7 @@ func callBriefly(t *testing.T, method reflect.Value, arg any) error {
 	if method.Type().IsVariadic() {
 		args = args[:len(args)-1]
 	}
+
 	results := method.Call(args)
 	err, _ := results[len(results)-1].Interface().(error)
 	stream, isOpen := results[0].Interface().(interface{ Receive() bool })

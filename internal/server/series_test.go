@@ -32,14 +32,20 @@ func startSeries(t *testing.T) (last *member.Member) {
 	must.Succeed(t, "make the nodes", err)
 	date := func() int64 { return time.Now().UnixMilli() }
 	spec := member.KeySpec{Suite: rfc9591.Ed25519, Options: keys.Options{Once: true}}
+
 	var wg sync.WaitGroup
 	for _, n := range nodes[:4] {
 		m, stop, err := member.StartLoop(member.LoopConfig{
 			Core: core.Config{
-				Charter: charter, Keys: n.Secrets, Rand: rand.Reader, Date: date, HasValidator: true,
-				Tuning: core.Tuning{KeepBindings: 1},
+				Charter:      charter,
+				Keys:         n.Secrets,
+				Rand:         rand.Reader,
+				Date:         date,
+				HasValidator: true,
+				Tuning:       core.Tuning{KeepBindings: 1},
 			},
-			Store: n, Log: slog.New(slog.DiscardHandler),
+			Store:         n,
+			Log:           slog.New(slog.DiscardHandler),
 			SaveApprovals: func([]byte) error { return nil },
 			IsDiskFull:    func() bool { return false },
 			IsOverShare:   func(uint64) bool { return false },
@@ -49,12 +55,14 @@ func startSeries(t *testing.T) (last *member.Member) {
 		}, n)
 		must.Succeed(t, "start a member", err)
 		t.Cleanup(stop)
+
 		for _, peer := range nodes[:4] {
 			if peer != n {
 				n.Incoming <- p2p.PeerUp{ID: peer.Card.NodeID()}
 				n.Incoming <- p2p.PeerClock{ID: peer.Card.NodeID(), Date: date(), At: time.Now()}
 			}
 		}
+
 		wg.Go(func() {
 			if _, err := m.EnsureKey(patient(t), "ed", spec); err != nil {
 				t.Errorf("create the key: %v", err)
@@ -62,6 +70,7 @@ func startSeries(t *testing.T) (last *member.Member) {
 		})
 		last = m
 	}
+
 	wg.Wait()
 	return last
 }

@@ -58,11 +58,16 @@ func testStatus(t *testing.T, f federation) {
 	c := f.client("member1")
 	f.catchUp(t, "member1")
 	s := call(t, c.GetStatus, &pb.GetStatusRequest{})
-	if s.Self.DisplayName != "member1" || s.Role != pb.Role_ROLE_MEMBER || !s.CaughtUp || s.Network != "regtest" ||
-		s.Committee.Threshold != 3 || displayNames(s.Committee.Members) != "member1 member2 member3 member4" ||
-		s.Log.AppliedCount == 0 || s.Log.LastCommandTime == nil {
-		t.Errorf("GetStatus = {%v}, want member1, ready in a committee of four", s)
+	wantValue(t, "this member's name", s.Self.DisplayName, "member1")
+	wantValue(t, "the role", s.Role, pb.Role_ROLE_MEMBER)
+	wantValue(t, "caught_up", s.CaughtUp, true)
+	wantValue(t, "the network", s.Network, "regtest")
+	wantValue(t, "the threshold", s.Committee.Threshold, 3)
+	wantValue(t, "the committee", displayNames(s.Committee.Members), "member1 member2 member3 member4")
+	if s.Log.AppliedCount == 0 || s.Log.LastCommandTime == nil {
+		t.Errorf("the log = {%v}, want an applied command of this member", s.Log)
 	}
+
 	isKeys := func(v *pb.ModuleVersion) bool { return v.Module == "keys" && v.Current == 1 }
 	if !slices.ContainsFunc(s.Modules, isKeys) {
 		t.Errorf("modules = %v, want version 1 of keys", s.Modules)
@@ -189,9 +194,14 @@ func testOutage(t *testing.T, f federation) {
 
 	health := call(t, c.CheckHealth, &pb.CheckHealthRequest{Timeout: durationpb.New(50 * time.Millisecond)})
 	quorum := xslices.Find(health.Status.Waits, func(w *pb.Wait) bool { return w.Reason == pb.Wait_REASON_QUORUM })
-	if health.Healthy || health.Status.Healthy || !proto.Equal(health.Status.HealthWait, quorum) ||
-		displayNames(quorum.GetMembers()) != "member3 member4" || quorum.GetEndingEvent() == "" {
-		t.Errorf("CheckHealth without a quorum = {%v}, want unhealthy and a wait for member3 and member4", health)
+	wantValue(t, "healthy without a quorum", health.Healthy, false)
+	wantValue(t, "status.healthy without a quorum", health.Status.Healthy, false)
+	wantValue(t, "the awaited members", displayNames(quorum.GetMembers()), "member3 member4")
+	if !proto.Equal(health.Status.HealthWait, quorum) {
+		t.Errorf("health_wait = {%v}, want {%v}", health.Status.HealthWait, quorum)
+	}
+	if quorum.GetEndingEvent() == "" {
+		t.Errorf("the wait for a quorum = {%v}, want the event that ends it", quorum)
 	}
 	stopped := call(t, c.ListMembers, &pb.ListMembersRequest{Filter: "display_name = member3"}).Members[0]
 	if stopped.Reachability < pb.Member_REACHABILITY_SILENT {
@@ -220,7 +230,8 @@ func testMembership(t *testing.T, f federation) {
 	cfg := f.Config("newcomer")
 	card, err := frostfed.Init(cfg, "newcomer")
 	must.Succeed(t, "Init", err)
-	must.Succeed(t, "Join", frostfed.Join(cfg, frostfed.Invitation(call(t, c.GetInvitation, &pb.GetInvitationRequest{}).Text)))
+	invitation := call(t, c.GetInvitation, &pb.GetInvitationRequest{})
+	must.Succeed(t, "Join", frostfed.Join(cfg, frostfed.Invitation(invitation.Text)))
 	f.Start("newcomer")
 	newcomer := f.client("newcomer")
 
@@ -240,7 +251,8 @@ func testMembership(t *testing.T, f federation) {
 	}
 	remove := &pb.Proposal_RemoveMember{Member: s.Committee.Members[0].Name, RemainingCount: 2}
 	removal := &pb.ApproveRequest{
-		Proposal: previewed(&pb.Proposal{Change: &pb.Proposal_RemoveMember_{RemoveMember: remove}}), Weaken: true,
+		Proposal: previewed(&pb.Proposal{Change: &pb.Proposal_RemoveMember_{RemoveMember: remove}}),
+		Weaken:   true,
 	}
 	undecided := call(t, c.Approve, removal)
 	admit := &pb.Proposal_AdmitMember{Card: string(card)}
@@ -267,9 +279,11 @@ func testMembership(t *testing.T, f federation) {
 	history := until(t, c.ListCommittees, new(pb.ListCommitteesRequest), func(r *pb.ListCommitteesResponse) bool {
 		return len(r.Committees) == 4
 	}).Committees
-	if displayNames(history[0].JoinedMembers) != "member1 member2 member3 member4" ||
-		displayNames(history[2].JoinedMembers) != "newcomer" || history[2].Threshold != 4 ||
-		displayNames(history[3].DepartedMembers) != "newcomer" || history[3].StartTime == nil {
-		t.Errorf("ListCommittees = %v, want the founders, the newcomer's entry and its departure", history)
+	wantValue(t, "the founders", displayNames(history[0].JoinedMembers), "member1 member2 member3 member4")
+	wantValue(t, "who joined committee 2", displayNames(history[2].JoinedMembers), "newcomer")
+	wantValue(t, "the threshold of committee 2", history[2].Threshold, 4)
+	wantValue(t, "who departed before committee 3", displayNames(history[3].DepartedMembers), "newcomer")
+	if history[3].StartTime == nil {
+		t.Errorf("committee 3 = {%v}, want a start time", history[3])
 	}
 }

@@ -129,14 +129,17 @@ func testPayloads(t *testing.T, f federation) {
 
 	script, err := txscript.PayToTaprootScript(txscript.ComputeTaprootKeyNoScript(point))
 	must.Succeed(t, "make the script", err)
-	spent, tx := wire.NewTxOut(10_000, script), wire.NewMsgTx(2)
+	spent := wire.NewTxOut(10_000, script)
+	tx := wire.NewMsgTx(2)
 	tx.AddTxIn(wire.NewTxIn(&wire.OutPoint{Index: 1}, nil, nil))
 	tx.AddTxOut(wire.NewTxOut(9_000, script))
 	packet, err := psbt.NewFromUnsignedTx(tx)
 	must.Succeed(t, "make the PSBT", err)
-	packet.Inputs[0].WitnessUtxo, packet.Inputs[0].TaprootInternalKey = spent, public
+	packet.Inputs[0].WitnessUtxo = spent
+	packet.Inputs[0].TaprootInternalKey = public
 	var unsigned bytes.Buffer
 	must.Succeed(t, "encode the PSBT", packet.Serialize(&unsigned))
+
 	spend := &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: unsigned.Bytes()}}
 	signed := sign(&pb.SigningRequest{Key: "keys/btc", Payload: spend})
 	packet, err = psbt.NewFromRawBytes(bytes.NewReader(signed), false)

@@ -23,13 +23,16 @@ func (b *bank) testAddresses(t *testing.T) {
 	reserve := func(id, label string) *pb.CreateReceivingAddressRequest {
 		return &pb.CreateReceivingAddressRequest{RequestId: id, ReceivingAddress: &pb.ReceivingAddress{Label: label}}
 	}
+
 	a := call(t, b.one.CreateReceivingAddress, reserve("invoice 1", "carol"))
 	wantEqual(t, "the repeated reservation", call(t, b.one.CreateReceivingAddress, reserve("invoice 1", "carol")), a)
 	if e := next(pb.Event_TYPE_ADDRESS_RESERVED); e.Resource != a.Name {
 		t.Errorf("event = {%v}, want the resource %s", e, a.Name)
 	}
+
 	refuseInvalid(t, b.one.CreateReceivingAddress, reserve(strings.Repeat("x", 65), ""))
 	refuseInvalid(t, b.one.CreateReceivingAddress, reserve("", strings.Repeat("x", 129)))
+
 	other := call(t, b.two.CreateReceivingAddress, reserve("", "dave"))
 	wantEqual(t, "the same label at another member", call(t, b.one.CreateReceivingAddress, reserve("", "dave")), other)
 	wantEqual(t, "the address at member2", call(t, b.two.ListReceivingAddresses,
@@ -42,46 +45,68 @@ func (b *bank) testAddresses(t *testing.T) {
 	if got := b.balance(t); got.ImmatureSat != 5_000_000 || got.SpendableSat != 0 {
 		t.Errorf("balance after one block = {%v}, want 5000000 immature", got)
 	}
+
 	b.Mine(5)
 	next(pb.Event_TYPE_BLOCKS_READ)
 	unpaid := call(t, b.one.ListReceivingAddresses,
 		&pb.ListReceivingAddressesRequest{Filter: "paid = false", PageSize: 1})
 	wantEqual(t, "the unpaid addresses", unpaid,
 		&pb.ListReceivingAddressesResponse{ReceivingAddresses: []*pb.ReceivingAddress{other}})
+
 	utxos := call(t, b.one.ListUtxos, &pb.ListUtxosRequest{Filter: "address = " + a.Address}).Utxos
 	if len(utxos) != 1 || utxos[0].Outpoint != deposit.String() || utxos[0].Confirmations != 6 {
 		t.Errorf("UTXOs = %v, want %v with 6 confirmations", utxos, deposit)
 	}
-	if got := b.entries(t, "label = carol"); len(got) != 1 || got[0].InSat != 5_000_000 ||
-		got[0].Kind != pb.LedgerEntry_KIND_DEPOSIT || got[0].Address != a.Address || got[0].BlockTime == nil {
-		t.Errorf("the entries of the label = %v, want the deposit", got)
+
+	entries := b.entries(t, "label = carol")
+	if len(entries) != 1 {
+		t.Fatalf("the entries of the label = %v, want the deposit", entries)
 	}
+	wantValue(t, "the entry's amount", entries[0].InSat, 5_000_000)
+	wantValue(t, "the entry's kind", entries[0].Kind, pb.LedgerEntry_KIND_DEPOSIT)
+	wantValue(t, "the entry's address", entries[0].Address, a.Address)
+	if entries[0].BlockTime == nil {
+		t.Errorf("the entry = {%v}, want the time of its block", entries[0])
+	}
+
 	s := until(t, b.one.GetWalletStatus, new(pb.GetWalletStatusRequest), func(s *pb.WalletStatus) bool {
 		return s.Node.BlockHash == s.BlockHash
 	})
-	if s.Height != b.balance(t).Height || s.FeeRateSatPerKvb < 1000 || s.Hold != pb.WalletStatus_HOLD_NONE ||
-		len(s.TreasuryKeys) != 1 || !s.TreasuryKeys[0].Current ||
-		!bytes.Equal(s.TreasuryKeys[0].PublicKey, a.TreasuryKey) {
-		t.Errorf("GetWalletStatus = {%v}, want the tip, a fee rate, no hold and the address's key", s)
+	wantValue(t, "the wallet's height", s.Height, b.balance(t).Height)
+	wantValue(t, "the hold", s.Hold, pb.WalletStatus_HOLD_NONE)
+	if s.FeeRateSatPerKvb < 1000 {
+		t.Errorf("the fee rate = %d, want at least 1000", s.FeeRateSatPerKvb)
+	}
+	if len(s.TreasuryKeys) != 1 || !s.TreasuryKeys[0].Current {
+		t.Fatalf("the treasury keys = %v, want only a current one", s.TreasuryKeys)
+	}
+	if got := s.TreasuryKeys[0].PublicKey; !bytes.Equal(got, a.TreasuryKey) {
+		t.Errorf("the treasury key = %x, want the address's key %x", got, a.TreasuryKey)
 	}
 }
 
 func (b *bank) testBadOrders(t *testing.T) {
 	before := call(t, b.one.ListProposals, new(pb.ListProposalsRequest))
 	good := pay("ann", 10_000).Payees[0]
-	for _, order := range []*pb.Order{
-		nil, pay("ann", 1), pay("ann", -10_000), pay("ann", 1<<62),
+	badOrders := []*pb.Order{
+		nil,
+		pay("ann", 1),
+		pay("ann", -10_000),
+		pay("ann", 1<<62),
 		{Payees: []*pb.Payee{good, good}},
 		{Payees: []*pb.Payee{{Address: "bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4", AmountSat: 10_000}}},
 		{Payees: []*pb.Payee{good}, RestAddress: good.Address},
 		{Payees: []*pb.Payee{good}, Context: make([]byte, 16<<10+1)},
-	} {
+	}
+	for _, order := range badOrders {
 		refuseInvalid(t, b.one.Approve, payout("bad", order))
 		refuseInvalid(t, b.one.CreateProposal, &pb.CreateProposalRequest{Proposal: payout("bad", order).Proposal})
 	}
+
 	refuseInvalid(t, b.one.Approve, payout("", pay("ann", 10_000)))
 	refuseInvalid(t, b.one.CreateProposal,
 		&pb.CreateProposalRequest{Proposal: &pb.Proposal{Change: &pb.Proposal_Sweep_{Sweep: new(pb.Proposal_Sweep)}}})
+
 	refuseNotFound(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/bad"})
 	refuseNotFound(t, b.one.WaitPayout, &pb.WaitPayoutRequest{Name: "payouts/bad", Timeout: durationpb.New(0)})
 	refuseNotFound(t, b.one.Approve, cancellation("payouts/bad"))
@@ -98,6 +123,7 @@ func (b *bank) testPayout(t *testing.T) {
 			return len(r.Proposals) == 1 && r.Proposals[0].OwnWait.GetReason() == pb.Wait_REASON_OPERATOR
 		}).Proposals[0]
 	wantEqual(t, "the order at member2", open.GetCreatePayout().GetOrder(), request.Proposal.GetCreatePayout().Order)
+
 	atBoth(t, b, (*client.Client).Approve, request)
 	next(pb.Event_TYPE_PAYOUT_CHANGED)
 	refuse(t, b.one.Approve, payout("week 47", pay("ann", 100_001)),
@@ -112,6 +138,7 @@ func (b *bank) testPayout(t *testing.T) {
 	if p.Parts[0].Txid != txid || len(p.Waits) != 1 || p.Waits[0].Reason != pb.Wait_REASON_UNCONFIRMED {
 		t.Errorf("GetPayout = {%v}, want it to wait for the confirmation of %s", p, txid)
 	}
+
 	payments := call(t, b.one.ListPayments, &pb.ListPaymentsRequest{Filter: "state = STATE_PENDING"}).Payments
 	if len(payments) != 1 || payments[0].Name != p.Parts[0].Payment || !payments[0].Signed {
 		t.Fatalf("ListPayments = %v, want the signed %s", payments, p.Parts[0].Payment)
@@ -125,10 +152,14 @@ func (b *bank) testPayout(t *testing.T) {
 	p = b.awaitPayout(t, "week 47", pb.Payout_STATE_CONFIRMED)
 	wantEqual(t, "the repeated payout", call(t, b.one.Approve, request), decided)
 	got := b.entries(t, `reference = "week 47" AND account = treasury`)
-	if len(got) != 1 || got[0].OutSat != 100_000 || got[0].FeeSat != fee || got[0].Txid != txid ||
-		got[0].Proposal != p.Proposal || displayNames(got[0].Approvers) != "member1 member2" {
-		t.Errorf("the payout's entries = %v, want its amount, fee, txid, proposal and approvers", got)
+	if len(got) != 1 {
+		t.Fatalf("the payout's entries = %v, want one", got)
 	}
+	wantValue(t, "the entry's amount", got[0].OutSat, 100_000)
+	wantValue(t, "the entry's fee", got[0].FeeSat, fee)
+	wantValue(t, "the entry's txid", got[0].Txid, txid)
+	wantValue(t, "the entry's proposal", got[0].Proposal, p.Proposal)
+	wantValue(t, "the entry's approvers", displayNames(got[0].Approvers), "member1 member2")
 }
 
 func (b *bank) testLimits(t *testing.T) {
@@ -139,6 +170,7 @@ func (b *bank) testLimits(t *testing.T) {
 			t.Errorf("SetLimits(%+v) = nil, want an error", bad)
 		}
 	}
+
 	got := call(t, b.two.GetLimits, new(pb.GetLimitsRequest))
 	if got.DailyUsedSat <= 100_000 {
 		t.Errorf("daily_used_sat = %d, want the last payout and its fee", got.DailyUsedSat)
@@ -158,11 +190,13 @@ func (b *bank) testLimits(t *testing.T) {
 	if len(p.YesVoters) > 0 || p.OwnWait.GetReason() != pb.Wait_REASON_DAILY_LIMIT {
 		t.Fatalf("the proposal = {%v}, want its author to wait for its daily limit", p)
 	}
+
 	call(t, b.two.Approve, &pb.ApproveRequest{Name: p.Name, OverridePolicy: true})
 	b.vote(t, p, pb.Vote_VOTE_YES, "member1")
 	if got := b.awaitPayout(t, "huge", pb.Payout_STATE_QUEUED); got.Waits[0].Reason != pb.Wait_REASON_FUNDS {
 		t.Errorf("the payout = {%v}, want it to wait for funds", got)
 	}
+
 	atBoth(t, b, (*client.Client).Approve, cancellation("payouts/huge"))
 	b.awaitPayout(t, "huge", pb.Payout_STATE_CANCELLED)
 	must.Succeed(t, "SetLimits", setLimits(funds.Limits{}))
@@ -178,6 +212,7 @@ func (b *bank) testLimits(t *testing.T) {
 func (b *bank) testPause(t *testing.T) {
 	next := stream(t, b.one, "type = TYPE_PAUSE_CHANGED")
 	refuseInvalid(t, b.one.Pause, &pb.PauseRequest{Reason: strings.Repeat("x", 201)})
+
 	call(t, b.one.Pause, &pb.PauseRequest{Reason: "audit"})
 	next(pb.Event_TYPE_PAUSE_CHANGED)
 	if p := call(t, b.one.GetStatus, new(pb.GetStatusRequest)).Pauses; len(p) != 1 || p[0].Reason != "audit" {
@@ -186,6 +221,7 @@ func (b *bank) testPause(t *testing.T) {
 	if s := b.status(t); s.Hold != pb.WalletStatus_HOLD_PAUSED {
 		t.Errorf("GetWalletStatus = {%v}, want the pause", s)
 	}
+
 	p := call(t, b.one.Approve, payoutProposal("held", pay("ann", 1e8)))
 	b.vote(t, p, pb.Vote_VOTE_YES, "member2")
 	b.catchUp(t, "member1")
@@ -193,6 +229,7 @@ func (b *bank) testPause(t *testing.T) {
 	if displayNames(p.YesVoters) != "member2" || p.OwnWait.GetReason() != pb.Wait_REASON_SPENDING_HELD {
 		t.Errorf("the proposal = {%v}, want only the vote of member2", p)
 	}
+
 	call(t, b.one.Resume, new(pb.ResumeRequest))
 	b.awaitState(t, p, pb.Proposal_STATE_APPROVED)
 	cancel := &pb.Proposal_Cancel{Target: "payouts/held"}
@@ -201,7 +238,8 @@ func (b *bank) testPause(t *testing.T) {
 }
 
 func (b *bank) testReorganisation(t *testing.T) {
-	next, chain := stream(t, b.one, ""), b.Regtest()
+	next := stream(t, b.one, "")
+	chain := b.Regtest()
 	utxo := b.Send(call(t, b.one.CreateReceivingAddress, new(pb.CreateReceivingAddressRequest)).Address, 6_000_000)
 	blocks := b.Mine(6)
 	funding, err := chain.Block(t.Context(), blocks[0])
@@ -222,6 +260,7 @@ func (b *bank) testReorganisation(t *testing.T) {
 	b.Sync()
 	next(pb.Event_TYPE_CHAIN_REORGANISED)
 	b.wantBalanced(t)
+
 	rows := b.entries(t, "txid = "+utxo.Hash.String())
 	if len(rows) != 2 || rows[1].InSat != -6_000_000 || rows[1].Reverses != rows[0].Number ||
 		rows[0].ReversedBy != rows[1].Number {
@@ -231,6 +270,7 @@ func (b *bank) testReorganisation(t *testing.T) {
 	if got.State != pb.Payment_STATE_ORPHANED || got.Wait.GetReason() != pb.Wait_REASON_REORGANISED {
 		t.Fatalf("the payment = {%v}, want it orphaned", got)
 	}
+
 	abandon := &pb.Proposal_AbandonPayment{Payment: payment.Name}
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_AbandonPayment_{AbandonPayment: abandon}})
 	refuseNotFound(t, b.one.GetPayment, payment)
@@ -245,13 +285,15 @@ func (b *bank) testReorganisation(t *testing.T) {
 		s.UnknownSpends[0].Txid != signed.TxID() {
 		t.Fatalf("GetWalletStatus = {%v}, want the unknown spend %s", s, signed.TxID())
 	}
+
 	resume := &pb.Proposal_ResumeSpending{Txid: signed.TxID()}
 	b.approve(t, &pb.Proposal{Change: &pb.Proposal_ResumeSpending_{ResumeSpending: resume}})
 	next(pb.Event_TYPE_SPENDING_RESUMED)
 }
 
 func (b *bank) testImport(t *testing.T) {
-	next, s := stream(t, b.one, "type = TYPE_IMPORT_ENDED"), b.status(t)
+	next := stream(t, b.one, "type = TYPE_IMPORT_ENDED")
+	s := b.status(t)
 	id, err := hex.DecodeString(call(t, b.one.GetStatus, new(pb.GetStatusRequest)).FederationId)
 	must.Succeed(t, "decode the federation's ID", err)
 	public := [33]byte(s.TreasuryKeys[0].PublicKey)
@@ -262,7 +304,9 @@ func (b *bank) testImport(t *testing.T) {
 	if key.Descriptor() != s.TreasuryKeys[0].OutputDescriptor {
 		t.Errorf("descriptor = %s, want %s", s.TreasuryKeys[0].OutputDescriptor, key.Descriptor())
 	}
-	missed, before := b.Send(far.Address, 70_000), b.balance(t)
+
+	missed := b.Send(far.Address, 70_000)
+	before := b.balance(t)
 	b.Mine(6)
 
 	output := &pb.Proposal_ImportOutputs_Output{Outpoint: missed.String(), TreasuryKey: public[:], Index: 50_000}
@@ -285,11 +329,14 @@ func (b *bank) testRest(t *testing.T) {
 	order := &pb.Order{Payees: pay("ann", 10_000).Payees, RestAddress: address("cold")}
 	atBoth(t, b, (*client.Client).Approve, payout("all", order))
 	b.awaitPayout(t, "all", pb.Payout_STATE_PAYING)
+
 	p := call(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: "payouts/all"})
-	for ; p.State == pb.Payout_STATE_PAYING; p = call(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: p.Name}) {
+	for p.State == pb.Payout_STATE_PAYING {
 		b.AwaitBroadcast()
 		b.Mine(1)
+		p = call(t, b.one.GetPayout, &pb.GetPayoutRequest{Name: p.Name})
 	}
+
 	wantEqual(t, "the order", p.Order, order)
 	for _, part := range p.Parts {
 		all -= part.AmountSat
@@ -297,7 +344,7 @@ func (b *bank) testRest(t *testing.T) {
 	for _, e := range b.entries(t, "reference = all") {
 		all -= e.FeeSat
 	}
-	if p.State != pb.Payout_STATE_CONFIRMED || p.RowCount != 2 || all != 0 {
-		t.Errorf("the payout = {%v} leaves %d sat, want two confirmed rows that leave nothing", p, all)
-	}
+	wantValue(t, "the payout's state", p.State, pb.Payout_STATE_CONFIRMED)
+	wantValue(t, "the payout's rows", p.RowCount, 2)
+	wantValue(t, "what the payout leaves", all, 0)
 }

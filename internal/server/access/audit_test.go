@@ -58,7 +58,7 @@ caller=voter peer=127.0.0.1 method=Approve name="proposals/7\" a=b???" forwarded
 	}
 }
 
-func TestWithoutAnAuditLogOnlyBrakesAndTheOperatorMakeChanges(t *testing.T) {
+func TestWithoutAnAuditLogOnlyStopsAndTheOperatorMakeChanges(t *testing.T) {
 	type call struct{ procedure, body string }
 	const vote, answer = rpc.MemberServiceApproveProcedure, rpc.MemberServiceAnswerSigningRequestProcedure
 	works := map[call]bool{

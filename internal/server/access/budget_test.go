@@ -64,6 +64,7 @@ func startTarget(t *testing.T, page, secure bool) *target {
 	wantOK(t, "opening the files", f.open(handlers))
 	_, token, err := f.tokens.create("reader", read, nil, time.Hour)
 	wantOK(t, "creating a token", err)
+
 	server := f.budgeted("api")
 	if page {
 		server = f.pageServer()
@@ -72,8 +73,9 @@ func startTarget(t *testing.T, page, secure bool) *target {
 		server.TLS, err = f.newCertificate("api").load()
 		wantOK(t, "creating a certificate", err)
 	}
+
 	l := httpdtest.Start(t, server.Serve)
-	return &target{l, t, token, secure}
+	return &target{Listener: l, t: t, token: token, secure: secure}
 }
 
 // connect returns a connection on which the protocol, "h2" or "http/1.1", can be used.
@@ -87,7 +89,8 @@ func (x *target) connect(from, protocol string) net.Conn {
 // call sends an authenticated request without a content type, and fails the test unless it is answered at once.
 func (x *target) call(from string) {
 	x.t.Helper()
-	begin, c := time.Now(), x.connect(from, "http/1.1")
+	begin := time.Now()
+	c := x.connect(from, "http/1.1")
 	_, _ = fmt.Fprintf(c, "POST %s HTTP/1.0\r\nHost: localhost\r\nAuthorization: Bearer %s\r\n\r\n",
 		rpc.MemberServiceGetStatusProcedure, x.token)
 	got, err := io.ReadAll(c)
@@ -134,7 +137,8 @@ func TestMemoryOfAnonymousClients(t *testing.T) {
 	for i := 0; manyHeaders.Len() < 12<<10-64; i++ { // net/http reads 4 KiB more than the limit
 		fmt.Fprintf(&manyHeaders, "%x:\n", i)
 	}
-	for _, attack := range []struct {
+
+	attacks := []struct {
 		name, protocol string
 		page           bool
 		sends          []byte
@@ -144,22 +148,26 @@ func TestMemoryOfAnonymousClients(t *testing.T) {
 			bytes.Repeat([]byte("GET "+font+" HTTP/1.1\r\nHost: localhost\r\n\r\n"), 20)},
 		{"4 unfinished calls", "h2", false, http2Calls(4, tradePath, false)},
 		{"100 unread refusals", "h2", false, http2Calls(httpd.MaxStreams, "/", false)},
-	} {
+	}
+	for _, attack := range attacks {
 		t.Run(attack.name, func(t *testing.T) {
 			// A sample of the connections gets enough turns to send everything within its lifetime.
 			const sample = 32
 			synctest.Test(t, func(t *testing.T) {
 				x := startTarget(t, attack.page, true)
-				before, most := heldMemory(), 0
+				before := heldMemory()
+				most := 0
 				for i := range sample {
 					c := x.connect(httpdtest.Address(i), attack.protocol)
 					go func() { _, _ = c.Write(attack.sends) }()
 				}
+
 				for _, pause := range []time.Duration{time.Millisecond, 4 * time.Second} {
 					time.Sleep(pause)
 					synctest.Wait()
 					most = max(most, heldMemory()-before)
 				}
+
 				total := most / sample * 2 * httpd.MaxAnonymous // from unknown and from known addresses
 				t.Logf("%d KiB for each connection, %d MiB for all", most/sample>>10, total>>20)
 				if total > bounds.HTTPMemory {
@@ -177,7 +185,8 @@ func TestWorkOfAnonymousClients(t *testing.T) {
 			_ = framer.WritePing(false, [8]byte{})
 		}
 	})
-	for _, attack := range []struct {
+
+	attacks := []struct {
 		name      string
 		addresses int
 		sends     []byte // nil: only the handshake
@@ -186,12 +195,18 @@ func TestWorkOfAnonymousClients(t *testing.T) {
 		{"handshakes from many addresses", 32, nil},
 		{"HTTP/2 pings", 32, pings},
 		{"HTTP/2 rapid reset", 32, http2Calls(1000, tradePath, true)},
-	} {
+	}
+	for _, attack := range attacks {
 		t.Run(attack.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				const duration, clients, tokenHolder = 2 * time.Second, 32, "192.0.2.1"
+				const (
+					duration    = 2 * time.Second
+					clients     = 32
+					tokenHolder = "192.0.2.1"
+				)
 				x := startTarget(t, false, true)
 				x.call(tokenHolder)
+
 				before := cputime.Used()
 				var handshakes, received atomic.Int64
 				for i := range clients {
@@ -204,17 +219,25 @@ func TestWorkOfAnonymousClients(t *testing.T) {
 							handshakes.Add(1)
 							if attack.sends != nil {
 								go func() { _, _ = c.Write(attack.sends) }()
-								for n, buf := 1, make([]byte, 4096); n > 0; received.Add(int64(n)) {
-									n, _ = c.Read(buf) // an error ends the loop
+								buf := make([]byte, 4096)
+								for {
+									n, _ := c.Read(buf) // after an error n is 0
+									if n == 0 {
+										break
+									}
+									received.Add(int64(n))
 								}
 							}
 							_ = c.NetConn().Close()
 						}
 					}()
 				}
+
 				time.Sleep(duration)
 				x.call(tokenHolder)
-				used, budget := cputime.Used()-before, (duration+httpd.Window)/httpd.AllDivisor
+
+				used := cputime.Used() - before
+				budget := (duration + httpd.Window) / httpd.AllDivisor
 				if attack.addresses == 1 {
 					budget = (duration + httpd.Window) / httpd.ClientDivisor
 				}

@@ -31,26 +31,31 @@ func (f *fixture) startNginx(pageURL string) (address string) {
 	if err != nil {
 		program = "/usr/sbin/nginx"
 	}
+
 	cert := f.newCertificate("nginx")
 	wantOK(t, "creating a certificate", errorOf(cert.load()))
-	dir, address := t.TempDir(), kit.FreeAddress(t)
+	dir := t.TempDir()
+	address = kit.FreeAddress(t)
 	servers := strings.NewReplacer(
 		"```nginx", "", "```", "", "/etc/ssl/example.org.crt", cert.certFile, "/etc/ssl/example.org.key", cert.keyFile,
 		"example.org", "localhost", "443", address, "/etc/ssl/frostfed.crt", f.cfg.path(CertFile),
 		"https://127.0.0.1:9472", f.apiURL, "https://127.0.0.1:9473", strings.TrimSuffix(pageURL, "/"),
 	).Replace(docblock.Read(t, "../../../docs/run/service.md", "nginx"))
+
 	// The rest of the configuration only keeps nginx in one process, and its files in one folder.
 	config := "daemon off; master_process off; pid pid; error_log stderr; events {} http { access_log off;\n"
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		config += fmt.Sprintf("%s_temp_path %s;\n", kind, kind)
 	}
 	wantOK(t, "writing the configuration", os.WriteFile(filepath.Join(dir, "conf"), []byte(config+servers+"}"), 0o600))
+
 	nginx := exec.CommandContext(t.Context(), program, "-p", dir, "-c", "conf", "-e", "stderr")
 	nginx.Stderr = t.Output()
 	if err := nginx.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = nginx.Wait() }) // the end of the test kills it
+
 	kit.Eventually(t, "nginx listens", func(context.Context) error {
 		c, err := net.Dial("tcp", address)
 		if err != nil {
@@ -72,8 +77,11 @@ func (b browser) Do(r *http.Request) (*http.Response, error) {
 		r.Header.Set("Sec-Fetch-Site", "same-origin")
 	}
 	return (&http.Transport{
-		DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
-		DialContext: func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", b.address) },
+		DisableKeepAlives: true,
+		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
+		DialContext: func(context.Context, string, string) (net.Conn, error) {
+			return net.Dial("tcp", b.address)
+		},
 	}).RoundTrip(r)
 }
 
@@ -91,19 +99,26 @@ func TestPageAndAPIWorkBehindNginx(t *testing.T) {
 	f := start(t, func(c *Config) { c.Page = "127.0.0.1:0" })
 	opened := f.session(admin)
 	address := f.startNginx(opened.PageUrl)
+
 	trade := &pb.TradeSessionRequest{Secret: opened.Secret}
-	session, err := browser{address, page, ""}.client(page).TradeSession(t.Context(), trade)
+	visitor := browser{address: address, origin: page}
+	session, err := visitor.client(page).TradeSession(t.Context(), trade)
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantRefusal(t, "another site", status(t, browser{address, api, session.Token}.client(page)), wrongSite, "")
-	end := openStream(t, browser{address, page, session.Token}.client(page)) // an event passes while the stream is open
+
+	otherSite := browser{address: address, origin: api, token: session.Token}
+	wantRefusal(t, "another site", status(t, otherSite.client(page)), wrongSite, "")
+
+	operator := browser{address: address, origin: page, token: session.Token}
+	end := openStream(t, operator.client(page)) // an event passes while the stream is open
 	wantOK(t, "RevokeToken", errorOf(f.operator.RevokeToken(t.Context(), &pb.RevokeTokenRequest{Name: opened.Name})))
 	wantRefusal(t, "the stream", end(), badToken, "revoked")
 
 	psbt := &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: make([]byte, signer.MaxOpenBytes)}}
 	request := &pb.CreateSigningRequestRequest{SigningRequest: &pb.SigningRequest{Payload: psbt}}
-	_, err = browser{address, api, f.token("shop", propose)}.client(api).CreateSigningRequest(t.Context(), request)
+	shop := browser{address: address, origin: api, token: f.token("shop", propose)}
+	_, err = shop.client(api).CreateSigningRequest(t.Context(), request)
 	if connect.CodeOf(err) != connect.CodeUnimplemented {
 		t.Errorf("the largest signing request: %.200v, want that it reaches the member", err)
 	}

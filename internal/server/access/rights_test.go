@@ -61,22 +61,34 @@ type job struct {
 
 // everyJob lists all methods, and each method that takes a proposal with each kind of proposal. It is independent of
 // the table of rights, so that a careless row cannot give away the member's vote. OWNER stands for the caller's name.
-func everyJob() (jobs []job) {
+func everyJob() []job {
 	rights := map[protoreflect.Name]pb.Right{
-		"TradeSession": anybody, "CheckHealth": read, "CheckPayout": propose, "CreateReceivingAddress": propose,
-		"Pause": approve, "ListTokens": admin,
-		"CreateToken": issue, "CreateSession": issue,
+		"TradeSession":           anybody,
+		"CheckHealth":            read,
+		"CheckPayout":            propose,
+		"CreateReceivingAddress": propose,
+		"Pause":                  approve,
+		"ListTokens":             admin,
+		"CreateToken":            issue,
+		"CreateSession":          issue,
 	}
 	changes := new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change").Fields()
+
+	var jobs []job
 	for procedure, m := range methods() {
 		count := len(jobs)
-		add := func(need pb.Right, key, body string) { jobs = append(jobs, job{procedure, body, need, key}) }
+		add := func(need pb.Right, key, body string) {
+			jobs = append(jobs, job{procedure: procedure, body: body, need: need, key: key})
+		}
+
 		for i := range changes.Len() {
-			kind, yes := string(changes.Get(i).Name()), admin
+			kind := string(changes.Get(i).Name())
+			yes := admin
 			if slices.Contains([]string{"create_payout", "sweep", "payday", "cancel"}, kind) {
 				yes = approve
 			}
-			given, named := `{"proposal": {"`+kind+`": {}}`, `{"name": "`+kind
+			given := `{"proposal": {"` + kind + `": {}}`
+			named := `{"name": "` + kind
 			switch m.Name() {
 			case "CreateProposal":
 				add(propose, "", given+`}`)
@@ -92,6 +104,7 @@ func everyJob() (jobs []job) {
 				add(approve, "", named+` other open"}`)
 			}
 		}
+
 		switch m.Name() {
 		case "Approve":
 			add(admin, "", `{"name": "unreadable other open"}`)
@@ -111,9 +124,15 @@ func everyJob() (jobs []job) {
 		case "StreamSigningRequests":
 			add(approve, "*", `{}`)
 		}
+
+		if len(jobs) > count {
+			continue
+		}
+
+		// The right that this method needs does not depend on its request.
 		level := m.Options().(*descriptorpb.MethodOptions).GetIdempotencyLevel()
-		switch need, isListed := rights[m.Name()]; {
-		case len(jobs) > count:
+		need, isListed := rights[m.Name()]
+		switch {
 		case isListed:
 			add(need, "", `{}`)
 		case level == descriptorpb.MethodOptions_NO_SIDE_EFFECTS:
@@ -133,16 +152,17 @@ func TestEachCredentialDoesExactlyItsJob(t *testing.T) {
 		key          string
 	}
 	f := start(t)
+
 	credentials := []credential{{name: "nobody"}, {name: "operator", right: issue}}
 	for right := read; right <= admin; right++ {
 		for i, key := range []string{"", "keys/ca", "keys/shop"} {
 			name := fmt.Sprint(rightName(right), i)
 			secret := f.token(name, right, strings.Fields(key)...)
-			credentials = append(credentials, credential{name, secret, right, key})
+			credentials = append(credentials, credential{name: name, secret: secret, right: right, key: key})
 		}
 		session, secret, err := f.tokens.trade(f.session(right).Secret)
 		wantOK(t, "opening the page", err)
-		credentials = append(credentials, credential{session.GetName(), secret, right, ""})
+		credentials = append(credentials, credential{name: session.GetName(), secret: secret, right: right})
 	}
 
 	jobs := everyJob()
@@ -168,6 +188,7 @@ func TestEachCredentialDoesExactlyItsJob(t *testing.T) {
 			case c.right < j.need:
 				want = "needs the right " + rightName(j.need)
 			}
+
 			body := strings.NewReader(strings.ReplaceAll(j.body, "OWNER", c.name))
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://localhost"+j.procedure, body)
 			r.Header.Set("Content-Type", "application/json")
@@ -176,6 +197,7 @@ func TestEachCredentialDoesExactlyItsJob(t *testing.T) {
 			}
 			w := httptest.NewRecorder()
 			handler.ServeHTTP(w, r)
+
 			isRefused := w.Code == http.StatusForbidden || (w.Code == http.StatusUnauthorized && j.need > anybody)
 			if isRefused != (want != "") || !strings.Contains(w.Body.String(), want) {
 				t.Errorf("%s calls %v: %d %s; want the refusal %q", c.name, j, w.Code, w.Body, want)
@@ -188,19 +210,26 @@ func TestATokenLowersTheRightOfTheSocket(t *testing.T) {
 	f := start(t)
 	vote := func(c *client.Client) error { return errorOf(c.Approve(t.Context(), new(pb.ApproveRequest))) }
 	wantOK(t, "a vote on the operator's socket", vote(f.operator))
+
 	socket := f.cfg.path(client.SocketName)
 	lowered := f.dial(client.Target{Address: socket, Token: f.token("shop", propose)})
 	wantRefusal(t, "a token on the operator's socket", vote(lowered), rightMissing, "approve")
+
 	wrong := f.dial(client.Target{Address: socket, Token: "wrong"})
 	wantRefusal(t, "a wrong token on the operator's socket", status(t, wrong), badToken, "unknown")
+
 	empty := &http.Request{Header: http.Header{"Authorization": {"Bearer"}}}
 	wantRefusal(t, "an empty token", toStatus(errorOf(f.bearer(empty))), badToken, "callers with a token")
 }
 
 func TestOtherSitesAndNamesAreRefused(t *testing.T) {
-	f := start(t, func(c *Config) { c.Hosts, c.Metrics = []string{"member.example.org"}, "127.0.0.1:0" })
+	f := start(t, func(c *Config) {
+		c.Hosts = []string{"member.example.org"}
+		c.Metrics = "127.0.0.1:0"
+	})
 	token := "Bearer " + f.token("reader", read)
-	for _, c := range []struct {
+
+	cases := []struct {
 		header, value string
 		want          int
 	}{
@@ -214,12 +243,14 @@ func TestOtherSitesAndNamesAreRefused(t *testing.T) {
 		{"Origin", f.apiURL, http.StatusOK},
 		{"Origin", "https://evil.example.org", http.StatusForbidden},
 		{"Sec-Fetch-Site", "cross-site", http.StatusForbidden},
-	} {
+	}
+	for _, c := range cases {
 		url := f.apiURL + rpc.MemberServiceGetStatusProcedure
 		if got, body := f.post(url, `{}`, "Authorization", token, c.header, c.value); got != c.want {
 			t.Errorf("%s: %s got %d %s, want %d", c.header, c.value, got, body, c.want)
 		}
 	}
+
 	if got, _ := f.post(f.metricsURL, "", "Host", "evil.example.org"); got != http.StatusForbidden {
 		t.Errorf("metrics on loopback under another name: %d, want 403", got)
 	}
@@ -232,19 +263,21 @@ func TestLargestRequestsFitAndLargerRequestsAreRefused(t *testing.T) {
 	t.Parallel()
 	f := start(t)
 	token := f.token("shop", propose)
+
 	order := func(o *pb.Order) *pb.CreateProposalRequest {
 		change := &pb.Proposal_CreatePayout_{CreatePayout: &pb.Proposal_CreatePayout{Order: o}}
 		return &pb.CreateProposalRequest{Proposal: &pb.Proposal{Change: change}}
 	}
-	repeat := func(n int, p *pb.Payee) (o *pb.Order) {
-		for o = new(pb.Order); len(o.Payees) < n; {
-			o.Payees = append(o.Payees, p)
-		}
-		return o
+	repeat := func(n int, p *pb.Payee) *pb.Order {
+		return &pb.Order{Payees: slices.Repeat([]*pb.Payee{p}, n)}
 	}
-	for name, option := range map[string]connect.ClientOption{
-		"JSON": connect.WithProtoJSON(), "protobuf": connect.WithClientOptions(), "gRPC-Web": connect.WithGRPCWeb(),
-	} {
+
+	encodings := map[string]connect.ClientOption{
+		"JSON":     connect.WithProtoJSON(),
+		"protobuf": connect.WithClientOptions(),
+		"gRPC-Web": connect.WithGRPCWeb(),
+	}
+	for name, option := range encodings {
 		c := f.remote(token, option)
 		payee := &pb.Payee{Address: strings.Repeat("a", 90), AmountSat: 21e14}
 		psbt := &pb.SigningRequest_Psbt_{Psbt: &pb.SigningRequest_Psbt{Psbt: make([]byte, signer.MaxOpenBytes)}}
@@ -259,12 +292,14 @@ func TestLargestRequestsFitAndLargerRequestsAreRefused(t *testing.T) {
 				t.Errorf("a largest request in %s: %v, want that it reaches the member", name, err)
 			}
 		}
+
 		const limit = pb.ErrorInfo_REASON_LIMIT_REACHED
 		err := errorOf(c.CreateProposal(t.Context(), order(repeat(70_000, new(pb.Payee)))))
 		wantRefusal(t, "many empty payees in "+name, err, limit, "values")
 		err = errorOf(c.CreateProposal(t.Context(), order(&pb.Order{Context: make([]byte, orderBody)})))
 		wantRefusal(t, "a body above the limit in "+name, err, limit, "")
 	}
+
 	err := errorOf(f.remote(token, connect.WithSendGzip()).CreateProposal(t.Context(), order(nil)))
 	wantRefusal(t, "a compressed request", err, pb.ErrorInfo_REASON_INVALID_ARGUMENT, "compressed")
 

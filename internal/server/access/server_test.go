@@ -46,13 +46,18 @@ func TestListenReplacesOnlyAStaleSocket(t *testing.T) {
 	if err := errors.Join(err, os.WriteFile(file, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	for path, want := range map[string]string{
-		path: "another process answers", file: "not a socket", filepath.Join(dir, strings.Repeat("a", 100)): "bytes",
-	} {
+
+	refusals := map[string]string{
+		path: "another process answers",
+		file: "not a socket",
+		filepath.Join(dir, strings.Repeat("a", 100)): "bytes",
+	}
+	for path, want := range refusals {
 		if _, err := listenUnix(path); hint.Of(err) == "" || !strings.Contains(err.Error(), want) {
 			t.Errorf("listening on %s: %v, want %q and a hint", path, err, want)
 		}
 	}
+
 	datagrams, err := net.ListenPacket("unixgram", filepath.Join(dir, "b.sock"))
 	if err != nil {
 		t.Fatal(err)
@@ -61,6 +66,7 @@ func TestListenReplacesOnlyAStaleSocket(t *testing.T) {
 		t.Errorf("listening on a live socket of another type: %v, want %v", err, syscall.EPROTOTYPE)
 	}
 	wantOK(t, "Close", datagrams.Close())
+
 	first.(*net.UnixListener).SetUnlinkOnClose(false) // as if its process was killed
 	wantOK(t, "Close", first.Close())
 	second, err := listenUnix(path)

@@ -15,10 +15,14 @@ import (
 func secretRequest(key string) *pb.SigningRequest {
 	secret := []byte("secret")
 	return &pb.SigningRequest{
-		Key: key, Context: secret, Result: secret, Verdicts: []*pb.Verdict{{}, {Explanation: "secret"}, {}},
-		Payload: &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: secret}},
-		Winner:  &pb.SigningRequest{Context: secret},
-		Decoded: &pb.DecodedPayload{PublicKey: secret}, Preview: &pb.Preview{Warnings: []string{"secret"}},
+		Key:      key,
+		Context:  secret,
+		Result:   secret,
+		Verdicts: []*pb.Verdict{{}, {Explanation: "secret"}, {}},
+		Payload:  &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: secret}},
+		Winner:   &pb.SigningRequest{Context: secret},
+		Decoded:  &pb.DecodedPayload{PublicKey: secret},
+		Preview:  &pb.Preview{Warnings: []string{"secret"}},
 	}
 }
 

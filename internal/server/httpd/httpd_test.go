@@ -63,11 +63,17 @@ func inBubble(t *testing.T, test func(*testing.T, *fixture)) {
 			case <-r.Context().Done():
 			}
 		})))
-		server := Server{Name: "test", Handler: mux, HTTP2: true, Metrics: f.metrics,
-			Log: slog.New(slog.NewTextHandler(f, nil)),
+
+		server := Server{
+			Name:    "test",
+			Handler: mux,
+			HTTP2:   true,
+			Metrics: f.metrics,
+			Log:     slog.New(slog.NewTextHandler(f, nil)),
 			Identify: func(r *http.Request) Caller {
 				return Caller{Name: r.Header.Get("Token"), MaxBody: 3 << 20}
-			}}
+			},
+		}
 		f.Listener = httpdtest.Start(t, server.Serve)
 		test(t, f)
 	})
@@ -246,13 +252,16 @@ func TestQuietStreamStaysAndUnreadResponseEnds(t *testing.T) {
 				t.Cleanup(func() { _ = res.Body.Close() })
 				return res.Body
 			}
-			quiet, unread := call("/wait"), call("/large")
+
+			quiet := call("/wait")
+			unread := call("/large")
 			var ended atomic.Bool
 			go func() {
 				_, _ = io.Copy(io.Discard, quiet)
 				ended.Store(true)
 			}()
 			time.Sleep(time.Hour)
+
 			if ended.Load() {
 				t.Errorf("HTTP/2 %v: a quiet stream ended within an hour, want it open", http2)
 			}

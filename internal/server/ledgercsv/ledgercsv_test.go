@@ -22,8 +22,16 @@ func write(t *testing.T, entries ...*pb.LedgerEntry) string {
 
 func TestAReversalKeepsItsNegativeAmounts(t *testing.T) {
 	got := write(t, &pb.LedgerEntry{
-		Number: 3, Account: "treasury", Kind: pb.LedgerEntry_KIND_PAYOUT, OutSat: -150_000_001, FeeSat: -200,
-		Txid: "ab", Height: 7, BlockTime: &timestamppb.Timestamp{Seconds: 86400}, Reference: "week 47", Reversal: true,
+		Number:    3,
+		Account:   "treasury",
+		Kind:      pb.LedgerEntry_KIND_PAYOUT,
+		OutSat:    -150_000_001,
+		FeeSat:    -200,
+		Txid:      "ab",
+		Height:    7,
+		BlockTime: &timestamppb.Timestamp{Seconds: 86400},
+		Reference: "week 47",
+		Reversal:  true,
 		Approvers: []*pb.MemberRef{{DisplayName: "alice"}, {DisplayName: "bob"}},
 	})
 	const want = "number,time,height,account,kind,in_btc,out_btc,fee_btc,reference,label,address,txid,approved_by," +
