@@ -74,9 +74,12 @@ func (a *advised) bringBack() bool {
 	if !slices.ContainsFunc(a.Members(), func(n *Node) bool { return !n.isGone }) {
 		return false // No member is left to show a status.
 	}
-	if isBack := a.followAdvice(maxLooks); isBack || slices.Contains(a.steps, "rescue") {
+
+	isBack := a.followAdvice(maxLooks)
+	if isBack || slices.Contains(a.steps, "rescue") {
 		return isBack
 	}
+
 	for _, n := range a.Nodes {
 		for _, d := range a.screens[n].diagnoses {
 			a.logf("%v shows %s: %s", n, d.Kind, d.Cause)
@@ -91,11 +94,13 @@ func (a *advised) followAdvice(looks int) bool {
 	if len(a.steps) == 0 {
 		a.firstProposal = len(a.proposals)
 	}
+
 	for a.looksLeft = looks; a.looksLeft > 0; a.looksLeft-- {
 		a.look()
 		if a.isBack() {
 			return true
 		}
+
 		a.act()
 		if slices.Contains(a.steps, "rescue") {
 			hasLog := func(n *Node) bool { return n.isCaughtUp() && !n.Core.Replica.IsRestored() }
@@ -105,6 +110,7 @@ func (a *advised) followAdvice(looks int) bool {
 			}
 			return false
 		}
+
 		a.Run(decisionTime)
 		a.addFaultyVotes(filter(a.proposals[a.firstProposal:], func(r *Proposal) bool { return !r.IsDone() })...)
 		a.Run(lookEvery - 2*decisionTime)
@@ -119,10 +125,15 @@ func (a *advised) look() {
 			cfg := core.Config{Charter: a.Charter, Keys: n.keys, Invitation: n.invitation, Date: a.date}
 			a.monitors[n.process] = member.NewMonitor(n.Core, cfg, n.Now)
 		}
-		n.Do(func(Time) core.Effects { a.monitors[n.process].Probe(); return core.Effects{} })
+		n.Do(func(Time) core.Effects {
+			a.monitors[n.process].Probe()
+			return core.Effects{}
+		})
 	}
 	a.Run(decisionTime)
-	a.last, a.screens = a.screens, make(map[*Node]screen)
+
+	a.last = a.screens
+	a.screens = make(map[*Node]screen)
 	for _, n := range a.Nodes {
 		if m := a.monitors[n.process]; m != nil {
 			report := m.Report()
@@ -138,18 +149,34 @@ func (a *advised) look() {
 
 // isBack reports whether no ceremony is left, and every honest member votes and shows no problem.
 func (a *advised) isBack() bool {
-	return a.ledger.target == nil && !slices.ContainsFunc(a.Members(), func(n *Node) bool {
-		s, ok := a.screens[n]
-		return !ok || (n.IsHonest() && (s.HealthWait.Reason != "" || s.IsRestored || len(n.Core.Keys.Queued()) > 0 ||
-			s.diagnoses[0].Level == pb.Diagnosis_LEVEL_PROBLEM))
-	})
+	return a.ledger.target == nil && !slices.ContainsFunc(a.Members(), a.needsAttention)
+}
+
+// needsAttention reports whether a member shows no status, or is honest and still has a problem or unfinished work.
+func (a *advised) needsAttention(n *Node) bool {
+	s, ok := a.screens[n]
+	if !ok {
+		return true
+	}
+	if !n.IsHonest() {
+		return false
+	}
+
+	isWaiting := s.HealthWait.Reason != "" || s.IsRestored || len(n.Core.Keys.Queued()) > 0
+	return isWaiting || s.diagnoses[0].Level == pb.Diagnosis_LEVEL_PROBLEM
 }
 
 // act follows the first lasting diagnosis that gives somebody something to do. The operators then look again.
 func (a *advised) act() {
 	for _, n := range a.Nodes {
 		for _, d := range a.screens[n].diagnoses {
-			if a.screens[n].shows(d.Kind) && a.last[n].shows(d.Kind) && a.follow(n, d.Kind, a.nodes(d.Members)) {
+			isLasting := a.screens[n].shows(d.Kind) && a.last[n].shows(d.Kind)
+			if !isLasting {
+				continue
+			}
+
+			hasActed := a.follow(n, d.Kind, a.nodes(d.Members))
+			if hasActed {
 				a.logf("the operator of %v has followed %q", n, d.Cause)
 				a.steps = append(a.steps, d.Kind)
 				delete(a.screens, n)
@@ -160,6 +187,7 @@ func (a *advised) act() {
 }
 
 // follow does what a diagnosis at a node says, and reports whether there was anything to do.
+// Each remedy reports the same, so a remedy after || is tried only if the one before it had nothing to do.
 func (a *advised) follow(n *Node, kind string, named []*Node) bool {
 	switch kind {
 	case "member_away", "applicant_away", "founders_missing", "not_voting":
@@ -167,8 +195,15 @@ func (a *advised) follow(n *Node, kind string, named []*Node) bool {
 	case "quorum":
 		c := a.screens[n].Committee
 		lost := filter(named, func(m *Node) bool { return m.isGone && m.IsMember() })
-		return startAll(named) || (n.IsMember() && c.ID == a.Committee().ID &&
-			len(c.Members)-len(lost) < c.Threshold() && a.rescue())
+		if hasStarted := startAll(named); hasStarted {
+			return true
+		}
+
+		isCurrent := n.IsMember() && c.ID == a.Committee().ID
+		if isCurrent && len(c.Members)-len(lost) < c.Threshold() {
+			return a.rescue()
+		}
+		return false
 	case "deadlock":
 		return startAll(named) || a.forceVoting(n)
 	case "issuer":
@@ -186,6 +221,7 @@ func (a *advised) follow(n *Node, kind string, named []*Node) bool {
 	return false
 }
 
+// startAll starts the nodes that are off but not gone, and reports whether there were any.
 func startAll(nodes []*Node) bool {
 	off := filter(nodes, func(n *Node) bool { return n.process == nil && !n.isGone })
 	for _, n := range off {
@@ -209,6 +245,7 @@ func (a *advised) forceVoting(n *Node) bool {
 	if slices.ContainsFunc(a.Members(), sitsOut) {
 		return false
 	}
+
 	own := a.screens[n]
 	witnesses := filter(a.nodes(own.Committee.Members), func(m *Node) bool {
 		s, ok := a.screens[m]
@@ -222,6 +259,7 @@ func (a *advised) forceVoting(n *Node) bool {
 			return false
 		}
 	}
+
 	n.hadOldDisk = true // A11 accepts one double vote, but no fork and no conviction.
 	n.forceVoting()
 	a.looksLeft += len(own.Committee.Members) * int(Minute/lookEvery) // as its status says
@@ -234,9 +272,11 @@ func (a *advised) rejoin(n *Node) bool {
 	if !issuer.canInvite() {
 		return startAll(a.Members()) || a.rescue()
 	}
+
 	n.Stop()
 	if a.screens[n].IsRestored || a.screens[n].Log.Committed > 0 {
-		n.disk, n.isRestored = drive.Disk{}, true
+		n.disk = drive.Disk{}
+		n.isRestored = true
 	}
 	n.invitation = issuer.invite()
 	n.Start()
@@ -248,6 +288,7 @@ func (a *advised) unseat(n *Node, members []*Node) bool {
 	if a.screens[n].HealthWait.Reason != "" && a.screens[n].Committee.Number > 0 {
 		return false // The status shows first why no vote can pass.
 	}
+
 	for _, m := range members {
 		isOffer := func(o membership.Notice) bool { return o.Member.NodeID() == m.ID && o.RemoveAfter == nil }
 		if m.charter != nil {

@@ -15,8 +15,10 @@ func TestSpikeAboveFeeMaxCostsNothing(t *testing.T) {
 	w := funded(t, Config{Founders: 4}, Money{})
 	payout := w.Pay(1, BTC)
 	p := untilAttempts(w, 1)
+
 	w.Jam(6, bitcoin.PerVByte(600))
 	wantPaid(t, w, payout)
+
 	if p.mined().fee > 2*p.attempts[0].fee {
 		t.Errorf("the payout paid %v after the spike, and bid %v before it", p.mined().fee, p.attempts[0].fee)
 	}
@@ -26,12 +28,17 @@ func TestSpikeAboveFeeMaxCostsNothing(t *testing.T) {
 func TestLimitsAndACancellationOnlyDelayMiners(t *testing.T) {
 	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Money{Pool: true, Limits: policy.Limits{Spend: BTC}})
+
 	w.CancelNextDraft()
 	miner := w.MineReward()
 	w.Settle()
 	w.Mine(chainstate.FinalDepth)
 	w.Settle()
-	if first := w.economy.audit.payments[0]; !first.mined().cancels || w.economy.received(miner) == 0 {
-		t.Errorf("the miner has %v, want a cancelled payday and then its money", w.economy.received(miner))
+
+	if first := w.economy.audit.payments[0]; !first.mined().cancels {
+		t.Error("the first payday is in a block, want its cancellation")
+	}
+	if w.economy.received(miner) == 0 {
+		t.Error("the miner has nothing, want it paid after the cancellation")
 	}
 }

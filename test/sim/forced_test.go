@@ -32,14 +32,23 @@ func newAmbush(w *World) *ambush {
 	m := w.Members()
 	x := &ambush{World: w, faulty: m[0], victim: m[1], locked: m[2], other: m[3], precommits: make(map[*Node]vote)}
 	w.Corrupt(x.faulty, Tactic{Name: "hide a decision", receive: x.receive, send: x.withhold})
-	for w.Run(decisionTime); w.Entries()%len(m) != 0; w.Run(decisionTime) { // until the faulty member leads
+
+	// The log advances until the faulty member leads the next slot.
+	w.Run(decisionTime)
+	for w.Entries()%len(m) != 0 {
 		x.faulty.agent.sendNextCommand()
+		w.Run(decisionTime)
 	}
-	x.at, x.isActive = round{committee: uint64(w.Committee().Number), slot: uint64(w.Entries())}, true
-	x.hidden, x.rival = x.entry(openOp(boardName, []byte{everybody})), x.entry()
+
+	x.at = round{committee: uint64(w.Committee().Number), slot: uint64(w.Entries())}
+	x.isActive = true
+	x.hidden = x.entry(openOp(boardName, []byte{everybody}))
+	x.rival = x.entry()
+
 	x.tell(x.vote(prevote, 0, x.hidden).encode(), x.victim, x.locked)
 	w.Until("two members have precommitted", Second, func() bool { return len(x.precommits) == 2 })
 	x.precommits[x.faulty] = x.vote(precommit, 0, x.hidden)
+
 	loseDatabase(x.victim, x.other)
 	return x
 }
@@ -47,7 +56,9 @@ func newAmbush(w *World) *ambush {
 // withhold drops the faulty member's regular votes, and all that it would tell the locked member about the log.
 func (x *ambush) withhold(_ *agent, m *message) {
 	l, ok := parseLog(m.protocol, m.body, logAgreement)
-	if x.isActive && ((ok && l.body[0] <= kindRoundChange) || (m.protocol == protocols.Log && m.to == x.locked)) {
+	isVote := ok && l.body[0] <= kindRoundChange
+	informsLocked := m.protocol == protocols.Log && m.to == x.locked
+	if x.isActive && (isVote || informsLocked) {
 		m.body = nil
 	}
 }
@@ -63,11 +74,17 @@ func (x *ambush) receive(_ *agent, m channels.Received) {
 	if l.body[0] != kindRoundChange {
 		return
 	}
+
 	var r round
-	layout := func(c *codec.Codec) { c.Const(kindRoundChange); codec.Number(c, &r.slot); codec.Number(c, &r.number) }
-	codec.Read(l.body, layout) // A certificate may follow.
+	layout := func(c *codec.Codec) {
+		c.Const(kindRoundChange)
+		codec.Number(c, &r.slot)
+		codec.Number(c, &r.number)
+	}
+	codec.Read(l.body, layout) // The result is ignored, because a certificate may follow.
 	x.tell(x.agreement(codec.Write(layout)), x.byID[m.From])
-	if r.number%4 == 0 {
+
+	if r.number%4 == 0 { // The faulty member leads this round.
 		x.tell(x.vote(prevote, r.number, x.rival).encode(), x.victim, x.other)
 		x.tell(x.vote(precommit, r.number, x.rival).encode(), x.victim, x.other)
 	}
@@ -84,20 +101,23 @@ func (x *ambush) reveal() {
 		v := x.precommits[n]
 		proof = append(proof, v.signature[:]...)
 	}
-	head := codec.Write(func(c *codec.Codec) { c.Const(kindDecision); codec.Number(c, &x.at.slot) })
+
+	head := codec.Write(func(c *codec.Codec) {
+		c.Const(kindDecision)
+		codec.Number(c, &x.at.slot)
+	})
 	x.tell(x.agreement(slices.Concat(head, proof, []byte{0}, x.hidden)), x.locked)
 }
 
 // entry returns a valid entry for the contested slot, with one command of the faulty member.
 func (x *ambush) entry(ops ...replica.Op) []byte {
-	var cmd command
-	cmd.Seq, cmd.Ops = x.ledger.lastCommands[x.faulty].Seq+1, ops
+	cmd := command{Seq: x.ledger.lastCommands[x.faulty].Seq + 1, Ops: ops}
 	cmd.Signature = x.faulty.agent.sign(cmd.preimage(x.Committee().ID))
 	return entry{prevState: x.ledger.outcomes[x.at.slot-1].state, commands: []command{cmd}}.encode()
 }
 
 func (x *ambush) vote(kind uint8, number uint32, entry []byte) vote {
-	v := vote{kind: kind, round: round{x.at.committee, x.at.slot, number}}.proposing(entry)
+	v := vote{kind: kind, round: round{committee: x.at.committee, slot: x.at.slot, number: number}}.proposing(entry)
 	if kind == precommit {
 		v.proposal = nil
 	}
@@ -128,7 +148,9 @@ func TestAdviceAfterARestoreDoesNotForkTheLog(t *testing.T) {
 				x.locked.Stop()
 			}
 			a.Run(i * 37 * Second)
-			if !a.bringBack() || !slices.Contains(a.steps, "deadlock") {
+
+			isBack := a.bringBack()
+			if !isBack || !slices.Contains(a.steps, "deadlock") {
 				t.Fatalf("the operators have followed %q, want forced voting and no rescue", a.steps)
 			}
 			if !slices.Equal(a.ledger.entries[x.at.slot].encode(), x.hidden) {
@@ -177,11 +199,15 @@ func TestWaysBackFromAFork(t *testing.T) {
 			}
 			x.locked.Start()
 			w.Run(Minute)
-			if !hasStopped(x.locked) || hasStopped(x.other) == goesOn {
-				w.failf("the fork has not stopped the expected members")
+			if !hasStopped(x.locked) {
+				w.failf("the locked member still votes, want the fork to stop it")
+			}
+			if got := hasStopped(x.other); got == goesOn {
+				w.failf("the other member has stopped: %t, want %t", got, !goesOn)
 			}
 
-			w.t, x.isActive = t, false
+			w.t = t
+			x.isActive = false
 			loseDatabase(x.locked, x.other)
 			w.Run(Minute)
 			if !goesOn {
@@ -206,10 +232,12 @@ func TestSixMembersNeedNoForcedVoting(t *testing.T) {
 		t.Run(fmt.Sprint(members), func(t *testing.T) {
 			w := found(t, Config{Founders: members, IgnoreAlerts: true})
 			w.checkOnlySafety()
+
 			w.Nodes[0].SwitchOff()
 			n := w.Nodes[1]
 			loseDatabase(n, w.Nodes[2])
 			w.Run(Minute)
+
 			if err := n.Core.Replica.Status(n.Now()).NotVoting; (err != nil) != needsForce {
 				t.Errorf("reason to abstain = %v, want one: %t", err, needsForce)
 			}

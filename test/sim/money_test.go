@@ -23,14 +23,15 @@ import (
 func funded(t *testing.T, cfg Config, money Money) *World {
 	t.Helper()
 	t.Parallel()
-	cfg.Trace, cfg.Money = *trace, &money
+	cfg.Trace = *trace
+	cfg.Money = &money
 	w := New(t, cfg)
 	w.Settle()
 	w.Fund()
 	return w
 }
 
-// wantPaid waits until all work is done, and returns after how many blocks each payout was paid.
+// wantPaid waits until all payouts are paid, and returns how many blocks that took.
 func wantPaid(t *testing.T, w *World, payouts ...*Payout) (blocks int) {
 	t.Helper()
 	start := w.Market().Height()
@@ -52,6 +53,7 @@ func wantSwept(t *testing.T, w *World) {
 	}
 }
 
+// untilAttempts waits until the next payment has count attempts, of which the newest is signed, and returns it.
 func untilAttempts(w *World, count int) *payment {
 	first := len(w.economy.audit.payments)
 	w.Until(fmt.Sprintf("a payment has %d signed attempts", count), Day, func() bool {
@@ -69,6 +71,7 @@ func TestBankedSignaturesHoldUpNoTransitionAndPayNothingTwice(t *testing.T) {
 	faulty := w.Nodes[0]
 	w.Corrupt(faulty, BankSignatures, WithholdSignatures)
 	joiner := w.Join(nil)
+
 	var payouts []*Payout
 	for faulty.agent.outdatedMined < 2 {
 		if len(payouts) == 10 {
@@ -78,10 +81,14 @@ func TestBankedSignaturesHoldUpNoTransitionAndPayNothingTwice(t *testing.T) {
 		payouts = append(payouts, w.Pay(3, BTC/10))
 		w.Run(8 * blockInterval)
 	}
+
 	wantPaid(t, w, payouts...)
 	wantSwept(t, w)
-	if !joiner.IsMember() || !w.economy.escrow.hasBond(joiner) {
-		t.Errorf("members = %v, want %v among them with a bond", w.Members(), joiner)
+	if !joiner.IsMember() {
+		t.Errorf("members = %v, want %v among them", w.Members(), joiner)
+	}
+	if !w.economy.escrow.hasBond(joiner) {
+		t.Errorf("%v has no bond, want one", joiner)
 	}
 }
 
@@ -97,9 +104,14 @@ func TestOlderAttemptInADeepReorganisationVoidsAChildWithoutPayingTwice(t *testi
 	wantPaid(t, w, child)
 	w.Mine(chainstate.FinalDepth - 5)
 	w.Settle()
-	if !w.SwapAttempt() || child.IsPaid() {
+
+	if isSwapped := w.SwapAttempt(); !isSwapped {
+		t.Fatal("no older attempt can replace the one in the block")
+	}
+	if child.IsPaid() {
 		t.Fatal("the older attempt has not voided the child")
 	}
+
 	if blocks := wantPaid(t, w, child); blocks > chainstate.SafeDepth {
 		t.Errorf("the child took %d more blocks, want it paid once the conflict is final", blocks)
 	}
@@ -114,9 +126,14 @@ func TestDoubleSpentDepositDelaysAPayoutUntilOperatorsAbandonIt(t *testing.T) {
 	w.Settle()
 	payout := w.Pay(1, BTC)
 	wantPaid(t, w, payout)
-	if !w.DoubleSpend(deposit) || payout.IsPaid() {
+
+	if isReversed := w.DoubleSpend(deposit); !isReversed {
+		t.Fatal("the deposit cannot be double-spent")
+	}
+	if payout.IsPaid() {
 		t.Fatal("the double spend has not voided the payout")
 	}
+
 	w.Run(10 * Second)
 	if !w.Nodes[0].waitsFor(wallet.WaitReorganised) {
 		t.Errorf("the waits are %v, want one that names the reorganisation", w.Nodes[0].describe())
@@ -129,8 +146,10 @@ func TestDoubleSpentDepositDelaysAPayoutUntilOperatorsAbandonIt(t *testing.T) {
 func TestAbsurdOperationsHaltNeitherTheLogNorAPayout(t *testing.T) {
 	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Money{Bonds: true, Pool: true})
-	skipped, ended := collect[replica.Skipped](w, w.Nodes[1]), collect[replica.Ended](w, w.Nodes[1])
+	skipped := collect[replica.Skipped](w, w.Nodes[1])
+	ended := collect[replica.Ended](w, w.Nodes[1])
 	reserved := collect[treasury.Reserved](w, w.Nodes[1])
+
 	unknownKeys := Tactic{Name: "name unknown keys", command: func(a *agent, cmd *command) {
 		cmd.Ops = append(cmd.Ops, openOp(keys.Name, keys.RetireProposal(fmt.Sprint(keys.TreasuryPrefix, cmd.Seq+1))))
 	}}
@@ -144,14 +163,19 @@ func TestAbsurdOperationsHaltNeitherTheLogNorAPayout(t *testing.T) {
 		}
 	}}
 	w.Corrupt(w.Nodes[0], unknownKeys, steal, Embezzle, MisreportFees, GrabAddresses, FlipVotes, KeepBusy)
+
 	w.DepositToNewAddress(w.Nodes[1], BTC)
 	for range 10 {
 		if blocks := wantPaid(t, w, w.Pay(2, BTC/10), w.Pay(1, BTC/10)); blocks > chainstate.SafeDepth {
 			t.Errorf("two lists took %d blocks, want at most %d", blocks, chainstate.SafeDepth)
 		}
 	}
-	if len(*skipped) == 0 || len(*reserved) < 3 {
-		t.Errorf("%d commands were skipped and %d addresses reserved, want both", len(*skipped), len(*reserved))
+
+	if len(*skipped) == 0 {
+		t.Error("no command was skipped, want some")
+	}
+	if len(*reserved) < 3 {
+		t.Errorf("%d addresses were reserved, want at least 3", len(*reserved))
 	}
 	if !slices.ContainsFunc(*ended, isRefusedSpend) {
 		t.Error("the members have refused no spend")
@@ -164,13 +188,16 @@ func TestAbsurdOperationsHaltNeitherTheLogNorAPayout(t *testing.T) {
 func TestFundsSurviveAFaultyMemberAndALeaverThatSwitchesOff(t *testing.T) {
 	w := funded(t, Config{Founders: 4}, Money{})
 	w.Corrupt(w.Nodes[0], WithholdSignatures, BankSignatures)
+
 	leaver := w.Nodes[1]
 	w.Join(leaver)
 	w.Until("the leaver has switched off", Hour, leaver.IsGone)
 	wantSwept(t, w)
+
 	w.Rotate()
 	w.Settle()
 	w.Mine(2 * lockTime)
+
 	w.Deposit(w.FirstAddress(), 20*BTC)
 	wantPaid(t, w, w.Pay(1, 31*BTC))
 	wantSwept(t, w)
@@ -186,17 +213,23 @@ func TestSlowAnswersDelayNoPayoutAndFineNobody(t *testing.T) {
 	w := funded(t, Config{Founders: 5, Tuning: tuning}, Money{Bonds: true})
 	victim := w.Nodes[1]
 	w.Corrupt(w.Nodes[0], AnswerLate, ClaimFarSlots, WithholdBlobs, WithholdSignatures)
+
 	victim.Stop()
 	payout := w.Pay(1, BTC)
 	w.Mine(10)
 	w.Run(Minute)
+
 	victim.Start()
 	if took := w.Until("the payout is paid", Hour, payout.IsPaid); took > 2*blockInterval {
 		t.Errorf("the payout took %v after the member's return, want at most two blocks", duration(took))
 	}
+
 	w.Run(2 * tuning.Timeouts.Silence)
-	if w.ledger.hasCause[victim] || !w.economy.escrow.hasBond(victim) {
-		t.Errorf("%v has lost its place or its bond", victim)
+	if w.ledger.hasCause[victim] {
+		t.Errorf("%v has lost its place", victim)
+	}
+	if !w.economy.escrow.hasBond(victim) {
+		t.Errorf("%v has lost its bond", victim)
 	}
 }
 
@@ -206,11 +239,16 @@ func TestWhoeverCanSignCanAlsoRunTheLog(t *testing.T) {
 	w := funded(t, Config{Founders: 5}, Money{})
 	w.Nodes[0].SwitchOff()
 	w.Nodes[1].Stop()
+
 	payout := w.Pay(1, BTC)
 	w.Run(4 * blockInterval)
-	if payout.State != 0 || !w.Nodes[2].waitsFor(replica.WaitCommand) {
-		t.Fatalf("with three members the payout is %v and %s; want a wait", payout.State, w.Nodes[2].describe())
+	if payout.State != 0 {
+		t.Fatalf("with three members the payout is %v, want it not yet accepted", payout.State)
 	}
+	if !w.Nodes[2].waitsFor(replica.WaitCommand) {
+		t.Fatalf("%s; want a wait for its command", w.Nodes[2].describe())
+	}
+
 	w.Nodes[1].Start()
 	if blocks := wantPaid(t, w, payout); blocks > 3 {
 		t.Errorf("with four of five members the payout took %d blocks, want at most 3", blocks)
@@ -223,20 +261,28 @@ func TestMemberThatRefusesEverythingIsVotedOutAndRefunded(t *testing.T) {
 	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 5}, Money{Bonds: true})
 	refuser := w.Nodes[0]
-	refuse := Tactic{Name: "refuse", command: func(a *agent, cmd *command) {
-		cmd.Observations, cmd.Ops = nil, xslices.Map(w.ledger.open, func(r replica.Proposal) replica.Op {
-			return proposalOp(replica.OpNo, r.ID)
-		})
-	}, send: func(_ *agent, m *message) {
-		if m.protocol == protocols.Sign || m.protocol == protocols.Module || m.protocol == protocols.Echo {
-			m.body = nil
-		}
-	}}
+	refuse := Tactic{
+		Name: "refuse",
+		command: func(_ *agent, cmd *command) {
+			cmd.Observations = nil
+			cmd.Ops = xslices.Map(w.ledger.open, func(r replica.Proposal) replica.Op {
+				return proposalOp(replica.OpNo, r.ID)
+			})
+		},
+		send: func(_ *agent, m *message) {
+			if m.protocol == protocols.Sign || m.protocol == protocols.Module || m.protocol == protocols.Echo {
+				m.body = nil
+			}
+		},
+	}
 	w.Corrupt(refuser, refuse)
+
 	payout := w.Pay(1, BTC)
-	w.Until("the operators have decided", Minute, w.Remove(refuser).IsDone)
+	removal := w.Remove(refuser)
+	w.Until("the operators have decided", Minute, removal.IsDone)
 	w.Until("the member has gone", Minute, func() bool { return !refuser.IsMember() })
 	refuser.SwitchOff()
+
 	wantPaid(t, w, payout)
 	wantSwept(t, w)
 	w.Until("the refund is in the member's wallet", Hour, func() bool {
@@ -256,19 +302,30 @@ func TestPausesStopPaydaysAndPayoutsButNoRenewal(t *testing.T) {
 	miner := w.MineReward()
 	w.Corrupt(w.Nodes[0], BankSignatures)
 	w.Settle()
+
 	w.Pause(w.Nodes[1], 6*blockInterval)
 	w.Pause(w.Nodes[2], 6*blockInterval)
 	w.Run(10 * Second)
+
 	payout := w.Pay(1, BTC)
 	w.Mine(renewalAge)
 	w.Run(5 * blockInterval)
-	if payout.State != 0 || w.economy.received(miner) > 0 || len(*renewals) != 1 {
-		t.Fatalf("during the pause the payout is %v, the miner has %v, and %d renewals began; want only one renewal",
-			payout.State, w.economy.received(miner), len(*renewals))
+	if payout.State != 0 {
+		t.Fatalf("during the pause the payout is %v, want it not yet accepted", payout.State)
 	}
+	if got := w.economy.received(miner); got > 0 {
+		t.Fatalf("during the pause the miner has received %v, want nothing", got)
+	}
+	if len(*renewals) != 1 {
+		t.Fatalf("during the pause %d renewals began, want one", len(*renewals))
+	}
+
 	w.Settle()
-	if !payout.IsPaid() || w.economy.received(miner) == 0 {
-		t.Error("the payout or the miner is unpaid after the pause")
+	if !payout.IsPaid() {
+		t.Error("the payout is unpaid after the pause")
+	}
+	if w.economy.received(miner) == 0 {
+		t.Error("the miner is unpaid after the pause")
 	}
 }
 
@@ -287,6 +344,7 @@ func TestWatchtowerPaysTheMinersWheneverAllMembersDie(t *testing.T) {
 		steps["payday decided"] = func(w *World) bool { return w.economy.pool.lastPayday > 0 }
 		steps["page paid"] = func(w *World) bool { return w.economy.received(market.Script("bob")) > 0 }
 	}
+
 	for name, isReached := range steps {
 		t.Run(name, func(t *testing.T) {
 			w := funded(t, Config{Founders: 4}, Money{Bonds: true, Pool: true})
@@ -306,13 +364,19 @@ func TestWatchtowerPaysTheMinersWheneverAllMembersDie(t *testing.T) {
 func TestMembersReturnAfterWillsAndAnExit(t *testing.T) {
 	level.Need(t, level.CI)
 	w := funded(t, Config{Founders: 4}, Money{Bonds: true, Pool: true})
-	faulty, miner := w.Nodes[0], w.MineReward()
+	faulty := w.Nodes[0]
+	miner := w.MineReward()
 	w.Corrupt(faulty, Exit)
 	w.Settle()
+
 	w.StopAll(0)
-	if w.economy.received(miner) == 0 || w.economy.escrow.hasBond(faulty) {
-		t.Fatal("no will was executed, or the faulty member has not exited")
+	if w.economy.received(miner) == 0 {
+		t.Fatal("no will was executed")
 	}
+	if w.economy.escrow.hasBond(faulty) {
+		t.Fatal("the faulty member has not exited")
+	}
+
 	wantPaid(t, w, w.Pay(1, BTC))
 	w.Settle()
 	w.Until("the faulty member has a new bond", Hour, func() bool { return w.economy.escrow.hasBond(faulty) })
@@ -325,12 +389,18 @@ func TestWorstPinIsOutbidAndFeesStopAtTheCeiling(t *testing.T) {
 	w := funded(t, Config{Founders: 4}, Money{})
 	faulty := w.Nodes[0]
 	w.Corrupt(faulty, Pin)
+
 	payout := w.Pay(1, BTC)
 	untilAttempts(w, 1)
 	w.SetFeeRate(bitcoin.PerVByte(4))
-	if blocks := wantPaid(t, w, payout); blocks < 6 || blocks > confirmationLimit || faulty.agent.pins == 0 {
-		t.Errorf("with %d pins the payout took %d blocks, want a pin that holds for 6 to 16", faulty.agent.pins, blocks)
+	blocks := wantPaid(t, w, payout)
+	if blocks < 6 || blocks > confirmationLimit {
+		t.Errorf("the payout took %d blocks, want a pin that holds for 6 to %d", blocks, confirmationLimit)
 	}
+	if faulty.agent.pins == 0 {
+		t.Error("the mempool has accepted no pin, want the attack to arrive")
+	}
+
 	w.Jam(16, bitcoin.PerVByte(20))
 	w.Pay(80, BTC/100)
 	isAtLimit := func() bool { return w.Nodes[1].waitsFor(wallet.WaitAtLimit) }
@@ -349,12 +419,14 @@ func TestPinnedPaymentsConfirmInASpikingMarket(t *testing.T) {
 	if level.AtLeast(level.Long) {
 		count = 200
 	}
+
 	for i := range count {
 		if !level.AtLeast(level.Long) && i%4 == 0 {
 			w.Jam(2, bitcoin.PerVByte(15))
 		}
 		wantPaid(t, w, w.Pay(2, BTC/100))
 	}
+
 	waits := slices.Sorted(slices.Values(w.ConfirmationWaits()))
 	t.Logf("%d payments, %d pins; blocks until confirmed: median %d, 99th percentile %d, worst %d",
 		len(waits), faulty.agent.pins, waits[len(waits)/2], waits[len(waits)*99/100], slices.Max(waits))
@@ -369,9 +441,13 @@ func TestFaultyAndLaggingBitcoinNodesMoveNoMoney(t *testing.T) {
 	w := funded(t, Config{Founders: 4}, Money{Propagation: Range{0, 20 * Second}})
 	w.Mislead(w.Nodes[0], Hour)
 	w.SendDust(50)
+
 	payout := w.Pay(1, BTC)
-	if blocks := wantPaid(t, w, payout); blocks > 3 || !w.Nodes[0].waitsFor(chainstate.WaitFork, chainstate.WaitBehind) {
-		t.Errorf("the payout took %d blocks, and %s; want at most 3, and a wait", blocks, w.Nodes[0].describe())
+	if blocks := wantPaid(t, w, payout); blocks > 3 {
+		t.Errorf("the payout took %d blocks, want at most 3", blocks)
+	}
+	if misled := w.Nodes[0]; !misled.waitsFor(chainstate.WaitFork, chainstate.WaitBehind) {
+		t.Errorf("%s; want a wait for its Bitcoin node", misled.describe())
 	}
 	w.Settle()
 }

@@ -16,18 +16,18 @@ import (
 // crash, one is restored from a backup older than all bindings, one is faulty, and one dies and is replaced. Then the
 // newcomer, which has only a snapshot, gets the signature of each winner above the watermark. A successor gets none.
 func TestEachReferenceIsSignedOnce(t *testing.T) {
-	seeds := uint64(1)
-	if level.AtLeast(level.Long) {
-		seeds = 30
-	} else if level.AtLeast(level.CI) {
-		seeds = 4
-	}
+	seeds := level.Pick[uint64](1, 4, 30)
 	tuning := forgetful
 	tuning.KeepBindings = 3
+
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			raceForReferences(found(t, Config{
-				Founders: 4 + int(seed%2), Seed: seed, Tuning: tuning, Validators: Range{0, 200}, IgnoreAlerts: true,
+				Founders:     4 + int(seed%2),
+				Seed:         seed,
+				Tuning:       tuning,
+				Validators:   Range{0, 200},
+				IgnoreAlerts: true,
 			}))
 		})
 	}
@@ -37,6 +37,7 @@ func raceForReferences(w *World) {
 	w.Propose(w.Author(), keys.Name, keys.NewKeyProposal("once", keys.Bitcoin, keys.Options{Once: true}))
 	w.Settle()
 	key, _ := w.Key("once")
+
 	ask := func(n *Node, o order, message []byte) *Signing { return w.ask(n, key, o, message) }
 	rival := func() []byte { return w.newMessage(everybody) }
 	finish := func() {
@@ -56,6 +57,7 @@ func raceForReferences(w *World) {
 		finish()
 	}
 
+	// The members race for references through crashes and a restore, and then beside a faulty member.
 	restored, faulty := w.Nodes[0], w.Nodes[3]
 	backup := restored.Backup()
 	race(func() {})
@@ -72,6 +74,7 @@ func raceForReferences(w *World) {
 		ask(restored, 1, rival())
 	})
 	w.Settle()
+
 	w.Corrupt(faulty, attackBindings, WithholdSignatures, SendSelectively)
 	race(func() {})
 	race(faulty.SwitchOff)
@@ -79,9 +82,11 @@ func raceForReferences(w *World) {
 	race(func() { newcomer = w.Join(faulty) })
 	w.Settle()
 
+	// The newcomer learns each winner above the watermark, and gets its signature.
 	watermark := w.lastOrder - order(w.cfg.Tuning.KeepBindings)
 	askLate := func(o order) *Signing {
-		late, want := ask(newcomer, o, rival()), signer.Superseded
+		late := ask(newcomer, o, rival())
+		want := signer.Superseded
 		if o <= watermark {
 			want = signer.Overtaken
 		}
@@ -91,12 +96,14 @@ func raceForReferences(w *World) {
 		}
 		return late
 	}
+
 	for o := watermark + 1; o <= w.lastOrder; o++ {
 		late := askLate(o)
 		winner := xslices.Find(w.signings, func(s *Signing) bool { return bytes.Equal(s.Message, late.winner) })
 		if winner == nil || winner.order != o {
 			w.failf("G15: a late rival for order %d learns the winner %x", o, late.winner)
 		}
+
 		again := ask(newcomer, o, late.winner)
 		again.approvers = winner.approvers
 		finish()
@@ -104,6 +111,8 @@ func raceForReferences(w *World) {
 			w.failf("G16: a request for the winner of order %d is %v", o, again.State)
 		}
 	}
+
+	// A successor key signs no old order, but signs a new one.
 	w.Retire("once")
 	w.NewKey("once/2", keys.Bitcoin, keys.Options{Once: true})
 	w.Settle()
@@ -111,6 +120,7 @@ func raceForReferences(w *World) {
 	for o := range w.lastOrder {
 		askLate(o + 1)
 	}
+
 	fresh := w.Sign(newcomer, key.Name)
 	w.Settle()
 	if fresh.State != signer.Signed {

@@ -13,12 +13,14 @@ func TestFormerMembersAndAFloodLeaveNoTrace(t *testing.T) {
 	}
 	w.SendDust(1000) // a quarter of it is tracked, but too small for an ordinary sweep
 	w.Settle()
+
 	w.Rotate()
 	w.Settle()
 	w.MisuseKey(0)
 	w.PayEveryAddress()
 	w.Consolidate()
 	w.PayRest()
+
 	for theft := range w.economy.outsiders.thefts {
 		if w.Market().Depth(theft) == 0 {
 			t.Errorf("the former members' transaction %v is in no block", theft)

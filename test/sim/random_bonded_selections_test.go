@@ -103,7 +103,7 @@ func (s *bondedSelections) play() {
 	s.finish()
 }
 
-// repeatWish names the list again after each switch, and cancels it once it has lost a node.
+// repeatWish names the list again after each handover, and cancels it once it has lost a node.
 func (s *bondedSelections) repeatWish() {
 	s.After(5*Second, s.repeatWish)
 	l := &s.ledger
@@ -154,7 +154,8 @@ func (s *bondedSelections) drawList() {
 	formers := filter(s.Nodes, func(n *Node) bool {
 		isOff := n.isGone && len(s.goals.pending) == 0 && s.Now()-s.goals.lastSet >= logLimit
 		wasSeated := slices.ContainsFunc(s.ledger.committees, func(c module.Committee) bool { return c.Has(n.ID) })
-		return n.IsHonest() && n != s.fragile && s.ledger.hasLeft(n) && !s.isExcluded(n) && (isOff || !wasSeated)
+		mayReturn := n.IsHonest() && n != s.fragile && s.ledger.hasLeft(n) && !s.isExcluded(n)
+		return mayReturn && (isOff || !wasSeated)
 	})
 	if len(formers) == 0 || s.chance(4) {
 		s.wish = append(s.wish, s.Candidate())

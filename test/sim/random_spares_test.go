@@ -25,6 +25,7 @@ func TestRandomWorldsWithSpares(t *testing.T) {
 				cfg.Money.Limits.Spend = 0 // A sweep beyond a limit would put the calls on hold.
 				cfg.Money.Limits.Daily = 0
 				cfg.Tuning.Timeouts.Silence = 8 * Minute
+
 				s := &spareScenario{moneyScenario: newMoneyScenario(t, cfg)}
 				s.play()
 				t.Logf("%d committees, %d faulty spares, losses %q", s.Committee().Number, s.faultySpares, s.losses)

@@ -25,6 +25,7 @@ func TestRestoredMemberCompletesAKeyGeneration(t *testing.T) {
 			n.Restore(n.Backup(), true)
 			w.Rotate()
 			w.Run(Minute)
+
 			for range 3 {
 				n.Start()
 				w.Run(4 * Second)
@@ -32,8 +33,12 @@ func TestRestoredMemberCompletesAKeyGeneration(t *testing.T) {
 			}
 			n.Start()
 			w.Settle()
-			if !n.IsMember() || w.Committee().Number != 2 {
-				t.Errorf("committee %d is %v, want a rotation with %v", w.Committee().Number, w.Members(), n)
+
+			if !n.IsMember() {
+				t.Errorf("members = %v, want %v among them", w.Members(), n)
+			}
+			if got := w.Committee().Number; got != 2 {
+				t.Errorf("the committee has number %d, want 2 after the rotation", got)
 			}
 		})
 	}
@@ -49,9 +54,11 @@ func TestExpelledMemberStopsReadingTheLog(t *testing.T) {
 	w.Remove(expelled)
 	w.Settle()
 	w.Run(14 * day)
+
 	seen := collect[replica.Opened](w, expelled)
 	w.Post(w.Author(), 10)
 	w.Run(Minute)
+
 	if len(*seen) > 0 {
 		t.Errorf("two weeks after its removal %v reads proposal %d, want no access", expelled, (*seen)[0].ID)
 	}
@@ -60,16 +67,20 @@ func TestExpelledMemberStopsReadingTheLog(t *testing.T) {
 	}
 }
 
-// TestHandoverDuringAOneWayDelay checks that the log goes on after a switch at which one member took another for down,
-// but not the other way round. The faulty member times the switch, and is silent afterwards.
+// TestHandoverDuringAOneWayDelay checks that the log goes on after a handover at which one member took another for
+// down, but not the other way round. The faulty member times the handover, and is silent afterwards.
 func TestHandoverDuringAOneWayDelay(t *testing.T) {
 	needFastGroup(t)
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := found(t, Config{Founders: 4, Seed: seed})
-			a, b, faulty, holdsBack := w.Nodes[seed%3], w.Nodes[(seed+1)%3], w.Nodes[3], true
+			alice := w.Nodes[seed%3]
+			bob := w.Nodes[(seed+1)%3]
+			carol := w.Nodes[(seed+2)%3]
+			faulty := w.Nodes[3]
+			holdsBack := true
 			w.Corrupt(faulty, Tactic{
-				Name:      "time the switch",
+				Name:      "time the handover",
 				statement: func(_ *agent, s *keysStatement) bool { return s.kind != keysAck || !holdsBack },
 				send: func(_ *agent, m *message) {
 					if l, ok := parseLog(m.protocol, m.body, logAgreement); ok && l.number > 1 {
@@ -77,19 +88,23 @@ func TestHandoverDuringAOneWayDelay(t *testing.T) {
 					}
 				},
 			})
+
 			w.Rotate()
 			w.Run(Minute)
-			w.Cut(a, b, Second) // The reconnection acknowledges the last votes, which are sent quietly.
+			w.Cut(alice, bob, Second) // The reconnection acknowledges the last votes, which are sent quietly.
 			w.Run(Minute)
-			w.Stall(a, b, 22*Second)
-			w.Sign(a, "k") // any message that needs an acknowledgement
+
+			w.Stall(alice, bob, 22*Second)
+			w.Sign(alice, "k") // any message that needs an acknowledgement
 			w.Run(16 * Second)
+
 			holdsBack = false
-			w.Stall(w.Nodes[(seed+2)%3], a, 3*Second) // So b reaches the new committee before a.
-			w.Stall(faulty, a, 3*Second)
+			w.Stall(carol, alice, 3*Second) // So bob reaches the new committee before alice.
+			w.Stall(faulty, alice, 3*Second)
 			faulty.agent.sendNextCommand()
 			w.Run(Minute)
-			w.Post(b, 10)
+
+			w.Post(bob, 10)
 			w.Settle()
 		})
 	}
@@ -113,18 +128,24 @@ func TestDeclaredRestoreCannotConvictAnHonestMember(t *testing.T) {
 		}
 	}})
 	faulty.isReplaced = true
+
 	a := faulty.agent
 	deal := func(variant byte, receivers ...*Node) {
 		hostKeys := xslices.Map(w.Members(), func(n *Node) []byte { return n.Card.Host[:] })
-		hosts, secret, id := must.Get(chilldkg.NewSessionParams(hostKeys, 3)), faulty.keys.Host.Secret(), a.ceremony().ID()
+		hosts := must.Get(chilldkg.NewSessionParams(hostKeys, 3))
+		secret := faulty.keys.Host.Secret()
+		id := a.ceremony().ID()
 		b := dealing
 		b.payload = must.Get(hosts.Deal(secret[:], hosts.SessionID(id, 0), slices.Repeat([]byte{variant}, 32)))
 		b.signature = a.sign(b.preimage(id, faulty.ID))
+
+		const echoEcho, echoReady = 2, 3 // kinds of messages, like echoSend
 		hash := echo.HashPayload(b.payload)
-		echoed := broadcast{ceremony: b.ceremony, kind: 2, sender: faulty.ID}
+		echoed := broadcast{ceremony: b.ceremony, kind: echoEcho, sender: faulty.ID}
 		echoed.payload = named(b.topic, hash[:], b.signature[:])
 		ready := echoed
-		ready.kind = 3
+		ready.kind = echoReady
+
 		for _, to := range receivers {
 			for _, b := range []broadcast{b, echoed, ready} {
 				a.transmit(message{to: to, protocol: protocols.Echo, body: b.encode()})
@@ -132,6 +153,7 @@ func TestDeclaredRestoreCannotConvictAnHonestMember(t *testing.T) {
 		}
 		w.Run(2 * Second)
 	}
+
 	w.Rotate()
 	w.Run(Minute)
 

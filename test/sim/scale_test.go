@@ -89,9 +89,11 @@ func (m *measured) measureKind(suite keys.Suite, once bool) {
 	m.NewKey("k", suite, keys.Options{Once: once})
 	m.awaitKey("k")
 	m.signTogether(1, 1) // Members open their shares when they first need them.
+
 	seconds, frames, millis := m.signTogether(16, 1)
 	m.slowdown = time.Duration(*overload)
 	_, _, burstMillis := m.signTogether(1, 64)
+
 	m.b.ReportMetric(0, "ns/op")
 	m.b.ReportMetric(seconds, "virtual-s")
 	m.b.ReportMetric(frames, "frames")
@@ -103,8 +105,10 @@ func (m *measured) measureKind(suite keys.Suite, once bool) {
 // mean length of a round, and the frames and the processor time of all members for each signature.
 func (m *measured) signTogether(rounds, callers int) (seconds, frames, millis float64) {
 	for _, n := range m.Members() {
-		n.uplink.frames, n.process.processor.used = 0, 0
+		n.uplink.frames = 0
+		n.process.processor.used = 0
 	}
+
 	key, _ := m.Key("k")
 	for range rounds {
 		start := m.Now()
@@ -117,12 +121,14 @@ func (m *measured) signTogether(rounds, callers int) (seconds, frames, millis fl
 			}
 			s.submit()
 		}
+
 		m.Until("all messages are signed", Hour, func() bool {
 			return !slices.ContainsFunc(m.signings, func(s *Signing) bool { return s.State != signer.Signed })
 		})
 		seconds += duration(m.Now()-start).Seconds() / float64(rounds)
 		m.Run(Second / 2 * Time(m.slowdown))
 	}
+
 	count := float64(rounds * callers)
 	for _, n := range m.Members() {
 		frames += float64(n.uplink.frames) / count
@@ -135,13 +141,16 @@ func (m *measured) signTogether(rounds, callers int) (seconds, frames, millis fl
 func BenchmarkInheritance(b *testing.B) {
 	const inherited = 100
 	forSizes(b, func(m *measured) {
-		for m.Settle(); len(m.ledger.keys) < inherited; m.Settle() {
+		m.Settle()
+		for len(m.ledger.keys) < inherited {
 			if count := len(m.ledger.keys); count < inherited-keys.MaxKeys {
 				m.Rotate() // adds a treasury key
 			} else {
 				m.NewKey(fmt.Sprint("k", count), keys.Bitcoin, keys.Options{})
 			}
+			m.Settle()
 		}
+
 		m.Run(10 * Minute) // The members' budgets in the log recover (R8).
 		m.step("replacement", m.replace)
 	})
@@ -200,9 +209,13 @@ func forSizes(b *testing.B, run func(*measured)) {
 			defer runtime.UnlockOSThread()
 			m := &measured{b: b, usable: make(map[string]int), slowdown: 1}
 			m.World = New(b, Config{
-				Founders: must.Get(strconv.Atoi(size)), Latency: Range{50, 50}, Uplink: *bandwidth * Mbit,
-				ProcessorTime: func() time.Duration { return m.slowdown * threadTime() }, Trace: *trace,
+				Founders:      must.Get(strconv.Atoi(size)),
+				Latency:       Range{50, 50},
+				Uplink:        *bandwidth * Mbit,
+				ProcessorTime: func() time.Duration { return m.slowdown * threadTime() },
+				Trace:         *trace,
 			})
+
 			m.OnEvent = func(n *Node, event module.Event) {
 				if event, ok := event.(replica.Opened); ok {
 					n.review(event.Proposal) // The first attempt to vote has failed unless this node was the fastest.
@@ -231,20 +244,28 @@ func (m *measured) step(name string, do func()) {
 		return n.isCorrect() && m.until(n.process.processor.loopBusyUntil) < Hour // not frozen
 	}
 	for _, n := range filter(m.Members(), isMeasured) {
-		n.uplink.sent, n.process.processor.used = 0, 0
+		n.uplink.sent = 0
+		n.process.processor.used = 0
 		n.uplink.sentOnOverlay = 0
 	}
-	start, hostStart := m.Now(), threadTime()
+
+	start := m.Now()
+	hostStart := threadTime()
 	do()
 	took := duration(m.Now() - start)
 	m.Run(aftermath)
-	host, members := threadTime()-hostStart, filter(m.Members(), isMeasured)
+
+	host := threadTime() - hostStart
+	members := filter(m.Members(), isMeasured)
 	var sent, most, overlay int
 	var used time.Duration
 	for _, n := range members {
-		sent, most, used = sent+n.uplink.sent, max(most, n.uplink.sent), used+n.process.processor.used
+		sent += n.uplink.sent
+		most = max(most, n.uplink.sent)
+		used += n.process.processor.used
 		overlay += n.uplink.sentOnOverlay
 	}
+
 	m.b.Run("step="+name, func(b *testing.B) {
 		b.ReportMetric(0, "ns/op")
 		b.ReportMetric(took.Seconds(), "virtual-s")

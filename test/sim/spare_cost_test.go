@@ -11,7 +11,9 @@ type idleCost struct{ entries, frames, bytes int }
 
 func measureIdle(w *World, span Time) idleCost {
 	w.Run(10 * Minute)
-	entries, frames, bytes := w.Entries(), w.Frames, w.Bytes
+	entries := w.Entries()
+	frames := w.Frames
+	bytes := w.Bytes
 	w.Run(span)
 	return idleCost{entries: w.Entries() - entries, frames: w.Frames - frames, bytes: w.Bytes - bytes}
 }

@@ -58,6 +58,7 @@ func TestSparesStillServeAfterALongWait(t *testing.T) {
 			spare.Start()
 		}},
 	}
+
 	for name, story := range stories {
 		t.Run(name, func(t *testing.T) {
 			u := newUnattended(t, 4, 1, story.money)

@@ -159,6 +159,7 @@ func TestSparesReplaceLostMembers(t *testing.T) {
 			alice.SwitchOff()
 		}},
 	}
+
 	for name, story := range stories {
 		t.Run(name, func(t *testing.T) {
 			u := newUnattended(t, story.founders, 2, nil)
@@ -191,6 +192,7 @@ func TestSparesTakeNoSeatWithoutALongSilence(t *testing.T) {
 			}
 		},
 	}
+
 	for name, story := range stories {
 		t.Run(name, func(t *testing.T) {
 			u := newUnattended(t, 4, 1, nil)
@@ -218,6 +220,7 @@ func TestSparesThatAreNotReadyArePassedOver(t *testing.T) {
 			u.wantWait(spare, membership.WaitSpareRestored)
 		}},
 	}
+
 	for name, story := range stories {
 		t.Run(name, func(t *testing.T) {
 			u := newUnattended(t, 4, 2, story.money)
