@@ -1,6 +1,7 @@
 /*
- * The agreement of protocols/consensus with one Byzantine member of four: rounds and locks, restored disks, and the switch
- * from one committee to the next. Rules A1... are in docs/spec/agreement.md, and M6 and M7 in docs/spec/membership.md.
+ * The agreement of protocols/consensus with one Byzantine member of four: rounds and locks, restored disks, and the
+ * handover from one committee to the next. Rules A1... are in docs/spec/agreement.md, and M6 and M7 in
+ * docs/spec/membership.md.
  *
  * The old committee is {Alice, Bob, Leaver, Byzantine}, and the new one {Alice, Bob, Newcomer, Byzantine}.
  *
@@ -25,10 +26,10 @@
  *     The closing entry may come in any slot; the ceremony before it is left out.
  *   - The model is written by hand. Nothing but a test of the quorum ties it to the code.
  *
- * Switches
+ * Compile-time switches
  *   SLOTS, ROUNDS  the bounds of the search
  *   RESTORE        Alice's disk may be restored
- *   HANDOVER         the old committee may decide a closing entry
+ *   HANDOVER       the old committee may decide a closing entry
  *   MUTANT         the rule to break; one of the names below
  *
  * agree_test.go runs the searches. By hand:
@@ -44,7 +45,7 @@
 #define SHOWN_VOTE_IGNORED     5  /* A10: a member votes although a peer has shown it a forgotten vote */
 #define RESTORED_VOTES         6  /* A11: a restored member votes at once */
 #define ANY_ENTRY_RECOVERS     7  /* A11: any decided entry ends the abstention, not only a fresh one */
-#define RESTORED_NOT_CARRIED   8  /* A11: the abstention ends at the switch */
+#define RESTORED_NOT_CARRIED   8  /* A11: the abstention ends at the handover */
 #define UNBOUND_VOTES          9  /* A4: a vote does not name its committee */
 #define FORMER_MEMBER_COUNTS  10  /* A4: the leaver's signature counts in the new committee */
 #define OLD_COMMITTEE_GOES_ON 11  /* M6: a member may stay in the old committee after the closing entry */

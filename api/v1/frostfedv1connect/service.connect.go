@@ -251,7 +251,7 @@ type MemberServiceClient interface {
 	// Derives the Taproot addresses of a usable signer key of SUITE_BITCOIN, ordered by index. It reserves nothing.
 	ListAddresses(context.Context, *v1.ListAddressesRequest) (*v1.ListAddressesResponse, error)
 	// Requests a signature, which each member's validator (the application's own check) must approve or refuse. The call
-	// returns when the request is stored on this member's disk. It waits in line while this member has too many open
+	// returns when the request is stored on this member's disk. It waits in a queue while this member has too many open
 	// requests, or its disk is nearly full.
 	CreateSigningRequest(context.Context, *v1.CreateSigningRequestRequest) (*v1.SigningRequest, error)
 	// Returns a signing request of this member, or an open signing request of another member.
@@ -868,7 +868,7 @@ type MemberServiceHandler interface {
 	// Derives the Taproot addresses of a usable signer key of SUITE_BITCOIN, ordered by index. It reserves nothing.
 	ListAddresses(context.Context, *v1.ListAddressesRequest) (*v1.ListAddressesResponse, error)
 	// Requests a signature, which each member's validator (the application's own check) must approve or refuse. The call
-	// returns when the request is stored on this member's disk. It waits in line while this member has too many open
+	// returns when the request is stored on this member's disk. It waits in a queue while this member has too many open
 	// requests, or its disk is nearly full.
 	CreateSigningRequest(context.Context, *v1.CreateSigningRequestRequest) (*v1.SigningRequest, error)
 	// Returns a signing request of this member, or an open signing request of another member.
