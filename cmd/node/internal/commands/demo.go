@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/local"
 )
 
+// demoCmd returns 'frostfed demo' with its subcommands. Release builds have the placeholder in release.go instead.
 func demoCmd(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo",
@@ -118,7 +119,7 @@ func demoScaleCmd(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "scale",
 		Short: "See the time and the bytes that a large federation needs",
-		Long: `The members found a federation, generate a key, sign, replace a member, and sign again.
+		Long: `The members create a federation, generate a key, sign, replace a member, and sign again.
 The demo prints the time of each step, and the bytes in the frames of the mean member.
 
 All members share this machine's processors, so a large federation is much slower here
@@ -139,16 +140,22 @@ than on separate machines. A step fails if it waits for more than 2 minutes with
 }
 
 // runDemo runs a demo and prints its events. It ignores FROSTFED_DIR, because that folder holds a real member.
-func runDemo(ctx context.Context, a *cli.App, scenario func(context.Context, demo.Options) error) (err error) {
-	options := demo.Options{Report: func(e demo.Event) {
-		_ = a.Show(e, func(w io.Writer) { printDemoEvent(w, e) }) // a reader that has gone does not stop the members
-	}}
+func runDemo(ctx context.Context, a *cli.App, scenario func(context.Context, demo.Options) error) error {
+	report := func(e demo.Event) {
+		// The demo runs to its end even if its output can no longer be written.
+		_ = a.Show(e, func(w io.Writer) { printDemoEvent(w, e) })
+	}
+	options := demo.Options{Report: report}
 	if a.Folder != "" {
-		if options.Dir, err = filepath.Abs(a.Folder); err != nil {
+		dir, err := filepath.Abs(a.Folder)
+		if err != nil {
 			return err
 		}
+		options.Dir = dir
 	}
-	if err = scenario(ctx, options); errors.Is(err, demo.ErrDirInUse) {
+
+	err := scenario(ctx, options)
+	if errors.Is(err, demo.ErrDirInUse) {
 		return cli.Usage(err, "give a new folder with --dir, or leave --dir out")
 	}
 	return err

@@ -24,15 +24,18 @@ var (
 // refuseUnusedFlags returns a usage error if a global flag was given that the command would ignore. Otherwise an
 // operator could name one member with --api or --dir, and the command would silently act on another.
 func refuseUnusedFlags(cmd *cobra.Command) error {
-	covers := func(name string) bool { return strings.HasPrefix(cmd.CommandPath()+" ", "frostfed "+name+" ") }
-	on := "on '" + cmd.CommandPath() + "', which "
+	covers := func(name string) bool {
+		return strings.HasPrefix(cmd.CommandPath()+" ", "frostfed "+name+" ")
+	}
+	onCommand := "on '" + cmd.CommandPath() + "', which "
+
 	switch {
 	case slices.ContainsFunc(memberlessCommands, covers):
-		return cli.RefuseFlags(cmd, on+"uses no member", append([]string{"dir"}, cli.RemoteFlags...)...)
+		return cli.RefuseFlags(cmd, onCommand+"uses no member", append([]string{"dir"}, cli.RemoteFlags...)...)
 	case cmd.Flags().Changed("dir") && replacesFolder(cmd):
-		return cli.RefuseFlags(cmd, on+"reads no data folder with these flags", "dir")
+		return cli.RefuseFlags(cmd, onCommand+"reads no data folder with these flags", "dir")
 	case slices.ContainsFunc(folderCommands, covers):
-		return cli.RefuseFlags(cmd, on+"uses the folder that --dir names on this machine", cli.RemoteFlags...)
+		return cli.RefuseFlags(cmd, onCommand+"uses the folder that --dir names on this machine", cli.RemoteFlags...)
 	}
 	return nil
 }
@@ -43,6 +46,7 @@ func replacesFolder(cmd *cobra.Command) bool {
 	has := func(flags ...string) bool { return slices.ContainsFunc(flags, cmd.Flags().Changed) }
 	hasFederation := has("federation", "charter")
 	hasNode := has("chain-url", "chain-cookie-file", "chain-user", "chain-password-file", "chain-cert-file")
+
 	switch cmd.CommandPath() {
 	case "frostfed verify evidence":
 		return hasFederation

@@ -1,5 +1,8 @@
 // Package commands assembles the command frostfed from the packages beside it. Its tests use the whole program as an
-// operator would, which is why they are here and not with the single commands.
+// operator would, which is why they are here and not with the individual commands.
+//
+// The tests cite rules by their labels in docs/spec: A in agreement.md, B in bonds.md, G in signer.md, K in keys.md, M
+// in membership.md, P in hub.md, R in replica.md and X in rescue.md.
 package commands
 
 import (
@@ -12,7 +15,10 @@ import (
 // Main runs the program with the arguments, environment and standard streams of this process, and then exits.
 func Main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	// A second signal ends the process at once.
+	// The first signal asks the command to end. stop then restores the default handling, so that a second signal ends
+	// the process at once.
 	context.AfterFunc(ctx, stop)
-	os.Exit(run(ctx, os.Args[1:], os.Getenv, os.Stdin, os.Stdout, os.Stderr))
+
+	code := run(ctx, os.Args[1:], os.Getenv, os.Stdin, os.Stdout, os.Stderr)
+	os.Exit(code)
 }

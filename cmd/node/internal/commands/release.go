@@ -14,7 +14,10 @@ import (
 // that cheats or mines.
 func demoCmd(*cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "demo", Hidden: true, Args: cobra.ArbitraryArgs, DisableFlagParsing: true,
+		Use:                "demo",
+		Hidden:             true,
+		Args:               cobra.ArbitraryArgs,
+		DisableFlagParsing: true,
 		RunE: func(*cobra.Command, []string) error {
 			err := errors.New("releases contain no code that cheats or mines, and so no demos")
 			return cli.Usage(err, "run it from the source code: go run ./cmd/node demo")

@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -70,6 +69,7 @@ func helpSections(a *cli.App) []section {
 	}
 }
 
+// rootCmd returns the whole tree of commands.
 func rootCmd(a *cli.App) *cobra.Command {
 	var showsVersion bool
 	root := &cobra.Command{
@@ -88,19 +88,24 @@ Exit codes: 0 ok, 1 error, 2 wrong usage, 3 not ready, 4 refused, 5 halted,
   frostfed found --name pool --members 5    # prints a code; the other founders enter it in 'frostfed found'
   frostfed run`,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
-			return cmp.Or(refuseUnusedFlags(cmd), a.CheckGlobalFlags(cmd))
+			if err := refuseUnusedFlags(cmd); err != nil {
+				return err
+			}
+			return a.CheckGlobalFlags(cmd)
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			switch {
-			case showsVersion:
+			if showsVersion {
 				return operate.VersionCmd(a).RunE(cmd, nil)
-			case cmd.Flags().NFlag() > 0: // probably a broken script, which must not get exit code 0
+			}
+			if cmd.Flags().NFlag() > 0 {
+				// Flags without a command probably come from a broken script, which must not get exit code 0.
 				return cli.Usage(errors.New("frostfed needs a command"), "")
 			}
 			return cmd.Help()
 		},
 	}
 	root.Flags().BoolVar(&showsVersion, "version", false, "print the version")
+
 	for _, s := range helpSections(a) {
 		root.AddGroup(&cobra.Group{ID: s.title, Title: s.title})
 		for _, c := range s.commands {
