@@ -43,7 +43,7 @@ func TestRecordingOfCkpoolLeadsToAConfirmedPayday(t *testing.T) {
 	tip, err := c.Regtest().Tip(t.Context())
 	check(err)
 	folder := filepath.Join(logs, fmt.Sprintf("%08x", tip.Height))
-	check(os.CopyFS(folder, os.DirFS("internal/sharelog/testdata/sharelog/00000015")))
+	check(os.CopyFS(folder, os.DirFS("../sharelog/testdata/sharelog/00000015")))
 	files, err := filepath.Glob(filepath.Join(folder, "*"))
 	check(err)
 	for _, file := range files {
