@@ -11,8 +11,8 @@
 //   - wire: one encoded message of each kind, by package.
 //   - facts.json: what the release itself reported about the federation.
 //
-// testdata/otherversion holds a data folder and a backup in another format. The tests of cmd/node check that no member
-// starts from them.
+// testdata/otherversion holds a data folder and a backup in another format. The tests of cmd/node/internal/commands
+// check that no member starts from them.
 //
 // All secrets in these files are test data. To record the folder of this version, which must not exist yet, run:
 //

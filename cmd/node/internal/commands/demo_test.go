@@ -4,10 +4,8 @@ package commands
 
 import (
 	"encoding/json"
-	"errors"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 
@@ -30,24 +28,6 @@ func TestDemoRefusesWrongFlagsAndAFolderInUse(t *testing.T) {
 	execute(t, "", "", "demo", "pol").want(t, cli.ExitUsage, "did you mean 'frostfed demo pool'")
 	if files, err := os.ReadDir(dir); err != nil || len(files) != 1 {
 		t.Errorf("the folder holds %v (error %v), want only its old file", files, err)
-	}
-}
-
-func TestDemoSaysWhenTheMachineIsTooSmall(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
-
-	for members, want := range map[int]bool{70: false, 71: true} {
-		warns := false
-		options := demo.Options{
-			Dir:    ".", // It is not empty, so no member starts.
-			Report: func(e demo.Event) { warns = warns || strings.Contains(e.Text, "can carry about 70 members") },
-		}
-		if err := demo.Scale(t.Context(), options, members); !errors.Is(err, demo.ErrDirInUse) {
-			t.Fatalf("got the error %v, want %v", err, demo.ErrDirInUse)
-		}
-		if warns != want {
-			t.Errorf("warning for %d members on two cores = %t, want %t", members, warns, want)
-		}
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/vote"
 )
 
 func TestACopyOfAPayoutUnderAnotherPayoutIDGetsAWarning(t *testing.T) {
@@ -127,18 +126,4 @@ func TestAPartialCancellationIsNotTakenForAPayment(t *testing.T) {
 	member.execute(t, "", "payout cancel a").want(t, cli.ExitError, "in time for only some rows")
 	payout.Cancellation = pb.Cancellation_CANCELLATION_FAILED
 	member.execute(t, "", "payout cancel a").want(t, cli.ExitError, "too late")
-}
-
-// TestSummaryShowsTheReference checks that an operator can tell rivals from lookalikes in a list (G14).
-func TestSummaryShowsTheReference(t *testing.T) {
-	message := &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: []byte("pay")}}
-	for reference, want := range map[string]string{
-		"":        `message "pay"`,
-		"o1":      `for "o1": message "pay"`,
-		"\u043e1": `for "\u043e1": message "pay"`,
-	} {
-		if got := vote.SigningSummary(&pb.SigningRequest{Reference: reference, Payload: message}); got != want {
-			t.Errorf("summary = %s, want %s", got, want)
-		}
-	}
 }

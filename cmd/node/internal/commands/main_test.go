@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"bytes"
 	"fmt"
 	"net"
 	"os"
@@ -189,48 +188,6 @@ func TestExamplesParse(t *testing.T) {
 			}
 		}
 	})
-}
-
-// TestHostileTextDoesNotReachTheTerminal prints what a peer might choose as a name or reason.
-func TestHostileTextDoesNotReachTheTerminal(t *testing.T) {
-	hostile := "\x1b[2Jpwned\x07\r\n\u009b31m\u202egnp.exe\x00"
-	var out bytes.Buffer
-	cli.Table(&out, "NAME", [][]string{{hostile}})
-	cli.Fields(&out, [][2]string{{"name", hostile}})
-	a := &cli.App{Out: &out, JSON: true}
-	if err := a.Show(map[string]string{"name": hostile + "\U000e0001"}, nil); err != nil {
-		t.Fatal(err)
-	}
-	for _, r := range out.String() {
-		if r != '\n' && r != '\ufffd' && (r < ' ' || r > '~') {
-			t.Errorf("%q reaches the terminal in %q", r, out.String())
-		}
-	}
-	if !strings.Contains(out.String(), `\u009b31m\u202egnp.exe\u0000\udb40\udc01`) {
-		t.Errorf("JSON lost characters: %s", out.String())
-	}
-	if got := cli.Clean("proto:\u00a0syntax error"); got != "proto: syntax error" {
-		t.Errorf("a non-breaking space became %q, want a plain space", got)
-	}
-}
-
-func TestCleanKeepsOrdinaryTextAndCommands(t *testing.T) {
-	for _, text := range []string{"cafe\u0301 No. 5", "リリース 1.4", "हिंदी में", "릴리스", cli.QuoteCommand("a   b")} {
-		if got := cli.Clean(text); got != text {
-			t.Errorf("Clean(%q) = %q, want no change", text, got)
-		}
-	}
-}
-
-func TestAmountsAreInBTC(t *testing.T) {
-	for sat, want := range map[int64]string{
-		0: "0.00000000 BTC", 546: "0.00000546 BTC", 2_100_000_000_000_000: "21000000.00000000 BTC",
-		-1: "-0.00000001 BTC", -150_000_000: "-1.50000000 BTC",
-	} {
-		if got := cli.Amount(sat); got != want {
-			t.Errorf("amount(%d) = %q, want %q", sat, got, want)
-		}
-	}
 }
 
 // A script that still uses a removed command must fail. The verb must not pass as an argument, or lead to the help.

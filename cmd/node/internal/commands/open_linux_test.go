@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/server/page"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 func TestOpenShowsTheFingerprintAndGivesOnlyATerminalTheLink(t *testing.T) {
@@ -39,7 +40,7 @@ func TestOpenShowsTheFingerprintAndGivesOnlyATerminalTheLink(t *testing.T) {
 		t.Errorf("a log gets the secret link:\n%s", &log)
 	}
 
-	screen, terminal := openTerminal(t)
+	screen, terminal := kit.OpenTerminal(t)
 	open(terminal)
 	terminal.Close()
 	shown, _ := io.ReadAll(screen) // A closed terminal ends with an error.

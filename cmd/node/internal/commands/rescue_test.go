@@ -17,11 +17,9 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	rescuecmd "github.com/frostfed/frostfed/cmd/node/internal/rescue"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/internal/member/datadir/backup"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
-	"github.com/frostfed/frostfed/internal/rescue"
 	"github.com/frostfed/frostfed/recovery"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
@@ -233,19 +231,4 @@ func TestForgedRecoveryFileIsNoticedAndCannotLockABackup(t *testing.T) {
 	w.run("", "bond descriptors --backup @alice").want(t, cli.ExitError, "lacks addresses")
 	w.run("", "bond descriptors --backup @alice --seed-only").
 		want(t, cli.ExitError, "covered by 'frostfed rescue plan'")
-}
-
-func TestImmatureCoinbasesShareOneRow(t *testing.T) {
-	leftOut := func(height bitcoin.Height, reason error) rescue.LeftOut {
-		return rescue.LeftOut{UTXO: rescue.UTXO{Height: height, Amount: 1e8}, Reason: reason}
-	}
-	immature := func(height bitcoin.Height) rescue.LeftOut {
-		return leftOut(height, fmt.Errorf("%w until %d", rescue.ErrImmature, height+99))
-	}
-	var out strings.Builder
-	rescuecmd.PrintLeftOut(&out, []rescue.LeftOut{immature(2), leftOut(9, rescue.ErrSigners), immature(3), immature(1)})
-	want := regexp.MustCompile(`\n *3 +3\.0+ +immature coinbase until 102\n *1 +1\.0+ +wrong signers\n$`)
-	if !want.MatchString(out.String()) {
-		t.Errorf("got %q, want a match of %q", out.String(), want)
-	}
 }

@@ -10,14 +10,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"testing/synctest"
-
-	"connectrpc.com/connect"
 
 	"github.com/frostfed/frostfed"
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
-	"github.com/frostfed/frostfed/cmd/node/internal/operate"
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
@@ -180,25 +176,5 @@ func TestACappedFeeRateIsMarked(t *testing.T) {
 		if strings.Contains(got, "fee_max") != want {
 			t.Errorf("at %d sat/kvB the status is %s; want fee_max in it: %t", rate, got, want)
 		}
-	}
-}
-
-func TestCallGivesUpOnAHungDaemon(t *testing.T) {
-	timeout := connect.NewError(connect.CodeDeadlineExceeded, context.DeadlineExceeded)
-	detail, err := connect.NewErrorDetail(&pb.ErrorInfo{Reason: pb.ErrorInfo_REASON_TIMEOUT})
-	if err != nil {
-		t.Fatal(err)
-	}
-	timeout.AddDetail(detail)
-	for hung, call := range map[string]func(context.Context) (struct{}, error){
-		"process":    func(ctx context.Context) (struct{}, error) { return <-ctx.Done(), ctx.Err() },
-		"event loop": func(context.Context) (struct{}, error) { return struct{}{}, timeout },
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			_, err := operate.UnlessHung(t.Context(), 0, call)
-			if _, _, hint := new(cli.App).Explain(err); !strings.Contains(hint, "disk") {
-				t.Errorf("with a hung %s the hint is %q, want one that names the disk", hung, hint)
-			}
-		})
 	}
 }

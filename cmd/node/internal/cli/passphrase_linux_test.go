@@ -1,11 +1,9 @@
-package commands
+package cli_test
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"os"
 	"runtime"
 	"strings"
 	"testing"
@@ -13,10 +11,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 func TestInterruptEndsThePassphrasePromptAndRestoresTheEcho(t *testing.T) {
-	_, terminal := openTerminal(t)
+	_, terminal := kit.OpenTerminal(t)
 	echoes := func() bool {
 		state, err := unix.IoctlGetTermios(int(terminal.Fd()), unix.TCGETS)
 		if err != nil {
@@ -48,7 +47,7 @@ func TestInterruptEndsThePassphrasePromptAndRestoresTheEcho(t *testing.T) {
 }
 
 func TestPromptAcceptsAnInvitationLongerThanTheTerminalsLineBuffer(t *testing.T) {
-	typist, terminal := openTerminal(t)
+	typist, terminal := kit.OpenTerminal(t)
 	prompt, shown := io.Pipe()
 	want := strings.Repeat("invitation", 2000)
 	go func() {
@@ -61,26 +60,4 @@ func TestPromptAcceptsAnInvitationLongerThanTheTerminalsLineBuffer(t *testing.T)
 	if got, err := a.PromptLongLine(t.Context(), "Invitation: "); got != want || err != nil {
 		t.Errorf("PromptLongLine = %d characters, %v; want all %d", len(got), err, len(want))
 	}
-}
-
-// openTerminal returns both ends of a new pseudo-terminal.
-func openTerminal(t *testing.T) (typist, terminal *os.File) {
-	typist, err := os.OpenFile("/dev/ptmx", os.O_RDWR, 0)
-	if err != nil {
-		t.Skipf("needs pseudo-terminals: %v", err)
-	}
-	t.Cleanup(func() { typist.Close() }) // wakes the reader
-	number, err := unix.IoctlGetInt(int(typist.Fd()), unix.TIOCGPTN)
-	if err == nil {
-		err = unix.IoctlSetPointerInt(int(typist.Fd()), unix.TIOCSPTLCK, 0)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	terminal, err = os.OpenFile(fmt.Sprintf("/dev/pts/%d", number), os.O_RDWR|unix.O_NOCTTY, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { terminal.Close() })
-	return typist, terminal
 }

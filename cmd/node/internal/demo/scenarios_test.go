@@ -1,6 +1,4 @@
-//go:build !release
-
-package commands
+package demo_test
 
 import (
 	"context"

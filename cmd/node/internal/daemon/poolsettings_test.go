@@ -1,4 +1,4 @@
-package commands
+package daemon_test
 
 import (
 	"context"

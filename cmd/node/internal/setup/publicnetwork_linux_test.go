@@ -1,4 +1,4 @@
-package commands
+package setup_test
 
 import (
 	"io"
@@ -9,6 +9,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/setup"
+	"github.com/frostfed/frostfed/test/testutil/kit"
 )
 
 func TestPublicNetworkIsOfferedOnceAndOnlyAtATerminal(t *testing.T) {
@@ -37,7 +38,7 @@ func TestPublicNetworkIsOfferedOnceAndOnlyAtATerminal(t *testing.T) {
 	if saved, shown := choose(strings.NewReader("yes\n"), config.Ask); saved != config.Ask || shown != "" {
 		t.Errorf("a piped yes saved %q and showed %q, want neither", saved, shown)
 	}
-	typist, terminal := openTerminal(t)
+	typist, terminal := kit.OpenTerminal(t)
 	if _, err := io.WriteString(typist, "\nyes\nno\n"); err != nil {
 		t.Fatal(err)
 	}

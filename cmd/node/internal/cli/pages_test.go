@@ -1,4 +1,4 @@
-package commands
+package cli_test
 
 import (
 	"context"

@@ -1,0 +1,34 @@
+package operate_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"connectrpc.com/connect"
+
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/cmd/node/internal/operate"
+)
+
+func TestCallGivesUpOnAHungDaemon(t *testing.T) {
+	timeout := connect.NewError(connect.CodeDeadlineExceeded, context.DeadlineExceeded)
+	detail, err := connect.NewErrorDetail(&pb.ErrorInfo{Reason: pb.ErrorInfo_REASON_TIMEOUT})
+	if err != nil {
+		t.Fatal(err)
+	}
+	timeout.AddDetail(detail)
+	for hung, call := range map[string]func(context.Context) (struct{}, error){
+		"process":    func(ctx context.Context) (struct{}, error) { return <-ctx.Done(), ctx.Err() },
+		"event loop": func(context.Context) (struct{}, error) { return struct{}{}, timeout },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			_, err := operate.UnlessHung(t.Context(), 0, call)
+			if _, _, hint := new(cli.App).Explain(err); !strings.Contains(hint, "disk") {
+				t.Errorf("with a hung %s the hint is %q, want one that names the disk", hung, hint)
+			}
+		})
+	}
+}

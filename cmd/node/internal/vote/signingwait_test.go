@@ -1,0 +1,54 @@
+package vote_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/frostfed/frostfed/api/client"
+	pb "github.com/frostfed/frostfed/api/v1"
+	"github.com/frostfed/frostfed/api/v1/frostfedv1connect"
+	"github.com/frostfed/frostfed/cmd/node/internal/vote"
+	"github.com/frostfed/frostfed/internal/modules/signer"
+)
+
+func TestWaitingLineNamesWhoMustActAndWhoIsOffline(t *testing.T) {
+	var refs []*pb.MemberRef
+	members := new(pb.ListMembersResponse)
+	for _, name := range []string{"alice", "bob", "carol", "dave", "erin"} {
+		refs = append(refs, &pb.MemberRef{Name: name, DisplayName: name})
+		members.Members = append(members.Members, &pb.Member{Name: name})
+	}
+	members.Members[1].Reachability = pb.Member_REACHABILITY_SILENT
+	members.Members[4].Reachability = pb.Member_REACHABILITY_UNREACHABLE
+	r := &pb.SigningRequest{Name: "signingRequests/7", Verdicts: []*pb.Verdict{
+		{Member: refs[0], Answer: pb.Verdict_ANSWER_APPROVE},
+		{Member: refs[1], Answer: pb.Verdict_ANSWER_APPROVE},
+		{Member: refs[2], Answer: pb.Verdict_ANSWER_LATER, Explanation: signer.ReasonOperator},
+		{Member: refs[3], Answer: pb.Verdict_ANSWER_REFUSE, Explanation: "no"},
+	}, ExpireTime: timestamppb.New(time.Date(2027, 1, 8, 9, 0, 0, 0, time.Local))}
+	s := &vote.Session{Ctx: t.Context(), Member: &client.Client{MemberServiceClient: listsMembers{members: members}}}
+	for wait, want := range map[*pb.Wait]string{
+		{Reason: pb.Wait_REASON_SIGNER_SIGNATURES, Members: refs[:3]}: "approved by alice, bob (offline), carol; " +
+			"enough of them must be online together",
+		{Reason: pb.Wait_REASON_SIGNER_APPROVALS, Members: []*pb.MemberRef{refs[2], refs[4]}}: "2 of 3 approvals, " +
+			`from alice, bob (offline); dave says refuse: "no"; ask carol to run 'frostfed proposal approve 7' ` +
+			"by Jan 8 09:00; no answer from erin (offline)",
+	} {
+		r.Wait = wait
+		if got := s.SigningProgress(&pb.Key{Majority: true}, r); got != want {
+			t.Errorf("the line is %q, want %q", got, want)
+		}
+	}
+}
+
+type listsMembers struct {
+	frostfedv1connect.MemberServiceClient
+	members *pb.ListMembersResponse
+}
+
+func (l listsMembers) ListMembers(context.Context, *pb.ListMembersRequest) (*pb.ListMembersResponse, error) {
+	return l.members, nil
+}
