@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestHostileTextDoesNotReachTheTerminal prints what a peer might choose as a name or reason.
@@ -15,9 +16,8 @@ func TestHostileTextDoesNotReachTheTerminal(t *testing.T) {
 	cli.Table(&out, "NAME", [][]string{{hostile}})
 	cli.Fields(&out, [][2]string{{"name", hostile}})
 	a := &cli.App{Out: &out, JSON: true}
-	if err := a.Show(map[string]string{"name": hostile + "\U000e0001"}, nil); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, a.Show(map[string]string{"name": hostile + "\U000e0001"}, nil))
+
 	for _, r := range out.String() {
 		if r != '\n' && r != '\ufffd' && (r < ' ' || r > '~') {
 			t.Errorf("%q reaches the terminal in %q", r, out.String())
@@ -40,12 +40,16 @@ func TestCleanKeepsOrdinaryTextAndCommands(t *testing.T) {
 }
 
 func TestAmountsAreInBTC(t *testing.T) {
-	for sat, want := range map[int64]string{
-		0: "0.00000000 BTC", 546: "0.00000546 BTC", 2_100_000_000_000_000: "21000000.00000000 BTC",
-		-1: "-0.00000001 BTC", -150_000_000: "-1.50000000 BTC",
-	} {
+	amounts := map[int64]string{
+		0:                     "0.00000000 BTC",
+		546:                   "0.00000546 BTC",
+		2_100_000_000_000_000: "21000000.00000000 BTC",
+		-1:                    "-0.00000001 BTC",
+		-150_000_000:          "-1.50000000 BTC",
+	}
+	for sat, want := range amounts {
 		if got := cli.Amount(sat); got != want {
-			t.Errorf("amount(%d) = %q, want %q", sat, got, want)
+			t.Errorf("Amount(%d) = %q, want %q", sat, got, want)
 		}
 	}
 }

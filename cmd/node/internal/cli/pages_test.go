@@ -8,6 +8,7 @@ import (
 
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestAllFollowsEveryPage(t *testing.T) {
@@ -22,12 +23,18 @@ func TestAllFollowsEveryPage(t *testing.T) {
 		}
 		return pages[req.PageToken], nil
 	}
+
 	res, err := cli.AllPages(t.Context(), list, &pb.ListKeysRequest{Filter: "kept"})
+	must.Do(t, err)
+
 	var names []string
 	for _, key := range res.GetKeys() {
 		names = append(names, key.Name)
 	}
-	if want := []string{"a", "b", "c"}; err != nil || !slices.Equal(names, want) || res.NextPageToken != "" {
-		t.Errorf("AllPages = %v, %v; want the keys %v and no token", res, err, want)
+	if want := []string{"a", "b", "c"}; !slices.Equal(names, want) {
+		t.Errorf("the keys are %v, want %v", names, want)
+	}
+	if res.NextPageToken != "" {
+		t.Errorf("the token of the next page is %q, want none", res.NextPageToken)
 	}
 }

@@ -12,22 +12,20 @@ import (
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestInterruptEndsThePassphrasePromptAndRestoresTheEcho(t *testing.T) {
 	_, terminal := kit.OpenTerminal(t)
 	echoes := func() bool {
 		state, err := unix.IoctlGetTermios(int(terminal.Fd()), unix.TCGETS)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		return state.Lflag&unix.ECHO != 0
 	}
 	// The reader outlives the prompt. Its descriptor stays open, so that it cannot read another test's file.
 	fd, err := unix.FcntlInt(terminal.Fd(), unix.F_DUPFD_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
+
 	ctx, interrupt := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() {
@@ -38,6 +36,7 @@ func TestInterruptEndsThePassphrasePromptAndRestoresTheEcho(t *testing.T) {
 		runtime.Gosched()
 	}
 	interrupt()
+
 	if err := <-done; !errors.Is(err, context.Canceled) {
 		t.Errorf("ReadPassword = %v, want context.Canceled", err)
 	}
@@ -50,12 +49,14 @@ func TestPromptAcceptsAnInvitationLongerThanTheTerminalsLineBuffer(t *testing.T)
 	typist, terminal := kit.OpenTerminal(t)
 	prompt, shown := io.Pipe()
 	want := strings.Repeat("invitation", 2000)
+	// The typist ignores errors, because the test notices any input that does not arrive.
 	go func() {
 		_, _ = prompt.Read(make([]byte, 1)) // the prompt appears once the terminal is raw
 		go func() { _, _ = io.Copy(io.Discard, prompt) }()
 		_, _ = io.WriteString(typist, want+"\r")
 	}()
 	defer shown.Close()
+
 	a := &cli.App{In: terminal, Err: shown}
 	if got, err := a.PromptLongLine(t.Context(), "Invitation: "); got != want || err != nil {
 		t.Errorf("PromptLongLine = %d characters, %v; want all %d", len(got), err, len(want))

@@ -21,15 +21,19 @@ import (
 	"github.com/frostfed/frostfed/server/page"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestTokensAndSessions(t *testing.T) {
 	level.Need(t, level.CI)
 	stop := make(chan struct{})
 	serve := frostfedtest.WithServer(func(_ string, cfg *server.Config) {
-		cfg.Listen, cfg.Stop = "0.0.0.0:0", func() { close(stop) }
+		cfg.Listen = "0.0.0.0:0"
+		cfg.Stop = func() { close(stop) }
 		cfg.PageFiles = page.Handler()
-		cfg.Reload = func(context.Context) (_, _ []string, _ error) { return []string{"a"}, []string{"b"}, nil }
+		cfg.Reload = func(context.Context) (applied, needRestart []string, err error) {
+			return []string{"a"}, []string{"b"}, nil
+		}
 	})
 	refuse := frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
 		if name == "member1" {
@@ -40,13 +44,14 @@ func TestTokensAndSessions(t *testing.T) {
 	dir := c.Config("member1").Dir
 	url, _ := c.Server("member1").URLs()
 	cert := filepath.Join(dir, "api.crt")
-	newToken := func(name, right string) (file string, _ *client.Client) {
+
+	// newToken returns the file that holds a new token, and a client that uses the token.
+	newToken := func(name, right string) (string, *client.Client) {
 		secret := execute(t, dir, "", "admin", "token", "new", name, "--right", right).want(t, cli.ExitOK).stdout
-		file = filepath.Join(t.TempDir(), name)
+		file := filepath.Join(t.TempDir(), name)
 		remote, err := client.New(client.Target{Address: url, Token: strings.TrimSpace(secret), CertFile: cert})
-		if err := errors.Join(err, os.WriteFile(file, []byte(secret), 0o600)); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
+		must.Do(t, os.WriteFile(file, []byte(secret), 0o600))
 		return file, remote
 	}
 
@@ -54,6 +59,7 @@ func TestTokensAndSessions(t *testing.T) {
 		_, shop := newToken("shop", "propose")
 		_, other := newToken("shop2", "propose")
 		checkProposeRight(t, c, shop, other)
+
 		const want = "caller=shop peer=127.0.0.1 method=CreateProposal change=create_payout payout_id=week-1"
 		if log, err := os.ReadFile(filepath.Join(dir, "audit", "shop.log")); !strings.Contains(string(log), want) {
 			t.Errorf("the audit log = %s, %v; want %q", log, err, want)
@@ -65,6 +71,7 @@ func TestTokensAndSessions(t *testing.T) {
 		execute(t, "", "", list...).want(t, cli.ExitError, "give it as --api-cert")
 		list = append(list, "--api-cert", cert)
 		execute(t, "", "", list...).want(t, cli.ExitError, "'frostfed admin token new' .* --token-file")
+
 		file, _ := newToken("root", "admin")
 		list = append(list, "--token-file", file)
 		execute(t, "", "", list...).want(t, cli.ExitOK, `^root +valid +admin `)
@@ -72,19 +79,19 @@ func TestTokensAndSessions(t *testing.T) {
 		execute(t, dir, "", "admin", "token", "revoke", "root").
 			want(t, cli.ExitOK, "(?s)^root is revoked.*can block yours.*sign cancel.*withdraw.*lift a rejection")
 		execute(t, "", "", list...).want(t, cli.ExitError, "the token was revoked")
-		if err := os.Chmod(file, 0o644); err != nil {
-			t.Fatal(err)
-		}
+
+		must.Do(t, os.Chmod(file, 0o644))
 		execute(t, "", "", list...).want(t, cli.ExitError, "read the token: .*other users")
 	})
 
 	t.Run("mistakes are usage errors", func(t *testing.T) {
-		for line, pattern := range map[string]string{
+		mistakes := map[string]string{
 			"admin token new a":                           "give --right read",
 			"admin token new a --right read --expires 0d": "--expires 30d",
 			"admin reload --api http://192.0.2.1:9472":    "use https://",
 			"open --print --url http://example.org":       "not an https address",
-		} {
+		}
+		for line, pattern := range mistakes {
 			execute(t, dir, "", strings.Fields(line)...).want(t, cli.ExitUsage, pattern)
 		}
 	})
@@ -97,6 +104,7 @@ func TestTokensAndSessions(t *testing.T) {
 	})
 
 	execute(t, dir, "", "admin", "reload").want(t, cli.ExitOK, `^applied +a$`, `^needs a restart +b$`)
+
 	stopped := make(chan outcome)
 	go func() { stopped <- execute(t, dir, "", "admin", "stop") }()
 	select {
@@ -111,47 +119,46 @@ func TestTokensAndSessions(t *testing.T) {
 // checkProposeRight has two tokens of member1 try to pay and to sign. Both members of the cluster must agree.
 func checkProposeRight(t *testing.T, c *frostfedtest.Cluster, shop, other *client.Client) {
 	ctx := t.Context()
-	must := func(_ any, err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	refused := func(_ any, err error) {
 		t.Helper()
 		if got := client.ErrorInfo(err).GetReason(); got != pb.ErrorInfo_REASON_RIGHT_MISSING {
 			t.Errorf("got %v, want REASON_RIGHT_MISSING", err)
 		}
 	}
+
 	c.Fund(1_000_000)
-	address, err := shop.CreateReceivingAddress(ctx, new(pb.CreateReceivingAddressRequest))
-	must(address, err)
+	_, err := shop.CreateReceivingAddress(ctx, new(pb.CreateReceivingAddressRequest))
+	must.Do(t, err)
 	order := &pb.Order{Payees: []*pb.Payee{{Address: "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", AmountSat: 5000}}}
 
-	for id, proposal := range map[string]*pb.Proposal{
+	proposals := map[string]*pb.Proposal{
 		"pay": {Change: &pb.Proposal_CreatePayout_{
 			CreatePayout: &pb.Proposal_CreatePayout{PayoutId: "week-1", Order: order},
 		}},
 		"key": {Change: &pb.Proposal_CreateKey_{
 			CreateKey: &pb.Proposal_CreateKey{KeyId: "k", Suite: pb.Suite_SUITE_BITCOIN},
 		}},
-	} {
+	}
+	for id, proposal := range proposals {
 		refused(shop.Approve(ctx, &pb.ApproveRequest{Proposal: proposal}))
 		p, err := shop.CreateProposal(ctx, &pb.CreateProposalRequest{Proposal: proposal, RequestId: id})
-		must(p, err)
+		must.Do(t, err)
+
 		for _, repeated := range []string{id, p.RequestId} {
 			again, err := shop.CreateProposal(ctx, &pb.CreateProposalRequest{Proposal: proposal, RequestId: repeated})
 			if again.GetName() != p.Name {
 				t.Errorf("repeating with the request_id %q gives %v, %v; want %s", repeated, again, err, p.Name)
 			}
 		}
+
 		vote := &pb.ApproveRequest{Name: p.Name}
 		refused(shop.Approve(ctx, vote))
 		c.Mine(1) // by now member1 has sent any vote of its own
+
 		withdraw := &pb.WithdrawProposalRequest{Name: p.Name}
 		refused(other.WithdrawProposal(ctx, withdraw))
 		p, err = shop.WithdrawProposal(ctx, withdraw)
-		must(p, err)
+		must.Do(t, err)
 		if slices.ContainsFunc(p.YesVoters, func(m *pb.MemberRef) bool { return m.DisplayName == "member1" }) {
 			t.Errorf("%s has the votes %v, want none of member1", p.Name, p.YesVoters)
 		}
@@ -162,7 +169,8 @@ func checkProposeRight(t *testing.T, c *frostfedtest.Cluster, shop, other *clien
 	signing, err := shop.CreateSigningRequest(ctx, &pb.CreateSigningRequestRequest{
 		SigningRequest: &pb.SigningRequest{Key: "keys/orders", Payload: payload},
 	})
-	must(signing, err)
+	must.Do(t, err)
+
 	refused(other.CancelSigningRequest(ctx, &pb.CancelSigningRequestRequest{Name: signing.Name}))
 	signing, err = shop.WaitSigningRequest(ctx, &pb.WaitSigningRequestRequest{Name: signing.Name})
 	if signing.GetState() != pb.SigningRequest_STATE_REFUSED {
@@ -176,14 +184,14 @@ func checkBrowse(t *testing.T, dir string) {
 	if runtime.GOOS == "darwin" {
 		browser = filepath.Join(t.TempDir(), "open")
 	}
-	if err := os.WriteFile(browser, []byte("#!/bin/sh\necho \"$@\" > \"$0.args\"\n"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, os.WriteFile(browser, []byte("#!/bin/sh\necho \"$@\" > \"$0.args\"\n"), 0o700))
 	t.Setenv("PATH", filepath.Dir(browser))
 	t.Setenv("DISPLAY", ":0")
+
 	if code := run(t.Context(), []string{"open", "--dir", dir}, os.Getenv, nil, t.Output(), t.Output()); code != 0 {
 		t.Fatalf("frostfed open: exit code %d, want 0", code)
 	}
+
 	file := filepath.Join(dir, "open.html")
 	kit.Eventually(t, "the browser starts", func(context.Context) error {
 		if args, _ := os.ReadFile(browser + ".args"); string(args) != file+"\n" {
@@ -191,9 +199,14 @@ func checkBrowse(t *testing.T, dir string) {
 		}
 		return nil
 	})
-	page, _ := os.ReadFile(file)
+
 	info, err := os.Stat(file)
-	if err != nil || info.Mode().Perm() != 0o600 || !regexp.MustCompile(`/#t=\w{26}"`).Match(page) {
-		t.Errorf("%s is %v, %v and holds %q; want a private file with the address", file, info, err, page)
+	must.Do(t, err)
+	if mode := info.Mode().Perm(); mode != 0o600 {
+		t.Errorf("%s has the mode %v, want a private file", file, mode)
+	}
+	content := must.Get(os.ReadFile(file))
+	if !regexp.MustCompile(`/#t=\w{26}"`).Match(content) {
+		t.Errorf("%s holds %q, want the address", file, content)
 	}
 }

@@ -27,26 +27,25 @@ import (
 	"github.com/frostfed/frostfed/recovery"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A safe is where an operator keeps a backup and its passphrase.
 type safe struct {
 	t              *testing.T
-	backup, phrase string
+	backup, phrase string // paths of files
 }
 
+// newSafe makes a backup of a member.
 func newSafe(t *testing.T, cfg frostfed.Config) safe {
-	s := safe{t, filepath.Join(t.TempDir(), "member.backup"), filepath.Join(t.TempDir(), "passphrase")}
-	s.must(os.WriteFile(s.phrase, cfg.Passphrase, 0o600))
+	s := safe{
+		t:      t,
+		backup: filepath.Join(t.TempDir(), "member.backup"),
+		phrase: filepath.Join(t.TempDir(), "passphrase"),
+	}
+	must.Do(t, os.WriteFile(s.phrase, cfg.Passphrase, 0o600))
 	s.run(cfg.Dir, "create", "--work-factor", "10").want(t, cli.ExitOK, "^recovery file +committee")
 	return s
-}
-
-func (s safe) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
 }
 
 func (s safe) run(dir, verb string, args ...string) outcome {
@@ -54,8 +53,9 @@ func (s safe) run(dir, verb string, args ...string) outcome {
 }
 
 // awaitOutput repeats a command until its output matches a pattern, whatever its exit code.
-func awaitOutput(t *testing.T, dir, pattern string, args ...string) (o outcome) {
+func awaitOutput(t *testing.T, dir, pattern string, args ...string) outcome {
 	t.Helper()
+	var o outcome
 	kit.Eventually(t, fmt.Sprintf("%v prints %q", args, pattern), func(context.Context) error {
 		o = execute(t, dir, "", args...)
 		if !regexp.MustCompile("(?m)" + pattern).MatchString(o.stdout) {
@@ -66,6 +66,7 @@ func awaitOutput(t *testing.T, dir, pattern string, args ...string) (o outcome) 
 	return o
 }
 
+// rotateShares has all members vote for new shares, and waits until the next committee has taken over.
 func rotateShares(t *testing.T, c *frostfedtest.Cluster, committee uint32) {
 	t.Helper()
 	c.Each(func(ctx context.Context, m *frostfed.Member) error {
@@ -85,39 +86,46 @@ func TestBackupOpensItsSharesAfterEveryDataFolderIsGone(t *testing.T) {
 	cfg, other := c.Config("member1"), c.Config("member2")
 	s := newSafe(t, cfg)
 	s.run(cfg.Dir, "create", "--work-factor", "10").want(t, cli.ExitError, "never replaces a file")
+
+	// A key that is newer than the backup needs a newer recovery file.
 	c.EnsureKey("late", frostfed.WithSuite(frostfed.Ed25519))
 	awaitOutput(t, cfg.Dir, "(?s)late: the share opens.*covers all that",
 		"backup", "check", s.backup, "--passphrase-file", s.phrase, "--recovery", cfg.RecoveryCopy)
 	s.run(cfg.Dir, "check").want(t, cli.ExitError, "out of date", "hint: .*--recovery")
+
 	c.Stop("member1")
 	c.Stop("member2")
-	s.must(errors.Join(os.RemoveAll(cfg.Dir), os.RemoveAll(other.Dir)))
+	must.Do(t, os.RemoveAll(cfg.Dir))
+	must.Do(t, os.RemoveAll(other.Dir))
 
 	s.run(cfg.Dir, "check").want(t, cli.ExitOK, "notary: the share opens; 2 of 2", "NOT CHECKED")
 	s.run("", "check", "--dir", cfg.Dir).want(t, cli.ExitError, "correct --dir")
 
 	text, err := os.ReadFile(s.backup)
-	s.must(err)
-	s.must(os.WriteFile(s.phrase, []byte("another passphrase"), 0o600))
+	must.Do(t, err)
+	must.Do(t, os.WriteFile(s.phrase, []byte("another passphrase"), 0o600))
 	s.run(cfg.Dir, "check").want(t, cli.ExitError, "passphrase does not open the backup")
-	s.must(os.WriteFile(s.backup, text[:len(text)/2], 0o600))
+
+	must.Do(t, os.WriteFile(s.backup, text[:len(text)/2], 0o600))
 	s.run(cfg.Dir, "check").want(t, cli.ExitError, "truncated", "hint: use another copy")
 }
 
-// The backup never goes stale. For the same reason, a rotation does not help after the theft of a backup.
+// With a current recovery file, the secret seed in a backup opens all later shares too. So the first backup stays
+// usable, but a rotation does not help after the theft of a backup.
 func TestFirstBackupOpensTheSharesOfLaterCommitteesAndOfRetiredKeys(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	c := newCluster(t, 2, frostfedtest.WithBitcoin())
 	cfg := c.Config("member1")
 	s := newSafe(t, cfg)
+
 	rotateShares(t, c, 1)
 	c.EnsureKey("late") // which also waits until treasury/2 is usable
 	c.Each(func(ctx context.Context, m *frostfed.Member) error { return funds.WalletOf(m).RetireKey(ctx, 1) })
 	rotateShares(t, c, 2)
 
 	own, err := recoveryfile.Read(cfg.Dir)
-	s.must(err)
+	must.Do(t, err)
 	foreignCopy := c.Config("member2").RecoveryCopy
 	kit.Eventually(t, "the copy of member2 equals the recovery file of member1", func(context.Context) error {
 		if copied, err := os.ReadFile(foreignCopy); err != nil || !bytes.Equal(copied, own) {
@@ -125,6 +133,7 @@ func TestFirstBackupOpensTheSharesOfLaterCommitteesAndOfRetiredKeys(t *testing.T
 		}
 		return nil
 	})
+
 	s.run(t.TempDir(), "check", "--recovery", foreignCopy).want(t, cli.ExitOK, "committee 3",
 		"^key +treasury/3: the share opens", "^key +late: the share opens", "^key +treasury/1: the share opens")
 }
@@ -138,11 +147,12 @@ func TestRestoredMemberRejoinsAbstainsAndThenSignsAgain(t *testing.T) {
 	c.EnsureKey("late")
 	c.Stop("member1")
 	c.Stop("member2")
+
 	s.run(cfg.Dir, "restore").want(t, cli.ExitError, "only into an empty folder")
-	s.must(os.RemoveAll(cfg.Dir))
+	must.Do(t, os.RemoveAll(cfg.Dir))
 	s.run(cfg.Dir, "restore", "--work-factor", "10").
 		want(t, cli.ExitOK, "old member is switched off", "join --restored")
-	s.must(config.Default("regtest").Write(cfg.Dir))
+	must.Do(t, config.Default("regtest").Write(cfg.Dir))
 
 	invitation := execute(t, c.Config("member3").Dir, "", "member", "invite").want(t, cli.ExitOK).stdout
 	witness := execute(t, c.Config("member4").Dir, "", "member", "invite").want(t, cli.ExitOK, "has the fingerprint")
@@ -151,6 +161,7 @@ func TestRestoredMemberRejoinsAbstainsAndThenSignsAgain(t *testing.T) {
 	if _, err := frostfed.Open(t.Context(), cfg); !errors.Is(err, frostfed.ErrDatabaseLost) {
 		t.Fatalf("Open without a confirmed invitation = %v, want %v", err, frostfed.ErrDatabaseLost)
 	}
+
 	execute(t, cfg.Dir, "y\n", "join", "--restored", invitation).want(t, cli.ExitOK, "issuer +member3,")
 
 	// The log lacks member2, so the restored member cannot learn that its forgotten votes are harmless. Its database
@@ -169,22 +180,25 @@ func TestMembersThatHaveAllLostTheirDatabasesAreSentToTheRescue(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	c := newCluster(t, 2)
-	names, dir := c.Names(), c.Config("member1").Dir
+	names := c.Names()
+	dir := c.Config("member1").Dir
 	saved := execute(t, dir, "", "member", "invite").want(t, cli.ExitOK).stdout
 	s := newSafe(t, c.Config("member1"))
+
 	for _, name := range names {
 		c.Stop(name)
 		cfg := c.Config(name)
-		s.must(os.RemoveAll(filepath.Join(cfg.Dir, "state")))
+		must.Do(t, os.RemoveAll(filepath.Join(cfg.Dir, "state")))
 		if _, err := frostfed.Open(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "rescue") {
 			t.Fatalf("Open = %v, want an error that names the rescue", err)
 		}
-		s.must(frostfed.Rejoin(cfg, frostfed.Invitation(saved)))
+		must.Do(t, frostfed.Rejoin(cfg, frostfed.Invitation(saved)))
 	}
 	before := readRecoveryFile(t, dir).Checksum()
 	for _, name := range names {
 		c.Start(name)
 	}
+
 	awaitOutput(t, dir, "2 reachable", "status", "--timeout", "200ms").want(t, cli.ExitNotReady, "see .frostfed rescue")
 	execute(t, dir, "", "member", "invite").want(t, cli.ExitError)
 	s.run(dir, "check", "--recovery", filepath.Join(dir, recoveryfile.Name)).
@@ -194,10 +208,12 @@ func TestMembersThatHaveAllLostTheirDatabasesAreSentToTheRescue(t *testing.T) {
 func TestKeyIsNotUsedBeforeTheRecoveryFileHoldsIt(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2)
+
+	// A folder in place of the recovery file makes every write fail.
 	path := filepath.Join(c.Config("member1").Dir, recoveryfile.Name)
-	if err := errors.Join(os.Remove(path), os.Mkdir(path, 0o700)); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, os.Remove(path))
+	must.Do(t, os.Mkdir(path, 0o700))
+
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	other := make(chan error, 1)
@@ -208,6 +224,7 @@ func TestKeyIsNotUsedBeforeTheRecoveryFileHoldsIt(t *testing.T) {
 	if _, err := c.Member("member1").EnsureKey(ctx, "unsaved"); !errors.Is(err, frostfed.ErrDisk) {
 		t.Errorf("making a key that cannot be written to the recovery file = %v, want %v", err, frostfed.ErrDisk)
 	}
+
 	cancel()
 	if err := <-other; err == nil {
 		t.Error("member2 has got the key, want it to stay unusable without the signature of member1")
@@ -220,15 +237,17 @@ func TestDoctorFailsWhileTheRecoveryCopyIsStaleOrUnset(t *testing.T) {
 	drive := filepath.Join(t.TempDir(), "drive")
 	place := filepath.Join(drive, "recovery.json")
 	setPlace := frostfedtest.WithConfig(func(name string, cfg *frostfed.Config) {
-		cfg.RecoveryCopy = map[string]string{"member1": place}[name]
+		cfg.RecoveryCopy = ""
+		if name == "member1" {
+			cfg.RecoveryCopy = place
+		}
 	})
 	c := newCluster(t, 2, frostfedtest.WithBitcoin(), setPlace)
 	one, two := c.Config("member1").Dir, c.Config("member2").Dir
 	file := config.Default("regtest")
 	file.Chain.URL = chaintest.Serve(t, c.Regtest())
-	if err := errors.Join(file.Write(one), file.Write(two)); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, file.Write(one))
+	must.Do(t, file.Write(two))
 
 	t.Log("a member that cannot write its recovery copy keeps working")
 	awaitOutput(t, one, "^problem +recovery copy: .* is stale", "doctor").want(t, cli.ExitError)
@@ -239,13 +258,9 @@ func TestDoctorFailsWhileTheRecoveryCopyIsStaleOrUnset(t *testing.T) {
 		want(t, cli.ExitError, "set recovery_copy", "^problem +backup: ")
 
 	t.Log("the copy is updated once its folder exists")
-	if err := os.Mkdir(drive, 0o700); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, os.Mkdir(drive, 0o700))
 	old, err := recoveryfile.Read(one)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	c.EnsureKey("new")
 	awaitOutput(t, one, "^ok +recovery copy: ", "doctor")
 	awaitOutput(t, one, "^recovery file .*the copy is current", "status")
@@ -253,9 +268,9 @@ func TestDoctorFailsWhileTheRecoveryCopyIsStaleOrUnset(t *testing.T) {
 	t.Log("doctor notices an old copy without the daemon")
 	c.Stop("member1")
 	file.RecoveryCopy = place
-	if err := errors.Join(os.WriteFile(place, old, 0o600), os.Remove(config.Path(one)), file.Write(one)); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, os.WriteFile(place, old, 0o600))
+	must.Do(t, os.Remove(config.Path(one)))
+	must.Do(t, file.Write(one))
 	execute(t, one, "", "doctor", "--timeout", "5s").
 		want(t, cli.ExitError, "^problem +recovery copy: .*an older recovery")
 }
@@ -264,12 +279,11 @@ func TestExportedDescriptorsCoverThePoolsBranch(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()))
 	dir := c.Config("member1").Dir
-	address := strings.TrimSpace(awaitPool(t, dir, "^bcrt1p", "pool", "address").stdout)
+	address := strings.TrimSpace(awaitSuccess(t, dir, "^bcrt1p", "pool", "address").stdout)
 	file := readRecoveryFile(t, dir)
 	root, err := file.Root(file.Keys[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
+
 	if derived, err := root.Derive(bitcoin.Path{Branch: bitcoin.Pool}); err != nil || derived.Address != address {
 		t.Fatalf("the first address of the pool's branch = %s, %v, want %s", derived.Address, err, address)
 	}
@@ -290,6 +304,7 @@ func TestRecoveryFileListsATransitionBeforeItIsBroadcast(t *testing.T) {
 	c := newCluster(t, 2, frostfedtest.WithBonds(terms))
 	before := readRecoveryFile(t, c.Config("member1").Dir)
 	s := newSafe(t, c.Config("member1"))
+
 	c.Mine(int(terms.Renewal))
 	renewal := c.AwaitBroadcast()[0].TxHash()
 
@@ -313,12 +328,8 @@ func TestRecoveryFileListsATransitionBeforeItIsBroadcast(t *testing.T) {
 func readRecoveryFile(t *testing.T, dir string) *recovery.File {
 	t.Helper()
 	text, err := recoveryfile.Read(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	file, err := recovery.Parse(text)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	return file
 }

@@ -7,15 +7,15 @@ import (
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // initAt makes a member that announces an address.
 func initAt(t *testing.T, name, address string) terminal {
 	t.Helper()
-	term, phrase := terminal{t, filepath.Join(t.TempDir(), name)}, filepath.Join(t.TempDir(), "passphrase")
-	if err := os.WriteFile(phrase, []byte("correct horse battery"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	term := terminal{t, filepath.Join(t.TempDir(), name)}
+	phrase := filepath.Join(t.TempDir(), "passphrase")
+	must.Do(t, os.WriteFile(phrase, []byte("correct horse battery"), 0o600))
 	execute(t, term.dir, "", "init", "--name", name, "--work-factor", "10",
 		"--listen", "/ip4/127.0.0.1/tcp/0", "--announce", address, "--passphrase-file", phrase).want(t, cli.ExitOK)
 	return term
@@ -23,15 +23,17 @@ func initAt(t *testing.T, name, address string) terminal {
 
 func TestFoundRefusesCardsWithOneAddress(t *testing.T) {
 	t.Parallel()
-	for address, withDHT := range map[string]int{
+	codeWithDHT := map[string]int{
 		"/ip4/127.0.0.1/tcp/9470":    cli.ExitError,
 		"/dns4/example.org/tcp/9470": cli.ExitError,
 		"/ip4/192.168.1.2/tcp/9470":  cli.ExitOK, // two homes can have the same private address
-	} {
+	}
+	for address, withDHT := range codeWithDHT {
 		alice, bob := initAt(t, "alice", address), initAt(t, "bob", address)
 		found := "found --name test --cards " + filepath.Join(bob.dir, "card.txt")
 		alice.run(found, cli.ExitError, "have the same address "+address)
 		alice.run(found+" --public-network", withDHT)
+
 		if withDHT == cli.ExitOK {
 			adopt := "found --yes --charter " + filepath.Join(alice.dir, "charter.toml")
 			bob.run(adopt, cli.ExitError, "have the same address "+address)
@@ -44,21 +46,27 @@ func TestDoctorReadsEachCertificate(t *testing.T) {
 	t.Parallel()
 	const missing = "/missing.pem"
 	alice := initAt(t, "alice", "/ip4/127.0.0.1/tcp/9470")
-	for _, change := range []func(*config.File){
-		func(f *config.File) { f.API.Listen, f.API.CertFile, f.API.KeyFile = "127.0.0.1:0", missing, missing },
+	changes := []func(*config.File){
+		func(f *config.File) {
+			f.API.Listen = "127.0.0.1:0"
+			f.API.CertFile, f.API.KeyFile = missing, missing
+		},
 		func(f *config.File) { f.API.CertFile, f.API.KeyFile = missing, missing },
-		func(f *config.File) { f.Chain.URL, f.Chain.CertFile = "https://127.0.0.1:1", missing },
+		func(f *config.File) {
+			f.Chain.URL = "https://127.0.0.1:1"
+			f.Chain.CertFile = missing
+		},
 		func(f *config.File) {
 			f.Listen = []string{"/ip4/127.0.0.1/tcp/0/tls/ws"}
 			f.Certificate.CertFile, f.Certificate.KeyFile = missing, missing
 		},
-	} {
+	}
+	for _, change := range changes {
 		file := config.Default("regtest")
 		file.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
 		change(&file)
-		if err := os.WriteFile(config.Path(alice.dir), file.Text(), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, os.WriteFile(config.Path(alice.dir), file.Text(), 0o600))
+
 		alice.run("doctor", cli.ExitError, "^problem +config: .*"+missing)
 		alice.run("doctor --preflight", cli.ExitError, "^problem .*"+missing)
 	}

@@ -27,7 +27,7 @@ type consentWalk struct {
 	rng        *rand.Rand
 	alice, bob terminal
 	model      consent.Model
-	hers, his  []consent.Request // the requests of this round
+	hers, his  []consent.Request // Alice's and Bob's requests of this round
 }
 
 func (w *consentWalk) open(at terminal, content, flags string) consent.Request {
@@ -43,6 +43,7 @@ func (w *consentWalk) pick(requests []consent.Request) consent.Request {
 func (w *consentWalk) step(name string) {
 	r := w.pick(w.hers)
 	w.t.Log(name)
+
 	switch name {
 	case "approve":
 		w.bob.until("sign show "+r.ID, "^digest ")
@@ -79,6 +80,7 @@ func (w *consentWalk) step(name string) {
 		w.bob.run("admin resume", cli.ExitOK)
 		w.model.SetPaused(false)
 	}
+
 	w.checkList()
 }
 
@@ -88,12 +90,14 @@ func (w *consentWalk) reject(requests []consent.Request) {
 	if i < 0 {
 		return
 	}
+
 	r := requests[i]
 	if slices.Contains(w.hers, r) {
 		w.bob.run("sign cancel "+cli.Short(r.ID), cli.ExitError, "hint: .*proposal reject "+r.ID+".*admin pause")
 	}
 	w.bob.run("proposal reject "+cli.Short(r.ID), cli.ExitOK, "signs no further")
 	w.model.Reject(r)
+
 	if w.rng.IntN(2) == 0 {
 		w.bob.run("proposal approve --override --yes "+r.ID, cli.ExitOK)
 		w.model.Override(r)
@@ -111,29 +115,33 @@ func (w *consentWalk) checkList() {
 	}
 }
 
-// finish lets Alice approve her requests. Exactly those that the model allows must get signed.
-func (w *consentWalk) finish(pausesStopped bool) {
+// finish lets Alice approve her requests. Exactly those that the model allows must get signed. If
+// bobPausesOffline is set, she approves while Bob's member is stopped, and he pauses it before it starts again.
+func (w *consentWalk) finish(bobPausesOffline bool) {
 	for _, r := range w.hers {
 		w.alice.until("sign show "+r.ID, "^digest ")
 	}
-	if pausesStopped {
+
+	if bobPausesOffline {
 		w.cluster.Stop("bob")
-		w.bob.run(w.bob.hintOf(w.bob.run("proposal reject "+w.hers[0].ID, cli.ExitNotReady)), cli.ExitOK)
+		noDaemon := w.bob.run("proposal reject "+w.hers[0].ID, cli.ExitNotReady)
+		w.bob.followHint(noDaemon)
 		w.model.SetPaused(true)
 	}
 	for _, r := range w.hers {
 		w.alice.run("proposal approve --yes "+r.ID, cli.ExitOK)
 	}
-	if pausesStopped {
+	if bobPausesOffline {
 		w.cluster.Start("bob")
 	}
+
 	for _, r := range w.hers {
 		w.alice.until("sign show "+r.ID, w.outcome(r))
 	}
 	for _, r := range w.hers {
 		o := w.alice.run("sign cancel "+r.ID+" --json", cli.ExitOK)
 		if isSigned := strings.Contains(o.stdout, "STATE_SIGNED"); isSigned != w.model.Allows(r) {
-			w.t.Fatalf("the request %.12s is signed: %t, against the model", r.ID, isSigned)
+			w.t.Fatalf("the request %.12s is signed: %t, want %t", r.ID, isSigned, w.model.Allows(r))
 		}
 	}
 }
@@ -149,7 +157,8 @@ func (w *consentWalk) outcome(r consent.Request) string {
 	return "^state +signed|^bob +(refuse|later +waiting for the operator)"
 }
 
-// TestCommandsSignAndListExactlyWhatHasConsent checks rules G17, G18, G20 and G21 against a model.
+// TestCommandsSignAndListExactlyWhatHasConsent compares approvals, rejections, cancellations and pauses with a model.
+// It checks rules G17, G18, G20 and G21.
 func TestCommandsSignAndListExactlyWhatHasConsent(t *testing.T) {
 	level.Need(t, level.CI)
 	// Carol never answers, so that Bob's rejection alone does not end a request.
@@ -158,12 +167,15 @@ func TestCommandsSignAndListExactlyWhatHasConsent(t *testing.T) {
 	all := terminalsOf(t, c)
 	w := &consentWalk{t: t, cluster: c, rng: rand.New(rand.NewPCG(1, 0)), alice: all[0], bob: all[1]}
 	asProposer := " --token-file " + w.alice.file(w.alice.run("admin token new a --right propose", cli.ExitOK).stdout)
+
+	// A step that is listed several times is more likely.
 	steps := strings.Fields("approve approve stand stand cancel cancel cancel reject reject-withheld pause resume")
 	for round := range level.Pick(0, 12, 100) {
 		w.hers, w.his = nil, nil
 		for _, content := range []string{"a", "a", "b"} {
 			w.hers = append(w.hers, w.open(w.alice, fmt.Sprint(content, round), asProposer))
 		}
+
 		w.step("resume")
 		w.step("approve")
 		for range 5 {
@@ -177,10 +189,12 @@ func TestCommandsSignAndListExactlyWhatHasConsent(t *testing.T) {
 func TestATwinDoesNotTakeTheRejectionOfAnApprovedRequest(t *testing.T) {
 	short := strings.Repeat("a", 12)
 	approved, twin := short+strings.Repeat("1", 52), short+strings.Repeat("2", 52)
-	responses{"ListSigningRequests": &pb.ListSigningRequestsResponse{
+	member := responses{"ListSigningRequests": &pb.ListSigningRequestsResponse{
 		SigningRequests: []*pb.SigningRequest{{Name: "signingRequests/" + twin}},
 		Approvals: []*pb.SigningApproval{
 			{SigningRequest: "signingRequests/" + approved, ExpireTime: timestamppb.Now()},
 		},
-	}}.execute(t, "", "proposal reject "+short).want(t, cli.ExitError, approved+" or "+twin+".*admin pause")
+	}}
+
+	member.execute(t, "", "proposal reject "+short).want(t, cli.ExitError, approved+" or "+twin+".*admin pause")
 }

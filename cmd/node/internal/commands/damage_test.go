@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"errors"
 	"io/fs"
 	"maps"
 	"os"
@@ -23,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // damages turn the content of a file into that of a damaged file, or into nil for a missing one.
@@ -39,12 +39,12 @@ var damages = map[string]func([]byte) []byte{
 	},
 }
 
-// middle ignores the unused end of a database.
+// middle returns the offset of the middle of a file. It does not count the zeros in the unused end of a database.
 func middle(b []byte) int { return len(bytes.TrimRight(b, "\x00")) / 2 }
 
 // The member either runs with its pause, its limit and its revocation, or stops with the file's name and a cure, and
 // with an exit code after which systemd does not start it again.
-func TestNoDamagedFileCrashesAMemberOrLiftsABrake(t *testing.T) {
+func TestNoDamagedFileCrashesAMemberOrLiftsARestriction(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	files, phrase := usedFolder(t)
@@ -54,9 +54,12 @@ func TestNoDamagedFileCrashesAMemberOrLiftsABrake(t *testing.T) {
 				t.Parallel()
 				damaged := maps.Clone(files)
 				damaged[name] = damage(content)
-				code, log := withDaemon(t, writeFolder(t, damaged), phrase, wantBrakes)
+
+				code, log := withDaemon(t, writeFolder(t, damaged), phrase, wantRestrictions)
+
 				cure := regexp.MustCompile(`"msg":"exiting".*"hint":"[^"].*`).FindString(log)
-				if code != cli.ExitOK && (code != cli.ExitConfig || !strings.Contains(cure, filepath.Base(name))) {
+				refusesWithCure := code == cli.ExitConfig && strings.Contains(cure, filepath.Base(name))
+				if code != cli.ExitOK && !refusesWithCure {
 					t.Fatalf("exit code %d, want a refused start with the file's name and a hint:\n%s", code, log)
 				}
 				t.Log(cure)
@@ -65,40 +68,44 @@ func TestNoDamagedFileCrashesAMemberOrLiftsABrake(t *testing.T) {
 	}
 }
 
-// wantBrakes uses the API for the pause, because 'status' and 'admin pause' each wait a second for absent members.
-func wantBrakes(term terminal) {
+// wantRestrictions checks that the pause, the spending limit and the revocation of the token are in force. It uses the
+// API for the pause, because 'status' and 'admin pause' each wait a second for absent members.
+func wantRestrictions(term terminal) {
 	ctx := term.t.Context()
 	c, err := client.New(client.Target{Dir: term.dir})
-	if err != nil {
-		term.t.Fatal(err)
-	}
+	must.Do(term.t, err)
+
 	if s, err := c.GetWalletStatus(ctx, new(pb.GetWalletStatusRequest)); s.GetHold() != pb.WalletStatus_HOLD_PAUSED {
 		term.t.Errorf("the hold is %v (%v), want the pause", s.GetHold(), err)
 	}
 	if _, err := os.Stat(filepath.Join(term.dir, "paused.txt")); err != nil {
 		term.t.Errorf("the pause would not outlast the database: %v", err)
 	}
+
 	term.run("wallet limits", cli.ExitOK, `0\.12300000`)
 	if list := term.run("admin token list --json", cli.ExitOK).stdout; strings.Contains(list, "STATE_VALID") {
 		term.t.Errorf("the revoked token is valid: %s", list)
 	}
+
 	if _, err := c.Pause(ctx, new(pb.PauseRequest)); err != nil {
 		term.t.Errorf("Pause: %v", err)
 	}
 }
 
-// usedFolder returns the files of a member that has joined, used every feature and set its brakes, and the path of its
-// passphrase. The other members are stopped, so copies of the folder can run side by side.
+// usedFolder returns the files of a member that has joined, used every feature and set its restrictions, and the path
+// of its passphrase. The other members are stopped, so copies of the folder can run side by side.
 func usedFolder(t *testing.T) (files map[string][]byte, phrase string) {
 	c := newCluster(t, 2,
 		frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000)), frostfedtest.WithPool(funds.DefaultPoolTerms()))
 	name := c.Add()
 	cfg := c.Config(name)
 	term := terminal{t, cfg.Dir}
+
 	c.EnsureKey("notary")
 	term.run("sign message hello --key notary", cli.ExitOK)
 	c.MineReward(map[string]uint64{annTheMiner: 1})
 	term.until("pool miner "+annTheMiner, "^provisional +[1-9]")
+
 	term.run("admin token new thief --right read", cli.ExitOK)
 	term.run("admin token revoke thief", cli.ExitOK)
 	term.run("admin pause --reason audit", cli.ExitOK)
@@ -108,15 +115,18 @@ func usedFolder(t *testing.T) (files map[string][]byte, phrase string) {
 	}
 
 	file := config.Default("regtest")
-	file.Listen, file.Chain.URL = []string{"/ip4/127.0.0.1/tcp/0"}, chaintest.Serve(t, c.Regtest())
+	file.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
+	file.Chain.URL = chaintest.Serve(t, c.Regtest())
 	file.API.Listen = "0.0.0.0:0" // for which the member makes a certificate
 	file.Policy.DailyLimit = "0.123btc"
-	s.must(file.Write(cfg.Dir))
-	if code, log := withDaemon(t, cfg.Dir, s.phrase, wantBrakes); code != cli.ExitOK {
+	must.Do(t, file.Write(cfg.Dir))
+	if code, log := withDaemon(t, cfg.Dir, s.phrase, wantRestrictions); code != cli.ExitOK {
 		t.Fatalf("the intact member has the exit code %d:\n%s", code, log)
 	}
-	files, folder := make(map[string][]byte), os.DirFS(cfg.Dir)
-	s.must(fs.WalkDir(folder, ".", func(path string, entry fs.DirEntry, err error) error {
+
+	files = make(map[string][]byte)
+	folder := os.DirFS(cfg.Dir)
+	must.Do(t, fs.WalkDir(folder, ".", func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {
 			files[path], err = fs.ReadFile(folder, path)
 		}
@@ -125,20 +135,18 @@ func usedFolder(t *testing.T) (files map[string][]byte, phrase string) {
 	return files, s.phrase
 }
 
+// writeFolder returns a new folder with the files, except those whose content is nil.
 func writeFolder(t *testing.T, files map[string][]byte) string {
 	dir, err := os.MkdirTemp("", "") // the test's name is too long for the path of a socket
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+
 	for name, content := range files {
 		path := filepath.Join(dir, name)
-		if err = errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o700)); content != nil {
-			err = errors.Join(err, os.WriteFile(path, content, 0o600))
+		must.Do(t, os.MkdirAll(filepath.Dir(path), 0o700))
+		if content != nil {
+			must.Do(t, os.WriteFile(path, content, 0o600))
 		}
-	}
-	if err != nil {
-		t.Fatal(err)
 	}
 	return dir
 }
@@ -149,19 +157,20 @@ func withDaemon(t *testing.T, dir, phrase string, use func(terminal)) (code int,
 	cmd := exec.CommandContext(ctx, "frostfed", "run", "--dir", dir, "--passphrase-file", phrase)
 	defer func() {
 		cancel()
-		_ = cmd.Wait() // for a failed test
+		_ = cmd.Wait() // reaps the process if the test has failed before the Wait below
 	}()
 	stderr, err := cmd.StderrPipe()
-	if err := errors.Join(err, cmd.Start()); err != nil {
-		t.Fatal(err)
-	}
-	for lines := bufio.NewScanner(stderr); lines.Scan(); {
+	must.Do(t, err)
+	must.Do(t, cmd.Start())
+
+	lines := bufio.NewScanner(stderr)
+	for lines.Scan() {
 		log += lines.Text() + "\n"
 		if strings.Contains(lines.Text(), "the member runs") {
 			use(terminal{t, dir})
 			terminal{t, dir}.run("admin stop", cli.ExitOK)
 		}
 	}
-	_ = cmd.Wait() // the exit code tells
+	_ = cmd.Wait() // the caller checks the exit code
 	return cmd.ProcessState.ExitCode(), log
 }

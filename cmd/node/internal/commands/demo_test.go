@@ -12,13 +12,13 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/demo"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestDemoRefusesWrongFlagsAndAFolderInUse(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "seed"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, os.WriteFile(filepath.Join(dir, "seed"), nil, 0o600))
+
 	execute(t, "", "", "demo", "--dir", dir).want(t, cli.ExitUsage, "is not empty", "hint: give a new folder")
 	execute(t, "", "", "demo", "local", "--dir", dir).want(t, cli.ExitUsage, "holds no local federation")
 	execute(t, "", "", "demo", "pool", "--miners", "0").want(t, cli.ExitUsage, "--miners is 0")
@@ -26,6 +26,7 @@ func TestDemoRefusesWrongFlagsAndAFolderInUse(t *testing.T) {
 	execute(t, "", "", "demo", "scale", "--members", "100", "--dir", dir).want(t, cli.ExitUsage, "12 GB of memory")
 	execute(t, "", "", "demo", "--keep").want(t, cli.ExitUsage, "unknown flag")
 	execute(t, "", "", "demo", "pol").want(t, cli.ExitUsage, "did you mean 'frostfed demo pool'")
+
 	if files, err := os.ReadDir(dir); err != nil || len(files) != 1 {
 		t.Errorf("the folder holds %v (error %v), want only its old file", files, err)
 	}
@@ -40,12 +41,11 @@ func TestDemoPassesItsChecks(t *testing.T) {
 	if code := run(t.Context(), args, os.Getenv, nil, &stdout, t.Output()); code != cli.ExitOK {
 		t.Fatalf("exit code = %d, want 0\n%s", code, &stdout)
 	}
+
 	var verification []string
 	for line := range strings.Lines(stdout.String()) {
 		var event demo.Event
-		if err := json.Unmarshal([]byte(line), &event); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, json.Unmarshal([]byte(line), &event))
 		if command, ok := strings.CutPrefix(event.Text, "frostfed "); ok {
 			verification = strings.Fields(command)
 		}

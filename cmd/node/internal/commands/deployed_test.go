@@ -22,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A deployment is a founder that runs as a real process, beside a stand-in for systemd. The other founder never starts.
@@ -42,40 +43,39 @@ func deploy(t *testing.T) *deployment {
 	d := &deployment{t: t, file: config.Default("regtest")}
 	var err error
 	d.root, err = os.MkdirTemp("", "") // the path of t.TempDir is too long for a socket
-	d.check(err)
-	t.Cleanup(func() { d.check(os.RemoveAll(d.root)) })
+	must.Do(t, err)
+	t.Cleanup(func() { must.Do(t, os.RemoveAll(d.root)) })
 	d.dir = filepath.Join(d.root, "alice")
 	d.file.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
+
 	cfg := frostfed.Config{
-		Passphrase: []byte(deployedPassphrase), WorkFactor: keystore.WorkFast, Listen: d.file.Listen,
+		Passphrase: []byte(deployedPassphrase),
+		WorkFactor: keystore.WorkFast,
+		Listen:     d.file.Listen,
 	}
 	founding := frostfed.ByCards{Name: "pair", Network: "regtest"}
 	for _, name := range []string{"bob", "alice"} {
 		cfg.Dir = filepath.Join(d.root, name)
 		card, err := frostfed.Init(cfg, name)
-		d.check(err)
+		must.Do(t, err)
 		founding.Cards = append(founding.Cards, card)
 	}
-	d.check(frostfed.Found(t.Context(), cfg, founding))
-	d.check(d.file.Write(d.dir))
-	d.check(os.WriteFile(d.path("passphrase"), []byte(deployedPassphrase+"\n"), 0o600))
+	must.Do(t, frostfed.Found(t.Context(), cfg, founding))
+	must.Do(t, d.file.Write(d.dir))
+	must.Do(t, os.WriteFile(d.path("passphrase"), []byte(deployedPassphrase+"\n"), 0o600))
 
 	notify := filepath.Join(d.root, "notify")
 	d.systemd, err = net.ListenPacket("unixgram", notify)
-	d.check(err)
-	t.Cleanup(func() { d.check(d.systemd.Close()) })
+	must.Do(t, err)
+	t.Cleanup(func() { must.Do(t, d.systemd.Close()) })
 	d.env = []string{
-		"FROSTFED_DIR=" + d.dir, "FROSTFED_PASSPHRASE_FILE=" + d.path("passphrase"), "NOTIFY_SOCKET=" + notify,
-		"PATH=" + os.Getenv("PATH"), "GOCOVERDIR=" + d.root, // a program built with -cover warns without it
+		"FROSTFED_DIR=" + d.dir,
+		"FROSTFED_PASSPHRASE_FILE=" + d.path("passphrase"),
+		"NOTIFY_SOCKET=" + notify,
+		"PATH=" + os.Getenv("PATH"),
+		"GOCOVERDIR=" + d.root, // a program built with -cover warns without it
 	}
 	return d
-}
-
-func (d *deployment) check(err error) {
-	d.t.Helper()
-	if err != nil {
-		d.t.Fatal(err)
-	}
 }
 
 func (d *deployment) path(name string) string { return filepath.Join(d.dir, name) }
@@ -93,7 +93,7 @@ func (d *deployment) finish(cmd *exec.Cmd) outcome {
 	d.t.Helper()
 	out, err := cmd.CombinedOutput()
 	if !errors.As(err, new(*exec.ExitError)) {
-		d.check(err)
+		must.Do(d.t, err)
 	}
 	return outcome{args: cmd.Args[1:], code: cmd.ProcessState.ExitCode(), stdout: string(out)}
 }
@@ -101,9 +101,8 @@ func (d *deployment) finish(cmd *exec.Cmd) outcome {
 // unitCommand returns a command of the unit file, with this deployment's paths.
 func (d *deployment) unitCommand(key string) *exec.Cmd {
 	d.t.Helper()
-	unit, err := os.ReadFile("../../../../deploy/frostfed.service")
-	d.check(err)
-	_, rest, found := strings.Cut(string(unit), "\n"+key+"=/usr/bin/frostfed ")
+	unit := readDeployed(d.t, "deploy/frostfed.service")
+	_, rest, found := strings.Cut(unit, "\n"+key+"=/usr/bin/frostfed ")
 	if !found {
 		d.t.Fatalf("the unit file has no %s", key)
 	}
@@ -120,8 +119,9 @@ func (d *deployment) start(cmd *exec.Cmd) *kit.Process {
 // awaitState waits until systemd is notified of a state.
 func (d *deployment) awaitState(state string) {
 	d.t.Helper()
-	d.check(d.systemd.SetReadDeadline(time.Now().Add(kit.Patience)))
-	for message := make([]byte, 256); ; {
+	must.Do(d.t, d.systemd.SetReadDeadline(time.Now().Add(kit.Patience)))
+	message := make([]byte, 256)
+	for {
 		n, _, err := d.systemd.ReadFrom(message)
 		if err != nil {
 			d.t.Fatalf("systemd did not get %s: %v\n%s", state, err, kit.Tail(filepath.Join(d.root, "log"), 20))
@@ -153,10 +153,11 @@ func (d *deployment) stop(p *kit.Process) {
 // startWithoutPassphrase returns a daemon that waits for its passphrase, and the pipe from which it reads.
 func (d *deployment) startWithoutPassphrase() (*kit.Process, *os.File) {
 	d.t.Helper()
-	d.check(syscall.Mkfifo(d.path("pipe"), 0o600))
+	must.Do(d.t, syscall.Mkfifo(d.path("pipe"), 0o600))
 	cmd := d.command("frostfed", "run", "--passphrase-file", d.path("pipe"))
 	cmd.Env = append(cmd.Env, "FROSTFED_LOG_LEVEL=debug")
 	p := d.start(cmd)
+
 	var pipe *os.File
 	kit.Eventually(d.t, "the daemon opens the pipe", func(context.Context) (err error) {
 		pipe, err = os.OpenFile(d.path("pipe"), os.O_WRONLY|syscall.O_NONBLOCK, 0)
@@ -173,28 +174,33 @@ func TestSignalsOfSystemdReloadAndStopTheMember(t *testing.T) {
 
 	// The daemon has read its configuration, and is not ready yet.
 	d.file.Policy.SpendLimit = "1btc"
-	d.check(d.file.Write(d.dir))
-	d.check(p.Cmd.Process.Signal(syscall.SIGHUP))
+	must.Do(t, d.file.Write(d.dir))
+	must.Do(t, p.Cmd.Process.Signal(syscall.SIGHUP))
 	_, err := pipe.WriteString(deployedPassphrase + "\n")
-	d.check(errors.Join(err, pipe.Close()))
+	must.Do(t, err)
+	must.Do(t, pipe.Close())
 	d.awaitState("READY=1")
 	d.awaitLog(`"msg":"configuration reloaded","applied":["policy.spend_limit"]`)
 	d.awaitState("WATCHDOG=1")
 
 	d.file.Policy.FeeMax = 0
-	d.check(d.file.Write(d.dir))
-	d.check(p.Cmd.Process.Signal(syscall.SIGHUP))
+	must.Do(t, d.file.Write(d.dir))
+	must.Do(t, p.Cmd.Process.Signal(syscall.SIGHUP))
 	d.awaitLog("policy.fee_max: 0")
 
-	d.check(p.Cmd.Process.Signal(syscall.SIGTERM))
+	must.Do(t, p.Cmd.Process.Signal(syscall.SIGTERM))
 	d.awaitState("STOPPING=1")
 	<-p.Done
 	d.stop(p)
+
 	log, err := os.ReadFile(p.Log)
-	d.check(err)
+	must.Do(t, err)
 	for line := range strings.Lines(string(log)) {
-		if !json.Valid([]byte(line)) || strings.Contains(line, deployedPassphrase) {
-			t.Errorf("the log at level debug has the line %q, want JSON without the passphrase", line)
+		if !json.Valid([]byte(line)) {
+			t.Errorf("the log has the line %q, want JSON", line)
+		}
+		if strings.Contains(line, deployedPassphrase) {
+			t.Errorf("the log at level debug has the line %q, want no passphrase", line)
 		}
 	}
 }
@@ -204,7 +210,21 @@ func TestSIGTERMDuringTheStartIsACleanStop(t *testing.T) {
 	d := deploy(t)
 	p, pipe := d.startWithoutPassphrase()
 	d.stop(p)
-	d.check(pipe.Close())
+	must.Do(t, pipe.Close())
+}
+
+// fullPipe returns a pipe whose buffer is full, so that the next write blocks.
+func fullPipe(t *testing.T) (reader, writer *os.File) {
+	t.Helper()
+	var pipe [2]int
+	must.Do(t, syscall.Pipe2(pipe[:], syscall.O_CLOEXEC|syscall.O_NONBLOCK))
+	for {
+		if _, err := syscall.Write(pipe[1], make([]byte, 4096)); err != nil {
+			break // The buffer is full.
+		}
+	}
+	must.Do(t, syscall.SetNonblock(pipe[1], false))
+	return os.NewFile(uintptr(pipe[0]), "reader"), os.NewFile(uintptr(pipe[1]), "writer")
 }
 
 func TestBrokenLogCollectorNeitherKillsNorStallsADaemon(t *testing.T) {
@@ -213,29 +233,26 @@ func TestBrokenLogCollectorNeitherKillsNorStallsADaemon(t *testing.T) {
 		for _, state := range []string{"closed", "blocked"} {
 			t.Run(args[0]+" with "+state+" output", func(t *testing.T) {
 				d := deploy(t)
-				var pipe [2]int
-				d.check(syscall.Pipe2(pipe[:], syscall.O_CLOEXEC|syscall.O_NONBLOCK))
-				for err := error(nil); err == nil; { // until the pipe is full
-					_, err = syscall.Write(pipe[1], make([]byte, 4096))
-				}
-				d.check(syscall.SetNonblock(pipe[1], false))
-				reader, writer := os.NewFile(uintptr(pipe[0]), "reader"), os.NewFile(uintptr(pipe[1]), "writer")
+				reader, writer := fullPipe(t)
 				if state == "closed" {
-					d.check(reader.Close())
+					must.Do(t, reader.Close())
 				}
+
 				p := kit.Start(t, d.path("unused"), d.command("frostfed", args...), func(cmd *exec.Cmd) error {
 					cmd.Stdout, cmd.Stderr = writer, writer
 					return errors.Join(cmd.Start(), writer.Close())
 				})
 				d.awaitState("READY=1")
-				d.check(p.Cmd.Process.Signal(syscall.SIGHUP))
+
+				must.Do(t, p.Cmd.Process.Signal(syscall.SIGHUP))
 				if args[0] == "run" {
 					d.finish(d.unitCommand("ExecReload")).want(t, cli.ExitOK) // the daemon logs this
 				}
-				d.check(p.Cmd.Process.Signal(syscall.SIGTERM))
+
+				must.Do(t, p.Cmd.Process.Signal(syscall.SIGTERM))
 				d.awaitState("STOPPING=1")
 				if state == "blocked" {
-					d.check(reader.Close())
+					must.Do(t, reader.Close())
 				}
 				<-p.Done
 				d.stop(p)
@@ -249,11 +266,12 @@ func TestUnitRestartsAfterACrashButNotWhenAPersonMustAct(t *testing.T) {
 	d := deploy(t)
 	p := d.start(d.unitCommand("ExecStart"))
 	d.awaitState("READY=1")
+
 	p.Kill(t) // leaves the sockets and the database as they are
 	p = d.start(d.unitCommand("ExecStart"))
 	d.awaitState("READY=1")
 
-	d.check(os.Remove(d.path("api.sock")))
+	must.Do(t, os.Remove(d.path("api.sock")))
 	kit.Eventually(t, "the daemon restores its socket", func(context.Context) error {
 		if reload := d.finish(d.unitCommand("ExecReload")); reload.code != cli.ExitOK {
 			return errors.New(reload.stdout)
@@ -263,9 +281,10 @@ func TestUnitRestartsAfterACrashButNotWhenAPersonMustAct(t *testing.T) {
 	d.stop(p)
 
 	// The unit lists these exit codes under RestartPreventExitStatus.
-	d.check(os.RemoveAll(d.path("state")))
+	must.Do(t, os.RemoveAll(d.path("state")))
 	d.finish(d.unitCommand("ExecStart")).want(t, cli.ExitConfig, "database is missing", "--restored")
-	d.check(errors.Join(os.Remove(d.path("started.txt")), os.Remove(d.path("charter.toml"))))
+	must.Do(t, os.Remove(d.path("started.txt")))
+	must.Do(t, os.Remove(d.path("charter.toml")))
 	d.finish(d.unitCommand("ExecStart")).want(t, cli.ExitNotReady, "frostfed found")
 }
 
@@ -324,8 +343,8 @@ func TestMemberRunsAsProcess1OfAKubernetesPod(t *testing.T) {
 	swap := d.command("sh", "-ec", `cp -a ..1 ..2; sed -i '/^policy.spend_limit/s/""/"1btc"/' ..2/config.toml
 		ln -s ..2 ..next; mv -T ..next ..data; rm -r ..1`)
 	swap.Dir = filepath.Join(d.root, "mounted")
-	d.check(swap.Run())
-	d.check(p.Cmd.Process.Signal(syscall.SIGHUP))
+	must.Do(t, swap.Run())
+	must.Do(t, p.Cmd.Process.Signal(syscall.SIGHUP))
 	d.awaitLog(`"applied":["policy.spend_limit"]`)
 	d.stop(p)
 }
@@ -341,8 +360,10 @@ func TestMemoryLimitOfTheContainerIsRespected(t *testing.T) {
 			echo "1 0 0:1 / $PWD/cgroup rw - cgroup2 cgroup2 rw" >/proc/self/mountinfo
 			exec frostfed %s`, mib<<20, args))
 	}
+
 	d.finish(within(256, "init --dir carol --name carol --network regtest")).
 		want(t, cli.ExitError, "takes 288 MiB of memory, and the limit is 256 MiB")
+
 	p := d.start(within(200, "run"))
 	d.awaitState("READY=1")
 	d.awaitLog(`"soft_limit_mib":180`)

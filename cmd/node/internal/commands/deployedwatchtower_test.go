@@ -16,15 +16,15 @@ import (
 	"github.com/frostfed/frostfed/bitcoin"
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
+// readDeployed returns the text of a file, given its path from the root of the repository.
 func readDeployed(t *testing.T, name string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("../../../..", name))
-	if err != nil {
-		t.Fatal(err)
-	}
+	text, err := os.ReadFile(filepath.Join(repoRoot, name))
+	must.Do(t, err)
 	return string(text)
 }
 
@@ -37,40 +37,50 @@ func TestWatchtowersUnitKeepsItsWillsAcrossACrashWhenNoMirrorIsLeft(t *testing.T
 	defer member.Close()
 
 	d := &deployment{t: t, root: t.TempDir()}
-	notify, listen := "@"+f.ID.String()[:8]+kit.FreeAddress(t), kit.FreeAddress(t)
+	notify := "@" + f.ID.String()[:8] + kit.FreeAddress(t)
+	listen := kit.FreeAddress(t)
 	var err error
 	d.systemd, err = net.ListenPacket("unixgram", notify)
-	d.check(err)
+	must.Do(t, err)
 	defer d.systemd.Close()
 	d.env = []string{"NOTIFY_SOCKET=" + notify, "GOCOVERDIR=" + d.root}
-	d.check(os.WriteFile(filepath.Join(d.root, "password"), []byte("secret\n"), 0o600))
+	must.Do(t, os.WriteFile(filepath.Join(d.root, "password"), []byte("secret\n"), 0o600))
 
-	unit, guide := readDeployed(t, "deploy/frostfed-watchtower.service"), readDeployed(t, "docs/run/pools.md")
+	unit := readDeployed(t, "deploy/frostfed-watchtower.service")
+	guide := readDeployed(t, "docs/run/pools.md")
 	command := regexp.MustCompile(`(?m)^ExecStart=/usr/bin/frostfed (.*)$`).FindStringSubmatch(unit)
 	flags := regexp.MustCompile(`FLAGS="([^"]*)"`).FindStringSubmatch(guide)
 	if command == nil || flags == nil {
 		t.Fatalf("the unit's command is %q and the guide's flags are %q, want both", command, flags)
 	}
-	args := strings.Fields(strings.NewReplacer(
-		"/var/lib/frostfed-watchtower", filepath.Join(d.root, "state"), "%d", d.root,
-		"ID", f.ID.String(), "ADDRESS", f.Key.Address(), "https://alice.example", member.URL,
-		"https://watchtower.example", "http://127.0.0.1:1", "127.0.0.1:9483", listen,
-	).Replace(strings.Replace(command[1], "$FLAGS", flags[1], 1)))
+
+	localize := strings.NewReplacer(
+		"/var/lib/frostfed-watchtower", filepath.Join(d.root, "state"),
+		"%d", d.root,
+		"ID", f.ID.String(),
+		"ADDRESS", f.Key.Address(),
+		"https://alice.example", member.URL,
+		"https://watchtower.example", "http://127.0.0.1:1",
+		"127.0.0.1:9483", listen,
+	)
+	line := strings.Replace(command[1], "$FLAGS", flags[1], 1)
+	args := strings.Fields(localize.Replace(line))
 	args = append(args, "--network", "regtest", "--chain-url", "http://127.0.0.1:1")
 	start := func() *kit.Process {
 		p := d.start(d.command("frostfed", args...))
 		d.awaitState("READY=1")
-		awaitPool(t, "", `^without a will +0.00000000 BTC`,
+		awaitSuccess(t, "", `^without a will +0.00000000 BTC`,
 			"verify", "balance", annTheMiner, "--mirror", "http://"+listen, "--federation", f.ID.String())
 		return p
 	}
 
 	p := start()
 	d.awaitLog("its Bitcoin node is not ready")
+
 	p.Kill(t)
 	member.Close()
 	p = start()
-	d.check(p.Cmd.Process.Signal(syscall.SIGHUP))
+	must.Do(t, p.Cmd.Process.Signal(syscall.SIGHUP))
 	d.awaitLog("no mirror delivers the newest files")
 	d.stop(p)
 }
@@ -81,6 +91,7 @@ func TestWatchtowersUnitIsPackagedAndAsConfinedAsTheMembers(t *testing.T) {
 	if len(want) < 20 {
 		t.Fatalf("found only these settings in the member's unit: %q", want)
 	}
+
 	lines := strings.Split(readDeployed(t, "deploy/frostfed-watchtower.service"), "\n")
 	for _, setting := range want {
 		// A watchtower does not list the addresses of its machine.
@@ -89,6 +100,7 @@ func TestWatchtowersUnitIsPackagedAndAsConfinedAsTheMembers(t *testing.T) {
 			t.Errorf("the watchtower's unit lacks %s", setting)
 		}
 	}
+
 	packaged := readDeployed(t, "deploy/nfpm.yaml")
 	if !strings.Contains(packaged, "dst: /usr/lib/systemd/system/frostfed-watchtower.service") {
 		t.Error("the Debian package lacks the watchtower's unit")

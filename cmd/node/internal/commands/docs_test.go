@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -16,26 +17,24 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 var update = flag.Bool("update", false, "write docs/run/commands.md instead of comparing it")
 
-const reference = "../../../../docs/run/commands.md"
+const reference = repoRoot + "/docs/run/commands.md"
 
 // TestReference compares docs/run/commands.md with the commands.
 func TestReference(t *testing.T) {
 	want := renderReference()
 	if *update {
-		if err := os.WriteFile(reference, want, 0o644); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, os.WriteFile(reference, want, 0o644))
 	}
 	got, err := os.ReadFile(reference)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	if !bytes.Equal(got, want) {
-		t.Errorf("docs/run/commands.md differs from the help; run: go test ./cmd/node/internal/commands -run TestReference -update")
+		t.Error("docs/run/commands.md differs from the help; " +
+			"run: go test ./cmd/node/internal/commands -run TestReference -update")
 	}
 }
 
@@ -75,84 +74,105 @@ names are in lowerCamelCase, amounts are in satoshi, 64-bit numbers are strings,
 |---|---|
 `
 
-// named matches the commands in docs, in hints of the program and its page, and in the unit files. founded matches the
-// command with which the compose file founds its federation.
 var (
-	named = regexp.MustCompile("(?m)`frostfed ([^`|<>#;&\\n]+)[^`\\n]*`|" +
+	// namedCommand matches the commands in docs, in hints of the program and its page, and in the unit files.
+	namedCommand = regexp.MustCompile("(?m)`frostfed ([^`|<>#;&\\n]+)[^`\\n]*`|" +
 		`REASON_\w+: +"frostfed ([^"]+)"|` +
 		"(?:'|^ExecStart=/usr/bin/|^ExecReload=/usr/bin/|^ *[a-z,]*\\$ (?:sudo )?(?:\\./)?|^  )" +
 		"frostfed ([^`'|<>#;&\\n]+)")
-	founded = regexp.MustCompile(`(?m)^    command: >-\n((?:      .*\n)+)`)
+
+	// composeCommand matches the command with which the compose file creates its federation.
+	composeCommand = regexp.MustCompile(`(?m)^    command: >-\n((?:      .*\n)+)`)
 )
 
 // TestNamedCommands checks that the program has the commands and flags that docs, hints and packages name.
 func TestNamedCommands(t *testing.T) {
-	root := rootCmd(&cli.App{Env: func(string) string { return "" }})
+	root := rootCmd(&cli.App{Env: noEnv})
 	root.InitDefaultCompletionCmd()
 	root.InitDefaultHelpCmd()
-	fits := func(line string) error {
-		c, args, err := root.Find(strings.Fields(line))
-		if err != nil {
-			return err
-		}
-		if len(args) > 0 && c.Use == c.Name() && args[0][0] >= 'a' { // else it is a flag, or a placeholder
-			return fmt.Errorf("%s has no command %s", c.CommandPath(), args[0])
-		}
-		err = c.ParseFlags(args)
-		if errors.Is(err, pflag.ErrHelp) ||
-			(err != nil && (strings.HasPrefix(err.Error(), "invalid argument") ||
-				strings.HasPrefix(err.Error(), "flag needs an argument"))) {
-			return nil // the text has a placeholder, or names the flag alone
-		}
-		return err
-	}
 	for _, bad := range []string{"nothing", "pool nothing", "admin config nothing", "status --nothing"} {
-		if fits(bad) == nil {
+		if checkCommandLine(root, bad) == nil {
 			t.Errorf("frostfed %s is accepted, want an error", bad)
 		}
 	}
+
+	extensions := []string{".go", ".js", ".md", ".service", ".yaml", ".yml", ".proto"}
 	count := 0
-	if err := filepath.WalkDir("../../../..", func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(repoRoot, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		if d.IsDir() && strings.HasPrefix(d.Name(), ".") && path != "../../../.." {
+		if d.IsDir() && strings.HasPrefix(d.Name(), ".") && path != repoRoot {
 			return fs.SkipDir
 		}
-		switch filepath.Ext(path) {
-		case ".go", ".js", ".md", ".service", ".yaml", ".yml", ".proto":
-		default:
+		if !slices.Contains(extensions, filepath.Ext(path)) || strings.HasSuffix(path, "_test.go") {
 			return nil
 		}
-		text, err := os.ReadFile(path)
-		if err != nil || strings.HasSuffix(path, "_test.go") {
-			return err
-		}
-		whole := strings.ReplaceAll(string(text), "\\\n", " ")
-		var lines [][]string
-		for line := range strings.Lines(whole) {
-			if strings.Contains(line, "frostfed ") { // much faster than the expression
-				lines = append(lines, named.FindAllStringSubmatch(line, -1)...)
-			}
-		}
-		if filepath.Base(path) == "compose.yaml" {
-			lines = founded.FindAllStringSubmatch(whole, -1)
-			if len(lines) != 1 {
-				t.Errorf("%s has %d commands of several lines, want 1", path, len(lines))
-			}
-		}
-		for _, line := range lines {
+
+		for _, command := range commandsNamedIn(t, path) {
 			count++
-			command := strings.Join(line[1:], "")
-			if err := fits(command); err != nil {
+			if err := checkCommandLine(root, command); err != nil {
 				t.Errorf("%s: frostfed %s: %v", path, command, err)
 			}
 		}
 		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	})
+	must.Do(t, err)
+
 	if count < 100 {
 		t.Errorf("found %d commands, want at least 100", count)
 	}
+}
+
+// commandsNamedIn returns the command lines that a file names, without the word frostfed.
+func commandsNamedIn(t *testing.T, path string) []string {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	must.Do(t, err)
+	text := strings.ReplaceAll(string(content), "\\\n", " ") // joins continued lines
+
+	var matches [][]string
+	if filepath.Base(path) == "compose.yaml" {
+		matches = composeCommand.FindAllStringSubmatch(text, -1)
+		if len(matches) != 1 {
+			t.Errorf("%s has %d commands of several lines, want 1", path, len(matches))
+		}
+	} else {
+		for line := range strings.Lines(text) {
+			if strings.Contains(line, "frostfed ") { // much faster than the expression
+				matches = append(matches, namedCommand.FindAllStringSubmatch(line, -1)...)
+			}
+		}
+	}
+
+	var commands []string
+	for _, match := range matches {
+		commands = append(commands, strings.Join(match[1:], "")) // only one group of a match holds text
+	}
+	return commands
+}
+
+// checkCommandLine returns an error if a line names a command or a flag that does not exist.
+func checkCommandLine(root *cobra.Command, line string) error {
+	c, args, err := root.Find(strings.Fields(line))
+	if err != nil {
+		return err
+	}
+
+	takesArguments := c.Use != c.Name()
+	hasWordLeft := len(args) > 0 && args[0][0] >= 'a' // neither a flag nor a placeholder in capitals
+	if hasWordLeft && !takesArguments {
+		return fmt.Errorf("%s has no command %s", c.CommandPath(), args[0])
+	}
+
+	err = c.ParseFlags(args)
+	if err == nil || errors.Is(err, pflag.ErrHelp) {
+		return nil
+	}
+	hasPlaceholder := strings.HasPrefix(err.Error(), "invalid argument")
+	namesFlagAlone := strings.HasPrefix(err.Error(), "flag needs an argument")
+	if hasPlaceholder || namesFlagAlone {
+		return nil
+	}
+	return err
 }

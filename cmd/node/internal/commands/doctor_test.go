@@ -20,25 +20,23 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	execute(t, t.TempDir(), "", "doctor").want(t, cli.ExitError, "there is no member in", "hint: .*frostfed init")
 
 	c := newCluster(t, 2, frostfedtest.WithBitcoin())
 	dir := c.Config("member1").Dir
 	file := config.Default("regtest")
-	file.Listen, file.Chain.URL = []string{"/ip4/127.0.0.1/tcp/0"}, chaintest.Serve(t, c.Regtest())
+	file.Listen = []string{"/ip4/127.0.0.1/tcp/0"}
+	file.Chain.URL = chaintest.Serve(t, c.Regtest())
 	file.RecoveryCopy = c.Config("member1").RecoveryCopy
-	check(file.Write(dir))
+	must.Do(t, file.Write(dir))
+
+	// doctor runs the command, and checks that a next step follows each warning and each problem.
 	doctor := func(args ...string) outcome {
 		t.Helper()
 		o := execute(t, dir, "", append([]string{"doctor"}, args...)...)
@@ -51,6 +49,7 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 		}
 		return o
 	}
+
 	// The members need a moment to notice a change, and a loaded machine can cause further findings for a while.
 	await := func(code int, timeout string, patterns ...string) {
 		t.Helper()
@@ -63,6 +62,7 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 			return nil
 		})
 	}
+
 	await(cli.ExitOK, "15s", "^ok +member member2: ", "^ok +bitcoin node: ", "^ok +clock: ",
 		"^ok +limits: ", "^warning +health: the failure of any member halts",
 		"^warning +backup: none", "^ok +fee estimate: ", " pinning: ")
@@ -88,25 +88,28 @@ func TestDoctorNamesEachProblemWithItsNextStep(t *testing.T) {
 	t.Log("without the daemon, doctor dials the members and reads the database")
 	c.Stop("member1")
 	file.Seeds = c.Start("member2").Addrs()
-	check(file.Write(dir))
+	must.Do(t, file.Write(dir))
 	await(cli.ExitOK, "15s", "^warning +daemon: it is not running",
 		"^ok +backup: one was made on 2", "^ok +database: all", "^ok +member member2: it answers")
 
+	t.Log("seven problems are all reported at once")
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	check(err)
+	must.Do(t, err)
 	defer taken.Close()
-	file.API.Metrics, file.Chain.URL = taken.Addr().String(), "http://127.0.0.1:1"
+	file.API.Metrics = taken.Addr().String()
+	file.Chain.URL = "http://127.0.0.1:1"
 	file.Policy.External = []string{"/nonexistent/validator"}
-	check(file.Write(dir))
-	check(os.Chmod(filepath.Join(dir, "charter.toml"), 0o666))
-	check(os.Chmod(filepath.Join(dir, "keys", "seed.age"), 0o644))
-	check(os.WriteFile(filepath.Join(dir, "api.key"), nil, 0o600))
-	check(os.Chmod(filepath.Join(dir, "api.key"), 0o644))
-	check(os.RemoveAll(filepath.Join(dir, "state")))
+	must.Do(t, file.Write(dir))
+	must.Do(t, os.Chmod(filepath.Join(dir, "charter.toml"), 0o666))
+	must.Do(t, os.Chmod(filepath.Join(dir, "keys", "seed.age"), 0o644))
+	must.Do(t, os.WriteFile(filepath.Join(dir, "api.key"), nil, 0o600))
+	must.Do(t, os.Chmod(filepath.Join(dir, "api.key"), 0o644))
+	must.Do(t, os.RemoveAll(filepath.Join(dir, "state")))
 	await(cli.ExitError, "15s", "^problem +listen: metrics", "^problem +bitcoin node: ", "^problem +validator: ",
 		"^problem +files: .*charter.toml", "^problem +files: .*api.key", "^problem +secret seed: ",
 		"^problem +database: .*missing", "there are 7 problems")
 
-	check(os.WriteFile(config.Path(dir), fmt.Appendf(nil, "lam = true\n%s", file.Text()), 0o600))
+	t.Log("without valid settings, the Bitcoin node is not checked")
+	must.Do(t, os.WriteFile(config.Path(dir), fmt.Appendf(nil, "lam = true\n%s", file.Text()), 0o600))
 	doctor().want(t, cli.ExitError, `^problem +config: .*unknown key "lam"`, "^skipped +bitcoin node: ")
 }

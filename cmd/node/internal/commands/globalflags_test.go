@@ -29,21 +29,32 @@ func TestEveryCommandObeysOrRefusesTheAPIFlag(t *testing.T) {
 
 func TestGlobalFlagsAreNeverIgnored(t *testing.T) {
 	term := terminal{t, t.TempDir()}
-	for _, line := range []string{
-		"doctor --api x", "admin card --token-file x", "backup create file --api x", "version --dir x",
-		"status --api x --dir y", "status --api http://127.0.0.1:1 --api-cert x", "run --json --log-format text",
-		"admin config --default signet --dir x", "admin charter file --dir x",
-		"join --restored --public-network", "found --charter file --seed x",
+	lines := []string{
+		"doctor --api x",
+		"admin card --token-file x",
+		"backup create file --api x",
+		"version --dir x",
+		"status --api x --dir y",
+		"status --api http://127.0.0.1:1 --api-cert x",
+		"run --json --log-format text",
+		"admin config --default signet --dir x",
+		"admin charter file --dir x",
+		"join --restored --public-network",
+		"found --charter file --seed x",
 		"payout add file --dry-run --network regtest --api x",
-		"verify evidence file --charter c --dir x", "verify federation folder --charter c --chain-url u --dir x",
+		"verify evidence file --charter c --dir x",
+		"verify federation folder --charter c --chain-url u --dir x",
 		"verify balance miner --mirror m --federation f --dir x",
 		"pool watchtower folder --mirror m --federation f --chain-url u --dir x",
-	} {
+	}
+	for _, line := range lines {
 		term.run(line, cli.ExitUsage, "has no effect")
 	}
+
 	term.run("status --api http://127.0.0.1:1 --api-cert x", cli.ExitUsage, "give --api https://")
 	term.run("pool watchtower folder --once --mirror m --dir x --federation "+strings.Repeat("ab", 32),
 		cli.ExitUsage, "names no Bitcoin node on mainnet")
+
 	for _, flag := range []string{"--dir", "--api", "--token-file", "--api-cert"} {
 		term.run("admin stop "+flag+"=", cli.ExitUsage, flag+" is empty")
 	}

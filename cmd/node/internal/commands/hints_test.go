@@ -13,6 +13,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // Each subtest makes a mistake, and then does what the hint says. testdata/hints.txt has those that need a daemon.
@@ -79,9 +80,7 @@ func TestOperatorsOwnCertificateIsNotToBeMadeAnew(t *testing.T) {
 	defer member.Close()
 	file := filepath.Join(t.TempDir(), "own.crt")
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: member.Certificate().Raw})
-	if err := os.WriteFile(file, certificate, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, os.WriteFile(file, certificate, 0o600))
 	call := func(url string) outcome {
 		return execute(t, "", "", "admin", "token", "list", "--api", url, "--api-cert", file)
 	}

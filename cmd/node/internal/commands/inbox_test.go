@@ -17,26 +17,24 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestOperatorsReadAndAnswerRequestsToSign checks rules G17, G18 and G20.
+// TestOperatorsReadAndAnswerRequestsToSign lets operators without a validator approve, reject and pause.
+// It checks rules G17, G18 and G20.
 func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 2, frostfedtest.WithValidator(nil))
 	c.EnsureKey("bridge")
 	all := terminalsOf(t, c)
 	alice, bob := all[0], all[1]
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	stream, err := c.Server("member2").Client().StreamSigningRequests(t.Context(), new(pb.StreamSigningRequestsRequest))
-	check(err)
-	open := func(command string) (id string) {
+	must.Do(t, err)
+
+	// open lets Alice ask for a signature, and returns the request's ID once Bob's member has announced it.
+	open := func(command string) string {
 		t.Helper()
-		id = alice.capture(alice.run(command+" --no-wait", cli.ExitOK).stdout, `^request +(\w+)`)
+		id := alice.capture(alice.run(command+" --no-wait", cli.ExitOK).stdout, `^request +(\w+)`)
 		if !stream.Receive() || cli.IDOf(stream.Msg().Name) != id || stream.Msg().Decoded == nil {
 			t.Fatalf("the stream has {%v}, %v; want the decoded request %s", stream.Msg(), stream.Err(), id)
 		}
@@ -46,23 +44,24 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	// Both outputs claim to be the key's own, but only the second is.
 	address := alice.capture(alice.run("key show bridge --addresses 4", cli.ExitOK).stdout, `^address 3 +(\w+)`)
 	own, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
-	check(err)
+	must.Do(t, err)
 	outputs := []*wire.TxOut{wire.NewTxOut(500, []byte{txscript.OP_TRUE}), wire.NewTxOut(400, own)}
 	packet, err := psbt.New([]*wire.OutPoint{{Hash: [32]byte{1}}}, outputs, 2, 0, []uint32{0})
-	check(err)
+	must.Do(t, err)
 	packet.Inputs[0].WitnessUtxo = wire.NewTxOut(1000, own)
 	claim := []*psbt.TaprootBip32Derivation{{XOnlyPubKey: own[2:], Bip32Path: []uint32{0, 3}}}
 	packet.Outputs[0].TaprootBip32Derivation, packet.Outputs[1].TaprootBip32Derivation = claim, claim
 	signPacket := func() string {
 		text, err := packet.B64Encode()
-		check(err)
+		must.Do(t, err)
 		return "sign psbt --key bridge --expires 2h " + alice.file(text)
 	}
 
+	// Alice asks for a signature of the PSBT, and Bob is told that it waits for him.
 	pay := signPacket() + " --request-id pay --context \x1b[2J"
 	events, err := c.Server("member2").Client().StreamEvents(t.Context(),
 		&pb.StreamEventsRequest{Filter: "type = TYPE_SIGNING_REQUEST_WAITING"})
-	check(err)
+	must.Do(t, err)
 	events.Receive() // TYPE_STARTED
 	id := open(pay)
 	if !events.Receive() || cli.IDOf(events.Msg().Resource) != id {
@@ -71,6 +70,8 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	alice.run("status --timeout 1m", cli.ExitOK, "request to sign waits for .*member2")
 	bob.run("proposal list", cli.ExitOK, "^"+id[:12]+" +bridge +member1 .* a transaction")
 	bob.run("status --timeout 1m", cli.ExitOK, "Requests to sign that wait for you")
+
+	// The review shows what he would sign. An approval needs his confirmation, or --yes with the whole ID.
 	bob.run("proposal show "+id[:12], cli.ExitOK, "^input 0 +0.00001000 BTC .* key m/0/3, SIGHASH_DEFAULT$",
 		"^output 0 +0.00000500 BTC to the script 51$", "^output 1 .*"+address+", this key's own address m/0/3$",
 		"^all outputs +2, with 0.00000500 BTC",
@@ -78,12 +79,16 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	alice.run("sign show "+id, cli.ExitOK, "ask member1.* run 'frostfed proposal approve "+id[:12])
 	bob.run("proposal approve "+id[:12], cli.ExitError, "not confirmed")
 	bob.run("proposal approve --yes "+id[:12], cli.ExitUsage, "whole ID")
+
+	// Revoking a token voids the approval that was given with it.
 	asShop := " --token-file " + bob.file(bob.run("admin token new shop --right approve", cli.ExitOK).stdout)
 	bob.run("proposal approve --yes "+id+asShop, cli.ExitOK)
 	bob.run("admin token revoke shop", cli.ExitOK)
 	if !stream.Receive() || cli.IDOf(stream.Msg().Name) != id {
 		t.Fatalf("after the revocation the stream has {%v}, %v; want the request again", stream.Msg(), stream.Err())
 	}
+
+	// A pause voids his approval too.
 	bob.run("proposal approve --yes "+id, cli.ExitOK)
 	bob.run("admin pause", cli.ExitOK, "Too few members remain", `are void\.$`)
 	bob.run("proposal approve --yes "+id, cli.ExitError, "^stop +in force", "is paused")
@@ -91,12 +96,15 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	if !stream.Receive() || cli.IDOf(stream.Msg().Name) != id {
 		t.Fatalf("after the pause the stream has {%v}, %v; want the request %s again", stream.Msg(), stream.Err(), id)
 	}
+
+	// Once both have approved, the PSBT is signed, and a rejection comes too late.
 	bob.run("proposal approve --yes "+id, cli.ExitOK)
 	alice.run("proposal approve --yes "+id, cli.ExitOK)
 	alice.run(pay, cli.ExitOK, "^cHNi")
 	alice.run("proposal reject "+id, cli.ExitOK, "too late")
 	bob.run("sign list", cli.ExitOK, "APPROVED$", "^"+id[:12]+" +bridge +member1 ") // from the record (G19)
 
+	// For a key that signs once, the list and the review show the reference.
 	c.EnsureKey("orders", frostfed.WithOnce())
 	order := "sign message paid --key orders --reference 7/order"
 	id = open(order + " --request-id order")
@@ -105,10 +113,11 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	alice.run(order+" --request-id order", cli.ExitOK, "^smp")
 	bob.run(order, cli.ExitOK, "^smp") // nobody is asked again (G16)
 
+	// The review warns of an input that belongs to another key.
 	packet.UnsignedTx.AddTxIn(&wire.TxIn{PreviousOutPoint: wire.OutPoint{Hash: [32]byte{2}}})
 	address = alice.capture(alice.run("key show orders --addresses 1", cli.ExitOK).stdout, `^address 0 +(\w+)`)
 	own, err = bitcoin.ParseAddress(bitcoin.Regtest, address)
-	check(err)
+	must.Do(t, err)
 	packet.Inputs = append(packet.Inputs, psbt.PInput{WitnessUtxo: wire.NewTxOut(1000, own)})
 	id = open(signPacket() + " --key orders --reference 8")
 	bob.run("proposal show "+id, cli.ExitOK, "WARNING: An input stays unsigned")
@@ -117,16 +126,20 @@ func TestOperatorsReadAndAnswerRequestsToSign(t *testing.T) {
 	hash := "sign message --key bridge --hash " + strings.Repeat("ab", 32)
 	id = open(hash)
 	bob.run("proposal show "+id, cli.ExitOK, "WARNING: This is a raw hash")
-	record := filepath.Join(bob.dir, "approvals.jsonl") // No damaged file may disable a brake.
-	check(os.Remove(record))
-	check(os.Symlink(record, record))
+
+	// Bob can reject the request even if his record of approvals cannot be opened.
+	record := filepath.Join(bob.dir, "approvals.jsonl")
+	must.Do(t, os.Remove(record))
+	must.Do(t, os.Symlink(record, record))
 	bob.run("proposal reject "+id[:12], cli.ExitOK, "in force")
-	check(os.Remove(record))
+	must.Do(t, os.Remove(record))
 	_, err = c.Server("member1").Client().WaitSigningRequest(t.Context(),
 		&pb.WaitSigningRequestRequest{Name: stream.Msg().Name})
-	check(err)
+	must.Do(t, err)
 	alice.run("sign show "+id, cli.ExitOK, "^state +refused", "^member2 +refuse +the operator has refused",
 		"^signs +.no longer stored")
+
+	// The rejection also bars equal requests, until he overrides it.
 	alice.run(hash, cli.ExitRefused)
 	bob.run(hash, cli.ExitError, "has refused the request, or an equal one: "+id, "hint: .*--override")
 	bob.run("proposal approve --override --yes "+id, cli.ExitOK, "is lifted")

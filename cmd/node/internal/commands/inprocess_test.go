@@ -25,6 +25,9 @@ func newCluster(t *testing.T, n int, options ...frostfedtest.Option) *frostfedte
 	return frostfedtest.NewCluster(t, n, append(options, serve)...)
 }
 
+// noEnv is an environment without any variable.
+func noEnv(string) string { return "" }
+
 // An outcome is what a command has printed, and its exit code.
 type outcome struct {
 	args           []string
@@ -39,7 +42,7 @@ func execute(t *testing.T, dir, stdin string, args ...string) outcome {
 	var stdout, stderr bytes.Buffer
 	env := map[string]string{"FROSTFED_DIR": dir}
 	code := run(ctx, args, func(name string) string { return env[name] }, strings.NewReader(stdin), &stdout, &stderr)
-	return outcome{args, code, stdout.String(), stderr.String()}
+	return outcome{args: args, code: code, stdout: stdout.String(), stderr: stderr.String()}
 }
 
 // want fails the test unless the command has ended with an exit code, and its output matches all patterns.

@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // An impatientReader interrupts a command as soon as the command says that it waits.
@@ -29,12 +30,11 @@ func (r *impatientReader) Write(text []byte) (int, error) {
 func TestSelectedNodeWaitsForItsBitcoinNode(t *testing.T) {
 	erin := terminal{t, t.TempDir()}
 	phrase := filepath.Join(t.TempDir(), "passphrase")
-	if err := os.WriteFile(phrase, []byte("only for tests"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, os.WriteFile(phrase, []byte("only for tests"), 0o600))
 	erin.run("init --name erin --network regtest --listen /ip4/127.0.0.1/tcp/9470 --work-factor 10"+
 		" --passphrase-file "+phrase, cli.ExitOK)
 	card := strings.TrimSpace(erin.run("admin card", cli.ExitOK).stdout)
+
 	const settings = `network = "regtest"
 		listen = ["127.0.0.1:9470"]
 		next_committee = "next.json"
@@ -44,16 +44,14 @@ func TestSelectedNodeWaitsForItsBitcoinNode(t *testing.T) {
 		"next.json": fmt.Sprintf(`{"after": 1, "cards": [%q]}`, card),
 	}
 	for name, text := range files {
-		if err := os.WriteFile(filepath.Join(erin.dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, os.WriteFile(filepath.Join(erin.dir, name), []byte(text), 0o600))
 	}
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	reader := &impatientReader{interrupt: cancel}
 	args := []string{"join", "--dir", erin.dir, "--passphrase-file", phrase, "--federation", strings.Repeat("1", 64)}
-	run(ctx, args, func(string) string { return "" }, strings.NewReader(""), reader, reader)
+	run(ctx, args, noEnv, strings.NewReader(""), reader, reader)
 
 	output := reader.output.String()
 	if !strings.Contains(output, "Waiting for the Bitcoin node") {

@@ -5,7 +5,6 @@ package commands
 import (
 	"bufio"
 	"context"
-	"errors"
 	"net"
 	"os"
 	"os/exec"
@@ -18,20 +17,25 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // startLocal runs 'demo local' as a process, and returns the commands that it prints.
-func startLocal(t *testing.T, dir string) (_ *exec.Cmd, commands []string) {
+func startLocal(t *testing.T, dir string) (*exec.Cmd, []string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "frostfed", "demo", "local", "--dir", dir)
-	cmd.Stdin, cmd.Stderr = strings.NewReader("\n"), t.Output()
+	cmd.Stdin = strings.NewReader("\n")
+	cmd.Stderr = t.Output()
 	stdout, err := cmd.StdoutPipe()
-	if err := errors.Join(err, cmd.Start()); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
+	must.Do(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() })
+
+	// The Enter on standard input makes the demo print its table of links a second time.
+	var commands []string
 	pages := make(map[string]bool)
-	for lines, tables := bufio.NewScanner(stdout), 0; tables < 2; {
+	lines := bufio.NewScanner(stdout)
+	for tables := 0; tables < 2; {
 		if !lines.Scan() {
 			t.Fatal("the output ends before the guide does")
 		}
@@ -44,6 +48,7 @@ func startLocal(t *testing.T, dir string) (_ *exec.Cmd, commands []string) {
 			commands = append(commands, command)
 		}
 	}
+
 	if len(pages) < 8 {
 		t.Errorf("the output has %d links, want one for each member, and another after Enter", len(pages))
 	}
@@ -56,27 +61,30 @@ func paste(t *testing.T, commands []string, patterns ...string) outcome {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	shell := exec.CommandContext(ctx, "sh", "-exc", strings.Join(commands, "\n"))
-	shell.Env, shell.WaitDelay = []string{"PATH=/nowhere"}, time.Second
-	output, _ := shell.CombinedOutput() // the exit code tells
-	return outcome{commands, shell.ProcessState.ExitCode(), string(output), ""}.want(t, cli.ExitOK, patterns...)
+	shell.Env = []string{"PATH=/nowhere"}
+	shell.WaitDelay = time.Second
+	output, _ := shell.CombinedOutput() // the exit code is checked below
+
+	o := outcome{args: commands, code: shell.ProcessState.ExitCode(), stdout: string(output)}
+	return o.want(t, cli.ExitOK, patterns...)
 }
 
 func TestLocalFederationDoesWhatItPrintsAndResumes(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
 	dir, err := os.MkdirTemp("", "it's local") // the path of a socket has at most 103 bytes
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+
 	refused := func(pattern string) {
 		t.Helper()
 		execute(t, "", "", "demo", "local", "--dir", dir).want(t, cli.ExitError, pattern, "hint: ")
 	}
-	var file config.File
-	allGone := func(context.Context) (err error) {
+	// allGone returns an error unless the ports of all members are free.
+	allGone := func(context.Context) error {
 		for _, name := range []string{"alice", "bob", "carol", "dave", "erin"} {
-			if file, err = config.Load(filepath.Join(dir, name)); err != nil {
+			file, err := config.Load(filepath.Join(dir, name))
+			if err != nil {
 				return err
 			}
 			if err := file.CheckPorts(false); err != nil {
@@ -85,7 +93,10 @@ func TestLocalFederationDoesWhatItPrintsAndResumes(t *testing.T) {
 		}
 		return nil
 	}
-	const signature, paid = "^[0-9a-f]{128}$", "^txid "
+	const (
+		signature = "^[0-9a-f]{128}$"
+		paid      = "^txid "
+	)
 
 	parent, commands := startLocal(t, dir)
 	refused("already running")
@@ -97,38 +108,35 @@ func TestLocalFederationDoesWhatItPrintsAndResumes(t *testing.T) {
 	}
 	awaitOutput(t, filepath.Join(dir, "alice"), `reward +25\.0`, "wallet", "history")
 	awaitOutput(t, filepath.Join(dir, "alice"), "^erin +member", "member", "list")
-	if err := errors.Join(parent.Process.Signal(os.Interrupt), parent.Wait(), allGone(t.Context())); err != nil {
-		t.Fatalf("after Ctrl-C: %v", err)
-	}
 
-	for who, address := range map[string]string{
-		"the chain": strings.TrimPrefix(file.Chain.URL, "http://"),
-		"erin":      "127.0.0.1:" + filepath.Base(file.Listen[0]),
-	} {
+	must.Do(t, parent.Process.Signal(os.Interrupt))
+	must.Succeed(t, "exit after Ctrl-C", parent.Wait())
+	must.Succeed(t, "free the ports after Ctrl-C", allGone(t.Context()))
+
+	// The demo does not resume while one of its ports is taken, or one of its folders is missing.
+	erin := must.Get(config.Load(filepath.Join(dir, "erin")))
+	addresses := map[string]string{
+		"the chain": strings.TrimPrefix(erin.Chain.URL, "http://"),
+		"erin":      "127.0.0.1:" + filepath.Base(erin.Listen[0]),
+	}
+	for who, address := range addresses {
 		squatter, err := net.Listen("tcp", address)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		refused(who + " cannot start: .*" + address + ".* in use")
 		_ = squatter.Close()
 	}
 
 	for _, part := range []string{"alice", "erin", "chain"} {
 		path := filepath.Join(dir, part)
-		if err := os.Rename(path, path+".gone"); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, os.Rename(path, path+".gone"))
 		refused(part + " is missing")
-		if err := os.Rename(path+".gone", path); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, os.Rename(path+".gone", path))
 	}
 
 	parent, commands = startLocal(t, dir)
 	paste(t, commands[:2], signature, "^Wrote .*frostfed.sig$")
 	awaitOutput(t, filepath.Join(dir, "erin"), "try-101 .*confirmed", "payout", "list")
-	if err := parent.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
+
+	must.Do(t, parent.Process.Kill())
 	kit.Eventually(t, "the members end with their parent", allGone)
 }

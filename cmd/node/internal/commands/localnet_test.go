@@ -11,18 +11,16 @@ import (
 	"github.com/frostfed/frostfed/bitcoin/chain/regtest"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/member/datadir"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-func TestLocalnetFoundsOnceAndLeavesNothingAfterAnError(t *testing.T) {
+func TestLocalnetCreatesAFederationOnceAndLeavesNothingAfterAnError(t *testing.T) {
 	chain, err := regtest.Open("")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	t.Cleanup(func() { _ = chain.Close() })
-	root, cookie := t.TempDir(), filepath.Join(t.TempDir(), "cookie")
-	if err := os.WriteFile(cookie, []byte("user:password"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	root := t.TempDir()
+	cookie := filepath.Join(t.TempDir(), "cookie")
+	must.Do(t, os.WriteFile(cookie, []byte("user:password"), 0o600))
 	url := chaintest.Serve(t, chain)
 	localnet := func(folder, rest string) outcome {
 		folder = filepath.Join(root, folder)
@@ -36,16 +34,15 @@ func TestLocalnetFoundsOnceAndLeavesNothingAfterAnError(t *testing.T) {
 	if again := localnet("net", "alice bob carol"+noNode).want(t, cli.ExitOK); again.stdout != first.stdout {
 		t.Errorf("the second run prints %q, want %q", again.stdout, first.stdout)
 	}
+
 	bob := filepath.Join(root, "net", "bob")
 	if card, err := datadir.Dir(bob).Card(); err != nil || !slices.Equal(card.Addrs, []string{"/dns4/bob/tcp/9470"}) {
 		t.Errorf("bob's card = %+v (error %v), want his host name on it", card, err)
 	}
 	flags := cli.PhraseFlags{File: filepath.Join(bob, "passphrase"), FD: -1}
 	passphrase, err := (&cli.App{Env: os.Getenv}).Passphrase(t.Context(), flags, false)
-	if err == nil {
-		_, err = datadir.Dir(bob).Keys(passphrase)
-	}
-	if err != nil {
+	must.Succeed(t, "read bob's passphrase file", err)
+	if _, err := datadir.Dir(bob).Keys(passphrase); err != nil {
 		t.Errorf("open bob's seed with his passphrase file: %v", err)
 	}
 

@@ -21,30 +21,46 @@ func TestACopyOfAPayoutUnderAnotherPayoutIDGetsAWarning(t *testing.T) {
 		{Name: "payouts/wages", AmountSat: 5000, State: pb.Payout_STATE_PAID},
 		{Name: "payouts/week-10", AmountSat: 5000, State: pb.Payout_STATE_CANCELLED},
 	}
-	o := responses{
-		"GetProposal": p, "ListProposals": &pb.ListProposalsResponse{Proposals: open},
-		"ListPayouts": &pb.ListPayoutsResponse{Payouts: payouts},
-	}.execute(t, "", "proposal show 9").want(t, cli.ExitOK)
+	reviewer := responses{
+		"GetProposal":   p,
+		"ListProposals": &pb.ListProposalsResponse{Proposals: open},
+		"ListPayouts":   &pb.ListPayoutsResponse{Payouts: payouts},
+	}
+
+	o := reviewer.execute(t, "", "proposal show 9").want(t, cli.ExitOK)
 	got := strings.Split(o.stdout, "WARNING: ")[1:]
-	if len(got) != 2 || !strings.Contains(got[0], "proposal 7") || !strings.Contains(got[1], `"wages" has the same`) {
-		t.Errorf("the warnings are %q, want one about proposal 7 and one about wages", got)
+	if len(got) != 2 {
+		t.Fatalf("the warnings are %q, want two", got)
+	}
+	if !strings.Contains(got[0], "proposal 7") {
+		t.Errorf("the first warning is %q, want one about proposal 7", got[0])
+	}
+	if !strings.Contains(got[1], `"wages" has the same`) {
+		t.Errorf("the second warning is %q, want one about wages", got[1])
 	}
 
 	member := responses{
-		"GetStatus": &pb.Status{Network: "regtest"}, "Approve": p,
+		"GetStatus":     &pb.Status{Network: "regtest"},
+		"Approve":       p,
 		"ListProposals": &pb.ListProposalsResponse{Proposals: []*pb.Proposal{propose("proposals/7", "week-1", 5000)}},
 	}
+
+	// Whoever adds a copy gets a warning in place of the advice to approve.
 	for id, isCopy := range map[string]bool{"week-1": false, "week_1": true} {
 		o = member.execute(t, "address,sats\n"+rescueAddress+",5000\n", "payout add - --id "+id).want(t, cli.ExitOK)
-		if strings.Contains(o.stderr, "BOTH") != isCopy || strings.Contains(o.stdout, "proposal approve") == isCopy {
-			t.Errorf("%s: want a warning in place of the advice to approve: %t\n%s%s", id, isCopy, o.stderr, o.stdout)
+		if warns := strings.Contains(o.stderr, "BOTH"); warns != isCopy {
+			t.Errorf("%s: warning = %t, want %t\n%s", id, warns, isCopy, o.stderr)
+		}
+		if advises := strings.Contains(o.stdout, "proposal approve"); advises == isCopy {
+			t.Errorf("%s: advice to approve = %t, want %t\n%s", id, advises, !isCopy, o.stdout)
 		}
 	}
 }
 
 func TestARefusalIsUncertainWhileAnyProposalHasThePayoutID(t *testing.T) {
 	check := &pb.CheckPayoutResponse{
-		Refusal: "above the limit", Conflicts: []*pb.OrderConflict{{Other: "proposals/7"}},
+		Refusal:   "above the limit",
+		Conflicts: []*pb.OrderConflict{{Other: "proposals/7"}},
 	}
 	member := responses{"GetStatus": &pb.Status{Network: "regtest"}, "CheckPayout": check}
 	for _, line := range []string{"payout add - --id a", "payout add - --id a --dry-run"} {
@@ -54,10 +70,12 @@ func TestARefusalIsUncertainWhileAnyProposalHasThePayoutID(t *testing.T) {
 
 func TestTheHintOfAnInvalidPayoutNamesTheCommand(t *testing.T) {
 	const reason = pb.ErrorInfo_REASON_INVALID_ARGUMENT
-	responses{
+	member := responses{
 		"GetStatus":   &pb.Status{Network: "regtest"},
 		"CheckPayout": &pb.CheckPayoutResponse{Refusal: "dust", RefusalInfo: &pb.ErrorInfo{Reason: reason}},
-	}.execute(t, "address,sats\n"+rescueAddress+",5000\n", "payout add - --id a").
+	}
+
+	member.execute(t, "address,sats\n"+rescueAddress+",5000\n", "payout add - --id a").
 		want(t, max(cli.ExitCodes[reason], cli.ExitError), "run 'frostfed payout add --help'")
 }
 
@@ -67,27 +85,34 @@ func TestANameThatTwoNodesHaveHadNeedsThePeerID(t *testing.T) {
 		{Name: "members/new", DisplayName: "dave", Role: pb.Role_ROLE_APPLICANT},
 	}
 	member := responses{"ListMembers": &pb.ListMembersResponse{Members: nodes}}
+
 	member.execute(t, "", "member remove dave").want(t, cli.ExitError, "several nodes are called")
 	member.execute(t, "", "member remove new").want(t, cli.ExitError, "Vote to remove dave", "not confirmed")
 }
 
 func TestTheReviewOfASmallBumpShowsThatTheFeeRisesByHalf(t *testing.T) {
 	bump := &pb.Proposal_BumpFee{FeeRateSatPerKvb: 10_004}
-	responses{
+	member := responses{
 		"GetProposal": &pb.Proposal{Change: &pb.Proposal_BumpFee_{BumpFee: bump}},
 		"GetPayment":  &pb.Payment{Attempts: []*pb.Payment_Attempt{{FeeSat: 10_000, Weight: 4000}}},
-	}.execute(t, "", "proposal show 1").want(t, cli.ExitOK, `^new fee +about 0\.00015000 BTC`)
+	}
+
+	member.execute(t, "", "proposal show 1").want(t, cli.ExitOK, `^new fee +about 0\.00015000 BTC`)
 }
 
 func TestAnApprovedCancellationIsNotTakenForASuccess(t *testing.T) {
 	payment := &pb.Payment{Name: "payments/12", Purpose: "payday 3", Cancellation: pb.Cancellation_CANCELLATION_PENDING}
 	member := responses{
-		"Approve": new(pb.Proposal), "GetPayment": payment,
-		"ListProposals": new(pb.ListProposalsResponse), "ListPayouts": new(pb.ListPayoutsResponse),
-		"ListPayments": &pb.ListPaymentsResponse{Payments: []*pb.Payment{payment}},
+		"Approve":       new(pb.Proposal),
+		"GetPayment":    payment,
+		"ListProposals": new(pb.ListProposalsResponse),
+		"ListPayouts":   new(pb.ListPayoutsResponse),
+		"ListPayments":  &pb.ListPaymentsResponse{Payments: []*pb.Payment{payment}},
 	}
+
 	member.execute(t, "", "payout list").want(t, cli.ExitOK, "payday 3")
 	member.execute(t, "", "payout cancel --payment 12").want(t, cli.ExitOK, "may still be paid")
+
 	payment.Cancellation = pb.Cancellation_CANCELLATION_FAILED
 	member.execute(t, "", "payout cancel --payment 12 --wait").want(t, cli.ExitError, "too late")
 }
@@ -96,22 +121,32 @@ func TestARefusedCancellationSaysWhatToDo(t *testing.T) {
 	const pending = pb.Cancellation_CANCELLATION_PENDING
 	wait := &pb.Wait{Reason: pb.Wait_REASON_CANCELLATION_REFUSED, EndingEvent: "3 operators bump payment 12"}
 	payment := &pb.Payment{
-		Name: "payments/12", Cancellation: pending, Wait: wait,
-		Attempts:   []*pb.Payment_Attempt{{Txid: "newest", FeeSat: 100, Weight: 400}},
-		NodeAnswer: &pb.NodeAnswer{Txid: "newest", Refusal: "insufficient fee"},
+		Name:         "payments/12",
+		Cancellation: pending,
+		Wait:         wait,
+		Attempts:     []*pb.Payment_Attempt{{Txid: "newest", FeeSat: 100, Weight: 400}},
+		NodeAnswer:   &pb.NodeAnswer{Txid: "newest", Refusal: "insufficient fee"},
 	}
 	member := responses{
-		"Approve": new(pb.Proposal), "ListProposals": new(pb.ListProposalsResponse), "GetPayment": payment,
+		"Approve":       new(pb.Proposal),
+		"ListProposals": new(pb.ListProposalsResponse),
+		"GetPayment":    payment,
 		"GetPayout": &pb.Payout{
-			Name: "payouts/a", State: pb.Payout_STATE_PAYING, Cancellation: pending, Waits: []*pb.Wait{wait},
-			Parts: []*pb.Payout_Part{{State: pb.Payout_STATE_PAYING, Payment: payment.Name}},
+			Name:         "payouts/a",
+			State:        pb.Payout_STATE_PAYING,
+			Cancellation: pending,
+			Waits:        []*pb.Wait{wait},
+			Parts:        []*pb.Payout_Part{{State: pb.Payout_STATE_PAYING, Payment: payment.Name}},
 		},
 	}
+
 	bumps := []string{"bump a --fee-rate 9 --wait", "bump --payment 12 --fee-rate 9 --wait"}
 	for _, args := range append([]string{"cancel a", "cancel --payment 12 --wait", "show a --wait"}, bumps...) {
 		member.execute(t, "", "payout "+args).want(t, cli.ExitUnknown, wait.EndingEvent, "payout bump --payment")
 	}
-	payment.Wait, payment.NodeAnswer.Refusal = nil, ""
+
+	payment.Wait = nil
+	payment.NodeAnswer.Refusal = ""
 	for _, args := range bumps {
 		member.execute(t, "", "payout "+args).want(t, cli.ExitOK, "newest")
 	}
@@ -119,11 +154,15 @@ func TestARefusedCancellationSaysWhatToDo(t *testing.T) {
 
 func TestAPartialCancellationIsNotTakenForAPayment(t *testing.T) {
 	payout := &pb.Payout{
-		Name: "payouts/a", State: pb.Payout_STATE_PAYING, Cancellation: pb.Cancellation_CANCELLATION_PARTIAL,
+		Name:         "payouts/a",
+		State:        pb.Payout_STATE_PAYING,
+		Cancellation: pb.Cancellation_CANCELLATION_PARTIAL,
 	}
 	member := responses{"Approve": new(pb.Proposal), "GetPayout": payout}
+
 	member.execute(t, "", "payout show a").want(t, cli.ExitOK, "in time for ONLY SOME ROWS")
 	member.execute(t, "", "payout cancel a").want(t, cli.ExitError, "in time for only some rows")
+
 	payout.Cancellation = pb.Cancellation_CANCELLATION_FAILED
 	member.execute(t, "", "payout cancel a").want(t, cli.ExitError, "too late")
 }

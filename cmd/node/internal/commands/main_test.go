@@ -18,6 +18,10 @@ import (
 	"github.com/frostfed/frostfed/test/testutil/level"
 )
 
+// repoRoot is the path from this package to the root of the repository.
+const repoRoot = "../../../.."
+
+// TestMain puts the test binary on the PATH under the name frostfed, so that tests can run the program as a process.
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"frostfed": Main})
 }
@@ -52,6 +56,7 @@ func fails(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: fails CODE COMMAND...")
 	}
+
 	err := ts.Exec(args[1], args[2:]...)
 	code := "0"
 	if err != nil {
@@ -60,6 +65,7 @@ func fails(ts *testscript.TestScript, neg bool, args []string) {
 	if code != args[0] {
 		ts.Fatalf("exit code %s, want %s", code, args[0])
 	}
+
 	if out := ts.ReadFile("stdout"); out != "" {
 		ts.Fatalf("standard output after an error = %q, want nothing", out)
 	}
@@ -109,16 +115,19 @@ func until(ts *testscript.TestScript, neg bool, args []string) {
 		output = "stderr"
 	}
 	pattern := regexp.MustCompile(args[0])
-	over := time.After(90 * time.Second)
+
+	deadline := time.After(90 * time.Second)
 	again := time.NewTicker(50 * time.Millisecond)
 	defer again.Stop()
 	for {
-		if err := ts.Exec(args[1], args[2:]...); (err != nil) == neg && pattern.MatchString(ts.ReadFile(output)) {
+		err := ts.Exec(args[1], args[2:]...)
+		failed := err != nil
+		if failed == neg && pattern.MatchString(ts.ReadFile(output)) {
 			return
 		}
 		select {
 		case <-again.C:
-		case <-over:
+		case <-deadline:
 			ts.Fatalf("no %q in the output of %q", args[0], args[1:])
 		}
 	}
@@ -144,8 +153,12 @@ func TestEveryCommandHasHelpAndAnExample(t *testing.T) {
 		if c.HasSubCommands() {
 			return
 		}
-		if c.Long == "" || !strings.Contains(c.Example, c.CommandPath()) {
-			t.Errorf("%s: the description or the example is missing", c.CommandPath())
+
+		if c.Long == "" {
+			t.Errorf("%s: the description is missing", c.CommandPath())
+		}
+		if !strings.Contains(c.Example, c.CommandPath()) {
+			t.Errorf("%s: the example is %q, want one of this command", c.CommandPath(), c.Example)
 		}
 		for _, line := range strings.Split(c.Long+"\n"+c.Example, "\n") {
 			if len(line) > 120 {
@@ -166,28 +179,36 @@ func TestExamplesParse(t *testing.T) {
 			if !found {
 				continue
 			}
-			command, _, _ = strings.Cut(command, " | ")
-			command, _, _ = strings.Cut(command, " && ")
-			var words []string
-			for _, w := range strings.Fields(command) {
-				if w == ">" || strings.HasPrefix(w, "3<") {
-					break
-				}
-				words = append(words, w)
-			}
-			fresh := rootCmd(&cli.App{Env: os.Getenv})
-			target, rest, err := fresh.Find(words)
-			if err == nil {
-				err = target.ParseFlags(rest)
-			}
-			if err == nil && target.HasSubCommands() && target.Name() != "demo" { // demo also runs without a verb
-				err = os.ErrNotExist
-			}
-			if err != nil {
+			if err := parseExample(command); err != nil {
 				t.Errorf("%s: example %q: %v", c.CommandPath(), line, err)
 			}
 		}
 	})
+}
+
+// parseExample parses what follows the word frostfed in a line of the shell, up to any operator or redirection.
+func parseExample(command string) error {
+	command, _, _ = strings.Cut(command, " | ")
+	command, _, _ = strings.Cut(command, " && ")
+	var words []string
+	for _, w := range strings.Fields(command) {
+		if w == ">" || strings.HasPrefix(w, "3<") {
+			break
+		}
+		words = append(words, w)
+	}
+
+	target, rest, err := rootCmd(&cli.App{Env: os.Getenv}).Find(words)
+	if err != nil {
+		return err
+	}
+	if err := target.ParseFlags(rest); err != nil {
+		return err
+	}
+	if target.HasSubCommands() && target.Name() != "demo" { // demo also runs without a verb
+		return fmt.Errorf("%s needs a subcommand", target.CommandPath())
+	}
+	return nil
 }
 
 // A script that still uses a removed command must fail. The verb must not pass as an argument, or lead to the help.
@@ -199,18 +220,22 @@ func TestRemovedCommandsAndFlagsAreUnknown(t *testing.T) {
 			t.Errorf("frostfed %s prints %q, want only an error", line, o.stdout)
 		}
 	}
-	for _, command := range []string{
+
+	removed := []string{
 		"dev find", "dev lab", "dev localnet", "payout check", "wallet addresses", "member deposit",
 		"pool utxos", "pool table", "pool reward", "payout psbt", "wallet signer",
 		"admin config check", "admin config show", "admin config default", "admin upgrade check",
-	} {
+	}
+	for _, command := range removed {
 		for _, line := range []string{command, command + " 1", command + " --help", "help " + command} {
 			refuse(line, "unknown command|unexpected argument")
 		}
 	}
+
 	for _, flag := range []string{"--listen", "--seed", "--chain-url", "--api-listen", "--metrics", "--log-level"} {
 		refuse("run "+flag+" x", "unknown flag: "+flag)
 	}
+
 	for _, line := range []string{"help", "--help", "help pool rewards", "pool --help", "payout add list.csv --help"} {
 		term.run(line, cli.ExitOK, "^Usage:")
 	}
@@ -218,11 +243,16 @@ func TestRemovedCommandsAndFlagsAreUnknown(t *testing.T) {
 
 func TestAFlagThatWouldHaveNoEffectIsRefused(t *testing.T) {
 	term := terminal{t, t.TempDir()}
-	for _, line := range []string{
-		"payout add list.csv --network regtest", "payout add list.csv --dry-run --wait",
-		"wallet address --list --label shop", "member close",
-		"pool rewards --table", "pool rewards 1 --table --payday", "doctor --passphrase-file x",
-	} {
+	lines := []string{
+		"payout add list.csv --network regtest",
+		"payout add list.csv --dry-run --wait",
+		"wallet address --list --label shop",
+		"member close",
+		"pool rewards --table",
+		"pool rewards 1 --table --payday",
+		"doctor --passphrase-file x",
+	}
+	for _, line := range lines {
 		term.run(line, cli.ExitUsage)
 	}
 }
@@ -233,22 +263,29 @@ func TestDefaultSettingsNeedNoMember(t *testing.T) {
 	term.run("admin config --default moonnet", cli.ExitUsage, "moonnet")
 }
 
-// The flags for other addresses set a setting, and package config tests those.
+// This covers the flags that take a duration or a URL. Flags for other addresses are stored as settings, which package
+// config tests.
 func TestEachFlagTakesDaysOrHostAndPort(t *testing.T) {
 	const refusal = "not a duration"
 	isURL := regexp.MustCompile(`\bURL\b|JSON-RPC`)
 	walk(rootCmd(new(cli.App)), func(c *cobra.Command) {
 		c.LocalFlags().VisitAll(func(f *pflag.Flag) {
 			var cases map[string]string
-			if f.Value.Type() == "duration" || strings.HasPrefix(f.Usage, "how long") {
+			switch {
+			case f.Value.Type() == "duration" || strings.HasPrefix(f.Usage, "how long"):
 				cases = map[string]string{
-					"2d": "48h0m0s", "0.5d30m": "12h30m0s", "90s": "1m30s", "7": refusal, "999999d": refusal,
+					"2d":      "48h0m0s",
+					"0.5d30m": "12h30m0s",
+					"90s":     "1m30s",
+					"7":       refusal,
+					"999999d": refusal,
 				}
-			} else if f.Name == "api" {
+			case f.Name == "api":
 				cases = map[string]string{"localhost:9": "https://localhost:9", "a.org:9": "https://a.org:9"}
-			} else if isURL.MatchString(f.Usage) {
+			case isURL.MatchString(f.Usage):
 				cases = map[string]string{"localhost:9": "http://localhost:9", "a.org:9": "https://a.org:9"}
 			}
+
 			for text, want := range cases {
 				t.Run(c.CommandPath()+" --"+f.Name+" "+text, func(t *testing.T) {
 					err := f.Value.Set(text)

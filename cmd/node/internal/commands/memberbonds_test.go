@@ -12,26 +12,23 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	terms := funds.DefaultBondTerms(1_000_000)
 	terms.Delay = 40
 	terms.DepositDelay = 40
 	terms.Renewal = 30
 	c := newCluster(t, 2, frostfedtest.WithBonds(terms))
-	cfg, folder, url := c.Config("member1"), filepath.Join(t.TempDir(), "bonds"), chaintest.Serve(t, c.Regtest())
+	cfg := c.Config("member1")
+	folder := filepath.Join(t.TempDir(), "bonds")
+	url := chaintest.Serve(t, c.Regtest())
 	mine := func(blocks int) {
-		_, err := c.Regtest().Mine(blocks, []byte{0x51})
-		check(err)
+		_, err := c.Regtest().Mine(blocks, []byte{0x51}) // OP_TRUE
+		must.Do(t, err)
 	}
 
 	if out := execute(t, cfg.Dir, "", "member", "bonds").stdout; strings.Contains(out, "pay to") {
@@ -41,17 +38,21 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 		want(t, cli.ExitOK, `^member1 +locked +0\.01000000`, `^member2 +locked`, `^exit delay +40 blocks`,
 			`^0 +\d+ +1 +2 `)
 	execute(t, cfg.Dir, "", "member", "bonds", "--json").want(t, cli.ExitOK, `"bondSat":"1000000"`, `"transitions/0"`)
+
+	// An outsider verifies the bonds, with the command that the export suggests.
 	next := execute(t, cfg.Dir, "", "member", "bonds", "--export", folder).want(t, cli.ExitOK).stdout
-	verification := append(strings.Fields(strings.Split(next, "'")[1])[1:], "--chain-url", url) // follows the hint
+	suggested := strings.Split(next, "'")[1]
+	verification := append(strings.Fields(suggested)[1:], "--chain-url", url)
 	verify := func() outcome { return execute(t, t.TempDir(), "", verification...) }
 	verify().want(t, cli.ExitOK, `^member1 +12D3\w+ +0\.01000000 +locked`, `^locked +0\.02000000 BTC`)
 	execute(t, t.TempDir(), "", "verify", "federation", folder, "--federation", strings.Repeat("0", 64)).
 		want(t, cli.ExitError, "another federation")
 
+		// The federation stops. A member can withdraw its bond alone, but only after the delay.
 	c.Stop("member1")
 	c.Stop("member2")
 	phrase := filepath.Join(t.TempDir(), "passphrase")
-	check(os.WriteFile(phrase, cfg.Passphrase, 0o600))
+	must.Do(t, os.WriteFile(phrase, cfg.Passphrase, 0o600))
 	const owner = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
 	exit := func(args ...string) outcome {
 		common := []string{"member", "exit", "--to", owner, "--chain-url", url, "--passphrase-file", phrase}
@@ -60,20 +61,22 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 	exit("--fee-rate", "0").want(t, cli.ExitUsage, "out of range")
 	exit("--to", "bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4").want(t, cli.ExitUsage, "on regtest")
 	exit("--fee-rate", "2", "--send").want(t, cli.ExitNotReady, "^state +locked")
-	mine(40)
+	mine(int(terms.Delay))
 	verify().want(t, cli.ExitOK, `^member1 .* expired`, `^locked +0\.00000000 BTC`)
 
-	check(os.Truncate(filepath.Join(cfg.Dir, "claims.bin"), 20))
+	// Without an intact claims.bin, the exit needs the recovery file or the exported claims.
+	must.Do(t, os.Truncate(filepath.Join(cfg.Dir, "claims.bin"), 20))
 	exit("--fee-rate", "2").want(t, cli.ExitOK, "^state +ready")
-	check(os.Remove(filepath.Join(cfg.Dir, "claims.bin")))
+	must.Do(t, os.Remove(filepath.Join(cfg.Dir, "claims.bin")))
 	exit("--fee-rate", "2").want(t, cli.ExitOK, "^state +ready") // as after a restore (B10)
-	check(os.Remove(filepath.Join(cfg.Dir, "recovery.json")))
+	must.Do(t, os.Remove(filepath.Join(cfg.Dir, "recovery.json")))
 	exit("--fee-rate", "2").want(t, cli.ExitError, "has no recovery.json")
 	claims := filepath.Join(folder, "exit.claims")
 	exit("--fee-rate", "2", "--claims", claims).want(t, cli.ExitOK, "^state +ready", "nothing was sent")
 	mine(1)
 	verify().want(t, cli.ExitOK, `^member1 .* expired`)
 
+	// Only --send spends the bond.
 	var sent struct {
 		Exits []struct {
 			State     string
@@ -81,9 +84,15 @@ func TestBondsAreVerifiedFromOutsideAndWithdrawnAlone(t *testing.T) {
 		}
 	}
 	out := exit("--fee-rate", "2", "--claims", claims, "--send", "--json").want(t, cli.ExitOK).stdout
-	check(json.Unmarshal([]byte(out), &sent))
-	if x := sent.Exits; len(x) != 1 || x[0].State != "sent" || x[0].AmountSat < 999_000 {
-		t.Errorf("the exits are %+v, want only this member's bond, less a small fee", x)
+	must.Do(t, json.Unmarshal([]byte(out), &sent))
+	if len(sent.Exits) != 1 {
+		t.Fatalf("the exits are %+v, want only this member's bond", sent.Exits)
+	}
+	if got := sent.Exits[0].State; got != "sent" {
+		t.Errorf("the exit is %s, want sent", got)
+	}
+	if got := sent.Exits[0].AmountSat; got < 999_000 {
+		t.Errorf("the exit pays %d sat, want the bond less a small fee", got)
 	}
 	mine(1)
 	verify().want(t, cli.ExitOK, `^member1 .* spent`, `^member2 .* expired`)
@@ -94,6 +103,7 @@ func TestAClosingFederationHandsOutNoAddress(t *testing.T) {
 	t.Parallel()
 	all := terminalsOf(t, newCluster(t, 2, frostfedtest.WithBonds(funds.DefaultBondTerms(1_000_000))))
 	all[0].run("wallet address --label shop", cli.ExitOK)
+
 	together(all, "member close --yes "+rescueAddress)
 	all[0].until("status", "^state +closing")
 	all[0].run("wallet address", cli.ExitError, "have closed the federation")

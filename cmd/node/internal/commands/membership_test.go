@@ -10,24 +10,21 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// invite starts a newcomer with the code that a member prints, and returns the newcomer's card.
+// invite starts a newcomer with the code that a member prints, and returns the newcomer and its card.
 func (term terminal) invite(c *frostfedtest.Cluster, name string) (*frostfed.Member, string) {
-	t, cfg := term.t, c.Config(name)
+	t := term.t
+	cfg := c.Config(name)
 	t.Helper()
 	card, err := frostfed.Init(cfg, name)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	code := strings.TrimSpace(term.run("member invite", cli.ExitOK).stdout)
-	if err := frostfed.Join(cfg, frostfed.Invitation(code)); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, frostfed.Join(cfg, frostfed.Invitation(code)))
+
 	m, err := frostfed.Open(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	t.Cleanup(func() { m.Close() })
 	if _, err := server.Start(m, server.Config{Socket: true}); err != nil {
 		t.Fatal(err)
@@ -44,10 +41,13 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 	_, card := alice.invite(c, "erin")
 	erin := terminal{t, c.Config("erin").Dir}
 	erin.run("status --timeout 200ms", cli.ExitNotReady, `erin \(outsider\)`, "^health .*'frostfed admin card'")
-	erin.run(erin.hintOf(erin.run("key rotate", cli.ExitError))+" --timeout 200ms", cli.ExitNotReady, "outsider")
+	notMember := erin.run("key rotate", cli.ExitError)
+	erin.run(erin.hintOf(notMember)+" --timeout 200ms", cli.ExitNotReady, "outsider")
 	alice.run("member admit frostcard1:AAAA", cli.ExitError, "hint: ask the newcomer")
-	alice.run(alice.hintOf(alice.run("member admit --replace nobody "+card, cli.ExitError)), cli.ExitOK, "member4")
+	unknownName := alice.run("member admit --replace nobody "+card, cli.ExitError)
+	alice.followHint(unknownName, "member4")
 
+	// Three votes admit Erin, whether they come from the same command or from an approval.
 	alice.run("member admit "+card, cli.ExitError, "joining +erin", `4 of 5 can sign \(now 3 of 4\)`, "not confirmed")
 	admitted := alice.run("member admit --yes "+alice.file(card+"\n"), cli.ExitOK)
 	fingerprint := alice.capture(admitted.stderr, `fingerprint ([0-9a-f ]+)\.`)
@@ -73,7 +73,8 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 		term.run("proposal reject "+number, cli.ExitOK)
 	}
 	carol.until("proposal show "+number, "^state +refused")
-	carol.run(carol.hintOf(carol.run("proposal approve --yes "+number, cli.ExitRefused)), cli.ExitOK, "^no +member")
+	tooLate := carol.run("proposal approve --yes "+number, cli.ExitRefused)
+	carol.followHint(tooLate, "^no +member")
 
 	dave.run("member leave", cli.ExitError, "departing +member4", "not confirmed")
 	dave.run("member leave --yes --wait", cli.ExitOK, "may be switched off")
@@ -87,6 +88,7 @@ func TestOperatorsAdmitReplaceAndRemoveMembers(t *testing.T) {
 			want(t, cli.ExitOK, "No proposal is open", "(?s)admit CARD --replace erin.*member remove erin")
 	}
 	alice.until("member list", "^erin +member, asked to leave")
+
 	_, card = alice.invite(c, "frank")
 	together(all[:3], "member admit --yes --wait --replace erin "+card, "frank is a member")
 	together(all[:3], "member remove --yes --weaken --wait frank", "frank has departed")
@@ -101,6 +103,7 @@ func TestAdmissionThatForgetsToReplaceADeadMemberIsRepaired(t *testing.T) {
 	alice := voters[0]
 	c.Stop("member3")
 	alice.until("status", "^NOTICE: member3 does not answer")
+
 	_, card := alice.invite(c, "erin")
 	alice.run("member admit "+card, cli.ExitError, "^WARNING: member3 stays, but does not answer")
 	together(voters, "member admit --yes "+card, "erin")
@@ -122,6 +125,7 @@ func TestAccompliceCannotWithdrawTheVotesForARemoval(t *testing.T) {
 	const remove = "member remove member3 --weaken --yes"
 	bait := mallory.proposalOf(mallory.run(remove+" --no-vote", cli.ExitOK))
 	alice.run(remove, cli.ExitOK, "^proposal +"+bait+":")
+
 	reject := mallory.hintOf(mallory.run("proposal withdraw "+bait, cli.ExitError, "another member has approved"))
 	mallory.run(reject, cli.ExitOK, "^state +open", "^yes +member1$")
 }
@@ -132,11 +136,11 @@ func TestCommandAndLibraryVoteForTheSameFine(t *testing.T) {
 	alice := terminalsOf(t, c)[0]
 	c.Stop("member3")
 	alice.until("status", "--replace member3")
+
 	alice.run("member remove member3 --fine --weaken --yes", cli.ExitOK, "fine +5% of the bond", "all funds are lost",
 		"the bond of member3 returns to "+c.FundsConfig("member3").RefundAddress)
-	if err := funds.BondsOf(c.Member("member2")).RemoveWithFine(t.Context(), 1, "member3"); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, funds.BondsOf(c.Member("member2")).RemoveWithFine(t.Context(), 1, "member3"))
+
 	c.AwaitDeparture("member3")
 	alice.until("member bonds", `^member3 .*0\.00050000`)
 }
@@ -148,12 +152,12 @@ func TestDepositAddressIsShownOnlyAfterTheAdmission(t *testing.T) {
 	all := terminalsOf(t, c)
 	erin, card := all[0].invite(c, "erin")
 	show := func() outcome { return execute(t, c.Config("erin").Dir, "", "member", "bonds") }
+
 	show().want(t, cli.ExitNotReady, "pay nothing yet")
+
 	all[0].run("member admit --yes "+card, cli.ExitOK, c.FundsConfig("erin").RefundAddress)
 	all[1].run("member admit --yes "+card, cli.ExitOK, "its operator pays the deposit")
 	deposit, err := funds.BondsOf(erin).DepositAddress(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	show().want(t, cli.ExitOK, "^pay to +"+deposit.Address)
 }

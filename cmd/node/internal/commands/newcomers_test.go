@@ -3,6 +3,7 @@ package commands
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -16,6 +17,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A newOperator has a terminal of its own, with a data folder and a passphrase.
@@ -79,75 +81,75 @@ func (o newOperator) await(pattern string, args ...string) {
 }
 
 // This test follows docs/run/install.md. With -v it prints what the operators see.
-func TestFiveOperatorsFoundByCodeAndPayBesideBitcoind(t *testing.T) {
+func TestFiveOperatorsCreateAFederationByCodeAndPayBesideBitcoind(t *testing.T) {
 	level.Need(t, level.CI)
 	const payee = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
 	node := kit.NewBitcoind(t)
 	node.Prepare(t)
 	bitcoind := node.Start(t, payee)
 	node.Mine(t, 110)
+
 	home, err := os.MkdirTemp("", "ff") // the path of a socket must be short
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(home) })
-	if err := os.WriteFile(home+"/pass", []byte("correct horse battery\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, os.WriteFile(home+"/pass", []byte("correct horse battery\n"), 0o600))
 
 	var all []newOperator
 	for _, name := range []string{"alice", "bob", "carol", "dave", "erin"} {
 		o := newOperator{t, filepath.Join(home, name)}
-		_, port, _ := net.SplitHostPort(kit.FreeAddress(t))
+		_, port, err := net.SplitHostPort(kit.FreeAddress(t))
+		must.Do(t, err)
 		o.do("", "init", "--name", name, "--network", "regtest", "--port", port, "--work-factor", "10",
 			"--chain-url", "http://"+node.Addr,
 			"--chain-user", kit.RPCUser, "--chain-password-file", node.PasswordFile())
 		all = append(all, o)
 	}
+
+	// Alice begins the founding, and the others enter her code.
 	alice := all[0]
 	foundings := []*kit.Process{alice.start("yes\n", "found", "--name", "treasury", "--members", "5")}
 	code := alice.awaitOutput("found", `Code: (\S+)\n`)
 	for _, o := range all[1:] {
 		foundings = append(foundings, o.start(code+"\nyes\n", "found"))
 	}
+
 	var daemons []*kit.Process
 	for i, o := range all {
 		t.Log(o.awaitOutput("found", `(?s)^.*after block 5\n.*is founded`))
-		kit.Eventually(t, "found has ended", func(context.Context) error {
+		kit.Eventually(t, "'frostfed found' has ended", func(context.Context) error {
 			if foundings[i].Running() {
-				return os.ErrExist
+				return errors.New("it still runs")
 			}
 			return nil
 		})
 		daemons = append(daemons, o.start("", "run"))
 	}
+
+	// A block's reward funds the treasury.
 	alice.await(`bcrt1p`, "wallet", "address")
 	address := regexp.MustCompile(`bcrt1p\w+`).FindString(alice.do("", "wallet", "address"))
-	if err := node.Call(t.Context(), new([]string), "generatetoaddress", 1, address); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, node.Call(t.Context(), new([]string), "generatetoaddress", 1, address))
 	node.Mine(t, 101)
 	alice.await(`"spendableSat":"5000000000"`, "wallet", "balance", "--json")
 	alice.do("", "status")
 
-	// A reloaded limit binds at once.
+	// Erin lowers a limit, which applies as soon as her daemon has reloaded its settings.
 	list := "address,sats\n" + payee + ",250000\n"
 	erin := all[4]
 	path := filepath.Join(erin.dir, "config.toml")
 	text, err := os.ReadFile(path)
-	if err == nil {
-		text = bytes.Replace(text, []byte(`payee_limit = ""`), []byte(`payee_limit = "9999sat"`), 1)
-		err = os.WriteFile(path, text, 0o600)
-	}
-	if err != nil || daemons[4].Cmd.Process.Signal(syscall.SIGHUP) != nil {
-		t.Fatalf("cannot change the limit: %v", err)
-	}
+	must.Do(t, err)
+	text = bytes.Replace(text, []byte(`payee_limit = ""`), []byte(`payee_limit = "9999sat"`), 1)
+	must.Do(t, os.WriteFile(path, text, 0o600))
+	must.Do(t, daemons[4].Cmd.Process.Signal(syscall.SIGHUP))
 	erin.awaitOutput("run", `"applied":\["policy.payee_limit"\]`)
 	refused := erin.command(list, "payout", "add", "-", "--id", "first")
-	if out, _ := refused.CombinedOutput(); refused.ProcessState.ExitCode() != cli.ExitRefused {
-		t.Errorf("payout above the limit: exit code %d, want %d\n%s", refused.ProcessState.ExitCode(),
-			cli.ExitRefused, out)
+	out, _ := refused.CombinedOutput() // the exit code is checked instead
+	if got := refused.ProcessState.ExitCode(); got != cli.ExitRefused {
+		t.Errorf("payout above the limit: exit code %d, want %d\n%s", got, cli.ExitRefused, out)
 	}
+
+	// The other four approve the payout without her.
 	for _, o := range all[:4] {
 		o.do(list, "payout", "add", "-", "--id", "first")
 	}
@@ -156,11 +158,9 @@ func TestFiveOperatorsFoundByCodeAndPayBesideBitcoind(t *testing.T) {
 		if err := node.Call(ctx, &txids, "getrawmempool"); err != nil || len(txids) > 0 {
 			return err
 		}
-		return os.ErrNotExist
+		return errors.New("the mempool is empty")
 	})
 
-	if err := bitcoind.Cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, bitcoind.Cmd.Process.Signal(syscall.SIGTERM))
 	t.Log(alice.awaitOutput("run", `(?s)^.*the Bitcoin node does not answer.*`))
 }

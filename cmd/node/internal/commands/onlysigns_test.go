@@ -15,22 +15,35 @@ func TestEveryCommandForMoneySaysThatTheFederationOnlySigns(t *testing.T) {
 	t.Parallel()
 	const address = "bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080"
 	arguments := map[string]string{
-		"payout add": "- --id a", "payout show": "a", "payout cancel": "a", "payout bump": "a --fee-rate 30",
-		"wallet watch": "--gap-limit 5000", "wallet import": "00:0 --index 1", "wallet abandon": "1",
-		"pool miner": address, "pool correct": "1 --withdraw",
+		"payout add":     "- --id a",
+		"payout show":    "a",
+		"payout cancel":  "a",
+		"payout bump":    "a --fee-rate 30",
+		"wallet watch":   "--gap-limit 5000",
+		"wallet import":  "00:0 --index 1",
+		"wallet abandon": "1",
+		"pool miner":     address,
+		"pool correct":   "1 --withdraw",
 	}
 	lines := []string{
-		"member bonds", "member close " + address, "member exit --to " + address, "member remove member2 --fine",
-		"payout add - --dry-run", "payout cancel --payment 1", "wallet history --csv",
+		"member bonds",
+		"member close " + address,
+		"member exit --to " + address,
+		"member remove member2 --fine",
+		"payout add - --dry-run",
+		"payout cancel --payment 1",
+		"wallet history --csv",
 		"payout bump --payment 1 --fee-rate 30",
 	}
 	walk(rootCmd(&cli.App{Env: os.Getenv}), func(c *cobra.Command) {
 		name := strings.TrimPrefix(c.CommandPath(), "frostfed ")
 		needsMember := name != "pool count" && name != "pool watchtower"
-		if needsMember && c.HasParent() && slices.Contains([]string{"payout", "wallet", "pool"}, c.Parent().Name()) {
+		isForMoney := c.HasParent() && slices.Contains([]string{"payout", "wallet", "pool"}, c.Parent().Name())
+		if needsMember && isForMoney {
 			lines = append(lines, name+" "+arguments[name])
 		}
 	})
+
 	dir := newCluster(t, 2).Config("member1").Dir
 	for _, line := range lines {
 		o := execute(t, dir, "address,sats\n"+address+",10000\n", strings.Fields(line)...)

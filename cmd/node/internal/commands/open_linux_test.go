@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/server/page"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestOpenShowsTheFingerprintAndGivesOnlyATerminalTheLink(t *testing.T) {
@@ -23,9 +24,7 @@ func TestOpenShowsTheFingerprintAndGivesOnlyATerminalTheLink(t *testing.T) {
 	}))
 	dir := c.Config("member1").Dir
 	browser := filepath.Join(t.TempDir(), "xdg-open")
-	if err := os.Symlink("/bin/true", browser); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, os.Symlink("/bin/true", browser))
 	t.Setenv("PATH", filepath.Dir(browser))
 	t.Setenv("DISPLAY", ":0")
 	open := func(output io.Writer) {
@@ -46,9 +45,7 @@ func TestOpenShowsTheFingerprintAndGivesOnlyATerminalTheLink(t *testing.T) {
 	shown, _ := io.ReadAll(screen) // A closed terminal ends with an error.
 
 	file, err := os.ReadFile(filepath.Join(dir, "api.crt"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	certificate, _ := pem.Decode(file)
 	for _, want := range []string{"/#t=", fmt.Sprintf("%x", sha256.Sum256(certificate.Bytes))} {
 		if !strings.Contains(string(shown), want) {

@@ -14,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A terminal is the shell of one member's operator.
@@ -22,7 +23,8 @@ type terminal struct {
 	dir string
 }
 
-func terminalsOf(t *testing.T, c *frostfedtest.Cluster) (all []terminal) {
+func terminalsOf(t *testing.T, c *frostfedtest.Cluster) []terminal {
+	var all []terminal
 	for _, name := range c.Names() {
 		all = append(all, terminal{t, c.Config(name).Dir})
 	}
@@ -63,9 +65,11 @@ func (term terminal) until(line, pattern string) outcome {
 	}
 }
 
-// timesOut repeats a command with a short --timeout until the time is up after the change, and not before it.
-func (term terminal) timesOut(line, pattern string) (o outcome) {
+// timesOut wants a command to time out with an unknown outcome, and with pattern in its error. On a slow machine, a
+// short --timeout can end before the command has got that far, so timesOut repeats it with ever longer ones.
+func (term terminal) timesOut(line, pattern string) outcome {
 	term.t.Helper()
+	var o outcome
 	for limit := 250 * time.Millisecond; limit < time.Minute; limit *= 2 {
 		o = term.exec("", line+" --timeout "+limit.String())
 		if o.code == cli.ExitOK || (o.code == cli.ExitUnknown && strings.Contains(o.stderr, pattern)) {
@@ -81,6 +85,13 @@ func (term terminal) hintOf(o outcome) string {
 	return term.capture(o.stderr, `frostfed: hint: .*?'frostfed ([^']+)'`)
 }
 
+// followHint runs the command that the hint of a failed command names first, and wants it to succeed.
+func (term terminal) followHint(failed outcome, patterns ...string) {
+	term.t.Helper()
+	term.run(term.hintOf(failed), cli.ExitOK, patterns...)
+}
+
+// capture returns the first submatch of a pattern, which must match the text.
 func (term terminal) capture(text, pattern string) string {
 	term.t.Helper()
 	match := regexp.MustCompile("(?m)" + pattern).FindStringSubmatch(text)
@@ -103,12 +114,10 @@ func (term terminal) approve(number string, patterns ...string) outcome {
 	return term.run("proposal approve --yes "+number, cli.ExitOK, patterns...)
 }
 
-// file writes a file, and returns its path.
+// file writes a file, and returns its path in quotes, for use in a command line.
 func (term terminal) file(content string) string {
 	path := filepath.Join(term.t.TempDir(), "file")
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		term.t.Fatal(err)
-	}
+	must.Do(term.t, os.WriteFile(path, []byte(content), 0o600))
 	return `"` + path + `"`
 }
 
@@ -140,20 +149,22 @@ func together(terminals []terminal, line string, patterns ...string) {
 func TestWaitSucceedsIfAnotherProposalMakesTheChange(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 4)
-	alice, waited := terminalsOf(t, c)[0], make(chan outcome, 1)
+	alice := terminalsOf(t, c)[0]
+	waited := make(chan outcome, 1)
 	go func() { waited <- alice.exec("", "key new shop --wait --timeout 1m") }()
 	alice.until("proposal list", "shop")
+
+	// The other members approve a second proposal for the same key.
 	key := &pb.Proposal_CreateKey{KeyId: "shop", Suite: pb.Suite_SUITE_BITCOIN}
 	create := &pb.CreateProposalRequest{Proposal: &pb.Proposal{Change: &pb.Proposal_CreateKey_{CreateKey: key}}}
 	duplicate, err := c.Server(c.Names()[1]).Client().CreateProposal(t.Context(), create)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	vote := &pb.ApproveRequest{Name: duplicate.Name}
 	for _, name := range c.Names()[1:] {
 		if _, err := c.Server(name).Client().Approve(t.Context(), vote); err != nil {
 			t.Error(err)
 		}
 	}
+
 	(<-waited).want(t, cli.ExitOK, "The key can sign")
 }

@@ -17,11 +17,12 @@ import (
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/internal/member/datadir/keystore"
 	"github.com/frostfed/frostfed/protocols/membership"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // These files have version 6 of the charter.
 const (
-	oldFiles      = "../../../../test/compat/testdata/otherversion/"
+	oldFiles      = repoRoot + "/test/compat/testdata/otherversion/"
 	oldPassphrase = "only for tests"
 )
 
@@ -35,15 +36,16 @@ func TestOtherVersionIsRefusedUntouched(t *testing.T) {
 // An oldFolder is a data folder in a format that this release does not read.
 type oldFolder struct{ dir string }
 
-// All commands get the folder from app.dir. Here status stands for the commands that only call the daemon.
+// All commands get the folder from cli.App.Dir. Here status stands for those that only call the daemon.
 func (old oldFolder) testCommands(t *testing.T) {
-	for _, command := range []string{
+	commands := []string{
 		"init --name alice --network regtest", "found --name pool --members 4", "join OLD/invitation.txt",
 		"run", "join --restored OLD/invitation.txt", "relay", "status", "admin pause", "open --print", "doctor",
 		"backup create OLD/new.backup", "backup restore BACKUP",
 		"admin card", "admin charter", "admin config", "admin passphrase", "doctor --preflight",
 		"member exit --to bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080", "verify evidence testdata/evidence.pem",
-	} {
+	}
+	for _, command := range commands {
 		wantOtherVersion(t, old.dir, old, command)
 	}
 }
@@ -52,12 +54,12 @@ func (old oldFolder) testLibrary(t *testing.T) {
 	cfg := frostfed.Config{Dir: old.dir, Passphrase: []byte(oldPassphrase)}
 	c := newCluster(t, 2)
 	invitation, err := c.Member("member1").Invite(t.Context())
-	charter, readErr := os.ReadFile(filepath.Join(c.Config("member1").Dir, "charter.toml"))
-	if err := errors.Join(err, readErr); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
+	charter, err := os.ReadFile(filepath.Join(c.Config("member1").Dir, "charter.toml"))
+	must.Do(t, err)
+
 	errOf := func(_ any, err error) error { return err }
-	for call, err := range map[string]error{
+	results := map[string]error{
 		"Init":     errOf(frostfed.Init(cfg, "alice")),
 		"ReadCard": errOf(frostfed.ReadCard(cfg)),
 		"Identity": errOf(frostfed.Identity(cfg)),
@@ -66,7 +68,8 @@ func (old oldFolder) testLibrary(t *testing.T) {
 		"Open":     errOf(frostfed.Open(t.Context(), cfg)),
 		"Rejoin":   frostfed.Rejoin(cfg, invitation),
 		"Exit":     errOf(funds.Exit(t.Context(), cfg, funds.ExitOrder{})),
-	} {
+	}
+	for call, err := range results {
 		if !errors.Is(err, membership.ErrOtherVersion) {
 			t.Errorf("%s = %v, want %v", call, err, membership.ErrOtherVersion)
 		}
@@ -77,13 +80,12 @@ func (old oldFolder) testLibrary(t *testing.T) {
 func (old oldFolder) testNewMember(t *testing.T) {
 	member, empty := t.TempDir(), t.TempDir()
 	phrase := filepath.Join(t.TempDir(), "passphrase")
-	if err := os.WriteFile(phrase, []byte(oldPassphrase), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, os.WriteFile(phrase, []byte(oldPassphrase), 0o600))
 	execute(t, member, "", "init", "--name", "alice", "--network", "regtest", "--listen", "/ip4/127.0.0.1/tcp/9470",
 		"--passphrase-file", phrase, "--work-factor", fmt.Sprint(keystore.WorkFast)).want(t, cli.ExitOK)
 	keepUntouched(t, member)
 	keepUntouched(t, empty)
+
 	wantOtherVersion(t, member, old, "found --charter OLD/charter.toml")
 	wantOtherVersion(t, member, old, "join OLD/invitation.txt")
 	wantOtherVersion(t, empty, old, "backup restore BACKUP", "--passphrase-file", phrase)
@@ -107,22 +109,22 @@ func wantOtherVersion(t *testing.T, dir string, old oldFolder, command string, f
 // unpackOldFolder returns a data folder, which the test must leave untouched.
 func unpackOldFolder(t *testing.T) string {
 	archive, err := zip.OpenReader(oldFiles + "folder.zip")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	defer archive.Close()
 	dir := t.TempDir()
-	makePrivate := func(path string, _ fs.DirEntry, err error) error { return errors.Join(err, os.Chmod(path, 0o700)) }
-	if err := errors.Join(os.CopyFS(dir, archive), filepath.WalkDir(dir, makePrivate)); err != nil {
-		t.Fatal(err)
+	makePrivate := func(path string, _ fs.DirEntry, err error) error {
+		return errors.Join(err, os.Chmod(path, 0o700))
 	}
+	must.Do(t, os.CopyFS(dir, archive))
+	must.Do(t, filepath.WalkDir(dir, makePrivate))
 	keepUntouched(t, dir)
 	return dir
 }
 
 // keepUntouched fails the test at its end if a name, a byte, a mode or a time of modification in dir has changed.
 func keepUntouched(t *testing.T, dir string) {
-	list := func() (lines []string) {
+	list := func() []string {
+		var lines []string
 		err := filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
 			if err != nil {
 				return err
@@ -135,11 +137,10 @@ func keepUntouched(t *testing.T, dir string) {
 			lines = append(lines, fmt.Sprintf("%s %v %v %x\n", path, info.Mode(), info.ModTime(), sum))
 			return err
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		return lines
 	}
+
 	before := list()
 	t.Cleanup(func() {
 		if after := list(); !slices.Equal(after, before) {

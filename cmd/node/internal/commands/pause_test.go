@@ -12,21 +12,16 @@ import (
 	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
-// TestAPauseWithoutADaemonHoldsOrFailsLoudly checks rule G17.
+// TestAPauseWithoutADaemonHoldsOrFailsLoudly checks rule G17 for a member whose daemon does not answer.
 func TestAPauseWithoutADaemonHoldsOrFailsLoudly(t *testing.T) {
 	level.Need(t, level.CI)
 	hasSocket := false
 	c := frostfedtest.NewCluster(t, 2,
 		frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = hasSocket }))
 	alice := terminalsOf(t, c)[0]
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	fails := func(dir, flags string, code int) {
 		t.Helper()
 		terminal{t, dir}.run("admin pause "+flags, code, "error: NOT paused", "hint: .*do not start it")
@@ -34,33 +29,39 @@ func TestAPauseWithoutADaemonHoldsOrFailsLoudly(t *testing.T) {
 			t.Fatalf("a failed pause has marked %s", dir)
 		}
 	}
+
 	fails(t.TempDir(), "", cli.ExitError)
 	fails(filepath.Join(alice.dir, "typo"), "", cli.ExitError)
 	fails(alice.dir, "", cli.ExitNotReady) // The member runs without a socket, as during its start.
+
 	c.Stop("member1")
 	fails(alice.dir, "--api "+kit.FreeAddress(t), cli.ExitNotReady) // another member is meant
 	fails(alice.dir, "--token-file "+alice.file("no token"), cli.ExitError)
-	mark := filepath.Join(alice.dir, "paused.txt")
-	check(os.Mkdir(mark, 0o700))
-	fails(alice.dir, "", cli.ExitError)
-	check(os.Remove(mark))
 
-	for _, brake := range []string{"sign cancel 1", "proposal reject 1", "payout cancel a", "admin token revoke a"} {
-		if got := alice.hintOf(alice.run(brake, cli.ExitNotReady)); got != "admin pause" {
-			t.Errorf("%s first advises %q, want the pause", brake, got)
+	// A folder in place of paused.txt makes the write fail.
+	mark := filepath.Join(alice.dir, "paused.txt")
+	must.Do(t, os.Mkdir(mark, 0o700))
+	fails(alice.dir, "", cli.ExitError)
+	must.Do(t, os.Remove(mark))
+
+	// The other ways to stop a signature need the daemon, so their hints advise the pause.
+	for _, command := range []string{"sign cancel 1", "proposal reject 1", "payout cancel a", "admin token revoke a"} {
+		if got := alice.hintOf(alice.run(command, cli.ExitNotReady)); got != "admin pause" {
+			t.Errorf("%s first advises %q, want the pause", command, got)
 		}
 	}
 
 	// A restored member has no database yet, and its validator would approve as soon as it starts.
-	check(os.RemoveAll(filepath.Join(alice.dir, "state")))
+	must.Do(t, os.RemoveAll(filepath.Join(alice.dir, "state")))
 	fails(alice.dir, "", cli.ExitConfig)
 	invitation, err := c.Member("member2").Invite(t.Context())
-	check(err)
-	check(frostfed.Rejoin(c.Config("member1"), invitation))
+	must.Do(t, err)
+	must.Do(t, frostfed.Rejoin(c.Config("member1"), invitation))
 	alice.run("admin pause --reason audit", cli.ExitOK, "^In force: the member member1 ")
 	if !datadir.Dir(alice.dir).IsRestored() {
 		t.Error("after the pause, the member no longer knows that it is restored")
 	}
+
 	hasSocket = true
 	c.Start("member1")
 	alice.until("status --timeout 1s", `^paused +member1: "audit"`)

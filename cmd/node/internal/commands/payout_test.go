@@ -37,7 +37,9 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 
 	address := alice.run("wallet address --label =shop --request-id invoice", cli.ExitOK, `^bcrt1p\w+\n\z`).stdout
 	alice.run("wallet address --label =shop --request-id invoice", cli.ExitOK, address)
-	bob.run("wallet address --label other", cli.ExitOK, alice.run("wallet address --label other", cli.ExitOK).stdout)
+	other := alice.run("wallet address --label other", cli.ExitOK).stdout
+	bob.run("wallet address --label other", cli.ExitOK, other)
+
 	c.Send(strings.TrimSpace(address), 100_000_000)
 	c.Mine(6)
 	bob.until("status --timeout 1m", `^spendable +1.00000000 BTC`).want(t, cli.ExitOK, "Nothing waits for your vote")
@@ -66,11 +68,17 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	if regexp.MustCompile(secondPayee + ` +\S+ +\S+`).MatchString(shown.stdout) {
 		t.Errorf("a row that both lists share is shown as a difference:\n%s", shown.stdout)
 	}
-	bob.run(bob.hintOf(bob.run(`proposal approve "week 47" --yes`, cli.ExitUsage)), cli.ExitOK, "week 47")
-	bob.run(bob.hintOf(bob.run("proposal show 999", cli.ExitError)), cli.ExitOK, "week 47")
-	bob.run(bob.hintOf(bob.run("payout show nothing", cli.ExitError)), cli.ExitOK, "week 47")
+
+	ambiguous := bob.run(`proposal approve "week 47" --yes`, cli.ExitUsage)
+	bob.followHint(ambiguous, "week 47")
+	noProposal := bob.run("proposal show 999", cli.ExitError)
+	bob.followHint(noProposal, "week 47")
+	noPayout := bob.run("payout show nothing", cli.ExitError)
+	bob.followHint(noPayout, "week 47")
+
+	// Only its author can withdraw the wrong list.
 	notAuthor := bob.run("proposal withdraw "+dave.proposalOf(typo), cli.ExitError)
-	bob.run(bob.hintOf(notAuthor), cli.ExitOK, "^no +member2")
+	bob.followHint(notAuthor, "^no +member2")
 	dave.run("proposal withdraw "+dave.proposalOf(typo), cli.ExitOK, "withdrawn")
 	dave.run("proposal reject "+dave.proposalOf(typo), cli.ExitOK, "withdrawn", "^In force")
 
@@ -80,14 +88,14 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	bob.exec("y\n", "proposal approve "+number).want(t, cli.ExitOK, firstPayee, "^yes +.*member2")
 	txid := carol.capture(carol.run(add+" --wait", cli.ExitOK, "has accepted it").stdout, `^txid +(\w+)`)
 	late := dave.run("proposal reject "+number, cli.ExitError, "too late")
-	dave.run(dave.hintOf(late), cli.ExitOK, "approved")
+	dave.followHint(late, "approved")
 	c.Mine(1)
 	dave.run(`payout show "week 47" --wait=confirmed`, cli.ExitOK, "^state +confirmed", txid)
 
 	// The same list pays nothing more, and another list cannot have the payout ID.
 	dave.run(add+" --wait=confirmed", cli.ExitOK, txid)
 	taken := dave.run(`payout add --id "week 47" `+dave.list(52_000_000, 10_000), cli.ExitError, "payout ID is taken")
-	dave.run(dave.hintOf(taken), cli.ExitOK, "week 47 +confirmed")
+	dave.followHint(taken, "week 47 +confirmed")
 
 	// The ledger shows neither the change as income, nor a label as a formula.
 	balance := dave.capture(dave.run("wallet balance", cli.ExitOK).stdout, `^spendable +(\S+ BTC)`)
@@ -97,8 +105,7 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	dave.run("wallet history --csv", cli.ExitOK, `,deposit,1.00000000,.*,'=shop,`, ",week 47,,,"+txid)
 	dave.run("wallet descriptor", cli.ExitOK, `^tr\(`)
 	dave.wantJSON("status", "wallet balance", "wallet address --list", "wallet utxos", "wallet history",
-		"wallet limits",
-		"wallet descriptor", "wallet address", "payout list --all", `payout show "week 47"`, add,
+		"wallet limits", "wallet descriptor", "wallet address", "payout list --all", `payout show "week 47"`, add,
 		"payout add --dry-run "+good, "proposal list --all", "proposal show "+number)
 
 	// Operators who add a list at the same moment do not split their votes. The list lacks funds, and is cancelled.
@@ -106,7 +113,9 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	together(all[:3], large, "the treasury lacks")
 	alice.until("payout show large", "^waits +until a further .* deposited")
 	alice.timesOut("payout show large --wait", "stopped waiting")
-	alice.run(alice.hintOf(alice.run("payout bump large --fee-rate 5", cli.ExitError)), cli.ExitOK, "queued")
+	tooEarly := alice.run("payout bump large --fee-rate 5", cli.ExitError)
+	alice.followHint(tooEarly, "queued")
+
 	number = alice.proposalOf(alice.run("payout cancel large", cli.ExitOK))
 	bob.approve(number, `cancel the payout "large"`, "5.00010000 BTC")
 	carol.approve(number)
@@ -119,7 +128,8 @@ func TestOperatorsPayAListOnceAndSeeItInTheLedger(t *testing.T) {
 	alice.run("wallet watch --gap-limit 4000", cli.ExitOK, "4000 for --gap-limit")
 	alice.run("wallet watch --gap-limit 0", cli.ExitUsage)
 	alice.run("wallet import --index 3 "+txid+":0", cli.ExitOK, "^state +open")
-	alice.run(alice.hintOf(alice.run("wallet abandon -y 1", cli.ExitError, "not orphaned"))+" --timeout 1m", cli.ExitOK)
+	notOrphaned := alice.run("wallet abandon -y 1", cli.ExitError, "not orphaned")
+	alice.run(alice.hintOf(notOrphaned)+" --timeout 1m", cli.ExitOK)
 	alice.run("admin resume --after "+txid, cli.ExitError, "not the newest unknown spend")
 
 	// The change stays at the old key until its sweep confirms.
@@ -135,7 +145,8 @@ type fullMempool struct {
 }
 
 func (m fullMempool) Submit(ctx context.Context, tx *wire.MsgTx) error {
-	if first, _ := m.refused.LoadOrStore("txid", tx.TxID()); first == tx.TxID() {
+	first, _ := m.refused.LoadOrStore("txid", tx.TxID())
+	if first == tx.TxID() {
 		return &chain.RejectedError{Reason: "mempool min fee not met"}
 	}
 	return m.Backend.Submit(ctx, tx)
@@ -146,7 +157,8 @@ func TestARefusedTransactionFailsTheWaitAndABumpEndsWithTheNewTxid(t *testing.T)
 	t.Parallel()
 	refused := new(sync.Map)
 	c := newCluster(t, 2, frostfedtest.WithFunds(func(_ string, cfg *funds.Config) {
-		cfg.Chain, cfg.ChainPoll = fullMempool{cfg.Chain, refused}, 50*time.Millisecond
+		cfg.Chain = fullMempool{cfg.Chain, refused}
+		cfg.ChainPoll = 50 * time.Millisecond
 	}))
 	c.Fund(1_000_000)
 	all := terminalsOf(t, c)
@@ -165,6 +177,7 @@ func TestARefusedTransactionFailsTheWaitAndABumpEndsWithTheNewTxid(t *testing.T)
 	}
 	alice.run(`payout bump "week 47"`, cli.ExitUsage)
 	alice.run(bump("501"), cli.ExitError, "above fee_max")
+
 	bob.until(`payout show "week 47"`, old)
 	number := bob.proposalOf(bob.run(bump("30"), cli.ExitOK, "30 sat/vB"))
 	alice.until("proposal show "+number, `^pays +"week 47"`).want(t, cli.ExitOK, "^present fee")
@@ -172,6 +185,7 @@ func TestARefusedTransactionFailsTheWaitAndABumpEndsWithTheNewTxid(t *testing.T)
 	if txid == old {
 		t.Fatalf("the bump has ended with the refused txid %s, want a new txid", old)
 	}
+
 	alice.run(bump("30"), cli.ExitOK, "30 sat/vB or more already", txid)
 	c.Mine(1)
 	bob.run(`payout show "week 47" --wait=confirmed`, cli.ExitOK, txid)
@@ -194,17 +208,19 @@ func TestAFailedPayoutIsNeverPaidUnlessTheExitCodeSaysUnknown(t *testing.T) {
 
 	// A refusal leaves nothing behind that the other members could approve.
 	limited.run("payout add --dry-run --id a "+list, cli.ExitRefused)
-	limited.run(limited.hintOf(limited.run("payout add --id a "+list, cli.ExitRefused)), cli.ExitOK, "0.00050000 BTC")
+	aboveLimit := limited.run("payout add --id a "+list, cli.ExitRefused)
+	limited.followHint(aboveLimit, "0.00050000 BTC")
 	limited.run("proposal list --all", cli.ExitOK, "No proposal")
 	validating.run("payout add --id a "+list, cli.ExitRefused, "no such order")
 	validating.run("proposal list", cli.ExitOK, "No proposal")
 
-	// The same refusal is no promise while another member proposes the list.
+	// While another member proposes the list, it may be paid despite a refusal, so the outcome is unknown.
 	carol.until("proposal list --all", "withdrawn|refused")
 	validating.run("admin pause --reason audit", cli.ExitOK) // so that it does not vote, and the proposal stays open
 	number := carol.proposalOf(carol.run("payout add --id a "+list, cli.ExitOK))
 	limited.until("proposal show "+number, "^no +member1")
-	limited.run(limited.hintOf(limited.run("payout add --id a "+list, cli.ExitUnknown)), cli.ExitOK, "^state +open")
+	uncertain := limited.run("payout add --id a "+list, cli.ExitUnknown)
+	limited.followHint(uncertain, "^state +open")
 	objection := limited.run("proposal approve --yes "+number, cli.ExitRefused)
 	limited.run(limited.hintOf(objection)+" --yes", cli.ExitOK, "^yes +.*member1")
 

@@ -18,12 +18,14 @@ import (
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
-// awaitPool repeats a command until it succeeds with an output that matches a pattern.
-func awaitPool(t *testing.T, dir, pattern string, args ...string) (o outcome) {
+// awaitSuccess repeats a command until it succeeds with an output that matches a pattern.
+func awaitSuccess(t *testing.T, dir, pattern string, args ...string) outcome {
 	t.Helper()
+	var o outcome
 	kit.Eventually(t, fmt.Sprintf("%v prints %q", args, pattern), func(context.Context) error {
 		o = execute(t, dir, "", args...)
 		if o.code != cli.ExitOK || !regexp.MustCompile("(?m)"+pattern).MatchString(o.stdout) {
@@ -40,16 +42,14 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 	c := newCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()))
 	one, two := c.Config("member1").Dir, c.Config("member2").Dir
 	status, err := c.Member("member1").Status(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	files := []string{"--mirror", filepath.Join(one, "public"), "--federation", status.Federation.String()}
-	address := strings.TrimSpace(awaitPool(t, one, "^bcrt1p", "pool", "address").stdout)
+	address := strings.TrimSpace(awaitSuccess(t, one, "^bcrt1p", "pool", "address").stdout)
 
 	cay := pooltest.Miner("cay")
 	block := c.MineReward(map[string]uint64{annTheMiner + ".rig1": 3, cay + "_rig2": 2, "=cmd\x1b\xff": 1}).String()
-	awaitPool(t, one, `^provisional +30.00000000 BTC`, "pool", "miner", annTheMiner)
-	awaitPool(t, "", "^"+address+"$", append([]string{"pool", "address"}, files...)...)
+	awaitSuccess(t, one, `^provisional +30.00000000 BTC`, "pool", "miner", annTheMiner)
+	awaitSuccess(t, "", "^"+address+"$", append([]string{"pool", "address"}, files...)...)
 	execute(t, one, "", "pool", "rewards").want(t, cli.ExitOK, ` 50.00000000 +provisional `)
 	owners := execute(t, one, "", "pool", "rewards", "--table", block).want(t, cli.ExitOK,
 		`^miner,sat$`, "^"+cay+",2000000000$").stdout
@@ -65,13 +65,14 @@ func TestOperatorsInspectAndCorrectThePoolsRewards(t *testing.T) {
 	execute(t, two, owners, "pool", "correct", block, "-").want(t, cli.ExitOK, `^revision +2$`)
 	execute(t, two, "", "pool", "rewards", "--table", block).want(t, cli.ExitOK, "^"+benTheMiner+",2000000000$")
 
+	// A reward without weights stays undecided.
 	unknown := c.MineReward(nil).String()
-	awaitPool(t, one, `^undecided +50.00000000 BTC; see 'frostfed pool rewards'`, "pool", "status")
+	awaitSuccess(t, one, `^undecided +50.00000000 BTC; see 'frostfed pool rewards'`, "pool", "status")
 	execute(t, one, "", "pool", "status", "--utxos").want(t, cli.ExitOK, ` 50.00000000 +undecided`)
 	execute(t, one, "", "pool", "rewards", "--table", unknown).want(t, cli.ExitNotReady, "no table yet")
 	execute(t, one, "", "pool", "rewards", unknown).
 		want(t, cli.ExitOK, "ask their pool nodes again", `frostfed pool correct \w+:0`)
-	awaitPool(t, "", `^provisional +20.00000000 BTC(.*\n)+undecided +50.00000000 BTC.*\nwithout a will +0.00000000`,
+	awaitSuccess(t, "", `^provisional +20.00000000 BTC(.*\n)+undecided +50.00000000 BTC.*\nwithout a will +0.00000000`,
 		append([]string{"verify", "balance", benTheMiner}, files...)...)
 }
 
@@ -81,6 +82,7 @@ func TestAWatchtowerServesItsCopyWhileItsNodeIsDown(t *testing.T) {
 	f.Publish(f.Add(f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000}), pool.Carry))
 	member := httptest.NewServer(poolsite.Handler(f.Folder))
 	defer member.Close()
+
 	listen := kit.FreeAddress(t)
 	ctx, stop := context.WithCancel(t.Context())
 	var log strings.Builder
@@ -89,13 +91,17 @@ func TestAWatchtowerServesItsCopyWhileItsNodeIsDown(t *testing.T) {
 		"pool", "watchtower", t.TempDir(), "--mirror", member.URL, "--federation", f.ID.String(),
 		"--network", "regtest", "--listen", listen, "--chain-url", "http://127.0.0.1:1",
 	}
-	go func() { done <- run(ctx, args, func(string) string { return "" }, nil, &log, &log) }()
+	go func() { done <- run(ctx, args, noEnv, nil, &log, &log) }()
 	defer func() {
 		stop()
-		if code := <-done; code != cli.ExitOK || !strings.Contains(log.String(), "/#federation="+f.ID.String()) {
-			t.Errorf("the watchtower ended with code %d, want 0 and a link to the page:\n%s", code, &log)
+		if code := <-done; code != cli.ExitOK {
+			t.Errorf("the watchtower ended with code %d, want 0:\n%s", code, &log)
+		}
+		if !strings.Contains(log.String(), "/#federation="+f.ID.String()) {
+			t.Errorf("the watchtower has logged no link to its page:\n%s", &log)
 		}
 	}()
-	awaitPool(t, "", `^credited +0.01000000 BTC`,
+
+	awaitSuccess(t, "", `^credited +0.01000000 BTC`,
 		"verify", "balance", annTheMiner, "--mirror", "http://"+listen, "--federation", f.ID.String())
 }

@@ -2,7 +2,6 @@ package commands
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -21,38 +20,37 @@ import (
 	"github.com/frostfed/frostfed/internal/funds/poolnode"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The recorded block 21 pays another federation, so a new block takes its place in the log.
 func TestRecordingOfCkpoolLeadsToAConfirmedPayday(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	logs, listen := t.TempDir(), kit.FreeAddress(t)
+	logs := t.TempDir()
+	listen := kit.FreeAddress(t)
 	source, err := poolnode.HTTP("http://" + listen + "/weights/{block}")
-	check(err)
+	must.Do(t, err)
 	c := newCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()),
 		frostfedtest.WithFunds(func(_ string, cfg *funds.Config) { cfg.Pool.Shares = source }))
-	edit := strings.NewReplacer(
-		"00000076b661c4f7b4f3749410f5dd1a8854a17a27b860fa4dea46aacff0693e", c.MineReward(nil).String())
+
+	const recordedBlock = "00000076b661c4f7b4f3749410f5dd1a8854a17a27b860fa4dea46aacff0693e"
+	newBlock := c.MineReward(nil).String()
+	edit := strings.NewReplacer(recordedBlock, newBlock)
 	tip, err := c.Regtest().Tip(t.Context())
-	check(err)
+	must.Do(t, err)
 	folder := filepath.Join(logs, fmt.Sprintf("%08x", tip.Height))
-	check(os.CopyFS(folder, os.DirFS("../sharelog/testdata/sharelog/00000015")))
+	must.Do(t, os.CopyFS(folder, os.DirFS("../sharelog/testdata/sharelog/00000015")))
 	files, err := filepath.Glob(filepath.Join(folder, "*"))
-	check(err)
+	must.Do(t, err)
 	for _, file := range files {
 		text, err := os.ReadFile(file)
-		check(errors.Join(err, os.WriteFile(file, []byte(edit.Replace(string(text))), 0o600)))
+		must.Do(t, err)
+		must.Do(t, os.WriteFile(file, []byte(edit.Replace(string(text))), 0o600))
 	}
 
 	cookie := filepath.Join(t.TempDir(), "cookie")
-	check(os.WriteFile(cookie, []byte("user:password"), 0o600))
+	must.Do(t, os.WriteFile(cookie, []byte("user:password"), 0o600))
 	args := []string{
 		"pool", "count", logs, t.TempDir(), "--window", "0.1", "--network", "regtest", "--listen", listen,
 		"--maxdiff", "0.002", "--chain-url", chaintest.Serve(t, c.Regtest()), "--chain-cookie-file", cookie,
@@ -60,47 +58,53 @@ func TestRecordingOfCkpoolLeadsToAConfirmedPayday(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	var log strings.Builder
 	done := make(chan int)
-	go func() { done <- run(ctx, args, func(string) string { return "" }, nil, &log, &log) }()
+	go func() { done <- run(ctx, args, noEnv, nil, &log, &log) }()
 	defer func() {
 		stop()
 		if code := <-done; code != cli.ExitOK || t.Failed() {
 			t.Errorf("the counter ended with code %d:\n%s", code, &log)
 		}
 	}()
+
 	kit.Eventually(t, "the counter answers", func(ctx context.Context) error {
 		_, err := source(ctx, tip.Hash)
 		return err
 	})
-	check(source.Probe(ctx))
+	must.Do(t, source.Probe(ctx))
 	c.Mine(1) // Members that have asked too early ask again with the next block.
-	awaitPool(t, c.Config("member1").Dir, " 50.00000000 +provisional ", "pool", "rewards")
+	awaitSuccess(t, c.Config("member1").Dir, " 50.00000000 +provisional ", "pool", "rewards")
 
 	c.Mine(150)
 	c.AwaitBroadcast() // the fan-out
 	c.Mine(1)
 	payment := c.AwaitBroadcast()[0]
 	c.Mine(1)
+
 	paid := make(map[string]int64)
 	for i := range payment.TxOut {
 		out, err := c.Regtest().Output(ctx, wire.OutPoint{Hash: payment.TxHash(), Index: uint32(i)})
-		check(err)
-		address, _ := bitcoin.EncodeAddress(bitcoin.Regtest, out.PkScript)
+		must.Do(t, err)
+		address, _ := bitcoin.EncodeAddress(bitcoin.Regtest, out.PkScript) // an output without an address pays no miner
 		paid[address] = out.Value
 	}
-	for miner, earned := range map[string]int64{ // 50 BTC as 7 : 3 : 5, rounded twice (P2)
+
+	earnings := map[string]int64{ // 50 BTC as 7 : 3 : 5, rounded twice (P2)
 		"bcrt1qz3gua0up8hwez6jgc9wqnjkrnke7faj4u3z3h6":                     2_333_333_333,
 		"bcrt1pvkampmu64lftvnnlwckhgvmdfhsxfdtkxxwsqcej0870pa45kjeqqgcmgy": 1_000_000_000,
 		"n16Luau52qhWrnr6KkxX1XggzZfiKoA8JA":                               1_666_666_667,
-	} {
+	}
+	for miner, earned := range earnings {
 		if fee := earned - paid[miner]; fee <= 0 || fee > 1000 {
 			t.Errorf("%s got %d sat, want %d less a share of the fee", miner, paid[miner], earned)
 		}
+
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+listen+"/?login="+miner, nil)
-		check(err)
+		must.Do(t, err)
 		response, err := http.DefaultClient.Do(request)
-		check(err)
+		must.Do(t, err)
 		page, err := io.ReadAll(response.Body)
-		check(errors.Join(err, response.Body.Close()))
+		must.Do(t, err)
+		must.Do(t, response.Body.Close())
 		if !strings.Contains(string(page), cli.BTC(earned)) {
 			t.Errorf("after the payday the page of %s lacks its reward:\n%s", miner, page)
 		}

@@ -12,43 +12,38 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestFailedWritesAreNotOnlyLogged checks rule R10 for files without which the member keeps running.
 func TestFailedWritesAreNotOnlyLogged(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	c := newCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()))
 	alice := terminalsOf(t, c)[0]
 	path := func(name string) string { return filepath.Join(alice.dir, name) }
 
 	// A folder takes the place of a file, and a file that of a folder.
-	must(os.MkdirAll(path("paused.txt/obstacle"), 0o700))
-	must(os.RemoveAll(path("audit")))
-	must(os.WriteFile(path("audit"), nil, 0o600))
+	must.Do(t, os.MkdirAll(path("paused.txt/obstacle"), 0o700))
+	must.Do(t, os.RemoveAll(path("audit")))
+	must.Do(t, os.WriteFile(path("audit"), nil, 0o600))
 	alice.run("admin pause", cli.ExitOK)
 	alice.until("status", "a local error")
 	alice.run("doctor", cli.ExitError, "makes audit/ writable", "makes paused.txt writable")
 
-	must(os.RemoveAll(path("paused.txt")))
-	must(os.Remove(path("audit")))
+	must.Do(t, os.RemoveAll(path("paused.txt")))
+	must.Do(t, os.Remove(path("audit")))
 	alice.run("admin resume", cli.ExitOK)
 	alice.until("status", "^health +ok")
 
 	options := daemon.Options{Dir: alice.dir, File: config.Default("regtest")}
 	options.File.Pool.AddressFile = "missing/address.json"
 	stop, err := daemon.PublishPool(t.Context(), c.Member("member1"), options, slog.New(slog.DiscardHandler))
-	must(err)
+	must.Do(t, err)
 	defer stop()
 	alice.until("status --json", "makes pool.address_file writable")
 
-	must(os.WriteFile(path("recovery.json"), []byte("damaged"), 0o600))
+	must.Do(t, os.WriteFile(path("recovery.json"), []byte("damaged"), 0o600))
 	c.Restart("member1")
 	alice.until("doctor", `^warning +recovery file: recovery-replaced-\w+.json was set aside`)
 }

@@ -16,20 +16,18 @@ import (
 	"github.com/frostfed/frostfed/internal/base/barehost"
 	"github.com/frostfed/frostfed/p2p"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // ipfsSeed starts a server of the public DHT on this machine, and returns its address.
 func ipfsSeed(t *testing.T) string {
 	t.Helper()
 	node, err := barehost.New(barehost.Config{Listen: true})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	t.Cleanup(func() { _ = node.Close() })
+
 	server, err := dht.New(node, dht.Mode(dht.ModeServer))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	t.Cleanup(func() { _ = server.Close() })
 	return fmt.Sprintf("%s/p2p/%s", node.Addrs()[0], node.ID())
 }
@@ -38,12 +36,11 @@ func ipfsSeed(t *testing.T) string {
 func initWithSeed(t *testing.T, name, seed string) (dir, passphraseFlag string) {
 	t.Helper()
 	base := t.TempDir()
-	dir, passphraseFlag = filepath.Join(base, name), "--passphrase-file="+filepath.Join(base, "passphrase")
-	if err := os.WriteFile(filepath.Join(base, "passphrase"), []byte("only for this test\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	dir = filepath.Join(base, name)
+	passphraseFlag = "--passphrase-file=" + filepath.Join(base, "passphrase")
+	must.Do(t, os.WriteFile(filepath.Join(base, "passphrase"), []byte("only for this test\n"), 0o600))
 	execute(t, dir, "", "init", "--name", name, "--work-factor", "10", passphraseFlag,
-		"--listen", "/ip4/127.0.0.1/tcp/0", "--seed", seed).want(t, 0)
+		"--listen", "/ip4/127.0.0.1/tcp/0", "--seed", seed).want(t, cli.ExitOK)
 	return dir, passphraseFlag
 }
 
@@ -52,6 +49,8 @@ func TestFoundersMeetThroughAnIPFSNodeOnlyWithConsent(t *testing.T) {
 	seed := ipfsSeed(t)
 	alice, alicePhrase := initWithSeed(t, "alice", seed)
 	bob, bobPhrase := initWithSeed(t, "bob", seed)
+
+	// Without consent, Alice does not use the public DHT.
 	start := []string{"found", "--name", "home", "--members", "2", "--yes", alicePhrase}
 	execute(t, alice, "yes\n", start...).
 		want(t, cli.ExitNotReady, "connecting to the DHT", "serves only the public IPFS DHT", "--public-network")
@@ -59,21 +58,24 @@ func TestFoundersMeetThroughAnIPFSNodeOnlyWithConsent(t *testing.T) {
 		t.Errorf("the hint for an operator who has consented = %q, want no request for consent", hint)
 	}
 
+	// With consent, Bob finds her by the code alone.
 	output, stdout := io.Pipe()
 	exit := make(chan int, 1)
 	go func() {
 		defer stdout.Close()
 		args := append(start, "--public-network", "--timeout", "1m", "--dir", alice)
-		exit <- run(t.Context(), args, func(string) string { return "" }, strings.NewReader(""), stdout, io.Discard)
+		exit <- run(t.Context(), args, noEnv, strings.NewReader(""), stdout, io.Discard)
 	}()
-	line, _ := bufio.NewReader(output).ReadString('\n')
+	line, err := bufio.NewReader(output).ReadString('\n')
+	must.Succeed(t, "read the first founder's code", err)
 	go func() { _, _ = io.Copy(io.Discard, output) }()
 	code, hasCode := strings.CutPrefix(line, "Code: ")
 	if !hasCode || strings.Contains(code, "@") {
 		t.Fatalf("the first founder printed %q, want a code without an address", line)
 	}
+
 	execute(t, bob, code, "found", "--yes", "--public-network", bobPhrase).
-		want(t, 0, "connecting to the DHT", "is founded")
+		want(t, cli.ExitOK, "connecting to the DHT", "is founded")
 	if code := <-exit; code != 0 {
 		t.Errorf("the first founder ended with exit code %d, want 0", code)
 	}

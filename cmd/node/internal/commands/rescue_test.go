@@ -23,6 +23,7 @@ import (
 	"github.com/frostfed/frostfed/recovery"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 const (
@@ -38,13 +39,6 @@ type lostFederation struct {
 }
 
 func (w lostFederation) path(name string) string { return filepath.Join(w.dir, name) }
-
-func (w lostFederation) must(err error) {
-	w.t.Helper()
-	if err != nil {
-		w.t.Fatal(err)
-	}
-}
 
 // args returns the arguments of a subcommand of rescue. An argument that begins with @ names a file in w.dir.
 func (w lostFederation) args(line string) []string {
@@ -70,16 +64,17 @@ func (w lostFederation) start(line, pattern string) func(interrupt bool) outcome
 	ctx, cancel := context.WithCancel(w.t.Context())
 	o := outcome{args: w.args(line)}
 	log, err := os.CreateTemp(w.dir, "log")
-	w.must(err)
+	must.Do(w.t, err)
 	var running sync.WaitGroup
 	running.Go(func() {
-		o.code = run(ctx, o.args, func(string) string { return "" }, strings.NewReader("y\n"), log, log)
+		o.code = run(ctx, o.args, noEnv, strings.NewReader("y\n"), log, log)
 		_ = log.Close() // the test reads it by name
 	})
 	w.t.Cleanup(running.Wait)
+
 	output := func() string {
 		text, err := os.ReadFile(log.Name())
-		w.must(err)
+		must.Do(w.t, err)
 		return string(text)
 	}
 	kit.Eventually(w.t, "rescue "+line+" prints "+pattern, func(context.Context) error {
@@ -88,6 +83,7 @@ func (w lostFederation) start(line, pattern string) func(interrupt bool) outcome
 		}
 		return nil
 	})
+
 	return func(interrupt bool) outcome {
 		defer cancel()
 		if interrupt {
@@ -111,30 +107,32 @@ func newLostFederation(t *testing.T) (lostFederation, *wire.TxOut) {
 			return err
 		})
 	}
+
+	// Only the backups and the newest recovery file survive.
 	var file *recovery.File
 	for _, name := range c.Names() {
 		cfg := c.Config(name)
 		c.Stop(name)
 		b, err := backup.Create(cfg.Dir, w.path(name), cfg.Passphrase, keystore.WorkFast)
-		w.must(err)
+		must.Do(t, err)
 		if file == nil || b.Recovery.Compare(file) > 0 {
 			file = b.Recovery
 		}
-		w.must(os.WriteFile(w.path("passphrase"), cfg.Passphrase, 0o600))
-		w.must(os.RemoveAll(cfg.Dir))
+		must.Do(t, os.WriteFile(w.path("passphrase"), cfg.Passphrase, 0o600))
+		must.Do(t, os.RemoveAll(cfg.Dir))
 	}
 	text, err := file.Encode()
-	w.must(err)
-	w.must(os.WriteFile(w.path("recovery.json"), text, 0o600))
+	must.Do(t, err)
+	must.Do(t, os.WriteFile(w.path("recovery.json"), text, 0o600))
 
 	root, err := file.Root(file.Keys[0])
-	w.must(err)
+	must.Do(t, err)
 	pool, err := root.Derive(bitcoin.Path{Branch: bitcoin.Pool})
-	w.must(err)
+	must.Do(t, err)
 	scan := fmt.Sprintf(`{"success": true, "height": 100, "unspents": [{"txid": "%064x", "vout": 0,
 		"scriptPubKey": "%x", "desc": "tr([%x/5/0]%x)", "amount": 1.0, "coinbase": true, "height": 1}]}`,
 		1, pool.Script, root.Fingerprint(), pool.InternalKey)
-	w.must(os.WriteFile(w.path("scan.json"), []byte(scan), 0o600))
+	must.Do(t, os.WriteFile(w.path("scan.json"), []byte(scan), 0o600))
 	return w, wire.NewTxOut(1e8, pool.Script)
 }
 
@@ -150,11 +148,13 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 	}
 	plan("@first", " --fee-rate 501").want(t, cli.ExitError, "above 500 sat/vB", "--allow-high-fee")
 	plan("@high", " --fee-rate 501 --allow-high-fee").want(t, cli.ExitOK)
+
 	scan, err := os.ReadFile(w.path("scan.json"))
-	w.must(err)
-	w.must(os.WriteFile(w.path("small.json"), []byte(strings.Replace(string(scan), "1.0,", "0.00005,", 1)), 0o600))
+	must.Do(t, err)
+	must.Do(t, os.WriteFile(w.path("small.json"), []byte(strings.Replace(string(scan), "1.0,", "0.00005,", 1)), 0o600))
 	plan("@small", " --scan @small.json").want(t, cli.ExitError, `^1 +0\.00005000 +the fee would take over a tenth`)
 	plan("@small", " --scan @small.json --allow-high-fee").want(t, cli.ExitOK)
+
 	plan("@first", " --to bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4").want(t, cli.ExitError, "is for mainnet")
 	plan("@first", " --leave-pool").want(t, cli.ExitError, `^1 +1\.00000000 +left to the miners`, "for each reason")
 	w.run("", "plan @first --scan @scan.json --signers alice --fee-rate 10 --to "+rescueAddress).
@@ -162,6 +162,7 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 	plan("@first", "").want(t, cli.ExitOK, "voids the miners'")
 	plan("@first", "").want(t, cli.ExitError, "use a new folder")
 
+	// Each signer checks the plan again, and must confirm it.
 	w.run("y\n", "sign @high --backup @alice").want(t, cli.ExitError, "--allow-high-fee")
 	w.run("y\n", "sign @first --backup @carol").want(t, cli.ExitError, "none of the signers")
 	w.run("y\n", "sign @first --backup @alice --to "+thiefAddress).want(t, cli.ExitError, "do not sign")
@@ -169,10 +170,12 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 		`^spends +1\.00000000 BTC`, `^pays +0\.99999010 BTC to `+rescueAddress, `^fee +0\.00000990 BTC \(10 sat/vB\)`)
 	w.run("", "finish @first").want(t, cli.ExitNotReady, "alice .* has not arrived", "bob .* has not arrived")
 
+	// An interrupted signer cannot continue with the same plan.
 	end := w.start("sign @first --backup @alice", "waiting for bob")
 	end(true).want(t, cli.ExitError, "interrupted", "with a new folder")
 	w.run("y\n", "sign @first --backup @alice").want(t, cli.ExitError, "was interrupted", "with a new folder")
 
+	// With a new plan, Alice and Bob sign a valid transaction.
 	plan("@second", "").want(t, cli.ExitOK)
 	end = w.start("sign @second --backup @alice --to "+rescueAddress, "waiting for bob")
 	w.run("y\n", "sign @second --backup @bob").want(t, cli.ExitOK, "^Signed")
@@ -181,28 +184,29 @@ func TestOperatorsRescueFundsFromBackupsAndFollowTheHints(t *testing.T) {
 	w.run("", "finish @second").want(t, cli.ExitOK, "sendrawtransaction < .*plan-1.tx")
 
 	text, err := os.ReadFile(w.path("second/plan-1.tx"))
-	w.must(err)
+	must.Do(t, err)
 	var tx wire.MsgTx
-	w.must(tx.Deserialize(hex.NewDecoder(strings.NewReader(strings.TrimSpace(string(text))))))
+	must.Do(t, tx.Deserialize(hex.NewDecoder(strings.NewReader(strings.TrimSpace(string(text))))))
 	if err := bitcoin.Verify(&tx, []*wire.TxOut{prevout}); err != nil {
 		t.Errorf("the script engine refuses the rescue: %v", err)
 	}
 
-	// X7: a signer signs only the message that it has brought itself.
+	// A signer signs only the message that it has brought itself (X7).
 	const message = " --key ca --message @next"
-	w.must(os.WriteFile(w.path("next"), []byte("our next key"), 0o600))
+	must.Do(t, os.WriteFile(w.path("next"), []byte("our next key"), 0o600))
 	plan("@third", message).want(t, cli.ExitUsage, "not allowed for a message")
 	w.run("", "plan @third --signers alice,bob"+message).want(t, cli.ExitOK, "^signs +the message",
 		fmt.Sprintf("^public key +%x$", w.ca), "same --key, .* --message")
 	for _, flags := range []string{"@third", "@third --key ca --message @scan.json", "@high" + message} {
 		w.run("y\n", "sign --backup @alice "+flags).want(t, cli.ExitError, "does not match")
 	}
+
 	end = w.start("sign @third --backup @alice"+message, "waiting for bob")
 	w.run("y\n", "sign @third --backup @bob"+message).want(t, cli.ExitOK)
 	end(false).want(t, cli.ExitOK)
 	w.run("", "finish @third").want(t, cli.ExitOK, "plan-1.sig")
 	signature, err := os.ReadFile(w.path("third/plan-1.sig"))
-	w.must(err)
+	must.Do(t, err)
 	if !ed25519.Verify(w.ca, []byte("our next key"), signature) {
 		t.Error("the signature of the message is invalid")
 	}
@@ -215,15 +219,17 @@ func TestForgedRecoveryFileIsNoticedAndCannotLockABackup(t *testing.T) {
 	w.run("", "descriptors --own @recovery.json").want(t, cli.ExitOK, `^checksum +\w{32}`)
 	w.run("", "plan @plans --scan @scan.json --signers alice,bob --fee-rate 10 --to "+rescueAddress).want(t, cli.ExitOK)
 
+	// The forged file claims to be newer, and hides the addresses of the first key.
 	own, err := os.ReadFile(w.path("recovery.json"))
-	w.must(err)
+	must.Do(t, err)
 	file, err := recovery.Parse(own)
-	w.must(err)
-	w.must(os.Rename(w.path("recovery.json"), w.path("own.json")))
-	file.Serial, file.Keys[0].Branches = file.Serial+1, nil
+	must.Do(t, err)
+	must.Do(t, os.Rename(w.path("recovery.json"), w.path("own.json")))
+	file.Serial++
+	file.Keys[0].Branches = nil
 	text, err := file.Encode()
-	w.must(err)
-	w.must(os.WriteFile(w.path("recovery.json"), text, 0o600))
+	must.Do(t, err)
+	must.Do(t, os.WriteFile(w.path("recovery.json"), text, 0o600))
 
 	w.run("", "descriptors --own @own.json").want(t, cli.ExitError, "lacks addresses")
 	w.run("n\n", "sign @plans --backup @alice").want(t, cli.ExitError, "lacks addresses")

@@ -21,28 +21,33 @@ const forgery = "<  <\u00a0\u3000< \u0301 < \ufe0f < \u1161 <\u2800<\u3164<\U000
 var drawn = regexp.MustCompile(`<[\pZ\pM\x{1161}]{2,}[\pZ]<|<\pZ\pZ<|\pM{4}|<\n<|[\r\t\x1b` +
 	"\u2800\u3164\U0001d159\u202e\u2028]")
 
-// forge writes text into every string and all bytes of a message, at any depth. Of each oneof it takes the field with
-// the number choice, modulo their count. It keeps the fields that are set, and those that the member itself writes.
+// forge writes text into every string and all bytes of a message, also in nested ones. Of each oneof it takes the field
+// with the index choice, modulo their count. It keeps the fields that are set, and those that the member itself writes.
 func forge[M proto.Message](message M, text string, choice int) M {
+	const maxDepth = 4
 	var fill func(m protoreflect.Message, depth int)
 	fill = func(m protoreflect.Message, depth int) {
 		for i := range m.Descriptor().Fields().Len() {
 			f := m.Descriptor().Fields().Get(i)
 			oneof := f.ContainingOneof()
-			if m.Has(f) || f.IsMap() || f.Name() == "other" || f.Name() == "next_page_token" ||
-				(oneof != nil && oneof.Fields().Get(choice%oneof.Fields().Len()) != f) {
+			isOwn := f.Name() == "other" || f.Name() == "next_page_token"
+			isChosen := oneof == nil || oneof.Fields().Get(choice%oneof.Fields().Len()) == f
+			if m.Has(f) || f.IsMap() || isOwn || !isChosen {
 				continue
 			}
+
 			value := protoreflect.ValueOfString("x/" + text) // with the collection of a resource's name
 			if f.Kind() == protoreflect.BytesKind {
 				value = protoreflect.ValueOfBytes([]byte(text))
 			}
-			switch isMessage := f.Message() != nil && depth < 4; {
+			isMessage := f.Message() != nil && depth < maxDepth
+			switch {
 			case isMessage && f.IsList():
 				fill(m.Mutable(f).List().AppendMutable().Message(), depth+1)
 			case isMessage:
 				fill(m.Mutable(f).Message(), depth+1)
 			case f.Kind() != protoreflect.StringKind && f.Kind() != protoreflect.BytesKind:
+				// The field holds no text.
 			case f.IsList():
 				m.Mutable(f).List().Append(value)
 			default:
@@ -54,47 +59,73 @@ func forge[M proto.Message](message M, text string, choice int) M {
 	return message
 }
 
-// TestNoFieldDrawsOnAScreen checks rule G13 for each field of each kind of proposal and of request to sign.
+// TestNoFieldDrawsOnAScreen shows that a proposer's text cannot imitate or hide a part of the screen. It checks
+// rule G13 for each field of each kind of proposal and of request to sign.
 func TestNoFieldDrawsOnAScreen(t *testing.T) {
 	level.Need(t, level.CI)
-	id, dave := strings.Repeat("a", 64), &pb.MemberRef{DisplayName: "dave"}
+	id := strings.Repeat("a", 64)
+	dave := &pb.MemberRef{DisplayName: "dave"}
 	const header = `\nkey +releases\nfrom +dave\n`
-	for choice := range new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change").Fields().Len() {
+	const payloadKinds = 4
+	proposalKinds := new(pb.Proposal).ProtoReflect().Descriptor().Oneofs().ByName("change").Fields().Len()
+
+	for choice := range proposalKinds {
 		proposal := forge(&pb.Proposal{
-			Name: "proposals/7", State: pb.Proposal_STATE_OPEN, Author: dave, AwaitsOperator: true,
+			Name:           "proposals/7",
+			State:          pb.Proposal_STATE_OPEN,
+			Author:         dave,
+			AwaitsOperator: true,
 		}, forgery, choice)
 		request := forge(&pb.SigningRequest{
-			Name: "signingRequests/" + id, State: pb.SigningRequest_STATE_OPEN, Key: "keys/releases", Proposer: dave,
-			Wait: new(pb.Wait), Verdicts: []*pb.Verdict{{}},
+			Name:     "signingRequests/" + id,
+			State:    pb.SigningRequest_STATE_OPEN,
+			Key:      "keys/releases",
+			Proposer: dave,
+			Wait:     new(pb.Wait),
+			Verdicts: []*pb.Verdict{{}},
 		}, forgery, choice)
-		request.EndTime, request.Preview.Warnings = nil, nil
+		request.EndTime = nil
+		request.Preview.Warnings = nil
 		question := `Approve this request from dave for the key "releases"\? \[y/N\] \n`
-		if choice/4%2 == 1 {
-			request.Preview, question = nil, "cannot show you"
+		if choice/payloadKinds%2 == 1 { // Every other pass through the kinds of payload has no preview.
+			request.Preview = nil
+			question = "cannot show you"
 		}
+
 		payout := forge(new(pb.Payout), forgery, choice)
 		member := responses{
-			"GetProposal": proposal, "RejectProposal": proposal, "Approve": proposal,
-			"GetSigningRequest": request, "CancelSigningRequest": request, "GetPayout": payout,
-			"GetPayment":    forge(new(pb.Payment), forgery, choice),
-			"GetStatus":     forge(new(pb.Status), forgery, choice),
-			"CheckHealth":   forge(new(pb.CheckHealthResponse), forgery, choice),
-			"ListPayouts":   forge(new(pb.ListPayoutsResponse), forgery, choice),
-			"ListProposals": &pb.ListProposalsResponse{Proposals: []*pb.Proposal{proposal}},
+			"GetProposal":          proposal,
+			"RejectProposal":       proposal,
+			"Approve":              proposal,
+			"GetSigningRequest":    request,
+			"CancelSigningRequest": request,
+			"GetPayout":            payout,
+			"GetPayment":           forge(new(pb.Payment), forgery, choice),
+			"GetStatus":            forge(new(pb.Status), forgery, choice),
+			"CheckHealth":          forge(new(pb.CheckHealthResponse), forgery, choice),
+			"ListPayouts":          forge(new(pb.ListPayoutsResponse), forgery, choice),
+			"ListProposals":        &pb.ListProposalsResponse{Proposals: []*pb.Proposal{proposal}},
 			"ListSigningRequests": forge(
 				&pb.ListSigningRequestsResponse{SigningRequests: []*pb.SigningRequest{request}}, forgery, choice),
 		}
+
 		// No text of the proposer may follow the ending, so none can scroll it away.
-		for line, ending := range map[string]string{
-			"status": "", "proposal list": "", "sign list": "", "payout list": "", "payout show a": "",
-			"payout cancel a": "", "proposal reject 7": "",
+		endings := map[string]string{
+			"status":                            "",
+			"proposal list":                     "",
+			"sign list":                         "",
+			"payout list":                       "",
+			"payout show a":                     "",
+			"payout cancel a":                   "",
+			"proposal reject 7":                 "",
 			"proposal show 7":                   `\) from dave\.\n`,
 			"proposal approve 7 --override":     `\) from dave\? \[y/N\] \n`,
 			"sign show " + id:                   header,
 			"sign cancel " + id:                 header,
 			"proposal approve " + id:            question,
 			"proposal approve --override " + id: `from dave for the key "releases"\? \[y/N\] \n`,
-		} {
+		}
+		for line, ending := range endings {
 			o := member.execute(t, "", line)
 			screen := o.stdout + o.stderr
 			if found := drawn.FindString(screen); found != "" {

@@ -12,42 +12,39 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // TestOldDatabaseHaltsTheMemberUntilItRejoins checks rule A10.
 func TestOldDatabaseHaltsTheMemberUntilItRejoins(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	c := newCluster(t, 3)
 	all := terminalsOf(t, c)
 	alice, bob := all[0], all[1]
 	cfg := c.Config("member1")
-	state, snapshot := filepath.Join(cfg.Dir, "state"), t.TempDir()
+	state := filepath.Join(cfg.Dir, "state")
+	snapshot := t.TempDir()
 
-	// Alice votes after the snapshot, because the third member is off. Then her disk goes back.
+	// Alice votes after the snapshot, because the third member is off. Then her database is reset to the snapshot.
 	c.Stop("member1")
-	must(os.CopyFS(snapshot, os.DirFS(state)))
+	must.Do(t, os.CopyFS(snapshot, os.DirFS(state)))
 	c.Stop("member3")
 	c.Start("member1")
 	alice.until("status --timeout 1m", "^health +ok")
 	c.Stop("member1")
 	files, err := os.ReadDir(snapshot)
-	must(err)
+	must.Do(t, err)
 	for _, file := range files {
 		path := filepath.Join(state, file.Name())
-		must(os.Rename(filepath.Join(snapshot, file.Name()), path))
-		must(os.Chmod(path, 0o600))
+		must.Do(t, os.Rename(filepath.Join(snapshot, file.Name()), path))
+		must.Do(t, os.Chmod(path, 0o600))
 	}
 
+	// Bob's member shows her a vote of her own that her database lacks.
 	cfg.Seeds = c.Member("member2").Addrs()
 	m, err := frostfed.Open(t.Context(), cfg)
-	must(err)
+	must.Do(t, err)
 	defer m.Close()
 	kit.Eventually(t, "the member halts", func(context.Context) error {
 		if !errors.Is(m.Err(), frostfed.ErrHalted) {
@@ -55,7 +52,7 @@ func TestOldDatabaseHaltsTheMemberUntilItRejoins(t *testing.T) {
 		}
 		return nil
 	})
-	must(m.Close())
+	must.Do(t, m.Close())
 
 	// The halt outlasts a restart, the commands name the cure, and a pause still works.
 	if _, err := frostfed.Open(t.Context(), cfg); !errors.Is(err, frostfed.ErrHalted) {
@@ -66,7 +63,7 @@ func TestOldDatabaseHaltsTheMemberUntilItRejoins(t *testing.T) {
 	alice.run("admin pause", cli.ExitOK)
 
 	c.Start("member3")
-	must(frostfed.Rejoin(cfg, frostfed.Invitation(bob.run("member invite", cli.ExitOK).stdout)))
+	must.Do(t, frostfed.Rejoin(cfg, frostfed.Invitation(bob.run("member invite", cli.ExitOK).stdout)))
 	c.Start("member1")
 	alice.until("status --timeout 1m", "^health +ok, but this member is paused")
 }

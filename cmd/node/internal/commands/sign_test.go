@@ -24,6 +24,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
@@ -39,103 +40,110 @@ func TestSignerKeysMakeSignaturesThatOthersVerify(t *testing.T) {
 		return nil
 	}))
 	all := terminalsOf(t, c)
-	alice := all[0]
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
+	alice, bob := all[0], all[1]
 	fromHex := func(text string) []byte {
 		raw, err := hex.DecodeString(strings.TrimSpace(text))
-		check(err)
+		must.Do(t, err)
 		return raw
 	}
+
 	together(all, "key new releases --suite ed25519 --majority --wait", "The key can sign")
 	together(all, "key new bridge --wait", "The key can sign")
 	alice.run("key new x --suite rsa", cli.ExitUsage)
-	alice.run(alice.hintOf(alice.run("key new bridge --suite p256", cli.ExitError)), cli.ExitOK,
-		"bridge +signer +bitcoin +2 of 2 +usable", "releases .* 2 of 2, majority +usable")
-	alice.run(alice.hintOf(alice.run("sign message hello --key nothing", cli.ExitError)), cli.ExitOK, "releases")
+	nameTaken := alice.run("key new bridge --suite p256", cli.ExitError)
+	alice.followHint(nameTaken, "bridge +signer +bitcoin +2 of 2 +usable", "releases .* 2 of 2, majority +usable")
+	noKey := alice.run("sign message hello --key nothing", cli.ExitError)
+	alice.followHint(noKey, "releases")
 
 	// The public key survives a rotation of the shares.
 	block, _ := pem.Decode([]byte(alice.run("key show releases", cli.ExitOK).stdout))
 	public, err := x509.ParsePKIXPublicKey(block.Bytes)
-	check(err)
+	must.Do(t, err)
 	together(all, "key rotate --wait", "have new shares")
 	out := filepath.Join(t.TempDir(), "release.sig")
 	release := "sign message --key releases --file " + alice.file("v1.0\n") + " --out " + out
 	alice.run(release, cli.ExitOK)
 	signature, err := os.ReadFile(out)
-	check(err)
+	must.Do(t, err)
 	if !ed25519.Verify(public.(ed25519.PublicKey), []byte("v1.0\n"), fromHex(string(signature))) {
 		t.Errorf("the signature %s is not valid for the key in the PEM", signature)
 	}
 	alice.run(release, cli.ExitError, "exists")
 
+	// A Bitcoin key signs a message under BIP 322.
 	shown := alice.run("key show bridge --addresses 4", cli.ExitOK).stdout
 	script, err := bitcoin.ParseAddress(bitcoin.Regtest, alice.capture(shown, `^address 3 +(\w+)`))
-	check(err)
+	must.Do(t, err)
 	proof := alice.run("sign message reserves --key bridge --index 3", cli.ExitOK, "^smpAU").stdout
-	check(bitcoin.VerifyBIP322(script, []byte("reserves"), strings.TrimSpace(proof)))
+	must.Do(t, bitcoin.VerifyBIP322(script, []byte("reserves"), strings.TrimSpace(proof)))
 	proof = alice.run("sign message reserves --key bridge --index 3 --no-prefix", cli.ExitOK, "^AU").stdout
-	check(bitcoin.VerifyBIP322(script, []byte("reserves"), strings.TrimSpace(proof)))
+	must.Do(t, bitcoin.VerifyBIP322(script, []byte("reserves"), strings.TrimSpace(proof)))
 
+	// It signs a hash under BIP 340.
 	hash := strings.Repeat("ab", 32)
 	xOnly := fromHex(alice.capture(shown, `^public key +(\w+)`))
 	key, err := schnorr.ParsePubKey(xOnly)
-	check(err)
-	parsed,
-		err := schnorr.ParseSignature(fromHex(alice.run("sign message --hash --key bridge "+hash, cli.ExitOK).stdout))
-	check(err)
+	must.Do(t, err)
+	hashSignature := alice.run("sign message --hash --key bridge "+hash, cli.ExitOK).stdout
+	parsed, err := schnorr.ParseSignature(fromHex(hashSignature))
+	must.Do(t, err)
 	if !parsed.Verify(fromHex(hash), key) {
 		t.Errorf("the signature of --hash is not valid under BIP 340")
 	}
 
-	packet, err := psbt.New([]*wire.OutPoint{{Hash: [32]byte{1}}}, []*wire.TxOut{wire.NewTxOut(900, script)}, 2, 0,
-		[]uint32{0})
-	check(err)
+	// It signs the key path of a PSBT.
+	outputs := []*wire.TxOut{wire.NewTxOut(900, script)}
+	packet, err := psbt.New([]*wire.OutPoint{{Hash: [32]byte{1}}}, outputs, 2, 0, []uint32{0})
+	must.Do(t, err)
 	spent, err := txscript.PayToTaprootScript(txscript.ComputeTaprootKeyNoScript(key))
-	check(err)
-	packet.Inputs[0].WitnessUtxo, packet.Inputs[0].TaprootInternalKey = wire.NewTxOut(1000, spent), xOnly
+	must.Do(t, err)
+	packet.Inputs[0].WitnessUtxo = wire.NewTxOut(1000, spent)
+	packet.Inputs[0].TaprootInternalKey = xOnly
 	text, err := packet.B64Encode()
-	check(err)
-	raw,
-		err := base64.StdEncoding.DecodeString(alice.run("sign psbt --key bridge "+alice.file(text), cli.ExitOK).stdout)
-	check(err)
+	must.Do(t, err)
+
+	signedText := alice.run("sign psbt --key bridge "+alice.file(text), cli.ExitOK).stdout
+	raw, err := base64.StdEncoding.DecodeString(signedText)
+	must.Do(t, err)
 	signed, err := bitcoin.DecodePSBT(raw)
-	check(err)
+	must.Do(t, err)
 	if len(signed.Packet().Inputs[0].TaprootKeySpendSig) == 0 {
 		t.Errorf("the PSBT has no signature for its key path")
 	}
+
+	// A PSBT with a foreign input needs --partial.
 	packet.UnsignedTx.AddTxIn(&wire.TxIn{})
 	packet.Inputs = append(packet.Inputs, psbt.PInput{WitnessUtxo: wire.NewTxOut(1, []byte{txscript.OP_TRUE})})
 	text, err = packet.B64Encode()
-	check(err)
+	must.Do(t, err)
 	partly := "sign psbt --key bridge " + alice.file(text)
-	alice.run(alice.hintOf(alice.run(partly, cli.ExitError, "input 1 has no signature")), cli.ExitOK, "^result +cHNi")
+	incomplete := alice.run(partly, cli.ExitError, "input 1 has no signature")
+	alice.followHint(incomplete, "^result +cHNi")
 	alice.run(partly+" --partial", cli.ExitOK, "^cHNi")
 
+	// A key that signs once refuses a second message for the same reference.
 	together(all, "key new orders --once --wait", "The key can sign")
 	alice.run("sign message first --key orders", cli.ExitError, "signs once for each reference")
 	alice.run("sign message first --key orders --reference 07", cli.ExitError, "signed nothing.*leading zeros")
-	all[1].run("sign message first --key orders --reference 7", cli.ExitOK, "^smp")
+	bob.run("sign message first --key orders --reference 7", cli.ExitOK, "^smp")
 	loss := alice.run("sign message second --key orders --reference 7", cli.ExitRefused, "superseded")
-	alice.run(alice.hintOf(loss), cli.ExitOK, `^winner +\w+ message "first"`, "^reference +7")
+	alice.followHint(loss, `^winner +\w+ message "first"`, "^reference +7")
 
+	// The validators refuse one request, and put off another until Alice cancels it.
 	refusal := alice.run("sign message hello --key releases --context bad", cli.ExitRefused)
-	alice.run(alice.hintOf(refusal), cli.ExitOK, "refuse +.*no such order")
+	alice.followHint(refusal, "refuse +.*no such order")
 	slow := "sign message hello --key releases --context slow"
 	id := alice.capture(alice.timesOut(slow, "stopped waiting").stderr, `'--request-id (\w+)'`)
 	request := alice.capture(alice.run(slow+" --no-wait --request-id "+id, cli.ExitOK).stdout, `^request +(\w{8})`)
 	alice.run("sign cancel "+request, cli.ExitOK, "^state +cancelled", "^stop +pending")
 	alice.run(slow+" --request-id "+id, cli.ExitUnknown, "a signature may exist")
-	alice.run(alice.hintOf(alice.run("sign show xyz", cli.ExitError, "only its proposer")), cli.ExitOK, request)
+	noRequest := alice.run("sign show xyz", cli.ExitError, "only its proposer")
+	alice.followHint(noRequest, request)
 	alice.wantJSON("key list", "key show bridge", "key new bridge", "sign list", "sign show "+request)
 
-	testSignFile(t, alice, all[1])
+	testSignFile(t, alice, bob)
 
-	all[0].run("key retire releases", cli.ExitError, "WARNING: Later committees cannot sign", "not confirmed")
+	alice.run("key retire releases", cli.ExitError, "WARNING: Later committees cannot sign", "not confirmed")
 	together(all, "key retire releases --yes --wait", "approved")
 	alice.run("key show releases", cli.ExitError)
 }

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -29,6 +30,7 @@ import (
 	"github.com/frostfed/frostfed/server"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // A signerRig is a federation whose first member serves an external signer that may only propose.
@@ -44,7 +46,7 @@ type signerRig struct {
 func newSignerRig(t *testing.T) *signerRig {
 	r := &signerRig{t: t}
 	address := kit.FreeAddress(t)
-	r.Cluster = newCluster(t, 2, frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
+	validate := frostfedtest.WithConfig(func(_ string, cfg *frostfed.Config) {
 		cfg.Validator = func(_ context.Context, request frostfed.Request) error {
 			for _, out := range request.PSBT.UnsignedTx.TxOut {
 				if err, ok := r.verdicts.Load(string(out.PkScript)); ok {
@@ -53,16 +55,19 @@ func newSignerRig(t *testing.T) *signerRig {
 			}
 			return nil
 		}
-	}), frostfedtest.WithServer(func(name string, cfg *server.Config) {
+	})
+	listen := frostfedtest.WithServer(func(name string, cfg *server.Config) {
 		if name == "member1" {
 			cfg.Listen = address
 		}
-	}))
+	})
+	r.Cluster = newCluster(t, 2, validate, listen)
 	r.EnsureKey("shop")
+
 	token := execute(t, r.Config("member1").Dir, "",
-		"admin", "token", "new", "core", "--right", "propose", "--key", "shop").want(t, 0)
+		"admin", "token", "new", "core", "--right", "propose", "--key", "shop").want(t, cli.ExitOK)
 	tokenFile := filepath.Join(t.TempDir(), "token")
-	r.check(os.WriteFile(tokenFile, []byte(token.stdout), 0o600))
+	must.Do(t, os.WriteFile(tokenFile, []byte(token.stdout), 0o600))
 	r.flags = []string{
 		"--api", address, "--api-cert", filepath.Join(r.Config("member1").Dir, "api.crt"), "--token-file", tokenFile,
 		"sign", "bitcoind", "--key", "shop",
@@ -70,16 +75,9 @@ func newSignerRig(t *testing.T) *signerRig {
 	return r
 }
 
-func (r *signerRig) check(err error) {
-	r.t.Helper()
-	if err != nil {
-		r.t.Fatal(err)
-	}
-}
-
 // run calls the signer without a data folder.
 func (r *signerRig) run(stdin string, args ...string) outcome {
-	return execute(r.t, "/nonexistent", stdin, append(r.flags[:len(r.flags):len(r.flags)], args...)...)
+	return execute(r.t, "/nonexistent", stdin, slices.Concat(r.flags, args)...)
 }
 
 func (r *signerRig) sign(packet, timeout string) outcome {
@@ -88,20 +86,20 @@ func (r *signerRig) sign(packet, timeout string) outcome {
 
 // payeeOf returns the script and the address of somebody outside the federation.
 func (r *signerRig) payeeOf(id byte) ([]byte, string) {
-	script := append([]byte{0x00, 0x14}, bytes.Repeat([]byte{id}, 20)...)
+	script := append([]byte{txscript.OP_0, txscript.OP_DATA_20}, bytes.Repeat([]byte{id}, 20)...)
 	address, err := bitcoin.EncodeAddress(bitcoin.Regtest, script)
-	r.check(err)
+	must.Do(r.t, err)
 	return script, address
 }
 
 func (r *signerRig) wantSigned(o outcome, txid string) {
 	r.t.Helper()
 	var answer struct{ PSBT string }
-	r.check(json.Unmarshal([]byte(o.want(r.t, cli.ExitOK).stdout), &answer))
+	must.Do(r.t, json.Unmarshal([]byte(o.want(r.t, cli.ExitOK).stdout), &answer))
 	raw, err := base64.StdEncoding.DecodeString(answer.PSBT)
-	r.check(err)
+	must.Do(r.t, err)
 	packet, err := bitcoin.DecodePSBT(raw)
-	r.check(err)
+	must.Do(r.t, err)
 	if tx, err := packet.Extract(); err != nil || tx.TxID() != txid {
 		r.t.Fatalf("the signer's answer gives %v, %v; want the signed transaction %s", tx, err, txid)
 	}
@@ -110,17 +108,19 @@ func (r *signerRig) wantSigned(o outcome, txid string) {
 // compose returns a PSBT that pays script from an invented UTXO of the key, with its transaction.
 func (r *signerRig) compose(script []byte) (string, *wire.MsgTx) {
 	key, err := r.Server("member1").Client().GetKey(r.t.Context(), &pb.GetKeyRequest{Name: "keys/shop"})
-	r.check(err)
+	must.Do(r.t, err)
 	internal, err := schnorr.ParsePubKey(key.PublicKey)
-	r.check(err)
+	must.Do(r.t, err)
 	own, err := txscript.PayToTaprootScript(txscript.ComputeTaprootKeyNoScript(internal))
-	r.check(err)
+	must.Do(r.t, err)
+
 	utxo := &wire.OutPoint{Hash: chainhash.Hash{7}, Index: 3}
 	p, err := psbt.New([]*wire.OutPoint{utxo}, []*wire.TxOut{wire.NewTxOut(99_000, script)}, 2, 0, []uint32{1})
-	r.check(err)
-	p.Inputs[0].WitnessUtxo, p.Inputs[0].TaprootInternalKey = wire.NewTxOut(100_000, own), key.PublicKey
+	must.Do(r.t, err)
+	p.Inputs[0].WitnessUtxo = wire.NewTxOut(100_000, own)
+	p.Inputs[0].TaprootInternalKey = key.PublicKey
 	packet, err := p.B64Encode()
-	r.check(err)
+	must.Do(r.t, err)
 	return packet, p.UnsignedTx
 }
 
@@ -154,6 +154,7 @@ func TestExternalSignerSignsOrSaysHowToRetry(t *testing.T) {
 		}
 		return err
 	})
+
 	r.Stop("member1")
 	r.verdicts.Clear()
 	r.Start("member1")
@@ -172,13 +173,13 @@ func TestBitcoinCoreWalletPaysThroughTheSigner(t *testing.T) {
 	level.Need(t, level.CI)
 	r := newSignerRig(t)
 	program, err := exec.LookPath("frostfed")
-	r.check(err)
+	must.Do(t, err)
 	node := kit.NewBitcoind(t, "-signer="+program+" "+strings.Join(r.flags, " "), "-disablewallet=0", "-keypool=10")
 	_, miner := r.payeeOf(9)
 	node.Start(t, miner)
 	wallet := func(result any, method string, args ...any) {
 		t.Helper()
-		r.check(node.Call(t.Context(), result, method, args...))
+		must.Do(t, node.Call(t.Context(), result, method, args...))
 	}
 	wallet(new(any), "createwallet", "shop", true, false, "", false, true, true, true)
 
@@ -207,6 +208,7 @@ func TestBitcoinCoreWalletPaysThroughTheSigner(t *testing.T) {
 		return mined.Decoded.Vin[0].TxID
 	}
 
+	// The validators refuse a payment, and the error names an input.
 	script, friend := r.payeeOf(1)
 	outputs := map[string]any{friend: 1.5}
 	r.verdicts.Store(string(script), errors.New("unknown payee"))
@@ -216,6 +218,7 @@ func TestBitcoinCoreWalletPaysThroughTheSigner(t *testing.T) {
 		t.Fatalf("paying an unknown payee gives the error %v, want it to name an input for the retry", err)
 	}
 
+	// The wallet retries with that input, bumps the fee, and then spends the change.
 	r.verdicts.Clear()
 	var sent, bumped struct{ TxID string }
 	retry := map[string]any{"inputs": []any{map[string]any{"txid": named[1], "vout": 0}}, "add_inputs": true}

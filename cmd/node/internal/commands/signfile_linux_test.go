@@ -3,7 +3,6 @@ package commands
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"io"
 	"os"
 	"os/exec"
@@ -15,6 +14,7 @@ import (
 	"github.com/frostfed/frostfed"
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/server"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // BenchmarkSignFile runs the command on a sparse file of 4 GB, and compares it with only hashing that file.
@@ -24,24 +24,29 @@ func BenchmarkSignFile(b *testing.B) {
 		frostfedtest.WithServer(func(_ string, cfg *server.Config) { cfg.Socket = true }))
 	c.EnsureKey("k", frostfed.WithSuite(frostfed.Ed25519))
 	f, err := os.Create(filepath.Join(b.TempDir(), "image"))
-	if err := errors.Join(err, f.Truncate(4e9)); err != nil {
-		b.Fatal(err)
-	}
+	must.Do(b, err)
+	must.Do(b, f.Truncate(4e9))
 	defer f.Close()
+
 	start := time.Now()
 	if _, err := io.Copy(sha256.New(), f); err != nil {
 		b.Fatal(err)
 	}
-	hashing, peak := time.Since(start), 0.0
+	hashing := time.Since(start)
+
+	var peak float64 // in MB
 	for b.Loop() {
 		cmd := exec.CommandContext(b.Context(), "frostfed", "sign", "file", f.Name(), "--key", "k",
 			"--dir", c.Config("member1").Dir)
 		output, err := cmd.CombinedOutput()
-		if err := errors.Join(err, os.Remove(f.Name()+".sig")); err != nil {
+		if err != nil {
 			b.Fatalf("%v\n%s", err, output)
 		}
-		peak = max(peak, float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss)*1024/1e6)
+		must.Do(b, os.Remove(f.Name()+".sig"))
+		residentKiB := cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss
+		peak = max(peak, float64(residentKiB)*1024/1e6)
 	}
+
 	b.ReportMetric(b.Elapsed().Seconds()/float64(b.N)/hashing.Seconds(), "x-hashing")
 	b.ReportMetric(peak, "peak-MB")
 	if peak >= 100 {

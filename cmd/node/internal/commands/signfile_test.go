@@ -2,7 +2,6 @@ package commands
 
 import (
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -16,6 +15,7 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/internal/base/signedfile"
 	"github.com/frostfed/frostfed/internal/modules/signer"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // testSignFile needs the keys releases and bridge, and validators that put off the context "slow".
@@ -23,9 +23,7 @@ func testSignFile(t *testing.T, alice, bob terminal) {
 	dir := t.TempDir()
 	write := func(name, content string) string {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, os.WriteFile(path, []byte(content), 0o600))
 		return `"` + path + `"`
 	}
 	wantRequests := func(want int) {
@@ -34,30 +32,39 @@ func testSignFile(t *testing.T, alice, bob terminal) {
 			t.Fatalf("want %d requests for files:\n%s", want, list)
 		}
 	}
-	const file, git = "sign file --key ", "-Y sign -n git -f "
+	const (
+		file = "sign file --key "
+		git  = "-Y sign -n git -f "
+	)
 	largest := strings.Repeat("a", signer.MaxContext)
 	app := write("app", largest)
 	write("old.sig", "")
+
+	// None of these mistakes opens a request.
 	for _, command := range []string{file, git} {
-		for args, reason := range map[string]string{
+		mistakes := map[string]string{
 			"bridge " + app:                "needs ed25519",
 			"nothing " + app:               "no key is called",
 			`releases "` + dir + `/gone"`:  "open .*gone",
 			`releases "` + dir + `"`:       "error: read ",
 			"releases " + write("old", ""): "old.sig exists",
-		} {
+		}
+		for args, reason := range mistakes {
 			alice.run(command+args, cli.ExitError, reason)
 			if command == file { // Good files before and after a bad one are not requested either.
 				alice.run(command+args+" "+app+" "+write("slow", ""), cli.ExitError, reason)
 			}
 		}
 	}
+
 	alice.run(file+"releases --expires 8d "+app, cli.ExitError, "within the next 7 days")
 	alice.run(file+"orders --reference 9 a b", cli.ExitUsage, "for one file")
-	alice.run(file+"releases "+fmt.Sprint(rand.Perm(signer.SharedOpen+1)), cli.ExitUsage, "checksums")
+	tooManyNames := fmt.Sprint(rand.Perm(signer.SharedOpen + 1))
+	alice.run(file+"releases "+tooManyNames, cli.ExitUsage, "checksums")
 	alice.run(git+"releases "+write("long", largest+"a"), cli.ExitError, "larger than 65536")
 	alice.run(git+app+" -U "+app, cli.ExitUsage, "not the name of a key")
 	alice.run("-Y sign -n file -f releases "+app, cli.ExitUsage, "only for the namespace git")
+
 	sum := sha256.Sum256([]byte(largest))
 	for _, namespace := range []string{signedfile.File, signedfile.Git, "other", ""} {
 		blob := alice.file(string(signedfile.Message(namespace, sum[:])))
@@ -72,19 +79,22 @@ func testSignFile(t *testing.T, alice, bob terminal) {
 	alice.run(fmt.Sprintf("sign message other --key releases --request-id %x", sha256.Sum256(taken)), cli.ExitOK)
 
 	line := alice.capture(shown, `^openssh +(.*)`)
-	public, _, _, _, keyErr := ssh.ParseAuthorizedKey([]byte(line))
+	public, _, _, _, err := ssh.ParseAuthorizedKey([]byte(line))
+	must.Do(t, err)
+	otherCommand := map[string]string{file: git, git: file}
 	for namespace, command := range map[string]string{"file": file, "git": git} {
 		for range 2 { // the second run finds the first one's request
 			alice.run(command+"releases "+app, cli.ExitOK)
 			alice.run(command+"releases "+app, cli.ExitOK)
-			alice.run(map[string]string{file: git, git: file}[command]+"releases "+app, cli.ExitError, "sig exists")
+			alice.run(otherCommand[command]+"releases "+app, cli.ExitError, "sig exists")
 			alice.run(command+"releases "+write("app", "changed"), cli.ExitError, "sig exists")
 			write("app", largest)
-			text, readErr := os.ReadFile(filepath.Join(dir, "app.sig"))
+
+			text, err := os.ReadFile(filepath.Join(dir, "app.sig"))
+			must.Do(t, err)
 			signature, err := sshsig.Unarmor(text)
-			if err := errors.Join(keyErr, readErr, err, os.Remove(filepath.Join(dir, "app.sig"))); err != nil {
-				t.Fatal(err)
-			}
+			must.Do(t, err)
+			must.Do(t, os.Remove(filepath.Join(dir, "app.sig")))
 			err = sshsig.Verify(strings.NewReader(largest), signature, public, sshsig.HashSHA256, namespace)
 			if err != nil {
 				t.Errorf("%s: %v", namespace, err)
@@ -103,9 +113,12 @@ func testSignFile(t *testing.T, alice, bob terminal) {
 	const open = `^(\w+) +open .* a file with`
 	slow := file + "releases " + write("slow", "genuine")
 	alice.timesOut(slow, "stopped waiting")
-	alice.run("sign cancel "+alice.capture(alice.until("sign list", open).stdout, open), cli.ExitOK)
+	request := alice.capture(alice.until("sign list", open).stdout, open)
+	alice.run("sign cancel "+request, cli.ExitOK)
 	alice.timesOut(slow, "stopped waiting")
 	wantRequests(3) // the cancelled one has lost its content
+
+	// Bob has another file under the same name, and is warned.
 	write("slow", "tampered")
 	bob.timesOut(slow, `is signing another hash under the name "slow"`)
 	if entries, err := os.ReadDir(dir); len(entries) != 5 {

@@ -11,6 +11,7 @@ import (
 	"github.com/frostfed/frostfed/frostfedtest"
 	"github.com/frostfed/frostfed/funds"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // admitSpare starts a newcomer, and has the voters admit it as a spare. It returns the spare's terminal and card.
@@ -20,17 +21,18 @@ func admitSpare(c *frostfedtest.Cluster, voters []terminal, name string) (termin
 	return terminal{voters[0].t, c.Config(name).Dir}, card
 }
 
-// TestSparesAreSeatedAndReported checks rules M8 and M12.
+// TestSparesAreSeatedAndReported follows three spares through previews, statuses and events.
+// It checks rules M8 and M12.
 func TestSparesAreSeatedAndReported(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 4)
 	c.EnsureKey("orders")
 	all := terminalsOf(t, c)
-	alice, voters := all[0], all[:3]
+	alice := all[0]
+	voters := all[:3]
+
 	events, err := c.Server("member1").Client().StreamEvents(t.Context(), new(pb.StreamEventsRequest))
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	defer events.Close()
 	wantEvent := func(kind pb.Event_Type, text string) {
 		t.Helper()
@@ -66,6 +68,7 @@ func TestSparesAreSeatedAndReported(t *testing.T) {
 	together(voters, "member admit --spare --yes --wait "+graceCard, "grace is admitted as a spare")
 	grace.until("status", "^health +ok")
 	grace.until("member list", "^frank +spare  ")
+
 	grace.run("admin pause", cli.ExitOK)
 	grace.run("status", cli.ExitNotReady, "^health +NOT OK: this spare is paused")
 	grace.run("member leave --yes --wait", cli.ExitOK, `spares +frank\n`, "may be switched off")
@@ -76,16 +79,16 @@ func TestSparesAreSeatedAndReported(t *testing.T) {
 	}
 
 	// A new vote brings it back while it is off. Its old state must not make it give up.
-	if err := graceNode.Close(); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, graceNode.Close())
 	for _, voter := range voters {
 		voter.until("member list", "^grace +departed")
 	}
 	together(voters, "member admit --spare --yes --wait "+graceCard, "grace is admitted as a spare")
 	knowsRole := func(s frostfed.Status) bool { return s.Role != frostfed.RoleOutsider }
-	if s, err := c.Start("grace").Await(t.Context(), knowsRole); err != nil || s.Role != frostfed.RoleApplicant {
-		t.Errorf("the readmitted spare has the role %q and the error %v, want an applicant", s.Role, err)
+	s, err := c.Start("grace").Await(t.Context(), knowsRole)
+	must.Do(t, err)
+	if s.Role != frostfed.RoleApplicant {
+		t.Errorf("the readmitted spare has the role %q, want an applicant", s.Role)
 	}
 
 	// A second replacement, by hand, exposes the key.
@@ -122,6 +125,7 @@ func TestPreviewsAndStatusOfAnUnpaidSpare(t *testing.T) {
 	}
 	erin.until("doctor", "(?i)^warning +validator")
 	alice.until("doctor", "^ok +spare erin")
+
 	erin.run("wallet address", cli.ExitError, "it is a spare")
 	alice.run("member list", cli.ExitOK, "^erin +spare, not ready")
 	alice.run("member admit --replace member2 "+card, cli.ExitError, "no second deposit", "spare erin is not ready")
@@ -133,15 +137,15 @@ func TestRestoredSpareIsToldToStartAfresh(t *testing.T) {
 	level.Need(t, level.CI)
 	c := newCluster(t, 3)
 	all := terminalsOf(t, c)
-	alice, erin := all[0], terminal{t, c.Config("erin").Dir}
+	alice := all[0]
+	erin := terminal{t, c.Config("erin").Dir}
 	spare, card := alice.invite(c, "erin")
 	together(all, "member admit --spare --yes --wait "+card, "erin is admitted")
 	erin.until("status", "^health +ok")
 
 	invitation := frostfed.Invitation(alice.run("member invite", cli.ExitOK).stdout)
-	if err := errors.Join(spare.Close(), frostfed.Rejoin(c.Config("erin"), invitation)); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, spare.Close())
+	must.Do(t, frostfed.Rejoin(c.Config("erin"), invitation))
 	c.Start("erin")
 
 	status := erin.until("status", "^health +NOT OK: this spare was restored").want(t, cli.ExitNotReady, "new identity")
@@ -166,9 +170,8 @@ func TestSeatedRestoredSparesAreNotToldToForceVoting(t *testing.T) {
 		spare, card := alice.invite(c, name)
 		together(all, "member admit --spare --yes --wait "+card, name+" is admitted")
 		invitation := frostfed.Invitation(alice.run("member invite", cli.ExitOK).stdout)
-		if err := errors.Join(spare.Close(), frostfed.Rejoin(c.Config(name), invitation)); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, spare.Close())
+		must.Do(t, frostfed.Rejoin(c.Config(name), invitation))
 		together(all, "member admit --yes --replace "+seat+" "+card, "")
 	}
 

@@ -15,6 +15,7 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
@@ -31,6 +32,7 @@ func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
 	}
 	alice.run("status --timeout -1s", cli.ExitUsage)
 
+	// The log advances with three members, but not with two.
 	c.Stop("member4")
 	alice.run("status --timeout 1m", cli.ExitOK)
 	c.Stop("member3")
@@ -39,13 +41,9 @@ func TestStatusIsHealthyOnlyIfTheLogAdvances(t *testing.T) {
 	alice.run("status --timeout 300ms --json", cli.ExitNotReady, `"healthy":false`)
 
 	// Three members are connected again, but one of them has lost its database and does not vote.
-	if err := os.RemoveAll(filepath.Join(carol.dir, "state")); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, os.RemoveAll(filepath.Join(carol.dir, "state")))
 	invitation := frostfed.Invitation(alice.run("member invite", cli.ExitOK).stdout)
-	if err := frostfed.Rejoin(c.Config("member3"), invitation); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, frostfed.Rejoin(c.Config("member3"), invitation))
 	c.Start("member3")
 	alice.until("status --timeout 300ms", "^health +NOT OK: .*with member3 online but not").want(t, cli.ExitNotReady)
 	alice.until("doctor", "^problem +health: .*with member3 online but not voting")
@@ -78,17 +76,20 @@ func TestForceVotingNamesTheUnreachableMembers(t *testing.T) {
 				{DisplayName: "dave", Role: pb.Role_ROLE_MEMBER, Reachability: reach},
 			}},
 		}
-		question, warning := "Do you accept that,", "fork the log"
+		question := "Do you accept that,"
+		warning := "fork the log"
 		if reach == pb.Member_REACHABILITY_SILENT || reach == pb.Member_REACHABILITY_UNREACHABLE {
-			question, warning = "accept the risk of a fork without bob, dave,", "cannot reach bob, dave."
+			question = "accept the risk of a fork without bob, dave,"
+			warning = "cannot reach bob, dave."
 		}
+
 		r.execute(t, "n\n", "admin force-voting").want(t, cli.ExitError, question, "not confirmed")
 		r.execute(t, "", "admin force-voting --yes").want(t, cli.ExitOK, warning, "some rounds", "key rotate",
 			`restored, absent, slow and\s+dishonest`, `validators\s+refuse`)
 	}
 }
 
-// This tests how rule K11 is shown.
+// By rule K11, a majority key still signs while the log has no quorum. This tests how the commands show that.
 func TestStatusWithoutAQuorum(t *testing.T) {
 	status := &pb.Status{
 		Committee: &pb.Committee{Members: []*pb.MemberRef{{}, {}, {}, {}, {}}, Threshold: 4, ReachableCount: 3},
@@ -99,6 +100,7 @@ func TestStatusWithoutAQuorum(t *testing.T) {
 		"GetStatus":   status,
 		"ListKeys":    &pb.ListKeysResponse{Keys: []*pb.Key{{}, {Majority: true, State: pb.Key_STATE_USABLE}}},
 	}
+
 	r.execute(t, "", "key list").want(t, cli.ExitOK, "4 of 5 ", "3 of 5, majority")
 	o := r.execute(t, "", "status").want(t, cli.ExitNotReady, "^health +keys still sign")
 	if strings.Contains(o.stderr, "keys still sign") {
@@ -118,15 +120,21 @@ func TestEventsAreFollowedUntilAnInterrupt(t *testing.T) {
 		defer writer.Close()
 		code <- run(ctx, []string{"admin", "events", "--dir", alice.dir}, os.Getenv, nil, writer, io.Discard)
 	}()
-	for lines := bufio.NewScanner(reader); lines.Scan(); {
+
+	lines := bufio.NewScanner(reader)
+	for lines.Scan() {
 		if strings.Contains(lines.Text(), "started") {
 			alice.run("key new bridge --no-vote", cli.ExitOK, "^no vote yet +member., member.$")
 		} else if strings.Contains(lines.Text(), "proposal opened") {
 			interrupt()
 		}
 	}
-	if got := <-code; got != cli.ExitOK || ctx.Err() == nil {
-		t.Errorf("the command has ended with the exit code %d, want %d after the new proposal", got, cli.ExitOK)
+
+	if got := <-code; got != cli.ExitOK {
+		t.Errorf("exit code %d, want %d", got, cli.ExitOK)
+	}
+	if ctx.Err() == nil {
+		t.Error("the command has ended before it showed the new proposal")
 	}
 }
 
@@ -139,10 +147,12 @@ func TestStatusShortensLongLines(t *testing.T) {
 	}
 	members[127].Reachability = pb.Member_REACHABILITY_UNREACHABLE
 	status.Pauses = []*pb.Status_Pause{{Reason: strings.Repeat("x", 1800)}}
-	text := responses{
+	r := responses{
 		"CheckHealth": &pb.CheckHealthResponse{Status: status},
 		"ListMembers": &pb.ListMembersResponse{Members: members},
-	}.execute(t, "", "status").want(t, cli.ExitNotReady).stdout
+	}
+
+	text := r.execute(t, "", "status").want(t, cli.ExitNotReady).stdout
 	for line := range strings.Lines(text) {
 		if len(line) > 220 {
 			t.Errorf("status printed a line of %d characters: %s", len(line), line)
@@ -169,10 +179,11 @@ func TestStatusShowsEachStepOnItsOwnLine(t *testing.T) {
 
 func TestACappedFeeRateIsMarked(t *testing.T) {
 	for rate, want := range map[int64]bool{0: false, 499_000: false, 500_000: true} {
-		got := responses{
+		r := responses{
 			"CheckHealth":     &pb.CheckHealthResponse{Healthy: true, Status: new(pb.Status)},
 			"GetWalletStatus": &pb.WalletStatus{FeeRateSatPerKvb: rate, FeeMaxSatPerKvb: 500_000},
-		}.execute(t, "", "status").want(t, cli.ExitOK).stdout
+		}
+		got := r.execute(t, "", "status").want(t, cli.ExitOK).stdout
 		if strings.Contains(got, "fee_max") != want {
 			t.Errorf("at %d sat/kvB the status is %s; want fee_max in it: %t", rate, got, want)
 		}

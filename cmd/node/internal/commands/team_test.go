@@ -22,6 +22,7 @@ import (
 	"github.com/frostfed/frostfed/internal/base/signedfile"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // inBackground starts a command. await reads its output up to a line that matches. The last line is "exit CODE".
@@ -32,8 +33,10 @@ func inBackground(t *testing.T, args ...string) (await func(pattern string)) {
 	go func() {
 		defer cancel()
 		defer w.Close()
-		fmt.Fprintln(w, "exit", run(ctx, args, func(string) string { return "" }, nil, w, w))
+		code := run(ctx, args, noEnv, nil, w, w)
+		fmt.Fprintln(w, "exit", code)
 	}()
+
 	lines := bufio.NewScanner(r)
 	return func(pattern string) {
 		t.Helper()
@@ -55,12 +58,12 @@ func TestTeamSignsTwelveFiles(t *testing.T) {
 	c.EnsureKey("other", frostfed.WithSuite(frostfed.Ed25519))
 	all := terminalsOf(t, c)
 	alice, bob, carol := all[0], all[1], all[2]
+
 	write := func(path, content string) {
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, os.WriteFile(path, []byte(content), 0o600))
 	}
-	build := func(dir string) (paths []string) {
+	build := func(dir string) []string {
+		var paths []string
 		for _, name := range strings.Split("abcdefghijkl", "") {
 			paths = append(paths, filepath.Join(dir, name))
 			write(filepath.Join(dir, name), name)
@@ -71,14 +74,18 @@ func TestTeamSignsTwelveFiles(t *testing.T) {
 	hers, his := build(t.TempDir()), build(t.TempDir())
 	slices.Reverse(his)
 
+	// Alice asks for all twelve signatures, and waits.
 	await := inBackground(t,
 		append([]string{"sign", "file", "--key=k", "--expires=7d", "--dir", alice.dir}, hers...)...)
 	await("12 files wait; .*: 1 of 2 approvals, from alice; ask bob, carol to run 'frostfed sign file' by ")
 	carol.until("proposal list", `\A\nRequests.*\n.*\n(\w+ +k +alice +- .* "." \(alice\)\n){12}\z`)
 	list, err := c.Server("alice").Client().ListSigningRequests(t.Context(), new(pb.ListSigningRequestsRequest))
-	if err != nil || time.Until(list.SigningRequests[11].ExpireTime.AsTime()) < 167*time.Hour {
-		t.Fatalf("the requests are {%v}, %v; want them open for a week", list, err)
+	must.Do(t, err)
+	if time.Until(list.SigningRequests[11].ExpireTime.AsTime()) < 167*time.Hour {
+		t.Fatalf("the requests are {%v}, want them open for a week", list)
 	}
+
+	// She cancels one request. While her daemon is down, Bob approves, and one of her files changes.
 	alice.run("sign cancel "+cli.IDOf(list.SigningRequests[5].Name), cli.ExitOK)
 	await("f stays unsigned")
 	c.Stop("alice")
@@ -108,11 +115,10 @@ func TestFinishedReleaseIsNoRivalOfItsHotfix(t *testing.T) {
 	c.EnsureKey("releases", frostfed.WithSuite(frostfed.Ed25519))
 	all := terminalsOf(t, c)
 	alice, bob, carol := all[0], all[1], all[2]
+
 	signSums := func(content string) string {
 		path := filepath.Join(t.TempDir(), "SHA256SUMS")
-		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, os.WriteFile(path, []byte(content), 0o600))
 		return `sign file --key releases "` + path + `"`
 	}
 	awaitFinished := func() {
@@ -149,8 +155,9 @@ func TestFinishedReleaseIsNoRivalOfItsHotfix(t *testing.T) {
 }
 
 func TestNewRequestDoesNotAwaitTheOperatorWhoApprovedIt(t *testing.T) {
-	alice, bob := &pb.MemberRef{Name: "a", DisplayName: "alice"}, &pb.MemberRef{Name: "b", DisplayName: "bob"}
-	for _, c := range []struct {
+	alice := &pb.MemberRef{Name: "a", DisplayName: "alice"}
+	bob := &pb.MemberRef{Name: "b", DisplayName: "bob"}
+	cases := []struct {
 		isApproved bool
 		verdicts   []*pb.Verdict
 		want       string
@@ -158,11 +165,16 @@ func TestNewRequestDoesNotAwaitTheOperatorWhoApprovedIt(t *testing.T) {
 		{true, nil, "bob"},
 		{false, nil, "alice, bob"},
 		{true, []*pb.Verdict{{Member: bob, Answer: pb.Verdict_ANSWER_LATER}}, "alice"}, // her member is slow
-	} {
-		responses{"CreateSigningRequest": &pb.SigningRequest{
-			Proposer: alice, OperatorApproved: c.isApproved, Verdicts: c.verdicts,
-			Wait: &pb.Wait{Reason: pb.Wait_REASON_SIGNER_APPROVALS, Members: []*pb.MemberRef{alice, bob}},
-		}}.execute(t, "", "sign message hi --key k --no-wait").want(t, cli.ExitOK, "no answer from "+c.want+"$")
+	}
+	for _, c := range cases {
+		request := &pb.SigningRequest{
+			Proposer:         alice,
+			OperatorApproved: c.isApproved,
+			Verdicts:         c.verdicts,
+			Wait:             &pb.Wait{Reason: pb.Wait_REASON_SIGNER_APPROVALS, Members: []*pb.MemberRef{alice, bob}},
+		}
+		member := responses{"CreateSigningRequest": request}
+		member.execute(t, "", "sign message hi --key k --no-wait").want(t, cli.ExitOK, "no answer from "+c.want+"$")
 	}
 }
 
@@ -172,30 +184,44 @@ func TestListsHaveOneRowForEachThingToSign(t *testing.T) {
 	add := func(proposer, name string) *pb.SigningRequest {
 		message := &pb.SigningRequest_Rfc9591{Message: signedfile.Message(signedfile.File, make([]byte, 32))}
 		r := &pb.SigningRequest{
-			Name: fmt.Sprint("signingRequests/", len(list.SigningRequests)), State: pb.SigningRequest_STATE_OPEN,
-			Key: "keys/k", Digest: "1", Proposer: &pb.MemberRef{DisplayName: proposer}, Context: []byte(name),
-			Payload: &pb.SigningRequest_Rfc9591_{Rfc9591: message},
+			Name:     fmt.Sprint("signingRequests/", len(list.SigningRequests)),
+			State:    pb.SigningRequest_STATE_OPEN,
+			Key:      "keys/k",
+			Digest:   "1",
+			Proposer: &pb.MemberRef{DisplayName: proposer},
+			Context:  []byte(name),
+			Payload:  &pb.SigningRequest_Rfc9591_{Rfc9591: message},
 		}
 		list.SigningRequests = append(list.SigningRequests, r)
 		return r
 	}
-	bob, own, dave := add("bob", "app"), add("alice", "app"), add("dave", "\u0430pp\"  ")
-	own.CreateTime, own.Verdicts = timestamppb.Now(), []*pb.Verdict{
+
+	// These three requests sign the same thing, so they share a row.
+	bob := add("bob", "app")
+	own := add("alice", "app")
+	dave := add("dave", "\u0430pp\"  ")
+	own.CreateTime = timestamppb.Now()
+	own.Verdicts = []*pb.Verdict{
 		{Member: bob.Proposer, Answer: pb.Verdict_ANSWER_APPROVE},
 		{Member: dave.Proposer, Answer: pb.Verdict_ANSWER_LATER},
 	}
+
+	// Each of Erin's six requests gets its own row.
 	add("erin", "app").Key = "keys/other"
 	add("erin", "app").Reference = "7"
 	add("erin", "app").State = pb.SigningRequest_STATE_SIGNED
 	for _, digest := range []string{"2", "", ""} {
 		add("erin", "app").Digest = digest
 	}
+
 	for _, line := range []string{"sign list", "proposal list"} {
 		responses{"ListSigningRequests": list}.execute(t, "", line).want(t, cli.ExitOK,
 			`SIGNS\n1 .* alice, bob, dave  bob  .*`+regexp.QuoteMeta(`"app" (alice, bob) "\u0430pp\" ␣" (dave)`)+
 				`\n(.* erin +- .*\n){6}\z`)
 	}
-	bob.Name, bob.Preview = bob.Name+strings.Repeat("0", 63), new(pb.Preview)
+
+	bob.Name += strings.Repeat("0", 63)
+	bob.Preview = new(pb.Preview)
 	responses{"ListSigningRequests": list, "GetSigningRequest": bob}.
 		execute(t, "", "proposal approve --yes "+cli.IDOf(bob.Name)).
 		want(t, cli.ExitOK, strings.ReplaceAll("from alice, dave still wait for you; the next is 1", " ", `\s`))

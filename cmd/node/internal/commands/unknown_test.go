@@ -40,6 +40,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/membership"
 	"github.com/frostfed/frostfed/recovery"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/refusal"
 )
 
@@ -52,19 +53,15 @@ func TestUnknownInputIsRefused(t *testing.T) {
 }
 
 func testUnknownInFiles(t *testing.T, member string) {
-	const fixtures = "../../../../test/compat/testdata/v" + release.Version
+	const fixtures = repoRoot + "/test/compat/testdata/v" + release.Version
 	dir := t.TempDir()
 	read := func(dir, name string) string {
 		text, err := os.ReadFile(filepath.Join(dir, name))
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		return string(text)
 	}
 	write := func(name string, text []byte) {
-		if err := os.WriteFile(filepath.Join(dir, name), text, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, os.WriteFile(filepath.Join(dir, name), text, 0o600))
 	}
 	tokenFile := func(list []byte) []byte {
 		return fmt.Appendf(nil, `{"crc32":%d,"tokens":%s}`, crc32.ChecksumIEEE(list), list)
@@ -73,7 +70,8 @@ func testUnknownInFiles(t *testing.T, member string) {
 		write(access.TokenFile, text)
 		return access.Config{Dir: dir}.CheckFiles()
 	}
-	for name, input := range map[string]struct {
+
+	inputs := map[string]struct {
 		valid string
 		load  func(text []byte) error
 	}{
@@ -87,8 +85,11 @@ func testUnknownInFiles(t *testing.T, member string) {
 		}},
 		"validator's answer": {`{"allow": true}`, func(text []byte) error {
 			program := hooks.New(hooks.Config{
-				Command: []string{"echo", string(text)}, Timeout: time.Minute, Network: bitcoin.Regtest,
-				Log: slog.New(slog.DiscardHandler), Dir: dir,
+				Command: []string{"echo", string(text)},
+				Timeout: time.Minute,
+				Network: bitcoin.Regtest,
+				Log:     slog.New(slog.DiscardHandler),
+				Dir:     dir,
 			})
 			defer program.Close()
 			return program.ValidateSpend(t.Context(), funds.Spend{})
@@ -110,10 +111,13 @@ func testUnknownInFiles(t *testing.T, member string) {
 			write(config.Name, text)
 			return refusal.Of(config.Load(dir))
 		}},
-	} {
+	}
+
+	for name, input := range inputs {
 		if err := input.load([]byte(input.valid)); err != nil {
-			t.Errorf("%s: the valid form is refused: %v", name, err)
+			t.Errorf("%s: the valid input is refused: %v", name, err)
 		}
+
 		variants := withUnknownJSON(input.valid)
 		if strings.HasSuffix(name, ".toml") {
 			variants = insertAfterEach(input.valid, `(?m)\A|^\[.*\]\n`, "future = true\n")
@@ -135,17 +139,21 @@ func testUnknownInRequests(t *testing.T, member string) {
 	}
 	socket.Protocols.SetUnencryptedHTTP2(true)
 	defer socket.CloseIdleConnections()
+
 	refused := regexp.MustCompile(`^invalid_argument: .*unknown (field|value)`)
 	calls := 0
 	for _, method := range allMethods() {
-		level := method.Options().(*descriptorpb.MethodOptions).GetIdempotencyLevel()
+		idempotency := method.Options().(*descriptorpb.MethodOptions).GetIdempotencyLevel()
 		get := connect.WithClientOptions(
-			connect.WithHTTPGet(), connect.WithIdempotency(connect.IdempotencyLevel(level)))
+			connect.WithHTTPGet(), connect.WithIdempotency(connect.IdempotencyLevel(idempotency)))
 		for i, body := range unknownBodies(t, method.Input()) {
-			for protocol, option := range map[string]connect.ClientOption{
-				"Connect": connect.WithClientOptions(), "Connect with GET": get,
-				"gRPC": connect.WithGRPC(), "gRPC-Web": connect.WithGRPCWeb(),
-			} {
+			protocols := map[string]connect.ClientOption{
+				"Connect":          connect.WithClientOptions(),
+				"Connect with GET": get,
+				"gRPC":             connect.WithGRPC(),
+				"gRPC-Web":         connect.WithGRPCWeb(),
+			}
+			for protocol, option := range protocols {
 				if i >= 2 && protocol != "Connect" {
 					continue // One body of each encoding shows that a protocol uses the same codecs.
 				}
@@ -157,13 +165,15 @@ func testUnknownInRequests(t *testing.T, member string) {
 			}
 		}
 	}
+
 	t.Logf("%d calls", calls)
 	if calls == 0 {
 		t.Error("found no method of the API")
 	}
 }
 
-func allMethods() (all []protoreflect.MethodDescriptor) {
+func allMethods() []protoreflect.MethodDescriptor {
+	var all []protoreflect.MethodDescriptor
 	protoregistry.GlobalFiles.RangeFilesByPackage("frostfed.v1", func(file protoreflect.FileDescriptor) bool {
 		for i := range file.Services().Len() {
 			methods := file.Services().Get(i).Methods()
@@ -188,6 +198,7 @@ func callMethod(
 	if !method.IsStreamingServer() {
 		return refusal.Of(c.CallUnary(ctx, request))
 	}
+
 	stream, err := c.CallServerStream(ctx, request)
 	if err != nil {
 		return err
@@ -212,12 +223,11 @@ func (fixedBody) Unmarshal(data []byte, message any) error {
 }
 
 // unknownBodies encodes the results of withUnknownPart in binary and in JSON.
-func unknownBodies(t *testing.T, request protoreflect.MessageDescriptor) (bodies []fixedBody) {
+func unknownBodies(t *testing.T, request protoreflect.MessageDescriptor) []fixedBody {
+	var bodies []fixedBody
 	for _, m := range withUnknownPart(request) {
 		binary, err := proto.Marshal(m)
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
 		text := protojson.Format(m)
 		if !strings.Contains(text, fmt.Sprint(unknownNumber)) { // protojson has dropped the unknown field.
 			variants := withUnknownJSON(text)
@@ -228,6 +238,7 @@ func unknownBodies(t *testing.T, request protoreflect.MessageDescriptor) (bodies
 	return append(bodies, fixedBody{"json; charset=utf-8", bodies[1].bytes}) // This type has its own codec.
 }
 
+// unknownNumber is the number of no field and of no enum value in the API.
 const unknownNumber = 9999
 
 // withUnknownPart returns a message for each place in a type at which a field or an enum value can be unknown. In a
@@ -238,6 +249,7 @@ func withUnknownPart(kind protoreflect.MessageDescriptor, outer ...protoreflect.
 	if slices.Contains(outer, kind.FullName()) {
 		return all
 	}
+
 	for i := range kind.Fields().Len() {
 		field := kind.Fields().Get(i)
 		add := func(value protoreflect.Value) {
@@ -251,6 +263,7 @@ func withUnknownPart(kind protoreflect.MessageDescriptor, outer ...protoreflect.
 			}
 			all = append(all, m)
 		}
+
 		if field.Enum() != nil {
 			add(protoreflect.ValueOfEnum(unknownNumber))
 		}
@@ -273,7 +286,8 @@ func withUnknownJSON(text string) []string {
 }
 
 // insertAfterEach returns a copy of a text for each match of a pattern, with an addition after that match.
-func insertAfterEach(text, pattern, addition string) (variants []string) {
+func insertAfterEach(text, pattern, addition string) []string {
+	var variants []string
 	for _, match := range regexp.MustCompile(pattern).FindAllStringIndex(text, -1) {
 		variants = append(variants, text[:match[1]]+addition+text[match[1]:])
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/frostfed/frostfed/pool"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
@@ -49,19 +50,19 @@ func TestVerifyBalanceReportsWhatItVerifiedAndWhatItDidNot(t *testing.T) {
 		`^threshold +0.00003100 BTC at 1 sat/vB`, `^payout +below the threshold`, `^without a will +0.00000400 BTC`)
 	verifyBalance(t, f, "typo").want(t, cli.ExitOK, `^payout +none: the login`, `^provisional +0.00000000 BTC`)
 
-	var view struct{ Height, UncoveredSat, ThresholdSat, UndecidedSat int64 }
-	if err := json.Unmarshal([]byte(verifyBalance(t, f, benTheMiner, "--json").stdout), &view); err != nil {
-		t.Fatal(err)
-	}
-	if view.Height != 1234 || view.UncoveredSat != 400 || view.ThresholdSat != 3100 || view.UndecidedSat != 50_000_000 {
-		t.Errorf("JSON = %+v, want the figures of the text", view)
+	type figures struct{ Height, UncoveredSat, ThresholdSat, UndecidedSat int64 }
+	var got figures
+	must.Do(t, json.Unmarshal([]byte(verifyBalance(t, f, benTheMiner, "--json").stdout), &got))
+	want := figures{Height: 1234, UncoveredSat: 400, ThresholdSat: 3100, UndecidedSat: 50_000_000}
+	if got != want {
+		t.Errorf("JSON = %+v, want %+v", got, want)
 	}
 }
 
 func TestVerifyBalanceRefusesForgedWills(t *testing.T) {
 	t.Parallel()
 	owners := map[string]bitcoin.Sat{annTheMiner: 1_000_000}
-	for problem, forge := range map[string]func(*pooltest.Federation, pool.UTXO) pool.Entry{
+	forgeries := map[string]func(*pooltest.Federation, pool.UTXO) pool.Entry{
 		"its signature is wrong": func(f *pooltest.Federation, u pool.UTXO) pool.Entry {
 			forger := *f
 			forger.Key = "forger"
@@ -72,7 +73,8 @@ func TestVerifyBalanceRefusesForgedWills(t *testing.T) {
 			e.Will = f.Add(f.UTXO(owners), pool.Carry).Will
 			return e
 		},
-	} {
+	}
+	for problem, forge := range forgeries {
 		f := pooltest.New(t)
 		f.Publish(forge(f, f.UTXO(owners)))
 		verifyBalance(t, f, annTheMiner).
@@ -84,35 +86,40 @@ func TestVerifyBalanceDistinguishesMissingFilesFromInvalidFiles(t *testing.T) {
 	t.Parallel()
 	f := pooltest.New(t)
 	verifyBalance(t, f, annTheMiner).want(t, cli.ExitNotReady, "latest")
+
 	e := f.Add(f.UTXO(map[string]bitcoin.Sat{annTheMiner: 1_000_000}), pool.Carry)
 	f.Time = time.Now().Add(-100 * time.Hour)
 	f.Publish(e)
 	verifyBalance(t, f, annTheMiner, "--federation", strings.Repeat("1", 64)).
 		want(t, cli.ExitError, "check --federation")
 	verifyBalance(t, f, annTheMiner, "--federation", "9d26").want(t, cli.ExitUsage, "64 hexadecimal digits")
-	for _, missing := range [][2]string{
+
+	losses := []struct{ folder, want string }{
 		{pool.WillFolder(e.Will), `^without a will +0.01000000 BTC`},
 		{pool.TableFolder(e.Index), `^credited +0.00000000 BTC.*\n.*\nunverified +0.01000000 BTC`},
-	} {
-		if err := f.Folder.Remove(missing[0]); err != nil {
-			t.Fatal(err)
-		}
-		verifyBalance(t, f, annTheMiner).want(t, cli.ExitNotReady, missing[1], "4 days old")
+	}
+	for _, missing := range losses {
+		must.Do(t, f.Folder.Remove(missing.folder))
+		verifyBalance(t, f, annTheMiner).want(t, cli.ExitNotReady, missing.want, "4 days old")
 	}
 }
 
 func TestAKnownAddressRefusesOlderKeysAndForgedSuccessors(t *testing.T) {
 	t.Parallel()
 	f := pooltest.New(t)
-	first, formerMembers := f.Key.Address(), *f
+	first := f.Key.Address()
+	formerMembers := *f
 	address := func(known string) outcome {
 		return execute(t, "", "", "pool", "address", "--mirror", string(f.Folder), "--federation", f.ID.String(),
 			"--known-address", known)
 	}
+
 	f.Rotate("second")
 	f.Publish()
 	address(first).want(t, cli.ExitOK, "^"+f.Key.Address()+"$")
 	address(annTheMiner).want(t, cli.ExitUsage, "not your own")
+
+	// Former members still have the first key. They publish with it, and then with a successor of their own.
 	formerMembers.Publish()
 	address(f.Key.Address()).want(t, cli.ExitError, "does not descend")
 	formerMembers.Rotate("forged")
@@ -123,11 +130,13 @@ func TestAKnownAddressRefusesOlderKeysAndForgedSuccessors(t *testing.T) {
 func TestAMinerIsPaidByAWatchtowerBesideBitcoind(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	f, node := pooltest.New(t), kit.NewBitcoind(t)
+	f := pooltest.New(t)
+	node := kit.NewBitcoind(t)
 	node.Start(t, f.Key.Address())
 	chain := []string{
 		"--chain-url", "http://" + node.Addr, "--chain-user", kit.RPCUser, "--chain-password-file", node.PasswordFile(),
 	}
+
 	block := node.Block(t, node.Mine(t, 1)[0])
 	coinbase := block.Transactions[0]
 	u := f.UTXO(map[string]bitcoin.Sat{annTheMiner: bitcoin.Sat(coinbase.TxOut[0].Value)})
@@ -135,9 +144,9 @@ func TestAMinerIsPaidByAWatchtowerBesideBitcoind(t *testing.T) {
 	u.OutPoint = wire.OutPoint{Hash: coinbase.TxHash()}
 	e := f.Add(u, pool.Provisional)
 	err := node.Call(t.Context(), &e.Height, "getblockcount")
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
+
+	// With her own node, the miner notices an invented block and an invented UTXO.
 	f.Height = e.Height
 	f.Publish(e)
 	verifyBalance(t, f, annTheMiner, chain...).want(t, cli.ExitError, "not in your node's best chain")
@@ -147,6 +156,7 @@ func TestAMinerIsPaidByAWatchtowerBesideBitcoind(t *testing.T) {
 	f.Publish(e)
 	verifyBalance(t, f, annTheMiner, chain...).want(t, cli.ExitOK, `passed +passed +passed`)
 
+	// The watchtower copies the will, and broadcasts it after the mirror has gone.
 	mirror := httptest.NewServer(poolsite.Handler(f.Folder))
 	folder := filepath.Join(t.TempDir(), "watchtower")
 	watchtower := append([]string{
@@ -161,9 +171,11 @@ func TestAMinerIsPaidByAWatchtowerBesideBitcoind(t *testing.T) {
 		execute(t, "", "", watchtower...).want(t, cli.ExitNotReady, "sent a transaction of a will")
 	}
 	node.Mine(t, 1)
+
 	var found struct{ Unspents []any }
 	err = node.Call(t.Context(), &found, "scantxoutset", "start", []string{"addr(" + annTheMiner + ")"})
-	if err != nil || len(found.Unspents) != 1 {
-		t.Errorf("the miner has %d outputs, %v; want 1", len(found.Unspents), err)
+	must.Do(t, err)
+	if len(found.Unspents) != 1 {
+		t.Errorf("the miner has %d outputs, want 1", len(found.Unspents))
 	}
 }

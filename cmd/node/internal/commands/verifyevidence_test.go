@@ -21,6 +21,7 @@ import (
 	"github.com/frostfed/frostfed/protocols/evidence"
 	"github.com/frostfed/frostfed/protocols/module"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // doubleVotes returns a file with the proof that the owner of a key has voted twice in two slots of a federation.
@@ -29,14 +30,19 @@ func doubleVotes(federation module.Hash, key ed25519.PrivateKey) []byte {
 	culprit := protocols.IDOf(key.Public().(ed25519.PublicKey))
 	other := protocols.IDOf(ed25519.NewKeyFromSeed(bytes.Repeat([]byte{2}, 32)).Public().(ed25519.PublicKey))
 	committee := module.NewCommittee(federation, 1, []module.MemberID{culprit, other})
+
 	prefix := slices.Concat(sized("frostfed/v1/agreement vote"), committee.ID[:], sized(string(culprit)))
 	proof := sized(string(culprit))
 	for slot := range uint64(2) {
 		for entry := range byte(2) {
-			vote := slices.Concat(binary.BigEndian.AppendUint64([]byte{1}, slot), make([]byte, 35), []byte{entry + 1})
+			kindAndSlot := binary.BigEndian.AppendUint64([]byte{1}, slot)
+			round := make([]byte, 4)
+			hash := append(make([]byte, 31), entry+1)
+			vote := slices.Concat(kindAndSlot, round, hash)
 			proof = slices.Concat(proof, vote, ed25519.Sign(key, slices.Concat(prefix, vote)))
 		}
 	}
+
 	e, _ := evidence.FromCommittee(committee, protocols.Fault{Kind: consensus.FaultDoubleVotes, Proof: proof})
 	return e.PEM()
 }
@@ -44,34 +50,32 @@ func doubleVotes(federation module.Hash, key ed25519.PrivateKey) []byte {
 func TestOutsiderVerifiesEvidenceAndSignaturesWithoutADaemon(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	c := newCluster(t, 2)
-	dir, files := c.Config("member1").Dir, t.TempDir()
+	dir := c.Config("member1").Dir
+	files := t.TempDir()
 	outside := func(stdin string, args ...string) outcome {
 		return execute(t, "/nonexistent", stdin, append([]string{"verify"}, args...)...)
 	}
 	status, err := c.Member("member1").Status(t.Context())
-	check(err)
+	must.Do(t, err)
 	id := status.Federation
 	identity, err := frostfed.Identity(c.Config("member2"))
-	check(err)
+	must.Do(t, err)
 	secret, err := identity.Raw()
-	check(err)
+	must.Do(t, err)
 
+	// A member lists the evidence in its folder.
 	execute(t, dir, "", "member", "evidence").want(t, cli.ExitOK, "holds no proof")
-	check(os.Mkdir(filepath.Join(dir, "evidence"), 0o700))
+	must.Do(t, os.Mkdir(filepath.Join(dir, "evidence"), 0o700))
 	name := "ab" + status.Federation.String()[2:] + ".pem"
-	check(os.WriteFile(filepath.Join(dir, "evidence", name), doubleVotes(module.Hash(id), secret), 0o600))
+	must.Do(t, os.WriteFile(filepath.Join(dir, "evidence", name), doubleVotes(module.Hash(id), secret), 0o600))
 	execute(t, dir, "", "member", "evidence").want(t, cli.ExitOK, `^ab\w+ +member2 +double_votes`)
 	if report := execute(t, dir, "", "doctor").stdout; !strings.Contains(report, "warning  evidence: ") {
 		t.Errorf("doctor prints\n%s\nwant a warning about the evidence", report)
 	}
 	execute(t, dir, "", "member", "evidence", "cd").want(t, cli.ExitError, "0 proofs")
+
+	// It exports a proof, which an outsider verifies against the charter.
 	file, charter := filepath.Join(files, "proof.pem"), filepath.Join(dir, "charter.toml")
 	execute(t, dir, "", "member", "evidence", "ab", "--out", file).want(t, cli.ExitOK, "the proof against member2")
 	outside("", "evidence", file, "--charter", charter).want(t, cli.ExitOK, "^guilty: member2 ")
@@ -90,18 +94,20 @@ func TestOutsiderVerifiesEvidenceAndSignaturesWithoutADaemon(t *testing.T) {
 	outside("", "evidence", file, "--charter", charter, "--peer", outsiderID).
 		want(t, cli.ExitError, "and not "+outsiderID)
 
+		// An outsider also verifies the signatures of a message and of a hash.
 	key := c.EnsureKey("reserves")
 	address, err := key.Address(0)
-	check(err)
+	must.Do(t, err)
 	signature, err := key.SignMessage(t.Context(), 0, []byte("week 47"))
-	check(err)
+	must.Do(t, err)
 	outside("", "signature", signature, "--address", address, "--text", "week 47").want(t, cli.ExitOK, "is valid")
 	outside("week 47\n", "signature", signature, "--address", address, "--file", "-").
 		want(t, cli.ExitError, "not valid")
 	outside("", "signature", signature, "--address", "nowhere", "--text", "week 47").
 		want(t, cli.ExitUsage, "bad address")
+
 	raw, err := key.Sign(t.Context(), id[:])
-	check(err)
+	must.Do(t, err)
 	public := hex.EncodeToString(key.PublicKey())
 	outside("", "signature", hex.EncodeToString(raw), "--public-key", public, "--hex", status.Federation.String()).
 		want(t, cli.ExitOK)

@@ -22,18 +22,13 @@ import (
 	"github.com/frostfed/frostfed/pool/watchtower"
 	"github.com/frostfed/frostfed/test/testutil/kit"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 	"github.com/frostfed/frostfed/test/testutil/pooltest"
 )
 
 func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 	level.Need(t, level.CI)
 	t.Parallel()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	weights := t.TempDir()
 	poolNode := httptest.NewServer(http.FileServer(http.Dir(weights)))
 	defer poolNode.Close()
@@ -41,24 +36,27 @@ func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 	f.Pool.Source = config.SourceHTTP
 	f.Pool.URL = poolNode.URL + "/{block}"
 	f.Funds.Pool.Folder = "files"
-	f.Pool.AddressFile, f.Pool.Public = "address.json", kit.FreeAddress(t)
-	must(f.Validate())
+	f.Pool.AddressFile = "address.json"
+	f.Pool.Public = kit.FreeAddress(t)
+	must.Do(t, f.Validate())
+
 	root := t.TempDir()
 	c := frostfedtest.NewCluster(t, 2, frostfedtest.WithPool(funds.DefaultPoolTerms()), frostfedtest.WithDir(root),
 		frostfedtest.WithFunds(func(name string, cfg *funds.Config) {
 			fromFile, err := daemon.FundsConfig(filepath.Join(root, name), f)
-			must(err)
+			must.Do(t, err)
 			cfg.Pool = fromFile.Pool
 		}))
-	m, dir := c.Member("member1"), c.Config("member1").Dir
+	m := c.Member("member1")
+	dir := c.Config("member1").Dir
 	stop, err := daemon.PublishPool(t.Context(), m, daemon.Options{Dir: dir, File: f}, slog.New(slog.DiscardHandler))
-	must(err)
+	must.Do(t, err)
 	defer stop()
 
 	address, err := funds.PoolOf(m).Address(t.Context())
-	must(err)
+	must.Do(t, err)
 	script, err := bitcoin.ParseAddress(bitcoin.Regtest, address)
-	must(err)
+	must.Do(t, err)
 	kit.Eventually(t, "the address file is written", func(context.Context) error {
 		got, err := os.ReadFile(filepath.Join(dir, "address.json"))
 		if want := fmt.Sprintf("{\"address\":%q,\"script\":\"%x\"}\n", address, script); string(got) != want {
@@ -69,13 +67,14 @@ func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 
 	block := c.MineReward(nil)
 	answer := fmt.Appendf(nil, `{"version": 1, "weights": {%q: 1, %q: 4}}`, pooltest.Miner("a"), pooltest.Miner("b"))
-	must(os.WriteFile(filepath.Join(weights, block.String()), answer, 0o600))
+	must.Do(t, os.WriteFile(filepath.Join(weights, block.String()), answer, 0o600))
 	c.Mine(1) // Members that have asked too early ask again with the next block.
+
 	status, err := m.Status(t.Context())
-	must(err)
+	must.Do(t, err)
 	kit.Eventually(t, "pool.public shows the miner's balance", func(ctx context.Context) error {
 		mirror, err := watchtower.OpenMirror(ctx, "http://"+f.Pool.Public)
-		must(err)
+		must.Do(t, err)
 		report, err := pool.Check(mirror, pool.Query{Federation: status.Federation, Miner: pooltest.Miner("a")})
 		if err == nil && report.Provisional != 1_000_000_000 {
 			return fmt.Errorf("the balance is %v, want 10 BTC", report.Provisional)
@@ -85,20 +84,26 @@ func TestThePoolsSettingsLeadFromWeightsToAPublicBalance(t *testing.T) {
 }
 
 func TestUnusableSettingsOfThePoolAreNamed(t *testing.T) {
-	for want, change := range map[string]func(*config.Pool){
+	mistakes := map[string]func(*config.Pool){
 		`pool.source: "p2poolv2" is unknown`:  func(p *config.Pool) { p.Source = "p2poolv2" },
 		`pool.source: "hydrapool" is unknown`: func(p *config.Pool) { p.Source = "hydrapool" },
 		`pool.url and pool.source = "http"`:   func(p *config.Pool) { p.URL = "http://127.0.0.1/{block}" },
 		"URL that contains {block}":           func(p *config.Pool) { p.Source, p.URL = config.SourceHTTP, "http://a" },
-	} {
+	}
+	for want, change := range mistakes {
 		f := config.Default("regtest")
 		change(&f.Pool)
 		err := f.Validate()
 		if err == nil {
 			_, err = daemon.FundsConfig(t.TempDir(), f)
 		}
-		if err == nil || !strings.Contains(err.Error(), want) || hint.Of(hint.Split(err)[0]) == "" {
-			t.Errorf("error = %v, want %q and a hint", err, want)
+
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("error = %v, want %q", err, want)
+			continue
+		}
+		if hint.Of(hint.Split(err)[0]) == "" {
+			t.Errorf("the error %q has no hint", err)
 		}
 	}
 }

@@ -10,13 +10,18 @@ import (
 )
 
 func TestDemoSaysWhenTheMachineIsTooSmall(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	previous := runtime.GOMAXPROCS(2)
+	defer runtime.GOMAXPROCS(previous)
 
 	for members, want := range map[int]bool{70: false, 71: true} {
 		warns := false
 		options := demo.Options{
-			Dir:    ".", // It is not empty, so no member starts.
-			Report: func(e demo.Event) { warns = warns || strings.Contains(e.Text, "can carry about 70 members") },
+			Dir: ".", // It is not empty, so no member starts.
+			Report: func(e demo.Event) {
+				if strings.Contains(e.Text, "can carry about 70 members") {
+					warns = true
+				}
+			},
 		}
 		if err := demo.Scale(t.Context(), options, members); !errors.Is(err, demo.ErrDirInUse) {
 			t.Fatalf("got the error %v, want %v", err, demo.ErrDirInUse)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/frostfed/frostfed/cmd/node/internal/demo"
 	"github.com/frostfed/frostfed/test/testutil/level"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 // The demos check their own claims, so a test only checks that a demo succeeds.
@@ -17,8 +18,9 @@ func runScenario(t *testing.T, scenario func(context.Context, demo.Options) erro
 		t.Logf("%5.1fs %s", e.Time, e.Text)
 		last = e
 	}})
-	if err != nil || last.Kind != demo.KindDone {
-		t.Errorf("the demo ends with the event %+v and the error %v, want the event %q", last, err, demo.KindDone)
+	must.Do(t, err)
+	if last.Kind != demo.KindDone {
+		t.Errorf("the demo ends with the event %+v, want %q", last, demo.KindDone)
 	}
 }
 
@@ -28,7 +30,8 @@ func TestWillsPayAllMinersAfterTheMembersHaveVanished(t *testing.T) {
 	if level.AtLeast(level.Long) {
 		sizes = []int{1, 1000, demo.MaxMiners}
 	}
-	runScenario(t, func(ctx context.Context, o demo.Options) (err error) {
+	runScenario(t, func(ctx context.Context, o demo.Options) error {
+		var err error
 		for _, miners := range sizes {
 			err = errors.Join(err, demo.Pool(ctx, o, miners))
 		}

@@ -11,19 +11,23 @@ import (
 	pb "github.com/frostfed/frostfed/api/v1"
 	"github.com/frostfed/frostfed/cmd/node/internal/cli"
 	"github.com/frostfed/frostfed/cmd/node/internal/operate"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestCallGivesUpOnAHungDaemon(t *testing.T) {
 	timeout := connect.NewError(connect.CodeDeadlineExceeded, context.DeadlineExceeded)
 	detail, err := connect.NewErrorDetail(&pb.ErrorInfo{Reason: pb.ErrorInfo_REASON_TIMEOUT})
-	if err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, err)
 	timeout.AddDetail(detail)
-	for hung, call := range map[string]func(context.Context) (struct{}, error){
-		"process":    func(ctx context.Context) (struct{}, error) { return <-ctx.Done(), ctx.Err() },
+
+	calls := map[string]func(context.Context) (struct{}, error){
+		"process": func(ctx context.Context) (struct{}, error) {
+			<-ctx.Done()
+			return struct{}{}, ctx.Err()
+		},
 		"event loop": func(context.Context) (struct{}, error) { return struct{}{}, timeout },
-	} {
+	}
+	for hung, call := range calls {
 		synctest.Test(t, func(t *testing.T) {
 			_, err := operate.UnlessHung(t.Context(), 0, call)
 			if _, _, hint := new(cli.App).Explain(err); !strings.Contains(hint, "disk") {

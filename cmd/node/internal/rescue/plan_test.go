@@ -18,8 +18,10 @@ func TestImmatureCoinbasesShareOneRow(t *testing.T) {
 	immature := func(height bitcoin.Height) rescue.LeftOut {
 		return leftOut(height, fmt.Errorf("%w until %d", rescue.ErrImmature, height+99))
 	}
+
 	var out strings.Builder
 	rescuecmd.PrintLeftOut(&out, []rescue.LeftOut{immature(2), leftOut(9, rescue.ErrSigners), immature(3), immature(1)})
+
 	want := regexp.MustCompile(`\n *3 +3\.0+ +immature coinbase until 102\n *1 +1\.0+ +wrong signers\n$`)
 	if !want.MatchString(out.String()) {
 		t.Errorf("got %q, want a match of %q", out.String(), want)

@@ -10,34 +10,30 @@ import (
 	"github.com/frostfed/frostfed/cmd/node/internal/config"
 	"github.com/frostfed/frostfed/cmd/node/internal/setup"
 	"github.com/frostfed/frostfed/test/testutil/kit"
+	"github.com/frostfed/frostfed/test/testutil/must"
 )
 
 func TestPublicNetworkIsOfferedOnceAndOnlyAtATerminal(t *testing.T) {
 	dir := t.TempDir()
 	const written = "# the operator's comment\nnetwork = \"regtest\"\n[chain]\npoll_seconds = 7\n"
-	if err := os.WriteFile(config.Path(dir), []byte(written), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	must.Do(t, os.WriteFile(config.Path(dir), []byte(written), 0o600))
 	choose := func(in io.Reader, flagged config.Consent) (saved config.Consent, shown string) {
 		t.Helper()
 		var stderr strings.Builder
 		file, err := config.Load(dir)
-		if err == nil {
-			err = setup.PublicNetworkChoice{App: &cli.App{In: in, Err: &stderr}, Dir: dir, Flagged: flagged}.
-				Choose(t.Context(), &file, true)
-		}
-		if err == nil {
-			file, err = config.Load(dir)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must.Do(t, err)
+		choice := setup.PublicNetworkChoice{App: &cli.App{In: in, Err: &stderr}, Dir: dir, Flagged: flagged}
+		must.Do(t, choice.Choose(t.Context(), &file, true))
+
+		file, err = config.Load(dir)
+		must.Do(t, err)
 		return file.PublicNetwork, stderr.String()
 	}
 
 	if saved, shown := choose(strings.NewReader("yes\n"), config.Ask); saved != config.Ask || shown != "" {
 		t.Errorf("a piped yes saved %q and showed %q, want neither", saved, shown)
 	}
+
 	typist, terminal := kit.OpenTerminal(t)
 	if _, err := io.WriteString(typist, "\nyes\nno\n"); err != nil {
 		t.Fatal(err)
@@ -48,9 +44,11 @@ func TestPublicNetworkIsOfferedOnceAndOnlyAtATerminal(t *testing.T) {
 	if saved, shown := choose(terminal, config.Ask); saved != config.Yes || shown != "" {
 		t.Errorf("the second time saved %q and showed %q, want yes and no question", saved, shown)
 	}
+
 	if saved, _ := choose(terminal, config.No); saved != config.No {
 		t.Errorf("--public-network=false saved %q, want no", saved)
 	}
+
 	if text, err := os.ReadFile(config.Path(dir)); err != nil || !strings.HasSuffix(string(text), written) {
 		t.Errorf("the file is now %q, %v; want the operator's lines kept", text, err)
 	}

@@ -10,11 +10,12 @@ import (
 // TestSummaryShowsTheReference checks that an operator can tell rivals from lookalikes in a list (G14).
 func TestSummaryShowsTheReference(t *testing.T) {
 	message := &pb.SigningRequest_Rfc9591_{Rfc9591: &pb.SigningRequest_Rfc9591{Message: []byte("pay")}}
-	for reference, want := range map[string]string{
+	summaries := map[string]string{
 		"":        `message "pay"`,
 		"o1":      `for "o1": message "pay"`,
 		"\u043e1": `for "\u043e1": message "pay"`,
-	} {
+	}
+	for reference, want := range summaries {
 		if got := vote.SigningSummary(&pb.SigningRequest{Reference: reference, Payload: message}); got != want {
 			t.Errorf("summary = %s, want %s", got, want)
 		}

@@ -15,35 +15,57 @@ import (
 )
 
 func TestWaitingLineNamesWhoMustActAndWhoIsOffline(t *testing.T) {
+	const (
+		alice = iota
+		bob
+		carol
+		dave
+		erin
+	)
 	var refs []*pb.MemberRef
 	members := new(pb.ListMembersResponse)
 	for _, name := range []string{"alice", "bob", "carol", "dave", "erin"} {
 		refs = append(refs, &pb.MemberRef{Name: name, DisplayName: name})
 		members.Members = append(members.Members, &pb.Member{Name: name})
 	}
-	members.Members[1].Reachability = pb.Member_REACHABILITY_SILENT
-	members.Members[4].Reachability = pb.Member_REACHABILITY_UNREACHABLE
-	r := &pb.SigningRequest{Name: "signingRequests/7", Verdicts: []*pb.Verdict{
-		{Member: refs[0], Answer: pb.Verdict_ANSWER_APPROVE},
-		{Member: refs[1], Answer: pb.Verdict_ANSWER_APPROVE},
-		{Member: refs[2], Answer: pb.Verdict_ANSWER_LATER, Explanation: signer.ReasonOperator},
-		{Member: refs[3], Answer: pb.Verdict_ANSWER_REFUSE, Explanation: "no"},
-	}, ExpireTime: timestamppb.New(time.Date(2027, 1, 8, 9, 0, 0, 0, time.Local))}
+	members.Members[bob].Reachability = pb.Member_REACHABILITY_SILENT
+	members.Members[erin].Reachability = pb.Member_REACHABILITY_UNREACHABLE
+
+	r := &pb.SigningRequest{
+		Name: "signingRequests/7",
+		Verdicts: []*pb.Verdict{
+			{Member: refs[alice], Answer: pb.Verdict_ANSWER_APPROVE},
+			{Member: refs[bob], Answer: pb.Verdict_ANSWER_APPROVE},
+			{Member: refs[carol], Answer: pb.Verdict_ANSWER_LATER, Explanation: signer.ReasonOperator},
+			{Member: refs[dave], Answer: pb.Verdict_ANSWER_REFUSE, Explanation: "no"},
+		},
+		ExpireTime: timestamppb.New(time.Date(2027, 1, 8, 9, 0, 0, 0, time.Local)),
+	}
 	s := &vote.Session{Ctx: t.Context(), Member: &client.Client{MemberServiceClient: listsMembers{members: members}}}
-	for wait, want := range map[*pb.Wait]string{
-		{Reason: pb.Wait_REASON_SIGNER_SIGNATURES, Members: refs[:3]}: "approved by alice, bob (offline), carol; " +
-			"enough of them must be online together",
-		{Reason: pb.Wait_REASON_SIGNER_APPROVALS, Members: []*pb.MemberRef{refs[2], refs[4]}}: "2 of 3 approvals, " +
-			`from alice, bob (offline); dave says refuse: "no"; ask carol to run 'frostfed proposal approve 7' ` +
-			"by Jan 8 09:00; no answer from erin (offline)",
-	} {
-		r.Wait = wait
-		if got := s.SigningProgress(&pb.Key{Majority: true}, r); got != want {
-			t.Errorf("the line is %q, want %q", got, want)
+
+	cases := []struct {
+		wait *pb.Wait
+		want string
+	}{
+		{
+			wait: &pb.Wait{Reason: pb.Wait_REASON_SIGNER_SIGNATURES, Members: refs[:3]},
+			want: "approved by alice, bob (offline), carol; enough of them must be online together",
+		},
+		{
+			wait: &pb.Wait{Reason: pb.Wait_REASON_SIGNER_APPROVALS, Members: []*pb.MemberRef{refs[carol], refs[erin]}},
+			want: `2 of 3 approvals, from alice, bob (offline); dave says refuse: "no"; ` +
+				"ask carol to run 'frostfed proposal approve 7' by Jan 8 09:00; no answer from erin (offline)",
+		},
+	}
+	for _, c := range cases {
+		r.Wait = c.wait
+		if got := s.SigningProgress(&pb.Key{Majority: true}, r); got != c.want {
+			t.Errorf("the line is %q, want %q", got, c.want)
 		}
 	}
 }
 
+// listsMembers is a client that answers ListMembers with a fixed list.
 type listsMembers struct {
 	frostfedv1connect.MemberServiceClient
 	members *pb.ListMembersResponse
