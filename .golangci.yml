@@ -16,8 +16,12 @@ linters:
     - errorlint
     - exhaustive
     - forbidigo
+    - gocognit
+    - gocritic
     - govet
     - lll
+    - nakedret
+    - nestif
     - nolintlint
     - staticcheck
     - unconvert
@@ -49,9 +53,18 @@ linters:
       analyze-types: true
       forbid:
         - { pattern: ^time\.Sleep$, msg: wait for an event or a deadline }
+    gocognit:
+      min-complexity: 25
+    gocritic:
+      disable-all: true
+      enabled-checks: [initClause]
     lll:
       line-length: 120
       tab-width: 4
+    nakedret:
+      max-func-lines: 0
+    nestif:
+      min-complexity: 5
     nolintlint:
       require-explanation: true
       require-specific: true
@@ -70,6 +83,9 @@ linters:
         linters: [errcheck, errorlint]
       - path: (_test\.go$|^test/|/chaintest/)
         linters: [exhaustive]
+      # A test reads best as one story, even if it is long.
+      - path: (_test\.go$|^test/|/chaintest/)
+        linters: [gocognit]
       # These tests sleep on the virtual clock of testing/synctest, which takes no real time.
       - path: ^p2p/(hostile|lobby|seed)_test\.go
         linters: [forbidigo]
