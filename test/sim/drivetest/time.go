@@ -8,6 +8,9 @@ import (
 	"github.com/frostfed/frostfed/protocols"
 )
 
+// noSender is the From of an [Event] that is an action.
+const noSender = -1
+
 // Event is a message in flight, or a scheduled action of a member.
 type Event struct {
 	From, To int // member indexes; From is -1 for an action
@@ -15,17 +18,22 @@ type Event struct {
 	do       func()
 }
 
+func (e Event) isAction() bool { return e.From == noSender }
+
 // Carry schedules the delivery of a message. The message is lost unless the receiver is running when it arrives.
 func (w *World[M, O]) Carry(from, to int, body []byte) {
 	if w.Rand.Float64() < w.Loss {
 		return
 	}
+
 	copies := 1
 	if w.Rand.Float64() < w.Repeat {
 		copies++
 	}
+
 	for range copies {
-		at, link := w.Now+w.Delay(from, to), [2]int{from, to}
+		at := w.Now + w.Delay(from, to)
+		link := [2]int{from, to}
 		if !w.Swap {
 			at = max(at, w.last[link])
 			w.last[link] = at
@@ -36,10 +44,11 @@ func (w *World[M, O]) Carry(from, to int, body []byte) {
 
 // Lose removes messages in flight, and returns them.
 func (w *World[M, O]) Lose(which func(from, to int) bool) []Event {
-	return w.lose(func(e Event) bool { return e.From >= 0 && which(e.From, e.To) })
+	return w.lose(func(e Event) bool { return !e.isAction() && which(e.From, e.To) })
 }
 
-func (w *World[M, O]) lose(which func(Event) bool) (lost []Event) {
+func (w *World[M, O]) lose(which func(Event) bool) []Event {
+	var lost []Event
 	w.Queue = slices.DeleteFunc(w.Queue, func(p drive.Planned[Event]) bool {
 		gone := which(p.Event)
 		if gone {
@@ -53,7 +62,7 @@ func (w *World[M, O]) lose(which func(Event) bool) (lost []Event) {
 // After schedules an action of a member in d milliseconds. The action is dropped if the member's process ends first. An
 // action of member -1 is never dropped.
 func (w *World[M, O]) After(d protocols.Time, member int, do func()) {
-	w.Queue.Plan(w.Now+d, Event{From: -1, To: member, do: do})
+	w.Queue.Plan(w.Now+d, Event{From: noSender, To: member, do: do})
 }
 
 // Run lets d milliseconds pass.
@@ -65,27 +74,38 @@ func (w *World[M, O]) Run(d protocols.Time) {
 // Until lets time pass until done, for at most d milliseconds.
 func (w *World[M, O]) Until(d protocols.Time, done func() bool) {
 	w.Helper()
-	ticks, since := 0, w.Now // ticks at that time since anything else happened
-	w.Clock.Until(w.Now+d, done, func() (protocols.Time, func()) {
+
+	// A machine that never moves its deadline would be ticked forever. To notice that, count the ticks since the time
+	// last advanced or an event was delivered.
+	const maxTicksPerNode = 100
+	ticks := 0
+	since := w.Now
+	nextTick := func() (protocols.Time, func()) {
 		at, who := w.deadline()
 		return at, func() {
 			if w.Now > since {
-				ticks, since = 0, w.Now
+				ticks = 0
+				since = w.Now
 			}
 			ticks++
-			if ticks > 100*len(w.Nodes) {
+			if ticks > maxTicksPerNode*len(w.Nodes) {
 				w.Fatalf("the deadline of %s stays in the past", w.Nodes[who].ID)
 			}
+
 			w.Do(who, w.Nodes[who].M.Tick(w.Now))
 		}
-	}, func(e Event) {
+	}
+
+	deliver := func(e Event) {
 		ticks = 0
 		if e.do != nil {
 			e.do()
 		} else if w.Up(e.To) {
 			w.Do(e.To, w.Nodes[e.To].M.Step(w.Now, w.Nodes[e.From].ID, e.Body))
 		}
-	})
+	}
+
+	w.Clock.Until(w.Now+d, done, nextTick, deliver)
 }
 
 // Quiet reports whether no event is pending and no machine has a deadline.

@@ -74,7 +74,7 @@ func (w *World[M, O]) Join(id protocols.NodeID) *Node[M] {
 	return n
 }
 
-// Index returns the place of a member.
+// Index returns the position of a member in Nodes, or -1 if there is no such member.
 func (w *World[M, O]) Index(id protocols.NodeID) int {
 	return slices.IndexFunc(w.Nodes, func(n *Node[M]) bool { return n.ID == id })
 }
@@ -85,7 +85,7 @@ func (w *World[M, O]) Up(i int) bool { return w.Nodes[i].M != *new(M) }
 // Start starts a member's process from its disk. If the previous process was not ended with Stop, the new process
 // receives the messages that are still in flight.
 func (w *World[M, O]) Start(i int) {
-	w.lose(func(e Event) bool { return e.To == i && e.From < 0 })
+	w.lose(func(e Event) bool { return e.To == i && e.isAction() })
 	m, e := w.Restore(i, w.Nodes[i].Disk.Shuffled(w.Rand))
 	w.Nodes[i].M = m
 	w.Do(i, e)
@@ -99,16 +99,19 @@ func (w *World[M, O]) Stop(i int) {
 
 // Do executes the effects of a member's machine, up to the point that Crash returns.
 func (w *World[M, O]) Do(i int, e protocols.Effects[O]) {
-	n, life := w.Nodes[i], -1
+	n := w.Nodes[i]
+
 	if w.Alter != nil {
 		w.Alter(i, &e)
 	}
+	crashes := false
 	if w.Crash != nil {
-		life = w.Crash(i, e)
+		if point := w.Crash(i, e); point >= 0 {
+			crashes = true
+			e = drive.Torn(e, point)
+		}
 	}
-	if life >= 0 {
-		e = drive.Torn(e, life)
-	}
+
 	driver := drive.Driver[O]{
 		Commit: n.Disk.Commit,
 		Send: func(env protocols.Envelope) {
@@ -142,10 +145,11 @@ func (w *World[M, O]) Do(i int, e protocols.Effects[O]) {
 			}
 		},
 	}
+
 	if err := driver.Do(e); err != nil {
 		w.Fatal(err)
 	}
-	if life >= 0 {
+	if crashes {
 		w.Stop(i)
 	}
 }

@@ -34,23 +34,27 @@ func (m *Market) validate(tx *wire.MsgTx, allowUnconfirmed bool) (*entry, error)
 	if !m.isFinal(tx) {
 		return nil, ErrNotFinal
 	}
+
 	e := &entry{tx: wrapped.MsgTx(), id: *wrapped.Hash(), size: Size(tx)}
 	for _, in := range tx.TxIn {
 		txo, ok := m.txos[in.PreviousOutPoint]
 		if !ok && allowUnconfirmed {
 			txo, ok = m.pool.output(in.PreviousOutPoint, m.Height()+1)
 		}
-		switch {
-		case !ok || txo.SpentAt != 0:
+		if !ok || txo.SpentAt != 0 {
 			return nil, fmt.Errorf("%w: %v", ErrMissingInputs, in.PreviousOutPoint)
-		case txo.Coinbase && m.Height()+1 < txo.Height+coinbaseMaturity:
+		}
+		if txo.Coinbase && m.Height()+1 < txo.Height+coinbaseMaturity {
 			return nil, ErrImmature
-		case tx.Version >= 2 && m.isLocked(in.Sequence, txo.Height):
+		}
+		if tx.Version >= 2 && m.isLocked(in.Sequence, txo.Height) {
 			return nil, ErrSequenceLock
 		}
+
 		e.prevouts = append(e.prevouts, Output(txo.Script, txo.Value))
 		e.fee += txo.Value
 	}
+
 	for _, out := range tx.TxOut {
 		e.fee -= bitcoin.Sat(out.Value)
 	}
@@ -66,6 +70,8 @@ func (m *Market) isFinal(tx *wire.MsgTx) bool {
 	if tx.LockTime >= txscript.LockTimeThreshold {
 		now = m.medianTime(m.Height())
 	}
+
+	// The lock time applies only if some input has a sequence number below the maximum.
 	for _, in := range tx.TxIn {
 		if in.Sequence != wire.MaxTxInSequenceNum {
 			return int64(tx.LockTime) < now
@@ -81,7 +87,9 @@ func (m *Market) isLocked(sequence uint32, since bitcoin.Height) bool {
 	case sequence&wire.SequenceLockTimeDisabled != 0:
 		return false
 	case sequence&wire.SequenceLockTimeIsSeconds != 0:
-		return m.medianTime(m.Height())-m.medianTime(max(since, 1)-1) < delay<<wire.SequenceLockTimeGranularity
+		// The delay runs from the median time of the block before the one that holds the spent output.
+		elapsed := m.medianTime(m.Height()) - m.medianTime(max(since, 1)-1)
+		return elapsed < delay<<wire.SequenceLockTimeGranularity
 	}
 	return int64(m.Height()+1-since) < delay
 }
@@ -92,11 +100,13 @@ func (m *Market) verify(e *entry) error {
 	if !m.cfg.VerifyScripts || m.trusted[e.id] || m.trusted[e.tx.WitnessHash()] {
 		return nil
 	}
+
 	prevouts := txscript.NewMultiPrevOutFetcher(nil)
 	for i, in := range e.tx.TxIn {
 		prevouts.AddPrevOut(in.PreviousOutPoint, e.prevouts[i])
 	}
 	hashes := txscript.NewTxSigHashes(e.tx, prevouts)
+
 	for i, prevout := range e.prevouts {
 		if string(prevout.PkScript) == anchorScript || string(prevout.PkScript) == string(fundingScript) {
 			continue
@@ -110,6 +120,7 @@ func (m *Market) verify(e *entry) error {
 			return fmt.Errorf("%w: input %d: %w", ErrScript, i, err)
 		}
 	}
+
 	m.trusted[e.tx.WitnessHash()] = true
 	return nil
 }

@@ -68,13 +68,23 @@ func NewForecast(seed uint64, spikeInterval int) *Forecast {
 
 // Next returns the fees for the next block.
 func (f *Forecast) Next() Fees {
-	const base, highest, floorShare, floorWindow = 5, 400, 0.3, 12
+	const (
+		base        = 5   // sat/vB
+		highest     = 400 // sat/vB
+		floorShare  = 0.3 // of the lowest going rate within floorWindow
+		floorWindow = 12  // blocks
+	)
+
 	now := len(f.going)
 	f.drift += -f.drift/300 + 0.035*f.random.NormFloat64()
 	if f.random.IntN(f.spikeInterval) == 0 {
 		rise := float64(1 + f.random.IntN(6))
-		f.spikes = append(f.spikes, spike{now, f.logUniform(2, 20), rise, f.logUniform(6, 200)})
+		factor := f.logUniform(2, 20)
+		halfLife := f.logUniform(6, 200)
+		f.spikes = append(f.spikes, spike{start: now, factor: factor, rise: rise, halfLife: halfLife})
 	}
+
+	// Where spikes overlap, the highest one sets the rate.
 	factor := 1.0
 	for _, s := range f.spikes {
 		age := float64(now - s.start)
@@ -82,9 +92,11 @@ func (f *Forecast) Next() Fees {
 	}
 	going := min(highest, max(1, base*math.Exp(f.drift)*factor))
 	f.going = append(f.going, going)
+
 	floor := max(1, floorShare*slices.Min(last(f.going, floorWindow)))
 	clearing := max(floor, going*math.Exp(0.25*f.random.NormFloat64()))
 	estimate := max(floor, cmp.Or(f.estimate(), going))
+
 	f.clearing = append(f.clearing, clearing)
 	return Fees{Clearing: perVByte(clearing), Floor: perVByte(floor), Estimate: perVByte(estimate)}
 }
@@ -92,14 +104,23 @@ func (f *Forecast) Next() Fees {
 // estimate works like estimatesmartfee: it returns the rate that confirmed within three blocks in 85 % of the recent
 // cases, where older cases count less. It returns 0 before the first block.
 func (f *Forecast) estimate() float64 {
-	const target, window, decay, success = 3, 72, 0.962, 0.85
+	const (
+		target  = 3     // blocks within which a transaction should confirm
+		window  = 72    // blocks that count as recent
+		decay   = 0.962 // of a sample's weight with each block
+		success = 0.85
+	)
+
 	type sample struct{ rate, weight float64 }
 	var samples []sample
 	var total float64
 	for age := range min(window, len(f.clearing)) {
-		s := sample{slices.Min(last(f.clearing[:len(f.clearing)-age], target)), math.Pow(decay, float64(age))}
-		samples, total = append(samples, s), total+s.weight
+		untilThen := f.clearing[:len(f.clearing)-age]
+		s := sample{rate: slices.Min(last(untilThen, target)), weight: math.Pow(decay, float64(age))}
+		samples = append(samples, s)
+		total += s.weight
 	}
+
 	slices.SortStableFunc(samples, func(a, b sample) int { return cmp.Compare(a.rate, b.rate) })
 	left := success * total
 	for _, s := range samples {

@@ -70,7 +70,7 @@ type Market struct {
 	serial *int64
 }
 
-// A block never changes.
+// A block never changes once it is in a chain, so forks of a market can share it.
 type block struct {
 	*wire.MsgBlock
 	hash chainhash.Hash
@@ -113,8 +113,11 @@ func New(cfg Config) *Market {
 // network, or shows blocks that nobody else has.
 func (m *Market) Fork() *Market {
 	fork := *m
-	fork.OnTip, fork.pool = nil, m.pool.clone()
-	fork.chain, fork.blocks, fork.txos = slices.Clone(m.chain), maps.Clone(m.blocks), maps.Clone(m.txos)
+	fork.OnTip = nil
+	fork.pool = m.pool.clone()
+	fork.chain = slices.Clone(m.chain)
+	fork.blocks = maps.Clone(m.blocks)
+	fork.txos = maps.Clone(m.txos)
 	fork.confirmed = maps.Clone(m.confirmed)
 	return &fork
 }
@@ -158,7 +161,8 @@ func (m *Market) Received(script []byte) []TXO {
 }
 
 // Balance returns the sum of the unspent outputs of the best chain that pay a script.
-func (m *Market) Balance(script []byte) (sum bitcoin.Sat) {
+func (m *Market) Balance(script []byte) bitcoin.Sat {
+	var sum bitcoin.Sat
 	for _, txo := range m.Received(script) {
 		if txo.SpentAt == 0 {
 			sum += txo.Value
@@ -223,18 +227,22 @@ func (m *Market) Reorg(depth int, txs ...*wire.MsgTx) error {
 	if depth < 0 || depth > int(m.Height()) {
 		return errors.New("market: the reorganisation is deeper than the chain")
 	}
+
+	// Work on a copy, so that an invalid transaction leaves the market as it was.
 	next := m.Fork()
 	next.pool = newMempool()
 	for range depth {
 		next.disconnect(next.chain[next.Height()])
 		next.chain = next.chain[:next.Height()]
 	}
+
 	for range depth + 1 {
 		if _, err := next.extend(Template{Txs: txs, IgnoreMempool: true}); err != nil {
 			return err
 		}
 		txs = nil
 	}
+
 	for _, b := range m.chain[len(m.chain)-depth:] {
 		for _, tx := range b.Transactions[1:] {
 			next.resurrect(tx)
@@ -243,6 +251,7 @@ func (m *Market) Reorg(depth int, txs ...*wire.MsgTx) error {
 	for _, e := range m.pool.inOrder() {
 		next.resurrect(e.tx)
 	}
+
 	next.OnTip = m.OnTip
 	*m = *next
 	m.announce()
@@ -260,6 +269,7 @@ func (m *Market) extend(t Template) (*block, error) {
 	b := &block{MsgBlock: new(wire.MsgBlock)}
 	coinbase := m.coinbase(t.Coinbase)
 	m.connect(b, coinbase, coinbase.TxHash())
+
 	room := int64(maxBlockWeight)
 	for _, tx := range t.Txs {
 		e, err := m.validate(tx, false)
@@ -271,15 +281,18 @@ func (m *Market) extend(t Template) (*block, error) {
 			return nil, err
 		}
 		m.connect(b, e.tx, e.id)
-		room -= 4 * e.size
+		room -= blockchain.WitnessScaleFactor * e.size
 	}
+
 	m.pool.confirm(b.Transactions[1:], b.ids[1:])
 	if !t.IgnoreMempool {
 		m.fill(b, room)
 	}
+
 	m.commitToWitnesses(b)
 	m.seal(b)
-	m.chain, m.blocks[b.hash] = append(m.chain, b), b
+	m.chain = append(m.chain, b)
+	m.blocks[b.hash] = b
 	return b, nil
 }
 
@@ -288,7 +301,9 @@ func (m *Market) coinbase(outputs []*wire.TxOut) *wire.MsgTx {
 	if len(outputs) == 0 {
 		outputs = []*wire.TxOut{Output(Script("miner"), Subsidy)}
 	}
+
 	*m.serial++
+	// The builder fails only if a script is too long, and this one has just two numbers.
 	script, _ := txscript.NewScriptBuilder().AddInt64(int64(m.Height()) + 1).AddInt64(*m.serial).Script()
 	input := wire.NewTxIn(&wire.OutPoint{Index: wire.MaxPrevOutIndex}, script, nil)
 	return &wire.MsgTx{Version: 2, TxIn: []*wire.TxIn{input}, TxOut: outputs}
@@ -296,17 +311,23 @@ func (m *Market) coinbase(outputs []*wire.TxOut) *wire.MsgTx {
 
 // connect appends a valid transaction to the block that will follow the tip, and updates the outputs.
 func (m *Market) connect(b *block, tx *wire.MsgTx, id chainhash.Hash) {
-	height, isCoinbase := m.Height()+1, len(b.Transactions) == 0
-	b.Transactions, b.ids = append(b.Transactions, tx), append(b.ids, id)
+	height := m.Height() + 1
+	isCoinbase := len(b.Transactions) == 0
+	b.Transactions = append(b.Transactions, tx)
+	b.ids = append(b.ids, id)
 	m.confirmed[id] = height
 	if !isCoinbase {
 		m.markSpent(tx, id, height)
 	}
+
 	for i, out := range tx.TxOut {
 		outpoint := wire.OutPoint{Hash: id, Index: uint32(i)}
 		m.txos[outpoint] = TXO{
-			OutPoint: outpoint, Value: bitcoin.Sat(out.Value), Script: out.PkScript,
-			Height: height, Coinbase: isCoinbase,
+			OutPoint: outpoint,
+			Value:    bitcoin.Sat(out.Value),
+			Script:   out.PkScript,
+			Height:   height,
+			Coinbase: isCoinbase,
 		}
 	}
 }
@@ -337,6 +358,7 @@ func (m *Market) commitToWitnesses(b *block) {
 	if !slices.ContainsFunc(b.Transactions, (*wire.MsgTx).HasWitness) {
 		return
 	}
+
 	var reserved chainhash.Hash
 	root := blockchain.CalcMerkleRoot(btcutil.NewBlock(b.MsgBlock).Transactions(), true)
 	script := slices.Concat(blockchain.WitnessMagicBytes, chainhash.DoubleHashB(append(root[:], reserved[:]...)))
@@ -363,8 +385,13 @@ func (m *Market) seal(b *block) {
 		Timestamp:  time.Unix(max(timestamp, m.medianTime(m.Height())+1), 0),
 		Bits:       bitcoin.Regtest.Params().PowLimitBits,
 	}
+
 	target := blockchain.CompactToBig(b.Header.Bits)
-	for b.hash = b.BlockHash(); blockchain.HashToBig(&b.hash).Cmp(target) > 0; b.hash = b.BlockHash() {
+	for {
+		b.hash = b.BlockHash()
+		if blockchain.HashToBig(&b.hash).Cmp(target) <= 0 {
+			return
+		}
 		b.Header.Nonce++
 	}
 }

@@ -24,14 +24,16 @@ type entry struct {
 // A family is a list of entries without duplicates.
 type family []*entry
 
-func (f family) size() (size int64) {
+func (f family) size() int64 {
+	var size int64
 	for _, e := range f {
 		size += e.size
 	}
 	return size
 }
 
-func (f family) fee() (fee bitcoin.Sat) {
+func (f family) fee() bitcoin.Sat {
+	var fee bitcoin.Sat
 	for _, e := range f {
 		fee += e.fee
 	}
@@ -41,7 +43,7 @@ func (f family) fee() (fee bitcoin.Sat) {
 // pays reports whether the entries together pay a fee rate.
 func (f family) pays(rate bitcoin.SatPerKWU) bool { return f.fee() >= feeFor(rate, f.size()) }
 
-// with returns the union of f and others.
+// with returns the union of f and others. It skips nil entries, so a caller can pass the result of a map lookup.
 func (f family) with(others ...*entry) family {
 	for _, e := range others {
 		if e != nil && !slices.Contains(f, e) {
@@ -94,14 +96,16 @@ func (p *mempool) output(outpoint wire.OutPoint, height bitcoin.Height) (TXO, bo
 	return TXO{OutPoint: outpoint, Value: bitcoin.Sat(out.Value), Script: out.PkScript, Height: height}, true
 }
 
-func (p *mempool) parents(e *entry) (parents family) {
+func (p *mempool) parents(e *entry) family {
+	var parents family
 	for _, in := range e.tx.TxIn {
 		parents = parents.with(p.entries[in.PreviousOutPoint.Hash])
 	}
 	return parents
 }
 
-func (p *mempool) children(e *entry) (children family) {
+func (p *mempool) children(e *entry) family {
+	var children family
 	for i := range e.tx.TxOut {
 		children = children.with(p.spenders[wire.OutPoint{Hash: e.id, Index: uint32(i)}])
 	}
@@ -109,7 +113,8 @@ func (p *mempool) children(e *entry) (children family) {
 }
 
 // conflicts returns the entries that spend an input of a transaction.
-func (p *mempool) conflicts(tx *wire.MsgTx) (conflicts family) {
+func (p *mempool) conflicts(tx *wire.MsgTx) family {
+	var conflicts family
 	for _, in := range tx.TxIn {
 		conflicts = conflicts.with(p.spenders[in.PreviousOutPoint])
 	}
@@ -121,7 +126,8 @@ func (p *mempool) withDescendants(f ...*entry) family { return family(f).closure
 
 func (p *mempool) add(e *entry) {
 	p.arrivals++
-	e.arrival, p.entries[e.id] = p.arrivals, e
+	e.arrival = p.arrivals
+	p.entries[e.id] = e
 	for _, in := range e.tx.TxIn {
 		p.spenders[in.PreviousOutPoint] = e
 	}
@@ -147,7 +153,8 @@ func (p *mempool) confirm(txs []*wire.MsgTx, ids []chainhash.Hash) {
 }
 
 // Mempool returns the unconfirmed transactions, oldest first. The caller must not modify them.
-func (m *Market) Mempool() (txs []*wire.MsgTx) {
+func (m *Market) Mempool() []*wire.MsgTx {
+	var txs []*wire.MsgTx
 	for _, e := range m.pool.inOrder() {
 		txs = append(txs, e.tx)
 	}
@@ -170,15 +177,20 @@ func (m *Market) fill(b *block, room int64) {
 		hasGrown = false
 		for _, e := range m.pool.inOrder() {
 			group := m.pool.withAncestors(e)
-			if !m.InMempool(e.id) || 4*group.size() > room || (!m.prioritised[e.id] && !group.pays(m.fees.Clearing)) {
+			if !m.InMempool(e.id) || 4*group.size() > room {
 				continue
 			}
+			if !m.prioritised[e.id] && !group.pays(m.fees.Clearing) {
+				continue
+			}
+
 			slices.SortFunc(group, byArrival)
 			for _, member := range group {
 				m.connect(b, member.tx, member.id)
 			}
 			m.pool.remove(group...)
-			room, hasGrown = room-4*group.size(), true
+			room -= 4 * group.size()
+			hasGrown = true
 		}
 	}
 }

@@ -55,6 +55,7 @@ var _ chainstate.Node = (*Node)(nil)
 // NewNode returns an honest node that follows the market.
 func (m *Market) NewNode() *Node { return &Node{Market: m} }
 
+// call counts a call of the node, and returns ErrDown if the node is down.
 func (n *Node) call() error {
 	n.Calls++
 	if n.Down {
@@ -70,10 +71,15 @@ func (n *Node) Status() (chainstate.NodeStatus, error) {
 	if err := n.call(); err != nil {
 		return chainstate.NodeStatus{}, err
 	}
+
 	status := chainstate.NodeStatus{
-		Height: n.height(), Hash: n.Market.chain[n.height()].hash, Synced: !n.Syncing, RelaysTRUC: !n.NoTRUC,
+		Height:     n.height(),
+		Hash:       n.Market.chain[n.height()].hash,
+		Synced:     !n.Syncing,
+		RelaysTRUC: !n.NoTRUC,
 	}
-	if fees := n.Market.fees; !n.NoEstimate {
+	if !n.NoEstimate {
+		fees := n.Market.fees
 		status.FeeRate = cmp.Or(n.Estimate, max(fees.Estimate, fees.Floor))
 	}
 	return status, nil
@@ -95,14 +101,16 @@ func (n *Node) Block(hash chainhash.Hash) (*wire.MsgBlock, error) {
 	if err := n.call(); err != nil {
 		return nil, err
 	}
+
 	n.Downloads++
 	b := n.Market.blocks[hash]
-	switch {
-	case b == nil:
+	if b == nil {
 		return nil, ErrNoBlock
-	case n.Tamper == nil:
+	}
+	if n.Tamper == nil {
 		return b.MsgBlock, nil
 	}
+
 	tampered := b.Copy()
 	n.Tamper(tampered)
 	return tampered, nil
@@ -113,8 +121,11 @@ func (n *Node) Unspent(outpoint wire.OutPoint) (chainstate.UTXO, bool, error) {
 	if err := n.call(); err != nil {
 		return chainstate.UTXO{}, false, err
 	}
+
 	txo, ok := n.Market.txos[outpoint]
-	if !ok || txo.Height > n.height() || (txo.SpentAt != 0 && txo.SpentAt <= n.height()) {
+	isCreated := ok && txo.Height <= n.height()
+	isSpent := txo.SpentAt != 0 && txo.SpentAt <= n.height()
+	if !isCreated || isSpent {
 		return chainstate.UTXO{}, false, nil
 	}
 	return chainstate.UTXO{Value: txo.Value, Script: txo.Script, Height: txo.Height, Coinbase: txo.Coinbase}, true, nil
@@ -122,10 +133,12 @@ func (n *Node) Unspent(outpoint wire.OutPoint) (chainstate.UTXO, bool, error) {
 
 // Submit implements [chainstate.Node]. See [Market.Submit].
 func (n *Node) Submit(tx *wire.MsgTx) error {
-	err := n.call()
-	switch {
-	case err != nil:
+	if err := n.call(); err != nil {
 		return err
+	}
+
+	var err error
+	switch {
 	case n.NoTRUC && tx.Version == trucVersion:
 		err = ErrVersion
 	case !n.NoRelay:

@@ -45,17 +45,27 @@ func (m *Market) Submit(tx *wire.MsgTx) error { return m.accept(tx, m.fees.Floor
 // SubmitPackage offers a parent together with a child that pays for it (CPFP). The parent may be below the floor.
 func (m *Market) SubmitPackage(parent, child *wire.MsgTx) error {
 	before := m.pool.clone()
-	err := m.accept(parent, 0)
-	if err == nil {
-		err = m.Submit(child)
-	}
-	if e := m.pool.entries[child.TxHash()]; err == nil && e != nil && !m.pool.withAncestors(e).pays(m.fees.Floor) {
-		err = ErrBelowFloor
-	}
-	if err != nil {
+	if err := m.acceptPackage(parent, child); err != nil {
 		m.pool = before
+		return err
 	}
-	return err
+	return nil
+}
+
+// acceptPackage adds a parent and its child. After an error, the caller must restore the mempool.
+func (m *Market) acceptPackage(parent, child *wire.MsgTx) error {
+	if err := m.accept(parent, 0); err != nil {
+		return err
+	}
+	if err := m.Submit(child); err != nil {
+		return err
+	}
+
+	e := m.pool.entries[child.TxHash()] // nil if the child is confirmed already
+	if e != nil && !m.pool.withAncestors(e).pays(m.fees.Floor) {
+		return ErrBelowFloor
+	}
+	return nil
 }
 
 // accept adds a transaction that pays at least a fee rate, and removes what it replaces.
@@ -63,6 +73,7 @@ func (m *Market) accept(tx *wire.MsgTx, floor bitcoin.SatPerKWU) error {
 	if id := tx.TxHash(); m.InMempool(id) || m.Depth(id) > 0 {
 		return nil
 	}
+
 	if err := CheckStandard(tx); err != nil {
 		return err
 	}
@@ -73,6 +84,7 @@ func (m *Market) accept(tx *wire.MsgTx, floor bitcoin.SatPerKWU) error {
 	if !(family{e}).pays(floor) {
 		return fmt.Errorf("%w, %d < %d", ErrBelowFloor, e.fee, feeFor(floor, e.size))
 	}
+
 	siblings, err := m.checkTRUC(e)
 	if err != nil {
 		return err
@@ -85,6 +97,7 @@ func (m *Market) accept(tx *wire.MsgTx, floor bitcoin.SatPerKWU) error {
 	if err := m.verify(e); err != nil {
 		return err
 	}
+
 	m.pool.remove(replaced...)
 	m.pool.add(e)
 	return nil
@@ -92,20 +105,23 @@ func (m *Market) accept(tx *wire.MsgTx, floor bitcoin.SatPerKWU) error {
 
 // CheckStandard returns an error if nodes refuse a transaction for its version, its size or one of its outputs.
 func CheckStandard(tx *wire.MsgTx) error {
-	switch size := Size(tx); {
-	case tx.Version < 1 || tx.Version > trucVersion:
+	size := Size(tx)
+	if tx.Version < 1 || tx.Version > trucVersion {
 		return ErrVersion
-	case size > maxStandardSize || tx.SerializeSizeStripped() < minStrippedSize:
+	}
+	if size > maxStandardSize || tx.SerializeSizeStripped() < minStrippedSize {
 		return fmt.Errorf("%w: %d vB", ErrSize, size)
-	case tx.Version == trucVersion && size > maxTRUCSize:
+	}
+	if tx.Version == trucVersion && size > maxTRUCSize {
 		return fmt.Errorf("%w: %d vB is too large", ErrTRUC, size)
 	}
+
 	for i, out := range tx.TxOut {
 		dust, ok := dustLimit(out.PkScript)
-		switch {
-		case !ok:
+		if !ok {
 			return fmt.Errorf("%w: output %d", ErrOutput, i)
-		case out.Value < dust:
+		}
+		if out.Value < dust {
 			return fmt.Errorf("%w: output %d has %d sat, and needs %d", ErrDust, i, out.Value, dust)
 		}
 	}
@@ -115,28 +131,39 @@ func CheckStandard(tx *wire.MsgTx) error {
 // dustLimit returns the smallest standard amount for a script, or false if the script is not standard. It does not use
 // bitcoin.DustLimit, which is among the things that the market tests.
 func dustLimit(script []byte) (int64, bool) {
-	const dustRate, witnessInput, legacyInput = 3, 67, 148
-	size := int64(8 + 1 + len(script))
+	const (
+		dustRate     = 3   // sat/vB
+		witnessInput = 67  // vB to spend a witness program
+		legacyInput  = 148 // vB to spend any other output
+	)
+
+	size := int64(8 + 1 + len(script)) // the amount, the script's length and the script
 	switch {
 	case len(script) > 0 && script[0] == txscript.OP_RETURN:
 		return 0, true
 	case txscript.IsWitnessProgram(script):
-		return dustRate * (size + witnessInput), script[0] != txscript.OP_0 || len(script) == 22 || len(script) == 34
+		// Version 0 has only P2WPKH and P2WSH, whose scripts have 22 and 34 bytes.
+		isStandard := script[0] != txscript.OP_0 || len(script) == 22 || len(script) == 34
+		return dustRate * (size + witnessInput), isStandard
 	}
 	return dustRate * (size + legacyInput), txscript.GetScriptClass(script) != txscript.NonStandardTy
 }
 
 // checkTRUC checks the topology of BIP 431. It returns the sibling that the entry would have to evict, if there is one.
 func (m *Market) checkTRUC(e *entry) (family, error) {
-	isTRUC, parents := e.tx.Version == trucVersion, m.pool.parents(e)
-	switch {
-	case slices.ContainsFunc(parents, func(p *entry) bool { return (p.tx.Version == trucVersion) != isTRUC }):
+	isTRUC := e.tx.Version == trucVersion
+	parents := m.pool.parents(e)
+	if slices.ContainsFunc(parents, func(p *entry) bool { return (p.tx.Version == trucVersion) != isTRUC }) {
 		return nil, fmt.Errorf("%w: only one of parent and child has version 3", ErrTRUC)
-	case !isTRUC || len(parents) == 0:
+	}
+	if !isTRUC || len(parents) == 0 {
 		return nil, nil
-	case len(m.pool.withAncestors(e)) > 2:
+	}
+
+	if len(m.pool.withAncestors(e)) > 2 {
 		return nil, fmt.Errorf("%w: too many ancestors", ErrTRUC)
-	case e.size > maxTRUCChildSize:
+	}
+	if e.size > maxTRUCChildSize {
 		return nil, fmt.Errorf("%w: a child of %d vB is too large", ErrTRUC, e.size)
 	}
 	return m.pool.children(parents[0]), nil
@@ -148,6 +175,7 @@ func (m *Market) checkReplacement(e *entry, rivals, replaced family) error {
 	if len(rivals) == 0 {
 		return nil
 	}
+
 	if slices.ContainsFunc(m.pool.withAncestors(e), func(a *entry) bool { return slices.Contains(replaced, a) }) {
 		return fmt.Errorf("%w-spends-conflicting-tx", ErrInvalid)
 	}

@@ -57,11 +57,13 @@ func (m *Market) PayMany(outputs ...*wire.TxOut) *wire.MsgTx {
 	for _, out := range outputs {
 		sum += bitcoin.Sat(out.Value)
 	}
+
 	tx := m.Spend([]wire.OutPoint{m.Fund(sum).OutPoint}, outputs...)
 	e, err := m.validate(tx, false)
 	if err != nil {
 		panic(fmt.Sprintf("market: a third party's payment is invalid: %v", err))
 	}
+
 	m.prioritised[e.id] = true
 	m.pool.add(e)
 	return tx
@@ -92,6 +94,8 @@ func (m *Market) Tx(txid chainhash.Hash) *wire.MsgTx {
 	if e := m.pool.entries[txid]; e != nil {
 		return e.tx
 	}
+
+	// An unknown txid selects the genesis block, which lists no IDs.
 	b := m.chain[m.confirmed[txid]]
 	for i, id := range b.ids {
 		if id == txid {
@@ -111,10 +115,12 @@ func (m *Market) Pin(output wire.OutPoint, below bitcoin.SatPerKWU) error {
 	if parent == nil {
 		return fmt.Errorf("%w: %v is not in the mempool", ErrMissingInputs, output.Hash)
 	}
+
 	size := min(maxStandardSize, maxClusterSize-m.pool.withAncestors(parent).size())
 	if parent.tx.Version == trucVersion {
 		size = maxTRUCChildSize
 	}
+
 	fee := feeFor(below, parent.size+size) - parent.fee - 1
 	if fee < feeFor(m.fees.Floor, size) {
 		return ErrBelowFloor

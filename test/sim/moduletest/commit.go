@@ -13,7 +13,9 @@ import (
 func (c *Cluster[T]) commit(e entry) {
 	c.t.Helper()
 	c.Entries++
-	before, nodes := c.saved, c.Running()
+
+	before := c.saved
+	nodes := c.Running()
 	var first outcome
 	for i, m := range nodes {
 		x := &execution{state: m.process.state}
@@ -23,14 +25,18 @@ func (c *Cluster[T]) commit(e entry) {
 			}
 		}
 		x.run(e)
+
 		if i == 0 {
-			first, c.saved = x.outcome, snapshot{x.clone(), x.snapshots()}
-		} else if difference := c.compare(x, first); difference != "" {
-			c.t.Fatalf("entry %d: %v and %v differ in %s", c.Entries, nodes[0], m, difference)
+			first = x.outcome
+			c.saved = snapshot{logState: x.clone(), modules: x.snapshots()}
+		} else if err := c.compare(x, first); err != nil {
+			c.t.Fatalf("entry %d: %v and %v differ in %v", c.Entries, nodes[0], m, err)
 		}
+
 		m.process.isDirty = true
 		m.emit(x.events...)
 	}
+
 	if !c.Unchecked {
 		c.checkWitness(before, e, first)
 	}
@@ -40,24 +46,25 @@ func (c *Cluster[T]) commit(e entry) {
 	c.track(first.events)
 }
 
-// compare says how the result of an execution differs from the first node's, or returns "". An unchecked cluster only
-// takes the snapshots, as every real member does.
-func (c *Cluster[T]) compare(x *execution, want outcome) string {
+// compare returns an error that names the part in which the result of an execution differs from the first node's. An
+// unchecked cluster only takes the snapshots, as every real member does.
+func (c *Cluster[T]) compare(x *execution, want outcome) error {
 	snapshots := x.snapshots()
 	if c.Unchecked {
-		return ""
+		return nil
 	}
+
 	for i, instance := range x.instances {
 		if !bytes.Equal(snapshots[i], c.saved.modules[i]) {
-			return fmt.Sprintf("the snapshot of module %q", instance.Module.Name())
+			return fmt.Errorf("the snapshot of module %q", instance.Module.Name())
 		}
 	}
 	for i := range max(len(x.events), len(want.events)) {
 		if a, b := eventAt(want.events, i), eventAt(x.events, i); !reflect.DeepEqual(a, b) {
-			return fmt.Sprintf("event %d:\n%T%+[2]v\n%T%+[3]v", i, a, b)
+			return fmt.Errorf("event %d:\n%T%+[2]v\n%T%+[3]v", i, a, b)
 		}
 	}
-	return ""
+	return nil
 }
 
 func eventAt(events []module.Event, i int) module.Event {
@@ -75,6 +82,7 @@ func (c *Cluster[T]) checkWitness(before snapshot, e entry, want outcome) {
 		base := c.Members[0].Base
 		_, *witness = c.newState(&base)
 	}
+
 	x := &execution{state: *witness, known: &want}
 	if err := x.restore(before); err != nil {
 		c.t.Fatalf("before entry %d: %v", c.Entries, err)
@@ -85,9 +93,10 @@ func (c *Cluster[T]) checkWitness(before snapshot, e entry, want outcome) {
 				c.Entries, x.instances[i].Module.Name())
 		}
 	}
+
 	x.run(e)
-	if difference := c.compare(x, want); difference != "" {
-		c.t.Fatalf("entry %d: the members and a copy that was restored from their snapshot differ in %s\n"+
+	if difference := c.compare(x, want); difference != nil {
+		c.t.Fatalf("entry %d: the members and a copy that was restored from their snapshot differ in %v\n"+
 			"Either Snapshot, Restore or Load misses something, or Check, a reactor or a refused operation has "+
 			"changed the state. The errors of the entry's operations: %v", c.Entries, difference, want.errs)
 	}
@@ -107,6 +116,7 @@ func (c *Cluster[T]) pruneBlobs(s *state) {
 			}
 		}
 	}
+
 	maps.DeleteFunc(c.blobs, func(hash module.Hash, _ []byte) bool { return !listed[hash] })
 }
 
@@ -114,22 +124,25 @@ func (c *Cluster[T]) pruneBlobs(s *state) {
 func (c *Cluster[T]) report(e entry, result outcome) {
 	for i, o := range e.ops {
 		err := result.errs[i]
-		if err == nil && o.kind < opYes && !c.Unchecked {
+		if err == nil && !o.isAnswer() && !c.Unchecked {
 			c.history = append(c.history, o)
 		}
+
 		switch {
 		case i < len(c.acts):
 			c.acts[i].result.Err = err
 			if id := result.opened[i]; id != 0 {
 				c.proposals[id] = c.acts[i].result
 			}
-		case err != nil && o.kind < opYes:
+		case err != nil && !o.isAnswer():
 			c.Refusals = append(c.Refusals, Refusal{Module: o.module, From: o.from, Err: err})
 			if m := c.Member(o.from); m != nil {
 				m.process.retryAt[observation{o.module, string(o.body)}] = m.clock() + retryDelay
 			}
 		}
 	}
+
+	// A closing entry holds no acts, so they keep waiting.
 	if e.next == nil {
 		c.acts = nil
 	}

@@ -30,4 +30,6 @@
 // writes, and an error that has changed something.
 //
 // [Cluster.Fuzz] and [Cluster.Mutate] apply arbitrary operations under these checks.
+//
+// Labels such as R5 name rules in docs/spec/replica.md.
 package moduletest

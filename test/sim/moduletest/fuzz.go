@@ -31,10 +31,12 @@ const opHeaderSize = 3
 
 // EncodeOps returns the input for [Cluster.Fuzz] that stands for these operations. It serves to make seeds. A body must
 // be shorter than 64 KiB.
-func EncodeOps(ops ...Op) (data []byte) {
+func EncodeOps(ops ...Op) []byte {
+	var data []byte
 	for _, o := range ops {
 		data = append(data, byte(o.From)*byte(opKinds)+byte(o.Kind))
-		data = append(binary.BigEndian.AppendUint16(data, uint16(len(o.Body))), o.Body...)
+		data = binary.BigEndian.AppendUint16(data, uint16(len(o.Body)))
+		data = append(data, o.Body...)
 	}
 	return data
 }
@@ -46,7 +48,8 @@ func (c *Cluster[T]) Fuzz(name string, data []byte) {
 	c.t.Helper()
 	const maxOps = 32
 	for count := 0; len(data) >= opHeaderSize && count < maxOps; count++ {
-		kind, from := OpKind(data[0])%opKinds, int(data[0]/byte(opKinds))
+		kind := OpKind(data[0]) % opKinds
+		from := int(data[0] / byte(opKinds))
 		end := min(len(data), opHeaderSize+int(binary.BigEndian.Uint16(data[1:])))
 		c.apply(name, Op{Kind: kind, From: from, Body: bytes.Clone(data[opHeaderSize:end])})
 		data = data[end:]
@@ -60,10 +63,12 @@ func (c *Cluster[T]) apply(name string, o Op) {
 }
 
 // History returns the operations that a module has accepted so far. They make good seeds for [Cluster.Fuzz].
-func (c *Cluster[T]) History(name string) (ops []Op) {
+func (c *Cluster[T]) History(name string) []Op {
+	var ops []Op
 	for _, o := range c.history {
 		if o.module == name {
-			ops = append(ops, Op{OpKind(o.kind), max(0, slices.Index(c.Committee().Members, o.from)), o.body})
+			from := max(0, slices.Index(c.Committee().Members, o.from)) // 0 if the sender is not in the committee
+			ops = append(ops, Op{Kind: OpKind(o.kind), From: from, Body: o.body})
 		}
 	}
 	return ops
@@ -74,14 +79,17 @@ func (c *Cluster[T]) History(name string) (ops []Op) {
 // formed, so they reach deeper than random bytes do. The seed determines all of them.
 func (c *Cluster[T]) Mutate(name string, seed uint64, count int) {
 	c.t.Helper()
-	history, random := c.History(name), rand.New(rand.NewPCG(seed, 0))
+	history := c.History(name)
+	random := rand.New(rand.NewPCG(seed, 0))
 	if len(history) == 0 {
 		c.t.Fatalf("module %q has accepted no operation that could be mutated", name)
 	}
+
 	for range count {
 		o := history[random.IntN(len(history))]
 		o.From = random.IntN(len(c.Committee().Members))
-		o.Body = Mutation(random, o.Body, history[random.IntN(len(history))].Body)
+		other := history[random.IntN(len(history))]
+		o.Body = Mutation(random, o.Body, other.Body)
 		if o.Kind == Opening && random.IntN(2) == 0 {
 			o.Kind = Decision
 		}
@@ -98,16 +106,18 @@ func Mutation(random *rand.Rand, body, other []byte) []byte {
 	if len(body) == 0 {
 		return body
 	}
+
 	at := random.IntN(len(body))
-	field := body[at:min(len(body), at+1<<random.IntN(4))]
+	width := 1 << random.IntN(4) // of an integer: 1, 2, 4 or 8 bytes
+	field := body[at:min(len(body), at+width)]
 	switch random.IntN(8) {
-	case 0, 1:
+	case 0, 1: // a flipped bit
 		body[at] ^= 1 << random.IntN(8)
-	case 2:
+	case 2: // a nearby value
 		body[at] += byte(random.IntN(5) - 2)
 	case 3:
 		clear(field)
-	case 4:
+	case 4: // the largest unsigned or signed integer
 		copy(field, bytes.Repeat([]byte{0xff}, len(field)))
 		field[0] >>= random.IntN(2)
 	case 5:

@@ -24,15 +24,19 @@ func once[T any](create func() T, inputs ...any) T {
 // identity returns the keys and the card of the node with an index. refundAddress may be nil.
 func identity(index int, refundAddress func(name string) string) (*memberkey.Keys, *membership.Card) {
 	seed := sha256.Sum256(fmt.Append(nil, "member", index))
-	name, address := fmt.Sprintf("m%x", seed[:2]), ""
+	name := fmt.Sprintf("m%x", seed[:2])
+	address := ""
 	if refundAddress != nil {
 		address = refundAddress(name)
 	}
+
 	secrets := once(func() *memberkey.Keys { return must.Get(memberkey.Derive(seed[:], 0)) }, index)
-	return secrets, once(func() *membership.Card {
+	card := once(func() *membership.Card {
 		aux := func() [32]byte { return seed }
-		return must.Get(must.Get(membership.NewCard(secrets, name, 0, nil, aux)).WithRefundAddress(secrets, address, aux))
+		plain := must.Get(membership.NewCard(secrets, name, 0, nil, aux))
+		return must.Get(plain.WithRefundAddress(secrets, address, aux))
 	}, index, address)
+	return secrets, card
 }
 
 func charter(cards []*membership.Card, modules []membership.ModuleSpec) *membership.Charter {

@@ -23,7 +23,7 @@ const (
 )
 
 // Keys stands in for keys.Module, and has the same methods for reading. It has only treasury keys. As in the real
-// module, each committee makes a fresh key, which becomes usable in an entry after the switch. It accepts
+// module, each committee makes a fresh key, which becomes usable in an entry after the handover. It accepts
 // keys.RetireProposal, and emits keys.KeyCreated, keys.KeyUsable and keys.KeyRetired.
 type Keys struct {
 	members *membership.Module
@@ -63,6 +63,7 @@ func (k keysModule) Apply(env module.Env, _ module.MemberID, statement []byte) e
 	if change, ok := k.members.Reconfiguration(); ok && string(statement) == ceremonyStatement(change) {
 		k.members.Ready(change.Number)
 	}
+
 	for i := range k.live {
 		if key := &k.live[i]; !key.Usable && string(statement) == keyIsProved {
 			key.Usable = true
@@ -81,6 +82,7 @@ func (k keysModule) Check(_ module.View, p module.Motion) error {
 	if err != nil || p.Kind != module.Proposal || proposal.Action != keys.Retire {
 		return keys.ErrMalformed
 	}
+
 	key, isLive := k.Key(proposal.Name)
 	current, _ := k.Treasury()
 	switch {
@@ -98,7 +100,8 @@ func (k keysModule) Decide(env module.Env, p module.Motion) error {
 	if err := k.Check(env, p); err != nil {
 		return err
 	}
-	proposal, _ := keys.ParseProposal(p.Body)
+
+	proposal, _ := keys.ParseProposal(p.Body) // Check has parsed the same body.
 	i := slices.IndexFunc(k.live, func(key keys.Key) bool { return key.Name == proposal.Name })
 	keys.MarkRetired(env, k.live, i)
 	return nil
@@ -114,8 +117,12 @@ func (k keysModule) OnHandover(env module.Env) {
 
 func treasuryKey(committee uint32, public []byte, chainCode [32]byte) keys.Key {
 	return keys.Key{
-		Name: fmt.Sprint(keys.TreasuryPrefix, committee), Kind: keys.Treasury, Suite: keys.Bitcoin,
-		Public: public, ChainCode: chainCode, Committee: committee,
+		Name:      fmt.Sprint(keys.TreasuryPrefix, committee),
+		Kind:      keys.Treasury,
+		Suite:     keys.Bitcoin,
+		Public:    public,
+		ChainCode: chainCode,
+		Committee: committee,
 	}
 }
 
@@ -158,7 +165,7 @@ func (r keysReactor) Desired(module.Local) (statements, observations [][]byte) {
 func (keysReactor) Review(module.Local, module.Motion) error { return module.ErrUndecided }
 
 // TreasurySecret returns the secret of the treasury key that the committee with a number makes. The founding is a
-// switch too, so the first key is that of committee 1.
+// handover too, so the first key is that of committee 1.
 func TreasurySecret(committee uint32) *btcec.PrivateKey {
 	seed := sha256.Sum256(fmt.Append(nil, "treasury", committee))
 	secret, _ := btcec.PrivKeyFromBytes(seed[:])
@@ -173,9 +180,12 @@ func Sign(secret *btcec.PrivateKey, item module.SigningItem) []byte {
 		if item.XOnly[i] && btcec.PrivKeyFromScalar(&scalar).PubKey().SerializeCompressed()[0] == odd {
 			scalar.Negate()
 		}
+
 		var tweak btcec.ModNScalar
 		tweak.SetBytes(&bytes)
 		scalar.Add(&tweak)
 	}
-	return must.Get(schnorr.Sign(btcec.PrivKeyFromScalar(&scalar), item.Message, schnorr.FastSign())).Serialize()
+
+	signature := must.Get(schnorr.Sign(btcec.PrivKeyFromScalar(&scalar), item.Message, schnorr.FastSign()))
+	return signature.Serialize()
 }

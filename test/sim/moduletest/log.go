@@ -15,6 +15,7 @@ import (
 // An opKind is the kind of an operation in an entry.
 type opKind uint8
 
+// The operations that carry a body for a module.
 const (
 	opStatement   = opKind(Statement)
 	opOpen        = opKind(Opening)
@@ -22,6 +23,7 @@ const (
 	opDecide      = opKind(Decision)
 )
 
+// The operations that answer an open proposal.
 const (
 	opYes = opKind(opKinds) + iota
 	opNo
@@ -38,6 +40,9 @@ type op struct {
 	body     []byte
 	proposal module.ProposalID // for votes and withdrawals
 }
+
+// isAnswer reports whether the operation refers to an open proposal, instead of carrying a body for a module.
+func (o op) isAnswer() bool { return o.kind >= opYes }
 
 // An entry without operations is a closing entry if next is set.
 type entry struct {
@@ -81,7 +86,8 @@ func (s logState) clone() logState {
 	s.proposals = slices.Clone(s.proposals)
 	for i, r := range s.proposals {
 		clone := *r
-		clone.votes, s.proposals[i] = maps.Clone(r.votes), &clone
+		clone.votes = maps.Clone(r.votes)
+		s.proposals[i] = &clone
 	}
 	return s
 }
@@ -99,7 +105,8 @@ func (s *logState) find(id module.ProposalID) *proposal {
 func (s *logState) export(r *proposal) replica.Proposal {
 	exported := replica.Proposal{ID: r.ID, Module: r.module, Author: r.Author, Body: r.Body, Backers: r.backers}
 	for _, id := range s.committee.Members {
-		switch isYes, hasVoted := r.votes[id]; {
+		isYes, hasVoted := r.votes[id]
+		switch {
 		case isYes:
 			exported.Yes = append(exported.Yes, id)
 		case hasVoted:
@@ -131,7 +138,8 @@ func (s *state) instance(name string) (module.Instance, bool) {
 	return module.Instance{}, false
 }
 
-func (s *state) snapshots() (modules [][]byte) {
+func (s *state) snapshots() [][]byte {
+	var modules [][]byte
 	for _, instance := range s.instances {
 		modules = append(modules, instance.Module.Snapshot())
 	}
@@ -145,6 +153,7 @@ func (s *state) restore(from snapshot) error {
 			return fmt.Errorf("restore module %q: %w", instance.Module.Name(), err)
 		}
 	}
+
 	for _, instance := range s.instances {
 		if cache, ok := instance.Module.(module.BlobCache); ok {
 			if err := cache.Load(view{s, instance.Module}); err != nil {
@@ -182,23 +191,36 @@ type execution struct {
 }
 
 func (x *execution) run(e entry) {
-	x.opened, x.errs = make([]module.ProposalID, len(e.ops)), make([]error, len(e.ops))
+	x.opened = make([]module.ProposalID, len(e.ops))
+	x.errs = make([]error, len(e.ops))
 	x.refused = make(map[module.ProposalID]error)
-	for _, isObservation := range []bool{false, true} {
-		for i, o := range e.ops {
-			if (o.kind == opObservation) == isObservation && (x.known == nil || x.known.errs[i] == nil) {
-				x.opened[i], x.errs[i] = x.apply(o)
-			}
+
+	applyAt := func(i int) {
+		wasRefused := x.known != nil && x.known.errs[i] != nil
+		if !wasRefused {
+			x.opened[i], x.errs[i] = x.apply(e.ops[i])
+		}
+	}
+	for i, o := range e.ops {
+		if o.kind != opObservation {
+			applyAt(i)
+		}
+	}
+	for i, o := range e.ops {
+		if o.kind == opObservation {
+			applyAt(i)
 		}
 	}
 	if e.next != nil {
 		x.handOverTo(e.next)
 	}
+
 	x.endProposals()
 	for _, instance := range x.instances {
 		instance.Module.EndEntry(x.env(instance.Module))
 	}
 	x.endProposals()
+
 	for _, instance := range x.instances {
 		if cache, ok := instance.Module.(module.BlobCache); ok {
 			cache.Store(x.env(instance.Module))
@@ -207,23 +229,28 @@ func (x *execution) run(e entry) {
 	x.slot++
 }
 
+// apply applies one operation. It returns the ID of the proposal that the operation has opened, if any.
 func (x *execution) apply(o op) (module.ProposalID, error) {
-	if o.kind >= opYes {
+	if o.isAnswer() {
 		return 0, x.answer(o)
 	}
+
 	instance, ok := x.instance(o.module)
-	switch {
-	case !ok:
+	if !ok {
 		return 0, replica.ErrUnknownModule
-	case o.kind == opObservation:
+	}
+
+	switch o.kind {
+	case opObservation:
 		return 0, x.decide(instance.Module, module.Motion{Kind: module.Observation, Body: o.body})
-	case o.kind != opStatement:
+	case opStatement:
+		if !x.committee.Has(o.from) && !x.isGuest(o.module, o.from) {
+			return 0, replica.ErrNotGuest
+		}
+		return 0, instance.Module.Apply(x.env(instance.Module), o.from, o.body)
+	default:
 		return x.open(o)
 	}
-	if !x.committee.Has(o.from) && !x.isGuest(o.module, o.from) {
-		return 0, replica.ErrNotGuest
-	}
-	return 0, instance.Module.Apply(x.env(instance.Module), o.from, o.body)
 }
 
 func (x *execution) open(o op) (module.ProposalID, error) {
@@ -231,16 +258,20 @@ func (x *execution) open(o op) (module.ProposalID, error) {
 		return 0, replica.ErrNotMember
 	}
 	for _, r := range x.proposals {
-		if r.Author == o.from && r.module == o.module && bytes.Equal(r.Body, o.body) && !r.isWithdrawn {
+		isSame := r.Author == o.from && r.module == o.module && bytes.Equal(r.Body, o.body)
+		if isSame && !r.isWithdrawn {
 			return 0, replica.ErrAlreadyOpen
 		}
 	}
+
+	// The witness never calls Check, so that a Check that changes the state shows as a difference.
 	p := module.Motion{Kind: module.Proposal, Body: o.body, Author: o.from}
 	if x.known == nil {
 		if err := x.check(o.module, p); err != nil {
 			return 0, err
 		}
 	}
+
 	r := x.add(o.module, p)
 	if o.kind == opDecide {
 		for _, id := range x.committee.Members {
@@ -260,28 +291,35 @@ func (x *execution) add(name string, p module.Motion) *proposal {
 }
 
 func (x *execution) answer(o op) error {
-	switch r := x.find(o.proposal); {
-	case r == nil:
+	r := x.find(o.proposal)
+	if r == nil {
 		return replica.ErrNotOpen
-	case !x.committee.Has(o.from):
+	}
+	if !x.committee.Has(o.from) {
 		return replica.ErrNotMember
-	case o.kind == opBack:
+	}
+
+	switch o.kind {
+	case opBack:
 		if yes, hasVoted := r.votes[o.from]; yes || !hasVoted {
 			r.backers = append(r.otherBackers(o.from), o.from)
 		}
-	case o.kind == opYes:
+	case opYes:
 		r.votes[o.from] = true
-	case o.kind == opRetract:
+	case opRetract:
 		if r.votes[o.from] {
 			delete(r.votes, o.from)
 		}
-	case o.kind == opNo:
-		r.votes[o.from], r.backers = false, r.otherBackers(o.from)
-	case o.from != r.Author:
-		return replica.ErrNotAuthor
-	case len(r.otherBackers(o.from)) > 0:
-		return replica.ErrBacked
-	default:
+	case opNo:
+		r.votes[o.from] = false
+		r.backers = r.otherBackers(o.from)
+	default: // opWithdraw
+		if o.from != r.Author {
+			return replica.ErrNotAuthor
+		}
+		if len(r.otherBackers(o.from)) > 0 {
+			return replica.ErrBacked
+		}
 		r.isWithdrawn = true
 	}
 	return nil
@@ -291,6 +329,7 @@ func (x *execution) decide(m module.Module, p module.Motion) error {
 	if x.disagree == nil {
 		return m.Decide(x.env(m), p)
 	}
+
 	undecided := p
 	undecided.Voters = nil
 	checked := m.Check(view{x.state, m}, undecided)
@@ -303,7 +342,8 @@ func (x *execution) decide(m module.Module, p module.Motion) error {
 
 // endProposals ends the proposals that have an outcome, oldest first. A proposal is still open during its Decide.
 func (x *execution) endProposals() {
-	n, t := len(x.committee.Members), x.committee.Threshold()
+	n := len(x.committee.Members)
+	t := x.committee.Threshold()
 	for _, r := range x.proposals {
 		ended := replica.Ended{Proposal: x.export(r)}
 		switch {
@@ -312,13 +352,15 @@ func (x *execution) endProposals() {
 		case r.Author != "" && !x.committee.Has(r.Author):
 			ended.Outcome = replica.Orphaned
 		case len(ended.Yes) >= t:
-			ended.Outcome, ended.Err = replica.Approved, x.decideProposal(r, ended.Yes)
+			ended.Outcome = replica.Approved
+			ended.Err = x.decideProposal(r, ended.Yes)
 		case len(ended.No) > n-t:
 			ended.Outcome = replica.Refused
 		default:
 			continue
 		}
-		r.hasEnded, x.events = true, append(x.events, ended)
+		r.hasEnded = true
+		x.events = append(x.events, ended)
 	}
 	x.proposals = slices.DeleteFunc(x.proposals, func(r *proposal) bool { return r.hasEnded })
 }
@@ -327,6 +369,7 @@ func (x *execution) decideProposal(r *proposal, voters []module.MemberID) error 
 	if x.known != nil && x.known.refused[r.ID] != nil {
 		return x.known.refused[r.ID]
 	}
+
 	instance, _ := x.instance(r.module)
 	decision := r.Motion
 	decision.Voters = voters

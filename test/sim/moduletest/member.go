@@ -88,6 +88,7 @@ func (m *Member[T]) Start() {
 	if m.process != nil {
 		return
 	}
+
 	p := &process{started: c.now, lastCommand: protocols.Never, retryAt: make(map[observation]protocols.Time)}
 	m.App, p.state = c.newState(&m.Base)
 	if c.saved.modules == nil {
@@ -98,11 +99,13 @@ func (m *Member[T]) Start() {
 			c.t.Fatalf("%v does not start: %v", m, err)
 		}
 	}
+
 	for name, service := range reactors[module.Service](p.state) {
 		if err := service.Start(m.Records(name)); err != nil {
 			c.t.Fatalf("%v does not start: reactor %q: %v", m, name, err)
 		}
 	}
+
 	for _, peer := range c.Running() {
 		peer.process.broadcast(module.PeerUp{Peer: m.ID})
 		p.broadcast(module.PeerUp{Peer: peer.ID})
@@ -138,7 +141,8 @@ func (m *Member[T]) LoseDisk() {
 }
 
 // Records returns what a module's reactor has persisted, sorted by key.
-func (m *Member[T]) Records(name string) (records []protocols.Record) {
+func (m *Member[T]) Records(name string) []protocols.Record {
+	var records []protocols.Record
 	for _, key := range slices.Sorted(maps.Keys(m.disk[name])) {
 		records = append(records, protocols.Record{Key: key, Value: bytes.Clone(m.disk[name][key])})
 	}
@@ -169,7 +173,8 @@ func (m *Member[T]) Check(name string, kind module.Kind, body []byte) error {
 }
 
 // Waits returns what all of the node's module reactors are waiting for.
-func (m *Member[T]) Waits() (waits []module.Wait) {
+func (m *Member[T]) Waits() []module.Wait {
+	var waits []module.Wait
 	for name, waiter := range reactors[module.Waiter](m.process.state) {
 		waits = append(waits, waiter.Waits(m.Local(name))...)
 	}
@@ -204,6 +209,7 @@ func (m *Member[T]) route(name string, effects module.Effects) bool {
 			delete(m.disk[name], record.Key)
 		}
 	}
+
 	for _, message := range effects.Send {
 		if to := m.cluster.Member(message.To); to != nil && to.process != nil && !m.Muted {
 			input := module.Message{From: m.ID, Body: bytes.Clone(message.Body)}
@@ -213,6 +219,7 @@ func (m *Member[T]) route(name string, effects module.Effects) bool {
 	for _, job := range effects.Work {
 		m.process.jobs = append(m.process.jobs, pendingJob{name, job})
 	}
+
 	m.Faults = append(m.Faults, effects.Faults...)
 	m.emit(effects.Out...)
 	return len(effects.Send)+len(effects.Work)+len(effects.Out) > 0
@@ -258,7 +265,8 @@ func (l local[T]) Date() int64                 { return l.member.cluster.Date() 
 func (l local[T]) ConfirmedDate() int64        { return l.Date() }
 func (l local[T]) LastCommand() protocols.Time { return l.member.process.lastCommand }
 
-func (l local[T]) Proposals() (proposals []module.OpenProposal) {
+func (l local[T]) Proposals() []module.OpenProposal {
+	var proposals []module.OpenProposal
 	for _, r := range l.state.proposals {
 		if r.module == l.owner.Name() {
 			votes := l.state.export(r)

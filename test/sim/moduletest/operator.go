@@ -145,7 +145,8 @@ func (c *Cluster[T]) Observe(name string, body []byte) error {
 func (c *Cluster[T]) Proposal(id module.ProposalID) *Proposal { return c.proposals[id] }
 
 // Proposals returns all proposals and drafts of a module, whether they have ended or not, oldest first.
-func (c *Cluster[T]) Proposals(name string) (proposals []*Proposal) {
+func (c *Cluster[T]) Proposals(name string) []*Proposal {
+	var proposals []*Proposal
 	for _, id := range slices.Sorted(maps.Keys(c.proposals)) {
 		if r := c.proposals[id]; r.Module == name {
 			proposals = append(proposals, r)
@@ -175,6 +176,7 @@ func (c *Cluster[T]) track(events []module.Event) {
 			r.Err = event.Err
 		}
 	}
+
 	for _, r := range c.saved.proposals {
 		c.proposals[r.ID].Proposal = c.saved.export(r)
 	}

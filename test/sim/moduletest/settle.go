@@ -36,8 +36,10 @@ func (c *Cluster[T]) Settle() {
 	if c.isBusy {
 		return
 	}
+
 	c.isBusy = true
 	defer func() { c.isBusy = false }()
+
 	for _, m := range c.Running() {
 		m.process.isDirty = true
 	}
@@ -48,8 +50,10 @@ func (c *Cluster[T]) Settle() {
 func (c *Cluster[T]) Run(duration protocols.Time) {
 	c.t.Helper()
 	c.Settle()
+
 	c.isBusy = true
 	defer func() { c.isBusy = false }()
+
 	for end := c.now + duration; c.now < end; {
 		next := end
 		for _, m := range c.Running() {
@@ -78,13 +82,21 @@ func (c *Cluster[T]) settle() {
 		if steps == maxSteps {
 			c.t.Fatalf("the cluster does not settle; after %d steps it still has work:\n%s", steps, c.describeWork())
 		}
-		isActive := c.advance()
-		isActive = c.sign() || isActive
+
+		hasAdvanced := c.advance()
+		hasSigned := c.sign()
+		hasCommitted := c.nextEntry()
+		if hasAdvanced || hasSigned || hasCommitted {
+			continue
+		}
+
 		// Services advance after the reviews too, because a review can leave them something to do.
-		if !c.nextEntry() && !isActive && !c.advance() {
+		if !c.advance() {
 			break
 		}
 	}
+
+	// Reactors are consulted only after a change or at a deadline. One that wants something now has reported neither.
 	if !c.Unchecked && c.hasQuorum() {
 		for _, m := range c.Voters() {
 			if cmd, ok := m.consult(); ok {
@@ -95,9 +107,15 @@ func (c *Cluster[T]) settle() {
 }
 
 // advance advances all nodes, and reports whether anything happened.
-func (c *Cluster[T]) advance() (isActive bool) {
+func (c *Cluster[T]) advance() bool {
+	isActive := false
 	for _, m := range c.Running() {
-		isActive = (m.process != nil && m.advance()) || isActive
+		if m.process == nil {
+			continue // OnEvent has stopped it meanwhile.
+		}
+		if m.advance() {
+			isActive = true
+		}
 	}
 	return isActive
 }
@@ -112,12 +130,15 @@ func (m *Member[T]) advance() bool {
 			}
 		}
 	}
+
 	if !m.HoldsJobs {
 		for _, job := range p.jobs {
-			p.inbox = append(p.inbox, delivery{job.module, module.JobDone{ID: job.ID, Result: job.Run()}})
+			done := module.JobDone{ID: job.ID, Result: job.Run()}
+			p.inbox = append(p.inbox, delivery{job.module, done})
 		}
 		p.jobs = nil
 	}
+
 	inbox, unreported := p.inbox, p.unreported
 	p.inbox, p.unreported = nil, nil
 	isActive := len(inbox)+len(unreported) > 0
@@ -127,12 +148,18 @@ func (m *Member[T]) advance() bool {
 			m.route(d.module, service.Handle(m.Local(d.module), d.input))
 		}
 	}
+
 	p.serviceAt = protocols.Never
 	for name, service := range reactors[module.Service](p.state) {
 		effects, changed, deadline := service.Advance(m.Local(name))
-		isActive = m.route(name, effects) || deadline <= m.clock() || isActive
-		p.isDirty, p.serviceAt = p.isDirty || changed, min(p.serviceAt, deadline)
+		hasFollowUp := m.route(name, effects)
+		if hasFollowUp || deadline <= m.clock() {
+			isActive = true
+		}
+		p.isDirty = p.isDirty || changed
+		p.serviceAt = min(p.serviceAt, deadline)
 	}
+
 	for _, event := range unreported {
 		if m.cluster.OnEvent != nil {
 			m.cluster.OnEvent(m, event)
@@ -145,13 +172,16 @@ func (c *Cluster[T]) hasQuorum() bool { return len(c.Voters()) >= c.Committee().
 
 // consult asks the node's module reactors what they want. It returns false if the log has all of that.
 func (m *Member[T]) consult() (cmd command, isNeeded bool) {
-	p, isMember := m.process, m.cluster.Committee().Has(m.ID)
-	p.isDirty, p.timerAt = false, protocols.Never
+	p := m.process
+	isMember := m.cluster.Committee().Has(m.ID)
+	p.isDirty = false
+	p.timerAt = protocols.Never
 	for name, reactor := range reactors[module.Reactor](p.state) {
 		local := m.Local(name)
 		if timer, ok := reactor.(module.Timer); ok {
 			p.timerAt = min(p.timerAt, timer.Tick(local))
 		}
+
 		statements, observations := reactor.Desired(local)
 		for _, statement := range statements {
 			m.checkSize(name, statement, module.MaxStatementSize)
@@ -161,18 +191,22 @@ func (m *Member[T]) consult() (cmd command, isNeeded bool) {
 			}
 			cmd.ops = append(cmd.ops, op{kind: opStatement, from: m.ID, module: name, body: statement})
 		}
+
 		for _, body := range observations {
 			m.checkSize(name, body, module.MaxBlobSize)
 			isValid := isMember && p.check(name, module.Motion{Kind: module.Observation, Body: body}) == nil
-			if o := (observation{name, string(body)}); isValid && !slices.Contains(cmd.observations, o) {
+			o := observation{name, string(body)}
+			if isValid && !slices.Contains(cmd.observations, o) {
 				cmd.observations = append(cmd.observations, o)
 			}
 		}
 	}
+
 	if !isMember {
 		cmd.ops = slices.DeleteFunc(cmd.ops, func(o op) bool { return !p.isGuest(o.module, m.ID) })
 		return cmd, len(cmd.ops) > 0
 	}
+
 	cmd.observations = cmd.observations[:min(len(cmd.observations), replica.MaxObservations)]
 	cmd.ops = append(cmd.ops, m.review()...)
 	return cmd, len(cmd.ops) > 0 || !slices.Equal(cmd.observations, m.observations)
@@ -185,16 +219,18 @@ func (m *Member[T]) checkSize(name string, body []byte, limit int) {
 }
 
 // review returns the votes of the node's policy.
-func (m *Member[T]) review() (votes []op) {
+func (m *Member[T]) review() []op {
+	var votes []op
 	c := m.cluster
 	for _, r := range m.process.proposals {
-		isYes, hasVoted := r.votes[m.ID]
-		isAct := func(a *act) bool { return a.from == m.ID && a.proposal == r.ID }
-		var objection error
 		expiresIn := c.proposals[r.ID].openedAt + proposalLifetime - c.now
 		if expiresIn > 0 {
 			m.process.timerAt = min(m.process.timerAt, m.clock()+expiresIn)
 		}
+
+		isYes, hasVoted := r.votes[m.ID]
+		isAct := func(a *act) bool { return a.from == m.ID && a.proposal == r.ID }
+		var objection error
 		switch {
 		case expiresIn <= 0 && (isYes || !hasVoted):
 			objection = replica.ErrExpired
@@ -203,6 +239,7 @@ func (m *Member[T]) review() (votes []op) {
 		default:
 			objection = m.objection(r)
 		}
+
 		if objection == nil {
 			votes = append(votes, op{kind: opYes, from: m.ID, proposal: r.ID})
 		} else if !errors.Is(objection, module.ErrUndecided) {
@@ -211,6 +248,7 @@ func (m *Member[T]) review() (votes []op) {
 			m.emit(replica.Objected{Proposal: r.ID, Err: objection})
 		}
 	}
+
 	for _, instance := range m.process.instances {
 		if retractor, ok := instance.Reactor.(module.Retractor); ok {
 			for _, id := range retractor.Retractions() {
@@ -221,6 +259,7 @@ func (m *Member[T]) review() (votes []op) {
 	return votes
 }
 
+// objection returns nil for a yes, module.ErrUndecided for no vote, and otherwise the reason for a no.
 func (m *Member[T]) objection(r *proposal) error {
 	if err := m.process.check(r.module, r.Motion); err != nil {
 		return err
@@ -236,10 +275,12 @@ func (c *Cluster[T]) nextEntry() bool {
 	c.t.Helper()
 	if !c.hasQuorum() {
 		for _, m := range c.Running() {
-			m.process.timerAt = protocols.Never // Whatever restores the quorum also settles.
+			// No timer is needed meanwhile: restoring the quorum calls Settle, which consults all reactors.
+			m.process.timerAt = protocols.Never
 		}
 		return false
 	}
+
 	if next := c.anyRunning().Membership.NextMembers(); next != nil {
 		for _, m := range c.Members {
 			m.observations = nil
@@ -247,14 +288,18 @@ func (c *Cluster[T]) nextEntry() bool {
 		c.commit(entry{next: slices.Clone(next)})
 		return true
 	}
+
 	e := entry{ops: xslices.Map(c.acts, func(a *act) op { return a.op })}
 	isNeeded := len(e.ops) > 0
 	for _, m := range c.Running() {
 		if cmd, ok := m.nextCommand(); ok {
-			e.ops, m.observations, isNeeded = append(e.ops, cmd.ops...), cmd.observations, true
+			e.ops = append(e.ops, cmd.ops...)
+			m.observations = cmd.observations
+			isNeeded = true
 			m.process.lastCommand = m.clock()
 		}
 	}
+
 	if isNeeded {
 		e.ops = append(e.ops, c.decideObservations()...)
 		c.commit(e)
@@ -265,14 +310,17 @@ func (c *Cluster[T]) nextEntry() bool {
 // nextCommand returns the node's command for the next entry, if it has one.
 func (m *Member[T]) nextCommand() (command, bool) {
 	p := m.process
-	isHeartbeat := p.lastCommand == protocols.Never || m.clock() >= p.lastCommand+heartbeat
-	isHeartbeat = isHeartbeat && m.cluster.Committee().Has(m.ID)
 	if m.Muted {
 		p.timerAt = protocols.Never
-	}
-	if m.Muted || (!p.isDirty && !isHeartbeat && m.clock() < p.timerAt) {
 		return command{}, false
 	}
+
+	hasBeenSilent := p.lastCommand == protocols.Never || m.clock() >= p.lastCommand+heartbeat
+	isHeartbeat := hasBeenSilent && m.cluster.Committee().Has(m.ID)
+	if !p.isDirty && !isHeartbeat && m.clock() < p.timerAt {
+		return command{}, false
+	}
+
 	cmd, isNeeded := m.consult()
 	return cmd, isNeeded || isHeartbeat
 }
@@ -289,8 +337,13 @@ func (c *Cluster[T]) decideObservations() []op {
 			}
 		}
 	}
-	median := func(o observation) int { return slices.Sorted(slices.Values(places[o]))[len(places[o])/2] }
+
+	median := func(o observation) int {
+		sorted := slices.Sorted(slices.Values(places[o]))
+		return sorted[len(sorted)/2]
+	}
 	slices.SortStableFunc(listed, func(a, b observation) int { return cmp.Compare(median(a), median(b)) })
+
 	for _, m := range c.Members {
 		m.observations = slices.DeleteFunc(m.observations, func(o observation) bool {
 			return slices.Contains(listed, o)
@@ -317,6 +370,7 @@ func (c *Cluster[T]) describeWork() string {
 			lines = append(lines, fmt.Sprintf("  reactor %q runs job %q", job.module, job.ID))
 		}
 	}
+
 	if len(c.Refusals) > 0 {
 		last := c.Refusals[len(c.Refusals)-1]
 		lines = append(lines, fmt.Sprintf("the last refusal was by module %q: %v", last.Module, last.Err))

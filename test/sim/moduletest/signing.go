@@ -17,7 +17,8 @@ type listedTask struct {
 }
 
 // Signing returns the signing tasks that the reactors of the node's modules list at present.
-func (m *Member[T]) Signing() (tasks []module.SigningTask) {
+func (m *Member[T]) Signing() []module.SigningTask {
+	var tasks []module.SigningTask
 	for name, signer := range reactors[module.Signer](m.process.state) {
 		tasks = append(tasks, signer.Signing(m.Local(name))...)
 	}
@@ -26,13 +27,15 @@ func (m *Member[T]) Signing() (tasks []module.SigningTask) {
 
 // sign delivers the signatures of each signing task that a threshold of members list, or that another member has
 // finished. It reports whether it has delivered any.
-func (c *Cluster[T]) sign() (hasSigned bool) {
+func (c *Cluster[T]) sign() bool {
 	c.t.Helper()
 	voters := c.Voters()
 	var tasks []*listedTask
 	for _, m := range voters {
 		tasks = append(tasks, m.listTasks()...)
 	}
+
+	hasSigned := false
 	for _, task := range tasks {
 		if task.isSigned || !c.canSign(task.SigningTask, voters) {
 			continue
@@ -40,15 +43,20 @@ func (c *Cluster[T]) sign() (hasSigned bool) {
 		if c.Signatures[task.ID] == nil {
 			c.Signatures[task.ID] = c.signTask(task.SigningTask)
 		}
+
 		for _, m := range voters {
-			if t := m.process.tasks[task.ID]; t != nil && !t.isSigned {
-				instance, _ := m.process.instance(t.module)
-				signatures := xslices.Map(c.Signatures[task.ID], bytes.Clone)
-				m.route(t.module, instance.Reactor.(module.Signer).Signed(m.Local(t.module), task.ID, signatures))
-				t.isSigned = true
-				m.process.isDirty = true
-				hasSigned = true
+			t := m.process.tasks[task.ID]
+			if t == nil || t.isSigned {
+				continue
 			}
+
+			instance, _ := m.process.instance(t.module)
+			signatures := xslices.Map(c.Signatures[task.ID], bytes.Clone)
+			effects := instance.Reactor.(module.Signer).Signed(m.Local(t.module), task.ID, signatures)
+			m.route(t.module, effects)
+			t.isSigned = true
+			m.process.isDirty = true
+			hasSigned = true
 		}
 	}
 	return hasSigned
@@ -56,7 +64,8 @@ func (c *Cluster[T]) sign() (hasSigned bool) {
 
 // listTasks asks each module's reactor on this node for its signing tasks, and records them. It returns the signing
 // tasks in the order of the modules.
-func (m *Member[T]) listTasks() (tasks []*listedTask) {
+func (m *Member[T]) listTasks() []*listedTask {
+	var tasks []*listedTask
 	p := m.process
 	previous := p.tasks
 	p.tasks = make(map[module.Hash]*listedTask)
@@ -67,7 +76,8 @@ func (m *Member[T]) listTasks() (tasks []*listedTask) {
 				t = &listedTask{SigningTask: task, module: name}
 			}
 			m.cluster.checkSameTask(t.SigningTask, task)
-			p.tasks[task.ID], tasks = t, append(tasks, t)
+			p.tasks[task.ID] = t
+			tasks = append(tasks, t)
 		}
 	}
 	return tasks
@@ -79,6 +89,7 @@ func (c *Cluster[T]) checkSameTask(a, b module.SigningTask) {
 	}
 }
 
+// canSign reports whether a threshold of willing voters list a task, or one of them has its signatures already.
 func (c *Cluster[T]) canSign(task module.SigningTask, voters []*Member[T]) bool {
 	count := 0
 	for _, m := range voters {
@@ -109,6 +120,7 @@ func (c *Cluster[T]) signTask(task module.SigningTask) [][]byte {
 	if key.Public == nil || len(task.Items) == 0 {
 		c.t.Fatalf("signing task %v has no items, or its key %x is not live", task.ID, task.Key)
 	}
+
 	secret := TreasurySecret(key.Committee)
 	return xslices.Map(task.Items, func(item module.SigningItem) []byte { return Sign(secret, item) })
 }

@@ -40,6 +40,7 @@ func Build(root, dir, pkg, tags string, mutants []Mutant) (string, error) {
 	if err != nil {
 		return "", err
 	}
+
 	overlay := struct{ Replace map[string]string }{make(map[string]string)}
 	for path, source := range sources {
 		changed := filepath.Join(dir, strconv.Itoa(len(overlay.Replace))+".go")
@@ -48,14 +49,17 @@ func Build(root, dir, pkg, tags string, mutants []Mutant) (string, error) {
 		}
 		overlay.Replace[path] = changed
 	}
+
 	raw, err := json.Marshal(overlay)
 	if err != nil {
 		return "", err
 	}
-	list, binary := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "mutants.test")
+	list := filepath.Join(dir, "overlay.json")
+	binary := filepath.Join(dir, "mutants.test")
 	if err := os.WriteFile(list, raw, 0o600); err != nil {
 		return "", err
 	}
+
 	build := exec.Command("go", "test", "-c", "-tags="+tags, "-overlay", list, "-o", binary, "./"+pkg)
 	build.Dir = root
 	if out, err := build.CombinedOutput(); err != nil {
@@ -77,8 +81,9 @@ func Sources(root string, mutants []Mutant) (map[string]string, error) {
 			if n := strings.Count(string(raw), p.From); n != 1 {
 				return nil, fmt.Errorf("%s has %d times what the mutant %q replaces: %q", p.File, n, m.Name, p.From)
 			}
+
 			if sources[path] != "" {
-				continue
+				continue // The first visit has inserted all mutants of this file.
 			}
 			source, pkg, err := switches(string(raw), p.File, mutants)
 			if err != nil {
@@ -100,6 +105,7 @@ func switches(source, file string, mutants []Mutant) (changed, pkg string, err e
 	if err != nil {
 		return "", "", err
 	}
+
 	offset := func(p token.Pos) int { return files.Position(p).Offset }
 	var out strings.Builder
 	done := 0
@@ -108,9 +114,13 @@ func switches(source, file string, mutants []Mutant) (changed, pkg string, err e
 		if !ok || f.Body == nil {
 			continue
 		}
-		begin, body, end := offset(f.Pos()), offset(f.Body.Lbrace), offset(f.End())
+
+		begin := offset(f.Pos())
+		body := offset(f.Body.Lbrace)
+		end := offset(f.End())
 		out.WriteString(patch(source[done:begin], file, mutants...))
 		out.WriteString(source[begin : body+1])
+
 		for _, m := range mutants {
 			broken := patch(source[begin:end], file, m)
 			if broken == source[begin:end] {
@@ -118,6 +128,7 @@ func switches(source, file string, mutants []Mutant) (changed, pkg string, err e
 			}
 			broken = broken[body-begin:]
 			if f.Type.Results == nil {
+				// The mutated copy must not fall through into the original body.
 				broken = strings.TrimSuffix(broken, "}") + "\nreturn }"
 			}
 			fmt.Fprintf(&out, "\nif mutantOn == %q %s\n", m.Name, broken)
@@ -125,6 +136,7 @@ func switches(source, file string, mutants []Mutant) (changed, pkg string, err e
 		out.WriteString(source[body+1 : end])
 		done = end
 	}
+
 	out.WriteString(patch(source[done:], file, mutants...))
 	return out.String(), tree.Name.Name, nil
 }
@@ -144,7 +156,8 @@ func patch(source, file string, mutants ...Mutant) string {
 // mutants are off. The binary runs at level ci, since the tests that gate a merge should notice the bug.
 func Command(binary, dir, name string, args ...string) *exec.Cmd {
 	run := exec.Command(binary, args...)
-	run.Dir, run.Env = dir, append(os.Environ(), "MUTANT="+name, level.CI.Env())
+	run.Dir = dir
+	run.Env = append(os.Environ(), "MUTANT="+name, level.CI.Env())
 	return run
 }
 
@@ -162,6 +175,7 @@ func Try(t *testing.T, root, pkg string, cases []Case) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, c := range cases {
 		t.Run(c.Name, func(t *testing.T) {
 			out, err := Command(binary, ".", c.Name, "-test.run=^"+c.By+"$", "-test.failfast").CombinedOutput()

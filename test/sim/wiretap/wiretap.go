@@ -22,6 +22,12 @@ const (
 	Done
 )
 
+// Sizes of the fields of a message, in bytes.
+const (
+	hashSize      = 32
+	signatureSize = 64
+)
+
 // purpose identifies the use for which a nonce pair was generated.
 type purpose struct {
 	process     int
@@ -66,9 +72,10 @@ func (n *Nonces) Observe(from protocols.NodeID, process int, to protocols.NodeID
 	if !s.ReadUint8(&kind) || !s.CopyBytes(of.request[:]) || !s.ReadUint32(&of.item) {
 		return ErrFormat
 	}
+
 	switch kind {
 	case Ready:
-		nonces, ok := elements(s, 32)
+		nonces, ok := elements(s, hashSize)
 		if !ok {
 			return ErrFormat
 		}
@@ -87,15 +94,17 @@ func (n *Nonces) Observe(from protocols.NodeID, process int, to protocols.NodeID
 		n.asked[sha256.Sum256(message)] = ref
 	case PSig:
 		var a answer
-		if _, ok := elements(s, 32+64); !ok {
+		if _, ok := elements(s, hashSize+signatureSize); !ok {
 			return ErrFormat
 		}
 		s.CopyBytes(a.question[:])
-		a.psigs = sha256.Sum256(s[64:]) // after the signer's signature on its answer
+		a.psigs = sha256.Sum256(s[signatureSize:]) // after the signer's signature on its answer
+
 		ref, known := n.asked[a.question]
 		if !known {
 			return ErrNoSign
 		}
+
 		p := pairs{from, ref}
 		if before, known := n.used[p]; known && before != a {
 			return fmt.Errorf("the nonces %x are used twice: for the SIGN %x and for %x",
@@ -107,13 +116,15 @@ func (n *Nonces) Observe(from protocols.NodeID, process int, to protocols.NodeID
 }
 
 // elements decodes the list that begins at the offset after and ends the message.
-func elements(message []byte, after int) (out [][]byte, ok bool) {
+func elements(message []byte, after int) ([][]byte, bool) {
 	s := cryptobyte.String(message)
 	var k uint8
 	var size uint16
 	if !s.Skip(after) || !s.ReadUint8(&k) || !s.ReadUint16(&size) || len(s) != int(k)*int(size) {
 		return nil, false
 	}
+
+	var out [][]byte
 	for range k {
 		out = append(out, s[:size])
 		s = s[size:]

@@ -1,9 +1,9 @@
 package moduletest
 
-// A Brake is a way in which operators restrain payments.
+// A Brake is a way in which operators stop payments.
 type Brake string
 
-// The brakes.
+// The ways to stop payments.
 const (
 	Pause  Brake = "pause"  // all members pause
 	Cancel Brake = "cancel" // the members decide to cancel the payment, or reject it if it is only proposed
@@ -11,8 +11,9 @@ const (
 	Retire Brake = "retire" // the members retire the key that holds the funds
 )
 
-// Brakes returns each brake alone, and each pair in both orders.
-func Brakes() (rows [][]Brake) {
+// Brakes returns each way to stop payments alone, and each pair of them in both orders.
+func Brakes() [][]Brake {
+	var rows [][]Brake
 	all := []Brake{Pause, Cancel, Limit, Retire}
 	for _, first := range all {
 		rows = append(rows, []Brake{first})
