@@ -325,8 +325,9 @@ func falseLink(t *trial) {
 	swapKeys(t)
 }
 
-// slowRelay models the bypass of package channels, whose own tests show when it begins: both ends move to the honest route
-// once a packet has been repeated for more than ten seconds. The packets that mallory holds still arrive afterwards.
+// slowRelay models the bypass of package channels, whose own tests show when it begins: both ends move to the honest
+// route once a packet has been repeated for more than ten seconds. The packets that mallory holds still arrive
+// afterwards.
 func slowRelay(t *trial) {
 	bypassed, held := false, protocols.Time(0)
 	t.routes = func(p packet) (bool, bool) {

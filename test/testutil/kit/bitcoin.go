@@ -200,9 +200,11 @@ func (b *Bitcoin) bitcoind(t testing.TB) []string {
 func (b *Bitcoin) Mine(t testing.TB, n int) []string {
 	t.Helper()
 	var hashes []string
-	method, args := "generatetoaddress", []any{n, b.address}
+	method := "generatetoaddress"
+	args := []any{n, b.address}
 	if b.isBtcd() {
-		method, args = "generate", args[:1]
+		method = "generate"
+		args = args[:1]
 	}
 	if err := b.Call(t.Context(), &hashes, method, args...); err != nil {
 		t.Fatalf("mine %d blocks: %v", n, err)
@@ -277,12 +279,14 @@ func (b *Bitcoin) Call(ctx context.Context, result any, method string, params ..
 		return err
 	}
 	req.SetBasicAuth(RPCUser, rpcPassword)
+
 	client := http.Client{Transport: &http.Transport{DialContext: b.Dial, DisableKeepAlives: true}}
 	resp, err := client.Do(req)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
+
 	var answer struct {
 		Result json.RawMessage
 		Error  *struct{ Message string }

@@ -26,6 +26,7 @@ func Start(t testing.TB, log string, cmd *exec.Cmd, start func(*exec.Cmd) error)
 		t.Fatal(err)
 	}
 	defer out.Close()
+
 	if start == nil {
 		start = (*exec.Cmd).Start
 	}
@@ -34,6 +35,7 @@ func Start(t testing.TB, log string, cmd *exec.Cmd, start func(*exec.Cmd) error)
 	if err := start(cmd); err != nil {
 		t.Fatalf("start %s: %v", filepath.Base(cmd.Path), err)
 	}
+
 	go func() {
 		_ = cmd.Wait() // how it ended is looked up in ProcessState
 		close(p.Done)

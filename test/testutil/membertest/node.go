@@ -49,7 +49,8 @@ func New(modules []membership.ModuleSpec) (nodes []*Node, charter *membership.Ch
 		if err != nil {
 			return nil, nil, err
 		}
-		nodes[i], cards = n, append(cards, n.Card)
+		nodes[i] = n
+		cards = append(cards, n.Card)
 	}
 	charter, err = membership.NewCharter("test", "regtest", cards[:4], append(core.BuiltinModules(), modules...))
 	return nodes, charter, err

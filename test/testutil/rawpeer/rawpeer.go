@@ -59,6 +59,7 @@ func Dial(ctx context.Context, to peer.AddrInfo, o Options) (*Conn, error) {
 			return nil, fmt.Errorf("generate identity: %w", err)
 		}
 	}
+
 	muxers := []upgrader.StreamMuxer{{ID: yamux.ID, Muxer: yamux.DefaultTransport}}
 	security, err := noise.New(noise.ID, o.Identity, muxers)
 	if err != nil {
@@ -68,6 +69,7 @@ func Dial(ctx context.Context, to peer.AddrInfo, o Options) (*Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("set up connections: %w", err)
 	}
+
 	dialer := o.Dialer
 	if dialer == nil {
 		d := &net.Dialer{}
@@ -185,6 +187,7 @@ func (c *Conn) Protocols(ctx context.Context) ([]protocol.ID, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var out []protocol.ID
 	for { // one message may be split into several, which are merged
 		length, err := binary.ReadUvarint(r)

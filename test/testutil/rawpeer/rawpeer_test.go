@@ -31,6 +31,7 @@ func TestRealHostAcceptsARawPeer(t *testing.T) {
 		from <- s.Conn().RemoteMultiaddr().String()
 		io.Copy(s, s)
 	})
+
 	asked := make(chan struct{}, 1)
 	c, err := Dial(ctx, peer.AddrInfo{ID: h.ID(), Addrs: host.InfoFromHost(h).Addrs},
 		Options{From: netip.MustParseAddr("127.1.2.3"), Answer: func(s network.MuxedStream) {
@@ -44,6 +45,7 @@ func TestRealHostAcceptsARawPeer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
+
 	known, err := c.Protocols(ctx)
 	if err != nil {
 		t.Fatal(err)

@@ -63,15 +63,18 @@ func (s *Server) serve(ctx context.Context, client net.Conn) {
 	if c.err != nil {
 		return
 	}
+
 	s.mu.Lock()
 	s.targets = append(s.targets, target)
 	s.mu.Unlock()
+
 	server, err := s.Dial(ctx, "tcp", target)
 	if err != nil {
 		c.reply(hostIsUnknown)
 		return
 	}
 	c.reply(succeeded)
+
 	var copies sync.WaitGroup
 	for _, ends := range [][2]net.Conn{{client, server}, {server, client}} {
 		copies.Go(func() {

@@ -59,6 +59,7 @@ func locate(root, name string) (string, error) {
 	if i < 0 {
 		return "", fmt.Errorf("%s belongs to no set; add it to the table in package vectortest", name)
 	}
+
 	if root == "" {
 		return "", nil
 	}
@@ -75,6 +76,7 @@ func locate(root, name string) (string, error) {
 	if !slices.ContainsFunc(sets, func(s set) bool { return s.folder(root) != "" }) {
 		return "", errors.New("the folder holds no set of vectors; see docs/trust/vectors.md")
 	}
+
 	dir := sets[i].folder(root)
 	if dir == "" {
 		return "", nil

@@ -97,7 +97,9 @@ func PackageDir(t testing.TB, importPath string) string {
 func Count(t testing.TB, name string, ran, want int) {
 	t.Helper()
 	t.Logf("vectors: %s: %d cases", name, ran)
-	switch external := mustLocate(t, name) != ""; {
+
+	external := mustLocate(t, name) != ""
+	switch {
 	case ran == 0:
 		t.Errorf("vectors: %s: no case ran", name)
 	case ran != want && !external:

@@ -21,7 +21,8 @@ func (r *recorder) Errorf(format string, args ...any) { r.Logf(format, args...);
 func (r *recorder) Fatalf(format string, args ...any) { r.Errorf(format, args...); runtime.Goexit() }
 
 func record(t *testing.T, f func(testing.TB)) *recorder {
-	r, done := &recorder{TB: t}, make(chan struct{})
+	r := &recorder{TB: t}
+	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		f(r)

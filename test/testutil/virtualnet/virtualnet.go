@@ -125,12 +125,14 @@ func (v *virtualTCP) dial(
 	v.mu.Lock()
 	from := netip.AddrPortFrom(v.from, v.port)
 	v.mu.Unlock()
+
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // as libp2p's
 	defer cancel()
 	c, err := v.net.dial(ctx, from, to)
 	if err != nil {
 		return nil, err
 	}
+
 	wrapped, err := manet.WrapNetConn(c)
 	if err != nil {
 		return nil, err
@@ -214,6 +216,7 @@ func (n *Internet) dial(ctx context.Context, from, to netip.AddrPort) (net.Conn,
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if from.Port() == 0 {
@@ -223,6 +226,7 @@ func (n *Internet) dial(ctx context.Context, from, to netip.AddrPort) (net.Conn,
 	if l == nil {
 		return nil, syscall.ECONNREFUSED
 	}
+
 	one, other := n.newPipe(), n.newPipe()
 	n.pipes = append(n.pipes, one, other)
 	select {
@@ -331,7 +335,7 @@ type pipe struct {
 	err      error // after the last packet
 	deadline time.Time
 	rate     int       // bytes per second; 0 means no limit
-	freeAt   time.Time // when the line has carried all earlier packets
+	freeAt   time.Time // when the link has carried all earlier packets
 }
 
 type packet struct {

@@ -21,29 +21,32 @@ var write = flag.Bool("update", false, "write testdata/wire.txt for new messages
 // subtest NAME. The encodings may change only if the names of all channels that carry them change too.
 func Hold(t *testing.T, messages [][]byte, channels ...protocols.Protocol) {
 	t.Helper()
-	var names, forms strings.Builder
+	var names, encodings strings.Builder
 	for _, c := range channels {
 		names.WriteString(string(c) + " ")
 	}
 	for _, m := range messages {
-		forms.WriteString(hex.EncodeToString(m) + "\n")
+		encodings.WriteString(hex.EncodeToString(m) + "\n")
 	}
+
 	path := filepath.Join("testdata", "wire.txt")
 	if _, part, ok := strings.Cut(t.Name(), "/"); ok {
 		path = filepath.Join("testdata", "wire-"+part+".txt")
 	}
-	text := strings.TrimSpace(names.String()) + "\n" + forms.String()
+	text := strings.TrimSpace(names.String()) + "\n" + encodings.String()
 	stored, err := os.ReadFile(path)
 	if string(stored) == text {
 		return
 	}
+
 	old, before, _ := strings.Cut(string(stored), "\n")
 	for _, c := range channels {
-		if before != forms.String() && slices.Contains(strings.Fields(old), string(c)) {
+		if before != encodings.String() && slices.Contains(strings.Fields(old), string(c)) {
 			t.Fatalf("the encoding of the messages of %s has changed: "+
 				"keep it, and add a new kind as docs/change/releasing.md describes", c)
 		}
 	}
+
 	if !*write {
 		t.Fatalf("%s does not match the current channels (%v): run the test with -update", path, err)
 	}

@@ -39,6 +39,7 @@ func run(args []string, out io.Writer) error {
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
+
 	if *rounds < 1 || *slice <= 0 {
 		return errors.New("-rounds and -slice must be positive")
 	}
@@ -54,29 +55,35 @@ func run(args []string, out io.Writer) error {
 	if len(cases) == 0 {
 		return fmt.Errorf("no operation matches %q", *ops)
 	}
+
 	if *peers != "" {
 		p, err := bench.StartPeers(*peers)
-		if errors.Is(err, exec.ErrNotFound) {
+		switch {
+		case errors.Is(err, exec.ErrNotFound):
 			fmt.Fprintf(out, "Without %s and %s, which need cargo.\n\n", bench.Frost, bench.Libsecp)
-		} else if err != nil {
+		case err != nil:
 			return err
-		} else {
+		default:
 			defer p.Close()
-			if cases, err = p.Add(cases); err != nil {
+			cases, err = p.Add(cases)
+			if err != nil {
 				return err
 			}
 		}
 	}
+
 	runtime.GOMAXPROCS(1) // the comparison is single-threaded
 	floor, err := newPrimitives()
 	if err != nil {
 		return err
 	}
+
 	fmt.Fprintf(out, "%s, %s, %s/%s, one thread, processor time; %d rounds of %v\n\n",
 		cpu(), runtime.Version(), runtime.GOOS, runtime.GOARCH, *rounds, *slice)
 	fmt.Fprintln(out, "| operation | t/n | µs | allocs | floor µs | ÷ floor | "+
 		"peer | its µs | its allocs | peer ÷ ours | target |")
 	fmt.Fprintln(out, "|---|---|--:|--:|--:|--:|---|--:|--:|--:|---|")
+
 	var worst line
 	for _, group := range grouped(cases) {
 		l, err := compare(group, floor, *rounds, *slice)
@@ -88,6 +95,7 @@ func run(args []string, out io.Writer) error {
 			worst = l
 		}
 	}
+
 	if worst.aboveFloor > 0 {
 		fmt.Fprintf(out, "\nFarthest above its floor: %s, %.2f (target ≤ %.2f)\n",
 			worst.name, worst.aboveFloor, bench.MaxFloor)
